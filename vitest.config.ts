@@ -1,35 +1,44 @@
-// What runs in milliseconds, what starts a real etcd, what looks at pages, the story of a cluster's life, and the long drills on whole clusters.
-// Modules keep no state of their own, so files share processes (`isolate: false`): a new one for each took most of the time of the quick ones.
+// Defines the test projects: unit tests, integration tests with a real etcd, browser tests of dashboard pages, the
+// end-to-end cluster lifecycle ("story"), etcd version tests, and long tests on real clusters ("drills").
+//
+// Modules have no global state, so test files share processes (`isolate: false`). Starting a process for each file
+// would take longer than most unit tests.
 import { fileURLToPath } from 'node:url';
 import { defineConfig } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 import { smallProgramsForVite } from './apps/daemon/small-programs.mjs';
 
-const never = ['**/node_modules/**', '**/dist/**', '**/out/**', '**/.next/**', '**/.quorate/**'];
+const alwaysExcluded = ['**/node_modules/**', '**/dist/**', '**/out/**', '**/.next/**', '**/.quorate/**'];
 const alias = { '@/': `${fileURLToPath(new URL('./apps/web/src', import.meta.url))}/` };
 const plugins = [smallProgramsForVite];
 const minuteMs = 60_000;
-/** How long a test waits for what it expects to come; the default of one second is too little for a busy machine. */
-const waits = { poll: { timeout: 15_000 } };
+/** The timeout of `expect.poll`. The default of one second is too short on a busy host. */
+const expectOptions = { poll: { timeout: 15_000 } };
 
 /** `npm test` omits tests with this tag, and `npm run test:all` runs them. See CONTRIBUTING.md. */
 const tags = [{ name: 'extended', description: 'A slow variant of behavior that a faster test covers.' }];
 
-/** Tests reach nothing outside. Where a machine names certificates of its own, every Node.js that a test starts would read them all first: 60 ms each time. */
+/**
+ * Tests make no external connections. If the host sets extra CA certificates, every Node.js process that a test starts
+ * would spend 60 ms loading them.
+ */
 const env = { NODE_EXTRA_CA_CERTS: '' };
 
-/** Their steps say themselves how long they may take. */
-const wholeClusters = {
+/** The options for tests that run whole clusters. The timeouts are generous because each step has its own timeout. */
+const clusterTestOptions = {
   env,
   tags,
-  expect: waits,
+  expect: expectOptions,
   testTimeout: 5 * minuteMs,
   hookTimeout: 5 * minuteMs,
   teardownTimeout: minuteMs,
 };
 
-/** Two leave a sixth of two processors unused, while they wait for elections and leases. A number of workers of its own needs a group of its own. */
-const threeAtOnce = { maxWorkers: 3, sequence: { groupOrder: 3 } };
+/**
+ * With two workers, a sixth of two CPUs stays idle while tests wait for elections and leases. Vitest requires a
+ * separate `groupOrder` for a project with a different number of workers.
+ */
+const threeWorkers = { maxWorkers: 3, sequence: { groupOrder: 3 } };
 
 const STORY = ['e2e/src/story/*.e2e.ts'];
 
@@ -38,21 +47,24 @@ const LONGEST = [
   /\/model\.int\.test\.ts$/,
   /\/(?:dialogs|pages)\.page\.test\.ts$/,
   /\/story\//,
-  /\/drills\/(?:join-together|lab|quorum-lost|restore|restore-crash|upgrade)\.e2e\.ts$/,
+  /\/drills\/(?:join-concurrent|lab|quorum-lost|restore|restore-crash|upgrade)\.e2e\.ts$/,
 ];
 
-/** Vitest begins with the largest files. The longest ones are those that start whole replicas or look at every page, however small: one of them begun last would run alone. */
+/**
+ * Runs the slowest test files first, so that none of them runs alone at the end. Vitest orders files by size, but the
+ * slowest files are those that start replicas or visit every page, and they can be small.
+ */
 class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const sorted = await super.sort(files);
-    const isLong = ({ moduleId }: TestSpecification) => LONGEST.some((one) => one.test(moduleId));
+    const isLong = ({ moduleId }: TestSpecification) => LONGEST.some((pattern) => pattern.test(moduleId));
     return [...sorted.filter(isLong), ...sorted.filter((file) => !isLong(file))];
   }
 }
 
 export default defineConfig({
   test: {
-    // Bounds the whole pool: CI has two cores.
+    // The default limit for all projects. CI has two cores.
     maxWorkers: 2,
     tags,
     sequence: { sequencer: LongestFirst },
@@ -63,9 +75,9 @@ export default defineConfig({
         test: {
           name: 'unit',
           tags,
-          expect: waits,
+          expect: expectOptions,
           include: ['**/*.test.{ts,tsx,mjs}'],
-          exclude: [...never, '**/*.{int,page,drill}.test.ts'],
+          exclude: [...alwaysExcluded, '**/*.{int,page,drill}.test.ts'],
           isolate: false,
           // A third worker uses the CPU while other tests wait for timers and child processes.
           maxWorkers: 3,
@@ -81,11 +93,12 @@ export default defineConfig({
           name: 'int',
           env,
           tags,
-          expect: waits,
+          expect: expectOptions,
           include: ['**/*.int.test.ts'],
-          exclude: never,
+          exclude: alwaysExcluded,
           isolate: false,
-          // Some wait for leases and elections as long as they work, most hardly at all.
+          // More workers than cores, because some of these tests spend much of their time waiting for leases and
+          // elections.
           maxWorkers: 5,
           sequence: { groupOrder: 2 },
           testTimeout: minuteMs,
@@ -97,10 +110,10 @@ export default defineConfig({
         test: {
           name: 'pages',
           tags,
-          expect: waits,
+          expect: expectOptions,
           include: ['e2e/src/ui/*.page.test.ts'],
-          exclude: never,
-          // One browser for all files.
+          exclude: alwaysExcluded,
+          // All files share one browser.
           globalSetup: 'e2e/src/ui/testing/shared-browser.ts',
           setupFiles: 'e2e/src/ui/testing/keep-traces.ts',
           isolate: false,
@@ -108,27 +121,27 @@ export default defineConfig({
           hookTimeout: minuteMs,
         },
       },
-      { test: { ...wholeClusters, name: 'story', include: STORY, exclude: never } },
-      // What another version of etcd could break, side by side.
+      { test: { ...clusterTestOptions, name: 'story', include: STORY, exclude: alwaysExcluded } },
+      // The tests that a different etcd version could break.
       {
         test: {
-          ...wholeClusters,
-          ...threeAtOnce,
+          ...clusterTestOptions,
+          ...threeWorkers,
           name: 'versions',
           include: [...STORY, 'packages/etcd/src/**/*.int.test.ts'],
-          exclude: never,
+          exclude: alwaysExcluded,
           isolate: false,
         },
       },
       {
         plugins,
         test: {
-          ...wholeClusters,
-          ...threeAtOnce,
+          ...clusterTestOptions,
+          ...threeWorkers,
           name: 'drills',
           setupFiles: 'e2e/src/ui/testing/keep-traces.ts',
           include: ['**/*.e2e.ts', '**/*.drill.test.ts'],
-          exclude: [...never, 'e2e/src/story/**'],
+          exclude: [...alwaysExcluded, 'e2e/src/story/**'],
           isolate: false,
         },
       },

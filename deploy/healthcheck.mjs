@@ -1,4 +1,5 @@
-// Checks whether the replica in this container is ready. The request goes to loopback, so the certificate is not verified.
+// Checks whether the replica in this container is ready. The request goes to loopback, so the certificate is not
+// verified.
 import { get as getPlain } from 'node:http';
 import { get as getTls } from 'node:https';
 

@@ -1,25 +1,26 @@
-// Bundles every program in src/bin into dist/: the lab, the benchmark and whatever stands beside them.
+// Bundles each entry point in src/bin (the lab, the benchmarks and other tools) into dist/.
 import { existsSync, readdirSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { build } from 'esbuild';
 
 const bin = join(import.meta.dirname, 'src', 'bin');
-const programs = existsSync(bin)
+const entryFiles = existsSync(bin)
   ? readdirSync(bin).filter((name) => name.endsWith('.ts') && !name.endsWith('.test.ts'))
   : [];
 
-if (programs.length > 0) {
+if (entryFiles.length > 0) {
   await build({
     absWorkingDir: import.meta.dirname,
     entryPoints: {
-      ...Object.fromEntries(programs.map((name) => [basename(name, '.ts'), join(bin, name)])),
-      // The benchmark runs it as a program: records as the daemon writes them, without any of its code in our own.
+      ...Object.fromEntries(entryFiles.map((name) => [basename(name, '.ts'), join(bin, name)])),
+      // The benchmark runs this as a separate executable to write records in the daemon's format, so that the e2e code
+      // does not have to import daemon code.
       'fill-years': join(import.meta.dirname, '../apps/daemon/src/main/testing/fill-years.ts'),
     },
     outdir: 'dist',
     outExtension: { '.js': '.mjs' },
     bundle: true,
-    // It finds files of its own beside itself.
+    // Playwright locates files relative to its own package, so it cannot be bundled.
     external: ['@playwright/test'],
     platform: 'node',
     target: 'node20',

@@ -1,4 +1,4 @@
-// `npm run badday`: prepares the checkout, then plays bad days on real replicas.
+// `npm run badday`: prepares the checkout, then runs failure scenarios against real replicas.
 import { runProgram } from './lib/program.mjs';
 
 process.exitCode = await runProgram({

@@ -1,4 +1,5 @@
-// `npm run bench:jobs`: prepares the checkout and the part of the daemon that is measured, then runs the comparison of job queues.
+// `npm run bench:jobs`: prepares the checkout, bundles the daemon's job queue code, and runs the benchmark that
+// compares job queues.
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { switchToPinnedNode } from './lib/node.mjs';
@@ -6,14 +7,14 @@ import { root, stateDir } from './lib/paths.mjs';
 import { runProgram } from './lib/program.mjs';
 import { printProblem, setup } from './lib/setup.mjs';
 
-/** The file in this version and in a checkout of 0.3.2, which `--beside` may name. */
+/** The entry point in this version and in version 0.3.2. `--beside` names a second checkout to compare against. */
 const ENTRY_POINTS = [
   'apps/daemon/src/modules/jobs/testing/bench-parts.ts',
   'apps/daemon/src/services/jobs/testing/bench-parts.ts',
 ];
 
 const bundleDaemonParts = async (name, checkout) => {
-  // Set-up has installed it by now.
+  // The import is dynamic because a fresh clone has esbuild only after setup.
   const { build } = await import('esbuild');
   await build({
     entryPoints: ENTRY_POINTS.map((path) => resolve(checkout, path)).filter((path) => existsSync(path)),
@@ -33,12 +34,12 @@ const bundleDaemonParts = async (name, checkout) => {
 
 await switchToPinnedNode();
 try {
-  // Bundled, the part that starts etcd cannot tell from its own place where set-up has put that.
+  // The bundled code that starts etcd cannot find the etcd binaries relative to its own path.
   process.env.TEST_ETCD_DIR ??= join(stateDir, 'tools', 'bin');
   await setup({ build: false });
   await bundleDaemonParts('ours', root);
-  const besideAt = process.argv.indexOf('--beside');
-  if (besideAt > 0) await bundleDaemonParts('beside', process.argv[besideAt + 1] ?? '');
+  const besideIndex = process.argv.indexOf('--beside');
+  if (besideIndex > 0) await bundleDaemonParts('beside', process.argv[besideIndex + 1] ?? '');
   process.exitCode = await runProgram({
     name: 'bench-jobs',
     args: process.argv.slice(2),

@@ -1,7 +1,7 @@
 // `npm run coverage [-- file filters]`: runs the unit and integration tests and reports which code they execute.
 // Code that runs only in a child process or in the browser is not measured.
 import { join } from 'node:path';
-import { show } from './lib/exec.mjs';
+import { runInTerminal } from './lib/exec.mjs';
 import { switchToPinnedNode } from './lib/node.mjs';
 import { root } from './lib/paths.mjs';
 import { printProblem, setup } from './lib/setup.mjs';
@@ -23,7 +23,9 @@ await switchToPinnedNode();
 try {
   const { env } = await setup({ qemu: true });
   const vitest = join(root, 'node_modules', 'vitest', 'vitest.mjs');
-  process.exitCode = await show(process.execPath, [vitest, 'run', ...OPTIONS, ...process.argv.slice(2)], { env });
+  process.exitCode = await runInTerminal(process.execPath, [vitest, 'run', ...OPTIONS, ...process.argv.slice(2)], {
+    env,
+  });
   process.stdout.write(`The report for each file is in ${REPORT_DIR}/index.html.\n`);
 } catch (error) {
   printProblem(error);

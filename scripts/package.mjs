@@ -1,4 +1,5 @@
-// `npm run package [-- --out DIR]`: what hosts without this repository install. The same commit gives the same files, byte for byte.
+// `npm run package [-- --out DIR]`: builds the release files, which are the Debian packages, archives, CLI, client
+// library, SBOM and checksums. The build is reproducible: the same commit produces identical files.
 import { createHash } from 'node:crypto';
 import {
   chmodSync,
@@ -23,21 +24,21 @@ import { chooseEtcdToPack, nodeVersionWarning, requireSelfContainedNode } from '
 import { printProblem, setup } from './lib/setup.mjs';
 import { stageBundledNode, stageInstallation, stageProgram, stageRuntime } from './lib/stage.mjs';
 
-/** Exit status of sysexits(3) for a wrong command line. */
+/** EX_USAGE from sysexits(3): the command line is invalid. */
 const exitUsage = 64;
 const maintainer = 'Quorate <maintainers@quorate.invalid>';
 const nodeVersion = process.versions.node;
 
-const say = (line) => process.stdout.write(`setup   ${line}\n`);
+const log = (line) => process.stdout.write(`setup   ${line}\n`);
 
-const out = readArguments();
+const outDir = readArguments();
 await switchToPinnedNode();
 try {
   requireTools();
   await requireSelfContainedNode();
-  const etcd = await withSetupLock({ say, work: () => chooseEtcdToPack({ say }) });
+  const etcd = await withSetupLock({ log, work: () => chooseEtcdToPack({ log }) });
   await setup({ etcd: false });
-  say(`packaging Node.js ${nodeVersion} and etcd ${etcd.version} from ${etcd.bin}`);
+  log(`packaging Node.js ${nodeVersion} and etcd ${etcd.version} from ${etcd.bin}`);
   await makePackages(etcd);
   for (const warning of [nodeVersionWarning(), etcd.warning]) {
     if (warning !== undefined) process.stderr.write(`\nwarning: ${warning}\n`);
@@ -68,63 +69,72 @@ function requireTools() {
 async function makePackages(etcd) {
   const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
   const [commit, builtAt] = (await run('git', ['log', '-1', '--format=%H %ct'])).trim().split(' ');
-  // Read by dpkg-deb; given to tar.
+  // dpkg-deb reads this variable, and `tar` below uses it as the modification time.
   process.env.SOURCE_DATE_EPOCH = builtAt;
-  const isChanged = (await run('git', ['status', '--porcelain', '--untracked-files=no'])) !== '';
-  const work = join(stateDir, 'packaging');
-  rmSync(work, { recursive: true, force: true });
-  rmSync(out, { recursive: true, force: true });
-  mkdirSync(out, { recursive: true });
+  const isDirty = (await run('git', ['status', '--porcelain', '--untracked-files=no'])) !== '';
+  const workDir = join(stateDir, 'packaging');
+  rmSync(workDir, { recursive: true, force: true });
+  rmSync(outDir, { recursive: true, force: true });
+  mkdirSync(outDir, { recursive: true });
 
-  const program = join(work, 'quorate');
+  const program = join(workDir, 'quorate');
   stageProgram(program, {
     version,
-    commit: isChanged ? `${commit}, changed` : commit,
+    commit: isDirty ? `${commit}, changed` : commit,
     node: nodeVersion,
     etcd: etcd.version,
   });
   await makeArchive(program, `quorate-${version}.tar.gz`);
-  const deb = join(work, 'deb');
+  const deb = join(workDir, 'deb');
   stageInstallation(deb, program);
   mkdirSync(join(deb, 'etc/quorate'), { recursive: true });
   await makeDeb(deb, { name: 'quorate', version, architecture: 'all', etcdVersion: etcd.version });
-  const runtime = join(work, 'runtime');
+  const runtime = join(workDir, 'runtime');
   stageRuntime(runtime, { node: process.execPath, etcdBin: etcd.bin });
   const architecture = (await run('dpkg', ['--print-architecture'])).trim();
   await makeDeb(runtime, { name: 'quorate-runtime', version, architecture, etcdVersion: etcd.version });
   stageBundledNode(program, process.execPath);
   await makeArchive(program, `quorate_${version}_linux_${architecture}.tar.gz`);
-  copyFileSync(join(program, 'quorate.mjs'), join(out, 'quorate'));
-  await makeClient(join(work, 'client/package'), version);
-  writeFileSync(join(out, `quorate-${version}.cdx.json`), await billOfMaterials());
-  rmSync(work, { recursive: true, force: true });
+  copyFileSync(join(program, 'quorate.mjs'), join(outDir, 'quorate'));
+  await makeClient(join(workDir, 'client/package'), version);
+  writeFileSync(join(outDir, `quorate-${version}.cdx.json`), await billOfMaterials());
+  rmSync(workDir, { recursive: true, force: true });
 
-  const files = readdirSync(out).sort();
+  const files = readdirSync(outDir).sort();
   writeFileSync(
-    join(out, 'SHA256SUMS'),
+    join(outDir, 'SHA256SUMS'),
     files
       .map(
         (file) =>
           `${createHash('sha256')
-            .update(readFileSync(join(out, file)))
+            .update(readFileSync(join(outDir, file)))
             .digest('hex')}  ${file}\n`,
       )
       .join(''),
   );
-  process.stdout.write(`${files.map((file) => join(out, file)).join('\n')}\n`);
+  process.stdout.write(`${files.map((file) => join(outDir, file)).join('\n')}\n`);
 }
 
-/** The same files give the same archive. */
+/** Runs tar with options that make the archive reproducible. */
 function tar(args) {
   return run('tar', ['--sort=name', '--numeric-owner', `--mtime=@${process.env.SOURCE_DATE_EPOCH}`, ...args]);
 }
 
 async function makeArchive(dir, name) {
-  const plain = join(out, `${name}.part`);
-  await tar(['--owner=0', '--group=0', '--mode=u+rwX,go+rX,go-w', '-C', join(dir, '..'), '-cf', plain, basename(dir)]);
-  // gzip itself would enter its own time.
-  writeFileSync(join(out, name), gzipSync(readFileSync(plain)));
-  rmSync(plain);
+  const tarFile = join(outDir, `${name}.part`);
+  await tar([
+    '--owner=0',
+    '--group=0',
+    '--mode=u+rwX,go+rX,go-w',
+    '-C',
+    join(dir, '..'),
+    '-cf',
+    tarFile,
+    basename(dir),
+  ]);
+  // Compress with zlib, because the gzip program would add a timestamp.
+  writeFileSync(join(outDir, name), gzipSync(readFileSync(tarFile)));
+  rmSync(tarFile);
 }
 
 async function makeDeb(dir, { name, version, architecture, etcdVersion }) {
@@ -147,13 +157,15 @@ async function makeDeb(dir, { name, version, architecture, etcdVersion }) {
     '-z2',
     '--build',
     dir,
-    join(out, `${name}_${version}_${architecture}.deb`),
+    join(outDir, `${name}_${version}_${architecture}.deb`),
   ]);
 }
 
-/** For `npm install ./quorate-client-VERSION.tgz`: the client with its types, which needs nothing else. */
+/**
+ * Builds `quorate-client-VERSION.tgz`, an npm package with the client library and its types. It has no dependencies.
+ */
 async function makeClient(dir, version) {
-  // A fresh clone has them only after set-up.
+  // The imports are dynamic because a fresh clone has its dependencies only after setup.
   const [{ build }, { bundleOptions }] = await Promise.all([
     import('esbuild'),
     import('../apps/daemon/bundle-options.mjs'),
@@ -183,7 +195,7 @@ async function makeClient(dir, version) {
   copyFileSync(join(root, 'LICENSE'), join(dir, 'LICENSE'));
   // The bundle contains tRPC, whose MIT license must be distributed with it.
   copyFileSync(join(root, 'node_modules/@trpc/client/LICENSE'), join(dir, 'LICENSE-trpc'));
-  const about = {
+  const manifest = {
     name: 'quorate-client',
     version,
     description: 'TypeScript client for the Quorate API',
@@ -194,20 +206,20 @@ async function makeClient(dir, version) {
     sideEffects: false,
     engines: { node: '>=20.19' },
   };
-  writeFileSync(join(dir, 'package.json'), `${JSON.stringify(about, null, 2)}\n`);
+  writeFileSync(join(dir, 'package.json'), `${JSON.stringify(manifest, null, 2)}\n`);
   await makeArchive(dir, `quorate-client-${version}.tgz`);
 }
 
-/** CycloneDX, of what the bundles are made of; without what differs from run to run. */
+/** Returns a CycloneDX SBOM of the production dependencies, without the fields that differ between runs. */
 async function billOfMaterials() {
   const npm = join(process.execPath, '../../lib/node_modules/npm/bin/npm-cli.js');
   const [file, args] = existsSync(npm) ? [process.execPath, [npm]] : ['npm', []];
   const { serialNumber, metadata, ...bill } = JSON.parse(
     await run(file, [...args, 'sbom', '--sbom-format=cyclonedx', '--omit=dev', '--package-lock-only']),
   );
-  const { timestamp, component, ...about } = metadata;
-  // npm takes the name of the directory.
-  return `${JSON.stringify({ ...bill, metadata: { ...about, component: { ...component, name: 'quorate' } } }, null, 1)}\n`;
+  const { timestamp, component, ...stableMetadata } = metadata;
+  // npm names the component after the checkout directory, so the name is overridden.
+  return `${JSON.stringify({ ...bill, metadata: { ...stableMetadata, component: { ...component, name: 'quorate' } } }, null, 1)}\n`;
 }
 
 async function run(file, args) {

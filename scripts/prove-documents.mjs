@@ -1,4 +1,5 @@
-// `npm run prove:documents`: prepares the checkout, then types the commands of the documents on hosts with a real systemd.
+// `npm run prove:documents`: prepares the checkout, then runs the commands from the documentation on hosts with a real
+// systemd.
 import { runProgram } from './lib/program.mjs';
 
 process.exitCode = await runProgram({

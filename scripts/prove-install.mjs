@@ -1,4 +1,5 @@
-// `npm run prove:install`: prepares the checkout, then installs, grows, upgrades and removes Quorate on Debian hosts with a real systemd.
+// `npm run prove:install`: prepares the checkout, then tests installing Quorate, adding replicas, upgrading and
+// uninstalling on Debian hosts with a real systemd.
 import { runProgram } from './lib/program.mjs';
 
 process.exitCode = await runProgram({

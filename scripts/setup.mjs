@@ -1,4 +1,5 @@
-// Prepares this checkout for running and testing. `npm start` and `npm test` do it by themselves; the latter also finds Chromium for the browser tests.
+// Prepares this checkout for running and testing. `npm start` and `npm test` do this automatically, and `npm test` also
+// provides Chromium for the browser tests.
 import { switchToPinnedNode } from './lib/node.mjs';
 import { printProblem, setup } from './lib/setup.mjs';
 

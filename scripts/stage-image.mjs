@@ -8,11 +8,11 @@ import { whyNotSelfContained } from './lib/self-contained.mjs';
 import { printProblem, setup } from './lib/setup.mjs';
 import { stageInstallation, stageProgram, stageRuntime } from './lib/stage.mjs';
 
-const say = (line) => process.stdout.write(`image   ${line}\n`);
+const log = (line) => process.stdout.write(`image   ${line}\n`);
 
 await switchToPinnedNode();
 try {
-  const etcd = await chooseEtcdToPack({ say });
+  const etcd = await chooseEtcdToPack({ log });
   await setup({ etcd: false });
   const image = join(stateDir, 'image');
   const program = join(image, 'program');
@@ -23,12 +23,13 @@ try {
   for (const file of ['healthcheck.mjs', 'compose-lab.sh'])
     copyFileSync(join(root, 'deploy', file), join(program, file));
   stageInstallation(image, program);
-  // The container can use the base image's Node.js. The copy is what a replica serves to hosts that run the join command.
+  // The container can use the base image's Node.js. A replica serves this additional copy to hosts that run the join
+  // command.
   const isPortable = (await whyNotSelfContained(process.execPath)) === undefined;
   stageRuntime(image, { node: isPortable ? process.execPath : undefined, etcdBin: etcd.bin });
-  say(`Quorate ${version} with Node.js ${process.versions.node} and etcd ${etcd.version}`);
+  log(`Quorate ${version} with Node.js ${process.versions.node} and etcd ${etcd.version}`);
   for (const warning of [nodeVersionWarning(), etcd.warning]) {
-    if (warning !== undefined) say(`warning: ${warning}`);
+    if (warning !== undefined) log(`warning: ${warning}`);
   }
 } catch (error) {
   printProblem(error);

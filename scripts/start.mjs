@@ -1,4 +1,5 @@
-// `npm start [-- --replicas N --fresh …]`: prepares the checkout, then runs the lab until Ctrl-C. The lab has the dashboard built while it grows.
+// `npm start [-- --replicas N --fresh …]`: prepares the checkout, then runs the lab (a local cluster) until Ctrl-C. The
+// lab builds the dashboard itself while its replicas start.
 import { runProgram } from './lib/program.mjs';
 
 process.exitCode = await runProgram({

@@ -1,6 +1,8 @@
-// `npm test [-- --only CLASS] [-- file filters…]`: what a change is likely to break, in one command. `npm run test:all` adds the extended tests and the drills.
-// Static checks run together and report together; tests run after them. The first class that fails ends the run.
-// The last line is always "N passed, N failed" (", N skipped" when some were). Skipped tests and flaky files are listed above it.
+// `npm test [-- --only STAGE] [-- file filters…]`: runs the static checks and then the test projects, and stops at the
+// first stage that fails. `npm run test:all` adds the extended tests and the drills.
+//
+// The last line of the output is always "N passed, N failed", followed by ", N skipped" if tests were skipped. Skipped
+// tests and flaky files are listed above that line.
 import { join, relative } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import { parseArgs } from 'node:util';
@@ -12,7 +14,7 @@ import { checks, projects } from './lib/steps.mjs';
 import { runTasks } from './lib/turbo.mjs';
 import { runVitestProject } from './lib/vitest.mjs';
 
-/** Exit status of sysexits(3) for a wrong command line. */
+/** EX_USAGE from sysexits(3): the command line is invalid. */
 const exitUsage = 64;
 
 const { only, all, filters } = readArguments();
@@ -21,27 +23,27 @@ process.exitCode = await main();
 
 async function main() {
   const total = { passed: 0, failed: 0, skipped: 0, flaky: [], skippedFiles: [], skipReasons: [] };
-  const wanted = projects.filter(({ name, isLong = false }) => (only === undefined ? all || !isLong : only === name));
-  const classes = [];
-  if (only === undefined || only === 'checks') classes.push({ name: 'checks', run: () => runChecks() });
+  const selected = projects.filter(({ name, isLong = false }) => (only === undefined ? all || !isLong : only === name));
+  const stages = [];
+  if (only === undefined || only === 'checks') stages.push({ name: 'checks', run: () => runChecks() });
   let prepared;
   try {
-    prepared = await setup(needsOf(wanted), {
-      require: all || wanted.some(({ isLong }) => isLong) ? 'all' : 'installable',
+    prepared = await setup(mergeNeeds(selected), {
+      require: all || selected.some(({ isLong }) => isLong) ? 'all' : 'installable',
     });
     total.skipReasons = prepared.skipReasons;
   } catch (error) {
     printProblem(error);
-    return finish({ ...total, failed: 1 }, 'set-up');
+    return finish({ ...total, failed: 1 }, 'setup');
   }
-  const isTested = ({ etcd }) => etcd !== undefined && prepared.etcdVersion.startsWith(`${etcd}.`);
-  for (const project of wanted.filter((one) => !isTested(one)))
-    classes.push({ name: project.name, run: () => runProject(project, prepared) });
-  for (const [index, step] of classes.entries()) {
-    const counts = await step.run();
+  const isCoveredByDefaultEtcd = ({ etcd }) => etcd !== undefined && prepared.etcdVersion.startsWith(`${etcd}.`);
+  for (const project of selected.filter((candidate) => !isCoveredByDefaultEtcd(candidate)))
+    stages.push({ name: project.name, run: () => runProject(project, prepared) });
+  for (const [index, stage] of stages.entries()) {
+    const counts = await stage.run();
     for (const key of ['passed', 'failed', 'skipped']) total[key] += counts[key];
     for (const key of ['flaky', 'skippedFiles']) total[key].push(...(counts[key] ?? []));
-    if (counts.failed > 0) return finish(total, step.name, classes.slice(index + 1));
+    if (counts.failed > 0) return finish(total, stage.name, stages.slice(index + 1));
   }
   return finish(total);
 }
@@ -62,9 +64,9 @@ function readArguments() {
   }
 }
 
-function needsOf(wanted) {
+function mergeNeeds(selected) {
   const needs = { etcd: false, etcdVersions: false, chromium: false, build: false };
-  for (const project of wanted) for (const [need, value] of Object.entries(project.needs)) needs[need] ||= value;
+  for (const project of selected) for (const [need, value] of Object.entries(project.needs)) needs[need] ||= value;
   return needs;
 }
 
@@ -79,14 +81,14 @@ async function runChecks() {
 
 async function runProject(project, { env }) {
   const startedAt = performance.now();
-  const chosen =
+  const projectEnv =
     project.etcd === undefined ? env : { ...env, TEST_ETCD_DIR: join(etcdVersionsDir, etcdVersions[project.etcd]) };
   // Files that are named on the command line run completely.
   const extended = all || project.isLong === true || filters.length > 0;
   const counts = await runVitestProject({
     project: project.project ?? project.name,
     filters,
-    env: chosen,
+    env: projectEnv,
     extended,
     repeats: project.repeats,
   });
@@ -110,11 +112,11 @@ function printSkipped({ skippedFiles, skipReasons }) {
   for (const reason of skipReasons) process.stdout.write(`${reason}\n`);
 }
 
-function finish(total, failedClass, notRun = []) {
+function finish(total, failedStage, notRun = []) {
   printSkipped(total);
-  if (failedClass !== undefined) {
-    const rest = notRun.map((step) => step.name).join(', ');
-    process.stdout.write(`\n${failedClass} failed${rest === '' ? '' : `; not run: ${rest}`}\n`);
+  if (failedStage !== undefined) {
+    const rest = notRun.map((stage) => stage.name).join(', ');
+    process.stdout.write(`\n${failedStage} failed${rest === '' ? '' : `; not run: ${rest}`}\n`);
   }
   for (const file of total.flaky)
     process.stdout.write(

@@ -1,18 +1,20 @@
-// Builds the image tiny-linux, unless it is there. The lab runs this beside all else, so it takes only what processor time is left.
+// Builds the tiny-linux guest image if it is out of date. The lab runs this script in the background, so it uses the
+// lowest CPU priority.
 import { writeFileSync } from 'node:fs';
 import { setPriority } from 'node:os';
 import { ensureTinyLinux } from './lib/tiny-linux.mjs';
 
 setPriority(19);
 try {
-  // Linux shares the processors among sessions first, and the lab gives this one of its own.
+  // With autogroup scheduling, Linux divides CPU time among sessions first. The lab starts this script in its own
+  // session, so the session's priority must be lowered too.
   if (process.argv.includes('--own-session')) writeFileSync('/proc/self/autogroup', '19');
 } catch {
-  // Not this kernel.
+  // This kernel does not support autogroup scheduling.
 }
 
 try {
-  await ensureTinyLinux({ say: (line) => process.stdout.write(`${line}\n`) });
+  await ensureTinyLinux({ log: (line) => process.stdout.write(`${line}\n`) });
 } catch (error) {
   process.stderr.write(`${error.message}\n`);
   process.exitCode = 1;

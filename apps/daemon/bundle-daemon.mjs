@@ -12,7 +12,7 @@ const source = (file) => join(import.meta.dirname, 'src/cli', file);
  *
  * @param {string} directory The output directory.
  * @param {import('esbuild').BuildOptions} [more] Options that override `bundleOptions`.
- * @returns {Promise<{ executable: string, inputs: readonly string[] }>} The executable's path and the program's sources.
+ * @returns {Promise<{ executable: string, inputs: readonly string[] }>} The executable and the bundled sources.
  */
 export async function bundleDaemon(directory, more = {}) {
   const options = { ...bundleOptions, ...more };

@@ -1,4 +1,4 @@
 import type { BuildOptions } from 'esbuild';
 
-/** What both executables are bundled with; entry points and the place of the output are the caller's. */
+/** The esbuild options that both executables share. The caller adds the entry points and the output path. */
 export declare const bundleOptions: BuildOptions;

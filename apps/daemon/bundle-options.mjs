@@ -10,22 +10,25 @@ import { smallProgramsForEsbuild } from './small-programs.mjs';
  *
  * @param {Record<string, string[]>} packages The exports to keep, by package name. Only dynamic imports are affected.
  */
-const packed = (packages) => ({
+const lazyPackagesPlugin = (packages) => ({
   name: 'packed',
   setup(build) {
     build.onResolve({ filter: anyOf(Object.keys(packages)) }, ({ path, kind }) =>
       kind === 'dynamic-import' ? { path, namespace: 'packed' } : undefined,
     );
     build.onLoad({ filter: /.*/, namespace: 'packed' }, async ({ path }) => {
-      const parts = packages[path].join(', ');
+      const exportNames = packages[path].join(', ');
       const { outputFiles } = await bundle({
-        ...sizes,
+        ...baseOptions,
         format: 'cjs',
         // This documented setting of the AWS SDK keeps its multi-line Node.js version notice out of the JSON log.
         define: { 'process.env.AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED': '"true"' },
-        // What is evaluated as text has nobody who would resolve an import.
+        // Code that is compiled from a string has no module loader to resolve a dynamic import.
         supported: { 'dynamic-import': false },
-        stdin: { contents: `export { ${parts} } from ${JSON.stringify(path)};\n`, resolveDir: import.meta.dirname },
+        stdin: {
+          contents: `export { ${exportNames} } from ${JSON.stringify(path)};\n`,
+          resolveDir: import.meta.dirname,
+        },
         write: false,
       });
       const text = gzipSync(outputFiles[0].contents, { level: 9 }).toString('base64');
@@ -36,7 +39,7 @@ const packed = (packages) => ({
           const source = gunzipSync(Buffer.from(${JSON.stringify(text)}, 'base64')).toString('utf8');
           const made = { exports: {} };
           compileFunction(source, ['module', 'exports', 'require'], { filename: ${JSON.stringify(path)} })(made, made.exports, require);
-          export const { ${parts} } = made.exports;`,
+          export const { ${exportNames} } = made.exports;`,
         loader: 'js',
       };
     });
@@ -45,19 +48,20 @@ const packed = (packages) => ({
 
 const anyOf = (names) => new RegExp(`^(?:${names.join('|')})$`);
 
-const sizes = {
+const baseOptions = {
   bundle: true,
   platform: 'node',
   target: 'node20',
   format: 'esm',
-  // Node keeps the source text in memory: minified, an idle daemon takes about 20 MB less. Stack traces go to the log with file and column.
+  // Node.js keeps the source text in memory, so minifying saves about 20 MB in an idle daemon. Logged stack traces
+  // include the column.
   minify: true,
   legalComments: 'none',
 };
 
 /**
- * Says which Node.js it takes before anything of an older one can fail; 78 is a status after which nobody tries again. CommonJS dependencies inside an ES module
- * bundle still call require().
+ * The banner checks the Node.js version before any code can fail on an older one. systemd does not restart the daemon
+ * after exit status 78. The banner also defines `require`, which bundled CommonJS dependencies call.
  */
 const banner = `#!/usr/bin/env node
 import { createRequire as __createRequire } from 'node:module';
@@ -68,16 +72,17 @@ if (__major < 20 || (__major === 20 && __minor < 19)) {
 }
 const require = __createRequire(import.meta.url);`;
 
+/** The esbuild options that both executables share. The caller adds the entry points and the output path. */
 export const bundleOptions = {
-  ...sizes,
+  ...baseOptions,
   plugins: [
     smallProgramsForEsbuild,
-    packed({
-      // Consoles of machines.
+    lazyPackagesPlugin({
+      // Used for VM consoles.
       ws: ['WebSocket', 'WebSocketServer'],
-      // Alerts by mail.
+      // Used for email alerts.
       nodemailer: ['createTransport'],
-      // Copies in an object store: 0.6 MB of code for replicas that have one.
+      // Used for backups in an object store. This is 0.6 MB of code that other replicas never load.
       '@aws-sdk/client-s3': [
         'AbortMultipartUploadCommand',
         'CompleteMultipartUploadCommand',

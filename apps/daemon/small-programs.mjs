@@ -1,34 +1,37 @@
 /**
- * `import { program } from './x.ts?program'` gives that file, with all that it imports, as the text of one small program: for what the daemon starts beside itself,
- * and what must not cost the memory of a whole daemon.
+ * Bundler plugins for imports of the form `import { program } from './x.ts?program'`. The import yields the source text
+ * of a standalone bundle of that file. The daemon uses it for helper processes, which must not need as much memory as a
+ * full daemon.
  */
 import { resolve } from 'node:path';
 import { build } from 'esbuild';
 
-const MARK = /\?program$/;
+const PROGRAM_SUFFIX = /\?program$/;
 
-const moduleOf = async (id) => {
+const bundleAsModule = async (id) => {
   const options = { bundle: true, platform: 'node', target: 'node20', format: 'esm', minify: true, write: false };
-  const { outputFiles } = await build({ ...options, entryPoints: [id.replace(MARK, '')] });
+  const { outputFiles } = await build({ ...options, entryPoints: [id.replace(PROGRAM_SUFFIX, '')] });
   return `export const program = ${JSON.stringify(outputFiles[0].text)};`;
 };
 
+/** The plugin for esbuild, which builds the executables. */
 export const smallProgramsForEsbuild = {
   name: 'small-programs',
-  setup(bundling) {
-    bundling.onResolve({ filter: MARK }, ({ path, resolveDir }) => ({
+  setup(builder) {
+    builder.onResolve({ filter: PROGRAM_SUFFIX }, ({ path, resolveDir }) => ({
       path: resolve(resolveDir, path),
       namespace: 'small-program',
     }));
-    bundling.onLoad({ filter: /.*/, namespace: 'small-program' }, async ({ path }) => ({
-      contents: await moduleOf(path),
+    builder.onLoad({ filter: /.*/, namespace: 'small-program' }, async ({ path }) => ({
+      contents: await bundleAsModule(path),
       loader: 'js',
     }));
   },
 };
 
+/** The plugin for Vite, which runs the tests. */
 export const smallProgramsForVite = {
   name: 'small-programs',
   enforce: 'pre',
-  load: (id) => (MARK.test(id) ? moduleOf(id) : undefined),
+  load: (id) => (PROGRAM_SUFFIX.test(id) ? bundleAsModule(id) : undefined),
 };

@@ -1,6 +1,7 @@
 /**
- * Finishes the export: lets pages find their files beside themselves, tells the service worker which files there are, then puts a Brotli and a gzip twin
- * beside every text file. The daemon sends them as they are and compresses nothing itself.
+ * Post-processes the Next.js static export. It makes asset URLs relative, writes the file list into the service worker,
+ * and creates a Brotli and a gzip copy of each text file. The daemon serves these copies and does no compression
+ * itself.
  */
 import { createHash } from 'node:crypto';
 import { readdir, readFile, writeFile } from 'node:fs/promises';
@@ -8,27 +9,31 @@ import path from 'node:path';
 import { promisify } from 'node:util';
 import { brotliCompress, constants, gzip } from 'node:zlib';
 
-const TEXT = /\.(html|js|css|svg|txt|json)$/;
-/** Below this the headers outweigh what is saved. */
-const SMALLEST_BYTES = 512;
-/** What the page needs without its replica: pages, scripts, styles. Not the router's own files: the page never asks for them. */
-const SHELL = /^(?!404|_not-found|docs)[^/]*\.html$|^_next\/static\/.*\.(js|css)$|^[^/]*\.(js|svg)$/;
+const TEXT_FILE = /\.(html|js|css|svg|txt|json)$/;
+/** For smaller files, the extra headers outweigh the savings. */
+const MIN_COMPRESSED_BYTES = 512;
+/**
+ * The files that the service worker caches: pages, scripts and styles. The Next.js router's data files are excluded,
+ * because the dashboard never requests them.
+ */
+const CACHED_FILE = /^(?!404|_not-found|docs)[^/]*\.html$|^_next\/static\/.*\.(js|css)$|^[^/]*\.(js|svg)$/;
 const out = path.join(import.meta.dirname, 'out');
 
-/** Runs before everything else: it tells the other scripts where they lie. */
+/** This script must run first, because it determines the base path for the other scripts. */
 const FIRST_SCRIPT = '<script src="/early.js"></script>';
 
-// Documents are read now and then: twice more of each would be a tenth of the package.
+// The documentation is not compressed. It is rarely read, and its two extra copies would be a tenth of the release
+// package.
 const names = (await readdir(out, { recursive: true }))
-  .filter((name) => TEXT.test(name) && !/^docs[./]/.test(name))
+  .filter((name) => TEXT_FILE.test(name) && !/^docs[./]/.test(name))
   .sort();
 await Promise.all(names.filter((name) => /^(?!404|_not-found)[^/]*\.html$/.test(name)).map(makeRelative));
-await writeServiceWorker(names.filter((name) => SHELL.test(name) && name !== 'sw.js'));
+await writeServiceWorker(names.filter((name) => CACHED_FILE.test(name) && name !== 'sw.js'));
 await Promise.all(names.map(compress));
 
 /**
- * All pages lie in one directory, so they work below any path that a proxy takes away from the address. Only the page for what is not there may be shown
- * anywhere, and keeps addresses from the root.
+ * Makes the asset URLs of a page relative and moves `early.js` to the top. All pages are in one directory, so they then
+ * work under any path prefix that a proxy strips. The 404 page can be served at any depth, so it keeps absolute URLs.
  */
 async function makeRelative(name) {
   const file = path.join(out, name);
@@ -38,24 +43,25 @@ async function makeRelative(name) {
   await writeFile(file, ordered.replaceAll(/(?<=["])\/(?=_next\/|early\.js|icon\.svg)/g, './'));
 }
 
-async function writeServiceWorker(shell) {
+/** Writes the list of files to cache, and a hash of their contents as the cache version, into `sw.js`. */
+async function writeServiceWorker(cachedFiles) {
   const digest = createHash('sha256');
-  for (const name of shell) digest.update(name).update(await readFile(path.join(out, name)));
+  for (const name of cachedFiles) digest.update(name).update(await readFile(path.join(out, name)));
   const file = path.join(out, 'sw.js');
   const source = await readFile(file, 'utf8');
-  const addresses = shell.map((name) => name.replace(/^index\.html$/, '').replace(/\.html$/, ''));
+  const urls = cachedFiles.map((name) => name.replace(/^index\.html$/, '').replace(/\.html$/, ''));
   await writeFile(
     file,
     source
       .replace("'development'", `'${digest.digest('hex').slice(0, 16)}'`)
-      .replace('const FILES = []', `const FILES = ${JSON.stringify(addresses)}`),
+      .replace('const FILES = []', `const FILES = ${JSON.stringify(urls)}`),
   );
 }
 
 async function compress(name) {
   const file = path.join(out, name);
   const content = await readFile(file);
-  if (content.length < SMALLEST_BYTES) return;
+  if (content.length < MIN_COMPRESSED_BYTES) return;
   const [brotli, zipped] = await Promise.all([
     promisify(brotliCompress)(content, { params: { [constants.BROTLI_PARAM_SIZE_HINT]: content.length } }),
     promisify(gzip)(content, { level: 9 }),

@@ -2,8 +2,9 @@ import { QUORATE_VERSION } from '@quorate/core/version';
 import type { NextConfig } from 'next';
 
 /**
- * A static export: every daemon serves the files itself, so that the page lives exactly as long as its replica.
- * Consequences: no dynamic route segments, no rewrites, no server code. Types are checked by `tsc` over the workspace, not again here.
+ * The dashboard is a static export that every daemon serves itself, so it needs no separate web server. As a result, it
+ * cannot use dynamic route segments, rewrites or server code. The workspace's `tsc` run checks the types, so this build
+ * skips them.
  */
 const config: NextConfig = {
   output: 'export',
@@ -12,15 +13,16 @@ const config: NextConfig = {
   // The Content-Security-Policy forbids zod's just-in-time compiler.
   turbopack: { resolveAlias: { zod: './src/lib/zod-jitless.ts' } },
   typescript: { ignoreBuildErrors: true },
-  // One source makes one export, byte for byte; a random id would change every page and every policy hash with each build.
+  // Keep the export reproducible. A random build ID would change every page and every Content-Security-Policy hash in
+  // each build.
   generateBuildId: () => QUORATE_VERSION,
   experimental: {
-    // Every address loads the same shell. Few large files compress better than many small ones.
+    // Every URL loads the same application shell, and a few large chunks compress better than many small ones.
     turbopackChunking: { minChunkSize: 2_000_000, maxChunkCountPerGroup: 3 },
-    // What is built for a server runs once, to write the pages, and is thrown away.
+    // The server bundle runs only once, to render the pages, and is then discarded.
     serverMinification: false,
     turbopackSourceMaps: false,
-    // Writing it is a seventh of a first build.
+    // Writing the cache takes a seventh of the time of a clean build.
     turbopackFileSystemCacheForBuild: false,
   },
 };

@@ -5,10 +5,10 @@
 import { cp, mkdir, readFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { build } from 'esbuild';
-import { proseOf, readDocuments } from '../../scripts/lib/documents.mjs';
+import { readDocuments, stripCodeBlocks } from '../../scripts/lib/documents.mjs';
 import { parseSections, renderPage } from './documents/layout.mjs';
-import { renderMarkdown, titleOf, urlPathOf } from './documents/markdown.mjs';
-import { searchEntriesOf } from './documents/search-entries.mjs';
+import { extractTitle, renderMarkdown, toUrlPath } from './documents/markdown.mjs';
+import { createSearchEntries } from './documents/search-entries.mjs';
 
 const INDEX = 'docs/README.md';
 const root = path.join(import.meta.dirname, '../..');
@@ -22,7 +22,8 @@ const searchEntries = [];
 for (const [file, text] of documents) {
   const html = await writePage(file, file.replace(/README\.md$/, 'index.md').replace(/\.md$/, '.html'));
   // The index only repeats the titles of the other pages.
-  if (file !== INDEX) searchEntries.push(...searchEntriesOf({ url: urlBelowDocs(file), title: titleOf(text), html }));
+  if (file !== INDEX)
+    searchEntries.push(...createSearchEntries({ url: urlBelowDocs(file), title: extractTitle(text), html }));
 }
 // The index is also served at /docs, without a trailing slash.
 await writePage(INDEX, 'docs.html');
@@ -47,7 +48,7 @@ async function writePage(file, target) {
       throw new Error(`${file} links to ${source}, which is outside docs/ and deploy/`);
     await cp(path.join(root, source), path.join(out, copy));
   }
-  await writeOutput(target, renderPage({ file, title: titleOf(documents.get(file)), html, sections, directory }));
+  await writeOutput(target, renderPage({ file, title: extractTitle(documents.get(file)), html, sections, directory }));
   return html;
 }
 
@@ -58,7 +59,7 @@ async function writeOutput(name, content) {
 }
 
 function urlBelowDocs(file) {
-  return urlPathOf(file).slice('docs/'.length);
+  return toUrlPath(file).slice('docs/'.length);
 }
 
 /** Lists the pages for the dashboard's command palette, which matches their titles and headings. */
@@ -66,9 +67,11 @@ function paletteEntries() {
   return [...documents]
     .filter(([file]) => !file.endsWith('README.md'))
     .map(([file, text]) => {
-      const headings = [...proseOf(text).matchAll(/^## (.*)$/gm)].map(([, heading]) => heading.replaceAll('`', ''));
+      const headings = [...stripCodeBlocks(text).matchAll(/^## (.*)$/gm)].map(([, heading]) =>
+        heading.replaceAll('`', ''),
+      );
       const words = file.startsWith('docs/reference/') ? 'reference' : headings.join(' ');
-      return { path: urlBelowDocs(file), title: titleOf(text), words };
+      return { path: urlBelowDocs(file), title: extractTitle(text), words };
     });
 }
 

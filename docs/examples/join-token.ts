@@ -2,7 +2,8 @@
  * Creates exactly one join token, using any available replica, and prints the invitation.
  *
  *   export QUORATE_ENDPOINTS="https://r1.example:8080 https://r2.example:8080" QUORATE_TOKEN=qrt_api_…
- *   npx esbuild docs/examples/join-token.ts --bundle --platform=node --format=esm --log-level=error | node --input-type=module -
+ *   npx esbuild docs/examples/join-token.ts --bundle --platform=node --format=esm --log-level=error \
+ *     | node --input-type=module -
  *
  * If the replicas use certificates from the cluster CA, set NODE_EXTRA_CA_CERTS=/path/to/ca.crt.
  */
@@ -22,10 +23,10 @@ serving.subscribe(() => {
 
 try {
   // A later run with the same idempotency key returns the same token instead of creating another one.
-  const once = { context: { idempotencyKey: env.RUN_ID ?? crypto.randomUUID() } };
+  const callOptions = { context: { idempotencyKey: env.RUN_ID ?? crypto.randomUUID() } };
   const { invitation } = await api.joinTokens.create.mutate(
     { kind: 'cluster', name: 'example', ttl: '1h', maxUses: 1 },
-    once,
+    callOptions,
   );
   process.stdout.write(`${invitation}\n`);
 } catch (thrown) {

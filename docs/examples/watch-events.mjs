@@ -1,6 +1,7 @@
 /**
- * Prints cluster events as they occur, one JSON object per line. Requires only Node.js. If a replica fails, the script resumes on the
- * next replica without missing events. Pass a number as the argument to exit after that many messages.
+ * Prints cluster events as they occur, one JSON object per line. Requires only Node.js.
+ * If a replica fails, the script resumes on the next replica without missing events.
+ * Pass a number as the argument to exit after that many messages.
  *
  *   export QUORATE_ENDPOINTS="https://r1.example:8080,https://r2.example:8080" QUORATE_TOKEN=qrt_api_…
  *   node docs/examples/watch-events.mjs
@@ -14,8 +15,8 @@ const endpoints = (env.QUORATE_ENDPOINTS ?? 'http://127.0.0.1:8080').split(/[\s,
 let messagesLeft = Number(process.argv[2] ?? Number.POSITIVE_INFINITY);
 let lastId = '';
 
-for (let turn = 0; messagesLeft > 0; turn += 1) {
-  const endpoint = endpoints[turn % endpoints.length];
+for (let attempt = 0; messagesLeft > 0; attempt += 1) {
+  const endpoint = endpoints[attempt % endpoints.length];
   try {
     await follow(endpoint);
   } catch (error) {
@@ -30,20 +31,20 @@ async function follow(endpoint) {
     accept: 'text/event-stream',
     ...(lastId === '' ? {} : { 'last-event-id': lastId }),
   };
-  const answer = await fetch(`${endpoint}/v1/events/watch`, { headers });
-  if (!answer.ok) {
+  const response = await fetch(`${endpoint}/v1/events/watch`, { headers });
+  if (!response.ok) {
     // Authentication errors are the same on every replica, so do not retry.
-    if (answer.status === 401 || answer.status === 403) {
+    if (response.status === 401 || response.status === 403) {
       messagesLeft = 0;
       process.exitCode = 77;
     }
-    throw new Error(await answer.text());
+    throw new Error(await response.text());
   }
   let text = '';
-  for await (const chunk of answer.body.pipeThrough(new TextDecoderStream())) {
+  for await (const chunk of response.body.pipeThrough(new TextDecoderStream())) {
     text += chunk;
     for (let end = text.indexOf('\n\n'); end >= 0 && messagesLeft > 0; end = text.indexOf('\n\n')) {
-      take(text.slice(0, end));
+      handleMessage(text.slice(0, end));
       text = text.slice(end + 2);
     }
     if (messagesLeft <= 0) return;
@@ -51,7 +52,7 @@ async function follow(endpoint) {
   throw new Error('the stream ended');
 }
 
-function take(message) {
+function handleMessage(message) {
   lastId = /^id: ?(.*)$/m.exec(message)?.[1] ?? lastId;
   const data = /^data: ?(.*)$/m.exec(message)?.[1];
   if (data === undefined || /^event: ?(?!message)/m.test(message)) return;

@@ -9,8 +9,8 @@
 set -euo pipefail
 read -r -a endpoints <<<"${QUORATE_ENDPOINTS//,/ }"
 
-# ask PATH JSON: prints the first response. If the request is rejected, the error is printed and the worker exits.
-ask() {
+# post PATH JSON: prints the first response. If the request is rejected, the error is printed and the worker exits.
+post() {
   local endpoint body status
   for endpoint in "${endpoints[@]}"; do
     body=$(curl -sS --max-time 75 -w '\n%{http_code}' -X POST "$endpoint/v1/workers$1" \
@@ -26,14 +26,14 @@ ask() {
   return 1
 }
 
-worker=$(ask '' "$(jq -n --arg name "$(uname -n)" '{name: $name, lease: 60}')" | jq -r .id)
+worker=$(post '' "$(jq -n --arg name "$(uname -n)" '{name: $name, lease: 60}')" | jq -r .id)
 while true; do
   # Wait up to two seconds for a job. A claim also renews the lease. For jobs that outlast the lease, call "/heartbeat" while they run.
-  jobs=$(ask "/$worker/claim" '{"kinds": ["text.shout"], "wait": 2, "holding": []}')
+  jobs=$(post "/$worker/claim" '{"kinds": ["text.shout"], "wait": 2, "holding": []}')
   [[ $(jq '.jobs | length' <<<"$jobs") == 0 ]] && break
   id=$(jq -r '.jobs[0].job.id' <<<"$jobs")
   fence=$(jq -r '.jobs[0].fence' <<<"$jobs")
   shout=$(jq -r '.jobs[0].job.payload.text | ascii_upcase' <<<"$jobs")
-  ask "/$worker/jobs/$id/complete" "$(jq -n --arg fence "$fence" --arg result "$shout" '{fence: $fence, result: $result}')" | jq -r '"\(.id) \(.phase) \(.result)"'
+  post "/$worker/jobs/$id/complete" "$(jq -n --arg fence "$fence" --arg result "$shout" '{fence: $fence, result: $result}')" | jq -r '"\(.id) \(.phase) \(.result)"'
 done
 curl -sS -X DELETE "${endpoints[-1]}/v1/workers/$worker" -H "authorization: Bearer $QUORATE_TOKEN"

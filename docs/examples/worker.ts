@@ -1,8 +1,10 @@
 /**
- * An external worker that runs jobs of the kind "text.shout" until it receives SIGTERM or SIGINT. It fails over between replicas.
+ * An external worker that runs jobs of the kind "text.shout" until it receives SIGTERM or SIGINT.
+ * It fails over between replicas.
  *
  *   export QUORATE_ENDPOINTS="https://r1.example:8080 https://r2.example:8080" QUORATE_TOKEN=qrt_api_…
- *   npx esbuild docs/examples/worker.ts --bundle --platform=node --format=esm --log-level=error > worker.mjs && node worker.mjs
+ *   npx esbuild docs/examples/worker.ts --bundle --platform=node --format=esm --log-level=error \
+ *     > worker.mjs && node worker.mjs
  *   quorate job enqueue text.shout --payload '{"text":"hello"}'
  *
  * If the replicas use certificates from the cluster CA, set NODE_EXTRA_CA_CERTS=/path/to/ca.crt.

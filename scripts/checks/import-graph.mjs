@@ -1,4 +1,4 @@
-// Fails on import cycles, type imports included, and on imports against the arrows of ARCHITECTURE.md.
+// Fails on import cycles, including type imports, and on imports that break the dependency rules of ARCHITECTURE.md.
 import { checkImports } from '../lib/import-rules.mjs';
 import { readSources } from '../lib/read-sources.mjs';
 

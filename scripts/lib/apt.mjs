@@ -1,5 +1,5 @@
-// Fetches Debian packages without root and without touching the machine's apt: own source list, own lists, own cache.
-// The mirror is whichever one the machine already uses; the archive's signature is checked with Debian's own keyring.
+// Downloads Debian packages without root and without changing the host's apt state, by using a private source list,
+// package lists and cache. It uses the host's mirror and verifies signatures with the Debian archive keyring.
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { capture, which } from './exec.mjs';
@@ -10,8 +10,8 @@ const keyringDir = '/usr/share/keyrings';
 /**
  * Downloads packages of a Debian suite into `dir` and unpacks them into `target`.
  *
- * @param {{ suite: string, packages: string[], dir: string, target: string }} options `dir` is scratch space of the caller
- * @throws {SetupProblem} with what is missing and how to get it
+ * @param {{ suite: string, packages: string[], dir: string, target: string }} options `dir` is a scratch directory.
+ * @throws {SetupProblem} if a tool, the keyring or a mirror is missing, or if the download fails
  */
 export async function unpackDebianPackages({ suite, packages, dir, target }) {
   for (const tool of ['apt-get', 'dpkg-deb']) {
@@ -19,21 +19,21 @@ export async function unpackDebianPackages({ suite, packages, dir, target }) {
   }
   const keyring = findKeyring();
   const mirrors = await findMirrors();
-  let last = '';
+  let lastError = '';
   for (const mirror of mirrors) {
     const config = writePrivateState({ dir, mirror, suite, keyring });
     const update = await capture('apt-get', ['-c', config, '-q', 'update', '-o', 'APT::Update::Error-Mode=any'], {
       cwd: dir,
     });
     if (update.status !== 0) {
-      last = `${tail(update.stderr || update.stdout)}${adviceOnKeys(update.stderr)}`;
+      lastError = `${tail(update.stderr || update.stdout)}${keyringAdvice(update.stderr)}`;
       continue;
     }
     const debs = join(dir, 'debs');
     mkdirSync(debs, { recursive: true });
     const download = await capture('apt-get', ['-c', config, '-q', 'download', ...packages], { cwd: debs });
     if (download.status !== 0) {
-      last = tail(download.stderr || download.stdout);
+      lastError = tail(download.stderr || download.stdout);
       continue;
     }
     await unpackAll(debs, target);
@@ -41,11 +41,11 @@ export async function unpackDebianPackages({ suite, packages, dir, target }) {
   }
   throw new SetupProblem(
     `apt failed to download ${packages.join(' and ')} (suite ${suite}) from the configured mirror`,
-    { detail: last },
+    { detail: lastError },
   );
 }
 
-/** A release that is not out yet is signed with the keys of those before it, so the whole keyring is taken and not one release's. */
+/** Returns the complete archive keyring, because an unreleased suite is signed with the keys of earlier releases. */
 function findKeyring() {
   const found = ['debian-archive-keyring.pgp', 'debian-archive-keyring.gpg']
     .map((name) => join(keyringDir, name))
@@ -57,31 +57,33 @@ function findKeyring() {
 }
 
 /**
- * Base addresses of the archives this machine is set up for, the one with the machine's own release first. Asks for what an update would
- * fetch and fetches nothing: that answers also where no package lists were ever downloaded, as in most containers.
+ * Returns the base URLs of the host's apt mirrors, starting with the mirror of the host's own release. `--print-uris`
+ * downloads nothing, and works even without package lists, which most containers lack.
  */
 export async function findMirrors() {
   const listed = await capture('apt-get', ['update', '--print-uris']);
-  const mirrors = parseMirrors(listed.stdout, ownCodename());
+  const mirrors = parseMirrors(listed.stdout, hostCodename());
   if (mirrors.length === 0)
     throw new SetupProblem('no Debian mirror is configured in apt', { detail: tail(listed.stderr) });
   return mirrors;
 }
 
 /**
- * @param {string} text what `apt-get update --print-uris` prints
- * @param {string | undefined} codename of the machine's release
- * @returns {string[]} base addresses, without those that carry only updates
+ * Extracts the mirrors from apt's output.
+ *
+ * @param {string} text The output of `apt-get update --print-uris`.
+ * @param {string | undefined} codename The codename of the host's release.
+ * @returns {string[]} The base URLs, without mirrors that serve only updates.
  */
 export function parseMirrors(text, codename) {
   const found = [...text.matchAll(/^'([^']+\/)dists\/([^']+)\/InRelease'/gm)].map(([, uri, suite]) => ({ uri, suite }));
-  const own = found.filter(({ suite }) => suite === codename);
-  const rest = found.filter(({ uri, suite }) => !/security|updates|backports/.test(`${suite} ${uri}`));
-  return [...new Set([...own, ...rest].map(({ uri }) => uri))];
+  const hostMirrors = found.filter(({ suite }) => suite === codename);
+  const otherMirrors = found.filter(({ uri, suite }) => !/security|updates|backports/.test(`${suite} ${uri}`));
+  return [...new Set([...hostMirrors, ...otherMirrors].map(({ uri }) => uri))];
 }
 
-/** Of this machine's release, as "bookworm". */
-export function ownCodename() {
+/** Returns the codename of the host's release, such as "bookworm", or undefined if it is unknown. */
+export function hostCodename() {
   return /^VERSION_CODENAME=(\S+)$/m.exec(readOsRelease())?.[1];
 }
 
@@ -93,14 +95,17 @@ function readOsRelease() {
   }
 }
 
-/** Writes a source list and an apt configuration that keep every read and write inside `dir`. Returns the configuration's path. */
+/**
+ * Writes a source list and an apt configuration that keep every read and write inside `dir`. Returns the
+ * configuration's path.
+ */
 function writePrivateState({ dir, mirror, suite, keyring }) {
   for (const name of ['state/lists/partial', 'cache/archives/partial', 'log'])
     mkdirSync(join(dir, name), { recursive: true });
   writeFileSync(join(dir, 'state/status'), '');
   writeFileSync(join(dir, 'sources.list'), `deb [signed-by=${keyring}] ${mirror} ${suite} main\n`);
   const lines = [
-    // Hooks of the machine (package databases, caches) are for the machine's own state; proxies and credentials stay in force.
+    // Disable the host's update hooks, which maintain the host's own state. Proxy and credential settings still apply.
     '#clear APT::Update;',
     `Dir::Etc::SourceList "${dir}/sources.list";`,
     'Dir::Etc::SourceParts "/dev/null";',
@@ -113,7 +118,7 @@ function writePrivateState({ dir, mirror, suite, keyring }) {
     `Dir::Cache::Archives "${dir}/cache/archives";`,
     `Dir::Log "${dir}/log";`,
     'APT::Default-Release "";',
-    // The download user may not enter a private project directory.
+    // apt's unprivileged download user may be unable to access a private project directory.
     'APT::Sandbox::User "root";',
     'APT::Get::AllowUnauthenticated "false";',
     'Acquire::AllowInsecureRepositories "false";',
@@ -141,9 +146,9 @@ async function unpackAll(debs, target) {
   }
 }
 
-/** What to do when apt (with gpgv, or with sqv in newer ones) does not know who signed the release. */
-function adviceOnKeys(words) {
-  if (!/NO_PUBKEY|Missing key/.test(words)) return '';
+/** Returns advice if apt's signature check (gpgv, or sqv in newer versions) failed because of an unknown key. */
+function keyringAdvice(stderr) {
+  if (!/NO_PUBKEY|Missing key/.test(stderr)) return '';
   return '\nThe Debian archive keyring on this host is outdated. Run "apt-get update && apt-get install debian-archive-keyring" as root.';
 }
 

@@ -14,14 +14,14 @@ const NO_COMMAND = '<NONEXISTENT>';
 /**
  * Builds all workspaces that are out of date.
  *
- * @param {{ say: (line: string) => void, only?: string, except?: string }} options `only` and `except` each name one
+ * @param {{ log: (line: string) => void, only?: string, except?: string }} options `only` and `except` each name one
  *   workspace, such as "@quorate/web".
  * @throws {SetupProblem} with the end of the build's output.
  */
-export async function ensureBuilt({ say, only, except }) {
+export async function ensureBuilt({ log, only, except }) {
   const stale = (await staleBuilds(only)).filter((task) => task.package !== except);
   if (stale.length === 0) return;
-  say(`building ${stale.map((task) => task.package).join(', ')}`);
+  log(`building ${stale.map((task) => task.package).join(', ')}`);
   const { status, stdout, stderr } = await runTasks(stale.map((task) => task.taskId));
   if (status !== 0) {
     const detail = `${stdout}\n${stderr}`.trim().split('\n').slice(-60).join('\n');
@@ -29,7 +29,7 @@ export async function ensureBuilt({ say, only, except }) {
   }
   mkdirSync(stampDir, { recursive: true });
   // The cache keys were computed before the build, so a file that was edited during the build causes another build.
-  for (const task of stale) writeFileSync(stampFile(task), stampOf(task));
+  for (const task of stale) writeFileSync(stampFile(task), computeStamp(task));
 }
 
 /** Resolves with whether the output of the named workspace matches its current sources. */
@@ -39,7 +39,8 @@ export async function isBuilt(name) {
 
 async function staleBuilds(workspace) {
   const tasks = await planTasks([workspace === undefined ? 'build' : `${workspace}#build`]);
-  const isCurrent = (task) => existsSync(stampFile(task)) && readFileSync(stampFile(task), 'utf8') === stampOf(task);
+  const isCurrent = (task) =>
+    existsSync(stampFile(task)) && readFileSync(stampFile(task), 'utf8') === computeStamp(task);
   return tasks.filter((task) => task.command !== NO_COMMAND && !isCurrent(task));
 }
 
@@ -48,7 +49,7 @@ function stampFile(task) {
 }
 
 /** The modification times reveal output that was deleted, or replaced by a build that was started in another way. */
-function stampOf(task) {
+function computeStamp(task) {
   const directories = task.outputs.map((glob) => join(root, task.directory, glob.replace('/**', '')));
   const files = directories.filter(existsSync).flatMap((dir) => readdirSync(dir).map((name) => join(dir, name)));
   return JSON.stringify({ hash: task.hash, modified: files.sort().map((file) => statSync(file).mtimeMs) });

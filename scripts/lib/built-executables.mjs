@@ -11,9 +11,9 @@ import { root } from './paths.mjs';
  * @throws {SetupProblem} if a build fails.
  */
 export async function builtExecutables() {
-  const say = (line) => process.stdout.write(`setup   ${line}\n`);
+  const log = (line) => process.stdout.write(`setup   ${line}\n`);
   for (const only of ['@quorate/daemon', '@quorate/cli']) {
-    if (!(await isBuilt(only))) await withSetupLock({ say, work: () => ensureBuilt({ say, only }) });
+    if (!(await isBuilt(only))) await withSetupLock({ log, work: () => ensureBuilt({ log, only }) });
   }
   return { quorated: join(root, 'apps/daemon/dist/quorated.mjs'), quorate: join(root, 'apps/cli/dist/quorate.mjs') };
 }

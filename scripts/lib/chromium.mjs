@@ -3,33 +3,37 @@ import { existsSync } from 'node:fs';
 import { capture, which } from './exec.mjs';
 import { SetupProblem } from './problem.mjs';
 
-/** The shell first: the same engine without the window around it, which took a fifth of the processor time of a browser test. */
+/**
+ * The headless shell is preferred. It has the same engine without the window, which costs a fifth of a browser test's
+ * CPU time.
+ */
 const names = ['chromium-headless-shell', 'chromium', 'chromium-browser', 'google-chrome', 'google-chrome-stable'];
-/** Debian has both; others only the second. */
+/** Debian has both packages. Other distributions have only the second. */
 const packages = ['chromium-headless-shell', 'chromium'];
 
 /**
- * Finds Chromium through CHROME_PATH or the search path; as root on a Debian-like system installs it.
+ * Finds Chromium through CHROME_PATH or the PATH. As root on a system with apt, installs Chromium if it is missing.
  *
- * @param {{ say: (line: string) => void }} options
- * @returns {Promise<string>} full path of the executable
- * @throws {SetupProblem} when there is none and it cannot be installed, saying how to
+ * @param {{ log: (line: string) => void }} options
+ * @returns {Promise<string>} The absolute path of the executable.
+ * @throws {SetupProblem} with installation advice, if Chromium is missing and cannot be installed
  */
-export async function ensureChromium({ say }) {
-  const asked = process.env.CHROME_PATH;
-  if (asked !== undefined && asked !== '') {
-    if (existsSync(asked)) return asked;
-    throw new SetupProblem(`CHROME_PATH is set to ${asked}, which does not exist`, {
+export async function ensureChromium({ log }) {
+  const configuredPath = process.env.CHROME_PATH;
+  if (configuredPath !== undefined && configuredPath !== '') {
+    if (existsSync(configuredPath)) return configuredPath;
+    throw new SetupProblem(`CHROME_PATH is set to ${configuredPath}, which does not exist`, {
       detail: 'Unset CHROME_PATH to search for Chromium on the PATH.',
     });
   }
   const found = findOnPath();
   if (found !== undefined) return found;
   if (which('apt-get') === undefined) throw new SetupProblem('Chromium was not found', { detail: manualAdvice });
-  // Its hundred shared libraries make a project-local copy a private system; installing it is the one step that wants root.
+  // Chromium needs about a hundred shared libraries, so a project-local copy is impractical. Installing it system-wide
+  // requires root.
   if (process.getuid?.() !== 0)
     throw new SetupProblem('Chromium was not found, and installing it requires root', { detail: manualAdvice });
-  say('Chromium is not on the PATH; installing it with apt-get');
+  log('Chromium is not on the PATH; installing it with apt-get');
   return installWithApt();
 }
 
@@ -54,6 +58,6 @@ async function installWithApt() {
     if (install.status === 0 && file !== undefined) return file;
     problem += install.stderr;
   }
-  const words = problem.trim().split('\n').slice(-6).join('\n');
-  throw new SetupProblem('apt-get could not install Chromium', { detail: `${words}\n${manualAdvice}` });
+  const lastLines = problem.trim().split('\n').slice(-6).join('\n');
+  throw new SetupProblem('apt-get could not install Chromium', { detail: `${lastLines}\n${manualAdvice}` });
 }

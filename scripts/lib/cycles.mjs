@@ -1,8 +1,10 @@
+// Finds cycles in the import graph for the import check.
+
 /**
- * One cycle per knot of the graph, the shortest through its first file.
+ * Finds the shortest cycle through each file, in sorted order, and skips files that are in a cycle already found.
  *
- * @param {Map<string, string[]>} edges every node is a key
- * @returns {string[][]} each cycle ends with the file it began with
+ * @param {Map<string, string[]>} edges The imports of each file. Every file must be a key.
+ * @returns {string[][]} The cycles. Each one starts and ends with the same file.
  */
 export function findCycles(edges) {
   const cycles = [];
@@ -17,7 +19,7 @@ export function findCycles(edges) {
   return cycles;
 }
 
-/** Breadth first from `start` back to `start`. */
+/** Searches breadth-first for a path from `start` back to `start`. */
 function shortestCycle(edges, start) {
   const cameFrom = new Map();
   const queue = [start];

@@ -13,24 +13,33 @@ const buildScript = join(root, 'scripts', 'debian-guest', 'build.sh');
 const image = join(toolsDir, 'debian-guest.qcow2');
 const stampFile = join(toolsDir, 'debian-guest.sha256');
 
-/** Debian package by program. The drill uses dnsmasq as the DHCP server of its bridge, and ssh to log in. */
-const packageOf = { mmdebstrap: 'mmdebstrap', mke2fs: 'e2fsprogs', dnsmasq: 'dnsmasq-base', ssh: 'openssh-client' };
+/**
+ * The Debian package of each required program. The drill uses dnsmasq as the DHCP server of its bridge, and ssh to log
+ * in.
+ */
+const packageByProgram = {
+  mmdebstrap: 'mmdebstrap',
+  mke2fs: 'e2fsprogs',
+  dnsmasq: 'dnsmasq-base',
+  ssh: 'openssh-client',
+};
 
 /**
  * Builds `.quorate/tools/debian-guest.qcow2` from this host's Debian mirror, unless the build script is unchanged since
- * the last build. Installs the programs that the build and the drill need. A build takes a few minutes and 3 GB of disk space.
+ * the last build. Installs the programs that the build and the drill need. A build takes a few minutes and 3 GB of disk
+ * space.
  *
- * @param {{ say: (line: string) => void }} options
+ * @param {{ log: (line: string) => void }} options
  * @throws {SetupProblem} without root, on a host that is not x86-64 or has no Debian mirror, or if the build fails
  */
-export async function ensureDebianGuest({ say }) {
+export async function ensureDebianGuest({ log }) {
   if (process.arch !== 'x64' || !canInstallPackages())
     throw new SetupProblem('the Debian guest requires root on an x86-64 host with apt');
-  await installPrograms({ say });
+  await installPrograms({ log });
   const digest = createHash('sha256').update(suite).update(readFileSync(buildScript)).digest('hex');
   if (existsSync(image) && existsSync(stampFile) && readFileSync(stampFile, 'utf8') === digest) return;
 
-  say('building the Debian guest image for the cloud-init test; this takes a few minutes');
+  log('building the Debian guest image for the cloud-init test; this takes a few minutes');
   const [mirror] = await findMirrors();
   const dir = join(toolsDir, 'debian-guest-build');
   rmSync(dir, { recursive: true, force: true });
@@ -46,10 +55,12 @@ export async function ensureDebianGuest({ say }) {
   }
 }
 
-async function installPrograms({ say }) {
-  const missing = Object.entries(packageOf).flatMap(([program, name]) => (which(program) === undefined ? [name] : []));
+async function installPrograms({ log }) {
+  const missing = Object.entries(packageByProgram).flatMap(([program, name]) =>
+    which(program) === undefined ? [name] : [],
+  );
   if (missing.length === 0) return;
-  say(`installing ${missing.join(', ')} with apt-get`);
+  log(`installing ${missing.join(', ')} with apt-get`);
   const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' };
   await capture('apt-get', ['-q', 'update'], { env });
   const { status, stderr } = await capture('apt-get', ['-q', 'install', '-y', '--no-install-recommends', ...missing], {

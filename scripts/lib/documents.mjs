@@ -1,4 +1,5 @@
-// The documents of the repository as text: which there are, their headings, links and blocks of code. What is checked, run and served goes by this.
+// Reads the repository's Markdown files and extracts their headings, links and code blocks. The documentation tests and
+// the terminology check use these functions.
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { root } from './paths.mjs';
@@ -6,7 +7,11 @@ import { root } from './paths.mjs';
 const skipped = new Set(['node_modules', 'dist', 'out', '.next', '.turbo', '.quorate', '.git']);
 const fenced = /^```(\S*)[^\S\n]*([^\n]*)\n([\s\S]*?)^```$/gm;
 
-/** @returns {Map<string, string>} the text of every Markdown file below `dir`, by path relative to the repository */
+/**
+ * Reads every Markdown file below `dir`.
+ *
+ * @returns {Map<string, string>} The text of each file, by its path relative to the repository.
+ */
 export function readDocuments(dir = '') {
   const found = new Map();
   for (const entry of readdirSync(join(root, dir), { withFileTypes: true }).sort((a, b) =>
@@ -14,14 +19,17 @@ export function readDocuments(dir = '') {
   )) {
     const path = dir === '' ? entry.name : `${dir}/${entry.name}`;
     if (entry.isDirectory() && !skipped.has(entry.name))
-      for (const [below, text] of readDocuments(path)) found.set(below, text);
+      for (const [nestedPath, text] of readDocuments(path)) found.set(nestedPath, text);
     if (entry.isFile() && entry.name.endsWith('.md')) found.set(path, readFileSync(join(root, path), 'utf8'));
   }
   return found;
 }
 
-/** Blocks between fences: language, what stands behind it ("run"), text, and the line of the first fence. */
-export function blocksOf(text) {
+/**
+ * Returns the fenced code blocks. `note` is the text after the language, such as "run", and `line` is the line number
+ * of the opening fence.
+ */
+export function findCodeBlocks(text) {
   return [...text.matchAll(fenced)].map(({ 1: language, 2: note, 3: body, index }) => ({
     language,
     note: note.trim(),
@@ -30,13 +38,13 @@ export function blocksOf(text) {
   }));
 }
 
-/** What is not between fences. */
-export function proseOf(text) {
+/** Returns the text without its fenced code blocks. */
+export function stripCodeBlocks(text) {
   return text.replace(fenced, '');
 }
 
-/** The anchor of a heading, as GitHub makes it. */
-export function anchorOf(heading) {
+/** Returns the anchor that GitHub generates for a heading. */
+export function toAnchor(heading) {
   return heading
     .replace(/\[([^\]]*)\]\([^)]*\)/g, '$1')
     .toLowerCase()
@@ -45,21 +53,21 @@ export function anchorOf(heading) {
     .replace(/\s/g, '-');
 }
 
-/** Anchors of all headings; the second of one name ends in "-1". */
-export function anchorsOf(text) {
+/** Returns the anchors of all headings. As on GitHub, duplicates get the suffixes "-1", "-2" and so on. */
+export function findAnchors(text) {
   const seen = new Map();
-  return [...proseOf(text).matchAll(/^#{1,6} (.*)$/gm)].map(([, heading]) => {
-    const anchor = anchorOf(heading);
-    const before = seen.get(anchor) ?? 0;
-    seen.set(anchor, before + 1);
-    return before === 0 ? anchor : `${anchor}-${before}`;
+  return [...stripCodeBlocks(text).matchAll(/^#{1,6} (.*)$/gm)].map(([, heading]) => {
+    const anchor = toAnchor(heading);
+    const duplicates = seen.get(anchor) ?? 0;
+    seen.set(anchor, duplicates + 1);
+    return duplicates === 0 ? anchor : `${anchor}-${duplicates}`;
   });
 }
 
-/** Where the links and pictures of a text lead. */
-export function linksOf(text) {
+/** Returns the targets of all links and images outside code. */
+export function findLinks(text) {
   return [
-    ...proseOf(text)
+    ...stripCodeBlocks(text)
       .replace(/`[^`\n]*`/g, '')
       .matchAll(/\]\(([^)\s]+)\)/g),
   ].map(([, target]) => target);

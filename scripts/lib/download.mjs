@@ -1,4 +1,4 @@
-// Downloads release archives for set-up.
+// Downloads release archives for setup.
 import { writeFileSync } from 'node:fs';
 import { capture, which } from './exec.mjs';
 import { SetupProblem } from './problem.mjs';

@@ -1,8 +1,9 @@
-// The three programs of an etcd installation, and how to read their version.
+// Lists the three executables of an etcd installation and checks their versions.
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { capture } from './exec.mjs';
 
+/** The names of the executables that an etcd installation must have. */
 export const etcdPrograms = ['etcd', 'etcdctl', 'etcdutl'];
 
 /**
@@ -17,22 +18,25 @@ export async function inspectEtcd(bin, minimum) {
   for (const name of etcdPrograms) {
     const file = join(bin, name);
     if (!existsSync(file)) return { problem: `${file} does not exist` };
-    const answer = await capture(file, [name === 'etcd' ? '--version' : 'version'], {
+    const result = await capture(file, [name === 'etcd' ? '--version' : 'version'], {
       timeoutMs: 60_000,
       env: { ...process.env, ETCDCTL_API: '3' },
     });
-    const version = /[Vv]ersion: (\d+\.\d+\.\d+)/.exec(answer.stdout)?.[1];
-    if (answer.status !== 0 || version === undefined)
-      return { problem: `${file} did not report a version (${answer.stderr.trim().split('\n')[0]})` };
+    const version = /[Vv]ersion: (\d+\.\d+\.\d+)/.exec(result.stdout)?.[1];
+    if (result.status !== 0 || version === undefined)
+      return { problem: `${file} did not report a version (${result.stderr.trim().split('\n')[0]})` };
     if (isOlder(version, minimum)) return { problem: `${file} is ${version}, older than ${minimum}` };
     versions.push(version);
   }
   return { found: { bin, version: versions[0] } };
 }
 
-/** Compares two versions that have the same number of parts, such as "3.5.30" and "3.6.0". */
+/**
+ * Returns true if `version` is older than `other`. Both must have the same number of parts, such as "3.5.30" and
+ * "3.6.0".
+ */
 export function isOlder(version, other) {
-  const [one, two] = [version, other].map((text) => text.split('.').map(Number));
-  const at = one.findIndex((part, index) => part !== two[index]);
-  return at !== -1 && one[at] < two[at];
+  const [parts, otherParts] = [version, other].map((text) => text.split('.').map(Number));
+  const firstDifference = parts.findIndex((part, index) => part !== otherParts[index]);
+  return firstDifference !== -1 && parts[firstDifference] < otherParts[firstDifference];
 }

@@ -27,11 +27,11 @@ const defaultReleasesUrl = 'https://github.com/etcd-io/etcd/releases/download';
 /**
  * Returns the pinned etcd from an earlier run, or downloads it, or builds it with Go.
  *
- * @param {{ say: (line: string) => void }} options
+ * @param {{ log: (line: string) => void }} options
  * @returns {Promise<{ bin: string, version: string }>}
  * @throws {SetupProblem} with the reason that each source failed
  */
-export async function ensurePinnedEtcd({ say }) {
+export async function ensurePinnedEtcd({ log }) {
   const { version } = pinnedEtcd;
   const bin = join(etcdVersionsDir, version);
   const cached = await inspectEtcd(bin, version);
@@ -42,7 +42,7 @@ export async function ensurePinnedEtcd({ say }) {
   ];
   const failures = [];
   for (const { action, obtain } of sources) {
-    say(action);
+    log(action);
     try {
       await obtain();
       const { found, problem } = await inspectEtcd(bin, version);
@@ -50,7 +50,7 @@ export async function ensurePinnedEtcd({ say }) {
       throw new SetupProblem(problem);
     } catch (error) {
       if (!(error instanceof SetupProblem)) throw error;
-      say(`${action} failed: ${error.message}`);
+      log(`${action} failed: ${error.message}`);
       failures.push(`${action} failed: ${error.message}\n${error.detail}`.trim());
     }
   }

@@ -1,4 +1,5 @@
-// The other versions of etcd that `npm run test:all` tests with: the newer ones, and one from before 3.5.20, whose data do not fit them.
+// Builds the additional etcd versions that `npm run test:all` uses: the newer minor versions, and one release before
+// 3.5.20, whose data is incompatible with them.
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { etcdPrograms } from './etcd-programs.mjs';
@@ -6,20 +7,20 @@ import { capture, which } from './exec.mjs';
 import { etcdVersionsDir, root } from './paths.mjs';
 import { SetupProblem } from './problem.mjs';
 
-/** By the name under which tests ask for them. */
+/** The exact versions, keyed by the names that tests use for them. */
 export const etcdVersions = JSON.parse(readFileSync(join(root, 'scripts/lib/etcd-versions.json'), 'utf8'));
 
 /**
- * Makes those that are missing, from their sources through Go's module proxy: a few minutes each, once.
+ * Builds the missing versions from source through the Go module proxy. Each build takes a few minutes and is cached.
  *
- * @param {{ say: (line: string) => void }} options
- * @throws {SetupProblem} naming those that are missing, and how to get them
+ * @param {{ log: (line: string) => void }} options
+ * @throws {SetupProblem} with the missing version and how to obtain it
  */
-export async function ensureEtcdVersions({ say }) {
+export async function ensureEtcdVersions({ log }) {
   for (const version of Object.values(etcdVersions)) {
     const bin = join(etcdVersionsDir, version);
     if (etcdPrograms.every((name) => existsSync(join(bin, name)))) continue;
-    say(`building etcd ${version} for the upgrade tests`);
+    log(`building etcd ${version} for the upgrade tests`);
     try {
       await buildEtcd(version, bin);
     } catch (error) {
@@ -51,7 +52,7 @@ export async function buildEtcd(version, bin) {
   mkdirSync(etcdVersionsDir, { recursive: true });
   const dir = mkdtempSync(join(etcdVersionsDir, 'build-'));
   try {
-    // "go install PACKAGE@VERSION" refuses modules that replace others.
+    // Use a temporary module, because "go install PACKAGE@VERSION" rejects modules that have replace directives.
     writeFileSync(join(dir, 'go.mod'), 'module build\n\ngo 1.24\n');
     writeFileSync(
       join(dir, 'main.go'),

@@ -1,5 +1,6 @@
-// Chooses the etcd, etcdctl and etcdutl of this checkout: those on the search path if they are new enough, else a project-local copy.
-// The copy comes from Debian's archive. On other systems, such as Ubuntu, it is the pinned release of the etcd project.
+// Chooses the etcd, etcdctl and etcdutl of this checkout: those on the search path if they are new enough, or else a
+// project-local copy. The copy comes from Debian's archive. On other systems, such as Ubuntu, it is the pinned release
+// of the etcd project.
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { delimiter, dirname, join, relative } from 'node:path';
 import { unpackDebianPackages } from './apt.mjs';
@@ -9,59 +10,69 @@ import { which } from './exec.mjs';
 import { etcdBin, root, toolsDir } from './paths.mjs';
 import { SetupProblem } from './problem.mjs';
 
-/** The first release without the defects that the product warns of. It runs on older ones too, but tests and figures shall not be about those defects. */
-const { version: minimum } = JSON.parse(readFileSync(join(root, 'packages/core/src/health/sound-etcd.json'), 'utf8'));
+/**
+ * The oldest etcd release without the known bugs that Quorate warns about. Quorate also runs on older releases, but
+ * those bugs should not affect tests and benchmarks.
+ */
+const { version: minimum } = JSON.parse(
+  readFileSync(join(root, 'packages/core/src/health/recommended-etcd.json'), 'utf8'),
+);
 
-/** The Debian release whose etcd is sound: the next one. Its packages run on the two before it as well. */
+/** The next Debian release, whose etcd is new enough. Its packages also run on the two previous releases. */
 const suite = 'forky';
 const copyDir = join(toolsDir, 'etcd');
 const copyBin = join(copyDir, 'usr', 'bin');
 
 /**
- * Chooses the three programs, fetching a copy when there are no sound ones, and links them to where everything in this checkout takes them from.
+ * Chooses the etcd executables, downloads them if none are new enough, and links them into `etcdBin`.
  *
- * @param {{ say: (line: string) => void, pinned?: typeof ensurePinnedEtcd }} options `pinned` obtains the pinned release
- * @returns {Promise<{ bin: string, version: string }>} `bin` is the directory that holds them
- * @throws {SetupProblem} when neither is possible, saying what to install
+ * @param {{ log: (line: string) => void, pinned?: typeof ensurePinnedEtcd }} options `pinned` obtains the pinned
+ *   release.
+ * @returns {Promise<{ bin: string, version: string }>} `bin` is the directory that contains the executables.
+ * @throws {SetupProblem} with installation advice, if no suitable etcd is available
  */
-export async function ensureEtcd({ say, pinned = ensurePinnedEtcd }) {
-  const { found, passedOver } = await chooseEtcd();
-  if (passedOver !== undefined) say(`${passedOver}, so it is not used`);
-  const etcd = found ?? (await fetchCopy({ say, pinned }));
+export async function ensureEtcd({ log, pinned = ensurePinnedEtcd }) {
+  const { found, rejectionReason } = await chooseEtcd();
+  if (rejectionReason !== undefined) log(`${rejectionReason}, so it is not used`);
+  const etcd = found ?? (await fetchCopy({ log, pinned }));
   linkPrograms(etcd.bin);
   return etcd;
 }
 
 /**
- * Looks at what is there already: the etcd on the search path, then the project's copy.
+ * Looks for a suitable etcd on the search path, and then in the project's copy. Downloads nothing.
  *
  * @param {{ searchPath?: string, copy?: string }} [options]
- * @returns {Promise<{ found?: { bin: string, version: string }, passedOver?: string }>} `passedOver` says what is wrong with the one on the search path
+ * @returns {Promise<{ found?: { bin: string, version: string }, rejectionReason?: string }>} `rejectionReason` explains
+ *   why the etcd on the search path is not used.
  */
 export async function chooseEtcd({ searchPath, copy = copyBin } = {}) {
   const onPath = await findEtcdOnPath({ searchPath, minimum });
   if (onPath.found !== undefined) return onPath;
-  return { found: (await inspectEtcd(copy, minimum)).found, passedOver: onPath.problem };
+  return { found: (await inspectEtcd(copy, minimum)).found, rejectionReason: onPath.problem };
 }
 
 /**
+ * Finds etcd on the search path and checks its version.
+ *
  * @param {{ searchPath?: string, minimum: string }} options
- * @returns {Promise<{ found?: { bin: string, version: string }, problem?: string }>} Neither field is set if the search path has no etcd.
+ * @returns {Promise<{ found?: { bin: string, version: string }, problem?: string }>} Neither field is set if the search
+ *   path has no etcd.
  */
 export async function findEtcdOnPath({ searchPath = process.env.PATH ?? '', minimum: oldest }) {
-  // Our own links are the choice of an earlier run, not something to choose.
+  // Skip the project's own links, which only reflect the choice of an earlier run.
   const others = searchPath.split(delimiter).filter((dir) => dir !== etcdBin);
   const file = which('etcd', others.join(delimiter));
   return file === undefined ? {} : inspectEtcd(dirname(file), oldest);
 }
 
-async function fetchCopy({ say, pinned }) {
+async function fetchCopy({ log, pinned }) {
   const fromDebian = (dir, target) => {
-    say(`downloading etcd from Debian ${suite} into the project directory`);
+    log(`downloading etcd from Debian ${suite} into the project directory`);
     return unpackDebianPackages({ suite, packages: ['etcd-server', 'etcd-client'], dir, target });
   };
   const fromRelease = async (_dir, target) =>
-    cpSync((await pinned({ say })).bin, join(target, 'usr', 'bin'), { recursive: true });
+    cpSync((await pinned({ log })).bin, join(target, 'usr', 'bin'), { recursive: true });
   const failures = [];
   for (const fill of [fromDebian, fromRelease]) {
     try {
@@ -83,11 +94,14 @@ const installAdvice = [
   '  other systems        unpack an official etcd release archive into a directory on the PATH',
 ].join('\n');
 
-/** Unpacks beside the final place and renames, so an interrupted fetch is never mistaken for a finished one. An older copy is replaced. */
+/**
+ * Replaces the project's copy of etcd. `fill` unpacks into a temporary directory that is then renamed, so an
+ * interrupted download is never mistaken for a complete one.
+ */
 async function replaceCopy(fill) {
   mkdirSync(toolsDir, { recursive: true });
-  for (const left of readdirSync(toolsDir).filter((name) => name.startsWith('fetch-')))
-    rmSync(join(toolsDir, left), { recursive: true, force: true });
+  for (const leftover of readdirSync(toolsDir).filter((name) => name.startsWith('fetch-')))
+    rmSync(join(toolsDir, leftover), { recursive: true, force: true });
   const dir = mkdtempSync(join(toolsDir, 'fetch-'));
   try {
     const target = join(dir, 'root');
@@ -103,7 +117,10 @@ async function replaceCopy(fill) {
   }
 }
 
-/** The copy is linked relatively, so that a checkout can be moved. Each link is replaced in one step: tests of another terminal may be starting etcd. */
+/**
+ * Links the executables into `etcdBin`. Links to the project's copy are relative, so that the checkout can be moved.
+ * Each link is replaced atomically, because tests in another terminal may be starting etcd.
+ */
 function linkPrograms(bin) {
   mkdirSync(etcdBin, { recursive: true });
   for (const name of etcdPrograms) {

@@ -13,8 +13,8 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-/** A directory with programs that say they are this version of etcd. */
-function programsOf(version) {
+/** Creates a directory of fake etcd executables that report this version. */
+function createFakeEtcd(version) {
   const bin = join(directory, version);
   mkdirSync(bin, { recursive: true });
   for (const name of ['etcd', 'etcdctl', 'etcdutl'])
@@ -22,28 +22,28 @@ function programsOf(version) {
   return bin;
 }
 
-describe('the etcd that set-up chooses', () => {
-  it('is the one on the search path when it is sound', async () => {
-    const bin = programsOf('3.6.1');
-    expect(await chooseEtcd({ searchPath: bin, copy: programsOf('3.5.30') })).toEqual({
+describe('chooseEtcd', () => {
+  it('uses the etcd on the search path if it is new enough', async () => {
+    const bin = createFakeEtcd('3.6.1');
+    expect(await chooseEtcd({ searchPath: bin, copy: createFakeEtcd('3.5.30') })).toEqual({
       found: { bin, version: '3.6.1' },
     });
   });
 
-  it('is the copy of the project when the one on the search path has known defects, which is said', async () => {
-    const copy = programsOf('3.5.26');
-    const chosen = await chooseEtcd({ searchPath: programsOf('3.5.16'), copy });
+  it("uses the project's copy and reports why if the etcd on the search path is too old", async () => {
+    const copy = createFakeEtcd('3.5.26');
+    const chosen = await chooseEtcd({ searchPath: createFakeEtcd('3.5.16'), copy });
     expect(chosen).toEqual({
       found: { bin: copy, version: '3.5.26' },
-      passedOver: expect.stringContaining('etcd is 3.5.16'),
+      rejectionReason: expect.stringContaining('etcd is 3.5.16'),
     });
   });
 
-  it('is neither a defective copy nor the choice of an earlier run', async () => {
-    expect(await chooseEtcd({ searchPath: etcdBin, copy: programsOf('3.5.16') })).toEqual({});
+  it('ignores an outdated copy and the links from an earlier run', async () => {
+    expect(await chooseEtcd({ searchPath: etcdBin, copy: createFakeEtcd('3.5.16') })).toEqual({});
   });
 
-  it('comes first wherever tests, lab and measurements look for one', () => {
+  it('puts the chosen etcd first on the PATH of tests, the lab and benchmarks', () => {
     for (const searchPath of [testPath(), childEnv().PATH]) expect(searchPath.split(delimiter)[0]).toBe(etcdBin);
   });
 });

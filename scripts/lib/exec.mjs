@@ -1,4 +1,4 @@
-// Child processes for the scripts: one that collects output, one that shows it.
+// Runs child processes for the scripts, either collecting their output or passing it through to the terminal.
 import { spawn } from 'node:child_process';
 import { accessSync, constants, statSync } from 'node:fs';
 import { constants as os } from 'node:os';
@@ -31,41 +31,41 @@ export function capture(file, args, { cwd = root, env = process.env, timeoutMs }
   });
 }
 
-const forwarded = ['SIGINT', 'SIGTERM', 'SIGHUP'];
+const forwardedSignals = ['SIGINT', 'SIGTERM', 'SIGHUP'];
 
-/** npm passes a signal on that the terminal has delivered already: the same signal within this time is one wish, not two. */
-const sameWishMs = 300;
+/** npm forwards a signal that the terminal has already delivered. Signals within this interval count as one. */
+const duplicateSignalMs = 300;
 
 /**
- * Runs a program on this terminal and resolves with its exit status (128 + n when a signal ended it).
+ * Runs a program in this terminal and resolves with its exit status, which is 128 + n if signal n killed it.
  *
- * It leads a process group of its own, so a Ctrl-C reaches it once, through here, however many hands pass it on; this process waits
- * until it has ended. A second Ctrl-C is passed on too: what it means is the program's affair.
+ * The program gets its own process group, so it receives each Ctrl-C exactly once, forwarded by this process. A second
+ * Ctrl-C is also forwarded, and the program decides how to handle it.
  *
  * @param {string} file
  * @param {string[]} args
- * @param {{ cwd?: string, env?: NodeJS.ProcessEnv, stdin?: 'inherit' | 'ignore', output?: 'inherit' | number, detached?: boolean }} [options]
- *   `output` is a file descriptor that receives stdout and stderr instead of the terminal.
- *   With `detached: false`, the program stays in this process group and must tolerate a repeated signal.
+ * @param {{ cwd?: string, env?: NodeJS.ProcessEnv, stdin?: 'inherit' | 'ignore', output?: 'inherit' | number,
+ *   detached?: boolean }} [options] `output` is a file descriptor that receives stdout and stderr instead of the
+ *   terminal. With `detached: false`, the program stays in this process group and must tolerate a repeated signal.
  * @returns {Promise<number>}
  */
-export function show(
+export function runInTerminal(
   file,
   args,
   { cwd = root, env = process.env, stdin = 'ignore', output = 'inherit', detached = true } = {},
 ) {
   return new Promise((resolve) => {
     const child = spawn(file, args, { cwd, env, stdio: [stdin, output, output], detached });
-    let lastAt = Number.NEGATIVE_INFINITY;
+    let lastSignalAt = Number.NEGATIVE_INFINITY;
     const forward = (signal) => {
       const now = performance.now();
-      if (now - lastAt < sameWishMs) return;
-      lastAt = now;
+      if (now - lastSignalAt < duplicateSignalMs) return;
+      lastSignalAt = now;
       child.kill(signal);
     };
-    for (const signal of forwarded) process.on(signal, forward);
+    for (const signal of forwardedSignals) process.on(signal, forward);
     const finish = (status) => {
-      for (const signal of forwarded) process.removeListener(signal, forward);
+      for (const signal of forwardedSignals) process.removeListener(signal, forward);
       resolve(status);
     };
     child.on('error', (error) => {
@@ -91,7 +91,7 @@ export function which(name, searchPath = process.env.PATH ?? '') {
       accessSync(file, constants.X_OK);
       if (statSync(file).isFile()) return file;
     } catch {
-      // Not here; look in the next directory.
+      // This directory has no such executable, so try the next one.
     }
   }
   return undefined;

@@ -55,7 +55,7 @@ function checkWorkspaces(from, to, { target, typeOnly }) {
   if (isApiClient && target === '@quorate/daemon/router' && typeOnly) return undefined;
   if (from.workspace === 'e2e') {
     // End-to-end tests use the built programs. Only the page tests run the daemon's API in their own process.
-    if (target === '@quorate/daemon/played-replica' && from.inside.startsWith('ui/testing/')) return undefined;
+    if (target === '@quorate/daemon/fake-replica' && from.inside.startsWith('ui/testing/')) return undefined;
   } else if (from.isTest && from.workspace !== 'core') {
     // Tests may use development dependencies. knip verifies that package.json lists them.
     return undefined;

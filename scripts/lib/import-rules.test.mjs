@@ -11,10 +11,10 @@ const FIXTURES = {
   [`${DAEMON}/platform/store/keys.ts`]: "export const nodes = '/quorate/nodes/';",
   [`${DAEMON}/modules/cluster/join/saga.ts`]: 'export const saga = 1;',
   [`${DAEMON}/api/router.ts`]: 'export type AppRouter = 1;',
-  [`${DAEMON}/api/testing/played/played-replica.ts`]: 'export const start = 1;',
+  [`${DAEMON}/api/testing/fake-replica/fake-replica.ts`]: 'export const start = 1;',
   [`${DAEMON}/main/run.ts`]: 'export const run = 1;',
   'apps/web/src/ui/button.tsx': 'export const Button = 1;',
-  'apps/web/src/features/members/table.tsx': 'export const Table = 1;',
+  'apps/web/src/features/replicas/table.tsx': 'export const Table = 1;',
 };
 
 const check = (files) => checkImports(new Map(Object.entries({ ...FIXTURES, ...files })));
@@ -27,8 +27,8 @@ describe('the import check', () => {
     [`${DAEMON}/modules/jobs/x.test.ts`, "import { run } from '../../main/run';"],
     ['packages/etcd/src/x.int.test.ts', "import { leaf } from '@quorate/pki/leaf';"],
     ['apps/web/src/lib/x.ts', "import type { AppRouter } from '@quorate/daemon/router';"],
-    ['apps/web/src/app/x.tsx', "import { Table } from '@/features/members/table';"],
-    ['e2e/src/ui/testing/x.ts', "import { start } from '@quorate/daemon/played-replica';"],
+    ['apps/web/src/app/x.tsx', "import { Table } from '@/features/replicas/table';"],
+    ['e2e/src/ui/testing/x.ts', "import { start } from '@quorate/daemon/fake-replica';"],
   ])('accepts %s with %s', (path, text) => {
     expect(check({ [path]: text })).toEqual([]);
   });
@@ -45,9 +45,13 @@ describe('the import check', () => {
     ['core must not import React', 'packages/core/src/x.ts', "import { jsx } from 'react/jsx-runtime';"],
     ['import core by its package name', 'packages/kit/src/x.ts', "import { version } from '../../core/src/version';"],
     ['web must not import daemon', 'apps/web/src/lib/x.ts', "import { AppRouter } from '@quorate/daemon/router';"],
-    ['e2e must not import daemon', 'e2e/src/x.e2e.ts', "import { start } from '@quorate/daemon/played-replica';"],
-    ['must not import each other', 'apps/web/src/features/tokens/x.tsx', "import { Table } from '../members/table';"],
-    ['ui must not import features', 'apps/web/src/ui/x.tsx', "import { Table } from '@/features/members/table';"],
+    ['e2e must not import daemon', 'e2e/src/x.e2e.ts', "import { start } from '@quorate/daemon/fake-replica';"],
+    [
+      'must not import each other',
+      'apps/web/src/features/join-tokens/x.tsx',
+      "import { Table } from '../replicas/table';",
+    ],
+    ['ui must not import features', 'apps/web/src/ui/x.tsx', "import { Table } from '@/features/replicas/table';"],
     ['contains an etcd key literal', `${DAEMON}/platform/store/x.ts`, 'const key = `/quorate/jobs/${id}`;'],
     ['may read environment variables', 'packages/kit/src/x.ts', "import { env } from 'node:process';"],
     ['may start processes', 'packages/host/src/x.ts', "import { spawn } from 'node:child_process';"],

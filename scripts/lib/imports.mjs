@@ -1,7 +1,7 @@
 // Finds what a source file imports and which file of the repository that is.
 import { posix } from 'node:path';
 import { parseSync, Visitor } from 'oxc-parser';
-import { sourceDirOf } from './layers.mjs';
+import { findSourceDir } from './layers.mjs';
 
 /**
  * @typedef {object} Import
@@ -54,9 +54,11 @@ export function parseSource(path, text) {
 }
 
 /**
- * The repository file that an import names, or undefined for packages and for files that are not sources.
+ * Resolves an import to a source file of the repository. Returns undefined for third-party packages and for files that
+ * are not sources.
  *
- * @param {{ from: string, target: string, has: (path: string) => boolean }} options paths relative to the repository, with slashes
+ * @param {{ from: string, target: string, has: (path: string) => boolean }} options Paths are relative to the
+ *   repository and use forward slashes.
  * @returns {string | undefined}
  */
 export function resolveImport({ from, target, has }) {
@@ -68,7 +70,7 @@ export function resolveImport({ from, target, has }) {
 /** The entries of the daemon's package.json that do not follow the pattern `./*`. */
 const NAMED_EXPORTS = {
   '@quorate/daemon/router': 'apps/daemon/src/api/router',
-  '@quorate/daemon/played-replica': 'apps/daemon/src/api/testing/played/played-replica',
+  '@quorate/daemon/fake-replica': 'apps/daemon/src/api/testing/fake-replica/fake-replica',
 };
 
 function basePath(from, target) {
@@ -76,5 +78,5 @@ function basePath(from, target) {
   if (target.startsWith('@/') && from.startsWith('apps/web/')) return target.replace('@/', 'apps/web/src/');
   const [scope, workspace, ...path] = target.split('/');
   if (scope !== '@quorate') return undefined;
-  return NAMED_EXPORTS[target] ?? `${sourceDirOf(workspace)}/${path.join('/')}`;
+  return NAMED_EXPORTS[target] ?? `${findSourceDir(workspace)}/${path.join('/')}`;
 }

@@ -38,14 +38,14 @@ const WORKSPACES = {
 /** The source directories of all workspaces, relative to the repository. */
 export const sourceDirs = Object.keys(WORKSPACES).map((directory) => `${directory}/src`);
 
-const nameOf = (directory) => directory.split('/').at(-1);
+const workspaceName = (directory) => directory.split('/').at(-1);
 
 /**
  * @param {string} name A workspace's name without the scope, such as `kit`.
  * @returns {string | undefined} The workspace's source directory, relative to the repository.
  */
-export function sourceDirOf(name) {
-  const directory = Object.keys(WORKSPACES).find((candidate) => nameOf(candidate) === name);
+export function findSourceDir(name) {
+  const directory = Object.keys(WORKSPACES).find((candidate) => workspaceName(candidate) === name);
   return directory === undefined ? undefined : `${directory}/src`;
 }
 
@@ -72,7 +72,14 @@ export function locate(path) {
   const inside = path.slice(`${directory}/src/`.length);
   const rank = layers?.findIndex((layer) => inside.startsWith(`${layer}/`)) ?? 0;
   const isTest = /\.test\.tsx?$|\.e2e\.ts$|\/testing\//.test(path);
-  return { workspace: nameOf(directory), allowedWorkspaces: imports, inside, layer: layers?.[rank], rank, isTest };
+  return {
+    workspace: workspaceName(directory),
+    allowedWorkspaces: imports,
+    inside,
+    layer: layers?.[rank],
+    rank,
+    isTest,
+  };
 }
 
 /** Returns true for generated code, which the import rules do not apply to. */

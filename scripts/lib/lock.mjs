@@ -1,4 +1,5 @@
-// One set-up at a time: `npm start` in one terminal and `npm test` in another must not both install or build.
+// A lock file that allows one setup at a time. For example, `npm start` and `npm test` in two terminals must not
+// install or build concurrently.
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -9,19 +10,19 @@ const waitMs = 10 * 60_000;
 const pollMs = 250;
 
 /**
- * Runs `work` while holding the set-up lock. A lock whose holder is gone is taken over.
+ * Runs `work` while holding the setup lock. Takes over the lock if its holder has exited.
  *
  * @template T
- * @param {{ say: (line: string) => void, work: () => Promise<T> }} options
+ * @param {{ log: (line: string) => void, work: () => Promise<T> }} options
  * @returns {Promise<T>}
  */
-export async function withSetupLock({ say, work }) {
+export async function withSetupLock({ log, work }) {
   mkdirSync(stampDir, { recursive: true });
   const file = join(stampDir, 'lock');
-  const until = Date.now() + waitMs;
-  for (let told = false; !take(file); told = true) {
-    if (!told) say('waiting for another setup process in this checkout to finish');
-    if (Date.now() > until)
+  const deadline = Date.now() + waitMs;
+  for (let hasLogged = false; !tryAcquire(file); hasLogged = true) {
+    if (!hasLogged) log('waiting for another setup process in this checkout to finish');
+    if (Date.now() > deadline)
       throw new SetupProblem('another setup process has held the lock for 10 minutes', {
         detail: `If no other setup is running, delete ${file}.`,
       });
@@ -34,7 +35,7 @@ export async function withSetupLock({ say, work }) {
   }
 }
 
-function take(file) {
+function tryAcquire(file) {
   try {
     writeFileSync(file, String(process.pid), { flag: 'wx' });
     return true;
@@ -45,7 +46,10 @@ function take(file) {
   }
 }
 
-/** The file is empty for the moment between its creation and the write; that holder is alive. */
+/**
+ * Returns the PID of the lock's holder. The file is briefly empty after its creation. In that case, and if the file is
+ * unreadable, returns this process's PID so that the holder counts as alive.
+ */
 function readHolder(file) {
   try {
     return Number(readFileSync(file, 'utf8')) || process.pid;

@@ -1,4 +1,4 @@
-// Installs node modules from the lock file when what is on disk does not match it.
+// Installs the npm dependencies if node_modules does not match the lock file.
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { capture, which } from './exec.mjs';
@@ -9,36 +9,36 @@ const lockFile = join(root, 'package-lock.json');
 const recordFile = join(root, 'node_modules', '.package-lock.json');
 
 /**
- * Makes node_modules what the lock file says, and checks that it is.
+ * Updates node_modules to match the lock file, and verifies the result.
  *
- * It is `npm install` and not `npm ci` on purpose: npm ci refuses a lock file without the prebuilt programs of platforms that a registry
- * does not carry. `--no-save` leaves the lock file alone, and the comparison afterwards is what npm ci would have promised.
- * Install scripts never run: every native program among the dependencies comes prebuilt, so nothing needs them.
+ * This uses `npm install`, because `npm ci` rejects a lock file that lacks the prebuilt binaries of platforms that a
+ * registry does not serve. `--no-save` leaves the lock file unchanged, and the final comparison gives the same
+ * guarantee as `npm ci`. Install scripts are disabled, because all native dependencies are prebuilt.
  *
- * @param {{ say: (line: string) => void }} options
- * @throws {SetupProblem} with npm's own last words
+ * @param {{ log: (line: string) => void }} options
+ * @throws {SetupProblem} with the end of npm's output
  */
-export async function ensureNodeModules({ say }) {
+export async function ensureNodeModules({ log }) {
   const reason = staleReason();
   if (reason === undefined) return;
-  say(`${reason}; installing from the lock file`);
-  // The lock file names exact versions, so npm need not ask for newer lists of them than it has in its cache: a quarter of the work. Where a list is
-  // older than the version, npm fails, or leaves the module out if it is optional.
+  log(`${reason}; installing from the lock file`);
+  // The lock file has exact versions, so npm's cached metadata is usually enough, which saves a quarter of the work. If
+  // the cached metadata predates a version, npm fails or omits an optional package, so the install is retried online.
   let installed = await install(['--prefer-offline']);
-  if (installed.status !== 0 || lacksProgram()) installed = await install([]);
+  if (installed.status !== 0 || lacksPrebuiltBinary()) installed = await install([]);
   if (installed.status !== 0)
     throw new SetupProblem('npm failed to install the dependencies', {
       detail: (installed.stderr || installed.stdout).trim().split('\n').slice(-12).join('\n'),
     });
-  const left = staleReason();
-  if (left !== undefined)
-    throw new SetupProblem(`npm finished, but ${left}`, { detail: 'Remove node_modules and try again.' });
+  const remainingProblem = staleReason();
+  if (remainingProblem !== undefined)
+    throw new SetupProblem(`npm finished, but ${remainingProblem}`, { detail: 'Remove node_modules and try again.' });
 }
 
-function install(more) {
-  const [file, ...first] = npmCommand();
+function install(extraArgs) {
+  const [file, ...prefixArgs] = npmCommand();
   return capture(file, [
-    ...first,
+    ...prefixArgs,
     'install',
     '--no-save',
     '--ignore-scripts',
@@ -46,11 +46,14 @@ function install(more) {
     '--no-audit',
     '--no-fund',
     '--loglevel=error',
-    ...more,
+    ...extraArgs,
   ]);
 }
 
-/** npm records what it installed in node_modules/.package-lock.json; packages for other platforms are absent there, rightly. */
+/**
+ * Returns why node_modules is out of date, or undefined if it is current. npm records the installed packages in
+ * node_modules/.package-lock.json, where optional packages for other platforms are expected to be absent.
+ */
 function staleReason() {
   if (!existsSync(recordFile)) return 'dependencies are not installed';
   const wanted = readPackages(lockFile);
@@ -70,13 +73,16 @@ function staleReason() {
   return extra === undefined ? undefined : `${extra} is not in the lock file`;
 }
 
-/** Whether a prebuilt program for this machine is absent. Those for musl are not looked at: most machines have no use for them. */
-function lacksProgram() {
+/**
+ * Returns true if a prebuilt binary for this platform is missing. Builds for musl are ignored, because most hosts do
+ * not need them.
+ */
+function lacksPrebuiltBinary() {
   const installed = readPackages(recordFile);
-  const isForHere = ({ optional, os, cpu, libc }) =>
+  const isForThisPlatform = ({ optional, os, cpu, libc }) =>
     optional && os?.includes(process.platform) && cpu?.includes(process.arch) && !libc?.includes('musl');
   return Object.entries(readPackages(lockFile)).some(
-    ([path, entry]) => isForHere(entry) && installed[path] === undefined,
+    ([path, entry]) => isForThisPlatform(entry) && installed[path] === undefined,
   );
 }
 

@@ -25,7 +25,7 @@ export const pinnedNode = {
 
 const platform = `${process.platform}-${process.arch}`;
 
-// The first two limits are short, because a host without network access waits for them at every set-up.
+// The first two limits are short, because a host without network access waits for them at every setup.
 const connectTimeoutSeconds = 5;
 const registryTimeoutMs = 15_000;
 const downloadTimeoutMs = 300_000;

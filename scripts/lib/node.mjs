@@ -1,7 +1,7 @@
 // Makes the scripts run on the Node.js version in .node-version, whichever version started them.
 import { existsSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
-import { capture, show } from './exec.mjs';
+import { capture, runInTerminal } from './exec.mjs';
 import { withSetupLock } from './lock.mjs';
 import { downloadNode, pinnedNode } from './node-release.mjs';
 import { toolsDir } from './paths.mjs';
@@ -16,9 +16,9 @@ const print = (line) => process.stdout.write(`setup   ${line}\n`);
  */
 export async function switchToPinnedNode() {
   if (process.versions.node === pinnedNode.version || process.env.USE_INSTALLED_NODE === '1') return;
-  const node = await providePinnedNode({ say: print });
+  const node = await providePinnedNode({ log: print });
   if (node === undefined) {
-    // The lab runs set-up again to build the dashboard, and that run must not repeat the download.
+    // The lab runs setup again to build the dashboard, and that run must not repeat the download.
     process.env.USE_INSTALLED_NODE = '1';
     return;
   }
@@ -26,34 +26,34 @@ export async function switchToPinnedNode() {
   const env = { ...process.env, PATH: `${dirname(node)}${delimiter}${process.env.PATH ?? ''}` };
   // The script stays in this process group, so that Ctrl-C also reaches the installs and builds that it starts.
   const options = { cwd: process.cwd(), env, stdin: 'inherit', detached: false };
-  process.exit(await show(node, [...process.execArgv, ...process.argv.slice(1)], options));
+  process.exit(await runInTerminal(node, [...process.execArgv, ...process.argv.slice(1)], options));
 }
 
 /**
  * Returns the pinned Node.js from an earlier run, or downloads it. Never rejects.
  *
- * @param {{ say: (line: string) => void, dir?: string, download?: typeof downloadNode }} options
- * @returns {Promise<string | undefined>} The path of the executable, or undefined after `say` reported the reason.
+ * @param {{ log: (line: string) => void, dir?: string, download?: typeof downloadNode }} options
+ * @returns {Promise<string | undefined>} The path of the executable, or undefined after `log` reported the reason.
  */
-export async function providePinnedNode({ say, dir = defaultDir(), download = downloadNode }) {
+export async function providePinnedNode({ log, dir = defaultDir(), download = downloadNode }) {
   const { version } = pinnedNode;
   const node = join(dir, 'bin', 'node');
   const downloadUnlessPresent = async () => {
-    // Another set-up may have downloaded it while this one waited for the lock.
+    // Another setup may have downloaded it while this one waited for the lock.
     if (existsSync(node)) return;
-    say(`downloading Node.js ${version}`);
+    log(`downloading Node.js ${version}`);
     await download({ dir });
   };
   try {
-    if (!existsSync(node)) await withSetupLock({ say, work: downloadUnlessPresent });
+    if (!existsSync(node)) await withSetupLock({ log, work: downloadUnlessPresent });
     // A build that cannot run here, for example on musl, is kept so that it is not downloaded again.
     const { stdout } = await capture(node, ['--version'], { timeoutMs: 60_000 });
     if (stdout.trim() === `v${version}`) return node;
-    say(`${node} does not run on this host`);
+    log(`${node} does not run on this host`);
   } catch (error) {
-    say(`Node.js ${version} could not be downloaded: ${error.message}`);
+    log(`Node.js ${version} could not be downloaded: ${error.message}`);
   }
-  say(`continuing with the installed Node.js ${process.versions.node}`);
+  log(`continuing with the installed Node.js ${process.versions.node}`);
   return undefined;
 }
 

@@ -100,26 +100,26 @@ describe('the choice of Node.js', () => {
   it('downloads the pinned version only once', async () => {
     const dir = join(directory, 'working');
     const download = vi.fn(async () => createInstallation(dir, `#!/bin/sh\necho v${pinnedNode.version}\n`));
-    const options = { say: vi.fn(), dir, download };
+    const options = { log: vi.fn(), dir, download };
     expect(await providePinnedNode(options)).toBe(join(dir, 'bin/node'));
     expect(await providePinnedNode(options)).toBe(join(dir, 'bin/node'));
     expect(download).toHaveBeenCalledTimes(1);
   });
 
   it('continues with the installed version if the download fails', async () => {
-    const say = vi.fn();
+    const log = vi.fn();
     const download = () => Promise.reject(new Error('the disk is full'));
-    expect(await providePinnedNode({ say, dir: join(directory, 'missing'), download })).toBeUndefined();
-    expect(say).toHaveBeenCalledWith(expect.stringContaining('the disk is full'));
-    expect(say).toHaveBeenLastCalledWith(fallback);
+    expect(await providePinnedNode({ log, dir: join(directory, 'missing'), download })).toBeUndefined();
+    expect(log).toHaveBeenCalledWith(expect.stringContaining('the disk is full'));
+    expect(log).toHaveBeenLastCalledWith(fallback);
   });
 
   it('continues with the installed version if the downloaded build does not run', async () => {
     const dir = join(directory, 'broken');
     createInstallation(dir, '#!/missing/loader\n');
-    const options = { say: vi.fn(), dir, download: vi.fn() };
+    const options = { log: vi.fn(), dir, download: vi.fn() };
     expect(await providePinnedNode(options)).toBeUndefined();
     expect(options.download).not.toHaveBeenCalled();
-    expect(options.say).toHaveBeenLastCalledWith(fallback);
+    expect(options.log).toHaveBeenLastCalledWith(fallback);
   });
 });

@@ -2,18 +2,19 @@
 import { which } from './exec.mjs';
 import { SetupProblem } from './problem.mjs';
 
-/** Whether set-up can install system packages: it runs as root on a system with apt. */
+/** Whether setup can install system packages: it runs as root on a system with apt. */
 export function canInstallPackages() {
   return process.getuid?.() === 0 && which('apt-get') !== undefined;
 }
 
 /**
- * Runs the set-up step of one test tool.
+ * Runs the setup step of one test tool.
  *
  * @template T
  * @param {() => Promise<T>} ensure Finds or installs the tool, and throws a SetupProblem if it cannot.
  * @param {{ isRequired: boolean, skips: string }} options `skips` names the tests that need the tool.
- * @returns {Promise<{ value?: T, skipReason?: string }>} The result of `ensure`, or a sentence that says which tests are skipped and why.
+ * @returns {Promise<{ value?: T, skipReason?: string }>} The result of `ensure`, or a sentence that says which tests
+ *   are skipped and why.
  * @throws {SetupProblem} if the tool is required and missing
  */
 export async function provideTool(ensure, { isRequired, skips }) {

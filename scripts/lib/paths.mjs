@@ -1,20 +1,24 @@
-// Where the scripts keep what they make. Everything lives below the project; nothing is written outside it.
+// The paths of the files that the scripts create. All of them are inside the repository.
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
+/** The root directory of the repository. */
 export const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 
-/** Project-local state, ignored by git: removing it costs one longer set-up and the lab's data. */
+/** Project-local state that git ignores. Deleting it removes the lab's data and makes the next setup slower. */
 export const stateDir = join(root, '.quorate');
+/** The setup lock, and the stamp files that record which builds are up to date. */
 export const stampDir = join(stateDir, 'setup');
+/** Downloaded and built tools, such as Node.js, etcd and guest images. */
 export const toolsDir = join(stateDir, 'tools');
+/** The logs and JSON reports of test runs. */
 export const testDir = join(stateDir, 'test');
 
-/** Links to the etcd, etcdctl and etcdutl that set-up chose. Whatever starts etcd in this checkout takes it from here. */
+/** Links to the etcd, etcdctl and etcdutl that setup chose. Everything in this checkout starts etcd from here. */
 export const etcdBin = join(toolsDir, 'bin');
 
-/** Other versions of etcd for tests, each in a directory of its name. */
+/** Additional etcd versions for tests, with one subdirectory per version. */
 export const etcdVersionsDir = join(toolsDir, 'etcd-versions');
 
-/** The Linux guest of the lab and the tests; not there where it cannot be built. */
+/** The Linux guest image for the lab and the tests. It is absent on hosts that cannot build it. */
 export const tinyLinuxImage = join(toolsDir, 'tiny-linux.qcow2');

@@ -1,4 +1,7 @@
-/** Something set-up cannot do by itself. `detail` is what the reader needs next: the tool's own words or the command that helps. */
+/**
+ * An expected setup failure that the user must fix. `detail` holds the failed tool's output or a command that fixes the
+ * problem.
+ */
 export class SetupProblem extends Error {
   /**
    * @param {string} message

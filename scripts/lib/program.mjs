@@ -1,16 +1,17 @@
-// Runs one of e2e's programs after set-up: what `npm start` and `npm run bench` are.
+// Runs setup and then one of the programs of the e2e workspace. Scripts such as `npm start` and `npm run bench` use it.
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { show } from './exec.mjs';
+import { runInTerminal } from './exec.mjs';
 import { switchToPinnedNode } from './node.mjs';
 import { root } from './paths.mjs';
 import { printProblem, setup } from './setup.mjs';
 
 /**
- * Prepares the checkout, then runs `e2e/dist/<name>.mjs` on this terminal until it ends.
+ * Prepares the checkout, then runs `e2e/dist/<name>.mjs` in this terminal until it exits.
  *
- * @param {{ name: string, args: string[], describe: string, needs?: Parameters<typeof setup>[0] }} options
- * @returns {Promise<number>} the exit status to end with
+ * @param {{ name: string, args: string[], describe: string, needs?: Parameters<typeof setup>[0] }} options `describe`
+ *   names the program in error messages.
+ * @returns {Promise<number>} The exit status.
  */
 export async function runProgram({ name, args, describe, needs }) {
   await switchToPinnedNode();
@@ -26,5 +27,5 @@ export async function runProgram({ name, args, describe, needs }) {
     process.stderr.write(`${describe} cannot run because ${file} was not built\n`);
     return 1;
   }
-  return show(process.execPath, [file, ...args], { env, stdin: 'inherit' });
+  return runInTerminal(process.execPath, [file, ...args], { env, stdin: 'inherit' });
 }

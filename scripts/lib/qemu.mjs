@@ -10,13 +10,13 @@ const isInstalled = () => which('qemu-system-x86_64') !== undefined && which('qe
 /**
  * Finds QEMU on the PATH. As root on a system with apt, installs QEMU if it is missing.
  *
- * @param {{ say: (line: string) => void }} options
+ * @param {{ log: (line: string) => void }} options
  * @throws {SetupProblem} if QEMU is missing and cannot be installed
  */
-export async function ensureQemu({ say }) {
+export async function ensureQemu({ log }) {
   if (isInstalled()) return;
   if (!canInstallPackages()) throw new SetupProblem('QEMU was not found', { detail: advice });
-  say('QEMU is not on the PATH; installing it with apt-get');
+  log('QEMU is not on the PATH; installing it with apt-get');
   const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' };
   await capture('apt-get', ['-q', 'update'], { env });
   const { stderr } = await capture('apt-get', ['-q', 'install', '-y', '--no-install-recommends', ...packages], { env });

@@ -4,7 +4,11 @@ import { join } from 'node:path';
 import { sourceDirs } from './layers.mjs';
 import { root } from './paths.mjs';
 
-/** @returns {Map<string, string>} text by path relative to the repository, with slashes */
+/**
+ * Reads the TypeScript files of all workspaces.
+ *
+ * @returns {Map<string, string>} The text of each file, by its path relative to the repository, with forward slashes.
+ */
 export function readSources() {
   const sources = new Map();
   for (const dir of sourceDirs) {

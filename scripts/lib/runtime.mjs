@@ -10,7 +10,11 @@ import { whyNotSelfContained } from './self-contained.mjs';
 /** Standbys need etcd 3.6, because etcd 3.5 allows only one learner. */
 const wantedEtcd = '3.6.0';
 
-/** @throws {SetupProblem} with what to install, if `node` would not run on a host that only has the package */
+/**
+ * Verifies that a Node.js executable can be packaged.
+ *
+ * @throws {SetupProblem} with what to install, if `node` would not run on a host that has only the package
+ */
 export async function requireSelfContainedNode(node = process.execPath) {
   const problem = await whyNotSelfContained(node);
   if (problem === undefined) return;
@@ -33,23 +37,25 @@ export function nodeVersionWarning(version = process.versions.node) {
 }
 
 /**
- * Chooses etcd 3.6 or newer from the PATH, else the pinned release, else the etcd that set-up finds.
+ * Chooses etcd 3.6 or newer from the PATH, else the pinned release, else the etcd that setup finds.
  *
- * @param {{ say: (line: string) => void, searchPath?: string, pinned?: typeof ensurePinnedEtcd, fallback?: typeof ensureEtcd }} options
- * @returns {Promise<{ bin: string, version: string, warning?: string }>} `warning` says what the chosen version cannot do.
+ * @param {{ log: (line: string) => void, searchPath?: string, pinned?: typeof ensurePinnedEtcd, fallback?: typeof
+ *   ensureEtcd }} options
+ * @returns {Promise<{ bin: string, version: string, warning?: string }>} `warning` says what the chosen version cannot
+ *   do.
  * @throws {SetupProblem} if there is no usable etcd
  */
-export async function chooseEtcdToPack({ say, searchPath, pinned = ensurePinnedEtcd, fallback = ensureEtcd }) {
+export async function chooseEtcdToPack({ log, searchPath, pinned = ensurePinnedEtcd, fallback = ensureEtcd }) {
   const onPath = await findEtcdOnPath({ searchPath, minimum: wantedEtcd });
   const problem = onPath.found === undefined ? onPath.problem : await whyEtcdIsNotSelfContained(onPath.found.bin);
-  if (problem !== undefined) say(`${problem}, so it is not packaged`);
+  if (problem !== undefined) log(`${problem}, so it is not packaged`);
   else if (onPath.found !== undefined) return withWarning(onPath.found);
   let etcd;
   try {
-    etcd = await pinned({ say });
+    etcd = await pinned({ log });
   } catch (error) {
     if (!(error instanceof SetupProblem)) throw error;
-    etcd = await fallback({ say, pinned: () => Promise.reject(error) });
+    etcd = await fallback({ log, pinned: () => Promise.reject(error) });
   }
   const unusable = await whyEtcdIsNotSelfContained(etcd.bin);
   if (unusable !== undefined)

@@ -80,7 +80,7 @@ describe.skipIf(!isLinux)('the etcd that is packaged', () => {
   const unavailable = () => Promise.reject(new SetupProblem('offline'));
   const available = (version) => async () => ({ bin: createPrograms('elf', readFileSync('/bin/true')), version });
   const choose = (options) =>
-    chooseEtcdToPack({ say: () => undefined, searchPath: '', pinned: unavailable, fallback: unavailable, ...options });
+    chooseEtcdToPack({ log: () => undefined, searchPath: '', pinned: unavailable, fallback: unavailable, ...options });
 
   it('is the 3.6 release that the upgrade tests use', () => {
     expect(pinnedEtcd.version).toBe(etcdVersions['3.6']);
@@ -90,16 +90,16 @@ describe.skipIf(!isLinux)('the etcd that is packaged', () => {
     ['3.5.30', 'older than 3.6.0'],
     ['3.6.1', 'not a Linux executable'],
   ])('is the pinned release if the PATH has a script that reports %s', async (version, reason) => {
-    const say = vi.fn();
+    const log = vi.fn();
     const searchPath = createPrograms(version, `#!/bin/sh\necho "etcd Version: ${version}"\n`);
-    expect(await choose({ say, searchPath, pinned: available('3.6.17') })).toEqual({
+    expect(await choose({ log, searchPath, pinned: available('3.6.17') })).toEqual({
       bin: expect.any(String),
       version: '3.6.17',
     });
-    expect(say).toHaveBeenCalledWith(expect.stringContaining(reason));
+    expect(log).toHaveBeenCalledWith(expect.stringContaining(reason));
   });
 
-  it('falls back to the etcd of set-up, and says what that version lacks', async () => {
+  it('falls back to the etcd of setup, and says what that version lacks', async () => {
     expect(await choose({ fallback: available('3.5.30') })).toMatchObject({
       version: '3.5.30',
       warning: expect.stringContaining('does not support standbys'),

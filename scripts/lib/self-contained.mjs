@@ -5,14 +5,19 @@ import { isOlder } from './etcd-programs.mjs';
 import { capture } from './exec.mjs';
 import { SetupProblem } from './problem.mjs';
 
-/** What the Depends field in deploy/debian/quorate-runtime.control guarantees: libc6 2.34, libstdc++6 and its libgcc. */
+/**
+ * The libraries that the Depends field in deploy/debian/quorate-runtime.control guarantees: libc6 2.34, libstdc++6 and
+ * libgcc.
+ */
 const guaranteedLibrary =
   /^(?:ld-linux[\w-]*|libc|libdl|libm|libpthread|libresolv|librt|libutil|libgcc_s|libstdc\+\+)\.so\.\d+$/;
 const guaranteedGlibc = '2.34';
 const systemDirectory = /^(?:\/usr)?\/lib(?:64)?\//;
 
 /**
- * @param {string} program The path of an executable.
+ * Checks whether an executable depends only on libraries that every supported host has.
+ *
+ * @param {string} program The path of the executable.
  * @returns {Promise<string | undefined>} Why the program would not run on a minimal host, or undefined if it would.
  * @throws {SetupProblem} if ldd is not installed
  */

@@ -1,4 +1,5 @@
-// What `npm start` and `npm test` do first: make a fresh clone runnable with nothing but Node and npm. A second run only looks.
+// The setup that `npm start` and `npm test` run first. It makes a fresh clone runnable with only Node.js and npm
+// installed. Later runs only verify that everything is up to date.
 import { performance } from 'node:perf_hooks';
 import { ensureBuilt } from './build.mjs';
 import { ensureChromium } from './chromium.mjs';
@@ -13,18 +14,21 @@ import { ensureQemu } from './qemu.mjs';
 import { ensureTinyLinux } from './tiny-linux.mjs';
 import { quietEnv } from './turbo.mjs';
 
-/** Node releases before this lack features of the bundles; the same number stands in package.json. */
+/** Older Node.js releases lack features that the bundles use. Keep this in sync with package.json. */
 const minimumNode = [20, 19];
 
 /**
- * Prepares this checkout.
+ * Installs the dependencies, builds the workspaces and provides the requested tools.
  *
- * @param {{ etcd?: boolean, etcdVersions?: boolean, chromium?: boolean, qemu?: boolean, debianGuest?: boolean, build?: boolean, dashboard?: boolean }} needs `dashboard`: whether it is part of the build
- * @param {{ require?: 'none' | 'installable' | 'all' }} [options] Which of Chromium, QEMU and the Linux guest fail the set-up when they are needed and
- *   missing. `installable` means Chromium and QEMU, and only if set-up could have installed them.
- * @returns {Promise<{ env: NodeJS.ProcessEnv, etcdVersion?: string, skipReasons: string[] }>} `env` is for child processes, with CHROME_PATH if a browser
- *   was found. `skipReasons` has one sentence for each missing tool that was not required.
- * @throws {SetupProblem} for the first thing that is missing; all of them are printed
+ * @param {{ etcd?: boolean, etcdVersions?: boolean, chromium?: boolean, qemu?: boolean, debianGuest?: boolean, build?:
+ *   boolean, dashboard?: boolean }} needs `dashboard` selects whether the build includes the dashboard.
+ * @param {{ require?: 'none' | 'installable' | 'all' }} [options] Which of Chromium, QEMU and the Linux guest fail the
+ *   setup when they are needed and missing. `installable` means Chromium and QEMU, and only if setup could have
+ *   installed them.
+ * @returns {Promise<{ env: NodeJS.ProcessEnv, etcdVersion?: string, skipReasons: string[] }>} `env` is for child
+ *   processes, with CHROME_PATH if a browser was found. `skipReasons` has one sentence for each missing tool that was
+ *   not required.
+ * @throws {SetupProblem} for the first failed step, after printing any other failures
  */
 export async function setup(
   {
@@ -40,30 +44,33 @@ export async function setup(
 ) {
   const startedAt = performance.now();
   checkNode();
-  const say = (line) => process.stdout.write(`setup   ${line}\n`);
+  const log = (line) => process.stdout.write(`setup   ${line}\n`);
   return withSetupLock({
-    say,
+    log,
     work: async () => {
       const tools = {};
-      // Everything is tried even when one thing fails, so that one run tells all that is missing.
+      // All steps run even if one fails, so that a single run reports everything that is missing.
       const outcomes = await Promise.allSettled([
-        ensureNodeModules({ say }).then(() =>
-          build ? ensureBuilt({ say, except: dashboard ? undefined : '@quorate/web' }) : undefined,
+        ensureNodeModules({ log }).then(() =>
+          build ? ensureBuilt({ log, except: dashboard ? undefined : '@quorate/web' }) : undefined,
         ),
-        etcd ? ensureEtcd({ say }).then((found) => Object.assign(tools, { etcd: found })) : undefined,
-        etcdVersions ? ensureEtcdVersions({ say }) : undefined,
-        provideTestTools({ chromium, qemu, debianGuest, require, say }).then((found) => Object.assign(tools, found)),
+        etcd ? ensureEtcd({ log }).then((found) => Object.assign(tools, { etcd: found })) : undefined,
+        etcdVersions ? ensureEtcdVersions({ log }) : undefined,
+        provideTestTools({ chromium, qemu, debianGuest, require, log }).then((found) => Object.assign(tools, found)),
       ]);
       const problems = outcomes.filter((outcome) => outcome.status === 'rejected').map((outcome) => outcome.reason);
       for (const problem of problems.slice(1)) printProblem(problem);
       if (problems.length > 0) throw problems[0];
-      say(`${describe(tools)} (${((performance.now() - startedAt) / 1000).toFixed(1)} s)`);
+      log(`${describe(tools)} (${((performance.now() - startedAt) / 1000).toFixed(1)} s)`);
       return { env: childEnv(tools), etcdVersion: tools.etcd?.version, skipReasons: tools.skipReasons };
     },
   });
 }
 
-/** Prints what could not be done and what to do about it. Anything but a SetupProblem is a fault of the scripts: shown whole. */
+/**
+ * Prints a setup failure and its advice. Any error other than a SetupProblem is a bug in the scripts, so its stack
+ * trace is printed.
+ */
 export function printProblem(problem) {
   if (!(problem instanceof SetupProblem)) {
     process.stderr.write(`setup   ${problem?.stack ?? problem}\n`);
@@ -80,24 +87,24 @@ function checkNode() {
 }
 
 /** The tools are provided in sequence, because apt runs one installation at a time. */
-async function provideTestTools({ chromium, qemu, debianGuest, require, say }) {
+async function provideTestTools({ chromium, qemu, debianGuest, require, log }) {
   const isRequired = require === 'all' || (require === 'installable' && canInstallPackages());
   const browser = chromium
-    ? await provideTool(() => ensureChromium({ say }), { isRequired, skips: 'Browser tests' })
+    ? await provideTool(() => ensureChromium({ log }), { isRequired, skips: 'Browser tests' })
     : {};
-  const emulator = qemu ? await provideTool(() => ensureQemu({ say }), { isRequired, skips: 'VM tests' }) : {};
+  const emulator = qemu ? await provideTool(() => ensureQemu({ log }), { isRequired, skips: 'VM tests' }) : {};
   // The guest is built from Debian's packages, so root alone is not enough to get it on another distribution.
   const guestOptions = { isRequired: require === 'all', skips: 'Tests with a Linux guest' };
   const guest =
-    qemu && emulator.skipReason === undefined ? await provideTool(() => ensureTinyLinux({ say }), guestOptions) : {};
+    qemu && emulator.skipReason === undefined ? await provideTool(() => ensureTinyLinux({ log }), guestOptions) : {};
   // Like the other drills that need root, the cloud-init drill is skipped for other users.
   const debianOptions = { isRequired: require === 'all' && canInstallPackages(), skips: 'Tests with real cloud-init' };
   const debian =
     debianGuest && emulator.skipReason === undefined
-      ? await provideTool(() => ensureDebianGuest({ say }), debianOptions)
+      ? await provideTool(() => ensureDebianGuest({ log }), debianOptions)
       : {};
   const skipReasons = [browser, emulator, guest, debian].flatMap(({ skipReason }) => skipReason ?? []);
-  for (const reason of skipReasons) say(reason);
+  for (const reason of skipReasons) log(reason);
   return { chromium: browser.value, skipReasons };
 }
 
@@ -110,7 +117,7 @@ function describe({ etcd, chromium }) {
 
 function childEnv({ chromium }) {
   const env = quietEnv();
-  // Tests that need a browser look here and nowhere else: a path that set-up did not find usable must not reach them.
+  // Browser tests find Chromium only through CHROME_PATH, so they must not inherit a path that setup did not verify.
   delete env.CHROME_PATH;
   if (chromium !== undefined) env.CHROME_PATH = chromium;
   return env;

@@ -25,7 +25,7 @@ const units = ['quorated.service', 'quorate-agent.service', 'quorate-install.ser
 export function stageProgram(dir, build) {
   mkdirSync(dir, { recursive: true });
   const built = join(root, 'apps/daemon/dist');
-  for (const file of readdirSync(built).filter((one) => !one.endsWith('.map')))
+  for (const file of readdirSync(built).filter((entry) => !entry.endsWith('.map')))
     copyFileSync(join(built, file), join(dir, file));
   copyFileSync(join(root, 'apps/cli/dist/quorate.mjs'), join(dir, 'quorate.mjs'));
   cpSync(join(root, 'apps/web/out'), join(dir, 'web'), { recursive: true });
@@ -36,32 +36,33 @@ export function stageProgram(dir, build) {
 
 /** Creates `dir`/usr with the files of the package quorate. `program` is a directory filled by `stageProgram`. */
 export function stageInstallation(dir, program) {
-  const here = join(dir, 'usr/lib/quorate');
-  cpSync(program, here, { recursive: true });
+  const installDir = join(dir, 'usr/lib/quorate');
+  cpSync(program, installDir, { recursive: true });
   mkdirSync(join(dir, 'usr/lib/systemd/system'), { recursive: true });
-  for (const unit of units) copyFileSync(join(here, unit), join(dir, 'usr/lib/systemd/system', unit));
+  for (const unit of units) copyFileSync(join(installDir, unit), join(dir, 'usr/lib/systemd/system', unit));
   mkdirSync(join(dir, 'usr/lib/quorate-upgrades'));
   mkdirSync(join(dir, 'usr/bin'), { recursive: true });
-  const launch = readFileSync(join(here, 'launch.sh'), 'utf8');
+  const launch = readFileSync(join(installDir, 'launch.sh'), 'utf8');
   for (const name of ['quorated', 'quorate']) {
     writeFileSync(join(dir, 'usr/bin', name), launch.replaceAll('NAME', name), { mode: 0o755 });
-    chmodSync(join(here, `${name}.mjs`), 0o755);
+    chmodSync(join(installDir, `${name}.mjs`), 0o755);
   }
   const doc = join(dir, 'usr/share/doc/quorate');
   mkdirSync(doc, { recursive: true });
-  copyFileSync(join(here, 'LICENSE'), join(doc, 'copyright'));
+  copyFileSync(join(installDir, 'LICENSE'), join(doc, 'copyright'));
 }
 
 /**
  * Creates `dir`/usr with the files of the package quorate-runtime.
  *
  * @param {string} dir
- * @param {{ node?: string, etcdBin: string }} programs The Node.js executable (left out if undefined) and etcd's directory.
+ * @param {{ node?: string, etcdBin: string }} programs The Node.js executable (left out if undefined) and etcd's
+ *   directory.
  */
 export function stageRuntime(dir, { node, etcdBin }) {
   const bin = join(dir, 'usr/lib/quorate-runtime/bin');
   const doc = join(dir, 'usr/share/doc/quorate-runtime');
-  for (const one of [bin, doc]) mkdirSync(one, { recursive: true });
+  for (const entry of [bin, doc]) mkdirSync(entry, { recursive: true });
   for (const name of etcdPrograms) copyExecutable(join(etcdBin, name), join(bin, name));
   copyFileSync(join(root, 'deploy/debian/quorate-runtime.copyright'), join(doc, 'copyright'));
   if (node === undefined) return;

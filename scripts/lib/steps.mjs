@@ -9,7 +9,7 @@ export const checks = ['typecheck:node', 'typecheck', 'lint', 'lint:imports', 'l
  * - `repeats`: failed files are run once more (see `runVitestProject`). Projects that run whole clusters never set it,
  *   because a retry would hide a race that breaks a guarantee only now and then.
  * - `isLong`: only `npm run test:all` runs the project.
- * - `etcd`: runs `project` with that minor version of etcd, unless set-up chose the same version.
+ * - `etcd`: runs `project` with that minor version of etcd, unless setup chose the same version.
  */
 export const projects = [
   { name: 'unit', needs: {} },

@@ -1,4 +1,5 @@
-// Builds the image `tiny-linux`, which the lab offers and one test boots: Debian's kernel for virtual machines, BusyBox and SYSLINUX. Takes no root.
+// Builds `tiny-linux`, a small VM image for the lab and the tests, from Debian's cloud kernel, BusyBox and SYSLINUX.
+// The build does not require root.
 import { createHash } from 'node:crypto';
 import {
   cpSync,
@@ -14,16 +15,16 @@ import {
 } from 'node:fs';
 import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { ownCodename, unpackDebianPackages } from './apt.mjs';
+import { hostCodename, unpackDebianPackages } from './apt.mjs';
 import { capture, which } from './exec.mjs';
 import { root, stampDir, tinyLinuxImage, toolsDir } from './paths.mjs';
 import { SetupProblem } from './problem.mjs';
 
-/** Copied into the guest as they are. */
+/** The files in this directory are copied into the guest unchanged. */
 const guestFiles = join(root, 'scripts', 'tiny-linux');
 const stampFile = join(stampDir, 'tiny-linux.sha256');
 
-/** The kernel's package has its version in its name. */
+/** The first entry is an apt search pattern, because the name of the kernel package contains its version. */
 const packages = [
   '?and(?name(^linux-image-),?reverse-depends(?exact-name(linux-image-cloud-amd64)))',
   'busybox-static',
@@ -43,31 +44,31 @@ const modules = [
   'nls_ascii',
 ];
 
-/** In sectors of 512 bytes: what boots, and /home, which the guest formats. */
+/** The boot partition, and the /home partition that the guest formats. The unit is 512-byte sectors. */
 const partitions = [
   { first: 2_048, count: 63_488, type: 0x0e },
   { first: 65_536, count: 65_536, type: 0x83 },
 ];
 
-/** Under emulation on a busy host the kernel takes its timer for broken, and stops. */
+/** Without `no_timer_check`, an emulated kernel on a busy host decides that its timer is broken and halts. */
 const kernelOptions = 'console=tty0 console=ttyS0 quiet no_timer_check cryptomgr.notests mitigations=off';
 
 /**
- * Does nothing while the image is that of these sources.
+ * Builds the image, unless it was already built from the current sources.
  *
- * @param {{ say: (line: string) => void }} options
- * @throws {SetupProblem} when it cannot be built here
+ * @param {{ log: (line: string) => void }} options
+ * @throws {SetupProblem} if the image cannot be built on this host
  */
-export async function ensureTinyLinux({ say }) {
+export async function ensureTinyLinux({ log }) {
   const hash = createHash('sha256').update(readFileSync(fileURLToPath(import.meta.url)));
   for (const name of readdirSync(guestFiles).sort()) hash.update(readFileSync(join(guestFiles, name)));
   const digest = hash.digest('hex');
   if (existsSync(tinyLinuxImage) && existsSync(stampFile) && readFileSync(stampFile, 'utf8') === digest) return;
   if (process.arch !== 'x64' || which('qemu-img') === undefined)
     throw new SetupProblem('building tiny-linux requires an x86-64 host with qemu-img');
-  say('building the tiny-linux image from Debian packages');
+  log('building the tiny-linux image from Debian packages');
   for (const dir of [toolsDir, stampDir]) mkdirSync(dir, { recursive: true });
-  // What a build has left that was ended.
+  // Remove the temporary directories of interrupted builds.
   for (const name of readdirSync(toolsDir)) {
     const pid = /^tiny-linux-(\d+)-/.exec(name)?.[1];
     if (pid !== undefined && !existsSync(`/proc/${pid}`))
@@ -76,8 +77,8 @@ export async function ensureTinyLinux({ say }) {
   const dir = mkdtempSync(join(toolsDir, `tiny-linux-${process.pid}-`));
   try {
     const tree = join(dir, 'tree');
-    await unpackDebianPackages({ suite: ownCodename(), packages, dir: join(dir, 'apt'), target: tree });
-    await packGuest({ dir, tree });
+    await unpackDebianPackages({ suite: hostCodename(), packages, dir: join(dir, 'apt'), target: tree });
+    await buildInitrd({ dir, tree });
     await writeDisk({ dir, tree });
     renameSync(join(dir, 'disk.qcow2'), tinyLinuxImage);
     writeFileSync(stampFile, digest);
@@ -92,37 +93,37 @@ async function run(file, args, options) {
     throw new SetupProblem(`${basename(file)} failed while building tiny-linux`, { detail: stderr.trim() });
 }
 
-/** Since Debian 13 packages have everything below /usr. */
+/** Resolves a path in the unpacked packages. Since Debian 13, packages install all files below /usr. */
 function inTree(tree, path) {
   return [join(tree, path), join(tree, 'usr', path)].find(existsSync) ?? join(tree, path);
 }
 
-/** Makes `initrd.gz`: all of the guest but its kernel. */
-async function packGuest({ dir, tree }) {
+/** Creates `initrd.gz`, which contains the whole guest except for the kernel. */
+async function buildInitrd({ dir, tree }) {
   const guest = join(dir, 'guest');
   const busybox = inTree(tree, 'bin/busybox');
-  const shelf = inTree(tree, 'lib/modules');
+  const modulesDir = inTree(tree, 'lib/modules');
   for (const name of ['bin', 'modules']) mkdirSync(join(guest, name), { recursive: true });
   cpSync(guestFiles, guest, { recursive: true });
   cpSync(busybox, join(guest, 'bin/busybox'));
-  const nameOf = (file) => basename(file).split('.')[0].replaceAll('-', '_');
+  const moduleName = (file) => basename(file).split('.')[0].replaceAll('-', '_');
   const files = new Map(
-    readdirSync(shelf, { recursive: true }).flatMap((file) =>
-      /\.ko(\.xz)?$/.test(file) ? [[nameOf(file), join(shelf, file)]] : [],
+    readdirSync(modulesDir, { recursive: true }).flatMap((file) =>
+      /\.ko(\.xz)?$/.test(file) ? [[moduleName(file), join(modulesDir, file)]] : [],
     ),
   );
-  const order = [];
-  const take = async (name) => {
+  const loadOrder = [];
+  const addModule = async (name) => {
     const file = files.get(name);
-    // What is no module is within the kernel.
-    if (file === undefined || order.includes(name)) return;
+    // A driver that has no module file is built into the kernel.
+    if (file === undefined || loadOrder.includes(name)) return;
     if (file.endsWith('.xz')) await run(busybox, ['unxz', file]);
     const bytes = readFileSync(file.replace(/\.xz$/, ''));
     for (const needed of /\0depends=([^\0]*)/.exec(bytes.toString('latin1'))?.[1].split(',') ?? [])
-      await take(nameOf(needed));
-    writeFileSync(join(guest, 'modules', `${String(order.push(name)).padStart(2, '0')}-${name}.ko`), bytes);
+      await addModule(moduleName(needed));
+    writeFileSync(join(guest, 'modules', `${String(loadOrder.push(name)).padStart(2, '0')}-${name}.ko`), bytes);
   };
-  for (const name of modules) await take(nameOf(name));
+  for (const name of modules) await addModule(moduleName(name));
   await run(
     busybox,
     [
@@ -135,18 +136,18 @@ async function packGuest({ dir, tree }) {
   );
 }
 
-/** Makes `disk.qcow2`. */
+/** Creates `disk.qcow2`, with an MBR, a FAT boot partition and SYSLINUX. */
 async function writeDisk({ dir, tree }) {
-  const start = Buffer.alloc(512);
-  readFileSync(inTree(tree, 'lib/syslinux/mbr/mbr.bin')).copy(start);
+  const mbr = Buffer.alloc(512);
+  readFileSync(inTree(tree, 'lib/syslinux/mbr/mbr.bin')).copy(mbr);
   partitions.forEach(({ first, count, type }, index) => {
-    const entry = start.subarray(446 + 16 * index);
+    const entry = mbr.subarray(446 + 16 * index);
     entry.set([index === 0 ? 0x80 : 0, 0xfe, 0xff, 0xff, type, 0xfe, 0xff, 0xff]);
     entry.writeUInt32LE(first, 8);
     entry.writeUInt32LE(count, 12);
   });
-  start.writeUInt16LE(0xaa55, 510);
-  writeFileSync(join(dir, 'disk.raw'), start);
+  mbr.writeUInt16LE(0xaa55, 510);
+  writeFileSync(join(dir, 'disk.raw'), mbr);
   const [boot, home] = partitions;
   truncateSync(join(dir, 'disk.raw'), (home.first + home.count) * 512);
   const kernel = readdirSync(join(tree, 'boot')).find((name) => name.startsWith('vmlinuz'));
@@ -155,7 +156,10 @@ async function writeDisk({ dir, tree }) {
     join(dir, 'syslinux.cfg'),
     `SERIAL 0 115200\nDEFAULT linux\nLABEL linux\nKERNEL vmlinuz\nINITRD initrd.gz\nAPPEND ${kernelOptions}\n`,
   );
-  const here = { cwd: dir, env: { PATH: `${join(tree, 'usr/bin')}:${process.env.PATH}`, MTOOLS_SKIP_CHECK: '1' } };
+  const runOptions = {
+    cwd: dir,
+    env: { PATH: `${join(tree, 'usr/bin')}:${process.env.PATH}`, MTOOLS_SKIP_CHECK: '1' },
+  };
   const offset = String(boot.first * 512);
   await run(
     'mformat',
@@ -174,9 +178,9 @@ async function writeDisk({ dir, tree }) {
       String(boot.first),
       '::',
     ],
-    here,
+    runOptions,
   );
-  await run('mcopy', ['-i', `disk.raw@@${offset}`, 'vmlinuz', 'initrd.gz', 'syslinux.cfg', '::'], here);
-  await run('syslinux', ['--install', '--offset', offset, 'disk.raw'], here);
-  await run('qemu-img', ['convert', '-f', 'raw', '-O', 'qcow2', 'disk.raw', 'disk.qcow2'], here);
+  await run('mcopy', ['-i', `disk.raw@@${offset}`, 'vmlinuz', 'initrd.gz', 'syslinux.cfg', '::'], runOptions);
+  await run('syslinux', ['--install', '--offset', offset, 'disk.raw'], runOptions);
+  await run('qemu-img', ['convert', '-f', 'raw', '-O', 'qcow2', 'disk.raw', 'disk.qcow2'], runOptions);
 }

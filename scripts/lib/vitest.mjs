@@ -1,11 +1,12 @@
-// Runs one vitest project and reads its counts from the JSON report, not from the screen.
+// Runs one vitest project for `npm test`, retries failed files if the project allows it, and reads the test counts from
+// vitest's JSON report.
 import { closeSync, mkdirSync, openSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { show } from './exec.mjs';
+import { runInTerminal } from './exec.mjs';
 import { root, testDir } from './paths.mjs';
 
-/** More files than this do not fail by accident. */
-const mostRepeated = 3;
+/** If more files than this fail, the cause is unlikely to be flakiness, so they are not retried. */
+const maxRetriedFiles = 3;
 
 /** The vitest tag of the tests that `npm test` omits. It is declared in vitest.config.ts. */
 const extendedTag = 'extended';
@@ -16,12 +17,13 @@ const extendedTag = 'extended';
  *
  * @param {{ project: string, filters: string[], env: NodeJS.ProcessEnv, extended: boolean, repeats?: boolean }} options
  *   With `extended: false`, tests with the tag `extended` are neither run nor counted.
- * @returns {Promise<{ passed: number, failed: number, skipped: number, flaky: string[], skippedFiles: { file: string, titles: string[] }[] }>}
+ * @returns {Promise<{ passed: number, failed: number, skipped: number, flaky: string[], skippedFiles: { file: string,
+ *   titles: string[] }[] }>}
  */
 export async function runVitestProject({ project, filters, env, extended, repeats = false }) {
   const first = await runOnce({ project, name: project, filters, env, extended });
   const files = failedFiles(first.report);
-  if (!repeats || !isWorthRepeating(first, files))
+  if (!repeats || !shouldRetry(first, files))
     return { ...countResults(first), flaky: [], skippedFiles: skippedFiles(first.report) };
   process.stdout.write(`\n${project}: retrying the failed files one at a time: ${files.join(', ')}\n`);
   // The retry of a page test records a trace with DOM snapshots, which are too slow for every run.
@@ -36,7 +38,7 @@ export async function runVitestProject({ project, filters, env, extended, repeat
   });
   const failedAgain = failedFiles(second.report);
   const flaky = second.report === undefined ? [] : files.filter((file) => !failedAgain.includes(file));
-  return { ...countResults(afterRepeat(first.report, second)), flaky, skippedFiles: skippedFiles(first.report) };
+  return { ...countResults(mergeRetryResults(first.report, second)), flaky, skippedFiles: skippedFiles(first.report) };
 }
 
 /** Runs vitest with its output in `.quorate/test/NAME.log`, and prints that file if the run fails. */
@@ -53,10 +55,14 @@ async function runOnce({ project, name, filters, env, extended, extra = [] }) {
   ];
   const reporters = ['--reporter=minimal', '--reporter=json', `--outputFile.json=${reportFile}`];
   const output = openSync(logFile, 'w');
-  const status = await show(process.execPath, [vitest, 'run', ...selection, ...reporters, ...extra, ...filters], {
-    env,
-    output,
-  });
+  const status = await runInTerminal(
+    process.execPath,
+    [vitest, 'run', ...selection, ...reporters, ...extra, ...filters],
+    {
+      env,
+      output,
+    },
+  );
   closeSync(output);
   if (status !== 0) process.stdout.write(readFileSync(logFile));
   const report = readReport(reportFile);
@@ -81,7 +87,7 @@ function readReport(file) {
   }
 }
 
-/** Names of the files with a failure. */
+/** Returns the names of the files that failed. */
 export function failedFiles(report) {
   return (report?.testResults ?? []).filter(({ status }) => status === 'failed').map(({ name }) => name);
 }
@@ -96,25 +102,27 @@ export function skippedFiles(report) {
   });
 }
 
-/** Not a run that broke down as a whole, nor one in which much is wrong. */
-export function isWorthRepeating({ status }, files) {
-  return status === 1 && files.length > 0 && files.length <= mostRepeated;
+/** Returns true if only a few files failed and vitest itself did not crash. */
+export function shouldRetry({ status }, files) {
+  return status === 1 && files.length > 0 && files.length <= maxRetriedFiles;
 }
 
-/** The first report with the files that were run again as they went then; all else must have passed the first time. */
-export function afterRepeat(first, second) {
-  const again = new Map((second.report?.testResults ?? []).map((file) => [file.name, file]));
+/** Returns the first report, with the results of the retried files replaced by their second results. */
+export function mergeRetryResults(first, second) {
+  const retried = new Map((second.report?.testResults ?? []).map((file) => [file.name, file]));
   return {
-    report: { testResults: first.testResults.map((file) => again.get(file.name) ?? file) },
+    report: { testResults: first.testResults.map((file) => retried.get(file.name) ?? file) },
     status: second.status,
   };
 }
 
 /**
- * Counts tests. A file that failed without a failing test (it did not load, a hook broke) counts as one failure, and so does a run that
- * ended badly although every test passed: nothing that went wrong may sum up to zero.
+ * Counts passed, failed and skipped tests. A file that failed without a failing test, such as one that did not load,
+ * counts as one failure. So does a nonzero exit status without failing tests, so that no problem is reported as zero
+ * failures.
  *
- * @param {{ report: { testResults: { status: string, assertionResults: { status: string }[] }[] } | undefined, status: number }} options
+ * @param {{ report: { testResults: { status: string, assertionResults: { status: string }[] }[] } | undefined, status:
+ *   number }} options
  */
 export function countResults({ report, status }) {
   const counts = { passed: 0, failed: 0, skipped: 0 };

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { projects } from './steps.mjs';
-import { afterRepeat, countResults, failedFiles, isWorthRepeating, skippedFiles, withoutExtended } from './vitest.mjs';
+import { countResults, failedFiles, mergeRetryResults, shouldRetry, skippedFiles, withoutExtended } from './vitest.mjs';
 
 const file = (status, ...tests) => ({ status, assertionResults: tests.map((test) => ({ status: test })) });
 
@@ -18,14 +18,14 @@ describe('counting test results', () => {
     });
   });
 
-  it('counts a broken hook beside passing tests as one failure', () => {
+  it('counts a failed hook in a file with passing tests as one failure', () => {
     expect(countResults({ report: { testResults: [file('failed', 'passed')] }, status: 1 })).toMatchObject({
       passed: 1,
       failed: 1,
     });
   });
 
-  it('counts one failure when the run ended badly although no test failed, or left no report', () => {
+  it('counts one failure if vitest exits with an error but reports no failed test', () => {
     expect(countResults({ report: { testResults: [file('passed', 'passed')] }, status: 1 })).toMatchObject({
       failed: 1,
     });
@@ -54,7 +54,7 @@ describe('listing skipped tests', () => {
   });
 });
 
-describe('running failed files again', () => {
+describe('retrying failed files', () => {
   it('never retries a drill or another project that runs whole clusters', () => {
     expect(projects.filter(({ repeats }) => repeats).map(({ name }) => name)).toEqual(['int', 'pages']);
   });
@@ -62,24 +62,24 @@ describe('running failed files again', () => {
   const named = (name, status, ...tests) => ({ name, ...file(status, ...tests) });
   const first = { testResults: [named('a', 'passed', 'passed', 'skipped'), named('b', 'failed', 'passed', 'failed')] };
 
-  it('finds the files, and repeats a few of them, never a run that broke down or in which much failed', () => {
+  it('retries a few failed files, but not after a crash or many failures', () => {
     expect(failedFiles(first)).toEqual(['b']);
     expect(failedFiles(undefined)).toEqual([]);
-    expect(isWorthRepeating({ status: 1 }, ['b'])).toBe(true);
-    expect(isWorthRepeating({ status: 1 }, ['a', 'b', 'c', 'd'])).toBe(false);
-    expect(isWorthRepeating({ status: 1 }, [])).toBe(false);
-    expect(isWorthRepeating({ status: 137 }, ['b'])).toBe(false);
+    expect(shouldRetry({ status: 1 }, ['b'])).toBe(true);
+    expect(shouldRetry({ status: 1 }, ['a', 'b', 'c', 'd'])).toBe(false);
+    expect(shouldRetry({ status: 1 }, [])).toBe(false);
+    expect(shouldRetry({ status: 137 }, ['b'])).toBe(false);
   });
 
-  it('counts them as they went the second time, and the others as they went the first time', () => {
+  it('uses the second result for retried files and the first result for the others', () => {
     const passes = { report: { testResults: [named('b', 'passed', 'passed', 'passed')] }, status: 0 };
-    expect(countResults(afterRepeat(first, passes))).toEqual({ passed: 3, failed: 0, skipped: 1 });
+    expect(countResults(mergeRetryResults(first, passes))).toEqual({ passed: 3, failed: 0, skipped: 1 });
     const fails = { report: { testResults: [named('b', 'failed', 'failed', 'passed')] }, status: 1 };
-    expect(countResults(afterRepeat(first, fails))).toEqual({ passed: 2, failed: 1, skipped: 1 });
+    expect(countResults(mergeRetryResults(first, fails))).toEqual({ passed: 2, failed: 1, skipped: 1 });
   });
 
   it('keeps the first failure when the second run left no report', () => {
-    expect(countResults(afterRepeat(first, { report: undefined, status: 137 }))).toEqual({
+    expect(countResults(mergeRetryResults(first, { report: undefined, status: 137 }))).toEqual({
       passed: 2,
       failed: 1,
       skipped: 1,

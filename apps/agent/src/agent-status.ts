@@ -16,28 +16,32 @@ export type AgentStatus = z.infer<typeof AgentStatusSchema>;
 const POLL_MS = 300;
 const CONNECT_TIMEOUT_MS = 120_000;
 
-const fileIn = (dir: string): string => join(dir, 'status.json');
+const statusPath = (dir: string): string => join(dir, 'status.json');
 
-/** Returns a function that writes the status whenever it changes. A failed write is logged and retried on the next call. */
+/**
+ * Returns a function that writes the status whenever it changes. A failed write is logged, and the next call retries
+ * it.
+ */
 export const createAgentStatusWriter = (dir: string, logger: Logger): ((status: AgentStatus) => Promise<void>) => {
-  let written = '';
+  let lastWritten = '';
   return async (status) => {
     const text = JSON.stringify(status);
-    if (text === written) return;
+    if (text === lastWritten) return;
     try {
-      await writeFileAtomic(fileIn(dir), text);
-      written = text;
+      await writeFileAtomic(statusPath(dir), text);
+      lastWritten = text;
     } catch (error) {
       logger.debug({ err: error }, 'failed to write the agent status file');
     }
   };
 };
 
-export const clearAgentStatus = (dir: string): Promise<void> => removeFile(fileIn(dir));
+/** Deletes the status file, so that the status of a previous agent is not mistaken for the current one. */
+export const clearAgentStatus = (dir: string): Promise<void> => removeFile(statusPath(dir));
 
-/** Returns null if the agent has not attempted a heartbeat since it started. */
+/** Reads the status file. Returns null if the agent has not attempted a heartbeat since it started. */
 export const readAgentStatus = async (dir: string): Promise<AgentStatus | null> => {
-  const text = await readFileIfExists(fileIn(dir));
+  const text = await readFileIfExists(statusPath(dir));
   return text === null ? null : AgentStatusSchema.parse(JSON.parse(text));
 };
 

@@ -1,9 +1,9 @@
-/** Brings an agent up: its lock, its parts, then its links and its heartbeat. */
+/** Starts an agent: first its lock, then its services, and then its links to the replicas and its heartbeat. */
 import { mkdir } from 'node:fs/promises';
 import { availableParallelism, freemem, totalmem } from 'node:os';
 import { join } from 'node:path';
 import { MAX_NODE_ADDRESSES, type NodeFacts } from '@quorate/core/compute/node';
-import { nodeAsks, nodeCalls } from '@quorate/core/compute/node-wire';
+import { nodeCalls, nodeRequests } from '@quorate/core/compute/node-wire';
 import type { Config } from '@quorate/core/config/schema';
 import { toAppError } from '@quorate/core/errors/app-error';
 import { QUORATE_VERSION } from '@quorate/core/version';
@@ -12,24 +12,29 @@ import { localIpv4Networks } from '@quorate/host/local-addresses';
 import { acquireLock } from '@quorate/kit/file-lock';
 import { runLoop } from '@quorate/kit/loop';
 import type { AgentStatus } from './agent-status';
-import { createDialler, type Membership } from './dial';
-import type { AgentHere } from './here';
-import { openParts } from './open';
-import { createSwitchboard } from './switchboard';
+import type { AgentContext } from './context';
+import { createDialer, type Membership } from './dialer';
+import { createDispatcher } from './dispatcher';
+import { startServices } from './services';
 
-type Given = Omit<AgentHere, 'ask' | 'handle' | 'serve'>;
+type BaseContext = Omit<AgentContext, 'callReplica' | 'handle' | 'serve'>;
 
-export const agentDirOf = (dataDir: string): string => join(dataDir, 'node');
+/** Returns the agent's directory within a data directory. */
+export const getAgentDir = (dataDir: string): string => join(dataDir, 'node');
 
-/** Makes the directory and keeps other agents out of it. Throws DATA_DIR_LOCKED. */
-export const lockAgentDir = async ({ dir, closer }: Pick<AgentHere, 'closer' | 'dir'>): Promise<void> => {
+/**
+ * Creates the agent's directory and locks it against other agents.
+ *
+ * @throws AppError `DATA_DIR_LOCKED` if another agent holds the lock.
+ */
+export const lockAgentDir = async ({ dir, closer }: Pick<AgentContext, 'closer' | 'dir'>): Promise<void> => {
   await mkdir(dir, { recursive: true, mode: 0o700 });
   const lock = await acquireLock(join(dir, 'agent.lock'));
   closer.push('agent lock', () => lock.release());
 };
 
-/** What is known of this host before its QEMU is. */
-export const hostFacts = (): NodeFacts => ({
+/** Returns the facts about this host that are known before QEMU is probed. */
+export const getHostFacts = (): NodeFacts => ({
   cpus: availableParallelism(),
   memoryBytes: totalmem(),
   arch: process.arch,
@@ -38,28 +43,36 @@ export const hostFacts = (): NodeFacts => ({
   quorateVersion: QUORATE_VERSION,
 });
 
-type AgentSetup = {
+type AgentOptions = {
   readonly config: Config['node'];
   readonly membership: Membership;
   /** Called after every heartbeat, whether it succeeded or not. */
   readonly onHeartbeat?: (status: AgentStatus) => Promise<void>;
 };
 
-/** Resolves once its machines are adopted, to what makes it dial these replica listeners. It runs until the signal aborts. */
+/**
+ * Starts the agent, which runs until the context's signal aborts. Resolves after the agent has reattached to the
+ * existing VMs.
+ *
+ * @returns A function that connects the agent to the replicas at the given URLs.
+ */
 export const startAgent = async (
-  given: Given,
-  { config, membership, onHeartbeat }: AgentSetup,
+  context: BaseContext,
+  { config, membership, onHeartbeat }: AgentOptions,
 ): Promise<(urls: readonly string[]) => void> => {
-  const { clock, dir, logger, signal } = given;
-  const { handle, serve, answer } = createSwitchboard(given);
-  const { ask, dial, changes } = createDialler(given, { membership, answer });
+  const { clock, dir, logger, signal } = context;
+  const { handle, serve, dispatch } = createDispatcher(context);
+  const { callReplica, dial, changes } = createDialer(context, { membership, dispatch });
   handle(nodeCalls.free, async () => ({ diskBytes: await freeBytes(dir), memoryBytes: freemem() }));
-  const facts = { ...hostFacts(), ...(await openParts({ ...given, handle, serve, ask }, config)) };
+  const facts = {
+    ...getHostFacts(),
+    ...(await startServices({ ...context, handle, serve, callReplica }, config)),
+  };
   let everyMs = config.heartbeat;
-  const beat = async (at: AbortSignal): Promise<void> => {
+  const sendHeartbeat = async (loopSignal: AbortSignal): Promise<void> => {
     const addresses = (await localIpv4Networks()).slice(0, MAX_NODE_ADDRESSES);
     try {
-      ({ everyMs } = await ask(nodeAsks.heartbeat, { facts: { ...facts, addresses } }, at));
+      ({ everyMs } = await callReplica(nodeRequests.heartbeat, { facts: { ...facts, addresses } }, loopSignal));
     } catch (error) {
       await onHeartbeat?.({ qemuVersion: facts.qemuVersion, heartbeatError: toAppError(error).message });
       throw error;
@@ -75,7 +88,7 @@ export const startAgent = async (
     clock,
     logger,
     signal,
-    run: beat,
+    run: sendHeartbeat,
   });
   return dial;
 };

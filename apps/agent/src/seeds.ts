@@ -4,22 +4,23 @@ import { join } from 'node:path';
 import { type SeedVm, seedCalls } from '@quorate/core/compute/network-calls';
 import type { Volume } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
-import { requireHarmless } from '@quorate/qemu/disk-header';
+import { validateDiskHeader } from '@quorate/qemu/disk-header';
 import { readSeed, writeSeed } from '@quorate/qemu/seed';
 import { newSeedFiles, updatedSeedFiles } from '@quorate/qemu/seed-files';
-import type { AgentHere } from './here';
-import type { Pools } from './pools/open';
+import type { AgentContext } from './context';
+import type { Pools } from './pools/service';
 
 /** `img` is the path of qemu-img, or null if this host has none. */
-type Needs = { readonly img: string | null; readonly pools: Pick<Pools, 'make' | 'pathOf' | 'replace'> };
+type SeedDeps = { readonly img: string | null; readonly pools: Pick<Pools, 'create' | 'getPath' | 'replace'> };
 
-export const openSeeds = async (here: Pick<AgentHere, 'dir' | 'handle'>, { img, pools }: Needs) => {
-  const scratch = join(here.dir, 'seeds');
+/** Registers the calls that write and update seeds, and returns `update`, which the VM service calls before a start. */
+export const startSeedService = async (context: Pick<AgentContext, 'dir' | 'handle'>, { img, pools }: SeedDeps) => {
+  const scratch = join(context.dir, 'seeds');
   // An agent that was killed may have left files with password hashes behind.
   await rm(scratch, { recursive: true, force: true });
   await mkdir(scratch, { recursive: true, mode: 0o700 });
 
-  const imageAt = (path: string, { format }: Volume) => {
+  const toSeedImage = (path: string, { format }: Volume) => {
     if (img === null) throw new AppError('QEMU_MISSING', { message: 'qemu-img is not installed on this node' });
     return { img, path, format, scratch };
   };
@@ -32,18 +33,18 @@ export const openSeeds = async (here: Pick<AgentHere, 'dir' | 'handle'>, { img, 
   const update = async (vm: SeedVm, signal: AbortSignal): Promise<void> => {
     const { seed: volume } = vm;
     if (volume === null) return;
-    const path = pools.pathOf(volume);
-    await requireHarmless({ ...volume, path });
-    const current = await readSeed(imageAt(path, volume), signal);
+    const path = pools.getPath(volume);
+    await validateDiskHeader({ ...volume, path });
+    const current = await readSeed(toSeedImage(path, volume), signal);
     const files = current && updatedSeedFiles(current, vm);
-    if (files !== null) await pools.replace(volume, (to) => writeSeed(files, imageAt(to, volume), signal));
+    if (files !== null) await pools.replace(volume, (to) => writeSeed(files, toSeedImage(to, volume), signal));
   };
 
-  here.handle(seedCalls.write, async ({ volume, ...seed }, { signal }) => {
-    await pools.make(volume, (path) => writeSeed(newSeedFiles(seed), imageAt(path, volume), signal));
+  context.handle(seedCalls.write, async ({ volume, ...seed }, { signal }) => {
+    await pools.create(volume, (path) => writeSeed(newSeedFiles(seed), toSeedImage(path, volume), signal));
     return {};
   });
-  here.handle(seedCalls.update, async (vm, { signal }) => {
+  context.handle(seedCalls.update, async (vm, { signal }) => {
     await update(vm, signal);
     return {};
   });

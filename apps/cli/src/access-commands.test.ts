@@ -1,3 +1,6 @@
+// Tests the user, token, session, account, certificate, settings and metrics commands against the daemon's API with
+// fake services.
+
 import { mkdir, mkdtemp, readdir, readFile, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -8,7 +11,7 @@ import { type FakeServices, fakeServices } from '@quorate/daemon/api/testing/fak
 import { silentLogger } from '@quorate/kit/logger';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type CommandOptions, runCommand } from './testing/run-command';
-import { sparkline } from './view/metrics';
+import { drawSparkline } from './view/metrics';
 
 let directory: string;
 let fake: FakeServices;
@@ -26,10 +29,10 @@ afterEach(async () => {
 });
 const quorate = (args: readonly string[], options?: CommandOptions) =>
   runCommand(['--socket', path.join(directory, 's'), ...args], options);
-const inputOf = (name: string) => fake.calls.find((one) => one.name === name)?.args[0];
+const firstInputTo = (name: string) => fake.calls.find((call) => call.name === name)?.args[0];
 
 describe('quorate user', () => {
-  it('lists, shows and finds by name or id', async () => {
+  it('lists users and shows a user by name or ID', async () => {
     expect((await quorate(['user', 'list'])).out).toMatch(
       /NAME +DISPLAY NAME +ROLE[\s\S]*ada +Ada +admin +active +no +no +never +u-ada/,
     );
@@ -38,35 +41,35 @@ describe('quorate user', () => {
     expect((await quorate(['user', 'show', 'bob'])).status).toBe(65);
   });
 
-  it('creates one, and shows the password that was made this once', async () => {
+  it('creates a user and prints the generated password once', async () => {
     const { out } = await quorate(['user', 'create', 'grace', '--role', 'operator']);
     expect(out).toBe(
       'created grace (admin)\n\npassword  made-password\n\nThis password is shown only once and must be changed at next sign-in.\n',
     );
-    expect(inputOf('createUser')).toEqual({ userName: 'grace', role: 'operator' });
+    expect(firstInputTo('createUser')).toEqual({ userName: 'grace', role: 'operator' });
     expect((await quorate(['user', 'create', 'grace', '--role', 'god'])).status).toBe(64);
     expect((await quorate(['user', 'create', 'grace'])).status).toBe(64);
   });
 
-  it('changes only what it saw, and something at all', async () => {
+  it('updates a user with its etag, and rejects stale, empty and conflicting changes', async () => {
     expect((await quorate(['user', 'set', 'ada', '--role', 'viewer'])).status).toBe(0);
-    expect(inputOf('updateUser')).toEqual({ id: 'u-ada', role: 'viewer', ifMatch: '7' });
+    expect(firstInputTo('updateUser')).toEqual({ id: 'u-ada', role: 'viewer', ifMatch: '7' });
     expect((await quorate(['user', 'set', 'ada', '--disable', '--if-match', '6'])).err).toContain('STALE_EDIT');
     expect((await quorate(['user', 'set', 'ada'])).status).toBe(64);
     expect((await quorate(['user', 'set', 'ada', '--disable', '--enable'])).status).toBe(64);
   });
 
-  it('removes and resets after the name was typed, and not without', async () => {
+  it('requires the username as confirmation to delete a user or reset a password', async () => {
     for (const verb of ['delete', 'reset-password']) {
       expect((await quorate(['user', verb, 'ada'])).err).toContain('CONFIRMATION_REQUIRED');
       expect((await quorate(['user', verb, 'ada'], { answer: 'bob' })).status).toBe(64);
     }
-    expect([inputOf('removeUser'), inputOf('resetPassword')]).toEqual([undefined, undefined]);
+    expect([firstInputTo('removeUser'), firstInputTo('resetPassword')]).toEqual([undefined, undefined]);
     expect((await quorate(['user', 'reset-password', 'ada', '--disable-2fa'], { answer: 'ada' })).out).toContain(
       'made-password',
     );
     expect((await quorate(['user', 'delete', 'ada', '--yes'])).out).toBe('deleted user ada\n');
-    expect([inputOf('removeUser'), inputOf('resetPassword')]).toEqual([
+    expect([firstInputTo('removeUser'), firstInputTo('resetPassword')]).toEqual([
       { id: 'u-ada', ifMatch: '7' },
       { id: 'u-ada', disableTwoFactor: true },
     ]);
@@ -74,8 +77,8 @@ describe('quorate user', () => {
   });
 });
 
-describe('pages', () => {
-  it('end with how to see more, and --all goes through every one', async () => {
+describe('paginated lists', () => {
+  it('print the command for the next page, and fetch all pages with --all', async () => {
     const pages: unknown[] = [];
     const list: FakeServices['users']['list'] = async (page) => {
       pages.push(page);
@@ -95,13 +98,13 @@ describe('pages', () => {
     expect(pages).toEqual([{ limit: 200 }, { limit: 200, cursor: 'c1' }, { limit: 200, cursor: 'c2' }]);
   });
 
-  it('are watched: drawn again for a person, one line per change for a program', async () => {
+  it('print one JSON line per change with --watch', async () => {
     const stop = new AbortController();
-    let asked = 0;
+    let listCalls = 0;
     const list: FakeServices['users']['list'] = async () => {
-      asked += 1;
-      if (asked === 3) stop.abort();
-      return { users: [user({ etag: asked < 2 ? '1' : '2' })], nextCursor: null };
+      listCalls += 1;
+      if (listCalls === 3) stop.abort();
+      return { users: [user({ etag: listCalls < 2 ? '1' : '2' })], nextCursor: null };
     };
     fake = { ...fake, users: { ...fake.users, list } };
     const { status, out } = await quorate(['user', 'list', '--watch', '--json'], { signal: stop.signal });
@@ -153,14 +156,14 @@ describe('a secret that is shown once', () => {
       '',
     ])
       expect((await quorate([...CREATE_TOKEN, '--to', to])).status, to).toBe(64);
-    expect(inputOf('createApiToken')).toBeUndefined();
+    expect(firstInputTo('createApiToken')).toBeUndefined();
     expect(await readdir(directory)).toEqual(['s']);
   });
 
   it('is revoked if its file becomes unwritable during the request', async () => {
     const to = path.join(directory, 'token');
     const { create } = fake.apiTokens;
-    fake = { ...fake, apiTokens: { ...fake.apiTokens, create: (...given) => mkdir(to).then(() => create(...given)) } };
+    fake = { ...fake, apiTokens: { ...fake.apiTokens, create: (...args) => mkdir(to).then(() => create(...args)) } };
     expect(await quorate([...CREATE_TOKEN, '--to', to])).toMatchObject({
       status: 73,
       err: expect.stringContaining('was revoked'),
@@ -170,7 +173,7 @@ describe('a secret that is shown once', () => {
 });
 
 describe('quorate token', () => {
-  it('makes one, shown once or written to a file of its own', async () => {
+  it('creates a token and prints it once, or writes it to a private file', async () => {
     const shown = await quorate([
       'token',
       'create',
@@ -184,7 +187,7 @@ describe('quorate token', () => {
       '30d',
     ]);
     expect(shown.out).toMatch(/token +qrt_api_secret\n\nSave the token now\. It cannot be shown again/);
-    expect(inputOf('createApiToken')).toEqual({
+    expect(firstInputTo('createApiToken')).toEqual({
       name: 'CI',
       role: 'operator',
       scopes: ['join-tokens', 'events'],
@@ -212,7 +215,7 @@ describe('quorate token', () => {
     expect((await quorate(['token', 'create', '--name', 'x', '--role', 'viewer', '--scope', 'all'])).status).toBe(64);
   });
 
-  it('lists and revokes, sessions too, after the id was typed', async () => {
+  it('lists tokens and sessions, and revokes them after confirmation', async () => {
     expect((await quorate(['token', 'list'])).out).toMatch(/k3v9x2m4qd +ci +active +operator +all +never +never +ada/);
     expect((await quorate(['session', 'list'])).out).toMatch(/s-ada .current. +ada +127\.0\.0\.1/);
     expect((await quorate(['token', 'revoke', 'k3v9x2m4qd'])).status).toBe(64);
@@ -242,21 +245,21 @@ describe('quorate account', () => {
   };
   const PASSWORD = 'correct horse battery';
 
-  it('changes the password with a session of its own, which ends with the command', async () => {
+  it('changes the password in a temporary session that it revokes afterward', async () => {
     const { status, out } = await account(['password', '--user', 'ada', '--password-stdin'], {
       input: `${PASSWORD}\na much better one\n`,
     });
     expect([status, out]).toEqual([0, 'changed the password of ada and revoked 2 other sessions\n']);
-    expect(inputOf('changePassword')).toEqual({ current: PASSWORD, next: 'a much better one' });
+    expect(firstInputTo('changePassword')).toEqual({ current: PASSWORD, next: 'a much better one' });
     expect(fake.calls.map(({ name }) => name)).toEqual(['signIn', 'changePassword', 'end']);
     expect((await account(['password', '--user', 'ada', '--password-stdin'], { input: PASSWORD })).err).toContain(
       'the new password is missing',
     );
   });
 
-  it('adds a second factor and shows the recovery codes once', async () => {
+  it('prompts for a code to enable 2FA, prints new recovery codes, and disables 2FA', async () => {
     const enabled = await account(['2fa', 'enable', '--user', 'ada'], { answer: PASSWORD });
-    // The same answer to every question: no code, and so refused by the form of the API.
+    // Every prompt receives the password, so the API rejects it as a malformed code.
     expect([enabled.status, enabled.err]).toEqual([64, expect.stringContaining('abcd efgh')]);
     const codes = await account(['2fa', 'recovery-codes', '--user', 'ada', '--password-stdin'], { input: PASSWORD });
     expect(codes.out).toContain('  aaaa-bbbb\n');
@@ -266,7 +269,7 @@ describe('quorate account', () => {
     expect(disabled.out).toBe('disabled two-factor authentication for ada\n');
   });
 
-  it('removes the link to the identity provider after the name was typed', async () => {
+  it('unlinks the identity provider after confirmation', async () => {
     expect((await account(['unlink', '--user', 'ada', '--password-stdin'], { input: PASSWORD })).err).toContain(
       'CONFIRMATION_REQUIRED',
     );
@@ -274,10 +277,10 @@ describe('quorate account', () => {
       input: PASSWORD,
     });
     expect([status, out]).toEqual([0, 'unlinked ada from the identity provider and revoked 1 other session\n']);
-    expect(inputOf('removeIdentityLink')).toEqual({ password: PASSWORD });
+    expect(firstInputTo('removeIdentityLink')).toEqual({ password: PASSWORD });
   });
 
-  it('renames a passkey, and removes one after its id was typed', async () => {
+  it('renames a passkey, and deletes a passkey after confirmation', async () => {
     const passkey = (...args: string[]) =>
       account(['passkey', ...args, '--user', 'ada', '--password-stdin'], { input: PASSWORD });
     expect((await passkey('rename', '5f1c09a2b7d4', 'old laptop')).out).toBe(
@@ -285,10 +288,10 @@ describe('quorate account', () => {
     );
     expect((await passkey('delete', '5f1c09a2b7d4')).err).toContain('CONFIRMATION_REQUIRED');
     expect((await passkey('delete', '5f1c09a2b7d4', '--yes')).status).toBe(0);
-    expect(inputOf('removePasskey')).toEqual({ id: '5f1c09a2b7d4', password: PASSWORD.trim() });
+    expect(firstInputTo('removePasskey')).toEqual({ id: '5f1c09a2b7d4', password: PASSWORD.trim() });
   });
 
-  it('does not sign in at an admin socket', async () => {
+  it('rejects a sign-in over the admin socket', async () => {
     expect(
       await quorate(['account', 'password', '--user', 'ada', '--password-stdin'], { input: 'a\nb' }),
     ).toMatchObject({
@@ -298,8 +301,8 @@ describe('quorate account', () => {
   });
 });
 
-describe('what a replica runs with', () => {
-  it('is shown: certificates by the time that is left', async () => {
+describe('quorate certificate, settings and metrics', () => {
+  it('lists certificates ordered by remaining validity', async () => {
     const certificate = {
       subject: 'n1',
       issuer: 'ca',
@@ -324,7 +327,7 @@ describe('what a replica runs with', () => {
     );
   });
 
-  it('is shown: settings and figures over time', async () => {
+  it('shows the settings and the metrics history', async () => {
     expect((await quorate(['settings', 'show'])).out).toMatch(/replica +n1\nconfig file +none[\s\S]*heartbeat 100 ms/);
     expect((await quorate(['metrics'])).out).toBe('n1 has not collected any metrics yet.\n');
     const point = {
@@ -354,8 +357,8 @@ describe('what a replica runs with', () => {
     expect((await quorate(['metrics', '--last', '0'])).err).toContain('--last');
   });
 
-  it('draws a line of bars with gaps where nothing was measured', () => {
-    expect(sparkline([0, null, 7, 3.5])).toBe('▁ █▅');
-    expect(sparkline([])).toBe('');
+  it('draws a sparkline with gaps for missing values', () => {
+    expect(drawSparkline([0, null, 7, 3.5])).toBe('▁ █▅');
+    expect(drawSparkline([])).toBe('');
   });
 });

@@ -1,9 +1,11 @@
+// Tests `quorate audit` against the daemon's admin socket with a fake audit service.
+
 import { createHash } from 'node:crypto';
 import { mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { AuditEntry } from '@quorate/core/api/audit';
-import { createChainCheck, GENESIS, GENESIS_HASH, sealEntry } from '@quorate/core/audit/chain';
+import { createChainVerifier, GENESIS, GENESIS_HASH, withEntryHash } from '@quorate/core/audit/chain';
 import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
 import { type FakeServices, fakeServices } from '@quorate/daemon/api/testing/fake-services';
 import { silentLogger } from '@quorate/kit/logger';
@@ -11,11 +13,11 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { runCommand } from './testing/run-command';
 
 const sha256 = (text: string) => createHash('sha256').update(text).digest('hex');
-const chain = (length: number): AuditEntry[] => {
+const createChain = (length: number): AuditEntry[] => {
   const entries: AuditEntry[] = [];
   for (let seq = 1; seq <= length; seq += 1) {
     const actor = { kind: 'session' as const, name: 'ada', id: 'u1', role: 'admin' };
-    const what = {
+    const change = {
       action: 'joinTokens.create',
       target: `tok-${seq}`,
       input: '{}',
@@ -24,9 +26,9 @@ const chain = (length: number): AuditEntry[] => {
       result: 'done' as const,
       code: null,
     };
-    const where = { at: '2026-01-02T03:04:05.000Z', from: '10.0.0.9', replica: 'n1', requestId: `r-${seq}` };
+    const origin = { at: '2026-01-02T03:04:05.000Z', from: '10.0.0.9', replica: 'n1', requestId: `r-${seq}` };
     entries.push(
-      sealEntry({ v: 1, seq, actor, ...what, ...where, prevHash: entries.at(-1)?.hash ?? GENESIS_HASH }, sha256),
+      withEntryHash({ v: 1, seq, actor, ...change, ...origin, prevHash: entries.at(-1)?.hash ?? GENESIS_HASH }, sha256),
     );
   }
   return entries;
@@ -34,24 +36,24 @@ const chain = (length: number): AuditEntry[] => {
 
 let directory: string;
 let socketPath: string;
-let open: AdminSocket | null = null;
+let socket: AdminSocket | null = null;
 beforeEach(async () => {
   directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
   socketPath = path.join(directory, 'admin.sock');
 });
 afterEach(async () => {
-  await open?.close({ graceMs: 100 });
+  await socket?.close({ graceMs: 100 });
   await rm(directory, { recursive: true, force: true });
 });
 
-const serve = async (entries: readonly AuditEntry[], audit: Partial<FakeServices['audit']> = {}): Promise<void> => {
+const serve = async (entries: readonly AuditEntry[], overrides: Partial<FakeServices['audit']> = {}): Promise<void> => {
   const fake = fakeServices();
   const verify = async () => {
-    const check = createChainCheck(sha256, GENESIS);
-    entries.every(check.add);
-    return check.report();
+    const verifier = createChainVerifier(sha256, GENESIS);
+    entries.every(verifier.add);
+    return verifier.report();
   };
-  const own: FakeServices['audit'] = {
+  const auditService: FakeServices['audit'] = {
     list: async ({ limit }) => ({
       entries: entries.toReversed().slice(0, limit),
       nextCursor: '1',
@@ -61,25 +63,25 @@ const serve = async (entries: readonly AuditEntry[], audit: Partial<FakeServices
       yield* entries;
     },
     verify,
-    ...audit,
+    ...overrides,
   };
   const local = { restart: () => undefined, state: () => Promise.reject(new Error('unused')) as never };
-  open = await createAdminSocket({ services: () => ({ ...fake, audit: own }), local, logger: silentLogger });
-  await open.listen(socketPath);
+  socket = await createAdminSocket({ services: () => ({ ...fake, audit: auditService }), local, logger: silentLogger });
+  await socket.listen(socketPath);
 };
 const quorate = (...args: readonly string[]) => runCommand(['--socket', socketPath, ...args]);
 const inDirectory = (name: string) => path.join(directory, name);
 
 describe('quorate audit list', () => {
-  it('says who did what to what, and how to see older entries', async () => {
-    await serve(chain(3));
+  it('prints the actor, action and target, and the command for older entries', async () => {
+    await serve(createChain(3));
     const { status, out } = await quorate('audit', 'list', '--limit', '2');
     expect(status).toBe(0);
     expect(out).toContain('ada    10.0.0.9  joinTokens.create  tok-3');
     expect(out).toContain('Older entries: quorate audit list --cursor 1');
   });
 
-  it('names the option that is wrong', async () => {
+  it('names the invalid option', async () => {
     await serve([]);
     const { status, err } = await quorate('audit', 'list', '--since', 'yesterday');
     expect(status).toBe(64);
@@ -88,8 +90,8 @@ describe('quorate audit list', () => {
 });
 
 describe('quorate audit export', () => {
-  it('writes a copy that verifies without a cluster', async () => {
-    const entries = chain(2_000);
+  it('writes an export that can be verified without a cluster', async () => {
+    const entries = createChain(2_000);
     await serve(entries);
     const file = inDirectory('audit.ndjson');
     const exported = await quorate('audit', 'export', '--to', file, '--json');
@@ -102,8 +104,8 @@ describe('quorate audit export', () => {
     ]);
   });
 
-  it('leaves no file behind when the log breaks off on the way', async () => {
-    const [first] = chain(1);
+  it('leaves no file behind if the download is interrupted', async () => {
+    const [first] = createChain(1);
     await serve([], {
       export: async function* () {
         if (first !== undefined) yield first;
@@ -118,14 +120,14 @@ describe('quorate audit export', () => {
 });
 
 describe('quorate audit verify', () => {
-  it('says that all is well, and how to compare', async () => {
-    const entries = chain(4);
+  it('prints the latest hash of an intact log', async () => {
+    const entries = createChain(4);
     await serve(entries);
     expect((await quorate('audit', 'verify')).out).toContain(`Latest hash: ${entries.at(-1)?.hash}`);
   });
 
-  it('names the entry that was changed, in the cluster and in a copy', async () => {
-    const forged = chain(4).map((entry) => (entry.seq === 3 ? { ...entry, target: 'other' } : entry));
+  it('reports a modified entry, both in the cluster and in an export', async () => {
+    const forged = createChain(4).map((entry) => (entry.seq === 3 ? { ...entry, target: 'other' } : entry));
     await serve(forged);
     const live = await quorate('audit', 'verify');
     expect([live.status, live.err]).toEqual([65, expect.stringContaining('entry 3 was modified')]);
@@ -138,7 +140,7 @@ describe('quorate audit verify', () => {
     });
   });
 
-  it('refuses what is no copy of a log', async () => {
+  it('rejects a file that is not an audit log export', async () => {
     const file = inDirectory('notes');
     await writeFile(file, 'shopping list\n');
     expect(await quorate('audit', 'verify', '--file', file)).toMatchObject({

@@ -1,3 +1,5 @@
+// Tests `quorate backup` against the daemon's admin socket with a fake backup service.
+
 import { createHash } from 'node:crypto';
 import { mkdtemp, readdir, readFile, rm, stat, utimes, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -12,12 +14,12 @@ import type { ApiServices } from '@quorate/daemon/platform/rpc/services';
 import { silentLogger } from '@quorate/kit/logger';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type CommandOptions, runCommand } from './testing/run-command';
-import { backupStatusView, deletedView } from './view/backups';
+import { formatBackupDeletion, formatBackupStatus } from './view/backups';
 
 const NAME = 'quorate-20260102T030400Z.db';
 const CONTENT = 'the whole content of a snapshot';
 const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex');
-const snapshot = (part: Partial<Snapshot> = {}): Snapshot => ({
+const snapshot = (overrides: Partial<Snapshot> = {}): Snapshot => ({
   name: NAME,
   origin: 'scheduled',
   takenAt: '2026-01-02T03:04:00.000Z',
@@ -49,7 +51,7 @@ const snapshot = (part: Partial<Snapshot> = {}): Snapshot => ({
     },
   ],
   state: 'verified',
-  ...part,
+  ...overrides,
 });
 const status: BackupStatus = {
   replicas: [
@@ -73,15 +75,19 @@ const status: BackupStatus = {
 
 let directory: string;
 let socket: AdminSocket;
-let port: ApiServices['backups'];
-let asked: unknown[];
+let backupService: ApiServices['backups'];
+let requests: unknown[];
 beforeEach(async () => {
   directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
-  asked = [];
-  port = portOf(snapshot());
+  requests = [];
+  backupService = fakeBackupService(snapshot());
   const fake = fakeServices({ jobs: fakeJobs() });
   const local = { restart: () => undefined, state: () => ({}) as never };
-  socket = await createAdminSocket({ services: () => ({ ...fake, backups: port }), local, logger: silentLogger });
+  socket = await createAdminSocket({
+    services: () => ({ ...fake, backups: backupService }),
+    local,
+    logger: silentLogger,
+  });
   await socket.listen(path.join(directory, 's'));
 });
 afterEach(async () => {
@@ -91,9 +97,9 @@ afterEach(async () => {
 const quorate = (args: readonly string[], options?: CommandOptions) =>
   runCommand(['--socket', path.join(directory, 's'), 'backup', ...args], options);
 
-const portOf = (found: Snapshot): ApiServices['backups'] => ({
+const fakeBackupService = (found: Snapshot): ApiServices['backups'] => ({
   list: async (input) => {
-    asked.push(input);
+    requests.push(input);
     return { snapshots: [found], nextCursor: null };
   },
   show: async (name) => {
@@ -102,19 +108,19 @@ const portOf = (found: Snapshot): ApiServices['backups'] => ({
   },
   status: async () => status,
   create: async (input) => {
-    asked.push(input);
+    requests.push(input);
     return { jobId: 'jobone01' };
   },
   verify: async (input) => {
-    asked.push(input);
+    requests.push(input);
     return { jobId: 'jobone01' };
   },
   fetch: async (input) => {
-    asked.push(input);
+    requests.push(input);
     return { jobId: 'jobone02' };
   },
   remove: async (input) => {
-    asked.push(input);
+    requests.push(input);
     return { deleted: ['n1'], waiting: ['n2'] };
   },
   download: async (name) => ({
@@ -132,13 +138,13 @@ const portOf = (found: Snapshot): ApiServices['backups'] => ({
   receive: async ({ name, sizeBytes }, content) => {
     let text = '';
     for await (const chunk of content) text += Buffer.from(chunk).toString();
-    asked.push({ name, sizeBytes, text });
+    requests.push({ name, sizeBytes, text });
     return { name, sizeBytes: text.length, sha256: sha256(text), replica: 'n1' };
   },
 });
 
 describe('quorate backup', () => {
-  it('lists snapshots with their copies, one line each', async () => {
+  it('lists each backup and its copies on one line', async () => {
     expect((await quorate(['list'])).out).toBe(
       [
         'NAME                         CREATED   SIZE  STATE     COPIES                         ORIGIN',
@@ -150,10 +156,10 @@ describe('quorate backup', () => {
       snapshots: [{ name: NAME }],
       nextCursor: null,
     });
-    expect(asked.at(-1)).toEqual({ limit: 3 });
+    expect(requests.at(-1)).toEqual({ limit: 3 });
   });
 
-  it('shows one with why a copy failed', async () => {
+  it('shows a backup, including why a copy failed verification', async () => {
     const { out } = await quorate(['show', NAME]);
     for (const part of [
       '3 jobs, 2 access',
@@ -172,7 +178,7 @@ describe('quorate backup', () => {
       plainSizeBytes: 4_194_304,
       plainSha256: 'ab'.repeat(32),
     } as const;
-    port = portOf(snapshot({ encoding }));
+    backupService = fakeBackupService(snapshot({ encoding }));
     expect((await quorate(['show', NAME])).out).toMatch(
       /encoding +gzip, AES-256-GCM with cluster key 0123456789abcdef; 4\.0 MiB when decoded/,
     );
@@ -183,7 +189,7 @@ describe('quorate backup', () => {
     expect((await quorate(['show', 'other.db'])).status).toBe(64);
   });
 
-  it('tells how backups stand, and that they are late', async () => {
+  it('shows the backup status and marks overdue backups', async () => {
     const { out } = await quorate(['status']);
     for (const part of [
       '(OVERDUE)',
@@ -196,16 +202,16 @@ describe('quorate backup', () => {
       expect(out).toContain(part);
   });
 
-  it('takes and verifies, and waits for the job when it is asked to', async () => {
+  it('starts jobs to create and verify a backup', async () => {
     expect((await quorate(['create', '--replica', 'n2'])).out).toContain('quorate job wait jobone01');
     expect(JSON.parse((await quorate(['verify', NAME, '--json'])).out)).toEqual({
       jobId: 'jobone01',
       links: { self: '/v1/jobs/jobone01' },
     });
-    expect(asked).toEqual([{ replica: 'n2' }, { name: NAME, replica: null }]);
+    expect(requests).toEqual([{ replica: 'n2' }, { name: NAME, replica: null }]);
   });
 
-  it('brings one back from the object store', async () => {
+  it('starts a job to fetch a backup from the object store', async () => {
     expect((await quorate(['fetch', NAME, '--replica', 'n2'])).out).toBe(
       'Started download job jobone02. To wait for it, run: quorate job wait jobone02\n',
     );
@@ -213,18 +219,18 @@ describe('quorate backup', () => {
       jobId: 'jobone02',
       links: { self: '/v1/jobs/jobone02' },
     });
-    expect(asked).toEqual([
+    expect(requests).toEqual([
       { name: NAME, replica: 'n2' },
       { name: NAME, replica: null },
     ]);
   });
 
-  it('tells how it goes with the object store and the signs of life, where there are any', async () => {
+  it('shows the object store and ping URL status only if they are configured', async () => {
     expect((await quorate(['status'])).out).not.toContain('→');
     const failure = { at: '2026-01-02T03:04:10.000Z', code: 'OBJECT_STORE_DENIED', message: 'the key is not known' };
     const [first] = status.replicas;
     if (first === undefined) throw new Error('a status without replicas');
-    const told = backupStatusView(
+    const output = formatBackupStatus(
       {
         ...status,
         replicas: [
@@ -237,29 +243,29 @@ describe('quorate backup', () => {
       },
       Date.parse('2026-01-02T03:04:15.000Z'),
     );
-    expect(told).toContain(
+    expect(output).toContain(
       'n1 → s3:backups: last upload 15 s ago; FAILED 5 s ago: OBJECT_STORE_DENIED: the key is not known\n',
     );
-    expect(told).toContain('n1 → ping_url: last ping never\n');
+    expect(output).toContain('n1 → ping_url: last ping never\n');
   });
 
-  it('says of a copy in an object store when it goes', () => {
-    expect(deletedView(NAME, { deleted: ['n1'], waiting: ['s3:backups'] })).toBe(
+  it('reports when a copy in an object store will be deleted', () => {
+    expect(formatBackupDeletion(NAME, { deleted: ['n1'], waiting: ['s3:backups'] })).toBe(
       `deleted ${NAME} from n1\nthe copy in s3:backups will be deleted within a minute if a replica can reach the object store\n`,
     );
   });
 
-  it('deletes only what was confirmed, and says who is away', async () => {
+  it('deletes a backup only after confirmation, and names unreachable replicas', async () => {
     expect(await quorate(['delete', NAME], { answer: 'yes' })).toMatchObject({ status: 64 });
-    expect(asked).toEqual([]);
+    expect(requests).toEqual([]);
     const { out } = await quorate(['delete', NAME, '--replica', 'n1', '--force'], { answer: NAME });
     expect(out).toBe(`deleted ${NAME} from n1\nn2 is unreachable and will delete its copy when it reconnects\n`);
-    expect(asked).toEqual([{ name: NAME, replica: 'n1', force: true }]);
+    expect(requests).toEqual([{ name: NAME, replica: 'n1', force: true }]);
   });
 });
 
 describe('quorate backup download', () => {
-  it('writes the file, private, when it is the one that was recorded', async () => {
+  it('writes a private file if the checksum matches', async () => {
     const to = path.join(directory, 'copy.db');
     expect(await quorate(['download', NAME, '--to', to])).toMatchObject({
       status: 0,
@@ -268,18 +274,18 @@ describe('quorate backup download', () => {
     expect([await readFile(to, 'utf8'), (await stat(to)).mode & 0o777]).toEqual([CONTENT, 0o600]);
   });
 
-  it('leaves nothing behind when it is another one', async () => {
-    port = portOf(snapshot({ sha256: 'ab'.repeat(32) }));
+  it('leaves no file behind if the checksum differs', async () => {
+    backupService = fakeBackupService(snapshot({ sha256: 'ab'.repeat(32) }));
     expect(await quorate(['download', NAME, '--to', path.join(directory, 'copy.db')])).toMatchObject({ status: 65 });
     expect((await readdir(directory)).filter((name) => name.startsWith('copy'))).toEqual([]);
   });
 
-  it('names the replicas that have it when this one has not', async () => {
-    const elsewhere = new AppError('SNAPSHOT_NOT_LOCAL', {
+  it('names the replicas that have the backup if the connected replica does not', async () => {
+    const notLocalError = new AppError('SNAPSHOT_NOT_LOCAL', {
       message: 'these replicas have: n2',
       data: { name: NAME, replicas: [{ name: 'n2', publicUrl: 'https://n2:8080' }] },
     });
-    port = { ...port, download: async () => Promise.reject(elsewhere) };
+    backupService = { ...backupService, download: async () => Promise.reject(notLocalError) };
     expect(await quorate(['download', NAME, '--to', path.join(directory, 'copy.db')])).toMatchObject({
       status: 65,
       err: expect.stringContaining('n2'),
@@ -288,18 +294,18 @@ describe('quorate backup download', () => {
 });
 
 describe('quorate backup import', () => {
-  it('sends a file under its own name, or after the time when it was written', async () => {
-    const own = path.join(directory, NAME);
-    const foreign = path.join(directory, 'etcd.snapshot');
-    for (const file of [own, foreign]) await writeFile(file, CONTENT);
-    await utimes(foreign, 0, 1_767_323_040);
-    expect(await quorate(['import', own])).toMatchObject({
+  it('uploads a file under its own name, or under a name derived from its modification time', async () => {
+    const quorateFile = path.join(directory, NAME);
+    const etcdFile = path.join(directory, 'etcd.snapshot');
+    for (const file of [quorateFile, etcdFile]) await writeFile(file, CONTENT);
+    await utimes(etcdFile, 0, 1_767_323_040);
+    expect(await quorate(['import', quorateFile])).toMatchObject({
       status: 0,
       out: expect.stringContaining(`Imported ${NAME} (31 B) to n1`),
     });
-    await quorate(['import', foreign]);
-    await quorate(['import', foreign, '--name', 'quorate-20200101T000000Z.db']);
-    expect(asked).toEqual(
+    await quorate(['import', etcdFile]);
+    await quorate(['import', etcdFile, '--name', 'quorate-20200101T000000Z.db']);
+    expect(requests).toEqual(
       [NAME, 'quorate-20260102T030400Z.db', 'quorate-20200101T000000Z.db'].map((name) => ({
         name,
         sizeBytes: CONTENT.length,
@@ -310,9 +316,9 @@ describe('quorate backup import', () => {
   });
 
   it('reports an unknown result if the replica cannot confirm a file that was sent completely', async () => {
-    const { receive } = port;
-    port = {
-      ...port,
+    const { receive } = backupService;
+    backupService = {
+      ...backupService,
       receive: async (...args) => {
         await receive(...args);
         throw new AppError('TIMEOUT', { message: 'etcd did not respond' });
@@ -326,9 +332,9 @@ describe('quorate backup import', () => {
     });
   });
 
-  it('tells why a file was refused, although it was not read to its end', async () => {
-    port = {
-      ...port,
+  it('reports why a file was rejected before it was fully uploaded', async () => {
+    backupService = {
+      ...backupService,
       receive: async () => {
         throw new AppError('SNAPSHOT_CORRUPT', { message: 'not a complete etcd snapshot' });
       },

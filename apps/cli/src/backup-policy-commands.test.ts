@@ -1,8 +1,10 @@
+// Tests `quorate backup policy` against the daemon's admin socket with a fake policy service.
+
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { BackupPolicy, BackupPolicyPreview } from '@quorate/core/api/backup-policy';
-import { rulesTextOf } from '@quorate/core/backup/rules-text';
+import { toRulesText } from '@quorate/core/backup/rules-text';
 import { BackupRulesSchema } from '@quorate/core/config/backup-schema';
 import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
 import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
@@ -12,7 +14,7 @@ import { type CommandOptions, runCommand } from './testing/run-command';
 
 const policy: BackupPolicy = {
   source: 'files',
-  rules: rulesTextOf(BackupRulesSchema.parse({ enabled: true, keep_daily: 14 })),
+  rules: toRulesText(BackupRulesSchema.parse({ enabled: true, keep_daily: 14 })),
   place: { dir: null, s3: null, pingHost: null },
   differing: ['retention'],
   setAt: null,
@@ -29,18 +31,18 @@ const policy: BackupPolicy = {
   isUnconfirmed: false,
   etag: '0',
 };
-const nothing: BackupPolicyPreview = { removed: [], next: [{ replica: 'n1', at: '2026-01-02T09:04:15.000Z' }] };
+const noRemovals: BackupPolicyPreview = { removed: [], next: [{ replica: 'n1', at: '2026-01-02T09:04:15.000Z' }] };
 
 let directory: string;
 let socket: AdminSocket;
 let preview: BackupPolicyPreview;
-let asked: unknown[];
+let requests: unknown[];
 beforeEach(async () => {
   directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
-  asked = [];
-  preview = nothing;
-  const changed = async (input: object) => {
-    asked.push(input);
+  requests = [];
+  preview = noRemovals;
+  const recordChange = async (input: object) => {
+    requests.push(input);
     const after: BackupPolicy = {
       ...policy,
       source: 'cluster',
@@ -51,7 +53,12 @@ beforeEach(async () => {
     };
     return { before: null, after };
   };
-  const backupPolicy = { get: async () => policy, preview: async () => preview, set: changed, reset: changed };
+  const backupPolicy = {
+    get: async () => policy,
+    preview: async () => preview,
+    set: recordChange,
+    reset: recordChange,
+  };
   const local = { restart: () => undefined, state: () => ({}) as never };
   socket = await createAdminSocket({ services: () => fakeServices({ backupPolicy }), local, logger: silentLogger });
   await socket.listen(path.join(directory, 's'));
@@ -63,7 +70,7 @@ afterEach(async () => {
 const quorate = (args: readonly string[], options?: CommandOptions) =>
   runCommand(['--socket', path.join(directory, 's'), 'backup', 'policy', ...args], options);
 
-it('shows what holds, where the files differ, and what the configuration of a replica says itself', async () => {
+it('shows the effective policy, differences between configuration files, and per-replica overrides', async () => {
   const { out } = await quorate(['show']);
   for (const part of [
     'configuration file of each replica',
@@ -75,20 +82,20 @@ it('shows what holds, where the files differ, and what the configuration of a re
   expect(JSON.parse((await quorate(['show', '--json'])).out)).toEqual({ policy });
 });
 
-it('changes what is given, keeps the rest, and only what was shown', async () => {
+it('changes the specified rules, keeps the others, and sends the etag that it read', async () => {
   const { out } = await quorate(['set', '--retention', '3', '--copies', 'no', '--interval', '90m']);
   expect(out).toContain('cluster-wide policy, set by ada');
-  expect(asked).toMatchObject([
+  expect(requests).toMatchObject([
     { retention: 3, copies: false, interval: 5_400_000, keep_daily: 14, enabled: true, ifMatch: '0' },
   ]);
 });
 
-it('sets the place, with secrets from standard input alone', async () => {
+it('sets the backup destinations and reads the S3 secret from standard input', async () => {
   expect((await quorate(['set', '--dir', '/mnt/backups', '--ping-url', 'none'])).status).toBe(0);
   const s3 = ['--s3-endpoint', 'https://s3.example.com', '--s3-bucket', 'acme', '--s3-access-key-id', 'AK'];
   expect(await quorate(['set', ...s3, '--s3-secret-stdin'], { input: 'geheim\n' })).toMatchObject({ status: 0 });
   expect(await quorate(['set', '--no-s3'])).toMatchObject({ status: 0 });
-  expect(asked).toMatchObject([
+  expect(requests).toMatchObject([
     { dir: '/mnt/backups', ping_url: null },
     {
       s3: {
@@ -101,7 +108,7 @@ it('sets the place, with secrets from standard input alone', async () => {
     },
     { s3: null },
   ]);
-  expect(asked[1]).not.toHaveProperty('dir');
+  expect(requests[1]).not.toHaveProperty('dir');
 });
 
 it.each([
@@ -111,20 +118,23 @@ it.each([
   [['set', '--keep-daily', '10001'], '--keep-daily'],
   [['set', '--dir', 'backups'], '--dir must be an absolute directory path'],
   [['set', '--s3-bucket', 'acme', '--s3-secret-stdin'], 's3.endpoint'],
-])('refuses %j', async (args, words) => {
-  expect(await quorate(args, { input: 'geheim\n' })).toMatchObject({ status: 64, err: expect.stringContaining(words) });
-  expect(asked).toEqual([]);
+])('rejects %j', async (args, message) => {
+  expect(await quorate(args, { input: 'geheim\n' })).toMatchObject({
+    status: 64,
+    err: expect.stringContaining(message),
+  });
+  expect(requests).toEqual([]);
 });
 
-it('deletes snapshots only when that was confirmed', async () => {
+it('requires confirmation for a change that deletes backups', async () => {
   preview = { removed: [{ name: 'quorate-20260102T030400Z.db', from: ['n1'], isLast: true }], next: [] };
   expect((await quorate(['set', '--retention', '1', '--dry-run'])).out).toMatch(
     /No backups would be scheduled(.|\n)*quorate-20260102T030400Z\.db +n1 +no copies/,
   );
   expect(await quorate(['set', '--retention', '1'], { answer: 'yes' })).toMatchObject({ status: 64 });
   expect(await quorate(['reset'], { answer: 'no' })).toMatchObject({ status: 64 });
-  expect(asked).toEqual([]);
+  expect(requests).toEqual([]);
   expect((await quorate(['reset'], { answer: 'delete' })).status).toBe(0);
   expect((await quorate(['set', '--retention', '1', '--yes'])).status).toBe(0);
-  expect(asked).toMatchObject([{}, { retention: 1 }]);
+  expect(requests).toMatchObject([{}, { retention: 1 }]);
 });

@@ -1,3 +1,5 @@
+// Tests restoring individual records from a backup, against the daemon's admin socket with a fake service.
+
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -5,23 +7,23 @@ import type { PlannedRecord, RecordRestore, RecordRestorePlan } from '@quorate/c
 import { AppError } from '@quorate/core/errors/app-error';
 import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
 import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
-import type { RecordRestores } from '@quorate/daemon/modules/backup/record-restore/record-restore';
+import type { RecordRestoreService } from '@quorate/daemon/modules/backup/record-restore/record-restore';
 import { silentLogger } from '@quorate/kit/logger';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { runCommand } from './testing/run-command';
-import { recordRestorePlanView, recordRestoresView } from './view/record-restore';
+import { formatRecordRestorePlan, formatRecordRestores } from './view/record-restore';
 
 const NAME = 'quorate-20260606T031500Z.db';
 const ID = 'a'.repeat(32);
-const record = (at: string, part: Partial<PlannedRecord> = {}): PlannedRecord => ({
-  path: at,
+const record = (recordPath: string, overrides: Partial<PlannedRecord> = {}): PlannedRecord => ({
+  path: recordPath,
   kind: 'schedules',
   action: 'create',
   reason: null,
   fields: [],
   snapshotRevision: '3',
   liveRevision: null,
-  ...part,
+  ...overrides,
 });
 const plan: RecordRestorePlan = {
   snapshot: { name: NAME, revision: '9' },
@@ -49,18 +51,18 @@ const restore: RecordRestore = {
 
 let directory: string;
 let socket: AdminSocket;
-let asked: unknown[];
-const port: RecordRestores = {
+let requests: unknown[];
+const recordRestoreService: RecordRestoreService = {
   plan: async (input) => {
-    asked.push(['plan', input]);
+    requests.push(['plan', input]);
     return plan;
   },
   apply: async (input) => {
-    asked.push(['apply', input]);
+    requests.push(['apply', input]);
     return { restore, counts: { equal: 4, refused: 1 } };
   },
   undo: async (input) => {
-    asked.push(['undo', input]);
+    requests.push(['undo', input]);
     if (!input.skipChanged)
       throw new AppError('STALE_EDIT', {
         message: 'schedules/a changed since',
@@ -73,8 +75,8 @@ const port: RecordRestores = {
 
 beforeEach(async () => {
   directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
-  asked = [];
-  const services = fakeServices({ recordRestore: port });
+  requests = [];
+  const services = fakeServices({ recordRestore: recordRestoreService });
   socket = await createAdminSocket({
     services: () => services,
     local: { restart: () => undefined, state: () => ({}) as never },
@@ -89,7 +91,7 @@ afterEach(async () => {
 const backup = (...args: string[]) => runCommand(['--socket', path.join(directory, 's'), 'backup', ...args]);
 
 describe('quorate backup restore-records', () => {
-  it('puts back what lies below each prefix that is named', async () => {
+  it('restores the records under each specified prefix', async () => {
     const { status } = await runCommand([
       '--socket',
       path.join(directory, 's'),
@@ -103,62 +105,62 @@ describe('quorate backup restore-records', () => {
       '--yes',
     ]);
     expect(status).toBe(0);
-    const applied = asked.filter((one) => Array.isArray(one) && one[0] === 'apply');
+    const applied = requests.filter((request) => Array.isArray(request) && request[0] === 'apply');
     expect(applied).toEqual([
       ['apply', expect.objectContaining({ prefix: 'schedules/' })],
       ['apply', expect.objectContaining({ prefix: 'access/users/' })],
     ]);
   });
 
-  it('shows what it would do, and does nothing in a dry run', async () => {
+  it('prints the plan and changes nothing with --dry-run', async () => {
     const { out } = await backup('restore-records', NAME, '--prefix', 'schedules/', '--dry-run');
-    expect(out).toBe(recordRestorePlanView(plan));
+    expect(out).toBe(formatRecordRestorePlan(plan));
     expect(out).toContain(
       '+ schedules/gone\n~ schedules/a  timing.cron, isPaused\n! schedules/ b  is not in the snapshot\n',
     );
     expect(out).toContain('! access/sessions: 2 records cannot be restored: never\n');
     expect(out).toContain('1 to create (+), 1 to update (~), 4 unchanged, 1 rejected (!), 3 not in the backup (kept)');
-    expect(asked).toEqual([['plan', { name: NAME, prefix: 'schedules/' }]]);
+    expect(requests).toEqual([['plan', { name: NAME, prefix: 'schedules/' }]]);
     expect(JSON.parse((await backup('restore-records', NAME, '--path', 'a', 'b', '--dry-run', '--json')).out)).toEqual(
       plan,
     );
-    expect(asked.at(-1)).toEqual(['plan', { name: NAME, paths: ['a', 'b'] }]);
+    expect(requests.at(-1)).toEqual(['plan', { name: NAME, paths: ['a', 'b'] }]);
   });
 
-  it('asks before it writes, and writes at the revision of the plan', async () => {
+  it('requires confirmation and applies the plan at the revision that it showed', async () => {
     expect(await backup('restore-records', NAME, '--path', 'schedules/gone')).toMatchObject({
       status: 64,
       err: expect.stringContaining('--yes'),
     });
-    expect(asked).toEqual([['plan', { name: NAME, paths: ['schedules/gone'] }]]);
+    expect(requests).toEqual([['plan', { name: NAME, paths: ['schedules/gone'] }]]);
     const { out } = await backup('restore-records', NAME, '--path', 'schedules/gone', '--yes');
     expect(out).toContain(
       `Restored 2 records (4 unchanged, 1 rejected).\nTo undo this within 24 hours, run: quorate backup undo-records ${ID}\n`,
     );
-    expect(asked.at(-1)).toEqual(['apply', { name: NAME, paths: ['schedules/gone'], revision: '12' }]);
+    expect(requests.at(-1)).toEqual(['apply', { name: NAME, paths: ['schedules/gone'], revision: '12' }]);
   });
 
-  it('wants either paths or a prefix', async () => {
+  it('requires exactly one of --path and --prefix', async () => {
     expect(await backup('restore-records', NAME)).toMatchObject({
       status: 64,
       err: expect.stringContaining('one of --path and --prefix'),
     });
     expect((await backup('restore-records', NAME, '--path', 'a', '--prefix', 'b')).status).toBe(64);
-    expect(asked).toEqual([]);
+    expect(requests).toEqual([]);
   });
 });
 
 describe('quorate backup undo-records', () => {
-  it('lists what can be undone', async () => {
+  it('lists the restores that can be undone', async () => {
     expect((await backup('undo-records')).out).toMatch(/schedules\/\* +quorate-20260606T031500Z\.db +ada/);
-    expect(recordRestoresView([{ ...restore, written: 1, undoUntil: null }], Date.parse(restore.at) + 60_000)).toMatch(
-      /1 of 2 +0 +no/,
-    );
-    expect(recordRestoresView([restore], Date.parse(restore.at) + 60_000)).toContain('expires in 23 h 59 min');
-    expect(recordRestoresView([], 0)).toContain('No records were restored');
+    expect(
+      formatRecordRestores([{ ...restore, written: 1, undoUntil: null }], Date.parse(restore.at) + 60_000),
+    ).toMatch(/1 of 2 +0 +no/);
+    expect(formatRecordRestores([restore], Date.parse(restore.at) + 60_000)).toContain('expires in 23 h 59 min');
+    expect(formatRecordRestores([], 0)).toContain('No records were restored');
   });
 
-  it('undoes one, and leaves alone what changed since when it is told to', async () => {
+  it('undoes a restore, and skips modified records with --skip-changed', async () => {
     expect(await backup('undo-records', ID)).toMatchObject({
       status: 75,
       err: expect.stringContaining('--skip-changed'),
@@ -167,7 +169,7 @@ describe('quorate backup undo-records', () => {
     expect(out).toBe(
       `Reverted 1 of 2 records restored from ${NAME}.\n! schedules/a  skipped (modified after the restore)\n`,
     );
-    expect(asked).toEqual([
+    expect(requests).toEqual([
       ['undo', { id: ID, skipChanged: false }],
       ['undo', { id: ID, skipChanged: true }],
     ]);

@@ -4,7 +4,7 @@ import { readEnvironment } from '@quorate/kit/environment';
 import { expect, it } from 'vitest';
 import { renderCliReference } from './cli-reference';
 
-it('docs/reference/cli.md is what the commands say (UPDATE_DOCS=1 writes it)', async () => {
+it('docs/reference/cli.md matches the command definitions (UPDATE_DOCS=1 regenerates it)', async () => {
   const path = fileURLToPath(new URL('../../../docs/reference/cli.md', import.meta.url));
   if (readEnvironment().UPDATE_DOCS === '1') await writeFile(path, renderCliReference());
   expect(await readFile(path, 'utf8')).toBe(renderCliReference());

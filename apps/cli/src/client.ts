@@ -1,9 +1,12 @@
-/** What the commands ask of a cluster, over the shared client. Every method throws AppError only, and answers of a form that this version knows. */
+/**
+ * The API client that CLI commands use. It wraps `@quorate/client`, which handles failover, and adds response
+ * validation, file transfers and VM consoles. Failures are reported as `AppError`.
+ */
 
 import type { Readable } from 'node:stream';
 import { toClientError } from '@quorate/client/client-error';
 import { createQuorateClient, type QuorateClient as SharedClient } from '@quorate/client/quorate-client';
-import { isOutcomeUnknown, type OutcomeCheck } from '@quorate/client/unknown-outcome';
+import { isMaybeAppliedError, type OutcomeCheck } from '@quorate/client/unknown-outcome';
 import { type ListAuditOutput, ListAuditOutputSchema } from '@quorate/core/api/audit';
 import { type ClusterStatus, ClusterStatusSchema, type MemberList, MemberListSchema } from '@quorate/core/api/cluster';
 import type { VmConsole } from '@quorate/core/api/vm-console';
@@ -13,107 +16,123 @@ import type { AppRouter } from '@quorate/daemon/router';
 import { toOutcomeUnknown } from '@quorate/kit/terminal/unknown-outcome';
 import type { z } from 'zod';
 import type { Connection } from './context/connection';
-import { type StreamObserver, streamOf } from './stream';
-import { type ConsoleEnds, holdConsole } from './transport/console';
+import { iterateSubscription, type StreamObserver } from './stream';
+import { attachConsole, type ConsoleHandlers } from './transport/console';
 import { download } from './transport/download';
-import { createNodeFetch, routeTo } from './transport/node-fetch';
-import { endpointOf } from './transport/target';
-import { createTrust } from './transport/trust';
+import { createNodeFetch, resolveRoute } from './transport/node-fetch';
+import { toEndpoint } from './transport/target';
+import { createTlsOptionsResolver } from './transport/trust';
 import { upload } from './transport/upload';
 
+/** The typed tRPC client of the cluster's API. */
 export type Api = SharedClient<AppRouter>['api'];
-type At = { readonly signal: AbortSignal; readonly context: { readonly checkOutcome?: OutcomeCheck } };
+/** The tRPC options that every call must pass on. */
+type CallOptions = { readonly signal: AbortSignal; readonly context: { readonly checkOutcome?: OutcomeCheck } };
 
+/** The operations that commands can perform on a cluster. */
 export type QuorateClient = {
-  /** The answer to one question, parsed. */
-  readonly ask: <S extends z.ZodType>(
+  /** Makes one API call and validates the response against `schema`. */
+  readonly request: <S extends z.ZodType>(
     schema: S,
-    question: (api: Api, at: At) => Promise<unknown>,
+    call: (api: Api, callOptions: CallOptions) => Promise<unknown>,
   ) => Promise<z.output<S>>;
   readonly status: () => Promise<ClusterStatus>;
   readonly members: () => Promise<MemberList>;
-  /** What a subscription brings, parsed, over lost replicas too, until the command is interrupted or `until` aborts. */
+  /**
+   * Yields the validated events of a subscription, failing over between replicas, until the command is interrupted or
+   * `until` aborts.
+   */
   readonly follow: <S extends z.ZodType>(
     schema: S,
     subscribe: (api: Api, observer: StreamObserver) => { readonly unsubscribe: () => void },
     options: { readonly onLost: (error: AppError) => void; readonly until?: AbortSignal },
   ) => AsyncIterable<z.output<S>>;
-  /** The whole audit log as text, one entry a line. */
+  /** Streams the complete audit log as text, with one entry per line. */
   readonly exportAudit: () => AsyncIterable<Buffer>;
-  /** A file from the replica that answered last, piece by piece; from that byte on. */
+  /** Downloads a file from the replica that responded most recently, starting at the byte offset `from`. */
   readonly getFile: (path: string, from?: number) => AsyncIterable<Buffer>;
-  /** Sends a file to the replica that answered last. */
+  /** Uploads a file to the replica that responded most recently. */
   readonly putFile: <S extends z.ZodType>(
     schema: S,
     file: { readonly path: string; readonly body: Readable; readonly sizeBytes: number },
   ) => Promise<z.output<S>>;
-  /** Holds a console at the replica that answered last, until it ends. */
-  readonly holdConsole: (ticket: VmConsole, ends: ConsoleEnds) => Promise<void>;
-  /** Addresses of the replicas that were named or learnt. */
+  /** Connects to a VM console through the replica that responded most recently. Resolves when the console closes. */
+  readonly attachConsole: (ticket: VmConsole, handlers: ConsoleHandlers) => Promise<void>;
+  /** Returns the URLs of all configured and discovered replicas. The list is empty for an admin socket. */
   readonly knownUrls: () => readonly string[];
 };
 
+/** The connection settings and the abort signal of a client. */
 export type ClientOptions = Omit<Connection, 'contextName' | 'token'> & {
-  /** The present token, or one that may change while the command runs. */
+  /** The API token, or a function that returns it if the token can change while the command runs. */
   readonly token: string | null | (() => string | null);
   readonly signal: AbortSignal;
   /** Finds out the result of a change whose response was lost. */
   readonly checkOutcome?: OutcomeCheck;
 };
 
-/** A client for these targets. Throws INVALID_INPUT for what is wrong with the CA. */
+/**
+ * Creates a client for the given replicas or admin socket.
+ *
+ * @throws AppError `INVALID_INPUT` if the CA options are invalid.
+ */
 export const createClient = ({ targets, known, trust, token, signal, checkOutcome }: ClientOptions): QuorateClient => {
   const socket = targets.find((target) => target.kind === 'socket');
-  const trusting = createTrust(trust);
-  const socketPath = socket === undefined ? null : endpointPath(endpointOf(socket));
-  const fetch = createNodeFetch(trusting, socketPath);
-  const tokenNow = typeof token === 'function' ? token : () => token;
+  const resolveTlsOptions = createTlsOptionsResolver(trust);
+  const socketPath = socket === undefined ? null : endpointPath(toEndpoint(socket));
+  const fetch = createNodeFetch(resolveTlsOptions, socketPath);
+  const getToken = typeof token === 'function' ? token : () => token;
   const { api, serving } = createQuorateClient<AppRouter>({
-    endpoints: targets.map(endpointOf),
+    endpoints: targets.map(toEndpoint),
     known,
-    credentials: { get: tokenNow },
+    credentials: { get: getToken },
     ports: { fetch },
     learns: socket === undefined,
   });
-  const ask: QuorateClient['ask'] = async (schema, question) => {
-    const answer = await question(api, { signal, context: checkOutcome === undefined ? {} : { checkOutcome } }).catch(
+  const request: QuorateClient['request'] = async (schema, call) => {
+    const response = await call(api, { signal, context: checkOutcome === undefined ? {} : { checkOutcome } }).catch(
       (thrown: unknown) => {
         signal.throwIfAborted();
-        throw explain(toClientError(thrown));
+        throw withCliHint(toClientError(thrown));
       },
     );
-    return parseAnswer(schema, answer);
+    return parseResponse(schema, response);
   };
   const listAudit = (): Promise<ListAuditOutput> =>
-    ask(ListAuditOutputSchema, (to, at) => to.audit.list.query({ limit: 1 }, at));
+    request(ListAuditOutputSchema, (trpc, callOptions) => trpc.audit.list.query({ limit: 1 }, callOptions));
   return Object.freeze({
-    ask,
-    status: () => ask(ClusterStatusSchema, (to, at) => to.cluster.status.query(undefined, at)),
-    members: () => ask(MemberListSchema, (to, at) => to.cluster.members.query(undefined, at)),
+    request,
+    status: () =>
+      request(ClusterStatusSchema, (trpc, callOptions) => trpc.cluster.status.query(undefined, callOptions)),
+    members: () => request(MemberListSchema, (trpc, callOptions) => trpc.cluster.members.query(undefined, callOptions)),
     follow: async function* (schema, subscribe, { onLost, until }) {
       try {
-        const events = streamOf((observer) => subscribe(api, observer), {
+        const events = iterateSubscription((observer) => subscribe(api, observer), {
           signal: until === undefined ? signal : AbortSignal.any([signal, until]),
-          onLost: (error) => onLost(explain(error)),
+          onLost: (error) => onLost(withCliHint(error)),
         });
-        for await (const { data } of events) yield parseAnswer(schema, data);
+        for await (const { data } of events) yield parseResponse(schema, data);
       } catch (thrown) {
-        throw explain(toClientError(thrown));
+        throw withCliHint(toClientError(thrown));
       }
     },
     exportAudit: async function* () {
-      // A question first: whoever answers it is there for the long answer too.
+      // Send a small request first to fail over to a working replica, because the download cannot fail over.
       await listAudit();
-      yield* download(fetch, { url: serving.state().url, path: '/v1/audit/export', token: tokenNow(), signal });
+      yield* download(fetch, { url: serving.state().url, path: '/v1/audit/export', token: getToken(), signal });
     },
-    getFile: (path, first = 0) => download(fetch, { url: serving.state().url, path, first, token: tokenNow(), signal }),
+    getFile: (path, offset = 0) =>
+      download(fetch, { url: serving.state().url, path, offset, token: getToken(), signal }),
     putFile: async (schema, file) =>
-      parseAnswer(schema, await upload(fetch, { url: serving.state().url, ...file, token: tokenNow(), signal })),
-    holdConsole: async ({ path, protocols }, ends) =>
-      holdConsole(
-        await routeTo(trusting, socketPath, { address: serving.state().url + path, signal: ends.signal }),
+      parseResponse(schema, await upload(fetch, { url: serving.state().url, ...file, token: getToken(), signal })),
+    attachConsole: async ({ path, protocols }, handlers) =>
+      attachConsole(
+        await resolveRoute(resolveTlsOptions, socketPath, {
+          address: serving.state().url + path,
+          signal: handlers.signal,
+        }),
         protocols,
-        ends,
+        handlers,
       ),
     knownUrls: () => (socket === undefined ? serving.state().endpoints.map(({ url }) => url) : []),
   });
@@ -121,10 +140,10 @@ export const createClient = ({ targets, known, trust, token, signal, checkOutcom
 
 const endpointPath = (endpoint: string): string => endpoint.slice(endpoint.indexOf(':') + 1);
 
-const parseAnswer = <S extends z.ZodType>(schema: S, answer: unknown): z.output<S> => {
-  const parsed = schema.safeParse(answer);
+const parseResponse = <S extends z.ZodType>(schema: S, response: unknown): z.output<S> => {
+  const parsed = schema.safeParse(response);
   if (parsed.success) return parsed.data;
-  const translated = schema.safeParse(withCurrentResponseNames(answer));
+  const translated = schema.safeParse(withCurrentResponseNames(response));
   if (translated.success) return translated.data;
   throw new AppError('RECORD_UNREADABLE', {
     message: "this version of the CLI cannot parse the replica's response",
@@ -133,15 +152,15 @@ const parseAnswer = <S extends z.ZodType>(schema: S, answer: unknown): z.output<
   });
 };
 
-/** What can be done about it from a command line. */
-const explain = (error: AppError): AppError => {
-  if (isOutcomeUnknown(error)) return toOutcomeUnknown(error);
-  const hint = HINTS[String(error.data.reason)];
+/** Replaces an error's hint with advice that applies to the command line, if there is any. */
+const withCliHint = (error: AppError): AppError => {
+  if (isMaybeAppliedError(error)) return toOutcomeUnknown(error);
+  const hint = HINTS_BY_REASON[String(error.data.reason)];
   if (hint === undefined) return error;
   return new AppError('DAEMON_UNREACHABLE', { message: error.message, cause: error.cause, hint, data: error.data });
 };
 
-const HINTS: Readonly<Record<string, string>> = {
+const HINTS_BY_REASON: Readonly<Record<string, string>> = {
   tls: 'The TLS certificate of the endpoint is not trusted. Specify the cluster CA with --ca-fingerprint or --ca-file. To print the fingerprint, run "quorated ca fingerprint" on a replica.',
   'not-quorate': 'Use the API port of a replica. The default is 8080. Ports 8443 and 2379 are for internal traffic.',
 };

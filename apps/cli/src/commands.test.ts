@@ -1,3 +1,6 @@
+// Tests the `quorate cluster` commands and the CLI's general error handling, against the daemon's admin socket with
+// fake services.
+
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -20,31 +23,31 @@ import { type CommandOptions, runCommand } from './testing/run-command';
 let directory: string;
 let socketPath: string;
 let fake: FakeServices;
-const open: AdminSocket[] = [];
+const sockets: AdminSocket[] = [];
 beforeEach(async () => {
   directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
   socketPath = path.join(directory, 'admin.sock');
   fake = fakeServices();
 });
 afterEach(async () => {
-  await Promise.all(open.splice(0).map((one) => one.close({ graceMs: 100 })));
+  await Promise.all(sockets.splice(0).map((socket) => socket.close({ graceMs: 100 })));
   await rm(directory, { recursive: true, force: true });
 });
 
 const serve = async (services: FakeServices = fake): Promise<AdminSocket> => {
   const local = { restart: () => undefined, state: () => Promise.reject(new Error('unused')) as never };
   const socket = await createAdminSocket({ services: () => services, local, logger: silentLogger });
-  open.push(socket);
+  sockets.push(socket);
   await socket.listen(socketPath);
   return socket;
 };
 const quorate = (args: readonly string[], options?: CommandOptions) =>
   runCommand(['--socket', socketPath, ...args], options);
-const withCluster = (part: Partial<FakeServices['cluster']>): FakeServices => ({
+const withCluster = (overrides: Partial<FakeServices['cluster']>): FakeServices => ({
   ...fake,
-  cluster: { ...fake.cluster, ...part },
+  cluster: { ...fake.cluster, ...overrides },
 });
-const n2 = member('n2').id;
+const n2Id = member('n2').id;
 const joining = {
   joinId: 'b'.repeat(32),
   name: 'n4',
@@ -60,7 +63,7 @@ const joining = {
 };
 
 describe('quorate cluster status', () => {
-  it('says who leads and what the cluster survives, joins and conditions with what to do', async () => {
+  it('shows the quorum, leader, members, joins and health checks', async () => {
     const status = clusterStatus({
       members: [
         ...clusterStatus().members,
@@ -110,24 +113,24 @@ health checks
 `);
   });
 
-  it('works without quorum, summary  that say so', async () => {
-    const words = 'cannot write: 2 of 3 voters are down';
+  it('works without a quorum and reports the quorum loss', async () => {
+    const summary = 'cannot write: 2 of 3 voters are down';
     await serve(
       withCluster({
         status: () =>
           clusterStatus({
             leaderId: null,
-            quorum: { ...quorum, reachable: 1, hasQuorum: false, toleranceNow: 0, summary: words },
+            quorum: { ...quorum, reachable: 1, hasQuorum: false, toleranceNow: 0, summary },
           }),
       }),
     );
     const { status, out } = await quorate(['cluster', 'status']);
     expect(status).toBe(0);
-    expect(out).toContain(words);
+    expect(out).toContain(summary);
     expect(out).toMatch(/leader +none/);
   });
 
-  it('says so when no member is known yet', async () => {
+  it('handles a cluster that has reported no members yet', async () => {
     await serve(
       withCluster({
         status: () => clusterStatus({ members: [], leaderId: null }),
@@ -140,22 +143,22 @@ health checks
     );
   });
 
-  it('says the same with and without colours', async () => {
+  it('prints the same text with and without color', async () => {
     await serve();
     const plain = await quorate(['cluster', 'status']);
     const colored = await quorate(['cluster', 'status'], { hasColor: true });
     expect(colored.out).toContain('\u001b[');
-    // biome-ignore lint/suspicious/noControlCharactersInRegex: the escape is what is looked for.
+    // biome-ignore lint/suspicious/noControlCharactersInRegex: the test matches escape sequences.
     expect(colored.out.replaceAll(/\u001b\[\d+m/g, '')).toBe(plain.out);
   });
 
-  it('lets no control character of another host reach the terminal', async () => {
+  it('removes control characters from data that other hosts sent', async () => {
     await serve(withCluster({ status: () => clusterStatus({ members: [member('evil\u001b]0;title\u0007\n')] }) }));
-    // biome-ignore lint/suspicious/noControlCharactersInRegex: the escape is what is looked for.
+    // biome-ignore lint/suspicious/noControlCharactersInRegex: the test matches escape sequences.
     expect((await quorate(['cluster', 'status'])).out).not.toMatch(/[\u001b\u0007]/);
   });
 
-  it('watches: one picture after the other, as JSON one line each, until it is interrupted', async () => {
+  it('prints one JSON line per update with --watch until it is interrupted', async () => {
     await serve();
     const stop = new AbortController();
     const onOut = (all: string) => {
@@ -174,7 +177,7 @@ health checks
 });
 
 describe('quorate cluster member list', () => {
-  it('prints the members, and with --json the very answer of the API', async () => {
+  it('prints a table of members, or the unchanged API response with --json', async () => {
     await serve();
     expect((await quorate(['cluster', 'member', 'list'])).out).toMatch(
       /6e31 {2}n1 \(connected\) {2}voter, leader {2}ready[\s\S]*quorum: 3 of 3/,
@@ -183,20 +186,20 @@ describe('quorate cluster member list', () => {
     expect(JSON.parse(json.out)).toEqual({ members: clusterStatus().members, quorum });
   });
 
-  it('watches without repeating what did not change in its view', async () => {
+  it('reprints the table with --watch only if it changed', async () => {
     await serve();
     const stop = new AbortController();
-    let pictures = 0;
+    let tablesPrinted = 0;
     const onOut = (all: string) => {
-      pictures = all.split('ID    NAME').length - 1;
-      if (pictures === 1) {
+      tablesPrinted = all.split('ID    NAME').length - 1;
+      if (tablesPrinted === 1) {
         fake.publish(clusterStatus({ healthChecks: [] }));
         fake.publish(clusterStatus({ members: [member('n1')] }));
       }
-      if (pictures === 2) stop.abort();
+      if (tablesPrinted === 2) stop.abort();
     };
     const { status } = await quorate(['cluster', 'member', 'list', '--watch'], { signal: stop.signal, onOut });
-    expect([status, pictures]).toEqual([130, 2]);
+    expect([status, tablesPrinted]).toEqual([130, 2]);
   });
 });
 
@@ -208,9 +211,9 @@ describe('quorate cluster member remove', () => {
     verdict,
     consequences: ['One more failure stops all writes.'],
   });
-  const removed = () => fake.calls.filter((one) => one.name === 'removeMember').map((one) => one.args[0]);
+  const removeRequests = () => fake.calls.filter((call) => call.name === 'removeMember').map((call) => call.args[0]);
 
-  it('shows tolerance before and after, asks for the name, and removes', async () => {
+  it('shows the failure tolerance before and after, prompts for the name, and removes the member', async () => {
     await serve(withCluster({ previewRemoval: () => preview('safe') }));
     const { status, out, questions } = await quorate(['cluster', 'member', 'remove', 'n2'], { answer: 'n2' });
     expect(status).toBe(0);
@@ -229,56 +232,56 @@ removed n2 (6e32): survives 1 more failure
 Revoked 3 certificates.
 `);
     expect(questions).toEqual(['\nType "n2" to remove this member: ']);
-    expect(removed()).toEqual([{ id: n2, force: false }]);
+    expect(removeRequests()).toEqual([{ id: n2Id, force: false }]);
   });
 
   it.each([
-    ['the wrong word', { answer: 'n1' }],
-    ['nothing', { answer: '' }],
-    ['nobody to ask', {}],
-  ])('removes nothing on %s', async (_name, options) => {
+    ['a wrong confirmation', { answer: 'n1' }],
+    ['an empty confirmation', { answer: '' }],
+    ['a non-interactive run without --yes', {}],
+  ])('removes nothing after %s', async (_name, options) => {
     await serve(withCluster({ previewRemoval: () => preview('safe') }));
-    const { status, err } = await quorate(['cluster', 'member', 'remove', n2], options);
+    const { status, err } = await quorate(['cluster', 'member', 'remove', n2Id], options);
     expect(status).toBe(64);
     expect(err).toContain('error CONFIRMATION_REQUIRED');
-    expect(removed()).toEqual([]);
+    expect(removeRequests()).toEqual([]);
   });
 
-  it('asks nobody with --yes', async () => {
+  it('does not prompt with --yes', async () => {
     await serve(withCluster({ previewRemoval: () => preview('safe') }));
-    const { status, questions } = await quorate(['cluster', 'member', 'remove', n2, '--yes']);
-    expect([status, questions, removed()]).toEqual([0, [], [{ id: n2, force: false }]]);
+    const { status, questions } = await quorate(['cluster', 'member', 'remove', n2Id, '--yes']);
+    expect([status, questions, removeRequests()]).toEqual([0, [], [{ id: n2Id, force: false }]]);
   });
 
-  it('refuses what is not safe before it asks, unless forced', async () => {
+  it('rejects an unsafe removal unless --force is passed', async () => {
     await serve(withCluster({ previewRemoval: () => preview('unsafe') }));
-    const refused = await quorate(['cluster', 'member', 'remove', 'n2', '--yes']);
-    expect([refused.status, removed()]).toEqual([75, []]);
-    expect(refused.err).toContain(
+    const rejected = await quorate(['cluster', 'member', 'remove', 'n2', '--yes']);
+    expect([rejected.status, removeRequests()]).toEqual([75, []]);
+    expect(rejected.err).toContain(
       'error MEMBER_REMOVE_UNSAFE: removing n2 is not safe: One more failure stops all writes.',
     );
-    expect(refused.err).toContain('--force');
+    expect(rejected.err).toContain('--force');
     const forced = await quorate(['cluster', 'member', 'remove', 'n2', '--yes', '--force', '--json']);
-    expect([forced.status, removed(), JSON.parse(forced.out)]).toMatchObject([
+    expect([forced.status, removeRequests(), JSON.parse(forced.out)]).toMatchObject([
       0,
-      [{ id: n2, force: true }],
-      { removedId: n2 },
+      [{ id: n2Id, force: true }],
+      { removedId: n2Id },
     ]);
   });
 
-  it('never does what is refused, forced or not', async () => {
+  it('rejects a forbidden removal even with --force', async () => {
     await serve(withCluster({ previewRemoval: () => preview('refused') }));
     const { status, err } = await quorate(['cluster', 'member', 'remove', 'n2', '--yes', '--force']);
-    expect([status, removed()]).toEqual([75, []]);
+    expect([status, removeRequests()]).toEqual([75, []]);
     expect(err).toContain('MEMBER_REMOVE_REFUSED');
   });
 
-  it('knows members by id and by name, and refuses what fits none or several', async () => {
+  it('rejects an ID or name that matches no member or several members', async () => {
     await serve(withCluster({ members: () => ({ quorum, members: [member('n1'), member('6e31', { id: 'ff' })] }) }));
-    const nobody = await quorate(['cluster', 'member', 'remove', 'n9', '--yes']);
-    expect([nobody.status, nobody.err]).toEqual([65, expect.stringContaining('no member has the ID or name "n9"')]);
-    const several = await quorate(['cluster', 'member', 'remove', '6e31', '--yes']);
-    expect([several.status, several.err]).toEqual([
+    const noMatch = await quorate(['cluster', 'member', 'remove', 'n9', '--yes']);
+    expect([noMatch.status, noMatch.err]).toEqual([65, expect.stringContaining('no member has the ID or name "n9"')]);
+    const ambiguous = await quorate(['cluster', 'member', 'remove', '6e31', '--yes']);
+    expect([ambiguous.status, ambiguous.err]).toEqual([
       64,
       expect.stringContaining('matches more than one member: n1 (6e31), 6e31 (ff)'),
     ]);
@@ -287,9 +290,10 @@ Revoked 3 certificates.
 });
 
 describe('quorate cluster leader', () => {
-  const moved = () => fake.calls.filter((one) => one.name === 'transferLeadership').map((one) => one.args[0]);
+  const transferRequests = () =>
+    fake.calls.filter((call) => call.name === 'transferLeadership').map((call) => call.args[0]);
 
-  it('shows who leads and who could, alone as with "show", and gives programs the answer of the API', async () => {
+  it('shows the leader and the candidates, with or without "show" and as JSON', async () => {
     await serve();
     const { status, out } = await quorate(['cluster', 'leader']);
     expect(status).toBe(0);
@@ -310,7 +314,7 @@ quorum: 3 of 3 voters reachable, 2 required; survives 1 more failure
     expect((await quorate(['cluster', 'leader', 'show'])).out).toBe(out);
   });
 
-  it('hands leadership to the best successor when its name is typed', async () => {
+  it('transfers leadership to the best candidate after confirmation', async () => {
     await serve();
     const { status, out, questions } = await quorate(['cluster', 'leader', 'transfer'], { answer: 'n2' });
     expect(status).toBe(0);
@@ -318,46 +322,46 @@ quorum: 3 of 3 voters reachable, 2 required; survives 1 more failure
       /^transfer leadership from n1 to n2\n\n- Leadership is transferred from n1 to n2\. [\s\S]*transferred leadership to n2 \(6e32\) in 12 ms\n$/,
     );
     expect(questions).toEqual(['\nType "n2" to transfer leadership to this member: ']);
-    expect(moved()).toEqual([{ to: n2 }]);
+    expect(transferRequests()).toEqual([{ to: n2Id }]);
   });
 
-  it('asks nobody with --yes, and takes a name or an id', async () => {
+  it('transfers leadership to the named member without a prompt if --yes is passed', async () => {
     await serve();
     const { status, out, err } = await quorate(['cluster', 'leader', 'transfer', 'n2', '--yes', '--json']);
-    expect([status, err, JSON.parse(out)]).toEqual([0, '', { leaderId: n2, name: 'n2', tookMs: 12 }]);
+    expect([status, err, JSON.parse(out)]).toEqual([0, '', { leaderId: n2Id, name: 'n2', tookMs: 12 }]);
   });
 
   it.each([
-    ['the wrong word', { answer: 'n1' }],
-    ['nobody to ask', {}],
-  ])('moves nothing on %s', async (_name, options) => {
+    ['a wrong confirmation', { answer: 'n1' }],
+    ['a non-interactive run without --yes', {}],
+  ])('does not transfer leadership after %s', async (_name, options) => {
     await serve();
     const { status, err } = await quorate(['cluster', 'leader', 'transfer'], options);
-    expect([status, moved()]).toEqual([64, []]);
+    expect([status, transferRequests()]).toEqual([64, []]);
     expect(err).toContain('error CONFIRMATION_REQUIRED');
   });
 
-  it('has nothing to do where the wanted one leads, and says why where it cannot lead', async () => {
+  it('does nothing if the member already leads, and reports why a transfer is impossible', async () => {
     await serve();
     expect(await quorate(['cluster', 'leader', 'transfer', 'n1', '--yes'])).toMatchObject({
       status: 0,
       out: 'n1 (6e31) is already the leader\n',
     });
     expect((await quorate(['cluster', 'leader', 'transfer', 'n9', '--yes'])).status).toBe(65);
-    const alone = [member('n1', { isLeader: true })];
-    await open.pop()?.close({ graceMs: 100 });
-    await serve(withCluster({ previewLeadership: (to) => previewLeadership(alone, to) }));
-    const refused = await quorate(['cluster', 'leader', 'transfer', '--yes']);
-    expect([refused.status, refused.err]).toEqual([
+    const singleMember = [member('n1', { isLeader: true })];
+    await sockets.pop()?.close({ graceMs: 100 });
+    await serve(withCluster({ previewLeadership: (to) => previewLeadership(singleMember, to) }));
+    const rejected = await quorate(['cluster', 'leader', 'transfer', '--yes']);
+    expect([rejected.status, rejected.err]).toEqual([
       75,
       expect.stringContaining('There is no other voter that could become the leader.'),
     ]);
-    expect(moved()).toEqual([]);
+    expect(transferRequests()).toEqual([]);
   });
 });
 
 describe('a command whose result is unknown', () => {
-  /** A cluster that cannot confirm the first `count` requests to remove a member. */
+  /** Returns services that cannot confirm the first `count` requests to remove a member. */
   const unconfirmed = (count: number, outcome = 'unknown'): FakeServices => {
     let calls = 0;
     return withCluster({
@@ -370,7 +374,7 @@ describe('a command whose result is unknown', () => {
   };
   const remove = ['cluster', 'member', 'remove', 'n2', '--yes', '--force'];
 
-  it('says so, finds out, and succeeds', async () => {
+  it('reports the unknown result, checks it, and succeeds', async () => {
     await serve(unconfirmed(2));
     const { status, err } = await quorate(remove, { checkOutcomeForMs: 60_000 });
     expect(err).toContain('Result unknown: too few voters are reachable. Checking whether the change was applied');
@@ -409,37 +413,38 @@ describe('a command whose result is unknown', () => {
 });
 
 describe('quorate cluster member promote', () => {
-  const learner = (part: object = {}) => member('n4', { id: '4d', role: 'learner', phase: 'catching-up', ...part });
-  const withMember = (one: ReturnType<typeof member>) =>
-    withCluster({ members: () => ({ quorum, members: [...clusterStatus().members, one] }) });
-  const promoted = () => fake.calls.filter((one) => one.name === 'promoteMember').map((one) => one.args[0]);
+  const learner = (overrides: object = {}) =>
+    member('n4', { id: '4d', role: 'learner', phase: 'catching-up', ...overrides });
+  const withMember = (extraMember: ReturnType<typeof member>) =>
+    withCluster({ members: () => ({ quorum, members: [...clusterStatus().members, extraMember] }) });
+  const promoteRequests = () => fake.calls.filter((call) => call.name === 'promoteMember').map((call) => call.args[0]);
 
-  it('shows what the vote changes, asks for the name, and promotes', async () => {
+  it('shows the effect on the quorum, prompts for the name, and promotes the learner', async () => {
     await serve(withMember(learner()));
     const { status, out, questions } = await quorate(['cluster', 'member', 'promote', 'n4'], { answer: 'n4' });
     expect(status).toBe(0);
     expect(out).toMatch(
       /^promote n4 \(4d\): learner, catching-up\n[\s\S]*voters +3 +4\n[\s\S]*n4 \(4d\) is now a voter: survives 1 more failure\n$/,
     );
-    expect([questions, promoted()]).toEqual([['\nType "n4" to promote this member: '], [{ id: '4d' }]]);
+    expect([questions, promoteRequests()]).toEqual([['\nType "n4" to promote this member: '], [{ id: '4d' }]]);
   });
 
-  it('refuses a learner that is not in contact before it asks', async () => {
+  it('rejects an unreachable learner without prompting', async () => {
     await serve(withMember(learner({ phase: 'stalled' })));
     const { status, err, questions } = await quorate(['cluster', 'member', 'promote', 'n4', '--yes']);
-    expect([status, questions, promoted()]).toEqual([75, [], []]);
+    expect([status, questions, promoteRequests()]).toEqual([75, [], []]);
     expect(err).toContain('error MEMBER_NOT_READY: cannot promote n4 yet: This replica is unreachable');
   });
 
   it('promotes nothing without a confirmation', async () => {
     await serve(withMember(learner()));
     expect((await quorate(['cluster', 'member', 'promote', 'n4'])).status).toBe(64);
-    expect(promoted()).toEqual([]);
+    expect(promoteRequests()).toEqual([]);
   });
 });
 
 describe('quorate cluster member actions', () => {
-  it('shows what may be done now, why not the rest, and what to do instead', async () => {
+  it('shows which actions are allowed, and the reason and alternative for the others', async () => {
     await serve();
     const { status, out } = await quorate(['cluster', 'member', 'actions', 'n1']);
     expect(status).toBe(0);
@@ -451,14 +456,14 @@ describe('quorate cluster member actions', () => {
     expect(out).toMatch(/demote +no +Standby replicas require etcd 3.6 or newer/);
     const json = await quorate(['cluster', 'member', 'actions', 'n2', '--json']);
     expect(JSON.parse(json.out)).toMatchObject({
-      id: n2,
+      id: n2Id,
       actions: { transfer: { allowed: true }, promote: { allowed: false } },
     });
   });
 });
 
 describe('quorate cluster join-token', () => {
-  it('creates one and shows its plaintext with the command for the new host', async () => {
+  it('creates a token and prints it with the command to run on the new host', async () => {
     await serve();
     const { status, out } = await quorate([
       'cluster',
@@ -478,7 +483,7 @@ describe('quorate cluster join-token', () => {
     expect(fake.calls[0]?.args[0]).toEqual({ kind: 'cluster', ttl: 900_000, maxUses: 2, name: 'rack 4' });
   });
 
-  it('gives programs the whole answer with --output json', async () => {
+  it('prints the complete response with --output json', async () => {
     await serve();
     const { out } = await quorate(['cluster', 'join-token', 'create', '--output', 'json']);
     expect(JSON.parse(out)).toMatchObject({
@@ -494,14 +499,14 @@ describe('quorate cluster join-token', () => {
     [['--max-uses', '1.5'], '--max-uses "1.5": must be a positive integer'],
     [['--max-uses', '99'], 'maxUses'],
     [['--output', 'xml'], 'yaml'],
-  ])('refuses %s and says why', async (args, why) => {
+  ])('rejects %s with the reason', async (args, message) => {
     await serve();
     const { status, err } = await quorate(['cluster', 'join-token', 'create', ...args]);
-    expect([status, err]).toEqual([64, expect.stringContaining(why)]);
+    expect([status, err]).toEqual([64, expect.stringContaining(message)]);
     expect(fake.calls).toEqual([]);
   });
 
-  it('lists tokens with who used them, and revokes one', async () => {
+  it('lists tokens with their uses, and revokes a token', async () => {
     const use = { joinId: 'c'.repeat(32), memberName: 'n2', at: '2026-01-02T03:04:06.000Z', from: '10.0.0.11' };
     await serve({
       ...fake,
@@ -552,7 +557,7 @@ describe('quorate', () => {
     expect(await runCommand(['--version'])).toMatchObject({ status: 0, out: `${QUORATE_VERSION}\n` });
   });
 
-  it('prints an error as what, why and how to fix, and for programs as a problem', async () => {
+  it('prints an error with its fix, or as a problem document with --json', async () => {
     await serve(
       withCluster({
         members: () => {
@@ -574,7 +579,7 @@ describe('quorate', () => {
     });
   });
 
-  it('names the request of a defect', async () => {
+  it('prints the request ID of an internal error and hides its details', async () => {
     await serve(
       withCluster({
         members: () => {
@@ -587,7 +592,7 @@ describe('quorate', () => {
     expect(err).not.toContain('secret');
   });
 
-  it('fits its tables to a narrow terminal, and underlines what is wrong', async () => {
+  it('omits table columns to fit a narrow terminal', async () => {
     await serve();
     const wide = (await quorate(['cluster', 'member', 'list'])).out.split('\n')[0] ?? '';
     const narrow = (await quorate(['cluster', 'member', 'list'], { columns: 80 })).out;
@@ -597,7 +602,7 @@ describe('quorate', () => {
     for (const line of narrow.split('\n').slice(0, 4)) expect(line.length).toBeLessThanOrEqual(80);
   });
 
-  it('shows what there is when nothing was asked for, and below a noun beside the error', async () => {
+  it('prints the help if no command is given, and the help with an error if a subcommand is missing', async () => {
     const { status, out, err } = await quorate([]);
     expect([status, err, out]).toEqual([
       0,
@@ -617,11 +622,11 @@ describe('quorate', () => {
     [['cluster', 'member', 'list', '--watch', 'x'], 'too many arguments'],
     [['backup', 'list', '--limit', '1', '--limit', '2'], 'can be specified only once'],
     [['cluster', 'events', '--limit', 'all'], 'must be a whole number'],
-  ])('calls %s wrong usage', async (args, why) => {
+  ])('reports %s as a usage error', async (args, message) => {
     const { status, err, out } = await quorate(args);
     expect([status, out]).toEqual([64, '']);
     expect(err).toContain('error INVALID_INPUT: ');
-    expect(err).toContain(why);
+    expect(err).toContain(message);
     expect(JSON.parse((await quorate([...args, '--json'])).err)).toMatchObject({ code: 'INVALID_INPUT' });
   });
 });

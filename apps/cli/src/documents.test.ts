@@ -1,6 +1,7 @@
 /**
- * What the documents, the help texts and the remedies tell people to type is taken by the programs: commands, options, arguments, and keys of the
- * configuration. They are run by the drill `lab`, and by `npm run prove:documents`.
+ * Verifies that `quorate` and `quorated` accept the commands, options and configuration keys that appear in the
+ * documentation and in help examples. The commands are only parsed here. The `lab` drill and `npm run prove:documents`
+ * run them.
  */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -12,39 +13,41 @@ import { loadConfig } from '@quorate/daemon/config/load-config';
 import { overlayEnvironment, overlayFlags } from '@quorate/daemon/config/overlay';
 import { type Command, CommanderError } from 'commander';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { blocksOf, proseOf, readDocuments } from '../../../scripts/lib/documents.mjs';
+import { findCodeBlocks, readDocuments, stripCodeBlocks } from '../../../scripts/lib/documents.mjs';
 import { createProgram as createClient } from './program';
-import { type ShellCommand, shellCommandsOf } from './testing/shell-commands';
-import { allOf, childOf } from './usage/tree';
+import { parseShellCommands, type ShellCommand } from './testing/shell-commands';
+import { findSubcommand, flattenCommands } from './usage/tree';
 
 const documents = [...readDocuments()].map(([file, text]) => ({ file, text }));
-const known = listConfigKeys();
+const configKeys = listConfigKeys();
 
-/** The program with its actions taken out: it only parses. */
-const onlyParsing = (program: Command): Command => {
-  for (const one of allOf(program)) {
-    one
+/** Removes the actions from a program, so that it only parses its arguments. */
+const withoutActions = (program: Command): Command => {
+  for (const command of flattenCommands(program)) {
+    command
       .exitOverride()
       .configureOutput({ writeOut: () => undefined, writeErr: () => undefined, outputError: () => undefined });
-    if (Reflect.get(one, '_actionHandler') !== null) one.action(() => undefined);
+    if (Reflect.get(command, '_actionHandler') !== null) command.action(() => undefined);
   }
   return program;
 };
 const programs = {
-  quorate: onlyParsing(createClient(() => async () => undefined, { out: () => undefined })),
-  quorated: onlyParsing(createDaemon()),
+  quorate: withoutActions(createClient(() => async () => undefined, { out: () => undefined })),
+  quorated: withoutActions(createDaemon()),
 };
-const isOurs = (name: string): name is keyof typeof programs => name in programs;
+const isQuorateProgram = (name: string): name is keyof typeof programs => name in programs;
 
-/** What a program says to a whole command line; null: it takes it. */
-const refusalOf = async ({ variables, words: [name = '', ...args] }: ShellCommand): Promise<string | null> => {
-  const wrong = overlayEnvironment(variables, known.keys).problems.map(({ where, rule }) => `${where}: ${rule}`);
-  if (wrong.length > 0) return wrong.join('; ');
-  if (!isOurs(name)) return null;
+/** Returns the error for a complete command line, or null if the program accepts it. */
+const validateCommand = async ({ variables, words: [name = '', ...args] }: ShellCommand): Promise<string | null> => {
+  const envProblems = overlayEnvironment(variables, configKeys.keys).problems.map(
+    ({ where, rule }) => `${where}: ${rule}`,
+  );
+  if (envProblems.length > 0) return envProblems.join('; ');
+  if (!isQuorateProgram(name)) return null;
   const set = args.flatMap((word, index) => (args[index - 1] === '--set' ? [word.split('=')] : []));
   const unknown = overlayFlags(
     Object.fromEntries(set.map(([key = '', ...value]) => [key, value.join('=')])),
-    known.keys,
+    configKeys.keys,
   ).problems;
   if (unknown.length > 0) return unknown.map(({ where, rule }) => `${where}: ${rule}`).join('; ');
   try {
@@ -56,81 +59,85 @@ const refusalOf = async ({ variables, words: [name = '', ...args] }: ShellComman
   }
 };
 
-/** What is only mentioned may be cut short, and have "…" in it: the names of commands and options must be there all the same. */
-const unknownIn = ({ words: [name = '', ...args] }: ShellCommand): string | null => {
-  if (!isOurs(name)) return null;
+/**
+ * Checks a command that is mentioned in prose, where it can be incomplete or contain "…". Returns an error if a command
+ * or option name does not exist, or null.
+ */
+const validateMention = ({ words: [name = '', ...args] }: ShellCommand): string | null => {
+  if (!isQuorateProgram(name)) return null;
   const program = programs[name];
-  let at = program;
-  let isCut = false;
+  let current = program;
+  let isAbbreviated = false;
   for (const word of args) {
     if (word === '--help' || word === '--version') continue;
     if (word.startsWith('--')) {
-      const isThere = (isCut ? allOf(program) : [at, program]).some(({ options }) =>
+      const optionExists = (isAbbreviated ? flattenCommands(program) : [current, program]).some(({ options }) =>
         options.some(({ long }) => long === word.split('=')[0]),
       );
-      if (!isThere) return `${name} has no ${word} here`;
+      if (!optionExists) return `${name} has no ${word} here`;
       continue;
     }
-    if (word.includes('…')) isCut = true;
-    if (isCut || at.commands.length === 0 || !/^\d?[a-z-]+$/.test(word)) continue;
-    const below = childOf(at, word);
-    if (below === undefined) return at.registeredArguments.length > 0 ? null : `${name} has no command ${word} here`;
-    at = below;
+    if (word.includes('…')) isAbbreviated = true;
+    if (isAbbreviated || current.commands.length === 0 || !/^\d?[a-z-]+$/.test(word)) continue;
+    const subcommand = findSubcommand(current, word);
+    if (subcommand === undefined)
+      return current.registeredArguments.length > 0 ? null : `${name} has no command ${word} here`;
+    current = subcommand;
   }
   return null;
 };
 
-const refusals = async (
+const collectErrors = async (
   commands: readonly ShellCommand[],
-  judge: (command: ShellCommand) => string | null | Promise<string | null>,
+  validate: (command: ShellCommand) => string | null | Promise<string | null>,
 ) => {
-  const found: { readonly typed: string; readonly refusal: string }[] = [];
+  const found: { readonly typed: string; readonly rejection: string }[] = [];
   for (const command of commands) {
-    const refusal = await judge(command);
-    if (refusal !== null) found.push({ typed: command.words.join(' '), refusal });
+    const rejection = await validate(command);
+    if (rejection !== null) found.push({ typed: command.words.join(' '), rejection });
   }
   return found;
 };
 
-describe('what the documents tell people to type', () => {
-  it.each(documents)('$file: whole commands are taken as they stand', async ({ text }) => {
-    const shell = blocksOf(text).filter(({ language }) => language === 'sh');
+describe('commands in the documentation', () => {
+  it.each(documents)('$file: the commands in code blocks are valid', async ({ text }) => {
+    const shell = findCodeBlocks(text).filter(({ language }) => language === 'sh');
     expect(
-      await refusals(
-        shell.flatMap((block) => shellCommandsOf(block.text)),
-        refusalOf,
+      await collectErrors(
+        shell.flatMap((block) => parseShellCommands(block.text)),
+        validateCommand,
       ),
     ).toEqual([]);
   });
 
-  it.each(documents)('$file: what is mentioned is there', async ({ text }) => {
-    const mentions = [...proseOf(text).matchAll(/[`"]((?:sudo )?quorated? [^`"\n]+)[`"]/g)].flatMap(([, typed = '']) =>
-      shellCommandsOf(typed.replaceAll('\\|', '|')),
+  it.each(documents)('$file: the commands and options mentioned in prose exist', async ({ text }) => {
+    const mentions = [...stripCodeBlocks(text).matchAll(/[`"]((?:sudo )?quorated? [^`"\n]+)[`"]/g)].flatMap(
+      ([, typed = '']) => parseShellCommands(typed.replaceAll('\\|', '|')),
     );
-    expect(await refusals(mentions, unknownIn)).toEqual([]);
+    expect(await collectErrors(mentions, validateMention)).toEqual([]);
   });
 
-  it('has some', () => {
+  it('finds more than 150 commands to check', () => {
     const all = documents.flatMap(({ text }) =>
-      blocksOf(text).flatMap((block) => (block.language === 'sh' ? shellCommandsOf(block.text) : [])),
+      findCodeBlocks(text).flatMap((block) => (block.language === 'sh' ? parseShellCommands(block.text) : [])),
     );
     expect(all.filter(({ words }) => /^quorated?$/.test(words[0] ?? '')).length).toBeGreaterThan(150);
   });
 });
 
-describe('the examples of the help', () => {
-  it.each(['quorate', 'quorated'] as const)('%s: are taken as they stand', async (name) => {
-    const shown: string[] = [];
-    for (const one of allOf(programs[name]))
-      one.configureOutput({ writeOut: (text) => void shown.push(text) }).outputHelp();
-    const examples = shown
+describe('examples in the help text', () => {
+  it.each(['quorate', 'quorated'] as const)('are valid for %s', async (name) => {
+    const helpTexts: string[] = [];
+    for (const command of flattenCommands(programs[name]))
+      command.configureOutput({ writeOut: (text) => void helpTexts.push(text) }).outputHelp();
+    const examples = helpTexts
       .join('\n')
       .replaceAll(/\\\n +/g, '')
       .matchAll(/^ {2}((?:sudo )?quorated? .*?)(?: {2,}.*)?$/gm);
     expect(
-      await refusals(
-        [...examples].flatMap(([, typed = '']) => shellCommandsOf(typed)),
-        refusalOf,
+      await collectErrors(
+        [...examples].flatMap(([, typed = '']) => parseShellCommands(typed)),
+        validateCommand,
       ),
     ).toEqual([]);
   });
@@ -144,9 +151,9 @@ describe('configuration in the documents', () => {
   afterAll(() => rm(directory, { recursive: true, force: true }));
 
   const isConfiguration = (text: string): boolean =>
-    known.groups.some(({ key }) => new RegExp(`^${key}:`, 'm').test(text));
+    configKeys.groups.some(({ key }) => new RegExp(`^${key}:`, 'm').test(text));
   const blocks = documents.flatMap(({ file, text }) =>
-    blocksOf(text).flatMap((block) =>
+    findCodeBlocks(text).flatMap((block) =>
       block.language === 'yaml' && isConfiguration(block.text) ? [{ ...block, file }] : [],
     ),
   );
@@ -154,39 +161,39 @@ describe('configuration in the documents', () => {
   it.each(blocks)('$file:$line is accepted', async ({ text }) => {
     const file = path.join(directory, 'quorate.yaml');
     await writeFile(file, text);
-    const refusal = await loadConfig({ path: file, explicitPath: true, env: {}, flags: {} }).then(
+    const rejection = await loadConfig({ path: file, explicitPath: true, env: {}, flags: {} }).then(
       () => null,
       (error: unknown) => (isAppError(error) ? error.message : String(error)),
     );
-    expect(refusal).toBeNull();
+    expect(rejection).toBeNull();
   });
 });
 
-describe('a command line', () => {
+describe('the command checker', () => {
   it.each([
     ['quorate cluster status --watsch', /unknown option/],
     ['quorate cluster statsu', /unknown command|too many arguments/],
     ['sudo quorated join --invite x --set etcd.nam=y', /did you mean etcd\.name/],
     ['QUORATE_ETCD__NAM=x quorated serve', /did you mean QUORATE_ETCD__NAME/],
     [`q "$(quorate backup lits --json | jq '.a | (b)')"`, /unknown command|too many arguments/],
-  ])('with a mistake is refused: %s', async (line, refusal) => {
-    const [found] = await refusals(shellCommandsOf(line), refusalOf);
-    expect(found?.refusal).toMatch(refusal);
+  ])('rejects the invalid command %s', async (line, rejection) => {
+    const [found] = await collectErrors(parseShellCommands(line), validateCommand);
+    expect(found?.rejection).toMatch(rejection);
   });
 
   it.each([
     ['quorate backup polisy show', /no command polisy/],
     ['quorated … --cofnig FILE', /no --cofnig/],
     ['quorate cluster member remove NAME --yess', /no --yess/],
-  ])('that is only mentioned, with a mistake, is refused: %s', async (line, refusal) => {
-    const [found] = await refusals(shellCommandsOf(line), unknownIn);
-    expect(found?.refusal).toMatch(refusal);
+  ])('rejects the invalid mention %s', async (line, rejection) => {
+    const [found] = await collectErrors(parseShellCommands(line), validateMention);
+    expect(found?.rejection).toMatch(rejection);
   });
 
-  it('is split as by a shell', () => {
+  it('splits a command line as a shell does', () => {
     const line =
       'until curl -f x > out 2>&1; do quorate job enqueue a --payload \'{"b": "c d"}\' \\\n  --wait # e\ndone';
-    expect(shellCommandsOf(line).map(({ words }) => words)).toContainEqual([
+    expect(parseShellCommands(line).map(({ words }) => words)).toContainEqual([
       'quorate',
       'job',
       'enqueue',

@@ -1,26 +1,34 @@
-/** Everything of docs/examples, and the way from a fresh replica to a signed-in command line, against a real replica with TLS. */
+/**
+ * Runs the scripts in docs/examples, and a new administrator's first sign-in with the built CLI, against a real replica
+ * with TLS.
+ */
 // @module-tag extended
 import { execFile } from 'node:child_process';
 import { chmod, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { createHost, type Host, openQuorated, type Quorated } from '@quorate/daemon/cli/testing/quorated';
+import {
+  createHost,
+  createQuoratedHarness,
+  type Host,
+  type QuoratedHarness,
+} from '@quorate/daemon/cli/testing/quorated';
 import { build } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 
-const here = dirname(fileURLToPath(import.meta.url));
-const examples = join(here, '../../../docs/examples');
+const testDir = dirname(fileURLToPath(import.meta.url));
+const examples = join(testDir, '../../../docs/examples');
 const NEW_PASSWORD = 'nine lives of a grey cat';
 const run = promisify(execFile);
 
-let quorated: Quorated;
+let quorated: QuoratedHarness;
 let host: Host;
 let env: Record<string, string>;
 let password = '';
 
 beforeAll(async () => {
-  quorated = await openQuorated();
+  quorated = await createQuoratedHarness();
   const { directory } = quorated;
   host = await createHost(directory, { name: 'n1', address: '127.0.36.10' });
   await writeFile(host.configFile, (await readFile(host.configFile, 'utf8')).replace(', tls: "off"', ''));
@@ -29,7 +37,7 @@ beforeAll(async () => {
   await writeFile(join(bin, 'quorate'), `#!/bin/sh\nexec "${process.execPath}" "${quorated.quorate}" "$@"\n`);
   await chmod(join(bin, 'quorate'), 0o755);
   await quorated.serve(host.configFile).ready();
-  const made = await quorated.run(
+  const initResult = await quorated.run(
     'init',
     '--user',
     'ada',
@@ -39,7 +47,7 @@ beforeAll(async () => {
     '--config',
     host.configFile,
   );
-  password = (JSON.parse(made.stdout) as { password: string }).password;
+  password = (JSON.parse(initResult.stdout) as { password: string }).password;
   const ca = join(host.dataDir, 'ca/cluster-ca.crt');
   env = {
     PATH: `${bin}:/usr/bin:/bin`,
@@ -62,40 +70,40 @@ const bundle = {
   },
 } as const;
 const token = async () => (await readFile(join(quorated.directory, 'token'), 'utf8')).trim();
-const shell = (line: string, more: Record<string, string> = {}) =>
-  run('bash', ['--norc', '-c', line], { env: { ...env, ...more }, cwd: examples, timeout: 40_000 });
+const shell = (line: string, extraEnv: Record<string, string> = {}) =>
+  run('bash', ['--norc', '-c', line], { env: { ...env, ...extraEnv }, cwd: examples, timeout: 40_000 });
 const withToken = async (line: string) => (await shell(line, { QUORATE_TOKEN: await token() })).stdout;
 
-describe('a fresh administrator', () => {
-  it('changes the password that was made, signs in, works from the context, and signs out', async () => {
-    const early = await shell(`printf '%s\\n' "$P" | quorate login --user ada --password-stdin`, { P: password }).catch(
-      (error: { stderr: string }) => error,
-    );
-    expect(early.stderr).toContain('PASSWORD_CHANGE_REQUIRED');
+describe('a new administrator', () => {
+  it('changes the generated password, signs in, runs commands through the context, and signs out', async () => {
+    const loginBeforeChange = await shell(`printf '%s\\n' "$P" | quorate login --user ada --password-stdin`, {
+      P: password,
+    }).catch((error: { stderr: string }) => error);
+    expect(loginBeforeChange.stderr).toContain('PASSWORD_CHANGE_REQUIRED');
     const changed = await shell(
       `printf '%s\\n%s\\n' "$P" "$N" | quorate account password --user ada --password-stdin`,
       { P: password, N: NEW_PASSWORD },
     );
     expect(changed.stdout).toContain('changed the password of ada');
     await shell(`printf '%s\\n' "$N" | quorate login --user ada --password-stdin --context lab`, { N: NEW_PASSWORD });
-    const alone = { QUORATE_ENDPOINTS: '', QUORATE_CA_FINGERPRINT: '' };
-    expect((await shell('quorate cluster status && quorate whoami && quorate token list', alone)).stdout).toMatch(
+    const contextOnly = { QUORATE_ENDPOINTS: '', QUORATE_CA_FINGERPRINT: '' };
+    expect((await shell('quorate cluster status && quorate whoami && quorate token list', contextOnly)).stdout).toMatch(
       /n1 \(connected\) +voter, leader[\s\S]*role +admin[\s\S]*quorate login on /,
     );
-    expect((await shell('quorate session list --json', alone)).stdout).toContain('"sessions":[]');
+    expect((await shell('quorate session list --json', contextOnly)).stdout).toContain('"sessions":[]');
     expect(
       (
         await shell(
           'source <(quorate completion bash); COMP_WORDS=(quorate cluster member remove n); COMP_CWORD=4; _quorate; echo "${COMPREPLY[@]}"',
-          alone,
+          contextOnly,
         )
       ).stdout,
     ).toBe('n1\n');
-    expect((await shell('quorate logout', alone)).stdout).toBe('signed out of lab and revoked the token\n');
-    await expect(shell('quorate whoami', alone)).rejects.toMatchObject({ code: 77 });
+    expect((await shell('quorate logout', contextOnly)).stdout).toBe('signed out of lab and revoked the token\n');
+    await expect(shell('quorate whoami', contextOnly)).rejects.toMatchObject({ code: 77 });
   });
 
-  it('reads what the replica runs with, and what was done', async () => {
+  it('reads the certificates, settings, metrics and audit log', async () => {
     const out = await withToken(
       'quorate certificate list && quorate settings show && quorate metrics && quorate audit list --limit 3 && quorate audit verify',
     );
@@ -104,14 +112,14 @@ describe('a fresh administrator', () => {
 });
 
 describe('the examples', () => {
-  it('status.sh prints the state of the cluster', async () => {
+  it('status.sh prints the cluster status', async () => {
     expect(JSON.parse(await withToken('./status.sh'))).toMatchObject({
       quorum: { voters: 1 },
       members: [{ name: 'n1' }],
     });
   });
 
-  it('join-token.sh and join-token.ts mint a token, and the same one again for the same run', async () => {
+  it('join-token.sh and join-token.ts return the same token for the same RUN_ID', async () => {
     const script = await withToken('export RUN_ID=one; ./join-token.sh; ./join-token.sh');
     expect(script).toMatch(/^(qrt_invite_\S+|\S+)\n\1\n$/);
     await build({
@@ -119,12 +127,12 @@ describe('the examples', () => {
       outfile: join(quorated.directory, 'join-token.mjs'),
       ...bundle,
     });
-    const typed = `export RUN_ID=two; node="${process.execPath}"; "$node" "${quorated.directory}/join-token.mjs"; "$node" "${quorated.directory}/join-token.mjs"`;
-    expect(await withToken(typed)).toMatch(/^(\S+)\n\1\n$/);
+    const typescriptCommand = `export RUN_ID=two; node="${process.execPath}"; "$node" "${quorated.directory}/join-token.mjs"; "$node" "${quorated.directory}/join-token.mjs"`;
+    expect(await withToken(typescriptCommand)).toMatch(/^(\S+)\n\1\n$/);
     expect(JSON.parse(await withToken('quorate cluster join-token list --json')).tokens).toHaveLength(2);
   });
 
-  it('watch-events.mjs and the command print what happens', async () => {
+  it('watch-events.mjs and "cluster events --follow" print events', async () => {
     const event = JSON.parse((await withToken(`"${process.execPath}" watch-events.mjs 1`)).split('\n')[0] ?? '') as {
       type: string;
     };
@@ -132,11 +140,11 @@ describe('the examples', () => {
     expect(await withToken('timeout 5 quorate cluster events --follow --limit 3 || true')).toContain('token.created');
   });
 
-  it('worker.sh and worker.ts run jobs of their own kind', async () => {
+  it('worker.sh and worker.ts run jobs of a custom kind', async () => {
     const enqueue = async (text: string) => {
       const body = JSON.stringify({ kind: 'text.shout', payload: { text } });
-      const made = `curl -sS -X POST https://127.0.36.10:8080/v1/jobs -H "authorization: Bearer $QUORATE_TOKEN" -H 'content-type: application/json' -d '${body}'`;
-      return (JSON.parse(await withToken(made)) as { job: { id: string } }).job.id;
+      const enqueueCommand = `curl -sS -X POST https://127.0.36.10:8080/v1/jobs -H "authorization: Bearer $QUORATE_TOKEN" -H 'content-type: application/json' -d '${body}'`;
+      return (JSON.parse(await withToken(enqueueCommand)) as { job: { id: string } }).job.id;
     };
     const id = await enqueue('hello');
     expect(await withToken('./worker.sh')).toBe(`${id} succeeded HELLO\n`);
@@ -147,14 +155,14 @@ describe('the examples', () => {
       ...bundle,
     });
     const other = await enqueue('there');
-    const shown = `curl -sS https://127.0.36.10:8080/v1/jobs/${other} -H "authorization: Bearer $QUORATE_TOKEN"`;
+    const showCommand = `curl -sS https://127.0.36.10:8080/v1/jobs/${other} -H "authorization: Bearer $QUORATE_TOKEN"`;
     const line = `"${process.execPath}" "${quorated.directory}/worker.mjs" & worker=$!
-      for _ in {1..100}; do [[ $(${shown}) == *'"phase":"succeeded"'* ]] && break; sleep 0.1; done
-      kill $worker; wait $worker; ${shown}`;
+      for _ in {1..100}; do [[ $(${showCommand}) == *'"phase":"succeeded"'* ]] && break; sleep 0.1; done
+      kill $worker; wait $worker; ${showCommand}`;
     expect(await withToken(line)).toMatch(/^stopped; unfinished jobs were released\n.*"result":"THERE"/);
   });
 
-  it('sign-in.sh signs in, looks, makes a token and signs out', async () => {
+  it('sign-in.sh signs in, shows the status, creates a token and signs out', async () => {
     const { stdout } = await shell('./sign-in.sh', { QUORATE_USER: 'ada', PASSWORD: NEW_PASSWORD });
     expect(stdout).toMatch(
       /signed in as ada[\s\S]*role +admin[\s\S]*quorum: 1 of 1[\s\S]*quorum: 1 of 1[\s\S]*signed out of 127\.0\.36\.10 and revoked the token/,

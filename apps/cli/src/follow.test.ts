@@ -1,3 +1,5 @@
+// Tests `quorate cluster events` and its `--follow` option against the daemon's admin socket with fake services.
+
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -43,9 +45,9 @@ const event = (id: string, subject = 'n2'): QuorateEvent => ({
   detail: `the ${id}`,
 });
 
-it('a quiet watch over the admin socket is looked after without being taken for lost', async () => {
+it('an idle watch over the admin socket passes its health checks and is not reported as lost', async () => {
   const stop = new AbortController();
-  // Of events: the stream of the cluster has a pulse, and is never quiet.
+  // Watch events, because the cluster status stream sends regular updates and is never idle.
   const follow: FakeServices['events']['follow'] = async function* () {
     yield { id: '1', message: { kind: 'reset', events: [event('e1')] } };
     await vi.waitUntil(() => probes > 1, { timeout: 15_000 });
@@ -61,7 +63,7 @@ it('a quiet watch over the admin socket is looked after without being taken for 
   expect([status, err, out.trim().split('\n').length]).toEqual([130, '', 2]);
 });
 
-it('events are followed: the latest ones, oldest first, then each new one once, also after a gap', async () => {
+it('--follow prints the latest events oldest first, then each new event once, even after a reset', async () => {
   const stop = new AbortController();
   const follow: FakeServices['events']['follow'] = async function* () {
     yield { id: '1', message: { kind: 'reset', events: [event('e3'), event('e2'), event('e1')] } };
@@ -85,7 +87,7 @@ it('events are followed: the latest ones, oldest first, then each new one once, 
   expect(all.status).toBe(130);
 });
 
-it('events of one subject alone are followed', async () => {
+it('--follow prints only the events of the given --subject', async () => {
   const stop = new AbortController();
   const follow: FakeServices['events']['follow'] = async function* () {
     yield { id: '1', message: { kind: 'reset', events: [event('e2', 'n3'), event('e1')] } };
@@ -98,7 +100,7 @@ it('events of one subject alone are followed', async () => {
   expect(out).toBe('2026-01-02 03:04:05 UTC  member.promoted  n3  the e2  (n1)\n');
 });
 
-it('events are filtered alike in the list, which the replica does, and in what is followed', async () => {
+it('the same filters apply on the server for a list and in the CLI for --follow', async () => {
   const options = ['--type', 'leader, member.promoted', '--subject', 'n2', '--replica', 'n1', '--text', 'THE e'];
   await quorate(['cluster', 'events', ...options]);
   expect(fake.calls).toMatchObject([
@@ -126,7 +128,7 @@ it('events are filtered alike in the list, which the replica does, and in what i
   expect(JSON.parse(out)).toEqual(event('e2'));
 });
 
-it('a type that no event has is refused: it would look like a quiet cluster', async () => {
+it('rejects an unknown event type instead of printing no events', async () => {
   for (const type of ['leadr', 'member.', 'leader,,member', '']) {
     expect(await quorate(['cluster', 'events', '--type', type])).toMatchObject({
       status: 64,

@@ -1,16 +1,16 @@
 import { describe, expect, it } from 'vitest';
 import { createProgram } from './program';
 import { runCommand } from './testing/run-command';
-import { allOf } from './usage/tree';
+import { flattenCommands } from './usage/tree';
 
 const program = createProgram(() => async () => undefined, { out: () => undefined });
-const pathOf = (command: (typeof program)['commands'][number]): string[] =>
-  command.parent === null ? [] : [...pathOf(command.parent), command.name()];
-const commands = allOf(program).filter((command) => command.commands.length === 0);
+const commandWords = (command: (typeof program)['commands'][number]): string[] =>
+  command.parent === null ? [] : [...commandWords(command.parent), command.name()];
+const commands = flattenCommands(program).filter((command) => command.commands.length === 0);
 
-describe('the help', () => {
-  it.each(commands.map((command) => [pathOf(command).join(' ')]))(
-    'of "%s" says what it does, shows examples and the options that all commands take',
+describe('help output', () => {
+  it.each(commands.map((command) => [commandWords(command).join(' ')]))(
+    'of "%s" shows the usage, examples and a pointer to the global options',
     async (command) => {
       const { status, out, err } = await runCommand([...command.split(' '), '--help']);
       expect([status, err]).toEqual([0, '']);
@@ -20,7 +20,7 @@ describe('the help', () => {
     },
   );
 
-  it('is what the program alone prints, and that is no error', async () => {
+  it('is printed with exit status 0 if no command is given', async () => {
     expect(await runCommand([])).toMatchObject({
       status: 0,
       err: '',
@@ -28,7 +28,7 @@ describe('the help', () => {
     });
   });
 
-  it('of the program lists its nouns', async () => {
+  it('of the root command lists the top-level commands', async () => {
     const { status, out } = await runCommand(['--help']);
     expect(status).toBe(0);
     expect(out).toMatch(/Compute:\n {2}vm +Manage/);

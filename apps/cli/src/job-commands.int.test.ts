@@ -1,42 +1,50 @@
-/** The commands about work against a real replica: jobs that run, fail, wait and come again, and the same over /v1/tasks. */
+/**
+ * Tests the job, queue and schedule commands and the /v1/tasks routes against a real replica. The jobs send HTTP
+ * requests to a local server that the tests control.
+ */
 // @module-tag extended
 import { appendFile, readFile, writeFile } from 'node:fs/promises';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import type { Job } from '@quorate/core/api/jobs';
-import { createHost, type Host, openQuorated, type Quorated } from '@quorate/daemon/cli/testing/quorated';
+import {
+  createHost,
+  createQuoratedHarness,
+  type Host,
+  type QuoratedHarness,
+} from '@quorate/daemon/cli/testing/quorated';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { runCommand } from './testing/run-command';
 
 const ADDRESS = '127.0.51.10';
 
-let quorated: Quorated;
+let quorated: QuoratedHarness;
 let host: Host;
-let hook: Server;
+let httpServer: Server;
 let url = '';
-/** What the hook answers with: a job is as good as this. */
-let answer = 200;
-/** Requests that wait until the test lets them go. */
-const held: (() => void)[] = [];
-let holds = false;
+/** The status that the HTTP server returns, which decides whether a job succeeds. */
+let responseStatus = 200;
+/** Callbacks that complete the responses that were held back while `holdResponses` was true. */
+const pendingResponses: (() => void)[] = [];
+let holdResponses = false;
 
 beforeAll(async () => {
-  hook = createServer((_request, response) => {
-    const end = () => response.writeHead(answer).end('{"heard":true}');
-    if (holds) held.push(end);
-    else end();
+  httpServer = createServer((_request, response) => {
+    const respond = () => response.writeHead(responseStatus).end('{"heard":true}');
+    if (holdResponses) pendingResponses.push(respond);
+    else respond();
   });
-  await new Promise<void>((resolve) => hook.listen(0, '127.0.51.20', resolve));
-  url = `http://127.0.51.20:${(hook.address() as AddressInfo).port}/`;
-  quorated = await openQuorated();
+  await new Promise<void>((resolve) => httpServer.listen(0, '127.0.51.20', resolve));
+  url = `http://127.0.51.20:${(httpServer.address() as AddressInfo).port}/`;
+  quorated = await createQuoratedHarness();
   host = await createHost(quorated.directory, { name: 'n1', address: ADDRESS });
   await appendFile(host.configFile, 'workers: { http_allow_local: true }\n');
   await quorated.serve(host.configFile).ready();
 });
 afterAll(async () => {
-  for (const end of held) end();
-  hook?.close();
+  for (const respond of pendingResponses) respond();
+  httpServer?.close();
   await quorated?.remove();
 });
 
@@ -51,8 +59,8 @@ const enqueue = async (...options: readonly string[]): Promise<string> =>
   (await json<{ job: Job }>('job', 'enqueue', 'http.request', '--payload', JSON.stringify({ url }), ...options)).job.id;
 
 describe('quorate job', () => {
-  it('takes a job in, waits for its end, and shows what became of it', async () => {
-    answer = 200;
+  it('enqueues a job, waits for it to finish, and shows its result', async () => {
+    responseStatus = 200;
     const id = await enqueue('--queue', 'hooks');
     const waited = await quorate('job', 'wait', id, '--timeout', '20s');
     expect([waited.status, waited.out]).toEqual([0, expect.stringMatching(new RegExp(`^${id}  succeeded`))]);
@@ -63,14 +71,14 @@ describe('quorate job', () => {
     expect((await quorate('job', 'logs', id, '--follow')).status).toBe(0);
     expect(
       (await json<{ jobs: Job[] }>('job', 'list', '--phase', 'succeeded', '--queue', 'hooks')).jobs.map(
-        (one) => one.id,
+        (job) => job.id,
       ),
     ).toEqual([id]);
     expect((await quorate('queue', 'list')).out).toMatch(/hooks +active/);
   });
 
-  it('ends with 10 for a job that failed, which a retry lets succeed, and deletes its record', async () => {
-    answer = 500;
+  it('exits with 10 for a failed job, retries the job successfully, and deletes it', async () => {
+    responseStatus = 500;
     const failed = await quorate(
       'job',
       'enqueue',
@@ -83,7 +91,7 @@ describe('quorate job', () => {
     );
     expect([failed.status, failed.err]).toEqual([10, expect.stringContaining('error JOB_FAILED')]);
     const id = failed.out.split(' ')[0] ?? '';
-    answer = 200;
+    responseStatus = 200;
     expect((await quorate('job', 'retry', id)).status).toBe(0);
     expect((await quorate('job', 'wait', id, '--timeout', '20s')).status).toBe(0);
     expect((await quorate('job', 'delete', id)).err).toContain('CONFIRMATION_REQUIRED');
@@ -91,15 +99,15 @@ describe('quorate job', () => {
     expect((await quorate('job', 'show', id)).status).toBe(65);
   });
 
-  it('cancels what waits and what runs, and refuses what is over', async () => {
+  it('cancels waiting and running jobs, but not a finished job', async () => {
     const later = await enqueue('--delay', '1h');
     expect((await quorate('job', 'list', '--phase', 'scheduled')).out).toMatch(
       new RegExp(`${later} .* in (1 h|59 min)`),
     );
-    holds = true;
+    holdResponses = true;
     const running = await enqueue();
-    await expect.poll(() => held.length, { timeout: 20_000 }).toBe(1);
-    holds = false;
+    await expect.poll(() => pendingResponses.length, { timeout: 20_000 }).toBe(1);
+    holdResponses = false;
     expect(await quorate('job', 'cancel', later, running)).toMatchObject({
       status: 0,
       out: expect.stringContaining(`${later} is cancelled`),
@@ -108,7 +116,7 @@ describe('quorate job', () => {
     expect((await quorate('job', 'cancel', later)).err).toContain('JOB_NOT_ALLOWED');
   });
 
-  it('enqueues a file once, however often it is told to with the same key', async () => {
+  it('enqueues a file only once for the same idempotency key', async () => {
     const file = join(quorated.directory, 'jobs.jsonl');
     const lines = Array.from({ length: 1_500 }, (_, n) =>
       JSON.stringify({ kind: 'http.request', queue: 'bulk', delay: '1h', payload: { url: `${url}${n}` } }),
@@ -121,12 +129,12 @@ describe('quorate job', () => {
       'enqueued 0 jobs; skipped 1500 duplicates\n',
     );
     const all = await json<{ jobs: Job[] }>('job', 'list', '--queue', 'bulk', '--all');
-    expect(new Set(all.jobs.map((one) => one.id)).size).toBe(1_500);
+    expect(new Set(all.jobs.map((job) => job.id)).size).toBe(1_500);
   });
 });
 
 describe('quorate queue and schedule', () => {
-  it('a paused queue begins nothing until it goes on', async () => {
+  it('a paused queue starts no jobs until it is resumed', async () => {
     expect((await quorate('queue', 'set', 'slow', '--cluster-limit', '1')).out).toMatch(/cluster concurrency +1\n/);
     expect((await quorate('queue', 'pause', 'slow')).status).toBe(0);
     const id = await enqueue('--queue', 'slow');
@@ -136,8 +144,8 @@ describe('quorate queue and schedule', () => {
     expect((await quorate('job', 'wait', id, '--timeout', '20s')).status).toBe(0);
   });
 
-  it('a schedule makes jobs by itself and when it is told to, until it is paused and removed', async () => {
-    const made = await quorate(
+  it('a schedule creates jobs automatically and on request, and can be paused and deleted', async () => {
+    const result = await quorate(
       'schedule',
       'set',
       'often',
@@ -150,9 +158,9 @@ describe('quorate queue and schedule', () => {
       '--queue',
       'ticks',
     );
-    expect([made.status, made.err]).toEqual([0, '']);
-    const ticked = async () => (await json<{ jobs: Job[] }>('job', 'list', '--queue', 'ticks')).jobs.length;
-    await expect.poll(ticked, { timeout: 30_000 }).toBeGreaterThan(0);
+    expect([result.status, result.err]).toEqual([0, '']);
+    const countScheduledJobs = async () => (await json<{ jobs: Job[] }>('job', 'list', '--queue', 'ticks')).jobs.length;
+    await expect.poll(countScheduledJobs, { timeout: 30_000 }).toBeGreaterThan(0);
     expect((await quorate('schedule', 'pause', 'often')).out).toMatch(/^often {2}every 1s {2}paused/);
     expect((await quorate('schedule', 'run', 'often', '--wait')).status).toBe(0);
     expect((await quorate('schedule', 'list')).out).toMatch(/often +every 1s +http\.request +paused/);
@@ -162,8 +170,8 @@ describe('quorate queue and schedule', () => {
 });
 
 describe('/v1/tasks', () => {
-  it('is /v1/jobs under another name: enqueue, list, show, log, cancel', async () => {
-    const made = await quorated.run(
+  it('is an alias of /v1/jobs for enqueuing, listing, showing, logs and canceling', async () => {
+    const result = await quorated.run(
       'init',
       '--user',
       'ada',
@@ -172,7 +180,7 @@ describe('/v1/tasks', () => {
       '--config',
       host.configFile,
     );
-    expect(made.code).toBe(0);
+    expect(result.code).toBe(0);
     const authorization = `Bearer ${(await readFile(join(quorated.directory, 'token'), 'utf8')).trim()}`;
     const call = (method: string, path: string, body?: object) =>
       fetch(`http://${ADDRESS}:8080${path}`, {

@@ -1,3 +1,5 @@
+// Tests `quorate job` and `quorate queue` against the daemon's admin socket with fake job services.
+
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -18,7 +20,7 @@ const record = (name: string, args: readonly unknown[]) => void calls.push([name
 beforeEach(async () => {
   directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
   calls = [];
-  have([job()]);
+  useJobs([job()]);
   const local = { restart: () => undefined, state: () => ({}) as never };
   socket = await createAdminSocket({ services: () => fake, local, logger: silentLogger });
   await socket.listen(path.join(directory, 's'));
@@ -27,14 +29,15 @@ afterEach(async () => {
   await socket.close({ graceMs: 100 });
   await rm(directory, { recursive: true, force: true });
 });
-const have = (jobs: readonly Job[], part: Partial<FakeServices['jobs']> = {}) => {
+/** Replaces the fake services with ones that contain these jobs. */
+const useJobs = (jobs: readonly Job[], overrides: Partial<FakeServices['jobs']> = {}) => {
   const services = fakeServices();
   fake = {
     ...services,
     jobs: {
       ...services.jobs,
       ...fakeJobs({ jobs, queues: [queue(), queue({ name: 'mail', isPaused: true })], record }),
-      ...part,
+      ...overrides,
     },
   };
 };
@@ -42,13 +45,13 @@ const quorate = (args: readonly string[], options?: CommandOptions) =>
   runCommand(['--socket', path.join(directory, 's'), ...args], options);
 const enqueued = () => calls.filter(([name]) => name === 'enqueue').map(([, jobs]) => jobs as object[]);
 const defaults = { payload: {}, queue: 'default', priority: 5, after: [] };
-const file = async (name: string, text: string) => {
+const createFile = async (name: string, text: string) => {
   await writeFile(path.join(directory, name), text);
   return path.join(directory, name);
 };
 
 describe('quorate job enqueue', () => {
-  it('sends what the options say, and no more', async () => {
+  it('sends only the specified options and the defaults', async () => {
     expect(await quorate(['job', 'enqueue', 'http.request'])).toMatchObject({
       status: 0,
       out: 'jobnew00  queued\n',
@@ -102,20 +105,20 @@ describe('quorate job enqueue', () => {
     ]);
   });
 
-  it('takes the payload from a file or from standard input, and refuses what is no object', async () => {
-    const good = await file('p.json', '{"n": 1}');
-    const list = await file('list.json', '[1]');
+  it('reads the payload from a file or standard input, and rejects anything but a JSON object', async () => {
+    const good = await createFile('p.json', '{"n": 1}');
+    const list = await createFile('list.json', '[1]');
     await quorate(['job', 'enqueue', 'a.b', '--payload', `@${good}`]);
     await quorate(['job', 'enqueue', 'a.b', '--payload', '-'], { input: ' {"n": 2}\n' });
     expect(enqueued().flat()).toMatchObject([{ payload: { n: 1 } }, { payload: { n: 2 } }]);
     for (const wrong of ['{', '[]', 'null', `@${list}`, `@${directory}/none`, `@${directory}`])
       expect([wrong, (await quorate(['job', 'enqueue', 'a.b', '--payload', wrong])).status]).toEqual([wrong, 64]);
-    const huge = await file('huge.json', `{"x": "${'x'.repeat(1024 * 1024)}"}`);
+    const huge = await createFile('huge.json', `{"x": "${'x'.repeat(1024 * 1024)}"}`);
     expect((await quorate(['job', 'enqueue', 'a.b', '--payload', `@${huge}`])).err).toContain('PAYLOAD_TOO_LARGE');
     expect(enqueued()).toHaveLength(2);
   });
 
-  it('names the option that is wrong before anything is sent', async () => {
+  it('names an invalid option without sending a request', async () => {
     const wrong = async (...args: string[]) => (await quorate(['job', 'enqueue', 'a.b', ...args])).err.split('\n')[0];
     expect(await wrong('--priority', '11')).toMatch(/^error INVALID_INPUT: --priority must /);
     expect(await wrong('--priority', 'high')).toBe(
@@ -130,7 +133,7 @@ describe('quorate job enqueue', () => {
     expect(calls).toEqual([]);
   });
 
-  it('passes an idempotency key on, and says when the job was known', async () => {
+  it('forwards the idempotency key and reports a duplicate job', async () => {
     const { out } = await quorate(['job', 'enqueue', 'a.b', '--unique-key', 'known', '--idempotency-key', 'k1']);
     expect(out).toBe('jobnew00  queued  already exists; no new job was enqueued\n');
     expect(calls[0]?.[2]).toBe('k1');
@@ -142,13 +145,13 @@ describe('quorate job enqueue', () => {
     });
   });
 
-  it('enqueues the lines of a file, a thousand a call, each call under a key of its own', {
+  it('enqueues a file in batches of 1,000 jobs, each with its own idempotency key', {
     timeout: 40_000,
   }, async () => {
     const lines = Array.from({ length: 1_203 }, (_, n) =>
       JSON.stringify({ kind: 'a.b', payload: { n }, ...(n === 7 ? { uniqueKey: 'known' } : {}) }),
     );
-    const jobs = await file('jobs.jsonl', `${lines.slice(0, 9).join('\n')}\n\n${lines.slice(9).join('\r\n')}`);
+    const jobs = await createFile('jobs.jsonl', `${lines.slice(0, 9).join('\n')}\n\n${lines.slice(9).join('\r\n')}`);
     expect(await quorate(['job', 'enqueue', '--file', jobs, '--idempotency-key', 'import'])).toMatchObject({
       status: 0,
       out: 'enqueued 1202 jobs; skipped 1 duplicate\n',
@@ -160,13 +163,13 @@ describe('quorate job enqueue', () => {
     expect(json.map((line) => (JSON.parse(line) as { jobs: unknown[] }).jobs.length)).toEqual([1_000, 203]);
   });
 
-  it('names the line of a file that is wrong, and what went before', { timeout: 40_000 }, async () => {
+  it('reports the invalid line of a file and how many jobs were enqueued before it', { timeout: 40_000 }, async () => {
     const good = Array.from({ length: 1_000 }, () => '{"kind": "a.b"}').join('\n');
     const late = await quorate([
       'job',
       'enqueue',
       '--file',
-      await file('late.jsonl', `${good}\n{"kind": "a.b"}\n{"kind": "a.b", "delay": "x"}\n`),
+      await createFile('late.jsonl', `${good}\n{"kind": "a.b"}\n{"kind": "a.b", "delay": "x"}\n`),
     ]);
     expect(late).toMatchObject({
       status: 64,
@@ -175,7 +178,7 @@ describe('quorate job enqueue', () => {
       ),
     });
     const wrong = async (text: string) =>
-      (await quorate(['job', 'enqueue', '--file', await file('wrong.jsonl', text)])).err;
+      (await quorate(['job', 'enqueue', '--file', await createFile('wrong.jsonl', text)])).err;
     expect(await wrong('nonsense')).toContain('line 1 is not valid JSON');
     expect(await wrong('{"kind": "a.b", "colour": "red"}')).toMatch(/line 1: .*colour/);
     expect(await wrong('\n\n')).toContain('no jobs found in');
@@ -188,20 +191,20 @@ describe('quorate job enqueue', () => {
     );
   });
 
-  it('waits while the cluster takes in as much as it can', async () => {
-    let tries = 0;
+  it('retries when the cluster throttles the request', async () => {
+    let attempts = 0;
     const { enqueue } = fake.jobs;
-    have([], {
-      enqueue: async (...given) => {
-        tries += 1;
-        if (tries === 1) throw new AppError('TOO_MANY_UPDATES', { message: 'the window is full' });
-        return enqueue(...given);
+    useJobs([], {
+      enqueue: async (...args) => {
+        attempts += 1;
+        if (attempts === 1) throw new AppError('TOO_MANY_UPDATES', { message: 'the window is full' });
+        return enqueue(...args);
       },
     });
-    expect((await quorate(['job', 'enqueue', '--file', await file('one.jsonl', '{"kind": "a.b"}')])).out).toBe(
+    expect((await quorate(['job', 'enqueue', '--file', await createFile('one.jsonl', '{"kind": "a.b"}')])).out).toBe(
       'enqueued 1 job\n',
     );
-    expect(tries).toBe(2);
+    expect(attempts).toBe(2);
   });
 });
 
@@ -234,9 +237,9 @@ describe('quorate job list and show', () => {
     ],
   });
 
-  it('prints one line per job with what matters in its phase', async () => {
+  it('prints one line per job with a status that depends on its phase', async () => {
     const waiting = { history: [], attempts: 1, error: { code: 'HTTP_503', message: 'busy' } };
-    have([
+    useJobs([
       running,
       job({ id: 'jobsch01', phase: 'scheduled', runAt: '2026-01-02T03:05:15.000Z' }),
       job({ id: 'jobdep01', phase: 'scheduled', after: ['jobrun01'] }),
@@ -256,11 +259,11 @@ jobpin01  http.request  default  queued     10 s ago      0/25  pinned to n3
 `);
   });
 
-  it('filters, pages, and tells how to go on with the same filter', async () => {
-    have([job()], { list: async () => ({ jobs: [job()], nextCursor: 'c1' }) });
+  it('sends the filters and repeats them in the command for the next page', async () => {
+    useJobs([job()], { list: async () => ({ jobs: [job()], nextCursor: 'c1' }) });
     const { out } = await quorate(['job', 'list', '--phase', 'queued', '--queue', 'mail', '--kind', 'a.b']);
     expect(out).toContain('Next page: quorate job list --phase queued --queue mail --kind a.b --cursor c1');
-    have([job()]);
+    useJobs([job()]);
     await quorate([
       'job',
       'list',
@@ -280,9 +283,9 @@ jobpin01  http.request  default  queued     10 s ago      0/25  pinned to n3
     expect((await quorate(['job', 'list', '--phase', 'failed'])).out).toBe('No jobs found.\n');
   });
 
-  it('goes on while a page holds none that fits', async () => {
+  it('fetches further pages while a page has no matching jobs', async () => {
     const cursors: (string | undefined)[] = [];
-    have([], {
+    useJobs([], {
       list: async ({ cursor }) => {
         cursors.push(cursor);
         return cursors.length < 3
@@ -294,8 +297,8 @@ jobpin01  http.request  default  queued     10 s ago      0/25  pinned to n3
     expect(cursors).toEqual([undefined, 'c1', 'c2']);
   });
 
-  it('shows all of one job, its attempts below, and lets no control character through', async () => {
-    have([running]);
+  it('shows a job with its attempts and removes control characters', async () => {
+    useJobs([running]);
     const { out } = await quorate(['job', 'show', 'jobrun01']);
     expect(out).toMatch(
       /phase +running\nprogress +40%, 12 of 30 files\nattempts +2 of 25\nenqueued +2026-01-0\d \d\d:\d\d:05 \S+ \(10 s ago\) by ada/,
@@ -307,9 +310,14 @@ jobpin01  http.request  default  queued     10 s ago      0/25  pinned to n3
     expect((await quorate(['job', 'show', 'nojob001'])).status).toBe(65);
   });
 
-  it('watches a job until it is over', async () => {
-    const end = { ...running, phase: 'succeeded' as const, endedAt: '2026-01-02T03:04:14.000Z', result: { ok: true } };
-    have([running, running, end]);
+  it('watches a job until it finishes', async () => {
+    const finished = {
+      ...running,
+      phase: 'succeeded' as const,
+      endedAt: '2026-01-02T03:04:14.000Z',
+      result: { ok: true },
+    };
+    useJobs([running, running, finished]);
     const { status, out } = await quorate(['job', 'show', 'jobrun01', '--watch', '--json']);
     const lines = out.trim().split('\n');
     expect([status, lines.map((line) => (JSON.parse(line) as Job).phase)]).toEqual([0, ['running', 'succeeded']]);
@@ -325,26 +333,29 @@ describe('quorate job wait', () => {
     ['failed', 10],
     ['cancelled', 11],
     ['quarantined', 12],
-  ] as const)('for a job that is %s ends with %i', async (phase, status) => {
-    have([job({ phase, error: phase === 'succeeded' ? null : { code: 'BROKEN', message: 'as it is' } })]);
-    const ended = await quorate(['job', 'wait', 'jobone01', '--json']);
-    expect(ended.status).toBe(status);
-    expect((JSON.parse(ended.out) as Job).phase).toBe(phase);
+  ] as const)('for a job in the phase %s exits with %i', async (phase, status) => {
+    useJobs([job({ phase, error: phase === 'succeeded' ? null : { code: 'BROKEN', message: 'as it is' } })]);
+    const result = await quorate(['job', 'wait', 'jobone01', '--json']);
+    expect(result.status).toBe(status);
+    expect((JSON.parse(result.out) as Job).phase).toBe(phase);
     if (status !== 0)
-      expect(JSON.parse(ended.err)).toMatchObject({
+      expect(JSON.parse(result.err)).toMatchObject({
         code: `JOB_${phase.toUpperCase()}`,
         data: { id: 'jobone01', phase },
       });
   });
 
-  it('waits for several, tells people what happens, and gives up when it takes too long', async () => {
-    have([job({ phase: 'succeeded' }), job({ id: 'jobtwo02', phase: 'failed', error: { code: 'E', message: 'no' } })]);
+  it('waits for several jobs, reports progress, and times out', async () => {
+    useJobs([
+      job({ phase: 'succeeded' }),
+      job({ id: 'jobtwo02', phase: 'failed', error: { code: 'E', message: 'no' } }),
+    ]);
     const both = await quorate(['job', 'wait', 'jobone01', 'jobtwo02']);
     expect(both).toMatchObject({
       status: 10,
       out: expect.stringMatching(/^jobone01 {2}succeeded[\s\S]*jobtwo02 {2}failed {2}E: no/),
     });
-    have([job({ phase: 'running' })]);
+    useJobs([job({ phase: 'running' })]);
     const late = await quorate(['job', 'wait', 'jobone01', '--timeout', '150ms']);
     expect([late.status, late.out]).toEqual([75, '']);
     expect(late.err).toMatch(/^jobone01 {2}running\nerror TIMEOUT: timed out waiting for job jobone01/);
@@ -352,16 +363,16 @@ describe('quorate job wait', () => {
     expect((await quorate(['job', 'wait', 'nojob001'])).status).toBe(65);
   });
 
-  it('is what --wait of enqueue does', async () => {
-    have([job({ id: 'jobnew00', phase: 'cancelled' })]);
-    const ended = await quorate(['job', 'enqueue', 'a.b', '--wait']);
-    expect([ended.status, ended.out]).toEqual([11, 'jobnew00  cancelled\n']);
-    expect(ended.err).toMatch(/^jobnew00 {2}queued\njobnew00 {2}cancelled\nerror JOB_CANCELLED/);
+  it('is also run by "job enqueue --wait"', async () => {
+    useJobs([job({ id: 'jobnew00', phase: 'cancelled' })]);
+    const result = await quorate(['job', 'enqueue', 'a.b', '--wait']);
+    expect([result.status, result.out]).toEqual([11, 'jobnew00  cancelled\n']);
+    expect(result.err).toMatch(/^jobnew00 {2}queued\njobnew00 {2}cancelled\nerror JOB_CANCELLED/);
   });
 
-  it('ends when it is interrupted', async () => {
+  it('exits with 130 when interrupted', async () => {
     const stop = new AbortController();
-    have([], {
+    useJobs([], {
       watch: async function* () {
         yield job({ phase: 'running' });
         stop.abort();
@@ -380,15 +391,15 @@ describe('quorate job logs', () => {
       ['note', 'the worker of n1 was lost'],
       ['out', 'again'],
     ] as const
-  ).map(([stream, text], at) => ({
-    seq: at + 1,
+  ).map(([stream, text], index) => ({
+    seq: index + 1,
     at: '2026-01-02T03:04:05.000Z',
-    attempt: at < 4 ? 1 : 2,
+    attempt: index < 4 ? 1 : 2,
     stream,
     text,
   }));
-  const said = 'begins\nhm  [31mred\n\n-- the worker of n1 was lost\nagain\n';
-  const havingSaid = () => {
+  const expectedLog = 'begins\nhm  [31mred\n\n-- the worker of n1 was lost\nagain\n';
+  const useJobWithLog = () => {
     const services = fakeServices();
     fake = {
       ...services,
@@ -396,9 +407,9 @@ describe('quorate job logs', () => {
     };
   };
 
-  it('prints every line, page by page, as it was said', async () => {
-    havingSaid();
-    expect(await quorate(['job', 'logs', 'jobone01'])).toMatchObject({ status: 0, out: said, err: '' });
+  it('prints all log lines across pages', async () => {
+    useJobWithLog();
+    expect(await quorate(['job', 'logs', 'jobone01'])).toMatchObject({ status: 0, out: expectedLog, err: '' });
     expect((await quorate(['job', 'logs', 'jobone01', '--after', '3', '--timestamps'])).out).toBe(
       `   4  2026-01-02T03:04:05.000Z  1  -- the worker of n1 was lost\n   5  2026-01-02T03:04:05.000Z  2  again\n`,
     );
@@ -408,11 +419,11 @@ describe('quorate job logs', () => {
     expect((await quorate(['job', 'logs', 'jobone01', '--after', 'x'])).status).toBe(64);
   });
 
-  it('follows until the job is over, from where it is told to, and says what is not kept', async () => {
-    havingSaid();
+  it('follows the log from --after until the job finishes, and reports discarded lines', async () => {
+    useJobWithLog();
     expect(await quorate(['job', 'logs', 'jobone01', '--follow'])).toMatchObject({
       status: 0,
-      out: said,
+      out: expectedLog,
       err: '(3 older lines discarded)\n',
     });
     expect((await quorate(['job', 'logs', 'jobone01', '--follow', '--after', '4'])).out).toBe('again\n');
@@ -424,8 +435,8 @@ describe('quorate job logs', () => {
 });
 
 describe('quorate job cancel, retry, delete', () => {
-  it('go through all that are named, and end with the first refusal', async () => {
-    have([job(), job({ id: 'jobtwo02', phase: 'succeeded' }), job({ id: 'jobthr03', phase: 'failed' })]);
+  it('process every given job and exit with the status of the first error', async () => {
+    useJobs([job(), job({ id: 'jobtwo02', phase: 'succeeded' }), job({ id: 'jobthr03', phase: 'failed' })]);
     const cancelled = await quorate(['job', 'cancel', 'jobone01', 'nojob001', 'jobtwo02', 'jobone01']);
     expect(cancelled.out).toBe('jobone01 is cancelled\n');
     expect(cancelled.status).toBe(65);
@@ -441,8 +452,8 @@ describe('quorate job cancel, retry, delete', () => {
     ]);
   });
 
-  it('delete after the word was typed, and not without', async () => {
-    have([job({ phase: 'failed' }), job({ id: 'jobtwo02', phase: 'cancelled' })]);
+  it('require confirmation to delete jobs', async () => {
+    useJobs([job({ phase: 'failed' }), job({ id: 'jobtwo02', phase: 'cancelled' })]);
     expect((await quorate(['job', 'delete', 'jobone01'])).err).toContain('CONFIRMATION_REQUIRED');
     expect((await quorate(['job', 'delete', 'jobone01'], { answer: 'yes' })).status).toBe(64);
     expect(calls).toEqual([]);
@@ -454,8 +465,8 @@ describe('quorate job cancel, retry, delete', () => {
 });
 
 describe('quorate queue', () => {
-  it('lists and shows counts and limits', async () => {
-    have([], {
+  it('lists and shows queues with their job counts and limits', async () => {
+    useJobs([], {
       queues: async () => [queue(), queue({ name: 'mail', isPaused: true, concurrency: { cluster: 10, replica: 2 } })],
     });
     const { out } = await quorate(['queue', 'list']);
@@ -467,26 +478,26 @@ describe('quorate queue', () => {
     );
     expect(JSON.parse((await quorate(['queue', 'show', 'default', '--json'])).out)).toEqual(queue());
     expect((await quorate(['queue', 'show', 'none'])).err).toContain('queue "none" does not exist');
-    have([], { queues: async () => [] });
+    useJobs([], { queues: async () => [] });
     expect((await quorate(['queue', 'list'])).out).toBe(
       'No queues found. A queue is created when its first job is enqueued.\n',
     );
   });
 
-  it('changes limits, pauses, resumes and drains', async () => {
-    const asked: unknown[] = [];
-    const waits = [false, true];
+  it('changes limits, and pauses, resumes and drains a queue', async () => {
+    const requests: unknown[] = [];
+    const drainResults = [false, true];
     const changed = { before: null, after: queue({ name: 'mail', isPaused: true }) };
     const queues: FakeServices['queues'] = {
       change: async (input) => {
-        asked.push(input);
+        requests.push(input);
         return changed;
       },
       pause: async () => changed,
       resume: async () => changed,
       drain: async (input) => {
-        asked.push(input);
-        return { ...changed, drained: { queue: changed.after, isDrained: waits.shift() ?? false, running: 2 } };
+        requests.push(input);
+        return { ...changed, drained: { queue: changed.after, isDrained: drainResults.shift() ?? false, running: 2 } };
       },
     };
     fake = { ...fake, queues };
@@ -506,7 +517,7 @@ describe('quorate queue', () => {
       status: 75,
       err: expect.stringContaining('but 2 jobs are still running'),
     });
-    expect(asked).toEqual([
+    expect(requests).toEqual([
       { name: 'mail', cluster: 10, replica: null },
       { name: 'mail', wait: 5_000 },
       { name: 'mail', wait: 5_000 },

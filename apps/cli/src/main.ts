@@ -1,4 +1,4 @@
-/** `quorate`: the client of a cluster, for operators and scripts. */
+/** The entry point of `quorate`, the command-line client of a cluster. */
 import { readEnvironment } from '@quorate/kit/environment';
 import { runQuorate } from './run';
 import { processTerminal } from './terminal';
@@ -8,7 +8,7 @@ const interrupted = new AbortController();
 for (const signal of ['SIGINT', 'SIGTERM'] as const) {
   process.once(signal, () => interrupted.abort(new DOMException(`${signal} received`, 'AbortError')));
 }
-// `quorate … | head`: whoever read has seen enough.
+// EPIPE means that the reader closed the pipe, as in `quorate … | head`. That is not a failure.
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   if (error.code === 'EPIPE') process.exit(0);
   throw error;

@@ -1,12 +1,14 @@
 /** The output formats that `--output` selects. */
 import { stringify } from 'yaml';
 
+/** The values that `--output` accepts. */
 export const OUTPUT_FORMATS = ['text', 'wide', 'json', 'yaml'] as const;
 export type OutputFormat = (typeof OUTPUT_FORMATS)[number];
+/** The global options that select the output format. */
 export type OutputOptions = { readonly json?: boolean; readonly output?: OutputFormat };
 
 /** Returns the selected format. `--json` wins over `--output`. */
-export const formatOf = ({ json, output = 'text' }: OutputOptions): OutputFormat => (json ? 'json' : output);
+export const getOutputFormat = ({ json, output = 'text' }: OutputOptions): OutputFormat => (json ? 'json' : output);
 
 /**
  * Serializes a result as one line of JSON, or as one YAML document. Each YAML document starts with `---`, so the output

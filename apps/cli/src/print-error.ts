@@ -1,22 +1,24 @@
+// Formats the error that a failed command prints to standard error.
+
 import { type AppError, errorChain } from '@quorate/core/errors/app-error';
 import { toProblem } from '@quorate/core/errors/problem';
-import { oneLine } from './view/table';
+import { sanitizeLine } from './view/table';
 
-/** What, why, how to fix: the form of every error on a terminal. */
-export const errorText = (error: AppError): string => {
-  const [what = '', ...why] = errorChain(error);
+/** Formats an error for the terminal: its code and message, its causes, and a suggested fix. */
+export const formatErrorText = (error: AppError): string => {
+  const [message = '', ...causes] = errorChain(error);
   const { requestId } = error.data;
   const lines = [
-    `${error.code === 'OUTCOME_UNKNOWN' ? '' : 'error '}${error.code}: ${oneLine(what)}`,
-    ...why.map((reason) => `  because: ${oneLine(reason)}`),
+    `${error.code === 'OUTCOME_UNKNOWN' ? '' : 'error '}${error.code}: ${sanitizeLine(message)}`,
+    ...causes.map((reason) => `  because: ${sanitizeLine(reason)}`),
     ...(typeof requestId === 'string' && error.code === 'INTERNAL' ? [`  request: ${requestId}`] : []),
-    `  to fix: ${oneLine(error.hint)}`,
+    `  to fix: ${sanitizeLine(error.hint)}`,
   ];
   return `${lines.join('\n')}\n`;
 };
 
-/** The same for machines: the problem document of the API, on one line. */
-export const errorJson = (error: AppError): string => {
+/** Formats an error for scripts, as the API's JSON problem document on one line. */
+export const formatErrorJson = (error: AppError): string => {
   const { requestId, ...data } = error.data;
   return `${JSON.stringify({ ...toProblem(error, typeof requestId === 'string' ? requestId : ''), data })}\n`;
 };

@@ -1,4 +1,4 @@
-/** The tree of commands: nouns, then verbs. Each command is one file in `commands/`. */
+/** Assembles the commander program from the commands in `commands/`. Commands have the form `quorate NOUN VERB`. */
 
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { Command, InvalidArgumentError, Option } from 'commander';
@@ -10,7 +10,7 @@ import { caCommand } from './commands/ca';
 import { certificateCommand } from './commands/certificate';
 import { clusterCommand } from './commands/cluster';
 import { clusterKeyCommand } from './commands/cluster-key';
-import type { AddCommand, Run } from './commands/command';
+import type { ActionWrapper, CommandFactory } from './commands/command';
 import { completionCommand } from './commands/completion';
 import { configCommand } from './commands/config';
 import { debugCommand } from './commands/debug';
@@ -42,10 +42,10 @@ import { workerCommand } from './commands/worker';
 import { OUTPUT_FORMATS } from './output';
 import { applyConventions } from './usage/conventions';
 import { HELP_LAYOUT, helpFooter } from './usage/help';
-import { allOf } from './usage/tree';
+import { flattenCommands } from './usage/tree';
 
-/** The commands under their headings, in the order of the help. */
-const GROUPS: Readonly<Record<string, readonly AddCommand[]>> = {
+/** The top-level commands, grouped and ordered as in the help text. */
+const GROUPS: Readonly<Record<string, readonly CommandFactory[]>> = {
   'Getting started:': [statusCommand, loginCommand, logoutCommand, whoamiCommand, configCommand],
   'Compute:': [vmCommand, nodeCommand, imageCommand, poolCommand, networkCommand],
   'Cluster:': [clusterCommand, upgradeCommand, settingsCommand, certificateCommand, caCommand, clusterKeyCommand],
@@ -55,8 +55,11 @@ const GROUPS: Readonly<Record<string, readonly AddCommand[]>> = {
   'Access control:': [userCommand, sessionCommand, tokenCommand, accountCommand],
 };
 
-/** The program, its actions run by `run`. It prints help and errors through `write` and never ends the process. */
-export const createProgram = (run: Run, write: { readonly out: (text: string) => void }): Command => {
+/**
+ * Creates the program. `run` wraps the action of each command, and `write` receives the help text. The program throws
+ * parse errors instead of exiting the process.
+ */
+export const createProgram = (run: ActionWrapper, write: { readonly out: (text: string) => void }): Command => {
   const program = withGlobalOptions(new Command('quorate'))
     .description('Manage a Quorate cluster, its VMs and its jobs.')
     .version(QUORATE_VERSION, '-V, --version', 'print the version')
@@ -70,7 +73,7 @@ export const createProgram = (run: Run, write: { readonly out: (text: string) =>
   applyConventions(program);
   // A global option may be repeated, so that the command line can override a shell alias.
   const isGlobal = ({ long }: Option): boolean => program.options.some((option) => option.long === long);
-  for (const command of allOf(program)) {
+  for (const command of flattenCommands(program)) {
     command
       .exitOverride()
       .configureOutput({ writeOut: write.out, writeErr: () => undefined })
@@ -78,19 +81,23 @@ export const createProgram = (run: Run, write: { readonly out: (text: string) =>
       .helpOption('-h, --help', 'show this help')
       .addHelpText('after', command === program ? '' : helpFooter(command));
     if (command.commands.length > 0) command.helpCommand('help [command]', 'Show help for a command.');
-    for (const option of command.options) if (takesOne(option) && !isGlobal(option)) option.argParser(oneOf(option));
+    for (const option of command.options)
+      if (takesSingleValue(option) && !isGlobal(option)) option.argParser(createSingleValueParser(option));
   }
   return program;
 };
 
-const takesOne = ({ variadic, required, optional }: Option): boolean => !variadic && (required || optional);
-/** Whoever gives an option twice means both: the last one alone must not count in silence. One that collects a list may be repeated. */
-const oneOf =
+const takesSingleValue = ({ variadic, required, optional }: Option): boolean => !variadic && (required || optional);
+/**
+ * Returns a parser that rejects a repeated option instead of silently using the last value. Options that collect a list
+ * may be repeated.
+ */
+const createSingleValueParser =
   ({ long, defaultValue, parseArg }: Option) =>
-  (value: string, before: unknown): unknown => {
-    if (before !== undefined && before !== defaultValue && !Array.isArray(before))
+  (value: string, previous: unknown): unknown => {
+    if (previous !== undefined && previous !== defaultValue && !Array.isArray(previous))
       throw new InvalidArgumentError(`${long} can be specified only once.`);
-    return parseArg === undefined ? value : parseArg(value, before);
+    return parseArg === undefined ? value : parseArg(value, previous);
   };
 
 const EXAMPLES = `

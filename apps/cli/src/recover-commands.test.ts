@@ -1,9 +1,11 @@
+// Tests `quorate recover` (quorum recovery) against the daemon's admin socket with a fake recovery service.
+
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { RecoveryStatus } from '@quorate/core/api/recovery';
 import { AppError } from '@quorate/core/errors/app-error';
-import { errorRow } from '@quorate/core/errors/codes';
+import { getErrorDefinition } from '@quorate/core/errors/codes';
 import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
 import { recovered, recoveryPlan, recoveryReport, recoveryStatus } from '@quorate/daemon/api/testing/fake-recovery';
 import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
@@ -14,14 +16,14 @@ import { type CommandOptions, runCommand } from './testing/run-command';
 
 let directory: string;
 let socket: AdminSocket;
-let asked: unknown[];
+let requests: unknown[];
 let plan: ReturnType<typeof recoveryPlan>;
-/** What the replica tells, one after the other; the last one stays. An error: it does not answer. */
+/** The successive results of the status call. The last one repeats, and an error is thrown instead of returned. */
 let statuses: (RecoveryStatus | AppError)[];
 
 beforeEach(async () => {
   directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
-  asked = [];
+  requests = [];
   plan = recoveryPlan();
   statuses = [recoveryStatus()];
   const recovery: ApiServices['recovery'] = {
@@ -33,12 +35,12 @@ beforeEach(async () => {
     },
     report: async () => recoveryReport(),
     plan: async () => plan,
-    apply: async (input, by) => {
-      asked.push(['apply', input, by.kind, by.role]);
+    apply: async (input, actor) => {
+      requests.push(['apply', input, actor.kind, actor.role]);
       return recoveryStatus();
     },
     undo: async (input) => {
-      asked.push(['undo', input]);
+      requests.push(['undo', input]);
       return recoveryStatus();
     },
   };
@@ -53,7 +55,7 @@ afterEach(async () => {
 const recover = (args: readonly string[], options?: CommandOptions) =>
   runCommand(['--socket', path.join(directory, 's'), 'recover', ...args], options);
 
-const done = recoveryStatus({
+const completedStatus = recoveryStatus({
   generation: 2,
   lostForMs: null,
   refusal: 'there is a quorum',
@@ -63,7 +65,7 @@ const done = recoveryStatus({
 });
 
 describe('quorate recover report and plan', () => {
-  it('show who is left, how far each log goes, and what may be lost', async () => {
+  it('show the surviving replicas, their Raft log positions, and the possible data loss', async () => {
     const report = await recover(['report']);
     expect(report.out).toMatch(/n1 +this replica +4 +1211 +2026-/);
     expect(report.out).toMatch(/n2 +unreachable +- +- +-/);
@@ -74,7 +76,7 @@ describe('quorate recover report and plan', () => {
     expect(out).not.toContain('In the way');
   });
 
-  it('name who is stopped, and what is in the way with its remedy', async () => {
+  it('list the replicas that will be stopped, and each blocker with its fix', async () => {
     plan = recoveryPlan({
       losses: [],
       replicasToStop: ['n2'],
@@ -89,11 +91,11 @@ describe('quorate recover report and plan', () => {
 });
 
 describe('quorate recover status', () => {
-  it('says whether it may go on alone, and how far the newest recovery is', async () => {
+  it('shows whether a recovery is possible and the state of the latest recovery', async () => {
     expect((await recover(['status'])).out).toMatch(
       /lost for 45 s[\s\S]+yes: quorate recover plan[\s\S]+No recovery has been run/,
     );
-    statuses = [done];
+    statuses = [completedStatus];
     const { out } = await recover(['status']);
     expect(out).toMatch(/no: there is a quorum/);
     expect(out).toMatch(/412 keys, replayed to revision 843/);
@@ -102,59 +104,59 @@ describe('quorate recover status', () => {
 });
 
 describe('quorate recover apply', () => {
-  it('shows the plan, takes the word, and follows it through the restart', async () => {
-    const open = recoveryStatus({ recovery: recovered({ outcome: 'open', phase: 'begun' }) });
-    statuses = [open, new AppError('STARTING', { message: 'it starts' }), done];
+  it('shows the plan, accepts --confirm, and follows the recovery through the restart', async () => {
+    const inProgress = recoveryStatus({ recovery: recovered({ outcome: 'open', phase: 'begun' }) });
+    statuses = [inProgress, new AppError('STARTING', { message: 'it starts' }), completedStatus];
     const { out, status } = await recover(['apply', '--confirm', 'n1-g2']);
     expect(status).toBe(0);
-    expect(asked).toEqual([['apply', { confirm: 'n1-g2', acceptLoss: false }, 'admin-socket', 'admin']]);
+    expect(requests).toEqual([['apply', { confirm: 'n1-g2', acceptLoss: false }, 'admin-socket', 'admin']]);
     expect(out).toMatch(
       /only replica of cluster \w+ \(generation 1 → 2\)[\s\S]+requested by ada[\s\S]+recovery +done\n/,
     );
   });
 
-  it('asks at a terminal, and changes nothing for another word', async () => {
+  it('prompts for confirmation and changes nothing if the reply is wrong', async () => {
     const { status, questions } = await recover(['apply'], { answer: 'n1' });
-    expect(status).toBe(errorRow('CONFIRMATION_REQUIRED').exit);
+    expect(status).toBe(getErrorDefinition('CONFIRMATION_REQUIRED').exit);
     expect(questions.join('')).toContain('Type "n1-g2"');
-    expect(asked).toEqual([]);
+    expect(requests).toEqual([]);
   });
 
-  it('stops at what is in the way; what can be accepted is accepted by --accept-loss', async () => {
+  it('stops at a blocker unless --accept-loss overrides it', async () => {
     plan = recoveryPlan({
       blockers: [{ text: 'n2 has a more recent Raft log', fix: 'Run the recovery on n2 instead.', canAccept: true }],
     });
-    const refused = await recover(['apply', '--confirm', 'n1-g2']);
-    expect([refused.status, refused.err]).toEqual([
-      errorRow('RECOVERY_REFUSED').exit,
+    const blocked = await recover(['apply', '--confirm', 'n1-g2']);
+    expect([blocked.status, blocked.err]).toEqual([
+      getErrorDefinition('RECOVERY_REFUSED').exit,
       expect.stringContaining('Run the recovery on n2 instead.'),
     ]);
-    statuses = [done];
+    statuses = [completedStatus];
     expect((await recover(['apply', '--confirm', 'n1-g2', '--accept-loss', '--json'])).status).toBe(0);
-    expect(asked).toEqual([['apply', { confirm: 'n1-g2', acceptLoss: true }, 'admin-socket', 'admin']]);
+    expect(requests).toEqual([['apply', { confirm: 'n1-g2', acceptLoss: true }, 'admin-socket', 'admin']]);
   });
 
-  it('says why it was given up', async () => {
+  it('reports why the recovery was aborted', async () => {
     statuses = [recoveryStatus({ recovery: recovered({ outcome: 'failed', problem: 'no room' }) })];
     const { status, err } = await recover(['apply', '--confirm', 'n1-g2']);
     expect([status, err]).toEqual([
-      errorRow('RECOVERY_REFUSED').exit,
+      getErrorDefinition('RECOVERY_REFUSED').exit,
       expect.stringContaining('the recovery was aborted: no room'),
     ]);
   });
 });
 
 describe('quorate recover undo', () => {
-  it('puts the old data back after the word', async () => {
-    statuses = [done, recoveryStatus({ recovery: recovered({ kind: 'undo' }) })];
+  it('undoes the recovery after confirmation', async () => {
+    statuses = [completedStatus, recoveryStatus({ recovery: recovered({ kind: 'undo' }) })];
     const { status } = await recover(['undo'], { answer: 'n1-g2' });
-    expect([status, asked]).toEqual([0, [['undo', { confirm: 'n1-g2' }]]]);
+    expect([status, requests]).toEqual([0, [['undo', { confirm: 'n1-g2' }]]]);
   });
 
-  it('is refused where there is nothing to take back', async () => {
+  it('fails if there is no recovery to undo', async () => {
     const { status, err } = await recover(['undo', '--confirm', 'n1-g2']);
-    expect([status, err, asked]).toEqual([
-      errorRow('RECOVERY_REFUSED').exit,
+    expect([status, err, requests]).toEqual([
+      getErrorDefinition('RECOVERY_REFUSED').exit,
       expect.stringContaining('there is no recovery to undo'),
       [],
     ]);

@@ -1,3 +1,5 @@
+// Tests `quorate recovery-kit` against the daemon's API with fake services.
+
 import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -20,8 +22,8 @@ beforeEach(async () => {
   directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
   file = path.join(directory, 'kit.json');
   state = { last: null, problem: 'never' };
-  const all = fakeServices();
-  fake = { ...all, recoveryKit: { ...all.recoveryKit, state: async () => state } };
+  const services = fakeServices();
+  fake = { ...services, recoveryKit: { ...services.recoveryKit, state: async () => state } };
   const local = { restart: () => undefined, state: () => Promise.reject(new Error('unused')) as never };
   socket = await createAdminSocket({ services: () => fake, local, logger: silentLogger });
   await socket.listen(path.join(directory, 's'));
@@ -32,20 +34,20 @@ afterEach(async () => {
 });
 const quorate = (args: readonly string[], options?: CommandOptions) =>
   runCommand(['--socket', path.join(directory, 's'), 'recovery-kit', ...args], options);
-const asked = () => fake.calls.filter(({ name }) => name === 'recoveryKit').map(({ args }) => args[0]);
-const filesHere = async () => (await readdir(directory)).filter((name) => name !== 's').sort();
+const kitRequests = () => fake.calls.filter(({ name }) => name === 'recoveryKit').map(({ args }) => args[0]);
+const listFiles = async () => (await readdir(directory)).filter((name) => name !== 's').sort();
 
 describe('quorate recovery-kit create', () => {
-  it('asks for the passphrase twice and writes the kit that came to a new file that only its owner reads', async () => {
+  it('prompts for the passphrase twice and writes the kit to a new private file', async () => {
     const { status, out, questions } = await quorate(['create', '--to', file], { answer: PASSPHRASE });
     expect([status, questions]).toEqual([0, ['Passphrase for the new recovery kit: ', 'Retype passphrase: ']]);
     expect(out).toContain(`quorated recovery-kit open ${file}`);
     expect(JSON.parse(await readFile(file, 'utf8'))).toEqual(recoveryKit({ createdBy: 'local administrator' }));
     expect((await stat(file)).mode & 0o777).toBe(0o600);
-    expect([asked(), await filesHere()]).toEqual([[{ passphrase: PASSPHRASE }], ['kit.json']]);
+    expect([kitRequests(), await listFiles()]).toEqual([[{ passphrase: PASSPHRASE }], ['kit.json']]);
   });
 
-  it('takes the passphrase from a file or from standard input, for programs', async () => {
+  it('reads the passphrase from a file or from standard input', async () => {
     await writeFile(path.join(directory, 'p'), `${PASSPHRASE}\nmore\n`);
     expect(
       (await quorate(['create', '--to', file, '--passphrase-file', path.join(directory, 'p'), '--json'])).status,
@@ -54,10 +56,10 @@ describe('quorate recovery-kit create', () => {
       input: `${PASSPHRASE}\n`,
     });
     expect(JSON.parse(out)).toMatchObject({ file: `${file}2`, clusterId: 'c0ffee00c0ffee00' });
-    expect(asked()).toEqual([{ passphrase: PASSPHRASE }, { passphrase: PASSPHRASE }]);
+    expect(kitRequests()).toEqual([{ passphrase: PASSPHRASE }, { passphrase: PASSPHRASE }]);
   });
 
-  it('makes nothing when the file is there, when nobody can be asked, when the passphrase is too short', async () => {
+  it('creates nothing if the file is unusable or the passphrase is missing or too short', async () => {
     await writeFile(file, 'an older kit');
     expect(await quorate(['create', '--to', file], { answer: PASSPHRASE })).toMatchObject({
       status: 64,
@@ -75,12 +77,12 @@ describe('quorate recovery-kit create', () => {
       'does not exist',
     );
     expect((await quorate(['create', '--to', `${file}2`], { answer: 'short' })).status).toBe(64);
-    expect([asked(), await filesHere()]).toEqual([[], ['kit.json']]);
+    expect([kitRequests(), await listFiles()]).toEqual([[], ['kit.json']]);
   });
 
-  it('over the network signs in for this alone, and proves the password; a wrong one makes nothing', async () => {
+  it('signs in temporarily over the network, and creates nothing for a wrong password', async () => {
     const served = await servePublic({ fake });
-    const over = (password: string) =>
+    const createOverNetwork = (password: string) =>
       runCommand(
         [
           '--endpoint',
@@ -99,8 +101,8 @@ describe('quorate recovery-kit create', () => {
         },
       );
     try {
-      expect((await over('a wrong password')).err).toContain('SIGN_IN_REFUSED');
-      expect(await over('correct horse battery')).toMatchObject({ status: 0, err: '' });
+      expect((await createOverNetwork('a wrong password')).err).toContain('SIGN_IN_REFUSED');
+      expect(await createOverNetwork('correct horse battery')).toMatchObject({ status: 0, err: '' });
     } finally {
       await served.close();
     }
@@ -109,7 +111,7 @@ describe('quorate recovery-kit create', () => {
 });
 
 describe('quorate recovery-kit show', () => {
-  it('says what is known of the newest, and what is wrong with it', async () => {
+  it('shows the latest kit and whether it is outdated', async () => {
     expect((await quorate(['show'])).out).toMatch(/^No recovery kit has been created/);
     const last = {
       createdAt: '2026-01-02T03:04:05.000Z',

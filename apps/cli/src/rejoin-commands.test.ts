@@ -1,3 +1,5 @@
+// Tests `quorate cluster rejoin` against the daemon's admin socket with fake services.
+
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -12,18 +14,18 @@ import { runCommand } from './testing/run-command';
 
 let directory: string;
 let fake: FakeServices;
-let asking: Rejoin[];
+let rejoinRequests: Rejoin[];
 let socket: AdminSocket;
 beforeEach(async () => {
   directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
-  asking = [rejoin(), rejoin({ name: 'n4', reason: 'fenced', state: 'refused', by: 'ada' })];
-  const all = fakeServices();
-  const decide: FakeServices['rejoins']['decide'] = async (name, wish, signal) => {
-    if (!asking.some((one) => one.name === name))
+  rejoinRequests = [rejoin(), rejoin({ name: 'n4', reason: 'fenced', state: 'refused', by: 'ada' })];
+  const services = fakeServices();
+  const decide: FakeServices['rejoins']['decide'] = async (name, decision, signal) => {
+    if (!rejoinRequests.some((request) => request.name === name))
       throw new AppError('NOT_FOUND', { message: `no replica ${name} asks to come back` });
-    return all.rejoins.decide(name, wish, signal);
+    return services.rejoins.decide(name, decision, signal);
   };
-  fake = { ...all, rejoins: { list: async () => asking, decide } };
+  fake = { ...services, rejoins: { list: async () => rejoinRequests, decide } };
   const local = { restart: () => undefined, state: () => Promise.reject(new Error('unused')) as never };
   socket = await createAdminSocket({ services: () => fake, local, logger: silentLogger });
   await socket.listen(path.join(directory, 's'));
@@ -36,15 +38,15 @@ const quorate = (...args: readonly string[]) =>
   runCommand(['--socket', path.join(directory, 's'), 'cluster', 'rejoin', ...args]);
 
 describe('quorate cluster rejoin', () => {
-  it('lists who asks to come back, why, and what was decided', async () => {
+  it('lists the rejoin requests with their reasons and states', async () => {
     const { out } = await quorate('list');
     expect(out).toMatch(/n3 +removed +1 +waiting +2026[^\n]*\nn4 +outdated generation +1 +denied by ada/);
-    expect(JSON.parse((await quorate('list', '--json')).out)).toEqual({ rejoins: asking });
-    asking = [];
+    expect(JSON.parse((await quorate('list', '--json')).out)).toEqual({ rejoins: rejoinRequests });
+    rejoinRequests = [];
     expect((await quorate('list')).out).toBe('No rejoin requests found.\n');
   });
 
-  it('approves and refuses by name, in the name of whoever asks', async () => {
+  it('approves and denies requests by replica name, and records who decided', async () => {
     expect((await quorate('approve', 'n3')).out).toContain('Approved the rejoin request from n3');
     expect((await quorate('deny', 'n4')).out).toBe('Denied the rejoin request from n4.\n');
     const by = 'local administrator';

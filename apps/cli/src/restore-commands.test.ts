@@ -1,3 +1,5 @@
+// Tests `quorate restore` against the daemon's admin socket with fake services.
+
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -23,7 +25,7 @@ afterEach(async () => {
   await rm(directory, { recursive: true, force: true });
 });
 
-it('"quorate restore undo" asks for the id, and follows what begins to its end', async () => {
+it('"quorate restore undo" requires the restore ID as confirmation and follows the undo until it finishes', async () => {
   const id = 'ffeeddccbbaa0011';
   const replicas = [{ name: 'n1', isReachable: true, phase: 'done' as const }];
   fake = {
@@ -35,10 +37,10 @@ it('"quorate restore undo" asks for the id, and follows what begins to its end',
   };
   const undo = (options?: CommandOptions) =>
     runCommand(['--socket', path.join(directory, 's'), 'restore', 'undo', id], options);
-  const asked = () => fake.calls.filter(({ name }) => name === 'restoreUndo').map(({ args }) => args[0]);
+  const undoRequests = () => fake.calls.filter(({ name }) => name === 'restoreUndo').map(({ args }) => args[0]);
   expect((await undo()).err).toContain('CONFIRMATION_REQUIRED');
-  expect(asked()).toEqual([]);
+  expect(undoRequests()).toEqual([]);
   const { status, out } = await undo({ answer: id });
-  expect([status, asked()]).toEqual([0, [{ id, confirm: id }]]);
+  expect([status, undoRequests()]).toEqual([0, [{ id, confirm: id }]]);
   expect(out).toContain(RESTORE_ID);
 });

@@ -1,3 +1,6 @@
+// Tests the commands that rotate the cluster CA and the cluster key, against the daemon's admin socket with fake
+// services.
+
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -25,10 +28,10 @@ afterEach(async () => {
 });
 const quorate = (args: readonly string[], options?: CommandOptions) =>
   runCommand(['--socket', path.join(directory, 's'), ...args], options);
-const inputOf = (name: string) => fake.calls.find((one) => one.name === name)?.args[0];
+const firstInputTo = (name: string) => fake.calls.find((call) => call.name === name)?.args[0];
 
 describe('quorate ca rotate', () => {
-  it('shows how far it is, replica by replica, and that nothing was ever replaced', async () => {
+  it('shows the progress of each replica, or that the CA has never been rotated', async () => {
     const { out } = await quorate(['ca', 'rotate', 'status']);
     expect(out).toMatch(/phase +2 of 3: issuing certificates from the new CA/);
     expect(out).toMatch(/status +n3 prepares/);
@@ -38,58 +41,58 @@ describe('quorate ca rotate', () => {
     expect((await quorate(['ca', 'rotate', 'status', '--json'])).out).toBe('{"rotation":null}\n');
   });
 
-  it('begins after the word was typed, names the CA that goes, and follows it to its end', async () => {
-    let asked = 0;
+  it('starts after confirmation, sends the current CA fingerprint, and follows the rotation until it finishes', async () => {
+    let statusCalls = 0;
     const rotation = async () => {
-      asked += 1;
-      if (asked === 1) throw new AppError('NO_LEADER', { message: 'the leader restarts' });
-      return { rotation: asked < 3 ? caRotation() : caRotation({ phase: 'done', now: null }) };
+      statusCalls += 1;
+      if (statusCalls === 1) throw new AppError('NO_LEADER', { message: 'the leader restarts' });
+      return { rotation: statusCalls < 3 ? caRotation() : caRotation({ phase: 'done', now: null }) };
     };
     fake = { ...fake, ca: { ...fake.ca, rotation } };
     expect((await quorate(['ca', 'rotate', 'start'])).err).toContain('CONFIRMATION_REQUIRED');
     expect((await quorate(['ca', 'rotate', 'start'], { answer: 'yes' })).status).toBe(64);
-    expect(inputOf('caRotationStart')).toBeUndefined();
+    expect(firstInputTo('caRotationStart')).toBeUndefined();
     const { status, out } = await quorate(['ca', 'rotate', 'start'], { answer: 'rotate' });
-    expect(inputOf('caRotationStart')).toEqual({ confirm: clusterStatus().caFingerprint, hold: false });
+    expect(firstInputTo('caRotationStart')).toEqual({ confirm: clusterStatus().caFingerprint, hold: false });
     expect(out).toContain('Replicas restart one at a time, and the cluster stays available.');
     expect(out).toMatch(/1 of 3[\s\S]*2 of 3: issuing certificates from the new CA \(n3 prepares\)\ndone\n/);
     expect(status).toBe(0);
   });
 
-  it('can be held for the clients, which get both CAs, and be resumed', async () => {
-    const there = caRotation().replicas.map((one) => ({ ...one, isStepComplete: true }));
-    const held = caRotation({ phase: 'trust-both', isHeld: true, now: 'it is held', replicas: there });
-    fake = { ...fake, ca: { ...fake.ca, rotation: async () => ({ rotation: held }) } };
+  it('pauses with --pause so that clients can fetch both CAs, and resumes', async () => {
+    const readyReplicas = caRotation().replicas.map((replica) => ({ ...replica, isStepComplete: true }));
+    const paused = caRotation({ phase: 'trust-both', isHeld: true, now: 'it is held', replicas: readyReplicas });
+    fake = { ...fake, ca: { ...fake.ca, rotation: async () => ({ rotation: paused }) } };
     const { out } = await quorate(['ca', 'rotate', 'start', '--pause', '--yes']);
-    expect([inputOf('caRotationStart'), out]).toEqual([
+    expect([firstInputTo('caRotationStart'), out]).toEqual([
       expect.objectContaining({ hold: true }),
       expect.stringContaining('quorate ca rotate resume'),
     ]);
     expect((await quorate(['ca', 'bundle'])).out.match(/BEGIN CERTIFICATE/g)).toHaveLength(2);
     expect((await quorate(['ca', 'rotate', 'resume'])).status).toBe(0);
-    expect(inputOf('caRotationResume')).toBe('local administrator');
+    expect(firstInputTo('caRotationResume')).toBe('local administrator');
   });
 
-  it('need not be followed, and says so in JSON on one line', async () => {
+  it('returns immediately with --no-wait and prints JSON', async () => {
     const { out } = await quorate(['ca', 'rotate', 'start', '--yes', '--no-wait', '--json']);
     expect(JSON.parse(out)).toMatchObject({ rotation: { phase: 'trust-both', canAbort: true } });
   });
 
-  it('can be taken back', async () => {
+  it('aborts a rotation', async () => {
     expect((await quorate(['ca', 'rotate', 'abort'])).out).toMatch(/phase +rolling back/);
     expect(fake.calls.map(({ name }) => name)).toContain('caRotationAbort');
   });
 });
 
 describe('quorate cluster-key', () => {
-  it('is replaced after the word was typed, and followed', async () => {
+  it('rotates the key after confirmation and follows the rotation', async () => {
     expect((await quorate(['cluster-key', 'rotate'])).err).toContain('CONFIRMATION_REQUIRED');
     const { out } = await quorate(['cluster-key', 'rotate'], { answer: 'rotate' });
     expect(out).toMatch(/phase +done\n[\s\S]*new key +bbbbbbbbbbbbbbbb/);
     expect(fake.calls.map(({ name }) => name)).toContain('keyRotationStart');
   });
 
-  it('tells whom the replacing waits for', async () => {
+  it('shows which replica the rotation is waiting for', async () => {
     fake = {
       ...fake,
       clusterKey: {

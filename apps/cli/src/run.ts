@@ -1,44 +1,48 @@
 import { toAppError } from '@quorate/core/errors/app-error';
-import { errorRow } from '@quorate/core/errors/codes';
+import { getErrorDefinition } from '@quorate/core/errors/codes';
 import { type Command, CommanderError } from 'commander';
-import type { Run } from './commands/command';
+import type { ActionWrapper } from './commands/command';
 import { COMPLETE_COMMAND, printCandidates } from './completion/candidates';
-import { formatOf } from './output';
-import { errorJson, errorText } from './print-error';
+import { getOutputFormat } from './output';
+import { formatErrorJson, formatErrorText } from './print-error';
 import { createProgram } from './program';
 import { createSession, type GlobalOptions, type SessionDeps } from './session';
-import { childOf, descend } from './usage/tree';
+import { descend, findSubcommand } from './usage/tree';
 import { usageError } from './usage/usage-error';
 
-/** Runs one command line (without node and script) and gives its exit status. Prints everything itself; never throws. */
+/**
+ * Runs one command line and returns its exit status. Errors are printed, not thrown.
+ *
+ * @param args - The arguments after `quorate`.
+ */
 export const runQuorate = async (args: readonly string[], deps: SessionDeps): Promise<number> => {
   const { terminal } = deps;
   if (args[0] === COMPLETE_COMMAND) {
     await printCandidates(args, deps);
     return 0;
   }
-  const run: Run =
-    (act) =>
-    async (...given) => {
-      // commander calls with the arguments, the options, the command.
-      const command = given.at(-1) as Command;
+  const run: ActionWrapper =
+    (action) =>
+    async (...actionArgs) => {
+      // Commander passes the positional arguments, then the options, then the command.
+      const command = actionArgs.at(-1) as Command;
       const globals = command.optsWithGlobals<GlobalOptions>();
       const session = createSession(deps, globals);
-      await act(session, command.opts(), command.args);
-      await session.keepLearnt();
+      await action(session, command.opts(), command.args);
+      await session.saveDiscoveredReplicas();
     };
   const program = createProgram(run, { out: terminal.out });
   try {
     await program.parseAsync([...args], { from: 'user' });
-    return deps.signal.aborted ? errorRow('CANCELLED').exit : 0;
+    return deps.signal.aborted ? getErrorDefinition('CANCELLED').exit : 0;
   } catch (thrown) {
-    if (deps.signal.aborted) return errorRow('CANCELLED').exit;
+    if (deps.signal.aborted) return getErrorDefinition('CANCELLED').exit;
     if (thrown instanceof CommanderError && thrown.exitCode === 0) return 0;
     const listArgs = thrown instanceof CommanderError ? asListCommand(thrown, program, args) : null;
     if (listArgs !== null) return runQuorate(listArgs, deps);
     const error = thrown instanceof CommanderError ? usageError(thrown, program) : toAppError(thrown);
-    // What was parsed until an error of usage need not hold the wish for JSON yet.
-    const isJson = formatOf(program.opts<GlobalOptions>()) === 'json' || args.includes('--json');
+    // A usage error can stop the parser before it reaches `--json`, so also check the raw arguments.
+    const isJson = getOutputFormat(program.opts<GlobalOptions>()) === 'json' || args.includes('--json');
     if (thrown instanceof CommanderError && thrown.code === 'commander.help' && !isJson) {
       if (program.args.length === 0) {
         program.outputHelp();
@@ -47,8 +51,8 @@ export const runQuorate = async (args: readonly string[], deps: SessionDeps): Pr
       const help = `${descend(program, program.args).command.helpInformation()}\n`;
       terminal.err(help);
     }
-    terminal.err(isJson ? errorJson(error) : errorText(error));
-    return errorRow(error.code).exit;
+    terminal.err(isJson ? formatErrorJson(error) : formatErrorText(error));
+    return getErrorDefinition(error.code).exit;
   }
 };
 
@@ -60,5 +64,5 @@ const asListCommand = (error: CommanderError, program: Command, args: readonly s
     (error.code === 'commander.unknownOption' && rest[0]?.startsWith('-'));
   const typedVerb = program.args.at(-rest.length - 1);
   if (!lacksName || typedVerb !== 'get' || command.name() !== 'show' || command.parent === null) return null;
-  return childOf(command.parent, 'list') === undefined ? null : args.with(args.indexOf('get'), 'list');
+  return findSubcommand(command.parent, 'list') === undefined ? null : args.with(args.indexOf('get'), 'list');
 };

@@ -1,3 +1,5 @@
+// Tests `quorate schedule` against the daemon's admin socket with a fake schedule service.
+
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -14,10 +16,10 @@ let directory: string;
 let fake: FakeServices;
 let socket: AdminSocket;
 let puts: unknown[];
-let asked: [string, unknown][];
+let requests: [string, unknown][];
 beforeEach(async () => {
   directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
-  have([schedule()]);
+  useSchedules([schedule()]);
   const local = { restart: () => undefined, state: () => ({}) as never };
   socket = await createAdminSocket({ services: () => fake, local, logger: silentLogger });
   await socket.listen(path.join(directory, 's'));
@@ -29,7 +31,7 @@ afterEach(async () => {
 const quorate = (args: readonly string[], options?: CommandOptions) =>
   runCommand(['--socket', path.join(directory, 's'), ...args], options);
 
-const schedule = (part: Partial<Schedule> = {}): Schedule => ({
+const schedule = (overrides: Partial<Schedule> = {}): Schedule => ({
   name: 'nightly',
   timing: { cron: '0 3 * * *', zone: 'Europe/Berlin' },
   job: {
@@ -51,20 +53,21 @@ const schedule = (part: Partial<Schedule> = {}): Schedule => ({
   missedTicks: 2,
   problem: null,
   etag: '7',
-  ...part,
+  ...overrides,
 });
 
-const have = (schedules: readonly Schedule[], unreadable: readonly string[] = []) => {
+/** Replaces the fake services with ones that contain these schedules, and clears the recorded requests. */
+const useSchedules = (schedules: readonly Schedule[], unreadable: readonly string[] = []) => {
   puts = [];
-  asked = [];
+  requests = [];
   const find = (name: string): Schedule => {
-    const found = schedules.find((one) => one.name === name);
+    const found = schedules.find((candidate) => candidate.name === name);
     if (found === undefined) throw new AppError('NOT_FOUND', { message: `there is no schedule ${name}` });
     return found;
   };
-  const note = <T>(verb: string, input: unknown, answer: T): T => {
-    asked.push([verb, input]);
-    return answer;
+  const recordRequest = <T>(verb: string, input: unknown, response: T): T => {
+    requests.push([verb, input]);
+    return response;
   };
   const services = fakeServices();
   fake = {
@@ -77,19 +80,20 @@ const have = (schedules: readonly Schedule[], unreadable: readonly string[] = []
       },
       get: async (name) => find(name),
       list: async (input) =>
-        note('list', input, { schedules: [...schedules], unreadable: [...unreadable], nextCursor: null }),
-      pause: async (input) => note('pause', input, { before: find(input.name), after: schedule({ isPaused: true }) }),
-      resume: async (input) => note('resume', input, { before: find(input.name), after: schedule() }),
-      remove: async (input) => note('remove', input, find(input.name)),
-      run: async (name) => note('run', find(name).name, { job: job(), isNew: true }),
+        recordRequest('list', input, { schedules: [...schedules], unreadable: [...unreadable], nextCursor: null }),
+      pause: async (input) =>
+        recordRequest('pause', input, { before: find(input.name), after: schedule({ isPaused: true }) }),
+      resume: async (input) => recordRequest('resume', input, { before: find(input.name), after: schedule() }),
+      remove: async (input) => recordRequest('remove', input, find(input.name)),
+      run: async (name) => recordRequest('run', find(name).name, { job: job(), isNew: true }),
     },
   };
 };
 
 describe('quorate schedule list and show', () => {
-  it('tell when each ticks next, what the last tick made, and what is wrong', async () => {
+  it('list the next run, last run and problem of each schedule', async () => {
     const problem = { code: 'INVALID_INPUT', message: 'no such kind', at: '2026-01-02T03:04:10.000Z' };
-    have(
+    useSchedules(
       [
         schedule(),
         schedule({ name: 'often', timing: { everyMs: 90_000 }, isPaused: true, next: [], last: null, problem }),
@@ -104,13 +108,13 @@ often    every 90s                  a.b   paused    never               INVALID_
 
 These schedules cannot be read and are not running: broken. Recreate or delete them.
 `);
-    have([]);
+    useSchedules([]);
     expect((await quorate(['schedule', 'list'])).out).toMatch(
       /^No schedules found\. Create one with "quorate schedule set/,
     );
   });
 
-  it('show all of one, the next ticks below', async () => {
+  it('show the details and upcoming runs of one schedule', async () => {
     const { out } = await quorate(['schedule', 'show', 'nightly']);
     expect(out).toMatch(
       /schedule +0 3 \* \* \* \(Europe\/Berlin\)\nstate +active[\s\S]*attempts +3\ntimeout +1m\nmissed runs +run all \(2 skipped so far\)\noverlap +skip a run while/,
@@ -126,8 +130,8 @@ These schedules cannot be read and are not running: broken. Recreate or delete t
 });
 
 describe('quorate schedule set', () => {
-  it('makes one of what the options say', async () => {
-    have([]);
+  it('creates a schedule from the options', async () => {
+    useSchedules([]);
     await quorate([
       'schedule',
       'set',
@@ -179,15 +183,15 @@ describe('quorate schedule set', () => {
     expect(puts[0]).not.toHaveProperty('ifMatch');
   });
 
-  it('keeps what is not said of one that is there, and changes only what was seen', async () => {
+  it('keeps the unspecified fields of an existing schedule and sends its etag, unless --replace is passed', async () => {
     await quorate(['schedule', 'set', 'nightly', '--cron', '30 4 * * *']);
     await quorate(['schedule', 'set', 'nightly', '--zone', 'UTC', '--timeout', '5m']);
-    const kept = { ...schedule().job, timeout: 60_000 };
-    const { timeoutMs: _, ...kind } = kept;
-    const same = { name: 'nightly', missed: 'all', overlap: 'skip', isPaused: false, ifMatch: '7' };
+    const existingJob = { ...schedule().job, timeout: 60_000 };
+    const { timeoutMs: _, ...expectedJob } = existingJob;
+    const unchanged = { name: 'nightly', missed: 'all', overlap: 'skip', isPaused: false, ifMatch: '7' };
     expect(puts).toEqual([
-      { ...same, timing: { cron: '30 4 * * *', zone: 'Europe/Berlin' }, job: kind },
-      { ...same, timing: { cron: '0 3 * * *', zone: 'UTC' }, job: { ...kind, timeout: 300_000 } },
+      { ...unchanged, timing: { cron: '30 4 * * *', zone: 'Europe/Berlin' }, job: expectedJob },
+      { ...unchanged, timing: { cron: '0 3 * * *', zone: 'UTC' }, job: { ...expectedJob, timeout: 300_000 } },
     ]);
     await quorate(['schedule', 'set', 'nightly', '--replace', '--every', '1h', '--kind', 'c.d']);
     expect(puts[2]).toEqual({
@@ -200,15 +204,15 @@ describe('quorate schedule set', () => {
     });
   });
 
-  it('keeps an interval, too', async () => {
-    have([schedule({ name: 'often', timing: { everyMs: 90_000 } })]);
+  it('keeps an existing interval', async () => {
+    useSchedules([schedule({ name: 'often', timing: { everyMs: 90_000 } })]);
     await quorate(['schedule', 'set', 'often', '--kind', 'c.d']);
     expect(puts).toMatchObject([{ timing: { every: 90_000 }, job: { kind: 'c.d', queue: 'mail' } }]);
     expect((await quorate(['schedule', 'set', 'often', '--zone', 'UTC'])).err).toContain('uses a fixed interval');
   });
 
-  it('says what is missing or contradicts itself', async () => {
-    have([]);
+  it('rejects missing, invalid and conflicting options', async () => {
+    useSchedules([]);
     expect((await quorate(['schedule', 'set', 'new', '--kind', 'a.b'])).err).toContain(
       'it requires --kind and either --cron or --every',
     );
@@ -224,8 +228,8 @@ describe('quorate schedule set', () => {
   });
 });
 
-describe('quorate schedule pause, resume, run, remove', () => {
-  it('do so, and say what is now', async () => {
+describe('quorate schedule pause, resume, run and delete', () => {
+  it('pause, resume and run a schedule, and print its new state', async () => {
     expect((await quorate(['schedule', 'pause', 'nightly'])).out).toBe('nightly  0 3 * * * (Europe/Berlin)  paused\n');
     expect((await quorate(['schedule', 'resume', 'nightly'])).out).toBe(
       'nightly  0 3 * * * (Europe/Berlin)  in 1 min\n',
@@ -236,7 +240,7 @@ describe('quorate schedule pause, resume, run, remove', () => {
       out: 'jobone01  failed  E: no\n',
     });
     expect((await quorate(['schedule', 'run', 'none'])).status).toBe(65);
-    expect(asked).toEqual([
+    expect(requests).toEqual([
       ['pause', { name: 'nightly' }],
       ['resume', { name: 'nightly' }],
       ['run', 'nightly'],
@@ -244,14 +248,14 @@ describe('quorate schedule pause, resume, run, remove', () => {
     ]);
   });
 
-  it('remove after the name was typed, and only what was seen', async () => {
+  it('require confirmation to delete a schedule, and send the etag that was shown', async () => {
     expect((await quorate(['schedule', 'delete', 'nightly'])).err).toContain('CONFIRMATION_REQUIRED');
     expect((await quorate(['schedule', 'delete', 'nightly'], { answer: 'daily' })).status).toBe(64);
     expect((await quorate(['schedule', 'delete', 'nightly'], { answer: 'nightly' })).out).toBe(
       'deleted schedule nightly\n',
     );
     expect((await quorate(['schedule', 'delete', 'nightly', '--yes', '--json'])).out).toBe('{"name":"nightly"}\n');
-    expect(asked).toEqual([
+    expect(requests).toEqual([
       ['remove', { name: 'nightly', ifMatch: '7' }],
       ['remove', { name: 'nightly' }],
     ]);

@@ -1,18 +1,21 @@
+// Creates the `Session` that every command action receives. It provides the terminal, the global options and
+// connections to the cluster for one CLI invocation, and is unrelated to a sign-in session.
+
 import type { OutcomeCheck } from '@quorate/client/unknown-outcome';
 import type { Environment } from '@quorate/kit/environment';
 import { CHECK_OUTCOME_MS, checkingNotice } from '@quorate/kit/terminal/unknown-outcome';
 import { createClient, type QuorateClient } from './client';
 import { type ConnectionOptions, chooseConnection } from './context/connection';
-import { type ContextsFile, contextNamed, createContextsFile, withContext } from './context/contexts';
-import { formatOf, type OutputOptions, serialize } from './output';
+import { type ContextsFile, createContextsFile, getContext, withContext } from './context/contexts';
+import { getOutputFormat, type OutputOptions, serialize } from './output';
 import type { Terminal } from './terminal';
 import { splitPins } from './transport/trust';
-import { oneLine } from './view/table';
+import { sanitizeLine } from './view/table';
 
-/** Options of every command, as commander names them. */
+/** The options that every command accepts, named as commander parses them. */
 export type GlobalOptions = ConnectionOptions & OutputOptions;
 
-/** What one run of a command works with. */
+/** The dependencies of one command invocation. */
 export type Session = {
   readonly terminal: Terminal;
   /** True if the output is for a program: JSON or YAML. Write it with `serialize`. */
@@ -24,36 +27,40 @@ export type Session = {
   readonly options: GlobalOptions;
   readonly env: Environment;
   readonly contexts: ContextsFile;
-  /** Throws what is wrong with the options that say where and as whom. */
+  /** Creates a client from the options, environment and context. Throws if the connection settings are invalid. */
   readonly connect: () => Promise<QuorateClient>;
-  /** The same with the endpoints and the credential of this context alone, whatever options and environment say. */
-  readonly connectIn: (context: string) => Promise<QuorateClient>;
-  /** Where the context pins one of these CAs by its fingerprint, it pins all of them from now on, for the runs that follow. Never throws. */
-  readonly keepPins: (fingerprints: readonly string[]) => Promise<void>;
-  /** After a success: keeps what was learnt about the replicas in the context. Never throws. */
-  readonly keepLearnt: () => Promise<void>;
-  /** Where to look for an admin socket when nothing is named; default: of an installed replica. */
+  /** Creates a client from the named context only, ignoring the options and the environment. */
+  readonly connectToContext: (context: string) => Promise<QuorateClient>;
+  /**
+   * If the connected context pins one of these CA fingerprints, saves all of them as its pins for later commands. Never
+   * throws.
+   */
+  readonly saveCaPins: (fingerprints: readonly string[]) => Promise<void>;
+  /** Saves the discovered replica URLs in the connected context. Called after a command succeeds. Never throws. */
+  readonly saveDiscoveredReplicas: () => Promise<void>;
+  /** The admin sockets to try if no endpoint is configured. Defaults to the sockets of an installed replica. */
   readonly defaultSockets?: readonly string[];
-  /** For every client that sends changes. */
+  /** Determines the result of a change whose response was lost. Pass it to every client that sends changes. */
   readonly checkOutcome: OutcomeCheck;
 };
 
+/** The process-level dependencies of a session, which tests replace. */
 export type SessionDeps = Pick<Session, 'terminal' | 'env' | 'signal' | 'defaultSockets'> & {
   /** How long a command checks the result of a change whose response was lost, in milliseconds. */
   readonly checkOutcomeForMs?: number;
 };
 
-/** The session of one run. */
+/** Creates the session for one command invocation. */
 export const createSession = (deps: SessionDeps, options: GlobalOptions): Session => {
   const contexts = createContextsFile(deps.env);
-  const format = formatOf(options);
+  const format = getOutputFormat(options);
   const isJson = format === 'json' || format === 'yaml';
   let connected: { readonly client: QuorateClient; readonly contextName: string } | null = null;
   const checkOutcome: OutcomeCheck = {
     forMs: deps.checkOutcomeForMs ?? CHECK_OUTCOME_MS,
     onStart: ({ message }) => {
       // With --json, standard error holds only the problem document.
-      if (!isJson) deps.terminal.err(checkingNotice(oneLine(message)));
+      if (!isJson) deps.terminal.err(checkingNotice(sanitizeLine(message)));
     },
   };
   return {
@@ -70,34 +77,34 @@ export const createSession = (deps: SessionDeps, options: GlobalOptions): Sessio
       if (connection.contextName !== null) connected = { client, contextName: connection.contextName };
       return client;
     },
-    connectIn: async (context) => {
+    connectToContext: async (context) => {
       const connection = await chooseConnection({ env: {}, contexts: await contexts.read() }, { context });
       return createClient({ ...connection, signal: deps.signal, checkOutcome });
     },
-    keepPins: async (fingerprints) => {
-      if (connected !== null) await keepPins(contexts, connected.contextName, fingerprints).catch(() => undefined);
+    saveCaPins: async (fingerprints) => {
+      if (connected !== null) await saveCaPins(contexts, connected.contextName, fingerprints).catch(() => undefined);
     },
-    keepLearnt: async () => {
+    saveDiscoveredReplicas: async () => {
       if (connected !== null)
-        await keepKnown(contexts, connected.contextName, connected.client.knownUrls()).catch(() => undefined);
+        await saveKnownUrls(contexts, connected.contextName, connected.client.knownUrls()).catch(() => undefined);
     },
   };
 };
 
-const keepPins = async (file: ContextsFile, name: string, fingerprints: readonly string[]): Promise<void> => {
-  const all = await file.read();
-  const context = contextNamed(all, name);
+const saveCaPins = async (file: ContextsFile, name: string, fingerprints: readonly string[]): Promise<void> => {
+  const config = await file.read();
+  const context = getContext(config, name);
   const isPinned = splitPins(context.caFingerprint ?? '').some((pin) => fingerprints.includes(pin));
   const caFingerprint = fingerprints.join(',');
   if (isPinned && caFingerprint !== context.caFingerprint)
-    await file.write(withContext(all, name, { ...context, caFingerprint }));
+    await file.write(withContext(config, name, { ...context, caFingerprint }));
 };
 
-/** Nothing is lost when this fails: the endpoints that were named are still there. */
-const keepKnown = async (file: ContextsFile, name: string, urls: readonly string[]): Promise<void> => {
-  const all = await file.read();
-  const context = contextNamed(all, name);
+/** Saves the discovered replica URLs. A failure is harmless, because the context keeps its configured endpoints. */
+const saveKnownUrls = async (file: ContextsFile, name: string, urls: readonly string[]): Promise<void> => {
+  const config = await file.read();
+  const context = getContext(config, name);
   const known = urls.filter((url) => !context.endpoints.includes(url));
   if (JSON.stringify(known) !== JSON.stringify(context.known))
-    await file.write(withContext(all, name, { ...context, known }));
+    await file.write(withContext(config, name, { ...context, known }));
 };

@@ -1,5 +1,5 @@
 import { Readable } from 'node:stream';
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setImmediate as nextTick } from 'node:timers/promises';
 import { readPasswordFromInput } from '@quorate/daemon/cli/read-password';
 import { afterEach, expect, it, vi } from 'vitest';
 import { processTerminal } from './terminal';
@@ -8,7 +8,7 @@ const TEXT = 'Grüße 10 €';
 
 async function* byteByByte(): AsyncGenerator<Buffer> {
   for (const byte of Buffer.from(TEXT)) {
-    await nextTurn();
+    await nextTick();
     yield Buffer.of(byte);
   }
 }
@@ -17,7 +17,7 @@ afterEach(() => void vi.restoreAllMocks());
 it.each([
   ['quorate', () => processTerminal({}).readInput()],
   ['quorated', readPasswordFromInput],
-])('%s reads characters whole that a pipe has cut in pieces', async (_program, read) => {
+])('%s decodes multibyte characters that are split across chunks of standard input', async (_program, read) => {
   vi.spyOn(process, 'stdin', 'get').mockReturnValue(
     Readable.from(byteByByte(), { objectMode: false }) as typeof process.stdin,
   );

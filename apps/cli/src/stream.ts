@@ -1,43 +1,48 @@
-/** A subscription of the shared client as something to loop over. */
+/** Adapts a callback-based tRPC subscription to an async iterator, for commands that watch the cluster. */
 import { toClientError } from '@quorate/client/client-error';
 import type { AppError } from '@quorate/core/errors/app-error';
 
-/** An event whose stream can be resumed behind it. */
-type Tracked = { readonly id: string; readonly data: unknown };
+/** An event with an ID after which the subscription can resume. */
+type TrackedEvent = { readonly id: string; readonly data: unknown };
+/** The callbacks that a tRPC subscription takes. */
 export type StreamObserver = {
-  readonly onData: (event: Tracked) => void;
+  readonly onData: (event: TrackedEvent) => void;
   readonly onError: (error: unknown) => void;
   readonly onComplete: () => void;
   readonly onConnectionStateChange: (state: { readonly state: string; readonly error: unknown }) => void;
 };
 type StreamOptions = {
   readonly signal: AbortSignal;
-  /** Contact is lost; told once until something arrives again. */
+  /** Called when the connection is lost. It is not called again until another event has arrived. */
   readonly onLost: (error: AppError) => void;
 };
 
-/** What the subscription brings until the signal aborts. Throws what no other replica would answer differently. */
-export async function* streamOf(
+/**
+ * Yields the events of a subscription until it completes or the signal aborts. Throws the subscription's error, which
+ * occurs only if failing over to another replica would not help.
+ */
+export async function* iterateSubscription(
   subscribe: (observer: StreamObserver) => { readonly unsubscribe: () => void },
   options: StreamOptions,
-): AsyncGenerator<Tracked> {
+): AsyncGenerator<TrackedEvent> {
   const { signal, onLost } = options;
-  const queue: Tracked[] = [];
-  const end: { failed: unknown; isOver: boolean } = { failed: null, isOver: false };
+  const queue: TrackedEvent[] = [];
+  const outcome: { failed: unknown; isFinished: boolean } = { failed: null, isFinished: false };
   let isLost = false;
-  // Told only when all that came before it was taken: whoever has seen the end by then does not care.
-  let untold: AppError | null = null;
+  // A lost connection is reported only after all earlier events were consumed, because the consumer may stop at one of
+  // those events.
+  let unreportedLoss: AppError | null = null;
   let wake: () => void = () => undefined;
   const finish = (failed: unknown): void => {
-    end.failed ??= failed;
-    end.isOver = true;
+    outcome.failed ??= failed;
+    outcome.isFinished = true;
     wake();
   };
   const onAbort = (): void => finish(null);
   const subscription = subscribe({
     onData: (event) => {
       isLost = false;
-      untold = null;
+      unreportedLoss = null;
       queue.push(event);
       wake();
     },
@@ -46,7 +51,7 @@ export async function* streamOf(
     onConnectionStateChange: ({ state, error }) => {
       if (state !== 'connecting' || !(error instanceof Error) || isLost) return;
       isLost = true;
-      untold = toClientError(error);
+      unreportedLoss = toClientError(error);
       wake();
     },
   });
@@ -55,10 +60,10 @@ export async function* streamOf(
     while (!signal.aborted) {
       const next = queue.shift();
       if (next !== undefined) yield next;
-      else if (end.isOver) break;
-      else if (untold !== null) {
-        onLost(untold);
-        untold = null;
+      else if (outcome.isFinished) break;
+      else if (unreportedLoss !== null) {
+        onLost(unreportedLoss);
+        unreportedLoss = null;
       } else
         await new Promise<void>((resolve) => {
           wake = resolve;
@@ -68,5 +73,5 @@ export async function* streamOf(
     signal.removeEventListener('abort', onAbort);
     subscription.unsubscribe();
   }
-  if (!signal.aborted && end.failed !== null) throw end.failed;
+  if (!signal.aborted && outcome.failed !== null) throw outcome.failed;
 }

@@ -1,56 +1,65 @@
+// Defines the `Terminal` interface through which commands do all input and output, and implements it for the real
+// process. Tests substitute a fake terminal.
+
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Environment } from '@quorate/kit/environment';
 import { SECRET_STDOUT, type SecretOutput } from '@quorate/kit/terminal/secret-output';
-import { askPerson } from './ask-person';
+import { promptUser } from './prompt';
 
-/** What a command may do with the outside: write, ask, and know whether a person reads it. */
+/** The standard streams, prompts and clock that are available to a command. */
 export type Terminal = {
-  /** Standard output: the answer, and nothing but the answer. */
+  /** Writes to standard output, which carries only the command's result. */
   readonly out: (text: string) => void;
   /** Standard output for a secret that is shown only once. */
   readonly secretOut: SecretOutput;
-  /** Standard error: questions, notices, errors. */
+  /** Writes to standard error, which carries prompts, notices and errors. */
   readonly err: (text: string) => void;
-  /** True when standard output is read by a person. */
+  /** True if standard output is a terminal. */
   readonly isOutTty: boolean;
-  /** True when there is somebody to answer a question. */
-  readonly canAsk: boolean;
+  /** True if the terminal is interactive, so that the command can prompt the user. */
+  readonly isInteractive: boolean;
   readonly hasColor: boolean;
-  /** Letters that a line of standard output has room for; null: as many as there are. */
+  /** The width of standard output in characters, or null if it is unlimited. */
   readonly columns: number | null;
   /** Set by `--output wide`: tables show all of their columns, whatever the width of the terminal. */
   readonly isWide?: boolean;
-  /** Asks on standard error; the answer without its line end. Rejects with `signal.reason`. */
-  readonly ask: (question: string, signal: AbortSignal) => Promise<string>;
-  /** The same, and what is typed is not shown. */
-  readonly askSecret: (question: string, signal: AbortSignal) => Promise<string>;
-  /** All of standard input, as text. Throws INVALID_INPUT for more than `maxChars`; default: more than a secret or two can be. */
+  /** Prompts on standard error and returns the typed line. Rejects with `signal.reason` if the signal aborts. */
+  readonly prompt: (question: string, signal: AbortSignal) => Promise<string>;
+  /** Prompts without echoing the typed text. */
+  readonly promptSecret: (question: string, signal: AbortSignal) => Promise<string>;
+  /** Reads all of standard input as text. Throws `INVALID_INPUT` if it exceeds `maxChars`, by default 65,536. */
   readonly readInput: (maxChars?: number) => Promise<string>;
-  /** Hands standard input and output over byte by byte, for a console: a terminal then acts on no key itself, Ctrl-C neither. Absent: it cannot. */
+  /**
+   * Switches to raw mode for a VM console, so that `onKeys` receives every key, including Ctrl-C. Undefined if raw mode
+   * is not supported.
+   */
   readonly raw?: (onKeys: (bytes: Buffer) => void) => RawTerminal;
-  /** Milliseconds since the epoch. */
+  /** Returns the current time in Unix milliseconds. */
   readonly now: () => number;
 };
 
+/** A terminal in raw mode. `release` restores the normal mode and closes standard input. */
 export type RawTerminal = { readonly write: (bytes: Uint8Array) => Promise<void>; readonly release: () => void };
 
-const PROCESS = {
+const PROCESS_STREAMS = {
   input: process.stdin,
   output: process.stderr,
   interrupt: () => void process.kill(process.pid, 'SIGINT'),
 };
 
-/** The terminal of this process. Colours only for people, and not when NO_COLOR is set (no-color.org). */
+/**
+ * Returns the terminal of this process. Color is used only on a TTY, and only if NO_COLOR is not set (no-color.org).
+ */
 export const processTerminal = (env: Environment): Terminal => ({
   out: (text) => void process.stdout.write(text),
   secretOut: SECRET_STDOUT,
   err: (text) => void process.stderr.write(text),
   isOutTty: process.stdout.isTTY === true,
-  canAsk: process.stdin.isTTY === true && process.stderr.isTTY === true,
+  isInteractive: process.stdin.isTTY === true && process.stderr.isTTY === true,
   hasColor: process.stdout.isTTY === true && (env.NO_COLOR ?? '') === '' && env.TERM !== 'dumb',
   columns: process.stdout.isTTY === true && process.stdout.columns > 0 ? process.stdout.columns : null,
-  ask: (question, signal) => askPerson(PROCESS, question, { signal, isShown: true }),
-  askSecret: (question, signal) => askPerson(PROCESS, question, { signal, isShown: false }),
+  prompt: (question, signal) => promptUser(PROCESS_STREAMS, question, { signal, echo: true }),
+  promptSecret: (question, signal) => promptUser(PROCESS_STREAMS, question, { signal, echo: false }),
   readInput,
   raw,
   now: () => Date.now(),
@@ -69,12 +78,12 @@ const raw = (onKeys: (bytes: Buffer) => void): RawTerminal => {
   };
 };
 
-/** Far more than a password or a token has. */
+/** The default input limit, which is far longer than any password or token. */
 const MAX_INPUT_CHARS = 64 * 1024;
 
 const readInput = async (maxChars = MAX_INPUT_CHARS): Promise<string> => {
   let text = '';
-  // A character may be cut between two pieces.
+  // `setEncoding` correctly decodes a character that is split across two chunks.
   for await (const chunk of process.stdin.setEncoding('utf8')) {
     text += String(chunk);
     if (text.length > maxChars)
@@ -85,6 +94,6 @@ const readInput = async (maxChars = MAX_INPUT_CHARS): Promise<string> => {
 
 const STYLES = { bold: 1, red: 31, yellow: 33, green: 32 } as const;
 
-/** The text in a style, where that is wanted. The words must say the same without it. */
-export const paint = (terminal: Pick<Terminal, 'hasColor'>, style: keyof typeof STYLES, text: string): string =>
+/** Applies an ANSI style if color is enabled. The text must be understandable without the style. */
+export const colorize = (terminal: Pick<Terminal, 'hasColor'>, style: keyof typeof STYLES, text: string): string =>
   terminal.hasColor ? `\u001b[${STYLES[style]}m${text}\u001b[0m` : text;

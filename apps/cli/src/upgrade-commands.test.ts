@@ -1,3 +1,5 @@
+// Tests `quorate upgrade` against the daemon's admin socket with a fake upgrade service.
+
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -25,24 +27,28 @@ afterEach(async () => {
 });
 const quorate = (args: readonly string[], options?: CommandOptions) =>
   runCommand(['--socket', path.join(directory, 's'), 'upgrade', ...args], options);
-const inputOf = (name: string) => fake.calls.find((one) => one.name === name)?.args[0];
-const answer = (part: Partial<FakeServices['upgrade']>) => {
-  fake = { ...fake, upgrade: { ...fake.upgrade, ...part } };
+const firstInputTo = (name: string) => fake.calls.find((call) => call.name === name)?.args[0];
+const stubUpgradeService = (overrides: Partial<FakeServices['upgrade']>) => {
+  fake = { ...fake, upgrade: { ...fake.upgrade, ...overrides } };
 };
 
 describe('quorate upgrade plan', () => {
-  it('shows what runs, what is there, the rounds and the checks', async () => {
+  it('shows the running and available versions, the rounds and the checks', async () => {
     const { out } = await quorate(['plan', '--etcd', '/opt/a/etcd', '/opt/b/etcd']);
-    expect(inputOf('upgradePlan')).toEqual({ etcd: ['/opt/a/etcd', '/opt/b/etcd'], downgrade: false, snapshot: true });
+    expect(firstInputTo('upgradePlan')).toEqual({
+      etcd: ['/opt/a/etcd', '/opt/b/etcd'],
+      downgrade: false,
+      snapshot: true,
+    });
     expect(out).toMatch(/n2 +0\.1\.1 +0\.1\.1 +3\.5\.36 +3\.6\.17 \(\/usr\/bin\/etcd\)/);
     expect(out).toContain('1. etcd 3.6.17: n2, n3, n1 (transfers leadership first)');
     expect(out).toMatch(/backup +ok +a cluster backup will be created/);
   });
 
-  it('says what is missing, and that red refuses it', async () => {
-    const red = { gate: 'members', outcome: 'red', detail: 'n3 does not answer' } as const;
-    answer({
-      plan: async () => upgradePlan({ gates: [red], missing: ['Put etcd 3.6 on every host.'], confirm: null }),
+  it('lists what is missing and reports that a failed check blocks the upgrade', async () => {
+    const failedCheck = { gate: 'members', outcome: 'red', detail: 'n3 does not answer' } as const;
+    stubUpgradeService({
+      plan: async () => upgradePlan({ gates: [failedCheck], missing: ['Put etcd 3.6 on every host.'], confirm: null }),
     });
     const { out } = await quorate(['plan']);
     expect(out).toMatch(/members +FAILED +n3 does not answer/);
@@ -52,26 +58,31 @@ describe('quorate upgrade plan', () => {
 });
 
 describe('quorate upgrade start', () => {
-  it('asks for the word, sends what was planned, and follows it to its end', async () => {
-    let asked = 0;
+  it('requires confirmation, sends the plan, and follows the upgrade until it finishes', async () => {
+    let statusCalls = 0;
     const status = async () => {
-      asked += 1;
-      if (asked === 1) throw new AppError('NO_LEADER', { message: 'the leader restarts' });
-      return { upgrade: asked < 3 ? upgradeStatus() : upgradeStatus({ state: 'done', now: null, rounds: [] }) };
+      statusCalls += 1;
+      if (statusCalls === 1) throw new AppError('NO_LEADER', { message: 'the leader restarts' });
+      return { upgrade: statusCalls < 3 ? upgradeStatus() : upgradeStatus({ state: 'done', now: null, rounds: [] }) };
     };
-    answer({ status });
+    stubUpgradeService({ status });
     expect((await quorate(['start'])).err).toContain('CONFIRMATION_REQUIRED');
-    expect(inputOf('upgradeStart')).toBeUndefined();
+    expect(firstInputTo('upgradeStart')).toBeUndefined();
     const { status: code, out } = await quorate(['start', '--no-snapshot'], { answer: 'upgrade' });
-    expect(inputOf('upgradeStart')).toEqual({ etcd: [], downgrade: false, snapshot: false, confirm: 'etcd 3.6.17' });
+    expect(firstInputTo('upgradeStart')).toEqual({
+      etcd: [],
+      downgrade: false,
+      snapshot: false,
+      confirm: 'etcd 3.6.17',
+    });
     expect(out).toMatch(
       /1 of 1, etcd 3\.6\.17: creating the pre-upgrade backup\nround 1 of 1, etcd 3\.6\.17: n3 is restarting with etcd 3\.6\.17\ndone\n/,
     );
     expect(code).toBe(0);
   });
 
-  it('ends with what is wrong when the upgrade stops', async () => {
-    answer({
+  it('fails with the reason if the upgrade stops', async () => {
+    stubUpgradeService({
       status: async () => ({ upgrade: upgradeStatus({ state: 'stopped', now: 'etcd 3.6.17 failed to start on n2' }) }),
     });
     const { status, err } = await quorate(['start', '--yes']);
@@ -81,23 +92,23 @@ describe('quorate upgrade start', () => {
 });
 
 describe('quorate upgrade upload', () => {
-  it('sends the file with its checksum, and tells which version it is', async () => {
+  it('uploads the package and prints its version', async () => {
     const file = path.join(directory, 'quorate.tar.gz');
     await writeFile(file, 'an archive');
     expect((await quorate(['upload', file])).out).toContain('uploaded Quorate 0.9.0');
-    expect(inputOf('giveProgram')).toBe('an archive');
+    expect(firstInputTo('uploadPackage')).toBe('an archive');
     expect((await quorate(['upload', path.join(directory, 'none')])).err).toContain('cannot read');
   });
 });
 
 describe('quorate upgrade status, pause and resume', () => {
-  it('tell how far each replica is', async () => {
+  it('show the progress of each replica and the state of the upgrade', async () => {
     const { out } = await quorate(['status']);
     expect(out).toMatch(/status +n3 is restarting with etcd 3\.6\.17/);
     expect(out).toMatch(/n3 +NO +0\.1\.1 +3\.5\.36 +not yet/);
     expect((await quorate(['pause'])).out).toMatch(/state +paused; to continue, run "quorate upgrade resume"/);
     expect(JSON.parse((await quorate(['resume', '--json'])).out)).toMatchObject({ upgrade: { state: 'running' } });
-    answer({ status: async () => ({ upgrade: null }) });
+    stubUpgradeService({ status: async () => ({ upgrade: null }) });
     expect((await quorate(['status'])).out).toBe('No upgrade has been run with "quorate upgrade" on this cluster.\n');
   });
 });

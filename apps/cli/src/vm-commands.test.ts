@@ -1,4 +1,4 @@
-/** The commands that users of kubectl, virsh, qm and incus try first, against an API with fake VMs. */
+/** Tests the commands that users of kubectl, virsh, qm and incus try first, against an API with fake VMs. */
 import type { Vm } from '@quorate/core/api/vms';
 import { OPERATOR_TOKEN } from '@quorate/daemon/api/testing/fake-access';
 import { fakeServices } from '@quorate/daemon/api/testing/fake-services';

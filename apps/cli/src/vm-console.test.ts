@@ -1,3 +1,5 @@
+// Tests `quorate vm console` and `quorate vm logs` against the daemon's API with fake VM consoles.
+
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -20,21 +22,21 @@ const serve = async () => {
   return { ...served, guests: consoles.opened };
 };
 
-/** Somebody at a terminal. */
-const sit = (args: readonly string[], token = OPERATOR_TOKEN) => {
-  const seat = { shown: '', isRaw: false, type: (_keys: string): void => undefined };
+/** Starts `quorate vm console` in a fake raw terminal, which the test can type into and read from. */
+const startConsole = (args: readonly string[], token = OPERATOR_TOKEN) => {
+  const terminal = { shown: '', isRaw: false, type: (_keys: string): void => undefined };
   const raw = (onKeys: (bytes: Buffer) => void) => {
-    Object.assign(seat, { isRaw: true, type: (keys: string) => onKeys(Buffer.from(keys)) });
+    Object.assign(terminal, { isRaw: true, type: (keys: string) => onKeys(Buffer.from(keys)) });
     return {
-      write: async (bytes: Uint8Array) => void Object.assign(seat, { shown: seat.shown + bytes }),
-      release: () => void Object.assign(seat, { isRaw: false }),
+      write: async (bytes: Uint8Array) => void Object.assign(terminal, { shown: terminal.shown + bytes }),
+      release: () => void Object.assign(terminal, { isRaw: false }),
     };
   };
-  const sees = (text: RegExp) => vi.waitFor(() => expect(seat.shown).toMatch(text), { timeout: 10_000 });
+  const waitForOutput = (text: RegExp) => vi.waitFor(() => expect(terminal.shown).toMatch(text), { timeout: 10_000 });
   return {
-    seat,
-    sees,
-    ended: runCommand(['vm', 'console', ...args], {
+    terminal,
+    waitForOutput,
+    result: runCommand(['vm', 'console', ...args], {
       env: args.includes('--socket') ? {} : { QUORATE_TOKEN: token },
       raw,
     }),
@@ -42,30 +44,30 @@ const sit = (args: readonly string[], token = OPERATOR_TOKEN) => {
 };
 
 describe('quorate vm console', () => {
-  it('passes keys, comes back when the node has ended it, and is left by its escape key', async () => {
+  it('forwards keystrokes, reconnects when the node closes the console, and exits on the escape key', async () => {
     const { url, guests } = await serve();
-    const { seat, sees, ended } = sit(['web1', '--endpoint', url]);
-    await sees(/web1 login: $/);
-    // The answer of a terminal to a question in the log is nobody's key.
-    seat.type('\u001b[24;1Rada');
-    await sees(/login: ada$/);
+    const { terminal, waitForOutput, result } = startConsole(['web1', '--endpoint', url]);
+    await waitForOutput(/web1 login: $/);
+    // The terminal's reply to a cursor position query in the replayed log must not be forwarded as input.
+    terminal.type('\u001b[24;1Rada');
+    await waitForOutput(/login: ada$/);
     guests[0]?.push(null);
-    await sees(/login: ada.*login: $/s);
-    seat.type(ESCAPE);
-    expect(await ended).toMatchObject({ status: 0, err: expect.stringContaining('Reconnecting to the console') });
-    expect(seat.isRaw).toBe(false);
+    await waitForOutput(/login: ada.*login: $/s);
+    terminal.type(ESCAPE);
+    expect(await result).toMatchObject({ status: 0, err: expect.stringContaining('Reconnecting to the console') });
+    expect(terminal.isRaw).toBe(false);
   });
 
-  it('ends with its session, and gives the terminal back', async () => {
+  it('exits and restores the terminal when the session is revoked', async () => {
     const { url, services } = await serve();
-    const { seat, sees, ended } = sit(['web1', '--endpoint', url], ACCESS_TOKEN);
-    await sees(/login: $/);
+    const { terminal, waitForOutput, result } = startConsole(['web1', '--endpoint', url], ACCESS_TOKEN);
+    await waitForOutput(/login: $/);
     services.endSession();
-    expect(await ended).toMatchObject({ status: 77, err: expect.stringContaining('has expired or was revoked') });
-    expect(seat.isRaw).toBe(false);
+    expect(await result).toMatchObject({ status: 77, err: expect.stringContaining('has expired or was revoked') });
+    expect(terminal.isRaw).toBe(false);
   });
 
-  it('works for root, over the admin socket', async () => {
+  it('works over the admin socket', async () => {
     const dir = await mkdtemp(path.join(tmpdir(), 'console-'));
     const services = fakeServices();
     const local = {
@@ -75,15 +77,15 @@ describe('quorate vm console', () => {
     const socket = await createAdminSocket({ services: () => services, local, logger: silentLogger });
     onTestFinished(() => socket.close().then(() => rm(dir, { recursive: true })));
     await socket.listen(path.join(dir, 'admin.sock'));
-    const { seat, sees, ended } = sit(['web1', '--socket', path.join(dir, 'admin.sock')]);
-    await sees(/login: $/);
-    seat.type(ESCAPE);
-    expect((await ended).status).toBe(0);
+    const { terminal, waitForOutput, result } = startConsole(['web1', '--socket', path.join(dir, 'admin.sock')]);
+    await waitForOutput(/login: $/);
+    terminal.type(ESCAPE);
+    expect((await result).status).toBe(0);
   });
 
-  it('does not wait for one that it never had, and prints the log without one', async () => {
+  it('fails without retrying if the first connection fails, and "vm logs" opens no console', async () => {
     const { url, guests } = await serve();
-    expect(await sit(['far', '--endpoint', url]).ended).toMatchObject({
+    expect(await startConsole(['far', '--endpoint', url]).result).toMatchObject({
       status: 69,
       err: expect.stringContaining('node n9, which hosts VM far, is not responding'),
     });
@@ -103,7 +105,7 @@ describe('quorate vm logs -f', () => {
     const interrupt = new AbortController();
     const output = { text: '' };
     const onOut = (text: string) => void Object.assign(output, { text });
-    const ended = runCommand(['vm', 'logs', 'web1', '-f', '--endpoint', url], {
+    const result = runCommand(['vm', 'logs', 'web1', '-f', '--endpoint', url], {
       env: { QUORATE_TOKEN: OPERATOR_TOKEN },
       signal: interrupt.signal,
       onOut,
@@ -114,6 +116,6 @@ describe('quorate vm logs -f', () => {
     guests[0]?.push(null);
     await expect.poll(() => output.text, { timeout: 10_000 }).toMatch(/kernel panic.*login: $/s);
     interrupt.abort();
-    expect(await ended).toMatchObject({ status: 130, err: expect.stringContaining('Reconnecting') });
+    expect(await result).toMatchObject({ status: 130, err: expect.stringContaining('Reconnecting') });
   });
 });

@@ -2,20 +2,26 @@
 // @module-tag extended
 import { appendFile, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { killQemusBelow, qemusBelow } from '@quorate/agent/testing/machines';
+import { findQemusUnder, killQemusUnder } from '@quorate/agent/testing/test-node';
 import type { Vm } from '@quorate/core/api/vms';
 import type { QuorateEvent } from '@quorate/core/events/event';
-import { createHost, type Daemon, type Host, openQuorated, type Quorated } from '@quorate/daemon/cli/testing/quorated';
-import { qemuHere } from '@quorate/qemu/testing/installed';
+import {
+  createHost,
+  createQuoratedHarness,
+  type Daemon,
+  type Host,
+  type QuoratedHarness,
+} from '@quorate/daemon/cli/testing/quorated';
+import { installedQemu } from '@quorate/qemu/testing/installed';
 import { TINY_GREETING } from '@quorate/qemu/tiny-guest';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { parse } from 'yaml';
 import { runCommand } from './testing/run-command';
 
-const PATIENT = { timeout: 45_000 };
-const SMALL = '--image tiny --memory 16M --network none';
+const LONG_WAIT = { timeout: 45_000 };
+const SMALL_VM = '--image tiny --memory 16M --network none';
 
-let quorated: Quorated;
+let quorated: QuoratedHarness;
 let host: Host;
 let daemon: Daemon;
 
@@ -41,19 +47,19 @@ const startDaemon = async (env: Record<string, string> = {}): Promise<void> => {
   await daemon.ready();
 };
 
-describe.skipIf(qemuHere === null)('VM power commands', () => {
+describe.skipIf(installedQemu === null)('VM power commands', () => {
   beforeAll(async () => {
-    quorated = await openQuorated();
+    quorated = await createQuoratedHarness();
     host = await createHost(quorated.directory, { name: 'n1', address: '127.0.52.38' });
     await appendFile(host.configFile, 'node: { enabled: true, accel: tcg }\n');
     await startDaemon();
     await host.call('mutation', 'access.init', { userName: 'ada', password: 'a password that is long enough' });
-    await vi.waitFor(async () => expect(await outputOf('node ls')).toMatch(/n1 +ready/), PATIENT);
-    await outputOf(`vm create web ${SMALL}`);
-    await vi.waitFor(async () => expect(await bootCount('web')).toBe(1), PATIENT);
+    await vi.waitFor(async () => expect(await outputOf('node ls')).toMatch(/n1 +ready/), LONG_WAIT);
+    await outputOf(`vm create web ${SMALL_VM}`);
+    await vi.waitFor(async () => expect(await bootCount('web')).toBe(1), LONG_WAIT);
   });
   afterAll(async () => {
-    killQemusBelow(quorated.directory);
+    killQemusUnder(quorated.directory);
     await quorated.remove();
   });
 
@@ -65,7 +71,7 @@ describe.skipIf(qemuHere === null)('VM power commands', () => {
     const after = await getVm('web');
     expect(after).toMatchObject({ state: 'running', isRestartNeeded: false, task: null, failure: null });
     expect(after.pid).not.toBe(before.pid);
-    await expect.poll(() => bootCount('web'), PATIENT).toBe(2);
+    await expect.poll(() => bootCount('web'), LONG_WAIT).toBe(2);
     await expect.poll(() => eventTypes('web')).toContain('vm.rebooted');
     expect(await auditResults('vms.reboot')).toEqual(['web done']);
   });
@@ -94,10 +100,10 @@ describe.skipIf(qemuHere === null)('VM power commands', () => {
     const path = join(quorated.directory, 'shared');
     await mkdir(path);
     await outputOf(`pool create shared --node n1 --path ${path} --shared`);
-    await outputOf(`vm create db ${SMALL} --ha`);
-    await expect.poll(() => bootCount('db'), PATIENT).toBe(1);
+    await outputOf(`vm create db ${SMALL_VM} --ha`);
+    await expect.poll(() => bootCount('db'), LONG_WAIT).toBe(1);
     await outputOf('vm reboot db');
-    await expect.poll(() => bootCount('db'), PATIENT).toBe(2);
+    await expect.poll(() => bootCount('db'), LONG_WAIT).toBe(2);
     expect(await getVm('db')).toMatchObject({ state: 'running', ha: true, failure: null });
     expect(await eventTypes('db')).not.toContain('vm.restarted');
     await outputOf('vm delete db -y');
@@ -109,10 +115,10 @@ describe.skipIf(qemuHere === null)('VM power commands', () => {
     expect(await outputOf('node get')).toMatch(/n1 +cordoned/);
     expect(await outputOf('status')).toMatch(/Nodes +1 \(1 cordoned\)\nVMs +1 \(1 running\)/);
     expect(await getVm('web')).toMatchObject({ state: 'running', pid });
-    expect((await quorate(`vm create other ${SMALL}`)).err).toContain('n1 is cordoned');
+    expect((await quorate(`vm create other ${SMALL_VM}`)).err).toContain('n1 is cordoned');
     await outputOf('vm shutdown web');
     await outputOf('vm start web');
-    await expect.poll(() => bootCount('web'), PATIENT).toBe(3);
+    await expect.poll(() => bootCount('web'), LONG_WAIT).toBe(3);
     expect(await outputOf('node uncordon n1')).toContain('(state: ready)');
     expect(await eventTypes('n1')).toEqual(expect.arrayContaining(['node.cordoned', 'node.uncordoned']));
     expect(await auditResults('nodes.cordon')).toEqual(['n1 done']);
@@ -124,12 +130,12 @@ describe.skipIf(qemuHere === null)('VM power commands', () => {
     async (failpoint) => {
       const boots = await bootCount('web');
       daemon.signal('SIGKILL');
-      await daemon.ended;
+      await daemon.exited;
       await startDaemon({ QUORATE_FAILPOINT: failpoint });
-      await expect.poll(() => getVm('web'), PATIENT).toMatchObject({ state: 'running' });
+      await expect.poll(() => getVm('web'), LONG_WAIT).toMatchObject({ state: 'running' });
       const jobId = (await outputOf('vm reboot web --no-wait')).trim();
-      expect(await daemon.ended).toBe('SIGKILL');
-      const survivors = qemusBelow(host.dataDir);
+      expect(await daemon.exited).toBe('SIGKILL');
+      const survivors = findQemusUnder(host.dataDir);
       expect(survivors).toHaveLength(failpoint === 'reboot.started' ? 1 : 0);
       await startDaemon();
       await outputOf(`job wait ${jobId}`);
@@ -139,7 +145,7 @@ describe.skipIf(qemuHere === null)('VM power commands', () => {
         task: null,
         failure: null,
       });
-      await expect.poll(() => bootCount('web'), PATIENT).toBe(boots + 1);
+      await expect.poll(() => bootCount('web'), LONG_WAIT).toBe(boots + 1);
     },
   );
 });

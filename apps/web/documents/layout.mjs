@@ -1,5 +1,5 @@
 /** The layout of a documentation page: header with search, sidebar and table of contents. */
-import { escapeHtml, relativeUrl, urlPathOf } from './markdown.mjs';
+import { escapeHtml, relativeUrl, toUrlPath } from './markdown.mjs';
 
 const MIN_HEADINGS_FOR_CONTENTS = 4;
 
@@ -64,7 +64,7 @@ ${sections.map((section) => renderSection(section, file, urlOf)).join('\n')}
 function renderSection({ title, groups }, currentFile, urlOf) {
   const renderLink = (page) => {
     const current = page.file === currentFile ? ' aria-current="page"' : '';
-    return `<a href="${urlOf(urlPathOf(page.file))}"${current}>${escapeHtml(page.title)}</a>`;
+    return `<a href="${urlOf(toUrlPath(page.file))}"${current}>${escapeHtml(page.title)}</a>`;
   };
   const pages = groups.flatMap((group) => group.pages);
   if (pages.length === 1) return renderLink(pages[0]);

@@ -1,19 +1,20 @@
 /** Converts the Markdown of a documentation page to HTML. */
 import path from 'node:path';
 import { Marked } from 'marked';
-import { anchorsOf } from '../../../scripts/lib/documents.mjs';
+import { findAnchors } from '../../../scripts/lib/documents.mjs';
 
+/** Escapes text for use in HTML content and double-quoted attributes. */
 export function escapeHtml(text) {
   return text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;').replaceAll('"', '&quot;');
 }
 
 /** Returns the top-level heading of a page as plain text. */
-export function titleOf(markdown) {
+export function extractTitle(markdown) {
   return /^# (.*)$/m.exec(markdown)?.[1].replaceAll('`', '') ?? 'Documentation';
 }
 
 /** Returns the URL path of a page: `docs/guides/jobs.md` is `docs/guides/jobs`, and `docs/README.md` is `docs/`. */
-export function urlPathOf(file) {
+export function toUrlPath(file) {
   return file.replace(/(?:README)?\.md$/, '');
 }
 
@@ -35,7 +36,7 @@ export function relativeUrl(directory, urlPath) {
  */
 export function renderMarkdown({ file, documents, directory }) {
   const markdown = documents.get(file);
-  const anchors = anchorsOf(markdown);
+  const anchors = findAnchors(markdown);
   const rowIds = new Set();
   const assets = [];
 
@@ -45,7 +46,7 @@ export function renderMarkdown({ file, documents, directory }) {
     const [name, anchor] = target.split('#');
     const source = path.posix.join(path.posix.dirname(file), name);
     const fragment = anchor === undefined ? '' : `#${anchor}`;
-    if (documents.has(source)) return relativeUrl(directory, urlPathOf(source)) + fragment;
+    if (documents.has(source)) return relativeUrl(directory, toUrlPath(source)) + fragment;
     if (source.endsWith('.md')) return null;
     const copy = source.startsWith('docs/') ? source : `docs/files/${path.posix.basename(source)}`;
     assets.push({ source, copy });

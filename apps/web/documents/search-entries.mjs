@@ -11,7 +11,7 @@ const ROW_WITH_ID = /<tr id="([^"]+)">(.*?)<\/tr>/gs;
  * @returns {{ url: string, page: string, heading: string, text: string }[]} The entry for the page's introduction has
  *   the title as its heading.
  */
-export function searchEntriesOf({ url, title, html }) {
+export function createSearchEntries({ url, title, html }) {
   const toEntry = (id, heading, body) => ({
     url: id === 'top' ? url : `${url}#${id}`,
     page: title,

@@ -1,37 +1,39 @@
-// Runs before the first paint, as a file because the page's policy allows no other inline script.
+// Runs before the first paint: sets the base path and the theme, and prefetches the session. It is a separate file
+// because the Content-Security-Policy forbids our own inline scripts.
 
-// Where this page lies: below a path where a proxy puts it there. All its files lie beside this one.
-const own = document.currentScript;
-window.quorateBelow = new URL('.', own.src).pathname.slice(0, -1);
-window.TURBOPACK_CHUNK_BASE_PATH = own.getAttribute('src').replace('early.js', '_next/');
+// Derive the path prefix of a reverse proxy (`quorateBelow`) from this script's URL. All other files are next to it.
+const script = document.currentScript;
+window.quorateBelow = new URL('.', script.src).pathname.slice(0, -1);
+window.TURBOPACK_CHUNK_BASE_PATH = script.getAttribute('src').replace('early.js', '_next/');
 
-// The chosen theme. Without a stored choice the system decides.
+// Apply the stored theme. Without one, the system's theme applies.
 try {
   const theme = localStorage.getItem('quorate.theme');
   if (theme === 'light' || theme === 'dark') document.documentElement.dataset.theme = theme;
 } catch {
-  // Storage is closed to us: the system's theme stays.
+  // Storage is unavailable, so the system's theme applies.
 }
 
-// Who is signed in, and how the cluster is: asked while the code of the page is still under way. `src/lib/session/early-answers.ts` takes the answers;
-// where there are none, the page asks by itself. A fragment may hold a secret that comes first.
-const askEarly = async () => {
+// Request the session and the cluster status while the main bundle is still loading.
+// `src/lib/session/prefetched-responses.ts` uses the responses, and the page sends its own requests if there are none.
+// A URL fragment may hold a secret that takes precedence over the cookie, so nothing is prefetched in that case.
+const prefetch = async () => {
   if (
     localStorage.getItem('quorate.had-session') === null ||
     sessionStorage.getItem('quorate.api-token') !== null ||
     location.hash !== ''
   )
     return null;
-  const ask = async (path, init) => {
-    const answer = await fetch(window.quorateBelow + path, { ...init, signal: AbortSignal.timeout(1_000) });
-    return answer.ok ? answer.json() : null;
+  const fetchJson = async (path, init) => {
+    const response = await fetch(window.quorateBelow + path, { ...init, signal: AbortSignal.timeout(1_000) });
+    return response.ok ? response.json() : null;
   };
-  const session = await ask('/v1/session/refresh', { method: 'POST' });
+  const session = await fetchJson('/v1/session/refresh', { method: 'POST' });
   if (session === null) return null;
-  const status = await ask('/v1/cluster', { headers: { authorization: `Bearer ${session.accessToken}` } }).catch(
+  const status = await fetchJson('/v1/cluster', { headers: { authorization: `Bearer ${session.accessToken}` } }).catch(
     () => null,
   );
   return { session, status };
 };
-// The documents need the theme alone.
-if (document.currentScript.dataset.for !== 'documents') window.quorateEarlyAnswers = askEarly().catch(() => null);
+// Documentation pages need only the theme.
+if (document.currentScript.dataset.for !== 'documents') window.quorateEarlyAnswers = prefetch().catch(() => null);

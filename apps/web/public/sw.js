@@ -1,26 +1,27 @@
-// Keeps the shell of the dashboard in the browser, so that a reload shows the page although the replica of this origin is dead. The page then goes on at
-// another replica by itself. Pages and scripts only: no answer of the API is ever kept or even looked at.
+// The service worker caches the dashboard's pages and scripts, so that a reload works even if the replica at this
+// origin is down. The page then fails over to another replica. API requests are never intercepted or cached.
 //
-// `compress-export.mjs` fills in the two constants: the version is a digest of all files, so that each build has a cache of its own.
+// `compress-export.mjs` fills in VERSION and FILES. The version is a hash of all files, which gives each build a
+// separate cache.
 const VERSION = 'development';
-/** Pages and files, as they lie beside this one. */
+/** The pages and files to cache, relative to this script. */
 const FILES = [];
 
-/** One origin may have several dashboards, each below a path of its own. */
-const OWN = `quorate-shell ${new URL('.', self.location).pathname} `;
-const CACHE = OWN + VERSION;
-/** How long the replica has to answer before the kept page is shown. */
-const PATIENCE_MS = 1000;
-const addressOf = (file) => new URL(`./${file}`, self.location).pathname;
-const pages = new Set(FILES.filter((file) => !file.includes('.')).map(addressOf));
-const files = new Set(FILES.map(addressOf));
+/** Includes the path, because one origin can host several dashboards under different path prefixes. */
+const CACHE_PREFIX = `quorate-shell ${new URL('.', self.location).pathname} `;
+const CACHE = CACHE_PREFIX + VERSION;
+/** How long to wait for the replica before serving the cached file. */
+const NETWORK_TIMEOUT_MS = 1000;
+const toPathname = (file) => new URL(`./${file}`, self.location).pathname;
+const pages = new Set(FILES.filter((file) => !file.includes('.')).map(toPathname));
+const files = new Set(FILES.map(toPathname));
 
 self.addEventListener('install', (event) => {
   event.waitUntil(
     caches
       .open(CACHE)
       .then((cache) => cache.addAll([...files]))
-      // Hashed files never change, and pages are asked for anew each time: nothing is gained by waiting for old tabs to close.
+      // Activate immediately. Hashed files never change and pages are fetched network-first, so old tabs keep working.
       .then(() => self.skipWaiting()),
   );
 });
@@ -32,7 +33,7 @@ self.addEventListener('activate', (event) => {
       .then((names) =>
         Promise.all(
           names
-            .filter((name) => (name.startsWith(OWN) || name.startsWith('quorate-shell-')) && name !== CACHE)
+            .filter((name) => (name.startsWith(CACHE_PREFIX) || name.startsWith('quorate-shell-')) && name !== CACHE)
             .map((name) => caches.delete(name)),
         ),
       )
@@ -52,18 +53,21 @@ self.addEventListener('fetch', (event) => {
 
 const fromCacheFirst = async (request, key) => (await caches.match(key)) ?? fetch(request);
 
-/** The replica's answer if it comes in time, and is one; else the kept file. Without one, whatever the replica still says. */
+/**
+ * Returns the replica's response if it is successful and arrives in time, and otherwise the cached file. If the file is
+ * not cached, waits for the replica's response, whatever it is.
+ */
 const fromNetworkFirst = async (request, key) => {
-  const answer = fetch(request);
-  // Without a handler a late failure would be reported as nobody's.
-  answer.catch(() => undefined);
-  const late = new Promise((resolve) => setTimeout(resolve, PATIENCE_MS, null));
-  const response = await Promise.race([answer, late]).catch(() => null);
+  const pending = fetch(request);
+  // Prevent an unhandled rejection if the request fails after the timeout.
+  pending.catch(() => undefined);
+  const timeout = new Promise((resolve) => setTimeout(resolve, NETWORK_TIMEOUT_MS, null));
+  const response = await Promise.race([pending, timeout]).catch(() => null);
   if (response?.ok) {
     const cache = await caches.open(CACHE);
-    // With its present policy: a replica that has joined since may be called then.
+    // Refresh the cached copy, so that its Content-Security-Policy allows replicas that have joined since.
     await cache.put(key, response.clone());
     return response;
   }
-  return (await caches.match(key)) ?? answer;
+  return (await caches.match(key)) ?? pending;
 };

@@ -1,58 +1,61 @@
 import { rmSync } from 'node:fs';
 import { hasNamespaces } from '../harness/namespaces';
-import type { BadDay, Seen, Topic } from './bad-day';
-import { openStage, type Stage, type TopicCluster } from './stage';
+import type { ClusterScenario, ScenarioResult, Topic } from './scenario';
+import { createScenarioContext, type ScenarioContext, type TopicCluster } from './scenario-context';
 
-/** How many lines of each replica's log a broken promise shows. */
+/** The number of log lines to print for each replica when a scenario fails. */
 const LOG_LINES = 25;
 
-/** A topic whose days are played on one cluster, one after the other. */
-export const clusterTopic = (topic: {
+/**
+ * Creates a topic whose scenarios run one after another on the same cluster. The cluster is replaced after a scenario
+ * fails or sets `usesUp`.
+ */
+export const defineClusterTopic = (topic: {
   readonly name: string;
-  readonly about: string;
-  /** What else is missing here; null: nothing. */
+  readonly title: string;
+  /** Returns a missing prerequisite other than network namespaces, or null if nothing is missing. */
   readonly needs?: () => string | null;
   readonly cluster: TopicCluster;
-  readonly days: readonly BadDay[];
+  readonly scenarios: readonly ClusterScenario[];
 }): Topic => ({
   name: topic.name,
-  about: topic.about,
-  rows: topic.days,
-  obstacle: async () =>
+  title: topic.title,
+  scenarios: topic.scenarios,
+  findSkipReason: async () =>
     (await hasNamespaces()) ? (topic.needs?.() ?? null) : 'these scenarios require root and network namespaces',
-  run: async function* ({ isAsked, dir, say, onInterrupt }): AsyncIterable<Seen> {
-    let stage: Stage | null = null;
+  run: async function* ({ isSelected, dir, log, onInterrupt }): AsyncIterable<ScenarioResult> {
+    let context: ScenarioContext | null = null;
     const close = async (keepFiles = false) => {
-      await stage?.cluster.close({ keepFiles });
-      stage = null;
+      await context?.cluster.close({ keepFiles });
+      context = null;
     };
     onInterrupt(close);
     try {
-      for (const day of topic.days.filter(isAsked)) {
+      for (const scenario of topic.scenarios.filter(isSelected)) {
         const startedAt = performance.now();
-        const result = (outcome: Seen['outcome'], seen: string): Seen => ({
-          row: day,
+        const result = (outcome: ScenarioResult['outcome'], observed: string): ScenarioResult => ({
+          row: scenario,
           outcome,
-          seen,
+          seen: observed,
           seconds: (performance.now() - startedAt) / 1_000,
         });
         try {
-          if (stage === null) {
-            stage = await openStage(topic.cluster, { dir, say });
-            await stage.cluster.found();
-            await stage.settle();
+          if (context === null) {
+            context = await createScenarioContext(topic.cluster, { dir, log });
+            await context.cluster.bootstrap();
+            await context.settle();
           }
-          const seen = await day.play(stage);
-          if (!day.usesUp) await stage.settle();
-          yield result('kept', seen);
-          if (day.usesUp) await close();
+          const observed = await scenario.execute(context);
+          if (!scenario.usesUp) await context.settle();
+          yield result('kept', observed);
+          if (scenario.usesUp) await close();
         } catch (error) {
-          say(
-            `${stage?.cluster.logs(LOG_LINES) ?? ''}\n${error instanceof Error ? (error.stack ?? error.message) : String(error)}`,
+          log(
+            `${context?.cluster.logs(LOG_LINES) ?? ''}\n${error instanceof Error ? (error.stack ?? error.message) : String(error)}`,
           );
           yield result('broken', error instanceof Error ? error.message.slice(0, 300) : String(error));
           await close(true);
-          rmSync(`${dir}-${day.name}`, { recursive: true, force: true });
+          rmSync(`${dir}-${scenario.name}`, { recursive: true, force: true });
         }
       }
     } finally {

@@ -1,6 +1,8 @@
-import type { Row, Seen, Topic } from './bad-day';
+// Formats failure scenarios for the documentation, and their results for the terminal.
 
-const cell = (text: string): string => text.replaceAll('|', '\\|').replaceAll('<', '&lt;').replaceAll('\n', ' ');
+import type { ScenarioDescription, ScenarioResult, Topic } from './scenario';
+
+const escapeCell = (text: string): string => text.replaceAll('|', '\\|').replaceAll('<', '&lt;').replaceAll('\n', ' ');
 
 /** Messages show commands in double quotes. This converts those commands to Markdown code spans. */
 export const formatCommands = (text: string): string =>
@@ -9,25 +11,25 @@ export const formatCommands = (text: string): string =>
     '`$1`',
   );
 
-const renderRow = ({ name, injected, promised, by }: Row): string => {
+const renderRow = ({ name, injected, promised, by }: ScenarioDescription): string => {
   const action = by === 'nobody' ? 'None' : formatCommands(by);
-  return `| ${cell(injected)} | ${cell(promised)} | ${cell(action)} | \`${name}\` |`;
+  return `| ${escapeCell(injected)} | ${escapeCell(promised)} | ${escapeCell(action)} | \`${name}\` |`;
 };
 
 /** Renders docs/concepts/failure-scenarios.md, with one table for each topic. */
-export const renderBadDays = (topics: readonly Topic[]): string => {
-  const sections = topics.map(({ name, about, rows }) =>
+export const renderScenarioDocs = (topics: readonly Topic[]): string => {
+  const sections = topics.map(({ name, title, scenarios }) =>
     [
-      `## ${about}`,
+      `## ${title}`,
       '',
       '| Scenario | Expected behavior | Manual action | Test name |',
       '|---|---|---|---|',
-      ...rows.map(renderRow),
+      ...scenarios.map(renderRow),
       '',
       `To run all tests in this section, use \`npm run badday -- ${name}\`.`,
     ].join('\n'),
   );
-  const count = topics.reduce((sum, { rows }) => sum + rows.length, 0);
+  const count = topics.reduce((sum, { scenarios }) => sum + scenarios.length, 0);
   const testing = `Each of the ${count} scenarios is an automated test that runs against real replicas. To run one test from a source checkout,
 use \`npm run badday -- NAME\`.`;
   return `${[INTRODUCTION, testing, ...sections].join('\n\n')}\n`;
@@ -42,7 +44,7 @@ rule, if a replica's local state conflicts with that of a healthy majority, the 
 [Exit reasons](../reference/exit-reasons.md) lists the situations in which a replica exits or stops its etcd member.`;
 
 /** Formats the result of one scenario for the terminal. */
-export const renderSeen = ({ row, outcome, seen, seconds }: Seen): string =>
+export const formatScenarioResult = ({ row, outcome, seen, seconds }: ScenarioResult): string =>
   [
     `${outcome === 'kept' ? 'passed' : 'FAILED'}  ${row.name}  (${seconds.toFixed(1)} s)`,
     `  scenario  ${row.injected}`,

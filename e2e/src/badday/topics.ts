@@ -1,22 +1,22 @@
-import type { Topic } from './bad-day';
 import { addresses } from './days/addresses';
+import { administration } from './days/administration';
 import { clocks } from './days/clocks';
 import { disks } from './days/disks';
 import { etcdVersions } from './days/etcd-versions';
 import { generations } from './days/generations';
-import { pages } from './days/pages';
 import { processes } from './days/processes';
 import { systemd } from './days/systemd';
 import { upgrades } from './days/upgrades';
+import type { Topic } from './scenario';
 
-/** In the order in which they are played and listed. */
+/** All failure scenario topics, in the order in which `npm run badday` runs them and the documentation lists them. */
 export const TOPICS: readonly Topic[] = [
   processes,
   generations,
   addresses,
   clocks,
   disks,
-  pages,
+  administration,
   etcdVersions,
   upgrades,
   systemd,

@@ -1,7 +1,10 @@
-/** The part of the daemon that is measured: bundled by `scripts/bench-jobs.mjs`, loaded by the processes of the benchmark. Types as we use them. */
+/**
+ * Loads the daemon code that the job benchmark measures. `scripts/bench-jobs.mjs` bundles that code from each
+ * checkout's `bench-parts.ts`. The member names below must match that file's exports in older checkouts too.
+ */
 import { pathToFileURL } from 'node:url';
 import type { Contender, Handler } from './contender';
-import { benchJobsDir } from './places';
+import { benchJobsDir } from './paths';
 
 export type EtcdAccess = {
   readonly url: string;
@@ -12,24 +15,32 @@ export type BenchEtcd = {
   readonly certs: EtcdAccess['certs'];
   readonly stop: () => Promise<void>;
 };
-type OursOptions = EtcdAccess & { readonly replica: string; readonly concurrency: number; readonly work: boolean };
+type EngineOptions = EtcdAccess & { readonly replica: string; readonly concurrency: number; readonly work: boolean };
 
 export type DaemonParts = {
   readonly startBenchEtcd: (options: { dir: string; addresses: readonly string[] }) => Promise<BenchEtcd>;
+  /**
+   * Connects to etcd without the job engine. `size` returns the database size in bytes, before (`asIs`) and after
+   * compaction.
+   */
   readonly connectRaw: (to: EtcdAccess) => {
     readonly put: (value: Uint8Array) => Promise<void>;
     readonly size: () => Promise<{ readonly asIs: number; readonly compacted: number }>;
     readonly close: () => Promise<void>;
   };
-  /** Builds before 0.3.0 do not say whether they are ready, but how many shards are owned. */
+  /**
+   * Starts the job engine of one replica. Builds before 0.3.0 have `owned`, which counts the shards they own, instead
+   * of `isReady`.
+   */
   readonly connectOurs: (
-    options: OursOptions,
+    options: EngineOptions,
     handler: Handler,
   ) => Promise<Contender & { isReady?: () => Promise<boolean>; owned?: () => Promise<number> }>;
 };
 
-/** This checkout, or the one that it is measured beside. */
+/** `ours` is this checkout, and `beside` is the baseline checkout from `--beside`. */
 export type Build = 'ours' | 'beside';
 
+/** Imports the bundled daemon code of a build. */
 export const loadDaemonParts = async (build: Build = 'ours'): Promise<DaemonParts> =>
   (await import(pathToFileURL(benchJobsDir(`${build}-parts.mjs`)).href)) as DaemonParts;

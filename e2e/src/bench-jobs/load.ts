@@ -1,52 +1,63 @@
-/** The loads: callers that enqueue for a time, each one after the other; and single jobs far apart, for the time until one is picked up. */
+/** Generates the enqueue load in a child process of the job benchmark. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Contender, type Payload, TEXT } from './contender';
+import { type Contender, PAYLOAD_TEXT, type Payload } from './contender';
 
+/**
+ * A load to generate.
+ *
+ * - `single`: concurrent callers enqueue one job per call for `ms` milliseconds.
+ * - `bulk`: concurrent callers enqueue `each` jobs per call for `ms` milliseconds.
+ * - `count`: concurrent callers enqueue `jobs` jobs in total, `each` per call.
+ * - `pick-up`: one job every `everyMs`, starting after `afterMs`, to measure the start latency.
+ */
 export type Load =
   | { readonly kind: 'single'; readonly callers: number; readonly ms: number }
   | { readonly kind: 'bulk'; readonly callers: number; readonly ms: number; readonly each: number }
   | { readonly kind: 'count'; readonly jobs: number; readonly each: number; readonly callers: number }
   | { readonly kind: 'pick-up'; readonly jobs: number; readonly everyMs: number; readonly afterMs: number };
 
-/** Runs a load to its end; `sent` hears how many jobs were taken for good. */
+/** Generates a load until it is finished, and calls `onEnqueued` with the number of jobs after each successful call. */
 export const runLoad = async (
   queue: Pick<Contender, 'one' | 'many'>,
   load: Load,
-  sent: (jobs: number) => void,
+  onEnqueued: (jobs: number) => void,
 ): Promise<void> => {
   if (load.kind === 'pick-up') {
     await sleep(load.afterMs);
-    for (let at = 0; at < load.jobs; at += 1) {
+    for (let index = 0; index < load.jobs; index += 1) {
       await Promise.all([queue.one(newPayload()), sleep(load.everyMs)]);
-      sent(1);
+      onEnqueued(1);
     }
     return;
   }
-  const goesOn = untilOf(load);
-  const each = load.kind === 'single' ? 1 : load.each;
-  const call = async (): Promise<void> => {
-    while (goesOn()) {
+  const shouldContinue = createContinueCheck(load);
+  const jobsPerCall = load.kind === 'single' ? 1 : load.each;
+  const runCaller = async (): Promise<void> => {
+    while (shouldContinue()) {
       if (load.kind === 'single') await queue.one(newPayload());
-      else await queue.many(Array.from({ length: each }, newPayload));
-      sent(each);
+      else await queue.many(Array.from({ length: jobsPerCall }, newPayload));
+      onEnqueued(jobsPerCall);
     }
   };
-  await Promise.all(Array.from({ length: load.callers }, call));
+  await Promise.all(Array.from({ length: load.callers }, runCaller));
 };
 
-/** Asked before each call; whether there is to be one more. */
-const untilOf = (load: Exclude<Load, { kind: 'pick-up' }>): (() => boolean) => {
+/** Returns a function that callers check before each enqueue call. It returns false when the load is finished. */
+const createContinueCheck = (load: Exclude<Load, { kind: 'pick-up' }>): (() => boolean) => {
   if (load.kind === 'count') {
-    let left = load.jobs;
+    let remaining = load.jobs;
     return () => {
-      left -= load.each;
-      return left + load.each > 0;
+      remaining -= load.each;
+      return remaining + load.each > 0;
     };
   }
   const endsAt = performance.now() + load.ms;
   return () => performance.now() < endsAt;
 };
 
-/** All processes of the benchmark run on one machine: its wall clock tells them all the same, to a fraction of a millisecond. */
+/**
+ * Returns the Unix time in fractional milliseconds. All benchmark processes run on one host, so their times are
+ * comparable.
+ */
 export const preciseNow = (): number => performance.timeOrigin + performance.now();
-const newPayload = (): Payload => ({ at: preciseNow(), text: TEXT });
+const newPayload = (): Payload => ({ at: preciseNow(), text: PAYLOAD_TEXT });

@@ -1,27 +1,40 @@
-/** One process of the benchmark: opens one contender, puts loads on it when it is told to, and counts what it runs. Ends with its parent. */
+/**
+ * The code of a child process of the job benchmark. The process connects to one queue, generates load when its parent
+ * requests it, and counts the jobs that it runs. It exits when the parent disconnects.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Contender, Handler, Open, Role } from './contender';
-import { openBullMq } from './contenders/bullmq';
-import { openGraphile } from './contenders/graphile-worker';
-import { openOurs, openRaw } from './contenders/ours';
-import { openPgBoss } from './contenders/pg-boss';
+import type { ConnectQueue, Contender, Handler, ProcessConfig } from './contender';
+import { connectBullMq } from './contenders/bullmq';
+import { connectGraphile } from './contenders/graphile-worker';
+import { connectPgBoss } from './contenders/pg-boss';
+import { connectPlainEtcd, connectQuorate } from './contenders/quorate';
 import { type Load, preciseNow, runLoad } from './load';
 
-const OPEN = {
-  ours: openOurs,
-  beside: openOurs,
-  raw: openRaw,
-  bullmq: openBullMq,
-  'graphile-worker': openGraphile,
-  'pg-boss': openPgBoss,
-} satisfies Record<Role['contender'], Open>;
+const CONNECTORS = {
+  ours: connectQuorate,
+  beside: connectQuorate,
+  raw: connectPlainEtcd,
+  bullmq: connectBullMq,
+  'graphile-worker': connectGraphile,
+  'pg-boss': connectPgBoss,
+} satisfies Record<ProcessConfig['contender'], ConnectQueue>;
 
-export type Ask =
+/**
+ * A message from the parent. `load` generates a load, `look` only reads the statistics, `forget` resets them, and
+ * `close` ends the process. The process answers every message except `close` with its statistics.
+ */
+export type ProcessRequest =
   | { readonly kind: 'load'; readonly load: Load }
   | { readonly kind: 'look' }
   | { readonly kind: 'forget' }
   | { readonly kind: 'close' };
-export type Seen = {
+/**
+ * The statistics of one process since the last reset. Times are Unix milliseconds.
+ *
+ * `sent` jobs were enqueued between `startedAt` and `sentAt`. `done` jobs were run, and the last one finished at
+ * `lastAt`. `pickUpMs` holds the start latencies.
+ */
+export type ProcessStats = {
   readonly sent: number;
   readonly startedAt: number;
   readonly sentAt: number;
@@ -33,52 +46,55 @@ export type Seen = {
 };
 
 const RSS_EVERY_MS = 100;
-/** Times kept of single jobs; under load they tell nothing. */
-const PICK_UPS = 2_000;
+/** The maximum number of start latencies to keep. They are meaningful only at low load. */
+const MAX_LATENCY_SAMPLES = 2_000;
 
-/** Serves the parent over the channel of the process. */
-export const serveAsProcess = async (role: Role): Promise<void> => {
-  const seen = { sent: 0, startedAt: 0, sentAt: 0, done: 0, lastAt: 0, pickUpMs: [] as number[], peakRssBytes: 0 };
+/**
+ * Connects to the queue and handles requests from the parent over the IPC channel. The first message signals that the
+ * process is ready.
+ */
+export const runQueueProcess = async (config: ProcessConfig): Promise<void> => {
+  const stats = { sent: 0, startedAt: 0, sentAt: 0, done: 0, lastAt: 0, pickUpMs: [] as number[], peakRssBytes: 0 };
   let cpu = process.cpuUsage();
   const handler: Handler = async ({ at }) => {
     const pickUpMs = preciseNow() - at;
-    if (seen.pickUpMs.length < PICK_UPS) seen.pickUpMs.push(pickUpMs);
-    if (role.jobMs > 0) await sleep(role.jobMs);
-    seen.done += 1;
-    seen.lastAt = preciseNow();
+    if (stats.pickUpMs.length < MAX_LATENCY_SAMPLES) stats.pickUpMs.push(pickUpMs);
+    if (config.jobMs > 0) await sleep(config.jobMs);
+    stats.done += 1;
+    stats.lastAt = preciseNow();
   };
-  const queue = await OPEN[role.contender](role, handler);
-  const watching = setInterval(() => {
-    seen.peakRssBytes = Math.max(seen.peakRssBytes, process.memoryUsage.rss());
+  const queue = await CONNECTORS[config.contender](config, handler);
+  const memoryTimer = setInterval(() => {
+    stats.peakRssBytes = Math.max(stats.peakRssBytes, process.memoryUsage.rss());
   }, RSS_EVERY_MS);
-  const answer = (): Seen => {
+  const readStats = (): ProcessStats => {
     const { user, system } = process.cpuUsage(cpu);
-    return { ...seen, cpuMs: (user + system) / 1_000 };
+    return { ...stats, cpuMs: (user + system) / 1_000 };
   };
-  const forget = (): void => {
-    Object.assign(seen, { sent: 0, startedAt: 0, sentAt: 0, done: 0, lastAt: 0, pickUpMs: [], peakRssBytes: 0 });
+  const resetStats = (): void => {
+    Object.assign(stats, { sent: 0, startedAt: 0, sentAt: 0, done: 0, lastAt: 0, pickUpMs: [], peakRssBytes: 0 });
     cpu = process.cpuUsage();
   };
-  const load = async (wish: Load): Promise<void> => {
-    seen.startedAt = preciseNow();
-    await runLoad(queue, wish, (jobs) => {
-      seen.sent += jobs;
+  const generateLoad = async (load: Load): Promise<void> => {
+    stats.startedAt = preciseNow();
+    await runLoad(queue, load, (jobs) => {
+      stats.sent += jobs;
     });
-    seen.sentAt = preciseNow();
+    stats.sentAt = preciseNow();
   };
-  process.on('message', (ask: Ask) => void obey(ask));
-  const obey = async (ask: Ask): Promise<void> => {
-    if (ask.kind === 'load') await load(ask.load);
-    if (ask.kind === 'forget') forget();
-    if (ask.kind === 'close') return end(queue, watching);
-    process.send?.(answer());
+  process.on('message', (request: ProcessRequest) => void handleRequest(request));
+  const handleRequest = async (request: ProcessRequest): Promise<void> => {
+    if (request.kind === 'load') await generateLoad(request.load);
+    if (request.kind === 'forget') resetStats();
+    if (request.kind === 'close') return closeAndExit(queue, memoryTimer);
+    process.send?.(readStats());
   };
   process.on('disconnect', () => process.exit(1));
-  process.send?.(answer());
+  process.send?.(readStats());
 };
 
-const end = async (queue: Contender, watching: NodeJS.Timeout): Promise<void> => {
-  clearInterval(watching);
+const closeAndExit = async (queue: Contender, memoryTimer: NodeJS.Timeout): Promise<void> => {
+  clearInterval(memoryTimer);
   await Promise.race([queue.close().catch(() => undefined), sleep(5_000)]);
   process.exit(0);
 };

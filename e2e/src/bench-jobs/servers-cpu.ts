@@ -1,26 +1,29 @@
-/** What the servers below this process have used: etcd, Redis, PostgreSQL. */
+/** Measures the CPU time of the database servers (etcd, Redis and PostgreSQL) that the job benchmark started. */
 import { readdirSync, readFileSync } from 'node:fs';
 
-/** Of the kernel's clock for processor time. */
+/** The length of a clock tick in /proc/PID/stat. */
 const TICK_MS = 10;
 
-/** Milliseconds, user and system, of all living descendants that are not Node. */
+/**
+ * Returns the user and system CPU time, in milliseconds, of all running descendants of this process except Node.js
+ * processes.
+ */
 export const serversCpuMs = (): number => {
-  const all = readdirSync('/proc').flatMap((pid) => (/^\d+$/.test(pid) ? statOf(pid) : []));
-  const below = (parent: string): number =>
-    all
-      .filter((one) => one.parent === parent)
-      .reduce((sum, { pid, name, ticks }) => sum + (name === 'node' ? 0 : ticks) + below(pid), 0);
-  return below(String(process.pid)) * TICK_MS;
+  const processes = readdirSync('/proc').flatMap((pid) => (/^\d+$/.test(pid) ? readProcessStat(pid) : []));
+  const descendantTicks = (parent: string): number =>
+    processes
+      .filter((entry) => entry.parent === parent)
+      .reduce((sum, { pid, name, ticks }) => sum + (name === 'node' ? 0 : ticks) + descendantTicks(pid), 0);
+  return descendantTicks(String(process.pid)) * TICK_MS;
 };
 
-const statOf = (pid: string) => {
+const readProcessStat = (pid: string) => {
   try {
     const [, name = '', rest = ''] = /\((.*)\) (.*)/.exec(readFileSync(`/proc/${pid}/stat`, 'utf8')) ?? [];
     const fields = rest.split(' ');
     return [{ pid, name, parent: fields[1], ticks: Number(fields[11]) + Number(fields[12]) }];
   } catch {
-    // It has ended meanwhile.
+    // The process exited after /proc was listed.
     return [];
   }
 };

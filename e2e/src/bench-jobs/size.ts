@@ -1,34 +1,38 @@
-/** What jobs that are over take of the database, against the build beside. */
-import type { Figure } from '../bench/part';
+/** The "size" job benchmark compares the etcd database size of finished jobs with that of the baseline build. */
+import type { ResultRow } from '../bench/benchmark';
 import { type Build, loadDaemonParts } from './daemon-parts';
-import { type How, withEtcd } from './matches';
-import { startTeam } from './team';
+import { startProcessPool } from './process-pool';
+import { type RunSettings, withEtcd } from './queue-setups';
 
-const PART_MAX = 0.3;
+const MAX_RATIO = 0.3;
 const MIB = 1_048_576;
 
-const sizeAfter = (contender: Build, jobs: number) =>
+const measureSizeAfterJobs = (contender: Build, jobs: number) =>
   withEtcd(
     1,
     async ({ urls: [url = ''], certs }) => {
-      const team = await startTeam([
+      const pool = await startProcessPool([
         { contender, work: true, concurrency: 500, jobMs: 0, target: { url, certs, replica: 'n1' } },
       ]);
-      await team.measure({ kind: 'count', callers: 2, each: 100, jobs }).finally(team.close);
+      await pool.measure({ kind: 'count', callers: 2, each: 100, jobs }).finally(pool.close);
       const raw = (await loadDaemonParts()).connectRaw({ url, certs });
       return raw.size().finally(raw.close);
     },
     contender,
   );
 
-export const measureSize = async ({ jobs, hasBeside }: How): Promise<readonly Figure[]> => {
-  if (!hasBeside) return [];
-  // At the same time: no time is taken here.
-  const [ours, beside] = await Promise.all([sizeAfter('ours', jobs), sizeAfter('beside', jobs)]);
-  return (['asIs', 'compacted'] as const).map((when) => ({
-    what: `database after ${jobs.toLocaleString('en')} jobs, ${when === 'asIs' ? 'with its history' : 'compacted and defragmented'}, relative to the baseline build`,
-    measured: `${(ours[when] / beside[when]).toFixed(2)} (${(ours[when] / MIB).toFixed(1)} MiB of ${(beside[when] / MIB).toFixed(1)} MiB)`,
-    against: `≤ ${PART_MAX}`,
-    verdict: ours[when] / beside[when] <= PART_MAX ? 'met' : 'missed',
+/** Returns rows for the size before and after compaction, or no rows if there is no baseline build. */
+export const measureSize = async ({ jobs, hasBaseline }: RunSettings): Promise<readonly ResultRow[]> => {
+  if (!hasBaseline) return [];
+  // Both builds can run concurrently, because this benchmark does not measure time.
+  const [current, baseline] = await Promise.all([
+    measureSizeAfterJobs('ours', jobs),
+    measureSizeAfterJobs('beside', jobs),
+  ]);
+  return (['asIs', 'compacted'] as const).map((phase) => ({
+    label: `database after ${jobs.toLocaleString('en')} jobs, ${phase === 'asIs' ? 'with its history' : 'compacted and defragmented'}, relative to the baseline build`,
+    measured: `${(current[phase] / baseline[phase]).toFixed(2)} (${(current[phase] / MIB).toFixed(1)} MiB of ${(baseline[phase] / MIB).toFixed(1)} MiB)`,
+    comparison: `≤ ${MAX_RATIO}`,
+    verdict: current[phase] / baseline[phase] <= MAX_RATIO ? 'met' : 'missed',
   }));
 };

@@ -1,47 +1,48 @@
-/** The figures as markdown: what everybody did, then the goals. */
+/** Renders the results of `npm run bench:jobs` as Markdown. */
 import { execFileSync } from 'node:child_process';
 import os from 'node:os';
-import type { Figure } from '../bench/part';
+import type { ResultRow } from '../bench/benchmark';
 import { childEnv } from '../harness/paths';
-import { goalsOf, type Results } from './goals';
-import { MATCHES, type Workload } from './matches';
 import { PEERS } from './peers/install-peers';
-import { postgresBin } from './peers/postgres';
-import type { Measured } from './team';
+import { findPostgresBin } from './peers/postgres';
+import type { Measured } from './process-pool';
+import { QUEUE_SETUPS, type Workload } from './queue-setups';
+import { evaluateTargets, type Results } from './targets';
 
 type Report = {
   readonly results: Results;
-  readonly others: readonly Figure[];
+  readonly extraRows: readonly ResultRow[];
   readonly seconds: number;
   readonly rounds: number;
   readonly at: Date;
-  readonly left: readonly string[];
+  readonly skipped: readonly string[];
 };
 
 const MIB = 1_048_576;
 
-export const figuresTables = ({ results, others, seconds, rounds, at, left }: Report): string =>
+/** Renders a description of the host, a table that compares the queues, and a table of the targets. */
+export const renderJobResults = ({ results, extraRows, seconds, rounds, at, skipped }: Report): string =>
   [
     `Measured ${at.toISOString().slice(0, 16).replace('T', ' ')} UTC, ${seconds} s per workload, ${rounds > 1 ? `medians of ${rounds} rounds` : 'once'}, ${os.cpus().length} × \`${os.cpus()[0]?.model ?? 'unknown CPU'}\`, ` +
-      `${Math.round(os.totalmem() / 2 ** 30)} GiB, ${os.type()} ${os.release()}, load average ${os.loadavg()[0]?.toFixed(1)} at the end. ${versions()}`,
-    ...(left.length === 0 ? [] : [`Not measured: ${left.join(', ')}.`]),
+      `${Math.round(os.totalmem() / 2 ** 30)} GiB, ${os.type()} ${os.release()}, load average ${os.loadavg()[0]?.toFixed(1)} at the end. ${describeVersions()}`,
+    ...(skipped.length === 0 ? [] : [`Not measured: ${skipped.join(', ')}.`]),
     '',
-    ...comparison(results),
-    ...goals([...goalsOf(results), ...others]),
+    ...renderComparison(results),
+    ...renderTargets([...evaluateTargets(results), ...extraRows]),
   ].join('\n');
 
-const rate = ({ endToEndPerSecond, enqueuedPerSecond }: Measured): string =>
+const formatRate = ({ endToEndPerSecond, enqueuedPerSecond }: Measured): string =>
   (endToEndPerSecond ?? enqueuedPerSecond).toFixed(0);
-const cost = ({ cpuMicrosPerJob, serverMicrosPerJob }: Measured): string =>
+const formatCpuTime = ({ cpuMicrosPerJob, serverMicrosPerJob }: Measured): string =>
   `${cpuMicrosPerJob.toFixed(0)} + ${serverMicrosPerJob.toFixed(0)}`;
 const COLUMNS: readonly (readonly [title: string, load: Workload, cell: (measured: Measured) => string])[] = [
-  ['Jobs/s', 'single', rate],
-  ['CPU µs per job (queue + database)', 'single', cost],
+  ['Jobs/s', 'single', formatRate],
+  ['CPU µs per job (queue + database)', 'single', formatCpuTime],
   ['Largest process, MiB', 'single', ({ peakRssBytes }) => (peakRssBytes / MIB).toFixed(0)],
-  ['CPU µs per job, one client', 'one caller', cost],
-  ['Jobs/s, 5 ms jobs', 'single, 5 ms jobs', rate],
-  ['Bulk jobs/s', 'bulk steady', rate],
-  ['bulk enqueues/s', 'bulk enqueue', rate],
+  ['CPU µs per job, one client', 'one caller', formatCpuTime],
+  ['Jobs/s, 5 ms jobs', 'single, 5 ms jobs', formatRate],
+  ['Bulk jobs/s', 'bulk steady', formatRate],
+  ['bulk enqueues/s', 'bulk enqueue', formatRate],
   [
     'Start latency p50 / p99, ms',
     'pick-up',
@@ -49,10 +50,10 @@ const COLUMNS: readonly (readonly [title: string, load: Workload, cell: (measure
   ],
 ];
 
-const comparison = (results: Results): readonly string[] => {
+const renderComparison = (results: Results): readonly string[] => {
   if (results.size === 0) return [];
   const columns = COLUMNS.filter(([, load]) => [...results.values()].some((result) => load in result));
-  const rows = MATCHES.flatMap(({ name, title }) => {
+  const rows = QUEUE_SETUPS.flatMap(({ name, title }) => {
     const result = results.get(name);
     if (result === undefined) return [];
     return [
@@ -62,26 +63,32 @@ const comparison = (results: Results): readonly string[] => {
   return [`| | ${columns.map(([title]) => title).join(' | ')} |`, `|---|${'--:|'.repeat(columns.length)}`, ...rows, ''];
 };
 
-const goals = (figures: readonly Figure[]): readonly string[] =>
-  figures.length === 0
+const renderTargets = (rows: readonly ResultRow[]): readonly string[] =>
+  rows.length === 0
     ? []
     : [
         '| Benchmark | Result | Target | Status |',
         '|---|---|---|---|',
-        ...figures.map(({ what, measured, against, verdict }) => `| ${what} | ${measured} | ${against} | ${verdict} |`),
+        ...rows.map(
+          ({ label, measured, comparison: against, verdict }) => `| ${label} | ${measured} | ${against} | ${verdict} |`,
+        ),
         '',
       ];
 
-const versions = (): string => {
-  const etcd = said('etcd', ['--version'], /etcd Version: (\S+)/);
-  const redis = said('redis-server', ['--version'], /v=(\S+)/);
-  const bin = postgresBin();
-  const postgres = bin === null ? 'absent' : said(`${bin}/postgres`, ['--version'], /(\d+[.\d]*)/);
+const describeVersions = (): string => {
+  const etcd = readVersion('etcd', ['--version'], /etcd Version: (\S+)/);
+  const redis = readVersion('redis-server', ['--version'], /v=(\S+)/);
+  const bin = findPostgresBin();
+  const postgres = bin === null ? 'absent' : readVersion(`${bin}/postgres`, ['--version'], /(\d+[.\d]*)/);
   const packages = Object.entries(PEERS).map(([name, version]) => `${name} ${version}`);
   return `Node ${process.versions.node}, etcd ${etcd}, Redis ${redis}, PostgreSQL ${postgres}, ${packages.join(', ')}.`;
 };
 
-const said = (program: string, args: readonly string[], pattern: RegExp): string => {
+/**
+ * Runs a program and returns the version that `pattern` captures, "unknown" if nothing matches, or "absent" if the
+ * program fails.
+ */
+const readVersion = (program: string, args: readonly string[], pattern: RegExp): string => {
   try {
     return (
       pattern.exec(

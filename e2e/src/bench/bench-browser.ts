@@ -1,4 +1,4 @@
-/** A signed-in page in a real Chromium over a cluster of three, for the figures of the dashboard. */
+/** Helpers for the dashboard benchmarks, which use a real Chromium and a three-replica cluster. */
 import type { Page } from '@playwright/test';
 import { ADMINISTRATOR, readPassword } from '../harness/administrator';
 import { type Browser, chromiumPath, launchBrowser } from '../harness/browser';
@@ -7,19 +7,22 @@ import type { Replica } from '../harness/replica';
 import { createDashboardPage } from '../pages/dashboard-page';
 import { createSignInPage } from '../pages/sign-in-page';
 import { withBenchCluster } from './bench-cluster';
-import type { BenchContext, Figure } from './part';
+import type { BenchContext, ResultRow } from './benchmark';
 
 export type BenchPage = { readonly cluster: Cluster; readonly browser: Browser; readonly executablePath: string };
 
-/** Runs `measure` with three voters and a browser; without a Chromium the one row says so. */
+/**
+ * Runs `measure` with three voters and a browser. If Chromium is missing, returns a single "not measured" row with
+ * `label`.
+ */
 export const withBenchPage = async (
   context: BenchContext,
-  what: string,
-  measure: (given: BenchPage) => Promise<readonly Figure[]>,
-): Promise<readonly Figure[]> => {
+  label: string,
+  measure: (environment: BenchPage) => Promise<readonly ResultRow[]>,
+): Promise<readonly ResultRow[]> => {
   const executablePath = chromiumPath();
   if (executablePath === null)
-    return [{ what, measured: 'not measured', against: 'needs Chromium, see CHROME_PATH', verdict: 'informs' }];
+    return [{ label, measured: 'not measured', comparison: 'needs Chromium, see CHROME_PATH', verdict: 'informs' }];
   return withBenchCluster(context, { voters: 3 }, async (cluster) => {
     const browser = await launchBrowser(executablePath);
     try {
@@ -30,23 +33,23 @@ export const withBenchPage = async (
   });
 };
 
-/** Signs the administrator in on a replica's page and waits for the overview. */
+/** Signs in as the administrator at the URL `at`, and waits for the Overview page. */
 export const signIn = async (
   page: Page,
   { cluster, at }: { readonly cluster: Cluster; readonly at: string },
 ): Promise<void> => {
   await createSignInPage(page).signIn(at, { name: ADMINISTRATOR, password: readPassword(cluster.replica(0)) });
-  await overviewStands(page);
+  await waitForOverview(page);
 };
 
-/** Resolves when everything that the overview shows is there but the charts, which are fetched once it stands. */
-export const overviewStands = async (page: Page): Promise<void> => {
+/** Waits until the Overview page has rendered everything except its charts, which load later. */
+export const waitForOverview = async (page: Page): Promise<void> => {
   await createDashboardPage(page).tolerance.waitFor();
   await page.getByRole('list', { name: 'Recent events' }).waitFor();
 };
 
-/** The replica that the page names as the one that serves it. */
-export const servingReplica = async (page: Page, cluster: Cluster): Promise<Replica> => {
+/** Returns the replica that the page's header shows under "Served by". */
+export const findServingReplica = async (page: Page, cluster: Cluster): Promise<Replica> => {
   const text = (await page.locator('header').getByText('Served by').locator('..').textContent()) ?? '';
   const found = cluster.replicas.find((replica) => text.includes(replica.name));
   if (!found) throw new Error(`the page names no replica: ${text}`);

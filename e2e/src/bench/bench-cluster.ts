@@ -1,14 +1,17 @@
 import { type Cluster, type ClusterOptions, createCluster } from '../harness/cluster';
-import type { BenchScene } from './part';
+import type { BenchEnvironment } from './benchmark';
 
-/** Third octet of the benchmark's addresses. */
+/** The third octet of the benchmark cluster's IP addresses. */
 export const BLOCK = 40;
-/** Log lines of each replica in the report of a failed part. */
+/** The number of log lines to print for each replica when a benchmark fails. */
 const LOG_LINES = 30;
 
-/** Runs `measure` with a cluster of `voters` voters (further replicas up to `count` are not started; with no voters, none is) and closes it in every case. */
+/**
+ * Creates a cluster with `count` replicas, starts `voters` of them, and runs `measure`. The cluster is always closed
+ * afterward. With `voters: 0`, the caller starts the replicas.
+ */
 export const withBenchCluster = async <T>(
-  scene: BenchScene,
+  environment: BenchEnvironment,
   options: {
     readonly voters: number;
     readonly count?: number;
@@ -20,19 +23,19 @@ export const withBenchCluster = async <T>(
 ): Promise<T> => {
   const { voters, count = voters, ...rest } = options;
   const cluster = await createCluster({
-    dir: scene.dir,
+    dir: environment.dir,
     block: BLOCK,
-    wholeLoopback: scene.wholeLoopback,
-    programs: scene.build.programs,
+    wholeLoopback: environment.wholeLoopback,
+    binaries: environment.build.binaries,
     count,
     ...rest,
   });
   try {
-    if (voters > 0) await cluster.found();
-    for (let index = rest.founders ?? 1; index < voters; index += 1) await cluster.grow(cluster.replica(index));
+    if (voters > 0) await cluster.bootstrap();
+    for (let index = rest.founders ?? 1; index < voters; index += 1) await cluster.addReplica(cluster.replica(index));
     return await measure(cluster);
   } catch (error) {
-    scene.say(cluster.logs(LOG_LINES));
+    environment.log(cluster.logs(LOG_LINES));
     throw error;
   } finally {
     await cluster.close();

@@ -1,37 +1,43 @@
-/** The builds that a run measures: the one of this checkout and, with `--beside COMMIT`, another one, checked out and set up below .quorate/beside. */
+/**
+ * Prepares the builds that `npm run bench` measures: this checkout and, with `--beside COMMIT`, a baseline build in
+ * .quorate/beside.
+ */
 import { existsSync } from 'node:fs';
 import path from 'node:path';
+import { type Binaries, binariesFromCheckout, LOCAL_BINARIES, systemPath } from '../harness/binaries';
 import { repoRoot } from '../harness/paths';
-import { OWN_PROGRAMS, outerPath, type Programs, programsOf } from '../harness/programs';
 import { expectSuccess, runCommand } from '../harness/run-command';
 
+/** A build of Quorate that a benchmark can run. */
 export type Build = {
   readonly name: string;
-  /** The checkout that it was built in. */
+  /** The directory of the build's checkout. */
   readonly root: string;
-  readonly programs: Programs;
+  readonly binaries: Binaries;
 };
 
-const SET_UP_WITHIN_MS = 30 * 60_000;
+const SETUP_TIMEOUT_MS = 30 * 60_000;
 
-export const ownBuild = (): Build => ({ name: 'this build', root: repoRoot(), programs: OWN_PROGRAMS });
+/** Returns the build of this checkout. */
+export const currentBuild = (): Build => ({ name: 'this build', root: repoRoot(), binaries: LOCAL_BINARIES });
 
-/** Checks the commit out and sets it up, both only the first time. */
-export const prepareBuild = async (commit: string, say: (text: string) => void): Promise<Build> => {
+/** Checks out and builds a commit. Later runs reuse the checkout. */
+export const prepareBuild = async (commit: string, log: (text: string) => void): Promise<Build> => {
   const id = (await git('-C', repoRoot(), 'rev-parse', '--verify', `${commit}^{commit}`)).trim();
   const root = path.join(repoRoot(), '.quorate/beside', id);
-  // A clone and not a worktree: those share the cache of built packages.
+  // Use a clone instead of a worktree, because worktrees share the cache of built packages.
   if (!existsSync(root)) await git('clone', '--quiet', '--shared', '--no-checkout', repoRoot(), root);
   await git('-C', root, 'checkout', '--quiet', '--detach', id);
-  say(`setting up ${id.slice(0, 7)} in ${path.relative(repoRoot(), root)}, unless it is`);
-  // Every program of a checkout prepares it first; this one then has nothing to do but to print its help.
-  const setUp = [process.execPath, path.join(root, 'scripts/bench.mjs'), '--help'];
+  log(`setting up ${id.slice(0, 7)} in ${path.relative(repoRoot(), root)}if necessary`);
+  // Every script sets up its checkout before it runs, so `--help` performs only the setup.
+  const setupCommand = [process.execPath, path.join(root, 'scripts/bench.mjs'), '--help'];
   expectSuccess(
     `the set-up of ${commit}`,
-    await runCommand(setUp, { env: { ...process.env, PATH: outerPath() }, timeoutMs: SET_UP_WITHIN_MS }),
+    await runCommand(setupCommand, { env: { ...process.env, PATH: systemPath() }, timeoutMs: SETUP_TIMEOUT_MS }),
   );
-  return { name: id.slice(0, 7), root, programs: programsOf(root) };
+  return { name: id.slice(0, 7), root, binaries: binariesFromCheckout(root) };
 };
 
+/** Runs git and returns its standard output. Throws if git fails. */
 export const git = async (...args: readonly string[]): Promise<string> =>
   expectSuccess(`git ${args.join(' ')}`, await runCommand(['git', ...args], { env: process.env })).stdout;

@@ -1,45 +1,48 @@
-/** A follower, then the leader, is cut off for five seconds and comes back: writes through the others must not stall a second time. */
+/**
+ * The "partition" benchmark disconnects a follower, and then the leader, for five seconds. Writes through the other
+ * replicas must not stall again when the partition heals.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { hasNamespaces } from '../harness/namespaces';
 import { withBenchCluster } from './bench-cluster';
-import { type BenchPart, type Figure, figureBelow, notMeasured } from './part';
+import { type Benchmark, notMeasured, type ResultRow, rowWithLimit } from './benchmark';
 import { quorateEndpoints } from './quorate-endpoints';
 import { formatMs } from './stats';
 import { startWriteStream } from './write-stream';
 
-/** An election takes a second at least; a stall below this is none. */
+/** An election takes at least one second, so a stall below this limit shows that no election happened. */
 const OUTAGE_MS = 500;
-const CUT_MS = 5_000;
+const PARTITION_MS = 5_000;
 const WATCH_MS = 6_000;
 
-export const healAfterPartition: BenchPart = {
+export const partitionBenchmark: Benchmark = {
   name: 'partition',
   run: async (context) => {
     if (!(await hasNamespaces()))
-      return [notMeasured('second outage when a partition heals', 'needs root and network namespaces')];
+      return [notMeasured('Write stall after a partition heals', 'needs root and network namespaces')];
     return withBenchCluster(context, { voters: 3, isolated: true }, async (cluster) => {
-      const figures: Figure[] = [];
-      for (const who of ['follower', 'leader'] as const) {
+      const rows: ResultRow[] = [];
+      for (const role of ['follower', 'leader'] as const) {
         const leader = await cluster.leader(cluster.replicas);
-        const victim = who === 'leader' ? leader : (cluster.replicas.find((replica) => replica !== leader) ?? leader);
+        const victim = role === 'leader' ? leader : (cluster.replicas.find((replica) => replica !== leader) ?? leader);
         const index = cluster.replicas.indexOf(victim);
         const others = quorateEndpoints(cluster).filter((endpoint) => endpoint.name !== victim.name);
         const during = startWriteStream(others, { timeoutMs: 10_000 });
         await sleep(500);
-        await cluster.namespaces?.cut(index);
-        await sleep(CUT_MS);
-        const cut = await during.stop();
+        await cluster.namespaces?.partition(index);
+        await sleep(PARTITION_MS);
+        const partitioned = await during.stop();
         const after = startWriteStream(others, { timeoutMs: 10_000 });
         await cluster.namespaces?.heal(index);
         await sleep(WATCH_MS);
         const healed = await after.stop();
-        context.say(
-          `partition of the ${who}: longest stall ${formatMs(cut.longestStallMs)} while cut, ${formatMs(healed.longestStallMs)} after the heal`,
+        context.log(
+          `partition of the ${role}: longest stall ${formatMs(partitioned.longestStallMs)} during the partition, ${formatMs(healed.longestStallMs)} after it healed`,
         );
-        const note = `while cut: ${formatMs(cut.longestStallMs)}; failed writes after: ${healed.failed}`;
-        figures.push(
-          figureBelow(
-            `longest stall after a ${CUT_MS / 1_000} s partition of the ${who} heals`,
+        const note = `during the partition: ${formatMs(partitioned.longestStallMs)}; failed writes after: ${healed.failed}`;
+        rows.push(
+          rowWithLimit(
+            `Longest write stall after a ${PARTITION_MS / 1_000} s partition of the ${role} heals`,
             healed.longestStallMs,
             {
               limit: OUTAGE_MS,
@@ -53,7 +56,7 @@ export const healAfterPartition: BenchPart = {
           cluster.replicas.map((replica) => replica.name),
         );
       }
-      return figures;
+      return rows;
     });
   },
 };

@@ -1,4 +1,7 @@
-/** How long the leader takes over a balancer's check, each on a new connection: at rest, under writes, and on a host that others crowd. */
+/**
+ * The "checks" benchmark measures how quickly the leader answers a load balancer's health checks, each on a new
+ * connection. It tests an idle cluster, a cluster under writes, and a host with competing CPU-bound processes.
+ */
 
 import { once } from 'node:events';
 import { availableParallelism } from 'node:os';
@@ -10,22 +13,27 @@ import { createProcessGroup } from '../harness/processes';
 import type { Replica } from '../harness/replica';
 import { waitFor } from '../harness/wait-for';
 import { withBenchCluster } from './bench-cluster';
-import { withWeight } from './cpu-weight';
-import { partInTurn } from './in-turn';
+import { withCpuWeight } from './cpu-weight';
+import { defineInterleavedBenchmark } from './interleaved';
 import { formatMs, median } from './stats';
 
-/** `timeout check 300` counts from the request on; connection and handshake have `inter 1s`. */
+/**
+ * HAProxy's `timeout check 300` starts with the request. The connection and TLS handshake are limited by `inter 1s`.
+ */
 const LIMIT_MS = 300;
 const CONNECT_MS = 1_000;
 const CHECKS = 40;
 const EVERY_MS = 200;
 const WRITERS = 32;
-const SPINNERS_EACH = 4;
-/** As in deploy/quorated.service. */
+const BUSY_PROCESSES_PER_CPU = 4;
+/** The `CPUWeight` of deploy/quorated.service. */
 const UNIT_WEIGHT = 1_000;
 
-/** Each writes again as soon as it is answered. A line for every hundred that are acknowledged. */
-const LOAD = `
+/**
+ * A script that runs concurrent writers, each sending its next request as soon as it has a response. The script prints
+ * a line for every 100 acknowledged writes.
+ */
+const WRITER_SCRIPT = `
 const https = require('node:https');
 const [host, port, token] = process.argv.slice(1);
 const agent = new https.Agent({ keepAlive: true, rejectUnauthorized: false });
@@ -39,27 +47,30 @@ const write = () =>
     .end('{"kind":"bench.nobody","payload":{}}');
 for (let count = 0; count < ${WRITERS}; count += 1) write();`;
 
-type Timed = { readonly handshakeMs: number; readonly answerMs: number; readonly isRight: boolean };
+type CheckResult = { readonly handshakeMs: number; readonly responseMs: number; readonly isValid: boolean };
 
-/** As HAProxy sends it. Leadership may move on a crowded host: then to say so is the right answer. */
-const timeCheck = async ({ address }: Replica): Promise<Timed> => {
+/**
+ * Sends one check as HAProxy does. Leadership can move on an overloaded host, so a response that names another leader
+ * is also valid.
+ */
+const timeCheck = async ({ address }: Replica): Promise<CheckResult> => {
   const startedAt = performance.now();
   const socket = connect({ host: address.host, port: address.publicPort, rejectUnauthorized: false });
   const isOpen = await once(socket, 'secureConnect').then(Boolean, () => false);
-  const askedAt = performance.now();
+  const requestedAt = performance.now();
   socket.write('GET /api/leader-check HTTP/1.0\r\n\r\n');
-  const [answer = ''] = isOpen ? await once(socket, 'data').catch(() => []) : [];
+  const [response = ''] = isOpen ? await once(socket, 'data').catch(() => []) : [];
   socket.destroy();
   return {
-    handshakeMs: askedAt - startedAt,
-    answerMs: performance.now() - askedAt,
-    isRight: /^HTTP\S+ 200 |another replica is the leader/.test(String(answer)),
+    handshakeMs: requestedAt - startedAt,
+    responseMs: performance.now() - requestedAt,
+    isValid: /^HTTP\S+ 200 |another replica is the leader/.test(String(response)),
   };
 };
 
-/** At a fixed pace, whether the one before is answered or not. */
-const timeChecks = async (leader: Replica): Promise<Timed[]> => {
-  const checks: Promise<Timed>[] = [];
+/** Sends checks at a fixed rate, without waiting for earlier responses. */
+const timeChecks = async (leader: Replica): Promise<CheckResult[]> => {
+  const checks: Promise<CheckResult>[] = [];
   for (let count = 0; count < CHECKS; count += 1) {
     checks.push(timeCheck(leader));
     await sleep(EVERY_MS);
@@ -67,45 +78,50 @@ const timeChecks = async (leader: Replica): Promise<Timed[]> => {
   return Promise.all(checks);
 };
 
-const answers = (checks: readonly Timed[]): number[] => checks.map(({ answerMs }) => answerMs);
-const late = (checks: readonly Timed[]): number =>
-  checks.filter(({ handshakeMs, answerMs, isRight }) => !isRight || answerMs > LIMIT_MS || handshakeMs > CONNECT_MS)
+const responseTimes = (checks: readonly CheckResult[]): number[] => checks.map(({ responseMs }) => responseMs);
+const countLate = (checks: readonly CheckResult[]): number =>
+  checks.filter(({ handshakeMs, responseMs, isValid }) => !isValid || responseMs > LIMIT_MS || handshakeMs > CONNECT_MS)
     .length;
-const figure = (what: string, limit = LIMIT_MS) => ({ what, format: formatMs, limit });
+const latencyMetric = (label: string, limit = LIMIT_MS) => ({ label, format: formatMs, limit });
 
-export const healthChecks = partInTurn({
+export const leaderCheckBenchmark = defineInterleavedBenchmark({
   name: 'checks',
-  figures: {
-    rest: figure(`leader check, request → answer, at rest, p50 of ${CHECKS}`),
-    writes: figure(`… beside ${WRITERS} writers at that replica, p50`),
-    writesWorst: figure('… the slowest'),
-    rate: { what: '… writes a second meanwhile', format: (count: number) => count.toFixed(0) },
-    crowded: figure(
-      `… and ${SPINNERS_EACH} spinning processes for each processor, with the weight of the unit where root can give it, p50`,
+  metrics: {
+    idle: latencyMetric(`Leader check, idle cluster, p50 of ${CHECKS}`),
+    writes: latencyMetric(`Leader check with ${WRITERS} writers, p50`),
+    writesWorst: latencyMetric('Slowest check with writers'),
+    rate: { label: 'Writes per second during the checks', format: (count: number) => count.toFixed(0) },
+    contended: latencyMetric(
+      `Leader check with writers and ${BUSY_PROCESSES_PER_CPU} busy processes per CPU, with CPUWeight if run as root, p50`,
     ),
-    crowdedWorst: figure('… the slowest'),
-    handshake: figure('… the slowest TLS handshake before one', CONNECT_MS),
-    late: { what: `… checks of ${3 * CHECKS} that failed or took longer`, format: String, limit: 0 },
-    plain: { what: 'the last row without that weight, p50', format: formatMs },
-    plainWorst: { what: '… the slowest', format: formatMs },
-    plainLate: { what: `… checks of ${CHECKS} that failed or took longer`, format: String },
+    contendedWorst: latencyMetric('Slowest check with busy processes'),
+    handshake: latencyMetric('Slowest TLS handshake', CONNECT_MS),
+    late: { label: `Failed or late checks out of ${3 * CHECKS}`, format: String, limit: 0 },
+    unweighted: { label: 'Leader check with busy processes and the default CPU weight, p50', format: formatMs },
+    unweightedWorst: { label: 'Slowest check with the default CPU weight', format: formatMs },
+    unweightedLate: { label: `Failed or late checks out of ${CHECKS} with the default CPU weight`, format: String },
   },
-  measure: (scene) =>
+  measure: (environment) =>
     withBenchCluster(
-      scene,
+      environment,
       { voters: 0, count: 3, founders: 3, config: { advertiseUrl: 'https://quorate.example.net:443' } },
       async (cluster) => {
-        await cluster.found();
+        await cluster.bootstrap();
         const leader = await cluster.leader(cluster.replicas);
         const group = createProcessGroup();
         const start = (...command: string[]) =>
-          group.start({ command, env: childEnv(), logFile: path.join(scene.dir, 'load.log'), deathSignal: 'SIGKILL' });
+          group.start({
+            command,
+            env: childEnv(),
+            logFile: path.join(environment.dir, 'load.log'),
+            deathSignal: 'SIGKILL',
+          });
         try {
-          const rest = await timeChecks(leader);
+          const idle = await timeChecks(leader);
           const load = start(
             process.execPath,
             '--eval',
-            LOAD,
+            WRITER_SCRIPT,
             leader.address.host,
             String(leader.address.publicPort),
             cluster.adminToken(),
@@ -114,29 +130,29 @@ export const healthChecks = partInTurn({
             timeoutMs: 30_000,
             what: 'writes to be acknowledged',
           });
-          const hundreds = () => load.output().split('writing').length;
-          const before = hundreds();
+          const countProgressLines = () => load.output().split('writing').length;
+          const before = countProgressLines();
           const writes = await timeChecks(leader);
-          const rate = (100_000 * (hundreds() - before)) / (CHECKS * EVERY_MS);
-          for (let count = 0; count < SPINNERS_EACH * availableParallelism(); count += 1)
+          const rate = (100_000 * (countProgressLines() - before)) / (CHECKS * EVERY_MS);
+          for (let count = 0; count < BUSY_PROCESSES_PER_CPU * availableParallelism(); count += 1)
             start('sh', '-c', 'while :; do :; done');
-          const pids = cluster.replicas.flatMap((one) => one.pid() ?? []);
-          const weighted = await withWeight(pids, UNIT_WEIGHT, () => timeChecks(leader));
-          const plain = await timeChecks(leader);
-          const crowded = weighted ?? plain;
-          const all = [...rest, ...writes, ...crowded];
+          const pids = cluster.replicas.flatMap((replica) => replica.pid() ?? []);
+          const weighted = await withCpuWeight(pids, UNIT_WEIGHT, () => timeChecks(leader));
+          const unweighted = await timeChecks(leader);
+          const contended = weighted ?? unweighted;
+          const all = [...idle, ...writes, ...contended];
           return {
             rate,
-            rest: median(answers(rest)),
-            writes: median(answers(writes)),
-            writesWorst: Math.max(...answers(writes)),
-            crowded: median(answers(crowded)),
-            crowdedWorst: Math.max(...answers(crowded)),
+            idle: median(responseTimes(idle)),
+            writes: median(responseTimes(writes)),
+            writesWorst: Math.max(...responseTimes(writes)),
+            contended: median(responseTimes(contended)),
+            contendedWorst: Math.max(...responseTimes(contended)),
             handshake: Math.max(...all.map(({ handshakeMs }) => handshakeMs)),
-            late: late(all),
-            plain: median(answers(plain)),
-            plainWorst: Math.max(...answers(plain)),
-            plainLate: late(plain),
+            late: countLate(all),
+            unweighted: median(responseTimes(unweighted)),
+            unweightedWorst: Math.max(...responseTimes(unweighted)),
+            unweightedLate: countLate(unweighted),
           };
         } finally {
           await group.killAll();

@@ -1,6 +1,8 @@
 /**
- * Lighthouse, desktop: the signed-out page, and the overview of somebody who is signed in (cookie and storage of a sign-in by name and password). Under a
- * name that ends in .localhost: Lighthouse takes other loopback addresses for a network and asks for TLS.
+ * The "lighthouse" benchmark runs Lighthouse's desktop audit on the sign-in page, and on the Overview page after a
+ * password sign-in.
+ *
+ * It uses a `.localhost` host name, because Lighthouse treats other loopback addresses as remote and expects TLS.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
@@ -13,13 +15,16 @@ import { childEnv } from '../harness/paths';
 import { expectSuccess, runCommand } from '../harness/run-command';
 import { createSignInPage } from '../pages/sign-in-page';
 import { signIn, withBenchPage } from './bench-browser';
-import type { BenchContext, BenchPart, Figure } from './part';
+import type { BenchContext, Benchmark, ResultRow } from './benchmark';
 import { median } from './stats';
 
-/** npm fetches it when it is measured with: its 170 packages are a quarter of what a checkout would install, and nothing else wants them. */
+/**
+ * npm downloads Lighthouse on demand. Its 170 packages would be a quarter of a checkout's dependencies, and nothing
+ * else needs them.
+ */
 const LIGHTHOUSE = 'lighthouse@12.8.2';
-const LIMIT = 95;
-const MOST_ROUNDS = 3;
+const MIN_SCORE = 95;
+const MAX_ROUNDS = 3;
 const HOST = 'quorate.localhost';
 const CATEGORIES = ['performance', 'accessibility', 'best-practices'] as const;
 type Category = (typeof CATEGORIES)[number];
@@ -37,13 +42,13 @@ const ReportSchema = z.object({
   ),
 });
 
-export const lighthousePart: BenchPart = {
+export const lighthouseBenchmark: Benchmark = {
   name: 'lighthouse',
   run: (context) =>
     withBenchPage(context, 'Lighthouse', async ({ cluster, executablePath }) => {
       const { address } = cluster.replica(0);
       const home = mkdtempSync(path.join(tmpdir(), 'quorate-lighthouse-'));
-      const port = await freePort();
+      const port = await findFreePort();
       const args = [
         ...CHROMIUM_FLAGS,
         `--remote-debugging-port=${port}`,
@@ -61,10 +66,10 @@ export const lighthousePart: BenchPart = {
         const page = await browser.newPage();
         await page.goto(url);
         await createSignInPage(page).heading.waitFor();
-        const signedOut = await audit(context, { url, port, what: 'signed out', isSignedIn: false });
+        const signedOut = await audit(context, { url, port, pageName: 'signed out', isSignedIn: false });
         await signIn(page, { cluster, at: url });
         await page.goto('about:blank');
-        return [...signedOut, ...(await audit(context, { url, port, what: 'overview', isSignedIn: true }))];
+        return [...signedOut, ...(await audit(context, { url, port, pageName: 'overview', isSignedIn: true }))];
       } finally {
         await browser.close();
         rmSync(home, { recursive: true, force: true });
@@ -72,7 +77,7 @@ export const lighthousePart: BenchPart = {
     }),
 };
 
-const freePort = (): Promise<number> =>
+const findFreePort = (): Promise<number> =>
   new Promise((resolve, reject) => {
     const server = createServer();
     server.once('error', reject);
@@ -84,23 +89,23 @@ const freePort = (): Promise<number> =>
 
 const audit = async (
   context: BenchContext,
-  asked: { url: string; port: number; what: string; isSignedIn: boolean },
-): Promise<readonly Figure[]> => {
+  options: { url: string; port: number; pageName: string; isSignedIn: boolean },
+): Promise<readonly ResultRow[]> => {
   const runs: Scores[] = [];
-  const rounds = Math.min(context.rounds, MOST_ROUNDS);
+  const rounds = Math.min(context.rounds, MAX_ROUNDS);
   for (let round = 1; round <= rounds; round += 1) {
-    runs.push(await runLighthouse(context, asked));
-    context.say(
-      `lighthouse, ${asked.what}, ${round}/${rounds}: ${CATEGORIES.map((name) => `${name} ${runs.at(-1)?.[name]}`).join(', ')}`,
+    runs.push(await runLighthouse(context, options));
+    context.log(
+      `lighthouse, ${options.pageName}, ${round}/${rounds}: ${CATEGORIES.map((name) => `${name} ${runs.at(-1)?.[name]}`).join(', ')}`,
     );
   }
   return CATEGORIES.map((name) => {
     const score = median(runs.map((run) => run[name]));
     return {
-      what: `Lighthouse (desktop), ${asked.what}: ${name.replace('-', ' ')}, median of ${rounds}`,
+      label: `Lighthouse (desktop), ${options.pageName}: ${name.replace('-', ' ')}, median of ${rounds}`,
       measured: String(score),
-      against: `≥ ${LIMIT}`,
-      verdict: score >= LIMIT ? 'met' : 'missed',
+      comparison: `≥ ${MIN_SCORE}`,
+      verdict: score >= MIN_SCORE ? 'met' : 'missed',
     };
   });
 };
@@ -109,7 +114,7 @@ const runLighthouse = async (
   context: BenchContext,
   { url, port, isSignedIn }: { readonly url: string; readonly port: number; readonly isSignedIn: boolean },
 ): Promise<Scores> => {
-  const look = async () => {
+  const runOnce = async () => {
     const flags = [
       `--port=${port}`,
       '--preset=desktop',
@@ -130,30 +135,29 @@ const runLighthouse = async (
       '--quiet',
     ];
     const result = await runCommand(command, { env: childEnv(), timeoutMs: 300_000 });
-    // It ends with a failure after a report that tells of one.
+    // Lighthouse exits with an error if its report contains a runtime error, so fail here only if there is no report.
     if (!result.stdout.startsWith('{')) expectSuccess('Lighthouse', result);
     return ReportSchema.parse(JSON.parse(result.stdout));
   };
-  const first = await look();
-  // It misses the beginning of a trace now and then, and says itself to run it again.
-  const lhr = first.runtimeError === undefined ? first : await look();
-  const requested = JSON.stringify(lhr.audits['network-requests']?.details ?? {});
-  if (requested.includes('/trpc/cluster.watch') !== isSignedIn)
-    throw new Error('Lighthouse looked at another page than it was to');
-  if (lhr.runtimeError) throw new Error(`Lighthouse failed: ${lhr.runtimeError.message}`);
-  const scoreOf = (name: Category) => Math.round((lhr.categories[name]?.score ?? 0) * 100);
+  const first = await runOnce();
+  // Lighthouse occasionally misses the start of a trace, and recommends a retry in that case.
+  const report = first.runtimeError === undefined ? first : await runOnce();
+  const requested = JSON.stringify(report.audits['network-requests']?.details ?? {});
+  if (requested.includes('/trpc/cluster.watch') !== isSignedIn) throw new Error('Lighthouse audited the wrong page');
+  if (report.runtimeError) throw new Error(`Lighthouse failed: ${report.runtimeError.message}`);
+  const getScore = (name: Category) => Math.round((report.categories[name]?.score ?? 0) * 100);
   for (const name of CATEGORIES) {
-    if (scoreOf(name) >= LIMIT) continue;
-    const lost = (lhr.categories[name]?.auditRefs ?? []).filter(
-      ({ id, weight }) => weight > 0 && (lhr.audits[id]?.score ?? 1) < 0.9,
+    if (getScore(name) >= MIN_SCORE) continue;
+    const failedAudits = (report.categories[name]?.auditRefs ?? []).filter(
+      ({ id, weight }) => weight > 0 && (report.audits[id]?.score ?? 1) < 0.9,
     );
-    context.say(
-      `  ${name} lost: ${lost.map(({ id }) => `${id} (${lhr.audits[id]?.displayValue ?? lhr.audits[id]?.score})`).join(', ')}`,
+    context.log(
+      `  ${name} failed these audits: ${failedAudits.map(({ id }) => `${id} (${report.audits[id]?.displayValue ?? report.audits[id]?.score})`).join(', ')}`,
     );
   }
   return {
-    performance: scoreOf('performance'),
-    accessibility: scoreOf('accessibility'),
-    'best-practices': scoreOf('best-practices'),
+    performance: getScore('performance'),
+    accessibility: getScore('accessibility'),
+    'best-practices': getScore('best-practices'),
   };
 };

@@ -1,81 +1,86 @@
 /**
- * The overview's first load by somebody who is signed in and has nothing in the cache: compressed script until it stands, all that is fetched after that
- * (charts, the other pages ahead of their need), and the largest contentful paint.
+ * The "page" and "script" benchmarks measure the first load of the Overview page for a signed-in user with an empty
+ * cache. They report the compressed size of the initial scripts, the size of all scripts including charts and
+ * prefetched pages, and the largest contentful paint.
  */
 import type { Page } from '@playwright/test';
 import type { Replica } from '../harness/replica';
-import { overviewStands, signIn, withBenchPage } from './bench-browser';
+import { signIn, waitForOverview, withBenchPage } from './bench-browser';
 import { withBenchCluster } from './bench-cluster';
-import { partInTurn } from './in-turn';
-import { type BenchPart, type Figure, figureBelow, figureWithoutTarget } from './part';
+import { type Benchmark, type ResultRow, rowWithLimit, rowWithoutTarget } from './benchmark';
+import { defineInterleavedBenchmark } from './interleaved';
 import { formatMs, median } from './stats';
 
 const PAINT_LIMIT_MS = 1_000;
-const WHAT = 'overview, first load';
+const LABEL = 'Overview page, first load';
 
-export const pageLoad: BenchPart = {
+export const pageLoadBenchmark: Benchmark = {
   name: 'page',
   run: (context) =>
-    withBenchPage(context, WHAT, async ({ cluster, browser }) => {
+    withBenchPage(context, LABEL, async ({ cluster, browser }) => {
       const first = cluster.replica(0);
-      const door = await browser.openPage();
-      await signIn(door.page, { cluster, at: first.publicUrl });
-      let storageState = await door.page.context().storageState();
-      await door.page.context().close();
+      const signInTab = await browser.openPage();
+      await signIn(signInTab.page, { cluster, at: first.publicUrl });
+      let storageState = await signInTab.page.context().storageState();
+      await signInTab.page.context().close();
       const paints: number[] = [];
       let scripts: Scripts | null = null;
       for (let round = 1; round <= context.rounds; round += 1) {
         const { page } = await browser.openPage({ storageState });
-        const seen = await load(page, first.publicUrl);
-        paints.push(seen.paintMs);
-        // A round that took long was overtaken by what is fetched ahead: not part of what the overview needs.
-        if (scripts === null || seen.scripts.first.length < scripts.first.length) scripts = seen.scripts;
+        const result = await loadOverview(page, first.publicUrl);
+        paints.push(result.paintMs);
+        // Keep the round with the fewest initial scripts. In a slow round, prefetching starts before the page has
+        // rendered.
+        if (scripts === null || result.scripts.first.length < scripts.first.length) scripts = result.scripts;
         storageState = await page.context().storageState();
         await page.context().close();
-        context.say(
-          `page ${round}/${context.rounds}: largest contentful paint ${formatMs(seen.paintMs)}, ${seen.scripts.first.length} scripts`,
+        context.log(
+          `page ${round}/${context.rounds}: largest contentful paint ${formatMs(result.paintMs)}, ${result.scripts.first.length} scripts`,
         );
       }
       if (scripts === null) throw new Error('no round was run');
-      const all = (await weigh(first, scripts.all, 'br')).toFixed(0);
-      const note = `${scripts.first.length} files; ${all} KiB in Brotli with charts and all other pages, fetched after it stands`;
+      const all = (await measureScriptsKib(first, scripts.all, 'br')).toFixed(0);
+      const note = `${scripts.first.length} files; ${all} KiB in Brotli including charts and prefetched pages`;
       return [
-        weightFigure('Brotli', await weigh(first, scripts.first, 'br'), note),
-        weightFigure('gzip', await weigh(first, scripts.first, 'gzip'), `${scripts.first.length} files`),
-        paintFigure(paints),
+        scriptSizeRow('Brotli', await measureScriptsKib(first, scripts.first, 'br'), note),
+        scriptSizeRow('gzip', await measureScriptsKib(first, scripts.first, 'gzip'), `${scripts.first.length} files`),
+        paintRow(paints),
       ];
     }),
 };
 
-export const scriptWeight = partInTurn({
+export const scriptSizeBenchmark = defineInterleavedBenchmark({
   name: 'script',
   maxRounds: 1,
-  figures: { bytes: { what: `${WHAT}: script, Brotli`, format: (bytes) => `${bytes} bytes` } },
-  measure: (scene) =>
-    withBenchCluster(scene, { voters: 1 }, async (cluster) => {
+  metrics: { bytes: { label: `${LABEL}: script, Brotli`, format: (bytes) => `${bytes} bytes` } },
+  measure: (environment) =>
+    withBenchCluster(environment, { voters: 1 }, async (cluster) => {
       const replica = cluster.replica(0);
       const { text } = await replica.call({ path: '/' });
-      // What the page names itself; a browser that knows modules passes over the one for older ones.
+      // Count the scripts that the HTML references, except the `noModule` fallback, which modern browsers skip.
       const scripts = [...text.matchAll(/<script src="\.?(\/[^"]+)"(?![^>]*noModule)/gi)].map(([, path = '']) => path);
-      return { bytes: 1024 * (await weigh(replica, [...new Set(scripts)], 'br')) };
+      return { bytes: 1024 * (await measureScriptsKib(replica, [...new Set(scripts)], 'br')) };
     }),
 });
 
-/** Paths of scripts: asked for until the overview stood, and all of them. */
+/** Script paths: those requested until the Overview page had rendered (`first`), and all of them. */
 type Scripts = { readonly first: readonly string[]; readonly all: readonly string[] };
 
-const weightFigure = (encoding: string, size: number, note: string): Figure =>
-  figureWithoutTarget(`${WHAT}: script, ${encoding}`, `${size.toFixed(0)} KiB (${note})`);
+const scriptSizeRow = (encoding: string, size: number, note: string): ResultRow =>
+  rowWithoutTarget(`${LABEL}: script, ${encoding}`, `${size.toFixed(0)} KiB (${note})`);
 
-const paintFigure = (paints: readonly number[]): Figure =>
-  figureBelow(`${WHAT}: largest contentful paint, median of ${paints.length}`, median(paints), {
+const paintRow = (paints: readonly number[]): ResultRow =>
+  rowWithLimit(`${LABEL}: largest contentful paint, median of ${paints.length}`, median(paints), {
     limit: PAINT_LIMIT_MS,
     format: formatMs,
     note: `worst ${formatMs(Math.max(...paints))}`,
   });
 
-/** The scripts, and when the largest element was painted. */
-const load = async (page: Page, url: string): Promise<{ readonly scripts: Scripts; readonly paintMs: number }> => {
+/** Loads the Overview page and returns its scripts and the time of its largest contentful paint. */
+const loadOverview = async (
+  page: Page,
+  url: string,
+): Promise<{ readonly scripts: Scripts; readonly paintMs: number }> => {
   await page.addInitScript(() => {
     const observer = new PerformanceObserver((list) =>
       Object.assign(window, { largestPaintMs: list.getEntries().at(-1)?.startTime }),
@@ -87,32 +92,36 @@ const load = async (page: Page, url: string): Promise<{ readonly scripts: Script
     if (request.resourceType() === 'script') scripts.add(new URL(request.url()).pathname);
   });
   await page.goto(url);
-  await overviewStands(page);
+  await waitForOverview(page);
   const first = [...scripts];
-  // Two frames: what stands has been painted, and the observer was told.
+  // Wait two frames, so that the page is painted and the observer has been notified.
   await page.evaluate(
     () => new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(() => setTimeout(resolve)))),
   );
   const paintMs = await page.evaluate(() => (window as unknown as { largestPaintMs?: number }).largestPaintMs);
-  if (paintMs === undefined) throw new Error('the browser told of no contentful paint');
-  // An earlier build, measured beside this one, has its charts unfolded.
+  if (paintMs === undefined) throw new Error('the browser reported no contentful paint');
+  // Older builds show the charts without a click on "Metrics".
   const chart = page.locator('main figure canvas').first();
-  const fold = page.getByRole('button', { name: 'Metrics' });
-  await chart.or(fold).waitFor();
-  if (await fold.isVisible()) await fold.click();
+  const metricsButton = page.getByRole('button', { name: 'Metrics' });
+  await chart.or(metricsButton).waitFor();
+  if (await metricsButton.isVisible()) await metricsButton.click();
   await chart.waitFor();
   await page.evaluate(() => navigator.serviceWorker.ready.then(() => undefined));
   return { scripts: { first, all: [...scripts] }, paintMs };
 };
 
-/** What the replica sends for these scripts, in KiB of body. */
-const weigh = async (replica: Replica, scripts: readonly string[], encoding: 'br' | 'gzip'): Promise<number> => {
+/** Returns the total size of the scripts' response bodies in KiB. */
+const measureScriptsKib = async (
+  replica: Replica,
+  scripts: readonly string[],
+  encoding: 'br' | 'gzip',
+): Promise<number> => {
   const sizes: number[] = [];
   for (const path of scripts) {
-    const answer = await replica.call({ path, headers: { 'accept-encoding': encoding } });
-    const length = Number(answer.headers['content-length']);
-    if (answer.status !== 200 || !Number.isInteger(length))
-      throw new Error(`${path} answered ${answer.status} without a length`);
+    const response = await replica.call({ path, headers: { 'accept-encoding': encoding } });
+    const length = Number(response.headers['content-length']);
+    if (response.status !== 200 || !Number.isInteger(length))
+      throw new Error(`${path} answered ${response.status} without a length`);
     sizes.push(length);
   }
   return sizes.reduce((sum, size) => sum + size, 0) / 1024;

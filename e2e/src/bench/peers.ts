@@ -1,121 +1,138 @@
 /**
- * What a replica costs beside what people would run instead, on the same work: from nothing to one member and to three, at rest, and under writes. All take
- * turns. A write is a join token over REST, a put through etcd's JSON gateway, or a message to a stream; the peers have no TLS, accounts or audit log.
+ * The "peers" benchmark compares Quorate with plain etcd and NATS JetStream, alternating between them. It measures the
+ * time to create one and three members, idle resource usage, and the cost of writes.
+ *
+ * A write is a join token over REST, a put through etcd's JSON gateway, or a message to a stream. etcd and NATS run
+ * without TLS, accounts or an audit log.
  */
 import { Agent } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { makeAdministrator } from '../harness/administrator';
+import { createAdministrator } from '../harness/administrator';
+import { exitedChildrenCpuMs, treeCpuMs } from '../harness/cpu-time';
 import { childEnv } from '../harness/paths';
 import { residentBytes } from '../harness/process-tree';
-import { endedCommandsMs, processorMs } from '../harness/processor-time';
 import { runCommand } from '../harness/run-command';
 import { waitFor } from '../harness/wait-for';
 import { withBenchCluster } from './bench-cluster';
-import { type FigureInTurn, figureInTurn, turns } from './in-turn';
-import { type BenchPart, type BenchScene, notMeasured } from './part';
+import { type BenchEnvironment, type Benchmark, notMeasured } from './benchmark';
+import { interleave, type Metric, toMetricRow } from './interleaved';
 import { startPlainEtcd } from './plain-etcd';
 import { startPlainNats } from './plain-nats';
 import { formatMs, median } from './stats';
 
-/** The build that was first measured beside its peers. */
+/** The first commit that this benchmark measured. The targets are relative to it. */
 const FIRST_BUILD = '9d9fb8d';
 const RUNS = 3;
 const WRITES = 1_000;
 const CALLERS = 64;
-/** A daemon gives memory back when it has been idle for a while. */
+/** The daemon releases memory after it has been idle for a while. */
 const SETTLE_MS = 20_000;
 const PEER_SETTLE_MS = 2_000;
 const IDLE_MS = 30_000;
 
-/** After this a write counts as not acknowledged. */
-const WRITE_MS = 15_000;
+/** A write that takes longer than this counts as failed. */
+const WRITE_TIMEOUT_MS = 15_000;
 
-const atMost = (ratio: number) => ({ wanted: { ratio, beside: FIRST_BUILD } });
+const atMost = (ratio: number) => ({ target: { ratio, baseline: FIRST_BUILD } });
 const formatShort = (ms: number): string => `${ms.toFixed(2)} ms`;
 
-const FIGURES = {
-  firstMs: { what: 'first start → first write', format: formatMs },
-  firstCpuMs: { what: '… processor time', format: formatMs },
-  readyCpuMs: { what: '… of that, before the password of the administrator is hashed', format: formatMs },
-  threeMs: { what: 'nothing → three voters, set-up done', format: formatMs, ...atMost(0.4) },
-  threeCpuMs: { what: '… processor time of all', format: formatMs },
-  idleCpuMs: { what: 'idle member, with its etcd: processor time a minute', format: formatMs, ...atMost(0.4) },
+const METRICS = {
+  firstMs: { label: 'Time from the first start to the first write', format: formatMs },
+  firstCpuMs: { label: 'CPU time from the first start to the first write', format: formatMs },
+  readyCpuMs: { label: 'CPU time until ready, before password hashing', format: formatMs },
+  threeMs: { label: 'Time to create a three-member cluster', format: formatMs, ...atMost(0.4) },
+  threeCpuMs: { label: 'Total CPU time to create a three-member cluster', format: formatMs },
+  idleCpuMs: { label: 'CPU time per minute of an idle member, including etcd', format: formatMs, ...atMost(0.4) },
   idleMib: {
-    what: '… resident, the largest of three; of Quorate the daemon',
+    label: 'Resident memory of the largest idle member (Quorate: daemon only)',
     format: (mib) => `${mib.toFixed(0)} MiB`,
   },
-  writeMs: { what: `${WRITES} writes from ${CALLERS} callers, each`, format: formatShort, ...atMost(0.3) },
-  writeCpuMs: { what: '… processor time of all members, each', format: formatShort },
-  failed: { what: '… not acknowledged', format: String, limit: 0 },
-} satisfies Record<string, FigureInTurn>;
-type Key = keyof typeof FIGURES;
+  writeMs: {
+    label: `Elapsed time per write, ${WRITES} writes from ${CALLERS} clients`,
+    format: formatShort,
+    ...atMost(0.3),
+  },
+  writeCpuMs: { label: 'CPU time of all members per write', format: formatShort },
+  failed: { label: 'Failed writes', format: String, limit: 0 },
+} satisfies Record<string, Metric>;
+type Key = keyof typeof METRICS;
 type Values = Partial<Record<Key, number>>;
 
 type Contender = { readonly name: string; readonly measure: () => Promise<Values> };
 type Members = { readonly pids: readonly number[]; readonly write: () => Promise<boolean> };
 
-export const peers: BenchPart = {
+export const peersBenchmark: Benchmark = {
   name: 'peers',
-  takesTurns: true,
-  run: async ({ rounds, beside, ...scene }) => {
+  supportsBaseline: true,
+  run: async ({ rounds, baseline, ...environment }) => {
     if (process.platform !== 'linux') return [notMeasured('peers', 'needs Linux')];
     const hasNats = await runCommand(['nats-server', '--version'], { env: childEnv() }).then(
       ({ code }) => code === 0,
       () => false,
     );
-    const own = quorate(scene);
-    const other = beside && quorate({ ...scene, build: beside });
-    const others = [etcdAlone(scene), ...(hasNats ? [nats(scene)] : [])];
-    const measured: { readonly of: Contender; readonly values: Values }[] = [];
-    for (const of of turns([own, ...(other ? [other] : []), ...others], Math.min(rounds, RUNS))) {
-      const values = await of.measure();
-      measured.push({ of, values });
-      scene.say(
-        `peers, ${of.name}: ${Object.entries(values)
-          .map(([key, value]) => `${key} ${FIGURES[key as Key].format(value)}`)
+    const current = quorateContender(environment);
+    const baselineContender = baseline && quorateContender({ ...environment, build: baseline });
+    const peerContenders = [etcdContender(environment), ...(hasNats ? [natsContender(environment)] : [])];
+    const measured: { readonly contender: Contender; readonly values: Values }[] = [];
+    for (const contender of interleave(
+      [current, ...(baselineContender ? [baselineContender] : []), ...peerContenders],
+      Math.min(rounds, RUNS),
+    )) {
+      const values = await contender.measure();
+      measured.push({ contender, values });
+      environment.log(
+        `peers, ${contender.name}: ${Object.entries(values)
+          .map(([key, value]) => `${key} ${METRICS[key as Key].format(value)}`)
           .join(', ')}`,
       );
     }
-    const rows = (Object.keys(FIGURES) as Key[]).map((key) => {
-      const samplesOf = (who: Contender) => ({
-        name: who.name,
-        values: measured.flatMap(({ of, values }) => (of === who ? (values[key] ?? []) : [])),
+    const rows = (Object.keys(METRICS) as Key[]).map((key) => {
+      const collectSamples = (side: Contender) => ({
+        name: side.name,
+        values: measured.flatMap(({ contender, values }) => (contender === side ? (values[key] ?? []) : [])),
       });
-      const row = figureInTurn(FIGURES[key], samplesOf(own), other && samplesOf(other));
-      const theirs = others
-        .map(samplesOf)
-        .flatMap(({ name, values }) => (values.length === 0 ? [] : [`${name} ${FIGURES[key].format(median(values))}`]));
-      return { ...row, against: [row.against, ...theirs].join('; ') };
+      const row = toMetricRow(
+        METRICS[key],
+        collectSamples(current),
+        baselineContender && collectSamples(baselineContender),
+      );
+      const peerResults = peerContenders
+        .map(collectSamples)
+        .flatMap(({ name, values }) => (values.length === 0 ? [] : [`${name} ${METRICS[key].format(median(values))}`]));
+      return { ...row, comparison: [row.comparison, ...peerResults].join('; ') };
     });
     return hasNats ? rows : [...rows, notMeasured('NATS JetStream', 'needs nats-server on the PATH')];
   },
 };
 
-const spentBy = (pids: readonly number[]): number => pids.reduce((sum, pid) => sum + processorMs(pid), 0);
+const readCpuMs = (pids: readonly number[]): number => pids.reduce((sum, pid) => sum + treeCpuMs(pid), 0);
 
-/** Its first write makes the administrator; then two hosts join at the same time, by the command that people type. */
-const quorate = (scene: BenchScene): Contender => ({
-  name: scene.build.name,
+/**
+ * Measures Quorate. The first write creates the administrator, and then two replicas join concurrently with
+ * `quorated join`.
+ */
+const quorateContender = (environment: BenchEnvironment): Contender => ({
+  name: environment.build.name,
   measure: () =>
-    withBenchCluster(scene, { voters: 0, count: 3 }, async (cluster) => {
-      const home = cluster.replica(0);
-      const pidsNow = () => cluster.replicas.flatMap((replica) => replica.pid() ?? []);
-      home.ensureConfig();
+    withBenchCluster(environment, { voters: 0, count: 3 }, async (cluster) => {
+      const firstReplica = cluster.replica(0);
+      const currentPids = () => cluster.replicas.flatMap((replica) => replica.pid() ?? []);
+      firstReplica.ensureConfig();
       const sinceMs = performance.now();
-      const commandsMs = endedCommandsMs();
-      home.start();
-      await waitFor(() => home.output().includes('"msg":"ready"'), {
+      const commandsMs = exitedChildrenCpuMs();
+      firstReplica.start();
+      await waitFor(() => firstReplica.output().includes('"msg":"ready"'), {
         timeoutMs: 60_000,
         everyMs: 10,
         what: 'the first replica',
       });
-      const readyCpuMs = spentBy(pidsNow());
-      await makeAdministrator(home);
-      const first = { readyCpuMs, firstMs: performance.now() - sinceMs, firstCpuMs: spentBy(pidsNow()) };
-      await cluster.growTogether(cluster.replicas.slice(1));
+      const readyCpuMs = readCpuMs(currentPids());
+      await createAdministrator(firstReplica);
+      const first = { readyCpuMs, firstMs: performance.now() - sinceMs, firstCpuMs: readCpuMs(currentPids()) };
+      await cluster.addReplicas(cluster.replicas.slice(1));
       const three = {
         threeMs: performance.now() - sinceMs,
-        threeCpuMs: spentBy(pidsNow()) + endedCommandsMs() - commandsMs,
+        threeCpuMs: readCpuMs(currentPids()) + exitedChildrenCpuMs() - commandsMs,
       };
       const agent = new Agent({ keepAlive: true });
       const call = {
@@ -123,60 +140,62 @@ const quorate = (scene: BenchScene): Contender => ({
         path: '/v1/nodes/join-tokens',
         token: cluster.adminToken(),
         body: { kind: 'cluster' },
-        timeoutMs: WRITE_MS,
+        timeoutMs: WRITE_TIMEOUT_MS,
         agent,
       } as const;
-      const write = async () => (await home.call(call)).status === 201;
+      const write = async () => (await firstReplica.call(call)).status === 201;
       return {
         ...first,
         ...three,
-        ...(await atRestAndAtWork({ pids: pidsNow(), write }, SETTLE_MS).finally(() => agent.destroy())),
+        ...(await measureIdleAndWrites({ pids: currentPids(), write }, SETTLE_MS).finally(() => agent.destroy())),
       };
     }),
 });
 
-/** The etcd of this build. Its three members begin together. */
-const etcdAlone = ({ dir, wholeLoopback, build }: BenchScene): Contender => ({
-  name: 'etcd alone',
+/** Measures the build's etcd binary without Quorate. The three members start together. */
+const etcdContender = ({ dir, wholeLoopback, build }: BenchEnvironment): Contender => ({
+  name: 'plain etcd',
   measure: async () => {
-    const start = (count: number) => startPlainEtcd({ dir, wholeLoopback, count, env: build.programs.childEnv() });
+    const start = (count: number) => startPlainEtcd({ dir, wholeLoopback, count, env: build.binaries.childEnv() });
     const sinceMs = performance.now();
-    const one = await start(1);
-    const first = { firstMs: performance.now() - sinceMs, firstCpuMs: spentBy(one.pids()) };
-    await one.close();
-    const three = await ofThree(async () => {
+    const singleMember = await start(1);
+    const first = { firstMs: performance.now() - sinceMs, firstCpuMs: readCpuMs(singleMember.pids()) };
+    await singleMember.close();
+    const three = await measureThreeMembers(async () => {
       const { pids, endpoints, close } = await start(3);
-      return { pids: pids(), write: async () => (await endpoints[0]?.write(WRITE_MS)) === true, close };
+      return { pids: pids(), write: async () => (await endpoints[0]?.write(WRITE_TIMEOUT_MS)) === true, close };
     });
     return { ...first, ...three };
   },
 });
 
-const nats = (scene: BenchScene): Contender => ({
+const natsContender = (environment: BenchEnvironment): Contender => ({
   name: 'NATS JetStream',
-  measure: () => ofThree(() => startPlainNats(scene)),
+  measure: () => measureThreeMembers(() => startPlainNats(environment)),
 });
 
-const ofThree = async (start: () => Promise<Members & { readonly close: () => Promise<void> }>): Promise<Values> => {
+const measureThreeMembers = async (
+  start: () => Promise<Members & { readonly close: () => Promise<void> }>,
+): Promise<Values> => {
   const sinceMs = performance.now();
   const members = await start();
-  const three = { threeMs: performance.now() - sinceMs, threeCpuMs: spentBy(members.pids) };
-  return { ...three, ...(await atRestAndAtWork(members, PEER_SETTLE_MS).finally(members.close)) };
+  const three = { threeMs: performance.now() - sinceMs, threeCpuMs: readCpuMs(members.pids) };
+  return { ...three, ...(await measureIdleAndWrites(members, PEER_SETTLE_MS).finally(members.close)) };
 };
 
-const atRestAndAtWork = async ({ pids, write }: Members, settleMs: number): Promise<Values> => {
+const measureIdleAndWrites = async ({ pids, write }: Members, settleMs: number): Promise<Values> => {
   await sleep(settleMs);
-  const restedMs = spentBy(pids);
+  const idleStartCpuMs = readCpuMs(pids);
   await sleep(IDLE_MS);
-  const idleCpuMs = ((spentBy(pids) - restedMs) * 60_000) / IDLE_MS / pids.length;
+  const idleCpuMs = ((readCpuMs(pids) - idleStartCpuMs) * 60_000) / IDLE_MS / pids.length;
   const idleMib = Math.max(...pids.map((pid) => residentBytes(pid) ?? Number.NaN)) / 2 ** 20;
   const sinceMs = performance.now();
-  const beforeMs = spentBy(pids);
-  let left = WRITES;
+  const beforeMs = readCpuMs(pids);
+  let remaining = WRITES;
   let failed = 0;
   const caller = async (): Promise<void> => {
-    while (left > 0) {
-      left -= 1;
+    while (remaining > 0) {
+      remaining -= 1;
       if (!(await write().catch(() => false))) failed += 1;
     }
   };
@@ -185,7 +204,7 @@ const atRestAndAtWork = async ({ pids, write }: Members, settleMs: number): Prom
     idleCpuMs,
     idleMib,
     writeMs: (performance.now() - sinceMs) / WRITES,
-    writeCpuMs: (spentBy(pids) - beforeMs) / WRITES,
+    writeCpuMs: (readCpuMs(pids) - beforeMs) / WRITES,
     failed,
   };
 };

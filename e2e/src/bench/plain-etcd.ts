@@ -1,9 +1,12 @@
-/** Members of etcd alone, with its default timers, written through its JSON gateway over kept connections. */
+/**
+ * Runs a plain etcd cluster with default timers, for comparison with Quorate in benchmarks. Writes use etcd's JSON
+ * gateway over keep-alive connections.
+ */
 import { rmSync } from 'node:fs';
 import { Agent } from 'node:http';
 import path from 'node:path';
 import { FIRST_HOST, replicaAddress } from '../harness/addresses';
-import { httpCall, jsonOf } from '../harness/http';
+import { parseJsonBody, sendHttpRequest } from '../harness/http';
 import { childEnv } from '../harness/paths';
 import { type Child, createProcessGroup, type ProcessGroup } from '../harness/processes';
 import { waitFor } from '../harness/wait-for';
@@ -11,7 +14,7 @@ import type { WriteEndpoint } from './write-endpoint';
 
 const BLOCK = 41;
 const KEY = Buffer.from('bench').toString('base64');
-/** As large as the record that a minted join token leaves. */
+/** A value of the size of a join token record. */
 const VALUE = Buffer.alloc(400, 'x').toString('base64');
 
 export type PlainEtcd = {
@@ -19,7 +22,7 @@ export type PlainEtcd = {
   readonly pids: () => readonly number[];
   readonly close: () => Promise<void>;
 };
-/** Defaults: three members, of the etcd that set-up chose. */
+/** By default, the cluster has three members and uses the etcd that `npm run setup` selected. */
 type Options = {
   readonly dir: string;
   readonly wholeLoopback: boolean;
@@ -27,6 +30,7 @@ type Options = {
   readonly env?: NodeJS.ProcessEnv;
 };
 
+/** Starts a new cluster in `options.dir`, and resolves when every member accepts writes. */
 export const startPlainEtcd = async ({ count = 3, env = childEnv(), ...options }: Options): Promise<PlainEtcd> => {
   rmSync(options.dir, { recursive: true, force: true });
   const group = createProcessGroup();
@@ -41,12 +45,12 @@ export const startPlainEtcd = async ({ count = 3, env = childEnv(), ...options }
     };
   });
   const initialCluster = members.map((member) => `${member.name}=${member.peerUrl}`).join(',');
-  const endpoints = members.map((member) => etcdEndpoint(group, { ...member, initialCluster, env }));
+  const endpoints = members.map((member) => createEtcdEndpoint(group, { ...member, initialCluster, env }));
   for (const endpoint of endpoints) endpoint.start();
   await waitFor(async () => (await Promise.all(endpoints.map((endpoint) => endpoint.write(1_000)))).every(Boolean), {
     timeoutMs: 20_000,
     everyMs: 10,
-    what: 'plain etcd to take writes',
+    what: 'plain etcd to accept writes',
   });
   return {
     endpoints,
@@ -68,15 +72,15 @@ type MemberSpec = {
   readonly env: NodeJS.ProcessEnv;
 };
 
-const etcdEndpoint = (
+const createEtcdEndpoint = (
   group: ProcessGroup,
   spec: MemberSpec,
 ): WriteEndpoint & { readonly start: () => void; readonly pid: () => number | undefined } => {
   const target = { host: spec.host, port: spec.clientPort };
   const clientUrl = `http://${spec.host}:${spec.clientPort}`;
   const agent = new Agent({ keepAlive: true });
-  const post = (where: string, body: unknown, timeoutMs: number) =>
-    httpCall(target, { method: 'POST', path: where, body, timeoutMs, agent }).catch(() => null);
+  const post = (route: string, body: unknown, timeoutMs: number) =>
+    sendHttpRequest(target, { method: 'POST', path: route, body, timeoutMs, agent }).catch(() => null);
   let child: Child | null = null;
   const start = () => {
     const urls = [
@@ -109,8 +113,11 @@ const etcdEndpoint = (
     pid: () => child?.pid,
     write,
     isLeader: async () => {
-      const answer = await post('/v3/maintenance/status', {}, 1_000);
-      const status = (answer ? jsonOf(answer) : null) as { header?: { member_id?: string }; leader?: string } | null;
+      const response = await post('/v3/maintenance/status', {}, 1_000);
+      const status = (response ? parseJsonBody(response) : null) as {
+        header?: { member_id?: string };
+        leader?: string;
+      } | null;
       return status?.leader !== undefined && status.leader === status.header?.member_id;
     },
     kill: async () => {
@@ -119,7 +126,7 @@ const etcdEndpoint = (
     },
     restart: async () => {
       start();
-      await waitFor(() => write(1_000), { timeoutMs: 20_000, what: `${spec.name} to take writes again` });
+      await waitFor(() => write(1_000), { timeoutMs: 20_000, what: `${spec.name} to accept writes again` });
     },
   };
 };

@@ -1,4 +1,7 @@
-/** Three servers of NATS with one JetStream stream in files, replicated to all; spoken to in its text protocol. By default it does not sync each write. */
+/**
+ * Runs three NATS servers with one replicated, file-based JetStream stream, for comparison with Quorate in benchmarks.
+ * By default, NATS does not sync each write to disk.
+ */
 import { once } from 'node:events';
 import { rmSync } from 'node:fs';
 import { connect } from 'node:net';
@@ -12,11 +15,11 @@ import { waitFor } from '../harness/wait-for';
 
 const BLOCK = 43;
 const STREAM = JSON.stringify({ name: 'bench', subjects: ['bench'], storage: 'file', num_replicas: 3 });
-/** As large as the record that a minted join token leaves. */
+/** A value of the size of a join token record. */
 const VALUE = 'x'.repeat(400);
-const CLOSELY = { timeoutMs: 30_000, everyMs: 10 };
+const FAST_POLLING = { timeoutMs: 30_000, everyMs: 10 };
 
-/** Resolves when a write was acknowledged. */
+/** Starts the servers and creates the stream. Resolves after the first acknowledged write. */
 export const startPlainNats = async ({
   dir,
   wholeLoopback,
@@ -26,18 +29,18 @@ export const startPlainNats = async ({
 }) => {
   rmSync(dir, { recursive: true, force: true });
   const group = createProcessGroup();
-  const addressOf = (index: number) => replicaAddress({ block: BLOCK, first: FIRST_HOST, wholeLoopback }, index);
-  const routeOf = (index: number) => `nats://${addressOf(index).host}:${addressOf(index).peerPort}`;
+  const serverAddress = (index: number) => replicaAddress({ block: BLOCK, first: FIRST_HOST, wholeLoopback }, index);
+  const routeUrl = (index: number) => `nats://${serverAddress(index).host}:${serverAddress(index).peerPort}`;
   const pids = [0, 1, 2].map((index) => {
-    const { host, clientPort } = addressOf(index);
+    const { host, clientPort } = serverAddress(index);
     const name = `n${index}`;
-    const together = [
+    const clusterFlags = [
       '--cluster_name',
       'bench',
       '--cluster',
-      routeOf(index),
+      routeUrl(index),
       '--routes',
-      [0, 1, 2].map(routeOf).join(','),
+      [0, 1, 2].map(routeUrl).join(','),
     ];
     const command = [
       'nats-server',
@@ -52,16 +55,20 @@ export const startPlainNats = async ({
       path.join(dir, name),
     ];
     return group.start({
-      command: [...command, ...together],
+      command: [...command, ...clusterFlags],
       env: childEnv(),
       logFile: path.join(dir, `${name}.log`),
       deathSignal: 'SIGKILL',
     }).pid;
   });
-  const client = await waitFor(() => dial(addressOf(0)), { ...CLOSELY, what: 'NATS to listen' });
-  const ask = (subject: string, body: string) => Promise.race([client.request(subject, body), sleep(100, false)]);
-  await waitFor(() => ask('$JS.API.STREAM.CREATE.bench', STREAM), { ...CLOSELY, what: 'a stream of NATS' });
-  await waitFor(() => ask('bench', VALUE), { ...CLOSELY, what: 'NATS to take writes' });
+  const client = await waitFor(() => connectClient(serverAddress(0)), { ...FAST_POLLING, what: 'NATS to listen' });
+  const tryRequest = (subject: string, body: string) =>
+    Promise.race([client.request(subject, body), sleep(100, false)]);
+  await waitFor(() => tryRequest('$JS.API.STREAM.CREATE.bench', STREAM), {
+    ...FAST_POLLING,
+    what: 'the NATS stream to be created',
+  });
+  await waitFor(() => tryRequest('bench', VALUE), { ...FAST_POLLING, what: 'NATS to accept writes' });
   return {
     pids,
     write: () => client.request('bench', VALUE),
@@ -73,26 +80,29 @@ export const startPlainNats = async ({
   };
 };
 
-/** `request` resolves to whether the answer, a line of JSON, tells of no error. */
-const dial = async ({ host, clientPort }: ReplicaAddress) => {
+/**
+ * Connects a minimal client for the NATS text protocol. Its `request` resolves to true if the one-line JSON reply
+ * contains no error.
+ */
+const connectClient = async ({ host, clientPort }: ReplicaAddress) => {
   const socket = connect({ host, port: clientPort, noDelay: true });
   await once(socket, 'connect');
   socket.write('CONNECT {"verbose":false}\r\nSUB answers.* 1\r\n');
-  const waiting = new Map<string, (isGood: boolean) => void>();
-  let asked = 0;
-  let answering = '';
+  const pendingReplies = new Map<string, (succeeded: boolean) => void>();
+  let requestCount = 0;
+  let replySubject = '';
   createInterface({ input: socket, crlfDelay: Number.POSITIVE_INFINITY }).on('line', (line) => {
-    waiting.get(answering)?.(!line.includes('"error"'));
-    waiting.delete(answering);
-    answering = /^MSG (\S+)/.exec(line)?.[1] ?? '';
+    pendingReplies.get(replySubject)?.(!line.includes('"error"'));
+    pendingReplies.delete(replySubject);
+    replySubject = /^MSG (\S+)/.exec(line)?.[1] ?? '';
     if (line === 'PING') socket.write('PONG\r\n');
   });
   return {
     request: (subject: string, body: string) =>
       new Promise<boolean>((resolve) => {
-        asked += 1;
-        waiting.set(`answers.${asked}`, resolve);
-        socket.write(`PUB ${subject} answers.${asked} ${body.length}\r\n${body}\r\n`);
+        requestCount += 1;
+        pendingReplies.set(`answers.${requestCount}`, resolve);
+        socket.write(`PUB ${subject} answers.${requestCount} ${body.length}\r\n${body}\r\n`);
       }),
     close: () => socket.destroy(),
   };

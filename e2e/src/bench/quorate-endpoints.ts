@@ -1,7 +1,10 @@
 import type { Cluster } from '../harness/cluster';
 import type { WriteEndpoint } from './write-endpoint';
 
-/** The replicas of a cluster as endpoints; a write is a join token minted over REST, acknowledged by 201. */
+/**
+ * Returns a benchmark endpoint for each replica. A write creates a join token over REST, and status 201 acknowledges
+ * it.
+ */
 export const quorateEndpoints = (cluster: Cluster): readonly WriteEndpoint[] =>
   cluster.replicas.map((replica) => ({
     name: replica.name,

@@ -1,12 +1,15 @@
-/** Start of a replica that has data → it serves as a voter, in a cluster that runs. */
+/**
+ * The "ready" benchmark measures how long a restarted replica with existing data takes to become ready in a running
+ * cluster.
+ */
 import { withBenchCluster } from './bench-cluster';
+import { type Benchmark, rowWithoutTarget } from './benchmark';
 import { fillDatabase } from './fill-database';
-import { type BenchPart, figureWithoutTarget } from './part';
 import { formatMs, median } from './stats';
 
 const MEGABYTES = 100;
 
-export const readyAfterStart: BenchPart = {
+export const readyBenchmark: Benchmark = {
   name: 'ready',
   run: (context) =>
     withBenchCluster(context, { voters: 3 }, async (cluster) => {
@@ -19,9 +22,9 @@ export const readyAfterStart: BenchPart = {
         replica.start();
         await replica.waitReady();
         times.push(performance.now() - startedAt);
-        context.say(`ready ${round}/${context.rounds}: ${formatMs(times.at(-1) ?? 0)}`);
+        context.log(`ready ${round}/${context.rounds}: ${formatMs(times.at(-1) ?? 0)}`);
       }
-      const what = `replica with ${MEGABYTES} MB ready after start, median of ${times.length}`;
-      return [figureWithoutTarget(what, `${formatMs(median(times))} (worst ${formatMs(Math.max(...times))})`)];
+      const label = `Time for a replica with ${MEGABYTES} MB to become ready, median of ${times.length}`;
+      return [rowWithoutTarget(label, `${formatMs(median(times))} (worst ${formatMs(Math.max(...times))})`)];
     }),
 };

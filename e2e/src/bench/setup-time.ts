@@ -1,69 +1,75 @@
-/** `npm run setup` and `npm start` in a fresh clone, with npm's cache filled and without a browser, where the machine lets us put it aside. */
+/**
+ * The "setup" and "npm-start" benchmarks time `npm run setup` and `npm start` in a fresh clone with a warm npm cache.
+ * Where possible, they run without an installed Chromium.
+ */
 import { rmSync } from 'node:fs';
 import path from 'node:path';
-import { outerPath } from '../harness/programs';
+import { systemPath } from '../harness/binaries';
 import { expectSuccess, runCommand } from '../harness/run-command';
+import type { BenchEnvironment } from './benchmark';
 import { git } from './builds';
-import { partInTurn } from './in-turn';
-import type { BenchScene } from './part';
+import { defineInterleavedBenchmark } from './interleaved';
 import { formatMs } from './stats';
-import { inThrowAwayLayer } from './throw-away-layer';
+import { wrapInOverlay } from './temporary-overlay';
 
-const WITHIN_MS = 30 * 60_000;
-/** The median of three leaves out the one that had to fill npm's cache. */
+const TIMEOUT_MS = 30 * 60_000;
+/** The median of three rounds excludes the round that had to fill npm's cache. */
 const ROUNDS = 3;
 
-export const setupTime = partInTurn({
+export const setupBenchmark = defineInterleavedBenchmark({
   name: 'setup',
   maxRounds: ROUNDS,
-  figures: {
-    setup: { what: '"npm run setup" in a fresh clone', format: formatMs, wanted: { ratio: 0.8, beside: '9d9fb8d' } },
+  metrics: {
+    setup: { label: '"npm run setup" in a fresh clone', format: formatMs, target: { ratio: 0.8, baseline: '9d9fb8d' } },
   },
-  measure: async (scene) => ({ setup: await timeInClone(scene, { script: 'setup' }) }),
+  measure: async (environment) => ({ setup: await timeInClone(environment, { script: 'setup' }) }),
 });
 
-export const startTime = partInTurn({
+export const npmStartBenchmark = defineInterleavedBenchmark({
   name: 'npm-start',
   maxRounds: ROUNDS,
-  figures: {
+  metrics: {
     start: {
-      what: '"npm start" in a fresh clone → three voters and their page',
+      label: '"npm start" in a fresh clone until three voters and the dashboard are ready',
       format: formatMs,
-      wanted: { ratio: 0.7, beside: '9d9fb8d' },
+      target: { ratio: 0.7, baseline: '9d9fb8d' },
     },
   },
-  measure: async (scene) => ({
-    start: await timeInClone(scene, { script: 'start', until: 'Try these in another terminal' }),
+  measure: async (environment) => ({
+    start: await timeInClone(environment, { script: 'start', until: 'Try these in another terminal' }),
   }),
 });
 
-/** Milliseconds until the script ends, or says `until`: then it is stopped. */
+/**
+ * Runs an npm script in a fresh clone. Returns the milliseconds until the script exits or prints `until`, in which case
+ * it is stopped.
+ */
 const timeInClone = async (
-  { build, dir, say }: BenchScene,
+  { build, dir, log }: BenchEnvironment,
   { script, until }: { readonly script: string; readonly until?: string },
 ): Promise<number> => {
   const clone = path.join(dir, 'clone');
-  const env = { ...process.env, PATH: outerPath() };
+  const env = { ...process.env, PATH: systemPath() };
   rmSync(dir, { recursive: true, force: true });
   try {
     await git('clone', '--quiet', '--shared', build.root, clone);
-    let said = '';
+    let output = '';
     let startedAt = Number.NaN;
     let reachedAt: number | null = null;
     const command = ['sh', '-ec', `echo $$; cd "$0"; exec npm run ${script}`, clone];
-    const result = await runCommand(await inThrowAwayLayer(dir, command, env), {
+    const result = await runCommand(await wrapInOverlay(dir, command, env), {
       env,
-      timeoutMs: WITHIN_MS,
+      timeoutMs: TIMEOUT_MS,
       onStdout: (text) => {
-        if (said === '') startedAt = performance.now();
-        said += text;
-        if (until === undefined || reachedAt !== null || !said.includes(until)) return;
+        if (output === '') startedAt = performance.now();
+        output += text;
+        if (until === undefined || reachedAt !== null || !output.includes(until)) return;
         reachedAt = performance.now();
-        process.kill(Number.parseInt(said, 10), 'SIGTERM');
+        process.kill(Number.parseInt(output, 10), 'SIGTERM');
       },
     });
     if (reachedAt === null) expectSuccess(`npm run ${script}`, result);
-    say(said.match(/^set-up.*/gm)?.join('\n') ?? '');
+    log(output.match(/^set-up.*/gm)?.join('\n') ?? '');
     return (reachedAt ?? performance.now()) - startedAt;
   } finally {
     rmSync(dir, { recursive: true, force: true });

@@ -1,24 +1,24 @@
 import { execFileSync } from 'node:child_process';
 import os from 'node:os';
+import type { ResultRow } from './benchmark';
 import type { Build } from './builds';
-import type { Figure } from './part';
 
-/** The figures as a markdown table, with the machine and the versions they were taken on. */
-export const figuresTable = (
-  figures: readonly Figure[],
+/** Renders the results of `npm run bench` as a Markdown table, preceded by a description of the host and versions. */
+export const renderResultsTable = (
+  rows: readonly ResultRow[],
   options: { readonly rounds: number; readonly at: Date; readonly builds: readonly Build[] },
 ): string =>
   [
-    `Measured ${options.at.toISOString().slice(0, 10)}, ${options.rounds} rounds, ${os.cpus().length} × ${os.cpus()[0]?.model ?? 'unknown processor'}, ` +
-      `${Math.round(os.totalmem() / 2 ** 30)} GiB, ${os.type()} ${os.release()}, Node ${process.versions.node}, ${options.builds.map((build) => `etcd ${etcdVersion(build)} of ${build.name}`).join(', ')}.`,
+    `Measured ${options.at.toISOString().slice(0, 10)}, ${options.rounds} rounds, ${os.cpus().length} × ${os.cpus()[0]?.model ?? 'unknown CPU'}, ` +
+      `${Math.round(os.totalmem() / 2 ** 30)} GiB, ${os.type()} ${os.release()}, Node ${process.versions.node}, ${options.builds.map((build) => `etcd ${readEtcdVersion(build)} of ${build.name}`).join(', ')}.`,
     '',
-    '| figure | measured | against | |',
+    '| Measurement | Result | Comparison | Status |',
     '|---|---|---|---|',
-    ...figures.map((figure) => `| ${figure.what} | ${figure.measured} | ${figure.against} | ${figure.verdict} |`),
+    ...rows.map((row) => `| ${row.label} | ${row.measured} | ${row.comparison} | ${row.verdict} |`),
     '',
   ].join('\n');
 
-const etcdVersion = ({ programs }: Build): string => {
+const readEtcdVersion = ({ binaries: programs }: Build): string => {
   try {
     return (
       /etcd Version: (\S+)/.exec(

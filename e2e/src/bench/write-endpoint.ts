@@ -1,11 +1,11 @@
-/** One member of a cluster as a client sees it: Quorate and plain etcd behind the same few words. */
+/** One cluster member as a benchmark client sees it. Quorate and plain etcd both implement this interface. */
 export type WriteEndpoint = {
   readonly name: string;
-  /** True when the write was acknowledged in time; never throws. */
+  /** Sends one write and returns true if it was acknowledged in time. Never throws. */
   readonly write: (timeoutMs: number) => Promise<boolean>;
   readonly isLeader: () => Promise<boolean>;
-  /** SIGKILL; resolves when it is gone. */
+  /** Sends SIGKILL and resolves when the member has exited. */
   readonly kill: () => Promise<void>;
-  /** Resolves when it serves again. */
+  /** Starts the member and resolves when it serves requests again. */
   readonly restart: () => Promise<void>;
 };

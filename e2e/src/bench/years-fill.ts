@@ -1,20 +1,26 @@
-/** What years of use leave in a cluster, put there in minutes: through the API, by the daemon's own codecs and queue, and as files of snapshots. */
+/**
+ * Fills a cluster with the data of years of use for the "years" benchmark. The data is created through the API, with
+ * the daemon's own codecs and queue, and as backup files.
+ */
 import { linkSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { ListSnapshotsOutputSchema } from '@quorate/core/api/backups';
 import { JOB_BULK_MAX } from '@quorate/core/api/jobs';
 import { ManifestSchema } from '@quorate/core/backup/manifest';
-import { manifestNameOf, snapshotNameAt, verificationNameOf } from '@quorate/core/backup/snapshot-name';
+import { formatSnapshotName, manifestFileName, verificationFileName } from '@quorate/core/backup/snapshot-name';
 import { VerificationSchema } from '@quorate/core/backup/verification';
 import type { Cluster } from '../harness/cluster';
 import { childEnv, repoRoot } from '../harness/paths';
 import type { Replica } from '../harness/replica';
 import { expectSuccess, runCommand } from '../harness/run-command';
 import { waitFor } from '../harness/wait-for';
-import { get } from './snapshots';
+import { getJson } from './snapshots';
 
-/** `people`: users, and as many sessions and API tokens. */
-export const YEARS = {
+/**
+ * The amounts of data to create. `people` is the number of users, of sessions and of API tokens. `jobsOver` counts
+ * finished jobs, and `bytes` is the database size to pad to. The keys are passed to fill-years.mjs as JSON.
+ */
+export const FULL_AMOUNTS = {
   people: 10_000,
   audit: 200_000,
   events: 200_000,
@@ -24,9 +30,9 @@ export const YEARS = {
   snapshots: 2_000,
   bytes: 1e9,
 };
-export type Amounts = typeof YEARS;
-/** So much that each list has a whole page to show. */
-export const A_PAGE: Amounts = {
+export type Amounts = typeof FULL_AMOUNTS;
+/** Just enough data to fill one page of each list. */
+export const ONE_PAGE_AMOUNTS: Amounts = {
   people: 100,
   audit: 100,
   events: 100,
@@ -37,69 +43,84 @@ export const A_PAGE: Amounts = {
   bytes: 0,
 };
 
-/** For whatever is waited for. */
-export const PATIENCE_MS = 900_000;
+/** The timeout for all slow operations of the benchmark. */
+export const LONG_TIMEOUT_MS = 900_000;
 const SNAPSHOT_EVERY_MS = 6 * 3_600_000;
-const SCHEDULES_AT_ONCE = 10;
+const SCHEDULE_BATCH_SIZE = 10;
 
-export const shareOf = (share: number): Amounts =>
-  Object.fromEntries(Object.entries(YEARS).map(([name, all]) => [name, Math.ceil(all * share)])) as Amounts;
+/** Returns the full amounts multiplied by `fraction`, rounded up. */
+export const scaleAmounts = (fraction: number): Amounts =>
+  Object.fromEntries(
+    Object.entries(FULL_AMOUNTS).map(([name, amount]) => [name, Math.ceil(amount * fraction)]),
+  ) as Amounts;
 
-/** All but the snapshots. Half of the jobs that wait do so for a worker from outside, half for their time. Resolves to how it went, in words. */
+/**
+ * Creates all data except backups, and returns the progress output. Half of the waiting jobs need an external worker,
+ * and the other half are delayed.
+ */
 export const fillRecords = async (replica: Replica, amounts: Amounts): Promise<string> => {
-  const wish = {
+  const request = {
     ...amounts,
     url: `https://${replica.address.clientHost}:${replica.address.clientPort}`,
     pkiDir: path.join(replica.dataDir, 'pki'),
   };
-  const program = [process.execPath, path.join(repoRoot(), 'e2e/dist/fill-years.mjs'), JSON.stringify(wish)];
+  const command = [process.execPath, path.join(repoRoot(), 'e2e/dist/fill-years.mjs'), JSON.stringify(request)];
   const { stdout } = expectSuccess(
     'filling the database',
-    await runCommand(program, { env: childEnv(), timeoutMs: PATIENCE_MS }),
+    await runCommand(command, { env: childEnv(), timeoutMs: LONG_TIMEOUT_MS }),
   );
-  const tell = (procedure: string, input: object) =>
-    waitFor(() => replica.tell(procedure, input), { timeoutMs: 120_000, what: `${procedure} to be taken` });
-  const job = (at: number) => ({ kind: 'mail.send', queue: 'mail', payload: { to: `person-${at}@example.org` } });
-  for (const [from, length] of parts(amounts.jobsWaiting, JOB_BULK_MAX / 2)) {
-    const jobs = Array.from({ length }, (_, at) =>
-      at % 2 === 0 ? job(from + at) : { ...job(from + at), delay: `${24 + (at % 500)}h` },
+  const mutateWithRetry = (procedure: string, input: object) =>
+    waitFor(() => replica.mutate(procedure, input), { timeoutMs: 120_000, what: `${procedure} to succeed` });
+  const job = (index: number) => ({ kind: 'mail.send', queue: 'mail', payload: { to: `person-${index}@example.org` } });
+  for (const [from, length] of toBatches(amounts.jobsWaiting, JOB_BULK_MAX / 2)) {
+    const jobs = Array.from({ length }, (_, index) =>
+      index % 2 === 0 ? job(from + index) : { ...job(from + index), delay: `${24 + (index % 500)}h` },
     );
-    await tell('jobs.enqueueMany', { jobs });
+    await mutateWithRetry('jobs.enqueueMany', { jobs });
   }
-  // Half a year from now: none ticks while it is measured.
+  // Use a month half a year from now, so that no schedule runs during the benchmark.
   const month = ((new Date().getUTCMonth() + 6) % 12) + 1;
-  for (const [from, length] of parts(amounts.schedules, SCHEDULES_AT_ONCE)) {
-    const put = (at: number) =>
-      tell('schedules.put', { name: `report-${at}`, timing: { cron: `${at % 60} 3 * ${month} *` }, job: job(at) });
-    await Promise.all(Array.from({ length }, (_, at) => put(from + at)));
+  for (const [from, length] of toBatches(amounts.schedules, SCHEDULE_BATCH_SIZE)) {
+    const put = (index: number) =>
+      mutateWithRetry('schedules.put', {
+        name: `report-${index}`,
+        timing: { cron: `${index % 60} 3 * ${month} *` },
+        job: job(index),
+      });
+    await Promise.all(Array.from({ length }, (_, index) => put(from + index)));
   }
   return stdout;
 };
 
-const parts = (total: number, each: number): readonly (readonly [from: number, length: number])[] =>
-  Array.from({ length: Math.ceil(total / each) }, (_, at) => [at * each, Math.min(each, total - at * each)]);
+/** Splits `total` items into batches of at most `batchSize`. */
+const toBatches = (total: number, batchSize: number): readonly (readonly [from: number, length: number])[] =>
+  Array.from({ length: Math.ceil(total / batchSize) }, (_, index) => [
+    index * batchSize,
+    Math.min(batchSize, total - index * batchSize),
+  ]);
 
 /**
- * Older snapshots in the directories of these replicas, as if each had been copied and verified there: links to `seed`, a small one that `home` has taken and
- * verified, each with its own manifest and verification. The replicas enter them by themselves.
+ * Creates `count` older backups on each replica, as if they had been copied and verified there. Each is a hard link to
+ * `seed`, a small verified backup on the replica `home`, with its own manifest and verification file. The replicas
+ * register the files automatically.
  */
 export const placeSnapshots = (
   replicas: readonly Replica[],
   { home, seed, count }: { home: Replica; seed: string; count: number },
 ): void => {
-  const dirOf = ({ dataDir }: Replica): string => path.join(dataDir, 'backups');
-  const file = path.join(dirOf(home), seed);
-  const manifest = ManifestSchema.parse(JSON.parse(readFileSync(manifestNameOf(file), 'utf8')));
-  const verification = VerificationSchema.parse(JSON.parse(readFileSync(verificationNameOf(file), 'utf8')));
-  for (const replica of replicas) mkdirSync(dirOf(replica), { recursive: true, mode: 0o700 });
-  for (let at = 1; at <= count; at += 1) {
-    const takenAtMs = manifest.takenAtMs - at * SNAPSHOT_EVERY_MS;
-    const name = snapshotNameAt(takenAtMs, manifest.sha256);
+  const backupDir = ({ dataDir }: Replica): string => path.join(dataDir, 'backups');
+  const file = path.join(backupDir(home), seed);
+  const manifest = ManifestSchema.parse(JSON.parse(readFileSync(manifestFileName(file), 'utf8')));
+  const verification = VerificationSchema.parse(JSON.parse(readFileSync(verificationFileName(file), 'utf8')));
+  for (const replica of replicas) mkdirSync(backupDir(replica), { recursive: true, mode: 0o700 });
+  for (let index = 1; index <= count; index += 1) {
+    const takenAtMs = manifest.takenAtMs - index * SNAPSHOT_EVERY_MS;
+    const name = formatSnapshotName(takenAtMs, manifest.sha256);
     for (const replica of replicas) {
-      const to = path.join(dirOf(replica), name);
-      writeFileSync(manifestNameOf(to), JSON.stringify({ ...manifest, name, takenAtMs }));
+      const to = path.join(backupDir(replica), name);
+      writeFileSync(manifestFileName(to), JSON.stringify({ ...manifest, name, takenAtMs }));
       writeFileSync(
-        verificationNameOf(to),
+        verificationFileName(to),
         JSON.stringify({ ...verification, atMs: takenAtMs + 1_000, by: replica.name }),
       );
       linkSync(file, to);
@@ -107,24 +128,24 @@ export const placeSnapshots = (
   }
 };
 
-/** Until the cluster lists at least so many snapshots, each verified on every replica. */
-export const copyingEnded = async (cluster: Cluster, count: number): Promise<void> => {
-  const hasEnded = async (): Promise<boolean> => {
+/** Waits until the cluster lists at least `count` backups, and all backups are verified on every replica. */
+export const waitForBackupCopies = async (cluster: Cluster, count: number): Promise<void> => {
+  const areAllVerified = async (): Promise<boolean> => {
     for (let cursor: string | null = ''; cursor !== null; ) {
       const page = ListSnapshotsOutputSchema.parse(
-        await get(cluster, cluster.replica(0), `/v1/backups?limit=500${cursor && `&cursor=${cursor}`}`),
+        await getJson(cluster, cluster.replica(0), `/v1/backups?limit=500${cursor && `&cursor=${cursor}`}`),
       );
-      const lacks = page.snapshots.some(
+      const hasMissingCopy = page.snapshots.some(
         ({ copies }) =>
           copies.filter(({ verification }) => verification.state === 'verified').length < cluster.replicas.length,
       );
-      if (lacks || (page.total ?? 0) < count) return false;
+      if (hasMissingCopy || (page.total ?? 0) < count) return false;
       cursor = page.nextCursor as string | null;
     }
     return true;
   };
-  await waitFor(hasEnded, {
-    timeoutMs: PATIENCE_MS,
+  await waitFor(areAllVerified, {
+    timeoutMs: LONG_TIMEOUT_MS,
     everyMs: 3_000,
     what: 'all snapshots to be verified on all replicas',
   });

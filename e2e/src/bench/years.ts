@@ -1,56 +1,59 @@
-/** A cluster of three after years of use, beside an empty one that runs in the same minutes: the two take turns at every call. */
+/**
+ * The "years" benchmark compares a three-replica cluster that holds years of data with an empty cluster. Both run at
+ * the same time, and each operation alternates between them.
+ */
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { DatabaseUsageSchema } from '@quorate/core/api/database';
 import { errorChain } from '@quorate/core/errors/app-error';
 import { type Cluster, createCluster } from '../harness/cluster';
+import { selfCpuMs } from '../harness/cpu-time';
 import { residentBytes } from '../harness/process-tree';
-import { ownProcessorMs } from '../harness/processor-time';
 import type { Replica } from '../harness/replica';
 import { BLOCK } from './bench-cluster';
-import { killLeader } from './fail-over';
-import { turns } from './in-turn';
-import { redeemedToVoter } from './join-time';
-import { type BenchContext, type BenchPart, type Figure, notMeasured } from './part';
+import { type BenchContext, type Benchmark, notMeasured, type ResultRow } from './benchmark';
+import { killLeader } from './failover';
+import { interleave } from './interleaved';
+import { readJoinDuration } from './join-time';
 import { quorateEndpoints } from './quorate-endpoints';
-import { get, newestSnapshot, takeSnapshot, verifiedIn } from './snapshots';
+import { getJson, getNewestSnapshot, takeSnapshot, waitForVerification } from './snapshots';
 import { formatMs, median } from './stats';
 import {
-  type Act,
-  call,
-  command,
-  countRecords,
-  restart,
-  restartEtcdAlone,
-  searchAll,
-  signIn,
-  timed,
-} from './years-acts';
-import {
-  A_PAGE,
   type Amounts,
-  copyingEnded,
+  FULL_AMOUNTS,
   fillRecords,
-  PATIENCE_MS,
+  LONG_TIMEOUT_MS,
+  ONE_PAGE_AMOUNTS,
   placeSnapshots,
-  shareOf,
-  YEARS,
+  scaleAmounts,
+  waitForBackupCopies,
 } from './years-fill';
+import {
+  measureMs,
+  type TimedOperation,
+  timeCommand,
+  timeEtcdRestart,
+  timeFullSearch,
+  timeRecordCount,
+  timeRequest,
+  timeRestart,
+  timeSignIn,
+} from './years-operations';
 
-type Labs = { readonly filled: Cluster; readonly empty: Cluster };
-/** `failed`: acts that ended with an error, and have no time. */
-type Pair = Readonly<Record<keyof Labs, number>> & { readonly failed?: number };
-type Bench = Labs & Pick<BenchContext, 'rounds' | 'say'> & { readonly idleMs: number };
+type Clusters = { readonly filled: Cluster; readonly empty: Cluster };
+/** One value for each cluster. `failed` counts the operations that threw an error and have no time. */
+type Pair = Readonly<Record<keyof Clusters, number>> & { readonly failed?: number };
+type Bench = Clusters & Pick<BenchContext, 'rounds' | 'log'> & { readonly idleMs: number };
 
 const LIMITS = { call: 1.5, idle: 1.5, start: 2 } as const;
-/** Each loop of a replica that looks at much comes by once in it. */
+/** Long enough for every expensive background loop of a replica to run once. */
 const IDLE_MS = 60_000;
-const CALLS_A_ROUND = 3;
-/** Of acts that take seconds. */
-const FEW = 3;
+const REQUESTS_PER_ROUND = 3;
+/** The maximum number of rounds for operations that take seconds. */
+const MAX_SLOW_ROUNDS = 3;
 const VOTERS = 3;
-/** Last octet of the first replica of the empty cluster. */
-const EMPTY_FIRST = 31;
+/** The last octet of the first replica's address in the empty cluster. */
+const EMPTY_CLUSTER_FIRST_HOST = 31;
 
 const LISTS = [
   'users',
@@ -64,9 +67,9 @@ const LISTS = [
   'schedules',
   'backups',
 ];
-const SUMS = ['queues', 'backups/status', 'cluster/database'];
-/** Nothing fits these. */
-const LOGS = ['audit?text=nowhere', 'events?text=nowhere', 'jobs?search=nowhere'];
+const SUMMARIES = ['queues', 'backups/status', 'cluster/database'];
+/** Searches that match nothing, so that they cover the whole log. */
+const LOG_SEARCHES = ['audit?text=nowhere', 'events?text=nowhere', 'jobs?search=nowhere'];
 const SEARCHES = [
   ...[
     'users?search=person-77+',
@@ -75,132 +78,150 @@ const SEARCHES = [
     'schedules?search=report-47',
     'backups?search=on-demand',
   ],
-  ...LOGS,
+  ...LOG_SEARCHES,
 ];
-const ROUTES = [...LISTS, ...SUMS, ...SEARCHES].map((route) => `/v1/${route}`);
+const ROUTES = [...LISTS, ...SUMMARIES, ...SEARCHES].map((route) => `/v1/${route}`);
 
-export const years: BenchPart = {
+export const largeDatabaseBenchmark: Benchmark = {
   name: 'years',
   run: async (context) => {
     if (process.platform !== 'linux') return [notMeasured('years', 'needs Linux')];
     const { wholeLoopback, build, rounds, share = 1 } = context;
     const startedAt = performance.now();
-    const say = (text: string) =>
-      context.say(`years, at ${Math.round((performance.now() - startedAt) / 1_000)} s: ${text}`);
-    const config = { workers: { backup: { enabled: false, retention: 2 * YEARS.snapshots } } };
-    const common = { block: BLOCK, count: VOTERS, wholeLoopback, programs: build.programs, config };
+    const log = (text: string) =>
+      context.log(`years, at ${Math.round((performance.now() - startedAt) / 1_000)} s: ${text}`);
+    const config = { workers: { backup: { enabled: false, retention: 2 * FULL_AMOUNTS.snapshots } } };
+    const common = { block: BLOCK, count: VOTERS, wholeLoopback, binaries: build.binaries, config };
     const filled = await createCluster({ ...common, dir: path.join(context.dir, 'filled') });
-    const empty = await createCluster({ ...common, dir: path.join(context.dir, 'empty'), first: EMPTY_FIRST });
-    const figures: Figure[] = [];
+    const empty = await createCluster({
+      ...common,
+      dir: path.join(context.dir, 'empty'),
+      first: EMPTY_CLUSTER_FIRST_HOST,
+    });
+    const rows: ResultRow[] = [];
     try {
-      for await (const figure of measure(
-        { filled, empty, rounds, say, idleMs: IDLE_MS * Math.max(share, 0.1) },
-        shareOf(share),
+      for await (const result of measure(
+        { filled, empty, rounds, log, idleMs: IDLE_MS * Math.max(share, 0.1) },
+        scaleAmounts(share),
       )) {
-        say(`${figure.what}: ${figure.measured}; ${figure.against}`);
-        figures.push(figure);
+        log(`${result.label}: ${result.measured}; ${result.comparison}`);
+        rows.push(result);
       }
-      return figures;
+      return rows;
     } catch (error) {
-      // What was measured until then took minutes.
-      context.say(`${filled.logs(5)}\nyears failed: ${error instanceof Error ? error.stack : String(error)}`);
-      return [...figures, { ...notMeasured('the rest of years', 'it failed'), verdict: 'missed' }];
+      // Keep the rows measured so far, because they took minutes.
+      context.log(`${filled.logs(5)}\nyears failed: ${error instanceof Error ? error.stack : String(error)}`);
+      return [...rows, { ...notMeasured('years: remaining measurements', 'the benchmark failed'), verdict: 'missed' }];
     } finally {
       await Promise.all([filled.close(), empty.close()]);
     }
   },
 };
 
-async function* measure(bench: Bench, amounts: Amounts): AsyncGenerator<Figure> {
+async function* measure(bench: Bench, amounts: Amounts): AsyncGenerator<ResultRow> {
   const { filled, empty, rounds } = bench;
-  const few = Math.min(rounds, FEW);
-  const young = await build(bench, empty, null);
-  const old = await build(bench, filled, amounts);
-  yield await whatIsIn(filled, amounts);
-  yield row('token redeemed → voter, the faster of two', { filled: old.joinMs, empty: young.joinMs });
-  yield row('what fills the database, counted for the first time', await inTurn(bench, countRecords, 1));
-  for (const route of LOGS)
+  const slowRounds = Math.min(rounds, MAX_SLOW_ROUNDS);
+  const emptySetup = await build(bench, empty, null);
+  const filledSetup = await build(bench, filled, amounts);
+  yield await describeData(filled, amounts);
+  yield row('time to join as a voter, faster of two joins', { filled: filledSetup.joinMs, empty: emptySetup.joinMs });
+  yield row('first count of the database usage by record type', await timeOnBothClusters(bench, timeRecordCount, 1));
+  for (const route of LOG_SEARCHES)
     yield row(
-      `the first search to the end of a log, while its index is made: ${route}`,
-      await inTurn(bench, searchAll(`/v1/${route}`), 1),
+      `first search of a whole log, which builds the index: ${route}`,
+      await timeOnBothClusters(bench, timeFullSearch(`/v1/${route}`), 1),
     );
-  const beside = new Map<string, Pair>();
-  for (const route of ROUTES) beside.set(route, await calls(bench, route));
-  yield* await idle(bench);
-  yield row('sign-in', await inTurn(bench, signIn, few));
+  const routeTimes = new Map<string, Pair>();
+  for (const route of ROUTES) routeTimes.set(route, await timeRoute(bench, route));
+  yield* await measureIdle(bench);
+  yield row('sign-in', await timeOnBothClusters(bench, timeSignIn, slowRounds));
   for (const noun of ['user', 'job', 'backup'])
-    yield row(`quorate ${noun} list --json`, await inTurn(bench, command(noun, 'list', '--json'), few));
-  yield row(`start until ready, median of ${few}`, await inTurn(bench, restart, few), LIMITS.start);
-  yield row('… its etcd alone, on the same data', await inTurn(bench, restartEtcdAlone, 1));
+    yield row(
+      `quorate ${noun} list --json`,
+      await timeOnBothClusters(bench, timeCommand(noun, 'list', '--json'), slowRounds),
+    );
   yield row(
-    'leader killed → next acknowledged write, once',
-    await inTurn(bench, (cluster) => killLeader(quorateEndpoints(cluster)), 1),
+    `start until ready, median of ${slowRounds}`,
+    await timeOnBothClusters(bench, timeRestart, slowRounds),
+    LIMITS.start,
   );
-  yield row('quorate audit verify', await inTurn(bench, command('audit', 'verify'), 1));
-  yield row('export of the audit log', await inTurn(bench, call('/v1/audit/export'), 1));
+  yield row('start of etcd alone with the same data', await timeOnBothClusters(bench, timeEtcdRestart, 1));
+  yield row(
+    'leader crash to the next acknowledged write, one run',
+    await timeOnBothClusters(bench, (cluster) => killLeader(quorateEndpoints(cluster)), 1),
+  );
+  yield row('quorate audit verify', await timeOnBothClusters(bench, timeCommand('audit', 'verify'), 1));
+  yield row('export of the audit log', await timeOnBothClusters(bench, timeRequest('/v1/audit/export'), 1));
 
-  // An empty list has no rows to send. What rows cost, however few others there are, shows beside a cluster that has one page of each.
-  await fillRecords(empty.replica(0), A_PAGE);
-  placeSnapshots(empty.replicas, { home: empty.replica(0), seed: young.seed, count: A_PAGE.snapshots });
-  await copyingEnded(empty, A_PAGE.snapshots);
-  await countRecords(filled);
-  for (const [route, pair] of beside) {
-    const figure = row(`GET ${route}`, pair, LIMITS.call);
-    const page = await calls(bench, route);
+  // An empty list has no rows to send. To separate the cost of sending rows from the cost of the database size, also
+  // compare with a cluster that has one page of each record type.
+  await fillRecords(empty.replica(0), ONE_PAGE_AMOUNTS);
+  placeSnapshots(empty.replicas, { home: empty.replica(0), seed: emptySetup.seed, count: ONE_PAGE_AMOUNTS.snapshots });
+  await waitForBackupCopies(empty, ONE_PAGE_AMOUNTS.snapshots);
+  await timeRecordCount(filled);
+  for (const [route, pair] of routeTimes) {
+    const result = row(`GET ${route}`, pair, LIMITS.call);
+    const page = await timeRoute(bench, route);
     yield {
-      ...figure,
-      against: `${figure.against}; beside a page of each ${format(page.filled)} to ${format(page.empty)}, ratio ${ratio(page)}`,
+      ...result,
+      comparison: `${result.comparison}; compared with one page of data: ${formatDuration(page.filled)} vs. ${formatDuration(page.empty)}, ratio ${formatRatio(page)}`,
     };
   }
-  yield* backups(bench);
+  yield* measureBackups(bench);
 }
 
-/** One replica takes a snapshot while it is empty and is filled; then the others join. */
+/**
+ * Creates a cluster. The first replica takes a backup while it is empty and is then filled with `amounts`, unless that
+ * is null. The other replicas join afterward.
+ */
 const build = async (
-  { say }: Bench,
+  { log }: Bench,
   cluster: Cluster,
   amounts: Amounts | null,
 ): Promise<{ readonly seed: string; readonly joinMs: number }> => {
-  const home = await cluster.found();
-  await takeSnapshot(cluster, home);
-  await verifiedIn(cluster, home);
-  const { name: seed } = await newestSnapshot(cluster, home);
+  const firstReplica = await cluster.bootstrap();
+  await takeSnapshot(cluster, firstReplica);
+  await waitForVerification(cluster, firstReplica);
+  const { name: seed } = await getNewestSnapshot(cluster, firstReplica);
   if (amounts !== null) {
-    const steps = await fillRecords(home, amounts);
-    placeSnapshots(cluster.replicas, { home, seed, count: amounts.snapshots });
-    say(`${steps}one replica is filled`);
+    const steps = await fillRecords(firstReplica, amounts);
+    placeSnapshots(cluster.replicas, { home: firstReplica, seed, count: amounts.snapshots });
+    log(`${steps}one replica is filled`);
   }
   const joins: number[] = [];
   for (const joiner of cluster.replicas.slice(1)) {
-    await cluster.grow(joiner, { timeoutMs: PATIENCE_MS });
-    joins.push(await redeemedToVoter(cluster, home, joiner.name));
+    await cluster.addReplica(joiner, { timeoutMs: LONG_TIMEOUT_MS });
+    joins.push(await readJoinDuration(cluster, firstReplica, joiner.name));
   }
-  await copyingEnded(cluster, amounts?.snapshots ?? 1);
+  await waitForBackupCopies(cluster, amounts?.snapshots ?? 1);
   return { seed, joinMs: Math.min(...joins) };
 };
 
-const whatIsIn = async (
+const describeData = async (
   cluster: Cluster,
   { people, audit, events, jobsOver, jobsWaiting, schedules, snapshots }: Amounts,
-): Promise<Figure> => {
-  const { inUseBytes } = DatabaseUsageSchema.parse(await get(cluster, cluster.replica(0), '/v1/cluster/database'));
-  const records = `${people} users, sessions and API tokens each, ${audit} audit entries, ${events} events, ${jobsOver} jobs over and ${jobsWaiting} waiting`;
+): Promise<ResultRow> => {
+  const { inUseBytes } = DatabaseUsageSchema.parse(await getJson(cluster, cluster.replica(0), '/v1/cluster/database'));
+  const records = `${people} users, sessions and API tokens each, ${audit} audit entries, ${events} events, ${jobsOver} finished and ${jobsWaiting} queued jobs`;
   return {
-    what: `years: ${records}, ${schedules} schedules, ${snapshots} small snapshots on each replica; keys of somebody else up to`,
+    label: `years: ${records}, ${schedules} schedules, ${snapshots} small backups per replica; database size with filler keys`,
     measured: `${Math.round((inUseBytes ?? 0) / 1e6)} MB`,
-    against: 'an empty cluster of three, in turn',
+    comparison: 'an empty three-replica cluster',
     verdict: 'informs',
   };
 };
 
-/** Medians. An act that fails costs its own row, not the minutes before it. */
-const inTurn = async (bench: Bench, act: Act, rounds: number): Promise<Pair> => {
+/**
+ * Alternates an operation between the clusters and returns the median times. A failure affects only this row, so that
+ * earlier results are not lost.
+ */
+const timeOnBothClusters = async (bench: Bench, operation: TimedOperation, rounds: number): Promise<Pair> => {
   const times = { filled: [] as number[], empty: [] as number[] };
-  for (const lab of turns(['filled', 'empty'] as const, rounds)) {
+  for (const side of interleave(['filled', 'empty'] as const, rounds)) {
     try {
-      times[lab].push(await act(bench[lab]));
+      times[side].push(await operation(bench[side]));
     } catch (error) {
-      bench.say(`failed on the ${lab} cluster: ${errorChain(error).join(': ')}`);
+      bench.log(`failed on the ${side} cluster: ${errorChain(error).join(': ')}`);
     }
   }
   return {
@@ -210,84 +231,90 @@ const inTurn = async (bench: Bench, act: Act, rounds: number): Promise<Pair> => 
   };
 };
 
-const calls = async (bench: Bench, route: string): Promise<Pair> => {
-  const pair = await inTurn(bench, call(route), CALLS_A_ROUND * bench.rounds);
-  bench.say(`${route} ${format(pair.filled)}, beside ${format(pair.empty)}`);
+const timeRoute = async (bench: Bench, route: string): Promise<Pair> => {
+  const pair = await timeOnBothClusters(bench, timeRequest(route), REQUESTS_PER_ROUND * bench.rounds);
+  bench.log(`${route} ${formatDuration(pair.filled)}, compared with ${formatDuration(pair.empty)}`);
   return pair;
 };
 
-const format = (ms: number): string => (ms < 100 ? `${ms.toFixed(1)} ms` : formatMs(ms));
-const ratio = ({ filled, empty }: Pair): string => (filled / empty).toFixed(2);
+const formatDuration = (ms: number): string => (ms < 100 ? `${ms.toFixed(1)} ms` : formatMs(ms));
+const formatRatio = ({ filled, empty }: Pair): string => (filled / empty).toFixed(2);
 
-const row = (what: string, pair: Pair, limit?: number): Figure => ({
-  what: `years: ${what}`,
-  measured: `${format(pair.filled)}${pair.failed ? ` (${pair.failed} failed)` : ''}`,
-  against: `empty ${format(pair.empty)}, ratio ${ratio(pair)}${limit === undefined ? '' : ` (≤ ${limit})`}`,
-  verdict:
-    pair.failed || pair.filled / pair.empty > (limit ?? Number.POSITIVE_INFINITY)
-      ? 'missed'
-      : limit === undefined
-        ? 'informs'
-        : 'met',
+const evaluate = (pair: Pair, limit?: number): ResultRow['verdict'] => {
+  if (pair.failed) return 'missed';
+  if (limit === undefined) return 'informs';
+  return pair.filled / pair.empty > limit ? 'missed' : 'met';
+};
+
+const row = (label: string, pair: Pair, limit?: number): ResultRow => ({
+  label: `years: ${label}`,
+  measured: `${formatDuration(pair.filled)}${pair.failed ? ` (${pair.failed} failed)` : ''}`,
+  comparison: `empty ${formatDuration(pair.empty)}, ratio ${formatRatio(pair)}${limit === undefined ? '' : ` (≤ ${limit})`}`,
+  verdict: evaluate(pair, limit),
 });
 
-/** Both in the same minute; the mean of their replicas. */
-const idle = async ({ filled, empty, idleMs }: Bench): Promise<readonly Figure[]> => {
+/** Measures the idle CPU time and memory of both clusters in the same period, averaged over their replicas. */
+const measureIdle = async ({ filled, empty, idleMs }: Bench): Promise<readonly ResultRow[]> => {
   const mean = (of: (replica: Replica) => number): Pair => {
-    const over = ({ replicas }: Cluster): number =>
+    const average = ({ replicas }: Cluster): number =>
       replicas.reduce((sum, replica) => sum + of(replica), 0) / replicas.length;
-    return { filled: over(filled), empty: over(empty) };
+    return { filled: average(filled), empty: average(empty) };
   };
-  const spent = () => ({
-    daemon: mean((one) => ownProcessorMs(one.pid() ?? -1)),
-    etcd: mean((one) => ownProcessorMs(one.etcdPid() ?? -1)),
+  const readCpuTimes = () => ({
+    daemon: mean((replica) => selfCpuMs(replica.pid() ?? -1)),
+    etcd: mean((replica) => selfCpuMs(replica.etcdPid() ?? -1)),
   });
-  // A daemon gives back what the calls before have taken.
+  // Give the daemons time to release the memory that the earlier requests used.
   await sleep(idleMs / 3);
-  const before = spent();
+  const before = readCpuTimes();
   await sleep(idleMs);
-  const after = spent();
+  const after = readCpuTimes();
   const of = (...parts: readonly (keyof typeof after)[]): Pair => {
-    const sum = (lab: keyof Labs): number => parts.reduce((all, part) => all + after[part][lab] - before[part][lab], 0);
+    const sum = (side: keyof Clusters): number =>
+      parts.reduce((all, part) => all + after[part][side] - before[part][side], 0);
     return { filled: (sum('filled') * IDLE_MS) / idleMs, empty: (sum('empty') * IDLE_MS) / idleMs };
   };
-  const resident = (what: string, pidOf: (replica: Replica) => number | null): Figure => {
-    const mib = mean((one) => (residentBytes(pidOf(one) ?? -1) ?? Number.NaN) / 1_048_576);
+  const memoryRow = (label: string, pidOf: (replica: Replica) => number | null): ResultRow => {
+    const mib = mean((replica) => (residentBytes(pidOf(replica) ?? -1) ?? Number.NaN) / 1_048_576);
     return {
-      ...row(what, mib),
+      ...row(label, mib),
       measured: `${mib.filled.toFixed(0)} MiB`,
-      against: `empty ${mib.empty.toFixed(0)} MiB, ratio ${ratio(mib)}`,
+      comparison: `empty ${mib.empty.toFixed(0)} MiB, ratio ${formatRatio(mib)}`,
     };
   };
   return [
-    row('processor time of an idle replica with its etcd, a minute', of('daemon', 'etcd'), LIMITS.idle),
-    row('… of that the daemon', of('daemon')),
-    row('… and etcd', of('etcd')),
-    resident('resident memory of a daemon', (one) => one.pid()),
-    resident('… and of its etcd, with the pages of its database', (one) => one.etcdPid()),
+    row('CPU time per minute of an idle replica, including etcd', of('daemon', 'etcd'), LIMITS.idle),
+    row('CPU time per minute of the idle daemon', of('daemon')),
+    row('CPU time per minute of idle etcd', of('etcd')),
+    memoryRow('resident memory of a daemon', (replica) => replica.pid()),
+    memoryRow('resident memory of etcd, including its mapped database', (replica) => replica.etcdPid()),
   ];
 };
 
-/** Last: a restore ends all sessions. */
-async function* backups(bench: Bench): AsyncGenerator<Figure> {
-  const once = async (what: string, act: (cluster: Cluster, replica: Replica) => Promise<number>): Promise<Figure> => {
-    const figure = row(what, await inTurn(bench, (cluster) => act(cluster, cluster.replica(1)), 1));
-    return { ...figure, against: figure.against.replace('empty', 'with a page of each') };
+/** Measures backup, verification and restore. This runs last, because a restore revokes all sessions. */
+async function* measureBackups(bench: Bench): AsyncGenerator<ResultRow> {
+  const measureOnce = async (
+    label: string,
+    operation: (cluster: Cluster, replica: Replica) => Promise<number>,
+  ): Promise<ResultRow> => {
+    const result = row(label, await timeOnBothClusters(bench, (cluster) => operation(cluster, cluster.replica(1)), 1));
+    return { ...result, comparison: result.comparison.replace('empty', 'with one page of data') };
   };
-  const newest = async (cluster: Cluster): Promise<string> => (await newestSnapshot(cluster, cluster.replica(1))).name;
-  yield await once('snapshot', async (cluster, replica) => {
+  const newest = async (cluster: Cluster): Promise<string> =>
+    (await getNewestSnapshot(cluster, cluster.replica(1))).name;
+  yield await measureOnce('create a backup', async (cluster, replica) => {
     await takeSnapshot(cluster, replica);
-    return (await newestSnapshot(cluster, replica)).durationMs;
+    return (await getNewestSnapshot(cluster, replica)).durationMs;
   });
-  yield await once('its verification, while the others copy and verify it too', async (cluster, replica) => {
-    await copyingEnded(cluster, 1);
-    return verifiedIn(cluster, replica);
+  yield await measureOnce('verify the backup while the other replicas copy and verify it', async (cluster, replica) => {
+    await waitForBackupCopies(cluster, 1);
+    return waitForVerification(cluster, replica);
   });
-  yield await once('a look into it: first page', async (cluster, replica) => {
+  yield await measureOnce('open the backup', async (cluster, replica) => {
     const route = `/v1/backups/${await newest(cluster)}/records/kinds`;
-    return timed(() => get(cluster, replica, route));
+    return measureMs(() => getJson(cluster, replica, route));
   });
-  yield await once('its restore on all three, from the command to its end', async (cluster) =>
-    command('restore', 'apply', await newest(cluster), '--yes')(cluster),
+  yield await measureOnce('restore the cluster from the backup', async (cluster) =>
+    timeCommand('restore', 'apply', await newest(cluster), '--yes')(cluster),
   );
 }

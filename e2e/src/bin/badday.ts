@@ -1,9 +1,10 @@
-// `npm run badday`: plays bad days on real replicas and prints what was injected, promised and seen.
+// `npm run badday` runs failure scenarios against real replicas. For each scenario, it prints the injected fault, the
+// expected behavior and the observed result.
 import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
-import type { Row, Seen, Topic } from '../badday/bad-day';
-import { renderSeen } from '../badday/table';
+import type { ScenarioDescription, ScenarioResult, Topic } from '../badday/scenario';
+import { formatScenarioResult } from '../badday/table';
 import { TOPICS } from '../badday/topics';
 import { testDir } from '../harness/paths';
 
@@ -13,7 +14,7 @@ const HELP = `npm run badday [-- OPTIONS] [NAME…]: Run failure scenarios again
   --list       List the scenarios without running them.
   --json FILE  Write the results to FILE as JSON.
 
-Topics: ${TOPICS.map(({ name, rows }) => `${name} (${rows.length})`).join(', ')}
+Topics: ${TOPICS.map(({ name, scenarios }) => `${name} (${scenarios.length})`).join(', ')}
 `;
 
 const main = async (): Promise<number> => {
@@ -25,54 +26,54 @@ const main = async (): Promise<number> => {
     process.stdout.write(HELP);
     return 0;
   }
-  const isAsked = (topic: Topic) => (row: Row) =>
-    positionals.length === 0 || positionals.some((name) => topic.name === name || row.name.includes(name));
-  const topics = TOPICS.filter((topic) => topic.rows.some(isAsked(topic)));
+  const isSelected = (topic: Topic) => (scenario: ScenarioDescription) =>
+    positionals.length === 0 || positionals.some((name) => topic.name === name || scenario.name.includes(name));
+  const topics = TOPICS.filter((topic) => topic.scenarios.some(isSelected(topic)));
   if (topics.length === 0) {
     process.stderr.write(`no scenario or topic matches ${positionals.join(' or ')}\n\n${HELP}`);
     return 64;
   }
   if (values.list) {
     for (const topic of topics)
-      for (const row of topic.rows.filter(isAsked(topic)))
-        process.stdout.write(`${topic.name}  ${row.name}: ${row.injected}\n`);
+      for (const scenario of topic.scenarios.filter(isSelected(topic)))
+        process.stdout.write(`${topic.name}  ${scenario.name}: ${scenario.injected}\n`);
     return 0;
   }
-  let takeAway = async (): Promise<void> => undefined;
+  let cleanUp = async (): Promise<void> => undefined;
   const onInterrupt = (close: () => Promise<void>) => {
-    takeAway = close;
+    cleanUp = close;
   };
   for (const signal of ['SIGINT', 'SIGTERM'] as const)
-    process.once(signal, () => void takeAway().finally(() => process.exit(130)));
-  const seen: Seen[] = [];
-  let missing = 0;
+    process.once(signal, () => void cleanUp().finally(() => process.exit(130)));
+  const results: ScenarioResult[] = [];
+  let skippedCount = 0;
   for (const topic of topics) {
-    const obstacle = await topic.obstacle();
-    if (obstacle !== null) {
-      missing += topic.rows.filter(isAsked(topic)).length;
-      process.stdout.write(`skipped  ${topic.name}: ${obstacle}\n`);
+    const skipReason = await topic.findSkipReason();
+    if (skipReason !== null) {
+      skippedCount += topic.scenarios.filter(isSelected(topic)).length;
+      process.stdout.write(`skipped  ${topic.name}: ${skipReason}\n`);
       continue;
     }
-    const say = (line: string) => process.stderr.write(`${line}\n`);
-    for await (const one of topic.run({
-      isAsked: isAsked(topic),
+    const log = (line: string) => process.stderr.write(`${line}\n`);
+    for await (const result of topic.run({
+      isSelected: isSelected(topic),
       dir: testDir(`badday-${topic.name}`),
-      say,
+      log,
       onInterrupt,
     })) {
-      seen.push(one);
-      process.stdout.write(`${renderSeen(one)}\n`);
+      results.push(result);
+      process.stdout.write(`${formatScenarioResult(result)}\n`);
     }
   }
   if (values.json !== undefined) {
     mkdirSync(path.dirname(path.resolve(values.json)), { recursive: true });
-    writeFileSync(values.json, `${JSON.stringify(seen, null, 2)}\n`);
+    writeFileSync(values.json, `${JSON.stringify(results, null, 2)}\n`);
   }
-  const broken = seen.filter(({ outcome }) => outcome === 'broken');
+  const failures = results.filter(({ outcome }) => outcome === 'broken');
   process.stdout.write(
-    `\n${seen.length} run, ${broken.length} failed, ${missing} skipped${broken.map(({ row }) => `\n  failed: ${row.name}`).join('')}\n`,
+    `\n${results.length} run, ${failures.length} failed, ${skippedCount} skipped${failures.map(({ row: scenario }) => `\n  failed: ${scenario.name}`).join('')}\n`,
   );
-  return broken.length > 0 || missing > 0 ? 1 : 0;
+  return failures.length > 0 || skippedCount > 0 ? 1 : 0;
 };
 
 main().then(

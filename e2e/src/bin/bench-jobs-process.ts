@@ -1,8 +1,9 @@
-// One process of `npm run bench:jobs`; what it is to be comes as JSON in its first argument.
-import type { Role } from '../bench-jobs/contender';
-import { serveAsProcess } from '../bench-jobs/queue-process';
+// The entry point of a child process of `npm run bench:jobs`. The first argument is the process's configuration as
+// JSON.
+import type { ProcessConfig } from '../bench-jobs/contender';
+import { runQueueProcess } from '../bench-jobs/queue-process';
 
-serveAsProcess(JSON.parse(process.argv[2] ?? '{}') as Role).catch((error: unknown) => {
+runQueueProcess(JSON.parse(process.argv[2] ?? '{}') as ProcessConfig).catch((error: unknown) => {
   process.stderr.write(`${error instanceof Error ? error.stack : String(error)}\n`);
   process.exit(1);
 });

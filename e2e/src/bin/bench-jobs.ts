@@ -1,54 +1,59 @@
-// `npm run bench:jobs`: the job queue beside others and beside etcd alone, in one run; writes docs/benchmarks/job-queue.md when no part of it was chosen.
+// `npm run bench:jobs` compares Quorate's job queue with other queues and with plain etcd in one run. A run without
+// `--only` or `--loads` updates docs/benchmarks/job-queue.md.
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
-import { turns } from '../bench/in-turn';
-import type { Figure } from '../bench/part';
-import { goalsOf } from '../bench-jobs/goals';
-import { measureKilled } from '../bench-jobs/killed';
-import { MATCHES, medianResult, type Result, WORKLOADS, type Workload } from '../bench-jobs/matches';
-import { measureMillion } from '../bench-jobs/million';
+import type { ResultRow } from '../bench/benchmark';
+import { interleave } from '../bench/interleaved';
+import { measureLargeBacklog } from '../bench-jobs/large-backlog';
+import { benchJobsDir } from '../bench-jobs/paths';
 import { installPeers } from '../bench-jobs/peers/install-peers';
-import { benchJobsDir } from '../bench-jobs/places';
+import { medianResult, QUEUE_SETUPS, type Result, WORKLOADS, type Workload } from '../bench-jobs/queue-setups';
 import { measureSize } from '../bench-jobs/size';
-import { figuresTables } from '../bench-jobs/tables';
+import { renderJobResults } from '../bench-jobs/tables';
+import { evaluateTargets } from '../bench-jobs/targets';
+import { measureWorkerFailover } from '../bench-jobs/worker-failover';
 import { repoRoot } from '../harness/paths';
 
-/** Measured on our own queue alone. */
-const OTHERS = { killed: measureKilled, million: measureMillion, size: measureSize } as const;
-const NAMES = [...MATCHES.map(({ name }) => name), ...Object.keys(OTHERS)];
+/** The benchmarks that measure only Quorate's queue. */
+const QUORATE_ONLY_BENCHMARKS = {
+  killed: measureWorkerFailover,
+  million: measureLargeBacklog,
+  size: measureSize,
+} as const;
+const NAMES = [...QUEUE_SETUPS.map(({ name }) => name), ...Object.keys(QUORATE_ONLY_BENCHMARKS)];
 const DEFAULTS = { seconds: 3, rounds: 3, jobs: 1_000_000 } as const;
-const MARKS = { begin: '<!-- measured: begin -->', end: '<!-- measured: end -->' } as const;
+const MARKERS = { begin: '<!-- measured: begin -->', end: '<!-- measured: end -->' } as const;
 
-const HELP = `npm run bench:jobs [-- OPTIONS]: measures the job queue beside others, all in one run on this machine
+const HELP = `npm run bench:jobs [-- OPTIONS]: Compare Quorate's job queue with other queues on this host.
 
-Without options: those contenders and loads that the goals need, in about eight minutes. The size of the database takes five more and needs no quiet
-machine: it is measured when it is named.
+By default, the command runs the queues and workloads that have targets, which takes about eight minutes.
+The "size" benchmark runs only if you name it. It takes five more minutes and does not need an idle host.
 
-  --beside DIR   measures the engine of that checkout too, which has its node modules
-  --only a,b     some of them only: ${NAMES.join(', ')}
-  --loads a+b    these loads, on every contender: "all", or of ${WORKLOADS.join(' + ')}
-  --seconds N    how long each load counts (default ${DEFAULTS.seconds})
-  --rounds N     how often the contenders take turns; figures are medians (default ${DEFAULTS.rounds})
-  --jobs N       for million and size (default ${DEFAULTS.jobs})
-  --out FILE     where the tables go (default docs/benchmarks/job-queue.md for a whole run, else .quorate/bench-jobs/figures.md)
+  --beside DIR   Also measure the job engine in this checkout. Its dependencies must be installed.
+  --only a,b     Run only these benchmarks: ${NAMES.join(', ')}
+  --loads a+b    Run these workloads on every queue: "all", or any of ${WORKLOADS.join(' + ')}
+  --seconds N    Duration of each workload (default ${DEFAULTS.seconds})
+  --rounds N     Number of runs per queue. The results are medians (default ${DEFAULTS.rounds})
+  --jobs N       Number of jobs for the "million" and "size" benchmarks (default ${DEFAULTS.jobs})
+  --out FILE     Output file (default docs/benchmarks/job-queue.md for a full run, otherwise .quorate/bench-jobs/figures.md)
 
-Installs what is missing of the others: redis-server and postgresql with apt-get when run as root, their npm packages below
-.quorate/bench-jobs. What cannot be installed is left out. Servers listen on 127.0.50.x and are ended with the run.
-Exit status: 0 all goals met, 1 some missed, 64 wrong options.
+The command installs redis-server and postgresql with apt-get if it runs as root, and the other queues' npm packages in
+.quorate/bench-jobs. Queues that cannot be installed are skipped. Servers listen on 127.0.50.x and stop after the run.
+Exit status: 0 if all targets were met, 1 if a target was missed, 64 for invalid options.
 `;
 
-type Wish = {
+type Options = {
   readonly only: readonly string[] | null;
   readonly loads: readonly Workload[] | null;
-  readonly hasBeside: boolean;
+  readonly hasBaseline: boolean;
   readonly seconds: number;
   readonly rounds: number;
   readonly jobs: number;
   readonly out: string;
 };
 
-const readWish = (): Wish | 'help' | 'wrong' => {
+const parseOptions = (): Options | 'help' | 'wrong' => {
   const { values } = parseArgs({
     options: {
       only: { type: 'string' },
@@ -62,72 +67,73 @@ const readWish = (): Wish | 'help' | 'wrong' => {
     },
   });
   if (values.help) return 'help';
-  const numberOf = (name: keyof typeof DEFAULTS): number => Number(values[name] ?? DEFAULTS[name]);
-  const numbers = { seconds: numberOf('seconds'), rounds: numberOf('rounds'), jobs: numberOf('jobs') };
+  const parseNumber = (name: keyof typeof DEFAULTS): number => Number(values[name] ?? DEFAULTS[name]);
+  const numbers = { seconds: parseNumber('seconds'), rounds: parseNumber('rounds'), jobs: parseNumber('jobs') };
   const only = values.only?.split(',') ?? null;
-  const named = values.loads === 'all' ? WORKLOADS : values.loads?.split('+');
-  const loads = named === undefined ? null : WORKLOADS.filter((one) => named.includes(one));
+  const requestedLoads = values.loads === 'all' ? WORKLOADS : values.loads?.split('+');
+  const loads = requestedLoads === undefined ? null : WORKLOADS.filter((value) => requestedLoads.includes(value));
   if (
-    loads?.length !== named?.length ||
-    !Object.values(numbers).every((one) => one > 0) ||
+    loads?.length !== requestedLoads?.length ||
+    !Object.values(numbers).every((value) => value > 0) ||
     only?.some((name) => !NAMES.includes(name))
   )
     return 'wrong';
-  const whole = path.join(repoRoot(), 'docs/benchmarks/job-queue.md');
+  const docsFile = path.join(repoRoot(), 'docs/benchmarks/job-queue.md');
   return {
     only,
     loads,
-    hasBeside: values.beside !== undefined,
+    hasBaseline: values.beside !== undefined,
     ...numbers,
-    out: values.out ?? (only === null && loads === null ? whole : benchJobsDir('figures.md')),
+    out: values.out ?? (only === null && loads === null ? docsFile : benchJobsDir('figures.md')),
   };
 };
 
-const say = (text: string): void => void process.stderr.write(`${text}\n`);
+const log = (text: string): void => void process.stderr.write(`${text}\n`);
 
 const main = async (): Promise<number> => {
-  const wish = readWish();
-  if (wish === 'help' || wish === 'wrong') {
-    (wish === 'help' ? process.stdout : process.stderr).write(HELP);
-    return wish === 'help' ? 0 : 64;
+  const options = parseOptions();
+  if (options === 'help' || options === 'wrong') {
+    (options === 'help' ? process.stdout : process.stderr).write(HELP);
+    return options === 'help' ? 0 : 64;
   }
-  const { only, loads, hasBeside, seconds, rounds, jobs, out } = wish;
-  const how = { seconds, jobs, hasBeside, say };
-  const isWanted = (name: string): boolean => (only === null ? name !== 'size' : only.includes(name));
-  const wanted = MATCHES.filter(
-    (match) => isWanted(match.name) && (loads ?? match.loads).length > 0 && (match.needs !== 'beside' || hasBeside),
+  const { only, loads, hasBaseline, seconds, rounds, jobs, out } = options;
+  const settings = { seconds, jobs, hasBaseline, log };
+  const isSelected = (name: string): boolean => (only === null ? name !== 'size' : only.includes(name));
+  const selected = QUEUE_SETUPS.filter(
+    (match) => isSelected(match.name) && (loads ?? match.loads).length > 0 && (match.needs !== 'beside' || hasBaseline),
   );
-  const present = wanted.some(({ needs }) => needs === 'redis' || needs === 'postgres')
-    ? installPeers(say)
+  const installed = selected.some(({ needs }) => needs === 'redis' || needs === 'postgres')
+    ? installPeers(log)
     : { redis: false, postgres: false };
   const measured = new Map<string, readonly Result[]>();
-  for (const { name, title, needs, run, loads: needed } of turns(wanted, rounds)) {
-    if (needs !== null && needs !== 'beside' && !present[needs]) continue;
-    say(`bench:jobs  ${title}`);
-    measured.set(name, [...(measured.get(name) ?? []), await run(loads ?? needed, how)]);
+  for (const { name, title, needs, run, loads: defaultLoads } of interleave(selected, rounds)) {
+    if (needs !== null && needs !== 'beside' && !installed[needs]) continue;
+    log(`bench:jobs  ${title}`);
+    measured.set(name, [...(measured.get(name) ?? []), await run(loads ?? defaultLoads, settings)]);
   }
-  const results = new Map([...measured].map(([name, all]) => [name, medianResult(all)]));
-  const others: Figure[] = [];
-  for (const [name, measure] of Object.entries(OTHERS)) if (isWanted(name)) others.push(...(await measure(how)));
-  const left = wanted.flatMap(({ name, title }) => (results.has(name) ? [] : [title]));
-  const text = figuresTables({ results, others, seconds, rounds, at: new Date(), left });
+  const results = new Map([...measured].map(([name, roundResults]) => [name, medianResult(roundResults)]));
+  const extraRows: ResultRow[] = [];
+  for (const [name, measure] of Object.entries(QUORATE_ONLY_BENCHMARKS))
+    if (isSelected(name)) extraRows.push(...(await measure(settings)));
+  const skipped = selected.flatMap(({ name, title }) => (results.has(name) ? [] : [title]));
+  const text = renderJobResults({ results, extraRows, seconds, rounds, at: new Date(), skipped });
   mkdirSync(path.dirname(out), { recursive: true });
-  writeFileSync(out, within(out, text));
+  writeFileSync(out, insertResults(out, text));
   rmSync(benchJobsDir('data'), { recursive: true, force: true });
   process.stdout.write(`\n${text}\nwritten to ${path.relative(process.cwd(), out)}\n`);
-  return [...goalsOf(results), ...others].some(({ verdict }) => verdict === 'missed') ? 1 : 0;
+  return [...evaluateTargets(results), ...extraRows].some(({ verdict }) => verdict === 'missed') ? 1 : 0;
 };
 
-/** The words around the tables stay as they are. */
-const within = (file: string, text: string): string => {
-  const present = readIfThere(file);
-  const before = present.indexOf(MARKS.begin);
-  const after = present.indexOf(MARKS.end);
+/** Returns the content of `file` with `text` between the markers, or only `text` if the file has no markers. */
+const insertResults = (file: string, text: string): string => {
+  const content = readFileOrEmpty(file);
+  const before = content.indexOf(MARKERS.begin);
+  const after = content.indexOf(MARKERS.end);
   if (before < 0 || after < before) return text;
-  return `${present.slice(0, before + MARKS.begin.length)}\n\n${text}\n${present.slice(after)}`;
+  return `${content.slice(0, before + MARKERS.begin.length)}\n\n${text}\n${content.slice(after)}`;
 };
 
-const readIfThere = (file: string): string => {
+const readFileOrEmpty = (file: string): string => {
   try {
     return readFileSync(file, 'utf8');
   } catch {

@@ -1,27 +1,27 @@
-// `npm run bench`: measures the figures that Quorate promises, side by side in one run, and writes them as a table.
+// `npm run bench` runs Quorate's benchmarks on this host and writes the results as a Markdown table.
 import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
-import { type Build, ownBuild, prepareBuild } from '../bench/builds';
-import { type BenchContext, type BenchPart, type Figure, notMeasured } from '../bench/part';
-import { PARTS } from '../bench/parts';
-import { figuresTable } from '../bench/table';
+import { BENCHMARKS } from '../bench/all-benchmarks';
+import { type BenchContext, type Benchmark, notMeasured, type ResultRow } from '../bench/benchmark';
+import { type Build, currentBuild, prepareBuild } from '../bench/builds';
+import { renderResultsTable } from '../bench/table';
 import { hasWholeLoopback } from '../harness/addresses';
+import { withEtcd } from '../harness/binaries';
 import { testDir } from '../harness/paths';
-import { withEtcd } from '../harness/programs';
 
 const DEFAULT_ROUNDS = 10;
 
-const TURNS = PARTS.filter((part) => part.takesTurns);
+const COMPARABLE_BENCHMARKS = BENCHMARKS.filter((benchmark) => benchmark.supportsBaseline);
 
-const HELP = `npm run bench [-- OPTIONS]: measures Quorate on this machine
+const HELP = `npm run bench [-- OPTIONS]: Benchmark Quorate on this host.
 
-  --only a,b       some parts only: ${PARTS.map((part) => part.name).join(', ')}
-  --rounds N       how often each timed act is repeated (default ${DEFAULT_ROUNDS})
-  --beside COMMIT  this build and the one of COMMIT in turn; of the parts, ${TURNS.map((part) => part.name).join(', ')} can do that
-  --etcd DIR       the etcd in this directory for this build, and with --beside-etcd DIR another one for the build beside it
-  --share S        the part years with this share of its data, as 0.1: for working on it
-  --out FILE       where the table goes (default .quorate/test/figures.md)
+  --only a,b       Run only these benchmarks: ${BENCHMARKS.map((benchmark) => benchmark.name).join(', ')}
+  --rounds N       Number of times to repeat each measurement (default ${DEFAULT_ROUNDS})
+  --beside COMMIT  Alternate between this build and a build of COMMIT. Supported by: ${COMPARABLE_BENCHMARKS.map((benchmark) => benchmark.name).join(', ')}
+  --etcd DIR       Use the etcd in DIR for this build. Use --beside-etcd DIR for the baseline build.
+  --share S        Run the "years" benchmark with a fraction of its data, such as 0.1, during development.
+  --out FILE       Output file (default .quorate/test/figures.md)
 `;
 
 const main = async (): Promise<number> => {
@@ -44,54 +44,60 @@ const main = async (): Promise<number> => {
   const rounds = Number(values.rounds ?? DEFAULT_ROUNDS);
   const share = Number(values.share ?? 1);
   const only = values.only?.split(',');
-  const unknown = only?.filter((name) => !PARTS.some((part) => part.name === name)) ?? [];
+  const unknown = only?.filter((name) => !BENCHMARKS.some((benchmark) => benchmark.name === name)) ?? [];
   if (unknown.length > 0 || !Number.isInteger(rounds) || rounds < 1 || !(share > 0 && share <= 1)) {
     process.stderr.write(HELP);
     return 64;
   }
-  const figures: Figure[] = [];
-  const say = (text: string) => process.stderr.write(`${text}\n`);
-  const build = chooseEtcd(ownBuild(), values.etcd);
-  const beside =
-    values.beside === undefined ? null : chooseEtcd(await prepareBuild(values.beside, say), values['beside-etcd']);
-  // Of this shell, and no unit's: with it every Node.js reads all roots of the web first, 0.1 s and megabytes. Set-up may have needed it.
+  const rows: ResultRow[] = [];
+  const log = (text: string) => process.stderr.write(`${text}\n`);
+  const build = chooseEtcd(currentBuild(), values.etcd);
+  const baseline =
+    values.beside === undefined ? null : chooseEtcd(await prepareBuild(values.beside, log), values['beside-etcd']);
+  // The shell may set this variable for the setup step, but the systemd unit does not. With the variable set, every
+  // Node.js process loads all root certificates at startup, which costs 0.1 s and several megabytes.
   delete process.env['NODE_EXTRA_CA_CERTS'];
   const wholeLoopback = await hasWholeLoopback();
-  for (const part of only === undefined ? (beside ? TURNS : PARTS) : PARTS.filter(({ name }) => only.includes(name))) {
-    figures.push(
-      ...(await runPart(part, {
+  for (const benchmark of only === undefined
+    ? baseline
+      ? COMPARABLE_BENCHMARKS
+      : BENCHMARKS
+    : BENCHMARKS.filter(({ name }) => only.includes(name))) {
+    rows.push(
+      ...(await runBenchmark(benchmark, {
         build,
-        beside,
+        baseline,
         rounds,
         share,
         wholeLoopback,
-        dir: testDir(`bench-${part.name}`),
-        say,
+        dir: testDir(`bench-${benchmark.name}`),
+        log,
       })),
     );
   }
-  const table = figuresTable(figures, { rounds, at: new Date(), builds: beside ? [build, beside] : [build] });
+  const table = renderResultsTable(rows, { rounds, at: new Date(), builds: baseline ? [build, baseline] : [build] });
   const out = values.out ?? testDir('figures.md');
   mkdirSync(path.dirname(out), { recursive: true });
   writeFileSync(out, table);
   process.stdout.write(`\n${table}\nwritten to ${path.relative(process.cwd(), out)}\n`);
-  return figures.some((figure) => figure.verdict === 'missed') ? 1 : 0;
+  return rows.some((row) => row.verdict === 'missed') ? 1 : 0;
 };
 
+/** Returns the build with the etcd binaries in `dir`, or the unchanged build if `dir` is undefined. */
 const chooseEtcd = (build: Build, dir: string | undefined): Build =>
   dir === undefined
     ? build
-    : { ...build, name: `${build.name} with ${path.basename(dir)}`, programs: withEtcd(build.programs, dir) };
+    : { ...build, name: `${build.name} with ${path.basename(dir)}`, binaries: withEtcd(build.binaries, dir) };
 
-/** What a part that fails costs is its own rows, not those of the hour before it. */
-const runPart = async (part: BenchPart, context: BenchContext): Promise<readonly Figure[]> => {
-  if (context.beside !== null && !part.takesTurns)
-    return [notMeasured(part.name, 'cannot take turns with another build yet')];
+/** Runs one benchmark. A failure becomes a "missed" row, so that the results of earlier benchmarks are not lost. */
+const runBenchmark = async (benchmark: Benchmark, context: BenchContext): Promise<readonly ResultRow[]> => {
+  if (context.baseline !== null && !benchmark.supportsBaseline)
+    return [notMeasured(benchmark.name, 'does not support --beside')];
   try {
-    return await part.run(context);
+    return await benchmark.run(context);
   } catch (error) {
-    context.say(`${part.name} failed: ${error instanceof Error ? error.stack : String(error)}`);
-    return [{ ...notMeasured(part.name, 'it failed'), verdict: 'missed' }];
+    context.log(`${benchmark.name} failed: ${error instanceof Error ? error.stack : String(error)}`);
+    return [{ ...notMeasured(benchmark.name, 'the benchmark failed'), verdict: 'missed' }];
   }
 };
 

@@ -1,9 +1,10 @@
-// `npm start`: brings the lab up and keeps it until Ctrl-C.
+// `npm start` starts a local demo cluster (the lab) and runs it until the user presses Ctrl-C.
+
+import { LabError } from '../lab/lab-error';
 import { LAB_HELP, parseLabOptions } from '../lab/lab-options';
-import { LabRefusal } from '../lab/lab-refusal';
 import { runLab } from '../lab/run-lab';
 
-/** Exit status of sysexits(3) for a wrong command line. */
+/** The exit status for an invalid command line, from sysexits(3). */
 const EXIT_USAGE = 64;
 
 const main = async (): Promise<number> => {
@@ -16,8 +17,8 @@ const main = async (): Promise<number> => {
 main().then(
   (status) => process.exit(status),
   (error: unknown) => {
-    if (error instanceof LabRefusal) process.stderr.write(`${error.message}\n`);
+    if (error instanceof LabError) process.stderr.write(`${error.message}\n`);
     else process.stderr.write(`${error instanceof Error ? error.stack : String(error)}\n`);
-    process.exit(error instanceof LabRefusal ? EXIT_USAGE : 1);
+    process.exit(error instanceof LabError ? EXIT_USAGE : 1);
   },
 );

@@ -3,7 +3,7 @@ import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
-import { FIRST_HOST, freeBlock, hasWholeLoopback } from '../harness/addresses';
+import { FIRST_HOST, findFreeBlock, hasWholeLoopback } from '../harness/addresses';
 import { ADMINISTRATOR, readPassword } from '../harness/administrator';
 import { chromiumPath, launchBrowser } from '../harness/browser';
 import { type Cluster, createCluster } from '../harness/cluster';
@@ -29,10 +29,10 @@ const createTemporaryCluster = async (): Promise<Cluster> => {
   return createCluster({
     ...layout,
     founders: layout.count,
-    block: await freeBlock({ ...layout, block: 10 }),
+    block: await findFreeBlock({ ...layout, block: 10 }),
     // The dashboard shows data directories, so they must not be below the checkout.
     dir: mkdtempSync(path.join(tmpdir(), 'quorate-')),
-    config: { isAsShipped: true, workers: { http_allow_local: true } },
+    config: { hasAutomaticBackups: true, workers: { http_allow_local: true } },
   });
 };
 

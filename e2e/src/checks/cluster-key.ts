@@ -6,7 +6,10 @@ import { childEnv } from '../harness/paths';
 import type { Replica } from '../harness/replica';
 import { expectSuccess, runCommand } from '../harness/run-command';
 
-/** Every voter holds the same cluster key, for its owner alone, and a snapshot of etcd does not hold it in any form. */
+/**
+ * Asserts that all voters have the same cluster key, that only the owner can read the key file, and that an etcd
+ * snapshot does not contain the key in raw, base64 or hex form.
+ */
 export const expectSharedClusterKey = async (voters: readonly Replica[]): Promise<void> => {
   const files = voters.map((voter) => path.join(voter.dataDir, 'ca', 'cluster.key'));
   const [text = '', ...others] = files.map((file) => readFileSync(file, 'utf8'));
@@ -26,8 +29,8 @@ export const expectSharedClusterKey = async (voters: readonly Replica[]): Promis
     }),
   );
   const snapshot = readFileSync(file);
-  // It is the snapshot of this cluster: the id of its key is there.
+  // The key ID must be present, which confirms that this is the cluster's snapshot.
   expect(snapshot.includes(keyId)).toBe(true);
-  const forms = [key, encoded, key.toString('base64').replace(/=+$/, ''), key.toString('hex')];
-  expect(forms.map((form) => snapshot.includes(form))).toEqual(forms.map(() => false));
+  const encodings = [key, encoded, key.toString('base64').replace(/=+$/, ''), key.toString('hex')];
+  expect(encodings.map((encoding) => snapshot.includes(encoding))).toEqual(encodings.map(() => false));
 };

@@ -1,25 +1,30 @@
+// Ensures that every shell command in the documentation is run by some test. This file does not run the commands.
+
 import { expect, it } from 'vitest';
-import { commandNamed, documentedCommands, withoutSudo } from './commands';
-import { STORIES } from './stories';
+import { findCommand, readDocumentedCommands, withoutSudo } from './commands';
+import { SCENARIOS } from './scenarios';
 
-/** This suite itself; what the drill `lab` and the part `npm-start` of the benchmark do; what `npm run prove:documents` begins with. */
-const OF_THE_CHECKOUT = ['npm test', 'npm start', 'npm run package'];
+/**
+ * Commands that are covered elsewhere. `npm test` is this suite, the `lab` drill and the `npm-start` benchmark cover
+ * `npm start`, and `npm run prove:documents` starts by building the packages.
+ */
+const COVERED_ELSEWHERE = ['npm test', 'npm start', 'npm run package'];
 
-it('each command of the documents is run in the lab, or by a step of "npm run prove:documents"', () => {
-  const commands = documentedCommands();
-  const inLab = commands.filter(({ isRunInLab }) => isRunInLab).map(({ text }) => text);
-  const onHosts = STORIES.flatMap(({ steps }) =>
-    steps.flatMap(({ types }) => types.map((name) => commandNamed(commands, name))),
+it('every documented command is run in the lab or by a step of "npm run prove:documents"', () => {
+  const commands = readDocumentedCommands();
+  const labCommands = commands.filter(({ isRunInLab }) => isRunInLab).map(({ text }) => text);
+  const scenarioCommands = SCENARIOS.flatMap(({ steps }) =>
+    steps.flatMap(({ commands: prefixes }) => prefixes.map((prefix) => findCommand(commands, prefix))),
   );
-  const run = new Set([...OF_THE_CHECKOUT, ...inLab, ...onHosts].map(withoutSudo));
+  const covered = new Set([...COVERED_ELSEWHERE, ...labCommands, ...scenarioCommands].map(withoutSudo));
   expect(
-    commands.filter(({ text }) => !run.has(withoutSudo(text))).map(({ file, text }) => `${file}: ${text}`),
+    commands.filter(({ text }) => !covered.has(withoutSudo(text))).map(({ file, text }) => `${file}: ${text}`),
   ).toEqual([]);
 });
 
 it.each(['quorate cluster statistics', 'quorate cluster'])(
-  'a step that names no single command is refused: %s',
-  (name) => {
-    expect(() => commandNamed(documentedCommands(), name)).toThrow('commands of the documents begin with');
+  'rejects a prefix that does not match exactly one command: %s',
+  (prefix) => {
+    expect(() => findCommand(readDocumentedCommands(), prefix)).toThrow('documented commands start with');
   },
 );

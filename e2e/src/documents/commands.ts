@@ -1,30 +1,45 @@
-/** What the documents tell people to type, command by command, and the steps that type it on hosts. */
-import { blocksOf, readDocuments } from '../../../scripts/lib/documents.mjs';
+/**
+ * Extracts the shell commands from the documentation, and defines the scenarios in which `npm run prove:documents` runs
+ * those commands on test hosts.
+ */
+import { findCodeBlocks, readDocuments } from '../../../scripts/lib/documents.mjs';
 
-/** Its examples are made from the routes, and sent by the drill `lab`. */
+/** The path of the API reference. Its examples are generated from the routes, and the `lab` drill runs them. */
 export const API_REFERENCE = 'docs/reference/api.md';
 
-/** `isRunInLab`: it stands in a block that begins with "```sh run". */
+/**
+ * A shell command from the documentation. `isRunInLab` is true if its code block is marked `sh run`, which means that
+ * the `lab` drill runs it.
+ */
 export type DocumentedCommand = { readonly file: string; readonly text: string; readonly isRunInLab: boolean };
 
+/** One shell script in a scenario, with its expected result. */
 export type Step = {
-  /** The number of a host; `checkout`: this machine, for what takes npm. */
-  readonly on: number | 'checkout';
-  /** Commands of the documents, each whole or by a beginning that no other has. One shell runs them. */
-  readonly types: readonly string[];
-  /** Shell that brings about the state which the document speaks of, and that looks at what came of it. */
+  /** The index of the test host, or `checkout` to run on the local host, for commands that need npm. */
+  readonly host: number | 'checkout';
+  /** The documented commands to run in one shell. Each entry is a complete command or a unique prefix of one. */
+  readonly commands: readonly string[];
+  /** Shell code that runs first, to set up the state that the documentation assumes. */
   readonly before?: string;
+  /** Shell code that runs last, to check the result or to save values for later steps. */
   readonly after?: string;
-  readonly sees?: RegExp;
-  /** `interrupted`: it goes on until Ctrl-C, which is pressed when it shows what it should. `refused`: its exit status is not 0. */
-  readonly ends?: 'interrupted' | 'refused';
+  /** A pattern that the terminal output must match. */
+  readonly expectedOutput?: RegExp;
+  /**
+   * How the step ends, if not with exit status 0. `interrupted` means that the command runs until Ctrl-C, which is sent
+   * when the expected output appears. `refused` means that the exit status must be nonzero.
+   */
+  readonly outcome?: 'interrupted' | 'refused';
 };
 
-/** Steps that follow each other on four fresh hosts. */
-export type Story = { readonly name: string; readonly steps: readonly Step[] };
+/** A sequence of steps that runs on four new hosts. */
+export type Scenario = { readonly name: string; readonly steps: readonly Step[] };
 
-/** Without comments, and on one line each. A script is one command. */
-const commandsIn = (block: string): readonly string[] => {
+/**
+ * Splits a code block into commands, removing comments and joining continuation lines. A script with a shebang counts
+ * as one command.
+ */
+const splitCommands = (block: string): readonly string[] => {
   if (block.startsWith('#!')) return [block];
   const lines = block
     .replaceAll(/ *\\\n */g, ' ')
@@ -33,24 +48,29 @@ const commandsIn = (block: string): readonly string[] => {
   return lines.filter((line) => line !== '');
 };
 
-export const documentedCommands = (): readonly DocumentedCommand[] =>
+/** Returns the commands of all `sh` code blocks in the documentation, except in the API reference. */
+export const readDocumentedCommands = (): readonly DocumentedCommand[] =>
   [...readDocuments()].flatMap(([file, text]) =>
-    blocksOf(text)
+    findCodeBlocks(text)
       .filter(({ language }) => language === 'sh' && file !== API_REFERENCE)
       .flatMap((block) =>
-        commandsIn(block.text).map((command) => ({ file, text: command, isRunInLab: block.note === 'run' })),
+        splitCommands(block.text).map((command) => ({ file, text: command, isRunInLab: block.note === 'run' })),
       ),
   );
 
-/** For root it is the same command. */
+/** Removes a leading `sudo`, which makes no difference for root. */
 export const withoutSudo = (text: string): string => text.replace(/^sudo /, '');
 
-/** The command that a step names, as it stands in a document. Throws when there is none, or more than one. */
-export const commandNamed = (commands: readonly DocumentedCommand[], name: string): string => {
-  const found = new Map(
-    commands.filter(({ text }) => withoutSudo(text).startsWith(name)).map(({ text }) => [withoutSudo(text), text]),
+/**
+ * Returns the full text of the documented command that equals or starts with `prefix`, ignoring `sudo`.
+ *
+ * @throws If there is no exact match, and the prefix matches no command or several different commands.
+ */
+export const findCommand = (commands: readonly DocumentedCommand[], prefix: string): string => {
+  const matches = new Map(
+    commands.filter(({ text }) => withoutSudo(text).startsWith(prefix)).map(({ text }) => [withoutSudo(text), text]),
   );
-  const one = found.get(name) ?? (found.size === 1 ? [...found.values()][0] : undefined);
-  if (one === undefined) throw new Error(`${found.size} commands of the documents begin with: ${name}`);
-  return one;
+  const command = matches.get(prefix) ?? (matches.size === 1 ? [...matches.values()][0] : undefined);
+  if (command === undefined) throw new Error(`${matches.size} documented commands start with: ${prefix}`);
+  return command;
 };

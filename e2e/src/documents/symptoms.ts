@@ -1,13 +1,19 @@
-/** Generates docs/troubleshooting/README.md from the symptoms below, the health check catalog and the failure scenarios. */
-import { buildCondition } from '@quorate/core/health/catalogue';
-import { CONDITION_CODES, type ConditionCode } from '@quorate/core/health/condition';
-import { conditionDocuments } from '@quorate/core/health/documents';
+/**
+ * Generates docs/troubleshooting/README.md from the symptoms in this file, the health check catalog and the failure
+ * scenarios.
+ */
+import { buildHealthCheck } from '@quorate/core/health/catalog';
+import { healthCheckDocuments } from '@quorate/core/health/documents';
 import { exampleFacts } from '@quorate/core/health/example-facts';
-import type { Topic } from '../badday/bad-day';
+import { HEALTH_CHECK_CODES, type HealthCheckCode } from '@quorate/core/health/health-check';
+import type { Topic } from '../badday/scenario';
 import { formatCommands } from '../badday/table';
 
-/** `read` is the path of a page below docs/, without the extension and with an optional anchor. */
-type Symptom = { readonly seen: string; readonly cause: string; readonly help: string; readonly read: string };
+/**
+ * An entry of the troubleshooting page. `guide` is the path of a page below docs/, without the extension and with an
+ * optional anchor.
+ */
+type Symptom = { readonly symptom: string; readonly cause: string; readonly fix: string; readonly guide: string };
 type SymptomGroup = { readonly title: string; readonly symptoms: readonly Symptom[] };
 
 const GROUPS: readonly SymptomGroup[] = [
@@ -15,35 +21,35 @@ const GROUPS: readonly SymptomGroup[] = [
     title: 'The cluster',
     symptoms: [
       {
-        seen: 'All writes fail with NO_QUORUM',
+        symptom: 'All writes fail with NO_QUORUM',
         cause: 'Half or more of the voters are down or unreachable, so the cluster has lost quorum.',
-        help: 'Run `sudo systemctl start quorated` on each stopped replica. Do not delete data or remove members. If the missing replicas are permanently lost, run `quorate recover plan`.',
-        read: 'troubleshooting/lost-quorum',
+        fix: 'Run `sudo systemctl start quorated` on each stopped replica. Do not delete data or remove members. If the missing replicas are permanently lost, run `quorate recover plan`.',
+        guide: 'troubleshooting/lost-quorum',
       },
       {
-        seen: 'Writes pause for one or two seconds',
+        symptom: 'Writes pause for one or two seconds',
         cause: 'The etcd leader failed, and the remaining voters elected a new leader.',
-        help: 'Run `quorate cluster events` to see the leader changes. If the leader changes often, check the disk and network latency of the replicas.',
-        read: 'getting-started/requirements#timers',
+        fix: 'Run `quorate cluster events` to see the leader changes. If the leader changes often, check the disk and network latency of the replicas.',
+        guide: 'getting-started/requirements#timers',
       },
       {
-        seen: 'One replica is down',
+        symptom: 'One replica is down',
         cause:
           'The host or its daemon has failed. The cluster keeps working while it has a quorum, but tolerates one less failure.',
-        help: 'Restart the replica. If the host is permanently lost, run `quorate cluster member remove NAME` and add a new replica.',
-        read: 'guides/replace-a-replica',
+        fix: 'Restart the replica. If the host is permanently lost, run `quorate cluster member remove NAME` and add a new replica.',
+        guide: 'guides/replace-a-replica',
       },
       {
-        seen: 'All writes fail with NO_SPACE',
+        symptom: 'All writes fail with NO_SPACE',
         cause: 'The etcd database has reached its size limit.',
-        help: 'Run `quorate cluster defrag` to compact and defragment the database.',
-        read: 'troubleshooting/full-or-corrupt-database#recover-from-a-full-database',
+        fix: 'Run `quorate cluster defrag` to compact and defragment the database.',
+        guide: 'troubleshooting/full-or-corrupt-database#recover-from-a-full-database',
       },
       {
-        seen: 'The cluster does not resume after a power failure or a network change',
+        symptom: 'The cluster does not resume after a power failure or a network change',
         cause: 'The replicas are waiting for each other, or their IP addresses have changed.',
-        help: 'Start all replicas, in any order. If `quorate status` reports changed addresses, run `sudo quorated address set NAME=ADDRESS`.',
-        read: 'guides/change-ip-addresses',
+        fix: 'Start all replicas, in any order. If `quorate status` reports changed addresses, run `sudo quorated address set NAME=ADDRESS`.',
+        guide: 'guides/change-ip-addresses',
       },
     ],
   },
@@ -51,30 +57,30 @@ const GROUPS: readonly SymptomGroup[] = [
     title: 'Replicas',
     symptoms: [
       {
-        seen: 'The daemon does not start',
+        symptom: 'The daemon does not start',
         cause:
           'The host has a problem that the daemon cannot fix, such as an invalid configuration, a port conflict or a locked data directory.',
-        help: 'Run `journalctl -p err -u quorated` to see the error and its fix. Run `sudo quorated config check` to list all configuration errors.',
-        read: 'getting-started/install#troubleshoot-startup',
+        fix: 'Run `journalctl -p err -u quorated` to see the error and its fix. Run `sudo quorated config check` to list all configuration errors.',
+        guide: 'getting-started/install#troubleshoot-startup',
       },
       {
-        seen: 'The CLI fails with DAEMON_UNREACHABLE on a replica',
+        symptom: 'The CLI fails with DAEMON_UNREACHABLE on a replica',
         cause: 'The daemon is not running, or your user cannot access the admin socket.',
-        help: 'Check the daemon with `systemctl status quorated`. If the daemon is running, repeat the command with `sudo`.',
-        read: 'guides/restart-a-replica#troubleshooting',
+        fix: 'Check the daemon with `systemctl status quorated`. If the daemon is running, repeat the command with `sudo`.',
+        guide: 'guides/restart-a-replica#troubleshooting',
       },
       {
-        seen: 'A new host cannot join the cluster',
+        symptom: 'A new host cannot join the cluster',
         cause: 'A preflight check failed, for example the check of the token, name, ports, clock or versions.',
-        help: 'Find the output line that starts with `fail`, and apply the suggested fix. You can safely run the same join command again.',
-        read: 'troubleshooting/failed-join',
+        fix: 'Find the output line that starts with `fail`, and apply the suggested fix. You can safely run the same join command again.',
+        guide: 'troubleshooting/failed-join',
       },
       {
-        seen: 'A replica does not rejoin after an outage',
+        symptom: 'A replica does not rejoin after an outage',
         cause:
           'The replica was removed, its data is corrupt, or the cluster was restored or recovered while the replica was offline.',
-        help: 'On another replica, run `quorate cluster rejoin list` and then `quorate cluster rejoin approve NAME`.',
-        read: 'troubleshooting/lost-quorum#rejoin-an-old-replica',
+        fix: 'On another replica, run `quorate cluster rejoin list` and then `quorate cluster rejoin approve NAME`.',
+        guide: 'troubleshooting/lost-quorum#rejoin-an-old-replica',
       },
     ],
   },
@@ -82,30 +88,30 @@ const GROUPS: readonly SymptomGroup[] = [
     title: 'Sign-in and API access',
     symptoms: [
       {
-        seen: 'Users cannot sign in',
+        symptom: 'Users cannot sign in',
         cause:
           'The user has lost a password or an authenticator app, or the cluster has no quorum. Signing in requires a quorum.',
-        help: 'Run `sudo quorate status` on a replica to check the quorum. To reset a password, run `sudo quorated user reset-password NAME`.',
-        read: 'guides/authentication#troubleshoot-sign-in-problems',
+        fix: 'Run `sudo quorate status` on a replica to check the quorum. To reset a password, run `sudo quorated user reset-password NAME`.',
+        guide: 'guides/authentication#troubleshoot-sign-in-problems',
       },
       {
-        seen: 'The browser shows a certificate warning',
+        symptom: 'The browser shows a certificate warning',
         cause: 'The browser does not trust the certificate authority (CA) of the cluster.',
-        help: 'Compare the CA fingerprint with the output of `sudo quorated ca fingerprint`, and import the CA certificate. Alternatively, install a custom TLS certificate.',
-        read: 'guides/tls-certificates',
+        fix: 'Compare the CA fingerprint with the output of `sudo quorated ca fingerprint`, and import the CA certificate. Alternatively, install a custom TLS certificate.',
+        guide: 'guides/tls-certificates',
       },
       {
-        seen: 'The dashboard does not load',
+        symptom: 'The dashboard does not load',
         cause:
           'The URL has the wrong port or uses `http` instead of `https`, a firewall blocks the port, or the replica is down.',
-        help: 'Open `https://HOST:8080` on another replica. Every replica serves the same dashboard.',
-        read: 'getting-started/requirements#ports',
+        fix: 'Open `https://HOST:8080` on another replica. Every replica serves the same dashboard.',
+        guide: 'getting-started/requirements#ports',
       },
       {
-        seen: 'An API request fails with status 401 or 403',
+        symptom: 'An API request fails with status 401 or 403',
         cause: 'The API token has expired, was revoked, or lacks the required role or scope.',
-        help: 'Check the token with `quorate token list`. To create a new token, run `quorate token create --name NAME --role ROLE --to FILE`.',
-        read: 'guides/authentication#roles',
+        fix: 'Check the token with `quorate token list`. To create a new token, run `quorate token create --name NAME --role ROLE --to FILE`.',
+        guide: 'guides/authentication#roles',
       },
     ],
   },
@@ -113,29 +119,29 @@ const GROUPS: readonly SymptomGroup[] = [
     title: 'Jobs and data',
     symptoms: [
       {
-        seen: 'A job does not start',
+        symptom: 'A job does not start',
         cause:
           'The queue is paused, no worker handles that kind of job, or jobs are suspended because the cluster was restored or cloned.',
-        help: 'Check the output of `quorate job show ID`, `quorate queue list` and `quorate worker list`.',
-        read: 'guides/jobs#troubleshooting',
+        fix: 'Check the output of `quorate job show ID`, `quorate queue list` and `quorate worker list`.',
+        guide: 'guides/jobs#troubleshooting',
       },
       {
-        seen: 'A user, schedule or other record was deleted by mistake',
+        symptom: 'A user, schedule or other record was deleted by mistake',
         cause: 'A user or an API client deleted the record. `quorate audit list` shows who made the change.',
-        help: 'Run `quorate backup restore-records BACKUP --path PATH` to restore only that record from a cluster backup.',
-        read: 'guides/browse-backups',
+        fix: 'Run `quorate backup restore-records BACKUP --path PATH` to restore only that record from a cluster backup.',
+        guide: 'guides/browse-backups',
       },
       {
-        seen: 'Much of the cluster state is wrong',
+        symptom: 'Much of the cluster state is wrong',
         cause: 'A faulty script or a bulk operation changed many records.',
-        help: 'Preview a restore with `quorate restore plan BACKUP`, and then run `quorate restore apply BACKUP`. You can undo the restore.',
-        read: 'guides/restore-a-cluster',
+        fix: 'Preview a restore with `quorate restore plan BACKUP`, and then run `quorate restore apply BACKUP`. You can undo the restore.',
+        guide: 'guides/restore-a-cluster',
       },
       {
-        seen: 'All replicas and their disks are lost',
+        symptom: 'All replicas and their disks are lost',
         cause: 'No live copy of the cluster state remains. You need an off-site cluster backup and the recovery kit.',
-        help: 'On a new host, run `sudo quorated restore --from BACKUP --kit KIT --take-over`.',
-        read: 'guides/disaster-recovery',
+        fix: 'On a new host, run `sudo quorated restore --from BACKUP --kit KIT --take-over`.',
+        guide: 'guides/disaster-recovery',
       },
     ],
   },
@@ -150,26 +156,28 @@ const renderEntry = (heading: string, fields: Readonly<Record<string, string>>):
   return `### ${heading}\n\n${items.join('\n')}`;
 };
 
-/** Renders the page as Markdown. `titleOf` returns the title of the page at a path below docs/. */
-export const renderSymptoms = (topics: readonly Topic[], titleOf: (document: string) => string): string => {
-  const link = (read: string): string => {
-    const [document = '', anchor] = read.split('#');
-    return `[${titleOf(document)}](../${document}.md${anchor === undefined ? '' : `#${anchor}`})`;
+/** Renders the troubleshooting page as Markdown. `getTitle` returns the title of the page at a path below docs/. */
+export const renderSymptoms = (topics: readonly Topic[], getTitle: (document: string) => string): string => {
+  const link = (guide: string): string => {
+    const [document = '', anchor] = guide.split('#');
+    return `[${getTitle(document)}](../${document}.md${anchor === undefined ? '' : `#${anchor}`})`;
   };
   const groups = GROUPS.flatMap(({ title, symptoms }) => [
     `## ${title}`,
-    ...symptoms.map(({ seen, cause, help, read }) => renderEntry(seen, { Cause: cause, Fix: help, Guide: link(read) })),
+    ...symptoms.map(({ symptom, cause, fix, guide }) =>
+      renderEntry(symptom, { Cause: cause, Fix: fix, Guide: link(guide) }),
+    ),
   ]);
-  const renderHealthCheck = (code: ConditionCode): string => {
-    const { severity, title, why, remedy } = buildCondition(code, exampleFacts[code]);
+  const renderHealthCheck = (code: HealthCheckCode): string => {
+    const { severity, title, why, remedy } = buildHealthCheck(code, exampleFacts[code]);
     return renderEntry(code, {
       [`Example (${severity})`]: toMarkdown(title),
       Details: toMarkdown(why),
       Fix: toMarkdown(remedy),
-      Guide: link(conditionDocuments[code]),
+      Guide: link(healthCheckDocuments[code]),
     });
   };
-  const manualScenarios = topics.flatMap(({ rows }) => rows.filter(({ by }) => by !== 'nobody'));
+  const manualScenarios = topics.flatMap(({ scenarios }) => scenarios.filter(({ by }) => by !== 'nobody'));
   return `${[
     INTRODUCTION,
     ...groups,
@@ -182,7 +190,7 @@ export const renderSymptoms = (topics: readonly Topic[], titleOf: (document: str
     ].join('\n'),
     '## Health checks',
     HEALTH_CHECKS_INTRODUCTION,
-    ...CONDITION_CODES.map(renderHealthCheck),
+    ...HEALTH_CHECK_CODES.map(renderHealthCheck),
   ].join('\n\n')}\n`;
 };
 

@@ -1,4 +1,7 @@
-/** Somebody at the terminal of a host: types what a document says, puts the names of this cluster for those of the examples, and answers what is asked. */
+/**
+ * Runs one step of `npm run prove:documents` in a pseudo-terminal on a test host, as a user would. It replaces the
+ * example values in documented commands with real values, and answers interactive prompts.
+ */
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
@@ -6,12 +9,15 @@ import { runCommand } from '../harness/run-command';
 import type { SystemdHost } from '../harness/systemd-hosts';
 import type { Step } from './commands';
 
-const STEP_SECONDS = 120;
+const STEP_TIMEOUT_SECONDS = 120;
 const CTRL_C = '\x03';
 const PASSWORD = 'seven geese cross the moor';
 
-/** What each cluster has of its own, and what lies outside of it. Steps `keep` the variables. */
-const NAMES: readonly (readonly [RegExp, string])[] = [
+/**
+ * The example values in the documentation, and their replacements: shell variables that earlier steps saved with
+ * `keep`, or local stand-ins for external services.
+ */
+const SUBSTITUTIONS: readonly (readonly [RegExp, string])[] = [
   [/qri_…/g, '$INVITATION'],
   [/'qrt_join_…'/g, '$JOIN_TOKEN'],
   [/sha256:(?:…|[0-9a-f]{64})/g, '$PIN'],
@@ -24,8 +30,8 @@ const NAMES: readonly (readonly [RegExp, string])[] = [
   [/AKIA…/g, 'S3RVER'],
 ];
 
-/** By the end of the screen. */
-const ANSWERS: readonly (readonly [RegExp, string])[] = [
+/** The prompts, which are matched against the last line of the output, and their responses. */
+const PROMPT_RESPONSES: readonly (readonly [RegExp, string])[] = [
   [/^Type "(\S+)" to .*: $/, '$1'],
   [/^User: $/, 'ada'],
   [/^(?:Pass(?:word|phrase) .*|Retype pass(?:word|phrase)): $/, PASSWORD],
@@ -33,7 +39,17 @@ const ANSWERS: readonly (readonly [RegExp, string])[] = [
   [/^.*\[Y\/n\] $/, 'y'],
 ];
 
-/** All hosts work in one directory: whatever a person would copy from one to the next is there. */
+/**
+ * The start of every step's script. All hosts work in one shared directory, so files never need to be copied between
+ * hosts.
+ *
+ * The script defines these helpers:
+ * - `keep NAME VALUE` saves a variable for later steps.
+ * - `soon COMMAND` retries a command until it succeeds.
+ * - `voters N` waits until the cluster consists of N ready voters.
+ * - `member NAME`, `invite` and `snapshot` save a member ID, a new join token and the name of a new backup.
+ * - `wipe` stops the daemon and deletes its data and configuration.
+ */
 const PRELUDE = `set -euo pipefail
 cd "$(dirname "$0")"
 export NO_COLOR=1 SYSTEMD_PAGER=
@@ -51,47 +67,59 @@ snapshot() { keep SNAPSHOT "$(quorate backup create --replica quorate-0 --wait -
 wipe() { systemctl stop quorated; rm -rf /var/lib/quorate; : > /etc/quorate/quorate.yaml; }
 `;
 
-type Scene = { readonly hosts: readonly SystemdHost[] /** /shared on each of them. */; readonly shared: string };
+type StepEnvironment = {
+  readonly hosts: readonly SystemdHost[];
+  /** The local directory that is mounted at /shared on every host. */
+  readonly shared: string;
+};
 
-/** Resolves to what went wrong, with the end of the screen; null: all is as the step says. */
-export const playStep = async (
-  { hosts, shared }: Scene,
+/**
+ * Runs a step's script, which consists of `step.before`, the documented commands and `step.after`.
+ *
+ * @returns Null if the step behaved as expected. Otherwise, a description of the failure with the end of the output.
+ */
+export const runStep = async (
+  { hosts, shared }: StepEnvironment,
   step: Step,
   commands: readonly string[],
 ): Promise<string | null> => {
-  const typed = commands.map((command) =>
-    NAMES.reduce((text, [example, own]) => text.replaceAll(example, () => own), command),
+  const substituted = commands.map((command) =>
+    SUBSTITUTIONS.reduce((text, [example, replacement]) => text.replaceAll(example, () => replacement), command),
   );
-  writeFileSync(path.join(shared, 'step'), [PRELUDE, step.before ?? '', ...typed, step.after ?? ''].join('\n'));
-  let screen = '';
+  writeFileSync(path.join(shared, 'step'), [PRELUDE, step.before ?? '', ...substituted, step.after ?? ''].join('\n'));
+  let output = '';
   let isInterrupted = false;
-  const answer = (shown: string): string | null => {
-    const text = stripVTControlCharacters(shown);
-    screen += text;
-    if (step.ends === 'interrupted' && !isInterrupted && step.sees?.test(screen)) {
+  const answer = (chunk: string): string | null => {
+    const text = stripVTControlCharacters(chunk);
+    output += text;
+    if (step.outcome === 'interrupted' && !isInterrupted && step.expectedOutput?.test(output)) {
       isInterrupted = true;
       return CTRL_C;
     }
-    const line = screen.split(/[\r\n]/).at(-1) ?? '';
-    const found = text === '' ? undefined : ANSWERS.find(([question]) => question.test(line));
-    return found === undefined ? null : `${line.replace(...found)}\r`;
+    const line = output.split(/[\r\n]/).at(-1) ?? '';
+    const match = text === '' ? undefined : PROMPT_RESPONSES.find(([prompt]) => prompt.test(line));
+    return match === undefined ? null : `${line.replace(...match)}\r`;
   };
-  const inTerminal = (dir: string) =>
-    `timeout ${STEP_SECONDS} script -qec 'stty cols 200; exec bash "${dir}/step"' /dev/null`;
-  const options = { answer, timeoutMs: 2 * STEP_SECONDS * 1_000 };
+  const terminalCommand = (dir: string) =>
+    `timeout ${STEP_TIMEOUT_SECONDS} script -qec 'stty cols 200; exec bash "${dir}/step"' /dev/null`;
+  const options = { respondToOutput: answer, timeoutMs: 2 * STEP_TIMEOUT_SECONDS * 1_000 };
   const result =
-    step.on === 'checkout'
-      ? await runCommand(['sh', '-c', inTerminal(shared)], { env: process.env, ...options })
-      : await hosts[step.on]?.run(inTerminal('/shared'), options);
-  const problem = judge(step, result?.code ?? null, screen);
-  return problem === null ? null : `${problem}\n${screen.slice(-1_500)}${result?.stderr ?? ''}`;
+    step.host === 'checkout'
+      ? await runCommand(['sh', '-c', terminalCommand(shared)], { env: process.env, ...options })
+      : await hosts[step.host]?.run(terminalCommand('/shared'), options);
+  const problem = checkResult(step, result?.code ?? null, output);
+  return problem === null ? null : `${problem}\n${output.slice(-1_500)}${result?.stderr ?? ''}`;
 };
 
-/** Of timeout(1). */
+/** The exit status of timeout(1) when the command times out. */
 const TIMED_OUT = 124;
 
-const judge = ({ ends, sees }: Step, code: number | null, screen: string): string | null => {
-  if (code === null || code === TIMED_OUT) return `it did not end within ${STEP_SECONDS} s`;
-  if (ends !== 'interrupted' && (code !== 0) !== (ends === 'refused')) return `it ended with status ${code}`;
-  return sees === undefined || sees.test(screen) ? null : `it does not show ${sees}`;
+/** Returns why the step failed, or null if its exit status and output are as expected. */
+const checkResult = ({ outcome, expectedOutput }: Step, code: number | null, output: string): string | null => {
+  if (code === null || code === TIMED_OUT) return `the step did not finish within ${STEP_TIMEOUT_SECONDS} s`;
+  if (outcome !== 'interrupted' && (code !== 0) !== (outcome === 'refused'))
+    return `the step exited with status ${code}`;
+  return expectedOutput === undefined || expectedOutput.test(output)
+    ? null
+    : `the output does not match ${expectedOutput}`;
 };

@@ -1,4 +1,7 @@
-/** What goes wrong is told once: as an event with its own time, and to channels of every kind, also while nothing can be written. */
+/**
+ * Tests alerts on three real replicas, with local webhook and SMTP receivers. Each failure is recorded once as an event
+ * with the time at which it occurred, and is delivered once to each channel, even while the cluster has no quorum.
+ */
 import { createHmac } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type IncomingHttpHeaders } from 'node:http';
@@ -15,8 +18,8 @@ const WAIT = { timeoutMs: 40_000 };
 const SECRET = 'what the hook is signed with';
 
 describe('alerts', () => {
-  const present = useCluster('alerts', { count: 3, founders: 3, block: 122, story: true });
-  const heard: {
+  const getCluster = useCluster('alerts', { count: 3, founders: 3, block: 122, story: true });
+  const requests: {
     readonly url: string;
     readonly headers: IncomingHttpHeaders;
     readonly body: string;
@@ -27,66 +30,72 @@ describe('alerts', () => {
   const web = createServer(async (request, response) => {
     const { url = '', headers } = request;
     const body = await text(request);
-    if (!isBroken) heard.push({ url, headers, body, atMs: Date.now() });
+    if (!isBroken) requests.push({ url, headers, body, atMs: Date.now() });
     response.writeHead(isBroken ? 503 : 204).end();
   });
   const smtp = new SMTPServer({
     ...{ allowInsecureAuth: true, closeTimeout: 100, disableReverseLookup: true, disabledCommands: ['STARTTLS'] },
     onAuth: ({ username, password }, _session, done) =>
       password === 'word' ? done(null, { user: username }) : done(new Error('wrong password')),
-    onData: (mail, _session, done) => void text(mail).then((whole) => mails.push(whole) && done()),
+    onData: (mail, _session, done) => void text(mail).then((message) => mails.push(message) && done()),
   });
   beforeAll(() => Promise.all([web, smtp.server].map((server) => once(server.listen(0, '127.0.0.1'), 'listening'))));
   afterAll(() => Promise.all([web, smtp].map((server) => new Promise<void>((done) => server.close(() => done())))));
 
-  const at = (server: { address: () => unknown }): string => `127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const hostAndPort = (server: { address: () => unknown }): string =>
+    `127.0.0.1:${(server.address() as AddressInfo).port}`;
   const alert = (args: string, stdin = '') =>
-    present()
+    getCluster()
       .replica(1)
       .quorate(['alert', ...args.split(' ')], { stdin });
   const hooks = () =>
-    heard
+    requests
       .filter(({ url }) => url === '/hook')
       .map(({ body, atMs }) => ({ ...(JSON.parse(body) as AlertMessage), atMs }));
-  const said = () => hooks().map(({ state, code, subject }) => `${state} ${code} ${subject ?? ''}`.trim());
-  const untilSaid = (what: string) =>
-    waitFor(() => hooks()[said().indexOf(what)], { ...WAIT, what: `"${what}" (so far: ${said().join(', ')})` });
-  const listed = async () => AlertsOutputSchema.parse(await present().replica(1).ask('alerts.list'));
-  /** Nothing stands, and every replica has looked since: what was sent twice would be there. */
-  const untilCalm = async () => {
-    for (const via of present().replicas)
-      await present().waitVoters(via, ['quorate-0', 'quorate-1', 'quorate-2'], WAIT.timeoutMs);
-    await waitFor(async () => (await listed()).alerts.every(({ until }) => until !== null), {
+  const alertSummaries = () => hooks().map(({ state, code, subject }) => `${state} ${code} ${subject ?? ''}`.trim());
+  const waitForAlert = (summary: string) =>
+    waitFor(() => hooks()[alertSummaries().indexOf(summary)], {
+      ...WAIT,
+      what: `"${summary}" (so far: ${alertSummaries().join(', ')})`,
+    });
+  const listAlerts = async () => AlertsOutputSchema.parse(await getCluster().replica(1).query('alerts.list'));
+  /**
+   * Waits until all alerts are resolved and every replica sees all voters, so that any duplicate would have arrived.
+   */
+  const waitUntilResolved = async () => {
+    for (const via of getCluster().replicas)
+      await getCluster().waitVoters(via, ['quorate-0', 'quorate-1', 'quorate-2'], WAIT.timeoutMs);
+    await waitFor(async () => (await listAlerts()).alerts.every(({ until }) => until !== null), {
       ...WAIT,
       what: 'all alerts to be resolved',
     });
   };
   const outages = async () =>
-    (await present().events(present().replica(1))).filter(({ type }) => /lost|returned|regained/.test(type));
+    (await getCluster().events(getCluster().replica(1))).filter(({ type }) => /lost|returned|regained/.test(type));
   const newOutages = async (before: readonly { readonly id: string }[]) =>
-    (await outages()).filter(({ id }) => !before.some((one) => one.id === id));
+    (await outages()).filter(({ id }) => !before.some((victim) => victim.id === id));
 
-  it('reach channels of every kind, whose secrets are shown nowhere and outlast a new cluster key', async () => {
-    await present().found();
-    await untilCalm();
-    const mail = `--kind mail --url smtp://ops%40example.net@${at(smtp.server)} --from quorate@example.net --to ops@example.net --secret-stdin`;
+  it('reach every kind of channel after a cluster key rotation, without exposing channel secrets', async () => {
+    await getCluster().bootstrap();
+    await waitUntilResolved();
+    const mail = `--kind mail --url smtp://ops%40example.net@${hostAndPort(smtp.server)} --from quorate@example.net --to ops@example.net --secret-stdin`;
     for (const [args, stdin] of [
-      [`hook --kind webhook --url http://${at(web)}/hook --secret-stdin`, SECRET],
-      ['chat --kind slack --url-stdin --severity critical', `http://${at(web)}/chat/xyzzy`],
-      [`phone --kind ntfy --url http://${at(web)}/topic --secret-stdin --severity critical`, 'tk_plugh'],
+      [`hook --kind webhook --url http://${hostAndPort(web)}/hook --secret-stdin`, SECRET],
+      ['chat --kind slack --url-stdin --severity critical', `http://${hostAndPort(web)}/chat/xyzzy`],
+      [`phone --kind ntfy --url http://${hostAndPort(web)}/topic --secret-stdin --severity critical`, 'tk_plugh'],
       [`mail ${mail}`, 'wrong'],
     ] as const)
       expectSuccess(args, await alert(`channel set ${args}`, stdin));
     expect((await alert('channel test mail')).stderr).toMatch(/HOST_UNREACHABLE.*wrong password/);
     expectSuccess('the right password', await alert(`channel set mail ${mail}`, 'word'));
-    expectSuccess('a new key', await present().replica(0).quorate(['cluster-key', 'rotate', '--yes']));
-    await untilCalm();
-    heard.length = 0;
+    expectSuccess('a new key', await getCluster().replica(0).quorate(['cluster-key', 'rotate', '--yes']));
+    await waitUntilResolved();
+    requests.length = 0;
     for (const name of ['hook', 'chat', 'phone', 'mail'])
-      await present().replica(2).tell('alerts.testChannel', { name });
+      await getCluster().replica(2).mutate('alerts.testChannel', { name });
 
     const [hook, chat, phone] = ['/hook', '/chat', '/topic'].map((path) =>
-      heard.find(({ url, body }) => url.startsWith(path) && body.includes('Test requested by')),
+      requests.find(({ url, body }) => url.startsWith(path) && body.includes('Test requested by')),
     );
     const [, seconds, signature] = /^t=(\d+),v1=(\w+)$/.exec(String(hook?.headers['quorate-signature'])) ?? [];
     expect(signature).toBe(createHmac('sha256', SECRET).update(`${seconds}.${hook?.body}`).digest('hex'));
@@ -96,43 +105,48 @@ describe('alerts', () => {
       headers: { authorization: 'Bearer tk_plugh' },
     });
     expect(mails.join()).toMatch(/To: ops@example.net[\s\S]*Subject: \[test\] Test alert/);
-    const audit = await present().replica(0).ask('audit.list', {});
-    expect(JSON.stringify([audit, await listed()]) + present().logs(1_000)).not.toMatch(/xyzzy|plugh|are signed with/);
+    const audit = await getCluster().replica(0).query('audit.list', {});
+    expect(JSON.stringify([audit, await listAlerts()]) + getCluster().logs(1_000)).not.toMatch(
+      /xyzzy|plugh|are signed with/,
+    );
   });
 
-  it('tell of a killed replica once, and once that it is back; also when it is the one that would have told', async () => {
-    const one = present().replica(0);
+  it('fire once and resolve once for a killed replica, even if that replica was the sender', async () => {
+    const victim = getCluster().replica(0);
     const before = await outages();
-    const ofIt = () => hooks().filter(({ code }) => code !== 'ALERTS_FAILING');
-    heard.length = 0;
+    const memberAlerts = () => hooks().filter(({ code }) => code !== 'ALERTS_FAILING');
+    requests.length = 0;
     const killedAtMs = Date.now();
-    await one.killAll();
-    const raised = await untilSaid(`raised MEMBER_UNREACHABLE ${one.name}`);
-    process.stderr.write(`told ${raised.atMs - killedAtMs} ms after the kill\n`);
-    one.start();
-    await untilSaid(`resolved MEMBER_UNREACHABLE ${one.name}`);
-    await untilCalm();
-    expect(ofIt()).toMatchObject([{ cluster: { quorum: 'does not survive another failure' } }, { id: raised.id }]);
+    await victim.killAll();
+    const raised = await waitForAlert(`raised MEMBER_UNREACHABLE ${victim.name}`);
+    process.stderr.write(`alert delivered ${raised.atMs - killedAtMs} ms after the kill\n`);
+    victim.start();
+    await waitForAlert(`resolved MEMBER_UNREACHABLE ${victim.name}`);
+    await waitUntilResolved();
+    expect(memberAlerts()).toMatchObject([
+      { cluster: { quorum: 'does not survive another failure' } },
+      { id: raised.id },
+    ]);
     expect((await newOutages(before)).map(({ type }) => type)).toEqual(['member.returned', 'member.lost']);
     await expect.poll(() => mails.at(-1)).toContain(`In-Reply-To: <${raised.id}.raised@`);
   });
 
-  it('tell of a lost quorum while it is lost, and write down afterwards what happened when', async () => {
-    const survivor = present().replica(1);
-    const first = present().replica(2);
-    const second = present().replica(0);
+  it('report a lost quorum during the outage, and record the events with their original times afterwards', async () => {
+    const survivor = getCluster().replica(1);
+    const first = getCluster().replica(2);
+    const second = getCluster().replica(0);
     const before = await outages();
-    heard.length = 0;
+    requests.length = 0;
     await first.killAll();
-    await untilSaid(`raised MEMBER_UNREACHABLE ${first.name}`);
-    await expect.poll(async () => (await listed()).alerts[0]?.notifiedChannels.length).toBe(2);
+    await waitForAlert(`raised MEMBER_UNREACHABLE ${first.name}`);
+    await expect.poll(async () => (await listAlerts()).alerts[0]?.notifiedChannels.length).toBe(2);
     await second.killAll();
-    const lost = await untilSaid('raised NO_QUORUM');
+    const lost = await waitForAlert('raised NO_QUORUM');
     expect(lost.sentBy).toBe(survivor.name);
-    await expect.poll(() => heard.find(({ url }) => url.startsWith('/topic'))?.url).toContain('priority=urgent');
-    for (const one of [first, second]) one.start();
-    expect((await untilSaid('resolved NO_QUORUM')).id).toBe(lost.id);
-    await untilCalm();
+    await expect.poll(() => requests.find(({ url }) => url.startsWith('/topic'))?.url).toContain('priority=urgent');
+    for (const victim of [first, second]) victim.start();
+    expect((await waitForAlert('resolved NO_QUORUM')).id).toBe(lost.id);
+    await waitUntilResolved();
 
     const events = await newOutages(before);
     expect(events.map(({ type, subject }) => `${type} ${subject}`).sort()).toEqual([
@@ -144,27 +158,27 @@ describe('alerts', () => {
       'quorum.regained cluster',
     ]);
     expect(
-      events.filter(({ type }) => type.endsWith('lost')).map(({ at: when }) => Date.parse(when) <= lost.atMs),
+      events.filter(({ type }) => type.endsWith('lost')).map(({ at: time }) => Date.parse(time) <= lost.atMs),
     ).toEqual([true, true, true]);
-    expect(said()).toEqual([...new Set(said())]);
+    expect(alertSummaries()).toEqual([...new Set(alertSummaries())]);
   });
 
-  it('keep a muted finding back, and try a receiver that fails until it has them', async () => {
-    const one = present().replica(2);
-    expectSuccess('mute', await alert(`mute MEMBER_UNREACHABLE ${one.name} --for 1h`));
-    heard.length = 0;
-    await one.killAll();
+  it('are suppressed while muted, and are retried until a failing receiver accepts them', async () => {
+    const victim = getCluster().replica(2);
+    expectSuccess('mute', await alert(`mute MEMBER_UNREACHABLE ${victim.name} --for 1h`));
+    requests.length = 0;
+    await victim.killAll();
     await expect
-      .poll(async () => (await listed()).alerts[0])
-      .toMatchObject({ subject: one.name, until: null, isMuted: true, notifiedChannels: [] });
+      .poll(async () => (await listAlerts()).alerts[0])
+      .toMatchObject({ subject: victim.name, until: null, isMuted: true, notifiedChannels: [] });
     isBroken = true;
-    expectSuccess('unmute', await alert(`unmute MEMBER_UNREACHABLE ${one.name}`));
+    expectSuccess('unmute', await alert(`unmute MEMBER_UNREACHABLE ${victim.name}`));
     await expect.poll(() => mails.at(-1)).toContain('Alerts cannot be delivered to channel hook');
-    expect(heard).toEqual([]);
+    expect(requests).toEqual([]);
     isBroken = false;
-    await untilSaid(`raised MEMBER_UNREACHABLE ${one.name}`);
+    await waitForAlert(`raised MEMBER_UNREACHABLE ${victim.name}`);
     await expect
-      .poll(async () => (await listed()).channels.map(({ failure }) => failure))
+      .poll(async () => (await listAlerts()).channels.map(({ failure }) => failure))
       .toEqual([null, null, null, null]);
   });
 });

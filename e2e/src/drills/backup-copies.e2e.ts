@@ -1,6 +1,7 @@
 /**
- * One lost host loses no backup: what one replica has taken lies verified on the others, who list it and give it out when the host and its disk are gone.
- * When it is gone everywhere, it comes back from the object store.
+ * Tests that losing a host loses no cluster backup. A backup from one replica is copied to the others and verified
+ * there, and they serve it after the original host is lost. If all local copies are lost, it is fetched from the object
+ * store.
  */
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -14,19 +15,19 @@ import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 import { waitFor } from '../harness/wait-for';
 
-/** In the configuration that all replicas share; each gets a directory of its own. */
+/** A placeholder in the shared configuration, which each replica replaces with its own backup directory. */
 const PLACEHOLDER = '/backups-of-this-replica';
-/** A verification starts an etcd, and several may have to wait for their turn. */
-const PROVEN_WITHIN_MS = 90_000;
+/** Each verification starts an etcd, and verifications may have to wait for each other. */
+const VERIFY_TIMEOUT_MS = 90_000;
 const BUCKET = 'drill';
 
-describe('backups of a host that is lost', () => {
-  const present = useCluster('backup-copies', {
+describe('cluster backup copies', () => {
+  const getCluster = useCluster('backup-copies', {
     count: 3,
     founders: 3,
     block: 83,
     story: true,
-    // Copies are made of the file as it lies there; every replica proves that it can read it.
+    // The compressed and encrypted file is copied unchanged, and every replica verifies that it can read its copy.
     config: {
       workers: {
         backup: { enabled: false, dir: PLACEHOLDER, copies: true, compression: 'gzip', encryption: 'cluster-key' },
@@ -35,77 +36,81 @@ describe('backups of a host that is lost', () => {
   });
   let name: string;
   let objects: ObjectStore;
-  const place = (): string => `s3:${BUCKET}@${new URL(String(objects.config.endpoint)).host}`;
+  const objectStoreName = (): string => `s3:${BUCKET}@${new URL(String(objects.config.endpoint)).host}`;
   beforeAll(async () => {
     objects = await startObjectStore(BUCKET);
   });
   afterAll(() => objects.close());
 
-  const dirOf = (replica: Replica): string => path.join(replica.dir, 'backups');
-  const giveDirectory = (replica: Replica): void => {
+  const backupDir = (replica: Replica): string => path.join(replica.dir, 'backups');
+  const configureBackupDir = (replica: Replica): void => {
     replica.ensureConfig();
-    const own = `${JSON.stringify(dirOf(replica))}\n    s3: ${JSON.stringify(objects.config)}`;
+    const settings = `${JSON.stringify(backupDir(replica))}\n    s3: ${JSON.stringify(objects.config)}`;
     writeFileSync(
       replica.configFile,
-      readFileSync(replica.configFile, 'utf8').replace(JSON.stringify(PLACEHOLDER), own),
+      readFileSync(replica.configFile, 'utf8').replace(JSON.stringify(PLACEHOLDER), settings),
     );
   };
-  const shown = async (via: Replica): Promise<Snapshot> => {
-    const answer = await via.call({ path: `/v1/backups/${name}`, token: present().adminToken() });
-    return SnapshotOutputSchema.parse(expectStatus('showing the snapshot', answer, 200)).snapshot;
+  const getSnapshot = async (via: Replica): Promise<Snapshot> => {
+    const response = await via.call({ path: `/v1/backups/${name}`, token: getCluster().adminToken() });
+    return SnapshotOutputSchema.parse(expectStatus('showing the snapshot', response, 200)).snapshot;
   };
-  /** On disks. */
-  const provenOn = ({ copies }: Snapshot): string[] =>
+  /** Returns the replicas that have a verified copy, without the object store. */
+  const verifiedReplicas = ({ copies }: Snapshot): string[] =>
     copies
-      .filter(({ replica, verification }) => replica !== place() && verification.state === 'verified')
+      .filter(({ replica, verification }) => replica !== objectStoreName() && verification.state === 'verified')
       .map(({ replica }) => replica);
   const sha256 = (file: string): string => createHash('sha256').update(readFileSync(file)).digest('hex');
 
-  it('lie verified on all replicas, soon after one has taken them', { timeout: 240_000 }, async () => {
-    const cluster = present();
-    for (const replica of cluster.replicas) giveDirectory(replica);
-    const first = await cluster.found();
+  it('are verified on all replicas soon after one replica takes the backup', { timeout: 240_000 }, async () => {
+    const cluster = getCluster();
+    for (const replica of cluster.replicas) configureBackupDir(replica);
+    const first = await cluster.bootstrap();
     expectSuccess('taking a snapshot', await first.quorate(['backup', 'create', '--replica', first.name, '--wait']));
-    name = readdirSync(dirOf(first)).find((one) => one.endsWith('.db')) ?? '';
+    name = readdirSync(backupDir(first)).find((item) => item.endsWith('.db')) ?? '';
     const snapshot = await waitFor(
       async () => {
-        const found = await shown(cluster.replica(2));
-        return provenOn(found).length === 3 && found.copies.length === 4 ? found : undefined;
+        const current = await getSnapshot(cluster.replica(2));
+        return verifiedReplicas(current).length === 3 && current.copies.length === 4 ? current : undefined;
       },
-      { timeoutMs: PROVEN_WITHIN_MS, everyMs: 500, what: 'three verified copies, and one in the object store' },
+      { timeoutMs: VERIFY_TIMEOUT_MS, everyMs: 500, what: 'three verified copies, and one in the object store' },
     );
     expect(snapshot.copies.map(({ replica, copiedFrom }) => [replica, copiedFrom === null])).toEqual([
-      ...cluster.replicas.map((one) => [one.name, one === first]),
-      [place(), false],
+      ...cluster.replicas.map((item) => [item.name, item === first]),
+      [objectStoreName(), false],
     ]);
-    // One of the three has brought it there, with what is known of it.
+    // One of the three replicas has uploaded the backup with its metadata.
     expect(objects.keys().map((key) => path.basename(key))).toEqual([
       name,
       `${name}.json`,
       expect.stringContaining(name),
     ]);
     expect(snapshot.encoding).toMatchObject({ compression: 'gzip', encryption: 'cluster-key' });
-    expect(new Set(cluster.replicas.map((one) => sha256(path.join(dirOf(one), name))))).toEqual(
+    expect(new Set(cluster.replicas.map((item) => sha256(path.join(backupDir(item), name))))).toEqual(
       new Set([snapshot.sha256]),
     );
   });
 
-  it('are listed and given out by the others when it is gone with its disk', { timeout: 120_000 }, async () => {
-    const cluster = present();
+  it('are listed and served by the other replicas after a host and its disk are lost', {
+    timeout: 120_000,
+  }, async () => {
+    const cluster = getCluster();
     const lost = cluster.replica(0);
     const second = cluster.replica(1);
     const third = cluster.replica(2);
     await lost.killAll();
-    rmSync(dirOf(lost), { recursive: true });
+    rmSync(backupDir(lost), { recursive: true });
     for (const via of [second, third]) {
       const snapshot = await waitFor(
         async () => {
-          const found = await shown(via).catch(() => undefined);
-          return found?.copies.find(({ replica }) => replica === lost.name)?.isReachable === false ? found : undefined;
+          const current = await getSnapshot(via).catch(() => undefined);
+          return current?.copies.find(({ replica }) => replica === lost.name)?.isReachable === false
+            ? current
+            : undefined;
         },
         { timeoutMs: 30_000, what: `${via.name} to see that the host is gone` },
       );
-      expect([snapshot.state, provenOn(snapshot).filter((one) => one !== lost.name)]).toEqual([
+      expect([snapshot.state, verifiedReplicas(snapshot).filter((item) => item !== lost.name)]).toEqual([
         'verified',
         [second.name, third.name],
       ]);
@@ -115,30 +120,33 @@ describe('backups of a host that is lost', () => {
     }
   });
 
-  it('come back to it from the others', { timeout: 180_000 }, async () => {
-    const lost = present().replica(0);
+  it('are copied back to the host when it returns', { timeout: 180_000 }, async () => {
+    const lost = getCluster().replica(0);
     lost.start();
     await lost.waitReady();
-    await waitFor(async () => provenOn(await shown(lost)).length === 3 && sha256(path.join(dirOf(lost), name)), {
-      timeoutMs: PROVEN_WITHIN_MS,
-      everyMs: 500,
-      what: 'its copy to be back and verified',
-    });
-    expect((await shown(lost)).copies[0]).toMatchObject({
+    await waitFor(
+      async () => verifiedReplicas(await getSnapshot(lost)).length === 3 && sha256(path.join(backupDir(lost), name)),
+      {
+        timeoutMs: VERIFY_TIMEOUT_MS,
+        everyMs: 500,
+        what: 'its copy to be back and verified',
+      },
+    );
+    expect((await getSnapshot(lost)).copies[0]).toMatchObject({
       replica: lost.name,
       copiedFrom: expect.stringMatching(/^quorate-[12]$/),
     });
   });
 
-  it('come back from the object store when no host has them any more', { timeout: 180_000 }, async () => {
-    const cluster = present();
+  it('are fetched from the object store when no replica has a copy', { timeout: 180_000 }, async () => {
+    const cluster = getCluster();
     const first = cluster.replica(0);
     const second = cluster.replica(1);
-    await Promise.all(cluster.replicas.map((one) => one.killAll()));
-    for (const one of cluster.replicas) rmSync(dirOf(one), { recursive: true });
-    for (const one of cluster.replicas) one.start();
-    await Promise.all(cluster.replicas.map((one) => one.waitReady()));
-    await waitFor(async () => (await shown(first)).copies.every(({ replica }) => replica === place()), {
+    await Promise.all(cluster.replicas.map((item) => item.killAll()));
+    for (const item of cluster.replicas) rmSync(backupDir(item), { recursive: true });
+    for (const item of cluster.replicas) item.start();
+    await Promise.all(cluster.replicas.map((item) => item.waitReady()));
+    await waitFor(async () => (await getSnapshot(first)).copies.every(({ replica }) => replica === objectStoreName()), {
       timeoutMs: 60_000,
       everyMs: 500,
       what: 'every replica to miss its file',
@@ -147,24 +155,26 @@ describe('backups of a host that is lost', () => {
       'bringing it back',
       await second.quorate(['backup', 'fetch', name, '--replica', second.name, '--wait']),
     );
-    await waitFor(async () => provenOn(await shown(first)).length === 3, {
-      timeoutMs: PROVEN_WITHIN_MS,
+    await waitFor(async () => verifiedReplicas(await getSnapshot(first)).length === 3, {
+      timeoutMs: VERIFY_TIMEOUT_MS,
       everyMs: 500,
-      what: 'it to be on all three again',
+      what: 'all three replicas to have a verified copy again',
     });
   });
 
-  it('are deleted everywhere, by one that was away when it is back', { timeout: 180_000 }, async () => {
-    const cluster = present();
+  it('are deleted everywhere, including on a replica that was down during the deletion', {
+    timeout: 180_000,
+  }, async () => {
+    const cluster = getCluster();
     const first = cluster.replica(0);
     const second = cluster.replica(1);
     const third = cluster.replica(2);
     await third.killAll();
     await waitFor(
-      async () => (await shown(first).catch(() => undefined))?.copies.some(({ isReachable }) => !isReachable),
+      async () => (await getSnapshot(first).catch(() => undefined))?.copies.some(({ isReachable }) => !isReachable),
       {
         timeoutMs: 30_000,
-        what: 'it to be missed',
+        what: 'the killed replica to be unreachable',
       },
     );
     expect((await first.quorate(['backup', 'delete', name, '--yes'])).code).not.toBe(0);
@@ -172,7 +182,8 @@ describe('backups of a host that is lost', () => {
     third.start();
     await third.waitReady();
     await waitFor(
-      async () => [first, second, third].every((one) => !readdirSync(dirOf(one)).some((file) => file.startsWith(name))),
+      async () =>
+        [first, second, third].every((item) => !readdirSync(backupDir(item)).some((file) => file.startsWith(name))),
       {
         timeoutMs: 30_000,
         what: 'the file to be gone on all replicas',
@@ -180,13 +191,13 @@ describe('backups of a host that is lost', () => {
     );
     await waitFor(async () => objects.keys().length === 0, {
       timeoutMs: 30_000,
-      what: 'it to be gone from the object store',
+      what: 'the backup to be deleted from the object store',
     });
     await waitFor(
       async () => (await first.call({ path: `/v1/backups/${name}`, token: cluster.adminToken() })).status === 404,
       {
         timeoutMs: 10_000,
-        what: 'it to be forgotten',
+        what: 'the backup record to be deleted',
       },
     );
   });

@@ -1,19 +1,19 @@
 /**
- * Clones, restores and network changes of a Debian guest with real cloud-init. The test logs in over SSH, so each step
- * also verifies that the guest is reachable at the expected address. Emulated boots are slow: each one checks several things.
- * The two halves are independent: `-t "is added|copy"` and `-t "is added|network change"`.
+ * Tests clones, restores and network changes of a Debian guest with real cloud-init. The test logs in over SSH, so each
+ * step also verifies that the guest is reachable at the expected address. Emulated boots are slow, so each boot checks
+ * several things. The two halves are independent: `-t "is added|copy"` and `-t "is added|network change"`.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { ListVmBackupsOutputSchema } from '@quorate/core/api/vm-backups';
 import { VmSchema, VmTaskSchema } from '@quorate/core/api/vms';
 import { afterAll, describe, expect, it } from 'vitest';
-import { hasQemu } from '../harness/machines';
 import { hasNamespaces } from '../harness/namespaces';
 import { childEnv, repoRoot } from '../harness/paths';
 import { createProcessGroup } from '../harness/processes';
 import { expectSuccess, runCommand } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
+import { hasQemu } from '../harness/vm-processes';
 import { waitFor } from '../harness/wait-for';
 
 const IMAGE = path.join(repoRoot(), '.quorate/tools/debian-guest.qcow2');
@@ -34,20 +34,23 @@ const ACCOUNTS_COMMAND = 'sudo sh -c "cat /etc/passwd /etc/shadow /etc/sudoers.d
 
 describe.runIf(canRun)('a Debian guest with cloud-init', { timeout: 2 * BOOT_MS }, () => {
   const config = { node: { enabled: true, accel: 'tcg' }, workers: { backup: { enabled: false, copies: false } } };
-  const present = useCluster('cloud-init', { count: 1, block: 187, isolated: true, story: true, config });
+  const getCluster = useCluster('cloud-init', { count: 1, block: 187, isolated: true, story: true, config });
   const helpers = createProcessGroup();
   afterAll(() => helpers.killAll());
 
-  const replica = () => present().replica(0);
-  const file = (name: string) => path.join(present().dir, name);
-  const inNamespace = (command: readonly string[]) => [...(present().namespaces?.networkOf(0).enter ?? []), ...command];
+  const replica = () => getCluster().replica(0);
+  const file = (name: string) => path.join(getCluster().dir, name);
+  const inNamespace = (command: readonly string[]) => [
+    ...(getCluster().namespaces?.getNetwork(0).enter ?? []),
+    ...command,
+  ];
   const onHost = (command: readonly string[]) =>
     runCommand(inNamespace(command), { env: childEnv(), timeoutMs: BOOT_MS });
   const quorate = async (args: string) =>
     expectSuccess(args, await replica().quorate(args.split(' '), { timeoutMs: BOOT_MS })).stdout;
   const task = async (procedure: string, input: object) =>
-    quorate(`job wait ${VmTaskSchema.pick({ jobId: true }).parse(await replica().tell(procedure, input)).jobId}`);
-  const show = async (name: string) => VmSchema.parse(await replica().ask('vms.get', { name }));
+    quorate(`job wait ${VmTaskSchema.pick({ jobId: true }).parse(await replica().mutate(procedure, input)).jobId}`);
+  const show = async (name: string) => VmSchema.parse(await replica().query('vms.get', { name }));
 
   const ssh = ({ host, port = 22 }: Endpoint, command: string) => {
     const options = [
@@ -81,18 +84,18 @@ describe.runIf(canRun)('a Debian guest with cloud-init', { timeout: 2 * BOOT_MS 
   type Identity = Awaited<ReturnType<typeof inspect>>;
 
   /** The address that dnsmasq has leased to the VM's NIC in the network `lan`. */
-  const leaseOf = async (name: string): Promise<Endpoint> => {
+  const waitForLease = async (name: string): Promise<Endpoint> => {
     const mac = (await show(name)).nics.find(({ network }) => network === 'lan')?.mac;
     const find = () => new RegExp(`${mac} (\\S+)`).exec(readFileSync(file('leases'), 'utf8'))?.[1];
     return { host: await waitFor(find, { timeoutMs: BOOT_MS, everyMs: 500, what: `a DHCP lease for ${name}` }) };
   };
-  const create = (name: string, more: object) => {
+  const create = (name: string, overrides: object) => {
     const cloudInit = {
       user: 'ada',
       password: 'first password',
       sshKeys: [`${KEY_OPTIONS} ${readFileSync(file('key.pub'), 'utf8').trim()}`],
     };
-    return task('vms.create', { name, image: 'debian', memoryBytes: 512 * 2 ** 20, cloudInit, ...more });
+    return task('vms.create', { name, image: 'debian', memoryBytes: 512 * 2 ** 20, cloudInit, ...overrides });
   };
   const changeAccounts = async (guest: Endpoint): Promise<Identity> => {
     await inGuest(guest, 'echo ada:changed | sudo chpasswd && sudo useradd bob && sync');
@@ -100,7 +103,7 @@ describe.runIf(canRun)('a Debian guest with cloud-init', { timeout: 2 * BOOT_MS 
   };
   const backUpAndRestore = async (vm: string, restore: { readonly as: string; readonly nics?: readonly object[] }) => {
     await task('vmBackups.create', { vm, node: replica().name, verify: false });
-    const [backup] = ListVmBackupsOutputSchema.parse(await replica().ask('vmBackups.list', { vm })).backups;
+    const [backup] = ListVmBackupsOutputSchema.parse(await replica().query('vmBackups.list', { vm })).backups;
     await task('vmBackups.restore', { id: backup?.id, start: true, ...restore });
   };
   const expectCopyOf = (source: Identity, copy: Identity): void => {
@@ -115,7 +118,7 @@ describe.runIf(canRun)('a Debian guest with cloud-init', { timeout: 2 * BOOT_MS 
   let edited: Identity;
 
   it('is added as an image, on a node with two bridges', async () => {
-    await present().found();
+    await getCluster().bootstrap();
     for (const line of [
       'link add br0 up type bridge',
       'address add 192.168.7.1/24 dev br0',
@@ -147,7 +150,7 @@ describe.runIf(canRun)('a Debian guest with cloud-init', { timeout: 2 * BOOT_MS 
     await create('template', { nics: [{ network: 'lan' }], start: false });
     await quorate('vm clone template unbooted');
     await backUpAndRestore('unbooted', { as: 'original' });
-    originalAddress = await leaseOf('original');
+    originalAddress = await waitForLease('original');
     const { accounts, hostname } = await inspect(originalAddress);
     expect(hostname).toBe('original');
     expect(accounts).toMatch(/^ada:\$6\$/m);
@@ -162,7 +165,7 @@ describe.runIf(canRun)('a Debian guest with cloud-init', { timeout: 2 * BOOT_MS 
   it('a copy of a copy keeps the changed accounts, and gets its own identity and DHCP address', async () => {
     await quorate('vm clone original between');
     await task('vms.clone', { name: 'between', as: 'clone', start: true });
-    const address = await leaseOf('clone');
+    const address = await waitForLease('clone');
     expect(address).not.toEqual(originalAddress);
     clone = await inspect(address);
     expectCopyOf(original, clone);
@@ -198,6 +201,6 @@ describe.runIf(canRun)('a Debian guest with cloud-init', { timeout: 2 * BOOT_MS 
     await task('vms.edit', { name: 'edited', nics: [{ network: 'lan' }] });
     await quorate('vm stop edited --timeout 10m');
     await quorate('vm start edited');
-    expect(await inspect(await leaseOf('edited'))).toEqual(edited);
+    expect(await inspect(await waitForLease('edited'))).toEqual(edited);
   });
 });

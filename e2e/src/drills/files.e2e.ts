@@ -1,4 +1,7 @@
-/** Files on three replicas: none that was acknowledged is lost to a death, to damage or to a restore. */
+/**
+ * Tests the replicated file store on three real replicas. No acknowledged file may be lost through a crash, a corrupt
+ * copy or a cluster restore.
+ */
 import { createHash, randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -8,122 +11,127 @@ import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 
 const MB = 1_000_000;
-const SOON = { timeout: 40_000, interval: 200 };
+const POLL = { timeout: 40_000, interval: 200 };
 
-describe('files on every replica', () => {
-  const present = useCluster('files', {
+describe('replicated files', () => {
+  const getCluster = useCluster('files', {
     count: 3,
     founders: 3,
     block: 141,
     story: true,
     config: { workers: { backup: { enabled: false, copies: false } } },
   });
-  const at = (index: number) => present().replica(index);
-  const said = async (index: number, args: string) =>
-    expectSuccess(args, await at(index).quorate(args.split(' '))).stdout;
-  const sumOf = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
+  const replicaAt = (index: number) => getCluster().replica(index);
+  const runCli = async (index: number, args: string) =>
+    expectSuccess(args, await replicaAt(index).quorate(args.split(' '))).stdout;
+  const sha256 = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
   const image = randomBytes(12 * MB);
-  const pieced = randomBytes(3 * MB);
+  const chunked = randomBytes(3 * MB);
   const late = randomBytes(MB);
-  const local = (name: string, bytes?: Buffer): string => {
-    if (bytes) writeFileSync(path.join(present().dir, name), bytes);
-    return path.join(present().dir, name);
+  const localFile = (name: string, bytes?: Buffer): string => {
+    if (bytes) writeFileSync(path.join(getCluster().dir, name), bytes);
+    return path.join(getCluster().dir, name);
   };
-  const copyAt = (index: number, bytes: Buffer): string => {
-    const [cluster = ''] = readdirSync(path.join(at(index).dataDir, 'files'));
-    return path.join(at(index).dataDir, 'files', cluster, sumOf(bytes));
+  const copyPath = (index: number, bytes: Buffer): string => {
+    const [cluster = ''] = readdirSync(path.join(replicaAt(index).dataDir, 'files'));
+    return path.join(replicaAt(index).dataDir, 'files', cluster, sha256(bytes));
   };
-  const listed = async (index: number) => ListFilesOutputSchema.parse(await at(index).ask('files.list')).files;
-  const copies = async (index: number) =>
-    Object.fromEntries((await listed(index)).map((file) => [file.name, file.copies]));
-  const fetched = async (index: number, name: string): Promise<string> => {
-    const answer = await fetch(`${at(index).publicUrl}/v1/files/${name}/content`, {
-      headers: { authorization: `Bearer ${present().adminToken()}` },
+  const listFiles = async (index: number) =>
+    ListFilesOutputSchema.parse(await replicaAt(index).query('files.list')).files;
+  const copyCounts = async (index: number) =>
+    Object.fromEntries((await listFiles(index)).map((file) => [file.name, file.copies]));
+  const downloadHash = async (index: number, name: string): Promise<string> => {
+    const response = await fetch(`${replicaAt(index).publicUrl}/v1/files/${name}/content`, {
+      headers: { authorization: `Bearer ${getCluster().adminToken()}` },
     });
-    return sumOf(new Uint8Array(await answer.arrayBuffer()));
+    return sha256(new Uint8Array(await response.arrayBuffer()));
   };
 
-  it('are taken in pieces that each reach another replica, and acknowledged only when a majority has them', async () => {
-    await present().found();
-    const begun = await at(0).tell('files.upload', { name: 'pieced', sizeBytes: pieced.length, sha256: sumOf(pieced) });
+  it('are uploaded in chunks through different replicas, and acknowledged only when a majority has them', async () => {
+    await getCluster().bootstrap();
+    const upload = await replicaAt(0).mutate('files.upload', {
+      name: 'pieced',
+      sizeBytes: chunked.length,
+      sha256: sha256(chunked),
+    });
     const send = (index: number) =>
-      fetch(`${at(index).publicUrl}${FileUploadSchema.parse(begun).content}&offset=${index * MB}`, {
+      fetch(`${replicaAt(index).publicUrl}${FileUploadSchema.parse(upload).content}&offset=${index * MB}`, {
         method: 'PUT',
         headers: { 'content-type': 'application/octet-stream' },
-        body: pieced.subarray(index * MB, (index + 1) * MB),
+        body: chunked.subarray(index * MB, (index + 1) * MB),
       });
     expect([(await send(0)).status, (await send(1)).status]).toEqual([202, 202]);
-    // Neither of the others can write it.
-    const obstacles = [0, 1].map((index) => `${copyAt(index, pieced)}.json`);
+    // A directory in place of the metadata file prevents the other two replicas from storing their copies.
+    const obstacles = [0, 1].map((index) => `${copyPath(index, chunked)}.json`);
     for (const obstacle of obstacles) mkdirSync(obstacle);
     let status = 0;
-    const last = send(2).then((answer) => (status = answer.status));
+    const last = send(2).then((response) => (status = response.status));
     await expect
-      .poll(async () => (await listed(2))[0]?.replicas.filter(({ problem }) => problem !== null).length, SOON)
+      .poll(async () => (await listFiles(2))[0]?.replicas.filter(({ problem }) => problem !== null).length, POLL)
       .toBe(2);
-    expect([status, (await listed(2))[0]?.phase]).toEqual([0, 'copying']);
+    expect([status, (await listFiles(2))[0]?.phase]).toEqual([0, 'copying']);
     for (const obstacle of obstacles) rmSync(obstacle, { recursive: true });
     expect(await last).toBe(201);
   });
 
-  it('outlive the replica that took them in, and are fetched on from a beginning', async () => {
-    await said(0, `file put ${local('image.iso', image)}`);
-    await at(0).killAll();
-    await expect.poll(() => fetched(1, 'image.iso'), SOON).toBe(sumOf(image));
-    local(`back.iso.${sumOf(image).slice(0, 12)}.part`, image.subarray(0, 5 * MB));
-    await said(2, `file get image.iso --to ${local('back.iso')}`);
-    expect(sumOf(readFileSync(local('back.iso')))).toBe(sumOf(image));
+  it('survive the loss of the receiving replica, and a partial download is resumed', async () => {
+    await runCli(0, `file put ${localFile('image.iso', image)}`);
+    await replicaAt(0).killAll();
+    await expect.poll(() => downloadHash(1, 'image.iso'), POLL).toBe(sha256(image));
+    localFile(`back.iso.${sha256(image).slice(0, 12)}.part`, image.subarray(0, 5 * MB));
+    await runCli(2, `file get image.iso --to ${localFile('back.iso')}`);
+    expect(sha256(readFileSync(localFile('back.iso')))).toBe(sha256(image));
   });
 
-  it('are pulled, and removed, by a replica that was away', async () => {
-    await expect.poll(() => copies(1), SOON).toEqual({ 'image.iso': 2, pieced: 2 });
-    await said(1, 'file delete image.iso --yes');
-    await said(1, 'backup create --replica quorate-1 --wait');
-    await said(1, `file put ${local('late', late)}`);
-    expect(existsSync(copyAt(0, image))).toBe(true);
-    at(0).start();
-    await expect.poll(() => copies(1), SOON).toEqual({ late: 3, pieced: 3 });
-    await expect.poll(() => [0, 1, 2].filter((index) => existsSync(copyAt(index, image))), SOON).toEqual([]);
-    await expect.poll(() => said(1, 'file list'), SOON).toMatch(/late .* 3 of 3 /);
+  it('are copied and deleted by a replica that was down', async () => {
+    await expect.poll(() => copyCounts(1), POLL).toEqual({ 'image.iso': 2, pieced: 2 });
+    await runCli(1, 'file delete image.iso --yes');
+    await runCli(1, 'backup create --replica quorate-1 --wait');
+    await runCli(1, `file put ${localFile('late', late)}`);
+    expect(existsSync(copyPath(0, image))).toBe(true);
+    replicaAt(0).start();
+    await expect.poll(() => copyCounts(1), POLL).toEqual({ late: 3, pieced: 3 });
+    await expect.poll(() => [0, 1, 2].filter((index) => existsSync(copyPath(index, image))), POLL).toEqual([]);
+    await expect.poll(() => runCli(1, 'file list'), POLL).toMatch(/late .* 3 of 3 /);
   });
 
-  it('are given out right by a replica whose copy is damaged, which pulls another', async () => {
-    writeFileSync(copyAt(2, late), randomBytes(MB));
-    expect(await fetched(2, 'late')).toBe(sumOf(late));
+  it('are served correctly by a replica with a corrupt copy, which then repairs its copy', async () => {
+    writeFileSync(copyPath(2, late), randomBytes(MB));
+    expect(await downloadHash(2, 'late')).toBe(sha256(late));
     await expect
-      .poll(() => existsSync(copyAt(2, late)) && sumOf(readFileSync(copyAt(2, late))), SOON)
-      .toBe(sumOf(late));
+      .poll(() => existsSync(copyPath(2, late)) && sha256(readFileSync(copyPath(2, late))), POLL)
+      .toBe(sha256(late));
   });
 
-  it('are a finding of a replica that cannot get its copy for a minute, until it can', {
+  it('fail a health check while a replica has been unable to get its copy for a minute', {
     timeout: 200_000,
   }, async () => {
     const bytes = randomBytes(1_000);
-    const obstacle = `${copyAt(2, bytes)}.json`;
-    const found = async () =>
-      (await present().status(at(2))).healthChecks.filter(({ code }) => code === 'FILES_UNDER_REPLICATED');
+    const obstacle = `${copyPath(2, bytes)}.json`;
+    const underReplicatedChecks = async () =>
+      (await getCluster().status(replicaAt(2))).healthChecks.filter(({ code }) => code === 'FILES_UNDER_REPLICATED');
     mkdirSync(obstacle);
-    await said(0, `file put ${local('blocked', bytes)}`);
-    expect(await found()).toEqual([]);
+    await runCli(0, `file put ${localFile('blocked', bytes)}`);
+    expect(await underReplicatedChecks()).toEqual([]);
     await expect
-      .poll(found, { timeout: 120_000, interval: 1_000 })
+      .poll(underReplicatedChecks, { timeout: 120_000, interval: 1_000 })
       .toMatchObject([{ evidence: expect.stringContaining('blocked') }]);
     rmSync(obstacle, { recursive: true });
-    await expect.poll(found, SOON).toEqual([]);
-    expect(await copies(2)).toMatchObject({ blocked: 3 });
-    await said(0, 'file delete blocked --yes');
-    await expect.poll(() => [0, 1, 2].filter((index) => existsSync(copyAt(index, bytes))), SOON).toEqual([]);
+    await expect.poll(underReplicatedChecks, POLL).toEqual([]);
+    expect(await copyCounts(2)).toMatchObject({ blocked: 3 });
+    await runCli(0, 'file delete blocked --yes');
+    await expect.poll(() => [0, 1, 2].filter((index) => existsSync(copyPath(index, bytes))), POLL).toEqual([]);
   });
 
-  it('are still there after a restore to before they were put', { timeout: 120_000 }, async () => {
-    const [snapshot] = JSON.parse(await said(1, 'backup list --json')).snapshots;
-    await said(1, `restore apply ${snapshot.name} --yes`);
+  it('survive a restore of a snapshot from before their upload', { timeout: 120_000 }, async () => {
+    const [snapshot] = JSON.parse(await runCli(1, 'backup list --json')).snapshots;
+    await runCli(1, `restore apply ${snapshot.name} --yes`);
     await expect
-      .poll(() => listed(0), SOON)
+      .poll(() => listFiles(0), POLL)
       .toMatchObject([
         { name: 'late', copies: 3, isSafe: true, createdBy: expect.stringContaining('found on') },
         { name: 'pieced', copies: 3 },
       ]);
-    expect(await fetched(0, 'late')).toBe(sumOf(late));
+    expect(await downloadHash(0, 'late')).toBe(sha256(late));
   });
 });

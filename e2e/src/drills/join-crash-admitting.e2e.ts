@@ -1,78 +1,82 @@
 /**
- * The replica that admits a joiner dies, as by kill -9, right after steps of the join became durable, several times in one join. It is the only voter:
- * nothing goes on until it is back. The join ends with a voter, no learner dangles and the token is used exactly once.
+ * Kills the replica that admits a joining replica right after steps of the join become durable, several times per join.
+ * The admitting replica is the only voter, so the join pauses until it restarts. The join must end with a new voter, no
+ * leftover learner and a token that was used exactly once.
  */
 import { describe, expect, it } from 'vitest';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 import { waitFor } from '../harness/wait-for';
-import { dieAt, expectJoinedOnce, expectKilled, keepRestarting, startOver } from './crash-and-repeat';
+import { dieAt, expectJoinedOnce, expectKilled, keepRestarting, resetCluster } from './failpoints';
 
-/** Neighbours in different joins: who goes on after a death comes past the next step alive. */
+/**
+ * Consecutive failpoints are in different cases, because a restarted replica can skip the failpoint of the next step.
+ */
 const CASES = ['checked, learner-added, catching-up, promoted', 'admitted, started, promote-sent'];
 
-describe('an admitting replica that dies', () => {
-  const present = useCluster('join-crash-admitting', { count: 4, block: 33, story: true });
+describe('a crash of the admitting replica', () => {
+  const getCluster = useCluster('join-crash-admitting', { count: 4, block: 33, story: true });
 
   it.each(CASES)(
-    'once the join is %s, each in turn, comes back, and the joiner becomes a voter',
+    'at each of the steps %s does not prevent the joiner from becoming a voter',
     { timeout: 120_000 },
-    async (inTurn) => {
-      const cluster = present();
-      const points = inTurn.split(', ');
+    async (pointList) => {
+      const cluster = getCluster();
+      const points = pointList.split(', ');
       const first = cluster.replica(0);
       const joiner = cluster.replica(1);
-      await startOver(cluster);
+      await resetCluster(cluster);
       await first.stop();
       first.start(dieAt(`admit:${points[0]}`));
       await first.waitReady();
-      const minted = await cluster.mint(first);
+      const joinToken = await cluster.createJoinToken(first);
       const joining = (async () => {
-        const { code } = await cluster.join(joiner, { minted });
-        if (code !== 0) expectSuccess('quorated join once more', await cluster.join(joiner, { minted, again: true }));
+        const { code } = await cluster.join(joiner, { joinToken });
+        if (code !== 0)
+          expectSuccess('quorated join once more', await cluster.join(joiner, { joinToken, isRetry: true }));
         joiner.start();
       })();
-      for (const [at] of points.entries()) {
+      for (const [index] of points.entries()) {
         await expectKilled(first);
-        const next = points[at + 1];
+        const next = points[index + 1];
         first.start(next === undefined ? {} : dieAt(`admit:${next}`));
       }
       await joining;
       await first.waitReady();
       await keepRestarting(joiner);
-      await expectJoinedOnce(cluster, joiner, minted);
+      await expectJoinedOnce(cluster, joiner, joinToken);
     },
   );
 
-  it('before the joiner could start its etcd lets it wait and say why, and become a voter when both are back', {
+  it('before the joiner starts etcd makes the joiner wait and log why, and the join finishes after a restart', {
     timeout: 90_000,
   }, async () => {
-    const cluster = present();
-    await startOver(cluster);
+    const cluster = getCluster();
+    await resetCluster(cluster);
     const first = cluster.replica(0);
     const joiner = cluster.replica(1);
-    const minted = await cluster.mint(first, { name: 'nobody there' });
-    expectSuccess('quorated join', await cluster.join(joiner, { minted }));
+    const joinToken = await cluster.createJoinToken(first, { name: 'nobody there' });
+    expectSuccess('quorated join', await cluster.join(joiner, { joinToken }));
     joiner.start(dieAt('joiner:installed'));
     await expectKilled(joiner);
     await first.killAll();
     joiner.start();
-    const waits = () =>
+    const isWaiting = () =>
       joiner.log().some((line) => line['code'] === 'ETCD_START_FAILED' && line['exitReason'] === 'waiting');
-    await waitFor(waits, { timeoutMs: 30_000, what: 'the joiner to say why it waits' });
+    await waitFor(isWaiting, { timeoutMs: 30_000, what: 'the joiner to say why it waits' });
     first.start();
     await first.waitReady();
     await keepRestarting(joiner);
-    await expectJoinedOnce(cluster, joiner, minted);
+    await expectJoinedOnce(cluster, joiner, joinToken);
   });
 
-  it('and stays away is not missed: another voter finishes the join', { timeout: 120_000 }, async () => {
-    const cluster = present();
+  it('is tolerated without a restart, because another voter finishes the join', { timeout: 120_000 }, async () => {
+    const cluster = getCluster();
     const joiner = cluster.replica(3);
-    await cluster.grow(cluster.replica(2));
+    await cluster.addReplica(cluster.replica(2));
     const voters = cluster.replicas.filter((replica) => replica !== joiner);
-    const minted = await cluster.mint(cluster.replica(0), { name: 'finished by another' });
-    expectSuccess('quorated join', await cluster.join(joiner, { minted }));
+    const joinToken = await cluster.createJoinToken(cluster.replica(0), { name: 'finished by another' });
+    expectSuccess('quorated join', await cluster.join(joiner, { joinToken }));
     joiner.start();
     const admitting = await waitFor(
       () =>
@@ -88,7 +92,7 @@ describe('an admitting replica that dies', () => {
     await admitting.killAll();
     await keepRestarting(joiner);
     const other = voters.find((voter) => voter !== admitting) ?? joiner;
-    const token = (await cluster.tokens(other)).find((one) => one.id === minted.token.id);
+    const token = (await cluster.tokens(other)).find((candidate) => candidate.id === joinToken.token.id);
     expect(token).toMatchObject({ state: 'exhausted', uses: [{ memberName: joiner.name }] });
     admitting.start();
     await cluster.waitVoters(

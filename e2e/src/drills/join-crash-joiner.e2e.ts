@@ -1,40 +1,44 @@
 /**
- * The joiner dies, as by kill -9, right after steps of the join became durable, several times in one join. Whatever it left behind, the same command, or the
- * daemon's mere restart, goes on to a voter; no learner dangles and the token is used exactly once.
+ * Kills the joining replica right after steps of the join become durable, several times per join. Rerunning the join
+ * command, or just restarting the daemon, must finish the join, with no leftover learner and a token that was used
+ * exactly once.
  */
 import { describe, it } from 'vitest';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
-import { dieAt, expectJoinedOnce, expectKilled, startOver } from './crash-and-repeat';
+import { dieAt, expectJoinedOnce, expectKilled, resetCluster } from './failpoints';
 
-/** Neighbours in different joins: who goes on after a death comes past the next step alive. */
+/**
+ * Consecutive failpoints are mostly in different cases, because a restarted replica can skip the failpoint of the next
+ * step.
+ */
 const CASES = [
   { by: 'the same command', points: 'reserved, learner-added, installed, catching-up' },
   { by: 'the same command', points: 'checked, cleared, started, promoted' },
-  { by: 'the mere restart of its daemon', points: 'learner-added, installed, catching-up' },
+  { by: 'a daemon restart', points: 'learner-added, installed, catching-up' },
 ];
 
-describe('a joiner that dies', () => {
-  const present = useCluster('join-crash-joiner', { count: 2, block: 32 });
+describe('a joining replica that crashes', () => {
+  const getCluster = useCluster('join-crash-joiner', { count: 2, block: 32 });
 
   it.each(CASES)(
-    'once its join is $points, each in turn, becomes a voter by $by',
+    'at each of the steps $points becomes a voter through $by',
     { timeout: 120_000 },
     async ({ by, points }) => {
-      const cluster = present();
+      const cluster = getCluster();
       const joiner = cluster.replica(1);
-      await startOver(cluster);
-      const minted = await cluster.mint(cluster.replica(0));
-      expectSuccess('quorated join', await cluster.join(joiner, { minted }));
+      await resetCluster(cluster);
+      const joinToken = await cluster.createJoinToken(cluster.replica(0));
+      expectSuccess('quorated join', await cluster.join(joiner, { joinToken }));
       for (const point of points.split(', ')) {
         joiner.start(dieAt(`joiner:${point}`));
         await expectKilled(joiner);
         if (by === 'the same command')
-          expectSuccess('quorated join once more', await cluster.join(joiner, { minted, again: true }));
+          expectSuccess('quorated join once more', await cluster.join(joiner, { joinToken, isRetry: true }));
       }
       joiner.start();
       await joiner.waitReady();
-      await expectJoinedOnce(cluster, joiner, minted);
+      await expectJoinedOnce(cluster, joiner, joinToken);
     },
   );
 });

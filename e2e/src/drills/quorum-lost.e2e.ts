@@ -1,11 +1,13 @@
 /**
- * Two of three replicas are lost with their disks. The third goes on alone, by one command that is killed at every step, and by one that is taken back;
- * nothing that it acknowledged is missing. It grows to three again. A lost replica that comes back with its old data stops by itself, also when nobody
- * answers it any more, and joins by the command that it offers.
+ * Tests quorum recovery after two of three replicas are lost with their disks. The recovery and its undo are killed at
+ * every step, and no acknowledged write may be lost. The cluster then grows back to three replicas.
+ *
+ * A lost replica that returns with its old data must stop itself, even if the new cluster later becomes unreachable,
+ * and can rejoin with the command that it prints.
  */
 import { cpSync, existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { errorRow } from '@quorate/core/errors/codes';
+import { getErrorDefinition } from '@quorate/core/errors/codes';
 import { describe, expect, it } from 'vitest';
 import type { Cluster } from '../harness/cluster';
 import type { Replica } from '../harness/replica';
@@ -13,28 +15,28 @@ import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 import { waitFor } from '../harness/wait-for';
 import { createWriteLog, type WriteLog } from '../traffic/token-writes';
-import { dieAt } from './crash-and-repeat';
+import { dieAt } from './failpoints';
 
 const STEPS = ['begun', 'replayed', 'proven', 'clearing', 'cleared', 'installed', 'done'].map(
   (step) => `recover:${step}`,
 );
 const UNDO_STEPS = ['undoing', 'returning', 'returned'].map((step) => `recover:${step}`);
 
-describe('a cluster that lost its quorum for good', () => {
-  const present = useCluster('quorum-lost', { count: 3, founders: 3, block: 87, story: true });
+describe('quorum recovery', () => {
+  const getCluster = useCluster('quorum-lost', { count: 3, founders: 3, block: 87, story: true });
   let writes: WriteLog;
 
   const recover = (cluster: Cluster, args: readonly string[], options = {}) =>
     cluster
       .replica(0)
       .quorated(['recover', ...args, '--config', cluster.replica(0).configFile], { timeoutMs: 60_000, ...options });
-  const oldDirOf = (cluster: Cluster, index = 2) => `${cluster.replica(index).dir}.old`;
-  /** The disks of the lost replicas, as they were. */
-  const bringBack = (cluster: Cluster) => {
+  const oldDir = (cluster: Cluster, index = 2) => `${cluster.replica(index).dir}.old`;
+  /** Restores the old data directories of the lost replicas. */
+  const restoreLostReplicas = (cluster: Cluster) => {
     for (const index of [1, 2]) {
       const old = cluster.replica(index);
       old.wipe();
-      cpSync(oldDirOf(cluster, index), old.dir, { recursive: true, filter: (file) => !file.endsWith('.sock') });
+      cpSync(oldDir(cluster, index), old.dir, { recursive: true, filter: (file) => !file.endsWith('.sock') });
     }
     return [cluster.replica(1), cluster.replica(2)] as const;
   };
@@ -49,32 +51,34 @@ describe('a cluster that lost its quorum for good', () => {
   const generationOnDisk = (cluster: Cluster, index: number): unknown =>
     JSON.parse(readFileSync(path.join(cluster.replica(index).dataDir, 'identity.json'), 'utf8')).generation;
 
-  it('had three voters, and acknowledged writes through each', { timeout: 120_000 }, async () => {
-    const cluster = present();
-    await cluster.found();
+  it('starts with three voters that each acknowledge writes', { timeout: 120_000 }, async () => {
+    const cluster = getCluster();
+    await cluster.bootstrap();
     writes = createWriteLog(cluster.adminToken);
     for (let round = 0; round < 5; round += 1)
       for (const replica of cluster.replicas)
         expect(await writes.write(replica)).toMatchObject({ kind: 'acknowledged' });
   });
 
-  it('is not recovered while others answer: the plan names them', { timeout: 60_000 }, async () => {
-    const cluster = present();
+  it('is rejected while other replicas respond, and the plan names them', { timeout: 60_000 }, async () => {
+    const cluster = getCluster();
     const plan = await recover(cluster, ['plan', '--json']);
-    expect(plan.code).toBe(errorRow('RECOVERY_REFUSED').exit);
+    expect(plan.code).toBe(getErrorDefinition('RECOVERY_REFUSED').exit);
     expect(plan.stderr).toContain('quorate-1 is still responding at');
     expect(plan.stderr).toContain('Stop quorated on quorate-2');
   });
 
-  it('loses two with their disks; what is left says how far it goes', { timeout: 60_000 }, async () => {
-    const cluster = present();
+  it('is planned after two replicas are lost, and requires a stopped daemon and a confirmation', {
+    timeout: 60_000,
+  }, async () => {
+    const cluster = getCluster();
     const survivor = cluster.replica(0);
-    const one = cluster.replica(1);
-    const other = cluster.replica(2);
-    await Promise.all([one.killAll(), other.killAll()]);
-    // Their disks are only believed to be lost: they come back later.
-    renameSync(one.dir, oldDirOf(cluster, 1));
-    renameSync(other.dir, oldDirOf(cluster));
+    const second = cluster.replica(1);
+    const third = cluster.replica(2);
+    await Promise.all([second.killAll(), third.killAll()]);
+    // Keep the data directories, because the lost replicas return in later steps.
+    renameSync(second.dir, oldDir(cluster, 1));
+    renameSync(third.dir, oldDir(cluster));
     const plan = await recover(cluster, ['plan', '--json']);
     expectSuccess('quorated recover plan', plan);
     expect(JSON.parse(plan.stdout)).toMatchObject({
@@ -85,17 +89,17 @@ describe('a cluster that lost its quorum for good', () => {
       blockers: [],
     });
     const locked = await recover(cluster, ['apply', '--confirm', 'quorate-0-g2']);
-    expect(locked.code).toBe(errorRow('DATA_DIR_LOCKED').exit);
+    expect(locked.code).toBe(getErrorDefinition('DATA_DIR_LOCKED').exit);
     await survivor.stop();
     const unconfirmed = await recover(cluster, ['apply']);
-    expect(unconfirmed.code).toBe(errorRow('CONFIRMATION_REQUIRED').exit);
+    expect(unconfirmed.code).toBe(getErrorDefinition('CONFIRMATION_REQUIRED').exit);
     expect(unconfirmed.stderr).toContain('--confirm quorate-0-g2');
   });
 
-  it('with a majority of disks left is told to start these instead', { timeout: 60_000 }, async () => {
-    const cluster = present();
-    const config = path.join(oldDirOf(cluster), 'quorate.yaml');
-    const dataDir = path.join(oldDirOf(cluster), 'data');
+  it('is rejected if a majority of the voters still have their data', { timeout: 60_000 }, async () => {
+    const cluster = getCluster();
+    const config = path.join(oldDir(cluster), 'quorate.yaml');
+    const dataDir = path.join(oldDir(cluster), 'data');
     const report = await cluster
       .replica(0)
       .quorated(['recover', 'report', '--json', '--config', config, '--set', `data_dir=${dataDir}`]);
@@ -103,22 +107,22 @@ describe('a cluster that lost its quorum for good', () => {
     const file = path.join(cluster.dir, 'report.json');
     writeFileSync(file, report.stdout);
     const plan = await recover(cluster, ['plan', '--report', file]);
-    expect(plan.code).toBe(errorRow('RECOVERY_REFUSED').exit);
+    expect(plan.code).toBe(getErrorDefinition('RECOVERY_REFUSED').exit);
     expect(plan.stderr).toContain('enough for a quorum of the 3 voters');
     expect(plan.stdout).toContain('No acknowledged writes will be lost');
   });
 
-  it('is made a cluster of one by a command that dies at every step', { timeout: 300_000 }, async () => {
-    const cluster = present();
+  it('completes although the command is killed at every step', { timeout: 300_000 }, async () => {
+    const cluster = getCluster();
     for (const step of STEPS) {
       const died = await recover(cluster, ['apply', '--confirm', 'quorate-0-g2'], dieAt(step));
       expect(died.code, `${step}: ${died.stdout}${died.stderr}`).toBeNull();
       if (step !== 'recover:clearing') continue;
       const survivor = cluster.replica(0);
       survivor.start();
-      const waits = () =>
+      const isWaiting = () =>
         survivor.log().some((line) => line['code'] === 'RECOVERY_UNFINISHED' && line['exitReason'] === 'waiting');
-      await waitFor(waits, { timeoutMs: 20_000, what: 'the replica to wait for the end of its recovery' });
+      await waitFor(isWaiting, { timeoutMs: 20_000, what: 'the replica to wait for the end of its recovery' });
       await survivor.stop();
     }
     expect(generationOnDisk(cluster, 0)).toBe(2);
@@ -126,21 +130,21 @@ describe('a cluster that lost its quorum for good', () => {
     expect(JSON.parse(status.stdout)).toMatchObject({ state: { phase: 'done', toGeneration: 2 } });
   });
 
-  it('is taken back by a command that dies at every step, and is as it was', { timeout: 120_000 }, async () => {
-    const cluster = present();
+  it('is undone although the undo command is killed at every step', { timeout: 120_000 }, async () => {
+    const cluster = getCluster();
     for (const step of UNDO_STEPS)
       expect((await recover(cluster, ['undo', '--confirm', 'quorate-0-g2'], dieAt(step))).code, step).toBeNull();
     expectSuccess('quorated recover undo', await recover(cluster, ['undo', '--confirm', 'quorate-0-g2']));
     expect(generationOnDisk(cluster, 0)).toBe(1);
-    const again = await recover(cluster, ['plan', '--json']);
-    // A generation that was given out once is never given out again.
-    expect(JSON.parse(again.stdout)).toMatchObject({ fromGeneration: 1, toGeneration: 3, blockers: [] });
+    const secondPlan = await recover(cluster, ['plan', '--json']);
+    // A generation number is never reused.
+    expect(JSON.parse(secondPlan.stdout)).toMatchObject({ fromGeneration: 1, toGeneration: 3, blockers: [] });
   });
 
-  it('serves as one member of a new generation, with everything that was acknowledged', {
+  it('produces a single-member cluster in a new generation with all acknowledged writes', {
     timeout: 120_000,
   }, async () => {
-    const cluster = present();
+    const cluster = getCluster();
     const survivor = cluster.replica(0);
     const applied = await recover(cluster, ['apply', '--confirm', 'quorate-0-g3']);
     expectSuccess('quorated recover apply', applied);
@@ -154,22 +158,25 @@ describe('a cluster that lost its quorum for good', () => {
     expect(generationOnDisk(cluster, 0)).toBe(3);
   });
 
-  it('is met by both lost replicas at once, a majority of what once was: neither starts its etcd', {
+  it('prevents both lost replicas from starting etcd when they return together as an old majority', {
     timeout: 120_000,
   }, async () => {
-    const cluster = present();
-    const both = bringBack(cluster);
+    const cluster = getCluster();
+    const both = restoreLostReplicas(cluster);
     for (const old of both) old.start();
     for (const old of both) await waitFenced(old);
     for (const old of both) expect(old.log().some((line) => line['from'] === 'etcd')).toBe(false);
     await cluster.waitVoters(cluster.replica(0), ['quorate-0']);
   });
 
-  it('ends what both of them began while it was away, as soon as they meet', { timeout: 120_000 }, async () => {
-    const cluster = present();
+  it('stops the old replicas that formed a quorum while the new cluster was down, once it returns', {
+    timeout: 120_000,
+  }, async () => {
+    const cluster = getCluster();
     await cluster.replica(0).stop();
-    // Nothing can be asked while the new cluster is away: two of three are a quorum. docs/troubleshooting/lost-quorum.md says so.
-    const both = bringBack(cluster);
+    // While the new cluster is down, the two old replicas cannot learn of the recovery and form a quorum.
+    // docs/troubleshooting/lost-quorum.md documents this limitation.
+    const both = restoreLostReplicas(cluster);
     for (const old of both) old.start();
     for (const old of both) await old.waitReady();
     cluster.replica(0).start();
@@ -177,7 +184,7 @@ describe('a cluster that lost its quorum for good', () => {
     await cluster.replica(0).waitReady();
     await cluster.waitVoters(cluster.replica(0), ['quorate-0']);
     expect(writes.missingFrom(await cluster.tokens(cluster.replica(0)))).toEqual([]);
-    // And from now on they stay away, whoever answers.
+    // From now on, the old replicas stay fenced even if the new cluster is unreachable.
     await cluster.replica(0).stop();
     both[0].start();
     await waitFenced(both[0]);
@@ -187,27 +194,27 @@ describe('a cluster that lost its quorum for good', () => {
     for (const old of both) old.wipe();
   });
 
-  it('grows again by the normal join', { timeout: 120_000 }, async () => {
-    const cluster = present();
-    await cluster.grow(cluster.replica(1));
+  it('lets the cluster grow again with a normal join', { timeout: 120_000 }, async () => {
+    const cluster = getCluster();
+    await cluster.addReplica(cluster.replica(1));
   });
 
-  it('is met by a replica that comes back with its old data: that one stops and says why', {
+  it('makes a replica that returns with old data stop and explain why', {
     timeout: 120_000,
   }, async () => {
-    const cluster = present();
+    const cluster = getCluster();
     const old = cluster.replica(2);
-    renameSync(oldDirOf(cluster), old.dir);
+    renameSync(oldDir(cluster), old.dir);
     old.start();
     await waitFenced(old);
     expect(old.output()).toContain(`quorated join --invite qri_… --name ${old.name} --force`);
-    // It never came as far as its etcd.
+    // The replica never started its etcd.
     expect(old.log().some((line) => line['from'] === 'etcd')).toBe(false);
     await cluster.waitVoters(cluster.replica(0), ['quorate-0', 'quorate-1']);
   });
 
-  it('is joined again by that replica, whose old data are set aside', { timeout: 120_000 }, async () => {
-    const cluster = present();
+  it('lets that replica rejoin with --force, which moves its old data aside', { timeout: 120_000 }, async () => {
+    const cluster = getCluster();
     const old = cluster.replica(2);
     expectSuccess('quorated join --force', await cluster.join(old, { extraArgs: ['--force'] }));
     old.start();

@@ -1,7 +1,10 @@
-/** A replica with `node.enabled` joins without noise in its log, and leaves no node behind when its join is undone or it is removed. */
+/**
+ * Tests that a replica with `node.enabled` joins without logging errors, and leaves no node record behind when its join
+ * is rolled back or the replica is removed.
+ */
 import { ListNodesOutputSchema } from '@quorate/core/api/nodes';
 import { describe, expect, it } from 'vitest';
-import { makeAdministrator } from '../harness/administrator';
+import { createAdministrator } from '../harness/administrator';
 import type { Replica } from '../harness/replica';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
@@ -11,22 +14,22 @@ const WAIT = { timeoutMs: 90_000 };
 
 describe('the node of a replica', () => {
   const config = { evictAfter: '30s', node: { enabled: true, accel: 'tcg' } };
-  const present = useCluster('replica-nodes', { count: 3, block: 193, story: true, config });
+  const getCluster = useCluster('replica-nodes', { count: 3, block: 193, story: true, config });
   const nodeNames = async () =>
-    ListNodesOutputSchema.parse(await present().replica(0).ask('nodes.list', {})).nodes.map(({ name }) => name);
-  const untilNodes = (...names: string[]) => expect.poll(nodeNames, { timeout: WAIT.timeoutMs }).toEqual(names);
+    ListNodesOutputSchema.parse(await getCluster().replica(0).query('nodes.list', {})).nodes.map(({ name }) => name);
+  const waitForNodes = (...names: string[]) => expect.poll(nodeNames, { timeout: WAIT.timeoutMs }).toEqual(names);
   const eventTypes = async ({ name }: Replica) =>
-    (await present().events(present().replica(0), name)).map(({ type }) => type);
+    (await getCluster().events(getCluster().replica(0), name)).map(({ type }) => type);
 
   it('is created when the replica is promoted, and the learner logs no failures until then', async () => {
-    const first = present().replica(0);
-    const joiner = present().replica(1);
+    const first = getCluster().replica(0);
+    const joiner = getCluster().replica(1);
     first.ensureConfig();
     // The only daemon that could promote the learner freezes, while its etcd keeps running.
     first.start({ env: { QUORATE_FAILPOINT: 'freeze:admit:catching-up' } });
     await first.waitReady(WAIT);
-    await makeAdministrator(first);
-    expectSuccess('join', await present().join(joiner));
+    await createAdministrator(first);
+    expectSuccess('join', await getCluster().join(joiner));
     joiner.start();
     const joined = await waitFor(() => joiner.log().find(({ msg }) => msg === 'joined as learner'), {
       ...WAIT,
@@ -42,12 +45,12 @@ describe('the node of a replica', () => {
     expect(
       joiner.log().filter((line) => /LEARNER_READ_ONLY|background task failed/.test(JSON.stringify(line))),
     ).toEqual([]);
-    await untilNodes(first.name, joiner.name);
+    await waitForNodes(first.name, joiner.name);
   });
 
   it('is not left behind by a learner that is evicted', async () => {
-    const joiner = present().replica(2);
-    expectSuccess('join', await present().join(joiner));
+    const joiner = getCluster().replica(2);
+    expectSuccess('join', await getCluster().join(joiner));
     joiner.start();
     // Without its etcd the learner cannot be promoted, while its agent connects to the cluster as usual.
     process.kill(await waitFor(() => joiner.etcdPid(), { ...WAIT, everyMs: 5, what: "the learner's etcd" }), 'SIGSTOP');
@@ -62,10 +65,10 @@ describe('the node of a replica', () => {
   });
 
   it('is removed together with its replica', async () => {
-    const first = present().replica(0);
-    const leaving = present().replica(1);
-    await present().remove(first, leaving.name);
-    await untilNodes(first.name);
+    const first = getCluster().replica(0);
+    const leaving = getCluster().replica(1);
+    await getCluster().remove(first, leaving.name);
+    await waitForNodes(first.name);
     expect(await eventTypes(leaving)).toContain('node.removed');
   });
 });

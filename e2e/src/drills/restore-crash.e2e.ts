@@ -1,6 +1,7 @@
 /**
- * A replica dies, as by kill -9, or freezes right after each step of a restore became durable. One click is one restore all the same, and once the replica is
- * back it has the same outcome everywhere: the state of the snapshot, or the state from before; and every replica says which.
+ * Kills or freezes a replica right after each step of a cluster restore becomes durable. One request must still cause
+ * exactly one restore. Once the replica is back, all replicas must have the same state (either the snapshot's or the
+ * previous one) and report the same outcome.
  */
 import { readFileSync, rmSync } from 'node:fs';
 import { afterAll, describe, expect, it } from 'vitest';
@@ -8,12 +9,15 @@ import type { Replica } from '../harness/replica';
 import { useCluster } from '../harness/test-cluster';
 import { waitFor } from '../harness/wait-for';
 import { createWriteLog, type WriteLog } from '../traffic/token-writes';
-import { dieAt, freezeAt, keepRestarting } from './crash-and-repeat';
-import { backupDirOf, clickRestore, saveSnapshot, waitOver } from './restore-story';
+import { dieAt, freezeAt, keepRestarting } from './failpoints';
+import { drillBackupDir, saveSnapshot, startRestore, waitForRestoreOutcome } from './restore-helpers';
 
-const dir = backupDirOf('restore-crash');
-const three = ['quorate-0', 'quorate-1', 'quorate-2'];
-/** Number 0 is clicked at. What happens to the victim in one restore, in turn; who freezes goes on after the others have, as if nothing had been. */
+const dir = drillBackupDir('restore-crash');
+const REPLICA_NAMES = ['quorate-0', 'quorate-1', 'quorate-2'];
+/**
+ * Each case lists the failpoints that the victim hits in order during one restore. Replica 0 receives the request. A
+ * frozen replica is resumed after the others have finished, and continues unaware of the pause.
+ */
 const CASES = [
   { points: 'asked', victim: 0, outcome: 'aborted' },
   { points: 'prepared', victim: 0, outcome: 'aborted' },
@@ -24,10 +28,10 @@ const CASES = [
   { points: 'committed, switched', victim: 1, outcome: 'done' },
 ] as const;
 
-describe('a replica that dies or freezes during a restore', () => {
-  // First, therefore last: the replicas write there until they are stopped.
+describe('a replica that crashes or freezes during a restore', () => {
+  // Registered first so that it runs last, because the replicas write to this directory until they stop.
   afterAll(() => rmSync(dir, { recursive: true, force: true }));
-  const present = useCluster('restore-crash', {
+  const getCluster = useCluster('restore-crash', {
     count: 3,
     founders: 3,
     block: 86,
@@ -38,43 +42,44 @@ describe('a replica that dies or freezes during a restore', () => {
   let before: WriteLog;
   let name: string;
 
-  it('belongs to a cluster of three with a snapshot', { timeout: 120_000 }, async () => {
-    const cluster = present();
-    before = await writeThree(await cluster.found(), cluster.adminToken);
+  it('starts in a three-replica cluster with a snapshot', { timeout: 120_000 }, async () => {
+    const cluster = getCluster();
+    before = await writeThree(await cluster.bootstrap(), cluster.adminToken);
     name = await saveSnapshot(cluster, dir);
   });
 
   it.each(CASES)(
-    'at $points on number $victim: $outcome everywhere',
+    'at $points on replica $victim leads to the outcome $outcome on all replicas',
     { timeout: 180_000 },
     async ({ points, victim, outcome }) => {
-      const cluster = present();
+      const cluster = getCluster();
       const replica = cluster.replica(victim);
       const after = await writeThree(cluster.replica(0), cluster.adminToken);
-      const [first = '', ...more] = points.split(', ');
+      const [first = '', ...laterPoints] = points.split(', ');
       await replica.stop();
-      startUntil(replica, first);
+      startWithFailpoint(replica, first);
       await replica.waitReady();
-      await cluster.waitVoters(cluster.replica(0), three);
+      await cluster.waitVoters(cluster.replica(0), REPLICA_NAMES);
       const startedAt = performance.now();
-      const [id] = await Promise.all([clickRestore(cluster, name), waitHit(replica, first)]);
-      // What is decided needs nobody that is away, not even the one that decided it; nor does what is given up.
-      const others = cluster.replicas.filter((one) => one !== replica);
+      const [id] = await Promise.all([startRestore(cluster, name), waitForFailpoint(replica, first)]);
+      // The other replicas must finish a committed restore, or abort an undecided one, without the victim, even if the
+      // victim is the coordinator.
+      const others = cluster.replicas.filter((member) => member !== replica);
       if (isFreeze(first) || first === 'decided')
-        expect(new Set(await waitOver(others, id, 90_000))).toEqual(new Set([outcome]));
-      for (const point of more) {
-        startUntil(replica, point);
-        await waitHit(replica, point);
+        expect(new Set(await waitForRestoreOutcome(others, id, 90_000))).toEqual(new Set([outcome]));
+      for (const point of laterPoints) {
+        startWithFailpoint(replica, point);
+        await waitForFailpoint(replica, point);
       }
       replica.resume();
       await keepRestarting(replica);
-      expect(new Set(await waitOver(cluster.replicas, id))).toEqual(new Set([outcome]));
+      expect(new Set(await waitForRestoreOutcome(cluster.replicas, id))).toEqual(new Set([outcome]));
       process.stderr.write(
         `restore crash drill: ${replica.name} at ${points}: ${outcome} after ${Math.round(performance.now() - startedAt)} ms\n`,
       );
-      for (const one of cluster.replicas) {
-        await cluster.waitVoters(one, three);
-        const listed = await cluster.tokens(one);
+      for (const member of cluster.replicas) {
+        await cluster.waitVoters(member, REPLICA_NAMES);
+        const listed = await cluster.tokens(member);
         expect(before.missingFrom(listed)).toEqual([]);
         expect(after.missingFrom(listed)).toHaveLength(outcome === 'done' ? 3 : 0);
       }
@@ -89,13 +94,13 @@ const writeThree = async (via: Replica, token: () => string): Promise<WriteLog> 
 };
 
 const isFreeze = (point: string): boolean => point.startsWith('freeze:');
-const startUntil = (replica: Replica, point: string): void =>
+const startWithFailpoint = (replica: Replica, point: string): void =>
   replica.start(isFreeze(point) ? freezeAt(`restore:${point.replace('freeze:', '')}`) : dieAt(`restore:${point}`));
-const waitHit = (replica: Replica, point: string): Promise<unknown> =>
+const waitForFailpoint = (replica: Replica, point: string): Promise<unknown> =>
   waitFor(() => (isFreeze(point) ? isStopped(replica) : !replica.isRunning()), {
     timeoutMs: 60_000,
     what: `${replica.name} to come to ${point}`,
   });
 
-/** Of its daemon alone: its etcd goes on. */
+/** Checks whether the daemon is stopped by SIGSTOP. Its etcd keeps running. */
 const isStopped = (replica: Replica): boolean => /\) T /.test(readFileSync(`/proc/${replica.pid() ?? 0}/stat`, 'utf8'));

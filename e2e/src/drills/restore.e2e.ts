@@ -1,32 +1,45 @@
 /**
- * Restore of the whole cluster as one operation: the state of the snapshot everywhere, and one outage of writes; nothing that was acknowledged before the
- * snapshot is missing after the restore, and nothing at all once it is taken back by a command on each host. What no majority can serve goes back by itself.
- * The page takes one back for all at once, see ui/restore.e2e.ts.
+ * Tests restoring a three-replica cluster in one operation with a single write outage. Writes from before the snapshot
+ * must survive the restore, and all writes must be back after it is undone on each host. A restore that no majority can
+ * serve is rolled back automatically. ui/restore.e2e.ts covers undoing a restore from the dashboard.
  */
 import { existsSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
+import { LOCAL_BINARIES, withEtcd } from '../harness/binaries';
 import { childEnv, testDir } from '../harness/paths';
-import { argumentsOf, childrenNamed } from '../harness/process-tree';
-import { OWN_PROGRAMS, withEtcd } from '../harness/programs';
+import { findChildrenByName, readCommandLine } from '../harness/process-tree';
 import type { Replica } from '../harness/replica';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 import { createWriteLog, keepWriting, type WriteLog } from '../traffic/token-writes';
-import { backupDirOf, restoreStatus, revisionAt, saveSnapshot, servedByNewer, waitOver } from './restore-story';
+import {
+  convertToNewerEtcd,
+  drillBackupDir,
+  getRevision,
+  restoreStatus,
+  saveSnapshot,
+  waitForRestoreOutcome,
+} from './restore-helpers';
 
-const dir = backupDirOf('restore');
-const three = ['quorate-0', 'quorate-1', 'quorate-2'];
+const dir = drillBackupDir('restore');
+const REPLICA_NAMES = ['quorate-0', 'quorate-1', 'quorate-2'];
 
-/** Beside the data of a replica: what its identity must say for its etcd to serve. */
+/**
+ * The name of a file next to a replica's data directory. It contains a pattern that identity.json must match for the
+ * etcd wrapper to start.
+ */
 const SERVED_ONLY = 'served-only';
 
-/** A directory with an etcd that serves everything until it is told what alone to serve: with other data it ends, as one that lacks something does. */
-const pickyEtcd = (): string => {
+/**
+ * Creates a directory with an etcd wrapper script. If the `SERVED_ONLY` file exists and the data does not match it, the
+ * wrapper exits like an etcd that cannot start.
+ */
+const createEtcdWrapper = (): string => {
   const bin = testDir('picky-etcd');
   rmSync(bin, { recursive: true, force: true });
   mkdirSync(bin, { recursive: true });
-  const real = (childEnv({}).PATH ?? '').split(':').find((one) => existsSync(path.join(one, 'etcd'))) ?? '';
+  const real = (childEnv({}).PATH ?? '').split(':').find((item) => existsSync(path.join(item, 'etcd'))) ?? '';
   for (const tool of ['etcdctl', 'etcdutl']) symlinkSync(path.join(real, tool), path.join(bin, tool));
   const script = `#!/bin/sh
 for argument; do
@@ -43,29 +56,29 @@ exec ${path.join(real, 'etcd')} "$@"
   return bin;
 };
 
-describe('a restore of three replicas', () => {
-  // Every replica decodes it by itself; the drill of crashes restores one as etcd wrote it.
+describe('restoring three replicas', () => {
+  // Every replica decrypts and decompresses the snapshot itself. restore-crash.e2e.ts covers plain etcd snapshots.
   const config = { workers: { backup: { dir, compression: 'gzip', encryption: 'cluster-key' } } };
-  // First, therefore last: the replicas write there until they are stopped.
+  // Registered first so that it runs last, because the replicas write to this directory until they stop.
   afterAll(() => rmSync(dir, { recursive: true, force: true }));
-  const present = useCluster('restore', {
+  const getCluster = useCluster('restore', {
     count: 3,
     founders: 3,
     block: 86,
     story: true,
     config,
-    programs: withEtcd(OWN_PROGRAMS, pickyEtcd()),
+    binaries: withEtcd(LOCAL_BINARIES, createEtcdWrapper()),
   });
   let before: WriteLog;
   let after: WriteLog;
   let snapshot: string;
   let id = '';
-  /** The highest revision so far, in any generation. */
-  let reached = 0n;
+  /** The highest etcd revision so far, in any generation. */
+  let highestRevision = 0n;
 
-  it('begins with a snapshot, and writes after it', { timeout: 120_000 }, async () => {
-    const cluster = present();
-    await cluster.found();
+  it('starts with a snapshot and further writes after it', { timeout: 120_000 }, async () => {
+    const cluster = getCluster();
+    await cluster.bootstrap();
     before = createWriteLog(cluster.adminToken);
     for (let count = 0; count < 10; count += 1)
       expect((await before.write(cluster.replica(count % 3))).kind).toBe('acknowledged');
@@ -73,35 +86,35 @@ describe('a restore of three replicas', () => {
       'taking a snapshot',
       await cluster.replica(1).quorate(['backup', 'create', '--replica', 'quorate-1', '--wait']),
     );
-    snapshot = readdirSync(dir).find((one) => one.endsWith('.db')) ?? '';
+    snapshot = readdirSync(dir).find((item) => item.endsWith('.db')) ?? '';
     after = createWriteLog(cluster.adminToken);
     for (let count = 0; count < 10; count += 1)
       expect((await after.write(cluster.replica(count % 3))).kind).toBe('acknowledged');
   });
 
-  it('plans: every check, and what is lost', { timeout: 60_000 }, async () => {
-    const cluster = present();
+  it('passes all checks in the restore plan', { timeout: 60_000 }, async () => {
+    const cluster = getCluster();
     const planned = expectSuccess('plan', await cluster.replica(1).quorate(['restore', 'plan', snapshot]));
     process.stderr.write(`${planned.stdout}\n`);
     expect(planned.stdout).toMatch(/quorate-2\s+ok/);
     expect(planned.stdout).not.toContain('FAILED');
   });
 
-  it('refuses one that a newer etcd wrote before anything is decided, and says why; so does a look into it', {
+  it('rejects restoring or browsing a snapshot from a newer etcd, and explains why', {
     timeout: 120_000,
   }, async () => {
-    const cluster = present();
-    const newer = await servedByNewer(dir, await saveSnapshot(cluster, dir));
-    const why = /holds data of etcd 3\.7, which etcd \S+ cannot read/;
+    const cluster = getCluster();
+    const newer = await convertToNewerEtcd(dir, await saveSnapshot(cluster, dir));
+    const expectedError = /holds data of etcd 3\.7, which etcd \S+ cannot read/;
     const applied = await cluster.replica(0).quorate(['restore', 'apply', newer, '--yes']);
     expect(applied.code).not.toBe(0);
-    expect(`${applied.stdout}${applied.stderr}`).toMatch(why);
-    expect((await cluster.replica(0).quorate(['backup', 'browse', newer])).stderr).toMatch(why);
+    expect(`${applied.stdout}${applied.stderr}`).toMatch(expectedError);
+    expect((await cluster.replica(0).quorate(['backup', 'browse', newer])).stderr).toMatch(expectedError);
     expect(await restoreStatus(cluster.replica(0))).toBeNull();
   });
 
-  it('puts the state of the snapshot in place on every replica', { timeout: 120_000 }, async () => {
-    const cluster = present();
+  it("restores the snapshot's state on every replica", { timeout: 120_000 }, async () => {
+    const cluster = getCluster();
     const traffic = createWriteLog(cluster.adminToken);
     const stop = keepWriting(traffic, cluster.replicas);
     const startedAt = performance.now();
@@ -114,25 +127,25 @@ describe('a restore of three replicas', () => {
       `restore drill: ${tookMs} ms from the command to its end, writes stood still for ${outageMs} ms\n`,
     );
     id = (await restoreStatus(cluster.replica(0)))?.id ?? '';
-    expect(await waitOver(cluster.replicas, id)).toEqual(['done', 'done', 'done']);
+    expect(await waitForRestoreOutcome(cluster.replicas, id)).toEqual(['done', 'done', 'done']);
     for (const replica of cluster.replicas) {
-      await cluster.waitVoters(replica, three);
+      await cluster.waitVoters(replica, REPLICA_NAMES);
       const listed = await cluster.tokens(replica);
       expect(before.missingFrom(listed)).toEqual([]);
       expect(after.missingFrom(listed)).toHaveLength(10);
       expect((await cluster.status(replica)).generation).toBe(2);
-      // Members that start together would wait seven seconds for each other's hash.
-      const [etcd] = childrenNamed(replica.pid() ?? -1, 'etcd');
-      expect(argumentsOf(etcd ?? -1)).toMatch(/initial-corrupt-check=false|InitialCorruptCheck=false/);
+      // With the initial corruption check, members that start together would wait seven seconds for each other's hash.
+      const [etcd] = findChildrenByName(replica.pid() ?? -1, 'etcd');
+      expect(readCommandLine(etcd ?? -1)).toMatch(/initial-corrupt-check=false|InitialCorruptCheck=false/);
     }
-    reached = await revisionAt(cluster.replica(0));
+    highestRevision = await getRevision(cluster.replica(0));
     expect((await cluster.events(cluster.replica(0), id)).some(({ type }) => type === 'cluster.restored')).toBe(true);
   });
 
-  it('is taken back host by host with everything down: what was written after the snapshot is there again', {
+  it('is undone on each host while all replicas are stopped, which brings back the later writes', {
     timeout: 180_000,
   }, async () => {
-    const cluster = present();
+    const cluster = getCluster();
     const undo = (replica: Replica) =>
       replica.quorated(['restore', 'undo', '--confirm', id, '--config', replica.configFile]);
     await cluster.replica(0).stop();
@@ -144,13 +157,13 @@ describe('a restore of three replicas', () => {
       replica.start();
     }
     for (const replica of cluster.replicas) await replica.waitReady();
-    await expectAllThere();
+    await expectAllWritesPresent();
   });
 
-  it('goes back by itself when no majority can serve what is in place, and says why', {
+  it('rolls back automatically if no majority can serve the restored data, and explains why', {
     timeout: 180_000,
   }, async () => {
-    const cluster = present();
+    const cluster = getCluster();
     const { generation } = await cluster.status(cluster.replica(0));
     for (const replica of cluster.replicas.slice(0, 2))
       writeFileSync(path.join(replica.dir, SERVED_ONLY), `"generation": *${generation}\\b`);
@@ -158,31 +171,31 @@ describe('a restore of three replicas', () => {
     process.stderr.write(`${applied.stdout}${applied.stderr}\n`);
     expect(applied.code).not.toBe(0);
     expect(applied.stderr).toContain('failed to start with the restored data');
-    const given = (await restoreStatus(cluster.replica(2)))?.id ?? '';
-    expect(await waitOver(cluster.replicas, given)).toEqual(['aborted', 'aborted', 'aborted']);
-    await expectAllThere();
+    const abortedId = (await restoreStatus(cluster.replica(2)))?.id ?? '';
+    expect(await waitForRestoreOutcome(cluster.replicas, abortedId)).toEqual(['aborted', 'aborted', 'aborted']);
+    await expectAllWritesPresent();
     for (const replica of cluster.replicas) expect((await cluster.status(replica)).generation).toBe(generation);
     expectSuccess('verifying the audit log', await cluster.replica(0).quorate(['audit', 'verify']));
   });
 
-  it('gives out no revision twice when the same snapshot is restored again, after it was taken back and after it was not', {
+  it('never reuses a revision when the same snapshot is restored again, after a rollback or a completed restore', {
     timeout: 180_000,
   }, async () => {
-    const cluster = present();
+    const cluster = getCluster();
     for (const replica of cluster.replicas) rmSync(path.join(replica.dir, SERVED_ONLY), { force: true });
     for (const _ of ['aborted', 'not']) {
       expectSuccess('apply', await cluster.replica(1).quorate(['restore', 'apply', snapshot, '--yes']));
-      await waitOver(cluster.replicas, (await restoreStatus(cluster.replica(1)))?.id ?? '');
-      const all = await Promise.all(cluster.replicas.map(revisionAt));
-      expect(all.filter((one) => one < reached + 900_000_000n)).toEqual([]);
-      reached = await revisionAt(cluster.replica(0));
+      await waitForRestoreOutcome(cluster.replicas, (await restoreStatus(cluster.replica(1)))?.id ?? '');
+      const all = await Promise.all(cluster.replicas.map(getRevision));
+      expect(all.filter((item) => item < highestRevision + 900_000_000n)).toEqual([]);
+      highestRevision = await getRevision(cluster.replica(0));
     }
   });
 
-  const expectAllThere = async () => {
-    const cluster = present();
+  const expectAllWritesPresent = async () => {
+    const cluster = getCluster();
     for (const replica of cluster.replicas) {
-      await cluster.waitVoters(replica, three);
+      await cluster.waitVoters(replica, REPLICA_NAMES);
       const listed = await cluster.tokens(replica);
       expect([...before.missingFrom(listed), ...after.missingFrom(listed)]).toEqual([]);
     }

@@ -1,6 +1,7 @@
 /**
- * Three replicas go over to other programs in one upgrade, one after the other: to the files of Quorate that were put on their hosts, then from an etcd that
- * newer ones refuse to the newest, a minor version at a time. All under constant writes, of which none fails.
+ * Runs one rolling upgrade of three real replicas under constant writes, none of which may fail. It first switches to
+ * the newly installed Quorate files. It then upgrades etcd one minor version at a time, starting from a release whose
+ * data newer releases reject.
  */
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -8,26 +9,26 @@ import { UpgradeOutputSchema, type UpgradeStatus } from '@quorate/core/api/upgra
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { fillDatabase } from '../bench/fill-database';
-import { otherEtcd } from '../harness/other-etcd';
+import { findEtcdVersion } from '../harness/other-etcd';
 import { childEnv, executable, testDir } from '../harness/paths';
 import type { Replica } from '../harness/replica';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 import { waitFor } from '../harness/wait-for';
 import { startClientWrites } from '../traffic/client-writes';
-import { backupDirOf } from './restore-story';
+import { drillBackupDir } from './restore-helpers';
 
-const dir = backupDirOf('upgrade');
-/** Where Quorate is installed for this drill. */
+const dir = drillBackupDir('upgrade');
+/** The directory in which Quorate is installed for this drill. */
 const installed = testDir('upgrade-installed');
-const NEXT = '9.9.9';
-const three = ['quorate-0', 'quorate-1', 'quorate-2'];
-const [from, ...way] = (['stale', '3.5', '3.6', '3.7'] as const).map(otherEtcd);
+const NEXT_VERSION = '9.9.9';
+const REPLICA_NAMES = ['quorate-0', 'quorate-1', 'quorate-2'];
+const [from, ...upgradePath] = (['stale', '3.5', '3.6', '3.7'] as const).map(findEtcdVersion);
 
-const statusAt = async (replica: Replica): Promise<UpgradeStatus | null> =>
-  UpgradeOutputSchema.parse(await replica.ask('upgrade.status')).upgrade;
+const getUpgradeStatus = async (replica: Replica): Promise<UpgradeStatus | null> =>
+  UpgradeOutputSchema.parse(await replica.query('upgrade.status')).upgrade;
 
-/** What systemd does with the status that a daemon ends with where its program was exchanged. */
+/** Restarts daemons that exited with status 75 after their binary was replaced, as systemd would. */
 const supervise = (replicas: readonly Replica[]): void => {
   for (const replica of replicas) if (!replica.isRunning() && replica.exit()?.code === 75) replica.start();
 };
@@ -36,49 +37,56 @@ describe('upgrading three replicas', () => {
   beforeAll(() => {
     rmSync(installed, { recursive: true, force: true });
     cpSync(path.dirname(executable('quorated')), path.join(installed, 'dist'), { recursive: true });
-    // systemd tells a process that it was started by it; here the process tells itself.
+    // systemd sets SYSTEMD_EXEC_PID for the processes that it starts. This wrapper sets the variable itself.
     const text = `process.env.SYSTEMD_EXEC_PID = String(process.pid);\nawait import(${JSON.stringify(path.join(installed, 'dist/quorated.mjs'))});\n`;
     writeFileSync(path.join(installed, 'quorated.mjs'), text);
   });
   afterAll(() => {
-    for (const one of [dir, installed]) rmSync(one, { recursive: true, force: true });
+    for (const directory of [dir, installed]) rmSync(directory, { recursive: true, force: true });
   });
-  const programs = {
+  const binaries = {
     executable: (name: 'quorated' | 'quorate') =>
       name === 'quorated' ? path.join(installed, 'quorated.mjs') : executable(name),
     childEnv: (extra = {}) => childEnv({ PATH: `${from?.dir}:${process.env['PATH']}`, ...extra }),
   };
-  const present = useCluster('upgrade', {
+  const getCluster = useCluster('upgrade', {
     count: 3,
     block: 111,
     story: true,
-    programs,
+    binaries,
     config: { workers: { backup: { dir } } },
   });
 
-  it('brings all to the next programs, one after the other', { timeout: 400_000 }, async () => {
-    const cluster = present();
-    await cluster.found();
-    // As learners that were promoted: that is what the old etcd does not write down.
-    await cluster.grow(cluster.replica(1));
-    await cluster.grow(cluster.replica(2));
+  it('upgrades Quorate and etcd on all replicas, one replica at a time', { timeout: 400_000 }, async () => {
+    const cluster = getCluster();
+    await cluster.bootstrap();
+    // Add the replicas as learners that are then promoted, because the old etcd does not persist promotions.
+    await cluster.addReplica(cluster.replica(1));
+    await cluster.addReplica(cluster.replica(2));
     await fillDatabase(cluster.replica(0), 10);
     const program = path.join(installed, 'dist/quorated-program.js');
-    writeFileSync(program, readFileSync(program, 'latin1').replaceAll(`"${QUORATE_VERSION}"`, `"${NEXT}"`), 'latin1');
-    const named = way.map(({ dir: at }) => path.join(at, 'etcd'));
+    writeFileSync(
+      program,
+      readFileSync(program, 'latin1').replaceAll(`"${QUORATE_VERSION}"`, `"${NEXT_VERSION}"`),
+      'latin1',
+    );
+    const etcdPaths = upgradePath.map(({ dir: etcdDir }) => path.join(etcdDir, 'etcd'));
     expectSuccess(
       'a snapshot',
       await cluster.replica(0).quorate(['backup', 'create', '--replica', cluster.replica(0).name, '--wait']),
     );
     const snapshot = readdirSync(dir, { recursive: true, encoding: 'utf8' }).find((name) => name.endsWith('.db')) ?? '';
     const writes = startClientWrites(cluster);
-    const begun = expectSuccess(
+    const started = expectSuccess(
       'start',
-      await cluster.replica(1).quorate(['upgrade', 'start', '--etcd', ...named, '--yes', '--no-wait', '--json']),
+      await cluster.replica(1).quorate(['upgrade', 'start', '--etcd', ...etcdPaths, '--yes', '--no-wait', '--json']),
     );
-    const rounds = [{ program: 'quorate', version: NEXT }, ...way.map(({ version }) => ({ program: 'etcd', version }))];
-    expect(UpgradeOutputSchema.parse(JSON.parse(begun.stdout)).upgrade?.rounds).toMatchObject(rounds);
-    // Whatever else restarts replicas keeps away. The leader is asked: it restarts last.
+    const rounds = [
+      { program: 'quorate', version: NEXT_VERSION },
+      ...upgradePath.map(({ version }) => ({ program: 'etcd', version })),
+    ];
+    expect(UpgradeOutputSchema.parse(JSON.parse(started.stdout)).upgrade?.rounds).toMatchObject(rounds);
+    // Other operations that restart replicas must be rejected. The test uses the leader, because it restarts last.
     const [rotation, restore] = await Promise.all([
       cluster.replica(0).quorate(['ca', 'rotate', 'start', '--yes', '--no-wait']),
       cluster.replica(0).quorate(['restore', 'plan', path.basename(snapshot)]),
@@ -86,25 +94,25 @@ describe('upgrading three replicas', () => {
     expect(rotation.stderr).toContain('an upgrade is in progress');
     expect(`${restore.stdout}${restore.stderr}`).toContain('an upgrade is in progress');
     const startedAt = performance.now();
-    let told = '';
+    let lastStep = '';
     await waitFor(
       async () => {
         supervise(cluster.replicas);
-        const now = await statusAt(cluster.replica(0));
-        if (now !== null && now.now !== told)
-          process.stderr.write(`${Math.round(performance.now() - startedAt)} ms: ${now.state} ${now.now}\n`);
-        told = now?.now ?? told;
-        return now?.state === 'done' || now?.state === 'stopped';
+        const status = await getUpgradeStatus(cluster.replica(0));
+        if (status !== null && status.now !== lastStep)
+          process.stderr.write(`${Math.round(performance.now() - startedAt)} ms: ${status.state} ${status.now}\n`);
+        lastStep = status?.now ?? lastStep;
+        return status?.state === 'done' || status?.state === 'stopped';
       },
       { timeoutMs: 300_000, everyMs: 200, what: 'the upgrade to be over' },
     );
-    const seen = await writes.stop();
-    process.stderr.write(`${JSON.stringify(seen)}\n`);
-    const last = way.at(-1)?.version;
-    expect(await statusAt(cluster.replica(2))).toMatchObject({
+    const writeResults = await writes.stop();
+    process.stderr.write(`${JSON.stringify(writeResults)}\n`);
+    const last = upgradePath.at(-1)?.version;
+    expect(await getUpgradeStatus(cluster.replica(2))).toMatchObject({
       state: 'done',
-      replicas: three.map(() => ({ quorate: NEXT, etcd: last })),
+      replicas: REPLICA_NAMES.map(() => ({ quorate: NEXT_VERSION, etcd: last })),
     });
-    expect(seen.failed).toEqual([]);
+    expect(writeResults.failed).toEqual([]);
   });
 });

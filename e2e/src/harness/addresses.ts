@@ -1,6 +1,7 @@
 /**
- * Where replicas listen. Systems whose whole 127.0.0.0/8 is local (Linux) give each replica an address of its own with the default
- * ports; others (macOS) share 127.0.0.1 and get ports of their own.
+ * Assigns listen addresses to the replicas of test clusters. Where all of 127.0.0.0/8 is local (Linux), each replica
+ * gets its own address and the default ports. Elsewhere (macOS), replicas share 127.0.0.1 and get separate ports. A
+ * "block" is the address or port range that one test file uses.
  */
 import { createServer } from 'node:net';
 
@@ -10,16 +11,19 @@ export type ReplicaAddress = {
   readonly clientPort: number;
   readonly replicaPort: number;
   readonly publicPort: number;
-  /** Host of the etcd client URL: always loopback, also when `host` is an address of a network namespace. */
+  /** The host of the etcd client URL. It is always a loopback address, even if `host` is in a network namespace. */
   readonly clientHost: string;
 };
 
 export const DEFAULT_PORTS = { peer: 2380, client: 2379, replica: 8443, public: 8080 } as const;
 
-/** Last octet of the first replica of a block. */
+/** The last octet of the first replica's address in a block. */
 export const FIRST_HOST = 11;
 
-/** Address number `index` of a block: 127.0.<block>.<first + index> with default ports, or 127.0.0.1 with own ports. */
+/**
+ * Returns the address of replica `index` in a block: 127.0.<block>.<first + index> with the default ports, or 127.0.0.1
+ * with separate ports.
+ */
 export const replicaAddress = (
   range: { block: number; first: number; wholeLoopback: boolean },
   index: number,
@@ -35,7 +39,7 @@ export const replicaAddress = (
       publicPort: DEFAULT_PORTS.public,
     };
   }
-  // 40 ports for a block of ten replicas, in the registered range that no system hands out by itself.
+  // Each block has 40 ports, enough for ten replicas. The ports are below the ephemeral port range.
   const base = 20_000 + range.block * 40 + index * 4;
   return {
     host: '127.0.0.1',
@@ -47,7 +51,7 @@ export const replicaAddress = (
   };
 };
 
-/** Whether 127.0.0.x can be listened on without set-up. */
+/** Checks whether this host can listen on any 127.0.0.x address without configuration. */
 export const hasWholeLoopback = (): Promise<boolean> =>
   new Promise((resolve) => {
     const server = createServer();
@@ -55,7 +59,7 @@ export const hasWholeLoopback = (): Promise<boolean> =>
     server.listen({ host: '127.0.0.30', port: 0 }, () => server.close(() => resolve(true)));
   });
 
-/** Whether nobody listens on the port. */
+/** Checks whether the port is free by briefly listening on it. */
 export const isPortFree = (host: string, port: number): Promise<boolean> =>
   new Promise((resolve) => {
     const server = createServer();
@@ -63,32 +67,38 @@ export const isPortFree = (host: string, port: number): Promise<boolean> =>
     server.listen({ host, port, exclusive: true }, () => server.close(() => resolve(true)));
   });
 
-/** The four listeners of a replica, for messages and checks. */
-export const listenersOf = (
+/** Returns the four listeners of a replica, each with a label for messages. */
+export const listListeners = (
   address: ReplicaAddress,
-): readonly { readonly host: string; readonly port: number; readonly what: string }[] => [
-  { host: address.host, port: address.peerPort, what: 'etcd peer' },
-  { host: address.clientHost, port: address.clientPort, what: 'etcd client' },
-  { host: address.host, port: address.replicaPort, what: 'replica listener' },
-  { host: address.host, port: address.publicPort, what: 'public listener' },
+): readonly { readonly host: string; readonly port: number; readonly label: string }[] => [
+  { host: address.host, port: address.peerPort, label: 'etcd peer' },
+  { host: address.clientHost, port: address.clientPort, label: 'etcd client' },
+  { host: address.host, port: address.replicaPort, label: 'replica listener' },
+  { host: address.host, port: address.publicPort, label: 'public listener' },
 ];
 
-/** Distance between the block of a test file and the ones it turns to when somebody holds addresses of its own (another checkout, say). */
+/**
+ * The distance between a block and its fallback blocks, which are used if another process (such as a test in another
+ * checkout) uses the addresses.
+ */
 const SPARE_BLOCK_STEP = 64;
 
-/** The block itself, or the first spare one with all listeners of `count` replicas free. Throws when none is. */
-export const freeBlock = async (wanted: {
+/**
+ * Returns the requested block, or the first fallback block, in which all ports of `count` replicas are free.
+ * @throws Error if every candidate block is in use.
+ */
+export const findFreeBlock = async (options: {
   readonly block: number;
   readonly first: number;
   readonly count: number;
   readonly wholeLoopback: boolean;
 }): Promise<number> => {
-  for (let block = wanted.block; block < 256; block += SPARE_BLOCK_STEP) {
-    const listeners = Array.from({ length: wanted.count }, (_, index) =>
-      listenersOf(replicaAddress({ ...wanted, block }, index)),
+  for (let block = options.block; block < 256; block += SPARE_BLOCK_STEP) {
+    const listeners = Array.from({ length: options.count }, (_, index) =>
+      listListeners(replicaAddress({ ...options, block }, index)),
     ).flat();
     const free = await Promise.all(listeners.map(({ host, port }) => isPortFree(host, port)));
     if (free.every(Boolean)) return block;
   }
-  throw new Error(`the addresses of block ${wanted.block} and of its spare blocks are in use`);
+  throw new Error(`the addresses of block ${options.block} and of its spare blocks are in use`);
 };

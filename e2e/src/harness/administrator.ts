@@ -1,6 +1,6 @@
 /**
- * The first administrator of a cluster under the harness, made on the founding replica over its admin socket, as `quorated init` does it.
- * Name, password and API token lie beside the replica's configuration, readable by its owner alone.
+ * Creates the first administrator of a test cluster through the first replica's admin socket, as `quorated init` does.
+ * The password and the API token are stored next to that replica's configuration file, readable only by the owner.
  */
 import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
@@ -10,25 +10,26 @@ import type { Replica } from './replica';
 
 export const ADMINISTRATOR = 'admin';
 
-/** File that holds an API token with the role admin. */
-export const apiTokenFile = (home: Replica): string => path.join(home.dir, 'api-token');
-/** File that holds the password of the administrator. */
-export const passwordFile = (home: Replica): string => path.join(home.dir, 'admin-password');
+/** Returns the path of the file that contains an API token with the admin role. */
+export const apiTokenFile = (firstReplica: Replica): string => path.join(firstReplica.dir, 'api-token');
+/** Returns the path of the file that contains the administrator's password. */
+export const passwordFile = (firstReplica: Replica): string => path.join(firstReplica.dir, 'admin-password');
 
-/** The API token. Throws while there is no administrator. */
-export const readApiToken = (home: Replica): string => readFileSync(apiTokenFile(home), 'utf8').trim();
-export const readPassword = (home: Replica): string => readFileSync(passwordFile(home), 'utf8').trim();
+/** Reads the administrator's API token. Throws if the administrator has not been created yet. */
+export const readApiToken = (firstReplica: Replica): string => readFileSync(apiTokenFile(firstReplica), 'utf8').trim();
+/** Reads the administrator's password. Throws if the administrator has not been created yet. */
+export const readPassword = (firstReplica: Replica): string => readFileSync(passwordFile(firstReplica), 'utf8').trim();
 
-/** Makes administrator and API token unless an earlier run did. The replica must be up. */
-export const makeAdministrator = async (home: Replica): Promise<void> => {
-  if (existsSync(apiTokenFile(home))) return;
-  if (!existsSync(passwordFile(home)))
-    writeFileSync(passwordFile(home), `${randomBytes(15).toString('base64url')}\n`, { mode: 0o600 });
-  const asked = {
+/** Creates the administrator and an API token, unless an earlier run created them. The replica must be running. */
+export const createAdministrator = async (firstReplica: Replica): Promise<void> => {
+  if (existsSync(apiTokenFile(firstReplica))) return;
+  if (!existsSync(passwordFile(firstReplica)))
+    writeFileSync(passwordFile(firstReplica), `${randomBytes(15).toString('base64url')}\n`, { mode: 0o600 });
+  const input = {
     userName: ADMINISTRATOR,
-    password: readPassword(home),
+    password: readPassword(firstReplica),
     apiToken: { name: 'the harness', role: 'admin' },
   };
-  const { apiToken } = InitOutputSchema.parse(await home.tell('access.init', asked));
-  writeFileSync(apiTokenFile(home), `${apiToken?.plaintext}\n`, { mode: 0o600 });
+  const { apiToken } = InitOutputSchema.parse(await firstReplica.mutate('access.init', input));
+  writeFileSync(apiTokenFile(firstReplica), `${apiToken?.plaintext}\n`, { mode: 0o600 });
 };

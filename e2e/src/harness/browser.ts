@@ -1,3 +1,5 @@
+// Launches Chromium through Playwright and opens pages for dashboard tests, screenshots and benchmarks.
+
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -15,25 +17,28 @@ export type PageOptions = {
   readonly colorScheme?: 'light' | 'dark';
   readonly width?: number;
   readonly height?: number;
-  /** Zone of the reader, such as "Asia/Kathmandu". Default: of this machine. */
+  /** The browser's time zone, such as "Asia/Kathmandu". Defaults to the host's time zone. */
   readonly timezoneId?: string;
-  /** Cookies and storage of an earlier page: signed in, with an empty cache. */
+  /** The cookies and storage of an earlier page, so that the new page is signed in but has an empty cache. */
   readonly storageState?: Awaited<ReturnType<BrowserContext['storageState']>>;
 };
 
 export type Browser = {
-  /** A page in a context of its own. `problems` grows with everything the page's console calls an error. */
+  /** Opens a page in a new browser context. `problems` collects the page's console errors and uncaught exceptions. */
   readonly openPage: (options?: PageOptions) => Promise<{ readonly page: Page; readonly problems: readonly string[] }>;
   readonly close: () => Promise<void>;
 };
 
-const CANDIDATES = [
+const CHROMIUM_PATHS = [
   '/usr/bin/chromium-headless-shell',
   '/usr/bin/chromium',
   '/usr/bin/chromium-browser',
   '/usr/bin/google-chrome',
 ];
-/** No calls home: on a closed network each would fail, and be retried. Without a sandbox, since tests may run as root. */
+/**
+ * Disables background network requests, which would fail and be retried on an isolated network. The sandbox is disabled
+ * because tests may run as root.
+ */
 export const CHROMIUM_FLAGS = [
   '--no-sandbox',
   '--disable-gpu',
@@ -44,54 +49,57 @@ export const CHROMIUM_FLAGS = [
   '--disable-sync',
 ];
 
-/** The Chromium to use: CHROME_PATH, else the system's; null when there is none. */
+/** Returns `CHROME_PATH` or the path of the system's Chromium, or null if neither exists. */
 export const chromiumPath = (): string | null =>
-  [process.env['CHROME_PATH'], ...CANDIDATES].find((file) => file !== undefined && existsSync(file)) ?? null;
+  [process.env['CHROME_PATH'], ...CHROMIUM_PATHS].find((file) => file !== undefined && existsSync(file)) ?? null;
 
-/** Launches Chromium without a window. */
+/** Launches a headless Chromium. */
 export const launchBrowser = async (executablePath: string, flags: readonly string[] = []): Promise<Browser> => {
-  const home = makeHome();
-  const browser = await chromium.launch({ ...optionsOf(executablePath, home), args: [...CHROMIUM_FLAGS, ...flags] });
-  return withPages(browser, () => removeHome(home));
+  const home = createHomeDir();
+  const browser = await chromium.launch({
+    ...buildLaunchOptions(executablePath, home),
+    args: [...CHROMIUM_FLAGS, ...flags],
+  });
+  return wrapBrowser(browser, () => removeHomeDir(home));
 };
 
-/** One Chromium for many test files: `endpoint` is for `joinBrowser`. */
-export const serveBrowser = async (
+/** Launches a Chromium server that several test files share. Pass `endpoint` to `connectToBrowser`. */
+export const launchBrowserServer = async (
   executablePath: string,
 ): Promise<{ readonly endpoint: string; readonly close: () => Promise<void> }> => {
-  const home = makeHome();
-  const server = await chromium.launchServer(optionsOf(executablePath, home));
+  const home = createHomeDir();
+  const server = await chromium.launchServer(buildLaunchOptions(executablePath, home));
   return {
     endpoint: server.wsEndpoint(),
     close: async () => {
       await server.close();
-      removeHome(home);
+      removeHomeDir(home);
     },
   };
 };
 
-/** Pages of a Chromium that somebody else launched, and will end. */
-export const joinBrowser = async (endpoint: string): Promise<Browser> =>
-  withPages(await chromium.connect(endpoint), () => undefined);
+/** Connects to a Chromium server. The process that launched the server is responsible for stopping it. */
+export const connectToBrowser = async (endpoint: string): Promise<Browser> =>
+  wrapBrowser(await chromium.connect(endpoint), () => undefined);
 
-const makeHome = (): string => mkdtempSync(path.join(tmpdir(), 'quorate-chromium-'));
-const removeHome = (home: string): void => rmSync(home, { recursive: true, force: true, maxRetries: 5 });
+const createHomeDir = (): string => mkdtempSync(path.join(tmpdir(), 'quorate-chromium-'));
+const removeHomeDir = (home: string): void => rmSync(home, { recursive: true, force: true, maxRetries: 5 });
 
-const optionsOf = (executablePath: string, home: string) => ({
+const buildLaunchOptions = (executablePath: string, home: string) => ({
   executablePath,
   headless: true,
   args: [...CHROMIUM_FLAGS],
   env: { ...process.env, HOME: home } as Record<string, string>,
 });
 
-const withPages = (browser: Chromium, onClosed: () => void): Browser => {
+const wrapBrowser = (browser: Chromium, onClosed: () => void): Browser => {
   const contexts: BrowserContext[] = [];
   return {
     openPage: async ({ colorScheme = 'light', width = 1280, height = 900, timezoneId, storageState } = {}) => {
       const context = await browser.newContext({
         colorScheme,
         viewport: { width, height },
-        // What spins would be painted sixty times a second, by the processor.
+        // Without a GPU, the CPU would repaint spinners 60 times per second.
         reducedMotion: 'reduce',
         permissions: ['clipboard-read', 'clipboard-write'],
         ...(timezoneId ? { timezoneId } : {}),
@@ -102,7 +110,7 @@ const withPages = (browser: Chromium, onClosed: () => void): Browser => {
       const page = await context.newPage();
       const problems: string[] = [];
       page.on('console', (message) => {
-        if (message.type() === 'error' && !isDeadReplica(message, page)) problems.push(message.text());
+        if (message.type() === 'error' && !isOtherReplicaUnreachableError(message, page)) problems.push(message.text());
       });
       page.on('pageerror', (error) => problems.push(String(error)));
       return { page, problems };
@@ -118,13 +126,19 @@ const withPages = (browser: Chromium, onClosed: () => void): Browser => {
   };
 };
 
-/** A page whose replica is slow to answer asks the others too, and the browser itself logs each address where nobody listens: no fault of the page. */
-const isDeadReplica = (message: ConsoleMessage, page: Page): boolean =>
+/**
+ * Recognizes a console error that is not a dashboard bug. If its replica responds slowly, the dashboard also tries the
+ * other replicas, and the browser logs each refused connection.
+ */
+const isOtherReplicaUnreachableError = (message: ConsoleMessage, page: Page): boolean =>
   message.text().endsWith('net::ERR_CONNECTION_REFUSED') &&
   !message.location().url.startsWith(new URL(page.url()).origin);
 
-/** Writes a picture of the whole page, from its top, to .quorate/test/screenshots, where QUORATE_PICTURES=1 asks for it: no test looks at them. */
-export const takePicture = async (page: Page, name: string): Promise<void> => {
+/**
+ * Saves a full-page screenshot to .quorate/test/screenshots if QUORATE_PICTURES=1 is set. The screenshots are for
+ * manual review, and no test compares them.
+ */
+export const saveScreenshot = async (page: Page, name: string): Promise<void> => {
   if (process.env['QUORATE_PICTURES'] !== '1') return;
   await page.evaluate(() => window.scrollTo(0, 0));
   await page.screenshot({ path: testDir('screenshots', `${name}.png`), fullPage: true });

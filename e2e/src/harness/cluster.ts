@@ -1,80 +1,81 @@
 /**
- * A set of replicas, each with its files and addresses, that grow into one cluster through the product's own join. Owns their processes
- * and directories until `close`.
+ * Manages the replicas of a test or lab cluster, each with its own files and addresses. The replicas form a cluster
+ * through the normal join procedure. The cluster owns their processes and directories until `close` is called.
  */
 import { cpSync, existsSync, mkdirSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { FIRST_HOST, type ReplicaAddress, replicaAddress } from './addresses';
-import { makeAdministrator } from './administrator';
-import { cutPower } from './machines';
+import { createAdministrator } from './administrator';
+import type { Binaries } from './binaries';
 import { createNamespaces, type Namespaces } from './namespaces';
 import { createOperator, type Operator } from './operator';
 import { createProcessGroup } from './processes';
-import type { Programs } from './programs';
-import { createReplica, peerUrlOf, type Replica, type ReplicaSpec } from './replica';
+import { createReplica, formatPeerUrl, type Replica, type ReplicaSpec } from './replica';
 import { expectSuccess } from './run-command';
+import { cutPower } from './vm-processes';
 
 export type ClusterOptions = {
-  /** Emptied first, unless `resume`. */
+  /** The cluster's directory. It is emptied first unless `resume` is set. */
   readonly dir: string;
   readonly count: number;
-  /** So many begin together, for stories that are not about joining. Default 1. */
+  /** The number of replicas that bootstrap the cluster together, for tests that do not cover joining. Defaults to 1. */
   readonly founders?: number;
-  /** Third octet of the addresses 127.0.<block>.x; one block per test file. */
+  /** The third octet of the addresses 127.0.<block>.x. Each test file uses its own block. */
   readonly block: number;
-  /** Last octet of the first replica. Default FIRST_HOST. */
+  /** The last octet of the first replica's address. Defaults to `FIRST_HOST`. */
   readonly first?: number;
   readonly wholeLoopback: boolean;
-  /** Each replica in a network namespace of its own, so that its cable can be pulled. Needs root and `ip`. */
+  /** Runs each replica in its own network namespace so that tests can partition it. Requires root and `ip`. */
   readonly isolated?: boolean;
-  /** Keeps what an earlier run left in `dir`. */
+  /** Keeps the files that an earlier run left in `dir`. */
   readonly resume?: boolean;
   readonly deathSignal?: 'SIGTERM' | 'SIGKILL';
   readonly config?: ReplicaSpec['config'];
-  readonly programs?: Programs;
+  readonly binaries?: Binaries;
 };
 
 export type Cluster = Operator & {
   readonly dir: string;
   readonly replicas: readonly Replica[];
   readonly replica: (index: number) => Replica;
-  /** Null when the replicas share this host's network. */
+  /** Null if the replicas share this host's network. */
   readonly namespaces: Namespaces | null;
-  /** Starts replica 0 as a cluster of its own, or all founders as one, and makes the administrator. */
-  readonly found: () => Promise<Replica>;
-  /** The end of every replica's log. */
+  /** Bootstraps the cluster from the first `founders` replicas and creates the administrator. Returns replica 0. */
+  readonly bootstrap: () => Promise<Replica>;
+  /** Returns the last lines of every replica's log. */
   readonly logs: (linesEach: number) => string;
-  /** Kills what runs, machines too; removes the files unless they are to be kept. */
+  /** Kills all processes, including VMs, and removes the files unless `keepFiles` is set. */
   readonly close: (options?: { readonly keepFiles?: boolean }) => Promise<void>;
 };
 
+/** Prepares the directories, addresses and network namespaces of a cluster. No replica is started yet. */
 export const createCluster = async (options: ClusterOptions): Promise<Cluster> => {
   if (!options.resume) await cutPower(options.dir).then(() => rmSync(options.dir, { recursive: true, force: true }));
   mkdirSync(options.dir, { recursive: true });
   const group = createProcessGroup();
   const namespaces = options.isolated ? await createNamespaces(group, options) : null;
   const { founders = 1 } = options;
-  const nameOf = (index: number): string => `quorate-${index}`;
-  const together = Array.from(
+  const replicaName = (index: number): string => `quorate-${index}`;
+  const initialCluster = Array.from(
     { length: founders },
-    (_, index) => `${nameOf(index)}=${peerUrlOf(addressOf(options, index))}`,
+    (_, index) => `${replicaName(index)}=${formatPeerUrl(getReplicaAddress(options, index))}`,
   ).join(',');
   const replicas = Array.from({ length: options.count }, (_, index) =>
     createReplica(group, {
-      name: nameOf(index),
+      name: replicaName(index),
       dir: path.join(options.dir, `quorate-${index}`),
-      address: addressOf(options, index),
+      address: getReplicaAddress(options, index),
       deathSignal: options.deathSignal ?? 'SIGKILL',
-      initialCluster: founders > 1 && index < founders ? together : undefined,
-      ...(namespaces ? { network: namespaces.networkOf(index) } : {}),
+      initialCluster: founders > 1 && index < founders ? initialCluster : undefined,
+      ...(namespaces ? { network: namespaces.getNetwork(index) } : {}),
       ...(options.config ? { config: options.config } : {}),
-      programs: options.programs,
+      binaries: options.binaries,
     }),
   );
   const replica = (index: number): Replica => {
-    const found = replicas[index];
-    if (!found) throw new Error(`this cluster has ${replicas.length} replicas, there is no number ${index}`);
-    return found;
+    const match = replicas[index];
+    if (!match) throw new Error(`this cluster has ${replicas.length} replicas, there is no number ${index}`);
+    return match;
   };
   return {
     ...createOperator(replica(0)),
@@ -82,35 +83,35 @@ export const createCluster = async (options: ClusterOptions): Promise<Cluster> =
     replicas,
     replica,
     namespaces,
-    found: async () => {
+    bootstrap: async () => {
       const [first, ...others] = replicas.slice(0, founders);
-      if (first === undefined) throw new Error('nobody is there to begin');
+      if (first === undefined) throw new Error('the cluster has no replica to bootstrap from');
       first.ensureConfig();
-      // Unless a story has brought one of its own.
+      // Create the cluster CA, unless the test has already provided one.
       if (others.length > 0 && !existsSync(path.join(first.dataDir, 'ca')))
         expectSuccess('quorated ca init', await first.quorated(['ca', 'init', '--config', first.configFile]));
       for (const other of others) {
         other.ensureConfig();
         cpSync(path.join(first.dataDir, 'ca'), path.join(other.dataDir, 'ca'), { recursive: true });
       }
-      for (const one of [first, ...others]) one.start();
-      await Promise.all([first, ...others].map((one) => one.waitReady()));
-      await makeAdministrator(first);
+      for (const member of [first, ...others]) member.start();
+      await Promise.all([first, ...others].map((member) => member.waitReady()));
+      await createAdministrator(first);
       return first;
     },
     logs: (linesEach) =>
-      replicas.map((one) => `===== ${one.name} (${one.logFile})\n${one.logTail(linesEach)}`).join('\n'),
+      replicas.map((member) => `===== ${member.name} (${member.logFile})\n${member.logTail(linesEach)}`).join('\n'),
     close: async ({ keepFiles = false } = {}) => {
       await group.killAll();
       await cutPower(options.dir);
       await namespaces?.close();
-      // What a daemon had started ends with it, and may still write for a moment.
+      // A daemon's child processes exit with the daemon but may still write briefly, so the removal is retried.
       if (!keepFiles) rmSync(options.dir, { recursive: true, force: true, maxRetries: 20, retryDelay: 100 });
     },
   };
 };
 
-const addressOf = (options: ClusterOptions, index: number): ReplicaAddress => {
+const getReplicaAddress = (options: ClusterOptions, index: number): ReplicaAddress => {
   if (options.isolated)
     return {
       host: `10.99.${options.block}.${index + 1}`,

@@ -1,54 +1,61 @@
+// Generates the quorate.yaml of a replica in a test or lab cluster.
+
 import type { ReplicaAddress } from './addresses';
 
-/** What the harness decides about a replica's configuration; everything else keeps its default. */
+/** The settings that the harness controls. All other settings keep their defaults. */
 export type ReplicaConfig = {
   readonly name: string;
   readonly dataDir: string;
   readonly socketPath: string;
   readonly address: ReplicaAddress;
-  /** Replicas in network namespaces answer plain HTTP behind the forwarder that stands for a proxy. */
+  /** Replicas in network namespaces serve plain HTTP behind a forwarder that acts as a reverse proxy. */
   readonly behindProxy?: boolean;
-  /** Of a proxy that asks all replicas, over TLS as an installed one answers. */
+  /**
+   * The URL of a proxy in front of all replicas. If it is set, the replica serves TLS, as an installed replica does.
+   */
   readonly advertiseUrl?: string;
-  /** Takes its address from the host, whatever that is, and listens on every one. */
-  readonly isMobile?: boolean;
+  /** Makes the replica detect its address from the host and listen on all addresses. */
+  readonly hasDynamicAddress?: boolean;
   readonly clusterToken?: string;
-  /** All members of a cluster that begins with several (mode bootstrap). */
+  /** All members of a cluster that is bootstrapped from several replicas (etcd mode `bootstrap`). */
   readonly initialCluster?: string | undefined;
   readonly evictAfter?: string;
   readonly promoteInterval?: string;
-  /** Default: never. Most drills say themselves how a replica comes back. */
+  /** The rejoin policy. Defaults to `never`, because most drills control how a replica rejoins. */
   readonly rejoin?: 'automatic' | 'approval';
   readonly rebuildCorrupt?: 'automatic';
   readonly hashInterval?: string;
-  /** Of the issuing CA. */
+  /** The rotation interval of the issuing CA. */
   readonly rotateEvery?: string;
   readonly timerProfile?: 'default' | 'lan' | 'fast' | 'auto';
-  /** etcd's heartbeat interval and election timeout, instead of a profile. */
+  /** etcd's heartbeat interval and election timeout, as an alternative to `timerProfile`. */
   readonly timers?: { readonly heartbeat: string; readonly election: string };
-  /** The part `workers` of the configuration. */
-  readonly workers?: Tree;
-  /** The part `node`. */
-  readonly node?: Tree;
-  /** The part `virtual`; with it the public listener is on every address. */
-  readonly virtual_ip?: Tree;
-  /** Takes backups by itself, as a new installation does; others do so only when `workers` says it. */
-  readonly isAsShipped?: boolean;
+  /** The `workers` section of the configuration. */
+  readonly workers?: ConfigTree;
+  /** The `node` section of the configuration. */
+  readonly node?: ConfigTree;
+  /** The `virtual_ip` section. If it names an interface, the public listener binds to all addresses. */
+  readonly virtual_ip?: ConfigTree;
+  /**
+   * Keeps automatic backups enabled, as in a new installation. Otherwise they are disabled unless `workers` enables
+   * them.
+   */
+  readonly hasAutomaticBackups?: boolean;
 };
 
-type Tree = { readonly [key: string]: string | number | boolean | Tree | undefined };
+type ConfigTree = { readonly [key: string]: string | number | boolean | ConfigTree | undefined };
 
-/** The text of a quorate.yaml for a replica without data. */
-export const configText = (config: ReplicaConfig): string => {
+/** Returns the contents of quorate.yaml for a replica that has no data yet. */
+export const renderConfig = (config: ReplicaConfig): string => {
   const { address } = config;
-  const listensOn = config.isMobile ? '[::]' : address.host;
+  const listenHost = config.hasDynamicAddress ? '[::]' : address.host;
   return toYaml({
     data_dir: config.dataDir,
     etcd: {
       mode: config.initialCluster === undefined ? 'single' : 'bootstrap',
       initial_cluster: config.initialCluster,
       name: config.name,
-      peer_url: config.isMobile ? undefined : `https://${address.host}:${address.peerPort}`,
+      peer_url: config.hasDynamicAddress ? undefined : `https://${address.host}:${address.peerPort}`,
       client_url: `https://${address.clientHost}:${address.clientPort}`,
       cluster_token: config.clusterToken,
       timer_profile: config.timerProfile,
@@ -57,12 +64,12 @@ export const configText = (config: ReplicaConfig): string => {
     },
     listeners: {
       public: {
-        address: `${config.virtual_ip?.['interface'] === undefined ? listensOn : '[::]'}:${address.publicPort}`,
+        address: `${config.virtual_ip?.['interface'] === undefined ? listenHost : '[::]'}:${address.publicPort}`,
         tls: config.advertiseUrl === undefined ? 'off' : undefined,
         behind_proxy: config.behindProxy || config.advertiseUrl !== undefined || undefined,
         advertise_url: config.advertiseUrl,
       },
-      replica: { address: `${listensOn}:${address.replicaPort}` },
+      replica: { address: `${listenHost}:${address.replicaPort}` },
       admin_socket: { path: config.socketPath },
     },
     virtual_ip: config.virtual_ip,
@@ -75,13 +82,13 @@ export const configText = (config: ReplicaConfig): string => {
       rebuild_corrupt: config.rebuildCorrupt,
     },
     maintenance: config.hashInterval === undefined ? undefined : { hash_interval: config.hashInterval },
-    workers: config.isAsShipped
+    workers: config.hasAutomaticBackups
       ? config.workers
-      : { ...config.workers, backup: { enabled: false, ...(config.workers?.backup as Tree | undefined) } },
+      : { ...config.workers, backup: { enabled: false, ...(config.workers?.backup as ConfigTree | undefined) } },
   });
 };
 
-const toYaml = (tree: Tree, indent = ''): string =>
+const toYaml = (tree: ConfigTree, indent = ''): string =>
   Object.entries(tree)
     .filter(([, value]) => value !== undefined)
     .map(([key, value]) =>

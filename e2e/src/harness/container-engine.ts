@@ -16,9 +16,9 @@ export type ContainerEngine = {
    * Runs a shell command next to docker-compose.yml, in the namespace where ports are published. The shell function
    * `compose` is whichever Compose is installed. Resolves to the standard output, and throws if the command fails.
    */
-  readonly must: (command: string, options?: { readonly timeoutMs?: number }) => Promise<string>;
+  readonly runOrThrow: (command: string, options?: { readonly timeoutMs?: number }) => Promise<string>;
   /** Builds an image that stands in for the official Node.js image, which hosts without a registry cannot pull. */
-  readonly buildBaseImage: (given: { readonly debianImage: string; readonly packages: string }) => Promise<void>;
+  readonly buildBaseImage: (options: { readonly debianImage: string; readonly packages: string }) => Promise<void>;
   readonly close: () => Promise<void>;
 };
 
@@ -28,7 +28,10 @@ const BASE_IMAGE = 'quorate-test-base';
 /** The DNS forwarder of slirp4netns; see its manual page. */
 const SLIRP_DNS = '10.0.2.3';
 
-/** Adds Node.js and etcd from the runtime package, and this host's npm, npm registry and trusted CAs, to a Debian image from podman. */
+/**
+ * Returns a script that builds the base image. It adds Node.js and etcd from the runtime package, and this host's npm,
+ * npm registry and trusted CAs, to a Debian image from podman.
+ */
 const baseImageScript = (debianImage: string, packages: string): string => `
 docker image inspect ${BASE_IMAGE} > /dev/null 2>&1 && exit 0
 context=$(mktemp -d); container=$(podman create ${debianImage})
@@ -48,17 +51,18 @@ RUN ln -s ../lib/node_modules/npm/bin/npm-cli.js /usr/local/bin/npm
 END`;
 
 /**
+ * Starts the private Docker engine and waits until it can reach the network.
  * @param dataDir - Keeps images and the build cache for the next run. By default they are deleted on `close`.
- * @throws Error With what to install, if a tool is missing.
+ * @throws Error that says what to install, if a tool is missing.
  */
 export const startContainerEngine = async (dataDir?: string): Promise<ContainerEngine> => {
-  const found = await runCommand(
+  const toolCheck = await runCommand(
     ['sh', '-ec', `${COMPOSE}; command -v dockerd; command -v slirp4netns; compose version`],
     { env: childEnv() },
   );
-  if (found.code !== 0)
+  if (toolCheck.code !== 0)
     throw new Error('Docker, Compose and slirp4netns are needed: apt-get install docker.io docker-compose slirp4netns');
-  // Not below the checkout: the path of a socket has 107 bytes at most.
+  // The directory is outside the checkout because a Unix socket path is limited to 107 bytes.
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-docker-'));
   const env = childEnv({ DOCKER_HOST: `unix://${dir}/socket`, COMPOSE_PROJECT_NAME: 'quorate', BASE_IMAGE });
   const start = `ip link set lo up; exec dockerd --dns ${SLIRP_DNS} --data-root "$1" --exec-root "$0/run" --pidfile "$0/pid" -H "$DOCKER_HOST"`;
@@ -72,7 +76,7 @@ export const startContainerEngine = async (dataDir?: string): Promise<ContainerE
       ['nsenter', `--net=/proc/${engine.pid}/ns/net`, 'sh', '-ec', `cd "$0"; ${COMPOSE}; ${command}`, repoRoot()],
       { env, timeoutMs },
     );
-  const must: ContainerEngine['must'] = async (command, { timeoutMs } = {}) =>
+  const runOrThrow: ContainerEngine['runOrThrow'] = async (command, { timeoutMs } = {}) =>
     expectSuccess(command, await run(command, timeoutMs)).stdout;
   const close = async (): Promise<void> => {
     for (const { child, exited } of children) {
@@ -92,7 +96,7 @@ export const startContainerEngine = async (dataDir?: string): Promise<ContainerE
       stdio: 'ignore',
     });
     children.push({ child: slirp, exited: once(slirp, 'exit') });
-    await waitFor(async () => (await must('ip route show default')) !== '', {
+    await waitFor(async () => (await runOrThrow('ip route show default')) !== '', {
       timeoutMs: 60_000,
       everyMs: 250,
       what: 'the route through slirp4netns',
@@ -102,8 +106,9 @@ export const startContainerEngine = async (dataDir?: string): Promise<ContainerE
     throw error;
   }
   return {
-    must,
-    buildBaseImage: async ({ debianImage, packages }) => void (await must(baseImageScript(debianImage, packages))),
+    runOrThrow,
+    buildBaseImage: async ({ debianImage, packages }) =>
+      void (await runOrThrow(baseImageScript(debianImage, packages))),
     close,
   };
 };

@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { childrenOf } from './process-tree';
+import { listChildPids } from './process-tree';
 import type { Replica } from './replica';
 
 export type CpuLimit = { /** Lifts the limit. May be called again. */ readonly release: () => Promise<void> };
@@ -11,17 +11,21 @@ const CGROUP_ROOT = '/sys/fs/cgroup';
 /** The kernel's default period for CPU quotas. */
 const QUOTA_PERIOD_US = 100_000;
 
-/** Limits a running replica with a cgroup quota. Returns null where that is not permitted; it requires root on Linux. */
+/**
+ * Limits a running replica with a cgroup quota. Returns null if that is not permitted, because it requires root on
+ * Linux.
+ */
 export const limitWithCgroup = (replica: Replica, share: number): CpuLimit | null => {
   const pid = replica.pid();
   if (process.platform !== 'linux' || pid === null) return null;
   const { home, parent, file, value } = quotaSettings(Math.round(share * QUOTA_PERIOD_US));
   const group = path.join(parent, `quorate-drill-${pid}`);
-  const move = (member: number | string, to: string): void =>
+  const moveToCgroup = (member: number | string, to: string): void =>
     writeFileSync(path.join(to, 'cgroup.procs'), String(member));
   const release = async (): Promise<void> => {
     if (!existsSync(group)) return;
-    for (const member of readFileSync(path.join(group, 'cgroup.procs'), 'utf8').match(/\d+/g) ?? []) move(member, home);
+    for (const member of readFileSync(path.join(group, 'cgroup.procs'), 'utf8').match(/\d+/g) ?? [])
+      moveToCgroup(member, home);
     rmdirSync(group);
   };
   if (!existsSync(path.join(parent, 'cgroup.procs'))) return null;
@@ -32,17 +36,17 @@ export const limitWithCgroup = (replica: Replica, share: number): CpuLimit | nul
     if (existsSync(group)) rmdirSync(group);
     return null;
   }
-  for (const member of [pid, ...childrenOf(pid)]) move(member, group);
+  for (const member of [pid, ...listChildPids(pid)]) moveToCgroup(member, group);
   return { release };
 };
 
 /** The cgroup of this process, where to create another one, and how to set its quota, for cgroup v1 or v2. */
 const quotaSettings = (quotaUs: number) => {
-  const own = readFileSync('/proc/self/cgroup', 'utf8');
-  const version1 = /^\d+:(?:.*,)?cpu(?:,.*)?:(.*)$/m.exec(own)?.[1];
+  const selfCgroups = readFileSync('/proc/self/cgroup', 'utf8');
+  const version1 = /^\d+:(?:.*,)?cpu(?:,.*)?:(.*)$/m.exec(selfCgroups)?.[1];
   if (version1 === undefined)
     return {
-      home: path.join(CGROUP_ROOT, /^0::(.*)$/m.exec(own)?.[1] ?? ''),
+      home: path.join(CGROUP_ROOT, /^0::(.*)$/m.exec(selfCgroups)?.[1] ?? ''),
       parent: CGROUP_ROOT,
       file: 'cpu.max',
       value: `${quotaUs} ${QUOTA_PERIOD_US}`,

@@ -4,8 +4,8 @@ import { describe, expect, it } from 'vitest';
 import { DAEMON_ENV } from './daemon-env';
 import { repoRoot } from './paths';
 
-describe('the environment of a daemon', () => {
-  it.each(Object.entries(DAEMON_ENV))('has %s=%s in the systemd unit as well', (name, value) => {
+describe('DAEMON_ENV', () => {
+  it.each(Object.entries(DAEMON_ENV))('matches the systemd unit for %s=%s', (name, value) => {
     const unit = readFileSync(path.join(repoRoot(), 'deploy/quorated.service'), 'utf8');
     expect(unit.split('\n')).toContain(`Environment=${name}=${value}`);
   });

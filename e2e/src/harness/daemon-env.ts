@@ -1,12 +1,14 @@
 /**
- * What a daemon of the lab, the drills and the benchmark finds in its environment, as an installed one does: deploy/quorated.service sets the
- * same, and the image takes it from there. It can only be set from outside, before the C library makes its first allocation.
+ * The environment variables for daemons in the lab, drills and benchmarks. They match those of an installed daemon:
+ * deploy/quorated.service sets the same values, and the container image copies them from there. The daemon cannot set
+ * them itself, because glibc reads them before its first allocation.
  */
 export const DAEMON_ENV = {
-  // One heap for all threads of the process, instead of one for each that is busy for a moment at the start.
+  // Use one malloc arena for all threads, instead of one for each thread that is briefly busy during startup.
   MALLOC_ARENA_MAX: '1',
-  // Larger pieces go back to the system as soon as they are free. Both are named, because glibc otherwise raises them while it runs. Not less: the
-  // parser of V8 works in pieces of 32 KiB, and to ask the system for each took up to 0.1 s of a start.
+  // Return large allocations to the kernel as soon as they are freed. Both thresholds are set because glibc otherwise
+  // raises them at run time. Do not lower them: V8's parser allocates 32 KiB chunks, and a system call for each chunk
+  // added up to 0.1 s to startup.
   MALLOC_MMAP_THRESHOLD_: '65536',
   MALLOC_TRIM_THRESHOLD_: '65536',
 } as const;

@@ -1,4 +1,4 @@
-/** Builds the programs of an earlier release from the history of this repository, for drills of an upgrade. */
+/** Builds the executables of an earlier release from this repository's git history, for upgrade drills. */
 import { mkdirSync, rmSync, symlinkSync } from 'node:fs';
 import path from 'node:path';
 import { repoRoot } from './paths';
@@ -9,16 +9,16 @@ export const EARLIER_RELEASE = { version: '0.3.2', commit: 'f1b41f70' } as const
 
 /**
  * Builds `quorated` and `quorate` of the earlier release.
- *
- * @param dir - A scratch directory inside this checkout, so that the checkout's node_modules are found. It is emptied first.
- * @returns The directory that holds the programs.
+ * @param dir - A scratch directory inside this checkout, so that the checkout's node_modules are found. It is emptied
+ *   first.
+ * @returns The directory that contains the executables.
  */
 export const buildEarlierRelease = async (dir: string): Promise<string> => {
   rmSync(dir, { recursive: true, force: true });
   mkdirSync(path.join(dir, 'node_modules/@quorate'), { recursive: true });
   const archive = path.join(dir, 'source.tar');
-  const run = async (what: string, ...command: string[]) =>
-    expectSuccess(what, await runCommand(command, { env: process.env, timeoutMs: 180_000 }));
+  const run = async (description: string, ...command: string[]) =>
+    expectSuccess(description, await runCommand(command, { env: process.env, timeoutMs: 180_000 }));
   const sources = ['apps/daemon', 'packages/core', 'tsconfig.base.json'];
   await run(
     `reading ${EARLIER_RELEASE.version} from git`,

@@ -1,7 +1,7 @@
 import path from 'node:path';
 import type { Replica } from './replica';
 
-/** What etcdctl needs to reach the etcd of one replica, as root on its host would call it. */
+/** Returns the etcdctl flags (endpoint and client certificate) for connecting to a replica's etcd member. */
 export const etcdctlFlags = (replica: Replica): readonly string[] => {
   const pki = path.join(replica.dataDir, 'pki');
   return [

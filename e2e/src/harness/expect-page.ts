@@ -1,7 +1,7 @@
 import { expect } from '@playwright/test';
 
-/** What a person waits for without thinking that nothing comes; a busy machine takes its time for a page. */
-const SHOWN_WITHIN_MS = 15_000;
+/** How long an assertion waits. The timeout is generous because a busy host renders pages slowly. */
+const ASSERTION_TIMEOUT_MS = 15_000;
 
-/** Playwright's assertions, each of which waits until it holds. */
-export const expectPage = expect.configure({ timeout: SHOWN_WITHIN_MS });
+/** Playwright's `expect` with a longer timeout. Each assertion retries until it passes or times out. */
+export const expectPage = expect.configure({ timeout: ASSERTION_TIMEOUT_MS });

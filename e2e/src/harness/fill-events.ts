@@ -5,9 +5,9 @@ import { childEnv } from './paths';
 import type { Replica } from './replica';
 import { expectSuccess, runCommand } from './run-command';
 
-/** etcd takes 128 operations a transaction. */
-const BATCH = 120;
-const KINDS: readonly (readonly [EventType, string])[] = [
+/** etcd allows at most 128 operations per transaction. */
+const BATCH_SIZE = 120;
+const SAMPLE_EVENTS: readonly (readonly [EventType, string])[] = [
   ['token.created', 'by the drill'],
   ['replica.started', 'Quorate version 0.1.0'],
   ['leader.changed', 'Elected in Raft term 7'],
@@ -15,11 +15,16 @@ const KINDS: readonly (readonly [EventType, string])[] = [
   ['join.rolled-back', 'the host did not answer for 30 s'],
 ];
 
-/** Writes events of the past into a replica's etcd, as a cluster that has lived for weeks has them: one every two minutes, the newest an hour ago. */
+/**
+ * Writes `count` past events directly into a replica's etcd, to simulate a cluster that has run for weeks. The events
+ * are two minutes apart, and the newest is one hour old.
+ */
 export const fillEvents = async (replica: Replica, count: number): Promise<void> => {
   const newestMs = Date.now() - 3_600_000;
-  for (let from = 0; from < count; from += BATCH) {
-    const puts = Array.from({ length: Math.min(BATCH, count - from) }, (_, index) => putOf(from + index, newestMs));
+  for (let from = 0; from < count; from += BATCH_SIZE) {
+    const puts = Array.from({ length: Math.min(BATCH_SIZE, count - from) }, (_, index) =>
+      formatPutCommand(from + index, newestMs),
+    );
     const input = `\n${puts.join('\n')}\n\n\n`;
     expectSuccess(
       'etcdctl txn',
@@ -31,9 +36,9 @@ export const fillEvents = async (replica: Replica, count: number): Promise<void>
   }
 };
 
-const putOf = (index: number, newestMs: number): string => {
+const formatPutCommand = (index: number, newestMs: number): string => {
   const atMs = newestMs - index * 120_000;
-  const [type, detail] = KINDS[index % KINDS.length] ?? ['leader.changed', ''];
+  const [type, detail] = SAMPLE_EVENTS[index % SAMPLE_EVENTS.length] ?? ['leader.changed', ''];
   const id = atMs.toString(16).padStart(12, '0') + randomBytes(4).toString('hex');
   const event: QuorateEvent = {
     v: 1,
@@ -44,8 +49,8 @@ const putOf = (index: number, newestMs: number): string => {
     subject: `past-${index % 7}`,
     detail,
   };
-  // As the store keeps them: what is newest sorts first.
+  // Invert the hex digits of the ID, as the event store does, so that the newest event sorts first.
   const key = [...id].map((digit) => (15 - Number.parseInt(digit, 16)).toString(16)).join('');
-  // Quoted once more: etcdctl takes a value with blanks in double quotes, with backslashes inside.
+  // The JSON is quoted a second time because etcdctl expects a value with spaces as an escaped, double-quoted string.
   return `put /quorate/v1/events/${key} ${JSON.stringify(JSON.stringify(event))}`;
 };

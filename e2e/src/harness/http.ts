@@ -1,38 +1,40 @@
+// A minimal HTTP client that tests use to call replicas over TCP or a Unix socket.
+
 import { type Agent, request as httpRequest, type IncomingHttpHeaders } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 
-/** Where to send a request: an address, or the unix socket of a forwarder into a network namespace. */
+/** Where to send a request: a TCP address, or a Unix socket such as that of a forwarder into a network namespace. */
 export type HttpTarget =
   | { readonly host: string; readonly port: number; readonly isTls?: boolean }
   | { readonly socketPath: string; readonly isTls?: boolean };
 
-export type HttpCall = {
+export type HttpRequest = {
   readonly method?: 'GET' | 'POST' | 'DELETE' | 'PATCH' | 'PUT' | 'HEAD' | 'OPTIONS';
   readonly path: string;
   readonly token?: string;
   readonly body?: unknown;
   readonly headers?: Readonly<Record<string, string>>;
-  /** Of the whole call. Default 10,000 ms. */
+  /** The timeout for the entire request. Defaults to 10,000 ms. */
   readonly timeoutMs?: number;
   readonly agent?: Agent;
 };
 
-export type HttpAnswer = {
+export type HttpResponse = {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
   readonly text: string;
   readonly durationMs: number;
 };
 
-/** One HTTP call; rejects when the connection fails or the time is up. */
-export const httpCall = (target: HttpTarget, call: HttpCall): Promise<HttpAnswer> =>
+/** Sends one HTTP request and returns the response, whatever its status. Rejects on a connection error or timeout. */
+export const sendHttpRequest = (target: HttpTarget, call: HttpRequest): Promise<HttpResponse> =>
   new Promise((resolve, reject) => {
     const startedAt = performance.now();
     const body = call.body === undefined ? undefined : JSON.stringify(call.body);
     const request = (target.isTls ? httpsRequest : httpRequest)(
       {
         ...target,
-        // Of an authority that only this cluster knows.
+        // The certificate is issued by the test cluster's own CA.
         rejectUnauthorized: false,
         path: call.path,
         method: call.method ?? 'GET',
@@ -65,10 +67,10 @@ export const httpCall = (target: HttpTarget, call: HttpCall): Promise<HttpAnswer
     request.end(body);
   });
 
-/** The JSON body of an answer; null when it is none. */
-export const jsonOf = (answer: HttpAnswer): unknown => {
+/** Parses the response body as JSON. Returns null if the body is not valid JSON. */
+export const parseJsonBody = (response: HttpResponse): unknown => {
   try {
-    return JSON.parse(answer.text);
+    return JSON.parse(response.text);
   } catch {
     return null;
   }

@@ -1,4 +1,7 @@
-/** A certified OpenID Connect provider in this process, with its own pages for signing in and consenting. Any password is right. */
+/**
+ * Runs a certified OpenID Connect provider (oidc-provider) in the test process, with its own sign-in and consent pages.
+ * The provider accepts any password.
+ */
 import { randomBytes } from 'node:crypto';
 import { appendFileSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -8,16 +11,18 @@ import type { Replica } from './replica';
 
 export type IdentityProvider = {
   readonly clientSecret: string;
-  /** Adds the provider to the configuration of a replica, which reads it at its next start. */
+  /** Adds the provider to a replica's configuration file. The change takes effect when the replica next starts. */
   readonly configure: (replica: Replica) => void;
   readonly close: () => Promise<void>;
 };
 
-/** `people`: login → what the provider tells of it. Only these replicas may be returned to. */
+/**
+ * Starts the provider. `users` maps each login name to its claims. Only the given replicas are valid redirect targets.
+ */
 export const startIdentityProvider = async (options: {
   readonly host: string;
   readonly replicas: readonly Replica[];
-  readonly people: Readonly<Record<string, object>>;
+  readonly users: Readonly<Record<string, object>>;
 }): Promise<IdentityProvider> => {
   const server = createServer();
   await new Promise<void>((resolve) => server.listen(0, options.host, resolve));
@@ -34,7 +39,7 @@ export const startIdentityProvider = async (options: {
     claims: { openid: ['sub'], email: ['email'], profile: ['name', 'preferred_username', 'groups'] },
     findAccount: async (_ctx: unknown, sub: string) => ({
       accountId: sub,
-      claims: async () => ({ ...options.people[sub], sub }),
+      claims: async () => ({ ...options.users[sub], sub }),
     }),
     cookies: { keys: [randomBytes(16).toString('hex')] },
   });

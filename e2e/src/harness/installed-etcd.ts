@@ -1,4 +1,7 @@
-/** The etcd of a host as a package brings it: a place on the search path whose program is exchanged for another version while daemons run. */
+/**
+ * Simulates an etcd package for upgrade tests: a directory on PATH whose binaries are replaced with another version
+ * while daemons are running.
+ */
 import { existsSync, mkdirSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import path from 'node:path';
 import versions from '../../../scripts/lib/etcd-versions.json';
@@ -6,27 +9,29 @@ import { repoRoot } from './paths';
 
 type EtcdName = keyof typeof versions;
 
-/** Why a version cannot be installed here; null: it can. */
-export const missingEtcd = (name: EtcdName): string | null =>
-  existsSync(path.join(directoryOf(name), 'etcd'))
+/** Returns a message if this etcd version has not been downloaded, or null if it is available. */
+export const describeMissingEtcd = (name: EtcdName): string | null =>
+  existsSync(path.join(etcdVersionDir(name), 'etcd'))
     ? null
-    : `etcd ${versions[name]} is missing: "npm run test:all" brings it`;
+    : `etcd ${versions[name]} is missing: "npm run test:all" downloads it`;
 
-export const installedEtcd = (dir: string) => ({
+/** Creates a handle for installing etcd versions into `dir`. */
+export const createEtcdInstallation = (dir: string) => ({
   dir,
-  /** Every program in one step each, as a package does it. Resolves to the version. */
+  /** Replaces each binary atomically, as a package manager does. Returns the version number. */
   install: (name: EtcdName): string => {
-    const problem = missingEtcd(name);
+    const problem = describeMissingEtcd(name);
     if (problem !== null) throw new Error(problem);
     mkdirSync(dir, { recursive: true });
-    for (const program of ['etcd', 'etcdctl', 'etcdutl']) {
-      const link = path.join(dir, program);
+    for (const binary of ['etcd', 'etcdctl', 'etcdutl']) {
+      const link = path.join(dir, binary);
       rmSync(`${link}.new`, { force: true });
-      symlinkSync(path.join(directoryOf(name), program), `${link}.new`);
+      symlinkSync(path.join(etcdVersionDir(name), binary), `${link}.new`);
       renameSync(`${link}.new`, link);
     }
     return versions[name];
   },
 });
 
-const directoryOf = (name: EtcdName): string => path.join(repoRoot(), '.quorate/tools/etcd-versions', versions[name]);
+const etcdVersionDir = (name: EtcdName): string =>
+  path.join(repoRoot(), '.quorate/tools/etcd-versions', versions[name]);

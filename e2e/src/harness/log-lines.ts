@@ -3,8 +3,8 @@ export type LogLine = { readonly time: string; readonly level: string; readonly 
   Record<string, unknown>
 >;
 
-/** The JSON lines of a daemon's output; text that is not JSON (errors for people) is left out. */
-export const logLines = (output: string): readonly LogLine[] =>
+/** Parses the JSON log lines in a daemon's output. Other text, such as plain-text error messages, is skipped. */
+export const parseLogLines = (output: string): readonly LogLine[] =>
   output.split('\n').flatMap((line) => (line.startsWith('{') ? parseLine(line) : []));
 
 const parseLine = (line: string): LogLine[] => {
@@ -16,5 +16,5 @@ const parseLine = (line: string): LogLine[] => {
   }
 };
 
-/** The last lines of a text, for failure reports. */
+/** Returns the last `count` lines of a text, for failure reports. */
 export const lastLines = (text: string, count: number): string => text.trimEnd().split('\n').slice(-count).join('\n');

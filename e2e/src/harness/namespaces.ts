@@ -1,7 +1,8 @@
 /**
- * Network namespaces: every replica on a host of its own, joined by a bridge in a namespace that is ours as well, from which an operator's
- * browser reaches all of them. Nothing outside of them is touched. A forwarder inside each namespace stands for the reverse proxy through which we talk to the replica, also while its
- * cable is pulled.
+ * Runs each replica in its own network namespace, so that tests can partition the network without changing this host's
+ * network. A bridge in a separate "operator" namespace connects the replicas, and a browser there can reach all of
+ * them. Tests reach each replica through a Unix socket forwarder in its namespace, which acts as a reverse proxy and
+ * keeps working during a partition.
  */
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
@@ -12,26 +13,29 @@ import { expectSuccess, runCommand } from './run-command';
 import { waitFor } from './wait-for';
 
 export type Namespaces = {
-  readonly networkOf: (index: number) => { readonly enter: readonly string[]; readonly publicSocket: string };
-  /** Pulls the cable: nothing gets in or out, and no one is told. */
-  readonly cut: (index: number) => Promise<void>;
+  readonly getNetwork: (index: number) => { readonly enter: readonly string[]; readonly publicSocket: string };
+  /** Takes the replica's bridge port down, so that all of its traffic is silently dropped. `heal` reverses this. */
+  readonly partition: (index: number) => Promise<void>;
   readonly heal: (index: number) => Promise<void>;
-  /** Loses what goes between this replica and the other ones, both ways, and nobody is told; the operator's host still reaches it. */
-  readonly cutFromOthers: (index: number) => Promise<void>;
-  readonly healFromOthers: (index: number) => Promise<void>;
-  /** Command prefix that enters the operator's host: no replica runs there, and each can be reached. */
+  /**
+   * Silently drops traffic between this replica and the other replicas, in both directions. The operator namespace can
+   * still reach the replica.
+   */
+  readonly partitionFromPeers: (index: number) => Promise<void>;
+  readonly healPeerPartition: (index: number) => Promise<void>;
+  /** The command prefix that enters the operator namespace, which runs no replica but can reach all of them. */
   readonly enterOperator: readonly string[];
-  /** Takes all addresses from a replica's host, and gives it these, in this order (address/prefix). */
+  /** Replaces all addresses of a replica's namespace with the given ones (address/prefix), in the given order. */
   readonly readdress: (index: number, addresses: readonly string[]) => Promise<void>;
   readonly close: () => Promise<void>;
 };
 
-/** Whether this process may make network namespaces here. */
+/** Checks whether this process can create network namespaces and bridges. */
 export const hasNamespaces = async (): Promise<boolean> => {
   if (process.platform !== 'linux' || process.getuid?.() !== 0) return false;
   const probe = `qp${randomBytes(3).toString('hex')}`;
-  const made = await ip(['netns', 'add', probe]);
-  if (made.code !== 0) return false;
+  const created = await ip(['netns', 'add', probe]);
+  if (created.code !== 0) return false;
   const entered = await runCommand(['nsenter', `--net=/run/netns/${probe}`, 'true'], { env: childEnv() }).catch(
     () => null,
   );
@@ -40,59 +44,60 @@ export const hasNamespaces = async (): Promise<boolean> => {
   return entered?.code === 0 && bridged.code === 0;
 };
 
-/** Last octet of the operator's host. */
+/** The last octet of the operator namespace's address. */
 const OPERATOR_HOST = 200;
-/** A hardware address that no interface has: the bridge delivers what is sent there, and nobody takes it. */
-const NOBODY = '02:00:00:00:00:01';
+/** A MAC address that no interface has. A neighbor entry that points to it makes packets disappear. */
+const BLACKHOLE_MAC = '02:00:00:00:00:01';
 
+/** Creates the bridge, one namespace per replica (10.99.<block>.x) and the forwarders. Requires root. */
 export const createNamespaces = async (
   group: ProcessGroup,
   options: {
     readonly dir: string;
     readonly count: number;
     readonly block: number;
-    readonly config?: { readonly isMobile?: boolean };
+    readonly config?: { readonly hasDynamicAddress?: boolean };
   },
 ): Promise<Namespaces> => {
   const prefix = `q${randomBytes(3).toString('hex')}`;
   const hub = `${prefix}h`;
-  const must = async (...args: string[]) => {
+  const runIp = async (...args: string[]) => {
     expectSuccess(`ip ${args.join(' ')}`, await ip(args));
   };
   const names = Array.from({ length: options.count }, (_, index) => `${prefix}n${index}`);
   const close = async () => {
     for (const name of [hub, ...names]) await ip(['netns', 'del', name]);
   };
-  const socketOf = (index: number) => path.join(options.dir, `public-${index}.sock`);
-  const addressOf = (index: number) => `10.99.${options.block}.${index + 1}`;
-  const enterOf = (index: number) => ['nsenter', `--net=/run/netns/${names[index]}`];
-  const eachWay = async (index: number, change: (from: string, to: string) => Promise<void>) => {
+  const forwarderSocket = (index: number) => path.join(options.dir, `public-${index}.sock`);
+  const hostAddress = (index: number) => `10.99.${options.block}.${index + 1}`;
+  const enterCommand = (index: number) => ['nsenter', `--net=/run/netns/${names[index]}`];
+  const forBothDirections = async (index: number, change: (from: string, to: string) => Promise<void>) => {
     for (const [other, name] of names.entries()) {
       if (other === index) continue;
-      await change(names[index] ?? '', addressOf(other));
-      await change(name, addressOf(index));
+      await change(names[index] ?? '', hostAddress(other));
+      await change(name, hostAddress(index));
     }
   };
   try {
-    await must('netns', 'add', hub);
-    await must('-n', hub, 'link', 'set', 'lo', 'up');
-    await must('-n', hub, 'link', 'add', 'br0', 'type', 'bridge');
-    await must('-n', hub, 'addr', 'add', `10.99.${options.block}.${OPERATOR_HOST}/24`, 'dev', 'br0');
-    await must('-n', hub, 'link', 'set', 'br0', 'up');
+    await runIp('netns', 'add', hub);
+    await runIp('-n', hub, 'link', 'set', 'lo', 'up');
+    await runIp('-n', hub, 'link', 'add', 'br0', 'type', 'bridge');
+    await runIp('-n', hub, 'addr', 'add', `10.99.${options.block}.${OPERATOR_HOST}/24`, 'dev', 'br0');
+    await runIp('-n', hub, 'link', 'set', 'br0', 'up');
     for (const [index, name] of names.entries()) {
-      await must('netns', 'add', name);
-      await must('link', 'add', `v${index}`, 'netns', hub, 'type', 'veth', 'peer', 'name', 'eth0', 'netns', name);
-      await must('-n', hub, 'link', 'set', `v${index}`, 'master', 'br0', 'up');
-      await must('-n', name, 'addr', 'add', `${addressOf(index)}/24`, 'dev', 'eth0');
-      await must('-n', name, 'link', 'set', 'eth0', 'up');
-      await must('-n', name, 'link', 'set', 'lo', 'up');
+      await runIp('netns', 'add', name);
+      await runIp('link', 'add', `v${index}`, 'netns', hub, 'type', 'veth', 'peer', 'name', 'eth0', 'netns', name);
+      await runIp('-n', hub, 'link', 'set', `v${index}`, 'master', 'br0', 'up');
+      await runIp('-n', name, 'addr', 'add', `${hostAddress(index)}/24`, 'dev', 'eth0');
+      await runIp('-n', name, 'link', 'set', 'eth0', 'up');
+      await runIp('-n', name, 'link', 'set', 'lo', 'up');
       const forwarder = [
-        ...enterOf(index),
+        ...enterCommand(index),
         process.execPath,
         '--eval',
         FORWARDER,
-        socketOf(index),
-        options.config?.isMobile ? '127.0.0.1' : addressOf(index),
+        forwarderSocket(index),
+        options.config?.hasDynamicAddress ? '127.0.0.1' : hostAddress(index),
         '8080',
       ];
       group.start({
@@ -102,7 +107,7 @@ export const createNamespaces = async (
         deathSignal: 'SIGKILL',
       });
     }
-    await waitFor(() => names.every((_, index) => existsSync(socketOf(index))), {
+    await waitFor(() => names.every((_, index) => existsSync(forwarderSocket(index))), {
       timeoutMs: 5_000,
       what: 'the forwarders into the network namespaces',
     });
@@ -111,22 +116,23 @@ export const createNamespaces = async (
     throw error;
   }
   return {
-    networkOf: (index) => ({ enter: enterOf(index), publicSocket: socketOf(index) }),
-    cut: (index) => must('-n', hub, 'link', 'set', `v${index}`, 'down'),
-    heal: (index) => must('-n', hub, 'link', 'set', `v${index}`, 'up'),
-    cutFromOthers: (index) =>
-      eachWay(index, (from, to) =>
-        must('-n', from, 'neigh', 'replace', to, 'lladdr', NOBODY, 'dev', 'eth0', 'nud', 'permanent'),
+    getNetwork: (index) => ({ enter: enterCommand(index), publicSocket: forwarderSocket(index) }),
+    partition: (index) => runIp('-n', hub, 'link', 'set', `v${index}`, 'down'),
+    heal: (index) => runIp('-n', hub, 'link', 'set', `v${index}`, 'up'),
+    partitionFromPeers: (index) =>
+      forBothDirections(index, (from, to) =>
+        runIp('-n', from, 'neigh', 'replace', to, 'lladdr', BLACKHOLE_MAC, 'dev', 'eth0', 'nud', 'permanent'),
       ),
-    healFromOthers: (index) => eachWay(index, (from, to) => must('-n', from, 'neigh', 'del', to, 'dev', 'eth0')),
+    healPeerPartition: (index) =>
+      forBothDirections(index, (from, to) => runIp('-n', from, 'neigh', 'del', to, 'dev', 'eth0')),
     readdress: async (index, addresses) => {
       const name = names[index] ?? '';
-      await must('-n', name, 'addr', 'flush', 'dev', 'eth0', 'scope', 'global');
+      await runIp('-n', name, 'addr', 'flush', 'dev', 'eth0', 'scope', 'global');
       for (const address of addresses)
-        await must('-n', name, 'addr', 'add', address, 'dev', 'eth0', ...(address.includes(':') ? ['nodad'] : []));
-      // Every network is on the same cable: it takes no router to get from one to another.
+        await runIp('-n', name, 'addr', 'add', address, 'dev', 'eth0', ...(address.includes(':') ? ['nodad'] : []));
+      // All subnets share one link, so an on-link default route connects them without a router.
       for (const family of new Set(addresses.map((address) => (address.includes(':') ? '-6' : '-4'))))
-        await must(family, '-n', name, 'route', 'replace', 'default', 'dev', 'eth0');
+        await runIp(family, '-n', name, 'route', 'replace', 'default', 'dev', 'eth0');
     },
     enterOperator: ['nsenter', `--net=/run/netns/${hub}`],
     close,
@@ -135,7 +141,10 @@ export const createNamespaces = async (
 
 const ip = (args: readonly string[]) => runCommand(['ip', ...args], { env: childEnv(), timeoutMs: 10_000 });
 
-/** Runs inside a namespace: a unix socket, reachable from everywhere, to an address that is not. */
+/**
+ * A script that runs inside a namespace and forwards connections from a Unix socket, which any namespace can reach, to
+ * a TCP address in that namespace.
+ */
 const FORWARDER = `
 const net = require('node:net');
 const [socketPath, host, port] = process.argv.slice(1);

@@ -1,4 +1,7 @@
-/** Hosts that run `quorated agent` for a cluster under the harness. What they start outlives the agent, so it is found by its directory, and killed. */
+/**
+ * Runs `quorated agent` processes as the nodes of a test cluster, and provides API helpers for VM tests. The processes
+ * that an agent starts outlive the agent, so cleanup finds them by their directory and kills them.
+ */
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { ListEventsOutputSchema } from '@quorate/core/api/events';
@@ -10,67 +13,67 @@ import type { Cluster } from './cluster';
 import { childEnv, executable } from './paths';
 import { type Child, createProcessGroup, sendSignal } from './processes';
 import type { Replica } from './replica';
-import { GaveUp, waitFor } from './wait-for';
+import { StopWaitingError, waitFor } from './wait-for';
 
-const PATIENCE = { timeoutMs: 90_000, everyMs: 200 };
+const WAIT = { timeoutMs: 90_000, everyMs: 200 };
 
-/** Processes whose command line has all of these. */
-const processesWith = (...words: readonly string[]): number[] =>
+/** Returns the PIDs of the processes whose command line contains all of the given strings. */
+const findProcesses = (...substrings: readonly string[]): number[] =>
   readdirSync('/proc').flatMap((pid) => {
     try {
       const line = /^\d+$/.test(pid) ? readFileSync(`/proc/${pid}/cmdline`, 'utf8') : '';
-      return words.every((word) => line.includes(word)) ? [Number(pid)] : [];
+      return substrings.every((substring) => line.includes(substring)) ? [Number(pid)] : [];
     } catch {
       return [];
     }
   });
 
-/** What people do and see at one replica. */
-export const machinesAt = (replica: Replica) => {
-  const stateOf = async (name: string) =>
-    ListNodesOutputSchema.parse(await replica.ask('nodes.list', {})).nodes.find((node) => node.name === name)?.state;
-  const vm = async (name: string) => VmSchema.parse(await replica.ask('vms.get', { name }));
+/** Returns helpers that query and change nodes, VMs and pools through one replica's admin socket. */
+export const createVmHelpers = (replica: Replica) => {
+  const getNodeState = async (name: string) =>
+    ListNodesOutputSchema.parse(await replica.query('nodes.list', {})).nodes.find((node) => node.name === name)?.state;
+  const vm = async (name: string) => VmSchema.parse(await replica.query('vms.get', { name }));
   const events = async (subject: string) =>
-    ListEventsOutputSchema.parse(await replica.ask('events.list', { subject })).events.toReversed();
-  const finish = async (id: string): Promise<void> => {
+    ListEventsOutputSchema.parse(await replica.query('events.list', { subject })).events.toReversed();
+  const waitForJob = async (id: string): Promise<void> => {
     const isDone = async (): Promise<boolean> => {
-      const job = JobSchema.parse(await replica.ask('jobs.show', { id }));
-      if (job.phase === 'failed') throw new GaveUp(JSON.stringify(job));
+      const job = JobSchema.parse(await replica.query('jobs.show', { id }));
+      if (job.phase === 'failed') throw new StopWaitingError(JSON.stringify(job));
       return job.phase === 'succeeded';
     };
-    await waitFor(isDone, { ...PATIENCE, what: `the job ${id}` });
+    await waitFor(isDone, { ...WAIT, what: `the job ${id}` });
   };
   return {
-    stateOf,
+    getNodeState,
     vm,
     events,
-    untilNode: (name: string, state: string) =>
-      waitFor(async () => (await stateOf(name)) === state, { ...PATIENCE, what: `${name} to be ${state}` }),
-    /** The newest event of a subject, once there are `count` of its type. */
-    untilEvent: (subject: string, type: string, count = 1) =>
+    waitForNodeState: (name: string, state: string) =>
+      waitFor(async () => (await getNodeState(name)) === state, { ...WAIT, what: `${name} to be ${state}` }),
+    /** Waits until the subject has `count` events of this type, and returns event number `count` (oldest first). */
+    waitForEvent: (subject: string, type: string, count = 1) =>
       waitFor(async () => (await events(subject)).filter((event) => event.type === type)[count - 1], {
-        ...PATIENCE,
+        ...WAIT,
         what: `${type} of ${subject}`,
       }),
-    /** A change of a machine, to the end of its job. */
+    /** Calls a `vms.*` mutation and waits for its job to succeed. */
     task: async (procedure: string, input: object): Promise<void> =>
-      finish(VmTaskSchema.parse(await replica.tell(`vms.${procedure}`, input)).jobId),
-    /** Resolves when its trial is over. */
-    sharePool: async (
+      waitForJob(VmTaskSchema.parse(await replica.mutate(`vms.${procedure}`, input)).jobId),
+    /** Creates a shared storage pool. Resolves when the pool's probe has finished. */
+    createSharedPool: async (
       name: string,
-      where: { readonly path: string; readonly nodes: readonly string[] },
-    ): Promise<unknown> => replica.tell('pools.create', { name, shared: true, ...where }),
+      location: { readonly path: string; readonly nodes: readonly string[] },
+    ): Promise<unknown> => replica.mutate('pools.create', { name, shared: true, ...location }),
   };
 };
 
-/** `close` ends all hosts, with all that they have started. */
+/** Creates a manager for simulated node hosts. `close` kills all agents and every process that they started. */
 export const createNodeHosts = () => {
   const group = createProcessGroup();
   const dirs: string[] = [];
-  const killBelow = (dir: string): void => {
-    for (const pid of processesWith(`${dir}/node/`)) sendSignal(pid, 'SIGKILL');
+  const killNodeProcesses = (dir: string): void => {
+    for (const pid of findProcesses(`${dir}/node/`)) sendSignal(pid, 'SIGKILL');
   };
-  /** `enter`: a command prefix that leads into its namespaces. */
+  /** Starts an agent and joins it to the cluster. `enter` is a command prefix that enters the host's namespaces. */
   const add = async (cluster: Cluster, name: string, enter: readonly string[] = []) => {
     const dir = path.join(cluster.dir, name);
     dirs.push(dir);
@@ -94,7 +97,7 @@ export const createNodeHosts = () => {
         deathSignal: 'SIGKILL',
       });
     const invite = async () =>
-      CreateJoinTokenOutputSchema.parse(await cluster.replica(0).tell('joinTokens.create', { kind: 'node' }))
+      CreateJoinTokenOutputSchema.parse(await cluster.replica(0).mutate('joinTokens.create', { kind: 'node' }))
         .invitation;
     let agent = run('--invite', await invite(), '--name', name);
     return {
@@ -104,14 +107,14 @@ export const createNodeHosts = () => {
       start: (): void => {
         agent = run();
       },
-      joinAgain: async (): Promise<void> => {
+      rejoin: async (): Promise<void> => {
         agent = run('--invite', await invite());
       },
-      guards: () => processesWith('quorate-guard', `${dir}/node/`),
-      /** As its plug does. */
+      watchdogPids: () => findProcesses('quorate-guard', `${dir}/node/`),
+      /** Simulates a power failure by killing the agent and all of its VMs and helpers. */
       kill: async (): Promise<void> => {
         agent.signal('SIGKILL');
-        killBelow(dir);
+        killNodeProcesses(dir);
         await agent.exited;
       },
     };
@@ -121,7 +124,7 @@ export const createNodeHosts = () => {
     group,
     close: async (): Promise<void> => {
       await group.killAll();
-      for (const dir of dirs) killBelow(dir);
+      for (const dir of dirs) killNodeProcesses(dir);
     },
   };
 };

@@ -1,3 +1,5 @@
+// Runs an S3-compatible object store (s3rver) in the test process, for backup tests.
+
 import { once } from 'node:events';
 import { readdirSync, writeFileSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -8,18 +10,18 @@ import path from 'node:path';
 import S3rver from 's3rver';
 
 export type ObjectStore = {
-  /** The part `workers.backup.s3` of a configuration. */
+  /** The `workers.backup.s3` section for a replica's configuration. */
   readonly config: Readonly<Record<string, string | boolean>>;
-  /** Keys that lie in the bucket, sorted; without the marks of whose they are. */
+  /** Returns the sorted keys in the bucket, except for the owner.json marker files. */
   readonly keys: () => readonly string[];
-  /** Where the bytes of one lie. */
-  readonly fileOf: (key: string) => string;
+  /** Returns the path of the file that stores an object's contents. */
+  readonly objectPath: (key: string) => string;
   readonly close: () => Promise<void>;
 };
 
 const SUFFIX = '._S3rver_object';
 
-/** An object store with one bucket, on a port of its own. */
+/** Starts an object store with one bucket on a free port. */
 export const startObjectStore = async (bucket: string): Promise<ObjectStore> => {
   const dir = await mkdtemp(path.join(tmpdir(), 'quorate-objects-'));
   const store = new S3rver({ silent: true, directory: dir, resetOnClose: false, configureBuckets: [{ name: bucket }] });
@@ -27,7 +29,7 @@ export const startObjectStore = async (bucket: string): Promise<ObjectStore> => 
   const server = createServer(store.callback());
   server.listen(0, '127.0.0.1');
   await once(server, 'listening');
-  // The one account that it knows.
+  // s3rver has a single built-in account, whose access key and secret are both "S3RVER".
   const secretFile = path.join(dir, 'secret');
   writeFileSync(secretFile, 'S3RVER', { mode: 0o600 });
   const { port } = server.address() as AddressInfo;
@@ -45,7 +47,7 @@ export const startObjectStore = async (bucket: string): Promise<ObjectStore> => 
         .map((file) => file.slice(0, -SUFFIX.length))
         .filter((key) => path.basename(key) !== 'owner.json')
         .sort(),
-    fileOf: (key) => path.join(dir, bucket, key + SUFFIX),
+    objectPath: (key) => path.join(dir, bucket, key + SUFFIX),
     close: async () => {
       server.closeAllConnections();
       await new Promise((done) => server.close(done));

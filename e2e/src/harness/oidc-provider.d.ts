@@ -1,4 +1,4 @@
-/** The part of oidc-provider that tests use; the package brings no types. */
+/** Declares the part of oidc-provider that tests use, because the package has no type definitions. */
 declare module 'oidc-provider' {
   import type { RequestListener } from 'node:http';
 

@@ -1,5 +1,6 @@
 /**
- * What an operator does and asks, through the product's commands and REST routes. Every answer is checked against the schemas of core.
+ * Performs an operator's tasks on a test cluster (join, inspect, remove) through the CLI and the REST API. Every
+ * response is validated against the API schemas.
  */
 
 import { writeFileSync } from 'node:fs';
@@ -16,69 +17,74 @@ import {
 import type { QuorateEvent } from '@quorate/core/events/event';
 import { withCurrentResponseNames } from '@quorate/core/versions/legacy-names';
 import { readApiToken } from './administrator';
-import { type HttpAnswer, jsonOf } from './http';
+import { type HttpResponse, parseJsonBody } from './http';
 import type { Replica, RunOptions } from './replica';
 import { type CommandResult, expectSuccess } from './run-command';
 import { waitFor } from './wait-for';
 
-export type MintOptions = { readonly name?: string; readonly ttl?: string; readonly maxUses?: number };
+export type JoinTokenOptions = { readonly name?: string; readonly ttl?: string; readonly maxUses?: number };
 
 export type JoinOptions = RunOptions & {
-  /** Replica to join through. Default: the first one. */
+  /** The replica to join through. Defaults to the first replica. */
   readonly via?: Replica;
-  /** Default: a new one from `via`. */
-  readonly minted?: CreateJoinTokenOutput;
-  /** The one string that stands for address, token and fingerprint, instead of these. */
+  /** The join token to use. By default, a new token is created on `via`. */
+  readonly joinToken?: CreateJoinTokenOutput;
+  /** An invitation string, which replaces the address, token and fingerprint arguments. */
   readonly invitation?: string;
   readonly cpUrl?: string;
   readonly fingerprint?: string;
   readonly name?: string;
-  /** The same command once more: the token file stays as the first one left it. */
-  readonly again?: boolean;
-  /** Lets the command restart the running daemon; without it the command only prepares and the caller starts the daemon. */
+  /** Retries an earlier command, leaving the token file as that command left it. */
+  readonly isRetry?: boolean;
+  /**
+   * Lets the command restart the running daemon. Otherwise the command only prepares the join, and the caller starts
+   * the daemon.
+   */
   readonly restart?: boolean;
   readonly extraArgs?: readonly string[];
 };
 
-type GrowOptions = { readonly via?: Replica; readonly timeoutMs?: number };
+type AddReplicaOptions = { readonly via?: Replica; readonly timeoutMs?: number };
 
 export type Operator = {
-  /** An API token with the role admin. */
+  /** Returns an API token with the admin role. */
   readonly adminToken: () => string;
-  readonly mint: (via: Replica, options?: MintOptions) => Promise<CreateJoinTokenOutput>;
-  /** `quorated join … --no-restart` on the new replica's host. */
+  readonly createJoinToken: (via: Replica, options?: JoinTokenOptions) => Promise<CreateJoinTokenOutput>;
+  /** Runs `quorated join` for the new replica, with `--no-restart` unless `restart` is set. */
   readonly join: (joiner: Replica, options?: JoinOptions) => Promise<CommandResult>;
-  /** Token, join command, daemon, voter. */
-  readonly grow: (joiner: Replica, options?: GrowOptions) => Promise<void>;
-  /** The same on several hosts at the same time. In which order they come in is the cluster's matter. */
-  readonly growTogether: (joiners: readonly Replica[], options?: GrowOptions) => Promise<void>;
+  /**
+   * Adds a replica: creates a token, runs the join command, starts the daemon and waits until the replica is a voter.
+   */
+  readonly addReplica: (joiner: Replica, options?: AddReplicaOptions) => Promise<void>;
+  /** Adds several replicas concurrently. The cluster decides the order in which they are admitted. */
+  readonly addReplicas: (joiners: readonly Replica[], options?: AddReplicaOptions) => Promise<void>;
   readonly status: (via: Replica) => Promise<ClusterStatus>;
   readonly members: (via: Replica) => Promise<MemberList>;
   readonly tokens: (via: Replica) => Promise<readonly JoinToken[]>;
-  /** The newest events, of all or about one subject, newest first. */
+  /** Returns the latest 200 events, newest first, optionally only for one subject. */
   readonly events: (via: Replica, subject?: string) => Promise<readonly QuorateEvent[]>;
-  /** Resolves when `via` lists exactly these replicas as voters, in contact, and no learner. */
+  /** Waits until `via` lists exactly these replicas as ready voters, and no other member. */
   readonly waitVoters: (via: Replica, names: readonly string[], timeoutMs?: number) => Promise<MemberList>;
-  /** Resolves with the replica that answers the leader check. */
+  /** Waits until one of the replicas reports that it is the leader, and returns that replica. */
   readonly leader: (among: readonly Replica[]) => Promise<Replica>;
-  /** By name or id, with force. */
+  /** Force-removes a member by name or ID. */
   readonly remove: (via: Replica, name: string) => Promise<void>;
 };
 
-/** `home` is the founding replica: the first administrator is made there. */
-export const createOperator = (home: Replica): Operator => {
-  const adminToken = () => readApiToken(home);
-  const mint: Operator['mint'] = async (via, asked = {}) => {
-    const answer = await via.call({
+/** Creates the operator for a cluster. `firstReplica` holds the administrator's credentials. */
+export const createOperator = (firstReplica: Replica): Operator => {
+  const adminToken = () => readApiToken(firstReplica);
+  const createJoinToken: Operator['createJoinToken'] = async (via, options = {}) => {
+    const response = await via.call({
       method: 'POST',
       path: '/v1/nodes/join-tokens',
       token: adminToken(),
-      body: { kind: 'cluster', ...asked },
+      body: { kind: 'cluster', ...options },
     });
-    return CreateJoinTokenOutputSchema.parse(expectStatus(`minting a join token on ${via.name}`, answer, 201));
+    return CreateJoinTokenOutputSchema.parse(expectStatus(`creating a join token on ${via.name}`, response, 201));
   };
-  const get = async (via: Replica, where: string) =>
-    expectStatus(`GET ${where} on ${via.name}`, await via.call({ path: where, token: adminToken() }), 200);
+  const get = async (via: Replica, urlPath: string) =>
+    expectStatus(`GET ${urlPath} on ${via.name}`, await via.call({ path: urlPath, token: adminToken() }), 200);
   const members = async (via: Replica) =>
     MemberListSchema.parse(withCurrentResponseNames(await get(via, '/v1/cluster/members')));
   const waitVoters: Operator['waitVoters'] = (via, names, timeoutMs = 20_000) =>
@@ -86,30 +92,31 @@ export const createOperator = (home: Replica): Operator => {
       timeoutMs,
       what: `${via.name} to list the voters ${names.join(', ')} and no learner`,
     });
-  const join: Operator['join'] = async (joiner, asked = {}) => {
+  const join: Operator['join'] = async (joiner, options = {}) => {
     joiner.ensureConfig();
-    const ticket = asked.invitation === undefined ? await ticketArgs(joiner, asked) : ['--invite', asked.invitation];
-    const args = ['join', '--config', joiner.configFile, '--name', asked.name ?? joiner.name, ...ticket];
-    if (!asked.restart) args.push('--no-restart');
-    return joiner.quorated([...args, ...(asked.extraArgs ?? [])], asked);
+    const credentials =
+      options.invitation === undefined ? await buildCredentialArgs(joiner, options) : ['--invite', options.invitation];
+    const args = ['join', '--config', joiner.configFile, '--name', options.name ?? joiner.name, ...credentials];
+    if (!options.restart) args.push('--no-restart');
+    return joiner.quorated([...args, ...(options.extraArgs ?? [])], options);
   };
-  const ticketArgs = async (joiner: Replica, asked: JoinOptions): Promise<readonly string[]> => {
-    const via = asked.via ?? home;
-    const minted = asked.minted ?? (await mint(via));
+  const buildCredentialArgs = async (joiner: Replica, options: JoinOptions): Promise<readonly string[]> => {
+    const via = options.via ?? firstReplica;
+    const joinToken = options.joinToken ?? (await createJoinToken(via));
     const tokenFile = path.join(joiner.dir, 'join-token');
-    if (!asked.again) writeFileSync(tokenFile, `${minted.plaintext}\n`, { mode: 0o600 });
+    if (!options.isRetry) writeFileSync(tokenFile, `${joinToken.plaintext}\n`, { mode: 0o600 });
     return [
       '--cp-url',
-      asked.cpUrl ?? via.replicaUrl,
+      options.cpUrl ?? via.replicaUrl,
       '--token-path',
       tokenFile,
       '--ca-fingerprint',
-      asked.fingerprint ?? minted.caFingerprint,
+      options.fingerprint ?? joinToken.caFingerprint,
     ];
   };
-  const growTogether: Operator['growTogether'] = async (
+  const addReplicas: Operator['addReplicas'] = async (
     joiners,
-    { via = home, timeoutMs = 30_000 * joiners.length } = {},
+    { via = firstReplica, timeoutMs = 30_000 * joiners.length } = {},
   ) => {
     const names = [...(await members(via)).members, ...joiners].map(({ name }) => name);
     await Promise.all(
@@ -123,17 +130,17 @@ export const createOperator = (home: Replica): Operator => {
   };
   return {
     adminToken,
-    mint,
+    createJoinToken,
     join,
-    grow: (joiner, options) => growTogether([joiner], options),
-    growTogether,
+    addReplica: (joiner, options) => addReplicas([joiner], options),
+    addReplicas,
     status: async (via) => ClusterStatusSchema.parse(withCurrentResponseNames(await get(via, '/v1/cluster'))),
     members,
     tokens: async (via) => {
       const all: JoinToken[] = [];
       for (let cursor: string | null = ''; cursor !== null; ) {
-        const where = `/v1/nodes/join-tokens?limit=200${cursor === '' ? '' : `&cursor=${encodeURIComponent(cursor)}`}`;
-        const page: ListJoinTokensOutput = ListJoinTokensOutputSchema.parse(await get(via, where));
+        const urlPath = `/v1/nodes/join-tokens?limit=200${cursor === '' ? '' : `&cursor=${encodeURIComponent(cursor)}`}`;
+        const page: ListJoinTokensOutput = ListJoinTokensOutputSchema.parse(await get(via, urlPath));
         all.push(...page.tokens);
         cursor = page.nextCursor;
       }
@@ -144,18 +151,17 @@ export const createOperator = (home: Replica): Operator => {
         await get(via, `/v1/events?limit=200${subject === undefined ? '' : `&subject=${encodeURIComponent(subject)}`}`),
       ).events,
     waitVoters,
-    leader: (among) =>
-      waitFor(() => findLeader(among), { timeoutMs: 15_000, what: 'one replica to say that it leads' }),
+    leader: (among) => waitFor(() => findLeader(among), { timeoutMs: 15_000, what: 'a replica to become the leader' }),
     remove: async (via, name) => {
-      const found = (await members(via)).members.find((member) => member.name === name || member.id === name);
-      if (!found) throw new Error(`${via.name} lists no member ${name}`);
-      const answer = await via.call({
+      const target = (await members(via)).members.find((member) => member.name === name || member.id === name);
+      if (!target) throw new Error(`${via.name} lists no member ${name}`);
+      const response = await via.call({
         method: 'DELETE',
-        path: `/v1/cluster/members/${found.id}?force=true`,
+        path: `/v1/cluster/members/${target.id}?force=true`,
         token: adminToken(),
         timeoutMs: 60_000,
       });
-      expectStatus(`removing ${name} on ${via.name}`, answer, 200);
+      expectStatus(`removing ${name} on ${via.name}`, response, 200);
     },
   };
 };
@@ -166,20 +172,23 @@ const assertVoters = (list: MemberList, names: readonly string[]): MemberList =>
     .map((member) => member.name);
   if (voters.length === list.members.length && [...voters].sort().join() === [...names].sort().join()) return list;
   throw new Error(
-    `listed are ${list.members.map((member) => `${member.name || member.id} (${member.role}, ${member.phase})`).join(', ')}`,
+    `the members are ${list.members.map((member) => `${member.name || member.id} (${member.role}, ${member.phase})`).join(', ')}`,
   );
 };
 
 const findLeader = async (among: readonly Replica[]): Promise<Replica | undefined> => {
-  const answers = await Promise.all(
-    among.map((one) => one.call({ path: '/api/leader-check', timeoutMs: 1_500 }).catch(() => null)),
+  const responses = await Promise.all(
+    among.map((replica) => replica.call({ path: '/api/leader-check', timeoutMs: 1_500 }).catch(() => null)),
   );
-  return among[answers.findIndex((answer) => answer?.status === 200)];
+  return among[responses.findIndex((response) => response?.status === 200)];
 };
 
-/** The JSON body of an answer that must have this status. */
-export const expectStatus = (what: string, answer: HttpAnswer, status: number): unknown => {
-  if (answer.status !== status)
-    throw new Error(`${what} answered ${answer.status} instead of ${status}: ${answer.text.slice(0, 500)}`);
-  return jsonOf(answer);
+/**
+ * Returns the JSON body of a response.
+ * @throws Error if the response has a different status code.
+ */
+export const expectStatus = (description: string, response: HttpResponse, status: number): unknown => {
+  if (response.status !== status)
+    throw new Error(`${description} answered ${response.status} instead of ${status}: ${response.text.slice(0, 500)}`);
+  return parseJsonBody(response);
 };

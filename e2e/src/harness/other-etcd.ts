@@ -3,10 +3,14 @@ import path from 'node:path';
 import versions from '../../../scripts/lib/etcd-versions.json';
 import { repoRoot } from './paths';
 
-/** Another version of etcd, for stories of upgrades; `stale`: one from before 3.5.20. Throws with the command that brings it when it is missing. */
-export const otherEtcd = (name: keyof typeof versions): { readonly version: string; readonly dir: string } => {
+/**
+ * Returns the version number and directory of another etcd release, for upgrade tests. `stale` is a release older than
+ * 3.5.20.
+ * @throws Error with the download command, if the release is missing.
+ */
+export const findEtcdVersion = (name: keyof typeof versions): { readonly version: string; readonly dir: string } => {
   const version = versions[name];
   const dir = path.join(repoRoot(), '.quorate/tools/etcd-versions', version);
-  if (!existsSync(path.join(dir, 'etcd'))) throw new Error(`${dir} is not there: "npm run test:all" brings it`);
+  if (!existsSync(path.join(dir, 'etcd'))) throw new Error(`${dir} is missing: "npm run test:all" downloads it`);
   return { version, dir };
 };

@@ -1,4 +1,7 @@
-/** What hosts install: the packages of this checkout, and its archive under other versions. */
+/**
+ * Builds what test hosts install: the packages of this checkout, and copies of its release archive with other version
+ * numbers.
+ */
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { QUORATE_VERSION } from '@quorate/core/version';
@@ -8,20 +11,20 @@ import { expectSuccess, runCommand } from './run-command';
 const run = async (...args: readonly string[]) =>
   expectSuccess(args.join(' '), await runCommand(args, { env: childEnv(), timeoutMs: 600_000 }));
 
-/** What `npm run package` does, into a directory of its own; resolves to that. */
-export const makePackages = async (say: (line: string) => void): Promise<string> => {
-  say('making the packages');
+/** Builds the packages as `npm run package` does, into a test directory. Returns that directory. */
+export const buildPackages = async (log: (line: string) => void): Promise<string> => {
+  log('building the packages');
   const packages = testDir('systemd-packages');
   rmSync(packages, { recursive: true, force: true });
   await run(process.execPath, path.join(repoRoot(), 'scripts/package.mjs'), '--out', packages);
   return packages;
 };
 
-type Other = {
+type RepackOptions = {
   readonly version: string;
   readonly to: string;
   /** Code that runs before anything else in the daemon. */
-  readonly more?: string;
+  readonly prelude?: string;
   /** Whether the archive bundles Node.js. */
   readonly hasNode?: boolean;
 };
@@ -33,9 +36,10 @@ const findArchiveWithNode = (packages: string): string => {
   return name;
 };
 
-export const makeOtherVersion = async (
+/** Repacks the release archive in `packages` with another version number and writes it to the path `to`. */
+export const repackWithVersion = async (
   packages: string,
-  { version, to, more = '', hasNode = false }: Other,
+  { version, to, prelude = '', hasNode = false }: RepackOptions,
 ): Promise<void> => {
   const dir = `${to}.unpacked`;
   mkdirSync(dir, { recursive: true });
@@ -50,7 +54,7 @@ export const makeOtherVersion = async (
     const file = path.join(dir, 'quorate', name);
     const text = readFileSync(file, 'latin1').replaceAll(`"${QUORATE_VERSION}"`, `"${version}"`);
     // The extra code goes after the first line, which is the shebang.
-    writeFileSync(file, name === 'quorate.mjs' ? text : text.replace('\n', `\n${more}\n`), 'latin1');
+    writeFileSync(file, name === 'quorate.mjs' ? text : text.replace('\n', `\n${prelude}\n`), 'latin1');
   }
   await run('tar', '--use-compress-program=gzip -1', '-cf', to, '-C', dir, 'quorate');
   rmSync(dir, { recursive: true });

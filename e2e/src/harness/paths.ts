@@ -1,30 +1,39 @@
+// Locates the repository, the built executables and the test output directory, and builds the environment for child
+// processes.
+
 import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-/** The directory of the repository, found upwards from this file; the same from source and from a bundle. */
+/** Returns the repository root by searching upward from this file. Works both from source and from a bundle. */
 export const repoRoot = (): string => {
-  for (let at = path.dirname(fileURLToPath(import.meta.url)); ; at = path.dirname(at)) {
-    const manifest = path.join(at, 'package.json');
-    if (existsSync(manifest) && readFileSync(manifest, 'utf8').includes('"quorate-workspace"')) return at;
-    if (path.dirname(at) === at) throw new Error('the repository that holds this file was not found');
+  for (let dir = path.dirname(fileURLToPath(import.meta.url)); ; dir = path.dirname(dir)) {
+    const manifest = path.join(dir, 'package.json');
+    if (existsSync(manifest) && readFileSync(manifest, 'utf8').includes('"quorate-workspace"')) return dir;
+    if (path.dirname(dir) === dir) throw new Error('the repository that holds this file was not found');
   }
 };
 
-/** A built executable of the daemon, of this checkout unless told otherwise. Throws with the command that builds it when it is missing. */
+/**
+ * Returns the path of a built executable in the checkout at `root`.
+ * @throws Error with the build command, if the executable is missing.
+ */
 export const executable = (name: 'quorated' | 'quorate', root = repoRoot()): string => {
   const file = path.join(root, name === 'quorate' ? 'apps/cli' : 'apps/daemon', 'dist', `${name}.mjs`);
   if (!existsSync(file)) throw new Error(`${file} is not built yet: run "npm run build"`);
   return file;
 };
 
-/** Directory for everything that tests and measurements write; ignored by git. */
-export const testDir = (...below: string[]): string => path.join(repoRoot(), '.quorate/test', ...below);
+/** Returns a path in the git-ignored directory that tests and benchmarks write to. */
+export const testDir = (...segments: string[]): string => path.join(repoRoot(), '.quorate/test', ...segments);
 
-/** Environment of every child: the etcd that set-up chose and linked comes before any other on PATH, unless a run is told to take another one. */
+/**
+ * Returns the environment for a child process. The etcd that the setup script linked comes first on PATH, unless
+ * `TEST_ETCD_DIR` selects another one.
+ */
 export const childEnv = (extra: Readonly<Record<string, string>> = {}): NodeJS.ProcessEnv => ({
   ...process.env,
-  // Ours, and to a daemon a variable that it does not know.
+  // Only the harness reads this variable. A daemon would treat it as an unknown setting.
   QUORATE_PICTURES: undefined,
   PATH: [process.env['TEST_ETCD_DIR'] ?? path.join(repoRoot(), '.quorate/tools/bin'), process.env['PATH'] ?? ''].join(
     path.delimiter,

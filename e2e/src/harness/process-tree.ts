@@ -1,12 +1,14 @@
+// Inspects processes through /proc, and falls back to `ps` and `pgrep` on systems without /proc.
+
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 
-/** Process ids of the direct children of a process whose command is `name`, but for one that is only asked for its version. */
-export const childrenNamed = (parent: number, name: string): readonly number[] =>
-  childrenOf(parent).filter((child) => commandOf(child) === name && !isAskedForVersion(child));
+/** Returns the PIDs of the direct children whose command is `name`, except for those that only run `--version`. */
+export const findChildrenByName = (parent: number, name: string): readonly number[] =>
+  listChildPids(parent).filter((child) => readCommandName(child) === name && !isVersionCheck(child));
 
-/** One that has ended meanwhile has no arguments. */
-const isAskedForVersion = (pid: number): boolean => {
+/** Also matches a process that has just exited, whose command line is empty. */
+const isVersionCheck = (pid: number): boolean => {
   try {
     return /^$|--version/.test(readFileSync(`/proc/${pid}/cmdline`, 'utf8'));
   } catch {
@@ -14,7 +16,8 @@ const isAskedForVersion = (pid: number): boolean => {
   }
 };
 
-export const childrenOf = (parent: number): readonly number[] => {
+/** Returns the PIDs of the direct children of a process. */
+export const listChildPids = (parent: number): readonly number[] => {
   try {
     return readFileSync(`/proc/${parent}/task/${parent}/children`, 'utf8')
       .trim()
@@ -29,7 +32,7 @@ export const childrenOf = (parent: number): readonly number[] => {
   }
 };
 
-const commandOf = (pid: number): string => {
+const readCommandName = (pid: number): string => {
   try {
     return readFileSync(`/proc/${pid}/comm`, 'utf8').trim();
   } catch {
@@ -42,18 +45,21 @@ const commandOf = (pid: number): string => {
   }
 };
 
-/** The command line of a process; empty when it is gone. */
-export const argumentsOf = (pid: number): string => run('ps', ['-ww', '-o', 'args=', '-p', String(pid)]).trim();
+/** Returns the command line of a process, or an empty string if the process has exited. */
+export const readCommandLine = (pid: number): string => run('ps', ['-ww', '-o', 'args=', '-p', String(pid)]).trim();
 
-/** Resident memory of a process in bytes; null when the system does not tell. Asked for often while times are measured: starts a process only without /proc. */
+/**
+ * Returns the resident memory of a process in bytes, or null if it is unavailable. Benchmarks call this often while
+ * timing, so it starts a subprocess only if /proc has no value.
+ */
 export const residentBytes = (pid: number): number | null => {
-  const known = residentInProc(pid);
-  if (known !== null) return known;
+  const fromProc = readRssFromProc(pid);
+  if (fromProc !== null) return fromProc;
   const kilobytes = run('ps', ['-o', 'rss=', '-p', String(pid)]).trim();
   return /^\d+$/.test(kilobytes) ? Number(kilobytes) * 1024 : null;
 };
 
-const residentInProc = (pid: number): number | null => {
+const readRssFromProc = (pid: number): number | null => {
   try {
     const kilobytes = /^VmRSS:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1];
     return kilobytes === undefined ? null : Number(kilobytes) * 1024;

@@ -1,7 +1,9 @@
 /**
- * Child processes of a lab, a drill or a measurement. Owns every one of them until it is gone: a group is closed in one call, and what
- * the group still holds when this process exits is killed. Children run in sessions of their own, so that Ctrl-C reaches only us and we
- * stop them in order. They write straight into a file: it outlives us, and nobody blocks on a full pipe.
+ * Manages the child processes of the lab, drills and benchmarks. A process group tracks its children and kills any that
+ * are still running when this process exits.
+ *
+ * Each child runs in its own session, so Ctrl-C reaches only this process, which then stops the children in order.
+ * Children write directly to a log file, which outlives this process and cannot block as a full pipe would.
  */
 import { spawn } from 'node:child_process';
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync, statSync } from 'node:fs';
@@ -15,9 +17,9 @@ export type Child = {
   readonly exited: Promise<ChildExit>;
   readonly exit: () => ChildExit | null;
   readonly signal: (signal: NodeJS.Signals) => void;
-  /** SIGTERM, then SIGKILL after `graceMs` (default 20,000). */
+  /** Sends SIGTERM, then SIGKILL after `graceMs` (default 20,000). */
   readonly stop: (options?: { readonly graceMs?: number }) => Promise<ChildExit>;
-  /** Everything this run wrote so far. */
+  /** Returns everything that the process has written so far. */
   readonly output: () => string;
 };
 
@@ -25,35 +27,38 @@ export type ChildOptions = {
   readonly command: readonly string[];
   readonly env: NodeJS.ProcessEnv;
   readonly logFile: string;
-  /** What the kernel sends when we die: SIGTERM lets a lab's replicas stop politely. */
+  /**
+   * The signal that the kernel sends to the child when this process dies. SIGTERM lets lab replicas stop gracefully.
+   */
   readonly deathSignal: 'SIGTERM' | 'SIGKILL';
 };
 
 export type ProcessGroup = {
   readonly start: (options: ChildOptions) => Child;
-  /** Kills what is left, waits for it, and forgets it. */
+  /** Kills all remaining children and waits for them to exit. */
   readonly killAll: () => Promise<void>;
 };
 
+/** Creates an empty group of child processes. */
 export const createProcessGroup = (): ProcessGroup => {
-  const living = new Set<Child>();
+  const running = new Set<Child>();
   const onExit = () => {
-    for (const child of living) child.signal('SIGKILL');
+    for (const child of running) child.signal('SIGKILL');
   };
   process.on('exit', onExit);
   return {
     start: (options) => {
       const child = startChild(options);
-      living.add(child);
-      void child.exited.then(() => living.delete(child));
+      running.add(child);
+      void child.exited.then(() => running.delete(child));
       return child;
     },
     killAll: async () => {
-      for (const child of living) {
+      for (const child of running) {
         child.signal('SIGCONT');
         child.signal('SIGKILL');
       }
-      await Promise.all([...living].map((child) => child.exited));
+      await Promise.all([...running].map((child) => child.exited));
       process.off('exit', onExit);
     },
   };
@@ -61,18 +66,18 @@ export const createProcessGroup = (): ProcessGroup => {
 
 const startChild = (options: ChildOptions): Child => {
   mkdirSync(path.dirname(options.logFile), { recursive: true });
-  const from = existsSync(options.logFile) ? statSync(options.logFile).size : 0;
+  const logOffset = existsSync(options.logFile) ? statSync(options.logFile).size : 0;
   const log = openSync(options.logFile, 'a');
-  const [command = '', ...args] = boundToUs(options);
+  const [command = '', ...args] = withDeathSignal(options);
   const child = spawn(command, args, { env: options.env, stdio: ['ignore', log, log], detached: true });
   closeSync(log);
   let exit: ChildExit | null = null;
   const exited = new Promise<ChildExit>((resolve) => {
     child.once('error', () => resolve({ code: 127, signal: null }));
     child.once('exit', (code, signal) => resolve({ code, signal }));
-  }).then((how) => {
-    exit = how;
-    return how;
+  }).then((status) => {
+    exit = status;
+    return status;
   });
   const pid = child.pid ?? -1;
   const signal = (name: NodeJS.Signals) => {
@@ -88,21 +93,21 @@ const startChild = (options: ChildOptions): Child => {
       const done = new AbortController();
       const overdue = sleep(graceMs, 'overdue' as const, { signal: done.signal }).catch(() => 'done' as const);
       if ((await Promise.race([exited, overdue])) === 'overdue') signal('SIGKILL');
-      const how = await exited;
+      const status = await exited;
       done.abort();
-      return how;
+      return status;
     },
-    output: () => readFileSync(options.logFile).subarray(from).toString('utf8'),
+    output: () => readFileSync(options.logFile).subarray(logOffset).toString('utf8'),
   };
 };
 
-/** Linux: the kernel signals the child when we die, however we die. */
-const boundToUs = (options: ChildOptions): readonly string[] => {
+/** Wraps the command so that, on Linux, the kernel signals the child when this process dies for any reason. */
+const withDeathSignal = (options: ChildOptions): readonly string[] => {
   if (process.platform !== 'linux') return options.command;
   return ['setpriv', '--pdeathsig', options.deathSignal, '--', ...options.command];
 };
 
-/** Sends a signal; a process that is gone already is no error. */
+/** Sends a signal, and ignores the error if the process has already exited. */
 export const sendSignal = (pid: number, signal: NodeJS.Signals): void => {
   try {
     process.kill(pid, signal);
@@ -111,7 +116,7 @@ export const sendSignal = (pid: number, signal: NodeJS.Signals): void => {
   }
 };
 
-/** True while the process runs; a zombie does not run. */
+/** Checks whether a process is running. A zombie process counts as exited. */
 export const isAlive = (pid: number): boolean => {
   if (process.platform === 'linux') {
     try {

@@ -1,78 +1,82 @@
 /**
- * The runs of one `quorated serve`, one after the other, with the etcd that each supervises. Owns the process id of the present run;
- * knows nothing of clusters.
+ * Starts, stops and signals one `quorated serve` process and the etcd that it supervises. The process can be restarted,
+ * and each start is called a run. This module knows nothing about clusters.
  */
+
+import type { Binaries } from './binaries';
 import { DAEMON_ENV } from './daemon-env';
-import type { HttpAnswer } from './http';
-import { type LogLine, lastLines, logLines } from './log-lines';
-import { childrenNamed } from './process-tree';
+import type { HttpResponse } from './http';
+import { type LogLine, lastLines, parseLogLines } from './log-lines';
+import { findChildrenByName } from './process-tree';
 import { type Child, type ChildExit, isAlive, type ProcessGroup, sendSignal } from './processes';
-import type { Programs } from './programs';
-import { GaveUp, waitFor } from './wait-for';
+import { StopWaitingError, waitFor } from './wait-for';
 
 export type StartOptions = { readonly env?: Readonly<Record<string, string>> };
 
 export type ReplicaProcess = {
   readonly start: (options?: StartOptions) => void;
-  /** Resolves when this run serves; rejects at once, with the end of the log, when the process ends before. */
+  /** Waits until the current run is ready. If the process exits first, rejects immediately with the end of its log. */
   readonly waitReady: (options?: { readonly timeoutMs?: number }) => Promise<void>;
-  /** SIGTERM; SIGKILL when that is not enough after 20 s. */
+  /** Sends SIGTERM, then SIGKILL after 20 s. */
   readonly stop: () => Promise<ChildExit>;
-  /** SIGKILL for the daemon alone; resolves when its etcd is gone as well. */
+  /** Sends SIGKILL to the daemon only, and waits until its etcd has exited too. */
   readonly kill: () => Promise<void>;
-  /** SIGKILL for daemon and etcd in the same instant: what a power cut of the host looks like. */
+  /** Sends SIGKILL to both the daemon and etcd, which simulates a power failure. */
   readonly killAll: () => Promise<void>;
-  /** SIGSTOP for daemon and etcd: a frozen host. */
+  /** Sends SIGSTOP to both the daemon and etcd, which simulates a frozen host. */
   readonly pause: () => void;
   readonly resume: () => void;
   readonly isRunning: () => boolean;
   readonly pid: () => number | null;
   readonly etcdPid: () => number | null;
-  /** How the last run ended; null while it runs or before the first. */
+  /** Returns the exit status of the last run, or null if the daemon is running or was never started. */
   readonly exit: () => ChildExit | null;
-  /** Resolves with how the present run ends. */
+  /** Resolves to the exit status of the current run. */
   readonly exited: () => Promise<ChildExit>;
-  /** Log lines of the present run. */
+  /** Returns the JSON log lines of the current run. */
   readonly log: () => readonly LogLine[];
-  /** Everything the present run wrote, errors for people included. */
+  /** Returns all output of the current run, including plain-text error messages. */
   readonly output: () => string;
 };
 
-type Spec = {
+type ReplicaProcessSpec = {
   readonly name: string;
   readonly command: () => readonly string[];
-  readonly childEnv: Programs['childEnv'];
+  readonly childEnv: Binaries['childEnv'];
   readonly logFile: string;
   readonly deathSignal: 'SIGTERM' | 'SIGKILL';
-  readonly readyz: () => Promise<HttpAnswer>;
+  readonly readyz: () => Promise<HttpResponse>;
 };
 
-/** Default time for a replica to serve after its start. */
+/** The default time that a replica has to become ready after it starts. */
 const READY_TIMEOUT_MS = 30_000;
 
-export const createReplicaProcess = (group: ProcessGroup, spec: Spec): ReplicaProcess => {
+/** Creates the process handle for a replica without starting the daemon. */
+export const createReplicaProcess = (group: ProcessGroup, spec: ReplicaProcessSpec): ReplicaProcess => {
   let child: Child | null = null;
   const isRunning = () => child !== null && child.exit() === null;
-  const etcdPid = () => (child !== null && isRunning() ? (childrenNamed(child.pid, 'etcd')[0] ?? null) : null);
+  const etcdPid = () => (child !== null && isRunning() ? (findChildrenByName(child.pid, 'etcd')[0] ?? null) : null);
   const output = () => child?.output() ?? '';
-  /** etcd first: a daemon that dies before it would have the kernel tell etcd to hand its leadership over. */
-  const both = (signal: NodeJS.Signals) => {
+  /**
+   * Signals etcd first. If the daemon died first, etcd would receive its parent-death signal and transfer leadership.
+   */
+  const signalBoth = (signal: NodeJS.Signals) => {
     const etcd = etcdPid();
     if (etcd !== null) sendSignal(etcd, signal);
     child?.signal(signal);
   };
-  const waitGone = async (etcd: number | null) => {
+  const waitForExit = async (etcd: number | null) => {
     await child?.exited;
     if (etcd !== null)
       await waitFor(() => !isAlive(etcd), {
         timeoutMs: 15_000,
         everyMs: 10,
-        what: `the etcd of ${spec.name} to end with its daemon`,
+        what: `the etcd of ${spec.name} to exit with its daemon`,
       });
   };
   return {
     start: (options = {}) => {
-      if (isRunning()) throw new Error(`${spec.name} runs already`);
+      if (isRunning()) throw new Error(`${spec.name} is already running`);
       child = group.start({
         command: spec.command(),
         env: spec.childEnv({ ...DAEMON_ENV, ...options.env }),
@@ -84,10 +88,10 @@ export const createReplicaProcess = (group: ProcessGroup, spec: Spec): ReplicaPr
       await waitFor(
         async () => {
           if (!isRunning())
-            throw new GaveUp(
+            throw new StopWaitingError(
               `${spec.name} ended (${describeExit(child?.exit() ?? null)}) before it was ready:\n${lastLines(output(), 20)}`,
             );
-          return logLines(output()).some((line) => line.msg === 'ready') && (await spec.readyz()).status === 200;
+          return parseLogLines(output()).some((line) => line.msg === 'ready') && (await spec.readyz()).status === 200;
         },
         { timeoutMs, what: `${spec.name} to be ready` },
       );
@@ -96,26 +100,26 @@ export const createReplicaProcess = (group: ProcessGroup, spec: Spec): ReplicaPr
     kill: async () => {
       const etcd = etcdPid();
       child?.signal('SIGKILL');
-      await waitGone(etcd);
+      await waitForExit(etcd);
     },
     killAll: async () => {
       const etcd = etcdPid();
-      both('SIGKILL');
-      await waitGone(etcd);
+      signalBoth('SIGKILL');
+      await waitForExit(etcd);
     },
-    pause: () => both('SIGSTOP'),
-    resume: () => both('SIGCONT'),
+    pause: () => signalBoth('SIGSTOP'),
+    resume: () => signalBoth('SIGCONT'),
     isRunning,
     pid: () => (child !== null && isRunning() ? child.pid : null),
     etcdPid,
     exit: () => child?.exit() ?? null,
     exited: async () => (child === null ? { code: 0, signal: null } : child.exited),
-    log: () => logLines(output()),
+    log: () => parseLogLines(output()),
     output,
   };
 };
 
-/** "exit status 75", "SIGKILL" or "still running". */
+/** Formats an exit status, for example as "exit status 75", "SIGKILL" or "still running". */
 export const describeExit = (exit: ChildExit | null): string => {
   if (exit === null) return 'still running';
   return exit.signal ?? `exit status ${exit.code}`;

@@ -1,35 +1,38 @@
 /**
- * One replica under the harness: a `quorated` process and the commands that an operator would run on its host. Never reaches into the
- * daemon: everything goes through its executables, its listeners, its log and its files.
+ * Represents one replica of a test cluster: a `quorated` process and the commands that an operator would run on its
+ * host. Tests treat the daemon as a black box and use only its executables, listeners, log and files.
  */
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { Agent } from 'node:http';
 import { Agent as TlsAgent } from 'node:https';
 import path from 'node:path';
 import type { ReplicaAddress } from './addresses';
-import { configText, type ReplicaConfig } from './config-file';
-import { type HttpAnswer, type HttpCall, type HttpTarget, httpCall, jsonOf } from './http';
+import { type Binaries, LOCAL_BINARIES } from './binaries';
+import { type ReplicaConfig, renderConfig } from './config-file';
+import { type HttpRequest, type HttpResponse, type HttpTarget, parseJsonBody, sendHttpRequest } from './http';
 import { lastLines } from './log-lines';
 import type { ProcessGroup } from './processes';
-import { OWN_PROGRAMS, type Programs } from './programs';
 import { createReplicaProcess, type ReplicaProcess, type StartOptions } from './replica-process';
 import { type CommandOptions, type CommandResult, runCommand } from './run-command';
 
 export type ReplicaSpec = {
   readonly name: string;
-  /** Everything of this replica: quorate.yaml, data/, quorated.log. */
+  /** The directory for all files of this replica: quorate.yaml, data/ and quorated.log. */
   readonly dir: string;
   readonly address: ReplicaAddress;
   readonly deathSignal: 'SIGTERM' | 'SIGKILL';
-  /** All members, where several begin together. */
+  /** All members, if the cluster is bootstrapped from several replicas. */
   readonly initialCluster?: string | undefined;
-  /** Command prefix that enters the replica's network namespace, and where to reach its public listener from here. */
+  /**
+   * The command prefix that enters the replica's network namespace, and the socket that forwards to its public
+   * listener.
+   */
   readonly network?: { readonly enter: readonly string[]; readonly publicSocket: string };
-  /** Default: the build of this checkout. */
-  readonly programs?: Programs;
+  /** Defaults to the build of this checkout. */
+  readonly binaries?: Binaries;
   readonly config?: Pick<
     ReplicaConfig,
-    | 'isMobile'
+    | 'hasDynamicAddress'
     | 'behindProxy'
     | 'advertiseUrl'
     | 'clusterToken'
@@ -44,12 +47,12 @@ export type ReplicaSpec = {
     | 'virtual_ip'
     | 'workers'
     | 'node'
-    | 'isAsShipped'
+    | 'hasAutomaticBackups'
   >;
 };
 
 export type RunOptions = StartOptions &
-  Pick<CommandOptions, 'answer' | 'interrupt' | 'onStdout' | 'stdin' | 'timeoutMs'>;
+  Pick<CommandOptions, 'respondToOutput' | 'interrupt' | 'onStdout' | 'stdin' | 'timeoutMs'>;
 
 export type Replica = ReplicaProcess & {
   readonly name: string;
@@ -62,25 +65,26 @@ export type Replica = ReplicaProcess & {
   readonly peerUrl: string;
   readonly replicaUrl: string;
   readonly publicUrl: string;
-  /** Writes quorate.yaml unless it is there already (a join or an operator may have changed it since). */
+  /** Writes quorate.yaml unless it exists. A join or a test may have changed the existing file. */
   readonly ensureConfig: () => void;
-  readonly call: (call: HttpCall) => Promise<HttpAnswer>;
-  /** What a query answers over the admin socket: what `quorate` would show, without a program that starts. Throws where it is refused. */
-  readonly ask: (procedure: string, input?: object) => Promise<unknown>;
-  /** The same for what changes something. */
-  readonly tell: (procedure: string, input: object) => Promise<unknown>;
+  readonly call: (call: HttpRequest) => Promise<HttpResponse>;
+  /** Calls a tRPC query over the admin socket, which avoids the cost of starting the CLI. Throws if the call fails. */
+  readonly query: (procedure: string, input?: object) => Promise<unknown>;
+  /** Calls a tRPC mutation over the admin socket. Throws if the call fails. */
+  readonly mutate: (procedure: string, input: object) => Promise<unknown>;
   readonly quorated: (args: readonly string[], options?: RunOptions) => Promise<CommandResult>;
-  /** `quorate` over this replica's admin socket. */
+  /** Runs the `quorate` CLI against this replica's admin socket. */
   readonly quorate: (args: readonly string[], options?: RunOptions) => Promise<CommandResult>;
-  /** The end of the log file, over all runs. */
+  /** Returns the last lines of the log file, which covers all runs. */
   readonly logTail: (lines: number) => string;
-  /** Removes every file of the replica. */
+  /** Removes all files of the replica. */
   readonly wipe: () => void;
 };
 
+/** Creates the handle for a replica without writing its files or starting it. */
 export const createReplica = (group: ProcessGroup, spec: ReplicaSpec): Replica => {
   const { address, dir } = spec;
-  const { executable, childEnv, translateResponse = (response: unknown) => response } = spec.programs ?? OWN_PROGRAMS;
+  const { executable, childEnv, translateResponse = (response: unknown) => response } = spec.binaries ?? LOCAL_BINARIES;
   const dataDir = path.join(dir, 'data');
   const configFile = path.join(dir, 'quorate.yaml');
   const logFile = path.join(dir, 'quorated.log');
@@ -99,13 +103,13 @@ export const createReplica = (group: ProcessGroup, spec: ReplicaSpec): Replica =
     childEnv,
     logFile,
     deathSignal: spec.deathSignal,
-    readyz: () => httpCall(target, { path: '/readyz', timeoutMs: 2_000 }),
+    readyz: () => sendHttpRequest(target, { path: '/readyz', timeoutMs: 2_000 }),
   });
-  const callHere = async (call: HttpCall): Promise<unknown> => {
-    const answer = await httpCall({ socketPath }, call);
-    if (answer.status !== 200)
-      throw new Error(`${call.path} on ${spec.name} answered ${answer.status}: ${answer.text.slice(0, 500)}`);
-    return translateResponse((jsonOf(answer) as { result: { data: unknown } }).result.data);
+  const callAdminSocket = async (call: HttpRequest): Promise<unknown> => {
+    const response = await sendHttpRequest({ socketPath }, call);
+    if (response.status !== 200)
+      throw new Error(`${call.path} on ${spec.name} answered ${response.status}: ${response.text.slice(0, 500)}`);
+    return translateResponse((parseJsonBody(response) as { result: { data: unknown } }).result.data);
   };
   return {
     ...daemon,
@@ -116,14 +120,14 @@ export const createReplica = (group: ProcessGroup, spec: ReplicaSpec): Replica =
     logFile,
     socketPath,
     address,
-    peerUrl: peerUrlOf(address),
+    peerUrl: formatPeerUrl(address),
     replicaUrl: `https://${address.host}:${address.replicaPort}`,
     publicUrl: `${isTls ? 'https' : 'http'}://${address.host}:${address.publicPort}`,
     ensureConfig: () => {
       if (existsSync(configFile)) return;
       mkdirSync(dir, { recursive: true });
       const { initialCluster } = spec;
-      const text = configText({
+      const text = renderConfig({
         name: spec.name,
         dataDir,
         socketPath,
@@ -134,12 +138,12 @@ export const createReplica = (group: ProcessGroup, spec: ReplicaSpec): Replica =
       });
       writeFileSync(configFile, text, { mode: 0o600 });
     },
-    call: (call) => httpCall(target, { agent, ...call }),
-    ask: (procedure, input) =>
-      callHere({
+    call: (call) => sendHttpRequest(target, { agent, ...call }),
+    query: (procedure, input) =>
+      callAdminSocket({
         path: `/trpc/${procedure}${input === undefined ? '' : `?input=${encodeURIComponent(JSON.stringify(input))}`}`,
       }),
-    tell: (procedure, body) => callHere({ method: 'POST', path: `/trpc/${procedure}`, body }),
+    mutate: (procedure, body) => callAdminSocket({ method: 'POST', path: `/trpc/${procedure}`, body }),
     quorated: (args, options = {}) => run([executable('quorated'), ...args], options),
     quorate: (args, options = {}) => run([executable('quorate'), '--socket', socketPath, ...args], options),
     logTail: (lines) => (existsSync(logFile) ? lastLines(readFileSync(logFile, 'utf8'), lines) : '(no log)'),
@@ -147,4 +151,5 @@ export const createReplica = (group: ProcessGroup, spec: ReplicaSpec): Replica =
   };
 };
 
-export const peerUrlOf = ({ host, peerPort }: ReplicaAddress): string => `https://${host}:${peerPort}`;
+/** Returns the etcd peer URL for an address. */
+export const formatPeerUrl = ({ host, peerPort }: ReplicaAddress): string => `https://${host}:${peerPort}`;

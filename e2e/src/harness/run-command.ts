@@ -1,3 +1,5 @@
+// Runs short-lived commands for tests and captures their output.
+
 import { spawn } from 'node:child_process';
 
 export type CommandResult = {
@@ -10,18 +12,20 @@ export type CommandResult = {
 
 export type CommandOptions = {
   readonly env: NodeJS.ProcessEnv;
-  /** Default 60,000 ms; then SIGKILL. */
+  /** The time after which the command is killed with SIGKILL. Defaults to 60,000 ms. */
   readonly timeoutMs?: number;
   readonly onStdout?: (text: string) => void;
-  /** Ctrl-C. */
+  /** Sends SIGINT to the command when aborted, like Ctrl-C. */
   readonly interrupt?: AbortSignal;
-  /** What it reads from its standard input; default: nothing. */
+  /** The command's standard input. Empty by default. */
   readonly stdin?: string;
-  /** In place of `stdin`: hears what it prints, and says what is typed then; null: nothing. */
-  readonly answer?: (text: string) => string | null;
+  /**
+   * Answers prompts, as an alternative to `stdin`. Receives each chunk of output and returns the text to type, or null.
+   */
+  readonly respondToOutput?: (text: string) => string | null;
 };
 
-/** Runs a command to its end and returns what it said; a failing command is a result, not an error. */
+/** Runs a command and returns its exit status and output. A nonzero exit status does not reject the promise. */
 export const runCommand = (command: readonly string[], options: CommandOptions): Promise<CommandResult> =>
   new Promise((resolve, reject) => {
     const startedAt = performance.now();
@@ -32,17 +36,17 @@ export const runCommand = (command: readonly string[], options: CommandOptions):
       timeout: options.timeoutMs ?? 60_000,
       killSignal: 'SIGKILL',
     });
-    // A command that does not read its input closes it.
+    // Ignore EPIPE from a command that exits without reading its input.
     child.stdin.on('error', () => undefined);
-    if (options.answer === undefined) child.stdin.end(options.stdin ?? '');
+    if (options.respondToOutput === undefined) child.stdin.end(options.stdin ?? '');
     options.interrupt?.addEventListener('abort', () => child.kill('SIGINT'));
     let stdout = '';
     let stderr = '';
     child.stdout.setEncoding('utf8').on('data', (text: string) => {
       stdout += text;
       options.onStdout?.(text);
-      const typed = options.answer?.(text) ?? null;
-      if (typed !== null) child.stdin.write(typed);
+      const reply = options.respondToOutput?.(text) ?? null;
+      if (reply !== null) child.stdin.write(reply);
     });
     child.stderr.setEncoding('utf8').on('data', (text: string) => {
       stderr += text;
@@ -53,10 +57,13 @@ export const runCommand = (command: readonly string[], options: CommandOptions):
     );
   });
 
-/** The command failed although it had to succeed. */
-export const expectSuccess = (what: string, result: CommandResult): CommandResult => {
+/**
+ * Returns the result of a successful command.
+ * @throws Error with the command's output, if the command failed.
+ */
+export const expectSuccess = (description: string, result: CommandResult): CommandResult => {
   if (result.code === 0) return result;
   throw new Error(
-    `${what} ended with ${result.signal ?? `exit status ${result.code}`}\n--- stdout\n${result.stdout}\n--- stderr\n${result.stderr}`,
+    `${description} ended with ${result.signal ?? `exit status ${result.code}`}\n--- stdout\n${result.stdout}\n--- stderr\n${result.stderr}`,
   );
 };

@@ -1,4 +1,4 @@
-/** The part of it that drills use; the package brings no types of its own. */
+/** Declares the part of s3rver that drills use, because the package has no type definitions. */
 declare module 's3rver' {
   import type { RequestListener } from 'node:http';
 

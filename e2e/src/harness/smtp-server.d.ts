@@ -1,4 +1,4 @@
-/** The part of it that drills use. */
+/** Declares the part of smtp-server that drills use. */
 declare module 'smtp-server' {
   import type { Server } from 'node:net';
   import type { Readable } from 'node:stream';
@@ -12,7 +12,7 @@ declare module 'smtp-server' {
       readonly onAuth: (
         auth: { username: string; password: string },
         session: unknown,
-        done: (error: Error | null, who?: { user: string }) => void,
+        done: (error: Error | null, account?: { user: string }) => void,
       ) => void;
       readonly onData: (mail: Readable, session: unknown, done: () => void) => void;
     });

@@ -1,6 +1,6 @@
 import { basename } from 'node:path';
 import { afterAll, beforeAll, onTestFailed } from 'vitest';
-import { FIRST_HOST, freeBlock, hasWholeLoopback } from './addresses';
+import { FIRST_HOST, findFreeBlock, hasWholeLoopback } from './addresses';
 import { type Cluster, type ClusterOptions, createCluster } from './cluster';
 import { testDir } from './paths';
 
@@ -8,18 +8,19 @@ import { testDir } from './paths';
 const LOG_LINES = 40;
 
 export type TestClusterOptions = Omit<ClusterOptions, 'dir' | 'wholeLoopback'> & {
-  /** The tests are the steps of one story: after a failed one the rest says so at once. */
+  /** Marks the tests as steps of one scenario. After a step fails, the remaining steps fail immediately. */
   readonly story?: boolean;
 };
 
 /**
- * A cluster for the tests of one file: made before them, killed after them in every case. Files and logs stay when a test failed, and
- * the end of every log is printed with the failure.
+ * Registers Vitest hooks that create a cluster before the tests and always kill it afterwards. If a test fails, the end
+ * of every replica's log is printed and the files are kept.
+ * @returns A getter for the cluster, to be called inside a test.
  */
 export const useCluster = (name: string, options: TestClusterOptions): (() => Cluster) => {
   let cluster: Cluster | null = null;
   let failed = false;
-  const present = () => {
+  const requireCluster = () => {
     if (cluster === null) throw new Error('the cluster exists only while tests run');
     return cluster;
   };
@@ -27,18 +28,18 @@ export const useCluster = (name: string, options: TestClusterOptions): (() => Cl
     const wholeLoopback = await hasWholeLoopback();
     const block = options.isolated
       ? options.block
-      : await freeBlock({ ...options, first: options.first ?? FIRST_HOST, wholeLoopback });
+      : await findFreeBlock({ ...options, first: options.first ?? FIRST_HOST, wholeLoopback });
     cluster = await createCluster({ ...options, block, dir: testDir(basename(name)), wholeLoopback });
   }, 30_000);
   afterAll(async () => {
     await cluster?.close({ keepFiles: failed });
   }, 30_000);
   return () => {
-    if (options.story && failed) throw new Error('an earlier step of this story failed');
+    if (options.story && failed) throw new Error('an earlier step of this scenario failed');
     onTestFailed(() => {
       if (!failed && cluster !== null) process.stderr.write(`\n${cluster.logs(LOG_LINES)}\n`);
       failed = true;
     });
-    return present();
+    return requireCluster();
   };
 };

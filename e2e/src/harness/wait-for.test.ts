@@ -1,28 +1,28 @@
 import { describe, expect, it } from 'vitest';
-import { GaveUp, waitFor } from './wait-for';
+import { StopWaitingError, waitFor } from './wait-for';
 
-describe('waiting for a condition', () => {
-  it('returns the first value that is something', async () => {
-    const answers = [null, undefined, false, 0];
-    expect(await waitFor(() => answers.shift(), { timeoutMs: 1_000, everyMs: 1, what: 'a value' })).toBe(0);
+describe('waitFor', () => {
+  it('returns the first value that is not null, undefined or false', async () => {
+    const values = [null, undefined, false, 0];
+    expect(await waitFor(() => values.shift(), { timeoutMs: 1_000, everyMs: 1, what: 'a value' })).toBe(0);
   });
 
-  it('says what it waited for, and why it never came', async () => {
+  it('reports what it waited for and the last error on a timeout', async () => {
     const waiting = waitFor(() => Promise.reject(new Error('nobody answers')), {
       timeoutMs: 5,
       everyMs: 1,
       what: 'an answer',
     });
     await expect(waiting).rejects.toMatchObject({
-      message: 'waited 0.005 s for an answer, in vain',
+      message: 'timed out after 0.005 s waiting for an answer',
       cause: { message: 'nobody answers' },
     });
   });
 
-  it('stops at once when the check says that waiting is useless', async () => {
+  it('stops immediately when the check throws StopWaitingError', async () => {
     const waiting = waitFor(
       () => {
-        throw new GaveUp('it is gone');
+        throw new StopWaitingError('it is gone');
       },
       { timeoutMs: 60_000, what: 'something' },
     );

@@ -2,15 +2,15 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 export type WaitOptions = {
   readonly timeoutMs: number;
-  /** What is awaited, as the end of the sentence "waited 5 s for …". */
+  /** Describes the condition. It completes the message "timed out after 5 s waiting for …". */
   readonly what: string;
   readonly everyMs?: number;
   readonly signal?: AbortSignal;
 };
 
 /**
- * Polls until `check` returns something else than null, undefined or false, and returns that.
- * A check that throws counts as "not yet"; its last error becomes the cause when the time is up.
+ * Polls until `check` returns a value other than null, undefined or false, and returns that value. If `check` throws,
+ * polling continues, and the last error becomes the cause of the timeout error.
  */
 export const waitFor = async <T>(check: () => T | Promise<T>, options: WaitOptions): Promise<NonNullable<T>> => {
   const deadline = performance.now() + options.timeoutMs;
@@ -21,12 +21,12 @@ export const waitFor = async <T>(check: () => T | Promise<T>, options: WaitOptio
       if (value !== null && value !== undefined && value !== false) return value;
       lastError = undefined;
     } catch (error) {
-      if (error instanceof GaveUp) throw error;
+      if (error instanceof StopWaitingError) throw error;
       lastError = error;
     }
     if (performance.now() >= deadline) {
       throw new Error(
-        `waited ${options.timeoutMs / 1000} s for ${options.what}, in vain`,
+        `timed out after ${options.timeoutMs / 1000} s waiting for ${options.what}`,
         lastError === undefined ? {} : { cause: lastError },
       );
     }
@@ -34,7 +34,7 @@ export const waitFor = async <T>(check: () => T | Promise<T>, options: WaitOptio
   }
 };
 
-/** Thrown inside a check when waiting longer is useless, as when the awaited process is gone. */
-export class GaveUp extends Error {
-  override readonly name = 'GaveUp';
+/** Thrown by a check to make `waitFor` fail immediately, for example because the awaited process has exited. */
+export class StopWaitingError extends Error {
+  override readonly name = 'StopWaitingError';
 }

@@ -1,18 +1,20 @@
+// Parses the command line of `npm start`, which runs the lab (a local Quorate cluster).
+
 import { parseArgs } from 'node:util';
-import { LabRefusal } from './lab-refusal';
+import { LabError } from './lab-error';
 
 export type LabOptions = { readonly replicas: number | null; readonly fresh: boolean; readonly help: boolean };
 
-/** Replicas of a new lab when nobody says how many. */
+/** The number of replicas in a new lab if `--replicas` is not given. */
 export const DEFAULT_REPLICAS = 3;
-/** More voters make writes slower and survive nothing that 7 do not. */
-export const MOST_REPLICAS = 7;
+/** The maximum number of replicas. More voters would slow down writes for little practical benefit. */
+export const MAX_REPLICAS = 7;
 
 export const LAB_HELP = `Usage: npm start [-- OPTIONS]
 
 Run a local Quorate cluster (the lab), with real processes and real etcd.
 
-  --replicas N   number of replicas, from 1 to ${MOST_REPLICAS} (default: the same as last time, or ${DEFAULT_REPLICAS} on the first run).
+  --replicas N   number of replicas, from 1 to ${MAX_REPLICAS} (default: the same as last time, or ${DEFAULT_REPLICAS} on the first run).
                  Use an odd number: 3 replicas tolerate 1 failure, and 5 tolerate 2. A higher number adds replicas to the cluster.
   --fresh        delete the existing lab data and create a new cluster
   --help         show this help
@@ -20,7 +22,10 @@ Run a local Quorate cluster (the lab), with real processes and real etcd.
 Data is stored in .quorate/lab and is kept between runs. Press Ctrl-C to shut down gracefully, or twice to stop immediately.
 `;
 
-/** Reads the command line; throws LabRefusal. */
+/**
+ * Parses the command-line arguments.
+ * @throws LabError if an option is unknown or invalid.
+ */
 export const parseLabOptions = (args: readonly string[]): LabOptions => {
   const values = readFlags(args);
   return {
@@ -41,18 +46,18 @@ const readFlags = (args: readonly string[]) => {
       },
     }).values;
   } catch (error) {
-    throw new LabRefusal(`${error instanceof Error ? error.message : String(error)}\n\n${LAB_HELP}`, { cause: error });
+    throw new LabError(`${error instanceof Error ? error.message : String(error)}\n\n${LAB_HELP}`, { cause: error });
   }
 };
 
 const parseCount = (text: string): number => {
   const count = Number(text);
-  if (/^\d+$/.test(text) && count >= 1 && count <= MOST_REPLICAS) return count;
-  throw new LabRefusal(`--replicas must be a number from 1 to ${MOST_REPLICAS}, not "${text}"`);
+  if (/^\d+$/.test(text) && count >= 1 && count <= MAX_REPLICAS) return count;
+  throw new LabError(`--replicas must be a number from 1 to ${MAX_REPLICAS}, not "${text}"`);
 };
 
-/** What to say about an even number of replicas; null for an odd one. */
-export const evenAdvice = (count: number): string | null =>
+/** Returns a warning for an even number of replicas, or null for an odd number. */
+export const evenCountWarning = (count: number): string | null =>
   count % 2 === 1
     ? null
     : `${count} replicas tolerate no more failures than ${count - 1}. An odd number of replicas is recommended.`;

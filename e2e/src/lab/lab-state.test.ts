@@ -4,25 +4,25 @@ import path from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { countReplicas, lockLab, readLabState, unlockLab, writeLabState } from './lab-state';
 
-describe('what the lab remembers', () => {
+describe('lab state', () => {
   let dir: string;
   beforeEach(() => {
     dir = mkdtempSync(path.join(tmpdir(), 'quorate-lab-'));
   });
   afterEach(() => rmSync(dir, { recursive: true, force: true }));
 
-  it('knows nothing before the first run, and then what was written', () => {
+  it('returns null before the first run, and the saved state afterwards', () => {
     expect(readLabState(dir)).toBeNull();
     writeLabState(dir, { v: 1, wanted: 5 });
     expect(readLabState(dir)).toEqual({ v: 1, wanted: 5 });
   });
 
-  it('refuses a state file that it did not write', () => {
+  it('rejects an invalid state file', () => {
     writeFileSync(path.join(dir, 'lab.json'), '{"wanted":"many"}');
     expect(() => readLabState(dir)).toThrow('--fresh');
   });
 
-  it('counts replicas by their data, a gap included', () => {
+  it('counts replicas up to the last one that has etcd data, including gaps', () => {
     expect(countReplicas(dir, 7)).toBe(0);
     mkdirSync(path.join(dir, 'quorate-0/data/etcd/member'), { recursive: true });
     mkdirSync(path.join(dir, 'quorate-1/data'), { recursive: true });
@@ -30,7 +30,7 @@ describe('what the lab remembers', () => {
     expect(countReplicas(dir, 7)).toBe(3);
   });
 
-  it('belongs to one process at a time, and to nobody after a process that is gone', () => {
+  it('takes over the lock of a process that has exited, and lets the holder lock again', () => {
     writeFileSync(path.join(dir, 'lab.pid'), '999999999\n');
     expect(lockLab(dir)).toBeNull();
     expect(lockLab(dir)).toBeNull();

@@ -1,4 +1,7 @@
-/** What the lab remembers between runs: how many replicas were asked for, and who runs it now. What each replica is, its data tell. */
+/**
+ * Stores the state of the lab (the local cluster of `npm start`) between runs: the requested number of replicas, and a
+ * PID file that prevents two labs from running at once. Each replica's state is derived from its data directory.
+ */
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { z } from 'zod';
@@ -6,7 +9,7 @@ import { isAlive } from '../harness/processes';
 
 const LabStateSchema = z.object({
   v: z.literal(1),
-  /** How many replicas the lab shall have. */
+  /** The requested number of replicas. */
   wanted: z.number().int().positive(),
 });
 export type LabState = z.infer<typeof LabStateSchema>;
@@ -14,7 +17,10 @@ export type LabState = z.infer<typeof LabStateSchema>;
 const stateFile = (dir: string) => path.join(dir, 'lab.json');
 const pidFile = (dir: string) => path.join(dir, 'lab.pid');
 
-/** The state of the last run; null when there was none. Throws when the file is not ours. */
+/**
+ * Returns the state of the last run, or null if there was none.
+ * @throws Error if the file is invalid.
+ */
 export const readLabState = (dir: string): LabState | null => {
   if (!existsSync(stateFile(dir))) return null;
   const parsed = LabStateSchema.safeParse(JSON.parse(readFileSync(stateFile(dir), 'utf8')));
@@ -25,23 +31,24 @@ export const readLabState = (dir: string): LabState | null => {
   return parsed.data;
 };
 
-/** Replaces the state file in one step. */
+/** Replaces the state file atomically. */
 export const writeLabState = (dir: string, state: LabState): void => {
   mkdirSync(dir, { recursive: true });
   writeFileSync(`${stateFile(dir)}.new`, `${JSON.stringify(state, null, 2)}\n`);
   renameSync(`${stateFile(dir)}.new`, stateFile(dir));
 };
 
-/** Whether a replica of the lab holds the data of an etcd member. */
+/** Checks whether a replica's directory contains etcd member data. */
 export const hasMemberData = (replicaDir: string): boolean => existsSync(path.join(replicaDir, 'data/etcd/member'));
 
-/** How many replicas the lab has by their data: the highest number that has any, counted from one. */
-export const countReplicas = (dir: string, most: number): number => {
-  for (let count = most; count > 0; count -= 1) if (hasMemberData(path.join(dir, `quorate-${count - 1}`))) return count;
+/** Returns the number of existing replicas, which is one more than the highest index that has etcd data. */
+export const countReplicas = (dir: string, maxCount: number): number => {
+  for (let count = maxCount; count > 0; count -= 1)
+    if (hasMemberData(path.join(dir, `quorate-${count - 1}`))) return count;
   return 0;
 };
 
-/** Takes the lab for this process. Returns the pid of the lab that has it already, or null when it is ours now. */
+/** Locks the lab for this process. Returns null on success, or the PID of the running lab that holds the lock. */
 export const lockLab = (dir: string): number | null => {
   mkdirSync(dir, { recursive: true });
   const holder = existsSync(pidFile(dir)) ? Number(readFileSync(pidFile(dir), 'utf8')) : 0;
@@ -50,9 +57,12 @@ export const lockLab = (dir: string): number | null => {
   return null;
 };
 
+/** Releases the lock by removing the PID file. */
 export const unlockLab = (dir: string): void => rmSync(pidFile(dir), { force: true });
 
-/** A pid may have been given to another program since. Where the command line cannot be read, believe the file. */
+/**
+ * Guards against a PID that was reused by another program. If the command line is unreadable, the PID file is trusted.
+ */
 const isLab = (pid: number): boolean => {
   try {
     return readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes('lab');

@@ -1,21 +1,24 @@
-/** One line per step, with the seconds since the start: what a person sees while the lab comes up. */
+/**
+ * Prints the lab's progress to the terminal. `step` and `warn` prefix each line with the elapsed seconds and a subject.
+ */
 export type Progress = {
-  readonly say: (text: string) => void;
-  readonly step: (who: string, text: string) => void;
-  readonly warn: (who: string, text: string) => void;
+  readonly print: (text: string) => void;
+  readonly step: (subject: string, text: string) => void;
+  readonly warn: (subject: string, text: string) => void;
   readonly elapsedSeconds: () => number;
 };
 
+/** Creates a progress printer whose clock starts now. */
 export const createProgress = (write: (text: string) => void, options: { readonly color: boolean }): Progress => {
   const startedAt = performance.now();
-  const paint = (code: number, text: string) => (options.color ? `\u001b[${code}m${text}\u001b[0m` : text);
+  const colorize = (code: number, text: string) => (options.color ? `\u001b[${code}m${text}\u001b[0m` : text);
   const elapsedSeconds = () => (performance.now() - startedAt) / 1000;
-  const line = (who: string, text: string) =>
-    write(`${paint(2, `${elapsedSeconds().toFixed(1).padStart(6)} s`)}  ${who.padEnd(10)} ${text}\n`);
+  const line = (subject: string, text: string) =>
+    write(`${colorize(2, `${elapsedSeconds().toFixed(1).padStart(6)} s`)}  ${subject.padEnd(10)} ${text}\n`);
   return {
-    say: (text) => write(`${text}\n`),
+    print: (text) => write(`${text}\n`),
     step: line,
-    warn: (who, text) => line(who, paint(33, text)),
+    warn: (subject, text) => line(subject, colorize(33, text)),
     elapsedSeconds,
   };
 };

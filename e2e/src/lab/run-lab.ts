@@ -1,6 +1,7 @@
 /**
- * The lab: a cluster of real replicas on this machine for as long as this process lives. Owns the life of the replicas between bring-up
- * and Ctrl-C; replicas stop politely also when this process is killed (the kernel tells them).
+ * Runs the lab: a cluster of real replicas on this host that lives as long as this process. It starts the replicas and
+ * stops them on Ctrl-C. If this process is killed, the kernel sends SIGTERM to the replicas, so they still stop
+ * gracefully.
  */
 import { rmSync } from 'node:fs';
 import path from 'node:path';
@@ -8,26 +9,26 @@ import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { hasWholeLoopback } from '../harness/addresses';
 import { type Cluster, createCluster } from '../harness/cluster';
-import { cutPower, hasQemu } from '../harness/machines';
 import { repoRoot } from '../harness/paths';
 import { describeExit } from '../harness/replica-process';
+import { cutPower, hasQemu } from '../harness/vm-processes';
 import { bringUp } from './bring-up';
 import { buildDashboard } from './build-dashboard';
-import { buildLinux, furnish, makeNodes, powerOffMachines, SHARED_POOL } from './lab-machines';
-import { DEFAULT_REPLICAS, evenAdvice, type LabOptions, MOST_REPLICAS } from './lab-options';
-import { LabRefusal } from './lab-refusal';
+import { LabError } from './lab-error';
+import { DEFAULT_REPLICAS, evenCountWarning, type LabOptions, MAX_REPLICAS } from './lab-options';
 import { countReplicas, type LabState, lockLab, readLabState, unlockLab, writeLabState } from './lab-state';
-import { takenPorts } from './port-holder';
+import { buildLinux, enableNodes, powerOffVms, provisionVmResources, SHARED_POOL } from './lab-vms';
+import { findPortsInUse } from './port-holder';
 import { createProgress, type Progress } from './progress';
-import { labSummary } from './summary';
+import { formatLabSummary } from './summary';
 
-/** Runs until Ctrl-C. Resolves with the exit status. */
+/** Runs the lab until Ctrl-C is pressed, and resolves to the exit status. */
 export const runLab = async (options: LabOptions): Promise<number> => {
   const dir = path.join(repoRoot(), '.quorate/lab');
   const progress = createProgress((text) => process.stdout.write(text), { color: process.stdout.isTTY === true });
   const holder = lockLab(dir);
   if (holder !== null)
-    throw new LabRefusal(
+    throw new LabError(
       `another lab is already running (pid ${holder}). Stop it with Ctrl-C in its terminal or with "kill ${holder}".`,
     );
   try {
@@ -40,106 +41,114 @@ export const runLab = async (options: LabOptions): Promise<number> => {
       wholeLoopback: await hasWholeLoopback(),
       resume: true,
       deathSignal: 'SIGTERM',
-      config: { isAsShipped: true },
+      config: { hasAutomaticBackups: true },
     });
-    await refuseTakenPorts(cluster, progress);
-    return await live({ cluster, state, dir, progress });
+    await waitForFreePorts(cluster, progress);
+    return await runUntilStopped({ cluster, state, dir, progress });
   } finally {
     unlockLab(dir);
   }
 };
 
-/** Reads what the last run left and what is wanted now; refuses to shrink. */
+/** Determines and saves the number of replicas from the options and the last run. Rejects shrinking the lab. */
 const planState = (options: LabOptions, dir: string): LabState => {
   if (options.fresh)
-    for (const what of [
+    for (const name of [
       'lab.json',
       SHARED_POOL,
-      ...Array.from({ length: MOST_REPLICAS }, (_, index) => `quorate-${index}`),
+      ...Array.from({ length: MAX_REPLICAS }, (_, index) => `quorate-${index}`),
     ])
-      rmSync(path.join(dir, what), { recursive: true, force: true });
-  const has = countReplicas(dir, MOST_REPLICAS);
-  const wanted = options.replicas ?? readLabState(dir)?.wanted ?? DEFAULT_REPLICAS;
-  if (wanted < has) {
-    throw new LabRefusal(
-      `cannot shrink the lab from ${has} replicas to ${wanted}. Use --replicas ${has}, or create a new cluster with --fresh --replicas ${wanted}.`,
+      rmSync(path.join(dir, name), { recursive: true, force: true });
+  const existing = countReplicas(dir, MAX_REPLICAS);
+  const requested = options.replicas ?? readLabState(dir)?.wanted ?? DEFAULT_REPLICAS;
+  if (requested < existing) {
+    throw new LabError(
+      `cannot shrink the lab from ${existing} replicas to ${requested}. Use --replicas ${existing}, or create a new cluster with --fresh --replicas ${requested}.`,
     );
   }
-  const state: LabState = { v: 1, wanted };
+  const state: LabState = { v: 1, wanted: requested };
   writeLabState(dir, state);
   return state;
 };
 
-/** Replicas of a lab that was killed still stop politely for a while; others keep their ports. */
-const PORTS_PATIENCE_MS = 10_000;
+/** How long to wait for ports. The replicas of a lab that was just killed may still be shutting down. */
+const PORT_WAIT_TIMEOUT_MS = 10_000;
 
-const refuseTakenPorts = async (cluster: Cluster, progress: Progress): Promise<void> => {
+const waitForFreePorts = async (cluster: Cluster, progress: Progress): Promise<void> => {
   const addresses = cluster.replicas.map((replica) => replica.address);
-  let taken = await takenPorts(addresses);
-  if (taken.length > 0) progress.say("The lab's ports are in use. Waiting for them to become free.");
+  let taken = await findPortsInUse(addresses);
+  if (taken.length > 0) progress.print("The lab's ports are in use. Waiting for them to become free.");
   for (
-    const deadline = performance.now() + PORTS_PATIENCE_MS;
+    const deadline = performance.now() + PORT_WAIT_TIMEOUT_MS;
     taken.length > 0 && performance.now() < deadline;
-    taken = await takenPorts(addresses)
+    taken = await findPortsInUse(addresses)
   )
     await sleep(500);
   if (taken.length === 0) return;
-  throw new LabRefusal(
-    `the lab needs ports that are already in use:\n${taken.map((one) => `  ${one.where} (${one.what}): ${one.holder}`).join('\n')}\nStop these processes and try again.`,
+  throw new LabError(
+    `the lab needs ports that are already in use:\n${taken.map((port) => `  ${port.address} (${port.label}): ${port.holder}`).join('\n')}\nStop these processes and try again.`,
   );
 };
 
-type Life = { readonly cluster: Cluster; readonly state: LabState; readonly dir: string; readonly progress: Progress };
+type LabContext = {
+  readonly cluster: Cluster;
+  readonly state: LabState;
+  readonly dir: string;
+  readonly progress: Progress;
+};
 
-const live = async ({ cluster, state, dir, progress }: Life): Promise<number> => {
+const runUntilStopped = async ({ cluster, state, dir, progress }: LabContext): Promise<number> => {
   const stopping = onStopSignals(progress, cluster);
-  const advice = evenAdvice(state.wanted);
-  progress.say(
-    `Quorate lab: ${state.wanted} ${state.wanted === 1 ? 'replica' : 'replicas'} in ${path.relative(process.cwd(), dir) || dir}${advice ? `\n${advice}` : ''}\n`,
+  const warning = evenCountWarning(state.wanted);
+  progress.print(
+    `Quorate lab: ${state.wanted} ${state.wanted === 1 ? 'replica' : 'replicas'} in ${path.relative(process.cwd(), dir) || dir}${warning ? `\n${warning}` : ''}\n`,
   );
   const building = new AbortController();
-  const grown = growWithMachines({ cluster, progress }, building.signal);
-  const built = buildDashboard(progress, building.signal);
-  const isGrownFirst = Promise.race([built.then(() => false), grown.then(() => true)]);
-  const told = isGrownFirst.then(
-    (is) => is && progress.step('dashboard', 'still building; the first build takes about a minute'),
+  const clusterReady = startClusterAndVms({ cluster, progress }, building.signal);
+  const dashboardBuilt = buildDashboard(progress, building.signal);
+  const isClusterReadyFirst = Promise.race([dashboardBuilt.then(() => false), clusterReady.then(() => true)]);
+  const noticePrinted = isClusterReadyFirst.then(
+    (isFirst) => isFirst && progress.step('dashboard', 'still building; the first build takes about a minute'),
   );
-  const up = Promise.all([grown, built, told]).then(async () => {
+  const up = Promise.all([clusterReady, dashboardBuilt, noticePrinted]).then(async () => {
     const status = await cluster.status(cluster.replica(0));
-    progress.say(labSummary(cluster, { status, seconds: progress.elapsedSeconds() }));
+    progress.print(formatLabSummary(cluster, { status, seconds: progress.elapsedSeconds() }));
   });
   const failure = await Promise.race([up, stopping.requested]).then(
     () => null,
     (error: unknown) => error,
   );
   if (failure === null && !stopping.isRequested()) {
-    const keyboard = startKeyboard(cluster, progress, stopping.isRequested);
+    const keyboard = startRestartPrompt(cluster, progress, stopping.isRequested);
     await stopping.requested;
     keyboard.close();
   } else {
     up.catch(() => {});
-    if (!stopping.isRequested()) progress.say(describeFailure(failure, cluster));
+    if (!stopping.isRequested()) progress.print(describeFailure(failure, cluster));
   }
   building.abort();
   await stopInOrder(cluster, progress);
   return failure === null ? 0 : 1;
 };
 
-/** Resolves when the cluster has grown; what machines need follows, and the lab is of use without it. */
-const growWithMachines = async (
-  { cluster, progress }: Pick<Life, 'cluster' | 'progress'>,
+/**
+ * Resolves when all replicas are voters. The VM pool and image are set up in the background, because the lab is usable
+ * without them.
+ */
+const startClusterAndVms = async (
+  { cluster, progress }: Pick<LabContext, 'cluster' | 'progress'>,
   signal: AbortSignal,
 ): Promise<void> => {
   const linux = hasQemu() ? buildLinux(signal) : null;
-  if (linux !== null) makeNodes(cluster);
+  if (linux !== null) enableNodes(cluster);
   await bringUp({ cluster, progress });
   if (linux === null)
     return progress.warn(
       'VMs',
       'to run VMs, install QEMU (apt install --no-install-recommends qemu-system-x86 qemu-utils) and restart the lab',
     );
-  void furnish(cluster, linux, signal).then(
-    (words) => progress.step('VMs', words),
+  void provisionVmResources(cluster, linux, signal).then(
+    (summary) => progress.step('VMs', summary),
     (error: unknown) => signal.aborted || progress.warn('VMs', error instanceof Error ? error.message : String(error)),
   );
 };
@@ -149,7 +158,7 @@ const describeFailure = (failure: unknown, cluster: Cluster): string => {
   return `\nThe lab failed to start: ${failure instanceof Error ? failure.message : String(failure)}\nLog files:\n${logs}`;
 };
 
-/** First signal: resolves `requested`. Second signal: kills everything and exits. */
+/** Installs the signal handlers. The first signal resolves `requested`. The second kills everything and exits. */
 const onStopSignals = (
   progress: Progress,
   cluster: Cluster,
@@ -158,8 +167,8 @@ const onStopSignals = (
   const requested = new Promise<void>((resolve) => {
     const onSignal = () => {
       if (isRequested) {
-        progress.say('stopping immediately');
-        void stopAtOnce(cluster).then(() => process.exit(1));
+        progress.print('stopping immediately');
+        void stopImmediately(cluster).then(() => process.exit(1));
         return;
       }
       isRequested = true;
@@ -170,26 +179,29 @@ const onStopSignals = (
   return { requested, isRequested: () => isRequested };
 };
 
-const stopAtOnce = async (cluster: Cluster): Promise<void> => {
+const stopImmediately = async (cluster: Cluster): Promise<void> => {
   await Promise.all(cluster.replicas.map((replica) => replica.killAll()));
   await cluster.close({ keepFiles: true });
   unlockLab(cluster.dir);
 };
 
-/** Newest first, one after the other; the last one needs no one to hand its leadership to. */
+/** Stops the replicas one at a time, newest first, and then the VMs. The last replica needs no leadership transfer. */
 const stopInOrder = async (cluster: Cluster, progress: Progress): Promise<void> => {
   const running = cluster.replicas.filter((replica) => replica.isRunning()).reverse();
-  progress.say(
+  progress.print(
     `\nStopping ${running.length} ${running.length === 1 ? 'replica' : 'replicas'} (press Ctrl-C again to stop immediately)`,
   );
   for (const replica of running) progress.step(replica.name, `stopped (${describeExit(await replica.stop())})`);
-  await powerOffMachines(cluster, progress);
+  await powerOffVms(cluster, progress);
   await cluster.close({ keepFiles: true });
-  progress.say('The lab has stopped. Its data is kept for the next "npm start".');
+  progress.print('The lab has stopped. Its data is kept for the next "npm start".');
 };
 
-/** A replica that ends is told; its number and Enter start it again, and SIGUSR2 all that have ended, for a lab without a terminal. */
-const startKeyboard = (
+/**
+ * Reports replicas that exit and lets the user restart them. Typing a replica's number restarts that replica. Without a
+ * terminal, SIGUSR2 restarts all exited replicas.
+ */
+const startRestartPrompt = (
   cluster: Cluster,
   progress: Progress,
   isStopping: () => boolean,
@@ -205,7 +217,7 @@ const startKeyboard = (
     });
   };
   for (const index of cluster.replicas.keys()) watch(index);
-  const startAgain = (index: number): void => {
+  const restart = (index: number): void => {
     const replica = cluster.replicas[index];
     if (!replica || replica.isRunning() || isStopping()) return;
     progress.step(replica.name, 'restarting');
@@ -216,10 +228,10 @@ const startKeyboard = (
       () => {},
     );
   };
-  process.on('SIGUSR2', () => [...cluster.replicas.keys()].map(startAgain));
+  process.on('SIGUSR2', () => [...cluster.replicas.keys()].map(restart));
   const lines = createInterface({ input: process.stdin }).on(
     'line',
-    (line) => /^\d$/.test(line.trim()) && startAgain(Number(line)),
+    (line) => /^\d$/.test(line.trim()) && restart(Number(line)),
   );
   return { close: () => lines.close() };
 };

@@ -2,20 +2,20 @@ import path from 'node:path';
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { ADMINISTRATOR, apiTokenFile, readPassword } from '../harness/administrator';
 import type { Cluster } from '../harness/cluster';
-import { hasQemu } from '../harness/machines';
 import { repoRoot } from '../harness/paths';
 import type { Replica } from '../harness/replica';
-import { commandDirOf } from './lab-command';
+import { hasQemu } from '../harness/vm-processes';
+import { labCommandDir } from './lab-command';
 
-/** What to do now: printed once the lab is up. */
-export const labSummary = (
+/** Formats the message that is printed when the lab is ready: URLs, credentials and commands to try. */
+export const formatLabSummary = (
   cluster: Cluster,
   options: { readonly status: ClusterStatus; readonly seconds: number },
 ): string => {
   const { status } = options;
   const victim = cluster.replicas.at(-1) ?? cluster.replica(0);
-  const home = cluster.replica(0);
-  const here = (file: string) => path.relative(process.cwd(), file) || file;
+  const firstReplica = cluster.replica(0);
+  const relativePath = (file: string) => path.relative(process.cwd(), file) || file;
   const row = (label: string, text: string) => `  ${label.padEnd(20)} ${text}`;
   return [
     '',
@@ -24,20 +24,20 @@ export const labSummary = (
     ...cluster.replicas.map((replica, index) =>
       row(index === 0 ? 'Dashboard' : '', `${replica.publicUrl}   (${replica.name}, pid ${replica.pid()})`),
     ),
-    row('Sign in as', `${ADMINISTRATOR}, password ${readPassword(home)}`),
-    row('API token', here(apiTokenFile(home))),
-    row('Data and logs', here(path.join(repoRoot(), '.quorate/lab'))),
+    row('Sign in as', `${ADMINISTRATOR}, password ${readPassword(firstReplica)}`),
+    row('API token', relativePath(apiTokenFile(firstReplica))),
+    row('Data and logs', relativePath(path.join(repoRoot(), '.quorate/lab'))),
     '',
     'Try these in another terminal (see docs/getting-started/quick-start.md for more):',
-    ...(hasQemu() ? [row('Create a VM', `${home.publicUrl}/vms`)] : []),
-    row('Set up the CLI', `export PATH="$PWD/${here(commandDirOf(cluster))}:$PATH"`),
+    ...(hasQemu() ? [row('Create a VM', `${firstReplica.publicUrl}/vms`)] : []),
+    row('Set up the CLI', `export PATH="$PWD/${relativePath(labCommandDir(cluster))}:$PATH"`),
     row('Show the status', 'quorate status'),
     row('Simulate a failure', `quorate cluster simulate --down ${victim.name}`),
     row(
       'Call the REST API',
-      `curl -X POST -H "authorization: Bearer $(cat ${here(apiTokenFile(home))})" -H 'content-type: application/json' -d '{"kind":"cluster"}' ${cluster.replica(0).publicUrl}/v1/nodes/join-tokens`,
+      `curl -X POST -H "authorization: Bearer $(cat ${relativePath(apiTokenFile(firstReplica))})" -H 'content-type: application/json' -d '{"kind":"cluster"}' ${cluster.replica(0).publicUrl}/v1/nodes/join-tokens`,
     ),
-    ...tryKilling(cluster.replicas, victim, row),
+    ...killReplicaHint(cluster.replicas, victim, row),
     row(
       'Add replicas',
       `Ctrl-C, then npm start -- --replicas ${cluster.replicas.length < 6 ? cluster.replicas.length + (cluster.replicas.length % 2 === 1 ? 2 : 1) : 7}`,
@@ -47,7 +47,7 @@ export const labSummary = (
   ].join('\n');
 };
 
-const tryKilling = (
+const killReplicaHint = (
   replicas: readonly Replica[],
   victim: Replica,
   row: (label: string, text: string) => string,

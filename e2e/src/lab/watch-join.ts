@@ -1,9 +1,11 @@
+// Prints the progress of a replica's join while the lab starts.
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { JoinProgress } from '@quorate/core/join/saga';
 import type { Cluster } from '../harness/cluster';
 import type { Replica } from '../harness/replica';
 
-const PHASE_WORDS: Readonly<Record<JoinProgress['phase'], string>> = {
+const PHASE_LABELS: Readonly<Record<JoinProgress['phase'], string>> = {
   reserved: 'join requested',
   checked: 'waiting to be added as a learner',
   'learner-added': 'added as a learner',
@@ -13,9 +15,9 @@ const PHASE_WORDS: Readonly<Record<JoinProgress['phase'], string>> = {
   undone: 'join rolled back',
 };
 
-/** The line for a state of a join. */
-export const joinWords = (join: JoinProgress): string => {
-  const parts = [PHASE_WORDS[join.phase]];
+/** Formats the progress of a join as one line. */
+export const formatJoinProgress = (join: JoinProgress): string => {
+  const parts = [PHASE_LABELS[join.phase]];
   if (join.percent !== null && join.phase !== 'promoted') parts.push(`${Math.floor(join.percent)}%`);
   // For a queued join, the stall reason only repeats the position.
   if (join.queuePosition !== null) parts.push(`position ${join.queuePosition} in the join queue`);
@@ -23,36 +25,39 @@ export const joinWords = (join: JoinProgress): string => {
   return parts.join(', ');
 };
 
-/** Says every new state of a join, as the cluster tells it, until the joiner serves as a voter; rejects when it ends before. */
+/**
+ * Logs each new state of a join, as the cluster reports it, until the joining replica is a ready voter. Rejects if that
+ * replica exits or times out first.
+ */
 export const watchJoin = async (
   cluster: Cluster,
   joiner: Replica,
-  options: { readonly via: Replica; readonly say: (text: string) => void; readonly timeoutMs: number },
+  options: { readonly via: Replica; readonly log: (text: string) => void; readonly timeoutMs: number },
 ): Promise<void> => {
   const watching = new AbortController();
-  const saying = sayStates(cluster, joiner, { ...options, signal: watching.signal });
+  const logging = logJoinStates(cluster, joiner, { ...options, signal: watching.signal });
   try {
     await joiner.waitReady({ timeoutMs: options.timeoutMs });
   } finally {
     watching.abort();
-    await saying;
+    await logging;
   }
-  options.say(PHASE_WORDS.promoted);
+  options.log(PHASE_LABELS.promoted);
 };
 
-const sayStates = async (
+const logJoinStates = async (
   cluster: Cluster,
   joiner: Replica,
-  options: { readonly via: Replica; readonly say: (text: string) => void; readonly signal: AbortSignal },
+  options: { readonly via: Replica; readonly log: (text: string) => void; readonly signal: AbortSignal },
 ): Promise<void> => {
-  for (let said = ''; !options.signal.aborted; ) {
+  for (let lastLine = ''; !options.signal.aborted; ) {
     const join = await cluster
       .status(options.via)
-      .then((status) => status.joins.find((one) => one.name === joiner.name))
+      .then((status) => status.joins.find((candidate) => candidate.name === joiner.name))
       .catch(() => undefined);
-    if (join && join.phase !== 'promoted' && joinWords(join) !== said) {
-      said = joinWords(join);
-      options.say(said);
+    if (join && join.phase !== 'promoted' && formatJoinProgress(join) !== lastLine) {
+      lastLine = formatJoinProgress(join);
+      options.log(lastLine);
     }
     await sleep(100, undefined, { signal: options.signal }).catch(() => {});
   }

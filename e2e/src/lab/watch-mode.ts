@@ -12,15 +12,15 @@ import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { hasWholeLoopback } from '../harness/addresses';
-import { ADMINISTRATOR, makeAdministrator, readPassword } from '../harness/administrator';
+import { ADMINISTRATOR, createAdministrator, readPassword } from '../harness/administrator';
 import { type Cluster, createCluster } from '../harness/cluster';
-import { hasQemu } from '../harness/machines';
 import { executable, repoRoot } from '../harness/paths';
 import { sendSignal } from '../harness/processes';
 import type { Replica } from '../harness/replica';
-import { commandDirOf, writeLabCommand } from './lab-command';
-import { makeNodes, powerOffMachines } from './lab-machines';
-import { takenPorts } from './port-holder';
+import { hasQemu } from '../harness/vm-processes';
+import { labCommandDir, writeLabCommand } from './lab-command';
+import { enableNodes, powerOffVms } from './lab-vms';
+import { findPortsInUse } from './port-holder';
 import { createProgress, type Progress } from './progress';
 
 /** The last octet of the replica's address. It is above those of the lab, so both can run at once on Linux. */
@@ -53,12 +53,12 @@ export const runWatchMode = async ({ port }: { readonly port: string }): Promise
     await Promise.race(tasks);
   } finally {
     stop.abort();
-    progress.say('\nStopping');
+    progress.print('\nStopping');
     await replica.stop();
     await Promise.allSettled(tasks);
-    await powerOffMachines(cluster, progress);
+    await powerOffVms(cluster, progress);
     await cluster.close({ keepFiles: true });
-    progress.say('Stopped. The data is kept in .quorate/dev. Delete that directory to start with a new cluster.');
+    progress.print('Stopped. The data is kept in .quorate/dev. Delete that directory to start with a new cluster.');
   }
 };
 
@@ -72,12 +72,12 @@ const createDevCluster = async (): Promise<Cluster> => {
     resume: true,
     deathSignal: 'SIGTERM',
     // The replica must trust the X-Forwarded-Host header from `next dev`, or it rejects changes as cross-site requests.
-    config: { isAsShipped: true, behindProxy: true },
+    config: { hasAutomaticBackups: true, behindProxy: true },
   });
-  const [taken] = await takenPorts([cluster.replica(0).address]);
-  if (taken) throw new Error(`${taken.where} is in use (${taken.holder}). Stop that process and try again.`);
+  const [taken] = await findPortsInUse([cluster.replica(0).address]);
+  if (taken) throw new Error(`${taken.address} is in use (${taken.holder}). Stop that process and try again.`);
   cluster.replica(0).ensureConfig();
-  if (hasQemu()) makeNodes(cluster);
+  if (hasQemu()) enableNodes(cluster);
   return cluster;
 };
 
@@ -90,29 +90,29 @@ const runReplica = async (cluster: Cluster, { progress, signal, dashboardUrl }: 
     const files = ['quorated.mjs', 'quorated-program.js'].map((name) =>
       path.join(path.dirname(executable('quorated')), name),
     );
-    let build = await digestOf(files);
+    let build = await hashFiles(files);
     replica.start();
     await replica.waitReady();
-    await makeAdministrator(replica);
+    await createAdministrator(replica);
     writeLabCommand(cluster);
-    progress.say(`
+    progress.print(`
 Dashboard   ${dashboardUrl} (user ${ADMINISTRATOR}, password ${readPassword(replica)})
-CLI         ${path.relative(repoRoot(), commandDirOf(cluster))}/quorate
+CLI         ${path.relative(repoRoot(), labCommandDir(cluster))}/quorate
 Daemon log  ${path.relative(repoRoot(), replica.logFile)}
 `);
     for (;;) {
-      build = await nextBuild(files, { current: build, signal });
+      build = await waitForNextBuild(files, { current: build, signal });
       progress.step('daemon', 'rebuilt, restarting');
       await replica.stop();
       signal.throwIfAborted();
-      await startAgain(replica, progress);
+      await startAndReport(replica, progress);
     }
   };
   await Promise.race([run(), once(signal, 'abort')]);
 };
 
 /** A build that fails to start does not end the watch mode, because the next edit may fix it. */
-const startAgain = async (replica: Replica, progress: Progress): Promise<void> => {
+const startAndReport = async (replica: Replica, progress: Progress): Promise<void> => {
   replica.start();
   await replica.waitReady().then(
     () => progress.step('daemon', 'ready'),
@@ -121,20 +121,20 @@ const startAgain = async (replica: Replica, progress: Progress): Promise<void> =
 };
 
 /** Resolves with the digest of `files` once it differs from `current` and the build has stopped writing them. */
-const nextBuild = async (
+const waitForNextBuild = async (
   files: readonly string[],
   { current, signal }: { current: string; signal: AbortSignal },
 ): Promise<string> => {
   let previous = current;
   for (;;) {
     await sleep(POLL_MS, undefined, { signal });
-    const digest = await digestOf(files).catch(() => current);
+    const digest = await hashFiles(files).catch(() => current);
     if (digest !== current && digest === previous) return digest;
     previous = digest;
   }
 };
 
-const digestOf = async (files: readonly string[]): Promise<string> => {
+const hashFiles = async (files: readonly string[]): Promise<string> => {
   const hash = createHash('sha256');
   for (const file of files) hash.update(await readFile(file));
   return hash.digest('hex');

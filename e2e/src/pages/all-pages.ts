@@ -1,40 +1,47 @@
-/** Every page of the dashboard behind the door, by what a person reads on it. */
+/**
+ * Lists every dashboard page that requires sign-in, and provides client-side navigation between pages.
+ * `ui/pages.page.test.ts` runs the same checks on each entry of the list.
+ */
 import type { Page } from '@playwright/test';
 import { expectPage } from '../harness/expect-page';
 
-export type PageRow = {
-  /** Name of its pictures. */
+/** A dashboard page, and what tests expect to find on it. */
+export type PageSpec = {
+  /** The name of the page in test titles and screenshot file names. */
   readonly name: string;
   readonly path: string;
-  /** Its level-1 heading. */
+  /** The page's level-1 heading. */
   readonly heading: RegExp;
-  /** Beginning of the browser tab's title. */
+  /** The start of the browser tab's title. */
   readonly title: RegExp;
-  /** A button that changes something, and whose role may: it must say why when it cannot be used. */
-  readonly change?: { readonly button: RegExp; readonly role: 'operator' | 'admin' };
+  /**
+   * A button that starts a write, and the minimum role that may use it. Tests check that the button explains why it is
+   * disabled for a viewer or without a quorum.
+   */
+  readonly writeAction?: { readonly button: RegExp; readonly role: 'operator' | 'admin' };
 };
 
-export const ALL_PAGES: readonly PageRow[] = [
+export const ALL_PAGES: readonly PageSpec[] = [
   {
     name: 'overview',
     path: '/',
     heading: /Survives|Does not survive|Cannot write/,
     title: /^Overview · /,
-    change: { button: /^Add replica/, role: 'admin' },
+    writeAction: { button: /^Add replica/, role: 'admin' },
   },
   {
     name: 'members',
     path: '/replicas',
     heading: /^Replicas$/,
     title: /^Replicas · /,
-    change: { button: /^Evict quorate-3/, role: 'operator' },
+    writeAction: { button: /^Evict quorate-3/, role: 'operator' },
   },
   {
     name: 'join',
     path: '/join',
     heading: /^Add replica$/,
     title: /^Add replica · /,
-    change: { button: /^(Create|Make).*(token|invitation)/, role: 'admin' },
+    writeAction: { button: /^(Create|Make).*(token|invitation)/, role: 'admin' },
   },
   { name: 'join-pull', path: '/join?way=pull', heading: /^Add replica$/, title: /^Add replica · / },
   { name: 'simulator', path: '/simulator', heading: /^Failure simulator$/, title: /^Failure simulator · / },
@@ -43,7 +50,7 @@ export const ALL_PAGES: readonly PageRow[] = [
     path: '/alerts',
     heading: /^Alerts$/,
     title: /^Alerts · /,
-    change: { button: /^Create channel/, role: 'admin' },
+    writeAction: { button: /^Create channel/, role: 'admin' },
   },
   { name: 'diagnostics', path: '/diagnostics', heading: /^Diagnostics$/, title: /^Diagnostics · / },
   { name: 'trends', path: '/diagnostics?tab=trends', heading: /^Diagnostics$/, title: /^Diagnostics · / },
@@ -52,84 +59,84 @@ export const ALL_PAGES: readonly PageRow[] = [
     path: '/keys',
     heading: /^Key-value store$/,
     title: /^Key-value store · /,
-    change: { button: /^Create key/, role: 'operator' },
+    writeAction: { button: /^Create key/, role: 'operator' },
   },
   {
     name: 'files',
     path: '/files',
     heading: /^Files$/,
     title: /^Files · /,
-    change: { button: /^Upload file/, role: 'operator' },
+    writeAction: { button: /^Upload file/, role: 'operator' },
   },
   {
     name: 'machines',
     path: '/vms',
     heading: /^VMs$/,
     title: /^VMs · /,
-    change: { button: /^Create VM/, role: 'operator' },
+    writeAction: { button: /^Create VM/, role: 'operator' },
   },
   {
     name: 'machine',
     path: '/vms?name=db1',
     heading: /^db1$/,
     title: /^db1 · /,
-    change: { button: /^Shut down…/, role: 'operator' },
+    writeAction: { button: /^Shut down…/, role: 'operator' },
   },
   {
     name: 'images',
     path: '/images',
     heading: /^Images$/,
     title: /^Images · /,
-    change: { button: /^Add image/, role: 'operator' },
+    writeAction: { button: /^Add image/, role: 'operator' },
   },
   {
     name: 'machine-backups',
     path: '/vms?name=web1&tab=backups',
     heading: /^web1$/,
     title: /^web1 · /,
-    change: { button: /^Back up now/, role: 'operator' },
+    writeAction: { button: /^Back up now/, role: 'operator' },
   },
   {
     name: 'machine-hardware',
     path: '/vms?name=db1&tab=hardware',
     heading: /^db1$/,
     title: /^db1 · /,
-    change: { button: /^Resize disk 0/, role: 'operator' },
+    writeAction: { button: /^Resize disk 0/, role: 'operator' },
   },
   {
     name: 'vm-backups',
     path: '/vm-backups',
     heading: /^VM backups$/,
     title: /^VM backups · /,
-    change: { button: /^Scan storage/, role: 'operator' },
+    writeAction: { button: /^Scan storage/, role: 'operator' },
   },
   {
     name: 'hosts',
     path: '/nodes',
     heading: /^Nodes$/,
     title: /^Nodes · /,
-    change: { button: /^Add node/, role: 'admin' },
+    writeAction: { button: /^Add node/, role: 'admin' },
   },
   {
     name: 'pools',
     path: '/storage',
     heading: /^Storage$/,
     title: /^Storage · /,
-    change: { button: /^Create pool/, role: 'admin' },
+    writeAction: { button: /^Create pool/, role: 'admin' },
   },
   {
     name: 'networks',
     path: '/networks',
     heading: /^Networks$/,
     title: /^Networks · /,
-    change: { button: /^Create network/, role: 'admin' },
+    writeAction: { button: /^Create network/, role: 'admin' },
   },
   {
     name: 'jobs',
     path: '/jobs',
     heading: /^Jobs$/,
     title: /^Jobs · /,
-    change: { button: /^Create job/, role: 'operator' },
+    writeAction: { button: /^Create job/, role: 'operator' },
   },
   { name: 'queues', path: '/jobs?tab=queues', heading: /^Jobs$/, title: /^Jobs · / },
   {
@@ -137,7 +144,7 @@ export const ALL_PAGES: readonly PageRow[] = [
     path: '/jobs?tab=schedules',
     heading: /^Jobs$/,
     title: /^Jobs · /,
-    change: { button: /^Create schedule/, role: 'operator' },
+    writeAction: { button: /^Create schedule/, role: 'operator' },
   },
   { name: 'workers', path: '/jobs?tab=workers', heading: /^Jobs$/, title: /^Jobs · / },
   {
@@ -145,7 +152,7 @@ export const ALL_PAGES: readonly PageRow[] = [
     path: '/backups',
     heading: /^Cluster backups$/,
     title: /^Cluster backups · /,
-    change: { button: /^Create backup/, role: 'operator' },
+    writeAction: { button: /^Create backup/, role: 'operator' },
   },
   { name: 'events', path: '/events', heading: /^Events$/, title: /^Events · / },
   { name: 'timeline', path: '/events?tab=timeline', heading: /^Events$/, title: /^Events · / },
@@ -159,16 +166,18 @@ export const ALL_PAGES: readonly PageRow[] = [
   { name: 'account', path: '/account', heading: /^Account$/, title: /^Account · / },
 ];
 
-/** Shows another address as a link of the page does: nothing is loaded. */
-export const goTo = (page: Page, address: string): Promise<void> =>
-  page.evaluate((to) => history.pushState(null, '', to), address);
+/** Navigates on the client side, as a link in the dashboard does. The document is not reloaded. */
+export const goTo = (page: Page, url: string): Promise<void> =>
+  page.evaluate((target) => history.pushState(null, '', target), url);
 
 /**
- * The same by way of another page, with which all goes that was open. Whoever looks at many pages loads none of them anew: the browser would have to learn
- * again how to run their code, and that of axe, which takes longer than to run it.
+ * Navigates on the client side via the Account page, which resets any open dialogs and page state.
+ *
+ * This is faster than a reload, after which the browser would have to compile the dashboard and axe again. Compiling
+ * that code takes longer than running it.
  */
-export const goAfresh = async (page: Page, address: string): Promise<void> => {
+export const resetAndGoTo = async (page: Page, url: string): Promise<void> => {
   await goTo(page, '/account');
   await expectPage(page.getByRole('heading', { level: 1, name: 'Account' })).toBeVisible();
-  await goTo(page, address);
+  await goTo(page, url);
 };

@@ -1,21 +1,26 @@
-/** The page "Backups" by what a person reads on it. */
+/** The page object that browser tests use for the "Cluster backups" page. */
 import type { Locator, Page } from '@playwright/test';
 import { goTo } from './all-pages';
 
 export type BackupsPage = {
   readonly list: Locator;
   readonly rows: Locator;
+  /** Returns the tile with this label in the backup summary. */
   readonly tile: (name: string) => Locator;
   readonly operations: Locator;
+  /** The drawer that shows the details of one backup. */
   readonly drawer: Locator;
-  /** The dialog that asks before something happens. */
-  readonly question: Locator;
+  /** The confirmation dialog. */
+  readonly confirmation: Locator;
   readonly calendar: Locator;
+  /** Returns the list item that shows a replica's backup policy and status. */
   readonly policy: (replica: string) => Locator;
+  /** Closes the drawer. */
   readonly close: () => Promise<void>;
   readonly goTo: (path: string) => Promise<void>;
 };
 
+/** Creates the locators and actions for the "Cluster backups" page. */
 export const createBackupsPage = (page: Page): BackupsPage => {
   const list = page.getByRole('list', { name: 'Backups', exact: true });
   const drawer = page.getByRole('dialog', { name: 'Backup', exact: true });
@@ -29,13 +34,13 @@ export const createBackupsPage = (page: Page): BackupsPage => {
         .last(),
     operations: page.getByRole('list', { name: 'Operations' }),
     drawer,
-    question: page.getByRole('alertdialog'),
+    confirmation: page.getByRole('alertdialog'),
     calendar: page.getByRole('table', { name: 'Backups by day' }),
     policy: (replica) => page.getByRole('list', { name: 'Status by replica' }).getByRole('listitem', { name: replica }),
     close: async () => {
       await drawer.getByRole('button', { name: 'Close' }).click();
       await drawer.waitFor({ state: 'detached' });
     },
-    goTo: (address) => goTo(page, address),
+    goTo: (url) => goTo(page, url),
   };
 };

@@ -1,22 +1,28 @@
-/** The view into one snapshot, by what a person reads on it. */
+/** The page object that browser tests use for the page that browses the records of a cluster backup. */
 import type { Locator, Page } from '@playwright/test';
 import { goTo } from './all-pages';
 
 export type BrowsePage = {
+  /** The navigation that lists the record types. */
   readonly kinds: Locator;
   readonly records: Locator;
   readonly differences: Locator;
   readonly drawer: Locator;
   readonly sideBySide: Locator;
+  /** Closes the record drawer. */
   readonly close: () => Promise<void>;
-  /** Opens an address as a link of another page does. */
+  /** Navigates on the client side, as a link in the dashboard does. */
   readonly goTo: (path: string) => Promise<void>;
-  /** Scrolls the records until no more follow; how many there are, and how many of them are in the page. */
-  readonly readToTheEnd: () => Promise<{ readonly rows: number; readonly inPage: number }>;
+  /**
+   * Scrolls until all records are loaded. Returns the total number of rows, and the number of rows that the virtualized
+   * list has rendered in the DOM.
+   */
+  readonly scrollToEnd: () => Promise<{ readonly rows: number; readonly renderedRows: number }>;
 };
 
-const READ_WITHIN_MS = 60_000;
+const SCROLL_TIMEOUT_MS = 60_000;
 
+/** Creates the locators and actions for browsing a cluster backup. */
 export const createBrowsePage = (page: Page): BrowsePage => {
   const drawer = page.getByRole('dialog', { name: 'Record', exact: true });
   return {
@@ -29,16 +35,16 @@ export const createBrowsePage = (page: Page): BrowsePage => {
       await drawer.getByRole('button', { name: 'Close' }).click();
       await drawer.waitFor({ state: 'detached' });
     },
-    goTo: (address) => goTo(page, address),
-    readToTheEnd: () =>
-      page.getByRole('region', { name: 'Records, scrollable' }).evaluate(async (element, withinMs) => {
-        const until = Date.now() + withinMs;
-        while (element.textContent?.includes('Loading…') && Date.now() < until) {
+    goTo: (url) => goTo(page, url),
+    scrollToEnd: () =>
+      page.getByRole('region', { name: 'Records, scrollable' }).evaluate(async (element, timeoutMs) => {
+        const deadline = Date.now() + timeoutMs;
+        while (element.textContent?.includes('Loading…') && Date.now() < deadline) {
           element.scrollTop = element.scrollHeight;
           await new Promise(requestAnimationFrame);
         }
         const items = element.querySelectorAll('li');
-        return { rows: Number(items[0]?.getAttribute('aria-setsize') ?? 0), inPage: items.length };
-      }, READ_WITHIN_MS),
+        return { rows: Number(items[0]?.getAttribute('aria-setsize') ?? 0), renderedRows: items.length };
+      }, SCROLL_TIMEOUT_MS),
   };
 };

@@ -1,43 +1,52 @@
-/** The overview page by what a person reads on it: roles and labels, never classes. */
+/**
+ * The page object that browser tests use for the Overview page. Like all page objects, it finds elements by ARIA role
+ * and label instead of by CSS class.
+ */
 import type { Locator, Page } from '@playwright/test';
 
 export type DashboardPage = {
-  /** Opens the page of a replica, signed in by the link that `npm start` prints. */
+  /** Opens a replica's dashboard and signs in with a token in the URL, like the link that `npm start` prints. */
   readonly open: (publicUrl: string, adminToken: string) => Promise<void>;
-  /** What the cluster survives, in words: the heading of the page. */
+  /** The page heading, which states the cluster's failure tolerance, such as "Survives 1 more failure". */
   readonly tolerance: Locator;
-  /** The row (or, on a narrow screen, the card) of a member. */
-  readonly member: (name: string) => Locator;
+  /** Returns a replica's table row, or its card on a narrow screen. */
+  readonly replicaRow: (name: string) => Locator;
+  /** Returns a replica's entry in the list of joins in progress. */
   readonly join: (name: string) => Locator;
-  readonly stream: Locator;
+  /** The indicator for live updates, which reads "Live" while the event stream is connected. */
+  readonly streamStatus: Locator;
   readonly dialog: Locator;
-  /** Code comes from the page's own replica alone, the dialogs' a moment after the page: from then on the page can do without that replica. */
-  readonly expectFetchedAhead: () => Promise<void>;
-  /** Creates a join token in the dialog and reads what it shows once. The dialog stays open. */
+  /**
+   * Waits until the code of the dialogs is loaded, by opening and closing a dialog. The dashboard fetches that code
+   * from its origin replica shortly after the page loads, so tests call this before they disconnect that replica.
+   */
+  readonly waitForDialogCode: () => Promise<void>;
+  /** Creates a join token, and returns the values that the dialog shows only once. The dialog stays open. */
   readonly createToken: (options: {
     readonly note: string;
     readonly uses: number;
   }) => Promise<{ readonly invitation: string; readonly command: string }>;
 };
 
+/** Creates the locators and actions for the Overview page. */
 export const createDashboardPage = (page: Page): DashboardPage => {
   const dialog = page.getByRole('dialog').or(page.getByRole('alertdialog'));
-  const shown = async (label: string) =>
+  const readCodeBlock = async (label: string) =>
     (await dialog.getByRole('group', { name: label, exact: true }).locator('code').textContent()) ?? '';
   return {
     open: async (publicUrl, adminToken) => {
       await page.goto(`${publicUrl}/#token=${adminToken}`);
     },
     tolerance: page.getByRole('region', { name: 'Failure tolerance' }).getByRole('heading', { level: 1 }),
-    member: (name) =>
+    replicaRow: (name) =>
       page
         .getByRole('region', { name: 'Replicas' })
         .getByRole('row', { name })
         .or(page.getByRole('list', { name: 'Replicas' }).getByRole('listitem', { name, exact: true })),
     join: (name) => page.getByRole('list', { name: 'Joins in progress' }).getByRole('listitem', { name, exact: true }),
-    stream: page.getByRole('status', { name: 'Live updates' }),
+    streamStatus: page.getByRole('status', { name: 'Live updates' }),
     dialog,
-    expectFetchedAhead: async () => {
+    waitForDialogCode: async () => {
       await page.getByRole('button', { name: 'Add replica' }).first().click();
       await dialog.getByLabel('Description').waitFor();
       await page.keyboard.press('Escape');
@@ -49,7 +58,7 @@ export const createDashboardPage = (page: Page): DashboardPage => {
       await dialog.getByLabel('Maximum uses').fill(String(uses));
       await dialog.getByRole('button', { name: 'Create token' }).click();
       await dialog.getByRole('group', { name: 'Invitation' }).waitFor();
-      return { invitation: await shown('Invitation'), command: await shown('Join command') };
+      return { invitation: await readCodeBlock('Invitation'), command: await readCodeBlock('Join command') };
     },
   };
 };

@@ -1,31 +1,37 @@
-/** The page "Jobs" by what a person reads on it. */
+/** The page object that browser tests use for the Jobs page. */
 import type { Locator, Page } from '@playwright/test';
 import { goTo } from './all-pages';
 
 export type JobsPage = {
   readonly list: Locator;
-  /** Rows that hold this text. */
+  /** Returns the rows that contain this text. */
   readonly row: (text: string) => Locator;
+  /** Returns the tile that counts the jobs with this status. */
   readonly tile: (phase: string) => Locator;
   readonly drawer: Locator;
   readonly log: Locator;
   readonly attempts: Locator;
-  /** The dialog that asks before something happens. */
-  readonly question: Locator;
-  /** Fills in the dialog "New job" and sends it; the new job is then open. */
+  /** The confirmation dialog. */
+  readonly confirmation: Locator;
+  /** Creates a job through the "Create job" dialog, and waits until the new job's drawer is open. */
   readonly enqueue: (job: {
     readonly kind: string;
     readonly payload: object;
     readonly queue?: string;
   }) => Promise<void>;
+  /** Closes the job drawer. */
   readonly close: () => Promise<void>;
   readonly goTo: (path: string) => Promise<void>;
-  /** Scrolls down page by page until the last row is there; how many rows the list then has, and how many of them are in the page. */
-  readonly readToTheEnd: () => Promise<{ readonly rows: number; readonly inPage: number }>;
+  /**
+   * Scrolls until all jobs are loaded. Returns the total number of rows, and the number of rows that the virtualized
+   * list has rendered in the DOM.
+   */
+  readonly scrollToEnd: () => Promise<{ readonly rows: number; readonly renderedRows: number }>;
 };
 
-const READ_WITHIN_MS = 60_000;
+const SCROLL_TIMEOUT_MS = 60_000;
 
+/** Creates the locators and actions for the Jobs page. */
 export const createJobsPage = (page: Page): JobsPage => {
   const drawer = page.getByRole('dialog').first();
   const list = page.getByRole('list', { name: 'Jobs', exact: true });
@@ -37,14 +43,14 @@ export const createJobsPage = (page: Page): JobsPage => {
     drawer,
     log: drawer.getByRole('region', { name: 'Log output' }),
     attempts: drawer.getByRole('list', { name: 'Attempts' }),
-    question: page.getByRole('alertdialog'),
+    confirmation: page.getByRole('alertdialog'),
     enqueue: async ({ kind, payload, queue }) => {
       await page.getByRole('button', { name: 'Create job' }).click();
       const dialog = page.getByRole('dialog', { name: 'Create job' });
-      const isKnown =
+      const isListedKind =
         (await dialog.getByRole('combobox', { name: 'Kind' }).locator(`option[value="${kind}"]`).count()) > 0;
-      await dialog.getByRole('combobox', { name: 'Kind' }).selectOption(isKnown ? kind : 'other');
-      if (!isKnown) await dialog.getByLabel('Custom kind').fill(kind);
+      await dialog.getByRole('combobox', { name: 'Kind' }).selectOption(isListedKind ? kind : 'other');
+      if (!isListedKind) await dialog.getByLabel('Custom kind').fill(kind);
       await dialog.getByLabel('Payload (JSON)').fill(JSON.stringify(payload));
       if (queue !== undefined) await dialog.getByLabel('Queue', { exact: true }).fill(queue);
       await dialog.getByRole('button', { name: 'Create', exact: true }).click();
@@ -55,16 +61,16 @@ export const createJobsPage = (page: Page): JobsPage => {
       await drawer.getByRole('button', { name: 'Close' }).click();
       await drawer.waitFor({ state: 'detached' });
     },
-    goTo: (address) => goTo(page, address),
-    readToTheEnd: () =>
-      page.getByRole('region', { name: 'Jobs, scrollable' }).evaluate(async (element, withinMs) => {
-        const until = Date.now() + withinMs;
-        while (!element.textContent?.includes('Successful jobs are kept') && Date.now() < until) {
+    goTo: (url) => goTo(page, url),
+    scrollToEnd: () =>
+      page.getByRole('region', { name: 'Jobs, scrollable' }).evaluate(async (element, timeoutMs) => {
+        const deadline = Date.now() + timeoutMs;
+        while (!element.textContent?.includes('Successful jobs are kept') && Date.now() < deadline) {
           element.scrollTop = element.scrollHeight;
           await new Promise(requestAnimationFrame);
         }
         const items = element.querySelectorAll('li');
-        return { rows: Number(items[0]?.getAttribute('aria-setsize') ?? 0), inPage: items.length };
-      }, READ_WITHIN_MS),
+        return { rows: Number(items[0]?.getAttribute('aria-setsize') ?? 0), renderedRows: items.length };
+      }, SCROLL_TIMEOUT_MS),
   };
 };

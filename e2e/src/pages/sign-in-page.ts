@@ -1,30 +1,31 @@
-/** The card in front of the dashboard, by what a person reads on it. */
+/** The page object that browser tests use to sign in to the dashboard and to sign out. */
 import type { Locator, Page } from '@playwright/test';
 
 export type SignInPage = {
   readonly heading: Locator;
-  /** Opens the page of a replica and signs in with name and password. */
+  /** Opens a replica's dashboard and signs in with a username and password. */
   readonly signIn: (publicUrl: string, user: { readonly name: string; readonly password: string }) => Promise<void>;
-  /** Signs in where the page asks for it, at the address where it is. */
-  readonly again: (user: { readonly name: string; readonly password: string }) => Promise<void>;
-  /** By the account menu. */
+  /** Fills in and submits the sign-in form that the page already shows, without navigating. */
+  readonly submit: (user: { readonly name: string; readonly password: string }) => Promise<void>;
+  /** Signs out through the account menu. */
   readonly signOut: () => Promise<void>;
 };
 
+/** Creates the locators and actions for the sign-in form. */
 export const createSignInPage = (page: Page): SignInPage => ({
   heading: page.getByRole('heading', { name: 'Sign in to Quorate' }),
   signIn: async (publicUrl, user) => {
     await page.goto(publicUrl);
-    await fillIn(page, user);
+    await submitCredentials(page, user);
   },
-  again: (user) => fillIn(page, user),
+  submit: (user) => submitCredentials(page, user),
   signOut: async () => {
     await page.getByRole('button', { name: 'Account:' }).click();
     await page.getByRole('button', { name: 'Sign out', exact: true }).click();
   },
 });
 
-const fillIn = async (
+const submitCredentials = async (
   page: Page,
   { name, password }: { readonly name: string; readonly password: string },
 ): Promise<void> => {

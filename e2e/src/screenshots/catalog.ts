@@ -1,4 +1,7 @@
-/** The screenshots in docs/images. To add one, list it here, run `npm run screenshots -- NAME`, and embed it in a page. */
+/**
+ * Lists the screenshots in docs/images. To add a screenshot, list it here, run `npm run screenshots -- NAME`, and embed
+ * the image in a documentation page.
+ */
 import type { Page } from '@playwright/test';
 import type { DemoCluster } from './demo-cluster';
 

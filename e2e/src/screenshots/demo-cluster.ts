@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net';
 import path from 'node:path';
 import type { Cluster } from '../harness/cluster';
 import { expectSuccess } from '../harness/run-command';
-import { buildLinux, furnish, makeNodes, SHARED_POOL } from '../lab/lab-machines';
+import { buildLinux, enableNodes, provisionVmResources, SHARED_POOL } from '../lab/lab-vms';
 
 const COMMAND_TIMEOUT_MS = 180_000;
 
@@ -19,7 +19,10 @@ export type DemoCluster = {
   readonly memberId: string;
 };
 
-/** Runs a `quorate` command and returns its output. `command` is split at spaces, and `extraArgs` are passed unchanged. */
+/**
+ * Runs a `quorate` command and returns its output. `command` is split at spaces, and the `extraArgs` are passed to the
+ * CLI unchanged.
+ */
 type Quorate = (command: string, ...extraArgs: string[]) => Promise<string>;
 
 /** Starts the replicas of `cluster`, and creates the demo content through the CLI. */
@@ -31,10 +34,10 @@ export const startDemoCluster = async (cluster: Cluster, log: (line: string) => 
   };
 
   log('Starting three replicas');
-  makeNodes(cluster);
-  await cluster.found();
+  enableNodes(cluster);
+  await cluster.bootstrap();
   const { signal } = new AbortController();
-  await furnish(cluster, buildLinux(signal), signal);
+  await provisionVmResources(cluster, buildLinux(signal), signal);
 
   log('Creating VMs');
   await createVms(quorate);
@@ -42,7 +45,7 @@ export const startDemoCluster = async (cluster: Cluster, log: (line: string) => 
   log('Creating users, jobs and backups');
   await createUsersAndData(quorate, cluster.dir);
   await createJobsAndAlerts(quorate, await startWebhookReceiver());
-  await replica.tell('recoveryKit.create', { passphrase: randomBytes(18).toString('base64url') });
+  await replica.mutate('recoveryKit.create', { passphrase: randomBytes(18).toString('base64url') });
   await quorate('vm backup create db-1');
   await quorate('vm backup create web-1');
   const backupName = /quorate-[\w-]+\.db/.exec(await quorate('backup create --wait --json'))?.[0];

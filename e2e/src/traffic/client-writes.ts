@@ -1,4 +1,7 @@
-/** Writers that use the cluster as programs do: through the product's own client, which goes on at another replica when one stops. */
+/**
+ * Generates writes through the Quorate client library, which fails over to another replica when one stops. Tests use it
+ * to measure how long applications stall during a fault.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createQuorateClient } from '@quorate/client/quorate-client';
 import type { AppRouter } from '@quorate/daemon/router';
@@ -6,9 +9,15 @@ import type { Cluster } from '../harness/cluster';
 import { waitFor } from '../harness/wait-for';
 
 export type ClientWrites = {
-  /** Resolves when each writer has had an answer, and forgets those: a client's first call loads its code and makes its connection. */
+  /**
+   * Waits until each writer has completed a write, then discards the results so far. A client's first call is slow
+   * because it loads code and connects.
+   */
   readonly warmUp: () => Promise<void>;
-  /** Ends the writing. A stall is the time from sending a write to its acknowledgement, repeats at other replicas included: milliseconds, with when it ended. */
+  /**
+   * Stops the writers. A stall is the time from sending a write to its acknowledgment, including retries on other
+   * replicas. `atMs` is the time at which the stall ended.
+   */
   readonly stop: () => Promise<{
     readonly acknowledged: number;
     readonly failed: readonly string[];
@@ -17,13 +26,13 @@ export type ClientWrites = {
 };
 export type Stall = { readonly ms: number; readonly writer: string; readonly atMs: number };
 
-/** Between an answer and the next write of the same writer. Of an outage no more than this can go unseen. */
-const PAUSE_MS = 50;
-const SHOWN = 8;
+/** The delay between a response and the same writer's next write. At most this much of an outage goes unmeasured. */
+const WRITE_DELAY_MS = 50;
+const MAX_REPORTED_STALLS = 8;
 
-/** One writer for each replica, which begins there. */
+/** Starts one writer per replica. Each writer uses that replica as its first endpoint. */
 export const startClientWrites = ({ replicas, adminToken }: Pick<Cluster, 'replicas' | 'adminToken'>): ClientWrites => {
-  const ending = new AbortController();
+  const stopping = new AbortController();
   const failed: string[] = [];
   const stalls: Stall[] = [];
   let startedAt = performance.now();
@@ -31,7 +40,7 @@ export const startClientWrites = ({ replicas, adminToken }: Pick<Cluster, 'repli
   const writers = replicas.map(async ({ name, publicUrl }) => {
     const endpoints = [publicUrl, ...urls.filter((url) => url !== publicUrl)];
     const { api } = createQuorateClient<AppRouter>({ endpoints, credentials: adminToken() });
-    while (!ending.signal.aborted) {
+    while (!stopping.signal.aborted) {
       const sentAt = performance.now();
       try {
         await api.joinTokens.create.mutate({ kind: 'cluster', ttl: '1m' });
@@ -40,7 +49,7 @@ export const startClientWrites = ({ replicas, adminToken }: Pick<Cluster, 'repli
       } catch (error) {
         failed.push(`${name}: ${String(error)}`);
       }
-      await sleep(PAUSE_MS);
+      await sleep(WRITE_DELAY_MS);
     }
   });
   return {
@@ -53,12 +62,12 @@ export const startClientWrites = ({ replicas, adminToken }: Pick<Cluster, 'repli
       startedAt = performance.now();
     },
     stop: async () => {
-      ending.abort();
+      stopping.abort();
       await Promise.all(writers);
       return {
         acknowledged: stalls.length,
         failed,
-        longestStalls: [...stalls].sort((a, b) => b.ms - a.ms).slice(0, SHOWN),
+        longestStalls: [...stalls].sort((a, b) => b.ms - a.ms).slice(0, MAX_REPORTED_STALLS),
       };
     },
   };

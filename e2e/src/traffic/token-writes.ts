@@ -1,11 +1,11 @@
 /**
- * Writes that can be accounted for afterwards: join tokens, minted over REST. An answer 201 is an acknowledgement, any other answer a
- * refusal, no answer at all leaves it unknown whether the write took place.
+ * Generates writes that a drill can verify afterwards, by creating join tokens over REST. A 201 response acknowledges a
+ * write, and any other response rejects it. Without a response, the outcome is unknown.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { CreateJoinTokenOutputSchema, type JoinToken } from '@quorate/core/api/join-tokens';
 import { ProblemSchema } from '@quorate/core/errors/problem';
-import { jsonOf } from '../harness/http';
+import { parseJsonBody } from '../harness/http';
 import type { Replica } from '../harness/replica';
 
 export type WriteOutcome =
@@ -37,12 +37,13 @@ export type WriteOutcome =
 
 export type WriteLog = {
   readonly outcomes: readonly WriteOutcome[];
-  /** One write through this replica; never throws. `atMs` is performance.now() at its end. */
+  /** Sends one write through the replica and never throws. `atMs` is `performance.now()` at the end of the request. */
   readonly write: (via: Replica, options?: { readonly timeoutMs?: number }) => Promise<WriteOutcome>;
-  /** Acknowledged writes that a listing does not hold. */
+  /** Describes the acknowledged writes that are missing from a list of join tokens. */
   readonly missingFrom: (listed: readonly JoinToken[]) => readonly string[];
 };
 
+/** Creates a writer that records the outcome of each write. */
 export const createWriteLog = (adminToken: () => string): WriteLog => {
   const outcomes: WriteOutcome[] = [];
   let count = 0;
@@ -64,23 +65,26 @@ export const createWriteLog = (adminToken: () => string): WriteLog => {
   };
 };
 
-/** Between two writes: an outage of a tenth of a second is still seen, and the processors are left to what is tried. */
-const PAUSE_MS = 25;
+/** The delay between writes. It is short enough to detect a 100 ms outage, and leaves CPU time for the cluster. */
+const WRITE_DELAY_MS = 25;
 
-/** Writes through one replica after the other until it is told to stop; then the longest time between two that were acknowledged, milliseconds. */
+/**
+ * Writes through each replica in turn. The returned function stops writing and resolves to the longest gap between
+ * acknowledged writes, in milliseconds.
+ */
 export const keepWriting = (writes: WriteLog, via: readonly Replica[]): (() => Promise<number>) => {
   const stopping = new AbortController();
   const run = async (): Promise<number> => {
     let longestMs = 0;
     let lastMs = performance.now();
-    for (let at = 0; ; at += 1) {
-      const replica = via[at % via.length];
+    for (let index = 0; ; index += 1) {
+      const replica = via[index % via.length];
       if (replica === undefined || stopping.signal.aborted) return Math.round(longestMs);
       if ((await writes.write(replica, { timeoutMs: 1_000 })).kind === 'acknowledged') {
         longestMs = Math.max(longestMs, performance.now() - lastMs);
         lastMs = performance.now();
       }
-      await sleep(PAUSE_MS);
+      await sleep(WRITE_DELAY_MS);
     }
   };
   const done = run();
@@ -96,25 +100,34 @@ const send = async (
 ): Promise<WriteOutcome> => {
   const { name } = options;
   const startedAt = performance.now();
-  const end = () => ({ via: via.name, name, durationMs: performance.now() - startedAt, atMs: performance.now() });
+  const commonFields = () => ({
+    via: via.name,
+    name,
+    durationMs: performance.now() - startedAt,
+    atMs: performance.now(),
+  });
   try {
-    const answer = await via.call({
+    const response = await via.call({
       method: 'POST',
       path: '/v1/nodes/join-tokens',
       token: options.token,
       body: { kind: 'cluster', name },
       timeoutMs: options.timeoutMs,
     });
-    if (answer.status === 201)
-      return { kind: 'acknowledged', id: CreateJoinTokenOutputSchema.parse(jsonOf(answer)).token.id, ...end() };
-    const problem = ProblemSchema.safeParse(jsonOf(answer));
+    if (response.status === 201)
+      return {
+        kind: 'acknowledged',
+        id: CreateJoinTokenOutputSchema.parse(parseJsonBody(response)).token.id,
+        ...commonFields(),
+      };
+    const problem = ProblemSchema.safeParse(parseJsonBody(response));
     return {
       kind: 'refused',
-      status: answer.status,
-      code: problem.success ? problem.data.code : answer.text.slice(0, 200),
-      ...end(),
+      status: response.status,
+      code: problem.success ? problem.data.code : response.text.slice(0, 200),
+      ...commonFields(),
     };
   } catch (error) {
-    return { kind: 'unknown', error: String(error), ...end() };
+    return { kind: 'unknown', error: String(error), ...commonFields() };
   }
 };

@@ -1,4 +1,7 @@
-/** The page "Backups" on a real replica: a snapshot taken, proven, looked at, fetched, brought back, damaged and deleted; a directory that is lost. */
+/**
+ * Tests the "Cluster backups" page in Chromium against a real replica: creating, verifying, downloading, importing and
+ * deleting backups, a corrupt file and a missing backup directory. Each test builds on the previous one.
+ */
 import { createHash } from 'node:crypto';
 import {
   closeSync,
@@ -14,7 +17,7 @@ import {
 import path from 'node:path';
 import type { Page } from '@playwright/test';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { type Browser, chromiumPath, launchBrowser, takePicture } from '../harness/browser';
+import { type Browser, chromiumPath, launchBrowser, saveScreenshot } from '../harness/browser';
 import { expectPage } from '../harness/expect-page';
 import { testDir } from '../harness/paths';
 import { expectSuccess } from '../harness/run-command';
@@ -24,18 +27,18 @@ import { createDashboardPage } from '../pages/dashboard-page';
 import { expectAccessible } from '../pages/expect-accessible';
 
 const executablePath = chromiumPath();
-/** Until the page shows what was done, on a busy machine: a verification starts an etcd. */
-const shown = { timeout: 45_000 };
-/** Of a zone whose minutes differ from those of UTC. */
-const ZONE = 'Asia/Kathmandu';
-const DIR = testDir('backups-page-files');
+/** The timeout for the page to show a result on a busy host. It is long because verifying a backup starts etcd. */
+const uiWait = { timeout: 45_000 };
+/** A time zone whose offset from UTC is not a whole number of hours. */
+const TIME_ZONE = 'Asia/Kathmandu';
+const BACKUP_DIR = testDir('backups-page-files');
 
-describe.runIf(executablePath !== null)('the page Backups', () => {
-  const present = useCluster('backups-page', {
+describe.runIf(executablePath !== null)('the Cluster backups page', () => {
+  const getCluster = useCluster('backups-page', {
     count: 1,
     block: 62,
     story: true,
-    config: { workers: { backup: { enabled: true, dir: DIR, interval: '6h' } } },
+    config: { workers: { backup: { enabled: true, dir: BACKUP_DIR, interval: '6h' } } },
   });
   let browser: Browser;
   let page: Page;
@@ -43,73 +46,73 @@ describe.runIf(executablePath !== null)('the page Backups', () => {
   let backups: BackupsPage;
 
   beforeAll(async () => {
-    rmSync(DIR, { recursive: true, force: true });
-    mkdirSync(DIR, { recursive: true });
+    rmSync(BACKUP_DIR, { recursive: true, force: true });
+    mkdirSync(BACKUP_DIR, { recursive: true });
     browser = await launchBrowser(executablePath ?? '');
-    ({ page, problems } = await browser.openPage({ timezoneId: ZONE }));
+    ({ page, problems } = await browser.openPage({ timezoneId: TIME_ZONE }));
     backups = createBackupsPage(page);
   }, 30_000);
   afterAll(async () => {
     await browser?.close();
-    rmSync(DIR, { recursive: true, force: true });
+    rmSync(BACKUP_DIR, { recursive: true, force: true });
   }, 30_000);
   beforeEach(() => {
-    present();
+    getCluster();
   });
 
-  const files = () => readdirSync(DIR).filter((name) => /^quorate-.*\.db$/.test(name));
-  const lookAt = async (name: string): Promise<void> => {
+  const listBackupFiles = () => readdirSync(BACKUP_DIR).filter((name) => /^quorate-.*\.db$/.test(name));
+  const checkBothThemes = async (name: string): Promise<void> => {
     for (const colorScheme of ['light', 'dark'] as const) {
       await page.emulateMedia({ colorScheme });
-      await takePicture(page, `backups-${name}-${colorScheme}`);
+      await saveScreenshot(page, `backups-${name}-${colorScheme}`);
       await expectAccessible(page);
     }
     await page.emulateMedia({ colorScheme: 'light' });
   };
-  const takeOne = async (): Promise<void> => {
+  const createBackup = async (): Promise<void> => {
     await page.getByRole('button', { name: 'Create backup', exact: true }).click();
-    await expectPage(backups.operations).toContainText('Succeeded', shown);
+    await expectPage(backups.operations).toContainText('Succeeded', uiWait);
   };
   const openNewest = async (): Promise<void> => {
     await backups.rows.first().getByRole('button').click();
     await expectPage(backups.drawer).toContainText('Records by type');
   };
 
-  it('is reached by keys, and says what each replica is set to do', { timeout: 120_000 }, async () => {
-    const replica = await present().found();
-    await createDashboardPage(page).open(replica.publicUrl, present().adminToken());
-    await expectPage(createDashboardPage(page).stream).toContainText('Live', shown);
+  it("opens with a keyboard shortcut, and shows each replica's backup policy", { timeout: 120_000 }, async () => {
+    const replica = await getCluster().bootstrap();
+    await createDashboardPage(page).open(replica.publicUrl, getCluster().adminToken());
+    await expectPage(createDashboardPage(page).streamStatus).toContainText('Live', uiWait);
     await page.keyboard.press('g');
     await page.keyboard.press('b');
     await expectPage(page.getByRole('heading', { level: 1, name: 'Cluster backups' })).toBeVisible();
-    await expectPage(backups.policy('quorate-0')).toContainText(DIR, shown);
+    await expectPage(backups.policy('quorate-0')).toContainText(BACKUP_DIR, uiWait);
     await expectPage(backups.policy('quorate-0')).toContainText('the last 7 backups');
-    // The first one comes by itself.
-    await expectPage(backups.rows).toHaveCount(1, shown);
+    // The scheduler creates the first backup automatically.
+    await expectPage(backups.rows).toHaveCount(1, uiWait);
     await expectPage(backups.rows.first()).toContainText('scheduled');
   });
 
-  it('takes a snapshot at a click, follows it, and shows it proven', { timeout: 180_000 }, async () => {
-    await takeOne();
+  it('creates a backup, tracks the job and shows the backup as verified', { timeout: 180_000 }, async () => {
+    await createBackup();
     await expectPage(page).toHaveURL(/job=/);
-    await expectPage(backups.rows).toHaveCount(2, shown);
+    await expectPage(backups.rows).toHaveCount(2, uiWait);
     await expectPage(backups.rows.first()).toContainText('on demand');
-    await expectPage(backups.rows.first()).toContainText('Verified', shown);
+    await expectPage(backups.rows.first()).toContainText('Verified', uiWait);
     await expectPage(backups.rows.first()).toContainText('passed a test restore in');
-    // Both clocks: the reader's and that of the name.
+    // The row shows both the browser's local time and UTC, which the backup's file name uses.
     await expectPage(backups.rows.first()).toContainText('UTC+5:45');
     await expectPage(backups.rows.first().locator('time')).toContainText(/ UTC$/);
-    await expectPage(backups.tile('Latest verified')).toContainText('target: under 12 h', shown);
+    await expectPage(backups.tile('Latest verified')).toContainText('target: under 12 h', uiWait);
     await expectPage(backups.tile('Restore time')).toContainText(/\d (ms|s)/);
-    await expectPage(backups.tile('Next backup')).toContainText('on quorate-0', shown);
+    await expectPage(backups.tile('Next backup')).toContainText('on quorate-0', uiWait);
     await backups.operations.getByRole('button', { name: 'Dismiss' }).click();
     await expectPage(page).not.toHaveURL(/job=/);
   });
 
-  it('sets one policy for the cluster, says first what it does, and shows it to a viewer with the reason', {
+  it('previews and saves the cluster-wide policy, and shows it read-only to a viewer', {
     timeout: 120_000,
   }, async () => {
-    const replica = present().replica(0);
+    const replica = getCluster().replica(0);
     const policy = page.getByRole('region', { name: 'Policy', exact: true });
     const form = page.getByRole('dialog', { name: 'Backup policy' });
     const save = form.getByRole('button', { name: 'Save' });
@@ -117,33 +120,38 @@ describe.runIf(executablePath !== null)('the page Backups', () => {
     await form.getByLabel('Last', { exact: true }).fill('1');
     await expectPage(form.getByRole('list', { name: 'Backups to be deleted' }).getByRole('listitem')).toHaveCount(
       1,
-      shown,
+      uiWait,
     );
     await expectPage(save).toHaveAccessibleDescription('Type delete to confirm.');
     await form.getByLabel('Last', { exact: true }).fill('9');
-    await expectPage(form).toContainText('No backups will be deleted.', shown);
+    await expectPage(form).toContainText('No backups will be deleted.', uiWait);
     expectSuccess('changing it meanwhile', await replica.quorate(['backup', 'policy', 'set', '--keep-daily', '2']));
-    await expectPage(form.getByRole('alert')).toContainText('modified the policy while you were editing', shown);
+    await expectPage(form.getByRole('alert')).toContainText('modified the policy while you were editing', uiWait);
     await form.getByRole('button', { name: 'Keep my changes' }).click();
     await save.click();
-    await expectPage(backups.policy('quorate-0')).toContainText('the last 9 backups', shown);
-    const made = expectSuccess(
+    await expectPage(backups.policy('quorate-0')).toContainText('the last 9 backups', uiWait);
+    const tokenResult = expectSuccess(
       'making a token',
       await replica.quorate(['token', 'create', '--name', 'looker', '--role', 'viewer', '--json']),
     );
-    const other = await browser.openPage({});
-    await createDashboardPage(other.page).open(replica.publicUrl, /"(qr[^"]+)"/.exec(made.stdout)?.[1] ?? '');
-    await expectPage(createDashboardPage(other.page).stream).toContainText('Live', shown);
-    await createBackupsPage(other.page).goTo('/backups?policy=edit');
-    await expectPage(other.page.getByRole('dialog')).toContainText('Read-only', shown);
-    await expectPage(other.page.getByLabel('Last', { exact: true })).toBeDisabled();
-    await other.page.close();
+    const viewerSession = await browser.openPage({});
+    await createDashboardPage(viewerSession.page).open(
+      replica.publicUrl,
+      /"(qr[^"]+)"/.exec(tokenResult.stdout)?.[1] ?? '',
+    );
+    await expectPage(createDashboardPage(viewerSession.page).streamStatus).toContainText('Live', uiWait);
+    await createBackupsPage(viewerSession.page).goTo('/backups?policy=edit');
+    await expectPage(viewerSession.page.getByRole('dialog')).toContainText('Read-only', uiWait);
+    await expectPage(viewerSession.page.getByLabel('Last', { exact: true })).toBeDisabled();
+    await viewerSession.page.close();
     await policy.getByRole('button', { name: 'Reset policy' }).click();
-    await backups.question.getByRole('button', { name: 'Reset policy' }).click();
-    await expectPage(backups.policy('quorate-0')).toContainText('the last 7 backups', shown);
+    await backups.confirmation.getByRole('button', { name: 'Reset policy' }).click();
+    await expectPage(backups.policy('quorate-0')).toContainText('the last 7 backups', uiWait);
   });
 
-  it('shows each check, what is in it, and the jobs behind it', { timeout: 120_000 }, async () => {
+  it("shows a backup's verification checks, record counts and a link to the verification jobs", {
+    timeout: 120_000,
+  }, async () => {
     await openNewest();
     await expectPage(page).toHaveURL(/name=quorate-/);
     const checks = backups.drawer.getByRole('list', { name: 'Checks on quorate-0' });
@@ -154,72 +162,68 @@ describe.runIf(executablePath !== null)('the page Backups', () => {
       backups.drawer.getByRole('table', { name: 'Records by type' }).getByRole('row', { name: /^access / }),
     ).toBeVisible();
     await page.reload();
-    await expectPage(backups.drawer).toContainText('This backup is verified', shown);
+    await expectPage(backups.drawer).toContainText('This backup is verified', uiWait);
     await expectPage(backups.drawer.getByRole('link', { name: 'View verification jobs' })).toHaveAttribute(
       'href',
       '/jobs?kind=backup.verify',
     );
   });
 
-  it('gives the file to the browser, byte for byte', { timeout: 120_000 }, async () => {
-    const coming = page.waitForEvent('download');
+  it('downloads a backup with the correct checksum', { timeout: 120_000 }, async () => {
+    const downloadEvent = page.waitForEvent('download');
     await backups.drawer.getByRole('button', { name: 'Download' }).click();
-    const download = await coming;
+    const download = await downloadEvent;
     const sha256 = createHash('sha256')
       .update(readFileSync(await download.path()))
       .digest('hex');
     await expectPage(backups.drawer).toContainText(sha256);
-    expect(files()).toContain(download.suggestedFilename());
+    expect(listBackupFiles()).toContain(download.suggestedFilename());
     await backups.close();
   });
 
-  it('takes a file of etcd in from the disk of the reader, and proves it too', { timeout: 180_000 }, async () => {
-    const [name = ''] = files();
+  it('imports and verifies an uploaded snapshot, and rejects a corrupt file', { timeout: 180_000 }, async () => {
+    const [name = ''] = listBackupFiles();
     await page.getByRole('button', { name: 'Import', exact: true }).click();
     const dialog = page.getByRole('dialog', { name: 'Import backup' });
-    await dialog
-      .getByLabel('File')
-      .setInputFiles({
-        name: 'broken.db',
-        mimeType: 'application/octet-stream',
-        buffer: Buffer.from('not a snapshot'),
-      });
+    await dialog.getByLabel('File').setInputFiles({
+      name: 'broken.db',
+      mimeType: 'application/octet-stream',
+      buffer: Buffer.from('not a snapshot'),
+    });
     await dialog.getByRole('button', { name: 'Import' }).click();
-    await expectPage(dialog.getByRole('alert')).toContainText('SNAPSHOT_CORRUPT', shown);
-    await lookAt('import');
-    await dialog
-      .getByLabel('File')
-      .setInputFiles({
-        name: 'quorate-20200101T000000Z.db',
-        mimeType: 'application/octet-stream',
-        buffer: readFileSync(path.join(DIR, name)),
-      });
+    await expectPage(dialog.getByRole('alert')).toContainText('SNAPSHOT_CORRUPT', uiWait);
+    await checkBothThemes('import');
+    await dialog.getByLabel('File').setInputFiles({
+      name: 'quorate-20200101T000000Z.db',
+      mimeType: 'application/octet-stream',
+      buffer: readFileSync(path.join(BACKUP_DIR, name)),
+    });
     await dialog.getByRole('button', { name: 'Import' }).click();
-    await expectPage(page).toHaveURL(/name=quorate-20200101T000000Z/, shown);
-    await expectPage(backups.drawer).toContainText('Verified', shown);
+    await expectPage(page).toHaveURL(/name=quorate-20200101T000000Z/, uiWait);
+    await expectPage(backups.drawer).toContainText('Verified', uiWait);
     await backups.close();
-    await expectPage(backups.rows.last()).toContainText('imported', shown);
+    await expectPage(backups.rows.last()).toContainText('imported', uiWait);
   });
 
-  it('turns red when a byte of the file has changed, and says which check found it', { timeout: 180_000 }, async () => {
-    await takeOne();
-    await expectPage(backups.rows).toHaveCount(4, shown);
-    await expectPage(backups.rows.first()).toContainText('Verified', shown);
-    const newest = files().toSorted().at(-1) ?? '';
-    const file = openSync(path.join(DIR, newest), 'r+');
+  it('marks a corrupt backup as failed, and names the failed check', { timeout: 180_000 }, async () => {
+    await createBackup();
+    await expectPage(backups.rows).toHaveCount(4, uiWait);
+    await expectPage(backups.rows.first()).toContainText('Verified', uiWait);
+    const newest = listBackupFiles().toSorted().at(-1) ?? '';
+    const file = openSync(path.join(BACKUP_DIR, newest), 'r+');
     writeSync(file, Buffer.from([0xff, 0x00, 0xff]), 0, 3, 20_000);
     closeSync(file);
     await openNewest();
     await backups.drawer.getByRole('button', { name: 'Verify' }).click();
-    await expectPage(backups.operations).toContainText('The backup failed verification', shown);
-    await expectPage(backups.rows.first()).toContainText('Failed', shown);
+    await expectPage(backups.operations).toContainText('The backup failed verification', uiWait);
+    await expectPage(backups.rows.first()).toContainText('Failed', uiWait);
     await openNewest();
     await expectPage(backups.drawer).toContainText('Do not rely on this backup');
     await expectPage(
       backups.drawer.getByRole('listitem').filter({ hasText: 'Failed: Snapshot integrity hash' }).last(),
     ).toBeVisible();
     await backups.close();
-    // It is checked once the address has changed.
+    // Use `click` instead of `check`, because the radio button becomes checked only after the URL has changed.
     await page.getByRole('radio', { name: 'Failed' }).click();
     await expectPage(page).toHaveURL(/state=failed/);
     await expectPage(backups.rows).toHaveCount(1);
@@ -227,7 +231,7 @@ describe.runIf(executablePath !== null)('the page Backups', () => {
     await expectPage(backups.rows).toHaveCount(4);
   });
 
-  it('moves through the calendar by keys, and narrows the list to a day', { timeout: 60_000 }, async () => {
+  it('navigates the calendar by keyboard, and filters the list by day', { timeout: 60_000 }, async () => {
     const today = new Date().toISOString().slice(0, 10);
     const day = backups.calendar.getByRole('button', { name: new RegExp(`^${today}: verified`) });
     await day.focus();
@@ -241,48 +245,50 @@ describe.runIf(executablePath !== null)('the page Backups', () => {
     await expectPage(backups.rows).toHaveCount(4);
   });
 
-  it('deletes a snapshot after it was named, and says what is left', { timeout: 120_000 }, async () => {
-    const before = files();
+  it('deletes a backup after confirmation, and warns about deleting the latest verified backup', {
+    timeout: 120_000,
+  }, async () => {
+    const filesBefore = listBackupFiles();
     await openNewest();
     await backups.drawer.getByRole('button', { name: 'Delete…' }).click();
-    await expectPage(backups.question.getByRole('list', { name: 'Consequences' })).toContainText(
+    await expectPage(backups.confirmation.getByRole('list', { name: 'Consequences' })).toContainText(
       'permanently deleted from quorate-0',
     );
-    await expectPage(backups.question.getByRole('button', { name: 'Delete' })).toHaveAccessibleDescription(
+    await expectPage(backups.confirmation.getByRole('button', { name: 'Delete' })).toHaveAccessibleDescription(
       'Type delete to confirm.',
     );
-    await backups.question.getByRole('textbox').fill('delete');
-    await backups.question.getByRole('button', { name: 'Delete' }).click();
-    await expectPage(page.getByRole('status').filter({ hasText: 'was deleted' })).toBeVisible(shown);
-    await expectPage(backups.rows).toHaveCount(3, shown);
-    expect(files()).toHaveLength(before.length - 1);
+    await backups.confirmation.getByRole('textbox').fill('delete');
+    await backups.confirmation.getByRole('button', { name: 'Delete' }).click();
+    await expectPage(page.getByRole('status').filter({ hasText: 'was deleted' })).toBeVisible(uiWait);
+    await expectPage(backups.rows).toHaveCount(3, uiWait);
+    expect(listBackupFiles()).toHaveLength(filesBefore.length - 1);
     await openNewest();
     await backups.drawer.getByRole('button', { name: 'Delete…' }).click();
-    await expectPage(backups.question).toContainText('This is the latest verified backup.');
-    await expectPage(backups.question.getByRole('button', { name: 'Delete' })).toHaveAccessibleDescription(
+    await expectPage(backups.confirmation).toContainText('This is the latest verified backup.');
+    await expectPage(backups.confirmation.getByRole('button', { name: 'Delete' })).toHaveAccessibleDescription(
       /^Type quorate-/,
     );
     await page.keyboard.press('Escape');
     await backups.close();
   });
 
-  it('says why when the directory is lost, and goes on when it is back', { timeout: 180_000 }, async () => {
-    renameSync(DIR, `${DIR}.away`);
-    writeFileSync(DIR, '');
+  it('reports a missing backup directory, and recovers when the directory is back', { timeout: 180_000 }, async () => {
+    renameSync(BACKUP_DIR, `${BACKUP_DIR}.away`);
+    writeFileSync(BACKUP_DIR, '');
     await page.getByRole('button', { name: 'Create backup', exact: true }).click();
-    await expectPage(page.getByText('Backups are failing on quorate-0')).toBeVisible(shown);
-    await lookAt('failing');
-    rmSync(DIR);
-    renameSync(`${DIR}.away`, DIR);
+    await expectPage(page.getByText('Backups are failing on quorate-0')).toBeVisible(uiWait);
+    await checkBothThemes('failing');
+    rmSync(BACKUP_DIR);
+    renameSync(`${BACKUP_DIR}.away`, BACKUP_DIR);
     await page.getByRole('button', { name: 'Create backup', exact: true }).click();
-    await expectPage(page.getByText('Backups are failing on quorate-0')).toHaveCount(0, shown);
+    await expectPage(page.getByText('Backups are failing on quorate-0')).toHaveCount(0, uiWait);
   });
 
-  it('is seen at a glance on the overview', { timeout: 120_000 }, async () => {
+  it('shows a backup summary on the Overview page', { timeout: 120_000 }, async () => {
     await backups.goTo('/');
-    await expectPage(backups.tile('Latest verified')).toContainText('old', shown);
-    await takePicture(page, 'backups-glance');
-    // The file that was refused, and the directory that was lost.
+    await expectPage(backups.tile('Latest verified')).toContainText('old', uiWait);
+    await saveScreenshot(page, 'backups-glance');
+    // The rejected import and the missing directory caused the expected HTTP errors.
     expect(problems.filter((text) => !/status of (4\d\d|500)/.test(text))).toEqual([]);
   });
 });

@@ -1,155 +1,170 @@
 /**
- * Bad input at the public listener and in a real page: another site's page asks for changes, a cookie is stolen or kept, bodies are too large or broken,
- * names carry markup. Each is answered with its code; nothing is reflected, nothing half done.
+ * Security tests for the public listener, run in Chromium against a fake replica: cross-site requests, stolen or
+ * replayed cookies, oversized or malformed bodies, and markup in names. Each must be rejected with an error code or
+ * displayed as plain text, without side effects.
  */
 import { createServer, type Server } from 'node:http';
 import type { Page } from '@playwright/test';
 import { ListJoinTokensOutputSchema } from '@quorate/core/api/join-tokens';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { expectPage } from '../harness/expect-page';
-import { type HttpAnswer, jsonOf } from '../harness/http';
+import { type HttpResponse, parseJsonBody } from '../harness/http';
 import { expectStatus } from '../harness/operator';
 import { createDashboardPage } from '../pages/dashboard-page';
 import { createSignInPage } from '../pages/sign-in-page';
-import { hasBrowser, usePlayedReplica } from './testing/use-played-replica';
+import { hasBrowser, useFakeReplica } from './testing/use-fake-replica';
 
-/** Text that would be an element, or a reordered line, where it is not shown as text. */
+/**
+ * A name that creates an `<img>` element if the dashboard does not escape it. It also contains non-ASCII characters.
+ */
 const MARKUP = '<img src=x onerror="document.title=1"> & Ünï 木 \u{1F511}';
 
-describe.runIf(hasBrowser)('bad input', () => {
-  const played = usePlayedReplica({ voters: 1, hasPast: false });
+describe.runIf(hasBrowser)('malicious input', () => {
+  const fake = useFakeReplica({ voters: 1, hasSampleData: false });
   let page: Page;
-  let stranger: Server;
+  let attackerServer: Server;
 
   beforeAll(async () => {
-    ({ page } = await played.signIn());
-    stranger = createServer((_request, response) =>
+    ({ page } = await fake.signIn());
+    attackerServer = createServer((_request, response) =>
       response.setHeader('content-type', 'text/html').end('<!doctype html><title>another site</title>'),
     );
-    // Another address: a port alone makes no other site.
-    await new Promise<void>((resolve) => stranger.listen(0, 'localhost', resolve));
+    // Use a different host name, because a different port alone does not make a request cross-site.
+    await new Promise<void>((resolve) => attackerServer.listen(0, 'localhost', resolve));
   });
-  afterAll(() => void stranger?.close());
+  afterAll(() => void attackerServer?.close());
 
-  const home = () => played.replica().url;
-  const strangerUrl = () => {
-    const address = stranger.address();
+  const replicaUrl = () => fake.replica().url;
+  const attackerUrl = () => {
+    const address = attackerServer.address();
     return `http://localhost:${typeof address === 'object' && address !== null ? address.port : 0}/`;
   };
-  const codeOf = (answer: HttpAnswer) => (jsonOf(answer) as { code?: string } | null)?.code;
+  const getErrorCode = (response: HttpResponse) => (parseJsonBody(response) as { code?: string } | null)?.code;
   const countTokens = async () =>
     ListJoinTokensOutputSchema.parse(
-      expectStatus('the join tokens', await played.call({ path: '/v1/nodes/join-tokens' }), 200),
+      expectStatus('the join tokens', await fake.call({ path: '/v1/nodes/join-tokens' }), 200),
     ).tokens.length;
 
-  it('of another site, from the browser of somebody signed in, changes nothing and reads nothing', async () => {
-    const there = await page.context().newPage();
-    await there.goto(strangerUrl());
+  it('blocks cross-site reads and writes from the browser of a signed-in user', async () => {
+    const attackerPage = await page.context().newPage();
+    await attackerPage.goto(attackerUrl());
     const before = await countTokens();
-    const asked = await there.evaluate(async (url) => {
-      const ask = async (path: string, init: RequestInit) =>
+    const results = await attackerPage.evaluate(async (url) => {
+      const tryFetch = async (path: string, init: RequestInit) =>
         await fetch(`${url}${path}`, { credentials: 'include', ...init }).then(
-          (answer) => answer.type + answer.status,
+          (response) => response.type + response.status,
           () => 'blocked',
         );
       const body = JSON.stringify({ kind: 'cluster' });
       return [
-        await ask('/v1/nodes/join-tokens', { method: 'POST', body, headers: { 'content-type': 'application/json' } }),
-        await ask('/v1/nodes/join-tokens', {
+        await tryFetch('/v1/nodes/join-tokens', {
+          method: 'POST',
+          body,
+          headers: { 'content-type': 'application/json' },
+        }),
+        await tryFetch('/v1/nodes/join-tokens', {
           method: 'POST',
           body,
           headers: { 'content-type': 'text/plain' },
           mode: 'no-cors',
         }),
-        await ask('/v1/session/refresh', { method: 'POST', body: '{}', headers: { 'content-type': 'text/plain' } }),
-        await ask('/v1/session/end', { method: 'POST', body: '{}', headers: { 'content-type': 'text/plain' } }),
-        await ask('/v1/cluster', {}),
+        await tryFetch('/v1/session/refresh', {
+          method: 'POST',
+          body: '{}',
+          headers: { 'content-type': 'text/plain' },
+        }),
+        await tryFetch('/v1/session/end', { method: 'POST', body: '{}', headers: { 'content-type': 'text/plain' } }),
+        await tryFetch('/v1/cluster', {}),
       ];
-    }, home());
-    // Not even as an answer that nobody may look into: Cross-Origin-Resource-Policy.
-    expect(asked).toEqual(['blocked', 'blocked', 'blocked', 'blocked', 'blocked']);
-    // A form needs no script, and goes with the browser to where it was sent.
-    await there.setContent(`<form method="post" action="${home()}/v1/session/end"><button>send</button></form>`);
-    const sent = there.waitForResponse((response) => response.url().endsWith('/v1/session/end'));
-    await there.getByRole('button').click();
-    expect((await sent).status()).toBeGreaterThanOrEqual(400);
-    await there.close();
+    }, replicaUrl());
+    // Cross-Origin-Resource-Policy blocks even the opaque response to the `no-cors` request.
+    expect(results).toEqual(['blocked', 'blocked', 'blocked', 'blocked', 'blocked']);
+    // A form submission needs no script and is not subject to CORS, so the server itself must reject it.
+    await attackerPage.setContent(
+      `<form method="post" action="${replicaUrl()}/v1/session/end"><button>send</button></form>`,
+    );
+    const formResponse = attackerPage.waitForResponse((response) => response.url().endsWith('/v1/session/end'));
+    await attackerPage.getByRole('button').click();
+    expect((await formResponse).status()).toBeGreaterThanOrEqual(400);
+    await attackerPage.close();
     expect(await countTokens()).toBe(before);
     await page.reload();
     await expectPage(createDashboardPage(page).tolerance).toBeVisible();
   });
 
-  it('by a cookie is worth nothing elsewhere, for anything else, or after the sign-out', async () => {
-    const [cookie] = await page.context().cookies(home());
+  it('rejects the session cookie from another origin, for API calls and after sign-out', async () => {
+    const [cookie] = await page.context().cookies(replicaUrl());
     if (!cookie) throw new Error('the browser holds no cookie');
     const headers = { cookie: `${cookie.name}=${cookie.value}` };
-    const elsewhere = await played.call({
+    const crossSiteResponse = await fake.call({
       method: 'POST',
       path: '/v1/session/refresh',
       token: '',
       headers: { ...headers, origin: 'https://quorate.example' },
     });
-    expect([elsewhere.status, codeOf(elsewhere)]).toEqual([403, 'CROSS_SITE']);
-    const minted = await played.call({
+    expect([crossSiteResponse.status, getErrorCode(crossSiteResponse)]).toEqual([403, 'CROSS_SITE']);
+    const createResponse = await fake.call({
       method: 'POST',
       path: '/v1/nodes/join-tokens',
       token: '',
       headers,
       body: { kind: 'cluster' },
     });
-    expect([minted.status, codeOf(minted)]).toEqual([401, 'UNAUTHENTICATED']);
-    const [own] = await page.context().cookies(home());
+    expect([createResponse.status, getErrorCode(createResponse)]).toEqual([401, 'UNAUTHENTICATED']);
+    const [currentCookie] = await page.context().cookies(replicaUrl());
     await createSignInPage(page).signOut();
     await expectPage(createSignInPage(page).heading).toBeVisible();
-    const replayed = await played.call({
+    const replayed = await fake.call({
       method: 'POST',
       path: '/v1/session/refresh',
       token: '',
-      headers: { cookie: `${own?.name}=${own?.value}` },
+      headers: { cookie: `${currentCookie?.name}=${currentCookie?.value}` },
     });
     expect(replayed.status).toBe(401);
   });
 
-  it('that is too large, broken or of another kind has a code, and repeats nothing of itself', async () => {
+  it('returns an error code for an oversized, malformed or non-JSON body, and does not reflect the URL', async () => {
     const path = '/v1/nodes/join-tokens';
-    const token = played.replica().apiToken;
+    const token = fake.replica().apiToken;
     const send = (body: string, type = 'application/json') =>
-      fetch(`${home()}${path}`, {
+      fetch(`${replicaUrl()}${path}`, {
         method: 'POST',
         body,
         headers: { authorization: `Bearer ${token}`, 'content-type': type },
       });
     const cases = [
-      { answer: await send(JSON.stringify({ kind: 'cluster', name: 'x'.repeat(70_000) })), status: 413 },
-      { answer: await send('{"kind":"cluster", <script>'), status: 400 },
-      { answer: await send('<script>alert(1)</script>', 'text/html'), status: 415 },
-      { answer: await send(JSON.stringify({ kind: '<script>' })), status: 400 },
-      { answer: await send(JSON.stringify({ kind: 'cluster', '<script>': 1 })), status: 400 },
-      { answer: await send('null'), status: 400 },
+      { response: await send(JSON.stringify({ kind: 'cluster', name: 'x'.repeat(70_000) })), status: 413 },
+      { response: await send('{"kind":"cluster", <script>'), status: 400 },
+      { response: await send('<script>alert(1)</script>', 'text/html'), status: 415 },
+      { response: await send(JSON.stringify({ kind: '<script>' })), status: 400 },
+      { response: await send(JSON.stringify({ kind: 'cluster', '<script>': 1 })), status: 400 },
+      { response: await send('null'), status: 400 },
     ];
-    const seen: unknown[] = [];
-    for (const { answer } of cases) {
-      const text = await answer.text();
-      expect(answer.headers.get('content-type')).toMatch(/^application\/problem\+json/);
-      expect(answer.headers.get('x-content-type-options')).toBe('nosniff');
+    const statuses: unknown[] = [];
+    for (const { response } of cases) {
+      const text = await response.text();
+      expect(response.headers.get('content-type')).toMatch(/^application\/problem\+json/);
+      expect(response.headers.get('x-content-type-options')).toBe('nosniff');
       expect((JSON.parse(text) as { code: string }).code).toMatch(/^[A-Z_]+$/);
-      seen.push(answer.status);
+      statuses.push(response.status);
     }
-    expect(seen).toEqual(cases.map(({ status }) => status));
-    const nowhere = await fetch(`${home()}/<script>alert(1)</script>?q=<script>`, { headers: { accept: 'text/html' } });
-    expect(await nowhere.text()).not.toContain('alert(1)');
+    expect(statuses).toEqual(cases.map(({ status }) => status));
+    const notFoundResponse = await fetch(`${replicaUrl()}/<script>alert(1)</script>?q=<script>`, {
+      headers: { accept: 'text/html' },
+    });
+    expect(await notFoundResponse.text()).not.toContain('alert(1)');
   });
 
-  it('in a name is shown as the text that it is, wherever the name is', async () => {
+  it('displays markup in names as text on every page', async () => {
     const post = async (path: string, body: object) =>
-      expectStatus(path, await played.call({ method: 'POST', path, body }), 201);
+      expectStatus(path, await fake.call({ method: 'POST', path, body }), 201);
     await post('/v1/nodes/join-tokens', { kind: 'cluster', name: MARKUP });
     await post('/v1/users', { userName: 'una', displayName: MARKUP, role: 'viewer' });
     await post('/v1/api-tokens', { name: MARKUP, role: 'viewer' });
-    await createSignInPage(page).signIn(home(), played.replica().administrator);
+    await createSignInPage(page).signIn(replicaUrl(), fake.replica().administrator);
     await expectPage(createDashboardPage(page).tolerance).toBeVisible();
     for (const path of ['/?show=tokens', '/join', '/access', '/access?tab=tokens', '/events?tab=audit']) {
-      await page.goto(`${home()}${path}`);
+      await page.goto(`${replicaUrl()}${path}`);
       await expectPage(page.getByRole('heading', { level: 1 })).toBeVisible();
       if (!path.startsWith('/events')) await expectPage(page.getByText(MARKUP).first()).toBeVisible();
       expect(await page.locator('img[src="x"]').count()).toBe(0);

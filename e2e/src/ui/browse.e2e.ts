@@ -1,13 +1,13 @@
 /**
- * Looking into snapshots in the page: records by kind and one by one, what has changed since and in between, what is gone, whose secrets are not shown,
- * a snapshot that lies on another replica, and one that does not open.
+ * Tests browsing cluster backups in Chromium against two real replicas: listing and comparing records, finding deleted
+ * records, redacting secrets, and backups that are remote or corrupt. Each test builds on the previous one.
  */
 import { closeSync, openSync, readdirSync, readFileSync, writeFileSync, writeSync } from 'node:fs';
 import path from 'node:path';
 import type { Page } from '@playwright/test';
 import { CreateApiTokenOutputSchema } from '@quorate/core/api/access';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { type Browser, chromiumPath, launchBrowser, takePicture } from '../harness/browser';
+import { type Browser, chromiumPath, launchBrowser, saveScreenshot } from '../harness/browser';
 import { expectPage } from '../harness/expect-page';
 import { fillEvents } from '../harness/fill-events';
 import { expectStatus } from '../harness/operator';
@@ -19,27 +19,31 @@ import { createDashboardPage } from '../pages/dashboard-page';
 import { expectAccessible } from '../pages/expect-accessible';
 
 const executablePath = chromiumPath();
-/** Until the page shows what was asked for, on a busy machine: the first question to a snapshot starts an etcd. */
-const shown = { timeout: 45_000 };
-/** In the configuration that all replicas share; each gets a directory of its own. */
-const PLACEHOLDER = '/backups-of-this-replica';
-/** More than two pages of records. */
+/**
+ * The timeout for the page to show a result on a busy host. It is long because the first query of a backup starts etcd.
+ */
+const uiWait = { timeout: 45_000 };
+/**
+ * The backup directory in the shared configuration. `setBackupDir` replaces it with a separate directory per replica.
+ */
+const BACKUP_DIR_PLACEHOLDER = '/backups-of-this-replica';
+/** Enough events to fill more than two pages of records. */
 const PAST_EVENTS = 480;
 
-describe.runIf(executablePath !== null)('looking into snapshots in the page', () => {
-  const present = useCluster('browse-page', {
+describe.runIf(executablePath !== null)('browsing cluster backups in the dashboard', () => {
+  const getCluster = useCluster('browse-page', {
     count: 2,
     block: 102,
     story: true,
-    config: { workers: { backup: { enabled: false, dir: PLACEHOLDER, copies: false } } },
+    config: { workers: { backup: { enabled: false, dir: BACKUP_DIR_PLACEHOLDER, copies: false } } },
   });
   let browser: Browser;
   let page: Page;
   let problems: readonly string[];
   let browse: BrowsePage;
-  /** The first has the schedules "nightly" and "gone", the second a changed "nightly" and a new "fresh". */
-  let first = '';
-  let second = '';
+  /** The first backup has the schedules "nightly" and "gone". The second has a changed "nightly" and a new "fresh". */
+  let firstBackup = '';
+  let secondBackup = '';
 
   beforeAll(async () => {
     browser = await launchBrowser(executablePath ?? '');
@@ -48,25 +52,28 @@ describe.runIf(executablePath !== null)('looking into snapshots in the page', ()
   }, 30_000);
   afterAll(() => browser?.close(), 30_000);
   beforeEach(() => {
-    present();
+    getCluster();
   });
 
-  const dirOf = (replica: Replica): string => path.join(replica.dir, 'backups');
-  const giveDirectory = (replica: Replica): void => {
+  const getBackupDir = (replica: Replica): string => path.join(replica.dir, 'backups');
+  const setBackupDir = (replica: Replica): void => {
     replica.ensureConfig();
-    writeFileSync(replica.configFile, readFileSync(replica.configFile, 'utf8').replace(PLACEHOLDER, dirOf(replica)));
+    writeFileSync(
+      replica.configFile,
+      readFileSync(replica.configFile, 'utf8').replace(BACKUP_DIR_PLACEHOLDER, getBackupDir(replica)),
+    );
   };
   const call = async (
     method: 'PUT' | 'DELETE' | 'POST',
-    where: string,
+    apiPath: string,
     status: number,
     body?: Readonly<Record<string, unknown>>,
   ) =>
     expectStatus(
-      `${method} ${where}`,
-      await present()
+      `${method} ${apiPath}`,
+      await getCluster()
         .replica(0)
-        .call({ method, path: where, token: present().adminToken(), ...(body ? { body } : {}) }),
+        .call({ method, path: apiPath, token: getCluster().adminToken(), ...(body ? { body } : {}) }),
       status,
     );
   const putSchedule = (name: string, every: string) =>
@@ -75,94 +82,96 @@ describe.runIf(executablePath !== null)('looking into snapshots in the page', ()
       job: { kind: 'mail.send', payload: { to: `${name}@example.org` } },
       isPaused: true,
     });
-  const takeOn = async (replica: Replica): Promise<string> => {
-    // Names of one second are in no order.
-    const thisSecond = () => Math.floor(Date.now() / 1_000);
-    await expect.poll(thisSecond).toBeGreaterThan(thisSecond());
+  const createBackupOn = async (replica: Replica): Promise<string> => {
+    // Wait for the next second, because backup names from the same second do not sort by creation time.
+    const currentSecond = () => Math.floor(Date.now() / 1_000);
+    await expect.poll(currentSecond).toBeGreaterThan(currentSecond());
     expectSuccess(
       'taking a snapshot',
       await replica.quorate(['backup', 'create', '--replica', replica.name, '--wait']),
     );
     return (
-      readdirSync(dirOf(replica))
+      readdirSync(getBackupDir(replica))
         .filter((name) => name.endsWith('.db'))
         .toSorted()
         .at(-1) ?? ''
     );
   };
-  /** A picture in light and in dark; accessible in those where something stands for the first time. */
-  const lookAt = async (name: string, accessibleIn: readonly ('light' | 'dark')[] = []): Promise<void> => {
+  /** Takes a screenshot in both color schemes, and runs the accessibility scan in the schemes in `accessibleIn`. */
+  const captureBothThemes = async (name: string, accessibleIn: readonly ('light' | 'dark')[] = []): Promise<void> => {
     for (const colorScheme of ['light', 'dark'] as const) {
       await page.emulateMedia({ colorScheme });
-      await takePicture(page, `browse-${name}-${colorScheme}`);
+      await saveScreenshot(page, `browse-${name}-${colorScheme}`);
       if (accessibleIn.includes(colorScheme)) await expectAccessible(page);
     }
     await page.emulateMedia({ colorScheme: 'light' });
   };
-  /** The next question to this procedure waits until it is let go. */
-  const holdBack = async (procedure: string): Promise<() => void> => {
-    let letGo: () => void = () => undefined;
-    const held = new Promise<void>((resolve) => {
-      letGo = resolve;
+  /** Delays the next request to a tRPC procedure until the returned function is called. */
+  const delayNextRequest = async (procedure: string): Promise<() => void> => {
+    let release: () => void = () => undefined;
+    const released = new Promise<void>((resolve) => {
+      release = resolve;
     });
-    await page.route(`**/trpc/${procedure}?**`, (route) => held.then(() => route.continue()), { times: 1 });
-    return letGo;
+    await page.route(`**/trpc/${procedure}?**`, (route) => released.then(() => route.continue()), { times: 1 });
+    return release;
   };
 
-  it('has two snapshots with changes between and behind them', { timeout: 120_000 }, async () => {
-    const cluster = present();
-    for (const replica of cluster.replicas) giveDirectory(replica);
-    const home = await cluster.found();
+  it('sets up two backups, with changes between and after them', { timeout: 120_000 }, async () => {
+    const cluster = getCluster();
+    for (const replica of cluster.replicas) setBackupDir(replica);
+    const replica = await cluster.bootstrap();
     await putSchedule('nightly', '1h');
     await putSchedule('gone', '2h');
-    await fillEvents(home, PAST_EVENTS);
-    first = await takeOn(home);
+    await fillEvents(replica, PAST_EVENTS);
+    firstBackup = await createBackupOn(replica);
     await putSchedule('nightly', '3h');
     await putSchedule('fresh', '4h');
     await call('DELETE', '/v1/schedules/gone', 200);
-    second = await takeOn(home);
-    expect(second).not.toBe(first);
+    secondBackup = await createBackupOn(replica);
+    expect(secondBackup).not.toBe(firstBackup);
     await call('DELETE', '/v1/schedules/fresh', 200);
   });
 
-  it('opens a snapshot from its drawer, and shows its kinds with counts and sizes', { timeout: 120_000 }, async () => {
-    await createDashboardPage(page).open(present().replica(0).publicUrl, present().adminToken());
-    await expectPage(createDashboardPage(page).stream).toContainText('Live', shown);
-    await browse.goTo(`/backups?name=${first}`);
-    const letGo = await holdBack('browse.kinds');
+  it('opens a backup from its drawer, and lists the record types with counts and sizes', {
+    timeout: 120_000,
+  }, async () => {
+    await createDashboardPage(page).open(getCluster().replica(0).publicUrl, getCluster().adminToken());
+    await expectPage(createDashboardPage(page).streamStatus).toContainText('Live', uiWait);
+    await browse.goTo(`/backups?name=${firstBackup}`);
+    const release = await delayNextRequest('browse.kinds');
     await page
       .getByRole('dialog', { name: 'Backup', exact: true })
       .getByRole('button', { name: 'Browse', exact: true })
-      .click(shown);
-    await expectPage(page.getByRole('progressbar', { name: 'Opening the backup' })).toBeVisible(shown);
-    await lookAt('opening', ['light']);
-    letGo();
+      .click(uiWait);
+    await expectPage(page.getByRole('progressbar', { name: 'Opening the backup' })).toBeVisible(uiWait);
+    await captureBothThemes('opening', ['light']);
+    release();
     await expectPage(page.getByRole('heading', { level: 1, name: 'Browse a cluster backup' })).toBeVisible();
-    await expectPage(browse.kinds.getByRole('link', { name: /^schedules 2 records, .*B$/ })).toBeVisible(shown);
+    await expectPage(browse.kinds.getByRole('link', { name: /^schedules 2 records, .*B$/ })).toBeVisible(uiWait);
     await expectPage(browse.kinds.getByRole('link', { name: /^users 1 record, / })).toBeVisible();
   });
 
-  it('reads a kind to its end, and finds a record by a part of its path', { timeout: 120_000 }, async () => {
+  it('loads all records of a type, and finds a record by part of its path', { timeout: 120_000 }, async () => {
     await browse.kinds.getByRole('link', { name: /^events / }).click();
     await expectPage(page).toHaveURL(/prefix=events%2F/);
-    await expectPage(browse.records.first()).toContainText('events/', shown);
-    const read = await browse.readToTheEnd();
-    expect(read.rows).toBeGreaterThanOrEqual(PAST_EVENTS);
-    expect(read.inPage).toBeLessThan(100);
+    await expectPage(browse.records.first()).toContainText('events/', uiWait);
+    const scrolled = await browse.scrollToEnd();
+    expect(scrolled.rows).toBeGreaterThanOrEqual(PAST_EVENTS);
+    expect(scrolled.renderedRows).toBeLessThan(100);
     await page.getByRole('button', { name: 'Clear' }).click();
     await page.getByLabel('Path contains').fill('nightly');
     await expectPage(page).toHaveURL(/text=nightly/);
-    await expectPage(browse.records).toHaveCount(1, shown);
+    await expectPage(browse.records).toHaveCount(1, uiWait);
     await page.reload();
-    await expectPage(browse.records).toHaveCount(1, shown);
+    await expectPage(browse.records).toHaveCount(1, uiWait);
   });
 
-  it('shows a record, and beside it what it says now', { timeout: 120_000 }, async () => {
+  it('shows a record side by side with its live value', { timeout: 120_000 }, async () => {
     await browse.records.first().getByRole('button').focus();
     await page.keyboard.press('Enter');
     await expectPage(page).toHaveURL(/record=schedules%2Fnightly/);
-    await expectPage(browse.drawer.getByRole('group', { name: 'Value' })).toContainText('nightly@example.org', shown);
-    await expectPage(browse.drawer).toContainText('Differs from the live data', shown);
+    await expectPage(browse.drawer.getByRole('group', { name: 'Value' })).toContainText('nightly@example.org', uiWait);
+    await expectPage(browse.drawer).toContainText('Differs from the live data', uiWait);
     const row = browse.sideBySide.getByRole('row').filter({ hasText: 'everyMs' });
     await expectPage(row).toContainText('3600000');
     await expectPage(row).toContainText('10800000');
@@ -170,104 +179,104 @@ describe.runIf(executablePath !== null)('looking into snapshots in the page', ()
     expect(await page.evaluate(() => navigator.clipboard.readText())).toContain('"everyMs": 3600000');
     await page.keyboard.press('Escape');
     await expectPage(browse.drawer).toHaveCount(0);
-    // Whoever opened it by keys goes on where they were.
+    // The focus returns to the row that opened the drawer.
     await expectPage(browse.records.first().getByRole('button')).toBeFocused();
   });
 
-  it('hides secrets until an administrator asks for them, which is recorded', { timeout: 120_000 }, async () => {
+  it('redacts secrets until an administrator reveals them, and audits the reveal', { timeout: 120_000 }, async () => {
     await page.getByRole('button', { name: 'Clear' }).click();
     await browse.kinds.getByRole('link', { name: /^credentials / }).click();
-    await browse.records.first().getByRole('button').click(shown);
+    await browse.records.first().getByRole('button').click(uiWait);
     const value = browse.drawer.getByRole('group', { name: 'Value' });
-    await expectPage(value).toContainText('[redacted]', shown);
+    await expectPage(value).toContainText('[redacted]', uiWait);
     await browse.drawer.getByRole('button', { name: 'Reveal secrets' }).click();
-    await expectPage(value).toContainText(/scrypt|argon/, shown);
+    await expectPage(value).toContainText(/scrypt|argon/, uiWait);
     await browse.drawer.getByRole('button', { name: 'Hide secrets' }).click();
     await expectPage(value).toContainText('[redacted]');
     await browse.close();
-    const audit = await present().replica(0).call({ path: '/v1/audit?limit=20', token: present().adminToken() });
+    const audit = await getCluster().replica(0).call({ path: '/v1/audit?limit=20', token: getCluster().adminToken() });
     expect(audit.text).toContain('browse.reveal');
   });
 
-  it('compares with the live store by kind and by record, and narrows it', { timeout: 120_000 }, async () => {
-    await browse.goTo(`/backups?browse=${first}&view=compare&prefix=schedules%2F`);
-    await expectPage(browse.differences).toHaveCount(2, shown);
+  it('compares a backup with the live data, and filters the differences', { timeout: 120_000 }, async () => {
+    await browse.goTo(`/backups?browse=${firstBackup}&view=compare&prefix=schedules%2F`);
+    await expectPage(browse.differences).toHaveCount(2, uiWait);
     await expectPage(browse.differences.filter({ hasText: 'gone' })).toContainText('Removed');
     await expectPage(browse.differences.filter({ hasText: 'nightly' })).toContainText('Changed');
-    const sums = page.getByRole('table', { name: 'Differences by type' }).getByRole('row', { name: /^schedules/ });
-    await expectPage(sums.getByRole('cell')).toHaveText(['0', '1', '1']);
+    const totalsRow = page.getByRole('table', { name: 'Differences by type' }).getByRole('row', { name: /^schedules/ });
+    await expectPage(totalsRow.getByRole('cell')).toHaveText(['0', '1', '1']);
     await page.getByRole('radio', { name: 'Removed' }).click();
     await expectPage(page).toHaveURL(/change=removed/);
-    await expectPage(browse.differences).toHaveCount(1, shown);
+    await expectPage(browse.differences).toHaveCount(1, uiWait);
     await browse.differences.first().getByRole('button').click();
-    await expectPage(browse.drawer).toContainText('Not in the live data', shown);
+    await expectPage(browse.drawer).toContainText('Not in the live data', uiWait);
     await expectPage(browse.sideBySide).toContainText('gone@example.org');
     await browse.close();
   });
 
-  it('compares with another snapshot, and says when nothing is different', { timeout: 120_000 }, async () => {
+  it('compares two backups, and reports when there are no differences', { timeout: 120_000 }, async () => {
     await page.getByRole('radio', { name: 'All' }).click();
-    await page.getByLabel('Compare with').selectOption(second);
-    await expectPage(page).toHaveURL(new RegExp(`against=${second}`));
-    await expectPage(browse.differences).toHaveCount(3, shown);
+    await page.getByLabel('Compare with').selectOption(secondBackup);
+    await expectPage(page).toHaveURL(new RegExp(`against=${secondBackup}`));
+    await expectPage(browse.differences).toHaveCount(3, uiWait);
     await browse.differences.filter({ hasText: 'fresh' }).getByRole('button').click();
-    await expectPage(browse.drawer).toContainText('Record not found in this backup', shown);
-    await expectPage(browse.drawer).toContainText(`Only in ${second}`, shown);
-    await lookAt('added');
+    await expectPage(browse.drawer).toContainText('Record not found in this backup', uiWait);
+    await expectPage(browse.drawer).toContainText(`Only in ${secondBackup}`, uiWait);
+    await captureBothThemes('added');
     await browse.close();
     await page.getByLabel('Path prefix').fill('access/users/');
-    await expectPage(page.getByText('No differences', { exact: true })).toBeVisible(shown);
-    await lookAt('no-differences');
+    await expectPage(page.getByText('No differences', { exact: true })).toBeVisible(uiWait);
+    await captureBothThemes('no-differences');
   });
 
-  it('finds the newest snapshot that still has what is gone', { timeout: 120_000 }, async () => {
-    await browse.goTo(`/backups?browse=${second}&record=schedules%2Fgone`);
-    await expectPage(browse.drawer).toContainText('Record not found in this backup', shown);
+  it('finds the latest backup that contains a deleted record', { timeout: 120_000 }, async () => {
+    await browse.goTo(`/backups?browse=${secondBackup}&record=schedules%2Fgone`);
+    await expectPage(browse.drawer).toContainText('Record not found in this backup', uiWait);
     await browse.drawer.getByRole('button', { name: 'Find latest backup with this record' }).click();
-    await expectPage(browse.drawer.getByRole('status').filter({ hasText: first })).toContainText(
+    await expectPage(browse.drawer.getByRole('status').filter({ hasText: firstBackup })).toContainText(
       'The latest backup that contains this record',
-      shown,
+      uiWait,
     );
     await expectPage(browse.drawer.getByRole('list', { name: 'Searched backups' }).getByRole('listitem')).toHaveCount(
       2,
     );
-    await lookAt('find', ['light']);
+    await captureBothThemes('find', ['light']);
     await browse.drawer.getByRole('link', { name: 'Open the record in that backup' }).click();
-    await expectPage(page).toHaveURL(new RegExp(`browse=${first}`));
-    await expectPage(browse.drawer.getByRole('group', { name: 'Value' })).toContainText('gone@example.org', shown);
+    await expectPage(page).toHaveURL(new RegExp(`browse=${firstBackup}`));
+    await expectPage(browse.drawer.getByRole('group', { name: 'Value' })).toContainText('gone@example.org', uiWait);
     await browse.close();
   });
 
-  it('goes to the replica that has the snapshot, at a click', { timeout: 180_000 }, async () => {
-    const cluster = present();
-    await cluster.grow(cluster.replica(1));
-    const elsewhere = await takeOn(cluster.replica(1));
-    await page.goto(`${cluster.replica(0).publicUrl}/backups?browse=${elsewhere}`);
-    await expectPage(page.getByText('SNAPSHOT_NOT_LOCAL')).toBeVisible(shown);
-    await lookAt('elsewhere', ['light']);
+  it('offers to open a backup on the replica that stores it', { timeout: 180_000 }, async () => {
+    const cluster = getCluster();
+    await cluster.addReplica(cluster.replica(1));
+    const remoteBackup = await createBackupOn(cluster.replica(1));
+    await page.goto(`${cluster.replica(0).publicUrl}/backups?browse=${remoteBackup}`);
+    await expectPage(page.getByText('SNAPSHOT_NOT_LOCAL')).toBeVisible(uiWait);
+    await captureBothThemes('elsewhere', ['light']);
     await page.getByRole('button', { name: 'Open on quorate-1' }).click();
-    await expectPage(browse.kinds).toBeVisible(shown);
+    await expectPage(browse.kinds).toBeVisible(uiWait);
   });
 
-  it('says so when a snapshot does not open, and to whom it is not shown', { timeout: 120_000 }, async () => {
-    const home = present().replica(0);
+  it('reports a corrupt backup, and does not let a viewer browse backups', { timeout: 120_000 }, async () => {
+    const replica = getCluster().replica(0);
     await putSchedule('later', '5h');
-    const broken = await takeOn(home);
-    const file = openSync(path.join(dirOf(home), broken), 'r+');
+    const corruptBackup = await createBackupOn(replica);
+    const file = openSync(path.join(getBackupDir(replica), corruptBackup), 'r+');
     writeSync(file, Buffer.from([0xff, 0x00, 0xff]), 0, 3, 20_000);
     closeSync(file);
-    await page.goto(`${home.publicUrl}/backups?browse=${broken}`);
-    await expectPage(page.getByText('SNAPSHOT_CORRUPT')).toBeVisible(shown);
-    await lookAt('broken');
-    const made = CreateApiTokenOutputSchema.parse(
+    await page.goto(`${replica.publicUrl}/backups?browse=${corruptBackup}`);
+    await expectPage(page.getByText('SNAPSHOT_CORRUPT')).toBeVisible(uiWait);
+    await captureBothThemes('broken');
+    const viewerToken = CreateApiTokenOutputSchema.parse(
       await call('POST', '/v1/api-tokens', 201, { name: 'a viewer', role: 'viewer', ttl: '1d' }),
     );
-    const other = await browser.openPage();
-    await createDashboardPage(other.page).open(home.publicUrl, made.plaintext);
-    await expectPage(createDashboardPage(other.page).stream).toContainText('Live', shown);
-    await createBrowsePage(other.page).goTo(`/backups?browse=${first}`);
-    await expectPage(other.page.getByText('Browsing backups requires the operator role')).toBeVisible(shown);
-    // What was not there, lies elsewhere or does not open.
-    expect([...problems, ...other.problems].filter((text) => !/status of (4\d\d|500)/.test(text))).toEqual([]);
+    const viewerSession = await browser.openPage();
+    await createDashboardPage(viewerSession.page).open(replica.publicUrl, viewerToken.plaintext);
+    await expectPage(createDashboardPage(viewerSession.page).streamStatus).toContainText('Live', uiWait);
+    await createBrowsePage(viewerSession.page).goTo(`/backups?browse=${firstBackup}`);
+    await expectPage(viewerSession.page.getByText('Browsing backups requires the operator role')).toBeVisible(uiWait);
+    // The missing record, the remote backup and the corrupt backup caused the expected HTTP errors.
+    expect([...problems, ...viewerSession.problems].filter((text) => !/status of (4\d\d|500)/.test(text))).toEqual([]);
   });
 });

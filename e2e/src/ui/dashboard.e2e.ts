@@ -1,6 +1,6 @@
 /**
- * A journey through the dashboard of a cluster that grows: a recovery kit that opens, a token whose command joins two replicas before the reader's eyes,
- * events of every replica, one that dies and comes back, and the page that stays while the replica that serves it is gone.
+ * Tests the dashboard in Chromium while a real cluster grows from one replica to three and then loses replicas. The
+ * tests share one page, and each test builds on the previous one.
  */
 import type { Page } from '@playwright/test';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -11,21 +11,21 @@ import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 import { goTo } from '../pages/all-pages';
 import { createDashboardPage, type DashboardPage } from '../pages/dashboard-page';
-import { createRecordsPage } from '../pages/records-page';
+import { createEventsPage } from '../pages/events-page';
 import { createSignInPage } from '../pages/sign-in-page';
 
-/** The page tells the truth within this time. */
-const TOLD_WITHIN_MS = 5_000;
-/** Until the page is with another replica, which has noticed that nobody else is left. */
-const MOVED_WITHIN_MS = 20_000;
-/** Until a join is over, on a busy machine. */
-const JOINED_WITHIN_MS = 45_000;
+/** The time within which the dashboard must show a change in the cluster's state. */
+const UPDATE_TIMEOUT_MS = 5_000;
+/** The time for the dashboard to fail over, and for the remaining replica to detect the loss of quorum. */
+const FAILOVER_TIMEOUT_MS = 20_000;
+/** The time for a join to finish on a busy host. */
+const JOIN_TIMEOUT_MS = 45_000;
 const executablePath = chromiumPath();
 
-const where = executablePath ?? 'nowhere: no Chromium found, install it or name it in CHROME_PATH';
+const browserLabel = executablePath ?? 'no browser: install Chromium or set CHROME_PATH';
 
-describe.runIf(executablePath !== null)(`the dashboard, looked at with ${where}`, () => {
-  const present = useCluster('dashboard', { count: 3, block: 36, story: true });
+describe.runIf(executablePath !== null)(`the dashboard (using ${browserLabel})`, () => {
+  const getCluster = useCluster('dashboard', { count: 3, block: 36, story: true });
   let browser: Browser;
   let page: Page;
   let problems: readonly string[];
@@ -38,8 +38,8 @@ describe.runIf(executablePath !== null)(`the dashboard, looked at with ${where}`
   }, 30_000);
   afterAll(() => browser?.close(), 30_000);
 
-  it('saves a recovery kit that opens with its passphrase on the host', { timeout: 90_000 }, async () => {
-    const first = await present().found();
+  it('downloads a recovery kit that `quorated` can decrypt with the passphrase', { timeout: 90_000 }, async () => {
+    const first = await getCluster().bootstrap();
     const passphrase = 'five grey herons and a cat';
     await createSignInPage(page).signIn(first.publicUrl, { name: ADMINISTRATOR, password: readPassword(first) });
     await expectPage(dashboard.tolerance).toContainText('no redundancy');
@@ -52,20 +52,20 @@ describe.runIf(executablePath !== null)(`the dashboard, looked at with ${where}`
       page.waitForEvent('download'),
       dashboard.dialog.getByRole('button', { name: 'Create and download' }).click(),
     ]);
-    const opened = await first.quorated(
+    const openResult = await first.quorated(
       ['recovery-kit', 'open', await download.path(), '--passphrase-stdin', '--json'],
       { stdin: `${passphrase}\n` },
     );
-    expect(JSON.parse(opened.stdout)).toMatchObject({ createdBy: ADMINISTRATOR, replicas: [{ name: first.name }] });
+    expect(JSON.parse(openResult.stdout)).toMatchObject({ createdBy: ADMINISTRATOR, replicas: [{ name: first.name }] });
     await dashboard.dialog.getByRole('button', { name: 'Done' }).click();
     await expectPage(page.getByRole('region', { name: 'Recovery kit' })).toContainText('Up to date');
     await goTo(page, '/');
   });
 
-  it('makes a token whose command joins two replicas, and shows them arrive without a reload', {
+  it('creates a join token for two replicas, and shows them joining without a reload', {
     timeout: 120_000,
   }, async () => {
-    const cluster = present();
+    const cluster = getCluster();
     await page.evaluate(() => Object.assign(window, { notReloaded: true }));
     const { invitation, command } = await dashboard.createToken({ note: 'two more', uses: 2 });
     expect(command).toContain(`quorated join --invite ${invitation}`);
@@ -75,47 +75,47 @@ describe.runIf(executablePath !== null)(`the dashboard, looked at with ${where}`
       await expectPage(dashboard.dialog.getByRole('region', { name: 'Replicas that used this token' })).toContainText(
         joiner.name,
         {
-          timeout: JOINED_WITHIN_MS,
+          timeout: JOIN_TIMEOUT_MS,
         },
       );
       await joiner.waitReady();
     }
     await dashboard.dialog.getByRole('button', { name: 'Done' }).click();
     for (const name of ['quorate-0', 'quorate-1', 'quorate-2'])
-      await expectPage(dashboard.member(name)).toContainText('Voter', { timeout: TOLD_WITHIN_MS });
-    await expectPage(dashboard.tolerance).toContainText('Survives 1 more failure', { timeout: TOLD_WITHIN_MS });
+      await expectPage(dashboard.replicaRow(name)).toContainText('Voter', { timeout: UPDATE_TIMEOUT_MS });
+    await expectPage(dashboard.tolerance).toContainText('Survives 1 more failure', { timeout: UPDATE_TIMEOUT_MS });
     expect(await page.evaluate(() => 'notReloaded' in window)).toBe(true);
     expect(problems).toEqual([]);
   });
 
-  it('shows an event of any replica within a moment of its commit, and serves the figures to Prometheus', {
+  it('shows events from every replica live, and serves Prometheus metrics', {
     timeout: 60_000,
   }, async () => {
-    const cluster = present();
-    const records = createRecordsPage(page);
+    const cluster = getCluster();
+    const eventsPage = createEventsPage(page);
     await goTo(page, '/events');
-    await expectPage(records.eventStream).toContainText('Live');
-    const tooks: number[] = [];
+    await expectPage(eventsPage.eventStream).toContainText('Live');
+    const latenciesMs: number[] = [];
     for (const replica of cluster.replicas) {
-      const minted = await cluster.mint(replica);
-      const from = performance.now();
-      await expectPage(records.events.getByRole('listitem').filter({ hasText: minted.token.id })).toBeVisible();
-      tooks.push(Math.round(performance.now() - from));
+      const created = await cluster.createJoinToken(replica);
+      const startMs = performance.now();
+      await expectPage(eventsPage.events.getByRole('listitem').filter({ hasText: created.token.id })).toBeVisible();
+      latenciesMs.push(Math.round(performance.now() - startMs));
     }
-    process.stdout.write(`events were on the page after ${tooks.join(', ')} ms\n`);
-    const figures = await cluster.replica(1).call({ path: '/metrics', token: cluster.adminToken() });
-    expect([figures.status, figures.text]).toEqual([200, expect.stringContaining('quorate_voters 3')]);
+    process.stdout.write(`events appeared on the page after ${latenciesMs.join(', ')} ms\n`);
+    const metrics = await cluster.replica(1).call({ path: '/metrics', token: cluster.adminToken() });
+    expect([metrics.status, metrics.text]).toEqual([200, expect.stringContaining('quorate_voters 3')]);
     await goTo(page, '/');
   });
 
-  it('shows within five seconds that a replica died, whose certificates are missing then, and that it is back', {
+  it('shows a killed replica within five seconds, notes its missing certificates and shows its recovery', {
     timeout: 60_000,
   }, async () => {
-    const victim = present().replica(2);
+    const victim = getCluster().replica(2);
     await victim.killAll();
-    await expectPage(dashboard.member(victim.name)).toContainText('Unreachable', { timeout: TOLD_WITHIN_MS });
+    await expectPage(dashboard.replicaRow(victim.name)).toContainText('Unreachable', { timeout: UPDATE_TIMEOUT_MS });
     await expectPage(dashboard.tolerance).toContainText('Does not survive another failure', {
-      timeout: TOLD_WITHIN_MS,
+      timeout: UPDATE_TIMEOUT_MS,
     });
     await goTo(page, '/certificates');
     await expectPage(
@@ -125,19 +125,19 @@ describe.runIf(executablePath !== null)(`the dashboard, looked at with ${where}`
     await goTo(page, '/');
     victim.start();
     await victim.waitReady();
-    await expectPage(dashboard.tolerance).toContainText('Survives 1 more failure', { timeout: TOLD_WITHIN_MS });
+    await expectPage(dashboard.tolerance).toContainText('Survives 1 more failure', { timeout: UPDATE_TIMEOUT_MS });
   });
 
-  it('goes on with the last replica when all others die, says that there is no quorum, and when there is one again', {
+  it('fails over to the last running replica, and reports the loss and return of the quorum', {
     timeout: 60_000,
   }, async () => {
-    const gone = [present().replica(0), present().replica(1)];
-    await Promise.all(gone.map((replica) => replica.killAll()));
+    const killedReplicas = [getCluster().replica(0), getCluster().replica(1)];
+    await Promise.all(killedReplicas.map((replica) => replica.killAll()));
     const noQuorum = page.getByRole('alert').filter({ hasText: 'Quorum lost' });
-    await expectPage(noQuorum).toBeVisible({ timeout: MOVED_WITHIN_MS });
-    await expectPage(dashboard.stream).toContainText('Live', { timeout: MOVED_WITHIN_MS });
-    for (const replica of gone) replica.start();
-    for (const replica of gone) await replica.waitReady();
-    await expectPage(noQuorum).toHaveCount(0, { timeout: MOVED_WITHIN_MS });
+    await expectPage(noQuorum).toBeVisible({ timeout: FAILOVER_TIMEOUT_MS });
+    await expectPage(dashboard.streamStatus).toContainText('Live', { timeout: FAILOVER_TIMEOUT_MS });
+    for (const replica of killedReplicas) replica.start();
+    for (const replica of killedReplicas) await replica.waitReady();
+    await expectPage(noQuorum).toHaveCount(0, { timeout: FAILOVER_TIMEOUT_MS });
   });
 });

@@ -1,22 +1,25 @@
-/** The door and the overview: a link with a token, a token that is false, one replica alone, one that is gone, and the dialogs over them. */
+/**
+ * Tests token sign-in and the Overview page in Chromium against a fake replica, for a single replica and for a cluster
+ * with slow or unreachable replicas.
+ */
 import type { Page } from '@playwright/test';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { takePicture } from '../harness/browser';
+import { saveScreenshot } from '../harness/browser';
 import { expectPage } from '../harness/expect-page';
 import { createDashboardPage, type DashboardPage } from '../pages/dashboard-page';
 import { expectAccessible } from '../pages/expect-accessible';
-import { hasBrowser, usePlayedReplica } from './testing/use-played-replica';
+import { hasBrowser, useFakeReplica } from './testing/use-fake-replica';
 
-describe.runIf(hasBrowser)('the dashboard of one replica', () => {
-  const played = usePlayedReplica({ voters: 1, hasPast: false });
+describe.runIf(hasBrowser)('the dashboard of a single replica', () => {
+  const fake = useFakeReplica({ voters: 1, hasSampleData: false });
 
-  it('asks a stranger who they are, and lets nobody in by a false token', async () => {
-    const { url, apiToken } = played.replica();
-    const { page } = await played.browser().openPage({ colorScheme: 'dark' });
+  it('rejects an invalid API token, and signs in with a valid one', async () => {
+    const { url, apiToken } = fake.replica();
+    const { page } = await fake.browser().openPage({ colorScheme: 'dark' });
     await page.goto(`${url}/#token=qrt_api_false`);
     await expectPage(page.getByRole('heading', { name: 'Sign in to Quorate' })).toBeVisible();
     await expectPage(page.getByRole('status').filter({ hasText: 'UNAUTHENTICATED' })).toBeVisible();
-    await takePicture(page, 'sign-in-dark');
+    await saveScreenshot(page, 'sign-in-dark');
     await expectAccessible(page);
     await page.getByRole('button', { name: 'Use an API token' }).click();
     await expectAccessible(page);
@@ -25,69 +28,69 @@ describe.runIf(hasBrowser)('the dashboard of one replica', () => {
     await expectPage(createDashboardPage(page).tolerance).toContainText('no redundancy');
   });
 
-  it('signs in by the link, forgets the token in the address, and teaches how to grow', async () => {
-    const { page, problems } = await played.browser().openPage();
+  it('signs in with a token link, removes the token from the URL and suggests adding replicas', async () => {
+    const { page, problems } = await fake.browser().openPage();
     const dashboard = createDashboardPage(page);
-    await dashboard.open(played.replica().url, played.replica().apiToken);
+    await dashboard.open(fake.replica().url, fake.replica().apiToken);
     await expectPage(dashboard.tolerance).toContainText('no redundancy');
-    await expectPage(dashboard.stream).toContainText('Live');
+    await expectPage(dashboard.streamStatus).toContainText('Live');
     expect(page.url()).not.toContain('qrt_');
     await expectPage(page.getByRole('heading', { name: 'Add replicas for high availability' })).toBeVisible();
-    await takePicture(page, 'alone-light');
+    await saveScreenshot(page, 'alone-light');
     await expectAccessible(page);
     const { invitation, command } = await dashboard.createToken({ note: 'two more', uses: 2 });
     expect(command).toContain(`quorated join --invite ${invitation}`);
-    await takePicture(page, 'token-light');
+    await saveScreenshot(page, 'token-light');
     await expectAccessible(page);
     expect(problems).toEqual([]);
   });
 });
 
 describe.runIf(hasBrowser)('the dashboard of three replicas', () => {
-  const played = usePlayedReplica({ hasPast: false });
+  const fake = useFakeReplica({ hasSampleData: false });
   let page: Page;
   let dashboard: DashboardPage;
 
   beforeAll(async () => {
-    ({ page } = await played.signIn());
+    ({ page } = await fake.signIn());
     dashboard = createDashboardPage(page);
   });
 
-  it('says that replicas are slow, and keeps its actions enabled', async () => {
-    played.replica().setSlow('quorate-1', 'quorate-2');
+  it('reports slow replicas, and keeps actions enabled', async () => {
+    fake.replica().setSlow('quorate-1', 'quorate-2');
     await expectPage(
       page
         .getByRole('status')
         .filter({ hasText: /Several replicas are responding slowly: quorate-1(,| and) quorate-2/ }),
     ).toBeVisible();
-    await expectPage(dashboard.member('quorate-2')).toContainText('Slow');
+    await expectPage(dashboard.replicaRow('quorate-2')).toContainText('Slow');
     await expectPage(dashboard.tolerance).toContainText('Survives 1 more failure');
     await expectPage(page.getByRole('button', { name: 'Add replica' }).first()).toBeEnabled();
-    await takePicture(page, 'slow-light');
+    await saveScreenshot(page, 'slow-light');
     await expectAccessible(page);
-    played.replica().setSlow();
+    fake.replica().setSlow();
   });
 
-  it('shows a replica that does not answer, and no quorum without another', async () => {
-    played.replica().setAway('quorate-2');
-    await expectPage(dashboard.member('quorate-2')).toContainText('Unreachable');
+  it('shows an unreachable replica, dismisses a health check, and reports lost quorum after a second failure', async () => {
+    fake.replica().setUnreachable('quorate-2');
+    await expectPage(dashboard.replicaRow('quorate-2')).toContainText('Unreachable');
     await expectPage(dashboard.tolerance).toContainText('Does not survive another failure');
-    await takePicture(page, 'degraded-light');
+    await saveScreenshot(page, 'degraded-light');
     await expectAccessible(page);
     const dismiss = page.getByRole('button', { name: 'Dismiss: ' });
-    const findings = page.getByRole('list', { name: 'Health checks' }).getByRole('listitem');
-    const before = [await dismiss.count(), await findings.count()] as const;
-    expect(before[0]).toBeGreaterThan(0);
+    const healthChecks = page.getByRole('list', { name: 'Health checks' }).getByRole('listitem');
+    const initialCounts = [await dismiss.count(), await healthChecks.count()] as const;
+    expect(initialCounts[0]).toBeGreaterThan(0);
     await dismiss.first().click();
-    await expectPage(findings).toHaveCount(before[1] - 1);
-    await takePicture(page, 'dismissed-light');
+    await expectPage(healthChecks).toHaveCount(initialCounts[1] - 1);
+    await saveScreenshot(page, 'dismissed-light');
     await page.getByRole('button', { name: 'Show again' }).click();
-    await expectPage(findings).toHaveCount(before[1]);
-    played.replica().setAway('quorate-1', 'quorate-2');
+    await expectPage(healthChecks).toHaveCount(initialCounts[1]);
+    fake.replica().setUnreachable('quorate-1', 'quorate-2');
     await expectPage(page.getByRole('alert').filter({ hasText: 'Quorum lost' })).toBeVisible();
-    await takePicture(page, 'no-quorum-light');
+    await saveScreenshot(page, 'no-quorum-light');
     await expectAccessible(page);
-    played.replica().setAway();
+    fake.replica().setUnreachable();
     await expectPage(dashboard.tolerance).toContainText('Survives 1 more failure');
   });
 });

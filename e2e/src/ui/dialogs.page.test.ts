@@ -1,208 +1,234 @@
-/** What opens over the pages: every drawer and dialog by its address or its button, in light and dark, and on a narrow screen. */
+/**
+ * Opens every drawer and dialog of the dashboard in Chromium against a fake replica. Each must open without errors, and
+ * be accessible in both color schemes and on a narrow screen.
+ */
 import type { Page } from '@playwright/test';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { expectPage } from '../harness/expect-page';
 import { selectAction } from '../pages/action-menu';
-import { goAfresh } from '../pages/all-pages';
+import { resetAndGoTo } from '../pages/all-pages';
 import { expectAccessible } from '../pages/expect-accessible';
-import { expectLooks, NARROW, sidewaysPixels, USUAL } from '../pages/expect-page';
-import { hasBrowser, usePlayedReplica } from './testing/use-played-replica';
+import {
+  DEFAULT_VIEWPORT,
+  expectAccessibleAndResponsive,
+  measureHorizontalOverflow,
+  NARROW_VIEWPORT,
+} from '../pages/page-assertions';
+import { hasBrowser, useFakeReplica } from './testing/use-fake-replica';
 
-type Row = {
+/** A dialog or drawer, and how to open it. */
+type DialogSpec = {
   readonly name: string;
   readonly path: string;
-  /** What opens it, where the address does not. */
+  /** The button that opens the dialog, if the URL alone does not open it. */
   readonly button?: string | RegExp;
-  /** The row and the item of the "⋯" menu that opens it. */
+  /** The table row and the item of its "⋯" menu that open the dialog. */
   readonly menu?: readonly [row: string, action: string];
-  /** Text that it shows once it is whole. */
-  readonly shows: string | RegExp;
+  /** Text that appears when the dialog has finished loading. */
+  readonly expectedText: string | RegExp;
 };
 
-/** Stands in an address for a snapshot that there is. */
+/** A placeholder in URLs for the name of the fake replica's cluster backup. */
 const SNAPSHOT = 'SNAPSHOT';
-/** Each follows one thing for as long as it is shown, and is opened again where it was lost. */
-const MOST_STREAMS = 5;
+/**
+ * The maximum number of event streams that one test may open. A view opens one stream per subscription, and reopens the
+ * stream only if it disconnects.
+ */
+const MAX_STREAMS = 5;
 
-const ROWS: readonly Row[] = [
-  { name: 'token-new', path: '/', button: /^Add replica/, shows: 'Create token' },
-  { name: 'member', path: '/replicas', button: 'quorate-2', shows: 'Standby replicas require etcd 3.6 or newer' },
+const DIALOGS: readonly DialogSpec[] = [
+  { name: 'token-new', path: '/', button: /^Add replica/, expectedText: 'Create token' },
+  {
+    name: 'member',
+    path: '/replicas',
+    button: 'quorate-2',
+    expectedText: 'Standby replicas require etcd 3.6 or newer',
+  },
   {
     name: 'member-transfer',
     path: '/replicas',
     menu: ['quorate-1', 'Make leader…'],
-    shows: 'Leadership is transferred from quorate-0 to quorate-1',
+    expectedText: 'Leadership is transferred from quorate-0 to quorate-1',
   },
-  { name: 'member-remove', path: '/replicas', menu: ['quorate-2', 'Remove…'], shows: '2 of 2 voters up' },
-  { name: 'member-evict', path: '/replicas', button: /^Evict quorate-3/, shows: 'quorate-3' },
+  { name: 'member-remove', path: '/replicas', menu: ['quorate-2', 'Remove…'], expectedText: '2 of 2 voters up' },
+  { name: 'member-evict', path: '/replicas', button: /^Evict quorate-3/, expectedText: 'quorate-3' },
   {
     name: 'member-drain',
     path: '/replicas',
     menu: ['quorate-0', 'Drain…'],
-    shows: 'Leadership is transferred to another voter.',
+    expectedText: 'Leadership is transferred to another voter.',
   },
-  { name: 'alert-channel', path: '/alerts', button: 'Edit pager…', shows: 'Quiet hours' },
-  { name: 'key', path: '/keys', button: 'Edit app/settings…', shows: 'Do not store secrets here' },
-  { name: 'file-upload', path: '/files', button: 'Upload file', shows: 'Do not upload secrets' },
-  { name: 'network-rules', path: '/networks', button: /^Edit rules/, shows: 'The most specific rule applies.' },
-  { name: 'machine-edit', path: '/vms?name=db1&tab=snapshots', button: 'Edit…', shows: 'Port forwarding' },
-  { name: 'machine-figures', path: '/vms?name=db1&tab=metrics', shows: "Total for all of the VM's NICs." },
-  { name: 'vm-shutdown', path: '/vms?name=db1', button: 'Shut down…', shows: 'ACPI shutdown request' },
-  { name: 'vm-backup-create', path: '/vms?name=web1&tab=backups', button: 'Back up now…', shows: 'Destination' },
-  { name: 'image-add', path: '/images?new=1', shows: 'Use a cloud image' },
-  { name: 'pool-add', path: '/storage?new=1', shows: 'such as NFS' },
-  { name: 'pool-volumes', path: '/storage?pool=shared', shows: 'by-hand.qcow2' },
-  { name: 'job-new', path: '/jobs', button: 'Create job', shows: 'runs on any available worker' },
-  { name: 'job-running', path: '/jobs?id=01jobofphase2runn', shows: 'processed 31 of 50 records' },
-  { name: 'job-failed', path: '/jobs?id=01jobofphase5fail', shows: 'returned HTTP 503' },
-  { name: 'job-hint', path: '/jobs?id=01jobofphase5fail', shows: 'Check that the receiver is running.' },
-  { name: 'job-retrying', path: '/jobs?id=01jobofphase3retr', shows: 'The job will be retried at' },
-  { name: 'job-succeeded', path: '/jobs?id=01jobofphase4succ', shows: 'Attempt 1 succeeded' },
-  { name: 'job-quarantined', path: '/jobs?id=01jobofphase7quar', shows: 'Quarantined' },
+  { name: 'alert-channel', path: '/alerts', button: 'Edit pager…', expectedText: 'Quiet hours' },
+  { name: 'key', path: '/keys', button: 'Edit app/settings…', expectedText: 'Do not store secrets here' },
+  { name: 'file-upload', path: '/files', button: 'Upload file', expectedText: 'Do not upload secrets' },
+  { name: 'network-rules', path: '/networks', button: /^Edit rules/, expectedText: 'The most specific rule applies.' },
+  { name: 'machine-edit', path: '/vms?name=db1&tab=snapshots', button: 'Edit…', expectedText: 'Port forwarding' },
+  { name: 'machine-figures', path: '/vms?name=db1&tab=metrics', expectedText: "Total for all of the VM's NICs." },
+  { name: 'vm-shutdown', path: '/vms?name=db1', button: 'Shut down…', expectedText: 'ACPI shutdown request' },
+  { name: 'vm-backup-create', path: '/vms?name=web1&tab=backups', button: 'Back up now…', expectedText: 'Destination' },
+  { name: 'image-add', path: '/images?new=1', expectedText: 'Use a cloud image' },
+  { name: 'pool-add', path: '/storage?new=1', expectedText: 'such as NFS' },
+  { name: 'pool-volumes', path: '/storage?pool=shared', expectedText: 'by-hand.qcow2' },
+  { name: 'job-new', path: '/jobs', button: 'Create job', expectedText: 'runs on any available worker' },
+  { name: 'job-running', path: '/jobs?id=01jobofphase2runn', expectedText: 'processed 31 of 50 records' },
+  { name: 'job-failed', path: '/jobs?id=01jobofphase5fail', expectedText: 'returned HTTP 503' },
+  { name: 'job-hint', path: '/jobs?id=01jobofphase5fail', expectedText: 'Check that the receiver is running.' },
+  { name: 'job-retrying', path: '/jobs?id=01jobofphase3retr', expectedText: 'The job will be retried at' },
+  { name: 'job-succeeded', path: '/jobs?id=01jobofphase4succ', expectedText: 'Attempt 1 succeeded' },
+  { name: 'job-quarantined', path: '/jobs?id=01jobofphase7quar', expectedText: 'Quarantined' },
   {
     name: 'job-cancel',
     path: '/jobs?id=01jobofphase2runn',
     button: 'Cancel…',
-    shows: 'any processes that it started will be stopped',
+    expectedText: 'any processes that it started will be stopped',
   },
   {
     name: 'queue-pause',
     path: '/jobs?tab=queues',
     button: 'Pause default…',
-    shows: 'Workers will not start jobs from this queue',
+    expectedText: 'Workers will not start jobs from this queue',
   },
-  { name: 'schedule-new', path: '/jobs?tab=schedules', button: 'Create schedule', shows: 'Cron expression' },
-  { name: 'snapshot', path: `/backups?name=${SNAPSHOT}`, shows: 'Records by type' },
-  { name: 'snapshot-delete', path: `/backups?name=${SNAPSHOT}`, button: 'Delete…', shows: /permanently deleted from/ },
-  { name: 'snapshot-import', path: '/backups?import=1', shows: 'Import backup' },
-  { name: 'backup-policy', path: '/backups?policy=edit', shows: 'No restart is required.' },
-  { name: 'restore', path: `/backups?restore=${SNAPSHOT}`, shows: 'has matching keys and versions' },
-  { name: 'browse', path: `/backups?browse=${SNAPSHOT}`, shows: 'schedules/nightly' },
+  { name: 'schedule-new', path: '/jobs?tab=schedules', button: 'Create schedule', expectedText: 'Cron expression' },
+  { name: 'snapshot', path: `/backups?name=${SNAPSHOT}`, expectedText: 'Records by type' },
+  {
+    name: 'snapshot-delete',
+    path: `/backups?name=${SNAPSHOT}`,
+    button: 'Delete…',
+    expectedText: /permanently deleted from/,
+  },
+  { name: 'snapshot-import', path: '/backups?import=1', expectedText: 'Import backup' },
+  { name: 'backup-policy', path: '/backups?policy=edit', expectedText: 'No restart is required.' },
+  { name: 'restore', path: `/backups?restore=${SNAPSHOT}`, expectedText: 'has matching keys and versions' },
+  { name: 'browse', path: `/backups?browse=${SNAPSHOT}`, expectedText: 'schedules/nightly' },
   {
     name: 'browse-record',
     path: `/backups?browse=${SNAPSHOT}&record=schedules%2Fnightly`,
-    shows: 'Differs from the live data',
+    expectedText: 'Differs from the live data',
   },
-  { name: 'browse-compare', path: `/backups?browse=${SNAPSHOT}&view=compare`, shows: 'schedules/gone' },
+  { name: 'browse-compare', path: `/backups?browse=${SNAPSHOT}&view=compare`, expectedText: 'schedules/gone' },
   {
     name: 'restore-records',
     path: `/backups?browse=${SNAPSHOT}&prefix=schedules%2F`,
     button: /^Restore/,
-    shows: '1 record will be created and 1 record will be updated.',
+    expectedText: '1 record will be created and 1 record will be updated.',
   },
-  { name: 'invitation', path: '/join', button: 'Create invitation', shows: 'Shown only once' },
+  { name: 'invitation', path: '/join', button: 'Create invitation', expectedText: 'Shown only once' },
   {
     name: 'upgrade',
     path: '/replicas',
     button: 'Plan upgrade',
-    shows: 'a cluster backup will be created and verified first',
+    expectedText: 'a cluster backup will be created and verified first',
   },
-  { name: 'ca-rotation', path: '/certificates', button: /^Rotate CA/, shows: /Type/ },
+  { name: 'ca-rotation', path: '/certificates', button: /^Rotate CA/, expectedText: /Type/ },
 ];
 
-describe.runIf(hasBrowser)('what opens over the pages', () => {
-  const played = usePlayedReplica();
+describe.runIf(hasBrowser)('dialogs and drawers', () => {
+  const fake = useFakeReplica();
   let page: Page;
   let problems: readonly string[];
 
   const streams: string[] = [];
 
   beforeAll(async () => {
-    ({ page, problems } = await played.signIn());
+    ({ page, problems } = await fake.signIn());
     page.on('request', (request) => {
       if (request.headers()['accept'] === 'text/event-stream') streams.push(new URL(request.url()).pathname);
     });
   });
 
-  it('opens by its address also where the page is loaded there', async () => {
-    await page.goto(`${played.replica().url}/jobs?id=01jobofphase2runn`);
+  it('opens a drawer when its URL is loaded directly', async () => {
+    await page.goto(`${fake.replica().url}/jobs?id=01jobofphase2runn`);
     await expectPage(page.getByRole('dialog', { name: 'exec.command' })).toBeVisible();
   });
 
-  const open = async ({ path, button, menu, shows }: Row): Promise<void> => {
-    await goAfresh(page, path.replace(SNAPSHOT, played.replica().snapshot));
+  const openDialog = async ({ path, button, menu, expectedText }: DialogSpec): Promise<void> => {
+    await resetAndGoTo(page, path.replace(SNAPSHOT, fake.replica().snapshot));
     if (button !== undefined) await page.getByRole('button', { name: button, exact: true }).first().click();
     if (menu !== undefined) await selectAction(page, ...menu);
-    await expectPage(page.getByText(shows).first()).toBeVisible();
+    await expectPage(page.getByText(expectedText).first()).toBeVisible();
   };
 
-  it.each(ROWS)('$name: opens without errors', async (row) => {
-    const before = problems.length;
-    await open(row);
-    expect(problems.slice(before)).toEqual([]);
+  it.each(DIALOGS)('$name: opens without errors', async (dialog) => {
+    const problemCount = problems.length;
+    await openDialog(dialog);
+    expect(problems.slice(problemCount)).toEqual([]);
   });
 
-  it.each(ROWS)('$name: is accessible in both themes and on a narrow screen', { tags: ['extended'] }, async (row) => {
-    const before = problems.length;
-    streams.length = 0;
-    await open(row);
-    await expectLooks(page, row.name);
-    expect(problems.slice(before)).toEqual([]);
-    expect(streams.length, `streams that were opened: ${streams.join(', ')}`).toBeLessThanOrEqual(MOST_STREAMS);
-  });
+  it.each(DIALOGS)(
+    '$name: is accessible in both themes and on a narrow screen',
+    { tags: ['extended'] },
+    async (dialog) => {
+      const problemCount = problems.length;
+      streams.length = 0;
+      await openDialog(dialog);
+      await expectAccessibleAndResponsive(page, dialog.name);
+      expect(problems.slice(problemCount)).toEqual([]);
+      expect(streams.length, `streams that were opened: ${streams.join(', ')}`).toBeLessThanOrEqual(MAX_STREAMS);
+    },
+  );
 
   it.each([
-    { where: 'a page', key: 'Escape', part: 'main h1' },
-    { where: 'a dialog', key: '?', part: '[role="dialog"] dl' },
+    { where: 'a page', key: 'Escape', selector: 'main h1' },
+    { where: 'a dialog', key: '?', selector: '[role="dialog"] dl' },
   ])(
-    'in $where it would be noticed what is wrong in the dark alone, or on a narrow screen alone',
+    'the checks detect defects in $where that appear only in dark mode or only on a narrow screen',
     { tags: ['extended'] },
-    async ({ key, part }) => {
-      await goAfresh(page, '/account');
+    async ({ key, selector }) => {
+      await resetAndGoTo(page, '/account');
       await page.keyboard.press(key);
-      await expectPage(page.locator(part)).toBeVisible();
-      await page.evaluate((spoilt) => {
+      await expectPage(page.locator(selector)).toBeVisible();
+      await page.evaluate((selector) => {
         const sheet = new CSSStyleSheet();
         sheet.replaceSync(
-          `@media (prefers-color-scheme: dark) { ${spoilt} { color: #333 } } @media (width < 40rem) { ${spoilt} { min-width: 60rem } }`,
+          `@media (prefers-color-scheme: dark) { ${selector} { color: #333 } } @media (width < 40rem) { ${selector} { min-width: 60rem } }`,
         );
         document.adoptedStyleSheets = [sheet];
-      }, part);
+      }, selector);
       try {
-        await expectAccessible(page, 'colours');
-        expect(await sidewaysPixels(page)).toBe(0);
+        await expectAccessible(page, 'colors');
+        expect(await measureHorizontalOverflow(page)).toBe(0);
         await page.emulateMedia({ colorScheme: 'dark' });
-        await expect(expectAccessible(page, 'colours')).rejects.toMatchObject({
+        await expect(expectAccessible(page, 'colors')).rejects.toMatchObject({
           actual: [expect.stringContaining('color-contrast')],
         });
-        await page.setViewportSize(NARROW);
-        expect(await sidewaysPixels(page)).toBeGreaterThan(0);
+        await page.setViewportSize(NARROW_VIEWPORT);
+        expect(await measureHorizontalOverflow(page)).toBeGreaterThan(0);
       } finally {
         await page.evaluate(() => {
           document.adoptedStyleSheets = [];
         });
         await page.emulateMedia({ colorScheme: 'light' });
-        await page.setViewportSize(USUAL);
+        await page.setViewportSize(DEFAULT_VIEWPORT);
         await page.keyboard.press('Escape');
       }
     },
   );
 
-  it('held as a copy: each page says so, and one word ends it', { tags: ['extended'] }, async () => {
+  it('shows a banner for a suspended cluster, and removes it after a takeover', { tags: ['extended'] }, async () => {
     const hold = {
       why: 'restored',
       what: 'restored from quorate-20260606T031500Z.db on quorate-0',
       sinceMs: Date.now() - 60_000,
     } as const;
-    played.replica().tell({ outward: { hold, contested: null, waiting: { schedules: 1, jobs: 14 } } });
-    await goAfresh(page, '/jobs');
+    fake.replica().setFacts({ suspension: { hold, contested: null, waiting: { schedules: 1, jobs: 14 } } });
+    await resetAndGoTo(page, '/jobs');
     const banner = page
       .getByText('This cluster may be a clone, so jobs, schedules, alerts and S3 uploads are suspended.')
       .first();
     await expectPage(banner).toBeVisible();
-    await expectLooks(page, 'held');
+    await expectAccessibleAndResponsive(page, 'held');
     await page.getByRole('button', { name: 'Take over…' }).click();
     await page.getByRole('alertdialog').getByRole('textbox').fill('take over');
-    await expectLooks(page, 'take-over');
+    await expectAccessibleAndResponsive(page, 'take-over');
     await page.getByRole('button', { name: 'Take over', exact: true }).click();
     await expectPage(banner).toBeHidden();
   });
 
-  it('recovery: is clean when a majority is lost', async () => {
-    played.replica().setAway('quorate-1', 'quorate-2');
-    await goAfresh(page, '/recovery');
+  it('the Disaster recovery page is accessible after the quorum is lost', async () => {
+    fake.replica().setUnreachable('quorate-1', 'quorate-2');
+    await resetAndGoTo(page, '/recovery');
     await expectPage(page.getByRole('button', { name: 'Recover from quorate-0' })).toBeVisible();
-    await expectLooks(page, 'recovery-lost');
-    played.replica().setAway();
+    await expectAccessibleAndResponsive(page, 'recovery-lost');
+    fake.replica().setUnreachable();
   });
 });

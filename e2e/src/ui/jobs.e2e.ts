@@ -1,9 +1,12 @@
-/** The page "Jobs" on a real replica: jobs made, watched, failed, cancelled, retried and found; a queue held; a schedule that fires; thousands of rows. */
+/**
+ * Tests the Jobs page in Chromium against a real replica: creating, retrying, canceling and filtering jobs, pausing a
+ * queue, schedules and very long lists. Each test builds on the previous one.
+ */
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { Page } from '@playwright/test';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { type Browser, chromiumPath, launchBrowser, takePicture } from '../harness/browser';
+import { type Browser, chromiumPath, launchBrowser, saveScreenshot } from '../harness/browser';
 import { expectPage } from '../harness/expect-page';
 import { expectStatus } from '../harness/operator';
 import { useCluster } from '../harness/test-cluster';
@@ -12,14 +15,14 @@ import { expectAccessible } from '../pages/expect-accessible';
 import { createJobsPage, type JobsPage } from '../pages/jobs-page';
 
 const executablePath = chromiumPath();
-/** Until the page shows what the queue did, on a busy machine. */
-const SHOWN_WITHIN_MS = 20_000;
-const shown = { timeout: SHOWN_WITHIN_MS };
-const MANY = 2_000;
-const HELD = 'held-back';
+/** The timeout for the page to show a change in the job queue on a busy host. */
+const UPDATE_TIMEOUT_MS = 20_000;
+const uiWait = { timeout: UPDATE_TIMEOUT_MS };
+const BULK_JOB_COUNT = 2_000;
+const PAUSED_QUEUE = 'held-back';
 
-describe.runIf(executablePath !== null)('the page Jobs', () => {
-  const present = useCluster('jobs-page', {
+describe.runIf(executablePath !== null)('the Jobs page', () => {
+  const getCluster = useCluster('jobs-page', {
     count: 1,
     block: 54,
     story: true,
@@ -29,42 +32,42 @@ describe.runIf(executablePath !== null)('the page Jobs', () => {
   let page: Page;
   let problems: readonly string[];
   let jobs: JobsPage;
-  let hook: Server;
+  let webhookServer: Server;
 
   beforeAll(async () => {
     browser = await launchBrowser(executablePath ?? '');
     ({ page, problems } = await browser.openPage());
     jobs = createJobsPage(page);
-    hook = createServer((request, response) => {
+    webhookServer = createServer((request, response) => {
       response.statusCode = request.url === '/refuses' ? 404 : 200;
       response.end(request.url === '/refuses' ? 'nobody here' : 'thank you');
     });
-    await new Promise<void>((resolve) => hook.listen(0, '127.0.54.1', resolve));
+    await new Promise<void>((resolve) => webhookServer.listen(0, '127.0.54.1', resolve));
   }, 30_000);
   afterAll(async () => {
     await browser?.close();
-    hook?.close();
+    webhookServer?.close();
   }, 30_000);
 
   beforeEach(() => {
-    present();
+    getCluster();
   });
-  const home = () => present().replica(0);
-  const hookUrl = (path: string) => `http://127.0.54.1:${(hook.address() as AddressInfo).port}${path}`;
-  const shell = (script: string) => ({ kind: 'command.run', payload: { command: '/bin/sh', args: ['-c', script] } });
-  const lookAt = async (name: string): Promise<void> => {
+  const firstReplica = () => getCluster().replica(0);
+  const webhookUrl = (path: string) => `http://127.0.54.1:${(webhookServer.address() as AddressInfo).port}${path}`;
+  const shellJob = (script: string) => ({ kind: 'command.run', payload: { command: '/bin/sh', args: ['-c', script] } });
+  const checkBothThemes = async (name: string): Promise<void> => {
     for (const colorScheme of ['light', 'dark'] as const) {
       await page.emulateMedia({ colorScheme });
-      await takePicture(page, `jobs-${name}-${colorScheme}`);
+      await saveScreenshot(page, `jobs-${name}-${colorScheme}`);
       await expectAccessible(page);
     }
     await page.emulateMedia({ colorScheme: 'light' });
   };
 
-  it('teaches how to make the first job', { timeout: 120_000 }, async () => {
-    const replica = await present().found();
-    await createDashboardPage(page).open(replica.publicUrl, present().adminToken());
-    await expectPage(createDashboardPage(page).stream).toContainText('Live');
+  it('explains how to create the first job', { timeout: 120_000 }, async () => {
+    const replica = await getCluster().bootstrap();
+    await createDashboardPage(page).open(replica.publicUrl, getCluster().adminToken());
+    await expectPage(createDashboardPage(page).streamStatus).toContainText('Live');
     await page.keyboard.press('g');
     await page.keyboard.press('w');
     await expectPage(page.getByRole('heading', { level: 1, name: 'Jobs' })).toBeVisible();
@@ -72,10 +75,10 @@ describe.runIf(executablePath !== null)('the page Jobs', () => {
     await expectPage(page.getByRole('group', { name: 'REST API example' })).toContainText(
       `curl -X POST ${replica.publicUrl}/v1/jobs`,
     );
-    await lookAt('empty');
+    await checkBothThemes('empty');
   });
 
-  it('says what is wrong with the input before it is sent, and what the server refuses', {
+  it('shows client-side validation errors and server errors', {
     timeout: 120_000,
   }, async () => {
     await page.getByRole('button', { name: 'Create job' }).click();
@@ -90,11 +93,11 @@ describe.runIf(executablePath !== null)('the page Jobs', () => {
     await expectPage(dialog).toHaveCount(0);
   });
 
-  it('shows a job from its first word to its result', { timeout: 120_000 }, async () => {
-    await jobs.enqueue(shell('for i in 1 2 3; do echo "step $i"; sleep 0.3; done; echo oops >&2'));
+  it("shows a job's log, attempts, payload and final status", { timeout: 120_000 }, async () => {
+    await jobs.enqueue(shellJob('for i in 1 2 3; do echo "step $i"; sleep 0.3; done; echo oops >&2'));
     await expectPage(page).toHaveURL(/\/jobs\?id=/);
-    await expectPage(jobs.drawer).toContainText('Succeeded', shown);
-    await expectPage(jobs.log).toContainText('step 3', shown);
+    await expectPage(jobs.drawer).toContainText('Succeeded', uiWait);
+    await expectPage(jobs.log).toContainText('step 3', uiWait);
     await expectPage(jobs.attempts).toContainText('Attempt 1 succeeded');
     await expectPage(jobs.attempts).toContainText('on quorate-0, took');
     await expectPage(jobs.drawer.getByRole('group', { name: 'Payload' })).toContainText('"/bin/sh"');
@@ -102,61 +105,61 @@ describe.runIf(executablePath !== null)('the page Jobs', () => {
     await jobs.drawer.getByRole('button', { name: 'Copy payload' }).click();
     expect(await page.evaluate(() => navigator.clipboard.readText())).toContain('"command": "/bin/sh"');
     await page.reload();
-    await expectPage(jobs.drawer).toContainText('Succeeded', shown);
+    await expectPage(jobs.drawer).toContainText('Succeeded', uiWait);
     await jobs.close();
     await expectPage(jobs.row('/bin/sh -c for i in 1 2 3')).toContainText('Succeeded');
-    await expectPage(jobs.tile('Succeeded')).toContainText('1', shown);
+    await expectPage(jobs.tile('Succeeded')).toContainText('1', uiWait);
   });
 
-  it('tells of a job that fails why each attempt did, and retries it when asked', { timeout: 120_000 }, async () => {
-    await jobs.enqueue({ kind: 'http.request', payload: { url: hookUrl('/refuses') }, queue: 'hooks' });
-    await expectPage(jobs.drawer).toContainText('The job failed after', shown);
+  it('shows why each attempt of a job failed, and retries the job on request', { timeout: 120_000 }, async () => {
+    await jobs.enqueue({ kind: 'http.request', payload: { url: webhookUrl('/refuses') }, queue: 'hooks' });
+    await expectPage(jobs.drawer).toContainText('The job failed after', uiWait);
     await expectPage(jobs.attempts).toContainText('Attempt 1 failed');
     await expectPage(jobs.attempts).toContainText('responded with HTTP status 404: nobody here');
     await jobs.drawer.getByRole('button', { name: 'Retry…' }).click();
-    await expectPage(jobs.question.getByRole('list', { name: 'Consequences' })).toContainText(
+    await expectPage(jobs.confirmation.getByRole('list', { name: 'Consequences' })).toContainText(
       'queued again with the same payload',
     );
-    await jobs.question.getByRole('button', { name: 'Retry now' }).click();
-    await expectPage(jobs.question).toHaveCount(0);
-    await expectPage(jobs.attempts.getByRole('listitem').filter({ hasText: 'failed' })).toHaveCount(2, shown);
+    await jobs.confirmation.getByRole('button', { name: 'Retry now' }).click();
+    await expectPage(jobs.confirmation).toHaveCount(0);
+    await expectPage(jobs.attempts.getByRole('listitem').filter({ hasText: 'failed' })).toHaveCount(2, uiWait);
     await jobs.close();
   });
 
-  it('retries by itself, and says when', { timeout: 120_000 }, async () => {
-    await jobs.enqueue(shell('echo trying; exit 3'));
-    await expectPage(jobs.drawer).toContainText('The job will be retried at', shown);
+  it('shows when a failed job will be retried automatically', { timeout: 120_000 }, async () => {
+    await jobs.enqueue(shellJob('echo trying; exit 3'));
+    await expectPage(jobs.drawer).toContainText('The job will be retried at', uiWait);
     await expectPage(jobs.attempts).toContainText('exited with status 3');
     await jobs.drawer.getByRole('button', { name: 'Cancel…' }).click();
-    await jobs.question.getByRole('button', { name: 'Cancel job' }).click();
-    await expectPage(jobs.drawer).toContainText('The job was canceled and will not run unless you retry it.', shown);
+    await jobs.confirmation.getByRole('button', { name: 'Cancel job' }).click();
+    await expectPage(jobs.drawer).toContainText('The job was canceled and will not run unless you retry it.', uiWait);
     await jobs.close();
   });
 
-  it('cancels a job that runs, after it said what that means, and deletes it with a word', {
+  it('cancels a running job and deletes it, each after a confirmation', {
     timeout: 120_000,
   }, async () => {
     await jobs.enqueue({ kind: 'command.run', payload: { command: '/bin/sleep', args: ['600'] } });
-    await expectPage(jobs.drawer).toContainText('Attempt 1 of 25 is running on quorate-0', shown);
+    await expectPage(jobs.drawer).toContainText('Attempt 1 of 25 is running on quorate-0', uiWait);
     await jobs.drawer.getByRole('button', { name: 'Cancel…' }).click();
-    await expectPage(jobs.question).toContainText('any processes that it started will be stopped');
-    await jobs.question.getByRole('button', { name: 'Cancel job' }).click();
-    await expectPage(jobs.drawer).toContainText('Canceled', shown);
+    await expectPage(jobs.confirmation).toContainText('any processes that it started will be stopped');
+    await jobs.confirmation.getByRole('button', { name: 'Cancel job' }).click();
+    await expectPage(jobs.drawer).toContainText('Canceled', uiWait);
     await jobs.drawer.getByRole('button', { name: 'Delete…' }).click();
-    await expectPage(jobs.question.getByRole('button', { name: 'Delete' })).toHaveAccessibleDescription(
+    await expectPage(jobs.confirmation.getByRole('button', { name: 'Delete' })).toHaveAccessibleDescription(
       'Type delete to confirm.',
     );
-    await jobs.question.getByRole('textbox').fill('delete');
-    await jobs.question.getByRole('button', { name: 'Delete' }).click();
+    await jobs.confirmation.getByRole('textbox').fill('delete');
+    await jobs.confirmation.getByRole('button', { name: 'Delete' }).click();
     await expectPage(page.getByRole('status').filter({ hasText: 'The job was deleted.' })).toBeVisible();
     await expectPage(jobs.row('/bin/sleep 600')).toHaveCount(0);
   });
 
-  it('narrows the list by phase, queue and kind, in the address', { timeout: 120_000 }, async () => {
+  it('filters the list by status, queue and kind, and stores the filter in the URL', { timeout: 120_000 }, async () => {
     await jobs.tile('Failed').click();
     await expectPage(page).toHaveURL(/phase=failed/);
     await expectPage(jobs.list.getByRole('listitem')).toHaveCount(1);
-    // Its address without what may open something.
+    // The row shows the job's URL without the parts that could contain secrets.
     await expectPage(jobs.row('POST http://127.0.54.1:')).toBeVisible();
     await jobs.tile('Failed').click();
     await page.getByRole('combobox', { name: 'Queue' }).selectOption('hooks');
@@ -167,31 +170,33 @@ describe.runIf(executablePath !== null)('the page Jobs', () => {
     await expectPage(jobs.row('/bin/sh').first()).toBeVisible();
   });
 
-  it('holds a queue, says so on its jobs, and opens it again', { timeout: 120_000 }, async () => {
-    await jobs.enqueue({ ...shell('true'), queue: HELD });
-    await expectPage(jobs.drawer).toContainText('Succeeded', shown);
+  it('pauses a queue, shows the pause on its jobs and resumes the queue', { timeout: 120_000 }, async () => {
+    await jobs.enqueue({ ...shellJob('true'), queue: PAUSED_QUEUE });
+    await expectPage(jobs.drawer).toContainText('Succeeded', uiWait);
     await jobs.close();
     await page.getByRole('link', { name: 'Queues' }).click();
-    const queue = page.getByRole('list', { name: 'Queues' }).getByRole('listitem', { name: HELD });
+    const queue = page.getByRole('list', { name: 'Queues' }).getByRole('listitem', { name: PAUSED_QUEUE });
     await queue.getByRole('button', { name: 'Pause' }).click();
-    await expectPage(jobs.question).toContainText('Workers will not start jobs from this queue');
-    await jobs.question.getByRole('button', { name: 'Pause queue' }).click();
-    await expectPage(queue).toContainText('Paused', shown);
+    await expectPage(jobs.confirmation).toContainText('Workers will not start jobs from this queue');
+    await jobs.confirmation.getByRole('button', { name: 'Pause queue' }).click();
+    await expectPage(queue).toContainText('Paused', uiWait);
     await queue.getByRole('button', { name: 'Set limits' }).click();
     await page.getByRole('dialog').getByLabel('Cluster-wide limit').fill('3');
     await page.getByRole('dialog').getByRole('button', { name: 'Save' }).click();
-    await expectPage(queue).toContainText('Concurrency limit: 3 cluster-wide', shown);
+    await expectPage(queue).toContainText('Concurrency limit: 3 cluster-wide', uiWait);
     await jobs.goTo('/jobs');
-    await jobs.enqueue({ ...shell('true'), queue: HELD });
-    await expectPage(jobs.drawer).toContainText(`The queue ${HELD} is paused`, shown);
+    await jobs.enqueue({ ...shellJob('true'), queue: PAUSED_QUEUE });
+    await expectPage(jobs.drawer).toContainText(`The queue ${PAUSED_QUEUE} is paused`, uiWait);
     await jobs.close();
     await jobs.goTo('/jobs?tab=queues');
     await queue.getByRole('button', { name: 'Resume' }).click();
-    await jobs.question.getByRole('button', { name: 'Resume queue' }).click();
-    await expectPage(queue).toContainText(/2\s*succeeded/, shown);
+    await jobs.confirmation.getByRole('button', { name: 'Resume queue' }).click();
+    await expectPage(queue).toContainText(/2\s*succeeded/, uiWait);
   });
 
-  it('makes a schedule, shows when it runs, and lists what it made', { timeout: 120_000 }, async () => {
+  it('creates a schedule, previews its next runs and links to the job that it created', {
+    timeout: 120_000,
+  }, async () => {
     await jobs.goTo('/jobs?tab=schedules');
     await expectPage(page.getByText('No schedules yet')).toBeVisible();
     await page.getByRole('button', { name: 'Create schedule' }).click();
@@ -206,56 +211,56 @@ describe.runIf(executablePath !== null)('the page Jobs', () => {
     await dialog.getByLabel('Payload (JSON)').fill('{"command":"/bin/sh","args":["-c","echo tick"]}');
     await dialog.getByRole('button', { name: 'Create', exact: true }).click();
     const schedule = page.getByRole('list', { name: 'Schedules' }).getByRole('listitem', { name: 'often' });
-    await expectPage(schedule).toContainText('Every second', shown);
-    await expectPage(schedule.getByRole('link')).toBeVisible(shown);
+    await expectPage(schedule).toContainText('Every second', uiWait);
+    await expectPage(schedule.getByRole('link')).toBeVisible(uiWait);
     await schedule.getByRole('button', { name: 'Pause' }).click();
-    await jobs.question.getByRole('button', { name: 'Pause' }).click();
-    await expectPage(schedule).toContainText('No runs are scheduled while the schedule is paused.', shown);
+    await jobs.confirmation.getByRole('button', { name: 'Pause' }).click();
+    await expectPage(schedule).toContainText('No runs are scheduled while the schedule is paused.', uiWait);
     await schedule.getByRole('link').click();
-    await expectPage(jobs.drawer).toContainText('echo tick', shown);
+    await expectPage(jobs.drawer).toContainText('echo tick', uiWait);
     await jobs.close();
   });
 
-  it('shows who works', { timeout: 120_000 }, async () => {
+  it('lists the workers', { timeout: 120_000 }, async () => {
     await jobs.goTo('/jobs?tab=workers');
     await expectPage(
       page.getByRole('table', { name: 'Workers' }).getByRole('row', { name: /quorate-0/ }),
-    ).toContainText('Built-in', shown);
+    ).toContainText('Built-in', uiWait);
   });
 
-  it(`scrolls through ${MANY} jobs with a few rows in the page, and stands still while it is read`, {
+  it(`virtualizes a list of ${BULK_JOB_COUNT} jobs, and defers updates while the list is scrolled down`, {
     timeout: 120_000,
   }, async () => {
     const bulk = (count: number, queue: string) => ({
       jobs: Array.from({ length: count }, (_, index) => ({ kind: 'report.render', queue, payload: { number: index } })),
     });
     const post = (body: object) =>
-      home().call({ method: 'POST', path: '/v1/jobs/bulk', token: present().adminToken(), body });
-    for (let sent = 0; sent < MANY; sent += 1_000)
+      firstReplica().call({ method: 'POST', path: '/v1/jobs/bulk', token: getCluster().adminToken(), body });
+    for (let sent = 0; sent < BULK_JOB_COUNT; sent += 1_000)
       expectStatus('enqueueing a thousand jobs', await post(bulk(1_000, 'reports')), 202);
     await jobs.goTo('/jobs?queue=reports');
-    await expectPage(jobs.tile('Queued')).toContainText(/2.000/, shown);
-    await expectPage(jobs.list.getByRole('listitem').first()).toBeVisible(shown);
-    await lookAt('busy');
-    const { rows, inPage } = await jobs.readToTheEnd();
-    expect(rows).toBe(MANY);
-    expect(inPage).toBeLessThan(120);
-    const last = await jobs.list.getByRole('listitem').last().textContent();
+    await expectPage(jobs.tile('Queued')).toContainText(/2.000/, uiWait);
+    await expectPage(jobs.list.getByRole('listitem').first()).toBeVisible(uiWait);
+    await checkBothThemes('busy');
+    const { rows, renderedRows } = await jobs.scrollToEnd();
+    expect(rows).toBe(BULK_JOB_COUNT);
+    expect(renderedRows).toBeLessThan(120);
+    const lastRowText = await jobs.list.getByRole('listitem').last().textContent();
     expectStatus('enqueueing ten more', await post(bulk(10, 'reports')), 202);
-    await expectPage(page.getByRole('status', { name: 'Job list status' })).toContainText('updates available', shown);
-    expect(await jobs.list.getByRole('listitem').last().textContent()).toBe(last);
+    await expectPage(page.getByRole('status', { name: 'Job list status' })).toContainText('updates available', uiWait);
+    expect(await jobs.list.getByRole('listitem').last().textContent()).toBe(lastRowText);
     await page.getByRole('button', { name: 'Show latest' }).click();
     await expectPage(page.getByRole('status', { name: 'Job list status' })).toContainText('Live');
   });
 
-  it('is seen at a glance on the overview', { timeout: 120_000 }, async () => {
+  it('shows a job summary on the Overview page', { timeout: 120_000 }, async () => {
     await jobs.goTo('/');
-    const glance = page.getByRole('region', { name: 'Job summary' });
-    await expectPage(glance.getByRole('link', { name: /^Failed \(24 h\)/ })).toContainText('1', shown);
-    await takePicture(page, 'jobs-glance-light');
-    await glance.getByRole('link', { name: /^Failed \(24 h\)/ }).click();
-    await expectPage(jobs.row('http.request')).toBeVisible(shown);
-    // The input that was refused, and the job that was asked for once more while its deletion was under way.
+    const summary = page.getByRole('region', { name: 'Job summary' });
+    await expectPage(summary.getByRole('link', { name: /^Failed \(24 h\)/ })).toContainText('1', uiWait);
+    await saveScreenshot(page, 'jobs-glance-light');
+    await summary.getByRole('link', { name: /^Failed \(24 h\)/ }).click();
+    await expectPage(jobs.row('http.request')).toBeVisible(uiWait);
+    // Two HTTP errors are expected: the rejected payload, and a refetch of the job that was being deleted.
     expect(problems.filter((text) => !/status of 40[04]/.test(text))).toEqual([]);
   });
 });

@@ -1,22 +1,25 @@
-/** The structure of the dashboard: how far the main tasks are from the overview, and whether tables show all their data and actions. */
+/**
+ * Tests the structure of the dashboard in Chromium against a fake replica: how many clicks the main tasks take from the
+ * Overview page, and whether tables show all their data and actions.
+ */
 // @module-tag extended
 import type { Page } from '@playwright/test';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { takePicture } from '../harness/browser';
+import { saveScreenshot } from '../harness/browser';
 import { expectPage } from '../harness/expect-page';
-import { goAfresh } from '../pages/all-pages';
+import { resetAndGoTo } from '../pages/all-pages';
 import { expectAccessible } from '../pages/expect-accessible';
-import { hasBrowser, usePlayedReplica } from './testing/use-played-replica';
+import { hasBrowser, useFakeReplica } from './testing/use-fake-replica';
 
 const DESKTOP = { width: 1440, height: 900 };
 const PHONE = { width: 390, height: 844 };
 
 describe.runIf(hasBrowser)('the structure of the dashboard', () => {
-  const played = usePlayedReplica();
+  const fake = useFakeReplica();
   let page: Page;
   let problems: readonly string[];
   beforeAll(async () => {
-    ({ page, problems } = await played.signIn(DESKTOP));
+    ({ page, problems } = await fake.signIn(DESKTOP));
   });
   const navLink = (name: string) =>
     page.getByRole('navigation', { name: 'Pages' }).getByRole('link', { name, exact: true });
@@ -54,18 +57,18 @@ describe.runIf(hasBrowser)('the structure of the dashboard', () => {
       result: () => page.getByText('schedules/nightly').first(),
     },
   ])('reaches $task within two clicks from the overview', async ({ clicks, result }) => {
-    await goAfresh(page, '/');
+    await resetAndGoTo(page, '/');
     expect(clicks().length).toBeLessThanOrEqual(2);
     for (const target of clicks()) await target.click();
     await expectPage(result()).toBeVisible();
   });
 
   it('operates a row menu by keyboard, and returns the focus to the menu button', async () => {
-    await goAfresh(page, '/replicas');
+    await resetAndGoTo(page, '/replicas');
     await button('Actions for quorate-1').focus();
     await page.keyboard.press('Enter');
     await expectPage(page.getByRole('menuitem', { name: 'Make leader…' })).toBeFocused();
-    await expectAccessible(page, 'colours');
+    await expectAccessible(page, 'colors');
     await page.keyboard.press('ArrowDown');
     await page.keyboard.press('Enter');
     await expectPage(page.getByRole('dialog', { name: 'Drain quorate-1?' }).getByLabel('Reason')).toBeFocused();
@@ -84,14 +87,16 @@ describe.runIf(hasBrowser)('the structure of the dashboard', () => {
     { name: 'vm-backups', path: '/vm-backups', text: 'Restore…' },
     { name: 'settings', path: '/settings', text: 'Changed from the default' },
   ])('$name: fits a desktop and a phone without hiding data or row actions', async ({ name, path, text }) => {
-    await goAfresh(page, path);
+    await resetAndGoTo(page, path);
     const tables = page.locator('main section:has(> table [data-actions])');
     const hiddenPixels = () =>
-      tables.evaluateAll((all) => Math.max(0, ...all.map(({ scrollWidth, clientWidth }) => scrollWidth - clientWidth)));
+      tables.evaluateAll((elements) =>
+        Math.max(0, ...elements.map(({ scrollWidth, clientWidth }) => scrollWidth - clientWidth)),
+      );
     for (const size of [PHONE, DESKTOP]) {
       await page.setViewportSize(size);
       await expectPage(page.getByRole('main').getByText(text).first()).toBeVisible();
-      await takePicture(page, `layout-${name}-${size.width}`);
+      await saveScreenshot(page, `layout-${name}-${size.width}`);
       await expect.poll(hiddenPixels, { message: `pixels hidden at ${size.width}` }).toBe(0);
     }
   });

@@ -1,28 +1,28 @@
 /**
- * Signing in at an identity provider, as a person does it: the button, the provider's own pages, and back; also where the replica that began
- * has died meanwhile.
+ * Tests single sign-on (OpenID Connect) in Chromium against three real replicas and a local identity provider. The
+ * first test starts the cluster and the provider.
  */
 import { readFileSync } from 'node:fs';
 import type { Page } from '@playwright/test';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ADMINISTRATOR, readPassword } from '../harness/administrator';
-import { type Browser, chromiumPath, launchBrowser, takePicture } from '../harness/browser';
+import { type Browser, chromiumPath, launchBrowser, saveScreenshot } from '../harness/browser';
 import { expectPage } from '../harness/expect-page';
-import { jsonOf } from '../harness/http';
+import { parseJsonBody } from '../harness/http';
 import { type IdentityProvider, startIdentityProvider } from '../harness/identity-provider';
 import { useCluster } from '../harness/test-cluster';
 import { expectAccessible } from '../pages/expect-accessible';
 import { createSignInPage } from '../pages/sign-in-page';
 
-const WITHIN_MS = 15_000;
+const UI_TIMEOUT_MS = 15_000;
 const executablePath = chromiumPath();
-const where = executablePath ?? 'nowhere: no Chromium found, install it or name it in CHROME_PATH';
+const browserLabel = executablePath ?? 'no browser: install Chromium or set CHROME_PATH';
 
-describe.runIf(executablePath !== null)(`signing in at an identity provider, looked at with ${where}`, () => {
-  const present = useCluster('oidc', { count: 3, founders: 3, block: 39, first: 41, story: true });
+describe.runIf(executablePath !== null)(`single sign-on with OIDC (using ${browserLabel})`, () => {
+  const getCluster = useCluster('oidc', { count: 3, founders: 3, block: 39, first: 41, story: true });
   let browser: Browser;
   let provider: IdentityProvider;
-  const codes: string[] = [];
+  const authorizationCodes: string[] = [];
 
   beforeAll(async () => {
     browser = await launchBrowser(executablePath ?? '');
@@ -32,16 +32,16 @@ describe.runIf(executablePath !== null)(`signing in at an identity provider, loo
     await provider?.close();
   }, 30_000);
 
-  /** A page of a person of its own, from whose address every code is noted. */
+  /** Opens a page in a new browser context, and records every authorization code in its request URLs. */
   const openPage = async (): Promise<Page> => {
     const { page } = await browser.openPage();
     page.on('request', (request) => {
       const code = new URL(request.url()).searchParams.get('code');
-      if (code !== null) codes.push(code);
+      if (code !== null) authorizationCodes.push(code);
     });
     return page;
   };
-  const button = (page: Page) => page.getByRole('button', { name: 'Continue with Example ID' });
+  const ssoButton = (page: Page) => page.getByRole('button', { name: 'Continue with Example ID' });
   const signInAtProvider = async (page: Page, login: string): Promise<void> => {
     await page.getByPlaceholder('Enter any login').fill(login);
     await page.getByPlaceholder('and password').fill('anything');
@@ -50,30 +50,34 @@ describe.runIf(executablePath !== null)(`signing in at an identity provider, loo
   };
   const consent = (page: Page): Promise<void> => page.getByRole('button', { name: 'Continue' }).click();
 
-  it('leads to the provider and back to the page that was asked for', { timeout: 180_000 }, async () => {
-    const cluster = present();
+  it('redirects to the provider and back to the requested page', { timeout: 180_000 }, async () => {
+    const cluster = getCluster();
     provider = await startIdentityProvider({
       host: cluster.replica(0).address.host,
       replicas: cluster.replicas,
-      people: {
+      users: {
         grace: { name: 'Grace Hopper', preferred_username: 'grace', groups: ['staff', 'admins'] },
         lovelace: { preferred_username: 'lovelace', groups: ['staff'] },
         eve: { preferred_username: 'eve', groups: ['visitors'] },
       },
     });
     for (const replica of cluster.replicas) provider.configure(replica);
-    const first = await cluster.found();
+    const first = await cluster.bootstrap();
     const page = await openPage();
     await page.goto(`${first.publicUrl}/replicas`);
-    await expectPage(button(page)).toBeVisible({ timeout: WITHIN_MS });
-    await takePicture(page, 'oidc-card-light');
-    await button(page).click();
+    await expectPage(ssoButton(page)).toBeVisible({ timeout: UI_TIMEOUT_MS });
+    await saveScreenshot(page, 'oidc-card-light');
+    await ssoButton(page).click();
     await signInAtProvider(page, 'grace');
     await consent(page);
-    await expectPage(page.getByRole('button', { name: 'Account: Grace Hopper' })).toBeVisible({ timeout: WITHIN_MS });
+    await expectPage(page.getByRole('button', { name: 'Account: Grace Hopper' })).toBeVisible({
+      timeout: UI_TIMEOUT_MS,
+    });
     expect(new URL(page.url()).pathname).toMatch(/^\/replicas/);
     expect(page.url()).not.toContain('code=');
-    const { entries } = jsonOf(await first.call({ path: '/v1/audit?limit=50', token: cluster.adminToken() })) as {
+    const { entries } = parseJsonBody(
+      await first.call({ path: '/v1/audit?limit=50', token: cluster.adminToken() }),
+    ) as {
       entries: { action: string; actor: { name: string }; target: string; input: string }[];
     };
     const entry = entries.find(({ action }) => action === 'session.oidcFinish');
@@ -83,102 +87,105 @@ describe.runIf(executablePath !== null)(`signing in at an identity provider, loo
     expect(events.find(({ type }) => type === 'user.created')).toMatchObject({ subject: 'grace' });
   });
 
-  it('links an account with a password, opens it, and offers to sign out there as well', {
+  it('links a local account to the provider, signs in with it, and offers to sign out of the provider', {
     timeout: 90_000,
   }, async () => {
-    const first = present().replica(0);
+    const first = getCluster().replica(0);
     const page = await openPage();
-    const door = createSignInPage(page);
+    const signInPage = createSignInPage(page);
     const account = page.getByRole('button', { name: `Account: ${ADMINISTRATOR}` });
     const panel = page.getByRole('region', { name: 'Single sign-on' });
-    await door.signIn(first.publicUrl, { name: ADMINISTRATOR, password: readPassword(first) });
-    await expectPage(account).toBeVisible({ timeout: WITHIN_MS });
+    await signInPage.signIn(first.publicUrl, { name: ADMINISTRATOR, password: readPassword(first) });
+    await expectPage(account).toBeVisible({ timeout: UI_TIMEOUT_MS });
     await page.goto(`${first.publicUrl}/account`);
-    await expectPage(panel).toContainText('Not linked', { timeout: WITHIN_MS });
+    await expectPage(panel).toContainText('Not linked', { timeout: UI_TIMEOUT_MS });
     await panel.getByRole('button', { name: 'Link…' }).click();
     await page.getByRole('dialog').getByLabel('Password').fill(readPassword(first));
     await page.getByRole('dialog').getByRole('button', { name: 'Continue' }).click();
     await signInAtProvider(page, 'lovelace');
     await consent(page);
     await expectPage(panel.getByRole('status')).toContainText('Your account is linked to Example ID', {
-      timeout: WITHIN_MS,
+      timeout: UI_TIMEOUT_MS,
     });
     expect(page.url()).toBe(`${first.publicUrl}/account`);
     await expectAccessible(page);
-    await takePicture(page, 'oidc-linked-light');
+    await saveScreenshot(page, 'oidc-linked-light');
 
-    await door.signOut();
-    await button(page).click();
-    await expectPage(account).toBeVisible({ timeout: WITHIN_MS });
-    await door.signOut();
-    const elsewhere = page.context().waitForEvent('page');
-    await page.getByRole('link', { name: 'Sign out of Example ID' }).click({ timeout: WITHIN_MS });
-    await takePicture(page, 'oidc-signed-out-light');
-    const there = await elsewhere;
-    await there.getByRole('button', { name: 'Yes, sign me out' }).click();
-    await expectPage(there.getByText('Sign-out Success')).toBeVisible({ timeout: WITHIN_MS });
-    await button(page).click();
-    await expectPage(page.getByPlaceholder('Enter any login')).toBeVisible({ timeout: WITHIN_MS });
+    await signInPage.signOut();
+    await ssoButton(page).click();
+    await expectPage(account).toBeVisible({ timeout: UI_TIMEOUT_MS });
+    await signInPage.signOut();
+    const popupEvent = page.context().waitForEvent('page');
+    await page.getByRole('link', { name: 'Sign out of Example ID' }).click({ timeout: UI_TIMEOUT_MS });
+    await saveScreenshot(page, 'oidc-signed-out-light');
+    const providerPage = await popupEvent;
+    await providerPage.getByRole('button', { name: 'Yes, sign me out' }).click();
+    await expectPage(providerPage.getByText('Sign-out Success')).toBeVisible({ timeout: UI_TIMEOUT_MS });
+    await ssoButton(page).click();
+    await expectPage(page.getByPlaceholder('Enter any login')).toBeVisible({ timeout: UI_TIMEOUT_MS });
   });
 
-  it('tells somebody whom no group lets in why, and begins again', { timeout: 60_000 }, async () => {
+  it('rejects a user whose groups have no role, and offers to try again', { timeout: 60_000 }, async () => {
     const page = await openPage();
-    await page.goto(present().replica(0).publicUrl);
-    await button(page).click();
+    await page.goto(getCluster().replica(0).publicUrl);
+    await ssoButton(page).click();
     await signInAtProvider(page, 'eve');
     await consent(page);
     await expectPage(
       page.getByRole('alert').filter({ hasText: 'none of your groups has a role in this cluster' }),
-    ).toBeVisible({ timeout: WITHIN_MS });
-    await takePicture(page, 'oidc-refused-light');
+    ).toBeVisible({ timeout: UI_TIMEOUT_MS });
+    await saveScreenshot(page, 'oidc-refused-light');
     await page.getByRole('button', { name: 'Try again' }).click();
     await expectPage(createSignInPage(page).heading).toBeVisible();
   });
 
-  it('signs nobody in with an answer that another browser fetched', { timeout: 60_000 }, async () => {
+  it('rejects a callback URL from a sign-in that another browser started', { timeout: 60_000 }, async () => {
     const page = await openPage();
-    await page.goto(present().replica(0).publicUrl);
-    await button(page).click();
+    await page.goto(getCluster().replica(0).publicUrl);
+    await ssoButton(page).click();
     await signInAtProvider(page, 'grace');
-    // The thief keeps the answer instead of using it, and gives it to somebody else.
-    const answered = page.waitForRequest(/\/sign-in\?/);
+    // The attacker intercepts the callback URL instead of following it, and sends the URL to the victim.
+    const callbackRequest = page.waitForRequest(/\/sign-in\?/);
     await page.route(/\/sign-in\?/, (route) => route.abort());
     await consent(page).catch(() => undefined);
     const victim = await openPage();
-    await victim.goto((await answered).url());
+    await victim.goto((await callbackRequest).url());
     await expectPage(victim.getByRole('alert').filter({ hasText: 'was not started in this browser tab' })).toBeVisible({
-      timeout: WITHIN_MS,
+      timeout: UI_TIMEOUT_MS,
     });
   });
 
-  it('goes on at another replica when the one that began has died meanwhile', { timeout: 90_000 }, async () => {
-    const dying = present().replica(2);
+  it('finishes the sign-in on another replica if the original replica fails during it', {
+    timeout: 90_000,
+  }, async () => {
+    const failingReplica = getCluster().replica(2);
     const page = await openPage();
     const account = page.getByRole('button', { name: 'Account: Grace Hopper' });
-    await page.goto(dying.publicUrl);
-    await button(page).click();
+    await page.goto(failingReplica.publicUrl);
+    await ssoButton(page).click();
     await signInAtProvider(page, 'grace');
     await consent(page);
-    await expectPage(account).toBeVisible({ timeout: WITHIN_MS });
-    // The page is kept by the browser from here on, and the provider knows the person: it asks for nothing again.
+    await expectPage(account).toBeVisible({ timeout: UI_TIMEOUT_MS });
+    // The service worker now caches the dashboard, and the provider has a session for the user, so the next sign-in
+    // needs no input.
     await page.evaluate(() => navigator.serviceWorker.ready.then(() => undefined));
     await createSignInPage(page).signOut();
-    await expectPage(button(page)).toBeVisible({ timeout: WITHIN_MS });
+    await expectPage(ssoButton(page)).toBeVisible({ timeout: UI_TIMEOUT_MS });
     await page.route(/\/auth\?/, async (route) => {
-      await dying.killAll();
+      await failingReplica.killAll();
       await route.continue();
     });
-    await button(page).click();
-    await expectPage(account).toBeVisible({ timeout: 2 * WITHIN_MS });
-    expect(new URL(page.url()).origin).toBe(dying.publicUrl);
-    expect(dying.isRunning()).toBe(false);
+    await ssoButton(page).click();
+    await expectPage(account).toBeVisible({ timeout: 2 * UI_TIMEOUT_MS });
+    expect(new URL(page.url()).origin).toBe(failingReplica.publicUrl);
+    expect(failingReplica.isRunning()).toBe(false);
   });
 
-  it('leaves no secret in any log', () => {
-    expect(codes.length).toBeGreaterThan(2);
-    for (const { logFile } of present().replicas) {
+  it('does not log the client secret or any authorization code', () => {
+    expect(authorizationCodes.length).toBeGreaterThan(2);
+    for (const { logFile } of getCluster().replicas) {
       const log = readFileSync(logFile, 'utf8');
-      for (const secret of [provider.clientSecret, ...codes]) expect(log).not.toContain(secret);
+      for (const secret of [provider.clientSecret, ...authorizationCodes]) expect(log).not.toContain(secret);
     }
   });
 });

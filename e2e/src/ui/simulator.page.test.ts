@@ -1,94 +1,96 @@
-/** The simulator: failures tried by keyboard and pointer, shared by their address, and the same answer from API and command. */
+/** Tests the failure simulator against a fake replica: in Chromium, through the REST API and with the CLI. */
 // @module-tag extended
 import type { Locator, Page } from '@playwright/test';
 import { SimulateOutputSchema } from '@quorate/core/api/cluster';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { takePicture } from '../harness/browser';
+import { saveScreenshot } from '../harness/browser';
 import { expectPage } from '../harness/expect-page';
-import { jsonOf } from '../harness/http';
+import { parseJsonBody } from '../harness/http';
 import { expectSuccess } from '../harness/run-command';
 import { expectAccessible } from '../pages/expect-accessible';
-import { hasBrowser, usePlayedReplica } from './testing/use-played-replica';
+import { hasBrowser, useFakeReplica } from './testing/use-fake-replica';
 
-const thenOn = (page: Page): Locator => page.getByRole('status', { name: 'Simulated state' });
+const simulatedState = (page: Page): Locator => page.getByRole('status', { name: 'Simulated state' });
 
-describe.runIf(hasBrowser)('the simulator of one replica', () => {
-  const played = usePlayedReplica({ voters: 1, hasPast: false });
+describe.runIf(hasBrowser)('the simulator with one replica', () => {
+  const fake = useFakeReplica({ voters: 1, hasSampleData: false });
 
-  it('shows what two more would survive', async () => {
-    const { page } = await played.signIn();
-    await page.goto(`${played.replica().url}/simulator`);
-    await expectPage(thenOn(page)).toContainText('no redundancy');
+  it('shows the failure tolerance that three voters would have', async () => {
+    const { page } = await fake.signIn();
+    await page.goto(`${fake.replica().url}/simulator`);
+    await expectPage(simulatedState(page)).toContainText('no redundancy');
     await page.getByRole('button', { name: 'Simulate 3 voters' }).click();
-    await expectPage(thenOn(page)).toContainText('Survives 1 more failure');
-    await takePicture(page, 'simulator-alone-light');
+    await expectPage(simulatedState(page)).toContainText('Survives 1 more failure');
+    await saveScreenshot(page, 'simulator-alone-light');
     await expectAccessible(page);
   });
 });
 
-describe.runIf(hasBrowser)('the simulator of three replicas', () => {
-  const played = usePlayedReplica({ hasPast: false });
+describe.runIf(hasBrowser)('the simulator with three replicas', () => {
+  const fake = useFakeReplica({ hasSampleData: false });
   let page: Page;
   let problems: readonly string[];
-  const replica = (name: string): Locator =>
+  const replicaItem = (name: string): Locator =>
     page.getByRole('list', { name: 'Simulated replicas' }).getByRole('listitem', { name, exact: true });
 
   beforeAll(async () => {
-    ({ page, problems } = await played.signIn());
-    await page.goto(`${played.replica().url}/simulator`);
+    ({ page, problems } = await fake.signIn());
+    await page.goto(`${fake.replica().url}/simulator`);
   });
 
-  it('says who goes on when the leader is split off, and shares it by the address', async () => {
+  it('shows which replicas accept writes when the leader is partitioned, and stores the scenario in the URL', async () => {
     await page.getByRole('button', { name: 'Partition (2 vs. 1), leader in minority' }).click();
-    await expectPage(thenOn(page)).toContainText('Writes available');
-    await expectPage(replica('quorate-0')).toContainText('Read-only');
-    await expectPage(replica('quorate-1')).toContainText('Keeps serving reads and writes, and can become the leader.');
+    await expectPage(simulatedState(page)).toContainText('Writes available');
+    await expectPage(replicaItem('quorate-0')).toContainText('Read-only');
+    await expectPage(replicaItem('quorate-1')).toContainText(
+      'Keeps serving reads and writes, and can become the leader.',
+    );
     await page.reload();
-    await expectPage(replica('quorate-0')).toContainText('Rejects writes');
-    await takePicture(page, 'simulator-split-light');
+    await expectPage(replicaItem('quorate-0')).toContainText('Rejects writes');
+    await saveScreenshot(page, 'simulator-split-light');
     await expectAccessible(page);
   });
 
-  it('is worked by the keyboard alone', async () => {
+  it('can be operated by keyboard', async () => {
     await page.getByRole('button', { name: 'Reset' }).click();
     for (const name of ['quorate-1', 'quorate-2']) {
       await page.getByRole('switch', { name, exact: true }).focus();
       await page.keyboard.press('Space');
     }
-    await expectPage(thenOn(page)).toContainText('Cannot write: 2 of 3 voters are down');
+    await expectPage(simulatedState(page)).toContainText('Cannot write: 2 of 3 voters are down');
     await page.getByRole('switch', { name: 'quorate-1', exact: true }).press('Space');
     await page.getByRole('switch', { name: 'quorate-0 – quorate-1' }).press('Space');
-    await expectPage(thenOn(page)).toContainText('Cannot write: no replica reaches 2 of 3 voters');
-    await takePicture(page, 'simulator-no-quorum-light');
+    await expectPage(simulatedState(page)).toContainText('Cannot write: no replica reaches 2 of 3 voters');
+    await saveScreenshot(page, 'simulator-no-quorum-light');
     expect(problems).toEqual([]);
   });
 
-  it('loses nothing of what is pressed before the page has drawn the last thing', async () => {
+  it('applies two clicks that occur before the page has rendered again', async () => {
     await page.getByRole('button', { name: 'Reset' }).click();
     const switches = [
       page.getByRole('switch', { name: 'quorate-1', exact: true }),
       page.getByRole('switch', { name: 'quorate-2', exact: true }),
     ];
-    const [one, other] = await Promise.all(switches.map((found) => found.elementHandle()));
+    const [firstHandle, secondHandle] = await Promise.all(switches.map((element) => element.elementHandle()));
     await page.evaluate(
-      (pressed) => {
-        for (const found of pressed) (found as HTMLElement | null)?.click();
+      (elements) => {
+        for (const element of elements) (element as HTMLElement | null)?.click();
       },
-      [one, other],
+      [firstHandle, secondHandle],
     );
-    await expectPage(thenOn(page)).toContainText('Cannot write: 2 of 3 voters are down');
+    await expectPage(simulatedState(page)).toContainText('Cannot write: 2 of 3 voters are down');
   });
 
-  it('gives the same answer over REST and on the command line', async () => {
+  it('is available through the REST API and the CLI', async () => {
     const body = { down: ['quorate-2'], links: ['quorate-0-quorate-1'] };
-    const answer = await played.call({ method: 'POST', path: '/v1/cluster/simulate', body });
-    expect(SimulateOutputSchema.parse(jsonOf(answer)).then.summary).toBe(
+    const response = await fake.call({ method: 'POST', path: '/v1/cluster/simulate', body });
+    expect(SimulateOutputSchema.parse(parseJsonBody(response)).then.summary).toBe(
       'cannot write: no replica reaches 2 of 3 voters',
     );
-    const told = expectSuccess(
+    const cliResult = expectSuccess(
       'quorate cluster simulate',
-      await played.quorate(['cluster', 'simulate', '--links', 'quorate-0-quorate-1']),
+      await fake.quorate(['cluster', 'simulate', '--links', 'quorate-0-quorate-1']),
     );
-    expect(told.stdout).toContain('links down: quorate-0 - quorate-1');
+    expect(cliResult.stdout).toContain('links down: quorate-0 - quorate-1');
   });
 });

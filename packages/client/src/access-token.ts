@@ -1,48 +1,52 @@
 /**
- * Keeps the access token of a session: in memory alone, renewed at 60 % of its life by whichever replica answers, once at a time however many ask.
- * Says when the session is over.
+ * Holds a session's access token in memory, and renews it on any replica after 60% of its lifetime. Concurrent callers
+ * share one renewal. The dashboard uses this to stay signed in and to learn when its session has ended.
  */
 import { type AppError, isAppError } from '@quorate/core/errors/app-error';
 import { toClientError } from './client-error';
 import type { ClientPorts } from './ports';
 
-/** Part of a session answer. */
+/** The token fields of a session response. */
 export type AccessToken = {
-  readonly accessToken: string /** ISO 8601, by the clock of the replica. */;
+  readonly accessToken: string;
+  /** An ISO 8601 time, by the replica's clock. */
   readonly accessTokenExpiresAt: string;
 };
 
-/** The clock here may differ from the replica's: a life outside these bounds is not believed. */
-const SHORTEST_LIFE_MS = 30_000;
-const LONGEST_LIFE_MS = 15 * 60_000;
-const RENEW_AT = 0.6;
-/** Between tries while nobody answers. */
+/** The local clock may differ from the replica's, so the computed lifetime is clamped to these bounds. */
+const MIN_LIFETIME_MS = 30_000;
+const MAX_LIFETIME_MS = 15 * 60_000;
+const RENEW_AT_FRACTION = 0.6;
+/** The delay between renewal attempts while no replica responds. */
 const RETRY_MS = 2_000;
 
-export type AccessTokenKeeper<Token extends AccessToken> = {
+export type AccessTokenManager<Token extends AccessToken> = {
   readonly get: () => string | null;
-  /** Takes over a token, from a sign-in. */
+  /** Stores the token from a sign-in, and schedules its renewal. */
   readonly set: (token: Token) => void;
-  /** Renews now unless that is under way; resolves with whether there is another token than the refused one. */
-  readonly renew: (refused: string | null) => Promise<boolean>;
-  /** Forgets the token and stops. */
+  /**
+   * Renews the token, or waits for the renewal in progress. Resolves to true if a token other than the rejected one is
+   * available.
+   */
+  readonly renew: (rejected: string | null) => Promise<boolean>;
+  /** Discards the token and stops renewing. */
   readonly stop: () => void;
 };
 
-type KeeperOptions<Token> = {
-  /** `session.refresh` with context `{ isRenewal: true }`. */
+type ManagerOptions<Token> = {
+  /** Calls `session.refresh` with the context `{ isRenewal: true }`. */
   readonly refresh: (signal: AbortSignal) => Promise<Token>;
-  /** Each renewed token, for what else came with it. */
+  /** Called with each renewal response, which may contain more than the token. */
   readonly onRenewed: (token: Token) => void;
-  /** The session is over: signed out, expired, revoked. */
+  /** Called when the session was signed out, has expired or was revoked. */
   readonly onEnded: (error: AppError) => void;
   readonly ports: Pick<ClientPorts, 'now' | 'sleep'>;
 };
 
-/** Without a token until `set`. */
-export const createAccessTokenKeeper = <Token extends AccessToken>(
-  options: KeeperOptions<Token>,
-): AccessTokenKeeper<Token> => {
+/** Creates a token manager, which has no token until `set` is called. */
+export const createAccessTokenManager = <Token extends AccessToken>(
+  options: ManagerOptions<Token>,
+): AccessTokenManager<Token> => {
   const { ports } = options;
   let token: Token | null = null;
   let renewal: Promise<boolean> | null = null;
@@ -52,8 +56,8 @@ export const createAccessTokenKeeper = <Token extends AccessToken>(
     schedule.abort();
     schedule = new AbortController();
     token = next;
-    // Never rejects.
-    void renewInTime(next, schedule.signal);
+    // This promise never rejects.
+    void renewBeforeExpiry(next, schedule.signal);
   };
 
   const stop = (): void => {
@@ -85,12 +89,12 @@ export const createAccessTokenKeeper = <Token extends AccessToken>(
     return renewal;
   };
 
-  const renewInTime = async (of: Token, signal: AbortSignal): Promise<void> => {
-    const lifeMs = Math.min(
-      LONGEST_LIFE_MS,
-      Math.max(SHORTEST_LIFE_MS, Date.parse(of.accessTokenExpiresAt) - ports.now()),
+  const renewBeforeExpiry = async (current: Token, signal: AbortSignal): Promise<void> => {
+    const lifetimeMs = Math.min(
+      MAX_LIFETIME_MS,
+      Math.max(MIN_LIFETIME_MS, Date.parse(current.accessTokenExpiresAt) - ports.now()),
     );
-    await ports.sleep(lifeMs * RENEW_AT, signal);
+    await ports.sleep(lifetimeMs * RENEW_AT_FRACTION, signal);
     while (!signal.aborted && !(await renew())) await ports.sleep(RETRY_MS, signal);
   };
 
@@ -98,13 +102,13 @@ export const createAccessTokenKeeper = <Token extends AccessToken>(
     get: () => token?.accessToken ?? null,
     set,
     stop,
-    renew: async (refused: string | null) => {
+    renew: async (rejected: string | null) => {
       if (token === null) return false;
-      return token.accessToken !== refused || renew();
+      return token.accessToken !== rejected || renew();
     },
   });
 };
 
-/** True for refusals that another try, here or elsewhere, will not change. */
+/** Returns true for errors that a retry on any replica would not change. */
 const isPermanentAuthError = (error: AppError): boolean =>
   isAppError(error, 'UNAUTHENTICATED') || isAppError(error, 'SESSION_EXPIRED') || isAppError(error, 'FORBIDDEN');

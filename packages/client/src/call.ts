@@ -1,32 +1,38 @@
-/** One call, tried until it has an answer, somebody refuses it for good, or its time is over. What may be tried again is in `retry.ts`. */
+/**
+ * Runs one query or mutation with retries and failover, until it succeeds, fails permanently or runs out of time.
+ * `retry.ts` decides which failures are retried.
+ */
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
-import { ask, type Question, unreachable } from './exchange';
+import { type ApiRequest, sendRequest, unreachableError } from './exchange';
 import { describeReason } from './failure-reason';
+import { readReplicas } from './parse-response';
 import type { ClientPorts } from './ports';
-import { readReplicas } from './read-answer';
+import type { ReplicaSelector } from './replica-selector';
 import { blamesEndpoint, decideRetry } from './retry';
-import type { Serving } from './serving';
 import { markIfUnknown, mayHaveApplied } from './unknown-outcome';
 import type { Watchdog } from './watchdog';
 
-/** Longest wait for one answer: the slowest are changes of membership, which wait for etcd to settle. */
-const ANSWER_MS = { query: 30_000, mutation: 60_000 } as const;
-/** How long after its first failure a call is tried again: an election and a fail-over fit in; a person does not wait longer without word. */
-const RETRY_MS = { query: 6_000, mutation: 15_000 } as const;
-const FIRST_PAUSE_MS = 100;
-const LONGEST_PAUSE_MS = 1_000;
+/** The timeout for one response. The slowest mutations are membership changes, which wait for etcd to settle. */
+const RESPONSE_TIMEOUT_MS = { query: 30_000, mutation: 60_000 } as const;
+/**
+ * How long a call is retried after its first failure. This covers an election and a failover, without leaving a user
+ * waiting too long for feedback.
+ */
+const RETRY_WINDOW_MS = { query: 6_000, mutation: 15_000 } as const;
+const FIRST_BACKOFF_MS = 100;
+const MAX_BACKOFF_MS = 1_000;
 
-/** Where the bearer token comes from. */
+/** Provides the bearer token. */
 export type Credentials = {
-  /** The token to send; null: none. Asked for each try. */
+  /** Returns the token to send, or null to send none. Called for each attempt. */
   readonly get: () => string | null;
-  /** Gets another one after a replica did not accept this one; resolves with whether it is worth trying again. */
-  readonly renew?: (refused: string | null) => Promise<boolean>;
+  /** Obtains a new token after a replica has rejected this one. Resolves to true if the call should be retried. */
+  readonly renew?: (rejected: string | null) => Promise<boolean>;
 };
 
 export type CallDeps = {
   readonly ports: ClientPorts;
-  readonly serving: Serving;
+  readonly selector: ReplicaSelector;
   readonly watchdog: Watchdog;
   readonly credentials: Credentials;
 };
@@ -38,99 +44,118 @@ export type CallOptions = {
   readonly isResend?: boolean;
 };
 
-/** The answer. Throws AppError, or the reason of the signal. */
+/**
+ * Sends the request to the current replica, fails over if necessary, and returns the procedure's output.
+ *
+ * @throws AppError, with `data.mayBeApplied` if a mutation's outcome is unknown, or the signal's reason.
+ */
 export const call = async (
   deps: CallDeps,
-  question: Question,
+  request: ApiRequest,
   { signal, mayRenew, isResend = false }: CallOptions,
 ): Promise<unknown> => {
-  const past: Past = { firstFailureMs: null, failures: 0, canRenew: mayRenew, canSeek: true, maybeDone: isResend };
+  const retryState: RetryState = {
+    firstFailureMs: null,
+    failures: 0,
+    canRenew: mayRenew,
+    canSeekQuorum: true,
+    mayBeApplied: isResend,
+  };
   for (;;) {
-    const { url } = deps.serving.current();
+    const { url } = deps.selector.current();
     const token = deps.credentials.get();
     try {
-      return await tryOnce(deps, question, { url, token, signal });
+      return await attemptOnce(deps, request, { url, token, signal });
     } catch (thrown) {
       signal.throwIfAborted();
       const error = toAppError(thrown);
-      past.maybeDone ||= mayHaveApplied(question, error);
-      await recover(deps, question, { past, url, token, signal, error }).catch((last: unknown) => {
-        throw past.maybeDone ? markIfUnknown(question, toAppError(last)) : last;
+      retryState.mayBeApplied ||= mayHaveApplied(request, error);
+      await prepareRetry(deps, request, { retryState, url, token, signal, error }).catch((lastError: unknown) => {
+        throw retryState.mayBeApplied ? markIfUnknown(request, toAppError(lastError)) : lastError;
       });
     }
   }
 };
 
-/** What became of the tries so far. */
-type Past = {
+/** The state that a call keeps across its attempts. */
+type RetryState = {
   firstFailureMs: number | null;
   failures: number;
   canRenew: boolean;
-  canSeek: boolean;
-  maybeDone: boolean;
+  canSeekQuorum: boolean;
+  mayBeApplied: boolean;
 };
-type Failure = Try & { readonly past: Past; readonly error: AppError };
+type Failure = Attempt & { readonly retryState: RetryState; readonly error: AppError };
 
-/** Resolves when another try makes sense, with whoever serves by then; throws what the caller has to be told. */
-const recover = async (
+/**
+ * Resolves when the call should be retried on the replica that is current by then. Otherwise throws the error for the
+ * caller.
+ */
+const prepareRetry = async (
   deps: CallDeps,
-  question: Question,
-  { past, url, token, signal, error }: Failure,
+  request: ApiRequest,
+  { retryState, url, token, signal, error }: Failure,
 ): Promise<void> => {
-  const { ports, serving } = deps;
-  if (past.canRenew && error.code === 'UNAUTHENTICATED') {
-    past.canRenew = false;
-    if (await mayTryAgain(deps.credentials, token)) return;
+  const { ports, selector } = deps;
+  if (retryState.canRenew && error.code === 'UNAUTHENTICATED') {
+    retryState.canRenew = false;
+    if (await ensureFreshToken(deps.credentials, token)) return;
   }
-  const verdict = decideRetry({ kind: question.kind, hasKey: question.key !== null, code: error.code });
+  const verdict = decideRetry({ kind: request.kind, hasKey: request.key !== null, code: error.code });
   if (verdict.next === 'give-up') throw error;
-  past.firstFailureMs ??= ports.now();
-  if (ports.now() - past.firstFailureMs > RETRY_MS[question.kind]) throw error;
+  retryState.firstFailureMs ??= ports.now();
+  if (ports.now() - retryState.firstFailureMs > RETRY_WINDOW_MS[request.kind]) throw error;
   if (verdict.next === 'look-for-quorum') {
-    if (past.canSeek && (await serving.seekReady('no quorum'))) past.canSeek = false;
+    if (retryState.canSeekQuorum && (await selector.seekReady('no quorum'))) retryState.canSeekQuorum = false;
     else throw error;
     return;
   }
-  if (blamesEndpoint(error.code) && !(await serving.suspect(url, reasonOf(error)))) throw silence(serving, error);
-  past.failures += 1;
-  const hasMoved = serving.current().url !== url;
-  if (!hasMoved || verdict.afterMs > 0) await ports.sleep(Math.max(verdict.afterMs, pauseAfter(past.failures)), signal);
+  if (blamesEndpoint(error.code) && !(await selector.suspect(url, getFailureReason(error))))
+    throw noReplicaError(selector, error);
+  retryState.failures += 1;
+  const hasFailedOver = selector.current().url !== url;
+  if (!hasFailedOver || verdict.afterMs > 0)
+    await ports.sleep(Math.max(verdict.afterMs, backoffMs(retryState.failures)), signal);
 };
 
-/** Milliseconds to wait after so many failures in a row at one place: 100, 200, 400 … 1000. */
-export const pauseAfter = (failures: number): number =>
-  Math.min(LONGEST_PAUSE_MS, FIRST_PAUSE_MS * 2 ** Math.max(0, failures - 1));
+/** Returns the delay in milliseconds after this many consecutive failures: 100, 200, 400 and so on, up to 1,000. */
+export const backoffMs = (failures: number): number =>
+  Math.min(MAX_BACKOFF_MS, FIRST_BACKOFF_MS * 2 ** Math.max(0, failures - 1));
 
-/** A word or two for the record: "silent", "STOPPING". */
-export const reasonOf = (error: AppError): string =>
+/** Returns the short reason that the endpoint list stores for a failure, such as "silent" or "STOPPING". */
+export const getFailureReason = (error: AppError): string =>
   error.code === 'DAEMON_UNREACHABLE' ? String(error.data.reason ?? 'no answer') : error.code;
 
-/** True when there is another token by now, or one could be had. */
-export const mayTryAgain = async (credentials: Credentials, refused: string | null): Promise<boolean> =>
-  credentials.get() !== refused || (await credentials.renew?.(refused)) === true;
+/** Returns true if the token has changed since it was rejected, or if it could be renewed. */
+export const ensureFreshToken = async (credentials: Credentials, rejected: string | null): Promise<boolean> =>
+  credentials.get() !== rejected || (await credentials.renew?.(rejected)) === true;
 
-type Try = { readonly url: string; readonly token: string | null; readonly signal: AbortSignal };
+type Attempt = { readonly url: string; readonly token: string | null; readonly signal: AbortSignal };
 
-const tryOnce = async (
-  { ports, serving, watchdog }: CallDeps,
-  question: Question,
-  { url, token, signal }: Try,
+const attemptOnce = async (
+  { ports, selector, watchdog }: CallDeps,
+  request: ApiRequest,
+  { url, token, signal }: Attempt,
 ): Promise<unknown> => {
-  const { left } = serving.current();
-  const late = AbortSignal.timeout(ANSWER_MS[question.kind]);
+  const { failoverSignal } = selector.current();
+  const timeout = AbortSignal.timeout(RESPONSE_TIMEOUT_MS[request.kind]);
   const watch = watchdog.watch(url);
   try {
-    const answer = await ask(ports, question, { url, token, signal: AbortSignal.any([signal, left, late]) });
-    watch.heard();
-    serving.heard(url);
-    const known = readReplicas(answer);
-    if (known !== null) serving.learn(url, known);
-    return answer;
+    const output = await sendRequest(ports, request, {
+      url,
+      token,
+      signal: AbortSignal.any([signal, failoverSignal, timeout]),
+    });
+    watch.recordResponse();
+    selector.recordResponse(url);
+    const discovered = readReplicas(output);
+    if (discovered !== null) selector.addReplicas(url, discovered);
+    return output;
   } catch (error) {
-    if (isAppError(error) && error.code !== 'DAEMON_UNREACHABLE') serving.heard(url);
+    if (isAppError(error) && error.code !== 'DAEMON_UNREACHABLE') selector.recordResponse(url);
     if (signal.aborted) throw error;
-    if (left.aborted) throw unreachable(url, 'left', error);
-    if (late.aborted)
+    if (failoverSignal.aborted) throw unreachableError(url, 'left', error);
+    if (timeout.aborted)
       throw new AppError('TIMEOUT', { message: `the request to ${url} timed out`, cause: error, data: { url } });
     throw error;
   } finally {
@@ -138,15 +163,15 @@ const tryOnce = async (
   }
 };
 
-/** Nobody answered: says who was asked and with what result. */
-const silence = (serving: Serving, last: AppError): AppError => {
-  if (last.code !== 'DAEMON_UNREACHABLE') return last;
-  const asked = serving
+/** Creates the error for a call that no replica answered. The message lists each endpoint with its failure. */
+const noReplicaError = (selector: ReplicaSelector, lastError: AppError): AppError => {
+  if (lastError.code !== 'DAEMON_UNREACHABLE') return lastError;
+  const failures = selector
     .state()
     .endpoints.map(({ url, name, failure }) => `${name ?? url} (${describeReason(failure?.reason)})`);
   return new AppError('DAEMON_UNREACHABLE', {
-    message: `cannot reach any replica: ${asked.join(', ')}`,
-    cause: last,
-    data: last.data,
+    message: `cannot reach any replica: ${failures.join(', ')}`,
+    cause: lastError,
+    data: lastError.data,
   });
 };

@@ -1,7 +1,10 @@
 import { type AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 
-/** The AppError behind whatever a call of the client threw: match on its `code`. `data.requestId` names the request in the log of the daemon. */
+/**
+ * Returns the `AppError` behind anything that a client call threw, so that callers can match on its `code`.
+ * `data.requestId` identifies the request in the daemon's log.
+ */
 export const toClientError = (thrown: unknown): AppError => {
-  for (let at: unknown = thrown; at instanceof Error; at = at.cause) if (isAppError(at)) return at;
+  for (let cause: unknown = thrown; cause instanceof Error; cause = cause.cause) if (isAppError(cause)) return cause;
   return toAppError(thrown);
 };

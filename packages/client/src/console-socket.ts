@@ -1,31 +1,37 @@
-/** What both ends of a console's WebSocket go by. */
+/** Constants and helpers for the WebSocket of a VM console, shared by the daemon, the dashboard and the CLI. */
 import { AppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
 
+/** The WebSocket subprotocol. */
 export const CONSOLE_PROTOCOL = 'binary';
 /** The largest message that a viewer may send. */
 export const CONSOLE_MESSAGE_BYTES = 64 * 1024;
-/** A replica asks so often whether a viewer is still there. */
+/** The interval at which a replica pings a viewer. */
 export const CONSOLE_PING_MS = 10_000;
-/** The status of a close whose reason is "CODE message". */
-export const CONSOLE_REFUSED = 4_000;
+/** The WebSocket close code for an error. The close reason has the form "CODE message". */
+export const CONSOLE_ERROR_CLOSE_CODE = 4_000;
 
-/** Why a replica closed it; null: for no reason that it told. */
-export const readClose = (status: number, reason: string): AppError | null => {
-  const [code = '', ...words] = reason.split(' ');
-  return status === CONSOLE_REFUSED && isErrorCode(code) ? new AppError(code, { message: words.join(' ') }) : null;
+/** Returns the error with which a replica closed the socket, or null if the close carries no error. */
+export const parseCloseError = (status: number, reason: string): AppError | null => {
+  const [code = '', ...messageParts] = reason.split(' ');
+  return status === CONSOLE_ERROR_CLOSE_CODE && isErrorCode(code)
+    ? new AppError(code, { message: messageParts.join(' ') })
+    : null;
 };
 
-/** What was typed or pasted, in messages that are taken. */
-export function* inMessages(bytes: Uint8Array): Generator<Uint8Array<ArrayBuffer>> {
-  for (let at = 0; at < bytes.length; at += CONSOLE_MESSAGE_BYTES)
-    yield new Uint8Array(bytes.subarray(at, at + CONSOLE_MESSAGE_BYTES));
+/** Splits typed or pasted input into messages that do not exceed the size limit. */
+export function* splitIntoMessages(bytes: Uint8Array): Generator<Uint8Array<ArrayBuffer>> {
+  for (let offset = 0; offset < bytes.length; offset += CONSOLE_MESSAGE_BYTES)
+    yield new Uint8Array(bytes.subarray(offset, offset + CONSOLE_MESSAGE_BYTES));
 }
 
-/** A serial console begins with what was said before. For so long a terminal must not answer the questions in it: nobody waits for that any more. */
+/**
+ * A serial console starts by replaying earlier output. For this long, a terminal must not respond to the queries in
+ * that output, because the guest no longer waits for the responses.
+ */
 export const REPLAY_MS = 1_000;
 
-/** What a terminal sends, without what it answers by itself: where its cursor is, what it is, its colours. */
-// biome-ignore lint/suspicious/noControlCharactersInRegex: escape sequences are what it looks for
-export const withoutAnswers = (keys: string): string =>
+/** Removes a terminal's automatic responses (cursor position, device attributes, colors) from its input. */
+export const stripTerminalResponses = (keys: string): string =>
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: The pattern matches terminal escape sequences.
   keys.replaceAll(/\u001b(?:\[[?>]?[\d;$]*[Rcnty]|[\]P][^\u0007\u001b]*(?:\u0007|\u001b\\))/g, '');

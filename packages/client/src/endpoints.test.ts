@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import {
   createEndpointList,
-  learnReplicas,
-  noteAnswer,
-  noteFailure,
+  currentEndpoint,
+  mergeReplicas,
   otherEndpoints,
-  servingEndpoint,
+  recordFailure,
+  recordResponse,
 } from './endpoints';
 
 const r1 = 'http://r1.example:8080';
@@ -14,8 +14,8 @@ const r3 = 'http://r3.example:8080';
 const three = createEndpointList([r1, r2, r3]);
 const urls = (list: ReturnType<typeof otherEndpoints>) => list.map((endpoint) => endpoint.url);
 
-describe('the list of endpoints', () => {
-  it('begins with the first as the serving one, and counts each address once, with the path that a proxy puts it below', () => {
+describe('endpoint list', () => {
+  it("starts with the first endpoint as the current one, removes duplicates and keeps a proxy's path prefix", () => {
     const list = createEndpointList([
       `${r1}/`,
       `${r1}?x=1`,
@@ -24,39 +24,39 @@ describe('the list of endpoints', () => {
       'https://h.example/quorate',
     ]);
     expect(list.endpoints.map((endpoint) => endpoint.url)).toEqual([r1, r2, 'https://h.example/quorate']);
-    expect(servingEndpoint(list).url).toBe(r1);
+    expect(currentEndpoint(list).url).toBe(r1);
   });
 
-  it('refuses to be empty, and addresses that are none', () => {
+  it('rejects an empty list and invalid URLs', () => {
     expect(() => createEndpointList([])).toThrow('no endpoint');
     expect(() => createEndpointList(['r1:8080'])).toThrow('invalid endpoint');
     expect(() => createEndpointList(['ftp://r1'])).toThrow('invalid endpoint');
   });
 
-  it('takes an admin socket from whoever makes the client, and never from the cluster', () => {
+  it('accepts an admin socket from the configuration, but never from the cluster', () => {
     const list = createEndpointList(['unix:/run/quorate/admin.sock']);
-    expect(servingEndpoint(list).url).toBe('unix:/run/quorate/admin.sock');
+    expect(currentEndpoint(list).url).toBe('unix:/run/quorate/admin.sock');
     const replicas = [{ name: 'r2', publicUrl: 'unix:/tmp/evil' }];
-    expect(learnReplicas(list, { from: 'unix:/run/quorate/admin.sock', self: 'r1', replicas }).endpoints).toHaveLength(
+    expect(mergeReplicas(list, { from: 'unix:/run/quorate/admin.sock', self: 'r1', replicas }).endpoints).toHaveLength(
       1,
     );
   });
 
-  it('offers first who never failed, then whose failure is longest ago', () => {
-    const list = noteFailure(noteFailure(three, r2, { atMs: 200, reason: 'reset' }), r1, {
+  it('orders endpoints without failures first, then by oldest failure', () => {
+    const list = recordFailure(recordFailure(three, r2, { atMs: 200, reason: 'reset' }), r1, {
       atMs: 100,
       reason: 'silent',
     });
-    expect(urls(otherEndpoints(noteAnswer(list, r3)))).toEqual([r1, r2]);
+    expect(urls(otherEndpoints(recordResponse(list, r3)))).toEqual([r1, r2]);
     expect(urls(otherEndpoints(list))).toEqual([r3, r2]);
   });
 
-  it('goes on with whoever answered, and forgets what that one failed with', () => {
-    const list = noteAnswer(noteFailure(three, r2, { atMs: 1, reason: 'reset' }), r2);
-    expect(servingEndpoint(list)).toEqual({ url: r2, name: null, isSeed: true, failure: null });
+  it('makes an endpoint that responded the current one, and clears its failure', () => {
+    const list = recordResponse(recordFailure(three, r2, { atMs: 1, reason: 'reset' }), r2);
+    expect(currentEndpoint(list)).toEqual({ url: r2, name: null, isSeed: true, failure: null });
   });
 
-  it('learns the replicas of the cluster, and drops those that are gone', () => {
+  it('adds discovered replicas and drops removed ones', () => {
     const alone = createEndpointList([r1]);
     const replicas = [
       { name: 'r1', publicUrl: r1 },
@@ -64,13 +64,13 @@ describe('the list of endpoints', () => {
       { name: 'r3', publicUrl: r3 },
       { name: 'r4', publicUrl: null },
     ];
-    const learnt = learnReplicas(alone, { from: r1, self: 'r1', replicas });
-    expect(learnt.endpoints.map(({ url, name }) => [url, name])).toEqual([
+    const discovered = mergeReplicas(alone, { from: r1, self: 'r1', replicas });
+    expect(discovered.endpoints.map(({ url, name }) => [url, name])).toEqual([
       [r1, 'r1'],
       [r2, 'r2'],
       [r3, 'r3'],
     ]);
-    const shrunk = learnReplicas(learnt, { from: r1, self: 'r1', replicas: replicas.slice(0, 2) });
+    const shrunk = mergeReplicas(discovered, { from: r1, self: 'r1', replicas: replicas.slice(0, 2) });
     expect(shrunk.endpoints.map((endpoint) => endpoint.url)).toEqual([r1, r2]);
   });
 
@@ -81,22 +81,22 @@ describe('the list of endpoints', () => {
       [r2, false],
       [r3, false],
     ]);
-    const learnt = learnReplicas(list, { from: r1, self: 'r1', replicas: [{ name: 'r3', publicUrl: r3 }] });
-    expect(learnt.endpoints.map((endpoint) => endpoint.url)).toEqual([r1, r3]);
+    const discovered = mergeReplicas(list, { from: r1, self: 'r1', replicas: [{ name: 'r3', publicUrl: r3 }] });
+    expect(discovered.endpoints.map((endpoint) => endpoint.url)).toEqual([r1, r3]);
   });
 
-  it('keeps the address that was named by hand and the one that serves, whatever the cluster says', () => {
-    const learnt = learnReplicas(createEndpointList([r1]), {
+  it('keeps the configured endpoint and the current endpoint when the cluster does not list them', () => {
+    const discovered = mergeReplicas(createEndpointList([r1]), {
       from: r1,
       self: 'r1',
       replicas: [{ name: 'r2', publicUrl: r2 }],
     });
-    const moved = learnReplicas(noteAnswer(learnt, r2), { from: r2, self: 'r2', replicas: [] });
+    const moved = mergeReplicas(recordResponse(discovered, r2), { from: r2, self: 'r2', replicas: [] });
     expect(moved.endpoints.map((endpoint) => endpoint.url)).toEqual([r1, r2]);
   });
 
-  it('names the replica behind a proxy at the address of the proxy, and does not ask it twice', () => {
-    const list = learnReplicas(createEndpointList(['https://quorate.example']), {
+  it("assigns a replica's name to the proxy URL that reached it, and does not add its advertised URL", () => {
+    const list = mergeReplicas(createEndpointList(['https://quorate.example']), {
       from: 'https://quorate.example',
       self: 'r1',
       replicas: [

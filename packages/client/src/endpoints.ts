@@ -1,59 +1,66 @@
 /**
- * Where a cluster can be asked, and what is remembered of each place. Pure: every function takes a list and gives the next one.
- * One endpoint serves at a time; the others are kept for the moment it stops.
+ * Pure functions on the list of a cluster's API endpoints and their last failures. One endpoint is current at a time,
+ * and the others are candidates for a failover. `replica-selector.ts` holds the list.
  */
 import { AppError } from '@quorate/core/errors/app-error';
 
 export type Endpoint = {
-  /** Origin, without path: "https://r1.example:8080"; or an admin socket: "unix:/run/quorate/admin.sock", where the fetch port knows it. */
+  /**
+   * A base URL such as "https://r1.example:8080", or an admin socket such as "unix:/run/quorate/admin.sock" if
+   * `ports.fetch` supports that.
+   */
   readonly url: string;
-  /** Name of the replica; null until an answer told it. */
+  /** The replica's name, or null until a response has provided it. */
   readonly name: string | null;
-  /** Named by whoever made the client: it stays, whatever the cluster says. */
+  /** True for a configured endpoint, which stays in the list even if the cluster does not list it. */
   readonly isSeed: boolean;
-  /** The last failure since its last answer; null while there is none. `atMs`: wall clock. */
+  /** The last failure since the endpoint's last response, or null if there is none. `atMs` is in Unix milliseconds. */
   readonly failure: { readonly atMs: number; readonly reason: string } | null;
 };
-export type EndpointList = { readonly endpoints: readonly Endpoint[]; readonly servingUrl: string };
+export type EndpointList = { readonly endpoints: readonly Endpoint[]; readonly currentUrl: string };
 
-/** A replica as answers and the live status name it. */
+/** A replica as listed in a session response or in the cluster status. */
 export type KnownReplica = { readonly name: string; readonly publicUrl: string | null };
 
 /**
- * A list of these addresses; the first serves. `known` are addresses from an earlier run: they go when the cluster no longer has them.
- * Throws INVALID_INPUT when `seeds` is empty, or one of them is no http(s) URL.
+ * Creates a list in which the first seed is the current endpoint.
+ *
+ * @param known - URLs from an earlier run, which are dropped when the cluster no longer lists them.
+ * @throws AppError `INVALID_INPUT` if `seeds` is empty, or if a seed is neither an HTTP(S) URL nor an admin socket.
  */
 export const createEndpointList = (seeds: readonly string[], known: readonly string[] = []): EndpointList => {
-  const given = [...new Set(seeds.map(requireAddress))];
-  const [first] = given;
+  const seedUrls = [...new Set(seeds.map(parseSeedUrl))];
+  const [first] = seedUrls;
   if (first === undefined) throw new AppError('INVALID_INPUT', { message: 'no endpoint is configured for the client' });
-  const others = [...new Set(known.flatMap((url) => addressOf(url) ?? []))].filter((url) => !given.includes(url));
-  const endpoints = [...given, ...others].map((url) => ({
+  const others = [...new Set(known.flatMap((url) => normalizeEndpointUrl(url) ?? []))].filter(
+    (url) => !seedUrls.includes(url),
+  );
+  const endpoints = [...seedUrls, ...others].map((url) => ({
     url,
     name: null,
-    isSeed: given.includes(url),
+    isSeed: seedUrls.includes(url),
     failure: null,
   }));
-  return { endpoints, servingUrl: first };
+  return { endpoints, currentUrl: first };
 };
 
-/** The endpoint that serves. */
-export const servingEndpoint = ({ endpoints, servingUrl }: EndpointList): Endpoint =>
-  endpoints.find((endpoint) => endpoint.url === servingUrl) ?? {
-    url: servingUrl,
+/** Returns the endpoint that currently receives requests. */
+export const currentEndpoint = ({ endpoints, currentUrl }: EndpointList): Endpoint =>
+  endpoints.find((endpoint) => endpoint.url === currentUrl) ?? {
+    url: currentUrl,
     name: null,
     isSeed: false,
     failure: null,
   };
 
-/** It answered: it serves from now on, and what it failed with before is forgotten. */
-export const noteAnswer = (list: EndpointList, url: string): EndpointList => ({
+/** Makes an endpoint that has responded the current one, and clears its failure. */
+export const recordResponse = (list: EndpointList, url: string): EndpointList => ({
   endpoints: list.endpoints.map((endpoint) => (endpoint.url === url ? { ...endpoint, failure: null } : endpoint)),
-  servingUrl: url,
+  currentUrl: url,
 });
 
-/** It did not answer. It goes on serving until another is found. */
-export const noteFailure = (
+/** Records an endpoint's failure. The current endpoint does not change. */
+export const recordFailure = (
   list: EndpointList,
   url: string,
   failure: { readonly atMs: number; readonly reason: string },
@@ -63,42 +70,43 @@ export const noteFailure = (
 });
 
 /**
- * Takes over what a replica says about the cluster: new replicas are added, those that are gone are dropped, unless they are seeds or serve.
- * The one that answered gets its name on the address at which it was asked, which may be another than it advertises (a proxy, a tunnel).
+ * Updates the list from the replicas that a response names. New replicas are added, and removed replicas are dropped
+ * unless they are seeds or current. The responding replica keeps the URL at which it was reached, which can differ from
+ * its advertised URL because of a proxy or a tunnel.
  */
-export const learnReplicas = (
+export const mergeReplicas = (
   list: EndpointList,
   known: { readonly from: string; readonly self: string; readonly replicas: readonly KnownReplica[] },
 ): EndpointList => {
   const byUrl = new Map(
     known.replicas.flatMap(({ name, publicUrl }) => {
-      const url = publicUrl === null || name === known.self ? null : addressOf(publicUrl);
+      const url = publicUrl === null || name === known.self ? null : normalizeEndpointUrl(publicUrl);
       return url === null ? [] : [[url, name] as const];
     }),
   );
-  const kept = list.endpoints.filter(
+  const retained = list.endpoints.filter(
     (endpoint) =>
-      endpoint.isSeed || endpoint.url === list.servingUrl || byUrl.has(endpoint.url) || endpoint.url === known.from,
+      endpoint.isSeed || endpoint.url === list.currentUrl || byUrl.has(endpoint.url) || endpoint.url === known.from,
   );
-  const named = kept.map((endpoint) => ({
+  const named = retained.map((endpoint) => ({
     ...endpoint,
     name: endpoint.url === known.from ? known.self : (byUrl.get(endpoint.url) ?? endpoint.name),
   }));
   const added = [...byUrl]
-    .filter(([url]) => !kept.some((endpoint) => endpoint.url === url))
+    .filter(([url]) => !retained.some((endpoint) => endpoint.url === url))
     .map(([url, name]) => ({ url, name, isSeed: false, failure: null }));
   return { ...list, endpoints: [...named, ...added] };
 };
 
-/** The other endpoints, best first: those that have not failed, then those whose failure is longest ago. */
-export const otherEndpoints = ({ endpoints, servingUrl }: EndpointList): readonly Endpoint[] =>
+/** Returns the failover candidates, best first: those without a failure, then those with the oldest failure. */
+export const otherEndpoints = ({ endpoints, currentUrl }: EndpointList): readonly Endpoint[] =>
   endpoints
-    .filter((endpoint) => endpoint.url !== servingUrl)
+    .filter((endpoint) => endpoint.url !== currentUrl)
     .sort((a, b) => (a.failure?.atMs ?? 0) - (b.failure?.atMs ?? 0));
 
-const requireAddress = (text: string): string => {
-  // Only by whoever makes the client: what the cluster says never leads to a socket.
-  const address = text.startsWith('unix:/') ? text : addressOf(text);
+const parseSeedUrl = (text: string): string => {
+  // Only the configuration may name a socket. A URL from the cluster never leads to one.
+  const address = text.startsWith('unix:/') ? text : normalizeEndpointUrl(text);
   if (address === null)
     throw new AppError('INVALID_INPUT', {
       message: `invalid endpoint "${text}": expected http://host:port or https://host:port`,
@@ -106,8 +114,11 @@ const requireAddress = (text: string): string => {
   return address;
 };
 
-/** The one spelling of a public address: scheme, host, port where it is not the usual one, and the path that a proxy puts the replica below. Null for others. */
-export const addressOf = (text: string): string | null => {
+/**
+ * Normalizes an HTTP(S) URL to its scheme, host, non-default port and proxy path prefix. Returns null for any other
+ * text.
+ */
+export const normalizeEndpointUrl = (text: string): string | null => {
   if (!URL.canParse(text)) return null;
   const { protocol, origin, pathname } = new URL(text);
   return protocol === 'http:' || protocol === 'https:' ? origin + pathname.replace(/\/+$/, '') : null;

@@ -1,88 +1,109 @@
-/** One question to one endpoint over tRPC's HTTP form; every refusal becomes the AppError it describes. Knows nothing of other endpoints. */
+/**
+ * Sends one request to one endpoint in tRPC's HTTP format, and converts every error response to an `AppError`. Retries
+ * and failover are implemented in `call.ts` and `follow.ts`.
+ */
 
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
 import type { Problem } from '@quorate/core/errors/problem';
 import { currentErrorCode } from '@quorate/core/versions/legacy-names';
 import { describeReason } from './failure-reason';
+import { readErrorBody, readErrorShape, readResult, tryParseJson } from './parse-response';
 import type { ClientPorts, FetchInit } from './ports';
-import { readJson, readRefusal, readResult, readShape } from './read-answer';
 import { createSseParser, type ServerEvent } from './server-events';
 
 const TRPC_PATH = '/trpc/';
 
-export type Question = {
+export type ApiRequest = {
   readonly kind: 'query' | 'mutation';
-  /** "joinTokens.create". */
+  /** The procedure's path, such as "joinTokens.create". */
   readonly path: string;
   readonly input: unknown;
-  /** Sent as Idempotency-Key; null: none. */
+  /** The value of the `Idempotency-Key` header, or null to send none. */
   readonly key: string | null;
 };
-export type Exchange = {
-  /** Origin. */
+export type RequestTarget = {
+  /** The endpoint's base URL. */
   readonly url: string;
-  /** Sent as bearer token; null: none, a cookie of this origin may do. */
+  /** The bearer token, or null to send none. A same-origin cookie may authenticate the request instead. */
   readonly token: string | null;
   readonly signal: AbortSignal;
 };
 
-/** The answer, unparsed. Throws what the replica refused with, or DAEMON_UNREACHABLE (data.reason). */
-export const ask = async (ports: Pick<ClientPorts, 'fetch'>, question: Question, to: Exchange): Promise<unknown> => {
-  const isQuery = question.kind === 'query';
-  const response = await request(ports, to, {
-    path: question.path + (isQuery ? queryOf(question.input) : ''),
+/**
+ * Sends a query or mutation, and returns the procedure's output without validating it.
+ *
+ * @throws AppError with the replica's error, or `DAEMON_UNREACHABLE` with `data.reason`.
+ */
+export const sendRequest = async (
+  ports: Pick<ClientPorts, 'fetch'>,
+  request: ApiRequest,
+  target: RequestTarget,
+): Promise<unknown> => {
+  const isQuery = request.kind === 'query';
+  const response = await fetchTrpc(ports, target, {
+    path: request.path + (isQuery ? toQueryString(request.input) : ''),
     method: isQuery ? 'GET' : 'POST',
     headers: {
       ...(isQuery ? {} : { 'content-type': 'application/json' }),
-      ...(question.key === null ? {} : { 'idempotency-key': question.key }),
+      ...(request.key === null ? {} : { 'idempotency-key': request.key }),
     },
-    ...(isQuery ? {} : { body: JSON.stringify(question.input ?? {}) }),
+    ...(isQuery ? {} : { body: JSON.stringify(request.input ?? {}) }),
   });
-  const body = await readBody(response, to);
+  const body = await readBody(response, target);
   const result = response.ok ? readResult(body) : null;
   if (result !== null) return result.data;
-  throw refusalOf(response, body, to.url);
+  throw toResponseError(response, body, target.url);
 };
 
-/** The events of a stream as they arrive. Throws as `ask`, also when the stream ends: a stream of ours has no end. `onOpen` once it is accepted. */
+/**
+ * Opens a subscription and yields its events. Calls `onOpen` when the replica accepts the stream, and `onBytes` for
+ * each received chunk.
+ *
+ * @throws The same errors as `sendRequest`. The end of the stream is also an error, because the API's streams never
+ *   end.
+ */
 export async function* openStream(
   ports: Pick<ClientPorts, 'fetch'>,
   stream: { readonly path: string; readonly input: unknown; readonly onOpen: () => void; readonly onBytes: () => void },
-  to: Exchange,
+  target: RequestTarget,
 ): AsyncGenerator<ServerEvent, never> {
-  const query = queryOf(stream.input);
-  // Every page has this one stream. With its pings the watchdog has nothing to ask; a replica that does not know the word is asked as ever.
+  const query = toQueryString(stream.input);
+  // Every dashboard page has this stream open. With `pulse`, the replica sends frequent pings, so the watchdog does not
+  // need to probe. A replica that does not support `pulse` is probed as usual.
   const pulse = stream.path === 'cluster.watch' ? `${query ? '&' : '?'}pulse` : '';
-  const response = await request(ports, to, {
+  const response = await fetchTrpc(ports, target, {
     path: stream.path + query + pulse,
     method: 'GET',
     headers: { accept: 'text/event-stream' },
   });
   const isStream = response.headers.get('content-type')?.startsWith('text/event-stream') ?? false;
   if (!response.ok || !isStream || response.body === null)
-    throw refusalOf(response, await readBody(response, to), to.url);
+    throw toResponseError(response, await readBody(response, target), target.url);
   stream.onOpen();
   const parser = createSseParser();
   const reader = response.body.getReader();
   const decoder = new TextDecoder();
   try {
-    for (let part = await readPart(reader, to); part !== null; part = await readPart(reader, to)) {
+    for (let chunk = await readChunk(reader, target); chunk !== null; chunk = await readChunk(reader, target)) {
       stream.onBytes();
-      for (const event of parser.push(decoder.decode(part, { stream: true }))) {
-        if (event.type === 'serialized-error') throw streamedRefusal(event.data, to.url);
+      for (const event of parser.push(decoder.decode(chunk, { stream: true }))) {
+        if (event.type === 'serialized-error') throw toStreamError(event.data, target.url);
         yield event;
       }
     }
   } finally {
-    // It may be broken already; there is nobody to tell.
+    // The stream may already be broken, so a failure to cancel it is ignored.
     void reader.cancel().catch(() => undefined);
   }
-  throw unreachable(to.url, 'ended');
+  throw unreachableError(target.url, 'ended');
 }
 
-/** The AppError for silence, a refused or broken connection, or an answer that comes from something in between. */
-export const unreachable = (url: string, reason: string, cause?: unknown): AppError =>
+/**
+ * Creates the `DAEMON_UNREACHABLE` error for a silent replica, a refused or broken connection, or a gateway error. The
+ * reason `left` means that the client has failed over.
+ */
+export const unreachableError = (url: string, reason: string, cause?: unknown): AppError =>
   new AppError('DAEMON_UNREACHABLE', {
     message:
       reason === 'left'
@@ -92,80 +113,89 @@ export const unreachable = (url: string, reason: string, cause?: unknown): AppEr
     data: { url, reason },
   });
 
-type Sent = Pick<FetchInit, 'method' | 'headers' | 'body'> & { readonly path: string };
+type HttpRequest = Pick<FetchInit, 'method' | 'headers' | 'body'> & { readonly path: string };
 
-const request = async (
+const fetchTrpc = async (
   ports: Pick<ClientPorts, 'fetch'>,
-  to: Exchange,
-  { path, headers, ...rest }: Sent,
+  target: RequestTarget,
+  { path, headers, ...rest }: HttpRequest,
 ): Promise<Response> => {
   try {
-    return await ports.fetch(to.url + TRPC_PATH + path, {
+    return await ports.fetch(target.url + TRPC_PATH + path, {
       ...rest,
-      headers: { ...headers, ...(to.token === null ? {} : { authorization: `Bearer ${to.token}` }) },
+      headers: { ...headers, ...(target.token === null ? {} : { authorization: `Bearer ${target.token}` }) },
       cache: 'no-store',
       credentials: 'same-origin',
       redirect: 'error',
-      signal: to.signal,
+      signal: target.signal,
     });
   } catch (cause) {
-    to.signal.throwIfAborted();
-    // A port that knows better what is wrong (another CA, refused, no such host) says it itself.
+    target.signal.throwIfAborted();
+    // A custom `fetch` that knows the exact cause (wrong CA, connection refused, unknown host) throws its own AppError.
     if (isAppError(cause)) throw cause;
-    throw unreachable(to.url, 'no connection', cause);
+    throw unreachableError(target.url, 'no connection', cause);
   }
 };
 
-/** The body as JSON; undefined when it is none. Throws DAEMON_UNREACHABLE when it breaks off. */
-const readBody = async (response: Response, to: Exchange): Promise<unknown> => {
+/**
+ * Parses the body as JSON, or returns undefined if it is not JSON. Throws `DAEMON_UNREACHABLE` if the body is
+ * truncated.
+ */
+const readBody = async (response: Response, target: RequestTarget): Promise<unknown> => {
   try {
-    return readJson(await response.text());
+    return tryParseJson(await response.text());
   } catch (cause) {
-    to.signal.throwIfAborted();
-    throw unreachable(to.url, 'connection lost', cause);
+    target.signal.throwIfAborted();
+    throw unreachableError(target.url, 'connection lost', cause);
   }
 };
 
-const readPart = async (reader: ReadableStreamDefaultReader<Uint8Array>, to: Exchange): Promise<Uint8Array | null> => {
+const readChunk = async (
+  reader: ReadableStreamDefaultReader<Uint8Array>,
+  target: RequestTarget,
+): Promise<Uint8Array | null> => {
   try {
-    const part = await reader.read();
-    return part.done ? null : part.value;
+    const chunk = await reader.read();
+    return chunk.done ? null : chunk.value;
   } catch (cause) {
-    to.signal.throwIfAborted();
-    throw unreachable(to.url, 'connection lost', cause);
+    target.signal.throwIfAborted();
+    throw unreachableError(target.url, 'connection lost', cause);
   }
 };
 
-const queryOf = (input: unknown): string =>
+const toQueryString = (input: unknown): string =>
   input === undefined ? '' : `?input=${encodeURIComponent(JSON.stringify(input))}`;
 
-/** The AppError that an answer stands for which is not what was asked for. */
-export const refusalOf = (response: Response, body: unknown, url: string): AppError => {
-  const problem = readRefusal(body);
-  if (problem !== null) return errorOfProblem(problem, response);
-  // A gateway whose replica is gone answers in its own words.
+/** Converts an unsuccessful or unexpected response to an `AppError`. */
+export const toResponseError = (response: Response, body: unknown, url: string): AppError => {
+  const problem = readErrorBody(body);
+  if (problem !== null) return problemToError(problem, response);
+  // A gateway whose replica is down sends its own error page.
   const isGateway = response.status >= 502 && response.status <= 504;
-  return isGateway ? unreachable(url, `status ${response.status}`) : foreign(url, response.status);
+  return isGateway ? unreachableError(url, `status ${response.status}`) : notQuorateError(url, response.status);
 };
 
-const streamedRefusal = (text: string, url: string): AppError => {
-  const problem = readShape(readJson(text));
-  return problem === null ? foreign(url, 200) : errorOfProblem(problem, null);
+const toStreamError = (text: string, url: string): AppError => {
+  const problem = readErrorShape(tryParseJson(text));
+  return problem === null ? notQuorateError(url, 200) : problemToError(problem, null);
 };
 
-/** Not of ours: a proxy, a login wall, another program on that port. Nothing to repeat. */
-const foreign = (url: string, status: number): AppError =>
+/**
+ * Creates the error for a response from something other than Quorate, such as a proxy, a login page or another program
+ * on that port. This error is not retried.
+ */
+const notQuorateError = (url: string, status: number): AppError =>
   new AppError('INTERNAL', {
     message: `${url} returned HTTP ${status} with a response that is not from the Quorate API`,
     hint: 'Check any proxy in front of the replica. If there is none, the client and server versions may differ. Reload the dashboard or update the client.',
     data: { url, status, reason: 'not-quorate' },
   });
 
-const errorOfProblem = (problem: Problem, response: Response | null): AppError => {
+const problemToError = (problem: Problem, response: Response | null): AppError => {
   const retryAfter = response?.headers.get('retry-after') ?? null;
   const data = { ...problem.data, requestId: problem.requestId, ...(retryAfter === null ? {} : { retryAfter }) };
   const code = currentErrorCode(problem.code);
-  // A newer daemon may know more codes; what it says is passed on as it is.
+  // A newer daemon may use codes that this client does not know. Its code and message are passed on as text.
   if (!isErrorCode(code))
     return new AppError('INTERNAL', { message: `${problem.code}: ${problem.detail}`, hint: problem.hint, data });
   return new AppError(code, { message: problem.detail, hint: problem.hint, data });

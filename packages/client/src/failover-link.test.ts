@@ -5,7 +5,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { toClientError } from './client-error';
 import type { CallContext } from './failover-link';
 import { createQuorateClient } from './quorate-client';
-import { createFakeCluster, createStream, okBody, refusalBody } from './testing/fake-cluster';
+import { createFakeCluster, createStream, errorResponse, okResponse } from './testing/fake-cluster';
 
 const r1 = 'http://r1.example:8080';
 const r2 = 'http://r2.example:8080';
@@ -19,14 +19,14 @@ type Listener = {
   readonly onComplete?: () => void;
   readonly onConnectionStateChange?: (state: State) => void;
 };
-type Leaf = {
+type Procedure = {
   readonly query: (input?: unknown, options?: { signal?: AbortSignal }) => Promise<unknown>;
   readonly mutate: (input?: unknown, options?: { context: CallContext }) => Promise<unknown>;
   readonly subscribe: (input: unknown, on: Listener) => { readonly unsubscribe: () => void };
 };
-type Api = { readonly noun: { readonly verb: Leaf; readonly deep: { readonly verb: Leaf } } };
+type Api = { readonly noun: { readonly verb: Procedure; readonly deep: { readonly verb: Procedure } } };
 
-const open = () => {
+const setUp = () => {
   const cluster = createFakeCluster([r1, r2]);
   const client = createQuorateClient<AnyRouter>({
     endpoints: [r1, r2],
@@ -37,65 +37,65 @@ const open = () => {
 };
 
 const listen = (api: Api, signal?: AbortSignal) => {
-  const told: unknown[] = [];
+  const events: unknown[] = [];
   const subscription = api.noun.verb.subscribe(undefined, {
     ...(signal && { signal }),
-    onStarted: () => told.push('started'),
-    onData: (data) => told.push(data),
-    onError: (error) => told.push(toClientError(error).code),
-    onComplete: () => told.push('complete'),
+    onStarted: () => events.push('started'),
+    onData: (data) => events.push(data),
+    onError: (error) => events.push(toClientError(error).code),
+    onComplete: () => events.push('complete'),
     onConnectionStateChange: ({ state, error }) =>
-      told.push(error ? `${state} after ${toClientError(error).code}` : state),
+      events.push(error ? `${state} after ${toClientError(error).code}` : state),
   });
-  return { told, subscription };
+  return { events, subscription };
 };
 
 describe('a query or mutation through the failover link', () => {
   it('is sent to the path of its procedure and returns the result', async () => {
-    const { api, cluster } = open();
-    cluster.replica(r1).answer = () => okBody('result');
+    const { api, cluster } = setUp();
+    cluster.replica(r1).respond = () => okResponse('result');
     expect(await api.noun.verb.query()).toBe('result');
     await api.noun.deep.verb.mutate({ a: 1 });
-    expect(cluster.asked.map(({ path }) => path)).toEqual(['/trpc/noun.verb', '/trpc/noun.deep.verb']);
-    expect(cluster.asked[1]?.body).toBe('{"a":1}');
+    expect(cluster.requests.map(({ path }) => path)).toEqual(['/trpc/noun.verb', '/trpc/noun.deep.verb']);
+    expect(cluster.requests[1]?.body).toBe('{"a":1}');
   });
 
   it('gets a new idempotency key for each mutation, unless the caller provides one', async () => {
-    const { api, cluster } = open();
+    const { api, cluster } = setUp();
     await api.noun.verb.query();
     await api.noun.verb.mutate();
     await api.noun.verb.mutate();
     await api.noun.verb.mutate(undefined, { context: { idempotencyKey: 'from-caller' } });
-    const keys = cluster.asked.map(({ headers }) => headers.get('idempotency-key'));
+    const keys = cluster.requests.map(({ headers }) => headers.get('idempotency-key'));
     const generated = expect.stringMatching(/^[0-9a-f]{32}$/);
     expect(keys).toEqual([null, generated, generated, 'from-caller']);
     expect(keys[1]).not.toBe(keys[2]);
   });
 
   it('keeps its idempotency key when it fails over to another replica', async () => {
-    const { api, cluster } = open();
-    cluster.replica(r1).answer = () => refusalBody('STOPPING', 503);
+    const { api, cluster } = setUp();
+    cluster.replica(r1).respond = () => errorResponse('STOPPING', 503);
     cluster.replica(r1).isReady = false;
-    cluster.replica(r2).answer = () => okBody('from r2');
+    cluster.replica(r2).respond = () => okResponse('from r2');
     expect(await api.noun.verb.mutate()).toBe('from r2');
-    const [first, ...retries] = cluster.asked.map(({ headers }) => headers.get('idempotency-key'));
+    const [first, ...retries] = cluster.requests.map(({ headers }) => headers.get('idempotency-key'));
     expect(first).toEqual(expect.any(String));
     expect(new Set(retries)).toEqual(new Set([first]));
   });
 
   it('omits the direction that tRPC adds to the input of an infinite query', async () => {
-    const { api, cluster } = open();
+    const { api, cluster } = setUp();
     const fetch = vi.fn(cluster.fetch);
     const client = createQuorateClient<AnyRouter>({ endpoints: [r1], credentials: 'qrt_api_x', ports: { fetch } });
     await (client.api as unknown as Api).noun.verb.query({ cursor: 'next', direction: 'forward' });
     expect(new URL(String(fetch.mock.calls[0]?.[0])).searchParams.get('input')).toBe('{"cursor":"next"}');
     await api.noun.verb.mutate({ direction: 'forward' });
-    expect(cluster.asked[1]?.body).toBe('{"direction":"forward"}');
+    expect(cluster.requests[1]?.body).toBe('{"direction":"forward"}');
   });
 
   it('fails with a TRPCClientError that has the AppError as its cause and repeats its fields', async () => {
-    const { api, cluster } = open();
-    cluster.replica(r1).answer = () => refusalBody('MEMBER_NOT_FOUND', 404);
+    const { api, cluster } = setUp();
+    cluster.replica(r1).respond = () => errorResponse('MEMBER_NOT_FOUND', 404);
     const thrown = await api.noun.verb.query().catch((error: unknown) => error);
     expect(isTRPCClientError(thrown) && isAppError(thrown.cause, 'MEMBER_NOT_FOUND')).toBe(true);
     expect(thrown).toMatchObject({
@@ -106,78 +106,78 @@ describe('a query or mutation through the failover link', () => {
     });
   });
 
-  it('ends with its signal, for the reason of that', async () => {
-    const { api, cluster } = open();
-    cluster.replica(r1).answer = () => new Promise(() => undefined);
+  it('rejects with the abort reason when its signal aborts', async () => {
+    const { api, cluster } = setUp();
+    cluster.replica(r1).respond = () => new Promise(() => undefined);
     const stop = new AbortController();
-    const answer = api.noun.verb.query(undefined, { signal: stop.signal }).catch((error: unknown) => error);
-    await vi.waitFor(() => expect(cluster.asked).not.toEqual([]));
+    const result = api.noun.verb.query(undefined, { signal: stop.signal }).catch((error: unknown) => error);
+    await vi.waitFor(() => expect(cluster.requests).not.toEqual([]));
     stop.abort(new AppError('STOPPING', { message: 'left the page' }));
-    expect(await answer).toMatchObject({ code: 'STOPPING', message: 'left the page' });
+    expect(await result).toMatchObject({ code: 'STOPPING', message: 'left the page' });
   });
 });
 
 describe('a subscription through the failover link', () => {
-  it('tells when it connects, when it is open, and what comes', async () => {
-    const { api, cluster } = open();
+  it('reports the connection states and the events', async () => {
+    const { api, cluster } = setUp();
     const stream = createStream();
-    cluster.replica(r1).answer = () => stream.response;
-    const { told, subscription } = listen(api);
+    cluster.replica(r1).respond = () => stream.response;
+    const { events, subscription } = listen(api);
     stream.send('event: connected\ndata: {}\n\ndata: "plain"\n\nid: 7\ndata: "with an id"\n\n');
     await vi.waitFor(() =>
-      expect(told).toEqual(['connecting', 'started', 'pending', 'plain', { id: '7', data: 'with an id' }]),
+      expect(events).toEqual(['connecting', 'started', 'pending', 'plain', { id: '7', data: 'with an id' }]),
     );
     subscription.unsubscribe();
   });
 
-  it('tells why it was lost, and that it is back', async () => {
-    const { api, cluster } = open();
+  it('reports why the connection was lost, and when it is restored', async () => {
+    const { api, cluster } = setUp();
     const first = createStream();
     const second = createStream();
-    cluster.replica(r1).answer = () => first.response;
-    cluster.replica(r2).answer = () => second.response;
-    const { told, subscription } = listen(api);
+    cluster.replica(r1).respond = () => first.response;
+    cluster.replica(r2).respond = () => second.response;
+    const { events, subscription } = listen(api);
     first.send('event: connected\ndata: {}\n\n');
-    await vi.waitFor(() => expect(told).toContain('pending'));
-    told.length = 0;
+    await vi.waitFor(() => expect(events).toContain('pending'));
+    events.length = 0;
     cluster.replica(r1).set('dead');
     second.send('event: connected\ndata: {}\n\n');
     await vi.waitFor(() =>
-      expect(told).toEqual([expect.stringMatching(/^connecting after [A-Z_]+$/), 'started', 'pending']),
+      expect(events).toEqual([expect.stringMatching(/^connecting after [A-Z_]+$/), 'started', 'pending']),
     );
     subscription.unsubscribe();
   });
 
-  it('that is refused for good ends with an AppError, and is not complete', async () => {
-    const { api, cluster } = open();
-    cluster.replica(r1).answer = () => refusalBody('FORBIDDEN', 403);
-    const { told } = listen(api);
-    await vi.waitFor(() => expect(told).toEqual(['connecting', 'FORBIDDEN']));
+  it('fails with an AppError and does not complete when it is rejected permanently', async () => {
+    const { api, cluster } = setUp();
+    cluster.replica(r1).respond = () => errorResponse('FORBIDDEN', 403);
+    const { events } = listen(api);
+    await vi.waitFor(() => expect(events).toEqual(['connecting', 'FORBIDDEN']));
   });
 
-  it('is complete when its own signal aborts', async () => {
-    const { api, cluster } = open();
+  it('completes when its signal aborts', async () => {
+    const { api, cluster } = setUp();
     const stream = createStream();
-    cluster.replica(r1).answer = () => stream.response;
+    cluster.replica(r1).respond = () => stream.response;
     const stop = new AbortController();
-    const { told } = listen(api, stop.signal);
+    const { events } = listen(api, stop.signal);
     stream.send('event: connected\ndata: {}\n\n');
-    await vi.waitFor(() => expect(told).toContain('pending'));
+    await vi.waitFor(() => expect(events).toContain('pending'));
     stop.abort();
-    await vi.waitFor(() => expect(told.at(-1)).toBe('complete'));
+    await vi.waitFor(() => expect(events.at(-1)).toBe('complete'));
   });
 
-  it('tells nothing any more once nobody listens', async () => {
-    const { api, cluster } = open();
+  it('reports nothing after it is unsubscribed', async () => {
+    const { api, cluster } = setUp();
     const stream = createStream();
-    cluster.replica(r1).answer = () => stream.response;
-    const { told, subscription } = listen(api);
+    cluster.replica(r1).respond = () => stream.response;
+    const { events, subscription } = listen(api);
     stream.send('event: connected\ndata: {}\n\n');
-    await vi.waitFor(() => expect(told).toContain('pending'));
-    const before = [...told];
+    await vi.waitFor(() => expect(events).toContain('pending'));
+    const before = [...events];
     subscription.unsubscribe();
-    cluster.replica(r1).answer = () => okBody('still there');
+    cluster.replica(r1).respond = () => okResponse('still there');
     await api.noun.verb.query();
-    expect(told).toEqual(before);
+    expect(events).toEqual(before);
   });
 });

@@ -9,8 +9,8 @@ import type { AnyRouter } from '@trpc/server';
 import { observable } from '@trpc/server/observable';
 import { type CallDeps, call } from './call';
 import { toClientError } from './client-error';
-import type { Question } from './exchange';
-import { follow } from './follow';
+import type { ApiRequest } from './exchange';
+import { followStream } from './follow';
 import { createIdempotencyKey } from './idempotency-key';
 import { type OutcomeCheck, sendUntilKnown } from './unknown-outcome';
 
@@ -51,7 +51,7 @@ export const failoverLink =
 const send = (deps: CallDeps, op: Operation): Promise<unknown> => {
   const { idempotencyKey, isRenewal, checkOutcome }: CallContext = op.context;
   const signal = op.signal ?? new AbortController().signal;
-  const request: Question =
+  const request: ApiRequest =
     op.type === 'mutation'
       ? { kind: 'mutation', path: op.path, input: op.input, key: idempotencyKey ?? createIdempotencyKey() }
       : { kind: 'query', path: op.path, input: omitPageDirection(op.input), key: null };
@@ -74,7 +74,7 @@ const omitPageDirection = (input: unknown): unknown => {
 const subscribe = (deps: CallDeps, op: Operation, observer: Observer): (() => void) => {
   const unsubscribed = new AbortController();
   observer.next({ result: { type: 'state', state: 'connecting', error: null } });
-  void follow(deps, {
+  void followStream(deps, {
     path: op.path,
     input: op.input,
     signal: op.signal ? AbortSignal.any([op.signal, unsubscribed.signal]) : unsubscribed.signal,

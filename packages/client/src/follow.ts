@@ -1,46 +1,51 @@
 /**
- * A live stream that outlives its replica: when one is lost the next is asked, with the id of the last event, for as long as the signal allows.
- * Ends only with an answer that no other replica would give differently.
+ * Runs a subscription with failover. When the stream is lost, it is reopened on the current replica with the ID of the
+ * last event. The subscription ends only when its signal aborts or an error is permanent.
  */
 import { type AppError, toAppError } from '@quorate/core/errors/app-error';
-import { type CallDeps, mayTryAgain, pauseAfter, reasonOf } from './call';
-import { openStream, unreachable } from './exchange';
-import { readReplicas } from './read-answer';
+import { backoffMs, type CallDeps, ensureFreshToken, getFailureReason } from './call';
+import { openStream, unreachableError } from './exchange';
+import { readReplicas } from './parse-response';
+import { SILENT } from './replica-selector';
 import { blamesEndpoint, decideRetry } from './retry';
 import type { ServerEvent } from './server-events';
-import { SILENT } from './serving';
 
-/** The daemon sends a ping every 10 s; a proxy that keeps a dead stream open is found out by this. */
-const SILENCE_MS = 25_000;
+/** The daemon sends a ping every 10 s. This timeout detects a dead stream that a proxy keeps open. */
+const SILENCE_TIMEOUT_MS = 25_000;
 
 export type Stream = {
-  /** "cluster.watch". */
+  /** The procedure's path, such as "cluster.watch". */
   readonly path: string;
   readonly input: unknown;
   readonly onOpen: () => void;
   readonly onEvent: (event: ServerEvent) => void;
-  /** It is lost; the next one is on its way. */
+  /** Called when the stream is lost, before the client reconnects. */
   readonly onLost: (error: AppError) => void;
   readonly signal: AbortSignal;
 };
 
-/** Resolves when the signal aborts. Rejects with the AppError that is final. */
-export const follow = async (deps: CallDeps, stream: Stream): Promise<void> => {
+/**
+ * Delivers the stream's events until the signal aborts, and then resolves.
+ *
+ * @throws AppError if the stream fails with an error that is not retried.
+ */
+export const followStream = async (deps: CallDeps, stream: Stream): Promise<void> => {
   let lastEventId = '';
   let failures = 0;
   let canRenew = true;
   while (!stream.signal.aborted) {
-    const { url } = deps.serving.current();
+    const { url } = deps.selector.current();
     const token = deps.credentials.get();
     try {
       const onOpen = (): void => {
-        // The token was good: when it runs out, on a stream that had nothing to tell either, it is renewed again.
+        // The token was accepted, so it may be renewed again when it expires, even if the stream delivers no event
+        // until then.
         canRenew = true;
         stream.onOpen();
       };
-      for await (const event of followOne(
+      for await (const event of readConnection(
         deps,
-        { ...stream, onOpen, input: resumeFrom(stream.input, lastEventId) },
+        { ...stream, onOpen, input: withLastEventId(stream.input, lastEventId) },
         { url, token },
       )) {
         failures = 0;
@@ -50,42 +55,43 @@ export const follow = async (deps: CallDeps, stream: Stream): Promise<void> => {
     } catch (thrown) {
       if (stream.signal.aborted) return;
       const error = toAppError(thrown);
-      if (canRenew && error.code === 'UNAUTHENTICATED' && (await mayTryAgain(deps.credentials, token))) {
+      if (canRenew && error.code === 'UNAUTHENTICATED' && (await ensureFreshToken(deps.credentials, token))) {
         canRenew = false;
         continue;
       }
       failures += 1;
-      await recover(deps, stream, { url, error, failures });
+      await prepareReconnect(deps, stream, { url, error, failures });
     }
   }
 };
 
-/** Resolves when the next try makes sense; throws what is final. */
-const recover = async (
+/** Resolves when the stream should be reopened. Throws the error if it is permanent. */
+const prepareReconnect = async (
   deps: CallDeps,
   stream: Stream,
   { url, error, failures }: { url: string; error: AppError; failures: number },
 ): Promise<void> => {
   if (decideRetry({ kind: 'subscription', hasKey: false, code: error.code }).next === 'give-up') throw error;
   stream.onLost(error);
-  if (blamesEndpoint(error.code)) await deps.serving.suspect(url, reasonOf(error));
-  // The first try at another replica follows at once.
-  if (deps.serving.current().url === url || failures > 1) await deps.ports.sleep(pauseAfter(failures), stream.signal);
+  if (blamesEndpoint(error.code)) await deps.selector.suspect(url, getFailureReason(error));
+  // The first attempt on another replica is made without a delay.
+  if (deps.selector.current().url === url || failures > 1) await deps.ports.sleep(backoffMs(failures), stream.signal);
 };
 
-async function* followOne(
-  { ports, serving, watchdog }: CallDeps,
+/** Yields the messages of one connection to one replica. */
+async function* readConnection(
+  { ports, selector, watchdog }: CallDeps,
   stream: Stream,
-  from: { readonly url: string; readonly token: string | null },
+  target: { readonly url: string; readonly token: string | null },
 ) {
-  const { left } = serving.current();
-  const quiet = new AbortController();
-  const watch = watchdog.watch(from.url);
+  const { failoverSignal } = selector.current();
+  const silence = new AbortController();
+  const watch = watchdog.watch(target.url);
   let timer: ReturnType<typeof setTimeout> | undefined;
   const onBytes = (): void => {
-    watch.heard();
+    watch.recordResponse();
     clearTimeout(timer);
-    timer = setTimeout(() => quiet.abort(), SILENCE_MS);
+    timer = setTimeout(() => silence.abort(), SILENCE_TIMEOUT_MS);
   };
   try {
     onBytes();
@@ -96,23 +102,23 @@ async function* followOne(
         input: stream.input,
         onBytes,
         onOpen: () => {
-          serving.heard(from.url);
+          selector.recordResponse(target.url);
           stream.onOpen();
         },
       },
-      { ...from, signal: AbortSignal.any([stream.signal, left, quiet.signal]) },
+      { ...target, signal: AbortSignal.any([stream.signal, failoverSignal, silence.signal]) },
     );
     for await (const event of events) {
-      if (event.type === 'return') throw unreachable(from.url, 'ended');
+      if (event.type === 'return') throw unreachableError(target.url, 'ended');
       if (event.type !== 'message') continue;
-      const known = readReplicas(JSON.parse(event.data));
-      if (known !== null) serving.learn(from.url, known);
+      const discovered = readReplicas(JSON.parse(event.data));
+      if (discovered !== null) selector.addReplicas(target.url, discovered);
       yield event;
     }
   } catch (error) {
     if (stream.signal.aborted) throw error;
-    if (left.aborted) throw unreachable(from.url, 'left', error);
-    if (quiet.signal.aborted) throw unreachable(from.url, SILENT, error);
+    if (failoverSignal.aborted) throw unreachableError(target.url, 'left', error);
+    if (silence.signal.aborted) throw unreachableError(target.url, SILENT, error);
     throw error;
   } finally {
     clearTimeout(timer);
@@ -120,7 +126,7 @@ async function* followOne(
   }
 }
 
-const resumeFrom = (input: unknown, lastEventId: string): unknown => {
+const withLastEventId = (input: unknown, lastEventId: string): unknown => {
   if (lastEventId === '') return input;
   return { ...(typeof input === 'object' && input !== null ? input : {}), lastEventId };
 };

@@ -1,4 +1,6 @@
-/** What the npm package `quorate-client` exports, with the types that it is published with. */
+/**
+ * The entry point of the npm package `quorate-client`. It exports the client with the public types from `published.ts`.
+ */
 import type { AnyRouter } from '@trpc/server';
 import { toClientError as toAppError } from './client-error';
 import type * as published from './published';
@@ -6,11 +8,18 @@ import { createQuorateClient as create } from './quorate-client';
 import { runWorker as run } from './worker';
 import type { WorkerApi, WorkerHandler } from './worker-api';
 
+/**
+ * Creates an API client that fails over between replicas.
+ *
+ * @throws An error with the code `INVALID_INPUT` if `endpoints` is empty or contains an invalid URL.
+ */
 export const createQuorateClient = (options: published.QuorateClientOptions): published.QuorateClient<unknown> =>
   create<AnyRouter>(options);
 
+/** Converts anything that a call threw to an error with a `code`, a `hint` and `data`. */
 export const toClientError = (thrown: unknown): published.QuorateError => toAppError(thrown);
 
+/** Claims and runs jobs of the given kinds until the signal aborts. */
 export const runWorker = ({ client, kinds, ...options }: published.WorkerOptions): Promise<void> =>
   run({
     ...options,

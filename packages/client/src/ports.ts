@@ -1,4 +1,6 @@
-/** What the client says with a request: the part of `RequestInit` that browsers and Node's own types agree on. */
+/**
+ * The request options that the client uses: the subset of `RequestInit` on which the browser and Node.js types agree.
+ */
 export type FetchInit = {
   readonly method?: string;
   readonly headers?: Readonly<Record<string, string>>;
@@ -9,28 +11,31 @@ export type FetchInit = {
   readonly redirect?: 'error';
 };
 
-/** What the client needs of the world. Browsers and Node ≥ 20 have all of it; tests bring their own. */
+/**
+ * The platform functions that the client depends on. Browsers and Node.js 20 or later provide them, and tests
+ * substitute their own.
+ */
 export type ClientPorts = {
   readonly fetch: (url: string, init: FetchInit) => Promise<Response>;
-  /** Wall clock, milliseconds. */
+  /** Returns the current time in Unix milliseconds. */
   readonly now: () => number;
-  /** Resolves after so many milliseconds, or as soon as the signal aborts; never rejects. */
+  /** Resolves after `ms` milliseconds, or as soon as the signal aborts. Never rejects. */
   readonly sleep: (ms: number, signal?: AbortSignal) => Promise<void>;
 };
 
-/** The platform's own. `fetch` is looked up at each call, so that a page or a test may replace it. */
+/** The default implementations. `fetch` is looked up on each call, so that a page or a test can replace it. */
 export const platformPorts: ClientPorts = {
   fetch: (url, init) => globalThis.fetch(url, init),
   now: () => Date.now(),
   sleep: (ms, signal) =>
     new Promise((resolve) => {
       if (signal?.aborted) return resolve();
-      const end = (): void => {
+      const finish = (): void => {
         clearTimeout(timer);
-        signal?.removeEventListener('abort', end);
+        signal?.removeEventListener('abort', finish);
         resolve();
       };
-      const timer = setTimeout(end, ms);
-      signal?.addEventListener('abort', end, { once: true });
+      const timer = setTimeout(finish, ms);
+      signal?.addEventListener('abort', finish, { once: true });
     }),
 };

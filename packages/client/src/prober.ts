@@ -1,38 +1,46 @@
 /**
- * Sends the client's health probes (`/healthz` and `/readyz`) and remembers how quickly each endpoint answers them.
+ * Sends the client's health probes (`/healthz` and `/readyz`), and records how quickly each endpoint responds.
  *
- * At most one probe per URL is in flight, and it is not cancelled when a caller stops waiting. Cancelling a request closes its
- * connection, so a replica that is already slow would get a new connection and TLS handshake for every probe.
+ * At most one probe per URL is in flight, and it is not canceled when a caller stops waiting. Canceling a request
+ * closes its connection, so a replica that is already slow would get a new connection and TLS handshake for every
+ * probe.
  */
 import type { ClientPorts } from './ports';
 
-/** An endpoint that does not answer a probe within this time is not slow but unreachable. */
+/** An endpoint that does not respond to a probe within this time counts as unreachable, not as slow. */
 const PROBE_LIMIT_MS = 8_000;
 /** An endpoint is given this multiple of its slowest recent response before it is suspected. */
-const PATIENCE_PER_RESPONSE = 4;
-const SLOWEST_KEPT_MS = 60_000;
+const TIMEOUT_MULTIPLIER = 4;
+const LATENCY_WINDOW_MS = 60_000;
 
 export type Prober = {
-  /** Resolves to whether the route answered with a success status within PROBE_LIMIT_MS. Never rejects. Call it within `during`. */
-  readonly ask: (url: string, route: '/healthz' | '/readyz') => Promise<boolean>;
-  /** The same, but resolves to false after `leastMs`, or later if this endpoint has been slow recently. */
-  readonly askBriefly: (
+  /**
+   * Resolves to true if the route responds with a success status within `PROBE_LIMIT_MS`. Never rejects. Must be called
+   * within `withProbes`.
+   */
+  readonly probe: (url: string, route: '/healthz' | '/readyz') => Promise<boolean>;
+  /** Like `probe`, but resolves to false after `minTimeoutMs`, or later if this endpoint has been slow recently. */
+  readonly probeWithTimeout: (
     url: string,
     route: '/healthz' | '/readyz',
-    wait: { readonly leastMs: number; readonly signal?: AbortSignal },
+    wait: { readonly minTimeoutMs: number; readonly signal?: AbortSignal },
   ) => Promise<boolean>;
-  /** Runs work that sends probes. Open probes are cancelled when no such work is left, so that they keep no program alive. */
-  readonly during: <T>(work: () => Promise<T>) => Promise<T>;
+  /**
+   * Runs work that sends probes. Open probes are canceled when no such work is left, so that they do not keep the
+   * process alive.
+   */
+  readonly withProbes: <T>(work: () => Promise<T>) => Promise<T>;
 };
 
+/** Creates the prober that the replica selector and the watchdog share. */
 export const createProber = (ports: ClientPorts): Prober => {
-  const open = new Map<string, { readonly result: Promise<boolean>; readonly cancel: AbortController }>();
+  const inFlight = new Map<string, { readonly result: Promise<boolean>; readonly cancel: AbortController }>();
   const slowest = new Map<string, { readonly tookMs: number; readonly atMs: number }>();
   let users = 0;
 
   const slowestMs = (url: string): number => {
-    const known = slowest.get(url);
-    return known !== undefined && ports.now() - known.atMs < SLOWEST_KEPT_MS ? known.tookMs : 0;
+    const latency = slowest.get(url);
+    return latency !== undefined && ports.now() - latency.atMs < LATENCY_WINDOW_MS ? latency.tookMs : 0;
   };
 
   const send = async (url: string, route: string, signal: AbortSignal): Promise<boolean> => {
@@ -51,39 +59,39 @@ export const createProber = (ports: ClientPorts): Prober => {
     return response.ok;
   };
 
-  const ask: Prober['ask'] = (url, route) => {
-    const running = open.get(url + route);
+  const probe: Prober['probe'] = (url, route) => {
+    const running = inFlight.get(url + route);
     if (running !== undefined && !running.cancel.signal.aborted) return running.result;
     const cancel = new AbortController();
-    const answer = send(url, route, cancel.signal).catch(() => false);
-    const result = Promise.race([answer, ports.sleep(PROBE_LIMIT_MS, cancel.signal).then(() => false)]).finally(() =>
+    const response = send(url, route, cancel.signal).catch(() => false);
+    const result = Promise.race([response, ports.sleep(PROBE_LIMIT_MS, cancel.signal).then(() => false)]).finally(() =>
       cancel.abort(),
     );
-    open.set(url + route, { result, cancel });
+    inFlight.set(url + route, { result, cancel });
     return result;
   };
 
   return Object.freeze<Prober>({
-    ask,
-    askBriefly: async (url, route, { leastMs, signal }) => {
-      const over = new AbortController();
-      const end = (): void => over.abort();
-      signal?.addEventListener('abort', end, { once: true });
-      const patienceMs = Math.max(leastMs, PATIENCE_PER_RESPONSE * slowestMs(url));
+    probe,
+    probeWithTimeout: async (url, route, { minTimeoutMs, signal }) => {
+      const finished = new AbortController();
+      const finish = (): void => finished.abort();
+      signal?.addEventListener('abort', finish, { once: true });
+      const timeoutMs = Math.max(minTimeoutMs, TIMEOUT_MULTIPLIER * slowestMs(url));
       try {
-        return await Promise.race([ask(url, route), ports.sleep(patienceMs, over.signal).then(() => false)]);
+        return await Promise.race([probe(url, route), ports.sleep(timeoutMs, finished.signal).then(() => false)]);
       } finally {
-        signal?.removeEventListener('abort', end);
-        end();
+        signal?.removeEventListener('abort', finish);
+        finish();
       }
     },
-    during: async (work) => {
+    withProbes: async (work) => {
       users += 1;
       try {
         return await work();
       } finally {
         users -= 1;
-        if (users === 0) for (const { cancel } of open.values()) cancel.abort();
+        if (users === 0) for (const { cancel } of inFlight.values()) cancel.abort();
       }
     },
   });

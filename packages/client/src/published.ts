@@ -1,6 +1,7 @@
 /**
- * The public types of the npm package `quorate-client`. This file becomes the start of its `index.d.ts`, so it must not import anything.
- * The daemon's `api/rest/client-types.ts` appends the types of all procedures, and `package-entry.ts` checks the client against them.
+ * The public types of the npm package `quorate-client`. This file becomes the start of its `index.d.ts`, so it must not
+ * import anything. The daemon's `api/rest/client-types.ts` appends the types of all procedures, and `package-entry.ts`
+ * checks the client against them.
  */
 
 /** Any JSON value. */
@@ -17,12 +18,15 @@ export type QuorateError<Code extends string = string> = Error & {
 
 export type CallOptions = {
   readonly signal?: AbortSignal;
-  /** Mutations with the same `idempotencyKey` are applied only once, even across runs of your program. By default, each call gets a new key. */
+  /**
+   * Mutations with the same `idempotencyKey` are applied only once, even across runs of your program. By default, each
+   * call gets a new key.
+   */
   readonly context?: {
     readonly idempotencyKey?: string;
     /**
-     * If the outcome of a change is unknown, resends the change with the same key for up to `forMs` milliseconds. Without this option, or
-     * after that time, the call throws an error whose `data.mayBeApplied` is true.
+     * If the outcome of a change is unknown, resends the change with the same key for up to `forMs` milliseconds.
+     * Without this option, or after that time, the call throws an error whose `data.mayBeApplied` is true.
      */
     readonly checkOutcome?: { readonly forMs: number; readonly onStart: (error: QuorateError) => void };
   };
@@ -52,7 +56,10 @@ export type Subscription<Input, Data> = {
 };
 
 export type QuorateClientOptions = {
-  /** Public URLs of replicas in order of preference, such as "https://r1.example:8080". Other replicas are discovered automatically. */
+  /**
+   * Public URLs of replicas in order of preference, such as "https://r1.example:8080". Other replicas are discovered
+   * automatically.
+   */
   readonly endpoints: readonly string[];
   /** An API token, or a provider that returns and renews the current token. */
   readonly credentials:
@@ -62,6 +69,7 @@ export type QuorateClientOptions = {
   readonly learns?: boolean;
 };
 
+/** The replica that currently serves the client's requests. */
 export type Serving = {
   readonly url: string;
   readonly name: string | null;
@@ -88,9 +96,15 @@ export type WorkerRun = {
   readonly kind: string;
   /** The attempt number, starting at 1. */
   readonly attempt: number;
-  /** The fencing token, which increases with each attempt. Pass it to external systems so that they can reject older attempts. */
+  /**
+   * The fencing token, which increases with each attempt. Pass it to external systems so that they can reject older
+   * attempts.
+   */
   readonly fence: string;
-  /** Aborts when the job is canceled or times out, or when the worker stops or loses its lease. Make no external changes after that. */
+  /**
+   * Aborts when the job is canceled or times out, or when the worker stops or loses its lease. Make no external changes
+   * after that.
+   */
   readonly signal: AbortSignal;
   readonly progress: (at: { readonly percent?: number | null; readonly message?: string }) => void;
   readonly log: (text: string, stream?: 'out' | 'err') => void;
@@ -100,7 +114,10 @@ export type WorkerOptions = {
   readonly client: QuorateClient<unknown>;
   /** The display name of the worker, such as a host or application name. */
   readonly name: string;
-  /** Handlers by job kind. The return value becomes the job's result. If a handler throws an error with `isFinal: true`, the job is not retried. */
+  /**
+   * Handlers by job kind. The return value becomes the job's result. If a handler throws an error with `isFinal: true`,
+   * the job is not retried.
+   */
   readonly kinds: Readonly<
     Record<string, (payload: Record<string, Json>, run: WorkerRun) => Promise<Json | undefined> | Json | undefined>
   >;

@@ -4,7 +4,7 @@ import type { ErrorCode } from '@quorate/core/errors/codes';
 import { describe, expect, it } from 'vitest';
 import { putFile } from './put-file';
 
-const NOT_YET: StoredFile = {
+const UNREPLICATED_FILE: StoredFile = {
   name: 'a',
   sha256: '',
   sizeBytes: 100,
@@ -16,26 +16,32 @@ const NOT_YET: StoredFile = {
   replicas: [],
 };
 
-/** Each step: what the cluster has, and how sending the rest ends. */
-const play = (steps: readonly [number, ErrorCode | null][], copied: StoredFile = { ...NOT_YET, isSafe: true }) => {
+/**
+ * Runs a simulated upload. Each step gives the offset that the cluster reports, and the error code, if any, of sending
+ * the rest.
+ */
+const simulateUpload = (
+  steps: readonly [number, ErrorCode | null][],
+  copied: StoredFile = { ...UNREPLICATED_FILE, isSafe: true },
+) => {
   const offsets: number[] = [];
   const step = () => steps[Math.min(offsets.length, steps.length - 1)] ?? [0, null];
   const done = putFile({
-    begin: async () => ({ file: NOT_YET, content: '', offset: step()[0] }),
+    startUpload: async () => ({ file: UNREPLICATED_FILE, content: '', offset: step()[0] }),
     send: async (_path, offset) => {
       const [, code] = step();
       offsets.push(offset);
       if (code !== null) throw new AppError(code, { message: code });
     },
-    look: async () => copied,
+    getStatus: async () => copied,
     sleep: async () => undefined,
   });
   return { done, offsets };
 };
 
-describe('putting a file', () => {
-  it('goes on behind what the cluster has, and from the beginning when that was wrong', async () => {
-    const { done, offsets } = play([
+describe('putFile', () => {
+  it("resumes at the cluster's offset, and restarts from the beginning if the partial upload was corrupt", async () => {
+    const { done, offsets } = simulateUpload([
       [0, 'DAEMON_UNREACHABLE'],
       [40, 'FILE_CORRUPT'],
       [40, null],
@@ -44,15 +50,19 @@ describe('putting a file', () => {
     expect(offsets).toEqual([0, 40, 0]);
   });
 
-  it('gives up when nothing more arrives, and at once when the file itself is wrong', async () => {
-    await expect(play([[40, 'DAEMON_UNREACHABLE']]).done).rejects.toMatchObject({ code: 'DAEMON_UNREACHABLE' });
-    const wrong = play([[0, 'FILE_CORRUPT']]);
-    await expect(wrong.done).rejects.toMatchObject({ code: 'FILE_CORRUPT' });
-    expect(wrong.offsets).toEqual([0]);
+  it('gives up when the upload makes no progress, and immediately when the file itself is corrupt', async () => {
+    await expect(simulateUpload([[40, 'DAEMON_UNREACHABLE']]).done).rejects.toMatchObject({
+      code: 'DAEMON_UNREACHABLE',
+    });
+    const corrupt = simulateUpload([[0, 'FILE_CORRUPT']]);
+    await expect(corrupt.done).rejects.toMatchObject({ code: 'FILE_CORRUPT' });
+    expect(corrupt.offsets).toEqual([0]);
   });
 
-  it('never ends well while no majority has it, and says who lacks it', async () => {
+  it('fails while no majority has the file, and names the replicas that lack it', async () => {
     const replicas = [{ replica: 'n1', has: 'nothing' as const, bytes: 0, problem: 'the disk is full' }];
-    await expect(play([[0, null]], { ...NOT_YET, replicas }).done).rejects.toThrow('n1: the disk is full');
+    await expect(simulateUpload([[0, null]], { ...UNREPLICATED_FILE, replicas }).done).rejects.toThrow(
+      'n1: the disk is full',
+    );
   });
 });

@@ -1,77 +1,88 @@
-/** Brings a file to the cluster, for page and command alike: goes on where it broke off, at any replica, and ends only when a majority has it. */
+/**
+ * Uploads a replicated file for the dashboard and the CLI. An interrupted upload resumes on any replica, and the upload
+ * succeeds only when a majority of the replicas has the file.
+ */
 import type { FileUpload, StoredFile } from '@quorate/core/api/files';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { decideRetry } from './retry';
 
 export type PutFilePorts = {
-  /** `files.upload`. */
-  readonly begin: () => Promise<FileUpload>;
-  /** Sends the bytes from `offset` on to that address, at the replica that answered last. Throws AppError. */
+  /** Calls `files.upload`. */
+  readonly startUpload: () => Promise<FileUpload>;
+  /** Sends the bytes from `offset` onward to this path, on the replica that responded last. Throws AppError. */
   readonly send: (path: string, offset: number) => Promise<unknown>;
-  /** `files.get`. */
-  readonly look: () => Promise<StoredFile>;
-  /** Throws when the whole is given up. */
+  /** Calls `files.get`. */
+  readonly getStatus: () => Promise<StoredFile>;
+  /** Waits, and throws if the upload is canceled. */
   readonly sleep: (ms: number) => Promise<void>;
 };
 
-/** In a row, without a byte more. */
-const TRIES = 8;
-const PAUSE_MS = 500;
-/** Two minutes in which no replica got a byte more. */
-const STILL_LOOKS = 240;
+/** The limit on consecutive attempts without progress. */
+const MAX_ATTEMPTS = 8;
+const DELAY_MS = 500;
+/** The limit on polls without replication progress, which amounts to two minutes. */
+const MAX_STALLED_POLLS = 240;
 
-/** Throws what the cluster refuses with, and FILE_UNAVAILABLE when too few replicas take it. */
+/**
+ * Uploads the file, and returns its status once a majority of the replicas has it.
+ *
+ * @throws AppError with the cluster's rejection, or `FILE_UNAVAILABLE` if too few replicas store the file.
+ */
 export const putFile = async (ports: PutFilePorts): Promise<StoredFile> => {
-  let tries = 0;
-  let furthest = 0;
-  let isAnew = false;
+  let attempts = 0;
+  let maxOffset = 0;
+  let mustRestart = false;
   for (;;) {
-    const upload = await ports.begin();
+    const upload = await ports.startUpload();
     if (upload.file.isSafe) return upload.file;
-    const offset: number = isAnew ? 0 : upload.offset;
-    tries = offset > furthest ? 1 : tries + 1;
-    furthest = Math.max(furthest, offset);
+    const offset: number = mustRestart ? 0 : upload.offset;
+    attempts = offset > maxOffset ? 1 : attempts + 1;
+    maxOffset = Math.max(maxOffset, offset);
     const failure = await ports.send(`${upload.content}&offset=${offset}`, offset).then(
       () => null,
       (error: unknown) => {
-        if (isAppError(error) && tries < TRIES && mayGoBetter(error, offset)) return error;
+        if (isAppError(error) && attempts < MAX_ATTEMPTS && isRetryable(error, offset)) return error;
         throw error;
       },
     );
-    isAnew ||= failure?.code === 'FILE_CORRUPT';
-    const file = failure === null ? await untilCopied(ports) : null;
+    mustRestart ||= failure?.code === 'FILE_CORRUPT';
+    const file = failure === null ? await waitForReplication(ports) : null;
     if (file?.isSafe) return file;
-    if (file !== null && tries >= TRIES) throw notSafe(file);
-    await ports.sleep(PAUSE_MS * tries);
-    // Throws where somebody has deleted it, which may be why it broke off: it is not begun again then.
-    await ports.look();
+    if (file !== null && attempts >= MAX_ATTEMPTS) throw noMajorityError(file);
+    await ports.sleep(DELAY_MS * attempts);
+    // This throws if the file was deleted, which may be why the upload failed. The upload is not restarted in that
+    // case.
+    await ports.getStatus();
   }
 };
 
-/** What the cluster had of it may be what was wrong, or be gone with its replica. */
-const mayGoBetter = ({ code }: AppError, offset: number): boolean =>
+/**
+ * Returns true if another attempt may succeed. The cluster's partial copy may have been corrupt, or may have been lost
+ * with its replica.
+ */
+const isRetryable = ({ code }: AppError, offset: number): boolean =>
   code === 'FILE_CORRUPT' || code === 'FILE_UNAVAILABLE'
     ? offset > 0
     : decideRetry({ kind: 'query', hasKey: false, code }).next !== 'give-up';
 
-/** Resolves when it is safe, or when nobody has it whole any more. */
-const untilCopied = async ({ look, sleep }: PutFilePorts): Promise<StoredFile> => {
-  for (let still = 0, most = 0; ; await sleep(PAUSE_MS)) {
-    const file = await look();
+/** Polls until a majority has the file, or until no replica has a complete copy any more. */
+const waitForReplication = async ({ getStatus, sleep }: PutFilePorts): Promise<StoredFile> => {
+  for (let stalledPolls = 0, maxBytes = 0; ; await sleep(DELAY_MS)) {
+    const file = await getStatus();
     if (file.isSafe || file.copies === 0 || file.phase === 'uploading') return file;
-    const bytes = file.replicas.reduce((sum, one) => sum + one.bytes, 0);
-    still = bytes > most ? 0 : still + 1;
-    most = Math.max(most, bytes);
-    if (still >= STILL_LOOKS) throw notSafe(file);
+    const bytes = file.replicas.reduce((sum, replica) => sum + replica.bytes, 0);
+    stalledPolls = bytes > maxBytes ? 0 : stalledPolls + 1;
+    maxBytes = Math.max(maxBytes, bytes);
+    if (stalledPolls >= MAX_STALLED_POLLS) throw noMajorityError(file);
   }
 };
 
-const notSafe = ({ name, copies, replicas }: StoredFile): AppError => {
-  const why = replicas.flatMap(({ replica, has, problem }) =>
+const noMajorityError = ({ name, copies, replicas }: StoredFile): AppError => {
+  const reasons = replicas.flatMap(({ replica, has, problem }) =>
     has === 'all' ? [] : [`${replica}: ${problem ?? (has === 'no-answer' ? 'no response' : 'no complete copy')}`],
   );
   return new AppError('FILE_UNAVAILABLE', {
-    message: `${name} is stored on only ${copies} of ${replicas.length} replicas, which is not a majority (${why.join('; ')})`,
+    message: `${name} is stored on only ${copies} of ${replicas.length} replicas, which is not a majority (${reasons.join('; ')})`,
     hint: 'Keep the original file. Fix the listed replicas, then upload the file again. The upload resumes where it stopped.',
   });
 };

@@ -1,6 +1,6 @@
 /**
- * A typed client of a Quorate cluster for browsers, scripts and tools: give it the addresses of one or more replicas; calls and streams move to another
- * when the serving one dies, and a change happens once. See README.md.
+ * Creates the typed API client that the dashboard, the CLI and scripts use. Calls and streams fail over to another
+ * replica when the current one fails, and a retried mutation is applied only once. See README.md.
  */
 import { createTRPCClient, type TRPCClient } from '@trpc/client';
 import type { AnyRouter } from '@trpc/server';
@@ -9,32 +9,47 @@ import { createEndpointList } from './endpoints';
 import { failoverLink } from './failover-link';
 import { type ClientPorts, platformPorts } from './ports';
 import { createProber } from './prober';
-import { createServing, type ServingState } from './serving';
+import { createReplicaSelector, type ServingState } from './replica-selector';
 import { createWatchdog } from './watchdog';
 
 export type QuorateClientOptions = {
-  /** Public addresses of replicas, the preferred first: "https://r1.example:8080". The others of the cluster are learnt from its answers. */
+  /**
+   * Public URLs of replicas in order of preference, such as "https://r1.example:8080". Other replicas are discovered
+   * from the responses.
+   */
   readonly endpoints: readonly string[];
-  /** Addresses that an earlier run learnt: asked like the others, and dropped when the cluster no longer has them. */
+  /**
+   * URLs that an earlier run discovered. They are used like the others, and dropped when the cluster no longer lists
+   * them.
+   */
   readonly known?: readonly string[];
-  /** An API token, or where the present token comes from. */
+  /** An API token, or a provider of the current token. */
   readonly credentials: string | Credentials;
   readonly ports?: Partial<ClientPorts>;
-  /** False: only these endpoints are asked, whatever the cluster says about others. An admin socket has no others. Default true. */
+  /**
+   * Whether to discover other replicas. If false, the client uses only the given endpoints, as is needed for an admin
+   * socket. Default: true.
+   */
   readonly learns?: boolean;
 };
 
-/** Who serves, for people: a banner, a log line. */
+/** Shows and controls which replica serves the client's requests, for example for a banner or a log line. */
 export type ServingView = {
   readonly state: () => ServingState;
   readonly subscribe: (listener: () => void) => () => void;
-  /** Looks for a replica that is ready when the serving one has no quorum; resolves with whether one was found and taken. */
+  /**
+   * Switches to another replica that is ready, for use when the current one has no quorum. Resolves to true if one was
+   * found.
+   */
   readonly seekReady: (reason: string) => Promise<boolean>;
-  /** Whether this endpoint is ready to read and write; the one that serves stays. */
+  /** Resolves to true if this endpoint is ready for reads and writes. Does not switch to it. */
   readonly isReady: (url: string) => Promise<boolean>;
-  /** Goes to this endpoint if it is ready, because a person asks for it; resolves with whether it serves. Nothing ever goes back by itself. */
+  /**
+   * Switches to this endpoint at a user's request, if it is ready, and resolves to true in that case. The client never
+   * fails back by itself.
+   */
   readonly use: (url: string) => Promise<boolean>;
-  /** Asks all again who serves; resolves with whether anybody does. */
+  /** Probes all endpoints again and selects one. Resolves to true if any replica responded. */
   readonly search: () => Promise<boolean>;
 };
 
@@ -43,32 +58,36 @@ export type QuorateClient<Router extends AnyRouter> = {
   readonly serving: ServingView;
 };
 
-/** Throws INVALID_INPUT for a missing or false address. For a failed call, `toClientError` returns the AppError. */
+/**
+ * Creates a client. Use `toClientError` to get the `AppError` of a failed call.
+ *
+ * @throws AppError `INVALID_INPUT` if `endpoints` is empty or contains an invalid URL.
+ */
 export const createQuorateClient = <Router extends AnyRouter>({
   endpoints,
   known = [],
   credentials,
-  ports: own,
+  ports: portOverrides,
   learns = true,
 }: QuorateClientOptions): QuorateClient<Router> => {
-  const ports = { ...platformPorts, ...own };
+  const ports = { ...platformPorts, ...portOverrides };
   const prober = createProber(ports);
-  const serving = createServing(ports, createEndpointList(endpoints, known), prober);
+  const selector = createReplicaSelector(ports, createEndpointList(endpoints, known), prober);
   const deps: CallDeps = {
     ports,
-    serving: learns ? serving : { ...serving, learn: () => undefined },
-    watchdog: createWatchdog(ports, serving, prober),
+    selector: learns ? selector : { ...selector, addReplicas: () => undefined },
+    watchdog: createWatchdog(ports, selector, prober),
     credentials: typeof credentials === 'string' ? { get: () => credentials } : credentials,
   };
   return {
     api: createTRPCClient<Router>({ links: [failoverLink(deps)] }),
     serving: {
-      state: serving.state,
-      subscribe: serving.subscribe,
-      seekReady: serving.seekReady,
-      isReady: serving.isReady,
-      use: serving.use,
-      search: () => serving.suspect(serving.current().url, 'asked again'),
+      state: selector.state,
+      subscribe: selector.subscribe,
+      seekReady: selector.seekReady,
+      isReady: selector.isReady,
+      use: selector.use,
+      search: () => selector.suspect(selector.current().url, 'asked again'),
     },
   };
 };

@@ -2,7 +2,7 @@ import { errorTable } from '@quorate/core/errors/codes';
 import { describe, expect, it } from 'vitest';
 import { blamesEndpoint, decideRetry } from './retry';
 
-const PASSING = [
+const RETRYABLE_CODES = [
   'NOT_ACTIVE',
   'DAEMON_UNREACHABLE',
   'TIMEOUT',
@@ -14,33 +14,33 @@ const PASSING = [
   'NO_LEADER',
 ];
 
-describe('what is tried again', () => {
-  it.each(PASSING)('repeats a query elsewhere after %s', (code) => {
+describe('decideRetry', () => {
+  it.each(RETRYABLE_CODES)('retries a query on another replica after %s', (code) => {
     expect(decideRetry({ kind: 'query', hasKey: false, code }).next).toBe('elsewhere');
   });
 
-  it.each(PASSING)('repeats a change that has a key after %s', (code) => {
+  it.each(RETRYABLE_CODES)('retries a mutation with an idempotency key after %s', (code) => {
     expect(decideRetry({ kind: 'mutation', hasKey: true, code }).next).toBe('elsewhere');
   });
 
   it.each(['DAEMON_UNREACHABLE', 'TIMEOUT', 'STOPPING', 'ETCD_UNAVAILABLE', 'NO_LEADER', 'NO_QUORUM'])(
-    'never repeats a change without a key after %s, which may come after it was made',
+    'never retries a mutation without a key after %s, because it may have been applied',
     (code) => expect(decideRetry({ kind: 'mutation', hasKey: false, code }).next).toBe('give-up'),
   );
 
   it.each(['STARTING', 'LEARNER_READ_ONLY', 'NOT_ACTIVE', 'CA_KEY_MISSING'])(
-    'repeats a change without a key after %s, which is said before it is looked at',
+    'retries a mutation without a key after %s, because the replica did not process it',
     (code) => {
       expect(decideRetry({ kind: 'mutation', hasKey: false, code }).next).toBe('elsewhere');
     },
   );
 
-  it('looks once for a replica with quorum instead of hiding that there is none', () => {
+  it('looks for a replica with quorum after NO_QUORUM', () => {
     for (const kind of ['query', 'mutation', 'subscription'] as const)
       expect(decideRetry({ kind, hasKey: true, code: 'NO_QUORUM' })).toEqual({ next: 'look-for-quorum' });
   });
 
-  it('waits for an election, and blames nobody for it', () => {
+  it('waits for an election, and does not blame the endpoint for it', () => {
     expect(decideRetry({ kind: 'query', hasKey: false, code: 'NO_LEADER' })).toEqual({
       next: 'elsewhere',
       afterMs: 250,
@@ -49,9 +49,9 @@ describe('what is tried again', () => {
     expect(blamesEndpoint('DAEMON_UNREACHABLE')).toBe(true);
   });
 
-  it('takes every other code for an answer', () => {
-    const answers = Object.keys(errorTable).filter((code) => ![...PASSING, 'NO_QUORUM'].includes(code));
-    for (const code of [...answers, 'A_CODE_OF_TOMORROW', 'toString']) {
+  it('gives up after any other code', () => {
+    const finalCodes = Object.keys(errorTable).filter((code) => ![...RETRYABLE_CODES, 'NO_QUORUM'].includes(code));
+    for (const code of [...finalCodes, 'A_CODE_OF_TOMORROW', 'toString']) {
       expect(decideRetry({ kind: 'query', hasKey: true, code }), code).toEqual({ next: 'give-up' });
       expect(decideRetry({ kind: 'mutation', hasKey: true, code }), code).toEqual({ next: 'give-up' });
     }

@@ -1,62 +1,69 @@
 /**
- * Which failure of which call may be tried again, and where. Pure; the whole policy of the client is the table below.
+ * The client's retry policy, as pure functions over one table of error codes.
  *
- * A query may be repeated anywhere. A change may be repeated when it was provably not looked at, or when it carries an idempotency key: the second
- * answer is then the first one, on any replica. Without quorum nothing is repeated behind the caller's back: at most another replica that has one is looked for.
+ * A query can be retried on any replica. A mutation is retried only if the replica certainly did not process it, or if
+ * it has an idempotency key, for which every replica returns the first result. A loss of quorum is not hidden by
+ * retries: the client only looks for another replica that has quorum.
  */
 import type { ErrorCode } from '@quorate/core/errors/codes';
 
 export type CallKind = 'query' | 'mutation' | 'subscription';
 
-/** What to do after a failure. `look-for-quorum`: ask the others once whether they are ready; when none is, it is what it is. */
+/**
+ * What to do after a failure. `elsewhere` retries, on another replica if possible. `look-for-quorum` probes the other
+ * replicas once, and the call fails if none is ready.
+ */
 export type Verdict =
   | { readonly next: 'give-up' }
   | { readonly next: 'elsewhere'; readonly afterMs: number }
   | { readonly next: 'look-for-quorum' };
 
-type Row = {
-  /** False: the replica refused before it looked at what was asked. True: it may have been done. */
-  readonly mayBeDone: boolean;
+type RetryRule = {
+  /** True if the request may have been executed. False if the replica rejected it before processing it. */
+  readonly mayHaveRun: boolean;
   readonly next: 'elsewhere' | 'look-for-quorum';
-  /** Before the next try, milliseconds. */
+  /** The delay before the next attempt, in milliseconds. */
   readonly afterMs: number;
 };
 
-/** Codes that another try may change; every other code is an answer. */
-const passing = {
-  DAEMON_UNREACHABLE: { mayBeDone: true, next: 'elsewhere', afterMs: 0 },
-  TIMEOUT: { mayBeDone: true, next: 'elsewhere', afterMs: 0 },
-  STARTING: { mayBeDone: false, next: 'elsewhere', afterMs: 0 },
-  STOPPING: { mayBeDone: true, next: 'elsewhere', afterMs: 0 },
-  NOT_ACTIVE: { mayBeDone: false, next: 'elsewhere', afterMs: 0 },
-  LEARNER_READ_ONLY: { mayBeDone: false, next: 'elsewhere', afterMs: 0 },
-  /** A voter that is seconds old and cannot keep answers to idempotency keys yet. */
-  CA_KEY_MISSING: { mayBeDone: false, next: 'elsewhere', afterMs: 0 },
-  ETCD_UNAVAILABLE: { mayBeDone: true, next: 'elsewhere', afterMs: 0 },
-  /** An election takes about a second, everywhere. */
-  NO_LEADER: { mayBeDone: true, next: 'elsewhere', afterMs: 250 },
-  /** This replica may be the one that is cut off. */
-  NO_QUORUM: { mayBeDone: true, next: 'look-for-quorum', afterMs: 0 },
-} as const satisfies Partial<Record<ErrorCode, Row>>;
+/** The error codes for which a retry may succeed. Every other code is final. */
+const RETRY_RULES = {
+  DAEMON_UNREACHABLE: { mayHaveRun: true, next: 'elsewhere', afterMs: 0 },
+  TIMEOUT: { mayHaveRun: true, next: 'elsewhere', afterMs: 0 },
+  STARTING: { mayHaveRun: false, next: 'elsewhere', afterMs: 0 },
+  STOPPING: { mayHaveRun: true, next: 'elsewhere', afterMs: 0 },
+  NOT_ACTIVE: { mayHaveRun: false, next: 'elsewhere', afterMs: 0 },
+  LEARNER_READ_ONLY: { mayHaveRun: false, next: 'elsewhere', afterMs: 0 },
+  /** The replica became a voter seconds ago, and cannot store results for idempotency keys yet. */
+  CA_KEY_MISSING: { mayHaveRun: false, next: 'elsewhere', afterMs: 0 },
+  ETCD_UNAVAILABLE: { mayHaveRun: true, next: 'elsewhere', afterMs: 0 },
+  /** An election takes about a second and affects all replicas. */
+  NO_LEADER: { mayHaveRun: true, next: 'elsewhere', afterMs: 250 },
+  /** This replica may be the one that is partitioned from the majority. */
+  NO_QUORUM: { mayHaveRun: true, next: 'look-for-quorum', afterMs: 0 },
+} as const satisfies Partial<Record<ErrorCode, RetryRule>>;
 
-type Failed = { readonly kind: CallKind; readonly hasKey: boolean; readonly code: string };
+type FailedCall = { readonly kind: CallKind; readonly hasKey: boolean; readonly code: string };
 
-/** What to do after a call failed with this code. */
-export const decideRetry = ({ kind, hasKey, code }: Failed): Verdict => {
-  const row = isPassing(code) ? passing[code] : null;
-  if (row === null) return { next: 'give-up' };
-  if (kind === 'mutation' && !hasKey && row.mayBeDone) return { next: 'give-up' };
-  return row.next === 'elsewhere' ? { next: 'elsewhere', afterMs: row.afterMs } : { next: 'look-for-quorum' };
+/** Decides what to do after a call has failed with this code. */
+export const decideRetry = ({ kind, hasKey, code }: FailedCall): Verdict => {
+  const rule = hasRetryRule(code) ? RETRY_RULES[code] : null;
+  if (rule === null) return { next: 'give-up' };
+  if (kind === 'mutation' && !hasKey && rule.mayHaveRun) return { next: 'give-up' };
+  return rule.next === 'elsewhere' ? { next: 'elsewhere', afterMs: rule.afterMs } : { next: 'look-for-quorum' };
 };
 
-/** True when the replica is to blame, so that it is left; an election is nobody's fault. */
+/**
+ * Returns true if the error is specific to the replica, so that the client should fail over. An election is not the
+ * fault of any replica.
+ */
 export const blamesEndpoint = (code: string): boolean =>
-  isPassing(code) && code !== 'NO_LEADER' && code !== 'NO_QUORUM';
+  hasRetryRule(code) && code !== 'NO_LEADER' && code !== 'NO_QUORUM';
 
-/** Whether another attempt may get a different response. */
-export const isTransient = (code: string): boolean => isPassing(code);
+/** Returns true if another attempt may get a different response. */
+export const isRetryableCode = (code: string): boolean => hasRetryRule(code);
 
-/** Whether a replica may have run a request that failed with this code. */
-export const mayHaveRun = (code: string): boolean => isPassing(code) && passing[code].mayBeDone;
+/** Returns true if a replica may have executed a request that failed with this code. */
+export const mayHaveRun = (code: string): boolean => hasRetryRule(code) && RETRY_RULES[code].mayHaveRun;
 
-const isPassing = (code: string): code is keyof typeof passing => Object.hasOwn(passing, code);
+const hasRetryRule = (code: string): code is keyof typeof RETRY_RULES => Object.hasOwn(RETRY_RULES, code);

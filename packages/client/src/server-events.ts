@@ -1,23 +1,26 @@
 /**
- * Reads a text/event-stream as the HTML standard describes it, chunk by chunk: a chunk may end anywhere, also between CR and LF.
- * Knows nothing of HTTP; `exchange.ts` brings the bytes.
+ * Parses a text/event-stream incrementally, as the HTML standard specifies. A chunk may end anywhere, even between CR
+ * and LF. `exchange.ts` supplies the text.
  */
 export type ServerEvent = {
-  /** "message" unless the stream names another. */
+  /** The event type, which defaults to "message". */
   readonly type: string;
   readonly data: string;
-  /** Last id the stream has named so far; empty before the first. */
+  /** The last ID that the stream has sent, or an empty string before the first one. */
   readonly lastEventId: string;
 };
 
 export type SseParser = {
-  /** Takes the next piece of decoded text and returns the events it completes, oldest first. */
+  /** Consumes the next chunk of decoded text, and returns the events that it completes, oldest first. */
   readonly push: (chunk: string) => ServerEvent[];
 };
 
-/** A parser for one connection; an event that the end of the stream cuts off is dropped, as the standard demands. */
+/**
+ * Creates a parser for one connection. An incomplete event at the end of the stream is dropped, as the standard
+ * requires.
+ */
 export const createSseParser = (): SseParser => {
-  let rest = '';
+  let buffered = '';
   let type = '';
   let data: string[] = [];
   let lastEventId = '';
@@ -30,9 +33,9 @@ export const createSseParser = (): SseParser => {
     return event;
   };
 
-  const takeField = (line: string): void => {
+  const parseField = (line: string): void => {
     const colon = line.indexOf(':');
-    if (colon === 0) return; // a comment: it only keeps the connection alive
+    if (colon === 0) return; // A comment line is only a keepalive.
     const name = colon < 0 ? line : line.slice(0, colon);
     const value = colon < 0 ? '' : line.slice(line[colon + 1] === ' ' ? colon + 2 : colon + 1);
     if (name === 'event') type = value;
@@ -42,15 +45,15 @@ export const createSseParser = (): SseParser => {
 
   return {
     push: (chunk) => {
-      const text = rest + (isFirst ? chunk.replace(/^\uFEFF/, '') : chunk);
+      const text = buffered + (isFirst ? chunk.replace(/^\uFEFF/, '') : chunk);
       if (chunk !== '') isFirst = false;
       // A CR at the very end may be half of a CRLF: wait for the next chunk.
       const end = text.endsWith('\r') ? text.length - 1 : text.length;
       const lines = text.slice(0, end).split(/\r\n|\r|\n/);
-      rest = (lines.pop() ?? '') + text.slice(end);
+      buffered = (lines.pop() ?? '') + text.slice(end);
       const events: ServerEvent[] = [];
       for (const line of lines) {
-        if (line !== '') takeField(line);
+        if (line !== '') parseField(line);
         else {
           const event = takeEvent();
           if (event) events.push(event);

@@ -4,21 +4,24 @@ import { describe, expect, it } from 'vitest';
 import { toClientError } from './client-error';
 import { platformPorts } from './ports';
 import { createQuorateClient } from './quorate-client';
-import { createFakeCluster, okBody, refusalBody } from './testing/fake-cluster';
-import { isOutcomeUnknown, markIfUnknown, mayHaveApplied, RESEND_PAUSE_MS } from './unknown-outcome';
+import { createFakeCluster, errorResponse, okResponse } from './testing/fake-cluster';
+import { isMaybeAppliedError, markIfUnknown, mayHaveApplied, RESEND_DELAY_MS } from './unknown-outcome';
 
 const url = 'http://r1.example:8080';
 type Api = { readonly change: { readonly mutate: (input: unknown, options: { context: object }) => Promise<unknown> } };
 
-/** A replica that gives these responses in order and then repeats the last one. Each pause before a resend advances the clock by a minute. */
-const changeAgainst = (responses: readonly (() => Response)[], forMs?: number) => {
+/**
+ * Sends a mutation to a replica that gives these responses in order and then repeats the last one. Each delay before a
+ * resend advances the clock by a minute.
+ */
+const mutateWithResponses = (responses: readonly (() => Response)[], forMs?: number) => {
   const cluster = createFakeCluster([url]);
   cluster.replica(url).isReady = false;
-  cluster.replica(url).answer = () =>
-    (responses[cluster.asked.length - 1] ?? responses.at(-1) ?? (() => okBody(null)))();
+  cluster.replica(url).respond = () =>
+    (responses[cluster.requests.length - 1] ?? responses.at(-1) ?? (() => okResponse(null)))();
   let nowMs = 0;
   const sleep = async (ms: number, signal?: AbortSignal): Promise<void> => {
-    if (ms === RESEND_PAUSE_MS) nowMs += 60_000;
+    if (ms === RESEND_DELAY_MS) nowMs += 60_000;
     else await platformPorts.sleep(ms, signal);
   };
   const client = createQuorateClient<AnyRouter>({
@@ -30,13 +33,13 @@ const changeAgainst = (responses: readonly (() => Response)[], forMs?: number) =
   const context =
     forMs === undefined ? {} : { checkOutcome: { forMs, onStart: ({ code }: AppError) => void notices.push(code) } };
   const result = (client.api as unknown as Api).change.mutate({}, { context }).catch(toClientError);
-  return { result, notices, keys: () => cluster.asked.map(({ headers }) => headers.get('idempotency-key')) };
+  return { result, notices, keys: () => cluster.requests.map(({ headers }) => headers.get('idempotency-key')) };
 };
-const lost = () => refusalBody('NO_QUORUM', 503);
+const noQuorum = () => errorResponse('NO_QUORUM', 503);
 
 describe('a change whose outcome is unknown', () => {
   it('throws an error that says so and names the idempotency key', async () => {
-    const { result, keys } = changeAgainst([lost]);
+    const { result, keys } = mutateWithResponses([noQuorum]);
     expect(await result).toMatchObject({
       code: 'NO_QUORUM',
       data: { mayBeApplied: true, procedure: 'change', idempotencyKey: keys()[0] },
@@ -44,8 +47,8 @@ describe('a change whose outcome is unknown', () => {
   });
 
   it('is resent with the same key until the replica returns the result', async () => {
-    const { result, notices, keys } = changeAgainst(
-      [lost, () => refusalBody('RATE_LIMITED', 429), lost, () => okBody('done')],
+    const { result, notices, keys } = mutateWithResponses(
+      [noQuorum, () => errorResponse('RATE_LIMITED', 429), noQuorum, () => okResponse('done')],
       600_000,
     );
     expect(await result).toBe('done');
@@ -55,41 +58,43 @@ describe('a change whose outcome is unknown', () => {
   });
 
   it('is reported as failed once the replica rejects it', async () => {
-    const error = await changeAgainst([lost, () => refusalBody('USER_NAME_TAKEN', 409)], 600_000).result;
+    const error = await mutateWithResponses([noQuorum, () => errorResponse('USER_NAME_TAKEN', 409)], 600_000).result;
     expect(error).toMatchObject({ code: 'USER_NAME_TAKEN' });
-    expect(isOutcomeUnknown(error)).toBe(false);
+    expect(isMaybeAppliedError(error)).toBe(false);
   });
 
   it('stays unknown if the first attempt may be the reason why the replica rejects the second one', () => {
     const rejected = new AppError('RECOVERY_REFUSED', { message: 'a recovery is in progress' });
     expect(
-      isOutcomeUnknown(markIfUnknown({ kind: 'mutation', path: 'recovery.start', input: {}, key: 'k' }, rejected)),
+      isMaybeAppliedError(markIfUnknown({ kind: 'mutation', path: 'recovery.start', input: {}, key: 'k' }, rejected)),
     ).toBe(true);
   });
 
   it('stays unknown when the session ends or the time runs out', async () => {
     expect(
-      isOutcomeUnknown(await changeAgainst([lost, () => refusalBody('SESSION_EXPIRED', 401)], 600_000).result),
+      isMaybeAppliedError(
+        await mutateWithResponses([noQuorum, () => errorResponse('SESSION_EXPIRED', 401)], 600_000).result,
+      ),
     ).toBe(true);
-    expect(isOutcomeUnknown(await changeAgainst([lost], 120_000).result)).toBe(true);
+    expect(isMaybeAppliedError(await mutateWithResponses([noQuorum], 120_000).result)).toBe(true);
   });
 });
 
 describe('a failed attempt', () => {
-  const applies = (code: AppError['code'], data = {}, path = 'vms.create') =>
+  const mayBeApplied = (code: AppError['code'], data = {}, path = 'vms.create') =>
     mayHaveApplied({ kind: 'mutation', path, input: {}, key: 'k' }, new AppError(code, { message: '', data }));
 
   it('may have been applied after a timeout, a broken connection or an internal error', () => {
     expect([
-      applies('TIMEOUT'),
-      applies('DAEMON_UNREACHABLE', { reason: 'left' }),
-      applies('INTERNAL'),
-      applies('NO_SPACE', { outcome: 'unknown' }),
+      mayBeApplied('TIMEOUT'),
+      mayBeApplied('DAEMON_UNREACHABLE', { reason: 'left' }),
+      mayBeApplied('INTERNAL'),
+      mayBeApplied('NO_SPACE', { outcome: 'unknown' }),
     ]).not.toContain(false);
   });
 
   it('changed nothing if it only requested a ticket or a plan', () => {
-    expect([applies('TIMEOUT', {}, 'vms.console'), applies('TIMEOUT', {}, 'recordRestore.plan')]).toEqual([
+    expect([mayBeApplied('TIMEOUT', {}, 'vms.console'), mayBeApplied('TIMEOUT', {}, 'recordRestore.plan')]).toEqual([
       false,
       false,
     ]);
@@ -97,11 +102,11 @@ describe('a failed attempt', () => {
 
   it('was not applied if the replica says so, the request was never sent, or it was a sign-in', () => {
     const attempts = [
-      applies('NO_QUORUM', { outcome: 'not-applied' }),
-      applies('DAEMON_UNREACHABLE', { reason: 'refused' }),
-      applies('STARTING'),
-      applies('INTERNAL', { status: 403 }),
-      applies('TIMEOUT', {}, 'session.signIn'),
+      mayBeApplied('NO_QUORUM', { outcome: 'not-applied' }),
+      mayBeApplied('DAEMON_UNREACHABLE', { reason: 'refused' }),
+      mayBeApplied('STARTING'),
+      mayBeApplied('INTERNAL', { status: 403 }),
+      mayBeApplied('TIMEOUT', {}, 'session.signIn'),
     ];
     expect(attempts).not.toContain(true);
   });

@@ -3,13 +3,15 @@
  * idempotency key. A replica answers a repeated key with the first result, or applies the change if it was not applied.
  */
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import type { Question } from './exchange';
+import type { ApiRequest } from './exchange';
 import type { ClientPorts } from './ports';
-import { isTransient, mayHaveRun } from './retry';
+import { isRetryableCode, mayHaveRun } from './retry';
 
 /** Connection failures that happen before a request is sent. Only Node.js tells them apart; a browser does not. */
 const NEVER_SENT: ReadonlySet<unknown> = new Set(['refused', 'dns', 'no-route', 'no-socket', 'tls']);
-/** A replica returns these before it looks up the idempotency key, so they say nothing about an earlier attempt. */
+/**
+ * A replica returns these codes before it looks up the idempotency key, so they say nothing about an earlier attempt.
+ */
 const OVERLOADED: ReadonlySet<string> = new Set(['RATE_LIMITED', 'TOO_MANY_UPDATES', 'CLUSTER_KEY_MISSING']);
 const DENIED: ReadonlySet<string> = new Set(['UNAUTHENTICATED', 'SESSION_EXPIRED', 'FORBIDDEN']);
 /** These mutations only check something or issue a ticket. After a lost response, there is no result to find out. */
@@ -20,18 +22,21 @@ const WITHOUT_EFFECT: ReadonlySet<string> = new Set([
   'recordRestore.plan',
   'vms.console',
 ]);
-/** A replica stores no result for these changes, so it may reject a second attempt because the first attempt succeeded. */
+/**
+ * A replica stores no result for these mutations, so it may reject a second attempt because the first attempt
+ * succeeded.
+ */
 const WITHOUT_STORED_RESULT: ReadonlySet<string> = new Set([
   'host.join',
   'recovery.start',
   'recovery.undo',
   'session.setup',
 ]);
-/** The pause before a change is resent, in milliseconds. */
-export const RESEND_PAUSE_MS = 2_000;
+/** The delay before a mutation is resent, in milliseconds. */
+export const RESEND_DELAY_MS = 2_000;
 
-/** Whether one attempt that failed with `error` may have changed something. */
-export const mayHaveApplied = ({ kind, path }: Question, { code, data }: AppError): boolean => {
+/** Returns true if one attempt that failed with this error may have changed something. */
+export const mayHaveApplied = ({ kind, path }: ApiRequest, { code, data }: AppError): boolean => {
   if (kind !== 'mutation' || WITHOUT_EFFECT.has(path)) return false;
   // A sign-in whose response was lost leaves only an unused session.
   if (path.startsWith('session.') && path !== 'session.setup') return false;
@@ -41,22 +46,25 @@ export const mayHaveApplied = ({ kind, path }: Question, { code, data }: AppErro
 };
 
 /**
- * The error to report for a change of which an attempt may have been applied.
+ * Returns the error to report for a mutation of which an attempt may have been applied.
  *
- * @returns `error` itself if it is the replica's final answer. Otherwise a copy whose `data` has `mayBeApplied: true`,
- *   the `procedure` and the `idempotencyKey`.
+ * @returns `error` itself if it is the replica's final response. Otherwise a copy whose `data` has
+ *   `mayBeApplied: true`, the `procedure` and the `idempotencyKey`.
  */
-export const markIfUnknown = (question: Question, error: AppError): AppError => {
-  const isFinal = !isWorthResending(error) && !DENIED.has(error.code) && !mayHaveApplied(question, error);
-  if (isFinal && !WITHOUT_STORED_RESULT.has(question.path)) return error;
-  const data = { ...error.data, mayBeApplied: true, procedure: question.path, idempotencyKey: question.key };
+export const markIfUnknown = (request: ApiRequest, error: AppError): AppError => {
+  const isFinal = !isWorthResending(error) && !DENIED.has(error.code) && !mayHaveApplied(request, error);
+  if (isFinal && !WITHOUT_STORED_RESULT.has(request.path)) return error;
+  const data = { ...error.data, mayBeApplied: true, procedure: request.path, idempotencyKey: request.key };
   // The hint of a later attempt can say "nothing was written", which is not known to be true of the earlier attempt.
   const hint = 'The change may have been applied. To find out, send the request again with the same idempotency key.';
   return new AppError(error.code, { message: error.message, hint, cause: error.cause, data });
 };
 
-/** Whether the client threw `error` for a change that may have been applied. Never report such a change as failed. */
-export const isOutcomeUnknown = (error: unknown): boolean => isAppError(error) && error.data.mayBeApplied === true;
+/**
+ * Returns true if the client threw `error` for a mutation that may have been applied. Never report such a mutation as
+ * failed.
+ */
+export const isMaybeAppliedError = (error: unknown): boolean => isAppError(error) && error.data.mayBeApplied === true;
 
 /** Asks the client to find out the outcome of a change instead of throwing while the outcome is unknown. */
 export type OutcomeCheck = {
@@ -66,35 +74,36 @@ export type OutcomeCheck = {
   readonly onStart: (error: AppError) => void;
 };
 
-type Resending = {
+type ResendOptions = {
   readonly ports: Pick<ClientPorts, 'now' | 'sleep'>;
   readonly check: OutcomeCheck;
   readonly signal: AbortSignal;
 };
 
 /**
- * Sends a change, and sends it again while its outcome is unknown.
+ * Sends a mutation, and resends it while its outcome is unknown.
  *
- * @param send - Sends the change with the same idempotency key each time. `isResend` is false the first time.
- * @throws The replica's final error, the signal's reason, or an error that `isOutcomeUnknown` accepts after `check.forMs`.
+ * @param send - Sends the mutation with the same idempotency key each time. `isResend` is false the first time.
+ * @throws The replica's final error, the signal's reason, or an error that `isMaybeAppliedError` accepts after
+ *   `check.forMs`.
  */
 export const sendUntilKnown = async (
   send: (isResend: boolean) => Promise<unknown>,
-  { ports, check, signal }: Resending,
+  { ports, check, signal }: ResendOptions,
 ): Promise<unknown> => {
   let startedAtMs: number | null = null;
   for (;;) {
     try {
       return await send(startedAtMs !== null);
     } catch (error) {
-      if (!isAppError(error) || !isOutcomeUnknown(error) || !isWorthResending(error)) throw error;
+      if (!isAppError(error) || !isMaybeAppliedError(error) || !isWorthResending(error)) throw error;
       if (startedAtMs === null) check.onStart(error);
       startedAtMs ??= ports.now();
       if (ports.now() - startedAtMs >= check.forMs) throw error;
-      await ports.sleep(RESEND_PAUSE_MS, signal);
+      await ports.sleep(RESEND_DELAY_MS, signal);
       signal.throwIfAborted();
     }
   }
 };
 
-const isWorthResending = ({ code }: AppError): boolean => isTransient(code) || OVERLOADED.has(code);
+const isWorthResending = ({ code }: AppError): boolean => isRetryableCode(code) || OVERLOADED.has(code);

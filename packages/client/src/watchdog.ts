@@ -1,81 +1,88 @@
 /**
- * Notices that the serving replica is silent while somebody waits for it: a stopped process, a cut cable, a host without power say nothing, and TCP
- * takes minutes to find out. While a call or a stream is open and nothing has been heard for PROBE_EVERY_MS, `/healthz` is asked, which costs the
- * daemon no etcd call. With the search that follows, a silent replica is left within PROBE_EVERY_MS + PROBE_MS + one round trip: 1.4 s.
+ * Detects that the current replica has gone silent while a call or a stream waits for it. A frozen process, a network
+ * partition or a power failure sends no error, and TCP takes minutes to notice. After `PROBE_EVERY_MS` without data,
+ * the watchdog probes `/healthz`, which does not involve etcd. Including the search that follows, the client fails over
+ * within `PROBE_EVERY_MS` + `PROBE_TIMEOUT_MS` + one round trip, or about 1.4 s.
  *
- * A slow replica is not a dead one. It gets more time than PROBE_MS once it has answered slowly (`prober.ts`), any answer counts as
- * a sign of life, and it is left only for a replica that answers while it does not.
+ * A slow replica is not treated as dead. Its probe timeout grows once it has responded slowly (`prober.ts`), any
+ * response counts as a sign of life, and the client switches only to a replica that responds while the slow one does
+ * not.
  */
 import type { ClientPorts } from './ports';
 import type { Prober } from './prober';
-import { type Serving, SILENT } from './serving';
+import { type ReplicaSelector, SILENT } from './replica-selector';
 
 export const PROBE_EVERY_MS = 750;
-export const PROBE_MS = 600;
+export const PROBE_TIMEOUT_MS = 600;
 
-/** Something that waits for an endpoint. */
-export type Watch = { /** Bytes have come. */ readonly heard: () => void; readonly stop: () => void };
-export type Watchdog = { /** Begins to wait for this endpoint. */ readonly watch: (url: string) => Watch };
+/**
+ * The handle of one call or stream that waits for an endpoint. Call `recordResponse` when data arrives, and `stop` when
+ * the wait is over.
+ */
+export type Watch = { readonly recordResponse: () => void; readonly stop: () => void };
+/** `watch` starts monitoring an endpoint for one call or stream. */
+export type Watchdog = { readonly watch: (url: string) => Watch };
 
+/** Creates the watchdog. Its loop runs only while at least one call or stream is waiting. */
 export const createWatchdog = (
   ports: ClientPorts,
-  serving: Pick<Serving, 'current' | 'suspect'>,
+  selector: Pick<ReplicaSelector, 'current' | 'suspect'>,
   prober: Prober,
 ): Watchdog => {
-  const waiting = new Map<string, { count: number; heardAtMs: number }>();
+  const waiting = new Map<string, { count: number; lastDataAtMs: number }>();
   let idle = new AbortController();
   let isRunning = false;
 
-  /** Milliseconds until the serving endpoint has been quiet for too long; null while nobody waits for it. */
-  const quietIn = (url: string): number | null => {
+  /** Returns the milliseconds until the endpoint is due for a probe, or null if nothing waits for it. */
+  const msUntilProbe = (url: string): number | null => {
     const entry = waiting.get(url);
-    return entry === undefined ? null : entry.heardAtMs + PROBE_EVERY_MS - ports.now();
+    return entry === undefined ? null : entry.lastDataAtMs + PROBE_EVERY_MS - ports.now();
   };
 
   const probe = async (url: string, signal: AbortSignal): Promise<void> => {
-    const isAlive = await prober.askBriefly(url, '/healthz', { leastMs: PROBE_MS, signal });
+    const isAlive = await prober.probeWithTimeout(url, '/healthz', { minTimeoutMs: PROBE_TIMEOUT_MS, signal });
     // A call may have been answered while the probe was waiting.
-    const isStillQuiet = (quietIn(url) ?? PROBE_EVERY_MS) <= 0;
-    if (!isAlive && !signal.aborted && isStillQuiet) await serving.suspect(url, SILENT);
-    // Even if nobody answered, the next probe comes after the same pause.
-    heard(url);
+    const isStillQuiet = (msUntilProbe(url) ?? PROBE_EVERY_MS) <= 0;
+    if (!isAlive && !signal.aborted && isStillQuiet) await selector.suspect(url, SILENT);
+    // Even if no replica responded, the next probe follows after the usual interval.
+    resetSilence(url);
   };
 
   const run = async (): Promise<void> => {
     while (waiting.size > 0) {
       const { signal } = idle;
-      const { url } = serving.current();
-      const restMs = quietIn(url) ?? PROBE_EVERY_MS;
-      if (restMs > 0) await ports.sleep(restMs, signal);
+      const { url } = selector.current();
+      const delayMs = msUntilProbe(url) ?? PROBE_EVERY_MS;
+      if (delayMs > 0) await ports.sleep(delayMs, signal);
       else await probe(url, signal);
     }
     isRunning = false;
   };
 
-  const heard = (url: string): void => {
+  const resetSilence = (url: string): void => {
     const entry = waiting.get(url);
-    if (entry !== undefined) entry.heardAtMs = ports.now();
+    if (entry !== undefined) entry.lastDataAtMs = ports.now();
   };
 
   return Object.freeze({
     watch: (url: string) => {
       if (waiting.size === 0) idle = new AbortController();
-      const entry = waiting.get(url) ?? { count: 0, heardAtMs: ports.now() };
+      const entry = waiting.get(url) ?? { count: 0, lastDataAtMs: ports.now() };
       entry.count += 1;
       waiting.set(url, entry);
       if (!isRunning) {
         isRunning = true;
         // `run` never rejects: `sleep`, the probes and `suspect` do not.
-        void prober.during(run);
+        void prober.withProbes(run);
       }
-      let isOver = false;
+      let isStopped = false;
       return {
-        heard: () => {
-          entry.heardAtMs = ports.now();
+        recordResponse: () => {
+          entry.lastDataAtMs = ports.now();
         },
         stop: () => {
-          if (isOver) return;
-          isOver = true;
+          if (isStopped) return;
+          isStopped = true;
           entry.count -= 1;
           if (entry.count === 0) waiting.delete(url);
           if (waiting.size === 0) idle.abort();

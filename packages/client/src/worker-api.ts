@@ -1,4 +1,7 @@
-/** What the worker helper asks of a client: `createQuorateClient<AppRouter>(…)` has it, and tests bring their own. */
+/**
+ * Declares the API procedures that `runWorker` needs, and the types of job handlers. The real client provides the
+ * procedures, and tests substitute a fake.
+ */
 
 import type { ClaimJobsOutputSchema, HeartbeatOutputSchema } from '@quorate/core/api/workers';
 import type { z } from 'zod';
@@ -27,21 +30,30 @@ export type WorkerApi = {
   };
 };
 
-/** What a handler is given besides the payload. */
+/** The context that a job handler receives along with the payload. */
 export type WorkerRun = {
   readonly id: string;
   readonly kind: string;
-  /** 1 is the first. */
+  /** The attempt number, starting at 1. */
   readonly attempt: number;
-  /** Grows with every attempt of a job: pass it on to whatever the job changes, and let that refuse a smaller one. */
+  /**
+   * The fencing token, which increases with each attempt. Pass it to external systems so that they can reject older
+   * attempts.
+   */
   readonly fence: string;
-  /** Aborts when the job is cancelled, takes too long, or the worker stops or has lost it: change nothing outside after that. */
+  /**
+   * Aborts when the job is canceled or times out, or when the worker stops or loses its lease. Make no external changes
+   * after that.
+   */
   readonly signal: AbortSignal;
-  /** Never waits, never fails. */
+  /** Reports progress in the background. Never blocks or throws. */
   readonly progress: (at: { readonly percent?: number | null; readonly message?: string }) => void;
   readonly log: (text: string, stream?: 'out' | 'err') => void;
 };
 
-/** What it resolves to is the result of the job. The job keeps the `code` and the `hint` of an error; with `isFinal: true` the job is not tried again. */
-// biome-ignore lint/suspicious/noConfusingVoidType: a handler may return nothing.
+/**
+ * Runs one job. The return value becomes the job's result. If the handler throws, the job stores the error's `code` and
+ * `hint`, and an error with `isFinal: true` is not retried.
+ */
+// biome-ignore lint/suspicious/noConfusingVoidType: A handler may return nothing.
 export type WorkerHandler = (payload: Record<string, Json>, run: WorkerRun) => Promise<Json | void> | Json | void;

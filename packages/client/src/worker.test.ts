@@ -4,22 +4,22 @@ import { afterEach, describe, expect, it, vi } from 'vitest';
 import { type RunWorkerOptions, runWorker } from './worker';
 import type { WorkerApi } from './worker-api';
 
-type Told = { readonly call: string; readonly input: Record<string, unknown> };
+type RecordedCall = { readonly call: string; readonly input: Record<string, unknown> };
 
-/** A cluster with one queue of claimed jobs to give. */
+/** Creates a fake worker API that records every call, and hands out the jobs that the test enqueues. */
 const createCluster = () => {
-  const told: Told[] = [];
-  const refusals = new Map<string, AppError[]>();
+  const calls: RecordedCall[] = [];
+  const rejections = new Map<string, AppError[]>();
   const jobs: ClaimedJob[] = [];
   let registered = 0;
   let cancelled: string[] = [];
   let wake: () => void = () => undefined;
-  const call = (name: string, answer: (input: never, signal?: AbortSignal) => unknown) => ({
+  const call = (name: string, respond: (input: never, signal?: AbortSignal) => unknown) => ({
     mutate: async (input: object, options?: { signal?: AbortSignal }) => {
-      told.push({ call: name, input: { ...input } });
-      const refusal = refusals.get(name)?.shift();
-      if (refusal !== undefined) throw refusal;
-      return answer(input as never, options?.signal);
+      calls.push({ call: name, input: { ...input } });
+      const rejection = rejections.get(name)?.shift();
+      if (rejection !== undefined) throw rejection;
+      return respond(input as never, options?.signal);
     },
   });
   const claim = async ({ max }: { max: number }, signal?: AbortSignal) => {
@@ -44,15 +44,15 @@ const createCluster = () => {
   };
   return {
     client: { api: { workers } as unknown as WorkerApi },
-    told: (name: string) => told.filter((one) => one.call === name).map(({ input }) => input),
-    order: () => told.map((one) => one.call),
-    give: (n: number, part: Partial<ClaimedJob> = {}) => {
+    inputsOf: (name: string) => calls.filter((entry) => entry.call === name).map(({ input }) => input),
+    callOrder: () => calls.map((entry) => entry.call),
+    enqueue: (n: number, overrides: Partial<ClaimedJob> = {}) => {
       const job = { id: `job0000${n}`, kind: 'video.encode', payload: { n } } as unknown as ClaimedJob['job'];
-      jobs.push({ job, attempt: 1, fence: String(100 + n), timeoutMs: null, ...part });
+      jobs.push({ job, attempt: 1, fence: String(100 + n), timeoutMs: null, ...overrides });
       wake();
     },
-    refuse: (name: string, ...codes: AppError['code'][]) =>
-      refusals.set(
+    rejectNext: (name: string, ...codes: AppError['code'][]) =>
+      rejections.set(
         name,
         codes.map((code) => new AppError(code, { message: 'refused' })),
       ),
@@ -62,13 +62,13 @@ const createCluster = () => {
   };
 };
 
-let ends: (() => Promise<void>)[] = [];
+let cleanups: (() => Promise<void>)[] = [];
 afterEach(async () => {
-  await Promise.all(ends.map((end) => end()));
-  ends = [];
+  await Promise.all(cleanups.map((end) => end()));
+  cleanups = [];
 });
 
-/** Sleeps take a hundredth of their time. */
+/** A clock that runs 100 times faster than real time. */
 const ports = {
   now: () => performance.now() * 100,
   sleep: (ms: number, signal?: AbortSignal) =>
@@ -85,7 +85,7 @@ const ports = {
 const start = (
   cluster: ReturnType<typeof createCluster>,
   handler: RunWorkerOptions['kinds'][string],
-  part: Partial<RunWorkerOptions> = {},
+  overrides: Partial<RunWorkerOptions> = {},
 ) => {
   const stop = new AbortController();
   const errors: unknown[] = [];
@@ -99,43 +99,48 @@ const start = (
       signal: stop.signal,
     },
     onError: (error) => errors.push(error),
-    ...part,
+    ...overrides,
   });
   const end = async (): Promise<void> => {
     stop.abort();
     await done.catch(() => undefined);
   };
-  ends.push(end);
+  cleanups.push(end);
   return { end, done, errors };
 };
 const untilAborted = (signal: AbortSignal) =>
   new Promise<never>((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
 
-describe('a worker', () => {
-  it('runs what it claims, and answers with the result under the fence', async () => {
+describe('runWorker', () => {
+  it('runs claimed jobs, and reports each result with its fencing token', async () => {
     const cluster = createCluster();
     start(cluster, ({ n }) => Number(n) * 2);
-    cluster.give(1);
-    cluster.give(2);
-    await vi.waitFor(() => expect(cluster.told('complete')).toHaveLength(2));
-    expect(cluster.told('complete')[0]).toEqual({ id: 'worker-1', jobId: 'job00001', fence: '101', result: 2 });
-    expect(cluster.told('claim')[0]).toMatchObject({ id: 'worker-1', kinds: ['video.encode'], max: 1, holding: [] });
+    cluster.enqueue(1);
+    cluster.enqueue(2);
+    await vi.waitFor(() => expect(cluster.inputsOf('complete')).toHaveLength(2));
+    expect(cluster.inputsOf('complete')[0]).toEqual({ id: 'worker-1', jobId: 'job00001', fence: '101', result: 2 });
+    expect(cluster.inputsOf('claim')[0]).toMatchObject({
+      id: 'worker-1',
+      kinds: ['video.encode'],
+      max: 1,
+      holding: [],
+    });
   });
 
-  it('runs no more at once than it may, and says what it holds', async () => {
+  it('respects the concurrency limit, and lists the jobs that it holds in each claim', async () => {
     const cluster = createCluster();
-    const open: (() => void)[] = [];
-    start(cluster, () => new Promise<void>((resolve) => open.push(resolve)), { concurrency: 2 });
-    for (const n of [1, 2, 3]) cluster.give(n);
-    await vi.waitFor(() => expect(open).toHaveLength(2));
-    expect(cluster.told('claim').map(({ max }) => max)).not.toContain(3);
-    open[0]?.();
-    await vi.waitFor(() => expect(open).toHaveLength(3));
-    expect(cluster.told('claim').at(-1)).toMatchObject({ max: 1, holding: ['job00002'] });
-    for (const end of open) end();
+    const finishers: (() => void)[] = [];
+    start(cluster, () => new Promise<void>((resolve) => finishers.push(resolve)), { concurrency: 2 });
+    for (const n of [1, 2, 3]) cluster.enqueue(n);
+    await vi.waitFor(() => expect(finishers).toHaveLength(2));
+    expect(cluster.inputsOf('claim').map(({ max }) => max)).not.toContain(3);
+    finishers[0]?.();
+    await vi.waitFor(() => expect(finishers).toHaveLength(3));
+    expect(cluster.inputsOf('claim').at(-1)).toMatchObject({ max: 1, holding: ['job00002'] });
+    for (const end of finishers) end();
   });
 
-  it('does not run a job twice that it is told of again', async () => {
+  it('does not run a job twice when a claim returns it again', async () => {
     const cluster = createCluster();
     let runs = 0;
     start(
@@ -146,10 +151,10 @@ describe('a worker', () => {
       },
       { concurrency: 5 },
     );
-    cluster.give(1);
+    cluster.enqueue(1);
     await vi.waitFor(() => expect(runs).toBe(1));
-    cluster.give(1);
-    cluster.give(2);
+    cluster.enqueue(1);
+    cluster.enqueue(2);
     await vi.waitFor(() => expect(runs).toBe(2));
   });
 
@@ -170,22 +175,22 @@ describe('a worker', () => {
   ])('fails a job whose handler throws %s', async (_, thrown, error, isFinal) => {
     const cluster = createCluster();
     start(cluster, () => Promise.reject(thrown));
-    cluster.give(1);
+    cluster.enqueue(1);
     await vi.waitFor(() =>
-      expect(cluster.told('fail')).toEqual([{ id: 'worker-1', jobId: 'job00001', fence: '101', error, isFinal }]),
+      expect(cluster.inputsOf('fail')).toEqual([{ id: 'worker-1', jobId: 'job00001', fence: '101', error, isFinal }]),
     );
   });
 
-  it('aborts a handler whose time is over, and one whose job is cancelled', async () => {
+  it('aborts a handler that times out, and a handler whose job is canceled', async () => {
     const cluster = createCluster();
     start(cluster, (_, { signal }) => untilAborted(signal), { concurrency: 2 });
-    cluster.give(1, { timeoutMs: 20 });
-    cluster.give(2);
+    cluster.enqueue(1, { timeoutMs: 20 });
+    cluster.enqueue(2);
     cluster.cancel(['job00002']);
-    await vi.waitFor(() => expect(cluster.told('fail')).toHaveLength(2), { timeout: 5_000 });
+    await vi.waitFor(() => expect(cluster.inputsOf('fail')).toHaveLength(2), { timeout: 5_000 });
     expect(
       cluster
-        .told('fail')
+        .inputsOf('fail')
         .map(({ jobId, error }) => [jobId, (error as { code: string }).code])
         .sort(),
     ).toEqual([
@@ -194,15 +199,15 @@ describe('a worker', () => {
     ]);
   });
 
-  it('answers again until it is heard, and not when the claim is lost', async () => {
+  it('retries reporting a result until the lease is lost', async () => {
     const cluster = createCluster();
-    cluster.refuse('complete', 'DAEMON_UNREACHABLE', 'NO_QUORUM', 'JOB_LEASE_LOST');
+    cluster.rejectNext('complete', 'DAEMON_UNREACHABLE', 'NO_QUORUM', 'JOB_LEASE_LOST');
     const { errors } = start(cluster, () => null);
-    cluster.give(1);
+    cluster.enqueue(1);
     await vi.waitFor(() => expect(errors).toHaveLength(3));
-    cluster.give(2);
+    cluster.enqueue(2);
     await vi.waitFor(() =>
-      expect(cluster.told('complete').map(({ jobId }) => jobId)).toEqual([
+      expect(cluster.inputsOf('complete').map(({ jobId }) => jobId)).toEqual([
         'job00001',
         'job00001',
         'job00001',
@@ -211,52 +216,52 @@ describe('a worker', () => {
     );
   });
 
-  it('tells progress and lines before the end', async () => {
+  it('sends progress and log lines before the result', async () => {
     const cluster = createCluster();
     start(cluster, (_, { progress, log }) => {
       log('one\ntwo');
       progress({ percent: 50, message: 'half' });
       log('three', 'err');
     });
-    cluster.give(1);
-    await vi.waitFor(() => expect(cluster.told('complete')).toHaveLength(1));
-    const lines = cluster.told('progress').flatMap((part) => part.lines as { text: string }[]);
+    cluster.enqueue(1);
+    await vi.waitFor(() => expect(cluster.inputsOf('complete')).toHaveLength(1));
+    const lines = cluster.inputsOf('progress').flatMap((overrides) => overrides.lines as { text: string }[]);
     expect(lines.map(({ text }) => text)).toEqual(['one', 'two', 'three']);
-    expect(cluster.order().lastIndexOf('progress')).toBeLessThan(cluster.order().indexOf('complete'));
+    expect(cluster.callOrder().lastIndexOf('progress')).toBeLessThan(cluster.callOrder().indexOf('complete'));
   });
 
-  it('aborts its handlers when its lease is lost, says nothing for them, and registers anew', async () => {
+  it('aborts its handlers without reporting results when its lease is lost, and registers again', async () => {
     const cluster = createCluster();
     const reasons: unknown[] = [];
     start(cluster, async (_, { signal }) => {
       await untilAborted(signal).catch((reason: Error) => reasons.push(reason.message));
       return 'late';
     });
-    cluster.give(1);
-    await vi.waitFor(() => expect(cluster.told('claim')).toHaveLength(1));
-    cluster.refuse('heartbeat', 'WORKER_UNKNOWN');
-    await vi.waitFor(() => expect(cluster.told('register')).toHaveLength(2), { timeout: 5_000 });
+    cluster.enqueue(1);
+    await vi.waitFor(() => expect(cluster.inputsOf('claim')).toHaveLength(1));
+    cluster.rejectNext('heartbeat', 'WORKER_UNKNOWN');
+    await vi.waitFor(() => expect(cluster.inputsOf('register')).toHaveLength(2), { timeout: 5_000 });
     expect(reasons).toEqual(['the worker no longer holds the lease for this job']);
-    expect([cluster.told('complete'), cluster.told('fail'), cluster.told('release')]).toEqual([[], [], []]);
-    cluster.give(2);
-    await vi.waitFor(() => expect(cluster.told('claim').at(-1)).toMatchObject({ id: 'worker-2' }));
+    expect([cluster.inputsOf('complete'), cluster.inputsOf('fail'), cluster.inputsOf('release')]).toEqual([[], [], []]);
+    cluster.enqueue(2);
+    await vi.waitFor(() => expect(cluster.inputsOf('claim').at(-1)).toMatchObject({ id: 'worker-2' }));
   });
 
-  it('hands back what it has when it is stopped, and ends its registration', async () => {
+  it('releases its jobs and unregisters when it is stopped', async () => {
     const cluster = createCluster();
     let isRunning = false;
     const { end } = start(cluster, (_, { signal }) => {
       isRunning = true;
       return untilAborted(signal);
     });
-    cluster.give(1);
+    cluster.enqueue(1);
     await vi.waitFor(() => expect(isRunning).toBe(true));
     await end();
-    expect(cluster.told('release')).toEqual([{ id: 'worker-1', jobId: 'job00001', fence: '101' }]);
-    expect(cluster.order().at(-1)).toBe('unregister');
+    expect(cluster.inputsOf('release')).toEqual([{ id: 'worker-1', jobId: 'job00001', fence: '101' }]);
+    expect(cluster.callOrder().at(-1)).toBe('unregister');
   });
 
-  it('does not wait for ever for a handler that does not heed', async () => {
+  it('stops after the grace period when a handler ignores its signal', async () => {
     const cluster = createCluster();
     let isRunning = false;
     const { end } = start(
@@ -267,20 +272,20 @@ describe('a worker', () => {
       },
       { graceMs: 100 },
     );
-    cluster.give(1);
+    cluster.enqueue(1);
     await vi.waitFor(() => expect(isRunning).toBe(true));
     await end();
-    expect(cluster.told('unregister')).toEqual([{ id: 'worker-1' }]);
+    expect(cluster.inputsOf('unregister')).toEqual([{ id: 'worker-1' }]);
   });
 
-  it('goes on when no replica answers, and gives up when it may not work', async () => {
+  it('retries when no replica responds, and gives up when access is forbidden', async () => {
     const cluster = createCluster();
-    cluster.refuse('register', 'DAEMON_UNREACHABLE');
+    cluster.rejectNext('register', 'DAEMON_UNREACHABLE');
     start(cluster, () => 'ok');
-    cluster.give(1);
-    await vi.waitFor(() => expect(cluster.told('complete')).toHaveLength(1));
+    cluster.enqueue(1);
+    await vi.waitFor(() => expect(cluster.inputsOf('complete')).toHaveLength(1));
     const other = createCluster();
-    other.refuse('register', 'FORBIDDEN');
+    other.rejectNext('register', 'FORBIDDEN');
     await expect(start(other, () => 'ok').done).rejects.toMatchObject({ code: 'FORBIDDEN' });
   });
 });

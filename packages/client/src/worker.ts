@@ -1,162 +1,182 @@
 /**
- * Runs jobs of your own kinds in your own program: registers a worker, claims jobs, keeps its lease alive and answers how they ended. While nobody answers
- * for longer than the lease, handlers are aborted and what is finished is kept; when the lease was lost the worker registers anew; when it is stopped, it
- * hands back what it has.
+ * Runs jobs of custom kinds in your own program. The worker registers, claims jobs, renews its lease and reports each
+ * job's outcome.
+ *
+ * If no replica responds for longer than the lease, the handlers are aborted, but finished results are still reported.
+ * If the lease is lost, the worker registers again. When the worker is stopped, it releases its jobs.
  */
 import type { ClaimedJob } from '@quorate/core/api/workers';
 import { toClientError } from './client-error';
 import { type ClientPorts, platformPorts } from './ports';
 import type { WorkerApi, WorkerHandler } from './worker-api';
-import { ENDED, runClaimed } from './worker-attempt';
+import { ABORT_REASONS, runAttempt } from './worker-attempt';
 
 export type RunWorkerOptions = {
-  /** `createQuorateClient<AppRouter>({ endpoints, credentials }).api` goes in here: `client: { api }`. */
+  /** The client that `createQuorateClient` returns. */
   readonly client: { readonly api: WorkerApi };
-  /** What people see: a host or a program. */
+  /** The display name of the worker, such as a host or application name. */
   readonly name: string;
   readonly kinds: Readonly<Record<string, WorkerHandler>>;
-  /** Only jobs of these queues. */
+  /** Claim jobs only from these queues. */
   readonly queues?: readonly string[];
-  /** Jobs at once. Default 1. */
+  /** The maximum number of concurrent jobs. Default: 1. */
   readonly concurrency?: number;
-  /** Seconds without a heartbeat after which the jobs run elsewhere. Default 30. */
+  /** Seconds without a heartbeat after which the jobs are reassigned. Default: 30. */
   readonly leaseSeconds?: number;
-  /** How long handlers may go on after the stop; then their jobs are handed back without them. Default 5,000. */
+  /**
+   * How long handlers may keep running after the worker is stopped. After that, their jobs are released anyway.
+   * Default: 5,000.
+   */
   readonly graceMs?: number;
   /** Stops the worker. */
   readonly signal: AbortSignal;
-  /** Hears of everything that went wrong and is tried again, or given up. */
+  /** Called for every error, whether or not the worker retries. */
   readonly onError?: (error: unknown) => void;
   readonly ports?: Pick<ClientPorts, 'now' | 'sleep'>;
 };
 
-/** Seconds that a call waits for jobs; less than proxies and the client wait for an answer. */
+/** The long-poll duration of a claim. It is shorter than the response timeouts of proxies and of the client. */
 const WAIT_SECONDS = 20;
-const CLAIM_MAX = 100;
-const AGAIN_AFTER_MS = 1_000;
-const HEARTBEATS = 3;
+const MAX_JOBS_PER_CLAIM = 100;
+const RETRY_DELAY_MS = 1_000;
+const HEARTBEATS_PER_LEASE = 3;
 
-/** Works until the signal aborts; resolves when everything was handed back. Never rejects for what trying again may help. */
+/**
+ * Runs the worker until the signal aborts, and resolves after its jobs are released. Errors are retried.
+ *
+ * @throws The client's error if its code is `INVALID_INPUT`, `FORBIDDEN` or `UNAUTHENTICATED`.
+ */
 export const runWorker = async (options: RunWorkerOptions): Promise<void> => {
   const { signal, onError = () => undefined, ports = platformPorts } = options;
   while (!signal.aborted) {
     try {
-      await live({ ...options, ports, onError });
+      await runRegistration({ ...options, ports, onError });
     } catch (thrown) {
       onError(thrown);
-      // Trying again does not make these right.
+      // A retry cannot fix these errors.
       if (['INVALID_INPUT', 'FORBIDDEN', 'UNAUTHENTICATED'].includes(toClientError(thrown).code) && !signal.aborted)
         throw thrown;
-      await ports.sleep(AGAIN_AFTER_MS, signal);
+      await ports.sleep(RETRY_DELAY_MS, signal);
     }
   }
 };
 
-type Live = RunWorkerOptions & {
+type ResolvedOptions = RunWorkerOptions & {
   readonly ports: Pick<ClientPorts, 'now' | 'sleep'>;
   readonly onError: (error: unknown) => void;
 };
 type Running = { readonly controller: AbortController; readonly done: Promise<void> };
-type State = { readonly id: string; readonly running: Map<string, Running>; readonly lost: AbortController };
+type Registration = { readonly id: string; readonly running: Map<string, Running>; readonly lost: AbortController };
 
-/** One registration, from its beginning to its end. */
-const live = async (options: Live): Promise<void> => {
+/** Registers the worker, and runs jobs until the worker is stopped or loses its lease. */
+const runRegistration = async (options: ResolvedOptions): Promise<void> => {
   const { client, name, leaseSeconds = 30, signal } = options;
   const { id } = await client.api.workers.register.mutate({ name, lease: leaseSeconds }, { signal });
-  const state: State = { id, running: new Map(), lost: new AbortController() };
-  const over = new AbortController();
-  const beating = beat(options, state, over.signal);
+  const registration: Registration = { id, running: new Map(), lost: new AbortController() };
+  const finished = new AbortController();
+  const heartbeats = sendHeartbeats(options, registration, finished.signal);
   try {
-    await claimUntilOver(options, state);
+    await claimJobs(options, registration);
   } finally {
-    await end(options, state);
-    over.abort();
-    await beating;
+    await shutDown(options, registration);
+    finished.abort();
+    await heartbeats;
   }
 };
 
-/** Keeps the lease. Sure of it only for as long as it lasts from the last heartbeat that was sent and answered. */
-const beat = async (
-  { client, leaseSeconds = 30, ports, onError }: Live,
-  { id, running, lost }: State,
-  over: AbortSignal,
+/**
+ * Renews the lease. The lease is known to be valid only for its duration from the moment the last acknowledged
+ * heartbeat was sent.
+ */
+const sendHeartbeats = async (
+  { client, leaseSeconds = 30, ports, onError }: ResolvedOptions,
+  { id, running, lost }: Registration,
+  finished: AbortSignal,
 ): Promise<void> => {
   const leaseMs = leaseSeconds * 1_000;
-  let sureUntil = ports.now() + leaseMs;
-  while (!over.aborted && !lost.signal.aborted) {
-    await ports.sleep(leaseMs / HEARTBEATS, over);
-    if (over.aborted) return;
+  let leaseValidUntil = ports.now() + leaseMs;
+  while (!finished.aborted && !lost.signal.aborted) {
+    await ports.sleep(leaseMs / HEARTBEATS_PER_LEASE, finished);
+    if (finished.aborted) return;
     const sentAt = ports.now();
     try {
-      const { cancelled } = await client.api.workers.heartbeat.mutate({ id }, { signal: over });
-      sureUntil = sentAt + leaseMs;
-      for (const jobId of cancelled) running.get(jobId)?.controller.abort(ENDED.cancelled);
+      const { cancelled } = await client.api.workers.heartbeat.mutate({ id }, { signal: finished });
+      leaseValidUntil = sentAt + leaseMs;
+      for (const jobId of cancelled) running.get(jobId)?.controller.abort(ABORT_REASONS.cancelled);
     } catch (thrown) {
-      if (over.aborted) return;
+      if (finished.aborted) return;
       onError(thrown);
-      if (toClientError(thrown).code === 'WORKER_UNKNOWN') lose({ running, lost });
-      else if (ports.now() >= sureUntil) for (const { controller } of running.values()) controller.abort(ENDED.unsure);
+      if (toClientError(thrown).code === 'WORKER_UNKNOWN') markLeaseLost({ running, lost });
+      else if (ports.now() >= leaseValidUntil)
+        for (const { controller } of running.values()) controller.abort(ABORT_REASONS.unreachable);
     }
   }
 };
 
-const lose = ({ running, lost }: Pick<State, 'running' | 'lost'>): void => {
-  for (const { controller } of running.values()) controller.abort(ENDED.lost);
-  lost.abort(ENDED.lost);
+const markLeaseLost = ({ running, lost }: Pick<Registration, 'running' | 'lost'>): void => {
+  for (const { controller } of running.values()) controller.abort(ABORT_REASONS.lost);
+  lost.abort(ABORT_REASONS.lost);
 };
 
-const claimUntilOver = async (options: Live, state: State): Promise<void> => {
+const claimJobs = async (options: ResolvedOptions, registration: Registration): Promise<void> => {
   const { client, kinds, queues, concurrency = 1, signal, ports, onError } = options;
-  const { id, running, lost } = state;
-  const over = AbortSignal.any([signal, lost.signal]);
-  while (!over.aborted) {
-    const free = concurrency - running.size;
-    if (free <= 0) {
-      await Promise.race([...[...running.values()].map(({ done }) => done), untilAborted(over)]);
+  const { id, running, lost } = registration;
+  const finished = AbortSignal.any([signal, lost.signal]);
+  while (!finished.aborted) {
+    const freeSlots = concurrency - running.size;
+    if (freeSlots <= 0) {
+      await Promise.race([...[...running.values()].map(({ done }) => done), untilAborted(finished)]);
       continue;
     }
-    const wish = {
+    const request = {
       id,
       kinds: Object.keys(kinds),
-      max: Math.min(CLAIM_MAX, free),
+      max: Math.min(MAX_JOBS_PER_CLAIM, freeSlots),
       wait: WAIT_SECONDS,
       holding: [...running.keys()],
     };
     try {
       const { jobs } = await client.api.workers.claim.mutate(
-        { ...wish, ...(queues === undefined ? {} : { queues: [...queues] }) },
-        { signal: over },
+        { ...request, ...(queues === undefined ? {} : { queues: [...queues] }) },
+        { signal: finished },
       );
-      for (const claimed of jobs) begin(options, state, claimed);
+      for (const claimed of jobs) startJob(options, registration, claimed);
     } catch (thrown) {
-      if (over.aborted) return;
+      if (finished.aborted) return;
       onError(thrown);
       const { code } = toClientError(thrown);
-      if (code === 'WORKER_UNKNOWN') return lose(state);
+      if (code === 'WORKER_UNKNOWN') return markLeaseLost(registration);
       if (code === 'INVALID_INPUT' || code === 'FORBIDDEN') throw thrown;
-      await ports.sleep(AGAIN_AFTER_MS, over);
+      await ports.sleep(RETRY_DELAY_MS, finished);
     }
   }
 };
 
-const begin = ({ client, kinds, ports, onError }: Live, { id, running, lost }: State, claimed: ClaimedJob): void => {
+const startJob = (
+  { client, kinds, ports, onError }: ResolvedOptions,
+  { id, running, lost }: Registration,
+  claimed: ClaimedJob,
+): void => {
   const handler = kinds[claimed.job.kind];
-  // Told twice: it runs already.
+  // A job that is returned a second time is already running.
   if (handler === undefined || running.has(claimed.job.id)) return;
   const controller = new AbortController();
-  const deps = { api: client.api, worker: id, handler, ports, failed: onError, lost: lost.signal };
-  const done = runClaimed(deps, claimed, controller).finally(() => running.delete(claimed.job.id));
+  const deps = { api: client.api, worker: id, handler, ports, onError, lost: lost.signal };
+  const done = runAttempt(deps, claimed, controller).finally(() => running.delete(claimed.job.id));
   running.set(claimed.job.id, { controller, done });
 };
 
-/** Tells the handlers, waits for them a little, and ends the registration: what is left is handed back with it. */
-const end = async ({ client, graceMs = 5_000, ports, onError }: Live, { id, running, lost }: State): Promise<void> => {
-  for (const { controller } of running.values()) controller.abort(ENDED.stopping);
-  const all = Promise.all([...running.values()].map(({ done }) => done));
-  await Promise.race([all, ports.sleep(graceMs, lost.signal)]);
+/** Aborts the handlers, waits for the grace period, and unregisters the worker, which releases any remaining jobs. */
+const shutDown = async (
+  { client, graceMs = 5_000, ports, onError }: ResolvedOptions,
+  { id, running, lost }: Registration,
+): Promise<void> => {
+  for (const { controller } of running.values()) controller.abort(ABORT_REASONS.stopping);
+  const allDone = Promise.all([...running.values()].map(({ done }) => done));
+  await Promise.race([allDone, ports.sleep(graceMs, lost.signal)]);
   if (lost.signal.aborted) return;
   await client.api.workers.unregister.mutate({ id }).catch(onError);
-  lose({ running, lost });
+  markLeaseLost({ running, lost });
 };
 
 const untilAborted = (signal: AbortSignal): Promise<void> =>

@@ -1,4 +1,4 @@
-/** Version of Quorate: daemon, client and page are built from one tree. */
+/** The Quorate version. The daemon, the CLI and the dashboard share it, because they are built from one source tree. */
 export const QUORATE_VERSION = '0.4.0';
-/** Oldest etcd that Quorate supervises. */
+/** The oldest etcd version that Quorate supports. */
 export const ETCD_MIN_VERSION = '3.5.0';

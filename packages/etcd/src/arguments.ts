@@ -1,16 +1,15 @@
-import { minorOf } from '@quorate/core/cluster/etcd-change';
+import { toMinorVersion } from '@quorate/core/cluster/etcd-change';
 import { MAX_LEARNERS } from '@quorate/core/cluster/standby';
 import type { EtcdFlags } from './api';
 
-/** Of one transaction, of a kind. */
-export const TXN_OPS = 1_024;
+/** The maximum number of compares, or of operations in one branch, in a transaction. */
+export const MAX_TXN_OPS = 1_024;
 
 /**
- * The command line of a member.
- *
- * What is the same for every member of every cluster stands here with its reason; what differs comes from EtcdFlags, and from the version of etcd.
+ * Builds the command line of an etcd member. Settings that are the same for every member are defined here. The rest
+ * come from `flags` and depend on the etcd version.
  */
-export const etcdArguments = (flags: EtcdFlags): string[] => [
+export const buildEtcdArguments = (flags: EtcdFlags): string[] => [
   `--name=${flags.name}`,
   `--data-dir=${flags.dataDir}`,
 
@@ -18,39 +17,41 @@ export const etcdArguments = (flags: EtcdFlags): string[] => [
   `--initial-advertise-peer-urls=${flags.peerUrl}`,
   `--listen-client-urls=${flags.clientUrl}`,
   `--advertise-client-urls=${flags.clientUrl}`,
-  // The JSON gateway is one more way in that nobody uses, and it would need the server certificate to be a client's too.
+  // The JSON gateway is unused. It would add attack surface and require a server certificate that allows client auth.
   '--enable-grpc-gateway=false',
-  ...(httpSocketOf(flags) === null ? [] : [`--listen-client-http-urls=unixs://${flags.httpSocket}`]),
-  // A client asks with a ping whenever a call was not answered in time: by default a few within five seconds cost it its connection.
+  ...(resolveHttpSocket(flags) === null ? [] : [`--listen-client-http-urls=unixs://${flags.httpSocket}`]),
+  // The client sends a ping after every timeout. By default, etcd disconnects a client that pings too often within 5 s.
   '--grpc-keepalive-min-time=1ns',
 
-  // Read only while the data directory is empty: a member with data knows its cluster.
+  // etcd reads these flags only when its data directory is empty.
   `--initial-cluster=${flags.initialCluster}`,
   `--initial-cluster-state=${flags.initialClusterState}`,
   `--initial-cluster-token=${flags.clusterToken}`,
 
   `--heartbeat-interval=${flags.heartbeatMs}`,
   `--election-timeout=${flags.electionMs}`,
-  // A member that comes back from behind a partition asks before it calls an election: without it, healing costs a second outage.
+  // Without pre-vote, a member that returns from a network partition forces an election and causes a second outage.
   '--pre-vote=true',
 
   `--quota-backend-bytes=${flags.quotaBackendBytes}`,
-  // A restore brings back the audit log of the time in between, before anybody may write: in a few writes, where 128 operations each (the default) take seconds.
-  `--max-txn-ops=${TXN_OPS}`,
-  // Keeps one hour of history for watches that resume; older revisions are dropped.
+  // A restore rewrites the audit log entries since the backup before it allows other writes. With the default limit of
+  // 128 operations per transaction, that takes seconds.
+  `--max-txn-ops=${MAX_TXN_OPS}`,
+  // Keep one hour of history so that watches can resume.
   '--auto-compaction-mode=periodic',
   '--auto-compaction-retention=1h',
 
-  ...named(flags),
+  ...versionSpecificArguments(flags),
 
   `--peer-cert-file=${flags.peer.certFile}`,
   `--peer-key-file=${flags.peer.keyFile}`,
   `--peer-trusted-ca-file=${flags.peer.caFile}`,
   '--peer-client-cert-auth=true',
-  // The name carries cluster and generation, so a member of an older generation is rejected by etcd itself.
+  // The common name contains the cluster and its generation, so etcd rejects members from an older generation.
   `--peer-cert-allowed-cn=${flags.peer.allowedCn}`,
 
-  // Read anew for each connection. The client port needs none: its CA belongs to this replica alone, and signs nothing any more.
+  // etcd rereads the CRL for each connection. The client port needs no CRL, because its CA is private to this replica
+  // and issues no further certificates.
   ...(flags.peer.crlFile === undefined ? [] : [`--peer-crl-file=${flags.peer.crlFile}`]),
 
   `--cert-file=${flags.client.certFile}`,
@@ -64,34 +65,45 @@ export const etcdArguments = (flags: EtcdFlags): string[] => [
 ];
 
 /**
- * Where this member serves HTTP, that is its metrics; null: on its client port. On a port that is shared with HTTP, gRPC passes through Go's web server, which
- * adds a fifth to the time and the processor time of a commit. The path stands in a list of URLs, as etcd 3.5.16 is known to read it, and has 107 bytes at most.
+ * Returns the Unix socket on which the member serves HTTP (metrics), or null if it serves HTTP on its client port.
+ *
+ * On a shared port, gRPC passes through Go's HTTP server, which adds about 20% to the latency and CPU time of a commit.
+ * The socket is used only with etcd 3.5.16 or later, and only if the path is at most 107 bytes and is safe in a URL
+ * list.
  */
-export const httpSocketOf = ({ httpSocket = '', version }: Pick<EtcdFlags, 'httpSocket' | 'version'>): string | null =>
+export const resolveHttpSocket = ({
+  httpSocket = '',
+  version,
+}: Pick<EtcdFlags, 'httpSocket' | 'version'>): string | null =>
   /^[\w./-]{1,107}$/.test(httpSocket) && !/^3\.5\.(\d|1[0-5])\b/.test(version) ? httpSocket : null;
 
-/** What is named after the version: etcd 3.7 ends at the names of 3.5, which knows no others. */
-const named = ({ version, comparesFirst = true, defragmentsFirst = false }: EtcdFlags): string[] => {
-  const isOld = minorOf(version) === '3.5';
+/** Returns the flags that depend on the etcd version. etcd 3.7 rejects the 3.5 names, and 3.5 accepts no others. */
+const versionSpecificArguments = ({
+  version,
+  initialCorruptCheck = true,
+  defragmentOnStart = false,
+}: EtcdFlags): string[] => {
+  const isV35 = toMinorVersion(version) === '3.5';
   return [
-    // Before a member with data serves, it compares its hash with the others' and refuses to start when it is the odd one out. It waits seven seconds for
-    // each that has opened its port and does not serve yet: members that all start at once would keep each other waiting.
-    isOld
-      ? `--experimental-initial-corrupt-check=${comparesFirst}`
-      : `--feature-gates=InitialCorruptCheck=${comparesFirst}`,
-    // The leader compares all members every four hours. A mismatch raises CORRUPT, which stops every write of the whole cluster until the alarm is
-    // disarmed; reads go on, wrong ones too. An outage, but the alternative is to build on wrong values in silence. Four hours keep the cost of hashing
-    // the database (one full read on every member) negligible.
-    `--${isOld ? 'experimental-' : ''}corrupt-check-time=4h`,
-    // A watch that breaks goes on from the last revision that it has heard of, and etcd reads all history since then for it: by default ten minutes.
-    `--${isOld ? 'experimental-' : ''}watch-progress-notify-interval=1m`,
-    // etcd would compare a peer's certificate with the source address of its connection, which behind NAT or on loopback is another. CA and name decide
-    // who is a peer; an address proves nothing.
-    `--${isOld ? 'experimental-' : ''}peer-skip-client-san-verification=true`,
-    // On both ports: nobody but other members and this daemon ever speaks to it. The flag came with 3.5.8.
+    // At startup, a member compares its hash with those of its peers and exits if it differs. The member waits 7 s for
+    // each peer that listens but does not serve yet, so members that start together would delay each other.
+    isV35
+      ? `--experimental-initial-corrupt-check=${initialCorruptCheck}`
+      : `--feature-gates=InitialCorruptCheck=${initialCorruptCheck}`,
+    // The leader compares the hashes of all members. A mismatch raises the CORRUPT alarm, which blocks all writes until
+    // it is disarmed, while reads (possibly incorrect) continue. That outage is better than silently using incorrect
+    // data. Each check reads every member's full database, which is negligible at an interval of four hours.
+    `--${isV35 ? 'experimental-' : ''}corrupt-check-time=4h`,
+    // A broken watch resumes from the last revision that it received, and etcd reads all history since then. With the
+    // default interval, that is up to ten minutes of history.
+    `--${isV35 ? 'experimental-' : ''}watch-progress-notify-interval=1m`,
+    // etcd would check a peer's certificate against the connection's source address, which differs behind NAT and on
+    // loopback. Peers are authenticated by CA and common name instead.
+    `--${isV35 ? 'experimental-' : ''}peer-skip-client-san-verification=true`,
+    // Require TLS 1.3 on both ports, because only other members and this daemon connect. The flag was added in 3.5.8.
     ...(/^3\.5\.[0-7]\b/.test(version) ? [] : ['--tls-min-version=TLS1.3']),
-    // For standbys, and for voters that the data of an old etcd call learners: 3.6 corrects that while it starts.
-    ...(isOld ? [] : [`--max-learners=${MAX_LEARNERS}`]),
-    ...(defragmentsFirst && !isOld ? ['--bootstrap-defrag-threshold-megabytes=1'] : []),
+    // Allow for standbys, and for voters that old etcd data lists as learners (3.6 corrects those at startup).
+    ...(isV35 ? [] : [`--max-learners=${MAX_LEARNERS}`]),
+    ...(defragmentOnStart && !isV35 ? ['--bootstrap-defrag-threshold-megabytes=1'] : []),
   ];
 };

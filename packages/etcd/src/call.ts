@@ -1,3 +1,5 @@
+// Default options and the retry policy for the etcd client's calls. Reads may be retried, but writes never are.
+
 import { type Backoff, createBackoff } from '@quorate/kit/backoff';
 import { systemClock } from '@quorate/kit/clock';
 import type { CallOptions } from './api';
@@ -7,12 +9,12 @@ import type { UnaryCall } from './transport';
 const DEFAULT_TIMEOUT_MS = 5_000;
 
 /**
- * How long a read is repeated while etcd is away, at most: an etcd that is being restarted answers within this time, and one
- * that is down should be reported as down, not after the whole deadline.
+ * The maximum time to retry a read while etcd is unavailable. A restarting etcd is back within this time, and a stopped
+ * etcd should be reported before the full timeout expires.
  */
 const READ_RETRY_WINDOW_MS = 2_000;
 
-/** A call that changes something: one attempt, fails at once while there is no leader. */
+/** Returns the transport options for a write, which fails immediately if there is no leader. */
 export const writeCall = (call: CallOptions = {}): UnaryCall => ({
   signal: call.signal,
   timeoutMs: call.timeoutMs ?? DEFAULT_TIMEOUT_MS,
@@ -20,7 +22,7 @@ export const writeCall = (call: CallOptions = {}): UnaryCall => ({
   requireLeader: true,
 });
 
-/** A call that changes nothing: one attempt. */
+/** Returns the transport options for one attempt of a read. */
 export const readCall = (call: CallOptions & { readonly requireLeader: boolean }): UnaryCall => ({
   signal: call.signal,
   timeoutMs: call.timeoutMs ?? DEFAULT_TIMEOUT_MS,
@@ -29,12 +31,12 @@ export const readCall = (call: CallOptions & { readonly requireLeader: boolean }
 });
 
 /**
- * Runs a read, again while the connection to etcd is away or the leader changed under it, inside the caller's deadline.
- * Only for calls without any effect.
+ * Runs a read, and retries it within the caller's timeout if the connection fails or the leader changes. Use this only
+ * for calls without side effects.
  */
 export const retryRead = async <T>(call: UnaryCall, attempt: (call: UnaryCall) => Promise<T>): Promise<T> => {
   const startedAt = systemClock.monotonic();
-  const lastStart = startedAt + Math.min(READ_RETRY_WINDOW_MS, call.timeoutMs);
+  const retryDeadline = startedAt + Math.min(READ_RETRY_WINDOW_MS, call.timeoutMs);
   let backoff: Backoff | undefined;
   for (;;) {
     try {
@@ -42,15 +44,15 @@ export const retryRead = async <T>(call: UnaryCall, attempt: (call: UnaryCall) =
     } catch (error) {
       backoff ??= createBackoff({ baseMs: 20, maxMs: 100 });
       const signal = call.signal ?? new AbortController().signal;
-      // The new leader is there by the time that etcd says so.
-      const pauseMs = isEtcdFailure(error, 'leader-changed') ? 0 : backoff.next();
-      if (!isWorthRepeating(error) || systemClock.monotonic() + pauseMs >= lastStart) throw error;
-      await systemClock.sleep(pauseMs, signal).catch(() => {
+      // When etcd reports a leader change, the new leader is already known, so no delay is needed.
+      const delayMs = isEtcdFailure(error, 'leader-changed') ? 0 : backoff.next();
+      if (!isRetryableRead(error) || systemClock.monotonic() + delayMs >= retryDeadline) throw error;
+      await systemClock.sleep(delayMs, signal).catch(() => {
         throw cancelError(signal);
       });
     }
   }
 };
 
-const isWorthRepeating = (error: unknown): boolean =>
+const isRetryableRead = (error: unknown): boolean =>
   isTransient(error) && isEtcdFailure(error, 'unavailable', 'not-connected', 'stopped', 'leader-changed');

@@ -3,23 +3,24 @@ import { delimiter, join } from 'node:path';
 
 export type ChildCommand = { readonly file: string; readonly args: readonly string[] };
 
-/** Beside a process of the usual priority it has a tenth of a processor (sched(7)). */
+/** At this nice value, a process gets about a tenth of a CPU when it competes with a normal one. See sched(7). */
 const NICENESS = 10;
 
 /**
- * The command run so that the kernel ends it when this process dies, whatever the cause. `isBackground`: it gives way to the replica's own etcd and daemon where they want
- * the same processor. Each as far as the system has setpriv and nice. Its pid stays the same.
+ * Wraps a command with `setpriv` so that the kernel sends it the signal `by` when this process dies for any reason.
+ * With `isBackground`, the command also runs under `nice`, so that it yields the CPU to the replica's etcd and daemon.
+ * A wrapper that is not found in `path` is skipped. Both wrappers exec the command, so the PID does not change.
  */
-export const endingWithUs = async (
+export const withParentDeathSignal = async (
   command: ChildCommand,
   options: { readonly path: string; readonly by: 'SIGTERM' | 'SIGKILL'; readonly isBackground?: boolean | undefined },
 ): Promise<ChildCommand> => {
   const nice = options.isBackground ? await findExecutable('nice', options.path) : null;
   const setpriv = process.platform === 'linux' ? await findExecutable('setpriv', options.path) : null;
-  return through(setpriv, ['--pdeathsig', options.by, '--'], through(nice, ['-n', String(NICENESS)], command));
+  return wrapCommand(setpriv, ['--pdeathsig', options.by, '--'], wrapCommand(nice, ['-n', String(NICENESS)], command));
 };
 
-const through = (file: string | null, args: readonly string[], command: ChildCommand): ChildCommand =>
+const wrapCommand = (file: string | null, args: readonly string[], command: ChildCommand): ChildCommand =>
   file === null ? command : { file, args: [...args, command.file, ...command.args] };
 
 const findExecutable = async (name: string, path: string): Promise<string | null> => {

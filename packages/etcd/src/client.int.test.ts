@@ -1,6 +1,8 @@
+// Tests the etcd client against a real single-member etcd. A TCP proxy simulates lost responses.
+
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { EtcdClient, Op } from './api';
-import { TXN_OPS } from './arguments';
+import { MAX_TXN_OPS } from './arguments';
 import { bytes, text } from './testing/bytes';
 import { startTestEtcd, type TestEtcd } from './testing/start-test-etcd';
 import { startTcpProxy, type TcpProxy } from './testing/tcp-proxy';
@@ -20,15 +22,15 @@ afterAll(async () => {
   await etcd?.stop();
 });
 
-describe('a range', () => {
-  it('names the term in which it was read', async () => {
+describe('range metadata', () => {
+  it('includes the current Raft term', async () => {
     const { raftTerm } = await client.range({ prefix: 'none/' });
     expect([raftTerm > 0n, raftTerm]).toEqual([true, (await client.status()).raftTerm]);
   });
 });
 
 describe('transactions', () => {
-  it('run the first branch when all comparisons hold, the other one when not', async () => {
+  it('runs the then branch if all compares hold, and the otherwise branch if not', async () => {
     const txn = {
       compares: [{ kind: 'create-revision', key: 'txn/a', equals: 0n }] as const,
       then: [put('txn/a')],
@@ -46,7 +48,7 @@ describe('transactions', () => {
     });
   });
 
-  it('compare the last change of a key', async () => {
+  it('compares the mod revision of a key', async () => {
     const { revision } = await client.txn({ compares: [], then: [put('txn/mod', '1')] });
     const change = (value: string) =>
       client.txn({
@@ -58,7 +60,7 @@ describe('transactions', () => {
     expect(text((await client.get('txn/mod'))?.value ?? bytes(''))).toBe('2');
   });
 
-  it('compare when the newest key of a prefix was created, and hold when there is none', async () => {
+  it('checks that no key under a prefix was created after a revision', async () => {
     const before = (await client.status()).revision;
     const write = (revision: bigint) =>
       client.txn({
@@ -72,7 +74,7 @@ describe('transactions', () => {
     expect((await write(revision - 1n)).succeeded).toBe(false);
   });
 
-  it('answer their gets in order, null where there is no key', async () => {
+  it('returns get results in order, with null for missing keys', async () => {
     await client.txn({ compares: [], then: [put('txn/x')] });
     const { gets } = await client.txn({
       compares: [],
@@ -87,27 +89,27 @@ describe('transactions', () => {
     expect(await client.get('txn/x')).toBeNull();
   });
 
-  it('are not sent again when the answer is lost', async () => {
+  it('does not resend a transaction whose response is lost', async () => {
     const behindProxy = etcd.connect(proxy.url);
     await behindProxy.status();
     const before = (await client.status()).revision;
     proxy.mute(true);
-    const lost = behindProxy.txn({ compares: [], then: [put('txn/once')] });
+    const pendingTxn = behindProxy.txn({ compares: [], then: [put('txn/once')] });
     await expect.poll(async () => (await client.status()).revision).toBe(before + 1n);
     proxy.cut();
-    await expect(lost).rejects.toMatchObject({ code: 'ETCD_UNAVAILABLE', data: { outcome: 'unknown' } });
+    await expect(pendingTxn).rejects.toMatchObject({ code: 'ETCD_UNAVAILABLE', data: { outcome: 'unknown' } });
     proxy.mute(false);
     await behindProxy.status();
     expect((await client.status()).revision).toBe(before + 1n);
     behindProxy.close();
   });
 
-  it('of more operations than etcd takes are refused as a defect of ours', async () => {
-    const then = Array.from({ length: TXN_OPS + 1 }, (_, index) => put(`txn/many/${index}`));
+  it('fails with INTERNAL if there are too many operations', async () => {
+    const then = Array.from({ length: MAX_TXN_OPS + 1 }, (_, index) => put(`txn/many/${index}`));
     await expect(client.txn({ compares: [], then })).rejects.toMatchObject({ code: 'INTERNAL' });
   });
 
-  it('larger than etcd takes are refused by name', async () => {
+  it('fails with PAYLOAD_TOO_LARGE if the request is too large', async () => {
     await expect(client.txn({ compares: [], then: [put('txn/large', 'x'.repeat(1_600_000))] })).rejects.toMatchObject({
       code: 'PAYLOAD_TOO_LARGE',
     });
@@ -118,7 +120,7 @@ describe('ranges', () => {
   const names = Array.from({ length: 25 }, (_, index) => `page/${String(index).padStart(2, '0')}`);
   beforeAll(() => client.txn({ compares: [], then: [...names.map((name) => put(name)), put('pagf', 'outside')] }));
 
-  it('give a prefix page by page, at one revision', async () => {
+  it('paginates a prefix at a fixed revision', async () => {
     const seen: string[] = [];
     let page = await client.range({ prefix: 'page/', limit: 10 });
     const { revision } = page;
@@ -131,28 +133,28 @@ describe('ranges', () => {
     expect(seen).toEqual(names);
   });
 
-  it('give the newest keys first when asked', async () => {
+  it('returns keys in descending order', async () => {
     const page = await client.range({ prefix: 'page/', limit: 2, order: 'descending' });
     expect(page.kvs.map((kv) => kv.key)).toEqual(['page/24', 'page/23']);
     expect(page.more).toBe(true);
   });
 
-  it('leave values out when only keys are asked for', async () => {
+  it('omits values with keysOnly', async () => {
     const [kv] = (await client.range({ prefix: 'page/', limit: 1, keysOnly: true })).kvs;
     expect(kv?.value).toHaveLength(0);
   });
 
-  it('answer from this member alone when that is enough', async () => {
+  it('supports serializable reads', async () => {
     expect((await client.range({ prefix: 'page/', serializable: true })).kvs).toHaveLength(25);
   });
 
-  it('give values as plain byte arrays', async () => {
+  it('returns values as plain Uint8Arrays', async () => {
     expect((await client.get('page/00'))?.value.constructor).toBe(Uint8Array);
   });
 });
 
 describe('leases', () => {
-  it('take their keys with them when they are revoked', async () => {
+  it('deletes attached keys when a lease is revoked', async () => {
     const lease = await client.leaseGrant(60);
     await client.txn({ compares: [], then: [{ kind: 'put', key: 'lease/a', value: bytes('a'), lease }] });
     expect((await client.get('lease/a'))?.lease).toBe(lease);
@@ -160,7 +162,7 @@ describe('leases', () => {
     expect(await client.get('lease/a')).toBeNull();
   });
 
-  it('are kept alive one call at a time, and report 0 seconds once they are gone', async () => {
+  it('renews a lease, and returns a TTL of 0 after it is revoked', async () => {
     const lease = await client.leaseGrant(60);
     expect(await client.leaseKeepAliveOnce(lease)).toEqual({ ttlSeconds: 60 });
     await client.leaseRevoke(lease);
@@ -168,13 +170,13 @@ describe('leases', () => {
     await expect(client.leaseRevoke(lease)).rejects.toMatchObject({ code: 'NOT_FOUND' });
   });
 
-  it('end by themselves when nobody keeps them', async () => {
+  it('expires a lease that is not renewed', async () => {
     const lease = await client.leaseGrant(1);
     await client.txn({ compares: [], then: [{ kind: 'put', key: 'lease/short', value: bytes('a'), lease }] });
     await expect.poll(() => client.get('lease/short')).toBeNull();
   });
 
-  it('are refused to a write once they are gone', async () => {
+  it('rejects a put with an unknown lease', async () => {
     const then: Op[] = [{ kind: 'put', key: 'lease/b', value: bytes('b'), lease: 12345n }];
     await expect(client.txn({ compares: [], then })).rejects.toMatchObject({
       code: 'NOT_FOUND',
@@ -183,8 +185,8 @@ describe('leases', () => {
   });
 });
 
-describe('the member itself', () => {
-  it('tells its status', async () => {
+describe('member state', () => {
+  it('returns the member status', async () => {
     const status = await client.status();
     expect(status).toMatchObject({ isLearner: false, errors: [], leaderId: status.memberId });
     expect(status.version).toMatch(/^3\./);
@@ -193,7 +195,7 @@ describe('the member itself', () => {
     expect(status.memberId).toBeGreaterThan(2n ** 53n);
   });
 
-  it('has no alarms', async () => {
+  it('reports no alarms', async () => {
     expect(await client.alarms()).toEqual([]);
   });
 });

@@ -1,8 +1,7 @@
 /**
- * The hands of the daemon on its own etcd member: one connection, to one member, over mutual TLS.
- *
- * Owns deadlines, the meaning of failures, and the resumption of watches. Never retries a write, never decides anything,
- * never talks to another member: a replica speaks for its own etcd alone. A standby cannot: see through-leader.ts.
+ * The daemon's client for its local etcd member, over one mutual TLS connection. The client applies timeouts, maps
+ * failures to AppErrors and resumes watches. It never retries a write and never contacts another member. Standbys are
+ * the exception, because their local member is a learner (see `standby-transport.ts`).
  */
 
 import { create, type MessageInitShape, toBinary } from '@bufbuild/protobuf';
@@ -18,10 +17,12 @@ import type { Transport } from './transport';
 import { decodeRangeResult, decodeTxnResult, encodeTxn } from './txn-wire';
 import { createWatch } from './watch';
 
-/** Connects at the first call. `close` ends every open call and watch with AppError ETCD_UNAVAILABLE. */
-export const createEtcdClient = (options: GrpcTransportOptions): EtcdClient => clientOver(createGrpcTransport(options));
+/** Creates a client that connects on first use. `close` fails all open calls and watches with ETCD_UNAVAILABLE. */
+export const createEtcdClient = (options: GrpcTransportOptions): EtcdClient =>
+  createClientWithTransport(createGrpcTransport(options));
 
-export const clientOver = (transport: Transport): EtcdClient =>
+/** Creates an etcd client on top of an existing transport. */
+export const createClientWithTransport = (transport: Transport): EtcdClient =>
   Object.freeze({
     ...createKv({ transport }),
     ...createLeases({ transport }),
@@ -31,10 +32,10 @@ export const clientOver = (transport: Transport): EtcdClient =>
     close: transport.close,
   });
 
-/** Leases: etcd's own clocks. Keeping one alive is a loop of the caller's. */
+/** Creates the lease methods. The caller is responsible for renewing a lease periodically. */
 const createLeases = (deps: {
   readonly transport: Transport;
-}): Pick<EtcdClient, 'leaseGrant' | 'leaseLeft' | 'leaseKeepAliveOnce' | 'leaseRevoke'> => ({
+}): Pick<EtcdClient, 'leaseGrant' | 'leaseTimeToLive' | 'leaseKeepAliveOnce' | 'leaseRevoke'> => ({
   leaseGrant: async (ttlSeconds, call) =>
     (
       await deps.transport.unary(
@@ -44,7 +45,7 @@ const createLeases = (deps: {
       )
     ).ID,
 
-  leaseLeft: async (lease, call) => {
+  leaseTimeToLive: async (lease, call) => {
     const { TTL } = await deps.transport.unary(
       Lease.method.leaseTimeToLive,
       { ID: lease },
@@ -56,7 +57,7 @@ const createLeases = (deps: {
   leaseKeepAliveOnce: async (lease, call) => {
     const stream = deps.transport.stream(Lease.method.leaseKeepAlive, writeCall(call));
     stream.send({ ID: lease });
-    for await (const answer of stream.messages) return { ttlSeconds: Number(answer.TTL) };
+    for await (const response of stream.messages) return { ttlSeconds: Number(response.TTL) };
     throw new AppError('ETCD_UNAVAILABLE', {
       message: 'etcd closed the lease keep-alive stream without a response',
       data: { outcome: 'unknown' },
@@ -68,7 +69,7 @@ const createLeases = (deps: {
   },
 });
 
-/** The key space: ranges and transactions. */
+/** Creates the key-value methods. */
 const createKv = (deps: {
   readonly transport: Pick<Transport, 'bytes'>;
 }): Pick<EtcdClient, 'range' | 'get' | 'txn'> => {
@@ -83,7 +84,7 @@ const createKv = (deps: {
   };
 
   return {
-    range: (options, call) => range(rangeRequest(options), { ...call, requireLeader: options.serializable !== true }),
+    range: (options, call) => range(toRangeRequest(options), { ...call, requireLeader: options.serializable !== true }),
     get: async (key, call = {}) => {
       const serializable = call.serializable ?? false;
       return (
@@ -97,11 +98,12 @@ const createKv = (deps: {
   };
 };
 
-const rangeRequest = (options: RangeOptions) => ({
+const toRangeRequest = (options: RangeOptions) => ({
   ...prefixRange(options.prefix, options),
   limit: BigInt(options.limit ?? 0),
   revision: options.revision ?? 0n,
-  // Ascending by key is how etcd stores keys; asking for a sort would make it fetch the whole range before it cuts at the limit.
+  // etcd stores keys in ascending order. An explicit sort would make etcd load the full range before it applies the
+  // limit.
   sortOrder: options.order === 'descending' ? RangeRequest_SortOrder.DESCEND : RangeRequest_SortOrder.NONE,
   serializable: options.serializable ?? false,
   keysOnly: options.keysOnly ?? false,
@@ -109,32 +111,35 @@ const rangeRequest = (options: RangeOptions) => ({
 });
 
 /**
- * The member list and its changes, one call each. What change is wise is decided in modules/cluster/membership.
+ * The membership methods. The daemon's membership module decides which changes are safe.
  *
- * raft drops a change that is proposed while the one before it is still being applied, and a change whose leader goes away (also
- * because it is the member that was just removed) is lost with it: in both cases nobody answers and the call ends with TIMEOUT.
- * The caller looks at the member list again and decides anew.
+ * Raft drops a change that is proposed while the previous one is still being applied. A change is also lost if the
+ * leader goes away, for example because the leader was just removed. In both cases the call fails with TIMEOUT, and the
+ * caller must read the member list again before it decides what to do.
  */
-type Members = Pick<EtcdClient, 'memberList' | 'memberAddLearner' | 'memberPromote' | 'memberRemove' | 'memberUpdate'>;
+type MemberMethods = Pick<
+  EtcdClient,
+  'memberList' | 'memberAddLearner' | 'memberPromote' | 'memberRemove' | 'memberUpdate'
+>;
 
-const createMembers = (deps: { readonly transport: Pick<Transport, 'unary'> }): Members => ({
+const createMembers = (deps: { readonly transport: Pick<Transport, 'unary'> }): MemberMethods => ({
   memberList: async (call = {}) => {
     const linearizable = call.linearizable ?? true;
-    const answer = await retryRead(readCall({ ...call, requireLeader: linearizable }), (attempt) =>
+    const response = await retryRead(readCall({ ...call, requireLeader: linearizable }), (attempt) =>
       deps.transport.unary(Cluster.method.memberList, { linearizable }, attempt),
     );
-    return answer.members.map(toMember);
+    return response.members.map(toMember);
   },
 
   memberAddLearner: async (peerUrl, call) => {
-    const answer = await deps.transport.unary(
+    const response = await deps.transport.unary(
       Cluster.method.memberAdd,
       { peerURLs: [peerUrl], isLearner: true },
       writeCall(call),
     );
-    if (!answer.member)
+    if (!response.member)
       throw new AppError('INTERNAL', { message: 'etcd added a member but did not return it in the response' });
-    return toMember(answer.member);
+    return toMember(response.member);
   },
 
   memberPromote: async (id, call) => {
@@ -143,7 +148,7 @@ const createMembers = (deps: { readonly transport: Pick<Transport, 'unary'> }): 
       return true;
     } catch (error) {
       if (isEtcdFailure(error, 'learner-behind')) return false;
-      // Every voter runs the promotion loop: another one was faster, and the member is what was asked for.
+      // Every voter runs the promotion loop, so another voter may have promoted the member already.
       if (isEtcdFailure(error, 'not-a-learner')) return true;
       throw error;
     }

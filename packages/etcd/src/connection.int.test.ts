@@ -1,3 +1,5 @@
+// Tests how the client handles a real etcd that is frozen (SIGSTOP), killed or restarted, and TLS failures.
+
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { EtcdClient } from './api';
@@ -16,8 +18,8 @@ afterAll(() => etcd?.stop());
 
 const write = (key: string) => client.txn({ compares: [], then: [{ kind: 'put', key, value: bytes(key) }] });
 
-describe('a call', () => {
-  it('fails in its own time when etcd is frozen', async () => {
+describe('client calls', () => {
+  it('times out when etcd is frozen', async () => {
     await freeze(etcd.pid());
     try {
       const startedAt = performance.now();
@@ -42,7 +44,7 @@ describe('a call', () => {
       .toBe(true);
   }, 20_000);
 
-  it('ends at once when its signal aborts, with what the signal says', async () => {
+  it('fails immediately with the abort reason when the signal aborts', async () => {
     await freeze(etcd.pid());
     try {
       const abort = new AbortController();
@@ -56,7 +58,7 @@ describe('a call', () => {
     }
   });
 
-  it('that writes fails at once while etcd is down, and says that nothing was written', async () => {
+  it('fails a write immediately as not applied while etcd is down', async () => {
     etcd.kill();
     await expect.poll(() => write('down').catch((error) => error.data.outcome)).toBe('not-applied');
     const startedAt = performance.now();
@@ -65,7 +67,7 @@ describe('a call', () => {
     await etcd.restart();
   });
 
-  it('that reads outlasts a restart of etcd', async () => {
+  it('retries a read across an etcd restart', async () => {
     await write('kept');
     etcd.kill();
     await expect
@@ -81,7 +83,7 @@ describe('a call', () => {
     expect((await reading)?.key).toBe('kept');
   });
 
-  it('reaches an etcd again soon after it is back, however often it was refused before', async () => {
+  it('reconnects quickly after many refused connections', async () => {
     etcd.kill();
     await expect
       .poll(() =>
@@ -91,7 +93,7 @@ describe('a call', () => {
         ),
       )
       .toBe('down');
-    // The pauses between attempts to connect grow for about a second.
+    // Keep failing for long enough that any reconnect backoff would have grown.
     const refusedUntil = performance.now() + 1_500;
     await expect
       .poll(
@@ -103,9 +105,9 @@ describe('a call', () => {
         { timeout: 5_000 },
       )
       .toBeGreaterThan(refusedUntil);
-    const bystander = etcd.connect();
+    const secondClient = etcd.connect();
     await etcd.restart();
-    await bystander.status();
+    await secondClient.status();
     const readyAt = performance.now();
     await expect
       .poll(
@@ -117,54 +119,54 @@ describe('a call', () => {
         { interval: 10 },
       )
       .toBe(true);
-    // 200 ms by configuration; the library's own settings would take seconds.
+    // A long reconnect backoff would take several seconds.
     expect(performance.now() - readyAt).toBeLessThan(1_000);
-    bystander.close();
+    secondClient.close();
   }, 20_000);
 });
 
-describe('the connection', () => {
-  it('is refused without a certificate of the right CA', async () => {
+describe('client connection', () => {
+  it('fails without a certificate from the trusted CA', async () => {
     const other = await startTestEtcd({ address: '127.0.21.4' });
-    const stranger = other.connect(etcd.flags.clientUrl);
+    const untrustedClient = other.connect(etcd.flags.clientUrl);
     try {
-      await expect(stranger.status({ timeoutMs: 2_000 })).rejects.toMatchObject({ code: 'ETCD_UNAVAILABLE' });
+      await expect(untrustedClient.status({ timeoutMs: 2_000 })).rejects.toMatchObject({ code: 'ETCD_UNAVAILABLE' });
     } finally {
-      stranger.close();
+      untrustedClient.close();
       await other.stop();
     }
   }, 20_000);
 
-  it('is refused when the member carries another name', async () => {
+  it('fails if the server certificate has a different name', async () => {
     const read = (file: string) => readFileSync(file, 'utf8');
     const { caFile, certFile, keyFile } = etcd.flags.client;
-    const misled = createEtcdClient({
+    const wrongNameClient = createEtcdClient({
       url: etcd.flags.clientUrl,
       caPem: read(caFile),
       certPem: read(certFile),
       keyPem: read(keyFile),
       serverName: 'elsewhere.example',
     });
-    await expect(misled.status({ timeoutMs: 2_000 })).rejects.toMatchObject({ code: 'ETCD_UNAVAILABLE' });
-    misled.close();
+    await expect(wrongNameClient.status({ timeoutMs: 2_000 })).rejects.toMatchObject({ code: 'ETCD_UNAVAILABLE' });
+    wrongNameClient.close();
   });
 
-  it('once closed ends its calls and watches, and takes no more', async () => {
-    const closing = etcd.connect();
-    await closing.status();
-    const watch = closing
+  it('fails open and new calls and watches after close', async () => {
+    const closedClient = etcd.connect();
+    await closedClient.status();
+    const watch = closedClient
       .watch({ prefix: 'closed/', signal: new AbortController().signal })
       [Symbol.asyncIterator]()
       .next();
     await freeze(etcd.pid());
-    const call = closing.get('x');
-    closing.close();
+    const call = closedClient.get('x');
+    closedClient.close();
     thaw(etcd.pid());
     await Promise.all(
-      [call, watch].map((ended) =>
-        expect(ended).rejects.toMatchObject({ code: 'ETCD_UNAVAILABLE', data: { etcd: 'closed' } }),
+      [call, watch].map((pending) =>
+        expect(pending).rejects.toMatchObject({ code: 'ETCD_UNAVAILABLE', data: { etcd: 'closed' } }),
       ),
     );
-    await expect(closing.status()).rejects.toMatchObject({ code: 'ETCD_UNAVAILABLE', data: { etcd: 'closed' } });
+    await expect(closedClient.status()).rejects.toMatchObject({ code: 'ETCD_UNAVAILABLE', data: { etcd: 'closed' } });
   });
 });

@@ -1,4 +1,4 @@
-/** CRC-32C (Castagnoli), as etcd's write-ahead log carries it. Node's zlib has only the other polynomial. */
+/** CRC-32C (Castagnoli), which etcd's write-ahead log uses. Node's zlib provides only the IEEE polynomial. */
 
 const POLYNOMIAL = 0x82f63b78;
 
@@ -8,9 +8,10 @@ const TABLE = Uint32Array.from({ length: 256 }, (_, byte) => {
   return value;
 });
 
-/** The checksum of what was summed up in `before` (0: nothing yet) followed by these bytes. */
-export const crc32c = (before: number, bytes: Uint8Array): number => {
-  let crc = ~before;
-  for (let at = 0; at < bytes.length; at += 1) crc = (TABLE[(crc ^ (bytes[at] ?? 0)) & 0xff] ?? 0) ^ (crc >>> 8);
+/** Extends the checksum `previous` with `bytes`. Pass 0 to start a new checksum. */
+export const crc32c = (previous: number, bytes: Uint8Array): number => {
+  let crc = ~previous;
+  for (let index = 0; index < bytes.length; index += 1)
+    crc = (TABLE[(crc ^ (bytes[index] ?? 0)) & 0xff] ?? 0) ^ (crc >>> 8);
   return ~crc >>> 0;
 };

@@ -1,6 +1,7 @@
 /**
- * Reads etcd's database without etcd: small buckets of a member that is stopped, or beside one that runs; and what was written last, of one that is stopped.
- * The file is bbolt's: pages in a tree, and two head pages, of which the newer whole one counts. Reads only.
+ * A read-only parser for etcd's bbolt database file. It reads small buckets even while etcd is running, and reads the
+ * key history of a stopped member. A bbolt file is a B+tree of pages with two meta pages, of which the newer valid one
+ * applies.
  */
 import { type FileHandle, open } from 'node:fs/promises';
 import { fromBinary } from '@bufbuild/protobuf';
@@ -9,105 +10,122 @@ import { KeyValueSchema } from './gen/kv_pb';
 
 const MAGIC = 0xed0cdaed;
 const VERSION = 2;
-/** Before the elements of every page: its number, its kind, how many elements it has, how many pages go on with it. */
-const PAGE_HEAD = 16;
-const ELEMENT = 16;
-/** Before the page of a bucket that is so small that it lies within its parent. */
-const BUCKET_HEAD = 16;
+/** The size of a page header: page ID, flags, element count and number of overflow pages. */
+const PAGE_HEADER_BYTES = 16;
+const ELEMENT_BYTES = 16;
+/** The size of the header that precedes the page of an inline bucket, which is stored inside its parent. */
+const BUCKET_HEADER_BYTES = 16;
 const BRANCH_PAGE = 0x01;
 const IS_BUCKET = 0x01;
-/** The first head page tells how large pages are; where it is torn, the second one lies at one of these. */
+/** The first meta page contains the page size. If that page is invalid, the second is at one of these offsets. */
 const PAGE_SIZES = [4096, 8192, 16_384, 32_768, 65_536];
-/** While etcd writes; it takes many changes to come in between. */
-const TRIES = 10;
+/** A read is retried if etcd commits during the read. All attempts fail only under very frequent commits. */
+const MAX_ATTEMPTS = 10;
 
-/** `pages`: how many the file has to hold. */
-type Head = { readonly pageSize: number; readonly root: bigint; readonly pages: bigint; readonly change: bigint };
+/** A bbolt meta page. `pages` is the number of pages that the file must contain, and `txid` is the transaction ID. */
+type MetaPage = { readonly pageSize: number; readonly root: bigint; readonly pages: bigint; readonly txid: bigint };
 type Element = { readonly isBucket: boolean; readonly key: Buffer; readonly value: Buffer };
 type Bucket = ReadonlyMap<string, Buffer>;
 
-/** The named buckets, by name; one that does not exist is missing. Throws DATA_DIR_CORRUPT for what is no whole database, and what the file system says. */
+/**
+ * Reads the named buckets. A bucket that does not exist is omitted from the result.
+ * @throws AppError `DATA_DIR_CORRUPT` if the file is not a valid database. File system errors are passed through.
+ */
 export const readBuckets = async (file: string, names: readonly string[]): Promise<ReadonlyMap<string, Bucket>> => {
   const handle = await open(file, 'r');
-  const read = pagesOf(handle);
+  const read = createFileReader(handle);
   try {
     for (let attempt = 1; ; attempt += 1) {
-      const head = await readHead(read, file);
-      if ((await handle.stat()).size < Number(head.pages) * head.pageSize) throw damaged(file, 'the file is truncated');
-      const found = await readTree(whileSteady(read, head, file), head, names).then(
+      const meta = await readMetaPage(read, file);
+      if ((await handle.stat()).size < Number(meta.pages) * meta.pageSize)
+        throw corruptFileError(file, 'the file is truncated');
+      const result = await readTree(failOnConcurrentWrite(read, meta, file), meta, names).then(
         (buckets) => ({ buckets }),
         (cause: unknown) => ({ cause }),
       );
-      // etcd writes over pages of this tree with the second change after it, at the earliest; and does so before the head tells of that change.
-      const isSteady = (await readHead(read, file)).change - head.change < (attempt === TRIES ? 2n : 1n);
-      if (isSteady && 'buckets' in found) return found.buckets;
-      if (isSteady || attempt === TRIES)
-        throw damaged(file, 'the database pages are inconsistent', 'cause' in found ? found.cause : undefined);
+      // etcd reuses this tree's pages no earlier than in the second transaction after it, and writes those pages before
+      // it updates the meta page.
+      const isUnchanged = (await readMetaPage(read, file)).txid - meta.txid < (attempt === MAX_ATTEMPTS ? 2n : 1n);
+      if (isUnchanged && 'buckets' in result) return result.buckets;
+      if (isUnchanged || attempt === MAX_ATTEMPTS)
+        throw corruptFileError(
+          file,
+          'the database pages are inconsistent',
+          'cause' in result ? result.cause : undefined,
+        );
     }
   } finally {
     await handle.close();
   }
 };
 
-const PAGES_UNCHECKED = 16;
+const READS_PER_CHECK = 16;
 
-/** A page that etcd has written over may lead into its whole history, a gigabyte of it: a walk that takes long ends as soon as that can have happened. */
-const whileSteady = (read: Read, head: Head, file: string): Read => {
+/**
+ * Wraps `read` so that it fails as soon as etcd may have overwritten pages of the tree. An overwritten page could
+ * otherwise lead the traversal into the key history, which can be a gigabyte in size.
+ */
+const failOnConcurrentWrite = (read: Read, meta: MetaPage, file: string): Read => {
   let reads = 0;
   return async (position, length) => {
     reads += 1;
-    if (reads % PAGES_UNCHECKED === 0 && (await readHead(read, file)).change >= head.change + 2n)
+    if (reads % READS_PER_CHECK === 0 && (await readMetaPage(read, file)).txid >= meta.txid + 2n)
       throw new RangeError('etcd modified the database during the read');
     return read(position, length);
   };
 };
 
-/** Keys of etcd's history are revisions; one that deletes has a mark behind it. */
-const HISTORY = 'key';
+/** The bucket with etcd's key history. Its keys are revisions, and a tombstone has an extra marker byte. */
+const HISTORY_BUCKET = 'key';
 const REVISION_BYTES = 17;
 
-/** A write to a key; `value` null: it was deleted. */
-export type Written = { readonly key: string; readonly value: Uint8Array | null };
+/** A write to a key. `value` is null if the key was deleted. */
+export type KeyWrite = { readonly key: string; readonly value: Uint8Array | null };
 
-/** What was written to keys that are wanted, the newest first, as far back as etcd keeps it. Throws as `readBuckets` does. */
-export async function* readNewestFirst(file: string, isWanted: (key: string) => boolean): AsyncGenerator<Written> {
+/**
+ * Yields the uncompacted writes to keys that match `isWanted`, newest first. Throws the same errors as `readBuckets`.
+ */
+export async function* readNewestFirst(file: string, isWanted: (key: string) => boolean): AsyncGenerator<KeyWrite> {
   const handle = await open(file, 'r');
-  const read = inBlocks(pagesOf(handle));
+  const read = withBlockCache(createFileReader(handle));
   try {
-    const head = await readHead(read, file);
-    const root = await findBucket(read, head, HISTORY);
+    const meta = await readMetaPage(read, file);
+    const root = await findBucket(read, meta, HISTORY_BUCKET);
     if (root === null) return;
-    for await (const { key: revision, value } of walk(read, { head, page: root, isReversed: true })) {
-      // Where a restore has raised the revision there is no record.
+    for await (const { key: revision, value } of walk(read, { meta, page: root, isReversed: true })) {
+      // A restore that bumps the revision leaves an entry without a value.
       if (value.length === 0) continue;
-      const key = keyIn(value);
+      const key = parseRecordKey(value);
       if (isWanted(key))
         yield { key, value: revision.length > REVISION_BYTES ? null : fromBinary(KeyValueSchema, value).value };
     }
   } catch (cause) {
-    throw cause instanceof RangeError ? damaged(file, 'the database pages are inconsistent', cause) : cause;
+    throw cause instanceof RangeError ? corruptFileError(file, 'the database pages are inconsistent', cause) : cause;
   } finally {
     await handle.close();
   }
 }
 
-/** The newest revision that it holds, exactly: an etcd that serves it may write by itself. Throws as `readBuckets` does. */
+/**
+ * Returns the latest revision in the file. Starting etcd to query it would be inexact, because etcd may write on its
+ * own. Throws the same errors as `readBuckets`.
+ */
 export const readRevision = async (file: string): Promise<bigint> => {
   const handle = await open(file, 'r');
-  const read = pagesOf(handle);
+  const read = createFileReader(handle);
   try {
-    const head = await readHead(read, file);
-    const root = await findBucket(read, head, HISTORY);
+    const meta = await readMetaPage(read, file);
+    const root = await findBucket(read, meta, HISTORY_BUCKET);
     if (root !== null)
-      for await (const { key } of walk(read, { head, page: root, isReversed: true })) return key.readBigUInt64BE(0);
+      for await (const { key } of walk(read, { meta, page: root, isReversed: true })) return key.readBigUInt64BE(0);
     return 0n;
   } finally {
     await handle.close();
   }
 };
 
-/** The first field of a stored record: the key, behind its length. */
-const keyIn = (record: Buffer): string => {
+/** Extracts the key from an encoded KeyValue message, in which it is the first, length-prefixed field. */
+const parseRecordKey = (record: Buffer): string => {
   let at = 1;
   let length = 0;
   for (let shift = 0; ; shift += 7) {
@@ -118,65 +136,65 @@ const keyIn = (record: Buffer): string => {
   }
 };
 
-const readHead = async (read: Read, file: string): Promise<Head> => {
-  const first = parseHead(await read(0, PAGE_HEAD + 64));
+const readMetaPage = async (read: Read, file: string): Promise<MetaPage> => {
+  const first = parseMetaPage(await read(0, PAGE_HEADER_BYTES + 64));
   for (const pageSize of first === null ? PAGE_SIZES : [first.pageSize]) {
-    const second = parseHead(await read(pageSize, PAGE_HEAD + 64));
-    if (second !== null && (first === null || second.change > first.change)) return second;
+    const second = parseMetaPage(await read(pageSize, PAGE_HEADER_BYTES + 64));
+    if (second !== null && (first === null || second.txid > first.txid)) return second;
   }
-  if (first === null) throw damaged(file, 'both meta pages are invalid');
+  if (first === null) throw corruptFileError(file, 'both meta pages are invalid');
   return first;
 };
 
-/** Null for one that is torn, or no head page. */
-const parseHead = (page: Buffer): Head | null => {
-  if (page.length < PAGE_HEAD + 64) return null;
-  const head = page.subarray(PAGE_HEAD);
+/** Returns null if the page is partially written or is not a meta page. */
+const parseMetaPage = (page: Buffer): MetaPage | null => {
+  if (page.length < PAGE_HEADER_BYTES + 64) return null;
+  const meta = page.subarray(PAGE_HEADER_BYTES);
   if (
-    head.readUInt32LE(0) !== MAGIC ||
-    head.readUInt32LE(4) !== VERSION ||
-    head.readBigUInt64LE(56) !== fnv1a(head.subarray(0, 56))
+    meta.readUInt32LE(0) !== MAGIC ||
+    meta.readUInt32LE(4) !== VERSION ||
+    meta.readBigUInt64LE(56) !== fnv1a(meta.subarray(0, 56))
   )
     return null;
   return {
-    pageSize: head.readUInt32LE(8),
-    root: head.readBigUInt64LE(16),
-    pages: head.readBigUInt64LE(40),
-    change: head.readBigUInt64LE(48),
+    pageSize: meta.readUInt32LE(8),
+    root: meta.readBigUInt64LE(16),
+    pages: meta.readBigUInt64LE(40),
+    txid: meta.readBigUInt64LE(48),
   };
 };
 
-const readTree = async (read: Read, head: Head, names: readonly string[]): Promise<ReadonlyMap<string, Bucket>> => {
+const readTree = async (read: Read, meta: MetaPage, names: readonly string[]): Promise<ReadonlyMap<string, Bucket>> => {
   const buckets = new Map<string, Bucket>();
   for (const name of names) {
-    const page = await findBucket(read, head, name);
+    const page = await findBucket(read, meta, name);
     if (page === null) continue;
     const bucket = new Map<string, Buffer>();
-    for await (const { key, value } of walk(read, { head, page })) bucket.set(key.toString('utf8'), value);
+    for await (const { key, value } of walk(read, { meta, page })) bucket.set(key.toString('utf8'), value);
     buckets.set(name, bucket);
   }
   return buckets;
 };
 
-/** Its first page; null: there is no such bucket. */
-const findBucket = async (read: Read, head: Head, name: string): Promise<Buffer | null> => {
-  for await (const { isBucket, key, value } of walk(read, { head, page: await readPage(read, head, head.root) })) {
+/** Returns the bucket's root page, or null if the bucket does not exist. */
+const findBucket = async (read: Read, meta: MetaPage, name: string): Promise<Buffer | null> => {
+  for await (const { isBucket, key, value } of walk(read, { meta, page: await readPage(read, meta, meta.root) })) {
     if (!isBucket || key.toString('utf8') !== name) continue;
     const root = value.readBigUInt64LE(0);
-    return root === 0n ? value.subarray(BUCKET_HEAD) : await readPage(read, head, root);
+    return root === 0n ? value.subarray(BUCKET_HEADER_BYTES) : await readPage(read, meta, root);
   }
   return null;
 };
 
-type Walking = { readonly head: Head; readonly page: Buffer; readonly isReversed?: boolean };
+type WalkOptions = { readonly meta: MetaPage; readonly page: Buffer; readonly isReversed?: boolean };
 
-async function* walk(read: Read, { head, page, isReversed = false }: Walking): AsyncGenerator<Element> {
+async function* walk(read: Read, { meta, page, isReversed = false }: WalkOptions): AsyncGenerator<Element> {
   const isBranch = (page.readUInt16LE(8) & BRANCH_PAGE) !== 0;
   const count = page.readUInt16LE(10);
   for (let index = 0; index < count; index += 1) {
-    const at = PAGE_HEAD + (isReversed ? count - 1 - index : index) * ELEMENT;
+    const at = PAGE_HEADER_BYTES + (isReversed ? count - 1 - index : index) * ELEMENT_BYTES;
     if (isBranch) {
-      yield* walk(read, { head, page: await readPage(read, head, page.readBigUInt64LE(at + 8)), isReversed });
+      yield* walk(read, { meta, page: await readPage(read, meta, page.readBigUInt64LE(at + 8)), isReversed });
       continue;
     }
     const [kind, position, keyBytes, valueBytes] = [0, 4, 8, 12].map((offset) => page.readUInt32LE(at + offset)) as [
@@ -196,19 +214,19 @@ async function* walk(read: Read, { head, page, isReversed = false }: Walking): A
   }
 }
 
-const readPage = async (read: Read, { pageSize }: Head, number: bigint): Promise<Buffer> => {
-  const at = Number(number) * pageSize;
+const readPage = async (read: Read, { pageSize }: MetaPage, pageId: bigint): Promise<Buffer> => {
+  const at = Number(pageId) * pageSize;
   const page = await read(at, pageSize);
-  if (page.length < pageSize || page.readBigUInt64LE(0) !== number)
-    throw new RangeError(`database page ${number} is missing`);
-  const more = page.readUInt32LE(12);
-  return more === 0 ? page : read(at, (more + 1) * pageSize);
+  if (page.length < pageSize || page.readBigUInt64LE(0) !== pageId)
+    throw new RangeError(`database page ${pageId} is missing`);
+  const overflowPages = page.readUInt32LE(12);
+  return overflowPages === 0 ? page : read(at, (overflowPages + 1) * pageSize);
 };
 
-/** Bytes from a position on: fewer at the end of the file. */
+/** Reads bytes at a position. The result is shorter than `length` at the end of the file. */
 type Read = (position: number, length: number) => Promise<Buffer>;
 
-const pagesOf =
+const createFileReader =
   (handle: FileHandle): Read =>
   async (position, length) => {
     const { buffer, bytesRead } = await handle.read(Buffer.alloc(length), 0, length, position);
@@ -216,15 +234,18 @@ const pagesOf =
   };
 
 const BLOCK_BYTES = 512 * 1024;
-const BLOCKS = 8;
+const MAX_CACHED_BLOCKS = 8;
 
-/** Of a file that nobody writes to: pages that were written together lie together, and thousands of them read one by one take seconds. */
-const inBlocks = (read: Read): Read => {
+/**
+ * Caches reads in large blocks, because thousands of single-page reads take seconds and pages that were written
+ * together are adjacent. Use this only for a file that is not being modified.
+ */
+const withBlockCache = (read: Read): Read => {
   const blocks = new Map<number, Buffer>();
   const blockAt = async (start: number): Promise<Buffer> => {
     const block = blocks.get(start) ?? (await read(start, BLOCK_BYTES));
     const [oldest] = blocks.keys();
-    if (!blocks.has(start) && blocks.size === BLOCKS && oldest !== undefined) blocks.delete(oldest);
+    if (!blocks.has(start) && blocks.size === MAX_CACHED_BLOCKS && oldest !== undefined) blocks.delete(oldest);
     blocks.set(start, block);
     return block;
   };
@@ -241,9 +262,9 @@ const fnv1a = (bytes: Uint8Array): bigint => {
   return hash;
 };
 
-const damaged = (file: string, why: string, cause?: unknown): AppError =>
+const corruptFileError = (file: string, reason: string, cause?: unknown): AppError =>
   new AppError('DATA_DIR_CORRUPT', {
-    message: `${file} is corrupt: ${why}`,
+    message: `${file} is corrupt: ${reason}`,
     ...(cause === undefined ? {} : { cause }),
     data: { file },
   });

@@ -1,8 +1,8 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import { describe, expect, it } from 'vitest';
-import { cancelError, etcdError, isEtcdFailure, isTransient } from './errors';
+import { cancelError, isEtcdFailure, isTransient, toEtcdError } from './errors';
 
-/** Of the gRPC specification. */
+/** Status codes from the gRPC specification. */
 const status = {
   UNKNOWN: 2,
   INVALID_ARGUMENT: 3,
@@ -13,14 +13,14 @@ const status = {
   DATA_LOSS: 15,
 };
 
-const failed = (details: string, code: number = status.UNAVAILABLE) => ({
+const failedCall = (details: string, code: number = status.UNAVAILABLE) => ({
   status: code,
   details,
   method: 'Txn',
   effect: 'write' as const,
 });
 
-describe('the meaning of what etcd answers', () => {
+describe('toEtcdError', () => {
   it.each([
     ['etcdserver: no leader', 'NO_LEADER', 'not-applied'],
     ['raft: no leader', 'NO_LEADER', 'not-applied'],
@@ -58,44 +58,46 @@ describe('the meaning of what etcd answers', () => {
       'not-applied',
     ],
     ['Connection dropped', 'ETCD_UNAVAILABLE', 'unknown'],
-  ])('"%s" is %s, outcome %s', (details, code, outcome) => {
-    const error = etcdError(failed(details));
+  ])('maps "%s" to %s with outcome %s', (details, code, outcome) => {
+    const error = toEtcdError(failedCall(details));
     expect([error.code, error.data.outcome]).toEqual([code, outcome]);
   });
 
-  it('calls a deadline that passed TIMEOUT with unknown outcome', () => {
-    expect(etcdError(failed('Deadline exceeded after 0.1s', status.DEADLINE_EXCEEDED))).toMatchObject({
+  it('maps an exceeded deadline to TIMEOUT with an unknown outcome', () => {
+    expect(toEtcdError(failedCall('Deadline exceeded after 0.1s', status.DEADLINE_EXCEEDED))).toMatchObject({
       code: 'TIMEOUT',
       data: { etcd: 'deadline', outcome: 'unknown' },
     });
   });
 
-  it('calls a refusal that it does not know a defect of ours', () => {
-    expect(etcdError(failed('etcdserver: duplicate key given in txn request', status.INVALID_ARGUMENT))).toMatchObject({
+  it('maps an unrecognized rejection to INTERNAL', () => {
+    expect(
+      toEtcdError(failedCall('etcdserver: duplicate key given in txn request', status.INVALID_ARGUMENT)),
+    ).toMatchObject({
       code: 'INTERNAL',
       data: { etcd: 'refused' },
     });
   });
 
   it.each([status.UNKNOWN, status.INTERNAL, status.ABORTED, status.DATA_LOSS])(
-    'leaves the outcome open for status %i without a known text',
+    'reports an unknown outcome for status %i with an unrecognized message',
     (code) => {
-      expect(etcdError(failed('Received RST_STREAM with code 2', code))).toMatchObject({
+      expect(toEtcdError(failedCall('Received RST_STREAM with code 2', code))).toMatchObject({
         code: 'ETCD_UNAVAILABLE',
         data: { outcome: 'unknown' },
       });
     },
   );
 
-  it('calls a lost majority NO_QUORUM for a read, which has no outcome to be unsure of', () => {
-    const error = etcdError({
-      ...failed('etcdserver: request timed out, possibly due to connection lost'),
+  it('maps a lost majority to NO_QUORUM for a read', () => {
+    const error = toEtcdError({
+      ...failedCall('etcdserver: request timed out, possibly due to connection lost'),
       effect: 'read',
     });
     expect(error.code).toBe('NO_QUORUM');
   });
 
-  it('never leaves the outcome of a write open under another code than TIMEOUT and ETCD_UNAVAILABLE', () => {
+  it('uses only TIMEOUT and ETCD_UNAVAILABLE for a write with an unknown outcome', () => {
     const texts = [
       'request timed out, possibly due to connection lost',
       'etcdserver: server stopped',
@@ -103,46 +105,46 @@ describe('the meaning of what etcd answers', () => {
       'anything else',
       'leader transfer',
     ];
-    for (const text of texts) expect(['TIMEOUT', 'ETCD_UNAVAILABLE']).toContain(etcdError(failed(text)).code);
+    for (const text of texts) expect(['TIMEOUT', 'ETCD_UNAVAILABLE']).toContain(toEtcdError(failedCall(text)).code);
   });
 
-  it('keeps what etcd said as the cause, not in the message', () => {
-    const error = etcdError(failed('etcdserver: no leader'));
+  it('puts the original etcd message in the cause instead of the message', () => {
+    const error = toEtcdError(failedCall('etcdserver: no leader'));
     expect(error.message).not.toContain('etcdserver');
     expect(error.cause).toMatchObject({ message: 'etcdserver: no leader' });
   });
 
-  it('tells kinds apart that share a code', () => {
+  it('distinguishes failure kinds that share an error code', () => {
     expect(
       isEtcdFailure(
-        etcdError(failed('etcdserver: can only promote a learner member which is in sync with leader')),
+        toEtcdError(failedCall('etcdserver: can only promote a learner member which is in sync with leader')),
         'learner-behind',
       ),
     ).toBe(true);
-    expect(isEtcdFailure(etcdError(failed('etcdserver: unhealthy cluster')), 'learner-behind')).toBe(false);
+    expect(isEtcdFailure(toEtcdError(failedCall('etcdserver: unhealthy cluster')), 'learner-behind')).toBe(false);
     expect(isEtcdFailure(new Error('etcdserver: unhealthy cluster'), 'unhealthy')).toBe(false);
   });
 
-  it('takes a lost connection for passing, a closed client and compacted history not', () => {
-    expect(isTransient(etcdError(failed('Connection dropped')))).toBe(true);
-    expect(isTransient(etcdError(failed('etcdserver: no leader')))).toBe(true);
-    expect(isTransient(etcdError(failed('Channel has been shut down')))).toBe(false);
-    expect(isTransient(etcdError(failed('etcdserver: mvcc: required revision has been compacted')))).toBe(false);
-    expect(isTransient(etcdError(failed('etcdserver: rpc not supported for learner')))).toBe(false);
+  it('treats a lost connection as transient, but not a closed client or compacted history', () => {
+    expect(isTransient(toEtcdError(failedCall('Connection dropped')))).toBe(true);
+    expect(isTransient(toEtcdError(failedCall('etcdserver: no leader')))).toBe(true);
+    expect(isTransient(toEtcdError(failedCall('Channel has been shut down')))).toBe(false);
+    expect(isTransient(toEtcdError(failedCall('etcdserver: mvcc: required revision has been compacted')))).toBe(false);
+    expect(isTransient(toEtcdError(failedCall('etcdserver: rpc not supported for learner')))).toBe(false);
   });
 });
 
-describe('what a cancelled call fails with', () => {
-  const reasonOf = (reason?: unknown) => cancelError(AbortSignal.abort(reason));
+describe('cancelError', () => {
+  const errorForReason = (reason?: unknown) => cancelError(AbortSignal.abort(reason));
 
-  it('is CANCELLED for a plain abort and for reasons that are not errors of ours', () => {
-    expect(reasonOf().code).toBe('CANCELLED');
-    expect(reasonOf('gone').code).toBe('CANCELLED');
+  it('returns CANCELLED for a plain abort or an unknown reason', () => {
+    expect(errorForReason().code).toBe('CANCELLED');
+    expect(errorForReason('gone').code).toBe('CANCELLED');
   });
 
-  it('is TIMEOUT for a time limit, and the reason itself when it is ours', () => {
-    expect(reasonOf(new DOMException('late', 'TimeoutError')).code).toBe('TIMEOUT');
+  it('returns TIMEOUT for a timeout, and passes an AppError through', () => {
+    expect(errorForReason(new DOMException('late', 'TimeoutError')).code).toBe('TIMEOUT');
     const stopping = new AppError('STOPPING', { message: 'stopping' });
-    expect(reasonOf(stopping)).toBe(stopping);
+    expect(errorForReason(stopping)).toBe(stopping);
   });
 });

@@ -1,32 +1,33 @@
 /**
- * The meaning of what etcd answers: gRPC status and message text → our codes.
+ * Maps gRPC statuses and etcd error messages to AppErrors.
  *
- * etcd offers nothing but texts to tell its refusals apart, so this file, and no other, matches on them. Everything above
- * matches on `AppError.code`, or on `data.etcd` (the kind) where two kinds share a code. The texts are those of etcd's
- * api/v3/v3rpc/rpctypes and of our own transport.
+ * etcd's errors can be distinguished only by their text, and this is the only file that matches on it. Other code
+ * checks `AppError.code`, or the failure kind in `data.etcd` if two kinds share a code. The texts come from etcd's
+ * api/v3/v3rpc/rpctypes and from `grpc-transport.ts`.
  *
- * `data.outcome` says whether a failed write may have been applied. An unknown outcome is always TIMEOUT or ETCD_UNAVAILABLE.
+ * `data.outcome` says whether a failed write may have been applied. A write with an unknown outcome always has the code
+ * TIMEOUT or ETCD_UNAVAILABLE.
  */
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { ErrorCode } from '@quorate/core/errors/codes';
 import type { Effect } from './transport';
 
-/** What etcd refused, closed set. */
-export type EtcdFailure = (typeof rows)[number]['kind'] | 'deadline' | 'unavailable' | 'refused';
+/** The kinds of failure that can appear in `data.etcd`. */
+export type EtcdFailure = (typeof ERROR_MAPPINGS)[number]['kind'] | 'deadline' | 'unavailable' | 'refused';
 
-type Row = {
+type ErrorMapping = {
   readonly text: string;
   readonly kind: string;
   readonly code: ErrorCode;
-  /** The code when the call was a read, where that differs. */
+  /** The code to use instead if the call was a read. */
   readonly readCode?: ErrorCode;
   readonly outcome: 'not-applied' | 'unknown';
   readonly message: string;
 };
 
-/** First match wins: longer texts stand before the texts they contain. */
-const rows = [
-  // --- leader and quorum
+/** The first match wins, so a text must come before any shorter text that it contains. */
+const ERROR_MAPPINGS = [
+  // Leader and quorum
   {
     text: 'etcdserver: no leader',
     kind: 'no-leader',
@@ -106,7 +107,7 @@ const rows = [
     message: 'the request timed out in etcd',
   },
 
-  // --- the state of the member
+  // Member state
   {
     text: 'database space exceeded',
     kind: 'no-space',
@@ -150,7 +151,7 @@ const rows = [
     message: 'etcd has too many pending requests',
   },
 
-  // --- versions
+  // Versions
   {
     text: 'cluster has a downgrade job in progress',
     kind: 'downgrading',
@@ -166,7 +167,7 @@ const rows = [
     message: 'etcd can be downgraded only one minor version at a time',
   },
 
-  // --- membership
+  // Membership
   {
     text: 'etcdserver: unhealthy cluster',
     kind: 'unhealthy',
@@ -231,7 +232,7 @@ const rows = [
     message: 'the cluster has no member with this ID',
   },
 
-  // --- keys and leases
+  // Keys and leases
   {
     text: 'required revision has been compacted',
     kind: 'compacted',
@@ -268,7 +269,7 @@ const rows = [
     message: "the request exceeds etcd's size limit",
   },
 
-  // --- the connection, before anything was sent
+  // Connection failures before the request was sent
   {
     text: 'No connection established',
     kind: 'not-connected',
@@ -283,13 +284,13 @@ const rows = [
     outcome: 'not-applied',
     message: 'this replica is stopping or restarting; retry in a few seconds or use another replica',
   },
-] as const satisfies readonly Row[];
+] as const satisfies readonly ErrorMapping[];
 
-/** gRPC statuses (numbers of the gRPC specification) that mean "etcd refused this request": nothing was applied, and we asked wrongly. */
-const REFUSALS: ReadonlySet<number> = new Set([3, 5, 6, 7, 9, 11, 12, 16]);
+/** The gRPC status codes that mean that etcd rejected an invalid request and applied nothing. */
+const REJECTION_STATUSES: ReadonlySet<number> = new Set([3, 5, 6, 7, 9, 11, 12, 16]);
 const DEADLINE_EXCEEDED = 4;
 
-/** One failed call as the transport saw it. */
+/** A failed call, as reported by the transport. */
 export type FailedCall = {
   readonly status: number;
   readonly details: string;
@@ -297,20 +298,21 @@ export type FailedCall = {
   readonly effect: Effect;
 };
 
-/** The AppError of a failed call. `data` = { etcd: EtcdFailure, outcome, method, status }. */
-export const etcdError = (failed: FailedCall): AppError => {
-  const row: Row = rows.find((candidate) => failed.details.includes(candidate.text)) ?? byStatus(failed.status);
-  return new AppError(failed.effect === 'read' && row.readCode ? row.readCode : row.code, {
-    message: row.message,
+/** Converts a failed call to an AppError whose `data` is `{ etcd: EtcdFailure, outcome, method, status }`. */
+export const toEtcdError = (failed: FailedCall): AppError => {
+  const mapping: ErrorMapping =
+    ERROR_MAPPINGS.find((candidate) => failed.details.includes(candidate.text)) ?? mappingForStatus(failed.status);
+  return new AppError(failed.effect === 'read' && mapping.readCode ? mapping.readCode : mapping.code, {
+    message: mapping.message,
     cause: new Error(failed.details),
-    data: { etcd: row.kind, outcome: row.outcome, method: failed.method, status: failed.status },
+    data: { etcd: mapping.kind, outcome: mapping.outcome, method: failed.method, status: failed.status },
   });
 };
 
-const byStatus = (status: number): Row => {
+const mappingForStatus = (status: number): ErrorMapping => {
   if (status === DEADLINE_EXCEEDED)
     return { text: '', kind: 'deadline', code: 'TIMEOUT', outcome: 'unknown', message: 'etcd did not respond in time' };
-  if (REFUSALS.has(status))
+  if (REJECTION_STATUSES.has(status))
     return {
       text: '',
       kind: 'refused',
@@ -327,20 +329,27 @@ const byStatus = (status: number): Row => {
   };
 };
 
-/** True when the error is one of these failures of etcd. */
+/** Returns true if the error is an etcd failure of one of the given kinds. */
 export const isEtcdFailure = (error: unknown, ...kinds: readonly EtcdFailure[]): error is AppError =>
   isAppError(error) && kinds.some((kind) => error.data.etcd === kind);
 
-/** True when nothing but the connection, the leader or time was in the way: another attempt may succeed. */
+/** Returns true for connection failures, leader changes and timeouts, where a retry may succeed. */
 export const isTransient = (error: unknown): boolean =>
-  isAppError(error) && TRANSIENT.has(error.code) && !isEtcdFailure(error, 'closed', 'compacted', 'not-leader');
+  isAppError(error) && TRANSIENT_CODES.has(error.code) && !isEtcdFailure(error, 'closed', 'compacted', 'not-leader');
 
-/** True when time will tell, or somebody makes room: what was refused is as right as before, and may be sent again. */
+/** Returns true if the same write may succeed later, because the failure is transient or space may be freed. */
 export const isRetryableEtcdWrite = (error: unknown): boolean => isTransient(error) || isAppError(error, 'NO_SPACE');
 
-const TRANSIENT: ReadonlySet<ErrorCode> = new Set<ErrorCode>(['ETCD_UNAVAILABLE', 'NO_LEADER', 'NO_QUORUM', 'TIMEOUT']);
+const TRANSIENT_CODES: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
+  'ETCD_UNAVAILABLE',
+  'NO_LEADER',
+  'NO_QUORUM',
+  'TIMEOUT',
+]);
 
-/** What a call that was cancelled fails with: the reason if it is one of ours or a time-out, else CANCELLED. */
+/**
+ * Returns the error for an aborted call: the signal's reason if that is an AppError or a timeout, otherwise CANCELLED.
+ */
 export const cancelError = (signal: AbortSignal): AppError => {
   const error = toAppError(signal.reason);
   if (error.code !== 'INTERNAL') return error;

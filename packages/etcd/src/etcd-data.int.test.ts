@@ -2,7 +2,7 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { databaseFileOf, readEtcdData } from './etcd-data';
+import { databaseFilePath, readEtcdData } from './etcd-data';
 import { bytes } from './testing/bytes';
 import { startTestEtcd, type TestEtcd } from './testing/start-test-etcd';
 
@@ -17,27 +17,28 @@ afterAll(async () => {
   await rm(directory, { recursive: true, force: true });
 });
 
-const minorOfStatus = async () => (await etcd.client.status()).version.split('.').slice(0, 2).join('.');
+const runningMinorVersion = async () => (await etcd.client.status()).version.split('.').slice(0, 2).join('.');
 
-describe('what a database says of versions and members', () => {
-  it('can be read beside the etcd that writes it', async () => {
+describe('readEtcdData', () => {
+  it('reads the database while etcd is writing to it', async () => {
     const writes = Promise.all(
-      Array.from({ length: 200 }, (_, at) =>
-        etcd.client.txn({ compares: [], then: [{ kind: 'put', key: `k${at}`, value: bytes('x'.repeat(2_000)) }] }),
+      Array.from({ length: 200 }, (_, index) =>
+        etcd.client.txn({ compares: [], then: [{ kind: 'put', key: `k${index}`, value: bytes('x'.repeat(2_000)) }] }),
       ),
     );
-    for (let look = 0; look < 20; look += 1) expect((await readEtcdData(etcd.flags.dataDir))?.flaws).toEqual([]);
+    for (let attempt = 0; attempt < 20; attempt += 1)
+      expect((await readEtcdData(etcd.flags.dataDir))?.flaws).toEqual([]);
     await writes;
-    const minor = await minorOfStatus();
+    const minor = await runningMinorVersion();
     await expect.poll(async () => (await readEtcdData(etcd.flags.dataDir))?.clusterVersion).toBe(minor);
   });
 
-  it('is nothing where there is none yet', async () => {
+  it('returns null if there is no database', async () => {
     expect(await readEtcdData(join(directory, 'nowhere'))).toBeNull();
   });
 
-  it('is not made up from a damaged one', async () => {
-    const file = databaseFileOf(join(directory, 'damaged'));
+  it('throws DATA_DIR_CORRUPT for a corrupt database', async () => {
+    const file = databaseFilePath(join(directory, 'damaged'));
     await mkdir(dirname(file), { recursive: true });
     await writeFile(file, Buffer.alloc(32_768, 0x5a));
     await expect(readEtcdData(join(directory, 'damaged'))).rejects.toMatchObject({ code: 'DATA_DIR_CORRUPT' });

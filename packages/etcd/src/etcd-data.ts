@@ -1,42 +1,53 @@
-/** What the database of a member says of versions and members: enough to tell whether another etcd can serve it (`cluster/etcd-change.ts` in core). */
+/**
+ * Reads version and membership information from a member's database file. `cluster/etcd-change.ts` in the core package
+ * uses the result to decide whether another etcd version can serve the data.
+ */
 import { join } from 'node:path';
-import { type EtcdData, minorOf, type RecordFlaw } from '@quorate/core/cluster/etcd-change';
+import { type EtcdData, type RecordFlaw, toMinorVersion } from '@quorate/core/cluster/etcd-change';
 import { z } from 'zod';
 import { readBuckets } from './database-file';
 
-const RecordSchema = z.object({ name: z.string().default(''), isLearner: z.boolean().default(false) });
+const MemberRecordSchema = z.object({ name: z.string().default(''), isLearner: z.boolean().default(false) });
 const DowngradeSchema = z.object({ 'target-version': z.string().default(''), enabled: z.boolean().default(false) });
 
-export const databaseFileOf = (etcdDir: string): string => join(etcdDir, 'member', 'snap', 'db');
+/** Returns the path of the bbolt database in an etcd data directory. */
+export const databaseFilePath = (etcdDir: string): string => join(etcdDir, 'member', 'snap', 'db');
 
-/** Of a member that is stopped; of one that runs as it was a tenth of a second ago. Null: there is no database yet. Throws DATA_DIR_CORRUPT. */
+/**
+ * Reads the versions and inconsistent member records from a data directory. For a running member, the result can be
+ * about 100 ms old.
+ * @returns Null if there is no database yet.
+ * @throws AppError `DATA_DIR_CORRUPT`.
+ */
 export const readEtcdData = async (etcdDir: string): Promise<EtcdData | null> => {
-  const buckets = await readBuckets(databaseFileOf(etcdDir), ['cluster', 'members', 'meta']).catch((error: unknown) => {
-    if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return null;
-    throw error;
-  });
+  const buckets = await readBuckets(databaseFilePath(etcdDir), ['cluster', 'members', 'meta']).catch(
+    (error: unknown) => {
+      if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return null;
+      throw error;
+    },
+  );
   if (buckets === null) return null;
-  const textOf = (bucket: string, key: string): string | null =>
+  const readText = (bucket: string, key: string): string | null =>
     buckets.get(bucket)?.get(key)?.toString('utf8') ?? null;
-  const cluster = textOf('cluster', 'clusterVersion');
-  const storage = textOf('meta', 'storageVersion');
-  const downgrade = textOf('cluster', 'downgrade');
-  const wish = downgrade === null ? null : DowngradeSchema.parse(JSON.parse(downgrade));
+  const cluster = readText('cluster', 'clusterVersion');
+  const storage = readText('meta', 'storageVersion');
+  const downgrade = readText('cluster', 'downgrade');
+  const downgradeInfo = downgrade === null ? null : DowngradeSchema.parse(JSON.parse(downgrade));
   return {
-    clusterVersion: cluster === null ? null : minorOf(cluster),
-    storageVersion: storage === null ? null : minorOf(storage),
-    downgradeTo: wish?.enabled ? minorOf(wish['target-version']) : null,
-    flaws: findFlaws(buckets.get('members') ?? new Map(), textOf('meta', 'confState')),
+    clusterVersion: cluster === null ? null : toMinorVersion(cluster),
+    storageVersion: storage === null ? null : toMinorVersion(storage),
+    downgradeTo: downgradeInfo?.enabled ? toMinorVersion(downgradeInfo['target-version']) : null,
+    flaws: findFlaws(buckets.get('members') ?? new Map(), readText('meta', 'confState')),
   };
 };
 
-/** The records against what Raft itself goes by, which lies beside them. */
-const findFlaws = (records: ReadonlyMap<string, Buffer>, raft: string | null): EtcdData['flaws'] => {
-  if (raft === null) return [];
-  const voters = idsIn(raft, 'voters');
-  const learners = idsIn(raft, 'learners');
+/** Compares the member records with Raft's own configuration (`confState`), which is stored in the same database. */
+const findFlaws = (records: ReadonlyMap<string, Buffer>, confState: string | null): EtcdData['flaws'] => {
+  if (confState === null) return [];
+  const voters = parseMemberIds(confState, 'voters');
+  const learners = parseMemberIds(confState, 'learners');
   return [...records].flatMap(([id, text]) => {
-    const flaw = flawOf(RecordSchema.parse(JSON.parse(text.toString('utf8'))), {
+    const flaw = findRecordFlaw(MemberRecordSchema.parse(JSON.parse(text.toString('utf8'))), {
       votes: voters.has(id),
       isMember: voters.has(id) || learners.has(id),
     });
@@ -44,8 +55,8 @@ const findFlaws = (records: ReadonlyMap<string, Buffer>, raft: string | null): E
   });
 };
 
-const flawOf = (
-  record: z.output<typeof RecordSchema>,
+const findRecordFlaw = (
+  record: z.output<typeof MemberRecordSchema>,
   raft: { votes: boolean; isMember: boolean },
 ): RecordFlaw | null => {
   if (!raft.isMember) return 'removed';
@@ -54,8 +65,8 @@ const flawOf = (
   return record.name === '' ? 'nameless' : null;
 };
 
-/** Ids exceed what a number of JSON can hold here, so the list is read as text. */
-const idsIn = (confState: string, list: 'voters' | 'learners'): ReadonlySet<string> => {
+/** Returns member IDs in hex. The IDs are too large for `JSON.parse`, so the list is parsed as text. */
+const parseMemberIds = (confState: string, list: 'voters' | 'learners'): ReadonlySet<string> => {
   const found = new RegExp(`"${list}":\\[([\\d,]*)\\]`).exec(confState)?.[1] ?? '';
   return new Set(found === '' ? [] : found.split(',').map((id) => BigInt(id).toString(16)));
 };

@@ -2,17 +2,17 @@ import { silentLogger } from '@quorate/kit/logger';
 import { describe, expect, it } from 'vitest';
 import { createEtcdLog } from './etcd-log';
 
-// A line as etcd 3.5.16 writes it on a learner that received a snapshot.
+// The line that etcd 3.5.16 logs on a learner that has received a snapshot.
 const appliedSnapshot = (index: number) =>
   `{"level":"info","ts":"2026-01-01T00:00:00.000000Z","caller":"etcdserver/server.go:1233","msg":"applied snapshot","current-snapshot-index":0,"current-applied-index":0,"incoming-leader-snapshot-index":${index},"incoming-leader-snapshot-term":3}`;
 
-const collect = () => {
+const createRecordingLog = () => {
   const lines: unknown[] = [];
-  const note = (level: string) => (first: unknown, message?: string) => void lines.push([level, first, message]);
-  return { lines, log: createEtcdLog({ logger: { debug: note('debug'), warn: note('warn') } }) };
+  const recordLevel = (level: string) => (first: unknown, message?: string) => void lines.push([level, first, message]);
+  return { lines, log: createEtcdLog({ logger: { debug: recordLevel('debug'), warn: recordLevel('warn') } }) };
 };
 
-describe('the log of an etcd', () => {
+describe('createEtcdLog', () => {
   it('keeps the newest 400 lines, oldest first', () => {
     const log = createEtcdLog({ logger: silentLogger });
     for (let index = 1; index <= 410; index += 1) log.add(`{"level":"info","msg":"line ${index}"}`);
@@ -30,7 +30,7 @@ describe('the log of an etcd', () => {
     expect([log.recentLines(), log.lastLines()]).toEqual([['fatal new'], ['warn old', 'fatal new']]);
   });
 
-  it('reads a line as level, message and facts, without time and place', () => {
+  it('formats a line as level, message and fields, without timestamp and caller', () => {
     const log = createEtcdLog({ logger: silentLogger });
     log.add(
       '{"level":"fatal","ts":"x","caller":"etcdmain/etcd.go:204","msg":"discovery failed","error":"listen tcp: in use","codes":[1,2],"stacktrace":"a\\nb"}',
@@ -38,13 +38,13 @@ describe('the log of an etcd', () => {
     expect(log.lastLines()).toEqual(['fatal discovery failed error=listen tcp: in use codes=[1,2]']);
   });
 
-  it('keeps a line that is not JSON as it is', () => {
+  it('keeps a non-JSON line unchanged', () => {
     const log = createEtcdLog({ logger: silentLogger });
     log.add('panic: invalid database');
     expect(log.lastLines()).toEqual(['panic: invalid database']);
   });
 
-  it('leaves out the stack of a panic, which would push out what happened', () => {
+  it('omits the stack trace of a panic', () => {
     const log = createEtcdLog({ logger: silentLogger });
     for (const line of [
       'panic: invalid database',
@@ -58,13 +58,13 @@ describe('the log of an etcd', () => {
     expect(log.lastLines()).toEqual(['panic: invalid database', '', 'info again']);
   });
 
-  it('shortens a very long line', () => {
+  it('truncates a very long line', () => {
     const log = createEtcdLog({ logger: silentLogger });
     log.add('x'.repeat(5_000));
     expect(log.lastLines()[0]).toHaveLength(400);
   });
 
-  it('knows no applied index until etcd says so, then the highest', () => {
+  it('reports the highest applied snapshot index, or null before the first', () => {
     const log = createEtcdLog({ logger: silentLogger });
     log.add('{"level":"info","msg":"applying snapshot","incoming-leader-snapshot-index":90}');
     expect(log.appliedIndexSeen()).toBeNull();
@@ -74,7 +74,7 @@ describe('the log of an etcd', () => {
   });
 
   it('does not warn about the listeners that etcd 3.6 closes when it stops', () => {
-    const { lines, log } = collect();
+    const { lines, log } = createRecordingLog();
     for (const error of [
       'mux: server closed',
       'http: Server closed',
@@ -85,8 +85,8 @@ describe('the log of an etcd', () => {
     expect(lines.map((line) => (line as string[])[0])).toEqual(['debug', 'debug', 'debug', 'warn']);
   });
 
-  it('passes routine lines on as debug and what kills etcd as warning', () => {
-    const { log, lines } = collect();
+  it('forwards routine lines at debug level and fatal lines as warnings', () => {
+    const { log, lines } = createRecordingLog();
     log.add('{"level":"warn","msg":"slow","took":"1s"}');
     log.add('{"level":"fatal","msg":"over"}');
     expect(lines).toEqual([

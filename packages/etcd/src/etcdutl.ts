@@ -1,35 +1,40 @@
-/** Makes a data directory from a snapshot, with etcd's own tool. Its texts are matched here and nowhere else. */
+/** Restores a snapshot into a data directory with `etcdutl`. This is the only file that parses that tool's output. */
 import { AppError } from '@quorate/core/errors/app-error';
 import { exec } from '@quorate/kit/exec';
-import { endingWithUs } from './child-command';
+import { withParentDeathSignal } from './child-command';
 
-/** Eight gigabytes, the largest database that etcd takes, on a slow disk. */
+/** Long enough to restore etcd's maximum database size of 8 GB on a slow disk. */
 const TIMEOUT_MS = 30 * 60_000;
-const NOT_EXECUTED = 127;
+const EXIT_COMMAND_NOT_FOUND = 127;
 
 export type RestoreTarget = {
   readonly file: string;
-  /** Must not exist yet; holds a whole member afterwards, its database and a write-ahead log. */
+  /** The directory to create, with the member's database and write-ahead log. It must not exist yet. */
   readonly dataDir: string;
   readonly name: string;
   readonly peerUrl: string;
-  /** Another one than the old cluster had: what is left of that never speaks to the new one. */
+  /** Must differ from the old cluster's token, so that surviving old members cannot talk to the new cluster. */
   readonly clusterToken: string;
-  /** `name=peerUrl` of all members; default: this one alone. */
+  /** The `name=peerUrl` list of all members. The default is this member only. */
   readonly initialCluster?: string;
   /**
-   * Raises the revision by so much and marks what was before as compacted, so that whoever follows changes lists again, and no revision that anybody has
-   * seen after the snapshot means something else now.
+   * Increases the revision by this amount and marks earlier revisions as compacted. This forces watchers to list again,
+   * and prevents the reuse of revisions that clients saw after the snapshot was taken.
    */
   readonly bumpRevision?: bigint;
-  /** For a database from a data directory, which carries no hash behind it, and for a snapshot whose hash the caller compares itself. */
+  /** Set this for a database file copied from a data directory, which has no checksum, or for a verified snapshot. */
   readonly skipHashCheck?: boolean;
 };
-export type Etcdutl = { readonly binary: string /** PATH. */; readonly path: string; readonly isBackground?: boolean };
+/** How to run etcdutl. `path` is its PATH variable, and `isBackground` lowers its CPU priority. */
+export type Etcdutl = { readonly binary: string; readonly path: string; readonly isBackground?: boolean };
 
-/** Throws SNAPSHOT_CORRUPT when it refuses the file, NO_SPACE when the disk is full, ETCD_NOT_FOUND when it cannot be run, TIMEOUT, the signal's reason. */
+/**
+ * Runs `etcdutl snapshot restore`.
+ * @throws AppError `SNAPSHOT_CORRUPT` if etcdutl rejects the file, `NO_SPACE` if the disk is full,
+ *   `FILE_PERMISSION_DENIED`, `ETCD_NOT_FOUND` if etcdutl cannot be run, `TIMEOUT`, or the signal's reason.
+ */
 export const restoreSnapshot = async (etcdutl: Etcdutl, target: RestoreTarget, signal: AbortSignal): Promise<void> => {
-  const command = await endingWithUs(
+  const command = await withParentDeathSignal(
     { file: etcdutl.binary, args: restoreArguments(target) },
     { ...etcdutl, by: 'SIGKILL' },
   );
@@ -43,9 +48,10 @@ export const restoreSnapshot = async (etcdutl: Etcdutl, target: RestoreTarget, s
     throw error;
   });
   if (result.code === 0) return;
-  // setpriv was there, etcdutl was not.
-  if (result.code === NOT_EXECUTED) throw new AppError('ETCD_NOT_FOUND', { message: `cannot run ${etcdutl.binary}` });
-  throw restoreFailure(target, result.stderr);
+  // setpriv started but could not execute etcdutl.
+  if (result.code === EXIT_COMMAND_NOT_FOUND)
+    throw new AppError('ETCD_NOT_FOUND', { message: `cannot run ${etcdutl.binary}` });
+  throw toRestoreError(target, result.stderr);
 };
 
 const restoreArguments = (target: RestoreTarget): string[] => [
@@ -61,13 +67,13 @@ const restoreArguments = (target: RestoreTarget): string[] => [
   ...(target.bumpRevision === undefined ? [] : [`--bump-revision=${target.bumpRevision}`, '--mark-compacted']),
 ];
 
-/** The last line tells why; before it are a log and, after a panic, a trace. */
-export const restoreFailure = (
+/** Converts etcdutl's stderr to an AppError, ignoring log lines and stack traces. `data.words` is etcdutl's message. */
+export const toRestoreError = (
   { file, dataDir }: Pick<RestoreTarget, 'file' | 'dataDir'>,
   stderr: string,
 ): AppError => {
-  const words = wordsOf(stderr);
-  const data = { file, words };
+  const reason = extractErrorMessage(stderr);
+  const data = { file, words: reason };
   if (/no space left on device/.test(stderr))
     return new AppError('NO_SPACE', {
       message: `the disk containing ${dataDir} is full`,
@@ -75,12 +81,12 @@ export const restoreFailure = (
       data,
     });
   if (/permission denied|read-only file system|data-dir .* not empty|already exists/.test(stderr))
-    return new AppError('FILE_PERMISSION_DENIED', { message: `etcdutl cannot write to ${dataDir}: ${words}`, data });
-  return new AppError('SNAPSHOT_CORRUPT', { message: `etcdutl failed to restore ${file}: ${words}`, data });
+    return new AppError('FILE_PERMISSION_DENIED', { message: `etcdutl cannot write to ${dataDir}: ${reason}`, data });
+  return new AppError('SNAPSHOT_CORRUPT', { message: `etcdutl failed to restore ${file}: ${reason}`, data });
 };
 
-const wordsOf = (stderr: string): string => {
+const extractErrorMessage = (stderr: string): string => {
   const lines = stderr.split('\n').filter((line) => line.trim() !== '');
-  const telling = lines.find((line) => /^(Error|panic): /.test(line)) ?? lines.at(-1) ?? 'no error message';
-  return telling.replace(/^(Error|panic): /, '').slice(0, 300);
+  const errorLine = lines.find((line) => /^(Error|panic): /.test(line)) ?? lines.at(-1) ?? 'no error message';
+  return errorLine.replace(/^(Error|panic): /, '').slice(0, 300);
 };

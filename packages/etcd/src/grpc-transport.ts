@@ -1,8 +1,9 @@
 /**
- * Transport by gRPC over HTTP/2 and mutual TLS, to exactly one etcd member: what the protocol asks of a client that sends no compressed messages
- * (github.com/grpc/grpc, doc/PROTOCOL-HTTP2.md).
+ * A minimal gRPC client over HTTP/2 for one etcd member, without message compression. The protocol is specified in
+ * doc/PROTOCOL-HTTP2.md at github.com/grpc/grpc.
  *
- * Never retries, never waits for a connection that was refused, never uses a proxy. One connection, made anew by the first call that finds none.
+ * The transport never retries, never waits after a refused connection and never uses a proxy. It keeps one connection,
+ * which the next call reopens if needed.
  */
 
 import { setMaxListeners } from 'node:events';
@@ -27,118 +28,127 @@ import {
 } from '@bufbuild/protobuf';
 import type { AppError } from '@quorate/core/errors/app-error';
 import { lazy } from '@quorate/kit/lazy';
-import { cancelError, etcdError } from './errors';
-import { serverNameOf, type TlsMember } from './tls-member';
+import { cancelError, toEtcdError } from './errors';
+import { resolveServerName, type TlsMember } from './tls-member';
 import type { MessageStream, MethodName, StreamCall, Transport, UnaryCall } from './transport';
 
-/** `socketPath`: a Unix socket in a directory that nobody else may enter; the directory is the whole check. `connect`: somebody else has checked. */
+/**
+ * How to reach the member: by mutual TLS, by a Unix socket that only its directory's permissions protect, or by a
+ * stream that the caller has already authenticated.
+ */
 export type GrpcTransportOptions = TlsMember | { readonly socketPath: string } | { readonly connect: () => Duplex };
 
-/** How a call ended: a status of the gRPC specification, and its text. */
-type Ending = { readonly status: number; readonly details: string };
+/** The gRPC status code and message with which a call ended. */
+type GrpcStatus = { readonly status: number; readonly details: string };
 const UNAVAILABLE = 14;
-const CANCELLED: Ending = { status: 1, details: 'Cancelled on client' };
-const LATE: Ending = { status: 4, details: 'Deadline exceeded' };
-const CLOSED: Ending = { status: UNAVAILABLE, details: 'Channel has been shut down' };
+const CANCELLED: GrpcStatus = { status: 1, details: 'Cancelled on client' };
+const DEADLINE_EXCEEDED: GrpcStatus = { status: 4, details: 'Deadline exceeded' };
+const CLOSED: GrpcStatus = { status: UNAVAILABLE, details: 'Channel has been shut down' };
 
-/** Opens nothing yet: the first call connects. */
+/** Creates a transport that connects on the first call. */
 export const createGrpcTransport = (options: GrpcTransportOptions): Transport => {
-  const wire = createWire(options);
+  const connection = createConnectionManager(options);
   return Object.freeze<Transport>({
     unary: async (method, input, call) =>
-      decode(method.output, await unary(wire, { method, request: encode(method.input, input) }, call)),
-    bytes: (method, request, call) => unary(wire, { method, request }, call),
-    stream: (method, call) => converse(wire, { method, decode: (bytes) => decode(method.output, bytes) }, call),
-    streamOf: (method, call, decodeAnswer) => converse(wire, { method, decode: decodeAnswer }, call),
-    close: wire.close,
+      decode(method.output, await unary(connection, { method, request: encode(method.input, input) }, call)),
+    bytes: (method, request, call) => unary(connection, { method, request }, call),
+    stream: (method, call) => openStream(connection, { method, decode: (bytes) => decode(method.output, bytes) }, call),
+    streamWithDecoder: (method, call, decodeResponse) =>
+      openStream(connection, { method, decode: decodeResponse }, call),
+    close: connection.close,
   });
 };
 
-/** A connection to a member over which somebody else speaks HTTP/2. */
-export const connectFor = (member: TlsMember): Duplex => {
+/** Opens a raw TLS connection to a member, for a caller that tunnels HTTP/2 through it. */
+export const connectToMember = (member: TlsMember): Duplex => {
   const { hostname, port } = new URL(member.url);
   const { caPem: ca, certPem: cert, keyPem: key } = member;
-  const where = { host: hostname.replace(/^\[|\]$/g, ''), port: Number(port), servername: serverNameOf(member) };
-  return connectTls({ ...where, ca, cert, key, ALPNProtocols: ['h2'] }).setNoDelay();
+  const address = { host: hostname.replace(/^\[|\]$/g, ''), port: Number(port), servername: resolveServerName(member) };
+  return connectTls({ ...address, ca, cert, key, ALPNProtocols: ['h2'] }).setNoDelay();
 };
 
-/** Ends a call or a connection in a turn of its own: the library below Node's HTTP/2 is not re-entrant (nghttp2, Programmers' Guide, "Remarks"). */
-export const destroySoon = (what: ClientHttp2Session | ClientHttp2Stream): void =>
-  void setImmediate(() => what.destroy());
+/**
+ * Destroys a stream or session in a later event loop iteration, because nghttp2, which Node's HTTP/2 uses, is not
+ * re-entrant (nghttp2 Programmers' Guide, "Remarks").
+ */
+export const destroySoon = (target: ClientHttp2Session | ClientHttp2Stream): void =>
+  void setImmediate(() => target.destroy());
 
-type EndCall = (why: Ending) => void;
+type EndCall = (reason: GrpcStatus) => void;
 
-type Wire = {
-  /** Over the connection that there is, or a new one: that may still be connecting, and fails its calls when it cannot. */
+type Connection = {
+  /** Starts a request, and connects first if necessary. If the connection attempt fails, its requests fail. */
   readonly request: (headers: OutgoingHttpHeaders) => ClientHttp2Stream;
-  /** A call is under way until it `leaves`. */
-  readonly enter: (call: EndCall) => void;
-  readonly leave: (call: EndCall) => void;
-  /** Nothing was heard in time: a connection whose other end does not even answer a ping is given up. */
-  readonly doubt: () => void;
+  /** Registers an active call until `unregister` is called. */
+  readonly register: (call: EndCall) => void;
+  readonly unregister: (call: EndCall) => void;
+  /** Pings the server after a timeout, and destroys the connection if the ping is not answered. */
+  readonly checkLiveness: () => void;
   readonly isClosed: () => boolean;
   readonly close: () => void;
 };
 
-const ANSWERS_WITHIN_MS = 5_000;
+const PING_TIMEOUT_MS = 5_000;
 
-const createWire = (options: GrpcTransportOptions): Wire => {
-  const open = new Set<EndCall>();
-  const openSession = sessionOpener(options);
+const createConnectionManager = (options: GrpcTransportOptions): Connection => {
+  const activeCalls = new Set<EndCall>();
+  const openSession = createSessionFactory(options);
   let session: ClientHttp2Session | null = null;
   let isClosed = false;
-  let isDoubted = false;
+  let isCheckingLiveness = false;
   return {
     isClosed: () => isClosed,
     request: (headers) => {
       if (session === null || session.closed || session.destroyed) session = openSession();
       return session.request(headers);
     },
-    enter: (call) => {
-      if (open.size === 0) session?.ref();
-      open.add(call);
+    register: (call) => {
+      if (activeCalls.size === 0) session?.ref();
+      activeCalls.add(call);
     },
-    leave: (call) => {
-      open.delete(call);
-      // An idle connection keeps no process alive.
-      if (open.size === 0) session?.unref();
+    unregister: (call) => {
+      activeCalls.delete(call);
+      // An idle connection must not keep the process alive.
+      if (activeCalls.size === 0) session?.unref();
     },
-    doubt: () => {
-      const asked = session;
-      if (asked === null || asked.destroyed || isDoubted) return;
-      isDoubted = true;
-      const giveUp = setTimeout(() => {
-        isDoubted = false;
-        asked.destroy();
-      }, ANSWERS_WITHIN_MS).unref();
-      const hear = (): void => {
-        isDoubted = false;
-        clearTimeout(giveUp);
+    checkLiveness: () => {
+      const checkedSession = session;
+      if (checkedSession === null || checkedSession.destroyed || isCheckingLiveness) return;
+      isCheckingLiveness = true;
+      const pingTimer = setTimeout(() => {
+        isCheckingLiveness = false;
+        checkedSession.destroy();
+      }, PING_TIMEOUT_MS).unref();
+      const onAlive = (): void => {
+        isCheckingLiveness = false;
+        clearTimeout(pingTimer);
       };
-      // One that is still connecting is asked by nobody: it is given up after the same time.
-      if (!asked.connecting) asked.ping(hear);
-      else asked.once('connect', hear);
+      // A session that is still connecting cannot be pinged, so it must connect within the same timeout.
+      if (!checkedSession.connecting) checkedSession.ping(onAlive);
+      else checkedSession.once('connect', onAlive);
     },
     close: () => {
       isClosed = true;
-      for (const end of open) end(CLOSED);
+      for (const end of activeCalls) end(CLOSED);
       if (session !== null) destroySoon(session);
     },
   };
 };
 
-/** What may come before it is asked for. HTTP/2 begins with 64 KiB, less than one page of a large range. */
+/** The flow control window per call. The HTTP/2 default of 64 KiB is less than one page of a large range read. */
 const WINDOW_BYTES = 256 * 1024;
-/** Of all calls together: watches that are read slowly must not keep others waiting. */
+/** The flow control window per connection. It is larger so that slow watch consumers do not block other calls. */
 const SHARED_WINDOW_BYTES = 16 * WINDOW_BYTES;
 
-/** Node would refuse calls while ten are held for all of one connection: we hold what we ask for. */
-const MEMORY_MB = 4_096;
+/**
+ * Node rejects new streams when a session uses more than 10 MB by default. This client buffers only what it requested.
+ */
+const MAX_SESSION_MEMORY_MB = 4_096;
 
-const sessionOpener = (options: GrpcTransportOptions): (() => ClientHttp2Session) => {
+const createSessionFactory = (options: GrpcTransportOptions): (() => ClientHttp2Session) => {
   const common: ClientSessionOptions = {
     settings: { initialWindowSize: WINDOW_BYTES, enablePush: false },
-    maxSessionMemory: MEMORY_MB,
+    maxSessionMemory: MAX_SESSION_MEMORY_MB,
   };
   const open = (): ClientHttp2Session => {
     if ('connect' in options) return connect('http://localhost', { ...common, createConnection: options.connect });
@@ -147,7 +157,7 @@ const sessionOpener = (options: GrpcTransportOptions): (() => ClientHttp2Session
     return connect(new URL(options.url).origin, {
       ...common,
       secureContext: secureContext(),
-      servername: serverNameOf(options),
+      servername: resolveServerName(options),
     });
   };
   const secureContext = lazy(() =>
@@ -158,12 +168,12 @@ const sessionOpener = (options: GrpcTransportOptions): (() => ClientHttp2Session
   return () => {
     const session = open();
     session.once('connect', () => {
-      // It may have been given up meanwhile.
+      // The session may have been destroyed in the meantime.
       if (!session.destroyed) session.setLocalWindowSize(SHARED_WINDOW_BYTES);
     });
-    // Its calls fail with it: whoever waits for them is told.
+    // The session's calls fail too, and report the error to their callers.
     session.on('error', () => undefined);
-    // An etcd that stops waits for all calls to end, and a watch never would.
+    // A stopping etcd waits for all calls to end, and a watch would never end on its own.
     session.once('goaway', () => destroySoon(session));
     return session;
   };
@@ -171,80 +181,82 @@ const sessionOpener = (options: GrpcTransportOptions): (() => ClientHttp2Session
 
 type Call = {
   readonly rpc: ClientHttp2Stream;
-  readonly end: (why: Ending) => void;
+  readonly end: (why: GrpcStatus) => void;
   readonly isEnded: () => boolean;
-  /** What it failed with; null: it ended in good order. To be asked when it is over. */
+  /** Returns the call's error, or null if it succeeded. Valid only after the call has ended. */
   readonly failure: () => AppError | null;
 };
 
-/** Begins a call. It ends by itself with its signal and its deadline, and then counts as failed. Throws what it cannot begin for. */
-const begin = (wire: Wire, method: MethodName, call: StreamCall): Call => {
+/** Starts a call that fails when its signal aborts or its timeout expires. Throws if the call cannot be started. */
+const startCall = (connection: Connection, method: MethodName, call: StreamCall): Call => {
   const { signal, timeoutMs, effect } = call;
   if (signal?.aborted) throw cancelError(signal);
-  const refusal = (ending: Ending): AppError => etcdError({ ...ending, method: method.name, effect });
-  if (wire.isClosed()) throw refusal(CLOSED);
-  const lateAtMs = performance.now() + (timeoutMs ?? Number.POSITIVE_INFINITY);
-  const rpc = wire.request(headersOf(method, call));
-  let heard: IncomingHttpHeaders = {};
-  let cut: Ending | null = null;
-  let broken: unknown = null;
-  const hear = (headers: IncomingHttpHeaders): void => {
-    heard = headers;
+  const toError = (status: GrpcStatus): AppError => toEtcdError({ ...status, method: method.name, effect });
+  if (connection.isClosed()) throw toError(CLOSED);
+  const deadlineMs = performance.now() + (timeoutMs ?? Number.POSITIVE_INFINITY);
+  const rpc = connection.request(buildHeaders(method, call));
+  let lastHeaders: IncomingHttpHeaders = {};
+  let localStatus: GrpcStatus | null = null;
+  let streamError: unknown = null;
+  const onHeaders = (headers: IncomingHttpHeaders): void => {
+    lastHeaders = headers;
   };
-  const end = (why: Ending): void => {
-    cut ??= why;
-    // One that waits for its connection must not leave meanwhile.
+  const end = (reason: GrpcStatus): void => {
+    localStatus ??= reason;
+    // Destroy a call that is waiting for a connection immediately, so that it is not sent in the meantime.
     if (rpc.pending) rpc.destroy();
     else destroySoon(rpc);
   };
   const onAbort = (): void => end(CANCELLED);
-  const onLate = (): void => {
-    end(LATE);
-    wire.doubt();
+  const onTimeout = (): void => {
+    end(DEADLINE_EXCEEDED);
+    connection.checkLiveness();
   };
-  const deadline = timeoutMs === undefined ? undefined : setTimeout(onLate, timeoutMs);
-  wire.enter(end);
-  // Of a refusal in the headers, or in the trailers behind what was answered.
-  rpc.on('response', hear).on('trailers', hear);
+  const deadline = timeoutMs === undefined ? undefined : setTimeout(onTimeout, timeoutMs);
+  connection.register(end);
+  // The gRPC status is in the headers for an immediate rejection, and in the trailers otherwise.
+  rpc.on('response', onHeaders).on('trailers', onHeaders);
   rpc.on('error', (error: unknown) => {
-    broken = error;
+    streamError = error;
   });
   rpc.once('close', () => {
     clearTimeout(deadline);
     signal?.removeEventListener('abort', onAbort);
-    wire.leave(end);
+    connection.unregister(end);
   });
   if (signal !== undefined) {
-    // One request may have dozens of calls under way. Each takes its listener away again: that is no leak to warn of.
+    // Dozens of calls can share one signal. Each call removes its listener, so Node's leak warning does not apply.
     setMaxListeners(0, signal);
     signal.addEventListener('abort', onAbort, { once: true });
   }
   return {
     rpc,
     end,
-    isEnded: () => cut !== null,
+    isEnded: () => localStatus !== null,
     failure: () => {
       if (signal?.aborted) return cancelError(signal);
-      if (wire.isClosed()) return refusal(CLOSED);
-      if (cut !== null) return refusal(cut);
-      const status = heard['grpc-status'];
+      if (connection.isClosed()) return toError(CLOSED);
+      if (localStatus !== null) return toError(localStatus);
+      const status = lastHeaders['grpc-status'];
       if (status !== undefined)
-        return status === '0' ? null : refusal({ status: Number(status), details: textOf(heard['grpc-message']) });
-      // etcd knows the deadline too, and resets the call without a status: that may be heard before the timer is.
-      if (isSent(rpc) && performance.now() >= lateAtMs) return refusal(LATE);
-      const why =
-        broken === null
-          ? `the request ended without a gRPC status (HTTP status: ${heard[':status'] ?? 'none'})`
-          : String(broken);
-      return refusal({ status: UNAVAILABLE, details: isSent(rpc) ? why : `No connection established: ${why}` });
+        return status === '0'
+          ? null
+          : toError({ status: Number(status), details: decodeGrpcMessage(lastHeaders['grpc-message']) });
+      // etcd enforces the deadline too and resets the stream without a status, possibly before the local timer fires.
+      if (isSent(rpc) && performance.now() >= deadlineMs) return toError(DEADLINE_EXCEEDED);
+      const reason =
+        streamError === null
+          ? `the request ended without a gRPC status (HTTP status: ${lastHeaders[':status'] ?? 'none'})`
+          : String(streamError);
+      return toError({ status: UNAVAILABLE, details: isSent(rpc) ? reason : `No connection established: ${reason}` });
     },
   };
 };
 
-/** A call that was never given a number has not left this process. */
+/** A stream without an ID has not been sent. */
 const isSent = ({ id }: ClientHttp2Stream): boolean => id !== undefined;
 
-const headersOf = (method: MethodName, { timeoutMs, requireLeader }: StreamCall) => ({
+const buildHeaders = (method: MethodName, { timeoutMs, requireLeader }: StreamCall) => ({
   ':method': 'POST',
   ':path': `/${method.parent.typeName}/${method.name}`,
   'content-type': 'application/grpc',
@@ -253,8 +265,8 @@ const headersOf = (method: MethodName, { timeoutMs, requireLeader }: StreamCall)
   ...(requireLeader ? { hasleader: 'true' } : {}),
 });
 
-/** Percent-encoded where it is not printable ASCII. */
-const textOf = (message: string | string[] | undefined): string => {
+/** Decodes a `grpc-message` header, which is percent-encoded. */
+const decodeGrpcMessage = (message: string | string[] | undefined): string => {
   const text = String(message ?? '');
   try {
     return decodeURIComponent(text);
@@ -265,38 +277,38 @@ const textOf = (message: string | string[] | undefined): string => {
 
 type Request = { readonly method: MethodName; readonly request: Uint8Array };
 
-const unary = async (wire: Wire, { method, request }: Request, call: UnaryCall): Promise<Uint8Array> => {
-  const { rpc, failure } = begin(wire, method, call);
+const unary = async (connection: Connection, { method, request }: Request, call: UnaryCall): Promise<Uint8Array> => {
+  const { rpc, failure } = startCall(connection, method, call);
   const messages: Uint8Array[] = [];
-  const read = createReader();
+  const read = createMessageParser();
   await new Promise<void>((resolve) => {
     rpc.on('data', (chunk: Buffer) => void messages.push(...read(chunk)));
     rpc.once('end', resolve).once('close', resolve);
-    rpc.end(framed(request));
+    rpc.end(frameMessage(request));
   });
   const error = failure();
   if (error !== null) throw error;
   return messages[0] ?? new Uint8Array();
 };
 
-type Conversation<I extends DescMessage, T> = {
+type StreamOptions<I extends DescMessage, T> = {
   readonly method: MethodName & { readonly input: I };
   readonly decode: (bytes: Uint8Array) => T;
 };
 
-const converse = <I extends DescMessage, T>(
-  wire: Wire,
-  { method, decode: decodeAnswer }: Conversation<I, T>,
+const openStream = <I extends DescMessage, T>(
+  connection: Connection,
+  { method, decode: decodeResponse }: StreamOptions<I, T>,
   call: StreamCall,
 ): MessageStream<MessageInitShape<I>, T> => {
-  const { rpc, end, isEnded, failure } = begin(wire, method, call);
+  const { rpc, end, isEnded, failure } = startCall(connection, method, call);
   const cancel = (): void => end(CANCELLED);
   const messages = async function* (): AsyncGenerator<T> {
-    const read = createReader();
+    const read = createMessageParser();
     try {
       for await (const chunk of rpc.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
         if (isEnded()) break;
-        for (const message of read(chunk)) yield decodeAnswer(message);
+        for (const message of read(chunk)) yield decodeResponse(message);
       }
       const error = failure();
       if (error !== null) throw error;
@@ -307,16 +319,16 @@ const converse = <I extends DescMessage, T>(
     }
   };
   return Object.freeze({
-    send: (message: MessageInitShape<I>) => void rpc.write(framed(encode(method.input, message))),
+    send: (message: MessageInitShape<I>) => void rpc.write(frameMessage(encode(method.input, message))),
     messages: messages(),
     cancel,
   });
 };
 
-/** Before each message: whether it is compressed, and its length. */
+/** The size of the gRPC message prefix: a compression flag and a 4-byte length. */
 const PREFIX_BYTES = 5;
 
-const framed = (message: Uint8Array): Buffer => {
+const frameMessage = (message: Uint8Array): Buffer => {
   const frame = Buffer.allocUnsafe(PREFIX_BYTES + message.length);
   frame[0] = 0;
   frame.writeUInt32BE(message.length, 1);
@@ -324,24 +336,27 @@ const framed = (message: Uint8Array): Buffer => {
   return frame;
 };
 
-/** The messages that are whole with this chunk. Each is a copy: what somebody keeps of it keeps nothing else in memory. */
-const createReader = (): ((chunk: Buffer) => readonly Uint8Array[]) => {
-  let pieces: Buffer[] = [];
+/**
+ * Creates a parser that takes a chunk and returns the messages that the chunk completes. Each message is a copy, so
+ * keeping it does not retain larger buffers.
+ */
+const createMessageParser = (): ((chunk: Buffer) => readonly Uint8Array[]) => {
+  let chunks: Buffer[] = [];
   let size: number = 0;
-  let wanted: number = PREFIX_BYTES;
+  let neededBytes: number = PREFIX_BYTES;
   return (chunk) => {
-    pieces.push(chunk);
+    chunks.push(chunk);
     size += chunk.length;
     const messages: Uint8Array[] = [];
-    // A long answer comes in hundreds of chunks: they are put together once, when enough is there.
-    while (size >= wanted) {
-      const [first = chunk] = pieces;
-      const bytes = pieces.length === 1 ? first : Buffer.concat(pieces, size);
+    // A large response arrives in hundreds of chunks, which are concatenated only once the message is complete.
+    while (size >= neededBytes) {
+      const [first = chunk] = chunks;
+      const bytes = chunks.length === 1 ? first : Buffer.concat(chunks, size);
       const end = PREFIX_BYTES + bytes.readUInt32BE(1);
       if (size >= end) messages.push(new Uint8Array(bytes.subarray(PREFIX_BYTES, end)));
-      pieces = [size >= end ? bytes.subarray(end) : bytes];
-      wanted = size >= end ? PREFIX_BYTES : end;
-      size = pieces[0]?.length ?? 0;
+      chunks = [size >= end ? bytes.subarray(end) : bytes];
+      neededBytes = size >= end ? PREFIX_BYTES : end;
+      size = chunks[0]?.length ?? 0;
     }
     return messages;
   };
@@ -349,5 +364,5 @@ const createReader = (): ((chunk: Buffer) => readonly Uint8Array[]) => {
 
 const encode = <I extends DescMessage>(schema: I, input: MessageInitShape<I>): Uint8Array =>
   toBinary(schema, create(schema, input));
-/** Values become views of these bytes. */
+/** Byte fields in the result are views of `bytes`. */
 const decode = <O extends DescMessage>(schema: O, bytes: Uint8Array): MessageShape<O> => fromBinary(schema, bytes);

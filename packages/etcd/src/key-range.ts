@@ -1,37 +1,42 @@
-/** Keys as etcd wants them: bytes, and prefixes as half-open ranges. */
+/** Converts string keys to bytes, and prefixes to the half-open key ranges that etcd's API uses. */
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
-/** What etcd takes for "up to the last key". */
+/** As a range end, a single zero byte means that the range has no upper bound. */
 const END_OF_KEYS = new Uint8Array([0]);
 
+/** Encodes a key as UTF-8. */
 export const keyBytes = (key: string): Uint8Array => encoder.encode(key);
+/** Decodes a UTF-8 key. */
 export const keyText = (key: Uint8Array): string => decoder.decode(key);
 
 export type KeyRange = { readonly key: Uint8Array; readonly rangeEnd: Uint8Array };
 
-/** All keys that begin with the prefix, from `from` on and up to `before` where given. The empty prefix means every key. */
+/**
+ * Returns the range of keys with a prefix, optionally limited by `from` (inclusive) and `before` (exclusive). The empty
+ * prefix matches all keys.
+ */
 export const prefixRange = (
   prefix: string,
   { from, before }: { readonly from?: string | undefined; readonly before?: string | undefined } = {},
 ): KeyRange => {
   const bytes = keyBytes(prefix);
   const key = from === undefined ? bytes : keyBytes(from);
-  // etcd reads an empty key as "no key": the first possible one is a zero byte.
+  // etcd rejects an empty key. The smallest valid key is a zero byte.
   return {
     key: key.length === 0 ? END_OF_KEYS : key,
-    rangeEnd: before === undefined ? afterPrefix(bytes) : keyBytes(before),
+    rangeEnd: before === undefined ? prefixEnd(bytes) : keyBytes(before),
   };
 };
 
-/** The first key behind all keys with this prefix: the prefix with its last byte that can grow grown by one. */
-const afterPrefix = (prefix: Uint8Array): Uint8Array => {
-  for (let at = prefix.length - 1; at >= 0; at -= 1) {
-    const byte = prefix[at] ?? 0xff;
+/** Returns the first key after all keys with the prefix, by incrementing the last byte that is below 0xff. */
+const prefixEnd = (prefix: Uint8Array): Uint8Array => {
+  for (let index = prefix.length - 1; index >= 0; index -= 1) {
+    const byte = prefix[index] ?? 0xff;
     if (byte === 0xff) continue;
-    const end = prefix.slice(0, at + 1);
-    end[at] = byte + 1;
+    const end = prefix.slice(0, index + 1);
+    end[index] = byte + 1;
     return end;
   }
   return END_OF_KEYS;

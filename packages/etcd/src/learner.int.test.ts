@@ -2,13 +2,13 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { minorOf } from '@quorate/core/cluster/etcd-change';
+import { toMinorVersion } from '@quorate/core/cluster/etcd-change';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { EtcdFlags } from './api';
 import { waitReady } from './ready';
 import { findEtcdTool } from './testing/etcd-binary';
 import { createTestMember, type TestMember, testCerts } from './testing/test-member';
-import { etcdVersion } from './version';
+import { readEtcdVersion } from './version';
 
 let directory: string;
 let voter: TestMember;
@@ -16,11 +16,11 @@ let learner: TestMember;
 beforeAll(async () => {
   directory = await mkdtemp(join(tmpdir(), 'quorate-etcd-'));
   const certs = testCerts(directory, ['127.0.21.61', '127.0.21.62']);
-  // An etcd that forgets its log after 20 entries: whoever joins later needs a snapshot.
+  // This wrapper makes etcd compact its Raft log after 20 entries, so a member that joins later needs a snapshot.
   const binary = join(directory, 'forgetful-etcd');
-  const isOld = minorOf((await etcdVersion(findEtcdTool('etcd'))).text) === '3.5';
-  const forgetful = `--snapshot-count=20 --${isOld ? 'experimental-' : ''}snapshot-catchup-entries=5`;
-  await writeFile(binary, `#!/bin/sh\nexec ${findEtcdTool('etcd')} "$@" ${forgetful}\n`, { mode: 0o755 });
+  const isV35 = toMinorVersion((await readEtcdVersion(findEtcdTool('etcd'))).text) === '3.5';
+  const compactionFlags = `--snapshot-count=20 --${isV35 ? 'experimental-' : ''}snapshot-catchup-entries=5`;
+  await writeFile(binary, `#!/bin/sh\nexec ${findEtcdTool('etcd')} "$@" ${compactionFlags}\n`, { mode: 0o755 });
   voter = await createTestMember({
     directory,
     name: 'voter',
@@ -28,11 +28,11 @@ beforeAll(async () => {
     certs,
     flags: () => ({ binary }),
   });
-  const joining = (own: EtcdFlags): Partial<EtcdFlags> => ({
-    initialCluster: `${voter.flags.initialCluster},learner=${own.peerUrl}`,
+  const joinFlags = (defaults: EtcdFlags): Partial<EtcdFlags> => ({
+    initialCluster: `${voter.flags.initialCluster},learner=${defaults.peerUrl}`,
     initialClusterState: 'existing',
   });
-  learner = await createTestMember({ directory, name: 'learner', address: '127.0.21.62', certs, flags: joining });
+  learner = await createTestMember({ directory, name: 'learner', address: '127.0.21.62', certs, flags: joinFlags });
   await voter.start();
   for (let index = 0; index < 100; index += 1)
     await voter.client.txn({
@@ -49,7 +49,7 @@ afterAll(async () => {
 });
 
 describe('a learner that receives a snapshot', () => {
-  it('shows in its log what it applied, before it answers', async () => {
+  it('logs its applied index before it serves requests', async () => {
     const { raftAppliedIndex } = await voter.client.status();
     await voter.client.memberAddLearner(learner.flags.peerUrl);
     const process = await learner.spawn();

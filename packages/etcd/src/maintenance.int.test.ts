@@ -1,3 +1,5 @@
+// Tests compaction, defragmentation, alarms and hashing against a real single-member etcd with a 64 MiB quota.
+
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { EtcdClient } from './api';
 import { bytes } from './testing/bytes';
@@ -13,23 +15,23 @@ afterAll(async () => {
   await etcd?.stop();
 });
 
-/** Writes the same keys over and over: all but the newest of them is history. */
+/** Overwrites the same 100 keys repeatedly to create history. Returns the last revision. */
 const fill = async (rounds: number): Promise<bigint> => {
   let revision = 0n;
   for (let round = 0; round < rounds; round += 1)
     ({ revision } = await client.txn({
       compares: [],
-      then: Array.from({ length: 100 }, (_, at) => ({
+      then: Array.from({ length: 100 }, (_, index) => ({
         kind: 'put' as const,
-        key: `fill/${at}`,
+        key: `fill/${index}`,
         value: bytes('x'.repeat(2_000) + round),
       })),
     }));
   return revision;
 };
 
-describe('a compaction', () => {
-  it('drops the history before its revision, keeps what is there, and may be repeated', async () => {
+describe('compact', () => {
+  it('discards older history, keeps current values and is idempotent', async () => {
     const revision = await fill(10);
     await client.compact(revision);
     await client.compact(revision);
@@ -40,7 +42,7 @@ describe('a compaction', () => {
     expect((await client.range({ prefix: 'fill/', revision })).count).toBe(100n);
   });
 
-  it('of what is still to come is refused', async () => {
+  it('rejects a future revision', async () => {
     const { revision } = await client.status();
     await expect(client.compact(revision + 1_000n)).rejects.toMatchObject({
       code: 'CONFLICT',
@@ -48,30 +50,34 @@ describe('a compaction', () => {
     });
   });
 
-  it('ends a watch that needs older history with the word for it, and leaves one that is up to date alone', async () => {
-    const old = (await client.status()).revision;
-    const over = new AbortController();
+  it('fails a watch that needs compacted history, but not a watch that is up to date', async () => {
+    const startRevision = (await client.status()).revision;
+    const abort = new AbortController();
     const seen: bigint[] = [];
-    const following = (async () => {
-      for await (const { revision } of client.watch({ prefix: 'fill/', fromRevision: old + 1n, signal: over.signal }))
+    const watching = (async () => {
+      for await (const { revision } of client.watch({
+        prefix: 'fill/',
+        fromRevision: startRevision + 1n,
+        signal: abort.signal,
+      }))
         seen.push(revision);
     })();
     const revision = await fill(5);
     await expect.poll(() => seen.at(-1)).toBe(revision);
     await client.compact(revision);
-    const late = (async () => {
-      for await (const _ of client.watch({ prefix: 'fill/', fromRevision: old + 1n, signal: over.signal }));
+    const staleWatch = (async () => {
+      for await (const _ of client.watch({ prefix: 'fill/', fromRevision: startRevision + 1n, signal: abort.signal }));
     })();
-    await expect(late).rejects.toMatchObject({ code: 'TIMEOUT', data: { etcd: 'compacted' } });
+    await expect(staleWatch).rejects.toMatchObject({ code: 'TIMEOUT', data: { etcd: 'compacted' } });
     const after = await fill(1);
     await expect.poll(() => seen.at(-1)).toBe(after);
-    over.abort();
-    await following;
+    abort.abort();
+    await watching;
   });
 });
 
-describe('a defragmentation', () => {
-  it('gives back what a compaction has freed; the data stays', async () => {
+describe('defragment', () => {
+  it('releases the space freed by compaction and keeps the data', async () => {
     const revision = await fill(60);
     await client.compact(revision);
     const before = await client.status();
@@ -84,17 +90,17 @@ describe('a defragmentation', () => {
   });
 });
 
-describe('the alarm of a full database', () => {
-  /** Until etcd refuses it: all but the newest of each key is history. */
-  const fillUp = async (): Promise<unknown> => {
+describe('the NOSPACE alarm', () => {
+  /** Creates history until etcd rejects a write, and returns that error. */
+  const fillToQuota = async (): Promise<unknown> => {
     for (;;) {
-      const full = await fill(20).catch((error: unknown) => error);
-      if (typeof full !== 'bigint') return full;
+      const result = await fill(20).catch((error: unknown) => error);
+      if (typeof result !== 'bigint') return result;
     }
   };
 
-  it('stops writes, not reads and deletes, and goes with compaction, defragmentation and disarming', async () => {
-    await expect(fillUp()).resolves.toMatchObject({ code: 'NO_SPACE', data: { outcome: 'not-applied' } });
+  it('blocks puts but not reads or deletes until it is disarmed after compaction and defragmentation', async () => {
+    await expect(fillToQuota()).resolves.toMatchObject({ code: 'NO_SPACE', data: { outcome: 'not-applied' } });
     const { memberId, revision } = await client.status();
     const alarm = { memberId, kind: 'NOSPACE' as const };
     expect(await client.alarms()).toEqual([alarm]);
@@ -102,7 +108,7 @@ describe('the alarm of a full database', () => {
     await client.txn({ compares: [], then: [{ kind: 'delete', key: 'fill/0' }] });
     await client.compact(revision);
     await client.defragment({ timeoutMs: 60_000 });
-    // The space is there again, and still nobody may write.
+    // Space is available again, but writes stay blocked until the alarm is disarmed.
     await expect(fill(1)).rejects.toMatchObject({ code: 'NO_SPACE' });
     await client.disarm(alarm);
     await client.disarm(alarm);
@@ -110,11 +116,11 @@ describe('the alarm of a full database', () => {
     await expect(fill(1)).resolves.toBeGreaterThan(revision);
   }, 60_000);
 
-  it('comes back with the next write where it was only disarmed', async () => {
-    await fillUp();
+  it('is raised again if it is disarmed without freeing space', async () => {
+    await fillToQuota();
     const { memberId } = await client.status();
     await client.disarm({ memberId, kind: 'NOSPACE' });
-    await expect(fillUp()).resolves.toMatchObject({ code: 'NO_SPACE' });
+    await expect(fillToQuota()).resolves.toMatchObject({ code: 'NO_SPACE' });
     expect(await client.alarms()).toEqual([{ memberId, kind: 'NOSPACE' }]);
     await client.compact((await client.status()).revision);
     await client.defragment({ timeoutMs: 60_000 });
@@ -122,20 +128,20 @@ describe('the alarm of a full database', () => {
   }, 60_000);
 });
 
-describe('a hash of the records', () => {
-  it('is the same for the same revision, another one for another, and names the compaction it counts from', async () => {
+describe('hashKv', () => {
+  it('returns a stable hash per revision, along with the compaction revision', async () => {
     const revision = await fill(2);
     const { memberId } = await client.status();
-    const one = await client.hashKv(revision);
-    expect(one).toMatchObject({ memberId, hash: expect.any(Number) });
+    const firstHash = await client.hashKv(revision);
+    expect(firstHash).toMatchObject({ memberId, hash: expect.any(Number) });
     const later = await fill(1);
-    expect(await client.hashKv(revision)).toEqual(one);
-    expect((await client.hashKv(later)).hash).not.toBe(one.hash);
+    expect(await client.hashKv(revision)).toEqual(firstHash);
+    expect((await client.hashKv(later)).hash).not.toBe(firstHash.hash);
     await client.compact(revision);
     expect((await client.hashKv(later)).compactRevision).toBe(revision);
   });
 
-  it('cannot be had of what is to come', async () => {
+  it('rejects a future revision', async () => {
     const { revision } = await client.status();
     await expect(client.hashKv(revision + 1_000n)).rejects.toMatchObject({ data: { etcd: 'future-revision' } });
   });

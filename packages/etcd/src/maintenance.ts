@@ -1,4 +1,7 @@
-/** What one member says about itself, the hand-over of leadership, and what keeps the database small. */
+/**
+ * The etcd client's maintenance methods: status, alarms, leadership transfer, downgrade, compaction and
+ * defragmentation.
+ */
 import type { Alarm, EtcdClient } from './api';
 import { readCall, writeCall } from './call';
 import { isEtcdFailure } from './errors';
@@ -10,33 +13,38 @@ type MaintenanceCalls = Pick<
   'status' | 'alarms' | 'disarm' | 'hashKv' | 'moveLeader' | 'compact' | 'defragment' | 'downgrade'
 >;
 
+/** Creates the maintenance methods of `EtcdClient`. */
 export const createMaintenance = (deps: { readonly transport: Pick<Transport, 'unary'> }): MaintenanceCalls => ({
-  // Not repeated: it is the probe by which others learn that etcd is away. Needs no leader.
+  // This call is not retried, because callers use it to detect that etcd is down. It needs no leader.
   status: async (call) => {
-    const answer = await deps.transport.unary(
+    const response = await deps.transport.unary(
       Maintenance.method.status,
       {},
       readCall({ ...call, requireLeader: false }),
     );
     return {
-      version: answer.version,
-      memberId: answer.header?.memberId ?? 0n,
-      clusterId: answer.header?.clusterId ?? 0n,
-      revision: answer.header?.revision ?? 0n,
-      dbSizeBytes: answer.dbSize,
-      dbInUseBytes: answer.dbSizeInUse,
-      leaderId: answer.leader,
-      raftIndex: answer.raftIndex,
-      raftTerm: answer.raftTerm,
-      raftAppliedIndex: answer.raftAppliedIndex,
-      isLearner: answer.isLearner,
-      errors: answer.errors,
+      version: response.version,
+      memberId: response.header?.memberId ?? 0n,
+      clusterId: response.header?.clusterId ?? 0n,
+      revision: response.header?.revision ?? 0n,
+      dbSizeBytes: response.dbSize,
+      dbInUseBytes: response.dbSizeInUse,
+      leaderId: response.leader,
+      raftIndex: response.raftIndex,
+      raftTerm: response.raftTerm,
+      raftAppliedIndex: response.raftAppliedIndex,
+      isLearner: response.isLearner,
+      errors: response.errors,
     };
   },
 
   alarms: async (call) => {
-    const answer = await deps.transport.unary(Maintenance.method.alarm, {}, readCall({ ...call, requireLeader: true }));
-    return answer.alarms.flatMap(({ memberID, alarm }): Alarm[] => {
+    const response = await deps.transport.unary(
+      Maintenance.method.alarm,
+      {},
+      readCall({ ...call, requireLeader: true }),
+    );
+    return response.alarms.flatMap(({ memberID, alarm }): Alarm[] => {
       if (alarm === AlarmType.NOSPACE) return [{ memberId: memberID, kind: 'NOSPACE' }];
       if (alarm === AlarmType.CORRUPT) return [{ memberId: memberID, kind: 'CORRUPT' }];
       return [];
@@ -49,12 +57,16 @@ export const createMaintenance = (deps: { readonly transport: Pick<Transport, 'u
   },
 
   hashKv: async (revision, call) => {
-    const answer = await deps.transport.unary(
+    const response = await deps.transport.unary(
       Maintenance.method.hashKV,
       { revision },
       readCall({ ...call, requireLeader: false }),
     );
-    return { memberId: answer.header?.memberId ?? 0n, hash: answer.hash, compactRevision: answer.compactRevision };
+    return {
+      memberId: response.header?.memberId ?? 0n,
+      hash: response.hash,
+      compactRevision: response.compactRevision,
+    };
   },
 
   moveLeader: async (to, call) => {
@@ -77,12 +89,12 @@ export const createMaintenance = (deps: { readonly transport: Pick<Transport, 'u
     try {
       await deps.transport.unary(KV.method.compact, { revision, physical: true }, writeCall(call));
     } catch (error) {
-      // Somebody, or etcd itself, has compacted as far already.
+      // Another caller or etcd's auto-compaction has already compacted this revision.
       if (!isEtcdFailure(error, 'compacted')) throw error;
     }
   },
 
-  // The member's own affair: needs no leader.
+  // Defragmentation is local to the member and needs no leader.
   defragment: async (call) => {
     await deps.transport.unary(Maintenance.method.defragment, {}, { ...writeCall(call), requireLeader: false });
   },

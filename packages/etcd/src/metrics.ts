@@ -2,7 +2,7 @@ import { Agent, get, type RequestOptions } from 'node:https';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type EtcdMetrics, parseEtcdMetrics } from './parse-metrics';
 
-/** About ten times what etcd 3.5 writes. */
+/** About ten times the size of etcd 3.5's metrics response. */
 const MAX_BYTES = 2 * 1024 * 1024;
 
 export type MetricsTarget = {
@@ -13,12 +13,15 @@ export type MetricsTarget = {
 };
 
 export type MetricsReader = {
-  /** What the member says now. Throws ETCD_UNAVAILABLE; rejects with `signal.reason` when cancelled. */
+  /** Fetches the current metrics. Throws ETCD_UNAVAILABLE, or `signal.reason` if the signal aborts. */
   readonly read: (signal: AbortSignal) => Promise<EtcdMetrics>;
   readonly close: () => void;
 };
 
-/** For the metrics of the member behind its client listener, or at `socketPath` where it serves them there. Keeps its connection: a handshake costs more than the answer. */
+/**
+ * Creates a reader for a member's Prometheus metrics, at `socketPath` or, if that is null, at the client URL. The
+ * reader reuses its connection, because a TLS handshake costs more than the request.
+ */
 export const createMetricsReader = (
   { url, caPem, certPem, keyPem }: MetricsTarget,
   socketPath: string | null,
@@ -51,18 +54,18 @@ export const createMetricsReader = (
 
 const getText = (url: URL, options: RequestOptions): Promise<string> =>
   new Promise((resolve, reject) => {
-    const request = get(url, options, (answer) => {
+    const request = get(url, options, (response) => {
       const chunks: Buffer[] = [];
       let size = 0;
-      answer.on('data', (chunk: Buffer) => {
+      response.on('data', (chunk: Buffer) => {
         size += chunk.length;
         if (size > MAX_BYTES) request.destroy(new Error('the metrics response is too large'));
         chunks.push(chunk);
       });
-      answer.once('error', reject);
-      answer.once('end', () => {
-        if (answer.statusCode === 200) resolve(Buffer.concat(chunks).toString('utf8'));
-        else reject(new Error(`status ${answer.statusCode}`));
+      response.once('error', reject);
+      response.once('end', () => {
+        if (response.statusCode === 200) resolve(Buffer.concat(chunks).toString('utf8'));
+        else reject(new Error(`status ${response.statusCode}`));
       });
     });
     request.once('error', reject);

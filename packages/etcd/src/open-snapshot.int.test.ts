@@ -7,13 +7,13 @@ import { silentLogger } from '@quorate/kit/logger';
 import { isProcessAlive } from '@quorate/kit/process-info';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { restoreSnapshot } from './etcdutl';
-import { createSnapshotOpener, type OpenerDeps, removeLeftOpen } from './open-snapshot';
+import { createSnapshotOpener, type OpenerDeps, removeLeftoverSnapshotDirs } from './open-snapshot';
 import { startPrivateEtcd } from './private-etcd';
 import type { OpenSnapshot } from './snapshot-api';
 import { findEtcdTool, testPath } from './testing/etcd-binary';
 import { etcdctl } from './testing/etcdctl';
+import { ENCODINGS, encodeToBuffer, fakeDecodeDeps } from './testing/snapshot-fixtures';
 import { startTestEtcd, type TestEtcd } from './testing/start-test-etcd';
-import { encoded, storedDeps, WAYS } from './testing/stored';
 
 const signal = new AbortController().signal;
 let source: TestEtcd;
@@ -22,16 +22,16 @@ let file: string;
 let revision: bigint;
 
 const tools = async () => ({ etcd: findEtcdTool('etcd'), etcdutl: findEtcdTool('etcdutl') });
-const opener = (part: Partial<OpenerDeps> = {}) =>
+const opener = (overrides: Partial<OpenerDeps> = {}) =>
   createSnapshotOpener({
     directory: join(directory, 'opened'),
     tools,
     path: testPath(),
-    ...storedDeps,
+    ...fakeDecodeDeps,
     logger: silentLogger,
-    ...part,
+    ...overrides,
   });
-const leftOver = () => readdir(join(directory, 'opened')).catch(() => []);
+const listTempDirs = () => readdir(join(directory, 'opened')).catch(() => []);
 const put = (key: string, text: string) =>
   source.client.txn({ compares: [], then: [{ kind: 'put', key, value: new TextEncoder().encode(text) }] });
 
@@ -48,11 +48,11 @@ afterAll(async () => {
   await rm(directory, { recursive: true, force: true });
 });
 
-describe('opening a snapshot', () => {
-  it('gives way to whoever serves when it is done in the background, and only then', async () => {
-    const nicenessBy = async (open: OpenSnapshot): Promise<number> => {
+describe('createSnapshotOpener', () => {
+  it('lowers the CPU priority of etcd only in background mode', async () => {
+    const measureNiceness = async (open: OpenSnapshot): Promise<number> => {
       const opened = await open(file, signal);
-      const [name = ''] = await leftOver();
+      const [name = ''] = await listTempDirs();
       const { pid } = JSON.parse(await readFile(join(directory, 'opened', name, 'etcd.pid'), 'utf8')) as {
         pid: number;
       };
@@ -60,42 +60,42 @@ describe('opening a snapshot', () => {
       await opened.close();
       return niceness;
     };
-    expect(await nicenessBy(opener().openInBackground)).toBe(Math.min(19, getPriority() + 10));
-    expect(await nicenessBy(opener().openWhole)).toBe(getPriority());
+    expect(await measureNiceness(opener().openInBackground)).toBe(Math.min(19, getPriority() + 10));
+    expect(await measureNiceness(opener().openVerified)).toBe(getPriority());
   });
 
-  it('serves the data of the moment it was taken, over a socket, and leaves nothing', async () => {
+  it('serves the snapshot data over a socket, and cleans up on close', async () => {
     const opened = await opener().open(file, signal);
     const { kvs } = await opened.client.range({ prefix: '/k/', revision });
     expect(kvs).toHaveLength(50);
     expect((await opened.client.status()).revision).toBe(revision);
     expect(opened.restoreMs).toBeGreaterThan(0);
-    const [name = ''] = await leftOver();
+    const [name = ''] = await listTempDirs();
     expect((await stat(join(directory, 'opened', name))).mode & 0o777).toBe(0o700);
     const { pid } = JSON.parse(await readFile(join(directory, 'opened', name, 'etcd.pid'), 'utf8')) as { pid: number };
     expect(await isProcessAlive(pid, null)).toBe(true);
 
     await Promise.all([opened.close(), opened.close()]);
     expect(await isProcessAlive(pid, null)).toBe(false);
-    expect(await leftOver()).toEqual([]);
+    expect(await listTempDirs()).toEqual([]);
   });
 
-  it.each(WAYS.slice(1))('opens one that is stored $name, and leaves no plain file', async (way) => {
+  it.each(ENCODINGS.slice(1))('opens a snapshot that is $name, and leaves no decoded file behind', async (encoding) => {
     const stored = join(directory, 'stored.db');
-    await writeFile(stored, await encoded(await readFile(file), way));
+    await writeFile(stored, await encodeToBuffer(await readFile(file), encoding));
     const opened = await opener().open(stored, signal);
     expect(await opened.client.get('/k/7')).toMatchObject({ key: '/k/7' });
-    const [name = ''] = await leftOver();
+    const [name = ''] = await listTempDirs();
     expect((await readdir(join(directory, 'opened', name))).filter((entry) => entry.endsWith('.db'))).toEqual([]);
     await opened.close();
     const bytes = await readFile(stored);
     bytes[bytes.length - 10] = (bytes[bytes.length - 10] ?? 0) ^ 1;
     await writeFile(stored, bytes);
-    await expect(opener().openWhole(stored, signal)).rejects.toMatchObject({ code: 'SNAPSHOT_CORRUPT' });
-    expect(await leftOver()).toEqual([]);
+    await expect(opener().openVerified(stored, signal)).rejects.toMatchObject({ code: 'SNAPSHOT_CORRUPT' });
+    expect(await listTempDirs()).toEqual([]);
   });
 
-  it('opens two at once, also where the path is too long for a socket', async () => {
+  it('opens two snapshots at once, even if a directory path is too long for a socket', async () => {
     const deep = join(directory, 'opened', 'd'.repeat(90));
     const both = await Promise.all([opener().open(file, signal), opener({ directory: deep }).open(file, signal)]);
     for (const { client } of both) expect(await client.get('/k/7')).toMatchObject({ key: '/k/7' });
@@ -104,60 +104,60 @@ describe('opening a snapshot', () => {
     await rm(deep, { recursive: true });
   });
 
-  it('refuses a truncated file and one with a changed byte', async () => {
+  it('rejects a truncated or modified file', async () => {
     const bytes = await readFile(file);
-    const broken = join(directory, 'broken.db');
-    await writeFile(broken, bytes);
-    await truncate(broken, bytes.length - 1_000);
-    await expect(opener().open(broken, signal)).rejects.toMatchObject({ code: 'SNAPSHOT_CORRUPT' });
+    const corruptFile = join(directory, 'broken.db');
+    await writeFile(corruptFile, bytes);
+    await truncate(corruptFile, bytes.length - 1_000);
+    await expect(opener().open(corruptFile, signal)).rejects.toMatchObject({ code: 'SNAPSHOT_CORRUPT' });
     bytes[5_000] = (bytes[5_000] ?? 0) ^ 1;
-    await writeFile(broken, bytes);
-    await expect(opener().open(broken, signal)).rejects.toMatchObject({
+    await writeFile(corruptFile, bytes);
+    await expect(opener().open(corruptFile, signal)).rejects.toMatchObject({
       code: 'SNAPSHOT_CORRUPT',
       message: expect.stringContaining('etcdutl failed to restore'),
     });
-    expect(await leftOver()).toEqual([]);
+    expect(await listTempDirs()).toEqual([]);
   });
 
-  it('says that there is no room, or no etcdutl', async () => {
+  it('reports insufficient space and a missing etcdutl', async () => {
     await expect(opener({ freeBytes: async () => 1_000_000 }).open(file, signal)).rejects.toMatchObject({
       code: 'NO_SPACE',
     });
     const missing = async () => ({ etcd: findEtcdTool('etcd'), etcdutl: join(directory, 'none') });
     await expect(opener({ tools: missing }).open(file, signal)).rejects.toMatchObject({ code: 'ETCD_NOT_FOUND' });
-    expect(await leftOver()).toEqual([]);
+    expect(await listTempDirs()).toEqual([]);
   });
 
-  it('ends with its signal', async () => {
+  it('cleans up when the signal aborts', async () => {
     const stop = new AbortController();
-    const opening = opener().openWhole(file, stop.signal);
+    const opening = opener().openVerified(file, stop.signal);
     stop.abort(new Error('enough'));
     await expect(opening).rejects.toThrow();
-    expect(await leftOver()).toEqual([]);
+    expect(await listTempDirs()).toEqual([]);
   });
 
-  it('removes what a process that is gone has left, and ends its etcd; what is in use stays', async () => {
+  it('removes the directory and etcd of a dead process, but keeps directories that are in use', async () => {
     const opened = await opener().open(file, signal);
-    const left = join(directory, 'opened', 'open-00000000');
-    await mkdir(left, { mode: 0o700 });
-    const gone = Number(execFileSync('sh', ['-c', 'echo $$'], { encoding: 'utf8' }));
-    await writeFile(join(left, 'owner.json'), JSON.stringify({ pid: gone, startTime: 'then' }));
+    const staleDir = join(directory, 'opened', 'open-00000000');
+    await mkdir(staleDir, { mode: 0o700 });
+    const deadPid = Number(execFileSync('sh', ['-c', 'echo $$'], { encoding: 'utf8' }));
+    await writeFile(join(staleDir, 'owner.json'), JSON.stringify({ pid: deadPid, startTime: 'then' }));
     const etcdutl = { binary: findEtcdTool('etcdutl'), path: testPath() };
-    const dataDir = join(left, 'etcd');
+    const dataDir = join(staleDir, 'etcd');
     await restoreSnapshot(
       etcdutl,
       { file, dataDir, name: 'x', peerUrl: 'http://localhost:2380', clusterToken: 'x' },
       signal,
     );
     await startPrivateEtcd(
-      { binary: findEtcdTool('etcd'), path: testPath(), dataDir, directory: left, name: 'x', logger: silentLogger },
+      { binary: findEtcdTool('etcd'), path: testPath(), dataDir, directory: staleDir, name: 'x', logger: silentLogger },
       signal,
     );
     const { pid } = JSON.parse(await readFile(`${dataDir}.pid`, 'utf8')) as { pid: number };
 
-    await removeLeftOpen({ directory: join(directory, 'opened'), logger: silentLogger });
+    await removeLeftoverSnapshotDirs({ directory: join(directory, 'opened'), logger: silentLogger });
     expect(await isProcessAlive(pid, null)).toBe(false);
-    expect(await leftOver()).toHaveLength(1);
+    expect(await listTempDirs()).toHaveLength(1);
     expect(await opened.client.get('/k/1')).not.toBeNull();
     await opened.close();
   });

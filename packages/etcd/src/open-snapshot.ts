@@ -1,6 +1,6 @@
 /**
- * Opens snapshots: each is restored into a throwaway directory of this process and served by an etcd of its own. Whatever way the process ends, its
- * etcd ends with it; a directory that a killed process left behind is removed by the next one.
+ * Opens snapshots for reading. Each snapshot is restored into a temporary directory and served by a private etcd, which
+ * exits when this process does. If this process is killed, the next one removes the leftover directory.
  */
 
 import { randomBytes } from 'node:crypto';
@@ -16,71 +16,75 @@ import type { Etcdutl, RestoreTarget } from './etcdutl';
 import { reapOrphan } from './orphan';
 import { startPrivateEtcd } from './private-etcd';
 import type { OpenedSnapshot, OpenSnapshot } from './snapshot-api';
-import { makeServable } from './snapshot-version';
-import { type PlainDeps, restoreStored } from './stored-snapshot';
+import { restoreAndCheckVersion } from './snapshot-version';
+import { restoreStoredSnapshot, type SnapshotDecodeDeps } from './stored-snapshot';
 
-/** What etcd reserves for its write-ahead log when it restores and when it starts, and some more. */
-const LOG_BYTES = 160 * 1024 * 1024;
-const NAME = 'opened';
+/** The space that etcd preallocates for its write-ahead log during restore and startup, plus a margin. */
+const WAL_RESERVE_BYTES = 160 * 1024 * 1024;
+const MEMBER_NAME = 'opened';
 const OwnerSchema = z.object({ pid: z.number().int().positive(), startTime: z.string().nullable() });
 
 export type OpenerDeps = {
-  /** Where the throwaway directories are made; made itself when it is not there. */
+  /** The parent of the temporary directories. It is created if necessary. */
   readonly directory: string;
-  /** Asked each time: without them everything else goes on. Throws ETCD_NOT_FOUND. */
+  /** Locates the binaries or throws ETCD_NOT_FOUND. Called on each use, so that missing tools affect nothing else. */
   readonly tools: () => Promise<{ readonly etcd: string; readonly etcdutl: string }>;
-  /** PATH for children. */
+  /** The PATH variable for child processes. */
   readonly path: string;
-  readonly freeBytes: PlainDeps['freeBytes'];
-  /** For those that are encrypted. */
-  readonly keys: PlainDeps['keys'];
+  readonly freeBytes: SnapshotDecodeDeps['freeBytes'];
+  /** Provides the keys of encrypted snapshots. */
+  readonly keys: SnapshotDecodeDeps['keys'];
   readonly logger: Pick<Logger, 'debug' | 'warn'>;
 };
 
 export type SnapshotOpener = {
-  /** etcdutl compares the footer. */
+  /** Opens a snapshot and lets etcdutl verify its checksum. */
   readonly open: OpenSnapshot;
-  /** The same for a file whose footer was compared already: it is not read once more for that. */
-  readonly openWhole: OpenSnapshot;
-  /** As `openWhole`, beside a replica that serves: its callers have the processor first. */
+  /** Opens a snapshot whose checksum the caller has already verified, which saves one read of the file. */
+  readonly openVerified: OpenSnapshot;
+  /** Like `openVerified`, but with a lower CPU priority so that the replica's requests are not slowed down. */
   readonly openInBackground: OpenSnapshot;
 };
 
+/** Creates a `SnapshotOpener` that restores snapshots under `deps.directory`. */
 export const createSnapshotOpener = (deps: OpenerDeps): SnapshotOpener => ({
-  open: (file, signal) => openIn(deps, { file, skipHashCheck: false }, signal),
-  openWhole: (file, signal) => openIn(deps, { file, skipHashCheck: true }, signal),
-  openInBackground: (file, signal) => openIn(deps, { file, skipHashCheck: true, isBackground: true }, signal),
+  open: (file, signal) => openInTempDir(deps, { file, skipHashCheck: false }, signal),
+  openVerified: (file, signal) => openInTempDir(deps, { file, skipHashCheck: true }, signal),
+  openInBackground: (file, signal) => openInTempDir(deps, { file, skipHashCheck: true, isBackground: true }, signal),
 });
 
-type Opening = Pick<RestoreTarget, 'file' | 'skipHashCheck'> & { readonly isBackground?: boolean };
+type OpenOptions = Pick<RestoreTarget, 'file' | 'skipHashCheck'> & { readonly isBackground?: boolean };
 
-const openIn = async (
+const openInTempDir = async (
   deps: OpenerDeps,
-  { file, skipHashCheck, isBackground = false }: Opening,
+  { file, skipHashCheck, isBackground = false }: OpenOptions,
   signal: AbortSignal,
 ): Promise<OpenedSnapshot> => {
   signal.throwIfAborted();
   const tools = await deps.tools();
   await mkdir(deps.directory, { recursive: true, mode: 0o700 });
   await checkSpace(deps, file);
-  const directory = await makeThrowaway(deps.directory);
+  const directory = await createTempDir(deps.directory);
   const remove = () => rm(directory, { recursive: true, force: true, maxRetries: 5, retryDelay: 50 });
   const dataDir = join(directory, 'etcd');
   try {
     const startedAt = performance.now();
     const etcdutl: Etcdutl = { binary: tools.etcdutl, path: deps.path, isBackground };
-    // Of its own kind: nothing ever joins it.
-    const alone = {
-      name: NAME,
+    // The unique cluster token ensures that no other member can join.
+    const singleMember = {
+      name: MEMBER_NAME,
       peerUrl: 'http://localhost:2380',
       clusterToken: `opened-${randomBytes(8).toString('hex')}`,
     };
-    const target = { file, dataDir, skipHashCheck, ...alone };
-    await makeServable({ dataDir, file, binary: tools.etcd }, () =>
-      restoreStored({ ...deps, etcdutl }, target, signal),
+    const target = { file, dataDir, skipHashCheck, ...singleMember };
+    await restoreAndCheckVersion({ dataDir, file, binary: tools.etcd }, () =>
+      restoreStoredSnapshot({ ...deps, etcdutl }, target, signal),
     );
-    const here = { dataDir, directory, name: NAME, isThrownAway: true, isBackground };
-    const etcd = await startPrivateEtcd({ binary: tools.etcd, path: deps.path, ...here, logger: deps.logger }, signal);
+    const etcdOptions = { dataDir, directory, name: MEMBER_NAME, isTemporary: true, isBackground };
+    const etcd = await startPrivateEtcd(
+      { binary: tools.etcd, path: deps.path, ...etcdOptions, logger: deps.logger },
+      signal,
+    );
     const restoreMs = performance.now() - startedAt;
     let closed: Promise<void> | null = null;
     const close = () => {
@@ -109,7 +113,7 @@ const openIn = async (
 };
 
 const checkSpace = async ({ directory, freeBytes }: OpenerDeps, file: string): Promise<void> => {
-  const needed = (await stat(file)).size + LOG_BYTES;
+  const needed = (await stat(file)).size + WAL_RESERVE_BYTES;
   const free = await freeBytes(directory);
   if (free >= needed) return;
   throw new AppError('NO_SPACE', {
@@ -119,11 +123,11 @@ const checkSpace = async ({ directory, freeBytes }: OpenerDeps, file: string): P
   });
 };
 
-const PREFIX = 'open-';
+const TEMP_DIR_PREFIX = 'open-';
 const ownerFile = (directory: string): string => join(directory, 'owner.json');
 
-const makeThrowaway = async (parent: string): Promise<string> => {
-  const directory = join(parent, `${PREFIX}${randomBytes(4).toString('hex')}`);
+const createTempDir = async (parent: string): Promise<string> => {
+  const directory = join(parent, `${TEMP_DIR_PREFIX}${randomBytes(4).toString('hex')}`);
   await mkdir(directory, { mode: 0o700 });
   await writeFileAtomic(
     ownerFile(directory),
@@ -132,29 +136,32 @@ const makeThrowaway = async (parent: string): Promise<string> => {
   return directory;
 };
 
-/** Ends and removes what processes that are gone have left in the directory. Never throws: what cannot be removed is told. */
-export const removeLeftOpen = async ({
+/**
+ * Stops the etcd processes and removes the temporary directories that dead processes left behind. Failures are logged
+ * and never thrown.
+ */
+export const removeLeftoverSnapshotDirs = async ({
   directory,
   logger,
 }: Pick<OpenerDeps, 'directory' | 'logger'>): Promise<void> => {
   for (const name of await readdir(directory).catch(() => [])) {
-    if (!name.startsWith(PREFIX)) continue;
-    const left = join(directory, name);
+    if (!name.startsWith(TEMP_DIR_PREFIX)) continue;
+    const tempDir = join(directory, name);
     try {
-      if (await isOwned(left)) continue;
-      await reapOrphan(join(left, 'etcd'));
-      await rm(left, { recursive: true, force: true });
-      logger.debug({ directory: left }, 'deleted a leftover temporary copy of an etcd snapshot');
+      if (await isOwnerAlive(tempDir)) continue;
+      await reapOrphan(join(tempDir, 'etcd'));
+      await rm(tempDir, { recursive: true, force: true });
+      logger.debug({ directory: tempDir }, 'deleted a leftover temporary copy of an etcd snapshot');
     } catch (error) {
       logger.warn(
-        { directory: left, error: String(error) },
+        { directory: tempDir, error: String(error) },
         'failed to delete a leftover temporary copy of an etcd snapshot',
       );
     }
   }
 };
 
-const isOwned = async (directory: string): Promise<boolean> => {
+const isOwnerAlive = async (directory: string): Promise<boolean> => {
   const text = await readFileIfExists(ownerFile(directory));
   const owner = OwnerSchema.safeParse(text === null ? null : parseJson(text));
   return owner.success && (await isProcessAlive(owner.data.pid, owner.data.startTime));

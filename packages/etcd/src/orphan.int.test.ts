@@ -1,3 +1,5 @@
+// Tests what happens to a real etcd when its parent process (`testing/etcd-parent.ts`) is killed.
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -7,7 +9,7 @@ import { fileURLToPath } from 'node:url';
 import { isProcessAlive, processStartTime } from '@quorate/kit/process-info';
 import { build } from 'esbuild';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { forgetPid, reapOrphan, recordPid } from './orphan';
+import { reapOrphan, removePidFile, writePidFile } from './orphan';
 import { testPath } from './testing/etcd-binary';
 import { freeze } from './testing/freeze';
 import { createTestMember, type TestMember, testCerts } from './testing/test-member';
@@ -46,7 +48,7 @@ afterAll(async () => {
   await rm(directory, { recursive: true, force: true });
 });
 
-/** Another process that starts etcd; resolves with the pid of its etcd once that serves. */
+/** Starts a parent process that starts etcd, and resolves when etcd serves requests. */
 const startParent = async (path: string): Promise<{ parent: ChildProcess; etcdPid: number }> => {
   const parent = spawn(
     process.execPath,
@@ -59,18 +61,18 @@ const startParent = async (path: string): Promise<{ parent: ChildProcess; etcdPi
   const lines = createInterface({ input: parent.stdout })[Symbol.asyncIterator]();
   const etcdPid = Number((await lines.next()).value);
   orphans.push(etcdPid);
-  await expect.poll(() => serves(), { timeout: 15_000 }).toBe(true);
+  await expect.poll(() => isServing(), { timeout: 15_000 }).toBe(true);
   return { parent, etcdPid };
 };
-const serves = () =>
+const isServing = () =>
   member.client.status().then(
     () => true,
     () => false,
   );
 
-describe('a daemon that is killed', () => {
+describe('when the daemon is killed', () => {
   it.runIf(process.platform === 'linux')(
-    'takes its etcd with it',
+    'etcd exits too',
     async () => {
       const { parent, etcdPid } = await startParent(testPath());
       expect(await isProcessAlive(etcdPid, null)).toBe(true);
@@ -80,8 +82,8 @@ describe('a daemon that is killed', () => {
     30_000,
   );
 
-  it('leaves, where the system cannot do that, an etcd behind that the next start ends', async () => {
-    // A path without setpriv.
+  it('the next start stops the orphaned etcd if setpriv is not available', async () => {
+    // This PATH does not contain setpriv.
     const { parent, etcdPid } = await startParent(directory);
     parent.kill('SIGKILL');
     await expect.poll(() => isProcessAlive(parent.pid ?? 0, null)).toBe(false);
@@ -91,7 +93,7 @@ describe('a daemon that is killed', () => {
     expect(member.process().pid).not.toBe(etcdPid);
   }, 30_000);
 
-  it('leaves a frozen etcd behind that is ended all the same', async () => {
+  it('reapOrphan kills an orphaned etcd that is frozen', async () => {
     const { parent, etcdPid } = await startParent(directory);
     parent.kill('SIGKILL');
     await freeze(etcdPid);
@@ -100,21 +102,21 @@ describe('a daemon that is killed', () => {
   }, 30_000);
 });
 
-describe('the record of a pid', () => {
+describe('the PID file', () => {
   const dataDir = () => join(directory, 'other');
 
-  it('is nothing to act on when there is none, or when nobody can read it', async () => {
+  it('is ignored if it is missing or invalid', async () => {
     expect(await reapOrphan(dataDir())).toEqual({ kind: 'none' });
     await writeFile(`${dataDir()}.pid`, 'not json');
     expect(await reapOrphan(dataDir())).toEqual({ kind: 'none' });
   });
 
-  it('never ends a process that is not etcd on this directory', async () => {
-    await recordPid(dataDir(), process.pid);
+  it('never causes a process other than the etcd of this data directory to be killed', async () => {
+    await writePidFile(dataDir(), process.pid);
     expect(await reapOrphan(dataDir())).toEqual({ kind: 'none' });
   });
 
-  it('never ends a process that only got the same pid', async () => {
+  it('never causes a process with a reused PID to be killed', async () => {
     await member.start();
     const { pid } = member.process();
     await writeFile(`${member.flags.dataDir}.pid`, JSON.stringify({ pid, startTime: 'another boot:1' }));
@@ -122,11 +124,11 @@ describe('the record of a pid', () => {
     expect(await processStartTime(pid)).not.toBeNull();
   });
 
-  it('is removed by its own process only', async () => {
-    await recordPid(dataDir(), process.pid);
-    await forgetPid(dataDir(), process.pid + 1);
-    await expect(recordPid(dataDir(), process.pid)).resolves.toBeUndefined();
-    await forgetPid(dataDir(), process.pid);
+  it('is removed only for the recorded PID', async () => {
+    await writePidFile(dataDir(), process.pid);
+    await removePidFile(dataDir(), process.pid + 1);
+    await expect(writePidFile(dataDir(), process.pid)).resolves.toBeUndefined();
+    await removePidFile(dataDir(), process.pid);
     expect(await reapOrphan(dataDir())).toEqual({ kind: 'none' });
   });
 });

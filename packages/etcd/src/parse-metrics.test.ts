@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { linksOf, parseEtcdMetrics } from './parse-metrics';
+import { computePeerLinks, parseEtcdMetrics } from './parse-metrics';
 
-const text = (
+const metricsText = (
   rtt: { count: number; sum: number },
   active = 1,
 ) => `# HELP etcd_network_active_peers The current number of active peer connections.
@@ -16,14 +16,14 @@ etcd_disk_wal_fsync_duration_seconds_count 41
 go_goroutines 140
 `;
 
-describe('metrics of etcd', () => {
-  it('hold the disk syncs and the peers', () => {
-    const metrics = parseEtcdMetrics(text({ count: 2, sum: 0.003 }));
+describe('parseEtcdMetrics', () => {
+  it('extracts fsync and peer metrics', () => {
+    const metrics = parseEtcdMetrics(metricsText({ count: 2, sum: 0.003 }));
     expect(metrics.fsync).toEqual({ count: 41, sumSeconds: 0.015 });
     expect([...metrics.peers]).toEqual([['91bc3c398fb3c146', { isUp: true, rttCount: 2, rttSumSeconds: 0.003 }]]);
   });
 
-  it('of a single member name no peers', () => {
+  it('returns no peers for a single member', () => {
     expect(parseEtcdMetrics('etcd_server_has_leader 1\n')).toEqual({
       fsync: { count: 0, sumSeconds: 0 },
       peers: new Map(),
@@ -31,22 +31,26 @@ describe('metrics of etcd', () => {
   });
 });
 
-describe('the links of this member', () => {
-  it('have the mean round trip of what was measured since the last look', () => {
-    const before = parseEtcdMetrics(text({ count: 2, sum: 0.002 }));
-    expect(linksOf(parseEtcdMetrics(text({ count: 4, sum: 0.01 })), before, [])).toEqual([
+describe('computePeerLinks', () => {
+  it('computes the mean round-trip time since the previous sample', () => {
+    const before = parseEtcdMetrics(metricsText({ count: 2, sum: 0.002 }));
+    expect(computePeerLinks(parseEtcdMetrics(metricsText({ count: 4, sum: 0.01 })), before, [])).toEqual([
       { toId: '91bc3c398fb3c146', isUp: true, rttMs: 4 },
     ]);
   });
 
-  it('keep the round trip that is known while nothing new was measured, and after a restart of etcd', () => {
-    const known = [{ toId: '91bc3c398fb3c146', isUp: true, rttMs: 4 }];
-    const before = parseEtcdMetrics(text({ count: 4, sum: 0.01 }));
-    expect(linksOf(before, before, known)[0]?.rttMs).toBe(4);
-    expect(linksOf(parseEtcdMetrics(text({ count: 1, sum: 0.001 })), before, known)[0]?.rttMs).toBe(4);
+  it('keeps the last round-trip time if there are no new measurements or etcd restarted', () => {
+    const previousLinks = [{ toId: '91bc3c398fb3c146', isUp: true, rttMs: 4 }];
+    const before = parseEtcdMetrics(metricsText({ count: 4, sum: 0.01 }));
+    expect(computePeerLinks(before, before, previousLinks)[0]?.rttMs).toBe(4);
+    expect(
+      computePeerLinks(parseEtcdMetrics(metricsText({ count: 1, sum: 0.001 })), before, previousLinks)[0]?.rttMs,
+    ).toBe(4);
   });
 
-  it('are down when no connection is active', () => {
-    expect(linksOf(parseEtcdMetrics(text({ count: 1, sum: 0.001 }, 0)), null, [])[0]).toMatchObject({ isUp: false });
+  it('marks a link as down if it has no active connection', () => {
+    expect(computePeerLinks(parseEtcdMetrics(metricsText({ count: 1, sum: 0.001 }, 0)), null, [])[0]).toMatchObject({
+      isUp: false,
+    });
   });
 });

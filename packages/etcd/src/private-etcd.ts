@@ -1,6 +1,6 @@
 /**
- * An etcd that only this process reaches: on Unix sockets in a directory that nobody else may enter, without TLS, without peers. For data that were
- * restored from a snapshot, to be looked at or tidied up before a replica serves them.
+ * Runs a private etcd that only this process can reach. It has no peers and no TLS, and listens on Unix sockets in a
+ * private directory. It is used to inspect or clean up restored data before a replica serves that data.
  */
 import { constants } from 'node:fs';
 import { cp, mkdir, mkdtemp, open, readdir, rm } from 'node:fs/promises';
@@ -12,45 +12,52 @@ import { createEtcdClient } from './client';
 import { runEtcd } from './process';
 import { waitReady } from './ready';
 
-/** An etcd of one needs no election worth waiting for; this is for reading a large database into its index. */
-const READY_MS = 5 * 60_000;
-/** Room for the path of a Unix socket on Linux: 108 bytes with the final zero. */
+/** A single member elects itself immediately. This timeout allows for indexing a large database. */
+const READY_TIMEOUT_MS = 5 * 60_000;
+/** On Linux, a Unix socket path is limited to 108 bytes including the terminating zero. */
 const SOCKET_PATH_MAX = 107;
-/** etcd takes them relative to where it runs, and wants something that looks like a port. */
+/** etcd resolves socket names relative to its working directory, and requires a host:port form. */
 const CLIENT_SOCKET = 'c:0';
 const PEER_SOCKET = 'p:0';
 
 export type PrivateEtcdOptions = {
   readonly binary: string;
-  /** PATH for the child. */
+  /** The PATH variable for the child process. */
   readonly path: string;
-  /** Holds a member, mode 0700. Its parent directory is this process's alone, and takes the sockets. */
+  /** The member's data directory, with mode 0700. */
   readonly dataDir: string;
+  /** The parent of `dataDir`, which must be private to this process. The sockets are created here. */
   readonly directory: string;
-  /** The name of the member in the data. */
+  /** The member name that is stored in the data. */
   readonly name: string;
   readonly logger: Pick<Logger, 'debug' | 'warn'>;
-  /** Forget all other members: lets a copy of a member that lost its quorum replay its log alone. Never on data that a replica goes on with. */
+  /**
+   * Removes all other members, so that a copy of a member without quorum can replay its log alone. Never use this on
+   * data that a replica will continue to use.
+   */
   readonly forceNewCluster?: boolean;
-  /** Nobody goes on with the data: etcd waits for no disk. */
-  readonly isThrownAway?: boolean;
-  /** Whoever serves has the processor first. */
+  /** The data will be discarded, so etcd runs without fsync. */
+  readonly isTemporary?: boolean;
+  /** Runs etcd with a lower CPU priority. */
   readonly isBackground?: boolean;
 };
 
 export type PrivateEtcd = {
   readonly client: EtcdClient;
-  /** Ends it; `isKept`: in good order, for a replica that goes on with the data. Idempotent, never throws. */
-  readonly stop: (options?: { readonly isKept: boolean }) => Promise<void>;
+  /** Stops etcd. Set `graceful` for a graceful shutdown if a replica will use the data. Idempotent and never throws. */
+  readonly stop: (options?: { readonly graceful: boolean }) => Promise<void>;
 };
 
-/** Resolves when it answers. Throws ETCD_START_FAILED, DATA_DIR_CORRUPT, ETCD_NOT_FOUND, or the signal's reason; nothing runs then. */
+/**
+ * Starts a private etcd and resolves when it serves requests. No process is left running after a failure.
+ * @throws AppError `ETCD_START_FAILED`, `DATA_DIR_CORRUPT`, `ETCD_NOT_FOUND`, or the signal's reason.
+ */
 export const startPrivateEtcd = async (options: PrivateEtcdOptions, signal: AbortSignal): Promise<PrivateEtcd> => {
-  const sockets = await socketDirectory(options.directory);
-  const client = createEtcdClient({ socketPath: join(sockets, CLIENT_SOCKET) });
-  const ending = new AbortController();
-  const dropSockets = async () => {
-    if (sockets !== options.directory) await rm(sockets, { recursive: true, force: true }).catch(() => undefined);
+  const socketDir = await socketDirectory(options.directory);
+  const client = createEtcdClient({ socketPath: join(socketDir, CLIENT_SOCKET) });
+  const abort = new AbortController();
+  const removeSocketDir = async () => {
+    if (socketDir !== options.directory) await rm(socketDir, { recursive: true, force: true }).catch(() => undefined);
   };
   try {
     const { binary, path, dataDir, logger, isBackground } = options;
@@ -60,17 +67,17 @@ export const startPrivateEtcd = async (options: PrivateEtcdOptions, signal: Abor
       dataDir,
       logger,
       isBackground,
-      signal: ending.signal,
+      signal: abort.signal,
       args: privateArguments(options),
-      cwd: sockets,
+      cwd: socketDir,
     });
-    const stop: PrivateEtcd['stop'] = async ({ isKept } = { isKept: false }) => {
+    const stop: PrivateEtcd['stop'] = async ({ graceful } = { graceful: false }) => {
       client.close();
-      await process.stop(isKept ? {} : { graceMs: 0 });
-      await dropSockets();
+      await process.stop(graceful ? {} : { graceMs: 0 });
+      await removeSocketDir();
     };
     try {
-      await waitReady({ process, client, signal, timeoutMs: READY_MS });
+      await waitReady({ process, client, signal, timeoutMs: READY_TIMEOUT_MS });
     } catch (error) {
       await stop();
       throw error;
@@ -78,23 +85,23 @@ export const startPrivateEtcd = async (options: PrivateEtcdOptions, signal: Abor
     return { client, stop };
   } catch (error) {
     client.close();
-    await dropSockets();
+    await removeSocketDir();
     throw error;
   }
 };
 
-/** Where `tryData` works; whoever removes what a killed process left looks there too. */
-export const trialOf = (dataDir: string): string => `${dataDir}.trial`;
+/** Returns the working directory of `verifyEtcdStarts`. Cleanup code removes it if a killed process left it behind. */
+export const startCheckDirPath = (dataDir: string): string => `${dataDir}.trial`;
 
 /**
- * Has this very etcd serve a copy of the data once, alone, and throws the copy away: whatever keeps it from running with them is known before anybody
- * relies on it. The data stay as they are. Throws as `startPrivateEtcd` does, with what etcd said.
+ * Verifies that an etcd binary can serve a data directory, by starting it as a single member on a temporary copy. The
+ * original data is not modified. Throws the same errors as `startPrivateEtcd`.
  */
-export const tryData = async (
+export const verifyEtcdStarts = async (
   options: Pick<PrivateEtcdOptions, 'binary' | 'path' | 'dataDir' | 'name' | 'logger'>,
   signal: AbortSignal,
 ): Promise<void> => {
-  const directory = trialOf(options.dataDir);
+  const directory = startCheckDirPath(options.dataDir);
   const copy = join(directory, 'etcd');
   const remove = () => rm(directory, { recursive: true, force: true, maxRetries: 5, retryDelay: 50 });
   await remove();
@@ -102,7 +109,7 @@ export const tryData = async (
     await mkdir(copy, { recursive: true, mode: 0o700 });
     await copyMember(join(options.dataDir, 'member'), join(copy, 'member'));
     const etcd = await startPrivateEtcd(
-      { ...options, dataDir: copy, directory, forceNewCluster: true, isThrownAway: true },
+      { ...options, dataDir: copy, directory, forceNewCluster: true, isTemporary: true },
       signal,
     );
     await etcd.stop();
@@ -110,7 +117,7 @@ export const tryData = async (
     await remove();
     throw error;
   }
-  // Nobody waits for it: it takes a disk as long as the rest. What stays is removed with the data that were tried.
+  // Do not wait for the removal, which takes as long as the check itself. Leftovers are removed with the original data.
   remove().catch(() => undefined);
 };
 
@@ -118,22 +125,22 @@ const copyMember = async (from: string, to: string): Promise<void> => {
   await cp(join(from, 'snap'), join(to, 'snap'), { recursive: true, mode: constants.COPYFILE_FICLONE });
   await mkdir(join(to, 'wal'), { mode: 0o700 });
   for (const file of await readdir(join(from, 'wal')))
-    await copyWritten(join(from, 'wal', file), join(to, 'wal', file));
+    await copyWalSegment(join(from, 'wal', file), join(to, 'wal', file));
 };
 
 const BLOCK_BYTES = 1024 * 1024;
 
-/** etcd lays out 64 MB of a log before it writes to it. What is still empty is as long in the copy, and takes no room. */
-const copyWritten = async (from: string, to: string): Promise<void> => {
+/** Copies a WAL segment as a sparse file. etcd preallocates 64 MB per segment, so the unwritten part is skipped. */
+const copyWalSegment = async (from: string, to: string): Promise<void> => {
   const source = await open(from, 'r');
   const target = await open(to, 'wx', 0o600);
   try {
     const block = Buffer.alloc(BLOCK_BYTES);
     const empty = Buffer.alloc(BLOCK_BYTES);
-    for (let at = 0; ; at += BLOCK_BYTES) {
-      const { bytesRead } = await source.read(block, 0, BLOCK_BYTES, at);
+    for (let offset = 0; ; offset += BLOCK_BYTES) {
+      const { bytesRead } = await source.read(block, 0, BLOCK_BYTES, offset);
       if (bytesRead === 0 || block.subarray(0, bytesRead).equals(empty.subarray(0, bytesRead))) break;
-      await target.write(block, 0, bytesRead, at);
+      await target.write(block, 0, bytesRead, offset);
     }
     await target.truncate((await source.stat()).size);
   } finally {
@@ -142,22 +149,22 @@ const copyWritten = async (from: string, to: string): Promise<void> => {
   }
 };
 
-const privateArguments = ({ name, dataDir, forceNewCluster, isThrownAway }: PrivateEtcdOptions): string[] => [
+const privateArguments = ({ name, dataDir, forceNewCluster, isTemporary }: PrivateEtcdOptions): string[] => [
   `--name=${name}`,
   `--data-dir=${dataDir}`,
   `--listen-client-urls=unix://${CLIENT_SOCKET}`,
   `--advertise-client-urls=unix://${CLIENT_SOCKET}`,
   `--listen-peer-urls=unix://${PEER_SOCKET}`,
-  // The data know their members; nobody is ever dialled.
+  // The data already contains the member list, and etcd never dials a peer.
   `--initial-advertise-peer-urls=unix://${PEER_SOCKET}`,
   `--initial-cluster=${name}=unix://${PEER_SOCKET}`,
   ...(forceNewCluster ? ['--force-new-cluster=true'] : []),
-  ...(isThrownAway ? ['--unsafe-no-fsync=true'] : []),
+  ...(isTemporary ? ['--unsafe-no-fsync=true'] : []),
   '--enable-grpc-gateway=false',
-  // Alone it elects itself, after that time: the shorter, the sooner it answers.
+  // A single member elects itself after the election timeout, so a short timeout speeds up startup.
   '--heartbeat-interval=10',
   '--election-timeout=50',
-  // The largest that etcd takes: what was stored under any quota can be read.
+  // This is etcd's maximum quota, so any database can be read.
   '--quota-backend-bytes=8589934592',
   '--logger=zap',
   '--log-outputs=stderr',

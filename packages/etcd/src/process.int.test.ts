@@ -1,10 +1,12 @@
+// Tests starting and stopping a real etcd process. The tests share one member and must run in order.
+
 import { mkdtemp, readdir, readFile, readlink, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { silentLogger } from '@quorate/kit/logger';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { httpSocketOf } from './arguments';
+import { resolveHttpSocket } from './arguments';
 import { createMetricsReader } from './metrics';
 import { startEtcdProcess } from './process';
 import { testPath } from './testing/etcd-binary';
@@ -29,7 +31,7 @@ afterAll(async () => {
 });
 
 describe('an etcd process', () => {
-  it('keeps its data to itself, and its pid beside it while it runs', async () => {
+  it('has a private data directory, and a PID file while it runs', async () => {
     await member.start();
     const { dataDir } = member.flags;
     expect((await stat(dataDir)).mode & 0o777).toBe(0o700);
@@ -38,22 +40,22 @@ describe('an etcd process', () => {
     expect(await readFileIfExists(`${dataDir}.pid`)).toBeNull();
   });
 
-  it('has no environment but the path that it was given', async () => {
+  it('has only PATH in its environment', async () => {
     await member.start();
     const environment = await readFile(`/proc/${member.process().pid}/environ`, 'utf8');
     expect(environment.split('\0').filter(Boolean)).toEqual([`PATH=${testPath()}`]);
   });
 
-  it('listens at its two addresses and nowhere else', async () => {
+  it('listens only on its peer and client addresses', async () => {
     const { flags } = member;
-    const wanted = [flags.listenPeerUrl, flags.clientUrl].map((url) => new URL(url).host).sort();
-    expect(await listening(member.process().pid)).toEqual(wanted);
+    const expected = [flags.listenPeerUrl, flags.clientUrl].map((url) => new URL(url).host).sort();
+    expect(await listListeningAddresses(member.process().pid)).toEqual(expected);
   });
 
   it.each([
-    ['at a socket, so that its port serves gRPC alone', 'solo.sock', true],
-    ['at its port where no URL can name the socket', 'a, b.sock', false],
-  ])('tells its metrics %s', async (_, name, isApart) => {
+    ['on a Unix socket and not on the client port', 'solo.sock', true],
+    ['on the client port if the socket path is not valid in a URL', 'a, b.sock', false],
+  ])('serves metrics %s', async (_, name, usesSocket) => {
     const certs = testCerts(await mkdtemp(join(directory, 'other')), ['127.0.21.32']);
     const other = await createTestMember({
       directory,
@@ -62,25 +64,28 @@ describe('an etcd process', () => {
       certs,
       flags: () => ({ httpSocket: join(directory, `o${name}`) }),
     });
-    const tells = async (socket: string | null): Promise<boolean> => {
+    const servesMetrics = async (socket: string | null): Promise<boolean> => {
       const reader = createMetricsReader({ url: other.flags.clientUrl, ...certs }, socket);
-      const [told] = await Promise.allSettled([reader.read(new AbortController().signal).finally(reader.close)]);
-      return told.status === 'fulfilled';
+      const [result] = await Promise.allSettled([reader.read(new AbortController().signal).finally(reader.close)]);
+      return result.status === 'fulfilled';
     };
     onTestFinished(() => other.kill().finally(other.client.close));
     await other.start();
-    expect([await tells(httpSocketOf(other.flags)), await tells(null)]).toEqual([true, !isApart]);
+    expect([await servesMetrics(resolveHttpSocket(other.flags)), await servesMetrics(null)]).toEqual([
+      true,
+      !usesSocket,
+    ]);
   });
 
-  it('ends in good order although a watch is open', async () => {
-    const over = new AbortController();
-    onTestFinished(() => over.abort());
+  it('stops gracefully while a watch is open', async () => {
+    const abort = new AbortController();
+    onTestFinished(() => abort.abort());
     const { revision } = await member.client.txn({
       compares: [],
       then: [{ kind: 'put', key: 'watched', value: new Uint8Array(1) }],
     });
     const watch = member.client
-      .watch({ prefix: 'watched', fromRevision: revision, signal: over.signal })
+      .watch({ prefix: 'watched', fromRevision: revision, signal: abort.signal })
       [Symbol.asyncIterator]();
     await watch.next();
     watch.next().catch(() => undefined);
@@ -88,7 +93,7 @@ describe('an etcd process', () => {
     await member.start();
   }, 20_000);
 
-  it('ends when asked to, once, and says that it was planned', async () => {
+  it('stops idempotently and reports the exit as planned', async () => {
     const running = member.process();
     const [first, second] = await Promise.all([running.stop(), running.stop()]);
     expect(first).toBe(second);
@@ -96,7 +101,7 @@ describe('an etcd process', () => {
     expect(await running.stop()).toBe(first);
   });
 
-  it('that ends by itself says that it was not planned, with its last lines', async () => {
+  it('reports an unplanned exit with the last log lines', async () => {
     await member.start();
     process.kill(member.process().pid, 'SIGKILL');
     const exit = await member.process().exited;
@@ -105,13 +110,13 @@ describe('an etcd process', () => {
     expect(await member.process().stop()).toBe(exit);
   });
 
-  it('that does not heed SIGTERM is killed after the grace time', async () => {
+  it('is killed after the grace period if it does not respond to SIGTERM', async () => {
     await member.start();
     await freeze(member.process().pid);
     expect(await member.process().stop({ graceMs: 100 })).toMatchObject({ planned: true, signal: 'SIGKILL' });
   });
 
-  it('ends when its signal aborts', async () => {
+  it('stops when its signal aborts', async () => {
     const abort = new AbortController();
     const running = await startEtcdProcess({
       flags: member.flags,
@@ -126,7 +131,7 @@ describe('an etcd process', () => {
     ).rejects.toBe(abort.signal.reason);
   });
 
-  it('is refused when there is no such binary', async () => {
+  it('fails with ETCD_NOT_FOUND if the binary does not exist', async () => {
     const flags = { ...member.flags, binary: join(directory, 'no-etcd') };
     const started = startEtcdProcess({
       flags,
@@ -138,8 +143,8 @@ describe('an etcd process', () => {
   });
 });
 
-/** host:port of all TCP sockets on which the process listens, from /proc. */
-const listening = async (pid: number): Promise<string[]> => {
+/** Reads from /proc the host:port of each TCP socket on which the process listens. */
+const listListeningAddresses = async (pid: number): Promise<string[]> => {
   const handles = await readdir(`/proc/${pid}/fd`);
   const links = await Promise.all(handles.map((handle) => readlink(`/proc/${pid}/fd/${handle}`).catch(() => '')));
   const inodes = new Set(links.map((link) => /^socket:\[(\d+)\]$/.exec(link)?.[1]).filter(Boolean));

@@ -1,12 +1,12 @@
 /**
- * One etcd child: spawned, listened to, ended. When to start it again is decided in modules/cluster/supervisor.
+ * Spawns, monitors and stops one etcd child process. The daemon's supervisor decides when to restart it.
  *
- * 1. An etcd that a killed daemon left behind on the same data directory is ended (orphan.ts).
- * 2. etcd is spawned so that it gets SIGTERM when this process dies in any way, kill -9 included, where the system can do that.
- *    (The kernel watches the thread that spawned it: call this from the main thread.)
- * 3. Its pid is written down, for step 1 of the next start.
- * 4. Its log is read: the newest lines kept, the applied index noted, all of it passed on.
- * 5. Its exit settles `exited`; `planned` tells whether we asked for it.
+ * 1. An etcd that a killed daemon left running on the same data directory is stopped (`orphan.ts`).
+ * 2. etcd is spawned so that it receives SIGTERM when this process dies, if the system supports that. The kernel tracks
+ *    the spawning thread, so call this from the main thread.
+ * 3. The PID is written to a file for step 1 of the next start.
+ * 4. The log is collected and forwarded (`etcd-log.ts`).
+ * 5. `exited` resolves when etcd exits. `planned` says whether the daemon requested the exit.
  */
 import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import { access, chmod, constants, mkdir } from 'node:fs/promises';
@@ -15,31 +15,34 @@ import type { Readable } from 'node:stream';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Logger } from '@quorate/kit/logger';
 import type { EtcdExit, EtcdFlags, EtcdProcess } from './api';
-import { etcdArguments } from './arguments';
-import { endingWithUs } from './child-command';
+import { buildEtcdArguments } from './arguments';
+import { withParentDeathSignal } from './child-command';
 import { createEtcdLog, type EtcdLog } from './etcd-log';
-import { forgetPid, reapOrphan, recordPid } from './orphan';
+import { reapOrphan, removePidFile, writePidFile } from './orphan';
 
 const DEFAULT_GRACE_MS = 5_000;
 
 export type StartEtcdOptions = {
   readonly flags: EtcdFlags;
-  /** PATH for the child, and where `setpriv` is looked for. Of the environment etcd gets nothing else: ETCD_… variables would change its flags. */
+  /**
+   * The child's PATH, which is also searched for `setpriv`. etcd inherits no other variables, because ETCD_* variables
+   * would change its flags.
+   */
   readonly path: string;
   readonly logger: Pick<Logger, 'debug' | 'warn'>;
-  /** Aborting it stops etcd as `stop()` does. */
+  /** Aborting this signal has the same effect as `stop()`. */
   readonly signal: AbortSignal;
 };
 
 type Child = ChildProcessByStdio<null, null, Readable>;
 
-/** A member of a cluster, see `runEtcd`. */
+/** Starts etcd as a cluster member. See `runEtcd`. */
 export const startEtcdProcess = ({ flags, ...options }: StartEtcdOptions): Promise<EtcdProcess> =>
   runEtcd({
     ...options,
     binary: flags.binary,
     dataDir: flags.dataDir,
-    args: etcdArguments(flags),
+    args: buildEtcdArguments(flags),
     relay: flags.relay ?? null,
   });
 
@@ -48,14 +51,16 @@ export type RunEtcdOptions = Omit<StartEtcdOptions, 'flags'> & {
   readonly binary: string;
   readonly dataDir: string;
   readonly args: readonly string[];
-  /** Where it runs; default: where this process does. */
+  /** The working directory. The default is that of this process. */
   readonly cwd?: string;
   readonly isBackground?: boolean | undefined;
 };
 
 /**
- * Starts etcd; resolves when the process exists, long before it serves (see ready.ts). Throws ETCD_NOT_FOUND when the binary
- * cannot be executed, ETCD_START_FAILED when the orphan of an earlier run cannot be ended or the process cannot be created.
+ * Starts etcd with the given arguments, and resolves as soon as the process exists. Use `waitReady` to wait until it
+ * serves requests.
+ * @throws AppError `ETCD_NOT_FOUND` if the binary is not executable, or `ETCD_START_FAILED` if an orphaned etcd cannot
+ *   be stopped or the process cannot be created.
  */
 export const runEtcd = async (options: RunEtcdOptions): Promise<EtcdProcess> => {
   const { binary, dataDir, logger, signal } = options;
@@ -68,7 +73,7 @@ export const runEtcd = async (options: RunEtcdOptions): Promise<EtcdProcess> => 
   if (orphan.kind === 'ended') logger.warn({ etcdPid: orphan.pid }, 'stopped a leftover etcd process');
   signal.throwIfAborted();
 
-  const command = await endingWithUs(
+  const command = await withParentDeathSignal(
     { file: binary, args: options.args },
     { path: options.path, by: 'SIGTERM', isBackground: options.isBackground },
   );
@@ -76,21 +81,22 @@ export const runEtcd = async (options: RunEtcdOptions): Promise<EtcdProcess> => 
   const env: Record<string, string | undefined> = { PATH: options.path, ...proxy };
   const child = spawn(command.file, command.args, {
     stdio: ['ignore', 'ignore', 'pipe'],
-    // The types of Next, which see this file too, ask for NODE_ENV.
+    // The Next.js type definitions also apply to this file, and they require NODE_ENV.
     env: env as NodeJS.ProcessEnv,
     shell: false,
     ...(options.cwd === undefined ? {} : { cwd: options.cwd }),
   });
   const log = createEtcdLog({ logger });
   const exited = watchExit(child, log);
-  const pid = await spawnedPid(child, binary);
-  // Before `exited` settles, so that it cannot take away the record of the next etcd. One that stays is harmless: its process is gone.
-  const forget = async (exit: RawExit): Promise<RawExit> => {
-    await forgetPid(dataDir, pid).catch(() => undefined);
+  const pid = await waitForSpawn(child, binary);
+  // Remove the PID file before `exited` resolves, so that the next etcd's file cannot be removed by mistake. A leftover
+  // file is harmless because its process has exited.
+  const cleanUpPidFile = async (exit: RawExit): Promise<RawExit> => {
+    await removePidFile(dataDir, pid).catch(() => undefined);
     return exit;
   };
-  const handle = createHandle({ child, pid, dataDir, log, exited: exited.then(forget) }, signal);
-  await recordPid(dataDir, pid).catch(async (error: unknown) => {
+  const handle = createHandle({ child, pid, dataDir, log, exited: exited.then(cleanUpPidFile) }, signal);
+  await writePidFile(dataDir, pid).catch(async (error: unknown) => {
     await handle.stop({ graceMs: 0 });
     throw error;
   });
@@ -110,7 +116,7 @@ const prepareDataDir = async (dataDir: string): Promise<void> => {
   }
 };
 
-const spawnedPid = (child: Child, binary: string): Promise<number> =>
+const waitForSpawn = (child: Child, binary: string): Promise<number> =>
   new Promise((resolve, reject) => {
     const fail = (cause: unknown) =>
       reject(new AppError('ETCD_START_FAILED', { message: `failed to start ${binary}`, cause }));
@@ -122,19 +128,21 @@ const spawnedPid = (child: Child, binary: string): Promise<number> =>
 
 type RawExit = { readonly code: number | null; readonly signal: string | null };
 
-/** Settles when the process is gone and its log is read to the end. */
+/** Resolves when the process has exited and its log has been read completely. */
 const watchExit = (child: Child, log: EtcdLog): Promise<RawExit> => {
   const lines = createInterface({ input: child.stderr });
   lines.on('line', log.add);
-  const read = new Promise<void>((resolve) => lines.once('close', resolve));
-  const gone = new Promise<RawExit>((resolve) => child.once('exit', (code, signal) => resolve({ code, signal })));
-  return gone.then(async (exit) => {
-    await read;
+  const logClosed = new Promise<void>((resolve) => lines.once('close', resolve));
+  const processExited = new Promise<RawExit>((resolve) =>
+    child.once('exit', (code, signal) => resolve({ code, signal })),
+  );
+  return processExited.then(async (exit) => {
+    await logClosed;
     return exit;
   });
 };
 
-type Running = {
+type RunningProcess = {
   readonly child: Child;
   readonly pid: number;
   readonly dataDir: string;
@@ -142,7 +150,7 @@ type Running = {
   readonly exited: Promise<RawExit>;
 };
 
-const createHandle = (running: Running, signal: AbortSignal): EtcdProcess => {
+const createHandle = (running: RunningProcess, signal: AbortSignal): EtcdProcess => {
   const { child, log } = running;
   let planned = false;
   let killTimer: NodeJS.Timeout | undefined;

@@ -1,31 +1,35 @@
-/** What the rest of the daemon may ask of snapshot files. Implemented by `snapshot-stream.ts` and `open-snapshot.ts`. */
+/** Types for creating snapshots (`snapshot-stream.ts`) and for reading their contents (`open-snapshot.ts`). */
 import type { EtcdClient } from './api';
-import type { RunningSum } from './footer-sum';
+import type { SnapshotHasher } from './snapshot-hasher';
 
 /**
- * Streams the database of this member as it is now: chunks in order, the last 32 bytes are the SHA-256 of all before them. All of it is added to `sum`.
- * A chunk stays as it is until the one after the next is asked for: there may be two buffers in turn. Ends early with the signal.
- * Throws ETCD_UNAVAILABLE, TIMEOUT, CANCELLED.
+ * Streams a snapshot of the member's database and adds every chunk to the hasher. The last 32 bytes are the SHA-256
+ * hash of the preceding bytes. Two buffers may be reused in turn, so a chunk is valid only until the chunk after the
+ * next is requested.
+ * @throws AppError `ETCD_UNAVAILABLE`, `TIMEOUT` or `CANCELLED`.
  */
 export type StreamSnapshot = (
   signal: AbortSignal,
-  sum: RunningSum,
+  hasher: SnapshotHasher,
   options?: SnapshotOptions,
 ) => AsyncIterable<Uint8Array>;
 export type SnapshotOptions = {
-  /** Somebody waits for it: whoever writes meanwhile is not spared. */
+  /** Disables the throttling that protects concurrent writes. Set this when a caller is waiting for the snapshot. */
   readonly isUrgent?: boolean;
 };
 
-/** A snapshot that was restored into a throwaway directory and is served by an etcd of its own that only this process reaches. */
+/** A snapshot that was restored into a temporary directory and is served by a private etcd. */
 export type OpenedSnapshot = {
-  /** Reads only, by custom; what is written here is gone with `close`. */
+  /** A client for reading the snapshot's keys. */
   readonly client: Pick<EtcdClient, 'range' | 'get' | 'status'>;
-  /** Restoring and starting, until it answered. */
+  /** The time from the start of the restore until etcd was ready. */
   readonly restoreMs: number;
-  /** Ends its etcd and removes the directory. Idempotent, never throws. */
+  /** Stops etcd and removes the directory. Idempotent and never throws. */
   readonly close: () => Promise<void>;
 };
 
-/** Throws SNAPSHOT_CORRUPT when etcd refuses the file, NO_SPACE when there is no room for it beside the file. */
+/**
+ * Opens a snapshot file for reading.
+ * @throws AppError `SNAPSHOT_CORRUPT` if etcd rejects the file, or `NO_SPACE` if the disk has too little space.
+ */
 export type OpenSnapshot = (file: string, signal: AbortSignal) => Promise<OpenedSnapshot>;

@@ -1,52 +1,61 @@
 import { randomBytes } from 'node:crypto';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
-import { decodeSnapshot, type Encoding, encodeSnapshot, formOf, headerLine } from './snapshot-codec';
-import { collect, encoded, fileKey, keys, pieces, WAYS, wholeSnapshot } from './testing/stored';
+import { decodeSnapshot, type Encoding, encodeSnapshot, formatHeaderLine, parseSnapshotFormat } from './snapshot-codec';
+import {
+  collect,
+  createFakeSnapshot,
+  ENCODINGS,
+  encodeToBuffer,
+  fileKey,
+  keys,
+  toChunks,
+} from './testing/snapshot-fixtures';
 
 const MIB = 1024 * 1024;
-const plain = wholeSnapshot();
+const plain = createFakeSnapshot();
 const decode = (stored: Buffer, size = 40_000) =>
-  collect(decodeSnapshot(pieces(stored, size), formOf(stored.subarray(0, 1_024)), keys));
+  collect(decodeSnapshot(toChunks(stored, size), parseSnapshotFormat(stored.subarray(0, 1_024)), keys));
 
-describe('a snapshot on its way into a file', () => {
-  it.each(WAYS)('comes back as it was when it is stored $name', async (way) => {
-    const stored = await encoded(plain, way);
+describe('encoding and decoding', () => {
+  it.each(ENCODINGS)('round-trips a snapshot that is $name', async (encoding) => {
+    const stored = await encodeToBuffer(plain, encoding);
     expect((await decode(stored)).equals(plain)).toBe(true);
     expect((await decode(stored, 777)).equals(plain)).toBe(true);
-    if (way.compression === 'gzip') expect(stored.length).toBeLessThan(0.6 * plain.length);
-    if (way.key !== null) expect(stored.includes(plain.subarray(-100))).toBe(false);
+    if (encoding.compression === 'gzip') expect(stored.length).toBeLessThan(0.6 * plain.length);
+    if (encoding.key !== null) expect(stored.includes(plain.subarray(-100))).toBe(false);
   });
 
-  it('is an ordinary gzip file when it is only compressed, and the very same when it is neither', async () => {
-    expect(gunzipSync(await encoded(plain, { compression: 'gzip', key: null })).equals(plain)).toBe(true);
-    expect((await encoded(plain, { compression: 'none', key: null })).equals(plain)).toBe(true);
+  it('produces standard gzip when only compressed, and unchanged bytes when not encoded', async () => {
+    expect(gunzipSync(await encodeToBuffer(plain, { compression: 'gzip', key: null })).equals(plain)).toBe(true);
+    expect((await encodeToBuffer(plain, { compression: 'none', key: null })).equals(plain)).toBe(true);
   });
 
-  it('is compressed in parts that are one file, which tells how much it holds', async () => {
-    const large = wholeSnapshot(3_000_000);
-    const stored = await encoded(large, { compression: 'gzip', key: null });
-    expect(formOf(stored.subarray(0, 1_024))).toEqual({ kind: 'gzip', databaseBytes: 3_000_000 });
+  it('writes a multi-member gzip file that records the database size', async () => {
+    const large = createFakeSnapshot(3_000_000);
+    const stored = await encodeToBuffer(large, { compression: 'gzip', key: null });
+    expect(parseSnapshotFormat(stored.subarray(0, 1_024))).toEqual({ kind: 'gzip', databaseBytes: 3_000_000 });
     expect(gunzipSync(stored).equals(large)).toBe(true);
     expect((await decode(stored)).equals(large)).toBe(true);
-    // As earlier versions and everybody else write it.
-    expect(formOf(gzipSync(large).subarray(0, 1_024))).toEqual({ kind: 'gzip', databaseBytes: null });
+    // Files from earlier versions and other tools do not record the size.
+    expect(parseSnapshotFormat(gzipSync(large).subarray(0, 1_024))).toEqual({ kind: 'gzip', databaseBytes: null });
   });
 
-  it('ends with what etcd throws in the middle', async () => {
-    for (const way of WAYS) {
+  it('propagates an error from the source stream', async () => {
+    for (const encoding of ENCODINGS) {
       const failing = async function* () {
-        yield* pieces(plain.subarray(0, 200_000));
+        yield* toChunks(plain.subarray(0, 200_000));
         throw new Error('etcd is gone');
       };
-      await expect(collect(encodeSnapshot(failing(), { ...way, databaseBytes: 1 })), way.name).rejects.toThrow(
-        'etcd is gone',
-      );
+      await expect(
+        collect(encodeSnapshot(failing(), { ...encoding, databaseBytes: 1 })),
+        encoding.name,
+      ).rejects.toThrow('etcd is gone');
     }
   });
 
-  it('is not asked for when nobody takes it any more', async () => {
-    for (const way of WAYS) {
+  it('closes the source stream when the consumer stops', async () => {
+    for (const encoding of ENCODINGS) {
       let isClosed = false;
       const source = async function* () {
         try {
@@ -55,19 +64,20 @@ describe('a snapshot on its way into a file', () => {
           isClosed = true;
         }
       };
-      for await (const piece of encodeSnapshot(source(), { ...way, databaseBytes: 1 })) if (piece.length > 1_000) break;
+      for await (const chunk of encodeSnapshot(source(), { ...encoding, databaseBytes: 1 }))
+        if (chunk.length > 1_000) break;
       await expect.poll(() => isClosed, { timeout: 20_000 }).toBe(true);
     }
   });
 });
 
-describe('a file that is not as it was written', () => {
-  const sealed = (compression: Encoding['compression']) => encoded(plain, { compression, key: fileKey });
+describe('decoding a corrupt file', () => {
+  const encrypt = (compression: Encoding['compression']) => encodeToBuffer(plain, { compression, key: fileKey });
 
-  it('is told by the first bit that differs, in its line, in a chunk, at its end', async () => {
+  it('detects a flipped bit in the header, in a chunk or at the end', async () => {
     for (const compression of ['none', 'gzip'] as const) {
-      const stored = await sealed(compression);
-      for (const at of [
+      const stored = await encrypt(compression);
+      for (const offset of [
         25,
         40,
         60,
@@ -81,73 +91,78 @@ describe('a file that is not as it was written', () => {
         stored.length - 1,
       ]) {
         const changed = Buffer.from(stored);
-        changed[at] = (changed[at] ?? 0) ^ 1;
-        // A changed id of the key is a key that nobody has.
-        await expect((async () => decode(changed))(), `${compression}, byte ${at}`).rejects.toMatchObject({
+        changed[offset] = (changed[offset] ?? 0) ^ 1;
+        // A modified key ID results in SNAPSHOT_KEY_UNKNOWN.
+        await expect((async () => decode(changed))(), `${compression}, byte ${offset}`).rejects.toMatchObject({
           code: expect.stringMatching(/SNAPSHOT_(CORRUPT|KEY_UNKNOWN)/),
         });
       }
     }
   });
 
-  it('is told when it was cut', async () => {
-    const gzip = await encoded(plain, { compression: 'gzip', key: null });
+  it('detects truncation', async () => {
+    const gzip = await encodeToBuffer(plain, { compression: 'gzip', key: null });
     for (const length of [10, 1_000, gzip.length - 9, gzip.length - 1])
       await expect(decode(gzip.subarray(0, length)), `${length}`).rejects.toMatchObject({
         code: 'SNAPSHOT_CORRUPT',
         message: expect.stringContaining('truncated'),
       });
-    const stored = await sealed('gzip');
+    const stored = await encrypt('gzip');
     for (const length of [30, stored.indexOf('\n') + 1, stored.length - 1])
       await expect((async () => decode(stored.subarray(0, length)))()).rejects.toMatchObject({
         code: 'SNAPSHOT_CORRUPT',
       });
   });
 
-  it('is told when it was changed and is only compressed', async () => {
-    const changed = Buffer.from(await encoded(plain, { compression: 'gzip', key: null }));
+  it('detects a modified file that is only compressed', async () => {
+    const changed = Buffer.from(await encodeToBuffer(plain, { compression: 'gzip', key: null }));
     changed[100_000] = (changed[100_000] ?? 0) ^ 1;
     await expect(decode(changed)).rejects.toMatchObject({ code: 'SNAPSHOT_CORRUPT' });
   });
 
-  it('does not take the line of one file for another', async () => {
-    const stored = await sealed('none');
-    const other = headerLine({ compression: 'none', keyId: fileKey.keyId, wrapped: fileKey.wrapped, databaseBytes: 7 });
+  it('rejects the header of another file', async () => {
+    const stored = await encrypt('none');
+    const other = formatHeaderLine({
+      compression: 'none',
+      keyId: fileKey.keyId,
+      wrapped: fileKey.wrapped,
+      databaseBytes: 7,
+    });
     const mixed = Buffer.concat([other, stored.subarray(stored.indexOf('\n') + 1)]);
     await expect(decode(mixed)).rejects.toMatchObject({ code: 'SNAPSHOT_CORRUPT', data: { chunk: 0 } });
   });
 });
 
-describe('128 MiB', () => {
+describe('a 128 MiB snapshot', () => {
   const TOTAL = 128 * MIB;
-  // Pages that come again and again, as in a database; so gzip is quick with them.
+  // Repeated pages, as in a real database, keep gzip fast.
   const page = randomBytes(16_384);
   const block = Buffer.concat(Array.from({ length: MIB / page.length }, () => page));
 
-  it.each(WAYS.slice(2))('go through a few at a time: $name', { timeout: 120_000 }, async (way) => {
-    let given = 0;
-    let back = 0;
+  it.each(ENCODINGS.slice(2))('is streamed with bounded memory when $name', { timeout: 120_000 }, async (encoding) => {
+    let producedBytes = 0;
+    let decodedBytes = 0;
     const source = async function* () {
-      for (given = 0; given < TOTAL; given += MIB) yield block;
+      for (producedBytes = 0; producedBytes < TOTAL; producedBytes += MIB) yield block;
     };
-    const stored = encodeSnapshot(source(), { ...way, databaseBytes: TOTAL });
-    const idle = process.memoryUsage().external;
-    let mostAhead = 0;
-    let mostMemory = 0;
-    // The line comes first, alone.
+    const stored = encodeSnapshot(source(), { ...encoding, databaseBytes: TOTAL });
+    const baselineMemory = process.memoryUsage().external;
+    let maxBufferedBytes = 0;
+    let maxMemory = 0;
+    // The first chunk contains only the header line.
     const line = Buffer.from((await stored.next()).value ?? []);
-    const all = async function* () {
+    const withHeader = async function* () {
       yield line;
       yield* stored;
     };
-    for await (const piece of decodeSnapshot(all(), formOf(line), keys)) {
-      back += piece.length;
-      mostAhead = Math.max(mostAhead, given - back);
-      mostMemory = Math.max(mostMemory, process.memoryUsage().external - idle);
+    for await (const chunk of decodeSnapshot(withHeader(), parseSnapshotFormat(line), keys)) {
+      decodedBytes += chunk.length;
+      maxBufferedBytes = Math.max(maxBufferedBytes, producedBytes - decodedBytes);
+      maxMemory = Math.max(maxMemory, process.memoryUsage().external - baselineMemory);
     }
-    expect(back).toBe(TOTAL);
-    // On the way through all of it, from the one that gives to the one that takes.
-    expect(mostAhead).toBeLessThan(16 * MIB);
-    expect(mostMemory).toBeLessThan(100 * MIB);
+    expect(decodedBytes).toBe(TOTAL);
+    // These limits cover the entire pipeline, from the source to the consumer.
+    expect(maxBufferedBytes).toBeLessThan(16 * MIB);
+    expect(maxMemory).toBeLessThan(100 * MIB);
   });
 });

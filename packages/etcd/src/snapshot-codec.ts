@@ -1,9 +1,12 @@
 /**
- * From etcd's stream to what lies in the file, and back: both in pieces, with little of it in memory at a time.
+ * Compresses and encrypts etcd snapshots for storage, and decodes them again. Both directions are streamed.
  *
- * The first bytes of a file tell how the snapshot lies in it, so that it is read rightly wherever it was copied to and whatever its name is:
- * a database page (zeroes) as etcd wrote it; 1f 8b 08, an ordinary gzip file; or one line of text, `quorate-snapshot-v1 {…}`, then sealed chunks
- * (`sealed-chunks.ts`) of the snapshot or of its gzip file. The line is part of what the key of the chunks is made from: a changed one opens nothing.
+ * The first bytes identify a file's format, regardless of its name:
+ * - A plain snapshot starts with a database page (zeros).
+ * - A compressed snapshot is a standard gzip file, which starts with 1f 8b 08.
+ * - An encrypted snapshot starts with the line `quorate-snapshot-v1 {…}`, followed by the encrypted chunks
+ *   (`chunk-encryption.ts`) of the plain or gzip data. The line is an input to key derivation, so decryption fails if
+ *   the line is modified.
  */
 import { hkdfSync } from 'node:crypto';
 import { open } from 'node:fs/promises';
@@ -11,85 +14,90 @@ import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { promisify } from 'node:util';
 import { createGunzip, gzip } from 'node:zlib';
-import { type EncodingWish, SNAPSHOT_COMPRESSIONS } from '@quorate/core/backup/encoding';
+import { type EncodingOptions, SNAPSHOT_COMPRESSIONS } from '@quorate/core/backup/encoding';
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
-import { openChunks, sealChunks } from './sealed-chunks';
+import { decryptChunks, encryptChunks } from './chunk-encryption';
 
-/** A key of one file alone; pki makes it. */
-export type FileKeyOf = { readonly keyId: string; readonly fileKey: Uint8Array; readonly wrapped: string };
-/** What opens the key that stands in a file; pki knows which there are. */
-export type OpenFileKey = {
+/** The key of one file, created by the pki package. `wrapped` is `fileKey` encrypted with the cluster key `keyId`. */
+export type SnapshotFileKey = { readonly keyId: string; readonly fileKey: Uint8Array; readonly wrapped: string };
+/** Decrypts the wrapped key in a file's header. The pki package implements this. */
+export type FileKeyDecryptor = {
   readonly open: (wrapped: { readonly keyId: string; readonly wrapped: string }) => Promise<Uint8Array>;
 };
 
 export type Encoding = {
-  readonly compression: EncodingWish['compression'];
-  /** Null: not encrypted. */
-  readonly key: FileKeyOf | null;
+  readonly compression: EncodingOptions['compression'];
+  /** The encryption key, or null for no encryption. */
+  readonly key: SnapshotFileKey | null;
   readonly databaseBytes: number;
 };
 
-/** Measured on a snapshot of JSON records: level 6 took 1.7 times as long, and the file was 3 % smaller. */
+/** On a snapshot of JSON records, level 6 took 1.7 times as long and made the file only 3% smaller. */
 const GZIP_LEVEL = 1;
-/** Each is a gzip file of its own; those behind one another are read as one (RFC 1952, 2.2). */
+/** The input size of each gzip member. Concatenated members form one valid gzip file (RFC 1952, section 2.2). */
 const MEMBER_BYTES = 1024 * 1024;
-/** Compressed at once, on other threads than the daemon's own. One alone took twice as long on two processors. */
-const MEMBERS_AT_ONCE = 3;
-const PIECE_BYTES = 64 * 1024;
+/** Members are compressed in parallel on the thread pool. One at a time took twice as long on two CPUs. */
+const COMPRESSION_CONCURRENCY = 3;
+const GUNZIP_CHUNK_BYTES = 64 * 1024;
 const compress = promisify(gzip);
 
-/** What goes into the file for this stream. Throws what the stream throws. */
+/**
+ * Compresses and encrypts a snapshot stream as `Encoding` specifies. Errors from the source stream are passed through.
+ */
 export async function* encodeSnapshot(
   plain: AsyncIterable<Uint8Array>,
   { compression, key, databaseBytes }: Encoding,
 ): AsyncGenerator<Uint8Array> {
-  const body = compression === 'gzip' ? gzipped(plain, databaseBytes) : plain;
+  const body = compression === 'gzip' ? gzipStream(plain, databaseBytes) : plain;
   if (key === null) return yield* body;
-  const line = headerLine({ compression, keyId: key.keyId, wrapped: key.wrapped, databaseBytes });
+  const line = formatHeaderLine({ compression, keyId: key.keyId, wrapped: key.wrapped, databaseBytes });
   yield line;
-  yield* sealChunks(payloadKey(key.fileKey, line), body);
+  yield* encryptChunks(derivePayloadKey(key.fileKey, line), body);
 }
 
-/** The snapshot as etcd wrote it, from the whole file. Throws SNAPSHOT_CORRUPT, what `keys` throws, and what the stream throws. */
+/**
+ * Decodes the stream of an entire file to the plain snapshot.
+ * @throws AppError `SNAPSHOT_CORRUPT`. Errors from `keys` and from the source stream are passed through.
+ */
 export async function* decodeSnapshot(
   stored: AsyncIterable<Uint8Array>,
-  form: SnapshotForm,
-  keys: OpenFileKey,
+  format: SnapshotFormat,
+  keys: FileKeyDecryptor,
 ): AsyncGenerator<Uint8Array> {
-  if (form.kind === 'plain') return yield* stored;
-  if (form.kind === 'gzip') return yield* gunzipped(stored);
-  const { header, line } = form;
-  const opened = openChunks(payloadKey(await keys.open(header), line), behind(stored, line.length));
-  yield* header.compression === 'gzip' ? gunzipped(opened) : opened;
+  if (format.kind === 'plain') return yield* stored;
+  if (format.kind === 'gzip') return yield* gunzipStream(stored);
+  const { header, line } = format;
+  const decrypted = decryptChunks(derivePayloadKey(await keys.open(header), line), skipBytes(stored, line.length));
+  yield* header.compression === 'gzip' ? gunzipStream(decrypted) : decrypted;
 }
 
-async function* gzipped(plain: AsyncIterable<Uint8Array>, databaseBytes: number): AsyncGenerator<Uint8Array> {
-  const underWay: Promise<Uint8Array>[] = [];
+async function* gzipStream(plain: AsyncIterable<Uint8Array>, databaseBytes: number): AsyncGenerator<Uint8Array> {
+  const pending: Promise<Uint8Array>[] = [];
   let isFirst = true;
-  for await (const piece of inMembers(plain)) {
-    // All of it in one go: each piece of the result would wait for this thread.
-    const compressed = compress(piece, { level: GZIP_LEVEL, chunkSize: MEMBER_BYTES });
+  for await (const chunk of splitIntoMembers(plain)) {
+    // Use one output buffer per member, because each additional buffer would have to wait for the main thread.
+    const compressed = compress(chunk, { level: GZIP_LEVEL, chunkSize: MEMBER_BYTES });
     const member = isFirst ? compressed.then((first) => withDatabaseBytes(first, databaseBytes)) : compressed;
     isFirst = false;
-    // Whoever waits for it hears of a failure; until then it must not count as unhandled.
+    // The promise is awaited later. Until then, a rejection must not count as unhandled.
     member.catch(() => undefined);
-    underWay.push(member);
-    if (underWay.length >= MEMBERS_AT_ONCE) yield (await underWay.shift()) as Uint8Array;
+    pending.push(member);
+    if (pending.length >= COMPRESSION_CONCURRENCY) yield (await pending.shift()) as Uint8Array;
   }
-  for (const member of underWay) yield await member;
+  for (const member of pending) yield await member;
 }
 
-/** Copies: what is compressed in the background is still read when the stream fills its buffer again. */
-async function* inMembers(plain: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+/** Copies the stream into member-sized buffers, because the source reuses its buffers while compression is running. */
+async function* splitIntoMembers(plain: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   let member = Buffer.allocUnsafeSlow(MEMBER_BYTES);
   let bytes = 0;
-  for await (const piece of plain) {
-    for (let at = 0; at < piece.length; ) {
-      const part = piece.subarray(at, at + MEMBER_BYTES - bytes);
+  for await (const chunk of plain) {
+    for (let offset = 0; offset < chunk.length; ) {
+      const part = chunk.subarray(offset, offset + MEMBER_BYTES - bytes);
       member.set(part, bytes);
       bytes += part.length;
-      at += part.length;
+      offset += part.length;
       if (bytes < MEMBER_BYTES) continue;
       yield member;
       member = Buffer.allocUnsafeSlow(MEMBER_BYTES);
@@ -99,13 +107,13 @@ async function* inMembers(plain: AsyncIterable<Uint8Array>): AsyncGenerator<Uint
   yield member.subarray(0, bytes);
 }
 
-async function* gunzipped(stored: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+async function* gunzipStream(stored: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   try {
-    const gunzip = createGunzip({ chunkSize: PIECE_BYTES });
-    // What fails in the source fails in the reading below, too.
+    const gunzip = createGunzip({ chunkSize: GUNZIP_CHUNK_BYTES });
+    // An error in the source also fails the loop below.
     const feeding = pipeline(Readable.from(stored, { objectMode: true, highWaterMark: 1 }), gunzip);
     feeding.catch(() => undefined);
-    for await (const piece of gunzip) yield piece as Buffer;
+    for await (const chunk of gunzip) yield chunk as Buffer;
     await feeding;
   } catch (cause) {
     const code = cause instanceof Error && 'code' in cause ? String(cause.code) : '';
@@ -118,16 +126,16 @@ async function* gunzipped(stored: AsyncIterable<Uint8Array>): AsyncGenerator<Uin
   }
 }
 
-async function* behind(stream: AsyncIterable<Uint8Array>, skipped: number): AsyncGenerator<Uint8Array> {
-  let left = skipped;
-  for await (const piece of stream) {
-    const rest = piece.subarray(Math.min(left, piece.length));
-    left -= piece.length - rest.length;
+async function* skipBytes(stream: AsyncIterable<Uint8Array>, skipped: number): AsyncGenerator<Uint8Array> {
+  let bytesToSkip = skipped;
+  for await (const chunk of stream) {
+    const rest = chunk.subarray(Math.min(bytesToSkip, chunk.length));
+    bytesToSkip -= chunk.length - rest.length;
     if (rest.length > 0) yield rest;
   }
 }
 
-/** More is never read to find out. */
+/** The maximum number of bytes that are read to detect a file's format. */
 const HEAD_BYTES = 1_024;
 
 const HeaderSchema: z.ZodType<SnapshotHeader> = z.object({
@@ -137,17 +145,20 @@ const HeaderSchema: z.ZodType<SnapshotHeader> = z.object({
   databaseBytes: z.number().int().nonnegative(),
 });
 
-export type SnapshotForm =
+export type SnapshotFormat =
   | { readonly kind: 'plain' }
-  /** `databaseBytes`: of what it holds, about; null: others compressed it, or an earlier version. */
+  /** `databaseBytes` is the approximate database size, or null if another tool or an earlier version wrote the file. */
   | { readonly kind: 'gzip'; readonly databaseBytes: number | null }
-  /** `line`: as it stands in the file, with its end. */
+  /** An encrypted file. `line` is the raw header line, including its newline. */
   | { readonly kind: 'sealed'; readonly header: SnapshotHeader; readonly line: Buffer };
 
-/** From the first bytes of a file, a kilobyte if it has so many. Throws SNAPSHOT_CORRUPT for a line that cannot be read. */
-export const formOf = (head: Buffer): SnapshotForm => {
-  const kind = kindOf(head);
-  if (kind === 'gzip') return { kind, databaseBytes: databaseBytesIn(head) };
+/**
+ * Detects the format from the first kilobyte of a file.
+ * @throws AppError `SNAPSHOT_CORRUPT` if the header of an encrypted file is invalid.
+ */
+export const parseSnapshotFormat = (head: Buffer): SnapshotFormat => {
+  const kind = detectSnapshotKind(head);
+  if (kind === 'gzip') return { kind, databaseBytes: parseDatabaseBytes(head) };
   if (kind === 'plain') return { kind };
   const end = head.indexOf('\n');
   const header = HeaderSchema.safeParse(parseJson(head.subarray(MAGIC.length, Math.max(end, 0)).toString('utf8')));
@@ -156,8 +167,12 @@ export const formOf = (head: Buffer): SnapshotForm => {
   throw new AppError('SNAPSHOT_CORRUPT', { message: 'the header of the encrypted file is corrupt or truncated' });
 };
 
-/** The form of a file. Throws NOT_FOUND, INVALID_INPUT for what is no file, SNAPSHOT_CORRUPT, and what the file system throws. */
-export const readForm = async (file: string): Promise<SnapshotForm> => {
+/**
+ * Reads the format of a snapshot file.
+ * @throws AppError `NOT_FOUND`, `INVALID_INPUT` if it is not a regular file, or `SNAPSHOT_CORRUPT`. Other file system
+ *   errors are passed through.
+ */
+export const readSnapshotFormat = async (file: string): Promise<SnapshotFormat> => {
   const handle = await open(file, 'r').catch((cause: unknown) => {
     if (isMissing(cause))
       throw new AppError('NOT_FOUND', {
@@ -175,7 +190,7 @@ export const readForm = async (file: string): Promise<SnapshotForm> => {
       });
     const head = Buffer.alloc(HEAD_BYTES);
     const { bytesRead } = await handle.read(head, 0, HEAD_BYTES, 0);
-    return formOf(head.subarray(0, bytesRead));
+    return parseSnapshotFormat(head.subarray(0, bytesRead));
   } finally {
     await handle.close();
   }
@@ -193,51 +208,54 @@ const parseJson = (text: string): unknown => {
 };
 
 const MAGIC = 'quorate-snapshot-v1 ';
-const GZIP = Buffer.from([0x1f, 0x8b, 0x08]);
+const GZIP_MAGIC = Buffer.from([0x1f, 0x8b, 0x08]);
 const KEY_BYTES = 32;
 
-/** What the first line of a sealed one says. */
+/** The JSON in the first line of an encrypted file. */
 type SnapshotHeader = {
-  readonly compression: EncodingWish['compression'];
+  readonly compression: EncodingOptions['compression'];
   readonly keyId: string;
-  /** The key of this file, sealed with that cluster key. */
+  /** The file's key, encrypted with the cluster key `keyId`. */
   readonly wrapped: string;
-  /** Of etcd's database when the snapshot began: about what will be needed. */
+  /** The database size when the snapshot started, which is used to estimate the required disk space. */
   readonly databaseBytes: number;
 };
 
 type SnapshotKind = 'plain' | 'gzip' | 'sealed';
 
-/** From the first bytes of a file. */
-export const kindOf = (head: Buffer): SnapshotKind => {
-  if (head.subarray(0, GZIP.length).equals(GZIP)) return 'gzip';
+/** Detects from its first bytes whether a file is plain, compressed or encrypted ('sealed'). */
+export const detectSnapshotKind = (head: Buffer): SnapshotKind => {
+  if (head.subarray(0, GZIP_MAGIC.length).equals(GZIP_MAGIC)) return 'gzip';
   return head.subarray(0, MAGIC.length).equals(Buffer.from(MAGIC)) ? 'sealed' : 'plain';
 };
 
-/** Where the first header of a gzip file ends, and a field of our own follows: what others wrote has none (RFC 1952, 2.3.1.1). */
+/** The size of the fixed gzip header. Quorate appends an extra field to the first one (RFC 1952, section 2.3.1.1). */
 const GZIP_HEADER_BYTES = 10;
-const HAS_FIELDS = 0x04;
-const FIELD = Buffer.from([0x0c, 0, 0x51, 0x44, 0x08, 0]);
+const GZIP_FLAG_EXTRA = 0x04;
+const SIZE_FIELD_PREFIX = Buffer.from([0x0c, 0, 0x51, 0x44, 0x08, 0]);
 
-/** The same gzip file, which tells whoever looks for room how large the database is. */
+/** Adds the database size to a gzip header as an extra field, so that readers can check for free disk space. */
 const withDatabaseBytes = (gzip: Buffer, databaseBytes: number): Buffer => {
   const header = Buffer.from(gzip.subarray(0, GZIP_HEADER_BYTES));
-  header.writeUInt8(HAS_FIELDS, 3);
+  header.writeUInt8(GZIP_FLAG_EXTRA, 3);
   const size = Buffer.alloc(8);
   size.writeBigUInt64LE(BigInt(databaseBytes));
-  return Buffer.concat([header, FIELD, size, gzip.subarray(GZIP_HEADER_BYTES)]);
+  return Buffer.concat([header, SIZE_FIELD_PREFIX, size, gzip.subarray(GZIP_HEADER_BYTES)]);
 };
 
-/** Null: it does not tell. */
-const databaseBytesIn = (head: Buffer): number | null => {
-  const at = GZIP_HEADER_BYTES + FIELD.length;
-  const isTold =
-    head.length >= at + 8 && head.readUInt8(3) === HAS_FIELDS && head.subarray(GZIP_HEADER_BYTES, at).equals(FIELD);
-  return isTold ? Number(head.readBigUInt64LE(at)) : null;
+/** Returns null if the gzip header does not contain the database size. */
+const parseDatabaseBytes = (head: Buffer): number | null => {
+  const offset = GZIP_HEADER_BYTES + SIZE_FIELD_PREFIX.length;
+  const hasSizeField =
+    head.length >= offset + 8 &&
+    head.readUInt8(3) === GZIP_FLAG_EXTRA &&
+    head.subarray(GZIP_HEADER_BYTES, offset).equals(SIZE_FIELD_PREFIX);
+  return hasSizeField ? Number(head.readBigUInt64LE(offset)) : null;
 };
 
-export const headerLine = (header: SnapshotHeader): Buffer => Buffer.from(`${MAGIC}${JSON.stringify(header)}\n`);
+/** Formats the first line of an encrypted file. */
+export const formatHeaderLine = (header: SnapshotHeader): Buffer => Buffer.from(`${MAGIC}${JSON.stringify(header)}\n`);
 
-/** What encrypts the chunks behind this line. */
-const payloadKey = (fileKey: Uint8Array, line: Uint8Array): Buffer =>
+/** Derives the key that encrypts the chunks from the file key and the header line. */
+const derivePayloadKey = (fileKey: Uint8Array, line: Uint8Array): Buffer =>
   Buffer.from(hkdfSync('sha256', fileKey, line, 'quorate snapshot payload v1', KEY_BYTES));

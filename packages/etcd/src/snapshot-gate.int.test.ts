@@ -1,8 +1,10 @@
+// Tests that snapshots and defragmentation of a real etcd member exclude each other.
+
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { createFooterSum } from './footer-sum';
 import { createSnapshotGate, type SnapshotGate } from './snapshot-gate';
+import { createSnapshotHasher } from './snapshot-hasher';
 import { createSnapshotStream } from './snapshot-stream';
-import { sourceOf } from './testing/source-of';
+import { toSnapshotSource } from './testing/snapshot-source';
 import { startTestEtcd, type TestEtcd } from './testing/start-test-etcd';
 
 const VALUE_BYTES = 300_000;
@@ -15,18 +17,18 @@ afterAll(() => etcd.stop());
 
 const put = (key: string) =>
   etcd.client.txn({ compares: [], then: [{ kind: 'put', key, value: new Uint8Array(VALUE_BYTES) }] });
-const snapshotOf = (gate: SnapshotGate) => gate.snapshot(createSnapshotStream(sourceOf(etcd.flags)));
+const gatedSnapshot = (gate: SnapshotGate) => gate.snapshot(createSnapshotStream(toSnapshotSource(etcd.flags)));
 
-/** Reads a snapshot; `inTheMiddle` is called once while etcd holds it. */
-const readSnapshot = async (gate: SnapshotGate, inTheMiddle: () => Promise<void>): Promise<void> => {
+/** Reads a snapshot, and calls `duringRead` once while etcd has the snapshot open. */
+const readSnapshot = async (gate: SnapshotGate, duringRead: () => Promise<void>): Promise<void> => {
   let count = 0;
-  // The first chunks, smaller ones, come through the call.
-  for await (const chunk of snapshotOf(gate)(new AbortController().signal, createFooterSum()))
-    if (chunk.length > VALUE_BYTES && count++ === 0) await inTheMiddle();
+  // Skip the first, smaller chunks, which arrive over gRPC.
+  for await (const chunk of gatedSnapshot(gate)(new AbortController().signal, createSnapshotHasher()))
+    if (chunk.length > VALUE_BYTES && count++ === 0) await duringRead();
   expect(count).toBeGreaterThan(0);
 };
 
-it('lets the member serve while a snapshot is read slowly and somebody wants to defragment', async () => {
+it('keeps the member serving while a defragmentation waits for a slow snapshot', async () => {
   const gate = createSnapshotGate();
   const order: string[] = [];
   const waiting: Promise<unknown>[] = [];
@@ -36,7 +38,7 @@ it('lets the member serve while a snapshot is read slowly and somebody wants to 
         .defragment(etcd.client.defragment)({ timeoutMs: 20_000 })
         .then(() => order.push('defragmented')),
     );
-    // Another snapshot does not overtake it.
+    // A second snapshot queues behind the defragmentation.
     waiting.push(readSnapshot(gate, async () => void order.push('second snapshot')));
     for (let i = 0; i < 10; i += 1) await put('/served');
     order.push('served');
@@ -45,8 +47,8 @@ it('lets the member serve while a snapshot is read slowly and somebody wants to 
   expect(order).toEqual(['served', 'defragmented', 'second snapshot']);
 });
 
-it('gives up when the snapshot takes too long, and when it is cancelled; others may go on', async () => {
-  const gate = createSnapshotGate({ patienceMs: 100 });
+it('fails a waiting defragmentation on timeout or abort without blocking later calls', async () => {
+  const gate = createSnapshotGate({ timeoutMs: 100 });
   const defragment = gate.defragment(etcd.client.defragment);
   await readSnapshot(gate, async () => {
     await expect(defragment()).rejects.toMatchObject({ code: 'CONFLICT' });

@@ -1,64 +1,72 @@
 /**
- * Snapshots and defragmentation of one member keep out of each other's way. To defragment, etcd closes its database file, and for that it waits until nobody
- * reads a snapshot any more; until then it answers nobody. With a snapshot that is taken slowly the member would be gone for minutes.
+ * Prevents snapshots and defragmentation of a member from overlapping. To defragment, etcd closes its database file,
+ * which waits for all snapshot readers, and etcd serves no requests during that wait. A slow snapshot could make the
+ * member unavailable for minutes.
  */
 import { AppError } from '@quorate/core/errors/app-error';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
-import { createOneAtATime } from '@quorate/kit/one-at-a-time';
+import { createMutex } from '@quorate/kit/mutex';
 import type { EtcdClient } from './api';
 import type { StreamSnapshot } from './snapshot-api';
 
-/** A gigabyte is read in some ten seconds, unless that is slowed down. Much less than the lock of a defragmentation lasts. */
-const PATIENCE_MS = 60_000;
+/**
+ * An unthrottled snapshot takes about ten seconds per gigabyte. This is much shorter than the defragmentation lock's
+ * TTL.
+ */
+const SNAPSHOT_WAIT_MS = 60_000;
 
 type Defragment = EtcdClient['defragment'];
 
 export type SnapshotGate = {
-  /** The same stream, which begins when nothing is being defragmented. */
+  /** Wraps a snapshot stream so that it starts only when no defragmentation is running or queued before it. */
   readonly snapshot: (stream: StreamSnapshot) => StreamSnapshot;
-  /** The same, when no snapshot is being read; none begins before it is done. Throws CONFLICT when that takes too long. */
+  /**
+   * Wraps `defragment` so that it waits for running snapshots and blocks new ones. Throws CONFLICT if the wait times
+   * out.
+   */
   readonly defragment: (defragment: Defragment) => Defragment;
 };
 
+/** Creates the gate for one member. `timeoutMs` limits how long a defragmentation waits for snapshots. */
 export const createSnapshotGate = ({
-  patienceMs = PATIENCE_MS,
+  timeoutMs = SNAPSHOT_WAIT_MS,
 }: {
-  readonly patienceMs?: number;
+  readonly timeoutMs?: number;
 } = {}): SnapshotGate => {
-  const inTurn = createOneAtATime();
-  const never = new AbortController().signal;
-  const reading = new Set<Promise<void>>();
+  const withLock = createMutex();
+  const neverAborted = new AbortController().signal;
+  const activeSnapshots = new Set<Promise<void>>();
 
   return {
     snapshot: (stream) =>
-      async function* waiting(signal, sum, options) {
-        let end: () => void = () => undefined;
-        const read = new Promise<void>((resolve) => {
-          end = resolve;
+      async function* waiting(signal, hasher, options) {
+        let markFinished: () => void = () => undefined;
+        const finished = new Promise<void>((resolve) => {
+          markFinished = resolve;
         });
-        // Behind whoever defragments, or waits to.
+        // Queue behind any running or waiting defragmentation.
         await raceAbort(
-          inTurn(async () => void reading.add(read), signal),
+          withLock(async () => void activeSnapshots.add(finished), signal),
           signal,
         );
         try {
-          yield* stream(signal, sum, options);
+          yield* stream(signal, hasher, options);
         } finally {
-          reading.delete(read);
-          end();
+          activeSnapshots.delete(finished);
+          markFinished();
         }
       },
     defragment: (defragment) => (call) =>
-      inTurn(async () => {
-        await raceAbort(Promise.all(reading), withTimeout(call?.signal, patienceMs)).catch((error: unknown) => {
-          throw call?.signal?.aborted ? error : stillRead();
+      withLock(async () => {
+        await raceAbort(Promise.all(activeSnapshots), withTimeout(call?.signal, timeoutMs)).catch((error: unknown) => {
+          throw call?.signal?.aborted ? error : snapshotInProgressError();
         });
         return defragment(call);
-      }, call?.signal ?? never),
+      }, call?.signal ?? neverAborted),
   };
 };
 
-const stillRead = (): AppError =>
+const snapshotInProgressError = (): AppError =>
   new AppError('CONFLICT', {
     message: 'cannot defragment this member while it is creating an etcd snapshot',
     hint: 'Retry after the backup appears in "quorate backup list", or cancel the backup job.',

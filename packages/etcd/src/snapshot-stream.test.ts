@@ -1,13 +1,13 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { createPartsReader } from './snapshot-stream';
+import { createSnapshotResponseParser } from './snapshot-stream';
 
 const varint = (value: number): number[] =>
   value < 0x80 ? [value] : [(value % 0x80) | 0x80, ...varint(Math.floor(value / 0x80))];
 const field = (number: number, content: Uint8Array): Buffer =>
   Buffer.concat([Buffer.from([(number << 3) | 2, ...varint(content.length)]), content]);
 
-/** A SnapshotResponse as etcd sends it: a header, what remains, the part, and in etcd 3.6 a version behind it. */
+/** Encodes a SnapshotResponse as etcd does: header, remaining bytes, blob and, since etcd 3.6, the version. */
 const message = ({ blob, remaining, version }: { blob: Uint8Array; remaining: number; version: string }): Buffer => {
   const body = Buffer.concat([
     field(1, Buffer.from([8, 1, 16, 2])),
@@ -28,20 +28,20 @@ const messages = fc.array(
   }),
 );
 
-describe('the parts of a snapshot in a call', () => {
-  it('are whole and in order, however the call is cut into pieces', () => {
+describe('createSnapshotResponseParser', () => {
+  it('extracts all blobs in order, however the stream is split', () => {
     fc.assert(
-      fc.property(messages, fc.array(fc.integer({ min: 1, max: 900 }), { minLength: 1 }), (sent, cuts) => {
-        const all = Buffer.concat(sent.map(message));
-        const reader = createPartsReader();
-        const read: Buffer[] = [];
-        for (let at = 0, turn = 0; at < all.length; turn += 1) {
-          const size = cuts[turn % cuts.length] ?? 1;
-          read.push(...reader.read(all.subarray(at, at + size)));
-          at += size;
+      fc.property(messages, fc.array(fc.integer({ min: 1, max: 900 }), { minLength: 1 }), (sent, chunkSizes) => {
+        const stream = Buffer.concat(sent.map(message));
+        const parser = createSnapshotResponseParser();
+        const blobs: Buffer[] = [];
+        for (let offset = 0, index = 0; offset < stream.length; index += 1) {
+          const size = chunkSizes[index % chunkSizes.length] ?? 1;
+          blobs.push(...parser.read(stream.subarray(offset, offset + size)));
+          offset += size;
         }
-        expect(Buffer.concat(read)).toEqual(Buffer.concat(sent.map(({ blob }) => blob)));
-        expect(reader.remaining()).toBe(sent.at(-1)?.remaining ?? null);
+        expect(Buffer.concat(blobs)).toEqual(Buffer.concat(sent.map(({ blob }) => blob)));
+        expect(parser.remaining()).toBe(sent.at(-1)?.remaining ?? null);
       }),
     );
   });

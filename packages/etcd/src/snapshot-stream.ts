@@ -1,9 +1,10 @@
 /**
- * The database of one member as it is now.
+ * Streams a consistent snapshot of one member's database.
  *
- * What etcd sends is a copy of its database file, from the third page on, while an open read transaction keeps every page of that moment from being used
- * again (`Tx.WriteTo` of bbolt). It keeps it open until the call is over. So a process on the same host begins the call, lets it stand, and reads the same
- * bytes from the file itself: etcd neither reads nor hashes nor encrypts them, and whoever writes to it meanwhile notices little.
+ * From the third page on, etcd's snapshot is a copy of its database file. An open read transaction prevents the reuse
+ * of pages until the RPC ends (bbolt's `Tx.WriteTo`). A process on the same host can therefore start the RPC, leave it
+ * open, and read the same bytes directly from the file. etcd then does not have to read, hash or encrypt the data, so
+ * concurrent writes are barely affected.
  */
 
 import { type FileHandle, open } from 'node:fs/promises';
@@ -20,33 +21,43 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { formatDuration } from '@quorate/core/config/duration';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
-import { cancelError, etcdError } from './errors';
-import type { RunningSum } from './footer-sum';
+import { cancelError, toEtcdError } from './errors';
 import { destroySoon } from './grpc-transport';
 import type { StreamSnapshot } from './snapshot-api';
-import { serverNameOf, type TlsMember } from './tls-member';
+import type { SnapshotHasher } from './snapshot-hasher';
+import { resolveServerName, type TlsMember } from './tls-member';
 import { bytesTag, varintTag } from './wire';
 
-/** The first two pages hold the state of the transaction, and in the file that of later ones. No page is larger than 64 KiB. */
-const STATE_BYTES = 2 * 64 * 1024;
+/**
+ * The two meta pages must come from the RPC, because later transactions overwrite them in the file. A page is at most
+ * 64 KiB.
+ */
+const META_PAGES_BYTES = 2 * 64 * 1024;
 const BATCH_BYTES = 1024 * 1024;
-/** Of an urgent one: each batch costs some turns of this process, which are long while it has much else to do. */
+/**
+ * Urgent snapshots use larger batches, because each batch takes several event loop iterations, which are slow under
+ * load.
+ */
 const URGENT_BATCH_BYTES = 4 * 1024 * 1024;
 /**
- * While somebody writes it rests after each batch, for twice as long as reading and hashing that took, and no longer than this: they use the processors and the
- * disk, too. Beside 256 MB without a rest the slowest writes took up to 1.9 times as long as without a snapshot. With it upstream's tool is still slower.
+ * While etcd receives writes, the reader sleeps after each batch for twice the batch's duration, up to this limit.
+ * Without this throttling, a 256 MB snapshot made the slowest writes up to 1.9 times slower. With it, the snapshot is
+ * still faster than with etcdctl.
  */
-const LONGEST_REST_MS = 8;
-/** So long after a write more are expected. */
+const MAX_THROTTLE_MS = 8;
+/** How long after the last write etcd is considered busy. */
 const BUSY_MS = 300;
 
 export type SnapshotSource = {
   readonly member: TlsMember;
-  /** Where its data lie on this host. Null, or not readable: all comes through the call. */
+  /** The member's data directory on this host. If it is null or unreadable, the entire snapshot is read over gRPC. */
   readonly etcdDir: string | null;
 };
 
-/** Needs neither a leader nor a quorum; works on a learner. While it runs, etcd frees no page of the database. */
+/**
+ * Creates a function that streams snapshots of the member. It needs no leader or quorum and works on a learner. etcd
+ * cannot reuse free database pages while a stream is open.
+ */
 export const createSnapshotStream = (
   { member, etcdDir }: SnapshotSource,
   { stalledMs }: { readonly stalledMs?: number } = {},
@@ -56,13 +67,16 @@ export const createSnapshotStream = (
     const call = openSnapshotCall(member, stalledMs);
     signal.addEventListener('abort', call.close, { once: true });
     try {
-      const taken = yield* sent(call, sum, STATE_BYTES);
-      // A smaller one may be read to its end by now, and its pages be used again.
-      const isHeld = call.databaseBytes() > taken + READ_AHEAD_BYTES;
+      const rpcBytes = yield* readFromRpc(call, sum, META_PAGES_BYTES);
+      // etcd may already have sent all of a small database and closed its transaction, so the file would not be safe to
+      // read.
+      const isTransactionOpen = call.databaseBytes() > rpcBytes + READ_AHEAD_BYTES;
       const file =
-        isHeld && etcdDir !== null ? await open(join(etcdDir, 'member', 'snap', 'db')).catch(() => null) : null;
-      if (file === null) yield* sent(call, sum, Number.POSITIVE_INFINITY);
-      else yield* copied(file, { call, sum, signal, from: taken, isUrgent });
+        isTransactionOpen && etcdDir !== null
+          ? await open(join(etcdDir, 'member', 'snap', 'db')).catch(() => null)
+          : null;
+      if (file === null) yield* readFromRpc(call, sum, Number.POSITIVE_INFINITY);
+      else yield* readFromFile(file, { call, sum, signal, from: rpcBytes, isUrgent });
     } catch (error) {
       throw signal.aborted ? cancelError(signal) : error;
     } finally {
@@ -71,40 +85,50 @@ export const createSnapshotStream = (
     }
   };
 
-/** What the call brings, until it was so much or all. Returns how much it was. */
-async function* sent(call: SnapshotCall, sum: RunningSum, enough: number): AsyncGenerator<Uint8Array, number> {
-  let taken = 0;
-  while (taken < enough) {
+/** Yields data from the RPC until it ends or at least `minBytes` were read. Returns the number of bytes. */
+async function* readFromRpc(
+  call: SnapshotCall,
+  sum: SnapshotHasher,
+  minBytes: number,
+): AsyncGenerator<Uint8Array, number> {
+  let bytesRead = 0;
+  while (bytesRead < minBytes) {
     const parts = await call.read();
     if (parts.length === 0) break;
     for (const part of parts) {
       sum.add(part);
       yield part;
-      taken += part.length;
+      bytesRead += part.length;
     }
   }
-  return taken;
+  return bytesRead;
 }
 
-type Rest = {
+type FileReadOptions = {
   readonly call: SnapshotCall;
-  readonly sum: RunningSum;
+  readonly sum: SnapshotHasher;
   readonly signal: AbortSignal;
   readonly from: number;
   readonly isUrgent: boolean;
 };
 
-/** The rest of the database from its file, which is closed then, and the hash that etcd would have sent. */
-async function* copied(file: FileHandle, { call, sum, signal, from, isUrgent }: Rest): AsyncGenerator<Uint8Array> {
+/**
+ * Yields the rest of the database from its file, closes the file, and then yields the footer that etcd would have sent.
+ */
+async function* readFromFile(
+  file: FileHandle,
+  { call, sum, signal, from, isUrgent }: FileReadOptions,
+): AsyncGenerator<Uint8Array> {
   const end = call.databaseBytes();
-  const isWrittenTo = isUrgent ? async () => false : watchWrites(file);
+  const hasRecentWrites = isUrgent ? async () => false : watchWrites(file);
   const batchBytes = isUrgent ? URGENT_BATCH_BYTES : BATCH_BYTES;
-  // Whoever writes one of them to a disk lets the other be filled meanwhile. New ones for each batch cost as much as reading and hashing them.
+  // The consumer writes one buffer while the other is filled. Allocating a buffer per batch would cost as much as
+  // reading and hashing it.
   const buffers = [Buffer.allocUnsafeSlow(batchBytes), Buffer.allocUnsafeSlow(batchBytes)] as const;
   try {
-    for (let at = from, turn = 0; at < end; turn += 1) {
-      const begunAt = performance.now();
-      const buffer = buffers[turn % 2 === 0 ? 0 : 1];
+    for (let at = from, batchIndex = 0; at < end; batchIndex += 1) {
+      const startedAt = performance.now();
+      const buffer = buffers[batchIndex % 2 === 0 ? 0 : 1];
       const { bytesRead } = await file.read(buffer, 0, Math.min(batchBytes, end - at), at);
       if (bytesRead === 0)
         throw new AppError('ETCD_UNAVAILABLE', {
@@ -112,20 +136,20 @@ async function* copied(file: FileHandle, { call, sum, signal, from, isUrgent }: 
         });
       const batch = buffer.subarray(0, bytesRead);
       sum.add(batch);
-      const restMs = Math.min(2 * (performance.now() - begunAt), LONGEST_REST_MS);
+      const throttleMs = Math.min(2 * (performance.now() - startedAt), MAX_THROTTLE_MS);
       yield batch;
       at += bytesRead;
-      if (await isWrittenTo()) await sleep(restMs, undefined, { signal });
+      if (await hasRecentWrites()) await sleep(throttleMs, undefined, { signal });
     }
   } finally {
     await file.close();
   }
-  // Had it let go before, the last pages might be newer ones.
+  // If etcd had closed its transaction earlier, the last pages could belong to a later state.
   await call.requireOpen();
   yield sum.addFooter();
 }
 
-/** etcd brings what was written to this file every tenth of a second. */
+/** Returns a function that reports whether the file was modified recently. etcd commits to the file every 100 ms. */
 const watchWrites = (file: FileHandle): (() => Promise<boolean>) => {
   let last: { readonly mtimeMs: number; readonly seenAt: number } | null = null;
   return async () => {
@@ -136,34 +160,34 @@ const watchWrites = (file: FileHandle): (() => Promise<boolean>) => {
   };
 };
 
-// The call that brings a snapshot, over a connection of its own: what else is asked of this etcd does not wait behind it.
-// One call of gRPC, spoken straight over Node's HTTP/2: hundreds of megabytes take a fifth longer through the library (measured with 256 MB beside writes).
+// The snapshot RPC uses its own connection, so that it does not delay other requests. It uses Node's HTTP/2 directly,
+// because decoding through the library took 20% longer for 256 MB under write load.
 
-/** What may come before it is asked for. With 64 KiB, the default, a snapshot takes half as long again. */
+/** The HTTP/2 flow control window. With the default of 64 KiB, a snapshot takes 50% longer. */
 const WINDOW_BYTES = 2 * 1024 * 1024;
-/** etcd sends as fast as it is listened to. Nothing for so long: it is frozen, or its host is gone. */
+/** etcd sends as fast as the data is consumed. If nothing arrives for this long, etcd is frozen or unreachable. */
 const STALLED_MS = 15_000;
-/** More is not taken in while nobody has asked for it. */
-const HELD_BYTES = 1024 * 1024;
+/** The stream is paused when this much unread data is buffered. */
+const MAX_BUFFERED_BYTES = 1024 * 1024;
 const UNAVAILABLE = 14;
-/** Not compressed, no bytes: a SnapshotRequest has no fields. */
+/** An uncompressed gRPC message of length zero, because SnapshotRequest has no fields. */
 const REQUEST = Buffer.alloc(5);
 
-/** More than etcd can have read of its database ahead of what was taken from the call, by far. */
+/** A generous upper bound on how far etcd can have read ahead of the data that was consumed from the RPC. */
 const READ_AHEAD_BYTES = 8 * 1024 * 1024;
 
 type SnapshotCall = {
-  /** What has come since the last time, in order: the database, then the hash of it; nothing at the end. Throws ETCD_UNAVAILABLE. */
+  /** Returns the snapshot data received since the last call, or an empty array at the end. Throws ETCD_UNAVAILABLE. */
   readonly read: () => Promise<readonly Buffer[]>;
-  /** Of the database as it is sent; known with the first part. */
+  /** The size of the database, which is known after the first message. */
   readonly databaseBytes: () => number;
-  /** Resolves when etcd has not let go of this call until now. Throws ETCD_UNAVAILABLE. */
+  /** Verifies that etcd still has the RPC open. Throws ETCD_UNAVAILABLE otherwise. */
   readonly requireOpen: () => Promise<void>;
-  /** Idempotent. */
+  /** Closes the RPC and its connection. Idempotent. */
   readonly close: () => void;
 };
 
-/** Nothing is waited for longer than `stalledMs`. */
+/** Starts the Snapshot RPC. `stalledMs` limits every wait for etcd. */
 const openSnapshotCall = (member: TlsMember, stalledMs = STALLED_MS): SnapshotCall => {
   const session = openConnection(member);
   const call = session.request({
@@ -172,23 +196,23 @@ const openSnapshotCall = (member: TlsMember, stalledMs = STALLED_MS): SnapshotCa
     'content-type': 'application/grpc',
     te: 'trailers',
   });
-  const next = createIntake(call, stalledMs);
-  const status = statusOf(call);
-  const reader = createPartsReader();
+  const next = createChunkReader(call, stalledMs);
+  const status = trackStatus(call);
+  const reader = createSnapshotResponseParser();
   call.end(REQUEST);
   return {
     read: async () => {
       for (;;) {
-        const pieces = await next().catch((error: unknown) => {
-          throw failure(UNAVAILABLE, String(error));
+        const chunks = await next().catch((error: unknown) => {
+          throw snapshotError(UNAVAILABLE, String(error));
         });
-        const parts = pieces.flatMap(reader.read);
+        const parts = chunks.flatMap(reader.read);
         if (parts.length > 0) return parts;
-        if (pieces.length === 0) break;
+        if (chunks.length === 0) break;
       }
       const { code, details } = status();
-      if (code !== 0) throw failure(code, details);
-      // etcd ends the stream in good order when it is stopped in the middle.
+      if (code !== 0) throw snapshotError(code, details);
+      // etcd ends the stream with an OK status if it is stopped midway.
       const remaining = reader.remaining();
       if (remaining !== 0)
         throw new AppError('ETCD_UNAVAILABLE', {
@@ -198,8 +222,8 @@ const openSnapshotCall = (member: TlsMember, stalledMs = STALLED_MS): SnapshotCa
     },
     databaseBytes: () => reader.databaseBytes() ?? 0,
     requireOpen: async () => {
-      await answered(session, stalledMs);
-      if (call.closed || call.destroyed) throw failure(UNAVAILABLE, 'etcd closed the snapshot stream');
+      await ping(session, stalledMs);
+      if (call.closed || call.destroyed) throw snapshotError(UNAVAILABLE, 'etcd closed the snapshot stream');
     },
     close: () => {
       destroySoon(call);
@@ -208,19 +232,19 @@ const openSnapshotCall = (member: TlsMember, stalledMs = STALLED_MS): SnapshotCa
   };
 };
 
-/** Whoever is asked answers in order: what has ended before is known then. */
-const answered = (session: ClientHttp2Session, withinMs: number): Promise<void> =>
+/** Waits for a ping response. HTTP/2 frames arrive in order, so any earlier stream closure is known afterwards. */
+const ping = (session: ClientHttp2Session, timeoutMs: number): Promise<void> =>
   new Promise((resolve, reject) => {
-    const late = setTimeout(
-      () => reject(failure(UNAVAILABLE, `no response for ${formatDuration(withinMs)}`)),
-      withinMs,
+    const timer = setTimeout(
+      () => reject(snapshotError(UNAVAILABLE, `no response for ${formatDuration(timeoutMs)}`)),
+      timeoutMs,
     );
-    const hear = (error: Error | null): void => {
-      clearTimeout(late);
+    const onPong = (error: Error | null): void => {
+      clearTimeout(timer);
       if (error === null) resolve();
-      else reject(failure(UNAVAILABLE, String(error)));
+      else reject(snapshotError(UNAVAILABLE, String(error)));
     };
-    if (session.destroyed || !session.ping(hear)) hear(new Error('the connection was closed'));
+    if (session.destroyed || !session.ping(onPong)) onPong(new Error('the connection was closed'));
   });
 
 const openConnection = (member: TlsMember): ClientHttp2Session => {
@@ -228,31 +252,31 @@ const openConnection = (member: TlsMember): ClientHttp2Session => {
     ca: member.caPem,
     cert: member.certPem,
     key: member.keyPem,
-    servername: serverNameOf(member),
+    servername: resolveServerName(member),
     settings: { initialWindowSize: WINDOW_BYTES, enablePush: false },
   });
   session.once('connect', () => {
-    // It may have been given up meanwhile.
+    // The session may have been destroyed in the meantime.
     if (!session.destroyed) session.setLocalWindowSize(WINDOW_BYTES);
   });
-  // Its calls fail with it: whoever reads them is told.
+  // The RPC fails too, and reports the error to its reader.
   session.on('error', () => undefined);
-  // An etcd that stops would wait for it.
+  // A stopping etcd would otherwise wait for the RPC to end.
   session.once('goaway', () => destroySoon(session));
   return session;
 };
 
-const failure = (status: number, details: string): AppError =>
-  etcdError({ status, details, method: 'Snapshot', effect: 'read' });
+const snapshotError = (status: number, details: string): AppError =>
+  toEtcdError({ status, details, method: 'Snapshot', effect: 'read' });
 
-/** How the call has ended, once it has: in its trailers, or in its headers when there was nothing to send. */
-const statusOf = (call: ClientHttp2Stream) => {
+/** Returns a getter for the final gRPC status, which is in the trailers, or in the headers if there was no data. */
+const trackStatus = (call: ClientHttp2Stream) => {
   let last: IncomingHttpHeaders = {};
-  const hear = (headers: IncomingHttpHeaders): void => {
+  const onHeaders = (headers: IncomingHttpHeaders): void => {
     last = headers;
   };
-  call.on('response', hear);
-  call.on('trailers', hear);
+  call.on('response', onHeaders);
+  call.on('trailers', onHeaders);
   return () => ({
     code: Number(last['grpc-status'] ?? UNAVAILABLE),
     details: String(last['grpc-message'] ?? 'the request ended without a gRPC status'),
@@ -260,25 +284,26 @@ const statusOf = (call: ClientHttp2Stream) => {
 };
 
 /**
- * What has come, as it came: whoever iterates over the call itself gets it copied together. Ends the call when nothing comes although somebody waits for it.
+ * Buffers the stream's chunks without the copy that its async iterator would make. Destroys the stream if a reader
+ * waits for `stalledMs` without receiving data.
  */
-const createIntake = (call: ClientHttp2Stream, stalledMs: number) => {
-  let come: Buffer[] = [];
+const createChunkReader = (call: ClientHttp2Stream, stalledMs: number) => {
+  let buffered: Buffer[] = [];
   let bytes = 0;
-  let over: { readonly error: unknown } | null = null;
+  let endState: { readonly error: unknown } | null = null;
   let wake: () => void = () => undefined;
-  const ended = (error: unknown): void => {
-    over = { error };
+  const onEnd = (error: unknown): void => {
+    endState = { error };
     wake();
   };
-  call.on('data', (piece: Buffer) => {
-    come.push(piece);
-    bytes += piece.length;
-    if (bytes >= HELD_BYTES) call.pause();
+  call.on('data', (chunk: Buffer) => {
+    buffered.push(chunk);
+    bytes += chunk.length;
+    if (bytes >= MAX_BUFFERED_BYTES) call.pause();
     wake();
   });
-  finished(call, { writable: false }).then(() => ended(null), ended);
-  const something = async (): Promise<void> => {
+  finished(call, { writable: false }).then(() => onEnd(null), onEnd);
+  const waitForData = async (): Promise<void> => {
     const stalled = setTimeout(
       () => call.destroy(new Error(`no data received for ${formatDuration(stalledMs)}`)),
       stalledMs,
@@ -288,76 +313,77 @@ const createIntake = (call: ClientHttp2Stream, stalledMs: number) => {
     });
     clearTimeout(stalled);
   };
-  /** All since the last time, as soon as there is something; nothing at the end. Throws what the call has failed with. */
+  /** Waits for data and returns all buffered chunks, or an empty array at the end. Throws the stream's error. */
   return async (): Promise<readonly Buffer[]> => {
-    while (come.length === 0 && over === null) await something();
-    const taken = come;
-    come = [];
+    while (buffered.length === 0 && endState === null) await waitForData();
+    const chunks = buffered;
+    buffered = [];
     bytes = 0;
-    if (taken.length === 0 && over?.error != null) throw over.error;
+    if (chunks.length === 0 && endState?.error != null) throw endState.error;
     call.resume();
-    return taken;
+    return chunks;
   };
 };
 
 /**
- * The bytes of a snapshot in what a call of gRPC brings: messages one after the other, each with a part of the database. They are handed on as they came,
- * as views: a copy of hundreds of megabytes, and a promise for each message, take as long as the rest of reading them.
+ * The code below extracts the database bytes from the stream of SnapshotResponse messages. It returns views instead of
+ * copies, because copying and a promise per message would double the time to read a snapshot.
  */
 
-/** Before each message: whether it is compressed (never, we offer no way to), and its length. */
+/** The size of the gRPC message prefix: a compression flag (always 0 here) and a 4-byte length. */
 const PREFIX_BYTES = 5;
-/** What stands before the part itself, the answer's header among it, has less than a hundred. */
+/** An upper bound for the fields that precede the blob, which take less than 100 bytes. */
 const HEAD_BYTES = 256;
-const REMAINING = varintTag(2);
-const BLOB = bytesTag(3);
-const NOTHING = Buffer.alloc(0);
+const REMAINING_TAG = varintTag(2);
+const BLOB_TAG = bytesTag(3);
+const EMPTY = Buffer.alloc(0);
 
-type PartsReader = {
-  /** The bytes of the database in this piece, in order. */
-  readonly read: (piece: Buffer) => readonly Buffer[];
-  /** Bytes that were still to come when the last message was sent; null: there was none. */
+type SnapshotResponseParser = {
+  /** Parses a chunk of the stream and returns the snapshot bytes in it, in order. */
+  readonly read: (chunk: Buffer) => readonly Buffer[];
+  /** The `remaining_bytes` of the last message, or null before the first message. */
   readonly remaining: () => number | null;
-  /** Of the whole database, as the first message tells; null: there was none. */
+  /** The database size according to the first message, or null before the first message. */
   readonly databaseBytes: () => number | null;
 };
 
-export const createPartsReader = (): PartsReader => {
+/** Creates an incremental parser for the body of the Snapshot RPC. */
+export const createSnapshotResponseParser = (): SnapshotResponseParser => {
   let remaining: number | null = null;
   let databaseBytes: number | null = null;
-  /** Of a message that has begun and is not read yet. */
-  let head: Buffer = NOTHING;
-  /** The number of bytes that remain in the current part. */
-  let part = 0;
-  /** The number of bytes that remain to be skipped after the current part. */
-  let behind = 0;
+  /** The start of a message that is still too short to parse. */
+  let head: Buffer = EMPTY;
+  /** The number of bytes that remain in the current blob. */
+  let blobBytes = 0;
+  /** The number of bytes to skip after the current blob. */
+  let trailingBytes = 0;
   return {
     remaining: () => remaining,
     databaseBytes: () => databaseBytes,
-    read: (piece) => {
+    read: (chunk) => {
       const parts: Buffer[] = [];
-      let rest = head.length === 0 ? piece : Buffer.concat([head, piece]);
-      head = NOTHING;
+      let rest = head.length === 0 ? chunk : Buffer.concat([head, chunk]);
+      head = EMPTY;
       while (rest.length > 0) {
-        if (part > 0) {
-          const taken = rest.subarray(0, part);
+        if (blobBytes > 0) {
+          const taken = rest.subarray(0, blobBytes);
           parts.push(taken);
-          part -= taken.length;
+          blobBytes -= taken.length;
           rest = rest.subarray(taken.length);
-        } else if (behind > 0) {
-          const skipped = Math.min(behind, rest.length);
-          behind -= skipped;
+        } else if (trailingBytes > 0) {
+          const skipped = Math.min(trailingBytes, rest.length);
+          trailingBytes -= skipped;
           rest = rest.subarray(skipped);
         } else {
-          const begun = beginMessage(rest);
-          if (begun === null) {
+          const start = parseMessageStart(rest);
+          if (start === null) {
             head = rest;
             break;
           }
-          ({ part, behind } = begun);
-          remaining = begun.remaining;
-          databaseBytes ??= part + remaining;
-          rest = rest.subarray(begun.at);
+          ({ blobBytes, trailingBytes } = start);
+          remaining = start.remaining;
+          databaseBytes ??= blobBytes + remaining;
+          rest = rest.subarray(start.at);
         }
       }
       return parts;
@@ -365,10 +391,18 @@ export const createPartsReader = (): PartsReader => {
   };
 };
 
-type Begun = { readonly at: number; readonly part: number; readonly behind: number; readonly remaining: number };
+type MessageStart = {
+  readonly at: number;
+  readonly blobBytes: number;
+  readonly trailingBytes: number;
+  readonly remaining: number;
+};
 
-/** Reads a SnapshotResponse up to its part: etcd writes fields in the order of their numbers. Null: too little of it is here. */
-const beginMessage = (bytes: Buffer): Begun | null => {
+/**
+ * Parses a SnapshotResponse up to the start of its blob, or returns null if more data is needed. This relies on etcd
+ * writing fields in the order of their numbers.
+ */
+const parseMessageStart = (bytes: Buffer): MessageStart | null => {
   if (bytes.length < PREFIX_BYTES) return null;
   const end = PREFIX_BYTES + bytes.readUInt32BE(1);
   if (bytes.length < Math.min(end, HEAD_BYTES)) return null;
@@ -385,10 +419,10 @@ const beginMessage = (bytes: Buffer): Begun | null => {
   while (at < end) {
     const tag = varint();
     const value = varint();
-    if (tag === BLOB) return { at, part: value, behind: end - at - value, remaining };
-    if (tag === REMAINING) remaining = value;
-    // Anything else is text or a message of its own, and of no use here.
+    if (tag === BLOB_TAG) return { at, blobBytes: value, trailingBytes: end - at - value, remaining };
+    if (tag === REMAINING_TAG) remaining = value;
+    // All other fields are length-delimited and are not needed.
     else at += value;
   }
-  return { at: end, part: 0, behind: 0, remaining };
+  return { at: end, blobBytes: 0, trailingBytes: 0, remaining };
 };

@@ -1,3 +1,5 @@
+// Takes a snapshot with a real etcd 3.7, and opens it with etcd 3.5, 3.6 and 3.7.
+
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -5,10 +7,10 @@ import { silentLogger } from '@quorate/kit/logger';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { readEtcdData } from './etcd-data';
 import { createSnapshotOpener } from './open-snapshot';
-import { formOfSnapshot } from './snapshot-version';
-import { otherEtcd, testPath } from './testing/etcd-binary';
+import { readStorageVersion } from './snapshot-version';
+import { etcdVersionDir, testPath } from './testing/etcd-binary';
 import { etcdctl } from './testing/etcdctl';
-import { storedDeps } from './testing/stored';
+import { fakeDecodeDeps } from './testing/snapshot-fixtures';
 import { startTestCluster, type TestCluster } from './testing/test-cluster';
 
 const signal = new AbortController().signal;
@@ -17,9 +19,9 @@ let directory: string;
 let file: string;
 beforeAll(async () => {
   directory = await mkdtemp(join(tmpdir(), 'quorate-form-'));
-  cluster = await startTestCluster(['127.0.21.97'], [], { etcd: otherEtcd('3.7') });
+  cluster = await startTestCluster(['127.0.21.97'], [], { etcd: etcdVersionDir('3.7') });
   const [member] = cluster.members;
-  if (member === undefined) throw new Error('the cluster has a member');
+  if (member === undefined) throw new Error('the cluster has no members');
   await vi.waitFor(async () => expect((await readEtcdData(member.flags.dataDir))?.storageVersion).toBe('3.7'), {
     timeout: 30_000,
   });
@@ -36,27 +38,24 @@ const openWith = (bin: string) =>
     directory: join(directory, 'opened'),
     tools: async () => ({ etcd: join(bin, 'etcd'), etcdutl: join(bin, 'etcdutl') }),
     path: testPath(),
-    ...storedDeps,
+    ...fakeDecodeDeps,
     logger: silentLogger,
   }).open(file, signal);
 
 describe('a snapshot of etcd 3.7', () => {
-  it('says so itself', async () => {
-    expect(await formOfSnapshot(file)).toBe('3.7');
+  it('records its storage version', async () => {
+    expect(await readStorageVersion(file)).toBe('3.7');
   });
 
-  it.each(['3.5', '3.6'] as const)(
-    'is refused by %s with the version that can read it, not taken for broken',
-    async (version) => {
-      await expect(openWith(otherEtcd(version))).rejects.toMatchObject({
-        code: 'ETCD_CHANGE_REFUSED',
-        message: expect.stringContaining('a.db was created by etcd 3.7, and etcd 3.'),
-      });
-    },
-  );
+  it.each(['3.5', '3.6'] as const)('is rejected by %s as too new instead of corrupt', async (version) => {
+    await expect(openWith(etcdVersionDir(version))).rejects.toMatchObject({
+      code: 'ETCD_CHANGE_REFUSED',
+      message: expect.stringContaining('a.db was created by etcd 3.7, and etcd 3.'),
+    });
+  });
 
-  it('is opened by 3.7', async () => {
-    const opened = await openWith(otherEtcd('3.7'));
+  it('can be opened by 3.7', async () => {
+    const opened = await openWith(etcdVersionDir('3.7'));
     expect((await opened.client.status()).version).toMatch(/^3\.7\./);
     await opened.close();
   });

@@ -1,40 +1,54 @@
-/** Whether an etcd can serve what a snapshot holds: an older minor version cannot read the data of a newer one, and only says so when it is started. */
+/**
+ * Checks whether an etcd version can serve a snapshot. An older minor version cannot read a newer version's data, but
+ * would report that only at startup.
+ */
 import { basename } from 'node:path';
-import { minorOf } from '@quorate/core/cluster/etcd-change';
-import { inNaturalOrder } from '@quorate/core/cluster/natural-order';
+import { toMinorVersion } from '@quorate/core/cluster/etcd-change';
+import { compareNatural } from '@quorate/core/cluster/natural-order';
 import { AppError } from '@quorate/core/errors/app-error';
 import { readBuckets } from './database-file';
-import { databaseFileOf } from './etcd-data';
-import { etcdVersion } from './version';
+import { databaseFilePath } from './etcd-data';
+import { readEtcdVersion } from './version';
 
-/** The minor version whose form a snapshot has that lies as etcd wrote it, as "3.7"; null: 3.5, or it is compressed or encrypted. */
-export const formOfSnapshot = async (file: string): Promise<string | null> => {
+/**
+ * Returns the storage version of a plain snapshot, such as "3.7". Returns null for etcd 3.5, which records none, and
+ * for compressed or encrypted files.
+ */
+export const readStorageVersion = async (file: string): Promise<string | null> => {
   const meta = (await readBuckets(file, ['meta']).catch(() => null))?.get('meta');
   const version = meta?.get('storageVersion')?.toString('utf8');
-  return version === undefined ? null : minorOf(version);
+  return version === undefined ? null : toMinorVersion(version);
 };
 
-export const isTooNew = (form: string | null, version: string): boolean =>
-  form !== null && inNaturalOrder(form, minorOf(version)) > 0;
+/** Returns true if the storage version is newer than the minor version of the etcd `version`. */
+export const isStorageVersionTooNew = (storageVersion: string | null, version: string): boolean =>
+  storageVersion !== null && compareNatural(storageVersion, toMinorVersion(version)) > 0;
 
-type Made = {
+type RestoreCheck = {
   readonly dataDir: string;
-  readonly file: string /** The etcd that is to serve it. */;
+  readonly file: string;
+  /** The etcd binary that will serve the data. */
   readonly binary: string;
 };
 
-/** Has `make` make `dataDir` from `file`. Throws ETCD_CHANGE_REFUSED when that etcd cannot serve it, and what `make` throws. */
-export const makeServable = async ({ dataDir, file, binary }: Made, make: () => Promise<void>): Promise<void> => {
-  const version = etcdVersion(binary);
-  // Told below; what is made must not go on behind whoever was told.
+/**
+ * Calls `restore`, which creates `dataDir` from `file`, and then checks that the etcd binary can serve the result.
+ * @throws AppError `ETCD_CHANGE_REFUSED` if the data is too new. Errors from `restore` are passed through.
+ */
+export const restoreAndCheckVersion = async (
+  { dataDir, file, binary }: RestoreCheck,
+  restore: () => Promise<void>,
+): Promise<void> => {
+  const version = readEtcdVersion(binary);
+  // A failure is reported only after the restore, so that the restore is not still running when this function rejects.
   version.catch(() => undefined);
-  await make();
+  await restore();
   const { text } = await version;
-  const form = await formOfSnapshot(databaseFileOf(dataDir));
-  if (!isTooNew(form, text)) return;
+  const storageVersion = await readStorageVersion(databaseFilePath(dataDir));
+  if (!isStorageVersionTooNew(storageVersion, text)) return;
   throw new AppError('ETCD_CHANGE_REFUSED', {
-    message: `${basename(file)} was created by etcd ${form}, and etcd ${text} cannot read it`,
-    hint: `Install etcd ${form} on every replica before you use this backup, or use a backup from before the upgrade to that version.`,
-    data: { file, form, version: text, isFinal: true },
+    message: `${basename(file)} was created by etcd ${storageVersion}, and etcd ${text} cannot read it`,
+    hint: `Install etcd ${storageVersion} on every replica before you use this backup, or use a backup from before the upgrade to that version.`,
+    data: { file, form: storageVersion, version: text, isFinal: true },
   });
 };

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { startDelay, startFailure } from './start-failure';
+import { toStartError, toStartTimeoutError } from './start-failure';
 
 const exit = (...lastLines: readonly string[]) => ({ code: 1, signal: null, planned: false, lastLines });
-const routine = 'info Running:  args=["etcd","--election-timeout=1000","--cert-file=/x/etcd.crt"]';
+const infoLine = 'info Running:  args=["etcd","--election-timeout=1000","--cert-file=/x/etcd.crt"]';
 
-describe('the meaning of the last words of etcd', () => {
-  // Lines as etcd 3.5 writes them, made readable.
+describe('toStartError', () => {
+  // These are log lines of etcd 3.5, as formatted by `etcd-log.ts`.
   it.each([
     [
       'fatal discovery failed error=listen tcp 127.0.0.1:2380: bind: address already in use',
@@ -33,7 +33,7 @@ describe('the meaning of the last words of etcd', () => {
     ],
     ['fatal discovery failed error=walpb: crc mismatch', 'DATA_DIR_CORRUPT', 'data-corrupt', true],
     ['panic: invalid database', 'DATA_DIR_CORRUPT', 'data-corrupt', true],
-    // After it has "repaired" a log by cutting off what it could not read.
+    // etcd logs this after it has "repaired" a log by truncating the unreadable part.
     ['panic: cannot use none as id', 'DATA_DIR_CORRUPT', 'data-corrupt', true],
     [
       'panic: tocommit(31) is out of range [lastIndex(9)]. Was the raft log corrupted, truncated, or lost?',
@@ -80,14 +80,14 @@ describe('the meaning of the last words of etcd', () => {
       false,
     ],
     ['fatal discovery failed error=something new', 'ETCD_START_FAILED', 'unknown', false],
-  ])('"%s" is %s, %s', (line, code, reason, permanent) => {
-    const error = startFailure(exit(routine, line));
+  ])('maps "%s" to %s with reason %s', (line, code, reason, permanent) => {
+    const error = toStartError(exit(infoLine, line));
     expect([error.code, error.data.reason, error.data.permanent]).toEqual([code, reason, permanent]);
-    expect(error.data.lastLines).toEqual([routine, line]);
+    expect(error.data.lastLines).toEqual([infoLine, line]);
   });
 
-  it('is in what killed it, not in warnings about its peers', () => {
-    const error = startFailure(
+  it('prefers fatal lines over warnings about peers', () => {
+    const error = toStartError(
       exit(
         'fatal discovery failed error=walpb: crc mismatch',
         'warn rejected connection error=remote error: tls: bad certificate',
@@ -96,12 +96,12 @@ describe('the meaning of the last words of etcd', () => {
     expect(error.data.reason).toBe('data-corrupt');
   });
 
-  it('is the signal when another process killed etcd, whatever etcd had survived before', () => {
+  it('reports the signal instead of earlier errors if another process killed etcd', () => {
     const survived = exit(
       'warn request cluster ID mismatch',
       'error failed to purge snap file error=permission denied',
     );
-    const error = startFailure({ ...survived, code: null, signal: 'SIGKILL' });
+    const error = toStartError({ ...survived, code: null, signal: 'SIGKILL' });
     expect([error.message, error.data.reason, error.data.permanent]).toEqual([
       'etcd was terminated by SIGKILL',
       'unknown',
@@ -109,28 +109,28 @@ describe('the meaning of the last words of etcd', () => {
     ]);
   });
 
-  it('is not guessed from routine lines, which quote all flags', () => {
-    expect(startFailure(exit(routine)).data.reason).toBe('unknown');
+  it('ignores info lines, which quote all flags', () => {
+    expect(toStartError(exit(infoLine)).data.reason).toBe('unknown');
   });
 
-  it('names the status or the signal when there is nothing else to say', () => {
-    expect(startFailure(exit()).message).toBe('etcd exited with status 1');
-    expect(startFailure(exit('fatal discovery failed error=something new', routine)).message).toBe(
+  it('reports the exit status or signal if no cause is recognized', () => {
+    expect(toStartError(exit()).message).toBe('etcd exited with status 1');
+    expect(toStartError(exit('fatal discovery failed error=something new', infoLine)).message).toBe(
       'etcd exited with status 1: fatal discovery failed error=something new',
     );
-    expect(startFailure({ ...exit(), code: null, signal: 'SIGKILL' }).message).toBe('etcd was terminated by SIGKILL');
+    expect(toStartError({ ...exit(), code: null, signal: 'SIGKILL' }).message).toBe('etcd was terminated by SIGKILL');
   });
 });
 
-describe('why a running etcd does not serve', () => {
-  it('is that the others are missing, when it warns of nothing else', () => {
-    const error = startDelay(300, [routine]);
+describe('toStartTimeoutError', () => {
+  it('suggests missing peers if there are no warnings', () => {
+    const error = toStartTimeoutError(300, [infoLine]);
     expect([error.code, error.data.reason]).toEqual(['ETCD_START_FAILED', 'not-in-time']);
     expect(error.hint).toContain('majority');
   });
 
-  it('is what it warns about, but never for good', () => {
-    const error = startDelay(300, [
+  it('uses the cause from a warning, but never marks it as permanent', () => {
+    const error = toStartTimeoutError(300, [
       'warn request cluster ID mismatch',
       'warn request sent was ignored by remote peer due to cluster ID mismatch',
     ]);

@@ -1,32 +1,32 @@
 /**
- * What etcd's last words mean. etcd says why it cannot start in its log and nowhere else; like errors.ts for answers, this is
- * the only file that matches on those texts.
+ * Determines from etcd's log why etcd failed to start. etcd reports the reason only in its log, and this is the only
+ * file that matches on those messages.
  */
 
-import { SOUND_ETCD } from '@quorate/core/cluster/etcd-change';
+import { MIN_RECOMMENDED_ETCD } from '@quorate/core/cluster/etcd-change';
 import { formatDuration } from '@quorate/core/config/duration';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ErrorCode } from '@quorate/core/errors/codes';
 import type { EtcdExit } from './api';
 
-/** `data.reason` of a DATA_DIR_CORRUPT that only new data help against. */
-export const DATA_DAMAGED = 'data-corrupt';
+/** The `data.reason` of a DATA_DIR_CORRUPT error that can be fixed only by replacing the data. */
+export const DATA_CORRUPT_REASON = 'data-corrupt';
 
 type Cause = {
   readonly text: RegExp;
   readonly reason: string;
   readonly code: ErrorCode;
   readonly message: string;
-  /** Default: the remedy of the code. */
+  /** Overrides the error code's default hint. */
   readonly hint?: string;
-  /** True when starting again can never help. */
+  /** True if a restart cannot help. */
   readonly permanent?: boolean;
-  /** True when any other reason goes before: a removed member says both. */
-  readonly isLast?: boolean;
+  /** True if any other matching cause takes precedence. A removed member logs this cause as well as its removal. */
+  readonly isFallback?: boolean;
 };
 
-/** First match wins; tried on the newest lines first. */
-const causes = [
+/** The known causes. For each log line, the first match wins. */
+const CAUSES = [
   {
     text: /invalid downgrade; server version is lower|version "[\d.]+" is not supported/,
     reason: 'older-etcd',
@@ -51,11 +51,11 @@ const causes = [
   {
     text: /too many learner members in cluster/,
     reason: 'stale-records',
-    isLast: true,
+    isFallback: true,
     code: 'ETCD_CHANGE_REFUSED',
     message:
       'the data contains outdated membership records from an older etcd version, and the installed version cannot start with them',
-    hint: `Install etcd ${SOUND_ETCD} or a newer 3.5 release on every replica, one at a time. That version corrects the records within seconds. You can then upgrade to a later etcd version.`,
+    hint: `Install etcd ${MIN_RECOMMENDED_ETCD} or a newer 3.5 release on every replica, one at a time. That version corrects the records within seconds. You can then upgrade to a later etcd version.`,
   },
   {
     text: /address already in use/,
@@ -96,7 +96,7 @@ const causes = [
   },
   {
     text: /crc mismatch|walpb: |wal: (max entry size|file not found|slice bounds)|invalid database|snap: no available snapshot|failed to recover v3 backend|checksum error|page \d+ already freed|found data inconsistency with peers|failed initial corrupt|unexpected EOF.*wal|freepages: failed|assertion failed|cannot use none as id|raft log corrupted, truncated, or lost/,
-    reason: DATA_DAMAGED,
+    reason: DATA_CORRUPT_REASON,
     code: 'DATA_DIR_CORRUPT',
     message: 'the etcd data directory is corrupt',
     permanent: true,
@@ -151,29 +151,30 @@ const causes = [
   },
 ] as const satisfies readonly Cause[];
 
-/** Of an etcd whose data are found to be damaged, whatever it said itself. */
-export const damagedData = (why: string, lastLines: readonly string[]): AppError =>
+/** Creates the error for corruption that was found by inspecting the data directory instead of the log. */
+export const corruptDataError = (detail: string, lastLines: readonly string[]): AppError =>
   new AppError('DATA_DIR_CORRUPT', {
-    message: `the etcd data directory is corrupt: ${why}`,
-    data: { reason: DATA_DAMAGED, permanent: true, lastLines: lastLines.slice(-SHOWN_LINES) },
+    message: `the etcd data directory is corrupt: ${detail}`,
+    data: { reason: DATA_CORRUPT_REASON, permanent: true, lastLines: lastLines.slice(-SHOWN_LINES) },
   });
 
-/** All lines are searched for the reason; so many go along with the error. */
+/** The number of log lines that are attached to an error. All lines are searched for the cause. */
 const SHOWN_LINES = 50;
 
-/** Whether a member ended because it was removed from its cluster, by its last lines. */
-export const saysRemoved = (lastLines: readonly string[]): boolean => findCause(lastLines)?.code === 'MEMBER_REMOVED';
+/** Returns true if the log lines show that the member was removed from its cluster. */
+export const logShowsRemoval = (lastLines: readonly string[]): boolean =>
+  findCause(lastLines)?.code === 'MEMBER_REMOVED';
 
-/** Why an etcd that exited did not start. `data` = { reason, permanent, exitCode, signal, lastLines }. */
-export const startFailure = (exit: EtcdExit): AppError => {
+/** Creates the error for an etcd that exited. Its `data` is `{ reason, permanent, exitCode, signal, lastLines }`. */
+export const toStartError = (exit: EtcdExit): AppError => {
   // When another process kills etcd, the errors and warnings that etcd had survived are not the reason.
   const isKilled = exit.signal !== null && !exit.planned;
-  const evidence = isKilled ? exit.lastLines.filter((line) => rank(line) === 0) : exit.lastLines;
+  const evidence = isKilled ? exit.lastLines.filter((line) => severityRank(line) === 0) : exit.lastLines;
   const cause = findCause(evidence);
   return new AppError(cause?.code ?? 'ETCD_START_FAILED', {
     message:
       cause?.message ??
-      `${exit.signal === null ? `etcd exited with status ${exit.code}` : `etcd was terminated by ${exit.signal}`}${lastWords(evidence)}`,
+      `${exit.signal === null ? `etcd exited with status ${exit.code}` : `etcd was terminated by ${exit.signal}`}${formatLastError(evidence)}`,
     ...(cause?.hint === undefined ? {} : { hint: cause.hint }),
     data: {
       reason: cause?.reason ?? 'unknown',
@@ -185,16 +186,21 @@ export const startFailure = (exit: EtcdExit): AppError => {
   });
 };
 
-/** What killed it, as it says itself: whoever reads the error may have no log at hand. Empty: it says nothing. */
-const lastWords = (lines: readonly string[]): string => {
-  const words = lines.findLast((line) => rank(line) === 0) ?? lines.findLast((line) => rank(line) === 1);
-  return words === undefined ? '' : `: ${words}`;
+/**
+ * Formats the last fatal or error line as a message suffix, because the reader may not have access to the log. Returns
+ * an empty string if there is no such line.
+ */
+const formatLastError = (lines: readonly string[]): string => {
+  const errorLine =
+    lines.findLast((line) => severityRank(line) === 0) ?? lines.findLast((line) => severityRank(line) === 1);
+  return errorLine === undefined ? '' : `: ${errorLine}`;
 };
 
 /**
- * Why an etcd that runs does not serve. What it warns about may still pass, so nothing is permanent here. `data` = { reason, lastLines }.
+ * Creates the error for an etcd that is running but did not become ready. The problem may be temporary, so the error is
+ * never marked as permanent. Its `data` is `{ reason, lastLines }`.
  */
-export const startDelay = (waitedMs: number, lastLines: readonly string[]): AppError => {
+export const toStartTimeoutError = (waitedMs: number, lastLines: readonly string[]): AppError => {
   const cause = findCause(lastLines);
   return new AppError('ETCD_START_FAILED', {
     message: `etcd started but did not become ready within ${formatDuration(waitedMs)}${cause ? `: ${cause.message}` : ''}`,
@@ -205,15 +211,18 @@ export const startDelay = (waitedMs: number, lastLines: readonly string[]): AppE
   });
 };
 
-/** Causes are looked for in what killed etcd first, then in its errors, then in its warnings; newest first. Routine lines quote flags and prove nothing. */
+/**
+ * Searches fatal lines first, then errors, then warnings, each from newest to oldest. Info and debug lines are ignored
+ * because they quote flags, which would cause false matches.
+ */
 const findCause = (lines: readonly string[]): Cause | undefined => {
-  const telling = lines.filter((line) => !/^(info|debug) /.test(line)).reverse();
-  const ranked = telling.sort((a, b) => rank(a) - rank(b));
-  const found = ranked.flatMap((line) => causes.find((candidate) => candidate.text.test(line)) ?? []);
-  return found.find((cause: Cause) => cause.isLast !== true) ?? found[0];
+  const relevantLines = lines.filter((line) => !/^(info|debug) /.test(line)).reverse();
+  const ranked = relevantLines.sort((a, b) => severityRank(a) - severityRank(b));
+  const matches = ranked.flatMap((line) => CAUSES.find((candidate) => candidate.text.test(line)) ?? []);
+  return matches.find((cause: Cause) => cause.isFallback !== true) ?? matches[0];
 };
 
-const rank = (line: string): number => {
+const severityRank = (line: string): number => {
   if (/^(fatal|panic|dpanic) |^panic:/.test(line)) return 0;
   return line.startsWith('error ') ? 1 : 2;
 };

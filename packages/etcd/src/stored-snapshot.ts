@@ -1,6 +1,7 @@
 /**
- * The one place where a stored snapshot becomes etcd's plain file again, whatever lies on the disk: looked at, decoded beside where it is needed, restored.
- * A plain file that is made for it has mode 0600 and is gone afterwards; what a killed process leaves lies where its owner cleans up.
+ * Inspects, decodes and restores snapshot files in any format (plain, compressed or encrypted). A temporary decoded
+ * file has mode 0600 and is removed after use. If the process is killed, the file remains in a location that its owner
+ * cleans up.
  */
 
 import { createHash, type Hash } from 'node:crypto';
@@ -11,70 +12,84 @@ import type { SnapshotEncoding } from '@quorate/core/backup/encoding';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
 import { type Etcdutl, type RestoreTarget, restoreSnapshot } from './etcdutl';
-import { createFooterSum, type FooterSum } from './footer-sum';
-import { decodeSnapshot, type OpenFileKey, readForm, type SnapshotForm } from './snapshot-codec';
+import { decodeSnapshot, type FileKeyDecryptor, readSnapshotFormat, type SnapshotFormat } from './snapshot-codec';
+import { createSnapshotHasher, type SnapshotDigest } from './snapshot-hasher';
 
 export type StoredSnapshot = SnapshotFile & {
-  /** How it is stored and what it holds; null: as etcd wrote it, or it cannot be decoded. */
+  /** The file's encoding, or null if the file is plain or cannot be decoded. */
   readonly encoding: SnapshotEncoding | null;
-  /** Why it cannot be decoded: SNAPSHOT_CORRUPT or SNAPSHOT_KEY_UNKNOWN. Null: it can, or there is nothing to decode. */
+  /** The SNAPSHOT_CORRUPT or SNAPSHOT_KEY_UNKNOWN error that prevented decoding, or null. */
   readonly undecodable: AppError | null;
 };
-export type PlainDeps = { readonly keys: OpenFileKey; readonly freeBytes: (directory: string) => Promise<number> };
+export type SnapshotDecodeDeps = {
+  readonly keys: FileKeyDecryptor;
+  readonly freeBytes: (directory: string) => Promise<number>;
+};
 
-/** Each costs a turn of this process, which are long while it has much else to do. */
+/** Blocks are large because each read takes an event loop iteration, which is slow under load. */
 const BLOCK_BYTES = 4 * 1024 * 1024;
-/** What etcd reserves for its write-ahead log when it restores. */
-const LOG_BYTES = 160 * 1024 * 1024;
+/** The space that etcd preallocates for its write-ahead log during a restore. */
+const WAL_RESERVE_BYTES = 160 * 1024 * 1024;
 
 /**
- * Reads a file from its beginning to its end: decodes it if need be, and compares etcd's footer. Writes nothing. Throws NOT_FOUND, CLUSTER_KEY_MISSING where
- * no cluster key is at hand, what the file system throws, or the signal's reason.
+ * Reads an entire snapshot file, decodes it if necessary and verifies its checksum. Nothing is written.
+ * @throws AppError `NOT_FOUND`, `CLUSTER_KEY_MISSING`, a file system error, or the signal's reason.
  */
-export const inspectStored = async (file: string, keys: OpenFileKey, signal: AbortSignal): Promise<StoredSnapshot> => {
-  const broken = async (error: unknown): Promise<StoredSnapshot> => {
+export const inspectStoredSnapshot = async (
+  file: string,
+  keys: FileKeyDecryptor,
+  signal: AbortSignal,
+): Promise<StoredSnapshot> => {
+  const describeUndecodable = async (error: unknown): Promise<StoredSnapshot> => {
     if (!isAppError(error, 'SNAPSHOT_CORRUPT') && !isAppError(error, 'SNAPSHOT_KEY_UNKNOWN')) throw error;
-    const found = await inspectSnapshotFile(file, signal);
-    return { ...found, problem: error.message, encoding: null, undecodable: error };
+    const fileInfo = await inspectSnapshotFile(file, signal);
+    return { ...fileInfo, problem: error.message, encoding: null, undecodable: error };
   };
   try {
-    const form = await readForm(file);
+    const form = await readSnapshotFormat(file);
     if (form.kind === 'plain')
       return { ...(await inspectSnapshotFile(file, signal)), encoding: null, undecodable: null };
     return await inspectDecoded(file, { form, keys }, signal);
   } catch (error) {
-    return broken(error);
+    return describeUndecodable(error);
   }
 };
 
-/** The same where nobody asks for a verdict: without a cluster key only what lies there is told. */
-export const describeStored = (
+/**
+ * Like `inspectStoredSnapshot`, but reports only the file's size and hash instead of throwing if the cluster key is
+ * missing. Do not use this to decide whether a snapshot is valid.
+ */
+export const describeStoredSnapshot = (
   file: string,
-  keys: OpenFileKey,
+  keys: FileKeyDecryptor,
   signal: AbortSignal,
 ): Promise<SnapshotFile & { readonly encoding: SnapshotEncoding | null }> =>
-  inspectStored(file, keys, signal).catch(async (error: unknown) => {
+  inspectStoredSnapshot(file, keys, signal).catch(async (error: unknown) => {
     if (!isAppError(error, 'CLUSTER_KEY_MISSING')) throw error;
     return { ...(await inspectSnapshotFile(file, signal)), encoding: null };
   });
 
-type Decoding = { readonly form: SnapshotForm; readonly keys: OpenFileKey };
+type DecodeOptions = { readonly form: SnapshotFormat; readonly keys: FileKeyDecryptor };
 
-const inspectDecoded = async (file: string, { form, keys }: Decoding, signal: AbortSignal): Promise<StoredSnapshot> => {
+const inspectDecoded = async (
+  file: string,
+  { form, keys }: DecodeOptions,
+  signal: AbortSignal,
+): Promise<StoredSnapshot> => {
   const hash = createHash('sha256');
   let sizeBytes = 0;
-  const stored = tapped(readFrom(file, signal), (piece) => {
-    hash.update(piece);
-    sizeBytes += piece.length;
+  const stored = tap(readChunks(file, signal), (chunk) => {
+    hash.update(chunk);
+    sizeBytes += chunk.length;
   });
-  const sum = createFooterSum();
-  for await (const piece of decodeSnapshot(stored, form, keys)) sum.add(piece);
-  const plain = sum.end();
-  const problem = plain.isWhole ? null : footerProblem(plain);
-  return { sizeBytes, sha256: hash.digest('hex'), problem, encoding: encodingOf(form, plain), undecodable: null };
+  const hasher = createSnapshotHasher();
+  for await (const chunk of decodeSnapshot(stored, form, keys)) hasher.add(chunk);
+  const plain = hasher.end();
+  const problem = plain.hasValidFooter ? null : formatFooterProblem(plain);
+  return { sizeBytes, sha256: hash.digest('hex'), problem, encoding: toEncoding(form, plain), undecodable: null };
 };
 
-const encodingOf = (form: SnapshotForm, { sizeBytes, sha256 }: FooterSum): SnapshotEncoding => ({
+const toEncoding = (form: SnapshotFormat, { sizeBytes, sha256 }: SnapshotDigest): SnapshotEncoding => ({
   compression: form.kind === 'sealed' ? form.header.compression : 'gzip',
   encryption: form.kind === 'sealed' ? 'cluster-key' : 'none',
   keyId: form.kind === 'sealed' ? form.header.keyId : null,
@@ -82,39 +97,44 @@ const encodingOf = (form: SnapshotForm, { sizeBytes, sha256 }: FooterSum): Snaps
   plainSha256: sha256,
 });
 
-const footerProblem = ({ sizeBytes }: FooterSum): string =>
+const formatFooterProblem = ({ sizeBytes }: SnapshotDigest): string =>
   `the decoded content (${formatBytes(sizeBytes)}) is not a complete etcd snapshot, because it does not end with a matching SHA-256 checksum`;
 
 /**
- * Gives `use` the snapshot as a plain file: the file itself, or one that is decoded to `at` and removed afterwards. Throws SNAPSHOT_CORRUPT,
- * SNAPSHOT_KEY_UNKNOWN, CLUSTER_KEY_MISSING, NO_SPACE before anything is written, and what `use` throws.
+ * Calls `use` with the path of a plain snapshot. An encoded file is decoded to the path `at`, which is removed
+ * afterwards.
+ * @throws AppError `SNAPSHOT_CORRUPT`, `SNAPSHOT_KEY_UNKNOWN`, `CLUSTER_KEY_MISSING`, or `NO_SPACE` before anything is
+ *   written. Errors from `use` are passed through.
  */
 export const withPlainSnapshot = async <T>(
-  { keys, freeBytes }: PlainDeps,
+  { keys, freeBytes }: SnapshotDecodeDeps,
   { file, at, signal }: { readonly file: string; readonly at: string; readonly signal: AbortSignal },
   use: (plain: string) => Promise<T>,
 ): Promise<T> => {
-  const form = await readForm(file);
+  const form = await readSnapshotFormat(file);
   if (form.kind === 'plain') return use(file);
-  await requireRoom(dirname(at), { file, freeBytes, plainBytes: await plainBytesOf(file, form) });
-  // Of a process that was killed.
+  await requireFreeSpace(dirname(at), { file, freeBytes, plainBytes: await estimatePlainBytes(file, form) });
+  // A killed process may have left this file behind.
   await rm(at, { force: true });
   try {
-    await writePlain({ file, to: at, form, keys }, signal);
+    await writePlainSnapshot({ file, to: at, form, keys }, signal);
     return await use(at);
   } finally {
     await rm(at, { force: true });
   }
 };
 
-/** Makes a data directory from a snapshot, however it is stored. Throws what `restoreSnapshot` and `withPlainSnapshot` throw. */
-export const restoreStored = (
-  deps: PlainDeps & { readonly etcdutl: Etcdutl },
+/**
+ * Restores a snapshot in any format into a data directory. Throws the errors of `restoreSnapshot` and
+ * `withPlainSnapshot`.
+ */
+export const restoreStoredSnapshot = (
+  deps: SnapshotDecodeDeps & { readonly etcdutl: Etcdutl },
   target: RestoreTarget,
   signal: AbortSignal,
 ): Promise<void> =>
-  withPlainSnapshot(deps, { file: target.file, at: plainBeside(target.dataDir), signal }, (file) =>
-    // What was decoded was compared on the way.
+  withPlainSnapshot(deps, { file: target.file, at: tempPlainSnapshotPath(target.dataDir), signal }, (file) =>
+    // The checksum of a decoded file was already verified during decoding.
     restoreSnapshot(
       deps.etcdutl,
       { ...target, file, skipHashCheck: target.skipHashCheck === true || file !== target.file },
@@ -122,42 +142,48 @@ export const restoreStored = (
     ),
   );
 
-/** Where the plain file of a snapshot lies while a data directory is made from it. */
-export const plainBeside = (dataDir: string): string => `${dataDir}.plain.db`;
+/** Returns the path of the temporary decoded snapshot from which `dataDir` is restored. */
+export const tempPlainSnapshotPath = (dataDir: string): string => `${dataDir}.plain.db`;
 
-type Writing = Decoding & { readonly file: string; readonly to: string };
+type WritePlainOptions = DecodeOptions & { readonly file: string; readonly to: string };
 
-/** Writes what a file holds to a new one, mode 0600, flushed. Throws as above; what was written then stays. */
-export const writePlain = async ({ file, to, form, keys }: Writing, signal: AbortSignal): Promise<FooterSum> => {
-  const sum = createFooterSum();
+/**
+ * Decodes a snapshot to a new file with mode 0600 and syncs it. After a failure, the caller must remove the file.
+ * @throws AppError `SNAPSHOT_CORRUPT`, `NO_SPACE`, or an error from `keys`.
+ */
+export const writePlainSnapshot = async (
+  { file, to, form, keys }: WritePlainOptions,
+  signal: AbortSignal,
+): Promise<SnapshotDigest> => {
+  const hasher = createSnapshotHasher();
   const handle = await open(to, 'wx', 0o600);
   try {
     await handle.chmod(0o600);
-    for await (const piece of decodeSnapshot(readFrom(file, signal), form, keys)) {
-      sum.add(piece);
-      await handle.writeFile(piece);
+    for await (const chunk of decodeSnapshot(readChunks(file, signal), form, keys)) {
+      hasher.add(chunk);
+      await handle.writeFile(chunk);
     }
     await handle.sync();
   } catch (cause) {
-    throw toNoSpace(cause, to);
+    throw mapDiskFullError(cause, to);
   } finally {
     await handle.close();
   }
-  const plain = sum.end();
-  if (plain.isWhole) return plain;
-  throw new AppError('SNAPSHOT_CORRUPT', { message: `${file}: ${footerProblem(plain)}`, data: { file } });
+  const plain = hasher.end();
+  if (plain.hasValidFooter) return plain;
+  throw new AppError('SNAPSHOT_CORRUPT', { message: `${file}: ${formatFooterProblem(plain)}`, data: { file } });
 };
 
-const requireRoom = async (
+const requireFreeSpace = async (
   directory: string,
   {
     file,
     plainBytes,
     freeBytes,
-  }: { readonly file: string; readonly plainBytes: number; readonly freeBytes: PlainDeps['freeBytes'] },
+  }: { readonly file: string; readonly plainBytes: number; readonly freeBytes: SnapshotDecodeDeps['freeBytes'] },
 ): Promise<void> => {
-  // The plain file, and what is restored from it.
-  const needed = 2 * plainBytes + LOG_BYTES;
+  // Space is needed for both the decoded file and the restored database.
+  const needed = 2 * plainBytes + WAL_RESERVE_BYTES;
   const free = await freeBytes(directory);
   if (free >= needed) return;
   throw new AppError('NO_SPACE', {
@@ -167,8 +193,8 @@ const requireRoom = async (
   });
 };
 
-/** About as many as will be written. A gzip file that does not tell is taken for one of less than 4 GiB. */
-export const plainBytesOf = async (file: string, form: SnapshotForm): Promise<number> => {
+/** Estimates the decoded size in bytes. A gzip file without Quorate's size field is assumed to hold less than 4 GiB. */
+export const estimatePlainBytes = async (file: string, form: SnapshotFormat): Promise<number> => {
   const { size } = await stat(file);
   if (form.kind === 'sealed') return Math.max(form.header.databaseBytes, form.header.compression === 'none' ? size : 0);
   if (form.kind === 'gzip' && form.databaseBytes !== null) return Math.max(form.databaseBytes, size);
@@ -182,24 +208,24 @@ export const plainBytesOf = async (file: string, form: SnapshotForm): Promise<nu
   }
 };
 
-async function* readFrom(file: string, signal: AbortSignal): AsyncGenerator<Uint8Array> {
-  for await (const piece of createReadStream(file, { highWaterMark: BLOCK_BYTES })) {
+async function* readChunks(file: string, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+  for await (const chunk of createReadStream(file, { highWaterMark: BLOCK_BYTES })) {
     signal.throwIfAborted();
-    yield piece as Buffer;
+    yield chunk as Buffer;
   }
 }
 
-async function* tapped(
+async function* tap(
   stream: AsyncIterable<Uint8Array>,
-  see: (piece: Uint8Array) => void,
+  onChunk: (chunk: Uint8Array) => void,
 ): AsyncGenerator<Uint8Array> {
-  for await (const piece of stream) {
-    see(piece);
-    yield piece;
+  for await (const chunk of stream) {
+    onChunk(chunk);
+    yield chunk;
   }
 }
 
-const toNoSpace = (cause: unknown, to: string): unknown =>
+const mapDiskFullError = (cause: unknown, to: string): unknown =>
   cause instanceof Error && 'code' in cause && (cause.code === 'ENOSPC' || cause.code === 'EDQUOT')
     ? new AppError('NO_SPACE', {
         message: `the disk containing ${to} is full`,
@@ -208,19 +234,23 @@ const toNoSpace = (cause: unknown, to: string): unknown =>
       })
     : cause;
 
-/** The SHA-256 of everything before it ends the file. */
+/** A snapshot ends with the SHA-256 hash of all preceding bytes. */
 const FOOTER_BYTES = 32;
-/** A database is made of whole pages; their sizes are multiples of this. */
+/** The size of a database is always a multiple of this value. */
 const PAGE_BYTES = 512;
 type SnapshotFile = {
   readonly sizeBytes: number;
-  /** Of the whole file, hex. */
+  /** The hex-encoded hash of the entire file. */
   readonly sha256: string;
-  /** Null: the footer is that of the content; else what is wrong. */
+  /** A description of what is wrong with the file, or null if its checksum is valid. */
   readonly problem: string | null;
 };
 
-/** Before anything is done with a file: `etcdutl snapshot status` panics on a truncated one. Reads it once, to its end, and compares its footer. Throws NOT_FOUND, what the file system throws, or the signal's reason. */
+/**
+ * Hashes a file and verifies its checksum footer, without decoding it. Call this before passing a file to etcdutl,
+ * because `etcdutl snapshot status` panics on a truncated file.
+ * @throws AppError `NOT_FOUND`, `INVALID_INPUT`, a file system error, or the signal's reason.
+ */
 export const inspectSnapshotFile = async (file: string, signal: AbortSignal): Promise<SnapshotFile> => {
   const handle = await open(file, 'r').catch((cause: unknown) => {
     if (isMissing(cause))
@@ -241,17 +271,17 @@ export const inspectSnapshotFile = async (file: string, signal: AbortSignal): Pr
     const sizeBytes = stats.size;
     const contentBytes = Math.max(0, sizeBytes - FOOTER_BYTES);
     const hash = createHash('sha256');
-    await addTo(hash, { handle, from: 0, to: contentBytes, signal });
+    await hashRange(hash, { handle, from: 0, to: contentBytes, signal });
     const content = hash.copy().digest();
     const footer = await readFooter(handle, { from: contentBytes, to: sizeBytes });
     const sha256 = hash.update(footer).digest('hex');
-    return { sizeBytes, sha256, problem: problemOf({ sizeBytes, content, footer }) };
+    return { sizeBytes, sha256, problem: findFooterProblem({ sizeBytes, content, footer }) };
   } finally {
     await handle.close();
   }
 };
 
-const problemOf = ({
+const findFooterProblem = ({
   sizeBytes,
   content,
   footer,
@@ -267,14 +297,19 @@ const problemOf = ({
   return 'the file does not end with a SHA-256 checksum, so it is either truncated or a copy of a database file instead of an etcd snapshot';
 };
 
-type Part = { readonly handle: FileHandle; readonly from: number; readonly to: number; readonly signal: AbortSignal };
+type FileRange = {
+  readonly handle: FileHandle;
+  readonly from: number;
+  readonly to: number;
+  readonly signal: AbortSignal;
+};
 
-const addTo = async (hash: Hash, { handle, from, to, signal }: Part): Promise<void> => {
+const hashRange = async (hash: Hash, { handle, from, to, signal }: FileRange): Promise<void> => {
   const block = Buffer.allocUnsafe(BLOCK_BYTES);
   for (let at = from; at < to; ) {
     signal.throwIfAborted();
     const { bytesRead } = await handle.read(block, 0, Math.min(BLOCK_BYTES, to - at), at);
-    // Somebody makes it shorter while it is read: the footer will not fit.
+    // The file was truncated during the read, so the checksum will not match.
     if (bytesRead === 0) return;
     hash.update(block.subarray(0, bytesRead));
     at += bytesRead;

@@ -1,21 +1,21 @@
 import { isIP } from 'node:net';
 
-/** One etcd member, reached over mutual TLS. */
+/** The address and mutual TLS credentials for connecting to one etcd member. */
 export type TlsMember = {
-  /** https://host:port of the member's client listener. */
+  /** The member's client URL, as https://host:port. */
   readonly url: string;
   readonly caPem: string;
   readonly certPem: string;
   readonly keyPem: string;
   /**
-   * Name that the member's certificate must carry. Default: the host of the URL, or "localhost" when that is an IP address
-   * (TLS knows no server names that are addresses).
+   * The name that the member's certificate must contain. The default is the URL's host, or "localhost" if the host is
+   * an IP address, because a TLS server name cannot be an IP address.
    */
   readonly serverName?: string;
 };
 
-/** The name that the member's certificate is checked for. */
-export const serverNameOf = ({ url, serverName }: Pick<TlsMember, 'url' | 'serverName'>): string => {
+/** Returns the name against which the member's certificate is verified. */
+export const resolveServerName = ({ url, serverName }: Pick<TlsMember, 'url' | 'serverName'>): string => {
   const { hostname } = new URL(url);
   return serverName ?? (isIP(hostname.replace(/^\[|\]$/g, '')) === 0 ? hostname : 'localhost');
 };

@@ -7,54 +7,53 @@ import type {
 } from '@bufbuild/protobuf';
 
 /**
- * How bytes reach one etcd member: the only thing the client rooms know about gRPC.
- *
- * A transport never retries and never decides; it fails with AppError (see errors.ts), also when the signal aborts.
+ * The interface through which the etcd client makes gRPC calls to one member. A transport never retries. All failures,
+ * including aborts, are AppErrors (see `errors.ts`).
  */
 export type Transport = {
-  /** One request, one answer. Sent at most once. */
+  /** Makes a unary call. The request is sent at most once. */
   readonly unary: <I extends DescMessage, O extends DescMessage>(
     method: DescMethodUnary<I, O>,
     input: MessageInitShape<I>,
     call: UnaryCall,
   ) => Promise<MessageShape<O>>;
-  /** The same for a request that is encoded already; resolves to the bytes of the answer. */
+  /** Like `unary`, but takes an encoded request and returns the encoded response. */
   readonly bytes: (method: MethodName, request: Uint8Array, call: UnaryCall) => Promise<Uint8Array>;
-  /** A conversation. It lives until the iteration of `messages` stops, `cancel` is called, or the signal aborts. */
+  /** Opens a bidirectional stream, which ends when iteration stops, `cancel` is called or the signal aborts. */
   readonly stream: <I extends DescMessage, O extends DescMessage>(
     method: DescMethodBiDiStreaming<I, O>,
     call: StreamCall,
   ) => MessageStream<MessageInitShape<I>, MessageShape<O>>;
-  /** A conversation whose answers are read by `decode`. */
-  readonly streamOf: <I extends DescMessage, O extends DescMessage, T>(
+  /** Like `stream`, but with a custom decoder for responses. */
+  readonly streamWithDecoder: <I extends DescMessage, O extends DescMessage, T>(
     method: DescMethodBiDiStreaming<I, O>,
     call: StreamCall,
     decode: (bytes: Uint8Array) => T,
   ) => MessageStream<MessageInitShape<I>, T>;
-  /** Ends every open call with AppError ETCD_UNAVAILABLE and frees the connection. Idempotent. */
+  /** Fails all open calls with ETCD_UNAVAILABLE and closes the connection. Idempotent. */
   readonly close: () => void;
 };
 
 export type MethodName = { readonly name: string; readonly parent: { readonly typeName: string } };
 
-/** Whether a call may change the cluster: decides what an unknown outcome is called. */
+/** Whether a call can modify the cluster. This determines the error code for an unknown outcome. */
 export type Effect = 'read' | 'write';
 
 export type UnaryCall = {
   readonly signal: AbortSignal | undefined;
-  /** Deadline of this attempt, told to etcd too. */
+  /** The timeout of this attempt, which is also sent to etcd. */
   readonly timeoutMs: number;
   readonly effect: Effect;
-  /** Makes etcd refuse at once, instead of waiting for its own time-out, while it knows no leader. */
+  /** Makes etcd reject the call immediately if it has no leader, instead of waiting for its own timeout. */
   readonly requireLeader: boolean;
 };
 
-/** Like UnaryCall; a stream without `timeoutMs` has no deadline. */
+/** Like `UnaryCall`, but a stream without `timeoutMs` has no deadline. */
 export type StreamCall = Omit<UnaryCall, 'timeoutMs'> & { readonly timeoutMs?: number };
 
 export type MessageStream<I, O> = {
   readonly send: (message: I) => void;
-  /** May be iterated once. Messages that were not asked for yet wait in etcd, not here. */
+  /** Can be iterated only once. Flow control keeps unread messages in etcd instead of buffering them here. */
   readonly messages: AsyncIterable<O>;
   readonly cancel: () => void;
 };

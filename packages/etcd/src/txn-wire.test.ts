@@ -1,3 +1,5 @@
+// Property tests that compare the handwritten protobuf encoders and decoders with the generated code.
+
 import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -18,7 +20,7 @@ import { keyBytes, keyText, prefixRange } from './key-range';
 import { decodeRangeResult, decodeTxnResult, encodeTxn, type Txn } from './txn-wire';
 import { decodeWatchMessage } from './watch-wire';
 
-/** Revisions and leases as etcd makes them: up to 63 bits. */
+/** etcd's revisions and lease IDs have up to 63 bits. */
 const long = fc.bigInt({ min: 0n, max: 2n ** 63n - 1n });
 const key = fc.string({ minLength: 1, maxLength: 200, unit: 'binary' });
 const value = fc.uint8Array({ maxLength: 400 });
@@ -35,7 +37,7 @@ const op: fc.Arbitrary<Op> = fc.oneof(
   fc.record({ kind: fc.constant('put' as const), key, value, lease: long }),
   fc
     .tuple(fc.constantFrom('delete' as const, 'get' as const), key, through)
-    .map(([kind, of, to]) => ({ kind, key: of, ...to })),
+    .map(([kind, rawKey, to]) => ({ kind, key: rawKey, ...to })),
 );
 const txn: fc.Arbitrary<Txn> = fc.record({
   compares: fc.array(compare, { maxLength: 5 }),
@@ -50,30 +52,34 @@ const keyValue: fc.Arbitrary<KeyValue> = fc.record({
   lease: long,
 });
 
-/** As the generated code reads what we wrote. */
+/** Decodes a transaction with the generated code. */
 const readTxn = (bytes: Uint8Array): Txn => {
   const { compare: compares, success, failure } = fromBinary(TxnRequestSchema, new Uint8Array(bytes));
   return {
-    compares: compares.map(({ key: of, target, targetUnion, result, rangeEnd }) => {
+    compares: compares.map(({ key: rawKey, target, targetUnion, result, rangeEnd }) => {
       if (result === Compare_CompareResult.LESS) {
-        expect([target, rangeEnd]).toEqual([Compare_CompareTarget.CREATE, prefixRange(keyText(of)).rangeEnd]);
-        return { kind: 'none-created-after' as const, prefix: keyText(of), revision: (targetUnion.value ?? 0n) - 1n };
+        expect([target, rangeEnd]).toEqual([Compare_CompareTarget.CREATE, prefixRange(keyText(rawKey)).rangeEnd]);
+        return {
+          kind: 'none-created-after' as const,
+          prefix: keyText(rawKey),
+          revision: (targetUnion.value ?? 0n) - 1n,
+        };
       }
       const kind = target === Compare_CompareTarget.CREATE ? ('create-revision' as const) : ('mod-revision' as const);
-      return { kind, key: keyText(of), equals: typeof targetUnion.value === 'bigint' ? targetUnion.value : -1n };
+      return { kind, key: keyText(rawKey), equals: typeof targetUnion.value === 'bigint' ? targetUnion.value : -1n };
     }),
-    then: success.map(({ request }) => opOf(request)),
-    otherwise: failure.map(({ request }) => opOf(request)),
+    then: success.map(({ request }) => toOp(request)),
+    otherwise: failure.map(({ request }) => toOp(request)),
   };
 };
 
 type WireOp = ReturnType<typeof fromBinary<typeof TxnRequestSchema>>['success'][number]['request'];
-const opOf = (request: WireOp): Op => {
+const toOp = (request: WireOp): Op => {
   if (request.case === 'requestPut')
     return { kind: 'put', key: keyText(request.value.key), value: request.value.value, lease: request.value.lease };
   if (request.case !== 'requestRange' && request.case !== 'requestDeleteRange')
     throw new Error('an operation that we never send');
-  // The generated request to delete knows one key only; its end of a range has the same place as that of a read.
+  // The generated DeleteRangeRequest has no `range_end`. RangeRequest uses the same field number, so decode it as that.
   const asRange =
     request.case === 'requestRange'
       ? request.value
@@ -86,8 +92,8 @@ const opOf = (request: WireOp): Op => {
 
 const wireKeyValue = (kv: KeyValue) => ({ ...kv, key: keyBytes(kv.key), version: 3n });
 
-describe('a transaction as bytes', () => {
-  it('is read by the generated code as what it was, whatever its keys, values and revisions are', () => {
+describe('encodeTxn', () => {
+  it('produces bytes that the generated code decodes to the same transaction', () => {
     fc.assert(
       fc.property(txn, (sent) => {
         expect(readTxn(encodeTxn(sent))).toEqual(sent);
@@ -95,16 +101,16 @@ describe('a transaction as bytes', () => {
     );
   });
 
-  it('is empty when it says nothing', () => {
+  it('encodes an empty transaction as zero bytes', () => {
     expect(encodeTxn({ compares: [], then: [], otherwise: [] })).toHaveLength(0);
     expect(fromBinary(RangeRequestSchema, new Uint8Array()).limit).toBe(0n);
   });
 });
 
-describe('the answer to a transaction', () => {
+describe('decodeTxnResult', () => {
   const header = (revision: bigint) => ({ clusterId: 2n ** 63n + 5n, memberId: 7n, revision, raftTerm: 9n });
 
-  it('gives the revision and the first key of each get, in order', () => {
+  it('returns the revision and the first key of each get, in order', () => {
     fc.assert(
       fc.property(
         fc.array(fc.option(keyValue, { nil: null }), { maxLength: 8 }),
@@ -116,7 +122,7 @@ describe('the answer to a transaction', () => {
             { kind: 'get', key: 'b' },
           ]);
           const responses = found.flatMap((kv) => [
-            // What etcd says about a put is in a field that the generated code does not know.
+            // The generated code has no field for a put response, so an empty ResponseOp stands in for it.
             create(ResponseOpSchema),
             create(ResponseOpSchema, {
               response: { case: 'responseRange', value: { kvs: kv === null ? [] : [wireKeyValue(kv)], count: 1n } },
@@ -133,15 +139,15 @@ describe('the answer to a transaction', () => {
     );
   });
 
-  it('is refused when it ends too early', () => {
+  it('rejects a truncated or malformed message', () => {
     const bytes = toBinary(TxnResponseSchema, create(TxnResponseSchema, { header: header(300n), succeeded: true }));
     expect(() => decodeTxnResult(bytes.subarray(0, 4), { then: [], otherwise: [] })).toThrow(RangeError);
     expect(() => decodeTxnResult(Uint8Array.of(0x23), { then: [], otherwise: [] })).toThrow('unknown wire type 3');
   });
 });
 
-describe('the answer to a range', () => {
-  it('is read like the generated code writes it', () => {
+describe('decodeRangeResult', () => {
+  it('decodes what the generated code encodes', () => {
     fc.assert(
       fc.property(fc.array(keyValue, { maxLength: 10 }), long, long, fc.boolean(), (kvs, revision, count, more) => {
         const message = create(RangeResponseSchema, { header: { revision }, kvs: kvs.map(wireKeyValue), count, more });
@@ -151,8 +157,8 @@ describe('the answer to a range', () => {
   });
 });
 
-describe('what a watch is told', () => {
-  it('is read like the generated code writes it', () => {
+describe('decodeWatchMessage', () => {
+  it('decodes what the generated code encodes', () => {
     const event = fc.record({ kind: fc.constantFrom('put' as const, 'delete' as const), kv: keyValue });
     const flags = fc.record({
       created: fc.boolean(),

@@ -1,6 +1,7 @@
 /**
- * Transactions, and what ranges answer, as bytes. Nearly all transactions that the daemon sends are of a hundred operations, and a comparison of snapshots reads
- * a million records: written by hand they take a fraction of the time.
+ * Handwritten protobuf encoding of transactions, and decoding of transaction and range responses. The field numbers are
+ * those of `proto/rpc.proto`. This code is much faster than the generated code, which matters because most transactions
+ * have about 100 operations and a snapshot comparison can read a million records.
  */
 import type { Compare, KeyValue, Op, RangeResult, TxnResult } from './api';
 import { keyText, prefixRange } from './key-range';
@@ -12,105 +13,109 @@ export type Txn = {
   readonly otherwise: readonly Op[];
 };
 
-const TXN = { compare: bytesTag(1), then: bytesTag(2), otherwise: bytesTag(3) } as const;
-const OP = { range: bytesTag(1), put: bytesTag(2), deleteRange: bytesTag(3) } as const;
+const TXN_TAGS = { compare: bytesTag(1), then: bytesTag(2), otherwise: bytesTag(3) } as const;
+const OP_TAGS = { range: bytesTag(1), put: bytesTag(2), deleteRange: bytesTag(3) } as const;
 const COMPARE = {
   'create-revision': { target: 1, value: varintTag(5) },
   'mod-revision': { target: 2, value: varintTag(6) },
 } as const;
 const LESS = 2;
 
-/** Room for tags, lengths and numbers of one comparison or operation. */
-const OVERHEAD = 64;
+/** An upper bound on the bytes for the tags, lengths and numbers of one compare or operation. */
+const MAX_OVERHEAD_BYTES = 64;
 
-/** A TxnRequest. */
+/** Encodes a TxnRequest. */
 export const encodeTxn = ({ compares, then, otherwise }: Txn): Buffer => {
   const writer = createWireWriter(
-    compares.reduce(
-      (sum, one) => sum + ('prefix' in one ? 2 * Buffer.byteLength(one.prefix) : Buffer.byteLength(one.key)) + OVERHEAD,
-      0,
-    ) +
-      then.reduce((sum, op) => sum + roomOf(op), 0) +
-      otherwise.reduce((sum, op) => sum + roomOf(op), 0),
+    compares.reduce((sum, compare) => sum + maxCompareSize(compare), 0) +
+      then.reduce((sum, op) => sum + maxOpSize(op), 0) +
+      otherwise.reduce((sum, op) => sum + maxOpSize(op), 0),
   );
   for (const compare of compares) {
     if (compare.kind === 'none-created-after') writeNoneCreatedAfter(writer, compare);
     else writeCompare(writer, compare);
   }
-  for (const op of then) writeOp(writer, TXN.then, op);
-  for (const op of otherwise) writeOp(writer, TXN.otherwise, op);
+  for (const op of then) writeOp(writer, TXN_TAGS.then, op);
+  for (const op of otherwise) writeOp(writer, TXN_TAGS.otherwise, op);
   return writer.done();
 };
 
-const roomOf = (op: Op): number =>
-  OVERHEAD +
+const maxCompareSize = (compare: Compare): number =>
+  MAX_OVERHEAD_BYTES + ('prefix' in compare ? 2 * Buffer.byteLength(compare.prefix) : Buffer.byteLength(compare.key));
+
+const maxOpSize = (op: Op): number =>
+  MAX_OVERHEAD_BYTES +
   Buffer.byteLength(op.key) +
-  (op.kind === 'put' ? op.value.length : op.through === undefined ? 0 : Buffer.byteLength(op.through));
+  (op.kind === 'put' ? op.value.length : Buffer.byteLength(op.through ?? ''));
 
 const writeCompare = (
-  to: WireWriter,
+  writer: WireWriter,
   { kind, key, equals }: Exclude<Compare, { kind: 'none-created-after' }>,
 ): void => {
   const { target, value } = COMPARE[kind];
   const length = Buffer.byteLength(key);
-  to.varint(TXN.compare);
-  to.varint(2 + fieldSize(length) + 1 + longSize(equals));
-  to.varint(varintTag(2));
-  to.varint(target);
-  to.text(bytesTag(3), key, length);
-  to.varint(value);
-  to.long(equals);
+  writer.varint(TXN_TAGS.compare);
+  writer.varint(2 + fieldSize(length) + 1 + longSize(equals));
+  writer.varint(varintTag(2));
+  writer.varint(target);
+  writer.text(bytesTag(3), key, length);
+  writer.varint(value);
+  writer.long(equals);
 };
 
-/** Every key of the range has a smaller create revision than the next one. */
+/** Encodes the condition that every key under the prefix has a create revision below `revision + 1`. */
 const writeNoneCreatedAfter = (
-  to: WireWriter,
+  writer: WireWriter,
   { prefix, revision }: Extract<Compare, { kind: 'none-created-after' }>,
 ): void => {
   const { key, rangeEnd } = prefixRange(prefix);
   const { target, value } = COMPARE['create-revision'];
   const next = revision + 1n;
-  to.varint(TXN.compare);
-  // The tag of the range's end has two bytes.
-  to.varint(4 + fieldSize(key.length) + 1 + longSize(next) + 1 + fieldSize(rangeEnd.length));
-  to.varint(varintTag(1));
-  to.varint(LESS);
-  to.varint(varintTag(2));
-  to.varint(target);
-  to.varint(bytesTag(3));
-  to.varint(key.length);
-  to.bytes(key);
-  to.varint(value);
-  to.long(next);
-  to.varint(bytesTag(64));
-  to.varint(rangeEnd.length);
-  to.bytes(rangeEnd);
+  writer.varint(TXN_TAGS.compare);
+  // The tag of `range_end` (field 64) takes two bytes.
+  writer.varint(4 + fieldSize(key.length) + 1 + longSize(next) + 1 + fieldSize(rangeEnd.length));
+  writer.varint(varintTag(1));
+  writer.varint(LESS);
+  writer.varint(varintTag(2));
+  writer.varint(target);
+  writer.varint(bytesTag(3));
+  writer.varint(key.length);
+  writer.bytes(key);
+  writer.varint(value);
+  writer.long(next);
+  writer.varint(bytesTag(64));
+  writer.varint(rangeEnd.length);
+  writer.bytes(rangeEnd);
 };
 
-const writeOp = (to: WireWriter, branch: number, op: Op): void => {
-  if (op.kind === 'put') writePut(to, branch, op);
-  else writeRange(to, branch, op);
+const writeOp = (writer: WireWriter, branch: number, op: Op): void => {
+  if (op.kind === 'put') writePut(writer, branch, op);
+  else writeRange(writer, branch, op);
 };
 
-const writePut = (to: WireWriter, branch: number, { key, value, lease = 0n }: Extract<Op, { kind: 'put' }>): void => {
+const writePut = (
+  writer: WireWriter,
+  branch: number,
+  { key, value, lease = 0n }: Extract<Op, { kind: 'put' }>,
+): void => {
   const length = Buffer.byteLength(key);
   const inner = fieldSize(length) + fieldSize(value.length) + (lease === 0n ? 0 : 1 + longSize(lease));
-  to.varint(branch);
-  to.varint(fieldSize(inner));
-  to.varint(OP.put);
-  to.varint(inner);
-  to.text(bytesTag(1), key, length);
-  to.varint(bytesTag(2));
-  to.varint(value.length);
-  to.bytes(value);
+  writer.varint(branch);
+  writer.varint(fieldSize(inner));
+  writer.varint(OP_TAGS.put);
+  writer.varint(inner);
+  writer.text(bytesTag(1), key, length);
+  writer.varint(bytesTag(2));
+  writer.varint(value.length);
+  writer.bytes(value);
   if (lease === 0n) return;
-  to.varint(varintTag(3));
-  to.long(lease);
+  writer.varint(varintTag(3));
+  writer.long(lease);
 };
 
-/** One key, or all up to `through`: the first key behind that one is itself and a zero byte. */
+/** Encodes a get or delete. `through` is inclusive, so the exclusive range end is `through` plus a zero byte. */
 const writeRange = (
-  to: WireWriter,
+  writer: WireWriter,
   branch: number,
   { kind, key, through }: Extract<Op, { kind: 'get' | 'delete' }>,
 ): void => {
@@ -120,37 +125,37 @@ const writeRange = (
     fieldSize(length) +
     (through === undefined ? 0 : fieldSize(endLength)) +
     (kind === 'get' && through !== undefined ? 2 : 0);
-  to.varint(branch);
-  to.varint(fieldSize(inner));
-  to.varint(kind === 'get' ? OP.range : OP.deleteRange);
-  to.varint(inner);
-  to.text(bytesTag(1), key, length);
+  writer.varint(branch);
+  writer.varint(fieldSize(inner));
+  writer.varint(kind === 'get' ? OP_TAGS.range : OP_TAGS.deleteRange);
+  writer.varint(inner);
+  writer.text(bytesTag(1), key, length);
   if (through === undefined) return;
-  to.text(bytesTag(2), `${through}\0`, endLength);
+  writer.text(bytesTag(2), `${through}\0`, endLength);
   if (kind === 'delete') return;
-  // The first of them is all that is asked for.
-  to.varint(varintTag(3));
-  to.varint(1);
+  // Set the limit to 1, because a get returns only the first key.
+  writer.varint(varintTag(3));
+  writer.varint(1);
 };
 
-/** A TxnResponse to this transaction. Answers stand in the order of the operations; those of puts and deletes tell nothing that we need. */
+/** Decodes the TxnResponse for `txn`. Responses are in the order of the operations, and only those of gets are used. */
 export const decodeTxnResult = (bytes: Uint8Array, txn: Pick<Txn, 'then' | 'otherwise'>): TxnResult => {
   const reader = createWireReader(bytes);
-  const answers: Uint8Array[] = [];
+  const responses: Uint8Array[] = [];
   let revision = 0n;
   let succeeded = false;
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 1) revision = decodeRevision(reader.bytes());
     else if (field === 2) succeeded = reader.bool();
-    else if (field === 3) answers.push(reader.bytes());
+    else if (field === 3) responses.push(reader.bytes());
   }
-  const gets = (succeeded ? txn.then : txn.otherwise).flatMap((op, at) =>
-    op.kind === 'get' ? [firstOf(answers[at])] : [],
+  const gets = (succeeded ? txn.then : txn.otherwise).flatMap((op, index) =>
+    op.kind === 'get' ? [decodeFirstKeyValue(responses[index])] : [],
   );
   return { succeeded, revision, gets };
 };
 
-/** A RangeResponse. */
+/** Decodes a RangeResponse. */
 export const decodeRangeResult = (bytes: Uint8Array): RangeResult => {
   const reader = createWireReader(bytes);
   const kvs: KeyValue[] = [];
@@ -167,7 +172,7 @@ export const decodeRangeResult = (bytes: Uint8Array): RangeResult => {
   return { kvs, more, count, revision, raftTerm };
 };
 
-/** The revision of a ResponseHeader. */
+/** Decodes the revision from a ResponseHeader. */
 export const decodeRevision = (bytes: Uint8Array): bigint => decodeHeader(bytes)[0];
 
 const decodeHeader = (bytes: Uint8Array): [revision: bigint, raftTerm: bigint] => {
@@ -181,9 +186,9 @@ const decodeHeader = (bytes: Uint8Array): [revision: bigint, raftTerm: bigint] =
   return [revision, raftTerm];
 };
 
-/** The first key of the RangeResponse in a ResponseOp. */
-const firstOf = (answer: Uint8Array | undefined): KeyValue | null => {
-  const op = createWireReader(answer ?? new Uint8Array());
+/** Decodes the first key of the RangeResponse in a ResponseOp, or returns null if there is none. */
+const decodeFirstKeyValue = (response: Uint8Array | undefined): KeyValue | null => {
+  const op = createWireReader(response ?? new Uint8Array());
   for (let field = op.next(); field !== 0; field = op.next()) {
     if (field !== 1) continue;
     const range = createWireReader(op.bytes());
@@ -193,7 +198,7 @@ const firstOf = (answer: Uint8Array | undefined): KeyValue | null => {
   return null;
 };
 
-/** Its value is a view of these bytes. */
+/** Decodes a KeyValue message. The returned value is a view of `bytes`. */
 export const decodeKeyValue = (bytes: Uint8Array): KeyValue => {
   const reader = createWireReader(bytes);
   let key = '';

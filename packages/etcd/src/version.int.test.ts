@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { findEtcdTool } from './testing/etcd-binary';
-import { etcdVersion } from './version';
+import { readEtcdVersion } from './version';
 
 let directory: string;
 beforeAll(async () => {
@@ -11,28 +11,28 @@ beforeAll(async () => {
 });
 afterAll(() => rm(directory, { recursive: true, force: true }));
 
-const script = async (name: string, says: string) => {
+const writeScript = async (name: string, body: string) => {
   const file = join(directory, name);
-  await writeFile(file, `#!/bin/sh\n${says}\n`, { mode: 0o755 });
+  await writeFile(file, `#!/bin/sh\n${body}\n`, { mode: 0o755 });
   return file;
 };
 
-describe('the version of etcd', () => {
-  it('is read from the real one', async () => {
-    const version = await etcdVersion(findEtcdTool('etcd'));
+describe('readEtcdVersion', () => {
+  it('reads the version of the real binary', async () => {
+    const version = await readEtcdVersion(findEtcdTool('etcd'));
     expect(version).toMatchObject({ major: 3, text: `${version.major}.${version.minor}.${version.patch}` });
   });
 
-  it('is refused by name below 3.5', async () => {
-    const old = await script('old', 'echo "etcd Version: 3.4.23"');
-    await expect(etcdVersion(old)).rejects.toMatchObject({
+  it('rejects versions below 3.5', async () => {
+    const old = await writeScript('old', 'echo "etcd Version: 3.4.23"');
+    await expect(readEtcdVersion(old)).rejects.toMatchObject({
       code: 'ETCD_VERSION_UNSUPPORTED',
       data: { version: '3.4.23' },
     });
   });
 
-  it('is fine above', async () => {
-    expect(await etcdVersion(await script('new', 'echo "etcd Version: 3.6.0-rc.1"'))).toEqual({
+  it('accepts a newer prerelease version', async () => {
+    expect(await readEtcdVersion(await writeScript('new', 'echo "etcd Version: 3.6.0-rc.1"'))).toEqual({
       text: '3.6.0-rc.1',
       major: 3,
       minor: 6,
@@ -40,10 +40,10 @@ describe('the version of etcd', () => {
     });
   });
 
-  it('is not found when the file is missing, cannot be run, or is something else', async () => {
+  it('throws ETCD_NOT_FOUND if the file is missing, not executable or not etcd', async () => {
     await writeFile(join(directory, 'data'), 'x', { mode: 0o644 });
-    const other = await script('other', 'echo hello');
+    const other = await writeScript('other', 'echo hello');
     for (const file of [join(directory, 'none'), join(directory, 'data'), other])
-      await expect(etcdVersion(file)).rejects.toMatchObject({ code: 'ETCD_NOT_FOUND' });
+      await expect(readEtcdVersion(file)).rejects.toMatchObject({ code: 'ETCD_NOT_FOUND' });
   });
 });

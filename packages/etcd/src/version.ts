@@ -8,13 +8,17 @@ export type EtcdVersion = {
   readonly patch: number;
 };
 
-/** Oldest etcd that has pre-vote by default, learners without flags and transactions fast enough. */
+/**
+ * The oldest etcd that enables pre-vote by default, supports learners without flags and has fast enough transactions.
+ */
 const MINIMUM = { major: 3, minor: 5 };
 
 /**
- * The version that a binary reports. Throws ETCD_NOT_FOUND when it cannot be run or does not say, ETCD_VERSION_UNSUPPORTED below 3.5.
+ * Returns the version that an etcd binary prints for `--version`.
+ * @throws AppError `ETCD_NOT_FOUND` if the binary cannot be run or is not etcd, or `ETCD_VERSION_UNSUPPORTED` below
+ *   3.5.
  */
-export const etcdVersion = async (
+export const readEtcdVersion = async (
   binary: string,
   options: { readonly signal?: AbortSignal } = {},
 ): Promise<EtcdVersion> => {

@@ -1,23 +1,32 @@
 /**
- * Records of etcd's write-ahead log, one file at a time. The format is etcd's own (server/storage/wal): a frame of eight bytes with length and
- * padding, a protobuf record {type, crc, data}, zeros up to the next multiple of eight. The checksum runs on from record to record and from file to file.
+ * Parses and encodes the records in one file of etcd's write-ahead log (see server/storage/wal in etcd). Each record
+ * has an 8-byte frame with its length and padding, a protobuf message `{ type, crc, data }`, and zero padding to a
+ * multiple of eight bytes. The checksum is cumulative across records and files.
  */
 import { AppError } from '@quorate/core/errors/app-error';
 import { crc32c } from './crc32c';
 import { bytesTag, varintTag } from './wire';
 
+/** etcd's WAL record types. */
 export const WAL_RECORD = { metadata: 1, entry: 2, state: 3, crc: 4, snapshot: 5 } as const;
 
 const FRAME_BYTES = 8;
-/** What a disk writes as a whole: a part of a record that is all zeros was never written. */
+/** The unit that a disk writes atomically. A sector of a record that is all zeros was never written. */
 const SECTOR_BYTES = 512;
-/** Field 1 as a number: a record begins with its type. */
+/** The tag of varint field 1. Every record starts with its type. */
 const TYPE_TAG = 8;
 
-/** Where a file of the log ends. `isTorn`: the last record was being written when the host died; etcd drops it as well. */
+/**
+ * The end of the valid records in a file. `isTorn` means that a partially written record follows, which etcd also
+ * drops.
+ */
 export type WalEnd = { readonly offset: number; readonly crc: number; readonly isTorn: boolean };
 
-/** Hands over each record of a file, in order. `crc` is that of the file before. Throws DATA_DIR_CORRUPT for a record that was whole once and is not now. */
+/**
+ * Verifies each record of a file and passes it to `onRecord`, in order.
+ * @param crc - The final checksum of the previous file, or 0.
+ * @throws AppError `DATA_DIR_CORRUPT` if a completely written record is invalid.
+ */
 export const scanWalFile = (
   file: Uint8Array,
   crc: number,
@@ -25,41 +34,47 @@ export const scanWalFile = (
 ): WalEnd => {
   const bytes = Buffer.from(file.buffer, file.byteOffset, file.byteLength);
   let offset = 0;
-  let sum = crc;
+  let runningCrc = crc;
   while (offset + FRAME_BYTES <= bytes.length) {
     const frame = readFrame(bytes, offset);
-    if (frame.length === 0) return { offset, crc: sum, isTorn: false };
+    if (frame.length === 0) return { offset, crc: runningCrc, isTorn: false };
     const start = offset + FRAME_BYTES;
     const end = start + frame.length + frame.padding;
-    if (end > bytes.length) return { offset, crc: sum, isTorn: true };
+    if (end > bytes.length) return { offset, crc: runningCrc, isTorn: true };
     const record = readRecord(bytes.subarray(start, start + frame.length));
-    if (record === null || sumWith(record, sum) !== record.crc) {
-      if (isTornAt(bytes.subarray(offset, end), offset)) return { offset, crc: sum, isTorn: true };
+    if (record === null || expectedCrc(record, runningCrc) !== record.crc) {
+      if (isTornAt(bytes.subarray(offset, end), offset)) return { offset, crc: runningCrc, isTorn: true };
       throw new AppError('DATA_DIR_CORRUPT', { message: `the write-ahead log is corrupt at offset ${offset}` });
     }
-    sum = record.crc;
+    runningCrc = record.crc;
     if (record.type !== WAL_RECORD.crc) onRecord(record.type, record.data);
     offset = end;
   }
-  return { offset, crc: sum, isTorn: offset < bytes.length };
+  return { offset, crc: runningCrc, isTorn: offset < bytes.length };
 };
 
-/** How skimmed bytes end: `more` may follow, `zeros` where nothing was written, `nonsense` in a record that is torn or damaged. */
-export type Skimmed = { readonly offset: number; readonly end: 'more' | 'zeros' | 'nonsense' };
+/**
+ * Where and why skimming stopped: `more` data may follow, unwritten `zeros` start, or `nonsense` (a torn or corrupt
+ * record) was found.
+ */
+export type SkimResult = { readonly offset: number; readonly end: 'more' | 'zeros' | 'nonsense' };
 
 /**
- * Of the whole records at the beginning of `bytes`, hands over those that can tell whose log it is and where it ends: of entries the last two, of states the last.
- * Only the very last record, which may be torn, is compared with its checksum. `offset`: where the next one begins.
+ * Passes to `onRecord` only the records that identify the log and its end: the last two entries, the last state and all
+ * records of other types. Only the final record, which may be torn, is checked against its checksum. The returned
+ * `offset` is the start of the next record.
  */
-export const skimRecords = (bytes: Buffer, onRecord: (type: number, data: Uint8Array) => void): Skimmed => {
-  const { offset, end, telling, last, beforeLast } = walkFrames(bytes);
-  const recordAt = (at: number) =>
-    readRecord(bytes.subarray(at + FRAME_BYTES, at + FRAME_BYTES + readFrame(bytes, at).length));
-  for (const at of telling) {
-    const record = recordAt(at);
-    const before = end !== 'more' && at === last && beforeLast >= 0 ? recordAt(beforeLast) : null;
-    if (record === null || (before !== null && sumWith(record, before.crc) !== record.crc))
-      return { offset: at, end: 'nonsense' };
+export const skimRecords = (bytes: Buffer, onRecord: (type: number, data: Uint8Array) => void): SkimResult => {
+  const { offset, end, relevantOffsets, last, beforeLast } = walkFrames(bytes);
+  const recordAt = (recordOffset: number) =>
+    readRecord(
+      bytes.subarray(recordOffset + FRAME_BYTES, recordOffset + FRAME_BYTES + readFrame(bytes, recordOffset).length),
+    );
+  for (const recordOffset of relevantOffsets) {
+    const record = recordAt(recordOffset);
+    const before = end !== 'more' && recordOffset === last && beforeLast >= 0 ? recordAt(beforeLast) : null;
+    if (record === null || (before !== null && expectedCrc(record, before.crc) !== record.crc))
+      return { offset: recordOffset, end: 'nonsense' };
     onRecord(record.type, record.data);
   }
   return { offset, end };
@@ -75,9 +90,9 @@ const walkFrames = (bytes: Buffer) => {
   let last = -1;
   let beforeLast = -1;
   let entry = -1;
-  let entryBefore = -1;
+  let previousEntry = -1;
   let state = -1;
-  let end: Skimmed['end'] = 'more';
+  let end: SkimResult['end'] = 'more';
   while (offset + FRAME_BYTES <= bytes.length) {
     const { length, padding } = readFrame(bytes, offset);
     const start = offset + FRAME_BYTES;
@@ -88,7 +103,7 @@ const walkFrames = (bytes: Buffer) => {
     }
     const type = bytes[start + 1];
     if (type === WAL_RECORD.entry) {
-      entryBefore = entry;
+      previousEntry = entry;
       entry = offset;
     } else if (type === WAL_RECORD.state) state = offset;
     else others.push(offset);
@@ -96,11 +111,11 @@ const walkFrames = (bytes: Buffer) => {
     last = offset;
     offset = start + length + padding;
   }
-  const telling = [...others, entryBefore, entry, state].filter((at) => at >= 0).sort((one, other) => one - other);
-  return { offset, end, last, beforeLast, telling };
+  const relevantOffsets = [...others, previousEntry, entry, state].filter((at) => at >= 0).sort((a, b) => a - b);
+  return { offset, end, last, beforeLast, relevantOffsets };
 };
 
-/** One record, framed, as it follows a log whose checksum is `crc`. */
+/** Encodes a framed record to append to a log whose current checksum is `crc`. */
 export const encodeWalRecord = (type: number, data: Uint8Array, crc: number): Buffer => {
   const record = Buffer.concat([
     varintField(1, BigInt(type)),
@@ -114,18 +129,19 @@ export const encodeWalRecord = (type: number, data: Uint8Array, crc: number): Bu
 };
 
 /**
- * Encodes the 64-bit frame that precedes a record in etcd's write-ahead log. The low 56 bits hold the record's length in
- * bytes. If the record is padded, the top byte has its highest bit set and holds the number of padding bytes.
+ * Encodes the 64-bit frame that precedes a record. The low 56 bits hold the record's length in bytes. If the record is
+ * padded, the top byte has its highest bit set and holds the number of padding bytes.
  */
 const encodeFrameSize = (length: number, padding: number): bigint => {
   const topByte = padding === 0 ? 0 : 0x80 | padding;
   return (BigInt(topByte) << 56n) | BigInt(length);
 };
 
+/** Encodes a protobuf varint field. */
 export const varintField = (field: number, value: bigint): Buffer => Buffer.from([varintTag(field), ...varint(value)]);
 
-/** The numbers of a protobuf message, by field; what is no number is left out. Null: this is no message. */
-export const readNumbers = (bytes: Uint8Array): ReadonlyMap<number, bigint> | null =>
+/** Returns the varint fields of a protobuf message by field number, or null if the message is invalid. */
+export const readVarintFields = (bytes: Uint8Array): ReadonlyMap<number, bigint> | null =>
   readFields(bytes)?.numbers ?? null;
 
 const bytesField = (field: number, data: Uint8Array): Buffer =>
@@ -139,10 +155,13 @@ const varint = (value: bigint): number[] => {
   }
 };
 
-/** A file begins with the checksum of the one before; the first that is left has none to compare with. */
-const sumWith = (record: { type: number; crc: number; data: Uint8Array }, sum: number): number => {
-  if (record.type !== WAL_RECORD.crc) return crc32c(sum, record.data);
-  return sum === 0 ? record.crc : sum;
+/**
+ * Returns the record's expected checksum. A file starts with a CRC record that repeats the previous file's checksum,
+ * which is accepted as is for the oldest remaining file.
+ */
+const expectedCrc = (record: { type: number; crc: number; data: Uint8Array }, runningCrc: number): number => {
+  if (record.type !== WAL_RECORD.crc) return crc32c(runningCrc, record.data);
+  return runningCrc === 0 ? record.crc : runningCrc;
 };
 
 const readFrame = (bytes: Buffer, offset: number): { length: number; padding: number } => {
@@ -158,41 +177,41 @@ const readRecord = (bytes: Uint8Array): { type: number; crc: number; data: Uint8
   return {
     type: Number(type),
     crc: Number(fields.numbers.get(2) ?? 0n),
-    data: fields.texts.get(3) ?? new Uint8Array(),
+    data: fields.byteFields.get(3) ?? new Uint8Array(),
   };
 };
 
-type Fields = { readonly numbers: Map<number, bigint>; readonly texts: Map<number, Uint8Array> };
+type Fields = { readonly numbers: Map<number, bigint>; readonly byteFields: Map<number, Uint8Array> };
 
 const readFields = (bytes: Uint8Array): Fields | null => {
-  const fields: Fields = { numbers: new Map(), texts: new Map() };
-  const at = { offset: 0 };
-  while (at.offset < bytes.length) {
-    const tag = readVarint(bytes, at);
-    const value = tag === null ? null : readVarint(bytes, at);
+  const fields: Fields = { numbers: new Map(), byteFields: new Map() };
+  const cursor = { offset: 0 };
+  while (cursor.offset < bytes.length) {
+    const tag = readVarint(bytes, cursor);
+    const value = tag === null ? null : readVarint(bytes, cursor);
     if (tag === null || value === null) return null;
     if ((tag & 7n) === 0n) fields.numbers.set(Number(tag >> 3n), value);
-    else if ((tag & 7n) === 2n && at.offset + Number(value) <= bytes.length) {
-      fields.texts.set(Number(tag >> 3n), bytes.subarray(at.offset, at.offset + Number(value)));
-      at.offset += Number(value);
+    else if ((tag & 7n) === 2n && cursor.offset + Number(value) <= bytes.length) {
+      fields.byteFields.set(Number(tag >> 3n), bytes.subarray(cursor.offset, cursor.offset + Number(value)));
+      cursor.offset += Number(value);
     } else return null;
   }
   return fields;
 };
 
-const readVarint = (bytes: Uint8Array, at: { offset: number }): bigint | null => {
+const readVarint = (bytes: Uint8Array, cursor: { offset: number }): bigint | null => {
   let value = 0n;
   for (let shift = 0n; shift < 64n; shift += 7n) {
-    const byte = bytes[at.offset];
+    const byte = bytes[cursor.offset];
     if (byte === undefined) return null;
-    at.offset += 1;
+    cursor.offset += 1;
     value |= BigInt(byte & 0x7f) << shift;
     if (byte < 0x80) return value;
   }
   return null;
 };
 
-/** As etcd decides it: a sector of the record that is all zeros. */
+/** Applies etcd's rule that a record is torn if one of its sectors is all zeros. */
 const isTornAt = (record: Uint8Array, offset: number): boolean => {
   for (let start = 0; start < record.length; ) {
     const end = Math.min(record.length, start + SECTOR_BYTES - ((offset + start) % SECTOR_BYTES));

@@ -1,13 +1,13 @@
 /**
- * What the write-ahead log of a stopped member says: how far its log goes, and how much of that it knows to be committed. Reads only, but for
- * `commitWalTail`, which is for a copy.
+ * Reads the last index, commit index and identity from a stopped member's write-ahead log (WAL). Only `commitWalTail`
+ * modifies the log, and it is meant for a copy.
  */
 import { open, readdir, readFile, stat, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import {
   encodeWalRecord,
-  readNumbers,
+  readVarintFields,
   scanWalFile,
   skimRecords,
   varintField,
@@ -15,77 +15,83 @@ import {
   type WalEnd,
 } from './wal-record';
 
-export type WalFacts = {
+export type WalSummary = {
   readonly memberId: bigint;
   readonly clusterId: bigint;
-  /** The newest term this member has heard of. */
+  /** The latest term that the member has seen. */
   readonly term: bigint;
   readonly vote: bigint;
-  /** The newest entry that it knew to be committed. What follows in its log may have been acknowledged all the same. */
+  /** The last entry that the member knew to be committed. Later entries may still have been acknowledged to clients. */
   readonly commitIndex: bigint;
-  /** Term and index of its last entry: raft's own measure of whose log is the newest. */
+  /** The term and index of the last entry, which Raft uses to decide which log is the most up to date. */
   readonly lastTerm: bigint;
   readonly lastIndex: bigint;
   readonly lastWriteAtMs: number;
-  /** Where its last file ends. */
+  /** The end of the valid records in the last segment. */
   readonly end: WalEnd & { readonly file: string };
 };
 
-type Draft = { -readonly [Field in Exclude<keyof WalFacts, 'end' | 'lastWriteAtMs'>]: bigint };
+type MutableSummary = { -readonly [Field in Exclude<keyof WalSummary, 'end' | 'lastWriteAtMs'>]: bigint };
 
-export const walDirOf = (etcdDir: string): string => join(etcdDir, 'member', 'wal');
+/** Returns the WAL directory in an etcd data directory. */
+export const walDirPath = (etcdDir: string): string => join(etcdDir, 'member', 'wal');
 
-/** Checks every byte: some five files of 64 MB, after a while of use. Throws DATA_DIR_CORRUPT when there is no log, or when it is damaged. */
-export const readWal = async (etcdDir: string): Promise<WalFacts> => {
-  const directory = walDirOf(etcdDir);
-  const files = await filesOf(directory);
-  const facts = blank();
-  let end: WalFacts['end'] = { file: '', offset: 0, crc: 0, isTorn: false };
+/**
+ * Reads and verifies the entire WAL, which typically has about five segments of 64 MB.
+ * @throws AppError `DATA_DIR_CORRUPT` if the WAL is missing or corrupt.
+ */
+export const readWal = async (etcdDir: string): Promise<WalSummary> => {
+  const directory = walDirPath(etcdDir);
+  const files = await listSegments(directory);
+  const summary = emptySummary();
+  let end: WalSummary['end'] = { file: '', offset: 0, crc: 0, isTorn: false };
   let lastWriteAtMs = 0;
   for (const name of files) {
     const file = join(directory, name);
-    if (end.isTorn) throw damaged(end.file, 'a segment other than the last one ends with a partial record');
-    end = { file, ...scan(await readFile(file), { file, crc: end.crc, facts }) };
-    // Files are preallocated: only their times tell when they were written.
+    if (end.isTorn) throw corruptFileError(end.file, 'a segment other than the last one ends with a partial record');
+    end = { file, ...scanSegment(await readFile(file), { file, crc: end.crc, summary }) };
+    // Segments are preallocated, so only their modification times show when they were written.
     lastWriteAtMs = Math.max(lastWriteAtMs, (await stat(file)).mtimeMs);
   }
-  if (files.length === 0) throw damaged(directory, 'the write-ahead log is missing');
-  if (facts.memberId === 0n) throw damaged(directory, 'the write-ahead log does not contain a member ID');
-  return { ...facts, lastWriteAtMs: Math.round(lastWriteAtMs), end };
+  if (files.length === 0) throw corruptFileError(directory, 'the write-ahead log is missing');
+  if (summary.memberId === 0n) throw corruptFileError(directory, 'the write-ahead log does not contain a member ID');
+  return { ...summary, lastWriteAtMs: Math.round(lastWriteAtMs), end };
 };
 
-const PIECE_BYTES = 1_048_576;
+const READ_CHUNK_BYTES = 1_048_576;
 
-/** `isPlain`: it ends as a log does that is whole. */
-export type SkimmedWal = Omit<WalFacts, 'end'> & { readonly isPlain: boolean };
+/** The result of `skimWal`. `endsCleanly` is true if the log ends cleanly, without a torn or corrupt record. */
+export type SkimmedWal = Omit<WalSummary, 'end'> & { readonly endsCleanly: boolean };
 
 /**
- * What `readWal` says, without its proof: reads the newest file of the log, seldom more, and leaves most checksums to etcd. For every start, and for whoever
- * waits for an answer. Null: there is no log, or it holds no entry.
+ * A fast version of `readWal` for startup and for requests. It usually reads only the newest segment and skips most
+ * checksums. Returns null if there is no log or the log has no entries.
  */
 export const skimWal = async (etcdDir: string): Promise<SkimmedWal | null> => {
-  const directory = walDirOf(etcdDir);
+  const directory = walDirPath(etcdDir);
   const skimmed: SkimmedFile[] = [];
-  for (const name of (await filesOf(directory)).reverse()) {
+  for (const name of (await listSegments(directory)).reverse()) {
     skimmed.unshift(await skimFile(join(directory, name)));
     if (skimmed[0]?.records.some(({ type }) => type === WAL_RECORD.entry)) break;
   }
-  const facts = blank();
-  for (const { type, numbers } of skimmed.flatMap(({ records }) => records)) note(facts, type, numbers);
+  const summary = emptySummary();
+  for (const { type, numbers } of skimmed.flatMap(({ records }) => records)) applyRecord(summary, type, numbers);
   const lastWriteAtMs = Math.round(Math.max(...skimmed.map(({ writtenAtMs }) => writtenAtMs)));
-  return facts.lastIndex === 0n ? null : { ...facts, lastWriteAtMs, isPlain: skimmed.every(({ isPlain }) => isPlain) };
+  return summary.lastIndex === 0n
+    ? null
+    : { ...summary, lastWriteAtMs, endsCleanly: skimmed.every(({ endsCleanly }) => endsCleanly) };
 };
 
-/** Skims the log, and reads all of it only where that leaves a doubt. Throws as `readWal` does. */
-export const lookAtWal = async (etcdDir: string): Promise<Omit<WalFacts, 'end'>> => {
+/** Skims the WAL, and falls back to `readWal` if the result is inconclusive. Throws the same errors as `readWal`. */
+export const inspectWal = async (etcdDir: string): Promise<Omit<WalSummary, 'end'>> => {
   const skimmed = await skimWal(etcdDir);
-  return skimmed?.isPlain && skimmed.memberId !== 0n ? skimmed : readWal(etcdDir);
+  return skimmed?.endsCleanly && skimmed.memberId !== 0n ? skimmed : readWal(etcdDir);
 };
 
-type Numbers = ReturnType<typeof readNumbers>;
+type Numbers = ReturnType<typeof readVarintFields>;
 type SkimmedFile = {
   readonly records: readonly { type: number; numbers: Numbers }[];
-  readonly isPlain: boolean;
+  readonly endsCleanly: boolean;
   readonly writtenAtMs: number;
 };
 
@@ -94,22 +100,28 @@ const skimFile = async (file: string): Promise<SkimmedFile> => {
   const handle = await open(file);
   try {
     for (let rest: Buffer = Buffer.alloc(0); ; ) {
-      const { bytesRead, buffer } = await handle.read(Buffer.allocUnsafe(PIECE_BYTES), 0, PIECE_BYTES);
+      const { bytesRead, buffer } = await handle.read(Buffer.allocUnsafe(READ_CHUNK_BYTES), 0, READ_CHUNK_BYTES);
       const bytes = Buffer.concat([rest, buffer.subarray(0, bytesRead)]);
-      const { offset, end } = skimRecords(bytes, (type, data) => records.push({ type, numbers: readNumbers(data) }));
+      const { offset, end } = skimRecords(bytes, (type, data) =>
+        records.push({ type, numbers: readVarintFields(data) }),
+      );
       rest = bytes.subarray(offset);
       if (end !== 'more' || bytesRead === 0)
-        return { records, isPlain: end === 'zeros' || rest.length === 0, writtenAtMs: (await handle.stat()).mtimeMs };
+        return {
+          records,
+          endsCleanly: end === 'zeros' || rest.length === 0,
+          writtenAtMs: (await handle.stat()).mtimeMs,
+        };
     }
   } finally {
     await handle.close();
   }
 };
 
-const filesOf = async (directory: string): Promise<string[]> =>
+const listSegments = async (directory: string): Promise<string[]> =>
   (await readdir(directory).catch(() => [])).filter((name) => /^[0-9a-f]{16}-[0-9a-f]{16}\.wal$/.test(name)).sort();
 
-const blank = (): Draft => ({
+const emptySummary = (): MutableSummary => ({
   memberId: 0n,
   clusterId: 0n,
   term: 0n,
@@ -120,18 +132,19 @@ const blank = (): Draft => ({
 });
 
 /**
- * Marks every entry of the log as committed. For a copy of the last survivor: an entry that a lost leader acknowledged may lie in this log as not
- * yet known to be committed, and etcd's "--force-new-cluster" would drop it.
+ * Marks all entries in the WAL as committed. Quorum recovery runs this on a copy of the surviving member. The lost
+ * leader may have acknowledged entries that this member did not yet know to be committed, and `--force-new-cluster`
+ * would drop them.
  */
-export const commitWalTail = async (etcdDir: string): Promise<WalFacts> => {
-  const facts = await readWal(etcdDir);
-  const { file, offset, crc, isTorn } = facts.end;
+export const commitWalTail = async (etcdDir: string): Promise<WalSummary> => {
+  const summary = await readWal(etcdDir);
+  const { file, offset, crc, isTorn } = summary.end;
   if (isTorn) await truncate(file, offset);
-  if (facts.commitIndex >= facts.lastIndex) return facts;
+  if (summary.commitIndex >= summary.lastIndex) return summary;
   const state = Buffer.concat([
-    varintField(1, facts.term),
-    varintField(2, facts.vote),
-    varintField(3, facts.lastIndex),
+    varintField(1, summary.term),
+    varintField(2, summary.vote),
+    varintField(3, summary.lastIndex),
   ]);
   const handle = await open(file, 'r+');
   try {
@@ -144,29 +157,32 @@ export const commitWalTail = async (etcdDir: string): Promise<WalFacts> => {
   return readWal(etcdDir);
 };
 
-const scan = (bytes: Uint8Array, { file, crc, facts }: { file: string; crc: number; facts: Draft }): WalEnd => {
+const scanSegment = (
+  bytes: Uint8Array,
+  { file, crc, summary }: { file: string; crc: number; summary: MutableSummary },
+): WalEnd => {
   try {
-    return scanWalFile(bytes, crc, (type, data) => note(facts, type, readNumbers(data)));
+    return scanWalFile(bytes, crc, (type, data) => applyRecord(summary, type, readVarintFields(data)));
   } catch (cause) {
-    throw damaged(file, 'a record does not match its checksum', cause);
+    throw corruptFileError(file, 'a record does not match its checksum', cause);
   }
 };
 
-const note = (facts: Draft, type: number, numbers: Numbers): void => {
+const applyRecord = (summary: MutableSummary, type: number, numbers: Numbers): void => {
   if (numbers === null)
     throw new AppError('DATA_DIR_CORRUPT', { message: `cannot parse a write-ahead log record of type ${type}` });
   const number = (field: number): bigint => numbers.get(field) ?? 0n;
-  if (type === WAL_RECORD.metadata) Object.assign(facts, { memberId: number(1), clusterId: number(2) });
-  if (type === WAL_RECORD.state) Object.assign(facts, { term: number(1), vote: number(2), commitIndex: number(3) });
-  // A later entry with a lower index takes the place of all that followed it.
-  if (type === WAL_RECORD.entry) Object.assign(facts, { lastTerm: number(2), lastIndex: number(3) });
-  if (type === WAL_RECORD.snapshot && number(1) > facts.lastIndex)
-    Object.assign(facts, { lastIndex: number(1), lastTerm: number(2) });
+  if (type === WAL_RECORD.metadata) Object.assign(summary, { memberId: number(1), clusterId: number(2) });
+  if (type === WAL_RECORD.state) Object.assign(summary, { term: number(1), vote: number(2), commitIndex: number(3) });
+  // A later entry with a lower index replaces all entries from that index on.
+  if (type === WAL_RECORD.entry) Object.assign(summary, { lastTerm: number(2), lastIndex: number(3) });
+  if (type === WAL_RECORD.snapshot && number(1) > summary.lastIndex)
+    Object.assign(summary, { lastIndex: number(1), lastTerm: number(2) });
 };
 
-const damaged = (file: string, why: string, cause?: unknown): AppError =>
+const corruptFileError = (file: string, reason: string, cause?: unknown): AppError =>
   new AppError('DATA_DIR_CORRUPT', {
-    message: `${file} is corrupt: ${why}`,
+    message: `${file} is corrupt: ${reason}`,
     ...(cause === undefined ? {} : { cause }),
     data: { file },
   });

@@ -1,4 +1,6 @@
-/** What a watch is told, from bytes. By hand, because under load it is tens of thousands of changes a second. */
+/**
+ * A handwritten protobuf decoder for watch responses, which carry tens of thousands of events per second under load.
+ */
 import type { WatchEvent } from './api';
 import { decodeKeyValue, decodeRevision } from './txn-wire';
 import { createWireReader } from './wire';
@@ -8,14 +10,14 @@ export type WatchMessage = {
   readonly created: boolean;
   readonly canceled: boolean;
   readonly cancelReason: string;
-  /** 0n when it was not cancelled because the history is compacted. */
+  /** The compaction revision if the watch was canceled because of compaction, otherwise 0n. */
   readonly compactRevision: bigint;
-  /** More of the same revision follows. */
+  /** True if the response continues in the next message. */
   readonly fragment: boolean;
   readonly events: readonly WatchEvent[];
 };
 
-/** A WatchResponse. Values of events are views of these bytes. */
+/** Decodes a WatchResponse. The values of the events are views of `bytes`. */
 export const decodeWatchMessage = (bytes: Uint8Array): WatchMessage => {
   const reader = createWireReader(bytes);
   const events: WatchEvent[] = [];
@@ -37,7 +39,7 @@ export const decodeWatchMessage = (bytes: Uint8Array): WatchMessage => {
   return { revision, created, canceled, cancelReason, compactRevision, fragment, events };
 };
 
-const decodeEvent = (bytes: Uint8Array, into: WatchEvent[]): void => {
+const decodeEvent = (bytes: Uint8Array, events: WatchEvent[]): void => {
   const reader = createWireReader(bytes);
   let kind: WatchEvent['kind'] = 'put';
   let kv: WatchEvent['kv'] | null = null;
@@ -45,5 +47,5 @@ const decodeEvent = (bytes: Uint8Array, into: WatchEvent[]): void => {
     if (field === 1) kind = reader.bool() ? 'delete' : 'put';
     else if (field === 2) kv = decodeKeyValue(reader.bytes());
   }
-  if (kv !== null) into.push({ kind, kv });
+  if (kv !== null) events.push({ kind, kv });
 };

@@ -1,3 +1,5 @@
+// Tests watches against a real etcd. A TCP proxy breaks connections at chosen byte offsets.
+
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { EtcdClient, WatchBatch, WatchEvent } from './api';
 import { bytes, text } from './testing/bytes';
@@ -43,12 +45,12 @@ type Collected = {
   readonly done: Promise<void>;
 };
 
-/** Watches in the background and keeps what it sees. `done` rejects with what the watch threw. */
-const collect = (from: EtcdClient, prefix: string, fromRevision?: bigint): Collected => {
+/** Starts a watch in the background and collects its batches. `done` rejects if the watch throws. */
+const collect = (watchClient: EtcdClient, prefix: string, fromRevision?: bigint): Collected => {
   const abort = new AbortController();
   const batches: WatchBatch[] = [];
   const run = async () => {
-    for await (const batch of from.watch({
+    for await (const batch of watchClient.watch({
       prefix,
       signal: abort.signal,
       ...(fromRevision === undefined ? {} : { fromRevision }),
@@ -61,9 +63,9 @@ const collect = (from: EtcdClient, prefix: string, fromRevision?: bigint): Colle
 const values = (events: readonly WatchEvent[]) => events.map((event) => text(event.kv.value));
 
 describe('a watch', () => {
-  it('gives puts and deletes below its prefix in order, one transaction at a time, and nothing else', async () => {
+  it('yields only the puts and deletes under its prefix, in order', async () => {
     const { revision } = await write('order/before', 'x');
-    const seen = collect(client, 'order/', revision + 1n);
+    const collected = collect(client, 'order/', revision + 1n);
     await client.txn({
       compares: [],
       then: [
@@ -73,39 +75,39 @@ describe('a watch', () => {
     });
     await write('other/c', '3');
     const last = await client.txn({ compares: [], then: [{ kind: 'delete', key: 'order/a' }] });
-    await expect.poll(() => seen.events().length).toBe(3);
-    expect(seen.events().map((event) => [event.kind, event.kv.key])).toEqual([
+    await expect.poll(() => collected.events().length).toBe(3);
+    expect(collected.events().map((event) => [event.kind, event.kv.key])).toEqual([
       ['put', 'order/a'],
       ['put', 'order/b'],
       ['delete', 'order/a'],
     ]);
-    expect(seen.events()[0]?.kv.modRevision).toBe(seen.events()[1]?.kv.modRevision);
-    expect(seen.events()[2]?.kv.modRevision).toBe(last.revision);
-    seen.stop();
-    await seen.done;
+    expect(collected.events()[0]?.kv.modRevision).toBe(collected.events()[1]?.kv.modRevision);
+    expect(collected.events()[2]?.kv.modRevision).toBe(last.revision);
+    collected.stop();
+    await collected.done;
   });
 
-  it('begins now when no revision is named', async () => {
+  it('starts at the current revision by default', async () => {
     await write('now/old', 'old');
-    const seen = collect(client, 'now/');
-    await expect.poll(async () => (await writeAndCount(seen)) > 0).toBe(true);
-    expect(values(seen.events())).not.toContain('old');
-    seen.stop();
-    await seen.done;
+    const collected = collect(client, 'now/');
+    await expect.poll(async () => (await writeAndCount(collected)) > 0).toBe(true);
+    expect(values(collected.events())).not.toContain('old');
+    collected.stop();
+    await collected.done;
   });
-  const writeAndCount = async (seen: Collected) => {
+  const writeAndCount = async (collected: Collected) => {
     await write('now/new', 'new');
-    return seen.events().length;
+    return collected.events().length;
   };
 
-  it('ends without an error when its signal aborts, also while it waits', async () => {
-    const seen = collect(client, 'idle/');
-    seen.stop();
-    await expect(seen.done).resolves.toBeUndefined();
-    expect(seen.batches).toEqual([]);
+  it('ends without an error when its signal aborts while it is idle', async () => {
+    const collected = collect(client, 'idle/');
+    collected.stop();
+    await expect(collected.done).resolves.toBeUndefined();
+    expect(collected.batches).toEqual([]);
   });
 
-  it('ends its stream when the consumer leaves the loop', async () => {
+  it('closes its stream when the consumer exits the loop', async () => {
     const { revision } = await write('leave/a', '1');
     for await (const batch of client.watch({
       prefix: 'leave/',
@@ -121,7 +123,7 @@ describe('a watch', () => {
 
 describe('a watch over broken connections', () => {
   const count = 3_000;
-  /** Value of every change, by its revision. */
+  /** The value of each write, by revision. */
   const history = new Map<bigint, string>();
   beforeAll(async () => {
     for (let at = 0; at < count; at += 100)
@@ -136,42 +138,42 @@ describe('a watch over broken connections', () => {
 
   it.each([
     ['right after the stream was opened', [1_700], 2],
-    // How much is read before each break is noticed depends on how quick the reader is: not all five need to happen.
+    // The amount of data that is read before each disconnect depends on timing, so not all five disconnects may happen.
     ['again and again during the catch-up', [5_000, 160_000, 60_000, 200_000, 5_000], 3],
   ])(
-    'loses and repeats nothing when they break %s',
-    async (_when, cuts, connections) => {
+    'delivers each event exactly once when connections break %s',
+    async (_when, byteLimits, connections) => {
       const before = proxy.connections();
       proxy.cut();
-      proxy.cutAfter(cuts);
-      const seen = collect(behindProxy, 'history/', expected()[0]?.[0]);
-      await expect.poll(() => seen.events().length, { timeout: 15_000 }).toBeGreaterThanOrEqual(count);
-      expect(seen.events().map((event) => [event.kv.modRevision, text(event.kv.value)])).toEqual(expected());
+      proxy.dropConnectionsAfter(byteLimits);
+      const collected = collect(behindProxy, 'history/', expected()[0]?.[0]);
+      await expect.poll(() => collected.events().length, { timeout: 15_000 }).toBeGreaterThanOrEqual(count);
+      expect(collected.events().map((event) => [event.kv.modRevision, text(event.kv.value)])).toEqual(expected());
       expect(proxy.connections() - before).toBeGreaterThanOrEqual(connections);
-      seen.stop();
-      await seen.done;
+      collected.stop();
+      await collected.done;
     },
     20_000,
   );
 
-  it('loses and repeats nothing when one breaks in the middle of an answer in fragments', async () => {
+  it('delivers each event exactly once when the connection breaks within a fragmented response', async () => {
     const large = 'x'.repeat(200_000);
     const { revision } = await write('large/0', `0${large}`);
     for (let index = 1; index < 20; index += 1) await write(`large/${index}`, `${index}${large}`);
     proxy.cut();
-    proxy.cutAfter([2_000_000, 2_500_000]);
-    const seen = collect(behindProxy, 'large/', revision);
-    await expect.poll(() => seen.events().length, { timeout: 15_000 }).toBeGreaterThanOrEqual(20);
-    expect(seen.events().map((event) => event.kv.key)).toEqual(
+    proxy.dropConnectionsAfter([2_000_000, 2_500_000]);
+    const collected = collect(behindProxy, 'large/', revision);
+    await expect.poll(() => collected.events().length, { timeout: 15_000 }).toBeGreaterThanOrEqual(20);
+    expect(collected.events().map((event) => event.kv.key)).toEqual(
       Array.from({ length: 20 }, (_, index) => `large/${index}`),
     );
-    seen.stop();
-    await seen.done;
+    collected.stop();
+    await collected.done;
   }, 20_000);
 
-  it('loses and repeats nothing when etcd is killed and started again in between', async () => {
+  it('delivers each event exactly once across etcd restarts', async () => {
     const { revision } = await write('killed/0', '0');
-    const seen = collect(client, 'killed/', revision);
+    const collected = collect(client, 'killed/', revision);
     for (let round = 1; round <= 3; round += 1) {
       await writeUntilDone(`killed/${round}`, `${round}a`);
       etcd.kill();
@@ -179,14 +181,14 @@ describe('a watch over broken connections', () => {
       await writeUntilDone(`killed/${round}`, `${round}b`);
     }
     await writeUntilDone('killed/end', 'end');
-    await expect.poll(() => values(seen.events()).at(-1), { timeout: 10_000 }).toBe('end');
-    const revisions = seen.events().map((event) => event.kv.modRevision);
+    await expect.poll(() => values(collected.events()).at(-1), { timeout: 10_000 }).toBe('end');
+    const revisions = collected.events().map((event) => event.kv.modRevision);
     const history = await changesSince(revision);
     expect(revisions).toEqual(history);
-    seen.stop();
-    await seen.done;
+    collected.stop();
+    await collected.done;
   }, 40_000);
-  /** Every write below changes one key under the prefix, so the revisions are without gaps. */
+  /** Every write in this test changes one key under the prefix, so the revisions are consecutive. */
   const changesSince = async (revision: bigint) => {
     const { revision: now } = await client.range({ prefix: 'killed/' });
     return Array.from({ length: Number(now - revision) + 1 }, (_, index) => revision + BigInt(index));
@@ -194,24 +196,24 @@ describe('a watch over broken connections', () => {
 });
 
 describe('a watch on compacted history', () => {
-  it('throws TIMEOUT with the revision up to which the history is gone', async () => {
+  it('throws TIMEOUT with the compaction revision', async () => {
     const { revision } = await write('compacted/a', '1');
     const now = (await write('compacted/a', '2')).revision;
     etcdctl(etcd.flags, 'compact', String(now));
-    const seen = collect(client, 'compacted/', revision);
-    await expect(seen.done).rejects.toMatchObject({
+    const collected = collect(client, 'compacted/', revision);
+    await expect(collected.done).rejects.toMatchObject({
       code: 'TIMEOUT',
       data: { etcd: 'compacted', compactRevision: String(now) },
     });
   });
 
-  it('gives what is left when it begins behind the compaction', async () => {
+  it('works if it starts after the compaction revision', async () => {
     const { revision } = await write('compacted/b', '1');
     etcdctl(etcd.flags, 'compact', String(revision));
-    const seen = collect(client, 'compacted/', revision + 1n);
+    const collected = collect(client, 'compacted/', revision + 1n);
     await write('compacted/b', '2');
-    await expect.poll(() => values(seen.events())).toEqual(['2']);
-    seen.stop();
-    await seen.done;
+    await expect.poll(() => values(collected.events())).toEqual(['2']);
+    collected.stop();
+    await collected.done;
   });
 });

@@ -1,31 +1,32 @@
 /**
- * Watching a prefix without gaps and without repeats, over any number of lost connections.
+ * Watches a prefix without gaps or duplicates, across any number of reconnects.
  *
- * The one rule that everything here serves: `next` is the first revision not delivered yet. It moves only behind events that
- * were handed to the consumer, behind etcd's promise that there were none ("progress"), and, for a watch that starts now,
- * to where etcd says that now is. It never moves because a stream answered: the answer to "created" carries the present
- * revision while the history before it is still to come.
+ * The invariant is that `cursor.next` is the first revision that has not been delivered. The cursor advances only past
+ * delivered events, past a progress notification, or, for a watch without a start revision, to etcd's current revision.
+ * Otherwise, the "created" response must not advance it, because that response carries the current revision while older
+ * events are still to come.
  */
 import { AppError } from '@quorate/core/errors/app-error';
 import { createBackoff } from '@quorate/kit/backoff';
 import { systemClock } from '@quorate/kit/clock';
 import type { EtcdClient, WatchBatch, WatchEvent } from './api';
-import { etcdError, isEtcdFailure, isTransient } from './errors';
+import { isEtcdFailure, isTransient, toEtcdError } from './errors';
 import { Watch } from './gen/rpc_pb';
 import { prefixRange } from './key-range';
 import type { Transport } from './transport';
 import { decodeWatchMessage, type WatchMessage } from './watch-wire';
 
-/** etcd answers "created" at once; a stream without it by then is as good as lost. */
-const CREATED_WITHIN_MS = 5_000;
+/** etcd sends "created" immediately, so a stream that has not received it by then is considered broken. */
+const CREATE_TIMEOUT_MS = 5_000;
 
-/** gRPC status of a watch that etcd cancelled with a reason in words. */
+/** The gRPC status that is used for a watch that etcd canceled with a reason. */
 const FAILED_PRECONDITION = 9;
 
 type Cursor = { next: bigint | null };
 type WatchOptions = Parameters<EtcdClient['watch']>[0];
 
-export const createWatch = (deps: { readonly transport: Pick<Transport, 'streamOf'> }): EtcdClient['watch'] =>
+/** Creates the `watch` method of `EtcdClient`. */
+export const createWatch = (deps: { readonly transport: Pick<Transport, 'streamWithDecoder'> }): EtcdClient['watch'] =>
   async function* watch(options) {
     const cursor: Cursor = { next: options.fromRevision ?? null };
     const backoff = createBackoff({ baseMs: 20, maxMs: 500 });
@@ -37,26 +38,29 @@ export const createWatch = (deps: { readonly transport: Pick<Transport, 'streamO
         }
       } catch (error) {
         if (options.signal.aborted) return;
-        // Who only wants to be woken waits until this learner votes, or stands by.
+        // A watch without a start revision keeps retrying on a learner, until the member becomes a voter or a standby.
         if (!isTransient(error) && !(cursor.next === null && isEtcdFailure(error, 'learner'))) throw error;
       }
       await systemClock.sleep(backoff.next(), options.signal).catch(() => undefined);
     }
   };
 
-/** One stream, until it breaks. Moves the cursor before it hands a batch out, so that the next stream goes on behind it. */
+/**
+ * Runs one stream until it fails. The cursor advances before each batch is yielded, so the next stream resumes after
+ * it.
+ */
 async function* watchOnce(
-  transport: Pick<Transport, 'streamOf'>,
+  transport: Pick<Transport, 'streamWithDecoder'>,
   options: WatchOptions,
   cursor: Cursor,
 ): AsyncGenerator<WatchBatch> {
-  const stream = transport.streamOf(
+  const stream = transport.streamWithDecoder(
     Watch.method.watch,
     { signal: options.signal, effect: 'read', requireLeader: true },
     decodeWatchMessage,
   );
-  // Cancelling makes the iteration below fail; the caller then opens another stream.
-  const created = setTimeout(stream.cancel, CREATED_WITHIN_MS);
+  // Canceling the stream fails the loop below, and the caller then opens a new stream.
+  const createTimer = setTimeout(stream.cancel, CREATE_TIMEOUT_MS);
   let fragments: readonly WatchEvent[] = [];
   try {
     stream.send({
@@ -73,29 +77,29 @@ async function* watchOnce(
     for await (const response of stream.messages) {
       if (response.canceled) throw canceledError(response);
       if (response.created) {
-        clearTimeout(created);
+        clearTimeout(createTimer);
         cursor.next ??= response.revision + 1n;
         continue;
       }
       fragments = fragments.length === 0 ? response.events : [...fragments, ...response.events];
-      // The rest of these events is under way; a connection that breaks before it is complete delivers them all again.
+      // More fragments follow. If the connection breaks first, the next stream delivers all of these events again.
       if (response.fragment) continue;
       const { revision } = response;
-      const last = fragments.at(-1)?.kv.modRevision;
-      const events = undelivered(fragments, cursor);
+      const lastEventRevision = fragments.at(-1)?.kv.modRevision;
+      const events = filterUndelivered(fragments, cursor);
       fragments = [];
-      // Without events it is etcd's promise that nothing up to this revision is still to come.
-      advance(cursor, last ?? revision);
+      // A response without events is a progress notification: no events up to this revision are outstanding.
+      advance(cursor, lastEventRevision ?? revision);
       if (events.length > 0) yield { revision, events };
     }
   } finally {
-    clearTimeout(created);
+    clearTimeout(createTimer);
     stream.cancel();
   }
 }
 
-const undelivered = (events: readonly WatchEvent[], { next }: Cursor): readonly WatchEvent[] => {
-  // Only what a broken stream had begun comes again; and it comes first.
+const filterUndelivered = (events: readonly WatchEvent[], { next }: Cursor): readonly WatchEvent[] => {
+  // Only events from a broken stream can be repeated, and they come first.
   if (next === null || (events[0]?.kv.modRevision ?? next) >= next) return events;
   return events.filter(({ kv }) => kv.modRevision >= next);
 };
@@ -110,5 +114,5 @@ const canceledError = (response: WatchMessage): AppError => {
       message: 'the start revision of the watch has been compacted',
       data: { etcd: 'compacted', outcome: 'not-applied', compactRevision: String(response.compactRevision) },
     });
-  return etcdError({ status: FAILED_PRECONDITION, details: response.cancelReason, method: 'Watch', effect: 'read' });
+  return toEtcdError({ status: FAILED_PRECONDITION, details: response.cancelReason, method: 'Watch', effect: 'read' });
 };

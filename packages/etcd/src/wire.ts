@@ -1,4 +1,4 @@
-/** Protocol buffers by hand, for the two messages that pass by the ten thousand: transactions out, changes in. See `txn-wire.ts` and `watch-wire.ts`. */
+/** A minimal protobuf reader and writer for the high-volume messages. See `txn-wire.ts` and `watch-wire.ts`. */
 
 /** Returns the tag of a varint field: the field number followed by the 3-bit wire type 0. */
 export const varintTag = (field: number): number => field << 3;
@@ -6,60 +6,60 @@ export const varintTag = (field: number): number => field << 3;
 /** Returns the tag of a length-delimited field: the field number followed by the 3-bit wire type 2. */
 export const bytesTag = (field: number): number => (field << 3) | 2;
 
-/** Bytes that a number takes as a varint. Only for numbers that are not negative and safe. */
+/** Returns the encoded size of a varint in bytes. The value must be a non-negative safe integer. */
 export const varintSize = (value: number): number => {
   let size = 1;
   for (let rest = value; rest >= 0x80; rest = Math.floor(rest / 0x80)) size += 1;
   return size;
 };
 
-/** Bytes of a field that holds `length` bytes, its tag (below 16) among them. */
+/** Returns the encoded size of a length-delimited field, including its tag. The field number must be below 16. */
 export const fieldSize = (length: number): number => 1 + varintSize(length) + length;
 
 export type WireWriter = {
   readonly varint: (value: number) => void;
-  /** Revisions and leases; etcd never has negative ones. */
+  /** Writes a non-negative 64-bit varint, such as a revision or a lease ID. */
   readonly long: (value: bigint) => void;
-  /** A field of text; `length` is its number of bytes. */
+  /** Writes a string field. `length` is the string's UTF-8 length in bytes. */
   readonly text: (tag: number, value: string, length: number) => void;
   readonly bytes: (value: Uint8Array) => void;
   readonly done: () => Buffer;
 };
 
-/** Writes into a buffer of at most `size` bytes. */
+/** Creates a writer for a message of at most `size` bytes. */
 export const createWireWriter = (size: number): WireWriter => {
   const buffer = Buffer.allocUnsafe(size);
-  let at = 0;
+  let offset = 0;
   const varint = (value: number): void => {
     let rest = value;
-    for (; rest >= 0x80; rest = Math.floor(rest / 0x80)) buffer[at++] = (rest % 0x80) | 0x80;
-    buffer[at++] = rest;
+    for (; rest >= 0x80; rest = Math.floor(rest / 0x80)) buffer[offset++] = (rest % 0x80) | 0x80;
+    buffer[offset++] = rest;
   };
   return {
     varint,
     long: (value) => {
       if (value <= MAX_SAFE) return varint(Number(value));
       let rest = value;
-      for (; rest >= 0x80n; rest >>= 7n) buffer[at++] = Number(rest & 0x7fn) | 0x80;
-      buffer[at++] = Number(rest);
+      for (; rest >= 0x80n; rest >>= 7n) buffer[offset++] = Number(rest & 0x7fn) | 0x80;
+      buffer[offset++] = Number(rest);
     },
     text: (tag, value, length) => {
       varint(tag);
       varint(length);
-      buffer.write(value, at, length, 'utf8');
-      at += length;
+      buffer.write(value, offset, length, 'utf8');
+      offset += length;
     },
     bytes: (value) => {
-      buffer.set(value, at);
-      at += value.length;
+      buffer.set(value, offset);
+      offset += value.length;
     },
-    done: () => buffer.subarray(0, at),
+    done: () => buffer.subarray(0, offset),
   };
 };
 
 const MAX_SAFE = BigInt(Number.MAX_SAFE_INTEGER);
 
-/** Bytes of a varint of any size that etcd uses. */
+/** Returns the encoded size of a non-negative 64-bit varint in bytes. */
 export const longSize = (value: bigint): number => {
   if (value <= MAX_SAFE) return varintSize(Number(value));
   let size = 1;
@@ -67,9 +67,11 @@ export const longSize = (value: bigint): number => {
   return size;
 };
 
-/** One field of a message: a number, or a view of its bytes. */
+/**
+ * A cursor over the fields of a message. `long`, `bool` and `bytes` read the current field, and `bytes` returns a view.
+ */
 export type WireReader = {
-  /** Moves to the next field; its number, or 0 at the end. Fields that nobody reads are skipped. */
+  /** Advances to the next field and returns its number, or 0 at the end. An unread value is skipped. */
   readonly next: () => number;
   readonly long: () => bigint;
   readonly bool: () => boolean;
@@ -78,14 +80,17 @@ export type WireReader = {
 
 const WIRE = { varint: 0, fixed64: 1, bytes: 2, fixed32: 5 } as const;
 
-/** Reads the fields of one message. Throws RangeError for bytes that are none. */
+/** Creates a reader for one message. Its methods throw RangeError if the message is malformed. */
 export const createWireReader = (buffer: Uint8Array): WireReader => new BufferReader(buffer);
 
-/** A class: a watch makes several for each change, and functions of their own for each would be most of what there is to collect. */
+/**
+ * This is a class because a watch creates several readers per event, and per-instance closures would dominate garbage
+ * collection.
+ */
 class BufferReader implements WireReader {
   readonly #buffer: Uint8Array;
   #at = 0;
-  /** Wire type of the present field; -1: its value was read. */
+  /** The wire type of the current field, or -1 after its value has been read. */
   #type = -1;
 
   constructor(buffer: Uint8Array) {
@@ -106,8 +111,8 @@ class BufferReader implements WireReader {
     const value = this.#small();
     if (value <= Number.MAX_SAFE_INTEGER) return BigInt(value);
     let exact = 0n;
-    for (let read = from; read < this.#at; read += 1)
-      exact |= BigInt((this.#buffer[read] ?? 0) & 0x7f) << BigInt(7 * (read - from));
+    for (let index = from; index < this.#at; index += 1)
+      exact |= BigInt((this.#buffer[index] ?? 0) & 0x7f) << BigInt(7 * (index - from));
     return exact;
   }
 

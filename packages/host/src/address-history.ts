@@ -17,14 +17,14 @@ type Entry = {
 };
 type Lookup = (name: string) => Promise<readonly { readonly address: string }[]>;
 
-/** Whether `host` is a DNS name, and neither an IP address nor a network. */
+/** Returns true if `host` is a DNS name, and neither an IP address nor a network. */
 export const isHostName = (host: string): boolean => isIP(host.split('/')[0] ?? '') === 0;
 
 /**
  * Creates a resolver that uses the system's name service, including /etc/hosts.
  *
- * @returns A function that resolves to the addresses that a name had in the last 24 hours. The list is empty if the name does
- * not exist, and null if the name service has not answered yet.
+ * @returns A function that resolves to the addresses that a name had in the last 24 hours. The result is empty if the
+ *   name does not exist, and null if the name service has not responded yet.
  */
 export const createAddressHistory = (
   clock: Pick<Clock, 'monotonic'>,

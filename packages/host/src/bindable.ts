@@ -1,13 +1,18 @@
+// Checks which addresses and ports this process can bind, by briefly listening on them.
+
 import { createServer } from 'node:net';
 
-/** What to listen on for "every address of this host": "::" takes IPv4 as well, but a kernel without IPv6 knows only 0.0.0.0. Any other host is itself. */
+/**
+ * Returns the address to bind for a configured host. `::` also accepts IPv4, but a kernel without IPv6 needs `0.0.0.0`
+ * instead. Any other host is returned unchanged.
+ */
 export const bindableHost = async (host: string): Promise<string> =>
-  host === '::' && !(await isOwnAddress('::')) ? '0.0.0.0' : host;
+  host === '::' && !(await isAssignedAddress('::')) ? '0.0.0.0' : host;
 
-/** Whether this host has the address; also while its cable is out, when the list of the system's interfaces lacks it. */
-export const isOwnAddress = (host: string): Promise<boolean> => canListen({ host, port: 0 });
+/** Returns true if this host has the address. Unlike `networkInterfaces()`, this also works while the link is down. */
+export const isAssignedAddress = (host: string): Promise<boolean> => canListen({ host, port: 0 });
 
-/** Whether this process could listen there at this moment. */
+/** Returns true if this process can currently listen on the address and port. */
 export const canListen = ({ host, port }: { readonly host: string; readonly port: number }): Promise<boolean> =>
   new Promise((resolve) => {
     const server = createServer();

@@ -12,7 +12,7 @@ beforeEach(async () => {
 afterEach(() => rm(dir, { recursive: true, force: true }));
 
 describe('measureFsync', () => {
-  it('measures real flushes and removes what it wrote', async () => {
+  it('measures fsync latency and removes its temporary file', async () => {
     const latency = await measureFsync(dir, { samples: 5 });
     expect(latency.samples).toBe(5);
     expect(latency.p50Ms).toBeGreaterThan(0);
@@ -20,12 +20,12 @@ describe('measureFsync', () => {
     expect(await readdir(dir)).toEqual([]);
   });
 
-  it('stops when cancelled, and removes what it wrote', async () => {
+  it('stops when canceled and removes its temporary file', async () => {
     await expect(measureFsync(dir, { signal: AbortSignal.abort(new Error('stopping')) })).rejects.toThrow('stopping');
     expect(await readdir(dir)).toEqual([]);
   });
 
-  it('says which directory cannot be written', async () => {
+  it('names the directory that is not writable', async () => {
     await expect(measureFsync(join(dir, 'missing'))).rejects.toMatchObject({
       code: 'DATA_DIR_CORRUPT',
       data: { dir: join(dir, 'missing') },
@@ -34,13 +34,13 @@ describe('measureFsync', () => {
 });
 
 describe('freeBytes', () => {
-  it('finds room on the file system', async () => {
+  it('returns the free space of the file system', async () => {
     expect(await freeBytes(dir)).toBeGreaterThan(1024 * 1024);
   });
 });
 
 describe('nearestDirectory', () => {
-  it('is the directory itself, or the one in which it would be made', async () => {
+  it('returns the directory itself or its nearest existing ancestor', async () => {
     expect(await nearestDirectory(dir)).toBe(dir);
     expect(await nearestDirectory(join(dir, 'not', 'yet'))).toBe(dir);
     expect(await readdir(dir)).toEqual([]);
@@ -48,14 +48,14 @@ describe('nearestDirectory', () => {
 });
 
 describe('isSameFileSystem', () => {
-  it('tells one disk from another', async () => {
+  it('distinguishes different file systems', async () => {
     expect(await isSameFileSystem(dir, dir)).toBe(true);
     expect(await isSameFileSystem(dir, '/proc')).toBe(false);
   });
 });
 
 describe('percentile', () => {
-  it('is the nearest rank', () => {
+  it('uses the nearest-rank method and does not modify its input', () => {
     const values = [5, 1, 4, 2, 3];
     expect([0, 0.2, 0.5, 0.99, 1].map((share) => percentile(values, share))).toEqual([1, 1, 3, 5, 5]);
     expect(percentile([], 0.5)).toBe(0);

@@ -1,15 +1,21 @@
+// Measures the latency and free space of file systems, for preflight checks and health checks.
+
 import { randomBytes } from 'node:crypto';
 import { access, constants, open, realpath, rm, stat, statfs } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { percentile } from './percentile';
 
-/** What etcd's log does for each batch: one page appended, then flushed. */
+/** Imitates etcd's write-ahead log, which appends about one page per batch and then flushes. */
 const BLOCK_BYTES = 4_096;
 
 export type FsyncLatency = { readonly p50Ms: number; readonly p99Ms: number; readonly samples: number };
 
-/** Milliseconds that appending 4 KiB and fdatasync take in a directory. The file is removed afterwards. Throws DATA_DIR_CORRUPT when the directory cannot be written. */
+/**
+ * Measures how long it takes to append 4 KiB and call fdatasync in a directory. The temporary file is removed.
+ *
+ * @throws AppError `DATA_DIR_CORRUPT` if the directory is not writable.
+ */
 export const measureFsync = async (
   dir: string,
   options: { readonly samples?: number; readonly signal?: AbortSignal } = {},
@@ -17,7 +23,7 @@ export const measureFsync = async (
   const { samples = 30, signal } = options;
   const path = join(dir, `.fsync-${process.pid}-${randomBytes(6).toString('hex')}.tmp`);
   const block = randomBytes(BLOCK_BYTES);
-  const took: number[] = [];
+  const durationsMs: number[] = [];
   try {
     const file = await open(path, 'wx', 0o600);
     try {
@@ -26,7 +32,7 @@ export const measureFsync = async (
         const startedAt = performance.now();
         await file.write(block);
         await file.datasync();
-        took.push(performance.now() - startedAt);
+        durationsMs.push(performance.now() - startedAt);
       }
     } finally {
       await file.close();
@@ -41,52 +47,56 @@ export const measureFsync = async (
       data: { dir },
     });
   }
-  return { p50Ms: percentile(took, 0.5), p99Ms: percentile(took, 0.99), samples };
+  return { p50Ms: percentile(durationsMs, 0.5), p99Ms: percentile(durationsMs, 0.99), samples };
 };
 
-/** Bytes that an unprivileged process may still write on the file system of a directory. */
+/** Returns the number of bytes that an unprivileged process can still write to the file system of a directory. */
 export const freeBytes = async (dir: string): Promise<number> => {
   const stats = await statfs(dir);
   return stats.bavail * stats.bsize;
 };
 
-/** The directory itself, or the nearest one above it that exists: the disk on which it would be made. Changes nothing. */
+/**
+ * Returns the path if it is an existing directory, and otherwise its nearest existing ancestor, which is on the file
+ * system where the path would be created.
+ */
 export const nearestDirectory = async (path: string): Promise<string> => {
-  const found = await stat(path).catch(() => null);
-  if (found?.isDirectory() || dirname(path) === path) return path;
+  const stats = await stat(path).catch(() => null);
+  if (stats?.isDirectory() || dirname(path) === path) return path;
   return nearestDirectory(dirname(path));
 };
 
-/** Whether a directory lies on another file system than the system itself. Throws while it is not there. */
-export const isOnOwnDisk = async (dir: string): Promise<boolean> => !(await isSameFileSystem(dir, '/'));
+/** Returns true if a directory is not on the root file system. Throws if the directory does not exist. */
+export const isOnSeparateFileSystem = async (dir: string): Promise<boolean> => !(await isSameFileSystem(dir, '/'));
 
 /**
- * The mount point of the file system that holds `path`, or that would hold it if it were created. Follows symbolic links.
- * A bind mount of the same file system is not a mount point here, so the result is the same inside a systemd sandbox.
+ * Returns the mount point of the file system that holds `path`, or that would hold it if it were created. Symbolic
+ * links are followed. A bind mount of the same file system does not count as a mount point, so the result is the same
+ * inside a systemd sandbox.
  */
-export const mountPointOf = async (path: string): Promise<string> => {
+export const findMountPoint = async (path: string): Promise<string> => {
   let dir = await realpath(await nearestDirectory(path));
   while (dirname(dir) !== dir && (await isSameFileSystem(dir, dirname(dir)))) dir = dirname(dir);
   return dir;
 };
 
-/** Whether both (existing) paths lie on one file system. */
-export const isSameFileSystem = async (one: string, other: string): Promise<boolean> =>
-  (await stat(one)).dev === (await stat(other)).dev;
+/** Returns true if two existing paths are on the same file system. */
+export const isSameFileSystem = async (a: string, b: string): Promise<boolean> =>
+  (await stat(a)).dev === (await stat(b)).dev;
 
-/** How much room the disk of a directory has. A read-only one is told by what the system says to somebody who wants to write. */
-export const lookAtDisk = async (dir: string) => {
+/** Returns the size, free space and free inodes of a directory's file system, and whether it is mounted read-only. */
+export const inspectDisk = async (dir: string) => {
   const [{ bavail, bsize, blocks, ffree, files }, { dev }] = await Promise.all([statfs(dir), stat(dir)]);
-  const refusal = await access(dir, constants.W_OK).then(
+  const accessErrorCode = await access(dir, constants.W_OK).then(
     () => null,
     (error: NodeJS.ErrnoException) => error.code,
   );
-  // Some file systems do not count files.
+  // Some file systems do not report inode counts. `freeFiles` is null for those.
   return {
     device: dev,
     totalBytes: blocks * bsize,
     freeBytes: bavail * bsize,
     freeFiles: files === 0 ? null : ffree,
-    isReadOnly: refusal === 'EROFS',
+    isReadOnly: accessErrorCode === 'EROFS',
   };
 };

@@ -1,10 +1,17 @@
+// Locates the etcd and etcdutl binaries.
+
 import { access, constants } from 'node:fs/promises';
 import { delimiter, dirname, isAbsolute, join, resolve } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 
-/** Absolute path of an executable: a path as it is, a bare name looked up in `searchPath` (the form of PATH). Throws ETCD_NOT_FOUND. */
+/**
+ * Returns the absolute path of the etcd binary. `name` is either a path, or a command name that is looked up in
+ * `searchPath` (in the format of PATH).
+ *
+ * @throws AppError `ETCD_NOT_FOUND` if there is no such executable.
+ */
 export const findEtcd = async (name: string, searchPath: string): Promise<string> => {
-  const candidates = name.includes('/') || isAbsolute(name) ? [resolve(name)] : inSearchPath(name, searchPath);
+  const candidates = name.includes('/') || isAbsolute(name) ? [resolve(name)] : listPathCandidates(name, searchPath);
   const found = await firstExecutable(candidates);
   if (found !== null) return found;
   throw new AppError('ETCD_NOT_FOUND', {
@@ -12,9 +19,17 @@ export const findEtcd = async (name: string, searchPath: string): Promise<string
   });
 };
 
-/** Absolute path of etcdutl, which restores snapshots: beside etcd, with which it belongs together, else on PATH. Throws ETCD_NOT_FOUND. */
+/**
+ * Returns the absolute path of etcdutl, which restores snapshots. The copy next to etcd is preferred to one in
+ * `searchPath`, because the versions should match.
+ *
+ * @throws AppError `ETCD_NOT_FOUND` if there is no such executable.
+ */
 export const findEtcdutl = async (etcdBinary: string, searchPath: string): Promise<string> => {
-  const found = await firstExecutable([join(dirname(etcdBinary), 'etcdutl'), ...inSearchPath('etcdutl', searchPath)]);
+  const found = await firstExecutable([
+    join(dirname(etcdBinary), 'etcdutl'),
+    ...listPathCandidates('etcdutl', searchPath),
+  ]);
   if (found !== null) return found;
   throw new AppError('ETCD_NOT_FOUND', {
     message: `etcdutl was not found next to ${etcdBinary} or in PATH, so backups can be created but not verified, browsed or restored`,
@@ -22,7 +37,7 @@ export const findEtcdutl = async (etcdBinary: string, searchPath: string): Promi
   });
 };
 
-const inSearchPath = (name: string, searchPath: string): string[] =>
+const listPathCandidates = (name: string, searchPath: string): string[] =>
   searchPath
     .split(delimiter)
     .filter(Boolean)
@@ -30,11 +45,11 @@ const inSearchPath = (name: string, searchPath: string): string[] =>
 
 const firstExecutable = async (candidates: readonly string[]): Promise<string | null> => {
   for (const candidate of candidates) {
-    const isThere = await access(candidate, constants.X_OK).then(
+    const isExecutable = await access(candidate, constants.X_OK).then(
       () => true,
       () => false,
     );
-    if (isThere) return candidate;
+    if (isExecutable) return candidate;
   }
   return null;
 };

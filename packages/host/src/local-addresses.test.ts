@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { localRoutesIn } from './local-addresses';
+import { parseLocalRoutes } from './local-addresses';
 
 it('finds local addresses and locally routed networks in the routing table', () => {
   const trie = `Local:
@@ -17,5 +17,5 @@ it('finds local addresses and locally routed networks in the routing table', () 
         /25 link UNICAST
         /24 host LOCAL
 `;
-  expect(localRoutesIn(trie)).toEqual(['172.17.0.1/32', '192.0.2.0/24']);
+  expect(parseLocalRoutes(trie)).toEqual(['172.17.0.1/32', '192.0.2.0/24']);
 });

@@ -1,15 +1,15 @@
-/** All IPv4 addresses at which this host accepts connections. */
+/** Lists all IPv4 addresses at which this host accepts connections. */
 import { readFile } from 'node:fs/promises';
 import { networkInterfaces } from 'node:os';
 
 /**
  * Lists the host's IPv4 addresses, except loopback, sorted and each with a prefix length ("10.0.0.5/32").
  *
- * `os.networkInterfaces()` alone is not enough. It omits interfaces without a carrier, such as an unused Docker bridge, and
- * whole networks that are routed to the host. The kernel's routing table lists both.
+ * `os.networkInterfaces()` alone is not enough. It omits interfaces without a carrier, such as an unused Docker bridge,
+ * and entire networks that are routed to the host. The kernel's routing table lists both.
  */
 export const localIpv4Networks = async (): Promise<string[]> => {
-  const routed = localRoutesIn(await readFile('/proc/net/fib_trie', 'utf8').catch(() => ''));
+  const routed = parseLocalRoutes(await readFile('/proc/net/fib_trie', 'utf8').catch(() => ''));
   const assigned = Object.values(networkInterfaces()).flatMap((entries = []) =>
     entries.filter(({ family }) => family === 'IPv4'),
   );
@@ -17,8 +17,11 @@ export const localIpv4Networks = async (): Promise<string[]> => {
   return [...all].filter((network) => !network.startsWith('127.')).sort();
 };
 
-/** In /proc/net/fib_trie, a line `|-- ADDRESS` is followed by one line `/PREFIX SCOPE TYPE` for each route to that address. */
-export const localRoutesIn = (trie: string): string[] =>
+/**
+ * Returns the local routes in the text of /proc/net/fib_trie. In that file, a line `|-- ADDRESS` is followed by one
+ * line `/PREFIX SCOPE TYPE` for each route to that address.
+ */
+export const parseLocalRoutes = (trie: string): string[] =>
   trie
     .split('|-- ')
     .slice(1)

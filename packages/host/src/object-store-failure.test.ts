@@ -1,12 +1,12 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import { describe, expect, it } from 'vitest';
-import { isMissing, isNotOffered, toStoreFailure } from './object-store-failure';
+import { isNotImplemented, isObjectNotFound, toObjectStoreError } from './object-store-failure';
 
-const at = { host: 's3.example.com', bucket: 'backups', region: 'us-east-1', hasCaFile: false, proxy: null };
-const answer = (name: string, httpStatusCode: number, message = 'as the store says'): Error =>
+const store = { host: 's3.example.com', bucket: 'backups', region: 'us-east-1', hasCaFile: false, proxy: null };
+const sdkError = (name: string, httpStatusCode: number, message = 'as the store says'): Error =>
   Object.assign(new Error(message), { name, $metadata: { httpStatusCode } });
 
-describe('what an object store refuses', () => {
+describe('toObjectStoreError', () => {
   it.each([
     [
       'InvalidAccessKeyId',
@@ -38,43 +38,43 @@ describe('what an object store refuses', () => {
     ['Whatever', 507, 'OBJECT_STORE_FULL', 'bucket backups on s3.example.com is full: Whatever'],
     ['SlowDown', 503, 'OBJECT_STORE_UNREACHABLE', 's3.example.com is temporarily unavailable (status 503, SlowDown)'],
     ['BadDigest', 400, 'OBJECT_STORE_REFUSED', 's3.example.com rejected the request: BadDigest, as the store says'],
-  ])('%s (%i) is %s', (name, status, code, message) => {
-    expect(toStoreFailure(answer(name, status), at)).toMatchObject({ code, message });
+  ])('maps %s (%i) to %s', (name, status, code, message) => {
+    expect(toObjectStoreError(sdkError(name, status), store)).toMatchObject({ code, message });
   });
 
-  it('is told from a store that does not answer', () => {
+  it('reports a connection failure as OBJECT_STORE_UNREACHABLE', () => {
     const refused = Object.assign(new Error('connect ECONNREFUSED 10.0.0.1:9000'), { code: 'ECONNREFUSED' });
-    expect(toStoreFailure(refused, at)).toMatchObject({
+    expect(toObjectStoreError(refused, store)).toMatchObject({
       code: 'OBJECT_STORE_UNREACHABLE',
       message: 's3.example.com did not respond: ECONNREFUSED, connect ECONNREFUSED 10.0.0.1:9000',
     });
-    expect(toStoreFailure(null, at)).toMatchObject({
+    expect(toObjectStoreError(null, store)).toMatchObject({
       code: 'OBJECT_STORE_UNREACHABLE',
       message: 's3.example.com did not respond: no connection',
     });
   });
 
-  it('stays what it is when it is ours', () => {
-    const own = new AppError('SNAPSHOT_CORRUPT', { message: 'changed' });
-    expect(toStoreFailure(own, at)).toBe(own);
+  it('returns an AppError unchanged', () => {
+    const appError = new AppError('SNAPSHOT_CORRUPT', { message: 'changed' });
+    expect(toObjectStoreError(appError, store)).toBe(appError);
   });
 });
 
-describe('what is not there', () => {
-  it('is an object, not a bucket', () => {
+describe('error classification', () => {
+  it('treats a missing object as not found, but not a missing bucket', () => {
     expect([
-      isMissing(answer('NoSuchKey', 404)),
-      isMissing(answer('NotFound', 404)),
-      isMissing(answer('NoSuchBucket', 404)),
+      isObjectNotFound(sdkError('NoSuchKey', 404)),
+      isObjectNotFound(sdkError('NotFound', 404)),
+      isObjectNotFound(sdkError('NoSuchBucket', 404)),
     ]).toEqual([true, true, false]);
-    expect(isMissing(answer('AccessDenied', 403))).toBe(false);
+    expect(isObjectNotFound(sdkError('AccessDenied', 403))).toBe(false);
   });
 
-  it('may be a call that a small store does not know', () => {
-    expect([isNotOffered(answer('NotImplemented', 501)), isNotOffered(answer('MethodNotAllowed', 405))]).toEqual([
-      true,
-      true,
-    ]);
-    expect(isNotOffered(answer('AccessDenied', 403))).toBe(false);
+  it('recognizes operations that a store does not implement', () => {
+    expect([
+      isNotImplemented(sdkError('NotImplemented', 501)),
+      isNotImplemented(sdkError('MethodNotAllowed', 405)),
+    ]).toEqual([true, true]);
+    expect(isNotImplemented(sdkError('AccessDenied', 403))).toBe(false);
   });
 });

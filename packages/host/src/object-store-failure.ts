@@ -1,4 +1,7 @@
-/** What an object store refuses, as codes of ours. Stores of many makers answer with the names that S3 gave them, and some with names of their own. */
+/**
+ * Converts errors of the AWS SDK to AppErrors. Most S3-compatible stores use the error names of S3, and some add their
+ * own.
+ */
 
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ErrorCode } from '@quorate/core/errors/codes';
@@ -9,7 +12,7 @@ import { describeProxy, type ForwardProxy } from '@quorate/kit/proxy-settings';
 import { parseRetryAfter } from '@quorate/kit/retry-after';
 import { z } from 'zod';
 
-const CODES: Readonly<Record<string, ErrorCode>> = {
+const CODE_BY_NAME: Readonly<Record<string, ErrorCode>> = {
   AccessDenied: 'OBJECT_STORE_DENIED',
   AllAccessDisabled: 'OBJECT_STORE_DENIED',
   AuthorizationHeaderMalformed: 'OBJECT_STORE_DENIED',
@@ -28,12 +31,12 @@ const CODES: Readonly<Record<string, ErrorCode>> = {
   XMinioAdminBucketQuotaExceeded: 'OBJECT_STORE_FULL',
   XMinioStorageFull: 'OBJECT_STORE_FULL',
 };
-const BY_STATUS: Readonly<Record<number, ErrorCode>> = {
+const CODE_BY_STATUS: Readonly<Record<number, ErrorCode>> = {
   401: 'OBJECT_STORE_DENIED',
   403: 'OBJECT_STORE_DENIED',
   507: 'OBJECT_STORE_FULL',
 };
-const BUSY = new Set([408, 425, 429]);
+const RETRYABLE_STATUSES = new Set([408, 425, 429]);
 
 const FailureSchema = z.object({
   name: z.string().default(''),
@@ -45,23 +48,23 @@ const FailureSchema = z.object({
   Region: z.string().optional().catch(undefined),
 });
 
-/** The status of an answer; null: there was none. */
-export const statusOf = (error: unknown): number | null =>
+/** Returns the HTTP status of an SDK error, or null if there was no response. */
+export const getHttpStatus = (error: unknown): number | null =>
   FailureSchema.safeParse(error).data?.$metadata?.httpStatusCode ?? null;
 
-/** True when what was asked for is not there. A bucket that is not there is another matter. */
-export const isMissing = (error: unknown): boolean => {
+/** Returns true if the requested object or upload does not exist. A missing bucket returns false. */
+export const isObjectNotFound = (error: unknown): boolean => {
   const { name = '' } = FailureSchema.safeParse(error).data ?? {};
-  return name === 'NoSuchKey' || (statusOf(error) === 404 && CODES[name] === undefined);
+  return name === 'NoSuchKey' || (getHttpStatus(error) === 404 && CODE_BY_NAME[name] === undefined);
 };
 
-/** True for what a store does not do at all. */
-export const isNotOffered = (error: unknown): boolean => {
-  const status = statusOf(error);
+/** Returns true if the store does not implement the requested operation. */
+export const isNotImplemented = (error: unknown): boolean => {
+  const status = getHttpStatus(error);
   return status === 501 || status === 405 || FailureSchema.safeParse(error).data?.name === 'NotImplemented';
 };
 
-type Store = {
+type StoreInfo = {
   readonly host: string;
   readonly bucket: string;
   readonly region: string;
@@ -69,8 +72,12 @@ type Store = {
   readonly proxy: ForwardProxy | null;
 };
 
-/** OBJECT_STORE_DENIED, BUCKET_MISSING, OBJECT_STORE_FULL, OBJECT_STORE_UNREACHABLE, or OBJECT_STORE_REFUSED with the word of the store; what is ours already stays as it is. */
-export const toStoreFailure = (error: unknown, store: Store): AppError => {
+/**
+ * Converts an SDK error to `OBJECT_STORE_DENIED`, `BUCKET_MISSING`, `OBJECT_STORE_FULL` or `OBJECT_STORE_UNREACHABLE`.
+ * Any other rejection becomes `OBJECT_STORE_REFUSED` with the store's message. An AppError is returned unchanged,
+ * except for proxy failures.
+ */
+export const toObjectStoreError = (error: unknown, store: StoreInfo): AppError => {
   const { host, bucket, proxy } = store;
   if (isProxyFailure(error))
     return new AppError('OBJECT_STORE_UNREACHABLE', {
@@ -80,31 +87,33 @@ export const toStoreFailure = (error: unknown, store: Store): AppError => {
     });
   if (error instanceof AppError) return error;
   const failure = FailureSchema.safeParse(error).data;
-  const { name = '', message = '', code: word, $response } = failure ?? {};
-  const status = statusOf(error);
+  const { name = '', message = '', code: systemCode, $response } = failure ?? {};
+  const status = getHttpStatus(error);
   const data = { host, bucket, status, ...parseRetryAfter($response?.headers ?? {}) };
-  const make = (code: ErrorCode, said: string, hint?: string): AppError =>
-    new AppError(code, { message: said, cause: error, data, ...(hint === undefined ? {} : { hint }) });
+  const createError = (code: ErrorCode, text: string, hint?: string): AppError =>
+    new AppError(code, { message: text, cause: error, data, ...(hint === undefined ? {} : { hint }) });
   const mismatch = failure === undefined ? null : (findClockSkew(failure) ?? findRegionMismatch(failure, store.region));
   if (mismatch !== null)
-    return make(
+    return createError(
       'OBJECT_STORE_DENIED',
       `${host} rejected a request for bucket ${bucket}: ${mismatch.reason} (${name})`,
       mismatch.hint,
     );
-  const known = CODES[name] ?? (status === null ? undefined : BY_STATUS[status]);
-  if (known !== undefined) return make(known, words[known]?.({ host, bucket, why: name }) ?? name, HINTS[name]);
+  const knownCode = CODE_BY_NAME[name] ?? (status === null ? undefined : CODE_BY_STATUS[status]);
+  if (knownCode !== undefined)
+    return createError(knownCode, MESSAGE_FORMATS[knownCode]?.({ host, bucket, errorName: name }) ?? name, HINTS[name]);
   const destination = proxy === null ? host : `${host} through ${describeProxy(proxy)}`;
   const certificate = describeCertificateFailure(error, { key: 'workers.backup.s3.ca_file', isSet: store.hasCaFile });
-  if (certificate !== null) return make('OBJECT_STORE_UNREACHABLE', `cannot verify ${destination}: ${certificate}`);
+  if (certificate !== null)
+    return createError('OBJECT_STORE_UNREACHABLE', `cannot verify ${destination}: ${certificate}`);
   if (status === null)
-    return make(
+    return createError(
       'OBJECT_STORE_UNREACHABLE',
-      `${destination} did not respond: ${(word ?? name) || 'no connection'}${brief(message)}`,
+      `${destination} did not respond: ${(systemCode ?? name) || 'no connection'}${formatDetail(message)}`,
     );
-  if (status >= 500 || BUSY.has(status))
-    return make('OBJECT_STORE_UNREACHABLE', `${host} is temporarily unavailable (status ${status}, ${name})`);
-  return make('OBJECT_STORE_REFUSED', `${host} rejected the request: ${name}${brief(message)}`);
+  if (status >= 500 || RETRYABLE_STATUSES.has(status))
+    return createError('OBJECT_STORE_UNREACHABLE', `${host} is temporarily unavailable (status ${status}, ${name})`);
+  return createError('OBJECT_STORE_REFUSED', `${host} rejected the request: ${name}${formatDetail(message)}`);
 };
 
 const HINTS: Readonly<Record<string, string>> = {
@@ -136,26 +145,32 @@ const findRegionMismatch = (
   { name, message, Region, $response, $metadata }: Failure,
   configured: string,
 ): Mismatch | null => {
-  const named = Region ?? $response?.headers['x-amz-bucket-region'];
+  const bucketRegion = Region ?? $response?.headers['x-amz-bucket-region'];
   const isRejected = $metadata?.httpStatusCode === 301 || $metadata?.httpStatusCode === 400;
-  if (isRejected && typeof named === 'string' && /^[\w-]{1,64}$/.test(named) && named !== configured)
+  if (
+    isRejected &&
+    typeof bucketRegion === 'string' &&
+    /^[\w-]{1,64}$/.test(bucketRegion) &&
+    bucketRegion !== configured
+  )
     return {
-      reason: `the bucket is in the region ${named}, but workers.backup.s3.region is ${configured}`,
-      hint: `Set workers.backup.s3.region to ${named}, and workers.backup.s3.endpoint to the endpoint of that region.`,
+      reason: `the bucket is in the region ${bucketRegion}, but workers.backup.s3.region is ${configured}`,
+      hint: `Set workers.backup.s3.region to ${bucketRegion}, and workers.backup.s3.endpoint to the endpoint of that region.`,
     };
   if (name !== 'AuthorizationHeaderMalformed') return null;
   return {
-    reason: `workers.backup.s3.region is ${configured}, which the object store does not accept${brief(message)}`,
+    reason: `workers.backup.s3.region is ${configured}, which the object store does not accept${formatDetail(message)}`,
     hint: 'Set workers.backup.s3.region to the region of the bucket.',
   };
 };
 
-const words: Partial<
-  Record<ErrorCode, (at: { readonly host: string; readonly bucket: string; readonly why: string }) => string>
+const MESSAGE_FORMATS: Partial<
+  Record<ErrorCode, (details: { readonly host: string; readonly bucket: string; readonly errorName: string }) => string>
 > = {
-  OBJECT_STORE_DENIED: ({ host, bucket, why }) => `${host} denied access to bucket ${bucket}: ${why}`,
-  BUCKET_MISSING: ({ host, bucket, why }) => `bucket ${bucket} was not found on ${host}: ${why}`,
-  OBJECT_STORE_FULL: ({ host, bucket, why }) => `bucket ${bucket} on ${host} is full: ${why}`,
+  OBJECT_STORE_DENIED: ({ host, bucket, errorName }) => `${host} denied access to bucket ${bucket}: ${errorName}`,
+  BUCKET_MISSING: ({ host, bucket, errorName }) => `bucket ${bucket} was not found on ${host}: ${errorName}`,
+  OBJECT_STORE_FULL: ({ host, bucket, errorName }) => `bucket ${bucket} on ${host} is full: ${errorName}`,
 };
 
-const brief = (message: string): string => (message === '' ? '' : `, ${message.replaceAll(/\s+/g, ' ').slice(0, 200)}`);
+const formatDetail = (message: string): string =>
+  message === '' ? '' : `, ${message.replaceAll(/\s+/g, ' ').slice(0, 200)}`;

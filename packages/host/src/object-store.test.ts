@@ -1,19 +1,19 @@
-/** How the object store client treats responses that the test store never sends. */
+/** Tests the object store client against a stub HTTP server, for responses that s3rver never sends. */
 import { once } from 'node:events';
 import { createServer, type OutgoingHttpHeaders } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { DIRECT } from '@quorate/kit/proxy-settings';
-import { openPass } from '@quorate/kit/testing/open-pass';
+import { createTestPass } from '@quorate/kit/testing/test-pass';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { openObjectStore } from './object-store';
 
 type Reply = { readonly status: number; readonly headers?: OutgoingHttpHeaders; readonly body?: string };
 
-const signal = openPass(new AbortController().signal);
+const signal = createTestPass(new AbortController().signal);
 const errorBody = (code: string, more = ''): string =>
   `<Error><Code>${code}</Code><Message>rejected</Message>${more}</Error>`;
 
-const openStore = async (reply: () => Reply) => {
+const connectToStubStore = async (reply: () => Reply) => {
   const server = createServer((request, response) => {
     const { status, headers, body } = reply();
     request.resume();
@@ -42,7 +42,7 @@ describe('Retry-After from an object store', { timeout: 60_000 }, () => {
   it('delays the retry for longer than the SDK would', { tags: ['extended'] }, async () => {
     // The store is busy for eight seconds and rejects any earlier retry permanently.
     let readyAtMs: number | null = null;
-    const store = await openStore(() => {
+    const store = await connectToStubStore(() => {
       if (readyAtMs !== null)
         return performance.now() >= readyAtMs ? { status: 200 } : { status: 403, body: errorBody('AccessDenied') };
       readyAtMs = performance.now() + 7_900;
@@ -53,7 +53,7 @@ describe('Retry-After from an object store', { timeout: 60_000 }, () => {
 
   it('is passed to the caller without another request if it is longer than a minute', async () => {
     let requests = 0;
-    const store = await openStore(() => {
+    const store = await connectToStubStore(() => {
       requests += 1;
       return { status: 429, headers: { 'retry-after': '900' }, body: errorBody('SlowDown') };
     });
@@ -68,7 +68,7 @@ describe('Retry-After from an object store', { timeout: 60_000 }, () => {
 
 describe('a rejection by an object store', { timeout: 60_000 }, () => {
   it('reports both clocks', async () => {
-    const store = await openStore(() => ({
+    const store = await connectToStubStore(() => ({
       status: 403,
       headers: { date: 'Wed, 01 Jan 2020 00:00:00 GMT' },
       body: errorBody('RequestTimeTooSkewed'),
@@ -82,7 +82,7 @@ describe('a rejection by an object store', { timeout: 60_000 }, () => {
     { status: 400, body: errorBody('AuthorizationHeaderMalformed', '<Region>eu-west-1</Region>') },
     { status: 301, headers: { 'x-amz-bucket-region': 'eu-west-1' }, body: errorBody('PermanentRedirect') },
   ])('reports both regions after status $status', async (reply) => {
-    const store = await openStore(() => reply);
+    const store = await connectToStubStore(() => reply);
     await expect(store.putText('a', 'b', signal)).rejects.toThrow(
       'the bucket is in the region eu-west-1, but workers.backup.s3.region is us-east-1',
     );

@@ -1,6 +1,7 @@
 /**
- * One bucket of an object store that speaks the S3 protocol. The package behind it is read when it is first used: it is large, and most replicas have no
- * bucket. Everything throws codes of ours (`object-store-failure.ts`), and the reason of the signal when that has aborted.
+ * A client for one bucket of an S3-compatible object store. The AWS SDK is loaded on first use, because it is large and
+ * most replicas have no bucket. All operations throw AppErrors (see `object-store-failure.ts`), or the abort reason if
+ * their signal has aborted.
  */
 
 import { createHash } from 'node:crypto';
@@ -12,12 +13,19 @@ import type { S3Client } from '@aws-sdk/client-s3';
 import { canonicalAddress, isLoopbackHost } from '@quorate/core/config/address';
 import { AppError } from '@quorate/core/errors/app-error';
 import { systemClock } from '@quorate/kit/clock';
-import type { OutwardPass } from '@quorate/kit/outward-gate';
+import type { ExternalPass } from '@quorate/kit/external-gate';
 import { TunnelAgent } from '@quorate/kit/proxy-request';
 import type { ForwardProxy, ProxySettings } from '@quorate/kit/proxy-settings';
 import { parseRetryAfter } from '@quorate/kit/retry-after';
-import { isMissing, toStoreFailure } from './object-store-failure';
-import { type At, type FileToSend, type Sdk, type SendOptions, type StreamToSend, sendFile } from './send-file';
+import { isObjectNotFound, toObjectStoreError } from './object-store-failure';
+import {
+  type BucketContext,
+  createUploader,
+  type Sdk,
+  type UploadFile,
+  type UploadOptions,
+  type UploadStream,
+} from './object-upload';
 
 export type ObjectStoreOptions = {
   readonly endpoint: string;
@@ -25,79 +33,87 @@ export type ObjectStoreOptions = {
   readonly region: string;
   readonly accessKeyId: string;
   readonly secretAccessKey: string;
-  /** False: the bucket stands in the name of the host. */
+  /** True puts the bucket name in the URL path, and false puts it in the host name. */
   readonly pathStyle: boolean;
-  /** Authorities that its certificate may come from; null: those of the system. */
+  /** The trusted CA certificates for the endpoint, or null to use the default CAs. */
   readonly caPem: string | null;
   readonly proxySettings: ProxySettings;
 };
 
 export type StoredObject = { readonly key: string; readonly sizeBytes: number; readonly modifiedAtMs: number };
 
-/** Whatever writes or deletes there takes a pass. */
+/**
+ * The operations on a bucket. Writes and deletes require an `ExternalPass`, so a suspended cluster cannot perform them.
+ */
 export type ObjectStore = {
-  readonly putText: (key: string, text: string, signal: OutwardPass) => Promise<void>;
+  readonly putText: (key: string, text: string, signal: ExternalPass) => Promise<void>;
   /**
-   * The whole file or nothing, compared when it is there: its size, and the checksum of every part as the store computed it. Throws SNAPSHOT_CORRUPT when
-   * the file is not the one that was meant, or did not arrive as it was sent.
+   * Uploads a file atomically, and then verifies the size and checksum that the store reports.
+   *
+   * @throws AppError `SNAPSHOT_CORRUPT` if the file does not match its expected hash, or the stored object differs.
    */
-  readonly putFile: (key: string, file: FileToSend, options: SendOptions) => Promise<void>;
-  /** The same for what lies in no file here. Throws what `content` does. */
-  readonly putStream: (key: string, stream: StreamToSend, options: SendOptions) => Promise<void>;
-  /** Null: there is none. */
+  readonly putFile: (key: string, file: UploadFile, options: UploadOptions) => Promise<void>;
+  /** Uploads a stream in the same way as `putFile`. The upload fails if the stream fails. */
+  readonly putStream: (key: string, stream: UploadStream, options: UploadOptions) => Promise<void>;
+  /** Downloads a small text object. Returns null if the object does not exist or is larger than 1 MiB. */
   readonly getText: (key: string, signal: AbortSignal) => Promise<string | null>;
-  /** Throws NOT_FOUND. */
+  /**
+   * Streams an object.
+   *
+   * @throws AppError `NOT_FOUND` if the object does not exist.
+   */
   readonly get: (key: string, signal: AbortSignal) => AsyncGenerator<Uint8Array>;
   readonly list: (prefix: string, signal: AbortSignal) => Promise<StoredObject[]>;
-  /** What is not there is gone already. */
-  readonly remove: (key: string, signal: OutwardPass) => Promise<void>;
-  /** Gives back what of uploads that were never finished lies below the prefix since before then. */
-  readonly abandon: (
+  /** Deletes an object. A missing object is not an error. */
+  readonly remove: (key: string, signal: ExternalPass) => Promise<void>;
+  /** Aborts the incomplete multipart uploads under a prefix that were started before `beforeMs` (Unix milliseconds). */
+  readonly abortIncompleteUploads: (
     prefix: string,
-    options: { readonly beforeMs: number; readonly signal: OutwardPass },
+    options: { readonly beforeMs: number; readonly signal: ExternalPass },
   ) => Promise<void>;
   readonly close: () => void;
 };
 
-/** Nothing moves for this long: then it is cut off. */
-const SILENCE_MS = 30_000;
-const CONNECT_MS = 10_000;
-const ATTEMPTS = 3;
+/** A request fails if no data is transferred for this long. */
+const IDLE_TIMEOUT_MS = 30_000;
+const CONNECT_TIMEOUT_MS = 10_000;
+const MAX_ATTEMPTS = 3;
 /** The longest wait for Retry-After within one operation. Waiting keeps the parts that an upload has already sent. */
 const MAX_WAIT_MS = 60_000;
-/** Manifests and verifications: a few KB. */
+/** The size limit of `getText`. Manifests and verification results are only a few KB. */
 const TEXT_MAX_BYTES = 1_048_576;
 
+/** Creates a client for a bucket. No request is sent until the first operation. The caller must call `close`. */
 export const openObjectStore = async (options: ObjectStoreOptions): Promise<ObjectStore> => {
   const { bucket: Bucket } = options;
   const sdk = await import('@aws-sdk/client-s3');
   const closed = new AbortController();
-  const proxy = options.proxySettings.proxyFor(requestUrlOf(options));
+  const proxy = options.proxySettings.proxyFor(getRequestUrl(options));
   const client = createClient(sdk, options, { proxy, closed: closed.signal });
   const host = new URL(options.endpoint).host;
   const store = { host, bucket: Bucket, region: options.region, hasCaFile: options.caPem !== null, proxy };
-  const guarded = async <T>(signal: AbortSignal, run: () => Promise<T>): Promise<T> => {
+  const withErrorMapping = async <T>(signal: AbortSignal, run: () => Promise<T>): Promise<T> => {
     try {
       return await run();
     } catch (error) {
       signal.throwIfAborted();
-      throw toStoreFailure(error, store);
+      throw toObjectStoreError(error, store);
     }
   };
-  const bodyOf = async (Key: string, signal: AbortSignal): Promise<Readable | null> => {
+  const getObjectBody = async (Key: string, signal: AbortSignal): Promise<Readable | null> => {
     try {
       const { Body } = await client.send(new sdk.GetObjectCommand({ Bucket, Key }), { abortSignal: signal });
       return Body instanceof Readable ? Body : null;
     } catch (error) {
-      if (isMissing(error)) return null;
+      if (isObjectNotFound(error)) return null;
       throw error;
     }
   };
-  const sender = sendFile({ sdk, client, bucket: Bucket });
+  const uploader = createUploader({ sdk, client, bucket: Bucket });
 
   return {
     putText: (key, text, signal) =>
-      guarded(signal, async () => {
+      withErrorMapping(signal, async () => {
         const Body = Buffer.from(text, 'utf8');
         const ContentMD5 = createHash('md5').update(Body).digest('base64');
         await client.send(
@@ -105,41 +121,45 @@ export const openObjectStore = async (options: ObjectStoreOptions): Promise<Obje
           { abortSignal: signal },
         );
       }),
-    putFile: (key, file, { pace, signal }) => guarded(signal, () => sender.send(key, file, { pace, signal })),
-    putStream: (key, stream, options) => guarded(options.signal, () => sender.sendStream(key, stream, options)),
+    putFile: (key, file, { pace, signal }) =>
+      withErrorMapping(signal, () => uploader.send(key, file, { pace, signal })),
+    putStream: (key, stream, options) =>
+      withErrorMapping(options.signal, () => uploader.sendStream(key, stream, options)),
     getText: (key, signal) =>
-      guarded(signal, async () => {
-        const body = await bodyOf(key, signal);
+      withErrorMapping(signal, async () => {
+        const body = await getObjectBody(key, signal);
         if (body === null) return null;
         const chunks: Uint8Array[] = [];
-        let left = TEXT_MAX_BYTES;
-        for await (const chunk of piecesOf(body, signal)) {
-          left -= chunk.length;
-          if (left < 0) return null;
+        let remainingBytes = TEXT_MAX_BYTES;
+        for await (const chunk of readChunks(body, signal)) {
+          remainingBytes -= chunk.length;
+          if (remainingBytes < 0) return null;
           chunks.push(chunk);
         }
         return Buffer.concat(chunks).toString('utf8');
       }),
     get: async function* (key, signal) {
       try {
-        const body = await bodyOf(key, signal);
-        if (body === null) throw missing(key, { host, bucket: Bucket });
-        yield* piecesOf(body, signal);
+        const body = await getObjectBody(key, signal);
+        if (body === null) throw objectNotFoundError(key, { host, bucket: Bucket });
+        yield* readChunks(body, signal);
       } catch (error) {
         signal.throwIfAborted();
-        throw toStoreFailure(error, store);
+        throw toObjectStoreError(error, store);
       }
     },
-    list: (prefix, signal) => guarded(signal, () => listAll({ sdk, client }, { Bucket, Prefix: prefix }, signal)),
+    list: (prefix, signal) =>
+      withErrorMapping(signal, () => listAll({ sdk, client }, { Bucket, Prefix: prefix }, signal)),
     remove: (key, signal) =>
-      guarded(signal, async () => {
+      withErrorMapping(signal, async () => {
         await client
           .send(new sdk.DeleteObjectCommand({ Bucket, Key: key }), { abortSignal: signal })
           .catch((error: unknown) => {
-            if (!isMissing(error)) throw error;
+            if (!isObjectNotFound(error)) throw error;
           });
       }),
-    abandon: (prefix, { beforeMs, signal }) => guarded(signal, () => sender.abandon(prefix, { beforeMs, signal })),
+    abortIncompleteUploads: (prefix, { beforeMs, signal }) =>
+      withErrorMapping(signal, () => uploader.abortIncompleteUploads(prefix, { beforeMs, signal })),
     close: () => {
       client.destroy();
       closed.abort();
@@ -148,7 +168,7 @@ export const openObjectStore = async (options: ObjectStoreOptions): Promise<Obje
 };
 
 /** NO_PROXY is compared with the host that requests go to, which includes the bucket unless path style is used. */
-const requestUrlOf = ({ endpoint, bucket, pathStyle }: ObjectStoreOptions): URL => {
+const getRequestUrl = ({ endpoint, bucket, pathStyle }: ObjectStoreOptions): URL => {
   const url = new URL(endpoint);
   if (!pathStyle && canonicalAddress(url.hostname) === null && !isLoopbackHost(url.hostname))
     url.hostname = `${bucket}.${url.hostname}`;
@@ -165,13 +185,13 @@ const createClient = (sdk: Sdk, options: ObjectStoreOptions, { proxy, closed }: 
     region,
     forcePathStyle: pathStyle,
     credentials: { accessKeyId, secretAccessKey },
-    maxAttempts: ATTEMPTS,
-    // Checksums of newer make, which many stores do not know: MD5 of each part is compared instead, by the store and here.
+    maxAttempts: MAX_ATTEMPTS,
+    // Many stores do not support the SDK's newer checksums. The store and this client verify MD5 hashes instead.
     requestChecksumCalculation: 'WHEN_REQUIRED',
     responseChecksumValidation: 'WHEN_REQUIRED',
     requestHandler: {
-      connectionTimeout: CONNECT_MS,
-      socketTimeout: SILENCE_MS,
+      connectionTimeout: CONNECT_TIMEOUT_MS,
+      socketTimeout: IDLE_TIMEOUT_MS,
       // The configuration allows http only for loopback addresses, which never use a proxy.
       httpAgent: new http.Agent({ keepAlive: true }),
       httpsAgent:
@@ -185,8 +205,9 @@ const createClient = (sdk: Sdk, options: ObjectStoreOptions, { proxy, closed }: 
 type RequestHandler = S3Client['config']['requestHandler'];
 
 /**
- * Delays every request until the time that the store's last Retry-After header asked for. The SDK alone waits about five
- * seconds at most. A longer delay than `MAX_WAIT_MS` fails the operation, and the caller's retry waits for the rest.
+ * Delays every request until the time that the store's last Retry-After header requested. The SDK alone waits about
+ * five seconds at most. A delay longer than `MAX_WAIT_MS` fails the operation, and the caller's retry waits for the
+ * remaining time.
  */
 const withRetryAfter = (handler: RequestHandler, host: string): RequestHandler => {
   let notBeforeMs = 0;
@@ -212,46 +233,56 @@ const withRetryAfter = (handler: RequestHandler, host: string): RequestHandler =
   };
 };
 
-const missing = (key: string, { host, bucket }: { readonly host: string; readonly bucket: string }): AppError =>
+const objectNotFoundError = (
+  key: string,
+  { host, bucket }: { readonly host: string; readonly bucket: string },
+): AppError =>
   new AppError('NOT_FOUND', {
     message: `object ${key} does not exist in bucket ${bucket} on ${host}`,
     data: { isFinal: true },
   });
 
-/** Ends with an error when nothing comes for a while: a connection that was cut may never say so. */
-async function* piecesOf(body: Readable, signal: AbortSignal): AsyncGenerator<Uint8Array> {
-  const silence = setTimeout(
-    () => body.destroy(Object.assign(new Error(`no data received for ${SILENCE_MS / 1_000} s`), { code: 'ETIMEDOUT' })),
-    SILENCE_MS,
+/**
+ * Yields the chunks of a response body, and fails if no data arrives for a while. A broken connection might otherwise
+ * hang forever.
+ */
+async function* readChunks(body: Readable, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+  const idleTimer = setTimeout(
+    () =>
+      body.destroy(
+        Object.assign(new Error(`no data received for ${IDLE_TIMEOUT_MS / 1_000} s`), { code: 'ETIMEDOUT' }),
+      ),
+    IDLE_TIMEOUT_MS,
   );
   const stop = (): void => void body.destroy();
   signal.addEventListener('abort', stop, { once: true });
   try {
     for await (const chunk of body) {
-      silence.refresh();
+      idleTimer.refresh();
       signal.throwIfAborted();
       yield chunk;
     }
   } finally {
-    clearTimeout(silence);
+    clearTimeout(idleTimer);
     signal.removeEventListener('abort', stop);
     body.destroy();
   }
 }
 
 const listAll = async (
-  { sdk, client }: Pick<At, 'sdk' | 'client'>,
-  at: { readonly Bucket: string; readonly Prefix: string },
+  { sdk, client }: Pick<BucketContext, 'sdk' | 'client'>,
+  location: { readonly Bucket: string; readonly Prefix: string },
   signal: AbortSignal,
 ): Promise<StoredObject[]> => {
-  const found: StoredObject[] = [];
+  const objects: StoredObject[] = [];
   for (let token: string | undefined, isFirst = true; isFirst || token !== undefined; isFirst = false) {
-    const page = await client.send(new sdk.ListObjectsV2Command({ ...at, ContinuationToken: token }), {
+    const page = await client.send(new sdk.ListObjectsV2Command({ ...location, ContinuationToken: token }), {
       abortSignal: signal,
     });
     for (const { Key, Size, LastModified } of page.Contents ?? [])
-      if (Key !== undefined) found.push({ key: Key, sizeBytes: Size ?? 0, modifiedAtMs: LastModified?.getTime() ?? 0 });
+      if (Key !== undefined)
+        objects.push({ key: Key, sizeBytes: Size ?? 0, modifiedAtMs: LastModified?.getTime() ?? 0 });
     token = page.IsTruncated === true ? page.NextContinuationToken : undefined;
   }
-  return found;
+  return objects;
 };

@@ -1,20 +1,25 @@
+// Lists established TCP connections by reading the Linux kernel's tables in /proc.
+
 import { readdir, readFile, readlink } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { ipv6FromHex } from '@quorate/core/config/address';
 import type { Endpoint } from './addresses';
 
-/** Who holds a connection open, as the other end names itself. */
+/** The address and port of one end of a TCP connection. */
 export type OpenConnection = { readonly address: string; readonly port: number };
 
 const ESTABLISHED = '01';
 const INODE_FIELD = 9;
 
-/** The established connections to a listener on this host, as the Linux kernel lists them. None where it does not. */
-export const connectionsTo = async (listener: Endpoint): Promise<readonly OpenConnection[]> =>
+/** Returns the remote ends of the established connections to a local listener. The list is empty without /proc. */
+export const listConnectionsTo = async (listener: Endpoint): Promise<readonly OpenConnection[]> =>
   (await readTables()).flatMap((table) => parseConnections(table, listener));
 
-/** The established connections of a process in this network namespace. None if its descriptors cannot be read. */
-export const connectionsOf = async (
+/**
+ * Returns the established connections of a process in this network namespace. The list is empty if the process's file
+ * descriptors cannot be read.
+ */
+export const listProcessConnections = async (
   pid: number,
 ): Promise<readonly { readonly local: OpenConnection; readonly remote: OpenConnection }[]> => {
   const descriptors = await readdir(`/proc/${pid}/fd`).catch(() => []);
@@ -27,12 +32,15 @@ export const connectionsOf = async (
 const readTables = (): Promise<string[]> =>
   Promise.all(['/proc/self/net/tcp', '/proc/self/net/tcp6'].map((file) => readFile(file, 'utf8').catch(() => '')));
 
-/** From the text of such a table: "sl local_address rem_address st …", addresses as 32-bit words in the order of the host, which is little-endian. */
+/**
+ * Returns the remote ends of the connections to a listener, from the text of /proc/net/tcp or tcp6. The columns are "sl
+ * local_address rem_address st …".
+ */
 export const parseConnections = (table: string, { host, port }: Endpoint): readonly OpenConnection[] => {
   // Replicas that share a host can use the same port on different addresses.
-  const isOneAddress = isIP(host) !== 0 && host !== '0.0.0.0' && host !== '::';
+  const isSpecificAddress = isIP(host) !== 0 && host !== '0.0.0.0' && host !== '::';
   return parseTable(table).flatMap(({ local, remote }) =>
-    local.port === port && (!isOneAddress || local.address === host) ? [remote] : [],
+    local.port === port && (!isSpecificAddress || local.address === host) ? [remote] : [],
   );
 };
 
@@ -43,14 +51,14 @@ const parseTable = (table: string) =>
     if (state !== ESTABLISHED) return [];
     return [
       {
-        local: { address: parseProcAddress(local), port: portIn(local) },
-        remote: { address: parseProcAddress(remote), port: portIn(remote) },
+        local: { address: parseProcAddress(local), port: parseProcPort(local) },
+        remote: { address: parseProcAddress(remote), port: parseProcPort(remote) },
         inode: fields[INODE_FIELD],
       },
     ];
   });
 
-const portIn = (end: string): number => Number.parseInt(end.split(':')[1] ?? '', 16);
+const parseProcPort = (field: string): number => Number.parseInt(field.split(':')[1] ?? '', 16);
 
 /** The first 12 bytes of an IPv4-mapped IPv6 address (RFC 4291, section 2.5.5.2). */
 const IPV4_MAPPED_PREFIX = Buffer.from('00000000000000000000ffff', 'hex');

@@ -1,7 +1,9 @@
 /**
- * Takes etcd to members that are no longer where its own member list says. etcd reads the list from its data, and cannot change it without a quorum, which it
- * cannot have before it reaches the others. So it is told of a proxy for the old addresses: this one, on loopback. It speaks HTTP CONNECT and carries
- * bytes; who is at the other end is proven between the two etcds by their certificates, as ever.
+ * A loopback HTTP CONNECT proxy that lets etcd reach members whose IP addresses have changed.
+ *
+ * etcd reads its member list from its data and needs a quorum to change the list, but it cannot get a quorum until it
+ * reaches the other members. etcd is therefore configured to use this proxy for the old addresses. The proxy only
+ * forwards bytes, so the members still authenticate each other with their TLS certificates.
  */
 import { createServer, type IncomingMessage } from 'node:http';
 import { connect } from 'node:net';
@@ -9,41 +11,45 @@ import type { Duplex } from 'node:stream';
 import { type Endpoint, parseEndpointUrl } from './addresses';
 
 export type PeerRelay = {
-  /** For HTTPS_PROXY. */
+  /** The value for HTTPS_PROXY in the environment of etcd. */
   readonly url: string;
   readonly close: () => Promise<void>;
 };
 
-const DIAL_MS = 5_000;
+const CONNECT_TIMEOUT_MS = 5_000;
 
-/** `route` says where the member is that etcd looks for at an endpoint; null: nobody is known there, and the connection is refused. */
-export const startPeerRelay = async (route: (wanted: Endpoint) => Endpoint | null): Promise<PeerRelay> => {
-  const open = new Set<Duplex>();
+/**
+ * Starts the proxy on a free loopback port.
+ *
+ * @param route - Maps the endpoint that etcd requests to the member's current endpoint. Null rejects the connection.
+ */
+export const startPeerRelay = async (route: (requested: Endpoint) => Endpoint | null): Promise<PeerRelay> => {
+  const sockets = new Set<Duplex>();
   const track = <S extends Duplex>(socket: S): S => {
-    open.add(socket);
-    socket.once('close', () => open.delete(socket));
+    sockets.add(socket);
+    socket.once('close', () => sockets.delete(socket));
     return socket;
   };
   const server = createServer((_request, response) => response.writeHead(405).end());
-  server.on('connect', (request: IncomingMessage, near: Duplex, head: Buffer) => {
-    track(near);
-    near.on('error', () => near.destroy());
+  server.on('connect', (request: IncomingMessage, client: Duplex, head: Buffer) => {
+    track(client);
+    client.on('error', () => client.destroy());
     const target = route(parseEndpointUrl(`https://${request.url ?? ''}`));
-    if (target === null) return void near.end('HTTP/1.1 502 Bad Gateway\r\n\r\n');
-    const far = track(connect({ ...target, noDelay: true }));
-    far.setTimeout(DIAL_MS, () => far.destroy());
-    far.once('connect', () => {
-      far.setTimeout(0);
-      near.write('HTTP/1.1 200 Connection established\r\n\r\n');
-      if (head.length > 0) far.write(head);
-      near.pipe(far).pipe(near);
+    if (target === null) return void client.end('HTTP/1.1 502 Bad Gateway\r\n\r\n');
+    const upstream = track(connect({ ...target, noDelay: true }));
+    upstream.setTimeout(CONNECT_TIMEOUT_MS, () => upstream.destroy());
+    upstream.once('connect', () => {
+      upstream.setTimeout(0);
+      client.write('HTTP/1.1 200 Connection established\r\n\r\n');
+      if (head.length > 0) upstream.write(head);
+      client.pipe(upstream).pipe(client);
     });
-    far.on('error', () => near.destroy());
-    for (const [one, other] of [
-      [near, far],
-      [far, near],
+    upstream.on('error', () => client.destroy());
+    for (const [socket, counterpart] of [
+      [client, upstream],
+      [upstream, client],
     ] as const)
-      one.once('close', () => other.destroy());
+      socket.once('close', () => counterpart.destroy());
   });
   await new Promise<void>((resolve, reject) =>
     server.once('error', reject).listen({ host: '127.0.0.1', port: 0 }, resolve),
@@ -52,7 +58,7 @@ export const startPeerRelay = async (route: (wanted: Endpoint) => Endpoint | nul
   return {
     url: `http://127.0.0.1:${typeof address === 'object' ? address?.port : ''}`,
     close: () => {
-      for (const socket of open) socket.destroy();
+      for (const socket of sockets) socket.destroy();
       return new Promise((resolve) => server.close(() => resolve()));
     },
   };

@@ -1,5 +1,5 @@
-/** The nearest-rank percentile (`share` from 0 to 1) of some numbers; 0 for none. */
-export const percentile = (values: readonly number[], share: number): number => {
+/** Returns the nearest-rank percentile of the values, or 0 if there are none. `fraction` is between 0 and 1. */
+export const percentile = (values: readonly number[], fraction: number): number => {
   const sorted = [...values].sort((a, b) => a - b);
-  return sorted[Math.max(0, Math.ceil(share * sorted.length) - 1)] ?? 0;
+  return sorted[Math.max(0, Math.ceil(fraction * sorted.length) - 1)] ?? 0;
 };

@@ -1,6 +1,7 @@
 /**
- * Talks to replica listeners (TLS 1.3, cluster CA) and turns what comes back into parsed answers or AppErrors. A problem document becomes
- * the AppError it describes, so that a refusal of another replica reads as if it had happened here.
+ * The client for the replica listeners of other replicas (TLS 1.3 with the cluster CA). It validates responses against
+ * a schema. An error response (a problem document) is converted back to the AppError that the other replica threw, so
+ * callers handle remote and local errors alike.
  */
 import { X509Certificate } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
@@ -13,15 +14,15 @@ import { ProblemSchema } from '@quorate/core/errors/problem';
 import { TUNNEL_PATH, TUNNEL_PROTOCOL } from '@quorate/core/join/wire';
 import { type JsonResponse, requestJson, type TlsOptions } from '@quorate/kit/http-json';
 import { sendHttp } from '@quorate/kit/http-send';
-import { shownChain } from '@quorate/kit/shown-chain';
-import { socketFailure } from '@quorate/kit/socket-failure';
+import { getPeerChain } from '@quorate/kit/peer-chain';
+import { classifySocketError } from '@quorate/kit/socket-failure';
 import type { z } from 'zod';
 
 export type ReplicaCall<S extends z.ZodType> = {
-  /** https://host:8443 */
+  /** The base URL of the replica listener, such as `https://host:8443`. */
   readonly url: string;
   readonly method: 'GET' | 'POST';
-  /** Path below the URL, from core/join/wire.ts. */
+  /** The request path. The paths of the replica protocol are defined in `@quorate/core`. */
   readonly path: string;
   readonly body?: unknown;
   readonly schema: S;
@@ -30,38 +31,44 @@ export type ReplicaCall<S extends z.ZodType> = {
 };
 
 export type ReplicaClient = {
-  /** Throws what the other side refused with, DAEMON_UNREACHABLE, or RECORD_UNREADABLE for an answer of another form. */
+  /**
+   * Sends a JSON request and returns the validated response.
+   *
+   * @throws The other replica's AppError, `DAEMON_UNREACHABLE`, or `RECORD_UNREADABLE` if the response does not match
+   *   the schema.
+   */
   readonly call: <S extends z.ZodType>(call: ReplicaCall<S>) => Promise<z.output<S>>;
-  /** A long answer, piece by piece. Throws as `call` does; also when it breaks off before its end. */
+  /** Streams a large response. Throws the same errors as `call`, and also throws if the response is truncated. */
   readonly stream: (file: {
     readonly url: string;
     readonly path: string;
     readonly signal: AbortSignal;
   }) => AsyncIterable<Uint8Array>;
   /**
-   * What the clock of a replica says, to the second, whatever the dates of its certificate and of ours: for when they do not fit, since one clock is wrong. Null: no
-   * replica of this cluster answers.
+   * Reads a replica's clock, in Unix milliseconds with a precision of one second. Certificate dates are ignored, so
+   * this works when a wrong clock makes normal requests fail. Returns null if no replica of this cluster responds.
    */
-  readonly clockOf: (url: string, signal: AbortSignal) => Promise<number | null>;
-  /** A connection to the etcd behind this replica listener, for a standby. Throws as `call` does. */
+  readonly readClock: (url: string, signal: AbortSignal) => Promise<number | null>;
+  /** Opens a tunnel to the etcd behind a replica listener, for a standby. Throws the same errors as `call`. */
   readonly tunnel: (url: string) => Promise<Duplex>;
-  /** `gently`: what is under way goes on to its end. */
-  readonly close: (how?: 'gently') => void;
+  /** Closes all connections. With `gently`, requests in progress are allowed to finish. */
+  readonly close: (mode?: 'gently') => void;
 };
 
-/** Nothing came for so long: the other side is gone. */
-const SILENCE_MS = 20_000;
-const CLOCK_MS = 900;
-const TUNNEL_MS = 3_000;
-const PROBLEM_CHARS = 64 * 1024;
+/** The peer is considered dead if no data arrives for this long. */
+const IDLE_TIMEOUT_MS = 20_000;
+const CLOCK_TIMEOUT_MS = 900;
+const UPGRADE_TIMEOUT_MS = 3_000;
+const MAX_PROBLEM_CHARS = 64 * 1024;
 
-/** One keep-alive pool per set of certificates; make a new client when they are renewed. */
-export const createReplicaClient = (given: TlsOptions): ReplicaClient => {
-  // Read once: keys and certificates take longer than the rest of a connection, of which there are many while replicas are away.
-  const tls = { ...given, secureContext: createSecureContext(given) };
+/** Creates a client with a keep-alive connection pool. Create a new client when the certificates are renewed. */
+export const createReplicaClient = (tlsOptions: TlsOptions): ReplicaClient => {
+  // Parse the keys and certificates once. That is the slowest part of connecting, and reconnects are frequent while
+  // replicas are down.
+  const tls = { ...tlsOptions, secureContext: createSecureContext(tlsOptions) };
   const agent = new Agent({ keepAlive: true, maxSockets: 4, ...tls });
-  // Long answers must not take the few connections by which replicas know of each other.
-  const bulk = new Agent(tls);
+  // Downloads use their own pool, so that they cannot occupy the few connections that health polling needs.
+  const bulkAgent = new Agent(tls);
   return {
     call: async (call) => {
       const response = await requestJson({
@@ -73,7 +80,7 @@ export const createReplicaClient = (given: TlsOptions): ReplicaClient => {
         ...(call.signal ? { signal: call.signal } : {}),
         ...(call.timeoutMs === undefined ? {} : { timeoutMs: call.timeoutMs }),
       });
-      if (response.status >= 300) throw refusal(call.url, response);
+      if (response.status >= 300) throw toRemoteError(call.url, response);
       const parsed = call.schema.safeParse(response.json);
       if (parsed.success) return parsed.data;
       throw new AppError('RECORD_UNREADABLE', {
@@ -81,86 +88,110 @@ export const createReplicaClient = (given: TlsOptions): ReplicaClient => {
         cause: parsed.error,
       });
     },
-    clockOf: async (url, signal) => {
+    readClock: async (url, signal) => {
       try {
-        // A session that is resumed would show no certificate.
-        const once = new Agent({ maxCachedSessions: 0 });
-        const limit = AbortSignal.any([signal, AbortSignal.timeout(CLOCK_MS)]);
-        const answer = await open(url, { ...tls, rejectUnauthorized: false, agent: once, signal: limit });
-        answer.resume();
-        const [leaf, issuer] = answer.socket instanceof TLSSocket ? shownChain(answer.socket) : [];
+        // Disable session resumption, because a resumed session presents no certificate.
+        const uncachedAgent = new Agent({ maxCachedSessions: 0 });
+        const deadline = AbortSignal.any([signal, AbortSignal.timeout(CLOCK_TIMEOUT_MS)]);
+        const response = await sendGet(url, {
+          ...tls,
+          rejectUnauthorized: false,
+          agent: uncachedAgent,
+          signal: deadline,
+        });
+        response.resume();
+        const [leaf, issuer] = response.socket instanceof TLSSocket ? getPeerChain(response.socket) : [];
         const { publicKey } = new X509Certificate(tls.ca ?? '');
-        const isOurs = leaf?.verify(issuer?.ca && issuer.verify(publicKey) ? issuer.publicKey : publicKey) ?? false;
-        const saidMs = Date.parse(answer.headers.date ?? '');
-        return isOurs && !Number.isNaN(saidMs) ? saidMs : null;
+        const isSignedByClusterCa =
+          leaf?.verify(issuer?.ca && issuer.verify(publicKey) ? issuer.publicKey : publicKey) ?? false;
+        const remoteTimeMs = Date.parse(response.headers.date ?? '');
+        return isSignedByClusterCa && !Number.isNaN(remoteTimeMs) ? remoteTimeMs : null;
       } catch {
         return null;
       }
     },
-    stream: (file) => streamFrom(file, { ...tls, agent: bulk }),
-    close: (how) => {
-      for (const pool of [agent, bulk]) {
-        if (how === 'gently') retire(pool);
+    stream: (file) => streamFrom(file, { ...tls, agent: bulkAgent }),
+    close: (mode) => {
+      for (const pool of [agent, bulkAgent]) {
+        if (mode === 'gently') drainPool(pool);
         else pool.destroy();
       }
     },
-    tunnel: (url) => upgradeAt(url, { path: TUNNEL_PATH, protocol: TUNNEL_PROTOCOL, tls }),
+    tunnel: (url) => openUpgradedConnection(url, { path: TUNNEL_PATH, protocol: TUNNEL_PROTOCOL, tls }),
   };
 };
 
-const retire = (pool: Agent): void => {
+const drainPool = (pool: Agent): void => {
   pool.maxFreeSockets = 0;
   for (const socket of Object.values(pool.freeSockets).flat()) socket?.destroy();
 };
 
 type Upgrade = { readonly path: string; readonly protocol: string; readonly tls: TlsOptions };
 
-/** A connection to a replica listener that speaks another protocol from then on. Throws as `call` does. */
-export const upgradeAt = (url: string, { path, protocol, tls }: Upgrade): Promise<Duplex> =>
+/**
+ * Connects to a replica listener and switches to another protocol with an HTTP Upgrade. Throws the same errors as
+ * `ReplicaClient.call`.
+ */
+export const openUpgradedConnection = (url: string, { path, protocol, tls }: Upgrade): Promise<Duplex> =>
   new Promise((resolve, reject) => {
     const headers = { connection: 'upgrade', upgrade: protocol };
-    const asked = request(new URL(path, url), { ...tls, headers, agent: new Agent(), timeout: TUNNEL_MS });
-    asked.on('upgrade', (_answer, socket, head) => {
-      socket.setTimeout(0).setNoDelay().setKeepAlive(true, SILENCE_MS).unshift(head);
+    const upgradeRequest = request(new URL(path, url), {
+      ...tls,
+      headers,
+      agent: new Agent(),
+      timeout: UPGRADE_TIMEOUT_MS,
+    });
+    upgradeRequest.on('upgrade', (_response, socket, head) => {
+      socket.setTimeout(0).setNoDelay().setKeepAlive(true, IDLE_TIMEOUT_MS).unshift(head);
       resolve(socket);
     });
-    asked.on(
+    upgradeRequest.on(
       'response',
-      (answer) =>
-        void readProblem(answer).then(
-          (json) => reject(refusal(url, { status: answer.statusCode ?? 0, json, headers: {} })),
+      (response) =>
+        void readProblem(response).then(
+          (json) => reject(toRemoteError(url, { status: response.statusCode ?? 0, json, headers: {} })),
           reject,
         ),
     );
-    asked.on('timeout', () => asked.destroy());
-    asked.on('error', (cause) =>
+    upgradeRequest.on('timeout', () => upgradeRequest.destroy());
+    upgradeRequest.on('error', (cause) =>
       reject(
-        new AppError('DAEMON_UNREACHABLE', { message: `no response from ${url} (${socketFailure(cause)})`, cause }),
+        new AppError('DAEMON_UNREACHABLE', {
+          message: `no response from ${url} (${classifySocketError(cause)})`,
+          cause,
+        }),
       ),
     );
-    asked.end();
+    upgradeRequest.end();
   });
 
 type StreamFile = Parameters<ReplicaClient['stream']>[0];
 
 async function* streamFrom(
   { url, path, signal }: StreamFile,
-  over: TlsOptions & { readonly agent: Agent },
+  options: TlsOptions & { readonly agent: Agent },
 ): AsyncGenerator<Uint8Array> {
-  const silence = new AbortController();
-  const timer = setTimeout(() => silence.abort(), SILENCE_MS);
+  const idleTimeout = new AbortController();
+  const timer = setTimeout(() => idleTimeout.abort(), IDLE_TIMEOUT_MS);
   try {
-    const answer = await open(new URL(path, url).href, { ...over, signal: AbortSignal.any([signal, silence.signal]) });
-    if (answer.statusCode !== 200)
-      throw refusal(url, { status: answer.statusCode ?? 0, json: await readProblem(answer), headers: answer.headers });
-    for await (const chunk of answer as AsyncIterable<Buffer>) {
+    const response = await sendGet(new URL(path, url).href, {
+      ...options,
+      signal: AbortSignal.any([signal, idleTimeout.signal]),
+    });
+    if (response.statusCode !== 200)
+      throw toRemoteError(url, {
+        status: response.statusCode ?? 0,
+        json: await readProblem(response),
+        headers: response.headers,
+      });
+    for await (const chunk of response as AsyncIterable<Buffer>) {
       timer.refresh();
       yield chunk;
     }
   } catch (cause) {
     signal.throwIfAborted();
     if (cause instanceof AppError) throw cause;
-    const reason = silence.signal.aborted ? 'timeout' : socketFailure(cause);
+    const reason = idleTimeout.signal.aborted ? 'timeout' : classifySocketError(cause);
     throw new AppError('DAEMON_UNREACHABLE', {
       message: `incomplete response from ${url} (${reason})`,
       cause,
@@ -171,17 +202,17 @@ async function* streamFrom(
   }
 }
 
-const open = (
+const sendGet = (
   href: string,
   options: TlsOptions & { readonly agent: Agent; readonly signal: AbortSignal },
 ): Promise<IncomingMessage> => sendHttp({ url: href, headers: { accept: 'application/octet-stream' }, options });
 
-/** A problem document is small; whatever else it is, it is none. */
-const readProblem = async (answer: IncomingMessage): Promise<unknown> => {
+/** Reads an error response as JSON. Returns undefined if it is not JSON or is too large to be a problem document. */
+const readProblem = async (response: IncomingMessage): Promise<unknown> => {
   let text = '';
-  for await (const chunk of answer.setEncoding('utf8')) {
+  for await (const chunk of response.setEncoding('utf8')) {
     text += String(chunk);
-    if (text.length > PROBLEM_CHARS) break;
+    if (text.length > MAX_PROBLEM_CHARS) break;
   }
   try {
     return JSON.parse(text);
@@ -190,7 +221,7 @@ const readProblem = async (answer: IncomingMessage): Promise<unknown> => {
   }
 };
 
-const refusal = (url: string, response: JsonResponse): AppError => {
+const toRemoteError = (url: string, response: JsonResponse): AppError => {
   const problem = ProblemSchema.safeParse(response.json);
   if (!problem.success || !isErrorCode(problem.data.code))
     return new AppError('DAEMON_UNREACHABLE', {

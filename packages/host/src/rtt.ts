@@ -6,8 +6,11 @@ import { probeTcp } from './tcp';
 export type RttMeasurement = { readonly p50Ms: number; readonly maxMs: number; readonly samples: number };
 
 /**
- * Round trips to a TCP port: the time each of `samples` (default 5) connections takes, one after the other. Throws
- * DAEMON_UNREACHABLE (data.reason) when one fails or takes more than `timeoutMs` (default 2,000); rejects with `signal.reason`.
+ * Measures the round-trip time to a TCP port by opening `samples` connections (default: 5) one after another. Rejects
+ * with the abort reason if the signal aborts.
+ *
+ * @throws AppError `DAEMON_UNREACHABLE`, with `data.reason`, if a connection fails or takes longer than `timeoutMs`
+ *   (default: 2,000).
  */
 export const measureTcpRtt = async (target: {
   readonly host: string;
@@ -17,7 +20,7 @@ export const measureTcpRtt = async (target: {
   readonly signal?: AbortSignal;
 }): Promise<RttMeasurement> => {
   const { samples = 5, timeoutMs = 2_000 } = target;
-  const took: number[] = [];
+  const durationsMs: number[] = [];
   for (let i = 0; i < samples; i += 1) {
     const outcome = await probeTcp({ ...target, timeoutMs, readBytes: 0 });
     if (!outcome.ok)
@@ -25,7 +28,7 @@ export const measureTcpRtt = async (target: {
         message: `cannot connect to ${formatAddress(target)} (${outcome.reason})`,
         data: { reason: outcome.reason, host: target.host, port: target.port },
       });
-    took.push(outcome.rttMs);
+    durationsMs.push(outcome.rttMs);
   }
-  return { p50Ms: percentile(took, 0.5), maxMs: Math.max(0, ...took), samples };
+  return { p50Ms: percentile(durationsMs, 0.5), maxMs: Math.max(0, ...durationsMs), samples };
 };

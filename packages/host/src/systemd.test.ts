@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { notifyUnit, type Run, restartUnit, unitState } from './systemd';
+import { type CommandRunner, notifyUnit, restartUnit, unitState } from './systemd';
 
-const answering = (result: Partial<Awaited<ReturnType<Run>>> | Error) => {
-  const calls: Parameters<Run>[] = [];
-  const run: Run = async (...call) => {
+const fakeRunner = (result: Partial<Awaited<ReturnType<CommandRunner>>> | Error) => {
+  const calls: Parameters<CommandRunner>[] = [];
+  const run: CommandRunner = async (...call) => {
     calls.push(call);
     if (result instanceof Error) throw result;
     return { code: 0, stdout: '', stderr: '', ...result };
@@ -18,21 +18,21 @@ describe('unitState', () => {
     ['LoadState=loaded\nActiveState=failed\n', 'inactive'],
     ['LoadState=not-found\nActiveState=inactive\n', 'absent'],
   ] as const)('reads %j as %s', async (stdout, state) => {
-    expect(await unitState(answering({ stdout }))).toBe(state);
+    expect(await unitState(fakeRunner({ stdout }))).toBe(state);
   });
 
-  it('is absent without systemd', async () => {
-    expect(await unitState(answering({ code: 1, stderr: 'System has not been booted with systemd' }))).toBe('absent');
-    expect(await unitState(answering(new Error('no systemctl')))).toBe('absent');
+  it('returns absent without systemd', async () => {
+    expect(await unitState(fakeRunner({ code: 1, stderr: 'System has not been booted with systemd' }))).toBe('absent');
+    expect(await unitState(fakeRunner(new Error('no systemctl')))).toBe('absent');
   });
 });
 
 describe('restartUnit', () => {
-  it('passes on what systemctl says', async () => {
-    const { run, calls } = answering({});
+  it('calls systemctl and includes its message in the error', async () => {
+    const { run, calls } = fakeRunner({});
     await restartUnit({ run });
     expect(calls[0]?.slice(0, 2)).toEqual(['systemctl', ['restart', 'quorated.service']]);
-    await expect(restartUnit(answering({ code: 4, stderr: 'Access denied\n' }))).rejects.toMatchObject({
+    await expect(restartUnit(fakeRunner({ code: 4, stderr: 'Access denied\n' }))).rejects.toMatchObject({
       code: 'UNSUPPORTED',
       message: expect.stringContaining('Access denied'),
     });
@@ -40,17 +40,17 @@ describe('restartUnit', () => {
 });
 
 describe('notifyUnit', () => {
-  it('tells systemd about this process, without the rest of the environment', async () => {
-    const { run, calls } = answering({});
+  it('notifies systemd about this process with a minimal environment', async () => {
+    const { run, calls } = fakeRunner({});
     expect(await notifyUnit('/run/systemd/notify', { ready: true, status: 'serving' }, { run })).toBe(true);
     expect(calls[0]?.[1]).toEqual([`--pid=${process.pid}`, '--ready', '--status=serving']);
     expect(Object.keys(calls[0]?.[2].env ?? {}).sort()).toEqual(['NOTIFY_SOCKET', 'PATH']);
   });
 
-  it('says nothing when nobody waits, and takes a failure lightly', async () => {
-    const { run, calls } = answering({});
+  it('returns false without a notify socket or if systemd-notify fails', async () => {
+    const { run, calls } = fakeRunner({});
     expect(await notifyUnit(undefined, { status: '' }, { run })).toBe(false);
     expect(calls).toEqual([]);
-    expect(await notifyUnit('/x', { status: '' }, answering(new Error('no systemd-notify')))).toBe(false);
+    expect(await notifyUnit('/x', { status: '' }, fakeRunner(new Error('no systemd-notify')))).toBe(false);
   });
 });

@@ -1,36 +1,42 @@
+// Queries and controls Quorate's systemd units with `systemctl`, and reports readiness with `systemd-notify`.
+
 import { AppError } from '@quorate/core/errors/app-error';
 import { type ExecOptions, type ExecResult, exec } from '@quorate/kit/exec';
 
-export const UNIT = 'quorated.service';
-/** Of a node that is no replica. */
+export const DAEMON_UNIT = 'quorated.service';
+/** The unit of the agent on a node that is not a replica. */
 export const AGENT_UNIT = 'quorate-agent.service';
-/** Puts another Quorate in place, which the daemon itself may not. */
+/** The unit that installs a new Quorate release, which the daemon is not permitted to do itself. */
 export const INSTALL_UNIT = 'quorate-install.service';
 
-/** Runs a command; `kit/exec` but in tests. */
-export type Run = (file: string, args: readonly string[], options: ExecOptions) => Promise<ExecResult>;
-type Options = { readonly signal?: AbortSignal; readonly run?: Run };
+/** Runs a command. The default is `exec`, and tests pass a fake. */
+export type CommandRunner = (file: string, args: readonly string[], options: ExecOptions) => Promise<ExecResult>;
+type Options = { readonly signal?: AbortSignal; readonly run?: CommandRunner };
 
-/** `absent`: no such unit, or no systemd here. */
+/** `absent` means that the unit does not exist or that the host does not run systemd. */
 export type UnitState = 'absent' | 'active' | 'inactive';
 
-/** Whether systemd knows a unit on this host, that of the daemon unless another is named, and runs it. Never throws but `signal.reason`. */
+/** Returns the state of a unit (by default, the daemon's). Throws only the abort reason of the signal. */
 export const unitState = async (options: Options & { readonly unit?: string } = {}): Promise<UnitState> => {
-  const { signal, run = exec, unit = UNIT } = options;
+  const { signal, run = exec, unit = DAEMON_UNIT } = options;
   try {
-    const shown = await run('systemctl', ['show', unit, '--property=LoadState,ActiveState'], {
+    const result = await run('systemctl', ['show', unit, '--property=LoadState,ActiveState'], {
       signal,
       timeoutMs: 5_000,
     });
-    if (shown.code !== 0 || !/^LoadState=loaded$/m.test(shown.stdout)) return 'absent';
-    return /^ActiveState=(active|reloading|activating)$/m.test(shown.stdout) ? 'active' : 'inactive';
+    if (result.code !== 0 || !/^LoadState=loaded$/m.test(result.stdout)) return 'absent';
+    return /^ActiveState=(active|reloading|activating)$/m.test(result.stdout) ? 'active' : 'inactive';
   } catch {
     signal?.throwIfAborted();
     return 'absent';
   }
 };
 
-/** Has systemd start a unit, and does not wait for it. Throws UNSUPPORTED with what systemctl said. */
+/**
+ * Starts a unit without waiting for it.
+ *
+ * @throws AppError `UNSUPPORTED` with the message of systemctl.
+ */
 export const startUnit = async (unit: string, { signal, run = exec }: Options = {}): Promise<void> => {
   const { code, stderr } = await run('systemctl', ['start', '--no-block', unit], { signal, timeoutMs: 10_000 });
   if (code !== 0)
@@ -39,9 +45,13 @@ export const startUnit = async (unit: string, { signal, run = exec }: Options = 
     });
 };
 
-/** Starts or restarts a unit (by default the daemon's) and waits until systemd reports it as started. Throws UNSUPPORTED with systemctl's message. */
+/**
+ * Starts or restarts a unit (by default, the daemon's) and waits until systemd reports it as started.
+ *
+ * @throws AppError `UNSUPPORTED` with the message of systemctl.
+ */
 export const restartUnit = async (options: Options & { readonly unit?: string } = {}): Promise<void> => {
-  const { signal, run = exec, unit = UNIT } = options;
+  const { signal, run = exec, unit = DAEMON_UNIT } = options;
   const result = await run('systemctl', ['restart', unit], { signal, timeoutMs: 120_000 });
   if (result.code === 0) return;
   throw new AppError('UNSUPPORTED', {
@@ -50,19 +60,25 @@ export const restartUnit = async (options: Options & { readonly unit?: string } 
   });
 };
 
-/** Stops the daemon's unit and waits until it has stopped. Throws UNSUPPORTED with systemctl's message. */
+/**
+ * Stops the daemon's unit and waits until it has stopped.
+ *
+ * @throws AppError `UNSUPPORTED` with the message of systemctl.
+ */
 export const stopUnit = async (): Promise<void> => {
-  const { code, stderr } = await exec('systemctl', ['stop', UNIT], { timeoutMs: 120_000 });
+  const { code, stderr } = await exec('systemctl', ['stop', DAEMON_UNIT], { timeoutMs: 120_000 });
   if (code !== 0)
     throw new AppError('UNSUPPORTED', {
-      message: `systemctl could not stop ${UNIT}: ${stderr.trim() || `status ${code}`}`,
+      message: `systemctl could not stop ${DAEMON_UNIT}: ${stderr.trim() || `status ${code}`}`,
     });
 };
 
 /**
- * Tells systemd how the daemon is: `ready` ends the waiting of "systemctl start", `status` is what "systemctl status" shows. The unit needs Type=notify and
- * NotifyAccess=all. `notifySocket` is the value of NOTIFY_SOCKET; null or empty means that nobody waits. Resolves to whether it was told; that it could not
- * be is no reason not to serve.
+ * Reports the daemon's state to systemd. `ready` lets `systemctl start` return, and `status` is the text that
+ * `systemctl status` shows. The unit needs Type=notify and NotifyAccess=all.
+ *
+ * @param notifySocket - The value of NOTIFY_SOCKET. If it is unset or empty, nothing is sent.
+ * @returns True if systemd was notified. A failure does not throw, because the daemon can run without it.
  */
 export const notifyUnit = async (
   notifySocket: string | null | undefined,
@@ -82,7 +98,7 @@ export const notifyUnit = async (
       `--status=${status}`,
       ...(stopping ? ['STOPPING=1'] : []),
     ];
-    // Only what the command needs: the environment of the daemon may hold secrets.
+    // Pass only the variables that the command needs, because the daemon's environment may contain secrets.
     const result = await run('systemd-notify', args, {
       signal,
       timeoutMs: 5_000,

@@ -1,6 +1,8 @@
+// The TCP probe on which the reachability check and the round-trip measurement are built.
+
 import net from 'node:net';
 import { withTimeout } from '@quorate/kit/abort';
-import { type SocketFailure, socketFailure } from '@quorate/kit/socket-failure';
+import { classifySocketError, type SocketFailure } from '@quorate/kit/socket-failure';
 
 export type TcpOutcome =
   | { readonly ok: true; readonly rttMs: number; readonly text: string }
@@ -10,33 +12,33 @@ export type TcpProbe = {
   readonly host: string;
   readonly port: number;
   readonly timeoutMs: number;
-  /** Also reads this many bytes, or to the end of the stream; 0 only connects. */
+  /** The number of bytes to read, unless the stream ends first. With 0, the probe only connects. */
   readonly readBytes: number;
   readonly signal?: AbortSignal;
 };
 
 /**
- * Opens one TCP connection, measures how long it takes, sends nothing, reads a little, closes. That it cannot connect is an outcome;
- * rejects only with `signal.reason`.
+ * Opens a TCP connection, measures the handshake, reads up to `readBytes` and closes the connection. It sends no data.
+ * A connection failure is a result, not an error. Rejects only with the abort reason of the signal.
  */
 export const probeTcp = (probe: TcpProbe): Promise<TcpOutcome> => {
   probe.signal?.throwIfAborted();
-  const limit = withTimeout(probe.signal, probe.timeoutMs);
+  const deadline = withTimeout(probe.signal, probe.timeoutMs);
   return new Promise((resolve, reject) => {
     let startedAt = performance.now();
     let rttMs = 0;
     let text = '';
     const socket = net.connect({ host: probe.host, port: probe.port });
-    const settle = (act: () => void) => {
-      limit.removeEventListener('abort', onAbort);
+    const settle = (finish: () => void) => {
+      deadline.removeEventListener('abort', onAbort);
       socket.destroy();
-      act();
+      finish();
     };
     const succeed = () => settle(() => resolve({ ok: true, rttMs, text: text.slice(0, probe.readBytes) }));
     const onAbort = () =>
       settle(() => (probe.signal?.aborted ? reject(probe.signal.reason) : resolve({ ok: false, reason: 'timeout' })));
-    limit.addEventListener('abort', onAbort, { once: true });
-    // The time to look the name up is not the network's.
+    deadline.addEventListener('abort', onAbort, { once: true });
+    // Exclude the DNS lookup from the round-trip time.
     socket.once('lookup', () => {
       startedAt = performance.now();
     });
@@ -49,6 +51,6 @@ export const probeTcp = (probe: TcpProbe): Promise<TcpOutcome> => {
       if (text.length >= probe.readBytes) succeed();
     });
     socket.once('end', succeed);
-    socket.on('error', (error) => settle(() => resolve({ ok: false, reason: socketFailure(error) })));
+    socket.on('error', (error) => settle(() => resolve({ ok: false, reason: classifySocketError(error) })));
   });
 };

@@ -1,11 +1,13 @@
+// Evaluates the real unit file in `deploy/`, with a temporary directory in place of /etc/systemd/system.
+
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { type Access, dropInFor, readUnitSandbox, refusalOfUnit } from './unit-sandbox';
+import { type Access, findBlockingSetting, formatDropIn, readUnitSandbox } from './unit-sandbox';
 
-const SHIPPED = fileURLToPath(new URL('../../../deploy', import.meta.url));
+const SHIPPED_UNIT_DIR = fileURLToPath(new URL('../../../deploy', import.meta.url));
 
 let etc: string;
 beforeEach(async () => {
@@ -13,12 +15,16 @@ beforeEach(async () => {
   etc = root;
   return () => rm(root, { recursive: true, force: true });
 });
-const judge = async (path: string, access: Access, directories = [etc, SHIPPED]): Promise<string | null> => {
+const findBlocker = async (
+  path: string,
+  access: Access,
+  directories = [etc, SHIPPED_UNIT_DIR],
+): Promise<string | null> => {
   const sandbox = await readUnitSandbox(directories);
   if (sandbox === null) throw new Error('no unit');
-  return refusalOfUnit(sandbox, path, access);
+  return findBlockingSetting(sandbox, path, access);
 };
-const dropIn = async (name: string, text: string): Promise<void> => {
+const writeDropIn = async (name: string, text: string): Promise<void> => {
   await mkdir(join(etc, 'quorated.service.d'), { recursive: true });
   await writeFile(join(etc, 'quorated.service.d', name), text);
 };
@@ -34,47 +40,46 @@ describe('the shipped unit', () => {
     ['/home/isos', 'read', 'ProtectHome=yes'],
     ['/root/token', 'read', 'ProtectHome=yes'],
     ['/tmp/backups', 'write', 'PrivateTmp=yes'],
-  ])('%s, to %s: %s', async (path, access, why) => {
-    expect(await judge(path, access)).toBe(why);
+  ])('%s with %s access is blocked by: %s', async (path, access, expected) => {
+    expect(await findBlocker(path, access)).toBe(expected);
   });
 
-  it('lets the service do what a drop-in adds, and no more', async () => {
-    const needs = [{ path: '/media/backups', access: 'write', why: 'ProtectSystem=strict' }] as const;
-    expect(dropInFor(needs)).toBe('[Service]\nReadWritePaths=/media/backups');
-    await dropIn('places.conf', dropInFor(needs));
-    expect([await judge('/media/backups/today', 'write'), await judge('/media/backups2', 'write')]).toEqual([
-      null,
-      'ProtectSystem=strict',
-    ]);
+  it('allows only the path that a drop-in adds', async () => {
+    const needs = [{ path: '/media/backups', access: 'write', setting: 'ProtectSystem=strict' }] as const;
+    expect(formatDropIn(needs)).toBe('[Service]\nReadWritePaths=/media/backups');
+    await writeDropIn('places.conf', formatDropIn(needs));
+    expect([await findBlocker('/media/backups/today', 'write'), await findBlocker('/media/backups2', 'write')]).toEqual(
+      [null, 'ProtectSystem=strict'],
+    );
   });
 
-  it('shows a hidden home only where all others stay hidden', async () => {
-    const needs = [{ path: '/home/isos', access: 'read', why: 'ProtectHome=yes' }] as const;
-    expect(dropInFor(needs)).toBe('[Service]\nProtectHome=tmpfs\nBindReadOnlyPaths=/home/isos');
-    await dropIn('a.conf', '[Service]\nBindReadOnlyPaths=/home/isos\n');
-    expect(await judge('/home/isos', 'read')).toBe('ProtectHome=yes');
-    await dropIn('b.conf', dropInFor(needs));
-    expect([await judge('/home/isos', 'read'), await judge('/home/other', 'read')]).toEqual([
+  it('exposes a path under /home only with ProtectHome=tmpfs, and keeps other home directories hidden', async () => {
+    const needs = [{ path: '/home/isos', access: 'read', setting: 'ProtectHome=yes' }] as const;
+    expect(formatDropIn(needs)).toBe('[Service]\nProtectHome=tmpfs\nBindReadOnlyPaths=/home/isos');
+    await writeDropIn('a.conf', '[Service]\nBindReadOnlyPaths=/home/isos\n');
+    expect(await findBlocker('/home/isos', 'read')).toBe('ProtectHome=yes');
+    await writeDropIn('b.conf', formatDropIn(needs));
+    expect([await findBlocker('/home/isos', 'read'), await findBlocker('/home/other', 'read')]).toEqual([
       null,
       'ProtectHome=tmpfs',
     ]);
   });
 });
 
-it('a unit in /etc goes before the shipped one; an empty value takes back what was said', async () => {
+it('prefers a unit in /etc to the shipped unit, and resets a setting on an empty value', async () => {
   await writeFile(
     join(etc, 'quorated.service'),
     '[Service]\nProtectSystem=strict\nReadWritePaths=/a \\\n  /b\n[Install]\nReadWritePaths=/c\n',
   );
-  expect([await judge('/a', 'write'), await judge('/b/x', 'write'), await judge('/c', 'write')]).toEqual([
-    null,
-    null,
-    'ProtectSystem=strict',
-  ]);
-  await dropIn('x.conf', '[Service]\nProtectSystem=\n');
-  expect(await judge('/c', 'write')).toBeNull();
+  expect([
+    await findBlocker('/a', 'write'),
+    await findBlocker('/b/x', 'write'),
+    await findBlocker('/c', 'write'),
+  ]).toEqual([null, null, 'ProtectSystem=strict']);
+  await writeDropIn('x.conf', '[Service]\nProtectSystem=\n');
+  expect(await findBlocker('/c', 'write')).toBeNull();
 });
 
-it('is none where none is installed', async () => {
+it('returns null if no unit is installed', async () => {
   expect(await readUnitSandbox([etc])).toBeNull();
 });

@@ -1,13 +1,15 @@
 /**
- * What the unit of the daemon lets it do with a path, read from the files that systemd reads: somebody who checks a configuration from a shell sees another
- * file system than the service will. As systemd.exec(5) has it; nothing here asks systemd, or changes anything.
+ * Determines whether the sandbox of the daemon's systemd unit allows access to a path. A configuration check that runs
+ * in a shell needs this, because the shell sees a different file system than the service does.
+ *
+ * The rules follow systemd.exec(5). This file only reads the unit files. It does not call systemd or change anything.
  */
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { UNIT } from './systemd';
+import { DAEMON_UNIT } from './systemd';
 
-/** The first that has the file wins, as for systemd. */
-const DIRECTORIES = [
+/** The unit search path. As in systemd, the first directory that contains a file takes precedence. */
+const UNIT_SEARCH_PATH = [
   '/etc/systemd/system',
   '/run/systemd/system',
   '/usr/local/lib/systemd/system',
@@ -16,51 +18,60 @@ const DIRECTORIES = [
 ];
 
 export type Access = 'read' | 'write';
-/** `hidden`: there is nothing there, or something else (a private /tmp). */
-type Reach = 'write' | 'read' | 'hidden';
-type Rule = { readonly path: string; readonly reach: Reach; readonly why: string };
+/**
+ * The access that a rule grants. `hidden` means that the service sees nothing or something else, such as a private
+ * /tmp.
+ */
+type Permission = 'write' | 'read' | 'hidden';
+/** The access to a directory tree. `setting` is the unit setting that causes it, such as `PrivateTmp=yes`. */
+type Rule = { readonly path: string; readonly permission: Permission; readonly setting: string };
+/** The file system restrictions of the daemon's unit. */
 export type UnitSandbox = {
   readonly file: string;
   readonly rules: readonly Rule[];
+  /** True for `ProtectHome=yes`. */
   readonly hidesHomes: boolean;
+  /** True if the service has a capability that bypasses read permission checks. */
   readonly readsAll: boolean;
 };
 
-/** Null: no such unit is installed on this host. */
-export const readUnitSandbox = async (directories: readonly string[] = DIRECTORIES): Promise<UnitSandbox | null> => {
+/** Reads the daemon's unit file and its drop-ins. Returns null if the unit is not installed. */
+export const readUnitSandbox = async (
+  directories: readonly string[] = UNIT_SEARCH_PATH,
+): Promise<UnitSandbox | null> => {
   const texts: string[] = [];
   let file: string | null = null;
   for (const directory of directories) {
-    const text = await readFile(join(directory, UNIT), 'utf8').catch(() => null);
+    const text = await readFile(join(directory, DAEMON_UNIT), 'utf8').catch(() => null);
     if (text === null) continue;
-    file = join(directory, UNIT);
+    file = join(directory, DAEMON_UNIT);
     texts.push(text);
     break;
   }
   if (file === null) return null;
   const dropIns = new Map<string, string>();
   for (const directory of directories.toReversed()) {
-    const folder = join(directory, `${UNIT}.d`);
+    const folder = join(directory, `${DAEMON_UNIT}.d`);
     for (const name of await readdir(folder).catch((): string[] => []))
       if (name.endsWith('.conf')) dropIns.set(name, join(folder, name));
   }
-  for (const [, path] of [...dropIns].sort(([one], [other]) => (one < other ? -1 : 1)))
+  for (const [, path] of [...dropIns].sort(([a], [b]) => (a < b ? -1 : 1)))
     texts.push(await readFile(path, 'utf8').catch(() => ''));
-  return sandboxOf(file, settingsIn(texts));
+  return buildSandbox(file, parseServiceSettings(texts));
 };
 
 type Settings = ReadonlyMap<string, readonly string[]>;
 
-/** Values of each key of the section [Service], in order; an empty one takes back those before. */
-const settingsIn = (texts: readonly string[]): Settings => {
+/** Collects the values of each key in the [Service] section, in order. An empty value resets the key. */
+const parseServiceSettings = (texts: readonly string[]): Settings => {
   const settings = new Map<string, string[]>();
   for (const text of texts) {
     let section = '';
     for (const line of text.replaceAll(/\\\n/g, ' ').split('\n')) {
-      const found = /^\s*(?:\[(\w+)\]|([A-Za-z]\w*)\s*=\s*(.*?))\s*$/.exec(line);
-      if (found?.[1] !== undefined) section = found[1];
-      const key = found?.[2];
-      const value = found?.[3] ?? '';
+      const match = /^\s*(?:\[(\w+)\]|([A-Za-z]\w*)\s*=\s*(.*?))\s*$/.exec(line);
+      if (match?.[1] !== undefined) section = match[1];
+      const key = match?.[2];
+      const value = match?.[3] ?? '';
       if (section !== 'Service' || key === undefined) continue;
       if (value === '') settings.delete(key);
       else settings.set(key, [...(settings.get(key) ?? []), value]);
@@ -71,88 +82,101 @@ const settingsIn = (texts: readonly string[]): Settings => {
 
 const isOn = (value: string): boolean => /^(yes|true|on|1)$/i.test(value);
 
-const sandboxOf = (file: string, settings: Settings): UnitSandbox => {
-  const last = (key: string): string => settings.get(key)?.at(-1) ?? '';
-  const words = (key: string): readonly string[] =>
-    (settings.get(key) ?? []).flatMap((value) => value.split(/\s+/)).filter((word) => word !== '');
-  const each = (key: string, reach: Reach): Rule[] =>
-    words(key).map((word) => ({
+const buildSandbox = (file: string, settings: Settings): UnitSandbox => {
+  const lastValue = (key: string): string => settings.get(key)?.at(-1) ?? '';
+  const listValues = (key: string): readonly string[] =>
+    (settings.get(key) ?? []).flatMap((value) => value.split(/\s+/)).filter((entry) => entry !== '');
+  const pathListRules = (key: string, permission: Permission): Rule[] =>
+    listValues(key).map((entry) => ({
       path:
-        word
+        entry
           .replace(/^[-+]+/, '')
           .split(':')
           .at(-1) ?? '',
-      reach,
-      why: `${key}=${word}`,
+      permission,
+      setting: `${key}=${entry}`,
     }));
-  const below = (key: string, root: string): Rule[] =>
-    words(key).map((name) => ({ path: join(root, name), reach: 'write', why: `${key}=${name}` }));
-  const some = (paths: readonly string[], reach: Reach, why: string): Rule[] =>
-    paths.map((path) => ({ path, reach, why }));
-  const system = last('ProtectSystem');
-  const home = last('ProtectHome');
+  const managedDirectoryRules = (key: string, root: string): Rule[] =>
+    listValues(key).map((name) => ({ path: join(root, name), permission: 'write', setting: `${key}=${name}` }));
+  const createRules = (paths: readonly string[], permission: Permission, setting: string): Rule[] =>
+    paths.map((path) => ({ path, permission, setting }));
+  const system = lastValue('ProtectSystem');
+  const home = lastValue('ProtectHome');
   const readOnly = system === 'strict' ? ['/'] : ['/usr', '/boot', '/efi', ...(system === 'full' ? ['/etc'] : [])];
   return {
     file,
     hidesHomes: isOn(home),
-    // Without a word about them it has every power of root.
+    // Without CapabilityBoundingSet, the service has all capabilities of root.
     readsAll:
       settings.get('CapabilityBoundingSet') === undefined ||
-      words('CapabilityBoundingSet').some((one) => /^(~|CAP_DAC_(READ_SEARCH|OVERRIDE)$)/.test(one)),
-    // The later of two about one path holds.
+      listValues('CapabilityBoundingSet').some((capability) => /^(~|CAP_DAC_(READ_SEARCH|OVERRIDE)$)/.test(capability)),
+    // If two rules have the same path, the later rule wins.
     rules: [
       ...(system === 'strict' || system === 'full' || isOn(system)
-        ? some(readOnly, 'read', `ProtectSystem=${system}`)
+        ? createRules(readOnly, 'read', `ProtectSystem=${system}`)
         : []),
-      ...(system === 'strict' ? some(['/dev', '/proc', '/sys'], 'write', `ProtectSystem=${system}`) : []),
+      ...(system === 'strict' ? createRules(['/dev', '/proc', '/sys'], 'write', `ProtectSystem=${system}`) : []),
       ...(home === '' || /^(no|false|off|0)$/i.test(home)
         ? []
-        : some(['/home', '/root', '/run/user'], home === 'read-only' ? 'read' : 'hidden', `ProtectHome=${home}`)),
-      ...(isOn(last('PrivateTmp')) ? some(['/tmp', '/var/tmp'], 'hidden', 'PrivateTmp=yes') : []),
-      ...below('StateDirectory', '/var/lib'),
-      ...below('CacheDirectory', '/var/cache'),
-      ...below('LogsDirectory', '/var/log'),
-      ...below('RuntimeDirectory', '/run'),
-      ...each('ReadOnlyPaths', 'read'),
-      ...each('BindReadOnlyPaths', 'read'),
-      ...each('ReadWritePaths', 'write'),
-      ...each('BindPaths', 'write'),
-      ...each('InaccessiblePaths', 'hidden'),
+        : createRules(
+            ['/home', '/root', '/run/user'],
+            home === 'read-only' ? 'read' : 'hidden',
+            `ProtectHome=${home}`,
+          )),
+      ...(isOn(lastValue('PrivateTmp')) ? createRules(['/tmp', '/var/tmp'], 'hidden', 'PrivateTmp=yes') : []),
+      ...managedDirectoryRules('StateDirectory', '/var/lib'),
+      ...managedDirectoryRules('CacheDirectory', '/var/cache'),
+      ...managedDirectoryRules('LogsDirectory', '/var/log'),
+      ...managedDirectoryRules('RuntimeDirectory', '/run'),
+      ...pathListRules('ReadOnlyPaths', 'read'),
+      ...pathListRules('BindReadOnlyPaths', 'read'),
+      ...pathListRules('ReadWritePaths', 'write'),
+      ...pathListRules('BindPaths', 'write'),
+      ...pathListRules('InaccessiblePaths', 'hidden'),
     ],
   };
 };
 
-/** What keeps the service from it, as the unit says it; null: nothing does. The rule about the nearest directory above it holds. */
-export const refusalOfUnit = ({ rules, hidesHomes }: UnitSandbox, path: string, access: Access): string | null => {
-  const over = rules.filter((rule) =>
+/**
+ * Returns the unit setting that denies the service this access to the path, or null if the access is allowed. The rule
+ * for the most specific directory applies.
+ */
+export const findBlockingSetting = (
+  { rules, hidesHomes }: UnitSandbox,
+  path: string,
+  access: Access,
+): string | null => {
+  const matchingRules = rules.filter((rule) =>
     `${path.replace(/\/+$/, '')}/`.startsWith(rule.path === '/' ? '/' : `${rule.path.replace(/\/+$/, '')}/`),
   );
-  // What lies in a hidden home cannot be shown again.
-  const home = hidesHomes ? over.find(({ why }) => why.startsWith('ProtectHome=')) : undefined;
+  // With ProtectHome=yes, no other rule can expose a path inside a home directory.
+  const home = hidesHomes ? matchingRules.find(({ setting }) => setting.startsWith('ProtectHome=')) : undefined;
   const nearest =
     home ??
-    over.reduce<Rule | null>(
+    matchingRules.reduce<Rule | null>(
       (best, rule) => (best === null || rule.path.length >= best.path.length ? rule : best),
       null,
     );
-  if (nearest === null || nearest.reach === 'write' || nearest.reach === access) return null;
-  return nearest.why;
+  if (nearest === null || nearest.permission === 'write' || nearest.permission === access) return null;
+  return nearest.setting;
 };
 
-export type Need = {
+/** An access that the service needs, but that the unit denies. */
+export type DeniedAccess = {
   readonly path: string;
-  readonly access: Access /** What keeps the service from it. */;
-  readonly why: string;
+  readonly access: Access;
+  /** The unit setting that denies the access. */
+  readonly setting: string;
 };
 
-/** The lines of a drop-in with which the unit lets the service do what it needs. */
-export const dropInFor = (needs: readonly Need[]): string => {
-  const isHidden = ({ why }: Need): boolean => /^(ProtectHome|PrivateTmp|InaccessiblePaths)=/.test(why);
-  const lines = needs.map((need) => {
-    if (need.why.startsWith('CapabilityBoundingSet')) return 'CapabilityBoundingSet=CAP_DAC_READ_SEARCH';
-    if (isHidden(need)) return `${need.access === 'write' ? 'BindPaths' : 'BindReadOnlyPaths'}=${need.path}`;
-    return `ReadWritePaths=${need.path}`;
+/** Returns the text of a systemd drop-in that grants the denied accesses. */
+export const formatDropIn = (denials: readonly DeniedAccess[]): string => {
+  const isHidden = ({ setting }: DeniedAccess): boolean => /^(ProtectHome|PrivateTmp|InaccessiblePaths)=/.test(setting);
+  const lines = denials.map((denial) => {
+    if (denial.setting.startsWith('CapabilityBoundingSet')) return 'CapabilityBoundingSet=CAP_DAC_READ_SEARCH';
+    if (isHidden(denial)) return `${denial.access === 'write' ? 'BindPaths' : 'BindReadOnlyPaths'}=${denial.path}`;
+    return `ReadWritePaths=${denial.path}`;
   });
-  const home = needs.some(({ why }) => why.startsWith('ProtectHome=')) ? ['ProtectHome=tmpfs'] : [];
+  const home = denials.some(({ setting }) => setting.startsWith('ProtectHome=')) ? ['ProtectHome=tmpfs'] : [];
   return ['[Service]', ...home, ...new Set(lines)].join('\n');
 };

@@ -9,20 +9,20 @@ describe('withTimeout', () => {
     expect(signal.reason).toMatchObject({ message: 'stopping' });
   });
 
-  it('aborts with a timeout when the time is up', async () => {
+  it('aborts with a TimeoutError when the timeout expires', async () => {
     const signal = withTimeout(undefined, 1);
     await untilAborted(signal);
     expect(isTimeout(signal.reason)).toBe(true);
     expect(isAbort(signal.reason)).toBe(false);
   });
 
-  it('is aborted at once when the outer signal is', () => {
+  it('is already aborted if the outer signal is already aborted', () => {
     expect(withTimeout(AbortSignal.abort('gone'), 10).reason).toBe('gone');
   });
 });
 
 describe('isAbort', () => {
-  it('finds the cancellation among the causes', () => {
+  it('finds an AbortError in the cause chain', () => {
     expect(isAbort(new Error('while reading', { cause: new DOMException('', 'AbortError') }))).toBe(true);
     expect(isAbort(new Error('broken'))).toBe(false);
     expect(isAbort('AbortError')).toBe(false);
@@ -30,11 +30,11 @@ describe('isAbort', () => {
 });
 
 describe('raceAbort', () => {
-  it('gives the outcome of the promise when that comes first', async () => {
+  it('returns the result of the promise if it settles first', async () => {
     expect(await raceAbort(Promise.resolve(7), new AbortController().signal)).toBe(7);
   });
 
-  it('rejects with the reason when the signal comes first', async () => {
+  it('rejects with the abort reason if the signal aborts first', async () => {
     const stop = new AbortController();
     const raced = raceAbort(new Promise(() => undefined), stop.signal);
     stop.abort(new Error('stopping'));
@@ -43,7 +43,7 @@ describe('raceAbort', () => {
 });
 
 describe('createLatch', () => {
-  it('keeps its first value for everyone who waits', async () => {
+  it('resolves all waiters with the first value', async () => {
     const latch = createLatch<string>();
     expect(latch.peek()).toBeNull();
     const early = latch.wait(new AbortController().signal);

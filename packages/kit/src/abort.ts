@@ -1,16 +1,20 @@
-/** Small words around AbortSignal. Every listener set here is removed when the wait ends. */
+/**
+ * Helpers for cancellation with AbortSignal. Each helper removes its abort listener when the wait ends, so the helpers
+ * are safe to use with long-lived signals.
+ */
 import { formatDuration } from '@quorate/core/config/duration';
 
-/** True when an error (or one of its causes) says that the work was cancelled, not that it failed. */
+/** Returns true if the error or one of its causes is an AbortError, which means that the work was canceled. */
 export const isAbort = (error: unknown): boolean => hasName(error, 'AbortError');
 
-/** True when an error (or one of its causes) says that a time limit ran out. */
+/** Returns true if the error or one of its causes is a TimeoutError. */
 export const isTimeout = (error: unknown): boolean => hasName(error, 'TimeoutError');
 
 /**
- * A signal that aborts with `signal`, or after `ms` with a TimeoutError, whichever is first.
- * Not `AbortSignal.any`: on Node 20 that keeps a record of every combination for as long as the outer signal lives.
- * Here nothing is held longer than `ms`.
+ * Returns a signal that aborts when `signal` aborts, or with a TimeoutError after `ms` milliseconds.
+ *
+ * This function avoids `AbortSignal.any`, which on Node.js 20 retains every combined signal for as long as the outer
+ * signal lives. The signal returned here is retained for at most `ms`.
  */
 export const withTimeout = (signal: AbortSignal | undefined, ms: number): AbortSignal => {
   if (signal?.aborted) return signal;
@@ -28,14 +32,17 @@ export const withTimeout = (signal: AbortSignal | undefined, ms: number): AbortS
   return controller.signal;
 };
 
-/** Resolves once the signal aborts; never rejects. */
+/** Resolves when the signal aborts. Never rejects. */
 export const untilAborted = (signal: AbortSignal): Promise<void> =>
   new Promise((resolve) => {
     if (signal.aborted) return resolve();
     signal.addEventListener('abort', () => resolve(), { once: true });
   });
 
-/** The promise's outcome, or a rejection with `signal.reason` if that comes first. The work itself goes on: it must heed the signal too. */
+/**
+ * Waits for the promise, or rejects with `signal.reason` if the signal aborts first. The underlying work is not
+ * canceled, so it must observe the signal itself.
+ */
 export const raceAbort = async <T>(promise: Promise<T>, signal: AbortSignal): Promise<T> => {
   let onAbort: () => void = () => undefined;
   const aborted = new Promise<never>((_, reject) => {
@@ -50,33 +57,35 @@ export const raceAbort = async <T>(promise: Promise<T>, signal: AbortSignal): Pr
   }
 };
 
-/** A value that is settled once. Later calls of `resolve` change nothing. */
+/** A value that is set once and can be awaited. Later calls to `resolve` have no effect. */
 export type Latch<T> = {
   readonly resolve: (value: T) => void;
-  /** The value, null while there is none. */
+  /** Returns the value without waiting, or null if the value has not been set yet. */
   readonly peek: () => { readonly value: T } | null;
-  /** Resolves with the value; rejects with `signal.reason`. */
+  /** Waits for the value. Rejects with `signal.reason` if the signal aborts first. */
   readonly wait: (signal: AbortSignal) => Promise<T>;
 };
 
+/** Creates a latch that has no value yet. */
 export const createLatch = <T>(): Latch<T> => {
   let settled: { readonly value: T } | null = null;
-  let open: (value: T) => void = () => undefined;
-  const opened = new Promise<T>((resolve) => {
-    open = resolve;
+  let resolvePromise: (value: T) => void = () => undefined;
+  const valuePromise = new Promise<T>((resolve) => {
+    resolvePromise = resolve;
   });
   return Object.freeze({
     resolve: (value: T) => {
       settled ??= { value };
-      open(value);
+      resolvePromise(value);
     },
     peek: () => settled,
-    wait: (signal: AbortSignal) => raceAbort(opened, signal),
+    wait: (signal: AbortSignal) => raceAbort(valuePromise, signal),
   });
 };
 
 const hasName = (error: unknown, name: string): boolean => {
-  let at: unknown = error;
-  for (let depth = 0; at instanceof Error && depth < 8; depth += 1, at = at.cause) if (at.name === name) return true;
+  let current: unknown = error;
+  for (let depth = 0; current instanceof Error && depth < 8; depth += 1, current = current.cause)
+    if (current.name === name) return true;
   return false;
 };

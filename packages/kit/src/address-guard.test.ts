@@ -8,7 +8,7 @@ afterEach(() => {
   syncBuiltinESMExports();
 });
 
-const assign = (...addresses: string[]): void => {
+const mockHostAddresses = (...addresses: string[]): void => {
   const entries = addresses.map((address) => ({
     address,
     netmask: '',
@@ -21,7 +21,7 @@ const assign = (...addresses: string[]): void => {
   syncBuiltinESMExports();
 };
 
-describe('the address guard', () => {
+describe('isLocalAddress', () => {
   it.each([
     ...[
       '127.0.0.1',
@@ -57,14 +57,14 @@ describe('the address guard', () => {
     '64:ff9b::c633:6407',
     '2001:DB8:0:0::0007',
   ])('recognizes an address of this host written as %s', async (address) => {
-    assign('198.51.100.7', '2001:db8::7');
+    mockHostAddresses('198.51.100.7', '2001:db8::7');
     expect(await isLocalAddress(address)).toBe(true);
   });
 
   it.each(['198.51.100.8', '::ffff:c633:6408', '64:ff9b::c633:6408', '2001:db8::8'])(
     'allows %s, an address of another host',
     async (address) => {
-      assign('198.51.100.7', '2001:db8::7');
+      mockHostAddresses('198.51.100.7', '2001:db8::7');
       expect(await isLocalAddress(address)).toBe(false);
     },
   );
@@ -73,7 +73,7 @@ describe('the address guard', () => {
     entries.filter(({ family, internal }) => family === 'IPv4' && !internal),
   );
   it.skipIf(assigned.length === 0)('recognizes an address on an interface that Node.js does not list', async () => {
-    assign();
+    mockHostAddresses();
     expect(await isLocalAddress(assigned[0]?.address ?? '')).toBe(true);
   });
 });

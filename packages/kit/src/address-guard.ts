@@ -8,7 +8,7 @@ import { networkInterfaces } from 'node:os';
 import { canonicalAddress } from '@quorate/core/config/address';
 import { CLOUD_METADATA_ADDRESSES } from './cloud-metadata';
 
-/** `::/96` holds the unspecified address, loopback and the deprecated IPv4-compatible notation (RFC 4291, 2.5.5.1). */
+/** `::/96` contains the unspecified address, loopback and deprecated IPv4-compatible addresses (RFC 4291, 2.5.5.1). */
 const LOCAL_NETWORKS = ['127.0.0.0/8', '169.254.0.0/16', '0.0.0.0/8', '::/96', 'fe80::/10'];
 /** The metadata services of AWS and Google Cloud over IPv6. */
 const IPV6_METADATA_ADDRESSES = ['fd00:ec2::254', 'fd20:ce::254'];

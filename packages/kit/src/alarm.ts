@@ -1,48 +1,54 @@
 import type { Clock } from './clock';
 
+/** An interruptible sleep. Background loops use an alarm to wait for their next tick or for a wake-up. */
 export type Alarm = {
-  /** Ends the present sleep; with none, the next one ends at once. */
+  /** Interrupts the current sleep. If no sleep is in progress, the next sleep returns immediately. */
   readonly ring: () => void;
-  /** Forgets a ring that nobody slept through. */
+  /** Discards a pending ring, so that the next sleep is not interrupted by it. */
   readonly clear: () => void;
-  /** True when rung, false after `ms` or when the signal aborts. Never rejects. One sleeper at a time. */
+  /**
+   * Sleeps for up to `ms` milliseconds. Resolves to true if the alarm rang, and to false if the time elapsed or the
+   * signal aborted. Never rejects. Only one caller may sleep at a time.
+   */
   readonly sleep: (ms: number) => Promise<boolean>;
 };
 
-/** Without a reason an error would be made, with its stack, that nobody reads. */
-const CUT_SHORT = 'cut short';
+/**
+ * An explicit abort reason. Without a reason, `abort()` would create an error and a stack trace that are never used.
+ */
+const INTERRUPT_REASON = 'cut short';
 
-/** A sleep that can be cut short, and that remembers being rung while nobody slept. */
+/** Creates an alarm whose sleeps all end when `signal` aborts. */
 export const createAlarm = (signal: AbortSignal, clock: Clock): Alarm => {
-  let isRung = false;
-  let sleeping: AbortController | null = null;
-  /** Serves until it has cut a sleep short: to make one costs more than the rest of a sleep. */
+  let isRingPending = false;
+  let activeSleep: AbortController | null = null;
+  /** The controller is reused until it has aborted a sleep, because creating one costs more than the sleep itself. */
   let controller: AbortController | null = null;
-  const end = (): void => sleeping?.abort(CUT_SHORT);
+  const interrupt = (): void => activeSleep?.abort(INTERRUPT_REASON);
 
   const sleep = async (ms: number): Promise<boolean> => {
     if (signal.aborted) return false;
-    if (!isRung) {
+    if (!isRingPending) {
       if (controller === null || controller.signal.aborted) controller = new AbortController();
-      sleeping = controller;
-      signal.addEventListener('abort', end, { once: true });
+      activeSleep = controller;
+      signal.addEventListener('abort', interrupt, { once: true });
       await clock.sleep(ms, controller.signal).catch(() => undefined);
-      signal.removeEventListener('abort', end);
-      sleeping = null;
+      signal.removeEventListener('abort', interrupt);
+      activeSleep = null;
     }
-    const wasRung = isRung;
-    isRung = false;
-    return wasRung;
+    const didRing = isRingPending;
+    isRingPending = false;
+    return didRing;
   };
 
   return Object.freeze({
     sleep,
     ring: () => {
-      isRung = true;
-      end();
+      isRingPending = true;
+      interrupt();
     },
     clear: () => {
-      isRung = false;
+      isRingPending = false;
     },
   });
 };

@@ -11,7 +11,7 @@ beforeEach(async () => {
 afterEach(() => rm(dir, { recursive: true, force: true }));
 
 describe('writeFileAtomic', () => {
-  it('writes and replaces, owner-only unless told otherwise, and leaves nothing beside the file', async () => {
+  it('creates and replaces a file with mode 0600 by default, and leaves no temporary file', async () => {
     const path = join(dir, 'a.json');
     await writeFileAtomic(path, 'one');
     await writeFileAtomic(path, Buffer.from('two'));
@@ -32,17 +32,21 @@ describe('writeFileAtomic', () => {
     expect(await readdir(path)).toEqual(['inside']);
   });
 
-  it('removes what crashed writers of the same file left, and nothing else', async () => {
-    const left = ['.a.json.4194999.0123456789ab.tmp', `.a.json.${process.pid}.aaaaaaaaaaaa.tmp`];
-    const kept = [`.a.json.${process.pid}.bbbbbbbbbbbb.tmp`, '.b.json.4194999.0123456789ab.tmp', '.a.json.notes.tmp'];
-    for (const name of [...left, ...kept]) await writeFile(join(dir, name), '');
+  it('removes only the temporary files of crashed writers of the same file', async () => {
+    const stale = ['.a.json.4194999.0123456789ab.tmp', `.a.json.${process.pid}.aaaaaaaaaaaa.tmp`];
+    const unrelated = [
+      `.a.json.${process.pid}.bbbbbbbbbbbb.tmp`,
+      '.b.json.4194999.0123456789ab.tmp',
+      '.a.json.notes.tmp',
+    ];
+    for (const name of [...stale, ...unrelated]) await writeFile(join(dir, name), '');
     const longAgo = new Date(Date.now() - 3_600_000);
-    await utimes(join(dir, left[1] ?? ''), longAgo, longAgo);
+    await utimes(join(dir, stale[1] ?? ''), longAgo, longAgo);
     await writeFileAtomic(join(dir, 'a.json'), 'x');
-    expect((await readdir(dir)).sort()).toEqual([...kept, 'a.json'].sort());
+    expect((await readdir(dir)).sort()).toEqual([...unrelated, 'a.json'].sort());
   });
 
-  it('lets concurrent writers of one file each replace it as a whole', async () => {
+  it('never mixes the contents of concurrent writers', async () => {
     const path = join(dir, 'a');
     const contents = Array.from({ length: 8 }, (_, i) => String(i).repeat(20_000));
     await Promise.all(contents.map((content) => writeFileAtomic(path, content)));
@@ -52,7 +56,7 @@ describe('writeFileAtomic', () => {
 });
 
 describe('readFileIfExists and removeFile', () => {
-  it('take a missing file for what it is', async () => {
+  it('tolerate a missing file, but not other read errors', async () => {
     expect(await readFileIfExists(join(dir, 'no', 'file'))).toBeNull();
     await removeFile(join(dir, 'no', 'file'));
     await expect(readFileIfExists(dir)).rejects.toMatchObject({ code: 'EISDIR' });

@@ -1,14 +1,18 @@
+// Crash-safe file operations: atomic replacement, durable removal, and reads that tolerate a missing file.
+
 import { randomBytes } from 'node:crypto';
 import { open, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 
-/** A temporary file older than this belongs to nobody, even when its pid is in use again. */
+/** A temporary file older than this is considered abandoned, even if a running process has reused its PID. */
 const STALE_AFTER_MS = 10 * 60_000;
 
 /**
- * Replaces a file as a whole: readers see the old content or the new, also after a power cut. The content is on disk when
- * this resolves. On failure the old file is untouched and no temporary file stays. Left-overs of crashed writers of the same
- * file are removed on the way. Default mode 0600. Throws what the file system throws.
+ * Replaces a file atomically. Readers see either the old or the new content, even after a power failure, and the
+ * content is on disk when the promise resolves.
+ *
+ * If the write fails, the old file is unchanged and the temporary file is removed. Temporary files that crashed writers
+ * of the same file left behind are also removed. The default mode is 0600. File system errors are thrown unchanged.
  */
 export const writeFileAtomic = async (
   path: string,
@@ -21,7 +25,7 @@ export const writeFileAtomic = async (
   try {
     const file = await open(temporary, 'wx', options.mode ?? 0o600);
     try {
-      // The mode of `open` is masked by the umask; this one is not.
+      // The umask applies to the mode of `open`, but not to `chmod`.
       await Promise.all([file.chmod(options.mode ?? 0o600), file.writeFile(data)]);
       await file.sync();
     } finally {
@@ -35,24 +39,27 @@ export const writeFileAtomic = async (
   await syncDirectory(directory);
 };
 
-/** Replaces each of these files as `writeFileAtomic` does, in no order, so that the disk takes them in few flushes. Also when it throws nothing is under way any more. */
+/**
+ * Calls `writeFileAtomic` for all files concurrently, so that the disk can combine the flushes. If a write fails, the
+ * function waits for the other writes to finish before it throws.
+ */
 export const writeFilesAtomic = async (files: readonly (readonly [path: string, text: string])[]): Promise<void> => {
   const writes = files.map(([path, text]) => writeFileAtomic(path, text));
   await Promise.allSettled(writes);
   await Promise.all(writes);
 };
 
-/** Removes a file and makes the removal durable. A missing file is fine. */
+/** Removes a file and syncs its directory. A missing file is not an error. */
 export const removeFile = async (path: string): Promise<void> => {
   await rm(path, { force: true });
   await syncDirectory(dirname(path)).catch(ignoreMissing);
 };
 
-/** The file's text; null when it (or its directory) does not exist. */
+/** Reads a UTF-8 file. Returns null if the file or its directory does not exist. */
 export const readFileIfExists = async (path: string): Promise<string | null> =>
   (await readBytesIfExists(path))?.toString('utf8') ?? null;
 
-/** As `readFileIfExists`, for what is no text. */
+/** Reads a binary file. Returns null if the file or its directory does not exist. */
 export const readBytesIfExists = async (path: string): Promise<Buffer | null> => {
   try {
     return await readFile(path);
@@ -62,7 +69,7 @@ export const readBytesIfExists = async (path: string): Promise<Buffer | null> =>
   }
 };
 
-/** Makes creations, renames and removals in a directory durable. */
+/** Flushes a directory to disk, which makes the creation, renaming and removal of its entries durable. */
 export const syncDirectory = async (directory: string): Promise<void> => {
   const handle = await open(directory, 'r');
   try {
@@ -78,18 +85,18 @@ const ignoreMissing = (error: unknown): void => {
 
 const removeStaleTemporaries = async (directory: string, name: string): Promise<void> => {
   for (const entry of await readdir(directory)) {
-    const pid = temporaryPid(entry, name);
+    const pid = parseTemporaryFilePid(entry, name);
     if (pid === null) continue;
     const temporary = join(directory, entry);
-    const age = await stat(temporary).then(
-      (found) => Date.now() - found.mtimeMs,
+    const ageMs = await stat(temporary).then(
+      (stats) => Date.now() - stats.mtimeMs,
       () => 0,
     );
-    if (age > STALE_AFTER_MS || !isRunning(pid)) await rm(temporary, { force: true });
+    if (ageMs > STALE_AFTER_MS || !isRunning(pid)) await rm(temporary, { force: true });
   }
 };
 
-const temporaryPid = (entry: string, name: string): number | null => {
+const parseTemporaryFilePid = (entry: string, name: string): number | null => {
   if (!entry.startsWith(`.${name}.`)) return null;
   const match = /^(\d+)\.[0-9a-f]{12}\.tmp$/.exec(entry.slice(name.length + 2));
   return match === null ? null : Number(match[1]);
@@ -100,7 +107,7 @@ const isRunning = (pid: number): boolean => {
     process.kill(pid, 0);
     return true;
   } catch (error) {
-    // Another user's process may not be signalled, but it runs.
+    // EPERM means that the process exists but belongs to another user.
     return error instanceof Error && 'code' in error && error.code === 'EPERM';
   }
 };

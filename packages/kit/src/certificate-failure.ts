@@ -1,7 +1,8 @@
-/** OpenSSL's verification errors for a chain that ends at no trusted CA. */
+/** Turns TLS certificate verification errors of outgoing connections into messages that tell the user what to fix. */
 import { formatTime } from '@quorate/core/text/format';
 
-const UNTRUSTED = new Set([
+/** OpenSSL's verification errors for a chain that does not end at a trusted CA. */
+const UNTRUSTED_CODES = new Set([
   'DEPTH_ZERO_SELF_SIGNED_CERT',
   'SELF_SIGNED_CERT_IN_CHAIN',
   'UNABLE_TO_GET_ISSUER_CERT',
@@ -28,8 +29,8 @@ export const describeCertificateFailure = (
   let current = error;
   for (let depth = 0; current instanceof Error && depth < MAX_CAUSES; depth += 1, current = current.cause) {
     const code = 'code' in current ? String(current.code) : '';
-    if (UNTRUSTED.has(code) || UNTRUSTED_TEXT.test(current.message))
-      return `its TLS certificate is not signed by a trusted CA; ${adviceFor(caFile)}`;
+    if (UNTRUSTED_CODES.has(code) || UNTRUSTED_TEXT.test(current.message))
+      return `its TLS certificate is not signed by a trusted CA; ${formatTrustAdvice(caFile)}`;
     if (code === 'CERT_HAS_EXPIRED' || code === 'CERT_NOT_YET_VALID') {
       const state = code === 'CERT_HAS_EXPIRED' ? 'has expired' : 'is not valid yet';
       return `its TLS certificate ${state} according to the clock of this host (${formatTime(Date.now())})`;
@@ -40,7 +41,7 @@ export const describeCertificateFailure = (
   return null;
 };
 
-const adviceFor = (caFile: { readonly key: string; readonly isSet: boolean } | undefined): string => {
+const formatTrustAdvice = (caFile: { readonly key: string; readonly isSet: boolean } | undefined): string => {
   if (caFile?.isSet) return `add the CA certificate to the file set in ${caFile.key}`;
   const variable = 'NODE_EXTRA_CA_CERTS in the environment of quorated';
   return `set ${caFile === undefined ? variable : `${caFile.key} or ${variable}`} to a PEM file with the CA certificate`;

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { clientNetworkOf } from './client-network';
+import { toClientNetworkKey } from './client-network';
 
 it.each([
   ['192.0.2.7', ['192.0.2.7', '::ffff:192.0.2.7', '::FFFF:c000:207', '0:0:0:0:0:ffff:192.0.2.7', '192.0.2.7:50123']],
@@ -10,6 +10,6 @@ it.each([
   ['fe80:0:0:0', ['fe80::1%eth0']],
   ['0:0:0:0', ['::1']],
   ['admin-socket', ['admin-socket']],
-])('counts all notations of a client under the key %s', (key, clients) => {
-  expect(clients.map(clientNetworkOf)).toEqual(clients.map(() => key));
+])('maps all notations of a client address to the key %s', (key, clients) => {
+  expect(clients.map(toClientNetworkKey)).toEqual(clients.map(() => key));
 });

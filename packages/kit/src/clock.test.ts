@@ -3,7 +3,7 @@ import { systemClock } from './clock';
 import { createFakeClock } from './testing/fake-clock';
 
 describe('systemClock', () => {
-  it('sleeps, and rejects with the very reason of the signal', async () => {
+  it('sleeps, and rejects with the abort reason of the signal', async () => {
     await systemClock.sleep(1, new AbortController().signal);
     const reason = new Error('stopping');
     const stop = new AbortController();
@@ -15,18 +15,18 @@ describe('systemClock', () => {
 });
 
 describe('createFakeClock', () => {
-  it('wakes sleepers in order, each at its own moment', async () => {
+  it('wakes sleepers in order, each at its scheduled time', async () => {
     const clock = createFakeClock(1_000);
     const signal = new AbortController().signal;
-    const seen: string[] = [];
-    const nap = async (name: string, ms: number) => {
+    const wakeUps: string[] = [];
+    const sleepAndRecord = async (name: string, ms: number) => {
       await clock.sleep(ms, signal);
-      seen.push(`${name}@${clock.now()}`);
+      wakeUps.push(`${name}@${clock.now()}`);
     };
-    const naps = [nap('late', 20), nap('early', 10)];
+    const sleeps = [sleepAndRecord('late', 20), sleepAndRecord('early', 10)];
     await clock.advance(100);
-    await Promise.all(naps);
-    expect(seen).toEqual(['early@1010', 'late@1020']);
+    await Promise.all(sleeps);
+    expect(wakeUps).toEqual(['early@1010', 'late@1020']);
     expect(clock.monotonic()).toBe(100);
   });
 });

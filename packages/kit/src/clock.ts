@@ -1,18 +1,19 @@
-/** Time as a dependency: whatever waits or stamps takes one of these, so that tests turn the hands themselves. */
+/** A source of time. Code that waits or creates timestamps takes a Clock, so that tests can control time. */
 export type Clock = {
-  /** Wall clock, milliseconds since the epoch. For stamps that people read; never for leases, fences or durations. */
+  /** Returns the wall-clock time in Unix milliseconds. Use it for timestamps, not for leases, fencing or durations. */
   readonly now: () => number;
-  /** Milliseconds on a scale that never jumps. For durations. */
+  /** Returns the time in milliseconds on a clock that never jumps. Use it to measure durations. */
   readonly monotonic: () => number;
-  /** Resolves after `ms`; rejects with `signal.reason` when the signal aborts first. */
+  /** Resolves after `ms` milliseconds. Rejects with `signal.reason` if the signal aborts first. */
   readonly sleep: (ms: number, signal: AbortSignal) => Promise<void>;
 };
 
-/** The machine's clock. */
+/** The real clock of this host. */
 export const systemClock: Clock = Object.freeze({
   now: () => Date.now(),
   monotonic: () => performance.now(),
-  // Not that of timers/promises, which makes several times the garbage, and rejects with an error of its own.
+  // `timers/promises` is not used, because it allocates several times as much memory and rejects with its own error
+  // instead of the abort reason.
   sleep: (ms: number, signal: AbortSignal) =>
     new Promise<void>((resolve, reject) => {
       signal.throwIfAborted();
@@ -20,11 +21,11 @@ export const systemClock: Clock = Object.freeze({
         clearTimeout(timer);
         reject(signal.reason);
       };
-      const onTime = (): void => {
+      const onTimeout = (): void => {
         signal.removeEventListener('abort', onAbort);
         resolve();
       };
-      const timer = setTimeout(onTime, Math.max(0, ms));
+      const timer = setTimeout(onTimeout, Math.max(0, ms));
       signal.addEventListener('abort', onAbort, { once: true });
     }),
 });

@@ -4,7 +4,7 @@ import { createCloser } from './closer';
 import { createFakeClock } from './testing/fake-clock';
 
 describe('createCloser', () => {
-  it('undoes in reverse order, once, and answers every call with the same promise', async () => {
+  it('runs the steps once in reverse order, and returns the same promise for every call', async () => {
     const order: string[] = [];
     const closer = createCloser({ clock: createFakeClock() });
     closer.push('first', () => order.push('first'));
@@ -15,7 +15,7 @@ describe('createCloser', () => {
     expect(order).toEqual(['second', 'first']);
   });
 
-  it('goes on after a step that fails, and names it', async () => {
+  it('continues after a failed step and reports the name of that step', async () => {
     const order: string[] = [];
     const closer = createCloser({ clock: createFakeClock() });
     closer.push('kept', () => order.push('kept'));
@@ -26,7 +26,7 @@ describe('createCloser', () => {
     expect(order).toEqual(['kept']);
   });
 
-  it('leaves a step that hangs at its deadline, tells it so, and goes on', async () => {
+  it('aborts a step that exceeds its deadline and continues with the next step', async () => {
     const clock = createFakeClock();
     const order: string[] = [];
     const closer = createCloser({ clock });
@@ -35,7 +35,7 @@ describe('createCloser', () => {
       'stuck',
       (signal) =>
         new Promise(() => {
-          signal.addEventListener('abort', () => order.push('told'));
+          signal.addEventListener('abort', () => order.push('aborted'));
         }),
       { deadlineMs: 100 },
     );
@@ -46,11 +46,11 @@ describe('createCloser', () => {
     const failures = await closing;
     expect(failures).toHaveLength(1);
     expect(isAppError(failures[0]?.error, 'TIMEOUT')).toBe(true);
-    expect(order).toEqual(['told', 'kept']);
+    expect(order).toEqual(['aborted', 'kept']);
     expect(clock.sleepers()).toBe(0);
   });
 
-  it('undoes what is started while it closes, and refuses what is started later', async () => {
+  it('runs steps that are added while closing, and rejects steps that are added afterward', async () => {
     const order: string[] = [];
     const closer = createCloser({ clock: createFakeClock() });
     closer.push('first', () => order.push('first'));

@@ -1,40 +1,44 @@
+// Orderly shutdown. Startup code registers a cleanup step for each resource, and shutdown runs the steps in reverse.
+
 import { formatDuration } from '@quorate/core/config/duration';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type Clock, systemClock } from './clock';
 
 const DEFAULT_DEADLINE_MS = 5_000;
 
-/** A step that did not end well: what it threw, or AppError TIMEOUT when its deadline passed. */
+/** A cleanup step that failed. `error` is what the step threw, or AppError `TIMEOUT` if it exceeded its deadline. */
 export type CloseFailure = { readonly name: string; readonly error: unknown };
 
+/** A stack of cleanup steps. */
 export type Closer = {
   /**
-   * Registers how to undo what was just started. `undo` gets a signal that aborts at its deadline (default 5,000 ms).
-   * While the closer is closing, the step is undone in the same run; after that AppError STOPPING is thrown and the caller
-   * undoes its step itself.
+   * Registers the cleanup step for a resource that was just started. `undo` receives a signal that aborts at the step's
+   * deadline (default: 5,000 ms). A step that is added while `close` is running is included in that run.
+   *
+   * @throws AppError `STOPPING` if `close` has finished. The caller must then clean up the resource itself.
    */
   readonly push: (
     name: string,
     undo: (signal: AbortSignal) => unknown,
     options?: { readonly deadlineMs?: number },
   ) => void;
-  /** Undoes everything, newest first, each step bounded. Never rejects. Every call returns the same promise. */
+  /** Runs all steps, newest first, each with its own deadline. Never rejects. Every call returns the same promise. */
   readonly close: () => Promise<readonly CloseFailure[]>;
 };
 
 type Step = { readonly name: string; readonly undo: (signal: AbortSignal) => unknown; readonly deadlineMs: number };
 
-/** A stack of undo steps: start pushes, stop closes in reverse, once. One stuck or failing step never keeps the others from running. */
+/** Creates an empty stack of cleanup steps. A step that hangs or fails does not prevent the others from running. */
 export const createCloser = (deps: { readonly clock: Clock } = { clock: systemClock }): Closer => {
   const steps: Step[] = [];
   let closing: Promise<readonly CloseFailure[]> | null = null;
   let closed = false;
 
-  const drain = async (): Promise<readonly CloseFailure[]> => {
+  const runAllSteps = async (): Promise<readonly CloseFailure[]> => {
     const failures: CloseFailure[] = [];
     for (let step = steps.pop(); step !== undefined; step = steps.pop()) {
       try {
-        await undoStep(step, deps.clock);
+        await runStep(step, deps.clock);
       } catch (error) {
         failures.push({ name: step.name, error });
       }
@@ -50,16 +54,16 @@ export const createCloser = (deps: { readonly clock: Clock } = { clock: systemCl
       steps.push({ name, undo, deadlineMs: options.deadlineMs ?? DEFAULT_DEADLINE_MS });
     },
     close: () => {
-      closing ??= drain();
+      closing ??= runAllSteps();
       return closing;
     },
   });
 };
 
-const undoStep = async (step: Step, clock: Clock): Promise<void> => {
+const runStep = async (step: Step, clock: Clock): Promise<void> => {
   const deadline = new AbortController();
-  const sleeping = new AbortController();
-  const late = clock.sleep(step.deadlineMs, sleeping.signal).then(
+  const timer = new AbortController();
+  const timeout = clock.sleep(step.deadlineMs, timer.signal).then(
     () => {
       const error = new AppError('TIMEOUT', {
         message: `shutdown step "${step.name}" did not finish within ${formatDuration(step.deadlineMs)}`,
@@ -70,13 +74,13 @@ const undoStep = async (step: Step, clock: Clock): Promise<void> => {
     },
     () => undefined,
   );
-  // A plain call would throw past the race when `undo` is not async.
-  const undone = (async () => {
+  // The async wrapper turns a synchronous exception from `undo` into a rejection that the race below handles.
+  const completion = (async () => {
     await step.undo(deadline.signal);
   })();
   try {
-    await Promise.race([undone, late]);
+    await Promise.race([completion, timeout]);
   } finally {
-    sleeping.abort();
+    timer.abort();
   }
 };

@@ -1,44 +1,47 @@
 import { describe, expect, it } from 'vitest';
 import type { Clock } from './clock';
-import { createClusterClock, type ToldTime } from './cluster-clock';
+import { createClusterClock, type TimeReport } from './cluster-clock';
 
 const START_MS = Date.parse('2026-12-22T12:00:00Z');
 const HOUR = 3_600_000;
-const NEVER = new AbortController().signal;
+const NEVER_ABORTED = new AbortController().signal;
 
-/** Hosts in one world: time passes for all alike, each has a clock that can be set, and a monotonic one that began whenever it did. */
-const createWorld = () => {
+/**
+ * Simulates several hosts. Real time passes equally for all of them. Each host has a wall clock that the test can
+ * offset, and a monotonic clock with its own origin.
+ */
+const createSimulation = () => {
   let elapsedMs = 0;
-  const pass = (ms: number): void => {
+  const advance = (ms: number): void => {
     elapsedMs += ms;
   };
-  const host = (id: string, beganMs: number) => {
-    let offMs = 0;
+  const host = (id: string, monotonicOriginMs: number) => {
+    let offsetMs = 0;
     const system: Clock = {
-      now: () => START_MS + elapsedMs + offMs,
-      monotonic: () => elapsedMs + beganMs,
-      sleep: async (ms) => pass(ms),
+      now: () => START_MS + elapsedMs + offsetMs,
+      monotonic: () => elapsedMs + monotonicOriginMs,
+      sleep: async (ms) => advance(ms),
     };
-    const set = (ms: number): void => {
-      offMs = ms;
+    const setOffset = (ms: number): void => {
+      offsetMs = ms;
     };
-    return { id, system, clock: createClusterClock(system), set };
+    return { id, system, clock: createClusterClock(system), setOffset };
   };
   type Host = ReturnType<typeof host>;
   return {
     host,
-    pass,
+    advance,
     now: () => START_MS + elapsedMs,
-    /** One look of a host at the others. */
-    look: (from: Host, others: readonly Host[], rttMs = 2): void => {
+    /** Makes the host `from` read the clocks of the other hosts once and recompute the cluster time. */
+    compareClocks: (from: Host, others: readonly Host[], rttMs = 2): void => {
       for (const other of others) {
-        const askedAtMs = from.system.monotonic();
+        const requestedAtMs = from.system.monotonic();
         elapsedMs += rttMs / 2;
-        const told: ToldTime = other.clock.tell();
+        const report: TimeReport = other.clock.report();
         elapsedMs += rttMs / 2;
-        from.clock.hear(other.id, { ...told, askedAtMs, rttMs });
+        from.clock.recordReading(other.id, { ...report, requestedAtMs, rttMs });
       }
-      from.clock.judge(
+      from.clock.recompute(
         from.id,
         [from, ...others].map(({ id }) => ({ id, role: 'voter' as const })),
       );
@@ -46,101 +49,101 @@ const createWorld = () => {
   };
 };
 
-describe('the clock of the cluster', () => {
-  it('is that of the host when it is alone, and follows it when it is set', () => {
-    const world = createWorld();
-    const a = world.host('a', 5);
-    const sets: number[] = [];
-    a.clock.whenSet((byMs) => sets.push(byMs));
-    world.look(a, []);
-    expect(a.clock.now()).toBe(world.now());
-    a.set(500 * 24 * HOUR);
-    world.look(a, []);
-    expect(sets).toEqual([500 * 24 * HOUR]);
-    expect(a.clock.now()).toBe(world.now() + 500 * 24 * HOUR);
+describe('createClusterClock', () => {
+  it('follows the host clock on a single replica, including when that clock jumps', () => {
+    const simulation = createSimulation();
+    const a = simulation.host('a', 5);
+    const jumps: number[] = [];
+    a.clock.onHostClockJump((byMs) => jumps.push(byMs));
+    simulation.compareClocks(a, []);
+    expect(a.clock.now()).toBe(simulation.now());
+    a.setOffset(500 * 24 * HOUR);
+    simulation.compareClocks(a, []);
+    expect(jumps).toEqual([500 * 24 * HOUR]);
+    expect(a.clock.now()).toBe(simulation.now() + 500 * 24 * HOUR);
   });
 
-  it('is right on a host whose clock is wrong, and on the others, as soon as they were compared', async () => {
-    const world = createWorld();
-    const a = world.host('a', 5);
-    const b = world.host('b', 900);
-    const c = world.host('c', 0);
-    b.set(3 * HOUR);
-    world.look(b, [a, c]);
-    world.look(a, [b, c]);
-    await b.clock.settled(NEVER);
-    expect(Math.abs(b.clock.now() - world.now())).toBeLessThan(3);
-    expect(a.clock.now()).toBe(world.now());
+  it('is correct on all hosts after one comparison, even if one host clock is wrong', async () => {
+    const simulation = createSimulation();
+    const a = simulation.host('a', 5);
+    const b = simulation.host('b', 900);
+    const c = simulation.host('c', 0);
+    b.setOffset(3 * HOUR);
+    simulation.compareClocks(b, [a, c]);
+    simulation.compareClocks(a, [b, c]);
+    await b.clock.settled(NEVER_ABORTED);
+    expect(Math.abs(b.clock.now() - simulation.now())).toBeLessThan(3);
+    expect(a.clock.now()).toBe(simulation.now());
     expect(a.clock.offsets().find(({ memberId }) => memberId === 'b')?.offsetMs).toBeCloseTo(3 * HOUR, -2);
     expect(b.clock.offsets().find(({ memberId }) => memberId === 'b')?.offsetMs).toBeCloseTo(3 * HOUR, -2);
   });
 
-  it('does not move in the moment in which the clock of its host is set', () => {
-    const world = createWorld();
-    const a = world.host('a', 5);
-    const b = world.host('b', 900);
-    const c = world.host('c', 0);
-    world.look(a, [b, c]);
-    a.set(HOUR);
-    expect(Math.abs(a.clock.now() - world.now())).toBeLessThan(3);
-    world.pass(1_000);
-    world.look(a, [b, c]);
-    expect(Math.abs(a.clock.now() - world.now())).toBeLessThan(3);
+  it('does not jump when the host clock jumps', () => {
+    const simulation = createSimulation();
+    const a = simulation.host('a', 5);
+    const b = simulation.host('b', 900);
+    const c = simulation.host('c', 0);
+    simulation.compareClocks(a, [b, c]);
+    a.setOffset(HOUR);
+    expect(Math.abs(a.clock.now() - simulation.now())).toBeLessThan(3);
+    simulation.advance(1_000);
+    simulation.compareClocks(a, [b, c]);
+    expect(Math.abs(a.clock.now() - simulation.now())).toBeLessThan(3);
   });
 
   it.each([3 * HOUR, -3 * HOUR])(
-    'goes on as it was when one of two clocks is set by %d ms, or begins with another',
-    (offMs) => {
-      const world = createWorld();
-      const a = world.host('a', 5);
-      const b = world.host('b', 900);
-      world.look(a, [b]);
-      world.look(b, [a]);
-      b.set(offMs);
-      world.look(a, [b]);
-      world.look(b, [a]);
-      for (const { clock } of [a, b]) expect(Math.abs(clock.now() - world.now())).toBeLessThan(3);
+    'ignores a jump of %d ms in one of two host clocks, even after that replica restarts',
+    (offsetMs) => {
+      const simulation = createSimulation();
+      const a = simulation.host('a', 5);
+      const b = simulation.host('b', 900);
+      simulation.compareClocks(a, [b]);
+      simulation.compareClocks(b, [a]);
+      b.setOffset(offsetMs);
+      simulation.compareClocks(a, [b]);
+      simulation.compareClocks(b, [a]);
+      for (const { clock } of [a, b]) expect(Math.abs(clock.now() - simulation.now())).toBeLessThan(3);
 
       const restarted = createClusterClock(b.system);
-      const askedAtMs = b.system.monotonic();
-      restarted.hear('a', { ...a.clock.tell(), askedAtMs, rttMs: 0 });
-      restarted.judge('b', [
+      const requestedAtMs = b.system.monotonic();
+      restarted.recordReading('a', { ...a.clock.report(), requestedAtMs, rttMs: 0 });
+      restarted.recompute('b', [
         { id: 'a', role: 'voter' },
         { id: 'b', role: 'voter' },
       ]);
-      expect(Math.abs(restarted.now() - world.now())).toBeLessThan(3);
+      expect(Math.abs(restarted.now() - simulation.now())).toBeLessThan(3);
     },
   );
 
-  it('is not moved by an answer that took long', () => {
-    const world = createWorld();
-    const a = world.host('a', 5);
-    const b = world.host('b', 900);
-    const c = world.host('c', 0);
-    world.look(a, [b, c]);
-    const askedAtMs = a.system.monotonic();
-    const told = b.clock.tell();
-    world.pass(900);
-    for (const id of ['b', 'c']) a.clock.hear(id, { ...told, askedAtMs, rttMs: 900 });
-    a.clock.judge(
+  it('is not shifted by a slow response', () => {
+    const simulation = createSimulation();
+    const a = simulation.host('a', 5);
+    const b = simulation.host('b', 900);
+    const c = simulation.host('c', 0);
+    simulation.compareClocks(a, [b, c]);
+    const requestedAtMs = a.system.monotonic();
+    const report = b.clock.report();
+    simulation.advance(900);
+    for (const id of ['b', 'c']) a.clock.recordReading(id, { ...report, requestedAtMs, rttMs: 900 });
+    a.clock.recompute(
       'a',
       [a, b, c].map(({ id }) => ({ id, role: 'voter' as const })),
     );
-    expect(a.clock.now()).toBe(world.now());
+    expect(a.clock.now()).toBe(simulation.now());
   });
 
-  it('is settled after a while also when nobody answers', async () => {
-    const world = createWorld();
-    const a = world.host('a', 5);
-    const b = world.host('b', 900);
-    const c = world.host('c', 0);
-    a.clock.judge(
+  it('settles after a timeout if no other replica responds', async () => {
+    const simulation = createSimulation();
+    const a = simulation.host('a', 5);
+    const b = simulation.host('b', 900);
+    const c = simulation.host('c', 0);
+    a.clock.recompute(
       'a',
       [a, b, c].map(({ id }) => ({ id, role: 'voter' as const })),
     );
-    const began = world.now();
-    await a.clock.settled(NEVER);
-    expect(world.now() - began).toBe(15_000);
-    expect(a.clock.tell().clusterTime).toBeNull();
+    const startedAtMs = simulation.now();
+    await a.clock.settled(NEVER_ABORTED);
+    expect(simulation.now() - startedAtMs).toBe(15_000);
+    expect(a.clock.report().clusterTime).toBeNull();
   });
 });

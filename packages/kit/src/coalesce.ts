@@ -1,7 +1,7 @@
-/** Limits how often something is done that only depends on how things are now, not on what led there. */
+/** Throttles an action that depends only on the current state, so that many triggers can be combined into one run. */
 import { type Clock, systemClock } from './clock';
 
-/** `isLazy`: never at once, also the first call waits for others. */
+/** If `isLazy` is true, the action never runs immediately: the first call also waits for `everyMs`. */
 type Options = {
   readonly everyMs: number;
   readonly signal: AbortSignal;
@@ -10,28 +10,30 @@ type Options = {
 };
 
 /**
- * Runs `act` at once when it has been quiet for `everyMs`; otherwise once, when that time is over, for all calls until then. Nothing runs after
- * the signal has aborted. `act` must not throw.
+ * Returns a function that triggers `action` at most once per `everyMs`.
+ *
+ * A call runs the action immediately if it has not run for `everyMs`. Otherwise the action runs once at the end of the
+ * interval, for all calls until then. Nothing runs after the signal has aborted. `action` must not throw.
  */
 export const coalesce = (
-  act: () => void,
+  action: () => void,
   { everyMs, signal, isLazy = false, clock = systemClock }: Options,
 ): (() => void) => {
-  let lastAt = Number.NEGATIVE_INFINITY;
+  let lastRunAtMs = Number.NEGATIVE_INFINITY;
   let isWaiting = false;
-  const now = (): void => {
-    lastAt = clock.monotonic();
-    act();
+  const runNow = (): void => {
+    lastRunAtMs = clock.monotonic();
+    action();
   };
   return () => {
     if (isWaiting || signal.aborted) return;
-    const waitMs = isLazy ? everyMs : lastAt + everyMs - clock.monotonic();
-    if (waitMs <= 0) return now();
+    const waitMs = isLazy ? everyMs : lastRunAtMs + everyMs - clock.monotonic();
+    if (waitMs <= 0) return runNow();
     isWaiting = true;
     void clock.sleep(waitMs, signal).then(
       () => {
         isWaiting = false;
-        now();
+        runNow();
       },
       () => undefined,
     );

@@ -1,4 +1,4 @@
-/** A command that is to outlive this process. */
+/** Starts a command that keeps running after this process exits. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { close, closeSync, openSync, write } from 'node:fs';
@@ -6,15 +6,19 @@ import { AppError } from '@quorate/core/errors/app-error';
 
 type Options = {
   readonly cwd: string;
-  /** Its whole environment. */
+  /** The complete environment of the command. Nothing is inherited. */
   readonly env: Readonly<Record<string, string>>;
-  /** What it prints is added to this file. */
+  /** The file to which the command's standard output and standard error are appended. */
   readonly logFile: string;
   /** Returns a line that is added to the log when the command exits, if this process is still running then. */
   readonly exitLine?: (status: number | null, signal: NodeJS.Signals | null) => string;
 };
 
-/** Starts it in a session of its own and tells its pid. Throws UNSUPPORTED when it cannot be started. */
+/**
+ * Starts a command in a new session and returns its PID.
+ *
+ * @throws AppError `UNSUPPORTED` if the command cannot be started.
+ */
 export const execDetached = async (
   file: string,
   args: readonly string[],

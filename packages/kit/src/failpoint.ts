@@ -1,21 +1,27 @@
-/** Names a point of a saga that was just made durable. In production a no-op; drills let the process die or freeze here. */
+/**
+ * Marks a named point in a multi-step operation, just after a step was made durable. A failpoint does nothing in
+ * production. Crash-recovery tests use failpoints to kill or freeze the process at an exact step.
+ */
 export type Failpoint = (name: string) => void;
 
-const FREEZE = 'freeze:';
+const FREEZE_PREFIX = 'freeze:';
 
 /**
- * A failpoint that kills this process, as `kill -9` would, when the named point is reached; with "freeze:" before the name it stops it, once, until somebody
- * sends SIGCONT. `wanted` comes from QUORATE_FAILPOINT, which only drills set; null makes every point a no-op. The technique is etcd's own (gofail).
+ * Creates a failpoint that sends SIGKILL to this process when the configured point is reached. With the prefix
+ * `freeze:`, the failpoint sends SIGSTOP instead, once, and the process continues after SIGCONT. etcd uses the same
+ * technique (gofail).
+ *
+ * @param setting - The value of QUORATE_FAILPOINT, which only tests set. Null disables all failpoints.
  */
-export const createFailpoint = (wanted: string | null): Failpoint => {
-  if (wanted === null) return () => {};
-  const [point, signal] = wanted.startsWith(FREEZE)
-    ? ([wanted.slice(FREEZE.length), 'SIGSTOP'] as const)
-    : ([wanted, 'SIGKILL'] as const);
-  let isPassed = false;
+export const createFailpoint = (setting: string | null): Failpoint => {
+  if (setting === null) return () => {};
+  const [point, signal] = setting.startsWith(FREEZE_PREFIX)
+    ? ([setting.slice(FREEZE_PREFIX.length), 'SIGSTOP'] as const)
+    : ([setting, 'SIGKILL'] as const);
+  let hasFired = false;
   return (name) => {
-    if (name !== point || isPassed) return;
-    isPassed = true;
+    if (name !== point || hasFired) return;
+    hasFired = true;
     process.kill(process.pid, signal);
   };
 };

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { createFeed } from './feed';
 
 describe('createFeed', () => {
-  it('gives the present value at once and then each change', async () => {
+  it('yields the current value immediately and then each change', async () => {
     const feed = createFeed('a');
     const changes = feed.watch(new AbortController().signal)[Symbol.asyncIterator]();
     expect((await changes.next()).value).toBe('a');
@@ -32,7 +32,7 @@ describe('createFeed', () => {
     expect((await next).value).toBe(other);
   });
 
-  it('serves several consumers and ends quietly when the signal aborts', async () => {
+  it('supports several consumers and ends without an error when the signal aborts', async () => {
     const feed = createFeed(1);
     const stop = new AbortController();
     const seen: number[][] = [[], []];

@@ -1,21 +1,23 @@
-/** A value that changes, and can be followed. */
+/** An observable value: consumers can read the current value or watch it for changes. */
 export type Feed<T> = {
   readonly get: () => T;
-  /** Replaces the value. Setting the very same value (Object.is) is no change. */
+  /** Replaces the value. Watchers are not notified if the new value is identical (`Object.is`). */
   readonly set: (value: T) => void;
   /**
-   * The present value at once, then the latest one after each change. A slow consumer skips what it missed: it never sees a
-   * value older than the last one it saw. Ends without an error when the signal aborts.
+   * Yields the current value immediately, and then the latest value after each change. A slow consumer skips
+   * intermediate values, but never sees values out of order. The iteration ends without an error when the signal
+   * aborts.
    */
   readonly watch: (signal: AbortSignal) => AsyncIterable<T>;
 };
 
+/** Creates a feed with an initial value. */
 export const createFeed = <T>(initial: T): Feed<T> => {
   let value = initial;
   let version = 0;
   const waiters = new Set<() => void>();
 
-  const changed = (signal: AbortSignal): Promise<void> =>
+  const waitForChange = (signal: AbortSignal): Promise<void> =>
     new Promise((resolve) => {
       const wake = () => {
         waiters.delete(wake);
@@ -34,13 +36,13 @@ export const createFeed = <T>(initial: T): Feed<T> => {
   };
 
   async function* watch(signal: AbortSignal): AsyncGenerator<T, void, void> {
-    let seen = -1;
+    let seenVersion = -1;
     while (!signal.aborted) {
-      if (seen === version) {
-        await changed(signal);
+      if (seenVersion === version) {
+        await waitForChange(signal);
         continue;
       }
-      seen = version;
+      seenVersion = version;
       yield value;
     }
   }

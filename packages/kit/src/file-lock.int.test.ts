@@ -1,3 +1,5 @@
+// Tests the lock with real child processes, which run a bundle of `testing/lock-contender.ts`.
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -8,7 +10,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from
 import { acquireLock, readLockHolder } from './file-lock';
 import { processStartTime } from './process-info';
 
-const here = dirname(fileURLToPath(import.meta.url));
+const testDir = dirname(fileURLToPath(import.meta.url));
 const children: ChildProcess[] = [];
 let scratch = '';
 let script = '';
@@ -18,7 +20,7 @@ beforeAll(async () => {
   scratch = await mkdtemp(join(tmpdir(), 'quorate-lock-'));
   script = join(scratch, 'starter.mjs');
   await build({
-    entryPoints: [join(here, 'testing', 'lock-starter.ts')],
+    entryPoints: [join(testDir, 'testing', 'lock-contender.ts')],
     outfile: script,
     bundle: true,
     platform: 'node',
@@ -37,8 +39,8 @@ afterAll(async () => {
   await rm(scratch, { recursive: true, force: true });
 });
 
-/** Starts a process that takes the lock when told "go", and keeps it. Resolves once it is waiting. */
-const starter = async () => {
+/** Starts a process that tries to acquire the lock when `go` is called, and holds it. Resolves when it is ready. */
+const startContender = async () => {
   const child = spawn(process.execPath, [script, path], { stdio: ['pipe', 'pipe', 'inherit'] });
   children.push(child);
   const lines: string[] = [];
@@ -62,15 +64,15 @@ const starter = async () => {
   return { pid: child.pid ?? 0, go, kill };
 };
 
-const leaveStale = async () => {
-  const owner = await starter();
+const createStaleLock = async () => {
+  const owner = await startContender();
   expect(await owner.go()).toBe('won');
   await owner.kill();
 };
 
 describe('acquireLock', () => {
-  it('keeps a second one out while the first lives, and names it', async () => {
-    const owner = await starter();
+  it('rejects a second process while the holder is running, and reports the PID of the holder', async () => {
+    const owner = await startContender();
     expect(await owner.go()).toBe('won');
     await expect(acquireLock(path)).rejects.toMatchObject({ code: 'DATA_DIR_LOCKED', data: { pid: owner.pid } });
     expect((await readLockHolder(path))?.pid).toBe(owner.pid);
@@ -80,43 +82,43 @@ describe('acquireLock', () => {
     await lock.release();
   });
 
-  it('is free after release, twice or once', async () => {
+  it('frees the lock on release, and ignores a repeated release', async () => {
     const lock = await acquireLock(path);
     await expect(acquireLock(path)).rejects.toMatchObject({ code: 'DATA_DIR_LOCKED', data: { pid: process.pid } });
     await lock.release();
-    const again = await acquireLock(path);
+    const secondLock = await acquireLock(path);
     await lock.release();
     expect((await readLockHolder(path))?.pid).toBe(process.pid);
-    await again.release();
+    await secondLock.release();
     expect(await readdir(dirname(path))).toEqual([]);
   });
 
-  it('takes over from a process whose pid another one has now', async () => {
+  it('takes over a lock whose PID has been reused by another process', async () => {
     await acquireLock(path, { pid: process.pid, startTime: 'an earlier boot:1' });
     expect(await processStartTime(process.pid)).not.toBe('an earlier boot:1');
     await (await acquireLock(path)).release();
   });
 
-  it('takes over what nobody can read', async () => {
+  it('takes over a lock whose holder file is unreadable', async () => {
     await mkdir(path);
     await writeFile(join(path, '1.x'), '{"pid":');
     await (await acquireLock(path)).release();
   });
 
   it.each(['free', 'stale'] as const)(
-    'lets exactly one of many starters win a %s lock',
+    'lets exactly one of many concurrent processes acquire a %s lock',
     { tags: ['extended'] },
     async (state) => {
       for (let round = 0; round < 5; round += 1) {
-        if (state === 'stale') await leaveStale();
+        if (state === 'stale') await createStaleLock();
         else await rm(path, { recursive: true, force: true });
-        const starters = await Promise.all(Array.from({ length: 6 }, starter));
-        const outcomes = await Promise.all(starters.map((one) => one.go()));
-        const winner = starters[outcomes.indexOf('won')];
+        const contenders = await Promise.all(Array.from({ length: 6 }, startContender));
+        const outcomes = await Promise.all(contenders.map((contender) => contender.go()));
+        const winner = contenders[outcomes.indexOf('won')];
         expect(outcomes.filter((outcome) => outcome === 'won')).toHaveLength(1);
         expect(outcomes.filter((outcome) => outcome === `locked by ${winner?.pid}`)).toHaveLength(5);
         expect(await readdir(dirname(path))).toEqual(['lock']);
-        for (const one of starters) await one.kill();
+        for (const contender of contenders) await contender.kill();
       }
     },
   );

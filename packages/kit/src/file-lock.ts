@@ -1,10 +1,13 @@
 /**
- * One process per directory.
+ * An inter-process lock that ensures that only one process uses a data directory.
  *
- * The lock is itself a directory that holds one file, named after its holder. Taking it renames a prepared directory onto it:
- * the kernel does that only when the target is absent or empty, for exactly one of any number of starters. A stale lock is
- * emptied by unlinking its holder's file *by name*, so a slow starter can never remove the lock of whoever was faster.
- * (Unlinking or renaming a single lock file has no such guard: between "it is stale" and "remove it" it may be another's.)
+ * The lock is a directory that contains one file, named after the holder. A process acquires the lock by renaming a
+ * prepared directory to the lock's path. The kernel allows that only if the target is missing or empty, so exactly one
+ * of any number of concurrent processes succeeds.
+ *
+ * A stale lock is emptied by unlinking the holder's file by name, so a slow process can never remove the lock of a
+ * faster one. A single lock file would not be safe: another process could acquire it between the staleness check and
+ * the removal.
  */
 import { randomBytes } from 'node:crypto';
 import { mkdir, readdir, readFile, rename, rm, rmdir, unlink, writeFile } from 'node:fs/promises';
@@ -14,57 +17,64 @@ import { z } from 'zod';
 import { isProcessAlive, processStartTime } from './process-info';
 
 const HolderSchema = z.object({ pid: z.number().int().positive(), startTime: z.string().nullable() });
-/** Who holds a lock. `startTime` tells a process from a later one with the same pid; null where the system does not say. */
+/**
+ * The process that holds a lock. `startTime` distinguishes it from a later process with the same PID, and is null if
+ * the system does not report start times.
+ */
 export type LockHolder = z.infer<typeof HolderSchema>;
 
 export type FileLock = {
-  /** Gives the lock up. Repeating it does nothing. */
+  /** Releases the lock. Further calls have no effect. */
   readonly release: () => Promise<void>;
 };
 
-const MAX_ROUNDS = 50;
+const MAX_ATTEMPTS = 50;
 
 /**
- * Takes the lock at `path` (its parent must exist) for this process; `holder` only in tests. A lock of a process that is gone
- * is taken over. Throws DATA_DIR_LOCKED with data.pid when a living process holds it.
+ * Acquires the lock at `path` for this process. The parent directory must exist. A lock whose holder has exited is
+ * taken over.
+ *
+ * @param holder - Overrides the identity of this process. Only tests set it.
+ * @throws AppError `DATA_DIR_LOCKED`, with `data.pid`, if a running process holds the lock.
  */
 export const acquireLock = async (path: string, holder?: LockHolder): Promise<FileLock> => {
   const self = holder ?? { pid: process.pid, startTime: await processStartTime(process.pid) };
   const nonce = randomBytes(8).toString('hex');
-  const ownName = `${self.pid}.${nonce}`;
-  const prepared = `${path}.${ownName}`;
-  await mkdir(prepared, { mode: 0o700 });
+  const holderFileName = `${self.pid}.${nonce}`;
+  const preparedDir = `${path}.${holderFileName}`;
+  await mkdir(preparedDir, { mode: 0o700 });
   try {
-    await writeFile(join(prepared, ownName), JSON.stringify(self), { mode: 0o600, flag: 'wx' });
-    for (let round = 0; round < MAX_ROUNDS; round += 1) {
-      if (await tryRename(prepared, path)) return createHandle(path, ownName);
-      const found = await readEntry(path);
-      if (found === null) continue;
-      if (found.holder !== null && (await isProcessAlive(found.holder.pid, found.holder.startTime)))
-        throw lockedBy(path, found.holder.pid);
-      await unlink(join(path, found.name)).catch(ignoreMissing);
+    await writeFile(join(preparedDir, holderFileName), JSON.stringify(self), { mode: 0o600, flag: 'wx' });
+    for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt += 1) {
+      if (await tryRename(preparedDir, path)) return createHandle(path, holderFileName);
+      const entry = await readHolderFile(path);
+      if (entry === null) continue;
+      if (entry.holder !== null && (await isProcessAlive(entry.holder.pid, entry.holder.startTime)))
+        throw lockedError(path, entry.holder.pid);
+      await unlink(join(path, entry.name)).catch(ignoreMissing);
     }
     throw new AppError('DATA_DIR_LOCKED', {
       message: `failed to acquire the lock ${path} because other processes keep acquiring it`,
       data: { path },
     });
   } catch (error) {
-    await rm(prepared, { recursive: true, force: true });
+    await rm(preparedDir, { recursive: true, force: true });
     throw error;
   }
 };
 
-/** The living holder of the lock at `path`; null when nobody holds it. */
+/** Returns the running process that holds the lock at `path`, or null if the lock is free or stale. */
 export const readLockHolder = async (path: string): Promise<LockHolder | null> => {
-  const found = await readEntry(path);
-  if (found?.holder == null) return null;
-  return (await isProcessAlive(found.holder.pid, found.holder.startTime)) ? found.holder : null;
+  const entry = await readHolderFile(path);
+  if (entry?.holder == null) return null;
+  return (await isProcessAlive(entry.holder.pid, entry.holder.startTime)) ? entry.holder : null;
 };
 
-const createHandle = (path: string, ownName: string): FileLock => {
+const createHandle = (path: string, holderFileName: string): FileLock => {
   const release = async (): Promise<void> => {
-    await unlink(join(path, ownName)).catch(ignoreMissing);
-    // Only tidiness: an empty directory is a free lock. Fails, rightly, when the next holder is in already.
+    await unlink(join(path, holderFileName)).catch(ignoreMissing);
+    // This is only cleanup, because an empty directory is a free lock. It fails if another process already holds the
+    // lock.
     await rmdir(path).catch(() => undefined);
   };
   return Object.freeze({ release });
@@ -80,8 +90,8 @@ const tryRename = async (from: string, to: string): Promise<boolean> => {
   }
 };
 
-/** The one file in the lock. A file that is not ours to understand has no holder and counts as stale. */
-const readEntry = async (path: string): Promise<{ name: string; holder: LockHolder | null } | null> => {
+/** Reads the holder file, or returns null if there is none. An unparsable file has no holder and counts as stale. */
+const readHolderFile = async (path: string): Promise<{ name: string; holder: LockHolder | null } | null> => {
   try {
     const name = (await readdir(path))[0];
     if (name === undefined) return null;
@@ -101,7 +111,7 @@ const parseJson = (text: string): unknown => {
   }
 };
 
-const lockedBy = (path: string, pid: number): AppError =>
+const lockedError = (path: string, pid: number): AppError =>
   new AppError('DATA_DIR_LOCKED', { message: `process ${pid} holds the lock ${path}`, data: { path, pid } });
 
 const hasCode = (error: unknown, ...codes: string[]): boolean =>

@@ -12,18 +12,18 @@ afterEach(async () => {
   for (const close of closers.splice(0).reverse()) await close();
 });
 
-const serve = async (handler: http.RequestListener, at?: string): Promise<string> => {
+const serve = async (handler: http.RequestListener, socketPath?: string): Promise<string> => {
   const server = http.createServer(handler);
   await new Promise<void>((resolve) =>
-    at === undefined ? server.listen(0, HOST, resolve) : server.listen(at, resolve),
+    socketPath === undefined ? server.listen(0, HOST, resolve) : server.listen(socketPath, resolve),
   );
   closers.push(() => {
     server.closeAllConnections();
     server.close();
   });
-  return at ?? `http://${HOST}:${(server.address() as AddressInfo).port}`;
+  return socketPath ?? `http://${HOST}:${(server.address() as AddressInfo).port}`;
 };
-/** Answers with what it was asked. */
+/** Responds with a JSON description of the request. */
 const echo: http.RequestListener = (request, response) => {
   const chunks: Buffer[] = [];
   request.on('data', (chunk: Buffer) => chunks.push(chunk));
@@ -44,7 +44,7 @@ const unreachable = (data: object) =>
   expect.objectContaining({ code: 'DAEMON_UNREACHABLE', data: expect.objectContaining(data) });
 
 describe('requestJson', () => {
-  it('sends JSON and headers, and gives back status and JSON', async () => {
+  it('sends JSON and headers, and returns the status and the parsed body', async () => {
     const url = await serve(echo);
     expect(await postJson({ url: `${url}/a?b=1`, body: { ü: 1 }, headers: { 'x-extra': 'yes' } })).toMatchObject({
       status: 207,
@@ -53,7 +53,7 @@ describe('requestJson', () => {
     expect(await requestJson({ method: 'GET', url })).toMatchObject({ json: { method: 'GET', body: '' } });
   });
 
-  it('speaks over a unix socket', async () => {
+  it('connects through a Unix socket', async () => {
     const dir = await mkdtemp(join(tmpdir(), 'quorate-sock-'));
     closers.push(() => rm(dir, { recursive: true, force: true }));
     const socketPath = await serve(echo, join(dir, 's'));
@@ -65,7 +65,7 @@ describe('requestJson', () => {
     );
   });
 
-  it('keeps a connection alive with an agent', async () => {
+  it('reuses a connection with a keep-alive agent', async () => {
     const ports = new Set<number | undefined>();
     const url = await serve((request, response) => {
       ports.add(request.socket.remotePort);
@@ -77,12 +77,12 @@ describe('requestJson', () => {
     expect(ports.size).toBe(1);
   });
 
-  it('takes an empty answer for no answer in JSON', async () => {
+  it('returns undefined JSON for an empty response body', async () => {
     const url = await serve((_, response) => response.writeHead(204).end());
     expect(await requestJson({ method: 'DELETE', url })).toMatchObject({ status: 204, json: undefined });
   });
 
-  it('tells a refused connection from a silent server, and whether the request was sent', async () => {
+  it('distinguishes a refused connection from a timeout, and reports whether the request was sent', async () => {
     const url = await serve(() => undefined);
     await expect(postJson({ url, timeoutMs: 50, body: {} })).rejects.toEqual(
       unreachable({ reason: 'timeout', sent: true, url }),
@@ -91,32 +91,32 @@ describe('requestJson', () => {
     await expect(postJson({ url, body: {} })).rejects.toEqual(unreachable({ reason: 'refused', sent: false }));
   });
 
-  it('bounds the time of the whole answer, not only of its beginning', async () => {
+  it('applies the timeout to the entire response, including the body', async () => {
     const url = await serve((_, response) => {
       response.write('{');
     });
     await expect(postJson({ url, timeoutMs: 50 })).rejects.toEqual(unreachable({ reason: 'timeout', sent: true }));
   });
 
-  it('refuses answers that are too large, cut off, or not JSON', async () => {
+  it('rejects responses that are too large, truncated or not JSON', async () => {
     await expect(
       postJson({ url: await serve((_, response) => response.end('x'.repeat(2_000))), maxBytes: 1_000 }),
     ).rejects.toEqual(unreachable({ reason: 'too-large' }));
-    const cut = await serve((_, response) => {
+    const truncatingUrl = await serve((_, response) => {
       response.writeHead(200, { 'content-length': '100' });
       response.write('{', () => response.destroy());
     });
-    await expect(postJson({ url: cut })).rejects.toEqual(unreachable({ reason: 'reset', sent: true }));
+    await expect(postJson({ url: truncatingUrl })).rejects.toEqual(unreachable({ reason: 'reset', sent: true }));
     await expect(postJson({ url: await serve((_, response) => response.end('<html>')) })).rejects.toEqual(
       unreachable({ reason: 'not-json' }),
     );
   });
 
-  it('stops with the reason of its signal', async () => {
+  it('rejects with the abort reason when canceled', async () => {
     const url = await serve(() => undefined);
     const stop = new AbortController();
-    const asking = postJson({ url, signal: stop.signal });
+    const pending = postJson({ url, signal: stop.signal });
     setImmediate(() => stop.abort(new Error('stopping')));
-    await expect(asking).rejects.toThrow('stopping');
+    await expect(pending).rejects.toThrow('stopping');
   });
 });

@@ -1,44 +1,49 @@
+// A small JSON client for HTTP, HTTPS and Unix sockets, used to call replicas and the local daemon.
+
 import type http from 'node:http';
 import type https from 'node:https';
 import type { PeerCertificate, SecureContext } from 'node:tls';
 import { AppError } from '@quorate/core/errors/app-error';
 import { sendHttp } from './http-send';
-import { type SocketFailure, socketFailure } from './socket-failure';
+import { classifySocketError, type SocketFailure } from './socket-failure';
 
 const DEFAULT_TIMEOUT_MS = 10_000;
 const DEFAULT_MAX_BYTES = 1024 * 1024;
 
+/** The TLS options of a request. Certificates and keys are in PEM format. */
 export type TlsOptions = {
   readonly ca?: string;
   readonly cert?: string;
   readonly key?: string;
-  /** Made of those three, for many connections. */
+  /** A context created from `ca`, `cert` and `key`, which many connections can share. */
   readonly secureContext?: SecureContext;
   readonly servername?: string;
   readonly minVersion?: 'TLSv1.2' | 'TLSv1.3';
-  /** False: whoever answers. For what holds no secret and is believed by nobody. */
+  /**
+   * False disables certificate verification. Use it only if the request has no secret and the response is not trusted.
+   */
   readonly rejectUnauthorized?: false;
   readonly checkServerIdentity?: (host: string, certificate: PeerCertificate) => Error | undefined;
 };
 
 export type JsonRequest = {
   readonly method: 'GET' | 'POST' | 'PUT' | 'DELETE';
-  /** http:, https:; with `socketPath` only its path counts. */
+  /** An http or https URL. If `socketPath` is set, only the path of the URL is used. */
   readonly url: string;
-  /** Sent as JSON; undefined sends none. */
+  /** The value to send as JSON. If it is undefined, the request has no body. */
   readonly body?: unknown;
   readonly headers?: Readonly<Record<string, string>>;
   readonly tls?: TlsOptions;
-  /** A keep-alive agent; default: one connection for this request alone. */
+  /** A keep-alive agent. By default, the request uses its own connection. */
   readonly agent?: http.Agent | https.Agent;
   readonly socketPath?: string;
   readonly signal?: AbortSignal;
-  /** Of the whole exchange. Default 10,000. */
+  /** The timeout for the entire request and response. Default: 10,000. */
   readonly timeoutMs?: number;
-  /** Largest answer read. Default 1 MiB. */
+  /** The maximum size of the response body. Default: 1 MiB. */
   readonly maxBytes?: number;
 };
-/** `json` is undefined when the answer had no body. */
+/** A parsed response. `json` is undefined if the response has no body. */
 export type JsonResponse = {
   readonly status: number;
   readonly json: unknown;
@@ -46,38 +51,45 @@ export type JsonResponse = {
 };
 
 /**
- * One JSON exchange; any status is a result. Throws DAEMON_UNREACHABLE when no readable answer arrives, with data.reason (a
- * SocketFailure, "not-json" or "too-large"), data.url and data.sent (false: the other side has not seen the request); rejects with `signal.reason` when cancelled. An AppError from `checkServerIdentity` comes through unchanged.
+ * Sends one JSON request. A response with any HTTP status is a result, not an error.
+ *
+ * @throws AppError `DAEMON_UNREACHABLE` if no readable response arrives. Its data contains `url`, `reason` (a
+ *   SocketFailure, `not-json` or `too-large`) and `sent` (false if the server cannot have received the request). An
+ *   AppError from `checkServerIdentity` and the abort reason of the signal are thrown unchanged.
  */
 export const requestJson = async (request: JsonRequest): Promise<JsonResponse> => {
   const { timeoutMs = DEFAULT_TIMEOUT_MS, signal } = request;
   signal?.throwIfAborted();
-  const limit = new AbortController();
-  const end = (): void => limit.abort();
-  const timer = setTimeout(end, timeoutMs).unref();
-  signal?.addEventListener('abort', end, { once: true });
+  const deadline = new AbortController();
+  const abort = (): void => deadline.abort();
+  const timer = setTimeout(abort, timeoutMs).unref();
+  signal?.addEventListener('abort', abort, { once: true });
   const state = { sent: false };
   try {
-    return await exchange(request, limit.signal, state);
+    return await sendAndRead(request, deadline.signal, state);
   } catch (error) {
     signal?.throwIfAborted();
     if (error instanceof AppError) throw error;
-    throw unreachable(request, {
-      reason: limit.signal.aborted ? 'timeout' : socketFailure(error),
+    throw unreachableError(request, {
+      reason: deadline.signal.aborted ? 'timeout' : classifySocketError(error),
       sent: state.sent,
       cause: error,
     });
   } finally {
     clearTimeout(timer);
-    signal?.removeEventListener('abort', end);
+    signal?.removeEventListener('abort', abort);
   }
 };
 
-/** `requestJson` with POST. */
+/** Calls `requestJson` with the method POST. */
 export const postJson = (request: Omit<JsonRequest, 'method'>): Promise<JsonResponse> =>
   requestJson({ ...request, method: 'POST' });
 
-const exchange = async (request: JsonRequest, limit: AbortSignal, state: { sent: boolean }): Promise<JsonResponse> => {
+const sendAndRead = async (
+  request: JsonRequest,
+  deadline: AbortSignal,
+  state: { sent: boolean },
+): Promise<JsonResponse> => {
   const body = request.body === undefined ? undefined : JSON.stringify(request.body);
   const incoming = await sendHttp({
     url: request.url,
@@ -90,7 +102,7 @@ const exchange = async (request: JsonRequest, limit: AbortSignal, state: { sent:
     options: {
       ...(request.socketPath === undefined ? request.tls : { socketPath: request.socketPath }),
       method: request.method,
-      signal: limit,
+      signal: deadline,
       agent: request.agent ?? false,
     },
     onConnected: () => {
@@ -106,26 +118,26 @@ const readBody = async (incoming: http.IncomingMessage, request: JsonRequest): P
   let size = 0;
   for await (const chunk of incoming as AsyncIterable<Buffer>) {
     size += chunk.length;
-    if (size > maxBytes) throw unreachable(request, { reason: 'too-large', sent: true });
+    if (size > maxBytes) throw unreachableError(request, { reason: 'too-large', sent: true });
     chunks.push(chunk);
   }
   const text = Buffer.concat(chunks).toString('utf8');
-  const answer = { status: incoming.statusCode ?? 0, headers: incoming.headers };
-  if (text === '') return { ...answer, json: undefined };
+  const head = { status: incoming.statusCode ?? 0, headers: incoming.headers };
+  if (text === '') return { ...head, json: undefined };
   try {
-    return { ...answer, json: JSON.parse(text) as unknown };
+    return { ...head, json: JSON.parse(text) as unknown };
   } catch (error) {
-    throw unreachable(request, { reason: 'not-json', sent: true, cause: error });
+    throw unreachableError(request, { reason: 'not-json', sent: true, cause: error });
   }
 };
 
-type Silence = {
+type RequestFailure = {
   readonly reason: SocketFailure | 'not-json' | 'too-large';
   readonly sent: boolean;
   readonly cause?: unknown;
 };
 
-const unreachable = (request: JsonRequest, { reason, sent, cause }: Silence): AppError => {
+const unreachableError = (request: JsonRequest, { reason, sent, cause }: RequestFailure): AppError => {
   const url = request.socketPath ?? new URL(request.url).origin;
   return new AppError('DAEMON_UNREACHABLE', {
     message: `no response from ${url} (${reason})`,

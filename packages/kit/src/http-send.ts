@@ -1,36 +1,52 @@
-/** The one way out over HTTP: whoever asks something of somebody builds on it, and says whom it trusts and what it makes of the answer. */
+/**
+ * The low-level function on which the HTTP clients are built. The caller chooses which certificates to trust and
+ * interprets the response.
+ */
 import http from 'node:http';
 import https from 'node:https';
 import type { Readable } from 'node:stream';
 
-/** A body that is sent piece by piece, whose length is known. */
+/** A streamed request body of known length. */
 export type StreamedBody = { readonly stream: Readable; readonly sizeBytes: number };
 
-type HttpSend = {
+type SendHttpOptions = {
   readonly url: string | URL;
   readonly headers?: Readonly<Record<string, string>> | undefined;
   readonly body?: string | StreamedBody | undefined;
-  /** Method, signal, certificates, agent (default: a connection for this request alone); with `socketPath` only the path of the URL counts. */
+  /**
+   * Node.js request options, such as the method, signal, certificates and agent. By default, the request uses its own
+   * connection. If `socketPath` is set, only the path of the URL is used.
+   */
   readonly options: Omit<https.RequestOptions, 'headers'>;
-  /** From here on the other side may have seen the request. */
+  /** Called when the connection is established. From then on, the server may have received the request. */
   readonly onConnected?: () => void;
 };
 
-/** Resolves when the answer begins, whatever its status; follows no redirect. Rejects with what the socket threw, or as the signal says. */
-export const sendHttp = ({ url, headers, body, options, onConnected }: HttpSend): Promise<http.IncomingMessage> =>
+/**
+ * Sends a request and resolves when the response headers arrive, whatever the status. Redirects are not followed.
+ * Rejects with the socket's error, or with an AbortError if the signal aborts.
+ */
+export const sendHttp = ({
+  url,
+  headers,
+  body,
+  options,
+  onConnected,
+}: SendHttpOptions): Promise<http.IncomingMessage> =>
   new Promise((resolve, reject) => {
     const isTls = !options.socketPath && new URL(url).protocol === 'https:';
-    const length =
+    const lengthHeader =
       body === undefined
         ? {}
         : { 'content-length': String(typeof body === 'string' ? Buffer.byteLength(body) : body.sizeBytes) };
     const request = (isTls ? https : http).request(url, {
       agent: false,
       ...options,
-      headers: { ...length, ...headers },
+      headers: { ...lengthHeader, ...headers },
     });
     request.once('response', resolve);
-    // Later ones too: the other side may refuse before it has all, and its answer counts then, not the broken pipe.
+    // Keep listening after the response. A server can reject a request before it has read the body, and the broken pipe
+    // that follows must not become an uncaught error.
     request.on('error', reject);
     if (onConnected)
       request.once('socket', (socket) =>

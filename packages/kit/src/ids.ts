@@ -1,21 +1,27 @@
+// Random identifiers.
+
 import { randomBytes, randomFillSync } from 'node:crypto';
 
+/** A source of random bytes that tests can replace. */
 export type RandomBytes = (bytes: number) => Uint8Array;
 
-/** Asking the system costs the same for eight bytes as for these, and every request needs some. Each is given once, and wiped. */
-const drawn = { bytes: Buffer.alloc(1_024), left: 0 };
+/**
+ * A pool of random bytes. Every request needs an ID, and filling the pool costs about as much as generating eight
+ * bytes. Each byte is used once and then zeroed.
+ */
+const pool = { bytes: Buffer.alloc(1_024), remaining: 0 };
 
-/** `bytes` random bytes in lower-case hex. */
+/** Returns `bytes` cryptographically random bytes in lowercase hexadecimal. */
 export const randomHex = (bytes: number, random?: RandomBytes): string => {
-  if (random !== undefined || bytes > drawn.bytes.length)
+  if (random !== undefined || bytes > pool.bytes.length)
     return Buffer.from((random ?? randomBytes)(bytes)).toString('hex');
-  if (drawn.left < bytes) drawn.left = randomFillSync(drawn.bytes).length;
-  drawn.left -= bytes;
-  const hex = drawn.bytes.toString('hex', drawn.left, drawn.left + bytes);
-  drawn.bytes.fill(0, drawn.left, drawn.left + bytes);
+  if (pool.remaining < bytes) pool.remaining = randomFillSync(pool.bytes).length;
+  pool.remaining -= bytes;
+  const hex = pool.bytes.toString('hex', pool.remaining, pool.remaining + bytes);
+  pool.bytes.fill(0, pool.remaining, pool.remaining + bytes);
   return hex;
 };
 
-/** An id that sorts by time as text: 48-bit milliseconds and 80 random bits, 32 hex digits. */
+/** Creates an ID that sorts lexicographically by time: a 48-bit timestamp and 80 random bits, as 32 hex digits. */
 export const createEventId = (nowMs: number, random?: RandomBytes): string =>
   Math.max(0, Math.trunc(nowMs)).toString(16).padStart(12, '0').slice(-12) + randomHex(10, random);

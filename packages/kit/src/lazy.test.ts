@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest';
 import { lazy } from './lazy';
 
-it('makes its value when it is first asked for, and once, also when it is undefined', () => {
-  let made = 0;
+it('computes the value once on first use, even if the value is undefined', () => {
+  let calls = 0;
   const value = lazy(() => {
-    made += 1;
+    calls += 1;
     return undefined;
   });
-  expect(made).toBe(0);
-  expect([value(), value(), made]).toEqual([undefined, undefined, 1]);
+  expect(calls).toBe(0);
+  expect([value(), value(), calls]).toEqual([undefined, undefined, 1]);
 });

@@ -1,18 +1,23 @@
-/** A value that is made when it is first asked for, and once: for what is always the same and not needed by every start. */
-export const lazy = <T>(make: () => T): (() => T) => {
-  let made: { readonly value: T } | null = null;
+// Helpers that defer a computation until its result is first needed.
+
+/** Returns a function that computes a value on its first call and returns the cached value afterward. */
+export const lazy = <T>(create: () => T): (() => T) => {
+  let cached: { readonly value: T } | null = null;
   return () => {
-    made ??= { value: make() };
-    return made.value;
+    cached ??= { value: create() };
+    return cached.value;
   };
 };
 
-/** The same for each object that is given, for as long as that lives: for what many make of one value that never changes. */
-export const lazyFor = <K extends object, T extends object>(make: (of: K) => T): ((of: K) => T) => {
-  const made = new WeakMap<K, T>();
-  return (of) => {
-    const value = made.get(of) ?? make(of);
-    made.set(of, value);
+/**
+ * Returns a function that computes a value once per key object. The value is cached for as long as the key is alive, so
+ * keys must be immutable.
+ */
+export const lazyPerKey = <K extends object, T extends object>(create: (key: K) => T): ((key: K) => T) => {
+  const cached = new WeakMap<K, T>();
+  return (key) => {
+    const value = cached.get(key) ?? create(key);
+    cached.set(key, value);
     return value;
   };
 };

@@ -1,52 +1,56 @@
-/** The end of a log, in memory and bounded, for whoever cannot read the journal of this host. */
+/**
+ * Keeps the most recent log lines in a bounded memory buffer, so that users can read them without access to the host's
+ * journal.
+ */
 import { randomBytes } from 'node:crypto';
 
-/** `number` counts the lines of one tail from 1. */
-export type KeptLine = { readonly number: number; readonly text: string };
+/** A buffered log line. `number` is the line's sequence number in its tail, starting at 1. */
+export type BufferedLine = { readonly number: number; readonly text: string };
 
 export type LogTail = {
-  /** Another for each tail: numbers of one say nothing of another. */
+  /** A random ID. Line numbers are comparable only between reads of a tail with the same ID. */
   readonly id: string;
-  /** `isSevere`: it is not pushed out by lines that are not. */
+  /** Appends a line. Severe lines (warnings and errors) have their own buffer, so other lines cannot evict them. */
   readonly add: (text: string, isSevere: boolean) => void;
-  /** Oldest first. */
-  readonly lines: () => readonly KeptLine[];
-  /** Number of the newest line that is no longer kept, of those that are severe or of all; 0: none. */
-  readonly lost: (onlySevere: boolean) => number;
+  /** Returns the buffered lines, oldest first. */
+  readonly lines: () => readonly BufferedLine[];
+  /** Returns the number of the newest evicted line (optionally, the newest severe one), or 0 if none was evicted. */
+  readonly lastEvicted: (onlySevere: boolean) => number;
 };
 
-/** Of each of the two kinds. */
-const KEPT_CHARS = 128 * 1024;
+/** The default capacity of each of the two buffers, in characters. */
+const DEFAULT_MAX_CHARS = 128 * 1024;
 
-export const createLogTail = (keptChars = KEPT_CHARS): LogTail => {
-  const plain = createRing(keptChars);
-  const severe = createRing(keptChars);
+/** Creates an empty log tail that keeps up to `maxChars` characters of severe lines and as many of other lines. */
+export const createLogTail = (maxChars = DEFAULT_MAX_CHARS): LogTail => {
+  const normal = createLineBuffer(maxChars);
+  const severe = createLineBuffer(maxChars);
   let count = 0;
   return {
     id: randomBytes(4).toString('hex'),
     add: (text, isSevere) => {
       count += 1;
-      (isSevere ? severe : plain).add({ number: count, text });
+      (isSevere ? severe : normal).add({ number: count, text });
     },
-    lines: () => [...plain.lines, ...severe.lines].sort((one, other) => one.number - other.number),
-    lost: (onlySevere) => Math.max(severe.lost(), onlySevere ? 0 : plain.lost()),
+    lines: () => [...normal.lines, ...severe.lines].sort((a, b) => a.number - b.number),
+    lastEvicted: (onlySevere) => Math.max(severe.lastEvicted(), onlySevere ? 0 : normal.lastEvicted()),
   };
 };
 
-const createRing = (keptChars: number) => {
-  const lines: KeptLine[] = [];
+const createLineBuffer = (maxChars: number) => {
+  const lines: BufferedLine[] = [];
   let chars = 0;
-  let lost = 0;
+  let lastEvicted = 0;
   return {
     lines,
-    lost: () => lost,
-    add: (line: KeptLine): void => {
+    lastEvicted: () => lastEvicted,
+    add: (line: BufferedLine): void => {
       lines.push(line);
       chars += line.text.length;
-      while (chars > keptChars) {
+      while (chars > maxChars) {
         const oldest = lines.shift();
         chars -= oldest?.text.length ?? chars;
-        lost = oldest?.number ?? lost;
+        lastEvicted = oldest?.number ?? lastEvicted;
       }
     },
   };

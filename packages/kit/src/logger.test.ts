@@ -12,7 +12,7 @@ const capture = (level: LogLevel = 'debug') => {
 };
 
 describe('createLogger', () => {
-  it('writes level, time, message and facts as one JSON object a line', () => {
+  it('writes the level, time, message and fields as one JSON object per line', () => {
     const { logger, lines } = capture();
     logger.child({ component: 'test' }).info({ memberId: 2n ** 60n, port: 8443 }, 'listening');
     logger.debug('plain');
@@ -27,14 +27,14 @@ describe('createLogger', () => {
     expect(lines[1]).toMatchObject({ level: 'debug', msg: 'plain' });
   });
 
-  it('leaves out what is below its level', () => {
+  it('omits messages below the configured level', () => {
     const { logger, lines } = capture('warn');
     logger.info('no');
     logger.child({ a: 1 }).warn('yes');
     expect(lines.map((line) => line.msg)).toEqual(['yes']);
   });
 
-  it('never writes a secret, wherever it hangs', () => {
+  it('redacts secrets at any depth', () => {
     const { logger, lines } = capture();
     logger.child({ apiToken: 'hush' }).info(
       {
@@ -49,7 +49,7 @@ describe('createLogger', () => {
     expect(lines[0]).toMatchObject({ tokenId: 'kept', token: '[redacted]' });
   });
 
-  it('spells an error out with code, data and the whole chain of causes', () => {
+  it('serializes an error with its code, data and cause chain', () => {
     const { logger, lines } = capture();
     const inner = Object.assign(new Error('connect'), { code: 'ECONNREFUSED' });
     logger.error(
@@ -73,17 +73,17 @@ describe('createLogger', () => {
     });
   });
 
-  it('survives what cannot be written as JSON', () => {
+  it('handles circular references and binary data', () => {
     const { logger, lines } = capture();
-    const loop: Record<string, unknown> = { name: 'loop', bytes: new Uint8Array(3) };
-    loop.self = loop;
-    logger.warn({ loop }, 'odd');
+    const circular: Record<string, unknown> = { name: 'loop', bytes: new Uint8Array(3) };
+    circular.self = circular;
+    logger.warn({ loop: circular }, 'odd');
     expect(lines[0]).toMatchObject({ loop: { name: 'loop', bytes: '[3 bytes]' } });
   });
 });
 
 describe('silentLogger', () => {
-  it('has children that are as silent', () => {
+  it('supports child loggers', () => {
     expect(() => silentLogger.child({ component: 'x' }).error({ err: new Error('e') }, 'm')).not.toThrow();
   });
 });

@@ -1,43 +1,52 @@
+// Structured JSON logging, built on pino. All fields pass through `redact` before they are written.
+
 import pino from 'pino';
 import type { LogTail } from './log-tail';
 import { redact } from './redact';
 
 export type LogFields = Readonly<Record<string, unknown>>;
-/** Either a constant message, or facts and a constant message. */
+/** Logs a constant message. Variable values belong in `fields`, not in the message. */
 export type LogMethod = { (message: string): void; (fields: LogFields, message: string): void };
 export const LOG_LEVELS = ['debug', 'info', 'warn', 'error', 'silent'] as const;
 export type LogLevel = (typeof LOG_LEVELS)[number];
 
-/** `error`: someone must act. `warn`: it may come to that. `info`: state changed. `debug`: for us. */
+/**
+ * A structured logger. Use `error` if an operator must act, `warn` if action may become necessary, `info` for state
+ * changes, and `debug` for details that help developers.
+ */
 export type Logger = {
   readonly debug: LogMethod;
-  /** True where such lines go nowhere: for whom it is dear to gather what they would say. */
+  /** True if debug messages are discarded. Callers can check this to skip computing expensive fields. */
   readonly dropsDebug?: boolean;
   readonly info: LogMethod;
   readonly warn: LogMethod;
   readonly error: LogMethod;
-  /** A logger that adds these fields to each line, such as `{ component: 'membership' }`. */
+  /** Returns a logger that adds these fields to each line, such as `{ component: 'membership' }`. */
   readonly child: (fields: LogFields) => Logger;
 };
 
 export type LoggerOptions = {
   readonly level: LogLevel;
-  /** Default stdout. Anything with `write` for tests. */
+  /** The destination. Default: standard output. Tests can pass any object with a `write` method. */
   readonly stream?: 'stdout' | 'stderr' | { readonly write: (line: string) => void };
-  /** Puts the priority of sd-daemon(3) before each line, so that "journalctl -p err" finds errors. */
+  /** Prefixes each line with its sd-daemon(3) priority, so that `journalctl -p err` finds errors. */
   readonly forJournal?: boolean;
-  /** Is given each line as well. */
+  /** An in-memory buffer that also receives each line. */
   readonly tail?: Pick<LogTail, 'add'>;
 };
 
-/** JSON lines: level as a word, time in ISO 8601, errors (any field, by habit `err`) with all causes, secrets redacted by name. */
+/**
+ * Creates a logger that writes JSON lines with a level name and an ISO 8601 time. An error in any field (by convention
+ * `err`) is written with all its causes. Secrets are redacted by field name.
+ */
 export const createLogger = (options: LoggerOptions): Logger => {
   const { stream = 'stdout' } = options;
-  const plain = typeof stream === 'string' ? pino.destination({ fd: stream === 'stdout' ? 1 : 2, sync: true }) : stream;
-  const marked = options.forJournal === true ? withPriority(plain) : plain;
+  const rawStream =
+    typeof stream === 'string' ? pino.destination({ fd: stream === 'stdout' ? 1 : 2, sync: true }) : stream;
+  const output = options.forJournal === true ? withPriority(rawStream) : rawStream;
   const destination = {
     write: (line: string): void => {
-      marked.write(line);
+      output.write(line);
       options.tail?.add(line, /^\{"level":"(?:warn|error)"/.test(line));
     },
   };
@@ -46,16 +55,16 @@ export const createLogger = (options: LoggerOptions): Logger => {
       level: options.level,
       base: { pid: process.pid },
       timestamp: pino.stdTimeFunctions.isoTime,
-      // `redact` has described errors already; pino's own serialiser of `err` would lose code and data.
+      // `redact` has already serialized errors. pino's default serializer for `err` would drop the code and data.
       serializers: { err: (value: unknown) => value },
       formatters: { level: (label) => ({ level: label }) },
     },
     destination,
   );
-  return wrap(base);
+  return wrapPino(base);
 };
 
-/** Says nothing; for tests and for callers that have no log. */
+/** A logger that discards everything, for tests and for callers that have no log. */
 export const silentLogger: Logger = Object.freeze({
   debug: () => undefined,
   info: () => undefined,
@@ -64,15 +73,15 @@ export const silentLogger: Logger = Object.freeze({
   child: () => silentLogger,
 });
 
-/** Syslog's priorities, by the first word of each line. */
+/** The syslog priority of each log level. */
 const PRIORITIES: Readonly<Record<string, number>> = { error: 3, warn: 4, info: 6, debug: 7 };
 
-/** journald takes the mark off again. */
+/** Wraps a stream so that each line starts with its priority. journald removes the prefix. */
 const withPriority = (stream: { readonly write: (line: string) => unknown }) => ({
   write: (line: string) => void stream.write(`<${PRIORITIES[/^\{"level":"(\w+)"/.exec(line)?.[1] ?? ''] ?? 6}>${line}`),
 });
 
-const wrap = (target: pino.Logger): Logger => {
+const wrapPino = (target: pino.Logger): Logger => {
   const method =
     (level: 'debug' | 'info' | 'warn' | 'error'): LogMethod =>
     (first: string | LogFields, message?: string) => {
@@ -86,6 +95,6 @@ const wrap = (target: pino.Logger): Logger => {
     info: method('info'),
     warn: method('warn'),
     error: method('error'),
-    child: (fields: LogFields) => wrap(target.child(redact(fields) as LogFields)),
+    child: (fields: LogFields) => wrapPino(target.child(redact(fields) as LogFields)),
   });
 };

@@ -8,7 +8,7 @@ const start = (options: Partial<LoopOptions> & Pick<LoopOptions, 'run'>) => {
   const clock = createFakeClock();
   const stop = new AbortController();
   const lines: { level: string; fields: Record<string, unknown>; message: string }[] = [];
-  const note = (level: string) => (first: unknown, message?: string) => {
+  const createLogMethod = (level: string) => (first: unknown, message?: string) => {
     lines.push({ level, fields: typeof first === 'object' ? { ...first } : {}, message: message ?? String(first) });
   };
   const loop = runLoop({
@@ -18,14 +18,14 @@ const start = (options: Partial<LoopOptions> & Pick<LoopOptions, 'run'>) => {
     random: () => 0.5,
     signal: stop.signal,
     clock,
-    logger: { warn: note('warn'), info: note('info') },
+    logger: { warn: createLogMethod('warn'), info: createLogMethod('info') },
     ...options,
   });
   return { clock, stop, lines, loop };
 };
 
 describe('runLoop', () => {
-  it('waits as long as Retry-After asks, even if it is woken', async () => {
+  it('waits for the Retry-After delay, even if it is woken', async () => {
     const run = () => Promise.reject(new AppError('HOST_REFUSED', { message: 'busy', data: { retryAfterMs: 90_000 } }));
     const { clock, loop, stop } = start({ run });
     await clock.settle();
@@ -38,29 +38,29 @@ describe('runLoop', () => {
     await loop.done;
   });
 
-  it('runs at once and then on each tick', async () => {
-    let turns = 0;
-    const { clock, loop, stop } = start({ run: () => (turns += 1) });
+  it('runs immediately and then on each tick', async () => {
+    let iterations = 0;
+    const { clock, loop, stop } = start({ run: () => (iterations += 1) });
     await clock.settle();
-    expect(turns).toBe(1);
+    expect(iterations).toBe(1);
     await clock.advance(9_999);
-    expect(turns).toBe(1);
+    expect(iterations).toBe(1);
     await clock.advance(1);
-    expect(turns).toBe(2);
+    expect(iterations).toBe(2);
     await clock.advance(30_000);
-    expect(turns).toBe(5);
+    expect(iterations).toBe(5);
     expect(loop.status()).toMatchObject({ state: 'waiting', reason: 'tick', iteration: 5, lastResult: 'ok' });
     stop.abort();
     await loop.done;
     expect(loop.status().state).toBe('stopped');
   });
 
-  it('lets the ticks of whole seconds fall together, whenever each loop began and however long its turns take', async () => {
+  it('aligns whole-second ticks across loops, regardless of start time and iteration duration', async () => {
     const clock = createFakeClock();
     const stop = new AbortController();
-    const at: number[] = [];
+    const runTimes: number[] = [];
     const run = (signal: AbortSignal) => {
-      at.push(clock.monotonic());
+      runTimes.push(clock.monotonic());
       return clock.sleep(130, signal);
     };
     for (const everyMs of [1_000, 2_000, 5_000, 10_000]) {
@@ -74,57 +74,57 @@ describe('runLoop', () => {
       });
       await clock.advance(170);
     }
-    at.length = 0;
+    runTimes.length = 0;
     await clock.advance(20_000);
     stop.abort();
-    expect(at).toHaveLength(20 + 10 + 4 + 2);
-    expect(at.filter((ms) => ms % 1_000 !== 0)).toEqual([]);
+    expect(runTimes).toHaveLength(20 + 10 + 4 + 2);
+    expect(runTimes.filter((ms) => ms % 1_000 !== 0)).toEqual([]);
   });
 
-  it('leaves ticks out while it is calm, for half a minute at most, and never a wake', async () => {
-    let mark: bigint | null = 7n;
-    const { clock, loop, stop } = start({ everyMs: 5_000, calm: () => mark, run: () => undefined });
-    const turnsAfter = (ms: number) => clock.advance(ms).then(() => loop.status().iteration);
-    expect(await turnsAfter(29_999)).toBe(1);
-    expect(await turnsAfter(1)).toBe(2);
+  it('skips ticks for at most 30 seconds while idle, but never skips a wake-up', async () => {
+    let marker: bigint | null = 7n;
+    const { clock, loop, stop } = start({ everyMs: 5_000, idleMarker: () => marker, run: () => undefined });
+    const iterationsAfter = (ms: number) => clock.advance(ms).then(() => loop.status().iteration);
+    expect(await iterationsAfter(29_999)).toBe(1);
+    expect(await iterationsAfter(1)).toBe(2);
     loop.wake();
-    expect(await turnsAfter(0)).toBe(3);
-    mark = 8n;
-    expect(await turnsAfter(15_000)).toBe(4);
-    mark = null;
-    expect(await turnsAfter(15_000)).toBe(7);
+    expect(await iterationsAfter(0)).toBe(3);
+    marker = 8n;
+    expect(await iterationsAfter(15_000)).toBe(4);
+    marker = null;
+    expect(await iterationsAfter(15_000)).toBe(7);
     stop.abort();
   });
 
-  it('does not take for calm what changed during a turn', async () => {
-    let mark = 1n;
-    const { clock, loop, stop } = start({ everyMs: 5_000, calm: () => mark, run: () => (mark = 2n) });
+  it('does not skip the next tick if the idle marker changed during an iteration', async () => {
+    let marker = 1n;
+    const { clock, loop, stop } = start({ everyMs: 5_000, idleMarker: () => marker, run: () => (marker = 2n) });
     await clock.advance(20_000);
     expect(loop.status().iteration).toBe(2);
     stop.abort();
   });
 
-  it('runs at once when woken', async () => {
-    let turns = 0;
-    const { clock, loop, stop } = start({ run: () => (turns += 1) });
+  it('runs immediately when woken', async () => {
+    let iterations = 0;
+    const { clock, loop, stop } = start({ run: () => (iterations += 1) });
     await clock.settle();
     loop.wake();
     await clock.settle();
-    expect(turns).toBe(2);
+    expect(iterations).toBe(2);
     expect(loop.status().reason).toBe('wake');
     stop.abort();
     await loop.done;
   });
 
-  it('never overlaps, and turns any number of wakes during a turn into one more turn', async () => {
+  it('never overlaps iterations, and combines all wake-ups during an iteration into one more iteration', async () => {
     let running = 0;
-    let most = 0;
-    let turns = 0;
+    let maxRunning = 0;
+    let iterations = 0;
     const { clock, loop, stop } = start({
       run: async (signal) => {
-        turns += 1;
+        iterations += 1;
         running += 1;
-        most = Math.max(most, running);
+        maxRunning = Math.max(maxRunning, running);
         await clock.sleep(1_000, signal);
         running -= 1;
       },
@@ -132,12 +132,12 @@ describe('runLoop', () => {
     await clock.advance(500);
     for (let i = 0; i < 5; i += 1) loop.wake();
     await clock.advance(5_000);
-    expect({ turns, most }).toEqual({ turns: 2, most: 1 });
+    expect([iterations, maxRunning]).toEqual([2, 1]);
     stop.abort();
     await loop.done;
   });
 
-  it('logs nothing while it fails only because this replica is a learner, and logs the first other failure at once', async () => {
+  it('does not log failures that occur only because this replica is a learner, but logs other failures', async () => {
     let error: Error = new Error('wrapped', {
       cause: new AppError('LEARNER_READ_ONLY', { message: 'this member is a learner and cannot serve the request' }),
     });
@@ -153,12 +153,12 @@ describe('runLoop', () => {
   });
 
   it('backs off while it fails, logs the first failure and one a minute, and logs the recovery', async () => {
-    let turns = 0;
-    let broken = true;
+    let iterations = 0;
+    let isFailing = true;
     const { clock, loop, lines, stop } = start({
       run: () => {
-        turns += 1;
-        if (broken) throw new Error('disk is gone');
+        iterations += 1;
+        if (isFailing) throw new Error('disk is gone');
       },
     });
     await clock.settle();
@@ -169,13 +169,13 @@ describe('runLoop', () => {
       consecutive: 1,
     });
     await clock.advance(1_000);
-    expect(turns).toBe(2);
+    expect(iterations).toBe(2);
     await clock.advance(2_000);
-    expect(turns).toBe(3);
+    expect(iterations).toBe(3);
     expect(lines.map((line) => line.fields.consecutive)).toEqual([1]);
     await clock.advance(120_000);
     expect(lines.map((line) => line.level)).toEqual(['warn', 'warn', 'warn']);
-    broken = false;
+    isFailing = false;
     await clock.advance(30_000);
     expect(lines.at(-1)).toMatchObject({ level: 'info', message: 'background task recovered' });
     expect(loop.status()).toMatchObject({ lastResult: 'ok', consecutive: 0, lastError: null });
@@ -183,39 +183,39 @@ describe('runLoop', () => {
     await loop.done;
   });
 
-  it('does not spin when it is woken all the time while it fails', async () => {
-    let turns = 0;
+  it('does not spin if it is woken continuously while it fails', async () => {
+    let iterations = 0;
     const { clock, loop, stop } = start({
       run: () => {
-        turns += 1;
+        iterations += 1;
         loopWake();
         throw new Error('no');
       },
     });
     const loopWake = () => queueMicrotask(() => loop.wake());
     await clock.advance(10_000);
-    expect(turns).toBeGreaterThan(5);
-    expect(turns).toBeLessThan(12);
+    expect(iterations).toBeGreaterThan(5);
+    expect(iterations).toBeLessThan(12);
     stop.abort();
     await loop.done;
   });
 
   it('is woken by the items of an iterable', async () => {
-    let turns = 0;
+    let iterations = 0;
     const feed = createFeed(0);
-    const following = new AbortController();
-    const { clock, loop, stop } = start({ run: () => (turns += 1), wake: feed.watch(following.signal) });
+    const watchController = new AbortController();
+    const { clock, loop, stop } = start({ run: () => (iterations += 1), wake: feed.watch(watchController.signal) });
     await clock.settle();
-    const before = turns;
+    const before = iterations;
     feed.set(1);
     await clock.settle();
-    expect(turns).toBe(before + 1);
-    following.abort();
+    expect(iterations).toBe(before + 1);
+    watchController.abort();
     stop.abort();
     await loop.done;
   });
 
-  it('ends without a log line when its signal aborts in the middle of a turn', async () => {
+  it('stops without logging if its signal aborts during an iteration', async () => {
     const { clock, loop, lines, stop } = start({ run: (signal) => clock.sleep(1_000, signal) });
     await clock.settle();
     stop.abort(new Error('stopping'));

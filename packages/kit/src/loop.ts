@@ -1,72 +1,86 @@
+// The standard way to run a periodic background task, such as a reconciler. `runLoop` provides scheduling, wake-ups,
+// retries with backoff, failure logging and status reporting.
+
 import { errorChain } from '@quorate/core/errors/app-error';
 import { type Alarm, createAlarm } from './alarm';
+import { delayUntilAlignedTick } from './aligned-tick';
 import { type Backoff, createBackoff } from './backoff';
-import { untilBeat } from './beat';
 import { type Clock, systemClock } from './clock';
 import { createFailureLog } from './failure-log';
 import type { Logger } from './logger';
-import { retryAfterMsOf } from './retry-after';
+import { getRetryAfterMs } from './retry-after';
 
+/** The current state of a loop, for diagnostics and tests. */
 export type LoopStatus = {
   readonly name: string;
   readonly state: 'running' | 'waiting' | 'backing-off' | 'stopped';
-  /** Why the present or last turn ran. */
+  /** What triggered the current or most recent iteration. */
   readonly reason: 'start' | 'tick' | 'wake' | 'retry';
-  /** Turns begun so far. */
+  /** The number of iterations started so far. */
   readonly iteration: number;
   readonly lastResult: 'ok' | 'failed' | null;
   readonly lastError: string | null;
-  /** Failures in a row. */
+  /** The number of consecutive failed iterations. */
   readonly consecutive: number;
-  /** How long the last finished turn took. */
+  /** The duration of the last finished iteration, or null if none has finished. */
   readonly durationMs: number | null;
-  /** Wall clock, milliseconds, when the last turn finished. */
+  /** The time at which the last iteration finished, in Unix milliseconds, or null if none has finished. */
   readonly finishedAtMs: number | null;
 };
 
 export type LoopOptions = {
   readonly name: string;
-  /** A function is asked before each rest. */
+  /** The interval between ticks. A function is called again before each wait. */
   readonly everyMs: number | (() => number);
   readonly signal: AbortSignal;
   readonly logger: Pick<Logger, 'warn' | 'info'>;
-  /** One turn: looks for itself what there is to do, idempotent, no retry inside. */
+  /** Runs one iteration. It must find the pending work itself, be idempotent, and leave retries to the loop. */
   readonly run: (signal: AbortSignal) => unknown;
-  /** Each item of one of them wakes the loop. They are not waited for at the end. */
+  /** Sources of wake-ups: each item that a source yields wakes the loop. `done` does not wait for the sources. */
   readonly wake?: AsyncIterable<unknown> | readonly AsyncIterable<unknown>[];
   readonly clock?: Clock;
   /**
-   * Says for how long nothing has happened that a turn depends on: the same mark all that time, null while something goes on. A tick is left out while the mark is
-   * that of the last good turn, for half a minute at most. A wake never is.
+   * Lets an idle loop skip ticks. The function returns a marker that stays the same while nothing that the loop depends
+   * on changes, or null while work is in progress. A tick is skipped if the marker equals the marker of the last
+   * successful iteration, for about 30 seconds at most. Wake-ups are never skipped.
    */
-  readonly calm?: (() => bigint | null) | undefined;
-  /** Share by which the tick varies. Default: ticks of whole seconds up to a minute fall together with those of other loops; any other varies by 0.1. */
+  readonly idleMarker?: (() => bigint | null) | undefined;
+  /**
+   * The fraction by which the interval varies randomly. By default, intervals of whole seconds up to one minute are
+   * aligned with the ticks of other loops instead, and all other intervals vary by 0.1.
+   */
   readonly jitter?: number;
-  /** Delays after failures. Default: from 1 s (or the tick, if shorter) up to 30 s (or the tick, if longer). */
+  /** The retry delays. Default: from 1 s (or the interval, if shorter) up to 30 s (or the interval, if longer). */
   readonly backoff?: { readonly baseMs: number; readonly maxMs: number };
   readonly random?: () => number;
 };
 
+/** A handle to a running loop. */
 export type Loop = {
-  /** Asks for a turn soon. While one runs, any number of calls cause exactly one more. */
+  /** Requests an iteration soon. Any number of calls during an iteration cause exactly one more iteration. */
   readonly wake: () => void;
   readonly status: () => LoopStatus;
-  /** Resolves when the signal has aborted and the last turn has ended; never rejects. */
+  /** Resolves when the signal has aborted and the last iteration has finished. Never rejects. */
   readonly done: Promise<void>;
 };
 
-/** What no mark tells of is seen this late, and a tick. */
-const CALM_MS = 29_000;
-/** Ticks lie on the coarsest of these beats that they are a multiple of. */
-const BEATS_MS = [10_000, 2_000, 1_000];
-const ON_BEAT_UP_TO_MS = 60_000;
+/**
+ * The longest time for which ticks are skipped. A change that the idle marker misses is seen at the next tick after it.
+ */
+const MAX_IDLE_SKIP_MS = 29_000;
+/** A loop's ticks are aligned to the largest of these grids that divides its interval. */
+const TICK_GRIDS_MS = [10_000, 2_000, 1_000];
+const MAX_ALIGNED_INTERVAL_MS = 60_000;
 
 /**
- * The one way to do something again and again: at once, then on the tick or on `wake()`, never overlapping, backing off on
- * failure. While backing off a wake shortens the wait to the base delay, not to nothing: a busy waker must not spin a failing turn.
+ * Starts a loop that runs immediately, and then on each tick or wake-up until the signal aborts. Iterations never
+ * overlap, and a failed iteration is retried with backoff.
+ *
+ * During backoff, a wake-up shortens the wait to the base delay but not to zero, so that frequent wake-ups cannot make
+ * a failing loop spin.
  */
 export const runLoop = (options: LoopOptions): Loop => {
-  const { name, signal, clock = systemClock, calm, random = Math.random } = options;
+  const { name, signal, clock = systemClock, idleMarker, random = Math.random } = options;
   const everyMs = (): number => (typeof options.everyMs === 'number' ? options.everyMs : options.everyMs());
   const retry = options.backoff ?? { baseMs: Math.min(1_000, everyMs()), maxMs: Math.max(30_000, everyMs()) };
   const backoff = createBackoff({ ...retry, random });
@@ -83,76 +97,82 @@ export const runLoop = (options: LoopOptions): Loop => {
     durationMs: null,
     finishedAtMs: null,
   };
-  const patch = (part: Partial<LoopStatus>): void => {
-    status = { ...status, ...part };
+  const updateStatus = (changes: Partial<LoopStatus>): void => {
+    status = { ...status, ...changes };
   };
 
   let retryAfterMs = 0;
-  let mark: bigint | null = null;
+  let lastMarker: bigint | null = null;
   let startedAt: number = 0;
-  const isCalm = (): boolean => mark !== null && mark === calm?.() && clock.monotonic() - startedAt < CALM_MS;
+  const isIdle = (): boolean =>
+    lastMarker !== null && lastMarker === idleMarker?.() && clock.monotonic() - startedAt < MAX_IDLE_SKIP_MS;
 
-  const turn = async (): Promise<void> => {
-    // Before the turn: what happens during it changes the mark.
-    mark = calm?.() ?? null;
+  const runIteration = async (): Promise<void> => {
+    // Read the marker first, so that a change during the iteration makes the next tick run.
+    lastMarker = idleMarker?.() ?? null;
     startedAt = clock.monotonic();
-    patch({ state: 'running', iteration: status.iteration + 1 });
+    updateStatus({ state: 'running', iteration: status.iteration + 1 });
     alarm.clear();
     try {
       await options.run(signal);
       failures.succeeded(status.consecutive);
       backoff.reset();
-      patch({ lastResult: 'ok', lastError: null, consecutive: 0 });
+      updateStatus({ lastResult: 'ok', lastError: null, consecutive: 0 });
     } catch (error) {
-      // What a cancelled turn throws is the cancellation's echo.
+      // An error after the abort is a consequence of the cancellation, not a failure.
       if (signal.aborted) return;
-      patch({ lastResult: 'failed', lastError: errorChain(error).join(': '), consecutive: status.consecutive + 1 });
+      updateStatus({
+        lastResult: 'failed',
+        lastError: errorChain(error).join(': '),
+        consecutive: status.consecutive + 1,
+      });
       failures.failed(error, status.consecutive);
-      retryAfterMs = retryAfterMsOf(error);
+      retryAfterMs = getRetryAfterMs(error);
     } finally {
-      patch({ durationMs: clock.monotonic() - startedAt, finishedAtMs: clock.now() });
+      updateStatus({ durationMs: clock.monotonic() - startedAt, finishedAtMs: clock.now() });
     }
   };
 
-  const rest = async (): Promise<LoopStatus['reason']> => {
+  const waitForNextIteration = async (): Promise<LoopStatus['reason']> => {
     if (status.lastResult === 'ok') {
-      patch({ state: 'waiting' });
-      do if (await alarm.sleep(untilTick(everyMs(), clock.monotonic(), options))) return 'wake';
-      while (isCalm() && !signal.aborted);
+      updateStatus({ state: 'waiting' });
+      do if (await alarm.sleep(delayUntilNextTick(everyMs(), clock.monotonic(), options))) return 'wake';
+      while (isIdle() && !signal.aborted);
       return 'tick';
     }
-    patch({ state: 'backing-off' });
+    updateStatus({ state: 'backing-off' });
     await backOff({ alarm, backoff, baseMs: retry.baseMs, retryAfterMs, clock, signal });
     return 'retry';
   };
 
   const main = async (): Promise<void> => {
-    // Not inside the call: what `run` closes over, the handle included, exists by then.
+    // Let `runLoop` return first, so that `run` can use the loop handle and other variables that it closes over.
     await Promise.resolve();
     while (!signal.aborted) {
-      await turn();
+      await runIteration();
       if (signal.aborted) break;
-      patch({ reason: await rest() });
+      updateStatus({ reason: await waitForNextIteration() });
     }
-    patch({ state: 'stopped' });
+    updateStatus({ state: 'stopped' });
   };
 
-  // Not awaited: a source that ignores the signal must not hold up the end of the loop. It never rejects.
-  for (const source of [options.wake ?? []].flat()) void follow(source, alarm, failures.wakeFailed);
+  // The sources are not awaited, so that one that ignores the signal cannot delay shutdown. `wakeOnItems` never
+  // rejects.
+  for (const source of [options.wake ?? []].flat()) void wakeOnItems(source, alarm, failures.wakeFailed);
   return Object.freeze({ wake: alarm.ring, status: () => status, done: main() });
 };
 
-const untilTick = (
+const delayUntilNextTick = (
   everyMs: number,
   nowMs: number,
   { jitter, random = Math.random }: Pick<LoopOptions, 'jitter' | 'random'>,
 ): number => {
-  const beatMs =
-    jitter === undefined && everyMs > 0 && everyMs <= ON_BEAT_UP_TO_MS
-      ? BEATS_MS.find((ms) => everyMs % ms === 0)
+  const gridMs =
+    jitter === undefined && everyMs > 0 && everyMs <= MAX_ALIGNED_INTERVAL_MS
+      ? TICK_GRIDS_MS.find((ms) => everyMs % ms === 0)
       : undefined;
-  if (beatMs === undefined) return everyMs * (1 + (jitter ?? 0.1) * (2 * random() - 1));
-  return untilBeat(everyMs, beatMs, nowMs);
+  if (gridMs === undefined) return everyMs * (1 + (jitter ?? 0.1) * (2 * random() - 1));
+  return delayUntilAlignedTick(everyMs, gridMs, nowMs);
 };
 
 const backOff = async (deps: {
@@ -165,19 +185,19 @@ const backOff = async (deps: {
 }): Promise<void> => {
   const delayMs = deps.backoff.next();
   // A wake-up never shortens the delay that a remote server asked for.
-  const firstMs = Math.max(Math.min(delayMs, deps.baseMs), deps.retryAfterMs);
-  await deps.clock.sleep(firstMs, deps.signal).catch(() => undefined);
-  if (delayMs > firstMs) await deps.alarm.sleep(delayMs - firstMs);
+  const minDelayMs = Math.max(Math.min(delayMs, deps.baseMs), deps.retryAfterMs);
+  await deps.clock.sleep(minDelayMs, deps.signal).catch(() => undefined);
+  if (delayMs > minDelayMs) await deps.alarm.sleep(delayMs - minDelayMs);
 };
 
-const follow = async (
+const wakeOnItems = async (
   source: AsyncIterable<unknown>,
   alarm: Alarm,
-  failed: (error: unknown) => void,
+  onError: (error: unknown) => void,
 ): Promise<void> => {
   try {
     for await (const _ of source) alarm.ring();
   } catch (error) {
-    failed(error);
+    onError(error);
   }
 };

@@ -8,7 +8,7 @@ import { sendHttp } from './http-send';
 import { openDownload, sendOutgoing } from './outgoing-request';
 import { TunnelAgent } from './proxy-request';
 import { DIRECT, parseProxySettings } from './proxy-settings';
-import { openPass } from './testing/open-pass';
+import { createTestPass } from './testing/test-pass';
 import { startTestProxy, type TestProxy } from './testing/test-proxy';
 
 /** No test sends a DNS query: these are the only names that resolve. */
@@ -24,7 +24,7 @@ const lookup = async (name: string) => {
   return addresses.map((address) => ({ address, family: address.includes(':') ? 6 : 4 }));
 };
 
-const signal = openPass(new AbortController().signal);
+const signal = createTestPass(new AbortController().signal);
 setMaxListeners(100, signal);
 const direct = {
   method: 'POST',
@@ -109,7 +109,7 @@ describe('a request through a proxy', () => {
     },
   );
 
-  it('leaves a name that this host cannot resolve to the proxy', async () => {
+  it('lets the proxy resolve a name that this host cannot resolve', async () => {
     expect(await sendOutgoing({ ...proxied(), url: `http://external.test:${port}/a?b=c#d`, body: 'x' })).toEqual({
       status: 200,
       body: 'ok',
@@ -163,7 +163,7 @@ describe('a request through a proxy', () => {
     expect(getEventListeners(closed, 'abort')).toEqual([]);
   });
 
-  it('closes its tunnel if it is cancelled during the TLS handshake', async () => {
+  it('closes its tunnel if it is canceled during the TLS handshake', async () => {
     const silent = createTcpServer((socket) =>
       socket.once('data', () => stop.abort(new Error('cancelled'))).on('error', () => undefined),
     );
@@ -171,18 +171,18 @@ describe('a request through a proxy', () => {
     await once(silent.listen(0, '127.0.0.1'), 'listening');
     const url = `https://public.test:${(silent.address() as AddressInfo).port}/`;
     await expect(
-      sendOutgoing({ ...proxied(), url, signal: openPass(stop.signal) }).finally(() => silent.close()),
+      sendOutgoing({ ...proxied(), url, signal: createTestPass(stop.signal) }).finally(() => silent.close()),
     ).rejects.toThrow('cancelled');
     await expect.poll(proxy.connections).toBe(0);
   });
 
-  it('closes its connection to a silent proxy when it is cancelled', async () => {
+  it('closes its connection to an unresponsive proxy when it is canceled', async () => {
     proxy.rejectWith = 'silence';
     const stop = new AbortController();
-    const sent = sendOutgoing({ ...proxied(), url: 'https://public.test/', signal: openPass(stop.signal) });
+    const pending = sendOutgoing({ ...proxied(), url: 'https://public.test/', signal: createTestPass(stop.signal) });
     await expect.poll(() => proxy.requests).toHaveLength(1);
     stop.abort(new Error('cancelled'));
-    await expect(sent).rejects.toThrow('cancelled');
+    await expect(pending).rejects.toThrow('cancelled');
     await expect.poll(proxy.connections).toBe(0);
   });
 });

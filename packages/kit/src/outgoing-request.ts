@@ -1,8 +1,8 @@
 /**
- * Requests to URLs that users supply: webhooks, alerts, backup pings and image downloads.
+ * Sends requests to URLs that users supply: webhooks, alerts, backup pings and image downloads.
  *
- * A direct request connects only to the addresses that the address guard checked, so a second DNS response cannot change
- * the destination. Only downloads follow redirects, and each redirect is checked and routed like a new request.
+ * A direct request connects only to the addresses that the address guard checked, so a second DNS response cannot
+ * change the destination. Only downloads follow redirects, and each redirect is checked and routed like a new request.
  */
 import { createHmac } from 'node:crypto';
 import type { LookupAddress } from 'node:dns';
@@ -13,7 +13,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { raceAbort, withTimeout } from './abort';
 import { isLocalAddress } from './address-guard';
 import { describeCertificateFailure } from './certificate-failure';
-import type { OutwardPass } from './outward-gate';
+import type { ExternalPass } from './external-gate';
 import { isProxyFailure, sendThroughProxy } from './proxy-request';
 import { describeProxy, type ForwardProxy, type ProxySettings } from './proxy-settings';
 import { parseRetryAfter } from './retry-after';
@@ -23,14 +23,14 @@ export type OutgoingRequest = {
   readonly method: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: string | null;
-  /** Loopback and link-local addresses too. */
+  /** Allows requests to this host and to loopback and link-local addresses. */
   readonly allowLocal: boolean;
   readonly proxySettings: ProxySettings;
-  /** Kept of the answer; the rest is read and dropped. */
+  /** The number of bytes to keep from the response body. The rest is read and discarded. */
   readonly maxBytes: number;
-  readonly signal: OutwardPass;
+  readonly signal: ExternalPass;
 };
-export type OutgoingAnswer = {
+export type OutgoingResponse = {
   readonly status: number;
   readonly body: string;
   /** The delay that the Retry-After header asks for, bounded by `parseRetryAfter`. */
@@ -40,12 +40,13 @@ export type OutgoingAnswer = {
 type Destination = Pick<OutgoingRequest, 'allowLocal' | 'proxySettings' | 'signal'>;
 type Route = { readonly proxy: ForwardProxy | null; readonly options: { readonly lookup?: LookupFunction } };
 
-const REDIRECTS_MAX = 5;
-const SILENCE_MS = 60_000;
+const MAX_REDIRECTS = 5;
+/** A download is aborted if no data arrives for this long. */
+const IDLE_TIMEOUT_MS = 60_000;
 /** Behind a proxy, DNS queries for external names are often dropped. The request then continues without a response. */
-const PROXIED_LOOKUP_MS = 5_000;
+const PROXIED_LOOKUP_TIMEOUT_MS = 5_000;
 /** The time to wait for one address of a host before trying the next. Node's default of 250 ms fails on slow links. */
-const NEXT_ADDRESS_MS = 2_500;
+const ADDRESS_ATTEMPT_TIMEOUT_MS = 2_500;
 /** These names mean "this host" or "the metadata service" to a proxy, even if this host cannot resolve them. */
 const LOCAL_NAME = /(^|\.)localhost\.?$|^(metadata|metadata\.google\.internal|instance-data)\.?$/;
 
@@ -55,12 +56,12 @@ const LOCAL_NAME = /(^|\.)localhost\.?$|^(metadata|metadata\.google\.internal|in
  * @throws AppError `FORBIDDEN` (final) for a local address, `HOST_UNREACHABLE` if no response arrives, or the reason of
  *   the signal.
  */
-export const sendOutgoing = async (request: OutgoingRequest): Promise<OutgoingAnswer> => {
+export const sendOutgoing = async (request: OutgoingRequest): Promise<OutgoingResponse> => {
   const { method, headers, body, signal, maxBytes } = request;
   const url = new URL(request.url);
   const { proxy, options } = await chooseRoute(url, request);
   try {
-    const answer = await sendThroughProxy(proxy, {
+    const response = await sendThroughProxy(proxy, {
       url,
       headers,
       body: body ?? undefined,
@@ -68,14 +69,14 @@ export const sendOutgoing = async (request: OutgoingRequest): Promise<OutgoingAn
     });
     const chunks: Buffer[] = [];
     let size = 0;
-    for await (const chunk of answer as AsyncIterable<Buffer>) {
+    for await (const chunk of response as AsyncIterable<Buffer>) {
       if (size < maxBytes) chunks.push(chunk.subarray(0, maxBytes - size));
       size += chunk.length;
     }
     return {
-      status: answer.statusCode ?? 0,
+      status: response.statusCode ?? 0,
       body: Buffer.concat(chunks).toString('utf8'),
-      ...parseRetryAfter(answer.headers),
+      ...parseRetryAfter(response.headers),
     };
   } catch (cause) {
     signal.throwIfAborted();
@@ -83,7 +84,10 @@ export const sendOutgoing = async (request: OutgoingRequest): Promise<OutgoingAn
   }
 };
 
-/** Names the destination in a message, with its proxy if it has one. Path and query are left out: they can be secret. */
+/**
+ * Names the destination and its proxy, if any, in a message. The path and query are omitted, because they can be
+ * secret.
+ */
 export const describeDestination = (url: URL, proxySettings: ProxySettings): string =>
   describeRoute(url, proxySettings.proxyFor(url));
 
@@ -102,16 +106,16 @@ export const openDownload = async ({ url: first, ...destination }: Destination &
       signal.throwIfAborted();
       throw toUnreachable(cause, hop);
     };
-    const quiet = new AbortController();
-    const timer = setTimeout(() => quiet.abort(), SILENCE_MS).unref();
-    const options = { ...routeOptions, signal: AbortSignal.any([signal, quiet.signal]) };
-    const answer = await sendThroughProxy(proxy, { url, headers: { 'user-agent': 'quorate' }, options }).catch(fail);
-    const { statusCode: status = 0, headers } = answer.once('close', () => clearTimeout(timer));
+    const idleTimeout = new AbortController();
+    const timer = setTimeout(() => idleTimeout.abort(), IDLE_TIMEOUT_MS).unref();
+    const options = { ...routeOptions, signal: AbortSignal.any([signal, idleTimeout.signal]) };
+    const response = await sendThroughProxy(proxy, { url, headers: { 'user-agent': 'quorate' }, options }).catch(fail);
+    const { statusCode: status = 0, headers } = response.once('close', () => clearTimeout(timer));
     const content = async function* (): AsyncGenerator<Buffer> {
       try {
-        for await (const piece of answer) {
+        for await (const chunk of response) {
           timer.refresh();
-          yield piece;
+          yield chunk;
         }
       } catch (cause) {
         fail(cause);
@@ -119,9 +123,9 @@ export const openDownload = async ({ url: first, ...destination }: Destination &
     };
     const sizeBytes = Number(headers['content-length']);
     if (status === 200 && Number.isSafeInteger(sizeBytes))
-      return { sizeBytes, content: content(), close: (): void => void answer.destroy() };
-    answer.destroy();
-    const next =
+      return { sizeBytes, content: content(), close: (): void => void response.destroy() };
+    response.destroy();
+    const redirectUrl =
       status >= 300 &&
       status < 400 &&
       headers.location !== undefined &&
@@ -130,7 +134,7 @@ export const openDownload = async ({ url: first, ...destination }: Destination &
     const source = describeRoute(url, proxy);
     const { retryAfterMs } = parseRetryAfter(headers);
     const delay = retryAfterMs === undefined ? '' : ` and requested a retry after ${Math.ceil(retryAfterMs / 1_000)} s`;
-    if (!next || !/^https?:$/.test(next.protocol) || redirects === REDIRECTS_MAX)
+    if (!redirectUrl || !/^https?:$/.test(redirectUrl.protocol) || redirects === MAX_REDIRECTS)
       throw new AppError('HOST_REFUSED', {
         message:
           status === 200
@@ -139,7 +143,7 @@ export const openDownload = async ({ url: first, ...destination }: Destination &
         hint: 'Check the URL, or download the file manually and upload it.',
         data: { isFinal: !isTemporaryStatus(status), status, retryAfterMs },
       });
-    url = next;
+    url = redirectUrl;
   }
 };
 
@@ -157,23 +161,26 @@ const chooseRoute = async (url: URL, { allowLocal, proxySettings, signal }: Dest
   const proxy = proxySettings.proxyFor(url);
   if (proxy !== null) {
     if (allowLocal) return { proxy, options: {} };
-    if (LOCAL_NAME.test(host)) throw forbidden(`${host} is a local host name`);
-    await rejectLocal(host, await raceAbort(resolve(host), withTimeout(signal, PROXIED_LOOKUP_MS)).catch(() => []));
+    if (LOCAL_NAME.test(host)) throw forbiddenError(`${host} is a local host name`);
+    await rejectLocal(
+      host,
+      await raceAbort(resolveHost(host), withTimeout(signal, PROXIED_LOOKUP_TIMEOUT_MS)).catch(() => []),
+    );
     signal.throwIfAborted();
     return { proxy, options: {} };
   }
-  const addresses = await resolve(host);
+  const addresses = await resolveHost(host);
   if (!allowLocal) await rejectLocal(host, addresses);
   const [first] = addresses;
   if (first === undefined)
     throw new AppError('HOST_UNREACHABLE', { message: `${host} does not resolve to any IP address` });
   const pinned: LookupFunction = (_name, { all }, done) =>
     process.nextTick(() => (all === true ? done(null, addresses) : done(null, first.address, first.family)));
-  const options = { lookup: pinned, autoSelectFamilyAttemptTimeout: NEXT_ADDRESS_MS };
+  const options = { lookup: pinned, autoSelectFamilyAttemptTimeout: ADDRESS_ATTEMPT_TIMEOUT_MS };
   return { proxy, options };
 };
 
-const resolve = async (host: string): Promise<LookupAddress[]> => {
+const resolveHost = async (host: string): Promise<LookupAddress[]> => {
   if (isIP(host) !== 0) return [{ address: host, family: isIP(host) }];
   return lookup(host, { all: true }).catch((cause: unknown) => {
     throw new AppError('HOST_UNREACHABLE', {
@@ -186,10 +193,10 @@ const resolve = async (host: string): Promise<LookupAddress[]> => {
 
 const rejectLocal = async (host: string, addresses: readonly LookupAddress[]): Promise<void> => {
   for (const { address } of addresses)
-    if (await isLocalAddress(address)) throw forbidden(`${host} resolves to ${address}`);
+    if (await isLocalAddress(address)) throw forbiddenError(`${host} resolves to ${address}`);
 };
 
-const forbidden = (reason: string): AppError =>
+const forbiddenError = (reason: string): AppError =>
   new AppError('FORBIDDEN', {
     message: `${reason}, and jobs are not allowed to connect to the replica's own host or to link-local addresses`,
     hint: 'To allow such requests, set workers.http_allow_local in the configuration of the replicas.',
@@ -223,16 +230,19 @@ const toUnreachable = (
   });
 };
 
-/** HMAC-SHA-256 of time and body: the receiver computes it anew, and refuses what is old. */
-export const signatureOf = (secret: string, seconds: number, body: string): string =>
+/**
+ * Computes a webhook signature: the HMAC-SHA-256 of `<seconds>.<body>` in hexadecimal. The timestamp lets the receiver
+ * reject replayed requests.
+ */
+export const computeSignature = (secret: string, seconds: number, body: string): string =>
   createHmac('sha256', secret).update(`${seconds}.${body}`).digest('hex');
 
-/** The header that holds it; none without a secret. */
+/** Returns the `quorate-signature` header for a webhook request, or no header if `secret` is null. */
 export const signatureHeader = (
   secret: string | null,
   nowMs: number,
   body: string,
 ): Readonly<Record<string, string>> => {
   const seconds = Math.floor(nowMs / 1_000);
-  return secret === null ? {} : { 'quorate-signature': `t=${seconds},v1=${signatureOf(secret, seconds, body)}` };
+  return secret === null ? {} : { 'quorate-signature': `t=${seconds},v1=${computeSignature(secret, seconds, body)}` };
 };

@@ -1,4 +1,6 @@
-/** Sends HTTP requests through a forward proxy: https in a CONNECT tunnel, and http in absolute form (RFC 9112, 3.2.2). */
+/**
+ * Sends HTTP requests through a forward proxy: https in a CONNECT tunnel, and http in absolute form (RFC 9112, 3.2.2).
+ */
 
 import { once } from 'node:events';
 import type { ClientRequest, IncomingMessage } from 'node:http';
@@ -32,8 +34,10 @@ export const sendThroughProxy = async (proxy: ForwardProxy | null, request: Http
   if (proxy === null) return sendHttp(request);
   const { url, options } = request;
   // The caller's Host header is dropped, because a proxy might route by it instead of by the URL that was checked.
-  const kept = Object.entries(request.headers ?? {}).filter(([name]) => !/^(host|proxy-authorization)$/i.test(name));
-  const headers = { ...Object.fromEntries(kept), host: url.host };
+  const allowedHeaders = Object.entries(request.headers ?? {}).filter(
+    ([name]) => !/^(host|proxy-authorization)$/i.test(name),
+  );
+  const headers = { ...Object.fromEntries(allowedHeaders), host: url.host };
   if (url.protocol === 'https:') {
     const agent = new TunnelAgent(proxy, { signal: options.signal });
     return sendHttp({ ...request, headers, options: { ...options, agent } });

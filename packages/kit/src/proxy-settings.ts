@@ -1,7 +1,7 @@
 /**
  * Reads HTTP_PROXY, HTTPS_PROXY and NO_PROXY, and chooses the proxy for a URL. No standard defines these variables.
- * NO_PROXY and the exception for loopback follow Go (golang.org/x/net/http/httpproxy). The lowercase name has precedence,
- * as in curl. Traffic inside the cluster never consults these settings.
+ * NO_PROXY and the exception for loopback follow Go (golang.org/x/net/http/httpproxy). The lowercase name has
+ * precedence, as in curl. Traffic inside the cluster never uses these settings.
  */
 import { BlockList, isIP, isIPv6 } from 'node:net';
 import { canonicalAddress, isLoopbackHost, parseAddress } from '@quorate/core/config/address';
@@ -38,11 +38,11 @@ export const DIRECT: ProxySettings = { proxyFor: () => null, summary: {}, proble
 export const parseProxySettings = (environment: Variables): ProxySettings => {
   const http = findVariable(environment, 'http_proxy');
   const https = findVariable(environment, 'https_proxy');
-  const given = [http, https].filter((variable) => variable !== null);
-  if (given.length === 0) return DIRECT;
+  const configured = [http, https].filter((variable) => variable !== null);
+  if (configured.length === 0) return DIRECT;
   const noProxy = findVariable(environment, 'no_proxy');
   const exceptions = (noProxy?.value ?? '').toLowerCase().split(/[\s,]+/);
-  const origins = given.map((variable) => [variable.name, parseProxy(variable)?.origin ?? 'invalid']);
+  const origins = configured.map((variable) => [variable.name, parseProxy(variable)?.origin ?? 'invalid']);
   return {
     proxyFor: (url) => {
       const variable = url.protocol === 'https:' ? https : http;
@@ -64,7 +64,7 @@ export const parseProxySettings = (environment: Variables): ProxySettings => {
       });
     },
     summary: Object.fromEntries(noProxy === null ? origins : [...origins, [noProxy.name, noProxy.value]]),
-    problems: given.filter((variable) => parseProxy(variable) === null).map(describeInvalid),
+    problems: configured.filter((variable) => parseProxy(variable) === null).map(describeInvalid),
   };
 };
 
@@ -86,7 +86,8 @@ const describeInvalid = ({ name }: Variable): string =>
 const parseProxy = ({ name, value }: Variable): ForwardProxy | null => {
   try {
     const url = new URL(value.includes('://') ? value : `http://${value}`);
-    // An unencoded "/", "?" or "#" in a password ends the authority early, and the user name would be taken for the host.
+    // An unencoded "/", "?" or "#" in a password ends the authority early, so the user name would be parsed as the
+    // host.
     if (!/^https?:$/.test(url.protocol) || url.pathname !== '/' || url.search !== '' || url.hash !== '') return null;
     const credentials = `${decodeURIComponent(url.username)}:${decodeURIComponent(url.password)}`;
     const header = { 'proxy-authorization': `Basic ${Buffer.from(credentials).toString('base64')}` };

@@ -1,12 +1,15 @@
-/** The same, and the next one is on its way while this one is looked at. For what holds nothing open: a reader that goes away ends nothing here. */
+/**
+ * Yields the same items as `items`, but prefetches the next item while the consumer processes the current one. The
+ * source is not closed if the consumer stops early, so it must not hold resources.
+ */
 export async function* readAhead<T>(items: AsyncGenerator<T, void, void>): AsyncGenerator<T, void, void> {
-  let coming = items.next();
+  let pending = items.next();
   for (;;) {
-    const found = await coming;
-    if (found.done === true) return;
-    coming = items.next();
-    // Whoever waits for it hears it; until then nobody does.
-    coming.catch(() => undefined);
-    yield found.value;
+    const result = await pending;
+    if (result.done === true) return;
+    pending = items.next();
+    // Prevent an unhandled rejection. The error is thrown when the loop awaits this promise.
+    pending.catch(() => undefined);
+    yield result.value;
   }
 }

@@ -1,6 +1,11 @@
+// Removes secrets from values before they are logged or shown in diagnostics.
+
 import { AppError } from '@quorate/core/errors/app-error';
 
-/** Names whose value never reaches a log; also as the last word of a longer name ("apiToken", "ca_key_pem"), not as the first ("tokenId"). */
+/**
+ * Field names whose values are never logged. A name also matches as a suffix (`apiToken`, `ca_key_pem`), but not as a
+ * prefix (`tokenId`).
+ */
 const SECRET_NAMES = [
   'token',
   'plaintext',
@@ -15,19 +20,22 @@ const PRIVATE_KEY = /-----BEGIN [A-Z ]*PRIVATE KEY-----/;
 const REDACTED = '[redacted]';
 const MAX_DEPTH = 8;
 
-/** Tokens, invitations and private keys. */
-const SECRET_FORMS = /\bqr[tis]\w*[_.][A-Za-z0-9_.-]{8,}|-----BEGIN [A-Z ]*PRIVATE KEY-----[\s\S]*/g;
+/** Matches tokens, invitations and private keys. */
+const SECRET_PATTERN = /\bqr[tis]\w*[_.][A-Za-z0-9_.-]{8,}|-----BEGIN [A-Z ]*PRIVATE KEY-----[\s\S]*/g;
 
-/** The text without what is a secret by its form, wherever that stands in it. */
-export const withoutSecretForms = (text: string): string => text.replaceAll(SECRET_FORMS, REDACTED);
+/** Replaces everything in a text that looks like a token, an invitation or a private key. */
+export const redactSecretsInText = (text: string): string => text.replaceAll(SECRET_PATTERN, REDACTED);
 
-/** A copy fit for the log: secrets replaced, errors spelled out with their chain of causes, bigint as text, cycles and depth bounded. */
+/**
+ * Returns a copy of a value that is safe to log. Secrets are replaced, errors are serialized with their causes, and
+ * bigints become strings. The depth is limited, which also handles circular references.
+ */
 export const redact = (value: unknown, depth = 0): unknown => {
   if (typeof value === 'bigint') return value.toString();
   if (typeof value === 'string') return PRIVATE_KEY.test(value) ? REDACTED : value;
   if (typeof value !== 'object' || value === null) return value;
   if (depth >= MAX_DEPTH) return '[too deep]';
-  if (value instanceof Error) return describeError(value, depth);
+  if (value instanceof Error) return serializeError(value, depth);
   if (value instanceof Date || value instanceof URL) return value;
   if (ArrayBuffer.isView(value)) return `[${value.byteLength} bytes]`;
   if (Array.isArray(value)) return value.map((item) => redact(item, depth + 1));
@@ -37,17 +45,17 @@ export const redact = (value: unknown, depth = 0): unknown => {
 };
 
 const isSecretName = (key: string): boolean => {
-  const plain = key.replaceAll(/[-_]/g, '').toLowerCase();
-  return SECRET_NAMES.some((name) => plain.endsWith(name));
+  const normalized = key.replaceAll(/[-_]/g, '').toLowerCase();
+  return SECRET_NAMES.some((name) => normalized.endsWith(name));
 };
 
-const describeError = (error: Error, depth: number): Record<string, unknown> => ({
+const serializeError = (error: Error, depth: number): Record<string, unknown> => ({
   type: error.name,
   message: redact(error.message),
-  // Always as text: stores of logs refuse a field that has two types.
+  // The code is always a string, because log stores reject a field that has different types.
   ...('code' in error ? { code: String(error.code) } : {}),
   ...(error instanceof AppError && Object.keys(error.data).length > 0 ? { data: redact(error.data, depth + 1) } : {}),
-  // The stack of the innermost error is where it happened; those above only repeat how it travelled.
+  // Only the innermost error's stack is logged, because it shows where the failure happened.
   ...(error.cause === undefined || error.cause === null
     ? { stack: redact(error.stack) }
     : { cause: redact(error.cause, depth + 1) }),

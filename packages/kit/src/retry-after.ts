@@ -1,4 +1,4 @@
-/** The Retry-After header of other servers (RFC 9110, 10.2.3). */
+/** Parses the Retry-After header in responses from external servers (RFC 9110, 10.2.3). */
 import { isAppError } from '@quorate/core/errors/app-error';
 
 /** Longer delays are shortened to this, so that a wrong header cannot suspend deliveries or backups for days. */
@@ -24,8 +24,8 @@ export const parseRetryAfter = (
   return delayMs > 0 ? { retryAfterMs: Math.min(Math.ceil(delayMs), MAX_RETRY_AFTER_MS) } : {};
 };
 
-/** The minimum delay before a retry that an error carries from `parseRetryAfter`, in milliseconds; 0 if it has none. */
-export const retryAfterMsOf = (error: unknown): number =>
+/** Returns the retry delay that an error carries from `parseRetryAfter`, in milliseconds, or 0 if it has none. */
+export const getRetryAfterMs = (error: unknown): number =>
   isAppError(error) && typeof error.data.retryAfterMs === 'number' ? error.data.retryAfterMs : 0;
 
 /** All three formats of RFC 9110, 5.6.7, start with the day of the week and are in UTC, but asctime does not say so. */

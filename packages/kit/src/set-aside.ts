@@ -1,27 +1,35 @@
 /**
- * Moves a replica's old data out of the way, and back. Every step is a rename, so that a crash leaves each item in exactly one place and
- * the same call finishes the work. Only a single file that lies on another file system is copied first.
+ * Moves a replica's old data to `<data dir>/set-aside/<folder>`, for example before a rejoin, and restores it if the
+ * operation fails.
+ *
+ * Every step is a rename, so a crash leaves each item in exactly one place, and repeating the call finishes the work.
+ * The only exception is a regular file on another file system, which is copied and then deleted.
  */
 import { mkdir, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { syncDirectory, writeFileAtomic } from './atomic-file';
 
-/** Newest folders that are kept. */
-const KEPT = 3;
+/** The number of set-aside folders to keep. */
+const MAX_FOLDERS = 3;
 
-const asideRoot = (dataDir: string): string => join(dataDir, 'set-aside');
+const setAsideRoot = (dataDir: string): string => join(dataDir, 'set-aside');
 
-/** What belongs to the old identity: absolute paths, files or directories. */
+/** The data of the replica's old identity. `items` are absolute paths of files or directories. */
 export type OldData = { readonly dataDir: string; readonly items: readonly string[] };
 
-/** A folder name that sorts by time. */
-export const nameSetAside = (nowMs: number): string => new Date(nowMs).toISOString().replaceAll(/[-:]|\.\d+/g, '');
+/** Returns a folder name that sorts by time, such as `20260103T000000Z`. */
+export const setAsideFolderName = (nowMs: number): string =>
+  new Date(nowMs).toISOString().replaceAll(/[-:]|\.\d+/g, '');
 
-/** Moves what is still in place into set-aside/<folder>. Resolves to the paths that were moved now. Repeatable. */
-export const setAside = async (old: OldData, folder: string): Promise<readonly string[]> => {
-  const target = join(asideRoot(old.dataDir), folder);
+/**
+ * Moves the items that still exist to `set-aside/<folder>` and deletes the oldest folders. Safe to repeat.
+ *
+ * @returns The paths that this call moved.
+ */
+export const setAside = async (oldData: OldData, folder: string): Promise<readonly string[]> => {
+  const target = join(setAsideRoot(oldData.dataDir), folder);
   const present: string[] = [];
-  for (const item of old.items) if (await exists(item)) present.push(item);
+  for (const item of oldData.items) if (await exists(item)) present.push(item);
   if (present.length === 0) return [];
   await mkdir(target, { recursive: true, mode: 0o700 });
   for (const item of present) {
@@ -29,15 +37,19 @@ export const setAside = async (old: OldData, folder: string): Promise<readonly s
     await syncDirectory(dirname(item));
   }
   await syncDirectory(target);
-  await pruneSetAside(old.dataDir, folder);
+  await pruneSetAside(oldData.dataDir, folder);
   return present;
 };
 
-/** Puts set-aside/<folder> back; what stands in the way is removed first. Repeatable. */
-export const putBack = async (old: OldData, folder: string): Promise<readonly string[]> => {
-  const source = join(asideRoot(old.dataDir), folder);
+/**
+ * Restores the items from `set-aside/<folder>`, replacing anything at their original paths. Safe to repeat.
+ *
+ * @returns The paths that this call restored.
+ */
+export const restoreSetAside = async (oldData: OldData, folder: string): Promise<readonly string[]> => {
+  const source = join(setAsideRoot(oldData.dataDir), folder);
   const moved: string[] = [];
-  for (const item of old.items) {
+  for (const item of oldData.items) {
     if (!(await exists(join(source, basename(item))))) continue;
     await rm(item, { recursive: true, force: true });
     await mkdir(dirname(item), { recursive: true, mode: 0o700 });
@@ -49,18 +61,21 @@ export const putBack = async (old: OldData, folder: string): Promise<readonly st
   return moved;
 };
 
-/** Whether there is anything in set-aside/<folder>. */
-export const holdsSetAside = async (dataDir: string, folder: string): Promise<boolean> =>
-  (await readdir(join(asideRoot(dataDir), folder)).catch(() => [])).length > 0;
+/** Returns true if `set-aside/<folder>` exists and is not empty. */
+export const hasSetAsideData = async (dataDir: string, folder: string): Promise<boolean> =>
+  (await readdir(join(setAsideRoot(dataDir), folder)).catch(() => [])).length > 0;
 
-/** A rename; a file that lies on another file system is copied, and goes once its copy is complete. Directories must be on the same one. */
+/**
+ * Renames a file or directory. A file on another file system is copied instead, and deleted when the copy is complete.
+ * A directory must be on the same file system.
+ */
 const move = async (from: string, to: string): Promise<void> => {
   try {
     await rename(from, to);
   } catch (error) {
-    const found = await stat(from);
-    if (!isOtherFileSystem(error) || !found.isFile()) throw error;
-    await writeFileAtomic(to, await readFile(from), { mode: found.mode & 0o777 });
+    const stats = await stat(from);
+    if (!isOtherFileSystem(error) || !stats.isFile()) throw error;
+    await writeFileAtomic(to, await readFile(from), { mode: stats.mode & 0o777 });
     await rm(from);
   }
 };
@@ -68,11 +83,14 @@ const move = async (from: string, to: string): Promise<void> => {
 const isOtherFileSystem = (error: unknown): boolean =>
   error instanceof Error && 'code' in error && error.code === 'EXDEV';
 
-/** Keeps the newest folders. What is named after a later time than the one that was just made is the work of a wrong clock: it stays, and takes no place. */
+/**
+ * Deletes all but the newest folders. A folder with a later timestamp than `latest` was named by a wrong clock. It is
+ * kept and does not count toward the limit.
+ */
 const pruneSetAside = async (dataDir: string, latest: string): Promise<void> => {
-  const folders = (await readdir(asideRoot(dataDir))).filter((folder) => folder <= latest).sort();
-  for (const folder of folders.slice(0, Math.max(0, folders.length - KEPT)))
-    await rm(join(asideRoot(dataDir), folder), { recursive: true, force: true });
+  const folders = (await readdir(setAsideRoot(dataDir))).filter((folder) => folder <= latest).sort();
+  for (const folder of folders.slice(0, Math.max(0, folders.length - MAX_FOLDERS)))
+    await rm(join(setAsideRoot(dataDir), folder), { recursive: true, force: true });
 };
 
 const exists = (path: string): Promise<boolean> =>

@@ -1,4 +1,6 @@
-/** What a failed connection comes down to. `not-http`: something answers that does not speak HTTP. */
+// Classifies connection errors, so that callers can report a specific reason.
+
+/** The reason why a connection failed. `not-http` means that the server responded with another protocol. */
 export type SocketFailure =
   | 'refused'
   | 'timeout'
@@ -10,7 +12,7 @@ export type SocketFailure =
   | 'reset'
   | 'other';
 
-const BY_CODE: Readonly<Record<string, SocketFailure>> = {
+const FAILURE_BY_CODE: Readonly<Record<string, SocketFailure>> = {
   ECONNREFUSED: 'refused',
   ETIMEDOUT: 'timeout',
   ENOTFOUND: 'dns',
@@ -23,14 +25,20 @@ const BY_CODE: Readonly<Record<string, SocketFailure>> = {
   EPIPE: 'reset',
   EPROTO: 'tls',
 };
-/** Codes of OpenSSL and of Node's certificate checks: ERR_SSL_…, ERR_TLS_…, CERT_HAS_EXPIRED, SELF_SIGNED_CERT_IN_CHAIN, UNABLE_TO_GET_ISSUER_CERT … */
+/**
+ * Matches the error codes of OpenSSL and of Node.js certificate checks, such as ERR_SSL_*, CERT_HAS_EXPIRED and
+ * SELF_SIGNED_CERT_IN_CHAIN.
+ */
 const TLS_CODE = /^ERR_(SSL|TLS)_|CERT|SIGNATURE/;
 
-/** Sorts what a socket (plain, TLS or HTTP) threw. A cancelled socket counts as timed out: callers look at their own signal first. */
-export const socketFailure = (error: unknown): SocketFailure => {
+/**
+ * Classifies an error from a TCP, TLS or HTTP connection. An abort is classified as `timeout`, so callers must check
+ * their own signal first.
+ */
+export const classifySocketError = (error: unknown): SocketFailure => {
   if (!(error instanceof Error)) return 'other';
   if (error.name === 'AbortError' || error.name === 'TimeoutError') return 'timeout';
   const code = 'code' in error ? String(error.code) : '';
   if (code.startsWith('HPE_')) return 'not-http';
-  return BY_CODE[code] ?? (TLS_CODE.test(code) ? 'tls' : 'other');
+  return FAILURE_BY_CODE[code] ?? (TLS_CODE.test(code) ? 'tls' : 'other');
 };

@@ -1,49 +1,58 @@
-/** Tickets: who has one may fetch or send one file, for a while. They are signed, not kept; where all replicas sign alike, any of them takes what another gave. */
+/**
+ * Tickets for signed download and upload URLs. A ticket allows its bearer to transfer one file for a limited time.
+ * Tickets are signed and not stored, so every replica with the same secret accepts the tickets of the others.
+ */
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from './clock';
 
-export type Transfer = 'download' | 'upload';
-/** Long enough to begin, and to go on with a download that broke off; a transfer that has begun is not cut off. */
-const TICKET_MS = 15 * 60_000;
+export type TransferDirection = 'download' | 'upload';
+/** Long enough to start a transfer and to resume an interrupted download. Expiry does not stop a running transfer. */
+const TICKET_TTL_MS = 15 * 60_000;
 
-/** From one byte up to and with another. */
+/** A range of byte offsets. Both ends are inclusive. */
 export type ByteRange = { readonly first: number; readonly last: number };
 
 type TicketDeps = {
   readonly clock: Pick<Clock, 'now'>;
-  /** Asked for each time. */
+  /** Returns the signing key. It is called for each operation, so the key can change. */
   readonly secret: () => Uint8Array;
-  /** The call that gives a new one; default: that of a snapshot. */
-  readonly askAt?: (what: Transfer, name: string) => string;
+  /** Returns the API call that issues a new ticket, for error hints. Default: the call for cluster backups. */
+  readonly describeTicketRequest?: (direction: TransferDirection, name: string) => string;
 };
 
+/** Creates the functions that issue and verify tickets. A ticket has the form `<expiry in Unix ms>.<HMAC-SHA-256>`. */
 export const createTransferTickets = ({
   clock,
   secret,
-  askAt = (what, name) => `POST /v1/backups/${name}/${what}`,
+  describeTicketRequest = (direction, name) => `POST /v1/backups/${name}/${direction}`,
 }: TicketDeps) => {
-  const macOf = (what: Transfer, name: string, expiresAtMs: number): Buffer =>
+  const computeMac = (direction: TransferDirection, name: string, expiresAtMs: number): Buffer =>
     createHmac('sha256', secret())
-      .update(JSON.stringify([what, name, expiresAtMs]))
+      .update(JSON.stringify([direction, name, expiresAtMs]))
       .digest();
   return {
-    give: (what: Transfer, name: string): { readonly ticket: string; readonly expiresAt: string } => {
-      const expiresAtMs = clock.now() + TICKET_MS;
+    issue: (direction: TransferDirection, name: string): { readonly ticket: string; readonly expiresAt: string } => {
+      const expiresAtMs = clock.now() + TICKET_TTL_MS;
       return {
-        ticket: `${expiresAtMs}.${macOf(what, name, expiresAtMs).toString('base64url')}`,
+        ticket: `${expiresAtMs}.${computeMac(direction, name, expiresAtMs).toString('base64url')}`,
         expiresAt: new Date(expiresAtMs).toISOString(),
       };
     },
-    /** Throws FORBIDDEN. */
-    require: (what: Transfer, name: string, ticket: string): void => {
+    /**
+     * Verifies a ticket.
+     *
+     * @throws AppError `FORBIDDEN` if the ticket is invalid, has expired or is for another transfer.
+     */
+    verify: (direction: TransferDirection, name: string, ticket: string): void => {
       const [, expires = '', mac = ''] = /^(\d{1,15})\.([\w-]{43})$/.exec(ticket) ?? [];
-      const given = Buffer.from(mac, 'base64url');
-      const expected = macOf(what, name, Number(expires));
-      if (given.length === expected.length && timingSafeEqual(given, expected) && Number(expires) > clock.now()) return;
+      const actual = Buffer.from(mac, 'base64url');
+      const expected = computeMac(direction, name, Number(expires));
+      if (actual.length === expected.length && timingSafeEqual(actual, expected) && Number(expires) > clock.now())
+        return;
       throw new AppError('FORBIDDEN', {
-        message: `the ${what} URL for ${name} is invalid or has expired`,
-        hint: `Request a new URL with ${askAt(what, name)}.`,
+        message: `the ${direction} URL for ${name} is invalid or has expired`,
+        hint: `Request a new URL with ${describeTicketRequest(direction, name)}.`,
       });
     },
   };

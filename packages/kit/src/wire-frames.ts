@@ -1,76 +1,94 @@
-/** Frames on one connection: a type, the number of the exchange that they belong to, a length, and so many bytes. Notices when the other end is gone. */
+/**
+ * The framing layer of the protocol between replicas and nodes (`wire.ts`). A frame has a 9-byte header (type: 1 byte,
+ * exchange ID: 4 bytes, body length: 4 bytes) and a body. Both sides send pings to detect a dead peer.
+ */
 
 import type { Duplex } from 'node:stream';
 import { formatBytes } from '@quorate/core/text/format';
 
-const TYPES = ['ping', 'open', 'progress', 'answer', 'fail', 'cancel', 'leave', 'data', 'end', 'credit'] as const;
-export type FrameType = (typeof TYPES)[number];
+/**
+ * The frame types. A type is encoded as its index, so the order must not change.
+ *
+ * `open` starts a request, `progress` reports on it, and `answer` or `fail` completes it. `cancel` asks the peer to
+ * stop the work, while `leave` only says that the sender is no longer listening. `data`, `end` and `credit` carry a
+ * stream and its flow control.
+ */
+const FRAME_TYPES = ['ping', 'open', 'progress', 'answer', 'fail', 'cancel', 'leave', 'data', 'end', 'credit'] as const;
+export type FrameType = (typeof FRAME_TYPES)[number];
 export type Frame = { readonly type: FrameType; readonly id: number; readonly body: Buffer };
 
-const HEAD_BYTES = 9;
-/** Holds what a node knows of some thousand machines. */
+const HEADER_BYTES = 9;
+/** The maximum size of a frame body. It is large enough for a node's report on several thousand VMs. */
 export const FRAME_MAX_BYTES = 8 * 2 ** 20;
-/** The other end asks and does not read. */
+/** If this much data is waiting to be sent, the peer is sending requests without reading the responses. */
 const UNSENT_MAX_BYTES = 64 * 2 ** 20;
-const PING_MS = 2_000;
-/** Counted, not timed: a process that was frozen reads what has come before it judges. */
-const SILENT_PINGS = 3;
+const PING_INTERVAL_MS = 2_000;
+/**
+ * The number of pings without incoming data after which the peer is considered dead. Pings are counted instead of
+ * measuring time, so that a process that was frozen first reads the data that arrived in the meantime.
+ */
+const MAX_MISSED_PINGS = 3;
 const EMPTY = Buffer.alloc(0);
 
 export type SendFrame = (type: FrameType, id: number, body?: Buffer) => void;
 
-/** Hands each frame that comes to `onFrame`. What that throws, a frame beyond the limit, and six seconds of silence destroy the connection. */
+/**
+ * Starts exchanging frames on a socket, and calls `onFrame` for each incoming frame except pings. The socket is
+ * destroyed if `onFrame` throws, a frame is too large, or the peer does not respond to three consecutive pings.
+ *
+ * @returns A function that sends a frame.
+ */
 export const exchangeFrames = (socket: Duplex, onFrame: (frame: Frame) => void): SendFrame => {
   const send: SendFrame = (type, id, body = EMPTY) => {
     if (!socket.writable) return;
-    const head = Buffer.allocUnsafe(HEAD_BYTES);
-    head.writeUInt8(TYPES.indexOf(type));
-    head.writeUInt32BE(id, 1);
-    head.writeUInt32BE(body.length, 5);
-    socket.write(Buffer.concat([head, body]));
+    const header = Buffer.allocUnsafe(HEADER_BYTES);
+    header.writeUInt8(FRAME_TYPES.indexOf(type));
+    header.writeUInt32BE(id, 1);
+    header.writeUInt32BE(body.length, 5);
+    socket.write(Buffer.concat([header, body]));
     if (socket.writableLength > UNSENT_MAX_BYTES)
       socket.destroy(new Error('the peer is not reading from the connection'));
   };
-  let silent = 0;
-  const pings = setTimeout(() => {
-    silent += 1;
-    if (silent > SILENT_PINGS) return void socket.destroy(new Error('the peer stopped responding to pings'));
+  let missedPings = 0;
+  const pingTimer = setTimeout(() => {
+    missedPings += 1;
+    if (missedPings > MAX_MISSED_PINGS) return void socket.destroy(new Error('the peer stopped responding to pings'));
     send('ping', 0);
-    pings.refresh();
-  }, PING_MS).unref();
-  const take = readFrames((frame) => socket.destroyed || onFrame(frame));
+    pingTimer.refresh();
+  }, PING_INTERVAL_MS).unref();
+  const parseChunk = createFrameParser((frame) => socket.destroyed || onFrame(frame));
   socket.on('data', (chunk: Buffer) => {
-    silent = 0;
+    missedPings = 0;
     try {
-      take(chunk);
+      parseChunk(chunk);
     } catch (cause) {
       socket.destroy(new Error('the peer violated the protocol', { cause }));
     }
   });
   socket.once('end', () => socket.destroy());
-  socket.once('close', () => clearTimeout(pings));
+  socket.once('close', () => clearTimeout(pingTimer));
   socket.resume();
   return send;
 };
 
-const readFrames = (onFrame: (frame: Frame) => void): ((chunk: Buffer) => void) => {
+const createFrameParser = (onFrame: (frame: Frame) => void): ((chunk: Buffer) => void) => {
   let chunks: Buffer[] = [];
   let size = 0;
-  let needed = HEAD_BYTES;
+  let neededBytes = HEADER_BYTES;
   return (chunk) => {
     chunks.push(chunk);
     size += chunk.length;
-    if (size < needed) return;
+    if (size < neededBytes) return;
     let rest = chunks.length === 1 ? chunk : Buffer.concat(chunks);
     for (;;) {
-      needed = HEAD_BYTES + (rest.length < HEAD_BYTES ? 0 : rest.readUInt32BE(5));
-      if (needed > HEAD_BYTES + FRAME_MAX_BYTES)
-        throw new RangeError(`a frame of ${formatBytes(needed)} exceeds the size limit`);
-      if (rest.length < needed) break;
-      // One that is not known is of a newer version.
-      const type = TYPES[rest.readUInt8(0)] ?? 'ping';
-      if (type !== 'ping') onFrame({ type, id: rest.readUInt32BE(1), body: rest.subarray(HEAD_BYTES, needed) });
-      rest = rest.subarray(needed);
+      neededBytes = HEADER_BYTES + (rest.length < HEADER_BYTES ? 0 : rest.readUInt32BE(5));
+      if (neededBytes > HEADER_BYTES + FRAME_MAX_BYTES)
+        throw new RangeError(`a frame of ${formatBytes(neededBytes)} exceeds the size limit`);
+      if (rest.length < neededBytes) break;
+      // An unknown type comes from a newer version and is ignored, like a ping.
+      const type = FRAME_TYPES[rest.readUInt8(0)] ?? 'ping';
+      if (type !== 'ping') onFrame({ type, id: rest.readUInt32BE(1), body: rest.subarray(HEADER_BYTES, neededBytes) });
+      rest = rest.subarray(neededBytes);
     }
     chunks = rest.length === 0 ? [] : [rest];
     size = rest.length;

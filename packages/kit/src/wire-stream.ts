@@ -1,41 +1,48 @@
-/** Bytes both ways within one exchange of a wire. A reader that is slow holds back its own writer and nobody else; what breaks off never looks like an end. */
+/**
+ * A bidirectional byte stream inside one exchange of a multiplexed connection (`wire.ts`). Credit-based flow control
+ * ensures that a slow reader blocks only its own writer. An interrupted stream fails with an error, so it cannot be
+ * mistaken for a complete stream.
+ */
 import { Duplex } from 'node:stream';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { FrameType } from './wire-frames';
 
-/** So much may be on its way, or unread. */
+/** The flow control window: the maximum number of bytes that can be in transit or unread. */
 const WINDOW_BYTES = 2 ** 20;
-const PIECE_BYTES = 2 ** 16;
+const MAX_CHUNK_BYTES = 2 ** 16;
 
-type Ends = {
+type WireStreamOptions = {
   readonly send: (type: FrameType, body?: Buffer) => void;
-  /** Once, when this end is over. */
+  /** Called once, when the local side of the stream is destroyed. */
   readonly onClosed: (error: Error | null) => void;
 };
 
-/** The stream, and `receive` for the frames of its exchange, which throws when the other end sends more than it may. */
-export const createWireStream = ({ send, onClosed }: Ends) => {
-  let credit = WINDOW_BYTES;
-  let owed = 0;
-  let hasEnded = false;
-  let hasLeft = false;
-  let writing: { rest: Buffer; readonly done: (error?: Error) => void } | null = null;
+/**
+ * Creates a stream, and the `receive` function to which the caller passes the incoming frames of the exchange.
+ * `receive` throws a RangeError if the peer exceeds the window or sends data after the end.
+ */
+export const createWireStream = ({ send, onClosed }: WireStreamOptions) => {
+  let sendCredit = WINDOW_BYTES;
+  let unacknowledgedBytes = 0;
+  let hasPeerEnded = false;
+  let hasPeerLeft = false;
+  let pendingWrite: { rest: Buffer; readonly done: (error?: Error) => void } | null = null;
 
   const flush = (): void => {
-    while (writing !== null && writing.rest.length > 0 && credit > 0 && !hasLeft) {
-      const piece = writing.rest.subarray(0, Math.min(credit, PIECE_BYTES));
-      writing.rest = writing.rest.subarray(piece.length);
-      credit -= piece.length;
-      send('data', piece);
+    while (pendingWrite !== null && pendingWrite.rest.length > 0 && sendCredit > 0 && !hasPeerLeft) {
+      const chunk = pendingWrite.rest.subarray(0, Math.min(sendCredit, MAX_CHUNK_BYTES));
+      pendingWrite.rest = pendingWrite.rest.subarray(chunk.length);
+      sendCredit -= chunk.length;
+      send('data', chunk);
     }
-    if (writing === null || (writing.rest.length > 0 && !hasLeft)) return;
-    const { rest, done } = writing;
-    writing = null;
-    done(rest.length > 0 ? left() : undefined);
+    if (pendingWrite === null || (pendingWrite.rest.length > 0 && !hasPeerLeft)) return;
+    const { rest, done } = pendingWrite;
+    pendingWrite = null;
+    done(rest.length > 0 ? peerClosedError() : undefined);
   };
   const stream = new Duplex({
     write: (rest: Buffer, _encoding, done) => {
-      writing = { rest, done };
+      pendingWrite = { rest, done };
       flush();
     },
     final: (done) => {
@@ -43,9 +50,9 @@ export const createWireStream = ({ send, onClosed }: Ends) => {
       done();
     },
     read: () => {
-      if (owed < WINDOW_BYTES / 4) return;
-      const granted = Buffer.from(String(owed));
-      owed = 0;
+      if (unacknowledgedBytes < WINDOW_BYTES / 4) return;
+      const granted = Buffer.from(String(unacknowledgedBytes));
+      unacknowledgedBytes = 0;
       send('credit', granted);
     },
     destroy: (error, done) => {
@@ -53,24 +60,25 @@ export const createWireStream = ({ send, onClosed }: Ends) => {
       done(error);
     },
   });
-  // It may break before its owner listens; `errored` and every way of reading still tell.
+  // The stream can fail before its owner adds a listener. The error is still visible through `errored` and to readers.
   stream.on('error', () => undefined);
 
   const receive = (type: FrameType, body: Buffer): void => {
     if (type === 'data') {
-      owed += body.length;
-      if (owed > WINDOW_BYTES || hasEnded) throw new RangeError('the peer exceeded the flow control window');
-      if (body.length > 0) stream.push(alone(body));
+      unacknowledgedBytes += body.length;
+      if (unacknowledgedBytes > WINDOW_BYTES || hasPeerEnded)
+        throw new RangeError('the peer exceeded the flow control window');
+      if (body.length > 0) stream.push(detachSmallSlice(body));
     } else if (type === 'credit') {
-      credit = Math.min(WINDOW_BYTES, credit + (Number(body.toString()) || 0));
+      sendCredit = Math.min(WINDOW_BYTES, sendCredit + (Number(body.toString()) || 0));
       flush();
     } else if (type === 'end') {
-      hasEnded = true;
+      hasPeerEnded = true;
       stream.push(null);
     } else if (type === 'leave') {
-      hasLeft = true;
-      // What came before a proper end is still to be read.
-      if (!hasEnded) stream.destroy(left());
+      hasPeerLeft = true;
+      // If the peer ended the stream normally, the buffered data must be read before the stream is destroyed.
+      if (!hasPeerEnded) stream.destroy(peerClosedError());
       else if (stream.readableEnded) stream.destroy();
       else stream.once('end', () => stream.destroy());
       flush();
@@ -79,26 +87,29 @@ export const createWireStream = ({ send, onClosed }: Ends) => {
   return { stream, receive };
 };
 
-/** A few bytes must not keep all that they came with in memory. */
-const alone = (body: Buffer): Buffer =>
+/** Copies a small slice of a large buffer, so that the slice does not keep the entire buffer in memory. */
+const detachSmallSlice = (body: Buffer): Buffer =>
   body.length * 4 < body.buffer.byteLength ? Buffer.from(Uint8Array.from(body).buffer) : body;
 
-const left = (): AppError => new AppError('CANCELLED', { message: 'the peer closed the stream' });
+const peerClosedError = (): AppError => new AppError('CANCELLED', { message: 'the peer closed the stream' });
 
-/** Joins two streams both ways. When one is over the other follows: at once after a failure, else when it has written what it was given. */
-export const joinStreams = (one: Duplex, other: Duplex): void => {
+/**
+ * Pipes two streams into each other. When one closes, the other is destroyed: immediately after a failure, and
+ * otherwise when it has flushed its pending writes.
+ */
+export const joinStreams = (first: Duplex, second: Duplex): void => {
   for (const [from, to] of [
-    [one, other],
-    [other, one],
+    [first, second],
+    [second, first],
   ] as const) {
-    const follow = (): void => {
+    const propagateClose = (): void => {
       if (from.errored !== null || !from.readableEnded) to.destroy(from.errored ?? undefined);
       else if (to.writableFinished) to.destroy();
       else to.once('finish', () => to.destroy());
     };
     from.on('error', () => undefined);
     from.pipe(to);
-    if (from.destroyed) process.nextTick(follow);
-    else from.once('close', follow);
+    if (from.destroyed) process.nextTick(propagateClose);
+    else from.once('close', propagateClose);
   }
 };

@@ -1,6 +1,8 @@
 /**
- * Many exchanges over one connection, begun by either end: a request, progress, and an answer or a stream. It knows no names and no schemas of them.
- * Why not HTTP/2: docs/decisions/0013.
+ * The RPC protocol between replicas and nodes. A "wire" multiplexes many exchanges over one connection. Either side can
+ * start an exchange, which consists of a request, optional progress reports, and a response or a byte stream.
+ *
+ * This layer does not know the names or schemas of the requests. docs/decisions/0013 explains why it is not HTTP/2.
  */
 
 import { Duplex } from 'node:stream';
@@ -20,11 +22,12 @@ const RequestSchema = z.object({
   operation: z.string().max(256).optional(),
 });
 export type WireRequest = z.infer<typeof RequestSchema>;
+/** A progress report. `words` is the status message. */
 const ProgressSchema = z.object({
   percent: z.number().nullable(),
-  words: z.string().transform((words) => words.slice(0, 256)),
+  words: z.string().transform((message) => message.slice(0, 256)),
 });
-const AnswerSchema = z.object({ output: z.unknown().optional(), isStream: z.boolean().optional() });
+const ResponseSchema = z.object({ output: z.unknown().optional(), isStream: z.boolean().optional() });
 const FailureSchema = z.object({
   code: z.string().overwrite(currentErrorCode),
   message: z.string(),
@@ -32,152 +35,169 @@ const FailureSchema = z.object({
   data: z.record(z.string(), z.unknown()),
 });
 
-/** `signal` aborts with CANCELLED when whoever asked wants the work ended, and with another reason when it has merely gone. */
-export type Serving = { readonly signal: AbortSignal; readonly progress: (progress: Progress) => void };
+/**
+ * The context of a request handler. `signal` aborts with `CANCELLED` if the caller wants the work to stop, and with
+ * another reason if the caller has only disconnected.
+ */
+export type HandlerContext = { readonly signal: AbortSignal; readonly progress: (progress: Progress) => void };
 
-type Asking = {
+type RequestOptions = {
   readonly signal: AbortSignal;
   readonly onProgress?: ((progress: Progress) => void) | undefined;
-  /** Asked when the signal aborts. True: the work need not end for that. */
+  /** Called when the signal aborts. If it returns true, the caller only stops waiting and the work may continue. */
   readonly isLeaving?: () => boolean;
 };
 
+/** One side of a multiplexed connection. */
 export type Wire = {
-  /** Resolves to what the other end's `serve` did: a value, or a stream, which ends with the signal. Throws what that threw, `broken`, or the signal's reason. */
-  readonly request: (request: WireRequest, how: Asking) => Promise<unknown>;
+  /**
+   * Sends a request and resolves to the result of the peer's `serve`: a value, or a stream that is destroyed when the
+   * signal aborts. Rejects with the peer's error, the connection error or the abort reason.
+   */
+  readonly request: (request: WireRequest, options: RequestOptions) => Promise<unknown>;
   readonly close: () => void;
-  /** Resolves to why. */
+  /** Resolves to the connection error when the connection has closed. */
   readonly closed: Promise<AppError>;
 };
 
 type WireOptions = {
-  /** True at one end, false at the other. */
-  readonly hasDialled: boolean;
-  readonly serve: (request: WireRequest, serving: Serving) => Promise<unknown>;
-  /** What everything under way fails with when the connection ends. */
-  readonly broken: (cause: unknown) => AppError;
+  /** True on the side that opened the connection. That side uses odd exchange IDs, and the other side uses even IDs. */
+  readonly isInitiator: boolean;
+  /** Handles a request from the peer. It resolves to a JSON value or a Duplex stream. */
+  readonly serve: (request: WireRequest, context: HandlerContext) => Promise<unknown>;
+  /** Creates the error with which all pending exchanges fail when the connection closes. */
+  readonly toConnectionError: (cause: unknown) => AppError;
 };
 
-/** That the other end has begun, and that are not over. */
-const SERVED_MAX = 1_024;
-/** Of the end that has dialled: it is trusted less. */
-const ASK_MAX_BYTES = 16 * 1_024;
-const WORDS_MAX = 4_096;
+/** The maximum number of unfinished exchanges that the peer has started. */
+const MAX_INCOMING_EXCHANGES = 1_024;
+/** The size limit for requests from the side that opened the connection (the node), which is trusted less. */
+const MAX_INITIATOR_REQUEST_BYTES = 16 * 1_024;
+const MAX_ERROR_TEXT_CHARS = 4_096;
 
 type Exchange = { readonly receive: (frame: Frame) => void; readonly fail: (error: AppError) => void };
-type Line = { readonly send: SendFrame; readonly exchanges: Map<number, Exchange> };
+type Connection = { readonly send: SendFrame; readonly exchanges: Map<number, Exchange> };
 
-/** Speaks over `socket` from now on, and owns it. */
-export const openWire = (socket: Duplex, { hasDialled, serve, broken }: WireOptions): Wire => {
+/** Starts the protocol on `socket`. The wire takes ownership of the socket. */
+export const openWire = (socket: Duplex, { isInitiator, serve, toConnectionError }: WireOptions): Wire => {
   const exchanges = new Map<number, Exchange>();
-  const ownParity = hasDialled ? 1 : 0;
-  let lastId = ownParity;
-  const isCrowded = () =>
-    exchanges.size >= SERVED_MAX && [...exchanges.keys()].filter((id) => id % 2 !== ownParity).length >= SERVED_MAX;
+  const localParity = isInitiator ? 1 : 0;
+  let lastId = localParity;
+  const isAtExchangeLimit = () =>
+    exchanges.size >= MAX_INCOMING_EXCHANGES &&
+    [...exchanges.keys()].filter((id) => id % 2 !== localParity).length >= MAX_INCOMING_EXCHANGES;
   const send = exchangeFrames(socket, (frame) => {
     const { type, id, body } = frame;
-    if (type === 'fail') return exchanges.get(id)?.fail(failureIn(body));
+    if (type === 'fail') return exchanges.get(id)?.fail(decodeFailure(body));
     if (type !== 'open') return exchanges.get(id)?.receive(frame);
-    if (id % 2 === ownParity || exchanges.has(id))
+    if (id % 2 === localParity || exchanges.has(id))
       throw new RangeError(`the peer opened a request with the invalid ID ${id}`);
-    if (!hasDialled && body.length > ASK_MAX_BYTES)
-      return send('fail', id, failureOf(new AppError('INVALID_INPUT', { message: 'the request is too large' })));
-    if (isCrowded())
+    if (!isInitiator && body.length > MAX_INITIATOR_REQUEST_BYTES)
+      return send('fail', id, encodeFailure(new AppError('INVALID_INPUT', { message: 'the request is too large' })));
+    if (isAtExchangeLimit())
       return send(
         'fail',
         id,
-        failureOf(new AppError('RATE_LIMITED', { message: 'too many requests are in progress on this connection' })),
+        encodeFailure(
+          new AppError('RATE_LIMITED', { message: 'too many requests are in progress on this connection' }),
+        ),
       );
     const request = RequestSchema.parse(JSON.parse(body.toString()));
-    void answer({ send, exchanges }, id, (serving) => serve(request, serving));
+    void serveRequest({ send, exchanges }, id, (context) => serve(request, context));
   });
   socket.on('error', () => undefined);
   const closed = new Promise<AppError>((resolve) => {
-    const end = (): void => {
-      const error = broken(socket.errored ?? undefined);
+    const onClose = (): void => {
+      const error = toConnectionError(socket.errored ?? undefined);
       for (const exchange of [...exchanges.values()]) exchange.fail(error);
       resolve(error);
     };
-    if (socket.destroyed) end();
-    else socket.once('close', end);
+    if (socket.destroyed) onClose();
+    else socket.once('close', onClose);
   });
   return {
-    request: async (request, how) => {
-      how.signal.throwIfAborted();
-      if (socket.destroyed) throw broken(socket.errored ?? undefined);
+    request: async (request, options) => {
+      options.signal.throwIfAborted();
+      if (socket.destroyed) throw toConnectionError(socket.errored ?? undefined);
       const body = encode(request);
       do lastId = (lastId + 2) % 2 ** 32;
       while (exchanges.has(lastId));
-      return ask({ send, exchanges }, { id: lastId, body }, how);
+      return sendRequest({ send, exchanges }, { id: lastId, body }, options);
     },
     close: () => void socket.destroy(),
     closed,
   };
 };
 
-const ask = (
-  line: Line,
+/** Sends a request and waits for its response. */
+const sendRequest = (
+  connection: Connection,
   { id, body }: { readonly id: number; readonly body: Buffer },
-  { signal, onProgress, isLeaving }: Asking,
+  { signal, onProgress, isLeaving }: RequestOptions,
 ): Promise<unknown> =>
   new Promise((resolve, reject) => {
-    const forget = (): void => {
-      line.exchanges.delete(id);
+    const cleanUp = (): void => {
+      connection.exchanges.delete(id);
       signal.removeEventListener('abort', onAbort);
     };
     const fail = (error: unknown): void => {
-      forget();
+      cleanUp();
       reject(error);
     };
     const onAbort = (): void => {
       fail(signal.reason);
-      line.send(isLeaving?.() ? 'leave' : 'cancel', id);
+      connection.send(isLeaving?.() ? 'leave' : 'cancel', id);
     };
     const receive = (frame: Frame): void => {
       if (frame.type === 'progress') onProgress?.(ProgressSchema.parse(JSON.parse(frame.body.toString())));
       if (frame.type !== 'answer') return;
-      const { output, isStream } = AnswerSchema.parse(JSON.parse(frame.body.toString()));
-      forget();
-      resolve(isStream ? streamOf(line, id, signal) : output);
+      const { output, isStream } = ResponseSchema.parse(JSON.parse(frame.body.toString()));
+      cleanUp();
+      resolve(isStream ? attachStream(connection, id, signal) : output);
     };
     signal.addEventListener('abort', onAbort, { once: true });
-    line.exchanges.set(id, { receive, fail });
-    line.send('open', id, body);
+    connection.exchanges.set(id, { receive, fail });
+    connection.send('open', id, body);
   });
 
-const answer = async (line: Line, id: number, work: (serving: Serving) => Promise<unknown>): Promise<void> => {
-  const over = new AbortController();
-  const { signal } = over;
+/** Runs the handler for a request from the peer, and sends its result or error. */
+const serveRequest = async (
+  connection: Connection,
+  id: number,
+  handler: (context: HandlerContext) => Promise<unknown>,
+): Promise<void> => {
+  const controller = new AbortController();
+  const { signal } = controller;
   const fail = (error: AppError): void => {
-    line.exchanges.delete(id);
-    over.abort(error);
+    connection.exchanges.delete(id);
+    controller.abort(error);
   };
   const receive = ({ type }: Frame): void => {
     if (type === 'cancel') fail(new AppError('CANCELLED', { message: 'the operation was canceled' }));
     if (type === 'leave') fail(new AppError('STOPPING', { message: 'the caller disconnected' }));
   };
-  line.exchanges.set(id, { receive, fail });
+  connection.exchanges.set(id, { receive, fail });
   try {
-    const output = await work({
+    const output = await handler({
       signal,
-      progress: (progress) => signal.aborted || line.send('progress', id, encode(progress)),
+      progress: (progress) => signal.aborted || connection.send('progress', id, encode(progress)),
     });
     if (signal.aborted) return void (output instanceof Duplex && output.destroy());
-    line.exchanges.delete(id);
-    if (!(output instanceof Duplex)) return line.send('answer', id, encode({ output }));
-    const stream = streamOf(line, id, null);
-    line.send('answer', id, encode({ isStream: true }));
+    connection.exchanges.delete(id);
+    if (!(output instanceof Duplex)) return connection.send('answer', id, encode({ output }));
+    const stream = attachStream(connection, id, null);
+    connection.send('answer', id, encode({ isStream: true }));
     joinStreams(stream, output);
-    output.once('close', () => over.abort(new AppError('CANCELLED', { message: 'the stream was closed' })));
+    output.once('close', () => controller.abort(new AppError('CANCELLED', { message: 'the stream was closed' })));
   } catch (error) {
     if (signal.aborted) return;
-    line.exchanges.delete(id);
-    line.send('fail', id, failureOf(error));
+    connection.exchanges.delete(id);
+    connection.send('fail', id, encodeFailure(error));
   }
 };
 
-/** From here on the exchange is a stream. */
-const streamOf = ({ send, exchanges }: Line, id: number, signal: AbortSignal | null): Duplex => {
+/** Turns an exchange into a byte stream. */
+const attachStream = ({ send, exchanges }: Connection, id: number, signal: AbortSignal | null): Duplex => {
   const onAbort = (): void => void stream.destroy(toAppError(signal?.reason));
   const { stream, receive } = createWireStream({
     send: (type, body) => exchanges.has(id) && send(type, id, body),
@@ -185,14 +205,14 @@ const streamOf = ({ send, exchanges }: Line, id: number, signal: AbortSignal | n
       signal?.removeEventListener('abort', onAbort);
       if (!exchanges.delete(id)) return;
       if (error === null) send('leave', id);
-      else send('fail', id, failureOf(error));
+      else send('fail', id, encodeFailure(error));
     },
   });
   signal?.addEventListener('abort', onAbort, { once: true });
   exchanges.set(id, {
     receive: ({ type, body }) => {
       if (type === 'leave' || type === 'cancel') exchanges.delete(id);
-      // Cancelled before the answer had arrived.
+      // A `cancel` frame means that the caller canceled before it received the response.
       receive(type === 'cancel' ? 'leave' : type, body);
     },
     fail: (error) => {
@@ -212,35 +232,40 @@ const encode = (value: unknown): Buffer => {
   return body;
 };
 
-/** Causes do not travel: their words do. */
-const failureOf = (thrown: unknown): Buffer => {
+/** Encodes an error for a `fail` frame. Causes cannot be serialized, so their messages are appended to the message. */
+const encodeFailure = (thrown: unknown): Buffer => {
   const error = toAppError(thrown);
   return Buffer.from(
     JSON.stringify({
       code: legacyErrorCode(error.code),
-      message: errorChain(error).join(': ').slice(0, WORDS_MAX),
+      message: errorChain(error).join(': ').slice(0, MAX_ERROR_TEXT_CHARS),
       hint: error.hint,
       data: error.data,
     }),
   );
 };
 
-const failureIn = (body: Buffer): AppError => {
+const decodeFailure = (body: Buffer): AppError => {
   const { code, message, hint, data } = FailureSchema.parse(JSON.parse(body.toString()));
   return new AppError(isErrorCode(code) ? code : 'INTERNAL', {
-    message: message.slice(0, WORDS_MAX),
-    hint: hint.slice(0, WORDS_MAX),
-    data: body.length > 4 * WORDS_MAX ? {} : data,
+    message: message.slice(0, MAX_ERROR_TEXT_CHARS),
+    hint: hint.slice(0, MAX_ERROR_TEXT_CHARS),
+    data: body.length > 4 * MAX_ERROR_TEXT_CHARS ? {} : data,
   });
 };
 
-/** What came over a wire, in its declared form. Throws INVALID_INPUT. */
-export const parseMessage = <S extends z.ZodType>(schema: S, value: unknown, what: string): z.output<S> => {
+/**
+ * Validates a received message against a schema.
+ *
+ * @param description - Names the message in the error.
+ * @throws AppError `INVALID_INPUT` if the message does not match.
+ */
+export const parseMessage = <S extends z.ZodType>(schema: S, value: unknown, description: string): z.output<S> => {
   const parsed = schema.safeParse(value);
   if (parsed.success) return parsed.data;
   const [issue] = parsed.error.issues;
   throw new AppError('INVALID_INPUT', {
-    message: `${what} is invalid: ${describeIssue(issue?.path.join('.') ?? '', issue?.message)}`,
+    message: `${description} is invalid: ${describeIssue(issue?.path.join('.') ?? '', issue?.message)}`,
     data: { isFinal: true },
   });
 };

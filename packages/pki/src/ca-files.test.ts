@@ -15,7 +15,7 @@ afterEach(() => rm(dir, { recursive: true, force: true }));
 const invalid = expect.objectContaining({ code: 'CERT_INVALID' });
 
 describe('loadOrCreateClusterCa', () => {
-  it('creates a CA once and finds it again, readable by its owner alone', async () => {
+  it('creates a CA once, loads it again, and restricts the files to their owner', async () => {
     const created = await loadOrCreateClusterCa(files);
     expect(created.keyPem).not.toBeNull();
     expect(await loadOrCreateClusterCa(files)).toEqual(created);
@@ -24,29 +24,29 @@ describe('loadOrCreateClusterCa', () => {
     expect((await stat(join(dir, 'ca'))).mode & 0o777).toBe(0o700);
   });
 
-  it('finishes a creation that was cut off after the certificate, and starts over one that was cut off before', async () => {
+  it('finishes a creation that was interrupted after the certificate was written, and otherwise starts again', async () => {
     const created = await loadOrCreateClusterCa(files);
     await rename(files.keyFile, `${files.keyFile}.pending`);
     expect(await loadOrCreateClusterCa(files)).toEqual(created);
     expect(await readFile(files.keyFile, 'utf8')).toBe(created.keyPem);
     await rename(files.keyFile, `${files.keyFile}.pending`);
     await rm(files.certFile);
-    const anew = await loadOrCreateClusterCa(files);
-    expect(anew.clusterId).not.toBe(created.clusterId);
-    expect(await readClusterCa(files)).toEqual(anew);
+    const recreated = await loadOrCreateClusterCa(files);
+    expect(recreated.clusterId).not.toBe(created.clusterId);
+    expect(await readClusterCa(files)).toEqual(recreated);
     expect((await readdir(join(dir, 'ca'))).sort()).toEqual(['cluster-ca.crt', 'cluster-ca.key']);
   });
 });
 
 describe('readClusterCa', () => {
-  it('finds nothing where nothing is, and a certificate alone for what it is', async () => {
+  it('returns null without files, and a CA without a key if only the certificate exists', async () => {
     expect(await readClusterCa(files)).toBeNull();
     const created = await loadOrCreateClusterCa(files);
     await rm(files.keyFile);
     expect(await readClusterCa(files)).toEqual({ ...created, keyPem: null });
   });
 
-  it('refuses a key alone, a key of another CA, and a damaged certificate, naming the file', async () => {
+  it('rejects a key without a certificate, a mismatched key and a corrupt certificate, and names the file', async () => {
     await loadOrCreateClusterCa(files);
     const certPem = await readFile(files.certFile, 'utf8');
     await rm(files.certFile);
@@ -62,7 +62,7 @@ describe('readClusterCa', () => {
 });
 
 describe('saveCaKey', () => {
-  it('makes a holder of the certificate a holder of the key', async () => {
+  it('adds the key to an existing certificate', async () => {
     const ca = await createClusterCa({ now: Date.now });
     await writeClusterCa(files, { ...ca, keyPem: null });
     expect(await readClusterCa(files)).toEqual({ ...ca, keyPem: null });
@@ -70,7 +70,7 @@ describe('saveCaKey', () => {
     expect(await readClusterCa(files)).toEqual(ca);
   });
 
-  it('refuses the key of another CA, and any key where no certificate is', async () => {
+  it('rejects the key of another CA, and any key if the certificate is missing', async () => {
     const [ca, other] = await Promise.all([createClusterCa({ now: Date.now }), createClusterCa({ now: Date.now })]);
     await expect(saveCaKey(files, ca.keyPem ?? '')).rejects.toEqual(expect.objectContaining({ code: 'CA_MISSING' }));
     await writeClusterCa(files, { ...ca, keyPem: null });
@@ -80,7 +80,7 @@ describe('saveCaKey', () => {
 });
 
 describe('writeClusterCa', () => {
-  it('removes a key that does not belong to what it writes', async () => {
+  it('removes the old key when it writes a CA without a key', async () => {
     await mkdir(join(dir, 'ca'));
     await writeFile(files.keyFile, 'old');
     const ca = await createClusterCa({ now: Date.now });

@@ -1,40 +1,49 @@
 /**
- * The cluster CA on disk: certificate on every replica, key on voters only.
+ * Stores the cluster CA on disk. Every replica has the certificate, but only voters have the key.
  *
- * A new CA is made in three durable steps, so that a crash never leaves a certificate without its key: key under a pending name,
- * certificate, key under its name. A pending key is adopted when it fits the certificate. A CA is replaced in the same steps.
+ * A CA is created or replaced in three durable steps, so that a crash never leaves a certificate without its key: write
+ * the key under a pending name, write the certificate, and rename the key. When the CA is read, a pending key that
+ * matches the certificate is renamed into place.
  */
 import { mkdir, rename } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { readFileIfExists, removeFile, syncDirectory, writeFileAtomic } from '@quorate/kit/atomic-file';
-import type { ClusterCa } from './api';
-import { createClusterCa, ownsKey, parseCertificate, parseClusterCa } from './ca';
+import { createClusterCa, matchesPrivateKey, parseCertificate, parseClusterCa } from './ca';
+import type { ClusterCa } from './types';
 
 export type CaFiles = { readonly certFile: string; readonly keyFile: string };
 
-/** The CA on disk, or a new one. `now` is the wall clock in milliseconds. Throws CERT_INVALID for what is there and unusable. */
+/**
+ * Loads the CA from disk, or creates one if there is none. `now` returns the time in Unix milliseconds.
+ *
+ * @throws AppError `CERT_INVALID` if the existing files are unusable.
+ */
 export const loadOrCreateClusterCa = async (
   files: CaFiles,
   deps: { readonly now: () => number } = { now: Date.now },
 ): Promise<ClusterCa> => {
-  const found = await readClusterCa(files);
-  if (found !== null) return found;
+  const existing = await readClusterCa(files);
+  if (existing !== null) return existing;
   const ca = await createClusterCa(deps);
-  if (ca.keyPem !== null) await writePrivate(pendingFile(files), ca.keyPem);
-  await writePrivate(files.certFile, ca.certPem);
+  if (ca.keyPem !== null) await writePrivateFile(pendingFile(files), ca.keyPem);
+  await writePrivateFile(files.certFile, ca.certPem);
   await adoptPendingKey(files);
   return ca;
 };
 
-/** The CA on disk; null when there is none. A certificate alone is fine (a learner's). Throws CERT_INVALID with data.file. */
+/**
+ * Reads the CA from disk, or returns null if there is none. The key may be missing, as it is on a learner.
+ *
+ * @throws AppError `CERT_INVALID`, with `data.file`, if the files are unusable.
+ */
 export const readClusterCa = async (files: CaFiles): Promise<ClusterCa | null> => {
   const certPem = await readFileIfExists(files.certFile);
   if (certPem === null) {
-    if ((await readFileIfExists(files.keyFile)) !== null) throw keyAlone(files);
+    if ((await readFileIfExists(files.keyFile)) !== null) throw missingCertificateError(files);
     return null;
   }
-  // The pending one first: while a CA is replaced, the key under its name is still that of the CA before.
+  // Try the pending key first. During a replacement, the regular key file still belongs to the previous CA.
   const keyPem = (await readPendingKey(files, certPem)) ?? (await readFileIfExists(files.keyFile));
   try {
     return parseClusterCa({ certPem, keyPem });
@@ -48,48 +57,59 @@ export const readClusterCa = async (files: CaFiles): Promise<ClusterCa | null> =
   }
 };
 
-/** Writes the CA (checked by `parseClusterCa` before), key included if there is one. Replaces what is there. */
+/**
+ * Writes a CA that `parseClusterCa` has validated, replacing the existing files. Removes the key file if the CA has no
+ * key.
+ */
 export const writeClusterCa = async (files: CaFiles, ca: ClusterCa): Promise<void> => {
-  await writePrivate(files.certFile, ca.certPem);
+  await writePrivateFile(files.certFile, ca.certPem);
   if (ca.keyPem === null) await removeFile(files.keyFile);
-  else await writePrivate(files.keyFile, ca.keyPem);
+  else await writePrivateFile(files.keyFile, ca.keyPem);
 };
 
-/** Puts another CA in place of the one that is here, in steps of which each leaves a pair that belongs together. Needs its key. */
+/**
+ * Replaces the CA in crash-safe steps, each of which leaves a matching certificate and key.
+ *
+ * @throws AppError `CA_KEY_MISSING` if the new CA has no key.
+ */
 export const replaceClusterCa = async (files: CaFiles, ca: ClusterCa): Promise<void> => {
   if (ca.keyPem === null)
     throw new AppError('CA_KEY_MISSING', { message: 'cannot replace the CA without the private key of the new CA' });
-  await writePrivate(pendingFile(files), ca.keyPem);
-  await writePrivate(files.certFile, ca.certPem);
+  await writePrivateFile(pendingFile(files), ca.keyPem);
+  await writePrivateFile(files.certFile, ca.certPem);
   await adoptPendingKey(files);
 };
 
-/** Removes what there is of a CA. */
+/** Removes the CA's key and certificate, if they exist. */
 export const removeClusterCa = async (files: CaFiles): Promise<void> => {
   await removeFile(files.keyFile);
   await removeFile(files.certFile);
 };
 
-/** Adds the key to a certificate that is here already: what a new voter does. Throws CA_MISSING, CERT_INVALID when it is another CA's. */
+/**
+ * Stores the key of the existing CA certificate. A replica calls this when it becomes a voter.
+ *
+ * @throws AppError `CA_MISSING` if there is no certificate, or `CERT_INVALID` if the key belongs to another CA.
+ */
 export const saveCaKey = async (files: CaFiles, keyPem: string): Promise<ClusterCa> => {
   const certPem = await readFileIfExists(files.certFile);
   if (certPem === null)
     throw new AppError('CA_MISSING', { message: `the CA certificate ${files.certFile} does not exist` });
   const ca = parseClusterCa({ certPem, keyPem });
-  await writePrivate(files.keyFile, keyPem);
+  await writePrivateFile(files.keyFile, keyPem);
   return ca;
 };
 
 const pendingFile = (files: CaFiles): string => `${files.keyFile}.pending`;
 
-const writePrivate = async (path: string, data: string): Promise<void> => {
+const writePrivateFile = async (path: string, data: string): Promise<void> => {
   await mkdir(dirname(path), { recursive: true, mode: 0o700 });
   await writeFileAtomic(path, data);
 };
 
 const readPendingKey = async (files: CaFiles, certPem: string): Promise<string | null> => {
   const keyPem = await readFileIfExists(pendingFile(files));
-  if (keyPem === null || !ownsKey(parseCertificate(certPem), keyPem)) return null;
+  if (keyPem === null || !matchesPrivateKey(parseCertificate(certPem), keyPem)) return null;
   await adoptPendingKey(files);
   return keyPem;
 };
@@ -99,7 +119,7 @@ const adoptPendingKey = async (files: CaFiles): Promise<void> => {
   await syncDirectory(dirname(files.keyFile));
 };
 
-const keyAlone = (files: CaFiles): AppError =>
+const missingCertificateError = (files: CaFiles): AppError =>
   new AppError('CERT_INVALID', {
     message: `the CA key ${files.keyFile} exists, but its certificate is missing`,
     hint: `Restore ${files.certFile}. To start a new cluster on this host instead, delete the key.`,

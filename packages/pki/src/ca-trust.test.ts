@@ -3,17 +3,24 @@ import { mkdir, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promise
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import type { ClusterCa } from './api';
 import { createClusterCa } from './ca';
 import { type CaFiles, readClusterCa, removeClusterCa, replaceClusterCa, writeClusterCa } from './ca-files';
-import { addFormerCas, identifyByAny, nextCaFiles, readFormerCas, readTrust, writeTrust } from './ca-trust';
+import {
+  addFormerCas,
+  identifyPeerWithTrustBundle,
+  nextCaFiles,
+  readFormerCas,
+  readTrust,
+  writeTrust,
+} from './ca-trust';
 import { createLeaf } from './leaf';
+import type { ClusterCa } from './types';
 
 let old: ClusterCa;
 let next: ClusterCa;
-let stranger: ClusterCa;
+let otherClusterCa: ClusterCa;
 beforeAll(async () => {
-  [old, stranger] = await Promise.all([createClusterCa({ now: Date.now }), createClusterCa({ now: Date.now })]);
+  [old, otherClusterCa] = await Promise.all([createClusterCa({ now: Date.now }), createClusterCa({ now: Date.now })]);
   next = await createClusterCa({ now: Date.now, clusterId: old.clusterId });
 }, 120_000);
 
@@ -26,8 +33,8 @@ beforeEach(async () => {
 });
 afterEach(() => rm(dir, { recursive: true, force: true }));
 
-describe('createClusterCa for a cluster that exists', () => {
-  it('keeps the id of the cluster and shares nothing else', () => {
+describe('createClusterCa with an existing cluster ID', () => {
+  it('keeps the cluster ID but creates a new key and certificate', () => {
     expect(next.clusterId).toBe(old.clusterId);
     expect(next.fingerprint).not.toBe(old.fingerprint);
     expect(next.keyPem).not.toBe(old.keyPem);
@@ -35,7 +42,7 @@ describe('createClusterCa for a cluster that exists', () => {
 });
 
 describe('readTrust', () => {
-  it('is the own CA alone where nothing else was said', async () => {
+  it('trusts only the current CA if there is no trust file', async () => {
     expect(await readTrust(files.certFile, old)).toEqual({
       pem: old.certPem,
       fingerprints: [old.fingerprint],
@@ -43,18 +50,18 @@ describe('readTrust', () => {
     });
   });
 
-  it('adds the other CA of this cluster, in one file for etcd, and nothing after it was taken back', async () => {
+  it('adds the second CA of the cluster from the trust file, until that file is removed', async () => {
     await writeTrust(files.certFile, [old.certPem, next.certPem]);
     const trust = await readTrust(files.certFile, old);
     expect(trust.fingerprints).toEqual([old.fingerprint, next.fingerprint]);
     expect(await readFile(trust.file, 'utf8')).toBe(trust.pem);
-    // Whichever of both is the own one, both are trusted.
+    // Both CAs are trusted, whichever of them is the current CA.
     expect([...(await readTrust(files.certFile, next)).fingerprints].sort()).toEqual([...trust.fingerprints].sort());
     await writeTrust(files.certFile, null);
     expect((await readTrust(files.certFile, old)).fingerprints).toEqual([old.fingerprint]);
   });
 
-  it('leaves out CAs of other clusters, leaves, and what is no certificate', async () => {
+  it('ignores CAs of other clusters, leaf certificates and invalid data', async () => {
     const leaf = await createLeaf(old, {
       kind: 'replica',
       clusterId: old.clusterId,
@@ -63,7 +70,7 @@ describe('readTrust', () => {
       hosts: [],
     });
     await writeTrust(files.certFile, [
-      stranger.certPem,
+      otherClusterCa.certPem,
       leaf.certPem,
       '-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n',
     ]);
@@ -74,47 +81,47 @@ describe('readTrust', () => {
   });
 });
 
-describe('identifyByAny', () => {
-  it('knows a replica by either CA, and nobody by a CA that is not trusted', async () => {
+describe('identifyPeerWithTrustBundle', () => {
+  it('identifies a replica signed by either trusted CA, but not by an untrusted CA', async () => {
     const subject = { kind: 'replica', clusterId: old.clusterId, generation: 1, memberName: 'n1', hosts: [] } as const;
     const both = old.certPem + next.certPem;
     for (const ca of [old, next]) {
       const leaf = new X509Certificate((await createLeaf(ca, subject)).certPem);
-      expect(identifyByAny(leaf, both)).toMatchObject({ memberName: 'n1', kind: 'replica' });
+      expect(identifyPeerWithTrustBundle(leaf, both)).toMatchObject({ memberName: 'n1', kind: 'replica' });
     }
     const oldLeaf = new X509Certificate((await createLeaf(old, subject)).certPem);
-    expect(identifyByAny(oldLeaf, next.certPem)).toBeNull();
-    expect(identifyByAny(oldLeaf, '')).toBeNull();
+    expect(identifyPeerWithTrustBundle(oldLeaf, next.certPem)).toBeNull();
+    expect(identifyPeerWithTrustBundle(oldLeaf, '')).toBeNull();
   });
 });
 
 describe('former CAs', () => {
-  it('are remembered once each', async () => {
+  it('are recorded without duplicates', async () => {
     expect(await readFormerCas(files.certFile)).toEqual([]);
     await addFormerCas(files.certFile, [old.fingerprint]);
-    await addFormerCas(files.certFile, [old.fingerprint, stranger.fingerprint]);
-    expect(await readFormerCas(files.certFile)).toEqual([old.fingerprint, stranger.fingerprint]);
+    await addFormerCas(files.certFile, [old.fingerprint, otherClusterCa.fingerprint]);
+    expect(await readFormerCas(files.certFile)).toEqual([old.fingerprint, otherClusterCa.fingerprint]);
   });
 
-  it('leave out lines that are no fingerprints', async () => {
+  it('ignore lines that are not fingerprints', async () => {
     await writeFile(join(dirname(files.certFile), 'former-cas'), `rubbish\n${old.fingerprint}\n\n`);
     expect(await readFormerCas(files.certFile)).toEqual([old.fingerprint]);
   });
 });
 
 describe('replaceClusterCa', () => {
-  it('puts the new pair in the place of the old one', async () => {
+  it('replaces the certificate and the key', async () => {
     await writeClusterCa(files, old);
     await replaceClusterCa(files, next);
     expect(await readClusterCa(files)).toEqual(next);
   });
 
-  it('leaves a whole pair wherever it is cut off', async () => {
+  it('leaves a matching certificate and key if it is interrupted at any step', async () => {
     await writeClusterCa(files, old);
-    // After the key was written under its pending name.
+    // Simulate a crash after the pending key was written.
     await writeFile(`${files.keyFile}.pending`, next.keyPem ?? '');
     expect(await readClusterCa(files)).toEqual(old);
-    // After the certificate.
+    // Simulate a crash after the certificate was written.
     await writeFile(files.certFile, next.certPem);
     expect(await readClusterCa(files)).toEqual(next);
     await expect(readFile(`${files.keyFile}.pending`)).rejects.toMatchObject({ code: 'ENOENT' });
@@ -123,20 +130,20 @@ describe('replaceClusterCa', () => {
     expect(await readClusterCa(files)).toEqual(next);
   });
 
-  it('refuses a CA without its key', async () => {
+  it('rejects a CA without a key', async () => {
     await writeClusterCa(files, old);
     await expect(replaceClusterCa(files, { ...next, keyPem: null })).rejects.toMatchObject({ code: 'CA_KEY_MISSING' });
     expect(await readClusterCa(files)).toEqual(old);
   });
 });
 
-describe('the CA that waits', () => {
-  it('lies beside the present one and is removed as a whole', async () => {
-    const waiting = nextCaFiles(files.certFile);
-    await writeClusterCa(waiting, next);
-    expect(await readClusterCa(waiting)).toEqual(next);
-    await removeClusterCa(waiting);
-    expect(await readClusterCa(waiting)).toBeNull();
-    await removeClusterCa(waiting);
+describe('nextCaFiles', () => {
+  it('stores the next CA, which can be read and removed like the current CA', async () => {
+    const nextFiles = nextCaFiles(files.certFile);
+    await writeClusterCa(nextFiles, next);
+    expect(await readClusterCa(nextFiles)).toEqual(next);
+    await removeClusterCa(nextFiles);
+    expect(await readClusterCa(nextFiles)).toBeNull();
+    await removeClusterCa(nextFiles);
   });
 });

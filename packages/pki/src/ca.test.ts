@@ -1,12 +1,12 @@
 import { generateKeyPairSync, X509Certificate } from 'node:crypto';
 import { beforeAll, describe, expect, it } from 'vitest';
-import type { ClusterCa } from './api';
 import { createClusterCa, parseClusterCa } from './ca';
 import { buildCertificate } from './certificate-builder';
 import { normalizeFingerprint } from './fingerprint';
 import { generateKey } from './keys';
 import { createLeaf } from './leaf';
 import { openssl } from './testing/openssl';
+import type { ClusterCa } from './types';
 
 let ca: ClusterCa;
 beforeAll(async () => {
@@ -14,7 +14,7 @@ beforeAll(async () => {
 });
 
 describe('createClusterCa', () => {
-  it('makes a P-256 CA for ten years that may have one CA below it', async () => {
+  it('creates a P-256 CA that is valid for ten years and may sign one level of CAs', async () => {
     const text = await openssl(['x509', '-noout', '-text', '-in', '@ca'], { ca: ca.certPem });
     expect(text).toContain('ASN1 OID: prime256v1');
     expect(text).toContain('ecdsa-with-SHA256');
@@ -36,12 +36,12 @@ describe('createClusterCa', () => {
 });
 
 describe('parseClusterCa', () => {
-  it('reads what it made, with and without the key', () => {
+  it('parses a created CA, with and without the key', () => {
     expect(parseClusterCa({ certPem: ca.certPem, keyPem: ca.keyPem })).toEqual(ca);
     expect(parseClusterCa({ certPem: ca.certPem, keyPem: null })).toEqual({ ...ca, keyPem: null });
   });
 
-  it('refuses text that is no certificate, a leaf, a foreign key, another curve, and a CA of something else', async () => {
+  it('rejects invalid text, a leaf certificate, a mismatched key, another curve and a CA without a cluster ID', async () => {
     const leaf = await createLeaf(ca, {
       kind: 'server',
       clusterId: ca.clusterId,
@@ -67,7 +67,7 @@ describe('parseClusterCa', () => {
           .toString(),
       },
     );
-    const refusals: [string, { certPem: string; keyPem: string | null }][] = [
+    const invalidInputs: [string, { certPem: string; keyPem: string | null }][] = [
       ['failed to parse the certificate', { certPem: 'x', keyPem: null }],
       ['not a self-signed CA', { certPem: leaf.certPem, keyPem: null }],
       ['does not match', { certPem: ca.certPem, keyPem: leaf.keyPem }],
@@ -75,7 +75,7 @@ describe('parseClusterCa', () => {
       ['must be an RSA or ECDSA P-256 key', { certPem: otherCurve, keyPem: null }],
       ['does not contain a Quorate cluster ID', { certPem: foreign, keyPem: null }],
     ];
-    for (const [message, pems] of refusals)
+    for (const [message, pems] of invalidInputs)
       expect(() => parseClusterCa(pems)).toThrow(
         expect.objectContaining({ code: 'CERT_INVALID', message: expect.stringContaining(message) }),
       );

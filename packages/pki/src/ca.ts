@@ -1,41 +1,45 @@
+// Creates and validates the cluster CA. `ca-files.ts` stores it on disk.
+
 import { createPrivateKey, randomBytes, X509Certificate } from 'node:crypto';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { ClusterCa } from './api';
 import { buildCertificate } from './certificate-builder';
 import { fingerprintOfDer } from './fingerprint';
-import { generateKey, type KeyPair, keyTypeOf } from './keys';
-import { CA_COMMON_NAME, clusterIdOf, organizationOf, ROOT_UNIT } from './names';
+import { generateKey, getKeyType, type KeyPair } from './keys';
+import { CA_COMMON_NAME, formatOrganization, getCertificateClusterId, ROOT_UNIT } from './names';
+import type { ClusterCa } from './types';
 
 const TEN_YEARS_MS = 3_652 * 24 * 3_600_000;
 
 /**
- * A new cluster: P-256, ten years, the root of issuing CAs. `now` is the wall clock in milliseconds. With `clusterId`: another CA for
- * a cluster that exists.
+ * Creates a P-256 root CA that is valid for ten years and may sign issuing CAs.
+ *
+ * @param deps - `now` returns the time in Unix milliseconds. Set `clusterId` to create a new CA for an existing
+ *   cluster. Otherwise a random cluster ID is generated.
  */
 export const createClusterCa = async (deps: {
   readonly now: () => number;
   readonly clusterId?: string;
 }): Promise<ClusterCa> =>
-  certifyCa({
+  selfSignCa({
     clusterId: deps.clusterId ?? randomBytes(8).toString('hex'),
     key: await generateKey('ec'),
     nowMs: deps.now(),
     isRoot: true,
   });
 
-type Certified = {
+type SelfSignOptions = {
   readonly clusterId: string;
   readonly key: KeyPair;
   readonly nowMs: number;
   readonly isRoot?: boolean;
 };
 
-/** The CA of a cluster whose key this is. */
-export const certifyCa = async ({ clusterId, key, nowMs, isRoot = false }: Certified): Promise<ClusterCa> => {
+/** Creates a self-signed cluster CA certificate for an existing key. */
+export const selfSignCa = async ({ clusterId, key, nowMs, isRoot = false }: SelfSignOptions): Promise<ClusterCa> => {
   const certPem = await buildCertificate({
     subject: [
       { name: 'commonName', value: CA_COMMON_NAME },
-      { name: 'organizationName', value: organizationOf(clusterId) },
+      { name: 'organizationName', value: formatOrganization(clusterId) },
       ...(isRoot ? [{ name: 'organizationalUnitName' as const, value: ROOT_UNIT }] : []),
     ],
     publicKeyPem: key.publicKeyPem,
@@ -43,26 +47,31 @@ export const certifyCa = async ({ clusterId, key, nowMs, isRoot = false }: Certi
     issuerKeyPem: key.keyPem,
     nowMs,
     validForMs: TEN_YEARS_MS,
-    // Whoever founds a cluster may have a clock that is ahead by any time, and nobody else could join until then.
+    // The clock of the first replica could be ahead by any amount. Without backdating, no other host could join until
+    // that time.
     backdateMs: TEN_YEARS_MS,
     use: { kind: 'ca', isRoot },
   });
   return parseClusterCa({ certPem, keyPem: key.keyPem });
 };
 
-/** Reads a cluster CA and checks that it is one, and that the key (if given) is its own. Throws CERT_INVALID. */
+/**
+ * Parses a cluster CA, and verifies that it is a self-signed Quorate CA and that the key, if any, matches.
+ *
+ * @throws AppError `CERT_INVALID` otherwise.
+ */
 export const parseClusterCa = (pems: { readonly certPem: string; readonly keyPem: string | null }): ClusterCa => {
   const certificate = parseCertificate(pems.certPem);
   if (!certificate.ca || !certificate.checkIssued(certificate) || !certificate.verify(certificate.publicKey))
     throw new AppError('CERT_INVALID', { message: 'the certificate is not a self-signed CA' });
-  if (keyTypeOf(pems.certPem) === null)
+  if (getKeyType(pems.certPem) === null)
     throw new AppError('CERT_INVALID', { message: 'the CA key must be an RSA or ECDSA P-256 key' });
-  const clusterId = clusterIdOf(certificate);
+  const clusterId = getCertificateClusterId(certificate);
   if (clusterId === null)
     throw new AppError('CERT_INVALID', {
       message: 'the CA certificate does not contain a Quorate cluster ID (O=quorate-<16 hex digits>)',
     });
-  if (pems.keyPem !== null && !ownsKey(certificate, pems.keyPem))
+  if (pems.keyPem !== null && !matchesPrivateKey(certificate, pems.keyPem))
     throw new AppError('CERT_INVALID', { message: 'the private key does not match the CA certificate' });
   return Object.freeze({
     certPem: certificate.toString(),
@@ -74,7 +83,11 @@ export const parseClusterCa = (pems: { readonly certPem: string; readonly keyPem
   });
 };
 
-/** The first certificate of a PEM text. Throws CERT_INVALID. */
+/**
+ * Parses the first certificate in a PEM text.
+ *
+ * @throws AppError `CERT_INVALID` if the text contains no valid certificate.
+ */
 export const parseCertificate = (pem: string): X509Certificate => {
   try {
     return new X509Certificate(pem);
@@ -83,8 +96,8 @@ export const parseCertificate = (pem: string): X509Certificate => {
   }
 };
 
-/** True when the private key is the certificate's own; false also for what is no key. */
-export const ownsKey = (certificate: X509Certificate, keyPem: string): boolean => {
+/** Returns true if the private key matches the certificate, and false if it does not match or cannot be parsed. */
+export const matchesPrivateKey = (certificate: X509Certificate, keyPem: string): boolean => {
   try {
     return certificate.checkPrivateKey(createPrivateKey(keyPem));
   } catch {

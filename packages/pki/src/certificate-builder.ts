@@ -1,17 +1,20 @@
+// Builds and signs the X.509 certificates for all CAs and leaves. This file encodes RSA certificates itself, and
+// delegates to `ec-certificate.ts` if an elliptic-curve key is involved.
+
 import { randomBytes, sign, X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
-import { BACKDATE_MS } from '@quorate/core/cluster/certificate-life';
+import { BACKDATE_MS } from '@quorate/core/cluster/certificate-lifetime';
 import { withoutBrackets } from '@quorate/core/config/address';
 import { AppError } from '@quorate/core/errors/app-error';
 import type Forge from 'node-forge';
-import type { CertificateContent, CertificateUse } from './api';
-import { writeEcCertificate } from './ec-certificate';
-import { keyTypeOf } from './keys';
+import { encodeEcCertificate } from './ec-certificate';
+import { getKeyType } from './keys';
+import type { CertificateContent, CertificateUse } from './types';
 
 const DNS_NAME = /^[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?(\.[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?)*$/i;
 
-/** Object identifiers of RFC 4519. */
-const ATTRIBUTES = {
+/** The object identifiers of the subject attributes (RFC 4519). */
+const ATTRIBUTE_OIDS = {
   commonName: '2.5.4.3',
   organizationName: '2.5.4.10',
   organizationalUnitName: '2.5.4.11',
@@ -19,30 +22,32 @@ const ATTRIBUTES = {
 } as const;
 
 export type CertificateSpec = {
-  readonly subject: readonly { readonly name: keyof typeof ATTRIBUTES; readonly value: string }[];
+  readonly subject: readonly { readonly name: keyof typeof ATTRIBUTE_OIDS; readonly value: string }[];
   readonly publicKeyPem: string;
-  /** Null signs with the certificate's own key. */
+  /** Null for a self-signed certificate. */
   readonly issuerCertPem: string | null;
   readonly issuerKeyPem: string;
   readonly nowMs: number;
   readonly validForMs: number;
-  /** How long before now it begins to hold. Default BACKDATE_MS. */
+  /** How long before `nowMs` the validity period starts. Default: `BACKDATE_MS`. */
   readonly backdateMs?: number;
   readonly use: CertificateUse;
-  /** Hexadecimal. Default: a random one. */
+  /** The serial number in hexadecimal. Default: a random number. */
   readonly serialNumber?: string;
 };
 
 /**
- * Builds one X.509 v3 certificate, signed with SHA-256. Throws INVALID_INPUT for a bad host.
+ * Builds an X.509 v3 certificate, signed with SHA-256, and returns it as PEM. It expires no later than its issuer.
  *
- * node-forge writes those that have to do with RSA alone, and knows nothing else; see docs/decisions/0010.
+ * node-forge encodes the certificate if both keys are RSA, because it supports nothing else (docs/decisions/0010).
+ *
+ * @throws AppError `INVALID_INPUT` if a host is neither a DNS name nor an IP address.
  */
 export const buildCertificate = async (spec: CertificateSpec): Promise<string> => {
   const notAfterMs = spec.nowMs + spec.validForMs;
   const content: CertificateContent = {
     ...spec,
-    subject: spec.subject.map(({ name, value }) => ({ type: ATTRIBUTES[name], value })),
+    subject: spec.subject.map(({ name, value }) => ({ type: ATTRIBUTE_OIDS[name], value })),
     serialNumber: spec.serialNumber ?? randomSerial(),
     notBefore: new Date(spec.nowMs - (spec.backdateMs ?? BACKDATE_MS)),
     notAfter: new Date(
@@ -52,17 +57,21 @@ export const buildCertificate = async (spec: CertificateSpec): Promise<string> =
     ),
     use: spec.use.kind === 'ca' ? spec.use : { ...spec.use, hosts: [...new Set(spec.use.hosts.map(canonicalHost))] },
   };
-  const isRsaAlone = [spec.publicKeyPem, spec.issuerKeyPem].every((pem) => keyTypeOf(pem) === 'rsa');
-  const certificate = isRsaAlone ? await writeRsaCertificate(content) : await writeEcCertificate(content);
-  // Through Node once: proves that it parses, and gives the PEM one spelling (line ends, width).
+  const isRsaOnly = [spec.publicKeyPem, spec.issuerKeyPem].every((pem) => getKeyType(pem) === 'rsa');
+  const certificate = isRsaOnly ? await encodeRsaCertificate(content) : await encodeEcCertificate(content);
+  // Parsing the result verifies it, and normalizes the line endings and line width of the PEM.
   return new X509Certificate(certificate).toString();
 };
 
-/** A host as certificates spell it: brackets of a URL removed, IPv6 shortened, DNS names in lower case. Throws INVALID_INPUT. */
+/**
+ * Normalizes a host for a certificate: removes URL brackets, shortens IPv6 addresses and lowercases DNS names.
+ *
+ * @throws AppError `INVALID_INPUT` if the host is neither a DNS name nor an IP address.
+ */
 export const canonicalHost = (host: string): string => {
   const bare = withoutBrackets(host);
   const version = isIP(bare);
-  // The URL parser writes IPv6 (also ::ffff:1.2.3.4) in the one hexadecimal form that every library can read.
+  // The URL parser converts IPv6 addresses (including ::ffff:1.2.3.4) to a hexadecimal form that every library accepts.
   if (version === 6 && !bare.includes('%')) return new URL(`http://[${bare}]`).hostname.slice(1, -1);
   if (version === 4) return bare;
   if (bare.length > 253 || !DNS_NAME.test(bare))
@@ -73,18 +82,24 @@ export const canonicalHost = (host: string): string => {
   return bare.toLowerCase();
 };
 
-/** 127 bits, positive, in the shortest encoding: the top bit clear, the next one set, the rest random. */
+/**
+ * Returns a random 127-bit serial number. The top bit is clear and the next bit is set, so the DER integer is positive
+ * and minimally encoded.
+ */
 const randomSerial = (): string => {
   const bytes = randomBytes(16);
   bytes[0] = ((bytes[0] ?? 0) & 0x3f) | 0x40;
   return bytes.toString('hex');
 };
 
-/** Makes forge lay out the bytes to be signed without signing them: its own RSA would block the process for a tenth of a second each time. */
-const NO_KEY = { sign: () => '' } as unknown as Forge.pki.rsa.PrivateKey;
+/**
+ * A stub key that makes node-forge prepare the bytes to sign without signing them. Its RSA implementation would block
+ * the process for about 100 ms per signature.
+ */
+const STUB_KEY = { sign: () => '' } as unknown as Forge.pki.rsa.PrivateKey;
 
-/** Writes a certificate for an RSA key that an RSA key signs, with node-forge. PEM. */
-const writeRsaCertificate = async (content: CertificateContent): Promise<string> => {
+/** Encodes a certificate whose subject and issuer both have RSA keys, using node-forge. Returns PEM. */
+const encodeRsaCertificate = async (content: CertificateContent): Promise<string> => {
   // node-forge is large, and clusters with elliptic-curve keys never need it.
   const { default: forge } = await import('node-forge');
   const certificate = forge.pki.createCertificate();
@@ -102,18 +117,18 @@ const writeRsaCertificate = async (content: CertificateContent): Promise<string>
   certificate.setIssuer(issuer.subject.attributes);
   const issuerKeyId = issuer.generateSubjectKeyIdentifier().getBytes();
   certificate.setExtensions([
-    ...useExtensions(content.use),
+    ...buildUsageExtensions(content.use),
     { name: 'subjectKeyIdentifier' },
     { name: 'authorityKeyIdentifier', keyIdentifier: issuerKeyId },
   ]);
-  certificate.sign(NO_KEY, forge.md.sha256.create());
-  // Forge holds bytes as binary strings.
+  certificate.sign(STUB_KEY, forge.md.sha256.create());
+  // node-forge represents bytes as binary strings.
   const signed = Buffer.from(forge.asn1.toDer(certificate.tbsCertificate).getBytes(), 'binary');
   certificate.signature = sign('sha256', signed, content.issuerKeyPem).toString('binary');
   return forge.pki.certificateToPem(certificate);
 };
 
-const useExtensions = (use: CertificateContent['use']): Record<string, unknown>[] => {
+const buildUsageExtensions = (use: CertificateContent['use']): Record<string, unknown>[] => {
   if (use.kind === 'ca')
     return [
       { name: 'basicConstraints', critical: true, cA: true, pathLenConstraint: use.isRoot ? 1 : 0 },

@@ -1,11 +1,11 @@
 import { X509Certificate } from 'node:crypto';
 import { beforeAll, describe, expect, it } from 'vitest';
-import type { CertKind, ClusterCa } from './api';
 import { createClusterCa } from './ca';
 import { buildCertificate } from './certificate-builder';
 import { identifyPeer, publicKeySha256 } from './chain';
 import { generateKey, type KeyPair } from './keys';
 import { issueLeaf } from './leaf';
+import type { CertKind, ClusterCa } from './types';
 
 let ca: ClusterCa;
 let other: ClusterCa;
@@ -17,18 +17,18 @@ beforeAll(async () => {
     generateKey('ec'),
   ]);
 });
-const leaf = async (kind: CertKind, by = ca, extra: object = {}) =>
+const issueTestLeaf = async (kind: CertKind, issuer = ca, extra: object = {}) =>
   new X509Certificate(
     await issueLeaf(
-      by,
-      { kind, clusterId: by.clusterId, generation: 2, memberName: 'n.1_a', hosts: [], ...extra },
+      issuer,
+      { kind, clusterId: issuer.clusterId, generation: 2, memberName: 'n.1_a', hosts: [], ...extra },
       key.publicKeyPem,
     ),
   );
 
 describe('identifyPeer', () => {
   it.each(['peer', 'replica', 'server'] as const)(
-    'tells kind, cluster, generation, member and key of a %s leaf',
+    'returns the kind, cluster, generation, member and key hash of a %s certificate',
     async (kind) => {
       const expected = {
         kind,
@@ -37,26 +37,26 @@ describe('identifyPeer', () => {
         memberName: 'n.1_a',
         publicKeySha256: publicKeySha256(key.keyPem),
       };
-      expect(identifyPeer(await leaf(kind), ca.certPem)).toEqual(expected);
-      expect(identifyPeer((await leaf(kind)).raw, ca.certPem)).toEqual(expected);
+      expect(identifyPeer(await issueTestLeaf(kind), ca.certPem)).toEqual(expected);
+      expect(identifyPeer((await issueTestLeaf(kind)).raw, ca.certPem)).toEqual(expected);
     },
   );
 
-  it('knows nobody by a certificate of another CA, the CA itself, or bytes that are no certificate', async () => {
-    expect(identifyPeer(await leaf('replica', other), ca.certPem)).toBeNull();
+  it('returns null for a certificate of another CA, the CA itself, and invalid bytes', async () => {
+    expect(identifyPeer(await issueTestLeaf('replica', other), ca.certPem)).toBeNull();
     expect(identifyPeer(new X509Certificate(ca.certPem), ca.certPem)).toBeNull();
     expect(identifyPeer(Buffer.from('nonsense'), ca.certPem)).toBeNull();
   });
 
-  it('knows nobody by a certificate outside its dates', async () => {
+  it('returns null outside the validity period', async () => {
     const nowMs = Date.now();
-    const brief = await leaf('replica', ca, { nowMs, validForMs: 60_000 });
-    expect(identifyPeer(brief, ca.certPem, nowMs)).not.toBeNull();
-    expect(identifyPeer(brief, ca.certPem, nowMs + 120_000)).toBeNull();
-    expect(identifyPeer(brief, ca.certPem, nowMs - 31 * 24 * 3_600_000)).toBeNull();
+    const shortLived = await issueTestLeaf('replica', ca, { nowMs, validForMs: 60_000 });
+    expect(identifyPeer(shortLived, ca.certPem, nowMs)).not.toBeNull();
+    expect(identifyPeer(shortLived, ca.certPem, nowMs + 120_000)).toBeNull();
+    expect(identifyPeer(shortLived, ca.certPem, nowMs - 31 * 24 * 3_600_000)).toBeNull();
   });
 
-  it('does not believe a certificate that only looks like ours', async () => {
+  it('returns null for a forged certificate that names the CA as its issuer', async () => {
     const forged = await buildCertificate({
       subject: [
         { name: 'commonName', value: 'n1' },
@@ -73,7 +73,7 @@ describe('identifyPeer', () => {
     expect(identifyPeer(new X509Certificate(forged), ca.certPem)).toBeNull();
   });
 
-  it('knows nobody by a certificate of our CA without the form of a leaf', async () => {
+  it('returns null for a certificate of the CA with a malformed subject', async () => {
     const subject = (unit: string) => [
       { name: 'commonName' as const, value: 'n1\nOU=replica-g2' },
       { name: 'organizationName' as const, value: `quorate-${ca.clusterId}` },
@@ -101,11 +101,11 @@ describe('identifyPeer', () => {
 });
 
 describe('publicKeySha256', () => {
-  it('is the same for private key, public key and certificate', async () => {
+  it('is the same for a private key, its public key and its certificate', async () => {
     const hash = publicKeySha256(key.keyPem);
     expect(hash).toMatch(/^[0-9a-f]{64}$/);
     expect(publicKeySha256(key.publicKeyPem)).toBe(hash);
-    expect(publicKeySha256((await leaf('peer')).toString())).toBe(hash);
+    expect(publicKeySha256((await issueTestLeaf('peer')).toString())).toBe(hash);
     expect(() => publicKeySha256('x')).toThrow(expect.objectContaining({ code: 'CERT_INVALID' }));
   });
 });

@@ -1,67 +1,85 @@
+// Verifies certificate chains against the cluster CA, and extracts the identity of the peer.
+
 import { createHash, createPublicKey, X509Certificate } from 'node:crypto';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { PeerIdentity } from './api';
-import { clusterIdOf, isRoot, subjectOf, unitIn } from './names';
+import { getCertificateClusterId, isRootCa, parseOrganizationalUnit, parseSubject } from './names';
+import type { PeerIdentity } from './types';
 
-/** The leaf first. */
+/** A certificate chain, leaf first. */
 export type Chain = readonly X509Certificate[];
 
 /**
- * Who a certificate is for, if our CA signed it or its issuer, they are valid at `nowMs` (wall clock, default now) and it has the form of a leaf;
- * null otherwise. `shown`: the leaf, which may be DER, or the leaf and what came behind it.
+ * Verifies a peer's certificate and returns its identity. Returns null unless the leaf is signed by the cluster CA or
+ * one of its issuing CAs, those certificates are valid at `nowMs`, and the subject is that of a leaf of this cluster.
+ *
+ * @param presented - The leaf (parsed or DER), or the leaf followed by the rest of its chain.
  */
 export const identifyPeer = (
-  shown: X509Certificate | Uint8Array | Chain,
+  presented: X509Certificate | Uint8Array | Chain,
   caCertPem: string,
   nowMs = Date.now(),
 ): PeerIdentity | null => {
   const chain =
-    shown instanceof X509Certificate || shown instanceof Uint8Array ? [toCertificate(shown) ?? []].flat() : shown;
+    presented instanceof X509Certificate || presented instanceof Uint8Array
+      ? [toCertificate(presented) ?? []].flat()
+      : presented;
   const [leaf = null] = chain;
   const ca = new X509Certificate(caCertPem);
-  if (leaf === null || leaf.ca || !pathTo(ca, chain)?.every((one) => validityAt(one, nowMs) === 'valid')) return null;
-  const subject = subjectOf(leaf);
-  const unit = unitIn(subject.OU);
-  const clusterId = clusterIdOf(leaf);
-  if (unit === null || clusterId === null || clusterId !== clusterIdOf(ca)) return null;
+  if (
+    leaf === null ||
+    leaf.ca ||
+    !findPathToCa(ca, chain)?.every((certificate) => validityAt(certificate, nowMs) === 'valid')
+  )
+    return null;
+  const subject = parseSubject(leaf);
+  const unit = parseOrganizationalUnit(subject.OU);
+  const clusterId = getCertificateClusterId(leaf);
+  if (unit === null || clusterId === null || clusterId !== getCertificateClusterId(ca)) return null;
   const memberName = unit.kind === 'peer' || unit.kind === 'node' ? subject.UID : subject.CN;
   if (memberName === undefined) return null;
   return { ...unit, clusterId, memberName, publicKeySha256: hashPublicKey(leaf.publicKey) };
 };
 
-/** The certificates below the CA that lead from the leaf to it: the leaf, or the leaf and its issuing CA. Null: the CA is not above it. Dates are not looked at. */
-export const pathTo = (ca: X509Certificate, [leaf, issuer]: Chain): Chain | null => {
+/**
+ * Returns the certification path below the CA: the leaf, or the leaf and its issuing CA. Returns null if the chain does
+ * not lead to the CA. Validity periods are not checked.
+ */
+export const findPathToCa = (ca: X509Certificate, [leaf, issuer]: Chain): Chain | null => {
   if (leaf === undefined) return null;
   if (isSignedBy(leaf, ca)) return [leaf];
-  return issuer?.ca === true && isRoot(ca) && isSignedBy(issuer, ca) && isSignedBy(leaf, issuer)
+  return issuer?.ca === true && isRootCa(ca) && isSignedBy(issuer, ca) && isSignedBy(leaf, issuer)
     ? [leaf, issuer]
     : null;
 };
 
-/** The certificates in a PEM text, each by itself. */
-export const certificatesIn = (text: string): readonly string[] =>
+/** Splits a PEM text into its individual certificates. */
+export const splitPemCertificates = (text: string): readonly string[] =>
   text.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----\n?/g) ?? [];
 
-/** The same, read; none when one of them cannot be. */
-export const chainIn = (text: string): Chain => {
+/** Parses all certificates in a PEM text. Returns an empty chain if any of them is invalid. */
+export const parseChain = (text: string): Chain => {
   try {
-    return certificatesIn(text).map((pem) => new X509Certificate(pem));
+    return splitPemCertificates(text).map((pem) => new X509Certificate(pem));
   } catch {
     return [];
   }
 };
 
-/** True when `ca` is named as the issuer and its key made the signature. */
+/** Returns true if the certificate names `ca` as its issuer and was signed with the key of `ca`. */
 export const isSignedBy = (certificate: X509Certificate, ca: X509Certificate): boolean =>
   certificate.checkIssued(ca) && certificate.verify(ca.publicKey);
 
-/** Where a moment lies in the validity of a certificate. */
+/** Returns whether a certificate is valid, expired or not yet valid at `nowMs` (Unix milliseconds). */
 export const validityAt = (certificate: X509Certificate, nowMs: number): 'valid' | 'expired' | 'not-yet-valid' => {
   if (nowMs > Date.parse(certificate.validTo)) return 'expired';
   return nowMs < Date.parse(certificate.validFrom) ? 'not-yet-valid' : 'valid';
 };
 
-/** SHA-256 (hex) of the DER SubjectPublicKeyInfo of a certificate, a private key or a public key in PEM. Throws CERT_INVALID. */
+/**
+ * Returns the SHA-256 hash, in hexadecimal, of the DER SubjectPublicKeyInfo of a PEM certificate or key.
+ *
+ * @throws AppError `CERT_INVALID` if the text is neither a certificate nor a key.
+ */
 export const publicKeySha256 = (keyOrCertPem: string): string => {
   try {
     return hashPublicKey(createPublicKey(keyOrCertPem));

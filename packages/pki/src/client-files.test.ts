@@ -13,10 +13,10 @@ beforeEach(async () => {
 });
 afterEach(() => rm(join(dir, '..'), { recursive: true, force: true }));
 const ensure = (extra: object = {}) => ensureClientPki({ dir, hosts: ['127.0.0.1', 'localhost'], ...extra });
-const caOf = async () => new X509Certificate(await readFile(join(dir, 'client-ca.crt'))).fingerprint256;
+const readCaFingerprint = async () => new X509Certificate(await readFile(join(dir, 'client-ca.crt'))).fingerprint256;
 
 describe('ensureClientPki', () => {
-  it('makes one server and one client certificate and forgets the key that signed them', async () => {
+  it('creates one server and one client certificate, and does not store the CA key', async () => {
     const files = await ensure();
     const [ca, server, client] = await Promise.all(
       [files.caFile, files.server.certFile, files.client.certFile].map((file) => readFile(file, 'utf8')),
@@ -40,26 +40,26 @@ describe('ensureClientPki', () => {
     expect(new X509Certificate(server ?? '').checkIP('127.0.0.1')).toBe('127.0.0.1');
   });
 
-  it('keeps a good set', async () => {
+  it('keeps a valid set of files', async () => {
     await ensure();
-    const before = await caOf();
+    const before = await readCaFingerprint();
     await ensure();
-    expect(await caOf()).toBe(before);
+    expect(await readCaFingerprint()).toBe(before);
   });
 
   it.each<[string, (path: string) => Promise<unknown>, object]>([
     ['a file is missing', (path) => rm(join(path, 'client.key')), {}],
-    ['a file is damaged', (path) => writeFile(join(path, 'client-server.crt'), 'rubbish'), {}],
+    ['a file is corrupt', (path) => writeFile(join(path, 'client-server.crt'), 'rubbish'), {}],
     ['a host is not covered', async () => undefined, { hosts: ['127.0.22.1'] }],
     ['less than 30 days are left', async () => undefined, { now: () => Date.now() + 36_500 * DAY }],
-  ])('makes a new set as a whole when %s', async (_, damage, extra) => {
+  ])('replaces all files when %s', async (_, breakFiles, extra) => {
     await ensure();
-    const before = await caOf();
-    await damage(dir);
+    const before = await readCaFingerprint();
+    await breakFiles(dir);
     await ensure(extra);
-    const after = await caOf();
+    const after = await readCaFingerprint();
     expect(after).not.toBe(before);
     await ensure(extra);
-    expect(await caOf()).toBe(after);
+    expect(await readCaFingerprint()).toBe(after);
   });
 });

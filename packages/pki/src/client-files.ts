@@ -1,21 +1,22 @@
 /**
- * Who may speak to this replica's etcd on loopback: only its own daemon. A CA made for that alone signs one server and one client
- * certificate, and its key is then forgotten, so nobody can ever sign a third.
+ * The certificates for the loopback connection between a daemon and its own etcd. A dedicated CA signs one server and
+ * one client certificate. Its key is then discarded, so no other client can ever get a certificate.
  */
 import { X509Certificate } from 'node:crypto';
 import { mkdir } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { join } from 'node:path';
 import { readFileIfExists, writeFileAtomic, writeFilesAtomic } from '@quorate/kit/atomic-file';
-import { ownsKey } from './ca';
+import { matchesPrivateKey } from './ca';
 import { buildCertificate, type CertificateSpec, canonicalHost } from './certificate-builder';
 import { isSignedBy, validityAt } from './chain';
 import { generateKey } from './keys';
 
 const RENEW_BEFORE_MS = 30 * 24 * 3_600_000;
 /**
- * etcd reads the CA only at start, so the set can be renewed only when the replica restarts. It never leaves this host: its dates protect nothing, and hold
- * whatever the clock said when it was made, and is set to later.
+ * These certificates are backdated by ten years and valid for a hundred. etcd reads the CA only at startup, so they can
+ * be renewed only when the replica restarts. They never leave this host, so a short validity would protect nothing, and
+ * they must stay valid even if the clock is wrong or is changed later.
  */
 const TEN_YEARS_MS = 3_652 * 24 * 3_600_000;
 const HUNDRED_YEARS_MS = 10 * TEN_YEARS_MS;
@@ -27,21 +28,24 @@ export type ClientPkiFiles = {
 };
 
 /**
- * Makes sure that the set is there, belongs together, covers the hosts and has 30 days left; otherwise makes a new one as a whole.
- * Call it before etcd starts. `hosts` are those of the client listener (loopback); `now` is the wall clock in milliseconds.
+ * Ensures that the certificates and keys exist, match each other, cover the hosts and are valid for 30 more days.
+ * Otherwise all of them are replaced. Call this before etcd starts.
+ *
+ * @param options - `hosts` are the loopback hosts of etcd's client listener. `now` returns Unix milliseconds.
  */
-export const ensureClientPki = async (wanted: {
+export const ensureClientPki = async (options: {
   readonly dir: string;
   readonly hosts: readonly string[];
   readonly now?: () => number;
 }): Promise<ClientPkiFiles> => {
-  const files = clientPkiFiles(wanted.dir);
-  const nowMs = (wanted.now ?? Date.now)();
-  await mkdir(wanted.dir, { recursive: true, mode: 0o700 });
-  if (!(await isGood(files, wanted.hosts, nowMs))) await createSet(files, wanted.hosts, nowMs);
+  const files = clientPkiFiles(options.dir);
+  const nowMs = (options.now ?? Date.now)();
+  await mkdir(options.dir, { recursive: true, mode: 0o700 });
+  if (!(await isValidSet(files, options.hosts, nowMs))) await createSet(files, options.hosts, nowMs);
   return files;
 };
 
+/** Returns the paths of the etcd client certificates and keys in a PKI directory. */
 export const clientPkiFiles = (dir: string): ClientPkiFiles => ({
   caFile: join(dir, 'client-ca.crt'),
   server: { certFile: join(dir, 'client-server.crt'), keyFile: join(dir, 'client-server.key') },
@@ -53,7 +57,7 @@ const createSet = async (files: ClientPkiFiles, hosts: readonly string[], nowMs:
   const sign = (
     commonName: string,
     publicKeyPem: string,
-    part: Pick<CertificateSpec, 'issuerCertPem' | 'use'>,
+    overrides: Pick<CertificateSpec, 'issuerCertPem' | 'use'>,
   ): Promise<string> =>
     buildCertificate({
       subject: [{ name: 'commonName', value: commonName }],
@@ -62,10 +66,10 @@ const createSet = async (files: ClientPkiFiles, hosts: readonly string[], nowMs:
       nowMs,
       validForMs: HUNDRED_YEARS_MS,
       backdateMs: TEN_YEARS_MS,
-      ...part,
+      ...overrides,
     });
   const caPem = await sign('Quorate etcd client CA', caKey.publicKeyPem, { issuerCertPem: null, use: { kind: 'ca' } });
-  // etcd's own gateway dials its client listener with the server certificate, hence both uses.
+  // etcd's gRPC gateway connects to the client listener with the server certificate, so it needs both usages.
   const serverPem = await sign('etcd', serverKey.publicKeyPem, {
     issuerCertPem: caPem,
     use: { kind: 'leaf', server: true, client: true, hosts },
@@ -80,11 +84,11 @@ const createSet = async (files: ClientPkiFiles, hosts: readonly string[], nowMs:
     [files.client.keyFile, clientKey.keyPem],
     [files.client.certFile, clientPem],
   ]);
-  // Last: until the CA fits the leaves, the set counts as absent.
+  // Write the CA last. Until it matches the leaves, the set is invalid and the next start creates it again.
   await writeFileAtomic(files.caFile, caPem);
 };
 
-const isGood = async (files: ClientPkiFiles, hosts: readonly string[], nowMs: number): Promise<boolean> => {
+const isValidSet = async (files: ClientPkiFiles, hosts: readonly string[], nowMs: number): Promise<boolean> => {
   const ca = await readCertificate(files.caFile);
   const server = await readCertificate(files.server.certFile);
   const client = await readCertificate(files.client.certFile);
@@ -97,7 +101,7 @@ const isGood = async (files: ClientPkiFiles, hosts: readonly string[], nowMs: nu
         validityAt(certificate, nowMs) === 'valid' &&
         Date.parse(certificate.validTo) - nowMs >= RENEW_BEFORE_MS,
     ) &&
-    [server, client].every((certificate, i) => ownsKey(certificate, keys[i] ?? '')) &&
+    [server, client].every((certificate, i) => matchesPrivateKey(certificate, keys[i] ?? '')) &&
     hosts
       .map(canonicalHost)
       .every(

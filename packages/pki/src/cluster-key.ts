@@ -1,36 +1,43 @@
 /**
- * The cluster key on disk: 32 random bytes, the same on every voter. Secrets in etcd are sealed with it (`seal.ts`), so it is never stored
- * there: a stolen snapshot opens nothing, and a snapshot without this file loses those secrets.
+ * Stores the cluster key on disk. The key is 32 random bytes and is the same on every voter. It encrypts the secrets in
+ * etcd (`secret-cipher.ts`) and is therefore never stored in etcd: a stolen snapshot reveals none of those secrets, and
+ * they cannot be restored from a snapshot without this file.
  *
- * The file holds a line, `quorate-cluster-key-v1.<base64url of the key>.<key id>`: the id makes a damaged file known. After the key was replaced
- * more lines follow: keys that open what is older, and are used for nothing new.
+ * The file contains the line `quorate-cluster-key-v1.<base64url of the key>.<key ID>`. The ID also detects corruption.
+ * After a key rotation, further lines hold former keys, which are used only to decrypt older data.
  *
- * A running cluster without a key (it began with an older version) gets one under a pending name, until its row in etcd has decided which
- * voter's key it is to be: a crash in between never leaves a voter with a key that is nobody's.
+ * In a cluster that was created by an older version without a key, a voter first stores a new key under a pending name,
+ * until a record in etcd decides which voter's key the cluster uses. A crash in between therefore never leaves a voter
+ * with a key that the cluster did not choose.
  */
 import { randomBytes } from 'node:crypto';
 import { mkdir, rename } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { readFileIfExists, removeFile, syncDirectory, writeFileAtomic } from '@quorate/kit/atomic-file';
-import { type ClusterKey, keyIdOf, openClusterKey } from './seal';
+import { type ClusterKey, clusterKeyFromBytes, computeKeyId } from './secret-cipher';
 
-/** A key as it is kept: ready for use, and the lines that other voters are given. */
+/** A cluster key that is ready for use, and the text of its file, which is also what other voters receive. */
 export type StoredClusterKey = { readonly key: ClusterKey; readonly text: string };
 
 const PREFIX = 'quorate-cluster-key-v1';
 const KEY_BYTES = 32;
 
-/** A new key. */
+/** Generates a random cluster key. */
 export const createClusterKey = (): StoredClusterKey => {
   const bytes = randomBytes(KEY_BYTES);
-  return { key: openClusterKey(bytes), text: `${PREFIX}.${bytes.toString('base64url')}.${keyIdOf(bytes)}` };
+  return { key: clusterKeyFromBytes(bytes), text: `${PREFIX}.${bytes.toString('base64url')}.${computeKeyId(bytes)}` };
 };
 
-/** Reads the text form, the key in use first; white space around it is fine. `source` is told in the error. Throws CLUSTER_KEY_INVALID. */
+/**
+ * Parses the text of a key file. The first line is the current key. Surrounding whitespace is ignored.
+ *
+ * @param source - Names the origin of the text in the error.
+ * @throws AppError `CLUSTER_KEY_INVALID` if any line is not a valid key.
+ */
 export const parseClusterKey = (text: string, source: string): StoredClusterKey => {
   const lines = text.trim().split(/\s*\n\s*/);
-  const keys = lines.map((line) => bytesIn(line));
+  const keys = lines.map((line) => parseKeyLine(line));
   const [current, ...former] = keys.filter((bytes) => bytes !== null);
   if (current === undefined || keys.includes(null))
     throw new AppError('CLUSTER_KEY_INVALID', {
@@ -38,31 +45,31 @@ export const parseClusterKey = (text: string, source: string): StoredClusterKey 
       data: { source },
     });
   return {
-    key: openClusterKey(
+    key: clusterKeyFromBytes(
       current,
-      former.map((bytes) => openClusterKey(bytes)),
+      former.map((bytes) => clusterKeyFromBytes(bytes)),
     ),
     text: lines.join('\n'),
   };
 };
 
-/** The keys of a file one by one, the one in use first. */
-export const separateKeys = ({ text }: Pick<StoredClusterKey, 'text'>): readonly StoredClusterKey[] =>
+/** Splits the text of a key file into individual keys, the current key first. */
+export const splitKeys = ({ text }: Pick<StoredClusterKey, 'text'>): readonly StoredClusterKey[] =>
   text.split('\n').map((line) => parseClusterKey(line, 'the cluster key'));
 
-/** The same keys and another one, which opens what it sealed and is used for nothing else yet. */
-export const withKey = (stored: StoredClusterKey, added: StoredClusterKey): StoredClusterKey =>
-  idsOf(stored).includes(added.key.keyId) ? stored : joinKeys([...separateKeys(stored), added]);
+/** Adds a key that is used only for decryption until `withCurrentKey` selects it. A key is never added twice. */
+export const withAddedKey = (stored: StoredClusterKey, added: StoredClusterKey): StoredClusterKey =>
+  listKeyIds(stored).includes(added.key.keyId) ? stored : joinKeys([...splitKeys(stored), added]);
 
-/** The same keys, the one with this id in use; null when it is not among them. */
-export const withCurrent = (stored: StoredClusterKey, keyId: string): StoredClusterKey | null => {
-  const all = separateKeys(stored);
+/** Makes the key with this ID the current key. Returns null if there is no such key. */
+export const withCurrentKey = (stored: StoredClusterKey, keyId: string): StoredClusterKey | null => {
+  const all = splitKeys(stored);
   const current = all.find(({ key }) => key.keyId === keyId);
-  return current === undefined ? null : joinKeys([current, ...all.filter((one) => one !== current)]);
+  return current === undefined ? null : joinKeys([current, ...all.filter((other) => other !== current)]);
 };
 
-/** Ids of all keys, the one in use first. */
-export const idsOf = (stored: StoredClusterKey): readonly string[] => [
+/** Returns the IDs of all keys, the current key first. */
+export const listKeyIds = (stored: StoredClusterKey): readonly string[] => [
   stored.key.keyId,
   ...(stored.key.former ?? []).map(({ keyId }) => keyId),
 ];
@@ -70,65 +77,75 @@ export const idsOf = (stored: StoredClusterKey): readonly string[] => [
 const joinKeys = (all: readonly StoredClusterKey[]): StoredClusterKey =>
   parseClusterKey(all.map(({ text }) => text).join('\n'), 'the cluster keys');
 
-/** Null: the line is no key, or a damaged one. */
-const bytesIn = (line: string): Buffer | null => {
+/** Returns the key bytes of one line, or null if the line is malformed or corrupt. */
+const parseKeyLine = (line: string): Buffer | null => {
   const [prefix, encoded = '', keyId, ...rest] = line.split('.');
   const bytes = Buffer.from(encoded, 'base64url');
-  const isWhole =
+  const isValid =
     prefix === PREFIX &&
     rest.length === 0 &&
     bytes.length === KEY_BYTES &&
     bytes.toString('base64url') === encoded &&
-    keyIdOf(bytes) === keyId;
-  return isWhole ? bytes : null;
+    computeKeyId(bytes) === keyId;
+  return isValid ? bytes : null;
 };
 
-/** The key in the file; null when there is none. Throws CLUSTER_KEY_INVALID naming the file. */
+/**
+ * Reads the key file. Returns null if it does not exist.
+ *
+ * @throws AppError `CLUSTER_KEY_INVALID` if the file is corrupt.
+ */
 export const readClusterKey = async (file: string): Promise<StoredClusterKey | null> => {
   const text = await readFileIfExists(file);
   return text === null ? null : parseClusterKey(text, file);
 };
 
-/** The key in the file, or a new one: only where a new cluster begins. Throws CLUSTER_KEY_INVALID. */
+/**
+ * Reads the key file, or creates a key if there is none. Call this only when creating a new cluster.
+ *
+ * @throws AppError `CLUSTER_KEY_INVALID` if the file is corrupt.
+ */
 export const loadOrCreateClusterKey = async (file: string): Promise<StoredClusterKey> => {
-  const found = await readClusterKey(file);
-  if (found !== null) return found;
+  const existing = await readClusterKey(file);
+  if (existing !== null) return existing;
   const created = createClusterKey();
   await saveClusterKey(file, created);
   return created;
 };
 
-/** Writes the file (0600), and ends what was pending. */
+/** Writes the key file with mode 0600 and removes any pending key. */
 export const saveClusterKey = async (file: string, { text }: StoredClusterKey): Promise<void> => {
   await mkdir(dirname(file), { recursive: true, mode: 0o700 });
   await writeFileAtomic(file, `${text}\n`);
   await discardPendingKey(file);
 };
 
-/** The key that this host would like the cluster to take, kept until that is decided. A damaged one is made anew: it was never used. */
+/**
+ * Returns the key that this host proposes to the cluster, and creates it if necessary. A corrupt pending key is
+ * replaced, which is safe because it has never been used.
+ */
 export const loadOrCreatePendingKey = async (file: string): Promise<StoredClusterKey> => {
-  const kept = await readPendingKey(file);
-  if (kept !== null) return kept;
+  const existing = await readPendingKey(file);
+  if (existing !== null) return existing;
   const created = createClusterKey();
   await mkdir(dirname(file), { recursive: true, mode: 0o700 });
   await writeFileAtomic(pendingFile(file), `${created.text}\n`);
   return created;
 };
 
-/** The pending key; null when there is none that can be read. */
+/** Reads the pending key. Returns null if it is missing or corrupt. */
 export const readPendingKey = async (file: string): Promise<StoredClusterKey | null> =>
   readClusterKey(pendingFile(file)).catch((error: unknown) => {
     if (error instanceof AppError && error.code === 'CLUSTER_KEY_INVALID') return null;
     throw error;
   });
 
-/** The pending key is the cluster's: from now on it is this host's key. */
+/** Makes the pending key this host's cluster key, after the cluster has chosen it. */
 export const adoptPendingKey = async (file: string): Promise<void> => {
   await rename(pendingFile(file), file);
   await syncDirectory(dirname(file));
 };
 
-/** The cluster took another one. */
 const discardPendingKey = (file: string): Promise<void> => removeFile(pendingFile(file));
 
 const pendingFile = (file: string): string => `${file}.pending`;

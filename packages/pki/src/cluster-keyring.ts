@@ -1,13 +1,20 @@
-import { readClusterKey, type StoredClusterKey, separateKeys } from './cluster-key';
+import { readClusterKey, type StoredClusterKey, splitKeys } from './cluster-key';
 
-/** The cluster keys that a host has: the one that everything new is sealed with, and those before it, which open what is older. */
+/**
+ * The cluster keys of a host. `current` encrypts all new data and is null if the host has no key yet. The `former` keys
+ * only decrypt older data.
+ */
 export type ClusterKeyring = {
   readonly current: StoredClusterKey | null;
   readonly former: readonly StoredClusterKey[];
 };
 
-/** The one place that says which keys there are. Throws CLUSTER_KEY_INVALID naming the file. */
+/**
+ * Reads all cluster keys from the key file.
+ *
+ * @throws AppError `CLUSTER_KEY_INVALID` if the file is corrupt.
+ */
 export const readClusterKeyring = async (file: string): Promise<ClusterKeyring> => {
   const current = await readClusterKey(file);
-  return { current, former: current === null ? [] : separateKeys(current).slice(1) };
+  return { current, former: current === null ? [] : splitKeys(current).slice(1) };
 };

@@ -12,7 +12,7 @@ beforeAll(async () => {
 });
 afterAll(() => rm(dir, { recursive: true, force: true }));
 
-it('tells use, names, addresses and dates of what is there, and leaves out what is missing or broken', async () => {
+it('reports the use, names, hosts and dates of each certificate, and omits missing or corrupt files', async () => {
   const caCertFile = join(dir, 'ca.crt');
   const ca = await loadOrCreateClusterCa({ certFile: caCertFile, keyFile: join(dir, 'ca.key') });
   const pkiDir = join(dir, 'pki');
@@ -27,13 +27,17 @@ it('tells use, names, addresses and dates of what is there, and leaves out what 
   });
   await writeFile(join(pkiDir, 'client.crt'), 'nothing of the kind');
 
-  const found = await describeCertificates({ pkiDir, caCertFile, publicCertFile: join(dir, 'missing.pem') });
+  const certificates = await describeCertificates({ pkiDir, caCertFile, publicCertFile: join(dir, 'missing.pem') });
 
-  expect(found.map(({ use }) => use)).toEqual(['cluster-ca', 'issuing-ca', 'peer', 'replica', 'server']);
-  expect(found[0]).toMatchObject({ subject: 'Quorate cluster CA', fingerprint: ca.fingerprint, isRenewed: false });
-  expect(found[4]).toMatchObject({ subject: 'n1', issuer: 'Quorate issuing CA', isRenewed: true });
-  expect(found[4]?.hosts).toEqual(expect.arrayContaining(['10.0.0.1', 'n1.example']));
-  expect(Date.parse(found[4]?.notAfter ?? '') - Date.parse(found[4]?.notBefore ?? '')).toBeGreaterThan(
+  expect(certificates.map(({ use }) => use)).toEqual(['cluster-ca', 'issuing-ca', 'peer', 'replica', 'server']);
+  expect(certificates[0]).toMatchObject({
+    subject: 'Quorate cluster CA',
+    fingerprint: ca.fingerprint,
+    isRenewed: false,
+  });
+  expect(certificates[4]).toMatchObject({ subject: 'n1', issuer: 'Quorate issuing CA', isRenewed: true });
+  expect(certificates[4]?.hosts).toEqual(expect.arrayContaining(['10.0.0.1', 'n1.example']));
+  expect(Date.parse(certificates[4]?.notAfter ?? '') - Date.parse(certificates[4]?.notBefore ?? '')).toBeGreaterThan(
     120 * 86_400_000,
   );
 });

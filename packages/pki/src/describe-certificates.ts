@@ -1,23 +1,28 @@
+// Summarizes the certificates of a replica for the API.
+
 import { X509Certificate } from 'node:crypto';
 import { join } from 'node:path';
 import type { Certificate } from '@quorate/core/api/certificates';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
-import { certificatesIn } from './chain';
+import { splitPemCertificates } from './chain';
 import { fingerprintOfDer } from './fingerprint';
 
-export type CertificatePlaces = {
+export type CertificatePaths = {
   readonly pkiDir: string;
   readonly caCertFile: string;
-  /** The operator's own file for the public listener; null when there is none. */
+  /** The operator-provided certificate for the public listener, or null if none is configured. */
   readonly publicCertFile: string | null;
 };
 
-/** What is on disk now; files that are missing or unreadable are left out. Keys are not touched. */
+/**
+ * Describes the certificates that are currently on disk. Missing and unparsable files are omitted, and key files are
+ * not read. `isRenewed` is true for certificates that Quorate renews automatically.
+ */
 export const describeCertificates = async ({
   pkiDir,
   caCertFile,
   publicCertFile,
-}: CertificatePlaces): Promise<Certificate[]> => {
+}: CertificatePaths): Promise<Certificate[]> => {
   const files: readonly { readonly use: Certificate['use']; readonly file: string; readonly isRenewed: boolean }[] = [
     { use: 'cluster-ca', file: caCertFile, isRenewed: false },
     { use: 'peer', file: join(pkiDir, 'peer.crt'), isRenewed: true },
@@ -28,21 +33,23 @@ export const describeCertificates = async ({
     { use: 'client', file: join(pkiDir, 'client.crt'), isRenewed: true },
     ...(publicCertFile === null ? [] : [{ use: 'public' as const, file: publicCertFile, isRenewed: false }]),
   ];
-  const found = await Promise.all(files.map(async ({ file, ...rest }) => describe(await readFileIfExists(file), rest)));
-  const [, issuerPem = null] = certificatesIn((await readFileIfExists(join(pkiDir, 'peer.crt'))) ?? '');
-  const [ca = null, ...others] = found;
-  return [ca, describe(issuerPem, { use: 'issuing-ca', isRenewed: true }), ...others].filter(
+  const descriptions = await Promise.all(
+    files.map(async ({ file, ...rest }) => describeCertificate(await readFileIfExists(file), rest)),
+  );
+  const [, issuerPem = null] = splitPemCertificates((await readFileIfExists(join(pkiDir, 'peer.crt'))) ?? '');
+  const [ca = null, ...others] = descriptions;
+  return [ca, describeCertificate(issuerPem, { use: 'issuing-ca', isRenewed: true }), ...others].filter(
     (certificate) => certificate !== null,
   );
 };
 
-const describe = (pem: string | null, rest: Pick<Certificate, 'use' | 'isRenewed'>): Certificate | null => {
+const describeCertificate = (pem: string | null, rest: Pick<Certificate, 'use' | 'isRenewed'>): Certificate | null => {
   const certificate = toCertificate(pem);
   if (certificate === null) return null;
   return {
     ...rest,
-    subject: commonNameOf(certificate.subject),
-    issuer: commonNameOf(certificate.issuer),
+    subject: extractCommonName(certificate.subject),
+    issuer: extractCommonName(certificate.issuer),
     hosts: (certificate.subjectAltName ?? '')
       .split(', ')
       .flatMap((name) => (name === '' ? [] : [name.replace(/^(DNS|IP Address|URI|email):/, '')])),
@@ -52,7 +59,7 @@ const describe = (pem: string | null, rest: Pick<Certificate, 'use' | 'isRenewed
   };
 };
 
-const commonNameOf = (name: string): string => /(?:^|\n)CN=(.*)/.exec(name)?.[1] ?? name.replaceAll('\n', ', ');
+const extractCommonName = (name: string): string => /(?:^|\n)CN=(.*)/.exec(name)?.[1] ?? name.replaceAll('\n', ', ');
 
 const toCertificate = (pem: string | null): X509Certificate | null => {
   try {

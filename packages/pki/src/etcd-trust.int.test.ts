@@ -1,3 +1,5 @@
+// Starts three real etcd members with certificates from this package, to verify which peers and clients etcd accepts.
+
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -6,11 +8,11 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { findEtcdTool } from '@quorate/etcd/testing/etcd-binary';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { ClusterCa } from './api';
 import { type CaFiles, loadOrCreateClusterCa } from './ca-files';
 import { type ClientPkiFiles, ensureClientPki } from './client-files';
 import { ensureLeaves } from './leaf-files';
 import { peerCommonName } from './names';
+import type { ClusterCa } from './types';
 
 const run = promisify(execFile);
 const CLUSTER = ['n1', 'n2', 'n3'].map((name, i) => ({ name, host: `127.0.22.${11 + i}` }));
@@ -20,7 +22,7 @@ let ca: ClusterCa;
 let caFiles: CaFiles;
 const clients: ClientPkiFiles[] = [];
 
-/** Starts a member whose certificates are of the given generation. */
+/** Starts an etcd member with certificates of the given generation. */
 const startMember = async (index: number, generation: number) => {
   const { name, host } = CLUSTER[index] ?? { name: '', host: '' };
   const pki = join(dir, name, 'pki');
@@ -41,7 +43,7 @@ const startMember = async (index: number, generation: number) => {
     'initial-advertise-peer-urls': `https://${host}:2380`,
     'listen-client-urls': `https://${host}:2379`,
     'advertise-client-urls': `https://${host}:2379`,
-    'initial-cluster': CLUSTER.map((one) => `${one.name}=https://${one.host}:2380`).join(','),
+    'initial-cluster': CLUSTER.map((member) => `${member.name}=https://${member.host}:2380`).join(','),
     'initial-cluster-token': 'pki-test',
     'peer-cert-file': leaves.peer.certFile,
     'peer-key-file': leaves.peer.keyFile,
@@ -62,9 +64,9 @@ const startMember = async (index: number, generation: number) => {
   );
 };
 
-/** Runs etcdctl against one member with the client certificate of another (or its own). */
-const etcdctl = (member: number, args: readonly string[], as = member) => {
-  const files = clients[as];
+/** Runs etcdctl against one member with the client certificate of `clientMember` (by default, the same member). */
+const etcdctl = (member: number, args: readonly string[], clientMember = member) => {
+  const files = clients[clientMember];
   if (files === undefined) throw new Error('no such member');
   const tls = [
     '--cacert',
@@ -83,10 +85,10 @@ const etcdctl = (member: number, args: readonly string[], as = member) => {
   ]);
 };
 
-const succeedsSoon = async (act: () => Promise<unknown>) => {
+const retryUntilSuccess = async (action: () => Promise<unknown>) => {
   for (let attempt = 0; ; attempt += 1) {
     try {
-      return await act();
+      return await action();
     } catch (error) {
       if (attempt >= 60) throw error;
       await delay(250);
@@ -114,9 +116,9 @@ afterAll(async () => {
   await rm(dir, { recursive: true, force: true });
 });
 
-describe('etcd with our certificates', () => {
-  it('forms a quorum of one generation, keeps another generation out, and serves only its own client', async () => {
-    await succeedsSoon(() => etcdctl(0, ['put', 'key', 'value']));
+describe('etcd with Quorate certificates', () => {
+  it('forms a quorum within one generation, excludes another generation, and accepts only its own client', async () => {
+    await retryUntilSuccess(() => etcdctl(0, ['put', 'key', 'value']));
     expect((await etcdctl(1, ['get', 'key', '--print-value-only'])).stdout.trim()).toBe('value');
     await expect(etcdctl(2, ['get', 'key'])).rejects.toThrow();
     await expect(etcdctl(0, ['get', 'key'], 1)).rejects.toThrow();

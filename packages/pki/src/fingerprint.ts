@@ -1,8 +1,14 @@
+// SHA-256 certificate fingerprints. A joining host pins the cluster CA by its fingerprint.
+
 import { createHash, timingSafeEqual, X509Certificate } from 'node:crypto';
 import { AppError } from '@quorate/core/errors/app-error';
 
-/** `sha256:<64 hex digits>` of the DER certificate. Throws CERT_INVALID for what is no certificate. */
-export const fingerprintOf = (certPem: string): string => {
+/**
+ * Returns the fingerprint of a PEM certificate as `sha256:<64 hex digits>`.
+ *
+ * @throws AppError `CERT_INVALID` if the text is not a certificate.
+ */
+export const certificateFingerprint = (certPem: string): string => {
   try {
     return fingerprintOfDer(new X509Certificate(certPem).raw);
   } catch (cause) {
@@ -10,9 +16,15 @@ export const fingerprintOf = (certPem: string): string => {
   }
 };
 
+/** Returns the fingerprint of a DER certificate as `sha256:<64 hex digits>`. */
 export const fingerprintOfDer = (der: Uint8Array): string => `sha256:${createHash('sha256').update(der).digest('hex')}`;
 
-/** The one spelling of a fingerprint: from upper case, with colons or spaces, with or without "sha256:". Throws INVALID_INPUT. */
+/**
+ * Converts a fingerprint to the canonical form `sha256:<64 lowercase hex digits>`. The input may use uppercase, colons
+ * or spaces, and the prefix is optional.
+ *
+ * @throws AppError `INVALID_INPUT` if the text is not a SHA-256 fingerprint.
+ */
 export const normalizeFingerprint = (text: string): string => {
   const hex = text
     .trim()
@@ -27,6 +39,10 @@ export const normalizeFingerprint = (text: string): string => {
   return `sha256:${hex}`;
 };
 
-/** Compares in constant time. Both in any accepted spelling; throws INVALID_INPUT. */
-export const fingerprintsEqual = (one: string, other: string): boolean =>
-  timingSafeEqual(Buffer.from(normalizeFingerprint(one)), Buffer.from(normalizeFingerprint(other)));
+/**
+ * Compares two fingerprints in constant time, in any notation that `normalizeFingerprint` accepts.
+ *
+ * @throws AppError `INVALID_INPUT` if either is malformed.
+ */
+export const fingerprintsEqual = (a: string, b: string): boolean =>
+  timingSafeEqual(Buffer.from(normalizeFingerprint(a)), Buffer.from(normalizeFingerprint(b)));

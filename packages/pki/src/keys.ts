@@ -1,52 +1,62 @@
+// Generates key pairs, and checks the type and strength of keys.
+
 import { createPublicKey, generateKeyPair, type KeyObject } from 'node:crypto';
 import { promisify } from 'node:util';
 
 const generate = promisify(generateKeyPair);
 
-/** What kind of key a certificate has. `ec`: NIST P-256. New clusters begin with it; `rsa` are those of before, until their CA is replaced. */
+/**
+ * The key type of a certificate. New clusters use `ec` (NIST P-256). Older clusters use `rsa` until their CA is
+ * rotated.
+ */
 export type KeyType = 'ec' | 'rsa';
 
 export type KeyPair = {
-  /** PKCS#8. */
+  /** The private key as PKCS#8 PEM. */
   readonly keyPem: string;
-  /** SubjectPublicKeyInfo. */
+  /** The public key as SubjectPublicKeyInfo PEM. */
   readonly publicKeyPem: string;
 };
 
-/** A new key pair, made off the main thread: P-256 takes a tenth of a millisecond, RSA 2048 some 200. */
+/** Generates a key pair off the main thread. P-256 takes about 0.1 ms, and RSA 2048 takes about 200 ms. */
 export const generateKey = async (type: KeyType): Promise<KeyPair> => {
   const { privateKey, publicKey } = await (type === 'ec'
     ? generate('ec', { namedCurve: 'P-256' })
-    : generate('rsa', { modulusLength: RSA_BITS.least, publicExponent: RSA_EXPONENT }));
+    : generate('rsa', { modulusLength: RSA_BITS.min, publicExponent: RSA_EXPONENT }));
   return { keyPem: privateKey.export({ type: 'pkcs8', format: 'pem' }).toString(), publicKeyPem: toPem(publicKey) };
 };
 
-/** The public half of a key, given as PEM of either half, in the one spelling that can be compared. Throws when it is no key. */
-export const publicKeyOf = (pem: string): string => toPem(createPublicKey(pem));
+/**
+ * Returns the public key of a public or private PEM key, in a canonical form that can be compared as text. Throws if
+ * the text is not a key.
+ */
+export const toPublicKeyPem = (pem: string): string => toPem(createPublicKey(pem));
 
 const toPem = (publicKey: KeyObject): string => publicKey.export({ type: 'spki', format: 'pem' }).toString();
 
-/** Shorter RSA keys are weak; longer ones, and other exponents, only cost whoever compares signatures. */
-const RSA_BITS = { least: 2_048, most: 4_096 };
+/** Shorter RSA keys are weak. Longer keys and other exponents only make signature verification more expensive. */
+const RSA_BITS = { min: 2_048, max: 4_096 };
 const RSA_EXPONENT = 65_537;
 
-/** The type of a key, given as PEM of either half or of its certificate; null when it is none of ours, or no key at all. */
-export const keyTypeOf = (pem: string): KeyType | null => typeOf(readKey(pem));
+/** Returns the type of a PEM key or certificate, or null if the type is unsupported or the text cannot be parsed. */
+export const getKeyType = (pem: string): KeyType | null => classifyKey(tryParseKey(pem));
 
-/** Whether a leaf may have this key (PEM of either half): P-256, or RSA of 2,048 to 4,096 bits. */
-export const isFitForLeaf = (pem: string): boolean => {
-  const key = readKey(pem);
+/**
+ * Returns true if a PEM key is allowed in a leaf certificate: P-256, or RSA with 2048 to 4096 bits and exponent 65537.
+ */
+export const isAllowedLeafKey = (pem: string): boolean => {
+  const key = tryParseKey(pem);
   const { modulusLength = 0, publicExponent } = key?.asymmetricKeyDetails ?? {};
-  if (typeOf(key) !== 'rsa') return typeOf(key) === 'ec';
-  return publicExponent === BigInt(RSA_EXPONENT) && modulusLength >= RSA_BITS.least && modulusLength <= RSA_BITS.most;
+  if (classifyKey(key) !== 'rsa') return classifyKey(key) === 'ec';
+  return publicExponent === BigInt(RSA_EXPONENT) && modulusLength >= RSA_BITS.min && modulusLength <= RSA_BITS.max;
 };
 
-const typeOf = (key: KeyObject | null): KeyType | null => {
+const classifyKey = (key: KeyObject | null): KeyType | null => {
   if (key?.asymmetricKeyType === 'rsa') return 'rsa';
   return key?.asymmetricKeyType === 'ec' && key.asymmetricKeyDetails?.namedCurve === 'prime256v1' ? 'ec' : null;
 };
 
-const readKey = (pem: string): KeyObject | null => {
+const tryParseKey = (pem: string): KeyObject | null => {
   try {
     return createPublicKey(pem);
   } catch {

@@ -3,13 +3,13 @@ import { mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import type { ClusterCa } from './api';
 import { createClusterCa } from './ca';
-import { chainIn, identifyPeer } from './chain';
-import { keyTypeOf } from './keys';
+import { identifyPeer, parseChain } from './chain';
+import { getKeyType } from './keys';
 import { issueLeaf } from './leaf';
-import { type EnsureLeaves, ensureLeaves, leafExpiry, leafFiles } from './leaf-files';
+import { type EnsureLeavesOptions, ensureLeaves, leafExpiry, leafFiles } from './leaf-files';
 import { createRsaCa } from './testing/rsa-ca';
+import type { ClusterCa } from './types';
 
 const DAY = 24 * 3_600_000;
 let ca: ClusterCa;
@@ -22,16 +22,16 @@ beforeEach(async () => {
   dir = join(await mkdtemp(join(tmpdir(), 'quorate-leaves-')), 'pki');
 });
 afterEach(() => rm(join(dir, '..'), { recursive: true, force: true }));
-const ensure = (extra: Partial<EnsureLeaves> = {}) =>
+const ensure = (extra: Partial<EnsureLeavesOptions> = {}) =>
   ensureLeaves({ dir, ca, clusterId: ca.clusterId, generation: 1, memberName: 'n1', hosts: ['127.0.22.1'], ...extra });
-const learner = () => ({ ...ca, keyPem: null });
+const caWithoutKey = () => ({ ...ca, keyPem: null });
 
 describe('ensureLeaves', () => {
-  it('issues all three leaves, readable by their owner alone, and then leaves them alone', async () => {
+  it('issues all three leaves once, and restricts the files to their owner', async () => {
     const files = await ensure();
     expect(files.issued).toEqual(['peer', 'replica', 'server']);
     for (const kind of ['peer', 'replica', 'server'] as const) {
-      expect(identifyPeer(chainIn(await readFile(files[kind].certFile, 'utf8')), ca.certPem)).toMatchObject({
+      expect(identifyPeer(parseChain(await readFile(files[kind].certFile, 'utf8')), ca.certPem)).toMatchObject({
         kind,
         memberName: 'n1',
         generation: 1,
@@ -42,25 +42,26 @@ describe('ensureLeaves', () => {
     expect((await ensure()).issued).toEqual([]);
   });
 
-  it('puts the CA behind the leaves that others see first, and not behind the one for etcd', async () => {
+  it('appends the cluster CA to the replica and server certificates, but not to the etcd peer certificate', async () => {
     const files = await ensure();
-    const count = async (file: string) => (await readFile(file, 'utf8')).split('BEGIN CERTIFICATE').length - 1;
+    const countCertificates = async (file: string) =>
+      (await readFile(file, 'utf8')).split('BEGIN CERTIFICATE').length - 1;
     expect([
-      await count(files.peer.certFile),
-      await count(files.replica.certFile),
-      await count(files.server.certFile),
+      await countCertificates(files.peer.certFile),
+      await countCertificates(files.replica.certFile),
+      await countCertificates(files.server.certFile),
     ]).toEqual([2, 3, 3]);
     expect(await readFile(files.server.certFile, 'utf8')).toContain(ca.certPem.trim());
   });
 
-  it.each<[string, () => Partial<EnsureLeaves>]>([
+  it.each<[string, () => Partial<EnsureLeavesOptions>]>([
     ['the generation changed', () => ({ generation: 2 })],
     ['the name changed', () => ({ memberName: 'n2' })],
     ['an address was added', () => ({ hosts: ['127.0.22.1', '127.0.22.9'] })],
     ['the CA changed', () => ({ ca: other, clusterId: other.clusterId })],
     ['a month has passed', () => ({ now: () => Date.now() + 31 * DAY })],
     ['they have expired', () => ({ now: () => Date.now() + 400 * DAY })],
-  ])('issues them anew when %s, with the same keys', async (_, extra) => {
+  ])('reissues the leaves with the same keys when %s', async (_, extra) => {
     const files = await ensure();
     const key = await readFile(files.peer.keyFile, 'utf8');
     expect((await ensure(extra())).issued).toEqual(['peer', 'replica', 'server']);
@@ -68,7 +69,7 @@ describe('ensureLeaves', () => {
     expect((await ensure(extra())).issued).toEqual([]);
   });
 
-  it('renews a short-lived one by its own life, and keeps its key', async () => {
+  it('renews a short-lived certificate according to its own lifetime, and keeps its key', async () => {
     const files = await ensure();
     const key = await readFile(files.peer.keyFile, 'utf8');
     const nowMs = Date.now();
@@ -89,7 +90,7 @@ describe('ensureLeaves', () => {
     expect(await readFile(files.peer.keyFile, 'utf8')).toBe(key);
   });
 
-  it('replaces only what is damaged, with a new key when the key is', async () => {
+  it('replaces only corrupt files, and generates a new key only if the key is corrupt', async () => {
     const files = await ensure();
     await writeFile(files.server.certFile, 'rubbish');
     expect((await ensure()).issued).toEqual(['server']);
@@ -103,26 +104,26 @@ describe('ensureLeaves', () => {
     expect((await ensure()).issued).toEqual(['peer']);
   });
 
-  it('replaces a key of another type than the CA only where nobody reads it yet, and not without the CA key', async () => {
-    const before = await createRsaCa(ca.clusterId);
-    const files = await ensure({ ca: before });
-    const type = async () => keyTypeOf(await readFile(files.peer.keyFile, 'utf8'));
-    expect(await type()).toBe('rsa');
+  it('replaces a key of a different type than the CA only with replaceKeys and the CA key', async () => {
+    const rsaCa = await createRsaCa(ca.clusterId);
+    const files = await ensure({ ca: rsaCa });
+    const readKeyType = async () => getKeyType(await readFile(files.peer.keyFile, 'utf8'));
+    expect(await readKeyType()).toBe('rsa');
     expect((await ensure()).issued).toEqual(['peer', 'replica', 'server']);
     expect((await ensure()).issued).toEqual([]);
-    expect((await ensure({ ca: learner(), replaceKeys: true })).issued).toEqual([]);
-    expect(await type()).toBe('rsa');
+    expect((await ensure({ ca: caWithoutKey(), replaceKeys: true })).issued).toEqual([]);
+    expect(await readKeyType()).toBe('rsa');
     expect((await ensure({ replaceKeys: true })).issued).toEqual(['peer', 'replica', 'server']);
-    expect(await type()).toBe('ec');
+    expect(await readKeyType()).toBe('ec');
     expect((await ensure({ replaceKeys: true })).issued).toEqual([]);
   });
 
-  it('leaves a cluster that began with RSA what it has', async () => {
-    const before = await createRsaCa(ca.clusterId);
-    const files = await ensure({ ca: before, replaceKeys: true });
+  it('keeps the RSA keys of a cluster with an RSA CA', async () => {
+    const rsaCa = await createRsaCa(ca.clusterId);
+    const files = await ensure({ ca: rsaCa, replaceKeys: true });
     const key = await readFile(files.peer.keyFile, 'utf8');
-    expect((await ensure({ ca: before, replaceKeys: true })).issued).toEqual([]);
-    expect((await ensure({ ca: before, replaceKeys: true, generation: 2 })).issued).toEqual([
+    expect((await ensure({ ca: rsaCa, replaceKeys: true })).issued).toEqual([]);
+    expect((await ensure({ ca: rsaCa, replaceKeys: true, generation: 2 })).issued).toEqual([
       'peer',
       'replica',
       'server',
@@ -130,24 +131,24 @@ describe('ensureLeaves', () => {
     expect(await readFile(files.peer.keyFile, 'utf8')).toBe(key);
   });
 
-  it('makes do, without the CA key, with leaves that still work', async () => {
+  it('keeps stale but usable leaves if the CA key is missing', async () => {
     await ensure();
-    expect((await ensure({ ca: learner(), hosts: ['127.0.22.9'] })).issued).toEqual([]);
-    expect((await ensure({ ca: learner(), now: () => Date.now() + 90 * DAY })).issued).toEqual([]);
+    expect((await ensure({ ca: caWithoutKey(), hosts: ['127.0.22.9'] })).issued).toEqual([]);
+    expect((await ensure({ ca: caWithoutKey(), now: () => Date.now() + 90 * DAY })).issued).toEqual([]);
   });
 
-  it('refuses, without the CA key, what cannot be used, and names the file', async () => {
+  it('rejects unusable leaves if the CA key is missing, and names the file', async () => {
     const file = leafFiles(dir).peer.certFile;
     const invalid = expect.objectContaining({ code: 'CERT_INVALID', data: { file } });
-    await expect(ensure({ ca: learner() })).rejects.toEqual(invalid);
+    await expect(ensure({ ca: caWithoutKey() })).rejects.toEqual(invalid);
     await ensure();
-    await expect(ensure({ ca: learner(), generation: 2 })).rejects.toEqual(invalid);
-    await expect(ensure({ ca: learner(), now: () => Date.now() + 400 * DAY })).rejects.toEqual(invalid);
+    await expect(ensure({ ca: caWithoutKey(), generation: 2 })).rejects.toEqual(invalid);
+    await expect(ensure({ ca: caWithoutKey(), now: () => Date.now() + 400 * DAY })).rejects.toEqual(invalid);
   });
 });
 
 describe('leafExpiry', () => {
-  it('lists when each certificate ends', async () => {
+  it('lists the expiry time of each certificate', async () => {
     expect(await leafExpiry(dir)).toEqual([]);
     const files = await ensure();
     const expiry = await leafExpiry(dir);

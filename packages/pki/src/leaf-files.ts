@@ -1,49 +1,55 @@
 /**
- * The leaves of a replica on disk: peer (etcd), replica (client of other replicas) and server (replica listener).
+ * Issues and renews the leaf certificates of a replica on disk: `peer` (etcd peer connections), `replica` (requests to
+ * other replicas) and `server` (the replica listener).
  *
- * Each carries its issuing CA behind the leaf; `replica.crt` and `server.crt` the CA of the cluster too, so that whoever knows only its fingerprint can see it. etcd and
- * Node read leaf files anew at each handshake, so a renewed certificate keeps its key: a pair that changes in two steps would
- * refuse connections in between. Keys are replaced only where nobody reads them yet: before etcd and the listeners start.
+ * Each file contains the leaf followed by its issuing CA. `replica.crt` and `server.crt` also contain the cluster CA,
+ * so that a client that knows only the CA fingerprint can verify the chain.
+ *
+ * etcd and Node.js pick up the files again for new handshakes, so a renewed certificate keeps its key. If both files
+ * changed, connections would fail between the two writes. Keys are replaced only before etcd and the listeners start.
  */
 import { X509Certificate } from 'node:crypto';
 import { mkdir } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { join } from 'node:path';
-import { renewsAtMs } from '@quorate/core/cluster/certificate-life';
+import { renewsAtMs } from '@quorate/core/cluster/certificate-lifetime';
 import { AppError } from '@quorate/core/errors/app-error';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
-import type { CertKind, ClusterCa, LeafSubject } from './api';
-import { ownsKey } from './ca';
+import { matchesPrivateKey } from './ca';
 import { canonicalHost } from './certificate-builder';
-import { chainIn, identifyPeer } from './chain';
-import { generateKey, isFitForLeaf, type KeyPair, keyTypeOf, publicKeyOf } from './keys';
-import { createIssuer, hostsOf, type Issuer, leafKeyType } from './leaf';
+import { identifyPeer, parseChain } from './chain';
+import { generateKey, getKeyType, isAllowedLeafKey, type KeyPair, toPublicKeyPem } from './keys';
+import { createIssuer, getSubjectAltHosts, type Issuer, leafKeyType } from './leaf';
+import type { CertKind, ClusterCa, LeafSubject } from './types';
 
 const KINDS = ['peer', 'replica', 'server'] as const satisfies readonly CertKind[];
 
 export type LeafFile = { readonly certFile: string; readonly keyFile: string };
 export type LeafFiles = Readonly<Record<CertKind, LeafFile>>;
 
-export type EnsureLeaves = {
+export type EnsureLeavesOptions = {
   readonly dir: string;
   readonly ca: ClusterCa;
   readonly clusterId: string;
   readonly generation: number;
   readonly memberName: string;
-  /** Own addresses: DNS names and IPs. */
+  /** The DNS names and IP addresses of this replica. */
   readonly hosts: readonly string[];
-  /** Nobody reads the files yet: keys of another type than the CA's are replaced, as after a CA of RSA gave way to one of P-256. Default false. */
+  /**
+   * Replaces keys whose type differs from the CA's, as after a rotation from RSA to P-256. Set this only while no
+   * process reads the files. Default: false.
+   */
   readonly replaceKeys?: boolean;
-  /** After how long those of an issuing CA get another one. Default a month. */
+  /** The age at which certificates from an issuing CA are reissued with a new issuing CA. Default: one month. */
   readonly rotateEveryMs?: number;
-  /** Wall clock in milliseconds; default the system's. */
+  /** Returns the time in Unix milliseconds. Default: `Date.now`. */
   readonly now?: () => number;
 };
 
-/** What is wrong with a leaf on disk. `stale`: it works but should be renewed. */
-type Verdict = { readonly state: 'fresh' } | { readonly state: 'stale' | 'unusable'; readonly why: string };
+/** The condition of a leaf on disk. A `stale` leaf still works but should be renewed. */
+type Verdict = { readonly state: 'fresh' } | { readonly state: 'stale' | 'unusable'; readonly reason: string };
 
-/** Where the leaves of a replica live. */
+/** Returns the paths of a replica's leaf certificates and keys in a PKI directory. */
 export const leafFiles = (dir: string): LeafFiles => {
   const pair = (kind: CertKind): LeafFile => ({
     certFile: join(dir, `${kind}.crt`),
@@ -53,40 +59,44 @@ export const leafFiles = (dir: string): LeafFiles => {
 };
 
 /**
- * Makes sure that all three leaves are there and good. With the CA key, those that are missing, of another CA, generation or name,
- * without one of the hosts, or due (`renewsAtMs`) are issued anew; without it, usable ones are left alone.
- * Throws CERT_INVALID (data.file) for an unusable one that cannot be replaced here.
+ * Ensures that all three leaves exist and are current.
+ *
+ * With the CA key, a leaf is reissued if it is missing, belongs to another CA, generation or name, lacks one of the
+ * hosts, or is due for renewal (`renewsAtMs`). Without the CA key, leaves that are still usable are kept.
+ *
+ * @returns The file paths, and in `issued` the kinds that this call issued.
+ * @throws AppError `CERT_INVALID`, with `data.file`, if a leaf is unusable and the CA key is missing.
  */
 export const ensureLeaves = async (
-  wanted: EnsureLeaves,
+  options: EnsureLeavesOptions,
 ): Promise<LeafFiles & { readonly issued: readonly CertKind[] }> => {
-  const files = leafFiles(wanted.dir);
-  const nowMs = (wanted.now ?? Date.now)();
+  const files = leafFiles(options.dir);
+  const nowMs = (options.now ?? Date.now)();
   const issued: CertKind[] = [];
   let issue: Issuer | null = null;
-  await mkdir(wanted.dir, { recursive: true, mode: 0o700 });
+  await mkdir(options.dir, { recursive: true, mode: 0o700 });
   for (const kind of KINDS) {
-    const found = await readPair(files[kind]);
-    const verdict = judge(found, { ...wanted, kind }, nowMs);
-    if (verdict.state === 'fresh' || (verdict.state === 'stale' && wanted.ca.keyPem === null)) continue;
-    if (wanted.ca.keyPem === null) throw unusable(files[kind].certFile, verdict.why);
-    const key = reusableKey(found.keyPem, wanted) ?? (await generateKey(leafKeyType(wanted.ca.certPem)));
-    issue ??= await createIssuer(wanted.ca, { memberName: wanted.memberName, nowMs });
-    const certPem = await issue({ ...wanted, kind, nowMs }, key.publicKeyPem);
-    await writePair(files[kind], { kind, certPem, keyPem: key.keyPem, caCertPem: wanted.ca.certPem });
+    const existing = await readPair(files[kind]);
+    const verdict = evaluateLeaf(existing, { ...options, kind }, nowMs);
+    if (verdict.state === 'fresh' || (verdict.state === 'stale' && options.ca.keyPem === null)) continue;
+    if (options.ca.keyPem === null) throw unusableLeafError(files[kind].certFile, verdict.reason);
+    const key = reusableKey(existing.keyPem, options) ?? (await generateKey(leafKeyType(options.ca.certPem)));
+    issue ??= await createIssuer(options.ca, { memberName: options.memberName, nowMs });
+    const certPem = await issue({ ...options, kind, nowMs }, key.publicKeyPem);
+    await writePair(files[kind], { kind, certPem, keyPem: key.keyPem, caCertPem: options.ca.certPem });
     issued.push(kind);
   }
   return { ...files, issued };
 };
 
-/** When each leaf in the directory ends; files that are missing or unreadable are left out. */
+/** Returns the expiry time of each certificate in a PKI directory. Missing and unparsable files are omitted. */
 export const leafExpiry = async (dir: string): Promise<{ readonly file: string; readonly notAfter: Date }[]> => {
-  const found: { file: string; notAfter: Date }[] = [];
+  const expiries: { file: string; notAfter: Date }[] = [];
   for (const name of [...KINDS.map((kind) => `${kind}.crt`), 'client-ca.crt', 'client-server.crt', 'client.crt']) {
     const certificate = toCertificate(await readFileIfExists(join(dir, name)));
-    if (certificate !== null) found.push({ file: join(dir, name), notAfter: new Date(certificate.validTo) });
+    if (certificate !== null) expiries.push({ file: join(dir, name), notAfter: new Date(certificate.validTo) });
   }
-  return found;
+  return expiries;
 };
 
 type Pair = { readonly certPem: string | null; readonly keyPem: string | null };
@@ -107,36 +117,37 @@ const writePair = async (
   );
 };
 
-const judge = (
+const evaluateLeaf = (
   pair: Pair,
-  wanted: LeafSubject & Pick<EnsureLeaves, 'ca' | 'replaceKeys' | 'rotateEveryMs'>,
+  options: LeafSubject & Pick<EnsureLeavesOptions, 'ca' | 'replaceKeys' | 'rotateEveryMs'>,
   nowMs: number,
 ): Verdict => {
-  const chain = chainIn(pair.certPem ?? '');
+  const chain = parseChain(pair.certPem ?? '');
   const [certificate = null] = chain;
-  if (certificate === null || pair.keyPem === null) return { state: 'unusable', why: 'is missing or unreadable' };
-  if (!ownsKey(certificate, pair.keyPem)) return { state: 'unusable', why: 'does not match its key' };
-  const identity = identifyPeer(chain, wanted.ca.certPem, nowMs);
+  if (certificate === null || pair.keyPem === null) return { state: 'unusable', reason: 'is missing or unreadable' };
+  if (!matchesPrivateKey(certificate, pair.keyPem)) return { state: 'unusable', reason: 'does not match its key' };
+  const identity = identifyPeer(chain, options.ca.certPem, nowMs);
   if (identity === null)
-    return { state: 'unusable', why: 'is expired, not valid yet, or not signed by the cluster CA' };
+    return { state: 'unusable', reason: 'is expired, not valid yet, or not signed by the cluster CA' };
   if (
-    identity.kind !== wanted.kind ||
-    identity.generation !== wanted.generation ||
-    identity.memberName !== wanted.memberName
+    identity.kind !== options.kind ||
+    identity.generation !== options.generation ||
+    identity.memberName !== options.memberName
   )
     return {
       state: 'unusable',
-      why: `was issued for ${identity.kind} ${identity.memberName} in generation ${identity.generation}`,
+      reason: `was issued for ${identity.kind} ${identity.memberName} in generation ${identity.generation}`,
     };
-  if (!hostsOf(wanted).every((host) => covers(certificate, host)))
-    return { state: 'stale', why: 'does not include all addresses of this replica' };
-  if (reusableKey(pair.keyPem, wanted) === null) return { state: 'stale', why: 'has a different key type than the CA' };
-  if (nowMs > renewsAtMs({ from: certificate.validFrom, to: certificate.validTo }, wanted.rotateEveryMs))
-    return { state: 'stale', why: 'expires soon' };
+  if (!getSubjectAltHosts(options).every((host) => coversHost(certificate, host)))
+    return { state: 'stale', reason: 'does not include all addresses of this replica' };
+  if (reusableKey(pair.keyPem, options) === null)
+    return { state: 'stale', reason: 'has a different key type than the CA' };
+  if (nowMs > renewsAtMs({ from: certificate.validFrom, to: certificate.validTo }, options.rotateEveryMs))
+    return { state: 'stale', reason: 'expires soon' };
   return { state: 'fresh' };
 };
 
-const covers = (certificate: X509Certificate, host: string): boolean => {
+const coversHost = (certificate: X509Certificate, host: string): boolean => {
   const name = canonicalHost(host);
   return (
     (isIP(name) === 0
@@ -153,19 +164,19 @@ const toCertificate = (pem: string | null): X509Certificate | null => {
   }
 };
 
-/** The key that is there, if a certificate may have it; null when it needs another. */
+/** Returns the existing key if it can be used for the new certificate, or null if a new key is needed. */
 const reusableKey = (
   keyPem: string | null,
-  { ca, replaceKeys = false }: Pick<EnsureLeaves, 'ca' | 'replaceKeys'>,
+  { ca, replaceKeys = false }: Pick<EnsureLeavesOptions, 'ca' | 'replaceKeys'>,
 ): KeyPair | null => {
-  if (keyPem === null || !isFitForLeaf(keyPem) || (replaceKeys && keyTypeOf(keyPem) !== leafKeyType(ca.certPem)))
+  if (keyPem === null || !isAllowedLeafKey(keyPem) || (replaceKeys && getKeyType(keyPem) !== leafKeyType(ca.certPem)))
     return null;
-  return { keyPem, publicKeyPem: publicKeyOf(keyPem) };
+  return { keyPem, publicKeyPem: toPublicKeyPem(keyPem) };
 };
 
-const unusable = (file: string, why: string): AppError =>
+const unusableLeafError = (file: string, reason: string): AppError =>
   new AppError('CERT_INVALID', {
-    message: `${file} ${why}, and this replica has no CA key to reissue it`,
+    message: `${file} ${reason}, and this replica has no CA key to reissue it`,
     hint: 'Join this replica to the cluster again with "quorated join … --force".',
     data: { file },
   });

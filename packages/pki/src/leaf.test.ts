@@ -1,11 +1,11 @@
 import { X509Certificate } from 'node:crypto';
 import { beforeAll, describe, expect, it } from 'vitest';
-import type { CertKind, ClusterCa } from './api';
 import { createClusterCa } from './ca';
 import { generateKey, type KeyPair, type KeyType } from './keys';
 import { createLeaf, issueLeaf, leafKeyType } from './leaf';
 import { openssl } from './testing/openssl';
 import { createRsaCa } from './testing/rsa-ca';
+import type { CertKind, ClusterCa } from './types';
 
 let cas: Readonly<Record<KeyType, ClusterCa>>;
 let keys: Readonly<Record<KeyType, KeyPair>>;
@@ -14,26 +14,26 @@ beforeAll(async () => {
   keys = { ec: await generateKey('ec'), rsa: await generateKey('rsa') };
 });
 
-/** New clusters; those of before; and what meets while a CA of RSA gives way to one of P-256. */
-const PAIRS = [
-  { by: 'ec', of: 'ec' },
-  { by: 'rsa', of: 'rsa' },
-  { by: 'ec', of: 'rsa' },
-  { by: 'rsa', of: 'ec' },
+/** The key types of new clusters, of legacy clusters, and the two mixed cases during a rotation from RSA to P-256. */
+const KEY_TYPE_PAIRS = [
+  { caType: 'ec', leafType: 'ec' },
+  { caType: 'rsa', leafType: 'rsa' },
+  { caType: 'ec', leafType: 'rsa' },
+  { caType: 'rsa', leafType: 'ec' },
 ] as const;
 
-describe.each(PAIRS)('issueLeaf, by a CA of type $by for a key of type $of', ({ by, of }) => {
-  const ca = () => cas[by];
+describe.each(KEY_TYPE_PAIRS)('issueLeaf with an $caType CA and an $leafType leaf key', ({ caType, leafType }) => {
+  const ca = () => cas[caType];
   const issue = (kind: CertKind, extra: object = {}) => {
     const hosts = ['127.0.22.1', 'N1.example.org', '[2001:db8::1]', '::ffff:10.1.2.3'];
     return issueLeaf(
       ca(),
       { kind, clusterId: ca().clusterId, generation: 3, memberName: 'n1', hosts, ...extra },
-      keys[of].publicKeyPem,
+      keys[leafType].publicKeyPem,
     );
   };
 
-  it('makes leaves that openssl accepts for their uses and refuses for others', async () => {
+  it('issues leaves that OpenSSL accepts only for their intended purposes', async () => {
     const verify = async (kind: CertKind, purpose: string) =>
       openssl(['verify', '-x509_strict', '-purpose', purpose, '-CAfile', '@ca', '@leaf'], {
         ca: ca().certPem,
@@ -50,7 +50,7 @@ describe.each(PAIRS)('issueLeaf, by a CA of type $by for a key of type $of', ({ 
     await expect(verify('server', 'sslclient')).rejects.toThrow(/purpose/i);
   });
 
-  it('names a peer by cluster and generation, and the others by member', async () => {
+  it('uses the cluster and generation as the CN of a peer, and the member name otherwise', async () => {
     const subject = async (kind: CertKind) =>
       openssl(['x509', '-noout', '-subject', '-in', '@leaf'], { leaf: await issue(kind) });
     expect(await subject('peer')).toContain(
@@ -60,7 +60,7 @@ describe.each(PAIRS)('issueLeaf, by a CA of type $by for a key of type $of', ({ 
     expect(await subject('server')).toContain(`CN = n1, O = quorate-${ca().clusterId}, OU = server-g3`);
   });
 
-  it('types hosts as DNS names and addresses, and adds loopback to peers', async () => {
+  it('encodes hosts as DNS names or IP addresses, and adds loopback to peer certificates', async () => {
     const text = await openssl(['x509', '-noout', '-ext', 'subjectAltName', '-in', '@leaf'], {
       leaf: await issue('peer'),
     });
@@ -72,16 +72,16 @@ describe.each(PAIRS)('issueLeaf, by a CA of type $by for a key of type $of', ({ 
     expect(server.checkIP('127.0.0.1')).toBeUndefined();
   });
 
-  it('is valid from a month ago, for as long as it was asked for, and never longer than its CA', async () => {
+  it('is backdated by a month, has the requested lifetime, and never outlives its CA', async () => {
     const nowMs = Date.now();
     const leaf = new X509Certificate(await issue('peer', { nowMs, validForMs: 3_600_000 }));
     expect(Date.parse(leaf.validFrom)).toBe(Math.floor(nowMs / 1_000) * 1_000 - 30 * 24 * 3_600_000);
     expect(Date.parse(leaf.validTo)).toBe(Math.floor(nowMs / 1_000) * 1_000 + 3_600_000);
-    const late = new X509Certificate(await issue('peer', { validForMs: 100 * 365 * 24 * 3_600_000 }));
-    expect(late.validTo).toBe(new X509Certificate(ca().certPem).validTo);
+    const longLived = new X509Certificate(await issue('peer', { validForMs: 100 * 365 * 24 * 3_600_000 }));
+    expect(longLived.validTo).toBe(new X509Certificate(ca().certPem).validTo);
   });
 
-  it('has a positive serial number of 127 bits, another one each time, and points to its CA by key id', async () => {
+  it('has a unique positive 127-bit serial number and the key ID of its CA', async () => {
     const serials = await Promise.all(
       Array.from({ length: 5 }, async () => new X509Certificate(await issue('server')).serialNumber),
     );
@@ -100,7 +100,7 @@ describe.each(PAIRS)('issueLeaf, by a CA of type $by for a key of type $of', ({ 
 });
 
 describe('issueLeaf', () => {
-  it('refuses to sign without the CA key, for another cluster, or for an impossible host', async () => {
+  it('rejects a missing CA key, another cluster ID and invalid hosts', async () => {
     const ca = cas.ec;
     const subject = { kind: 'server', clusterId: ca.clusterId, generation: 1, memberName: 'n1', hosts: [] } as const;
     const { publicKeyPem } = keys.ec;
@@ -116,7 +116,7 @@ describe('issueLeaf', () => {
       });
   });
 
-  it('signs for a year when nothing else is said', async () => {
+  it('issues a certificate for one year by default', async () => {
     const nowMs = Date.parse('2030-01-01T00:00:00Z');
     const request = {
       kind: 'peer',
@@ -133,22 +133,19 @@ describe('issueLeaf', () => {
 });
 
 describe('createLeaf', () => {
-  it.each(['ec', 'rsa'] as const)(
-    'makes a key of the type of its CA, %s, that belongs to the certificate',
-    async (type) => {
-      const leaf = await createLeaf(cas[type], {
-        kind: 'replica',
-        clusterId: cas[type].clusterId,
-        generation: 1,
-        memberName: 'n1',
-        hosts: [],
-      });
-      const both = await Promise.all([
-        openssl(['x509', '-noout', '-pubkey', '-in', '@cert'], { cert: leaf.certPem }),
-        openssl(['pkey', '-pubout', '-in', '@key'], { key: leaf.keyPem }),
-      ]);
-      expect(both[0]).toBe(both[1]);
-      expect(leafKeyType(leaf.certPem)).toBe(type);
-    },
-  );
+  it.each(['ec', 'rsa'] as const)('creates a matching key of the same type as the CA (%s)', async (type) => {
+    const leaf = await createLeaf(cas[type], {
+      kind: 'replica',
+      clusterId: cas[type].clusterId,
+      generation: 1,
+      memberName: 'n1',
+      hosts: [],
+    });
+    const publicKeys = await Promise.all([
+      openssl(['x509', '-noout', '-pubkey', '-in', '@cert'], { cert: leaf.certPem }),
+      openssl(['pkey', '-pubout', '-in', '@key'], { key: leaf.keyPem }),
+    ]);
+    expect(publicKeys[0]).toBe(publicKeys[1]);
+    expect(leafKeyType(leaf.certPem)).toBe(type);
+  });
 });

@@ -1,28 +1,37 @@
+// Issues leaf certificates for replicas and nodes. `names.ts` describes their subjects.
+
 import { X509Certificate } from 'node:crypto';
-import { ISSUER_LIFE_MS } from '@quorate/core/cluster/certificate-life';
+import { ISSUER_LIFE_MS } from '@quorate/core/cluster/certificate-lifetime';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { ClusterCa, KeyAndCert, LeafSubject } from './api';
 import { buildCertificate, type CertificateSpec } from './certificate-builder';
 import { publicKeySha256 } from './chain';
-import { generateKey, type KeyType, keyTypeOf } from './keys';
+import { generateKey, getKeyType, type KeyType } from './keys';
 import {
+  formatOrganization,
+  formatOrganizationalUnit,
   ISSUER_COMMON_NAME,
-  isRoot,
+  isRootCa,
   NODE_COMMON_NAME,
   nodeSerial,
-  organizationOf,
   peerCommonName,
-  unitOf,
 } from './names';
+import type { ClusterCa, KeyAndCert, LeafSubject } from './types';
 
 const ONE_YEAR_MS = 365 * 24 * 3_600_000;
-/** etcd compares a peer's certificate with the source address of its connection, which on one host is loopback whatever it listens on. */
-const PEER_HOSTS = ['127.0.0.1', '::1', 'localhost'];
+/**
+ * etcd checks a peer's certificate against the source address of the connection. Between members on one host, that
+ * address is loopback, whichever address they listen on.
+ */
+const LOOPBACK_HOSTS = ['127.0.0.1', '::1', 'localhost'];
 
-/** Whom a certificate is for; `nowMs` (wall clock, default now) and `validForMs` (default a year) say when. */
+/** The subject and lifetime of a new leaf. `nowMs` defaults to the current time, and `validForMs` to one year. */
 export type LeafRequest = LeafSubject & { readonly nowMs?: number; readonly validForMs?: number };
 
-/** Signs a leaf for a public key. Throws CA_KEY_MISSING without the CA key, INVALID_INPUT for a bad host or another cluster's id. */
+/**
+ * Issues a leaf certificate for a public key, in PEM format.
+ *
+ * @throws AppError `CA_KEY_MISSING` if the CA has no key, or `INVALID_INPUT` for an invalid host or another cluster ID.
+ */
 export const issueLeaf = async (ca: ClusterCa, request: LeafRequest, publicKeyPem: string): Promise<string> => {
   if (ca.keyPem === null)
     throw new AppError('CA_KEY_MISSING', {
@@ -33,35 +42,38 @@ export const issueLeaf = async (ca: ClusterCa, request: LeafRequest, publicKeyPe
       message: `the CA of cluster ${ca.clusterId} cannot sign a certificate for cluster ${request.clusterId}`,
     });
   return buildCertificate({
-    subject: subjectFor(request),
+    subject: buildSubject(request),
     publicKeyPem,
     issuerCertPem: ca.certPem,
     issuerKeyPem: ca.keyPem,
     nowMs: request.nowMs ?? Date.now(),
     validForMs: request.validForMs ?? ONE_YEAR_MS,
-    use: useOf(request),
+    use: buildUsage(request),
     ...(request.kind === 'node' ? { serialNumber: nodeSerial(publicKeySha256(publicKeyPem)) } : {}),
   });
 };
 
-/** Signs a leaf, as `issueLeaf`, and gives it with what stands between it and the CA of the cluster. */
+/** Issues a leaf like `issueLeaf`, and returns it followed by its issuing CA, if there is one. */
 export type Issuer = (request: LeafRequest, publicKeyPem: string) => Promise<string>;
 
 /**
- * What signs the certificates of one replica, once: a new issuing CA for three months, whose key is never written down; the CA of the cluster itself where that
- * is no root. Why: docs/decisions/0012. Throws CA_KEY_MISSING.
+ * Creates the issuer for one renewal of a replica's certificates.
+ *
+ * Under a root CA, this creates an issuing CA that is valid for three months and whose key is never stored (see
+ * docs/decisions/0012). A legacy CA signs the leaves directly. If the CA has no key, the issuer throws
+ * `CA_KEY_MISSING`.
  */
 export const createIssuer = async (
   ca: ClusterCa,
   { memberName, nowMs }: { readonly memberName: string; readonly nowMs: number },
 ): Promise<Issuer> => {
-  if (ca.keyPem === null || !isRoot(new X509Certificate(ca.certPem)))
+  if (ca.keyPem === null || !isRootCa(new X509Certificate(ca.certPem)))
     return (request, publicKeyPem) => issueLeaf(ca, request, publicKeyPem);
   const { keyPem, publicKeyPem } = await generateKey('ec');
   const certPem = await buildCertificate({
     subject: [
       { name: 'commonName', value: ISSUER_COMMON_NAME },
-      { name: 'organizationName', value: organizationOf(ca.clusterId) },
+      { name: 'organizationName', value: formatOrganization(ca.clusterId) },
       { name: 'organizationalUnitName', value: memberName },
     ],
     publicKeyPem,
@@ -75,36 +87,39 @@ export const createIssuer = async (
     `${await issueLeaf({ ...ca, certPem, keyPem }, { ...request, nowMs }, leafKeyPem)}${certPem}`;
 };
 
-/** The type of key that the leaves of a CA get: its own. So a cluster that began with RSA stays one, also for its replicas of before. */
-export const leafKeyType = (caCertPem: string): KeyType => keyTypeOf(caCertPem) ?? 'ec';
+/**
+ * Returns the key type for the leaves of a CA, which is the CA's own type. A cluster that was created with RSA
+ * therefore keeps using RSA, which its older replicas also support.
+ */
+export const leafKeyType = (caCertPem: string): KeyType => getKeyType(caCertPem) ?? 'ec';
 
-/** A new key and its leaf. Throws as `issueLeaf`. */
+/** Generates a key and issues a leaf certificate for it. Throws the same errors as `issueLeaf`. */
 export const createLeaf = async (ca: ClusterCa, request: LeafRequest): Promise<KeyAndCert> => {
   const key = await generateKey(leafKeyType(ca.certPem));
   return { certPem: await issueLeaf(ca, request, key.publicKeyPem), keyPem: key.keyPem };
 };
 
-/** The hosts that a leaf carries: those asked for, and loopback in peer leaves. */
-export const hostsOf = (subject: Pick<LeafSubject, 'kind' | 'hosts'>): readonly string[] =>
-  subject.kind === 'peer' ? [...subject.hosts, ...PEER_HOSTS] : subject.hosts;
+/** Returns the subject alternative names of a leaf: the requested hosts, plus loopback for peer certificates. */
+export const getSubjectAltHosts = (subject: Pick<LeafSubject, 'kind' | 'hosts'>): readonly string[] =>
+  subject.kind === 'peer' ? [...subject.hosts, ...LOOPBACK_HOSTS] : subject.hosts;
 
-const subjectFor = (subject: LeafSubject): CertificateSpec['subject'] => [
-  { name: 'commonName', value: commonNameOf(subject) },
-  { name: 'organizationName', value: organizationOf(subject.clusterId) },
-  { name: 'organizationalUnitName', value: unitOf(subject.kind, subject.generation) },
+const buildSubject = (subject: LeafSubject): CertificateSpec['subject'] => [
+  { name: 'commonName', value: buildCommonName(subject) },
+  { name: 'organizationName', value: formatOrganization(subject.clusterId) },
+  { name: 'organizationalUnitName', value: formatOrganizationalUnit(subject.kind, subject.generation) },
   ...(subject.kind === 'peer' || subject.kind === 'node'
     ? [{ name: 'userId' as const, value: subject.memberName }]
     : []),
 ];
 
-const commonNameOf = ({ kind, clusterId, generation, memberName }: LeafSubject): string => {
+const buildCommonName = ({ kind, clusterId, generation, memberName }: LeafSubject): string => {
   if (kind === 'node') return NODE_COMMON_NAME;
   return kind === 'peer' ? peerCommonName(clusterId, generation) : memberName;
 };
 
-const useOf = (subject: LeafSubject): CertificateSpec['use'] => ({
+const buildUsage = (subject: LeafSubject): CertificateSpec['use'] => ({
   kind: 'leaf',
   client: subject.kind !== 'server',
   server: subject.kind === 'peer' || subject.kind === 'server',
-  hosts: hostsOf(subject),
+  hosts: getSubjectAltHosts(subject),
 });

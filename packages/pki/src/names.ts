@@ -1,53 +1,61 @@
 /**
- * How certificates name things.
+ * Builds and parses the subject names of certificates. Every subject has `O=quorate-<clusterId>`, plus:
  *
- *   CA      CN=Quorate cluster CA   O=quorate-<clusterId>   OU=root, where it has issuing CAs below it
- *   issuer  CN=Quorate issuing CA   O=…   OU=<memberName>
- *   peer    CN=quorate-<clusterId>-g<generation>   O=…   OU=peer-g<generation>      UID=<memberName>
- *   replica CN=<memberName>                        O=…   OU=replica-g<generation>
- *   server  CN=<memberName>                        O=…   OU=server-g<generation>
- *   node    CN=Quorate node                        O=…   OU=node-g<generation>      UID=<its name>
+ * - cluster CA: `CN=Quorate cluster CA`, and `OU=root` if it signs issuing CAs
+ * - issuing CA: `CN=Quorate issuing CA`, `OU=<memberName>`
+ * - peer: `CN=quorate-<clusterId>-g<generation>`, `OU=peer-g<generation>`, `UID=<memberName>`
+ * - replica: `CN=<memberName>`, `OU=replica-g<generation>`
+ * - server: `CN=<memberName>`, `OU=server-g<generation>`
+ * - node: `CN=Quorate node`, `OU=node-g<generation>`, `UID=<node name>`
  *
- * etcd compares a peer's CN with `--peer-cert-allowed-cn`, so it must be the same on all members of one generation and differ
- * between generations; the member's name therefore moves to UID there. So does that of a node, which is the node's to choose and must never be that CN.
+ * etcd compares a peer's CN with `--peer-cert-allowed-cn`, so the CN must be the same for all members of a generation
+ * and differ between generations. The member name is therefore stored in UID. A node's name is also stored in UID,
+ * because the node chooses that name and must never be able to obtain the peer CN.
  */
 import type { X509Certificate } from 'node:crypto';
-import type { LeafKind } from './api';
+import type { LeafKind } from './types';
 
 export const CA_COMMON_NAME = 'Quorate cluster CA';
 export const ISSUER_COMMON_NAME = 'Quorate issuing CA';
 export const NODE_COMMON_NAME = 'Quorate node';
 export const ROOT_UNIT = 'root';
-const ORGANIZATION = /^quorate-([0-9a-f]{16})$/;
-const UNIT = /^(peer|replica|server|node)-g([1-9]\d{0,8})$/;
+const ORGANIZATION_PATTERN = /^quorate-([0-9a-f]{16})$/;
+const UNIT_PATTERN = /^(peer|replica|server|node)-g([1-9]\d{0,8})$/;
 
-export const organizationOf = (clusterId: string): string => `quorate-${clusterId}`;
-export const unitOf = (kind: LeafKind, generation: number): string => `${kind}-g${generation}`;
+/** Returns the O attribute for the certificates of a cluster. */
+export const formatOrganization = (clusterId: string): string => `quorate-${clusterId}`;
+/** Returns the OU attribute of a leaf, such as `peer-g3`. */
+export const formatOrganizationalUnit = (kind: LeafKind, generation: number): string => `${kind}-g${generation}`;
 
-/** The CN that etcd demands of its peers (`--peer-cert-allowed-cn`). */
+/** Returns the CN that etcd requires of its peers (`--peer-cert-allowed-cn`). */
 export const peerCommonName = (clusterId: string, generation: number): string => `quorate-${clusterId}-g${generation}`;
 
-/** The id of the cluster that a certificate (the CA or a leaf) belongs to; null when it is not ours. */
-export const clusterIdOf = (certificate: X509Certificate): string | null =>
-  ORGANIZATION.exec(subjectOf(certificate).O ?? '')?.[1] ?? null;
+/** Returns the cluster ID in a CA or leaf certificate, or null if it is not a Quorate certificate. */
+export const getCertificateClusterId = (certificate: X509Certificate): string | null =>
+  ORGANIZATION_PATTERN.exec(parseSubject(certificate).O ?? '')?.[1] ?? null;
 
-/** Whether issuing CAs stand below this CA. One of before 0.2.5 may sign none, and signs leaves itself. */
-export const isRoot = (ca: X509Certificate): boolean => subjectOf(ca).OU === ROOT_UNIT;
+/** Returns true if this CA may sign issuing CAs. A CA created before 0.2.5 may not, and signs leaves directly. */
+export const isRootCa = (ca: X509Certificate): boolean => parseSubject(ca).OU === ROOT_UNIT;
 
-/** Kind and generation of a leaf; null when it is not ours. */
-export const unitIn = (organizationalUnit: string | undefined): { kind: LeafKind; generation: number } | null => {
-  const match = UNIT.exec(organizationalUnit ?? '');
+/** Parses the kind and generation from the OU of a leaf. Returns null if the OU has another format. */
+export const parseOrganizationalUnit = (
+  organizationalUnit: string | undefined,
+): { kind: LeafKind; generation: number } | null => {
+  const match = UNIT_PATTERN.exec(organizationalUnit ?? '');
   return match === null ? null : { kind: match[1] as LeafKind, generation: Number(match[2]) };
 };
 
-/** The subject by attribute; attributes that occur more than once are left out, for none of ours does. */
-export const subjectOf = (certificate: X509Certificate): Readonly<Record<string, string>> => {
+/** Returns the subject attributes by name. Repeated attributes are omitted, because Quorate never issues them. */
+export const parseSubject = (certificate: X509Certificate): Readonly<Record<string, string>> => {
   const entries = certificate.subject.split('\n').map((line) => {
-    const at = line.indexOf('=');
-    return [line.slice(0, at), line.slice(at + 1)] as const;
+    const separator = line.indexOf('=');
+    return [line.slice(0, separator), line.slice(separator + 1)] as const;
   });
   return Object.fromEntries(entries.filter(([name]) => entries.filter(([other]) => other === name).length === 1));
 };
 
-/** All certificates of a node have one serial, which follows from its key: ending that one ends those of before and after a renewal too. */
+/**
+ * Derives the serial number of a node certificate from its key. All certificates of a node therefore have the same
+ * serial number, and revoking it also revokes earlier and renewed certificates.
+ */
 export const nodeSerial = (publicKeySha256: string): string => `4${publicKeySha256.slice(0, 31)}`;

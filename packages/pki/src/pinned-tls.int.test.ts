@@ -1,3 +1,5 @@
+// Tests CA pinning against real TLS servers on a loopback address.
+
 import { X509Certificate } from 'node:crypto';
 import http from 'node:http';
 import https from 'node:https';
@@ -5,10 +7,10 @@ import net from 'node:net';
 import tls from 'node:tls';
 import { postJson } from '@quorate/kit/http-json';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import type { CertKind, ClusterCa, KeyAndCert } from './api';
 import { createClusterCa } from './ca';
 import { createLeaf, type LeafRequest } from './leaf';
 import { fetchPinnedCa, pinnedTlsOptions } from './pinned-tls';
+import type { CertKind, ClusterCa, KeyAndCert } from './types';
 
 const HOST = '127.0.22.1';
 let ca: ClusterCa;
@@ -25,8 +27,8 @@ afterAll(() => {
   for (const close of closers.splice(0)) close();
 });
 
-const leafOf = (by: ClusterCa, kind: CertKind = 'server', extra: Partial<LeafRequest> = {}) =>
-  createLeaf(by, { kind, clusterId: by.clusterId, generation: 1, memberName: 'n1', hosts: [HOST], ...extra });
+const createTestLeaf = (issuer: ClusterCa, kind: CertKind = 'server', extra: Partial<LeafRequest> = {}) =>
+  createLeaf(issuer, { kind, clusterId: issuer.clusterId, generation: 1, memberName: 'n1', hosts: [HOST], ...extra });
 
 const listen = async (server: net.Server): Promise<number> => {
   await new Promise<void>((resolve) => server.listen(0, HOST, resolve));
@@ -34,13 +36,13 @@ const listen = async (server: net.Server): Promise<number> => {
   return (server.address() as net.AddressInfo).port;
 };
 
-/** A TLS server that shows these certificates, keeps what it is sent, and hangs up on whoever asks something. */
-const serve = async (leaf: KeyAndCert, shown: readonly ClusterCa[], options: tls.TlsOptions = {}) => {
+/** Starts a TLS server that presents these certificates, records the data that it receives, and then disconnects. */
+const serve = async (leaf: KeyAndCert, chain: readonly ClusterCa[], options: tls.TlsOptions = {}) => {
   const received: Buffer[] = [];
   const server = tls.createServer(
     {
       key: leaf.keyPem,
-      cert: leaf.certPem + shown.map((one) => one.certPem).join(''),
+      cert: leaf.certPem + chain.map((issuer) => issuer.certPem).join(''),
       minVersion: 'TLSv1.3',
       ...options,
     },
@@ -55,125 +57,132 @@ const serve = async (leaf: KeyAndCert, shown: readonly ClusterCa[], options: tls
   server.on('tlsClientError', () => undefined);
   return { port: await listen(server), received };
 };
-const fetch = (port: number, fingerprint = ca.fingerprint, extra: object = {}) =>
+const fetchCa = (port: number, fingerprint = ca.fingerprint, extra: object = {}) =>
   fetchPinnedCa({ host: HOST, port, fingerprint, ...extra });
-const refused = (code: string, data: object = {}) =>
+const appError = (code: string, data: object = {}) =>
   expect.objectContaining({ code, data: expect.objectContaining(data) });
 
 describe('fetchPinnedCa', () => {
-  it('gets the CA behind a replica listener, measures the round trip, and sends nothing', async () => {
-    const { port, received } = await serve(await leafOf(ca), [ca]);
-    const found = await fetch(port, ca.fingerprint.toUpperCase());
-    expect(found.caCertPem).toBe(ca.certPem);
-    expect(found.rttMs).toBeGreaterThan(0);
-    expect(found.rttMs).toBeLessThan(1_000);
+  it('fetches the CA of a replica listener and measures the round trip without sending data', async () => {
+    const { port, received } = await serve(await createTestLeaf(ca), [ca]);
+    const pinned = await fetchCa(port, ca.fingerprint.toUpperCase());
+    expect(pinned.caCertPem).toBe(ca.certPem);
+    expect(pinned.rttMs).toBeGreaterThan(0);
+    expect(pinned.rttMs).toBeLessThan(1_000);
     expect(received).toEqual([]);
   });
 
-  it('refuses a cluster with another CA and says which it saw', async () => {
-    const { port, received } = await serve(await leafOf(other), [other]);
-    await expect(fetch(port)).rejects.toEqual(
-      refused('JOIN_FINGERPRINT_MISMATCH', { expected: ca.fingerprint, presented: other.fingerprint }),
+  it('rejects a cluster with another CA and reports the presented fingerprint', async () => {
+    const { port, received } = await serve(await createTestLeaf(other), [other]);
+    await expect(fetchCa(port)).rejects.toEqual(
+      appError('JOIN_FINGERPRINT_MISMATCH', { expected: ca.fingerprint, presented: other.fingerprint }),
     );
-    // The pin, and whether it was its own once.
+    // The only data sent is the pinned fingerprint, to ask whether it belongs to a former CA.
     expect(Buffer.concat(received).toString().split('\r\n')[0]).toBe(
       `GET /v1/ca/successor?of=${encodeURIComponent(ca.fingerprint)} HTTP/1.1`,
     );
   });
 
-  it('tells what such a cluster says of the pinned CA: that it was replaced', async () => {
-    const leaf = await leafOf(other);
+  it('reports the successor if the server says that the pinned CA was rotated', async () => {
+    const leaf = await createTestLeaf(other);
     const server = https.createServer(
       { key: leaf.keyPem, cert: leaf.certPem + other.certPem, minVersion: 'TLSv1.3' },
       (request, response) => {
-        const isOfOurs = request.url?.endsWith(encodeURIComponent(ca.fingerprint)) === true;
-        response.end(JSON.stringify({ successor: isOfOurs ? other.fingerprint : null }));
+        const isPinnedCa = request.url?.endsWith(encodeURIComponent(ca.fingerprint)) === true;
+        response.end(JSON.stringify({ successor: isPinnedCa ? other.fingerprint : null }));
       },
     );
     const port = await listen(server);
-    await expect(fetch(port)).rejects.toEqual(refused('JOIN_FINGERPRINT_MISMATCH', { successor: other.fingerprint }));
-    await expect(fetch(port, `sha256:${'0'.repeat(64)}`)).rejects.toMatchObject({
+    await expect(fetchCa(port)).rejects.toEqual(
+      appError('JOIN_FINGERPRINT_MISMATCH', { successor: other.fingerprint }),
+    );
+    await expect(fetchCa(port, `sha256:${'0'.repeat(64)}`)).rejects.toMatchObject({
       message: expect.stringContaining('presented a CA that does not match'),
     });
   });
 
-  it('refuses a listener that shows the right CA behind a certificate of its own', async () => {
-    const { port, received } = await serve(await leafOf(other), [ca]);
-    await expect(fetch(port)).rejects.toEqual(refused('JOIN_FINGERPRINT_MISMATCH', { expected: ca.fingerprint }));
-    const both = await serve(await leafOf(other), [other, ca]);
-    await expect(fetch(both.port)).rejects.toEqual(refused('JOIN_FINGERPRINT_MISMATCH', { expected: ca.fingerprint }));
+  it('rejects a server that appends the pinned CA to an unrelated certificate', async () => {
+    const { port, received } = await serve(await createTestLeaf(other), [ca]);
+    await expect(fetchCa(port)).rejects.toEqual(appError('JOIN_FINGERPRINT_MISMATCH', { expected: ca.fingerprint }));
+    const both = await serve(await createTestLeaf(other), [other, ca]);
+    await expect(fetchCa(both.port)).rejects.toEqual(
+      appError('JOIN_FINGERPRINT_MISMATCH', { expected: ca.fingerprint }),
+    );
     expect(Buffer.concat(received).toString()).toMatch(/^GET \/v1\/ca\/successor/);
   });
 
-  it('refuses a forged certificate that names the right CA as its issuer', async () => {
-    // The name of our CA, the key of another: what somebody in between can make.
+  it('rejects a forged certificate that names the pinned CA as its issuer', async () => {
+    // A man in the middle can copy the name of the CA, but must sign with another key.
     const forged = await createLeaf(
       { ...ca, keyPem: other.keyPem },
       { kind: 'server', clusterId: ca.clusterId, generation: 1, memberName: 'n1', hosts: [HOST] },
     );
     const { port } = await serve(forged, [ca]);
-    await expect(fetch(port)).rejects.toEqual(refused('JOIN_FINGERPRINT_MISMATCH', { expected: ca.fingerprint }));
+    await expect(fetchCa(port)).rejects.toEqual(appError('JOIN_FINGERPRINT_MISMATCH', { expected: ca.fingerprint }));
   });
 
-  it("knows etcd's peer port by its certificate", async () => {
-    const { port } = await serve(await leafOf(ca, 'peer'), [ca]);
-    await expect(fetch(port)).rejects.toEqual(refused('JOIN_UNREACHABLE', { reason: 'wrong-port' }));
+  it('recognizes an etcd peer port by its certificate', async () => {
+    const { port } = await serve(await createTestLeaf(ca, 'peer'), [ca]);
+    await expect(fetchCa(port)).rejects.toEqual(appError('JOIN_UNREACHABLE', { reason: 'wrong-port' }));
   });
 
-  it('tells an expired certificate and one from the future from a wrong one, with both clocks', async () => {
+  it('reports clock skew for a certificate that is expired or not yet valid', async () => {
     const hour = 3_600_000;
-    const expired = await serve(await leafOf(ca, 'server', { nowMs: Date.now() - 2 * hour, validForMs: hour }), [ca]);
-    await expect(fetch(expired.port)).rejects.toEqual(refused('JOIN_CLOCK_SKEW', { validity: 'expired' }));
-    const early = await serve(await leafOf(ca, 'server', { nowMs: Date.now() + 60 * 24 * hour }), [ca]);
-    await expect(fetch(early.port)).rejects.toEqual(refused('JOIN_CLOCK_SKEW', { validity: 'not-yet-valid' }));
-    const behind = await serve(await leafOf(ca), [ca]);
+    const expired = await serve(
+      await createTestLeaf(ca, 'server', { nowMs: Date.now() - 2 * hour, validForMs: hour }),
+      [ca],
+    );
+    await expect(fetchCa(expired.port)).rejects.toEqual(appError('JOIN_CLOCK_SKEW', { validity: 'expired' }));
+    const early = await serve(await createTestLeaf(ca, 'server', { nowMs: Date.now() + 60 * 24 * hour }), [ca]);
+    await expect(fetchCa(early.port)).rejects.toEqual(appError('JOIN_CLOCK_SKEW', { validity: 'not-yet-valid' }));
+    const behind = await serve(await createTestLeaf(ca), [ca]);
     const year = 365 * 24 * hour;
-    await expect(fetch(behind.port, ca.fingerprint, { now: () => Date.now() - year })).rejects.toEqual(
-      refused('JOIN_CLOCK_SKEW', { validity: 'not-yet-valid' }),
+    await expect(fetchCa(behind.port, ca.fingerprint, { now: () => Date.now() - year })).rejects.toEqual(
+      appError('JOIN_CLOCK_SKEW', { validity: 'not-yet-valid' }),
     );
   });
 
-  it('does not blame the clock of this host when that of the replica says the same', async () => {
-    const leaf = await leafOf(ca, 'server', { nowMs: Date.now() + 60 * 24 * 3_600_000 });
+  it('does not report clock skew if the clock of the replica agrees with the local clock', async () => {
+    const leaf = await createTestLeaf(ca, 'server', { nowMs: Date.now() + 60 * 24 * 3_600_000 });
     const port = await listen(
-      https.createServer({ key: leaf.keyPem, cert: leaf.certPem + ca.certPem }, (_request, answer) => answer.end()),
+      https.createServer({ key: leaf.keyPem, cert: leaf.certPem + ca.certPem }, (_request, response) => response.end()),
     );
-    await expect(fetch(port)).rejects.toEqual(refused('JOIN_CERTIFICATE_DATES', { validity: 'not-yet-valid' }));
+    await expect(fetchCa(port)).rejects.toEqual(appError('JOIN_CERTIFICATE_DATES', { validity: 'not-yet-valid' }));
     const year = 365 * 24 * 3_600_000;
-    await expect(fetch(port, ca.fingerprint, { now: () => Date.now() - year })).rejects.toEqual(
-      refused('JOIN_CLOCK_SKEW', { clusterTime: expect.stringContaining(String(new Date().getUTCFullYear())) }),
+    await expect(fetchCa(port, ca.fingerprint, { now: () => Date.now() - year })).rejects.toEqual(
+      appError('JOIN_CLOCK_SKEW', { clusterTime: expect.stringContaining(String(new Date().getUTCFullYear())) }),
     );
   });
 
-  it('says why nothing could be reached', async () => {
+  it('reports why the connection failed', async () => {
     const closed = await listen(net.createServer());
     for (const close of closers.splice(0)) close();
-    await expect(fetch(closed)).rejects.toEqual(refused('JOIN_UNREACHABLE', { reason: 'refused' }));
+    await expect(fetchCa(closed)).rejects.toEqual(appError('JOIN_UNREACHABLE', { reason: 'refused' }));
     const plain = await listen(http.createServer());
-    await expect(fetch(plain)).rejects.toEqual(refused('JOIN_UNREACHABLE', { reason: 'tls' }));
-    const old = await serve(await leafOf(ca), [ca], { minVersion: 'TLSv1.2', maxVersion: 'TLSv1.2' });
-    await expect(fetch(old.port)).rejects.toEqual(refused('JOIN_UNREACHABLE', { reason: 'tls' }));
+    await expect(fetchCa(plain)).rejects.toEqual(appError('JOIN_UNREACHABLE', { reason: 'tls' }));
+    const old = await serve(await createTestLeaf(ca), [ca], { minVersion: 'TLSv1.2', maxVersion: 'TLSv1.2' });
+    await expect(fetchCa(old.port)).rejects.toEqual(appError('JOIN_UNREACHABLE', { reason: 'tls' }));
     const hangingUp = await listen(net.createServer((socket) => socket.destroy()));
-    await expect(fetch(hangingUp)).rejects.toEqual(refused('JOIN_UNREACHABLE', { reason: 'reset' }));
+    await expect(fetchCa(hangingUp)).rejects.toEqual(appError('JOIN_UNREACHABLE', { reason: 'reset' }));
     await expect(fetchPinnedCa({ host: 'no-such-host.invalid', port: 1, fingerprint: ca.fingerprint })).rejects.toEqual(
-      refused('JOIN_UNREACHABLE', { reason: 'dns' }),
+      appError('JOIN_UNREACHABLE', { reason: 'dns' }),
     );
     const silent = await listen(net.createServer((socket) => closers.push(() => socket.destroy())));
-    await expect(fetch(silent, ca.fingerprint, { timeoutMs: 100 })).rejects.toEqual(
-      refused('JOIN_UNREACHABLE', { reason: 'timeout' }),
+    await expect(fetchCa(silent, ca.fingerprint, { timeoutMs: 100 })).rejects.toEqual(
+      appError('JOIN_UNREACHABLE', { reason: 'timeout' }),
     );
   });
 
-  it('stops with the reason of its signal', async () => {
+  it('rejects with the abort reason when canceled', async () => {
     const silent = await listen(net.createServer((socket) => closers.push(() => socket.destroy())));
     const stop = new AbortController();
-    const fetching = fetch(silent, ca.fingerprint, { signal: stop.signal });
+    const fetching = fetchCa(silent, ca.fingerprint, { signal: stop.signal });
     setImmediate(() => stop.abort(new Error('stopping')));
     await expect(fetching).rejects.toThrow('stopping');
   });
 
-  it('refuses a fingerprint that is none before it connects', async () => {
-    await expect(fetch(1, 'abc')).rejects.toEqual(refused('INVALID_INPUT'));
+  it('rejects a malformed fingerprint before connecting', async () => {
+    await expect(fetchCa(1, 'abc')).rejects.toEqual(appError('INVALID_INPUT'));
   });
 });
 
@@ -185,27 +194,27 @@ describe('pinnedTlsOptions', () => {
     return `https://${HOST}:${await listen(server)}/`;
   };
 
-  it('lets requests through to a replica under an address its certificate does not know', async () => {
-    const url = await serveJson(await leafOf(ca, 'server', { hosts: ['elsewhere.example.org'] }));
+  it('accepts a replica at an address that is not in its certificate', async () => {
+    const url = await serveJson(await createTestLeaf(ca, 'server', { hosts: ['elsewhere.example.org'] }));
     expect(await postJson({ url, body: {}, tls: pinnedTlsOptions(ca.certPem) })).toMatchObject({
       status: 200,
       json: { ok: true },
     });
   });
 
-  it('refuses other certificates of the same CA before anything is sent', async () => {
-    const url = await serveJson(await leafOf(ca, 'peer'));
+  it('rejects other certificate kinds of the same CA before sending data', async () => {
+    const url = await serveJson(await createTestLeaf(ca, 'peer'));
     await expect(postJson({ url, body: {}, tls: pinnedTlsOptions(ca.certPem) })).rejects.toEqual(
-      refused('JOIN_FINGERPRINT_MISMATCH'),
+      appError('JOIN_FINGERPRINT_MISMATCH'),
     );
   });
 
-  it('refuses certificates of another CA, and expired ones', async () => {
-    const tlsFailure = refused('DAEMON_UNREACHABLE', { reason: 'tls', sent: false });
+  it('rejects certificates of another CA and expired certificates', async () => {
+    const tlsFailure = appError('DAEMON_UNREACHABLE', { reason: 'tls', sent: false });
     await expect(
-      postJson({ url: await serveJson(await leafOf(other)), body: {}, tls: pinnedTlsOptions(ca.certPem) }),
+      postJson({ url: await serveJson(await createTestLeaf(other)), body: {}, tls: pinnedTlsOptions(ca.certPem) }),
     ).rejects.toEqual(tlsFailure);
-    const expired = await leafOf(ca, 'server', { nowMs: Date.now() - 7_200_000, validForMs: 3_600_000 });
+    const expired = await createTestLeaf(ca, 'server', { nowMs: Date.now() - 7_200_000, validForMs: 3_600_000 });
     expect(Date.parse(new X509Certificate(expired.certPem).validTo)).toBeLessThan(Date.now());
     await expect(
       postJson({ url: await serveJson(expired), body: {}, tls: pinnedTlsOptions(ca.certPem) }),

@@ -1,8 +1,9 @@
 /**
- * The first contact of a joiner with a cluster it knows only by the fingerprint of its CA.
+ * Establishes trust between a joining host and a cluster that the host knows only by its CA fingerprint.
  *
- * `fetchPinnedCa` does a TLS handshake and looks at what the other side presents; it sends nothing but, to a host with another CA, the pin, so nothing
- * secret can reach a wrong host. Everything after that goes through `pinnedTlsOptions`, which trusts that one CA.
+ * `fetchPinnedCa` performs a TLS handshake and inspects the presented chain. It sends no secrets, so none can reach the
+ * wrong host. If the server has another CA, only the pinned fingerprint is sent. All later requests use
+ * `pinnedTlsOptions`, which trusts only the verified CA.
  */
 
 import type { X509Certificate } from 'node:crypto';
@@ -16,58 +17,66 @@ import { CLOCK_FAIL_MS } from '@quorate/core/join/checks';
 import { formatTime } from '@quorate/core/text/format';
 import { withTimeout } from '@quorate/kit/abort';
 import { requestJson, type TlsOptions } from '@quorate/kit/http-json';
-import { shownChain } from '@quorate/kit/shown-chain';
-import { type SocketFailure, socketFailure } from '@quorate/kit/socket-failure';
-import { identifyPeer, isSignedBy, pathTo, validityAt } from './chain';
+import { getPeerChain } from '@quorate/kit/peer-chain';
+import { classifySocketError, type SocketFailure } from '@quorate/kit/socket-failure';
+import { findPathToCa, identifyPeer, isSignedBy, validityAt } from './chain';
 import { fingerprintOfDer, fingerprintsEqual, normalizeFingerprint } from './fingerprint';
-import { unitIn } from './names';
+import { parseOrganizationalUnit } from './names';
 
 const DEFAULT_TIMEOUT_MS = 5_000;
-const ASK_TIME_MS = 2_000;
+const TIME_QUERY_TIMEOUT_MS = 2_000;
 
 export type PinRequest = {
   readonly host: string;
   readonly port: number;
-  /** In any accepted spelling. */
+  /** The expected CA fingerprint, in any notation that `normalizeFingerprint` accepts. */
   readonly fingerprint: string;
   readonly signal?: AbortSignal;
-  /** Default 5,000. */
+  /** Default: 5,000. */
   readonly timeoutMs?: number;
-  /** Wall clock; default the system's. */
+  /** Returns the time in Unix milliseconds. Default: `Date.now`. */
   readonly now?: () => number;
 };
 export type PinnedCa = {
   readonly caCertPem: string;
-  /** From the first packet of the connection to its answer. */
+  /** The duration of the TCP handshake. */
   readonly rttMs: number;
 };
 
 /**
- * The CA certificate behind a replica listener, proven by its fingerprint. Throws INVALID_INPUT (fingerprint), JOIN_UNREACHABLE
- * (data.reason: a SocketFailure or "wrong-port"), JOIN_FINGERPRINT_MISMATCH (data.expected, data.presented), and for a certificate that is expired or
- * not valid yet JOIN_CLOCK_SKEW, or JOIN_CERTIFICATE_DATES when both clocks agree; rejects with `signal.reason`.
+ * Fetches the CA certificate from a replica listener and verifies it against the pinned fingerprint. Rejects with the
+ * abort reason if the signal aborts.
+ *
+ * @throws AppError `INVALID_INPUT` if the fingerprint is malformed.
+ * @throws AppError `JOIN_UNREACHABLE` if the connection fails. `data.reason` is a SocketFailure or `wrong-port`.
+ * @throws AppError `JOIN_FINGERPRINT_MISMATCH`, with `data.expected` and `data.presented`, if the chain does not match.
+ * @throws AppError `JOIN_CLOCK_SKEW` if a certificate is expired or not yet valid, or `JOIN_CERTIFICATE_DATES` if that
+ *   is the case although both clocks agree.
  */
 export const fetchPinnedCa = async (request: PinRequest): Promise<PinnedCa> => {
   const expected = normalizeFingerprint(request.fingerprint);
   request.signal?.throwIfAborted();
-  const seen = await presentedChain(request);
-  const ca = seen.chain.find((certificate) => fingerprintsEqual(fingerprintOfDer(certificate.raw), expected));
-  const leaf = seen.chain[0];
-  if (ca === undefined || leaf === undefined) throw await otherCa(request, expected, seen.chain);
-  if (!ca.ca || !isSignedBy(ca, ca) || pathTo(ca, seen.chain) === null) throw notSigned(request, expected, leaf);
-  // The CA first: what it signed ends with it.
+  const handshake = await fetchPresentedChain(request);
+  const ca = handshake.chain.find((certificate) => fingerprintsEqual(fingerprintOfDer(certificate.raw), expected));
+  const leaf = handshake.chain[0];
+  if (ca === undefined || leaf === undefined) throw await createCaMismatchError(request, expected, handshake.chain);
+  if (!ca.ca || !isSignedBy(ca, ca) || findPathToCa(ca, handshake.chain) === null)
+    throw notSignedError(request, expected, leaf);
+  // Check the CA first, because its leaves expire no later than it does.
   await assertValidNow([ca, leaf], request);
-  const identity = identifyPeer(seen.chain, ca.toString(), (request.now ?? Date.now)());
-  if (identity === null) throw notSigned(request, expected, leaf);
-  // A member's etcd (2380) holds a certificate of the same CA, and is no replica listener.
-  if (identity.kind !== 'server') throw unreachable(request, 'wrong-port', undefined);
-  return { caCertPem: ca.toString(), rttMs: seen.rttMs };
+  const identity = identifyPeer(handshake.chain, ca.toString(), (request.now ?? Date.now)());
+  if (identity === null) throw notSignedError(request, expected, leaf);
+  // etcd's peer port (2380) has a certificate from the same CA, but is not a replica listener.
+  if (identity.kind !== 'server') throw unreachableError(request, 'wrong-port', undefined);
+  return { caCertPem: ca.toString(), rttMs: handshake.rttMs };
 };
 
 /**
- * TLS for requests to replicas of the cluster with this CA. The host name is not compared: a replica may be reached through NAT, a
- * load balancer or a name it does not know. What is demanded instead is a certificate of this CA for the *server* role, which only
- * replicas get; chain, dates and use are checked by TLS itself.
+ * Returns the TLS options for requests to the replicas of the cluster with this CA.
+ *
+ * The host name is not verified, because a replica may be reached through NAT, a load balancer or a name that it does
+ * not know. Instead, the certificate must be of the `server` kind, which only replicas get. TLS itself verifies the
+ * chain, the validity period and the key usage.
  */
 export const pinnedTlsOptions = (
   caCertPem: string,
@@ -76,7 +85,7 @@ export const pinnedTlsOptions = (
   minVersion: 'TLSv1.3',
   checkServerIdentity: (host, certificate) => {
     const unit: unknown = certificate.subject.OU;
-    if (typeof unit === 'string' && unitIn(unit)?.kind === 'server') return undefined;
+    if (typeof unit === 'string' && parseOrganizationalUnit(unit)?.kind === 'server') return undefined;
     return new AppError('JOIN_FINGERPRINT_MISMATCH', {
       message: `${host} presented a cluster certificate that was not issued for a replica listener`,
       data: { host },
@@ -84,8 +93,8 @@ export const pinnedTlsOptions = (
   },
 });
 
-const presentedChain = (request: PinRequest): Promise<{ chain: X509Certificate[]; rttMs: number }> => {
-  const limit = withTimeout(request.signal, request.timeoutMs ?? DEFAULT_TIMEOUT_MS);
+const fetchPresentedChain = (request: PinRequest): Promise<{ chain: X509Certificate[]; rttMs: number }> => {
+  const deadline = withTimeout(request.signal, request.timeoutMs ?? DEFAULT_TIMEOUT_MS);
   return new Promise((resolve, reject) => {
     let startedAt = performance.now();
     let rttMs = 0;
@@ -93,21 +102,21 @@ const presentedChain = (request: PinRequest): Promise<{ chain: X509Certificate[]
       host: request.host,
       port: request.port,
       minVersion: 'TLSv1.3',
-      // Not trust: the CA is not known yet. The chain is judged by its fingerprint once it has been seen.
+      // The CA is not known yet. The caller verifies the chain against the fingerprint after the handshake.
       rejectUnauthorized: false,
       ca: [],
       ...(isIP(request.host) === 0 ? { servername: request.host } : {}),
     });
-    const settle = (act: () => void) => {
-      limit.removeEventListener('abort', onAbort);
+    const settle = (finish: () => void) => {
+      deadline.removeEventListener('abort', onAbort);
       socket.destroy();
-      act();
+      finish();
     };
     const onAbort = () =>
       settle(() =>
-        reject(request.signal?.aborted ? request.signal.reason : unreachable(request, 'timeout', limit.reason)),
+        reject(request.signal?.aborted ? request.signal.reason : unreachableError(request, 'timeout', deadline.reason)),
       );
-    limit.addEventListener('abort', onAbort, { once: true });
+    deadline.addEventListener('abort', onAbort, { once: true });
     socket.once('lookup', () => {
       startedAt = performance.now();
     });
@@ -115,51 +124,54 @@ const presentedChain = (request: PinRequest): Promise<{ chain: X509Certificate[]
       rttMs = performance.now() - startedAt;
     });
     socket.once('secureConnect', () => {
-      const chain = shownChain(socket);
+      const chain = getPeerChain(socket);
       settle(() => resolve({ chain, rttMs }));
     });
-    // `on`: a destroyed socket may fail once more.
-    socket.on('error', (error) => settle(() => reject(unreachable(request, socketFailure(error), error))));
-    socket.once('close', () => settle(() => reject(unreachable(request, 'reset', undefined))));
+    // Use `on` instead of `once`, because a destroyed socket can emit another error.
+    socket.on('error', (error) => settle(() => reject(unreachableError(request, classifySocketError(error), error))));
+    socket.once('close', () => settle(() => reject(unreachableError(request, 'reset', undefined))));
   });
 };
 
 /**
- * Throws when the pinned chain does not hold now by this host's clock. Then the other side is asked for its time: if the clocks agree, the certificate is
- * wrong, not the clock of this host.
+ * Throws if a certificate is not valid according to the local clock. The server's time decides which error is thrown:
+ * if both clocks agree, the certificate is at fault and not the clock.
  */
 const assertValidNow = async (chain: readonly X509Certificate[], request: PinRequest): Promise<void> => {
   const nowMs = (request.now ?? Date.now)();
-  const found = chain.find((certificate) => validityAt(certificate, nowMs) !== 'valid');
-  if (found === undefined) return;
-  const validity = validityAt(found, nowMs);
-  const where = formatAddress(request);
-  const since = new Date(found.validFrom).toISOString();
-  const until = new Date(found.validTo).toISOString();
-  const what = `${found.ca ? 'the cluster CA' : `the certificate of ${where}`} ${validity === 'expired' ? `expired at ${formatTime(until)}` : `is not valid before ${formatTime(since)}`}`;
-  const theirsMs = await askTime(request);
-  const here = new Date(nowMs).toISOString();
-  const there = theirsMs === null ? null : new Date(theirsMs).toISOString();
-  const data = { validity, validFrom: since, validTo: until, localTime: here, clusterTime: there };
-  if (theirsMs !== null && Math.abs(theirsMs - nowMs) <= CLOCK_FAIL_MS)
+  const invalid = chain.find((certificate) => validityAt(certificate, nowMs) !== 'valid');
+  if (invalid === undefined) return;
+  const validity = validityAt(invalid, nowMs);
+  const address = formatAddress(request);
+  const validFrom = new Date(invalid.validFrom).toISOString();
+  const validTo = new Date(invalid.validTo).toISOString();
+  const problem = `${invalid.ca ? 'the cluster CA' : `the certificate of ${address}`} ${validity === 'expired' ? `expired at ${formatTime(validTo)}` : `is not valid before ${formatTime(validFrom)}`}`;
+  const serverTimeMs = await fetchServerTime(request);
+  const localTime = new Date(nowMs).toISOString();
+  const serverTime = serverTimeMs === null ? null : new Date(serverTimeMs).toISOString();
+  const data = { validity, validFrom, validTo, localTime, clusterTime: serverTime };
+  if (serverTimeMs !== null && Math.abs(serverTimeMs - nowMs) <= CLOCK_FAIL_MS)
     throw new AppError('JOIN_CERTIFICATE_DATES', {
-      message: `${what}, and the clocks of this host and ${where} agree`,
-      hint: found.ca
+      message: `${problem}, and the clocks of this host and ${address} agree`,
+      hint: invalid.ca
         ? 'Run "quorate ca rotate start" on a replica of the cluster, then join with a new invitation.'
         : `That replica renews its certificate automatically if it has the CA key. Check "quorate cluster status" on that replica, or join through another replica.`,
       data,
     });
   throw new AppError('JOIN_CLOCK_SKEW', {
-    message: `${what}; the time is ${formatTime(here)} on this host${there === null ? '' : ` and ${formatTime(there)} on ${where}`}`,
+    message: `${problem}; the time is ${formatTime(localTime)} on this host${serverTime === null ? '' : ` and ${formatTime(serverTime)} on ${address}`}`,
     hint: 'Synchronize the clocks of both hosts with NTP. A replica that joins at startup retries automatically. If you ran "quorated join", run it again.',
     data,
   });
 };
 
-/** The clock of the other side, from the Date header of whatever it answers; null: it says nothing. Asks for nothing and sends nothing of this host. */
-const askTime = ({ host, port, signal }: PinRequest): Promise<number | null> =>
+/**
+ * Reads the server's time from the Date header of a HEAD request, or returns null if that fails. The request contains
+ * no information about this host.
+ */
+const fetchServerTime = ({ host, port, signal }: PinRequest): Promise<number | null> =>
   new Promise((resolve) => {
-    // Its chain was proven by the fingerprint; only the dates do not hold.
+    // The chain was already verified against the fingerprint. TLS would reject it because of its dates.
     const options = {
       host,
       port,
@@ -170,19 +182,26 @@ const askTime = ({ host, port, signal }: PinRequest): Promise<number | null> =>
       ca: [],
       minVersion: 'TLSv1.3' as const,
     };
-    const asked = https.request({ ...options, signal: withTimeout(signal, ASK_TIME_MS) }, (answer) => {
-      answer.resume();
-      const dateMs = Date.parse(answer.headers.date ?? '');
-      resolve(Number.isNaN(dateMs) ? null : dateMs);
-    });
-    asked.on('error', () => resolve(null));
-    asked.end();
+    const headRequest = https.request(
+      { ...options, signal: withTimeout(signal, TIME_QUERY_TIMEOUT_MS) },
+      (response) => {
+        response.resume();
+        const dateMs = Date.parse(response.headers.date ?? '');
+        resolve(Number.isNaN(dateMs) ? null : dateMs);
+      },
+    );
+    headRequest.on('error', () => resolve(null));
+    headRequest.end();
   });
 
-const otherCa = async (request: PinRequest, expected: string, chain: readonly X509Certificate[]): Promise<AppError> => {
+const createCaMismatchError = async (
+  request: PinRequest,
+  expected: string,
+  chain: readonly X509Certificate[],
+): Promise<AppError> => {
   const last = chain.at(-1);
   const presented = last === undefined ? null : fingerprintOfDer(last.raw);
-  const successor = await askSuccessor(request, expected, request.signal);
+  const successor = await fetchSuccessorFingerprint(request, expected, request.signal);
   request.signal?.throwIfAborted();
   if (successor !== null)
     return new AppError('JOIN_FINGERPRINT_MISMATCH', {
@@ -196,13 +215,13 @@ const otherCa = async (request: PinRequest, expected: string, chain: readonly X5
   });
 };
 
-const notSigned = (request: PinRequest, expected: string, leaf: X509Certificate): AppError =>
+const notSignedError = (request: PinRequest, expected: string, leaf: X509Certificate): AppError =>
   new AppError('JOIN_FINGERPRINT_MISMATCH', {
     message: `${formatAddress(request)} presented the pinned CA, but its own certificate is not a replica certificate signed by that CA`,
     data: { expected, presented: fingerprintOfDer(leaf.raw) },
   });
 
-const WORDS: Readonly<Partial<Record<SocketFailure | 'wrong-port', string>>> = {
+const FAILURE_MESSAGES: Readonly<Partial<Record<SocketFailure | 'wrong-port', string>>> = {
   refused: 'refused the connection',
   timeout: 'did not respond in time',
   dns: 'cannot be resolved',
@@ -212,33 +231,37 @@ const WORDS: Readonly<Partial<Record<SocketFailure | 'wrong-port', string>>> = {
   'wrong-port': 'is not the replica listener, but another port of a replica (such as an etcd port)',
 };
 
-const unreachable = (request: PinRequest, reason: SocketFailure | 'wrong-port', cause: unknown): AppError =>
+const unreachableError = (request: PinRequest, reason: SocketFailure | 'wrong-port', cause: unknown): AppError =>
   new AppError('JOIN_UNREACHABLE', {
-    message: `${formatAddress(request)} ${WORDS[reason] ?? 'is unreachable'}`,
+    message: `${formatAddress(request)} ${FAILURE_MESSAGES[reason] ?? 'is unreachable'}`,
     cause,
     data: { host: request.host, port: request.port, reason },
   });
 
-/** What a host says that shows another CA than the pinned one: whether its cluster had that one before. It proves nothing, and is told as what it is. */
-const ASK_MS = 2_000;
+const SUCCESSOR_QUERY_TIMEOUT_MS = 2_000;
 
-/** Fingerprint of the CA that took the place of `pinned`, as the host says; null: it says nothing. Only the pin is sent. Never throws. */
-const askSuccessor = async (
+/**
+ * Asks a server that presented another CA whether the pinned CA was rotated. Only the pinned fingerprint is sent. The
+ * response is unauthenticated, so it is used only in the error message. Never throws.
+ *
+ * @returns The fingerprint of the successor CA, or null if the server names none.
+ */
+const fetchSuccessorFingerprint = async (
   host: { readonly host: string; readonly port: number },
   pinned: string,
   signal?: AbortSignal,
 ): Promise<string | null> => {
   const name = host.host.includes(':') ? `[${host.host}]` : host.host;
   const url = `https://${name}:${host.port}${CA_SUCCESSOR_PATH}?of=${encodeURIComponent(pinned)}`;
-  // Whoever it is, its certificate is not of the pinned CA: that is why it is asked.
-  const asked = {
+  // The server cannot be verified, because its certificate is not from the pinned CA.
+  const request = {
     method: 'GET' as const,
     url,
     tls: { rejectUnauthorized: false as const },
-    timeoutMs: ASK_MS,
+    timeoutMs: SUCCESSOR_QUERY_TIMEOUT_MS,
     maxBytes: 4_096,
     ...(signal ? { signal } : {}),
   };
-  const { status, json } = await requestJson(asked).catch(() => ({ status: 0, json: null }));
+  const { status, json } = await requestJson(request).catch(() => ({ status: 0, json: null }));
   return status === 200 ? (CaSuccessorOutputSchema.safeParse(json).data?.successor ?? null) : null;
 };

@@ -1,6 +1,6 @@
 import type { RecoveryKit, RecoveryKitContent } from '@quorate/core/recovery/kit';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { openKit, parseKit, sealKit } from './recovery-kit';
+import { decryptKit, encryptKit, parseKit } from './recovery-kit';
 
 const PASSPHRASE = 'four words of a poem';
 const content: RecoveryKitContent = {
@@ -14,26 +14,26 @@ const content: RecoveryKitContent = {
   formerCas: [],
   replicas: [{ name: 'n1', peerUrls: ['https://10.0.0.1:2380'], replicaUrl: 'https://10.0.0.1:8443', publicUrl: null }],
 };
-const head = { caFingerprint: 'sha256:aa', createdAt: '2026-11-21T03:02:11.402Z', createdBy: 'ada' };
+const header = { caFingerprint: 'sha256:aa', createdAt: '2026-11-21T03:02:11.402Z', createdBy: 'ada' };
 const cost = { ln: 14, r: 8, p: 1 };
 let kit: RecoveryKit;
 beforeAll(async () => {
-  kit = await sealKit(content, head, { passphrase: PASSPHRASE, cost });
+  kit = await encryptKit(content, header, { passphrase: PASSPHRASE, cost });
 });
-const failure = (work: Promise<unknown>) =>
+const captureError = (work: Promise<unknown>) =>
   work.then(
     () => null,
     ({ code, message, cause }: { code: string; message: string; cause?: unknown }) => ({ code, message, cause }),
   );
 
-describe('a sealed kit', () => {
-  it('opens with its passphrase, also when that was typed in another composition of the same characters', async () => {
-    expect(await openKit(parseKit(JSON.stringify(kit, null, 2), 'k.json'), PASSPHRASE)).toEqual(content);
-    const composed = await sealKit(content, head, { passphrase: 'schöne Grüße daheim', cost });
-    expect(await openKit(composed, 'schöne Grüße daheim'.normalize('NFD'))).toEqual(content);
+describe('an encrypted recovery kit', () => {
+  it('decrypts with its passphrase in any Unicode normalization form', async () => {
+    expect(await decryptKit(parseKit(JSON.stringify(kit, null, 2), 'k.json'), PASSPHRASE)).toEqual(content);
+    const composed = await encryptKit(content, header, { passphrase: 'schöne Grüße daheim', cost });
+    expect(await decryptKit(composed, 'schöne Grüße daheim'.normalize('NFD'))).toEqual(content);
   });
 
-  it('shows whose it is, and nothing that is secret', () => {
+  it('shows its cluster and creator in plain text, but no secrets', () => {
     expect(kit).toMatchObject({
       v: 1,
       clusterId: content.clusterId,
@@ -51,39 +51,39 @@ describe('a sealed kit', () => {
       expect(text).not.toContain(secret);
   });
 
-  it('is another one each time: neither salt nor nonce is used twice', async () => {
-    const again = await sealKit(content, head, { passphrase: PASSPHRASE, cost });
+  it('uses a new salt and nonce each time', async () => {
+    const second = await encryptKit(content, header, { passphrase: PASSPHRASE, cost });
     expect([
-      again.kdf.salt === kit.kdf.salt,
-      again.cipher.nonce === kit.cipher.nonce,
-      again.sealed === kit.sealed,
+      second.kdf.salt === kit.kdf.salt,
+      second.cipher.nonce === kit.cipher.nonce,
+      second.sealed === kit.sealed,
     ]).toEqual([false, false, false]);
   });
 
-  it('takes the full work when nothing else is said', async () => {
-    const full = await sealKit(content, head, { passphrase: PASSPHRASE });
+  it('uses the full scrypt cost by default', async () => {
+    const full = await encryptKit(content, header, { passphrase: PASSPHRASE });
     expect(full.kdf).toMatchObject({ name: 'scrypt', ln: 17, r: 8, p: 1 });
-    expect(await openKit(full, PASSPHRASE)).toEqual(content);
+    expect(await decryptKit(full, PASSPHRASE)).toEqual(content);
   });
 });
 
-describe('what is refused', () => {
-  it('a wrong passphrase, a changed byte, a cut end and a changed open part give the very same error', async () => {
-    const sealed = Buffer.from(kit.sealed, 'base64');
-    const flipped = Buffer.from(sealed);
+describe('recovery kit validation', () => {
+  it('gives the same error for a wrong passphrase, modified or truncated ciphertext, and a modified header', async () => {
+    const ciphertext = Buffer.from(kit.sealed, 'base64');
+    const flipped = Buffer.from(ciphertext);
     flipped[20] = (flipped[20] ?? 0) ^ 1;
     const changed: readonly [RecoveryKit, string][] = [
       [kit, 'four words of a song'],
       [{ ...kit, sealed: flipped.toString('base64') }, PASSPHRASE],
-      [{ ...kit, sealed: sealed.subarray(0, -1).toString('base64') }, PASSPHRASE],
-      [{ ...kit, sealed: sealed.subarray(0, 8).toString('base64') }, PASSPHRASE],
+      [{ ...kit, sealed: ciphertext.subarray(0, -1).toString('base64') }, PASSPHRASE],
+      [{ ...kit, sealed: ciphertext.subarray(0, 8).toString('base64') }, PASSPHRASE],
       [{ ...kit, clusterId: 'ffffffffffffffff' }, PASSPHRASE],
       [{ ...kit, generation: 9 }, PASSPHRASE],
       [{ ...kit, createdBy: 'eve' }, PASSPHRASE],
       [{ ...kit, cipher: { ...kit.cipher, nonce: 'AAAA' } }, PASSPHRASE],
     ];
-    const failures = await Promise.all(changed.map(([one, passphrase]) => failure(openKit(one, passphrase))));
-    expect(new Set(failures.map((one) => JSON.stringify(one)))).toEqual(
+    const failures = await Promise.all(changed.map(([item, passphrase]) => captureError(decryptKit(item, passphrase))));
+    expect(new Set(failures.map((item) => JSON.stringify(item)))).toEqual(
       new Set([
         JSON.stringify({
           code: 'RECOVERY_KIT_REFUSED',
@@ -93,7 +93,7 @@ describe('what is refused', () => {
     );
   });
 
-  it('a file that is no kit, a cut one, a huge one, one of a later version', () => {
+  it('rejects a file that is not a kit, is truncated, is too large or has a newer version', () => {
     const text = JSON.stringify(kit);
     for (const other of [
       '',
@@ -109,8 +109,8 @@ describe('what is refused', () => {
     expect(() => parseKit(JSON.stringify({ ...kit, kdf: { ...kit.kdf, ln: 30 } }), 'k.json')).toThrow('corrupt');
   });
 
-  it('the order of the fields in the file means nothing', async () => {
-    const turned = Object.fromEntries(Object.entries(kit).toReversed());
-    expect(await openKit(parseKit(JSON.stringify(turned), 'k.json'), PASSPHRASE)).toEqual(content);
+  it('ignores the order of the fields in the file', async () => {
+    const reordered = Object.fromEntries(Object.entries(kit).toReversed());
+    expect(await decryptKit(parseKit(JSON.stringify(reordered), 'k.json'), PASSPHRASE)).toEqual(content);
   });
 });

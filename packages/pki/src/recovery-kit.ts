@@ -1,6 +1,7 @@
 /**
- * Seals and opens recovery kits: a key by scrypt from the passphrase (N=2^17, r=8: 128 MiB and about half a second for each guess), AES-256-GCM with
- * all that stands openly in the file authenticated. A wrong passphrase and a changed file cannot be told apart, and are not.
+ * Encrypts and decrypts recovery kits. The key is derived from the passphrase with scrypt (N=2^17, r=8), which costs
+ * 128 MiB and about half a second per guess. The cipher is AES-256-GCM, which also authenticates all plaintext fields
+ * of the file. A wrong passphrase and a modified file are indistinguishable and give the same error.
  */
 import {
   createCipheriv,
@@ -10,7 +11,7 @@ import {
   scrypt,
   X509Certificate,
 } from 'node:crypto';
-import { normalisePassword } from '@quorate/core/access/password';
+import { normalizePassword } from '@quorate/core/access/password';
 import { AppError } from '@quorate/core/errors/app-error';
 import {
   KIT_LIMIT_BYTES,
@@ -22,77 +23,97 @@ import {
 import { parseClusterCa } from './ca';
 import { parseClusterKey } from './cluster-key';
 
-type KitHead = Pick<RecoveryKit, 'caFingerprint' | 'createdAt' | 'createdBy'>;
+type KitMetadata = Pick<RecoveryKit, 'caFingerprint' | 'createdAt' | 'createdBy'>;
 type Kdf = RecoveryKit['kdf'];
 
 const CIPHER = 'aes-256-gcm';
-const COST = { ln: 17, r: 8, p: 1 } as const;
+const DEFAULT_SCRYPT_COST = { ln: 17, r: 8, p: 1 } as const;
 const SALT_BYTES = 32;
 const NONCE_BYTES = 12;
 const TAG_BYTES = 16;
 const KEY_BYTES = 32;
 
-/** `cost`: tests seal with less work. */
-export const sealKit = async (
+/**
+ * Encrypts a recovery kit. The `sealed` field of the result holds the ciphertext and the authentication tag. Tests set
+ * `cost` to make the key derivation faster.
+ */
+export const encryptKit = async (
   content: RecoveryKitContent,
-  head: KitHead,
-  { passphrase, cost = COST }: { readonly passphrase: string; readonly cost?: Omit<Kdf, 'name' | 'salt'> },
+  metadata: KitMetadata,
+  {
+    passphrase,
+    cost = DEFAULT_SCRYPT_COST,
+  }: { readonly passphrase: string; readonly cost?: Omit<Kdf, 'name' | 'salt'> },
 ): Promise<RecoveryKit> => {
   const nonce = randomBytes(NONCE_BYTES);
-  const open: Omit<RecoveryKit, 'sealed'> = {
+  const header: Omit<RecoveryKit, 'sealed'> = {
     format: 'quorate-recovery-kit',
     v: 1,
     clusterId: content.clusterId,
-    caFingerprint: head.caFingerprint,
+    caFingerprint: metadata.caFingerprint,
     generation: content.generation,
-    createdAt: head.createdAt,
-    createdBy: head.createdBy,
+    createdAt: metadata.createdAt,
+    createdBy: metadata.createdBy,
     kdf: { name: 'scrypt', ...cost, salt: randomBytes(SALT_BYTES).toString('base64') },
     cipher: { name: CIPHER, nonce: nonce.toString('base64') },
   };
-  const cipher = createCipheriv(CIPHER, await deriveKey(passphrase, open.kdf), nonce, {
+  const cipher = createCipheriv(CIPHER, await deriveKey(passphrase, header.kdf), nonce, {
     authTagLength: TAG_BYTES,
-  }).setAAD(openPartOf(open));
-  const sealed = Buffer.concat([cipher.update(JSON.stringify(content)), cipher.final(), cipher.getAuthTag()]);
-  return { ...open, sealed: sealed.toString('base64') };
+  }).setAAD(toAuthenticatedData(header));
+  const ciphertext = Buffer.concat([cipher.update(JSON.stringify(content)), cipher.final(), cipher.getAuthTag()]);
+  return { ...header, sealed: ciphertext.toString('base64') };
 };
 
-/** Reads the text of a kit file without opening it. `source` is told in the error. Throws RECOVERY_KIT_UNREADABLE. */
+/**
+ * Parses the text of a kit file without decrypting it.
+ *
+ * @param source - Names the file in the error.
+ * @throws AppError `RECOVERY_KIT_UNREADABLE` if the text is not a kit of a supported version.
+ */
 export const parseKit = (text: string, source: string): RecoveryKit => {
   const json = text.length > KIT_LIMIT_BYTES ? null : parseJson(text);
   const kit = RecoveryKitSchema.safeParse(json);
   if (kit.success) return kit.data;
   const { v } = typeof json === 'object' && json !== null && 'v' in json ? json : { v: null };
-  const why =
+  const problem =
     typeof v === 'number' && v > 1
       ? `uses format version ${v}, which requires a newer Quorate release`
       : 'is not a recovery kit, or is corrupt';
-  throw new AppError('RECOVERY_KIT_UNREADABLE', { message: `${source} ${why}`, data: { source } });
+  throw new AppError('RECOVERY_KIT_UNREADABLE', { message: `${source} ${problem}`, data: { source } });
 };
 
-/** What is in the kit. Throws RECOVERY_KIT_REFUSED for a wrong passphrase and for a file that was changed: the two are one. */
-export const openKit = async (kit: RecoveryKit, passphrase: string): Promise<RecoveryKitContent> => {
-  const { sealed, ...open } = kit;
-  const body = Buffer.from(sealed, 'base64');
+/**
+ * Decrypts a recovery kit.
+ *
+ * @throws AppError `RECOVERY_KIT_REFUSED` if the passphrase is wrong or the file was modified.
+ */
+export const decryptKit = async (kit: RecoveryKit, passphrase: string): Promise<RecoveryKitContent> => {
+  const { sealed: ciphertext, ...header } = kit;
+  const body = Buffer.from(ciphertext, 'base64');
   const key = await deriveKey(passphrase, kit.kdf);
   try {
     const decipher = createDecipheriv(CIPHER, key, Buffer.from(kit.cipher.nonce, 'base64'), {
       authTagLength: TAG_BYTES,
-    }).setAAD(openPartOf(open));
+    }).setAAD(toAuthenticatedData(header));
     decipher.setAuthTag(body.subarray(-TAG_BYTES));
     const text = Buffer.concat([decipher.update(body.subarray(0, -TAG_BYTES)), decipher.final()]).toString('utf8');
     return RecoveryKitContentSchema.parse(JSON.parse(text));
   } catch {
-    return refuse();
+    return throwDecryptionError();
   }
 };
 
-/** Without a cause: what exactly failed would tell a guesser apart from a damaged file. */
-const refuse = (): never => {
+/** The error has no cause, so that it does not reveal which step of the decryption failed. */
+const throwDecryptionError = (): never => {
   throw new AppError('RECOVERY_KIT_REFUSED', { message: 'the passphrase is wrong, or the recovery kit was modified' });
 };
 
-/** That what is in it can be used: the key belongs to the CA, the cluster key is whole. Throws CERT_INVALID, CLUSTER_KEY_INVALID. */
+/**
+ * Verifies that the CA key matches the CA certificate and that the cluster key is valid.
+ *
+ * @returns The ID of the cluster key, and the expiry time of the CA (`caUntil`) in ISO 8601.
+ * @throws AppError `CERT_INVALID` or `CLUSTER_KEY_INVALID`.
+ */
 export const checkKit = ({
   caCert,
   caKey,
@@ -105,8 +126,11 @@ export const checkKit = ({
   };
 };
 
-/** In one order, whatever the order in the file: editors and tools may change that. */
-const openPartOf = ({
+/**
+ * Serializes the plaintext fields as additional authenticated data. The order is fixed, because editors and tools may
+ * reorder the fields in the file.
+ */
+const toAuthenticatedData = ({
   format,
   v,
   clusterId,
@@ -139,7 +163,7 @@ const openPartOf = ({
 const deriveKey = (passphrase: string, { ln, r, p, salt }: Kdf): Promise<Buffer> =>
   new Promise((resolve, reject) => {
     const options: ScryptOptions = { N: 2 ** ln, r, p, maxmem: 2 * 128 * 2 ** ln * r };
-    scrypt(normalisePassword(passphrase), Buffer.from(salt, 'base64'), KEY_BYTES, options, (error, key) =>
+    scrypt(normalizePassword(passphrase), Buffer.from(salt, 'base64'), KEY_BYTES, options, (error, key) =>
       error ? reject(error) : resolve(key),
     );
   });

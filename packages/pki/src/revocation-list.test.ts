@@ -3,21 +3,21 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { ClusterCa } from './api';
-import { certifyCa, createClusterCa } from './ca';
+import { createClusterCa, selfSignCa } from './ca';
 import { generateKey } from './keys';
 import { ensureLeaves } from './leaf-files';
 import {
-  openRevocationList,
-  ownSerials,
-  readRevocationList,
+  loadRevocationList,
+  parseRevocationList,
+  readLocalSerials,
   revocationFile,
   saveRevocationList,
-  writeRevocationList,
+  signRevocationList,
 } from './revocation-list';
+import type { ClusterCa } from './types';
 
 const AT_MS = Date.UTC(2026, 10, 21, 3, 15);
-const ended = [
+const revoked = [
   { serial: '4a0102030405060708090a0b0c0d0e0f', atMs: AT_MS },
   { serial: 'f00102', atMs: AT_MS + 1_000 },
   { serial: '7', atMs: AT_MS },
@@ -29,28 +29,25 @@ beforeEach(async () => {
 });
 afterEach(() => rm(dir, { recursive: true, force: true }));
 
-const caOf = async (type: 'ec' | 'rsa'): Promise<ClusterCa> =>
+const createCa = async (type: 'ec' | 'rsa'): Promise<ClusterCa> =>
   type === 'ec'
     ? createClusterCa({ now: Date.now })
-    : certifyCa({ clusterId: '0123456789abcdef', key: await generateKey('rsa'), nowMs: Date.now() });
+    : selfSignCa({ clusterId: '0123456789abcdef', key: await generateKey('rsa'), nowMs: Date.now() });
 
-describe('a list of ended certificates', () => {
-  it.each(['ec', 'rsa'] as const)(
-    'is signed by a CA with a key of type %s, and read by whoever trusts that one',
-    async (type) => {
-      const ca = await caOf(type);
-      const other = await caOf('ec');
-      const der = await writeRevocationList(ca, dir, { ended, nowMs: AT_MS });
-      expect(await readRevocationList(der, other.certPem + ca.certPem)).toEqual(ended);
-      await expect(readRevocationList(der, other.certPem)).rejects.toMatchObject({ code: 'CERT_INVALID' });
-      await expect(readRevocationList(der.subarray(0, 90), ca.certPem)).rejects.toMatchObject({ code: 'CERT_INVALID' });
-    },
-  );
+describe('the certificate revocation list', () => {
+  it.each(['ec', 'rsa'] as const)('is signed by an %s CA and accepted only if that CA is trusted', async (type) => {
+    const ca = await createCa(type);
+    const other = await createCa('ec');
+    const der = await signRevocationList(ca, dir, { ended: revoked, nowMs: AT_MS });
+    expect(await parseRevocationList(der, other.certPem + ca.certPem)).toEqual(revoked);
+    await expect(parseRevocationList(der, other.certPem)).rejects.toMatchObject({ code: 'CERT_INVALID' });
+    await expect(parseRevocationList(der.subarray(0, 90), ca.certPem)).rejects.toMatchObject({ code: 'CERT_INVALID' });
+  });
 
-  it('is one for openssl as well, with its CA and its serials', async () => {
-    const ca = await caOf('ec');
+  it('can be verified and read by OpenSSL', async () => {
+    const ca = await createCa('ec');
     await writeFile(join(dir, 'ca.crt'), ca.certPem);
-    await writeFile(join(dir, 'list.crl'), await writeRevocationList(ca, dir, { ended, nowMs: AT_MS }));
+    await writeFile(join(dir, 'list.crl'), await signRevocationList(ca, dir, { ended: revoked, nowMs: AT_MS }));
     const args = [
       'crl',
       '-in',
@@ -68,25 +65,25 @@ describe('a list of ended certificates', () => {
     expect(text).toContain('Version 2');
   });
 
-  it('is there before etcd starts, also without the CA key, and is put right when somebody has damaged it', async () => {
-    const ca = await caOf('ec');
+  it('is created even without the CA key, and is repaired if a file is corrupt', async () => {
+    const ca = await createCa('ec');
     await ensureLeaves({ dir, ca, clusterId: ca.clusterId, generation: 1, memberName: 'n1', hosts: ['127.0.0.1'] });
-    expect(new Set(await ownSerials(dir)).size).toBe(3);
+    expect(new Set(await readLocalSerials(dir)).size).toBe(3);
     const learner = { ...ca, keyPem: null };
-    expect(await openRevocationList(learner, dir)).toMatchObject({
+    expect(await loadRevocationList(learner, dir)).toMatchObject({
       saved: { ended: [], signedBy: null },
       isLost: false,
     });
-    await saveRevocationList(ca, dir, { ended, nowMs: AT_MS });
-    const good = await readFile(revocationFile(dir));
+    await saveRevocationList(ca, dir, { ended: revoked, nowMs: AT_MS });
+    const original = await readFile(revocationFile(dir));
     await writeFile(revocationFile(dir), 'no list');
-    expect(await openRevocationList(ca, dir)).toMatchObject({
-      saved: { ended, signedBy: ca.fingerprint },
+    expect(await loadRevocationList(ca, dir)).toMatchObject({
+      saved: { ended: revoked, signedBy: ca.fingerprint },
       isLost: false,
     });
-    expect(await readFile(revocationFile(dir))).toEqual(good);
+    expect(await readFile(revocationFile(dir))).toEqual(original);
     await writeFile(join(dir, 'ended.json'), '{');
-    expect(await openRevocationList(ca, dir)).toMatchObject({ saved: { ended: [] }, isLost: true });
-    expect(await readRevocationList(await readFile(revocationFile(dir)), ca.certPem)).toEqual([]);
+    expect(await loadRevocationList(ca, dir)).toMatchObject({ saved: { ended: [] }, isLost: true });
+    expect(await parseRevocationList(await readFile(revocationFile(dir)), ca.certPem)).toEqual([]);
   });
 });

@@ -1,53 +1,62 @@
 /**
- * Keys of encrypted snapshots: each file has one of its own, 32 random bytes that stand in the file, sealed with the cluster key. So the cluster key is
- * used for some bytes of each file alone, and whoever is given the key of one file can open that one only.
+ * Envelope encryption for snapshots. Each file is encrypted with its own random 32-byte key, which is stored in the
+ * file, wrapped with the cluster key. The cluster key therefore encrypts only a few bytes per file, and a file key
+ * gives access to only that file.
  */
 import { randomBytes } from 'node:crypto';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { ClusterKeyring } from './cluster-keyring';
-import type { ClusterKey } from './seal';
+import type { ClusterKey } from './secret-cipher';
 
-/** A key of one file, and how it stands in that file. */
+/** The key of one file. `wrapped` is its encrypted form, and `keyId` identifies the cluster key that wrapped it. */
 export type FileKey = { readonly keyId: string; readonly fileKey: Buffer; readonly wrapped: string };
-/** Which cluster key opens a file, and its own key as it stands in it. */
+/** The key information that is stored in a file's header. */
 type WrappedKey = Omit<FileKey, 'fileKey'>;
 export type SnapshotKeys = {
-  /** Throws CLUSTER_KEY_MISSING where there is no cluster key yet, SNAPSHOT_KEY_UNKNOWN where there are others, SNAPSHOT_CORRUPT when it was changed. */
+  /**
+   * Unwraps a file key.
+   *
+   * @throws AppError `CLUSTER_KEY_MISSING` if this host has no cluster key, `SNAPSHOT_KEY_UNKNOWN` if it has only other
+   *   keys, or `SNAPSHOT_CORRUPT` if the wrapped key was modified.
+   */
   readonly open: (wrapped: WrappedKey) => Promise<Buffer>;
 };
 
 const CONTEXT = 'snapshot file';
 const KEY_BYTES = 32;
 
-/** A new key for one file. */
-export const createFileKey = ({ keyId, sealer }: Pick<ClusterKey, 'keyId' | 'sealer'>): FileKey => {
+/** Generates a key for one file and wraps it with the cluster key. */
+export const createFileKey = ({ keyId, cipher }: Pick<ClusterKey, 'keyId' | 'cipher'>): FileKey => {
   const fileKey = randomBytes(KEY_BYTES);
-  return { keyId, fileKey, wrapped: sealer.seal(fileKey, CONTEXT) };
+  return { keyId, fileKey, wrapped: cipher.encrypt(fileKey, CONTEXT) };
 };
 
-/** `ring` is asked each time: a key may come later, or be followed by another. */
-export const createSnapshotKeys = (ring: () => Promise<ClusterKeyring>): SnapshotKeys => ({
+/**
+ * Creates the unwrapper for file keys. `readKeyring` is called each time, because the cluster key can arrive later or
+ * be rotated.
+ */
+export const createSnapshotKeys = (readKeyring: () => Promise<ClusterKeyring>): SnapshotKeys => ({
   open: async ({ keyId, wrapped }) => {
-    const { current, former } = await ring();
+    const { current, former } = await readKeyring();
     const keys = [...(current === null ? [] : [current]), ...former].map(({ key }) => key);
     if (keys.length === 0)
       throw new AppError('CLUSTER_KEY_MISSING', {
         message: `the backup is encrypted with cluster key ${keyId}, but this host has no cluster key`,
         data: { keyId },
       });
-    const found = keys.find((key) => key.keyId === keyId);
-    if (found === undefined)
+    const clusterKey = keys.find((key) => key.keyId === keyId);
+    if (clusterKey === undefined)
       throw new AppError('SNAPSHOT_KEY_UNKNOWN', {
         message: `the backup is encrypted with cluster key ${keyId}, which this cluster does not have (available keys: ${keys.map((key) => key.keyId).join(', ')})`,
         data: { keyId, here: keys.map((key) => key.keyId) },
       });
-    return unseal(found, wrapped);
+    return unwrapFileKey(clusterKey, wrapped);
   },
 });
 
-const unseal = ({ sealer }: ClusterKey, wrapped: string): Buffer => {
+const unwrapFileKey = ({ cipher }: ClusterKey, wrapped: string): Buffer => {
   try {
-    const fileKey = sealer.open(wrapped, CONTEXT);
+    const fileKey = cipher.decrypt(wrapped, CONTEXT);
     if (fileKey.length === KEY_BYTES) return fileKey;
   } catch (cause) {
     if (!isAppError(cause, 'DECRYPTION_FAILED')) throw cause;

@@ -1,70 +1,82 @@
 /**
- * The command line of a machine. QEMU reads a comma as the start of another option, so paths go in as JSON only; what takes no JSON gets the constant name of a
- * file in the directory that QEMU runs in.
+ * Builds the QEMU command line of a VM. QEMU treats a comma as an option separator, so paths are passed only as JSON.
+ * Options that do not accept JSON use fixed file names relative to QEMU's working directory.
  */
 import type { VmSpec, Volume } from '@quorate/core/compute/vm';
-import { hardwareOf, isSameHardware } from '@quorate/core/compute/vm-hardware';
+import { getHardware, isSameHardware } from '@quorate/core/compute/vm-hardware';
 import type { Qemu } from './probe';
 
-/** In the directory of a machine. */
+/** The names of the files in a VM's directory. */
 export const FILES = {
   monitor: 'qmp.sock',
-  /** For people and their tools: a monitor serves one client, and the first is the agent's. */
+  /** A QMP monitor for administrators and their tools. Each monitor serves one client, and the agent uses the first. */
   spareMonitor: 'qmp-spare.sock',
   serial: 'serial.sock',
-  screen: 'vnc.sock',
+  vnc: 'vnc.sock',
   incoming: 'incoming.sock',
   consoleLog: 'console.log',
-  /** What QEMU itself printed, in its last run. */
+  /** QEMU's own output from its latest run. */
   log: 'qemu.log',
   pid: 'qemu.pid',
-  /** There once the host has begun to shut the guest down. */
-  hostStops: 'host-stops',
+  /** A marker file that exists once a host shutdown has started to shut down the guest. */
+  hostShutdownMarker: 'host-stops',
 } as const;
 
-/** The name by which QMP knows a disk: `index` is its place in the spec. */
+/** Returns the QMP block node name of the disk at `index` in the VM's spec. */
 export const diskNode = (index: number): string => `disk${index}`;
 
-type Wish = {
+type QemuArgumentOptions = {
   readonly spec: VmSpec;
   readonly accel: Qemu['accel'];
-  readonly pathOf: (volume: Volume) => string;
-  /** Of each disk. Left out, their headers are believed: only for disks that the caller has just made. */
+  readonly getPath: (volume: Volume) => string;
+  /**
+   * The backing image of each disk. If omitted, QEMU trusts the disk headers, which is safe only for newly created
+   * disks.
+   */
   readonly bases?: readonly (Volume | null)[];
-  /** Of the network cards. */
+  /** The QEMU arguments for the NICs. */
   readonly network: readonly string[];
-  /** Memory that was saved or is brought fits only the board that it ran on. Null: the newest. */
+  /** The QEMU machine type, or null for the latest. Saved or migrated memory requires the type on which it ran. */
   readonly board: string | null;
-  /** It waits for the memory of a machine that is moved here. */
+  /** Makes QEMU wait for an incoming migration. */
   readonly isIncoming: boolean;
-  /** Nothing has to be done before its guest may run. */
-  readonly runsAtOnce?: boolean;
+  /** Starts the guest immediately instead of paused. */
+  readonly startsImmediately?: boolean;
 };
 
-const json = (option: string, value: Readonly<Record<string, unknown>>): string[] => [option, JSON.stringify(value)];
+const jsonOption = (option: string, value: Readonly<Record<string, unknown>>): string[] => [
+  option,
+  JSON.stringify(value),
+];
 
-/** It holds its disks and, unless `runsAtOnce`, runs nothing before it is told `cont`. */
-export const qemuArguments = ({
+/**
+ * Returns the QEMU arguments for a VM. QEMU opens the disks and, unless `startsImmediately` is set, waits for `cont`.
+ */
+export const buildQemuArguments = ({
   spec,
   accel,
-  pathOf,
+  getPath,
   bases,
   network,
   board,
   isIncoming,
-  runsAtOnce,
-}: Wish): string[] => {
-  const fileOf = (volume: Volume, base?: Volume | null): Readonly<Record<string, unknown>> => ({
+  startsImmediately,
+}: QemuArgumentOptions): string[] => {
+  const blockdevOptions = (volume: Volume, base?: Volume | null): Readonly<Record<string, unknown>> => ({
     driver: volume.format,
-    file: { driver: 'file', filename: pathOf(volume) },
-    ...(volume.format === 'raw' || base === undefined ? {} : { backing: base && fileOf(base, null) }),
+    file: { driver: 'file', filename: getPath(volume) },
+    ...(volume.format === 'raw' || base === undefined ? {} : { backing: base && blockdevOptions(base, null) }),
   });
   const readOnly = (node: string, volume: Volume): string[] =>
-    json('-blockdev', { 'node-name': node, ...fileOf(volume, null), 'read-only': true });
+    jsonOption('-blockdev', { 'node-name': node, ...blockdevOptions(volume, null), 'read-only': true });
   const disks = spec.disks.flatMap(({ volume }, index) => [
-    ...json('-blockdev', { 'node-name': diskNode(index), ...fileOf(volume, bases?.[index]), discard: 'unmap' }),
-    // A write that fails holds the guest, and is repeated when it goes on.
-    ...json('-device', {
+    ...jsonOption('-blockdev', {
+      'node-name': diskNode(index),
+      ...blockdevOptions(volume, bases?.[index]),
+      discard: 'unmap',
+    }),
+    // An I/O error pauses the guest, and the request is retried when the guest resumes.
+    ...jsonOption('-device', {
       driver: 'virtio-blk-pci',
       drive: diskNode(index),
       werror: 'stop',
@@ -73,10 +85,10 @@ export const qemuArguments = ({
     }),
   ]);
   return [
-    ...['-name', spec.name, '-uuid', spec.id, ...(runsAtOnce ? [] : ['-S']), '-nodefaults', '-no-user-config'],
+    ...['-name', spec.name, '-uuid', spec.id, ...(startsImmediately ? [] : ['-S']), '-nodefaults', '-no-user-config'],
     ...['-machine', `${board ?? 'pc'},dump-guest-core=off`, '-smp', String(spec.cpus), '-m', `${spec.memoryBytes}B`],
     ...(accel === 'kvm' ? ['-accel', 'kvm', '-cpu', 'host'] : ['-accel', 'tcg,tb-size=64', '-cpu', 'max']),
-    // Its exit status is 0 whatever happened, so it stays until it has been asked.
+    // QEMU's exit status does not distinguish a shutdown from a panic, so QEMU pauses until the agent has queried it.
     ...['-action', 'shutdown=pause,panic=pause', '-device', 'pvpanic'],
     ...[FILES.monitor, FILES.spareMonitor].flatMap((file) => ['-qmp', `unix:${file},server=on,wait=off`]),
     ...[
@@ -85,13 +97,14 @@ export const qemuArguments = ({
       '-serial',
       'chardev:serial',
     ],
-    ...['-display', 'none', '-vnc', `unix:${FILES.screen},share=force-shared`, '-device', 'VGA'],
+    ...['-display', 'none', '-vnc', `unix:${FILES.vnc},share=force-shared`, '-device', 'VGA'],
     ...['-device', 'qemu-xhci,p2=1,p3=1', '-device', 'usb-tablet', '-device', 'virtio-rng-pci'],
     ...disks,
-    // As JSON too: QEMU gives slots to all other devices first, and the seed would be the guest's first disk.
+    // The seed device must use JSON too. QEMU assigns slots to non-JSON devices first, which would make it the first
+    // disk.
     ...(spec.seed === null
       ? []
-      : [...readOnly('seed', spec.seed), ...json('-device', { driver: 'virtio-blk-pci', drive: 'seed' })]),
+      : [...readOnly('seed', spec.seed), ...jsonOption('-device', { driver: 'virtio-blk-pci', drive: 'seed' })]),
     ...(spec.iso === null ? [] : [...readOnly('iso', spec.iso.volume), '-device', 'ide-cd,drive=iso,bootindex=2']),
     ...(isIncoming ? ['-incoming', `unix:${FILES.incoming}`] : []),
     ...network,
@@ -99,6 +112,6 @@ export const qemuArguments = ({
 };
 
 /** Returns true if a QEMU process that was started with one spec also matches the other spec. */
-export const isSameMachine = (one: VmSpec, other: VmSpec): boolean =>
+export const isSameVmConfig = (a: VmSpec, b: VmSpec): boolean =>
   // A VM that was migrated to this node while the node ran 0.3.2 has memory padding in its spec, which is ignored here.
-  isSameHardware(hardwareOf(one), hardwareOf(other)) && JSON.stringify(one.nics) === JSON.stringify(other.nics);
+  isSameHardware(getHardware(a), getHardware(b)) && JSON.stringify(a.nics) === JSON.stringify(b.nics);

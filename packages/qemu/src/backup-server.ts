@@ -1,9 +1,9 @@
 /**
- * The process that receives a running VM's backup and writes it to the target files.
+ * Manages the helper process that receives a running VM's backup and writes it to the target files.
  *
- * The VM's QEMU can open no further files, so it sends the copy over NBD. The server is a second QEMU without a guest. Unlike
- * `qemu-nbd`, it can open the files first and then change to the VM's user. It also outlives the agent, so the guest's writes
- * do not fail when the agent dies during a backup.
+ * The VM's QEMU cannot open new files, so it sends the copy over NBD. The server is a second QEMU without a guest.
+ * Unlike `qemu-nbd`, it can open the files first and then change to the VM's user. It also outlives the agent, so the
+ * guest's writes do not fail when the agent dies during a backup.
  */
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
@@ -12,23 +12,23 @@ import { join } from 'node:path';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { FILES } from './arguments';
-import { diskFailure } from './disks';
+import { toDiskError } from './disks';
 import { lastOutput } from './exit-report';
 import type { Launcher } from './launcher';
-import { connectMonitor, findQemu, isGoneWithin, launchQemu } from './process';
+import { connectMonitor, findQemu, launchQemu, waitForProcessExit } from './process';
 
 const SERVER_DIR = 'backup';
-/** The server creates its socket after it has changed its user, so anybody may write to this directory. */
+/** The server creates its socket after it has changed its user, so this directory is world-writable. */
 const SOCKET_DIR = 'export';
 const SOCKET = `${SOCKET_DIR}/nbd.sock`;
-const EXIT_MS = 30_000;
+const EXIT_TIMEOUT_MS = 30_000;
 
-/** Relative to the VM's directory. */
+/** The path of the server's NBD socket, relative to the VM's directory. */
 export const BACKUP_SOCKET = `${SERVER_DIR}/${SOCKET}`;
 
-/** `dir` is the VM's directory. */
+/** The VM to back up. `dir` is the VM's directory. */
 export type BackupSource = { readonly launcher: Launcher; readonly spec: VmSpec; readonly dir: string };
-type Exports = {
+type BackupServerOptions = {
   /** The path of `qemu-system-x86_64`. */
   readonly program: string;
   /** The name of the VM's unit, which must stop before the server when the host shuts down. */
@@ -37,7 +37,7 @@ type Exports = {
   readonly files: readonly { readonly name: string; readonly path: string }[];
 };
 
-const unitPrefixOf = ({ id }: VmSpec): string => `quorate-helper-backup-${id}`;
+const unitNamePrefix = ({ id }: VmSpec): string => `quorate-helper-backup-${id}`;
 
 /**
  * Starts the server. The caller must call `removeBackupServer` afterwards, also if this fails.
@@ -48,7 +48,7 @@ const unitPrefixOf = ({ id }: VmSpec): string => `quorate-helper-backup-${id}`;
  */
 export const startBackupServer = async (
   { launcher, spec, dir: vmDir }: BackupSource,
-  { program, runName, files }: Exports,
+  { program, runName, files }: BackupServerOptions,
   signal: AbortSignal,
 ) => {
   const dir = join(vmDir, SERVER_DIR);
@@ -63,7 +63,7 @@ export const startBackupServer = async (
   });
   const process = await launchQemu(launcher, {
     spec: { ...spec, name: `${spec.name} (backup)`, cpus: 1, memoryBytes: 0, nics: [] },
-    name: `${unitPrefixOf(spec)}-${randomBytes(3).toString('hex')}`,
+    name: `${unitNamePrefix(spec)}-${randomBytes(3).toString('hex')}`,
     dir,
     command: [
       program,
@@ -82,42 +82,42 @@ export const startBackupServer = async (
     others: [{ name: runName, startOrder: spec.startOrder + 1 }],
     signal,
   });
-  const failure = async () =>
-    diskFailure(
+  const serverError = async () =>
+    toDiskError(
       `the backup helper process for VM ${spec.name} failed: ${(await lastOutput(dir)) ?? 'it exited without output'}`,
     );
   const qmp = process && (await connectMonitor(dir, process, signal));
-  if (process === null || qmp === null) throw await failure();
+  if (process === null || qmp === null) throw await serverError();
   try {
     await qmp.run('nbd-server-start', { addr: { type: 'unix', data: { path: SOCKET } } }, { signal, timeoutMs: null });
     for (const { name } of files)
       await qmp.run('block-export-add', { type: 'nbd', id: name, 'node-name': name, writable: true }, { signal });
   } catch (error) {
     qmp.close();
-    throw signal.aborted || (await lastOutput(dir)) === null ? error : await failure();
+    throw signal.aborted || (await lastOutput(dir)) === null ? error : await serverError();
   }
   return {
     detach: qmp.close,
     finish: async (): Promise<void> => {
-      // The VM has flushed its copies. An answer proves that the server was still running then.
+      // The VM has flushed its copies. A response confirms that the server was still running at that point.
       if ((await qmp.run('query-status', {}, { signal, timeoutMs: null }).catch(() => null)) === null)
-        throw await failure();
+        throw await serverError();
       await qmp.run('quit').catch(() => undefined);
-      if (!(await isGoneWithin(process, EXIT_MS)))
+      if (!(await waitForProcessExit(process, EXIT_TIMEOUT_MS)))
         throw new AppError('TIMEOUT', { message: `the backup helper process for VM ${spec.name} did not exit` });
-      if (/Failed to flush/.test((await lastOutput(dir)) ?? '')) throw await failure();
+      if (/Failed to flush/.test((await lastOutput(dir)) ?? '')) throw await serverError();
     },
   };
 };
 
-/** Kills the VM's backup server if one is running, also one that an earlier agent started, and deletes its directory. */
+/** Kills the VM's backup server if one is running, even if a previous agent started it, and deletes its directory. */
 export const removeBackupServer = async ({ launcher, spec, dir: vmDir }: BackupSource): Promise<void> => {
   const dir = join(vmDir, SERVER_DIR);
   if (!existsSync(dir)) return;
   const process = await findQemu(dir);
   if (process !== null) {
-    await launcher.kill({ name: `${unitPrefixOf(spec)}-*`, pid: process.pid });
-    await isGoneWithin(process, EXIT_MS);
+    await launcher.kill({ name: `${unitNamePrefix(spec)}-*`, pid: process.pid });
+    await waitForProcessExit(process, EXIT_TIMEOUT_MS);
   }
   await rm(dir, { recursive: true, force: true });
 };

@@ -1,16 +1,22 @@
-/** Which files a machine reads from: a disk may name the copy of its own image and nothing else, and QEMU is told that base instead of reading it there. */
+/**
+ * Validates the backing files of a VM's disks before the VM starts. A disk may refer only to the pool's copy of its own
+ * image. The agent passes the validated backing file to QEMU explicitly, so QEMU does not rely on the disk header.
+ */
 import type { VmDisk, VmSpec, Volume } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import { requireHarmless } from './disk-header';
+import { validateDiskHeader } from './disk-header';
 
-/** The base of each disk; null: it has none. Throws IMAGE_INVALID, and POOL_UNUSABLE for a file that cannot be opened. */
-export const basesOf = async (
+/**
+ * Returns the backing volume of each disk, or null for a disk without one. Also validates the seed and the ISO.
+ * @throws AppError `IMAGE_INVALID`, or `POOL_UNUSABLE` if a file cannot be opened.
+ */
+export const resolveBackingVolumes = async (
   { disks, seed, iso }: VmSpec,
-  pathOf: (volume: Volume) => string,
+  getPath: (volume: Volume) => string,
 ): Promise<readonly (Volume | null)[]> => {
-  const baseOf = async ({ volume, image }: Pick<VmDisk, 'volume' | 'image'>): Promise<Volume | null> => {
+  const resolveBacking = async ({ volume, image }: Pick<VmDisk, 'volume' | 'image'>): Promise<Volume | null> => {
     const { name, pool } = volume;
-    const base = await requireHarmless({ ...volume, path: pathOf(volume) }).catch((error: Error) => {
+    const base = await validateDiskHeader({ ...volume, path: getPath(volume) }).catch((error: Error) => {
       throw isAppError(error)
         ? error
         : new AppError('POOL_UNUSABLE', {
@@ -22,6 +28,6 @@ export const basesOf = async (
       message: `volume ${name} has the backing file ${base.name}, which is not the image of this disk`,
     });
   };
-  const others = [seed, iso?.volume].flatMap((volume) => (volume ? [{ volume, image: null }] : []));
-  return (await Promise.all([...disks, ...others].map(baseOf))).slice(0, disks.length);
+  const readOnlyVolumes = [seed, iso?.volume].flatMap((volume) => (volume ? [{ volume, image: null }] : []));
+  return (await Promise.all([...disks, ...readOnlyVolumes].map(resolveBacking))).slice(0, disks.length);
 };

@@ -1,64 +1,74 @@
 /**
- * Whoever can write the header of a disk chooses which files of the host QEMU opens with it: the node that has sent it, any node of a shared pool, a QEMU that
- * was broken into. So it is read here, through no link, before a tool is given the disk.
+ * Validates disk headers before a QEMU tool opens the disk. A qcow2 header can make QEMU open any file on the host, and
+ * it may have been written by another node or by a compromised QEMU. Symbolic links are never followed.
  */
 import { constants } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { baseIn, flawOfHeader, HEAD_BYTES, readQcow2Header } from '@quorate/core/compute/image-header';
+import {
+  findHeaderProblem,
+  IMAGE_HEADER_BYTES,
+  parseBaseImage,
+  readQcow2Header,
+} from '@quorate/core/compute/image-header';
 import { AppError } from '@quorate/core/errors/app-error';
 
-type Base = ReturnType<typeof baseIn>;
-/** `name`: what it is called in an error. */
+type Base = ReturnType<typeof parseBaseImage>;
+/** `name` identifies the disk in error messages. */
 type Disk = { readonly path: string; readonly name: string; readonly format: 'qcow2' | 'raw' };
 
-/** Null: it is a link, or no plain file. */
-const headOf = async (path: string): Promise<Buffer | null> => {
+/** Reads the start of a file. Returns null for a symbolic link or any other non-regular file. */
+const readFileHead = async (path: string): Promise<Buffer | null> => {
   const flags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
   const file = await open(path, flags).catch((error: NodeJS.ErrnoException) =>
     error.code === 'ELOOP' ? null : Promise.reject(error),
   );
   try {
     if (file === null || !(await file.stat()).isFile()) return null;
-    const { buffer, bytesRead } = await file.read(Buffer.alloc(HEAD_BYTES), 0, HEAD_BYTES, 0);
+    const { buffer, bytesRead } = await file.read(Buffer.alloc(IMAGE_HEADER_BYTES), 0, IMAGE_HEADER_BYTES, 0);
     return buffer.subarray(0, bytesRead);
   } finally {
     await file?.close();
   }
 };
 
-/** What keeps a qcow2 file from standing alone, as far as its header tells; null: nothing. */
-export const flawOfAlone = async (path: string): Promise<string | null> => {
-  const header = readQcow2Header((await headOf(path)) ?? new Uint8Array());
-  return header === null ? 'is not a qcow2 file' : flawOfHeader(header);
+/**
+ * Checks from its header that a file is a self-contained qcow2 image. Returns the problem, or null if there is none.
+ */
+export const findStandaloneQcow2Problem = async (path: string): Promise<string | null> => {
+  const header = readQcow2Header((await readFileHead(path)) ?? new Uint8Array());
+  return header === null ? 'is not a qcow2 file' : findHeaderProblem(header);
 };
 
-/** Resolves to the base that it reads from; null: none. Throws IMAGE_INVALID when it, or that base, leads to any other file, and as `open` does. */
-export const requireHarmless = async ({ path, name, format }: Disk): Promise<Base> => {
-  const invalid = (why: string) =>
+const findRawFileFlaw = async (path: string): Promise<string | null> =>
+  (await readFileHead(path)) === null ? 'is not a regular file' : null;
+
+/**
+ * Validates a disk and returns its backing file, or null if it has none.
+ * @throws AppError `IMAGE_INVALID` if the disk or its backing file refers to any file other than an image in the same
+ *   pool. Errors from `open` are passed through.
+ */
+export const validateDiskHeader = async ({ path, name, format }: Disk): Promise<Base> => {
+  const invalid = (reason: string) =>
     new AppError('IMAGE_INVALID', {
-      message: `${name} ${why}`,
+      message: `${name} ${reason}`,
       hint: 'Quorate does not create disk files like this one. Check whether the file has been tampered with.',
     });
-  const head = await headOf(path);
+  const head = await readFileHead(path);
   if (head === null) throw invalid('is not a regular file');
   if (format === 'raw') return null;
   const header = readQcow2Header(head);
   if (header === null) throw invalid('is not a qcow2 file');
   if (header.hasDataFile) throw invalid('has an external data file');
   if (header.backing === null) return null;
-  const base = baseIn(head, header);
+  const base = parseBaseImage(head, header);
   if (base === null) throw invalid('has a backing file that is not an image in its storage pool');
-  const there = join(dirname(path), base.name);
-  const flaw =
-    base.format === 'qcow2'
-      ? await flawOfAlone(there)
-      : (await headOf(there)) === null
-        ? 'is not a regular file'
-        : null;
+  const basePath = join(dirname(path), base.name);
+  const flaw = base.format === 'qcow2' ? await findStandaloneQcow2Problem(basePath) : await findRawFileFlaw(basePath);
   if (flaw !== null) throw invalid(`has the backing file ${base.name}, which ${flaw}`);
   return base;
 };
 
-export const namesDataFile = async (path: string): Promise<boolean> =>
-  readQcow2Header((await headOf(path)) ?? new Uint8Array())?.hasDataFile === true;
+/** Returns true if the file has a qcow2 header that refers to an external data file. */
+export const hasExternalDataFile = async (path: string): Promise<boolean> =>
+  readQcow2Header((await readFileHead(path)) ?? new Uint8Array())?.hasDataFile === true;

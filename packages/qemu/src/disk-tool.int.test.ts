@@ -4,11 +4,11 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createDiskTool } from './disk-tool';
-import { qemuHere } from './testing/installed';
+import { installedQemu } from './testing/installed';
 
 const MIB = 2 ** 20;
 const { signal } = new AbortController();
-const tool = createDiskTool(dirname(qemuHere?.img ?? ''));
+const tool = createDiskTool(dirname(installedQemu?.img ?? ''));
 let path = '';
 let dir = '';
 beforeEach(() => {
@@ -17,7 +17,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(dir, { recursive: true, force: true }));
 
-describe.skipIf(qemuHere === null)('creating an empty disk', () => {
+describe.skipIf(installedQemu === null)('creating an empty disk', () => {
   it('accepts a base that is copied later, as a 0.3.2 replica requests', async () => {
     await tool.create({ path, format: 'qcow2', sizeBytes: 2 * MIB, base: { name: 'base', format: 'raw' } }, signal);
     writeFileSync(join(dir, 'base'), Buffer.alloc(MIB, 7));

@@ -1,4 +1,7 @@
-/** The disks of a machine: through its QEMU while that holds them, else with qemu-img. */
+/**
+ * Queries, resizes and snapshots a VM's disks, through QMP while the VM is running and with qemu-img while it is
+ * stopped.
+ */
 import { AppError } from '@quorate/core/errors/app-error';
 import { exec } from '@quorate/kit/exec';
 import { z } from 'zod';
@@ -19,31 +22,33 @@ const BlocksSchema = z.array(
 const JobsSchema = z.array(z.object({ id: z.string(), status: z.string(), error: z.string().optional() }));
 const StatsSchema = z.array(z.object({ stats: z.object({ rd_bytes: z.number(), wr_bytes: z.number() }) }));
 
-/** None of these is cut short: a table of snapshots that is half written is worse than a wait. */
+/**
+ * Operations on all disks of a VM. Changes cannot be aborted, because that could leave a partially written snapshot
+ * table.
+ */
 export type Disks = {
-  readonly look: () => Promise<readonly Image[]>;
+  readonly query: () => Promise<readonly Image[]>;
   readonly resize: (index: number, sizeBytes: number) => Promise<void>;
-  /** With the memory, where there is a process. */
+  /** Creates a snapshot, which includes the memory if the VM is running. */
   readonly snapshot: (name: string) => Promise<void>;
-  /** From each disk that has it. */
+  /** Deletes the snapshot from every disk that has it. */
   readonly deleteSnapshot: (name: string) => Promise<void>;
   readonly revert: (name: string) => Promise<void>;
 };
 
-/** The entry of a snapshot in a disk, if that has it. */
-export const snapshotIn = ({ snapshots }: Image, name: string) => snapshots.find((one) => one.name === name);
+/** Returns the disk's snapshot with this name, or undefined. */
+export const findSnapshot = ({ snapshots }: Image, name: string) => snapshots.find((entry) => entry.name === name);
 
-/** What QEMU said of a disk, as an error. */
-export const diskFailure = (words: string): AppError =>
-  new AppError(/No space left|quota exceeded/i.test(words) ? 'POOL_FULL' : 'QEMU_FAILED', { message: words });
+/** Converts a QEMU error message about a disk to POOL_FULL or QEMU_FAILED. */
+export const toDiskError = (message: string): AppError =>
+  new AppError(/No space left|quota exceeded/i.test(message) ? 'POOL_FULL' : 'QEMU_FAILED', { message });
 
 /**
- * While no process holds them.
- *
- * @param stopping - Aborts when the agent stops. After that no command starts, and a command that only reads is killed.
- * A command that is changing a disk may finish.
+ * Returns the disk operations for a stopped VM, which use qemu-img.
+ * @param stopping - Aborts when the agent stops. After that, no command starts and read-only commands are killed. A
+ *   command that is changing a disk may finish.
  */
-export const restingDisks = (
+export const offlineDisks = (
   img: string,
   files: readonly { readonly path: string; readonly format: string }[],
   stopping: AbortSignal,
@@ -56,39 +61,41 @@ export const restingDisks = (
       maxBytes: 4 * 2 ** 20,
       ...abortable,
     });
-    if (code !== 0) throw diskFailure(stderr.trim().replaceAll('\n', ' ') || `qemu-img ${args[0]} failed`);
+    if (code !== 0) throw toDiskError(stderr.trim().replaceAll('\n', ' ') || `qemu-img ${args[0]} failed`);
     return stdout;
   };
-  // "qemu-img snapshot" has no other way to be told the format.
-  const named = files.map(({ path, format }) => [
+  // `--image-opts` is the only way to specify the format for `qemu-img snapshot`.
+  const imageArguments = files.map(({ path, format }) => [
     '--image-opts',
     `driver=${format},file.driver=file,file.filename=${path.replaceAll(',', ',,')}`,
   ]);
-  const look = () =>
-    Promise.all(named.map(async (file) => ImageSchema.parse(JSON.parse(await run('info', '--output=json', ...file)))));
-  const each = async (option: string, name: string, of = named): Promise<void> => {
-    for (const file of of) await run('snapshot', option, name, ...file);
+  const query = () =>
+    Promise.all(
+      imageArguments.map(async (file) => ImageSchema.parse(JSON.parse(await run('info', '--output=json', ...file)))),
+    );
+  const runSnapshotCommand = async (option: string, name: string, targets = imageArguments): Promise<void> => {
+    for (const file of targets) await run('snapshot', option, name, ...file);
   };
   return {
-    look,
-    resize: async (index, sizeBytes) => void (await run('resize', ...(named[index] ?? []), String(sizeBytes))),
-    snapshot: (name) => each('-c', name),
+    query,
+    resize: async (index, sizeBytes) => void (await run('resize', ...(imageArguments[index] ?? []), String(sizeBytes))),
+    snapshot: (name) => runSnapshotCommand('-c', name),
     deleteSnapshot: async (name) => {
-      const having = (await look()).map((image) => snapshotIn(image, name) !== undefined);
-      const those = named.filter((_, index) => having[index]);
-      await each('-d', name, those);
+      const hasSnapshot = (await query()).map((image) => findSnapshot(image, name) !== undefined);
+      const targets = imageArguments.filter((_, index) => hasSnapshot[index]);
+      await runSnapshotCommand('-d', name, targets);
     },
-    revert: (name) => each('-a', name),
+    revert: (name) => runSnapshotCommand('-a', name),
   };
 };
 
-/** Of a process, which has `count` of them. */
-export const heldDisks = (qmp: Qmp, count: number): Disks => {
+/** Returns the disk operations for a running VM with `count` disks, which use QMP. */
+export const onlineDisks = (qmp: Qmp, count: number): Disks => {
   const devices = Array.from({ length: count }, (_, index) => diskNode(index));
   const job = (command: string, tag: string) =>
     runJob(qmp, command, { tag, devices, ...(command === 'snapshot-delete' ? {} : { vmstate: diskNode(0) }) });
   return {
-    look: async () => {
+    query: async () => {
       const blocks = BlocksSchema.parse(await qmp.run('query-block', {}, { timeoutMs: null }));
       return devices.flatMap(
         (node) => blocks.find(({ inserted }) => inserted?.['node-name'] === node)?.inserted?.image ?? [],
@@ -101,21 +108,23 @@ export const heldDisks = (qmp: Qmp, count: number): Disks => {
   };
 };
 
-/** The command itself succeeds whatever comes of it; why a job failed is told only until it is dismissed. */
+/**
+ * Runs a snapshot job. The command succeeds even if the job fails, so the job's error is read before it is dismissed.
+ */
 const runJob = async (qmp: Qmp, command: string, args: Readonly<Record<string, unknown>>): Promise<void> => {
-  // That of an agent which died, perhaps.
+  // A previous agent may have died and left a job behind.
   await finishJob(qmp, 'snapshot');
   await qmp.run(command, { 'job-id': 'snapshot', ...args }, { timeoutMs: null });
   const error = await finishJob(qmp, 'snapshot');
-  if (error !== null) throw diskFailure(`the QEMU command "${command}" failed: ${error}`);
+  if (error !== null) throw toDiskError(`the QEMU command "${command}" failed: ${error}`);
 };
 
-/** Waits for the end of a job, if there is one of that name, and dismisses it. Resolves to why it failed; null when it did not. */
+/** Waits for the job with this ID, if it exists, and dismisses it. Returns the job's error message, or null. */
 export const finishJob = async (qmp: Qmp, id: string, signal?: AbortSignal): Promise<string | null> => {
   const { job } = await qmp.until(
     async () => {
       const found = JobsSchema.parse(await qmp.run('query-jobs', {}, { signal, timeoutMs: null })).find(
-        (one) => one.id === id,
+        (entry) => entry.id === id,
       );
       return found === undefined || found.status === 'concluded' ? { job: found } : null;
     },
@@ -125,8 +134,8 @@ export const finishJob = async (qmp: Qmp, id: string, signal?: AbortSignal): Pro
   return job?.error ?? null;
 };
 
-/** The disk for which QEMU holds the guest. `index` is -1 for one that is not the machine's own. */
-export const failedDisk = async (qmp: Qmp): Promise<{ readonly index: number; readonly isFull: boolean }> => {
+/** Returns the disk whose I/O error paused the guest. `index` is -1 if it is not one of the disks in the VM's spec. */
+export const findFailedDisk = async (qmp: Qmp): Promise<{ readonly index: number; readonly isFull: boolean }> => {
   const found = BlocksSchema.parse(await qmp.run('query-block')).find((block) => (block['io-status'] ?? 'ok') !== 'ok');
   return {
     index: Number(/^disk(\d+)$/.exec(found?.inserted?.['node-name'] ?? '')?.[1] ?? -1),
@@ -134,11 +143,11 @@ export const failedDisk = async (qmp: Qmp): Promise<{ readonly index: number; re
   };
 };
 
-/** Of all disks together, since the process began. */
-export const diskCounters = async (
+/** Returns the total bytes read and written on all disks since QEMU started. */
+export const readDiskCounters = async (
   qmp: Qmp,
 ): Promise<{ readonly diskReadBytes: number; readonly diskWrittenBytes: number }> => {
-  const all = StatsSchema.parse(await qmp.run('query-blockstats', {}, { timeoutMs: null }));
-  const sum = (key: 'rd_bytes' | 'wr_bytes'): number => all.reduce((bytes, { stats }) => bytes + stats[key], 0);
+  const blockStats = StatsSchema.parse(await qmp.run('query-blockstats', {}, { timeoutMs: null }));
+  const sum = (key: 'rd_bytes' | 'wr_bytes'): number => blockStats.reduce((bytes, { stats }) => bytes + stats[key], 0);
   return { diskReadBytes: sum('rd_bytes'), diskWrittenBytes: sum('wr_bytes') };
 };

@@ -10,13 +10,15 @@ import { text } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
 import { FILES } from './arguments';
 
-/** What the guard of a high-availability VM writes to the log after it has killed QEMU. Guards of 0.3.2 write the same. */
-export const GUARD_MESSAGE = 'its claim was not renewed in time, so its guard has ended it';
+/**
+ * The line that the HA watchdog writes to the log after it has killed QEMU. It must match the text that 0.3.2 writes.
+ */
+export const WATCHDOG_KILL_MESSAGE = 'its claim was not renewed in time, so its guard has ended it';
 
 const RECORD_PREFIX = 'quorate-exit';
 const TAIL_BYTES = 4_096;
 const SHOWN_LINES = 3;
-/** The record follows the exit within milliseconds. It never comes if the launcher's process has ended. */
+/** The record follows the exit within milliseconds. It is never written if the launcher's process has exited. */
 const RECORD_WAIT_MS = 1_000;
 const RECORD_POLL_MS = 20;
 
@@ -24,7 +26,7 @@ const RECORD_POLL_MS = 20;
 type Exit = { readonly result: string; readonly code: string; readonly status: string };
 
 /** Converts the arguments of a child process's `exit` event. */
-export const exitOf = (status: number | null, signal: string | null): Exit =>
+export const toExit = (status: number | null, signal: string | null): Exit =>
   signal === null
     ? { result: 'exit-code', code: 'exited', status: String(status) }
     : { result: 'signal', code: 'killed', status: signal.replace(/^SIG/, '') };
@@ -32,21 +34,23 @@ export const exitOf = (status: number | null, signal: string | null): Exit =>
 /** systemd substitutes these variables in a unit's `ExecStopPost=`. */
 export const SYSTEMD_EXIT: Exit = { result: '$SERVICE_RESULT', code: '$EXIT_CODE', status: '$EXIT_STATUS' };
 
-/** One line without its line break. It names the run, because it may be written after the next run has begun. */
-export const exitRecord = (run: string, { result, code, status }: Exit): string =>
+/**
+ * Formats an exit record, without a newline. It includes the run name, because the next run may already have started.
+ */
+export const formatExitRecord = (run: string, { result, code, status }: Exit): string =>
   `${RECORD_PREFIX} ${run} ${result} ${code} ${status}`;
 
 /** The current size of the QEMU log in a VM's directory, in bytes. */
 export const logSize = (dir: string): number => statSync(join(dir, FILES.log), { throwIfNoEntry: false })?.size ?? 0;
 
 /** The last lines that QEMU printed in its current or latest run, without warnings. Null if there are none. */
-export const lastOutput = async (dir: string): Promise<string | null> => outputOf(await readLines(dir, 0));
+export const lastOutput = async (dir: string): Promise<string | null> => formatOutput(await readLines(dir, 0));
 
 /**
- * Describes the end of a process that nobody asked to stop, and claims no more than is known.
- *
+ * Describes why QEMU exited unexpectedly, based on its log.
  * @param run - The name of the run that ended.
- * @param aliveAtBytes - The size of the log when QEMU last answered. Earlier lines are ignored. Null if the agent was not running.
+ * @param aliveAtBytes - The size of the log when QEMU last responded. Earlier lines are ignored. Null if the agent was
+ *   not running.
  */
 export const describeExit = async (
   dir: string,
@@ -54,18 +58,21 @@ export const describeExit = async (
 ): Promise<string> => {
   const exit = await waitForExit(dir, run);
   const tail = await readLines(dir, 0);
-  if (tail.includes(GUARD_MESSAGE)) return 'QEMU was killed because the HA lease of the VM was not renewed in time.';
+  if (tail.includes(WATCHDOG_KILL_MESSAGE))
+    return 'QEMU was killed because the HA lease of the VM was not renewed in time.';
   if (exit?.result === 'oom-kill') return "QEMU was killed by the kernel's out-of-memory killer.";
   // SIGKILL gives QEMU no chance to write anything.
   if (exit?.status === 'KILL')
     return 'QEMU was killed by SIGKILL. If it was not killed manually, check the kernel log of the node for the out-of-memory killer.';
 
-  const output = outputOf(aliveAtBytes === null ? tail.slice(-1).filter(isFatal) : await readLines(dir, aliveAtBytes));
-  const summary = exit === null ? 'QEMU exited unexpectedly, and its exit status is unknown.' : summaryOf(exit);
+  const output = formatOutput(
+    aliveAtBytes === null ? tail.slice(-1).filter(isFatal) : await readLines(dir, aliveAtBytes),
+  );
+  const summary = exit === null ? 'QEMU exited unexpectedly, and its exit status is unknown.' : summarizeExit(exit);
   return output === null ? summary : `${summary} Last output: ${output}`;
 };
 
-const summaryOf = ({ code, status }: Exit): string =>
+const summarizeExit = ({ code, status }: Exit): string =>
   code === 'exited' ? `QEMU exited with status ${status}.` : `QEMU was terminated by SIG${status}.`;
 
 /** Whether QEMU always exits after this line, so that it explains the exit even if its age is unknown. */
@@ -91,7 +98,7 @@ const readTail = (dir: string, fromByte: number): Promise<string> => {
 const readLines = async (dir: string, fromByte: number): Promise<string[]> =>
   (await readTail(dir, fromByte)).split('\n').filter((line) => line.trim() !== '' && !line.startsWith(RECORD_PREFIX));
 
-const outputOf = (lines: readonly string[]): string | null => {
+const formatOutput = (lines: readonly string[]): string | null => {
   const errors = lines.filter((line) => !/(^|: )warning: /i.test(line)).slice(-SHOWN_LINES);
   // QEMU prefixes a message with its own name and with the whole option that it rejected.
   return errors.map((line) => line.replace(/^\S*qemu-system-\w+: (-\w+ \{.*\}: )?/, '')).join(' ') || null;

@@ -2,7 +2,7 @@
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 
 /** Each ID is used as both the user ID and the group ID. */
-export type GuestUsers = { readonly ofVm: (vmId: string) => number; readonly ofSwitch: number };
+export type GuestUsers = { readonly forVm: (vmId: string) => number; readonly forSwitch: number };
 
 /** systemd and the distributions assign no IDs from here on: https://systemd.io/UIDS-GIDS/ */
 const FIRST_VM_UID = 0x7000_0000;
@@ -13,10 +13,10 @@ const NOBODY = 65_534;
 const REQUIRED_CAPABILITIES = [1, 5, 6, 7];
 
 const SEPARATE_USERS: GuestUsers = {
-  ofVm: (vmId) => FIRST_VM_UID + Number.parseInt(vmId.slice(0, 6), 16),
-  ofSwitch: SWITCH_UID,
+  forVm: (vmId) => FIRST_VM_UID + Number.parseInt(vmId.slice(0, 6), 16),
+  forSwitch: SWITCH_UID,
 };
-const NOBODY_FOR_ALL: GuestUsers = { ofVm: () => NOBODY, ofSwitch: NOBODY };
+const NOBODY_FOR_ALL: GuestUsers = { forVm: () => NOBODY, forSwitch: NOBODY };
 
 /**
  * Chooses the users that the current user namespace can represent.
@@ -24,7 +24,7 @@ const NOBODY_FOR_ALL: GuestUsers = { ofVm: () => NOBODY, ofSwitch: NOBODY };
  * @param idMaps - The contents of /proc/self/uid_map and /proc/self/gid_map.
  * @returns A user for each VM where possible, otherwise `nobody` for all. Null if not even `nobody` is mapped.
  */
-export const guestUsersFor = (idMaps: readonly string[]): GuestUsers | null => {
+export const chooseGuestUsers = (idMaps: readonly string[]): GuestUsers | null => {
   const areMapped = (first: number, last: number): boolean =>
     idMaps.every((map) =>
       map.split('\n').some((line) => {
@@ -36,15 +36,17 @@ export const guestUsersFor = (idMaps: readonly string[]): GuestUsers | null => {
   return areMapped(NOBODY, NOBODY) ? NOBODY_FOR_ALL : null;
 };
 
-/** `guestUsersFor` the current process. A kernel without user namespaces has no ID maps, and all IDs are available. */
+/**
+ * Calls `chooseGuestUsers` for this process. A kernel without user namespaces has no ID maps, so all IDs are available.
+ */
 export const readGuestUsers = async (): Promise<GuestUsers | null> => {
   const maps = await Promise.all(['uid_map', 'gid_map'].map((name) => readFileIfExists(`/proc/self/${name}`)));
-  return guestUsersFor(maps.filter((map) => map !== null));
+  return chooseGuestUsers(maps.filter((map) => map !== null));
 };
 
 const isBitSet = (mask: bigint, bit: number): boolean => ((mask >> BigInt(bit)) & 1n) === 1n;
 
-/** Whether this process can start children that switch to another user, and can still reach and kill them afterwards. */
+/** Returns true if this process can start children that switch to another user, and can still access and kill them. */
 export const canChangeUser = async (): Promise<boolean> => {
   if (process.getuid?.() !== 0 || (await readFileIfExists('/proc/self/setgroups'))?.trim() === 'deny') return false;
   const effective = /^CapEff:\s*([0-9a-f]+)$/m.exec((await readFileIfExists('/proc/self/status')) ?? '')?.[1] ?? '0';

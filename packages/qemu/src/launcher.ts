@@ -1,28 +1,34 @@
-/** How a QEMU comes to run apart from the agent, and how it is killed. */
+/**
+ * Defines how QEMU and helper processes are started so that they outlive the agent, and implements this with detached
+ * processes. `unit-launcher.ts` implements it with systemd units.
+ */
 import { chmodSync } from 'node:fs';
 import { join } from 'node:path';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { execDetached } from '@quorate/kit/exec-detached';
 import { FILES } from './arguments';
-import { exitOf, exitRecord } from './exit-report';
+import { formatExitRecord, toExit } from './exit-report';
 import { confinementArguments, type GuestUsers } from './guest-users';
 
-export type Launch = {
+export type LaunchOptions = {
   readonly spec: VmSpec;
-  /** Of this one run. */
+  /** A name that is unique to this run of the VM. */
   readonly name: string;
   readonly dir: string;
-  /** Ends with QEMU's arguments: more may be added. */
+  /** The command line. It ends with QEMU's arguments, so the launcher can append more. */
   readonly command: readonly string[];
-  /** Files that it writes, outside of its directory. */
+  /** The files outside `dir` that QEMU writes to. */
   readonly disks: readonly string[];
-  /** Runs of other machines. */
+  /** The runs of other VMs, which determine the order of shutdown. */
   readonly others: readonly { readonly name: string; readonly startOrder: number }[];
   /** Aborts a start that still waits for the service manager. No process is left then. */
   readonly signal: AbortSignal;
 };
 
-/** A program that machines need beside them. `name`: a word or two with hyphens, for its unit. `mayKill`: it may send signals to a QEMU. */
+/**
+ * A helper process for VMs, such as the HA watchdog or a network switch. `name` is one or two hyphenated words for the
+ * unit name. `mayKill` allows the helper to send signals to QEMU.
+ */
 export type Helper = {
   readonly name: string;
   readonly file: string;
@@ -37,17 +43,20 @@ export type Helper = {
 export type Launcher = {
   /** Null if VMs and the switch must run as the daemon's user. */
   readonly users: GuestUsers | null;
-  /** Resolves to its pid; 0 when it has ended already. It is the agent's user, without privileges, and writes in `cwd` alone. */
+  /**
+   * Starts a helper and returns its PID, or 0 if it has already exited. The helper runs unprivileged as the agent's
+   * user, and writes only to `cwd`.
+   */
   readonly helper: (helper: Helper) => Promise<number>;
-  /** Resolves to its pid; 0 when it has ended already. */
-  readonly launch: (launch: Launch) => Promise<number>;
-  /** Does not wait for its end. */
+  /** Starts QEMU and returns its PID, or 0 if it has already exited. */
+  readonly launch: (launch: LaunchOptions) => Promise<number>;
+  /** Sends SIGKILL without waiting for the exit. */
   readonly kill: (run: { readonly name: string; readonly pid: number }) => Promise<void>;
 };
 
 /**
- * As a process in a session of its own: where no service manager ends all that the agent has started.
- *
+ * Creates a launcher that starts each process in its own session. Use it only if no service manager kills the agent's
+ * children.
  * @param users - Requires a daemon that can change users (`canChangeUser`).
  */
 export const detachedLauncher = (searchPath: string, users: GuestUsers | null = null, qemuVersion = ''): Launcher => ({
@@ -57,11 +66,11 @@ export const detachedLauncher = (searchPath: string, users: GuestUsers | null = 
   launch: ({ spec, name, dir, command: [file = '', ...args] }) => {
     // The VM's user must reach the sockets in its working directory. The parent directory keeps all other users out.
     if (users !== null) chmodSync(dir, 0o711);
-    return execDetached(file, [...args, ...confinementArguments(users?.ofVm(spec.id) ?? null, qemuVersion)], {
+    return execDetached(file, [...args, ...confinementArguments(users?.forVm(spec.id) ?? null, qemuVersion)], {
       cwd: dir,
       env: { PATH: searchPath },
       logFile: join(dir, FILES.log),
-      exitLine: (status, signal) => exitRecord(name, exitOf(status, signal)),
+      exitLine: (status, signal) => formatExitRecord(name, toExit(status, signal)),
     });
   },
   kill: async ({ pid }) => {

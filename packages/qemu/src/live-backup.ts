@@ -1,6 +1,6 @@
 /**
- * Copies the disks of a machine that runs, all as they are at one instant: QEMU saves each block before the guest overwrites it. That QEMU may be a user who can
- * open no further file, so it sends each copy to a backup server (`backup-server.ts`).
+ * Creates a point-in-time copy of all disks of a running VM. QEMU copies each block before the guest overwrites it. The
+ * VM's QEMU may run as a user that cannot open new files, so it sends the data to a backup server (`backup-server.ts`).
  */
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
@@ -9,34 +9,43 @@ import { finishJob } from './disks';
 import { findQemu } from './process';
 import type { Qmp } from './qmp';
 
-/** `targets`: empty qcow2 files of the sizes of the disks, one for each of `diskNodes`. See `startBackupServer` for the rest. */
-type Wish = BackupSource & {
+/**
+ * `targets` has one empty qcow2 file of the right size for each of `diskNodes`. See `startBackupServer` for the other
+ * fields.
+ */
+type LiveBackupOptions = BackupSource & {
   readonly qmp: Qmp;
   readonly diskNodes: readonly string[];
   readonly targets: readonly string[];
   readonly program: string;
   readonly runName: string;
 };
-type Run = { readonly signal: AbortSignal; readonly onPercent: (percent: number) => void };
+type ProgressOptions = { readonly signal: AbortSignal; readonly onPercent: (percent: number) => void };
 
 const JobsSchema = z.array(
   z.object({ id: z.string(), status: z.string(), 'current-progress': z.number(), 'total-progress': z.number() }),
 );
 const StatusSchema = z.object({ status: z.string() });
 
-/** Of its job, its node and its NBD export. */
-const nameOf = (index: number): string => `backup${index}`;
+/** Returns the name of a disk's backup job, block node and NBD export. */
+const backupName = (index: number): string => `backup${index}`;
 
-/** Throws POOL_FULL and QEMU_FAILED; the guest goes on in either case. */
-export const copyLive = async (wish: Wish, { signal, onPercent }: Run): Promise<void> => {
-  const { qmp, diskNodes, targets, program, runName } = wish;
-  const names = diskNodes.map((_, index) => nameOf(index));
-  await endLeftOver(wish);
+/**
+ * Copies the disks of a running VM to the target files. The guest keeps running if the copy fails.
+ * @throws AppError `POOL_FULL` or `QEMU_FAILED`.
+ */
+export const copyRunningDisks = async (
+  options: LiveBackupOptions,
+  { signal, onPercent }: ProgressOptions,
+): Promise<void> => {
+  const { qmp, diskNodes, targets, program, runName } = options;
+  const names = diskNodes.map((_, index) => backupName(index));
+  await cleanUpLiveBackup(options);
   let server: Awaited<ReturnType<typeof startBackupServer>> | undefined;
   try {
     server = await startBackupServer(
-      wish,
-      { program, runName, files: targets.map((path, index) => ({ name: nameOf(index), path })) },
+      options,
+      { program, runName, files: targets.map((path, index) => ({ name: backupName(index), path })) },
       signal,
     );
     for (const name of names)
@@ -49,38 +58,43 @@ export const copyLive = async (wish: Wish, { signal, onPercent }: Run): Promise<
       });
     const actions = diskNodes.map((device, index) => ({
       type: 'blockdev-backup',
-      data: { 'job-id': nameOf(index), device, target: nameOf(index), sync: 'full', 'auto-dismiss': false },
+      data: { 'job-id': backupName(index), device, target: backupName(index), sync: 'full', 'auto-dismiss': false },
     }));
     await qmp.run('transaction', { actions, properties: { 'completion-mode': 'grouped' } }, { timeoutMs: null });
-    await qmp.until(() => isConcluded(qmp, { names, onPercent }), { signal, everyMs: 1_000 });
-    // A job that has failed ends like any other.
-    const why = await endJobs(qmp, names);
-    if (why !== null)
-      throw new AppError(/No space left|quota/i.test(why) ? 'POOL_FULL' : 'QEMU_FAILED', {
-        message: `failed to copy a disk: ${why}`,
+    await qmp.until(() => pollJobs(qmp, { names, onPercent }), { signal, everyMs: 1_000 });
+    // A failed job also has the status "concluded", so its error must be checked.
+    const jobError = await stopJobs(qmp, names);
+    if (jobError !== null)
+      throw new AppError(/No space left|quota/i.test(jobError) ? 'POOL_FULL' : 'QEMU_FAILED', {
+        message: `failed to copy a disk: ${jobError}`,
       });
     await server.finish();
   } finally {
     server?.detach();
     // A stopping agent has lost the monitor. The server then stays, because the guest's writes would fail without it.
-    await endLeftOver(wish).catch(async () => (await findQemu(wish.dir)) === null && removeBackupServer(wish));
+    await cleanUpLiveBackup(options).catch(
+      async () => (await findQemu(options.dir)) === null && removeBackupServer(options),
+    );
   }
 };
 
-/** Ends the VM's backup jobs and its backup server, and resumes a guest that a failed job has paused. `qmp` is null for a stopped VM. */
-export const endLeftOver = async ({
+/**
+ * Stops the VM's backup jobs and backup server, and resumes a guest that a failed job paused. `qmp` is null for a
+ * stopped VM.
+ */
+export const cleanUpLiveBackup = async ({
   qmp,
   diskNodes,
   ...source
-}: BackupSource & Pick<Wish, 'diskNodes'> & { readonly qmp: Qmp | null }): Promise<void> => {
-  const names = diskNodes.map((_, index) => nameOf(index));
-  if (qmp !== null) await endJobs(qmp, names);
+}: BackupSource & Pick<LiveBackupOptions, 'diskNodes'> & { readonly qmp: Qmp | null }): Promise<void> => {
+  const names = diskNodes.map((_, index) => backupName(index));
+  if (qmp !== null) await stopJobs(qmp, names);
   await removeBackupServer(source);
 };
 
-const isConcluded = async (
+const pollJobs = async (
   qmp: Qmp,
-  { names, onPercent }: Pick<Run, 'onPercent'> & { readonly names: readonly string[] },
+  { names, onPercent }: Pick<ProgressOptions, 'onPercent'> & { readonly names: readonly string[] },
 ): Promise<true | null> => {
   const jobs = JobsSchema.parse(await qmp.run('query-jobs', {}, { timeoutMs: null })).filter(({ id }) =>
     names.includes(id),
@@ -92,17 +106,17 @@ const isConcluded = async (
   return jobs.every(({ status }) => status === 'concluded') || null;
 };
 
-/** Ends those that there are and lets go of their copies. Resolves to why one failed; null: none did. */
-const endJobs = async (qmp: Qmp, names: readonly string[]): Promise<string | null> => {
+/** Cancels any remaining backup jobs and removes their target nodes. Returns the error of a failed job, or null. */
+const stopJobs = async (qmp: Qmp, names: readonly string[]): Promise<string | null> => {
   const errors: string[] = [];
-  // QEMU refuses both for what is over, or not there.
+  // QEMU rejects the cancel and delete commands for a job or node that has finished or does not exist.
   for (const id of names) await qmp.run('job-cancel', { id }, { timeoutMs: null }).catch(() => undefined);
   for (const id of names) errors.push(...[await finishJob(qmp, id)].flatMap((error) => error ?? []));
   for (const name of names)
     await qmp.run('blockdev-del', { 'node-name': name }, { timeoutMs: null }).catch(() => undefined);
-  // A write that waited for a block to be saved has failed with the copy, and the guest is held before it.
+  // A guest write that was waiting for a block to be copied failed together with the job, which paused the guest.
   if (errors.length > 0 && StatusSchema.parse(await qmp.run('query-status')).status === 'io-error')
     await qmp.run('cont');
-  // One that fails takes the others with it.
+  // A failed job cancels the other jobs, so prefer the original error.
   return errors.find((error) => !/cancel/i.test(error)) ?? errors[0] ?? null;
 };

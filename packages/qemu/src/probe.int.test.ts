@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { probeQemu } from './probe';
-import { qemuHere } from './testing/installed';
+import { installedQemu } from './testing/installed';
 import { TINY_GREETING, tinyGuestImage } from './tiny-guest';
 
 const { signal } = new AbortController();
@@ -17,7 +17,7 @@ afterEach(() => rm(dir, { recursive: true, force: true }));
 
 describe('the tiny guest', () => {
   it.skipIf(process.arch !== 'x64' || spawnSync('as', ['--version']).status !== 0)(
-    'is what its source assembles to',
+    'matches the assembled tiny-guest.s',
     async () => {
       spawnSync('as', ['--32', join(import.meta.dirname, 'tiny-guest.s'), '-o', join(dir, 'guest.o')]);
       spawnSync('objcopy', ['-O', 'binary', '-j', '.text', join(dir, 'guest.o'), join(dir, 'guest')]);
@@ -26,20 +26,20 @@ describe('the tiny guest', () => {
   );
 });
 
-describe('the probe', () => {
-  it('finds nothing where QEMU is not installed', async () => {
+describe('probeQemu', () => {
+  it('returns null if QEMU is not installed', async () => {
     expect(await probeQemu({ searchPath: dir, accel: 'auto', dir }, signal)).toBeNull();
   });
 
-  it.skipIf(qemuHere === null)('tells the version of a real one', () => {
-    expect(qemuHere).toMatchObject({ version: expect.stringMatching(/^\d+\.\d+\.\d+$/), accel: 'tcg' });
+  it.skipIf(installedQemu === null)('reports the version of the installed QEMU', () => {
+    expect(installedQemu).toMatchObject({ version: expect.stringMatching(/^\d+\.\d+\.\d+$/), accel: 'tcg' });
   });
 
   it.skipIf(process.arch !== 'x64' || !existsSync('/dev/kvm') || process.getuid?.() !== 0).each([
     ['kvm', `echo '${TINY_GREETING}'`],
     ['tcg', 'exit 1'],
-  ])('chooses %s by one trial, and remembers it', async (accel, trial) => {
-    const script = `#!/bin/sh\n[ "$1" = --version ] && exec echo 'QEMU emulator version 9.1.0'\necho >> '${dir}/trials'\n${trial}\n`;
+  ])('selects %s after one test boot, and caches the result', async (accel, bootScript) => {
+    const script = `#!/bin/sh\n[ "$1" = --version ] && exec echo 'QEMU emulator version 9.1.0'\necho >> '${dir}/trials'\n${bootScript}\n`;
     for (const name of ['qemu-system-x86_64', 'qemu-img']) await writeFile(join(dir, name), script, { mode: 0o755 });
     for (const _ of [1, 2])
       expect(await probeQemu({ searchPath: dir, accel: 'auto', dir }, signal)).toMatchObject({

@@ -1,11 +1,13 @@
-/** Whether this host can run machines, and how fast. */
+/** Detects whether QEMU is installed on this host and whether KVM works. */
 import { access, constants, mkdir, rm, writeFile } from 'node:fs/promises';
 import { delimiter, join } from 'node:path';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { exec } from '@quorate/kit/exec';
 import { TINY_GREETING, tinyGuestImage } from './tiny-guest';
 
-/** Paths of the two programs; `version` as in "7.2.22". */
+/**
+ * The installed QEMU. `system` and `img` are the paths of qemu-system-x86_64 and qemu-img. `version` is like "7.2.22".
+ */
 export type Qemu = {
   readonly system: string;
   readonly img: string;
@@ -13,23 +15,29 @@ export type Qemu = {
   readonly accel: 'kvm' | 'tcg';
 };
 
-type Wish = {
+type ProbeOptions = {
   readonly searchPath: string;
   readonly accel: 'auto' | Qemu['accel'];
-  /** Where the outcome of the trial of `auto` is remembered, until the host boots or QEMU changes. */
+  /** The directory in which the result for `auto` is cached until the host reboots or the QEMU version changes. */
   readonly dir: string;
 };
 
-/** With KVM the guest greets within a fraction of this. */
-const TRIAL_MS = 5_000;
+/** With working KVM, the test guest prints its greeting in a fraction of this time. */
+const KVM_TEST_TIMEOUT_MS = 5_000;
 
-/** Null where QEMU or qemu-img is not installed, or does not run. */
-export const probeQemu = async ({ searchPath, accel, dir }: Wish, signal: AbortSignal): Promise<Qemu | null> => {
-  const [system, img] = await Promise.all([find('qemu-system-x86_64', searchPath), find('qemu-img', searchPath)]);
+/** Locates QEMU and selects its accelerator. Returns null if QEMU or qemu-img is missing, or if QEMU does not run. */
+export const probeQemu = async (
+  { searchPath, accel, dir }: ProbeOptions,
+  signal: AbortSignal,
+): Promise<Qemu | null> => {
+  const [system, img] = await Promise.all([
+    findExecutable('qemu-system-x86_64', searchPath),
+    findExecutable('qemu-img', searchPath),
+  ]);
   if (system === null || img === null) return null;
-  const said = await exec(system, ['--version'], { signal }).catch(() => null);
+  const result = await exec(system, ['--version'], { signal }).catch(() => null);
   signal.throwIfAborted();
-  const version = /version (\d+\.\d+\.\d+)/.exec(said?.stdout ?? '')?.[1];
+  const version = /version (\d+\.\d+\.\d+)/.exec(result?.stdout ?? '')?.[1];
   if (version === undefined) return null;
   return {
     system,
@@ -39,40 +47,40 @@ export const probeQemu = async ({ searchPath, accel, dir }: Wish, signal: AbortS
   };
 };
 
-const may = (path: string, mode: number): Promise<boolean> =>
+const canAccess = (path: string, mode: number): Promise<boolean> =>
   access(path, mode).then(
     () => true,
     () => false,
   );
 
-const find = async (name: string, searchPath: string): Promise<string | null> => {
+const findExecutable = async (name: string, searchPath: string): Promise<string | null> => {
   for (const dir of searchPath.split(delimiter))
-    if (dir.startsWith('/') && (await may(join(dir, name), constants.X_OK))) return join(dir, name);
+    if (dir.startsWith('/') && (await canAccess(join(dir, name), constants.X_OK))) return join(dir, name);
   return null;
 };
 
-/** That /dev/kvm can be opened proves nothing: within another hypervisor a guest may hang at its first instruction. */
+/** Boots a test guest to check KVM. Access to /dev/kvm is not enough, because a nested guest can hang immediately. */
 const chooseAccel = async (
   { system, version, dir }: { system: string; version: string; dir: string },
   signal: AbortSignal,
 ): Promise<Qemu['accel']> => {
-  if (process.arch !== 'x64' || !(await may('/dev/kvm', constants.R_OK | constants.W_OK))) return 'tcg';
+  if (process.arch !== 'x64' || !(await canAccess('/dev/kvm', constants.R_OK | constants.W_OK))) return 'tcg';
   const file = join(dir, 'accel');
-  const occasion = `${(await readFileIfExists('/proc/sys/kernel/random/boot_id'))?.trim()} ${version}`;
-  const remembered = await readFileIfExists(file);
-  for (const accel of ['kvm', 'tcg'] as const) if (remembered === `${occasion} ${accel}`) return accel;
+  const cacheKey = `${(await readFileIfExists('/proc/sys/kernel/random/boot_id'))?.trim()} ${version}`;
+  const cached = await readFileIfExists(file);
+  for (const accel of ['kvm', 'tcg'] as const) if (cached === `${cacheKey} ${accel}`) return accel;
   await mkdir(dir, { recursive: true, mode: 0o700 });
-  const accel = (await greetsWithKvm(system, dir, signal)) ? 'kvm' : 'tcg';
-  await writeFile(file, `${occasion} ${accel}`);
+  const accel = (await bootsWithKvm(system, dir, signal)) ? 'kvm' : 'tcg';
+  await writeFile(file, `${cacheKey} ${accel}`);
   return accel;
 };
 
-const greetsWithKvm = async (system: string, dir: string, signal: AbortSignal): Promise<boolean> => {
+const bootsWithKvm = async (system: string, dir: string, signal: AbortSignal): Promise<boolean> => {
   const greeted = new AbortController();
-  let heard = '';
+  let output = '';
   const onOutput = (_: string, chunk: Buffer): void => {
-    heard += chunk.toString();
-    if (heard.includes(TINY_GREETING)) greeted.abort();
+    output += chunk.toString();
+    if (output.includes(TINY_GREETING)) greeted.abort();
   };
   await writeFile(join(dir, 'trial.img'), tinyGuestImage());
   const args =
@@ -81,7 +89,7 @@ const greetsWithKvm = async (system: string, dir: string, signal: AbortSignal): 
     );
   await exec(system, args, {
     cwd: dir,
-    timeoutMs: TRIAL_MS,
+    timeoutMs: KVM_TEST_TIMEOUT_MS,
     signal: AbortSignal.any([signal, greeted.signal]),
     onOutput,
   }).catch(() => undefined);

@@ -1,4 +1,4 @@
-/** One conversation with a QEMU over its machine protocol: JSON, a line for each message. */
+/** A client for the QEMU Machine Protocol (QMP), which exchanges one JSON message per line. */
 import type { Socket } from 'node:net';
 import { AppError } from '@quorate/core/errors/app-error';
 import { raceAbort } from '@quorate/kit/abort';
@@ -15,80 +15,93 @@ const MessageSchema = z.object({
 type Message = z.infer<typeof MessageSchema>;
 type Listener = (event: string, data: Message['data']) => void;
 
-const LONGEST_LINE = 8 * 2 ** 20;
-const ANSWER_MS = 20_000;
+const MAX_LINE_LENGTH = 8 * 2 ** 20;
+const RESPONSE_TIMEOUT_MS = 20_000;
 
-/** `timeoutMs`: 20 s unless given; null for what may keep QEMU from answering for any length of time. */
-type How = { readonly signal?: AbortSignal; readonly timeoutMs?: number | null };
+/** `timeoutMs` defaults to 20 s. Use null for commands that can block QEMU indefinitely. */
+type CommandOptions = { readonly signal?: AbortSignal; readonly timeoutMs?: number | null };
 
 export type Qmp = {
-  /** Throws QEMU_FAILED with its words, or because it has ended, and TIMEOUT. What was sent may still be done after that. */
-  readonly run: (command: string, args?: Readonly<Record<string, unknown>>, how?: How) => Promise<unknown>;
-  /** Events come before the answer to what caused them: listen first. Returns how to stop listening. */
+  /**
+   * Runs a command and returns its result. A command that timed out may still be executed.
+   * @throws AppError `QEMU_FAILED` if QEMU rejects the command or has exited, or `TIMEOUT`.
+   */
+  readonly run: (
+    command: string,
+    args?: Readonly<Record<string, unknown>>,
+    options?: CommandOptions,
+  ) => Promise<unknown>;
+  /**
+   * Subscribes to events and returns an unsubscribe function. Subscribe before running a command, because its events
+   * arrive before its response.
+   */
   readonly listen: (listener: Listener) => () => void;
-  /** Asks `look` now, after each event and every `everyMs`, until it answers something else than null. */
+  /** Calls `check` immediately, after each event and every `everyMs`, until it returns a value other than null. */
   readonly until: <T>(
-    look: () => Promise<T | null>,
-    how: { readonly signal?: AbortSignal; readonly everyMs: number },
+    check: () => Promise<T | null>,
+    options: { readonly signal?: AbortSignal; readonly everyMs: number },
   ) => Promise<T>;
-  /** Resolves when the conversation is over. */
+  /** Resolves when the connection is closed. */
   readonly closed: Promise<void>;
   readonly close: () => void;
 };
 
-const ended = (): AppError => new AppError('QEMU_FAILED', { message: 'QEMU has exited' });
+const exitedError = (): AppError => new AppError('QEMU_FAILED', { message: 'QEMU has exited' });
 
 /**
- * Nothing is written before the greeting: a monitor that somebody else holds would carry it out when that one leaves, whenever that is. So a command that gives
- * up before then was never sent, and the connection may wait for a frozen QEMU for as long as it takes.
+ * Creates a QMP client on a connected socket. Commands are queued until QEMU's greeting arrives, because a monitor that
+ * is busy with another client would execute them at an arbitrary later time. A command that times out before the
+ * greeting is therefore never sent, and the connection can safely wait for a frozen QEMU.
  */
 export const openQmp = (socket: Socket): Qmp => {
   const listeners = new Set<Listener>();
-  const waiting = new Map<number, { line: string; readonly settle: (answer: Message | null) => void }>();
+  const pending = new Map<number, { line: string; readonly settle: (response: Message | null) => void }>();
   let lastId = 0;
-  let isGreeted = false;
+  let hasGreeting = false;
 
   readMessages(socket, (message) => {
     if (message.event !== undefined) for (const listener of [...listeners]) listener(message.event, message.data);
-    else if (message.id !== undefined) waiting.get(message.id)?.settle(message);
+    else if (message.id !== undefined) pending.get(message.id)?.settle(message);
     else if (message.QMP !== undefined) {
-      isGreeted = true;
-      socket.write(['{"execute":"qmp_capabilities"}\n', ...[...waiting.values()].map(({ line }) => line)].join(''));
+      hasGreeting = true;
+      socket.write(['{"execute":"qmp_capabilities"}\n', ...[...pending.values()].map(({ line }) => line)].join(''));
     }
   });
   const closed = new Promise<void>((resolve) =>
     socket.once('close', () => {
-      for (const { settle } of [...waiting.values()]) settle(null);
+      for (const { settle } of [...pending.values()]) settle(null);
       for (const listener of [...listeners]) listener('CLOSED', {});
       resolve();
     }),
   );
 
-  const run: Qmp['run'] = async (command, args = {}, { signal, timeoutMs = ANSWER_MS } = {}) => {
+  const run: Qmp['run'] = async (command, args = {}, { signal, timeoutMs = RESPONSE_TIMEOUT_MS } = {}) => {
     signal?.throwIfAborted();
-    if (socket.destroyed) throw ended();
+    if (socket.destroyed) throw exitedError();
     lastId += 1;
     const id = lastId;
     const line = `${JSON.stringify({ execute: command, arguments: args, id })}\n`;
     let timer: NodeJS.Timeout | undefined;
-    const answered = new Promise<Message | null>((settle, reject) => {
-      waiting.set(id, { line, settle });
+    const responsePromise = new Promise<Message | null>((settle, reject) => {
+      pending.set(id, { line, settle });
       if (timeoutMs !== null)
         timer = setTimeout(
           () => reject(new AppError('TIMEOUT', { message: `QEMU did not respond to the command "${command}"` })),
           timeoutMs,
         );
     });
-    if (isGreeted) socket.write(line);
+    if (hasGreeting) socket.write(line);
     try {
-      const answer = await (signal === undefined ? answered : raceAbort(answered, signal));
-      if (answer === null) throw ended();
-      if (answer.error !== undefined)
-        throw new AppError('QEMU_FAILED', { message: `QEMU rejected the command "${command}": ${answer.error.desc}` });
-      return answer.return;
+      const response = await (signal === undefined ? responsePromise : raceAbort(responsePromise, signal));
+      if (response === null) throw exitedError();
+      if (response.error !== undefined)
+        throw new AppError('QEMU_FAILED', {
+          message: `QEMU rejected the command "${command}": ${response.error.desc}`,
+        });
+      return response.return;
     } finally {
       clearTimeout(timer);
-      waiting.delete(id);
+      pending.delete(id);
     }
   };
 
@@ -97,7 +110,7 @@ export const openQmp = (socket: Socket): Qmp => {
     return () => void listeners.delete(listener);
   };
 
-  const until: Qmp['until'] = async (look, { signal, everyMs }) => {
+  const until: Qmp['until'] = async (check, { signal, everyMs }) => {
     for (;;) {
       let wake = (): void => undefined;
       const woken = new Promise<void>((resolve) => {
@@ -106,9 +119,9 @@ export const openQmp = (socket: Socket): Qmp => {
       const stop = listen(wake);
       const timer = setTimeout(wake, everyMs);
       try {
-        const found = await look();
-        if (found !== null) return found;
-        if (socket.destroyed) throw ended();
+        const result = await check();
+        if (result !== null) return result;
+        if (socket.destroyed) throw exitedError();
         await (signal === undefined ? woken : raceAbort(woken, signal));
       } finally {
         stop();
@@ -120,17 +133,17 @@ export const openQmp = (socket: Socket): Qmp => {
   return { run, listen, until, closed, close: () => void socket.destroy() };
 };
 
-/** What is not the protocol ends the conversation. */
-const readMessages = (socket: Socket, take: (message: Message) => void): void => {
+/** Parses messages from the socket, and closes the socket on invalid input. */
+const readMessages = (socket: Socket, onMessage: (message: Message) => void): void => {
   let rest = '';
   socket.setEncoding('utf8').on('data', (chunk: string) => {
     const lines = (rest + chunk).split('\n');
     rest = lines.pop() ?? '';
-    if (rest.length > LONGEST_LINE) socket.destroy();
+    if (rest.length > MAX_LINE_LENGTH) socket.destroy();
     for (const line of lines) {
       const message = parse(line);
       if (message === null) socket.destroy();
-      else take(message);
+      else onMessage(message);
     }
   });
 };

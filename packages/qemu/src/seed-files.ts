@@ -8,12 +8,12 @@
  * skips the steps that have already run. See "Cloud-init seeds" in apps/agent/src/vms/DESIGN.md.
  */
 import { createHash } from 'node:crypto';
-import { blockOf } from '@quorate/core/compute/network';
+import { parseCidr } from '@quorate/core/compute/network';
 import type { Seed, SeedUser, SeedVm } from '@quorate/core/compute/network-calls';
 import { VmIdSchema, type VmNic } from '@quorate/core/compute/vm';
 import { z } from 'zod';
 
-/** Text by file name. A VM without NICs has no `network-config`. */
+/** The contents of a seed by file name. A VM without NICs has no `network-config`. */
 export type SeedFiles = {
   readonly 'meta-data': string;
   readonly 'user-data': string;
@@ -37,7 +37,7 @@ const UserDataSchema = z.object({
   users: z.array(z.unknown()).optional(),
 });
 
-/** The seed of a new VM. `instanceId` is the VM's ID. */
+/** Returns the seed files of a new VM. `instanceId` is the VM's ID. */
 export const newSeedFiles = (seed: Seed): SeedFiles => render(seed, null);
 
 /**
@@ -59,11 +59,11 @@ export const updatedSeedFiles = (current: SeedFiles, vm: SeedVm): SeedFiles | nu
     user === undefined
       ? null
       : { user: user.name, passwordHash: user.hashed_passwd ?? null, sshKeys: user.ssh_authorized_keys ?? [] };
-  const network = canonicalNetwork(networkConfigOf(vm.nics));
-  const isOwn = currentId.includes(vm.id);
-  const seed = { hostname: isOwn ? currentHostname : vm.name, cloudInit, nics: vm.nics };
+  const network = canonicalNetwork(buildNetworkConfig(vm.nics));
+  const belongsToVm = currentId.includes(vm.id);
+  const seed = { hostname: belongsToVm ? currentHostname : vm.name, cloudInit, nics: vm.nics };
 
-  if (isOwn && canonicalNetwork(current['network-config']) === network) {
+  if (belongsToVm && canonicalNetwork(current['network-config']) === network) {
     // 0.3.2 gave copies a seed without any user setting, which locks the default user's password on the first boot.
     const usesDefaultUser = user === undefined && users === undefined;
     return usesDefaultUser ? render({ ...seed, instanceId: currentId }, null) : null;
@@ -80,18 +80,18 @@ const render = ({ instanceId, hostname, cloudInit, nics }: Seed, bootCommand: st
   const config = {
     hostname,
     manage_etc_hosts: 'localhost',
-    ...userConfigOf(cloudInit),
+    ...buildUserConfig(cloudInit),
     ...(bootCommand !== null && { bootcmd: [bootCommand] }),
   };
-  const network = networkConfigOf(nics);
+  const network = buildNetworkConfig(nics);
   return {
-    'meta-data': yamlOf({ 'instance-id': instanceId, 'local-hostname': hostname }),
-    'user-data': `#cloud-config\n${yamlOf(config)}`,
+    'meta-data': toYaml({ 'instance-id': instanceId, 'local-hostname': hostname }),
+    'user-data': `#cloud-config\n${toYaml(config)}`,
     ...(network !== undefined && { 'network-config': network }),
   };
 };
 
-const userConfigOf = (cloudInit: SeedUser | null) => {
+const buildUserConfig = (cloudInit: SeedUser | null) => {
   // Without the empty list, cloud-init creates the image's default user with sudo rights, or locks its password.
   // cloud-init 22.4 obeys the empty list but logs a schema warning about it.
   if (cloudInit === null) return { users: [] };
@@ -126,19 +126,25 @@ if [ ! -e "$sem/config_ssh" ] && [ -e "$sem/config_users_groups" ] && [ -f /etc/
 fi
 `;
 
-const networkConfigOf = (nics: readonly VmNic[]): string | undefined =>
+const buildNetworkConfig = (nics: readonly VmNic[]): string | undefined =>
   nics.length === 0
     ? undefined
-    : yamlOf({ version: 2, ethernets: Object.fromEntries(nics.map((nic, at) => [`eth${at}`, cardOf(nic, at)])) });
+    : toYaml({
+        version: 2,
+        ethernets: Object.fromEntries(nics.map((nic, index) => [`eth${index}`, buildNicConfig(nic, index)])),
+      });
 
-/** systemd-networkd derives its default DHCP client ID from the machine ID, which a copy shares when it first boots. */
-const cardOf = ({ mac, address, network: { type, cidr, gateway, dns = [] } }: VmNic, at: number) => ({
+/**
+ * Returns the network configuration of one NIC. DHCP uses the MAC as its client ID, because systemd-networkd derives
+ * the default from the machine ID, which a clone shares on its first boot.
+ */
+const buildNicConfig = ({ mac, address, network: { type, cidr, gateway, dns = [] } }: VmNic, index: number) => ({
   match: { macaddress: mac },
-  'set-name': `eth${at}`,
+  'set-name': `eth${index}`,
   ...(type === 'nat' || address === null || cidr === null
     ? { dhcp4: true, 'dhcp-identifier': 'mac' }
     : {
-        addresses: [`${address}/${blockOf(cidr).prefix}`],
+        addresses: [`${address}/${parseCidr(cidr).prefix}`],
         ...(gateway !== null && { routes: [{ to: '0.0.0.0/0', via: gateway }] }),
         ...(dns.length > 0 && { nameservers: { addresses: dns } }),
       }),
@@ -156,6 +162,9 @@ const parseJson = (text: string): unknown => {
   }
 };
 
-/** As JSON, in which no MAC is taken for a number and no name for "false"; YAML wants a few characters more escaped. */
-const yamlOf = (value: object): string =>
+/**
+ * Formats a value as JSON, which is valid YAML and keeps strings such as MACs from being parsed as numbers or booleans.
+ * YAML requires a few more characters to be escaped.
+ */
+const toYaml = (value: object): string =>
   `${JSON.stringify(value, null, 1).replace(/[\u007f-\u009f\u2028\u2029\ufffe\uffff]/g, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`)}\n`;

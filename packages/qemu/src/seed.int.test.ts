@@ -8,21 +8,21 @@ import type { Volume } from '@quorate/core/compute/vm';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { readSeed, writeSeed } from './seed';
 import { newSeedFiles } from './seed-files';
-import { qemuHere } from './testing/installed';
+import { installedQemu } from './testing/installed';
 
 const { signal } = new AbortController();
 
-const imageOf = (format: Volume['format']) => {
+const createImageOptions = (format: Volume['format']) => {
   const scratch = mkdtempSync(join(tmpdir(), 'quorate-seed-'));
   onTestFinished(() => rmSync(scratch, { recursive: true, force: true }));
-  return { img: qemuHere?.img ?? '', path: join(scratch, 'image'), format, scratch };
+  return { img: installedQemu?.img ?? '', path: join(scratch, 'image'), format, scratch };
 };
 
-describe.skipIf(qemuHere === null)('a seed image', () => {
+describe.skipIf(installedQemu === null)('a seed image', () => {
   it.each(['raw', 'qcow2'] as const)(
-    'in %s format returns the largest possible files, whatever the key comments contain',
+    'in %s format round-trips the largest possible files, with special characters in key comments',
     async (format) => {
-      const image = imageOf(format);
+      const image = createImageOptions(format);
       const sshKeys = Array.from(
         { length: 16 },
         () => `ssh-rsa ${'A'.repeat(4_000)} Zoë 🔑 #cloud-config { "version": 2, }`,
@@ -42,7 +42,7 @@ describe.skipIf(qemuHere === null)('a seed image', () => {
   );
 
   it('is not recognized in another disk image', async () => {
-    const image = imageOf('raw');
+    const image = createImageOptions('raw');
     writeFileSync(image.path, '#cloud-config\npackages: [nginx]\n');
     expect(await readSeed(image, signal)).toBeNull();
   });

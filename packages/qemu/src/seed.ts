@@ -29,7 +29,7 @@ export const writeSeed = (
 ): Promise<void> =>
   inTemporaryDirectory(scratch, async (dir) => {
     await Promise.all(Object.entries(files).map(([name, content]) => writeFile(join(dir, name), content)));
-    // QEMU shows a directory as a disk; as a floppy it has no partitions.
+    // QEMU's vvfat driver presents a directory as a disk. In floppy mode, the disk has no partition table.
     const source = { driver: 'raw', file: { driver: 'vvfat', dir, floppy: true, 'fat-type': 12, label: 'cidata' } };
     await convert(img, ['-O', format, `json:${JSON.stringify(source)}`, path], signal);
   });

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { createSerial, LOG_BYTES } from './serial';
 
-const open = () => {
+const setUp = () => {
   const dir = mkdtempSync(join(tmpdir(), 'quorate-serial-'));
   const serial = createSerial(dir);
   onTestFinished(() => {
@@ -20,8 +20,8 @@ const open = () => {
 };
 
 describe('a serial console', () => {
-  it('gives each viewer the end of the log and what follows, each byte once', async () => {
-    const { viewer, print } = open();
+  it('sends each viewer the end of the log and all later output exactly once', async () => {
+    const { viewer, print } = setUp();
     print('one ');
     const first = viewer();
     print('two ');
@@ -30,26 +30,26 @@ describe('a serial console', () => {
     await expect.poll(() => [first(), second()]).toEqual(['one two three', 'one two three']);
   });
 
-  it('sends its viewers away when the log cannot be read', async () => {
-    const { dir, serial } = open();
+  it('disconnects viewers if the log cannot be read', async () => {
+    const { dir, serial } = setUp();
     const viewer = serial.view();
     rmSync(join(dir, 'console.log'));
     mkdirSync(join(dir, 'console.log/full'), { recursive: true });
     await expect.poll(() => viewer.errored).not.toBeNull();
   });
 
-  it('keeps its log, and what waits for a viewer that does not read, within bounds', async () => {
-    const { dir, serial, viewer, print } = open();
-    const stuck = serial.view();
-    const quick = viewer();
+  it('limits the size of the log and the buffer of a stalled viewer', async () => {
+    const { dir, serial, viewer, print } = setUp();
+    const stalledViewer = serial.view();
+    const fastViewer = viewer();
     for (let round = 0; round < 30; round += 1) {
       print(`${'x'.repeat(100_000)}<${round}>`);
       serial.trim();
-      await expect.poll(() => quick().slice(-4), { interval: 2 }).toContain(`<${round}>`);
+      await expect.poll(() => fastViewer().slice(-4), { interval: 2 }).toContain(`<${round}>`);
     }
-    expect(quick().replaceAll(/[^x]/g, '')).toHaveLength(3_000_000);
-    expect(stuck.readableLength).toBeLessThan(300_000);
-    expect(String(stuck.read())).toContain('some output was skipped');
+    expect(fastViewer().replaceAll(/[^x]/g, '')).toHaveLength(3_000_000);
+    expect(stalledViewer.readableLength).toBeLessThan(300_000);
+    expect(String(stalledViewer.read())).toContain('some output was skipped');
     expect(readdirSync(dir).reduce((bytes, name) => bytes + statSync(join(dir, name)).size, 0)).toBeLessThanOrEqual(
       2 * LOG_BYTES,
     );

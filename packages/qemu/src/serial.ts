@@ -1,7 +1,7 @@
 /**
- * The serial console of one machine. QEMU writes the log itself, also while no agent runs, and viewers are given what is added to that file: so nothing is lost
- * or doubled between the log and what follows it. The socket is for typing, and is held only while somebody looks: an agent that froze while holding it would
- * stall the guest's output.
+ * The serial console of one VM. QEMU writes the console log itself, even when no agent is running. Viewers follow that
+ * file, so no output is lost or duplicated between the history and the live output. The serial socket is used only for
+ * input and is open only while there are viewers, because a frozen agent that held it would block the guest's output.
  */
 import {
   closeSync,
@@ -21,23 +21,24 @@ import { toAppError } from '@quorate/core/errors/app-error';
 import { FILES } from './arguments';
 import { connectSocket } from './sockets';
 
-/** At this size the log is emptied, and as much of its end is kept beside it. */
+/** When the log exceeds this size, its last `LOG_BYTES` are copied to a second file and the log is truncated. */
 export const LOG_BYTES = 512 * 1_024;
-const FIRST_BYTES = 32 * 1_024;
-/** A viewer that has not taken this much is passed over until it has. */
-const BEHIND_BYTES = 128 * 1_024;
-const SKIPPED = Buffer.from('\r\n[some output was skipped because this connection is too slow]\r\n');
+const HISTORY_BYTES = 32 * 1_024;
+/** A viewer with more unread data than this misses output until it catches up. */
+const MAX_BACKLOG_BYTES = 128 * 1_024;
+const SKIPPED_NOTICE = Buffer.from('\r\n[some output was skipped because this connection is too slow]\r\n');
 
 export type Serial = {
+  /** Opens a stream that emits recent and live output, and sends written data to the guest. */
   readonly view: () => Duplex;
   readonly tail: (maxBytes: number) => Buffer;
-  /** Keeps the log within its bounds; for calling now and then. */
+  /** Rotates the log if it is too large. Call this periodically. */
   readonly trim: () => void;
-  /** Sends all viewers away. */
+  /** Disconnects all viewers. */
   readonly close: () => void;
 };
 
-/** At most `maxBytes` before the end of a file, none before `from`, and where that end is. */
+/** Reads up to the last `maxBytes` of a file, but nothing before offset `from`. Also returns the file's size. */
 const readEnd = (path: string, from: number, maxBytes: number): { readonly bytes: Buffer; readonly size: number } => {
   let fd: number;
   try {
@@ -54,46 +55,48 @@ const readEnd = (path: string, from: number, maxBytes: number): { readonly bytes
   }
 };
 
-/** Files are read without waiting here, so that nothing comes between a look at the log and what is done about it. */
+/**
+ * Creates the console for a VM directory. File access is synchronous, so that reads and rotations cannot interleave.
+ */
 export const createSerial = (dir: string): Serial => {
   const log = join(dir, FILES.consoleLog);
-  const older = join(dir, `${FILES.consoleLog}.1`);
+  const rotatedLog = join(dir, `${FILES.consoleLog}.1`);
   const viewers = new Map<Duplex, { isBehind: boolean }>();
   const keyboard = createKeyboard(join(dir, FILES.serial));
   let watcher: FSWatcher | null = null;
-  let shown = 0;
-  let isDue = false;
+  let sentOffset = 0;
+  let isReadScheduled = false;
 
-  const show = (bytes: Buffer): void => {
+  const broadcast = (bytes: Buffer): void => {
     for (const [viewer, state] of bytes.length === 0 ? [] : viewers) {
-      const isBehind = viewer.readableLength > BEHIND_BYTES;
-      if (!(isBehind && state.isBehind)) viewer.push(isBehind ? SKIPPED : bytes);
+      const isBehind = viewer.readableLength > MAX_BACKLOG_BYTES;
+      if (!(isBehind && state.isBehind)) viewer.push(isBehind ? SKIPPED_NOTICE : bytes);
       state.isBehind = isBehind;
     }
   };
   const trim = (): void => {
     if ((statSync(log, { throwIfNoEntry: false })?.size ?? 0) <= LOG_BYTES) return;
-    // QEMU goes on writing to a file that is renamed.
+    // The log is copied and truncated, because QEMU would keep writing to a renamed file.
     const { bytes, size } = readEnd(log, 0, LOG_BYTES);
     truncateSync(log);
-    if (size > shown) show(bytes.subarray(-Math.min(size - shown, BEHIND_BYTES)));
-    shown = 0;
-    writeFileSync(older, bytes, { mode: 0o600 });
+    if (size > sentOffset) broadcast(bytes.subarray(-Math.min(size - sentOffset, MAX_BACKLOG_BYTES)));
+    sentOffset = 0;
+    writeFileSync(rotatedLog, bytes, { mode: 0o600 });
   };
   const follow = (): void => {
-    isDue = false;
+    isReadScheduled = false;
     try {
-      const { bytes, size } = readEnd(log, shown, BEHIND_BYTES);
-      shown = size;
-      show(bytes);
+      const { bytes, size } = readEnd(log, sentOffset, MAX_BACKLOG_BYTES);
+      sentOffset = size;
+      broadcast(bytes);
     } catch (error) {
       for (const viewer of [...viewers.keys()]) viewer.destroy(toAppError(error));
     }
   };
-  const withOlder = (newer: Buffer, maxBytes: number): Buffer =>
-    Buffer.concat([readEnd(older, 0, maxBytes - newer.length).bytes, newer]);
+  const prependRotatedLog = (newer: Buffer, maxBytes: number): Buffer =>
+    Buffer.concat([readEnd(rotatedLog, 0, maxBytes - newer.length).bytes, newer]);
 
-  const leave = (viewer: Duplex): void => {
+  const removeViewer = (viewer: Duplex): void => {
     if (!viewers.delete(viewer) || viewers.size > 0) return;
     watcher?.close();
     watcher = null;
@@ -101,31 +104,32 @@ export const createSerial = (dir: string): Serial => {
   };
   const view = (): Duplex => {
     if (watcher === null) writeFileSync(log, '', { mode: 0o600, flag: 'a' });
-    // QEMU writes byte by byte.
+    // QEMU writes one byte at a time, so reads are batched.
     watcher ??= watch(log, () => {
-      if (!isDue) setTimeout(follow, 4);
-      isDue = true;
+      if (!isReadScheduled) setTimeout(follow, 4);
+      isReadScheduled = true;
     }).on('error', () => undefined);
-    const { bytes, size } = readEnd(log, 0, BEHIND_BYTES);
-    if (size > shown) show(bytes.subarray(-(size - shown)));
-    shown = size;
+    const { bytes, size } = readEnd(log, 0, MAX_BACKLOG_BYTES);
+    if (size > sentOffset) broadcast(bytes.subarray(-(size - sentOffset)));
+    sentOffset = size;
     const viewer: Duplex = new Duplex({
       read: () => undefined,
-      write: (typed: Buffer, _, done) => void keyboard.type(typed).then(() => done()),
+      write: (input: Buffer, _, done) => void keyboard.type(input).then(() => done()),
       final: (done) => {
-        leave(viewer);
+        removeViewer(viewer);
         viewer.push(null);
         done();
       },
     });
     viewers.set(viewer, { isBehind: false });
-    viewer.push(withOlder(bytes.subarray(-FIRST_BYTES), FIRST_BYTES));
-    return viewer.on('error', () => undefined).once('close', () => leave(viewer));
+    viewer.push(prependRotatedLog(bytes.subarray(-HISTORY_BYTES), HISTORY_BYTES));
+    return viewer.on('error', () => undefined).once('close', () => removeViewer(viewer));
   };
 
   return {
     view,
-    tail: (maxBytes) => withOlder(readEnd(log, 0, Math.min(maxBytes, LOG_BYTES)).bytes, Math.min(maxBytes, LOG_BYTES)),
+    tail: (maxBytes) =>
+      prependRotatedLog(readEnd(log, 0, Math.min(maxBytes, LOG_BYTES)).bytes, Math.min(maxBytes, LOG_BYTES)),
     trim,
     close: () => {
       for (const viewer of [...viewers.keys()]) viewer.destroy();
@@ -133,11 +137,14 @@ export const createSerial = (dir: string): Serial => {
   };
 };
 
-/** Connects when something is typed, so it goes on with the next process. What is typed while there is none is dropped. */
+/**
+ * Creates the input side of the console. It connects on demand, so it survives a QEMU restart. Input is dropped while
+ * QEMU is not running.
+ */
 const createKeyboard = (path: string) => {
   let connected: Promise<Socket | null> = Promise.resolve(null);
-  const connect = async (had: Socket | null): Promise<Socket | null> =>
-    had?.writable === true ? had : ((await connectSocket(path).catch(() => null))?.resume() ?? null);
+  const connect = async (current: Socket | null): Promise<Socket | null> =>
+    current?.writable === true ? current : ((await connectSocket(path).catch(() => null))?.resume() ?? null);
   return {
     type: async (bytes: Buffer): Promise<void> => {
       connected = connected.then(connect);
@@ -146,7 +153,7 @@ const createKeyboard = (path: string) => {
     },
     close: (): void => {
       connected = connected.then((socket) => {
-        // Not at once: QEMU drops what the guest has not read when its client leaves.
+        // Close gracefully, because QEMU drops input that the guest has not read when the client disconnects.
         socket?.end();
         return null;
       });

@@ -1,27 +1,36 @@
-/** Unix sockets in directories of any depth. The address of one holds 107 bytes, so they are reached through a descriptor of this process. */
+/**
+ * Connects to and listens on Unix sockets with paths of any length. A socket address is limited to 107 bytes, so these
+ * functions go through /proc/self/fd.
+ */
 import { once } from 'node:events';
 import { chmodSync, closeSync, constants, fstatSync, openSync, rmSync } from 'node:fs';
 import { createConnection, createServer, type Socket } from 'node:net';
 import { basename, dirname } from 'node:path';
 
-/** Linux: a descriptor that only names a file. */
+/** The Linux flag for a descriptor that refers to a file without opening it for I/O. */
 const O_PATH = 0o10_000_000;
 
-/** Follows no link: QEMU may write where some of its sockets lie. Throws what the system says. */
+/**
+ * Connects to a Unix socket. Symbolic links are rejected, because QEMU can write to some socket directories. System
+ * errors are passed through.
+ */
 export const connectSocket = async (path: string): Promise<Socket> => {
   const fd = openSync(path, O_PATH | constants.O_NOFOLLOW);
   try {
     if (!fstatSync(fd).isSocket()) throw new Error(`${path} is not a socket`);
     const socket = createConnection(`/proc/self/fd/${fd}`);
     await once(socket, 'connect');
-    // Whoever reads it learns of a failure by its closing.
+    // The caller detects a failure through the `close` event.
     return socket.on('error', () => undefined);
   } finally {
     closeSync(fd);
   }
 };
 
-/** Listens for a QEMU that may be another user by now, and resolves to how that ends. */
+/**
+ * Listens on a socket that any user can connect to, because QEMU may have changed its user. Returns a function that
+ * stops listening.
+ */
 export const listenSocket = async (path: string, accept: (socket: Socket) => void): Promise<() => void> => {
   rmSync(path, { force: true });
   const fd = openSync(dirname(path), O_PATH);
@@ -30,7 +39,7 @@ export const listenSocket = async (path: string, accept: (socket: Socket) => voi
   const close = (): void => {
     if (!isOpen) return;
     isOpen = false;
-    // First: it removes its file by way of the descriptor.
+    // Close the server first, because it removes its socket file through the descriptor.
     server.close();
     closeSync(fd);
   };

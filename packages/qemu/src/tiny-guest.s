@@ -1,10 +1,11 @@
-# A whole guest system in one boot sector. It greets on the serial port and on the screen, echoes what is typed at either, and obeys the power button.
-# Capital letters are commands; tiny-guest.ts lists them, and holds what this file assembles to.
+# A complete guest in one boot sector. It prints a greeting on the serial port and the screen, echoes input from either,
+# and powers off on the ACPI power button.
+# Capital letters are commands. tiny-guest.ts lists the commands and contains the assembled code of this file.
   .code16
   .set BASE, 0x7c00
-  .set SECTOR, 0x8000           # what is written to the disk, and read from it
+  .set SECTOR, 0x8000           # The buffer for disk reads and writes.
   .set UART, 0x3f8
-  .set ACPI, 0x600              # status, enable and control follow each other, 16 bits each
+  .set ACPI, 0x600              # The status, enable and control registers, 16 bits each.
 
 start:
   cli
@@ -15,9 +16,9 @@ start:
   mov %ax, %ss
   mov $BASE, %sp
   mov %dl, BASE + drive - start
-  xor %bp, %bp                  # the count: in no place but this register
+  xor %bp, %bp                  # The counter exists only in this register.
 
-  # A byte on the serial port ends "hlt" at once.
+  # Enable the serial interrupt, so that input wakes the CPU from "hlt" immediately.
   movl $BASE + woken - start, 0x0c * 4
   in $0x21, %al
   and $0xef, %al
@@ -58,7 +59,7 @@ idle:
   int $0x16
 
 typed:
-  push $BASE + idle - start     # where each command returns to
+  push $BASE + idle - start     # The return address for each command.
   cmp $'C', %al
   je count
   cmp $'W', %al
@@ -106,7 +107,7 @@ ignore:
   call listen
   mov $BASE + ignoring - start, %si
   jmp print
-listen:                         # to the events of ACPI that %ax names
+listen:                         # Enables the ACPI events in %ax.
   mov $ACPI + 2, %dx
   out %ax, %dx
   ret
@@ -132,7 +133,7 @@ read:
   jc print
   mov SECTOR, %bx
   mov $BASE + on_disk - start, %si
-tell:                           # the text at %si, then %bx in decimal
+tell:                           # Prints the string at %si, then %bx in decimal.
   call print
   mov %bx, %ax
   mov $10, %bx
@@ -173,7 +174,7 @@ woken:
   pop %ax
   iret
 
-packet:                         # one sector, the second of the disk
+packet:                         # The disk address packet for the second sector.
   .byte 16, 0
   .word 1, SECTOR, 0
   .long 1, 0

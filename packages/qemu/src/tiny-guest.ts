@@ -1,14 +1,17 @@
 /**
- * The smallest guest, for a first machine and for tests. It greets on its serial port and its screen, echoes, and obeys the power button. Capital letters:
- *
- *   C  adds one to a count that is in its memory alone: "count 1"      W  writes that count to its disk: "disk 1"      D  reads it from there: "disk 1"
- *   R  resets      O  powers off      P  panics      I  ignores the button until its next boot: "ignoring"
+ * A minimal boot-sector guest for a first VM and for tests. It prints a greeting on the serial port and the screen,
+ * echoes input, and powers off on the ACPI power button. These capital letters are commands:
+ * - C increments a counter that exists only in memory, and prints "count 1".
+ * - W writes the counter to the disk, and prints "disk 1".
+ * - D reads the counter from the disk, and prints "disk 1".
+ * - R resets, O powers off, and P panics.
+ * - I ignores the power button until the next boot, and prints "ignoring".
  */
 
-/** Its first line, at each boot. */
+/** The first line that the guest prints on each boot. */
 export const TINY_GREETING = 'Hello from the tiny guest of Quorate.';
 
-/** What `as --32` makes of tiny-guest.s, without the zeros and the mark at its end. */
+/** The output of `as --32` for tiny-guest.s, without the trailing zeros and the boot signature. */
 const CODE = [
   'fafc31c08ed88ec08ed0bc007c88162b7d31ed66c7063000147d0000e42124efe621baf903b001eeb2fcb00beeb80001e87a00fbbe2c7de84900ba0006edf6c4017550bafd03eca8',
   '017405b2f8eceb0db401cd167503f4ebe130e4cd16683a7c3c43744e3c5774523c4474563c4f74233c5074283c49742b3c5274123c0d757bbe967dac84c07405e87000ebf6c3b0fe',
@@ -19,7 +22,7 @@ const CODE = [
   '0d0a0069676e6f72696e670d0a',
 ].join('');
 
-/** A raw disk of 1 MiB, with the guest in its first sector: firmware does not boot from much smaller ones. */
+/** Returns a 1 MiB raw disk image with the guest in its first sector. The firmware does not boot much smaller disks. */
 export const tinyGuestImage = (): Buffer => {
   const image = Buffer.alloc(2 ** 20);
   image.write(CODE, 'hex');

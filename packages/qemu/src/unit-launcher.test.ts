@@ -1,4 +1,4 @@
-/** Uses stand-ins for systemd's commands. `npm run prove:install -- machines` runs the launcher under a real systemd. */
+/** These tests use fake systemd commands. The installation tests run the launcher under a real systemd. */
 import { randomUUID } from 'node:crypto';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -7,8 +7,8 @@ import type { VmSpec } from '@quorate/core/compute/vm';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { unitLauncher } from './unit-launcher';
 
-/** A systemd that queues every start and never runs it, as it does while the daemon's unit is stopping. */
-const arrange = () => {
+/** Sets up a fake systemd that queues every start and never runs it, as happens while the daemon's unit is stopping. */
+const setUp = () => {
   const dir = mkdtempSync(join(tmpdir(), 'quorate-units-'));
   onTestFinished(() => rmSync(dir, { recursive: true, force: true }));
   const log = join(dir, 'calls');
@@ -58,8 +58,8 @@ const arrange = () => {
 };
 
 describe('a start that waits for systemd', () => {
-  it.each(['agent', 'start'] as const)('of a VM is aborted with the %s, and its unit is removed', async (aborted) => {
-    const host = arrange();
+  it.each(['agent', 'start'] as const)('removes the unit of a VM when the %s signal aborts', async (aborted) => {
+    const host = setUp();
     const starting = host.startVm();
     await expect.poll(host.calls).toHaveLength(1);
     host[aborted].abort(new Error('stopping'));
@@ -70,8 +70,8 @@ describe('a start that waits for systemd', () => {
     ]);
   });
 
-  it('of a helper stays queued when the agent stops, so that running VMs get their guard', async () => {
-    const host = arrange();
+  it('leaves a helper queued when the agent stops, so that running VMs get their watchdog', async () => {
+    const host = setUp();
     const starting = host.startHelper();
     await expect.poll(host.calls).toHaveLength(1);
     host.agent.abort(new Error('stopping'));

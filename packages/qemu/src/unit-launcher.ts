@@ -1,6 +1,7 @@
 /**
- * Under systemd each machine is a transient unit of its own: the agent's unit ends all that it has started, and its sandbox has no room for a guest. QEMU opens
- * its files as root without root's powers, and becomes a user of its own before the guest's first instruction.
+ * Runs each VM in its own transient systemd unit. VMs cannot run in the agent's unit, because systemd kills all of that
+ * unit's processes when it stops and its sandbox is too strict for QEMU. QEMU opens its files as root with almost no
+ * capabilities, and switches to a per-VM user before the guest starts.
  */
 import { randomBytes } from 'node:crypto';
 import { chmodSync, rmSync, writeFileSync } from 'node:fs';
@@ -11,15 +12,15 @@ import { withTimeout } from '@quorate/kit/abort';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { exec } from '@quorate/kit/exec';
 import { FILES } from './arguments';
-import { exitRecord, SYSTEMD_EXIT } from './exit-report';
+import { formatExitRecord, SYSTEMD_EXIT } from './exit-report';
 import { canChangeUser, confinementArguments, type GuestUsers, readGuestUsers } from './guest-users';
-import { detachedLauncher, type Helper, type Launch, type Launcher } from './launcher';
+import { detachedLauncher, type Helper, type Launcher, type LaunchOptions } from './launcher';
 
-/** A unit waits for the agent's own to have started. */
-const START_MS = 120_000;
-const REQUEST_MS = 25_000;
-/** What a guest has when its host shuts down. */
-const GUEST_SECONDS = 120;
+/** The timeout is long because a unit waits until the agent's own unit has started. */
+const START_TIMEOUT_MS = 120_000;
+const REQUEST_TIMEOUT_MS = 25_000;
+/** The time that a guest has to shut down when the host shuts down. */
+const GUEST_SHUTDOWN_SECONDS = 120;
 /** What QEMU may use in addition to the guest's memory. A limit that is too low would kill a healthy VM. */
 const QEMU_OVERHEAD = { bytes: 2 ** 30, memoryShare: 0.25, cpus: 1, tasks: 1_024 };
 
@@ -42,16 +43,20 @@ const SANDBOX = [
 
 const NO_NETWORK = ['PrivateNetwork=yes', 'RestrictAddressFamilies=AF_UNIX'];
 
-/** These paths are hidden even from a unit's processes that still run as root. File modes protect them from other users. */
-const secretPathsOf = (agentDir: string): string[] => [
+/** Returns the paths that are hidden even from a unit's root processes. File modes protect them from other users. */
+const listSecretPaths = (agentDir: string): string[] => [
   ...['ca', 'pki', 'etcd', 'admin.sock'].map((name) => join(dirname(agentDir), name)),
   join(agentDir, 'node.json'),
   ...['/etc/quorate', '/run/quorate', '/run/systemd/private', '/run/dbus'],
 ];
 
-/** Needs no agent: that may be dead, or of another version. It never resumes a guest: one that stands still may run elsewhere by now. */
+/**
+ * The unit's `ExecStop=` script, which presses the power button until the guest is off. It does not depend on the
+ * agent, which may be dead or of another version. It never resumes a paused guest, which may already be running on
+ * another node.
+ */
 const STOP_SCRIPT = `[ -n "$MAINPID" ] || exit 0
-: > ${FILES.hostStops}
+: > ${FILES.hostShutdownMarker}
 # The unit's /proc hides other users' processes, and this shell may not signal QEMU. Only the error tells whether QEMU exists.
 is_running() { ! LC_ALL=C kill -0 "$MAINPID" 2>&1 | grep -q 'No such process'; }
 exec 3<> host.in
@@ -64,7 +69,10 @@ done
 exit 0
 `;
 
-/** Units where this process is one of Quorate's own, run by the system; else detached processes. `version`: of QEMU. */
+/**
+ * Returns the systemd launcher if this process runs as root in a Quorate system unit, and the detached launcher
+ * otherwise. `version` is the QEMU version.
+ */
 export const chooseLauncher = async (host: Omit<Host, 'unit' | 'users'>): Promise<Launcher> => {
   const unit = /\/system\.slice\/(quorate[\w-]*\.service)$/m.exec(
     (await readFileIfExists('/proc/self/cgroup')) ?? '',
@@ -92,50 +100,65 @@ type Unit = {
   readonly command: readonly string[];
 };
 
-const writable = (paths: readonly string[]): string[] =>
+const readWritePaths = (paths: readonly string[]): string[] =>
   paths.map((path) => `ReadWritePaths=${JSON.stringify(`-${path}`)}`);
 
 /** Starts and removes transient units. */
 const createUnits = ({ searchPath, agentDir, signal: agentSignal }: Host) => {
   const env = { PATH: searchPath };
-  /** For requests that systemd answers at once. They are not aborted, because they also clean up after an abort. */
-  const request = (file: string, args: readonly string[]) => exec(file, args, { timeoutMs: REQUEST_MS, env });
-  const argumentsOf = ({ name, dir, log, properties, command }: Unit): string[] => {
-    const hidden = secretPathsOf(agentDir).map((path) => `InaccessiblePaths=${JSON.stringify(`-${path}`)}`);
-    const all = [
+  /**
+   * Runs a command that systemd answers immediately. It cannot be aborted, because it is also used to clean up after an
+   * abort.
+   */
+  const request = (file: string, args: readonly string[]) => exec(file, args, { timeoutMs: REQUEST_TIMEOUT_MS, env });
+  const systemdRunArguments = ({ name, dir, log, properties, command }: Unit): string[] => {
+    const hidden = listSecretPaths(agentDir).map((path) => `InaccessiblePaths=${JSON.stringify(`-${path}`)}`);
+    const allProperties = [
       ...SANDBOX,
       ...hidden,
-      ...writable([dir]),
+      ...readWritePaths([dir]),
       `WorkingDirectory=${dir}`,
       `StandardOutput=append:${log}`,
       'Type=exec',
       ...properties,
     ];
-    // systemd would put variables in.
-    const words = command.map((word) => word.replaceAll('$', '$$$$'));
-    return ['--quiet', '--collect', `--unit=${name}`, ...all.map((one) => `--property=${one}`), '--', ...words];
+    // Escape "$" so that systemd does not expand variables.
+    const escapedCommand = command.map((argument) => argument.replaceAll('$', '$$$$'));
+    return [
+      '--quiet',
+      '--collect',
+      `--unit=${name}`,
+      ...allProperties.map((property) => `--property=${property}`),
+      '--',
+      ...escapedCommand,
+    ];
   };
   const kill = (name: string) => request('systemctl', ['kill', '--signal=KILL', name]);
   return {
     kill,
-    /** Resolves to the unit's main process ID. systemd delays a start for as long as the agent's own unit is stopping. */
+    /** Starts a unit and returns its main PID. systemd delays the start while the agent's own unit is stopping. */
     start: async (unit: Unit, signal: AbortSignal = agentSignal): Promise<number> => {
       const { name } = unit;
-      const { code, stderr } = await exec('systemd-run', argumentsOf(unit), { timeoutMs: START_MS, env, signal });
+      const { code, stderr } = await exec('systemd-run', systemdRunArguments(unit), {
+        timeoutMs: START_TIMEOUT_MS,
+        env,
+        signal,
+      });
       if (code !== 0)
         throw new AppError('NODE_UNSCHEDULABLE', {
           message: `systemd could not start ${name}: ${stderr.trim()}`,
           hint: `Run "journalctl -u ${name}" on that node.`,
         });
-      const shown = await request('systemctl', ['show', '--value', '--property=MainPID', name]);
-      if (shown.code !== 0)
+      const showResult = await request('systemctl', ['show', '--value', '--property=MainPID', name]);
+      if (showResult.code !== 0)
         throw new AppError('TIMEOUT', {
-          message: `failed to get the PID of ${name} from systemd: ${shown.stderr.trim()}`,
+          message: `failed to get the PID of ${name} from systemd: ${showResult.stderr.trim()}`,
         });
-      return Number(shown.stdout);
+      return Number(showResult.stdout);
     },
     /** Queues the unit's start without waiting for it. Has no effect if the unit already exists. */
-    enqueue: (unit: Unit) => request('systemd-run', ['--no-block', ...argumentsOf(unit)]).catch(() => undefined),
+    enqueue: (unit: Unit) =>
+      request('systemd-run', ['--no-block', ...systemdRunArguments(unit)]).catch(() => undefined),
     /** Cancels a queued start, and kills the unit's processes if it has already started. */
     remove: async (name: string): Promise<void> => {
       await request('systemctl', ['stop', '--no-block', name]).catch(() => undefined);
@@ -150,36 +173,38 @@ export const unitLauncher = (host: Host): Launcher => {
   return {
     users: host.users,
     helper: async (helper) => {
-      const unit = helperUnitOf(helper, host);
+      const unit = buildHelperUnit(helper, host);
       try {
         return await units.start(unit);
       } catch (error) {
-        // Running VMs need their guard and their switch after the agent has stopped. Both exit when no VM needs them.
+        // Running VMs need their watchdog and their switch after the agent has stopped. Both exit when no VM needs
+        // them.
         await (host.signal.aborted ? units.enqueue(unit) : units.remove(unit.name));
         throw error;
       }
     },
     launch: async (launch) => {
-      // The other user may pass through, since it is in there already. The agent's umask would not let it.
+      // The VM's user must be able to access its working directory, which the agent's umask would prevent.
       chmodSync(launch.dir, 0o711);
       for (const pipe of ['host.in', 'host.out']) rmSync(join(launch.dir, pipe), { force: true });
       writeFileSync(join(launch.dir, 'host-stops.sh'), STOP_SCRIPT);
       try {
         return await units.start(
-          unitOf(launch, host),
-          AbortSignal.any([launch.signal, withTimeout(host.signal, 2 * START_MS)]),
+          buildVmUnit(launch, host),
+          AbortSignal.any([launch.signal, withTimeout(host.signal, 2 * START_TIMEOUT_MS)]),
         );
       } catch (error) {
         await units.remove(launch.name);
         throw error;
       }
     },
-    // It is another user by now. A unit that is gone is no failure: whoever asks looks at the process.
+    // QEMU runs as another user, so systemd must kill it. A missing unit is not an error, because callers check the
+    // process.
     kill: async ({ name }) => void (await units.kill(name)),
   };
 };
 
-const helperUnitOf = (
+const buildHelperUnit = (
   { name, file, args, cwd, logPath, mayKill = false, changesUser = false }: Helper,
   host: Host,
 ): Unit => ({
@@ -189,12 +214,12 @@ const helperUnitOf = (
   command: [file, ...args],
   properties: [
     `Description=Quorate: ${name}`,
-    // So it is stopped after the agent, which is after the machines.
+    // With this order, the helper stops after the agent, which stops after the VMs.
     `Before=${host.unit}`,
     `CapabilityBoundingSet=${[...(mayKill ? ['CAP_KILL'] : []), ...(changesUser ? ['CAP_SETUID', 'CAP_SETGID'] : [])].join(' ')}`,
     ...NO_NETWORK,
     ...['SystemCallFilter=@system-service', 'SystemCallErrorNumber=EPERM', 'MemoryMax=1G', 'TasksMax=64'],
-    // A guard must see the process that it watches.
+    // A watchdog must be able to see the process that it monitors.
     ...(mayKill ? [] : ['ProtectProc=invisible']),
     'UMask=0077',
     'OOMScoreAdjust=-500',
@@ -202,7 +227,7 @@ const helperUnitOf = (
 });
 
 /** Only a VM in a NAT network opens IP sockets. A VM on a bridge needs the host's network namespace to open its tap. */
-const networkAccessOf = ({ nics }: VmSpec): readonly string[] => {
+const networkProperties = ({ nics }: VmSpec): readonly string[] => {
   if (nics.length === 0) return NO_NETWORK;
   return [
     nics.some(({ network }) => network.bridge === null)
@@ -211,7 +236,7 @@ const networkAccessOf = ({ nics }: VmSpec): readonly string[] => {
   ];
 };
 
-const limitsOf = ({ cpus, memoryBytes }: VmSpec): string[] => [
+const resourceLimits = ({ cpus, memoryBytes }: VmSpec): string[] => [
   `MemoryMax=${Math.ceil(memoryBytes * (1 + QEMU_OVERHEAD.memoryShare)) + QEMU_OVERHEAD.bytes}`,
   `CPUQuota=${(cpus + QEMU_OVERHEAD.cpus) * 100}%`,
   `TasksMax=${cpus + QEMU_OVERHEAD.tasks}`,
@@ -219,7 +244,10 @@ const limitsOf = ({ cpus, memoryBytes }: VmSpec): string[] => [
   'IOWeight=100',
 ];
 
-const unitOf = ({ spec, name, dir, command, disks, others }: Launch, { version, unit, users }: Host): Unit => {
+const buildVmUnit = (
+  { spec, name, dir, command, disks, others }: LaunchOptions,
+  { version, unit, users }: Host,
+): Unit => {
   const ordered = others.filter(({ startOrder }) => startOrder !== spec.startOrder);
   return {
     name,
@@ -227,7 +255,7 @@ const unitOf = ({ spec, name, dir, command, disks, others }: Launch, { version, 
     log: join(dir, FILES.log),
     command: [
       ...command,
-      ...confinementArguments(users?.ofVm(spec.id) ?? null, version),
+      ...confinementArguments(users?.forVm(spec.id) ?? null, version),
       '-chardev',
       'pipe,id=host,path=host',
       '-mon',
@@ -237,24 +265,25 @@ const unitOf = ({ spec, name, dir, command, disks, others }: Launch, { version, 
       ...[
         `Description=Quorate VM ${spec.name}`,
         'Slice=machine.slice',
-        ...writable(disks),
+        ...readWritePaths(disks),
         'DeviceAllow=/dev/kvm rw',
         'DeviceAllow=/dev/net/tun rw',
       ],
-      // The last is for forwards of low ports. All go with the change of user.
+      // CAP_NET_BIND_SERVICE allows forwarding privileged ports. QEMU loses all capabilities when it changes its user.
       'CapabilityBoundingSet=CAP_SETUID CAP_SETGID CAP_NET_BIND_SERVICE',
-      ...networkAccessOf(spec),
-      ...limitsOf(spec),
+      ...networkProperties(spec),
+      ...resourceLimits(spec),
       'ProtectProc=invisible',
-      // The agent has to reach sockets that the other user makes; nobody else gets into the directory.
+      // The agent must be able to use the sockets that the VM's user creates. Other users cannot enter the directory.
       'UMask=0000',
       ...[
         'ExecStartPre=/usr/bin/mkfifo -m 0600 host.in host.out',
         'ExecStop=/bin/sh host-stops.sh',
-        `TimeoutStopSec=${GUEST_SECONDS}`,
+        `TimeoutStopSec=${GUEST_SHUTDOWN_SECONDS}`,
       ],
-      `ExecStopPost=-/bin/echo ${exitRecord(name, SYSTEMD_EXIT)}`,
-      // Units stop in the reverse of their order: guests first, while their agent, network and pools are there.
+      `ExecStopPost=-/bin/echo ${formatExitRecord(name, SYSTEMD_EXIT)}`,
+      // Units stop in reverse order, so guests stop while the agent, the network and the storage pools are still
+      // available.
       `After=${unit} network.target remote-fs.target`,
       ...ordered.map((other) => `${other.startOrder < spec.startOrder ? 'After' : 'Before'}=${other.name}.service`),
     ],

@@ -1,7 +1,7 @@
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { numberOf } from '@quorate/core/compute/network';
+import { ipv4ToNumber } from '@quorate/core/compute/network';
 import type { FilterUpdate } from '@quorate/core/compute/network-calls';
 import type { GuestFilter } from '@quorate/core/compute/network-rules';
 import { systemClock } from '@quorate/kit/clock';
@@ -11,7 +11,7 @@ import { openFilter } from './filter';
 
 const { signal } = new AbortController();
 
-const arrange = () => {
+const setUp = () => {
   const dir = mkdtempSync(join(tmpdir(), 'quorate-filter-'));
   onTestFinished(() => rmSync(dir, { recursive: true, force: true }));
   const read = (): GuestFilter => JSON.parse(readFileSync(join(dir, 'filter.json'), 'utf8'));
@@ -22,7 +22,7 @@ const arrange = () => {
       read().blocked.some(
         ({ ports, ranges }) =>
           ports.includes(port) &&
-          ranges.some(({ first, last }) => first <= numberOf(address) && numberOf(address) <= last),
+          ranges.some(({ first, last }) => first <= ipv4ToNumber(address) && ipv4ToNumber(address) <= last),
       ),
     networksWithRules: () => read().networks.map(({ network }) => network),
   };
@@ -35,7 +35,7 @@ type Report = {
   readonly revision?: number;
   readonly network?: string;
 };
-const report = (
+const createReport = (
   replica: string,
   { host, members = ['a', 'b'], generation = 1, revision = 10, network = 'default' }: Report,
 ): FilterUpdate => ({
@@ -45,9 +45,9 @@ const report = (
   rules: { clusterId: 'c1', generation, revision: String(revision), networks: [{ network, allow: ['api'], deny: [] }] },
 });
 
-describe("a node's filter", () => {
+describe('openFilter', () => {
   it('blocks the default management ports everywhere until a replica has reported', async () => {
-    const { open, blocks } = arrange();
+    const { open, blocks } = setUp();
     const filter = await open();
     expect([2_379, 2_380, 8_080, 8_443, 443].map((port) => blocks('203.0.113.9', port))).toEqual([
       true,
@@ -56,58 +56,61 @@ describe("a node's filter", () => {
       true,
       false,
     ]);
-    await filter.update(report('a', { host: '198.51.100.201' }), signal);
+    await filter.update(createReport('a', { host: '198.51.100.201' }), signal);
     expect([blocks('203.0.113.9'), blocks('198.51.100.201')]).toEqual([false, true]);
   });
 
-  it('follows replicas that join, change their address and leave, across a restart', async () => {
-    const { open, blocks } = arrange();
+  it('tracks replicas that join, change their address and leave, across a restart', async () => {
+    const { open, blocks } = setUp();
     const blocked = () => ['198.51.100.201', '198.51.100.202', '198.51.100.203'].filter((address) => blocks(address));
-    await (await open()).update(report('a', { host: '198.51.100.201' }), signal);
+    await (await open()).update(createReport('a', { host: '198.51.100.201' }), signal);
     const filter = await open();
-    await filter.update(report('b', { host: '198.51.100.202' }), signal);
+    await filter.update(createReport('b', { host: '198.51.100.202' }), signal);
     expect(blocked()).toEqual(['198.51.100.201', '198.51.100.202']);
-    await filter.update(report('b', { host: '198.51.100.203' }), signal);
+    await filter.update(createReport('b', { host: '198.51.100.203' }), signal);
     expect(blocked()).toEqual(['198.51.100.201', '198.51.100.203']);
-    await filter.update(report('a', { host: '198.51.100.201', members: ['a'] }), signal);
+    await filter.update(createReport('a', { host: '198.51.100.201', members: ['a'] }), signal);
     expect(blocked()).toEqual(['198.51.100.201']);
   });
 
   it('ignores the rules and the member list of a replica that lags behind, but accepts those of a restore', async () => {
-    const { open, blocks, networksWithRules } = arrange();
+    const { open, blocks, networksWithRules } = setUp();
     const filter = await open();
-    await filter.update(report('a', { host: '198.51.100.201', network: 'new' }), signal);
-    await filter.update(report('b', { host: '198.51.100.202', network: 'old', members: ['b'], revision: 9 }), signal);
+    await filter.update(createReport('a', { host: '198.51.100.201', network: 'new' }), signal);
+    await filter.update(
+      createReport('b', { host: '198.51.100.202', network: 'old', members: ['b'], revision: 9 }),
+      signal,
+    );
     expect([networksWithRules(), blocks('198.51.100.201'), blocks('198.51.100.202')]).toEqual([['new'], true, true]);
     await filter.update(
-      report('b', { host: '198.51.100.202', network: 'restored', generation: 2, revision: 3 }),
+      createReport('b', { host: '198.51.100.202', network: 'restored', generation: 2, revision: 3 }),
       signal,
     );
     expect(networksWithRules()).toEqual(['restored']);
   });
 
   it('accepts the rules of an earlier generation after a recovery is undone', async () => {
-    const { open, networksWithRules } = arrange();
+    const { open, networksWithRules } = setUp();
     await (await open()).update(
-      report('a', { host: '198.51.100.201', network: 'recovered', generation: 2, revision: 1_000_000_010 }),
+      createReport('a', { host: '198.51.100.201', network: 'recovered', generation: 2, revision: 1_000_000_010 }),
       signal,
     );
     await (await open()).update(
-      report('a', { host: '198.51.100.201', network: 'original', generation: 1, revision: 10 }),
+      createReport('a', { host: '198.51.100.201', network: 'original', generation: 1, revision: 10 }),
       signal,
     );
     expect(networksWithRules()).toEqual(['original']);
   });
 
   it('resolves host names', async () => {
-    const { open, blocks } = arrange();
-    await (await open()).update(report('a', { host: 'localhost' }), signal);
+    const { open, blocks } = setUp();
+    await (await open()).update(createReport('a', { host: 'localhost' }), signal);
     expect(blocks('127.0.0.1')).toBe(true);
   });
 
-  it('is not replaced by a weaker one when the stored reports are damaged', async () => {
-    const { dir, open, networksWithRules } = arrange();
-    await (await open()).update(report('a', { host: '198.51.100.201' }), signal);
+  it('keeps the current filter when the stored reports are corrupt', async () => {
+    const { dir, open, networksWithRules } = setUp();
+    await (await open()).update(createReport('a', { host: '198.51.100.201' }), signal);
     writeFileSync(join(dir, 'reports.json'), '{');
     await (await open()).refresh(signal);
     expect(networksWithRules()).toEqual(['default']);

@@ -10,9 +10,9 @@ import { compileFilter, type Endpoints, ProtectionSchema, RuleSetSchema } from '
 import { createAddressHistory, isHostName } from '@quorate/host/address-history';
 import { localIpv4Networks } from '@quorate/host/local-addresses';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
-import { createOneAtATime } from '@quorate/kit/one-at-a-time';
+import { createMutex } from '@quorate/kit/mutex';
 import { z } from 'zod';
-import type { AgentHere } from '../here';
+import type { AgentContext } from '../context';
 import { SWITCH_FILES } from './switch';
 import { writeForSwitch } from './switch-dir';
 
@@ -24,15 +24,22 @@ const ReportsSchema = z.object({
 type Reports = z.infer<typeof ReportsSchema>;
 
 const EVERYWHERE = '0.0.0.0/0';
-/** Until the first report arrives, as in an upgrade from 0.3.2, the default management ports are blocked on every address. */
+/**
+ * Until the first report arrives, for example during an upgrade from 0.3.2, the default management ports are blocked on
+ * every address.
+ */
 const BEFORE_FIRST_REPORT: Endpoints = { service: 'cluster', hosts: [EVERYWHERE], ports: [2_379, 2_380, 8_080, 8_443] };
 
-/** @param dir - The switch's directory. The switch reads the filter again whenever the agent contacts it. */
-export const openFilter = async ({ clock, logger }: Pick<AgentHere, 'clock' | 'logger'>, dir: string) => {
+/**
+ * Loads the stored reports, and returns the functions that keep the filter file up to date.
+ *
+ * @param dir - The switch's directory. The switch rereads the filter whenever the agent contacts it.
+ */
+export const openFilter = async ({ clock, logger }: Pick<AgentContext, 'clock' | 'logger'>, dir: string) => {
   const reportsFile = join(dir, 'reports.json');
   const filterFile = join(dir, SWITCH_FILES.filter);
-  const addressesOf = createAddressHistory(clock);
-  const inTurn = createOneAtATime();
+  const lookUpAddresses = createAddressHistory(clock);
+  const withLock = createMutex();
   let reports: Reports | null = null;
   try {
     const text = await readFileIfExists(reportsFile);
@@ -40,7 +47,7 @@ export const openFilter = async ({ clock, logger }: Pick<AgentHere, 'clock' | 'l
     else if (!existsSync(filterFile))
       writeForSwitch(filterFile, JSON.stringify(compileFilter([BEFORE_FIRST_REPORT], [])));
   } catch (err) {
-    // The last filter stays in force. Without one, the switch lets no guest out.
+    // The last filter stays in effect. Without a filter, the switch blocks all outbound traffic.
     logger.warn(
       { file: reportsFile, err },
       'failed to update the network filter; waiting for a replica to send it again',
@@ -49,10 +56,11 @@ export const openFilter = async ({ clock, logger }: Pick<AgentHere, 'clock' | 'l
 
   const resolve = async (endpoints: Endpoints, signal: AbortSignal): Promise<Endpoints> => {
     const answers = await Promise.all(
-      endpoints.hosts.map((host) => (isHostName(host) ? addressesOf(host, signal) : [host])),
+      endpoints.hosts.map((host) => (isHostName(host) ? lookUpAddresses(host, signal) : [host])),
     );
     const hosts = answers.flatMap((addresses) => addresses ?? []);
-    // While no address is known, the port is blocked everywhere. The service name is dropped so that no allow rule opens that.
+    // While no address is known, the port is blocked everywhere. The service name is dropped, so that an allow rule for
+    // the service cannot open the port everywhere.
     if (hosts.length === 0 && answers.includes(null))
       return { service: 'unresolved', hosts: [EVERYWHERE], ports: endpoints.ports };
     return { ...endpoints, hosts };
@@ -75,29 +83,33 @@ export const openFilter = async ({ clock, logger }: Pick<AgentHere, 'clock' | 'l
 
   return {
     /** Picks up changes of this host's addresses and of DNS answers. */
-    refresh: (signal: AbortSignal): Promise<void> => inTurn(() => refresh(signal), signal),
+    refresh: (signal: AbortSignal): Promise<void> => withLock(() => refresh(signal), signal),
     /** Stores a replica's report and rewrites the filter. */
     update: (update: FilterUpdate, signal: AbortSignal): Promise<void> =>
-      inTurn(async () => {
-        reports = merge(reports, update);
+      withLock(async () => {
+        reports = mergeReport(reports, update);
         await refresh(signal);
         await writeFileAtomic(reportsFile, JSON.stringify(reports));
       }, signal),
   };
 };
 
-/** A replica that lags behind updates only its own report. It can neither revert the rules nor remove another replica's report. */
-const merge = (before: Reports | null, update: FilterUpdate): Reports => {
+/**
+ * Adds a replica's report. A replica that lags behind updates only its own report, and can neither revert the rules nor
+ * remove another replica's report.
+ */
+const mergeReport = (before: Reports | null, update: FilterUpdate): Reports => {
   const { replica, members, protection, rules } = update;
-  const own = { ...protection, replica };
+  const senderReport = { ...protection, replica };
   const others = before?.replicas.filter((report) => report.replica !== replica) ?? [];
-  if (before !== null && isOutdated(update, before.rules)) return { ...before, replicas: [own, ...others] };
-  return { replicas: [own, ...others.filter((report) => members.includes(report.replica))], rules };
+  if (before !== null && isOutdated(update, before.rules)) return { ...before, replicas: [senderReport, ...others] };
+  return { replicas: [senderReport, ...others.filter((report) => members.includes(report.replica))], rules };
 };
 
 /**
- * Revisions are comparable only within one generation of one cluster. Any other generation replaces the rules, even a
- * lower one: the agent has links with one generation at a time, and returns to a lower one when a recovery is undone.
+ * Returns true if the update's rules are older than the current ones. Revisions are comparable only within one
+ * generation of one cluster. Any other generation replaces the rules, even a lower one, because the agent is connected
+ * to one generation at a time and returns to a lower one when a recovery is undone.
  */
 const isOutdated = ({ rules }: FilterUpdate, current: Reports['rules']): boolean =>
   rules.clusterId === current.clusterId &&

@@ -1,57 +1,65 @@
 /// <reference path="../small-programs.d.ts" />
-/** Cards in nat networks: what QEMU is told of them, and keeping the node's switch running. */
+/**
+ * Supports NICs in NAT networks: builds their QEMU arguments, checks forwarded ports, and keeps the node's virtual
+ * switch (`switch.ts`) running.
+ */
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { rm, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { blockOf, natAddressesOf, numberOf } from '@quorate/core/compute/network';
+import { getNatAddresses, ipv4ToNumber, parseCidr } from '@quorate/core/compute/network';
 import type { Forward, VmNic, VmSpec } from '@quorate/core/compute/vm';
 import type { Config } from '@quorate/core/config/schema';
 import { AppError } from '@quorate/core/errors/app-error';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
-import { createOneAtATime } from '@quorate/kit/one-at-a-time';
+import { createMutex } from '@quorate/kit/mutex';
 import { isProcessAlive } from '@quorate/kit/process-info';
 import type { Launcher } from '@quorate/qemu/launcher';
 import { z } from 'zod';
-import type { AgentHere } from '../here';
-import { dial, type Plug, SWITCH_FILES } from './switch';
+import type { AgentContext } from '../context';
+import { connectNoFollow, type Plug, SWITCH_FILES } from './switch';
 import { program } from './switch-program.ts?program';
 
-const SaidSchema = z.object({
+const SwitchStatusSchema = z.object({
   pid: z.number(),
   ports: z.array(z.object({ vm: z.string(), receivedBytes: z.number(), sentBytes: z.number() })),
 });
-type Said = z.infer<typeof SaidSchema>;
+type SwitchStatus = z.infer<typeof SwitchStatusSchema>;
 
-const ANSWER_MS = 5_000;
-const START_MS = 20_000;
+const RESPONSE_TIMEOUT_MS = 5_000;
+const START_TIMEOUT_MS = 20_000;
 
-type Place = { readonly index: number; readonly dir: string; readonly forwardAddress: string };
+type NicOptions = { readonly index: number; readonly dir: string; readonly forwardAddress: string };
 
-/** The arguments that make the netdev `net<index>`, and what the switch must know to serve it. */
-export const planNat = (
+/**
+ * Builds the QEMU arguments for the netdev `net<index>`, and the plug (port configuration) that the switch needs for
+ * the NIC.
+ *
+ * @throws AppError `INVALID_INPUT` if the NIC has no IP address.
+ */
+export const planNatNic = (
   spec: VmSpec,
   { network, mac, address, forwards }: VmNic,
-  { index, dir, forwardAddress }: Place,
+  { index, dir, forwardAddress }: NicOptions,
 ): { args: string[]; plug: Plug } => {
   if (network.cidr === null || address === null)
     throw new AppError('INVALID_INPUT', { message: `VM ${spec.name} has no IP address in network ${network.name}` });
-  const { gateway, dns } = natAddressesOf(network.cidr);
-  const { base, top } = blockOf(network.cidr);
-  const listening = (id: string) => `stream,id=${id},server=on,addr.type=unix,addr.path=${id}.sock`;
+  const { gateway, dns } = getNatAddresses(network.cidr);
+  const { base, top } = parseCidr(network.cidr);
+  const listeningNetdev = (id: string) => `stream,id=${id},server=on,addr.type=unix,addr.path=${id}.sock`;
   const netdevs = [
-    listening(`net${index}`),
-    listening(`nat${index}`),
-    // It serves this card alone, so the first address that it gives out is the only one.
+    listeningNetdev(`net${index}`),
+    listeningNetdev(`nat${index}`),
+    // This NAT backend serves only this NIC, so the first DHCP address is the only one that it assigns.
     `user,id=user${index},ipv6=off,net=${network.cidr},host=${gateway},dns=${dns},dhcpstart=${address},hostname=${spec.name}${forwards
       .map(
         ({ protocol, hostPort, guestPort }) =>
           `,hostfwd=${protocol}:${forwardAddress}:${hostPort}-${address}:${guestPort}`,
       )
       .join('')}`,
-    ...['nat', 'user'].map((end) => `hubport,id=hub-${end}${index},hubid=${index},netdev=${end}${index}`),
+    ...['nat', 'user'].map((side) => `hubport,id=hub-${side}${index},hubid=${index},netdev=${side}${index}`),
   ];
   const sockets = { guest: join(dir, `net${index}.sock`), translator: join(dir, `nat${index}.sock`) };
   return {
@@ -60,75 +68,83 @@ export const planNat = (
       vm: spec.id,
       network: network.name,
       mac,
-      address: numberOf(address),
+      address: ipv4ToNumber(address),
       base,
       top,
-      gateway: numberOf(gateway),
-      dns: numberOf(dns),
+      gateway: ipv4ToNumber(gateway),
+      dns: ipv4ToNumber(dns),
       sockets,
     },
   };
 };
 
-/** Where forwarded ports listen, and which they may be. */
+/** The address on which forwarded ports listen, and the port ranges that may be forwarded. */
 export type Forwarding = Pick<Config['node'], 'forward_address' | 'forward_ports'>;
 
-/** Of one that is taken QEMU would only say that it could not. Throws NODE_UNSCHEDULABLE. */
+/**
+ * Checks that a host port is allowed and free. QEMU's own error for a port in use does not give the reason.
+ *
+ * @throws AppError `NODE_UNSCHEDULABLE` if the port cannot be forwarded.
+ */
 export const requireFreePort = async (
   { protocol, hostPort }: Forward,
   { forward_address: address, forward_ports: ports }: Forwarding,
 ): Promise<void> => {
   const ranges = ports.split(',').map((range) => range.split('-').map(Number));
-  // A machine would keep the port of a service that is down just then, and be asked in its place.
+  // Without this limit, a VM could take the port of a host service that is temporarily down, and receive that service's
+  // requests.
   if (!ranges.some(([first = 0, last = first]) => hostPort >= first && hostPort <= last))
     throw new AppError('NODE_UNSCHEDULABLE', {
       message: `this node does not allow forwarding port ${hostPort} (allowed ports: ${ports || 'none'})`,
       hint: 'Choose an allowed port, or change node.forward_ports on the affected node.',
     });
-  const trial =
+  const probe =
     protocol === 'tcp'
       ? createServer((socket) => socket.destroy()).listen(hostPort, address)
       : createSocket('udp4').bind(hostPort, address);
   try {
-    await once(trial, 'listening');
+    await once(probe, 'listening');
   } catch (cause) {
-    const why =
+    const reason =
       (cause as NodeJS.ErrnoException).code === 'EADDRINUSE'
         ? 'the port is in use by another process'
         : `cannot listen on ${address}`;
     throw new AppError('NODE_UNSCHEDULABLE', {
-      message: `cannot forward port ${hostPort}/${protocol} on this node: ${why}`,
+      message: `cannot forward port ${hostPort}/${protocol} on this node: ${reason}`,
       hint: 'Choose another port.',
       cause,
     });
   } finally {
-    await new Promise((closed) => trial.close(() => closed(null)));
+    await new Promise((closed) => probe.close(() => closed(null)));
   }
 };
 
-/** `dir`: that of networks. */
-export const createSwitchKeeper = (
-  { clock, logger, dir }: Pick<AgentHere, 'clock' | 'logger' | 'dir'>,
+/** Creates the supervisor that starts, reloads and stops the switch process. `dir` is the switch's directory. */
+export const createSwitchSupervisor = (
+  { clock, logger, dir }: Pick<AgentContext, 'clock' | 'logger' | 'dir'>,
   launcher: Pick<Launcher, 'helper' | 'users'>,
 ) => {
-  const inTurn = createOneAtATime();
+  const withLock = createMutex();
   const programFile = join(dir, SWITCH_FILES.program);
   const logFile = join(dir, SWITCH_FILES.log);
-  let isOurs = false;
+  let isVersionChecked = false;
 
-  /** Null: none runs. Throws TIMEOUT when one does, and is silent. */
-  const say = async (wish: 'look' | 'end'): Promise<Said | null> => {
-    let isSilent = false;
+  /**
+   * Sends a command to the switch: `look` reloads its configuration, and `end` stops it. Returns null if no switch is
+   * running. Throws `TIMEOUT` if the switch does not respond.
+   */
+  const sendCommand = async (command: 'look' | 'end'): Promise<SwitchStatus | null> => {
+    let hasTimedOut = false;
     try {
-      const socket = dial(join(dir, SWITCH_FILES.socket));
-      socket.setTimeout(ANSWER_MS, () => {
-        isSilent = true;
+      const socket = connectNoFollow(join(dir, SWITCH_FILES.socket));
+      socket.setTimeout(RESPONSE_TIMEOUT_MS, () => {
+        hasTimedOut = true;
         socket.destroy();
       });
-      socket.write(wish);
-      return SaidSchema.parse(JSON.parse(await text(socket)));
+      socket.write(command);
+      return SwitchStatusSchema.parse(JSON.parse(await text(socket)));
     } catch (cause) {
-      if (isSilent)
+      if (hasTimedOut)
         throw new AppError('TIMEOUT', {
           message: `the virtual switch on this node is not responding; kill the process that runs ${programFile}`,
           cause,
@@ -137,18 +153,18 @@ export const createSwitchKeeper = (
     }
   };
 
-  const end = async (signal: AbortSignal): Promise<void> => {
-    const running = await say('look');
-    await say('end');
+  const stop = async (signal: AbortSignal): Promise<void> => {
+    const running = await sendCommand('look');
+    await sendCommand('end');
     for (let tries = 0; running !== null && tries < 100 && (await isProcessAlive(running.pid, null)); tries += 1)
       await clock.sleep(10, signal);
   };
 
-  const look = async (signal: AbortSignal): Promise<Said> => {
-    // That of another version makes way.
-    if (!isOurs && (await readFileIfExists(programFile)) !== program) await end(signal);
-    isOurs = true;
-    const running = await say('look');
+  const ensureRunning = async (signal: AbortSignal): Promise<SwitchStatus> => {
+    // Replace a switch that runs the code of another version.
+    if (!isVersionChecked && (await readFileIfExists(programFile)) !== program) await stop(signal);
+    isVersionChecked = true;
+    const running = await sendCommand('look');
     if (running !== null) return running;
     await Promise.all([
       writeFile(programFile, program),
@@ -158,7 +174,7 @@ export const createSwitchKeeper = (
     const args = [
       '--max-semi-space-size=2',
       programFile,
-      ...(launcher.users === null ? [] : [String(launcher.users.ofSwitch)]),
+      ...(launcher.users === null ? [] : [String(launcher.users.forSwitch)]),
     ];
     await launcher.helper({
       name: 'quorate-switch',
@@ -168,11 +184,15 @@ export const createSwitchKeeper = (
       logPath: logFile,
       changesUser: true,
     });
-    for (const untilMs = clock.monotonic() + START_MS; clock.monotonic() < untilMs; await clock.sleep(20, signal)) {
-      const said = await say('look');
-      if (said === null) continue;
-      logger.info({ pid: said.pid }, 'started the virtual switch for NAT networks');
-      return said;
+    for (
+      const untilMs = clock.monotonic() + START_TIMEOUT_MS;
+      clock.monotonic() < untilMs;
+      await clock.sleep(20, signal)
+    ) {
+      const status = await sendCommand('look');
+      if (status === null) continue;
+      logger.info({ pid: status.pid }, 'started the virtual switch for NAT networks');
+      return status;
     }
     throw new AppError('NODE_UNSCHEDULABLE', {
       message: `the virtual switch on this node failed to start: ${(await readFileIfExists(logFile))?.slice(-500) ?? ''}`,
@@ -180,10 +200,10 @@ export const createSwitchKeeper = (
   };
 
   return {
-    /** Has it take up the cards as they are now; starts it where none runs. */
-    look: (signal: AbortSignal): Promise<Said> => inTurn(() => look(signal), signal),
-    /** The same, but starts none. */
-    tell: (signal: AbortSignal): Promise<unknown> => inTurn(() => say('look'), signal),
-    end: (signal: AbortSignal): Promise<void> => inTurn(() => end(signal), signal),
+    /** Makes the switch reload the NICs and the filter, and starts the switch if it is not running. */
+    ensureRunning: (signal: AbortSignal): Promise<SwitchStatus> => withLock(() => ensureRunning(signal), signal),
+    /** Like `ensureRunning`, but does not start the switch. */
+    reload: (signal: AbortSignal): Promise<unknown> => withLock(() => sendCommand('look'), signal),
+    stop: (signal: AbortSignal): Promise<void> => withLock(() => stop(signal), signal),
   };
 };

@@ -1,24 +1,24 @@
 /**
- * Prepares the switch's directory for the switch's unprivileged user. The parent directory has mode 0700, so no other
- * process of that user can enter it.
+ * Prepares the virtual switch's directory for the switch's unprivileged user. The parent directory has mode 0700, so no
+ * other process of that user can enter it.
  *
- * The switch gets hard links to the network sockets of each VM. It cannot enter a VM's own directory, which also holds the
- * VM's monitor and console sockets.
+ * The switch gets hard links to the network sockets of each VM. It cannot enter a VM's own directory, which also holds
+ * the VM's monitor and console sockets.
  */
 import { chmodSync, linkSync, lstatSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { linkOf, type Plug, SWITCH_FILES } from './switch';
+import { type Plug, SWITCH_FILES, socketLinkPath } from './switch';
 
 type Linkable = Pick<Plug, 'vm' | 'sockets'>;
 
-/** Creates the directories and sets their modes, also those that version 0.3.2 created. */
+/** Creates the directories and sets their modes, including those of the files that version 0.3.2 created. */
 export const prepareSwitchDir = (dir: string): void => {
-  const cards = join(dir, SWITCH_FILES.cards);
-  for (const path of [dir, cards, join(dir, SWITCH_FILES.ports)]) {
+  const nicsDir = join(dir, SWITCH_FILES.cards);
+  for (const path of [dir, nicsDir, join(dir, SWITCH_FILES.ports)]) {
     mkdirSync(path, { recursive: true });
     chmodSync(path, 0o755);
   }
-  for (const name of readdirSync(cards)) chmodSync(join(cards, name), 0o644);
+  for (const name of readdirSync(nicsDir)) chmodSync(join(nicsDir, name), 0o644);
 };
 
 /** Atomically replaces a file that the switch reads. The file is not flushed to disk. */
@@ -29,12 +29,12 @@ export const writeForSwitch = (path: string, text: string): void => {
 };
 
 /**
- * Links the sockets of these plugs into the switch's directory, and removes all other links.
- * A socket that QEMU has not created yet is skipped.
+ * Links the sockets of these plugs (switch ports) into the switch's directory, and removes all other links. A socket
+ * that QEMU has not created yet is skipped.
  */
 export const linkSockets = (dir: string, plugs: readonly Linkable[]): void => {
   const wanted = plugs.flatMap((plug) =>
-    Object.values(plug.sockets).map((socket) => ({ socket, link: join(dir, linkOf(plug, socket)) })),
+    Object.values(plug.sockets).map((socket) => ({ socket, link: join(dir, socketLinkPath(plug, socket)) })),
   );
   const links = new Set(wanted.map(({ link }) => link));
   const ports = join(dir, SWITCH_FILES.ports);
@@ -46,10 +46,10 @@ const linkSocket = (socket: string, link: string): void => {
   const source = lstatSync(socket, { throwIfNoEntry: false });
   if (source?.isSocket() !== true) return;
   if (lstatSync(link, { throwIfNoEntry: false })?.ino === source.ino) return;
-  const draft = `${link}.new`;
-  linkSync(socket, draft);
+  const tempLink = `${link}.new`;
+  linkSync(socket, tempLink);
   // chmod follows symbolic links, and QEMU could have replaced its socket with one since the check above.
-  if (!lstatSync(draft).isSocket()) return;
-  chmodSync(draft, 0o666);
-  renameSync(draft, link);
+  if (!lstatSync(tempLink).isSocket()) return;
+  chmodSync(tempLink, 0o666);
+  renameSync(tempLink, link);
 };

@@ -1,7 +1,10 @@
-/** What the agent writes out as `switch.mjs`, and starts. */
+/**
+ * The entry point of the virtual switch process. The agent writes the bundled code to `switch.mjs` and runs it with an
+ * optional user ID.
+ */
 import { runSwitch } from './switch';
 
 const [uid] = process.argv.slice(2);
 
-// biome-ignore lint/nursery/noProcessExit: a program of its own, which has nothing to undo
+// biome-ignore lint/nursery/noProcessExit: The switch is a separate process and has nothing to clean up.
 runSwitch(uid === undefined ? null : Number(uid), () => process.exit(0));

@@ -1,9 +1,12 @@
-/** Cards on a bridge of the host: a tap for each, made by `ip`. A tap outlives its QEMU, so those that nobody needs are looked for. */
+/**
+ * Manages the TAP devices of NICs in bridge networks with the `ip` command. A TAP device outlives its QEMU, so unused
+ * devices have to be found and removed.
+ */
 import { createHash } from 'node:crypto';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { exec } from '@quorate/kit/exec';
 import { z } from 'zod';
-import type { AgentHere } from '../here';
+import type { AgentContext } from '../context';
 
 const BytesSchema = z.object({ bytes: z.number() });
 const LinksSchema = z.array(
@@ -20,10 +23,11 @@ type Link = z.infer<typeof LinksSchema>[number];
 
 export type Tap = { readonly name: string; readonly bridge: string };
 
-export const createTaps = ({ dir, searchPath }: Pick<AgentHere, 'dir' | 'searchPath'>) => {
-  const hashed = (text: string, length: number) => createHash('sha256').update(text).digest('hex').slice(0, length);
-  // A host may have several nodes, and each sweeps only its own.
-  const prefix = `qt${hashed(dir, 4)}`;
+/** Creates the functions that create, list and reconcile this node's TAP devices. */
+export const createTapManager = ({ dir, searchPath }: Pick<AgentContext, 'dir' | 'searchPath'>) => {
+  const shortHash = (text: string, length: number) => createHash('sha256').update(text).digest('hex').slice(0, length);
+  // A host can run several nodes. The prefix ensures that each node removes only its own devices.
+  const prefix = `qt${shortHash(dir, 4)}`;
 
   const ip = async (
     args: readonly string[],
@@ -46,51 +50,67 @@ export const createTaps = ({ dir, searchPath }: Pick<AgentHere, 'dir' | 'searchP
       hint: 'Bridge networks require /dev/net/tun and the CAP_NET_ADMIN capability. NAT networks require neither.',
     });
   };
-  const run = async (lines: readonly string[], signal: AbortSignal): Promise<void> => {
+  const runBatch = async (lines: readonly string[], signal: AbortSignal): Promise<void> => {
     if (lines.length > 0) await ip(['-batch', '-'], { input: `${lines.join('\n')}\n`, signal });
   };
-  const links = async (signal: AbortSignal) =>
+  const listLinks = async (signal: AbortSignal) =>
     LinksSchema.parse(JSON.parse(await ip(['-json', '-details', '-stats', 'link', 'show'], { signal })));
   const isBridge = ({ linkinfo }: Link) => linkinfo?.info_kind === 'bridge';
 
-  /** A bridge whose MAC nobody has set takes that of a port, and its host then drops off the network; and it takes the lowest MTU of them. */
-  const joining = (name: string, { ifname, address, mtu }: Link) => [
+  /**
+   * Returns the commands that attach a TAP device to a bridge. They first pin the bridge's MAC address, because a
+   * bridge otherwise adopts that of a port, which disconnects the host. They also copy the bridge's MTU, because a
+   * bridge adopts the lowest MTU of its ports.
+   */
+  const attachCommands = (name: string, { ifname, address, mtu }: Link) => [
     `link set dev ${ifname} address ${address}`,
     `link set dev ${name} mtu ${mtu} master ${ifname} up`,
   ];
 
   return {
-    nameOf: (vm: string, index: number): string => `${prefix}${hashed(vm, 8)}${index}`,
-    /** None where `ip` is missing. */
+    tapName: (vm: string, index: number): string => `${prefix}${shortHash(vm, 8)}${index}`,
+    /** Lists the host's bridges. The list is empty if `ip` is not installed. */
     bridges: async (signal: AbortSignal): Promise<string[]> =>
-      (await links(signal).catch(() => [])).filter(isBridge).map(({ ifname }) => ifname),
-    /** Anew; only our user may open them. Throws NODE_UNSCHEDULABLE. */
-    make: async (taps: readonly Tap[], signal: AbortSignal): Promise<void> => {
-      const found = await links(signal);
+      (await listLinks(signal).catch(() => [])).filter(isBridge).map(({ ifname }) => ifname),
+    /**
+     * Creates the TAP devices, replacing any with the same names. Only the agent's user may open them. Throws
+     * `NODE_UNSCHEDULABLE`.
+     */
+    create: async (taps: readonly Tap[], signal: AbortSignal): Promise<void> => {
+      const links = await listLinks(signal);
       const lines = taps.flatMap(({ name, bridge }) => {
-        const master = found.find((link) => link.ifname === bridge && isBridge(link));
+        const master = links.find((link) => link.ifname === bridge && isBridge(link));
         if (!master)
           throw new AppError('NODE_UNSCHEDULABLE', {
             message: `bridge ${bridge} does not exist on this node`,
             hint: 'Create the bridge on the affected node, or migrate the VM to another node.',
           });
-        const old = found.some(({ ifname }) => ifname === name) ? [`link delete dev ${name}`] : [];
-        return [...old, `tuntap add dev ${name} mode tap user ${process.getuid?.()}`, ...joining(name, master)];
+        const deleteExisting = links.some(({ ifname }) => ifname === name) ? [`link delete dev ${name}`] : [];
+        return [
+          ...deleteExisting,
+          `tuntap add dev ${name} mode tap user ${process.getuid?.()}`,
+          ...attachCommands(name, master),
+        ];
       });
-      await run(lines, signal);
+      await runBatch(lines, signal);
     },
-    /** Removes all of this node but `wanted`, and puts those back whose bridge was made anew. Tells their counters, as the guest sees them. */
+    /**
+     * Removes this node's TAP devices that are not in `wanted`, and reattaches those whose bridge was recreated.
+     * Returns their traffic counters from the guest's point of view.
+     */
     reconcile: async (wanted: readonly Tap[], signal: AbortSignal) => {
-      const found = await links(signal);
-      const own = found.filter(({ ifname, linkinfo }) => ifname.startsWith(prefix) && linkinfo?.info_kind === 'tun');
-      const lines = own.flatMap(({ ifname, master }) => {
+      const links = await listLinks(signal);
+      const nodeTaps = links.filter(
+        ({ ifname, linkinfo }) => ifname.startsWith(prefix) && linkinfo?.info_kind === 'tun',
+      );
+      const lines = nodeTaps.flatMap(({ ifname, master }) => {
         const tap = wanted.find(({ name }) => name === ifname);
         if (tap === undefined) return [`link delete dev ${ifname}`];
-        const bridge = found.find((link) => link.ifname === tap.bridge && isBridge(link));
-        return master === undefined && bridge !== undefined ? joining(ifname, bridge) : [];
+        const bridge = links.find((link) => link.ifname === tap.bridge && isBridge(link));
+        return master === undefined && bridge !== undefined ? attachCommands(ifname, bridge) : [];
       });
-      await run(lines, signal);
-      return own.map(({ ifname, stats64 }) => ({
+      await runBatch(lines, signal);
+      return nodeTaps.map(({ ifname, stats64 }) => ({
         name: ifname,
         receivedBytes: stats64?.tx.bytes ?? 0,
         sentBytes: stats64?.rx.bytes ?? 0,

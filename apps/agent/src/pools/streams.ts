@@ -1,41 +1,51 @@
-/** The bytes of a volume, out of this node and into it. Their SHA-256 follows them, so that nobody takes a part for the whole. */
+/**
+ * Streams the contents of volumes from and to this node. The SHA-256 digest follows the data, so that a truncated
+ * transfer is never mistaken for a complete one.
+ */
 
 import { createHash } from 'node:crypto';
 import { constants } from 'node:fs';
 import { chmod, type FileHandle, open } from 'node:fs/promises';
 import { addAbortSignal, Duplex, PassThrough, pipeline } from 'node:stream';
 import { volumeStreams } from '@quorate/core/compute/pool-calls';
-import type { PoolPlace, Volume } from '@quorate/core/compute/vm';
+import type { PoolLocation, Volume } from '@quorate/core/compute/vm';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
 import { legacyErrorCode } from '@quorate/core/versions/legacy-names';
-import { flawOfAlone, requireHarmless } from '@quorate/qemu/disk-header';
+import { findStandaloneQcow2Problem, validateDiskHeader } from '@quorate/qemu/disk-header';
 import type { DiskTool } from '@quorate/qemu/disk-tool';
 import type { z } from 'zod';
-import type { AgentHere } from '../here';
+import type { AgentContext } from '../context';
 import type { PoolDriver } from './directory';
 
 type StreamsDeps = {
-  readonly driverOf: (pool: PoolPlace) => PoolDriver;
+  readonly getDriver: (pool: PoolLocation) => PoolDriver;
   readonly tool: DiskTool;
   readonly requireIdle: (volume: Volume, signal: AbortSignal) => Promise<void>;
 };
-type Written = z.output<typeof volumeStreams.write.input>;
+type WriteInput = z.output<typeof volumeStreams.write.input>;
 
-const PIECE_BYTES = 256 * 1024;
+const CHUNK_BYTES = 256 * 1024;
 const DIGEST_BYTES = 32;
 
-/** `stream` is the replica's end: what it writes comes out of `input`, and it reads what goes into `output`. */
-export const duplexOf = () => {
+/**
+ * Creates a duplex `stream` for the replica. What the replica writes is read from `input`, and what is written to
+ * `output` goes to the replica.
+ */
+export const createDuplex = () => {
   const input = new PassThrough();
   const output = new PassThrough();
   return { input, output, stream: Duplex.from({ writable: input, readable: output }).on('error', () => undefined) };
 };
 
-export const serveVolumes = ({ serve }: Pick<AgentHere, 'serve'>, deps: StreamsDeps): void => {
+/**
+ * Registers the streams that read and write volumes. The write stream responds with one JSON line that has an `error`
+ * field.
+ */
+export const registerVolumeStreams = ({ serve }: Pick<AgentContext, 'serve'>, deps: StreamsDeps): void => {
   serve(volumeStreams.read, async ({ volume, sizeBytes }, signal) => {
-    const driver = deps.driverOf(volume.pool);
-    const length = await driver.lengthOf(volume.name);
+    const driver = deps.getDriver(volume.pool);
+    const length = await driver.fileSize(volume.name);
     if (length === null)
       throw new AppError('NOT_FOUND', {
         message: `volume ${volume.name} does not exist in storage pool ${volume.pool.name}`,
@@ -45,95 +55,104 @@ export const serveVolumes = ({ serve }: Pick<AgentHere, 'serve'>, deps: StreamsD
         message: `volume ${volume.name} has the wrong size (${length} bytes instead of ${sizeBytes})`,
       });
     await deps.requireIdle(volume, signal);
-    const file = await open(driver.pathOf(volume.name), constants.O_RDONLY | constants.O_NOFOLLOW);
-    const { stream, input, output } = duplexOf();
+    const file = await open(driver.getPath(volume.name), constants.O_RDONLY | constants.O_NOFOLLOW);
+    const { stream, input, output } = createDuplex();
     input.resume();
-    // A failure cuts the stream: the other end misses the digest.
+    // A failure truncates the stream, which the receiver detects because the digest is missing.
     pipeline(
-      withDigest(addAbortSignal(signal, file.createReadStream({ highWaterMark: PIECE_BYTES }))),
+      withDigest(addAbortSignal(signal, file.createReadStream({ highWaterMark: CHUNK_BYTES }))),
       output,
       () => undefined,
     );
     return stream;
   });
-  serve(volumeStreams.write, async (wanted, signal) => {
-    const { stream, input, output } = duplexOf();
-    const answer = (error: Pick<AppError, 'code' | 'message'> | null): void => {
+  serve(volumeStreams.write, async (request, signal) => {
+    const { stream, input, output } = createDuplex();
+    const respond = (error: Pick<AppError, 'code' | 'message'> | null): void => {
       input.resume();
       if (!output.destroyed)
         output.end(
           `${JSON.stringify({ error: error && { code: legacyErrorCode(error.code), message: error.message } })}\n`,
         );
     };
-    write(deps, { ...wanted, content: input.iterator({ destroyOnReturn: false }) }, signal).then(
-      () => answer(null),
-      (error: unknown) => answer(toAppError(error)),
+    writeVolume(deps, { ...request, content: input.iterator({ destroyOnReturn: false }) }, signal).then(
+      () => respond(null),
+      (error: unknown) => respond(toAppError(error)),
     );
     return stream;
   });
 };
 
-/** What keeps a qcow2 file from standing alone; null: nothing. No tool opens it before its header is found harmless. */
-export const flawOfStandalone = async (tool: DiskTool, path: string, signal: AbortSignal): Promise<string | null> =>
-  (await flawOfAlone(path)) ?? tool.flawOf(path, signal);
+/**
+ * Returns why a qcow2 file is not a valid standalone image, or null if it is one. The header is validated before
+ * qemu-img opens the file.
+ */
+export const findStandaloneProblem = async (
+  tool: DiskTool,
+  path: string,
+  signal: AbortSignal,
+): Promise<string | null> => (await findStandaloneQcow2Problem(path)) ?? tool.findProblem(path, signal);
 
 const withDigest = async function* (content: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
   const hash = createHash('sha256');
-  for await (const piece of content) {
-    hash.update(piece);
-    yield piece;
+  for await (const chunk of content) {
+    hash.update(chunk);
+    yield chunk;
   }
   yield hash.digest();
 };
 
-const write = async (
-  { driverOf, tool }: StreamsDeps,
-  wanted: Written & { readonly content: AsyncIterable<Buffer> },
+/** Receives and validates a volume. An `image` is made read-only, and a `sample` is discarded after validation. */
+const writeVolume = async (
+  { getDriver, tool }: StreamsDeps,
+  request: WriteInput & { readonly content: AsyncIterable<Buffer> },
   signal: AbortSignal,
 ): Promise<void> => {
-  const { volume, sizeBytes, as } = wanted;
-  const driver = driverOf(volume.pool);
+  const { volume, sizeBytes, as } = request;
+  const driver = getDriver(volume.pool);
   const fill = async (path: string): Promise<void> => {
     const file = await open(path, 'r+');
     try {
-      await takeIn(file, wanted);
+      await receiveInto(file, request);
       if (as !== 'sample') await file.sync();
     } finally {
       await file.close();
     }
-    if (as === 'disk') return void (await requireHarmless({ ...volume, path }));
-    const flaw = volume.format === 'raw' ? null : await flawOfStandalone(tool, path, signal);
-    if (flaw !== null) throw new AppError('IMAGE_INVALID', { message: `${volume.name} ${flaw}` });
+    if (as === 'disk') return void (await validateDiskHeader({ ...volume, path }));
+    const problem = volume.format === 'raw' ? null : await findStandaloneProblem(tool, path, signal);
+    if (problem !== null) throw new AppError('IMAGE_INVALID', { message: `${volume.name} ${problem}` });
   };
   if (as === 'sample') return driver.scratch(fill, sizeBytes);
-  return driver.make(
+  return driver.create(
     volume.name,
     (path) => fill(path).then(() => (as === 'image' ? chmod(path, 0o400) : undefined)),
     sizeBytes,
   );
 };
 
-/** What is all zero is left out: it takes no room. */
-const takeIn = async (
+/**
+ * Writes the received data to `file` and verifies its digest. Chunks of zeros are skipped, so that the file is sparse.
+ */
+const receiveInto = async (
   file: FileHandle,
-  { volume, sizeBytes, content }: Written & { readonly content: AsyncIterable<Buffer> },
+  { volume, sizeBytes, content }: WriteInput & { readonly content: AsyncIterable<Buffer> },
 ): Promise<void> => {
   const hash = createHash('sha256');
-  let at = 0;
+  let offset = 0;
   let digest = Buffer.alloc(0);
-  for await (const piece of content) {
-    const data = piece.subarray(0, sizeBytes - at);
+  for await (const chunk of content) {
+    const data = chunk.subarray(0, sizeBytes - offset);
     hash.update(data);
     const isZero = data[0] === 0 && data.subarray(1).equals(data.subarray(0, -1));
     for (let done = 0; !isZero && done < data.length; )
-      done += (await file.write(data, done, data.length - done, at + done)).bytesWritten;
-    at += data.length;
-    digest = Buffer.concat([digest, piece.subarray(data.length)]);
+      done += (await file.write(data, done, data.length - done, offset + done)).bytesWritten;
+    offset += data.length;
+    digest = Buffer.concat([digest, chunk.subarray(data.length)]);
     if (digest.length >= DIGEST_BYTES) break;
   }
   if (digest.length < DIGEST_BYTES)
     throw new AppError('NODE_UNREACHABLE', {
-      message: `the transfer of volume ${volume.name} was interrupted after ${formatBytes(at)} of ${formatBytes(sizeBytes)}`,
+      message: `the transfer of volume ${volume.name} was interrupted after ${formatBytes(offset)} of ${formatBytes(sizeBytes)}`,
     });
   if (!digest.equals(hash.digest()))
     throw new AppError('FILE_CORRUPT', {

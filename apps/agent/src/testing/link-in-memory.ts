@@ -11,68 +11,86 @@ import { createCloser } from '@quorate/kit/closer';
 import { silentLogger } from '@quorate/kit/logger';
 import { openWire, parseMessage, type Wire } from '@quorate/kit/wire';
 import { createLinks } from '../client/links';
-import type { AgentHere } from '../here';
-import { createSwitchboard } from '../switchboard';
+import type { AgentContext } from '../context';
+import { createDispatcher } from '../dispatcher';
 
 type Options = {
-  /** Default: `n1`. */
+  /** The node's name. Default: `n1`. */
   readonly node?: string;
-  /** Default: a new one, which `close` removes. */
+  /** The agent's directory. Default: a temporary directory, which `close` removes. */
   readonly dir?: string;
   readonly searchPath?: string;
   readonly clock?: Clock;
-  /** Of another node: both are then linked with the same replica. */
+  /** The replica of another test node, to link both nodes to the same replica. */
   readonly replica?: ReturnType<typeof createLinks>;
 };
 
-/** An agent without parts and a replica's end of its link, over the real wire and through the real schemas. `close` ends the agent as a stop does. */
-export const linkInMemory = ({ node = 'n1', clock = systemClock, searchPath = testPath(), ...given }: Options = {}) => {
-  const dir = given.dir ?? mkdtempSync(join(tmpdir(), 'quorate-node-'));
-  const ending = new AbortController();
-  const { signal } = ending;
+/**
+ * Creates an agent context without services and links it to a replica in memory, with the real wire protocol and
+ * schemas. `close` stops the agent gracefully.
+ */
+export const linkInMemory = ({
+  node = 'n1',
+  clock = systemClock,
+  searchPath = testPath(),
+  ...options
+}: Options = {}) => {
+  const dir = options.dir ?? mkdtempSync(join(tmpdir(), 'quorate-node-'));
+  const stopping = new AbortController();
+  const { signal } = stopping;
   setMaxListeners(0, signal);
   const closer = createCloser();
-  const replica = given.replica ?? createLinks({ signal: new AbortController().signal });
-  const { handle, serve, answer } = createSwitchboard({ clock, logger: silentLogger, signal });
+  const replica = options.replica ?? createLinks({ signal: new AbortController().signal });
+  const { handle, serve, dispatch } = createDispatcher({ clock, logger: silentLogger, signal });
   const dial = (): Wire => {
     const [near, far] = socketPair();
-    const dialled = openWire(near, {
-      hasDialled: true,
-      serve: answer,
-      broken: () => new AppError('DAEMON_UNREACHABLE', { message: 'the link is broken' }),
+    const agentWire = openWire(near, {
+      isInitiator: true,
+      serve: dispatch,
+      toConnectionError: () => new AppError('DAEMON_UNREACHABLE', { message: 'the link is broken' }),
     });
     replica.attach(node, far);
-    return dialled;
+    return agentWire;
   };
   let wire = dial();
-  const ask: AgentHere['ask'] = async ({ name, output }, input, at) =>
-    parseMessage(output, await wire.request({ name, input }, { signal: at }), name);
-  const here: AgentHere = { dir, searchPath, logger: silentLogger, clock, signal, closer, handle, serve, ask };
+  const callReplica: AgentContext['callReplica'] = async ({ name, output }, input, requestSignal) =>
+    parseMessage(output, await wire.request({ name, input }, { signal: requestSignal }), name);
+  const context: AgentContext = {
+    dir,
+    searchPath,
+    logger: silentLogger,
+    clock,
+    signal,
+    closer,
+    handle,
+    serve,
+    callReplica,
+  };
   return {
-    here,
+    context,
     links: replica.links,
     node,
     replica,
-    /** Breaks the link, as the death of a replica does. */
-    cut: async (): Promise<void> => {
+    /** Breaks the link, as if the replica had died. */
+    disconnect: async (): Promise<void> => {
       wire.close();
       await wire.closed;
     },
-    mend: (): void => {
+    reconnect: (): void => {
       wire = dial();
     },
     close: async (): Promise<void> => {
-      ending.abort(new AppError('STOPPING', { message: 'this agent is stopping' }));
+      stopping.abort(new AppError('STOPPING', { message: 'this agent is stopping' }));
       wire.close();
       await closer.close();
-      if (given.dir === undefined) await rm(dir, { recursive: true, force: true });
+      if (options.dir === undefined) await rm(dir, { recursive: true, force: true });
     },
   };
 };
 
-/** Two ends of a connection. */
+/** Creates the two ends of an in-memory connection. */
 export const socketPair = (): readonly [Duplex, Duplex] => {
-  const end = (other: () => Duplex): Duplex =>
+  const createEnd = (other: () => Duplex): Duplex =>
     new Duplex({
       read: () => undefined,
       write: (chunk, _encoding, done) => {
@@ -84,7 +102,7 @@ export const socketPair = (): readonly [Duplex, Duplex] => {
         done(error);
       },
     });
-  const near: Duplex = end(() => far);
-  const far: Duplex = end(() => near);
+  const near: Duplex = createEnd(() => far);
+  const far: Duplex = createEnd(() => near);
   return [near, far];
 };

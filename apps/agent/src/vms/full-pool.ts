@@ -5,26 +5,26 @@ import { statfs } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { VmSpec, Volume } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import type { Surroundings } from './needs';
+import type { VmContext } from './deps';
 
 /** A pool with less free space than this counts as full. */
 const MIN_FREE_BYTES = 8 * 2 ** 20;
 const RESERVE_FILE = 'reserve';
 const RESERVE_BYTES = 2 ** 20;
-/** More than the largest record of a VM. */
+/** An upper bound on the size of a VM's record. */
 const RECORD_BYTES = 128 * 1_024;
 
-type Vm = { readonly around: Pick<Surroundings, 'pathOf'>; readonly record: { readonly spec: VmSpec } };
+type Vm = { readonly context: Pick<VmContext, 'getPath'>; readonly record: { readonly spec: VmSpec } };
 
-const sizeOf = (path: string): number => statSync(path, { throwIfNoEntry: false })?.size ?? 0;
+const fileSize = (path: string): number => statSync(path, { throwIfNoEntry: false })?.size ?? 0;
 
-/** Whether the pool that holds `volume` is full. Throws the file system's error if the pool cannot be read. */
-export const isPoolFull = async ({ around }: Vm, volume: Volume): Promise<boolean> => {
-  const { bavail, bsize } = await statfs(dirname(around.pathOf(volume)));
+/** Returns true if the pool that holds `volume` is full. Throws the file system's error if the pool cannot be read. */
+export const isPoolFull = async ({ context }: Vm, volume: Volume): Promise<boolean> => {
+  const { bavail, bsize } = await statfs(dirname(context.getPath(volume)));
   return bavail * bsize < MIN_FREE_BYTES;
 };
 
-/** A POOL_FULL error whose hint names both remedies. */
+/** Creates a `POOL_FULL` error whose hint names both remedies: freeing space, and migrating the VM. */
 export const poolFullError = ({ record }: Vm, message: string): AppError =>
   new AppError('POOL_FULL', {
     message,
@@ -33,9 +33,9 @@ export const poolFullError = ({ record }: Vm, message: string): AppError =>
 
 /**
  * Runs an operation that writes to a VM's disks. QEMU reports many failed writes only as "Input/output error", so a
- * failure while one of the VM's pools is full is rethrown as POOL_FULL.
+ * failure while one of the VM's pools is full is rethrown as `POOL_FULL`.
  */
-export const reportingFullPool = async <T>(vm: Vm, operation: () => Promise<T>): Promise<T> => {
+export const withPoolFullError = async <T>(vm: Vm, operation: () => Promise<T>): Promise<T> => {
   try {
     return await operation();
   } catch (error) {
@@ -48,13 +48,13 @@ export const reportingFullPool = async <T>(vm: Vm, operation: () => Promise<T>):
 };
 
 /**
- * Keeps a file of 1 MiB in the VM's directory, as far as there is space. The pool `local` shares its file system with
+ * Keeps a file of 1 MiB in the VM's directory, as far as space allows. The pool `local` shares its file system with
  * that directory, and a migration cannot start until the node has written the VM's record there.
  */
 export const reserveSpace = (dir: string): void => {
   const path = join(dir, RESERVE_FILE);
   try {
-    const missingBytes = RESERVE_BYTES - sizeOf(path);
+    const missingBytes = RESERVE_BYTES - fileSize(path);
     // Random bytes take up space on a compressing file system too.
     if (missingBytes > 0) appendFileSync(path, randomBytes(missingBytes), { mode: 0o600 });
   } catch {
@@ -66,13 +66,13 @@ export const reserveSpace = (dir: string): void => {
 export const releaseReservedSpace = (dir: string): void => rmSync(join(dir, RESERVE_FILE), { force: true });
 
 /**
- * Runs the write of a VM's record. If it fails, frees a part of the reserved space and runs it once more. The rest stays
- * reserved, because another process can take the freed space first.
+ * Runs the write of a VM's record. If the write fails, frees a part of the reserved space and retries once. The rest
+ * stays reserved, because another process can take the freed space first.
  */
-export const usingReservedSpace = (dir: string, write: () => Promise<void>): Promise<void> =>
+export const withReservedSpace = (dir: string, write: () => Promise<void>): Promise<void> =>
   write().catch((error: unknown) => {
     const path = join(dir, RESERVE_FILE);
-    const reservedBytes = sizeOf(path);
+    const reservedBytes = fileSize(path);
     if (reservedBytes === 0) throw error;
     truncateSync(path, Math.max(0, reservedBytes - RECORD_BYTES));
     return write().finally(() => reserveSpace(dir));

@@ -1,4 +1,7 @@
-/** Beginning, finding again and ending the process of a machine. Each of these is called in the machine's turn. */
+/**
+ * Starts, stops, pauses and resets a VM's QEMU process, and reattaches to it after an agent restart. The functions that
+ * change a VM expect the caller to hold the VM's lock.
+ */
 import { randomBytes } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -6,271 +9,326 @@ import { bootMemoryBytes } from '@quorate/core/compute/guest-memory';
 import type { ProcessState, VmSpec } from '@quorate/core/compute/vm';
 import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error';
 import { isTimeout, raceAbort, withTimeout } from '@quorate/kit/abort';
-import { FILES, qemuArguments } from '@quorate/qemu/arguments';
-import { basesOf } from '@quorate/qemu/disk-chain';
-import { failedDisk } from '@quorate/qemu/disks';
+import { buildQemuArguments, FILES } from '@quorate/qemu/arguments';
+import { resolveBackingVolumes } from '@quorate/qemu/disk-chain';
+import { findFailedDisk } from '@quorate/qemu/disks';
 import { describeExit, lastOutput } from '@quorate/qemu/exit-report';
 import { resumeGuest } from '@quorate/qemu/migration';
 import type { Qemu } from '@quorate/qemu/probe';
-import { findQemu, isGoneWithin, launchQemu } from '@quorate/qemu/process';
+import { findQemu, launchQemu, waitForProcessExit } from '@quorate/qemu/process';
 import type { Qmp } from '@quorate/qemu/qmp';
+import { releaseRunResources } from './active-run';
+import type { VmContext } from './deps';
 import { isPoolFull, poolFullError } from './full-pool';
-import type { Machine } from './machine';
-import type { Surroundings } from './needs';
+import type { ManagedVm } from './managed-vm';
+import { startSampling } from './sampling';
 
-const LAUNCH_MS = 60_000;
-/** What an agent that begins waits for a process to answer; one that does not is followed all the same. */
-const ADOPT_MS = 1_000;
-/** A guest that is still booting does not hear the button. */
+const LAUNCH_TIMEOUT_MS = 60_000;
+/**
+ * How long a starting agent waits for an existing process to respond. A process that does not respond is still tracked.
+ */
+const REATTACH_TIMEOUT_MS = 1_000;
+/** The power button is pressed repeatedly, because a guest that is still booting ignores it. */
 const PRESS_EVERY_MS = 2_000;
-const AGAIN_EVERY_MS = 15_000;
-const AGAIN_FOR_MS = 600_000;
+const MAX_RESTART_DELAY_MS = 15_000;
+const RESTART_WINDOW_MS = 600_000;
 
-/** Throws QEMU_MISSING. */
-export const qemuOf = ({ qemu }: Surroundings): Qemu => {
+/**
+ * Returns this node's QEMU installation.
+ *
+ * @throws AppError `QEMU_MISSING` if QEMU is not installed.
+ */
+export const requireQemu = ({ qemu }: VmContext): Qemu => {
   if (qemu === null) throw new AppError('QEMU_MISSING', { message: 'QEMU is not installed on this node' });
   return qemu;
 };
 
-type How = {
+type LaunchOptions = {
   readonly signal: AbortSignal;
+  /** The exact QEMU machine type, such as "pc-i440fx-7.2", or null for the default. */
   readonly board?: string | null;
-  /** The exact size of the memory that the process will load from a migration or snapshot. Default: the size for a boot. */
+  /**
+   * The exact size of the memory that the process will load from a migration or snapshot. Default: the size for a boot.
+   */
   readonly memoryBytes?: number;
+  /** True if the process receives its state from a migration. */
   readonly isIncoming?: boolean;
-  /** What is done with the process, which has run nothing yet. Default: the guest is let run. */
-  readonly andThen?: (qmp: Qmp) => Promise<void>;
+  /** Runs after QEMU has started with the guest paused. By default, the guest is resumed. */
+  readonly onStarted?: (qmp: Qmp) => Promise<void>;
 };
 
-/** Begins a process. Whatever fails, none is left. */
+/**
+ * Starts a QEMU process for the VM. If any step fails, no process is left running.
+ *
+ * @throws AppError `QEMU_MISSING`, `QEMU_FAILED` or `NODE_UNSCHEDULABLE`, or an error from preparing the disks or
+ *   acquiring the claim.
+ */
 export const launch = async (
-  machine: Machine,
+  vm: ManagedVm,
   spec: VmSpec,
-  { signal, board = null, memoryBytes, isIncoming = false, andThen }: How,
+  { signal, board = null, memoryBytes, isIncoming = false, onStarted }: LaunchOptions,
 ): Promise<void> => {
-  const { around, dir } = machine;
-  const { system, accel, version } = qemuOf(around);
-  if (spec.ha && around.claims === undefined)
+  const { context, dir } = vm;
+  const { system, accel, version } = requireQemu(context);
+  if (spec.ha && context.claims === undefined)
     throw new AppError('NODE_UNSCHEDULABLE', {
       message: `this node cannot hold the HA lease that VM ${spec.name} requires`,
     });
-  const run = { name: `quorate-vm-${spec.name}-${randomBytes(3).toString('hex')}`, boot: around.boot, spec };
-  const disks = spec.disks.map(({ volume }) => around.pathOf(volume));
-  const others = around.runs();
-  machine.passing = 'starting';
+  const run = { name: `quorate-vm-${spec.name}-${randomBytes(3).toString('hex')}`, boot: context.boot, spec };
+  const disks = spec.disks.map(({ volume }) => context.getPath(volume));
+  const others = context.runs();
+  vm.transientState = 'starting';
   let isLaunched = false;
   try {
-    rmSync(join(dir, FILES.hostStops), { force: true });
+    rmSync(join(dir, FILES.hostShutdownMarker), { force: true });
     // The record is flushed before QEMU starts, so that the next agent finds the process if this agent dies.
-    await machine.save({ spec, run, ...machine.stated({ state: isIncoming ? 'migrating' : 'running' }) });
-    const bases = await basesOf(spec, around.pathOf);
+    await vm.save({ spec, run, ...vm.stateFields({ state: isIncoming ? 'migrating' : 'running' }) });
+    const bases = await resolveBackingVolumes(spec, context.getPath);
     // A guest that is migrated here keeps the seed that it booted with.
-    if (!isIncoming) await around.updateSeed(spec, signal);
-    const { args } = await around.networks.connect(spec, { dir, uid: null }, signal);
+    if (!isIncoming) await context.updateSeed(spec, signal);
+    const { args } = await context.networks.connect(spec, { dir, uid: null }, signal);
     signal.throwIfAborted();
-    const runsAtOnce = andThen === undefined && !spec.ha;
+    const startsImmediately = onStarted === undefined && !spec.ha;
     const sized = { ...spec, memoryBytes: memoryBytes ?? bootMemoryBytes({ accel, version }, spec.memoryBytes) };
     const command = [
       system,
-      ...qemuArguments({
+      ...buildQemuArguments({
         spec: sized,
         accel,
-        pathOf: around.pathOf,
+        getPath: context.getPath,
         bases,
         network: args,
         board,
         isIncoming,
-        runsAtOnce,
+        startsImmediately,
       }),
     ];
-    const found = await launchQemu(around.launcher, { spec, name: run.name, dir, command, disks, others, signal });
+    const qemuProcess = await launchQemu(context.launcher, {
+      spec,
+      name: run.name,
+      dir,
+      command,
+      disks,
+      others,
+      signal,
+    });
     isLaunched = true;
-    const qmp = found === null ? null : await answering(machine.follow(found, run), signal);
+    const qmp = qemuProcess === null ? null : await waitForFirstResponse(vm.attach(qemuProcess, run), signal);
     if (qmp === null) throw new AppError('QEMU_FAILED', { message: 'QEMU has exited' });
-    if (!runsAtOnce) await (andThen === undefined ? letRun(machine, signal) : andThen(qmp));
-    machine.keepWatch();
+    if (!startsImmediately) await (onStarted === undefined ? claimAndResume(vm, signal) : onStarted(qmp));
+    startSampling(vm);
   } catch (error) {
-    // Until the launch, the log is that of the previous run.
-    throw await takeBack(machine, spec, isLaunched ? await explainFailure(machine, run, error) : error);
+    // Before QEMU is launched, the log still belongs to the previous run.
+    throw await rollBackLaunch(vm, spec, isLaunched ? await explainFailure(vm, run, error) : error);
   } finally {
-    machine.passing = null;
+    vm.transientState = null;
   }
-  // Its events were passed over until now.
-  machine.lookSoon();
+  // QEMU's events were ignored during the start.
+  vm.refreshStateInBackground();
 };
 
-/** That the socket accepts proves nothing: QEMU listens before it opens the disks. */
-const answering = async (connected: Promise<Qmp | null>, outer: AbortSignal): Promise<Qmp | null> => {
-  const signal = withTimeout(outer, LAUNCH_MS);
+/**
+ * Waits for QEMU's first response. A connected socket is not enough, because QEMU listens before it opens the disks.
+ */
+const waitForFirstResponse = async (connected: Promise<Qmp | null>, callerSignal: AbortSignal): Promise<Qmp | null> => {
+  const signal = withTimeout(callerSignal, LAUNCH_TIMEOUT_MS);
   const qmp = await raceAbort(connected, signal);
   await qmp?.run('query-status', {}, { signal, timeoutMs: null });
   return qmp;
 };
 
-/** Adds what QEMU wrote during this start, or how it ended, to an error that came from QEMU. */
+/** Adds QEMU's output during this start, or its exit reason, to an error that came from QEMU. */
 const explainFailure = async (
-  { live, dir }: Machine,
+  { activeRun, dir }: ManagedVm,
   run: { readonly name: string; readonly spec: VmSpec },
   error: unknown,
 ): Promise<unknown> => {
   if (!isAppError(error, 'QEMU_FAILED')) return error;
-  // If it is ending by itself, it may not have said why yet.
-  const hasEnded = live === null || (await isGoneWithin(live.process, 200));
-  const reason = hasEnded ? await describeExit(dir, { run: run.name, aliveAtBytes: 0 }) : await lastOutput(dir);
+  // If QEMU is exiting by itself, it may not have written the reason yet.
+  const hasExited = activeRun === null || (await waitForProcessExit(activeRun.process, 200));
+  const reason = hasExited ? await describeExit(dir, { run: run.name, aliveAtBytes: 0 }) : await lastOutput(dir);
   return reason === null
     ? error
     : new AppError('QEMU_FAILED', { message: `VM ${run.spec.name} failed to start: ${reason}` });
 };
 
-const takeBack = async (machine: Machine, spec: VmSpec, error: unknown): Promise<unknown> => {
+/** Cleans up after a failed start, and returns `error` for the caller to throw. */
+const rollBackLaunch = async (vm: ManagedVm, spec: VmSpec, error: unknown): Promise<unknown> => {
   const stopped = { state: 'stopped', detail: errorChain(error)[0] ?? null } as const;
-  if (machine.live !== null) await machine.end(stopped);
-  else if (machine.record.run !== null) await machine.release(spec);
-  await machine.note({ ...machine.stated(stopped), run: null });
+  if (vm.activeRun !== null) await vm.terminate(stopped);
+  else if (vm.record.run !== null) await releaseRunResources(vm, spec);
+  await vm.trySave({ ...vm.stateFields(stopped), run: null });
   return error;
 };
 
-/** Lets the guest of a new process run, under its claim if it needs one. */
-const letRun = async (machine: Machine, signal: AbortSignal): Promise<void> => {
-  const qmp = machine.monitor('the QEMU process has exited');
-  await claim(machine, signal);
+/** Resumes the guest of a new process, after acquiring the claim if the VM needs one. */
+const claimAndResume = async (vm: ManagedVm, signal: AbortSignal): Promise<void> => {
+  const qmp = vm.requireMonitor('the QEMU process has exited');
+  await acquireClaim(vm, signal);
   await resumeGuest(qmp, signal);
 };
 
-/** Takes the claim of a machine that needs one. */
-export const claim = async ({ live, around, dir }: Machine, signal: AbortSignal): Promise<void> => {
-  if (live?.run.spec.ha === true)
-    await around.claims?.hold(live.run.spec, { ...live.process, name: live.run.name, dir }, signal);
+/** Acquires the claim (HA lease) for an HA VM's process. Does nothing for other VMs. */
+export const acquireClaim = async ({ activeRun, context, dir }: ManagedVm, signal: AbortSignal): Promise<void> => {
+  if (activeRun?.run.spec.ha === true)
+    await context.claims?.hold(activeRun.run.spec, { ...activeRun.process, name: activeRun.run.name, dir }, signal);
 };
 
-/** Finds the process that a record tells of. Resolves to true for a machine that is to start again: the host went down while it ran. */
-export const adopt = async (machine: Machine): Promise<boolean> => {
-  const { around, record, dir } = machine;
+/**
+ * Reattaches to the process that the VM's record names, or records that the process is gone.
+ *
+ * @returns True if the VM must be restarted because the host went down while the VM was running.
+ */
+export const reattach = async (vm: ManagedVm): Promise<boolean> => {
+  const { context, record, dir } = vm;
   const { run } = record;
   if (run === null) return false;
-  const isSameBoot = run.boot === around.boot;
-  const found = isSameBoot ? await findQemu(dir) : null;
-  if (found === null) {
-    await machine.release(run.spec);
-    const isDue = !isSameBoot && !run.spec.ha && record.move === null;
-    // Its record stays as it is, in case the power fails again.
-    if (isDue) machine.passing = 'starting';
-    else if (isSameBoot) await machine.afterRun(await machine.death(run.name, null));
-    else await machine.become({ state: 'stopped', detail: 'the VM stopped because its node went down' }, { run: null });
-    return isDue;
+  const isSameBoot = run.boot === context.boot;
+  const qemuProcess = isSameBoot ? await findQemu(dir) : null;
+  if (qemuProcess === null) {
+    await releaseRunResources(vm, run.spec);
+    const needsRestart = !isSameBoot && !run.spec.ha && record.move === null;
+    // The record stays unchanged, in case the power fails again before the restart.
+    if (needsRestart) vm.transientState = 'starting';
+    else if (isSameBoot) await vm.recordExit(await vm.describeCrash(run.name, null));
+    else await vm.setState({ state: 'stopped', detail: 'the VM stopped because its node went down' }, { run: null });
+    return needsRestart;
   }
-  machine.passing = 'unresponsive';
-  // One that is being brought here has no claim yet.
-  if (run.spec.ha && record.move?.role !== 'target') around.claims?.resume(run.spec, { ...found, name: run.name, dir });
-  const look = async (): Promise<void> => {
-    const qmp = await machine.follow(found, run);
+  vm.transientState = 'unresponsive';
+  // A VM that is being migrated to this node has no claim yet.
+  if (run.spec.ha && record.move?.role !== 'target')
+    context.claims?.resume(run.spec, { ...qemuProcess, name: run.name, dir });
+  const inspect = async (): Promise<void> => {
+    const qmp = await vm.attach(qemuProcess, run);
     if (qmp === null) return;
-    machine.keepWatch();
-    if ((await machine.look()) !== 'prelaunch' || machine.record.move !== null) return;
-    // The agent died in the middle of a start. Nobody knows whether it had got the claim.
+    startSampling(vm);
+    if ((await vm.refreshState()) !== 'prelaunch' || vm.record.move !== null) return;
+    // The previous agent died during a start. It is unknown whether that agent had acquired the claim.
     await (run.spec.ha
-      ? machine.end({ state: 'stopped', detail: 'the VM was interrupted while starting', isNews: true })
+      ? vm.terminate({ state: 'stopped', detail: 'the VM was interrupted while starting', isNews: true })
       : qmp.run('cont'));
   };
-  await raceAbort(look(), withTimeout(undefined, ADOPT_MS)).catch(() => undefined);
+  await raceAbort(inspect(), withTimeout(undefined, REATTACH_TIMEOUT_MS)).catch(() => undefined);
   return false;
 };
 
-/** Starts what ran when the host went down, in the order given. A file server or a bridge may come later than the host: what fails is tried again for a while. */
-export const startAllAgain = async ({ clock, signal }: Surroundings, machines: readonly Machine[]): Promise<void> => {
-  const untilMs = clock.monotonic() + AGAIN_FOR_MS;
-  let due = machines;
-  for (let restMs = 500; due.length > 0; restMs = Math.min(2 * restMs, AGAIN_EVERY_MS)) {
+/**
+ * Starts the VMs that were running when the host went down, in the given order. Failed starts are retried for ten
+ * minutes, because a file server or a bridge may come up later than the host.
+ */
+export const restartAfterReboot = async ({ clock, signal }: VmContext, vms: readonly ManagedVm[]): Promise<void> => {
+  const untilMs = clock.monotonic() + RESTART_WINDOW_MS;
+  let pending = vms;
+  for (let delayMs = 500; pending.length > 0; delayMs = Math.min(2 * delayMs, MAX_RESTART_DELAY_MS)) {
     const isLast = clock.monotonic() > untilMs;
-    const left: Machine[] = [];
-    for (const machine of due)
-      if (!(await machine.inTurn(null, signal, (mine) => startAgain(machine, isLast, mine)).catch(() => true)))
-        left.push(machine);
-    due = left;
-    if (due.length > 0) await clock.sleep(restMs, signal);
+    const failed: ManagedVm[] = [];
+    for (const vm of pending)
+      if (!(await vm.withLock(null, signal, (lockSignal) => tryRestart(vm, isLast, lockSignal)).catch(() => true)))
+        failed.push(vm);
+    pending = failed;
+    if (pending.length > 0) await clock.sleep(delayMs, signal);
   }
 };
 
-/** False: it is to be tried again. Somebody may have seen to it since. */
-const startAgain = async (machine: Machine, isLast: boolean, signal: AbortSignal): Promise<boolean> => {
-  const { run, spec } = machine.record;
-  if (run === null || machine.live !== null) return true;
+/**
+ * Makes one restart attempt, and returns false if it should be retried. Another operation may have started or stopped
+ * the VM in the meantime.
+ */
+const tryRestart = async (vm: ManagedVm, isLast: boolean, signal: AbortSignal): Promise<boolean> => {
+  const { run, spec } = vm.record;
+  if (run === null || vm.activeRun !== null) return true;
   try {
-    await launch(machine, spec, { signal });
-    await machine.note({ detail: 'the VM was restarted after its node rebooted', isNews: true });
-    machine.tell();
+    await launch(vm, spec, { signal });
+    await vm.trySave({ detail: 'the VM was restarted after its node rebooted', isNews: true });
+    vm.reportState();
     return true;
   } catch (error) {
-    machine.passing = null;
+    vm.transientState = null;
     const detail = `the VM failed to start after its node rebooted${isLast ? '' : ' (retrying)'}: ${errorChain(error)[0]}`;
-    if (isLast && !signal.aborted) await machine.become({ state: 'crashed', detail, isNews: true }, { run: null });
-    else await machine.note({ ...machine.stated({ state: 'stopped', detail }), run });
+    if (isLast && !signal.aborted) await vm.setState({ state: 'crashed', detail, isNews: true }, { run: null });
+    else await vm.trySave({ ...vm.stateFields({ state: 'stopped', detail }), run });
     return isLast;
   }
 };
 
-export const start = async (machine: Machine, spec: VmSpec, signal: AbortSignal): Promise<void> => {
-  const { state } = machine.status();
-  if (state === 'running') return machine.save({ spec });
-  // QEMU would let a panicked guest go on where it was.
-  if (state === 'panicked') await machine.end({ state: 'stopped' });
-  if (machine.live?.gone === null) machine.refuse('resume the VM, or stop it first');
-  await machine.live?.gone;
-  await launch(machine, spec, { signal });
+/**
+ * Starts the VM. If the VM is already running, only its spec is updated.
+ *
+ * @throws AppError `VM_STATE` if the VM has a process that is neither running nor panicked, or any error of `launch`.
+ */
+export const start = async (vm: ManagedVm, spec: VmSpec, signal: AbortSignal): Promise<void> => {
+  const { state } = vm.status();
+  if (state === 'running') return vm.save({ spec });
+  // QEMU would resume a panicked guest where it stopped, so the process is replaced.
+  if (state === 'panicked') await vm.terminate({ state: 'stopped' });
+  if (vm.activeRun?.exitHandled === null) vm.throwInvalidState('resume the VM, or stop it first');
+  await vm.activeRun?.exitHandled;
+  await launch(vm, spec, { signal });
 };
 
-/** `state`: what it was doing, where its status does not say. */
-type Stopping = { readonly waitMs: number; readonly isForced: boolean; readonly state?: ProcessState };
+/** `state` overrides the VM's status, which shows only `migrating` during a migration. */
+type StopOptions = { readonly waitMs: number; readonly isForced: boolean; readonly state?: ProcessState };
 
+/**
+ * Sends an ACPI shutdown request and waits up to `waitMs` for the guest. With `isForced`, the process is then
+ * terminated.
+ *
+ * @throws AppError `VM_SHUTDOWN_TIMEOUT` if the guest keeps running, or `VM_STATE` if it cannot receive the request. A
+ *   forced stop throws neither.
+ */
 export const stop = async (
-  machine: Machine,
-  { waitMs, isForced, state = machine.status().state }: Stopping,
+  vm: ManagedVm,
+  { waitMs, isForced, state = vm.status().state }: StopOptions,
   signal: AbortSignal,
 ): Promise<void> => {
-  const canHear = state === 'running' || state === 'paused';
-  if (canHear && waitMs > 0) await pressButton(machine, waitMs, signal);
-  if (machine.live !== null && !isForced && state !== 'panicked') {
-    if (!canHear) machine.refuse('a graceful shutdown is not possible, so the VM can only be powered off');
+  const canShutDown = state === 'running' || state === 'paused';
+  if (canShutDown && waitMs > 0) await requestShutdown(vm, waitMs, signal);
+  if (vm.activeRun !== null && !isForced && state !== 'panicked') {
+    if (!canShutDown) vm.throwInvalidState('a graceful shutdown is not possible, so the VM can only be powered off');
     throw new AppError('VM_SHUTDOWN_TIMEOUT', {
-      message: `VM ${machine.record.spec.name} is still running ${Math.round(waitMs / 1_000)} s after the ACPI shutdown request`,
+      message: `VM ${vm.record.spec.name} is still running ${Math.round(waitMs / 1_000)} s after the ACPI shutdown request`,
     });
   }
-  await machine.end({ state: 'stopped' });
-  machine.passing = null;
-  if (machine.record.state !== 'stopped' || machine.record.run !== null)
-    await machine.become({ state: 'stopped' }, { run: null });
+  await vm.terminate({ state: 'stopped' });
+  vm.transientState = null;
+  if (vm.record.state !== 'stopped' || vm.record.run !== null) await vm.setState({ state: 'stopped' }, { run: null });
 };
 
-const pressButton = async (machine: Machine, waitMs: number, outer: AbortSignal): Promise<void> => {
-  const { live } = machine;
-  const qmp = live?.qmp;
-  if (live === null || !qmp) return;
-  const signal = withTimeout(outer, Math.min(waitMs, 2 ** 31 - 1));
+const requestShutdown = async (vm: ManagedVm, waitMs: number, callerSignal: AbortSignal): Promise<void> => {
+  const { activeRun } = vm;
+  const qmp = activeRun?.qmp;
+  if (activeRun === null || !qmp) return;
+  const signal = withTimeout(callerSignal, Math.min(waitMs, 2 ** 31 - 1));
   const press = (): void => void qmp.run('system_powerdown').catch(() => undefined);
-  const asked = { state: 'stopped' } as const;
-  live.asked ??= asked;
-  if (machine.record.state === 'paused') void resumeGuest(qmp).catch(() => undefined);
+  const requestedExit = { state: 'stopped' } as const;
+  activeRun.requestedExit ??= requestedExit;
+  if (vm.record.state === 'paused') void resumeGuest(qmp).catch(() => undefined);
   press();
-  let again = setTimeout(function repeat() {
+  let timer = setTimeout(function repeat() {
     press();
-    again = setTimeout(repeat, PRESS_EVERY_MS);
+    timer = setTimeout(repeat, PRESS_EVERY_MS);
   }, PRESS_EVERY_MS);
   try {
-    await machine.untilGone(signal);
+    await vm.waitForExit(signal);
   } catch (error) {
-    if (live.asked === asked) live.asked = null;
-    if (outer.aborted || !isTimeout(error)) throw error;
+    if (activeRun.requestedExit === requestedExit) activeRun.requestedExit = null;
+    if (callerSignal.aborted || !isTimeout(error)) throw error;
   } finally {
-    clearTimeout(again);
+    clearTimeout(timer);
   }
 };
 
-const monitorIf = (machine: Machine, states: readonly string[], wish: string): Qmp =>
-  states.includes(machine.status().state) ? machine.monitor(wish) : machine.refuse(wish);
+const requireMonitorInState = (vm: ManagedVm, states: readonly string[], reason: string): Qmp =>
+  states.includes(vm.status().state) ? vm.requireMonitor(reason) : vm.throwInvalidState(reason);
 
-export const reset = async (machine: Machine, signal: AbortSignal): Promise<void> => {
-  const qmp = monitorIf(
-    machine,
+/**
+ * Resets the guest, like a hardware reset button, and lets it run.
+ *
+ * @throws AppError `VM_STATE` unless the VM is running, paused or panicked.
+ */
+export const reset = async (vm: ManagedVm, signal: AbortSignal): Promise<void> => {
+  const qmp = requireMonitorInState(
+    vm,
     ['running', 'paused', 'panicked'],
     'only a running, paused or panicked VM can be reset',
   );
@@ -280,32 +338,43 @@ export const reset = async (machine: Machine, signal: AbortSignal): Promise<void
   });
   try {
     await qmp.run('system_reset', {}, { signal });
-    // It answers before it has done so, and one that stood still does not go on by itself.
+    // QEMU responds before it has performed the reset, and a paused guest does not resume by itself afterward.
     await qmp.until(async () => isReset || null, { everyMs: 1_000 });
   } finally {
     unlisten();
   }
   await resumeGuest(qmp);
-  await machine.look(signal);
+  await vm.refreshState(signal);
 };
 
-export const pause = async (machine: Machine, signal: AbortSignal): Promise<void> => {
-  await monitorIf(machine, ['running', 'paused'], 'only a running VM can be paused').run('stop', {}, { signal });
-  await machine.look(signal);
+/**
+ * Pauses the guest.
+ *
+ * @throws AppError `VM_STATE` unless the VM is running or already paused.
+ */
+export const pause = async (vm: ManagedVm, signal: AbortSignal): Promise<void> => {
+  await requireMonitorInState(vm, ['running', 'paused'], 'only a running VM can be paused').run('stop', {}, { signal });
+  await vm.refreshState(signal);
 };
 
-export const resume = async (machine: Machine, signal: AbortSignal): Promise<void> => {
-  const wish =
-    machine.status().state === 'panicked'
+/**
+ * Resumes a guest that was paused manually or by a disk error.
+ *
+ * @throws AppError `POOL_FULL` if the pool that paused the guest is still full, or `VM_STATE` if the VM cannot be
+ *   resumed.
+ */
+export const resume = async (vm: ManagedVm, signal: AbortSignal): Promise<void> => {
+  const reason =
+    vm.status().state === 'panicked'
       ? 'reset or stop the VM instead'
       : 'only a VM that was paused manually or by a disk error can be resumed';
-  const qmp = monitorIf(machine, ['running', 'paused', 'out-of-space', 'io-error'], wish);
+  const qmp = requireMonitorInState(vm, ['running', 'paused', 'out-of-space', 'io-error'], reason);
   const volume =
-    machine.record.state === 'out-of-space'
-      ? machine.live?.run.spec.disks[(await failedDisk(qmp)).index]?.volume
+    vm.record.state === 'out-of-space'
+      ? vm.activeRun?.run.spec.disks[(await findFailedDisk(qmp)).index]?.volume
       : undefined;
-  if (volume !== undefined && (await isPoolFull(machine, volume)))
-    throw poolFullError(machine, `storage pool ${volume.pool.name} is still full`);
+  if (volume !== undefined && (await isPoolFull(vm, volume)))
+    throw poolFullError(vm, `storage pool ${volume.pool.name} is still full`);
   await resumeGuest(qmp, signal);
-  await machine.look(signal);
+  await vm.refreshState(signal);
 };

@@ -4,18 +4,18 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { silentLogger } from '@quorate/kit/logger';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { openRecords } from './record';
+import { openRecordStore } from './record';
 
 it.for([
-  ['an empty file left by 0.3.2 without an error', '', 0],
-  ['a damaged record with an error', '{', 1],
-] as const)('passes over %s', async ([, text, errors]) => {
+  ['an empty file left by 0.3.2, and logs no error', '', 0],
+  ['a corrupt record, and logs an error', '{', 1],
+] as const)('skips %s', async ([, text, errors]) => {
   const root = mkdtempSync(join(tmpdir(), 'records-'));
   onTestFinished(() => rmSync(root, { recursive: true }));
   const dir = join(root, randomUUID());
   mkdirSync(dir);
   writeFileSync(join(dir, 'machine.json'), text);
   const error = vi.fn();
-  const { found } = await openRecords(root, { ...silentLogger, error });
+  const { found } = await openRecordStore(root, { ...silentLogger, error });
   expect([found, error.mock.calls.length]).toEqual([[], errors]);
 });

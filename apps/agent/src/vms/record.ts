@@ -1,46 +1,65 @@
-/** What a node keeps of its machines: a directory for each, and the fences of those that it has forgotten. */
+/**
+ * Stores a node's VM records on disk: a directory with a `machine.json` for each VM, and the fencing tokens of deleted
+ * VMs in `forgotten.json`.
+ */
 import { mkdir, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { MoveMarkSchema } from '@quorate/core/compute/move-calls';
+import { MigrationMarkSchema } from '@quorate/core/compute/migration-calls';
 import { PROCESS_STATES, VmIdSchema, VmSpecSchema } from '@quorate/core/compute/vm';
 import { FencedSchema } from '@quorate/core/compute/vm-calls';
 import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { Logger } from '@quorate/kit/logger';
-import { createOneAtATime } from '@quorate/kit/one-at-a-time';
+import { createMutex } from '@quorate/kit/mutex';
 import { z } from 'zod';
 
-const FILE = 'machine.json';
+const RECORD_FILE = 'machine.json';
 const FenceSchema = FencedSchema.shape.fence;
-const FORGOTTEN_KEPT = 500;
+const MAX_DELETED_FENCES = 500;
 
 const RecordSchema = z.object({
   v: z.literal(1),
   spec: VmSpecSchema,
+  /** The highest fencing token of any job attempt that has changed the VM. */
   fence: FenceSchema,
-  /** Written before a process is begun, and taken back when that is known to have ended. `boot`: of the host, then. */
+  /**
+   * The current run. It is written before a process starts, and cleared when the process is known to have exited.
+   * `boot` is the host's boot ID at the start.
+   */
   run: z.object({ name: z.string(), boot: z.string(), spec: VmSpecSchema }).nullable(),
-  /** What was seen last. While there is a process that is asked; this only tells since when, and whether it is news. */
+  /**
+   * The last observed state. While a process exists, QEMU is queried for the state, and the record only tells when the
+   * state began and whether it was reported.
+   */
   state: z.enum(PROCESS_STATES),
   since: z.string(),
   detail: z.string().nullable(),
-  /** No replica has heard of it yet. */
+  /** True if the state still has to be reported to a replica. */
   isNews: z.boolean(),
-  /** While it is moved from or to this node, only the cluster can say whether it may run here. `isRunning`: whether it is to, where it ends up. */
-  move: MoveMarkSchema.extend({
+  /**
+   * The migration mark. While the VM is migrating from or to this node, only the cluster can decide whether it may run
+   * here. `isRunning` says whether the VM should run on the node where it ends up.
+   */
+  move: MigrationMarkSchema.extend({
     isRunning: z.boolean(),
     isPaused: z.boolean(),
-    /** In a migration within this node: the hardware of the process whose memory is saved. Removed when the memory has been loaded. */
+    /**
+     * For a migration within this node, the machine type (`board`) and memory size of the process whose memory is
+     * saved. Removed when the memory has been loaded.
+     */
     savedProcess: z.object({ board: z.string(), memoryBytes: z.number() }).optional(),
   }).nullable(),
 });
-export type MachineRecord = z.infer<typeof RecordSchema>;
+export type LocalVmRecord = z.infer<typeof RecordSchema>;
 
-export type Records = Awaited<ReturnType<typeof openRecords>>;
+export type RecordStore = Awaited<ReturnType<typeof openRecordStore>>;
 
-/** A record that cannot be read is passed over and left as it is. */
-export const openRecords = async (root: string, logger: Logger) => {
+/**
+ * Reads all VM records under `root`, and returns them with the functions that write and delete records. An unreadable
+ * record is logged, skipped and left on disk.
+ */
+export const openRecordStore = async (root: string, logger: Logger) => {
   await mkdir(root, { recursive: true, mode: 0o700 });
-  const dirOf = (id: string): string => join(root, id);
+  const vmDir = (id: string): string => join(root, id);
   const read = async <S extends z.ZodType>(file: string, schema: S): Promise<z.output<S> | null> => {
     try {
       const text = await readFileIfExists(file);
@@ -52,30 +71,35 @@ export const openRecords = async (root: string, logger: Logger) => {
     }
   };
   const ids = (await readdir(root)).filter((name) => VmIdSchema.safeParse(name).success);
-  const found = await Promise.all(ids.map((id) => read(join(dirOf(id), FILE), RecordSchema)));
-  const forgottenFile = join(root, 'forgotten.json');
-  let forgotten = (await read(forgottenFile, z.array(z.tuple([z.string(), FenceSchema])))) ?? [];
-  const inTurn = createOneAtATime();
+  const found = await Promise.all(ids.map((id) => read(join(vmDir(id), RECORD_FILE), RecordSchema)));
+  const deletedFencesFile = join(root, 'forgotten.json');
+  let deletedFences = (await read(deletedFencesFile, z.array(z.tuple([z.string(), FenceSchema])))) ?? [];
+  const withLock = createMutex();
 
   return {
     found: found.filter((record) => record !== null),
-    dirOf,
-    /** The highest fence of a machine that was here. */
-    fenceOf: (id: string): string => forgotten.findLast(([one]) => one === id)?.[1] ?? '0',
-    write: async (record: MachineRecord): Promise<void> => {
-      await mkdir(dirOf(record.spec.id), { recursive: true, mode: 0o700 });
-      await writeFileAtomic(join(dirOf(record.spec.id), FILE), JSON.stringify(record));
+    vmDir,
+    /** Returns the highest fencing token of a VM that was deleted from this node, or "0" if none is known. */
+    lastFence: (id: string): string => deletedFences.findLast(([deletedId]) => deletedId === id)?.[1] ?? '0',
+    write: async (record: LocalVmRecord): Promise<void> => {
+      await mkdir(vmDir(record.spec.id), { recursive: true, mode: 0o700 });
+      await writeFileAtomic(join(vmDir(record.spec.id), RECORD_FILE), JSON.stringify(record));
     },
-    /** Its fence stays, so that a late call cannot bring it back. */
-    forget: async (id: string, fence: string): Promise<void> => {
-      forgotten = [...forgotten.filter(([one]) => one !== id), [id, fence] as [string, string]].slice(-FORGOTTEN_KEPT);
-      // Deleting is how room is made on a full disk.
-      await inTurn(() => writeFileAtomic(forgottenFile, JSON.stringify(forgotten)), new AbortController().signal).catch(
-        (err: unknown) =>
-          logger.warn({ id, err }, 'failed to save the fencing token of a deleted VM; keeping it in memory'),
+    /** Deletes a VM's directory. The fencing token is kept, so that a delayed call cannot recreate the VM. */
+    undefine: async (id: string, fence: string): Promise<void> => {
+      deletedFences = [
+        ...deletedFences.filter(([deletedId]) => deletedId !== id),
+        [id, fence] as [string, string],
+      ].slice(-MAX_DELETED_FENCES);
+      // A failed write must not block the deletion, because deleting VMs is how space is freed on a full disk.
+      await withLock(
+        () => writeFileAtomic(deletedFencesFile, JSON.stringify(deletedFences)),
+        new AbortController().signal,
+      ).catch((err: unknown) =>
+        logger.warn({ id, err }, 'failed to save the fencing token of a deleted VM; keeping it in memory'),
       );
-      await removeFile(join(dirOf(id), FILE));
-      await rm(dirOf(id), { recursive: true, force: true });
+      await removeFile(join(vmDir(id), RECORD_FILE));
+      await rm(vmDir(id), { recursive: true, force: true });
     },
   };
 };

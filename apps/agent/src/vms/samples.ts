@@ -1,8 +1,9 @@
 import type { VmSample } from '@quorate/core/compute/vm';
 
-/** An hour of them. */
+/** The interval between two metric samples of a VM. */
 export const SAMPLE_EVERY_MS = 10_000;
-const KEPT = 360;
+/** One hour of samples. */
+const CAPACITY = 360;
 const FIELDS = [
   'atMs',
   'cpuSeconds',
@@ -13,23 +14,28 @@ const FIELDS = [
   'networkSentBytes',
 ] as const;
 
-/** The newest samples of one process, in a ring of plain numbers: 20 KiB. */
-export const createSamples = () => {
-  const ring = new Float64Array(KEPT * FIELDS.length);
+/**
+ * Creates a ring buffer for the newest metric samples of one QEMU process. The samples are stored as plain numbers, in
+ * 20 KiB.
+ */
+export const createSampleBuffer = () => {
+  const ring = new Float64Array(CAPACITY * FIELDS.length);
   let count = 0;
-  const at = (index: number): VmSample =>
-    Object.fromEntries(FIELDS.map((field, place) => [field, ring[(index % KEPT) * FIELDS.length + place]])) as VmSample;
+  const sampleAt = (index: number): VmSample =>
+    Object.fromEntries(
+      FIELDS.map((field, fieldIndex) => [field, ring[(index % CAPACITY) * FIELDS.length + fieldIndex]]),
+    ) as VmSample;
   return {
     add: (sample: VmSample): void => {
       const values = FIELDS.map((field) => sample[field]);
-      ring.set(values, (count % KEPT) * FIELDS.length);
+      ring.set(values, (count % CAPACITY) * FIELDS.length);
       count += 1;
     },
-    /** Oldest first. */
-    last: (most = KEPT): VmSample[] => {
-      const length = Math.min(most, count, KEPT);
-      return Array.from({ length }, (_, index) => at(count - length + index));
+    /** Returns up to `limit` of the newest samples, oldest first. */
+    last: (limit = CAPACITY): VmSample[] => {
+      const length = Math.min(limit, count, CAPACITY);
+      return Array.from({ length }, (_, index) => sampleAt(count - length + index));
     },
   };
 };
-export type Samples = ReturnType<typeof createSamples>;
+export type SampleBuffer = ReturnType<typeof createSampleBuffer>;

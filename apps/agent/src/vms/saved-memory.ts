@@ -1,6 +1,7 @@
 /**
- * Migration of a VM that a failed disk write has paused. The VM's memory, which includes the pending write, is saved
- * to a temporary volume in the target pool and loaded into a new process. See modules/compute/vms/DESIGN.md.
+ * Supports the migration of a VM that a failed disk write has paused. The VM's memory, which includes the pending
+ * write, is saved to a temporary volume in the target pool and loaded into a new process. See
+ * apps/daemon/src/modules/compute/vms/DESIGN.md.
  */
 import { constants } from 'node:fs';
 import { open, writeFile } from 'node:fs/promises';
@@ -10,23 +11,26 @@ import { pipeline } from 'node:stream/promises';
 import type { Volume } from '@quorate/core/compute/vm';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { FILES } from '@quorate/qemu/arguments';
-import { expectGuest, receiveGuest } from '@quorate/qemu/migration';
+import { prepareIncomingMigration, receiveGuest } from '@quorate/qemu/migration';
 import type { Qmp } from '@quorate/qemu/qmp';
 import { connectSocket } from '@quorate/qemu/sockets';
-import { duplexOf } from '../pools/streams';
-import type { Machine } from './machine';
+import { createDuplex } from '../pools/streams';
+import type { ManagedVm } from './managed-vm';
 import { launch } from './power';
 
 const CLOSED_BY_PEER = ['ERR_STREAM_PREMATURE_CLOSE', 'EPIPE', 'ECONNRESET'];
 
-/** `board` and `memoryBytes` describe the process whose memory was saved to `volume`. */
+/** `board` (the QEMU machine type) and `memoryBytes` describe the process whose memory was saved to `volume`. */
 type SavedMemory = { readonly volume: Volume; readonly board: string; readonly memoryBytes: number };
 
-/** Returns a stream that writes to a new volume. Its readable side ends when the volume is on disk, or fails with POOL_FULL. */
-export const openMemoryWriter = ({ around }: Machine, volume: Volume): Duplex => {
-  const { stream, input, output } = duplexOf();
-  around
-    .makeVolume(volume, (path) => writeFile(path, input.iterator({ destroyOnReturn: false })))
+/**
+ * Returns a stream that writes to a new volume. Its readable side ends when the volume is on disk, or fails with
+ * `POOL_FULL`.
+ */
+export const openMemoryWriter = ({ context }: ManagedVm, volume: Volume): Duplex => {
+  const { stream, input, output } = createDuplex();
+  context
+    .createVolume(volume, (path) => writeFile(path, input.iterator({ destroyOnReturn: false })))
     .then(
       () => output.end(),
       (error: unknown) => stream.destroy(toAppError(error)),
@@ -34,15 +38,18 @@ export const openMemoryWriter = ({ around }: Machine, volume: Volume): Duplex =>
   return stream;
 };
 
-/** Starts a process and loads the saved memory into it. The guest stays paused. Throws QEMU_FAILED and leaves no process. */
+/**
+ * Starts a process and loads the saved memory into it. The guest stays paused. On failure, throws `QEMU_FAILED` and
+ * leaves no process.
+ */
 export const loadSavedMemory = (
-  machine: Machine,
+  vm: ManagedVm,
   { volume, board, memoryBytes }: SavedMemory,
   signal: AbortSignal,
 ): Promise<void> => {
   const copyToQemu = async (): Promise<void> => {
-    const socket = await connectSocket(join(machine.dir, FILES.incoming));
-    const file = await open(machine.around.pathOf(volume), constants.O_RDONLY | constants.O_NOFOLLOW);
+    const socket = await connectSocket(join(vm.dir, FILES.incoming));
+    const file = await open(vm.context.getPath(volume), constants.O_RDONLY | constants.O_NOFOLLOW);
     await pipeline(file.createReadStream(), socket, { signal }).catch((error: NodeJS.ErrnoException) => {
       // QEMU closes the socket as soon as it has read the last section, which can be before the file stream ends.
       // `receiveGuest` reports whether the load succeeded.
@@ -50,15 +57,15 @@ export const loadSavedMemory = (
     });
   };
   const load = async (qmp: Qmp): Promise<void> => {
-    await expectGuest(qmp, []);
+    await prepareIncomingMigration(qmp, []);
     await copyToQemu().catch((cause: unknown) => {
       signal.throwIfAborted();
       throw new AppError('QEMU_FAILED', {
-        message: `failed to load the saved memory of VM ${machine.record.spec.name}`,
+        message: `failed to load the saved memory of VM ${vm.record.spec.name}`,
         cause,
       });
     });
     await receiveGuest(qmp, { disks: [], signal });
   };
-  return launch(machine, machine.record.spec, { signal, board, memoryBytes, isIncoming: true, andThen: load });
+  return launch(vm, vm.record.spec, { signal, board, memoryBytes, isIncoming: true, onStarted: load });
 };

@@ -1,15 +1,18 @@
+// Tests VM snapshots with real QEMU processes. The tiny test guest takes one-letter commands on its serial console: C
+// counts, W writes the count to disk, and D prints the count that is on disk.
+
 import { execFileSync } from 'node:child_process';
 import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
-import { qemuHere } from '@quorate/qemu/testing/installed';
+import { installedQemu } from '@quorate/qemu/testing/installed';
 import { TINY_GREETING } from '@quorate/qemu/tiny-guest';
 import { describe, expect, it } from 'vitest';
-import { openTestNode } from '../testing/machines';
+import { openTestNode } from '../testing/test-node';
 
 const MIB = 2 ** 20;
-const imageOf = (disk: string) => {
+const inspectImage = (disk: string) => {
   const info = JSON.parse(
-    execFileSync(qemuHere?.img ?? '', ['info', '-U', '--output=json', disk], { encoding: 'utf8' }),
+    execFileSync(installedQemu?.img ?? '', ['info', '-U', '--output=json', disk], { encoding: 'utf8' }),
   );
   return {
     sizeBytes: info['virtual-size'],
@@ -17,8 +20,8 @@ const imageOf = (disk: string) => {
   };
 };
 
-describe.skipIf(qemuHere === null)('snapshots', () => {
-  it('boot the guest again if their memory was saved with other NICs', async () => {
+describe.skipIf(installedQemu === null)('VM snapshots', () => {
+  it('boots the guest from the reverted disks if the memory was saved with other NICs', async () => {
     const node = await openTestNode();
     const nic = { network: DEFAULT_NETWORK, mac: '52:54:00:00:00:01', address: null, forwards: [] };
     const vm = await node.boot({ nics: [nic] });
@@ -35,12 +38,12 @@ describe.skipIf(qemuHere === null)('snapshots', () => {
       state: 'running',
       detail: expect.stringContaining('its network configuration has changed'),
     });
-    await vm.terminal.shows(TINY_GREETING);
+    await vm.terminal.waitFor(TINY_GREETING);
     await vm.terminal.type('D', 'disk 1');
-    expect(node.told).toEqual([]);
+    expect(node.reported).toEqual([]);
   });
 
-  it('bring back memory and disk, or the disk alone; a disk that has grown since stays as large', async () => {
+  it('reverts memory and disk, or only the disk, and does not shrink a disk that was resized since', async () => {
     const node = await openTestNode();
     const vm = await node.boot();
     const { terminal } = vm;
@@ -50,13 +53,14 @@ describe.skipIf(qemuHere === null)('snapshots', () => {
     vm.spec.snapshots.push(warm);
     await node.call(vmCalls.define, vm);
     await terminal.type('CW', 'disk 3');
-    await node.call(vmCalls.grow, { ...vm, disk: 0, sizeBytes: 2 * MIB });
+    await node.call(vmCalls.resizeDisk, { ...vm, disk: 0, sizeBytes: 2 * MIB });
     await node.call(vmCalls.stop, { ...vm, waitMs: 0, isForced: true });
-    expect(imageOf(vm.disk).sizeBytes).toBe(2 * MIB);
-    for (const _ of ['made', 'made again'])
+    expect(inspectImage(vm.disk).sizeBytes).toBe(2 * MIB);
+    for (const _ of ['first call', 'retry'])
       expect(await node.call(vmCalls.snapshot, { ...vm, name: 'cold' })).toMatchObject({ hasMemory: false });
-    for (const _ of ['grown', 'found so']) await node.call(vmCalls.grow, { ...vm, disk: 0, sizeBytes: 3 * MIB });
-    await expect(node.call(vmCalls.grow, { ...vm, disk: 0, sizeBytes: MIB })).rejects.toMatchObject({
+    for (const _ of ['first call', 'retry'])
+      await node.call(vmCalls.resizeDisk, { ...vm, disk: 0, sizeBytes: 3 * MIB });
+    await expect(node.call(vmCalls.resizeDisk, { ...vm, disk: 0, sizeBytes: MIB })).rejects.toMatchObject({
       code: 'VM_STATE',
     });
 
@@ -70,21 +74,25 @@ describe.skipIf(qemuHere === null)('snapshots', () => {
     });
     await node.call(vmCalls.define, {
       ...vm,
-      spec: { ...vm.spec, memoryBytes: 32 * MIB, disks: vm.spec.disks.map((one) => ({ ...one, sizeBytes: 3 * MIB })) },
+      spec: {
+        ...vm.spec,
+        memoryBytes: 32 * MIB,
+        disks: vm.spec.disks.map((disk) => ({ ...disk, sizeBytes: 3 * MIB })),
+      },
     });
     await expect(node.call(vmCalls.revert, { ...vm, name: 'warm', hasMemory: true })).rejects.toMatchObject({
       code: 'VM_STATE',
     });
-    for (const _ of ['deleted', 'found so']) await node.call(vmCalls.deleteSnapshot, { ...vm, name: 'warm' });
+    for (const _ of ['first call', 'retry']) await node.call(vmCalls.deleteSnapshot, { ...vm, name: 'warm' });
     await terminal.type('C', 'count 4');
 
     expect(await node.call(vmCalls.revert, { ...vm, name: 'cold', hasMemory: false })).toMatchObject({
       state: 'stopped',
     });
-    expect(imageOf(vm.disk)).toEqual({ sizeBytes: 3 * MIB, snapshots: ['cold'] });
+    expect(inspectImage(vm.disk)).toEqual({ sizeBytes: 3 * MIB, snapshots: ['cold'] });
     await node.call(vmCalls.start, vm);
-    await terminal.shows(TINY_GREETING);
+    await terminal.waitFor(TINY_GREETING);
     await terminal.type('D', 'disk 3');
-    expect(node.told).toEqual([]);
+    expect(node.reported).toEqual([]);
   });
 });

@@ -1,105 +1,130 @@
-/** What changes the disks of a machine: growing them, and snapshots within them. Each is called in the machine's turn. */
+/**
+ * Resizes a VM's disks, and creates, deletes and reverts the snapshots inside them. The caller must hold the VM's lock.
+ */
 
 import { isDeepStrictEqual } from 'node:util';
 import { possibleMemorySizes } from '@quorate/core/compute/guest-memory';
-import { nicAddressesOf, type VmSnapshot, type VmSpec } from '@quorate/core/compute/vm';
+import { getNicAddresses, type VmSnapshot, type VmSpec } from '@quorate/core/compute/vm';
 import {
   decodeHardware,
   describeHardware,
   encodeHardware,
-  hardwareOf,
+  getHardware,
   isSameHardware,
 } from '@quorate/core/compute/vm-hardware';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
-import { basesOf } from '@quorate/qemu/disk-chain';
-import { type Disks, heldDisks, restingDisks, snapshotIn } from '@quorate/qemu/disks';
+import { resolveBackingVolumes } from '@quorate/qemu/disk-chain';
+import { type Disks, findSnapshot, offlineDisks, onlineDisks } from '@quorate/qemu/disks';
 import { resumeGuest } from '@quorate/qemu/migration';
 import type { Qmp } from '@quorate/qemu/qmp';
-import { poolFullError, reportingFullPool } from './full-pool';
-import type { Machine } from './machine';
-import { claim, launch, qemuOf } from './power';
+import { poolFullError, withPoolFullError } from './full-pool';
+import type { ManagedVm } from './managed-vm';
+import { acquireClaim, launch, requireQemu } from './power';
 
-const disksOf = async (machine: Machine): Promise<Disks> => {
-  const { around, live, record } = machine;
-  const files = record.spec.disks.map(({ volume }) => ({ path: around.pathOf(volume), format: volume.format }));
-  if (live === null) {
-    // qemu-img, too, opens what a header names.
-    await basesOf(record.spec, around.pathOf);
-    return restingDisks(qemuOf(around).img, files, around.signal);
+/** Returns access to the VM's disks: through QMP if the VM has a process, and through qemu-img otherwise. */
+const openDisks = async (vm: ManagedVm): Promise<Disks> => {
+  const { context, activeRun, record } = vm;
+  const files = record.spec.disks.map(({ volume }) => ({ path: context.getPath(volume), format: volume.format }));
+  if (activeRun === null) {
+    // Validate the headers first, because qemu-img also opens the files that a header names.
+    await resolveBackingVolumes(record.spec, context.getPath);
+    return offlineDisks(requireQemu(context).img, files, context.signal);
   }
-  if (machine.status().state === 'unresponsive')
-    machine.refuse('the disks are not accessible because QEMU is not responding');
-  return heldDisks(
-    machine.monitor('the disks are not accessible because QEMU is not responding'),
-    live.run.spec.disks.length,
+  if (vm.status().state === 'unresponsive')
+    vm.throwInvalidState('the disks are not accessible because QEMU is not responding');
+  return onlineDisks(
+    vm.requireMonitor('the disks are not accessible because QEMU is not responding'),
+    activeRun.run.spec.disks.length,
   );
 };
 
-/** The exact version of the board that a process emulates, as "pc-i440fx-7.2". */
-export const boardOf = async (qmp: Qmp): Promise<string> =>
+/** Returns the exact machine type that a QEMU process emulates, such as "pc-i440fx-7.2". */
+export const queryMachineType = async (qmp: Qmp): Promise<string> =>
   String(await qmp.run('qom-get', { path: '/machine', property: 'type' })).replace(/-machine$/, '');
 
-export const grow = async (
-  machine: Machine,
+/**
+ * Enlarges the disk at index `disk`. Does not change a disk that already has this size.
+ *
+ * @throws AppError `NOT_FOUND` if the disk does not exist, `VM_STATE` if it is already larger, or `POOL_FULL`.
+ */
+export const resizeDisk = async (
+  vm: ManagedVm,
   { disk, sizeBytes }: { readonly disk: number; readonly sizeBytes: number },
 ): Promise<void> => {
-  const disks = await disksOf(machine);
-  const { spec } = machine.record;
-  const size = (await disks.look())[disk]?.['virtual-size'];
+  const disks = await openDisks(vm);
+  const { spec } = vm.record;
+  const size = (await disks.query())[disk]?.['virtual-size'];
   if (size === undefined) throw new AppError('NOT_FOUND', { message: `VM ${spec.name} has no disk ${disk}` });
   if (size > sizeBytes)
     throw new AppError('VM_STATE', {
       message: `disk ${disk} of VM ${spec.name} is already ${formatBytes(size)}, and disks cannot be shrunk`,
     });
-  if (size < sizeBytes) await reportingFullPool(machine, () => disks.resize(disk, sizeBytes));
-  await machine.note({
-    spec: { ...spec, disks: spec.disks.map((one, index) => (index === disk ? { ...one, sizeBytes } : one)) },
+  if (size < sizeBytes) await withPoolFullError(vm, () => disks.resize(disk, sizeBytes));
+  await vm.trySave({
+    spec: { ...spec, disks: spec.disks.map((entry, index) => (index === disk ? { ...entry, sizeBytes } : entry)) },
   });
 };
 
-export const snapshot = async (machine: Machine, name: string, signal: AbortSignal): Promise<VmSnapshot> => {
-  const { live, record, around } = machine;
-  const known = record.spec.snapshots.find((one) => one.name === name);
-  const disks = await disksOf(machine);
-  if (known !== undefined && (await disks.look()).every((image) => snapshotIn(image, name) !== undefined)) return known;
+/**
+ * Creates a snapshot of all disks, which includes the memory if the VM has a process. A snapshot that already exists is
+ * returned unchanged.
+ *
+ * @throws AppError `VM_STATE` if a disk is not qcow2 or the VM's state does not allow a snapshot, or `POOL_FULL`.
+ */
+export const createSnapshot = async (vm: ManagedVm, name: string, signal: AbortSignal): Promise<VmSnapshot> => {
+  const { activeRun, record, context } = vm;
+  const existing = record.spec.snapshots.find((entry) => entry.name === name);
+  const disks = await openDisks(vm);
+  if (existing !== undefined && (await disks.query()).every((image) => findSnapshot(image, name) !== undefined))
+    return existing;
   if (record.spec.disks.length === 0 || record.spec.disks.some(({ volume }) => volume.format !== 'qcow2'))
     throw new AppError('VM_STATE', {
       message: `cannot create a snapshot of VM ${record.spec.name}: snapshots require all disks to be in qcow2 format`,
     });
   if (record.state === 'out-of-space')
-    throw poolFullError(machine, `cannot create a snapshot of VM ${record.spec.name}: ${record.detail}`);
-  if (live !== null && record.state !== 'running' && record.state !== 'paused')
-    machine.refuse('a snapshot requires a running, paused or stopped VM');
-  // One that no spec names is what an attempt left behind, of any age.
-  await deleteSnapshot(machine, name);
-  // The actual memory size is part of `hardware`, which 0.3.2 passes on unchanged and checks before it reverts any disk.
-  const fits = live?.qmp
+    throw poolFullError(vm, `cannot create a snapshot of VM ${record.spec.name}: ${record.detail}`);
+  if (activeRun !== null && record.state !== 'running' && record.state !== 'paused')
+    vm.throwInvalidState('a snapshot requires a running, paused or stopped VM');
+  // A snapshot with this name that the spec does not list was left by an earlier attempt, and may be of any age.
+  await deleteSnapshot(vm, name);
+  // `fits` describes the hardware into which the memory can be loaded. The actual memory size is part of `hardware`,
+  // which 0.3.2 forwards unchanged and checks before it reverts any disk.
+  const memoryFields = activeRun?.qmp
     ? {
         fits: {
-          hardware: encodeHardware(hardwareOf({ ...live.run.spec, memoryBytes: machine.processMemoryBytes() })),
-          board: await boardOf(live.qmp),
+          hardware: encodeHardware(getHardware({ ...activeRun.run.spec, memoryBytes: vm.processMemoryBytes() })),
+          board: await queryMachineType(activeRun.qmp),
         },
-        nics: nicAddressesOf(live.run.spec.nics),
+        nics: getNicAddresses(activeRun.run.spec.nics),
       }
     : {};
   try {
-    await reportingFullPool(machine, () => disks.snapshot(name));
+    await withPoolFullError(vm, () => disks.snapshot(name));
     signal.throwIfAborted();
   } catch (error) {
-    await deleteSnapshot(machine, name).catch(() => undefined);
+    await deleteSnapshot(vm, name).catch(() => undefined);
     throw error;
   }
-  return { name, createdAt: new Date(around.clock.now()).toISOString(), hasMemory: live !== null, ...fits };
+  return {
+    name,
+    createdAt: new Date(context.clock.now()).toISOString(),
+    hasMemory: activeRun !== null,
+    ...memoryFields,
+  };
 };
 
-export const deleteSnapshot = async (machine: Machine, name: string): Promise<void> => {
-  const disks = await disksOf(machine);
-  if ((await disks.look()).some((image) => snapshotIn(image, name) !== undefined))
-    await reportingFullPool(machine, () => disks.deleteSnapshot(name));
+/** Deletes a snapshot from the VM's disks, if any of them contains it. */
+export const deleteSnapshot = async (vm: ManagedVm, name: string): Promise<void> => {
+  const disks = await openDisks(vm);
+  if ((await disks.query()).some((image) => findSnapshot(image, name) !== undefined))
+    await withPoolFullError(vm, () => disks.deleteSnapshot(name));
 };
 
-/** The exact size of a snapshot's memory in bytes. Throws VM_STATE if the VM's hardware was edited since the snapshot. */
+/**
+ * Returns the exact size of a snapshot's memory in bytes. Throws `VM_STATE` if the VM's hardware was edited since the
+ * snapshot.
+ */
 const snapshotMemoryBytes = (
   spec: VmSpec,
   { name, hardware }: { readonly name: string; readonly hardware: string },
@@ -107,7 +132,7 @@ const snapshotMemoryBytes = (
   const saved = decodeHardware(hardware);
   const isLoadable =
     saved !== null &&
-    isSameHardware(saved, hardwareOf(spec)) &&
+    isSameHardware(saved, getHardware(spec)) &&
     possibleMemorySizes(spec.memoryBytes).includes(saved.memoryBytes);
   if (isLoadable) return saved.memoryBytes;
   const configuredHardware = saved === null ? hardware : describeHardware(saved);
@@ -117,50 +142,56 @@ const snapshotMemoryBytes = (
   });
 };
 
-/** Always into a new process: the one that runs may have panicked, or be of other hardware. */
-export const revert = async (
-  machine: Machine,
+/**
+ * Reverts the VM to a snapshot. The current process is always terminated, because it may have panicked or have
+ * different hardware. With `hasMemory`, the VM then runs in a new process, and otherwise it stays stopped.
+ *
+ * @throws AppError `NOT_FOUND` if a disk lacks the snapshot, or `VM_STATE` if the saved memory needs different
+ *   hardware.
+ */
+export const revertToSnapshot = async (
+  vm: ManagedVm,
   { name, hasMemory }: { readonly name: string; readonly hasMemory: boolean },
   signal: AbortSignal,
 ) => {
-  const { spec } = machine.record;
-  const images = await (await disksOf(machine)).look();
-  if (images.length === 0 || images.some((image) => snapshotIn(image, name) === undefined))
+  const { spec } = vm.record;
+  const images = await (await openDisks(vm)).query();
+  if (images.length === 0 || images.some((image) => findSnapshot(image, name) === undefined))
     throw new AppError('NOT_FOUND', { message: `the disks of VM ${spec.name} do not contain snapshot ${name}` });
-  const saved = spec.snapshots.find((one) => one.name === name);
+  const saved = spec.snapshots.find((entry) => entry.name === name);
   // Memory that was saved with other NICs is discarded. The guest in it is configured for the old network, and QEMU
   // cannot load the state of a NIC that was on a bridge into a NIC in a NAT network.
-  const hasOtherNics = saved?.nics !== undefined && !isDeepStrictEqual(saved.nics, nicAddressesOf(spec.nics));
+  const hasOtherNics = saved?.nics !== undefined && !isDeepStrictEqual(saved.nics, getNicAddresses(spec.nics));
   const loadsMemory = hasMemory && !hasOtherNics;
   const memory = loadsMemory ? saved?.fits : undefined;
-  // QEMU finds that out only after it has put the disks back.
+  // Check the hardware now, because QEMU detects a mismatch only after it has reverted the disks.
   const memoryBytes =
     memory === undefined ? spec.memoryBytes : snapshotMemoryBytes(spec, { name, hardware: memory.hardware });
   signal.throwIfAborted();
-  await machine.end({ state: 'stopped' });
-  const goBack = async (disks: Disks): Promise<void> => {
-    await reportingFullPool(machine, () => disks.revert(name));
-    // A snapshot holds the size too, and disks never shrink.
-    for (const [index, image] of (await disks.look()).entries()) {
+  await vm.terminate({ state: 'stopped' });
+  const revertDisks = async (disks: Disks): Promise<void> => {
+    await withPoolFullError(vm, () => disks.revert(name));
+    // A snapshot also restores the disk size, but disks must never shrink.
+    for (const [index, image] of (await disks.query()).entries()) {
       const sizeBytes = spec.disks[index]?.sizeBytes ?? 0;
       if (image['virtual-size'] < sizeBytes) await disks.resize(index, sizeBytes);
     }
   };
   if (!loadsMemory) {
-    await goBack(await disksOf(machine));
-    machine.passing = null;
-    await machine.become({ state: 'stopped' }, { run: null });
+    await revertDisks(await openDisks(vm));
+    vm.transientState = null;
+    await vm.setState({ state: 'stopped' }, { run: null });
     if (!hasMemory) return;
-    await launch(machine, spec, { signal });
-    return machine.note({
+    await launch(vm, spec, { signal });
+    return vm.trySave({
       detail: `The VM booted from the disks of snapshot ${name} without the saved memory, because its network configuration has changed.`,
     });
   }
-  const andThen = async (qmp: Qmp): Promise<void> => {
-    // It writes the disks.
-    await claim(machine, signal);
-    await goBack(heldDisks(qmp, spec.disks.length));
+  const onStarted = async (qmp: Qmp): Promise<void> => {
+    // Reverting writes to the disks, so an HA VM needs its claim first.
+    await acquireClaim(vm, signal);
+    await revertDisks(onlineDisks(qmp, spec.disks.length));
     await resumeGuest(qmp, signal);
   };
-  await launch(machine, spec, { signal, board: memory?.board ?? null, memoryBytes, andThen });
+  await launch(vm, spec, { signal, board: memory?.board ?? null, memoryBytes, onStarted });
 };

@@ -1,71 +1,82 @@
-/** The machines that a node keeps, by id, and the way into the turn of each. */
+/** Looks up a node's VMs by ID, and runs changes under each VM's lock. */
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
-import { Machine } from './machine';
-import type { Surroundings } from './needs';
+import type { VmContext } from './deps';
+import { ManagedVm } from './managed-vm';
 
+/** A VM's ID, and the fencing token of the job attempt that wants to change the VM. */
 export type Fenced = { readonly id: string; readonly fence: string };
-/** Null: for what only reads the machine, and must not overtake a job that changes it. */
+/**
+ * Like `Fenced`. The token is null for an operation that only reads the VM, and that must not invalidate a job that
+ * changes it.
+ */
 export type MaybeFenced = { readonly id: string; readonly fence: string | null };
-export type Table = ReturnType<typeof createTable>;
+export type VmTable = ReturnType<typeof createVmTable>;
 
-/** `settle`: asks what came of the move that a machine is marked for. */
-export const createTable = (
-  around: Surroundings,
-  machines: Map<string, Machine>,
-  settle: (machine: Machine, signal: AbortSignal) => Promise<void>,
+/**
+ * Creates the table of VMs.
+ *
+ * @param settle - Fetches and applies the verdict on a VM's unfinished migration.
+ */
+export const createVmTable = (
+  context: VmContext,
+  vms: Map<string, ManagedVm>,
+  settle: (vm: ManagedVm, signal: AbortSignal) => Promise<void>,
 ) => {
-  const unknown = (id: string): AppError =>
+  const notFoundError = (id: string): AppError =>
     new AppError('NOT_FOUND', { message: `VM ${id} does not exist on this node` });
-  const find = (id: string): Machine | undefined => (machines.get(id)?.isKept === true ? machines.get(id) : undefined);
-  const get = (id: string): Machine => {
-    const machine = find(id);
-    if (machine === undefined) throw unknown(id);
-    return machine;
+  const find = (id: string): ManagedVm | undefined => (vms.get(id)?.isStored === true ? vms.get(id) : undefined);
+  const get = (id: string): ManagedVm => {
+    const vm = find(id);
+    if (vm === undefined) throw notFoundError(id);
+    return vm;
   };
-  /** With a spec the machine need not be known yet. */
+  /**
+   * Runs `work` under the VM's lock. If `spec` is given, the VM does not have to exist yet. Throws `NOT_FOUND`,
+   * `JOB_LEASE_LOST`, or `VM_BUSY` during a migration.
+   */
   const change = async <T>(
     { id, fence, spec }: MaybeFenced & { readonly spec?: VmSpec },
     signal: AbortSignal,
-    work: (machine: Machine, signal: AbortSignal) => Promise<T>,
+    work: (vm: ManagedVm, signal: AbortSignal) => Promise<T>,
   ) => {
     if (spec !== undefined && spec.id !== id)
       throw new AppError('INTERNAL', {
         message: `the specification of VM ${spec.name} does not match the VM ID ${id}`,
       });
-    const known = find(id);
-    if (known?.record.move) await settle(known, signal).catch(() => undefined);
-    if (spec !== undefined && !machines.has(id)) {
+    const existing = find(id);
+    if (existing?.record.move) await settle(existing, signal).catch(() => undefined);
+    if (spec !== undefined && !vms.has(id)) {
       const stopped = {
         state: 'stopped',
-        since: new Date(around.clock.now()).toISOString(),
+        since: new Date(context.clock.now()).toISOString(),
         detail: null,
         isNews: false,
       } as const;
-      machines.set(
+      vms.set(
         id,
-        new Machine(
-          around,
-          { v: 1, spec, fence: around.records.fenceOf(id), run: null, ...stopped, move: null },
+        new ManagedVm(
+          context,
+          { v: 1, spec, fence: context.records.lastFence(id), run: null, ...stopped, move: null },
           false,
         ),
       );
     }
-    const machine = machines.get(id);
-    if (machine === undefined) throw unknown(id);
+    const vm = vms.get(id);
+    if (vm === undefined) throw notFoundError(id);
     try {
-      return await machine.inTurn(fence, signal, (mine) => {
-        if (spec === undefined && !machine.isKept) throw unknown(id);
-        if (machine.record.move !== null)
+      return await vm.withLock(fence, signal, (lockSignal) => {
+        if (spec === undefined && !vm.isStored) throw notFoundError(id);
+        if (vm.record.move !== null)
           throw new AppError('VM_BUSY', {
-            message: `the migration of VM ${machine.record.spec.name} has not finished yet`,
+            message: `the migration of VM ${vm.record.spec.name} has not finished yet`,
             data: { isFinal: false },
           });
-        return work(machine, mine);
+        return work(vm, lockSignal);
       });
     } finally {
-      if (!machine.isKept && machine.isIdle) machines.delete(id);
+      if (!vm.isStored && vm.isIdle) vms.delete(id);
     }
   };
-  return { find, get, change, kept: (): Machine[] => [...machines.values()].filter(({ isKept }) => isKept) };
+  return { find, get, change, list: (): ManagedVm[] => [...vms.values()].filter(({ isStored }) => isStored) };
 };

@@ -1,23 +1,28 @@
-import {
-  BeginSecondFactorOutputSchema,
-  RecoveryCodesOutputSchema,
-  RevokedSessionsSchema,
-} from '@quorate/core/api/access';
+// Implements `quorate account`, with which users manage their own password, 2FA, passkeys and SSO link.
+
+import { RecoveryCodesOutputSchema, RevokedSessionsSchema, StartTwoFactorOutputSchema } from '@quorate/core/api/access';
 import { ListPasskeysOutputSchema, type Passkey, PasskeyOutputSchema } from '@quorate/core/api/passkeys';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatTime } from '@quorate/core/text/format';
 import { z } from 'zod';
-import { type PersonOptions, readPerson, withPerson } from '../context/person';
+import { type CredentialOptions, readCredentials, withCredentialOptions } from '../context/credentials';
 import { signInTo } from '../context/sign-in';
-import { recoveryCodesView } from '../view/access';
-import { table } from '../view/table';
-import { count } from '../view/words';
-import { type AddCommand, askNewPassword, confirm, noun, show, verb } from './command';
+import { formatRecoveryCodes } from '../view/access';
+import { count } from '../view/format';
+import { formatTable } from '../view/table';
+import {
+  type CommandFactory,
+  confirm,
+  defineCommand,
+  defineCommandGroup,
+  printResult,
+  promptForNewPassword,
+} from './command';
 import { showSecret } from './show-secret';
 
-const accountPasswordCommand: AddCommand = (run) =>
-  withPerson(
-    verb(
+const accountPasswordCommand: CommandFactory = (run) =>
+  withCredentialOptions(
+    defineCommand(
       'password',
       'Change your password, including a temporary one. Also revokes your other sessions and removes your passkeys.',
     ),
@@ -32,18 +37,19 @@ Examples:
   printf '%s\\n%s\\n' "$OLD" "$NEW" | quorate account password --user ada --password-stdin`,
     )
     .action(
-      run(async (session, options: PersonOptions) => {
-        const { person, lines } = await readPerson(session, options, ['new password']);
-        const next = lines[0] ?? (await askNewPassword(session));
-        const changed = await signInTo(session, person, ({ client }) =>
-          client.ask(RevokedSessionsSchema, (api, at) =>
-            api.account.changePassword.mutate({ current: person.password, next }, at),
+      run(async (session, options: CredentialOptions) => {
+        const { credentials, lines } = await readCredentials(session, options, ['new password']);
+        const next = lines[0] ?? (await promptForNewPassword(session));
+        const changed = await signInTo(session, credentials, ({ client }) =>
+          client.request(RevokedSessionsSchema, (api, callOptions) =>
+            api.account.changePassword.mutate({ current: credentials.password, next }, callOptions),
           ),
         );
-        show(
+        printResult(
           session,
           changed,
-          () => `changed the password of ${person.userName} and revoked ${count(changed.revoked, 'other session')}\n`,
+          () =>
+            `changed the password of ${credentials.userName} and revoked ${count(changed.revoked, 'other session')}\n`,
         );
       }),
     );
@@ -51,17 +57,17 @@ Examples:
 type SignInArguments = Parameters<typeof signInTo<z.output<typeof RecoveryCodesOutputSchema>>>;
 
 /** Signs in, lets `create` generate recovery codes, and prints them. */
-const showRecoveryCodes = (...[session, person, create]: SignInArguments): Promise<void> =>
+const showRecoveryCodes = (...[session, credentials, create]: SignInArguments): Promise<void> =>
   showSecret(session, {
-    create: () => signInTo(session, person, create),
-    view: ({ recoveryCodes }) => recoveryCodesView(recoveryCodes),
+    create: () => signInTo(session, credentials, create),
+    view: ({ recoveryCodes }) => formatRecoveryCodes(recoveryCodes),
     recover: () =>
-      `Your authenticator app works, but you have no usable recovery codes. Run "quorate account 2fa recovery-codes --user ${person.userName}".`,
+      `Your authenticator app works, but you have no usable recovery codes. Run "quorate account 2fa recovery-codes --user ${credentials.userName}".`,
   });
 
-const accountSecondFactorCodesCommand: AddCommand = (run) =>
-  withPerson(
-    verb(
+const recoveryCodesCommand: CommandFactory = (run) =>
+  withCredentialOptions(
+    defineCommand(
       'recovery-codes',
       'Generate new 2FA recovery codes and invalidate the previous codes. The new codes are shown only once.',
     ),
@@ -73,18 +79,18 @@ Examples:
   quorate account 2fa recovery-codes --user ada`,
     )
     .action(
-      run(async (session, options: PersonOptions) => {
-        const { person } = await readPerson(session, options);
-        await showRecoveryCodes(session, person, ({ client }) =>
-          client.ask(RecoveryCodesOutputSchema, (api, at) =>
-            api.account.newRecoveryCodes.mutate({ password: person.password }, at),
+      run(async (session, options: CredentialOptions) => {
+        const { credentials } = await readCredentials(session, options);
+        await showRecoveryCodes(session, credentials, ({ client }) =>
+          client.request(RecoveryCodesOutputSchema, (api, callOptions) =>
+            api.account.newRecoveryCodes.mutate({ password: credentials.password }, callOptions),
           ),
         );
       }),
     );
 
-const accountSecondFactorDisableCommand: AddCommand = (run) =>
-  withPerson(verb('disable', 'Disable two-factor authentication (2FA) for your account.'))
+const disableTwoFactorCommand: CommandFactory = (run) =>
+  withCredentialOptions(defineCommand('disable', 'Disable two-factor authentication (2FA) for your account.'))
     .option('--yes', 'skip the confirmation prompt')
     .addHelpText(
       'after',
@@ -93,27 +99,32 @@ Examples:
   quorate account 2fa disable --user ada`,
     )
     .action(
-      run(async (session, options: PersonOptions & { readonly yes?: boolean }) => {
-        const { person } = await readPerson(session, options);
-        const { userName, password } = person;
-        const act = 'disable two-factor authentication';
+      run(async (session, options: CredentialOptions & { readonly yes?: boolean }) => {
+        const { credentials } = await readCredentials(session, options);
+        const { userName, password } = credentials;
+        const action = 'disable two-factor authentication';
         if (!options.yes)
           await confirm(session, {
-            word: userName,
-            doing: 'disabling two-factor authentication',
-            act,
-            done: 'changed',
+            expected: userName,
+            operation: 'disabling two-factor authentication',
+            action,
+            pastParticiple: 'changed',
           });
-        await signInTo(session, person, ({ client }) =>
-          client.ask(z.unknown(), (api, at) => api.account.disableTwoFactor.mutate({ password }, at)),
+        await signInTo(session, credentials, ({ client }) =>
+          client.request(z.unknown(), (api, callOptions) =>
+            api.account.disableTwoFactor.mutate({ password }, callOptions),
+          ),
         );
-        show(session, { removed: true }, () => `disabled two-factor authentication for ${userName}\n`);
+        printResult(session, { removed: true }, () => `disabled two-factor authentication for ${userName}\n`);
       }),
     );
 
-const accountSecondFactorEnableCommand: AddCommand = (run) =>
-  withPerson(
-    verb('enable', 'Enable two-factor authentication (2FA) for your account with an authenticator app (TOTP).'),
+const enableTwoFactorCommand: CommandFactory = (run) =>
+  withCredentialOptions(
+    defineCommand(
+      'enable',
+      'Enable two-factor authentication (2FA) for your account with an authenticator app (TOTP).',
+    ),
   )
     .addHelpText(
       'after',
@@ -124,28 +135,30 @@ Examples:
   quorate account 2fa enable --user ada`,
     )
     .action(
-      run(async (session, options: PersonOptions) => {
+      run(async (session, options: CredentialOptions) => {
         const { terminal, signal } = session;
-        if (!terminal.canAsk)
+        if (!terminal.isInteractive)
           throw new AppError('INVALID_INPUT', {
             message: 'enabling 2FA requires an interactive terminal',
             hint: 'Run the command in a terminal, or enable 2FA in the dashboard.',
           });
-        const { person } = await readPerson(session, options);
-        await showRecoveryCodes(session, person, async ({ client }) => {
-          const begun = await client.ask(BeginSecondFactorOutputSchema, (api, at) =>
-            api.account.enableTwoFactor.mutate({ password: person.password }, at),
+        const { credentials } = await readCredentials(session, options);
+        await showRecoveryCodes(session, credentials, async ({ client }) => {
+          const enrollment = await client.request(StartTwoFactorOutputSchema, (api, callOptions) =>
+            api.account.enableTwoFactor.mutate({ password: credentials.password }, callOptions),
           );
-          terminal.err(`Add this secret to your authenticator app:\n\n  ${begun.secret}\n  ${begun.uri}\n\n`);
-          const code = (await terminal.ask('Authenticator code: ', signal)).trim();
-          return client.ask(RecoveryCodesOutputSchema, (api, at) => api.account.confirmTwoFactor.mutate({ code }, at));
+          terminal.err(`Add this secret to your authenticator app:\n\n  ${enrollment.secret}\n  ${enrollment.uri}\n\n`);
+          const code = (await terminal.prompt('Authenticator code: ', signal)).trim();
+          return client.request(RecoveryCodesOutputSchema, (api, callOptions) =>
+            api.account.confirmTwoFactor.mutate({ code }, callOptions),
+          );
         });
       }),
     );
 
-const accountUnlinkCommand: AddCommand = (run) =>
-  withPerson(
-    verb(
+const accountUnlinkCommand: CommandFactory = (run) =>
+  withCredentialOptions(
+    defineCommand(
       'unlink',
       'Unlink your account from the single sign-on (SSO) identity provider. Also revokes your other sessions.',
     ),
@@ -160,16 +173,23 @@ Examples:
   quorate account unlink --user ada`,
     )
     .action(
-      run(async (session, options: PersonOptions & { readonly yes?: boolean }) => {
-        const { person } = await readPerson(session, options);
-        const { userName, password } = person;
-        const act = 'unlink the identity provider';
+      run(async (session, options: CredentialOptions & { readonly yes?: boolean }) => {
+        const { credentials } = await readCredentials(session, options);
+        const { userName, password } = credentials;
+        const action = 'unlink the identity provider';
         if (!options.yes)
-          await confirm(session, { word: userName, doing: 'unlinking the identity provider', act, done: 'changed' });
-        const removed = await signInTo(session, person, ({ client }) =>
-          client.ask(RevokedSessionsSchema, (api, at) => api.account.removeIdentityLink.mutate({ password }, at)),
+          await confirm(session, {
+            expected: userName,
+            operation: 'unlinking the identity provider',
+            action,
+            pastParticiple: 'changed',
+          });
+        const removed = await signInTo(session, credentials, ({ client }) =>
+          client.request(RevokedSessionsSchema, (api, callOptions) =>
+            api.account.removeIdentityLink.mutate({ password }, callOptions),
+          ),
         );
-        show(
+        printResult(
           session,
           removed,
           () =>
@@ -178,14 +198,18 @@ Examples:
       }),
     );
 
-const PASSKEY_ID = ['<id>', 'passkey ID, as shown by "quorate account passkey list"'] as const;
+const PASSKEY_ID_ARGUMENT = ['<id>', 'passkey ID, as shown by "quorate account passkey list"'] as const;
 
-const passkeyListCommand: AddCommand = (run) =>
-  withPerson(verb('list', 'List your passkeys.', ['quorate account passkey list --user ada'])).action(
-    run(async (session, options: PersonOptions) => {
-      const { person } = await readPerson(session, options);
-      const all = await signInTo(session, person, ({ client }) =>
-        client.ask(ListPasskeysOutputSchema, (api, at) => api.account.passkeys.list.query(undefined, at)),
+const passkeyListCommand: CommandFactory = (run) =>
+  withCredentialOptions(
+    defineCommand('list', 'List your passkeys.', ['quorate account passkey list --user ada']),
+  ).action(
+    run(async (session, options: CredentialOptions) => {
+      const { credentials } = await readCredentials(session, options);
+      const response = await signInTo(session, credentials, ({ client }) =>
+        client.request(ListPasskeysOutputSchema, (api, callOptions) =>
+          api.account.passkeys.list.query(undefined, callOptions),
+        ),
       );
       const columns = [
         { title: 'ID', cell: ({ id }: Passkey) => id },
@@ -196,52 +220,56 @@ const passkeyListCommand: AddCommand = (run) =>
           cell: ({ lastUsedAt }: Passkey) => (lastUsedAt === null ? 'never' : formatTime(lastUsedAt)),
         },
       ];
-      show(session, all, () =>
-        all.passkeys.length === 0
-          ? `${person.userName} has no passkeys\n`
-          : table(columns, all.passkeys, session.terminal),
+      printResult(session, response, () =>
+        response.passkeys.length === 0
+          ? `${credentials.userName} has no passkeys\n`
+          : formatTable(columns, response.passkeys, session.terminal),
       );
     }),
   );
 
-const passkeyRenameCommand: AddCommand = (run) =>
-  withPerson(
-    verb('rename', 'Rename one of your passkeys.', [
+const passkeyRenameCommand: CommandFactory = (run) =>
+  withCredentialOptions(
+    defineCommand('rename', 'Rename one of your passkeys.', [
       'quorate account passkey rename 5f1c09a2b7d4 "old laptop" --user ada',
     ]),
   )
-    .argument(...PASSKEY_ID)
+    .argument(...PASSKEY_ID_ARGUMENT)
     .argument('<name>', 'new name of the passkey')
     .action(
-      run(async (session, options: PersonOptions, [id = '', name = '']) => {
-        const { person } = await readPerson(session, options);
-        const renamed = await signInTo(session, person, ({ client }) =>
-          client.ask(PasskeyOutputSchema, (api, at) => api.account.passkeys.rename.mutate({ id, name }, at)),
+      run(async (session, options: CredentialOptions, [id = '', name = '']) => {
+        const { credentials } = await readCredentials(session, options);
+        const renamed = await signInTo(session, credentials, ({ client }) =>
+          client.request(PasskeyOutputSchema, (api, callOptions) =>
+            api.account.passkeys.rename.mutate({ id, name }, callOptions),
+          ),
         );
-        show(session, renamed, () => `renamed passkey ${id} to ${renamed.passkey.name}\n`);
+        printResult(session, renamed, () => `renamed passkey ${id} to ${renamed.passkey.name}\n`);
       }),
     );
 
-const passkeyRemoveCommand: AddCommand = (run) =>
-  withPerson(verb('delete', 'Delete one of your passkeys.', ['quorate account passkey delete 5f1c09a2b7d4 --user ada']))
-    .argument(...PASSKEY_ID)
+const passkeyDeleteCommand: CommandFactory = (run) =>
+  withCredentialOptions(
+    defineCommand('delete', 'Delete one of your passkeys.', ['quorate account passkey delete 5f1c09a2b7d4 --user ada']),
+  )
+    .argument(...PASSKEY_ID_ARGUMENT)
     .option('--yes', 'skip the confirmation prompt')
     .action(
-      run(async (session, options: PersonOptions & { readonly yes?: boolean }, [id = '']) => {
-        const { person } = await readPerson(session, options);
+      run(async (session, options: CredentialOptions & { readonly yes?: boolean }, [id = '']) => {
+        const { credentials } = await readCredentials(session, options);
         if (!options.yes)
           await confirm(session, {
-            word: id,
-            doing: 'deleting a passkey',
-            act: 'delete this passkey',
-            done: 'changed',
+            expected: id,
+            operation: 'deleting a passkey',
+            action: 'delete this passkey',
+            pastParticiple: 'changed',
           });
-        await signInTo(session, person, ({ client }) =>
-          client.ask(z.unknown(), (api, at) =>
-            api.account.passkeys.remove.mutate({ id, password: person.password }, at),
+        await signInTo(session, credentials, ({ client }) =>
+          client.request(z.unknown(), (api, callOptions) =>
+            api.account.passkeys.remove.mutate({ id, password: credentials.password }, callOptions),
           ),
         );
-        show(
+        printResult(
           session,
           { removed: true },
           () => `deleted passkey ${id}; existing sessions remain valid until they expire or are revoked\n`,
@@ -249,27 +277,26 @@ const passkeyRemoveCommand: AddCommand = (run) =>
       }),
     );
 
-const passkeyCommand = noun(
+const passkeyCommand = defineCommandGroup(
   'passkey',
   'Manage your passkeys. To add a passkey, use the Account page of the dashboard.',
-  [passkeyListCommand, passkeyRenameCommand, passkeyRemoveCommand],
+  [passkeyListCommand, passkeyRenameCommand, passkeyDeleteCommand],
 );
 
-/** `quorate account …`: each command signs in with the password for as long as it runs; an API token may not do these things. */
-export const accountCommand: AddCommand = (run) => {
-  const secondFactor = verb('2fa', 'Manage two-factor authentication (2FA) for your account.');
-  for (const add of [
-    accountSecondFactorEnableCommand,
-    accountSecondFactorDisableCommand,
-    accountSecondFactorCodesCommand,
-  ])
-    secondFactor.addCommand(add(run));
-  return verb(
+/**
+ * `quorate account`. API tokens are not allowed to perform these operations, so each subcommand signs in with the
+ * user's password for as long as the command runs.
+ */
+export const accountCommand: CommandFactory = (run) => {
+  const twoFactorCommand = defineCommand('2fa', 'Manage two-factor authentication (2FA) for your account.');
+  for (const createSubcommand of [enableTwoFactorCommand, disableTwoFactorCommand, recoveryCodesCommand])
+    twoFactorCommand.addCommand(createSubcommand(run));
+  return defineCommand(
     'account',
     'Manage your own password, two-factor authentication (2FA), passkeys and single sign-on (SSO) link.',
   )
     .addCommand(accountPasswordCommand(run))
-    .addCommand(secondFactor)
+    .addCommand(twoFactorCommand)
     .addCommand(passkeyCommand(run))
     .addCommand(accountUnlinkCommand(run));
 };

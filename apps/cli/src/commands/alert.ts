@@ -1,3 +1,5 @@
+// Implements `quorate alert`, which lists and mutes alerts and manages the channels that receive notifications.
+
 import { CHANNEL_KINDS, type Channel, type ChannelKind } from '@quorate/core/alerts/channel';
 import {
   type AlertsOutput,
@@ -11,25 +13,33 @@ import {
   UnmuteInputSchema,
 } from '@quorate/core/api/alerts';
 import { AppError } from '@quorate/core/errors/app-error';
-import { type ConditionCode, type Severity, SeveritySchema } from '@quorate/core/health/condition';
+import { type HealthCheckCode, type Severity, SeveritySchema } from '@quorate/core/health/health-check';
 import { formatTime } from '@quorate/core/text/format';
 import { Option } from 'commander';
 import type { Session } from '../session';
-import { oneLine, table } from '../view/table';
-import { type AddCommand, checkInput, confirm, noun, readSecretLines, show, verb } from './command';
-import { foundView, withSearchAlone } from './paging';
+import { formatTable, sanitizeLine } from '../view/table';
+import {
+  type CommandFactory,
+  confirm,
+  defineCommand,
+  defineCommandGroup,
+  printResult,
+  readSecretLines,
+  validateInput,
+} from './command';
+import { formatFilteredList, withSearchOption } from './paging';
 import { showSecret } from './show-secret';
 
-const read = async (session: Session, search?: string): Promise<AlertsOutput> =>
-  (await session.connect()).ask(AlertsOutputSchema, (api, at) =>
-    api.alerts.list.query(search ? { search } : undefined, at),
+const fetchAlerts = async (session: Session, search?: string): Promise<AlertsOutput> =>
+  (await session.connect()).request(AlertsOutputSchema, (api, callOptions) =>
+    api.alerts.list.query(search ? { search } : undefined, callOptions),
   );
 
-const NO_CHANNEL =
+const NO_CHANNELS_MESSAGE =
   'No alert channels are configured, so alerts are not sent. Create one with "quorate alert channel set".\n';
 
-const alertsView = ({ alerts, channels, mutes }: AlertsOutput, { terminal }: Session): string => {
-  const rows = table<AlertsOutput['alerts'][number]>(
+const formatAlertList = ({ alerts, channels, mutes }: AlertsOutput, { terminal }: Session): string => {
+  const rows = formatTable<AlertsOutput['alerts'][number]>(
     [
       { title: 'STATE', cell: ({ until, severity }) => (until === null ? severity : 'resolved') },
       { title: 'HEALTH CHECK', cell: ({ code }) => code },
@@ -47,23 +57,23 @@ const alertsView = ({ alerts, channels, mutes }: AlertsOutput, { terminal }: Ses
   );
   return [
     alerts.length === 0 ? 'No alerts found.\n' : rows,
-    ...(mutes.length === 0 ? [] : [mutesView({ mutes })]),
-    ...(channels.length === 0 ? [NO_CHANNEL] : []),
+    ...(mutes.length === 0 ? [] : [formatMutes({ mutes })]),
+    ...(channels.length === 0 ? [NO_CHANNELS_MESSAGE] : []),
   ].join('\n');
 };
 
-const mutesView = ({ mutes }: Pick<AlertsOutput, 'mutes'>): string =>
+const formatMutes = ({ mutes }: Pick<AlertsOutput, 'mutes'>): string =>
   mutes
     .map(
       ({ code, subject, until, reason, by }) =>
-        `${oneLine(`muted until ${formatTime(until)}: ${code}${subject === null ? '' : ` on ${subject}`}, by ${by}${reason === '' ? '' : ` (${reason})`}`)}\n`,
+        `${sanitizeLine(`muted until ${formatTime(until)}: ${code}${subject === null ? '' : ` on ${subject}`}, by ${by}${reason === '' ? '' : ` (${reason})`}`)}\n`,
     )
     .join('') || 'No alerts are muted.\n';
 
-const channelsView = (channels: readonly Channel[], { terminal }: Session): string =>
+const formatChannels = (channels: readonly Channel[], { terminal }: Session): string =>
   channels.length === 0
-    ? NO_CHANNEL
-    : table<Channel>(
+    ? NO_CHANNELS_MESSAGE
+    : formatTable<Channel>(
         [
           { title: 'NAME', cell: ({ name }) => name },
           { title: 'KIND', cell: ({ kind }) => kind },
@@ -80,23 +90,23 @@ const channelsView = (channels: readonly Channel[], { terminal }: Session): stri
         terminal,
       );
 
-const listCommand: AddCommand = (run) =>
-  verb(
+const listCommand: CommandFactory = (run) =>
+  defineCommand(
     'list',
     'List firing and recently resolved alerts, their delivery status and active mutes. Works without quorum.',
     ['quorate alert list', `quorate alert list --json | jq '.alerts[] | select(.until == null)'`],
   ).action(
     run(async (session) => {
-      const all = await read(session);
-      show(session, all, () => alertsView(all, session));
+      const response = await fetchAlerts(session);
+      printResult(session, response, () => formatAlertList(response, session));
     }),
   );
 
-const FINDING = ['<check>', 'health check code, as shown by "quorate status"'] as const;
-const SUBJECT = ['[subject]', 'affected resource, usually a replica name (default: all resources)'] as const;
+const CHECK_ARGUMENT = ['<check>', 'health check code, as shown by "quorate status"'] as const;
+const SUBJECT_ARGUMENT = ['[subject]', 'affected resource, usually a replica name (default: all resources)'] as const;
 
-const muteCommand: AddCommand = (run) =>
-  verb(
+const muteCommand: CommandFactory = (run) =>
+  defineCommand(
     'mute',
     'Mute alert notifications for a health check for a limited time. The failing health check is still displayed.',
     [
@@ -104,42 +114,46 @@ const muteCommand: AddCommand = (run) =>
       'quorate alert mute RECOVERY_KIT_MISSING --for 30d',
     ],
   )
-    .argument(...FINDING)
-    .argument(...SUBJECT)
+    .argument(...CHECK_ARGUMENT)
+    .argument(...SUBJECT_ARGUMENT)
     .option('--for <duration>', 'how long to mute the alert, up to 365d', '1d')
     .option('--reason <text>', 'reason for muting the alert, shown to other users')
     .action(
-      run(async (session, options: { for: string; reason?: string }, [finding, subject]) => {
-        const input = checkInput(MuteInputSchema, {
-          code: findingOf(finding),
+      run(async (session, options: { for: string; reason?: string }, [checkCode, subject]) => {
+        const input = validateInput(MuteInputSchema, {
+          code: parseHealthCheckCode(checkCode),
           subject,
           for: options.for,
           reason: options.reason,
         });
-        const now = await (await session.connect()).ask(MutesOutputSchema, (api, at) =>
-          api.alerts.mute.mutate(input, at),
+        const response = await (await session.connect()).request(MutesOutputSchema, (api, callOptions) =>
+          api.alerts.mute.mutate(input, callOptions),
         );
-        show(session, now, () => mutesView(now));
+        printResult(session, response, () => formatMutes(response));
       }),
     );
 
-const unmuteCommand: AddCommand = (run) =>
-  verb('unmute', 'Resume alert notifications for a muted health check.', [
+const unmuteCommand: CommandFactory = (run) =>
+  defineCommand('unmute', 'Resume alert notifications for a muted health check.', [
     'quorate alert unmute DISK_NEARLY_FULL quorate-2',
   ])
-    .argument(...FINDING)
-    .argument(...SUBJECT)
+    .argument(...CHECK_ARGUMENT)
+    .argument(...SUBJECT_ARGUMENT)
     .action(
-      run(async (session, _options, [finding, subject]) => {
-        const input = checkInput(UnmuteInputSchema, { code: findingOf(finding), subject });
-        const now = await (await session.connect()).ask(MutesOutputSchema, (api, at) =>
-          api.alerts.unmute.mutate(input, at),
+      run(async (session, _options, [checkCode, subject]) => {
+        const input = validateInput(UnmuteInputSchema, { code: parseHealthCheckCode(checkCode), subject });
+        const response = await (await session.connect()).request(MutesOutputSchema, (api, callOptions) =>
+          api.alerts.unmute.mutate(input, callOptions),
         );
-        show(session, now, () => mutesView(now));
+        printResult(session, response, () => formatMutes(response));
       }),
     );
 
-const findingOf = (text = ''): ConditionCode => {
+/**
+ * Parses a health check code, ignoring case.
+ * @throws AppError `INVALID_INPUT` if the code is unknown.
+ */
+const parseHealthCheckCode = (text = ''): HealthCheckCode => {
   const parsed = UnmuteInputSchema.shape.code.safeParse(text.toUpperCase());
   if (parsed.success) return parsed.data;
   throw new AppError('INVALID_INPUT', {
@@ -148,14 +162,16 @@ const findingOf = (text = ''): ConditionCode => {
   });
 };
 
-const channelListCommand: AddCommand = (run) =>
-  withSearchAlone(
+const channelListCommand: CommandFactory = (run) =>
+  withSearchOption(
     'name, kind, recipients or severity',
-    verb('list', 'List alert channels.', ['quorate alert channel list']),
+    defineCommand('list', 'List alert channels.', ['quorate alert channel list']),
   ).action(
     run(async (session, { search }: { readonly search?: string }) => {
-      const { channels } = await read(session, search);
-      show(session, { channels }, () => foundView(channelsView(channels, session), channels.length, search));
+      const { channels } = await fetchAlerts(session, search);
+      printResult(session, { channels }, () =>
+        formatFilteredList(formatChannels(channels, session), channels.length, search),
+      );
     }),
   );
 
@@ -171,8 +187,8 @@ type SetOptions = {
   readonly timeZone: string;
 };
 
-const channelSetCommand: AddCommand = (run) =>
-  verb(
+const channelSetCommand: CommandFactory = (run) =>
+  defineCommand(
     'set',
     'Create or replace an alert channel. The existing URL and secret are kept unless you specify new values.',
     [
@@ -205,11 +221,11 @@ const channelSetCommand: AddCommand = (run) =>
     .option('--time-zone <zone>', 'time zone for --quiet-hours', 'UTC')
     .action(
       run(async (session, options: SetOptions, [name = '']) => {
-        const wanted = [...(options.urlStdin ? ['URL'] : []), ...(options.secretStdin ? ['secret'] : [])];
-        const lines = wanted.length === 0 ? [] : await readSecretLines(session, wanted);
+        const stdinFields = [...(options.urlStdin ? ['URL'] : []), ...(options.secretStdin ? ['secret'] : [])];
+        const lines = stdinFields.length === 0 ? [] : await readSecretLines(session, stdinFields);
         const [url, secret] = options.urlStdin ? lines : [options.url, ...lines];
         const { kind, from, to, severity } = options;
-        const input = checkInput(PutChannelInputSchema, {
+        const input = validateInput(PutChannelInputSchema, {
           name,
           kind,
           url,
@@ -217,30 +233,37 @@ const channelSetCommand: AddCommand = (run) =>
           from,
           to,
           severity,
-          quiet: quietOf(options),
+          quiet: parseQuietHours(options),
         });
         const client = await session.connect();
-        const newSecret = 'To set a new signing secret, run this command again with --secret-stdin.';
-        const noteOn = (generated: string | null): string => {
+        const newSecretHint = 'To set a new signing secret, run this command again with --secret-stdin.';
+        const formatSecretNote = (generated: string | null): string => {
           if (generated !== null)
             return `\nWebhook requests are signed with this secret, which is shown only once:\n  ${generated}\n`;
           return kind === 'webhook' && secret === undefined
-            ? `\nThe channel keeps its signing secret, which cannot be shown again. ${newSecret}\n`
+            ? `\nThe channel keeps its signing secret, which cannot be shown again. ${newSecretHint}\n`
             : '';
         };
         await showSecret(session, {
-          create: () => client.ask(PutChannelOutputSchema, (api, at) => api.alerts.putChannel.mutate(input, at)),
-          view: (put) =>
-            `${channelsView([put.channel], session)}${noteOn(put.secret)}\nTo send a test notification, run: quorate alert channel test ${name}\n`,
-          recover: (put) =>
-            put.secret === null
+          create: () =>
+            client.request(PutChannelOutputSchema, (api, callOptions) =>
+              api.alerts.putChannel.mutate(input, callOptions),
+            ),
+          view: (saved) =>
+            `${formatChannels([saved.channel], session)}${formatSecretNote(saved.secret)}\nTo send a test notification, run: quorate alert channel test ${name}\n`,
+          recover: (saved) =>
+            saved.secret === null
               ? 'The channel was saved.'
-              : `The channel was saved, but its signing secret cannot be shown again. ${newSecret}`,
+              : `The channel was saved, but its signing secret cannot be shown again. ${newSecretHint}`,
         });
       }),
     );
 
-const quietOf = ({ quietHours, timeZone }: SetOptions) => {
+/**
+ * Parses `--quiet-hours`, or returns null if the option is omitted.
+ * @throws AppError `INVALID_INPUT` if the value is not a range such as 22:00-07:00.
+ */
+const parseQuietHours = ({ quietHours, timeZone }: SetOptions) => {
   if (quietHours === undefined) return null;
   const [, from, to] = /^((?:[01]\d|2[0-3]):[0-5]\d)-((?:[01]\d|2[0-3]):[0-5]\d)$/.exec(quietHours) ?? [];
   if (from !== undefined && to !== undefined) return { from, to, timeZone };
@@ -249,45 +272,47 @@ const quietOf = ({ quietHours, timeZone }: SetOptions) => {
   });
 };
 
-const channelTestCommand: AddCommand = (run) =>
-  verb('test', 'Send a test notification from the connected replica and wait until it is delivered.', [
+const channelTestCommand: CommandFactory = (run) =>
+  defineCommand('test', 'Send a test notification from the connected replica and wait until it is delivered.', [
     'quorate alert channel test pager',
   ])
     .argument('<name>', 'alert channel name')
     .action(
       run(async (session, _options, [name = '']) => {
-        const input = checkInput(ChannelInputSchema, { name });
-        const sent = await (await session.connect()).ask(ChannelOutputSchema, (api, at) =>
-          api.alerts.testChannel.mutate(input, at),
+        const input = validateInput(ChannelInputSchema, { name });
+        const sent = await (await session.connect()).request(ChannelOutputSchema, (api, callOptions) =>
+          api.alerts.testChannel.mutate(input, callOptions),
         );
-        show(session, sent, () => `delivered a test notification to ${sent.channel.origin}\n`);
+        printResult(session, sent, () => `delivered a test notification to ${sent.channel.origin}\n`);
       }),
     );
 
-const channelDeleteCommand: AddCommand = (run) =>
-  verb('delete', 'Delete an alert channel.', ['quorate alert channel delete pager --yes'])
+const channelDeleteCommand: CommandFactory = (run) =>
+  defineCommand('delete', 'Delete an alert channel.', ['quorate alert channel delete pager --yes'])
     .argument('<name>', 'alert channel name')
     .option('--yes', 'skip the confirmation prompt')
     .action(
       run(async (session, { yes }: { yes?: boolean }, [name = '']) => {
-        const input = checkInput(ChannelInputSchema, { name });
+        const input = validateInput(ChannelInputSchema, { name });
         const client = await session.connect();
         if (!yes)
           await confirm(session, {
-            word: name,
-            doing: `deleting ${name}`,
-            act: 'delete this alert channel',
-            done: 'deleted',
+            expected: name,
+            operation: `deleting ${name}`,
+            action: 'delete this alert channel',
+            pastParticiple: 'deleted',
           });
-        const deleted = await client.ask(ChannelInputSchema, (api, at) => api.alerts.deleteChannel.mutate(input, at));
-        show(session, deleted, () => `deleted ${name}\n`);
+        const deleted = await client.request(ChannelInputSchema, (api, callOptions) =>
+          api.alerts.deleteChannel.mutate(input, callOptions),
+        );
+        printResult(session, deleted, () => `deleted ${name}\n`);
       }),
     );
 
-/** `quorate alert …`. */
-export const alertCommand = noun('alert', 'List and mute alerts, and manage alert channels.', [
+/** The `quorate alert` command group. */
+export const alertCommand = defineCommandGroup('alert', 'List and mute alerts, and manage alert channels.', [
   listCommand,
-  noun('channel', 'Manage alert channels (webhook, Slack, ntfy and email).', [
+  defineCommandGroup('channel', 'Manage alert channels (webhook, Slack, ntfy and email).', [
     channelListCommand,
     channelSetCommand,
     channelTestCommand,

@@ -1,3 +1,5 @@
+// Implements `quorate audit`, which lists and exports the audit log and verifies its hash chain.
+
 import { createReadStream, createWriteStream } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
 import { Readable } from 'node:stream';
@@ -11,14 +13,14 @@ import {
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { describeIssue } from '@quorate/core/text/validation';
 import { Command, Option } from 'commander';
-import { createLinesCheck, refuseBroken } from '../audit-lines';
+import { assertChainValid, createAuditExportVerifier } from '../audit-export-verifier';
 import type { Session } from '../session';
-import { auditView, verifiedView } from '../view/audit';
-import { type AddCommand, noun, show, verb } from './command';
-import { type ListOptions, showPages, withPaging } from './paging';
+import { formatAuditEntries, formatAuditVerification } from '../view/audit';
+import { type CommandFactory, defineCommand, defineCommandGroup, printResult } from './command';
+import { type ListOptions, printPages, withPaging } from './paging';
 
-const auditExportCommand: AddCommand = (run) =>
-  verb('export', 'Export the audit log as JSON Lines, oldest entry first, and verify its hash chain.', [
+const auditExportCommand: CommandFactory = (run) =>
+  defineCommand('export', 'Export the audit log as JSON Lines, oldest entry first, and verify its hash chain.', [
     'quorate audit export --to audit.ndjson',
     'quorate audit export --to - | gzip > audit.ndjson.gz',
   ])
@@ -27,47 +29,54 @@ const auditExportCommand: AddCommand = (run) =>
       run(async (session, { to }: { readonly to: string }) => {
         const chunks = (await session.connect()).exportAudit();
         if (to === '-') {
-          const check = createLinesCheck();
+          const verifier = createAuditExportVerifier();
           for await (const chunk of chunks) {
-            check.add(chunk);
+            verifier.add(chunk);
             session.terminal.out(new TextDecoder().decode(chunk));
           }
-          return refuseBroken(check.report(), 'the exported audit log');
+          return assertChainValid(verifier.report(), 'the exported audit log');
         }
-        const report = await save(chunks, to, session.signal);
-        refuseBroken(report, `the audit log in ${to}`);
-        show(session, { file: to, ...report }, () => `Wrote ${to}.\n${verifiedView(report)}`);
+        const report = await saveExport(chunks, to, session.signal);
+        assertChainValid(report, `the audit log in ${to}`);
+        printResult(session, { file: to, ...report }, () => `Wrote ${to}.\n${formatAuditVerification(report)}`);
       }),
     );
 
-/** Takes its place only when it is whole. */
-const save = async (chunks: AsyncIterable<Buffer>, to: string, signal: AbortSignal): Promise<VerifyAuditOutput> => {
-  const part = `${to}.part`;
-  const check = createLinesCheck();
-  const checked = async function* () {
+/**
+ * Writes an export to a file and returns the result of verifying its hash chain. The data goes to a temporary file that
+ * is renamed only when the download is complete.
+ */
+const saveExport = async (
+  chunks: AsyncIterable<Buffer>,
+  to: string,
+  signal: AbortSignal,
+): Promise<VerifyAuditOutput> => {
+  const tempFile = `${to}.part`;
+  const verifier = createAuditExportVerifier();
+  const verifyChunks = async function* () {
     for await (const chunk of chunks) {
-      check.add(chunk);
+      verifier.add(chunk);
       yield chunk;
     }
   };
   try {
-    await pipeline(Readable.from(checked(), { objectMode: false }), createWriteStream(part, { mode: 0o600 }), {
+    await pipeline(Readable.from(verifyChunks(), { objectMode: false }), createWriteStream(tempFile, { mode: 0o600 }), {
       signal,
     });
-    await rename(part, to);
+    await rename(tempFile, to);
   } catch (cause) {
-    await rm(part, { force: true });
+    await rm(tempFile, { force: true });
     if (isAppError(cause) || signal.aborted) throw cause;
     throw new AppError('INVALID_INPUT', { message: `cannot write ${to}`, cause });
   }
-  return check.report();
+  return verifier.report();
 };
 
 type AuditOptions = ListOptions &
   Readonly<Partial<Record<'actor' | 'action' | 'target' | 'result' | 'text' | 'since' | 'until', string>>>;
 
-const auditListCommand: AddCommand = (run) =>
-  withPaging(verb('list', 'List audit log entries, newest first. Requires the operator role.'))
+const auditListCommand: CommandFactory = (run) =>
+  withPaging(defineCommand('list', 'List audit log entries, newest first. Requires the operator role.'))
     .option('--actor <name>', 'filter by the user or API token that performed the action')
     .option('--action <prefix>', 'filter by action prefix, such as joinTokens or cluster.removeMember')
     .option('--target <id>', 'filter by the ID of the affected resource')
@@ -85,28 +94,31 @@ Examples:
     .action(
       run(async (session, { limit, cursor, all, watch, ...filter }: AuditOptions) => {
         const client = await session.connect();
-        return showPages(
+        return printPages(
           session,
           { limit, cursor, all, watch },
           {
             read: (page) =>
-              client.ask(ListAuditOutputSchema, (api, at) =>
-                api.audit.list.query(parseInput({ ...filter, ...page }), at),
+              client.request(ListAuditOutputSchema, (api, callOptions) =>
+                api.audit.list.query(parseListInput({ ...filter, ...page }), callOptions),
               ),
-            join: (before, next) => ({
+            merge: (previous, next) => ({
               ...next,
-              entries: [...before.entries, ...next.entries],
-              searched: before.searched + next.searched,
+              entries: [...previous.entries, ...next.entries],
+              searched: previous.searched + next.searched,
             }),
-            view: auditView,
+            view: formatAuditEntries,
           },
         );
       }),
     );
 
-/** Names the option that is wrong. */
-const parseInput = (given: object) => {
-  const input = ListAuditInputSchema.safeParse(given);
+/**
+ * Validates the options of `audit list`.
+ * @throws AppError `INVALID_INPUT` that names the invalid option.
+ */
+const parseListInput = (options: object) => {
+  const input = ListAuditInputSchema.safeParse(options);
   if (input.success) return input.data;
   const [issue] = input.error.issues;
   throw new AppError('INVALID_INPUT', {
@@ -114,7 +126,7 @@ const parseInput = (given: object) => {
   });
 };
 
-const auditVerifyCommand: AddCommand = (run) =>
+const auditVerifyCommand: CommandFactory = (run) =>
   new Command('verify')
     .description("Verify the audit log's hash chain to detect modified, deleted or inserted entries.")
     .option('--file <file>', 'verify an exported file instead, without connecting to a cluster')
@@ -131,27 +143,29 @@ Examples:
     .action(
       run(async (session, { file }: { readonly file?: string }) => {
         const report = file === undefined ? await verifyLive(session) : await verifyFile(file, session.signal);
-        refuseBroken(report, file === undefined ? 'the audit log' : `the audit log in ${file}`);
-        show(session, report, () => verifiedView(report));
+        assertChainValid(report, file === undefined ? 'the audit log' : `the audit log in ${file}`);
+        printResult(session, report, () => formatAuditVerification(report));
       }),
     );
 
 const verifyLive = async (session: Session): Promise<VerifyAuditOutput> =>
-  (await session.connect()).ask(VerifyAuditOutputSchema, (api, at) => api.audit.verify.mutate(undefined, at));
+  (await session.connect()).request(VerifyAuditOutputSchema, (api, callOptions) =>
+    api.audit.verify.mutate(undefined, callOptions),
+  );
 
 const verifyFile = async (file: string, signal: AbortSignal): Promise<VerifyAuditOutput> => {
-  const check = createLinesCheck();
+  const verifier = createAuditExportVerifier();
   try {
-    for await (const chunk of createReadStream(file, { signal })) check.add(chunk as Buffer);
+    for await (const chunk of createReadStream(file, { signal })) verifier.add(chunk as Buffer);
   } catch (cause) {
     if (isAppError(cause) || signal.aborted) throw cause;
     throw new AppError('INVALID_INPUT', { message: `cannot read ${file}`, cause });
   }
-  return check.report();
+  return verifier.report();
 };
 
-/** `quorate audit …`. */
-export const auditCommand = noun('audit', 'List, export and verify the tamper-evident audit log.', [
+/** The `quorate audit` command group. */
+export const auditCommand = defineCommandGroup('audit', 'List, export and verify the tamper-evident audit log.', [
   auditListCommand,
   auditVerifyCommand,
   auditExportCommand,

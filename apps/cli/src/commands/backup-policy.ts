@@ -1,3 +1,6 @@
+// Implements `quorate backup policy`, which shows, changes and resets the cluster-wide backup policy. The policy
+// consists of rules (such as interval and retention) and destinations, which the API calls `place`.
+
 import {
   type BackupPolicy,
   BackupPolicyOutputSchema,
@@ -10,29 +13,42 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { z } from 'zod';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
-import { backupPolicyView, policyPreviewView } from '../view/backup-policy';
-import { type AddCommand, askSecret, checkInput, confirm, readSecretLines, show, verb, wholeNumber } from './command';
+import { formatBackupPolicy, formatPolicyPreview } from '../view/backup-policy';
+import {
+  type CommandFactory,
+  confirm,
+  defineCommand,
+  parseWholeNumber,
+  printResult,
+  promptForSecret,
+  readSecretLines,
+  validateInput,
+} from './command';
 
-type Preview = z.input<typeof PreviewBackupPolicyInputSchema>;
+type PreviewInput = z.input<typeof PreviewBackupPolicyInputSchema>;
 
-const previewOf = (client: QuorateClient, input: Preview) =>
-  client.ask(BackupPolicyPreviewSchema, (api, at) => api.backups.policy.preview.query(input, at));
+const fetchPreview = (client: QuorateClient, input: PreviewInput) =>
+  client.request(BackupPolicyPreviewSchema, (api, callOptions) => api.backups.policy.preview.query(input, callOptions));
 
-/** Shows what would be deleted, and asks; asks nothing when no snapshot goes. Throws CONFIRMATION_REQUIRED. */
-const confirmPolicy = async (session: Session, client: QuorateClient, input: Preview): Promise<void> => {
-  const preview = await previewOf(client, input);
+/**
+ * Shows the backups that a policy change would delete and prompts for confirmation. Does nothing if no backup would be
+ * deleted.
+ * @throws AppError `CONFIRMATION_REQUIRED` if the user does not confirm.
+ */
+const confirmPolicy = async (session: Session, client: QuorateClient, input: PreviewInput): Promise<void> => {
+  const preview = await fetchPreview(client, input);
   if (preview.removed.length === 0) return;
-  session.terminal.err(policyPreviewView(preview, session.terminal.now()));
+  session.terminal.err(formatPolicyPreview(preview, session.terminal.now()));
   await confirm(session, {
-    word: 'delete',
-    doing: 'deleting these backups',
-    act: 'change the policy and delete these backups',
-    done: 'changed',
+    expected: 'delete',
+    operation: 'deleting these backups',
+    action: 'change the policy and delete these backups',
+    pastParticiple: 'changed',
   });
 };
 
-const backupPolicyResetCommand: AddCommand = (run) =>
-  verb(
+const backupPolicyResetCommand: CommandFactory = (run) =>
+  defineCommand(
     'reset',
     "Remove the cluster-wide backup policy and use each replica's configuration file again. Prompts before deleting backups. Requires the admin role.",
     ['quorate backup policy reset'],
@@ -42,13 +58,15 @@ const backupPolicyResetCommand: AddCommand = (run) =>
       run(async (session, { yes }: { readonly yes?: boolean }) => {
         const client = await session.connect();
         if (yes !== true) await confirmPolicy(session, client, { files: true });
-        const answer = await client.ask(BackupPolicyOutputSchema, (api, at) => api.backups.policy.reset.mutate({}, at));
-        show(session, answer, () => backupPolicyView(answer.policy, session.terminal.now()));
+        const response = await client.request(BackupPolicyOutputSchema, (api, callOptions) =>
+          api.backups.policy.reset.mutate({}, callOptions),
+        );
+        printResult(session, response, () => formatBackupPolicy(response.policy, session.terminal.now()));
       }),
     );
 
-/** An option for each rule, named as in the configuration. */
-const RULES = {
+/** The value placeholder and help text of the option for each rule, by the rule's key in the configuration file. */
+const RULE_OPTIONS = {
   enabled: ['<yes|no>', 'enable scheduled cluster backups'],
   interval: ['<duration>', 'time between scheduled backups, such as 6h'],
   retention: ['<n>', 'number of most recent backups to keep'],
@@ -64,8 +82,11 @@ const RULES = {
   rate_limit: ['<n>', 'backup bandwidth limit in bytes per second (0 means unlimited)'],
 } as const satisfies Record<keyof BackupRulesText, readonly [string, string]>;
 
-/** The object store, named as in `workers.backup.s3`; its secret is never an option, because everybody on the host could read it. */
-const S3 = {
+/**
+ * The object store options, by their keys in `workers.backup.s3`. The secret key is not an option, because every user
+ * on the host can read a process's command line.
+ */
+const S3_OPTIONS = {
   endpoint: ['<url>', 'URL of the object store (S3) for off-site backup copies'],
   bucket: ['<name>', 'S3 bucket name'],
   region: ['<name>', 'S3 region used to sign requests'],
@@ -74,26 +95,26 @@ const S3 = {
   path_style: ['<yes|no>', 'use path-style S3 URLs, with the bucket name in the path'],
   continuous: ['<yes|no>', 'enable continuous backup, which uploads changes to the object store every second'],
   ca_file: ['<path>', 'path to a PEM file on each replica, with the CA certificates used to verify the object store'],
-} as const satisfies Partial<Record<keyof NonNullable<PlaceWish['s3']>, readonly [string, string]>>;
-type PlaceWish = Pick<z.input<typeof SetBackupPolicyInputSchema>, 'dir' | 's3' | 'ping_url'>;
+} as const satisfies Partial<Record<keyof NonNullable<DestinationChanges['s3']>, readonly [string, string]>>;
+type DestinationChanges = Pick<z.input<typeof SetBackupPolicyInputSchema>, 'dir' | 's3' | 'ping_url'>;
 
 type SetOptions = Readonly<Record<string, string | boolean | undefined>> & {
   readonly yes?: boolean;
   readonly dryRun?: boolean;
 };
 
-const backupPolicySetCommand: AddCommand = (run) => {
-  const command = verb(
+const backupPolicySetCommand: CommandFactory = (run) => {
+  const command = defineCommand(
     'set',
     'Update the cluster-wide backup policy. Omitted options keep their values. Prompts before deleting backups. Requires the admin role.',
   );
-  for (const [rule, [value, description]] of Object.entries(RULES))
-    command.option(`${optionOf(rule)} ${value}`, description);
+  for (const [rule, [value, description]] of Object.entries(RULE_OPTIONS))
+    command.option(`${toFlag(rule)} ${value}`, description);
   command
     .option('--dir <path>', 'backup directory on every replica, or "default" for <data_dir>/backups')
     .option('--ping-url <url>', 'monitoring URL to request after each verified backup, or "none" to disable');
-  for (const [key, [value, description]] of Object.entries(S3))
-    command.option(`${optionOf(`s3_${key}`)} ${value}`, description);
+  for (const [key, [value, description]] of Object.entries(S3_OPTIONS))
+    command.option(`${toFlag(`s3_${key}`)} ${value}`, description);
   return command
     .option('--s3-secret-stdin', 'read the S3 secret access key from standard input')
     .option('--no-s3', 'stop using the object store for backups')
@@ -111,113 +132,124 @@ Examples:
     .action(
       run(async (session, options: SetOptions) => {
         const client = await session.connect();
-        const { policy } = await client.ask(BackupPolicyOutputSchema, (api, at) =>
-          api.backups.policy.get.query(undefined, at),
+        const { policy } = await client.request(BackupPolicyOutputSchema, (api, callOptions) =>
+          api.backups.policy.get.query(undefined, callOptions),
         );
-        const given = givenOf(options, policy.rules);
-        const place = await placeOf(session, options, policy.place);
-        if (Object.keys({ ...given, ...place }).length === 0)
+        const ruleChanges = parseRuleChanges(options, policy.rules);
+        const destination = await parseDestinationChanges(session, options, policy.place);
+        if (Object.keys({ ...ruleChanges, ...destination }).length === 0)
           throw new AppError('INVALID_INPUT', {
             message: 'no changes were specified',
             hint: 'Specify at least one option, such as --retention 7.',
           });
-        const rules = { ...policy.rules, ...given };
-        const input = checkInput(
+        const rules = { ...policy.rules, ...ruleChanges };
+        const input = validateInput(
           SetBackupPolicyInputSchema,
-          { ...rules, ...place, ifMatch: policy.etag },
-          place.s3 == null ? '' : 'backup policy',
+          { ...rules, ...destination, ifMatch: policy.etag },
+          destination.s3 == null ? '' : 'backup policy',
         );
         if (options.dryRun === true) {
-          const preview = await previewOf(client, rules);
-          return show(session, preview, () => policyPreviewView(preview, session.terminal.now()));
+          const preview = await fetchPreview(client, rules);
+          return printResult(session, preview, () => formatPolicyPreview(preview, session.terminal.now()));
         }
         if (options.yes !== true) await confirmPolicy(session, client, rules);
-        const answer = await client.ask(BackupPolicyOutputSchema, (api, at) =>
-          api.backups.policy.set.mutate(input, at),
+        const response = await client.request(BackupPolicyOutputSchema, (api, callOptions) =>
+          api.backups.policy.set.mutate(input, callOptions),
         );
-        return show(session, answer, () => backupPolicyView(answer.policy, session.terminal.now()));
+        return printResult(session, response, () => formatBackupPolicy(response.policy, session.terminal.now()));
       }),
     );
 };
 
-/** What is wished of the place: what is not given stays. Throws INVALID_INPUT. */
-const placeOf = async (session: Session, options: SetOptions, now: BackupPolicy['place']): Promise<PlaceWish> => {
+/**
+ * Builds the changes to the backup directory, ping URL and object store. Omitted options keep their current values.
+ * @throws AppError `INVALID_INPUT` if an option is invalid or the S3 secret key cannot be read.
+ */
+const parseDestinationChanges = async (
+  session: Session,
+  options: SetOptions,
+  current: BackupPolicy['place'],
+): Promise<DestinationChanges> => {
   const { dir, pingUrl } = options;
-  const given = Object.keys(S3).flatMap((key) => {
+  const s3Changes = Object.keys(S3_OPTIONS).flatMap((key) => {
     const option = `s3_${key}`;
-    const text = options[attributeOf(option)];
-    return typeof text === 'string'
-      ? [
-          [
-            key,
-            key === 'path_style' || key === 'continuous' ? typedValueOf(optionOf(option), text, true) : text,
-          ] as const,
-        ]
-      : [];
+    const text = options[toOptionProperty(option)];
+    if (typeof text !== 'string') return [];
+    const isBoolean = key === 'path_style' || key === 'continuous';
+    return [[key, isBoolean ? parseOptionValue(toFlag(option), text, true) : text] as const];
   });
   const isNewSecret = options.s3SecretStdin === true;
   return {
     ...(typeof dir === 'string' ? { dir: dir === 'default' ? null : dir } : {}),
     ...(typeof pingUrl === 'string' ? { ping_url: pingUrl === 'none' ? null : pingUrl } : {}),
     ...(options.s3 === false ? { s3: null } : {}),
-    ...(given.length > 0 || isNewSecret
+    ...(s3Changes.length > 0 || isNewSecret
       ? {
           s3: {
-            ...now.s3,
-            ...Object.fromEntries(given),
-            ...(await secretOf(session, { isNewSecret, isSet: now.s3 !== null })),
-          } as PlaceWish['s3'],
+            ...current.s3,
+            ...Object.fromEntries(s3Changes),
+            ...(await readS3Secret(session, { isNewSecret, isSet: current.s3 !== null })),
+          } as DestinationChanges['s3'],
         }
       : {}),
   };
 };
 
-const secretOf = async (
+/**
+ * Reads the S3 secret key from standard input if requested. Otherwise, keeps the stored key, or prompts for a key if no
+ * object store is configured yet.
+ */
+const readS3Secret = async (
   session: Session,
   { isNewSecret, isSet }: { readonly isNewSecret: boolean; readonly isSet: boolean },
 ) => {
   if (isNewSecret) return { secret_access_key: (await readSecretLines(session, ['secret']))[0] ?? '' };
   return isSet
     ? {}
-    : { secret_access_key: await askSecret(session, 'S3 secret access key: ', 'Use --s3-secret-stdin.') };
+    : { secret_access_key: await promptForSecret(session, 'S3 secret access key: ', 'Use --s3-secret-stdin.') };
 };
 
-const optionOf = (rule: string): string => `--${rule.replaceAll('_', '-')}`;
-const attributeOf = (rule: string): string => rule.replaceAll(/_(\w)/g, (_, letter: string) => letter.toUpperCase());
+const toFlag = (rule: string): string => `--${rule.replaceAll('_', '-')}`;
+/** Converts a snake_case configuration key to the camelCase property under which commander stores the option. */
+const toOptionProperty = (rule: string): string =>
+  rule.replaceAll(/_(\w)/g, (_, letter: string) => letter.toUpperCase());
 
-/** The rules among the options, each of the type that it has now. Throws INVALID_INPUT. */
-const givenOf = (options: SetOptions, now: BackupRulesText): Partial<BackupRulesText> =>
+/**
+ * Returns the rules that the options specify, each parsed as the type of its current value.
+ * @throws AppError `INVALID_INPUT` if a value has the wrong type.
+ */
+const parseRuleChanges = (options: SetOptions, current: BackupRulesText): Partial<BackupRulesText> =>
   Object.fromEntries(
-    Object.entries(now).flatMap(([rule, present]) => {
-      const text = options[attributeOf(rule)];
-      return typeof text === 'string' ? [[rule, typedValueOf(optionOf(rule), text, present)]] : [];
+    Object.entries(current).flatMap(([rule, currentValue]) => {
+      const text = options[toOptionProperty(rule)];
+      return typeof text === 'string' ? [[rule, parseOptionValue(toFlag(rule), text, currentValue)]] : [];
     }),
   );
 
-const typedValueOf = (option: string, text: string, like: unknown): string | number | boolean => {
-  if (typeof like === 'number') return wholeNumber(option, text);
-  if (typeof like !== 'boolean') return text;
+const parseOptionValue = (option: string, text: string, sampleValue: unknown): string | number | boolean => {
+  if (typeof sampleValue === 'number') return parseWholeNumber(option, text);
+  if (typeof sampleValue !== 'boolean') return text;
   if (text === 'yes' || text === 'no') return text === 'yes';
   throw new AppError('INVALID_INPUT', { message: `invalid ${option} ${JSON.stringify(text)}: must be yes or no` });
 };
 
-const backupPolicyShowCommand: AddCommand = (run) =>
-  verb('show', 'Show the backup policy, who set it, and which replicas have applied it.', [
+const backupPolicyShowCommand: CommandFactory = (run) =>
+  defineCommand('show', 'Show the backup policy, who set it, and which replicas have applied it.', [
     'quorate backup policy show',
     'quorate backup policy show --json | jq .policy.rules',
   ]).action(
     run(async (session) => {
       const client = await session.connect();
-      const answer = await client.ask(BackupPolicyOutputSchema, (api, at) =>
-        api.backups.policy.get.query(undefined, at),
+      const response = await client.request(BackupPolicyOutputSchema, (api, callOptions) =>
+        api.backups.policy.get.query(undefined, callOptions),
       );
-      show(session, answer, () => backupPolicyView(answer.policy, session.terminal.now()));
+      printResult(session, response, () => formatBackupPolicy(response.policy, session.terminal.now()));
     }),
   );
 
-/** `quorate backup policy …`. */
-export const backupPolicyCommand: AddCommand = (run) =>
-  verb(
+/** The `quorate backup policy` command group. */
+export const backupPolicyCommand: CommandFactory = (run) =>
+  defineCommand(
     'policy',
     "Manage the cluster-wide backup policy, which is used instead of the backup settings in each replica's configuration file.",
   )

@@ -1,3 +1,6 @@
+// Implements the `quorate backup` subcommands that work on individual records (etcd keys) in a cluster backup:
+// `browse`, `diff`, `restore-records` and `undo-records`.
+
 import {
   CompareRecordOutputSchema,
   DiffSnapshotOutputSchema,
@@ -18,16 +21,16 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { Command, Option } from 'commander';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
-import { comparedView, diffView, recordKindsView, recordsView, recordView } from '../view/browse';
+import { formatDiff, formatRecord, formatRecordComparison, formatRecordKinds, formatRecords } from '../view/browse';
+import { count } from '../view/format';
 import {
-  recordRestorePlanView,
-  recordRestoresView,
-  recordsRestoredView,
-  recordsUndoneView,
+  formatRecordRestorePlan,
+  formatRecordRestores,
+  formatRecordsRestored,
+  formatRecordsUndone,
 } from '../view/record-restore';
-import { count } from '../view/words';
-import { type AddCommand, confirm, show, verb } from './command';
-import { type ListOptions, showPages, withPaging } from './paging';
+import { type CommandFactory, confirm, defineCommand, printResult } from './command';
+import { type ListOptions, printPages, withPaging } from './paging';
 
 type BrowseOptions = ListOptions & {
   readonly prefix?: string;
@@ -35,11 +38,12 @@ type BrowseOptions = ListOptions & {
   readonly record?: string;
   readonly secrets?: boolean;
 };
-type Browsing = { readonly session: Session; readonly client: QuorateClient; readonly name: string };
+type BrowseContext = { readonly session: Session; readonly client: QuorateClient; readonly name: string };
 
-export const backupBrowseCommand: AddCommand = (run) =>
+/** `quorate backup browse`: shows the record kinds in a backup, a filtered list of records, or one record. */
+export const backupBrowseCommand: CommandFactory = (run) =>
   withPaging(
-    verb(
+    defineCommand(
       'browse',
       'Browse the records in a cluster backup stored on the connected replica. Requires the operator role.',
     ),
@@ -62,43 +66,47 @@ Examples:
     )
     .action(
       run(async (session, { prefix, text, record, secrets, ...paging }: BrowseOptions, [name = '']) => {
-        const browsing = { session, client: await session.connect(), name };
-        if (record !== undefined) return showRecord(browsing, { path: record, secrets: secrets === true });
+        const context = { session, client: await session.connect(), name };
+        if (record !== undefined) return showRecord(context, { path: record, secrets: secrets === true });
         return prefix === undefined && text === undefined
-          ? showKinds(browsing)
-          : listRecords(browsing, { prefix, text }, paging);
+          ? showKinds(context)
+          : listRecords(context, { prefix, text }, paging);
       }),
     );
 
-const showKinds = async ({ session, client, name }: Browsing): Promise<void> => {
-  const answer = await client.ask(ListRecordKindsOutputSchema, (api, at) => api.browse.kinds.query({ name }, at));
-  return show(session, answer, () => recordKindsView(answer));
+const showKinds = async ({ session, client, name }: BrowseContext): Promise<void> => {
+  const response = await client.request(ListRecordKindsOutputSchema, (api, callOptions) =>
+    api.browse.kinds.query({ name }, callOptions),
+  );
+  return printResult(session, response, () => formatRecordKinds(response));
 };
 
 const listRecords = (
-  { session, client, name }: Browsing,
+  { session, client, name }: BrowseContext,
   filter: { readonly prefix: string | undefined; readonly text: string | undefined },
   paging: ListOptions,
 ): Promise<void> =>
-  showPages(session, paging, {
+  printPages(session, paging, {
     read: (page) =>
-      client.ask(ListRecordsOutputSchema, (api, at) => api.browse.list.query({ name, ...filter, ...page }, at)),
-    join: (before, next) => ({
+      client.request(ListRecordsOutputSchema, (api, callOptions) =>
+        api.browse.list.query({ name, ...filter, ...page }, callOptions),
+      ),
+    merge: (previous, next) => ({
       ...next,
-      records: [...before.records, ...next.records],
-      searched: before.searched + next.searched,
+      records: [...previous.records, ...next.records],
+      searched: previous.searched + next.searched,
     }),
-    view: recordsView,
+    view: formatRecords,
   });
 
 const showRecord = async (
-  { session, client, name }: Browsing,
+  { session, client, name }: BrowseContext,
   { path, secrets }: { readonly path: string; readonly secrets: boolean },
 ): Promise<void> => {
-  const answer = await client.ask(ShowRecordOutputSchema, (api, at) =>
-    secrets ? api.browse.reveal.mutate({ name, path }, at) : api.browse.get.query({ name, path }, at),
+  const response = await client.request(ShowRecordOutputSchema, (api, callOptions) =>
+    secrets ? api.browse.reveal.mutate({ name, path }, callOptions) : api.browse.get.query({ name, path }, callOptions),
   );
-  return show(session, answer, () => recordView(answer));
+  return printResult(session, response, () => formatRecord(response));
 };
 
 type DiffOptions = ListOptions & {
@@ -108,9 +116,10 @@ type DiffOptions = ListOptions & {
   readonly record?: string;
 };
 
-export const backupDiffCommand: AddCommand = (run) =>
+/** `quorate backup diff`: compares a backup with the live data or with another backup. */
+export const backupDiffCommand: CommandFactory = (run) =>
   withPaging(
-    verb(
+    defineCommand(
       'diff',
       'Show the records that differ between a cluster backup and the live data or another backup. Requires the operator role.',
     ),
@@ -138,22 +147,22 @@ Examples:
         ) => {
           const client = await session.connect();
           if (record !== undefined) {
-            const answer = await client.ask(CompareRecordOutputSchema, (api, at) =>
-              api.browse.compare.query({ name, against, path: record }, at),
+            const response = await client.request(CompareRecordOutputSchema, (api, callOptions) =>
+              api.browse.compare.query({ name, against, path: record }, callOptions),
             );
-            return show(session, answer, () => comparedView(answer));
+            return printResult(session, response, () => formatRecordComparison(response));
           }
-          return showPages(session, paging, {
+          return printPages(session, paging, {
             read: (page) =>
-              client.ask(DiffSnapshotOutputSchema, (api, at) =>
-                api.browse.diff.query({ name, against, prefix, change, includeInternal, ...page }, at),
+              client.request(DiffSnapshotOutputSchema, (api, callOptions) =>
+                api.browse.diff.query({ name, against, prefix, change, includeInternal, ...page }, callOptions),
               ),
-            join: (before, next) => ({
+            merge: (previous, next) => ({
               ...next,
-              differences: [...before.differences, ...next.differences],
-              searched: before.searched + next.searched,
+              differences: [...previous.differences, ...next.differences],
+              searched: previous.searched + next.searched,
             }),
-            view: diffView,
+            view: formatDiff,
           });
         },
       ),
@@ -166,7 +175,8 @@ type RestoreOptions = {
   readonly yes?: boolean;
 };
 
-export const backupRestoreRecordsCommand: AddCommand = (run) =>
+/** `quorate backup restore-records`: copies selected records from a backup into the live data. */
+export const backupRestoreRecordsCommand: CommandFactory = (run) =>
   new Command('restore-records')
     .description(
       'Restore individual records from a cluster backup, after previewing the changes. Requires the admin role, or the operator role with --dry-run.',
@@ -193,43 +203,47 @@ Examples:
       run(async (session, { path, prefix, dryRun, yes }: RestoreOptions, [name = '']) => {
         if ((path === undefined) === (prefix === undefined))
           throw new AppError('INVALID_INPUT', { message: 'specify exactly one of --path and --prefix' });
-        // Each is put back, and can be undone, by itself.
-        for (const wish of path === undefined
-          ? [...new Set(prefix)].map((one) => ({ prefix: one }))
+        // Each prefix is restored in a separate operation, which can be undone on its own.
+        for (const selection of path === undefined
+          ? [...new Set(prefix)].map((pathPrefix) => ({ prefix: pathPrefix }))
           : [{ paths: [...path] }])
-          await restoreSome(session, { name, ...wish }, { dryRun, yes });
+          await restoreSelection(session, { name, ...selection }, { dryRun, yes });
       }),
     );
 
-type Wish = { readonly name: string; readonly prefix?: string; readonly paths?: string[] };
+type RecordSelection = { readonly name: string; readonly prefix?: string; readonly paths?: string[] };
 
-const restoreSome = async (
+/** Shows the restore plan for one selection of records, prompts for confirmation and applies the plan. */
+const restoreSelection = async (
   session: Session,
-  wish: Wish,
+  selection: RecordSelection,
   { dryRun, yes }: Pick<RestoreOptions, 'dryRun' | 'yes'>,
 ): Promise<void> => {
   const client = await session.connect();
-  const plan = await client.ask(RecordRestorePlanSchema, (api, at) => api.recordRestore.plan.mutate(wish, at));
-  if (dryRun) return show(session, plan, () => recordRestorePlanView(plan));
-  if (session.isJson) session.terminal.err(yes ? '' : recordRestorePlanView(plan));
-  else session.terminal.out(recordRestorePlanView(plan));
-  if (!yes && writesOf(plan) > 0)
-    await confirm(session, {
-      word: 'restore',
-      doing: 'restoring records',
-      act: `restore ${count(writesOf(plan), 'record')}`,
-      done: 'changed',
-    });
-  const done = await client.ask(ApplyRecordRestoreOutputSchema, (api, at) =>
-    api.recordRestore.start.mutate({ ...wish, revision: plan.live.revision }, at),
+  const plan = await client.request(RecordRestorePlanSchema, (api, callOptions) =>
+    api.recordRestore.plan.mutate(selection, callOptions),
   );
-  return show(session, done, () => recordsRestoredView(done));
+  if (dryRun) return printResult(session, plan, () => formatRecordRestorePlan(plan));
+  if (session.isJson) session.terminal.err(yes ? '' : formatRecordRestorePlan(plan));
+  else session.terminal.out(formatRecordRestorePlan(plan));
+  if (!yes && countWrites(plan) > 0)
+    await confirm(session, {
+      expected: 'restore',
+      operation: 'restoring records',
+      action: `restore ${count(countWrites(plan), 'record')}`,
+      pastParticiple: 'changed',
+    });
+  const result = await client.request(ApplyRecordRestoreOutputSchema, (api, callOptions) =>
+    api.recordRestore.start.mutate({ ...selection, revision: plan.live.revision }, callOptions),
+  );
+  return printResult(session, result, () => formatRecordsRestored(result));
 };
 
-const writesOf = ({ counts }: RecordRestorePlan): number => counts.create + counts.change;
+const countWrites = ({ counts }: RecordRestorePlan): number => counts.create + counts.change;
 
-export const backupUndoRecordsCommand: AddCommand = (run) =>
-  verb(
+/** `quorate backup undo-records`: reverts a record restore, or lists the recent ones. */
+export const backupUndoRecordsCommand: CommandFactory = (run) =>
+  defineCommand(
     'undo-records',
     'Undo a "restore-records" operation from the last 24 hours. Requires the admin role. Without an ID, lists recent operations, which requires the operator role.',
     ['quorate backup undo-records', 'quorate backup undo-records 3f2a9c0d7be146b58a1c0e5d94f7b263'],
@@ -240,14 +254,14 @@ export const backupUndoRecordsCommand: AddCommand = (run) =>
       run(async (session, { skipChanged }: { readonly skipChanged?: boolean }, [id]) => {
         const client = await session.connect();
         if (id === undefined) {
-          const list = await client.ask(ListRecordRestoresOutputSchema, (api, at) =>
-            api.recordRestore.list.query(undefined, at),
+          const list = await client.request(ListRecordRestoresOutputSchema, (api, callOptions) =>
+            api.recordRestore.list.query(undefined, callOptions),
           );
-          return show(session, list, () => recordRestoresView(list.restores, session.terminal.now()));
+          return printResult(session, list, () => formatRecordRestores(list.restores, session.terminal.now()));
         }
-        const undone = await client.ask(UndoRecordRestoreOutputSchema, (api, at) =>
-          api.recordRestore.undo.mutate({ id, skipChanged: skipChanged === true }, at),
+        const undone = await client.request(UndoRecordRestoreOutputSchema, (api, callOptions) =>
+          api.recordRestore.undo.mutate({ id, skipChanged: skipChanged === true }, callOptions),
         );
-        return show(session, undone, () => recordsUndoneView(undone.restore, undone.skipped));
+        return printResult(session, undone, () => formatRecordsUndone(undone.restore, undone.skipped));
       }),
     );

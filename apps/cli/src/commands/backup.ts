@@ -1,3 +1,6 @@
+// Implements `quorate backup`, which manages cluster backups. The API calls a cluster backup a snapshot, because each
+// backup is an etcd snapshot.
+
 import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { open, rename, rm, stat } from 'node:fs/promises';
@@ -15,13 +18,13 @@ import {
   SnapshotUploadSchema,
 } from '@quorate/core/api/backups';
 import { LastSeenInputSchema, LastSeenOutputSchema } from '@quorate/core/api/browse';
-import { snapshotNameAt, snapshotTimeOf } from '@quorate/core/backup/snapshot-name';
+import { formatSnapshotName, parseSnapshotTime } from '@quorate/core/backup/snapshot-name';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { Session } from '../session';
-import { backupStatusView, deletedView, snapshotsView, snapshotView } from '../view/backups';
-import { lastSeenView } from '../view/browse';
-import { olderLine } from '../view/table';
-import { bytes } from '../view/words';
+import { formatBackupDeletion, formatBackupStatus, formatSnapshot, formatSnapshots } from '../view/backups';
+import { formatLastSeen } from '../view/browse';
+import { formatBytes } from '../view/format';
+import { formatNextPageHint } from '../view/table';
 import { backupPolicyCommand } from './backup-policy';
 import {
   backupBrowseCommand,
@@ -29,13 +32,22 @@ import {
   backupRestoreRecordsCommand,
   backupUndoRecordsCommand,
 } from './backup-records';
-import { type AddCommand, checkInput, confirm, noun, show, verb, wholeNumber } from './command';
-import { awaitJobs } from './job-outcome';
-import { type ListOptions, showPages, withSearch } from './paging';
-import { watchPoll } from './watch';
+import {
+  type CommandFactory,
+  confirm,
+  defineCommand,
+  defineCommandGroup,
+  parseWholeNumber,
+  printResult,
+  validateInput,
+} from './command';
+import { waitForJobs } from './job-wait';
+import { type ListOptions, printPages, withPagingAndSearch } from './paging';
+import { createProgressReporter } from './transfer-progress';
+import { watchByPolling } from './watch';
 
-const backupFindCommand: AddCommand = (run) =>
-  verb(
+const backupFindCommand: CommandFactory = (run) =>
+  defineCommand(
     'find',
     'Find the latest cluster backup that contains a record. Searching each backup takes a few seconds. Requires the operator role.',
     [
@@ -48,17 +60,23 @@ const backupFindCommand: AddCommand = (run) =>
     .option('--limit <n>', 'maximum number of backups to search, from 1 to 20', '5')
     .action(
       run(async (session, options: { readonly limit: string }, [name = '', path = '']) => {
-        const input = checkInput(LastSeenInputSchema, { name, path, limit: wholeNumber('--limit', options.limit) });
+        const input = validateInput(LastSeenInputSchema, {
+          name,
+          path,
+          limit: parseWholeNumber('--limit', options.limit),
+        });
         const client = await session.connect();
-        const answer = await client.ask(LastSeenOutputSchema, (api, at) => api.browse.lastSeen.query(input, at));
-        return show(session, answer, () => lastSeenView(answer, path));
+        const response = await client.request(LastSeenOutputSchema, (api, callOptions) =>
+          api.browse.lastSeen.query(input, callOptions),
+        );
+        return printResult(session, response, () => formatLastSeen(response, path));
       }),
     );
 
 type CreateOptions = { readonly replica?: string; readonly wait?: boolean };
 
-const backupCreateCommand: AddCommand = (run) =>
-  verb(
+const backupCreateCommand: CommandFactory = (run) =>
+  defineCommand(
     'create',
     'Create a cluster backup in a background job. The backup is verified automatically. Requires the operator role.',
     ['quorate backup create --wait', 'quorate backup create --replica n2 --json | jq -r .jobId'],
@@ -68,22 +86,22 @@ const backupCreateCommand: AddCommand = (run) =>
     .action(
       run(async (session, { replica, wait }: CreateOptions) => {
         const client = await session.connect();
-        const taken = await client.ask(SnapshotJobOutputSchema, (api, at) =>
-          api.backups.create.mutate({ replica: replica ?? null }, at),
+        const job = await client.request(SnapshotJobOutputSchema, (api, callOptions) =>
+          api.backups.create.mutate({ replica: replica ?? null }, callOptions),
         );
-        if (wait === true) return awaitJobs(session, { client, ids: [taken.jobId], timeoutMs: null });
-        return show(
+        if (wait === true) return waitForJobs(session, { client, ids: [job.jobId], timeoutMs: null });
+        return printResult(
           session,
-          taken,
-          () => `Started backup job ${taken.jobId}. To wait for it, run: quorate job wait ${taken.jobId}\n`,
+          job,
+          () => `Started backup job ${job.jobId}. To wait for it, run: quorate job wait ${job.jobId}\n`,
         );
       }),
     );
 
 type DeleteOptions = { readonly replica?: string; readonly force?: boolean; readonly yes?: boolean };
 
-const backupDeleteCommand: AddCommand = (run) =>
-  verb('delete', 'Delete a cluster backup from all replicas or from one replica. Requires the admin role.', [
+const backupDeleteCommand: CommandFactory = (run) =>
+  defineCommand('delete', 'Delete a cluster backup from all replicas or from one replica. Requires the admin role.', [
     'quorate backup delete quorate-20260606T031500Z.db',
     'quorate backup delete quorate-20260606T031500Z.db --replica n2 --yes',
   ])
@@ -98,24 +116,28 @@ const backupDeleteCommand: AddCommand = (run) =>
       run(async (session, { replica, force, yes }: DeleteOptions, [name = '']) => {
         const client = await session.connect();
         if (yes !== true) {
-          const { snapshot } = await client.ask(SnapshotOutputSchema, (api, at) => api.backups.get.query({ name }, at));
-          session.terminal.err(snapshotView(snapshot, session.terminal.now()));
-          const where = replica === undefined ? 'every replica' : replica;
+          const { snapshot } = await client.request(SnapshotOutputSchema, (api, callOptions) =>
+            api.backups.get.query({ name }, callOptions),
+          );
+          session.terminal.err(formatSnapshot(snapshot, session.terminal.now()));
+          const scope = replica === undefined ? 'every replica' : replica;
           await confirm(session, {
-            word: name,
-            doing: `deleting ${name}`,
-            act: `delete this backup from ${where}`,
-            done: 'deleted',
+            expected: name,
+            operation: `deleting ${name}`,
+            action: `delete this backup from ${scope}`,
+            pastParticiple: 'deleted',
           });
         }
         const input = { name, replica: replica ?? null, force: force === true };
-        const gone = await client.ask(DeleteSnapshotOutputSchema, (api, at) => api.backups.remove.mutate(input, at));
-        show(session, gone, () => deletedView(name, gone));
+        const result = await client.request(DeleteSnapshotOutputSchema, (api, callOptions) =>
+          api.backups.remove.mutate(input, callOptions),
+        );
+        printResult(session, result, () => formatBackupDeletion(name, result));
       }),
     );
 
-const backupDownloadCommand: AddCommand = (run) =>
-  verb('download', 'Download a cluster backup and verify its SHA-256 checksum. Requires the admin role.', [
+const backupDownloadCommand: CommandFactory = (run) =>
+  defineCommand('download', 'Download a cluster backup and verify its SHA-256 checksum. Requires the admin role.', [
     'quorate backup download quorate-20260606T031500Z.db',
     'quorate backup download quorate-20260606T031500Z.db --to /mnt/safe/last.db',
   ])
@@ -125,33 +147,43 @@ const backupDownloadCommand: AddCommand = (run) =>
       run(async (session, { to }: { readonly to?: string }, [name = '']) => {
         const client = await session.connect();
         const file = to ?? name;
-        const { snapshot } = await client.ask(SnapshotOutputSchema, (api, at) => api.backups.get.query({ name }, at));
-        const ticket = await client.ask(SnapshotDownloadSchema, (api, at) => api.backups.download.mutate({ name }, at));
-        const sizeBytes = await save(client.getFile(ticket.file), { file, snapshot, session });
-        show(
+        const { snapshot } = await client.request(SnapshotOutputSchema, (api, callOptions) =>
+          api.backups.get.query({ name }, callOptions),
+        );
+        const ticket = await client.request(SnapshotDownloadSchema, (api, callOptions) =>
+          api.backups.download.mutate({ name }, callOptions),
+        );
+        const sizeBytes = await saveDownload(client.getFile(ticket.file), { file, snapshot, session });
+        printResult(
           session,
           { file, sizeBytes, sha256: snapshot.sha256 },
-          () => `Wrote ${file} (${bytes(sizeBytes)}, checksum verified).\n`,
+          () => `Wrote ${file} (${formatBytes(sizeBytes)}, checksum verified).\n`,
         );
       }),
     );
 
-type Saving = { readonly file: string; readonly snapshot: Snapshot; readonly session: Session };
+type SaveOptions = { readonly file: string; readonly snapshot: Snapshot; readonly session: Session };
 
-/** Takes its place only when it is whole. Resolves to its size. */
-const save = async (chunks: AsyncIterable<Buffer>, { file, snapshot, session }: Saving): Promise<number> => {
-  const part = `${file}.part`;
+/**
+ * Writes a downloaded backup to `file` and returns its size in bytes. The data goes to a temporary file that is renamed
+ * only after its checksum has been verified.
+ */
+const saveDownload = async (
+  chunks: AsyncIterable<Buffer>,
+  { file, snapshot, session }: SaveOptions,
+): Promise<number> => {
+  const tempFile = `${file}.part`;
   const hash = createHash('sha256');
-  const told = createProgress(session, snapshot.sizeBytes);
+  const reportProgress = createProgressReporter(session, snapshot.sizeBytes);
   let sizeBytes = 0;
   try {
-    const handle = await open(part, 'w', 0o600);
+    const handle = await open(tempFile, 'w', 0o600);
     try {
       for await (const chunk of chunks) {
         hash.update(chunk);
         await handle.writeFile(chunk);
         sizeBytes += chunk.length;
-        told(sizeBytes);
+        reportProgress(sizeBytes);
       }
       await handle.sync();
     } finally {
@@ -162,31 +194,19 @@ const save = async (chunks: AsyncIterable<Buffer>, { file, snapshot, session }: 
         message: 'the downloaded file does not match the SHA-256 checksum of the backup',
         hint: 'Run "quorate backup verify" to check the copies, then use --endpoint to download from another replica.',
       });
-    await rename(part, file);
+    await rename(tempFile, file);
     return sizeBytes;
   } catch (cause) {
-    await rm(part, { force: true });
+    await rm(tempFile, { force: true });
     if (isAppError(cause) || session.signal.aborted) throw cause;
     throw new AppError('INVALID_INPUT', { message: `cannot write ${file}`, cause });
   }
 };
 
-const STEP = 0.25;
-
-/** Tells people at each quarter of a large file. */
-export const createProgress = ({ terminal, isJson }: Session, ofBytes: number): ((sizeBytes: number) => void) => {
-  let next = STEP;
-  return (sizeBytes) => {
-    if (isJson || ofBytes < 64 * 1024 * 1024 || sizeBytes / ofBytes < next) return;
-    next += STEP;
-    terminal.err(`${bytes(sizeBytes)} of ${bytes(ofBytes)}\n`);
-  };
-};
-
 type FetchOptions = { readonly replica?: string; readonly wait?: boolean };
 
-const backupFetchCommand: AddCommand = (run) =>
-  verb(
+const backupFetchCommand: CommandFactory = (run) =>
+  defineCommand(
     'fetch',
     'Download a cluster backup from the object store (S3) to a replica, where it is verified and kept for one day. Requires the operator role.',
     [
@@ -200,20 +220,20 @@ const backupFetchCommand: AddCommand = (run) =>
     .action(
       run(async (session, { replica, wait }: FetchOptions, [name = '']) => {
         const client = await session.connect();
-        const begun = await client.ask(SnapshotJobOutputSchema, (api, at) =>
-          api.backups.fetch.mutate({ name, replica: replica ?? null }, at),
+        const job = await client.request(SnapshotJobOutputSchema, (api, callOptions) =>
+          api.backups.fetch.mutate({ name, replica: replica ?? null }, callOptions),
         );
-        if (wait === true) return awaitJobs(session, { client, ids: [begun.jobId], timeoutMs: null });
-        return show(
+        if (wait === true) return waitForJobs(session, { client, ids: [job.jobId], timeoutMs: null });
+        return printResult(
           session,
-          begun,
-          () => `Started download job ${begun.jobId}. To wait for it, run: quorate job wait ${begun.jobId}\n`,
+          job,
+          () => `Started download job ${job.jobId}. To wait for it, run: quorate job wait ${job.jobId}\n`,
         );
       }),
     );
 
-const backupImportCommand: AddCommand = (run) =>
-  verb(
+const backupImportCommand: CommandFactory = (run) =>
+  defineCommand(
     'import',
     'Upload a cluster backup or an "etcdctl snapshot save" file to the connected replica, which verifies it. Requires the admin role.',
     [
@@ -228,47 +248,50 @@ const backupImportCommand: AddCommand = (run) =>
     )
     .action(
       run(async (session, { name }: { readonly name?: string }, [file = '']) => {
-        const found = await stat(file).catch((cause: unknown) => {
+        const stats = await stat(file).catch((cause: unknown) => {
           throw new AppError('INVALID_INPUT', {
             message: `cannot read ${file}`,
             hint: 'Specify an existing backup or etcd snapshot file.',
             cause,
           });
         });
-        const own = path.basename(file);
-        const as = name ?? (snapshotTimeOf(own) === null ? snapshotNameAt(found.mtimeMs) : own);
+        const fileName = path.basename(file);
+        const backupName =
+          name ?? (parseSnapshotTime(fileName) === null ? formatSnapshotName(stats.mtimeMs) : fileName);
         const client = await session.connect();
-        const upload = await client.ask(SnapshotUploadSchema, (api, at) => api.backups.upload.mutate({ name: as }, at));
+        const upload = await client.request(SnapshotUploadSchema, (api, callOptions) =>
+          api.backups.upload.mutate({ name: backupName }, callOptions),
+        );
         const body = createReadStream(file);
         const imported = await client
-          .putFile(ImportedSnapshotSchema, { path: upload.file, body, sizeBytes: found.size })
+          .putFile(ImportedSnapshotSchema, { path: upload.file, body, sizeBytes: stats.size })
           .catch((cause: unknown) => {
             // The replica may have stored a file that was sent completely.
             if (
-              body.bytesRead < found.size ||
+              body.bytesRead < stats.size ||
               !mayHaveApplied({ kind: 'mutation', path: 'backups.import', input: null, key: null }, toAppError(cause))
             )
               throw cause;
-            const hint = `Run "quorate backup show ${as}". If the backup does not exist, import the file again.`;
+            const hint = `Run "quorate backup show ${backupName}". If the backup does not exist, import the file again.`;
             throw new AppError('OUTCOME_UNKNOWN', {
-              message: `the result of the import of ${as} is unknown`,
+              message: `the result of the import of ${backupName} is unknown`,
               hint,
               cause,
             });
           });
-        show(
+        printResult(
           session,
           imported,
           () =>
-            `Imported ${imported.name} (${bytes(imported.sizeBytes)}) to ${imported.replica}. A background job will verify it.\n`,
+            `Imported ${imported.name} (${formatBytes(imported.sizeBytes)}) to ${imported.replica}. A background job will verify it.\n`,
         );
       }),
     );
 
-const backupListCommand: AddCommand = (run) =>
-  withSearch(
+const backupListCommand: CommandFactory = (run) =>
+  withPagingAndSearch(
     'name, time, state, origin or replica',
-    verb('list', 'List cluster backups, newest first, with their size, verification state and copies.'),
+    defineCommand('list', 'List cluster backups, newest first, with their size, verification state and copies.'),
   )
     .addHelpText(
       'after',
@@ -280,32 +303,39 @@ Examples:
     .action(
       run(async (session, options: ListOptions) => {
         const client = await session.connect();
-        return showPages(session, options, {
-          read: (page) => client.ask(ListSnapshotsOutputSchema, (api, at) => api.backups.list.query(page, at)),
-          join: (before, next) => ({ ...next, snapshots: [...before.snapshots, ...next.snapshots] }),
+        return printPages(session, options, {
+          read: (page) =>
+            client.request(ListSnapshotsOutputSchema, (api, callOptions) => api.backups.list.query(page, callOptions)),
+          merge: (previous, next) => ({ ...next, snapshots: [...previous.snapshots, ...next.snapshots] }),
           view: (page) =>
-            snapshotsView(page.snapshots, session.terminal.now(), session.terminal) +
-            olderLine('backup list', page.nextCursor),
+            formatSnapshots(page.snapshots, session.terminal.now(), session.terminal) +
+            formatNextPageHint('backup list', page.nextCursor),
         });
       }),
     );
 
-const backupShowCommand: AddCommand = (run) =>
-  verb('show', 'Show the details of a cluster backup, including its contents, copies and verification results.', [
-    'quorate backup show quorate-20260606T031500Z.db',
-    `quorate backup show quorate-20260606T031500Z.db --json | jq -r '.snapshot.copies[].replica'`,
-  ])
+const backupShowCommand: CommandFactory = (run) =>
+  defineCommand(
+    'show',
+    'Show the details of a cluster backup, including its contents, copies and verification results.',
+    [
+      'quorate backup show quorate-20260606T031500Z.db',
+      `quorate backup show quorate-20260606T031500Z.db --json | jq -r '.snapshot.copies[].replica'`,
+    ],
+  )
     .argument('<backup>', 'backup name, as shown by "quorate backup list"')
     .action(
       run(async (session, _options: object, [name = '']) => {
         const client = await session.connect();
-        const answer = await client.ask(SnapshotOutputSchema, (api, at) => api.backups.get.query({ name }, at));
-        show(session, answer, () => snapshotView(answer.snapshot, session.terminal.now()));
+        const response = await client.request(SnapshotOutputSchema, (api, callOptions) =>
+          api.backups.get.query({ name }, callOptions),
+        );
+        printResult(session, response, () => formatSnapshot(response.snapshot, session.terminal.now()));
       }),
     );
 
-const backupStatusCommand: AddCommand = (run) =>
-  verb(
+const backupStatusCommand: CommandFactory = (run) =>
+  defineCommand(
     'status',
     'Show the age of the latest verified cluster backup, the measured restore time, and the backup status of each replica.',
     ['quorate backup status', 'quorate backup status --json | jq .status.newestVerifiedAgeMs'],
@@ -314,18 +344,22 @@ const backupStatusCommand: AddCommand = (run) =>
     .action(
       run(async (session, { watch }: { readonly watch?: boolean }) => {
         const client = await session.connect();
-        const read = () => client.ask(BackupStatusOutputSchema, (api, at) => api.backups.status.query(undefined, at));
-        const view = ({ status }: Awaited<ReturnType<typeof read>>) => backupStatusView(status, session.terminal.now());
-        if (watch === true) return watchPoll(session, read, view);
-        const answer = await read();
-        return show(session, answer, () => view(answer));
+        const read = () =>
+          client.request(BackupStatusOutputSchema, (api, callOptions) =>
+            api.backups.status.query(undefined, callOptions),
+          );
+        const view = ({ status }: Awaited<ReturnType<typeof read>>) =>
+          formatBackupStatus(status, session.terminal.now());
+        if (watch === true) return watchByPolling(session, read, view);
+        const response = await read();
+        return printResult(session, response, () => view(response));
       }),
     );
 
 type VerifyOptions = { readonly replica?: string; readonly wait?: boolean };
 
-const backupVerifyCommand: AddCommand = (run) =>
-  verb(
+const backupVerifyCommand: CommandFactory = (run) =>
+  defineCommand(
     'verify',
     'Verify a cluster backup by restoring it into a temporary etcd instance and comparing the result with the backup manifest. Requires the operator role.',
     [
@@ -339,19 +373,19 @@ const backupVerifyCommand: AddCommand = (run) =>
     .action(
       run(async (session, { replica, wait }: VerifyOptions, [name = '']) => {
         const client = await session.connect();
-        const begun = await client.ask(SnapshotJobOutputSchema, (api, at) =>
-          api.backups.verify.mutate({ name, replica: replica ?? null }, at),
+        const job = await client.request(SnapshotJobOutputSchema, (api, callOptions) =>
+          api.backups.verify.mutate({ name, replica: replica ?? null }, callOptions),
         );
-        if (wait === true) return awaitJobs(session, { client, ids: [begun.jobId], timeoutMs: null });
-        return show(
+        if (wait === true) return waitForJobs(session, { client, ids: [job.jobId], timeoutMs: null });
+        return printResult(
           session,
-          begun,
-          () => `Started verification job ${begun.jobId}. To wait for it, run: quorate job wait ${begun.jobId}\n`,
+          job,
+          () => `Started verification job ${job.jobId}. To wait for it, run: quorate job wait ${job.jobId}\n`,
         );
       }),
     );
-/** `quorate backup …`. */
-export const backupCommand = noun(
+/** The `quorate backup` command group. */
+export const backupCommand = defineCommandGroup(
   'backup',
   'Manage cluster backups (verified etcd snapshots). For VM backups, see "quorate vm backup".',
   [

@@ -1,3 +1,5 @@
+// Implements `quorate ca`, which prints the cluster CA certificates and controls a CA rotation.
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { CaRotationOutputSchema, type CaRotationStatus, TrustedCasSchema } from '@quorate/core/api/ca-rotation';
 import { ClusterStatusSchema } from '@quorate/core/api/cluster';
@@ -5,10 +7,10 @@ import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error
 import { Command } from 'commander';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
-import { caPhaseText, caRotationView } from '../view/ca-rotation';
-import { type AddCommand, confirm, isRetryableQueryError, show, verb } from './command';
+import { formatCaPhase, formatCaRotation } from '../view/ca-rotation';
+import { type CommandFactory, confirm, defineCommand, isRetryableQueryError, printResult } from './command';
 
-const caBundleCommand: AddCommand = (run) =>
+const caBundleCommand: CommandFactory = (run) =>
   new Command('bundle')
     .description(
       'Print the cluster CA certificate in PEM format. During a CA rotation, prints both the old and the new certificate.',
@@ -26,41 +28,47 @@ Examples:
     .action(
       run(async (session) => {
         const client = await session.connect();
-        const cas = await client.ask(TrustedCasSchema, (api, at) => api.ca.trusted.query(undefined, at));
-        await session.keepPins(cas.certificates.map(({ fingerprint }) => fingerprint));
-        show(session, cas, () => cas.certificates.map(({ certPem }) => certPem).join(''));
+        const cas = await client.request(TrustedCasSchema, (api, callOptions) =>
+          api.ca.trusted.query(undefined, callOptions),
+        );
+        await session.saveCaPins(cas.certificates.map(({ fingerprint }) => fingerprint));
+        printResult(session, cas, () => cas.certificates.map(({ certPem }) => certPem).join(''));
       }),
     );
 
-const caRotateAbortCommand: AddCommand = (run) =>
-  verb(
+const caRotateAbortCommand: CommandFactory = (run) =>
+  defineCommand(
     'abort',
     'Abort a CA rotation. Possible only before certificates from the new CA are in use. Replicas that already trust both CAs will restart again.',
     ['quorate ca rotate abort'],
   ).action(
     run(async (session) => {
       const client = await session.connect();
-      const answer = await client.ask(CaRotationOutputSchema, (api, at) => api.ca.abort.mutate(undefined, at));
-      show(session, answer, () => caRotationView(answer.rotation));
+      const response = await client.request(CaRotationOutputSchema, (api, callOptions) =>
+        api.ca.abort.mutate(undefined, callOptions),
+      );
+      printResult(session, response, () => formatCaRotation(response.rotation));
     }),
   );
 
-const caRotateResumeCommand: AddCommand = (run) =>
-  verb(
+const caRotateResumeCommand: CommandFactory = (run) =>
+  defineCommand(
     'resume',
     'Resume a CA rotation that was paused by "start --pause". Replicas then switch to certificates from the new CA.',
     ['quorate ca rotate resume'],
   ).action(
     run(async (session) => {
       const client = await session.connect();
-      const answer = await client.ask(CaRotationOutputSchema, (api, at) => api.ca.resume.mutate(undefined, at));
-      show(session, answer, () => caRotationView(answer.rotation));
+      const response = await client.request(CaRotationOutputSchema, (api, callOptions) =>
+        api.ca.resume.mutate(undefined, callOptions),
+      );
+      printResult(session, response, () => formatCaRotation(response.rotation));
     }),
   );
 
-const LOOK_EVERY_MS = 500;
+const POLL_INTERVAL_MS = 500;
 
-const caRotateStartCommand: AddCommand = (run) =>
+const caRotateStartCommand: CommandFactory = (run) =>
   new Command('start')
     .description(
       'Rotate the cluster CA. Creates a new CA, distributes it to all replicas, reissues all certificates, and removes the old CA.',
@@ -83,61 +91,71 @@ Each replica restarts twice. Replicas restart one at a time, and only while all 
 or more replicas stays available. Afterward, update clients that pin the old CA fingerprint, replace unused invitations,
 and create a new recovery kit.`,
     )
-    .action(run((session, options: StartOptions) => start(session, options)));
+    .action(run((session, options: StartOptions) => startRotation(session, options)));
 
 type StartOptions = { readonly yes?: boolean; readonly wait?: boolean; readonly pause?: boolean };
 
-const start = async (session: Session, options: StartOptions): Promise<void> => {
+const startRotation = async (session: Session, options: StartOptions): Promise<void> => {
   const client = await session.connect();
-  const { caFingerprint, members } = await client.ask(ClusterStatusSchema, (api, at) =>
-    api.cluster.status.query(undefined, at),
+  const { caFingerprint, members } = await client.request(ClusterStatusSchema, (api, callOptions) =>
+    api.cluster.status.query(undefined, callOptions),
   );
-  if (!session.isJson) session.terminal.out(`The CA ${caFingerprint} will be replaced. ${wordsFor(members.length)}\n`);
+  if (!session.isJson)
+    session.terminal.out(`The CA ${caFingerprint} will be replaced. ${describeAvailability(members.length)}\n`);
   if (options.yes !== true)
-    await confirm(session, { word: 'rotate', doing: 'rotating the CA', act: 'rotate the cluster CA', done: 'changed' });
-  const { rotation } = await client.ask(CaRotationOutputSchema, (api, at) =>
-    api.ca.start.mutate({ confirm: caFingerprint, hold: options.pause === true }, at),
+    await confirm(session, {
+      expected: 'rotate',
+      operation: 'rotating the CA',
+      action: 'rotate the cluster CA',
+      pastParticiple: 'changed',
+    });
+  const { rotation } = await client.request(CaRotationOutputSchema, (api, callOptions) =>
+    api.ca.start.mutate({ confirm: caFingerprint, hold: options.pause === true }, callOptions),
   );
   if (rotation === null) throw new AppError('CONFLICT', { message: 'the CA rotation did not start' });
   if (!session.isJson) session.terminal.out(`started CA rotation ${rotation.id}; the new CA is ${rotation.to}\n`);
-  // The commands that follow meet certificates of either.
-  await session.keepPins([rotation.from, rotation.to]);
-  if (options.wait === false) return show(session, { rotation }, () => '');
-  await follow(session, client, rotation);
+  // Pin both CAs, because later commands may be presented with a certificate from either CA.
+  await session.saveCaPins([rotation.from, rotation.to]);
+  if (options.wait === false) return printResult(session, { rotation }, () => '');
+  await followRotation(session, client, rotation);
 };
 
-const wordsFor = (members: number): string =>
-  members >= 3
+const describeAvailability = (memberCount: number): string =>
+  memberCount >= 3
     ? 'Replicas restart one at a time, and the cluster stays available.'
     : 'With fewer than three replicas, each restart pauses writes for a few seconds.';
 
-/** Tells what it does, until it is over. What a replica that restarts cannot answer is asked again. */
-const follow = async (session: Session, client: QuorateClient, begun: CaRotationStatus): Promise<void> => {
-  let told = '';
-  for (let state = begun; ; ) {
-    const line = `${caPhaseText(state.phase)}${state.now === null ? '' : ` (${state.now})`}`;
-    if (!session.isJson && line !== told) session.terminal.out(`${line}\n`);
-    told = line;
+/**
+ * Prints the progress of a rotation until it finishes, is aborted or pauses. Retryable errors are ignored, because the
+ * replicas restart during the rotation.
+ */
+const followRotation = async (session: Session, client: QuorateClient, initial: CaRotationStatus): Promise<void> => {
+  let lastLine = '';
+  for (let state = initial; ; ) {
+    const line = `${formatCaPhase(state.phase)}${state.now === null ? '' : ` (${state.now})`}`;
+    if (!session.isJson && line !== lastLine) session.terminal.out(`${line}\n`);
+    lastLine = line;
     if (state.isHeld && state.replicas.every(({ isStepComplete }) => isStepComplete))
-      return show(
+      return printResult(
         session,
         { rotation: state },
         () =>
           '\nThe rotation is paused. Give clients both CA certificates ("quorate ca bundle"), then run: quorate ca rotate resume\n',
       );
     if (state.phase === 'done' || state.phase === 'aborted')
-      return show(session, { rotation: state }, () => `\n${caRotationView(state)}`);
-    await sleep(LOOK_EVERY_MS, undefined, { signal: session.signal });
+      return printResult(session, { rotation: state }, () => `\n${formatCaRotation(state)}`);
+    await sleep(POLL_INTERVAL_MS, undefined, { signal: session.signal });
     const next = await client
-      .ask(CaRotationOutputSchema, (api, at) => api.ca.rotation.query(undefined, at))
-      .catch((thrown: unknown) => passing(thrown, begun.to));
-    if (next?.rotation?.id === begun.id) state = next.rotation;
+      .request(CaRotationOutputSchema, (api, callOptions) => api.ca.rotation.query(undefined, callOptions))
+      .catch((thrown: unknown) => ignoreRetryableError(thrown, initial.to));
+    if (next?.rotation?.id === initial.id) state = next.rotation;
   }
 };
 
-const passing = (thrown: unknown, fingerprint: string): null => {
+/** Returns null for a retryable error, so that polling continues. Throws any other error. */
+const ignoreRetryableError = (thrown: unknown, fingerprint: string): null => {
   const error = toAppError(thrown);
-  // Whoever pins the old CA does not know the certificates that are in use now.
+  // A client that pins only the old CA rejects the certificates that the replicas use now.
   if (isAppError(error, 'JOIN_FINGERPRINT_MISMATCH'))
     throw new AppError('JOIN_FINGERPRINT_MISMATCH', {
       message:
@@ -149,24 +167,26 @@ const passing = (thrown: unknown, fingerprint: string): null => {
   return null;
 };
 
-const caRotateStatusCommand: AddCommand = (run) =>
-  verb('status', 'Show the progress of the latest CA rotation on each replica.', [
+const caRotateStatusCommand: CommandFactory = (run) =>
+  defineCommand('status', 'Show the progress of the latest CA rotation on each replica.', [
     'quorate ca rotate status',
     'quorate ca rotate status --json',
   ]).action(
     run(async (session) => {
       const client = await session.connect();
-      const answer = await client.ask(CaRotationOutputSchema, (api, at) => api.ca.rotation.query(undefined, at));
-      show(session, answer, () => caRotationView(answer.rotation));
+      const response = await client.request(CaRotationOutputSchema, (api, callOptions) =>
+        api.ca.rotation.query(undefined, callOptions),
+      );
+      printResult(session, response, () => formatCaRotation(response.rotation));
     }),
   );
 
-/** `quorate ca …`. */
-export const caCommand: AddCommand = (run) =>
-  verb('ca', 'Export or rotate the cluster certificate authority (CA).')
+/** The `quorate ca` command group. */
+export const caCommand: CommandFactory = (run) =>
+  defineCommand('ca', 'Export or rotate the cluster certificate authority (CA).')
     .addCommand(caBundleCommand(run))
     .addCommand(
-      verb('rotate', 'Rotate the cluster CA while the cluster is running.')
+      defineCommand('rotate', 'Rotate the cluster CA while the cluster is running.')
         .addCommand(caRotateStartCommand(run))
         .addCommand(caRotateStatusCommand(run))
         .addCommand(caRotateResumeCommand(run))

@@ -1,10 +1,12 @@
-import { ListCertificatesOutputSchema } from '@quorate/core/api/certificates';
-import { certificatesView } from '../view/certificates';
-import { type AddCommand, show, verb } from './command';
-import { watchPoll } from './watch';
+// Implements `quorate certificate`, which lists the TLS certificates of all replicas and their expiration dates.
 
-const certificateListCommand: AddCommand = (run) =>
-  verb('list', 'List the TLS certificates of all replicas, sorted by expiration date.', [
+import { ListCertificatesOutputSchema } from '@quorate/core/api/certificates';
+import { formatCertificates } from '../view/certificates';
+import { type CommandFactory, defineCommand, printResult } from './command';
+import { watchByPolling } from './watch';
+
+const certificateListCommand: CommandFactory = (run) =>
+  defineCommand('list', 'List the TLS certificates of all replicas, sorted by expiration date.', [
     'quorate certificate list',
     `quorate certificate list --json | jq -r '.replicas[].certificates[]? | select(.isRenewed | not) | [.use, .notAfter] | @tsv'`,
   ])
@@ -13,13 +15,15 @@ const certificateListCommand: AddCommand = (run) =>
       run(async (session, options: { watch?: boolean }) => {
         const client = await session.connect();
         const read = () =>
-          client.ask(ListCertificatesOutputSchema, (api, at) => api.certificates.list.query(undefined, at));
-        if (options.watch) return watchPoll(session, read, certificatesView);
+          client.request(ListCertificatesOutputSchema, (api, callOptions) =>
+            api.certificates.list.query(undefined, callOptions),
+          );
+        if (options.watch) return watchByPolling(session, read, formatCertificates);
         const list = await read();
-        return show(session, list, () => certificatesView(list));
+        return printResult(session, list, () => formatCertificates(list));
       }),
     );
 
-/** `quorate certificate …`. */
-export const certificateCommand: AddCommand = (run) =>
-  verb('certificate', 'Inspect the TLS certificates of the cluster.').addCommand(certificateListCommand(run));
+/** The `quorate certificate` command group. */
+export const certificateCommand: CommandFactory = (run) =>
+  defineCommand('certificate', 'Inspect the TLS certificates of the cluster.').addCommand(certificateListCommand(run));

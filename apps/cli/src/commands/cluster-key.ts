@@ -1,13 +1,16 @@
+// Implements `quorate cluster-key`, which rotates the key that encrypts stored secrets and backups. The rotation runs
+// in the cluster, and the CLI only starts it and polls its status.
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KeyRotationOutputSchema } from '@quorate/core/api/key-rotation';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { Command } from 'commander';
-import { keyRotationView } from '../view/key-rotation';
-import { type AddCommand, confirm, isRetryableQueryError, show, verb } from './command';
+import { formatKeyRotation } from '../view/key-rotation';
+import { type CommandFactory, confirm, defineCommand, isRetryableQueryError, printResult } from './command';
 
-const LOOK_EVERY_MS = 500;
+const POLL_INTERVAL_MS = 500;
 
-const clusterKeyRotateCommand: AddCommand = (run) =>
+const clusterKeyRotateCommand: CommandFactory = (run) =>
   new Command('rotate')
     .description(
       'Rotate the cluster encryption key. Distributes a new key to all voters, then re-encrypts the stored secrets.',
@@ -29,47 +32,49 @@ Create a new recovery kit after the rotation.`,
         const client = await session.connect();
         if (options.yes !== true)
           await confirm(session, {
-            word: 'rotate',
-            doing: 'rotating the cluster key',
-            act: 'rotate the cluster key',
-            done: 'changed',
+            expected: 'rotate',
+            operation: 'rotating the cluster key',
+            action: 'rotate the cluster key',
+            pastParticiple: 'changed',
           });
-        const begun = await client.ask(KeyRotationOutputSchema, (api, at) =>
-          api.clusterKey.start.mutate(undefined, at),
+        const started = await client.request(KeyRotationOutputSchema, (api, callOptions) =>
+          api.clusterKey.start.mutate(undefined, callOptions),
         );
-        let state = begun.rotation;
+        let state = started.rotation;
         if (state === null) throw new AppError('CONFLICT', { message: 'the key rotation did not start' });
         const { id } = state;
         while (options.wait !== false && state.phase !== 'done') {
-          await sleep(LOOK_EVERY_MS, undefined, { signal: session.signal });
+          await sleep(POLL_INTERVAL_MS, undefined, { signal: session.signal });
           const next = await client
-            .ask(KeyRotationOutputSchema, (api, at) => api.clusterKey.rotation.query(undefined, at))
+            .request(KeyRotationOutputSchema, (api, callOptions) =>
+              api.clusterKey.rotation.query(undefined, callOptions),
+            )
             .catch((thrown: unknown) => {
               if (!isRetryableQueryError(toAppError(thrown))) throw thrown;
               return null;
             });
           if (next?.rotation?.id === id) state = next.rotation;
         }
-        show(session, { rotation: state }, () => keyRotationView(state));
+        printResult(session, { rotation: state }, () => formatKeyRotation(state));
       }),
     );
 
-const clusterKeyStatusCommand: AddCommand = (run) =>
-  verb('status', 'Show the progress of the latest cluster key rotation on each replica.', [
+const clusterKeyStatusCommand: CommandFactory = (run) =>
+  defineCommand('status', 'Show the progress of the latest cluster key rotation on each replica.', [
     'quorate cluster-key status',
     'quorate cluster-key status --json',
   ]).action(
     run(async (session) => {
       const client = await session.connect();
-      const answer = await client.ask(KeyRotationOutputSchema, (api, at) =>
-        api.clusterKey.rotation.query(undefined, at),
+      const response = await client.request(KeyRotationOutputSchema, (api, callOptions) =>
+        api.clusterKey.rotation.query(undefined, callOptions),
       );
-      show(session, answer, () => keyRotationView(answer.rotation));
+      printResult(session, response, () => formatKeyRotation(response.rotation));
     }),
   );
 
-/** `quorate cluster-key …`. */
-export const clusterKeyCommand: AddCommand = (run) =>
-  verb('cluster-key', 'Manage the cluster key, which encrypts stored secrets and backups.')
+/** The `quorate cluster-key` command group. */
+export const clusterKeyCommand: CommandFactory = (run) =>
+  defineCommand('cluster-key', 'Manage the cluster key, which encrypts stored secrets and backups.')
     .addCommand(clusterKeyRotateCommand(run))
     .addCommand(clusterKeyStatusCommand(run));

@@ -1,3 +1,6 @@
+// Implements `quorate cluster`. This file defines the status, virtual IP, simulation and database subcommands, and
+// imports the others.
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { SimulateOutputSchema } from '@quorate/core/api/cluster';
 import { DatabaseUsageSchema, type DefragmentStatus, DefragmentStatusSchema } from '@quorate/core/api/database';
@@ -6,21 +9,28 @@ import { isErrorCode } from '@quorate/core/errors/codes';
 import { Command } from 'commander';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
-import { databaseView, reclaimEnd, stepLine } from '../view/database';
-import { simulationView } from '../view/quorum-change';
-import { statusView } from '../view/status';
-import { type AddCommand, confirm, isRetryableQueryError, noun, show, verb } from './command';
+import { formatDatabaseUsage, formatDefragmentStep, formatDefragmentSummary } from '../view/database';
+import { formatSimulation } from '../view/quorum-change';
+import { formatClusterStatus } from '../view/status';
+import {
+  type CommandFactory,
+  confirm,
+  defineCommand,
+  defineCommandGroup,
+  isRetryableQueryError,
+  printResult,
+} from './command';
 import { eventsCommand } from './events';
 import { joinTokenCommand } from './join-token';
 import { leaderCommand } from './leader';
 import { memberCommand } from './member';
-import { failoverSafeCommand, rebootSafeCommand } from './member-duties';
+import { failoverSafeCommand, rebootSafeCommand } from './member-maintenance';
 import { rejoinCommand } from './rejoin';
 import { takeOverCommand } from './take-over';
 import { watchStatus } from './watch';
 
-const statusCommand: AddCommand = (run) =>
-  verb(
+const statusCommand: CommandFactory = (run) =>
+  defineCommand(
     'status',
     'Show the quorum, leader, members, joins in progress and failing health checks. Works without quorum.',
     [
@@ -35,22 +45,22 @@ const statusCommand: AddCommand = (run) =>
         if (options.watch)
           return watchStatus(session, {
             json: (status) => status,
-            text: (status) => statusView(status, session.terminal),
+            text: (status) => formatClusterStatus(status, session.terminal),
           });
         const status = await (await session.connect()).status();
-        return show(session, status, () => statusView(status, session.terminal));
+        return printResult(session, status, () => formatClusterStatus(status, session.terminal));
       }),
     );
 
-const activeCommand: AddCommand = (run) =>
-  verb('active', 'Show which replica holds the virtual IP. To move the virtual IP, drain that replica.', [
+const activeCommand: CommandFactory = (run) =>
+  defineCommand('active', 'Show which replica holds the virtual IP. To move the virtual IP, drain that replica.', [
     'quorate cluster active',
     'quorate cluster active --json | jq -r .active',
   ]).action(
     run(async (session) => {
       const { virtualIp = { addresses: [], active: null } } = await (await session.connect()).status();
       const { addresses, active } = virtualIp;
-      show(session, virtualIp, () =>
+      printResult(session, virtualIp, () =>
         addresses.length === 0
           ? 'No virtual IP is configured. To configure one, set virtual_ip.address.\n'
           : `${active ?? 'no replica'} holds ${addresses.join(', ')}\n`,
@@ -58,8 +68,8 @@ const activeCommand: AddCommand = (run) =>
     }),
   );
 
-const simulateCommand: AddCommand = (run) =>
-  verb(
+const simulateCommand: CommandFactory = (run) =>
+  defineCommand(
     'simulate',
     'Simulate replica failures and network partitions, and show their effect on quorum. Makes no changes.',
     [
@@ -79,10 +89,10 @@ const simulateCommand: AddCommand = (run) =>
         const links = splitList(options.links);
         if (down.length + links.length === 0)
           throw new AppError('INVALID_INPUT', { message: 'specify at least one failure with --down or --links' });
-        const simulated = await (await session.connect()).ask(SimulateOutputSchema, (api, at) =>
-          api.cluster.simulate.query({ down, links }, at),
+        const simulated = await (await session.connect()).request(SimulateOutputSchema, (api, callOptions) =>
+          api.cluster.simulate.query({ down, links }, callOptions),
         );
-        show(session, simulated, () => simulationView(simulated));
+        printResult(session, simulated, () => formatSimulation(simulated));
       }),
     );
 
@@ -92,24 +102,29 @@ const splitList = (text = ''): string[] =>
     .map((part) => part.trim())
     .filter((part) => part !== '');
 
-const databaseCommand: AddCommand = (run) =>
-  verb(
+const databaseCommand: CommandFactory = (run) =>
+  defineCommand(
     'database',
     'Show the size of the etcd database, usage by record type, and the estimated time until the database is full.',
     ['quorate cluster database', `quorate cluster database --json | jq '.families[0]'`],
   ).action(
     run(async (session) => {
       const client = await session.connect();
-      const usage = await client.ask(DatabaseUsageSchema, (api, at) => api.database.usage.query(undefined, at));
-      return show(session, usage, () => databaseView(usage));
+      const usage = await client.request(DatabaseUsageSchema, (api, callOptions) =>
+        api.database.usage.query(undefined, callOptions),
+      );
+      return printResult(session, usage, () => formatDatabaseUsage(usage));
     }),
   );
 
-const LOOK_EVERY_MS = 500;
-/** The replica that does it defragments its own member too, and answers nothing of its database meanwhile. */
-const SILENCE_MS = 120_000;
+const POLL_INTERVAL_MS = 500;
+/**
+ * How long status requests may fail before the command gives up. The coordinating replica also defragments its own etcd
+ * member, and cannot answer database requests during that time.
+ */
+const UNRESPONSIVE_TIMEOUT_MS = 120_000;
 
-const reclaimCommand: AddCommand = (run) =>
+const defragCommand: CommandFactory = (run) =>
   new Command('defrag')
     .description(
       'Free unused space in the etcd database. Compacts the history, defragments each member (leader last) and clears the NOSPACE alarm.',
@@ -125,57 +140,66 @@ Examples:
 This command also works when the database is full and rejects writes. Each member is unavailable while it is being
 defragmented, typically for a few seconds per GiB.`,
     )
-    .action(run((session, options: { yes?: boolean }) => reclaim(session, options)));
+    .action(run((session, options: { yes?: boolean }) => defragment(session, options)));
 
-const reclaim = async (session: Session, { yes }: { yes?: boolean }): Promise<void> => {
+const defragment = async (session: Session, { yes }: { yes?: boolean }): Promise<void> => {
   const client = await session.connect();
-  const say = (text: string) => (session.isJson ? undefined : session.terminal.out(text));
-  const usage = await client.ask(DatabaseUsageSchema, (api, at) => api.database.usage.query(undefined, at));
-  say(`${databaseView(usage)}\n`);
-  const act = 'compact the database and defragment one member at a time';
+  const printText = (text: string) => (session.isJson ? undefined : session.terminal.out(text));
+  const usage = await client.request(DatabaseUsageSchema, (api, callOptions) =>
+    api.database.usage.query(undefined, callOptions),
+  );
+  printText(`${formatDatabaseUsage(usage)}\n`);
+  const action = 'compact the database and defragment one member at a time';
   if (yes !== true)
-    await confirm(session, { word: 'defrag', doing: 'defragmenting the database', act, done: 'changed' });
-  const begun = await client.ask(DefragmentStatusSchema, (api, at) => api.database.defragment.mutate(undefined, at));
-  const end = await follow(session, { client, begun });
-  if (end.error !== null) {
-    const { code, message, hint } = end.error;
+    await confirm(session, {
+      expected: 'defrag',
+      operation: 'defragmenting the database',
+      action,
+      pastParticiple: 'changed',
+    });
+  const initial = await client.request(DefragmentStatusSchema, (api, callOptions) =>
+    api.database.defragment.mutate(undefined, callOptions),
+  );
+  const finalStatus = await followDefragmentation(session, { client, initial });
+  if (finalStatus.error !== null) {
+    const { code, message, hint } = finalStatus.error;
     throw new AppError(isErrorCode(code) ? code : 'INTERNAL', { message, hint });
   }
-  if (session.isJson) session.terminal.out(session.serialize(end));
-  else say(reclaimEnd(end));
+  if (session.isJson) session.terminal.out(session.serialize(finalStatus));
+  else printText(formatDefragmentSummary(finalStatus));
 };
 
-/** Prints each step as it changes, until it is over. */
-const follow = async (
+/** Prints each step of a defragmentation when the step changes, and returns the final status. */
+const followDefragmentation = async (
   { terminal, isJson, signal }: Session,
-  { client, begun }: { client: QuorateClient; begun: DefragmentStatus },
+  { client, initial }: { client: QuorateClient; initial: DefragmentStatus },
 ): Promise<DefragmentStatus> => {
-  const shown = new Map<number, string>();
-  let heardAt = performance.now();
-  for (let state = begun; ; ) {
-    for (const [at, step] of state.steps.entries()) {
-      const line = stepLine(step);
-      if (step.phase !== 'waiting' && shown.get(at) !== line && !isJson) terminal.out(`${line}\n`);
-      shown.set(at, line);
+  const printedLines = new Map<number, string>();
+  let lastResponseAt = performance.now();
+  for (let state = initial; ; ) {
+    for (const [callOptions, step] of state.steps.entries()) {
+      const line = formatDefragmentStep(step);
+      if (step.phase !== 'waiting' && printedLines.get(callOptions) !== line && !isJson) terminal.out(`${line}\n`);
+      printedLines.set(callOptions, line);
     }
     if (state.phase === 'done' || state.phase === 'failed') return state;
-    await sleep(LOOK_EVERY_MS, undefined, { signal });
+    await sleep(POLL_INTERVAL_MS, undefined, { signal });
     try {
-      const next = await client.ask(DefragmentStatusSchema, (api, at) =>
-        api.database.defragmentStatus.query(undefined, at),
+      const next = await client.request(DefragmentStatusSchema, (api, callOptions) =>
+        api.database.defragmentStatus.query(undefined, callOptions),
       );
-      // Another replica may not have heard of it yet.
+      // Ignore an older status, which can come from a replica that does not know about this run yet.
       if ((next.startedAt ?? '') >= (state.startedAt ?? '')) state = next;
-      heardAt = performance.now();
+      lastResponseAt = performance.now();
     } catch (thrown) {
       const error = toAppError(thrown);
-      if (!isRetryableQueryError(error) || performance.now() - heardAt > SILENCE_MS) throw error;
+      if (!isRetryableQueryError(error) || performance.now() - lastResponseAt > UNRESPONSIVE_TIMEOUT_MS) throw error;
     }
   }
 };
 
-/** `quorate cluster …`. */
-export const clusterCommand = noun(
+/** The `quorate cluster` command group. */
+export const clusterCommand = defineCommandGroup(
   'cluster',
   'Manage the cluster, including members, leadership, join tokens, the etcd database and events.',
   [
@@ -189,7 +213,7 @@ export const clusterCommand = noun(
     failoverSafeCommand,
     rebootSafeCommand,
     databaseCommand,
-    reclaimCommand,
+    defragCommand,
     eventsCommand,
     takeOverCommand,
   ],

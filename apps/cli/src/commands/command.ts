@@ -1,5 +1,8 @@
+// Shared building blocks for all CLI commands: defining commands with commander, printing results, validating input,
+// and prompting for confirmations and secrets.
+
 import { decideRetry } from '@quorate/client/retry';
-import { isTooDeep, tooDeep } from '@quorate/core/api/depth';
+import { createTooDeepError, isTooDeep } from '@quorate/core/api/depth';
 import type { Member } from '@quorate/core/cluster/member';
 import { AppError } from '@quorate/core/errors/app-error';
 import { describeIssue } from '@quorate/core/text/validation';
@@ -8,105 +11,137 @@ import { z } from 'zod';
 import type { Session } from '../session';
 
 /**
- * Turns what a command does into an action of commander: it gets the session of this run, its own options, and its arguments.
+ * Wraps a command handler as a commander action. The handler receives the session of the current CLI invocation, the
+ * command's options and its positional arguments.
  */
-export type Run = <O extends object>(
-  act: (session: Session, options: O, args: readonly string[]) => Promise<void>,
-) => (...given: unknown[]) => Promise<void>;
+export type ActionWrapper = <O extends object>(
+  handler: (session: Session, options: O, args: readonly string[]) => Promise<void>,
+) => (...commanderArgs: unknown[]) => Promise<void>;
 
-/** A command, given what runs it. */
-export type AddCommand = (run: Run) => Command;
+/** Builds a command. The program passes in `run`, which the command uses to wrap its handler. */
+export type CommandFactory = (run: ActionWrapper) => Command;
 
-/** A command: its name, what it does, and examples, each as it is typed. */
-export const verb = (name: string, about: string, examples: readonly string[] = []): Command => {
-  const command = new Command(name).description(about);
+/** Creates a command with a description and optional example command lines, which are appended to its help. */
+export const defineCommand = (name: string, description: string, examples: readonly string[] = []): Command => {
+  const command = new Command(name).description(description);
   return examples.length === 0
     ? command
     : command.addHelpText('after', ['\nExamples:', ...examples.map((line) => `  ${line}`)].join('\n'));
 };
 
-/** `quorate NAME …`: nothing by itself, its verbs below it. */
-export const noun =
-  (name: string, about: string, verbs: readonly AddCommand[]): AddCommand =>
+/** Defines a command that only groups subcommands, such as `quorate vm`. */
+export const defineCommandGroup =
+  (name: string, description: string, subcommands: readonly CommandFactory[]): CommandFactory =>
   (run) => {
-    const command = new Command(name).description(about);
-    for (const add of verbs) command.addCommand(add(run));
+    const command = new Command(name).description(description);
+    for (const createSubcommand of subcommands) command.addCommand(createSubcommand(run));
     return command;
   };
 
-/** Prints an answer: as JSON on one line, or in words. */
-export const show = (session: Session, answer: unknown, text: () => string): void => {
-  session.terminal.out(session.isJson ? session.serialize(answer) : text());
+/** Prints a result to standard output: serialized if JSON or YAML output was requested, otherwise as `formatText()`. */
+export const printResult = (session: Session, result: unknown, formatText: () => string): void => {
+  session.terminal.out(session.isJson ? session.serialize(result) : formatText());
 };
 
-/** True when the same question may have another answer in a moment: whoever follows something goes on after it. */
+/** Returns true if a query that failed with this error may succeed later, so that polling should continue. */
 export const isRetryableQueryError = (error: AppError): boolean =>
   decideRetry({ kind: 'query', hasKey: false, code: error.code }).next !== 'give-up';
 
-/** Checks what goes to a replica before it goes, and names the option that is wrong. `where` stands before that name. Throws INVALID_INPUT. */
-export const checkInput = <S extends z.ZodType>(schema: S, given: z.input<S>, where = ''): z.input<S> => {
-  if (isTooDeep(given)) throw tooDeep();
-  const parsed = schema.safeParse(given);
-  if (parsed.success) return given;
+/**
+ * Validates a request before it is sent to a replica, and returns the request unchanged.
+ *
+ * @param location - A prefix for the error message, such as "line 3". With a prefix, the message names the invalid
+ *   field by its path. Without one, it names the field as a command-line option.
+ * @throws AppError `INVALID_INPUT` if the request does not match the schema.
+ */
+export const validateInput = <S extends z.ZodType>(schema: S, input: z.input<S>, location = ''): z.input<S> => {
+  if (isTooDeep(input)) throw createTooDeepError();
+  const parsed = schema.safeParse(input);
+  if (parsed.success) return input;
   const [issue] = parsed.error.issues;
   const names = issue?.path.filter((part) => typeof part === 'string') ?? [];
   const name = String(names.at(-1) ?? '');
-  const option = where !== '' ? names.join('.') : name === '' ? '' : `--${kebab(name)}`;
-  const message = [where, describeIssue(option, issue?.message)].filter((part) => part !== '').join(': ');
-  const known = issue?.code === 'unrecognized_keys' && schema instanceof z.ZodObject ? Object.keys(schema.shape) : [];
+  const option = location !== '' ? names.join('.') : name === '' ? '' : `--${toKebabCase(name)}`;
+  const message = [location, describeIssue(option, issue?.message)].filter((part) => part !== '').join(': ');
+  const validKeys =
+    issue?.code === 'unrecognized_keys' && schema instanceof z.ZodObject ? Object.keys(schema.shape) : [];
   throw new AppError('INVALID_INPUT', {
     message,
-    ...(known.length === 0 ? {} : { hint: `Valid keys: ${known.join(', ')}.` }),
+    ...(validKeys.length === 0 ? {} : { hint: `Valid keys: ${validKeys.join(', ')}.` }),
   });
 };
 
-/** The member with this id, or else with this name. Throws MEMBER_NOT_FOUND, and INVALID_INPUT when the word fits several. */
-export const findMember = (members: readonly Member[], wanted: string): Member => {
-  const fitting = members.filter((member) => member.id === wanted || (member.name === wanted && wanted !== ''));
-  const [first, ...others] = fitting;
+/**
+ * Finds a member by ID or name.
+ * @throws AppError `MEMBER_NOT_FOUND` if no member matches, or `INVALID_INPUT` if several members match.
+ */
+export const findMember = (members: readonly Member[], idOrName: string): Member => {
+  const matches = members.filter((member) => member.id === idOrName || (member.name === idOrName && idOrName !== ''));
+  const [first, ...others] = matches;
   if (first === undefined)
     throw new AppError('MEMBER_NOT_FOUND', {
-      message: `no member has the ID or name ${JSON.stringify(wanted)}`,
-      data: { wanted },
+      message: `no member has the ID or name ${JSON.stringify(idOrName)}`,
+      data: { wanted: idOrName },
     });
   if (others.length === 0) return first;
   throw new AppError('INVALID_INPUT', {
-    message: `${JSON.stringify(wanted)} matches more than one member: ${fitting.map((member) => `${member.name} (${member.id})`).join(', ')}`,
+    message: `${JSON.stringify(idOrName)} matches more than one member: ${matches.map((member) => `${member.name} (${member.id})`).join(', ')}`,
     hint: 'Specify the member by a name or ID that matches only one member.',
   });
 };
 
-/** A whole number, or null for "none" where that is allowed. Throws INVALID_INPUT. */
-export const wholeNumber = (option: string, text: string): number => {
+/**
+ * Parses the value of an option as a non-negative integer of up to nine digits.
+ * @throws AppError `INVALID_INPUT` if the value has another format.
+ */
+export const parseWholeNumber = (option: string, text: string): number => {
   if (/^(0|[1-9]\d{0,8})$/.test(text)) return Number(text);
   throw new AppError('INVALID_INPUT', { message: `${option} must be a whole number, but is ${JSON.stringify(text)}` });
 };
 
-const kebab = (name: string): string =>
+const toKebabCase = (name: string): string =>
   name.replaceAll('_', '-').replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
 
-/** What is about to be done: "removing n2", "remove it", "removed". */
-type Deed = { readonly word: string; readonly doing: string; readonly act: string; readonly done: string };
+/** The phrases from which `confirm` builds its prompt and its error messages. */
+type Confirmation = {
+  /** The text that the user must type, such as "n2". */
+  readonly expected: string;
+  /** The operation as a gerund phrase, such as "removing n2". */
+  readonly operation: string;
+  /** The verb phrase that completes 'Type "n2" to …', such as "remove this member". */
+  readonly action: string;
+  /** The past participle that completes "nothing was …", such as "removed". */
+  readonly pastParticiple: string;
+};
 
-/** Asks for the word. Throws CONFIRMATION_REQUIRED when it does not come, or when there is nobody to ask. */
-export const confirm = async ({ terminal, signal }: Session, { word, doing, act, done }: Deed): Promise<void> => {
-  if (!terminal.canAsk)
+/**
+ * Prompts the user to type `expected` before a destructive operation.
+ * @throws AppError `CONFIRMATION_REQUIRED` if the user types something else or the terminal is not interactive.
+ */
+export const confirm = async (
+  { terminal, signal }: Session,
+  { expected, operation, action, pastParticiple }: Confirmation,
+): Promise<void> => {
+  if (!terminal.isInteractive)
     throw new AppError('CONFIRMATION_REQUIRED', {
-      message: `${doing} requires confirmation, but the terminal is not interactive`,
+      message: `${operation} requires confirmation, but the terminal is not interactive`,
       hint: 'To confirm without a prompt, run the command again with --yes.',
     });
-  const answer = await terminal.ask(`\nType ${JSON.stringify(word)} to ${act}: `, signal);
-  if (answer.trim() !== word)
+  const answer = await terminal.prompt(`\nType ${JSON.stringify(expected)} to ${action}: `, signal);
+  if (answer.trim() !== expected)
     throw new AppError('CONFIRMATION_REQUIRED', {
-      message: `the confirmation did not match ${JSON.stringify(word)}, so nothing was ${done}`,
+      message: `the confirmation did not match ${JSON.stringify(expected)}, so nothing was ${pastParticiple}`,
       hint: 'Run the command again and type the confirmation exactly as shown, without the quotes.',
     });
 };
 
-/** The lines of standard input that hold secrets, in order; blank ones at the end do not count. Throws INVALID_INPUT for fewer than `names` asks for. */
+/**
+ * Reads one secret per line from standard input, in the order of `names`. Additional lines are ignored.
+ * @throws AppError `INVALID_INPUT` if a required line is missing or empty.
+ */
 export const readSecretLines = async ({ terminal }: Session, names: readonly string[]): Promise<readonly string[]> => {
   const lines = (await terminal.readInput()).split(/\r?\n/);
-  const missing = names.find((_, at) => (lines[at] ?? '') === '');
+  const missing = names.find((_, index) => (lines[index] ?? '') === '');
   if (missing === undefined) return lines.slice(0, names.length);
   throw new AppError('INVALID_INPUT', {
     message: `the ${missing} is missing from standard input`,
@@ -114,22 +149,33 @@ export const readSecretLines = async ({ terminal }: Session, names: readonly str
   });
 };
 
-/** Asks for a secret, unseen. Throws INVALID_INPUT when there is nobody to ask (`instead` says what to do then) or nothing comes. */
-export const askSecret = async ({ terminal, signal }: Session, question: string, instead: string): Promise<string> => {
-  if (!terminal.canAsk)
+/**
+ * Prompts for a secret without echoing it.
+ * @param nonInteractiveHint - The advice to show if the terminal is not interactive.
+ * @throws AppError `INVALID_INPUT` if the terminal is not interactive or the input is empty.
+ */
+export const promptForSecret = async (
+  { terminal, signal }: Session,
+  question: string,
+  nonInteractiveHint: string,
+): Promise<string> => {
+  if (!terminal.isInteractive)
     throw new AppError('INVALID_INPUT', {
       message: 'cannot prompt for a password or secret because the terminal is not interactive',
-      hint: instead,
+      hint: nonInteractiveHint,
     });
-  const secret = await terminal.askSecret(question, signal);
+  const secret = await terminal.promptSecret(question, signal);
   if (secret !== '') return secret;
   throw new AppError('INVALID_INPUT', { message: 'the input was empty, so nothing was changed' });
 };
 
-/** A new password, asked for twice. Throws INVALID_INPUT as above, and when the two differ. */
-export const askNewPassword = async (session: Session): Promise<string> => {
-  const instead = 'Use --password-stdin to read the password from standard input.';
-  const first = await askSecret(session, 'New password: ', instead);
-  if ((await askSecret(session, 'Retype password: ', instead)) === first) return first;
+/**
+ * Prompts for a new password twice.
+ * @throws AppError `INVALID_INPUT` if the terminal is not interactive, or if the inputs are empty or differ.
+ */
+export const promptForNewPassword = async (session: Session): Promise<string> => {
+  const nonInteractiveHint = 'Use --password-stdin to read the password from standard input.';
+  const first = await promptForSecret(session, 'New password: ', nonInteractiveHint);
+  if ((await promptForSecret(session, 'Retype password: ', nonInteractiveHint)) === first) return first;
   throw new AppError('INVALID_INPUT', { message: 'the passwords do not match, so nothing was changed' });
 };

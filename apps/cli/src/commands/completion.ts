@@ -3,14 +3,17 @@ import { bashScript } from '../completion/bash';
 import { fishScript } from '../completion/fish';
 import { describeTree } from '../completion/tree';
 import { zshScript } from '../completion/zsh';
-import { type Run, verb } from './command';
+import { type ActionWrapper, defineCommand } from './command';
 
 const SCRIPTS = { bash: bashScript, zsh: zshScript, fish: fishScript } as const;
 type Shell = keyof typeof SCRIPTS;
 
-/** `program` gives the tree of commands once it is whole. */
-export const completionCommand = (run: Run, program: () => Command): Command =>
-  verb(
+/**
+ * `quorate completion`: prints a shell completion script. `getProgram` is called only when the command runs, because
+ * the command tree is still incomplete while this command is being built.
+ */
+export const completionCommand = (run: ActionWrapper, getProgram: () => Command): Command =>
+  defineCommand(
     'completion',
     'Print a shell completion script. The script completes commands, options and the names of resources such as VMs and nodes.',
     [
@@ -23,6 +26,6 @@ export const completionCommand = (run: Run, program: () => Command): Command =>
     .addArgument(new Argument('<shell>', 'shell to generate the script for').choices(Object.keys(SCRIPTS)))
     .action(
       run(async (session, _options, [shell = 'bash']) => {
-        session.terminal.out(SCRIPTS[shell as Shell](describeTree(program())));
+        session.terminal.out(SCRIPTS[shell as Shell](describeTree(getProgram())));
       }),
     );

@@ -1,21 +1,26 @@
-import { AppError } from '@quorate/core/errors/app-error';
-import { contextNamed, withoutContext } from '../context/contexts';
-import { contextsView, contextView, describeContexts } from '../view/contexts';
-import { type AddCommand, confirm, noun, show, verb } from './command';
+// Implements `quorate config`, which manages the contexts (saved cluster connections) in the local configuration file.
+// These commands never contact a cluster.
 
-const configListCommand: AddCommand = (run) =>
-  verb('list', 'List the contexts created by "quorate login", and mark the current context.', [
+import { AppError } from '@quorate/core/errors/app-error';
+import { getContext, withoutContext } from '../context/contexts';
+import { describeContexts, formatContext, formatContexts } from '../view/contexts';
+import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult } from './command';
+
+const configListCommand: CommandFactory = (run) =>
+  defineCommand('list', 'List the contexts created by "quorate login", and mark the current context.', [
     'quorate config list',
     `quorate config list --json | jq -r '.contexts[] | select(.isCurrent).name'`,
   ]).action(
     run(async (session) => {
       const contexts = describeContexts(await session.contexts.read());
-      show(session, { file: session.contexts.path, contexts }, () => contextsView(contexts, session.terminal.now()));
+      printResult(session, { file: session.contexts.path, contexts }, () =>
+        formatContexts(contexts, session.terminal.now()),
+      );
     }),
   );
 
-const configRemoveCommand: AddCommand = (run) =>
-  verb(
+const configDeleteCommand: CommandFactory = (run) =>
+  defineCommand(
     'delete',
     'Delete a context from this computer. Its API token is not revoked, so run "quorate logout" before you delete the context.',
     ['quorate config delete laptop', 'quorate config delete laptop --yes'],
@@ -24,58 +29,62 @@ const configRemoveCommand: AddCommand = (run) =>
     .option('--yes', 'skip the confirmation prompt')
     .action(
       run(async (session, options: { yes?: boolean }, [name = '']) => {
-        const all = await session.contexts.read();
-        contextNamed(all, name);
+        const config = await session.contexts.read();
+        getContext(config, name);
         if (!options.yes)
           await confirm(session, {
-            word: name,
-            doing: `deleting context ${name}`,
-            act: 'delete this context',
-            done: 'deleted',
+            expected: name,
+            operation: `deleting context ${name}`,
+            action: 'delete this context',
+            pastParticiple: 'deleted',
           });
-        await session.contexts.write(withoutContext(all, name));
-        show(session, { removed: name }, () => `deleted context ${name}\n`);
+        await session.contexts.write(withoutContext(config, name));
+        printResult(session, { removed: name }, () => `deleted context ${name}\n`);
       }),
     );
 
-const configShowCommand: AddCommand = (run) =>
-  verb('show', "Show a context's endpoints, trusted CA and user. The API token is never printed.", [
+const configShowCommand: CommandFactory = (run) =>
+  defineCommand('show', "Show a context's endpoints, trusted CA and user. The API token is never printed.", [
     'quorate config show',
     `quorate config show production --json | jq -r '.endpoints[]'`,
   ])
     .argument('[context]', 'context name (default: the current context)')
     .action(
-      run(async (session, _options, [given]) => {
-        const all = await session.contexts.read();
-        const name = given ?? session.options.context ?? (session.env.QUORATE_CONTEXT || all.current);
+      run(async (session, _options, [nameArgument]) => {
+        const config = await session.contexts.read();
+        const name = nameArgument ?? session.options.context ?? (session.env.QUORATE_CONTEXT || config.current);
         if (!name)
           throw new AppError('NOT_FOUND', {
             message: 'no current context is set',
             hint: 'Specify a context name. Run "quorate config list" to list the contexts.',
           });
-        contextNamed(all, name);
-        const context = describeContexts(all).filter((one) => one.name === name);
-        show(session, context[0], () => context.map((one) => contextView(one, session.terminal.now())).join(''));
+        getContext(config, name);
+        const matches = describeContexts(config).filter((candidate) => candidate.name === name);
+        printResult(session, matches[0], () =>
+          matches.map((candidate) => formatContext(candidate, session.terminal.now())).join(''),
+        );
       }),
     );
 
-const configUseCommand: AddCommand = (run) =>
-  verb('use', 'Set the current context, which is used by commands without --context, --endpoint or --socket.', [
-    'quorate config use production',
-  ])
+const configUseCommand: CommandFactory = (run) =>
+  defineCommand(
+    'use',
+    'Set the current context, which is used by commands without --context, --endpoint or --socket.',
+    ['quorate config use production'],
+  )
     .argument('<context>', 'context name, as shown by "quorate config list"')
     .action(
       run(async (session, _options, [name = '']) => {
-        const all = await session.contexts.read();
-        contextNamed(all, name);
-        await session.contexts.write({ ...all, current: name });
-        show(session, { current: name }, () => `switched to context ${name}\n`);
+        const config = await session.contexts.read();
+        getContext(config, name);
+        await session.contexts.write({ ...config, current: name });
+        printResult(session, { current: name }, () => `switched to context ${name}\n`);
       }),
     );
 
-/** `quorate config …`. */
-export const configCommand = noun(
+/** The `quorate config` command group. */
+export const configCommand = defineCommandGroup(
   'config',
   "Manage client contexts. A context stores a cluster's endpoints, its trusted CA and your credentials.",
-  [configListCommand, configUseCommand, configShowCommand, configRemoveCommand],
+  [configListCommand, configUseCommand, configShowCommand, configDeleteCommand],
 );

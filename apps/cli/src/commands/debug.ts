@@ -1,45 +1,59 @@
+// Implements `quorate debug`, which collects host statistics, logs and debug bundles from the replicas.
+
 import { writeFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClusterStatusSchema } from '@quorate/core/api/cluster';
 import {
   DebugBundleSchema,
+  type HostStats,
   type HostsOutput,
   HostsOutputSchema,
   LOG_LINES_MAX,
   type LogLine,
   ReadLogInputSchema,
   ReadLogOutputSchema,
-  SHOWN_LEVELS,
-  type Vitals,
+  VISIBLE_LOG_LEVELS,
 } from '@quorate/core/api/diagnostics';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { bundleFileName } from '@quorate/core/health/bundle-name';
 import { Option } from 'commander';
 import type { z } from 'zod';
 import type { Session } from '../session';
-import { type Column, oneLine, table } from '../view/table';
-import { bytes, count } from '../view/words';
-import { type AddCommand, checkInput, isRetryableQueryError, noun, show, verb, wholeNumber } from './command';
-import { tellLost, watchPoll } from './watch';
+import { count, formatBytes } from '../view/format';
+import { type Column, formatTable, sanitizeLine } from '../view/table';
+import {
+  type CommandFactory,
+  defineCommand,
+  defineCommandGroup,
+  isRetryableQueryError,
+  parseWholeNumber,
+  printResult,
+  validateInput,
+} from './command';
+import { createDisconnectReporter, watchByPolling } from './watch';
 
 type Host = HostsOutput['hosts'][number];
 
-const hostsView = ({ hosts }: HostsOutput, { terminal }: Session): string => {
-  const of = (title: string, cell: (vitals: Vitals) => string, extra?: number): Column<Host> => ({
+const formatHosts = ({ hosts }: HostsOutput, { terminal }: Session): string => {
+  const statsColumn = (title: string, cell: (stats: HostStats) => string, extra?: number): Column<Host> => ({
     title,
-    cell: ({ vitals }) => (vitals === null ? '-' : cell(vitals)),
+    cell: ({ vitals: stats }) => (stats === null ? '-' : cell(stats)),
     ...(extra === undefined ? {} : { extra }),
   });
-  const use = (one: Vitals['etcd']): string => (one === null ? '-' : `${one.cpuPercent}%, ${bytes(one.residentBytes)}`);
+  const formatProcessUsage = (usage: HostStats['etcd']): string =>
+    usage === null ? '-' : `${usage.cpuPercent}%, ${formatBytes(usage.residentBytes)}`;
   const columns = [
     { title: 'REPLICA', cell: ({ replica }: Host) => replica },
-    of('CPU', ({ cpu }) => `${cpu.busyPercent}% of ${count(cpu.count, 'CPU')}`),
-    of('MEMORY FREE', ({ memory }) => `${bytes(memory.availableBytes)} of ${bytes(memory.totalBytes)}`),
-    of('DISK FREE', ({ disks }) => disks.map(({ freeBytes }) => bytes(freeBytes)).join(', ')),
-    of('QUORATED', ({ daemon }) => use(daemon), 2),
-    of('ETCD', ({ etcd }) => use(etcd), 2),
-    of('CLOCK OFFSET', ({ clockOffsetMs }) => `${clockOffsetMs > 0 ? '+' : ''}${clockOffsetMs} ms`),
-    of(
+    statsColumn('CPU', ({ cpu }) => `${cpu.busyPercent}% of ${count(cpu.count, 'CPU')}`),
+    statsColumn(
+      'MEMORY FREE',
+      ({ memory }) => `${formatBytes(memory.availableBytes)} of ${formatBytes(memory.totalBytes)}`,
+    ),
+    statsColumn('DISK FREE', ({ disks }) => disks.map(({ freeBytes }) => formatBytes(freeBytes)).join(', ')),
+    statsColumn('QUORATED', ({ daemon }) => formatProcessUsage(daemon), 2),
+    statsColumn('ETCD', ({ etcd }) => formatProcessUsage(etcd), 2),
+    statsColumn('CLOCK OFFSET', ({ clockOffsetMs }) => `${clockOffsetMs > 0 ? '+' : ''}${clockOffsetMs} ms`),
+    statsColumn(
       'LATENCY (RTT)',
       ({ roundTrips }) =>
         roundTrips.map(({ to, ms }) => `${to} ${ms === null ? 'unreachable' : `${ms} ms`}`).join(', '),
@@ -47,13 +61,13 @@ const hostsView = ({ hosts }: HostsOutput, { terminal }: Session): string => {
     ),
   ];
   return [
-    table<Host>(columns, hosts, terminal),
-    ...hosts.flatMap(({ problem }) => (problem === null ? [] : [`${oneLine(problem)}\n`])),
+    formatTable<Host>(columns, hosts, terminal),
+    ...hosts.flatMap(({ problem }) => (problem === null ? [] : [`${sanitizeLine(problem)}\n`])),
   ].join('');
 };
 
-const hostsCommand: AddCommand = (run) =>
-  verb(
+const hostsCommand: CommandFactory = (run) =>
+  defineCommand(
     'hosts',
     "Show CPU usage, free memory, free disk space, clock offset and network latency for each replica's host. Works without quorum.",
     ['quorate debug hosts', 'quorate debug hosts --watch'],
@@ -62,16 +76,17 @@ const hostsCommand: AddCommand = (run) =>
     .action(
       run(async (session, { watch }: { watch?: boolean }) => {
         const client = await session.connect();
-        const read = () => client.ask(HostsOutputSchema, (api, at) => api.diagnostics.hosts.query(undefined, at));
-        if (watch) return watchPoll(session, read, (all) => hostsView(all, session));
-        const all = await read();
-        return show(session, all, () => hostsView(all, session));
+        const read = () =>
+          client.request(HostsOutputSchema, (api, callOptions) => api.diagnostics.hosts.query(undefined, callOptions));
+        if (watch) return watchByPolling(session, read, (response) => formatHosts(response, session));
+        const response = await read();
+        return printResult(session, response, () => formatHosts(response, session));
       }),
     );
 
-const FOLLOW_MS = 1_000;
-const lineView = ({ at, level, message, facts }: LogLine): string =>
-  `${oneLine(`${at}  ${level.padEnd(5)}  ${message}  ${facts}`).trim()}\n`;
+const LOG_POLL_INTERVAL_MS = 1_000;
+const formatLogLine = ({ at, level, message, facts }: LogLine): string =>
+  `${sanitizeLine(`${at}  ${level.padEnd(5)}  ${message}  ${facts}`).trim()}\n`;
 
 type LogOptions = {
   readonly etcd?: boolean;
@@ -81,14 +96,14 @@ type LogOptions = {
   readonly follow?: boolean;
 };
 
-const logCommand: AddCommand = (run) =>
-  verb('logs', 'Print the most recent log lines of a replica. Works without quorum.', [
+const logCommand: CommandFactory = (run) =>
+  defineCommand('logs', 'Print the most recent log lines of a replica. Works without quorum.', [
     'quorate debug logs quorate-1 --level warn',
     'quorate debug logs quorate-1 --etcd --text election --follow',
   ])
     .argument('[replica]', 'replica name (default: the connected replica)')
     .option('--etcd', "show the replica's etcd log instead of the quorated log")
-    .addOption(new Option('--level <level>', 'minimum log level to show').choices(SHOWN_LEVELS).default('debug'))
+    .addOption(new Option('--level <level>', 'minimum log level to show').choices(VISIBLE_LOG_LEVELS).default('debug'))
     .option('--text <text>', 'show only lines that contain this text (case-insensitive)')
     .option('--limit <n>', `number of recent lines to show, up to ${LOG_LINES_MAX}`, '200')
     .option('--follow', 'stream new log lines until interrupted')
@@ -97,23 +112,27 @@ const logCommand: AddCommand = (run) =>
         const client = await session.connect();
         const replica =
           name ??
-          (await client.ask(ClusterStatusSchema, (api, at) => api.cluster.status.query(undefined, at))).servedBy.name;
-        const input = checkInput(ReadLogInputSchema, {
+          (
+            await client.request(ClusterStatusSchema, (api, callOptions) =>
+              api.cluster.status.query(undefined, callOptions),
+            )
+          ).servedBy.name;
+        const input = validateInput(ReadLogInputSchema, {
           replica,
           source: etcd ? 'etcd' : 'daemon',
           level,
           text,
-          limit: wholeNumber('--limit', limit),
+          limit: parseWholeNumber('--limit', limit),
         });
-        const print = async (asked: z.input<typeof ReadLogInputSchema>): Promise<string> => {
-          const { lines, cursor, hasGap } = await client.ask(ReadLogOutputSchema, (api, at) =>
-            api.diagnostics.log.query(asked, at),
+        const print = async (request: z.input<typeof ReadLogInputSchema>): Promise<string> => {
+          const { lines, cursor, hasGap } = await client.request(ReadLogOutputSchema, (api, callOptions) =>
+            api.diagnostics.log.query(request, callOptions),
           );
           if (hasGap)
             session.terminal.err(
               `some log lines may be missing because ${replica} restarted or its log buffer overflowed\n`,
             );
-          for (const line of lines) show(session, line, () => lineView(line));
+          for (const line of lines) printResult(session, line, () => formatLogLine(line));
           return cursor;
         };
         const cursor = await print(input);
@@ -121,27 +140,34 @@ const logCommand: AddCommand = (run) =>
       }),
     );
 
-/** Also while the replica is away: what it says when it is back is what people wait for. */
-const followLog = async (session: Session, first: string, print: (after: string) => Promise<string>): Promise<void> => {
+/**
+ * Polls for new log lines until the command is interrupted. Polling continues while the replica is unreachable, because
+ * users usually want to see what the replica logs after it comes back.
+ */
+const followLog = async (
+  session: Session,
+  firstCursor: string,
+  print: (after: string) => Promise<string>,
+): Promise<void> => {
   const { signal } = session;
-  for (let cursor = first, isLost = false; ; ) {
-    await sleep(FOLLOW_MS, undefined, { signal }).catch(() => undefined);
+  for (let cursor = firstCursor, isDisconnected = false; ; ) {
+    await sleep(LOG_POLL_INTERVAL_MS, undefined, { signal }).catch(() => undefined);
     if (signal.aborted) return;
     try {
       cursor = await print(cursor);
-      isLost = false;
+      isDisconnected = false;
     } catch (thrown) {
       if (signal.aborted) return;
       const error = toAppError(thrown);
       if (!isRetryableQueryError(error) && error.code !== 'HOST_UNREACHABLE') throw error;
-      if (!isLost) tellLost(session)(error);
-      isLost = true;
+      if (!isDisconnected) createDisconnectReporter(session)(error);
+      isDisconnected = true;
     }
   }
 };
 
-const bundleCommand: AddCommand = (run) =>
-  verb(
+const bundleCommand: CommandFactory = (run) =>
+  defineCommand(
     'bundle',
     'Create a debug bundle with the status, settings, events and logs of all replicas. Secrets are excluded. Works without quorum.',
     ['quorate debug bundle', 'quorate debug bundle --to /tmp/debug-bundle.json'],
@@ -152,8 +178,8 @@ const bundleCommand: AddCommand = (run) =>
     )
     .action(
       run(async (session, { to }: { to?: string }) => {
-        const bundle = await (await session.connect()).ask(DebugBundleSchema, (api, at) =>
-          api.diagnostics.bundle.query(undefined, at),
+        const bundle = await (await session.connect()).request(DebugBundleSchema, (api, callOptions) =>
+          api.diagnostics.bundle.query(undefined, callOptions),
         );
         const file = to ?? bundleFileName(bundle);
         await writeFile(file, `${JSON.stringify(bundle, null, 1)}\n`, { mode: 0o600, flag: 'wx' }).catch(
@@ -166,15 +192,17 @@ const bundleCommand: AddCommand = (run) =>
           },
         );
         const { parts, missing } = bundle;
-        const without = Object.entries(missing).map(([part, why]) => `${oneLine(`skipped ${part}: ${why}`)}\n`);
-        const told = `Wrote ${count(Object.keys(parts).length, 'section')} to ${file}. The bundle contains names and addresses but no secrets. Review it before you share it.\n`;
-        show(session, { file, parts: Object.keys(parts), missing }, () => [...without, told].join(''));
+        const skippedLines = Object.entries(missing).map(
+          ([section, reason]) => `${sanitizeLine(`skipped ${section}: ${reason}`)}\n`,
+        );
+        const summary = `Wrote ${count(Object.keys(parts).length, 'section')} to ${file}. The bundle contains names and addresses but no secrets. Review it before you share it.\n`;
+        printResult(session, { file, parts: Object.keys(parts), missing }, () => [...skippedLines, summary].join(''));
       }),
     );
 
-/** `quorate debug …`. */
-export const debugCommand = noun('debug', 'Collect logs, host metrics and debug bundles from any replica.', [
-  hostsCommand,
-  logCommand,
-  bundleCommand,
-]);
+/** The `quorate debug` command group. */
+export const debugCommand = defineCommandGroup(
+  'debug',
+  'Collect logs, host metrics and debug bundles from any replica.',
+  [hostsCommand, logCommand, bundleCommand],
+);

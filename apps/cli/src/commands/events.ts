@@ -1,3 +1,5 @@
+// Implements `quorate cluster events`, which lists the cluster's events or streams new ones.
+
 import { EventsMessageSchema, ListEventsOutputSchema } from '@quorate/core/api/events';
 import { AppError } from '@quorate/core/errors/app-error';
 import { EVENT_TYPES, type QuorateEvent } from '@quorate/core/events/event';
@@ -5,56 +7,58 @@ import { type EventFilter, eventMatcher, expandTypes } from '@quorate/core/event
 import { formatTime } from '@quorate/core/text/format';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
-import { eventsView } from '../view/events';
-import { oneLine } from '../view/table';
-import { type AddCommand, verb } from './command';
-import { type ListOptions, parseLimit, showPages, withPaging } from './paging';
-import { tellLost } from './watch';
+import { formatEvents } from '../view/events';
+import { sanitizeLine } from '../view/table';
+import { type CommandFactory, defineCommand } from './command';
+import { type ListOptions, parseLimit, printPages, withPaging } from './paging';
+import { createDisconnectReporter } from './watch';
 
-type Follow = {
+type FollowOptions = {
   readonly client: QuorateClient;
-  /** How many of those that happened already. */
-  readonly first: number;
+  /** The number of past events to print before streaming new events. */
+  readonly backlogSize: number;
   readonly filter: EventFilter;
 };
 
 /**
- * Prints the latest events, oldest first, then each new one, one line each, until it is interrupted. When a replica is lost the stream goes on at
- * another behind the last event, so none is left out; what comes twice after a gap is printed once.
+ * Prints the latest events, oldest first, and then each new event until the command is interrupted. If the replica
+ * fails, the stream resumes on another replica after the last event, so no event is missed. An event that is sent again
+ * after a gap is printed only once.
  */
-const followEvents = async (session: Session, { client, first, filter }: Follow): Promise<void> => {
+const followEvents = async (session: Session, { client, backlogSize, filter }: FollowOptions): Promise<void> => {
   const { terminal, isJson } = session;
-  const isWanted = eventMatcher(filter);
-  let printed: ReadonlySet<string> | null = null;
+  const matchesFilter = eventMatcher(filter);
+  let seenIds: ReadonlySet<string> | null = null;
   const messages = client.follow(
     EventsMessageSchema,
     (api, observer) => api.events.watch.subscribe(undefined, observer),
-    { onLost: tellLost(session) },
+    { onLost: createDisconnectReporter(session) },
   );
   for await (const { kind, events } of messages) {
-    const before: ReadonlySet<string> = printed ?? new Set();
+    const previousIds: ReadonlySet<string> = seenIds ?? new Set();
     const oldestFirst = kind === 'reset' ? events.toReversed() : events;
-    const fresh = oldestFirst.filter((event) => !before.has(event.id) && isWanted(event));
-    for (const event of printed === null ? fresh.slice(-first) : fresh)
-      terminal.out(isJson ? session.serialize(event) : eventLine(event));
-    // A reset repeats at most one page of the newest: those are what must be remembered.
-    printed = new Set([
-      ...(kind === 'reset' ? [] : [...before].slice(-REMEMBERED)),
+    const newEvents = oldestFirst.filter((event) => !previousIds.has(event.id) && matchesFilter(event));
+    for (const event of seenIds === null ? newEvents.slice(-backlogSize) : newEvents)
+      terminal.out(isJson ? session.serialize(event) : formatEventLine(event));
+    // A reset message repeats at most one page of the newest events, so only recent IDs must be remembered.
+    seenIds = new Set([
+      ...(kind === 'reset' ? [] : [...previousIds].slice(-MAX_REMEMBERED_IDS)),
       ...oldestFirst.map(({ id }) => id),
     ]);
   }
 };
 
-/** More than the newest page that a reset brings. */
-const REMEMBERED = 1_000;
+/** The number of recent event IDs kept for deduplication. It exceeds the size of the page in a reset message. */
+const MAX_REMEMBERED_IDS = 1_000;
 
-const eventLine = ({ at, type, subject, detail, event_src_id }: QuorateEvent): string =>
-  `${oneLine([formatTime(at), type, subject, detail].filter((part) => part !== '').join('  '))}  (${oneLine(event_src_id)})\n`;
+const formatEventLine = ({ at, type, subject, detail, event_src_id }: QuorateEvent): string =>
+  `${sanitizeLine([formatTime(at), type, subject, detail].filter((part) => part !== '').join('  '))}  (${sanitizeLine(event_src_id)})\n`;
 
 type EventsOptions = ListOptions & EventFilter & { readonly follow?: boolean };
 
-export const eventsCommand: AddCommand = (run) =>
-  withPaging(verb('events', 'List cluster events, newest first.'))
+/** The `quorate cluster events` command. */
+export const eventsCommand: CommandFactory = (run) =>
+  withPaging(defineCommand('events', 'List cluster events, newest first.'))
     .option('--type <types>', 'filter by comma-separated event types or categories, such as leader,member.removed')
     .option('--subject <name>', 'filter by the affected resource, such as a member or token name')
     .option('--replica <member>', 'filter by the replica that reported the event')
@@ -74,20 +78,32 @@ Examples:
       run(async (session, options: EventsOptions) => {
         const client = await session.connect();
         const { type, subject, replica, text } = options;
-        const filter: EventFilter = { type: type === undefined ? undefined : knownTypes(type), subject, replica, text };
+        const filter: EventFilter = {
+          type: type === undefined ? undefined : parseEventTypes(type),
+          subject,
+          replica,
+          text,
+        };
         const read = (page: { limit: number; cursor?: string }) =>
-          client.ask(ListEventsOutputSchema, (api, at) => api.events.list.query({ ...page, ...filter }, at));
-        if (options.follow === true) return followEvents(session, { client, first: parseLimit(options.limit), filter });
-        return showPages(session, options, {
+          client.request(ListEventsOutputSchema, (api, callOptions) =>
+            api.events.list.query({ ...page, ...filter }, callOptions),
+          );
+        if (options.follow === true)
+          return followEvents(session, { client, backlogSize: parseLimit(options.limit), filter });
+        return printPages(session, options, {
           read,
-          join: (before, next) => ({ ...next, events: [...before.events, ...next.events] }),
-          view: eventsView,
+          merge: (previous, next) => ({ ...next, events: [...previous.events, ...next.events] }),
+          view: formatEvents,
         });
       }),
     );
 
-/** Throws INVALID_INPUT for a name that no event has: a filter that lets nothing through would look like a quiet cluster. */
-const knownTypes = (list: string): string => {
+/**
+ * Validates and normalizes a comma-separated list of event types.
+ * @throws AppError `INVALID_INPUT` for an unknown type, because a filter that matches nothing would make the cluster
+ *   look idle.
+ */
+const parseEventTypes = (list: string): string => {
   const names = list.split(',').map((name) => name.trim());
   const unknown = names.find((name) => expandTypes(name).length === 0);
   if (unknown === undefined) return names.join(',');

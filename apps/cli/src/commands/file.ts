@@ -1,3 +1,6 @@
+// Implements `quorate file`, which manages files that are replicated to all replicas. Uploads and downloads are
+// resumable and are verified with SHA-256.
+
 import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { open, rename, rm, stat } from 'node:fs/promises';
@@ -18,71 +21,87 @@ import { describeCopies } from '@quorate/core/files/describe-copies';
 import { systemClock } from '@quorate/kit/clock';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
-import { table } from '../view/table';
-import { bytes } from '../view/words';
-import { createProgress } from './backup';
-import { type AddCommand, checkInput, confirm, isRetryableQueryError, noun, show, verb } from './command';
+import { formatBytes } from '../view/format';
+import { formatTable } from '../view/table';
+import {
+  type CommandFactory,
+  confirm,
+  defineCommand,
+  defineCommandGroup,
+  isRetryableQueryError,
+  printResult,
+  validateInput,
+} from './command';
+import { createProgressReporter } from './transfer-progress';
 
-const NAME = ['<name>', 'file name, as shown by "quorate file list"'] as const;
-const PIECE_BYTES = 1024 * 1024;
-/** In a row, without a byte more. */
-const TRIES = 6;
-const PAUSE_MS = 500;
+const NAME_ARGUMENT = ['<name>', 'file name, as shown by "quorate file list"'] as const;
+const CHUNK_BYTES = 1024 * 1024;
+/** The maximum number of consecutive download attempts that receive no data. */
+const MAX_ATTEMPTS = 6;
+const RETRY_DELAY_MS = 500;
 
-const sumOf = async (file: string, signal: AbortSignal): Promise<string> => {
+const hashFile = async (file: string, signal: AbortSignal): Promise<string> => {
   const hash = createHash('sha256');
-  for await (const piece of createReadStream(file, { highWaterMark: PIECE_BYTES, signal })) hash.update(piece);
+  for await (const chunk of createReadStream(file, { highWaterMark: CHUNK_BYTES, signal })) hash.update(chunk);
   return hash.digest('hex');
 };
 
-const ask = (client: QuorateClient, name: string) =>
-  client.ask(GetFileOutputSchema, (api, at) => api.files.get.query({ name }, at));
+const getFileInfo = (client: QuorateClient, name: string) =>
+  client.request(GetFileOutputSchema, (api, callOptions) => api.files.get.query({ name }, callOptions));
 
-/** Brings a file of this host to the cluster, and resolves when a majority has it. */
-export const sendFile = async (
+/**
+ * Uploads a local file to the cluster, resuming an earlier upload if possible. Resolves when a majority of the voters
+ * has stored the file.
+ * @throws AppError `INVALID_INPUT` if the file cannot be read or is truncated during the upload.
+ */
+export const uploadFile = async (
   session: Session,
   client: QuorateClient,
   { file, name }: { readonly file: string; readonly name: string },
 ): Promise<StoredFile> => {
   const { signal } = session;
-  const found = await stat(file).catch(() => null);
-  const sha256 = found?.isFile() ? await sumOf(file, signal).catch(() => null) : null;
+  const stats = await stat(file).catch(() => null);
+  const sha256 = stats?.isFile() ? await hashFile(file, signal).catch(() => null) : null;
   signal.throwIfAborted();
-  if (found === null || sha256 === null)
+  if (stats === null || sha256 === null)
     throw new AppError('INVALID_INPUT', {
       message: `cannot read ${file}`,
       hint: 'Specify a regular file, not a directory or a pipe.',
     });
-  const sizeBytes = found.size;
-  const told = createProgress(session, sizeBytes);
-  const from = async function* (start: number): AsyncGenerator<Buffer> {
-    let at = start;
-    for await (const piece of start < sizeBytes
-      ? createReadStream(file, { start, end: sizeBytes - 1, highWaterMark: PIECE_BYTES })
+  const sizeBytes = stats.size;
+  const reportProgress = createProgressReporter(session, sizeBytes);
+  const readFrom = async function* (start: number): AsyncGenerator<Buffer> {
+    let position = start;
+    for await (const chunk of start < sizeBytes
+      ? createReadStream(file, { start, end: sizeBytes - 1, highWaterMark: CHUNK_BYTES })
       : []) {
-      yield piece;
-      at += piece.length;
-      told(at);
+      yield chunk;
+      position += chunk.length;
+      reportProgress(position);
     }
-    if (at < sizeBytes) throw new AppError('INVALID_INPUT', { message: `${file} was truncated during the upload` });
+    if (position < sizeBytes)
+      throw new AppError('INVALID_INPUT', { message: `${file} was truncated during the upload` });
   };
   return putFile({
-    begin: () => client.ask(FileUploadSchema, (api, at) => api.files.upload.mutate({ name, sizeBytes, sha256 }, at)),
+    startUpload: () =>
+      client.request(FileUploadSchema, (api, position) =>
+        api.files.upload.mutate({ name, sizeBytes, sha256 }, position),
+      ),
     send: (to, offset) => {
-      if (offset > 0 && !session.isJson) session.terminal.err(`resuming the upload at ${bytes(offset)}\n`);
+      if (offset > 0 && !session.isJson) session.terminal.err(`resuming the upload at ${formatBytes(offset)}\n`);
       return client.putFile(StoredFileSchema, {
         path: to,
-        body: Readable.from(from(offset), { objectMode: false }),
+        body: Readable.from(readFrom(offset), { objectMode: false }),
         sizeBytes: sizeBytes - offset,
       });
     },
-    look: async () => (await ask(client, name)).file,
+    getStatus: async () => (await getFileInfo(client, name)).file,
     sleep: (ms) => systemClock.sleep(ms, signal),
   });
 };
 
-const putCommand: AddCommand = (run) =>
-  verb(
+const putCommand: CommandFactory = (run) =>
+  defineCommand(
     'put',
     'Upload a file and replicate it to all replicas. Returns when a majority of the voters has stored the file. Run the command again to resume an interrupted upload.',
     ['quorate file put debian-13.iso', 'quorate file put build/disk.qcow2 --name router-4.2.qcow2'],
@@ -91,40 +110,44 @@ const putCommand: AddCommand = (run) =>
     .option('--name <name>', 'name of the file in the cluster (default: the local file name)')
     .action(
       run(async (session, options: { readonly name?: string }, [file = '']) => {
-        const { name } = checkInput(NamedFileSchema, { name: options.name ?? path.basename(file) });
-        const stored = await sendFile(session, await session.connect(), { file, name });
+        const { name } = validateInput(NamedFileSchema, { name: options.name ?? path.basename(file) });
+        const stored = await uploadFile(session, await session.connect(), { file, name });
         const { sizeBytes, sha256 } = stored;
-        show(
+        printResult(
           session,
           stored,
           () =>
-            `uploaded ${name}: ${bytes(sizeBytes)}, ${stored.copies} of ${stored.replicas.length} copies so far, SHA-256 ${sha256}\n`,
+            `uploaded ${name}: ${formatBytes(sizeBytes)}, ${stored.copies} of ${stored.replicas.length} copies so far, SHA-256 ${sha256}\n`,
         );
       }),
     );
 
-type Fetching = { readonly client: QuorateClient; readonly file: StoredFile; readonly part: string };
+type Download = { readonly client: QuorateClient; readonly file: StoredFile; readonly tempFile: string };
 
-/** Adds to the part what it lacks. */
-const fetchRest = async (session: Session, { client, file, part }: Fetching): Promise<void> => {
-  const told = createProgress(session, file.sizeBytes);
-  const handle = await open(part, 'a', 0o600);
+/** Appends the missing bytes to the temporary file, retrying after transient errors. */
+const downloadRemainder = async (session: Session, { client, file, tempFile }: Download): Promise<void> => {
+  const reportProgress = createProgressReporter(session, file.sizeBytes);
+  const handle = await open(tempFile, 'a', 0o600);
   try {
-    for (let tries = 1, size = (await handle.stat()).size; size < file.sizeBytes; tries += 1) {
-      const { content, file: now } = await ask(client, file.name);
-      if (now.sha256 !== file.sha256)
+    for (let attempts = 1, size = (await handle.stat()).size; size < file.sizeBytes; attempts += 1) {
+      const { content, file: current } = await getFileInfo(client, file.name);
+      if (current.sha256 !== file.sha256)
         throw new AppError('CONFLICT', { message: `${file.name} was replaced during the download` });
       try {
-        for await (const piece of client.getFile(content, size)) {
-          await handle.appendFile(piece);
-          size += piece.length;
-          tries = 0;
-          told(size);
+        for await (const chunk of client.getFile(content, size)) {
+          await handle.appendFile(chunk);
+          size += chunk.length;
+          attempts = 0;
+          reportProgress(size);
         }
       } catch (error) {
-        if (!isAppError(error) || tries >= TRIES || !(isRetryableQueryError(error) || error.code === 'FILE_CORRUPT'))
+        if (
+          !isAppError(error) ||
+          attempts >= MAX_ATTEMPTS ||
+          !(isRetryableQueryError(error) || error.code === 'FILE_CORRUPT')
+        )
           throw error;
-        await systemClock.sleep(PAUSE_MS * tries, session.signal);
+        await systemClock.sleep(RETRY_DELAY_MS * attempts, session.signal);
       }
     }
     await handle.sync();
@@ -133,57 +156,64 @@ const fetchRest = async (session: Session, { client, file, part }: Fetching): Pr
   }
 };
 
-/** Takes its place only when it is right. What was pieced together may hold a wrong piece: then once more, from its beginning. */
-const save = async (
+/**
+ * Downloads a file to a temporary path and renames it once its checksum matches. A download that was assembled from
+ * several attempts may contain a corrupt chunk, so a mismatch restarts the download from the beginning.
+ */
+const downloadFile = async (
   session: Session,
-  { client, file, to }: Omit<Fetching, 'part'> & { readonly to: string },
+  { client, file, to }: Omit<Download, 'tempFile'> & { readonly to: string },
 ): Promise<void> => {
-  const part = `${to}.${file.sha256.slice(0, 12)}.part`;
+  const tempFile = `${to}.${file.sha256.slice(0, 12)}.part`;
   for (let round = 0; round < 3; round += 1) {
-    await fetchRest(session, { client, file, part });
-    if ((await sumOf(part, session.signal)) === file.sha256) return rename(part, to);
-    await rm(part);
+    await downloadRemainder(session, { client, file, tempFile });
+    if ((await hashFile(tempFile, session.signal)) === file.sha256) return rename(tempFile, to);
+    await rm(tempFile);
   }
   throw new AppError('FILE_CORRUPT', { message: `the download of ${file.name} does not match its SHA-256 checksum` });
 };
 
-const getCommand: AddCommand = (run) =>
-  verb(
+const getCommand: CommandFactory = (run) =>
+  defineCommand(
     'get',
     'Download a file and verify its SHA-256 checksum. Fails over between replicas. Run the command again to resume an interrupted download.',
     ['quorate file get debian-13.iso --to /srv/images/debian.iso'],
   )
-    .argument(...NAME)
+    .argument(...NAME_ARGUMENT)
     .option('--to <file>', 'output file, created with mode 0600 (default: the file name in the current directory)')
     .option('--force', 'overwrite the output file if it exists')
     .action(
       run(async (session, options: { readonly to?: string; readonly force?: boolean }, [name = '']) => {
-        checkInput(NamedFileSchema, { name }, 'file get');
+        validateInput(NamedFileSchema, { name }, 'file get');
         const { to = name, force = false } = options;
-        const there = await stat(to).catch(() => null);
-        if (there !== null && !(force && there.isFile()))
+        const existing = await stat(to).catch(() => null);
+        if (existing !== null && !(force && existing.isFile()))
           throw new AppError('INVALID_INPUT', {
             message: `${to} already exists`,
             hint: 'Specify a different path with --to, or use --force to overwrite a regular file.',
           });
         const client = await session.connect();
-        const { file } = await ask(client, name);
-        await save(session, { client, file, to }).catch((cause: unknown) => {
+        const { file } = await getFileInfo(client, name);
+        await downloadFile(session, { client, file, to }).catch((cause: unknown) => {
           throw isAppError(cause) || session.signal.aborted
             ? cause
             : new AppError('INVALID_INPUT', { message: `cannot write ${to}`, cause });
         });
         const { sizeBytes, sha256 } = file;
-        show(session, { file: to, sizeBytes, sha256 }, () => `Wrote ${to} (${bytes(sizeBytes)}, SHA-256 ${sha256})\n`);
+        printResult(
+          session,
+          { file: to, sizeBytes, sha256 },
+          () => `Wrote ${to} (${formatBytes(sizeBytes)}, SHA-256 ${sha256})\n`,
+        );
       }),
     );
 
-const listView = ({ files, usedBytes, quotaBytes }: ListFilesOutput, { terminal }: Session): string => {
+const formatFileList = ({ files, usedBytes, quotaBytes }: ListFilesOutput, { terminal }: Session): string => {
   if (files.length === 0) return 'No files found. Upload one with "quorate file put".\n';
-  const rows = table<StoredFile>(
+  const rows = formatTable<StoredFile>(
     [
       { title: 'NAME', cell: ({ name }) => name },
-      { title: 'SIZE', cell: ({ sizeBytes }) => bytes(sizeBytes), align: 'right' },
+      { title: 'SIZE', cell: ({ sizeBytes }) => formatBytes(sizeBytes), align: 'right' },
       { title: 'COPIES', cell: ({ copies, replicas }) => `${copies} of ${replicas.length}` },
       { title: 'SHA-256', cell: ({ sha256 }) => sha256.slice(0, 12), extra: 1 },
       { title: 'UPLOADED BY', cell: ({ createdBy }) => createdBy, extra: 2 },
@@ -192,50 +222,50 @@ const listView = ({ files, usedBytes, quotaBytes }: ListFilesOutput, { terminal 
     files,
     terminal,
   );
-  return `${rows}\nFiles use ${bytes(usedBytes)} of the ${bytes(quotaBytes)} quota on each replica.\n`;
+  return `${rows}\nFiles use ${formatBytes(usedBytes)} of the ${formatBytes(quotaBytes)} quota on each replica.\n`;
 };
 
-const listCommand: AddCommand = (run) =>
-  verb('list', 'List replicated files and the number of copies of each file.', [
+const listCommand: CommandFactory = (run) =>
+  defineCommand('list', 'List replicated files and the number of copies of each file.', [
     "quorate file list --json | jq -r '.files[] | select(.isSafe | not).name'",
   ]).action(
     run(async (session) => {
-      const list = await (await session.connect()).ask(ListFilesOutputSchema, (api, at) =>
-        api.files.list.query(undefined, at),
+      const list = await (await session.connect()).request(ListFilesOutputSchema, (api, callOptions) =>
+        api.files.list.query(undefined, callOptions),
       );
-      show(session, list, () => listView(list, session));
+      printResult(session, list, () => formatFileList(list, session));
     }),
   );
 
-const deleteCommand: AddCommand = (run) =>
-  verb(
+const deleteCommand: CommandFactory = (run) =>
+  defineCommand(
     'delete',
     'Delete a file from all replicas, or cancel its upload. Files cannot be restored from a cluster backup.',
     ['quorate file delete debian-13.iso --yes'],
   )
-    .argument(...NAME)
+    .argument(...NAME_ARGUMENT)
     .option('--yes', 'skip the confirmation prompt')
     .action(
       run(async (session, { yes }: { readonly yes?: boolean }, [name = '']) => {
-        checkInput(NamedFileSchema, { name }, 'file delete');
+        validateInput(NamedFileSchema, { name }, 'file delete');
         const client = await session.connect();
         if (!yes)
           await confirm(session, {
-            word: name,
-            doing: `deleting ${name}`,
-            act: 'delete this file from all replicas',
-            done: 'deleted',
+            expected: name,
+            operation: `deleting ${name}`,
+            action: 'delete this file from all replicas',
+            pastParticiple: 'deleted',
           });
-        show(
+        printResult(
           session,
-          await client.ask(NamedFileSchema, (api, at) => api.files.delete.mutate({ name }, at)),
+          await client.request(NamedFileSchema, (api, callOptions) => api.files.delete.mutate({ name }, callOptions)),
           () => `deleted ${name}\n`,
         );
       }),
     );
 
-/** `quorate file …`. */
-export const fileCommand = noun(
+/** The `quorate file` command group. */
+export const fileCommand = defineCommandGroup(
   'file',
   'Manage files that are replicated to all replicas, such as disk images and archives.',
   [putCommand, listCommand, getCommand, deleteCommand],

@@ -1,3 +1,5 @@
+// Implements `quorate image`, which imports, lists and deletes the disk and ISO images that VMs are created from.
+
 import { NamedFileSchema } from '@quorate/core/api/files';
 import {
   AddImageInputSchema,
@@ -6,57 +8,57 @@ import {
   ImageFormatSchema,
   ImageSchema,
   ImageTaskSchema,
+  imageFileName,
   ListImagesOutputSchema,
   NamedImageSchema,
-  ownFileOf,
 } from '@quorate/core/api/images';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { Option } from 'commander';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
-import { oneLine, pairs, table } from '../view/table';
-import { bytes } from '../view/words';
-import { type AddCommand, checkInput, confirm, noun, show, verb } from './command';
-import { sendFile } from './file';
-import { followTask, NO_WAIT, type TaskOptions, YES } from './vm-task';
+import { formatBytes } from '../view/format';
+import { formatKeyValues, formatTable, sanitizeLine } from '../view/table';
+import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
+import { uploadFile } from './file';
+import { followTask, NO_WAIT_OPTION, type TaskOptions, YES_OPTION } from './vm-task';
 
-type AddOptions = TaskOptions &
+type CreateOptions = TaskOptions &
   Partial<Record<'file' | 'clusterFile' | 'url' | 'sha256', string>> & { readonly format?: ImageFormat };
 
-const NAME = ['<image>', 'name of the image'] as const;
+const NAME_ARGUMENT = ['<image>', 'name of the image'] as const;
 
-const sizeOf = (amount: number | null): string => (amount === null ? '-' : bytes(amount));
-const listOf = (client: QuorateClient) =>
-  client.ask(ListImagesOutputSchema, (api, at) => api.images.list.query(undefined, at));
-const imageOf = (client: QuorateClient, name: string) =>
-  client.ask(ImageSchema, (api, at) => api.images.get.query({ name }, at));
+const formatSize = (amount: number | null): string => (amount === null ? '-' : formatBytes(amount));
+const listImages = (client: QuorateClient) =>
+  client.request(ListImagesOutputSchema, (api, callOptions) => api.images.list.query(undefined, callOptions));
+const getImage = (client: QuorateClient, name: string) =>
+  client.request(ImageSchema, (api, callOptions) => api.images.get.query({ name }, callOptions));
 
-const imageView = (image: Image): string =>
-  pairs([
+const formatImage = (image: Image): string =>
+  formatKeyValues([
     ['Name', image.name],
     ['State', image.phase],
     ['Format', image.format],
-    ['Size', image.sizeBytes === null ? null : bytes(image.sizeBytes)],
-    ['Virtual size', image.virtualBytes === null ? null : bytes(image.virtualBytes)],
+    ['Size', image.sizeBytes === null ? null : formatBytes(image.sizeBytes)],
+    ['Virtual size', image.virtualBytes === null ? null : formatBytes(image.virtualBytes)],
     ['SHA-256', image.sha256],
     ['File', image.file ?? 'none (built-in image)'],
-    ['Source URL', image.url && oneLine(image.url)],
+    ['Source URL', image.url && sanitizeLine(image.url)],
     ['Used by VMs', image.vms.join(', ') || 'none'],
     ['Job', image.jobId],
   ]);
 
-const listCommand: AddCommand = (run) =>
-  verb('list', 'List disk images and ISO images.', ['quorate image list']).action(
+const listCommand: CommandFactory = (run) =>
+  defineCommand('list', 'List disk images and ISO images.', ['quorate image list']).action(
     run(async (session) => {
-      const list = await listOf(await session.connect());
+      const list = await listImages(await session.connect());
       const view = () =>
-        table<Image>(
+        formatTable<Image>(
           [
             { title: 'NAME', cell: ({ name }) => name },
             { title: 'STATE', cell: ({ phase }) => phase },
             { title: 'FORMAT', cell: ({ format }) => format ?? '-' },
-            { title: 'SIZE', cell: ({ sizeBytes }) => sizeOf(sizeBytes), align: 'right' },
-            { title: 'VIRTUAL SIZE', cell: ({ virtualBytes }) => sizeOf(virtualBytes), align: 'right' },
+            { title: 'SIZE', cell: ({ sizeBytes }) => formatSize(sizeBytes), align: 'right' },
+            { title: 'VIRTUAL SIZE', cell: ({ virtualBytes }) => formatSize(virtualBytes), align: 'right' },
             { title: 'SHA-256', cell: ({ sha256 }) => sha256.slice(0, 12), extra: 1 },
             { title: 'VMS', cell: ({ vms }) => String(vms.length), align: 'right' },
             { title: 'CREATED BY', cell: ({ createdBy }) => createdBy ?? '-', isWideOnly: true },
@@ -65,72 +67,72 @@ const listCommand: AddCommand = (run) =>
           list.images,
           session.terminal,
         );
-      show(session, list, view);
+      printResult(session, list, view);
     }),
   );
 
-const showCommand: AddCommand = (run) =>
-  verb('show', 'Show an image and the VMs that use it.', ['quorate image show tiny'])
-    .argument(...NAME)
+const showCommand: CommandFactory = (run) =>
+  defineCommand('show', 'Show an image and the VMs that use it.', ['quorate image show tiny'])
+    .argument(...NAME_ARGUMENT)
     .action(
       run(async (session, _options, [name = '']) => {
-        checkInput(NamedImageSchema, { name }, 'image show');
-        const image = await imageOf(await session.connect(), name);
-        show(session, image, () => imageView(image));
+        validateInput(NamedImageSchema, { name }, 'image show');
+        const image = await getImage(await session.connect(), name);
+        printResult(session, image, () => formatImage(image));
       }),
     );
 
-const add = async (
+const createImage = async (
   session: Session,
-  { wait, file: local, clusterFile, ...rest }: AddOptions,
+  { wait, file: localFile, clusterFile, ...rest }: CreateOptions,
   name: string,
 ): Promise<void> => {
   if (
-    [local, clusterFile, rest.url].filter((one) => one !== undefined).length !== 1 ||
+    [localFile, clusterFile, rest.url].filter((source) => source !== undefined).length !== 1 ||
     (rest.url !== undefined && rest.sha256 === undefined)
   )
     throw new AppError('INVALID_INPUT', {
       message: 'an image requires exactly one source',
       hint: 'Use --file, --cluster-file, or --url together with --sha256.',
     });
-  const own = ownFileOf(name);
+  const uploadName = imageFileName(name);
   const { url, sha256, format } = rest;
-  checkInput(NamedImageSchema, { name }, 'image create');
-  const input = checkInput(
+  validateInput(NamedImageSchema, { name }, 'image create');
+  const input = validateInput(
     AddImageInputSchema,
-    { name, file: local === undefined ? clusterFile : own, url, sha256, format },
+    { name, file: localFile === undefined ? clusterFile : uploadName, url, sha256, format },
     'image create',
   );
   const client = await session.connect();
-  if (local !== undefined) {
-    // Not after gigabytes.
-    if ((await listOf(client)).images.some((one) => one.name === name && one.phase === 'ready'))
+  if (localFile !== undefined) {
+    // Check for a name conflict now, so that the command does not fail after uploading gigabytes.
+    if ((await listImages(client)).images.some((image) => image.name === name && image.phase === 'ready'))
       throw new AppError('CONFLICT', {
         message: `image ${name} already exists`,
         hint: 'Choose a different name, or delete the existing image and retry.',
       });
-    await sendFile(session, client, { file: local, name: own });
+    await uploadFile(session, client, { file: localFile, name: uploadName });
   }
   const task = await client
-    .ask(ImageTaskSchema, (api, at) => api.images.add.mutate(input, at))
+    .request(ImageTaskSchema, (api, callOptions) => api.images.add.mutate(input, callOptions))
     .catch(async (error: unknown) => {
       // The request may still be applied, and the import would then need the uploaded file.
       if (isAppError(error, 'OUTCOME_UNKNOWN')) throw error;
-      // Refused where an image has it after all.
-      if (local !== undefined)
+      // Clean up the uploaded file. The cluster rejects the deletion if an image uses the file after all.
+      if (localFile !== undefined)
         await client
-          .ask(NamedFileSchema, (api, at) => api.files.delete.mutate({ name: own }, at))
+          .request(NamedFileSchema, (api, callOptions) => api.files.delete.mutate({ name: uploadName }, callOptions))
           .catch(() => undefined);
       throw error;
     });
-  if (!wait) return show(session, task, () => `${task.jobId}\n`);
+  if (!wait) return printResult(session, task, () => `${task.jobId}\n`);
   await followTask(session, client, task.jobId);
-  const image = await imageOf(client, name);
-  show(session, image, () => imageView(image));
+  const image = await getImage(client, name);
+  printResult(session, image, () => formatImage(image));
 };
 
-const addCommand: AddCommand = (run) =>
-  verb(
+const createCommand: CommandFactory = (run) =>
+  defineCommand(
     'create',
     'Import a qcow2, raw or ISO image. Quorate validates the image before VMs can use it. To resume an interrupted upload, run the same command again.',
     [
@@ -152,39 +154,41 @@ const addCommand: AddCommand = (run) =>
         'expected format of the image; required for a raw image that is not bootable',
       ).choices(ImageFormatSchema.options),
     )
-    .option(...NO_WAIT)
-    .action(run((session, options: AddOptions, [name = '']) => add(session, options, name)));
+    .option(...NO_WAIT_OPTION)
+    .action(run((session, options: CreateOptions, [name = '']) => createImage(session, options, name)));
 
-const deleteCommand: AddCommand = (run) =>
-  verb('delete', 'Delete an image and its copies in all storage pools. An image that a VM uses cannot be deleted.', [
-    'quorate image delete debian-13 --yes',
-  ])
-    .argument(...NAME)
-    .option(...YES)
-    .option(...NO_WAIT)
+const deleteCommand: CommandFactory = (run) =>
+  defineCommand(
+    'delete',
+    'Delete an image and its copies in all storage pools. An image that a VM uses cannot be deleted.',
+    ['quorate image delete debian-13 --yes'],
+  )
+    .argument(...NAME_ARGUMENT)
+    .option(...YES_OPTION)
+    .option(...NO_WAIT_OPTION)
     .action(
       run(async (session, { wait, yes }: TaskOptions & { readonly yes?: boolean }, [name = '']) => {
-        checkInput(NamedImageSchema, { name }, 'image delete');
+        validateInput(NamedImageSchema, { name }, 'image delete');
         const client = await session.connect();
         if (!yes)
           await confirm(session, {
-            word: name,
-            doing: `deleting image ${name}`,
-            act: 'delete this image from all storage pools',
-            done: 'deleted',
+            expected: name,
+            operation: `deleting image ${name}`,
+            action: 'delete this image from all storage pools',
+            pastParticiple: 'deleted',
           });
-        const task = await client.ask(ImageTaskSchema, (api, at) =>
-          api.images.delete.mutate({ name, confirm: name }, at),
+        const task = await client.request(ImageTaskSchema, (api, callOptions) =>
+          api.images.delete.mutate({ name, confirm: name }, callOptions),
         );
         if (wait) await followTask(session, client, task.jobId);
-        show(session, task, () => (wait ? `Deleted image ${name}.\n` : `${task.jobId}\n`));
+        printResult(session, task, () => (wait ? `Deleted image ${name}.\n` : `${task.jobId}\n`));
       }),
     );
 
-/** `quorate image …`. */
-export const imageCommand = noun('image', 'Manage disk images and ISO images for VMs.', [
+/** The `quorate image` command group. */
+export const imageCommand = defineCommandGroup('image', 'Manage disk images and ISO images for VMs.', [
   listCommand,
   showCommand,
-  addCommand,
+  createCommand,
   deleteCommand,
 ]);

@@ -1,3 +1,6 @@
+// Implements `quorate job enqueue`, which enqueues one job or all jobs in a JSON Lines file. `quorate schedule set`
+// reuses the job options that are defined here.
+
 import { createReadStream } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
 import { createInterface } from 'node:readline';
@@ -15,48 +18,49 @@ import type { Command } from 'commander';
 import type { z } from 'zod';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
-import { enqueuedView } from '../view/jobs';
-import { count } from '../view/words';
-import { type AddCommand, checkInput, show, verb, wholeNumber } from './command';
-import { awaitJobs } from './job-outcome';
+import { count } from '../view/format';
+import { formatEnqueuedJob } from '../view/jobs';
+import { type CommandFactory, defineCommand, parseWholeNumber, printResult, validateInput } from './command';
+import { waitForJobs } from './job-wait';
 
-// What a job is given to work with, as a command line says it.
-
-/** JSON with white space may be longer than what is sent of it. */
+/** The size limit for payload text. It exceeds the API's limit, because whitespace is removed before sending. */
 const MAX_TEXT_CHARS = 4 * JOB_PAYLOAD_MAX_BYTES;
 
 type Payload = Readonly<Record<string, unknown>>;
 
-/** The object behind `--payload`: JSON itself, `@file`, or `-` for standard input. Throws INVALID_INPUT, PAYLOAD_TOO_LARGE. */
-const readPayload = async ({ terminal }: Session, given: string): Promise<Payload> => {
-  if (given === '-') return parsePayload(await terminal.readInput(MAX_TEXT_CHARS), 'standard input');
-  return given.startsWith('@')
-    ? parsePayload(await readText(given.slice(1)), given.slice(1))
-    : parsePayload(given, '--payload');
+/**
+ * Reads the value of `--payload`, which is inline JSON, `@file`, or `-` for standard input.
+ * @throws AppError `INVALID_INPUT` if the payload is not a JSON object, or `PAYLOAD_TOO_LARGE`.
+ */
+const readPayload = async ({ terminal }: Session, argument: string): Promise<Payload> => {
+  if (argument === '-') return parsePayload(await terminal.readInput(MAX_TEXT_CHARS), 'standard input');
+  return argument.startsWith('@')
+    ? parsePayload(await readPayloadFile(argument.slice(1)), argument.slice(1))
+    : parsePayload(argument, '--payload');
 };
 
-/** Throws INVALID_INPUT for what is no object. */
-const parsePayload = (text: string, where: string): Payload => {
-  const value = jsonOf(text, where);
+/** Parses a JSON object. `source` names the origin of the text in error messages. */
+const parsePayload = (text: string, source: string): Payload => {
+  const value = parseJson(text, source);
   if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value as Payload;
   throw new AppError('INVALID_INPUT', {
-    message: `${where}: the job payload must be a JSON object, such as {"name": "value"}`,
+    message: `${source}: the job payload must be a JSON object, such as {"name": "value"}`,
   });
 };
 
-const jsonOf = (text: string, where: string): unknown => {
+const parseJson = (text: string, source: string): unknown => {
   try {
     return JSON.parse(text);
   } catch (cause) {
     throw new AppError('INVALID_INPUT', {
-      message: `${where} is not valid JSON`,
+      message: `${source} is not valid JSON`,
       cause,
       hint: 'Quote the JSON for your shell (--payload \'{"url": "https://…"}\'), or read it from a file (--payload @file.json).',
     });
   }
 };
 
-const readText = async (file: string): Promise<string> => {
+const readPayloadFile = async (file: string): Promise<string> => {
   try {
     if ((await stat(file)).size > MAX_TEXT_CHARS)
       throw new AppError('PAYLOAD_TOO_LARGE', {
@@ -70,7 +74,7 @@ const readText = async (file: string): Promise<string> => {
   }
 };
 
-// Options that say what a job is, of "job enqueue" and of "schedule set" alike.
+// The options that describe a job, shared by `job enqueue` and `schedule set`.
 
 export type JobOptions = {
   readonly payload?: string;
@@ -83,7 +87,7 @@ export type JobOptions = {
 };
 type JobInput = z.input<typeof EnqueueJobSchema>;
 
-/** Adds them. */
+/** Adds the options in `JobOptions` to a command. */
 export const withJobOptions = (command: Command): Command =>
   command
     .option('--payload <json>', 'job payload: a JSON object, @FILE, or "-" for standard input')
@@ -100,77 +104,84 @@ export const withJobOptions = (command: Command): Command =>
     )
     .option('--timeout <duration>', 'time limit for each attempt, such as 30s or 10m');
 
-/** The part of a job that they say. Throws INVALID_INPUT, PAYLOAD_TOO_LARGE. */
-export const jobOf = async (session: Session, kind: string, options: JobOptions): Promise<JobInput> => {
+/**
+ * Builds the API input for a job from its kind and options.
+ * @throws AppError `INVALID_INPUT` if an option is invalid, or `PAYLOAD_TOO_LARGE`.
+ */
+export const buildJobInput = async (session: Session, kind: string, options: JobOptions): Promise<JobInput> => {
   const { payload, secret, queue, priority, replica, attempts, timeout } = options;
   return {
     kind,
     ...(payload === undefined ? {} : { payload: (await readPayload(session, payload)) as JobInput['payload'] }),
     ...(secret === undefined ? {} : { secrets: secret.flatMap((fields) => fields.split(',')) }),
     ...(queue === undefined ? {} : { queue }),
-    ...(priority === undefined ? {} : { priority: wholeNumber('--priority', priority) }),
+    ...(priority === undefined ? {} : { priority: parseWholeNumber('--priority', priority) }),
     ...(replica === undefined ? {} : { replica }),
-    ...(attempts === undefined ? {} : { retry: { attempts: wholeNumber('--attempts', attempts) } }),
+    ...(attempts === undefined ? {} : { retry: { attempts: parseWholeNumber('--attempts', attempts) } }),
     ...(timeout === undefined ? {} : { timeout }),
   };
 };
 
-// Many jobs from a file: a thousand a call, a repeat with the same key takes none in twice.
+// Jobs from a file are sent in batches. Repeating the command with the same idempotency key enqueues no job twice.
 
-/** Jobs of one call as bytes of text; what stands around them needs room, too. */
-const CALL_BYTES = JOB_BULK_BODY_MAX_BYTES / 2;
-const TELL_EVERY_MS = 1_000;
-/** While the cluster takes in as much as it can. */
-const BUSY_PAUSE_MS = 1_000;
-const BUSY_TRIES = 60;
+/** The maximum size of the jobs in one batch. Half of the body limit is left for the rest of the request. */
+const MAX_BATCH_BYTES = JOB_BULK_BODY_MAX_BYTES / 2;
+const PROGRESS_INTERVAL_MS = 1_000;
+/** The delay before retrying a batch that the cluster rejected because it is overloaded. */
+const BUSY_RETRY_DELAY_MS = 1_000;
+const MAX_BUSY_ATTEMPTS = 60;
 
-/** Enqueues every line. With JSON one line per call; else how many there were. Throws what is wrong with a line; those before it are taken in. */
+/**
+ * Enqueues one job for each line of a file. Prints one response per batch with JSON output, otherwise the totals. An
+ * invalid line throws an error, and the batches that were already sent stay enqueued.
+ */
 const enqueueFile = async (
   session: Session,
   { file, idempotencyKey }: { readonly file: string; readonly idempotencyKey: string | null },
 ): Promise<void> => {
   const { terminal, isJson, signal } = session;
   const client = await session.connect();
-  const done = { jobs: 0, known: 0, calls: 0 };
-  let toldAt = performance.now();
+  const totals = { jobs: 0, duplicates: 0, batches: 0 };
+  let lastProgressAt = performance.now();
   try {
-    for await (const jobs of callsOf(linesOf(file, signal))) {
-      done.calls += 1;
-      const answer = await enqueueSome(session, {
+    for await (const jobs of batchJobs(readJobs(file, signal))) {
+      totals.batches += 1;
+      const response = await enqueueBatch(session, {
         client,
         jobs,
-        key: idempotencyKey === null ? null : `${idempotencyKey}.${done.calls}`,
+        key: idempotencyKey === null ? null : `${idempotencyKey}.${totals.batches}`,
       });
-      done.jobs += answer.jobs.length;
-      done.known += answer.jobs.filter(({ isNew }) => !isNew).length;
-      if (isJson) terminal.out(session.serialize(answer));
-      else if (performance.now() - toldAt > TELL_EVERY_MS) {
-        toldAt = performance.now();
-        terminal.err(`${count(done.jobs, 'job')} enqueued so far\n`);
+      totals.jobs += response.jobs.length;
+      totals.duplicates += response.jobs.filter(({ isNew }) => !isNew).length;
+      if (isJson) terminal.out(session.serialize(response));
+      else if (performance.now() - lastProgressAt > PROGRESS_INTERVAL_MS) {
+        lastProgressAt = performance.now();
+        terminal.err(`${count(totals.jobs, 'job')} enqueued so far\n`);
       }
     }
   } catch (thrown) {
-    if (!isJson && done.jobs > 0) terminal.err(`enqueued ${count(done.jobs, 'job')} before this error:\n`);
+    if (!isJson && totals.jobs > 0) terminal.err(`enqueued ${count(totals.jobs, 'job')} before this error:\n`);
     throw thrown;
   }
-  if (done.calls === 0)
+  if (totals.batches === 0)
     throw new AppError('INVALID_INPUT', { message: `no jobs found in ${file === '-' ? 'standard input' : file}` });
   if (!isJson)
     terminal.out(
-      `enqueued ${count(done.jobs - done.known, 'job')}${done.known === 0 ? '' : `; skipped ${count(done.known, 'duplicate')}`}\n`,
+      `enqueued ${count(totals.jobs - totals.duplicates, 'job')}${totals.duplicates === 0 ? '' : `; skipped ${count(totals.duplicates, 'duplicate')}`}\n`,
     );
 };
 
-const linesOf = async function* (
+const readJobs = async function* (
   file: string,
   signal: AbortSignal,
 ): AsyncGenerator<JobInput & { readonly bytes: number }> {
   const input = file === '-' ? process.stdin : createReadStream(file, { signal });
-  let number = 0;
+  let lineNumber = 0;
   try {
     for await (const line of createInterface({ input, crlfDelay: Number.POSITIVE_INFINITY, signal })) {
-      number += 1;
-      if (line.trim() !== '') yield { ...jobOfLine(line, `line ${number}`), bytes: Buffer.byteLength(line) };
+      lineNumber += 1;
+      if (line.trim() !== '')
+        yield { ...formatParseJobLine(line, `line ${lineNumber}`), bytes: Buffer.byteLength(line) };
     }
   } catch (cause) {
     if (isAppError(cause) || signal.aborted) throw cause;
@@ -178,54 +189,60 @@ const linesOf = async function* (
   }
 };
 
-const jobOfLine = (line: string, where: string): JobInput => {
+const formatParseJobLine = (line: string, source: string): JobInput => {
   let value: unknown;
   try {
     value = JSON.parse(line);
   } catch (cause) {
     throw new AppError('INVALID_INPUT', {
-      message: `${where} is not valid JSON`,
+      message: `${source} is not valid JSON`,
       cause,
       hint: 'Each line must be one JSON object, such as {"kind": "http.request", "payload": {…}}.',
     });
   }
-  return checkInput(EnqueueJobSchema.strict(), value as JobInput, where);
+  return validateInput(EnqueueJobSchema.strict(), value as JobInput, source);
 };
 
-const callsOf = async function* (
+const batchJobs = async function* (
   lines: AsyncIterable<JobInput & { readonly bytes: number }>,
 ): AsyncGenerator<JobInput[]> {
   let jobs: JobInput[] = [];
   let bytes = 0;
-  for await (const { bytes: own, ...job } of lines) {
-    if (jobs.length === JOB_BULK_MAX || (jobs.length > 0 && bytes + own > CALL_BYTES)) {
+  for await (const { bytes: lineBytes, ...job } of lines) {
+    if (jobs.length === JOB_BULK_MAX || (jobs.length > 0 && bytes + lineBytes > MAX_BATCH_BYTES)) {
       yield jobs;
       jobs = [];
       bytes = 0;
     }
     jobs.push(job);
-    bytes += own;
+    bytes += lineBytes;
   }
   if (jobs.length > 0) yield jobs;
 };
 
-type Call = { readonly client: QuorateClient; readonly jobs: readonly JobInput[]; readonly key: string | null };
+type Batch = { readonly client: QuorateClient; readonly jobs: readonly JobInput[]; readonly key: string | null };
 
-/** Waits where the cluster asks for it: the call with the same key happens once. */
-const enqueueSome = async (
+/**
+ * Sends one batch and retries while the cluster applies backpressure. The idempotency key, if any, ensures that the
+ * batch is applied only once.
+ */
+const enqueueBatch = async (
   { signal }: Session,
-  { client, jobs, key }: Call,
+  { client, jobs, key }: Batch,
 ): Promise<z.output<typeof EnqueuedJobsSchema>> => {
-  for (let tries = 1; ; tries += 1) {
+  for (let attempts = 1; ; attempts += 1) {
     try {
       const context = key === null ? {} : { idempotencyKey: key };
-      return await client.ask(EnqueuedJobsSchema, (api, at) =>
-        api.jobs.enqueueMany.mutate({ jobs: [...jobs] }, { ...at, context: { ...at.context, ...context } }),
+      return await client.request(EnqueuedJobsSchema, (api, callOptions) =>
+        api.jobs.enqueueMany.mutate(
+          { jobs: [...jobs] },
+          { ...callOptions, context: { ...callOptions.context, ...context } },
+        ),
       );
     } catch (thrown) {
       const { code } = toAppError(thrown);
-      if ((code !== 'TOO_MANY_UPDATES' && code !== 'RATE_LIMITED') || tries === BUSY_TRIES) throw thrown;
-      await sleep(BUSY_PAUSE_MS, undefined, { signal });
+      if ((code !== 'TOO_MANY_UPDATES' && code !== 'RATE_LIMITED') || attempts === MAX_BUSY_ATTEMPTS) throw thrown;
+      await sleep(BUSY_RETRY_DELAY_MS, undefined, { signal });
     }
   }
 };
@@ -240,9 +257,10 @@ type EnqueueOptions = JobOptions & {
   readonly file?: string;
 };
 
-export const jobEnqueueCommand: AddCommand = (run) =>
+/** The `quorate job enqueue` command. */
+export const jobEnqueueCommand: CommandFactory = (run) =>
   withJobOptions(
-    verb(
+    defineCommand(
       'enqueue',
       'Enqueue a job, or all jobs in a file. Returns when a majority of replicas has stored the jobs. Requires the operator role.',
     ),
@@ -281,39 +299,43 @@ Examples:
 
 const enqueue = async (session: Session, options: EnqueueOptions, kind: string | undefined): Promise<void> => {
   if (options.file !== undefined)
-    return enqueueFile(session, { file: options.file, idempotencyKey: onlyFile(options, kind) });
+    return enqueueFile(session, { file: options.file, idempotencyKey: validateFileOptions(options, kind) });
   if (kind === undefined)
     throw new AppError('INVALID_INPUT', {
       message: 'the job kind is required',
       hint: 'Specify a kind, as in "quorate job enqueue http.request", or use --file.',
     });
   const { delay, runAt, after, uniqueKey, idempotencyKey } = options;
-  const job = checkInput(EnqueueJobSchema, {
-    ...(await jobOf(session, kind, options)),
+  const job = validateInput(EnqueueJobSchema, {
+    ...(await buildJobInput(session, kind, options)),
     ...(delay === undefined ? {} : { delay }),
-    ...(runAt === undefined ? {} : { runAt: utcOf(runAt) }),
+    ...(runAt === undefined ? {} : { runAt: toUtc(runAt) }),
     ...(after === undefined ? {} : { after: after.flatMap((ids) => ids.split(',')) }),
     ...(uniqueKey === undefined ? {} : { uniqueKey }),
   });
   const client = await session.connect();
   const context = idempotencyKey === undefined ? {} : { idempotencyKey };
-  const enqueued = await client.ask(EnqueuedSchema, (api, at) =>
-    api.jobs.enqueue.mutate(job, { ...at, context: { ...at.context, ...context } }),
+  const enqueued = await client.request(EnqueuedSchema, (api, callOptions) =>
+    api.jobs.enqueue.mutate(job, { ...callOptions, context: { ...callOptions.context, ...context } }),
   );
-  if (options.wait !== true) return show(session, enqueued, () => enqueuedView(enqueued, session.terminal.now()));
-  if (!session.isJson) session.terminal.err(enqueuedView(enqueued, session.terminal.now()));
-  return awaitJobs(session, { client, ids: [enqueued.job.id], timeoutMs: null });
+  if (options.wait !== true)
+    return printResult(session, enqueued, () => formatEnqueuedJob(enqueued, session.terminal.now()));
+  if (!session.isJson) session.terminal.err(formatEnqueuedJob(enqueued, session.terminal.now()));
+  return waitForJobs(session, { client, ids: [enqueued.job.id], timeoutMs: null });
 };
 
-/** The key, where nothing else says what a file says for each job. */
-const onlyFile = ({ file: _, idempotencyKey, ...rest }: EnqueueOptions, kind: string | undefined): string | null => {
-  const [other] = kind === undefined ? Object.keys(rest) : ['kind'];
-  if (other === undefined) return idempotencyKey ?? null;
+/** Rejects options that cannot be combined with `--file`, and returns the idempotency key or null. */
+const validateFileOptions = (
+  { file: _, idempotencyKey, ...rest }: EnqueueOptions,
+  kind: string | undefined,
+): string | null => {
+  const [conflictingOption] = kind === undefined ? Object.keys(rest) : ['kind'];
+  if (conflictingOption === undefined) return idempotencyKey ?? null;
   throw new AppError('INVALID_INPUT', {
-    message: `${JSON.stringify(other)} cannot be combined with --file, because the file defines all job settings`,
+    message: `${JSON.stringify(conflictingOption)} cannot be combined with --file, because the file defines all job settings`,
   });
 };
 
-/** With another offset than Z, too; what is no such time is left as it is, for the schema to refuse. */
-const utcOf = (text: string): string =>
+/** Converts an ISO 8601 time with any offset to UTC. Other text is returned unchanged, and the schema rejects it. */
+const toUtc = (text: string): string =>
   /^\d{4}-\d{2}-\d{2}T/.test(text) && !Number.isNaN(Date.parse(text)) ? new Date(text).toISOString() : text;

@@ -1,3 +1,5 @@
+// Implements `quorate job`, which lists, inspects, cancels, retries and deletes background jobs.
+
 import { type JobLog, type JobLogLine, JobLogMessageSchema, JobLogSchema } from '@quorate/core/api/job-log';
 import { type Job, JobSchema, type ListJobsInputSchema, ListJobsOutputSchema } from '@quorate/core/api/jobs';
 import { parseDurationMs } from '@quorate/core/config/duration';
@@ -6,47 +8,57 @@ import { JOB_PHASES, type JobPhase } from '@quorate/core/jobs/phase';
 import { Option } from 'commander';
 import type { z } from 'zod';
 import type { Api, QuorateClient } from '../client';
-import { errorJson, errorText } from '../print-error';
+import { formatErrorJson, formatErrorText } from '../print-error';
 import type { Session } from '../session';
-import { jobView } from '../view/job';
-import { logLine } from '../view/job-log';
-import { jobsView } from '../view/jobs';
-import { olderLine, oneLine } from '../view/table';
-import { count } from '../view/words';
-import { type AddCommand, confirm, noun, show, verb, wholeNumber } from './command';
+import { count } from '../view/format';
+import { formatJob } from '../view/job';
+import { formatJobLogLine } from '../view/job-log';
+import { formatJobs } from '../view/jobs';
+import { formatNextPageHint, sanitizeLine } from '../view/table';
+import {
+  type CommandFactory,
+  confirm,
+  defineCommand,
+  defineCommandGroup,
+  parseWholeNumber,
+  printResult,
+} from './command';
 import { jobEnqueueCommand } from './job-enqueue';
-import { awaitJobs, followJob } from './job-outcome';
-import { consistencyOf, LOCAL, type LocalOption } from './local';
-import { type ListOptions, showPages, withSearch } from './paging';
-import { CLEAR, tellLost } from './watch';
+import { followJob, waitForJobs } from './job-wait';
+import { LOCAL_OPTION, type LocalOption, toConsistencyInput } from './local-read';
+import { type ListOptions, printPages, withPagingAndSearch } from './paging';
+import { CLEAR_SCREEN, createDisconnectReporter } from './watch';
 
-type Act = {
-  readonly ask: (api: Api, id: string, at: { readonly signal: AbortSignal }) => Promise<unknown>;
-  /** What was done, for people. */
+type JobAction = {
+  readonly request: (api: Api, id: string, callOptions: { readonly signal: AbortSignal }) => Promise<unknown>;
+  /** Formats the message that is printed after the request succeeds. */
   readonly text: (job: Job) => string;
 };
 
-/** Does it to each job, in order. One that refuses does not keep the others from it: it is told, and the first refusal is thrown at the end. */
-const eachJob = async (session: Session, ids: readonly string[], { ask, text }: Act): Promise<void> => {
+/**
+ * Sends a request for each job, in order. A failure does not stop the remaining jobs. At the end, the first error is
+ * thrown and the other errors are printed.
+ */
+const applyToJobs = async (session: Session, ids: readonly string[], { request, text }: JobAction): Promise<void> => {
   const { terminal, isJson, signal } = session;
   const client = await session.connect();
-  const refusals: AppError[] = [];
+  const errors: AppError[] = [];
   for (const id of new Set(ids)) {
     try {
-      const job = await client.ask(JobSchema, (api, at) => ask(api, id, at));
-      terminal.out(isJson ? session.serialize(job) : `${oneLine(text(job))}\n`);
+      const job = await client.request(JobSchema, (api, callOptions) => request(api, id, callOptions));
+      terminal.out(isJson ? session.serialize(job) : `${sanitizeLine(text(job))}\n`);
     } catch (thrown) {
       signal.throwIfAborted();
-      refusals.push(toAppError(thrown));
+      errors.push(toAppError(thrown));
     }
   }
-  const [first, ...others] = refusals;
-  for (const other of others) terminal.err(isJson ? errorJson(other) : errorText(other));
+  const [first, ...others] = errors;
+  for (const other of others) terminal.err(isJson ? formatErrorJson(other) : formatErrorText(other));
   if (first !== undefined) throw first;
 };
 
-const jobCancelCommand: AddCommand = (run) =>
-  verb(
+const jobCancelCommand: CommandFactory = (run) =>
+  defineCommand(
     'cancel',
     'Cancel jobs. Waiting jobs are canceled immediately, and running jobs may take a moment to stop. Requires the operator role.',
     [
@@ -57,16 +69,16 @@ const jobCancelCommand: AddCommand = (run) =>
     .argument('<job...>', 'job IDs, as shown by "quorate job list"')
     .action(
       run((session, _options, ids) =>
-        eachJob(session, ids, {
-          ask: (api, id, at) => api.jobs.cancel.mutate({ id }, at),
+        applyToJobs(session, ids, {
+          request: (api, id, callOptions) => api.jobs.cancel.mutate({ id }, callOptions),
           text: (job) =>
             job.phase === 'running' ? `requested cancellation of ${job.id}` : `${job.id} is ${job.phase}`,
         }),
       ),
     );
 
-const jobDeleteCommand: AddCommand = (run) =>
-  verb(
+const jobDeleteCommand: CommandFactory = (run) =>
+  defineCommand(
     'delete',
     'Delete finished or quarantined jobs before their retention period ends. Requires the operator role.',
     [
@@ -78,16 +90,16 @@ const jobDeleteCommand: AddCommand = (run) =>
     .option('--yes', 'skip the confirmation prompt')
     .action(
       run(async (session, { yes }: { readonly yes?: boolean }, ids) => {
-        const what = ids.length === 1 ? `job ${ids[0]}` : count(new Set(ids).size, 'job');
+        const subject = ids.length === 1 ? `job ${ids[0]}` : count(new Set(ids).size, 'job');
         if (yes !== true)
           await confirm(session, {
-            word: 'delete',
-            doing: `deleting ${what}`,
-            act: `permanently delete ${what}, including history, logs and results`,
-            done: 'deleted',
+            expected: 'delete',
+            operation: `deleting ${subject}`,
+            action: `permanently delete ${subject}, including history, logs and results`,
+            pastParticiple: 'deleted',
           });
-        await eachJob(session, ids, {
-          ask: (api, id, at) => api.jobs.remove.mutate({ id }, at),
+        await applyToJobs(session, ids, {
+          request: (api, id, callOptions) => api.jobs.remove.mutate({ id }, callOptions),
           text: ({ id, phase }) => `deleted ${id} (${phase})`,
         });
       }),
@@ -96,10 +108,10 @@ const jobDeleteCommand: AddCommand = (run) =>
 type JobListOptions = ListOptions & { readonly phase?: JobPhase; readonly queue?: string; readonly kind?: string };
 type Page = Pick<z.input<typeof ListJobsInputSchema>, 'limit' | 'cursor'>;
 
-const jobListCommand: AddCommand = (run) =>
-  withSearch(
+const jobListCommand: CommandFactory = (run) =>
+  withPagingAndSearch(
     'ID, kind, queue, payload, creator or error',
-    verb(
+    defineCommand(
       'list',
       'List jobs. Running jobs are listed first, followed by waiting and finished jobs, newest first in each phase.',
     ),
@@ -116,7 +128,7 @@ Examples:
   quorate job list --phase failed --all --json | jq -r '.jobs[].id' | xargs quorate job retry`,
     )
     .option('--stranded', 'show only jobs that are ready to run but have no matching worker')
-    .option(...LOCAL)
+    .option(...LOCAL_OPTION)
     .action(
       run(
         async (
@@ -124,34 +136,41 @@ Examples:
           { phase, queue, kind, stranded, ...options }: JobListOptions & { readonly stranded?: true } & LocalOption,
         ) => {
           const client = await session.connect();
-          const filter = Object.entries({ phase, queue, kind }).flatMap(([name, value]) =>
+          const filterFlags = Object.entries({ phase, queue, kind }).flatMap(([name, value]) =>
             value === undefined ? [] : [`--${name} ${value}`],
           );
-          return showPages(session, options, {
+          return printPages(session, options, {
             read: async (page: Page) => {
-              const ask = (cursor: string | undefined) =>
-                client.ask(ListJobsOutputSchema, (api, at) =>
-                  api.jobs.list.query({ ...page, cursor, phase, queue, kind, stranded, ...consistencyOf(options) }, at),
+              const fetchPage = (cursor: string | undefined) =>
+                client.request(ListJobsOutputSchema, (api, callOptions) =>
+                  api.jobs.list.query(
+                    { ...page, cursor, phase, queue, kind, stranded, ...toConsistencyInput(options) },
+                    callOptions,
+                  ),
                 );
-              let found = await ask(page.cursor);
-              // A replica looks through so many jobs a call: that none of these fits does not say that none does.
-              while (found.jobs.length === 0 && found.nextCursor !== null) found = await ask(found.nextCursor);
+              let found = await fetchPage(page.cursor);
+              // A replica scans a limited number of jobs per request, so an empty page does not mean that no job
+              // matches.
+              while (found.jobs.length === 0 && found.nextCursor !== null) found = await fetchPage(found.nextCursor);
               return found;
             },
-            join: (before, next) => ({ ...next, jobs: [...before.jobs, ...next.jobs] }),
+            merge: (previous, next) => ({ ...next, jobs: [...previous.jobs, ...next.jobs] }),
             view: ({ jobs, nextCursor }) =>
-              jobsView(jobs, session.terminal.now(), session.terminal) +
-              olderLine(['job list', ...filter, ...(stranded ? ['--stranded'] : [])].join(' '), nextCursor),
+              formatJobs(jobs, session.terminal.now(), session.terminal) +
+              formatNextPageHint(
+                ['job list', ...filterFlags, ...(stranded ? ['--stranded'] : [])].join(' '),
+                nextCursor,
+              ),
           });
         },
       ),
     );
 
 type LogOptions = { readonly follow?: boolean; readonly after: string; readonly timestamps?: boolean };
-type Read = { readonly client: QuorateClient; readonly id: string; readonly after: number };
+type LogRequest = { readonly client: QuorateClient; readonly id: string; readonly after: number };
 
-const jobLogCommand: AddCommand = (run) =>
-  verb(
+const jobLogCommand: CommandFactory = (run) =>
+  defineCommand(
     'logs',
     'Print the logs of all attempts of a job. Only the last 256 KiB of the log is kept. With --json, prints one JSON object per log line.',
     [
@@ -166,31 +185,33 @@ const jobLogCommand: AddCommand = (run) =>
     .option('--timestamps', 'prefix each line with its line number, time and attempt')
     .action(
       run(async (session, { follow, after, timestamps }: LogOptions, [id = '']) => {
-        const wish = { client: await session.connect(), id, after: wholeNumber('--after', after) };
-        const print = printer(session, timestamps === true);
-        for await (const { lines, dropped } of follow === true ? following(session, wish) : pages(wish))
+        const request = { client: await session.connect(), id, after: parseWholeNumber('--after', after) };
+        const print = createLogPrinter(session, timestamps === true);
+        for await (const { lines, dropped } of follow === true ? streamLog(session, request) : readLogPages(request))
           print(lines, dropped);
       }),
     );
 
-async function* pages({ client, id, after }: Read): AsyncGenerator<Pick<JobLog, 'lines' | 'dropped'>> {
+async function* readLogPages({ client, id, after }: LogRequest): AsyncGenerator<Pick<JobLog, 'lines' | 'dropped'>> {
   for (let next: number | null = after; next !== null; ) {
     const from: number = next;
-    const page: JobLog = await client.ask(JobLogSchema, (api, at) => api.jobs.log.query({ id, after: from }, at));
+    const page: JobLog = await client.request(JobLogSchema, (api, callOptions) =>
+      api.jobs.log.query({ id, after: from }, callOptions),
+    );
     yield page;
     next = page.nextAfter;
   }
 }
 
-async function* following(
+async function* streamLog(
   session: Session,
-  { client, id, after }: Read,
+  { client, id, after }: LogRequest,
 ): AsyncGenerator<Pick<JobLog, 'lines' | 'dropped'>> {
   const messages = client.follow(
     JobLogMessageSchema,
     (api, observer) =>
       api.jobs.watchLog.subscribe({ id, ...(after === 0 ? {} : { lastEventId: String(after) }) }, observer),
-    { onLost: tellLost(session) },
+    { onLost: createDisconnectReporter(session) },
   );
   for await (const message of messages) {
     yield message;
@@ -198,23 +219,26 @@ async function* following(
   }
 }
 
-/** Prints each line once, in order; says once on standard error how many older ones are gone. */
-const printer = ({ terminal, isJson, serialize }: Session, hasTimes: boolean) => {
+/**
+ * Returns a function that prints each log line once, in order. The function also reports once, on standard error, how
+ * many older lines were discarded.
+ */
+const createLogPrinter = ({ terminal, isJson, serialize }: Session, showTimestamps: boolean) => {
   let lastSeq = 0;
-  let isTold = false;
+  let hasReportedDropped = false;
   return (lines: readonly JobLogLine[], dropped: number): void => {
-    if (dropped > 0 && !isTold && !isJson) terminal.err(`(${count(dropped, 'older line')} discarded)\n`);
-    isTold ||= dropped > 0;
+    if (dropped > 0 && !hasReportedDropped && !isJson) terminal.err(`(${count(dropped, 'older line')} discarded)\n`);
+    hasReportedDropped ||= dropped > 0;
     for (const line of lines) {
       if (line.seq <= lastSeq) continue;
       lastSeq = line.seq;
-      terminal.out(isJson ? serialize(line) : logLine(line, hasTimes));
+      terminal.out(isJson ? serialize(line) : formatJobLogLine(line, showTimestamps));
     }
   };
 };
 
-const jobRetryCommand: AddCommand = (run) =>
-  verb(
+const jobRetryCommand: CommandFactory = (run) =>
+  defineCommand(
     'retry',
     'Retry failed, canceled or quarantined jobs, or skip the backoff delay of jobs waiting to retry. Requires the operator role.',
     [
@@ -225,15 +249,15 @@ const jobRetryCommand: AddCommand = (run) =>
     .argument('<job...>', 'job IDs, as shown by "quorate job list"')
     .action(
       run((session, _options, ids) =>
-        eachJob(session, ids, {
-          ask: (api, id, at) => api.jobs.retry.mutate({ id }, at),
+        applyToJobs(session, ids, {
+          request: (api, id, callOptions) => api.jobs.retry.mutate({ id }, callOptions),
           text: (job) => `${job.id} is ${job.phase}`,
         }),
       ),
     );
 
-const jobShowCommand: AddCommand = (run) =>
-  verb('show', 'Show the status, attempts and result of a job.', [
+const jobShowCommand: CommandFactory = (run) =>
+  defineCommand('show', 'Show the status, attempts and result of a job.', [
     'quorate job show 1k2j3h4g5f0a5m9x8c7v6b0001a2b3',
     'quorate job show 1k2j3h4g5f0a5m9x8c7v6b0001a2b3 --watch',
     'quorate job show 1k2j3h4g5f0a5m9x8c7v6b0001a2b3 --json | jq .result',
@@ -244,14 +268,14 @@ const jobShowCommand: AddCommand = (run) =>
       run(async (session, { watch }: { readonly watch?: boolean }, [id = '']) => {
         const { terminal, isJson } = session;
         const client = await session.connect();
-        const text = (job: Parameters<typeof jobView>[0]) => jobView(job, terminal.now());
+        const text = (job: Parameters<typeof formatJob>[0]) => formatJob(job, terminal.now());
         if (watch !== true) {
-          const job = await client.ask(JobSchema, (api, at) => api.jobs.show.query({ id }, at));
-          return show(session, job, () => text(job));
+          const job = await client.request(JobSchema, (api, callOptions) => api.jobs.show.query({ id }, callOptions));
+          return printResult(session, job, () => text(job));
         }
         let isFirst = true;
         for await (const job of followJob(session, { client, id, deadline: null })) {
-          if (!isJson && terminal.isOutTty) terminal.out(CLEAR);
+          if (!isJson && terminal.isOutTty) terminal.out(CLEAR_SCREEN);
           else if (!isJson && !isFirst) terminal.out('\n');
           isFirst = false;
           terminal.out(isJson ? session.serialize(job) : text(job));
@@ -259,8 +283,8 @@ const jobShowCommand: AddCommand = (run) =>
       }),
     );
 
-const jobWaitCommand: AddCommand = (run) =>
-  verb(
+const jobWaitCommand: CommandFactory = (run) =>
+  defineCommand(
     'wait',
     'Wait for jobs to finish. Exits with status 0 if all jobs succeeded, 10 if a job failed, 11 if a job was canceled, 12 if a job was quarantined, or 75 on timeout.',
     [
@@ -278,11 +302,11 @@ const jobWaitCommand: AddCommand = (run) =>
             message: `--timeout ${JSON.stringify(timeout)} is not a valid duration`,
             hint: 'Use a whole number followed by a unit, such as 500ms, 30s, 15m, 6h or 7d.',
           });
-        return awaitJobs(session, { client: await session.connect(), ids: [...new Set(ids)], timeoutMs });
+        return waitForJobs(session, { client: await session.connect(), ids: [...new Set(ids)], timeoutMs });
       }),
     );
-/** `quorate job …`. */
-export const jobCommand = noun('job', 'Enqueue, inspect and manage background jobs.', [
+/** The `quorate job` command group. */
+export const jobCommand = defineCommandGroup('job', 'Enqueue, inspect and manage background jobs.', [
   jobEnqueueCommand,
   jobListCommand,
   jobShowCommand,

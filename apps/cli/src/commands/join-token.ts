@@ -1,3 +1,5 @@
+// Implements `quorate cluster join-token`, which manages the tokens that authorize hosts to join the cluster.
+
 import {
   CreateJoinTokenOutputSchema,
   ListJoinTokensOutputSchema,
@@ -5,10 +7,10 @@ import {
 } from '@quorate/core/api/join-tokens';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Session } from '../session';
-import { olderLine } from '../view/table';
-import { createdTokenView, tokensView } from '../view/tokens';
-import { type AddCommand, noun, show, verb } from './command';
-import { type ListOptions, showPages, withSearch } from './paging';
+import { formatCreatedJoinToken, formatJoinTokens } from '../view/join-tokens';
+import { formatNextPageHint } from '../view/table';
+import { type CommandFactory, defineCommand, defineCommandGroup, printResult } from './command';
+import { type ListOptions, printPages, withPagingAndSearch } from './paging';
 import { revokeUndelivered, showSecret } from './show-secret';
 
 type CreateOptions = {
@@ -18,8 +20,8 @@ type CreateOptions = {
   readonly standby?: boolean;
 };
 
-const joinTokenCreateCommand: AddCommand = (run) =>
-  verb(
+const joinTokenCreateCommand: CommandFactory = (run) =>
+  defineCommand(
     'create',
     'Create a join token for a new replica, and print the command to run on the new host. The token is shown only once.',
     [
@@ -35,7 +37,7 @@ const joinTokenCreateCommand: AddCommand = (run) =>
     .action(
       run(async (session, options: CreateOptions) => {
         const { ttl, name, standby } = options;
-        const maxUses = options.maxUses === undefined ? undefined : parseCount(options.maxUses);
+        const maxUses = options.maxUses === undefined ? undefined : parseMaxUses(options.maxUses);
         await createJoinToken(session, { kind: 'cluster', ttl, maxUses, name, standby });
       }),
     );
@@ -49,25 +51,30 @@ type TokenRequest = Omit<CreateOptions, 'maxUses'> & {
 export const createJoinToken = async (session: Session, request: TokenRequest): Promise<void> => {
   const client = await session.connect();
   const revoke = (id: string) =>
-    client.ask(RevokeJoinTokenOutputSchema, (api, at) => api.joinTokens.revoke.mutate({ id }, at));
+    client.request(RevokeJoinTokenOutputSchema, (api, callOptions) =>
+      api.joinTokens.revoke.mutate({ id }, callOptions),
+    );
   await showSecret(session, {
-    create: () => client.ask(CreateJoinTokenOutputSchema, (api, at) => api.joinTokens.create.mutate(request, at)),
-    view: (created) => createdTokenView(created, session.terminal.now()),
+    create: () =>
+      client.request(CreateJoinTokenOutputSchema, (api, callOptions) =>
+        api.joinTokens.create.mutate(request, callOptions),
+      ),
+    view: (created) => formatCreatedJoinToken(created, session.terminal.now()),
     recover: ({ token: { id } }) => revokeUndelivered(id, () => revoke(id), 'quorate cluster join-token revoke'),
   });
 };
 
-const parseCount = (text: string): number => {
+const parseMaxUses = (text: string): number => {
   if (/^[1-9]\d{0,5}$/.test(text)) return Number(text);
   throw new AppError('INVALID_INPUT', {
     message: `invalid --max-uses ${JSON.stringify(text)}: must be a positive integer`,
   });
 };
 
-const joinTokenListCommand: AddCommand = (run) =>
-  withSearch(
+const joinTokenListCommand: CommandFactory = (run) =>
+  withPagingAndSearch(
     'description, ID, state, creator or joined hosts',
-    verb('list', 'List join tokens, newest first, with their state and the hosts that used them.'),
+    defineCommand('list', 'List join tokens, newest first, with their state and the hosts that used them.'),
   )
     .addHelpText(
       'after',
@@ -80,31 +87,35 @@ Examples:
     .action(
       run(async (session, options: ListOptions) => {
         const client = await session.connect();
-        return showPages(session, options, {
-          read: (page) => client.ask(ListJoinTokensOutputSchema, (api, at) => api.joinTokens.list.query(page, at)),
-          join: (before, next) => ({ ...next, tokens: [...before.tokens, ...next.tokens] }),
+        return printPages(session, options, {
+          read: (page) =>
+            client.request(ListJoinTokensOutputSchema, (api, callOptions) =>
+              api.joinTokens.list.query(page, callOptions),
+            ),
+          merge: (previous, next) => ({ ...next, tokens: [...previous.tokens, ...next.tokens] }),
           view: (page) =>
-            tokensView(page.tokens, session.terminal.now()) + olderLine('cluster join-token list', page.nextCursor),
+            formatJoinTokens(page.tokens, session.terminal.now()) +
+            formatNextPageHint('cluster join-token list', page.nextCursor),
         });
       }),
     );
 
-const joinTokenRevokeCommand: AddCommand = (run) =>
-  verb('revoke', 'Revoke a join token. Hosts that have already joined are not affected.', [
+const joinTokenRevokeCommand: CommandFactory = (run) =>
+  defineCommand('revoke', 'Revoke a join token. Hosts that have already joined are not affected.', [
     'quorate cluster join-token revoke k3v9x2m4qd',
   ])
     .argument('<id>', 'join token ID, as shown by "quorate cluster join-token list"')
     .action(
       run(async (session, _options, [id = '']) => {
-        const { token } = await (await session.connect()).ask(RevokeJoinTokenOutputSchema, (api, at) =>
-          api.joinTokens.revoke.mutate({ id }, at),
+        const { token } = await (await session.connect()).request(RevokeJoinTokenOutputSchema, (api, callOptions) =>
+          api.joinTokens.revoke.mutate({ id }, callOptions),
         );
-        show(session, { token }, () => `revoked join token ${token.id}\n`);
+        printResult(session, { token }, () => `revoked join token ${token.id}\n`);
       }),
     );
 
-/** `quorate cluster join-token …`. */
-export const joinTokenCommand = noun(
+/** The `quorate cluster join-token` command group. */
+export const joinTokenCommand = defineCommandGroup(
   'join-token',
   'Manage join tokens, which authorize new hosts to join the cluster.',
   [joinTokenCreateCommand, joinTokenListCommand, joinTokenRevokeCommand],

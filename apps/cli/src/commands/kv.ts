@@ -1,3 +1,5 @@
+// Implements `quorate kv`, the client for the replicated key-value store that applications can use.
+
 import {
   DeleteKvInputSchema,
   DeleteKvOutputSchema,
@@ -17,17 +19,17 @@ import {
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatTime } from '@quorate/core/text/format';
 import type { Session } from '../session';
-import { olderLine, oneLine, table } from '../view/table';
-import { bytes } from '../view/words';
-import { type AddCommand, checkInput, confirm, noun, show, verb } from './command';
-import { consistencyOf, LOCAL, type LocalOption, tellAge } from './local';
-import { type ListOptions, showPages, withSearch } from './paging';
-import { tellLost } from './watch';
+import { formatBytes } from '../view/format';
+import { formatNextPageHint, formatTable, sanitizeLine } from '../view/table';
+import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
+import { LOCAL_OPTION, type LocalOption, toConsistencyInput, warnIfStale } from './local-read';
+import { type ListOptions, printPages, withPagingAndSearch } from './paging';
+import { createDisconnectReporter } from './watch';
 
-const KEY = ['<key>', 'key name, with slashes as separators, such as db/main/master'] as const;
-type Conditional = { readonly ifVersion?: string };
+const KEY_ARGUMENT = ['<key>', 'key name, with slashes as separators, such as db/main/master'] as const;
+type VersionOption = { readonly ifVersion?: string };
 
-const conditionOf = ({ ifVersion }: Conditional): { readonly ifVersion?: number } => {
+const parseVersionCondition = ({ ifVersion }: VersionOption): { readonly ifVersion?: number } => {
   if (ifVersion === undefined) return {};
   if (/^\d{1,15}$/.test(ifVersion)) return { ifVersion: Number(ifVersion) };
   throw new AppError('INVALID_INPUT', {
@@ -36,30 +38,32 @@ const conditionOf = ({ ifVersion }: Conditional): { readonly ifVersion?: number 
   });
 };
 
-const getCommand: AddCommand = (run) =>
-  verb(
+const getCommand: CommandFactory = (run) =>
+  defineCommand(
     'get',
     'Print the value of a key. With --json, also prints its version. Exits with status 65 if the key does not exist.',
     ['quorate kv get db/main/master', 'quorate kv get db/main/master --local'],
   )
-    .argument(...KEY)
-    .option(...LOCAL)
+    .argument(...KEY_ARGUMENT)
+    .option(...LOCAL_OPTION)
     .action(
       run(async (session, options: LocalOption, [key = '']) => {
-        const input = checkInput(GetKvInputSchema, { key, ...consistencyOf(options) }, 'kv get');
-        const entry = await (await session.connect()).ask(GetKvOutputSchema, (api, at) => api.kv.get.query(input, at));
-        tellAge(session, entry);
-        // A program gets it as it is; a terminal none of its control characters.
-        show(
+        const input = validateInput(GetKvInputSchema, { key, ...toConsistencyInput(options) }, 'kv get');
+        const entry = await (await session.connect()).request(GetKvOutputSchema, (api, callOptions) =>
+          api.kv.get.query(input, callOptions),
+        );
+        warnIfStale(session, entry);
+        // Pipes and files receive the value unchanged. For a terminal, control characters are replaced.
+        printResult(
           session,
           entry,
-          () => `${session.terminal.isOutTty ? entry.value.split('\n').map(oneLine).join('\n') : entry.value}\n`,
+          () => `${session.terminal.isOutTty ? entry.value.split('\n').map(sanitizeLine).join('\n') : entry.value}\n`,
         );
       }),
     );
 
-const putCommand: AddCommand = (run) =>
-  verb(
+const putCommand: CommandFactory = (run) =>
+  defineCommand(
     'put',
     'Set the value of a key. Exits with status 75 and leaves the key unchanged if --if-version does not match.',
     [
@@ -68,47 +72,58 @@ const putCommand: AddCommand = (run) =>
       'quorate kv put app/settings - < settings.json',
     ],
   )
-    .argument(...KEY)
+    .argument(...KEY_ARGUMENT)
     .argument('<value>', 'text value, or "-" to read it from standard input (the trailing newline is removed)')
     .option('--if-version <n>', 'write only if the key has this version (0 means that the key must not exist)')
     .action(
-      run(async (session, options: Conditional, [key = '', given = '']) => {
+      run(async (session, options: VersionOption, [key = '', valueArgument = '']) => {
         const value =
-          given === '-' ? (await session.terminal.readInput(KV_VALUE_MAX_BYTES + 1)).replace(/\n$/, '') : given;
-        const input = checkInput(PutKvInputSchema, { key, value, ...conditionOf(options) }, 'kv put');
-        const put = await (await session.connect()).ask(PutKvOutputSchema, (api, at) => api.kv.put.mutate(input, at));
-        show(session, put, () => `set ${key} (version ${put.version})\n`);
+          valueArgument === '-'
+            ? (await session.terminal.readInput(KV_VALUE_MAX_BYTES + 1)).replace(/\n$/, '')
+            : valueArgument;
+        const input = validateInput(PutKvInputSchema, { key, value, ...parseVersionCondition(options) }, 'kv put');
+        const result = await (await session.connect()).request(PutKvOutputSchema, (api, callOptions) =>
+          api.kv.put.mutate(input, callOptions),
+        );
+        printResult(session, result, () => `set ${key} (version ${result.version})\n`);
       }),
     );
 
-const deleteCommand: AddCommand = (run) =>
-  verb('delete', 'Delete a key. Prompts for confirmation unless --if-version is specified.', [
+const deleteCommand: CommandFactory = (run) =>
+  defineCommand('delete', 'Delete a key. Prompts for confirmation unless --if-version is specified.', [
     'quorate kv delete db/main/master --yes',
   ])
-    .argument(...KEY)
+    .argument(...KEY_ARGUMENT)
     .option('--if-version <n>', 'delete only if the key has this version')
     .option('--yes', 'skip the confirmation prompt')
     .action(
-      run(async (session, options: Conditional & { yes?: boolean }, [key = '']) => {
-        const input = checkInput(DeleteKvInputSchema, { key, ...conditionOf(options) }, 'kv delete');
+      run(async (session, options: VersionOption & { yes?: boolean }, [key = '']) => {
+        const input = validateInput(DeleteKvInputSchema, { key, ...parseVersionCondition(options) }, 'kv delete');
         const client = await session.connect();
         if (!options.yes && input.ifVersion === undefined)
-          await confirm(session, { word: key, doing: `deleting ${key}`, act: 'delete this key', done: 'deleted' });
-        const deleted = await client.ask(DeleteKvOutputSchema, (api, at) => api.kv.delete.mutate(input, at));
-        show(session, deleted, () => `deleted ${key}\n`);
+          await confirm(session, {
+            expected: key,
+            operation: `deleting ${key}`,
+            action: 'delete this key',
+            pastParticiple: 'deleted',
+          });
+        const deleted = await client.request(DeleteKvOutputSchema, (api, callOptions) =>
+          api.kv.delete.mutate(input, callOptions),
+        );
+        printResult(session, deleted, () => `deleted ${key}\n`);
       }),
     );
 
-const SHOWN_CHARS = 60;
+const MAX_VALUE_CHARS = 60;
 
-const listView = (
+const formatEntries = (
   { entries, nextCursor, usedBytes, quotaBytes }: ListKvOutput,
   prefix: string,
   { terminal }: Session,
 ): string => {
   if (entries.length === 0 && nextCursor === null)
     return `No keys found${prefix === '' ? '' : ` with the prefix ${prefix}`}. Create one with "quorate kv put".\n`;
-  const rows = table<KvEntry>(
+  const rows = formatTable<KvEntry>(
     [
       { title: 'KEY', cell: ({ key }) => key },
       { title: 'VERSION', cell: ({ version }) => String(version), align: 'right' },
@@ -116,55 +131,63 @@ const listView = (
       { title: 'MODIFIED BY', cell: ({ updatedBy }) => updatedBy, extra: 2 },
       {
         title: 'VALUE',
-        cell: ({ value }) => (value.length > SHOWN_CHARS ? `${value.slice(0, SHOWN_CHARS - 1)}…` : value),
+        cell: ({ value }) => (value.length > MAX_VALUE_CHARS ? `${value.slice(0, MAX_VALUE_CHARS - 1)}…` : value),
       },
     ],
     entries,
     terminal,
   );
-  return `${rows}\nThe key-value store uses ${bytes(usedBytes)} of its ${bytes(quotaBytes)} quota.\n${olderLine(`kv list ${prefix}`.trim(), nextCursor)}`;
+  return `${rows}\nThe key-value store uses ${formatBytes(usedBytes)} of its ${formatBytes(quotaBytes)} quota.\n${formatNextPageHint(`kv list ${prefix}`.trim(), nextCursor)}`;
 };
 
-const listCommand: AddCommand = (run) =>
-  withSearch(
+const listCommand: CommandFactory = (run) =>
+  withPagingAndSearch(
     'key or value',
-    verb('list', 'List keys and their values.', ['quorate kv list', 'quorate kv list db/ --all --json']),
+    defineCommand('list', 'List keys and their values.', ['quorate kv list', 'quorate kv list db/ --all --json']),
   )
     .argument('[prefix]', 'list only keys that start with this prefix')
-    .option(...LOCAL)
+    .option(...LOCAL_OPTION)
     .action(
       run(async (session, options: ListOptions & LocalOption, [prefix = '']) => {
-        const input = checkInput(ListKvInputSchema, { prefix, ...consistencyOf(options) }, 'kv list');
+        const input = validateInput(ListKvInputSchema, { prefix, ...toConsistencyInput(options) }, 'kv list');
         const client = await session.connect();
-        await showPages(session, options, {
-          read: (page) => client.ask(ListKvOutputSchema, (api, at) => api.kv.list.query({ ...input, ...page }, at)),
-          join: (before, next) => ({
-            ...before,
-            entries: [...before.entries, ...next.entries],
+        await printPages(session, options, {
+          read: (page) =>
+            client.request(ListKvOutputSchema, (api, callOptions) =>
+              api.kv.list.query({ ...input, ...page }, callOptions),
+            ),
+          merge: (previous, next) => ({
+            ...previous,
+            entries: [...previous.entries, ...next.entries],
             nextCursor: next.nextCursor,
           }),
-          view: (page) => listView(page, prefix, session),
+          view: (page) => formatEntries(page, prefix, session),
         });
       }),
     );
 
-/** After a gap that cannot be told change by change, what differs from what was printed is. */
-const changesIn = (
+/**
+ * Converts a watch message to a list of changes. After a gap that the server cannot replay, it sends a `reset` with all
+ * current entries, which this function compares with the versions that were already printed.
+ */
+const toChanges = (
   message: KvMessage,
-  printed: ReadonlyMap<string, number>,
+  printedVersions: ReadonlyMap<string, number>,
 ): readonly Exclude<KvMessage, { kind: 'reset' }>[] => {
   if (message.kind !== 'reset') return [message];
-  const present = new Set(message.entries.map(({ key }) => key));
+  const currentKeys = new Set(message.entries.map(({ key }) => key));
   return [
-    ...[...printed.keys()].filter((key) => !present.has(key)).map((key) => ({ kind: 'delete' as const, key })),
+    ...[...printedVersions.keys()]
+      .filter((key) => !currentKeys.has(key))
+      .map((key) => ({ kind: 'delete' as const, key })),
     ...message.entries
-      .filter(({ key, version }) => printed.get(key) !== version)
+      .filter(({ key, version }) => printedVersions.get(key) !== version)
       .map((entry) => ({ kind: 'put' as const, entry })),
   ];
 };
 
-const watchCommand: AddCommand = (run) =>
-  verb(
+const watchCommand: CommandFactory = (run) =>
+  defineCommand(
     'watch',
     'Print a key and stream its changes until interrupted. Fails over to another replica without missing changes.',
     [
@@ -172,33 +195,33 @@ const watchCommand: AddCommand = (run) =>
       `quorate kv watch db/ --prefix --json | jq --unbuffered -r 'select(.kind == "put") | .entry.value'`,
     ],
   )
-    .argument(...KEY)
+    .argument(...KEY_ARGUMENT)
     .option('--prefix', 'watch all keys that start with <key>')
     .action(
       run(async (session, { prefix }: { prefix?: boolean }, [key = '']) => {
-        const input = checkInput(WatchKvInputSchema, prefix ? { prefix: key } : { key }, 'kv watch');
+        const input = validateInput(WatchKvInputSchema, prefix ? { prefix: key } : { key }, 'kv watch');
         const client = await session.connect();
-        const printed = new Map<string, number>();
+        const printedVersions = new Map<string, number>();
         for await (const message of client.follow(
           KvMessageSchema,
           (api, observer) => api.kv.watch.subscribe(input, observer),
-          { onLost: tellLost(session) },
+          { onLost: createDisconnectReporter(session) },
         ))
-          for (const change of changesIn(message, printed)) {
-            if (change.kind === 'put') printed.set(change.entry.key, change.entry.version);
-            else printed.delete(change.key);
-            show(
+          for (const change of toChanges(message, printedVersions)) {
+            if (change.kind === 'put') printedVersions.set(change.entry.key, change.entry.version);
+            else printedVersions.delete(change.key);
+            printResult(
               session,
               change,
               () =>
-                `${change.kind === 'put' ? `put ${change.entry.key} ${change.entry.version} ${oneLine(change.entry.value)}` : `delete ${change.key}`}\n`,
+                `${change.kind === 'put' ? `put ${change.entry.key} ${change.entry.version} ${sanitizeLine(change.entry.value)}` : `delete ${change.key}`}\n`,
             );
           }
       }),
     );
 
-/** `quorate kv …`. */
-export const kvCommand = noun(
+/** The `quorate kv` command group. */
+export const kvCommand = defineCommandGroup(
   'kv',
   'Read, write and watch keys in the replicated key-value store, which holds data for your applications.',
   [getCommand, putCommand, deleteCommand, listCommand, watchCommand],

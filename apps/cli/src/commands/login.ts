@@ -1,25 +1,29 @@
+// Implements `quorate login`, which signs in to a cluster and saves the endpoints, the trusted CA and an API token as a
+// context in the local configuration file.
+
 import { hostname } from 'node:os';
 import path from 'node:path';
 import { CreateApiTokenOutputSchema, RevokeApiTokenOutputSchema } from '@quorate/core/api/access';
 import { WhoAmISchema } from '@quorate/core/api/session';
 import { AppError } from '@quorate/core/errors/app-error';
 import { createClient, type QuorateClient } from '../client';
-import { chooseWhere, givenToken, type Where } from '../context/connection';
+import { chooseDestination, type Destination, readTokenOption } from '../context/connection';
 import { type Context, ContextNameSchema, type Contexts, type Credential, withContext } from '../context/contexts';
-import { type PersonOptions, readPerson, withPerson } from '../context/person';
+import { type CredentialOptions, readCredentials, withCredentialOptions } from '../context/credentials';
 import { withSignIn } from '../context/sign-in';
 import type { Session } from '../session';
-import { endpointOf, splitEndpoints } from '../transport/target';
-import { until } from '../view/words';
-import { type AddCommand, show, verb } from './command';
+import { splitEndpoints, toEndpoint } from '../transport/target';
+import { formatTimeUntil } from '../view/format';
+import { type CommandFactory, defineCommand, printResult } from './command';
 import { revokeApiToken } from './token';
 
-type LoginOptions = PersonOptions & { readonly ttl: string };
+type LoginOptions = CredentialOptions & { readonly ttl: string };
 type Login = { readonly credential: Credential; readonly client: QuorateClient };
 
-export const loginCommand: AddCommand = (run) =>
-  withPerson(
-    verb(
+/** The `quorate login` command. */
+export const loginCommand: CommandFactory = (run) =>
+  withCredentialOptions(
+    defineCommand(
       'login',
       'Sign in to a cluster, and save its endpoints, CA and your credentials as a context for later commands.',
     ),
@@ -43,38 +47,38 @@ Examples:
     .action(run((session, options: LoginOptions) => login(session, options)));
 
 const login = async (session: Session, options: LoginOptions): Promise<void> => {
-  const before = await session.contexts.read();
-  const name = contextName(session, before);
-  const isNew = !Object.hasOwn(before.contexts, name);
-  // A context that this very command makes cannot be looked up yet.
-  const where = await chooseWhere(
+  const config = await session.contexts.read();
+  const name = chooseContextName(session, config);
+  const isNew = !Object.hasOwn(config.contexts, name);
+  // A context that this command is about to create does not exist yet, so it must not be looked up.
+  const destination = await chooseDestination(
     {
       ...session,
       env: { ...session.env, QUORATE_CONTEXT: undefined },
-      contexts: isNew ? { ...before, current: null } : before,
+      contexts: isNew ? { ...config, current: null } : config,
     },
     { ...session.options, context: isNew ? undefined : name },
   );
-  const endpoints = where.targets.flatMap((target) => (target.kind === 'endpoint' ? [endpointOf(target)] : []));
-  const token = await givenToken(session.options);
+  const endpoints = destination.targets.flatMap((target) => (target.kind === 'endpoint' ? [toEndpoint(target)] : []));
+  const token = await readTokenOption(session.options);
   const save = async ({ credential, client }: Login): Promise<Credential> => {
     const context: Context = {
       endpoints,
       known: client.knownUrls().filter((url) => !endpoints.includes(url)),
-      caFingerprint: where.trust.caFingerprint ?? null,
-      caFile: where.trust.caFile === undefined ? null : path.resolve(where.trust.caFile),
+      caFingerprint: destination.trust.caFingerprint ?? null,
+      caFile: destination.trust.caFile === undefined ? null : path.resolve(destination.trust.caFile),
       credential,
     };
-    const now = await session.contexts.read();
-    await session.contexts.write({ ...withContext(now, name, context), current: name });
+    const latestConfig = await session.contexts.read();
+    await session.contexts.write({ ...withContext(latestConfig, name, context), current: name });
     return credential;
   };
   await session.contexts.checkWritable();
   const credential =
     token === undefined
-      ? await loginWithPassword(session, { where, save }, options)
-      : await save(await loginWithToken(session, where, token));
-  const answer = {
+      ? await loginWithPassword(session, { destination, save }, options)
+      : await save(await loginWithToken(session, destination, token));
+  const result = {
     context: name,
     endpoints,
     name: credential.name,
@@ -82,20 +86,29 @@ const login = async (session: Session, options: LoginOptions): Promise<void> => 
     expiresAt: credential.expiresAt,
   };
   const expiry =
-    credential.expiresAt === null ? '' : `; the token expires ${until(credential.expiresAt, session.terminal.now())}`;
-  show(session, answer, () => `signed in as ${credential.name} (${credential.role}), context ${name}${expiry}\n`);
+    credential.expiresAt === null
+      ? ''
+      : `; the token expires ${formatTimeUntil(credential.expiresAt, session.terminal.now())}`;
+  printResult(
+    session,
+    result,
+    () => `signed in as ${credential.name} (${credential.role}), context ${name}${expiry}\n`,
+  );
 };
 
-type Destination = { readonly where: Where; readonly save: (login: Login) => Promise<Credential> };
+type LoginTarget = { readonly destination: Destination; readonly save: (login: Login) => Promise<Credential> };
 
-/** The previous token of the context is revoked only after the new token is saved. */
+/**
+ * Signs in with a password, creates an API token and saves it. The previous token of the context is revoked only after
+ * the new token is saved.
+ */
 const loginWithPassword = async (
   session: Session,
-  { where, save }: Destination,
+  { destination, save }: LoginTarget,
   options: LoginOptions,
 ): Promise<Credential> => {
-  const { person } = await readPerson(session, options);
-  return withSignIn(session, { where, person }, async ({ client, answer: { user } }) => {
+  const { credentials } = await readCredentials(session, options);
+  return withSignIn(session, { destination, credentials }, async ({ client, response: { user } }) => {
     if (user.mustChangePassword) {
       throw new AppError('PASSWORD_CHANGE_REQUIRED', {
         message: `${user.userName} has a temporary password, which must be changed before signing in`,
@@ -103,8 +116,8 @@ const loginWithPassword = async (
       });
     }
     const input = { name: `quorate login on ${hostname()}`.slice(0, 80), role: user.role, ttl: options.ttl };
-    const { token, plaintext } = await client.ask(CreateApiTokenOutputSchema, (api, at) =>
-      api.access.tokens.create.mutate(input, at),
+    const { token, plaintext } = await client.request(CreateApiTokenOutputSchema, (api, callOptions) =>
+      api.access.tokens.create.mutate(input, callOptions),
     );
     const credential = {
       token: plaintext,
@@ -120,29 +133,37 @@ const loginWithPassword = async (
         cause,
       });
     });
-    const former = where.context?.credential?.tokenId ?? null;
-    // What it replaces would expire by itself.
-    if (former !== null)
+    const previousTokenId = destination.context?.credential?.tokenId ?? null;
+    // A failure is ignored, because the previous token expires on its own.
+    if (previousTokenId !== null)
       await client
-        .ask(RevokeApiTokenOutputSchema, (api, at) => api.access.tokens.revoke.mutate({ id: former }, at))
+        .request(RevokeApiTokenOutputSchema, (api, callOptions) =>
+          api.access.tokens.revoke.mutate({ id: previousTokenId }, callOptions),
+        )
         .catch(() => undefined);
     return credential;
   });
 };
 
-const loginWithToken = async (session: Session, where: Where, token: string): Promise<Login> => {
-  const client = createClient({ ...where, token, signal: session.signal });
-  const { name, role } = await client.ask(WhoAmISchema, (api, at) => api.session.whoAmI.query(undefined, at));
+const loginWithToken = async (session: Session, destination: Destination, token: string): Promise<Login> => {
+  const client = createClient({ ...destination, token, signal: session.signal });
+  const { name, role } = await client.request(WhoAmISchema, (api, callOptions) =>
+    api.session.whoAmI.query(undefined, callOptions),
+  );
   return { client, credential: { token, tokenId: null, name, role, expiresAt: null } };
 };
 
-/** The one that is named, the current one where it is about the same endpoints, else the host that is named first. Throws INVALID_INPUT. */
-const contextName = ({ options, env }: Session, { current, contexts }: Contexts): string => {
-  const named = splitEndpoints(options.endpoint ?? env.QUORATE_ENDPOINTS ?? env.QUORATE_ENDPOINT ?? '');
-  const isSame =
+/**
+ * Chooses the name of the context: the name that the user specified, or the current context if it has the same
+ * endpoints, or the host name of the first endpoint.
+ * @throws AppError `INVALID_INPUT` if the name is not a valid context name.
+ */
+const chooseContextName = ({ options, env }: Session, { current, contexts }: Contexts): string => {
+  const endpoints = splitEndpoints(options.endpoint ?? env.QUORATE_ENDPOINTS ?? env.QUORATE_ENDPOINT ?? '');
+  const matchesCurrent =
     current !== null &&
-    (named.length === 0 || named.some((url) => contexts[current]?.endpoints.includes(url.replace(/\/$/, ''))));
-  const name = options.context || env.QUORATE_CONTEXT || (isSame ? current : hostIn(named[0]));
+    (endpoints.length === 0 || endpoints.some((url) => contexts[current]?.endpoints.includes(url.replace(/\/$/, ''))));
+  const name = options.context || env.QUORATE_CONTEXT || (matchesCurrent ? current : hostToContextName(endpoints[0]));
   if (ContextNameSchema.safeParse(name).success) return name;
   throw new AppError('INVALID_INPUT', {
     message: `${JSON.stringify(name)} is not a valid context name`,
@@ -150,7 +171,7 @@ const contextName = ({ options, env }: Session, { current, contexts }: Contexts)
   });
 };
 
-const hostIn = (url = ''): string =>
+const hostToContextName = (url = ''): string =>
   URL.canParse(url)
     ? new URL(url).hostname
         .replaceAll(/[^A-Za-z0-9._-]+/g, '-')

@@ -1,7 +1,9 @@
+// Tests `quorate cluster member add` against a real admin socket that is backed by a fake adoption service.
+
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import type { PullInState } from '@quorate/core/api/push-join';
+import type { AdoptState } from '@quorate/core/api/adopt';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { JoinCheck } from '@quorate/core/join/saga';
 import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
@@ -26,7 +28,7 @@ const FAILED: JoinCheck = {
   fix: 'Set the clock.',
   code: 'JOIN_CLOCK_SKEW',
 };
-const STATE: PullInState = {
+const STATE: AdoptState = {
   tokenId: 'aaaabbbbcc',
   phase: 'accepted',
   name: 'n4',
@@ -51,26 +53,29 @@ afterEach(async () => {
   await rm(directory, { recursive: true, force: true });
 });
 
-type Asked = {
+type AdoptRequest = {
   readonly url: string;
   readonly credential: string;
   readonly checkOnly: boolean;
   readonly name?: string | undefined;
 };
-/** Serves a cluster whose pushes go as told; `asked` remembers the requests. */
-const serve = async (part: {
-  checked?: Partial<PullInState>;
-  states?: readonly Partial<PullInState>[];
-  refusal?: AppError;
-}): Promise<Asked[]> => {
-  const asked: Asked[] = [];
-  const states = [...(part.states ?? [{ phase: 'promoted' as const }])];
+/**
+ * Starts the fake replica and returns the array in which it records the requests. `checked` is the preflight result,
+ * `states` are the successive join states, and `rejection` is an error that every request fails with.
+ */
+const startFakeReplica = async (scenario: {
+  checked?: Partial<AdoptState>;
+  states?: readonly Partial<AdoptState>[];
+  rejection?: AppError;
+}): Promise<AdoptRequest[]> => {
+  const requests: AdoptRequest[] = [];
+  const states = [...(scenario.states ?? [{ phase: 'promoted' as const }])];
   const services: FakeServices = fakeServices({
-    pullIn: {
+    adopt: {
       start: async (input) => {
-        asked.push(input);
-        if (part.refusal !== undefined) throw part.refusal;
-        return input.checkOnly ? { ...STATE, phase: 'checked', ...part.checked } : STATE;
+        requests.push(input);
+        if (scenario.rejection !== undefined) throw scenario.rejection;
+        return input.checkOnly ? { ...STATE, phase: 'checked', ...scenario.checked } : STATE;
       },
       state: async () => ({ ...STATE, ...(states.length > 1 ? states.shift() : states[0]) }),
     },
@@ -78,9 +83,9 @@ const serve = async (part: {
   const local = { restart: () => undefined, state: () => Promise.reject(new Error('unused')) as never };
   socket = await createAdminSocket({ services: () => services, local, logger: silentLogger });
   await socket.listen(path.join(directory, 'admin.sock'));
-  return asked;
+  return requests;
 };
-const add = (args: readonly string[], options?: CommandOptions) =>
+const runMemberAdd = (args: readonly string[], options?: CommandOptions) =>
   runCommand(
     [
       '--socket',
@@ -98,9 +103,9 @@ const add = (args: readonly string[], options?: CommandOptions) =>
   );
 
 describe('quorate cluster member add', () => {
-  it('checks, asks, pushes, and prints each change until the host is a voter', async () => {
-    const asked = await serve({ states: [{ phase: 'joining' }, { phase: 'promoted' }] });
-    const { status, out, err, questions } = await add(['--name', 'n4'], { answer: 'n4' });
+  it('runs the preflight checks, prompts, starts the join and prints each change until the host is a voter', async () => {
+    const requests = await startFakeReplica({ states: [{ phase: 'joining' }, { phase: 'promoted' }] });
+    const { status, out, err, questions } = await runMemberAdd(['--name', 'n4'], { answer: 'n4' });
     expect([status, err]).toEqual([0, '']);
     expect(out).toBe(`pass  name               cluster  the name n4 is available
 n4 accepted the request and is restarting to join
@@ -108,78 +113,78 @@ n4 is joining
 n4 joined the cluster as a voter
 `);
     expect(questions).toEqual([expect.stringContaining('Type "n4" to add https://n4.example:8080')]);
-    expect(asked.map(({ checkOnly, credential, name }) => [checkOnly, credential, name])).toEqual([
+    expect(requests.map(({ checkOnly, credential, name }) => [checkOnly, credential, name])).toEqual([
       [true, 'secret-of-the-host', 'n4'],
       [false, 'secret-of-the-host', 'n4'],
     ]);
   });
 
-  it('pushes nothing without the word, and without anybody to ask', async () => {
-    const asked = await serve({});
-    expect(await add([], { answer: 'no' })).toMatchObject({
+  it('does not start the join if the confirmation is wrong or the terminal is not interactive', async () => {
+    const requests = await startFakeReplica({});
+    expect(await runMemberAdd([], { answer: 'no' })).toMatchObject({
       status: 64,
       err: expect.stringContaining('CONFIRMATION_REQUIRED'),
     });
-    expect(await add([])).toMatchObject({ status: 64, err: expect.stringContaining('CONFIRMATION_REQUIRED') });
-    expect(asked.every(({ checkOnly }) => checkOnly)).toBe(true);
+    expect(await runMemberAdd([])).toMatchObject({ status: 64, err: expect.stringContaining('CONFIRMATION_REQUIRED') });
+    expect(requests.every(({ checkOnly }) => checkOnly)).toBe(true);
   });
 
-  it('only checks when it is told so', async () => {
-    const asked = await serve({});
-    const { status, out } = await add(['--check-only']);
-    expect([status, asked.map(({ checkOnly }) => checkOnly)]).toEqual([0, [true]]);
+  it('runs only the preflight checks with --check-only', async () => {
+    const requests = await startFakeReplica({});
+    const { status, out } = await runMemberAdd(['--check-only']);
+    expect([status, requests.map(({ checkOnly }) => checkOnly)]).toEqual([0, [true]]);
     expect(out).toContain('all checks passed; n4 was not changed (--check-only)\n');
   });
 
-  it('ends with what the failed check stands for, its fix printed', async () => {
-    await serve({
+  it('prints the fix and exits with the error of a failed check', async () => {
+    await startFakeReplica({
       checked: {
         checks: [PASSED, FAILED],
         error: { code: 'JOIN_CLOCK_SKEW', message: 'two hours off', hint: 'Set the clock.' },
       },
     });
-    const { status, out, err } = await add(['--check-only']);
+    const { status, out, err } = await runMemberAdd(['--check-only']);
     expect(status).toBe(75);
     expect(out).toContain('      fix: Set the clock.\n');
     expect(err).toContain('error JOIN_CLOCK_SKEW: two hours off');
   });
 
-  it('tells a refusal in the words of the host', async () => {
-    await serve({
-      refusal: new AppError('HOST_REFUSED', {
+  it("prints the host's error message, but not the credential, when the host rejects the request", async () => {
+    await startFakeReplica({
+      rejection: new AppError('HOST_REFUSED', {
         message: 'https://n4.example:8080 says JOIN_LOCAL_DATA: it is n1 of another',
         hint: 'Use --force.',
       }),
     });
-    const { status, err } = await add(['--yes']);
+    const { status, err } = await runMemberAdd(['--yes']);
     expect(status).toBe(75);
     expect(err).toContain('error HOST_REFUSED: https://n4.example:8080 says JOIN_LOCAL_DATA: it is n1 of another\n');
     expect(err).toContain('to fix: Use --force.');
     expect(err).not.toContain('secret-of-the-host');
   });
 
-  it('ends with the reason of a join that failed after the host had accepted', async () => {
-    await serve({
+  it('exits with the error of a join that fails after the host accepted it', async () => {
+    await startFakeReplica({
       states: [{ phase: 'failed', error: { code: 'JOIN_ROLLED_BACK', message: 'no progress', hint: 'Look there.' } }],
     });
-    expect(await add(['--yes'])).toMatchObject({
+    expect(await runMemberAdd(['--yes'])).toMatchObject({
       status: 75,
       err: expect.stringContaining('error JOIN_ROLLED_BACK: no progress'),
     });
   });
 
-  it('gives the last state as JSON, and nothing else', async () => {
-    await serve({});
-    const { out, err } = await add(['--yes', '--json']);
+  it('prints only the final state with --json', async () => {
+    await startFakeReplica({});
+    const { out, err } = await runMemberAdd(['--yes', '--json']);
     expect([JSON.parse(out), err]).toEqual([{ ...STATE, phase: 'promoted' }, '']);
   });
 
-  it('refuses a credential file that is empty or missing', async () => {
-    await serve({});
+  it('rejects an empty or missing credential file', async () => {
+    await startFakeReplica({});
     await writeFile(credentialFile, '\n');
-    expect(await add(['--yes'])).toMatchObject({ status: 64, err: expect.stringContaining('is empty') });
+    expect(await runMemberAdd(['--yes'])).toMatchObject({ status: 64, err: expect.stringContaining('is empty') });
     await rm(credentialFile);
-    expect(await add(['--yes'])).toMatchObject({
+    expect(await runMemberAdd(['--yes'])).toMatchObject({
       status: 64,
       err: expect.stringContaining('cannot read the credential file'),
     });

@@ -1,5 +1,9 @@
+// Implements `quorate cluster member`, which lists, adds, promotes, rebuilds and removes etcd members. The maintenance
+// subcommands are in member-maintenance.ts.
+
 import { readFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { type AdoptState, AdoptStateSchema, type Failure } from '@quorate/core/api/adopt';
 import {
   type ClusterStatus,
   PromoteMemberOutputSchema,
@@ -8,7 +12,6 @@ import {
   RemovalPreviewSchema,
   RemoveMemberOutputSchema,
 } from '@quorate/core/api/cluster';
-import { type Failure, type PullInState, PullInStateSchema } from '@quorate/core/api/push-join';
 import { memberActions } from '@quorate/core/cluster/member-actions';
 import { previewPromotion } from '@quorate/core/cluster/preview-change';
 import { toQuorumMember } from '@quorate/core/cluster/quorum';
@@ -17,34 +20,42 @@ import { isErrorCode } from '@quorate/core/errors/codes';
 import { Command } from 'commander';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
-import { actionsView } from '../view/member-actions';
-import { membersView } from '../view/members';
-import { checksView, pullInLine } from '../view/pull-in';
-import { promotionView, removalView } from '../view/quorum-change';
-import { oneLine } from '../view/table';
-import { count } from '../view/words';
-import { type AddCommand, confirm, findMember, isRetryableQueryError, noun, show, verb } from './command';
+import { formatAdoptState, formatPreflightChecks } from '../view/adopt';
+import { count } from '../view/format';
+import { formatMemberActions } from '../view/member-actions';
+import { formatMembers } from '../view/members';
+import { formatPromotion, formatRemoval } from '../view/quorum-change';
+import { sanitizeLine } from '../view/table';
+import {
+  type CommandFactory,
+  confirm,
+  defineCommand,
+  defineCommandGroup,
+  findMember,
+  isRetryableQueryError,
+  printResult,
+} from './command';
 import {
   memberDemoteCommand,
   memberDrainCommand,
   memberRestartCommand,
-  memberResumeCommand,
   memberSetCommand,
-} from './member-duties';
+  memberUncordonCommand,
+} from './member-maintenance';
 import { watchStatus } from './watch';
 
-const memberActionsCommand: AddCommand = (run) =>
-  verb('actions', 'Show which operations are currently allowed on a member, and why the others are not.', [
+const memberActionsCommand: CommandFactory = (run) =>
+  defineCommand('actions', 'Show which operations are currently allowed on a member, and why the others are not.', [
     'quorate cluster member actions quorate-2',
     `quorate cluster member actions quorate-2 --json | jq '.actions.remove'`,
   ])
     .argument('<member>', 'member ID or name, as shown by "quorate cluster member list"')
     .action(
-      run(async (session, _options, [wanted = '']) => {
+      run(async (session, _options, [idOrName = '']) => {
         const { members } = await (await session.connect()).members();
-        const member = findMember(members, wanted);
+        const member = findMember(members, idOrName);
         const actions = memberActions(members, member);
-        show(session, { id: member.id, name: member.name, actions }, () => actionsView(member, actions));
+        printResult(session, { id: member.id, name: member.name, actions }, () => formatMemberActions(member, actions));
       }),
     );
 
@@ -59,13 +70,13 @@ type AddOptions = {
   readonly yes?: boolean;
 };
 
-const LOOK_EVERY_MS = 500;
-/** As long as the replica that pushes follows the host. */
-const FOLLOW_MS = 30 * 60_000;
-/** No replica may be silent for longer. */
-const SILENCE_MS = 60_000;
+const POLL_INTERVAL_MS = 500;
+/** How long to wait for a join. The replica that adopts the host monitors the join for the same time. */
+const JOIN_TIMEOUT_MS = 30 * 60_000;
+/** How long status requests may keep failing before the command gives up. */
+const UNRESPONSIVE_TIMEOUT_MS = 60_000;
 
-const memberAddCommand: AddCommand = (run) =>
+const memberAddCommand: CommandFactory = (run) =>
   new Command('add')
     .description(
       'Add a newly installed host to this cluster, and wait until the host becomes a voter. The host must be running quorated.',
@@ -101,10 +112,10 @@ If the join fails, the host keeps running with its previous data.`,
 
 const addMember = async (session: Session, options: AddOptions): Promise<void> => {
   const { terminal, isJson } = session;
-  const say = (text: string) => (isJson ? undefined : terminal.out(text));
+  const printText = (text: string) => (isJson ? undefined : terminal.out(text));
   const client = await session.connect();
   const { url, hostCaFingerprint, name } = options;
-  const ask = {
+  const request = {
     url,
     credential: await readCredential(options.credentialFile),
     force: options.force === true,
@@ -113,41 +124,43 @@ const addMember = async (session: Session, options: AddOptions): Promise<void> =
     ...(name === undefined ? {} : { name }),
   };
   if (options.checkOnly || !options.yes) {
-    const checked = await client.ask(PullInStateSchema, (api, at) =>
-      api.cluster.addReplica.mutate({ ...ask, checkOnly: true }, at),
+    const checked = await client.request(AdoptStateSchema, (api, callOptions) =>
+      api.cluster.addReplica.mutate({ ...request, checkOnly: true }, callOptions),
     );
-    say(checksView(checked.checks));
+    printText(formatPreflightChecks(checked.checks));
     if (checked.error !== null) throw toError(checked.error);
     if (options.checkOnly)
-      return isJson ? terminal.out(session.serialize(checked)) : say(`all checks passed; ${pullInLine(checked)}\n`);
-    const word = checked.name ?? url;
+      return isJson
+        ? terminal.out(session.serialize(checked))
+        : printText(`all checks passed; ${formatAdoptState(checked)}\n`);
+    const label = checked.name ?? url;
     await confirm(session, {
-      word,
-      doing: `adding ${word}`,
-      act: `add ${url} to this cluster and move its existing data to the set-aside directory`,
-      done: 'added',
+      expected: label,
+      operation: `adding ${label}`,
+      action: `add ${url} to this cluster and move its existing data to the set-aside directory`,
+      pastParticiple: 'added',
     });
   }
-  const asked = await client.ask(PullInStateSchema, (api, at) =>
-    api.cluster.addReplica.mutate({ ...ask, checkOnly: false }, at),
+  const initial = await client.request(AdoptStateSchema, (api, callOptions) =>
+    api.cluster.addReplica.mutate({ ...request, checkOnly: false }, callOptions),
   );
-  const end = await follow(session, { client, asked, role: options.standby ? 'standby' : 'voter' });
-  if (isJson) terminal.out(session.serialize(end));
+  const finalState = await followJoin(session, { client, initial, role: options.standby ? 'standby' : 'voter' });
+  if (isJson) terminal.out(session.serialize(finalState));
 };
 
-/** Prints each change until the host is a voter. Throws what the join failed with. */
-const follow = async (
+/** Prints each change in the join's status until the host has the requested role. Throws the error of a failed join. */
+const followJoin = async (
   session: Session,
-  { client, asked, role }: { client: QuorateClient; asked: PullInState; role: 'voter' | 'standby' },
-): Promise<PullInState> => {
+  { client, initial, role }: { client: QuorateClient; initial: AdoptState; role: 'voter' | 'standby' },
+): Promise<AdoptState> => {
   const { terminal, isJson, signal } = session;
-  const deadline = performance.now() + FOLLOW_MS;
-  let heardAt = performance.now();
-  let shown = '';
-  for (let state = asked; ; ) {
-    const line = pullInLine(state, role);
-    if (line !== shown && !isJson) terminal.out(`${line}\n`);
-    shown = line;
+  const deadline = performance.now() + JOIN_TIMEOUT_MS;
+  let lastResponseAt = performance.now();
+  let lastLine = '';
+  for (let state = initial; ; ) {
+    const line = formatAdoptState(state, role);
+    if (line !== lastLine && !isJson) terminal.out(`${line}\n`);
+    lastLine = line;
     if (state.phase === 'promoted') return state;
     if (state.error !== null) throw toError(state.error);
     if (performance.now() > deadline)
@@ -155,16 +168,16 @@ const follow = async (
         message: `timed out waiting for the host to become a ${role} (last status: ${line})`,
         hint: 'The join may still complete. Check its progress with "quorate status".',
       });
-    await sleep(LOOK_EVERY_MS, undefined, { signal });
+    await sleep(POLL_INTERVAL_MS, undefined, { signal });
     try {
-      state = await client.ask(PullInStateSchema, (api, at) =>
-        api.cluster.addReplicaStatus.query({ tokenId: asked.tokenId }, at),
+      state = await client.request(AdoptStateSchema, (api, callOptions) =>
+        api.cluster.addReplicaStatus.query({ tokenId: initial.tokenId }, callOptions),
       );
-      heardAt = performance.now();
+      lastResponseAt = performance.now();
     } catch (thrown) {
       const error = toAppError(thrown);
-      // While leadership moves, or the replica that was asked is gone for a moment: the join goes on without us.
-      if (!isRetryableQueryError(error) || performance.now() - heardAt > SILENCE_MS) throw error;
+      // The join continues during a leader election or a short outage of the connected replica, so keep polling.
+      if (!isRetryableQueryError(error) || performance.now() - lastResponseAt > UNRESPONSIVE_TIMEOUT_MS) throw error;
     }
   }
 };
@@ -182,8 +195,8 @@ const readCredential = async (file: string): Promise<string> => {
   throw new AppError('INVALID_INPUT', { message: `the credential file ${file} is empty` });
 };
 
-const memberListCommand: AddCommand = (run) =>
-  verb(
+const memberListCommand: CommandFactory = (run) =>
+  defineCommand(
     'list',
     'List the etcd members with their role, state, replication lag, database size, versions and join progress.',
     [
@@ -197,18 +210,18 @@ const memberListCommand: AddCommand = (run) =>
       run(async (session, options: { watch?: boolean }) => {
         if (options.watch)
           return watchStatus(session, {
-            json: listOf,
-            text: (status) => membersView(listOf(status), Date.parse(status.observedAt), session.terminal),
+            json: toMemberList,
+            text: (status) => formatMembers(toMemberList(status), Date.parse(status.observedAt), session.terminal),
           });
         const list = await (await session.connect()).members();
-        return show(session, list, () => membersView(list, session.terminal.now(), session.terminal));
+        return printResult(session, list, () => formatMembers(list, session.terminal.now(), session.terminal));
       }),
     );
 
-const listOf = ({ members, quorum }: ClusterStatus) => ({ members, quorum });
+const toMemberList = ({ members, quorum }: ClusterStatus) => ({ members, quorum });
 
-const memberPromoteCommand: AddCommand = (run) =>
-  verb(
+const memberPromoteCommand: CommandFactory = (run) =>
+  defineCommand(
     'promote',
     'Promote a standby to a voter, or promote a caught-up learner without waiting for automatic promotion.',
     ['quorate cluster member promote quorate-2', 'quorate cluster member promote 8e9e05c52164694d --yes --json'],
@@ -216,35 +229,40 @@ const memberPromoteCommand: AddCommand = (run) =>
     .argument('<member>', 'member ID or name, as shown by "quorate cluster member list"')
     .option('--yes', 'skip the confirmation prompt')
     .action(
-      run(async (session, options: { yes?: boolean }, [wanted = '']) => {
+      run(async (session, options: { yes?: boolean }, [idOrName = '']) => {
         const client = await session.connect();
         const { members } = await client.members();
-        const member = findMember(members, wanted);
+        const member = findMember(members, idOrName);
         const permission = memberActions(members, member).promote;
-        // A voter is no mistake: the replica answers that it has its vote.
+        // Promoting a voter is not an error. The replica responds that the member is already a voter.
         if (!permission.allowed && member.role !== 'voter')
           throw new AppError('MEMBER_NOT_READY', {
             message: `cannot promote ${member.name || member.id} yet: ${permission.reason}`,
           });
-        const view = promotionView(member, previewPromotion(members.map(toQuorumMember), member.id));
+        const view = formatPromotion(member, previewPromotion(members.map(toQuorumMember), member.id));
         if (session.isJson) session.terminal.err(options.yes ? '' : view);
         else session.terminal.out(view);
-        const word = member.name || member.id;
+        const label = member.name || member.id;
         if (!options.yes)
-          await confirm(session, { word, doing: `promoting ${word}`, act: 'promote this member', done: 'promoted' });
-        const promoted = await client.ask(PromoteMemberOutputSchema, (api, at) =>
-          api.cluster.promoteMember.mutate({ id: member.id }, at),
+          await confirm(session, {
+            expected: label,
+            operation: `promoting ${label}`,
+            action: 'promote this member',
+            pastParticiple: 'promoted',
+          });
+        const promoted = await client.request(PromoteMemberOutputSchema, (api, callOptions) =>
+          api.cluster.promoteMember.mutate({ id: member.id }, callOptions),
         );
-        const what = promoted.wasVoter ? 'is already a voter' : 'is now a voter';
-        show(
+        const outcome = promoted.wasVoter ? 'is already a voter' : 'is now a voter';
+        printResult(
           session,
           promoted,
-          () => `\n${promoted.name} (${promoted.promotedId}) ${what}: ${promoted.after.summary}\n`,
+          () => `\n${promoted.name} (${promoted.promotedId}) ${outcome}: ${promoted.after.summary}\n`,
         );
       }),
     );
 
-const memberRebuildCommand: AddCommand = (run) =>
+const memberRebuildCommand: CommandFactory = (run) =>
   new Command('rebuild')
     .description(
       'Rebuild a member whose data is inconsistent with the other members. Removes the member, moves its data to the set-aside directory, and rejoins it as a learner.',
@@ -261,33 +279,33 @@ Examples:
 Before you rebuild a member, check its host's disk and memory for hardware errors. Send this command to a different replica than the one being rebuilt.`,
     )
     .action(
-      run(async (session, options: { yes?: boolean }, [wanted = '']) => {
+      run(async (session, options: { yes?: boolean }, [idOrName = '']) => {
         const client = await session.connect();
-        const member = findMember((await client.members()).members, wanted);
-        const word = member.name || member.id;
+        const member = findMember((await client.members()).members, idOrName);
+        const label = member.name || member.id;
         if (!options.yes)
           await confirm(session, {
-            word,
-            doing: `rebuilding ${word}`,
-            act: 'remove this member and rejoin it',
-            done: 'changed',
+            expected: label,
+            operation: `rebuilding ${label}`,
+            action: 'remove this member and rejoin it',
+            pastParticiple: 'changed',
           });
-        const rebuilt = await client.ask(RebuildMemberOutputSchema, (api, at) =>
-          api.cluster.rebuildMember.mutate({ id: member.id }, at),
+        const rebuilt = await client.request(RebuildMemberOutputSchema, (api, callOptions) =>
+          api.cluster.rebuildMember.mutate({ id: member.id }, callOptions),
         );
-        show(
+        printResult(
           session,
           rebuilt,
           () =>
-            `${oneLine(rebuilt.name)} was removed and is rejoining; follow its progress with "quorate cluster status --watch"\n`,
+            `${sanitizeLine(rebuilt.name)} was removed and is rejoining; follow its progress with "quorate cluster status --watch"\n`,
         );
       }),
     );
 
 type RemoveOptions = { readonly force?: boolean; readonly yes?: boolean };
 
-const memberRemoveCommand: AddCommand = (run) =>
-  verb('remove', 'Remove a member from the cluster, after showing the effect on quorum.', [
+const memberRemoveCommand: CommandFactory = (run) =>
+  defineCommand('remove', 'Remove a member from the cluster, after showing the effect on quorum.', [
     'quorate cluster member remove quorate-2',
     'quorate cluster member remove 8e9e05c52164694d --yes',
     'quorate cluster member remove quorate-2 --force --yes',
@@ -296,34 +314,39 @@ const memberRemoveCommand: AddCommand = (run) =>
     .option('--force', 'remove the member even if this reduces failure tolerance to an unsafe level')
     .option('--yes', 'skip the confirmation prompt')
     .action(
-      run(async (session, options: RemoveOptions, [wanted = '']) => {
+      run(async (session, options: RemoveOptions, [idOrName = '']) => {
         const client = await session.connect();
-        const { id } = findMember((await client.members()).members, wanted);
-        const preview = await client.ask(RemovalPreviewSchema, (api, at) =>
-          api.cluster.previewRemoval.query({ id }, at),
+        const { id } = findMember((await client.members()).members, idOrName);
+        const preview = await client.request(RemovalPreviewSchema, (api, callOptions) =>
+          api.cluster.previewRemoval.query({ id }, callOptions),
         );
-        const view = removalView(preview);
+        const view = formatRemoval(preview);
         if (session.isJson) session.terminal.err(options.yes ? '' : view);
         else session.terminal.out(view);
-        assertAllowed(preview, options);
-        const word = preview.member.name || preview.member.id;
+        assertRemovalAllowed(preview, options);
+        const label = preview.member.name || preview.member.id;
         if (!options.yes)
-          await confirm(session, { word, doing: `removing ${word}`, act: 'remove this member', done: 'removed' });
+          await confirm(session, {
+            expected: label,
+            operation: `removing ${label}`,
+            action: 'remove this member',
+            pastParticiple: 'removed',
+          });
         const input = { id, force: options.force === true };
-        const removed = await client.ask(RemoveMemberOutputSchema, (api, at) =>
-          api.cluster.removeMember.mutate(input, at),
+        const removed = await client.request(RemoveMemberOutputSchema, (api, callOptions) =>
+          api.cluster.removeMember.mutate(input, callOptions),
         );
         const name = preview.member.name || 'unnamed member';
-        show(
+        printResult(
           session,
           removed,
           () =>
-            `\nremoved ${name} (${removed.removedId}): ${removed.after.summary}\n${endedWords(removed.revokedCertificates)}\n`,
+            `\nremoved ${name} (${removed.removedId}): ${removed.after.summary}\n${describeRevokedCertificates(removed.revokedCertificates)}\n`,
         );
       }),
     );
 
-const endedWords = (certificates: number | null): string => {
+const describeRevokedCertificates = (certificates: number | null): string => {
   if (certificates === 0)
     return 'No certificates were on record for this member, so its certificates remain valid until they expire or you rotate the CA ("quorate ca rotate").';
   return certificates === null
@@ -331,29 +354,29 @@ const endedWords = (certificates: number | null): string => {
     : `Revoked ${count(certificates, 'certificate')}.`;
 };
 
-/** Says no before asking, when the replica would say no afterwards. */
-const assertAllowed = ({ verdict, consequences, member }: RemovalPreview, { force }: RemoveOptions): void => {
-  const why = consequences[0] ?? '';
+/** Fails before the confirmation prompt if the replica would reject the removal anyway. */
+const assertRemovalAllowed = ({ verdict, consequences, member }: RemovalPreview, { force }: RemoveOptions): void => {
+  const reason = consequences[0] ?? '';
   if (verdict === 'refused')
     throw new AppError('MEMBER_REMOVE_REFUSED', {
-      message: `${member.name} cannot be removed: ${why}`,
+      message: `${member.name} cannot be removed: ${reason}`,
       data: { id: member.id },
     });
   if (verdict === 'unsafe' && force !== true)
     throw new AppError('MEMBER_REMOVE_UNSAFE', {
-      message: `removing ${member.name} is not safe: ${why}`,
+      message: `removing ${member.name} is not safe: ${reason}`,
       data: { id: member.id },
     });
 };
 
-/** `quorate cluster member …`. */
-export const memberCommand = noun('member', 'Manage the etcd members of the cluster.', [
+/** The `quorate cluster member` command group. */
+export const memberCommand = defineCommandGroup('member', 'Manage the etcd members of the cluster.', [
   memberListCommand,
   memberAddCommand,
   memberActionsCommand,
   memberSetCommand,
   memberDrainCommand,
-  memberResumeCommand,
+  memberUncordonCommand,
   memberRestartCommand,
   memberPromoteCommand,
   memberDemoteCommand,

@@ -1,12 +1,15 @@
+// Implements `quorate metrics`, which shows the recent metrics of the connected replica or, with `--all`, the
+// longer-term trends of all replicas.
+
 import { TrendsInputSchema, TrendsOutputSchema } from '@quorate/core/api/diagnostics';
 import { MetricsOutputSchema } from '@quorate/core/api/metrics';
-import { TREND_DAYS } from '@quorate/core/health/trend-figures';
+import { TREND_DAYS } from '@quorate/core/health/trend-metrics';
 import { Command } from 'commander';
 import type { Session } from '../session';
-import { metricsView, trendsView } from '../view/metrics';
-import { type AddCommand, checkInput, show } from './command';
+import { formatMetrics, formatTrends } from '../view/metrics';
+import { type CommandFactory, printResult, validateInput } from './command';
 import { parseLimit } from './paging';
-import { watchPoll } from './watch';
+import { watchByPolling } from './watch';
 
 type MetricsOptions = {
   readonly span: string;
@@ -16,10 +19,11 @@ type MetricsOptions = {
   readonly watch?: boolean;
 };
 
-/** Fewer steps than this are not given. */
-const LEAST_STEPS = 10;
+/** The smallest number of points that the trends API returns. */
+const MIN_TREND_POINTS = 10;
 
-export const metricsCommand: AddCommand = (run) =>
+/** The `quorate metrics` command. */
+export const metricsCommand: CommandFactory = (run) =>
   new Command('metrics')
     .description(
       'Show recent performance metrics of the connected replica, or longer-term metrics of all replicas and their hosts.',
@@ -52,21 +56,23 @@ Examples:
       run(async (session, { span, all, until, last, watch }: MetricsOptions) => {
         const client = await session.connect();
         const points = parseLimit(last, '--last');
-        const tell = watch === true ? watchPoll : showOnce;
+        const print = watch === true ? watchByPolling : printOnce;
         if (all !== true && until === undefined && (span === '30m' || span === '24h')) {
-          const read = () => client.ask(MetricsOutputSchema, (api, at) => api.metrics.history.query({ span }, at));
-          return tell(session, read, (metrics) => metricsView(metrics, points));
+          const read = () =>
+            client.request(MetricsOutputSchema, (api, callOptions) => api.metrics.history.query({ span }, callOptions));
+          return print(session, read, (metrics) => formatMetrics(metrics, points));
         }
-        const input = checkInput(TrendsInputSchema, { span, until, points: Math.max(LEAST_STEPS, points) });
-        return tell(
+        const input = validateInput(TrendsInputSchema, { span, until, points: Math.max(MIN_TREND_POINTS, points) });
+        return print(
           session,
-          () => client.ask(TrendsOutputSchema, (api, at) => api.diagnostics.trends.query(input, at)),
-          trendsView,
+          () =>
+            client.request(TrendsOutputSchema, (api, callOptions) => api.diagnostics.trends.query(input, callOptions)),
+          formatTrends,
         );
       }),
     );
 
-const showOnce = async <T>(session: Session, read: () => Promise<T>, view: (answer: T) => string): Promise<void> => {
-  const answer = await read();
-  show(session, answer, () => view(answer));
+const printOnce = async <T>(session: Session, read: () => Promise<T>, view: (response: T) => string): Promise<void> => {
+  const response = await read();
+  printResult(session, response, () => view(response));
 };

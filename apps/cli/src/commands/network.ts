@@ -1,3 +1,5 @@
+// Implements `quorate network`, which manages the NAT and bridge networks that VMs connect to.
+
 import {
   CreateNetworkInputSchema,
   ListNetworksOutputSchema,
@@ -8,26 +10,26 @@ import {
 } from '@quorate/core/api/networks';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Session } from '../session';
-import { type Column, pairs, table } from '../view/table';
-import { type AddCommand, checkInput, confirm, noun, show, verb } from './command';
-import { YES } from './vm-task';
+import { type Column, formatKeyValues, formatTable } from '../view/table';
+import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
+import { YES_OPTION } from './vm-task';
 
-const NAME = ['<network>', 'name of the network'] as const;
+const NAME_ARGUMENT = ['<network>', 'name of the network'] as const;
 
-const kindOf = ({ bridge }: Network): string => (bridge === null ? 'nat' : `bridge ${bridge}`);
-const lacking = ({ nodes }: Network): string[] =>
+const formatNetworkType = ({ bridge }: Network): string => (bridge === null ? 'nat' : `bridge ${bridge}`);
+const listNodesWithoutBridge = ({ nodes }: Network): string[] =>
   (nodes ?? []).filter(({ hasBridge }) => !hasBridge).map(({ node }) => node);
 
 const COLUMNS: readonly Column<Network>[] = [
   { title: 'NAME', cell: ({ name }) => name },
-  { title: 'TYPE', cell: kindOf },
+  { title: 'TYPE', cell: formatNetworkType },
   { title: 'SUBNET', cell: ({ cidr }) => cidr ?? 'external DHCP' },
   { title: 'VMS', cell: ({ vms }) => String(vms.length), align: 'right' },
   { title: 'GATEWAY', cell: ({ gateway }) => gateway ?? '-', isWideOnly: true },
   { title: 'DNS', cell: ({ dns }) => dns.join(',') || '-', isWideOnly: true },
-  { title: 'BRIDGE MISSING ON', cell: (network) => lacking(network).join(', ') },
+  { title: 'BRIDGE MISSING ON', cell: (network) => listNodesWithoutBridge(network).join(', ') },
 ];
-const CARD_COLUMNS: readonly Column<Network['vms'][number]>[] = [
+const NIC_COLUMNS: readonly Column<Network['vms'][number]>[] = [
   { title: 'VM', cell: ({ name }) => name },
   { title: 'NODE', cell: ({ node }) => node },
   { title: 'ADDRESS', cell: ({ address }) => address ?? '' },
@@ -39,7 +41,7 @@ const CARD_COLUMNS: readonly Column<Network['vms'][number]>[] = [
   },
 ];
 
-const rulesView = ({ type, rules }: Network): string => {
+const formatRules = ({ type, rules }: Network): string => {
   if (type === 'bridge')
     return 'Traffic on a bridge network is not filtered, so guests can reach the management ports.\n';
   const lists = Object.entries(rules).flatMap(([list, destinations]) =>
@@ -48,48 +50,49 @@ const rulesView = ({ type, rules }: Network): string => {
   return `Management ports and the object store are blocked unless a rule allows access.\n${lists.join('')}`;
 };
 
-const networkView = (network: Network, { terminal }: Session): string => {
+const formatNetwork = (network: Network, { terminal }: Session): string => {
   const { name, cidr, range, gateway, dns, vms } = network;
-  const facts = pairs([
+  const facts = formatKeyValues([
     ['Name', name],
-    ['Type', kindOf(network)],
+    ['Type', formatNetworkType(network)],
     ['Subnet', cidr ?? 'managed by an external DHCP server'],
     ['VM address range', range && `${range.first} to ${range.last}`],
     ['Gateway', gateway],
     ['DNS servers', dns.join(', ') || null],
-    ['Bridge missing on', lacking(network).join(', ') || null],
+    ['Bridge missing on', listNodesWithoutBridge(network).join(', ') || null],
   ]);
-  const connected = vms.length === 0 ? 'No VMs are connected to this network.\n' : table(CARD_COLUMNS, vms, terminal);
-  return `${facts}\n${rulesView(network)}\n${connected}`;
+  const connected =
+    vms.length === 0 ? 'No VMs are connected to this network.\n' : formatTable(NIC_COLUMNS, vms, terminal);
+  return `${facts}\n${formatRules(network)}\n${connected}`;
 };
 
-const listCommand: AddCommand = (run) =>
-  verb('list', 'List networks and the number of VMs on each network.', ['quorate network list']).action(
+const listCommand: CommandFactory = (run) =>
+  defineCommand('list', 'List networks and the number of VMs on each network.', ['quorate network list']).action(
     run(async (session) => {
-      const list = await (await session.connect()).ask(ListNetworksOutputSchema, (api, at) =>
-        api.networks.list.query(undefined, at),
+      const list = await (await session.connect()).request(ListNetworksOutputSchema, (api, callOptions) =>
+        api.networks.list.query(undefined, callOptions),
       );
-      show(session, list, () => table(COLUMNS, list.networks, session.terminal));
+      printResult(session, list, () => formatTable(COLUMNS, list.networks, session.terminal));
     }),
   );
 
-const showCommand: AddCommand = (run) =>
-  verb('show', 'Show a network and the VMs that are connected to it.', ['quorate network show default'])
-    .argument(...NAME)
+const showCommand: CommandFactory = (run) =>
+  defineCommand('show', 'Show a network and the VMs that are connected to it.', ['quorate network show default'])
+    .argument(...NAME_ARGUMENT)
     .action(
       run(async (session, _options, [name = '']) => {
-        checkInput(NamedNetworkSchema, { name }, 'network show');
-        const network = await (await session.connect()).ask(NetworkSchema, (api, at) =>
-          api.networks.get.query({ name }, at),
+        validateInput(NamedNetworkSchema, { name }, 'network show');
+        const network = await (await session.connect()).request(NetworkSchema, (api, callOptions) =>
+          api.networks.get.query({ name }, callOptions),
         );
-        show(session, network, () => networkView(network, session));
+        printResult(session, network, () => formatNetwork(network, session));
       }),
     );
 
-type Wish = Partial<Readonly<Record<'bridge' | 'cidr' | 'gateway' | 'dns' | 'range', string>>>;
+type CreateOptions = Partial<Readonly<Record<'bridge' | 'cidr' | 'gateway' | 'dns' | 'range', string>>>;
 
-const createCommand: AddCommand = (run) =>
-  verb(
+const createCommand: CommandFactory = (run) =>
+  defineCommand(
     'create',
     'Create a NAT network or a bridge network. A bridge network uses an existing Linux bridge on the nodes.',
     [
@@ -108,9 +111,9 @@ const createCommand: AddCommand = (run) =>
     .option('--gateway <address>', 'default gateway, for a bridge network with --cidr')
     .option('--dns <addresses>', 'comma-separated DNS servers, for a bridge network with --cidr')
     .action(
-      run(async (session, { bridge, cidr, gateway, dns, range }: Wish, [name = '']) => {
+      run(async (session, { bridge, cidr, gateway, dns, range }: CreateOptions, [name = '']) => {
         const [first = '', ...last] = range?.split('-') ?? [];
-        const wish = {
+        const request = {
           name,
           bridge,
           cidr,
@@ -118,15 +121,15 @@ const createCommand: AddCommand = (run) =>
           dns: dns?.split(','),
           range: range === undefined ? undefined : { first, last: last.join('-') },
         };
-        const input = checkInput(
+        const input = validateInput(
           CreateNetworkInputSchema,
-          { ...wish, type: bridge === undefined ? 'nat' : 'bridge' },
+          { ...request, type: bridge === undefined ? 'nat' : 'bridge' },
           'network create',
         );
-        const network = await (await session.connect()).ask(NetworkSchema, (api, at) =>
-          api.networks.create.mutate(input, at),
+        const network = await (await session.connect()).request(NetworkSchema, (api, callOptions) =>
+          api.networks.create.mutate(input, callOptions),
         );
-        show(session, network, () => `Created network ${name}.\n${networkView(network, session)}`);
+        printResult(session, network, () => `Created network ${name}.\n${formatNetwork(network, session)}`);
       }),
     );
 
@@ -134,16 +137,20 @@ type RulesOptions = { readonly allow?: string[]; readonly deny?: string[]; reado
 
 const addDestinations = (text: string, earlier: readonly string[] = []): string[] => [
   ...earlier,
-  ...text.split(',').map((one) => one.trim()),
+  ...text.split(',').map((destination) => destination.trim()),
 ];
 
-const setRulesCommand: AddCommand = (run) =>
-  verb('set-rules', 'Replace all allow and deny rules of a NAT network. The new rules also apply to running VMs.', [
-    'quorate network set-rules default --allow api',
-    'quorate network set-rules backstage --deny 192.168.0.0/16 --allow 192.168.7.5:5432',
-    'quorate network set-rules default --clear',
-  ])
-    .argument(...NAME)
+const setRulesCommand: CommandFactory = (run) =>
+  defineCommand(
+    'set-rules',
+    'Replace all allow and deny rules of a NAT network. The new rules also apply to running VMs.',
+    [
+      'quorate network set-rules default --allow api',
+      'quorate network set-rules backstage --deny 192.168.0.0/16 --allow 192.168.7.5:5432',
+      'quorate network set-rules default --clear',
+    ],
+  )
+    .argument(...NAME_ARGUMENT)
     .option(
       '--allow <destination>',
       'allow traffic to "api", "object-store" or ADDRESS[/PREFIX][:PORT[-PORT]]; can be repeated',
@@ -158,43 +165,45 @@ const setRulesCommand: AddCommand = (run) =>
           throw new AppError('INVALID_INPUT', {
             message: 'network set-rules requires either rules (--allow, --deny) or --clear',
           });
-        const input = checkInput(SetNetworkRulesInputSchema, { name, allow, deny }, 'network set-rules');
-        const network = await (await session.connect()).ask(NetworkSchema, (api, at) =>
-          api.networks.setRules.mutate(input, at),
+        const input = validateInput(SetNetworkRulesInputSchema, { name, allow, deny }, 'network set-rules');
+        const network = await (await session.connect()).request(NetworkSchema, (api, callOptions) =>
+          api.networks.setRules.mutate(input, callOptions),
         );
-        show(session, network, () => networkView(network, session));
+        printResult(session, network, () => formatNetwork(network, session));
       }),
     );
 
-const deleteCommand: AddCommand = (run) =>
-  verb(
+const deleteCommand: CommandFactory = (run) =>
+  defineCommand(
     'delete',
     'Delete a network that no VM uses. The Linux bridge of a bridge network is not removed from the nodes.',
     ['quorate network delete backstage --yes'],
   )
-    .argument(...NAME)
-    .option(...YES)
+    .argument(...NAME_ARGUMENT)
+    .option(...YES_OPTION)
     .action(
       run(async (session, { yes }: { readonly yes?: boolean }, [name = '']) => {
-        checkInput(NamedNetworkSchema, { name }, 'network delete');
+        validateInput(NamedNetworkSchema, { name }, 'network delete');
         const client = await session.connect();
         if (!yes)
           await confirm(session, {
-            word: name,
-            doing: `deleting network ${name}`,
-            act: 'delete this network',
-            done: 'deleted',
+            expected: name,
+            operation: `deleting network ${name}`,
+            action: 'delete this network',
+            pastParticiple: 'deleted',
           });
-        show(
+        printResult(
           session,
-          await client.ask(NamedNetworkSchema, (api, at) => api.networks.delete.mutate({ name }, at)),
+          await client.request(NamedNetworkSchema, (api, callOptions) =>
+            api.networks.delete.mutate({ name }, callOptions),
+          ),
           () => `Deleted network ${name}.\n`,
         );
       }),
     );
 
-/** `quorate network …`. */
-export const networkCommand = noun('network', 'Manage VM networks.', [
+/** The `quorate network` command group. */
+export const networkCommand = defineCommandGroup('network', 'Manage VM networks.', [
   listCommand,
   showCommand,
   createCommand,

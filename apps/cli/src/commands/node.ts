@@ -1,3 +1,5 @@
+// Implements `quorate node`, which manages the hosts that run VMs.
+
 import {
   type DrainNodeOutput,
   DrainNodeOutputSchema,
@@ -8,38 +10,46 @@ import {
   RemoveNodeOutputSchema,
 } from '@quorate/core/api/nodes';
 import type { Session } from '../session';
-import { pairs, table } from '../view/table';
-import { bytes, count, moment } from '../view/words';
-import { type AddCommand, checkInput, confirm, noun, show, verb, wholeNumber } from './command';
+import { count, formatBytes, formatTimestamp } from '../view/format';
+import { formatKeyValues, formatTable } from '../view/table';
+import {
+  type CommandFactory,
+  confirm,
+  defineCommand,
+  defineCommandGroup,
+  parseWholeNumber,
+  printResult,
+  validateInput,
+} from './command';
 import { createJoinToken } from './join-token';
-import { YES } from './vm-task';
+import { YES_OPTION } from './vm-task';
 
-const NAME = ['<node>', 'name of the node'] as const;
+const NAME_ARGUMENT = ['<node>', 'name of the node'] as const;
 
-const stateOf = ({ state, isAlive, isCordoned }: Node): string => {
+const formatState = ({ state, isAlive, isCordoned }: Node): string => {
   if (state === 'not-ready') return isCordoned ? 'not ready, cordoned' : 'not ready';
   return state === 'maintenance' && !isAlive ? 'maintenance, offline' : state;
 };
-const qemuOf = ({ accel, qemuVersion }: Node): string =>
+const formatQemu = ({ accel, qemuVersion }: Node): string =>
   qemuVersion === null ? 'not installed' : `${qemuVersion}, ${accel === 'kvm' ? 'KVM' : 'emulated'}`;
-const freeOf = (free: number | null): string => (free === null ? 'unknown' : bytes(free));
+const formatFreeBytes = (free: number | null): string => (free === null ? 'unknown' : formatBytes(free));
 
-const listView = (nodes: readonly Node[], { terminal }: Session): string => {
+const formatNodes = (nodes: readonly Node[], { terminal }: Session): string => {
   if (nodes.length === 0)
     return 'No nodes found. To run VMs on a replica, run "sudo quorated node enable" on its host. To add another host, run "quorate node token create".\n';
-  return table<Node>(
+  return formatTable<Node>(
     [
       { title: 'NAME', cell: ({ name }) => name },
-      { title: 'STATE', cell: stateOf },
+      { title: 'STATE', cell: formatState },
       { title: 'VMS', cell: ({ used }) => String(used.vms), align: 'right' },
       { title: 'CPUS', cell: ({ used, cpus }) => `${used.cpus} of ${cpus}`, align: 'right' },
       {
         title: 'MEMORY',
-        cell: ({ used, memoryBytes }) => `${bytes(used.memoryBytes)} of ${bytes(memoryBytes)}`,
+        cell: ({ used, memoryBytes }) => `${formatBytes(used.memoryBytes)} of ${formatBytes(memoryBytes)}`,
         align: 'right',
       },
-      { title: 'FREE DISK', cell: ({ freeDiskBytes }) => freeOf(freeDiskBytes), align: 'right', extra: 1 },
-      { title: 'QEMU', cell: qemuOf },
+      { title: 'FREE DISK', cell: ({ freeDiskBytes }) => formatFreeBytes(freeDiskBytes), align: 'right', extra: 1 },
+      { title: 'QEMU', cell: formatQemu },
       { title: 'VERSION', cell: ({ quorateVersion }) => quorateVersion, extra: 2 },
       { title: 'REPLICA', cell: ({ isReplica }) => (isReplica ? 'yes' : 'no'), isWideOnly: true },
       { title: 'ARCH', cell: ({ arch }) => arch, isWideOnly: true },
@@ -51,35 +61,38 @@ const listView = (nodes: readonly Node[], { terminal }: Session): string => {
   );
 };
 
-const nodeView = (node: Node, nowMs: number): string =>
-  pairs([
+const formatNode = (node: Node, nowMs: number): string =>
+  formatKeyValues([
     ['Name', `${node.name}${node.isReplica ? ' (also a replica)' : ''}`],
-    ['State', stateOf(node)],
-    [node.isAlive ? 'Online since' : 'Offline since', moment(node.since, nowMs)],
+    ['State', formatState(node)],
+    [node.isAlive ? 'Online since' : 'Offline since', formatTimestamp(node.since, nowMs)],
     [
       'VMs',
-      `${node.used.vms} (${count(node.used.cpus, 'vCPU')} and ${bytes(node.used.memoryBytes)} of memory allocated)`,
+      `${node.used.vms} (${count(node.used.cpus, 'vCPU')} and ${formatBytes(node.used.memoryBytes)} of memory allocated)`,
     ],
     ['CPUs', `${node.cpus} (${node.arch})`],
-    ['Memory', bytes(node.memoryBytes)],
-    ['Free memory', freeOf(node.freeMemoryBytes)],
-    ['Free disk', freeOf(node.freeDiskBytes)],
-    ['QEMU', node.qemuVersion === null ? 'not installed (run "sudo quorated node enable" on the host)' : qemuOf(node)],
+    ['Memory', formatBytes(node.memoryBytes)],
+    ['Free memory', formatFreeBytes(node.freeMemoryBytes)],
+    ['Free disk', formatFreeBytes(node.freeDiskBytes)],
+    [
+      'QEMU',
+      node.qemuVersion === null ? 'not installed (run "sudo quorated node enable" on the host)' : formatQemu(node),
+    ],
     ['Quorate version', node.quorateVersion],
     ['Storage pools', node.pools.join(', ')],
     ['Networks', node.networks.join(', ')],
-    ['Joined', moment(node.joinedAt, nowMs)],
+    ['Joined', formatTimestamp(node.joinedAt, nowMs)],
   ]);
 
-const drainView = ({ node, tasks }: DrainNodeOutput): string => {
+const formatDrain = ({ node, tasks }: DrainNodeOutput): string => {
   const heading = `Node ${node.name} is in maintenance mode.\n`;
   if (tasks.length === 0) return heading;
   const jobs = tasks.map(({ name, jobId }) => `  ${name}: job ${jobId}\n`).join('');
   return `${heading}${jobs}To wait until these VMs are migrated or shut down, run "quorate job wait ${tasks.map(({ jobId }) => jobId).join(' ')}".\n`;
 };
 
-const listCommand: AddCommand = (run) =>
-  verb('list', 'List nodes and the resources allocated to their VMs.', [
+const listCommand: CommandFactory = (run) =>
+  defineCommand('list', 'List nodes and the resources allocated to their VMs.', [
     'quorate node list -o wide',
     "quorate node list --json | jq -r '.nodes[] | select(.isAlive | not).name'",
   ])
@@ -89,59 +102,72 @@ const listCommand: AddCommand = (run) =>
     )
     .action(
       run(async (session, { search }: { readonly search?: string }) => {
-        const list = await (await session.connect()).ask(ListNodesOutputSchema, (api, at) =>
-          api.nodes.list.query({ search }, at),
+        const list = await (await session.connect()).request(ListNodesOutputSchema, (api, callOptions) =>
+          api.nodes.list.query({ search }, callOptions),
         );
-        show(session, list, () => listView(list.nodes, session));
+        printResult(session, list, () => formatNodes(list.nodes, session));
       }),
     );
 
-const showCommand: AddCommand = (run) =>
-  verb('show', 'Show the state and resources of a node.', ['quorate node show rack-4'])
-    .argument(...NAME)
+const showCommand: CommandFactory = (run) =>
+  defineCommand('show', 'Show the state and resources of a node.', ['quorate node show rack-4'])
+    .argument(...NAME_ARGUMENT)
     .action(
       run(async (session, _options, [name = '']) => {
-        const named = checkInput(NamedNodeSchema, { name }, 'node show');
-        const node = await (await session.connect()).ask(NodeSchema, (api, at) => api.nodes.get.query(named, at));
-        show(session, node, () => nodeView(node, session.terminal.now()));
+        const input = validateInput(NamedNodeSchema, { name }, 'node show');
+        const node = await (await session.connect()).request(NodeSchema, (api, callOptions) =>
+          api.nodes.get.query(input, callOptions),
+        );
+        printResult(session, node, () => formatNode(node, session.terminal.now()));
       }),
     );
 
-const drainCommand: AddCommand = (run) =>
-  verb(
+const drainCommand: CommandFactory = (run) =>
+  defineCommand(
     'drain',
     'Put a node into maintenance mode and migrate its VMs to other nodes. A running VM that no other node can accept is shut down. The command prints the job IDs and does not wait for the jobs.',
     ['quorate node drain rack-4 --yes'],
   )
-    .argument(...NAME)
-    .option(...YES)
+    .argument(...NAME_ARGUMENT)
+    .option(...YES_OPTION)
     .action(
       run(async (session, { yes }: { readonly yes?: boolean }, [name = '']) => {
-        const named = checkInput(NamedNodeSchema, { name }, 'node drain');
+        const input = validateInput(NamedNodeSchema, { name }, 'node drain');
         const client = await session.connect();
-        const { used } = await client.ask(NodeSchema, (api, at) => api.nodes.get.query(named, at));
-        const act = `migrate or shut down ${count(used.vms, 'VM')} on this node`;
+        const { used } = await client.request(NodeSchema, (api, callOptions) =>
+          api.nodes.get.query(input, callOptions),
+        );
+        const action = `migrate or shut down ${count(used.vms, 'VM')} on this node`;
         if (!yes && used.vms > 0)
-          await confirm(session, { word: name, doing: `draining node ${name}`, act, done: 'changed' });
-        const drained = await client.ask(DrainNodeOutputSchema, (api, at) => api.nodes.drain.mutate(named, at));
-        show(session, drained, () => drainView(drained));
+          await confirm(session, {
+            expected: name,
+            operation: `draining node ${name}`,
+            action,
+            pastParticiple: 'changed',
+          });
+        const drained = await client.request(DrainNodeOutputSchema, (api, callOptions) =>
+          api.nodes.drain.mutate(input, callOptions),
+        );
+        printResult(session, drained, () => formatDrain(drained));
       }),
     );
 
-const cordonCommand: AddCommand = (run) =>
-  verb(
+const cordonCommand: CommandFactory = (run) =>
+  defineCommand(
     'cordon',
     'Mark a node as unschedulable. No VMs will be created on the node or migrated to it. Its existing VMs keep running and can still be started.',
     ['quorate node cordon rack-4'],
   )
-    .argument(...NAME)
+    .argument(...NAME_ARGUMENT)
     .action(
       run(async (session, _options, [name = '']) => {
-        const named = checkInput(NamedNodeSchema, { name }, 'node cordon');
-        const node = await (await session.connect()).ask(NodeSchema, (api, at) => api.nodes.cordon.mutate(named, at));
+        const input = validateInput(NamedNodeSchema, { name }, 'node cordon');
+        const node = await (await session.connect()).request(NodeSchema, (api, callOptions) =>
+          api.nodes.cordon.mutate(input, callOptions),
+        );
         const result =
           node.state === 'maintenance' ? 'is already unschedulable because it is in maintenance mode' : 'is cordoned';
-        show(
+        printResult(
           session,
           node,
           () => `Node ${name} ${result}. To allow new VMs again, run "quorate node uncordon ${name}".\n`,
@@ -149,49 +175,51 @@ const cordonCommand: AddCommand = (run) =>
       }),
     );
 
-const uncordonCommand: AddCommand = (run) =>
-  verb(
+const uncordonCommand: CommandFactory = (run) =>
+  defineCommand(
     'uncordon',
     'Mark a cordoned or drained node as schedulable. VMs that were migrated to other nodes stay on those nodes.',
     ['quorate node uncordon rack-4'],
   )
-    .argument(...NAME)
+    .argument(...NAME_ARGUMENT)
     .action(
       run(async (session, _options, [name = '']) => {
-        const named = checkInput(NamedNodeSchema, { name }, 'node uncordon');
-        const node = await (await session.connect()).ask(NodeSchema, (api, at) => api.nodes.uncordon.mutate(named, at));
-        show(session, node, () => `Node ${name} is uncordoned (state: ${stateOf(node)}).\n`);
+        const input = validateInput(NamedNodeSchema, { name }, 'node uncordon');
+        const node = await (await session.connect()).request(NodeSchema, (api, callOptions) =>
+          api.nodes.uncordon.mutate(input, callOptions),
+        );
+        printResult(session, node, () => `Node ${name} is uncordoned (state: ${formatState(node)}).\n`);
       }),
     );
 
-const removeCommand: AddCommand = (run) =>
-  verb(
+const deleteCommand: CommandFactory = (run) =>
+  defineCommand(
     'delete',
     "Delete a node from the cluster. The node's certificate is revoked. No files are deleted from the host.",
     ['quorate node delete rack-4 --yes'],
   )
-    .argument(...NAME)
+    .argument(...NAME_ARGUMENT)
     .option(
       '--force',
       'delete the node even if it has VMs or VM backups; the VMs are removed from the cluster and the backups become inaccessible',
     )
-    .option(...YES)
+    .option(...YES_OPTION)
     .action(
       run(
         async (session, { yes, force = false }: { readonly yes?: boolean; readonly force?: boolean }, [name = '']) => {
-          checkInput(NamedNodeSchema, { name }, 'node delete');
+          validateInput(NamedNodeSchema, { name }, 'node delete');
           const client = await session.connect();
           if (!yes)
             await confirm(session, {
-              word: name,
-              doing: `deleting node ${name}`,
-              act: `delete this node${force ? ' and remove its VMs from the cluster' : ''}`,
-              done: 'deleted',
+              expected: name,
+              operation: `deleting node ${name}`,
+              action: `delete this node${force ? ' and remove its VMs from the cluster' : ''}`,
+              pastParticiple: 'deleted',
             });
-          const removed = await client.ask(RemoveNodeOutputSchema, (api, at) =>
-            api.nodes.remove.mutate({ name, force, confirm: name }, at),
+          const removed = await client.request(RemoveNodeOutputSchema, (api, callOptions) =>
+            api.nodes.remove.mutate({ name, force, confirm: name }, callOptions),
           );
-          show(
+          printResult(
             session,
             removed,
             () =>
@@ -203,8 +231,8 @@ const removeCommand: AddCommand = (run) =>
 
 type TokenOptions = { readonly ttl?: string; readonly maxUses?: string; readonly name?: string };
 
-const tokenCreateCommand: AddCommand = (run) =>
-  verb(
+const tokenCreateCommand: CommandFactory = (run) =>
+  defineCommand(
     'create',
     'Create a join token for a new node. The token is shown only once, together with the command to run on the new host. It cannot be used to add a replica.',
     ['quorate node token create', 'quorate node token create --ttl 15m --max-uses 4 --name "rack 4"'],
@@ -214,20 +242,22 @@ const tokenCreateCommand: AddCommand = (run) =>
     .option('--name <name>', 'label that describes the purpose of the token')
     .action(
       run(async (session, { ttl, name, ...options }: TokenOptions) => {
-        const maxUses = options.maxUses === undefined ? undefined : wholeNumber('--max-uses', options.maxUses);
+        const maxUses = options.maxUses === undefined ? undefined : parseWholeNumber('--max-uses', options.maxUses);
         await createJoinToken(session, { kind: 'node', ttl, maxUses, name });
       }),
     );
 
-/** `quorate node …`. */
-export const nodeCommand = noun('node', 'Manage nodes, the hosts that run VMs.', [
+/** The `quorate node` command group. */
+export const nodeCommand = defineCommandGroup('node', 'Manage nodes, the hosts that run VMs.', [
   listCommand,
   showCommand,
-  noun('token', 'Create join tokens for new nodes. To list or revoke tokens, use "quorate cluster join-token".', [
-    tokenCreateCommand,
-  ]),
+  defineCommandGroup(
+    'token',
+    'Create join tokens for new nodes. To list or revoke tokens, use "quorate cluster join-token".',
+    [tokenCreateCommand],
+  ),
   cordonCommand,
   uncordonCommand,
   drainCommand,
-  removeCommand,
+  deleteCommand,
 ]);

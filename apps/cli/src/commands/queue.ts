@@ -1,32 +1,46 @@
+// Implements `quorate queue`, which inspects, pauses and drains job queues and sets their concurrency limits.
+
 import { ListQueuesOutputSchema, type Queue, QueueSchema } from '@quorate/core/api/jobs';
 import { ChangeQueueInputSchema, type DrainQueueOutput, DrainQueueOutputSchema } from '@quorate/core/api/queues';
 import { parseDurationMs } from '@quorate/core/config/duration';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { QuorateClient } from '../client';
-import { queuesView, queueView } from '../view/queues';
-import { oneLine } from '../view/table';
-import { count } from '../view/words';
-import { type AddCommand, checkInput, noun, show, verb, wholeNumber } from './command';
-import { foundView, type ListOptions, withSearchAlone } from './paging';
-import { watchPoll } from './watch';
+import { count } from '../view/format';
+import { formatQueue, formatQueues } from '../view/queues';
+import { sanitizeLine } from '../view/table';
+import {
+  type CommandFactory,
+  defineCommand,
+  defineCommandGroup,
+  parseWholeNumber,
+  printResult,
+  validateInput,
+} from './command';
+import { formatFilteredList, type ListOptions, withSearchOption } from './paging';
+import { watchByPolling } from './watch';
 
-/** The queue of this name. Throws NOT_FOUND. */
-const findQueue = async (client: QuorateClient, wanted: string): Promise<Queue> => {
-  const { queues } = await client.ask(ListQueuesOutputSchema, (api, at) => api.jobs.queues.query(undefined, at));
-  const found = queues.find(({ name }) => name === wanted);
+/**
+ * Finds a queue by name.
+ * @throws AppError `NOT_FOUND` if the queue does not exist.
+ */
+const findQueue = async (client: QuorateClient, queueName: string): Promise<Queue> => {
+  const { queues } = await client.request(ListQueuesOutputSchema, (api, callOptions) =>
+    api.jobs.queues.query(undefined, callOptions),
+  );
+  const found = queues.find(({ name }) => name === queueName);
   if (found !== undefined) return found;
   throw new AppError('NOT_FOUND', {
-    message: `queue ${JSON.stringify(wanted)} does not exist`,
+    message: `queue ${JSON.stringify(queueName)} does not exist`,
     hint: 'Run "quorate queue list" to list the queues. A queue is created by its first job or by "quorate queue set".',
-    data: { wanted },
+    data: { wanted: queueName },
   });
 };
 
-/** One call waits no longer: so that a person sees that it goes on. */
-const CALL_MS = 5_000;
+/** The longest time that one drain request waits, so that the command can print progress between requests. */
+const MAX_REQUEST_WAIT_MS = 5_000;
 
-const queueDrainCommand: AddCommand = (run) =>
-  verb(
+const queueDrainCommand: CommandFactory = (run) =>
+  defineCommand(
     'drain',
     'Pause a queue and wait for its running jobs to finish. The queue stays paused. Requires the operator role.',
     ['quorate queue drain mail', 'quorate queue drain mail --timeout 1m && echo drained'],
@@ -47,27 +61,31 @@ const queueDrainCommand: AddCommand = (run) =>
         const client = await session.connect();
         const deadline = performance.now() + timeoutMs;
         for (;;) {
-          const wait = `${Math.round(Math.max(0, Math.min(CALL_MS, deadline - performance.now())))}ms`;
-          const drained: DrainQueueOutput = await client.ask(DrainQueueOutputSchema, (api, at) =>
-            api.queues.drain.mutate({ name, wait }, at),
+          const wait = `${Math.round(Math.max(0, Math.min(MAX_REQUEST_WAIT_MS, deadline - performance.now())))}ms`;
+          const drained: DrainQueueOutput = await client.request(DrainQueueOutputSchema, (api, callOptions) =>
+            api.queues.drain.mutate({ name, wait }, callOptions),
           );
           if (drained.isDrained)
-            return show(session, drained, () => `queue ${oneLine(name)} is paused and has no running jobs\n`);
+            return printResult(
+              session,
+              drained,
+              () => `queue ${sanitizeLine(name)} is paused and has no running jobs\n`,
+            );
           const running = `${count(drained.running, 'job')} ${drained.running === 1 ? 'is' : 'are'} still running`;
           if (performance.now() >= deadline)
             throw new AppError('TIMEOUT', {
               message: `queue ${name} is paused, but ${running}`,
               hint: 'Run the command again to keep waiting. To list the jobs, run "quorate job list --phase running --queue NAME".',
             });
-          if (!session.isJson) session.terminal.err(`queue ${oneLine(name)} is paused; ${running}\n`);
+          if (!session.isJson) session.terminal.err(`queue ${sanitizeLine(name)} is paused; ${running}\n`);
         }
       }),
     );
 
-const queueListCommand: AddCommand = (run) =>
-  withSearchAlone(
+const queueListCommand: CommandFactory = (run) =>
+  withSearchOption(
     'name, state ("paused") or job kinds without a worker',
-    verb('list', 'List queues with their job counts and concurrency limits.', [
+    defineCommand('list', 'List queues with their job counts and concurrency limits.', [
       'quorate queue list --watch',
       `quorate queue list --json | jq '.queues[] | {name, waiting: .counts.queued}'`,
     ]),
@@ -77,51 +95,57 @@ const queueListCommand: AddCommand = (run) =>
       run(async (session, { watch, search }: Pick<ListOptions, 'search' | 'watch'>) => {
         const client = await session.connect();
         const read = () =>
-          client.ask(ListQueuesOutputSchema, (api, at) => api.jobs.queues.query(search ? { search } : undefined, at));
+          client.request(ListQueuesOutputSchema, (api, callOptions) =>
+            api.jobs.queues.query(search ? { search } : undefined, callOptions),
+          );
         const view = (list: { readonly queues: readonly Queue[] }): string =>
-          foundView(queuesView(list), list.queues.length, search);
-        if (watch === true) return watchPoll(session, read, view);
+          formatFilteredList(formatQueues(list), list.queues.length, search);
+        if (watch === true) return watchByPolling(session, read, view);
         const list = await read();
-        return show(session, list, () => view(list));
+        return printResult(session, list, () => view(list));
       }),
     );
 
-const queuePauseCommand: AddCommand = (run) =>
-  verb('pause', 'Pause a queue. Running jobs continue, but no new jobs start. Requires the operator role.', [
+const queuePauseCommand: CommandFactory = (run) =>
+  defineCommand('pause', 'Pause a queue. Running jobs continue, but no new jobs start. Requires the operator role.', [
     'quorate queue pause mail',
   ])
     .argument('<queue>', 'queue name, as shown by "quorate queue list"')
     .action(
       run(async (session, _options, [name = '']) => {
         const client = await session.connect();
-        const queue = await client.ask(QueueSchema, (api, at) => api.queues.pause.mutate({ name }, at));
-        show(
+        const queue = await client.request(QueueSchema, (api, callOptions) =>
+          api.queues.pause.mutate({ name }, callOptions),
+        );
+        printResult(
           session,
           queue,
-          () => `paused queue ${oneLine(queue.name)} (${count(queue.counts.running ?? 0, 'job')} still running)\n`,
+          () => `paused queue ${sanitizeLine(queue.name)} (${count(queue.counts.running ?? 0, 'job')} still running)\n`,
         );
       }),
     );
 
-const queueResumeCommand: AddCommand = (run) =>
-  verb('resume', 'Resume a paused queue. Requires the operator role.', ['quorate queue resume mail'])
+const queueResumeCommand: CommandFactory = (run) =>
+  defineCommand('resume', 'Resume a paused queue. Requires the operator role.', ['quorate queue resume mail'])
     .argument('<queue>', 'queue name, as shown by "quorate queue list"')
     .action(
       run(async (session, _options, [name = '']) => {
         const client = await session.connect();
-        const queue = await client.ask(QueueSchema, (api, at) => api.queues.resume.mutate({ name }, at));
-        show(
+        const queue = await client.request(QueueSchema, (api, callOptions) =>
+          api.queues.resume.mutate({ name }, callOptions),
+        );
+        printResult(
           session,
           queue,
-          () => `resumed queue ${oneLine(queue.name)} (${count(queue.counts.queued ?? 0, 'job')} queued)\n`,
+          () => `resumed queue ${sanitizeLine(queue.name)} (${count(queue.counts.queued ?? 0, 'job')} queued)\n`,
         );
       }),
     );
 
 type SetOptions = { readonly clusterLimit?: string; readonly replicaLimit?: string };
 
-const queueSetCommand: AddCommand = (run) =>
-  verb(
+const queueSetCommand: CommandFactory = (run) =>
+  defineCommand(
     'set',
     "Set a queue's concurrency limits, and create the queue if it does not exist. Requires the operator role.",
     ['quorate queue set mail --cluster-limit 10', 'quorate queue set reports --cluster-limit none --replica-limit 1'],
@@ -136,21 +160,24 @@ const queueSetCommand: AddCommand = (run) =>
             message: 'no changes were specified',
             hint: 'Specify --cluster-limit or --replica-limit.',
           });
-        const input = checkInput(ChangeQueueInputSchema, {
+        const input = validateInput(ChangeQueueInputSchema, {
           name,
-          ...(clusterLimit === undefined ? {} : { cluster: limitOf('--cluster-limit', clusterLimit) }),
-          ...(replicaLimit === undefined ? {} : { replica: limitOf('--replica-limit', replicaLimit) }),
+          ...(clusterLimit === undefined ? {} : { cluster: parseConcurrencyLimit('--cluster-limit', clusterLimit) }),
+          ...(replicaLimit === undefined ? {} : { replica: parseConcurrencyLimit('--replica-limit', replicaLimit) }),
         });
         const client = await session.connect();
-        const queue = await client.ask(QueueSchema, (api, at) => api.queues.change.mutate(input, at));
-        show(session, queue, () => queueView(queue));
+        const queue = await client.request(QueueSchema, (api, callOptions) =>
+          api.queues.change.mutate(input, callOptions),
+        );
+        printResult(session, queue, () => formatQueue(queue));
       }),
     );
 
-const limitOf = (option: string, text: string): number | null => (text === 'none' ? null : wholeNumber(option, text));
+const parseConcurrencyLimit = (option: string, text: string): number | null =>
+  text === 'none' ? null : parseWholeNumber(option, text);
 
-const queueShowCommand: AddCommand = (run) =>
-  verb('show', "Show a queue's state, job counts and concurrency limits.", [
+const queueShowCommand: CommandFactory = (run) =>
+  defineCommand('show', "Show a queue's state, job counts and concurrency limits.", [
     'quorate queue show default',
     'quorate queue show mail --watch',
   ])
@@ -160,17 +187,14 @@ const queueShowCommand: AddCommand = (run) =>
       run(async (session, { watch }: { readonly watch?: boolean }, [name = '']) => {
         const client = await session.connect();
         const read = () => findQueue(client, name);
-        if (watch === true) return watchPoll(session, read, queueView);
+        if (watch === true) return watchByPolling(session, read, formatQueue);
         const queue = await read();
-        return show(session, queue, () => queueView(queue));
+        return printResult(session, queue, () => formatQueue(queue));
       }),
     );
-/** `quorate queue …`. */
-export const queueCommand = noun('queue', 'Inspect and pause job queues, and set their concurrency limits.', [
-  queueListCommand,
-  queueShowCommand,
-  queueSetCommand,
-  queuePauseCommand,
-  queueResumeCommand,
-  queueDrainCommand,
-]);
+/** The `quorate queue` command group. */
+export const queueCommand = defineCommandGroup(
+  'queue',
+  'Inspect and pause job queues, and set their concurrency limits.',
+  [queueListCommand, queueShowCommand, queueSetCommand, queuePauseCommand, queueResumeCommand, queueDrainCommand],
+);

@@ -1,3 +1,6 @@
+// Implements `quorate recovery-kit`, which exports the cluster CA and the cluster key in a passphrase-protected file
+// for disaster recovery.
+
 import { readFile } from 'node:fs/promises';
 import {
   type CreateRecoveryKitOutput,
@@ -11,22 +14,22 @@ import type { KitProblem } from '@quorate/core/recovery/kit';
 import { formatTime } from '@quorate/core/text/format';
 import { deliverSecret, secretFile } from '@quorate/kit/terminal/secret-output';
 import type { QuorateClient } from '../client';
-import { chooseWhere } from '../context/connection';
-import { type PersonOptions, readPerson, withPerson } from '../context/person';
+import { chooseDestination } from '../context/connection';
+import { type CredentialOptions, readCredentials, withCredentialOptions } from '../context/credentials';
 import { signInTo } from '../context/sign-in';
 import type { Session } from '../session';
-import { type AddCommand, askSecret, readSecretLines, show, verb } from './command';
+import { type CommandFactory, defineCommand, printResult, promptForSecret, readSecretLines } from './command';
 
-type CreateOptions = PersonOptions & {
+type CreateOptions = CredentialOptions & {
   readonly to: string;
   readonly passphraseFile?: string;
   readonly passphraseStdin?: boolean;
 };
-type Proof = { readonly passphrase: string; readonly password?: string };
+type KitRequest = { readonly passphrase: string; readonly password?: string };
 
-const recoveryKitCreateCommand: AddCommand = (run) =>
-  withPerson(
-    verb(
+const recoveryKitCreateCommand: CommandFactory = (run) =>
+  withCredentialOptions(
+    defineCommand(
       'create',
       'Create a recovery kit and write it to a new file. Requires the admin role and your password, unless you run it as root on a replica.',
     )
@@ -53,85 +56,96 @@ Examples:
     )
     .action(
       run(async (session, options: CreateOptions) => {
-        const { to: out } = options;
-        const { kit } = await deliverSecret(secretFile(out, 'reject'), {
-          create: () => create(session, options),
+        const { to: outputFile } = options;
+        const { kit } = await deliverSecret(secretFile(outputFile, 'reject'), {
+          create: () => createKit(session, options),
           format: (created) => `${JSON.stringify(created.kit, null, 2)}\n`,
           recover: () =>
             'The cluster recorded a new recovery kit, but the kit was not saved. Run the command again with a different path for --to.',
         });
-        const facts = {
-          file: out,
+        const summary = {
+          file: outputFile,
           clusterId: kit.clusterId,
           caFingerprint: kit.caFingerprint,
           createdAt: kit.createdAt,
         };
-        show(
+        printResult(
           session,
-          facts,
-          () => `Wrote ${out}.\nTo test the kit, run this on a host with quorated: quorated recovery-kit open ${out}\n`,
+          summary,
+          () =>
+            `Wrote ${outputFile}.\nTo test the kit, run this on a host with quorated: quorated recovery-kit open ${outputFile}\n`,
         );
       }),
     );
 
-/** As root through a socket, or as somebody who signs in for this alone: API tokens are not given a kit. */
-const create = async (session: Session, options: CreateOptions): Promise<CreateRecoveryKitOutput> => {
-  const ask = (client: QuorateClient, proof: Proof) =>
-    client.ask(CreateRecoveryKitOutputSchema, (api, at) => api.recoveryKit.create.mutate(proof, at));
-  const { targets } = await chooseWhere({ ...session, contexts: await session.contexts.read() }, session.options);
+/**
+ * Requests a recovery kit, either as root through the admin socket or in a temporary password session. API tokens are
+ * not allowed to create a kit.
+ */
+const createKit = async (session: Session, options: CreateOptions): Promise<CreateRecoveryKitOutput> => {
+  const requestKit = (client: QuorateClient, request: KitRequest) =>
+    client.request(CreateRecoveryKitOutputSchema, (api, callOptions) =>
+      api.recoveryKit.create.mutate(request, callOptions),
+    );
+  const { targets } = await chooseDestination({ ...session, contexts: await session.contexts.read() }, session.options);
   if (targets.some(({ kind }) => kind === 'socket')) {
-    const [line] = options.passphraseStdin ? await readSecretLines(session, ['passphrase']) : [];
-    return ask(await session.connect(), { passphrase: await passphraseOf(session, options, line) });
+    const [stdinLine] = options.passphraseStdin ? await readSecretLines(session, ['passphrase']) : [];
+    return requestKit(await session.connect(), { passphrase: await readPassphrase(session, options, stdinLine) });
   }
-  const { person, lines } = await readPerson(
+  const { credentials, lines } = await readCredentials(
     session,
     options,
     options.passwordStdin && options.passphraseStdin ? ['passphrase'] : [],
   );
-  const [line] =
+  const [stdinLine] =
     options.passphraseStdin && !options.passwordStdin ? await readSecretLines(session, ['passphrase']) : lines;
-  const passphrase = await passphraseOf(session, options, line);
-  return signInTo(session, person, ({ client }) => ask(client, { passphrase, password: person.password }));
+  const passphrase = await readPassphrase(session, options, stdinLine);
+  return signInTo(session, credentials, ({ client }) =>
+    requestKit(client, { passphrase, password: credentials.password }),
+  );
 };
 
-const passphraseOf = async (
+const readPassphrase = async (
   session: Session,
   { passphraseFile }: CreateOptions,
-  line: string | undefined,
+  stdinLine: string | undefined,
 ): Promise<string> => {
-  if (line !== undefined) return line;
+  if (stdinLine !== undefined) return stdinLine;
   if (passphraseFile !== undefined) {
     const text = await readFile(passphraseFile, 'utf8').catch((cause: unknown) => {
       throw new AppError('INVALID_INPUT', { message: `cannot read the passphrase from ${passphraseFile}`, cause });
     });
     return text.split(/\r?\n/)[0] ?? '';
   }
-  const instead = 'Use --passphrase-file or --passphrase-stdin.';
-  const first = await askSecret(session, 'Passphrase for the new recovery kit: ', instead);
-  if ((await askSecret(session, 'Retype passphrase: ', instead)) === first) return first;
+  const hint = 'Use --passphrase-file or --passphrase-stdin.';
+  const first = await promptForSecret(session, 'Passphrase for the new recovery kit: ', hint);
+  if ((await promptForSecret(session, 'Retype passphrase: ', hint)) === first) return first;
   throw new AppError('INVALID_INPUT', { message: 'the passphrases do not match, so no recovery kit was created' });
 };
 
-const recoveryKitShowCommand: AddCommand = (run) =>
-  verb(
+const recoveryKitShowCommand: CommandFactory = (run) =>
+  defineCommand(
     'show',
     'Show when the latest recovery kit was created, and whether it matches the current CA and cluster key.',
     ['quorate recovery-kit show', `quorate recovery-kit show --json | jq -e '.problem == null'`],
   ).action(
     run(async (session) => {
       const client = await session.connect();
-      const state = await client.ask(RecoveryKitStateSchema, (api, at) => api.recoveryKit.state.query(undefined, at));
-      show(session, state, () => recoveryKitView(state));
+      const state = await client.request(RecoveryKitStateSchema, (api, callOptions) =>
+        api.recoveryKit.state.query(undefined, callOptions),
+      );
+      printResult(session, state, () => formatRecoveryKit(state));
     }),
   );
 
-const recoveryKitView = ({ last, problem }: RecoveryKitState): string => {
-  const verdict = problem === null ? 'The recovery kit matches the current CA and cluster key.' : problemWords(problem);
+const formatRecoveryKit = ({ last, problem }: RecoveryKitState): string => {
+  const verdict =
+    problem === null ? 'The recovery kit matches the current CA and cluster key.' : describeProblem(problem);
   if (last === null) return `${verdict}\n`;
   return `created      ${formatTime(last.createdAt)} by ${last.createdBy}\ncluster CA   ${last.caFingerprint}\ncluster key  ${last.clusterKeyId}\n\n${verdict}\n`;
 };
 
-const problemWords = (problem: KitProblem): string => {
+const describeProblem = (problem: KitProblem): string => {
   switch (problem) {
     case 'never':
       return 'No recovery kit has been created. Create one with "quorate recovery-kit create --to FILE".';
@@ -144,9 +158,9 @@ const problemWords = (problem: KitProblem): string => {
   }
 };
 
-/** `quorate recovery-kit …`. */
-export const recoveryKitCommand: AddCommand = (run) =>
-  verb(
+/** The `quorate recovery-kit` command group. */
+export const recoveryKitCommand: CommandFactory = (run) =>
+  defineCommand(
     'recovery-kit',
     'Manage the recovery kit, an encrypted copy of the cluster CA and cluster key. You need the kit to restore a backup after losing all replicas.',
   )

@@ -1,38 +1,45 @@
+// Implements `quorate cluster rejoin`, with which an administrator approves or denies a replica's request to rejoin.
+
 import { ListRejoinsOutputSchema, type Rejoin, RejoinSchema } from '@quorate/core/api/rejoins';
 import { formatTime } from '@quorate/core/text/format';
-import { oneLine, table } from '../view/table';
-import { ago } from '../view/words';
-import { type AddCommand, show, verb } from './command';
+import { formatTimeAgo } from '../view/format';
+import { formatTable, sanitizeLine } from '../view/table';
+import { type CommandFactory, defineCommand, printResult } from './command';
 
-/** Whoever waits is written down each minute. */
-const ASKS_WITHIN_MS = 90_000;
+/**
+ * A request older than this means that the replica has stopped retrying. The cluster records the request of a waiting
+ * replica once a minute.
+ */
+const RECENT_REQUEST_MS = 90_000;
 
-/** `quorate cluster rejoin …`. */
-export const rejoinCommand: AddCommand = (run) =>
-  verb(
+/** The `quorate cluster rejoin` command group. */
+export const rejoinCommand: CommandFactory = (run) =>
+  defineCommand(
     'rejoin',
     'Approve or deny rejoin requests from replicas that were removed, missed a recovery or have corrupt data.',
   )
     .addCommand(listCommand(run))
     .addCommand(approveCommand(run))
-    .addCommand(refuseCommand(run));
+    .addCommand(denyCommand(run));
 
-const listCommand: AddCommand = (run) =>
-  verb('list', 'List rejoin requests and their status.', [
+const listCommand: CommandFactory = (run) =>
+  defineCommand('list', 'List rejoin requests and their status.', [
     'quorate cluster rejoin list',
     `quorate cluster rejoin list --json | jq -r '.rejoins[] | select(.state == "waiting").name'`,
   ]).action(
     run(async (session) => {
       const client = await session.connect();
-      const list = await client.ask(ListRejoinsOutputSchema, (api, at) => api.cluster.rejoins.query(undefined, at));
-      show(session, list, () =>
-        list.rejoins.length === 0 ? 'No rejoin requests found.\n' : table<Rejoin>(columns, list.rejoins),
+      const list = await client.request(ListRejoinsOutputSchema, (api, callOptions) =>
+        api.cluster.rejoins.query(undefined, callOptions),
+      );
+      printResult(session, list, () =>
+        list.rejoins.length === 0 ? 'No rejoin requests found.\n' : formatTable<Rejoin>(columns, list.rejoins),
       );
     }),
   );
 
-const approveCommand: AddCommand = (run) =>
-  verb(
+const approveCommand: CommandFactory = (run) =>
+  defineCommand(
     'approve',
     'Approve a rejoin request. The replica moves its old data to the set-aside directory and joins as a learner.',
     ['quorate cluster rejoin approve quorate-2'],
@@ -41,17 +48,19 @@ const approveCommand: AddCommand = (run) =>
     .action(
       run(async (session, _options, [name = '']) => {
         const client = await session.connect();
-        const decided = await client.ask(RejoinSchema, (api, at) => api.cluster.approveRejoin.mutate({ name }, at));
-        const isAsking = session.terminal.now() - Date.parse(decided.askedAt) < ASKS_WITHIN_MS;
-        const next = isAsking
+        const rejoin = await client.request(RejoinSchema, (api, callOptions) =>
+          api.cluster.approveRejoin.mutate({ name }, callOptions),
+        );
+        const isStillRequesting = session.terminal.now() - Date.parse(rejoin.askedAt) < RECENT_REQUEST_MS;
+        const nextStep = isStillRequesting
           ? 'The replica will rejoin within a few seconds. Follow its progress with "quorate cluster status --watch".'
-          : `The replica's last request was ${ago(decided.askedAt, session.terminal.now())}, so check that quorated is running on that host. If the replica can no longer connect, for example after a CA rotation, rejoin it with a new token from "quorate cluster join-token create".`;
-        show(session, decided, () => `Approved the rejoin request from ${oneLine(name)}. ${next}\n`);
+          : `The replica's last request was ${formatTimeAgo(rejoin.askedAt, session.terminal.now())}, so check that quorated is running on that host. If the replica can no longer connect, for example after a CA rotation, rejoin it with a new token from "quorate cluster join-token create".`;
+        printResult(session, rejoin, () => `Approved the rejoin request from ${sanitizeLine(name)}. ${nextStep}\n`);
       }),
     );
 
-const refuseCommand: AddCommand = (run) =>
-  verb(
+const denyCommand: CommandFactory = (run) =>
+  defineCommand(
     'deny',
     'Deny a rejoin request, regardless of membership.rejoin. The replica stops. You can still approve the request later.',
     ['quorate cluster rejoin deny quorate-2'],
@@ -60,16 +69,18 @@ const refuseCommand: AddCommand = (run) =>
     .action(
       run(async (session, _options, [name = '']) => {
         const client = await session.connect();
-        const decided = await client.ask(RejoinSchema, (api, at) => api.cluster.denyRejoin.mutate({ name }, at));
-        show(session, decided, () => `Denied the rejoin request from ${oneLine(name)}.\n`);
+        const rejoin = await client.request(RejoinSchema, (api, callOptions) =>
+          api.cluster.denyRejoin.mutate({ name }, callOptions),
+        );
+        printResult(session, rejoin, () => `Denied the rejoin request from ${sanitizeLine(name)}.\n`);
       }),
     );
 
-const WHY = { removed: 'removed', fenced: 'outdated generation', damaged: 'corrupt data' } as const;
+const REASON_LABELS = { removed: 'removed', fenced: 'outdated generation', damaged: 'corrupt data' } as const;
 
 const columns = [
   { title: 'NAME', cell: ({ name }: Rejoin) => name },
-  { title: 'REASON', cell: ({ reason }: Rejoin) => WHY[reason] },
+  { title: 'REASON', cell: ({ reason }: Rejoin) => REASON_LABELS[reason] },
   { title: 'GENERATION', cell: ({ generation }: Rejoin) => String(generation) },
   {
     title: 'STATE',

@@ -1,3 +1,5 @@
+// Implements `quorate restore`, which replaces all cluster data with a cluster backup, or undoes such a restore.
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
   RestorePlanSchema,
@@ -8,39 +10,49 @@ import {
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
-import { refusedView, restorePlanView, restoreStatusView } from '../view/restore';
-import { oneLine } from '../view/table';
-import { type AddCommand, confirm, isRetryableQueryError, show, verb } from './command';
+import { formatRejectedRestore, formatRestorePlan, formatRestoreStatus } from '../view/restore';
+import { sanitizeLine } from '../view/table';
+import { type CommandFactory, confirm, defineCommand, isRetryableQueryError, printResult } from './command';
 
 const POLL_MS = 200;
 
-/** Tells each step as it is done, until every replica serves again or the restore was given up. Replicas that restart meanwhile are waited for. */
+/**
+ * Prints each completed step until every replica is serving again or the restore is aborted. Polling continues while
+ * the replicas restart.
+ */
 const followRestore = async (session: Session, client: QuorateClient, id: string): Promise<void> => {
-  let told = 0;
+  let printedSteps = 0;
   for (;;) {
-    const status = await ask(client, id).catch((thrown: unknown) => passing(session, id, thrown));
+    const status = await getRestoreStatus(client, id).catch((thrown: unknown) =>
+      ignoreRetryableError(session, id, thrown),
+    );
     if (status !== null) {
-      for (const { text } of status.steps.slice(told)) if (!session.isJson) session.terminal.out(`${oneLine(text)}\n`);
-      told = Math.max(told, status.steps.length);
-      if (isOver(status)) return finish(session, status);
+      for (const { text } of status.steps.slice(printedSteps))
+        if (!session.isJson) session.terminal.out(`${sanitizeLine(text)}\n`);
+      printedSteps = Math.max(printedSteps, status.steps.length);
+      if (isFinished(status)) return reportOutcome(session, status);
     }
     await sleep(POLL_MS, undefined, { signal: session.signal }).catch(() => session.signal.throwIfAborted());
   }
 };
 
-/** Null: the replica that answers knows of another one. Throws RESTORE_REFUSED when nothing came of it. */
-const ask = async (client: QuorateClient, id: string): Promise<RestoreStatus | null> => {
-  const { restore, refused } = await client.ask(RestoreStatusOutputSchema, (api, at) =>
-    api.restore.status.query(undefined, at),
+/**
+ * Returns the status of a restore, or null if the responding replica does not report this restore.
+ * @throws AppError `RESTORE_REFUSED` if the restore was rejected.
+ */
+const getRestoreStatus = async (client: QuorateClient, id: string): Promise<RestoreStatus | null> => {
+  const { restore, refused } = await client.request(RestoreStatusOutputSchema, (api, callOptions) =>
+    api.restore.status.query(undefined, callOptions),
   );
   if (refused?.id === id) throw new AppError('RESTORE_REFUSED', { message: refused.reason, data: { id } });
   return restore?.id === id ? restore : null;
 };
 
-const passing = ({ signal }: Session, id: string, thrown: unknown): null => {
+/** Returns null for a retryable error, so that polling continues. Throws any other error. */
+const ignoreRetryableError = ({ signal }: Session, id: string, thrown: unknown): null => {
   signal.throwIfAborted();
   const error = toAppError(thrown);
-  // Sessions do not outlive a restore: whoever came with one has to sign in again.
+  // A restore invalidates all sessions, so a signed-in user must sign in again.
   if (isAppError(error, 'UNAUTHENTICATED') || isAppError(error, 'SESSION_EXPIRED'))
     throw new AppError('SESSION_EXPIRED', {
       message: `restore ${id} is continuing, but it signed out all users, including this session`,
@@ -50,20 +62,20 @@ const passing = ({ signal }: Session, id: string, thrown: unknown): null => {
   return null;
 };
 
-const isOver = ({ phase, replicas }: RestoreStatus): boolean =>
-  phase === 'aborted' || (phase === 'done' && replicas.every((one) => one.phase === 'done'));
+const isFinished = ({ phase, replicas }: RestoreStatus): boolean =>
+  phase === 'aborted' || (phase === 'done' && replicas.every((replica) => replica.phase === 'done'));
 
-const finish = (session: Session, status: RestoreStatus): void => {
+const reportOutcome = (session: Session, status: RestoreStatus): void => {
   if (status.phase === 'aborted')
     throw new AppError('RESTORE_REFUSED', {
       message: `the restore was aborted: ${status.reason ?? 'nothing was changed'}`,
       data: { id: status.id },
     });
-  show(session, { restore: status }, () => `\n${restoreStatusView(status)}`);
+  printResult(session, { restore: status }, () => `\n${formatRestoreStatus(status)}`);
 };
 
-const restoreAbortCommand: AddCommand = (run) =>
-  verb(
+const restoreAbortCommand: CommandFactory = (run) =>
+  defineCommand(
     'abort',
     'Abort a prepared restore on the connected replica when the coordinating replica is permanently down. A committed restore cannot be aborted.',
     ['quorate restore abort 5f0c1d2e3a4b5c6d         # run on each prepared replica'],
@@ -72,13 +84,15 @@ const restoreAbortCommand: AddCommand = (run) =>
     .action(
       run(async (session, _options, [id = '']) => {
         const client = await session.connect();
-        const answer = await client.ask(RestoreStatusOutputSchema, (api, at) => api.restore.abort.mutate({ id }, at));
-        show(session, answer, () => restoreStatusView(answer.restore));
+        const response = await client.request(RestoreStatusOutputSchema, (api, callOptions) =>
+          api.restore.abort.mutate({ id }, callOptions),
+        );
+        printResult(session, response, () => formatRestoreStatus(response.restore));
       }),
     );
 
-const restoreApplyCommand: AddCommand = (run) =>
-  verb(
+const restoreApplyCommand: CommandFactory = (run) =>
+  defineCommand(
     'apply',
     'Replace all cluster data with a cluster backup. Shows the plan, prompts for confirmation and waits for the restore to finish.',
     [
@@ -91,28 +105,32 @@ const restoreApplyCommand: AddCommand = (run) =>
     .action(
       run(async (session, options: { yes?: boolean }, [name = '']) => {
         const client = await session.connect();
-        const plan = await client.ask(RestorePlanSchema, (api, at) => api.restore.plan.query({ name }, at));
-        if (session.isJson) session.terminal.err(options.yes ? '' : restorePlanView(plan));
-        else session.terminal.out(restorePlanView(plan));
-        const wrong = plan.checks.find(({ outcome }) => outcome === 'failed');
-        if (wrong !== undefined)
-          throw new AppError('RESTORE_REFUSED', { message: `${wrong.replica ?? wrong.check}: ${wrong.detail}` });
+        const plan = await client.request(RestorePlanSchema, (api, callOptions) =>
+          api.restore.plan.query({ name }, callOptions),
+        );
+        if (session.isJson) session.terminal.err(options.yes ? '' : formatRestorePlan(plan));
+        else session.terminal.out(formatRestorePlan(plan));
+        const failedCheck = plan.checks.find(({ outcome }) => outcome === 'failed');
+        if (failedCheck !== undefined)
+          throw new AppError('RESTORE_REFUSED', {
+            message: `${failedCheck.replica ?? failedCheck.check}: ${failedCheck.detail}`,
+          });
         if (!options.yes)
           await confirm(session, {
-            word: name,
-            doing: `restoring ${name}`,
-            act: 'replace all cluster data with this backup',
-            done: 'changed',
+            expected: name,
+            operation: `restoring ${name}`,
+            action: 'replace all cluster data with this backup',
+            pastParticiple: 'changed',
           });
-        const { id } = await client.ask(RestoreStartedOutputSchema, (api, at) =>
-          api.restore.start.mutate({ name, confirm: name }, at),
+        const { id } = await client.request(RestoreStartedOutputSchema, (api, callOptions) =>
+          api.restore.start.mutate({ name, confirm: name }, callOptions),
         );
         await followRestore(session, client, id);
       }),
     );
 
-const restorePlanCommand: AddCommand = (run) =>
-  verb(
+const restorePlanCommand: CommandFactory = (run) =>
+  defineCommand(
     'plan',
     'Preview the restore of a cluster backup, and check that every replica is ready for it. Makes no changes.',
     ['quorate restore plan quorate-20260606T031500Z.db', 'quorate restore plan quorate-20260606T031500Z.db --json'],
@@ -121,25 +139,33 @@ const restorePlanCommand: AddCommand = (run) =>
     .action(
       run(async (session, _options, [name = '']) => {
         const client = await session.connect();
-        const plan = await client.ask(RestorePlanSchema, (api, at) => api.restore.plan.query({ name }, at));
-        show(session, plan, () => restorePlanView(plan));
+        const plan = await client.request(RestorePlanSchema, (api, callOptions) =>
+          api.restore.plan.query({ name }, callOptions),
+        );
+        printResult(session, plan, () => formatRestorePlan(plan));
       }),
     );
 
-const restoreStatusCommand: AddCommand = (run) =>
-  verb('status', 'Show the progress of the latest restore on each replica.', [
+const restoreStatusCommand: CommandFactory = (run) =>
+  defineCommand('status', 'Show the progress of the latest restore on each replica.', [
     'quorate restore status',
     'quorate restore status --json',
   ]).action(
     run(async (session) => {
       const client = await session.connect();
-      const answer = await client.ask(RestoreStatusOutputSchema, (api, at) => api.restore.status.query(undefined, at));
-      show(session, answer, () => `${restoreStatusView(answer.restore)}${refusedView(answer.refused)}`);
+      const response = await client.request(RestoreStatusOutputSchema, (api, callOptions) =>
+        api.restore.status.query(undefined, callOptions),
+      );
+      printResult(
+        session,
+        response,
+        () => `${formatRestoreStatus(response.restore)}${formatRejectedRestore(response.refused)}`,
+      );
     }),
   );
 
-const restoreUndoCommand: AddCommand = (run) =>
-  verb(
+const restoreUndoCommand: CommandFactory = (run) =>
+  defineCommand(
     'undo',
     'Undo the latest restore on all replicas. Data written since the restore is moved to the set-aside directory.',
     ['quorate restore undo 5f0c1d2e3a4b5c6d'],
@@ -151,21 +177,21 @@ const restoreUndoCommand: AddCommand = (run) =>
         const client = await session.connect();
         if (!options.yes)
           await confirm(session, {
-            word: id,
-            doing: `undoing restore ${id}`,
-            act: 'undo this restore',
-            done: 'changed',
+            expected: id,
+            operation: `undoing restore ${id}`,
+            action: 'undo this restore',
+            pastParticiple: 'changed',
           });
-        const started = await client.ask(RestoreStartedOutputSchema, (api, at) =>
-          api.restore.undo.mutate({ id, confirm: id }, at),
+        const started = await client.request(RestoreStartedOutputSchema, (api, callOptions) =>
+          api.restore.undo.mutate({ id, confirm: id }, callOptions),
         );
         await followRestore(session, client, started.id);
       }),
     );
 
-/** `quorate restore …`. */
-export const restoreCommand: AddCommand = (run) =>
-  verb('restore', 'Restore the whole cluster from a cluster backup, or undo a restore.')
+/** The `quorate restore` command group. */
+export const restoreCommand: CommandFactory = (run) =>
+  defineCommand('restore', 'Restore the whole cluster from a cluster backup, or undo a restore.')
     .addCommand(restorePlanCommand(run))
     .addCommand(restoreApplyCommand(run))
     .addCommand(restoreStatusCommand(run))

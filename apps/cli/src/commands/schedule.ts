@@ -1,3 +1,5 @@
+// Implements `quorate schedule`, which manages recurring jobs that run on a cron expression or at a fixed interval.
+
 import { EnqueuedSchema } from '@quorate/core/api/jobs';
 import {
   ListSchedulesOutputSchema,
@@ -12,19 +14,19 @@ import { Option } from 'commander';
 import type { z } from 'zod';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
-import { enqueuedView } from '../view/jobs';
-import { scheduleLine, schedulesView, scheduleView } from '../view/schedules';
-import { olderLine } from '../view/table';
-import { type AddCommand, checkInput, confirm, noun, show, verb } from './command';
-import { type JobOptions, jobOf, withJobOptions } from './job-enqueue';
-import { awaitJobs } from './job-outcome';
-import { type ListOptions, showPages, withSearch } from './paging';
-import { watchPoll } from './watch';
+import { formatEnqueuedJob } from '../view/jobs';
+import { formatSchedule, formatScheduleLine, formatSchedules } from '../view/schedules';
+import { formatNextPageHint } from '../view/table';
+import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
+import { buildJobInput, type JobOptions, withJobOptions } from './job-enqueue';
+import { waitForJobs } from './job-wait';
+import { type ListOptions, printPages, withPagingAndSearch } from './paging';
+import { watchByPolling } from './watch';
 
-const scheduleListCommand: AddCommand = (run) =>
-  withSearch(
+const scheduleListCommand: CommandFactory = (run) =>
+  withPagingAndSearch(
     'name, kind, queue or payload',
-    verb('list', 'List schedules with their next run time and most recent job.'),
+    defineCommand('list', 'List schedules with their next run time and most recent job.'),
   )
     .addHelpText(
       'after',
@@ -36,33 +38,39 @@ Examples:
     .action(
       run(async (session, options: ListOptions) => {
         const client = await session.connect();
-        return showPages(session, options, {
-          read: (page) => client.ask(ListSchedulesOutputSchema, (api, at) => api.schedules.list.query(page, at)),
-          join: (before, next) => ({
+        return printPages(session, options, {
+          read: (page) =>
+            client.request(ListSchedulesOutputSchema, (api, callOptions) =>
+              api.schedules.list.query(page, callOptions),
+            ),
+          merge: (previous, next) => ({
             ...next,
-            schedules: [...before.schedules, ...next.schedules],
-            unreadable: [...before.unreadable, ...next.unreadable],
+            schedules: [...previous.schedules, ...next.schedules],
+            unreadable: [...previous.unreadable, ...next.unreadable],
           }),
-          view: (page) => schedulesView(page, session.terminal.now()) + olderLine('schedule list', page.nextCursor),
+          view: (page) =>
+            formatSchedules(page, session.terminal.now()) + formatNextPageHint('schedule list', page.nextCursor),
         });
       }),
     );
 
-const schedulePauseCommand: AddCommand = (run) =>
-  verb('pause', 'Pause a schedule so that it creates no more jobs. Requires the operator role.', [
+const schedulePauseCommand: CommandFactory = (run) =>
+  defineCommand('pause', 'Pause a schedule so that it creates no more jobs. Requires the operator role.', [
     'quorate schedule pause nightly',
   ])
     .argument('<schedule>', 'schedule name, as shown by "quorate schedule list"')
     .action(
       run(async (session, _options, [name = '']) => {
         const client = await session.connect();
-        const answer = await client.ask(ScheduleOutputSchema, (api, at) => api.schedules.pause.mutate({ name }, at));
-        show(session, answer, () => scheduleLine(answer.schedule, session.terminal.now()));
+        const response = await client.request(ScheduleOutputSchema, (api, callOptions) =>
+          api.schedules.pause.mutate({ name }, callOptions),
+        );
+        printResult(session, response, () => formatScheduleLine(response.schedule, session.terminal.now()));
       }),
     );
 
-const scheduleRemoveCommand: AddCommand = (run) =>
-  verb('delete', 'Delete a schedule. Jobs that it has already created are kept. Requires the operator role.', [
+const scheduleDeleteCommand: CommandFactory = (run) =>
+  defineCommand('delete', 'Delete a schedule. Jobs that it has already created are kept. Requires the operator role.', [
     'quorate schedule delete nightly',
     'quorate schedule delete nightly --yes',
   ])
@@ -73,39 +81,43 @@ const scheduleRemoveCommand: AddCommand = (run) =>
         const client = await session.connect();
         let ifMatch = {};
         if (yes !== true) {
-          const { schedule } = await client.ask(ScheduleOutputSchema, (api, at) =>
-            api.schedules.get.query({ name }, at),
+          const { schedule } = await client.request(ScheduleOutputSchema, (api, callOptions) =>
+            api.schedules.get.query({ name }, callOptions),
           );
           ifMatch = { ifMatch: schedule.etag };
           await confirm(session, {
-            word: name,
-            doing: `deleting schedule ${name}`,
-            act: 'delete this schedule (its jobs are kept)',
-            done: 'deleted',
+            expected: name,
+            operation: `deleting schedule ${name}`,
+            action: 'delete this schedule (its jobs are kept)',
+            pastParticiple: 'deleted',
           });
         }
-        const removed = await client.ask(ScheduleInputSchema, (api, at) =>
-          api.schedules.remove.mutate({ name, ...ifMatch }, at),
+        const removed = await client.request(ScheduleInputSchema, (api, callOptions) =>
+          api.schedules.remove.mutate({ name, ...ifMatch }, callOptions),
         );
-        show(session, removed, () => `deleted schedule ${removed.name}\n`);
+        printResult(session, removed, () => `deleted schedule ${removed.name}\n`);
       }),
     );
 
-const scheduleResumeCommand: AddCommand = (run) =>
-  verb('resume', 'Resume a paused schedule, starting with its next scheduled run. Requires the operator role.', [
-    'quorate schedule resume nightly',
-  ])
+const scheduleResumeCommand: CommandFactory = (run) =>
+  defineCommand(
+    'resume',
+    'Resume a paused schedule, starting with its next scheduled run. Requires the operator role.',
+    ['quorate schedule resume nightly'],
+  )
     .argument('<schedule>', 'schedule name, as shown by "quorate schedule list"')
     .action(
       run(async (session, _options, [name = '']) => {
         const client = await session.connect();
-        const answer = await client.ask(ScheduleOutputSchema, (api, at) => api.schedules.resume.mutate({ name }, at));
-        show(session, answer, () => scheduleLine(answer.schedule, session.terminal.now()));
+        const response = await client.request(ScheduleOutputSchema, (api, callOptions) =>
+          api.schedules.resume.mutate({ name }, callOptions),
+        );
+        printResult(session, response, () => formatScheduleLine(response.schedule, session.terminal.now()));
       }),
     );
 
-const scheduleRunCommand: AddCommand = (run) =>
-  verb(
+const scheduleRunCommand: CommandFactory = (run) =>
+  defineCommand(
     'run',
     "Enqueue a schedule's job now, even if the schedule is paused. The schedule itself is not affected. Requires the operator role.",
     ['quorate schedule run nightly', 'quorate schedule run nightly --wait && echo done'],
@@ -115,27 +127,29 @@ const scheduleRunCommand: AddCommand = (run) =>
     .action(
       run(async (session, { wait }: { readonly wait?: boolean }, [name = '']) => {
         const client = await session.connect();
-        const enqueued = await client.ask(EnqueuedSchema, (api, at) => api.schedules.run.mutate({ name }, at));
-        if (wait === true) return awaitJobs(session, { client, ids: [enqueued.job.id], timeoutMs: null });
-        return show(session, enqueued, () => enqueuedView(enqueued, session.terminal.now()));
+        const enqueued = await client.request(EnqueuedSchema, (api, callOptions) =>
+          api.schedules.run.mutate({ name }, callOptions),
+        );
+        if (wait === true) return waitForJobs(session, { client, ids: [enqueued.job.id], timeoutMs: null });
+        return printResult(session, enqueued, () => formatEnqueuedJob(enqueued, session.terminal.now()));
       }),
     );
 
-type Put = z.input<typeof PutScheduleInputSchema>;
+type PutScheduleInput = z.input<typeof PutScheduleInputSchema>;
 type SetOptions = JobOptions & {
   readonly cron?: string;
   readonly zone?: string;
   readonly every?: string;
   readonly kind?: string;
-  readonly missed?: Put['missed'];
-  readonly overlap?: Put['overlap'];
+  readonly missed?: PutScheduleInput['missed'];
+  readonly overlap?: PutScheduleInput['overlap'];
   readonly paused?: boolean;
   readonly replace?: boolean;
 };
 
-const scheduleSetCommand: AddCommand = (run) =>
+const scheduleSetCommand: CommandFactory = (run) =>
   withJobOptions(
-    verb(
+    defineCommand(
       'set',
       'Create or update a schedule. When updating, omitted options keep their values. Requires the operator role.',
     )
@@ -180,29 +194,39 @@ Examples:
     .action(
       run(async (session, options: SetOptions, [name = '']) => {
         const client = await session.connect();
-        const before = options.replace === true ? null : await find(client, name);
-        const input = checkInput(PutScheduleInputSchema, await putOf(session, { name, options, before }));
-        const answer = await client.ask(ScheduleOutputSchema, (api, at) => api.schedules.put.mutate(input, at));
-        show(session, answer, () => scheduleView(answer.schedule, session.terminal.now()));
+        const existing = options.replace === true ? null : await findSchedule(client, name);
+        const input = validateInput(
+          PutScheduleInputSchema,
+          await buildScheduleInput(session, { name, options, existing }),
+        );
+        const response = await client.request(ScheduleOutputSchema, (api, callOptions) =>
+          api.schedules.put.mutate(input, callOptions),
+        );
+        printResult(session, response, () => formatSchedule(response.schedule, session.terminal.now()));
       }),
     );
 
-const find = async (client: QuorateClient, name: string): Promise<Schedule | null> => {
+const findSchedule = async (client: QuorateClient, name: string): Promise<Schedule | null> => {
   try {
-    return (await client.ask(ScheduleOutputSchema, (api, at) => api.schedules.get.query({ name }, at))).schedule;
+    return (
+      await client.request(ScheduleOutputSchema, (api, callOptions) => api.schedules.get.query({ name }, callOptions))
+    ).schedule;
   } catch (thrown) {
     if (isAppError(thrown) && thrown.code === 'NOT_FOUND') return null;
     throw thrown;
   }
 };
 
-/** What the options say, and of the rest what was there. Throws INVALID_INPUT. */
-const putOf = async (
+/**
+ * Builds the request for `schedule set`. Omitted options keep the values of the existing schedule, if there is one.
+ * @throws AppError `INVALID_INPUT` if a new schedule has no job kind or no timing.
+ */
+const buildScheduleInput = async (
   session: Session,
-  { name, options, before }: { name: string; options: SetOptions; before: Schedule | null },
-): Promise<Put> => {
-  const timing = timingOf(options, before);
-  const kind = options.kind ?? before?.job.kind;
+  { name, options, existing }: { name: string; options: SetOptions; existing: Schedule | null },
+): Promise<PutScheduleInput> => {
+  const timing = resolveTiming(options, existing);
+  const kind = options.kind ?? existing?.job.kind;
   if (timing === null || kind === undefined)
     throw new AppError('INVALID_INPUT', {
       message: `schedule ${name} does not exist; creating it requires --kind and either --cron or --every`,
@@ -210,17 +234,21 @@ const putOf = async (
   return {
     name,
     timing,
-    job: { ...(before === null ? {} : keptOf(before.job)), ...(await jobOf(session, kind, options)) },
-    missed: options.missed ?? before?.missed ?? 'once',
-    overlap: options.overlap ?? before?.overlap ?? 'allow',
-    isPaused: options.paused ?? before?.isPaused ?? false,
-    ...(before === null ? {} : { ifMatch: before.etag }),
+    job: { ...(existing === null ? {} : toJobInput(existing.job)), ...(await buildJobInput(session, kind, options)) },
+    missed: options.missed ?? existing?.missed ?? 'once',
+    overlap: options.overlap ?? existing?.overlap ?? 'allow',
+    isPaused: options.paused ?? existing?.isPaused ?? false,
+    ...(existing === null ? {} : { ifMatch: existing.etag }),
   };
 };
 
-const timingOf = ({ cron, zone, every }: SetOptions, before: Schedule | null): Put['timing'] | null => {
+/** Merges the timing options with the existing timing. Returns null if neither defines when to run. */
+const resolveTiming = (
+  { cron, zone, every }: SetOptions,
+  existing: Schedule | null,
+): PutScheduleInput['timing'] | null => {
   if (every !== undefined) return { every };
-  const old = before?.timing;
+  const old = existing?.timing;
   if (old !== undefined && 'everyMs' in old && cron === undefined) {
     if (zone === undefined) return { every: formatDuration(old.everyMs) };
     throw new AppError('INVALID_INPUT', {
@@ -232,7 +260,8 @@ const timingOf = ({ cron, zone, every }: SetOptions, before: Schedule | null): P
   return { cron: expression, zone: zone ?? (old !== undefined && 'zone' in old ? old.zone : 'UTC') };
 };
 
-const keptOf = ({ retry, timeoutMs, replica, ...job }: Schedule['job']): Put['job'] => ({
+/** Converts the job of an existing schedule from the API's response format to its request format. */
+const toJobInput = ({ retry, timeoutMs, replica, ...job }: Schedule['job']): PutScheduleInput['job'] => ({
   ...job,
   ...(replica === null ? {} : { replica }),
   ...(timeoutMs === null ? {} : { timeout: formatDuration(timeoutMs) }),
@@ -241,8 +270,8 @@ const keptOf = ({ retry, timeoutMs, replica, ...job }: Schedule['job']): Put['jo
     : { retry: { ...retry, first: formatDuration(retry.first), cap: formatDuration(retry.cap) } }),
 });
 
-const scheduleShowCommand: AddCommand = (run) =>
-  verb('show', 'Show the details of a schedule, including its last run and its next five run times.', [
+const scheduleShowCommand: CommandFactory = (run) =>
+  defineCommand('show', 'Show the details of a schedule, including its last run and its next five run times.', [
     'quorate schedule show nightly',
     `quorate schedule show nightly --json | jq -r '.schedule.next[0]'`,
   ])
@@ -251,15 +280,17 @@ const scheduleShowCommand: AddCommand = (run) =>
     .action(
       run(async (session, { watch }: { readonly watch?: boolean }, [name = '']) => {
         const client = await session.connect();
-        const read = () => client.ask(ScheduleOutputSchema, (api, at) => api.schedules.get.query({ name }, at));
-        const view = ({ schedule }: Awaited<ReturnType<typeof read>>) => scheduleView(schedule, session.terminal.now());
-        if (watch === true) return watchPoll(session, read, view);
-        const answer = await read();
-        return show(session, answer, () => view(answer));
+        const read = () =>
+          client.request(ScheduleOutputSchema, (api, callOptions) => api.schedules.get.query({ name }, callOptions));
+        const view = ({ schedule }: Awaited<ReturnType<typeof read>>) =>
+          formatSchedule(schedule, session.terminal.now());
+        if (watch === true) return watchByPolling(session, read, view);
+        const response = await read();
+        return printResult(session, response, () => view(response));
       }),
     );
-/** `quorate schedule …`. */
-export const scheduleCommand = noun(
+/** The `quorate schedule` command group. */
+export const scheduleCommand = defineCommandGroup(
   'schedule',
   'Manage recurring jobs that run on a cron schedule or at a fixed interval.',
   [
@@ -269,6 +300,6 @@ export const scheduleCommand = noun(
     schedulePauseCommand,
     scheduleResumeCommand,
     scheduleRunCommand,
-    scheduleRemoveCommand,
+    scheduleDeleteCommand,
   ],
 );

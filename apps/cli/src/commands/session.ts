@@ -1,13 +1,16 @@
-import { ListSessionsOutputSchema, RevokedSessionsSchema } from '@quorate/core/api/access';
-import { sessionsView } from '../view/access';
-import { olderLine } from '../view/table';
-import { type AddCommand, confirm, show, verb } from './command';
-import { type ListOptions, showPages, withSearch } from './paging';
+// Implements `quorate session`, which lists and revokes users' dashboard sessions. The `session` parameter of the
+// handlers is unrelated: it is the state of the current CLI invocation.
 
-const sessionListCommand: AddCommand = (run) =>
-  withSearch(
+import { ListSessionsOutputSchema, RevokedSessionsSchema } from '@quorate/core/api/access';
+import { formatSessions } from '../view/access';
+import { formatNextPageHint } from '../view/table';
+import { type CommandFactory, confirm, defineCommand, printResult } from './command';
+import { type ListOptions, printPages, withPagingAndSearch } from './paging';
+
+const sessionListCommand: CommandFactory = (run) =>
+  withPagingAndSearch(
     'user, address, browser or ID',
-    verb(
+    defineCommand(
       'list',
       'List the sessions of all users, newest first. Without the admin role, use --own to list your own sessions.',
     ),
@@ -24,18 +27,20 @@ Examples:
       run(async (session, options: ListOptions & { readonly own?: boolean }) => {
         const client = await session.connect();
         const all = options.own !== true;
-        return showPages(session, options, {
+        return printPages(session, options, {
           read: (page) =>
-            client.ask(ListSessionsOutputSchema, (api, at) => api.access.sessions.list.query({ ...page, all }, at)),
-          join: (before, next) => ({ ...next, sessions: [...before.sessions, ...next.sessions] }),
+            client.request(ListSessionsOutputSchema, (api, callOptions) =>
+              api.access.sessions.list.query({ ...page, all }, callOptions),
+            ),
+          merge: (previous, next) => ({ ...next, sessions: [...previous.sessions, ...next.sessions] }),
           view: ({ sessions, nextCursor }) =>
-            sessionsView(sessions, session.terminal.now()) + olderLine('session list', nextCursor),
+            formatSessions(sessions, session.terminal.now()) + formatNextPageHint('session list', nextCursor),
         });
       }),
     );
 
-const sessionRevokeCommand: AddCommand = (run) =>
-  verb('revoke', 'Revoke a session. Its user must sign in again.', [
+const sessionRevokeCommand: CommandFactory = (run) =>
+  defineCommand('revoke', 'Revoke a session. Its user must sign in again.', [
     'quorate session revoke 4v0k8s1c2d',
     'quorate session revoke 4v0k8s1c2d --yes',
   ])
@@ -46,22 +51,22 @@ const sessionRevokeCommand: AddCommand = (run) =>
         const client = await session.connect();
         if (!options.yes)
           await confirm(session, {
-            word: id,
-            doing: `revoking session ${id}`,
-            act: 'revoke this session',
-            done: 'revoked',
+            expected: id,
+            operation: `revoking session ${id}`,
+            action: 'revoke this session',
+            pastParticiple: 'revoked',
           });
-        const ended = await client.ask(RevokedSessionsSchema, (api, at) =>
-          api.access.sessions.revoke.mutate({ id }, at),
+        const result = await client.request(RevokedSessionsSchema, (api, callOptions) =>
+          api.access.sessions.revoke.mutate({ id }, callOptions),
         );
-        show(session, ended, () =>
-          ended.revoked === 0 ? `session ${id} has already expired or been revoked\n` : `revoked session ${id}\n`,
+        printResult(session, result, () =>
+          result.revoked === 0 ? `session ${id} has already expired or been revoked\n` : `revoked session ${id}\n`,
         );
       }),
     );
 
-/** `quorate session …`. */
-export const sessionCommand: AddCommand = (run) =>
-  verb('session', 'List and revoke dashboard sessions.')
+/** The `quorate session` command group. */
+export const sessionCommand: CommandFactory = (run) =>
+  defineCommand('session', 'List and revoke dashboard sessions.')
     .addCommand(sessionListCommand(run))
     .addCommand(sessionRevokeCommand(run));

@@ -1,9 +1,11 @@
+// Implements `quorate settings`, which shows the effective configuration of the connected replica.
+
 import { SettingsOutputSchema } from '@quorate/core/api/settings';
 import { Command } from 'commander';
-import { settingsView } from '../view/settings';
-import { type AddCommand, show, verb } from './command';
+import { formatSettings } from '../view/settings';
+import { type CommandFactory, defineCommand, printResult } from './command';
 
-const settingsShowCommand: AddCommand = (run) =>
+const settingsShowCommand: CommandFactory = (run) =>
   new Command('show')
     .description('Show the versions, Raft timers and non-default settings of the connected replica.')
     .option('--all', 'include settings that have their default value')
@@ -19,13 +21,13 @@ Examples:
     )
     .action(
       run(async (session, options: { all?: boolean }) => {
-        const settings = await (await session.connect()).ask(SettingsOutputSchema, (api, at) =>
-          api.settings.show.query(undefined, at),
+        const settings = await (await session.connect()).request(SettingsOutputSchema, (api, callOptions) =>
+          api.settings.show.query(undefined, callOptions),
         );
-        show(session, settings, () => settingsView(settings, options.all === true));
+        printResult(session, settings, () => formatSettings(settings, options.all === true));
       }),
     );
 
-/** `quorate settings …`. */
-export const settingsCommand: AddCommand = (run) =>
-  verb('settings', 'Show the effective configuration of a replica.').addCommand(settingsShowCommand(run));
+/** The `quorate settings` command group. */
+export const settingsCommand: CommandFactory = (run) =>
+  defineCommand('settings', 'Show the effective configuration of a replica.').addCommand(settingsShowCommand(run));

@@ -2,10 +2,13 @@
 import { type Delivery, deliverSecret } from '@quorate/kit/terminal/secret-output';
 import type { Session } from '../session';
 
-type Shown<T> = Omit<Delivery<T>, 'format'> & { readonly view: (created: T) => string };
+type SecretOutput<T> = Omit<Delivery<T>, 'format'> & { readonly view: (created: T) => string };
 
-/** Like `show`, but checks standard output first and reports a failed write. Throws the errors of `deliverSecret`. */
-export const showSecret = async <T>(session: Session, { view, ...delivery }: Shown<T>): Promise<void> => {
+/**
+ * Creates a secret and prints it. Unlike `printResult`, this function checks standard output first and reports a failed
+ * write. Throws the errors of `deliverSecret`.
+ */
+export const showSecret = async <T>(session: Session, { view, ...delivery }: SecretOutput<T>): Promise<void> => {
   const format = (created: T): string => (session.isJson ? session.serialize(created) : view(created));
   await deliverSecret(session.terminal.secretOut, { ...delivery, format });
 };

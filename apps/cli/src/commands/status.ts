@@ -1,13 +1,15 @@
+// Implements `quorate status`, which shows the cluster's health together with a summary of its nodes and VMs.
+
 import { ListNodesOutputSchema } from '@quorate/core/api/nodes';
 import { ListVmsOutputSchema } from '@quorate/core/api/vms';
 import { toAppError } from '@quorate/core/errors/app-error';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
-import { statusView } from '../view/status';
-import { pairs } from '../view/table';
-import { type AddCommand, show, verb } from './command';
-import { MAX_PAGE } from './paging';
-import { watchPoll } from './watch';
+import { formatClusterStatus } from '../view/status';
+import { formatKeyValues } from '../view/table';
+import { type CommandFactory, defineCommand, printResult } from './command';
+import { MAX_PAGE_SIZE } from './paging';
+import { watchByPolling } from './watch';
 
 /** The number of resources in each state, or the reason why they cannot be listed. */
 type Summary =
@@ -16,16 +18,19 @@ type Summary =
 type Stateful = { readonly state: string };
 
 const listNodes = async (client: QuorateClient): Promise<readonly Stateful[]> =>
-  (await client.ask(ListNodesOutputSchema, (api, at) => api.nodes.list.query({}, at))).nodes;
+  (await client.request(ListNodesOutputSchema, (api, callOptions) => api.nodes.list.query({}, callOptions))).nodes;
 
 const listVms = async (client: QuorateClient, cursor?: string): Promise<readonly Stateful[]> => {
-  const { vms, nextCursor } = await client.ask(ListVmsOutputSchema, (api, at) =>
-    api.vms.list.query({ limit: MAX_PAGE, cursor }, at),
+  const { vms, nextCursor } = await client.request(ListVmsOutputSchema, (api, callOptions) =>
+    api.vms.list.query({ limit: MAX_PAGE_SIZE, cursor }, callOptions),
   );
   return nextCursor === null ? vms : [...vms, ...(await listVms(client, nextCursor))];
 };
 
-/** Never fails for a list that is unavailable, because the cluster's status matters most when something is broken. */
+/**
+ * Counts resources by state. A failed request is reported in the summary instead of thrown, because the cluster status
+ * matters most when something is broken.
+ */
 const summarize = async ({ signal }: Session, listing: Promise<readonly Stateful[]>): Promise<Summary> => {
   try {
     const resources = await listing;
@@ -40,21 +45,21 @@ const summarize = async ({ signal }: Session, listing: Promise<readonly Stateful
 
 const readStatus = async (session: Session, client: QuorateClient) => {
   const cluster = await client.status();
-  const summaryOf = (list: typeof listNodes): Promise<Summary> | Summary =>
+  const summarizeIfAvailable = (list: typeof listNodes): Promise<Summary> | Summary =>
     cluster.quorum.hasQuorum ? summarize(session, list(client)) : { unavailable: 'the cluster has no quorum' };
-  const [nodes, vms] = await Promise.all([summaryOf(listNodes), summaryOf(listVms)]);
+  const [nodes, vms] = await Promise.all([summarizeIfAvailable(listNodes), summarizeIfAvailable(listVms)]);
   return { cluster, nodes, vms };
 };
 
-const summaryText = (summary: Summary): string => {
+const formatSummary = (summary: Summary): string => {
   if ('unavailable' in summary) return `unknown (${summary.unavailable})`;
   const states = Object.entries(summary.states).map(([state, count]) => `${count} ${state.replaceAll('-', ' ')}`);
   return summary.total === 0 ? 'none' : `${summary.total} (${states.join(', ')})`;
 };
 
-/** `quorate status`. */
-export const statusCommand: AddCommand = (run) =>
-  verb(
+/** The `quorate status` command. */
+export const statusCommand: CommandFactory = (run) =>
+  defineCommand(
     'status',
     'Show the health of the cluster and a summary of its nodes and VMs. This command also works without a quorum.',
     ['quorate status', 'quorate status --watch', 'quorate status -o json | jq .vms.states'],
@@ -65,14 +70,14 @@ export const statusCommand: AddCommand = (run) =>
         const client = await session.connect();
         const read = () => readStatus(session, client);
         const view = ({ cluster, nodes, vms }: Awaited<ReturnType<typeof read>>): string => {
-          const compute = pairs([
-            ['Nodes', summaryText(nodes)],
-            ['VMs', summaryText(vms)],
+          const compute = formatKeyValues([
+            ['Nodes', formatSummary(nodes)],
+            ['VMs', formatSummary(vms)],
           ]);
-          return `${statusView(cluster, session.terminal)}\n${compute}`;
+          return `${formatClusterStatus(cluster, session.terminal)}\n${compute}`;
         };
-        if (watch) return watchPoll(session, read, view);
+        if (watch) return watchByPolling(session, read, view);
         const status = await read();
-        show(session, status, () => view(status));
+        printResult(session, status, () => view(status));
       }),
     );

@@ -1,8 +1,11 @@
 import { ClusterStatusSchema, TakeOverOutputSchema } from '@quorate/core/api/cluster';
 import { Command } from 'commander';
-import { type AddCommand, confirm, show } from './command';
-/** `quorate cluster take-over`. */
-export const takeOverCommand: AddCommand = (run) =>
+import { type CommandFactory, confirm, printResult } from './command';
+/**
+ * `quorate cluster take-over`: makes a restored or cloned cluster replace the original. Such a cluster starts with its
+ * jobs, schedules, alerts and uploads suspended, and this command resumes them.
+ */
+export const takeOverCommand: CommandFactory = (run) =>
   new Command('take-over')
     .description(
       'Replace the original cluster with this restored or cloned cluster, and resume suspended jobs, schedules, alerts and uploads. Requires the admin role.',
@@ -22,22 +25,28 @@ Examples:
     .action(
       run(async (session, options: { readonly yes?: boolean }) => {
         const client = await session.connect();
-        const { healthChecks } = await client.ask(ClusterStatusSchema, (api, at) =>
-          api.cluster.status.query(undefined, at),
+        const { healthChecks } = await client.request(ClusterStatusSchema, (api, callOptions) =>
+          api.cluster.status.query(undefined, callOptions),
         );
-        const held = healthChecks.find(({ code }) => code === 'CLONE_SUSPENDED' || code === 'BACKUP_LOCATION_CONFLICT');
-        if (held !== undefined && options.yes !== true) {
-          session.terminal.out(`${held.title}\n${held.why}\nDetails: ${held.evidence}\n`);
+        const suspensionCheck = healthChecks.find(
+          ({ code }) => code === 'CLONE_SUSPENDED' || code === 'BACKUP_LOCATION_CONFLICT',
+        );
+        if (suspensionCheck !== undefined && options.yes !== true) {
+          session.terminal.out(
+            `${suspensionCheck.title}\n${suspensionCheck.why}\nDetails: ${suspensionCheck.evidence}\n`,
+          );
           await confirm(session, {
-            word: 'take-over',
-            doing: 'taking over from the original cluster',
-            act: 'replace the original cluster with this one',
-            done: 'changed',
+            expected: 'take-over',
+            operation: 'taking over from the original cluster',
+            action: 'replace the original cluster with this one',
+            pastParticiple: 'changed',
           });
         }
-        const taken = await client.ask(TakeOverOutputSchema, (api, at) => api.cluster.takeOver.mutate({}, at));
-        show(session, taken, () =>
-          taken.wasSuspended
+        const result = await client.request(TakeOverOutputSchema, (api, callOptions) =>
+          api.cluster.takeOver.mutate({}, callOptions),
+        );
+        printResult(session, result, () =>
+          result.wasSuspended
             ? 'This cluster has taken over. Jobs, schedules, alerts and uploads have resumed.\n'
             : 'This cluster is not suspended, so nothing was changed.\n',
         );

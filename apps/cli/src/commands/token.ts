@@ -1,4 +1,6 @@
-import { ROLES, type Role, SCOPES, type Scope, ScopeSchema, scopesLikeAll } from '@quorate/core/access/role';
+// Implements `quorate token`, which creates, lists and revokes API tokens.
+
+import { escalatingScopes, ROLES, type Role, SCOPES, type Scope, ScopeSchema } from '@quorate/core/access/role';
 import {
   CreateApiTokenOutputSchema,
   ListApiTokensOutputSchema,
@@ -10,10 +12,17 @@ import { Command, Option } from 'commander';
 import type { z } from 'zod';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
-import { apiTokensView, createdApiTokenView } from '../view/access';
-import { olderLine } from '../view/table';
-import { type AddCommand, askSecret, confirm, noun, show, verb } from './command';
-import { type ListOptions, showPages, withSearch } from './paging';
+import { formatApiTokens, formatCreatedApiToken } from '../view/access';
+import { formatNextPageHint } from '../view/table';
+import {
+  type CommandFactory,
+  confirm,
+  defineCommand,
+  defineCommandGroup,
+  printResult,
+  promptForSecret,
+} from './command';
+import { type ListOptions, printPages, withPagingAndSearch } from './paging';
 import { revokeUndelivered, showSecret } from './show-secret';
 
 type CreateOptions = {
@@ -25,7 +34,7 @@ type CreateOptions = {
   readonly to?: string;
 };
 
-const tokenCreateCommand: AddCommand = (run) =>
+const tokenCreateCommand: CommandFactory = (run) =>
   new Command('create')
     .description('Create an API token. The token is shown only once.')
     .argument('[name]', 'name that describes the purpose of the token')
@@ -47,8 +56,8 @@ const tokenCreateCommand: AddCommand = (run) =>
       `
 Tokens created with an API token become invalid when that token expires or is revoked.
 Combined with the admin role, each of these scopes is equivalent to full access:
-${Object.entries(scopesLikeAll)
-  .map(([scope, why]) => `  ${scope.padEnd(13)}${why}`)
+${Object.entries(escalatingScopes)
+  .map(([scope, reason]) => `  ${scope.padEnd(13)}${reason}`)
   .join('\n')}
 
 Examples:
@@ -57,8 +66,8 @@ Examples:
   quorate token create "monitoring" --role viewer --no-expiry --json | jq -r .plaintext`,
     )
     .action(
-      run(async (session, options: CreateOptions, [given]) => {
-        const { name = given, role, ttl, to } = options;
+      run(async (session, options: CreateOptions, [nameArgument]) => {
+        const { name = nameArgument, role, ttl, to } = options;
         if (name === undefined)
           throw new AppError('INVALID_INPUT', {
             message: 'a token name is required',
@@ -67,52 +76,60 @@ Examples:
         const input = { name, role, scopes: parseScopes(options.scope), ttl: options.expiry ? ttl : null };
         const client = await session.connect();
         const delivery = {
-          create: () => create(session, client, input),
-          recover: ({ token }: Created) => revokeApiToken(client, token.id),
+          create: () => createToken(session, client, input),
+          recover: ({ token }: CreatedToken) => revokeApiToken(client, token.id),
         };
         if (to === undefined)
           return showSecret(session, {
             ...delivery,
-            view: ({ token, plaintext }) => createdApiTokenView(token, plaintext, session.terminal.now()),
+            view: ({ token, plaintext }) => formatCreatedApiToken(token, plaintext, session.terminal.now()),
           });
         const created = await deliverSecret(secretFile(to, 'replace'), {
           ...delivery,
           format: ({ plaintext }) => `${plaintext}\n`,
         });
-        return show(session, { token: created.token, file: to }, () =>
-          createdApiTokenView(created.token, `written to ${to}`, session.terminal.now()),
+        return printResult(session, { token: created.token, file: to }, () =>
+          formatCreatedApiToken(created.token, `written to ${to}`, session.terminal.now()),
         );
       }),
     );
 
-type Created = z.output<typeof CreateApiTokenOutputSchema>;
+type CreatedToken = z.output<typeof CreateApiTokenOutputSchema>;
 
 /** Revokes an API token that could not be delivered, and returns the advice for the user. */
 export const revokeApiToken = (client: QuorateClient, id: string): Promise<string> =>
   revokeUndelivered(
     id,
-    () => client.ask(RevokeApiTokenOutputSchema, (api, at) => api.access.tokens.revoke.mutate({ id }, at)),
+    () =>
+      client.request(RevokeApiTokenOutputSchema, (api, callOptions) =>
+        api.access.tokens.revoke.mutate({ id }, callOptions),
+      ),
     'quorate token revoke',
   );
 
-type Input = {
+type CreateTokenInput = {
   readonly name: string;
   readonly role: Role;
   readonly scopes?: Scope[] | undefined;
   readonly ttl?: string | null | undefined;
 };
 
-/** Who is signed in proves that it is the very person, where the token outlives the session. */
-const create = async (session: Session, client: QuorateClient, input: Input): Promise<Created> => {
-  const ask = (given: Input & { readonly password?: string }) =>
-    client.ask(CreateApiTokenOutputSchema, (api, at) => api.access.tokens.create.mutate(given, at));
+/**
+ * Creates an API token, and prompts for the user's password if the server requires it. A signed-in user must
+ * reauthenticate to create a token that outlives the session.
+ */
+const createToken = async (session: Session, client: QuorateClient, input: CreateTokenInput): Promise<CreatedToken> => {
+  const requestToken = (request: CreateTokenInput & { readonly password?: string }) =>
+    client.request(CreateApiTokenOutputSchema, (api, callOptions) =>
+      api.access.tokens.create.mutate(request, callOptions),
+    );
   try {
-    return await ask(input);
+    return await requestToken(input);
   } catch (error) {
     if (!isAppError(error, 'INVALID_INPUT') || error.data.field !== 'password') throw error;
-    return ask({
+    return requestToken({
       ...input,
-      password: await askSecret(
+      password: await promptForSecret(
         session,
         'Your password: ',
         'Use --ttl instead of --no-expiry, or run the command as root on a replica.',
@@ -121,7 +138,10 @@ const create = async (session: Session, client: QuorateClient, input: Input): Pr
   }
 };
 
-/** Throws INVALID_INPUT. */
+/**
+ * Parses the comma-separated value of `--scope`.
+ * @throws AppError `INVALID_INPUT` if a scope is unknown.
+ */
 const parseScopes = (text: string | undefined) =>
   text?.split(',').map((part) => {
     const scope = ScopeSchema.safeParse(part.trim());
@@ -131,10 +151,13 @@ const parseScopes = (text: string | undefined) =>
     });
   });
 
-const tokenListCommand: AddCommand = (run) =>
-  withSearch(
+const tokenListCommand: CommandFactory = (run) =>
+  withPagingAndSearch(
     'name, ID, creator, role or state',
-    verb('list', 'List API tokens, newest first. Administrators see all tokens, and other users see their own.'),
+    defineCommand(
+      'list',
+      'List API tokens, newest first. Administrators see all tokens, and other users see their own.',
+    ),
   )
     .addHelpText(
       'after',
@@ -146,17 +169,23 @@ Examples:
     .action(
       run(async (session, options: ListOptions) => {
         const client = await session.connect();
-        return showPages(session, options, {
-          read: (page) => client.ask(ListApiTokensOutputSchema, (api, at) => api.access.tokens.list.query(page, at)),
-          join: (before, next) => ({ ...next, tokens: [...before.tokens, ...next.tokens] }),
+        return printPages(session, options, {
+          read: (page) =>
+            client.request(ListApiTokensOutputSchema, (api, callOptions) =>
+              api.access.tokens.list.query(page, callOptions),
+            ),
+          merge: (previous, next) => ({ ...next, tokens: [...previous.tokens, ...next.tokens] }),
           view: ({ tokens, nextCursor }) =>
-            apiTokensView(tokens, session.terminal.now()) + olderLine('token list', nextCursor),
+            formatApiTokens(tokens, session.terminal.now()) + formatNextPageHint('token list', nextCursor),
         });
       }),
     );
 
-const tokenRevokeCommand: AddCommand = (run) =>
-  verb('revoke', 'Revoke an API token.', ['quorate token revoke k3v9x2m4qd', 'quorate token revoke k3v9x2m4qd --yes'])
+const tokenRevokeCommand: CommandFactory = (run) =>
+  defineCommand('revoke', 'Revoke an API token.', [
+    'quorate token revoke k3v9x2m4qd',
+    'quorate token revoke k3v9x2m4qd --yes',
+  ])
     .argument('<id>', 'API token ID, as shown by "quorate token list"')
     .option('--yes', 'skip the confirmation prompt')
     .action(
@@ -164,20 +193,20 @@ const tokenRevokeCommand: AddCommand = (run) =>
         const client = await session.connect();
         if (!options.yes)
           await confirm(session, {
-            word: id,
-            doing: `revoking ${id}`,
-            act: 'revoke this token (clients that use it lose access)',
-            done: 'revoked',
+            expected: id,
+            operation: `revoking ${id}`,
+            action: 'revoke this token (clients that use it lose access)',
+            pastParticiple: 'revoked',
           });
-        const revoked = await client.ask(RevokeApiTokenOutputSchema, (api, at) =>
-          api.access.tokens.revoke.mutate({ id }, at),
+        const revoked = await client.request(RevokeApiTokenOutputSchema, (api, callOptions) =>
+          api.access.tokens.revoke.mutate({ id }, callOptions),
         );
-        show(session, revoked, () => `revoked ${revoked.token.id} (${revoked.token.name})\n`);
+        printResult(session, revoked, () => `revoked ${revoked.token.id} (${revoked.token.name})\n`);
       }),
     );
 
-/** `quorate token …`. */
-export const tokenCommand = noun('token', 'Manage API tokens for scripts and other API clients.', [
+/** The `quorate token` command group. */
+export const tokenCommand = defineCommandGroup('token', 'Manage API tokens for scripts and other API clients.', [
   tokenListCommand,
   tokenCreateCommand,
   tokenRevokeCommand,

@@ -1,39 +1,53 @@
+// Implements `quorate user`, with which administrators manage user accounts. Users manage their own account with
+// `quorate account`.
+
 import { ROLES, type Role } from '@quorate/core/access/role';
 import { CreateUserOutputSchema, ListUsersOutputSchema, type User, UserOutputSchema } from '@quorate/core/api/access';
 import { AppError } from '@quorate/core/errors/app-error';
 import { Option } from 'commander';
 import type { z } from 'zod';
 import type { QuorateClient } from '../client';
-import { givenPasswordView, usersView, userView } from '../view/access';
-import { olderLine } from '../view/table';
-import { type AddCommand, confirm, noun, readSecretLines, show, verb } from './command';
-import { type ListOptions, showPages, withSearch } from './paging';
+import { formatGeneratedPassword, formatUser, formatUsers } from '../view/access';
+import { formatNextPageHint } from '../view/table';
+import {
+  type CommandFactory,
+  confirm,
+  defineCommand,
+  defineCommandGroup,
+  printResult,
+  readSecretLines,
+} from './command';
+import { type ListOptions, printPages, withPagingAndSearch } from './paging';
 import { showSecret } from './show-secret';
 
-const PAGE = 200;
+const PAGE_SIZE = 200;
 
-/** The user with this id or this username. Throws NOT_FOUND. */
-const findUser = async (client: QuorateClient, wanted: string): Promise<User> => {
+/**
+ * Finds a user by ID or username.
+ * @throws AppError `NOT_FOUND` if no user matches.
+ */
+const findUser = async (client: QuorateClient, idOrName: string): Promise<User> => {
   for (let cursor: string | undefined; ; ) {
-    const page: z.output<typeof ListUsersOutputSchema> = await client.ask(ListUsersOutputSchema, (api, at) =>
-      api.access.users.list.query({ limit: PAGE, cursor }, at),
+    const page: z.output<typeof ListUsersOutputSchema> = await client.request(
+      ListUsersOutputSchema,
+      (api, callOptions) => api.access.users.list.query({ limit: PAGE_SIZE, cursor }, callOptions),
     );
-    const found = page.users.find(({ id, userName }) => id === wanted || userName === wanted);
+    const found = page.users.find(({ id, userName }) => id === idOrName || userName === idOrName);
     if (found !== undefined) return found;
     if (page.nextCursor === null) break;
     cursor = page.nextCursor;
   }
   throw new AppError('NOT_FOUND', {
-    message: `no user has the ID or name ${JSON.stringify(wanted)}`,
+    message: `no user has the ID or name ${JSON.stringify(idOrName)}`,
     hint: 'Run "quorate user list" to list the users.',
-    data: { wanted },
+    data: { wanted: idOrName },
   });
 };
 
 type CreateOptions = { readonly role: Role; readonly displayName?: string; readonly passwordStdin?: boolean };
 
-const userCreateCommand: AddCommand = (run) =>
-  verb(
+const userCreateCommand: CommandFactory = (run) =>
+  defineCommand(
     'create',
     'Create a user with a temporary password, which must be changed at first sign-in. By default, a password is generated and shown once.',
     [
@@ -51,18 +65,21 @@ const userCreateCommand: AddCommand = (run) =>
         const input = { userName, role, displayName, password };
         const client = await session.connect();
         await showSecret(session, {
-          create: () => client.ask(CreateUserOutputSchema, (api, at) => api.access.users.create.mutate(input, at)),
+          create: () =>
+            client.request(CreateUserOutputSchema, (api, callOptions) =>
+              api.access.users.create.mutate(input, callOptions),
+            ),
           view: (created) =>
-            givenPasswordView(`created ${created.user.userName} (${created.user.role})`, created.password),
+            formatGeneratedPassword(`created ${created.user.userName} (${created.user.role})`, created.password),
           recover: () => `The user was created. To get a new password, run "quorate user reset-password ${userName}".`,
         });
       }),
     );
 
-const userListCommand: AddCommand = (run) =>
-  withSearch(
+const userListCommand: CommandFactory = (run) =>
+  withPagingAndSearch(
     'name, role or ID',
-    verb('list', 'List users with their role, state, 2FA status and last sign-in. Requires the admin role.'),
+    defineCommand('list', 'List users with their role, state, 2FA status and last sign-in. Requires the admin role.'),
   )
     .addHelpText(
       'after',
@@ -74,40 +91,46 @@ Examples:
     .action(
       run(async (session, options: ListOptions) => {
         const client = await session.connect();
-        return showPages(session, options, {
-          read: (page) => client.ask(ListUsersOutputSchema, (api, at) => api.access.users.list.query(page, at)),
-          join: (before, next) => ({ ...next, users: [...before.users, ...next.users] }),
+        return printPages(session, options, {
+          read: (page) =>
+            client.request(ListUsersOutputSchema, (api, callOptions) => api.access.users.list.query(page, callOptions)),
+          merge: (previous, next) => ({ ...next, users: [...previous.users, ...next.users] }),
           view: ({ users, nextCursor }) =>
-            usersView(users, session.terminal.now()) + olderLine('user list', nextCursor),
+            formatUsers(users, session.terminal.now()) + formatNextPageHint('user list', nextCursor),
         });
       }),
     );
 
-const userRemoveCommand: AddCommand = (run) =>
-  verb('delete', 'Delete a user and revoke all of their sessions and API tokens.', [
+const userDeleteCommand: CommandFactory = (run) =>
+  defineCommand('delete', 'Delete a user and revoke all of their sessions and API tokens.', [
     'quorate user delete grace',
     'quorate user delete grace --yes --json',
   ])
     .argument('<user>', 'username or ID, as shown by "quorate user list"')
     .option('--yes', 'skip the confirmation prompt')
     .action(
-      run(async (session, options: { yes?: boolean }, [wanted = '']) => {
+      run(async (session, options: { yes?: boolean }, [idOrName = '']) => {
         const client = await session.connect();
-        const { id, etag, userName } = await findUser(client, wanted);
-        const act = 'delete this user and revoke their sessions and API tokens';
+        const { id, etag, userName } = await findUser(client, idOrName);
+        const action = 'delete this user and revoke their sessions and API tokens';
         if (!options.yes)
-          await confirm(session, { word: userName, doing: `deleting user ${userName}`, act, done: 'deleted' });
-        const removed = await client.ask(UserOutputSchema, (api, at) =>
-          api.access.users.remove.mutate({ id, ifMatch: etag }, at),
+          await confirm(session, {
+            expected: userName,
+            operation: `deleting user ${userName}`,
+            action,
+            pastParticiple: 'deleted',
+          });
+        const removed = await client.request(UserOutputSchema, (api, callOptions) =>
+          api.access.users.remove.mutate({ id, ifMatch: etag }, callOptions),
         );
-        show(session, removed, () => `deleted user ${removed.user.userName}\n`);
+        printResult(session, removed, () => `deleted user ${removed.user.userName}\n`);
       }),
     );
 
 type ResetOptions = { readonly disable2fa?: boolean; readonly yes?: boolean };
 
-const userResetPasswordCommand: AddCommand = (run) =>
-  verb(
+const userResetPasswordCommand: CommandFactory = (run) =>
+  defineCommand(
     'reset-password',
     "Reset a user's password and print the new one. Also unlocks the account, revokes its sessions, and removes its passkeys and single sign-on (SSO) link.",
     [
@@ -122,52 +145,56 @@ const userResetPasswordCommand: AddCommand = (run) =>
     )
     .option('--yes', 'skip the confirmation prompt')
     .action(
-      run(async (session, options: ResetOptions, [wanted = '']) => {
+      run(async (session, options: ResetOptions, [idOrName = '']) => {
         const client = await session.connect();
-        const { id, userName } = await findUser(client, wanted);
-        const act = "reset the password and revoke the user's sessions";
+        const { id, userName } = await findUser(client, idOrName);
+        const action = "reset the password and revoke the user's sessions";
         if (!options.yes)
           await confirm(session, {
-            word: userName,
-            doing: `resetting the password of ${userName}`,
-            act,
-            done: 'reset',
+            expected: userName,
+            operation: `resetting the password of ${userName}`,
+            action,
+            pastParticiple: 'reset',
           });
         const input = { id, disableTwoFactor: options.disable2fa === true };
         await showSecret(session, {
           create: () =>
-            client.ask(CreateUserOutputSchema, (api, at) => api.access.users.resetPassword.mutate(input, at)),
-          view: (reset) => givenPasswordView(`reset the password of ${reset.user.userName}`, reset.password),
+            client.request(CreateUserOutputSchema, (api, callOptions) =>
+              api.access.users.resetPassword.mutate(input, callOptions),
+            ),
+          view: (reset) => formatGeneratedPassword(`reset the password of ${reset.user.userName}`, reset.password),
           recover: () =>
             `The old password no longer works. To get a new password, run "quorate user reset-password ${userName}" again.`,
         });
       }),
     );
 
-const userShowCommand: AddCommand = (run) =>
-  verb('show', 'Show the details of a user.', [
+const userShowCommand: CommandFactory = (run) =>
+  defineCommand('show', 'Show the details of a user.', [
     'quorate user show ada',
     'quorate user show ada --json | jq -r .user.etag',
   ])
     .argument('<user>', 'username or ID, as shown by "quorate user list"')
     .action(
-      run(async (session, _options, [wanted = '']) => {
-        const user = await findUser(await session.connect(), wanted);
-        show(session, { user }, () => userView(user, session.terminal.now()));
+      run(async (session, _options, [idOrName = '']) => {
+        const user = await findUser(await session.connect(), idOrName);
+        printResult(session, { user }, () => formatUser(user, session.terminal.now()));
       }),
     );
 
-const userUnlockCommand: AddCommand = (run) =>
-  verb('unlock', 'Unlock an account that was locked after too many failed sign-in attempts.', [
+const userUnlockCommand: CommandFactory = (run) =>
+  defineCommand('unlock', 'Unlock an account that was locked after too many failed sign-in attempts.', [
     'quorate user unlock grace',
   ])
     .argument('<user>', 'username or ID, as shown by "quorate user list"')
     .action(
-      run(async (session, _options, [wanted = '']) => {
+      run(async (session, _options, [idOrName = '']) => {
         const client = await session.connect();
-        const { id } = await findUser(client, wanted);
-        const unlocked = await client.ask(UserOutputSchema, (api, at) => api.access.users.unlock.mutate({ id }, at));
-        show(session, unlocked, () => `${unlocked.user.userName} is ${unlocked.user.state}\n`);
+        const { id } = await findUser(client, idOrName);
+        const unlocked = await client.request(UserOutputSchema, (api, callOptions) =>
+          api.access.users.unlock.mutate({ id }, callOptions),
+        );
+        printResult(session, unlocked, () => `${unlocked.user.userName} is ${unlocked.user.state}\n`);
       }),
     );
 
@@ -179,8 +206,8 @@ type UpdateOptions = {
   readonly ifMatch?: string;
 };
 
-const userUpdateCommand: AddCommand = (run) =>
-  verb(
+const userUpdateCommand: CommandFactory = (run) =>
+  defineCommand(
     'set',
     "Change a user's role or display name, or disable or enable the account. Fails if someone else changes the user at the same time.",
     ['quorate user set grace --role admin', 'quorate user set grace --disable'],
@@ -195,7 +222,7 @@ const userUpdateCommand: AddCommand = (run) =>
       'update only if the ETag of the user matches this value from "quorate user show --json"',
     )
     .action(
-      run(async (session, options: UpdateOptions, [wanted = '']) => {
+      run(async (session, options: UpdateOptions, [idOrName = '']) => {
         const { role, displayName, disable, enable } = options;
         if (role === undefined && displayName === undefined && disable === undefined && enable === undefined)
           throw new AppError('INVALID_INPUT', {
@@ -203,20 +230,22 @@ const userUpdateCommand: AddCommand = (run) =>
             hint: 'Specify --role, --display-name, --disable or --enable.',
           });
         const client = await session.connect();
-        const { id, etag } = await findUser(client, wanted);
+        const { id, etag } = await findUser(client, idOrName);
         const isDisabled = disable === true ? true : enable === true ? false : undefined;
         const input = { id, role, displayName, isDisabled, ifMatch: options.ifMatch ?? etag };
-        const updated = await client.ask(UserOutputSchema, (api, at) => api.access.users.update.mutate(input, at));
-        show(session, updated, () => userView(updated.user, session.terminal.now()));
+        const updated = await client.request(UserOutputSchema, (api, callOptions) =>
+          api.access.users.update.mutate(input, callOptions),
+        );
+        printResult(session, updated, () => formatUser(updated.user, session.terminal.now()));
       }),
     );
-/** `quorate user …`. */
-export const userCommand = noun('user', 'Manage user accounts and their roles.', [
+/** The `quorate user` command group. */
+export const userCommand = defineCommandGroup('user', 'Manage user accounts and their roles.', [
   userListCommand,
   userCreateCommand,
   userShowCommand,
   userUpdateCommand,
-  userRemoveCommand,
+  userDeleteCommand,
   userResetPasswordCommand,
   userUnlockCommand,
 ]);

@@ -1,3 +1,5 @@
+// Implements `quorate vm backup`, which creates, verifies, restores and deletes copies of a VM's disks.
+
 import {
   ListVmBackupsInputSchema,
   ListVmBackupsOutputSchema,
@@ -14,15 +16,19 @@ import { type Command, Option } from 'commander';
 import { z } from 'zod';
 import type { Api, QuorateClient } from '../client';
 import type { Session } from '../session';
-import { oneLine, pairs, table } from '../view/table';
-import { ago, bytes } from '../view/words';
-import { type AddCommand, checkInput, confirm, noun, show, verb } from './command';
-import { followTask, NO_WAIT, runTask, type TaskOptions, VM, YES } from './vm-task';
+import { formatBytes, formatTimeAgo } from '../view/format';
+import { formatKeyValues, formatTable, sanitizeLine } from '../view/table';
+import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
+import { followTask, NO_WAIT_OPTION, runTask, type TaskOptions, VM_ARGUMENT, YES_OPTION } from './vm-task';
 
-type Placed = TaskOptions & { readonly node?: string; readonly pool?: string };
+type PlacementOptions = TaskOptions & { readonly node?: string; readonly pool?: string };
 
-const ID = ['<id>', 'ID of the VM backup (see "quorate vm backup list")'] as const;
-const ScannedSchema = z.object({
+const ID_ARGUMENT = ['<id>', 'ID of the VM backup (see "quorate vm backup list")'] as const;
+/**
+ * The result of a scan job. `gone` counts the missing backups, and `unanswered` has one message for each location that
+ * could not be scanned.
+ */
+const ScanResultSchema = z.object({
   found: z.number(),
   unauthenticated: z.number().default(0),
   gone: z.number(),
@@ -31,54 +37,54 @@ const ScannedSchema = z.object({
 const UNAUTHENTICATED_HEADING =
   'Unauthenticated backups (these have no valid signature, are ignored by retention, and can be restored only by an administrator):';
 
-const waiting = (command: Command): Command => command.option(...NO_WAIT);
-const placeOf = ({ place }: VmBackup): string =>
+const withNoWaitOption = (command: Command): Command => command.option(...NO_WAIT_OPTION);
+const formatLocation = ({ place }: VmBackup): string =>
   place.kind === 'node'
     ? `node ${place.node}, pool ${place.pool}`
     : `object store${place.isEncrypted ? ', encrypted' : ''}`;
-const backupOf = (client: QuorateClient, id: string) =>
-  client.ask(VmBackupSchema, (api, at) => api.vmBackups.get.query({ id }, at));
+const getBackup = (client: QuorateClient, id: string) =>
+  client.request(VmBackupSchema, (api, callOptions) => api.vmBackups.get.query({ id }, callOptions));
 
-const backupView = (backup: VmBackup, { terminal }: Session): string => {
+const formatBackup = (backup: VmBackup, { terminal }: Session): string => {
   const { id, vm, takenAt, takenBy, wasRunning, sizeBytes, verification } = backup;
-  return pairs([
+  return formatKeyValues([
     ['ID', id],
     ['VM', `${vm} (${wasRunning ? 'running' : 'stopped'} during the backup)`],
-    ['Created', `${ago(takenAt, terminal.now())} by ${oneLine(takenBy)}`],
-    ['Location', placeOf(backup)],
+    ['Created', `${formatTimeAgo(takenAt, terminal.now())} by ${sanitizeLine(takenBy)}`],
+    ['Location', formatLocation(backup)],
     ['Authenticated', backup.isAuthenticated ? 'yes' : 'NO (the manifest has no valid signature from this cluster)'],
-    ['Size', bytes(sizeBytes)],
+    ['Size', formatBytes(sizeBytes)],
     [
       'Verification',
       verification === null
         ? 'not verified'
-        : `${verification.passed ? 'passed' : 'FAILED'} ${ago(verification.at, terminal.now())}: ${oneLine(verification.message)}`,
+        : `${verification.passed ? 'passed' : 'FAILED'} ${formatTimeAgo(verification.at, terminal.now())}: ${sanitizeLine(verification.message)}`,
     ],
   ]);
 };
 
-/** Asks, follows the job, and shows the backup. */
-const runOn = async (
+/** Starts a backup job, waits for it and prints the backup. If `wait` is false, prints only the job ID. */
+const runBackupJob = async (
   session: Session,
   wait: boolean,
-  ask: (api: Api, at: { readonly signal: AbortSignal }) => Promise<unknown>,
+  request: (api: Api, callOptions: { readonly signal: AbortSignal }) => Promise<unknown>,
 ): Promise<void> => {
   const client = await session.connect();
-  const task = await client.ask(VmBackupTaskSchema, ask);
-  if (!wait) return show(session, task, () => `${task.jobId}\n`);
+  const task = await client.request(VmBackupTaskSchema, request);
+  if (!wait) return printResult(session, task, () => `${task.jobId}\n`);
   await followTask(session, client, task.jobId);
-  const backup = await backupOf(client, task.id);
-  show(session, backup, () => backupView(backup, session));
+  const backup = await getBackup(client, task.id);
+  printResult(session, backup, () => formatBackup(backup, session));
 };
 
-const takeCommand: AddCommand = (run) =>
-  waiting(
-    verb('create', 'Back up a running or stopped VM. The new backup is then verified with a boot test.', [
+const createCommand: CommandFactory = (run) =>
+  withNoWaitOption(
+    defineCommand('create', 'Back up a running or stopped VM. The new backup is then verified with a boot test.', [
       'quorate vm backup create web1',
       `quorate schedule set web1-nightly --cron '0 3 * * *' --kind vm.backup --payload '{"vm": "web1"}'`,
     ]),
   )
-    .argument(...VM)
+    .argument(...VM_ARGUMENT)
     .addOption(
       new Option(
         '--to <destination>',
@@ -92,34 +98,40 @@ const takeCommand: AddCommand = (run) =>
       run(
         async (
           session,
-          { wait, to, node, pool, verify }: Placed & Pick<TakeVmBackupInput, 'to'> & { readonly verify: boolean },
+          {
+            wait,
+            to,
+            node,
+            pool,
+            verify,
+          }: PlacementOptions & Pick<TakeVmBackupInput, 'to'> & { readonly verify: boolean },
           [vm = ''],
         ) => {
-          const input = checkInput(TakeVmBackupInputSchema, { vm, to, node, pool, verify }, 'vm backup create');
-          await runOn(session, wait, (api, at) => api.vmBackups.create.mutate(input, at));
+          const input = validateInput(TakeVmBackupInputSchema, { vm, to, node, pool, verify }, 'vm backup create');
+          await runBackupJob(session, wait, (api, callOptions) => api.vmBackups.create.mutate(input, callOptions));
         },
       ),
     );
 
-const listCommand: AddCommand = (run) =>
-  verb('list', 'List VM backups, newest first. The list includes backups of deleted VMs.', [
+const listCommand: CommandFactory = (run) =>
+  defineCommand('list', 'List VM backups, newest first. The list includes backups of deleted VMs.', [
     'quorate vm backup list web1',
   ])
     .argument('[vm]', 'show only the backups of this VM')
     .action(
       run(async (session, _options, [vm]) => {
-        const input = checkInput(ListVmBackupsInputSchema, { vm }, 'vm backup list');
-        const list = await (await session.connect()).ask(ListVmBackupsOutputSchema, (api, at) =>
-          api.vmBackups.list.query(input, at),
+        const input = validateInput(ListVmBackupsInputSchema, { vm }, 'vm backup list');
+        const list = await (await session.connect()).request(ListVmBackupsOutputSchema, (api, callOptions) =>
+          api.vmBackups.list.query(input, callOptions),
         );
-        const rows = (backups: readonly VmBackup[]) =>
-          table<VmBackup>(
+        const formatBackupTable = (backups: readonly VmBackup[]) =>
+          formatTable<VmBackup>(
             [
               { title: 'ID', cell: ({ id }) => id },
               { title: 'VM', cell: (backup) => backup.vm },
-              { title: 'CREATED', cell: ({ takenAt }) => ago(takenAt, session.terminal.now()) },
-              { title: 'SIZE', cell: ({ sizeBytes }) => bytes(sizeBytes), align: 'right', extra: 1 },
-              { title: 'LOCATION', cell: placeOf },
+              { title: 'CREATED', cell: ({ takenAt }) => formatTimeAgo(takenAt, session.terminal.now()) },
+              { title: 'SIZE', cell: ({ sizeBytes }) => formatBytes(sizeBytes), align: 'right', extra: 1 },
+              { title: 'LOCATION', cell: formatLocation },
               {
                 title: 'VERIFICATION',
                 cell: ({ verification }) =>
@@ -134,59 +146,65 @@ const listCommand: AddCommand = (run) =>
         const authenticated = () =>
           list.backups.length === 0
             ? 'No VM backups found. To create a backup, run "quorate vm backup create VM".\n'
-            : rows(list.backups);
+            : formatBackupTable(list.backups);
         const unauthenticated = () =>
-          list.unauthenticated.length === 0 ? '' : `\n${UNAUTHENTICATED_HEADING}\n${rows(list.unauthenticated)}`;
-        show(session, list, () => authenticated() + unauthenticated());
+          list.unauthenticated.length === 0
+            ? ''
+            : `\n${UNAUTHENTICATED_HEADING}\n${formatBackupTable(list.unauthenticated)}`;
+        printResult(session, list, () => authenticated() + unauthenticated());
       }),
     );
 
-const showCommand: AddCommand = (run) =>
-  verb('show', 'Show a VM backup and the last console output of its boot test.', ['quorate vm backup show "$ID"'])
-    .argument(...ID)
+const showCommand: CommandFactory = (run) =>
+  defineCommand('show', 'Show a VM backup and the last console output of its boot test.', [
+    'quorate vm backup show "$ID"',
+  ])
+    .argument(...ID_ARGUMENT)
     .action(
       run(async (session, _options, [id = '']) => {
-        checkInput(OneVmBackupSchema, { id }, 'vm backup show');
-        const backup = await backupOf(await session.connect(), id);
+        validateInput(OneVmBackupSchema, { id }, 'vm backup show');
+        const backup = await getBackup(await session.connect(), id);
         const lines = (backup.verification?.consoleText ?? '').split('\n').filter((line) => line !== '');
-        show(
+        printResult(
           session,
           backup,
-          () => backupView(backup, session) + lines.map((line) => `  | ${oneLine(line)}\n`).join(''),
+          () => formatBackup(backup, session) + lines.map((line) => `  | ${sanitizeLine(line)}\n`).join(''),
         );
       }),
     );
 
-const proveCommand: AddCommand = (run) =>
-  waiting(
-    verb(
+const verifyCommand: CommandFactory = (run) =>
+  withNoWaitOption(
+    defineCommand(
       'verify',
       'Verify a VM backup. Quorate checks the stored data, then boots the backup in a temporary VM that has no network.',
       ['quorate vm backup verify "$ID"'],
     ),
   )
-    .argument(...ID)
+    .argument(...ID_ARGUMENT)
     .action(
       run(async (session, { wait }: TaskOptions, [id = '']) => {
-        checkInput(OneVmBackupSchema, { id }, 'vm backup verify');
-        await runOn(session, wait, (api, at) => api.vmBackups.verify.mutate({ id }, at));
+        validateInput(OneVmBackupSchema, { id }, 'vm backup verify');
+        await runBackupJob(session, wait, (api, callOptions) => api.vmBackups.verify.mutate({ id }, callOptions));
       }),
     );
 
-type RestoreOptions = Placed & {
+type RestoreOptions = PlacementOptions & {
   readonly name: string;
   readonly start?: boolean;
   readonly network: boolean;
   readonly allowUnauthenticated?: boolean;
 };
 
-const restoreCommand: AddCommand = (run) =>
-  waiting(
-    verb('restore', 'Restore a VM backup as a new VM. The original VM is not changed, and it does not need to exist.', [
-      'quorate vm backup restore "$ID" --name web2 --start',
-    ]),
+const restoreCommand: CommandFactory = (run) =>
+  withNoWaitOption(
+    defineCommand(
+      'restore',
+      'Restore a VM backup as a new VM. The original VM is not changed, and it does not need to exist.',
+      ['quorate vm backup restore "$ID" --name web2 --start'],
+    ),
   )
-    .argument(...ID)
+    .argument(...ID_ARGUMENT)
     .requiredOption('--name <name>', 'name of the new VM')
     .option(
       '--node <node>',
@@ -206,73 +224,77 @@ const restoreCommand: AddCommand = (run) =>
       run(
         async (
           session,
-          { wait, name: as, node, pool, network, start = false, allowUnauthenticated }: RestoreOptions,
+          { wait, name: newName, node, pool, network, start = false, allowUnauthenticated }: RestoreOptions,
           [id = ''],
         ) => {
-          const input = checkInput(
+          const input = validateInput(
             RestoreVmBackupInputSchema,
-            { id, as, node, pool, start, allowUnauthenticated, nics: network ? undefined : [] },
+            { id, as: newName, node, pool, start, allowUnauthenticated, nics: network ? undefined : [] },
             'vm backup restore',
           );
-          const done = (task: { readonly node: string }) =>
-            `Restored the backup as VM ${as} on node ${task.node}. The VM is ${start ? 'running' : 'stopped'}.`;
-          await runTask(session, { wait, ask: (api, at) => api.vmBackups.restore.mutate(input, at), done });
+          const formatSuccess = (task: { readonly node: string }) =>
+            `Restored the backup as VM ${newName} on node ${task.node}. The VM is ${start ? 'running' : 'stopped'}.`;
+          await runTask(session, {
+            wait,
+            request: (api, callOptions) => api.vmBackups.restore.mutate(input, callOptions),
+            formatSuccess,
+          });
         },
       ),
     );
 
-const scanCommand: AddCommand = (run) =>
-  verb(
+const scanCommand: CommandFactory = (run) =>
+  defineCommand(
     'scan',
     'Scan the storage pools and the object store for VM backups. The scan adds unknown backups to the list and removes the entries of missing backups. Run it after you restore the cluster.',
     ['quorate vm backup scan'],
   ).action(
     run(async (session) => {
       const client = await session.connect();
-      const { jobId } = await client.ask(ScanVmBackupsOutputSchema, (api, at) =>
-        api.vmBackups.scan.mutate(undefined, at),
+      const { jobId } = await client.request(ScanVmBackupsOutputSchema, (api, callOptions) =>
+        api.vmBackups.scan.mutate(undefined, callOptions),
       );
-      const result = ScannedSchema.parse((await followTask(session, client, jobId)).result);
+      const result = ScanResultSchema.parse((await followTask(session, client, jobId)).result);
       const warning =
         result.unauthenticated === 0
           ? ''
           : `Backups without a valid signature: ${result.unauthenticated} (see "quorate vm backup list")\n`;
-      show(
+      printResult(
         session,
         result,
         () =>
-          `VM backups: ${result.found} found, ${result.gone} missing\n${warning}${result.unanswered.map((why) => `Not scanned: ${oneLine(why)}\n`).join('')}`,
+          `VM backups: ${result.found} found, ${result.gone} missing\n${warning}${result.unanswered.map((reason) => `Not scanned: ${sanitizeLine(reason)}\n`).join('')}`,
       );
     }),
   );
 
-const deleteCommand: AddCommand = (run) =>
-  waiting(verb('delete', 'Delete a VM backup.', ['quorate vm backup delete "$ID"']))
-    .argument(...ID)
-    .option(...YES)
+const deleteCommand: CommandFactory = (run) =>
+  withNoWaitOption(defineCommand('delete', 'Delete a VM backup.', ['quorate vm backup delete "$ID"']))
+    .argument(...ID_ARGUMENT)
+    .option(...YES_OPTION)
     .action(
       run(async (session, { wait, yes }: TaskOptions & { readonly yes?: boolean }, [id = '']) => {
-        checkInput(OneVmBackupSchema, { id }, 'vm backup delete');
+        validateInput(OneVmBackupSchema, { id }, 'vm backup delete');
         const client = await session.connect();
-        const { vm } = await backupOf(client, id);
+        const { vm } = await getBackup(client, id);
         if (!yes)
           await confirm(session, {
-            word: vm,
-            doing: `deleting VM backup ${id}`,
-            act: `delete backup ${id} of VM ${vm}`,
-            done: 'deleted',
+            expected: vm,
+            operation: `deleting VM backup ${id}`,
+            action: `delete backup ${id} of VM ${vm}`,
+            pastParticiple: 'deleted',
           });
-        const task = await client.ask(VmBackupTaskSchema, (api, at) =>
-          api.vmBackups.delete.mutate({ id, confirm: vm }, at),
+        const task = await client.request(VmBackupTaskSchema, (api, callOptions) =>
+          api.vmBackups.delete.mutate({ id, confirm: vm }, callOptions),
         );
         if (wait) await followTask(session, client, task.jobId);
-        show(session, task, () => (wait ? `Deleted VM backup ${id}.\n` : `${task.jobId}\n`));
+        printResult(session, task, () => (wait ? `Deleted VM backup ${id}.\n` : `${task.jobId}\n`));
       }),
     );
 
-/** `quorate vm backup …`. */
-export const vmBackupCommand = noun(
+/** The `quorate vm backup` command group. */
+export const vmBackupCommand = defineCommandGroup(
   'backup',
   "Manage VM backups. A VM backup is a copy of a VM's disks on another node or in the object store.",
-  [takeCommand, listCommand, showCommand, proveCommand, restoreCommand, scanCommand, deleteCommand],
+  [createCommand, listCommand, showCommand, verifyCommand, restoreCommand, scanCommand, deleteCommand],
 );

@@ -1,20 +1,31 @@
 /** `quorate vm create` and `quorate vm set`, which share their hardware and network options. */
 import { readFile } from 'node:fs/promises';
-import { CreateVmInputSchema, EditVmInputSchema, NamedVmSchema, type NicWish, VmSchema } from '@quorate/core/api/vms';
+import {
+  CreateVmInputSchema,
+  EditVmInputSchema,
+  NamedVmSchema,
+  type NicRequest,
+  VmSchema,
+} from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Command } from 'commander';
 import type { Session } from '../session';
-import { type AddCommand, checkInput, readSecretLines, verb, wholeNumber } from './command';
-import { NO_WAIT, parseSize, runTask, type TaskOptions, taskVerb } from './vm-task';
+import { type CommandFactory, defineCommand, parseWholeNumber, readSecretLines, validateInput } from './command';
+import { defineVmTaskCommand, NO_WAIT_OPTION, parseSize, runTask, type TaskOptions } from './vm-task';
 
 const collect = (value: string, before: readonly string[] = []): readonly string[] => [...before, value];
-const given = <T>(text: string | undefined, read: (text: string) => T): T | undefined =>
+const parseOptional = <T>(text: string | undefined, read: (text: string) => T): T | undefined =>
   text === undefined ? undefined : read(text);
 
-type Shape = { readonly cpus?: string; readonly memory?: string; readonly startOrder?: string; readonly ha?: boolean };
-type Wired = { readonly network?: readonly string[]; readonly forward?: readonly string[] };
+type HardwareOptions = {
+  readonly cpus?: string;
+  readonly memory?: string;
+  readonly startOrder?: string;
+  readonly ha?: boolean;
+};
+type NetworkOptions = { readonly network?: readonly string[]; readonly forward?: readonly string[] };
 
-const withShape = (command: Command): Command =>
+const withHardwareOptions = (command: Command): Command =>
   command
     .option('--cpus <n>', 'number of vCPUs')
     .option('--memory <size>', 'amount of memory, such as 512M or 4G')
@@ -34,10 +45,10 @@ const withShape = (command: Command): Command =>
       'enable high availability, which restarts the VM on another node if its node fails; requires a shared storage pool',
     );
 
-const shapeOf = ({ cpus, memory, startOrder, ha }: Shape) => ({
-  cpus: given(cpus, (text) => wholeNumber('--cpus', text)),
-  memoryBytes: given(memory, (text) => parseSize('--memory', text)),
-  startOrder: given(startOrder, (text) => wholeNumber('--start-order', text)),
+const parseHardwareOptions = ({ cpus, memory, startOrder, ha }: HardwareOptions) => ({
+  cpus: parseOptional(cpus, (text) => parseWholeNumber('--cpus', text)),
+  memoryBytes: parseOptional(memory, (text) => parseSize('--memory', text)),
+  startOrder: parseOptional(startOrder, (text) => parseWholeNumber('--start-order', text)),
   ha,
 });
 
@@ -47,11 +58,11 @@ and later resumes can briefly write to the VM's disk. See "VM high availability"
 To disable high availability, stop the VM and run "quorate vm set NAME --no-ha".
 `;
 
-const warnAboutHa = ({ terminal, isJson }: Session, { ha }: Shape): void => {
+const warnAboutHa = ({ terminal, isJson }: Session, { ha }: HardwareOptions): void => {
   if (ha && !isJson) terminal.err(HA_WARNING);
 };
 
-const forwardOf = (text: string): NicWish['forwards'][number] => {
+const parsePortForward = (text: string): NicRequest['forwards'][number] => {
   const [, protocol, host, guest] = /^(?:(tcp|udp):)?(\d{1,5}):(\d{1,5})$/.exec(text) ?? [];
   if (guest !== undefined)
     return { protocol: protocol === 'udp' ? 'udp' : 'tcp', hostPort: Number(host), guestPort: Number(guest) };
@@ -61,28 +72,38 @@ const forwardOf = (text: string): NicWish['forwards'][number] => {
   });
 };
 
-/** What is not named stays as it is in `had`. Undefined: nothing was named. */
-const nicsOf = ({ network, forward }: Wired, had: readonly NicWish[]): NicWish[] | undefined => {
+/**
+ * Applies `--network` and `--forward` to the current NICs. Settings that the options do not mention are kept. Returns
+ * undefined if neither option was specified.
+ */
+const resolveNics = (
+  { network, forward }: NetworkOptions,
+  currentNics: readonly NicRequest[],
+): NicRequest[] | undefined => {
   if (network === undefined && forward === undefined) return undefined;
-  const named = network
+  const requestedNics = network
     ?.filter((text) => text !== 'none')
-    .map((text): NicWish => {
+    .map((text): NicRequest => {
       const [name = '', address] = text.split('=');
-      return { network: name, address, forwards: had.find((one) => one.network === name)?.forwards ?? [] };
+      return { network: name, address, forwards: currentNics.find((nic) => nic.network === name)?.forwards ?? [] };
     });
-  const forwards = forward?.filter((text) => text !== 'none').map(forwardOf);
-  const nics = named ?? had;
+  const forwards = forward?.filter((text) => text !== 'none').map(parsePortForward);
+  const nics = requestedNics ?? currentNics;
   if (nics.length === 0 && forwards?.length)
     throw new AppError('INVALID_INPUT', {
       message: '--forward requires a VM with at least one NIC',
       hint: 'Add a NIC with --network NAME.',
     });
-  return nics.map((nic, at) => (at === 0 && forwards !== undefined ? { ...nic, forwards } : nic));
+  return nics.map((nic, index) => (index === 0 && forwards !== undefined ? { ...nic, forwards } : nic));
 };
 
-type Guest = { readonly user?: string; readonly passwordStdin?: boolean; readonly sshKey?: readonly string[] };
+type CloudInitOptions = {
+  readonly user?: string;
+  readonly passwordStdin?: boolean;
+  readonly sshKey?: readonly string[];
+};
 
-const cloudInitOf = async (session: Session, { user, passwordStdin, sshKey = [] }: Guest) => {
+const readCloudInit = async (session: Session, { user, passwordStdin, sshKey = [] }: CloudInitOptions) => {
   if (user === undefined && !passwordStdin && sshKey.length === 0) return undefined;
   if (user === undefined)
     throw new AppError('INVALID_INPUT', {
@@ -101,7 +122,7 @@ const cloudInitOf = async (session: Session, { user, passwordStdin, sshKey = [] 
   return { user, password, sshKeys };
 };
 
-type Where = {
+type DiskAndPlacementOptions = {
   readonly image?: string;
   readonly iso?: string;
   readonly disk?: string;
@@ -109,15 +130,15 @@ type Where = {
   readonly pool?: string;
 };
 type CreateOptions = TaskOptions &
-  Shape &
-  Wired &
-  Guest &
-  Where & { readonly antiAffinity?: string[]; readonly start: boolean };
+  HardwareOptions &
+  NetworkOptions &
+  CloudInitOptions &
+  DiskAndPlacementOptions & { readonly antiAffinity?: string[]; readonly start: boolean };
 
-/** `quorate vm create`. */
-export const createCommand: AddCommand = (run) =>
-  withShape(
-    verb(
+/** The `quorate vm create` command. */
+export const vmCreateCommand: CommandFactory = (run) =>
+  withHardwareOptions(
+    defineCommand(
       'create',
       'Create a VM and start it. The VM boots from a disk image or an ISO image. By default, it has 1 vCPU, 256 MiB of memory and one NIC on the network "default".',
       [
@@ -149,15 +170,15 @@ export const createCommand: AddCommand = (run) =>
     .option('--password-stdin', "read the guest user's password from standard input")
     .option('--ssh-key <file>', 'file with SSH public keys for the guest user; can be repeated', collect)
     .option('--no-start', 'create the VM without starting it')
-    .option(...NO_WAIT)
+    .option(...NO_WAIT_OPTION)
     .action(
       run(async (session, options: CreateOptions, [name = '']) => {
         const { image, iso, node, pool, antiAffinity: spread, start, wait } = options;
-        const diskBytes = given(options.disk, (text) => parseSize('--disk', text));
-        const nics = nicsOf(options, [{ network: 'default', forwards: [] }]);
-        const wish = {
+        const diskBytes = parseOptional(options.disk, (text) => parseSize('--disk', text));
+        const nics = resolveNics(options, [{ network: 'default', forwards: [] }]);
+        const request = {
           name,
-          ...shapeOf(options),
+          ...parseHardwareOptions(options),
           image,
           iso,
           diskBytes,
@@ -166,22 +187,26 @@ export const createCommand: AddCommand = (run) =>
           spread,
           start,
           nics,
-          cloudInit: await cloudInitOf(session, options),
+          cloudInit: await readCloudInit(session, options),
         };
-        const input = checkInput(CreateVmInputSchema, wish, 'vm create');
-        const done = (task: { node: string }) =>
+        const input = validateInput(CreateVmInputSchema, request, 'vm create');
+        const formatSuccess = (task: { node: string }) =>
           start
             ? `VM ${name} is running on node ${task.node}. To open its console, run "quorate vm console ${name}".`
             : `Created VM ${name} on node ${task.node}. The VM is stopped.`;
-        await runTask(session, { wait, ask: (api, at) => api.vms.create.mutate(input, at), done });
+        await runTask(session, {
+          wait,
+          request: (api, callOptions) => api.vms.create.mutate(input, callOptions),
+          formatSuccess,
+        });
         warnAboutHa(session, options);
       }),
     );
 
-/** `quorate vm set`. */
-export const setCommand: AddCommand = (run) =>
-  withShape(
-    taskVerb(
+/** The `quorate vm set` command. */
+export const vmSetCommand: CommandFactory = (run) =>
+  withHardwareOptions(
+    defineVmTaskCommand(
       'set',
       'Change the configuration of a VM. If the VM is running, the changes take effect after "quorate vm reboot".',
       ['quorate vm set web1 --memory 4G --cpus 2', 'quorate vm set web1 --iso none --forward 8081:80'],
@@ -190,24 +215,36 @@ export const setCommand: AddCommand = (run) =>
     .option('--no-ha', 'disable high availability')
     .option('--iso <image>', 'ISO image to insert into the CD-ROM drive, or "none" to eject the current image')
     .action(
-      run(async (session, options: TaskOptions & Shape & Wired & Pick<Where, 'iso'>, [name = '']) => {
-        checkInput(NamedVmSchema, { name }, 'vm set');
-        const had = await (await session.connect()).ask(VmSchema, (api, at) => api.vms.get.query({ name }, at));
-        const wishes = had.nics.map(({ network, forwards }) => ({ network, forwards }));
-        const changes = {
-          ...shapeOf(options),
-          nics: nicsOf(options, wishes),
-          iso: options.iso === 'none' ? null : options.iso,
-        };
-        if (Object.values(changes).every((value) => value === undefined))
-          throw new AppError('INVALID_INPUT', {
-            message: 'no changes were specified',
-            hint: 'Run "quorate vm set --help" to list the settings that you can change.',
+      run(
+        async (
+          session,
+          options: TaskOptions & HardwareOptions & NetworkOptions & Pick<DiskAndPlacementOptions, 'iso'>,
+          [name = ''],
+        ) => {
+          validateInput(NamedVmSchema, { name }, 'vm set');
+          const vm = await (await session.connect()).request(VmSchema, (api, callOptions) =>
+            api.vms.get.query({ name }, callOptions),
+          );
+          const currentNics = vm.nics.map(({ network, forwards }) => ({ network, forwards }));
+          const changes = {
+            ...parseHardwareOptions(options),
+            nics: resolveNics(options, currentNics),
+            iso: options.iso === 'none' ? null : options.iso,
+          };
+          if (Object.values(changes).every((value) => value === undefined))
+            throw new AppError('INVALID_INPUT', {
+              message: 'no changes were specified',
+              hint: 'Run "quorate vm set --help" to list the settings that you can change.',
+            });
+          const input = validateInput(EditVmInputSchema, { name, ...changes }, 'vm set');
+          const formatSuccess = () =>
+            `Updated VM ${name}.${vm.pid === null ? '' : ` To apply the changes, run "quorate vm reboot ${name}".`}`;
+          await runTask(session, {
+            ...options,
+            request: (api, callOptions) => api.vms.edit.mutate(input, callOptions),
+            formatSuccess,
           });
-        const input = checkInput(EditVmInputSchema, { name, ...changes }, 'vm set');
-        const done = () =>
-          `Updated VM ${name}.${had.pid === null ? '' : ` To apply the changes, run "quorate vm reboot ${name}".`}`;
-        await runTask(session, { ...options, ask: (api, at) => api.vms.edit.mutate(input, at), done });
-        warnAboutHa(session, options);
-      }),
+          warnAboutHa(session, options);
+        },
+      ),
     );

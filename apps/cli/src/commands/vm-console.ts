@@ -1,5 +1,8 @@
+// Implements `quorate vm console` and `quorate vm logs`, which give access to a VM's serial console. Both commands
+// reconnect automatically when the connection is lost.
+
 import { StringDecoder } from 'node:string_decoder';
-import { REPLAY_MS, withoutAnswers } from '@quorate/client/console-socket';
+import { REPLAY_MS, stripTerminalResponses } from '@quorate/client/console-socket';
 import { VmConsoleSchema } from '@quorate/core/api/vm-console';
 import { NamedVmSchema, VmConsoleLogSchema } from '@quorate/core/api/vms';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
@@ -7,52 +10,58 @@ import { systemClock } from '@quorate/kit/clock';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
 import type { RawTerminal } from '../terminal';
-import { type AddCommand, checkInput, isRetryableQueryError, show, verb } from './command';
-import { VM } from './vm-task';
+import { type CommandFactory, defineCommand, isRetryableQueryError, printResult, validateInput } from './command';
+import { VM_ARGUMENT } from './vm-task';
 
-/** Ctrl-]. */
+/** The byte that Ctrl-] sends, which disconnects from the console. */
 const ESCAPE = 0x1d;
-const FIRST_PAUSE_MS = 250;
-const LONGEST_PAUSE_MS = 8_000;
-/** Takes back what a guest may have left: colours, a hidden cursor, mouse reports, bracketed paste. */
-const AS_BEFORE = '\u001b[0m\u001b[?25h\u001b[?1000l\u001b[?2004l';
+const INITIAL_RETRY_DELAY_MS = 250;
+const MAX_RETRY_DELAY_MS = 8_000;
+/**
+ * Resets the terminal modes that a guest may have changed: colors, cursor visibility, mouse reporting and bracketed
+ * paste.
+ */
+const RESET_TERMINAL_MODES = '\u001b[0m\u001b[?25h\u001b[?1000l\u001b[?2004l';
 
-/** `quorate vm console`. */
-export const consoleCommand: AddCommand = (run) =>
-  verb(
+/** The `quorate vm console` command. */
+export const consoleCommand: CommandFactory = (run) =>
+  defineCommand(
     'console',
     'Connect to the serial console of a VM. Press Ctrl-] to disconnect. The console reconnects automatically after a migration or a replica failure.',
     ['quorate vm console web1'],
   )
-    .argument(...VM)
+    .argument(...VM_ARGUMENT)
     .action(
       run(async (session, _options, [name = '']) => {
-        checkInput(NamedVmSchema, { name }, 'vm console');
+        validateInput(NamedVmSchema, { name }, 'vm console');
         if (session.isJson) {
           throw new AppError('INVALID_INPUT', {
             message: 'the interactive console does not support JSON or YAML output',
             hint: `To read the console log in these formats, use "quorate vm logs ${name}".`,
           });
         }
-        await attend(session, await session.connect(), name);
+        await attachConsole(session, await session.connect(), name);
       }),
     );
 
-/** `quorate vm logs`. */
-export const logsCommand: AddCommand = (run) =>
-  verb('logs', 'Print the latest serial console output of a VM. The log includes the output of earlier boots.', [
-    'quorate vm logs web1',
-    'quorate vm logs web1 -f',
-  ])
-    .argument(...VM)
+/** The `quorate vm logs` command. */
+export const logsCommand: CommandFactory = (run) =>
+  defineCommand(
+    'logs',
+    'Print the latest serial console output of a VM. The log includes the output of earlier boots.',
+    ['quorate vm logs web1', 'quorate vm logs web1 -f'],
+  )
+    .argument(...VM_ARGUMENT)
     .option('--follow', 'keep printing new output until you press Ctrl-C')
     .action(
       run(async (session, { follow }: { readonly follow?: boolean }, [name = '']) => {
-        checkInput(NamedVmSchema, { name }, 'vm logs');
+        validateInput(NamedVmSchema, { name }, 'vm logs');
         const client = await session.connect();
         if (follow) return followLog(session, client, name);
-        const log = await client.ask(VmConsoleLogSchema, (api, at) => api.vms.consoleLog.query({ name }, at));
-        return show(session, log, () => log.text);
+        const log = await client.request(VmConsoleLogSchema, (api, callOptions) =>
+          api.vms.consoleLog.query({ name }, callOptions),
+        );
+        return printResult(session, log, () => log.text);
       }),
     );
 
@@ -73,7 +82,7 @@ const stayConnected = async (
   name: string,
   { signal, onOpen, onBytes, onLost }: ConsoleHandlers,
 ): Promise<never> => {
-  const state = { isOpen: false, hasBeenOpen: false, pauseMs: FIRST_PAUSE_MS };
+  const state = { isOpen: false, hasBeenOpen: false, retryDelayMs: INITIAL_RETRY_DELAY_MS };
   const handlers: Omit<ConsoleHandlers, 'onLost'> = {
     signal,
     onOpen: (send) => {
@@ -82,22 +91,22 @@ const stayConnected = async (
       onOpen(send);
     },
     onBytes: (bytes) => {
-      state.pauseMs = FIRST_PAUSE_MS;
+      state.retryDelayMs = INITIAL_RETRY_DELAY_MS;
       return onBytes(bytes);
     },
   };
   for (;;) {
-    const lost = await client
-      .ask(VmConsoleSchema, (api) => api.vms.console.mutate({ name }, { signal }))
-      .then((ticket) => client.holdConsole(ticket, handlers))
+    const error = await client
+      .request(VmConsoleSchema, (api) => api.vms.console.mutate({ name }, { signal }))
+      .then((ticket) => client.attachConsole(ticket, handlers))
       .then(() => null, toAppError);
     signal.throwIfAborted();
-    if (lost !== null && !(state.hasBeenOpen && (isRetryableQueryError(lost) || lost.code === 'NODE_UNREACHABLE')))
-      throw lost;
-    if (state.isOpen) onLost(lost?.message ?? 'the node closed the console');
+    if (error !== null && !(state.hasBeenOpen && (isRetryableQueryError(error) || error.code === 'NODE_UNREACHABLE')))
+      throw error;
+    if (state.isOpen) onLost(error?.message ?? 'the node closed the console');
     state.isOpen = false;
-    await systemClock.sleep(state.pauseMs, signal);
-    state.pauseMs = Math.min(LONGEST_PAUSE_MS, state.pauseMs * 2);
+    await systemClock.sleep(state.retryDelayMs, signal);
+    state.retryDelayMs = Math.min(MAX_RETRY_DELAY_MS, state.retryDelayMs * 2);
   }
 };
 
@@ -110,7 +119,7 @@ const followLog = (session: Session, client: QuorateClient, name: string): Promi
     onOpen: () => undefined,
     onBytes: async (bytes) => {
       const text = decoder.write(bytes);
-      show(session, { text }, () => text);
+      printResult(session, { text }, () => text);
     },
     onLost: (reason) => {
       if (!session.isJson)
@@ -119,41 +128,47 @@ const followLog = (session: Session, client: QuorateClient, name: string): Promi
   });
 };
 
-/** Until the escape key. What is typed while there is no console is dropped: nobody saw what it answers to. */
-const attend = async (
+/**
+ * Attaches the terminal to the console until the user presses Ctrl-]. Input is dropped while the console is
+ * disconnected, because the user cannot see which prompt would receive it.
+ */
+const attachConsole = async (
   { terminal, signal: interrupted }: Session,
   client: QuorateClient,
   name: string,
 ): Promise<void> => {
-  const left = new AbortController();
-  const signal = AbortSignal.any([interrupted, left.signal]);
-  const now: { send: ((bytes: Buffer) => void) | null; raw: RawTerminal | null } = { send: null, raw: null };
-  const tell = (words: string): void => terminal.err(`\r\n[${words}]\r\n`);
+  const detach = new AbortController();
+  const signal = AbortSignal.any([interrupted, detach.signal]);
+  const connection: { send: ((bytes: Buffer) => void) | null; raw: RawTerminal | null } = { send: null, raw: null };
+  const printNotice = (message: string): void => terminal.err(`\r\n[${message}]\r\n`);
   const onKeys = (bytes: Buffer): void => {
-    const at = bytes.indexOf(ESCAPE);
-    now.send?.(at < 0 ? bytes : bytes.subarray(0, at));
-    if (at >= 0) left.abort();
+    const escapeIndex = bytes.indexOf(ESCAPE);
+    connection.send?.(escapeIndex < 0 ? bytes : bytes.subarray(0, escapeIndex));
+    if (escapeIndex >= 0) detach.abort();
   };
   const onOpen = (send: (bytes: Uint8Array) => void): void => {
-    tell(`Connected to the console of VM ${name}. Press Ctrl-] to disconnect.`);
-    const untilMs = terminal.now() + REPLAY_MS;
-    now.send = (bytes) =>
-      send(terminal.now() < untilMs ? Buffer.from(withoutAnswers(bytes.toString('latin1')), 'latin1') : bytes);
-    now.raw ??= terminal.raw?.(onKeys) ?? null;
+    printNotice(`Connected to the console of VM ${name}. Press Ctrl-] to disconnect.`);
+    // The replayed log can contain terminal queries. The terminal's responses to them must not reach the guest.
+    const replayEndMs = terminal.now() + REPLAY_MS;
+    connection.send = (bytes) =>
+      send(
+        terminal.now() < replayEndMs ? Buffer.from(stripTerminalResponses(bytes.toString('latin1')), 'latin1') : bytes,
+      );
+    connection.raw ??= terminal.raw?.(onKeys) ?? null;
   };
   const onBytes = async (bytes: Buffer): Promise<void> => {
-    await (now.raw?.write(bytes) ?? terminal.out(bytes.toString()));
+    await (connection.raw?.write(bytes) ?? terminal.out(bytes.toString()));
   };
   const onLost = (reason: string): void => {
-    now.send = null;
-    tell(`Reconnecting to the console. Cause: ${reason}`);
+    connection.send = null;
+    printNotice(`Reconnecting to the console. Cause: ${reason}`);
   };
   try {
     await stayConnected(client, name, { signal, onOpen, onBytes, onLost });
   } catch (error) {
-    if (!left.signal.aborted) throw error;
+    if (!detach.signal.aborted) throw error;
   } finally {
-    if (now.raw !== null && terminal.isOutTty) terminal.out(`${AS_BEFORE}\r\n`);
-    now.raw?.release();
+    if (connection.raw !== null && terminal.isOutTty) terminal.out(`${RESET_TERMINAL_MODES}\r\n`);
+    connection.raw?.release();
   }
 };

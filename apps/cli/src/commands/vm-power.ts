@@ -3,20 +3,23 @@ import { NamedVmSchema, RebootVmInputSchema, StopVmInputSchema } from '@quorate/
 import { parseDurationMs } from '@quorate/core/config/duration';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Session } from '../session';
-import { type AddCommand, checkInput } from './command';
-import { runTask, type TaskOptions, taskVerb } from './vm-task';
+import { type CommandFactory, validateInput } from './command';
+import { defineVmTaskCommand, runTask, type TaskOptions } from './vm-task';
 
 type ShutdownOptions = TaskOptions & { readonly timeout?: string; readonly force?: boolean };
 
-const TIMEOUT = [
+const TIMEOUT_OPTION = [
   '--timeout <duration>',
   'how long to wait for the guest to shut down, such as 30s (default: 2m)',
 ] as const;
-const ON_TIMEOUT =
+const TIMEOUT_HELP =
   'If the guest does not shut down before the timeout, the VM keeps running and the command exits with status 65.';
 
-/** As in qm and incus, a number without a unit means seconds. Throws INVALID_INPUT. */
-const timeoutOf = (text: string | undefined): string | undefined => {
+/**
+ * Validates `--timeout`. As in Proxmox's qm and in Incus, a number without a unit means seconds.
+ * @throws AppError `INVALID_INPUT` if the value is not a duration.
+ */
+const parseTimeout = (text: string | undefined): string | undefined => {
   const duration = text !== undefined && /^\d+$/.test(text) ? `${text}s` : text;
   if (duration === undefined || parseDurationMs(duration) !== null) return duration;
   throw new AppError('INVALID_INPUT', {
@@ -26,74 +29,74 @@ const timeoutOf = (text: string | undefined): string | undefined => {
 };
 
 const simpleCommand =
-  (action: 'start' | 'reset' | 'pause' | 'resume', description: string, result: string): AddCommand =>
+  (action: 'start' | 'reset' | 'pause' | 'resume', description: string, result: string): CommandFactory =>
   (run) =>
-    taskVerb(action, description, [`quorate vm ${action} web1`]).action(
+    defineVmTaskCommand(action, description, [`quorate vm ${action} web1`]).action(
       run((session, { wait }: TaskOptions, [name = '']) => {
-        const input = checkInput(NamedVmSchema, { name }, `vm ${action}`);
+        const input = validateInput(NamedVmSchema, { name }, `vm ${action}`);
         return runTask(session, {
           wait,
-          ask: (api, at) => api.vms[action].mutate(input, at),
-          done: ({ node }) => `VM ${name} ${result} on node ${node}.`,
+          request: (api, callOptions) => api.vms[action].mutate(input, callOptions),
+          formatSuccess: ({ node }) => `VM ${name} ${result} on node ${node}.`,
         });
       }),
     );
 
-const stop = (session: Session, { wait, timeout, force }: ShutdownOptions, name: string): Promise<void> => {
-  const input = checkInput(StopVmInputSchema, { name, wait: timeoutOf(timeout), force }, 'vm stop');
+const stopVm = (session: Session, { wait, timeout, force }: ShutdownOptions, name: string): Promise<void> => {
+  const input = validateInput(StopVmInputSchema, { name, wait: parseTimeout(timeout), force }, 'vm stop');
   return runTask(session, {
     wait,
-    ask: (api, at) => api.vms.stop.mutate(input, at),
-    done: () => `VM ${name} is stopped.`,
+    request: (api, callOptions) => api.vms.stop.mutate(input, callOptions),
+    formatSuccess: () => `VM ${name} is stopped.`,
   });
 };
 
-const shutdownCommand: AddCommand = (run) =>
-  taskVerb('shutdown', `Shut down a VM gracefully (ACPI). ${ON_TIMEOUT}`, [
+const shutdownCommand: CommandFactory = (run) =>
+  defineVmTaskCommand('shutdown', `Shut down a VM gracefully (ACPI). ${TIMEOUT_HELP}`, [
     'quorate vm shutdown web1',
     'quorate vm shutdown web1 --timeout 5m',
   ])
-    .option(...TIMEOUT)
-    .action(run((session, options: ShutdownOptions, [name = '']) => stop(session, options, name)));
+    .option(...TIMEOUT_OPTION)
+    .action(run((session, options: ShutdownOptions, [name = '']) => stopVm(session, options, name)));
 
-const poweroffCommand: AddCommand = (run) =>
-  taskVerb(
+const poweroffCommand: CommandFactory = (run) =>
+  defineVmTaskCommand(
     'poweroff',
     'Power off a VM immediately, without shutting down the guest. Unsaved data in the guest is lost.',
     ['quorate vm poweroff web1'],
-  ).action(run((session, { wait }: TaskOptions, [name = '']) => stop(session, { wait, force: true }, name)));
+  ).action(run((session, { wait }: TaskOptions, [name = '']) => stopVm(session, { wait, force: true }, name)));
 
-const stopCommand: AddCommand = (run) =>
-  taskVerb('stop', `Shut down a VM gracefully (ACPI), or power it off with --force. ${ON_TIMEOUT}`, [
+const stopCommand: CommandFactory = (run) =>
+  defineVmTaskCommand('stop', `Shut down a VM gracefully (ACPI), or power it off with --force. ${TIMEOUT_HELP}`, [
     'quorate vm stop web1',
     'quorate vm stop web1 --force',
     'quorate vm stop web1 --timeout 30s --force       # power off if the guest is still running after 30 seconds',
   ])
-    .option(...TIMEOUT)
+    .option(...TIMEOUT_OPTION)
     .option('--force', 'power off the VM immediately, or after --timeout if you specify a timeout')
-    .action(run((session, options: ShutdownOptions, [name = '']) => stop(session, options, name)));
+    .action(run((session, options: ShutdownOptions, [name = '']) => stopVm(session, options, name)));
 
-const rebootCommand: AddCommand = (run) =>
-  taskVerb(
+const rebootCommand: CommandFactory = (run) =>
+  defineVmTaskCommand(
     'reboot',
-    `Shut down a VM gracefully (ACPI) and start it again. Pending configuration changes take effect. ${ON_TIMEOUT}`,
+    `Shut down a VM gracefully (ACPI) and start it again. Pending configuration changes take effect. ${TIMEOUT_HELP}`,
     ['quorate vm reboot web1', 'quorate vm reboot web1 --timeout 5m'],
   )
     .alias('restart')
-    .option(...TIMEOUT)
+    .option(...TIMEOUT_OPTION)
     .action(
       run((session, { wait, timeout }: ShutdownOptions, [name = '']) => {
-        const input = checkInput(RebootVmInputSchema, { name, wait: timeoutOf(timeout) }, 'vm reboot');
+        const input = validateInput(RebootVmInputSchema, { name, wait: parseTimeout(timeout) }, 'vm reboot');
         return runTask(session, {
           wait,
-          ask: (api, at) => api.vms.reboot.mutate(input, at),
-          done: ({ node }) => `VM ${name} was rebooted on node ${node}.`,
+          request: (api, callOptions) => api.vms.reboot.mutate(input, callOptions),
+          formatSuccess: ({ node }) => `VM ${name} was rebooted on node ${node}.`,
         });
       }),
     );
 
-/** In the order of the help. */
-export const POWER_COMMANDS: readonly AddCommand[] = [
+/** The power subcommands of `quorate vm`, in the order in which the help lists them. */
+export const POWER_COMMANDS: readonly CommandFactory[] = [
   simpleCommand('start', 'Start a VM.', 'is running'),
   stopCommand,
   shutdownCommand,

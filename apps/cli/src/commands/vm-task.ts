@@ -1,4 +1,7 @@
-/** What the commands share that have a job done to a machine. */
+/**
+ * Shared helpers for commands that start a task, which is a background job that operates on a VM, image or storage
+ * pool. By default, such a command waits for the job and prints its progress.
+ */
 import type { Job } from '@quorate/core/api/jobs';
 import { type VmTask, VmTaskSchema } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -6,46 +9,57 @@ import { isErrorCode } from '@quorate/core/errors/codes';
 import type { Command } from 'commander';
 import type { Api, QuorateClient } from '../client';
 import type { Session } from '../session';
-import { oneLine } from '../view/table';
-import { show, verb } from './command';
-import { followJob } from './job-outcome';
+import { sanitizeLine } from '../view/table';
+import { defineCommand, printResult } from './command';
+import { followJob } from './job-wait';
 
+/** The options of a command that starts a job. `--no-wait` sets `wait` to false. */
 export type TaskOptions = { readonly wait: boolean };
 
-export const VM = ['<vm>', 'name of the VM'] as const;
-export const YES = ['--yes', 'skip the confirmation prompt'] as const;
-export const NO_WAIT = ['--no-wait', 'print the job ID and exit without waiting for the job to finish'] as const;
+/** The name and help text of the `<vm>` argument. */
+export const VM_ARGUMENT = ['<vm>', 'name of the VM'] as const;
+/** The flag and help text of `--yes`. */
+export const YES_OPTION = ['--yes', 'skip the confirmation prompt'] as const;
+/** The flag and help text of `--no-wait`. */
+export const NO_WAIT_OPTION = ['--no-wait', 'print the job ID and exit without waiting for the job to finish'] as const;
 
-/** A command about one machine, which waits for its job. */
-export const taskVerb = (name: string, about: string, examples: readonly string[]): Command =>
-  verb(name, about, examples)
-    .argument(...VM)
-    .option(...NO_WAIT);
+/** Creates a command that starts a job on one VM, with the `<vm>` argument and the `--no-wait` option. */
+export const defineVmTaskCommand = (name: string, description: string, examples: readonly string[]): Command =>
+  defineCommand(name, description, examples)
+    .argument(...VM_ARGUMENT)
+    .option(...NO_WAIT_OPTION);
 
-type Tasking = TaskOptions & {
-  readonly ask: (api: Api, at: { readonly signal: AbortSignal }) => Promise<unknown>;
-  /** What is true when it has succeeded. */
-  readonly done: (task: VmTask) => string;
+type RunTaskOptions = TaskOptions & {
+  readonly request: (api: Api, callOptions: { readonly signal: AbortSignal }) => Promise<unknown>;
+  /** Formats the message that is printed after the job succeeds. */
+  readonly formatSuccess: (task: VmTask) => string;
 };
 
-/** Asks, and follows the job. Throws what the job failed with, by its own code. */
-export const runTask = async (session: Session, { ask, done, wait }: Tasking): Promise<void> => {
+/**
+ * Sends the request that starts a job, and waits for the job. With `--no-wait`, prints only the job ID.
+ * @throws AppError with the job's error code if the job fails.
+ */
+export const runTask = async (session: Session, { request, formatSuccess, wait }: RunTaskOptions): Promise<void> => {
   const client = await session.connect();
-  const task = await client.ask(VmTaskSchema, ask);
-  if (!wait) return show(session, task, () => `${task.jobId}\n`);
+  const task = await client.request(VmTaskSchema, request);
+  if (!wait) return printResult(session, task, () => `${task.jobId}\n`);
   await followTask(session, client, task.jobId);
-  show(session, task, () => `${done(task)}\n`);
+  printResult(session, task, () => `${formatSuccess(task)}\n`);
 };
 
-/** Tells how far a job is, and resolves to it when it has succeeded. Throws what it failed with, by its own code. */
+/**
+ * Prints the progress of a job to standard error, and returns the job when it has succeeded.
+ * @throws AppError with the job's error code, `JOB_CANCELLED`, or `JOB_FAILED` if the code is unknown.
+ */
 export const followTask = async (session: Session, client: QuorateClient, jobId: string): Promise<Job> => {
   let last: Job | null = null;
-  let told: string = '';
+  let lastMessage: string = '';
   for await (const job of followJob(session, { client, id: jobId, deadline: null })) {
     last = job;
-    const news = newsOf(job);
-    if (news !== '' && news !== told && !session.isJson) session.terminal.err(`${oneLine(news)}\n`);
-    told = news || told;
+    const message = describeProgress(job);
+    if (message !== '' && message !== lastMessage && !session.isJson)
+      session.terminal.err(`${sanitizeLine(message)}\n`);
+    lastMessage = message || lastMessage;
   }
   if (last?.phase === 'succeeded') return last;
   const code = last?.phase === 'cancelled' ? 'JOB_CANCELLED' : (last?.error?.code ?? '');
@@ -57,7 +71,7 @@ export const followTask = async (session: Session, client: QuorateClient, jobId:
   });
 };
 
-const newsOf = ({ phase, progress, error, waitsFor }: Job): string => {
+const describeProgress = ({ phase, progress, error, waitsFor }: Job): string => {
   if (phase === 'retrying') return `retrying after an error: ${error?.message}`;
   if (phase !== 'running') return waitsFor === null ? '' : `waiting for ${waitsFor}`;
   return progress === null
@@ -65,7 +79,11 @@ const newsOf = ({ phase, progress, error, waitsFor }: Job): string => {
     : `${progress.message}${progress.percent === null ? '' : ` (${Math.floor(progress.percent / 10) * 10}%)`}`;
 };
 
-/** Bytes of "256M", "1.5G", "2TiB": powers of 1024. Throws INVALID_INPUT. */
+/**
+ * Parses a size such as "256M", "1.5G" or "2TiB" and returns bytes, rounded up to a whole MiB. Units are powers of
+ * 1024.
+ * @throws AppError `INVALID_INPUT` if the text is not a size.
+ */
 export const parseSize = (option: string, text: string): number => {
   const [, amount, unit] = /^(\d{1,7}(?:\.\d{1,3})?) ?([MGT])i?B?$/i.exec(text) ?? [];
   if (unit !== undefined) return Math.ceil(Number(amount) * 1024 ** 'MGT'.indexOf(unit.toUpperCase())) * 2 ** 20;

@@ -1,67 +1,88 @@
+// Implements `quorate vm`. This file defines the `list`, `show`, `resize`, `clone`, `migrate` and `delete` subcommands,
+// and imports the others from the vm-*.ts files.
+
 import {
   CloneVmInputSchema,
-  GrowVmInputSchema,
   ListVmsOutputSchema,
-  MoveVmInputSchema,
+  MigrateVmInputSchema,
   NamedVmSchema,
+  ResizeVmInputSchema,
   type Vm,
   VmSchema,
 } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
 import { Option } from 'commander';
 import type { Session } from '../session';
-import { vmsView, vmView } from '../view/vms';
-import { bytes } from '../view/words';
-import { type AddCommand, checkInput, confirm, noun, show, verb, wholeNumber } from './command';
-import { type ListOptions, showPages, withSearch } from './paging';
+import { formatBytes } from '../view/format';
+import { formatVm, formatVms } from '../view/vms';
+import {
+  type CommandFactory,
+  confirm,
+  defineCommand,
+  defineCommandGroup,
+  parseWholeNumber,
+  printResult,
+  validateInput,
+} from './command';
+import { type ListOptions, printPages, withPagingAndSearch } from './paging';
 import { vmBackupCommand } from './vm-backup';
-import { createCommand, setCommand } from './vm-config';
+import { vmCreateCommand, vmSetCommand } from './vm-config';
 import { consoleCommand, logsCommand } from './vm-console';
 import { POWER_COMMANDS } from './vm-power';
 import { vmSnapshotCommand } from './vm-snapshot';
-import { parseSize, runTask, type TaskOptions, taskVerb, VM, YES } from './vm-task';
+import { defineVmTaskCommand, parseSize, runTask, type TaskOptions, VM_ARGUMENT, YES_OPTION } from './vm-task';
 
 const MIB = 2 ** 20;
 
-/** Throws INVALID_INPUT for an invalid name, and NOT_FOUND. */
+/**
+ * Fetches a VM.
+ * @throws AppError `INVALID_INPUT` if the name is invalid, or `NOT_FOUND` if the VM does not exist.
+ */
 const getVm = async (session: Session, name: string, command: string): Promise<Vm> => {
-  const input = checkInput(NamedVmSchema, { name }, command);
-  return (await session.connect()).ask(VmSchema, (api, at) => api.vms.get.query(input, at));
+  const input = validateInput(NamedVmSchema, { name }, command);
+  return (await session.connect()).request(VmSchema, (api, callOptions) => api.vms.get.query(input, callOptions));
 };
 
-const listCommand: AddCommand = (run) =>
-  withSearch(
+const listCommand: CommandFactory = (run) =>
+  withPagingAndSearch(
     'name, node, image, storage pool, network and IP address',
-    verb('list', 'List VMs.', ['quorate vm list', 'quorate vm list -o wide', 'quorate vm list --node n1 --watch']),
+    defineCommand('list', 'List VMs.', [
+      'quorate vm list',
+      'quorate vm list -o wide',
+      'quorate vm list --node n1 --watch',
+    ]),
   )
     .option('--node <node>', 'show only the VMs on this node')
     .action(
       run(async (session, { node, ...options }: ListOptions & { readonly node?: string }) => {
         const client = await session.connect();
-        await showPages(session, options, {
-          read: (page) => client.ask(ListVmsOutputSchema, (api, at) => api.vms.list.query({ ...page, node }, at)),
-          join: (before, next) => ({ ...next, vms: [...before.vms, ...next.vms] }),
-          view: (page) => vmsView(page, session.terminal),
+        await printPages(session, options, {
+          read: (page) =>
+            client.request(ListVmsOutputSchema, (api, callOptions) =>
+              api.vms.list.query({ ...page, node }, callOptions),
+            ),
+          merge: (previous, next) => ({ ...next, vms: [...previous.vms, ...next.vms] }),
+          view: (page) => formatVms(page, session.terminal),
         });
       }),
     );
 
-const showCommand: AddCommand = (run) =>
-  verb('show', 'Show the state and configuration of a VM.', [
+const showCommand: CommandFactory = (run) =>
+  defineCommand('show', 'Show the state and configuration of a VM.', [
     'quorate vm show web1',
     'quorate vm show web1 -o yaml',
     'quorate vm show web1 -o json | jq -r .state',
   ])
-    .argument(...VM)
+    .argument(...VM_ARGUMENT)
     .action(
       run(async (session, _options, [name = '']) => {
         const vm = await getVm(session, name, 'vm show');
-        show(session, vm, () => vmView(vm, session.terminal.now()));
+        printResult(session, vm, () => formatVm(vm, session.terminal.now()));
       }),
     );
 
-const resizeCommand: AddCommand = (run) =>
-  taskVerb(
+const resizeCommand: CommandFactory = (run) =>
+  defineVmTaskCommand(
     'resize',
     'Enlarge a disk of a running or stopped VM. Afterward, extend the partitions and file systems in the guest. Disks cannot be shrunk.',
     ['quorate vm resize web1 40G', 'quorate vm resize web1 +10G'],
@@ -70,40 +91,47 @@ const resizeCommand: AddCommand = (run) =>
     .option('--disk <n>', 'number of the disk, as shown by "quorate vm show"', '0')
     .action(
       run(async (session, options: TaskOptions & { readonly disk: string }, [name = '', size = '']) => {
-        const disk = wholeNumber('--disk', options.disk);
+        const disk = parseWholeNumber('--disk', options.disk);
         const amount = parseSize('disk size', size.replace(/^\+/, ''));
         // The API takes the final size, so a retried request cannot add the amount twice.
         const currentBytes = size.startsWith('+')
           ? ((await getVm(session, name, 'vm resize')).disks[disk]?.sizeBytes ?? 0)
           : 0;
         const sizeBytes = Math.ceil(currentBytes / MIB) * MIB + amount;
-        const input = checkInput(GrowVmInputSchema, { name, disk, sizeBytes }, 'vm resize');
-        const done = () => `Resized disk ${disk} of VM ${name} to ${bytes(sizeBytes)}.`;
-        await runTask(session, { wait: options.wait, ask: (api, at) => api.vms.resize.mutate(input, at), done });
+        const input = validateInput(ResizeVmInputSchema, { name, disk, sizeBytes }, 'vm resize');
+        const formatSuccess = () => `Resized disk ${disk} of VM ${name} to ${formatBytes(sizeBytes)}.`;
+        await runTask(session, {
+          wait: options.wait,
+          request: (api, callOptions) => api.vms.resize.mutate(input, callOptions),
+          formatSuccess,
+        });
       }),
     );
 
-const cloneCommand: AddCommand = (run) =>
-  taskVerb('clone', 'Clone a stopped VM. The clone gets new MAC and IP addresses.', [
+const cloneCommand: CommandFactory = (run) =>
+  defineVmTaskCommand('clone', 'Clone a stopped VM. The clone gets new MAC and IP addresses.', [
     'quorate vm clone web1 web2 --start',
   ])
     .argument('<new-name>', 'name of the clone')
     .option('--start', 'start the clone')
     .action(
-      run((session, { wait, start }: TaskOptions & { readonly start?: boolean }, [name = '', as = '']) => {
-        const input = checkInput(CloneVmInputSchema, { name, as, start }, 'vm clone');
+      run((session, { wait, start }: TaskOptions & { readonly start?: boolean }, [name = '', cloneName = '']) => {
+        const input = validateInput(CloneVmInputSchema, { name, as: cloneName, start }, 'vm clone');
         return runTask(session, {
           wait,
-          ask: (api, at) => api.vms.clone.mutate(input, at),
-          done: ({ node }) => `Cloned VM ${name} to ${as} on node ${node}.`,
+          request: (api, callOptions) => api.vms.clone.mutate(input, callOptions),
+          formatSuccess: ({ node }) => `Cloned VM ${name} to ${cloneName} on node ${node}.`,
         });
       }),
     );
 
 type MigrateOptions = TaskOptions & Partial<Record<'node' | 'target' | 'to' | 'pool', string>>;
 
-/** The target node can be an argument (as in qm), `--target` (as in incus), `--to` or `--node`. Throws INVALID_INPUT if they disagree. */
-const targetNodeOf = ({ node, target, to }: MigrateOptions, argument: string | undefined): string | undefined => {
+/**
+ * Returns the target node, which can be an argument (as in Proxmox's qm), `--target` (as in Incus), `--to` or `--node`.
+ * @throws AppError `INVALID_INPUT` if these name different nodes.
+ */
+const resolveTargetNode = ({ node, target, to }: MigrateOptions, argument: string | undefined): string | undefined => {
   const names = [...new Set([argument, node, target, to])].filter((name) => name !== undefined);
   if (names.length <= 1) return names[0];
   throw new AppError('INVALID_INPUT', {
@@ -112,8 +140,8 @@ const targetNodeOf = ({ node, target, to }: MigrateOptions, argument: string | u
   });
 };
 
-const migrateCommand: AddCommand = (run) =>
-  taskVerb(
+const migrateCommand: CommandFactory = (run) =>
+  defineVmTaskCommand(
     'migrate',
     'Migrate a VM to another node or storage pool. A running VM is live-migrated if possible. Otherwise, the VM is shut down and started again after the migration.',
     [
@@ -131,22 +159,26 @@ const migrateCommand: AddCommand = (run) =>
     .action(
       run((session, options: MigrateOptions, [name = '', node]) => {
         const { wait, pool } = options;
-        const input = checkInput(MoveVmInputSchema, { name, node: targetNodeOf(options, node), pool }, 'vm migrate');
+        const input = validateInput(
+          MigrateVmInputSchema,
+          { name, node: resolveTargetNode(options, node), pool },
+          'vm migrate',
+        );
         return runTask(session, {
           wait,
-          ask: (api, at) => api.vms.migrate.mutate(input, at),
-          done: (task) => `Migrated VM ${name} to node ${task.node}${pool ? `, storage pool ${pool}` : ''}.`,
+          request: (api, callOptions) => api.vms.migrate.mutate(input, callOptions),
+          formatSuccess: (task) => `Migrated VM ${name} to node ${task.node}${pool ? `, storage pool ${pool}` : ''}.`,
         });
       }),
     );
 
-const deleteCommand: AddCommand = (run) =>
-  taskVerb(
+const deleteCommand: CommandFactory = (run) =>
+  defineVmTaskCommand(
     'delete',
     "Delete a VM with its disks and snapshots. A running VM is powered off before it is deleted. The VM's backups are kept.",
     ['quorate vm delete web1', 'quorate vm delete web1 --yes'],
   )
-    .option(...YES)
+    .option(...YES_OPTION)
     .option('--force', 'same as --yes')
     .action(
       run(
@@ -156,24 +188,29 @@ const deleteCommand: AddCommand = (run) =>
           [name = ''],
         ) => {
           await getVm(session, name, 'vm delete');
-          const act = 'permanently delete this VM with its disks and snapshots';
+          const action = 'permanently delete this VM with its disks and snapshots';
           if (!yes && !force)
-            await confirm(session, { word: name, doing: `deleting VM ${name}`, act, done: 'deleted' });
+            await confirm(session, {
+              expected: name,
+              operation: `deleting VM ${name}`,
+              action,
+              pastParticiple: 'deleted',
+            });
           await runTask(session, {
             wait,
-            ask: (api, at) => api.vms.delete.mutate({ name, confirm: name }, at),
-            done: () => `Deleted VM ${name}.`,
+            request: (api, callOptions) => api.vms.delete.mutate({ name, confirm: name }, callOptions),
+            formatSuccess: () => `Deleted VM ${name}.`,
           });
         },
       ),
     );
 
-/** `quorate vm …`. */
-export const vmCommand = noun('vm', 'Manage virtual machines (VMs).', [
+/** The `quorate vm` command group. */
+export const vmCommand = defineCommandGroup('vm', 'Manage virtual machines (VMs).', [
   listCommand,
   showCommand,
-  createCommand,
-  setCommand,
+  vmCreateCommand,
+  vmSetCommand,
   deleteCommand,
   ...POWER_COMMANDS,
   consoleCommand,

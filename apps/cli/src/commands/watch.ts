@@ -1,78 +1,85 @@
+// Implements `--watch` for the commands that keep their output up to date, either by polling or by subscribing to the
+// cluster status.
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ClusterStatus, ClusterStatusSchema } from '@quorate/core/api/cluster';
 import { type AppError, toAppError } from '@quorate/core/errors/app-error';
-import { errorText } from '../print-error';
+import { formatErrorText } from '../print-error';
 import type { Session } from '../session';
 import { isRetryableQueryError } from './command';
 
-/** Where there is no stream to follow. */
+/** The polling interval for data that has no subscription. */
 const POLL_MS = 2_000;
-/** Cursor to the corner, and everything below it away. */
-export const CLEAR = '\u001b[H\u001b[2J';
+/** The ANSI sequence that moves the cursor to the top left corner and clears the screen. */
+export const CLEAR_SCREEN = '\u001b[H\u001b[2J';
 
 /**
- * Asks again and again until it is interrupted. A person sees one picture that changes; a file or pipe gets one after the other, each time the answer
- * is another; JSON is one line per change. That contact is lost is told on standard error, once.
+ * Polls `read` and prints the result until the command is interrupted. On a terminal, the text is redrawn in place. A
+ * file or pipe, and JSON or YAML output, get a new copy whenever the result changes. With text output, a lost
+ * connection is reported once on standard error.
  */
-export const watchPoll = async <T>(
+export const watchByPolling = async <T>(
   session: Session,
-  ask: () => Promise<T>,
-  text: (answer: T) => string,
+  read: () => Promise<T>,
+  formatText: (response: T) => string,
 ): Promise<void> => {
   const { terminal, isJson, signal } = session;
-  let shown = '';
-  let isLost = false;
+  let previousJson = '';
+  let isDisconnected = false;
   while (!signal.aborted) {
     try {
-      const answer = await ask();
-      isLost = false;
-      const json = JSON.stringify(answer);
+      const response = await read();
+      isDisconnected = false;
+      const json = JSON.stringify(response);
       const isRedrawn = !isJson && terminal.isOutTty;
-      if (isRedrawn) terminal.out(CLEAR + text(answer));
-      else if (json !== shown)
-        terminal.out(isJson ? session.serialize(answer) : `${shown === '' ? '' : '\n'}${text(answer)}`);
-      shown = json;
+      if (isRedrawn) terminal.out(CLEAR_SCREEN + formatText(response));
+      else if (json !== previousJson)
+        terminal.out(
+          isJson ? session.serialize(response) : `${previousJson === '' ? '' : '\n'}${formatText(response)}`,
+        );
+      previousJson = json;
     } catch (thrown) {
       signal.throwIfAborted();
       const error = toAppError(thrown);
       if (!isRetryableQueryError(error)) throw error;
-      if (!isLost && !isJson) terminal.err(`Connection lost. Reconnecting.\n${errorText(error)}`);
-      isLost = true;
+      if (!isDisconnected && !isJson) terminal.err(`Connection lost. Reconnecting.\n${formatErrorText(error)}`);
+      isDisconnected = true;
     }
     await sleep(POLL_MS, undefined, { signal }).catch(() => undefined);
   }
 };
 
 /**
- * Follows the cluster until it is interrupted. A person sees one picture that changes; a file or pipe gets one after the other; JSON is
- * one line per change. That contact is lost is told on standard error.
+ * Subscribes to the cluster status and prints it until the command is interrupted. On a terminal, the text is redrawn
+ * in place. A file or pipe, and JSON or YAML output, get a new copy for each change. With text output, a lost
+ * connection is reported on standard error.
  */
 export const watchStatus = async (
   session: Session,
-  pick: { readonly json: (status: ClusterStatus) => unknown; readonly text: (status: ClusterStatus) => string },
+  formatters: { readonly json: (status: ClusterStatus) => unknown; readonly text: (status: ClusterStatus) => string },
 ): Promise<void> => {
   const { terminal, isJson } = session;
   const client = await session.connect();
-  let shown = '';
+  let previousOutput = '';
   for await (const status of client.follow(
     ClusterStatusSchema,
     (api, observer) => api.cluster.watch.subscribe(undefined, observer),
     {
-      onLost: tellLost(session),
+      onLost: createDisconnectReporter(session),
     },
   )) {
-    const next = isJson ? session.serialize(pick.json(status)) : pick.text(status);
-    // A watch sends what changed anywhere; what this view does not show is no news here.
-    if (next === shown) continue;
-    if (!isJson && terminal.isOutTty) terminal.out(CLEAR);
-    else if (!isJson && shown !== '') terminal.out('\n');
-    terminal.out(next);
-    shown = next;
+    const output = isJson ? session.serialize(formatters.json(status)) : formatters.text(status);
+    // The subscription reports every change, including changes that this view does not show.
+    if (output === previousOutput) continue;
+    if (!isJson && terminal.isOutTty) terminal.out(CLEAR_SCREEN);
+    else if (!isJson && previousOutput !== '') terminal.out('\n');
+    terminal.out(output);
+    previousOutput = output;
   }
 };
 
-/** Says on standard error that contact is lost; a program is told nothing, it sees what arrives. */
-export const tellLost =
+/** Returns a callback that reports a lost connection on standard error. It prints nothing with JSON or YAML output. */
+export const createDisconnectReporter =
   ({ terminal, isJson }: Session) =>
   (error: AppError): void =>
-    terminal.err(isJson ? '' : `Connection lost. Reconnecting.\n${errorText(error)}`);
+    terminal.err(isJson ? '' : `Connection lost. Reconnecting.\n${formatErrorText(error)}`);

@@ -1,22 +1,26 @@
 import { WhoAmISchema } from '@quorate/core/api/session';
-import { pairs } from '../view/table';
-import { type AddCommand, show, verb } from './command';
-export const whoamiCommand: AddCommand = (run) =>
-  verb('whoami', 'Show your identity, role and scopes.', [
+import { formatKeyValues } from '../view/table';
+import { type CommandFactory, defineCommand, printResult } from './command';
+/** `quorate whoami`: shows the caller's identity, role and scopes, and the replicas of the cluster. */
+export const whoamiCommand: CommandFactory = (run) =>
+  defineCommand('whoami', 'Show your identity, role and scopes.', [
     'quorate whoami',
     'quorate whoami --json | jq -r .role',
   ]).action(
     run(async (session) => {
-      const who = await (await session.connect()).ask(WhoAmISchema, (api, at) =>
-        api.session.whoAmI.query(undefined, at),
+      const identity = await (await session.connect()).request(WhoAmISchema, (api, callOptions) =>
+        api.session.whoAmI.query(undefined, callOptions),
       );
-      show(session, who, () =>
-        pairs([
-          ['name', who.name],
-          ['authenticated by', who.kind],
-          ['role', who.role],
-          ['scopes', who.scopes === null ? 'all' : who.scopes.join(', ')],
-          ['replicas', who.replicas.map(({ name, isSelf }) => `${name}${isSelf ? ' (connected)' : ''}`).join(', ')],
+      printResult(session, identity, () =>
+        formatKeyValues([
+          ['name', identity.name],
+          ['authenticated by', identity.kind],
+          ['role', identity.role],
+          ['scopes', identity.scopes === null ? 'all' : identity.scopes.join(', ')],
+          [
+            'replicas',
+            identity.replicas.map(({ name, isSelf }) => `${name}${isSelf ? ' (connected)' : ''}`).join(', '),
+          ],
         ]),
       );
     }),

@@ -1,13 +1,15 @@
-import { ListWorkersOutputSchema } from '@quorate/core/api/workers';
-import { olderLine } from '../view/table';
-import { workersView } from '../view/workers';
-import { type AddCommand, verb } from './command';
-import { type ListOptions, showPages, withSearch } from './paging';
+// Implements `quorate worker`, which lists the built-in and external workers that run jobs.
 
-const workerListCommand: AddCommand = (run) =>
-  withSearch(
+import { ListWorkersOutputSchema } from '@quorate/core/api/workers';
+import { formatNextPageHint } from '../view/table';
+import { formatWorkers } from '../view/workers';
+import { type CommandFactory, defineCommand } from './command';
+import { type ListOptions, printPages, withPagingAndSearch } from './paging';
+
+const workerListCommand: CommandFactory = (run) =>
+  withPagingAndSearch(
     'name, ID, type, job kinds or commands',
-    verb('list', 'List built-in and external workers with their running jobs and lease duration.'),
+    defineCommand('list', 'List built-in and external workers with their running jobs and lease duration.'),
   )
     .addHelpText(
       'after',
@@ -19,17 +21,19 @@ Examples:
     .action(
       run(async (session, options: ListOptions) => {
         const client = await session.connect();
-        return showPages(session, options, {
-          read: (page) => client.ask(ListWorkersOutputSchema, (api, at) => api.workers.list.query(page, at)),
-          join: (before, next) => ({ ...next, workers: [...before.workers, ...next.workers] }),
+        return printPages(session, options, {
+          read: (page) =>
+            client.request(ListWorkersOutputSchema, (api, callOptions) => api.workers.list.query(page, callOptions)),
+          merge: (previous, next) => ({ ...next, workers: [...previous.workers, ...next.workers] }),
           view: ({ workers, nextCursor }) =>
-            workersView(workers, session.terminal.now()) + olderLine('worker list', nextCursor),
+            formatWorkers(workers, session.terminal.now()) + formatNextPageHint('worker list', nextCursor),
         });
       }),
     );
 
-/** `quorate worker …`. */
-export const workerCommand: AddCommand = (run) =>
-  verb('worker', 'Inspect the workers that run jobs, both on replicas and in your own applications.').addCommand(
-    workerListCommand(run),
-  );
+/** The `quorate worker` command group. */
+export const workerCommand: CommandFactory = (run) =>
+  defineCommand(
+    'worker',
+    'Inspect the workers that run jobs, both on replicas and in your own applications.',
+  ).addCommand(workerListCommand(run));

@@ -1,4 +1,7 @@
-/** What the shell offers for names that only the cluster knows. Hidden: `quorate __complete members`. Quick or silent; never an error on the terminal. */
+/**
+ * Implements the hidden command `quorate __complete KIND`, which completion scripts run to get resource names from the
+ * cluster. If the lookup fails or is slow, the command prints nothing, not even an error.
+ */
 import { ListApiTokensOutputSchema, ListSessionsOutputSchema, ListUsersOutputSchema } from '@quorate/core/api/access';
 import { ListSnapshotsOutputSchema } from '@quorate/core/api/backups';
 import { ListImagesOutputSchema } from '@quorate/core/api/images';
@@ -13,84 +16,97 @@ import type { QuorateClient } from '../client';
 import { createSession, type SessionDeps } from '../session';
 import { CANDIDATE_KINDS, type CandidateKind } from './tree';
 
+/** The name of the hidden command that completion scripts run. */
 export const COMPLETE_COMMAND = '__complete';
-/** A person waits with a finger on the key. */
-const LIMIT_MS = 1_000;
+/** The timeout is short because the user is waiting after pressing Tab. */
+const TIMEOUT_MS = 1_000;
 const PAGE = { limit: 200 };
 
-/** Prints one word per line, for `__complete KIND [--context NAME]`. */
+/** Prints one candidate per line. `args` has the form `__complete KIND [--context NAME]`. */
 export const printCandidates = async (args: readonly string[], deps: SessionDeps): Promise<void> => {
   const [, kind, flag, context] = args;
   if (!isKind(kind)) return;
-  const signal = AbortSignal.any([deps.signal, AbortSignal.timeout(LIMIT_MS)]);
+  const signal = AbortSignal.any([deps.signal, AbortSignal.timeout(TIMEOUT_MS)]);
   const session = createSession({ ...deps, signal }, flag === '--context' && context !== undefined ? { context } : {});
   try {
-    const words =
+    const candidates =
       kind === 'contexts'
         ? Object.keys((await session.contexts.read()).contexts)
-        : await FINDERS[kind](await session.connect());
-    // A word of the shell: nothing that could be more than one, or something else.
+        : await LISTERS[kind](await session.connect());
+    // Omit names that the shell could split or interpret.
     deps.terminal.out(
-      words
+      candidates
         .filter((word) => /^[\w.@:+-]+$/.test(word))
         .map((word) => `${word}\n`)
         .join(''),
     );
   } catch {
-    // Then there is nothing to offer.
+    // A failed lookup offers no candidates.
   }
 };
 
-const FINDERS: Readonly<Record<Exclude<CandidateKind, 'contexts'>, (client: QuorateClient) => Promise<string[]>>> = {
+const LISTERS: Readonly<Record<Exclude<CandidateKind, 'contexts'>, (client: QuorateClient) => Promise<string[]>>> = {
   vms: async (client) =>
-    (await client.ask(ListVmsOutputSchema, (api, at) => api.vms.list.query(PAGE, at))).vms.map(({ name }) => name),
+    (await client.request(ListVmsOutputSchema, (api, callOptions) => api.vms.list.query(PAGE, callOptions))).vms.map(
+      ({ name }) => name,
+    ),
   nodes: async (client) =>
-    (await client.ask(ListNodesOutputSchema, (api, at) => api.nodes.list.query({}, at))).nodes.map(({ name }) => name),
+    (
+      await client.request(ListNodesOutputSchema, (api, callOptions) => api.nodes.list.query({}, callOptions))
+    ).nodes.map(({ name }) => name),
   pools: async (client) =>
-    (await client.ask(ListPoolsOutputSchema, (api, at) => api.pools.list.query(undefined, at))).pools.map(
-      ({ name }) => name,
-    ),
+    (
+      await client.request(ListPoolsOutputSchema, (api, callOptions) => api.pools.list.query(undefined, callOptions))
+    ).pools.map(({ name }) => name),
   images: async (client) =>
-    (await client.ask(ListImagesOutputSchema, (api, at) => api.images.list.query(undefined, at))).images.map(
-      ({ name }) => name,
-    ),
+    (
+      await client.request(ListImagesOutputSchema, (api, callOptions) => api.images.list.query(undefined, callOptions))
+    ).images.map(({ name }) => name),
   networks: async (client) =>
-    (await client.ask(ListNetworksOutputSchema, (api, at) => api.networks.list.query(undefined, at))).networks.map(
-      ({ name }) => name,
-    ),
+    (
+      await client.request(ListNetworksOutputSchema, (api, callOptions) =>
+        api.networks.list.query(undefined, callOptions),
+      )
+    ).networks.map(({ name }) => name),
   members: async (client) => (await client.members()).members.map(({ name, id }) => (name === '' ? id : name)),
   users: async (client) =>
-    (await client.ask(ListUsersOutputSchema, (api, at) => api.access.users.list.query(PAGE, at))).users.map(
-      ({ userName }) => userName,
-    ),
+    (
+      await client.request(ListUsersOutputSchema, (api, callOptions) => api.access.users.list.query(PAGE, callOptions))
+    ).users.map(({ userName }) => userName),
   sessions: async (client) =>
     (
-      await client.ask(ListSessionsOutputSchema, (api, at) =>
-        api.access.sessions.list.query({ ...PAGE, all: true }, at),
+      await client.request(ListSessionsOutputSchema, (api, callOptions) =>
+        api.access.sessions.list.query({ ...PAGE, all: true }, callOptions),
       )
     ).sessions.map(({ id }) => id),
   tokens: async (client) =>
-    (await client.ask(ListApiTokensOutputSchema, (api, at) => api.access.tokens.list.query(PAGE, at))).tokens.flatMap(
-      ({ id, state }) => (state === 'active' ? [id] : []),
-    ),
+    (
+      await client.request(ListApiTokensOutputSchema, (api, callOptions) =>
+        api.access.tokens.list.query(PAGE, callOptions),
+      )
+    ).tokens.flatMap(({ id, state }) => (state === 'active' ? [id] : [])),
   'join-tokens': async (client) =>
-    (await client.ask(ListJoinTokensOutputSchema, (api, at) => api.joinTokens.list.query(PAGE, at))).tokens.flatMap(
-      ({ id, state }) => (state === 'active' ? [id] : []),
-    ),
+    (
+      await client.request(ListJoinTokensOutputSchema, (api, callOptions) =>
+        api.joinTokens.list.query(PAGE, callOptions),
+      )
+    ).tokens.flatMap(({ id, state }) => (state === 'active' ? [id] : [])),
   jobs: async (client) =>
-    (await client.ask(ListJobsOutputSchema, (api, at) => api.jobs.list.query(PAGE, at))).jobs.map(({ id }) => id),
+    (await client.request(ListJobsOutputSchema, (api, callOptions) => api.jobs.list.query(PAGE, callOptions))).jobs.map(
+      ({ id }) => id,
+    ),
   queues: async (client) =>
-    (await client.ask(ListQueuesOutputSchema, (api, at) => api.jobs.queues.query(undefined, at))).queues.map(
-      ({ name }) => name,
-    ),
+    (
+      await client.request(ListQueuesOutputSchema, (api, callOptions) => api.jobs.queues.query(undefined, callOptions))
+    ).queues.map(({ name }) => name),
   schedules: async (client) =>
-    (await client.ask(ListSchedulesOutputSchema, (api, at) => api.schedules.list.query(PAGE, at))).schedules.map(
-      ({ name }) => name,
-    ),
+    (
+      await client.request(ListSchedulesOutputSchema, (api, callOptions) => api.schedules.list.query(PAGE, callOptions))
+    ).schedules.map(({ name }) => name),
   snapshots: async (client) =>
-    (await client.ask(ListSnapshotsOutputSchema, (api, at) => api.backups.list.query(PAGE, at))).snapshots.map(
-      ({ name }) => name,
-    ),
+    (
+      await client.request(ListSnapshotsOutputSchema, (api, callOptions) => api.backups.list.query(PAGE, callOptions))
+    ).snapshots.map(({ name }) => name),
 };
 
 const isKind = (word: string | undefined): word is CandidateKind => CANDIDATE_KINDS.some((kind) => kind === word);

@@ -1,7 +1,10 @@
-/** The tree of commands as completion needs it: what may follow which words. Pure. */
+/**
+ * Converts the commander program into a flat, shell-independent description of its commands, options and values. The
+ * bash, zsh and fish scripts are generated from this description.
+ */
 import type { Argument, Command, Option } from 'commander';
 
-/** What a hidden call of the program can list: see `candidates.ts`. */
+/** The kinds of resources whose names `quorate __complete` can list. See `candidates.ts`. */
 export const CANDIDATE_KINDS = [
   'vms',
   'nodes',
@@ -21,61 +24,70 @@ export const CANDIDATE_KINDS = [
 ] as const;
 export type CandidateKind = (typeof CANDIDATE_KINDS)[number];
 
-/** What may stand for a value. */
-export type Values =
+/**
+ * How to complete an option value or an argument. `listed` values come from `quorate __complete`, and `free` values are
+ * not completed.
+ */
+export type ValueCompletion =
   | { readonly kind: 'choices'; readonly choices: readonly string[] }
   | { readonly kind: 'files' }
   | { readonly kind: 'listed'; readonly list: CandidateKind }
   | { readonly kind: 'free' };
-/** `values` null: it takes none. */
+/** An option of a command. `values` is null if the option takes no value. */
 export type TreeOption = {
   readonly flag: string;
   readonly short?: string | undefined;
   readonly description: string;
-  readonly values: Values | null;
+  readonly values: ValueCompletion | null;
 };
+/** One command, as the completion scripts need it. */
 export type TreeCommand = {
-  /** Words after the name of the program: "cluster member list"; empty for the program itself. */
+  /** The words after `quorate`, such as "cluster member list". The path of the root command is empty. */
   readonly path: string;
   readonly description: string;
-  /** Words that may come next. */
+  /** The names of the direct subcommands. */
   readonly subcommands: readonly string[];
   /** Maps the aliases of those subcommands to their names. Aliases are understood, but not offered. */
   readonly aliases: Readonly<Record<string, string>>;
-  /** Its own; those of the program hold everywhere. */
+  /** The command's own options. The options of the root command apply to all commands. */
   readonly options: readonly TreeOption[];
-  readonly argument: Values | null;
+  /** How to complete the first argument, or null if the command has no arguments. */
+  readonly argument: ValueCompletion | null;
 };
 
-/** Every command, the program first. */
-export const describeTree = (program: Command): readonly TreeCommand[] => describe(program, '');
+/** Describes every command of the program, starting with the root command. */
+export const describeTree = (program: Command): readonly TreeCommand[] => describeCommand(program, '');
 
-const describe = (command: Command, path: string): readonly TreeCommand[] => {
+const describeCommand = (command: Command, path: string): readonly TreeCommand[] => {
   const [argument] = command.registeredArguments;
   return [
     {
       path,
       description: command.description(),
-      subcommands: command.commands.map((one) => one.name()),
-      aliases: Object.fromEntries(command.commands.flatMap((one) => one.aliases().map((alias) => [alias, one.name()]))),
+      subcommands: command.commands.map((child) => child.name()),
+      aliases: Object.fromEntries(
+        command.commands.flatMap((child) => child.aliases().map((alias) => [alias, child.name()])),
+      ),
       options: [
-        ...command.options.filter(({ hidden }) => !hidden).map(optionOf),
+        ...command.options.filter(({ hidden }) => !hidden).map(describeOption),
         { flag: '--help', description: 'show help', values: null },
       ],
       argument: argument === undefined ? null : argumentValues(argument, command),
     },
-    ...command.commands.flatMap((one) => describe(one, path === '' ? one.name() : `${path} ${one.name()}`)),
+    ...command.commands.flatMap((child) =>
+      describeCommand(child, path === '' ? child.name() : `${path} ${child.name()}`),
+    ),
   ];
 };
 
-const optionOf = (option: Option): TreeOption => ({
+const describeOption = (option: Option): TreeOption => ({
   flag: option.long ?? option.flags,
   short: option.short,
   description: option.description,
   values: option.required || option.optional ? optionValues(option) : null,
 });
 
-const optionValues = (option: Option): Values => {
+const optionValues = (option: Option): ValueCompletion => {
   if (option.argChoices !== undefined) return { kind: 'choices', choices: option.argChoices };
   if (/<(?:file|path)>$/.test(option.flags)) return { kind: 'files' };
   const list = BY_OPTION[option.long ?? ''];
@@ -116,9 +128,9 @@ const BY_NOUN: Readonly<Record<string, CandidateKind>> = {
   session: 'sessions',
 };
 
-const argumentValues = (argument: Argument, command: Command): Values => {
+const argumentValues = (argument: Argument, command: Command): ValueCompletion => {
   if (argument.argChoices !== undefined) return { kind: 'choices', choices: argument.argChoices };
-  // What is made now is in no list yet.
+  // The argument of `create` names a new resource, so existing names are not offered.
   if (command.name() === 'create' && argument.name() !== 'vm') return { kind: 'free' };
   const list = BY_ARGUMENT[argument.name()] ?? BY_NOUN[command.parent?.name() ?? ''];
   return list === undefined ? { kind: 'free' } : { kind: 'listed', list };

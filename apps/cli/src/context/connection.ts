@@ -1,13 +1,16 @@
-/** Whom a run of a command asks, whom it trusts and as whom it comes. Flags go before the environment, the environment before the context. */
+/**
+ * Resolves which replicas a command connects to, which CA it trusts and which token it sends. Options override
+ * environment variables, and environment variables override the context (the saved settings for a cluster).
+ */
 import { readFile } from 'node:fs/promises';
-import { addressOf } from '@quorate/client/endpoints';
+import { normalizeEndpointUrl } from '@quorate/client/endpoints';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Environment } from '@quorate/kit/environment';
 import { chooseTargets, splitEndpoints, type Target } from '../transport/target';
 import type { TrustChoice } from '../transport/trust';
-import { type Context, type Contexts, contextNamed } from './contexts';
+import { type Context, type Contexts, getContext } from './contexts';
 
-/** What the options of every command say about it, as commander names them. */
+/** The global connection options, named as commander parses them. */
 export type ConnectionOptions = {
   readonly endpoint?: string;
   readonly socket?: string;
@@ -18,20 +21,22 @@ export type ConnectionOptions = {
   readonly context?: string;
 };
 
+/** The resolved settings with which a command connects to a cluster. */
 export type Connection = {
   readonly targets: readonly Target[];
-  /** Addresses that an earlier run learnt. */
+  /** The replica URLs that an earlier command discovered. */
   readonly known: readonly string[];
   readonly trust: TrustChoice;
-  /** Null: nobody, which is right for an admin socket. */
+  /** The API token, or null for an admin socket, which needs none. */
   readonly token: string | null;
-  /** The context that takes what is learnt; null: none has a part in this. */
+  /** The context in which to save discovered replicas, or null if the endpoints do not come from a context. */
   readonly contextName: string | null;
 };
 
-/** Where and whom to trust, and the context that has a part in it. */
-export type Where = Omit<Connection, 'token'> & { readonly context: Context | null };
+/** A connection without its token, together with the context that applies to it. */
+export type Destination = Omit<Connection, 'token'> & { readonly context: Context | null };
 
+/** The sources of connection settings other than the command line. */
 export type ConnectionDeps = {
   readonly env: Environment;
   readonly contexts: Contexts;
@@ -39,48 +44,59 @@ export type ConnectionDeps = {
 };
 
 /**
- * A token and a CA belong to the endpoints they were stored with: a context that was not asked for by name has no part in a run that names others. Throws INVALID_INPUT for what contradicts itself, NOT_FOUND for a context that is none, UNAUTHENTICATED where a token is needed and missing.
+ * Resolves the connection settings of a command.
+ *
+ * A stored token and CA belong to the endpoints of their context. If the user specifies other endpoints, the context is
+ * therefore ignored, unless the user also selected it by name.
+ *
+ * @throws AppError `INVALID_INPUT` for conflicting options, `NOT_FOUND` for an unknown context, or `UNAUTHENTICATED` if
+ *   a required token is missing.
  */
 export const chooseConnection = async (deps: ConnectionDeps, options: ConnectionOptions): Promise<Connection> => {
-  const where = await chooseWhere(deps, options);
-  if (where.targets.every((target) => target.kind === 'socket'))
-    return { ...where, known: [], trust: NO_TRUST, token: null, contextName: null };
-  return { ...where, token: await readToken(options, deps.env, where.context) };
+  const destination = await chooseDestination(deps, options);
+  if (destination.targets.every((target) => target.kind === 'socket'))
+    return { ...destination, known: [], trust: NO_TRUST, token: null, contextName: null };
+  return { ...destination, token: await readToken(options, deps.env, destination.context) };
 };
 
-/** The same without a token: for signing in. */
-export const chooseWhere = async (
+/** Like `chooseConnection`, but does not require a token. Sign-in uses this function. */
+export const chooseDestination = async (
   { env, contexts, defaultSockets }: ConnectionDeps,
   options: ConnectionOptions,
-): Promise<Where> => {
-  // What is named outright must not be refused because of a variable that was set for all commands.
-  const named =
+): Promise<Destination> => {
+  // With `--socket`, ignore the endpoint variables, so that they do not conflict with the explicit option.
+  const explicitEndpoints =
     options.endpoint ??
     (options.socket === undefined ? nonEmpty(env.QUORATE_ENDPOINTS ?? env.QUORATE_ENDPOINT) : undefined);
-  const asked = options.context ?? nonEmpty(env.QUORATE_CONTEXT);
-  const contextName = asked ?? currentFor(contexts, options.socket ?? named);
-  const context = contextName === null ? null : contextNamed(contexts, contextName);
-  const isOfContext = named === undefined && options.socket === undefined && context !== null;
+  const requestedContext = options.context ?? nonEmpty(env.QUORATE_CONTEXT);
+  const contextName = requestedContext ?? findApplicableContext(contexts, options.socket ?? explicitEndpoints);
+  const context = contextName === null ? null : getContext(contexts, contextName);
+  const usesContextEndpoints = explicitEndpoints === undefined && options.socket === undefined && context !== null;
   const targets = await chooseTargets(
-    { socket: options.socket, endpoints: isOfContext ? context.endpoints.join(',') : named },
+    { socket: options.socket, endpoints: usesContextEndpoints ? context.endpoints.join(',') : explicitEndpoints },
     defaultSockets,
   );
   return {
     targets,
-    known: isOfContext ? context.known : [],
+    known: usesContextEndpoints ? context.known : [],
     trust: chooseTrust(options, env, context),
-    contextName: isOfContext ? contextName : null,
+    contextName: usesContextEndpoints ? contextName : null,
     context,
   };
 };
 
-/** The current context, when nothing is named or only endpoints of its own. */
-const currentFor = ({ current, contexts }: Contexts, named: string | undefined): string | null => {
+/** Returns the name of the current context, or null if the user specified an address that is not part of it. */
+const findApplicableContext = (
+  { current, contexts }: Contexts,
+  explicitEndpoints: string | undefined,
+): string | null => {
   const context = current === null ? undefined : contexts[current];
-  if (named === undefined || context === undefined) return current;
-  const own = [...context.endpoints, ...context.known];
-  const isOwn = splitEndpoints(named).every((url) => own.includes(addressOf(url) ?? ''));
-  return isOwn ? current : null;
+  if (explicitEndpoints === undefined || context === undefined) return current;
+  const contextUrls = [...context.endpoints, ...context.known];
+  const belongsToContext = splitEndpoints(explicitEndpoints).every((url) =>
+    contextUrls.includes(normalizeEndpointUrl(url) ?? ''),
+  );
+  return belongsToContext ? current : null;
 };
 
 const NO_TRUST: TrustChoice = { caFile: undefined, caFingerprint: undefined };
@@ -91,14 +107,14 @@ const chooseTrust = (
   context: Context | null,
 ): TrustChoice => {
   if (caFile !== undefined || caFingerprint !== undefined) return { caFile, caFingerprint };
-  const ofEnv = nonEmpty(env.QUORATE_CA_FINGERPRINT);
-  if (ofEnv !== undefined) return { caFile: undefined, caFingerprint: ofEnv };
+  const envFingerprint = nonEmpty(env.QUORATE_CA_FINGERPRINT);
+  if (envFingerprint !== undefined) return { caFile: undefined, caFingerprint: envFingerprint };
   return { caFile: context?.caFile ?? undefined, caFingerprint: context?.caFingerprint ?? undefined };
 };
 
-/** Throws INVALID_INPUT for two of them or an unreadable file, UNAUTHENTICATED for none. */
+/** Returns the token from the options, the environment or the context, in that order. */
 const readToken = async (options: ConnectionOptions, env: Environment, context: Context | null): Promise<string> => {
-  const token = (await givenToken(options)) ?? nonEmpty(env.QUORATE_TOKEN) ?? context?.credential?.token ?? '';
+  const token = (await readTokenOption(options)) ?? nonEmpty(env.QUORATE_TOKEN) ?? context?.credential?.token ?? '';
   if (token !== '') return checkToken(token);
   throw new AppError('UNAUTHENTICATED', {
     message:
@@ -107,8 +123,12 @@ const readToken = async (options: ConnectionOptions, env: Environment, context: 
   });
 };
 
-/** The token that the options give; undefined: none. Throws INVALID_INPUT for two of them, an unreadable file, or what is no token. */
-export const givenToken = async ({ token, tokenFile }: ConnectionOptions): Promise<string | undefined> => {
+/**
+ * Returns the token from `--token` or `--token-file`, or undefined if neither is set.
+ *
+ * @throws AppError `INVALID_INPUT` if both are set, the file is unreadable or the token is malformed.
+ */
+export const readTokenOption = async ({ token, tokenFile }: ConnectionOptions): Promise<string | undefined> => {
   if (token !== undefined && tokenFile !== undefined)
     throw new AppError('INVALID_INPUT', {
       message: '--token and --token-file cannot be used together',
@@ -121,7 +141,7 @@ export const givenToken = async ({ token, tokenFile }: ConnectionOptions): Promi
   return checkToken(text);
 };
 
-/** Goes into a header: must not hold what would end it. */
+/** Trims the token and rejects characters that are not safe in an HTTP header. */
 const checkToken = (text: string): string => {
   const token = text.trim();
   if (/^[\x21-\x7e]+$/.test(token)) return token;

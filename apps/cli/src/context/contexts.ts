@@ -1,6 +1,6 @@
 /**
- * The contexts of a user: which clusters there are, whom to trust there and as whom to come. Kept in one file that only its owner may read, because
- * it holds tokens. Reads and writes that file and nothing else.
+ * Reads and writes the CLI configuration file. The file stores contexts, each of which holds the endpoints, CA and
+ * credential for one cluster. Only its owner may read the file, because it contains API tokens.
  */
 
 import { chmod, mkdir, stat } from 'node:fs/promises';
@@ -12,29 +12,34 @@ import { secretFile } from '@quorate/kit/terminal/secret-output';
 import { z } from 'zod';
 
 const CredentialSchema = z.object({
-  /** The plaintext of an API token. */
+  /** The API token in plaintext. */
   token: z.string(),
-  /** Its id, when "quorate login" made it: "quorate logout" then revokes it. Null: it was given. */
+  /**
+   * The token's ID if `quorate login` created the token, so that `quorate logout` can revoke it. Null if the user
+   * supplied the token.
+   */
   tokenId: z.string().nullable(),
-  /** Whose. */
+  /** The name of the identity that the token authenticates. */
   name: z.string(),
   role: z.string(),
-  /** ISO 8601, UTC; null: unknown or never. */
+  /** The expiry time in ISO 8601 (UTC), or null if it is unknown or the token does not expire. */
   expiresAt: z.string().nullable(),
 });
+/** The saved API token of a context. */
 export type Credential = z.infer<typeof CredentialSchema>;
 
 const ContextSchema = z.object({
-  /** As they were named. */
+  /** The endpoints that the user specified. */
   endpoints: z.array(z.string()).min(1),
-  /** What the cluster said about its other replicas the last time. */
+  /** The URLs of other replicas, as the cluster last reported them. */
   known: z.array(z.string()),
   caFingerprint: z.string().nullable(),
-  /** Absolute path. */
+  /** The absolute path of the CA certificate. */
   caFile: z.string().nullable(),
-  /** Null: signed out. */
+  /** Null if the user is signed out. */
   credential: CredentialSchema.nullable(),
 });
+/** The saved connection settings for one cluster. */
 export type Context = z.infer<typeof ContextSchema>;
 
 const ContextsSchema = z.object({
@@ -42,28 +47,31 @@ const ContextsSchema = z.object({
   current: z.string().nullable(),
   contexts: z.record(z.string(), ContextSchema),
 });
+/** The content of the configuration file: all contexts and the name of the current one. */
 export type Contexts = z.infer<typeof ContextsSchema>;
 
 export const ContextNameSchema = z.string().regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/);
-const NONE: Contexts = { v: 1, current: null, contexts: {} };
+const EMPTY_CONFIG: Contexts = { v: 1, current: null, contexts: {} };
 
+/** Access to the configuration file. */
 export type ContextsFile = {
-  /** Null: neither XDG_CONFIG_HOME nor HOME says where. */
+  /** The path of the file, or null if neither XDG_CONFIG_HOME nor HOME is an absolute path. */
   readonly path: string | null;
-  /** Throws CONFIG_INVALID for a file that others can read or that is not of this form. */
+  /** Reads the file. Throws `CONFIG_INVALID` if the file is malformed or other users can access it. */
   readonly read: () => Promise<Contexts>;
-  /** Replaces the file as a whole; mode 0600, its directory 0700. */
+  /** Replaces the file atomically. The file gets mode 0600 and its directory gets mode 0700. */
   readonly write: (contexts: Contexts) => Promise<void>;
   /** Throws INVALID_INPUT if `write` would fail now. The file is not changed. */
   readonly checkWritable: () => Promise<void>;
 };
 
-/** $XDG_CONFIG_HOME/quorate/config.json, else ~/.config/quorate/config.json. */
+/** Returns an accessor for `$XDG_CONFIG_HOME/quorate/config.json`, by default `~/.config/quorate/config.json`. */
 export const createContextsFile = (env: Environment): ContextsFile => {
   const base =
-    absolute(env.XDG_CONFIG_HOME) ?? (absolute(env.HOME) === null ? null : path.join(env.HOME ?? '', '.config'));
+    absolutePathOrNull(env.XDG_CONFIG_HOME) ??
+    (absolutePathOrNull(env.HOME) === null ? null : path.join(env.HOME ?? '', '.config'));
   const file = base === null ? null : path.join(base, 'quorate', 'config.json');
-  const inDirectory = async (write: (target: string) => Promise<void>): Promise<void> => {
+  const writeInConfigDirectory = async (write: (target: string) => Promise<void>): Promise<void> => {
     if (file === null)
       throw new AppError('INVALID_INPUT', {
         message: 'cannot determine the directory for the CLI configuration file',
@@ -86,9 +94,9 @@ export const createContextsFile = (env: Environment): ContextsFile => {
     path: file,
     read: async () => {
       const text = file === null ? null : await readFileIfExists(file);
-      if (file === null || text === null) return NONE;
+      if (file === null || text === null) return EMPTY_CONFIG;
       await assertPrivate(file);
-      const parsed = ContextsSchema.safeParse(jsonOf(text));
+      const parsed = ContextsSchema.safeParse(parseJsonOrNull(text));
       if (parsed.success) return parsed.data;
       throw new AppError('CONFIG_INVALID', {
         message: `${file} is not a valid CLI configuration file`,
@@ -96,17 +104,22 @@ export const createContextsFile = (env: Environment): ContextsFile => {
         hint: 'Rename or delete the file, then sign in again with "quorate login".',
       });
     },
-    write: (contexts) => inDirectory((target) => writeFileAtomic(target, `${JSON.stringify(contexts, null, 2)}\n`)),
+    write: (contexts) =>
+      writeInConfigDirectory((target) => writeFileAtomic(target, `${JSON.stringify(contexts, null, 2)}\n`)),
     checkWritable: () =>
-      inDirectory(async (target) => {
+      writeInConfigDirectory(async (target) => {
         const probe = secretFile(`${target}.probe`, 'replace');
         await probe.prepare().finally(probe.release);
       }),
   });
 };
 
-/** The context of this name. Throws NOT_FOUND. */
-export const contextNamed = ({ contexts }: Contexts, name: string): Context => {
+/**
+ * Returns the context with this name.
+ *
+ * @throws AppError `NOT_FOUND` if the context does not exist.
+ */
+export const getContext = ({ contexts }: Contexts, name: string): Context => {
   const found = Object.hasOwn(contexts, name) ? contexts[name] : undefined;
   if (found !== undefined) return found;
   throw new AppError('NOT_FOUND', {
@@ -115,17 +128,17 @@ export const contextNamed = ({ contexts }: Contexts, name: string): Context => {
   });
 };
 
-/** With this context under this name. */
-export const withContext = (all: Contexts, name: string, context: Context): Contexts => ({
-  ...all,
-  contexts: { ...all.contexts, [name]: context },
+/** Returns a copy of the configuration in which the named context is added or replaced. */
+export const withContext = (config: Contexts, name: string, context: Context): Contexts => ({
+  ...config,
+  contexts: { ...config.contexts, [name]: context },
 });
 
-/** Without it; when it was the current one there is none. */
-export const withoutContext = (all: Contexts, name: string): Contexts => ({
+/** Returns a copy of the configuration without the named context. If it was the current context, none is current. */
+export const withoutContext = (config: Contexts, name: string): Contexts => ({
   v: 1,
-  current: all.current === name ? null : all.current,
-  contexts: Object.fromEntries(Object.entries(all.contexts).filter(([other]) => other !== name)),
+  current: config.current === name ? null : config.current,
+  contexts: Object.fromEntries(Object.entries(config.contexts).filter(([other]) => other !== name)),
 });
 
 const assertPrivate = async (file: string): Promise<void> => {
@@ -137,10 +150,10 @@ const assertPrivate = async (file: string): Promise<void> => {
   });
 };
 
-const absolute = (text: string | undefined): string | null =>
+const absolutePathOrNull = (text: string | undefined): string | null =>
   text !== undefined && path.isAbsolute(text) ? text : null;
 
-const jsonOf = (text: string): unknown => {
+const parseJsonOrNull = (text: string): unknown => {
   try {
     return JSON.parse(text) as unknown;
   } catch {

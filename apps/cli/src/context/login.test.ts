@@ -1,3 +1,6 @@
+// Tests `quorate login`, `logout` and `config` against the daemon's HTTPS API with fake services, using a temporary
+// configuration directory.
+
 import { chmod, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { hostname, tmpdir } from 'node:os';
 import path from 'node:path';
@@ -41,7 +44,7 @@ beforeEach(async () => {
   const { create } = fake.apiTokens;
   const mint: typeof create = async (input, change) => {
     fake.calls.push({ name: 'mint', args: [input] });
-    // What the sign-in makes is known from then on.
+    // Return a token that the fake services accept in later requests.
     return { ...(await create(input, change)), plaintext: ADMIN_TOKEN };
   };
   fake = { ...fake, apiTokens: { ...fake.apiTokens, create: mint } };
@@ -53,40 +56,40 @@ afterEach(async () => {
   await rm(directory, { recursive: true, force: true });
 });
 
-const file = () => path.join(directory, 'quorate', 'config.json');
+const configPath = () => path.join(directory, 'quorate', 'config.json');
 const quorate = (args: readonly string[], options: CommandOptions = {}) =>
   runCommand(args, { ...options, env: { XDG_CONFIG_HOME: directory, ...options.env } });
-const stored = async () => JSON.parse(await readFile(file(), 'utf8')) as Contexts;
-const pin = () => ['--endpoint', url, '--ca-fingerprint', pki.ca.fingerprint];
-const login = (...more: readonly string[]) =>
-  quorate(['login', ...pin(), '--user', 'ada', '--password-stdin', '--context', 'prod', ...more], {
+const readConfig = async () => JSON.parse(await readFile(configPath(), 'utf8')) as Contexts;
+const endpointArgs = () => ['--endpoint', url, '--ca-fingerprint', pki.ca.fingerprint];
+const login = (...extraArgs: readonly string[]) =>
+  quorate(['login', ...endpointArgs(), '--user', 'ada', '--password-stdin', '--context', 'prod', ...extraArgs], {
     input: `${PASSWORD}\n`,
   });
-const called = (name: string) => fake.calls.filter((one) => one.name === name);
-const codeOf = ({ err }: { err: string }) => (JSON.parse(err) as { code: string }).code;
+const callsTo = (name: string) => fake.calls.filter((call) => call.name === name);
+const errorCode = ({ err }: { err: string }) => (JSON.parse(err) as { code: string }).code;
 
 describe('quorate login', () => {
   it('creates no token if the configuration file cannot be written', async () => {
-    const args = ['login', ...pin(), '--user', 'ada', '--password-stdin'];
+    const args = ['login', ...endpointArgs(), '--user', 'ada', '--password-stdin'];
     const { status, err } = await quorate(args, { input: `${PASSWORD}\n`, env: { XDG_CONFIG_HOME: undefined } });
-    expect([status, called('mint')]).toEqual([64, []]);
+    expect([status, callsTo('mint')]).toEqual([64, []]);
     expect(err).toContain('cannot determine the directory for the CLI configuration file');
   });
 
-  it('makes a token of limited life, keeps it where only its owner reads, and ends the session', async () => {
+  it('creates an expiring token, saves it in a private file, and revokes the session', async () => {
     const { status, out, err } = await login();
     expect([status, err]).toEqual([0, '']);
     expect(out).toMatch(/^signed in as ada \(operator\), context prod/);
-    expect(called('mint')[0]?.args[0]).toMatchObject({
+    expect(callsTo('mint')[0]?.args[0]).toMatchObject({
       name: `quorate login on ${hostname()}`,
       role: 'admin',
       ttl: 12 * 3_600_000,
     });
-    expect(called('end')).toHaveLength(1);
-    expect([(await stat(file())).mode & 0o777, (await stat(path.dirname(file()))).mode & 0o777]).toEqual([
+    expect(callsTo('end')).toHaveLength(1);
+    expect([(await stat(configPath())).mode & 0o777, (await stat(path.dirname(configPath()))).mode & 0o777]).toEqual([
       0o600, 0o700,
     ]);
-    expect(await stored()).toMatchObject({
+    expect(await readConfig()).toMatchObject({
       current: 'prod',
       contexts: {
         prod: {
@@ -100,30 +103,38 @@ describe('quorate login', () => {
     expect(out).not.toContain(ADMIN_TOKEN);
   });
 
-  it('lets the commands that follow come without an option', async () => {
+  it('lets later commands connect without options', async () => {
     await login();
     expect((await quorate(['cluster', 'status'])).out).toContain('quorum: 3 of 3');
     expect((await quorate(['whoami', '--json'])).out).toContain('"role":"admin"');
   });
 
-  it('keeps a token that is given, once it was tried', async () => {
+  it('saves a supplied token only after verifying it', async () => {
     await writeFile(path.join(directory, 'token'), `${ADMIN_TOKEN}\n`);
-    const given = await quorate(['login', ...pin(), '--token-file', path.join(directory, 'token')]);
-    expect([given.status, given.out]).toEqual([0, `signed in as ci (admin), context ${HOST}\n`]);
-    expect((await stored()).contexts[HOST]?.credential).toMatchObject({ tokenId: null });
-    const wrong = await quorate(['login', ...pin(), '--token', 'qrt_api_wrong', '--context', 'other', '--json']);
-    expect([wrong.status, codeOf(wrong), Object.keys((await stored()).contexts)]).toEqual([
+    const withToken = await quorate(['login', ...endpointArgs(), '--token-file', path.join(directory, 'token')]);
+    expect([withToken.status, withToken.out]).toEqual([0, `signed in as ci (admin), context ${HOST}\n`]);
+    expect((await readConfig()).contexts[HOST]?.credential).toMatchObject({ tokenId: null });
+    const wrong = await quorate([
+      'login',
+      ...endpointArgs(),
+      '--token',
+      'qrt_api_wrong',
+      '--context',
+      'other',
+      '--json',
+    ]);
+    expect([wrong.status, errorCode(wrong), Object.keys((await readConfig()).contexts)]).toEqual([
       77,
       'UNAUTHENTICATED',
       [HOST],
     ]);
   });
 
-  it('keeps nothing when the password is wrong, and sends none to another CA', async () => {
-    const wrong = await quorate(['login', ...pin(), '--user', 'ada', '--password-stdin', '--json'], {
+  it('saves nothing for a wrong password, and sends no password to a server with another CA', async () => {
+    const wrong = await quorate(['login', ...endpointArgs(), '--user', 'ada', '--password-stdin', '--json'], {
       input: 'guess\n',
     });
-    expect([wrong.status, codeOf(wrong)]).toEqual([77, 'SIGN_IN_REFUSED']);
+    expect([wrong.status, errorCode(wrong)]).toEqual([77, 'SIGN_IN_REFUSED']);
     const foreign = [
       'login',
       '--endpoint',
@@ -135,24 +146,24 @@ describe('quorate login', () => {
       '--password-stdin',
       '--json',
     ];
-    const refused = await quorate(foreign, { input: `${PASSWORD}\n` });
-    expect([refused.status, codeOf(refused)]).toEqual([77, 'JOIN_FINGERPRINT_MISMATCH']);
-    await expect(stat(file())).rejects.toThrow();
+    const rejected = await quorate(foreign, { input: `${PASSWORD}\n` });
+    expect([rejected.status, errorCode(rejected)]).toEqual([77, 'JOIN_FINGERPRINT_MISMATCH']);
+    await expect(stat(configPath())).rejects.toThrow();
     expect(fake.calls).toEqual([]);
   });
 
-  it('asks for name and password at a terminal, and for the second factor where one is needed', async () => {
+  it('prompts for the username, the password and a required 2FA code', async () => {
     const { signIn } = fake.session;
     const withCode: typeof signIn = (input, origin, signal) => {
       if (input.code === undefined) throw new AppError('TWO_FACTOR_REQUIRED', { message: 'a code is needed' });
       return signIn({ ...input, password: PASSWORD }, origin, signal);
     };
     fake = { ...fake, session: { ...fake.session, signIn: withCode } };
-    const asked = await quorate(['login', ...pin()], { answer: '123456' });
-    expect(asked.questions).toEqual(['User: ', 'Password for 123456: ', 'Authenticator code or recovery code: ']);
-    expect([asked.status, called('signIn')[0]?.args[0]]).toMatchObject([0, { code: '123456' }]);
-    const silent = await login('--json');
-    expect([silent.status, silent.err]).toEqual([77, expect.stringContaining('--code')]);
+    const interactive = await quorate(['login', ...endpointArgs()], { answer: '123456' });
+    expect(interactive.questions).toEqual(['User: ', 'Password for 123456: ', 'Authenticator code or recovery code: ']);
+    expect([interactive.status, callsTo('signIn')[0]?.args[0]]).toMatchObject([0, { code: '123456' }]);
+    const nonInteractive = await login('--json');
+    expect([nonInteractive.status, nonInteractive.err]).toEqual([77, expect.stringContaining('--code')]);
   });
 
   it.each([
@@ -160,41 +171,41 @@ describe('quorate login', () => {
     [['--password-stdin'], 'x\n', 'Specify the user with --user NAME'],
     [['--user', 'ada', '--password-stdin'], '\n', 'the password is missing from standard input'],
     [['--user', 'ada', '--password-stdin', '--context', 'a/b'], 'x\n', 'is not a valid context name'],
-  ])('needs to know who comes: %j', async (args, input, why) => {
-    const { status, err } = await quorate(['login', ...pin(), ...args], { input });
-    expect([status, err]).toEqual([64, expect.stringContaining(why)]);
+  ])('rejects missing credentials or an invalid context name: %j', async (args, input, message) => {
+    const { status, err } = await quorate(['login', ...endpointArgs(), ...args], { input });
+    expect([status, err]).toEqual([64, expect.stringContaining(message)]);
   });
 
-  it('revokes the token of the sign-in that it replaces', async () => {
+  it('revokes the token of the previous sign-in', async () => {
     await login();
     expect((await quorate(['login', '--user', 'ada', '--password-stdin'], { input: PASSWORD })).status).toBe(0);
-    expect(called('revokeApiToken').map(({ args }) => args[0])).toEqual(['k3v9x2m4qd']);
-    expect(Object.keys((await stored()).contexts)).toEqual(['prod']);
+    expect(callsTo('revokeApiToken').map(({ args }) => args[0])).toEqual(['k3v9x2m4qd']);
+    expect(Object.keys((await readConfig()).contexts)).toEqual(['prod']);
   });
 });
 
 describe('quorate logout', () => {
-  it('revokes the token, forgets it, and leaves the context', async () => {
+  it('revokes and deletes the token but keeps the context', async () => {
     await login();
     expect(await quorate(['logout'])).toMatchObject({ status: 0, out: 'signed out of prod and revoked the token\n' });
-    expect(called('revokeApiToken')[0]?.args[0]).toBe('k3v9x2m4qd');
-    expect((await stored()).contexts.prod).toMatchObject({ endpoints: [url], credential: null });
+    expect(callsTo('revokeApiToken')[0]?.args[0]).toBe('k3v9x2m4qd');
+    expect((await readConfig()).contexts.prod).toMatchObject({ endpoints: [url], credential: null });
     const after = await quorate(['cluster', 'status', '--json']);
     expect([after.status, after.err]).toEqual([77, expect.stringContaining('quorate login')]);
   });
 
-  it('keeps the token when nobody can revoke it, unless it is only to be forgotten', async () => {
+  it('keeps the token if no replica can revoke it, unless --local is passed', async () => {
     await login();
     await Promise.all(servers.splice(0).map((server) => server.close({ graceMs: 0 })));
     expect((await quorate(['logout'])).status).toBe(69);
-    expect((await stored()).contexts.prod?.credential).not.toBeNull();
+    expect((await readConfig()).contexts.prod?.credential).not.toBeNull();
     expect((await quorate(['logout', '--local'])).status).toBe(0);
-    expect((await stored()).contexts.prod?.credential).toBeNull();
+    expect((await readConfig()).contexts.prod?.credential).toBeNull();
   });
 });
 
 describe('contexts', () => {
-  it('are listed, chosen, shown without their token, and removed after asking', async () => {
+  it('can be listed, selected, shown without the token, and deleted after confirmation', async () => {
     await login();
     await login('--context', 'lab');
     expect((await quorate(['config', 'list'])).out).toMatch(/lab \(current\) +ada \(operator\)[\s\S]*prod +ada/);
@@ -204,12 +215,12 @@ describe('contexts', () => {
     expect(shown.out).not.toContain(ADMIN_TOKEN);
     expect((await quorate(['config', 'delete', 'prod'])).status).toBe(64);
     expect((await quorate(['config', 'delete', 'prod'], { answer: 'prod' })).status).toBe(0);
-    expect(await stored()).toMatchObject({ current: null, contexts: { lab: {} } });
+    expect(await readConfig()).toMatchObject({ current: null, contexts: { lab: {} } });
     expect((await quorate(['config', 'use', 'prod'])).status).toBe(65);
     expect((await quorate(['--context', 'prod', 'cluster', 'status'])).status).toBe(65);
   });
 
-  it('give way to the environment, and the environment to flags', async () => {
+  it('are overridden by environment variables, which are overridden by options', async () => {
     await login();
     const token = (value: string) => ({ env: { QUORATE_TOKEN: value } });
     expect((await quorate(['cluster', 'status'], token('qrt_api_wrong'))).status).toBe(77);
@@ -228,10 +239,10 @@ describe('contexts', () => {
     expect((await quorate(['cluster', 'status'], { env: { QUORATE_CONTEXT: 'nothing' } })).status).toBe(65);
   });
 
-  it('never send their token to endpoints that they were not made for', async () => {
+  it('send their token to other endpoints only if selected with --context', async () => {
     await login();
     const other = await serve();
-    const refused = await quorate([
+    const rejected = await quorate([
       '--endpoint',
       other,
       '--ca-fingerprint',
@@ -240,7 +251,7 @@ describe('contexts', () => {
       'status',
       '--json',
     ]);
-    expect([refused.status, codeOf(refused)]).toEqual([77, 'UNAUTHENTICATED']);
+    expect([rejected.status, errorCode(rejected)]).toEqual([77, 'UNAUTHENTICATED']);
     expect(
       (await quorate(['--endpoint', `${url},${other}`, '--ca-fingerprint', pki.ca.fingerprint, 'cluster', 'status']))
         .status,
@@ -249,25 +260,25 @@ describe('contexts', () => {
     expect((await quorate(['--endpoint', other, '--context', 'prod', 'cluster', 'status'])).status).toBe(0);
   });
 
-  it('learn the other replicas of the cluster, and go to them when those that were named are gone', async () => {
+  it('save discovered replicas and fail over to them if the configured endpoints are down', async () => {
     await login();
     const second = await serve();
     const status = fake.cluster.status();
     const members = status.members.map((member) => ({ ...member, publicUrl: member.name === 'n2' ? second : null }));
     fake = { ...fake, cluster: { ...fake.cluster, status: () => ({ ...status, members }) } };
     expect((await quorate(['cluster', 'status'])).status).toBe(0);
-    expect((await stored()).contexts.prod?.known).toEqual([second]);
+    expect((await readConfig()).contexts.prod?.known).toEqual([second]);
     await servers[0]?.close({ graceMs: 0 });
     expect((await quorate(['cluster', 'status'])).status).toBe(0);
   });
 
-  it('are refused when others can read them, or when they are none', async () => {
+  it('are rejected if the file is readable by others or malformed', async () => {
     await login();
-    await chmod(file(), 0o644);
-    const open = await quorate(['cluster', 'status']);
-    expect([open.status, open.err]).toEqual([78, expect.stringContaining('chmod 600')]);
-    await writeFile(file(), '{"v":2}');
-    await chmod(file(), 0o600);
+    await chmod(configPath(), 0o644);
+    const worldReadable = await quorate(['cluster', 'status']);
+    expect([worldReadable.status, worldReadable.err]).toEqual([78, expect.stringContaining('chmod 600')]);
+    await writeFile(configPath(), '{"v":2}');
+    await chmod(configPath(), 0o600);
     expect(await quorate(['config', 'list'])).toMatchObject({
       status: 78,
       err: expect.stringContaining('is not a valid CLI configuration file'),

@@ -1,27 +1,34 @@
-/** A session for as long as one command lasts. It begins with a password, and ends whatever becomes of the command. */
+/**
+ * Signs in with a password for the duration of one command. The server-side session is revoked afterward, whether or
+ * not the command succeeds.
+ */
 import { RevokedSessionsSchema } from '@quorate/core/api/access';
-import { type SessionAnswer, SessionAnswerSchema } from '@quorate/core/api/session';
+import { type SessionResponse, SessionResponseSchema } from '@quorate/core/api/session';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { createClient, type QuorateClient } from '../client';
 import type { Session } from '../session';
-import { chooseWhere, type Where } from './connection';
+import { chooseDestination, type Destination } from './connection';
 
-/** Who comes, and how it is proven. */
-export type Person = { readonly userName: string; readonly password: string; readonly code?: string };
+/** The credentials for a password sign-in. `code` is a TOTP code or a recovery code. */
+export type UserCredentials = { readonly userName: string; readonly password: string; readonly code?: string };
 
-export type SignIn = { readonly where: Where; readonly person: Person };
-export type SignedIn = { readonly client: QuorateClient; readonly answer: SessionAnswer };
+/** The cluster to sign in to, and the credentials to use. */
+export type SignInRequest = { readonly destination: Destination; readonly credentials: UserCredentials };
+/** An authenticated client and the response to the sign-in request. */
+export type SignedIn = { readonly client: QuorateClient; readonly response: SessionResponse };
 
 /**
- * Signs in, does `act`, and ends the session. Asks for the second factor when one is needed and somebody is there. Throws as the sign-in does:
- * SIGN_IN_REFUSED, SIGN_IN_LOCKED, TWO_FACTOR_REQUIRED, …
+ * Signs in, runs `action` and signs out. Prompts for a 2FA code if one is required and the terminal is interactive.
+ *
+ * @throws AppError `INVALID_INPUT` for an admin socket, or a sign-in error such as `SIGN_IN_REFUSED`, `SIGN_IN_LOCKED`
+ *   or `TWO_FACTOR_REQUIRED`.
  */
 export const withSignIn = async <T>(
   session: Session,
-  { where, person }: SignIn,
-  act: (signedIn: SignedIn) => Promise<T>,
+  { destination, credentials }: SignInRequest,
+  action: (signedIn: SignedIn) => Promise<T>,
 ): Promise<T> => {
-  if (where.targets.some((target) => target.kind === 'socket')) {
+  if (destination.targets.some((target) => target.kind === 'socket')) {
     throw new AppError('INVALID_INPUT', {
       message: 'cannot sign in over the admin socket, which always grants administrator access without a user account',
       hint: 'Specify the API URL of a replica with --endpoint https://HOST:8080.',
@@ -29,32 +36,38 @@ export const withSignIn = async <T>(
   }
   let token: string | null = null;
   const client = createClient({
-    ...where,
+    ...destination,
     token: () => token,
     signal: session.signal,
     checkOutcome: session.checkOutcome,
   });
-  const answer = await signIn(session, client, person);
-  token = answer.accessToken;
+  const response = await signIn(session, client, credentials);
+  token = response.accessToken;
   try {
-    return await act({ client, answer });
+    return await action({ client, response });
   } finally {
-    // The session would end by itself; that it does not end now is not worth failing for.
+    // The session expires anyway, so a failed sign-out does not fail the command.
     await client
-      .ask(RevokedSessionsSchema, (api, at) => api.session.end.mutate({ everywhere: false }, at))
+      .request(RevokedSessionsSchema, (api, callOptions) => api.session.end.mutate({ everywhere: false }, callOptions))
       .catch(() => undefined);
   }
 };
 
-const signIn = async (session: Session, client: QuorateClient, person: Person): Promise<SessionAnswer> => {
-  const ask = (input: Person) => client.ask(SessionAnswerSchema, (api, at) => api.session.signIn.mutate(input, at));
+const signIn = async (
+  session: Session,
+  client: QuorateClient,
+  credentials: UserCredentials,
+): Promise<SessionResponse> => {
+  const sendSignIn = (input: UserCredentials) =>
+    client.request(SessionResponseSchema, (api, callOptions) => api.session.signIn.mutate(input, callOptions));
   try {
-    return await ask(person);
+    return await sendSignIn(credentials);
   } catch (error) {
-    const canAsk = isAppError(error, 'TWO_FACTOR_REQUIRED') && person.code === undefined && session.terminal.canAsk;
-    if (!canAsk) throw withCodeHint(error);
-    const code = await session.terminal.ask('Authenticator code or recovery code: ', session.signal);
-    return ask({ ...person, code: code.trim() });
+    const canPrompt =
+      isAppError(error, 'TWO_FACTOR_REQUIRED') && credentials.code === undefined && session.terminal.isInteractive;
+    if (!canPrompt) throw withCodeHint(error);
+    const code = await session.terminal.prompt('Authenticator code or recovery code: ', session.signal);
+    return sendSignIn({ ...credentials, code: code.trim() });
   }
 };
 
@@ -68,12 +81,12 @@ const withCodeHint = (error: unknown): unknown =>
       })
     : error;
 
-/** The same at the endpoints that options, environment and context name. */
+/** Like `withSignIn`, but takes the endpoints from the options, the environment and the context. */
 export const signInTo = async <T>(
   session: Session,
-  person: Person,
-  act: (signedIn: SignedIn) => Promise<T>,
+  credentials: UserCredentials,
+  action: (signedIn: SignedIn) => Promise<T>,
 ): Promise<T> => {
-  const where = await chooseWhere({ ...session, contexts: await session.contexts.read() }, session.options);
-  return withSignIn(session, { where, person }, act);
+  const destination = await chooseDestination({ ...session, contexts: await session.contexts.read() }, session.options);
+  return withSignIn(session, { destination, credentials }, action);
 };

@@ -1,18 +1,22 @@
+// Test helper that runs a CLI command in the test process with a fake terminal.
+
 import type { Environment } from '@quorate/kit/environment';
 import { runQuorate } from '../run';
 import type { Terminal } from '../terminal';
 
+/** The exit status, standard output, standard error and prompts of a command. */
 export type CommandResult = {
   readonly status: number;
   readonly out: string;
   readonly err: string;
   readonly questions: readonly string[];
 };
+/** The environment and terminal behavior to simulate. */
 export type CommandOptions = {
   readonly env?: Environment;
-  /** What the person at the terminal types; without it there is nobody. */
+  /** The reply to every prompt. If it is undefined, the terminal is not interactive. */
   readonly answer?: string;
-  /** What standard input holds. */
+  /** The content of standard input. */
   readonly input?: string;
   readonly raw?: Terminal['raw'];
   readonly secretOut?: Partial<Terminal['secretOut']>;
@@ -22,16 +26,16 @@ export type CommandOptions = {
   readonly signal?: AbortSignal;
   /** How long the result of a change is checked, in milliseconds. Default: 0. */
   readonly checkOutcomeForMs?: number;
-  /** Default: NOW_MS. */
+  /** The clock. Defaults to the fixed time `NOW_MS`. */
   readonly now?: () => number;
-  /** Told after each piece of output with all of it so far. */
+  /** Called after each write to standard output, with all output so far. */
   readonly onOut?: (all: string) => void;
 };
 
-/** Time of all tests: a second after what the hand-made services tell. */
+/** The fixed current time in tests, shortly after the timestamps that the fake services return. */
 const NOW_MS = Date.parse('2026-01-02T03:04:15.000Z');
 
-/** Runs the command within this process, at a terminal of its own. */
+/** Runs a command line and returns its exit status, output and prompts. */
 export const runCommand = async (args: readonly string[], options: CommandOptions = {}): Promise<CommandResult> => {
   let out = '';
   let err = '';
@@ -52,14 +56,14 @@ export const runCommand = async (args: readonly string[], options: CommandOption
       err += text;
     },
     isOutTty: options.isOutTty === true,
-    canAsk: options.answer !== undefined,
+    isInteractive: options.answer !== undefined,
     hasColor: options.hasColor === true,
     columns: options.columns ?? null,
-    ask: async (question) => {
+    prompt: async (question) => {
       questions.push(question);
       return options.answer ?? '';
     },
-    askSecret: async (question) => {
+    promptSecret: async (question) => {
       questions.push(question);
       return options.answer ?? '';
     },

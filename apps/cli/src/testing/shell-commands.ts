@@ -1,27 +1,34 @@
-/** Command lines as a shell would split them: enough of its grammar for what stands in documents. */
+/**
+ * Splits shell scripts into commands, so that tests can check the commands in the documentation. Only the shell syntax
+ * that the documentation uses is supported.
+ */
 
+/** A simple command. `words` holds the program name and its arguments, without quotes. */
 export type ShellCommand = {
-  /** NAME=value before the command. */
+  /** The `NAME=value` assignments before the command. */
   readonly variables: Readonly<Record<string, string>>;
   readonly words: readonly string[];
 };
 
-/** Quotes, `$(…)` and `<(…)` as one; then what ends a command, redirects, blanks, and all else. */
+/**
+ * Matches one token: a quoted string, substitution or escape (`part`), a comment, a command separator (`end`), a
+ * redirection, whitespace (`blank`) or plain text.
+ */
 const TOKEN =
   /(?<part>'[^']*'|"(?:\\[\s\S]|[^"\\])*"|[$<]\((?:'[^']*'|"[^"]*"|[^()'"])*\)|\\[^\n])|(?<comment>(?<=^|\s)#.*)|(?<end>\n|&&|\|\|?|;)|(?<redirect>[0-9]*[<>]+&?)|(?<blank>\\\n|[^\S\n]+)|(?<plain>[^\s'"\\;|<>&$]+|[\s\S])/gm;
-const WITHIN = /[$<]\(((?:'[^']*'|"[^"]*"|[^()'"])*)\)/g;
-/** Words after which another command follows. */
-const LEADS = new Set(['sudo', 'until', 'while', 'if', 'then', 'do', 'else', '!', '{', '(', 'exec']);
+const SUBSTITUTION = /[$<]\(((?:'[^']*'|"[^"]*"|[^()'"])*)\)/g;
+/** Keywords and wrappers that are followed by the actual command. */
+const COMMAND_PREFIXES = new Set(['sudo', 'until', 'while', 'if', 'then', 'do', 'else', '!', '{', '(', 'exec']);
 
-/** Every simple command of a script, those within `$(…)` too. */
-export const shellCommandsOf = (script: string): readonly ShellCommand[] => {
+/** Returns every simple command of a script, including those in `$(…)` and `<(…)`. */
+export const parseShellCommands = (script: string): readonly ShellCommand[] => {
   const commands: string[][] = [[]];
-  const within: ShellCommand[] = [];
+  const nestedCommands: ShellCommand[] = [];
   let word: string | null = null;
-  let isTarget = false;
+  let isRedirectTarget = false;
   const endWord = (): void => {
-    if (word !== null && !isTarget) commands.at(-1)?.push(word);
-    if (word !== null) isTarget = false;
+    if (word !== null && !isRedirectTarget) commands.at(-1)?.push(word);
+    if (word !== null) isRedirectTarget = false;
     word = null;
   };
   for (const { groups = {} } of script.matchAll(TOKEN)) {
@@ -29,25 +36,25 @@ export const shellCommandsOf = (script: string): readonly ShellCommand[] => {
     if (comment !== undefined) continue;
     if (end !== undefined || redirect !== undefined || blank !== undefined) endWord();
     if (end !== undefined) commands.push([]);
-    if (redirect !== undefined) isTarget = true;
+    if (redirect !== undefined) isRedirectTarget = true;
     if (part !== undefined && !part.startsWith("'"))
-      within.push(...[...part.matchAll(WITHIN)].flatMap(([, inner = '']) => shellCommandsOf(inner)));
+      nestedCommands.push(...[...part.matchAll(SUBSTITUTION)].flatMap(([, inner = '']) => parseShellCommands(inner)));
     if (part !== undefined || plain !== undefined) word = (word ?? '') + (plain ?? unquote(part ?? ''));
   }
   endWord();
-  return [...commands.map(toCommand), ...within].filter(
+  return [...commands.map(toCommand), ...nestedCommands].filter(
     ({ words, variables }) => words.length > 0 || Object.keys(variables).length > 0,
   );
 };
 
 const unquote = (part: string): string => (/^['"]/.test(part) ? part.slice(1, -1) : part);
 
-const toCommand = (all: readonly string[]): ShellCommand => {
+const toCommand = (tokens: readonly string[]): ShellCommand => {
   const variables: Record<string, string> = {};
-  const words = [...all];
+  const words = [...tokens];
   while (words.length > 0) {
     const [, name, value = ''] = /^([A-Za-z_]+)=([\s\S]*)$/.exec(words[0] ?? '') ?? [];
-    if (name === undefined && !LEADS.has(words[0] ?? '')) break;
+    if (name === undefined && !COMMAND_PREFIXES.has(words[0] ?? '')) break;
     if (name !== undefined) variables[name] = value;
     words.shift();
   }

@@ -1,26 +1,34 @@
+// Connects `quorate vm console` to a VM's console over a WebSocket.
+
 import { text } from 'node:stream/consumers';
-import { CONSOLE_PING_MS, inMessages, readClose } from '@quorate/client/console-socket';
-import { refusalOf, unreachable } from '@quorate/client/exchange';
-import { readJson } from '@quorate/client/read-answer';
+import { CONSOLE_PING_MS, parseCloseError, splitIntoMessages } from '@quorate/client/console-socket';
+import { toResponseError, unreachableError } from '@quorate/client/exchange';
+import { tryParseJson } from '@quorate/client/parse-response';
 import type { Route } from './node-fetch';
 
-const HANDSHAKE_MS = 10_000;
-/** A replica that has sent no ping for so long is frozen, or cut off. */
-const SILENCE_MS = 2.5 * CONSOLE_PING_MS;
+const HANDSHAKE_TIMEOUT_MS = 10_000;
+/** A replica that sends no ping for this long is considered frozen or unreachable. */
+const PING_TIMEOUT_MS = 2.5 * CONSOLE_PING_MS;
 
-export type ConsoleEnds = {
+/** The callbacks and the abort signal of a console connection. */
+export type ConsoleHandlers = {
   readonly signal: AbortSignal;
-  /** It is open: `send` takes what is typed. */
+  /** Called when the console is open. `send` transmits keystrokes to the VM. */
   readonly onOpen: (send: (bytes: Uint8Array) => void) => void;
-  /** More comes when this has resolved. */
+  /** Receives console output. Reading is paused until the returned promise resolves. */
   readonly onBytes: (bytes: Buffer) => Promise<void>;
 };
 
-/** Holds the WebSocket of a console until the node ends it. Throws what the replica refuses or ends it with, DAEMON_UNREACHABLE, and the signal's reason. */
-export const holdConsole = async (
+/**
+ * Opens the console's WebSocket and resolves when the server closes it normally.
+ *
+ * @throws The error with which the replica rejects or closes the connection, `DAEMON_UNREACHABLE` if the connection is
+ *   lost, or the signal's reason.
+ */
+export const attachConsole = async (
   { url, origin, options }: Route,
   protocols: readonly string[],
-  { signal, onOpen, onBytes }: ConsoleEnds,
+  { signal, onOpen, onBytes }: ConsoleHandlers,
 ): Promise<void> => {
   const { WebSocket } = await import('ws');
   signal.throwIfAborted();
@@ -28,27 +36,30 @@ export const holdConsole = async (
   const address = socketPath === undefined ? url : `ws+unix:${socketPath}:${url.slice(new URL(url).origin.length)}`;
   const socket = new WebSocket(address, [...protocols], {
     ...(options as object),
-    handshakeTimeout: HANDSHAKE_MS,
+    handshakeTimeout: HANDSHAKE_TIMEOUT_MS,
     perMessageDeflate: false,
   });
-  const silence = setTimeout(() => (socket.isPaused ? silence.refresh() : socket.terminate()), SILENCE_MS);
-  const leave = (): void => socket.terminate();
-  signal.addEventListener('abort', leave, { once: true });
+  const pingTimer = setTimeout(() => (socket.isPaused ? pingTimer.refresh() : socket.terminate()), PING_TIMEOUT_MS);
+  const disconnect = (): void => socket.terminate();
+  signal.addEventListener('abort', disconnect, { once: true });
   try {
     await new Promise<void>((resolve, reject) => {
-      socket.on('error', (cause) => reject(unreachable(origin, 'connection lost', cause)));
-      socket.once('unexpected-response', (_request, answer) => {
-        text(answer).then(
-          (body) => reject(refusalOf(new Response(body, { status: answer.statusCode ?? 502 }), readJson(body), origin)),
+      socket.on('error', (cause) => reject(unreachableError(origin, 'connection lost', cause)));
+      socket.once('unexpected-response', (_request, response) => {
+        text(response).then(
+          (body) =>
+            reject(
+              toResponseError(new Response(body, { status: response.statusCode ?? 502 }), tryParseJson(body), origin),
+            ),
           reject,
         );
       });
       socket.once('open', () =>
         onOpen((bytes) => {
-          for (const message of inMessages(bytes)) socket.send(message);
+          for (const message of splitIntoMessages(bytes)) socket.send(message);
         }),
       );
-      socket.on('ping', () => silence.refresh());
+      socket.on('ping', () => pingTimer.refresh());
       socket.on('message', (bytes: Buffer) => {
         socket.pause();
         onBytes(bytes).then(() => socket.resume(), reject);
@@ -56,15 +67,15 @@ export const holdConsole = async (
       socket.once('close', (status, reason) =>
         status === 1_000
           ? resolve()
-          : reject(readClose(status, String(reason)) ?? unreachable(origin, 'connection lost')),
+          : reject(parseCloseError(status, String(reason)) ?? unreachableError(origin, 'connection lost')),
       );
     });
   } catch (error) {
     signal.throwIfAborted();
     throw error;
   } finally {
-    clearTimeout(silence);
-    signal.removeEventListener('abort', leave);
-    leave();
+    clearTimeout(pingTimer);
+    signal.removeEventListener('abort', disconnect);
+    disconnect();
   }
 };

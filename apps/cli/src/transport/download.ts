@@ -1,37 +1,41 @@
-import { refusalOf, unreachable } from '@quorate/client/exchange';
+import { toResponseError, unreachableError } from '@quorate/client/exchange';
+import { tryParseJson } from '@quorate/client/parse-response';
 import type { ClientPorts } from '@quorate/client/ports';
-import { readJson } from '@quorate/client/read-answer';
 
-/** A long answer, piece by piece. Throws what the replica refuses with, and DAEMON_UNREACHABLE when the connection breaks off before its end. */
+/**
+ * Streams the body of a GET request to a replica, starting at the byte `offset`.
+ *
+ * @throws AppError from the replica's error response, or `DAEMON_UNREACHABLE` if the connection is lost early.
+ */
 export async function* download(
   fetch: ClientPorts['fetch'],
-  from: {
+  request: {
     readonly url: string;
     readonly path: string;
-    readonly first?: number;
+    readonly offset?: number;
     readonly token: string | null;
     readonly signal: AbortSignal;
   },
 ): AsyncGenerator<Buffer> {
-  const { url, path, first = 0, token, signal } = from;
+  const { url, path, offset = 0, token, signal } = request;
   const headers = {
     ...(token === null ? {} : { authorization: `Bearer ${token}` }),
-    ...(first === 0 ? {} : { range: `bytes=${first}-` }),
+    ...(offset === 0 ? {} : { range: `bytes=${offset}-` }),
   };
   const response = await fetch(url + path, { headers, signal });
-  if (!response.ok || response.body === null) throw refusalOf(response, readJson(await response.text()), url);
+  if (!response.ok || response.body === null) throw toResponseError(response, tryParseJson(await response.text()), url);
   const reader = response.body.getReader();
   try {
     for (;;) {
-      const part = await reader.read();
-      if (part.done) return;
-      yield Buffer.from(part.value);
+      const chunk = await reader.read();
+      if (chunk.done) return;
+      yield Buffer.from(chunk.value);
     }
   } catch (cause) {
     signal.throwIfAborted();
-    throw unreachable(url, 'connection lost', cause);
+    throw unreachableError(url, 'connection lost', cause);
   } finally {
-    // It may be broken already; there is nobody to tell.
+    // Canceling fails if the stream is already broken, which is harmless here.
     void reader.cancel().catch(() => undefined);
   }
 }

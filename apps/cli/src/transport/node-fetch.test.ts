@@ -1,3 +1,6 @@
+// Tests the CLI's failover between endpoints, using the daemon's HTTP API with fake services, and stub servers that
+// misbehave.
+
 import http from 'node:http';
 import type { AddressInfo } from 'node:net';
 import net from 'node:net';
@@ -15,7 +18,7 @@ afterEach(async () => {
   await Promise.all(closers.splice(0).map((close) => close()));
 });
 
-const serve = async (part: Partial<PublicServerDeps> = {}) => {
+const serve = async (overrides: Partial<PublicServerDeps> = {}) => {
   const fake = fakeServices();
   const server = await createPublicServer({
     services: () => fake,
@@ -23,17 +26,17 @@ const serve = async (part: Partial<PublicServerDeps> = {}) => {
     certificate: null,
     dashboardDir: null,
     behindProxy: false,
-    ...part,
+    ...overrides,
   });
   closers.push(() => server.close({ graceMs: 100 }));
   return { url: (await server.listen({ host: HOST, port: 0 })).url, fake, close: () => server.close({ graceMs: 100 }) };
 };
-/** Accepts, reads, and answers as told, counting the requests. */
-const stub = async (answer: (request: http.IncomingMessage, response: http.ServerResponse) => void) => {
+/** Starts an HTTP server that records each request and passes it to `handle`. */
+const stub = async (handle: (request: http.IncomingMessage, response: http.ServerResponse) => void) => {
   const seen: string[] = [];
   const server = http.createServer((request, response) => {
     seen.push(`${request.method} ${request.url}`);
-    answer(request, response);
+    handle(request, response);
   });
   await new Promise<void>((resolve) => server.listen(0, HOST, resolve));
   closers.push(
@@ -45,7 +48,7 @@ const stub = async (answer: (request: http.IncomingMessage, response: http.Serve
   );
   return { url: `http://${HOST}:${(server.address() as AddressInfo).port}`, seen };
 };
-/** An address where nobody listens. */
+/** Returns a URL on which no server listens. */
 const deadUrl = async (): Promise<string> => {
   const server = net.createServer();
   await new Promise<void>((resolve) => server.listen(0, HOST, resolve));
@@ -56,20 +59,20 @@ const deadUrl = async (): Promise<string> => {
 const quorate = (endpoints: readonly string[], args: readonly string[], options = {}) =>
   runCommand(['--endpoint', endpoints.join(','), '--token', ADMIN_TOKEN, ...args], options);
 
-describe('reads', () => {
-  it('go on to the next endpoint when one refuses, hangs up, is no replica or cannot serve', async () => {
+describe('read requests', () => {
+  it('fail over if an endpoint refuses the connection, hangs up, is not a replica or is starting', async () => {
     const starting = await serve({ services: () => null });
     const hangsUp = await stub((request) => request.socket.destroy());
-    const unhelpful = await stub((_request, response) => response.writeHead(502).end('<html>'));
+    const badGateway = await stub((_request, response) => response.writeHead(502).end('<html>'));
     const good = await serve();
     const { status, out } = await quorate(
-      [await deadUrl(), hangsUp.url, unhelpful.url, starting.url, good.url],
+      [await deadUrl(), hangsUp.url, badGateway.url, starting.url, good.url],
       ['cluster', 'member', 'list'],
     );
     expect([status, out]).toEqual([0, expect.stringContaining('quorum: 3 of 3')]);
   });
 
-  it('do not go on when the answer would be the same anywhere', async () => {
+  it('do not fail over after an authentication error', async () => {
     const first = await serve();
     const second = await stub(() => undefined);
     const { status, err } = await runCommand([
@@ -84,25 +87,27 @@ describe('reads', () => {
     expect(second.seen).toEqual([]);
   });
 
-  it('tell what a replica said rather than that others were silent, and name all when all were silent', async () => {
+  it("prefer a replica's error to connection errors, and list all endpoints if none responds", async () => {
     const fake = fakeServices();
-    const refuses = () => {
+    const throwNoQuorum = () => {
       throw new AppError('NO_QUORUM', { message: '1 of 3 voters answers' });
     };
-    const noQuorum = await serve({ services: () => ({ ...fake, cluster: { ...fake.cluster, members: refuses } }) });
-    const spoken = await quorate([await deadUrl(), noQuorum.url], ['cluster', 'member', 'list']);
-    expect([spoken.status, spoken.err]).toEqual([
+    const noQuorum = await serve({
+      services: () => ({ ...fake, cluster: { ...fake.cluster, members: throwNoQuorum } }),
+    });
+    const withResponse = await quorate([await deadUrl(), noQuorum.url], ['cluster', 'member', 'list']);
+    expect([withResponse.status, withResponse.err]).toEqual([
       75,
       expect.stringContaining('error NO_QUORUM: 1 of 3 voters answers'),
     ]);
     const dead = [await deadUrl(), await deadUrl()];
-    const silent = await quorate(dead, ['cluster', 'member', 'list']);
-    expect(silent.status).toBe(69);
-    for (const url of dead) expect(silent.err).toContain(url);
-    expect(silent.err).toContain('(refused)');
+    const withoutResponse = await quorate(dead, ['cluster', 'member', 'list']);
+    expect(withoutResponse.status).toBe(69);
+    for (const url of dead) expect(withoutResponse.err).toContain(url);
+    expect(withoutResponse.err).toContain('(refused)');
   });
 
-  it('say so when the answer is of a form that this version does not know', async () => {
+  it('report a response that this version cannot parse', async () => {
     const newer = await stub((_request, response) =>
       response
         .writeHead(200, { 'content-type': 'application/json' })
@@ -113,8 +118,8 @@ describe('reads', () => {
   });
 });
 
-describe('changes', () => {
-  it('go on to the next endpoint when the one before has not seen them', async () => {
+describe('write requests', () => {
+  it('fail over if an endpoint did not process them', async () => {
     const starting = await serve({ services: () => null });
     const good = await serve();
     const { status } = await quorate(
@@ -127,54 +132,54 @@ describe('changes', () => {
   it.each([
     ['hangs up', (request: http.IncomingMessage) => void request.socket.destroy()],
     [
-      'answers like no replica',
+      'returns a non-Quorate response',
       (_request: http.IncomingMessage, response: http.ServerResponse) => void response.writeHead(503).end('busy'),
     ],
-  ])('are repeated with the same idempotency key when an endpoint %s after it has got them', async (_name, answer) => {
+  ])('are retried with the same idempotency key if an endpoint %s after receiving them', async (_name, handle) => {
     const keys: unknown[] = [];
-    const doubtful = await stub((request, response) => {
+    const faulty = await stub((request, response) => {
       if (request.method === 'POST') keys.push(request.headers['idempotency-key']);
-      answer(request, response);
+      handle(request, response);
     });
     const fake = fakeServices();
-    const run: typeof fake.mutations.run = (mutation, act) => {
+    const run: typeof fake.mutations.run = (mutation, action) => {
       keys.push(mutation.key);
-      return fake.mutations.run(mutation, act);
+      return fake.mutations.run(mutation, action);
     };
     const good = await serve({ services: () => ({ ...fake, mutations: { ...fake.mutations, run } }) });
-    const { status } = await quorate([doubtful.url, good.url], ['cluster', 'join-token', 'revoke', 'tok-1']);
+    const { status } = await quorate([faulty.url, good.url], ['cluster', 'join-token', 'revoke', 'tok-1']);
     expect([status, fake.calls]).toMatchObject([0, [{ name: 'revoke' }]]);
     expect(keys).toEqual([expect.stringMatching(/^[0-9a-f]{32}$/), keys[0]]);
   });
 });
 
 describe('a watch', () => {
-  it('moves to another replica when its own stops, says so once, and repeats nothing', async () => {
+  it('fails over when its replica stops, reports that once, and repeats no output', async () => {
     const first = await serve();
     const second = await serve();
     const stop = new AbortController();
-    const moveOver = async () => {
+    const failOver = async () => {
       await first.close();
       while (second.fake.watchers() === 0) await new Promise((resolve) => setTimeout(resolve, 10));
       second.fake.publish(clusterStatus({ members: [member('n1')] }));
     };
-    let moving: Promise<void> | null = null;
+    let failover: Promise<void> | null = null;
     const onOut = (all: string) => {
-      const pictures = all.split('ID    NAME').length - 1;
-      if (pictures === 1) moving ??= moveOver();
-      if (pictures === 2) stop.abort();
+      const tablesPrinted = all.split('ID    NAME').length - 1;
+      if (tablesPrinted === 1) failover ??= failOver();
+      if (tablesPrinted === 2) stop.abort();
     };
     const { status, err } = await quorate([first.url, second.url], ['cluster', 'member', 'list', '--watch'], {
       signal: stop.signal,
       onOut,
     });
-    await moving;
+    await failover;
     expect(status).toBe(130);
     expect(err.match(/Connection lost/g)).toHaveLength(1);
     expect(err).toContain('STOPPING');
   });
 
-  it('gives up at once on what no other replica would answer differently', async () => {
+  it('exits immediately after an authentication error', async () => {
     const { url } = await serve();
     const { status, err } = await runCommand([
       '--endpoint',
@@ -189,8 +194,8 @@ describe('a watch', () => {
   });
 });
 
-describe('what is sent', () => {
-  it('carries the token in its header only', async () => {
+describe('the API token', () => {
+  it('is sent only in the Authorization header', async () => {
     const requests: http.IncomingMessage[] = [];
     const spy = await stub((request, response) => {
       requests.push(request);

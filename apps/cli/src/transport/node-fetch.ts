@@ -1,6 +1,7 @@
 /**
- * The shared client's way out of this process: HTTP and TLS by Node itself, because `fetch` can neither be told whom to trust nor reach an admin
- * socket. It sends nothing before the other end has proven who it is, and nothing unencrypted beyond this host.
+ * Implements `fetch` for the API client on top of Node's HTTP and TLS modules, because the built-in `fetch` accepts
+ * neither a custom CA nor a Unix socket. No request is sent before the server's certificate is verified, and plain HTTP
+ * is allowed only on this host.
  */
 
 import type http from 'node:http';
@@ -9,35 +10,43 @@ import type { FetchInit } from '@quorate/client/ports';
 import { isLoopbackHost } from '@quorate/core/config/address';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { type StreamedBody, sendHttp } from '@quorate/kit/http-send';
-import { socketFailure } from '@quorate/kit/socket-failure';
+import { classifySocketError } from '@quorate/kit/socket-failure';
 import { SOCKET_SCHEME } from './target';
-import type { Trust } from './trust';
+import type { TlsOptionsResolver } from './trust';
 
-/** Health routes are those of the public listener; a socket that answers anything at all is alive. */
+/**
+ * Only the public listener serves these routes. On an admin socket, any response to another route counts as healthy.
+ */
 const HEALTH_ROUTES: ReadonlySet<string> = new Set(['/healthz', '/readyz']);
 const SOCKET_HEALTH_ROUTE = '/local/state';
-/** Answers that must not have a body. */
-const BODILESS: ReadonlySet<number> = new Set([204, 205, 304]);
+/** The HTTP statuses for which a `Response` must not have a body. */
+const STATUSES_WITHOUT_BODY: ReadonlySet<number> = new Set([204, 205, 304]);
 
 type NodeFetchInit = Omit<FetchInit, 'body'> & { readonly body?: string | StreamedBody };
+/** A `fetch` function that also accepts a streamed request body. */
 export type NodeFetch = (address: string, init: NodeFetchInit) => Promise<Response>;
 
-/** `socketPath`: the one admin socket that may be asked; null: none. Throws AppError, DAEMON_UNREACHABLE (data.reason: a SocketFailure) among them. */
+/**
+ * Creates the `fetch` function. It throws `DAEMON_UNREACHABLE` for network failures, with a `SocketFailure` in
+ * `data.reason`.
+ *
+ * @param socketPath - The only admin socket that requests may use, or null for none.
+ */
 export const createNodeFetch =
-  (trust: Trust, socketPath: string | null): NodeFetch =>
+  (trust: TlsOptionsResolver, socketPath: string | null): NodeFetch =>
   async (address, init) => {
     init.signal?.throwIfAborted();
     const { method = 'GET', headers, body, signal = new AbortController().signal } = init;
-    const route = await routeTo(trust, socketPath, { address, signal });
+    const route = await resolveRoute(trust, socketPath, { address, signal });
     try {
-      return responseOf(
+      return toResponse(
         await sendHttp({ url: route.url, headers, body, options: { ...route.options, method, signal } }),
         route.isHealth,
       );
     } catch (cause) {
       signal.throwIfAborted();
       if (isAppError(cause)) throw cause;
-      const reason = socketFailure(cause);
+      const reason = classifySocketError(cause);
       throw new AppError('DAEMON_UNREACHABLE', {
         message: `no response from ${route.origin} (${reason})`,
         cause,
@@ -46,9 +55,13 @@ export const createNodeFetch =
     }
   };
 
-/** Where a request goes, and whom it trusts there. */
-export const routeTo = async (
-  trust: Trust,
+/**
+ * Resolves an address to the URL and the socket or TLS options for a request.
+ *
+ * @throws AppError `INVALID_INPUT` for plain HTTP to another host.
+ */
+export const resolveRoute = async (
+  trust: TlsOptionsResolver,
   socketPath: string | null,
   { address, signal }: { address: string; signal: AbortSignal },
 ): Promise<Route> =>
@@ -56,12 +69,13 @@ export const routeTo = async (
     ? routeToSocket(socketPath, address)
     : routeToUrl(trust, address, signal);
 
+/** The URL and connection options for one request. */
 export type Route = {
   readonly url: string;
-  /** How it is named in messages. */
+  /** The server's name in error messages. */
   readonly origin: string;
   readonly options: https.RequestOptions;
-  /** A question to a socket whether it lives: any answer will do. */
+  /** True for a health check on an admin socket, where any response counts as success. */
   readonly isHealth: boolean;
 };
 
@@ -76,11 +90,11 @@ const routeToSocket = (socketPath: string, address: string): Route => {
   };
 };
 
-const routeToUrl = async (trust: Trust, address: string, signal: AbortSignal): Promise<Route> => {
+const routeToUrl = async (trust: TlsOptionsResolver, address: string, signal: AbortSignal): Promise<Route> => {
   const url = new URL(address);
   if (url.protocol === 'https:')
     return { url: address, origin: url.origin, options: await trust(url, signal), isHealth: false };
-  // Endpoints that were named have been checked; this holds for those that the cluster told.
+  // Endpoints from the user were validated earlier. This check also covers URLs that the cluster reported.
   if (url.protocol === 'http:' && isLoopbackHost(url.hostname))
     return { url: address, origin: url.origin, options: {}, isHealth: false };
   throw new AppError('INVALID_INPUT', {
@@ -88,16 +102,16 @@ const routeToUrl = async (trust: Trust, address: string, signal: AbortSignal): P
   });
 };
 
-const responseOf = (incoming: http.IncomingMessage, isHealth: boolean): Response => {
+const toResponse = (incoming: http.IncomingMessage, isHealth: boolean): Response => {
   const status = isHealth ? 200 : (incoming.statusCode ?? 502);
   const headers = new Headers();
   for (const [name, value] of Object.entries(incoming.headers))
     if (value !== undefined) headers.set(name, String(value));
-  if (BODILESS.has(status)) incoming.resume();
-  return new Response(BODILESS.has(status) ? null : streamOf(incoming), { status, headers });
+  if (STATUSES_WITHOUT_BODY.has(status)) incoming.resume();
+  return new Response(STATUSES_WITHOUT_BODY.has(status) ? null : toReadableStream(incoming), { status, headers });
 };
 
-const streamOf = (incoming: http.IncomingMessage): ReadableStream<Uint8Array> => {
+const toReadableStream = (incoming: http.IncomingMessage): ReadableStream<Uint8Array> => {
   const chunks = (incoming as AsyncIterable<Buffer>)[Symbol.asyncIterator]();
   return new ReadableStream<Uint8Array>({
     pull: async (controller) => {

@@ -1,3 +1,5 @@
+// Tests endpoint selection and TLS verification against the daemon's HTTPS API with a test CA and fake services.
+
 import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -36,38 +38,44 @@ afterAll(async () => {
   await rm(directory, { recursive: true, force: true });
 });
 
-const status = (args: readonly string[], env: Record<string, string> = {}) =>
+const runStatus = (args: readonly string[], env: Record<string, string> = {}) =>
   runCommand([...args, 'cluster', 'status', '--json'], { env: { QUORATE_TOKEN: ADMIN_TOKEN, ...env } });
-const codeOf = (result: { err: string }) => (JSON.parse(result.err) as { code: string }).code;
+const errorCode = (result: { err: string }) => (JSON.parse(result.err) as { code: string }).code;
 
 describe('an https endpoint', () => {
-  it('is trusted by the fingerprint of its CA, by its CA file, and not without', async () => {
-    expect((await status(['--endpoint', url, '--ca-fingerprint', pki.ca.fingerprint])).status).toBe(0);
+  it('is trusted only with the CA fingerprint or the CA file', async () => {
+    expect((await runStatus(['--endpoint', url, '--ca-fingerprint', pki.ca.fingerprint])).status).toBe(0);
     expect(
-      (await status(['--endpoint', url, '--ca-fingerprint', pki.ca.fingerprint.toUpperCase().replace('SHA256:', '')]))
-        .status,
+      (
+        await runStatus([
+          '--endpoint',
+          url,
+          '--ca-fingerprint',
+          pki.ca.fingerprint.toUpperCase().replace('SHA256:', ''),
+        ])
+      ).status,
     ).toBe(0);
-    expect((await status(['--endpoint', url, '--ca-file', path.join(directory, 'ca.crt')])).status).toBe(0);
-    const untrusted = await status(['--endpoint', url]);
+    expect((await runStatus(['--endpoint', url, '--ca-file', path.join(directory, 'ca.crt')])).status).toBe(0);
+    const untrusted = await runStatus(['--endpoint', url]);
     expect([untrusted.status, JSON.parse(untrusted.err)]).toMatchObject([
       69,
       { code: 'DAEMON_UNREACHABLE', hint: expect.stringContaining('--ca-fingerprint') },
     ]);
   });
 
-  it('is refused when it presents another CA: the token is not sent, and no other endpoint is asked', async () => {
-    const refused = await status(['--endpoint', `${url},${url}`, '--ca-fingerprint', `sha256:${'0'.repeat(64)}`]);
-    expect([refused.status, codeOf(refused)]).toEqual([77, 'JOIN_FINGERPRINT_MISMATCH']);
+  it('is rejected if it presents a different CA', async () => {
+    const rejected = await runStatus(['--endpoint', `${url},${url}`, '--ca-fingerprint', `sha256:${'0'.repeat(64)}`]);
+    expect([rejected.status, errorCode(rejected)]).toEqual([77, 'JOIN_FINGERPRINT_MISMATCH']);
     const foreign = await createTestPki();
     await writeFile(path.join(directory, 'foreign.crt'), foreign.ca.certPem);
-    expect(codeOf(await status(['--endpoint', url, '--ca-file', path.join(directory, 'foreign.crt')]))).toBe(
+    expect(errorCode(await runStatus(['--endpoint', url, '--ca-file', path.join(directory, 'foreign.crt')]))).toBe(
       'DAEMON_UNREACHABLE',
     );
   });
 
-  it('may be silent: the next one is asked for its CA then', async () => {
+  it('is skipped if it is unreachable, and the CA is fetched from the next endpoint', async () => {
     expect(
-      (await status(['--endpoint', `https://127.0.23.6:1,${url}`, '--ca-fingerprint', pki.ca.fingerprint])).status,
+      (await runStatus(['--endpoint', `https://127.0.23.6:1,${url}`, '--ca-fingerprint', pki.ca.fingerprint])).status,
     ).toBe(0);
   });
 
@@ -79,48 +87,48 @@ describe('an https endpoint', () => {
     [['--token-file', '/nowhere/token'], 'cannot read the token file'],
     [['--token', 'two words'], 'contains invalid characters'],
     [['--token', 'a\r\nx-evil: 1'], 'contains invalid characters'],
-  ])('needs sound options, not %s', async (args, why) => {
-    const { status: exit, err } = await status(['--endpoint', url, ...args]);
-    expect([exit, err]).toEqual([64, expect.stringContaining(why)]);
+  ])('rejects the invalid options %s', async (args, message) => {
+    const { status: exit, err } = await runStatus(['--endpoint', url, ...args]);
+    expect([exit, err]).toEqual([64, expect.stringContaining(message)]);
   });
 
-  it('needs a token, from a flag, a file or the environment', async () => {
+  it('requires a token from an option, a file or the environment', async () => {
     const pin = ['--endpoint', url, '--ca-fingerprint', pki.ca.fingerprint];
-    expect((await status([...pin, '--token-file', path.join(directory, 'token')], { QUORATE_TOKEN: '' })).status).toBe(
-      0,
-    );
-    expect((await status([...pin, '--token', ADMIN_TOKEN], { QUORATE_TOKEN: 'wrong' })).status).toBe(0);
-    const none = await status(pin, { QUORATE_TOKEN: '' });
-    expect([none.status, codeOf(none)]).toEqual([77, 'UNAUTHENTICATED']);
+    expect(
+      (await runStatus([...pin, '--token-file', path.join(directory, 'token')], { QUORATE_TOKEN: '' })).status,
+    ).toBe(0);
+    expect((await runStatus([...pin, '--token', ADMIN_TOKEN], { QUORATE_TOKEN: 'wrong' })).status).toBe(0);
+    const none = await runStatus(pin, { QUORATE_TOKEN: '' });
+    expect([none.status, errorCode(none)]).toEqual([77, 'UNAUTHENTICATED']);
   });
 
-  it('may come from the environment', async () => {
+  it('can be set in the environment', async () => {
     for (const name of ['QUORATE_ENDPOINTS', 'QUORATE_ENDPOINT'])
-      expect((await status(['--ca-fingerprint', pki.ca.fingerprint], { [name]: url })).status).toBe(0);
+      expect((await runStatus(['--ca-fingerprint', pki.ca.fingerprint], { [name]: url })).status).toBe(0);
   });
 });
 
-describe('the choice of targets', () => {
-  it('takes what is named before what is there, and the first socket that this user may use', async () => {
+describe('chooseTargets', () => {
+  it('prefers explicit targets, and otherwise uses the first accessible socket', async () => {
     const usable = path.join(directory, 'usable');
     await writeFile(usable, '');
     await chmod(usable, 0o600);
-    const found = [path.join(directory, 'missing'), usable];
-    expect(await chooseTargets({ socket: undefined, endpoints: undefined }, found)).toEqual([
+    const defaultSockets = [path.join(directory, 'missing'), usable];
+    expect(await chooseTargets({ socket: undefined, endpoints: undefined }, defaultSockets)).toEqual([
       { kind: 'socket', path: usable },
     ]);
-    expect(await chooseTargets({ socket: '/s', endpoints: undefined }, found)).toEqual([
+    expect(await chooseTargets({ socket: '/s', endpoints: undefined }, defaultSockets)).toEqual([
       { kind: 'socket', path: '/s' },
     ]);
     expect(
       await chooseTargets(
         { socket: undefined, endpoints: 'https://a:8080, http://127.0.0.1:8080 http://[::1]:1' },
-        found,
+        defaultSockets,
       ),
     ).toMatchObject([{ kind: 'endpoint' }, {}, {}]);
   });
 
-  it('says what to do when there is nothing', async () => {
+  it('suggests options if no target is available', async () => {
     const { status: exit, err } = await runCommand(['cluster', 'status']);
     expect([exit, err]).toEqual([69, expect.stringContaining('--endpoint https://HOST:8080 --token-file FILE')]);
   });
@@ -133,13 +141,13 @@ describe('the choice of targets', () => {
     'http://10.0.0.10:8080',
     'http://replica.example:8080',
     ' , ',
-  ])('refuses the endpoint "%s"', async (endpoint) => {
+  ])('rejects the endpoint "%s"', async (endpoint) => {
     await expect(chooseTargets({ socket: undefined, endpoints: endpoint }, [])).rejects.toMatchObject({
       code: 'INVALID_INPUT',
     });
   });
 
-  it('refuses to guess between a socket and an endpoint', async () => {
+  it('rejects a socket combined with an endpoint', async () => {
     await expect(chooseTargets({ socket: '/s', endpoints: 'https://a:8080' }, [])).rejects.toMatchObject({
       code: 'INVALID_INPUT',
     });

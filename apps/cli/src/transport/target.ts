@@ -1,37 +1,42 @@
+// Parses and validates the addresses that the CLI connects to: either replica URLs or a local admin socket.
+
 import { constants } from 'node:fs';
 import { access } from 'node:fs/promises';
 import path from 'node:path';
-import { addressOf } from '@quorate/client/endpoints';
+import { normalizeEndpointUrl } from '@quorate/client/endpoints';
 import { isLoopbackHost } from '@quorate/core/config/address';
 import { AppError } from '@quorate/core/errors/app-error';
 
-/** Where a replica can be asked. */
+/** An address at which a replica serves the API. */
 export type Target =
   | { readonly kind: 'socket'; readonly path: string }
   | { readonly kind: 'endpoint'; readonly url: URL };
 
-/** Before the path of an admin socket, in the list of endpoints of the shared client. */
+/** The prefix that marks an admin socket in the API client's list of endpoints. */
 export const SOCKET_SCHEME = 'unix:';
 
-/** A target as the shared client takes it. */
-export const endpointOf = (target: Target): string =>
+/** Converts a target to the endpoint string that the API client expects. */
+export const toEndpoint = (target: Target): string =>
   target.kind === 'socket'
     ? `${SOCKET_SCHEME}${path.resolve(target.path)}`
-    : (addressOf(target.url.href) ?? target.url.origin);
+    : (normalizeEndpointUrl(target.url.href) ?? target.url.origin);
 
-/** Where the admin socket of an installed replica lies: of root's, and of one that runs as its own user. */
+/** The admin socket paths of an installed replica that runs as root, and of one that runs as its own user. */
 export const DEFAULT_SOCKETS = ['/run/quorate/admin.sock', '/var/lib/quorate/admin.sock'] as const;
 
+/** The addresses that the user specified. */
 export type TargetChoice = {
-  /** --socket. */
+  /** The value of `--socket`. */
   readonly socket: string | undefined;
-  /** --endpoint or QUORATE_ENDPOINTS; commas or blanks in between. */
+  /** The value of `--endpoint` or QUORATE_ENDPOINTS: URLs separated by commas or whitespace. */
   readonly endpoints: string | undefined;
 };
 
 /**
- * The targets to ask, in order. What was named goes before what is there: the admin socket is only the default.
- * Throws INVALID_INPUT for a URL that is none, DAEMON_UNREACHABLE when nothing was named and there is no socket for this user.
+ * Returns the targets to try, in order. If the user specified none, uses the first accessible default socket.
+ *
+ * @throws AppError `INVALID_INPUT` for an invalid URL or conflicting options, or `DAEMON_UNREACHABLE` if nothing was
+ *   specified and this user cannot access a socket.
  */
 export const chooseTargets = async (
   choice: TargetChoice,
@@ -53,7 +58,7 @@ export const chooseTargets = async (
   });
 };
 
-/** The words of a list of endpoints. */
+/** Splits a list of endpoints at commas and whitespace. */
 export const splitEndpoints = (text: string): readonly string[] => text.split(/[\s,]+/).filter((part) => part !== '');
 
 const parseEndpoints = (text: string): readonly Target[] => {
@@ -82,11 +87,11 @@ const parseEndpoint = (text: string): URL => {
 
 const firstAccessible = async (paths: readonly string[]): Promise<string | null> => {
   for (const socket of paths) {
-    const isOurs = await access(socket, constants.R_OK | constants.W_OK).then(
+    const isAccessible = await access(socket, constants.R_OK | constants.W_OK).then(
       () => true,
       () => false,
     );
-    if (isOurs) return socket;
+    if (isAccessible) return socket;
   }
   return null;
 };

@@ -1,3 +1,5 @@
+// Decides how the CLI verifies the TLS certificates of replicas.
+
 import { readFile } from 'node:fs/promises';
 import { checkServerIdentity, type PeerCertificate } from 'node:tls';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
@@ -5,26 +7,28 @@ import type { TlsOptions } from '@quorate/kit/http-json';
 import { normalizeFingerprint } from '@quorate/pki/fingerprint';
 import { fetchPinnedCa, pinnedTlsOptions } from '@quorate/pki/pinned-tls';
 
+/** The CA that the user specified, if any. */
 export type TrustChoice = {
-  /** --ca-file: PEM. */
+  /** The value of `--ca-file`: the path of a PEM file. */
   readonly caFile: string | undefined;
-  /** --ca-fingerprint: one, or several with commas in between while one CA replaces another. */
+  /** The value of `--ca-fingerprint`. During a CA rotation, it can hold several comma-separated fingerprints. */
   readonly caFingerprint: string | undefined;
 };
 
-/** TLS settings for an endpoint; the first call may look at what it presents. */
-export type Trust = (url: URL, signal: AbortSignal) => Promise<TlsOptions>;
+/** Returns the TLS options for an endpoint. It may first connect to the endpoint to fetch the CA certificate. */
+export type TlsOptionsResolver = (url: URL, signal: AbortSignal) => Promise<TlsOptions>;
 
 /**
- * Whom to believe at the other end of https:
- * - a CA file: certificates of that CA, for the host that was asked or for any replica of the cluster
- * - a fingerprint: the CA that has it is looked up once, before anything is sent, and then trusted like a file
- * - several: any of them, looked up each time, because a replica may change from one to the other
- * - neither: what this machine trusts
+ * Creates the function that provides TLS options. The trusted CA depends on the options:
+ * - With a CA file, a certificate from that CA is accepted if it names the requested host or identifies a replica.
+ * - With one fingerprint, the matching CA is fetched once, before any request, and then used like a CA file.
+ * - With several fingerprints, the CA is fetched for every request, because a replica can switch between them.
+ * - With neither, the system's CAs are used.
  *
- * Throws INVALID_INPUT for an unreadable file or both at once, JOIN_FINGERPRINT_MISMATCH when an endpoint presents another CA.
+ * @throws AppError `INVALID_INPUT` if both options are set. The returned function throws `INVALID_INPUT` for an
+ *   unreadable file, and `JOIN_FINGERPRINT_MISMATCH` if the endpoint presents a different CA.
  */
-export const createTrust = (choice: TrustChoice): Trust => {
+export const createTlsOptionsResolver = (choice: TrustChoice): TlsOptionsResolver => {
   const { caFile, caFingerprint } = choice;
   if (caFile !== undefined && caFingerprint !== undefined) {
     throw new AppError('INVALID_INPUT', {
@@ -34,38 +38,48 @@ export const createTrust = (choice: TrustChoice): Trust => {
   }
   const pins = caFingerprint === undefined ? [] : splitPins(caFingerprint);
   if (caFingerprint !== undefined && pins.length === 0) normalizeFingerprint(caFingerprint);
-  let known: Promise<string> | null = caFile === undefined ? null : readCaFile(caFile);
+  let cachedCa: Promise<string> | null = caFile === undefined ? null : readCaFile(caFile);
   return async (url, signal) => {
-    if (known === null && pins.length === 0) return {};
-    const ca = await (known ?? lookUpAny(url, pins, signal));
-    if (pins.length === 1) known = Promise.resolve(ca);
-    return { ...pinnedTlsOptions(ca), checkServerIdentity: (host, certificate) => checkEither(ca, host, certificate) };
+    if (cachedCa === null && pins.length === 0) return {};
+    const ca = await (cachedCa ?? fetchAnyPinnedCa(url, pins, signal));
+    if (pins.length === 1) cachedCa = Promise.resolve(ca);
+    return {
+      ...pinnedTlsOptions(ca),
+      checkServerIdentity: (host, certificate) => checkHostOrReplicaIdentity(ca, host, certificate),
+    };
   };
 };
 
-/** Throws INVALID_INPUT for what is no fingerprint. */
+/** Splits and normalizes a comma-separated list of fingerprints. Throws `INVALID_INPUT` if one is malformed. */
 export const splitPins = (text: string): readonly string[] =>
   text
     .split(',')
     .filter((part) => part.trim() !== '')
     .map(normalizeFingerprint);
 
-const lookUpAny = async (url: URL, [pin = '', ...others]: readonly string[], signal: AbortSignal): Promise<string> => {
+const fetchAnyPinnedCa = async (
+  url: URL,
+  [pin = '', ...others]: readonly string[],
+  signal: AbortSignal,
+): Promise<string> => {
   try {
-    return await lookUp(url, pin, signal);
+    return await fetchCa(url, pin, signal);
   } catch (error) {
     if (others.length === 0 || !isAppError(error, 'JOIN_FINGERPRINT_MISMATCH')) throw error;
-    return lookUpAny(url, others, signal);
+    return fetchAnyPinnedCa(url, others, signal);
   }
 };
 
-/** The name that was asked for, or the role of a replica: one may be reached through a name or an address it does not know. */
-const checkEither = (ca: string, host: string, certificate: PeerCertificate): Error | undefined => {
+/**
+ * Accepts a certificate that names the requested host or identifies a replica. A replica can be reached through a name
+ * or address that its certificate does not list.
+ */
+const checkHostOrReplicaIdentity = (ca: string, host: string, certificate: PeerCertificate): Error | undefined => {
   const mismatch = checkServerIdentity(host, certificate);
   return mismatch === undefined ? undefined : pinnedTlsOptions(ca).checkServerIdentity(host, certificate);
 };
 
-const lookUp = async (url: URL, fingerprint: string, signal: AbortSignal): Promise<string> => {
+const fetchCa = async (url: URL, fingerprint: string, signal: AbortSignal): Promise<string> => {
   const host = url.hostname.replace(/^\[|\]$/g, '');
   try {
     return (await fetchPinnedCa({ host, port: Number(url.port || 443), fingerprint, signal })).caCertPem;

@@ -1,6 +1,6 @@
 import type { Readable } from 'node:stream';
-import { refusalOf } from '@quorate/client/exchange';
-import { readJson } from '@quorate/client/read-answer';
+import { toResponseError } from '@quorate/client/exchange';
+import { tryParseJson } from '@quorate/client/parse-response';
 import type { NodeFetch } from './node-fetch';
 
 type Upload = {
@@ -12,7 +12,11 @@ type Upload = {
   readonly signal: AbortSignal;
 };
 
-/** Sends a long body, piece by piece; resolves to what the replica answers. Throws what it refuses with, and DAEMON_UNREACHABLE. */
+/**
+ * Streams a file to a replica with PUT and returns the parsed JSON response. Always destroys `body`.
+ *
+ * @throws AppError from the replica's error response, or `DAEMON_UNREACHABLE`.
+ */
 export const upload = async (
   fetch: NodeFetch,
   { url, path, body, sizeBytes, token, signal }: Upload,
@@ -23,9 +27,9 @@ export const upload = async (
   };
   try {
     const response = await fetch(url + path, { method: 'PUT', headers, body: { stream: body, sizeBytes }, signal });
-    const answer = readJson(await response.text());
-    if (response.ok) return answer;
-    throw refusalOf(response, answer, url);
+    const responseBody = tryParseJson(await response.text());
+    if (response.ok) return responseBody;
+    throw toResponseError(response, responseBody, url);
   } finally {
     body.destroy();
   }

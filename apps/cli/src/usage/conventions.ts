@@ -1,7 +1,7 @@
 /** Aliases and short options that every command gets, so that all nouns behave alike. */
 import { type Command, Option } from 'commander';
-import { allOf, childOf, isLeaf, pathOf } from './tree';
-import { impactOf } from './verbs';
+import { commandPath, findSubcommand, flattenCommands, isLeaf } from './tree';
+import { getImpact } from './verbs';
 
 /** In order of precedence. An alias is skipped if a sibling already uses the word, as `kv get` does. */
 const ALIASES: readonly (readonly [verb: string, alias: string])[] = [
@@ -28,10 +28,10 @@ const NOUNS_THAT_ACCEPT_YES = ['vm', 'node', 'pool', 'image', 'network'];
 
 /** Adds the standard aliases and short options to a complete command tree. */
 export const applyConventions = (program: Command): void => {
-  for (const command of allOf(program)) {
+  for (const command of flattenCommands(program)) {
     for (const [verb, alias] of ALIASES) {
       const child = command.commands.find((candidate) => candidate.name() === verb);
-      if (child !== undefined && childOf(command, alias) === undefined) child.alias(alias);
+      if (child !== undefined && findSubcommand(command, alias) === undefined) child.alias(alias);
     }
     if (needsIgnoredYes(command)) command.addOption(new Option('--yes').hideHelp());
     addShortFlags(command);
@@ -40,8 +40,8 @@ export const applyConventions = (program: Command): void => {
 
 const needsIgnoredYes = (command: Command): boolean =>
   isLeaf(command) &&
-  impactOf(command) !== 'read-only' &&
-  NOUNS_THAT_ACCEPT_YES.includes(pathOf(command)[1] ?? '') &&
+  getImpact(command) !== 'read-only' &&
+  NOUNS_THAT_ACCEPT_YES.includes(commandPath(command)[1] ?? '') &&
   !command.options.some(({ long }) => long === '--yes');
 
 const addShortFlags = ({ options }: Command): void => {

@@ -3,11 +3,12 @@
  * the word that the user typed, or than any known word that the typed word could be a misspelling of.
  */
 
-import { distanceBetween } from '@quorate/kit/nearest';
+import { editDistance } from '@quorate/kit/closest-match';
 import type { Command } from 'commander';
-import { allOf, childOf, descend, isLeaf, namesOf, pathOf } from './tree';
-import { IMPACTS, type Impact, impactOf, SYNONYMS } from './verbs';
+import { commandNames, commandPath, descend, findSubcommand, flattenCommands, isLeaf } from './tree';
+import { getImpact, IMPACTS, type Impact, SYNONYMS } from './verbs';
 
+/** A command that the user may have meant, with the arguments to pass to it. */
 export type Suggestion = { readonly command: Command; readonly args: readonly string[] };
 
 const MAX_SUGGESTIONS = 3;
@@ -18,7 +19,7 @@ const MIN_PREFIX_LENGTH = 3;
 const NOUNS_THAT_IMPLY_CREATE = ['quorate vm snapshot', 'quorate vm backup'];
 
 /** An undeclared verb counts as the most harmful. */
-const rankOf = (impact: Impact | undefined): number => IMPACTS.indexOf(impact ?? 'destroys');
+const impactRank = (impact: Impact | undefined): number => IMPACTS.indexOf(impact ?? 'destroys');
 
 /**
  * Returns the commands that the user may have meant, the least harmful first.
@@ -30,13 +31,13 @@ export const suggest = (parent: Command, words: readonly string[]): readonly Sug
   const found = correct(parent, words).map(listInsteadOfShow);
   if (found.length > 0)
     return found
-      .toSorted((a, b) => rankOf(impactOf(a.command)) - rankOf(impactOf(b.command)))
+      .toSorted((a, b) => impactRank(getImpact(a.command)) - impactRank(getImpact(b.command)))
       .slice(0, MAX_SUGGESTIONS);
-  const create = childOf(parent, 'create');
+  const create = findSubcommand(parent, 'create');
   const firstOption = words.findIndex((word) => word.startsWith('-'));
   const fitsArguments = (firstOption === -1 ? words.length : firstOption) <= (create?.registeredArguments.length ?? 0);
-  const isName = fitsArguments && interpret(parent, words[0] ?? '').readings.length === 0;
-  return create !== undefined && isName && NOUNS_THAT_IMPLY_CREATE.includes(pathOf(parent).join(' '))
+  const isName = fitsArguments && interpret(parent, words[0] ?? '').candidates.length === 0;
+  return create !== undefined && isName && NOUNS_THAT_IMPLY_CREATE.includes(commandPath(parent).join(' '))
     ? [{ command: create, args: words }]
     : [];
 };
@@ -45,23 +46,25 @@ export const suggest = (parent: Command, words: readonly string[]): readonly Sug
 const listInsteadOfShow = ({ command, args }: Suggestion): Suggestion => {
   const lacksName = command.name() === 'show' && args.length === 0 && command.registeredArguments[0]?.required === true;
   return {
-    command: (lacksName && command.parent !== null ? childOf(command.parent, 'list') : undefined) ?? command,
+    command: (lacksName && command.parent !== null ? findSubcommand(command.parent, 'list') : undefined) ?? command,
     args,
   };
 };
 
+/** Corrects the misspelled or misplaced words of a command line, and returns every plausible result. */
 const correct = (start: Command, typed: readonly string[]): readonly Suggestion[] => {
   const { command: parent, rest } = descend(start, typed);
   const [word, next, ...others] = rest;
   if (isLeaf(parent) || word === undefined || word.startsWith('-')) return [{ command: parent, args: rest }];
   // kubectl puts the verb first: "delete vm web".
-  const noun = childOf(parent, next) ?? childOf(parent, next?.replace(/s$/, '')) ?? nestedNoun(parent, next);
+  const noun =
+    findSubcommand(parent, next) ?? findSubcommand(parent, next?.replace(/s$/, '')) ?? nestedNoun(parent, next);
   const matches = match(parent, word);
   const isNounFirst = matches.some((command) => !isLeaf(command));
   const reordered = noun === undefined || isLeaf(noun) || isNounFirst ? [] : correct(noun, [word, ...others]);
   if (reordered.length > 0) return reordered;
   // The name comes before the verb: "vm web start".
-  const verb = childOf(parent, next);
+  const verb = findSubcommand(parent, next);
   if (matches.length === 0 && verb !== undefined && isLeaf(verb)) return [{ command: verb, args: [word, ...others] }];
   return matches.flatMap((command) => correct(command, rest.slice(1)));
 };
@@ -72,35 +75,40 @@ const nestedNoun = (parent: Command, name: string | undefined): Command | undefi
 
 /** Returns the commands below `parent` that an unknown word may stand for. */
 const match = (parent: Command, word: string): readonly Command[] => {
-  const { readings, maxRank } = interpret(parent, word);
-  for (const distance of new Set(readings.map((reading) => reading.distance))) {
-    const names = readings
-      .filter((reading) => reading.distance === distance)
-      .flatMap((reading) => meaningsOf(reading.word));
+  const { candidates, maxRank } = interpret(parent, word);
+  for (const distance of new Set(candidates.map((candidate) => candidate.distance))) {
+    const names = candidates
+      .filter((candidate) => candidate.distance === distance)
+      .flatMap((candidate) => expandSynonyms(candidate.word));
     const named = new Set(names.flatMap((name) => commandsNamed(parent, name)));
-    const found = closest([...named].filter((command) => rankOf(impactOf(command)) <= maxRank));
+    const found = closest([...named].filter((command) => impactRank(getImpact(command)) <= maxRank));
     if (found.length > 0) return found;
   }
   return [];
 };
 
-type Reading = { readonly word: string; readonly distance: number; readonly rank: number };
+/** A known word that the typed word may stand for, with its edit distance and the rank of its impact. */
+type Candidate = { readonly word: string; readonly distance: number; readonly rank: number };
 
-/** Returns the known words that resemble `typed`, the most similar first, and the highest impact that may be suggested. */
+/**
+ * Returns the known words that resemble `typed`, the most similar first, and the highest impact that may be suggested.
+ */
 const interpret = (
   parent: Command,
   typed: string,
-): { readonly readings: readonly Reading[]; readonly maxRank: number } => {
+): { readonly candidates: readonly Candidate[]; readonly maxRank: number } => {
   const text = typed.toLowerCase();
   const all = vocabulary(parent).map((known) => ({ ...known, distance: distanceTo(text, known.word) }));
   const nearest = Math.min(...all.map(({ distance }) => distance));
   const maxEdits = text.length < MIN_LENGTH_FOR_TWO_EDITS ? 1 : 2;
   // A known word is not a misspelling. A harmful word needs a close match, and two letters are too few for that.
   const maxHarmfulEdits = text.length < MIN_PREFIX_LENGTH ? 0 : 1;
-  const limitOf = ({ rank }: Reading): number =>
-    nearest === 0 ? 0 : rank >= rankOf('forces') ? maxHarmfulEdits : maxEdits;
+  const maxDistance = ({ rank }: Candidate): number =>
+    nearest === 0 ? 0 : rank >= impactRank('forces') ? maxHarmfulEdits : maxEdits;
   return {
-    readings: all.filter((reading) => reading.distance <= limitOf(reading)).toSorted((a, b) => a.distance - b.distance),
+    candidates: all
+      .filter((candidate) => candidate.distance <= maxDistance(candidate))
+      .toSorted((a, b) => a.distance - b.distance),
     maxRank: Math.min(...all.filter(({ distance }) => distance === nearest).map(({ rank }) => rank)),
   };
 };
@@ -108,36 +116,44 @@ const interpret = (
 /** Returns the edit distance, or infinity if the lengths alone rule out a match. An abbreviation counts as one edit. */
 const distanceTo = (text: string, word: string): number => {
   if (text !== word && text.length >= MIN_PREFIX_LENGTH && word.startsWith(text)) return 1;
-  return Math.abs(text.length - word.length) > 2 ? Number.POSITIVE_INFINITY : distanceBetween(text, word);
+  return Math.abs(text.length - word.length) > 2 ? Number.POSITIVE_INFINITY : editDistance(text, word);
 };
 
-/** Returns every command name, alias and synonym of the program. A word with several meanings has the highest of their impacts. */
-const vocabulary = (command: Command): readonly Omit<Reading, 'distance'>[] => {
+/**
+ * Returns every command name, alias and synonym of the program. A word with several meanings has the highest of their
+ * impacts.
+ */
+const vocabulary = (command: Command): readonly Omit<Candidate, 'distance'>[] => {
   if (command.parent !== null) return vocabulary(command.parent);
-  const commands = command.commands.flatMap(allOf).map((known) => ({ typed: namesOf(known), impact: impactOf(known) }));
+  const commands = command.commands
+    .flatMap(flattenCommands)
+    .map((known) => ({ typed: commandNames(known), impact: getImpact(known) }));
   const ranks = new Map<string, number>();
   for (const { typed, impact } of [...commands, ...SYNONYMS]) {
-    for (const word of typed) ranks.set(word, Math.max(ranks.get(word) ?? 0, rankOf(impact)));
+    for (const word of typed) ranks.set(word, Math.max(ranks.get(word) ?? 0, impactRank(impact)));
   }
   return [...ranks].map(([word, rank]) => ({ word, rank }));
 };
 
-const meaningsOf = (word: string): readonly string[] => [
+const expandSynonyms = (word: string): readonly string[] => [
   word,
   ...SYNONYMS.flatMap(({ typed, meant }) => (typed.includes(word) ? meant : [])),
 ];
 
 /** Finds commands at any depth below `parent`. `name` can have several words, such as "snapshot list". */
 const commandsNamed = (parent: Command, name: string): readonly Command[] =>
-  allOf(parent).flatMap((start) => {
+  flattenCommands(parent).flatMap((start) => {
     const { command, rest } = descend(start, name.split(' '));
     return rest.length === 0 ? [command] : [];
   });
 
-/** Keeps the commands with the shortest path. Among those, VM commands win, because qm, virsh and incus have no "vm" noun. */
+/**
+ * Keeps the commands with the shortest path. Among those, VM commands win, because qm, virsh and incus have no "vm"
+ * noun.
+ */
 const closest = (commands: readonly Command[]): readonly Command[] => {
-  const depth = Math.min(...commands.map((command) => pathOf(command).length));
-  const shallowest = commands.filter((command) => pathOf(command).length === depth);
-  const ofVms = shallowest.filter((command) => pathOf(command)[1] === 'vm');
-  return ofVms.length > 0 ? ofVms : shallowest;
+  const depth = Math.min(...commands.map((command) => commandPath(command).length));
+  const shallowest = commands.filter((command) => commandPath(command).length === depth);
+  const vmCommands = shallowest.filter((command) => commandPath(command)[1] === 'vm');
+  return vmCommands.length > 0 ? vmCommands : shallowest;
 };

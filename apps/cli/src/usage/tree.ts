@@ -2,29 +2,32 @@
 import type { Command } from 'commander';
 
 /** Returns a command and all of its descendants. */
-export const allOf = (command: Command): readonly Command[] => [command, ...command.commands.flatMap(allOf)];
+export const flattenCommands = (command: Command): readonly Command[] => [
+  command,
+  ...command.commands.flatMap(flattenCommands),
+];
 
 /** Returns true for a command that has no subcommands. */
 export const isLeaf = (command: Command): boolean => command.commands.length === 0;
 
 /** Returns the words that select a command, starting with the program's name: `['quorate', 'vm', 'list']`. */
-export const pathOf = (command: Command): readonly string[] => [
-  ...(command.parent === null ? [] : pathOf(command.parent)),
+export const commandPath = (command: Command): readonly string[] => [
+  ...(command.parent === null ? [] : commandPath(command.parent)),
   command.name(),
 ];
 
 /** Returns a command's name, followed by its aliases. */
-export const namesOf = (command: Command): readonly string[] => [command.name(), ...command.aliases()];
+export const commandNames = (command: Command): readonly string[] => [command.name(), ...command.aliases()];
 
 /** Returns the subcommand that has this name or alias. */
-export const childOf = (command: Command, word: string | undefined): Command | undefined =>
-  command.commands.find((child) => word !== undefined && namesOf(child).includes(word));
+export const findSubcommand = (command: Command, word: string | undefined): Command | undefined =>
+  command.commands.find((child) => word !== undefined && commandNames(child).includes(word));
 
 /** Follows `words` down the tree as far as they name commands. Returns that command and the remaining words. */
 export const descend = (
   command: Command,
   words: readonly string[],
 ): { readonly command: Command; readonly rest: readonly string[] } => {
-  const child = childOf(command, words[0]);
+  const child = findSubcommand(command, words[0]);
   return child === undefined ? { command, rest: words } : descend(child, words.slice(1));
 };

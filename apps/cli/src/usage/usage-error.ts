@@ -2,7 +2,7 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Command, CommanderError } from 'commander';
 import { type Suggestion, suggest } from './suggest';
-import { descend, pathOf } from './tree';
+import { commandPath, descend } from './tree';
 
 /** Options of qm, virt-install and incus, and the options that they correspond to. */
 const OPTION_SYNONYMS: Readonly<Record<string, readonly string[]>> = {
@@ -50,7 +50,7 @@ const OPTION_ADVICE: readonly (readonly [command: string, options: readonly stri
 /** Returns an `INVALID_INPUT` error for a command line that `program` has failed to parse. */
 export const usageError = (error: CommanderError, program: Command): AppError => {
   const { command, rest } = descend(program, program.args);
-  const path = pathOf(command).join(' ');
+  const path = commandPath(command).join(' ');
   const seeHelp = `Run "${path} --help" for details.`;
   const invalid = (message: string, hint: string): AppError => new AppError('INVALID_INPUT', { message, hint });
   // Commander puts its own suggestion on a second line.
@@ -79,13 +79,13 @@ const commandHint = (parent: Command, words: readonly string[]): string => {
   const firstOption = words.findIndex((word) => word.startsWith('-'));
   const suggestions = suggest(parent, firstOption < 0 ? words : words.slice(0, firstOption));
   if (suggestions.length > 0) return `Did you mean ${suggestions.map(quote).join(' or ')}?`;
-  return `Run "${pathOf(parent).join(' ')} --help" to list the available commands.`;
+  return `Run "${commandPath(parent).join(' ')} --help" to list the available commands.`;
 };
 
-const quote = ({ command, args }: Suggestion): string => `"${[...pathOf(command), ...args].join(' ')}"`;
+const quote = ({ command, args }: Suggestion): string => `"${[...commandPath(command), ...args].join(' ')}"`;
 
 const optionHint = (command: Command, flag: string): string | undefined => {
-  const path = pathOf(command).slice(1).join(' ');
+  const path = commandPath(command).slice(1).join(' ');
   const advice = OPTION_ADVICE.find(([name, flags]) => name === path && flags.includes(flag));
   if (advice !== undefined) return advice[2];
   const synonym = command.options.find(({ long = '', hidden }) => !hidden && OPTION_SYNONYMS[long]?.includes(flag));

@@ -3,41 +3,41 @@ import { describe, expect, it } from 'vitest';
 import { createProgram } from '../program';
 import { runCommand } from '../testing/run-command';
 import { suggest } from './suggest';
-import { allOf, childOf, isLeaf, namesOf, pathOf } from './tree';
-import { IMPACTS, type Impact, impactOf, SYNONYMS } from './verbs';
+import { commandNames, commandPath, findSubcommand, flattenCommands, isLeaf } from './tree';
+import { getImpact, IMPACTS, type Impact, SYNONYMS } from './verbs';
 
 const program = createProgram(() => async () => undefined, { out: () => undefined });
-const leaves = allOf(program).filter(isLeaf);
-const nouns = allOf(program).filter((command) => !isLeaf(command));
-const nameOf = (command: Command): string => pathOf(command).join(' ');
-const errorOf = async (line: string): Promise<string> => (await runCommand(line.split(' '))).err;
+const leaves = flattenCommands(program).filter(isLeaf);
+const nouns = flattenCommands(program).filter((command) => !isLeaf(command));
+const fullName = (command: Command): string => commandPath(command).join(' ');
+const errorOutput = async (line: string): Promise<string> => (await runCommand(line.split(' '))).err;
 
 /** Returns the suggestions for `word` that are more harmful than `intended`. */
 const harmfulSuggestions = (parent: Command, word: string, intended: Impact | undefined): string[] =>
-  (childOf(parent, word) === undefined ? suggest(parent, [word]) : [])
+  (findSubcommand(parent, word) === undefined ? suggest(parent, [word]) : [])
     .filter(
-      ({ command }) => IMPACTS.indexOf(impactOf(command) ?? 'destroys') > IMPACTS.indexOf(intended ?? 'read-only'),
+      ({ command }) => IMPACTS.indexOf(getImpact(command) ?? 'destroys') > IMPACTS.indexOf(intended ?? 'read-only'),
     )
-    .map(({ command }) => `"${nameOf(parent)} ${word}" suggests "${nameOf(command)}"`);
+    .map(({ command }) => `"${fullName(parent)} ${word}" suggests "${fullName(command)}"`);
 
 /** Returns the word with one letter omitted, doubled, replaced or swapped, and all of its prefixes. */
 const misspellings = (word: string): string[] =>
-  [...word].flatMap((letter, at) => {
-    const before = word.slice(0, at);
-    const after = word.slice(at + 1);
+  [...word].flatMap((letter, index) => {
+    const before = word.slice(0, index);
+    const after = word.slice(index + 1);
     const swapped = before + after.slice(0, 1) + letter + after.slice(1);
     return [
       before + after,
       before + letter + letter + after,
       `${before}e${after}`,
       swapped,
-      ...(at >= 3 ? [before] : []),
+      ...(index >= 3 ? [before] : []),
     ];
   });
 
 describe('conventions', () => {
   it('declares the impact of every command', () => {
-    expect(leaves.filter((command) => impactOf(command) === undefined).map(nameOf)).toEqual([]);
+    expect(leaves.filter((command) => getImpact(command) === undefined).map(fullName)).toEqual([]);
   });
 
   it.each([
@@ -47,18 +47,20 @@ describe('conventions', () => {
     ['remove', 'delete'],
   ])('lets every "%s" be called as "%s"', (verb, alias) => {
     expect(
-      leaves.filter((command) => command.name() === verb && !command.aliases().includes(alias)).map(nameOf),
+      leaves.filter((command) => command.name() === verb && !command.aliases().includes(alias)).map(fullName),
     ).toEqual([]);
   });
 
   it('uses "set" and "delete" for every noun', () => {
     const others = leaves.filter((command) => ['edit', 'update', 'remove'].includes(command.name()));
-    expect(others.map(nameOf)).toEqual(['quorate cluster member remove']);
+    expect(others.map(fullName)).toEqual(['quorate cluster member remove']);
   });
 
   it('accepts -y wherever it accepts --yes', () => {
     expect(
-      leaves.filter(({ options }) => options.some(({ long, short }) => long === '--yes' && short !== '-y')).map(nameOf),
+      leaves
+        .filter(({ options }) => options.some(({ long, short }) => long === '--yes' && short !== '-y'))
+        .map(fullName),
     ).toEqual([]);
   });
 
@@ -67,7 +69,7 @@ describe('conventions', () => {
     expect(
       leaves
         .filter(({ options }) => options.some(({ long, short }) => globals.includes(long) || globals.includes(short)))
-        .map(nameOf),
+        .map(fullName),
     ).toEqual([]);
   });
 });
@@ -97,7 +99,7 @@ describe('suggestions', () => {
     ['vm create web --cores 2', '--cpus'],
     ['vm create web --imgae tiny', '--image'],
   ])('corrects "%s"', async (line, suggestion) => {
-    expect(await errorOf(line)).toContain(`Did you mean ${suggestion}?`);
+    expect(await errorOutput(line)).toContain(`Did you mean ${suggestion}?`);
   });
 
   it.each([
@@ -110,7 +112,7 @@ describe('suggestions', () => {
     'vm de web',
     'vm snapshot re web first',
   ])('suggests nothing for "%s"', async (line) => {
-    expect(await errorOf(line)).toContain('--help" to list the available commands');
+    expect(await errorOutput(line)).toContain('--help" to list the available commands');
   });
 
   it.each([
@@ -119,16 +121,19 @@ describe('suggestions', () => {
     ['vm resize web', 'Usage: quorate vm resize [options] <vm> <size>'],
     ['vm create web tiny', 'Usage: quorate vm create [options] <name>'],
   ])('shows the correct usage for "%s"', async (line, hint) => {
-    expect(await errorOf(line)).toContain(hint);
+    expect(await errorOutput(line)).toContain(hint);
   });
 
   it('never proposes a more harmful command for a misspelled one', { timeout: 120_000 }, () => {
-    const known = new Set([...allOf(program).flatMap(namesOf), ...SYNONYMS.flatMap(({ typed }) => typed)]);
+    const known = new Set([
+      ...flattenCommands(program).flatMap(commandNames),
+      ...SYNONYMS.flatMap(({ typed }) => typed),
+    ]);
     const harmful = leaves.flatMap((command) =>
-      [...new Set(namesOf(command).flatMap(misspellings))]
+      [...new Set(commandNames(command).flatMap(misspellings))]
         // A misspelling that is itself a known word is covered by the next test.
         .filter((word) => !known.has(word))
-        .flatMap((word) => harmfulSuggestions(command.parent ?? program, word, impactOf(command))),
+        .flatMap((word) => harmfulSuggestions(command.parent ?? program, word, getImpact(command))),
     );
     expect(harmful).toEqual([]);
   });
@@ -139,7 +144,7 @@ describe('suggestions', () => {
   }, () => {
     const verbs = new Map([
       ...SYNONYMS.flatMap(({ typed, impact }) => typed.map((word) => [word, impact] as const)),
-      ...leaves.map((command) => [command.name(), impactOf(command)] as const),
+      ...leaves.map((command) => [command.name(), getImpact(command)] as const),
     ]);
     expect(
       nouns.flatMap((noun) => [...verbs].flatMap(([word, impact]) => harmfulSuggestions(noun, word, impact))),

@@ -1,4 +1,7 @@
-/** The impact of every verb, and the verbs that people know from other tools. Suggestions are based on these tables. */
+/**
+ * Lists the impact of every verb, and the verbs that users know from other tools. `suggest.ts` uses these tables to
+ * suggest a command for a mistyped command line.
+ */
 import type { Command } from 'commander';
 import { isLeaf } from './tree';
 
@@ -13,7 +16,10 @@ import { isLeaf } from './tree';
 export const IMPACTS = ['read-only', 'changes', 'interrupts', 'forces', 'destroys'] as const;
 export type Impact = (typeof IMPACTS)[number];
 
-/** Every verb must be listed here, and a test checks that. If several nouns have a verb, list it under its highest impact. */
+/**
+ * Every verb must be listed here, and a test checks that. If several nouns have a verb, list it under its highest
+ * impact.
+ */
 const VERBS: Readonly<Record<Impact, string>> = {
   'read-only': `actions active browse bundle completion database diff download events export failover-safe find get hosts list logs metrics
     plan reboot-safe report show simulate status verify version wait watch whoami`,
@@ -29,11 +35,11 @@ const IMPACT_BY_VERB: ReadonlyMap<string, Impact> = new Map(
 );
 
 /** Returns the impact of a command, or undefined if its verb is not declared. A noun on its own only prints help. */
-export const impactOf = (command: Command): Impact | undefined =>
+export const getImpact = (command: Command): Impact | undefined =>
   isLeaf(command) ? IMPACT_BY_VERB.get(command.name()) : 'read-only';
 
 type Synonyms = {
-  /** What people type: the verbs of kubectl, virsh, qm, incus and docker, and those of earlier releases. */
+  /** What users type: the verbs of kubectl, virsh, qm, incus and docker, and those of earlier releases. */
   readonly typed: readonly string[];
   /** The most that a user who types one of these words can intend. */
   readonly impact: Impact;
@@ -41,6 +47,7 @@ type Synonyms = {
   readonly meant: readonly string[];
 };
 
+/** Words that users may type, mapped to the Quorate commands that they probably mean. */
 export const SYNONYMS: readonly Synonyms[] = [
   {
     typed: ['describe', 'info', 'inspect', 'dominfo', 'view', 'cat', 'status', 'state', 'config'],

@@ -1,53 +1,55 @@
+// Formats users, sessions, API tokens and recovery codes as text for the access management commands.
+
 import type { ApiToken, Session, User } from '@quorate/core/api/access';
 import { formatTime } from '@quorate/core/text/format';
-import { oneLine, pairs, table } from './table';
-import { ago, until } from './words';
+import { formatTimeAgo, formatTimeUntil } from './format';
+import { formatKeyValues, formatTable, sanitizeLine } from './table';
 
-/** One line per user. */
-export const usersView = (users: readonly User[], nowMs: number): string =>
+/** Formats a table with one row per user. */
+export const formatUsers = (users: readonly User[], nowMs: number): string =>
   users.length === 0
     ? 'No users found. Create the first administrator with "quorated init".\n'
-    : table<User>(
+    : formatTable<User>(
         [
           { title: 'NAME', cell: (user) => user.userName },
           { title: 'DISPLAY NAME', cell: (user) => (user.displayName === user.userName ? '' : user.displayName) },
           { title: 'ROLE', cell: (user) => user.role },
-          { title: 'STATE', cell: stateText },
+          { title: 'STATE', cell: formatState },
           { title: '2FA', cell: (user) => (user.hasTwoFactor ? 'yes' : 'no') },
           { title: 'SSO', cell: (user) => (user.oidcSubject === null ? 'no' : 'yes') },
-          { title: 'LAST SIGN-IN', cell: (user) => ago(user.lastSignInAt, nowMs) },
+          { title: 'LAST SIGN-IN', cell: (user) => formatTimeAgo(user.lastSignInAt, nowMs) },
           { title: 'ID', cell: (user) => user.id },
         ],
         users,
       );
 
-/** All of one user. */
-export const userView = (user: User, nowMs: number): string =>
-  pairs([
+/** Formats the details of one user. */
+export const formatUser = (user: User, nowMs: number): string =>
+  formatKeyValues([
     ['name', user.userName],
     ['display name', user.displayName],
     ['id', user.id],
     ['role', user.role],
-    ['state', stateText(user)],
-    ['password', passwordText(user)],
+    ['state', formatState(user)],
+    ['password', formatPassword(user)],
     ['2FA', user.hasTwoFactor ? 'yes' : 'no'],
     ['SSO subject', user.oidcSubject ?? 'not linked'],
     ['created', `${formatTime(user.createdAt)} by ${user.createdBy}`],
-    ['last sign-in', ago(user.lastSignInAt, nowMs)],
+    ['last sign-in', formatTimeAgo(user.lastSignInAt, nowMs)],
     ['etag', user.etag],
   ]);
 
-/** What was done, and the password that was made for it, the only time that it is shown. */
-export const givenPasswordView = (done: string, password: string | null): string =>
+/** Formats a success message, followed by the generated password if there is one. The password is shown only once. */
+export const formatGeneratedPassword = (message: string, password: string | null): string =>
   password === null
-    ? `${oneLine(done)}\n`
-    : `${oneLine(done)}\n\npassword  ${password}\n\nThis password is shown only once and must be changed at next sign-in.\n`;
+    ? `${sanitizeLine(message)}\n`
+    : `${sanitizeLine(message)}\n\npassword  ${password}\n\nThis password is shown only once and must be changed at next sign-in.\n`;
 
-/** One line per session. */
-export const sessionsView = (sessions: readonly Session[], nowMs: number): string =>
+/** Formats a table with one row per session. */
+export const formatSessions = (sessions: readonly Session[], nowMs: number): string =>
   sessions.length === 0
     ? 'No active sessions found.\n'
-    : table<Session>(
+    : formatTable<Session>(
         [
           { title: 'ID', cell: (session) => `${session.id}${session.isCurrent ? ' (current)' : ''}` },
           { title: 'USER', cell: (session) => session.userName },
@@ -56,32 +58,32 @@ export const sessionsView = (sessions: readonly Session[], nowMs: number): strin
           {
             title: 'SIGNED IN',
             cell: (session) =>
-              `${ago(session.createdAt, nowMs)}, ${session.method === 'password+second-factor' ? 'password and 2FA' : session.method}`,
+              `${formatTimeAgo(session.createdAt, nowMs)}, ${session.method === 'password+second-factor' ? 'password and 2FA' : session.method}`,
           },
-          { title: 'LAST USED', cell: (session) => ago(session.lastUsedAt, nowMs) },
-          { title: 'EXPIRES', cell: (session) => until(session.expiresAt, nowMs) },
+          { title: 'LAST USED', cell: (session) => formatTimeAgo(session.lastUsedAt, nowMs) },
+          { title: 'EXPIRES', cell: (session) => formatTimeUntil(session.expiresAt, nowMs) },
         ],
         sessions,
       );
 
-/** One line per API token. */
-export const apiTokensView = (tokens: readonly ApiToken[], nowMs: number): string =>
+/** Formats a table with one row per API token. */
+export const formatApiTokens = (tokens: readonly ApiToken[], nowMs: number): string =>
   tokens.length === 0
     ? 'No API tokens found. Create one with "quorate token create NAME --role viewer".\n'
-    : table<ApiToken>(
+    : formatTable<ApiToken>(
         [
           { title: 'ID', cell: (token) => token.id },
           { title: 'NAME', cell: (token) => token.name },
           { title: 'STATE', cell: (token) => token.state },
           { title: 'ROLE', cell: (token) => token.role },
-          { title: 'SCOPES', cell: scopesText },
-          { title: 'EXPIRES', cell: (token) => expiryText(token, nowMs) },
+          { title: 'SCOPES', cell: formatScopes },
+          { title: 'EXPIRES', cell: (token) => formatExpiry(token, nowMs) },
           {
             title: 'LAST USED',
             cell: (token) =>
               token.lastUsedAt === null
                 ? 'never'
-                : `${ago(token.lastUsedAt, nowMs)} from ${token.lastUsedFrom ?? 'unknown'}`,
+                : `${formatTimeAgo(token.lastUsedAt, nowMs)} from ${token.lastUsedFrom ?? 'unknown'}`,
           },
           {
             title: 'CREATED BY',
@@ -92,32 +94,32 @@ export const apiTokensView = (tokens: readonly ApiToken[], nowMs: number): strin
         tokens,
       );
 
-/** A fresh API token; `plaintext` is shown this once. */
-export const createdApiTokenView = (token: ApiToken, plaintext: string, nowMs: number): string => {
-  const facts = pairs([
+/** Formats a newly created API token, including its secret (`plaintext`), which is shown only once. */
+export const formatCreatedApiToken = (token: ApiToken, plaintext: string, nowMs: number): string => {
+  const details = formatKeyValues([
     ['id', token.id],
     ['name', token.name],
     ['role', token.role],
-    ['scopes', scopesText(token)],
-    ['expires', expiryText(token, nowMs)],
+    ['scopes', formatScopes(token)],
+    ['expires', formatExpiry(token, nowMs)],
     ['token', plaintext],
   ]);
-  return `${facts}\nSave the token now. It cannot be shown again.\n`;
+  return `${details}\nSave the token now. It cannot be shown again.\n`;
 };
 
-const stateText = (user: User): string =>
+const formatState = (user: User): string =>
   user.state === 'locked' && user.lockedUntil !== null ? `locked until ${formatTime(user.lockedUntil)}` : user.state;
 
-const passwordText = (user: User): string => {
+const formatPassword = (user: User): string => {
   if (!user.hasPassword) return user.oidcSubject === null ? 'none' : 'none (uses single sign-on)';
   return user.mustChangePassword ? 'must be changed at next sign-in' : 'set';
 };
 
-const scopesText = (token: ApiToken): string => (token.scopes === null ? 'all' : token.scopes.join(','));
+const formatScopes = (token: ApiToken): string => (token.scopes === null ? 'all' : token.scopes.join(','));
 
-const expiryText = (token: ApiToken, nowMs: number): string =>
-  token.expiresAt === null ? 'never' : until(token.expiresAt, nowMs);
+const formatExpiry = (token: ApiToken, nowMs: number): string =>
+  token.expiresAt === null ? 'never' : formatTimeUntil(token.expiresAt, nowMs);
 
-/** The only time that recovery codes are shown. */
-export const recoveryCodesView = (codes: readonly string[]): string =>
-  `Use these single-use recovery codes if you lose your authenticator app:\n\n${codes.map((code) => `  ${oneLine(code)}\n`).join('')}\nStore the codes in a safe place. They are shown only once.\n`;
+/** Formats new 2FA recovery codes, which are shown only once. */
+export const formatRecoveryCodes = (codes: readonly string[]): string =>
+  `Use these single-use recovery codes if you lose your authenticator app:\n\n${codes.map((code) => `  ${sanitizeLine(code)}\n`).join('')}\nStore the codes in a safe place. They are shown only once.\n`;

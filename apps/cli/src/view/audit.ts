@@ -1,13 +1,15 @@
+// Formats the text output of `quorate audit`.
+
 import type { AuditEntry, ListAuditOutput, VerifyAuditOutput } from '@quorate/core/api/audit';
 import { formatTime } from '@quorate/core/text/format';
-import { table } from './table';
+import { formatTable } from './table';
 
-/** Entries, newest first, and how to see older ones. */
-export const auditView = ({ entries, nextCursor, searched }: ListAuditOutput): string => {
+/** Formats a page of audit log entries, newest first, followed by the command that shows older entries. */
+export const formatAuditEntries = ({ entries, nextCursor, searched }: ListAuditOutput): string => {
   const list =
     entries.length === 0
       ? `No matching entries found (${searched} searched).\n`
-      : table<AuditEntry>(
+      : formatTable<AuditEntry>(
           [
             { title: 'SEQ', cell: (entry) => String(entry.seq) },
             { title: 'TIME', cell: (entry) => formatTime(entry.at) },
@@ -25,8 +27,8 @@ export const auditView = ({ entries, nextCursor, searched }: ListAuditOutput): s
   return nextCursor === null ? list : `${list}\nOlder entries: quorate audit list --cursor ${nextCursor}\n`;
 };
 
-/** What a whole chain was found to be. */
-export const verifiedView = ({ entries, firstSeq, lastSeq, lastHash }: VerifyAuditOutput): string =>
+/** Formats the summary of an audit log whose hash chain is intact. */
+export const formatAuditVerification = ({ entries, firstSeq, lastSeq, lastHash }: VerifyAuditOutput): string =>
   entries === 0
     ? 'The audit log is empty.\n'
     : `The audit log is intact (${entries} ${entries === 1 ? 'entry' : 'entries'}, ${firstSeq} to ${lastSeq}).\nLatest hash: ${lastHash}\n`;

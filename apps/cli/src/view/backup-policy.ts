@@ -1,13 +1,16 @@
-/** The policy of backups as people read it, and what another one would do. */
+/** Formats the text output of `quorate backup policy`. */
 import type { BackupPolicy, BackupPolicyPreview } from '@quorate/core/api/backup-policy';
-import { pairs, table } from './table';
-import { moment, until } from './words';
+import { formatTimestamp, formatTimeUntil } from './format';
+import { formatKeyValues, formatTable } from './table';
 
-export const backupPolicyView = (policy: BackupPolicy, nowMs: number): string => {
-  const by =
-    policy.setAt === null ? '' : `, set by ${policy.setBy ?? 'an unknown user'} at ${moment(policy.setAt, nowMs)}`;
-  const facts = pairs([
-    ['source', policy.source === 'cluster' ? `cluster-wide policy${by}` : 'configuration file of each replica'],
+/** Formats the backup policy, whether each replica has applied it, and any local overrides. */
+export const formatBackupPolicy = (policy: BackupPolicy, nowMs: number): string => {
+  const setBy =
+    policy.setAt === null
+      ? ''
+      : `, set by ${policy.setBy ?? 'an unknown user'} at ${formatTimestamp(policy.setAt, nowMs)}`;
+  const details = formatKeyValues([
+    ['source', policy.source === 'cluster' ? `cluster-wide policy${setBy}` : 'configuration file of each replica'],
     ...Object.entries(policy.rules).map(([key, value]) => [key, String(value)] as const),
     ['dir', policy.place.dir ?? '<data_dir>/backups'],
     [
@@ -18,7 +21,7 @@ export const backupPolicyView = (policy: BackupPolicy, nowMs: number): string =>
     ],
     ['ping_url', policy.place.pingHost === null ? null : `set (host: ${policy.place.pingHost})`],
   ]);
-  const replicas = table<BackupPolicy['replicas'][number]>(
+  const replicas = formatTable<BackupPolicy['replicas'][number]>(
     [
       { title: 'REPLICA', cell: ({ replica }) => replica },
       { title: 'DIRECTORY', cell: ({ dir }) => dir ?? 'none' },
@@ -30,28 +33,29 @@ export const backupPolicyView = (policy: BackupPolicy, nowMs: number): string =>
     ],
     policy.replicas,
   );
-  const said = policy.replicas.flatMap(({ replica, overrides: here }) =>
-    here.map(({ key, source }) => `  ${replica}: ${key} (${source})\n`),
+  const overrideLines = policy.replicas.flatMap(({ replica, overrides }) =>
+    overrides.map(({ key, source }) => `  ${replica}: ${key} (${source})\n`),
   );
   return [
-    `${facts}\n${replicas}`,
+    `${details}\n${replicas}`,
     policy.differing.length === 0
       ? ''
       : `\nThese settings differ between the replicas' configuration files: ${policy.differing.join(', ')}.\n`,
-    said.length === 0
+    overrideLines.length === 0
       ? ''
-      : `\nThe following replicas override the policy in their local configuration:\n${said.join('')}`,
+      : `\nThe following replicas override the policy in their local configuration:\n${overrideLines.join('')}`,
   ].join('');
 };
 
-export const policyPreviewView = ({ removed, next }: BackupPolicyPreview, nowMs: number): string => {
+/** Formats the effects of a proposed policy: the next backup, and the backups that would be deleted. */
+export const formatPolicyPreview = ({ removed, next }: BackupPolicyPreview, nowMs: number): string => {
   const [first] = next;
-  const coming =
+  const nextBackup =
     first === undefined
       ? 'No backups would be scheduled.\n'
-      : `Next backup: ${until(first.at, nowMs)} on ${first.replica}.\n`;
-  if (removed.length === 0) return `${coming}No backups would be deleted.\n`;
-  const gone = table<BackupPolicyPreview['removed'][number]>(
+      : `Next backup: ${formatTimeUntil(first.at, nowMs)} on ${first.replica}.\n`;
+  if (removed.length === 0) return `${nextBackup}No backups would be deleted.\n`;
+  const deletions = formatTable<BackupPolicyPreview['removed'][number]>(
     [
       { title: 'WOULD BE DELETED', cell: ({ name }) => name },
       { title: 'FROM', cell: ({ from }) => from.join(', ') },
@@ -59,5 +63,5 @@ export const policyPreviewView = ({ removed, next }: BackupPolicyPreview, nowMs:
     ],
     removed,
   );
-  return `${coming}\n${gone}`;
+  return `${nextBackup}\n${deletions}`;
 };

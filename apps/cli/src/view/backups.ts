@@ -1,64 +1,67 @@
-/** Snapshots as people read them. */
+/** Formats the text output of `quorate backup`. The API calls a cluster backup a snapshot. */
 import type { BackupStatus, Snapshot } from '@quorate/core/api/backups';
-import { encodingWords } from '@quorate/core/backup/encoding-words';
-import { isOffSite } from '@quorate/core/backup/off-site-place';
+import { formatEncoding } from '@quorate/core/backup/format-encoding';
+import { isOffSite } from '@quorate/core/backup/off-site-location';
 import { formatDuration } from '@quorate/core/config/duration';
-import { oneLine, pairs, type Reader, table } from './table';
-import { ago, bytes, moment, seconds, until } from './words';
+import { formatBytes, formatSeconds, formatTimeAgo, formatTimestamp, formatTimeUntil } from './format';
+import { type DisplayOptions, formatKeyValues, formatTable, sanitizeLine } from './table';
 
-/** One line per snapshot, newest first. */
-export const snapshotsView = (snapshots: readonly Snapshot[], nowMs: number, reader?: Reader): string =>
+/** Formats a table with one row per cluster backup. */
+export const formatSnapshots = (snapshots: readonly Snapshot[], nowMs: number, display?: DisplayOptions): string =>
   snapshots.length === 0
     ? 'No cluster backups found. Create one with "quorate backup create".\n'
-    : table<Snapshot>(
+    : formatTable<Snapshot>(
         [
           { title: 'NAME', cell: ({ name }) => name },
-          { title: 'CREATED', cell: ({ takenAt }) => ago(takenAt, nowMs) },
-          { title: 'SIZE', cell: ({ sizeBytes }) => bytes(sizeBytes), align: 'right' },
-          { title: 'STATE', cell: ({ state }) => STATES[state] },
-          { title: 'COPIES', cell: ({ copies }) => copies.map(copyWord).join(', ') },
-          { title: 'ORIGIN', cell: originText },
+          { title: 'CREATED', cell: ({ takenAt }) => formatTimeAgo(takenAt, nowMs) },
+          { title: 'SIZE', cell: ({ sizeBytes }) => formatBytes(sizeBytes), align: 'right' },
+          { title: 'STATE', cell: ({ state }) => STATE_LABELS[state] },
+          { title: 'COPIES', cell: ({ copies }) => copies.map(formatCopy).join(', ') },
+          { title: 'ORIGIN', cell: formatOrigin },
           { title: 'REVISION', cell: ({ revision }) => revision ?? '-', align: 'right', isWideOnly: true },
           { title: 'SHA-256', cell: ({ sha256 }) => sha256 ?? '-', isWideOnly: true },
         ],
         snapshots,
-        reader,
+        display,
       );
 
-/** All of one snapshot, and each copy of it. */
-export const snapshotView = (snapshot: Snapshot, nowMs: number): string => {
-  const facts = pairs([
+/** Formats the details of one cluster backup and a table of its copies. */
+export const formatSnapshot = (snapshot: Snapshot, nowMs: number): string => {
+  const details = formatKeyValues([
     ['name', snapshot.name],
-    ['state', STATES[snapshot.state]],
-    ['created', `${moment(snapshot.takenAt, nowMs)}, ${originText(snapshot)}`],
+    ['state', STATE_LABELS[snapshot.state]],
+    ['created', `${formatTimestamp(snapshot.takenAt, nowMs)}, ${formatOrigin(snapshot)}`],
     [
       'current as of',
       snapshot.currentAt === snapshot.takenAt
         ? null
-        : `${moment(snapshot.currentAt, nowMs)}; no data changed between the backup and this time`,
+        : `${formatTimestamp(snapshot.currentAt, nowMs)}; no data changed between the backup and this time`,
     ],
-    ['size', bytes(snapshot.sizeBytes)],
+    ['size', formatBytes(snapshot.sizeBytes)],
     [
       'encoding',
       snapshot.encoding === undefined
         ? null
-        : `${encodingWords(snapshot.encoding)}; ${bytes(snapshot.encoding.plainSizeBytes)} when decoded`,
+        : `${formatEncoding(snapshot.encoding)}; ${formatBytes(snapshot.encoding.plainSizeBytes)} when decoded`,
     ],
     ['sha256', snapshot.sha256],
     ['revision', snapshot.revision],
     ['generation', snapshot.generation === null ? null : String(snapshot.generation)],
-    ['records', snapshot.keys === null ? null : recordsText(snapshot.keys)],
+    ['records', snapshot.keys === null ? null : formatRecordCounts(snapshot.keys)],
     ['duration', snapshot.durationMs === 0 ? null : formatDuration(Math.round(snapshot.durationMs))],
   ]);
-  const copies = table<Snapshot['copies'][number]>(
+  const copies = formatTable<Snapshot['copies'][number]>(
     [
       {
         title: 'REPLICA',
         cell: ({ replica, isReachable, isReplicaRemoved }) =>
           isReachable ? replica : `${replica} (${isReplicaRemoved === true ? 'removed' : 'unreachable'})`,
       },
-      { title: 'STATE', cell: ({ verification }) => STATES[verification.state] },
-      { title: 'VERIFIED', cell: ({ verification }) => (verification.at === null ? '' : ago(verification.at, nowMs)) },
+      { title: 'STATE', cell: ({ verification }) => STATE_LABELS[verification.state] },
+      {
+        title: 'VERIFIED',
+        cell: ({ verification }) => (verification.at === null ? '' : formatTimeAgo(verification.at, nowMs)),
+      },
       {
         title: 'RESTORE TIME',
         cell: ({ verification }) =>
@@ -66,26 +69,28 @@ export const snapshotView = (snapshot: Snapshot, nowMs: number): string => {
         align: 'right',
       },
       { title: 'COPIED FROM', cell: ({ copiedFrom }) => copiedFrom ?? '' },
-      { title: 'ERROR', cell: whyFailed },
+      { title: 'ERROR', cell: formatFailedChecks },
     ],
     snapshot.copies,
   );
-  return `${facts}\n${copies}`;
+  return `${details}\n${copies}`;
 };
 
-/** How backups stand, replica by replica. */
-export const backupStatusView = (status: BackupStatus, nowMs: number): string => {
-  const age = (ms: number | null): string => (ms === null ? 'none' : `${seconds(ms / 1_000)} old`);
-  const facts = pairs([
-    ['latest verified', `${age(status.newestVerifiedAgeMs)}${targetText(status)}`],
+/** Formats the cluster's backup status and a table with the status of each replica. */
+export const formatBackupStatus = (status: BackupStatus, nowMs: number): string => {
+  const age = (ms: number | null): string => (ms === null ? 'none' : `${formatSeconds(ms / 1_000)} old`);
+  const details = formatKeyValues([
+    ['latest verified', `${age(status.newestVerifiedAgeMs)}${formatTargetAge(status)}`],
     ['latest off-host copy', age(status.newestOffHostAgeMs)],
     ['restore time', status.restoreMs === null ? null : formatDuration(Math.round(status.restoreMs))],
-    ['continuous backup', status.continuous === undefined ? null : continuousText(status.continuous)],
+    ['continuous backup', status.continuous === undefined ? null : formatContinuousBackup(status.continuous)],
   ]);
   if (status.replicas.length === 0)
-    return `${facts}\nNo replica has reported its backup status yet. Replicas report shortly after they start.\n`;
-  const follows = status.replicas.flatMap((replica) => followText(replica, nowMs)).map((line) => `${oneLine(line)}\n`);
-  const replicas = table<BackupStatus['replicas'][number]>(
+    return `${details}\nNo replica has reported its backup status yet. Replicas report shortly after they start.\n`;
+  const deliveryLines = status.replicas
+    .flatMap((replica) => formatDeliveries(replica, nowMs))
+    .map((line) => `${sanitizeLine(line)}\n`);
+  const replicas = formatTable<BackupStatus['replicas'][number]>(
     [
       { title: 'REPLICA', cell: ({ replica }) => replica },
       {
@@ -93,39 +98,51 @@ export const backupStatusView = (status: BackupStatus, nowMs: number): string =>
         cell: ({ enabled, intervalMs, dir }) =>
           enabled ? `every ${formatDuration(intervalMs)}` : dir === '' ? 'off' : 'copies only',
       },
-      { title: 'RETENTION', cell: keepsText },
+      { title: 'RETENTION', cell: formatRetention },
       { title: 'DIRECTORY', cell: ({ dir }) => dir },
-      { title: 'FREE', cell: ({ freeBytes }) => (freeBytes === null ? '' : bytes(freeBytes)), align: 'right' },
-      { title: 'LAST BACKUP', cell: ({ lastSuccessAt }) => ago(lastSuccessAt, nowMs) },
-      { title: 'NEXT BACKUP', cell: ({ nextAt }) => (nextAt === null ? '' : until(nextAt, nowMs)) },
+      { title: 'FREE', cell: ({ freeBytes }) => (freeBytes === null ? '' : formatBytes(freeBytes)), align: 'right' },
+      { title: 'LAST BACKUP', cell: ({ lastSuccessAt }) => formatTimeAgo(lastSuccessAt, nowMs) },
+      { title: 'NEXT BACKUP', cell: ({ nextAt }) => (nextAt === null ? '' : formatTimeUntil(nextAt, nowMs)) },
       {
         title: 'ERROR',
         cell: ({ lastFailure }) =>
-          lastFailure === null ? '' : `${lastFailure.code}: ${lastFailure.message} (${ago(lastFailure.at, nowMs)})`,
+          lastFailure === null
+            ? ''
+            : `${lastFailure.code}: ${lastFailure.message} (${formatTimeAgo(lastFailure.at, nowMs)})`,
       },
     ],
     status.replicas,
   );
-  const notes = [...follows, ...status.replicas.flatMap(fixText)];
-  return `${facts}\n${replicas}${notes.length === 0 ? '' : `\n${notes.join('')}`}`;
+  const notes = [...deliveryLines, ...status.replicas.flatMap(formatFixHints)];
+  return `${details}\n${replicas}${notes.length === 0 ? '' : `\n${notes.join('')}`}`;
 };
 
-const fixText = ({ replica, lastFailure, offSite }: BackupStatus['replicas'][number]): readonly string[] =>
+const formatFixHints = ({ replica, lastFailure, offSite }: BackupStatus['replicas'][number]): readonly string[] =>
   [lastFailure, offSite?.lastFailure].flatMap((failure) =>
-    failure?.hint === undefined ? [] : [`To fix ${failure.code} on ${replica}: ${oneLine(failure.hint)}\n`],
+    failure?.hint === undefined ? [] : [`To fix ${failure.code} on ${replica}: ${sanitizeLine(failure.hint)}\n`],
   );
 
-/** "n1 → s3:backups: last copy 5 min ago", and why the newest attempt failed. */
-const continuousText = ({ lagMs, replica, place, base, problem }: NonNullable<BackupStatus['continuous']>): string =>
-  oneLine(
-    `${replica} → ${place}, up to ${seconds(Math.ceil(lagMs / 1_000))} behind; ${problem ?? `base backup ${base}`}`,
+/** Formats the destination and lag of continuous backup, followed by its current problem or its base backup. */
+const formatContinuousBackup = ({
+  lagMs,
+  replica,
+  place: location,
+  base,
+  problem,
+}: NonNullable<BackupStatus['continuous']>): string =>
+  sanitizeLine(
+    `${replica} → ${location}, up to ${formatSeconds(Math.ceil(lagMs / 1_000))} behind; ${problem ?? `base backup ${base}`}`,
   );
 
-const followText = ({ replica, offSite, ping }: BackupStatus['replicas'][number], nowMs: number): readonly string[] => {
-  const line = (what: string, well: string, going: NonNullable<typeof ping>): string => {
-    const last = going.lastSuccessAt === null ? 'never' : ago(going.lastSuccessAt, nowMs);
-    const failure = going.lastFailure;
-    return `${replica} → ${what}: ${well} ${last}${failure === null ? '' : `; FAILED ${ago(failure.at, nowMs)}: ${failure.code}: ${failure.message}`}`;
+/** Formats one line each for the replica's latest off-site upload and its latest monitoring ping. */
+const formatDeliveries = (
+  { replica, offSite, ping }: BackupStatus['replicas'][number],
+  nowMs: number,
+): readonly string[] => {
+  const line = (destination: string, label: string, delivery: NonNullable<typeof ping>): string => {
+    const last = delivery.lastSuccessAt === null ? 'never' : formatTimeAgo(delivery.lastSuccessAt, nowMs);
+    const failure = delivery.lastFailure;
+    return `${replica} → ${destination}: ${label} ${last}${failure === null ? '' : `; FAILED ${formatTimeAgo(failure.at, nowMs)}: ${failure.code}: ${failure.message}`}`;
   };
   return [
     ...(offSite === undefined ? [] : [line(offSite.place, 'last upload', offSite)]),
@@ -133,56 +150,59 @@ const followText = ({ replica, offSite, ping }: BackupStatus['replicas'][number]
   ];
 };
 
-/** "deleted quorate-….db on n1, n2; n3 is away and deletes it when it is back". */
-export const deletedView = (
+/** Formats the result of deleting a backup. `waiting` lists the locations whose copies will be deleted later. */
+export const formatBackupDeletion = (
   name: string,
   { deleted, waiting }: { readonly deleted: readonly string[]; readonly waiting: readonly string[] },
 ): string => {
-  const done = deleted.length === 0 ? '' : `deleted ${name} from ${deleted.join(', ')}\n`;
+  const deletedLine = deleted.length === 0 ? '' : `deleted ${name} from ${deleted.join(', ')}\n`;
   return (
-    oneLine(done.trimEnd()) +
-    (done === '' ? '' : '\n') +
+    sanitizeLine(deletedLine.trimEnd()) +
+    (deletedLine === '' ? '' : '\n') +
     waiting
-      .map((place) =>
-        isOffSite(place)
-          ? `the copy in ${oneLine(place)} will be deleted within a minute if a replica can reach the object store\n`
-          : `${oneLine(place)} is unreachable and will delete its copy when it reconnects\n`,
+      .map((location) =>
+        isOffSite(location)
+          ? `the copy in ${sanitizeLine(location)} will be deleted within a minute if a replica can reach the object store\n`
+          : `${sanitizeLine(location)} is unreachable and will delete its copy when it reconnects\n`,
       )
       .join('')
   );
 };
 
-const STATES = { verified: 'verified', failed: 'FAILED', 'not-yet': 'not verified yet' } as const satisfies Record<
-  Snapshot['state'],
-  string
->;
+const STATE_LABELS = {
+  verified: 'verified',
+  failed: 'FAILED',
+  'not-yet': 'not verified yet',
+} as const satisfies Record<Snapshot['state'], string>;
 
-const copyWord = ({ replica, isReachable, isReplicaRemoved, verification }: Snapshot['copies'][number]): string =>
-  `${replica}${isReachable ? '' : isReplicaRemoved === true ? ' (removed)' : ' (unreachable)'}${verification.state === 'failed' ? ' (failed)' : ''}`;
+const formatCopy = ({ replica, isReachable, isReplicaRemoved, verification }: Snapshot['copies'][number]): string => {
+  const absence = isReplicaRemoved === true ? ' (removed)' : ' (unreachable)';
+  return `${replica}${isReachable ? '' : absence}${verification.state === 'failed' ? ' (failed)' : ''}`;
+};
 
-const originText = ({ origin, isOfThisCluster, isFromEarlierGeneration }: Snapshot): string =>
+const formatOrigin = ({ origin, isOfThisCluster, isFromEarlierGeneration }: Snapshot): string =>
   isOfThisCluster
     ? origin
     : `${origin}, ${isFromEarlierGeneration === true ? 'from before a restore' : 'from another cluster'}`;
 
-const recordsText = (keys: NonNullable<Snapshot['keys']>): string =>
+const formatRecordCounts = (keys: NonNullable<Snapshot['keys']>): string =>
   Object.entries(keys)
     .map(([kind, count]) => `${count} ${kind}`)
     .join(', ');
 
-const whyFailed = ({ verification }: Snapshot['copies'][number]): string =>
+const formatFailedChecks = ({ verification }: Snapshot['copies'][number]): string =>
   verification.checks
     .filter(({ outcome }) => outcome === 'failed')
     .map(({ check, detail }) => `${check}: ${detail}`)
     .join('; ');
 
-const targetText = ({ newestVerifiedAgeMs, targetAgeMs }: BackupStatus): string => {
+const formatTargetAge = ({ newestVerifiedAgeMs, targetAgeMs }: BackupStatus): string => {
   if (targetAgeMs === null) return '';
   const isLate = newestVerifiedAgeMs === null || newestVerifiedAgeMs > targetAgeMs;
   return `; target: at most ${formatDuration(targetAgeMs)}${isLate ? ' (OVERDUE)' : ''}`;
 };
 
-const keepsText = ({ retention }: BackupStatus['replicas'][number]): string =>
+const formatRetention = ({ retention }: BackupStatus['replicas'][number]): string =>
   [
     `${retention.newest} latest`,
     ...(['hourly', 'daily', 'weekly', 'monthly'] as const).flatMap((tier) =>

@@ -1,4 +1,7 @@
-/** What lies in a snapshot, and what is different, as people read it. Pure. */
+/**
+ * Formats the records in a cluster backup, and their differences from other data, for `quorate backup browse`, `diff`
+ * and `find`.
+ */
 import type {
   CompareRecordOutput,
   DiffSnapshotOutput,
@@ -10,15 +13,16 @@ import type {
   RecordKind,
   ShowRecordOutput,
 } from '@quorate/core/api/browse';
-import { oneLine, pairs, table } from './table';
-import { bytes, count } from './words';
+import { count, formatBytes } from './format';
+import { formatKeyValues, formatTable, sanitizeLine } from './table';
 
-export const recordKindsView = ({ snapshot, kinds }: ListRecordKindsOutput): string => {
-  const list = table<RecordKind>(
+/** Formats a table with the number and size of the records of each kind. */
+export const formatRecordKinds = ({ snapshot, kinds }: ListRecordKindsOutput): string => {
+  const list = formatTable<RecordKind>(
     [
       { title: 'KIND', cell: ({ kind }) => kind },
       { title: 'RECORDS', cell: ({ records }) => String(records), align: 'right' },
-      { title: 'SIZE', cell: (kind) => (kind.bytes === null ? '…' : bytes(kind.bytes)), align: 'right' },
+      { title: 'SIZE', cell: (kind) => (kind.bytes === null ? '…' : formatBytes(kind.bytes)), align: 'right' },
       { title: '', cell: ({ isInternal }) => (isInternal ? 'internal' : '') },
     ],
     kinds,
@@ -29,27 +33,29 @@ export const recordKindsView = ({ snapshot, kinds }: ListRecordKindsOutput): str
   return `${list}${note}\n${snapshot.name} at revision ${snapshot.revision}\n`;
 };
 
-export const recordsView = ({ records, searched, nextCursor }: ListRecordsOutput): string => {
+/** Formats a page of records, followed by the option that continues the search. */
+export const formatRecords = ({ records, searched, nextCursor }: ListRecordsOutput): string => {
   const list =
     records.length === 0
       ? 'No matching records found.\n'
-      : table<RecordHead>(
+      : formatTable<RecordHead>(
           [
             { title: 'RECORD', cell: ({ path }) => path },
-            { title: 'SIZE', cell: ({ sizeBytes }) => bytes(sizeBytes), align: 'right' },
+            { title: 'SIZE', cell: ({ sizeBytes }) => formatBytes(sizeBytes), align: 'right' },
             { title: 'MOD REVISION', cell: ({ modRevision }) => modRevision, align: 'right' },
             { title: '', cell: ({ isLeased }) => (isLeased ? 'leased' : '') },
           ],
           records,
         );
-  return list + more(searched, nextCursor);
+  return list + formatContinuationHint(searched, nextCursor);
 };
 
-export const recordView = ({ snapshot, record }: ShowRecordOutput): string => {
-  const facts = pairs([
+/** Formats the metadata and the value of one record. */
+export const formatRecord = ({ snapshot, record }: ShowRecordOutput): string => {
+  const details = formatKeyValues([
     ['record', record.path],
     ['kind', record.kind],
-    ['size', bytes(record.sizeBytes)],
+    ['size', formatBytes(record.sizeBytes)],
     ['created at', `revision ${record.createRevision}`],
     ['modified at', `revision ${record.modRevision}`],
     ['lease', record.isLeased ? 'yes (deleted when the lease expires)' : null],
@@ -57,58 +63,63 @@ export const recordView = ({ snapshot, record }: ShowRecordOutput): string => {
     ['secrets', record.isRedacted ? 'redacted (administrators can use --secrets)' : null],
     ['problem', record.problem],
   ]);
-  return `${facts}\n${value(record.value, 2)}\n`;
+  return `${details}\n${formatJson(record.value, 2)}\n`;
 };
 
 const SIGNS = { added: '+', removed: '-', changed: '~' } as const satisfies Record<RecordDifference['change'], string>;
 
-export const diffView = ({ before, after, differences, searched, nextCursor }: DiffSnapshotOutput): string => {
-  const lines = differences.map(({ change, path }) => `${SIGNS[change]} ${oneLine(path)}\n`).join('');
-  const none = nextCursor === null ? 'No differences.\n' : 'No differences in the records searched so far.\n';
-  const sides = `\n${before.name} (revision ${before.revision}) → ${after.name} (revision ${after.revision}): ${count(differences.length, 'difference')}\n`;
-  return (lines === '' ? none : lines) + sides + more(searched, nextCursor);
+/** Formats a page of differences, marking each record as added (+), removed (-) or changed (~). */
+export const formatDiff = ({ before, after, differences, searched, nextCursor }: DiffSnapshotOutput): string => {
+  const lines = differences.map(({ change, path }) => `${SIGNS[change]} ${sanitizeLine(path)}\n`).join('');
+  const emptyMessage = nextCursor === null ? 'No differences.\n' : 'No differences in the records searched so far.\n';
+  const summary = `\n${before.name} (revision ${before.revision}) → ${after.name} (revision ${after.revision}): ${count(differences.length, 'difference')}\n`;
+  return (lines === '' ? emptyMessage : lines) + summary + formatContinuationHint(searched, nextCursor);
 };
 
-/** Each field that differs: as it was, as it is. */
-export const comparedView = ({ before, after, records, fields }: CompareRecordOutput): string => {
+/** Formats the old and the new value of each field that differs in one record. */
+export const formatRecordComparison = ({ before, after, records, fields }: CompareRecordOutput): string => {
   const lines = fields.map(({ field, ...sides }) => {
-    const was = sides.before === undefined ? '' : `  - ${oneLine(value(sides.before, 0))}\n`;
-    const is = sides.after === undefined ? '' : `  + ${oneLine(value(sides.after, 0))}\n`;
-    return `${oneLine(field === '' ? 'record' : field)}\n${was}${is}`;
+    const oldLine = sides.before === undefined ? '' : `  - ${sanitizeLine(formatJson(sides.before, 0))}\n`;
+    const newLine = sides.after === undefined ? '' : `  + ${sanitizeLine(formatJson(sides.after, 0))}\n`;
+    return `${sanitizeLine(field === '' ? 'record' : field)}\n${oldLine}${newLine}`;
   });
-  const at = (record: RecordHead | null): string =>
+  const describeRevision = (record: RecordHead | null): string =>
     record === null ? 'does not exist' : `modified at revision ${record.modRevision}`;
-  return `${lines.length === 0 ? 'No differences.\n' : lines.join('')}\n- ${before.name}: ${at(records.before)}\n+ ${after.name}: ${at(records.after)}\n`;
+  return `${lines.length === 0 ? 'No differences.\n' : lines.join('')}\n- ${before.name}: ${describeRevision(records.before)}\n+ ${after.name}: ${describeRevision(records.after)}\n`;
 };
 
-const OUTCOMES = {
+const OUTCOME_LABELS = {
   there: 'found',
   'not-there': 'not found',
   elsewhere: 'skipped (stored on another replica)',
   broken: 'skipped (cannot be opened)',
 } as const satisfies Record<LastSeenOutput['searched'][number]['outcome'], string>;
 
-export const lastSeenView = ({ found, searched, nextName }: LastSeenOutput, path: string): string => {
-  const lines = searched.map(({ name, outcome }) => `${name}  ${OUTCOMES[outcome]}\n`).join('');
+/** Formats the outcome for each backup that was searched for a record, and the command to run next. */
+export const formatLastSeen = ({ found, searched, nextName }: LastSeenOutput, path: string): string => {
+  const lines = searched.map(({ name, outcome }) => `${name}  ${OUTCOME_LABELS[outcome]}\n`).join('');
   if (found !== null)
-    return `${lines}\nTo show the record, run: quorate backup browse ${found.name} --record ${oneLine(path)}\n`;
+    return `${lines}\nTo show the record, run: quorate backup browse ${found.name} --record ${sanitizeLine(path)}\n`;
   return (
     lines +
     (nextName === null
       ? '\nThere are no older backups.\n'
-      : `\nTo search older backups, run: quorate backup find ${nextName} ${oneLine(path)}\n`)
+      : `\nTo search older backups, run: quorate backup find ${nextName} ${sanitizeLine(path)}\n`)
   );
 };
 
-const more = (searched: number, nextCursor: string | null): string =>
+const formatContinuationHint = (searched: number, nextCursor: string | null): string =>
   nextCursor === null
     ? ''
-    : `\n${count(searched, 'record')} searched. To continue, use --cursor ${shellWord(nextCursor)} or --all.\n`;
+    : `\n${count(searched, 'record')} searched. To continue, use --cursor ${shellQuote(nextCursor)} or --all.\n`;
 
-/** As it is typed at a shell. */
-export const shellWord = (text: string): string =>
-  /^[\w./:-]+$/.test(text) ? text : `'${oneLine(text).replaceAll("'", "'\\''")}'`;
+/** Quotes text, if necessary, so that it can be pasted into a shell as one argument. */
+export const shellQuote = (text: string): string =>
+  /^[\w./:-]+$/.test(text) ? text : `'${sanitizeLine(text).replaceAll("'", "'\\''")}'`;
 
-/** Values come from a snapshot: nothing of theirs reaches the terminal as a control character. JSON escapes all but those that have no mark. */
-const value = (json: unknown, indent: number): string =>
+/**
+ * Formats a value from a backup as JSON that is safe to print. `JSON.stringify` escapes the C0 control characters, and
+ * this function replaces DEL, the C1 controls and the invisible format characters.
+ */
+const formatJson = (json: unknown, indent: number): string =>
   JSON.stringify(json, null, indent).replaceAll(/[\u007f-\u009f\p{Cf}]/gu, ' ');

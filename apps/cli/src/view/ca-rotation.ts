@@ -1,8 +1,10 @@
+// Formats the text output of `quorate ca rotate`.
+
 import type { CaRotationStatus } from '@quorate/core/api/ca-rotation';
 import { formatTime } from '@quorate/core/text/format';
-import { pairs, table } from './table';
+import { formatKeyValues, formatTable } from './table';
 
-const PHASES: Readonly<Record<CaRotationStatus['phase'], string>> = {
+const PHASE_LABELS: Readonly<Record<CaRotationStatus['phase'], string>> = {
   'trust-both': '1 of 3: distributing the new CA to all replicas',
   issue: '2 of 3: issuing certificates from the new CA',
   'drop-old': '3 of 3: removing the old CA',
@@ -11,23 +13,24 @@ const PHASES: Readonly<Record<CaRotationStatus['phase'], string>> = {
   aborted: 'aborted',
 };
 
-export const caPhaseText = (phase: CaRotationStatus['phase']): string => PHASES[phase];
+/** Returns the label of a CA rotation phase. */
+export const formatCaPhase = (phase: CaRotationStatus['phase']): string => PHASE_LABELS[phase];
 
-/** How far it is, replica by replica. */
-export const caRotationView = (rotation: CaRotationStatus | null): string => {
+/** Formats the status of a CA rotation and each replica's progress. `rotation` is null if the CA was never rotated. */
+export const formatCaRotation = (rotation: CaRotationStatus | null): string => {
   if (rotation === null) return 'The cluster CA has never been rotated.\n';
-  const { id, phase, from, to, startedAt, startedBy, now, canAbort, isHeld } = rotation;
-  const head = pairs([
+  const { id, phase, from, to, startedAt, startedBy, now: activity, canAbort, isHeld } = rotation;
+  const head = formatKeyValues([
     ['rotation', id],
-    ['phase', caPhaseText(phase)],
-    ['status', now],
+    ['phase', formatCaPhase(phase)],
+    ['status', activity],
     ['old CA', from],
     ['new CA', to],
     ['started', `${formatTime(startedAt)} by ${startedBy}`],
     ['paused', isHeld ? 'after step 1; to continue, run "quorate ca rotate resume"' : null],
     ['can be aborted', canAbort ? 'yes: quorate ca rotate abort' : 'no'],
   ]);
-  return now === null ? head : `${head}\n${table(columns, rotation.replicas)}`;
+  return activity === null ? head : `${head}\n${formatTable(columns, rotation.replicas)}`;
 };
 
 type Row = CaRotationStatus['replicas'][number];

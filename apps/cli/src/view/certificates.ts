@@ -1,20 +1,23 @@
 import type { Certificate, ListCertificatesOutput } from '@quorate/core/api/certificates';
-import { oneLine, table } from './table';
-import { until } from './words';
+import { formatTimeUntil } from './format';
+import { formatTable, sanitizeLine } from './table';
 
 type Row = Certificate & { readonly replica: string };
 
-/** One line per certificate of each replica, the one that ends first on top; then the replicas that did not answer. */
-export const certificatesView = ({ replicas, now }: ListCertificatesOutput): string => {
+/**
+ * Formats the output of `quorate certificate list`: one row per certificate, earliest expiration first, followed by the
+ * replicas that did not respond.
+ */
+export const formatCertificates = ({ replicas, now }: ListCertificatesOutput): string => {
   const nowMs = Date.parse(now);
   const rows: readonly Row[] = replicas
     .flatMap(({ name, certificates }) => (certificates ?? []).map((certificate) => ({ ...certificate, replica: name })))
     .toSorted((a, b) => Date.parse(a.notAfter) - Date.parse(b.notAfter));
-  const silent = replicas
+  const unresponsiveLines = replicas
     .filter(({ certificates }) => certificates === null)
-    .map(({ name }) => `${oneLine(name)} did not respond.\n`);
-  const list = rows.length === 0 ? 'No certificates have been reported yet.\n' : table<Row>(columns(nowMs), rows);
-  return silent.length === 0 ? list : `${list}\n${silent.join('')}`;
+    .map(({ name }) => `${sanitizeLine(name)} did not respond.\n`);
+  const list = rows.length === 0 ? 'No certificates have been reported yet.\n' : formatTable<Row>(columns(nowMs), rows);
+  return unresponsiveLines.length === 0 ? list : `${list}\n${unresponsiveLines.join('')}`;
 };
 
 const columns = (nowMs: number) => [
@@ -23,7 +26,9 @@ const columns = (nowMs: number) => [
   {
     title: 'EXPIRES',
     cell: (row: Row) =>
-      Date.parse(row.notAfter) <= nowMs ? `EXPIRED ${until(row.notAfter, nowMs)}` : until(row.notAfter, nowMs),
+      Date.parse(row.notAfter) <= nowMs
+        ? `EXPIRED ${formatTimeUntil(row.notAfter, nowMs)}`
+        : formatTimeUntil(row.notAfter, nowMs),
   },
   { title: 'NOT AFTER', cell: (row: Row) => row.notAfter.slice(0, 10) },
   { title: 'RENEWAL', cell: (row: Row) => (row.isRenewed ? 'automatic' : 'manual') },

@@ -1,17 +1,20 @@
+// Formats contexts (saved cluster connections) for `quorate config`. API tokens are never included.
+
 import { formatTime } from '@quorate/core/text/format';
 import type { Contexts } from '../context/contexts';
-import { pairs, table } from './table';
-import { until } from './words';
+import { formatTimeUntil } from './format';
+import { formatKeyValues, formatTable } from './table';
 
-/** A context without its secret. */
-type ShownContext = {
+/** A context without its API token. This is also the format of the JSON output. */
+type RedactedContext = {
   readonly name: string;
   readonly isCurrent: boolean;
   readonly endpoints: readonly string[];
+  /** The URLs of additional replicas that the client has discovered. */
   readonly known: readonly string[];
   readonly caFingerprint: string | null;
   readonly caFile: string | null;
-  /** Null: signed out. */
+  /** The signed-in user, or null if the context is signed out. */
   readonly user: {
     readonly name: string;
     readonly role: string;
@@ -20,8 +23,8 @@ type ShownContext = {
   } | null;
 };
 
-/** All contexts, by name, without their tokens. */
-export const describeContexts = ({ current, contexts }: Contexts): ShownContext[] =>
+/** Returns all contexts, sorted by name and without their API tokens. */
+export const describeContexts = ({ current, contexts }: Contexts): RedactedContext[] =>
   Object.entries(contexts)
     .sort(([a], [b]) => a.localeCompare(b))
     .map(([name, { credential, ...context }]) => ({
@@ -39,34 +42,37 @@ export const describeContexts = ({ current, contexts }: Contexts): ShownContext[
             },
     }));
 
-/** One line per context. */
-export const contextsView = (contexts: readonly ShownContext[], nowMs: number): string =>
+/** Formats a table with one row per context. */
+export const formatContexts = (contexts: readonly RedactedContext[], nowMs: number): string =>
   contexts.length === 0
     ? 'No contexts found. Create one with "quorate login --endpoint https://HOST:8080".\n'
-    : table<ShownContext>(
+    : formatTable<RedactedContext>(
         [
           { title: 'NAME', cell: ({ name, isCurrent }) => `${name}${isCurrent ? ' (current)' : ''}` },
-          { title: 'USER', cell: userText },
-          { title: 'TOKEN EXPIRES', cell: (context) => expiryText(context, nowMs) },
+          { title: 'USER', cell: formatUser },
+          { title: 'TOKEN EXPIRES', cell: (context) => formatExpiry(context, nowMs) },
           { title: 'ENDPOINTS', cell: ({ endpoints }) => endpoints.join(', ') },
         ],
         contexts,
       );
 
-/** All of one context but its token. */
-export const contextView = (context: ShownContext, nowMs: number): string =>
-  pairs([
+/** Formats the details of one context. */
+export const formatContext = (context: RedactedContext, nowMs: number): string =>
+  formatKeyValues([
     ['name', `${context.name}${context.isCurrent ? ' (current)' : ''}`],
     ['endpoints', context.endpoints.join(', ')],
     ['discovered', context.known.length === 0 ? null : context.known.join(', ')],
     ['cluster CA', context.caFingerprint ?? context.caFile ?? 'system trust store'],
-    ['user', userText(context)],
-    ['token expires', context.user === null ? null : expiryText(context, nowMs)],
+    ['user', formatUser(context)],
+    ['token expires', context.user === null ? null : formatExpiry(context, nowMs)],
   ]);
 
-const userText = ({ user }: ShownContext): string => (user === null ? '(signed out)' : `${user.name} (${user.role})`);
+const formatUser = ({ user }: RedactedContext): string =>
+  user === null ? '(signed out)' : `${user.name} (${user.role})`;
 
-const expiryText = ({ user }: ShownContext, nowMs: number): string => {
+const formatExpiry = ({ user }: RedactedContext, nowMs: number): string => {
   if (user === null) return '';
-  return user.expiresAt === null ? 'unknown' : `${until(user.expiresAt, nowMs)} (${formatTime(user.expiresAt)})`;
+  return user.expiresAt === null
+    ? 'unknown'
+    : `${formatTimeUntil(user.expiresAt, nowMs)} (${formatTime(user.expiresAt)})`;
 };

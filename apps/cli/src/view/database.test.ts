@@ -1,9 +1,9 @@
 import type { DatabaseUsage, DefragmentStep } from '@quorate/core/api/database';
 import { describe, expect, it } from 'vitest';
-import { databaseView, reclaimEnd, stepLine } from './database';
+import { formatDatabaseUsage, formatDefragmentStep, formatDefragmentSummary } from './database';
 
 const MiB = 1_048_576;
-const usage = (part: Partial<DatabaseUsage> = {}): DatabaseUsage => ({
+const usage = (overrides: Partial<DatabaseUsage> = {}): DatabaseUsage => ({
   replica: 'n0',
   quotaBytes: 2_048 * MiB,
   members: [
@@ -15,21 +15,21 @@ const usage = (part: Partial<DatabaseUsage> = {}): DatabaseUsage => ({
   isFull: false,
   families: [{ name: 'jobs/log', keys: 12, bytes: 300 * MiB }],
   isComplete: true,
-  ...part,
+  ...overrides,
 });
-const step = (part: Partial<DefragmentStep> = {}): DefragmentStep => ({
+const step = (overrides: Partial<DefragmentStep> = {}): DefragmentStep => ({
   action: 'defragment',
   member: 'n0',
   phase: 'done',
   message: 'took 9 ms',
   bytesBefore: 16 * MiB,
   bytesAfter: MiB,
-  ...part,
+  ...overrides,
 });
 
-describe('the database', () => {
-  it('is told with quota, members and what fills it', () => {
-    expect(databaseView(usage())).toBe(
+describe('formatDatabaseUsage', () => {
+  it('shows the quota, the size of each member and the usage by record type', () => {
+    expect(formatDatabaseUsage(usage())).toBe(
       [
         'quota 2.0 GiB; 400 MiB in use on n0, including history',
         'estimated to be full in 2 d, based on growth over the last 24 hours',
@@ -45,34 +45,36 @@ describe('the database', () => {
     );
   });
 
-  it('that is full says what to do, and not when it will be', () => {
-    const text = databaseView(usage({ isFull: true, fullInMs: 0 }));
+  it('shows how to free space, and no forecast, when the database is full', () => {
+    const text = formatDatabaseUsage(usage({ isFull: true, fullInMs: 0 }));
     expect(text).toContain('quorate cluster defrag');
     expect(text).not.toContain('full in');
   });
 
-  it('says that a part was counted, and leaves out what is not known', () => {
-    const text = databaseView(usage({ isComplete: false, inUseBytes: null, fullInMs: null }));
+  it('notes incomplete record counts and omits unknown values', () => {
+    const text = formatDatabaseUsage(usage({ isComplete: false, inUseBytes: null, fullInMs: null }));
     expect(text).toContain('record counts are incomplete');
     expect(text.split('\n')[0]).toBe('quota 2.0 GiB');
   });
 });
 
-describe('a step', () => {
-  it('is one line', () => {
-    expect(stepLine(step())).toBe('defragment n0            done 16.0 MiB → 1.0 MiB (took 9 ms)');
+describe('formatting a defragmentation', () => {
+  it('formats each step as one line', () => {
+    expect(formatDefragmentStep(step())).toBe('defragment n0            done 16.0 MiB → 1.0 MiB (took 9 ms)');
     expect(
-      stepLine(
+      formatDefragmentStep(
         step({ action: 'disarm', member: null, phase: 'running', message: '', bytesBefore: null, bytesAfter: null }),
       ),
     ).toBe('disarm                   running');
   });
 
-  it('of many is summed up at the end', () => {
+  it('summarizes the defragmented and skipped members', () => {
     const state = { phase: 'done' as const, replica: 'n0', startedAt: '', endedAt: '', error: null };
-    expect(reclaimEnd({ ...state, steps: [step(), step({ phase: 'skipped' })] })).toBe(
+    expect(formatDefragmentSummary({ ...state, steps: [step(), step({ phase: 'skipped' })] })).toBe(
       '1 member defragmented, 1 skipped (coordinated by n0)\n',
     );
-    expect(reclaimEnd({ ...state, steps: [step(), step()] })).toBe('2 members defragmented (coordinated by n0)\n');
+    expect(formatDefragmentSummary({ ...state, steps: [step(), step()] })).toBe(
+      '2 members defragmented (coordinated by n0)\n',
+    );
   });
 });

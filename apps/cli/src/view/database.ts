@@ -1,17 +1,23 @@
+// Formats the text output of `quorate cluster database` and `quorate cluster defrag`.
+
 import type { DatabaseUsage, DefragmentStatus, DefragmentStep } from '@quorate/core/api/database';
-import { oneLine, table } from './table';
-import { bytes, count, seconds } from './words';
+import { count, formatBytes, formatSeconds } from './format';
+import { formatTable, sanitizeLine } from './table';
 
-/** A count that is younger is as good as one of now. */
-const OLD_MS = 10_000;
+/** The age from which the output mentions when the records were counted. */
+const STALE_COUNT_MS = 10_000;
 
-/** How full the database is, and what fills it. */
-export const databaseView = (usage: DatabaseUsage): string => {
+/** Formats the database's quota, the size of each member and the usage by record type. */
+export const formatDatabaseUsage = (usage: DatabaseUsage): string => {
   const { quotaBytes, members, families, inUseBytes, fullInMs } = usage;
-  const sizes = table(
+  const sizes = formatTable(
     [
       { title: 'MEMBER', cell: ({ name, id }) => name || id },
-      { title: 'DATABASE', cell: ({ sizeBytes }) => (sizeBytes === null ? '-' : bytes(sizeBytes)), align: 'right' },
+      {
+        title: 'DATABASE',
+        cell: ({ sizeBytes }) => (sizeBytes === null ? '-' : formatBytes(sizeBytes)),
+        align: 'right',
+      },
       {
         title: 'QUOTA USED',
         cell: ({ sizeBytes }) => (sizeBytes === null ? '-' : `${Math.floor((100 * sizeBytes) / quotaBytes)}%`),
@@ -20,41 +26,50 @@ export const databaseView = (usage: DatabaseUsage): string => {
     ],
     members,
   );
-  const list = table(
+  const list = formatTable(
     [
       { title: 'RECORD TYPE', cell: ({ name }) => name },
       { title: 'KEYS', cell: ({ keys }) => String(keys), align: 'right' },
-      { title: 'SIZE', cell: (family) => bytes(family.bytes), align: 'right' },
+      { title: 'SIZE', cell: (family) => formatBytes(family.bytes), align: 'right' },
     ],
     families,
   );
   const lines = [
-    `quota ${bytes(quotaBytes)}${inUseBytes === null ? '' : `; ${bytes(inUseBytes)} in use on ${oneLine(usage.replica)}, including history`}`,
+    `quota ${formatBytes(quotaBytes)}${inUseBytes === null ? '' : `; ${formatBytes(inUseBytes)} in use on ${sanitizeLine(usage.replica)}, including history`}`,
     ...(usage.isFull
       ? ['The database is full and accepts only reads and deletes. Run "quorate cluster defrag" to free space.']
       : []),
     ...(fullInMs === null || usage.isFull
       ? []
-      : [`estimated to be full in ${seconds(fullInMs / 1_000)}, based on growth over the last 24 hours`]),
+      : [`estimated to be full in ${formatSeconds(fullInMs / 1_000)}, based on growth over the last 24 hours`]),
   ];
   const { countedAgoMs = 0 } = usage;
-  const age = countedAgoMs < OLD_MS ? '' : `\nThe records were counted ${seconds(countedAgoMs / 1_000)} ago.\n`;
-  const rest = usage.isComplete
+  const age =
+    countedAgoMs < STALE_COUNT_MS ? '' : `\nThe records were counted ${formatSeconds(countedAgoMs / 1_000)} ago.\n`;
+  const footer = usage.isComplete
     ? age
     : '\nThe record counts are incomplete because counting is still in progress. Run the command again later.\n';
-  return `${lines.join('\n')}\n\n${sizes}\n${list}${rest}`;
+  return `${lines.join('\n')}\n\n${sizes}\n${list}${footer}`;
 };
 
-/** One step in one line. */
-export const stepLine = ({ action, member, phase, message, bytesBefore, bytesAfter }: DefragmentStep): string => {
-  const sizes = bytesBefore === null || bytesAfter === null ? '' : ` ${bytes(bytesBefore)} → ${bytes(bytesAfter)}`;
-  const head = `${action}${member === null ? '' : ` ${oneLine(member)}`}`;
-  return `${head.padEnd(24)} ${phase}${sizes}${message === '' ? '' : ` (${oneLine(message)})`}`;
+/** Formats one step of a defragmentation as one line. */
+export const formatDefragmentStep = ({
+  action,
+  member,
+  phase,
+  message,
+  bytesBefore,
+  bytesAfter,
+}: DefragmentStep): string => {
+  const sizes =
+    bytesBefore === null || bytesAfter === null ? '' : ` ${formatBytes(bytesBefore)} → ${formatBytes(bytesAfter)}`;
+  const head = `${action}${member === null ? '' : ` ${sanitizeLine(member)}`}`;
+  return `${head.padEnd(24)} ${phase}${sizes}${message === '' ? '' : ` (${sanitizeLine(message)})`}`;
 };
 
-/** What it came to. */
-export const reclaimEnd = ({ replica, steps }: DefragmentStatus): string => {
+/** Formats the summary of a finished defragmentation. */
+export const formatDefragmentSummary = ({ replica, steps }: DefragmentStatus): string => {
   const done = steps.filter(({ action, phase }) => action === 'defragment' && phase === 'done').length;
   const skipped = steps.filter(({ phase }) => phase === 'skipped').length;
-  return `${count(done, 'member')} defragmented${skipped === 0 ? '' : `, ${skipped} skipped`} (coordinated by ${oneLine(replica)})\n`;
+  return `${count(done, 'member')} defragmented${skipped === 0 ? '' : `, ${skipped} skipped`} (coordinated by ${sanitizeLine(replica)})\n`;
 };

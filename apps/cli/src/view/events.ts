@@ -1,12 +1,12 @@
 import type { ListEventsOutput } from '@quorate/core/api/events';
 import type { QuorateEvent } from '@quorate/core/events/event';
 import { formatTime } from '@quorate/core/text/format';
-import { table } from './table';
+import { formatTable } from './table';
 
-/** Events, newest first, and how to see older ones. */
-export const eventsView = ({ events, nextCursor }: ListEventsOutput): string => {
+/** Formats a page of `quorate cluster events`, newest first, followed by the command that shows older events. */
+export const formatEvents = ({ events, nextCursor }: ListEventsOutput): string => {
   if (events.length === 0) return 'No events found.\n';
-  const list = table<QuorateEvent>(
+  const list = formatTable<QuorateEvent>(
     [
       { title: 'TIME', cell: (event) => formatTime(event.at) },
       { title: 'EVENT', cell: (event) => event.type },

@@ -1,8 +1,8 @@
 import type { JobLogLine } from '@quorate/core/api/job-log';
-import { oneLine } from './table';
+import { sanitizeLine } from './table';
 
-/** A line as the job said it; what Quorate itself says of it is marked. */
-export const logLine = ({ seq, at, attempt, stream, text }: JobLogLine, hasTimes: boolean): string => {
-  const words = oneLine(stream === 'note' ? `-- ${text}` : text);
-  return hasTimes ? `${String(seq).padStart(4)}  ${at}  ${attempt}  ${words}\n` : `${words}\n`;
+/** Formats one line of `quorate job logs`. A note that Quorate wrote, rather than the job, is prefixed with "--". */
+export const formatJobLogLine = ({ seq, at, attempt, stream, text }: JobLogLine, showTimestamps: boolean): string => {
+  const message = sanitizeLine(stream === 'note' ? `-- ${text}` : text);
+  return showTimestamps ? `${String(seq).padStart(4)}  ${at}  ${attempt}  ${message}\n` : `${message}\n`;
 };

@@ -1,70 +1,72 @@
-/** Jobs in lists and on single lines. All of one job: job.ts. */
+/** Formats jobs as tables and as single lines. The details of one job are formatted in job.ts. */
 import type { EnqueuedSchema, Job } from '@quorate/core/api/jobs';
 import type { z } from 'zod';
-import { oneLine, type Reader, table } from './table';
-import { ago, until } from './words';
+import { formatTimeAgo, formatTimeUntil } from './format';
+import { type DisplayOptions, formatTable, sanitizeLine } from './table';
 
-/** One line per job. */
-export const jobsView = (jobs: readonly Job[], nowMs: number, reader?: Reader): string =>
+/** Formats a table with one row per job. */
+export const formatJobs = (jobs: readonly Job[], nowMs: number, display?: DisplayOptions): string =>
   jobs.length === 0
     ? 'No jobs found.\n'
-    : table<Job>(
+    : formatTable<Job>(
         [
           { title: 'ID', cell: (job) => job.id },
           { title: 'KIND', cell: (job) => job.kind },
           { title: 'QUEUE', cell: (job) => job.queue },
           { title: 'PHASE', cell: (job) => job.phase },
-          { title: 'ENQUEUED', cell: (job) => ago(job.createdAt, nowMs) },
+          { title: 'ENQUEUED', cell: (job) => formatTimeAgo(job.createdAt, nowMs) },
           { title: 'ATTEMPTS', cell: (job) => `${job.attempts}/${job.maxAttempts}`, align: 'right' },
-          { title: 'REPLICA', cell: replicaText },
+          { title: 'REPLICA', cell: formatReplica },
           { title: 'PRIORITY', cell: (job) => String(job.priority), align: 'right', isWideOnly: true },
           { title: 'CREATED BY', cell: (job) => job.createdBy, isWideOnly: true },
-          { title: 'STATUS', cell: (job) => nowText(job, nowMs) },
+          { title: 'STATUS', cell: (job) => formatJobStatus(job, nowMs) },
         ],
         jobs,
-        reader,
+        display,
       );
 
-/** "1k2j…  running  on n2, 40 % of 12 files". */
-export const jobLine = (job: Job, nowMs: number): string =>
-  `${oneLine([job.id, job.phase, nowText(job, nowMs)].filter((part) => part !== '').join('  '))}\n`;
+/** Formats a job's ID, phase and status as one line. */
+export const formatJobLine = (job: Job, nowMs: number): string =>
+  `${sanitizeLine([job.id, job.phase, formatJobStatus(job, nowMs)].filter((part) => part !== '').join('  '))}\n`;
 
-/** What was taken in. */
-export const enqueuedView = ({ job, isNew }: z.infer<typeof EnqueuedSchema>, nowMs: number): string =>
-  isNew ? jobLine(job, nowMs) : `${oneLine(`${job.id}  ${job.phase}  already exists; no new job was enqueued`)}\n`;
+/** Formats the result of enqueuing a job, which is either a new job or an existing duplicate. */
+export const formatEnqueuedJob = ({ job, isNew }: z.infer<typeof EnqueuedSchema>, nowMs: number): string =>
+  isNew
+    ? formatJobLine(job, nowMs)
+    : `${sanitizeLine(`${job.id}  ${job.phase}  already exists; no new job was enqueued`)}\n`;
 
-/** Where it runs, or ran last; where else it must run. */
-const replicaText = ({ history, replica }: Job): string =>
+/** Returns the replica of the latest attempt or, before the first attempt, the replica that the job is pinned to. */
+const formatReplica = ({ history, replica }: Job): string =>
   history.at(-1)?.replica ?? (replica === null ? '' : `pinned to ${replica}`);
 
-/** The one thing that matters in this phase. */
-export const nowText = (job: Job, nowMs: number): string => {
+/** Formats the most relevant detail for the job's phase, such as its start time, progress or error. */
+export const formatJobStatus = (job: Job, nowMs: number): string => {
   switch (job.phase) {
     case 'scheduled':
       return job.runAt === null
         ? `after ${job.after.length === 1 ? job.after[0] : `${job.after.length} other jobs`}`
-        : until(job.runAt, nowMs);
+        : formatTimeUntil(job.runAt, nowMs);
     case 'queued':
       return job.waitsFor === null ? '' : `waiting for ${job.waitsFor}`;
     case 'running':
-      return progressText(job) || (job.startedAt === null ? '' : `started ${ago(job.startedAt, nowMs)}`);
+      return formatJobProgress(job) || (job.startedAt === null ? '' : `started ${formatTimeAgo(job.startedAt, nowMs)}`);
     case 'retrying':
-      return `${errorText(job)}; next attempt ${job.runAt === null ? 'soon' : until(job.runAt, nowMs)}`;
+      return `${formatError(job)}; next attempt ${job.runAt === null ? 'soon' : formatTimeUntil(job.runAt, nowMs)}`;
     case 'succeeded':
-      return ago(job.endedAt, nowMs);
+      return formatTimeAgo(job.endedAt, nowMs);
     case 'failed':
     case 'cancelled':
     case 'quarantined':
-      return [errorText(job), job.endedAt === null ? '' : ago(job.endedAt, nowMs)]
+      return [formatError(job), job.endedAt === null ? '' : formatTimeAgo(job.endedAt, nowMs)]
         .filter((part) => part !== '')
         .join(', ');
   }
 };
 
-const errorText = ({ error }: Job): string => (error === null ? '' : `${error.code}: ${error.message}`);
+const formatError = ({ error }: Job): string => (error === null ? '' : `${error.code}: ${error.message}`);
 
-/** "40 %, 12 of 30 files"; empty when the handler does not tell. */
-export const progressText = ({ progress }: Job): string =>
+/** Formats a job's progress, such as "40%, 12 of 30 files". Returns an empty string if the job reports no progress. */
+export const formatJobProgress = ({ progress }: Job): string =>
   progress === null
     ? ''
     : [

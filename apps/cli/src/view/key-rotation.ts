@@ -1,27 +1,29 @@
+// Formats the text output of `quorate cluster-key`.
+
 import type { KeyRotationStatus } from '@quorate/core/api/key-rotation';
 import { formatTime } from '@quorate/core/text/format';
-import { pairs, table } from './table';
+import { formatKeyValues, formatTable } from './table';
 
-const PHASES: Readonly<Record<KeyRotationStatus['phase'], string>> = {
+const PHASE_LABELS: Readonly<Record<KeyRotationStatus['phase'], string>> = {
   'hand-out': '1 of 3: distributing the new key to all voters',
   use: '2 of 3: switching all voters to the new key',
   reseal: '3 of 3: re-encrypting stored secrets',
   done: 'done',
 };
 
-/** How far it is, voter by voter. */
-export const keyRotationView = (rotation: KeyRotationStatus | null): string => {
+/** Formats the status of a key rotation and each voter's progress. `rotation` is null if the key was never rotated. */
+export const formatKeyRotation = (rotation: KeyRotationStatus | null): string => {
   if (rotation === null) return 'The cluster key has never been rotated.\n';
-  const { id, phase, now, from, to, startedAt, startedBy, replicas } = rotation;
-  const head = pairs([
+  const { id, phase, now: activity, from, to, startedAt, startedBy, replicas } = rotation;
+  const head = formatKeyValues([
     ['rotation', id],
-    ['phase', PHASES[phase]],
-    ['status', now],
+    ['phase', PHASE_LABELS[phase]],
+    ['status', activity],
     ['old key', from],
     ['new key', to],
     ['started', `${formatTime(startedAt)} by ${startedBy}`],
   ]);
-  return now === null ? head : `${head}\n${table(columns, replicas)}`;
+  return activity === null ? head : `${head}\n${formatTable(columns, replicas)}`;
 };
 
 type Row = KeyRotationStatus['replicas'][number];

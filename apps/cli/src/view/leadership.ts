@@ -1,20 +1,22 @@
+// Formats the text output of `quorate cluster leader`.
+
 import type { LeadershipPreview } from '@quorate/core/api/cluster';
-import { quorumLine } from './members';
-import { oneLine, table } from './table';
+import { formatQuorumLine } from './members';
+import { formatTable, sanitizeLine } from './table';
 
 type Candidate = LeadershipPreview['candidates'][number];
 
-/** Who leads, and who could. */
-export const leadershipView = (leadership: LeadershipPreview): string => {
+/** Formats the current leader, the candidates that could take over, and the quorum. */
+export const formatLeadership = (leadership: LeadershipPreview): string => {
   const leader = leadership.leader === null ? 'none' : `${leadership.leader.name} (${leadership.leader.id})`;
   const { candidates } = leadership;
-  return `leader: ${oneLine(leader)}\n${candidates.length === 0 ? '' : `\n${table(columns, candidates)}`}\n${quorumLine(leadership.quorum)}\n`;
+  return `leader: ${sanitizeLine(leader)}\n${candidates.length === 0 ? '' : `\n${formatTable(columns, candidates)}`}\n${formatQuorumLine(leadership.quorum)}\n`;
 };
 
-/** What handing leadership over would mean. */
-export const transferView = ({ leader, successor, consequences }: LeadershipPreview): string => {
+/** Formats the preview of a leadership transfer and its consequences. */
+export const formatLeadershipTransfer = ({ leader, successor, consequences }: LeadershipPreview): string => {
   const title = `transfer leadership from ${leader?.name ?? '(none)'} to ${successor?.name ?? '(none)'}`;
-  return `${oneLine(title)}\n\n${consequences.map((line) => `- ${oneLine(line)}\n`).join('')}`;
+  return `${sanitizeLine(title)}\n\n${consequences.map((line) => `- ${sanitizeLine(line)}\n`).join('')}`;
 };
 
 const columns = [

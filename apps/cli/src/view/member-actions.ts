@@ -1,26 +1,26 @@
 import type { Member } from '@quorate/core/cluster/member';
 import { MEMBER_ACTIONS, type MemberAction, type Permission } from '@quorate/core/cluster/member-actions';
-import { oneLine, table } from './table';
+import { formatTable, sanitizeLine } from './table';
 
-/** What may be done with a member, one line per action. */
-export const actionsView = (member: Member, actions: Readonly<Record<MemberAction, Permission>>): string => {
+/** Formats the output of `quorate cluster member actions`: whether each action is allowed on a member, and why not. */
+export const formatMemberActions = (member: Member, actions: Readonly<Record<MemberAction, Permission>>): string => {
   const title = `${member.name === '' ? '(not started)' : member.name} (${member.id}): ${member.role}${member.isLeader ? ', leader' : ''}, ${member.phase}`;
-  return `${oneLine(title)}\n\n${table(
+  return `${sanitizeLine(title)}\n\n${formatTable(
     [
       { title: 'ACTION', cell: (action: MemberAction) => action },
-      { title: 'ALLOWED', cell: (action: MemberAction) => stateOf(actions[action]) },
-      { title: 'REASON', cell: (action: MemberAction) => whyOf(actions[action]) },
+      { title: 'ALLOWED', cell: (action: MemberAction) => formatAllowed(actions[action]) },
+      { title: 'REASON', cell: (action: MemberAction) => formatReason(actions[action]) },
     ],
     MEMBER_ACTIONS,
   )}`;
 };
 
-const stateOf = (permission: Permission): string => {
+const formatAllowed = (permission: Permission): string => {
   if (!permission.allowed) return 'no';
   return permission.needsForce ? 'with --force' : 'yes';
 };
 
-const whyOf = (permission: Permission): string => {
+const formatReason = (permission: Permission): string => {
   if (permission.allowed) return permission.reason ?? '';
-  return permission.instead === null ? permission.reason : `${permission.reason} ${permission.instead}`;
+  return permission.alternative === null ? permission.reason : `${permission.reason} ${permission.alternative}`;
 };

@@ -1,21 +1,23 @@
+// Formats etcd members, the quorum and join progress for the member and status commands.
+
 import type { MemberList, QuorumReport } from '@quorate/core/api/cluster';
 import type { Member } from '@quorate/core/cluster/member';
 import type { JoinProgress } from '@quorate/core/join/saga';
-import { type Column, oneLine, type Reader, table } from './table';
-import { ago, bytes, seconds } from './words';
+import { formatBytes, formatSeconds, formatTimeAgo } from './format';
+import { type Column, type DisplayOptions, formatTable, sanitizeLine } from './table';
 
-/** The members with every figure, and what the quorum survives. */
-export const membersView = (list: MemberList, nowMs: number, reader?: Reader): string =>
-  `${list.members.length === 0 ? 'No members have been reported yet.\n' : membersTable(list.members, nowMs, reader)}\n${quorumLine(list.quorum)}\n`;
+/** Formats the member table, followed by the quorum summary. */
+export const formatMembers = (list: MemberList, nowMs: number, display?: DisplayOptions): string =>
+  `${list.members.length === 0 ? 'No members have been reported yet.\n' : formatMemberTable(list.members, nowMs, display)}\n${formatQuorumLine(list.quorum)}\n`;
 
-/** One line per member. The leader is marked by a word, not by a colour. */
-export const membersTable = (members: readonly Member[], nowMs: number, reader?: Reader): string =>
-  table(columns(nowMs), members, reader);
+/** Formats a table with one row per member. The leader is marked with text, so the table does not depend on color. */
+export const formatMemberTable = (members: readonly Member[], nowMs: number, display?: DisplayOptions): string =>
+  formatTable(columns(nowMs), members, display);
 
 const PHASE_STYLES = { unreachable: 'red', stalled: 'red', unstarted: 'yellow', slow: 'yellow' } as const;
 
-/** "quorum: 3 of 3 voters reachable, 2 needed; survives 1 more failure". */
-export const quorumLine = (quorum: QuorumReport): string =>
+/** Formats the numbers of reachable and required voters, and the failure tolerance, as one line. */
+export const formatQuorumLine = (quorum: QuorumReport): string =>
   `quorum: ${quorum.reachable} of ${quorum.voters} voters reachable, ${quorum.needed} required; ${quorum.summary}`;
 
 const columns = (nowMs: number): readonly Column<Member>[] => [
@@ -24,23 +26,23 @@ const columns = (nowMs: number): readonly Column<Member>[] => [
     title: 'NAME',
     cell: (member) => `${member.name === '' ? '(not started)' : member.name}${member.isSelf ? ' (connected)' : ''}`,
   },
-  { title: 'ROLE', cell: roleText },
+  { title: 'ROLE', cell: formatRole },
   {
     title: 'PHASE',
-    cell: phaseText,
+    cell: formatPhase,
     style: ({ phase }) => (phase in PHASE_STYLES ? PHASE_STYLES[phase as keyof typeof PHASE_STYLES] : null),
   },
-  { title: 'LAG', cell: (member) => number(member.lagEntries), align: 'right' },
+  { title: 'LAG', cell: (member) => formatOptionalNumber(member.lagEntries), align: 'right' },
   { title: 'INDEX', cell: (member) => member.raftAppliedIndex ?? '-', align: 'right', extra: 5 },
   {
     title: 'DB SIZE',
-    cell: (member) => (member.dbSizeBytes === null ? '-' : bytes(member.dbSizeBytes)),
+    cell: (member) => (member.dbSizeBytes === null ? '-' : formatBytes(member.dbSizeBytes)),
     align: 'right',
     extra: 2,
   },
   { title: 'ETCD', cell: (member) => member.etcdVersion ?? '-', extra: 3 },
   { title: 'QUORATE', cell: (member) => member.quorateVersion ?? '-', extra: 4 },
-  { title: 'LAST CONTACT', cell: (member) => (member.isSelf ? 'now' : ago(member.lastContactAt, nowMs)) },
+  { title: 'LAST CONTACT', cell: (member) => (member.isSelf ? 'now' : formatTimeAgo(member.lastContactAt, nowMs)) },
   { title: 'PEER URL', cell: (member) => member.peerUrls.join(','), extra: 6 },
   { title: 'API URL', cell: (member) => member.publicUrl ?? '-', isWideOnly: true },
   {
@@ -51,29 +53,29 @@ const columns = (nowMs: number): readonly Column<Member>[] => [
   },
 ];
 
-const roleText = ({ role, isLeader, leadership }: Member): string =>
+const formatRole = ({ role, isLeader, leadership }: Member): string =>
   [
     leadership === 'never' ? 'witness' : role,
     ...(isLeader ? ['leader'] : []),
     ...(leadership === 'preferred' ? ['preferred'] : []),
   ].join(', ');
 
-const phaseText = ({ phase, join, maintenance }: Member): string =>
-  `${phase}${join === null ? '' : progressText(join)}${maintenance === null ? '' : ', maintenance'}`;
+const formatPhase = ({ phase, join, maintenance }: Member): string =>
+  `${phase}${join === null ? '' : formatProgress(join)}${maintenance === null ? '' : ', maintenance'}`;
 
-const progressText = (join: JoinProgress): string => {
+const formatProgress = (join: JoinProgress): string => {
   const percent = join.percent === null ? '' : ` ${join.percent}%`;
-  return join.etaSeconds === null ? percent : `${percent}, ${seconds(join.etaSeconds)} left`;
+  return join.etaSeconds === null ? percent : `${percent}, ${formatSeconds(join.etaSeconds)} left`;
 };
 
-const number = (value: number | null): string => (value === null ? '-' : String(value));
+const formatOptionalNumber = (value: number | null): string => (value === null ? '-' : String(value));
 
-/** What a join does at the moment: "n4  catching-up 63 %, 12 s left", "n5  waiting, 1st in the queue". */
-export const joinLine = (join: JoinProgress): string => {
+/** Formats the current phase, progress or queue position of a join as one line. */
+export const formatJoinLine = (join: JoinProgress): string => {
   const state =
     join.queuePosition === null
-      ? `${join.phase}${progressText(join)}`
+      ? `${join.phase}${formatProgress(join)}`
       : `waiting at position ${join.queuePosition} in the join queue`;
   const stall = join.stallReason === null ? '' : `; stalled: ${join.stallReason}`;
-  return oneLine(`${join.name}  ${state}${stall}`);
+  return sanitizeLine(`${join.name}  ${state}${stall}`);
 };

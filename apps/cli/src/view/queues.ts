@@ -1,40 +1,42 @@
+// Formats the text output of `quorate queue`.
+
 import type { Queue } from '@quorate/core/api/jobs';
 import { JOB_PHASES } from '@quorate/core/jobs/phase';
-import { pairs, table } from './table';
+import { formatKeyValues, formatTable } from './table';
 
-/** One line per queue: what waits and runs, what went wrong, what may run at once. */
-export const queuesView = ({ queues }: { readonly queues: readonly Queue[] }): string =>
+/** Formats a table with each queue's state, job counts by phase and concurrency limits. */
+export const formatQueues = ({ queues }: { readonly queues: readonly Queue[] }): string =>
   queues.length === 0
     ? 'No queues found. A queue is created when its first job is enqueued.\n'
-    : table<Queue>(
+    : formatTable<Queue>(
         [
           { title: 'NAME', cell: ({ name }) => name },
-          { title: 'STATE', cell: stateText },
+          { title: 'STATE', cell: formatState },
           ...JOB_PHASES.map((phase) => ({
             title: phase.toUpperCase(),
             cell: ({ counts }: Queue) => String(counts[phase] ?? 0),
             align: 'right' as const,
           })),
-          { title: 'LIMITS', cell: limitsText },
+          { title: 'LIMITS', cell: formatLimits },
         ],
         queues,
       );
 
-/** All of one queue. */
-export const queueView = (queue: Queue): string =>
-  pairs([
+/** Formats the details of one queue. */
+export const formatQueue = (queue: Queue): string =>
+  formatKeyValues([
     ['name', queue.name],
-    ['state', stateText(queue)],
-    ['cluster concurrency', limitText(queue.concurrency.cluster)],
-    ['replica concurrency', limitText(queue.concurrency.replica)],
+    ['state', formatState(queue)],
+    ['cluster concurrency', formatLimit(queue.concurrency.cluster)],
+    ['replica concurrency', formatLimit(queue.concurrency.replica)],
     ...JOB_PHASES.map((phase) => [phase, String(queue.counts[phase] ?? 0)] as const),
   ]);
 
-const stateText = ({ isPaused }: Queue): string => (isPaused ? 'paused' : 'active');
+const formatState = ({ isPaused }: Queue): string => (isPaused ? 'paused' : 'active');
 
-const limitText = (limit: number | null): string => (limit === null ? 'unlimited' : `${limit}`);
+const formatLimit = (limit: number | null): string => (limit === null ? 'unlimited' : `${limit}`);
 
-const limitsText = ({ concurrency: { cluster, replica } }: Queue): string =>
+const formatLimits = ({ concurrency: { cluster, replica } }: Queue): string =>
   [
     ...(cluster === null ? [] : [`${cluster} per cluster`]),
     ...(replica === null ? [] : [`${replica} per replica`]),

@@ -1,44 +1,48 @@
-import type { QuorumReport, RemovalPreview, SimulateOutput } from '@quorate/core/api/cluster';
-import type { Safety } from '@quorate/core/api/duties';
-import type { Member } from '@quorate/core/cluster/member';
-import { oneLine, table } from './table';
+// Formats previews of membership changes and simulated failures. Each preview compares the quorum before and after.
 
-/** What removing a member does to the quorum, and what will be true afterwards. */
-export const removalView = (preview: RemovalPreview): string => {
+import type { QuorumReport, RemovalPreview, SimulateOutput } from '@quorate/core/api/cluster';
+import type { Safety } from '@quorate/core/api/member-operations';
+import type { Member } from '@quorate/core/cluster/member';
+import { formatTable, sanitizeLine } from './table';
+
+/** Formats the effect of removing a member. */
+export const formatRemoval = (preview: RemovalPreview): string => {
   const { member } = preview;
   const title = `remove ${member.name === '' ? 'unstarted member' : member.name} (${member.id}): ${member.role}${member.isLeader ? ', leader' : ''}, ${member.phase}`;
-  return `${oneLine(title)}\n\n${change({ now: preview.before, then: preview.after, thenTitle: 'AFTER' })}${consequences(preview.consequences)}`;
+  return `${sanitizeLine(title)}\n\n${formatQuorumTable(preview.before, preview.after)}${formatConsequences(preview.consequences)}`;
 };
 
-/** What taking a vote leaves. */
-export const demotionView = (
+/** Formats the effect of demoting a voter to a standby. */
+export const formatDemotion = (
   { name, id }: Member,
   preview: Pick<RemovalPreview, 'before' | 'after' | 'consequences'>,
 ): string =>
-  `${oneLine(`demote ${name} (${id})`)}\n\n${change({ now: preview.before, then: preview.after, thenTitle: 'AFTER' })}${consequences(preview.consequences)}`;
+  `${sanitizeLine(`demote ${name} (${id})`)}\n\n${formatQuorumTable(preview.before, preview.after)}${formatConsequences(preview.consequences)}`;
 
-/** What the vote of a learner changes. */
-export const promotionView = (
+/** Formats the effect of promoting a learner or standby to a voter. */
+export const formatPromotion = (
   member: Member,
   { before, after }: { before: QuorumReport; after: QuorumReport },
 ): string => {
   const title = `promote ${member.name === '' ? 'unstarted member' : member.name} (${member.id}): ${member.role}, ${member.phase}`;
-  return `${oneLine(title)}\n\n${change({ now: before, then: after, thenTitle: 'AFTER' })}`;
+  return `${sanitizeLine(title)}\n\n${formatQuorumTable(before, after)}`;
 };
 
-/** Whether the cluster can do without a member now; why not is told as the error that it is. */
-export const safetyView = ({ isSafe, member, before, after }: Safety): string =>
-  `${isSafe ? 'safe' : 'not safe'}${member === null ? ': the cluster has no leader' : ` to stop ${oneLine(member.name)}`}\n\n${change({ now: before, then: after, thenTitle: 'AFTER' })}`;
+/** Formats whether a member can be stopped safely. If it cannot, the caller reports the reasons as an error. */
+export const formatSafety = ({ isSafe, member, before, after }: Safety): string =>
+  `${isSafe ? 'safe' : 'not safe'}${member === null ? ': the cluster has no leader' : ` to stop ${sanitizeLine(member.name)}`}\n\n${formatQuorumTable(before, after)}`;
 
-/** What the loss of members and links would mean. */
-export const simulationView = (simulated: SimulateOutput): string => {
+/** Formats the effect of simulated member and network link failures. */
+export const formatSimulation = (simulated: SimulateOutput): string => {
   const down = simulated.down.map(({ name, id }) => `${name} (${id})`).join(', ');
-  const cut = simulated.cut.map(({ from, to }) => `${from.name || from.id} - ${to.name || to.id}`).join(', ');
-  const title = `members down: ${oneLine(down === '' ? 'none' : down)}${cut === '' ? '' : `\nlinks down: ${oneLine(cut)}`}`;
-  return `${title}\n\n${change({ now: simulated.now, then: simulated.then, thenTitle: 'AFTER' })}${consequences(simulated.consequences)}`;
+  const partitionedLinks = simulated.cut
+    .map(({ from, to }) => `${from.name || from.id} - ${to.name || to.id}`)
+    .join(', ');
+  const title = `members down: ${sanitizeLine(down === '' ? 'none' : down)}${partitionedLinks === '' ? '' : `\nlinks down: ${sanitizeLine(partitionedLinks)}`}`;
+  return `${title}\n\n${formatQuorumTable(simulated.now, simulated.then)}${formatConsequences(simulated.consequences)}`;
 };
 
-const change = ({ now, then, thenTitle }: { now: QuorumReport; then: QuorumReport; thenTitle: string }): string => {
+const formatQuorumTable = (before: QuorumReport, after: QuorumReport): string => {
   const rows: readonly (readonly [string, (report: QuorumReport) => string])[] = [
     ['voters', (report) => String(report.voters)],
     ['reachable', (report) => String(report.reachable)],
@@ -46,16 +50,16 @@ const change = ({ now, then, thenTitle }: { now: QuorumReport; then: QuorumRepor
     ['failure tolerance', (report) => String(report.toleranceNow)],
     ['summary', (report) => report.summary],
   ];
-  return table(
+  return formatTable(
     [
       { title: '', cell: ([name]) => name },
-      { title: 'NOW', cell: ([, value]) => value(now) },
-      { title: thenTitle, cell: ([, value]) => value(then) },
+      { title: 'NOW', cell: ([, value]) => value(before) },
+      { title: 'AFTER', cell: ([, value]) => value(after) },
     ],
     rows,
   );
 };
 
-/** As a list, behind an empty line. */
-export const consequences = (lines: readonly string[]): string =>
-  lines.length === 0 ? '' : `\n${lines.map((line) => `- ${oneLine(line)}\n`).join('')}`;
+/** Formats lines as a bulleted list after a blank line. Returns an empty string if there are no lines. */
+export const formatConsequences = (lines: readonly string[]): string =>
+  lines.length === 0 ? '' : `\n${lines.map((line) => `- ${sanitizeLine(line)}\n`).join('')}`;

@@ -1,19 +1,20 @@
-/** What putting records of a snapshot back would do, and what was done, as people read it. Pure. */
+/** Formats the text output of `quorate backup restore-records` and `quorate backup undo-records`. */
 import type {
   ApplyRecordRestoreOutput,
   PlannedRecord,
   RecordRestore,
   RecordRestorePlan,
 } from '@quorate/core/api/record-restore';
-import { oneLine, table } from './table';
-import { ago, count, until } from './words';
+import { count, formatTimeAgo, formatTimeUntil } from './format';
+import { formatTable, sanitizeLine } from './table';
 
 const SIGNS = { create: '+', change: '~', equal: '=', refused: '!' } as const satisfies Record<
   PlannedRecord['action'],
   string
 >;
 
-export const recordRestorePlanView = ({
+/** Formats the planned action for each record, followed by the totals. */
+export const formatRecordRestorePlan = ({
   snapshot,
   live,
   counts,
@@ -21,11 +22,16 @@ export const recordRestorePlanView = ({
   refusedKinds,
   onlyLive,
 }: RecordRestorePlan): string => {
-  const lines = records.map((record) => `${SIGNS[record.action]} ${oneLine(record.path)}${detail(record)}\n`).join('');
-  const kinds = refusedKinds
-    .map(({ kind, records: number, reason }) => `! ${kind}: ${count(number, 'record')} cannot be restored: ${reason}\n`)
+  const lines = records
+    .map((record) => `${SIGNS[record.action]} ${sanitizeLine(record.path)}${formatDetail(record)}\n`)
     .join('');
-  const facts = [
+  const kinds = refusedKinds
+    .map(
+      ({ kind, records: recordCount, reason }) =>
+        `! ${kind}: ${count(recordCount, 'record')} cannot be restored: ${reason}\n`,
+    )
+    .join('');
+  const totals = [
     `${counts.create} to create (+)`,
     `${counts.change} to update (~)`,
     `${counts.equal} unchanged`,
@@ -33,40 +39,46 @@ export const recordRestorePlanView = ({
     ...(onlyLive === 0 ? [] : [`${onlyLive} not in the backup (kept)`]),
   ];
   const body = lines + kinds;
-  return `${body === '' ? 'No records need to be restored.\n' : body}\n${facts.join(', ')}\n${snapshot.name} (revision ${snapshot.revision}) → live (revision ${live.revision})\n`;
+  return `${body === '' ? 'No records need to be restored.\n' : body}\n${totals.join(', ')}\n${snapshot.name} (revision ${snapshot.revision}) → live (revision ${live.revision})\n`;
 };
 
-const detail = ({ action, fields, reason }: PlannedRecord): string => {
-  if (reason !== null) return `  ${oneLine(reason)}`;
-  return action === 'change' ? `  ${oneLine(fields.join(', '))}` : '';
+const formatDetail = ({ action, fields, reason }: PlannedRecord): string => {
+  if (reason !== null) return `  ${sanitizeLine(reason)}`;
+  return action === 'change' ? `  ${sanitizeLine(fields.join(', '))}` : '';
 };
 
-export const recordsRestoredView = ({ restore, counts }: ApplyRecordRestoreOutput): string => {
+/** Formats the result of a record restore and the command that undoes it. */
+export const formatRecordsRestored = ({ restore, counts }: ApplyRecordRestoreOutput): string => {
   const others = `${counts.equal} unchanged, ${counts.refused} rejected`;
   if (restore === null) return `No records were restored (${others}).\n`;
   return `Restored ${count(restore.written, 'record')} (${others}).\nTo undo this within 24 hours, run: quorate backup undo-records ${restore.id}\n`;
 };
 
-export const recordRestoresView = (restores: readonly RecordRestore[], nowMs: number): string => {
+/** Formats a table of the record restores of the last 24 hours. */
+export const formatRecordRestores = (restores: readonly RecordRestore[], nowMs: number): string => {
   if (restores.length === 0) return 'No records were restored in the last 24 hours.\n';
-  return table<RecordRestore>(
+  return formatTable<RecordRestore>(
     [
       { title: 'ID', cell: ({ id }) => id },
       { title: 'RECORDS', cell: ({ selection }) => selection },
       { title: 'BACKUP', cell: ({ snapshot }) => snapshot },
       { title: 'RESTORED BY', cell: ({ by }) => by },
-      { title: 'TIME', cell: ({ at }) => ago(at, nowMs) },
+      { title: 'TIME', cell: ({ at }) => formatTimeAgo(at, nowMs) },
       {
         title: 'RESTORED',
         cell: ({ written, planned }) => (written === planned ? String(written) : `${written} of ${planned}`),
         align: 'right',
       },
       { title: 'UNDONE', cell: ({ undone }) => String(undone), align: 'right' },
-      { title: 'UNDO', cell: ({ undoUntil }) => (undoUntil === null ? 'no' : `expires ${until(undoUntil, nowMs)}`) },
+      {
+        title: 'UNDO',
+        cell: ({ undoUntil }) => (undoUntil === null ? 'no' : `expires ${formatTimeUntil(undoUntil, nowMs)}`),
+      },
     ],
     restores,
   );
 };
 
-export const recordsUndoneView = (restore: RecordRestore, skipped: readonly string[]): string =>
-  `Reverted ${restore.undone} of ${count(restore.written, 'record')} restored from ${restore.snapshot}.\n${skipped.map((path) => `! ${oneLine(path)}  skipped (modified after the restore)\n`).join('')}`;
+/** Formats the result of an undo. `skipped` lists the records that were modified after the restore. */
+export const formatRecordsUndone = (restore: RecordRestore, skipped: readonly string[]): string =>
+  `Reverted ${restore.undone} of ${count(restore.written, 'record')} restored from ${restore.snapshot}.\n${skipped.map((path) => `! ${sanitizeLine(path)}  skipped (modified after the restore)\n`).join('')}`;

@@ -1,3 +1,5 @@
+// Formats the text output of `quorate recover`, which recovers a cluster from a permanent quorum loss.
+
 import type {
   Recovery,
   RecoveryPlanOutput,
@@ -7,57 +9,57 @@ import type {
 } from '@quorate/core/api/recovery';
 import { formatTime } from '@quorate/core/text/format';
 import { RECOVERY_PHASE_TEXT } from '@quorate/kit/terminal/phase-text';
-import { oneLine, pairs, table } from './table';
-import { seconds } from './words';
+import { formatSeconds } from './format';
+import { formatKeyValues, formatTable, sanitizeLine } from './table';
 
-/** Who is left, and how far the log of each goes. */
-export const recoveryReportView = ({ members }: RecoveryReport): string => table(memberColumns, members);
+/** Formats a table with the reachability and the last Raft log position of each member. */
+export const formatRecoveryReport = ({ members }: RecoveryReport): string => formatTable(memberColumns, members);
 
-/** What going on alone would mean, and what is in the way. */
-export const recoveryPlanView = (plan: RecoveryPlanOutput): string => {
-  const line = (text: string): string => `- ${oneLine(text)}\n`;
+/** Formats a plan to continue with a single replica, including possible data loss and blockers. */
+export const formatRecoveryPlan = (plan: RecoveryPlanOutput): string => {
+  const formatBullet = (text: string): string => `- ${sanitizeLine(text)}\n`;
   const parts = [
-    `${oneLine(plan.memberName)} will become the only replica of cluster ${plan.clusterId} (generation ${plan.fromGeneration} → ${plan.toGeneration})\n`,
-    table(memberColumns, plan.members),
+    `${sanitizeLine(plan.memberName)} will become the only replica of cluster ${plan.clusterId} (generation ${plan.fromGeneration} → ${plan.toGeneration})\n`,
+    formatTable(memberColumns, plan.members),
     plan.losses.length === 0
       ? 'No acknowledged writes will be lost.\n'
-      : `Possible data loss:\n${plan.losses.map(line).join('')}`,
+      : `Possible data loss:\n${plan.losses.map(formatBullet).join('')}`,
     plan.replicasToStop.length === 0
       ? ''
-      : `Replicas that will be stopped: ${oneLine(plan.replicasToStop.join(', '))}\n`,
+      : `Replicas that will be stopped: ${sanitizeLine(plan.replicasToStop.join(', '))}\n`,
     plan.blockers.length === 0
       ? ''
-      : `Blockers:\n${plan.blockers.map(({ text, fix }) => `${line(text)}  to fix: ${oneLine(fix)}\n`).join('')}`,
+      : `Blockers:\n${plan.blockers.map(({ text, fix }) => `${formatBullet(text)}  to fix: ${sanitizeLine(fix)}\n`).join('')}`,
   ];
   return parts.filter((part) => part !== '').join('\n');
 };
 
-/** Whether one may begin, and how far the newest is. */
-export const recoveryStatusView = (status: RecoveryStatus): string => {
+/** Formats whether a recovery can be started, and the progress of the latest recovery. */
+export const formatRecoveryStatus = (status: RecoveryStatus): string => {
   const { recovery, lostForMs } = status;
   const parts = [
-    pairs([
+    formatKeyValues([
       ['replica', `${status.name}, generation ${status.generation}`],
-      ['quorum', lostForMs === null ? 'available' : `lost for ${seconds(Math.floor(lostForMs / 1_000))}`],
+      ['quorum', lostForMs === null ? 'available' : `lost for ${formatSeconds(Math.floor(lostForMs / 1_000))}`],
       ['can recover', status.refusal === null ? 'yes: quorate recover plan' : `no: ${status.refusal}`],
     ]),
     recovery === null
       ? 'No recovery has been run on this host.\n'
-      : pairs([...recoveryRows(recovery), ['can be undone', undoWords(status)]]),
+      : formatKeyValues([...recoveryRows(recovery), ['can be undone', formatUndoAvailability(status)]]),
   ];
   return parts.join('\n');
 };
 
-const outcomeText = ({ outcome, phase }: NonNullable<RecoveryStatus['recovery']>): string => {
+const formatOutcome = ({ outcome, phase }: NonNullable<RecoveryStatus['recovery']>): string => {
   const state = outcome === 'open' ? 'in progress' : outcome;
   return phase === null || phase === outcome ? state : `${state} (${RECOVERY_PHASE_TEXT[phase]})`;
 };
 
-const undoWords = ({ undoRefusal }: RecoveryStatus): string =>
+const formatUndoAvailability = ({ undoRefusal }: RecoveryStatus): string =>
   undoRefusal === null ? 'yes: quorate recover undo' : `no: ${undoRefusal}`;
 
 const recoveryRows = (recovery: Recovery): [string, string | null][] => [
-  [recovery.kind === 'recover' ? 'recovery' : 'undo', outcomeText(recovery)],
+  [recovery.kind === 'recover' ? 'recovery' : 'undo', formatOutcome(recovery)],
   ['started by', `${recovery.by} at ${formatTime(recovery.askedAt)}`],
   ['generation', `${recovery.fromGeneration} to ${recovery.toGeneration}`],
   [
@@ -71,7 +73,7 @@ const recoveryRows = (recovery: Recovery): [string, string | null][] => [
   ['problem', recovery.problem],
 ];
 
-const stateOf = ({ isSelf, report, answersAt, refusal }: Survivor): string => {
+const formatMemberState = ({ isSelf, report, answersAt, refusal }: Survivor): string => {
   if (isSelf) return 'this replica';
   if (report === null) return answersAt.length === 0 ? 'unreachable' : `reachable at ${answersAt.join(', ')}`;
   return refusal === null ? 'running, will be stopped' : `running, cannot be stopped: ${refusal}`;
@@ -79,7 +81,7 @@ const stateOf = ({ isSelf, report, answersAt, refusal }: Survivor): string => {
 
 const memberColumns = [
   { title: 'MEMBER', cell: ({ name, id }: Survivor) => name || id },
-  { title: 'STATE', cell: stateOf },
+  { title: 'STATE', cell: formatMemberState },
   { title: 'TERM', cell: ({ report }: Survivor) => report?.lastTerm ?? '-', align: 'right' as const },
   { title: 'INDEX', cell: ({ report }: Survivor) => report?.lastIndex ?? '-', align: 'right' as const },
   { title: 'LAST WRITE', cell: ({ report }: Survivor) => (report === null ? '-' : formatTime(report.lastWriteAtMs)) },

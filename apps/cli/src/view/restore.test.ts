@@ -1,9 +1,9 @@
 import { restorePlan, restoreStatus } from '@quorate/daemon/api/testing/fake-restore';
 import { describe, expect, it } from 'vitest';
-import { restorePlanView, restoreStatusView } from './restore';
+import { formatRestorePlan, formatRestoreStatus } from './restore';
 
-describe('a plan on the terminal', () => {
-  it('says what to do about what failed', () => {
+describe('formatRestorePlan', () => {
+  it('shows the fix for a failed check', () => {
     const failed = {
       check: 'replica',
       replica: 'n2',
@@ -11,30 +11,30 @@ describe('a plan on the terminal', () => {
       detail: 'is a learner',
       fix: 'Wait until it is a voter, or remove it.',
     };
-    const view = restorePlanView(restorePlan({ checks: [failed], isAllowed: false }));
+    const view = formatRestorePlan(restorePlan({ checks: [failed], isAllowed: false }));
     expect(view).toMatch(/n2 +FAILED +is a learner/);
     expect(view).toContain('To fix n2: Wait until it is a voter, or remove it.\n');
     expect(view).toContain('The restore cannot start. Apply the fix shown for each failed check.');
   });
 
   it('shows no fix when all checks passed', () => {
-    expect(restorePlanView(restorePlan())).not.toContain('To fix');
+    expect(formatRestorePlan(restorePlan())).not.toContain('To fix');
   });
 });
 
-describe('the state of a restore on the terminal', () => {
-  it('tells what was counted', () => {
-    expect(restoreStatusView(restoreStatus({ counts: { kinds: 2, records: 5, differences: [] } }))).toMatch(
+describe('formatRestoreStatus', () => {
+  it('shows the record counts and any mismatches', () => {
+    expect(formatRestoreStatus(restoreStatus({ counts: { kinds: 2, records: 5, differences: [] } }))).toMatch(
       /records +5 records of 2 kinds; all counts match/,
     );
     const differences = [{ kind: 'jobs', inSnapshot: 3, restored: 2 }];
-    expect(restoreStatusView(restoreStatus({ counts: { kinds: 2, records: 4, differences } }))).toContain(
+    expect(formatRestoreStatus(restoreStatus({ counts: { kinds: 2, records: 4, differences } }))).toContain(
       'jobs: 2 restored, 3 in the backup',
     );
-    expect(restoreStatusView(restoreStatus())).not.toMatch(/^records/m);
+    expect(formatRestoreStatus(restoreStatus())).not.toMatch(/^records/m);
   });
 
-  it('says that there never was one', () => {
-    expect(restoreStatusView(null)).toBe('This cluster has never been restored.\n');
+  it('reports that the cluster has never been restored', () => {
+    expect(formatRestoreStatus(null)).toBe('This cluster has never been restored.\n');
   });
 });

@@ -1,39 +1,41 @@
+// Formats the text output of `quorate restore`.
+
 import type { RestoreCheck, RestorePlan, RestoreStatus, RestoreStatusOutput } from '@quorate/core/api/restore';
 import { describeCounts } from '@quorate/core/restore/counts';
 import { formatTime } from '@quorate/core/text/format';
 import { restorePhaseText } from '@quorate/kit/terminal/phase-text';
-import { oneLine, pairs, table } from './table';
-import { bytes } from './words';
+import { formatBytes } from './format';
+import { formatKeyValues, formatTable, sanitizeLine } from './table';
 
-const MARKS = { passed: 'ok', warning: 'note', failed: 'FAILED' } as const;
+const OUTCOME_LABELS = { passed: 'ok', warning: 'note', failed: 'FAILED' } as const;
 
-/** The checks, what changes, and what that means. */
-export const restorePlanView = (plan: RestorePlan): string => {
+/** Formats a restore plan: its checks, the changes in record counts, and the consequences. */
+export const formatRestorePlan = (plan: RestorePlan): string => {
   const changes = plan.changes.filter(
     ({ inSnapshot, now, lost, returning }) => inSnapshot !== now || lost !== 0 || returning !== 0,
   );
   const parts = [
-    pairs([
+    formatKeyValues([
       ['backup', plan.name],
       ['created', formatTime(plan.takenAt)],
-      ['size', bytes(plan.sizeBytes)],
+      ['size', formatBytes(plan.sizeBytes)],
       ['revision', plan.revision],
       ['replicas', plan.replicas.join(', ')],
     ]),
-    table(checkColumns, plan.checks),
-    plan.checks.map(toFix).join(''),
-    changes.length === 0 ? 'The record counts would not change.\n' : table(changeColumns, changes),
-    plan.consequences.map((line) => `- ${oneLine(line)}\n`).join(''),
+    formatTable(checkColumns, plan.checks),
+    plan.checks.map(formatFix).join(''),
+    changes.length === 0 ? 'The record counts would not change.\n' : formatTable(changeColumns, changes),
+    plan.consequences.map((line) => `- ${sanitizeLine(line)}\n`).join(''),
     plan.isAllowed ? '' : 'The restore cannot start. Apply the fix shown for each failed check.\n',
   ];
   return parts.filter((part) => part !== '').join('\n');
 };
 
-/** How far it is, here and elsewhere. */
-export const restoreStatusView = (restore: RestoreStatus | null): string => {
+/** Formats the status of a restore and each replica's phase. `restore` is null if the cluster was never restored. */
+export const formatRestoreStatus = (restore: RestoreStatus | null): string => {
   if (restore === null) return 'This cluster has never been restored.\n';
   const parts = [
-    pairs([
+    formatKeyValues([
       [restore.kind, restore.id],
       ['backup', restore.name],
       ['started by', `${restore.by} on ${restore.coordinator} at ${formatTime(restore.startedAt)}`],
@@ -43,36 +45,36 @@ export const restoreStatusView = (restore: RestoreStatus | null): string => {
       ['records', restore.counts === null ? null : describeCounts(restore.counts)],
       ['can be undone', restore.canUndo ? `yes: quorate restore undo ${restore.id}` : 'no'],
     ]),
-    table(replicaColumns, restore.replicas),
+    formatTable(replicaColumns, restore.replicas),
   ];
   return parts.join('\n');
 };
 
-/** One that was asked for later and came to nothing. */
-export const refusedView = (refused: RestoreStatusOutput['refused']): string =>
+/** Formats a notice about a later restore request that was rejected. Returns an empty string if there is none. */
+export const formatRejectedRestore = (refused: RestoreStatusOutput['refused']): string =>
   refused === null
     ? ''
-    : `\n${oneLine(`A later restore, requested by ${refused.by} at ${formatTime(refused.at)}, was rejected: ${refused.reason}`)}\n`;
+    : `\n${sanitizeLine(`A later restore, requested by ${refused.by} at ${formatTime(refused.at)}, was rejected: ${refused.reason}`)}\n`;
 
-/** What to do about what failed, under the table: it is a sentence. */
-const toFix = ({ outcome, replica, check, fix }: RestoreCheck): string =>
-  outcome === 'failed' && fix !== null ? `To fix ${oneLine(replica ?? check)}: ${oneLine(fix)}\n` : '';
+/** Formats the fix for a failed check. Fixes are printed below the table, because they are too long for a cell. */
+const formatFix = ({ outcome, replica, check, fix }: RestoreCheck): string =>
+  outcome === 'failed' && fix !== null ? `To fix ${sanitizeLine(replica ?? check)}: ${sanitizeLine(fix)}\n` : '';
 
 const checkColumns = [
   { title: 'CHECK', cell: ({ check }: RestoreCheck) => check },
   { title: 'REPLICA', cell: ({ replica }: RestoreCheck) => replica ?? '' },
-  { title: 'OUTCOME', cell: ({ outcome }: RestoreCheck) => MARKS[outcome] },
+  { title: 'OUTCOME', cell: ({ outcome }: RestoreCheck) => OUTCOME_LABELS[outcome] },
   { title: 'DETAIL', cell: ({ detail }: RestoreCheck) => detail },
 ];
 
 type Change = RestorePlan['changes'][number];
-const figure = (value: number | null): string => (value === null ? '?' : String(value));
+const formatOptionalCount = (value: number | null): string => (value === null ? '?' : String(value));
 const changeColumns = [
   { title: 'KIND', cell: ({ kind }: Change) => kind },
   { title: 'NOW', cell: ({ now }: Change) => String(now), align: 'right' as const },
   { title: 'IN BACKUP', cell: ({ inSnapshot }: Change) => String(inSnapshot), align: 'right' as const },
-  { title: 'REMOVED', cell: ({ lost }: Change) => figure(lost), align: 'right' as const },
-  { title: 'RESTORED', cell: ({ returning }: Change) => figure(returning), align: 'right' as const },
+  { title: 'REMOVED', cell: ({ lost }: Change) => formatOptionalCount(lost), align: 'right' as const },
+  { title: 'RESTORED', cell: ({ returning }: Change) => formatOptionalCount(returning), align: 'right' as const },
 ];
 
 type Replica = RestoreStatus['replicas'][number];

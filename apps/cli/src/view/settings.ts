@@ -1,11 +1,14 @@
 import type { Setting, SettingsOutput } from '@quorate/core/api/settings';
 import { formatTime } from '@quorate/core/text/format';
-import { pairs, table } from './table';
+import { formatKeyValues, formatTable } from './table';
 
-/** What a replica runs with; `all`: also what has its default. */
-export const settingsView = (output: SettingsOutput, all: boolean): string => {
+/**
+ * Formats the output of `quorate settings show`: a replica's versions, Raft timers and settings. Settings with their
+ * default value are omitted unless `includeDefaults` is true.
+ */
+export const formatSettings = (output: SettingsOutput, includeDefaults: boolean): string => {
   const { versions, timers } = output;
-  const head = pairs([
+  const head = formatKeyValues([
     ['replica', output.replica],
     ['config file', output.configFile ?? 'none (using defaults)'],
     ['data directory', output.dataDir],
@@ -13,9 +16,9 @@ export const settingsView = (output: SettingsOutput, all: boolean): string => {
     ['timers', `heartbeat ${timers.heartbeatMs} ms, election ${timers.electionMs} ms`],
     ['started', formatTime(output.startedAt)],
   ]);
-  const shown = output.settings.filter((setting) => all || !setting.isDefault);
+  const shown = output.settings.filter((setting) => includeDefaults || !setting.isDefault);
   if (shown.length === 0) return head;
-  const list = table<Setting>(
+  const list = formatTable<Setting>(
     [
       { title: 'KEY', cell: (setting) => setting.key },
       { title: 'VALUE', cell: (setting) => setting.value ?? '(not set)' },

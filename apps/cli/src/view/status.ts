@@ -1,16 +1,20 @@
+// Formats the cluster status for `quorate status` and `quorate cluster status`.
+
 import type { ClusterStatus } from '@quorate/core/api/cluster';
-import type { Condition } from '@quorate/core/health/condition';
+import type { HealthCheck } from '@quorate/core/health/health-check';
 import { formatTime } from '@quorate/core/text/format';
-import { paint, type Terminal } from '../terminal';
-import { joinLine, membersTable, quorumLine } from './members';
-import { oneLine, pairs, type Reader } from './table';
+import { colorize, type Terminal } from '../terminal';
+import { formatJoinLine, formatMemberTable, formatQuorumLine } from './members';
+import { type DisplayOptions, formatKeyValues, sanitizeLine } from './table';
 
-const STYLES = { info: 'bold', warning: 'yellow', critical: 'red' } as const;
+const SEVERITY_STYLES = { info: 'bold', warning: 'yellow', critical: 'red' } as const;
 
-/** Everything an operator asks first: does it write, who leads, what is wrong and what to do. */
-export const statusView = (status: ClusterStatus, terminal: Reader): string => {
+/**
+ * Formats the quorum, the leader, the members, the joins in progress, and the failing health checks with their fixes.
+ */
+export const formatClusterStatus = (status: ClusterStatus, terminal: DisplayOptions): string => {
   const leader = status.members.find((member) => member.id === status.leaderId);
-  const head = pairs([
+  const head = formatKeyValues([
     ['cluster', `${status.clusterId}, generation ${status.generation}`],
     ['leader', leader === undefined ? 'none' : `${leader.name} (${leader.id}), term ${status.raftTerm}`],
     ...(status.virtualIp
@@ -25,31 +29,31 @@ export const statusView = (status: ClusterStatus, terminal: Reader): string => {
     ['cluster CA', status.caFingerprint],
   ]);
   const parts = [
-    `${paint(terminal, status.quorum.hasQuorum ? 'bold' : 'red', quorumLine(status.quorum))}\n`,
+    `${colorize(terminal, status.quorum.hasQuorum ? 'bold' : 'red', formatQuorumLine(status.quorum))}\n`,
     head,
-    status.members.length === 0 ? '' : membersTable(status.members, Date.parse(status.observedAt), terminal),
-    section(
+    status.members.length === 0 ? '' : formatMemberTable(status.members, Date.parse(status.observedAt), terminal),
+    formatSection(
       'joins in progress',
-      status.joins.map((join) => `  ${joinLine(join)}\n`),
+      status.joins.map((join) => `  ${formatJoinLine(join)}\n`),
     ),
-    section(
+    formatSection(
       'health checks',
-      status.healthChecks.map((condition) => conditionText(condition, terminal)),
+      status.healthChecks.map((check) => formatHealthCheck(check, terminal)),
     ),
   ];
   return parts.filter((part) => part !== '').join('\n');
 };
 
-const section = (title: string, lines: readonly string[]): string =>
+const formatSection = (title: string, lines: readonly string[]): string =>
   lines.length === 0 ? '' : `${title}\n${lines.join('')}`;
 
-const conditionText = (condition: Condition, terminal: Pick<Terminal, 'hasColor'>): string => {
-  const subject = condition.subject === null ? '' : ` (${condition.subject})`;
+const formatHealthCheck = (check: HealthCheck, terminal: Pick<Terminal, 'hasColor'>): string => {
+  const subject = check.subject === null ? '' : ` (${check.subject})`;
   const lines = [
-    `  ${paint(terminal, STYLES[condition.severity], condition.severity)} ${condition.code}${oneLine(subject)}: ${oneLine(condition.title)}`,
-    `    impact: ${oneLine(condition.why)}`,
-    `    details: ${oneLine(condition.evidence)}`,
-    `    to fix: ${oneLine(condition.remedy)}`,
+    `  ${colorize(terminal, SEVERITY_STYLES[check.severity], check.severity)} ${check.code}${sanitizeLine(subject)}: ${sanitizeLine(check.title)}`,
+    `    impact: ${sanitizeLine(check.why)}`,
+    `    details: ${sanitizeLine(check.evidence)}`,
+    `    to fix: ${sanitizeLine(check.remedy)}`,
   ];
   return `${lines.join('\n')}\n`;
 };

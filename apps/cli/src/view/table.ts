@@ -1,63 +1,77 @@
-import { paint, type Terminal } from '../terminal';
+// Layout helpers for the CLI's text output: tables, key-value lists and sanitizing of untrusted text.
 
+import { colorize, type Terminal } from '../terminal';
+
+/** A table column. `cell` returns the column's text for a row. */
 export type Column<T> = {
   readonly title: string;
   readonly cell: (row: T) => string;
   readonly align?: 'left' | 'right';
-  /** Left out where the terminal is too narrow for all; the highest number first. */
+  /**
+   * Marks the column as optional. If the terminal is too narrow, optional columns are dropped, highest number first.
+   */
   readonly extra?: number;
   /** Shown only with `--output wide`. */
   readonly isWideOnly?: true;
-  /** Underlines what the word says. */
-  readonly style?: (row: T) => Parameters<typeof paint>[1] | null;
+  /** Returns the color of a cell, or null for none. The color only emphasizes what the text already says. */
+  readonly style?: (row: T) => Parameters<typeof colorize>[1] | null;
 };
 
-/** Who reads a table, where that matters to it. */
-export type Reader = Pick<Terminal, 'hasColor' | 'columns' | 'isWide'>;
-const ANYBODY: Reader = { hasColor: false, columns: null };
+/** The terminal properties that affect the layout of a table. */
+export type DisplayOptions = Pick<Terminal, 'hasColor' | 'columns' | 'isWide'>;
+const PLAIN_DISPLAY: DisplayOptions = { hasColor: false, columns: null };
 const GAP = 2;
 
-/** Rows below titles, aligned, two spaces apart; a column that is empty in every row is left out. */
-export const table = <T>(columns: readonly Column<T>[], rows: readonly T[], reader: Reader = ANYBODY): string => {
-  const filled = columns
-    .filter(({ isWideOnly }) => reader.isWide || !isWideOnly)
+/**
+ * Formats rows as aligned columns below their titles, two spaces apart. A column that is empty in every row is omitted.
+ */
+export const formatTable = <T>(
+  columns: readonly Column<T>[],
+  rows: readonly T[],
+  display: DisplayOptions = PLAIN_DISPLAY,
+): string => {
+  const nonEmptyColumns = columns
+    .filter(({ isWideOnly }) => display.isWide || !isWideOnly)
     .map((column) => {
-      const cells = rows.map((row) => oneLine(column.cell(row)));
+      const cells = rows.map((row) => sanitizeLine(column.cell(row)));
       return { column, cells, width: Math.max(column.title.length, ...cells.map((cell) => cell.length)) };
     })
     .filter(({ cells }) => cells.some((cell) => cell !== ''));
-  const fitting = [...filled];
+  const visibleColumns = [...nonEmptyColumns];
   const overflows = () =>
-    !reader.isWide &&
-    reader.columns !== null &&
-    fitting.reduce((sum, { width }) => sum + width + GAP, -GAP) > reader.columns;
-  for (const one of [...filled].sort((a, b) => (b.column.extra ?? 0) - (a.column.extra ?? 0)))
-    if (one.column.extra !== undefined && overflows()) fitting.splice(fitting.indexOf(one), 1);
-  const line = (textOf: (one: (typeof filled)[number]) => string, row?: T) =>
-    fitting
-      .map((one, at) => {
+    !display.isWide &&
+    display.columns !== null &&
+    visibleColumns.reduce((sum, { width }) => sum + width + GAP, -GAP) > display.columns;
+  for (const layout of [...nonEmptyColumns].sort((a, b) => (b.column.extra ?? 0) - (a.column.extra ?? 0)))
+    if (layout.column.extra !== undefined && overflows()) visibleColumns.splice(visibleColumns.indexOf(layout), 1);
+  const formatRow = (getText: (layout: (typeof nonEmptyColumns)[number]) => string, row?: T) =>
+    visibleColumns
+      .map((layout, index) => {
         const text =
-          one.column.align === 'right'
-            ? textOf(one).padStart(one.width)
-            : textOf(one).padEnd(at === fitting.length - 1 ? 0 : one.width);
-        const style = row === undefined ? null : (one.column.style?.(row) ?? null);
-        return style === null ? text : paint(reader, style, text);
+          layout.column.align === 'right'
+            ? getText(layout).padStart(layout.width)
+            : getText(layout).padEnd(index === visibleColumns.length - 1 ? 0 : layout.width);
+        const style = row === undefined ? null : (layout.column.style?.(row) ?? null);
+        return style === null ? text : colorize(display, style, text);
       })
       .join(' '.repeat(GAP))
       .trimEnd();
-  return `${[line(({ column }) => column.title), ...rows.map((row, at) => line(({ cells }) => cells[at] ?? '', row))].join('\n')}\n`;
+  return `${[formatRow(({ column }) => column.title), ...rows.map((row, index) => formatRow(({ cells }) => cells[index] ?? '', row))].join('\n')}\n`;
 };
 
-/** Names before values, aligned. Pairs without a value are left out. */
-export const pairs = (lines: readonly (readonly [string, string | null])[]): string => {
+/** Formats one aligned "name value" line per pair. Pairs with a null value are omitted. */
+export const formatKeyValues = (lines: readonly (readonly [string, string | null])[]): string => {
   const shown = lines.filter(([, value]) => value !== null);
   const width = Math.max(0, ...shown.map(([name]) => name.length));
-  return shown.map(([name, value]) => `${name.padEnd(width)}  ${oneLine(value ?? '')}\n`).join('');
+  return shown.map(([name, value]) => `${name.padEnd(width)}  ${sanitizeLine(value ?? '')}\n`).join('');
 };
 
-/** Names and details come from other hosts: no control character of theirs reaches the terminal. */
-export const oneLine = (text: string): string => text.replaceAll(/[\p{Cc}\p{Cf}]/gu, ' ');
+/**
+ * Replaces control and format characters, including newlines, with spaces. Names and details come from other hosts, so
+ * they must not be able to send escape sequences to the terminal.
+ */
+export const sanitizeLine = (text: string): string => text.replaceAll(/[\p{Cc}\p{Cf}]/gu, ' ');
 
-/** How to see what comes after a page; nothing on the last one. */
-export const olderLine = (command: string, nextCursor: string | null): string =>
-  nextCursor === null ? '' : `\nNext page: quorate ${command} --cursor ${oneLine(nextCursor)}\n`;
+/** Formats the command that shows the next page. Returns an empty string on the last page. */
+export const formatNextPageHint = (command: string, nextCursor: string | null): string =>
+  nextCursor === null ? '' : `\nNext page: quorate ${command} --cursor ${sanitizeLine(nextCursor)}\n`;

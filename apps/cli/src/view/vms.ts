@@ -1,10 +1,10 @@
-/** Text views of VMs. Pure. */
+/** Formats the text output of `quorate vm list`, `quorate vm show` and `quorate vm snapshot list`. */
 import type { ListVmsOutput, Vm } from '@quorate/core/api/vms';
 import type { TaskKindName } from '@quorate/core/compute/task-kinds';
 import { formatTime } from '@quorate/core/text/format';
 import type { Terminal } from '../terminal';
-import { olderLine, pairs, type Reader, table } from './table';
-import { ago, bytes, seconds } from './words';
+import { formatBytes, formatSeconds, formatTimeAgo } from './format';
+import { type DisplayOptions, formatKeyValues, formatNextPageHint, formatTable } from './table';
 
 /** What a VM is doing while a job of each kind runs. */
 const ACTIVITIES: Readonly<Record<string, string>> = {
@@ -26,50 +26,62 @@ const ACTIVITIES: Readonly<Record<string, string>> = {
   'vm.delete': 'deleting',
 } satisfies Record<TaskKindName, string>;
 
-const stateOf = ({ state, task }: Vm): string => {
+const formatStateWithActivity = ({ state, task }: Vm): string => {
   const activity = task === null ? state : (ACTIVITIES[task.kind] ?? task.kind);
   return activity === state ? state : `${state} (${activity})`;
 };
 
-const listOf = (values: readonly (string | null)[]): string =>
+const joinUnique = (values: readonly (string | null)[]): string =>
   [...new Set(values)].filter((value) => value !== null).join(',') || '-';
 
-export const vmsView = ({ vms, nextCursor }: ListVmsOutput, reader: Reader): string => {
+/** Formats a page of VMs as a table, followed by the command that shows the next page. */
+export const formatVms = ({ vms, nextCursor }: ListVmsOutput, display: DisplayOptions): string => {
   if (vms.length === 0) return 'No VMs found. To create a test VM, run "quorate vm create first --image tiny".\n';
-  const rows = table<Vm>(
+  const rows = formatTable<Vm>(
     [
       { title: 'NAME', cell: ({ name }) => name },
-      { title: 'STATE', cell: stateOf },
+      { title: 'STATE', cell: formatStateWithActivity },
       { title: 'NODE', cell: ({ node }) => node },
       { title: 'CPUS', cell: ({ cpus }) => String(cpus), align: 'right', extra: 2 },
-      { title: 'MEMORY', cell: ({ memoryBytes }) => bytes(memoryBytes), align: 'right' },
+      { title: 'MEMORY', cell: ({ memoryBytes }) => formatBytes(memoryBytes), align: 'right' },
       {
         title: 'DISK',
-        cell: ({ disks }) => bytes(disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)),
+        cell: ({ disks }) => formatBytes(disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)),
         align: 'right',
         extra: 1,
       },
       { title: 'ADDRESS', cell: ({ nics }) => nics.flatMap(({ address }) => address ?? []).join(' ') || '-' },
       { title: 'HA', cell: ({ ha }) => (ha ? 'yes' : 'no'), extra: 3 },
-      { title: 'IMAGE', cell: ({ disks, iso }) => listOf([...disks.map(({ image }) => image), iso]), isWideOnly: true },
-      { title: 'POOL', cell: ({ disks }) => listOf(disks.map(({ pool }) => pool)), isWideOnly: true },
-      { title: 'NETWORK', cell: ({ nics }) => listOf(nics.map(({ network }) => network)), isWideOnly: true },
+      {
+        title: 'IMAGE',
+        cell: ({ disks, iso }) => joinUnique([...disks.map(({ image }) => image), iso]),
+        isWideOnly: true,
+      },
+      { title: 'POOL', cell: ({ disks }) => joinUnique(disks.map(({ pool }) => pool)), isWideOnly: true },
+      { title: 'NETWORK', cell: ({ nics }) => joinUnique(nics.map(({ network }) => network)), isWideOnly: true },
       { title: 'SNAPSHOTS', cell: ({ snapshots }) => String(snapshots.length), align: 'right', isWideOnly: true },
       { title: 'PENDING CHANGES', cell: ({ isRestartNeeded }) => (isRestartNeeded ? 'yes' : 'no'), isWideOnly: true },
     ],
     vms,
-    reader,
+    display,
   );
-  return rows + olderLine('vm list', nextCursor);
+  return rows + formatNextPageHint('vm list', nextCursor);
 };
 
-export const vmSnapshotsView = ({ name: vm, snapshots }: Vm, terminal: Reader & Pick<Terminal, 'now'>): string => {
+/** Formats a table of a VM's snapshots. */
+export const formatVmSnapshots = (
+  { name: vm, snapshots }: Vm,
+  terminal: DisplayOptions & Pick<Terminal, 'now'>,
+): string => {
   if (snapshots.length === 0)
     return `VM ${vm} has no snapshots. To create a snapshot, run "quorate vm snapshot create ${vm}".\n`;
-  return table<Vm['snapshots'][number]>(
+  return formatTable<Vm['snapshots'][number]>(
     [
       { title: 'NAME', cell: ({ name }) => name },
-      { title: 'CREATED', cell: ({ createdAt }) => `${formatTime(createdAt)} (${ago(createdAt, terminal.now())})` },
+      {
+        title: 'CREATED',
+        cell: ({ createdAt }) => `${formatTime(createdAt)} (${formatTimeAgo(createdAt, terminal.now())})`,
+      },
       { title: 'INCLUDES MEMORY', cell: ({ hasMemory }) => (hasMemory ? 'yes' : 'no') },
     ],
     snapshots,
@@ -77,7 +89,7 @@ export const vmSnapshotsView = ({ name: vm, snapshots }: Vm, terminal: Reader & 
   );
 };
 
-const nicLine = ({ network, mac, address, forwards }: Vm['nics'][number]): string =>
+const formatNicLine = ({ network, mac, address, forwards }: Vm['nics'][number]): string =>
   [
     `network ${network}`,
     address ?? 'IP address not managed by Quorate',
@@ -87,16 +99,17 @@ const nicLine = ({ network, mac, address, forwards }: Vm['nics'][number]): strin
     ),
   ].join(', ');
 
-const diskLine = ({ sizeBytes, pool, volume, image }: Vm['disks'][number]): string =>
-  `${bytes(sizeBytes)}, ${pool}/${volume}${image ? `, from image ${image}` : ''}`;
+const formatDiskLine = ({ sizeBytes, pool, volume, image }: Vm['disks'][number]): string =>
+  `${formatBytes(sizeBytes)}, ${pool}/${volume}${image ? `, from image ${image}` : ''}`;
 
-const stateLine = ({ state, since, detail }: Vm, nowMs: number): string =>
-  `${state}${since ? ` for ${seconds((nowMs - Date.parse(since)) / 1_000)}` : ''}${detail ? ` (${detail})` : ''}`;
+const formatStateLine = ({ state, since, detail }: Vm, nowMs: number): string =>
+  `${state}${since ? ` for ${formatSeconds((nowMs - Date.parse(since)) / 1_000)}` : ''}${detail ? ` (${detail})` : ''}`;
 
-export const vmView = (vm: Vm, nowMs: number): string =>
-  pairs([
+/** Formats the state and configuration of one VM. */
+export const formatVm = (vm: Vm, nowMs: number): string =>
+  formatKeyValues([
     ['Name', vm.name],
-    ['State', stateLine(vm, nowMs)],
+    ['State', formatStateLine(vm, nowMs)],
     ['Pending changes', vm.isRestartNeeded ? `yes (to apply them, run "quorate vm reboot ${vm.name}")` : null],
     ['Current job', vm.task && `${vm.task.kind} ${vm.task.jobId}`],
     [
@@ -107,14 +120,14 @@ export const vmView = (vm: Vm, nowMs: number): string =>
     ['Node', `${vm.node}${vm.pid === null ? '' : ` (QEMU PID ${vm.pid})`}`],
     ['High availability', vm.ha ? 'enabled' : 'disabled'],
     ['vCPUs', String(vm.cpus)],
-    ['Memory', bytes(vm.memoryBytes)],
-    ...vm.disks.map((disk, at) => [`Disk ${at}`, diskLine(disk)] as const),
+    ['Memory', formatBytes(vm.memoryBytes)],
+    ...vm.disks.map((disk, index) => [`Disk ${index}`, formatDiskLine(disk)] as const),
     ['ISO image', vm.iso],
-    ...vm.nics.map((nic, at) => [`NIC ${at}`, nicLine(nic)] as const),
+    ...vm.nics.map((nic, index) => [`NIC ${index}`, formatNicLine(nic)] as const),
     ...vm.snapshots.map(
       ({ name, createdAt, hasMemory }) =>
-        ['Snapshot', `${name}, ${ago(createdAt, nowMs)}${hasMemory ? ', includes memory' : ''}`] as const,
+        ['Snapshot', `${name}, ${formatTimeAgo(createdAt, nowMs)}${hasMemory ? ', includes memory' : ''}`] as const,
     ),
     ['Start order', String(vm.startOrder)],
-    ['Created', `${ago(vm.createdAt, nowMs)} by ${vm.createdBy}`],
+    ['Created', `${formatTimeAgo(vm.createdAt, nowMs)} by ${vm.createdBy}`],
   ]);

@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest';
-import { workersView } from './workers';
+import { formatWorkers } from './workers';
 
 const nowMs = Date.parse('2026-01-02T03:04:15.000Z');
 const startedAt = '2026-01-02T03:04:05.000Z';
 
-it('workers are told apart by where they run, and none is explained', () => {
+it('distinguishes built-in from external workers, and shows a hint when there are no workers', () => {
   expect(
-    workersView(
+    formatWorkers(
       [
         {
           id: 'n1-aaaa0000',
@@ -35,5 +35,5 @@ it('workers are told apart by where they run, and none is explained', () => {
 n1       replica        12         built-in kinds  10 s ago  n1-aaaa0000
 reports  external        0   30 s  report.make     10 s ago  x-bbbb0000
 `);
-  expect(workersView([], nowMs)).toContain('workers.enabled');
+  expect(formatWorkers([], nowMs)).toContain('workers.enabled');
 });

@@ -1,12 +1,12 @@
 import type { Worker } from '@quorate/core/api/workers';
-import { table } from './table';
-import { ago } from './words';
+import { formatTimeAgo } from './format';
+import { formatTable } from './table';
 
-/** One line per worker. */
-export const workersView = (workers: readonly Worker[], nowMs: number): string =>
+/** Formats the output of `quorate worker list` as a table with one row per worker. */
+export const formatWorkers = (workers: readonly Worker[], nowMs: number): string =>
   workers.length === 0
     ? 'No workers found. Check that workers.enabled is true on at least one replica.\n'
-    : table<Worker>(
+    : formatTable<Worker>(
         [
           { title: 'NAME', cell: ({ name }) => name },
           { title: 'TYPE', cell: ({ type }) => type },
@@ -17,7 +17,7 @@ export const workersView = (workers: readonly Worker[], nowMs: number): string =
             align: 'right',
           },
           { title: 'JOB KINDS', cell: ({ type, kinds }) => (type === 'replica' ? 'built-in kinds' : kinds.join(', ')) },
-          { title: 'STARTED', cell: ({ startedAt }) => ago(startedAt, nowMs) },
+          { title: 'STARTED', cell: ({ startedAt }) => formatTimeAgo(startedAt, nowMs) },
           { title: 'ID', cell: ({ id }) => id },
         ],
         workers,

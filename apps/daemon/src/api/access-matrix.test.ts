@@ -18,15 +18,15 @@ afterAll(async () => {
   await replica.close();
 });
 
-describe('who may ask what', () => {
-  it('docs/reference/access.md is what the routes say (UPDATE_DOCS=1 writes it)', async () => {
+describe('access matrix', () => {
+  it('matches docs/reference/access.md (run with UPDATE_DOCS=1 to regenerate the page)', async () => {
     const path = fileURLToPath(new URL('../../../../docs/reference/access.md', import.meta.url));
     const page = renderAccessMatrix({ public: served.routes, replica: replica.routes });
     if (readEnvironment().UPDATE_DOCS === '1') await writeFile(path, page);
     expect(await readFile(path, 'utf8')).toBe(page);
   });
 
-  it('is told by no page while a route does not say it', () => {
+  it('throws if a route has no access rule', () => {
     expect(() => publicRows([...served.routes, { method: 'GET', url: '/v1/secrets' }])).toThrow(
       'the route GET /v1/secrets has no access rule',
     );
@@ -35,7 +35,7 @@ describe('who may ask what', () => {
     );
   });
 
-  it('gives a former member nothing but its own join, its generation and the way back', () => {
+  it('limits a former member to its own join, the generation and the rejoin endpoint', () => {
     const rules = replicaRows(replica.routes).filter(
       ({ rule }) => rule === 'former too' || rule === 'own join' || rule === 'joiner',
     );

@@ -1,6 +1,7 @@
 /**
- * Who may ask what, on every listener: docs/reference/access.md, and what `main/access.int.test.ts` tries on a real replica. Made from the routes that are
- * really registered and the declarations that they go by; a route that none of them explains makes no page.
+ * Generates `docs/reference/access.md`, which lists who may call each endpoint of each listener. The rows come from the
+ * registered routes and their access declarations, and generation fails if a route has none. `main/access.int.test.ts`
+ * checks the same rows against a real replica.
  */
 import type { AccessRule, Scope } from '@quorate/core/access/role';
 import { CONSOLE_SOCKET_PATH } from '../modules/compute/consoles/router';
@@ -14,8 +15,8 @@ import { OPENAPI_PATH } from './rest/openapi';
 import { declaredProcedures, type RestOperation, restOperations } from './rest/operations';
 import { SNAPSHOT_FILE_PATH, SNAPSHOT_MANIFEST_PATH } from './rest/snapshot-files';
 
-/** What answers in another form than a procedure's, and the procedure that says who may have it. */
-const ASKS_FIRST: Readonly<Record<string, string>> = {
+/** Maps each route that is not a procedure to the procedure that the route calls to check access. */
+const AUTHORIZING_PROCEDURES: Readonly<Record<string, string>> = {
   [`GET ${AUDIT_EXPORT_PATH}`]: 'audit.list',
   [`GET ${METRICS_PATH}`]: 'metrics.history',
   [`GET ${SNAPSHOT_FILE_PATH}`]: 'backups.download',
@@ -25,47 +26,61 @@ const ASKS_FIRST: Readonly<Record<string, string>> = {
   [`PUT ${FILE_CONTENT_PATH}`]: 'files.upload',
   [`GET ${CONSOLE_SOCKET_PATH}`]: 'vms.console',
 };
-/** For everybody: what a browser and a load balancer need, and nothing of the cluster. */
-const OPEN: readonly string[] = ['GET /', `GET ${OPENAPI_PATH}`, ...HEALTH_ROUTES.map(({ path }) => `GET ${path}`)];
+/** The routes that need no authentication. Browsers and load balancers use them, and they return no cluster data. */
+const OPEN_ROUTES: readonly string[] = [
+  'GET /',
+  `GET ${OPENAPI_PATH}`,
+  ...HEALTH_ROUTES.map(({ path }) => `GET ${path}`),
+];
 
+/** The access rule of one route of the public listener. */
 export type PublicRow = {
-  /** "GET /v1/cluster". */
+  /** The method and path, such as "GET /v1/cluster". */
   readonly route: string;
   readonly access: AccessRule;
   readonly scope: Scope | null;
-  /** Null: none is behind it. */
+  /** The REST operation that the route serves, or null if the route is not generated from a procedure. */
   readonly operation: RestOperation | null;
 };
 
-/** A row for each route of the public listener. Throws for one that nothing explains. */
+/**
+ * Returns the access rule of each route of the public listener, except the tRPC routes.
+ *
+ * @throws Error if a route has no access rule.
+ */
 export const publicRows = (routes: readonly Route[]): readonly PublicRow[] => {
   const operations = restOperations();
-  const named = [
-    ...new Set(routes.filter((route) => !followsFromGet(route) && !route.url.startsWith('/trpc')).map(nameOf)),
+  const routeNames = [
+    ...new Set(routes.filter((route) => !mirrorsGetRoute(route) && !route.url.startsWith('/trpc')).map(formatRoute)),
   ];
-  return named.map((route) => {
+  return routeNames.map((route) => {
     const operation = operations.find(({ rest }) => `${rest.method} ${rest.path}` === route) ?? null;
-    const asked = operation ?? operations.find(({ procedure }) => procedure === ASKS_FIRST[route]);
-    if (asked !== undefined) return { route, access: asked.access, scope: asked.scope, operation };
-    if (OPEN.includes(route)) return { route, access: 'open', scope: null, operation: null };
+    const authorizing = operation ?? operations.find(({ procedure }) => procedure === AUTHORIZING_PROCEDURES[route]);
+    if (authorizing !== undefined) return { route, access: authorizing.access, scope: authorizing.scope, operation };
+    if (OPEN_ROUTES.includes(route)) return { route, access: 'open', scope: null, operation: null };
     throw new Error(`the route ${route} has no access rule`);
   });
 };
 
+/** The access rule of one route of the replica listener. */
 export type ReplicaRow = { readonly route: string; readonly rule: ReplicaRule };
 
-/** A row for each route of the replica listener. */
+/**
+ * Returns the access rule of each route of the replica listener.
+ *
+ * @throws Error if a route has no access rule.
+ */
 export const replicaRows = (routes: readonly Route[]): readonly ReplicaRow[] =>
   routes
     .filter(({ method }) => method !== 'HEAD')
     .map((route) => {
-      if (route.asks === undefined) throw new Error(`the route ${nameOf(route)} has no access rule`);
-      return { route: nameOf(route), rule: route.asks };
+      if (route.accessRule === undefined) throw new Error(`the route ${formatRoute(route)} has no access rule`);
+      return { route: formatRoute(route), rule: route.accessRule };
     });
 
-const nameOf = ({ method, url }: Route): string => `${method} ${url.replaceAll(/:(\w+)/g, '{$1}')}`;
+const formatRoute = ({ method, url }: Route): string => `${method} ${url.replaceAll(/:(\w+)/g, '{$1}')}`;
 
-/** The whole page. */
+/** Renders `docs/reference/access.md` as Markdown. */
 export const renderAccessMatrix = (routes: {
   readonly public: readonly Route[];
   readonly replica: readonly Route[];
@@ -76,36 +91,38 @@ export const renderAccessMatrix = (routes: {
     '|---|---|---|---|---|---|',
     ...publicRows(routes.public).map(
       ({ route, access, scope }) =>
-        `| \`${route}\` | ${marksOf(access).join(' | ')} | ${scope === null ? '' : `\`${scope}\``} |`,
+        `| \`${route}\` | ${publicCells(access).join(' | ')} | ${scope === null ? '' : `\`${scope}\``} |`,
     ),
     '',
-    REPLICAS,
+    REPLICA_LISTENER_SECTION,
     '| Endpoint | Anonymous | Join token | Former member | Older generation | Node | Learner | Standby | Voter |',
     '|---|---|---|---|---|---|---|---|---|',
-    ...replicaRows(routes.replica).map(({ route, rule }) => `| \`${route}\` | ${replicaMarksOf(rule).join(' | ')} |`),
+    ...replicaRows(routes.replica).map(({ route, rule }) => `| \`${route}\` | ${replicaCells(rule).join(' | ')} |`),
     '',
-    socket(),
+    renderLocalSections(),
   ].join('\n');
 
-const mark = (isAllowed: boolean): string => (isAllowed ? 'yes' : '–');
+const formatCell = (isAllowed: boolean): string => (isAllowed ? 'yes' : '–');
 
-const marksOf = (access: AccessRule): readonly string[] => {
-  const least = { open: 0, self: 1, viewer: 1, operator: 2, admission: 3, admin: 3 }[access];
-  return [0, 1, 2, 3].map((rung) => (access === 'admission' && rung === 2 ? 'setting' : mark(rung >= least)));
+/** Returns the table cells for an anonymous caller, a viewer, an operator and an administrator. */
+const publicCells = (access: AccessRule): readonly string[] => {
+  const minRank = { open: 0, self: 1, viewer: 1, operator: 2, admission: 3, admin: 3 }[access];
+  return [0, 1, 2, 3].map((rank) => (access === 'admission' && rank === 2 ? 'setting' : formatCell(rank >= minRank)));
 };
 
-const replicaMarksOf = (rule: ReplicaRule): readonly string[] => {
-  const certificate = REPLICA_RULES[rule];
+/** Returns the table cells of the replica listener, in the order of the table's header. */
+const replicaCells = (rule: ReplicaRule): readonly string[] => {
+  const certificateRule = REPLICA_RULES[rule];
   const isOwnJoin = rule === 'own join' || rule === 'joiner';
   return [
-    mark(rule === 'anyone'),
-    mark(rule === 'anyone' || rule === 'join token' || rule === 'joiner'),
-    isOwnJoin ? 'own join' : mark(rule === 'anyone' || certificate?.evenEnded === true),
-    mark(rule === 'anyone' || certificate?.anyGeneration === true),
-    mark(rule === 'anyone' || rule === 'node'),
-    isOwnJoin ? 'own join' : mark(rule !== 'join token' && rule !== 'voter' && rule !== 'standby'),
-    isOwnJoin ? 'own join' : mark(rule !== 'join token'),
-    isOwnJoin ? 'own join' : mark(rule !== 'join token' && rule !== 'standby'),
+    formatCell(rule === 'anyone'),
+    formatCell(rule === 'anyone' || rule === 'join token' || rule === 'joiner'),
+    isOwnJoin ? 'own join' : formatCell(rule === 'anyone' || certificateRule?.allowRevoked === true),
+    formatCell(rule === 'anyone' || certificateRule?.anyGeneration === true),
+    formatCell(rule === 'anyone' || rule === 'node'),
+    isOwnJoin ? 'own join' : formatCell(rule !== 'join token' && rule !== 'voter' && rule !== 'standby'),
+    isOwnJoin ? 'own join' : formatCell(rule !== 'join token'),
+    isOwnJoin ? 'own join' : formatCell(rule !== 'join token' && rule !== 'standby'),
   ];
 };
 
@@ -125,7 +142,7 @@ In the Operator column, *setting* means that operators have access only if \`mem
 add hosts to the cluster. Because root on a replica has administrator access and can read the cluster's keys, the default is \`admin\`.
 `;
 
-const REPLICAS = `## Replica listener (port 8443)
+const REPLICA_LISTENER_SECTION = `## Replica listener (port 8443)
 
 This listener serves other replicas, nodes and joining hosts. Replicas authenticate with a valid *replica* certificate from the cluster CA.
 
@@ -138,7 +155,7 @@ This listener serves other replicas, nodes and joining hosts. Replicas authentic
 *own join* means that the caller can access only its own join operation.
 `;
 
-const socket = (): string => {
+const renderLocalSections = (): string => {
   const local = declaredProcedures().filter(({ meta }) => meta.localOnly === true);
   return `## Admin socket
 
@@ -155,7 +172,7 @@ root can use it. These operations are available only on the admin socket: ${loca
 `;
 };
 
-/** HEAD anywhere, and OPTIONS at a health route, answer as GET does. */
-const followsFromGet = ({ method, url }: Route): boolean =>
+/** Returns true for routes that mirror a GET route: all HEAD routes, and the OPTIONS routes of health checks. */
+const mirrorsGetRoute = ({ method, url }: Route): boolean =>
   method === 'HEAD' ||
   (method === 'OPTIONS' && HEALTH_ROUTES.some(({ path }) => path.replace('{code}', ':code') === url));

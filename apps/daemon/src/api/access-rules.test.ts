@@ -1,11 +1,14 @@
 import { describe, expect, it } from 'vitest';
 import { restTags } from '../platform/rpc/init';
-import { refusalOf } from '../platform/rpc/procedures';
+import { checkAccess } from '../platform/rpc/procedures';
 import { declaredProcedures } from './rest/operations';
 import { actor } from './testing/fake-access';
 
-/** What strangers may call: they sign in with it, and each asks for a secret of its own; or they learn that the CA they pin is gone. */
-const OPEN = [
+/**
+ * The procedures that need no authentication. The `session` procedures are for sign-in and verify their own secrets.
+ * `ca.successor` lets a client discover that its pinned CA was replaced.
+ */
+const OPEN_PROCEDURES = [
   'session.start',
   'session.setup',
   'session.signIn',
@@ -16,61 +19,72 @@ const OPEN = [
   'session.oidcFinish',
   'ca.successor',
 ];
-/** Changes that a viewer may ask for: the service narrows them to what is the caller's own, and the audit check changes nothing. */
-const BY_VIEWERS = ['access.tokens.create', 'access.tokens.revoke', 'audit.verify'];
-const OWN = /^(session|account|access\.sessions)\./;
+/**
+ * The mutations that a viewer may call. The service limits the token procedures to the caller's own tokens, and
+ * `audit.verify` changes nothing.
+ */
+const VIEWER_MUTATIONS = ['access.tokens.create', 'access.tokens.revoke', 'audit.verify'];
+const SELF_SERVICE_PREFIX = /^(session|account|access\.sessions)\./;
 
-describe('the declarations of all procedures', () => {
-  const all = declaredProcedures();
+describe('procedure declarations', () => {
+  const procedures = declaredProcedures();
 
-  it('say who may call each', () => {
-    expect(all.filter(({ meta }) => meta.access === undefined)).toEqual([]);
-    expect(all.length).toBeGreaterThan(40);
+  it('include an access rule for every procedure', () => {
+    expect(procedures.filter(({ meta }) => meta.access === undefined)).toEqual([]);
+    expect(procedures.length).toBeGreaterThan(40);
   });
 
-  it('open to strangers only what one needs before one can be known', () => {
+  it('allow unauthenticated calls only for sign-in and CA discovery', () => {
     expect(
-      all
+      procedures
         .filter(({ meta }) => meta.access === 'open')
         .map(({ procedure }) => procedure)
         .sort(),
-    ).toEqual([...OPEN].sort());
+    ).toEqual([...OPEN_PROCEDURES].sort());
   });
 
-  it('let nobody below an operator change anything but what is their own', () => {
-    const weak = all.filter(
+  it('let viewers change only their own account, sessions and tokens', () => {
+    const viewerMutations = procedures.filter(
       ({ type, meta }) => type === 'mutation' && (meta.access === 'viewer' || meta.access === 'self'),
     );
     expect(
-      weak.map(({ procedure }) => procedure).filter((name) => !OWN.test(name) && !BY_VIEWERS.includes(name)),
+      viewerMutations
+        .map(({ procedure }) => procedure)
+        .filter((name) => !SELF_SERVICE_PREFIX.test(name) && !VIEWER_MUTATIONS.includes(name)),
     ).toEqual([]);
   });
 
-  it('take the cookie of a session only for what renews or ends that session', () => {
-    expect(all.filter(({ meta }) => meta.acceptsCookie === true).map(({ procedure }) => procedure)).toEqual([
+  it('accept the session cookie only for refreshing or ending the session', () => {
+    expect(procedures.filter(({ meta }) => meta.acceptsCookie === true).map(({ procedure }) => procedure)).toEqual([
       'session.refresh',
       'session.end',
     ]);
   });
 
-  it('keep the first administrator for the admin socket, and serve everything else over REST', () => {
+  it('expose every procedure over REST except access.init, which is limited to the admin socket', () => {
     expect(
-      all.filter(({ meta }) => meta.rest === undefined).map(({ procedure, meta }) => [procedure, meta.localOnly]),
+      procedures
+        .filter(({ meta }) => meta.rest === undefined)
+        .map(({ procedure, meta }) => [procedure, meta.localOnly]),
     ).toEqual([['access.init', true]]);
   });
 
-  it('never keep an answer for a repeat that hands out a session', () => {
-    const signingIn = all.filter(({ procedure, type }) => type === 'mutation' && procedure.startsWith('session.'));
-    expect(signingIn.filter(({ meta }) => meta.record === undefined || meta.record === 'once')).toEqual([]);
+  it('never store the response of a session mutation for idempotent retries', () => {
+    const sessionMutations = procedures.filter(
+      ({ procedure, type }) => type === 'mutation' && procedure.startsWith('session.'),
+    );
+    expect(sessionMutations.filter(({ meta }) => meta.record === undefined || meta.record === 'once')).toEqual([]);
   });
 
-  it('keep every answer about the own account, sealed, for whoever repeats the request because it was lost', () => {
-    const own = all.filter(({ procedure, type }) => type === 'mutation' && procedure.startsWith('account.'));
-    expect(own.length).toBeGreaterThan(0);
-    expect(own.filter(({ meta }) => meta.record !== undefined && meta.record !== 'once')).toEqual([]);
+  it('store the response of every account mutation for idempotent retries', () => {
+    const accountMutations = procedures.filter(
+      ({ procedure, type }) => type === 'mutation' && procedure.startsWith('account.'),
+    );
+    expect(accountMutations.length).toBeGreaterThan(0);
+    expect(accountMutations.filter(({ meta }) => meta.record !== undefined && meta.record !== 'once')).toEqual([]);
   });
 
-  it('need a scope of an API token for every noun, and none for the own session and account', () => {
+  it('require an API token scope for every REST tag except session and account', () => {
     expect(Object.entries(restTags).flatMap(([tag, scope]) => (scope === null ? [tag] : []))).toEqual([
       'session',
       'account',
@@ -78,7 +92,7 @@ describe('the declarations of all procedures', () => {
   });
 });
 
-describe('a known caller', () => {
+describe('checkAccess', () => {
   it.each([
     ['viewer', 'viewer', null],
     ['viewer', 'operator', 'FORBIDDEN'],
@@ -86,30 +100,30 @@ describe('a known caller', () => {
     ['operator', 'admin', 'FORBIDDEN'],
     ['admin', 'admin', null],
     ['viewer', 'self', null],
-  ] as const)('with the role %s asks for what needs %s', (role, access, code) => {
-    expect(refusalOf(actor({ role }), { access, localOnly: true })?.code ?? null).toBe(code);
+  ] as const)('checks the role %s against the access rule %s', (role, access, code) => {
+    expect(checkAccess(actor({ role }), { access, localOnly: true })?.code ?? null).toBe(code);
   });
 
-  it('is told which role or scope is missing', () => {
+  it('reports the missing role or scope', () => {
     const rest = { method: 'POST', path: '/v1/x', status: 200, summary: '', tag: 'cluster' } as const;
-    expect(refusalOf(actor({ role: 'viewer' }), { access: 'operator', rest })?.data).toEqual({
+    expect(checkAccess(actor({ role: 'viewer' }), { access: 'operator', rest })?.data).toEqual({
       neededRole: 'operator',
       role: 'viewer',
     });
-    expect(refusalOf(actor({ scopes: ['events'] }), { access: 'viewer', rest })?.data).toEqual({
+    expect(checkAccess(actor({ scopes: ['events'] }), { access: 'viewer', rest })?.data).toEqual({
       neededScope: 'cluster',
       scopes: ['events'],
     });
-    expect(refusalOf(actor({ scopes: ['settings'] }), { access: 'viewer', rest, scope: 'settings' })).toBeNull();
+    expect(checkAccess(actor({ scopes: ['settings'] }), { access: 'viewer', rest, scope: 'settings' })).toBeNull();
   });
 
-  it('may do nothing but what is its own until a password that was reset is changed', () => {
-    const who = actor({ mustChangePassword: true });
-    expect(refusalOf(who, { access: 'viewer' })?.code).toBe('PASSWORD_CHANGE_REQUIRED');
-    expect(refusalOf(who, { access: 'self' })).toBeNull();
+  it('allows only self-service procedures until a reset password is changed', () => {
+    const caller = actor({ mustChangePassword: true });
+    expect(checkAccess(caller, { access: 'viewer' })?.code).toBe('PASSWORD_CHANGE_REQUIRED');
+    expect(checkAccess(caller, { access: 'self' })).toBeNull();
   });
 
-  it('that meets a procedure without a rule must be an administrator', () => {
-    expect(refusalOf(actor({ role: 'operator' }), {})?.code).toBe('FORBIDDEN');
+  it('requires the admin role for a procedure without an access rule', () => {
+    expect(checkAccess(actor({ role: 'operator' }), {})?.code).toBe('FORBIDDEN');
   });
 });

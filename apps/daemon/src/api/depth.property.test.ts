@@ -1,4 +1,7 @@
-/** One bound of depth at every boundary: what lies deeper is refused by its code, whatever its form, and nothing that is taken breaks a reader. */
+/**
+ * Checks that every input boundary enforces the same nesting limit, `DEPTH_MAX`. Deeper input of any shape is rejected
+ * with `INPUT_TOO_DEEP`, and accepted input never overflows the stack. The listeners run with fake services.
+ */
 import { mkdtemp, rm } from 'node:fs/promises';
 import http from 'node:http';
 import { tmpdir } from 'node:os';
@@ -9,7 +12,7 @@ import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { readYaml } from '../config/yaml-source';
-import { formProblemOf } from '../main/records';
+import { validateRecord } from '../main/records';
 import { describeRecord } from '../modules/backup/browse/describe-record';
 import { keys } from '../platform/store/keys';
 import { createCodec } from '../platform/store/records';
@@ -38,8 +41,8 @@ afterAll(async () => {
   await rm(dir, { recursive: true, force: true });
 });
 
-/** JSON of any form, so many levels deep. */
-const nested = fc
+/** Generates JSON text of varying shape. `levels` is its exact nesting depth. */
+const nestedJson = fc
   .tuple(
     fc.oneof(
       fc.integer({ min: 1, max: 2 * DEPTH_MAX }),
@@ -50,27 +53,35 @@ const nested = fc
       maxLength: 5,
     }),
   )
-  .map(([depth, forms]) => {
-    const around = Array.from({ length: depth - 1 }, (_, at) => forms[at % forms.length] ?? ['[', ']']);
-    const open = around.map(([begin]) => begin).join('');
-    const close = around
+  .map(([depth, wrapperKinds]) => {
+    const wrappers = Array.from(
+      { length: depth - 1 },
+      (_, index) => wrapperKinds[index % wrapperKinds.length] ?? ['[', ']'],
+    );
+    const open = wrappers.map(([begin]) => begin).join('');
+    const close = wrappers
       .map(([, end]) => end)
       .reverse()
       .join('');
-    // The innermost is as deep as what lies beside it in the widest form.
+    // The innermost value is at least as deep as the siblings that the wrappers add, so it determines the depth.
     return { depth, text: `${open}{"n":[[1]]}${close}`, levels: depth + 2 };
   });
 
-type Answer = { readonly status: number; readonly text: string };
-const send = async (method: string, where: string, body?: string): Promise<Answer> => {
+type TestResponse = { readonly status: number; readonly text: string };
+const send = async (method: string, urlPath: string, body?: string): Promise<TestResponse> => {
   const headers = { ...asAdmin, ...(body === undefined ? {} : { 'content-type': 'application/json' }) };
-  const response = await fetch(served.url + where, { method, headers, ...(body === undefined ? {} : { body }) });
+  const response = await fetch(served.url + urlPath, { method, headers, ...(body === undefined ? {} : { body }) });
   return { status: response.status, text: await response.text() };
 };
-const toSocket = (where: string, body: string): Promise<Answer> =>
+const sendToSocket = (urlPath: string, body: string): Promise<TestResponse> =>
   new Promise((resolve, reject) => {
     const request = http.request(
-      { socketPath: path.join(dir, 's'), path: where, method: 'POST', headers: { 'content-type': 'application/json' } },
+      {
+        socketPath: path.join(dir, 's'),
+        path: urlPath,
+        method: 'POST',
+        headers: { 'content-type': 'application/json' },
+      },
       (response) => {
         let text = '';
         response.on('data', (chunk) => {
@@ -83,51 +94,52 @@ const toSocket = (where: string, body: string): Promise<Answer> =>
     request.end(body);
   });
 
-const job = (text: string): string => `{"kind":"report.make","payload":{"in":${text}}}`;
-const attempt = '/v1/workers/worker-1234/jobs/job00000001';
+const jobBody = (text: string): string => `{"kind":"report.make","payload":{"in":${text}}}`;
+const attemptPath = '/v1/workers/worker-1234/jobs/job00000001';
 
-/** An address has less room than a body. */
-const shortened = (text: string): string => (text.length < 2_000 ? text : `${'['.repeat(2_120)}${']'.repeat(2_120)}`);
+/** Replaces long JSON with a compact value that is also too deep, because a URL has a lower size limit than a body. */
+const shortenForUrl = (text: string): string =>
+  text.length < 2_000 ? text : `${'['.repeat(2_120)}${']'.repeat(2_120)}`;
 
-/** How each boundary is spoken to, and how many levels stand around what is sent. */
-const BOUNDARIES: Readonly<Record<string, readonly [around: number, (text: string) => Promise<Answer>]>> = {
-  'a job over REST': [2, (text) => send('POST', '/v1/jobs', job(text))],
-  'many jobs over REST': [4, (text) => send('POST', '/v1/jobs/bulk', `{"jobs":[${job(text)}]}`)],
-  'a job over tRPC': [2, (text) => send('POST', '/trpc/jobs.enqueue', job(text))],
+/** For each boundary: the number of levels that the request wraps around the JSON, and a function that sends it. */
+const BOUNDARIES: Readonly<Record<string, readonly [around: number, (text: string) => Promise<TestResponse>]>> = {
+  'a job over REST': [2, (text) => send('POST', '/v1/jobs', jobBody(text))],
+  'many jobs over REST': [4, (text) => send('POST', '/v1/jobs/bulk', `{"jobs":[${jobBody(text)}]}`)],
+  'a job over tRPC': [2, (text) => send('POST', '/trpc/jobs.enqueue', jobBody(text))],
   'a job in a batch': [
     2,
-    (text) => send('POST', '/trpc/jobs.enqueue,jobs.enqueue?batch=1', `{"0":{"kind":"a"},"1":${job(text)}}`),
+    (text) => send('POST', '/trpc/jobs.enqueue,jobs.enqueue?batch=1', `{"0":{"kind":"a"},"1":${jobBody(text)}}`),
   ],
   'the input of a query': [
     1,
-    (text) => send('GET', `/trpc/jobs.list?input=${encodeURIComponent(`{"x":${shortened(text)}}`)}`),
+    (text) => send('GET', `/trpc/jobs.list?input=${encodeURIComponent(`{"x":${shortenForUrl(text)}}`)}`),
   ],
-  'a schedule': [3, (text) => send('PUT', '/v1/schedules/nightly', `{"timing":{"every":"1h"},"job":${job(text)}}`)],
-  'the result of a worker': [1, (text) => send('POST', `${attempt}/complete`, `{"fence":"1","result":${text}}`)],
-  'the progress of a worker': [1, (text) => send('POST', `${attempt}/progress`, `{"fence":"1","message":${text}}`)],
+  'a schedule': [3, (text) => send('PUT', '/v1/schedules/nightly', `{"timing":{"every":"1h"},"job":${jobBody(text)}}`)],
+  'the result of a worker': [1, (text) => send('POST', `${attemptPath}/complete`, `{"fence":"1","result":${text}}`)],
+  'the progress of a worker': [1, (text) => send('POST', `${attemptPath}/progress`, `{"fence":"1","message":${text}}`)],
   'signing in': [1, (text) => send('POST', '/v1/session', `{"userName":${text}}`)],
-  'the admin socket': [2, (text) => toSocket('/trpc/jobs.enqueue', job(text))],
-  'what only this host asks': [1, (text) => toSocket('/local/addresses', `{"replicas":${text}}`)],
+  'the admin socket': [2, (text) => sendToSocket('/trpc/jobs.enqueue', jobBody(text))],
+  'a local endpoint of the admin socket': [1, (text) => sendToSocket('/local/addresses', `{"replicas":${text}}`)],
 };
 
-const rulesOf = (yaml: string): string[] => readYaml(yaml, 'f').problems.map(({ rule }) => rule);
+const findYamlProblems = (yaml: string): string[] => readYaml(yaml, 'f').problems.map(({ rule }) => rule);
 
-describe('what lies deeper than every reader can follow', () => {
+describe('JSON nesting limit', () => {
   it.each(Object.entries(BOUNDARIES))(
-    'is refused in %s, and nothing else is for its depth',
-    async (_name, [around, ask]) => {
+    'rejects exactly the input that is too deep in %s',
+    async (_name, [wrapperLevels, sendJson]) => {
       await fc.assert(
-        fc.asyncProperty(nested, async ({ text, levels }) => {
-          const answer = await ask(text);
-          expect(answer.text.includes('INPUT_TOO_DEEP')).toBe(around + levels > DEPTH_MAX);
-          expect(answer.text).not.toContain('call stack');
+        fc.asyncProperty(nestedJson, async ({ text, levels }) => {
+          const response = await sendJson(text);
+          expect(response.text.includes('INPUT_TOO_DEEP')).toBe(wrapperLevels + levels > DEPTH_MAX);
+          expect(response.text).not.toContain('call stack');
         }),
         { numRuns: 25 },
       );
     },
   );
 
-  it('is no record, no configuration, and hidden in a snapshot', () => {
+  it('rejects records and configuration that are too deep, and hides such records when browsing a backup', () => {
     const codec = createCodec(z.object({ v: z.literal(1), any: z.json() }));
     const kv = (key: string, text: string) => ({
       key,
@@ -137,19 +149,19 @@ describe('what lies deeper than every reader can follow', () => {
       lease: 0n,
     });
     fc.assert(
-      fc.property(nested, ({ text, levels }) => {
+      fc.property(nestedJson, ({ text, levels }) => {
         const isDeep = levels + 1 > DEPTH_MAX;
         expect(isTooDeep({ any: JSON.parse(text) })).toBe(isDeep);
         const read = () => codec.decode(kv('/k', `{"v":1,"any":${text}}`));
         if (isDeep) expect(read).toThrow(expect.objectContaining({ code: 'RECORD_UNREADABLE' }));
         else expect(read).not.toThrow();
         if (levels < 3 * DEPTH_MAX)
-          expect(rulesOf(`{"etcd":${text}}`)).toEqual(isDeep ? [expect.stringContaining('levels deep')] : []);
+          expect(findYamlProblems(`{"etcd":${text}}`)).toEqual(isDeep ? [expect.stringContaining('levels deep')] : []);
         const record = `{"v":1,"kind":"a","queue":"q","payload":${text.startsWith('{') ? text : `{"a":${text}}`}}`;
         const { form } = describeRecord(
           kv(keys.jobs.quarantined('job00000001'), record),
           { secrets: false },
-          formProblemOf,
+          validateRecord,
         );
         expect(form).toBe(isTooDeep(JSON.parse(record)) ? 'hidden' : 'json');
       }),
@@ -158,9 +170,9 @@ describe('what lies deeper than every reader can follow', () => {
   });
 
   it.each(['[', '- ', '{a: '])(
-    'is refused in a configuration before a document is made of it, whose other faults are not found then: %s',
+    'rejects a deeply nested configuration before parsing it, so that no syntax error is reported: %s',
     (level) => {
-      expect(rulesOf(`${level.repeat(3 * DEPTH_MAX)}"open`)).toEqual([expect.stringContaining('levels deep')]);
+      expect(findYamlProblems(`${level.repeat(3 * DEPTH_MAX)}"open`)).toEqual([expect.stringContaining('levels deep')]);
     },
   );
 });

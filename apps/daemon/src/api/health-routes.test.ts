@@ -1,7 +1,7 @@
 import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { CHECKS_AT_ONCE } from './health-routes';
+import { MAX_CONCURRENT_CHECKS } from './health-routes';
 import { fakeServices } from './testing/fake-services';
 import { type ServedPublic, servePublic } from './testing/serve-public';
 
@@ -12,16 +12,16 @@ beforeAll(async () => {
 });
 afterAll(() => served.close());
 
-const statusOf = async (path: string, method = 'GET'): Promise<number> =>
+const fetchStatus = async (path: string, method = 'GET'): Promise<number> =>
   (await fetch(served.url + path, { method })).status;
-const good = { ready: true, reason: null, isLeader: true, hasQuorum: true };
+const healthy = { ready: true, reason: null, isLeader: true, hasQuorum: true };
 
 describe('health routes', () => {
   it.each([
-    ['a serving leader', good, { ready: 200, leader: 200, leaderChosen: 200, quorum: 200, raft: 200 }],
+    ['a serving leader', healthy, { ready: 200, leader: 200, leaderChosen: 200, quorum: 200, raft: 200 }],
     [
       'a serving follower',
-      { ...good, isLeader: false },
+      { ...healthy, isLeader: false },
       { ready: 200, leader: 404, leaderChosen: 503, quorum: 200, raft: 200 },
     ],
     [
@@ -35,35 +35,35 @@ describe('health routes', () => {
       { ready: 503, leader: 404, leaderChosen: 503, quorum: 200, raft: 500 },
     ],
     [
-      'a leader that stops',
-      { ...good, ready: false, reason: 'stopping' },
+      'a leader that is stopping',
+      { ...healthy, ready: false, reason: 'stopping' },
       { ready: 503, leader: 404, leaderChosen: 503, quorum: 200, raft: 500 },
     ],
-  ])('tell the truth about %s', async (_name, health, expected) => {
+  ])('return the correct status codes for %s', async (_name, health, expected) => {
     fake.setHealth(health);
-    expect(await statusOf('/healthz')).toBe(200);
+    expect(await fetchStatus('/healthz')).toBe(200);
     for (const method of ['GET', 'HEAD', 'OPTIONS']) {
-      expect(await statusOf('/readyz', method)).toBe(expected.ready);
-      expect(await statusOf('/v1/health/leader', method)).toBe(expected.leader);
-      expect(await statusOf('/v1/health/leader/503', method)).toBe(expected.leaderChosen);
-      expect(await statusOf('/api/leader-check', method)).toBe(expected.leader);
-      expect(await statusOf('/api/leader-check/503', method)).toBe(expected.leaderChosen);
-      expect(await statusOf('/v1/health/quorum', method)).toBe(expected.quorum);
-      expect(await statusOf('/api/raft-health', method)).toBe(expected.raft);
+      expect(await fetchStatus('/readyz', method)).toBe(expected.ready);
+      expect(await fetchStatus('/v1/health/leader', method)).toBe(expected.leader);
+      expect(await fetchStatus('/v1/health/leader/503', method)).toBe(expected.leaderChosen);
+      expect(await fetchStatus('/api/leader-check', method)).toBe(expected.leader);
+      expect(await fetchStatus('/api/leader-check/503', method)).toBe(expected.leaderChosen);
+      expect(await fetchStatus('/v1/health/quorum', method)).toBe(expected.quorum);
+      expect(await fetchStatus('/api/raft-health', method)).toBe(expected.raft);
     }
   });
 
-  it('answer with a tiny body that says why, and that nobody may keep', async () => {
-    fake.setHealth({ ...good, ready: false, reason: 'no leader' });
+  it('return the reason in an uncacheable response', async () => {
+    fake.setHealth({ ...healthy, ready: false, reason: 'no leader' });
     const response = await fetch(`${served.url}/readyz`);
     expect(await response.json()).toEqual({ status: 'fail', reason: 'no leader' });
     expect(response.headers.get('cache-control')).toBe('no-store');
   });
 
-  it('count a check that fails as bad, never as good', async () => {
+  it('report a failure if the health check throws', async () => {
     fake.setHealth(new Error('etcd does not answer'));
-    expect(await statusOf('/readyz')).toBe(503);
-    expect(await statusOf('/api/leader-check')).toBe(404);
+    expect(await fetchStatus('/readyz')).toBe(503);
+    expect(await fetchStatus('/api/leader-check')).toBe(404);
     expect(await (await fetch(`${served.url}/readyz`)).json()).toEqual({
       status: 'fail',
       reason: 'etcd does not answer',
@@ -71,11 +71,11 @@ describe('health routes', () => {
   });
 
   it.each(['200', '399', '600', '4x4', '0404', '-1', '503.5', '%20'])(
-    'refuse the code %s, on the leader too',
+    'reject the status code %s, even on the leader',
     async (code) => {
-      fake.setHealth(good);
-      expect(await statusOf(`/api/leader-check/${code}`)).toBe(400);
-      expect(await statusOf(`/v1/health/leader/${code}`)).toBe(400);
+      fake.setHealth(healthy);
+      expect(await fetchStatus(`/api/leader-check/${code}`)).toBe(400);
+      expect(await fetchStatus(`/v1/health/leader/${code}`)).toBe(400);
     },
   );
 
@@ -84,47 +84,47 @@ describe('health routes', () => {
     ['HEAD /readyz HTTP/1.0', 200],
     ['GET /readyz HTTP/1.1\r\nconnection: close', 200],
     ['GET /v1/session/start HTTP/1.1\r\nconnection: close', 400],
-  ])('alone do without a Host: %j', async (request, status) => {
-    fake.setHealth(good);
+  ])('are the only routes that accept a request without a Host header: %j', async (request, status) => {
+    fake.setHealth(healthy);
     const { hostname, port } = new URL(served.url);
     const socket = connect(Number(port), hostname);
     socket.write(`${request}\r\n\r\n`);
     expect(await text(socket)).toMatch(`HTTP/1.1 ${status} `);
   });
 
-  it('let none wait for a slow check of another, run a few at a time, and rest every answer on one that began after its request', async () => {
-    const slow: (() => void)[] = [];
+  it('run a limited number of checks concurrently, and never reuse a check that started before the request', async () => {
+    const finishSlowChecks: (() => void)[] = [];
     let started = 0;
     const check = async () => {
       started += 1;
-      const isLeader = started <= CHECKS_AT_ONCE;
-      if (isLeader) await new Promise<void>((resolve) => slow.push(resolve));
-      return { live: true as const, ...good, isLeader };
+      const isLeader = started <= MAX_CONCURRENT_CHECKS;
+      if (isLeader) await new Promise<void>((resolve) => finishSlowChecks.push(resolve));
+      return { live: true as const, ...healthy, isLeader };
     };
-    const other = await servePublic({ fake: fakeServices({ health: { check } }) });
+    const server = await servePublic({ fake: fakeServices({ health: { check } }) });
     try {
       const statuses: number[] = [];
-      const all = Array.from({ length: 3 * CHECKS_AT_ONCE }, async () =>
-        statuses.push((await fetch(`${other.url}/api/leader-check`)).status),
+      const requests = Array.from({ length: 3 * MAX_CONCURRENT_CHECKS }, async () =>
+        statuses.push((await fetch(`${server.url}/api/leader-check`)).status),
       );
-      await expect.poll(() => started).toBe(CHECKS_AT_ONCE);
-      await fetch(`${other.url}/healthz`);
-      expect([started, statuses]).toEqual([CHECKS_AT_ONCE, []]);
-      for (const end of slow) end();
-      await Promise.all(all);
-      expect(statuses.filter((status) => status === 200)).toHaveLength(CHECKS_AT_ONCE);
+      await expect.poll(() => started).toBe(MAX_CONCURRENT_CHECKS);
+      await fetch(`${server.url}/healthz`);
+      expect([started, statuses]).toEqual([MAX_CONCURRENT_CHECKS, []]);
+      for (const finish of finishSlowChecks) finish();
+      await Promise.all(requests);
+      expect(statuses.filter((status) => status === 200)).toHaveLength(MAX_CONCURRENT_CHECKS);
     } finally {
-      await other.close();
+      await server.close();
     }
   });
 
-  it('give up on a check that hangs', { timeout: 20_000 }, async () => {
-    const other = await servePublic({ fake: fakeServices({ health: { check: () => new Promise(() => undefined) } }) });
+  it('time out if the check hangs', { timeout: 20_000 }, async () => {
+    const server = await servePublic({ fake: fakeServices({ health: { check: () => new Promise(() => undefined) } }) });
     try {
-      const response = await fetch(`${other.url}/readyz`);
+      const response = await fetch(`${server.url}/readyz`);
       expect([response.status, await response.json()]).toEqual([503, { status: 'fail', reason: 'timed out after 6s' }]);
     } finally {
-      await other.close();
+      await server.close();
     }
   });
 });

@@ -1,7 +1,7 @@
 /**
- * The routes that load balancers and orchestrators ask: unauthenticated, tiny, never cached, never rate limited, answering also
- * before the replica serves and while it stops. What is true comes from the room `health`, asked anew for every answer: nothing is
- * remembered, so that at most one replica says it leads.
+ * The health endpoints for load balancers and orchestrators. They need no authentication, are never cached or rate
+ * limited, and also respond while the replica starts or stops. Every response is based on a new check by the health
+ * service, so that at most one replica reports that it is the leader.
  */
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
@@ -10,14 +10,17 @@ import { z } from 'zod';
 import type { Health } from '../modules/cluster/health/check-health';
 import type { ApiServices } from '../platform/rpc/services';
 
-/** Body of every health route. */
+/** The schema of the response body of all health endpoints. */
 export const HEALTH_BODY = z.object({ status: z.enum(['ok', 'fail']), reason: z.string().nullable() });
 
-/** Longest wait for the check behind one answer. */
+/** The timeout of one health check. */
 export const HEALTH_TIMEOUT_MS = 6_000;
-const DEFAULT_NOT_LEADER = 404;
-/** Some balancers with some backends each never wait for one another; a flood costs etcd no more than this. */
-export const CHECKS_AT_ONCE = 8;
+const DEFAULT_NOT_LEADER_STATUS = 404;
+/**
+ * The maximum number of concurrent health checks. It is high enough that a few load balancers do not wait for each
+ * other, and it limits the load that a flood of requests puts on etcd.
+ */
+export const MAX_CONCURRENT_CHECKS = 8;
 
 type Verdict = { readonly ok: boolean; readonly reason: string | null };
 type HealthRoute = {
@@ -25,67 +28,67 @@ type HealthRoute = {
   readonly path: string;
   readonly summary: string;
   readonly responses: Readonly<Record<string, string>>;
-  /** Status when the verdict is bad. */
-  readonly badStatus: number;
-  readonly judge: (health: Health) => Verdict;
+  /** The HTTP status to return if the check fails. */
+  readonly failureStatus: number;
+  readonly evaluate: (health: Health) => Verdict;
 };
 
-/** The reason of a replica that is ready can only be that it is slow. */
-const slownessOf = (health: Health): string | null => (health.ready ? health.reason : null);
-const judgeReady = (health: Health): Verdict => ({
+/** Returns the warning of a ready replica, or null. A ready replica has a `reason` only if it is slow. */
+const getSlowWarning = (health: Health): string | null => (health.ready ? health.reason : null);
+const evaluateReady = (health: Health): Verdict => ({
   ok: health.ready,
   reason: health.ready ? health.reason : (health.reason ?? 'not ready'),
 });
-const judgeQuorum = (health: Health): Verdict => ({
+const evaluateQuorum = (health: Health): Verdict => ({
   ok: health.hasQuorum,
-  reason: health.hasQuorum ? slownessOf(health) : (health.reason ?? 'no quorum'),
+  reason: health.hasQuorum ? getSlowWarning(health) : (health.reason ?? 'no quorum'),
 });
-/** A leader that cannot serve gets no traffic either. */
-const judgeLeader = (health: Health): Verdict => {
+/** Passes only if this replica is the leader and is ready, so that a leader that cannot serve gets no traffic. */
+const evaluateLeader = (health: Health): Verdict => {
   if (!health.isLeader)
     return {
       ok: false,
       reason: health.ready ? 'another replica is the leader' : (health.reason ?? 'this replica is not the leader'),
     };
-  return judgeReady(health);
+  return evaluateReady(health);
 };
-const badCode = { 400: 'The `code` parameter is not an integer from 400 to 599.' };
+const invalidCodeResponse = { 400: 'The `code` parameter is not an integer from 400 to 599.' };
 
-/** All but /healthz, which asks nobody. */
+/** The routes that run a health check, which is all of them except `/healthz`. */
 const CHECKED_ROUTES: readonly HealthRoute[] = [
   {
     id: 'readyz',
     path: '/readyz',
     summary: 'Check whether this replica can serve reads and writes',
-    badStatus: 503,
-    judge: judgeReady,
+    failureStatus: 503,
+    evaluate: evaluateReady,
     responses: { 200: 'The check passed.', 503: 'The replica is not ready. See `reason`.' },
   },
   {
     id: 'health.quorum',
     path: '/v1/health/quorum',
     summary: 'Check whether this replica is part of a quorum',
-    badStatus: 503,
-    judge: judgeQuorum,
+    failureStatus: 503,
+    evaluate: evaluateQuorum,
     responses: { 200: 'The check passed.', 503: 'The check failed.' },
   },
   {
     id: 'health.leader',
     path: '/v1/health/leader',
     summary: 'Check whether this replica is the leader',
-    badStatus: DEFAULT_NOT_LEADER,
-    judge: judgeLeader,
+    failureStatus: DEFAULT_NOT_LEADER_STATUS,
+    evaluate: evaluateLeader,
     responses: { 200: 'The check passed. At most one replica returns this status.', 404: 'The check failed.' },
   },
   {
     id: 'health.leaderWithCode',
     path: '/v1/health/leader/{code}',
     summary: 'Check whether this replica is the leader, with a custom failure status',
-    badStatus: DEFAULT_NOT_LEADER,
-    judge: judgeLeader,
+    failureStatus: DEFAULT_NOT_LEADER_STATUS,
+    evaluate: evaluateLeader,
     responses: {
       200: 'The check passed.',
-      ...badCode,
+      ...invalidCodeResponse,
       default: 'The replica is not the leader. The HTTP status is the value of `code`.',
     },
   },
@@ -93,10 +96,10 @@ const CHECKED_ROUTES: readonly HealthRoute[] = [
     id: 'health.active',
     path: '/v1/health/active',
     summary: 'Check whether this replica is active and should receive traffic for the virtual IP',
-    badStatus: 503,
-    judge: (health) =>
+    failureStatus: 503,
+    evaluate: (health) =>
       health.isActive === true
-        ? judgeReady(health)
+        ? evaluateReady(health)
         : {
             ok: false,
             reason:
@@ -111,19 +114,19 @@ const CHECKED_ROUTES: readonly HealthRoute[] = [
     id: 'leaderCheck',
     path: '/api/leader-check',
     summary: 'Check whether this replica is the leader',
-    badStatus: DEFAULT_NOT_LEADER,
-    judge: judgeLeader,
+    failureStatus: DEFAULT_NOT_LEADER_STATUS,
+    evaluate: evaluateLeader,
     responses: { 200: 'The check passed. At most one replica returns this status.', 404: 'The check failed.' },
   },
   {
     id: 'leaderCheckWithCode',
     path: '/api/leader-check/{code}',
     summary: 'Check whether this replica is the leader, with a custom failure status',
-    badStatus: DEFAULT_NOT_LEADER,
-    judge: judgeLeader,
+    failureStatus: DEFAULT_NOT_LEADER_STATUS,
+    evaluate: evaluateLeader,
     responses: {
       200: 'The check passed.',
-      ...badCode,
+      ...invalidCodeResponse,
       default: 'The replica is not the leader. The HTTP status is the value of `code`.',
     },
   },
@@ -131,13 +134,13 @@ const CHECKED_ROUTES: readonly HealthRoute[] = [
     id: 'raftHealth',
     path: '/api/raft-health',
     summary: 'Check whether this replica should receive traffic',
-    badStatus: 500,
-    judge: judgeReady,
+    failureStatus: 500,
+    evaluate: evaluateReady,
     responses: { 200: 'The replica is healthy.', 500: 'The replica is unhealthy. See `reason`.' },
   },
 ];
 
-/** What the OpenAPI document tells of these routes. */
+/** The descriptions of all health routes, for the OpenAPI document and the API reference. */
 export const HEALTH_ROUTES: readonly Pick<HealthRoute, 'id' | 'path' | 'summary' | 'responses'>[] = [
   {
     id: 'healthz',
@@ -148,22 +151,22 @@ export const HEALTH_ROUTES: readonly Pick<HealthRoute, 'id' | 'path' | 'summary'
   ...CHECKED_ROUTES,
 ];
 
-/** Adds the health routes. `health` gives null until there is something to ask. */
+/** Registers the health routes. `deps.health` returns null until the health service has started. */
 export const registerHealthRoutes = (
   fastify: FastifyInstance,
   deps: { readonly health: () => ApiServices['health'] | null; readonly closing?: AbortSignal },
 ): void => {
-  const shared = createSharedCheck(deps.health);
+  const sharedCheck = createSharedCheck(deps.health);
   const check = async (): Promise<Health> =>
-    deps.closing?.aborted ? { ...NOT_READY, reason: 'this replica is stopping' } : shared();
-  const config = { alwaysAnswers: true, rateLimit: false } as const;
-  // HAProxy asks with OPTIONS unless it is told otherwise.
+    deps.closing?.aborted ? { ...NOT_READY, reason: 'this replica is stopping' } : sharedCheck();
+  const config = { isHealthCheck: true, rateLimit: false } as const;
+  // HAProxy sends its checks with OPTIONS by default.
   const method = ['GET', 'HEAD', 'OPTIONS'];
   fastify.route({
     method,
     url: '/healthz',
     config,
-    handler: async (_request, reply) => answer(reply, 200, { ok: true, reason: null }),
+    handler: async (_request, reply) => sendVerdict(reply, 200, { ok: true, reason: null }),
   });
   for (const route of CHECKED_ROUTES) {
     fastify.route({
@@ -171,12 +174,12 @@ export const registerHealthRoutes = (
       url: route.path.replace('{code}', ':code'),
       config,
       handler: async (request, reply) => {
-        const badStatus = chosenCode(request) ?? route.badStatus;
-        const verdict = await check().then(route.judge, (error: unknown) => ({
+        const failureStatus = parseFailureStatus(request) ?? route.failureStatus;
+        const verdict = await check().then(route.evaluate, (error: unknown) => ({
           ok: false,
           reason: errorChain(error)[0] ?? 'the health check failed',
         }));
-        return answer(reply, verdict.ok ? 200 : badStatus, verdict);
+        return sendVerdict(reply, verdict.ok ? 200 : failureStatus, verdict);
       },
     });
   }
@@ -184,14 +187,19 @@ export const registerHealthRoutes = (
 
 const NOT_READY = { live: true, ready: false, isLeader: false, hasQuorum: false } as const;
 
-const answer = (reply: FastifyReply, status: number, verdict: Verdict): FastifyReply =>
+const sendVerdict = (reply: FastifyReply, status: number, verdict: Verdict): FastifyReply =>
   reply
     .code(status)
     .header('cache-control', 'no-store')
     .send({ status: verdict.ok ? 'ok' : 'fail', reason: verdict.reason });
 
-/** The status in the path; null when there is none. Throws INVALID_INPUT for anything but 400 to 599, on the leader too: a typo shows at once. */
-const chosenCode = (request: FastifyRequest): number | null => {
+/**
+ * Returns the failure status that the request path specifies, or null if the route has no `code` parameter.
+ *
+ * @throws AppError `INVALID_INPUT` unless the status is 400 to 599. The leader rejects it too, so that a typo is
+ *   noticed immediately.
+ */
+const parseFailureStatus = (request: FastifyRequest): number | null => {
   const { code } = request.params as { code?: string };
   if (code === undefined) return null;
   if (/^[45]\d\d$/.test(code)) return Number(code);
@@ -199,16 +207,17 @@ const chosenCode = (request: FastifyRequest): number | null => {
 };
 
 /**
- * A few checks at a time, however many ask. Who finds no room shares the next one, never a running one: an answer always
- * rests on a check that began after its request came in.
+ * Returns a function that runs a health check, with at most `MAX_CONCURRENT_CHECKS` running at a time. Callers that
+ * find no free slot share the next check, never a running one, so every response is based on a check that started after
+ * the request arrived.
  */
-const createSharedCheck = (port: () => ApiServices['health'] | null): (() => Promise<Health>) => {
+const createSharedCheck = (getHealthService: () => ApiServices['health'] | null): (() => Promise<Health>) => {
   let running = 0;
   let waiting: ((check: Promise<Health>) => void)[] = [];
   const start = async (): Promise<Health> => {
     running += 1;
     try {
-      return await checkOnce(port());
+      return await checkOnce(getHealthService());
     } finally {
       running -= 1;
       startNext();
@@ -216,12 +225,12 @@ const createSharedCheck = (port: () => ApiServices['health'] | null): (() => Pro
   };
   const startNext = (): void => {
     if (waiting.length === 0) return;
-    const sharing = waiting;
+    const waiters = waiting;
     const check = start();
     waiting = [];
-    for (const resolve of sharing) resolve(check);
+    for (const resolve of waiters) resolve(check);
   };
-  return () => (running < CHECKS_AT_ONCE ? start() : new Promise((resolve) => waiting.push(resolve)));
+  return () => (running < MAX_CONCURRENT_CHECKS ? start() : new Promise((resolve) => waiting.push(resolve)));
 };
 
 const checkOnce = async (health: ApiServices['health'] | null): Promise<Health> => {

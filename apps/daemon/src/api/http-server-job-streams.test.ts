@@ -5,13 +5,16 @@ import { job } from './testing/fake-jobs';
 import { fakeServices } from './testing/fake-services';
 import { asAdmin, type ServedPublic, servePublic } from './testing/serve-public';
 
-const open: ServedPublic[] = [];
+const openServers: ServedPublic[] = [];
 afterEach(async () => {
-  await Promise.all(open.splice(0).map((one) => one.close()));
+  await Promise.all(openServers.splice(0).map((server) => server.close()));
 });
 
-/** A queue whose log has these lines, and whose job changes once. */
-const serve = async (asked: unknown[]) => {
+/**
+ * Starts a public listener with a fake job service and returns its URL. The job has a short log and changes its phase
+ * once. The input of each log request is appended to `requests`.
+ */
+const serve = async (requests: unknown[]) => {
   const base = fakeServices();
   const line = (seq: number) => ({
     seq,
@@ -22,9 +25,9 @@ const serve = async (asked: unknown[]) => {
   });
   const jobs: JobsService = {
     ...base.jobs,
-    watchLog: async function* (wish) {
-      asked.push(wish);
-      if (wish.id === 'nosuchjob') throw new AppError('NOT_FOUND', { message: 'there is no job nosuchjob' });
+    watchLog: async function* (request) {
+      requests.push(request);
+      if (request.id === 'nosuchjob') throw new AppError('NOT_FOUND', { message: 'there is no job nosuchjob' });
       yield { seq: 7, message: { lines: [line(6), line(7)], dropped: 2, isOver: false } };
       yield { seq: 7, message: { lines: [], dropped: 2, isOver: true } };
     },
@@ -32,50 +35,50 @@ const serve = async (asked: unknown[]) => {
       yield job({ id, phase: 'queued' });
       yield job({ id, phase: 'succeeded' });
     },
-    log: async (wish) => {
-      asked.push(wish);
+    log: async (request) => {
+      requests.push(request);
       return { lines: [line(6)], dropped: 0, nextAfter: 6, isOver: false };
     },
   };
   const served = await servePublic({ fake: { ...base, jobs } });
-  open.push(served);
+  openServers.push(served);
   return served.url;
 };
 const read = async (url: string, headers: Record<string, string> = {}) =>
   (await fetch(url, { headers: { ...asAdmin, ...headers } })).text();
 
-describe('streams of one job over REST', () => {
-  it('take the job from the path and go on behind the last line that was seen', async () => {
-    const asked: unknown[] = [];
-    const url = await serve(asked);
+describe('job streams over REST', () => {
+  it('take the job ID from the path and resume after the last received line', async () => {
+    const requests: unknown[] = [];
+    const url = await serve(requests);
     const text = await read(`${url}/v1/jobs/jobone01/log/watch`, { 'last-event-id': '5' });
     expect(text).toContain('id: 7');
     expect(text).toContain('"isOver":true');
     await read(`${url}/v1/jobs/jobone01/log/watch?lastEventId=3`);
     await read(`${url}/v1/jobs/jobone01/log/watch`);
-    expect(asked).toEqual([5, 3, 0].map((after) => ({ id: 'jobone01', after })));
+    expect(requests).toEqual([5, 3, 0].map((after) => ({ id: 'jobone01', after })));
   });
 
-  it('tell a job as it changes', async () => {
+  it('send the job each time it changes', async () => {
     const text = await read(`${await serve([])}/v1/jobs/jobone01/watch`);
     expect(text).toMatch(/"phase":"queued"[\s\S]*"phase":"succeeded"/);
   });
 
-  it('refuse what is no id of a job, and say so when there is no such job', async () => {
+  it('reject a malformed job ID and report an unknown job', async () => {
     const url = await serve([]);
     expect(await read(`${url}/v1/jobs/NO/log/watch`)).toContain('INVALID_INPUT');
     expect(await read(`${url}/v1/jobs/nosuchjob/log/watch`)).toContain('NOT_FOUND');
   });
 });
 
-describe('the log over REST', () => {
-  it('is a page behind a line, with whole numbers from the query', async () => {
-    const asked: unknown[] = [];
-    const url = await serve(asked);
+describe('job log over REST', () => {
+  it('parses the pagination parameters in the query as integers', async () => {
+    const requests: unknown[] = [];
+    const url = await serve(requests);
     expect(JSON.parse(await read(`${url}/v1/jobs/jobone01/log?after=5&limit=1`))).toMatchObject({
       lines: [{ seq: 6 }],
       nextAfter: 6,
     });
-    expect(asked).toEqual([{ id: 'jobone01', after: 5, limit: 1 }]);
+    expect(requests).toEqual([{ id: 'jobone01', after: 5, limit: 1 }]);
   });
 });

@@ -1,22 +1,24 @@
+// Tests server-sent event streams over REST and tRPC, using a real public listener with fake services.
+
 import { once } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
 import { afterEach, describe, expect, it } from 'vitest';
-import { eventStream } from './rest/event-stream';
+import { createEventStream } from './rest/event-stream';
 import { clusterStatus, fakeServices } from './testing/fake-services';
 import { asAdmin, type ServedPublic, servePublic } from './testing/serve-public';
 
-const open: ServedPublic[] = [];
+const openServers: ServedPublic[] = [];
 const serve = async (...args: Parameters<typeof servePublic>): Promise<ServedPublic> => {
   const served = await servePublic(...args);
-  open.push(served);
+  openServers.push(served);
   return served;
 };
 afterEach(async () => {
-  await Promise.all(open.splice(0).map((one) => one.close()));
+  await Promise.all(openServers.splice(0).map((server) => server.close()));
 });
 
-/** Reads a stream until the text matches; ends the wait with the test's own limit. */
-const reader = (response: Response) => {
+/** Collects the text of a stream. `until` reads until the text matches, and `rest` reads to the end of the stream. */
+const createReader = (response: Response) => {
   const body = response.body?.pipeThrough(new TextDecoderStream()).getReader();
   let text = '';
   return {
@@ -37,8 +39,8 @@ const reader = (response: Response) => {
 };
 
 const untilTrue = async (condition: () => boolean): Promise<void> => {
-  for (let turn = 0; !condition(); turn += 1) {
-    if (turn > 200) throw new Error('the condition did not come true');
+  for (let attempt = 0; !condition(); attempt += 1) {
+    if (attempt > 200) throw new Error('timed out waiting for the condition');
     await new Promise((resolve) => setTimeout(resolve, 10));
   }
 };
@@ -47,10 +49,10 @@ describe('event streams', () => {
   it.each([
     ['REST', '/v1/cluster/watch'],
     ['tRPC', '/trpc/cluster.watch'],
-  ])('over %s begin with the present state and go on with each changed one, each with an id', async (_name, path) => {
+  ])('over %s send the current state and then every change, each with an ID', async (_name, path) => {
     const { url, services } = await serve();
     const stop = new AbortController();
-    const stream = reader(
+    const stream = createReader(
       await fetch(url + path, { headers: { ...asAdmin, accept: 'text/event-stream' }, signal: stop.signal }),
     );
     await stream.until(/"raftTerm":"4"/);
@@ -62,57 +64,57 @@ describe('event streams', () => {
     await untilTrue(() => services.watchers() === 0);
   });
 
-  it('over tRPC have a pulse for whom asks: more pings than the time of this test has room for otherwise', async () => {
+  it('over tRPC send frequent pings if the client requests them with ?pulse', async () => {
     const { url } = await serve();
     const stop = new AbortController();
-    await reader(await fetch(`${url}/trpc/cluster.watch?pulse`, { headers: asAdmin, signal: stop.signal })).until(
+    await createReader(await fetch(`${url}/trpc/cluster.watch?pulse`, { headers: asAdmin, signal: stop.signal })).until(
       /(event: ping\ndata: \n\n+){4}/,
     );
     stop.abort();
   });
 
-  it('take nothing from their source while the reader takes nothing, and leave it when the reader goes', async () => {
-    let taken = 0;
-    let isLeft = false;
+  it('apply backpressure to the source, and close the source when the client disconnects', async () => {
+    let produced = 0;
+    let isSourceClosed = false;
     const events = (async function* () {
       try {
-        for (; ; taken += 1) yield 'x'.repeat(100_000);
+        for (; ; produced += 1) yield 'x'.repeat(100_000);
       } finally {
-        isLeft = true;
+        isSourceClosed = true;
       }
     })();
-    const stream = eventStream(events, { requestId: 'r', signal: new AbortController().signal });
+    const stream = createEventStream(events, { requestId: 'r', signal: new AbortController().signal });
     await once(stream, 'readable');
     await setImmediate();
-    expect(taken).toBeLessThanOrEqual(1);
+    expect(produced).toBeLessThanOrEqual(1);
     stream.destroy();
-    await untilTrue(() => isLeft);
+    await untilTrue(() => isSourceClosed);
   });
 
-  it('over REST hold no block without data, before the first event and in a silence', async () => {
-    let speak = (): void => {};
-    const spoken = new Promise<void>((resolve) => {
-      speak = resolve;
+  it('over REST contain no empty event, either before the first event or while idle', async () => {
+    let releaseEvent = (): void => {};
+    const eventReleased = new Promise<void>((resolve) => {
+      releaseEvent = resolve;
     });
     const events = async function* () {
-      await spoken;
+      await eventReleased;
       yield { term: 4 };
     };
     let text = '';
-    for await (const piece of eventStream(events(), {
+    for await (const chunk of createEventStream(events(), {
       requestId: 'r',
       signal: new AbortController().signal,
       pingMs: 1,
     })) {
-      text += piece;
-      if (text.includes('keepalive')) speak();
+      text += chunk;
+      if (text.includes('keepalive')) releaseEvent();
     }
     expect(text).toMatch(/^retry: 1000\n(: keepalive\n)+data: \{"term":4\}\n\n$/);
   });
 
-  it('over REST end with a problem when the replica stops, at once and not by the force of a time limit', async () => {
+  it('over REST end immediately with a problem event when the replica stops', async () => {
     const { url, close } = await serve();
-    const stream = reader(await fetch(`${url}/v1/cluster/watch`, { headers: asAdmin }));
+    const stream = createReader(await fetch(`${url}/v1/cluster/watch`, { headers: asAdmin }));
     await stream.until(/raftTerm/);
     const before = performance.now();
     await close();
@@ -122,7 +124,7 @@ describe('event streams', () => {
 
   it('over tRPC end with an error that makes clients reconnect when the replica stops', async () => {
     const { url, close } = await serve();
-    const stream = reader(await fetch(`${url}/trpc/cluster.watch`, { headers: asAdmin }));
+    const stream = createReader(await fetch(`${url}/trpc/cluster.watch`, { headers: asAdmin }));
     await stream.until(/raftTerm/);
     await close();
     const text = await stream.rest();
@@ -130,14 +132,14 @@ describe('event streams', () => {
     expect(text).not.toContain('event: return');
   });
 
-  it('tell what went wrong in the middle of a stream', async () => {
+  it('report an error that occurs mid-stream without revealing its details', async () => {
     const fake = fakeServices();
     const failing = async function* () {
       yield clusterStatus();
       throw new TypeError('a secret detail');
     };
     const { url } = await serve({ fake: { ...fake, cluster: { ...fake.cluster, watch: failing } } });
-    const text = await reader(await fetch(`${url}/v1/cluster/watch`, { headers: asAdmin })).rest();
+    const text = await createReader(await fetch(`${url}/v1/cluster/watch`, { headers: asAdmin })).rest();
     expect(text).toMatch(/event: problem\ndata: .*"code":"INTERNAL"/);
     expect(text).not.toContain('secret');
   });

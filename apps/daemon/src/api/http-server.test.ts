@@ -4,20 +4,20 @@ import { ADMIN_TOKEN } from './testing/fake-access';
 import { clusterStatus, fakeServices, member } from './testing/fake-services';
 import { asAdmin, type ServedPublic, servePublic } from './testing/serve-public';
 
-const open: ServedPublic[] = [];
+const openServers: ServedPublic[] = [];
 const serve = async (...args: Parameters<typeof servePublic>): Promise<ServedPublic> => {
   const served = await servePublic(...args);
-  open.push(served);
+  openServers.push(served);
   return served;
 };
 afterEach(async () => {
-  await Promise.all(open.splice(0).map((one) => one.close()));
+  await Promise.all(openServers.splice(0).map((server) => server.close()));
 });
 
-const problemOf = async (response: Response) => ProblemSchema.parse(await response.json());
+const readProblem = async (response: Response) => ProblemSchema.parse(await response.json());
 
-describe('the public listener', () => {
-  it('refuses every call without credentials, over REST and tRPC alike, and changes nothing', async () => {
+describe('public listener', () => {
+  it('rejects REST and tRPC calls without credentials before they reach a service', async () => {
     const { url, services } = await serve();
     const attempts = [
       fetch(`${url}/v1/cluster`),
@@ -43,9 +43,9 @@ describe('the public listener', () => {
     expect(services.calls).toEqual([]);
   });
 
-  it('answers an error over tRPC with the problem that REST gives', async () => {
+  it('returns the same problem details over tRPC and REST', async () => {
     const { url } = await serve();
-    const rest = await problemOf(await fetch(`${url}/v1/cluster/members/ff/removal`, { headers: asAdmin }));
+    const rest = await readProblem(await fetch(`${url}/v1/cluster/members/ff/removal`, { headers: asAdmin }));
     const response = await fetch(`${url}/trpc/cluster.previewRemoval?input=${encodeURIComponent('{"id":"ff"}')}`, {
       headers: asAdmin,
     });
@@ -58,7 +58,7 @@ describe('the public listener', () => {
     expect(JSON.stringify(body)).not.toContain('stack');
   });
 
-  it('says STARTING to every call and the truth on the health routes until there is something to serve', async () => {
+  it('returns STARTING for API calls and answers health checks until the services are available', async () => {
     const { url } = await serve({ services: () => null });
     for (const path of ['/v1/cluster', '/trpc/cluster.status']) {
       const response = await fetch(url + path, { headers: asAdmin });
@@ -70,7 +70,7 @@ describe('the public listener', () => {
     expect([ready.status, await ready.json()]).toEqual([503, { status: 'fail', reason: 'this replica is starting' }]);
   });
 
-  it('hides what an unexpected error was, and logs it once with the request id', async () => {
+  it('hides the details of an unexpected error and logs it once with the request ID', async () => {
     const lines: unknown[] = [];
     const log = (...args: unknown[]) => void lines.push(args);
     const logger = { debug: () => undefined, info: log, warn: log, error: log, child: () => logger };
@@ -90,7 +90,7 @@ describe('the public listener', () => {
     expect(lines[0]).toMatchObject([{ requestId: 'trace-12345' }, 'request failed']);
   });
 
-  it('refuses an answer that does not have the declared form instead of sending it', async () => {
+  it('returns 500 instead of a response that does not match its schema', async () => {
     const fake = fakeServices();
     const { url } = await serve({
       fake: { ...fake, cluster: { ...fake.cluster, status: () => ({ ...clusterStatus(), generation: -1 }) } },
@@ -98,11 +98,12 @@ describe('the public listener', () => {
     expect((await fetch(`${url}/v1/cluster`, { headers: asAdmin })).status).toBe(500);
   });
 
-  it('answers 429 after too many wrong credentials of an address, and still lets the right ones in', async () => {
+  it('returns 429 after too many invalid credentials from an address, but still accepts valid ones', async () => {
     const { url } = await serve({ limits: { failuresPerMinute: 3 } });
     const wrong = { authorization: 'Bearer qrt_api_wrong' };
     const statuses: number[] = [];
-    for (let at = 0; at < 5; at += 1) statuses.push((await fetch(`${url}/v1/cluster`, { headers: wrong })).status);
+    for (let attempt = 0; attempt < 5; attempt += 1)
+      statuses.push((await fetch(`${url}/v1/cluster`, { headers: wrong })).status);
     expect(statuses).toEqual([401, 401, 401, 429, 429]);
     const limited = await fetch(`${url}/trpc/cluster.status`, { headers: wrong });
     expect(limited.status).toBe(429);
@@ -110,16 +111,16 @@ describe('the public listener', () => {
     expect((await fetch(`${url}/v1/cluster`, { headers: asAdmin })).status).toBe(200);
   });
 
-  it('limits requests of an address, but neither health routes nor the administrator', async () => {
+  it('rate limits an address, except for health checks and authenticated requests', async () => {
     const { url } = await serve({ limits: { requestsPerMinute: 2 } });
     for (const path of ['/openapi.json', '/nowhere']) await fetch(url + path);
     const limited = await fetch(`${url}/nowhere`);
-    expect([limited.status, (await problemOf(limited)).code]).toEqual([429, 'RATE_LIMITED']);
+    expect([limited.status, (await readProblem(limited)).code]).toEqual([429, 'RATE_LIMITED']);
     expect((await fetch(`${url}/readyz`)).status).toBe(200);
     expect((await fetch(`${url}/v1/cluster`, { headers: asAdmin })).status).toBe(200);
   });
 
-  it('sends the headers that keep browsers and caches out of mischief', async () => {
+  it('sends security and cache-control headers', async () => {
     const { url } = await serve();
     const { headers } = await fetch(`${url}/v1/cluster`, { headers: asAdmin });
     expect(Object.fromEntries(headers)).toMatchObject({
@@ -133,7 +134,7 @@ describe('the public listener', () => {
     expect(headers.get('access-control-allow-origin')).toBeNull();
   });
 
-  it('believes one proxy about the address of the client, and nobody when there is none', async () => {
+  it('trusts the last X-Forwarded-For entry only when it is behind a proxy', async () => {
     const forwarded = { ...asAdmin, 'x-forwarded-for': '6.6.6.6, 7.7.7.7' };
     for (const [behindProxy, from] of [
       [true, '7.7.7.7'],
@@ -148,7 +149,7 @@ describe('the public listener', () => {
     }
   });
 
-  it('does not listen twice on one address, and says which', async () => {
+  it('fails with LISTEN_FAILED and names the port if the address is in use', async () => {
     const { url } = await serve();
     const port = Number(new URL(url).port);
     const { createPublicServer } = await import('./http-server');
@@ -167,7 +168,7 @@ describe('the public listener', () => {
     await second.close();
   });
 
-  it('never takes the token from anywhere but the Authorization header', async () => {
+  it('accepts a token only in the Authorization header', async () => {
     const { url } = await serve();
     for (const path of [
       `/v1/cluster?token=${ADMIN_TOKEN}`,

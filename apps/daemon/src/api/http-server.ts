@@ -1,9 +1,12 @@
 /**
- * The public listener: dashboard, /trpc, /v1, health routes. HTTP/1.1, TLS when given a certificate.
+ * The public listener, which serves the dashboard, `/trpc`, `/v1` and the health routes over HTTP/1.1, with TLS if it
+ * has a certificate.
  *
- * It may listen before there is anything to serve: until `services()` gives something, the health routes answer the truth, the
- * dashboard loads, and every call is refused with STARTING. No `Strict-Transport-Security`: with a private CA a browser would then no
- * longer offer the operator a way past its warning.
+ * The listener can start before the services do. Until `services()` returns them, the health routes and the dashboard
+ * work, and every API call fails with `STARTING`.
+ *
+ * The listener does not send `Strict-Transport-Security`. With a private CA, that header would stop browsers from
+ * letting the operator continue past the certificate warning.
  */
 import { AppError } from '@quorate/core/errors/app-error';
 import { systemClock } from '@quorate/kit/clock';
@@ -13,21 +16,27 @@ import type { ApiContext } from '../platform/rpc/init';
 import type { ApiServices } from '../platform/rpc/services';
 import { registerHealthRoutes } from './health-routes';
 import { type App, createApp, type ServerCertificate } from './http/app';
-import { authenticate, type Caller, hasCredentials, lookUp, originOf } from './http/authenticate';
+import { authenticate, type Caller, getRequestOrigin, hasCredentials, lookUpCaller } from './http/authenticate';
 import { type Dashboard, registerDashboard } from './http/dashboard';
-import { giveWayToChecks } from './http/give-way';
-import { ownAddressOf, registerOrigins, type Site, siteOf } from './http/origins';
+import { classifySite, getBaseUrl, registerOrigins, type Site } from './http/origins';
+import { prioritizeHealthChecks } from './http/prioritize-health-checks';
 import { type RateLimits, registerRateLimits } from './http/rate-limits';
-import { registerSessionCookie, sessionCookieOf } from './http/session-cookie';
-import { collectRoutes, type TcpServer, tcpServer } from './http/tcp-server';
-import { idempotencyKeyOf, registerTrpc } from './http/trpc-plugin';
+import { createSessionCookie, registerSessionCookie } from './http/session-cookie';
+import { collectRoutes, createTcpServer, type TcpServer } from './http/tcp-server';
+import { parseIdempotencyKey, registerTrpc } from './http/trpc-plugin';
 import { registerConsoleSocket } from './rest/console-socket';
 import { OPENAPI_PATH, openApiDocument } from './rest/openapi';
 import { restRoutes } from './rest/routes';
 
-/** Two hundred a second from one address without credentials: any page, any probe; with them there is no limit. */
+/**
+ * Each address can send 200 unauthenticated requests per second, which is enough for any page load or probe.
+ * Authenticated requests are not limited.
+ */
 const DEFAULT_LIMITS: RateLimits = { requestsPerMinute: 12_000, failuresPerMinute: 20 };
-/** Of every answer: no other site frames, embeds or opens it to reach into it, and no browser guesses at it (OWASP Secure Headers Project). */
+/**
+ * Security headers for every response, from the OWASP Secure Headers Project. They stop other sites from framing,
+ * embedding or scripting a response, and stop browsers from sniffing its content type.
+ */
 const BROWSER_HEADERS = {
   'content-security-policy': "default-src 'none'; frame-ancestors 'none'",
   'cross-origin-opener-policy': 'same-origin',
@@ -43,24 +52,24 @@ const BROWSER_HEADERS = {
 };
 
 export type PublicServerDeps = {
-  /** Null until the replica serves. */
+  /** Returns the API services, or null until the replica is serving. */
   readonly services: () => ApiServices | null;
   readonly logger: Logger;
-  /** Aborts when the replica begins to stop. */
+  /** Aborts when the replica starts to shut down. */
   readonly stopping?: AbortSignal;
-  /** Null: plain HTTP. */
+  /** Returns the current TLS certificate. If this is null, the listener uses plain HTTP. */
   readonly certificate: (() => ServerCertificate) | null;
-  /** Directory of the exported dashboard; null or missing: none. */
+  /** The directory of the exported dashboard. No dashboard is served if this is null or the directory is missing. */
   readonly dashboardDir: string | null;
   readonly behindProxy: boolean;
-  /** Addresses and networks of the proxies; none: those near by. */
+  /** The addresses and CIDR ranges of trusted proxies. The default is loopback and private networks. */
   readonly proxies?: readonly string[];
-  /** Public listeners of all replicas as known now: whose pages may call this one. Default: none. */
+  /** Returns the public URLs of all replicas, whose dashboards may call this listener. The default is none. */
   readonly publicUrls?: () => readonly string[];
   readonly limits?: Partial<RateLimits>;
 };
 
-/** Builds the public listener; nothing listens yet. */
+/** Creates the public listener. Call `listen` to start it. */
 export const createPublicServer = async (deps: PublicServerDeps): Promise<TcpServer> => {
   const tls = deps.certificate === null ? null : { certificate: deps.certificate, minVersion: 'TLSv1.2' as const };
   const { logger, behindProxy, proxies, stopping } = deps;
@@ -71,10 +80,10 @@ export const createPublicServer = async (deps: PublicServerDeps): Promise<TcpSer
     proxies,
     stopping,
     headers: BROWSER_HEADERS,
-    takesWebSockets: true,
+    acceptsWebSockets: true,
   });
   const routes = collectRoutes(app.fastify);
-  giveWayToChecks(app.fastify, systemClock);
+  prioritizeHealthChecks(app.fastify, systemClock);
   const publicUrls = deps.publicUrls ?? (() => []);
   registerOrigins(app.fastify, publicUrls);
   await registerSessionCookie(app.fastify);
@@ -82,28 +91,28 @@ export const createPublicServer = async (deps: PublicServerDeps): Promise<TcpSer
     hasCredentials(request, deps.services()),
   );
   const context = async (request: FastifyRequest): Promise<ApiContext> => {
-    // Until users, sessions and tokens are known here, nobody can be told from anybody: every call then answers STARTING.
-    const given = deps.services();
-    const services = given?.authenticate.isKnown() === true ? given : null;
+    // Callers cannot be authenticated until users, sessions and tokens are loaded, so calls fail with STARTING.
+    const currentServices = deps.services();
+    const services = currentServices?.authenticate.isKnown() === true ? currentServices : null;
     const caller = await authenticate(request, services, failures.count);
-    if (caller.actor !== null) app.signedIn(request);
+    if (caller.actor !== null) app.markAuthenticated(request);
     return {
       services,
       actor: caller.actor,
-      refusal: caller.refusal,
-      recheck: () => (caller.actor === null ? null : whyEnded(lookUp(request, services))),
-      cookie: sessionCookieOf(request, (secret) =>
-        isOwn(siteOf(request, publicUrls))
-          ? (services?.authenticate.byCookie(secret, originOf(request)) ?? null)
+      authError: caller.error,
+      recheck: () => (caller.actor === null ? null : checkStillAuthenticated(lookUpCaller(request, services))),
+      cookie: createSessionCookie(request, (secret) =>
+        isSameOrigin(classifySite(request, publicUrls))
+          ? (services?.authenticate.byCookie(secret, getRequestOrigin(request)) ?? null)
           : null,
       ),
       isLocal: false,
-      isAtClusterAddress: services?.active.notice(request.socket) === true,
-      ownAddress: ownAddressOf(request),
+      isAtClusterAddress: services?.active.trackConnection(request.socket) === true,
+      ownAddress: getBaseUrl(request),
       pageOrigin: request.headers.origin,
-      agent: originOf(request).agent,
+      agent: getRequestOrigin(request).agent,
       requestId: request.id,
-      idempotencyKey: idempotencyKeyOf(request),
+      idempotencyKey: parseIdempotencyKey(request),
       from: request.ip,
       closing: app.closing,
     };
@@ -111,25 +120,26 @@ export const createPublicServer = async (deps: PublicServerDeps): Promise<TcpSer
   registerHealthRoutes(app.fastify, { health: () => deps.services()?.health ?? null, closing: app.closing });
   registerOpenApi(app.fastify);
   await app.fastify.register(restRoutes({ context }));
-  registerConsoleSocket(app, { context, isForeign: (request) => siteOf(request, publicUrls) === 'foreign' });
+  registerConsoleSocket(app, { context, isForeign: (request) => classifySite(request, publicUrls) === 'foreign' });
   await registerTrpc(app.fastify, { context, logger: deps.logger });
   const dashboard = await registerDashboard(app.fastify, { directory: deps.dashboardDir, isTls: tls !== null });
-  setNotFound(app, dashboard);
-  return tcpServer(app, { isTls: tls !== null, routes });
+  registerNotFoundHandler(app, dashboard);
+  return createTcpServer(app, { isTls: tls !== null, routes });
 };
 
-/** A request without an origin comes from no page, or from one that reads at its own origin. */
-const isOwn = (site: Site): boolean => site === 'own' || site === 'none';
+/** A request without an Origin header comes from a non-browser client, or is a same-origin read. */
+const isSameOrigin = (site: Site): boolean => site === 'own' || site === 'none';
 
-const whyEnded = ({ actor, refusal }: Caller): AppError | null => {
+/** Returns the error that closes the stream of a caller whose credentials are no longer valid, or null. */
+const checkStillAuthenticated = ({ actor, error }: Caller): AppError | null => {
   if (actor !== null) return null;
   return (
-    refusal ??
+    error ??
     new AppError('SESSION_EXPIRED', { message: 'the credentials used to open this stream are no longer valid' })
   );
 };
 
-/** Built when it is first asked for: most replicas never are. */
+/** Serves the OpenAPI document. It is built on the first request, because most replicas never serve it. */
 const registerOpenApi = (fastify: FastifyInstance): void => {
   let document: string | null = null;
   fastify.get(OPENAPI_PATH, async (_request, reply) => {
@@ -138,8 +148,8 @@ const registerOpenApi = (fastify: FastifyInstance): void => {
   });
 };
 
-const setNotFound = (app: App, dashboard: Dashboard): void => {
-  // Guessing addresses counts like any other request.
+const registerNotFoundHandler = (app: App, dashboard: Dashboard): void => {
+  // Requests for unknown paths count toward the rate limit too.
   app.fastify.setNotFoundHandler({ preHandler: app.fastify.rateLimit() }, async (request, reply) => {
     const wantsPage =
       (request.headers.accept ?? '').includes('text/html') && (request.method === 'GET' || request.method === 'HEAD');

@@ -1,38 +1,41 @@
 /**
- * Each replica hands on the program that it runs, so that a new host needs nothing but curl and tar. Open to everybody who reaches the listener: none of it is
- * secret. What a host fetches is worth trusting because it compares the CA with the SHA-256 that came with the invitation first.
+ * Serves the release that this replica runs on the replica listener, so that a new host needs only curl and tar to
+ * install Quorate. The routes need no authentication, because the files are not secret. A host can trust the download
+ * because it first verifies the CA against the SHA-256 hash in its invitation.
  */
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 import type { Readable } from 'node:stream';
 import { AppError } from '@quorate/core/errors/app-error';
 import { INSTALL_PATHS } from '@quorate/core/join/invitation';
-import { UPGRADES_DIR } from '@quorate/host/own-program';
-import { clientNetworkOf } from '@quorate/kit/client-network';
+import { UPGRADES_DIR } from '@quorate/host/running-release';
+import { toClientNetworkKey } from '@quorate/kit/client-network';
 import { execStream } from '@quorate/kit/exec-stream';
 import type { FastifyInstance, FastifyReply } from 'fastify';
 
-/** At once: each reads up to 170 MB, as fast as this process can send. */
-const DOWNLOADS_MAX = 8;
-/** With all taken, one that goes on for longer ends for whoever comes. */
-const GIVES_WAY_MS = 60_000;
-/** Whoever reads more slowly costs next to nothing, and takes no place from others. What the system takes ahead of a reader counts for nothing. */
+/** The maximum number of concurrent full-speed downloads. Each reads up to 170 MB as fast as this process can send. */
+const MAX_FAST_DOWNLOADS = 8;
+/** When all slots are taken, a download that is older than this is aborted in favor of a new one. */
+const PREEMPT_AFTER_MS = 60_000;
+/**
+ * The definition of a slow download, which costs almost nothing and does not count toward `MAX_FAST_DOWNLOADS`.
+ * `aheadBytes` discounts the data that the kernel buffers before the client reads it.
+ */
 const SLOW = { bytesPerSecond: 1024 * 1024, aheadBytes: 8 * 1024 * 1024, afterMs: 1_000 };
-/** Slow ones among them. */
-const ALL_MAX = 64;
-/** Of one address. */
-const SHARE = 2;
-/** What `npm run package` leaves beside the program, and a checkout does not have. */
-const MARK = 'install.sh';
-/** Node.js and etcd that came with it, where the system had none. */
-const runtimeOf = (programDir: string): string =>
+/** The maximum number of concurrent downloads, including slow ones. */
+const MAX_DOWNLOADS = 64;
+const MAX_DOWNLOADS_PER_ADDRESS = 2;
+/** A file that `npm run package` adds to a release. A source checkout does not have it. */
+const PACKAGE_MARKER_FILE = 'install.sh';
+/** Returns the directory of the bundled Node.js and etcd. It exists only if the host did not have its own. */
+const getRuntimeDir = (programDir: string): string =>
   path.resolve(programDir, isUpgrade(programDir) ? '../..' : '..', 'quorate-runtime');
 const isUpgrade = (programDir: string): boolean => path.resolve(programDir, '..') === UPGRADES_DIR;
 
 export type InstallDeps = {
-  /** That of the certificate which this listener shows. */
+  /** Returns the CA that issued this listener's certificate. */
   readonly caPem: () => string;
-  /** Where the program of this process lies. */
+  /** The directory of the running release. */
   readonly programDir: string;
 };
 
@@ -44,32 +47,34 @@ type Download = {
 };
 
 const isSlow = ({ sinceMs, sentBytes }: Download): boolean => {
-  const tookMs = performance.now() - sinceMs;
-  return tookMs >= SLOW.afterMs && sentBytes() < SLOW.aheadBytes + (SLOW.bytesPerSecond * tookMs) / 1_000;
+  const elapsedMs = performance.now() - sinceMs;
+  return elapsedMs >= SLOW.afterMs && sentBytes() < SLOW.aheadBytes + (SLOW.bytesPerSecond * elapsedMs) / 1_000;
 };
 
-const FOR_ANYONE = { config: { asks: 'anyone' } } as const;
+const FOR_ANYONE = { config: { accessRule: 'anyone' } } as const;
 
-/** Whether there is something to hand on. */
-export const canHandOn = (programDir: string): boolean => existsSync(path.join(programDir, MARK));
+/** Returns true if the daemon runs from a packaged release, which it can serve to new hosts. */
+export const canServePackage = (programDir: string): boolean => existsSync(path.join(programDir, PACKAGE_MARKER_FILE));
 
+/** Registers the routes that serve the CA certificate, the release and the bundled runtime. */
 export const addInstallRoutes = (fastify: FastifyInstance, { caPem, programDir }: InstallDeps): void => {
   const downloads = new Set<Download>();
-  const requirePlace = (source: string): void => {
-    const busy = (message: string) => new AppError('RATE_LIMITED', { message, data: { retryAfterSeconds: 5 } });
-    if ([...downloads].filter((one) => one.source === source).length >= SHARE)
-      throw busy('too many concurrent package downloads from this IP address');
-    const fast = [...downloads].filter((one) => !isSlow(one));
-    if (fast.length < DOWNLOADS_MAX && downloads.size < ALL_MAX) return;
-    const [oldest] = fast.length < DOWNLOADS_MAX ? downloads : fast;
-    if (oldest === undefined || performance.now() - oldest.sinceMs < GIVES_WAY_MS)
-      throw busy('too many concurrent package downloads');
+  const ensureDownloadSlot = (source: string): void => {
+    const rateLimitedError = (message: string) =>
+      new AppError('RATE_LIMITED', { message, data: { retryAfterSeconds: 5 } });
+    if ([...downloads].filter((download) => download.source === source).length >= MAX_DOWNLOADS_PER_ADDRESS)
+      throw rateLimitedError('too many concurrent package downloads from this IP address');
+    const fast = [...downloads].filter((download) => !isSlow(download));
+    if (fast.length < MAX_FAST_DOWNLOADS && downloads.size < MAX_DOWNLOADS) return;
+    const [oldest] = fast.length < MAX_FAST_DOWNLOADS ? downloads : fast;
+    if (oldest === undefined || performance.now() - oldest.sinceMs < PREEMPT_AFTER_MS)
+      throw rateLimitedError('too many concurrent package downloads');
     downloads.delete(oldest);
     oldest.stream.destroy();
   };
-  const tar = (reply: FastifyReply, args: readonly string[]): FastifyReply => {
-    const source = clientNetworkOf(reply.request.ip);
-    requirePlace(source);
+  const sendTar = (reply: FastifyReply, args: readonly string[]): FastifyReply => {
+    const source = toClientNetworkKey(reply.request.ip);
+    ensureDownloadSlot(source);
     const stream = execStream('tar', ['--owner=0', '--group=0', '-c', ...args]);
     const { socket } = reply.request;
     const before = socket.bytesWritten;
@@ -80,19 +85,19 @@ export const addInstallRoutes = (fastify: FastifyInstance, { caPem, programDir }
   };
   fastify.get(INSTALL_PATHS.ca, FOR_ANYONE, (_request, reply) => reply.type('application/x-pem-file').send(caPem()));
   fastify.get(INSTALL_PATHS.program, FOR_ANYONE, (_request, reply) => {
-    if (!canHandOn(programDir))
-      throw nothing(
+    if (!canServePackage(programDir))
+      throw noPackageError(
         'this replica cannot provide an installation package because the replica itself was not installed from a package',
       );
-    return tar(reply, ['-C', programDir, '--transform=s,^\\.,quorate,', '.']);
+    return sendTar(reply, ['-C', programDir, '--transform=s,^\\.,quorate,', '.']);
   });
   fastify.get(INSTALL_PATHS.runtime, FOR_ANYONE, (_request, reply) => {
-    const runtimeDir = runtimeOf(programDir);
+    const runtimeDir = getRuntimeDir(programDir);
     if (!existsSync(runtimeDir))
-      throw nothing("this replica has no runtime package because it uses the system's Node.js and etcd");
-    return tar(reply, ['-C', runtimeDir, '.']);
+      throw noPackageError("this replica has no runtime package because it uses the system's Node.js and etcd");
+    return sendTar(reply, ['-C', runtimeDir, '.']);
   });
 };
 
-const nothing = (message: string): AppError =>
+const noPackageError = (message: string): AppError =>
   new AppError('NOT_FOUND', { message, hint: 'Build the packages with "npm run package" and install them.' });

@@ -1,42 +1,45 @@
-/** What the replica listener and the admin socket serve in addition to `ApiServices`. */
+/** The interfaces that the replica listener and the admin socket serve in addition to `ApiServices`. */
 import type { BackupReplicaApi } from '../modules/backup/module';
-import type { RecoveryRoom } from '../modules/backup/recovery/recovery-room';
-import type { RestoreRoom } from '../modules/backup/restore/restore-room';
-import type { AddressesRoom } from '../modules/cluster/addresses/service';
+import type { RecoveryService } from '../modules/backup/recovery/recovery-service';
+import type { RestoreService } from '../modules/backup/restore/restore-service';
+import type { AddressesService } from '../modules/cluster/addresses/service';
 import type { ClusterReplicaApi } from '../modules/cluster/module';
-import type { NodesRoom } from '../modules/compute/nodes/service';
+import type { NodesService } from '../modules/compute/nodes/service';
 import type { DataReplicaApi } from '../modules/data/module';
 
-/** What joiners and other replicas ask on the replica listener. */
+/** The operations that joining hosts and other replicas call on the replica listener. */
 export type ReplicaPort = ClusterReplicaApi & DataReplicaApi & BackupReplicaApi;
-/** What hosts that run machines ask there. */
-export type NodesPort = NodesRoom['door'];
-/** What replicas ask of each other about a restore of the whole cluster. */
+/** The operations that nodes call on the replica listener. */
+export type NodesPort = NodesService['endpoints'];
+/** The operations that replicas call on each other during a cluster restore. */
 export type RestoreReplicaPort = Pick<
-  RestoreRoom,
-  'applyHere' | 'fileFor' | 'obey' | 'planHere' | 'progress' | 'readiness'
+  RestoreService,
+  'applyForwarded' | 'getSnapshotToServe' | 'handleOrder' | 'planLocally' | 'progress' | 'readiness'
 >;
-/** What survivors ask of each other about a lost quorum. */
-export type RecoveryReplicaPort = Pick<RecoveryRoom, 'obey' | 'view'>;
+/** The operations that surviving replicas call on each other during a quorum recovery. */
+export type RecoveryReplicaPort = Pick<RecoveryService, 'handleOrder' | 'view'>;
 
-/** Only on the admin socket. */
+/** The operations that are available only on the admin socket. */
 export type LocalPort = {
-  /** Ends this run of the replica and starts it again with the configuration as it is now (used by `quorated join`). */
+  /** Stops the replica and starts it again with the current configuration. `quorated join` uses this. */
   readonly restart: () => void;
-  /** Throws why this replica would not come back from a restart. */
-  readonly mayRestart?: () => Promise<void>;
+  /** Rejects with the reason if this replica would fail to start again after a restart. */
+  readonly checkCanRestart?: () => Promise<void>;
   readonly state: () => LocalState;
-  /** For replicas that do not find each other. Null until the listeners are open. */
-  readonly addresses?: () => Pick<AddressesRoom, 'find'> | null;
+  /**
+   * Returns the service that reconnects replicas that have lost each other's addresses, or null until the listeners are
+   * open.
+   */
+  readonly addresses?: () => Pick<AddressesService, 'find'> | null;
 };
 
-/** What `quorated` commands on this host learn from the running daemon, also while it joins or waits for etcd. */
+/** The state that the daemon reports to `quorated` commands on this host, even while it joins or waits for etcd. */
 export type LocalState = {
   readonly pid: number;
   readonly stage: 'starting' | 'joining' | 'serving' | 'stopping' | 'failed' | 'waiting';
   readonly memberName: string;
   readonly dataDir: string;
-  /** One line per step of the present stage, oldest first. */
+  /** One line for each step of the current stage, oldest first. */
   readonly log: readonly string[];
   readonly error: { readonly code: string; readonly message: string; readonly hint: string } | null;
 };

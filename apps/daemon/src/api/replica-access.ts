@@ -1,67 +1,83 @@
 /**
- * Who may ask what on the replica listener. Each route names one of these rules, and a hook checks it before anything of the request is looked at: a route
- * without a rule does not even register. docs/reference/access.md is made from them.
+ * Access control for the replica listener. Each route declares one of the `REPLICA_RULES`, and a hook checks the rule
+ * before the request body is read. Registering a route without a rule fails. `docs/reference/access.md` is generated
+ * from these rules.
  */
 import type { X509Certificate } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatTime } from '@quorate/core/text/format';
-import { shownChain } from '@quorate/kit/shown-chain';
-import type { PeerIdentity } from '@quorate/pki/api';
-import { subjectOf, unitIn } from '@quorate/pki/names';
+import { getPeerChain } from '@quorate/kit/peer-chain';
+import { parseOrganizationalUnit, parseSubject } from '@quorate/pki/names';
+import type { PeerIdentity } from '@quorate/pki/types';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 
-/** Which certificate a rule asks for; null: none, and what else proves the caller is the route's own business. */
+/**
+ * The replica certificates that a rule accepts. Null means that no certificate is required, and that the route does any
+ * other authentication itself.
+ */
 type Rule = {
-  /** Also of a replica that the cluster went on without. */
+  /** Whether to accept a certificate from another generation, such as that of a replica that missed a restore. */
   readonly anyGeneration: boolean;
-  /** Also one that ended because its member was removed. */
-  readonly evenEnded: boolean;
+  /** Whether to accept a certificate that was revoked because its member was removed. */
+  readonly allowRevoked: boolean;
 } | null;
 
+/**
+ * The access rules of the replica listener. `own join` lets a joining replica access its own join, even after a
+ * rollback. `former too` also accepts removed replicas and replicas of other generations.
+ */
 export const REPLICA_RULES = {
   anyone: null,
   'join token': null,
-  /** By the certificate that it was given, ended or not, or by its join token; about its own join. */
+  /** A joining replica that accesses its own join, with its certificate (even if revoked) or its join token. */
   joiner: null,
-  'own join': { anyGeneration: false, evenEnded: true },
-  'former too': { anyGeneration: true, evenEnded: true },
-  'any generation': { anyGeneration: true, evenEnded: false },
-  member: { anyGeneration: false, evenEnded: false },
-  /** Or a standby. What the member is, is looked at by the service behind: it takes etcd. */
-  voter: { anyGeneration: false, evenEnded: false },
-  standby: { anyGeneration: false, evenEnded: false },
-  /** A member, or a node by its own certificate, which the service behind judges. */
-  node: { anyGeneration: false, evenEnded: false },
+  'own join': { anyGeneration: false, allowRevoked: true },
+  'former too': { anyGeneration: true, allowRevoked: true },
+  'any generation': { anyGeneration: true, allowRevoked: false },
+  member: { anyGeneration: false, allowRevoked: false },
+  /** A voter or a standby. The service checks the member's role for this and the next rule, because that needs etcd. */
+  voter: { anyGeneration: false, allowRevoked: false },
+  standby: { anyGeneration: false, allowRevoked: false },
+  /** A member, or a node with a node certificate. The nodes service validates node certificates. */
+  node: { anyGeneration: false, allowRevoked: false },
 } as const satisfies Record<string, Rule>;
 export type ReplicaRule = keyof typeof REPLICA_RULES;
 
 declare module 'fastify' {
   interface FastifyContextConfig {
-    /** On the replica listener: who may ask. */
-    asks?: ReplicaRule;
+    /** The route's access rule. Only routes of the replica listener have one. */
+    accessRule?: ReplicaRule;
   }
 }
 
+/** What the listener needs to validate the certificate of another replica. */
 export type PeerCheck = {
-  /** Who a certificate is for, if it is valid now and of our CA; `identifyPeer` of the pki room. */
+  /** Returns the identity in a certificate chain, or null unless it is currently valid and issued by the cluster CA. */
   readonly identify: (chain: readonly X509Certificate[]) => PeerIdentity | null;
-  /** When a certificate ended before its time, milliseconds since the epoch; null: it holds. */
-  readonly endedAt: (certificate: X509Certificate) => number | null;
-  /** What a peer's certificate must agree with. */
+  /** Returns the time at which a certificate was revoked, in Unix milliseconds, or null if it is not revoked. */
+  readonly revokedAt: (certificate: X509Certificate) => number | null;
+  /** The cluster ID and generation that a peer's certificate must match. */
   readonly clusterId: string;
   readonly generation: number;
 };
 
-/** What a connection shows: its certificate, and whom that is for; null where it is nobody's, or not valid now. */
-export type Shown = (socket: TLSSocket) => {
+/**
+ * Returns a connection's client certificate and its identity. The identity is null if the certificate is missing,
+ * untrusted or outside its validity period.
+ */
+export type ReadClientCertificate = (socket: TLSSocket) => {
   readonly certificate: X509Certificate | null;
   readonly identity: PeerIdentity | null;
 };
 
-/** Judges each connection once: its certificate stays the same, and only time goes on. Replicas ask each other every second. */
-export const createShown = (identify: PeerCheck['identify']): Shown => {
-  const judged = new WeakMap<
+/**
+ * Creates a `ReadClientCertificate` function that verifies each connection's certificate only once, because replicas
+ * call each other every second. A connection's certificate cannot change, so later calls check only its validity
+ * period.
+ */
+export const createClientCertificateReader = (identify: PeerCheck['identify']): ReadClientCertificate => {
+  const verified = new WeakMap<
     TLSSocket,
     {
       readonly certificate: X509Certificate;
@@ -71,14 +87,14 @@ export const createShown = (identify: PeerCheck['identify']): Shown => {
     }
   >();
   return (socket) => {
-    const known = judged.get(socket);
+    const cached = verified.get(socket);
     const nowMs = Date.now();
-    if (known !== undefined && nowMs >= known.fromMs && nowMs <= known.toMs) return known;
-    const chain = shownChain(socket);
+    if (cached !== undefined && nowMs >= cached.fromMs && nowMs <= cached.toMs) return cached;
+    const chain = getPeerChain(socket);
     const [certificate = null] = chain;
     const identity = certificate === null ? null : identify(chain);
     if (certificate !== null && identity !== null)
-      judged.set(socket, {
+      verified.set(socket, {
         certificate,
         identity,
         fromMs: Date.parse(certificate.validFrom),
@@ -88,62 +104,68 @@ export const createShown = (identify: PeerCheck['identify']): Shown => {
   };
 };
 
-/** The replica that holds a connection. */
-export type Peer = PeerIdentity & { /** Its member was removed. */ readonly hasLeft: boolean };
+/** The authenticated replica at the other end of a connection. */
+export type Peer = PeerIdentity & {
+  /** Whether the replica was removed from the cluster. */
+  readonly hasLeft: boolean;
+};
 
-type Checking = Omit<PeerCheck, 'identify'> & { readonly shown: Shown };
+type AccessCheckDeps = Omit<PeerCheck, 'identify'> & { readonly readClientCertificate: ReadClientCertificate };
 
-/** Checks every request by the rule of its route. Call before adding any. */
-export const checkReplicas = (fastify: FastifyInstance, check: Checking): void => {
+/** Adds the hooks that enforce each route's access rule. Call this before registering routes. */
+export const enforceAccessRules = (fastify: FastifyInstance, check: AccessCheckDeps): void => {
   fastify.addHook('onRoute', ({ method, url, config }) => {
-    if (config?.asks === undefined) throw new Error(`the route ${String(method)} ${url} has no access rule`);
+    if (config?.accessRule === undefined) throw new Error(`the route ${String(method)} ${url} has no access rule`);
   });
-  // Behind the limits, before the body is read.
+  // `preParsing` runs after the rate limits and before the body is read.
   fastify.addHook('preParsing', async (request) => {
-    const { asks } = request.routeOptions.config;
-    if (asks === 'node' && claimsNode(check.shown(request.raw.socket as TLSSocket))) return;
-    if (asks !== undefined && REPLICA_RULES[asks] !== null) peerOf(request, check);
+    const { accessRule } = request.routeOptions.config;
+    if (accessRule === 'node' && hasNodeSubject(check.readClientCertificate(request.raw.socket as TLSSocket))) return;
+    if (accessRule !== undefined && REPLICA_RULES[accessRule] !== null) authenticatePeer(request, check);
   });
 };
 
 /**
- * Closes the connection of every request that is still under way when its certificate ends: downloads, standby tunnels
- * and node links. Requests that a removed member may make are left alone. Call before adding any route.
+ * Closes the connections of running requests, such as downloads, standby tunnels and node links, when their certificate
+ * is revoked. Routes that removed members may call are not affected. Call this before registering routes.
  */
 export const closeWhenRevoked = (
   fastify: FastifyInstance,
-  check: Checking & { readonly revocations?: AsyncIterable<unknown> },
+  check: AccessCheckDeps & { readonly revocations?: AsyncIterable<unknown> },
 ): void => {
-  const underWay = new Set<{ readonly socket: TLSSocket; readonly certificate: X509Certificate }>();
+  const activeRequests = new Set<{ readonly socket: TLSSocket; readonly certificate: X509Certificate }>();
   fastify.addHook('preParsing', async (request, reply) => {
-    const { asks } = request.routeOptions.config;
-    if (asks === undefined || REPLICA_RULES[asks]?.evenEnded !== false) return;
+    const { accessRule } = request.routeOptions.config;
+    if (accessRule === undefined || REPLICA_RULES[accessRule]?.allowRevoked !== false) return;
     const socket = request.raw.socket as TLSSocket;
-    const { certificate } = check.shown(socket);
+    const { certificate } = check.readClientCertificate(socket);
     if (certificate === null || socket.destroyed) return;
     const entry = { socket, certificate };
-    underWay.add(entry);
-    // The response of an upgraded connection closes with its socket.
-    reply.raw.once('close', () => underWay.delete(entry));
+    activeRequests.add(entry);
+    // The response of an upgraded connection closes when its socket closes.
+    reply.raw.once('close', () => activeRequests.delete(entry));
   });
 
-  const follow = async (): Promise<void> => {
+  const watchRevocations = async (): Promise<void> => {
     for await (const _ of check.revocations ?? []) {
-      for (const { socket, certificate } of underWay) if (check.endedAt(certificate) !== null) socket.destroy();
+      for (const { socket, certificate } of activeRequests) if (check.revokedAt(certificate) !== null) socket.destroy();
     }
   };
-  void follow();
+  void watchRevocations();
 };
 
-const claimsNode = ({ certificate }: ReturnType<Shown>): boolean =>
-  certificate !== null && unitIn(subjectOf(certificate).OU)?.kind === 'node';
+const hasNodeSubject = ({ certificate }: ReturnType<ReadClientCertificate>): boolean =>
+  certificate !== null && parseOrganizationalUnit(parseSubject(certificate).OU)?.kind === 'node';
 
 /**
- * The replica that holds the connection, by the rule of the route. Throws UNAUTHENTICATED without a certificate of ours, FORBIDDEN for one of another kind,
- * cluster or generation, CERTIFICATE_REVOKED for that of a former member.
+ * Returns the replica that sent a request, after checking its certificate against the route's access rule.
+ *
+ * @throws AppError `UNAUTHENTICATED` if there is no valid certificate from the cluster CA.
+ * @throws AppError `FORBIDDEN` if the certificate is of another kind, cluster or generation.
+ * @throws AppError `CERTIFICATE_REVOKED` if the replica was removed from the cluster.
  */
-export const peerOf = (request: FastifyRequest, check: Checking): Peer => {
-  const { certificate, identity: peer } = check.shown(request.raw.socket as TLSSocket);
+export const authenticatePeer = (request: FastifyRequest, check: AccessCheckDeps): Peer => {
+  const { certificate, identity: peer } = check.readClientCertificate(request.raw.socket as TLSSocket);
   if (certificate === null || peer === null) {
     const message =
       certificate === null
@@ -151,15 +173,15 @@ export const peerOf = (request: FastifyRequest, check: Checking): Peer => {
         : 'the client certificate is not valid for this cluster';
     throw new AppError('UNAUTHENTICATED', { message, hint: 'Only replicas of this cluster can use this endpoint.' });
   }
-  const rule = REPLICA_RULES[request.routeOptions.config.asks ?? 'member'] ?? REPLICA_RULES['own join'];
-  const refusal = mismatchOf(peer, check, rule.anyGeneration);
-  if (refusal !== null) throw new AppError('FORBIDDEN', { message: refusal, data: { memberName: peer.memberName } });
-  const endedAtMs = check.endedAt(certificate);
-  if (endedAtMs !== null && !rule.evenEnded) throw ended(peer.memberName, endedAtMs);
-  return { ...peer, hasLeft: endedAtMs !== null };
+  const rule = REPLICA_RULES[request.routeOptions.config.accessRule ?? 'member'] ?? REPLICA_RULES['own join'];
+  const mismatch = describeMismatch(peer, check, rule.anyGeneration);
+  if (mismatch !== null) throw new AppError('FORBIDDEN', { message: mismatch, data: { memberName: peer.memberName } });
+  const revokedAtMs = check.revokedAt(certificate);
+  if (revokedAtMs !== null && !rule.allowRevoked) throw revokedError(peer.memberName, revokedAtMs);
+  return { ...peer, hasLeft: revokedAtMs !== null };
 };
 
-const mismatchOf = (
+const describeMismatch = (
   peer: PeerIdentity,
   self: Pick<PeerCheck, 'clusterId' | 'generation'>,
   anyGeneration: boolean,
@@ -172,7 +194,7 @@ const mismatchOf = (
   return null;
 };
 
-const ended = (name: string, atMs: number): AppError => {
+const revokedError = (name: string, atMs: number): AppError => {
   const at = new Date(atMs).toISOString();
   return new AppError('CERTIFICATE_REVOKED', {
     message: `the certificate of ${name} was revoked at ${formatTime(at)}, when the replica was removed from the cluster`,

@@ -1,19 +1,21 @@
+// Tests the replica listener over real TLS connections, with a test CA and fake services.
+
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import https from 'node:https';
 import net from 'node:net';
 import { PassThrough, Readable } from 'node:stream';
 import tls from 'node:tls';
-import { snapshotNameAt } from '@quorate/core/backup/snapshot-name';
+import { formatSnapshotName } from '@quorate/core/backup/snapshot-name';
 import { AppError } from '@quorate/core/errors/app-error';
 import { ProblemSchema } from '@quorate/core/errors/problem';
 import type { CommitRequest, PrepareRequest } from '@quorate/core/join/wire';
 import { createReplicaClient } from '@quorate/host/replica-client';
 import { createFeed } from '@quorate/kit/feed';
 import { silentLogger } from '@quorate/kit/logger';
-import type { KeyAndCert } from '@quorate/pki/api';
 import { identifyPeer } from '@quorate/pki/chain';
 import { fetchPinnedCa, pinnedTlsOptions } from '@quorate/pki/pinned-tls';
+import type { KeyAndCert } from '@quorate/pki/types';
 import { afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import type { TcpServer } from './http/tcp-server';
 import type { ReplicaPort } from './ports';
@@ -24,8 +26,8 @@ import { fakeRestoreReplica } from './testing/fake-restore';
 
 const HOST = '127.0.23.1';
 const JOIN_ID = 'a'.repeat(32);
-/** A CA that the cluster had before. */
-const FORMER = `sha256:${'00'.repeat(32)}`;
+/** The fingerprint of a CA that the cluster has replaced. */
+const FORMER_CA = `sha256:${'00'.repeat(32)}`;
 const joiner: PrepareRequest['joiner'] = {
   joinId: JOIN_ID,
   name: 'n2',
@@ -59,9 +61,10 @@ afterEach(async () => {
   await Promise.all(servers.splice(0).map((server) => server.close({ graceMs: 100 })));
 });
 
-const seen: unknown[] = [];
-const port = (part: Partial<ReplicaPort> = {}): ReplicaPort => ({
-  givenProgram: async () => Buffer.alloc(0),
+/** The requests that reached the fake services. */
+const received: unknown[] = [];
+const fakePort = (overrides: Partial<ReplicaPort> = {}): ReplicaPort => ({
+  readUploadedPackage: async () => Buffer.alloc(0),
   log: () => ({ lines: [], cursor: '', hasGap: false }),
   trends: async () => ({}),
   fileBytes: () => Promise.reject(new Error('unused')),
@@ -72,7 +75,7 @@ const port = (part: Partial<ReplicaPort> = {}): ReplicaPort => ({
   releaseActive: () => Promise.reject(new Error('unused')),
   restart: () => Promise.reject(new Error('unused')),
   prepare: async (request, from) => {
-    seen.push({ from });
+    received.push({ from });
     if (request.token !== 'qrt_join_good')
       throw new AppError('JOIN_TOKEN_INVALID', { message: 'the token is not valid' });
     return {
@@ -91,7 +94,7 @@ const port = (part: Partial<ReplicaPort> = {}): ReplicaPort => ({
     throw new AppError('JOIN_QUEUED', { message: 'another replica is joining' });
   },
   progress: async ({ joinId, request, peer }) => {
-    seen.push({ joinId, request, peer: peer.memberName });
+    received.push({ joinId, request, peer: peer.memberName });
     return {
       phase: 'catching-up',
       leaderIndex: '10',
@@ -105,7 +108,7 @@ const port = (part: Partial<ReplicaPort> = {}): ReplicaPort => ({
     throw new AppError('NOT_FOUND', { message: 'not here' });
   },
   undo: async ({ reason, proof }) => {
-    seen.push({ reason, proof: 'peer' in proof ? proof.peer.memberName : proof.token });
+    received.push({ reason, proof: 'peer' in proof ? proof.peer.memberName : proof.token });
     return { phase: 'undone' };
   },
   certificates: async () => [],
@@ -139,38 +142,42 @@ const port = (part: Partial<ReplicaPort> = {}): ReplicaPort => ({
     clusterTime: null,
   }),
   view: () => ({ members: [], joins: [] }),
-  whereabouts: async (told) => ({ self: { ...told, id: '1a', name: 'n1' }, replicaUrls: [], isListed: true }),
+  handleAddressAnnouncement: async (addresses) => ({
+    self: { ...addresses, id: '1a', name: 'n1' },
+    replicaUrls: [],
+    isListed: true,
+  }),
   caKey: async () => ({ keyPem: 'PRIVATE', clusterKey: 'SECRET' }),
   peerConnections: async () => ({ sourcePorts: [] }),
   rotationKey: async () => ({ key: 'PRIVATE' }),
-  caSuccessor: async (fingerprint) => (fingerprint === FORMER ? pki.ca.fingerprint : null),
+  caSuccessor: async (fingerprint) => (fingerprint === FORMER_CA ? pki.ca.fingerprint : null),
   handOver: async ({ to }) => ({ leaderId: to ?? '1b', name: 'n2' }),
-  ...part,
+  ...overrides,
 });
 
-const serve = async (part: Partial<ReplicaServerDeps> = {}): Promise<{ port: number; server: TcpServer }> => {
-  seen.length = 0;
+const serve = async (overrides: Partial<ReplicaServerDeps> = {}): Promise<{ port: number; server: TcpServer }> => {
+  received.length = 0;
   const server = await createReplicaServer({
     install: { programDir: '/nowhere', caPem: () => 'the CA' },
-    replica: () => port(),
+    replica: () => fakePort(),
     restore: () => fakeRestoreReplica(),
     recovery: () => fakeRecoveryReplica(),
     identify: (certificate) => identifyPeer(certificate, pki.ca.certPem),
-    endedAt: () => null,
+    revokedAt: () => null,
     clusterId: pki.ca.clusterId,
     generation: 1,
     describeGeneration: () => ({
       clusterId: pki.ca.clusterId,
-      generation: part.generation ?? 1,
+      generation: overrides.generation ?? 1,
       sinceMs: null,
       ageMs: null,
       outlived: [],
     }),
-    known: () => ({ index: null, hasQuorum: true, wentBack: false }),
+    describeMember: () => ({ index: null, hasQuorum: true, wentBack: false }),
     certificate: () => serverCertificate,
     caCertPem: () => pki.ca.certPem,
     logger: silentLogger,
-    ...part,
+    ...overrides,
   });
   servers.push(server);
   return { port: (await server.listen({ host: HOST, port: 0 })).port, server };
@@ -185,7 +192,7 @@ type Call = {
   readonly trust?: string;
 };
 const call = ({
-  port: to,
+  port: serverPort,
   method = 'POST',
   path,
   body,
@@ -197,7 +204,7 @@ const call = ({
     const request = https.request(
       {
         host: HOST,
-        port: to,
+        port: serverPort,
         method,
         path,
         agent: false,
@@ -218,7 +225,10 @@ const call = ({
     request.once('error', reject);
     request.end(body === undefined ? undefined : JSON.stringify(body));
   });
-const codeOf = (answer: { status: number; json: unknown }) => [answer.status, ProblemSchema.parse(answer.json).code];
+const statusAndCode = (response: { status: number; json: unknown }) => [
+  response.status,
+  ProblemSchema.parse(response.json).code,
+];
 
 const PEER_ROUTES = [
   ['POST', `/v1/cluster/join/${JOIN_ID}/progress`, { phase: 'started', appliedIndex: null, dbSizeBytes: null }],
@@ -239,52 +249,63 @@ const PEER_ROUTES = [
   ['POST', '/v1/replica/hand-over', { to: null, reason: 'by administrator' }],
 ] as const;
 
-describe('the replica listener', () => {
-  it('takes no body that is deeper than every reader can follow, whoever sends it', async () => {
+describe('replica listener', () => {
+  it('rejects a body that is nested too deeply, from replicas and joining hosts', async () => {
     let body: unknown = {};
     for (let level = 0; level < 100; level += 1) body = [body];
-    const at = await serve();
-    for (const [method, path] of PEER_ROUTES.filter(([one]) => one === 'POST'))
-      expect(codeOf(await call({ port: at.port, method, path, body, as: replica }))).toEqual([400, 'INPUT_TOO_DEEP']);
-    expect(codeOf(await call({ port: at.port, path: '/v1/cluster/join/prepare', body }))).toEqual([
+    const listener = await serve();
+    for (const [method, path] of PEER_ROUTES.filter(([routeMethod]) => routeMethod === 'POST'))
+      expect(statusAndCode(await call({ port: listener.port, method, path, body, as: replica }))).toEqual([
+        400,
+        'INPUT_TOO_DEEP',
+      ]);
+    expect(statusAndCode(await call({ port: listener.port, path: '/v1/cluster/join/prepare', body }))).toEqual([
       400,
       'INPUT_TOO_DEEP',
     ]);
   });
 
-  it('shows its CA to a joiner that knows only the fingerprint, and answers it over TLS 1.3', async () => {
-    const at = await serve();
-    const { caCertPem } = await fetchPinnedCa({ host: HOST, port: at.port, fingerprint: pki.ca.fingerprint });
-    const answer = await call({ port: at.port, path: '/v1/cluster/join/prepare', body: prepare, trust: caCertPem });
-    expect([answer.status, answer.json]).toMatchObject([200, { servedBy: 'n1' }]);
-    await expect(call({ port: at.port, path: '/v1/cluster/join', body: commit }).then(codeOf)).resolves.toEqual([
-      409,
-      'JOIN_QUEUED',
-    ]);
+  it('presents its CA to a joining host that knows only the fingerprint, and serves its requests', async () => {
+    const listener = await serve();
+    const { caCertPem } = await fetchPinnedCa({ host: HOST, port: listener.port, fingerprint: pki.ca.fingerprint });
+    const response = await call({
+      port: listener.port,
+      path: '/v1/cluster/join/prepare',
+      body: prepare,
+      trust: caCertPem,
+    });
+    expect([response.status, response.json]).toMatchObject([200, { servedBy: 'n1' }]);
+    await expect(
+      call({ port: listener.port, path: '/v1/cluster/join', body: commit }).then(statusAndCode),
+    ).resolves.toEqual([409, 'JOIN_QUEUED']);
   });
 
-  it('does not speak TLS 1.2', async () => {
-    const at = await serve();
+  it('rejects TLS 1.2', async () => {
+    const listener = await serve();
     const outcome = await new Promise<string>((resolve) => {
-      const socket = tls.connect({ host: HOST, port: at.port, maxVersion: 'TLSv1.2', rejectUnauthorized: false }, () =>
-        resolve('connected'),
+      const socket = tls.connect(
+        { host: HOST, port: listener.port, maxVersion: 'TLSv1.2', rejectUnauthorized: false },
+        () => resolve('connected'),
       );
       socket.once('error', () => resolve('refused'));
     });
     expect(outcome).toBe('refused');
   });
 
-  it('serves replicas of its cluster and generation', async () => {
-    const at = await serve();
+  it('serves replicas of the same cluster and generation', async () => {
+    const listener = await serve();
     for (const [method, path, body] of PEER_ROUTES)
-      expect([path, (await call({ port: at.port, method, path, body, as: replica })).status]).toEqual([path, 200]);
-    expect(seen).toEqual([
+      expect([path, (await call({ port: listener.port, method, path, body, as: replica })).status]).toEqual([
+        path,
+        200,
+      ]);
+    expect(received).toEqual([
       { joinId: JOIN_ID, request: { phase: 'started', appliedIndex: null, dbSizeBytes: null }, peer: 'n2' },
     ]);
   });
 
-  it('refuses everything a replica may ask to anyone else: no, foreign, wrong, old and expired certificates', async () => {
-    const at = await serve();
+  it('rejects missing, foreign, expired, wrong-kind and wrong-generation certificates on replica routes', async () => {
+    const listener = await serve();
     const foreign = await createTestPki();
     const day = 86_400_000;
     const impostors: [string, KeyAndCert | undefined, number, string][] = [
@@ -297,36 +318,36 @@ describe('the replica listener', () => {
     ];
     for (const [name, as, status, code] of impostors) {
       for (const [method, path, body] of PEER_ROUTES)
-        expect([name, path, ...codeOf(await call({ port: at.port, method, path, body, as }))]).toEqual([
+        expect([name, path, ...statusAndCode(await call({ port: listener.port, method, path, body, as }))]).toEqual([
           name,
           path,
           status,
           code,
         ]);
     }
-    expect(seen).toEqual([]);
+    expect(received).toEqual([]);
   });
 
-  it('refuses a certificate that ended with its member, but for the way back', async () => {
+  it('rejects the revoked certificate of a removed member, except on the routes needed to rejoin', async () => {
     const removed = await pki.leaf({ memberName: 'n9' });
     const serial = new X509Certificate(removed.certPem).serialNumber;
-    const at = await serve({
-      endedAt: ({ serialNumber }) => (serialNumber === serial ? Date.UTC(2026, 10, 21) : null),
+    const listener = await serve({
+      revokedAt: ({ serialNumber }) => (serialNumber === serial ? Date.UTC(2026, 10, 21) : null),
     });
-    const ask = (method: string, path: string, body?: unknown) =>
-      call({ port: at.port, method, path, body, as: removed });
+    const send = (method: string, path: string, body?: unknown) =>
+      call({ port: listener.port, method, path, body, as: removed });
     for (const [method, path, body] of PEER_ROUTES.slice(1))
-      expect([path, ...codeOf(await ask(method, path, body))]).toEqual([path, 403, 'CERTIFICATE_REVOKED']);
+      expect([path, ...statusAndCode(await send(method, path, body))]).toEqual([path, 403, 'CERTIFICATE_REVOKED']);
     // On the wire, the error has the code that 0.3.2 understands.
-    expect((await ask('GET', '/v1/replica/status')).json).toMatchObject({ code: 'CERTIFICATE_ENDED' });
-    expect((await ask('GET', '/v1/replica/status')).json).toMatchObject({
+    expect((await send('GET', '/v1/replica/status')).json).toMatchObject({ code: 'CERTIFICATE_ENDED' });
+    expect((await send('GET', '/v1/replica/status')).json).toMatchObject({
       detail: expect.stringContaining('2026-11-21'),
       data: { memberName: 'n9' },
     });
-    expect((await ask('GET', '/v1/replica/generation')).json).toMatchObject({ hasLeft: true });
-    expect((await ask('POST', '/v1/replica/rejoin', { reason: 'removed' })).status).toBe(200);
+    expect((await send('GET', '/v1/replica/generation')).json).toMatchObject({ hasLeft: true });
+    expect((await send('POST', '/v1/replica/rejoin', { reason: 'removed' })).status).toBe(200);
     expect(
-      (await call({ port: at.port, method: 'GET', path: '/v1/replica/generation', as: replica })).json,
+      (await call({ port: listener.port, method: 'GET', path: '/v1/replica/generation', as: replica })).json,
     ).toMatchObject({ hasLeft: false });
   });
 
@@ -341,16 +362,16 @@ describe('the replica listener', () => {
       stream.write('first bytes');
       return { stream, sizeBytes: 1_000_000 };
     };
-    const at = await serve({
-      replica: () => port({ snapshot, tunnel: async () => endless() }),
-      endedAt: ({ serialNumber }) => (serialNumber === revoked.get() ? 1 : null),
+    const listener = await serve({
+      replica: () => fakePort({ snapshot, tunnel: async () => endless() }),
+      revokedAt: ({ serialNumber }) => (serialNumber === revoked.get() ? 1 : null),
       revocations: revoked.watch(stopping.signal),
     });
     const openAs = async ({ certPem: cert, keyPem: key }: KeyAndCert) => {
-      const url = `https://${HOST}:${at.port}`;
+      const url = `https://${HOST}:${listener.port}`;
       const client = createReplicaClient({ ...pinnedTlsOptions(pki.ca.certPem), cert, key });
       const download = client
-        .stream({ url, path: `/v1/replica/snapshots/${snapshotNameAt(0)}`, signal: stopping.signal })
+        .stream({ url, path: `/v1/replica/snapshots/${formatSnapshotName(0)}`, signal: stopping.signal })
         [Symbol.asyncIterator]();
       await download.next();
       const tunnel = (await client.tunnel(url)).on('error', () => undefined);
@@ -371,96 +392,101 @@ describe('the replica listener', () => {
     expect(String((await once(member.tunnel, 'data'))[0])).toBe('echo');
   });
 
-  it('tells its generation to replicas of every generation, before it serves, and to nobody else', async () => {
-    const at = await serve({ generation: 3, replica: () => null });
-    const ask = (as?: KeyAndCert) => call({ port: at.port, method: 'GET', path: '/v1/replica/generation', as });
+  it('reports its generation to replicas of any generation, even while starting, and rejects other clients', async () => {
+    const listener = await serve({ generation: 3, replica: () => null });
+    const send = (as?: KeyAndCert) => call({ port: listener.port, method: 'GET', path: '/v1/replica/generation', as });
     for (const generation of [1, 3, 7])
-      expect(await ask(await pki.leaf({ generation }))).toMatchObject({
+      expect(await send(await pki.leaf({ generation }))).toMatchObject({
         status: 200,
         json: { clusterId: pki.ca.clusterId, generation: 3 },
       });
-    expect(codeOf(await ask())).toEqual([401, 'UNAUTHENTICATED']);
-    expect(codeOf(await ask(await pki.leaf({ kind: 'peer' })))).toEqual([403, 'FORBIDDEN']);
-    expect(codeOf(await ask(await (await createTestPki()).leaf()))).toEqual([401, 'UNAUTHENTICATED']);
+    expect(statusAndCode(await send())).toEqual([401, 'UNAUTHENTICATED']);
+    expect(statusAndCode(await send(await pki.leaf({ kind: 'peer' })))).toEqual([403, 'FORBIDDEN']);
+    expect(statusAndCode(await send(await (await createTestPki()).leaf()))).toEqual([401, 'UNAUTHENTICATED']);
   });
 
-  it('hears a replica of any generation that asks to come back, by its own certificate alone', async () => {
-    const at = await serve({ generation: 3 });
-    const ask = (as?: KeyAndCert, reason = 'fenced') =>
-      call({ port: at.port, path: '/v1/replica/rejoin', body: { reason }, as });
-    expect(await ask(await pki.leaf({ generation: 1 }))).toMatchObject({
+  it('accepts a rejoin request from any generation, but only with a replica certificate', async () => {
+    const listener = await serve({ generation: 3 });
+    const send = (as?: KeyAndCert, reason = 'fenced') =>
+      call({ port: listener.port, path: '/v1/replica/rejoin', body: { reason }, as });
+    expect(await send(await pki.leaf({ generation: 1 }))).toMatchObject({
       status: 200,
       json: { verdict: 'refused', why: expect.stringMatching(/ 1 fenced$/) },
     });
-    expect(codeOf(await ask())).toEqual([401, 'UNAUTHENTICATED']);
-    expect(codeOf(await ask(await pki.leaf({ kind: 'peer' })))).toEqual([403, 'FORBIDDEN']);
-    expect(codeOf(await ask(await (await createTestPki()).leaf()))).toEqual([401, 'UNAUTHENTICATED']);
-    expect((await ask(await pki.leaf({ generation: 1 }), 'because')).status).toBe(400);
+    expect(statusAndCode(await send())).toEqual([401, 'UNAUTHENTICATED']);
+    expect(statusAndCode(await send(await pki.leaf({ kind: 'peer' })))).toEqual([403, 'FORBIDDEN']);
+    expect(statusAndCode(await send(await (await createTestPki()).leaf()))).toEqual([401, 'UNAUTHENTICATED']);
+    expect((await send(await pki.leaf({ generation: 1 }), 'because')).status).toBe(400);
   });
 
-  it('lets a join be undone by its certificate or by its token, and by nobody else', async () => {
-    const at = await serve();
+  it('allows a join to be rolled back only with a replica certificate or a join token', async () => {
+    const listener = await serve();
     const path = `/v1/cluster/join/${JOIN_ID}/undo`;
     const undo = (token: string | null, as?: KeyAndCert) =>
-      call({ port: at.port, path, body: { token, reason: 'gave up' }, as });
+      call({ port: listener.port, path, body: { token, reason: 'gave up' }, as });
     expect((await undo(null, replica)).json).toEqual({ phase: 'undone' });
     expect((await undo('qrt_join_good')).status).toBe(200);
-    expect(codeOf(await undo(null))).toEqual([401, 'UNAUTHENTICATED']);
-    expect(seen).toEqual([
+    expect(statusAndCode(await undo(null))).toEqual([401, 'UNAUTHENTICATED']);
+    expect(received).toEqual([
       { reason: 'gave up', proof: 'n2' },
       { reason: 'gave up', proof: 'qrt_join_good' },
     ]);
   });
 
-  it('stops looking at tokens of an address after too many wrong ones', async () => {
-    const at = await serve({ limits: { failuresPerMinute: 2 } });
+  it('stops checking join tokens from an address after too many invalid ones', async () => {
+    const listener = await serve({ limits: { failuresPerMinute: 2 } });
     const attempt = (token: string) =>
-      call({ port: at.port, path: '/v1/cluster/join/prepare', body: { ...prepare, token } });
-    expect(codeOf(await attempt('qrt_join_bad'))).toEqual([401, 'JOIN_TOKEN_INVALID']);
+      call({ port: listener.port, path: '/v1/cluster/join/prepare', body: { ...prepare, token } });
+    expect(statusAndCode(await attempt('qrt_join_bad'))).toEqual([401, 'JOIN_TOKEN_INVALID']);
     expect((await attempt('qrt_join_good')).status).toBe(200);
-    expect(codeOf(await attempt('qrt_join_bad'))).toEqual([401, 'JOIN_TOKEN_INVALID']);
+    expect(statusAndCode(await attempt('qrt_join_bad'))).toEqual([401, 'JOIN_TOKEN_INVALID']);
     const limited = await attempt('qrt_join_good');
-    expect(codeOf(limited)).toEqual([429, 'RATE_LIMITED']);
+    expect(statusAndCode(limited)).toEqual([429, 'RATE_LIMITED']);
     expect(Number(limited.headers['retry-after'])).toBeGreaterThan(0);
-    expect(seen).toHaveLength(3);
-    expect((await call({ port: at.port, method: 'GET', path: '/v1/replica/status', as: replica })).status).toBe(200);
+    expect(received).toHaveLength(3);
+    expect((await call({ port: listener.port, method: 'GET', path: '/v1/replica/status', as: replica })).status).toBe(
+      200,
+    );
   });
 
   it.each([
-    ['a body of another form', { v: 1, token: 'x' }],
+    ['a malformed body', { v: 1, token: 'x' }],
     ['another version', { ...prepare, v: 2 }],
     ['no body', undefined],
-  ])('refuses %s before anything is done', async (_name, body) => {
-    const at = await serve();
-    expect(codeOf(await call({ port: at.port, path: '/v1/cluster/join/prepare', body }))).toEqual([
+  ])('rejects %s before calling the service', async (_name, body) => {
+    const listener = await serve();
+    expect(statusAndCode(await call({ port: listener.port, path: '/v1/cluster/join/prepare', body }))).toEqual([
       400,
       'INVALID_INPUT',
     ]);
-    expect(seen).toEqual([]);
+    expect(received).toEqual([]);
   });
 
-  it('refuses a join id of another form, an unknown address and a body that is too large', async () => {
-    const at = await serve();
+  it('rejects a malformed join ID, an unknown path and an oversized body', async () => {
+    const listener = await serve();
     expect(
-      codeOf(await call({ port: at.port, path: '/v1/cluster/join/x/progress', body: PEER_ROUTES[0][2], as: replica })),
+      statusAndCode(
+        await call({ port: listener.port, path: '/v1/cluster/join/x/progress', body: PEER_ROUTES[0][2], as: replica }),
+      ),
     ).toEqual([400, 'INVALID_INPUT']);
-    expect(codeOf(await call({ port: at.port, path: '/v1/cluster', method: 'GET', as: replica }))).toEqual([
-      404,
-      'NOT_FOUND',
-    ]);
+    expect(statusAndCode(await call({ port: listener.port, path: '/v1/cluster', method: 'GET', as: replica }))).toEqual(
+      [404, 'NOT_FOUND'],
+    );
     expect(
-      codeOf(await call({ port: at.port, path: '/v1/cluster/join', body: { ...commit, csrPem: 'x'.repeat(70_000) } })),
+      statusAndCode(
+        await call({ port: listener.port, path: '/v1/cluster/join', body: { ...commit, csrPem: 'x'.repeat(70_000) } }),
+      ),
     ).toEqual([413, 'PAYLOAD_TOO_LARGE']);
   });
 
-  it('says STARTING until there is something to serve, and never lets an undeclared field out', async () => {
+  it('returns STARTING until the services are available, and never sends an undeclared field', async () => {
     const starting = await serve({ replica: () => null });
-    expect(codeOf(await call({ port: starting.port, method: 'GET', path: '/v1/replica/status', as: replica }))).toEqual(
-      [503, 'STARTING'],
-    );
+    expect(
+      statusAndCode(await call({ port: starting.port, method: 'GET', path: '/v1/replica/status', as: replica })),
+    ).toEqual([503, 'STARTING']);
     const leaky = await serve({
       replica: () =>
-        port({
+        fakePort({
           caKey: async () => ({ keyPem: 'PRIVATE', clusterKey: null, extra: 'leak' }),
           undo: async () => ({ phase: 'gone' as 'undone' }),
         }),
@@ -470,7 +496,7 @@ describe('the replica listener', () => {
       clusterKey: null,
     });
     expect(
-      codeOf(
+      statusAndCode(
         await call({
           port: leaky.port,
           path: `/v1/cluster/join/${JOIN_ID}/undo`,
@@ -481,12 +507,12 @@ describe('the replica listener', () => {
     ).toEqual([500, 'INTERNAL']);
   });
 
-  it('takes up a renewed certificate without a restart', async () => {
+  it('uses a renewed certificate without a restart', async () => {
     let current = serverCertificate;
-    const at = await serve({ certificate: () => current });
+    const listener = await serve({ certificate: () => current });
     const serial = () =>
       new Promise<string>((resolve, reject) => {
-        const socket = tls.connect({ host: HOST, port: at.port, ...pinnedTlsOptions(pki.ca.certPem) }, () => {
+        const socket = tls.connect({ host: HOST, port: listener.port, ...pinnedTlsOptions(pki.ca.certPem) }, () => {
           resolve(socket.getPeerCertificate().serialNumber);
           socket.destroy();
         });
@@ -495,14 +521,16 @@ describe('the replica listener', () => {
     const before = await serial();
     current = await pki.server();
     expect(await serial()).toBe(before);
-    at.server.reloadTls();
+    listener.server.reloadTls();
     expect(await serial()).not.toBe(before);
-    expect((await call({ port: at.port, method: 'GET', path: '/v1/replica/status', as: replica })).status).toBe(200);
+    expect((await call({ port: listener.port, method: 'GET', path: '/v1/replica/status', as: replica })).status).toBe(
+      200,
+    );
   });
 
-  it('refuses plain text', async () => {
-    const at = await serve();
-    const socket = net.connect(at.port, HOST);
+  it('rejects unencrypted connections', async () => {
+    const listener = await serve();
+    const socket = net.connect(listener.port, HOST);
     socket.on('error', () => undefined);
     socket.write('GET /v1/replica/status HTTP/1.1\r\nhost: x\r\n\r\n');
     let text = '';

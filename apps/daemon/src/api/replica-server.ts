@@ -1,20 +1,21 @@
 /**
- * The replica listener: what joiners and other replicas ask, as `core/join/wire.ts` lists it. TLS 1.3 always.
+ * The replica listener, which serves joining hosts, nodes and other replicas over TLS 1.3. `core/join/wire.ts` defines
+ * the protocol between replicas.
  *
- * TLS asks for a client certificate but does not insist, because a joiner has none yet. So each route says who may ask (`replica-access.ts`), which is checked
- * anew for every request. Nothing else is served.
+ * The TLS handshake requests a client certificate but does not require one, because a joining host has none yet.
+ * Instead, each route declares an access rule (see `replica-access.ts`) that is checked on every request.
  */
 
 import { constants } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
 import { SnapshotNameSchema } from '@quorate/core/api/backups';
 import { CA_SUCCESSOR_PATH, CaSuccessorInputSchema, CaSuccessorOutputSchema } from '@quorate/core/api/ca-rotation';
-import { OwnCertificatesSchema } from '@quorate/core/api/certificates';
-import { LogQuerySchema, ReadLogOutputSchema, TrendGridSchema, VitalsSchema } from '@quorate/core/api/diagnostics';
-import { RestartRequestSchema, SafetySchema } from '@quorate/core/api/duties';
-import { HoldingsSchema, Sha256Schema } from '@quorate/core/api/files';
+import { LocalCertificatesSchema } from '@quorate/core/api/certificates';
+import { HostStatsSchema, LogQuerySchema, ReadLogOutputSchema, TrendGridSchema } from '@quorate/core/api/diagnostics';
+import { FileInventorySchema, Sha256Schema } from '@quorate/core/api/files';
+import { RestartRequestSchema, SafetySchema } from '@quorate/core/api/member-operations';
+import { AddressExchangeResponseSchema, ReplicaAddressesSchema } from '@quorate/core/cluster/replica-addresses';
 import { FitnessSchema } from '@quorate/core/cluster/safety';
-import { WhereaboutsAnswerSchema, WhereaboutsSchema } from '@quorate/core/cluster/whereabouts';
 import {
   NODE_GENERATION_PATH,
   NODE_JOIN_PATH,
@@ -54,55 +55,65 @@ import type { Logger } from '@quorate/kit/logger';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { createApp, type ServerCertificate } from './http/app';
-import { type FailureCount, type RateLimits, registerRateLimits } from './http/rate-limits';
+import { type FailureCounter, type RateLimits, registerRateLimits } from './http/rate-limits';
 import { requestSignal } from './http/request-signal';
-import { collectRoutes, type TcpServer, tcpServer } from './http/tcp-server';
+import { collectRoutes, createTcpServer, type TcpServer } from './http/tcp-server';
 import { addInstallRoutes, type InstallDeps } from './install-routes';
 import type { NodesPort, ReplicaPort } from './ports';
-import { checkReplicas, closeWhenRevoked, createShown, type PeerCheck, peerOf, type Shown } from './replica-access';
-import { addCareRoutes, type CarePorts } from './replica-care-routes';
+import {
+  authenticatePeer,
+  closeWhenRevoked,
+  createClientCertificateReader,
+  enforceAccessRules,
+  type PeerCheck,
+  type ReadClientCertificate,
+} from './replica-access';
+import { addLifecycleRoutes, type LifecyclePorts } from './replica-lifecycle-routes';
 import { addUpgradeRoutes } from './replica-tunnel';
 
 const DEFAULT_LIMITS: RateLimits = { requestsPerMinute: 6_000, failuresPerMinute: 10 };
-/** Replicas keep a few connections each, joiners one: far more is an attack on file descriptors. */
+/**
+ * Each replica keeps a few connections and a joining host keeps one. The limit protects against file descriptor
+ * exhaustion.
+ */
 const MAX_CONNECTIONS = 512;
 
-export type ReplicaServerDeps = CarePorts &
+export type ReplicaServerDeps = LifecyclePorts &
   PeerCheck & {
-    /** Null until the replica serves. */
+    /** Returns the services for other replicas, or null until this replica is serving. */
     readonly replica: () => ReplicaPort | null;
     readonly nodes?: () => NodesPort | null;
-    /** Leaf first, then the CA: a joiner knows only the CA's fingerprint. */
+    /** Returns the leaf certificate followed by the CA, because a joining host knows only the CA's fingerprint. */
     readonly certificate: () => ServerCertificate;
-    /** The cluster CA, whose client certificates are asked for. */
+    /** Returns the cluster CA, which issues the client certificates. */
     readonly caCertPem: () => string;
     readonly install: InstallDeps;
     readonly logger: Logger;
-    /** Yields whenever more certificates have ended. */
+    /** Yields whenever more certificates have been revoked. */
     readonly revocations?: AsyncIterable<unknown>;
-    /** Aborts when the replica begins to stop. */
+    /** Aborts when the replica starts to shut down. */
     readonly stopping?: AbortSignal;
     readonly limits?: Partial<RateLimits>;
   };
 
-const BY_TOKEN = { config: { asks: 'join token' } } as const;
-const FOR_MEMBERS = { config: { asks: 'member' } } as const;
-const FOR_VOTERS = { config: { asks: 'voter' } } as const;
+const WITH_JOIN_TOKEN = { config: { accessRule: 'join token' } } as const;
+const FOR_MEMBERS = { config: { accessRule: 'member' } } as const;
+const FOR_VOTERS = { config: { accessRule: 'voter' } } as const;
 
-type Serving = ReplicaServerDeps & { readonly shown: Shown };
+type RouteDeps = ReplicaServerDeps & { readonly readClientCertificate: ReadClientCertificate };
 
-/** Builds the replica listener; nothing listens yet. */
-export const createReplicaServer = async (given: ReplicaServerDeps): Promise<TcpServer> => {
-  const deps: Serving = { ...given, shown: createShown(given.identify) };
+/** Creates the replica listener. Call `listen` to start it. */
+export const createReplicaServer = async (serverDeps: ReplicaServerDeps): Promise<TcpServer> => {
+  const deps: RouteDeps = { ...serverDeps, readClientCertificate: createClientCertificateReader(serverDeps.identify) };
   const app = createApp({
     logger: deps.logger,
-    tls: tlsOf(deps),
+    tls: getTlsSettings(deps),
     maxConnections: MAX_CONNECTIONS,
     stopping: deps.stopping,
   });
   const routes = collectRoutes(app.fastify);
   sendLegacyErrorCodes(app.fastify);
-  checkReplicas(app.fastify, deps);
+  enforceAccessRules(app.fastify, deps);
   closeWhenRevoked(app.fastify, deps);
   const failures = await registerRateLimits(app.fastify, { ...DEFAULT_LIMITS, ...deps.limits }, () => false);
   app.fastify.setNotFoundHandler({ preHandler: app.fastify.rateLimit() }, async () => {
@@ -114,33 +125,37 @@ export const createReplicaServer = async (given: ReplicaServerDeps): Promise<Tcp
   addInstallRoutes(app.fastify, deps.install);
   addTokenRoutes(app.fastify, deps, failures);
   addPeerRoutes(app.fastify, deps);
+  addMaintenanceRoutes(app.fastify, deps);
   addFileRoutes(app.fastify, deps);
-  addCareRoutes(app.fastify, {
+  addLifecycleRoutes(app.fastify, {
     ...deps,
-    restore: () => startedOf(deps.restore()),
-    recovery: () => startedOf(deps.recovery()),
-    replica: () => portOf(deps),
-    peerOf: (request) => peerOf(request, deps),
+    restore: () => requireStarted(deps.restore()),
+    recovery: () => requireStarted(deps.recovery()),
+    replica: () => getReplicaPort(deps),
+    authenticatePeer: (request) => authenticatePeer(request, deps),
   });
   addUndoRoute(app.fastify, deps, failures);
-  app.fastify.get(NODE_GENERATION_PATH, { config: { asks: 'anyone' } }, async (_request, reply) => {
-    return reply.send(answerOf(NodeGenerationSchema, await nodesOf(deps).generation()));
+  app.fastify.get(NODE_GENERATION_PATH, { config: { accessRule: 'anyone' } }, async (_request, reply) => {
+    return reply.send(validateResponse(NodeGenerationSchema, await getNodesPort(deps).generation()));
   });
   addUpgradeRoutes(app.fastify, {
-    tunnel: (request, signal) => portOf(deps).tunnel(peerOf(request, deps), signal),
+    tunnel: (request, signal) => getReplicaPort(deps).tunnel(authenticatePeer(request, deps), signal),
     link: (request) => {
-      const { certificate, identity } = deps.shown(request.raw.socket as TLSSocket);
+      const { certificate, identity } = deps.readClientCertificate(request.raw.socket as TLSSocket);
       if (certificate === null)
         throw new AppError('UNAUTHENTICATED', { message: 'this endpoint requires a node certificate' });
-      const take = nodesOf(deps).link({ certificate, identity });
-      app.signedIn(request);
-      return take;
+      const acceptLink = getNodesPort(deps).link({ certificate, identity });
+      app.markAuthenticated(request);
+      return acceptLink;
     },
   });
-  return tcpServer(app, { isTls: true, routes });
+  return createTcpServer(app, { isTls: true, routes });
 };
 
-/** Replicas, joining hosts and nodes that run 0.3.2 act on error codes, so errors and join checks carry the legacy codes. */
+/**
+ * Rewrites error codes in JSON responses to their legacy names, because replicas, joining hosts and nodes that run
+ * 0.3.2 act on the codes in errors and join checks.
+ */
 const sendLegacyErrorCodes = (fastify: FastifyInstance): void => {
   fastify.addHook('onSend', async (_request, reply, payload) => {
     if (!String(reply.getHeader('content-type')).includes('json')) return payload;
@@ -149,151 +164,182 @@ const sendLegacyErrorCodes = (fastify: FastifyInstance): void => {
   });
 };
 
-/** No session tickets: every connection shows its certificate, and none lives on in a ticket. */
-const tlsOf = (deps: ReplicaServerDeps) => ({
+/** Returns the TLS settings. Session tickets are disabled, so every connection must present its certificate. */
+const getTlsSettings = (deps: ReplicaServerDeps) => ({
   certificate: () => ({ ...deps.certificate(), caPem: deps.caCertPem() }),
   minVersion: 'TLSv1.3' as const,
   options: { requestCert: true, rejectUnauthorized: false, secureOptions: constants.SSL_OP_NO_TICKET },
 });
 
-/** Joiners without a certificate: the token in the body admits them. One that pins a former CA is told so before it shows any. */
-const addTokenRoutes = (fastify: FastifyInstance, deps: Serving, failures: FailureCount): void => {
-  fastify.get(CA_SUCCESSOR_PATH, { config: { asks: 'anyone' } }, async (request, reply) => {
+/**
+ * Registers the routes for joining hosts, which have no certificate and send a join token in the body. A host that pins
+ * a replaced CA can find that out before it sends its token.
+ */
+const addTokenRoutes = (fastify: FastifyInstance, deps: RouteDeps, failures: FailureCounter): void => {
+  fastify.get(CA_SUCCESSOR_PATH, { config: { accessRule: 'anyone' } }, async (request, reply) => {
     const { of } = CaSuccessorInputSchema.parse(request.query);
-    return reply.send(answerOf(CaSuccessorOutputSchema, { successor: await portOf(deps).caSuccessor(of) }));
-  });
-  fastify.post('/v1/cluster/join/prepare', BY_TOKEN, async (request, reply) => {
-    const port = portOf(deps);
-    const body = PrepareRequestSchema.parse(request.body);
-    const answer = await withTokenLimit(request, failures, () => port.prepare(body, request.ip, requestSignal(reply)));
-    return reply.send(answerOf(PrepareResponseSchema, answer));
-  });
-  fastify.post(NODE_JOIN_PATH, BY_TOKEN, async (request, reply) => {
-    const body = NodeJoinRequestSchema.parse(request.body);
-    const answer = await withTokenLimit(request, failures, () =>
-      nodesOf(deps).join(body, request.ip, requestSignal(reply)),
+    return reply.send(
+      validateResponse(CaSuccessorOutputSchema, { successor: await getReplicaPort(deps).caSuccessor(of) }),
     );
-    return reply.send(answerOf(NodeCertificateSchema, answer));
   });
-  fastify.post('/v1/cluster/join', BY_TOKEN, async (request, reply) => {
-    const port = portOf(deps);
+  fastify.post('/v1/cluster/join/prepare', WITH_JOIN_TOKEN, async (request, reply) => {
+    const port = getReplicaPort(deps);
+    const body = PrepareRequestSchema.parse(request.body);
+    const response = await withTokenLimit(request, failures, () =>
+      port.prepare(body, request.ip, requestSignal(reply)),
+    );
+    return reply.send(validateResponse(PrepareResponseSchema, response));
+  });
+  fastify.post(NODE_JOIN_PATH, WITH_JOIN_TOKEN, async (request, reply) => {
+    const body = NodeJoinRequestSchema.parse(request.body);
+    const response = await withTokenLimit(request, failures, () =>
+      getNodesPort(deps).join(body, request.ip, requestSignal(reply)),
+    );
+    return reply.send(validateResponse(NodeCertificateSchema, response));
+  });
+  fastify.post('/v1/cluster/join', WITH_JOIN_TOKEN, async (request, reply) => {
+    const port = getReplicaPort(deps);
     const body = CommitRequestSchema.parse(request.body);
-    const answer = await withTokenLimit(request, failures, () => port.commit(body, request.ip, requestSignal(reply)));
-    return reply.send(answerOf(CommitResponseSchema, answer));
+    const response = await withTokenLimit(request, failures, () => port.commit(body, request.ip, requestSignal(reply)));
+    return reply.send(validateResponse(CommitResponseSchema, response));
   });
 };
 
-/** Replicas of this cluster and generation. */
-const addPeerRoutes = (fastify: FastifyInstance, deps: Serving): void => {
-  fastify.post('/v1/cluster/join/:id/progress', { config: { asks: 'own join' } }, async (request, reply) => {
-    const peer = peerOf(request, deps);
-    const answer = await portOf(deps).progress(
-      { joinId: joinIdOf(request), request: ProgressRequestSchema.parse(request.body), peer },
+/** Registers the routes with which replicas exchange join progress, status, addresses, backups and certificates. */
+const addPeerRoutes = (fastify: FastifyInstance, deps: RouteDeps): void => {
+  fastify.post('/v1/cluster/join/:id/progress', { config: { accessRule: 'own join' } }, async (request, reply) => {
+    const peer = authenticatePeer(request, deps);
+    const response = await getReplicaPort(deps).progress(
+      { joinId: parseJoinId(request), request: ProgressRequestSchema.parse(request.body), peer },
       requestSignal(reply),
     );
-    return reply.send(answerOf(ProgressResponseSchema, answer));
+    return reply.send(validateResponse(ProgressResponseSchema, response));
   });
   fastify.get('/v1/replica/status', FOR_MEMBERS, async (_request, reply) => {
-    // It says the time itself; for the header Node would wake once more, to forget it.
+    // The body already contains the time. A Date header would make Node.js wake up again to clear its date cache.
     reply.raw.sendDate = false;
-    return reply.send(answerOf(ReplicaStatusSchema, await portOf(deps).replicaStatus()));
+    return reply.send(validateResponse(ReplicaStatusSchema, await getReplicaPort(deps).replicaStatus()));
   });
   fastify.post('/v1/replica/whereabouts', FOR_MEMBERS, async (request, reply) => {
-    const peer = peerOf(request, deps);
-    const answer = await portOf(deps).whereabouts(WhereaboutsSchema.parse(request.body), peer, requestSignal(reply));
-    return reply.send(answerOf(WhereaboutsAnswerSchema, answer));
+    const peer = authenticatePeer(request, deps);
+    const response = await getReplicaPort(deps).handleAddressAnnouncement(
+      ReplicaAddressesSchema.parse(request.body),
+      peer,
+      requestSignal(reply),
+    );
+    return reply.send(validateResponse(AddressExchangeResponseSchema, response));
   });
   fastify.get(PEER_CONNECTIONS_PATH, FOR_MEMBERS, async (request, reply) => {
-    return reply.send(answerOf(PeerConnectionsSchema, await portOf(deps).peerConnections(peerOf(request, deps))));
+    return reply.send(
+      validateResponse(
+        PeerConnectionsSchema,
+        await getReplicaPort(deps).peerConnections(authenticatePeer(request, deps)),
+      ),
+    );
   });
   fastify.get('/v1/replica/view', FOR_MEMBERS, async (_request, reply) => {
-    return reply.send(answerOf(PeerViewSchema, portOf(deps).view()));
+    return reply.send(validateResponse(PeerViewSchema, getReplicaPort(deps).view()));
   });
   fastify.get('/v1/replica/snapshots/:name', FOR_MEMBERS, async (request, reply) => {
     const { name } = z.object({ name: SnapshotNameSchema }).parse(request.params);
-    const { stream, sizeBytes } = await portOf(deps).snapshot(name);
+    const { stream, sizeBytes } = await getReplicaPort(deps).snapshot(name);
     return reply.type('application/octet-stream').header('content-length', sizeBytes).send(stream);
   });
   fastify.get('/v1/replica/certificates', FOR_MEMBERS, async (_request, reply) => {
-    return reply.send(answerOf(OwnCertificatesSchema, { certificates: [...(await portOf(deps).certificates())] }));
-  });
-  fastify.post('/v1/replica/hand-over', FOR_VOTERS, async (request, reply) => {
-    const peer = peerOf(request, deps);
     return reply.send(
-      answerOf(
+      validateResponse(LocalCertificatesSchema, { certificates: [...(await getReplicaPort(deps).certificates())] }),
+    );
+  });
+};
+
+/** Registers the routes with which other replicas diagnose and maintain this replica, and fetch its keys. */
+const addMaintenanceRoutes = (fastify: FastifyInstance, deps: RouteDeps): void => {
+  fastify.post('/v1/replica/hand-over', FOR_VOTERS, async (request, reply) => {
+    const peer = authenticatePeer(request, deps);
+    return reply.send(
+      validateResponse(
         HandOverResponseSchema,
-        await portOf(deps).handOver(HandOverRequestSchema.parse(request.body), peer, requestSignal(reply)),
+        await getReplicaPort(deps).handOver(HandOverRequestSchema.parse(request.body), peer, requestSignal(reply)),
       ),
     );
   });
   fastify.get('/v1/replica/fitness', FOR_MEMBERS, async (_request, reply) => {
-    return reply.send(answerOf(FitnessSchema, await portOf(deps).fitness(requestSignal(reply))));
+    return reply.send(validateResponse(FitnessSchema, await getReplicaPort(deps).fitness(requestSignal(reply))));
   });
   fastify.post('/v1/replica/vitals', FOR_MEMBERS, async (_request, reply) => {
-    return reply.send(answerOf(VitalsSchema, await portOf(deps).vitals(requestSignal(reply))));
+    return reply.send(validateResponse(HostStatsSchema, await getReplicaPort(deps).vitals(requestSignal(reply))));
   });
   fastify.post('/v1/replica/trends', FOR_MEMBERS, async (request, reply) => {
-    return reply.send(await portOf(deps).trends(TrendGridSchema.parse(request.body), requestSignal(reply)));
+    return reply.send(await getReplicaPort(deps).trends(TrendGridSchema.parse(request.body), requestSignal(reply)));
   });
   fastify.post('/v1/replica/log', FOR_MEMBERS, async (request, reply) => {
-    return reply.send(answerOf(ReadLogOutputSchema, portOf(deps).log(LogQuerySchema.parse(request.body))));
+    return reply.send(
+      validateResponse(ReadLogOutputSchema, getReplicaPort(deps).log(LogQuerySchema.parse(request.body))),
+    );
   });
   fastify.post('/v1/replica/release', FOR_MEMBERS, async (request, reply) => {
-    return reply.send(await portOf(deps).releaseActive(peerOf(request, deps), requestSignal(reply)));
+    return reply.send(await getReplicaPort(deps).releaseActive(authenticatePeer(request, deps), requestSignal(reply)));
   });
   fastify.post('/v1/replica/restart', FOR_VOTERS, async (request, reply) => {
-    const peer = peerOf(request, deps);
+    const peer = authenticatePeer(request, deps);
     return reply.send(
-      answerOf(
+      validateResponse(
         SafetySchema,
-        await portOf(deps).restart(RestartRequestSchema.parse(request.body), peer, requestSignal(reply)),
+        await getReplicaPort(deps).restart(RestartRequestSchema.parse(request.body), peer, requestSignal(reply)),
       ),
     );
   });
   fastify.post('/v1/replica/rebuild', FOR_VOTERS, async (request, reply) => {
-    const peer = peerOf(request, deps);
+    const peer = authenticatePeer(request, deps);
     return reply.send(
-      answerOf(RebuildResponseSchema, await portOf(deps).rebuild(RebuildRequestSchema.parse(request.body), peer)),
+      validateResponse(
+        RebuildResponseSchema,
+        await getReplicaPort(deps).rebuild(RebuildRequestSchema.parse(request.body), peer),
+      ),
     );
   });
   fastify.post('/v1/replica/hash', FOR_MEMBERS, async (request, reply) => {
-    const answer = await portOf(deps).hash(HashRequestSchema.parse(request.body), requestSignal(reply));
-    return reply.send(answerOf(HashResponseSchema, answer));
+    const response = await getReplicaPort(deps).hash(HashRequestSchema.parse(request.body), requestSignal(reply));
+    return reply.send(validateResponse(HashResponseSchema, response));
   });
   fastify.post('/v1/replica/defragment', FOR_VOTERS, async (request, reply) => {
-    const peer = peerOf(request, deps);
-    const answer = await portOf(deps).defragment(
+    const peer = authenticatePeer(request, deps);
+    const response = await getReplicaPort(deps).defragment(
       DefragmentRequestSchema.parse(request.body),
       peer,
       requestSignal(reply),
     );
-    return reply.send(answerOf(DefragmentResponseSchema, answer));
+    return reply.send(validateResponse(DefragmentResponseSchema, response));
   });
   fastify.post('/v1/replica/rotation-key', FOR_VOTERS, async (request, reply) => {
-    const peer = peerOf(request, deps);
-    const answer = await portOf(deps).rotationKey(
+    const peer = authenticatePeer(request, deps);
+    const response = await getReplicaPort(deps).rotationKey(
       RotationKeyRequestSchema.parse(request.body),
       peer,
       requestSignal(reply),
     );
-    return reply.send(answerOf(RotationKeyResponseSchema, answer));
+    return reply.send(validateResponse(RotationKeyResponseSchema, response));
   });
   fastify.post('/v1/replica/ca-key', FOR_VOTERS, async (request, reply) => {
-    const peer = peerOf(request, deps);
-    return reply.send(answerOf(CaKeyResponseSchema, await portOf(deps).caKey(peer, requestSignal(reply))));
+    const peer = authenticatePeer(request, deps);
+    return reply.send(
+      validateResponse(CaKeyResponseSchema, await getReplicaPort(deps).caKey(peer, requestSignal(reply))),
+    );
   });
 };
 
-/** Which bytes of files this replica has, and a part of them. */
-const addFileRoutes = (fastify: FastifyInstance, deps: Serving): void => {
+/** Registers the routes that list this replica's copies of replicated files and serve byte ranges of them. */
+const addFileRoutes = (fastify: FastifyInstance, deps: RouteDeps): void => {
   fastify.get('/v1/replica/files', FOR_MEMBERS, async (_request, reply) => {
-    return reply.send(answerOf(HoldingsSchema, await portOf(deps).fileHoldings(requestSignal(reply))));
+    return reply.send(
+      validateResponse(FileInventorySchema, await getReplicaPort(deps).fileHoldings(requestSignal(reply))),
+    );
   });
   fastify.get('/v1/replica/files/:sha256', FOR_MEMBERS, async (request, reply) => {
     const offset = z.coerce.number().int().min(0);
     const { sha256 } = z.object({ sha256: Sha256Schema }).parse(request.params);
     const { from, to } = z.object({ from: offset, to: offset }).parse(request.query);
-    const stream = await portOf(deps).fileBytes({ sha256, from, to });
+    const stream = await getReplicaPort(deps).fileBytes({ sha256, from, to });
     return reply
       .type('application/octet-stream')
       .header('content-length', Math.max(0, to - from))
@@ -301,28 +347,31 @@ const addFileRoutes = (fastify: FastifyInstance, deps: Serving): void => {
   });
 };
 
-/** A joiner may give up before or after it has a certificate. */
-const addUndoRoute = (fastify: FastifyInstance, deps: Serving, failures: FailureCount): void => {
+/** Registers the route that rolls back a join. A joining host can call it before or after it has a certificate. */
+const addUndoRoute = (fastify: FastifyInstance, deps: RouteDeps, failures: FailureCounter): void => {
   fastify.post(
     '/v1/cluster/join/:id/undo',
-    { config: { asks: 'joiner' } },
+    { config: { accessRule: 'joiner' } },
     async (request, reply): Promise<FastifyReply> => {
       const { token, reason } = UndoRequestSchema.parse(request.body);
-      const joinId = joinIdOf(request);
-      // A certificate that does not hold leaves the token; without a token it is the answer why not.
-      const proof = token === null || isPeer(request, deps) ? { peer: peerOf(request, deps) } : { token };
-      const undo = () => portOf(deps).undo({ joinId, reason, proof }, requestSignal(reply));
-      const answer = 'token' in proof ? await withTokenLimit(request, failures, undo) : await undo();
-      return reply.send(answerOf(UndoResponseSchema, answer));
+      const joinId = parseJoinId(request);
+      // Fall back to the token if the certificate is invalid. Without a token, the certificate's error is returned.
+      const proof = token === null || isPeer(request, deps) ? { peer: authenticatePeer(request, deps) } : { token };
+      const undo = () => getReplicaPort(deps).undo({ joinId, reason, proof }, requestSignal(reply));
+      const response = 'token' in proof ? await withTokenLimit(request, failures, undo) : await undo();
+      return reply.send(validateResponse(UndoResponseSchema, response));
     },
   );
 };
 
-/** Refuses an address that showed too many wrong tokens before its next one is even looked at; each look costs a read in the store. */
+/**
+ * Runs an action that verifies a join token. An address that has sent too many invalid tokens is rejected with
+ * `RATE_LIMITED` first, because each verification costs an etcd read.
+ */
 const withTokenLimit = async <T>(
   request: FastifyRequest,
-  failures: FailureCount,
-  act: () => Promise<T>,
+  failures: FailureCounter,
+  action: () => Promise<T>,
 ): Promise<T> => {
   const retryAfterSeconds = await failures.peek(request);
   if (retryAfterSeconds !== null)
@@ -331,35 +380,39 @@ const withTokenLimit = async <T>(
       data: { retryAfterSeconds },
     });
   try {
-    return await act();
+    return await action();
   } catch (error) {
     if (isAppError(error, 'JOIN_TOKEN_INVALID')) await failures.count(request);
     throw error;
   }
 };
 
-const isPeer = (request: FastifyRequest, deps: Serving): boolean => {
+const isPeer = (request: FastifyRequest, deps: RouteDeps): boolean => {
   try {
-    return peerOf(request, deps) !== null;
+    return authenticatePeer(request, deps) !== null;
   } catch {
     return false;
   }
 };
 
-const portOf = (deps: Serving): ReplicaPort => startedOf(deps.replica());
+const getReplicaPort = (deps: RouteDeps): ReplicaPort => requireStarted(deps.replica());
 
-const nodesOf = (deps: Serving): NodesPort => startedOf(deps.nodes?.() ?? null);
+const getNodesPort = (deps: RouteDeps): NodesPort => requireStarted(deps.nodes?.() ?? null);
 
-const startedOf = <P>(port: P | null): P => {
+const requireStarted = <P>(port: P | null): P => {
   if (port === null) throw new AppError('STARTING', { message: 'this replica is still starting' });
   return port;
 };
 
-const joinIdOf = (request: FastifyRequest): string => z.object({ id: JoinIdSchema }).parse(request.params).id;
+const parseJoinId = (request: FastifyRequest): string => z.object({ id: JoinIdSchema }).parse(request.params).id;
 
-/** The answer in its declared form. Throws INTERNAL when a service gave another: nothing undeclared leaves, least of all keys. */
-const answerOf = <S extends z.ZodType>(schema: S, answer: z.input<S>): z.output<S> => {
-  const parsed = schema.safeParse(answer);
+/**
+ * Validates a response and strips undeclared fields, so that a service cannot leak data such as private keys.
+ *
+ * @throws AppError `INTERNAL` if the response does not match the schema.
+ */
+const validateResponse = <S extends z.ZodType>(schema: S, response: z.input<S>): z.output<S> => {
+  const parsed = schema.safeParse(response);
   if (parsed.success) return parsed.data;
   throw new AppError('INTERNAL', { message: 'the response failed schema validation', cause: parsed.error });
 };

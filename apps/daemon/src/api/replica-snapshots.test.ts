@@ -1,12 +1,12 @@
-/** How replicas hand each other whole snapshots: the route of the replica listener, and the client that reads from it. */
+/** Tests the download of etcd snapshots between replicas, with a real replica listener and client and a fake source. */
 import { randomBytes } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { AppError } from '@quorate/core/errors/app-error';
 import { createReplicaClient, type ReplicaClient } from '@quorate/host/replica-client';
 import { silentLogger } from '@quorate/kit/logger';
-import type { KeyAndCert } from '@quorate/pki/api';
 import { identifyPeer } from '@quorate/pki/chain';
 import { pinnedTlsOptions } from '@quorate/pki/pinned-tls';
+import type { KeyAndCert } from '@quorate/pki/types';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import type { TcpServer } from './http/tcp-server';
 import type { ReplicaPort } from './ports';
@@ -28,16 +28,16 @@ beforeAll(async () => {
   const certificate = await pki.server();
   server = await createReplicaServer({
     install: { programDir: '/nowhere', caPem: () => 'the CA' },
-    // Nothing else is asked here.
+    // These tests call no other operation.
     replica: () => ({ snapshot: (name) => snapshot(name) }) as Pick<ReplicaPort, 'snapshot'> as ReplicaPort,
     restore: () => fakeRestoreReplica(),
     recovery: () => fakeRecoveryReplica(),
-    identify: (shown) => identifyPeer(shown, pki.ca.certPem),
+    identify: (chain) => identifyPeer(chain, pki.ca.certPem),
     clusterId: pki.ca.clusterId,
     generation: 1,
-    endedAt: () => null,
+    revokedAt: () => null,
     describeGeneration: () => ({ clusterId: 'f'.repeat(16), generation: 1, sinceMs: null, ageMs: null, outlived: [] }),
-    known: () => ({ index: null, hasQuorum: true, wentBack: false }),
+    describeMember: () => ({ index: null, hasQuorum: true, wentBack: false }),
     certificate: () => certificate,
     caCertPem: () => pki.ca.certPem,
     logger: silentLogger,
@@ -68,8 +68,8 @@ const read = async (
   return Buffer.concat(chunks);
 };
 
-describe('a snapshot that another replica pulls', () => {
-  it('comes whole, and again over the same client', async () => {
+describe('snapshot download between replicas', () => {
+  it('transfers the complete file, and can be repeated with the same client', async () => {
     snapshot = async () => ({
       stream: Readable.from([content.subarray(0, 1_000), content.subarray(1_000)]),
       sizeBytes: content.length,
@@ -79,7 +79,7 @@ describe('a snapshot that another replica pulls', () => {
     expect((await read(client)).equals(content)).toBe(true);
   });
 
-  it('is given to replicas of this cluster and generation alone, and by the name of a snapshot alone', async () => {
+  it('requires a replica certificate of the same generation and a valid snapshot name', async () => {
     snapshot = async () => ({ stream: Readable.from([content]), sizeBytes: content.length });
     await expect(read(clientAs(await pki.leaf({ generation: 2 })))).rejects.toMatchObject({ code: 'FORBIDDEN' });
     await expect(read(clientAs(await pki.leaf({ kind: 'peer' })))).rejects.toMatchObject({ code: 'FORBIDDEN' });
@@ -88,7 +88,7 @@ describe('a snapshot that another replica pulls', () => {
     });
   });
 
-  it('that the other side refuses is refused with its words', async () => {
+  it('passes on the error of the serving replica', async () => {
     snapshot = async () => {
       throw new AppError('NOT_FOUND', { message: 'this replica has no copy' });
     };
@@ -98,7 +98,7 @@ describe('a snapshot that another replica pulls', () => {
     });
   });
 
-  it('that breaks off on the way is told, never taken for whole', async () => {
+  it('fails if the transfer is interrupted', async () => {
     snapshot = async () => ({
       stream: Readable.from(
         (async function* () {
@@ -111,7 +111,7 @@ describe('a snapshot that another replica pulls', () => {
     await expect(read(clientAs(await pki.leaf()))).rejects.toMatchObject({ code: 'DAEMON_UNREACHABLE' });
   });
 
-  it('ends with the signal of whoever reads', async () => {
+  it('stops when the signal aborts', async () => {
     const stop = new AbortController();
     snapshot = async () => ({
       stream: Readable.from(
@@ -129,15 +129,15 @@ describe('a snapshot that another replica pulls', () => {
   });
 });
 
-describe('the clock of a replica', () => {
-  it('is told, to the second, also to one whose certificate has ended by it; nothing else is believed', async () => {
+describe('readClock', () => {
+  it('reads the time of a replica even with an expired client certificate, but not from an untrusted server', async () => {
     const signal = new AbortController().signal;
-    const ended = clientAs(await pki.leaf({ nowMs: Date.now() - 2 * 365 * 24 * 3_600_000 }));
-    await expect(read(ended)).rejects.toMatchObject({ code: 'UNAUTHENTICATED' });
-    for (const _again of [1, 2, 3])
-      expect(Math.abs(((await ended.clockOf(url, signal)) ?? 0) - Date.now())).toBeLessThan(5_000);
-    const stranger = createReplicaClient(pinnedTlsOptions((await createTestPki()).ca.certPem));
-    clients.push(stranger);
-    expect(await stranger.clockOf(url, signal)).toBeNull();
+    const expired = clientAs(await pki.leaf({ nowMs: Date.now() - 2 * 365 * 24 * 3_600_000 }));
+    await expect(read(expired)).rejects.toMatchObject({ code: 'UNAUTHENTICATED' });
+    for (const _attempt of [1, 2, 3])
+      expect(Math.abs(((await expired.readClock(url, signal)) ?? 0) - Date.now())).toBeLessThan(5_000);
+    const foreignClient = createReplicaClient(pinnedTlsOptions((await createTestPki()).ca.certPem));
+    clients.push(foreignClient);
+    expect(await foreignClient.readClock(url, signal)).toBeNull();
   });
 });

@@ -1,4 +1,7 @@
-/** The routes of the replica listener that become something else: a connection to its etcd, for a standby, and the link of a node. */
+/**
+ * The routes of the replica listener that upgrade an HTTP connection to a raw stream: a standby's tunnel to this
+ * replica's etcd, and a node's link.
+ */
 import { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
@@ -8,18 +11,20 @@ import { TUNNEL_PATH, TUNNEL_PROTOCOL } from '@quorate/core/join/wire';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { requestSignal } from './http/request-signal';
 
-/** A host that has gone holds nothing for long. */
+/** The TCP keepalive delay, which releases the connection of a host that has disappeared. */
 const KEEP_ALIVE_MS = 20_000;
 
-type Opening = {
+type UpgradeHandlers = {
+  /** Authorizes a standby and opens a connection to the local etcd. */
   readonly tunnel: (request: FastifyRequest, signal: AbortSignal) => Promise<Duplex>;
-  /** Throws why not; else gives what takes the connection. */
+  /** Authorizes a node and returns the function that takes over its socket. Throws if the node is rejected. */
   readonly link: (request: FastifyRequest) => (socket: Duplex) => void;
 };
 
-export const addUpgradeRoutes = (fastify: FastifyInstance, open: Opening): void => {
-  const handedOver = new WeakSet<object>();
-  // Node keeps these requests from Fastify. They pass its hooks like any other.
+/** Registers the tunnel and node link routes, and the server's handler for HTTP upgrades. */
+export const addUpgradeRoutes = (fastify: FastifyInstance, handlers: UpgradeHandlers): void => {
+  const upgradeRequests = new WeakSet<object>();
+  // Node.js does not pass upgrade requests to Fastify. Route them manually, so that the usual hooks apply.
   fastify.server.on('upgrade', (request, socket) => {
     socket.on('error', () => undefined);
     if (request.url !== TUNNEL_PATH && request.url !== NODE_LINK_PATH) return void socket.destroy();
@@ -27,27 +32,27 @@ export const addUpgradeRoutes = (fastify: FastifyInstance, open: Opening): void 
     try {
       response.assignSocket(socket as Socket);
     } catch {
-      // It came behind another request, whose answer still has the socket.
+      // The request was pipelined, and the previous response is still using the socket.
       return void socket.destroy();
     }
     response.once('finish', () => socket.end(() => socket.destroy()));
-    handedOver.add(request);
+    upgradeRequests.add(request);
     fastify.routing(request, response);
   });
-  const switchTo = (protocol: string, reply: FastifyReply): Socket => {
+  const switchProtocol = (protocol: string, reply: FastifyReply): Socket => {
     const { socket } = reply.request.raw;
-    if (!handedOver.has(reply.request.raw) || socket.destroyed)
+    if (!upgradeRequests.has(reply.request.raw) || socket.destroyed)
       throw new AppError('INVALID_INPUT', { message: `this endpoint requires the header "Upgrade: ${protocol}"` });
     reply.hijack();
     socket.setTimeout(0).setNoDelay().setKeepAlive(true, KEEP_ALIVE_MS);
     socket.write(`HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\nupgrade: ${protocol}\r\n\r\n`);
     return socket;
   };
-  fastify.get(TUNNEL_PATH, { config: { asks: 'standby' } }, async (request, reply) => {
-    const etcd = await open.tunnel(request, requestSignal(reply));
+  fastify.get(TUNNEL_PATH, { config: { accessRule: 'standby' } }, async (request, reply) => {
+    const etcd = await handlers.tunnel(request, requestSignal(reply));
     etcd.on('error', () => undefined);
     try {
-      const socket = switchTo(TUNNEL_PROTOCOL, reply);
+      const socket = switchProtocol(TUNNEL_PROTOCOL, reply);
       etcd.once('close', () => socket.destroy());
       socket.once('close', () => etcd.destroy());
       socket.pipe(etcd).pipe(socket);
@@ -56,8 +61,8 @@ export const addUpgradeRoutes = (fastify: FastifyInstance, open: Opening): void 
       throw error;
     }
   });
-  fastify.get(NODE_LINK_PATH, { config: { asks: 'node' } }, async (request, reply) => {
-    const take = open.link(request);
-    take(switchTo(NODE_LINK_PROTOCOL, reply));
+  fastify.get(NODE_LINK_PATH, { config: { accessRule: 'node' } }, async (request, reply) => {
+    const acceptLink = handlers.link(request);
+    acceptLink(switchProtocol(NODE_LINK_PROTOCOL, reply));
   });
 };

@@ -1,4 +1,7 @@
-/** The root of the API. After adding a procedure, regenerate `docs/reference/api.md`. */
+/**
+ * The root tRPC router, which combines the routes of all modules. After adding a procedure, regenerate
+ * `docs/reference/api.md`.
+ */
 
 import { accessRoutes } from '../modules/access/routes';
 import { backupRoutes } from '../modules/backup/routes';
@@ -26,5 +29,5 @@ const PULSE_MS = 500;
 /** Serves `cluster.watch?pulse`. It is a separate router because tRPC sets the ping interval per router. */
 export const pulseRouter = createTrpc(PULSE_MS).router(routes);
 
-/** All that the page and the client need to know, as a type. */
+/** The type from which the dashboard and the client library infer all procedures. */
 export type AppRouter = typeof appRouter;

@@ -1,23 +1,23 @@
 import { describe, expect, it } from 'vitest';
-import { auditText } from '../platform/audit/redact-input';
+import { toAuditJson } from '../platform/audit/redact-input';
 import { restOperations } from './rest/operations';
 import { secretFieldsByProcedure } from './secret-fields';
 
-/** Not `secrets`: that names the fields of a job which are secret. */
-const TELLING = /password|secret(?!s$)|^code$|^current$|^next$|token$|invit|plaintext|credential/i;
+/** Matches field names that suggest a secret. `secrets` is excluded, because it only lists a job's secret fields. */
+const SECRET_NAME = /password|secret(?!s$)|^code$|^current$|^next$|token$|invit|plaintext|credential/i;
 
-describe('secrets in the inputs of procedures', () => {
-  it('are known for every procedure', () => {
+describe('secret input fields', () => {
+  it('are collected for every procedure', () => {
     const secrets = secretFieldsByProcedure();
     for (const { procedure } of restOperations()) expect(secrets.has(procedure)).toBe(true);
   });
 
-  it('that go by a telling name never reach the audit log, whatever the procedure', () => {
+  it('are redacted from the audit log in every mutation if their name suggests a secret', () => {
     const secrets = secretFieldsByProcedure();
     for (const { procedure, type, input } of restOperations()) {
       if (type !== 'mutation' || input === null) continue;
-      for (const name of Object.keys(input.shape).filter((one) => TELLING.test(one)))
-        expect([procedure, auditText({ [name]: 'hunter2-hunter2' }, secrets.get(procedure))]).toEqual([
+      for (const name of Object.keys(input.shape).filter((field) => SECRET_NAME.test(field)))
+        expect([procedure, toAuditJson({ [name]: 'hunter2-hunter2' }, secrets.get(procedure))]).toEqual([
           procedure,
           `{"${name}":"[redacted]"}`,
         ]);

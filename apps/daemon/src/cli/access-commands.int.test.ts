@@ -2,26 +2,26 @@
 import { access, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { parseStoredSecret } from '@quorate/core/access/secret';
-import { errorRow } from '@quorate/core/errors/codes';
+import { getErrorDefinition } from '@quorate/core/errors/codes';
 import { requestJson } from '@quorate/kit/http-json';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { createHost, type Daemon, type Host, openQuorated, type Quorated } from './testing/quorated';
-import { runInside } from './testing/run-inside';
+import { createHost, createQuoratedHarness, type Daemon, type Host, type QuoratedHarness } from './testing/quorated';
+import { runInProcess } from './testing/run-in-process';
 
 const PASSWORD = 'four grey herons';
 
-let quorated: Quorated;
+let quorated: QuoratedHarness;
 let host: Host;
 let daemon: Daemon;
 beforeAll(async () => {
-  quorated = await openQuorated();
+  quorated = await createQuoratedHarness();
   host = await createHost(quorated.directory, { name: 'n0', address: '127.0.31.31' });
   daemon = quorated.serve(host.configFile);
   await daemon.ready();
 }, 60_000);
 afterAll(() => quorated?.remove());
 
-const run = (...args: string[]) => runInside(...args, '--config', host.configFile);
+const run = (...args: string[]) => runInProcess(...args, '--config', host.configFile);
 const init = (...args: string[]) =>
   quorated.feed(`${PASSWORD}\n`, 'init', '--user', 'ada', '--password-stdin', ...args, '--config', host.configFile);
 const exists = (file: string) =>
@@ -38,8 +38,8 @@ const get = async (path: string, token: string) => {
   return { status, json };
 };
 
-describe('a new cluster', () => {
-  it('has a set-up secret in a file for root alone, and never in its log', async () => {
+describe('quorated init', () => {
+  it('finds the setup secret in a file with mode 0600, and never in the log', async () => {
     const file = join(host.dataDir, 'setup-secret');
     const secret = (await readFile(file, 'utf8')).trim();
     expect((await stat(file)).mode & 0o777).toBe(0o600);
@@ -48,36 +48,36 @@ describe('a new cluster', () => {
     expect(await run('user', 'list')).toMatchObject({ code: 0, stdout: expect.stringContaining('No users found') });
   });
 
-  it('is not set up by a command that cannot finish: nothing is made', async () => {
-    const nowhere = await init('--api-token', join(quorated.directory, 'missing', 'token'));
-    expect(nowhere).toMatchObject({
-      code: errorRow('INVALID_INPUT').exit,
+  it('creates nothing if the token file or the password is invalid', async () => {
+    const missingDirectory = await init('--api-token', join(quorated.directory, 'missing', 'token'));
+    expect(missingDirectory).toMatchObject({
+      code: getErrorDefinition('INVALID_INPUT').exit,
       stderr: expect.stringContaining('does not exist'),
     });
     expect((await init('--api-token', '/proc/token')).stderr).toContain('nothing was created');
     expect(await init('--api-token', host.configFile)).toMatchObject({
-      code: errorRow('INVALID_INPUT').exit,
+      code: getErrorDefinition('INVALID_INPUT').exit,
       stderr: expect.stringContaining('already exists'),
     });
     expect(
       await quorated.feed('short\n', 'init', '--user', 'ada', '--password-stdin', '--config', host.configFile),
     ).toMatchObject({
-      code: errorRow('PASSWORD_REFUSED').exit,
+      code: getErrorDefinition('PASSWORD_REFUSED').exit,
       stderr: expect.stringContaining('at least 12'),
     });
     expect(JSON.parse((await run('user', 'list', '--json')).stdout)).toEqual({ users: [] });
   });
 
-  it('gets its first administrator and an API token in one step; the set-up secret is gone', async () => {
+  it('creates the first administrator and an API token, and deletes the setup secret', async () => {
     const file = join(quorated.directory, 'token');
-    const made = await init('--display-name', 'Ada', '--api-token', file, '--json');
-    expect(made).toMatchObject({ code: 0, stderr: '' });
-    expect(JSON.parse(made.stdout)).toMatchObject({
+    const created = await init('--display-name', 'Ada', '--api-token', file, '--json');
+    expect(created).toMatchObject({ code: 0, stderr: '' });
+    expect(JSON.parse(created.stdout)).toMatchObject({
       user: { userName: 'ada', displayName: 'Ada', role: 'admin' },
       password: null,
       apiTokenFile: file,
     });
-    expect(made.stdout).not.toContain('qrt_');
+    expect(created.stdout).not.toContain('qrt_');
     expect((await stat(file)).mode & 0o777).toBe(0o600);
     const token = (await readFile(file, 'utf8')).trim();
     expect(parseStoredSecret('api', token)).not.toBeNull();
@@ -86,8 +86,8 @@ describe('a new cluster', () => {
     expect(await get('/v1/users', `${token.slice(0, -1)}_`)).toMatchObject({ status: 401 });
   });
 
-  it('is set up once', async () => {
-    const again = await quorated.feed(
+  it('fails if the cluster already has users', async () => {
+    const secondInit = await quorated.feed(
       `${PASSWORD}\n`,
       'init',
       '--user',
@@ -96,8 +96,11 @@ describe('a new cluster', () => {
       '--config',
       host.configFile,
     );
-    expect(again).toMatchObject({ code: errorRow('SETUP_DONE').exit, stderr: expect.stringContaining('SETUP_DONE') });
-    expect(again.stderr).toMatch(/quorated user reset-password.*quorate token create/s);
+    expect(secondInit).toMatchObject({
+      code: getErrorDefinition('SETUP_DONE').exit,
+      stderr: expect.stringContaining('SETUP_DONE'),
+    });
+    expect(secondInit.stderr).toMatch(/quorated user reset-password.*quorate token create/s);
   });
 });
 
@@ -110,7 +113,7 @@ describe('quorated user', () => {
       headers: { 'sec-fetch-site': 'same-origin' },
     });
 
-  it('gives somebody who cannot sign in a new password', async () => {
+  it("resets a user's password", async () => {
     expect((await signIn(PASSWORD)).status).toBe(201);
     const reset = await run('user', 'reset-password', 'ada', '--disable-2fa', '--json');
     expect(reset.code).toBe(0);
@@ -120,20 +123,21 @@ describe('quorated user', () => {
     expect((await run('user', 'reset-password', 'ada')).stdout).toMatch(/^user {6}ada\npassword {2}[a-z2-7-]{23}\n/);
   });
 
-  it('opens an account that waits', async () => {
+  it('unlocks a locked account', async () => {
     let status = 401;
-    for (let at = 0; at < 8 && status === 401; at += 1) status = (await signIn('wrong, and long enough')).status;
+    for (let attempt = 0; attempt < 8 && status === 401; attempt += 1)
+      status = (await signIn('wrong, and long enough')).status;
     expect(status).toBe(429);
     expect(await run('user', 'unlock', 'ada')).toMatchObject({ code: 0, stdout: 'ada is active\n' });
     expect((await signIn('wrong, and long enough')).status).toBe(401);
     expect((await run('user', 'list')).stdout).toMatch(/NAME +ROLE +STATE .*\nada +admin +active +no +20/);
   });
 
-  it('says when there is no such user, and no daemon', async () => {
-    expect(await run('user', 'unlock', 'nobody')).toMatchObject({ code: errorRow('NOT_FOUND').exit });
-    const off = await createHost(quorated.directory, { name: 'off', address: '127.0.31.32' });
-    expect(await runInside('user', 'list', '--config', off.configFile)).toMatchObject({
-      code: errorRow('DAEMON_UNREACHABLE').exit,
+  it('reports an unknown user and a daemon that is not running', async () => {
+    expect(await run('user', 'unlock', 'nobody')).toMatchObject({ code: getErrorDefinition('NOT_FOUND').exit });
+    const stoppedHost = await createHost(quorated.directory, { name: 'off', address: '127.0.31.32' });
+    expect(await runInProcess('user', 'list', '--config', stoppedHost.configFile)).toMatchObject({
+      code: getErrorDefinition('DAEMON_UNREACHABLE').exit,
     });
   });
 });

@@ -1,26 +1,26 @@
-/** `quorated agent`: makes a host without etcd a node, and runs it. */
+/** `quorated agent` joins a host without etcd to the cluster as a node, and runs the node agent. */
 import { setMaxListeners } from 'node:events';
 import { existsSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { clearAgentStatus, createAgentStatusWriter, waitForAgentConnection } from '@quorate/agent/agent-status';
-import { type Joined, joinAsNode, ownMembership, readJoined } from '@quorate/agent/own-membership';
-import { agentDirOf, lockAgentDir, startAgent } from '@quorate/agent/run-agent';
+import { createNodeMembership, joinAsNode, type NodeIdentity, readNodeIdentity } from '@quorate/agent/node-membership';
+import { getAgentDir, lockAgentDir, startAgent } from '@quorate/agent/run-agent';
 import { MemberNameSchema } from '@quorate/core/cluster/member';
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
 import { parseInvitation } from '@quorate/core/join/invitation';
-import { AGENT_UNIT, notifyUnit, UNIT, unitState } from '@quorate/host/systemd';
+import { AGENT_UNIT, DAEMON_UNIT, notifyUnit, unitState } from '@quorate/host/systemd';
 import { untilAborted } from '@quorate/kit/abort';
 import { systemClock as clock } from '@quorate/kit/clock';
 import { createCloser } from '@quorate/kit/closer';
-import { openDataDir } from '@quorate/kit/data-dir';
+import { ensureDataDir } from '@quorate/kit/data-dir';
 import { readEnvironment } from '@quorate/kit/environment';
 import { exec } from '@quorate/kit/exec';
 import { createLogger } from '@quorate/kit/logger';
 import { resolvePaths } from '../config/paths';
 import { checkFilePermissions } from '../main/file-permissions';
-import { untilInterrupted } from './interrupt';
-import { type ConfigOptions, loadFrom } from './options';
+import { withInterruptSignal } from './interrupt';
+import { type ConfigOptions, loadConfigFromOptions } from './options';
 
 export type AgentOptions = ConfigOptions & {
   readonly invite?: string;
@@ -28,26 +28,29 @@ export type AgentOptions = ConfigOptions & {
   readonly foreground?: boolean;
 };
 
-/** With an invitation it joins first; then, where Quorate is installed, it leaves the running to its unit. */
+/**
+ * Runs the agent until it is interrupted. With `--invite`, the host joins the cluster first. If Quorate is installed as
+ * a systemd service, the command then starts the agent's unit and exits.
+ */
 export const runAgent = async (options: AgentOptions): Promise<void> => {
-  const { config } = await loadFrom(options);
+  const { config } = await loadConfigFromOptions(options);
   const { dataDir } = resolvePaths(config);
-  const dir = agentDirOf(dataDir);
+  const dir = getAgentDir(dataDir);
   const invitation = options.invite === undefined ? null : parseInvitation(options.invite);
   if (existsSync(join(dataDir, 'identity.json')))
     throw new AppError('CONFLICT', {
       message: `${dataDir} contains the data of a replica, so this host cannot run the node agent`,
       hint: 'To run VMs on a replica, run "sudo quorated node enable" instead.',
     });
-  const name = nameOf(options.name ?? (await readJoined(dir))?.name ?? hostname());
-  const isPlain =
+  const name = parseNodeName(options.name ?? (await readNodeIdentity(dir))?.name ?? hostname());
+  const mayUseUnit =
     invitation !== null &&
     !options.foreground &&
     options.config === undefined &&
     !options.set?.length &&
     process.getuid?.() === 0;
-  const unit = isPlain ? await unitState({ unit: AGENT_UNIT }) : 'absent';
-  // Its machines go on meanwhile.
+  const unit = mayUseUnit ? await unitState({ unit: AGENT_UNIT }) : 'absent';
+  // VMs keep running while the unit is stopped.
   if (unit === 'active') await systemctl('stop', AGENT_UNIT);
   const env = readEnvironment();
   const logger = createLogger({
@@ -55,25 +58,25 @@ export const runAgent = async (options: AgentOptions): Promise<void> => {
     forJournal: Boolean(env.JOURNAL_STREAM) && process.stdout.isTTY !== true,
   });
   const closer = createCloser();
-  const over = new AbortController();
-  const end = (): void => over.abort(new AppError('STOPPING', { message: 'the node agent is stopping' }));
-  const here = { dir, searchPath: env.PATH ?? '', logger, clock, closer, signal: over.signal };
-  setMaxListeners(0, over.signal);
+  const lifetime = new AbortController();
+  const stop = (): void => lifetime.abort(new AppError('STOPPING', { message: 'the node agent is stopping' }));
+  const context = { dir, searchPath: env.PATH ?? '', logger, clock, closer, signal: lifetime.signal };
+  setMaxListeners(0, lifetime.signal);
   try {
-    await untilInterrupted(async (signal) => {
-      signal.addEventListener('abort', end, { once: true });
+    await withInterruptSignal(async (signal) => {
+      signal.addEventListener('abort', stop, { once: true });
       const problems = await checkFilePermissions({ config, paths: resolvePaths(config), configFile: null }, logger);
       if (problems.length > 0)
         logger.warn(
           { problems },
           'keys or data are accessible to other users; run the listed commands to fix the permissions',
         );
-      await openDataDir(dataDir);
-      await lockAgentDir(here);
+      await ensureDataDir(dataDir);
+      await lockAgentDir(context);
       await clearAgentStatus(dir);
       if (invitation !== null && unit !== 'absent') process.stdout.write(`joining the cluster as node ${name}\n`);
-      const joined: Joined | null =
-        invitation === null ? await readJoined(dir) : await joinAsNode({ dir, name, invitation }, signal);
+      const joined: NodeIdentity | null =
+        invitation === null ? await readNodeIdentity(dir) : await joinAsNode({ dir, name, invitation }, signal);
       if (joined === null)
         throw new AppError('CONFIG_INVALID', {
           message: 'this host has not joined a cluster as a node',
@@ -82,9 +85,9 @@ export const runAgent = async (options: AgentOptions): Promise<void> => {
       if (unit !== 'absent') return;
       closer.push('status file', () => clearAgentStatus(dir));
       const onHeartbeat = createAgentStatusWriter(dir, logger);
-      const dial = await startAgent(here, {
+      const dial = await startAgent(context, {
         config: config.node,
-        membership: ownMembership(here, joined),
+        membership: createNodeMembership(context, joined),
         onHeartbeat,
       });
       dial(joined.replicaUrls);
@@ -93,14 +96,14 @@ export const runAgent = async (options: AgentOptions): Promise<void> => {
       await untilAborted(signal);
     });
   } finally {
-    end();
+    stop();
     for (const failed of await closer.close())
       logger.warn({ step: failed.name, chain: errorChain(failed.error) }, 'a shutdown step failed');
     if (unit === 'active') await systemctl('start', AGENT_UNIT);
   }
   if (unit === 'absent') return;
-  // At the next boot it would begin a cluster of its own.
-  await systemctl('disable', '--quiet', UNIT);
+  // Disable the replica's unit, which would otherwise create a new cluster at the next boot.
+  await systemctl('disable', '--quiet', DAEMON_UNIT);
   await systemctl('enable', '--now', '--quiet', AGENT_UNIT);
   process.stdout.write(`started ${AGENT_UNIT}; waiting for it to connect to the cluster\n`);
   const { qemuVersion } = await waitForAgentConnection(dir);
@@ -111,7 +114,7 @@ export const runAgent = async (options: AgentOptions): Promise<void> => {
   process.stdout.write(`Node ${name} joined the cluster. ${next}\n`);
 };
 
-const nameOf = (text: string): string => {
+const parseNodeName = (text: string): string => {
   const parsed = MemberNameSchema.safeParse(text);
   if (parsed.success) return parsed.data;
   throw new AppError('INVALID_INPUT', {

@@ -2,23 +2,23 @@
 import { execFileSync } from 'node:child_process';
 import { copyFile, cp, mkdir, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { errorRow } from '@quorate/core/errors/codes';
+import { getErrorDefinition } from '@quorate/core/errors/codes';
 import { findEtcdTool } from '@quorate/etcd/testing/etcd-binary';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { createHost, type Daemon, type Host, openQuorated, type Quorated } from './testing/quorated';
-import { runInside } from './testing/run-inside';
+import { createHost, createQuoratedHarness, type Daemon, type Host, type QuoratedHarness } from './testing/quorated';
+import { runInProcess } from './testing/run-in-process';
 
 const ADDRESS = '127.0.104.10';
-/** Bounds of waiting, on machines that are not quiet. */
-const PATIENCE = { timeout: 60_000, interval: 200 };
-let quorated: Quorated;
+/** A generous timeout, for busy test hosts. */
+const POLL_OPTIONS = { timeout: 60_000, interval: 200 };
+let quorated: QuoratedHarness;
 let host: Host;
 let backups: string;
 let name: string;
 let running: Daemon | null = null;
 
-/** The one that was asked for: another may have been taken by schedule before there was anybody in it. */
-const asked = async () => {
+/** Returns the on-demand backup. A scheduled backup may also exist, from before the first user was created. */
+const findOnDemandBackup = async () => {
   const { snapshots } = (await host.call('query', 'backups.list')) as {
     snapshots: {
       name: string;
@@ -39,14 +39,14 @@ const totalKeys = (file: string): number =>
       }),
     ) as { totalKey: number }
   ).totalKey;
-const another = async (own: string): Promise<Host> => {
-  const made = await createHost(quorated.directory, { name: own, address: ADDRESS });
-  await cp(join(host.dataDir, 'ca'), join(made.dataDir, 'ca'), { recursive: true });
-  return made;
+const createHostWithSameCa = async (hostName: string): Promise<Host> => {
+  const created = await createHost(quorated.directory, { name: hostName, address: ADDRESS });
+  await cp(join(host.dataDir, 'ca'), join(created.dataDir, 'ca'), { recursive: true });
+  return created;
 };
 
 beforeAll(async () => {
-  quorated = await openQuorated();
+  quorated = await createQuoratedHarness();
   host = await createHost(quorated.directory, { name: 'n0', address: ADDRESS });
   backups = join(quorated.directory, 'backups');
   await mkdir(backups);
@@ -56,21 +56,21 @@ beforeAll(async () => {
 });
 afterAll(() => quorated?.remove());
 
-describe('a snapshot that a replica has compressed and encrypted', () => {
-  it('is taken, proven and looked into by that replica as any other', { timeout: 180_000 }, async () => {
+describe('a compressed and encrypted cluster backup', () => {
+  it('can be created, verified and browsed', { timeout: 180_000 }, async () => {
     running = quorated.serve(host.configFile);
     await running.ready();
     await host.call('mutation', 'access.init', { userName: 'ada', password: 'correct horse battery' });
     await host.call('mutation', 'backups.create');
-    await expect.poll(async () => (await asked())?.state, PATIENCE).toBe('verified');
-    const snapshot = await asked();
+    await expect.poll(async () => (await findOnDemandBackup())?.state, POLL_OPTIONS).toBe('verified');
+    const snapshot = await findOnDemandBackup();
     expect(snapshot?.encoding).toMatchObject({ compression: 'gzip', encryption: 'cluster-key' });
     name = snapshot?.name ?? '';
     const kinds = (await host.call('query', 'browse.kinds', { name })) as { kinds: { kind: string }[] };
     expect(kinds.kinds.length).toBeGreaterThan(0);
   });
 
-  it('takes the place of the whole state in a restore, and leaves no plain file', { timeout: 180_000 }, async () => {
+  it('can be restored without leaving a decrypted file behind', { timeout: 180_000 }, async () => {
     const tokens = async () => ((await host.call('query', 'joinTokens.list')) as { tokens: unknown[] }).tokens.length;
     await host.call('mutation', 'joinTokens.create', { kind: 'cluster' });
     expect(await tokens()).toBe(1);
@@ -81,19 +81,19 @@ describe('a snapshot that a replica has compressed and encrypted', () => {
     const { id } = (await host.call('mutation', 'restore.start', { name, confirm: name })) as { id: string };
     const phase = async () =>
       ((await host.call('query', 'restore.status')) as { restore: { id: string; phase: string } | null }).restore;
-    await expect.poll(() => phase().catch(() => null), PATIENCE).toMatchObject({ id, phase: 'done' });
-    await expect.poll(() => tokens().catch(() => null), PATIENCE).toBe(0);
+    await expect.poll(() => phase().catch(() => null), POLL_OPTIONS).toMatchObject({ id, phase: 'done' });
+    await expect.poll(() => tokens().catch(() => null), POLL_OPTIONS).toBe(0);
     expect((await readdir(join(host.dataDir, 'etcd'))).filter((entry) => entry.endsWith('.db'))).toEqual([]);
-    // The state before lies among the snapshots, encrypted as any.
+    // The safety backup of the previous state is encrypted too.
     const { snapshots } = (await host.call('query', 'backups.list')) as {
       snapshots: { origin: string; encoding?: object }[];
     };
     expect(snapshots.find(({ origin }) => origin === 'safety')?.encoding).toMatchObject({ encryption: 'cluster-key' });
     running?.signal('SIGTERM');
-    await running?.ended;
+    await running?.exited;
   });
 
-  it('says what it is in its first line, without a key, and etcd does not take it for one of its own', async () => {
+  it('has a plaintext header line, and is rejected by etcdutl', async () => {
     const head = (await readFile(join(backups, name))).subarray(0, 400).toString('latin1').split('\n')[0] ?? '';
     const [, json = ''] = /^quorate-snapshot-v1 (\{.*\})$/.exec(head) ?? [];
     const clusterKey = await readFile(join(host.dataDir, 'ca', 'cluster.key'), 'utf8');
@@ -101,43 +101,43 @@ describe('a snapshot that a replica has compressed and encrypted', () => {
     expect(() => totalKeys(join(backups, name))).toThrow();
   });
 
-  it('is verified, and decoded for etcdutl, with the key of the configuration or another file', async () => {
+  it('can be verified and decoded with the configured key or with --key', async () => {
     const file = join(backups, name);
-    const verified = await runInside('backup', 'verify', file, '--config', host.configFile);
+    const verified = await runInProcess('backup', 'verify', file, '--config', host.configFile);
     expect([verified.code, verified.stdout]).toEqual([
       0,
       expect.stringMatching(/^decode +passed .*gzip, AES-256-GCM with cluster key [0-9a-f]{16}/),
     ]);
     const to = join(quorated.directory, 'plain.db');
-    const decoded = await runInside('backup', 'decode', file, '--to', to, '--config', host.configFile);
+    const decoded = await runInProcess('backup', 'decode', file, '--to', to, '--config', host.configFile);
     expect([decoded.code, decoded.stderr, decoded.stdout]).toEqual([0, '', expect.stringContaining(`Wrote ${to}`)]);
     expect([totalKeys(to) > 0, (await stat(to)).mode & 0o777]).toEqual([true, 0o600]);
-    expect((await runInside('backup', 'decode', file, '--to', to, '--config', host.configFile)).stderr).toContain(
+    expect((await runInProcess('backup', 'decode', file, '--to', to, '--config', host.configFile)).stderr).toContain(
       'error CONFLICT',
     );
     const key = join(quorated.directory, 'copied.key');
     await copyFile(join(host.dataDir, 'ca', 'cluster.key'), key);
-    const json = await runInside('backup', 'decode', file, '--to', `${to}2`, '--key', key, '--json');
+    const json = await runInProcess('backup', 'decode', file, '--to', `${to}2`, '--key', key, '--json');
     expect(JSON.parse(json.stdout)).toMatchObject({ file: `${to}2`, sizeBytes: (await stat(to)).size });
   });
 
-  it('is not opened without its key, and the error says which it is', async () => {
-    const stranger = await createHost(quorated.directory, { name: 'n1', address: ADDRESS });
+  it('cannot be decoded without its key, and the error names the key', async () => {
+    const otherHost = await createHost(quorated.directory, { name: 'n1', address: ADDRESS });
     const to = join(quorated.directory, 'never.db');
-    const args = ['backup', 'decode', join(backups, name), '--to', to, '--config', stranger.configFile];
-    expect((await runInside(...args)).stderr).toContain('error CLUSTER_KEY_MISSING');
-    await runInside('ca', 'init', '--config', stranger.configFile);
-    const refused = await runInside(...args);
-    expect([refused.code, refused.stderr]).toEqual([
-      errorRow('SNAPSHOT_KEY_UNKNOWN').exit,
+    const args = ['backup', 'decode', join(backups, name), '--to', to, '--config', otherHost.configFile];
+    expect((await runInProcess(...args)).stderr).toContain('error CLUSTER_KEY_MISSING');
+    await runInProcess('ca', 'init', '--config', otherHost.configFile);
+    const rejected = await runInProcess(...args);
+    expect([rejected.code, rejected.stderr]).toEqual([
+      getErrorDefinition('SNAPSHOT_KEY_UNKNOWN').exit,
       expect.stringMatching(/error SNAPSHOT_KEY_UNKNOWN: .* cluster key [0-9a-f]{16}/),
     ]);
     expect(await stat(to).catch(() => null)).toBeNull();
   });
 
-  it('is what a fresh host begins with, and what it serves', { timeout: 180_000 }, async () => {
-    const fresh = await another('n2');
-    const { code, stderr, stdout } = await runInside(
+  it('can be restored on a new host', { timeout: 180_000 }, async () => {
+    const fresh = await createHostWithSameCa('n2');
+    const { code, stderr, stdout } = await runInProcess(
       'restore',
       '--from',
       join(backups, name),
@@ -157,8 +157,8 @@ describe('a snapshot that a replica has compressed and encrypted', () => {
       ((await fresh.call('query', 'access.users.list')) as { users: { userName: string }[] }).users.map(
         ({ userName }) => userName,
       );
-    await expect.poll(users, PATIENCE).toEqual(['ada']);
+    await expect.poll(users, POLL_OPTIONS).toEqual(['ada']);
     running.signal('SIGTERM');
-    await running.ended;
+    await running.exited;
   });
 });

@@ -2,8 +2,8 @@ import { access, constants } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { isVerified, type Verification } from '@quorate/core/backup/verification';
-import { errorRow } from '@quorate/core/errors/codes';
-import { createSnapshotOpener, removeLeftOpen } from '@quorate/etcd/open-snapshot';
+import { getErrorDefinition } from '@quorate/core/errors/codes';
+import { createSnapshotOpener, removeLeftoverSnapshotDirs } from '@quorate/etcd/open-snapshot';
 import { freeBytes } from '@quorate/host/disk';
 import { findEtcd, findEtcdutl } from '@quorate/host/executable';
 import { systemClock } from '@quorate/kit/clock';
@@ -13,16 +13,16 @@ import { readClusterCa } from '@quorate/pki/ca-files';
 import { readClusterKey } from '@quorate/pki/cluster-key';
 import { Command } from 'commander';
 import { resolvePaths } from '../config/paths';
-import { formProblemOf } from '../main/records';
+import { validateRecord } from '../main/records';
 import { type CheckResult, verifySnapshot } from '../modules/backup/snapshots/verify-snapshot';
-import { untilInterrupted } from './interrupt';
-import { type KeyOption, keysOf, withKeyOption } from './key-option';
-import { loadFrom } from './options';
+import { withInterruptSignal } from './interrupt';
+import { type KeyOption, loadSnapshotKeys, withKeyOption } from './key-option';
+import { loadConfigFromOptions } from './options';
 import { runCommand } from './print-error';
 
 type VerifyOptions = KeyOption & { readonly scratch?: string; readonly json?: boolean };
 
-/** `quorated backup verify`. */
+/** Defines `quorated backup verify`, which restores a backup file into a temporary etcd and checks its contents. */
 export const backupVerifyCommand = (): Command =>
   withKeyOption(
     new Command('verify')
@@ -43,15 +43,15 @@ export const backupVerifyCommand = (): Command =>
     .action((file: string, options: VerifyOptions) => runCommand(() => verify(resolve(file), options)));
 
 const verify = async (file: string, options: VerifyOptions): Promise<void> => {
-  const { config } = await loadFrom(options);
+  const { config } = await loadConfigFromOptions(options);
   const path = readEnvironment().PATH ?? '';
   const paths = resolvePaths(config);
   const etcd = await findEtcd(config.etcd.binary, path);
   const etcdutl = await findEtcdutl(etcd, path);
-  const directory = await scratchFor(file, options.scratch);
-  await removeLeftOpen({ directory, logger: silentLogger });
-  const keys = await keysOf(options);
-  const { openWhole } = createSnapshotOpener({
+  const directory = await chooseScratchDir(file, options.scratch);
+  await removeLeftoverSnapshotDirs({ directory, logger: silentLogger });
+  const keys = await loadSnapshotKeys(options);
+  const { openVerified } = createSnapshotOpener({
     directory,
     tools: async () => ({ etcd, etcdutl }),
     path,
@@ -60,22 +60,22 @@ const verify = async (file: string, options: VerifyOptions): Promise<void> => {
     logger: silentLogger,
   });
   const onCheck = (check: CheckResult) => {
-    if (!options.json) process.stdout.write(`${lineOf(check)}\n`);
+    if (!options.json) process.stdout.write(`${formatCheck(check)}\n`);
   };
   const results: CheckResult[] = [];
   const deps = {
-    formProblemOf,
-    open: openWhole,
+    validateRecord,
+    open: openVerified,
     keys,
     clock: systemClock,
-    // Only to compare signatures: a host without them checks the rest.
+    // The key and the cluster ID are needed only to verify the signature. Without them, the other checks still run.
     clusterKey: (await readClusterKey(paths.clusterKeyFile).catch(() => null))?.key ?? null,
     clusterId:
       (await readClusterCa({ certFile: paths.caCertFile, keyFile: paths.caKeyFile }).catch(() => null))?.clusterId ??
       null,
     by: config.etcd.name,
   };
-  const verification = await untilInterrupted((signal) =>
+  const verification = await withInterruptSignal((signal) =>
     verifySnapshot(deps, file, {
       signal,
       onCheck: (check) => {
@@ -87,27 +87,28 @@ const verify = async (file: string, options: VerifyOptions): Promise<void> => {
   process.stdout.write(
     options.json
       ? `${JSON.stringify({ file, verified: isVerified(verification), ...verification, checks: results })}\n`
-      : `${verdictOf(verification)}\n`,
+      : `${formatVerdict(verification)}\n`,
   );
-  if (!isVerified(verification)) process.exitCode = errorRow('SNAPSHOT_CORRUPT').exit;
+  if (!isVerified(verification)) process.exitCode = getErrorDefinition('SNAPSHOT_CORRUPT').exit;
 };
 
-const lineOf = ({ check, outcome, tookMs, detail }: CheckResult): string =>
+const formatCheck = ({ check, outcome, tookMs, detail }: CheckResult): string =>
   `${check.padEnd(10)} ${outcome.padEnd(8)} ${`${Math.round(tookMs)} ms`.padStart(9)}  ${detail}`;
 
-const verdictOf = (verification: Verification): string => {
+const formatVerdict = (verification: Verification): string => {
   if (isVerified(verification))
     return `\nverified: the backup was restored and served requests after ${verification.restoreMs} ms`;
   const failed = verification.checks.find(({ outcome }) => outcome === 'failed');
   return `\nFAILED: the backup did not pass the "${failed?.check ?? 'restore'}" check. Use a different backup.`;
 };
 
-const scratchFor = async (file: string, named: string | undefined): Promise<string> => {
-  if (named !== undefined) return resolve(named);
-  const beside = dirname(file);
-  const isWritable = await access(beside, constants.W_OK).then(
+/** Returns the directory for the temporary restore: the specified one, one next to the backup, or the system's. */
+const chooseScratchDir = async (file: string, specified: string | undefined): Promise<string> => {
+  if (specified !== undefined) return resolve(specified);
+  const backupDir = dirname(file);
+  const isWritable = await access(backupDir, constants.W_OK).then(
     () => true,
     () => false,
   );
-  return isWritable ? join(beside, '.quorate-opened') : join(tmpdir(), 'quorate-opened');
+  return isWritable ? join(backupDir, '.quorate-opened') : join(tmpdir(), 'quorate-opened');
 };

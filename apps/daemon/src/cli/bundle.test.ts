@@ -1,3 +1,5 @@
+// Builds the real daemon bundle with esbuild, and runs it in child processes.
+
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { copyFile, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
@@ -29,7 +31,7 @@ afterAll(() => rm(bundled.directory, { recursive: true, force: true }));
 
 const run = (...args: readonly string[]) => promisify(execFile)(process.execPath, args, { env: {} });
 
-describe('the bundle of the daemon', () => {
+describe('the daemon bundle', () => {
   it('runs from a copy of its own files and prints no warnings', { timeout: TIMEOUT_MS }, async () => {
     const elsewhere = join(bundled.directory, 'elsewhere');
     await mkdir(elsewhere);
@@ -52,14 +54,14 @@ describe('the bundle of the daemon', () => {
     expect(await readFile(certFile, 'utf8')).toContain('BEGIN CERTIFICATE');
   });
 
-  it('speaks to an object store with the package that it keeps packed, and nothing of that lies open in it', {
+  it('reaches an object store through the lazily loaded AWS SDK, which is embedded only in compressed form', {
     timeout: TIMEOUT_MS,
   }, async () => {
     expect(bundled.inputs.filter((input) => /node_modules\/@(?:aws-sdk|smithy)\//.test(input))).toEqual([]);
     const store = await startTestStore({ address: '127.0.105.8', bucket: 'packed' });
     try {
       const program = join(bundled.directory, 'object-store.mjs');
-      const at = {
+      const storeOptions = {
         endpoint: store.endpoint,
         bucket: 'packed',
         region: 'r',
@@ -70,7 +72,7 @@ describe('the bundle of the daemon', () => {
         import { DIRECT } from '@quorate/kit/proxy-settings';
         import { openObjectStore } from '@quorate/host/object-store';
         const { signal } = new AbortController();
-        const objects = await openObjectStore({ ...${JSON.stringify(at)}, pathStyle: true, caPem: null, proxySettings: DIRECT });
+        const objects = await openObjectStore({ ...${JSON.stringify(storeOptions)}, pathStyle: true, caPem: null, proxySettings: DIRECT });
         await objects.putText('a/b', 'as it was', signal);
         console.log(await objects.getText('a/b', signal), (await objects.list('a/', signal)).length, await objects.getText('a/c', signal));
         objects.close();`;

@@ -1,12 +1,15 @@
+// The `quorated ca` commands, which create the cluster CA and print its fingerprint.
+
 import { AppError } from '@quorate/core/errors/app-error';
 import { type CaFiles, loadOrCreateClusterCa, readClusterCa } from '@quorate/pki/ca-files';
 import { loadOrCreateClusterKey, readClusterKey } from '@quorate/pki/cluster-key';
 import { Command } from 'commander';
 import { type ReplicaPaths, resolvePaths } from '../config/paths';
 import { readIdentity } from '../modules/cluster/supervisor/identity';
-import { type ConfigOptions, loadFrom, withConfigOptions } from './options';
+import { type ConfigOptions, loadConfigFromOptions, withConfigOptions } from './options';
 import { runCommand } from './print-error';
 
+/** Defines `quorated ca` and its subcommands. */
 export const caCommand = (): Command => {
   const command = new Command('ca').description('Manage the cluster certificate authority (CA) on this host.');
   command.addCommand(
@@ -31,28 +34,31 @@ export const caCommand = (): Command => {
 };
 
 const init = async (options: ConfigOptions & { json?: boolean }): Promise<void> => {
-  const paths = pathsOf(await loadFrom(options));
-  const files = caFilesOf(paths);
+  const paths = toPaths(await loadConfigFromOptions(options));
+  const files = toCaFiles(paths);
   if ((await readClusterCa(files)) === null || (await readClusterKey(paths.clusterKeyFile)) === null)
-    await refuseMember(paths);
+    await requireNotMember(paths);
   const ca = await loadOrCreateClusterCa(files);
   const { key } = await loadOrCreateClusterKey(paths.clusterKeyFile);
-  const facts = {
+  const result = {
     ...files,
     clusterKeyFile: paths.clusterKeyFile,
     fingerprint: ca.fingerprint,
     clusterId: ca.clusterId,
     clusterKeyId: key.keyId,
   };
-  if (options.json) process.stdout.write(`${JSON.stringify(facts)}\n`);
+  if (options.json) process.stdout.write(`${JSON.stringify(result)}\n`);
   else
     process.stdout.write(
       `cluster      ${ca.clusterId}\nfingerprint  ${ca.fingerprint}\ncertificate  ${files.certFile}\nkey          ${files.keyFile}\ncluster key  ${paths.clusterKeyFile}\n\nCopy all three files to the same paths on every replica (mode 0600), then start all replicas with "etcd.mode: bootstrap".\n`,
     );
 };
 
-/** What a member of a serving cluster lacks is the cluster's to give: anything made here would keep it from starting. */
-const refuseMember = async ({ dataDir }: ReplicaPaths): Promise<void> => {
+/**
+ * Throws `CONFLICT` if this host has served as a member of a cluster. Such a host must get missing keys from its
+ * cluster, and newly created keys would prevent it from starting.
+ */
+const requireNotMember = async ({ dataDir }: ReplicaPaths): Promise<void> => {
   const identity = await readIdentity(dataDir);
   if (!identity?.hasServed) return;
   throw new AppError('CONFLICT', {
@@ -62,7 +68,7 @@ const refuseMember = async ({ dataDir }: ReplicaPaths): Promise<void> => {
 };
 
 const fingerprint = async (options: ConfigOptions & { json?: boolean }): Promise<void> => {
-  const files = caFilesOf(pathsOf(await loadFrom(options)));
+  const files = toCaFiles(toPaths(await loadConfigFromOptions(options)));
   const ca = await readClusterCa(files);
   if (!ca)
     throw new AppError('CA_MISSING', {
@@ -76,5 +82,5 @@ const fingerprint = async (options: ConfigOptions & { json?: boolean }): Promise
   );
 };
 
-const pathsOf = ({ config }: Awaited<ReturnType<typeof loadFrom>>): ReplicaPaths => resolvePaths(config);
-const caFilesOf = (paths: ReplicaPaths): CaFiles => ({ certFile: paths.caCertFile, keyFile: paths.caKeyFile });
+const toPaths = ({ config }: Awaited<ReturnType<typeof loadConfigFromOptions>>): ReplicaPaths => resolvePaths(config);
+const toCaFiles = (paths: ReplicaPaths): CaFiles => ({ certFile: paths.caCertFile, keyFile: paths.caKeyFile });

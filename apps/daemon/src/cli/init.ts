@@ -8,7 +8,7 @@ import type { z } from 'zod';
 import { openLocalApi } from './local-api';
 import { type ConfigOptions, withConfigOptions } from './options';
 import { runCommand } from './print-error';
-import { askForPassword, readPasswordFromInput } from './read-password';
+import { promptNewPassword, readPasswordFromInput } from './read-password';
 
 type InitOptions = ConfigOptions & {
   readonly user: string;
@@ -19,7 +19,7 @@ type InitOptions = ConfigOptions & {
   readonly json?: boolean;
 };
 
-/** `quorated init`: the first administrator, from the host itself. */
+/** Defines `quorated init`, which creates the first administrator through the local admin socket. */
 export const initCommand = (): Command =>
   withConfigOptions(
     new Command('init').description(
@@ -48,7 +48,7 @@ type Initialized = z.output<typeof InitOutputSchema>;
 type TokenFile = { readonly file: string; readonly role: Role };
 
 const init = async (options: InitOptions): Promise<void> => {
-  const ask = await openLocalApi(options);
+  const callApi = await openLocalApi(options);
   const apiToken = planApiToken(options);
   // The prompt comes first, because Ctrl-C at the prompt would leave the reserved token file behind.
   const password = await readPassword(options);
@@ -60,7 +60,7 @@ const init = async (options: InitOptions): Promise<void> => {
       ? {}
       : { apiToken: { name: `${options.user} (quorated init)`.slice(0, 80), role: apiToken.role } }),
   };
-  const create = () => ask({ kind: 'mutation', procedure: 'access.init', input, answer: InitOutputSchema });
+  const create = () => callApi({ kind: 'mutation', procedure: 'access.init', input, schema: InitOutputSchema });
   const passwordAdvice =
     password === null ? ` To get a new password, run "quorated user reset-password ${options.user}".` : '';
   const advice = `The administrator was created.${passwordAdvice}`;
@@ -90,7 +90,10 @@ const formatResult = (
   return `administrator  ${user.userName}\n${passwordLines}${apiTokenFile === null ? '' : `API token      ${apiTokenFile}\n`}`;
 };
 
-/** Throws INVALID_INPUT for an unknown role. */
+/**
+ * Returns the file and role of the requested API token, or null if none was requested.
+ * @throws AppError `INVALID_INPUT` for an unknown role.
+ */
 const planApiToken = ({ apiToken, apiTokenRole }: InitOptions): TokenFile | null => {
   if (apiToken === undefined) return null;
   const role = RoleSchema.safeParse(apiTokenRole);
@@ -101,9 +104,9 @@ const planApiToken = ({ apiToken, apiTokenRole }: InitOptions): TokenFile | null
   return { file: resolve(apiToken), role: role.data };
 };
 
-/** Null: one is made. */
+/** Reads the password from standard input or a prompt. Returns null if the daemon should generate one. */
 const readPassword = async ({ passwordStdin, user }: InitOptions): Promise<string | null> => {
   if (passwordStdin) return readPasswordFromInput();
   if (process.stdin.isTTY !== true || process.stderr.isTTY !== true) return null;
-  return askForPassword(`Password for ${user} (at least 12 characters, or leave empty to generate one): `);
+  return promptNewPassword(`Password for ${user} (at least 12 characters, or leave empty to generate one): `);
 };

@@ -3,7 +3,7 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { exec } from '@quorate/kit/exec';
 import { probeQemu } from '@quorate/qemu/probe';
 
-/** The recommended packages of QEMU include a desktop's libraries: several hundred packages that a server does not need. */
+/** QEMU's recommended packages include desktop libraries: several hundred packages that a server does not need. */
 const INSTALL = ['install', '--no-install-recommends', 'qemu-system-x86', 'qemu-utils'];
 const INSTALL_COMMAND = `apt-get ${INSTALL.join(' ')}`;
 const THEN_RETRY = 'then run "sudo quorated node enable" again.';
@@ -52,7 +52,7 @@ const missing = (reason: string, hint: string): AppError =>
   new AppError('QEMU_MISSING', { message: `QEMU is not installed, and ${reason}`, hint });
 
 const findQemuVersion = async ({ env }: QemuHost): Promise<string | null> => {
-  // A fixed accelerator skips the KVM trial, which is the only user of `dir`.
+  // A fixed accelerator skips the KVM probe, which is the only user of `dir`.
   const qemu = await probeQemu({ searchPath: env['PATH'] ?? '', accel: 'tcg', dir: '' }, new AbortController().signal);
   return qemu?.version ?? null;
 };

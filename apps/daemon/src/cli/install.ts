@@ -1,16 +1,16 @@
 /**
- * `quorated install`: puts another Quorate in the place of the one that runs here, and goes back when it does not serve. Run by a person, or by the unit
- * `quorate-install.service` when it is this host's turn in an upgrade.
+ * `quorated install` switches this host to another Quorate release, and rolls back if the new release fails to start.
+ * An administrator runs it, or `quorate-install.service` does when a rolling upgrade reaches this host.
  *
- * What was installed stays as it is: whatever comes later has a directory of its own beside it, also where it is of the same version, and one link says which is
- * started. So nothing is ever half in place, and there is always a way back.
+ * The original installation is never modified. Each later release gets its own directory, even if the version is the
+ * same, and one symbolic link selects the release to start. The switch is therefore atomic and can be rolled back.
  */
 import { mkdir, mkdtemp, readdir, readlink, rename, rm, symlink } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
-import { isLaunched, UPGRADES_DIR } from '@quorate/host/own-program';
+import { isLauncherDirectory, UPGRADES_DIR } from '@quorate/host/running-release';
 import { restartUnit, unitState } from '@quorate/host/systemd';
 import { syncDirectory } from '@quorate/kit/atomic-file';
 import { exec } from '@quorate/kit/exec';
@@ -19,22 +19,23 @@ import { Command } from 'commander';
 import { resolvePaths } from '../config/paths';
 import { findBundledNode, inheritRuntime, updateStartScripts } from '../modules/cluster/upgrade/bundled-runtime';
 import { readEtcdChoice, writeEtcdChoice } from '../modules/cluster/upgrade/etcd-choice';
-import { unpackProgram } from '../modules/cluster/upgrade/given-program';
-import { readOrder, removeOrder } from '../modules/cluster/upgrade/install-order';
+import { readInstallRequest, removeInstallRequest } from '../modules/cluster/upgrade/install-request';
+import { unpackRelease } from '../modules/cluster/upgrade/uploaded-package';
 import { clearLastError, readLastError } from './last-error';
 import { readLocalState } from './local-daemon';
-import { type ConfigOptions, loadFrom, withConfigOptions } from './options';
+import { type ConfigOptions, loadConfigFromOptions, withConfigOptions } from './options';
 import { runCommand } from './print-error';
 
-/** As long as a new etcd has: a large database is read anew. */
-const TRIAL_MS = 180_000;
-const LOOK_EVERY_MS = 500;
-/** So often systemd starts it again before nobody believes in it any more. */
-const DEATHS = 3;
+/** The same time that a new etcd version gets to start, which is enough to load a large database. */
+const START_TIMEOUT_MS = 180_000;
+const POLL_INTERVAL_MS = 500;
+/** The number of crashed processes after which the new release counts as failed. */
+const MAX_CRASHES = 3;
 const RUNNING_RELEASE_DIR = dirname(fileURLToPath(import.meta.url));
-const TAKEN_BACK =
+const ROLLBACK_HINT =
   'The previous release was restored. Run "journalctl -u quorated" to see the log of the failed release.';
 
+/** Defines `quorated install`. */
 export const installCommand = (): Command =>
   withConfigOptions(
     new Command('install').description(
@@ -57,36 +58,46 @@ This command upgrades only this host. For a rolling upgrade of all replicas, use
     .action((file: string | undefined, options: ConfigOptions) => runCommand(() => install(file, options)));
 
 const install = async (file: string | undefined, options: ConfigOptions): Promise<void> => {
-  if (!isLaunched(RUNNING_RELEASE_DIR))
+  if (!isLauncherDirectory(RUNNING_RELEASE_DIR))
     throw new AppError('UNSUPPORTED', {
       message: 'Quorate was not installed on this host from a Debian package or with install.sh',
       hint: 'Replace the installed files manually.',
     });
-  const paths = resolvePaths((await loadFrom(options)).config);
-  const order = file === undefined ? await readOrder() : null;
-  if (file === undefined && order === null) return void process.stdout.write('no installation is pending\n');
+  const paths = resolvePaths((await loadConfigFromOptions(options)).config);
+  const request = file === undefined ? await readInstallRequest() : null;
+  if (file === undefined && request === null) return void process.stdout.write('no installation is pending\n');
   try {
-    const note: Note = order && {
-      write: async (version, why) => {
+    const failureRecorder: FailureRecorder = request && {
+      write: async (version, reason) => {
         const choice = await readEtcdChoice(paths.dataDir);
-        await writeEtcdChoice(paths.dataDir, { ...choice, failed: { attempt: order.attempt, version, why } });
+        await writeEtcdChoice(paths.dataDir, { ...choice, failed: { attempt: request.attempt, version, why: reason } });
       },
     };
-    const version = await replace(resolve(file ?? order?.archive ?? ''), paths, note);
+    const version = await switchRelease(resolve(file ?? request?.archive ?? ''), paths, failureRecorder);
     process.stdout.write(`installed Quorate ${version}\n`);
   } finally {
-    if (order !== null) await removeOrder();
+    if (request !== null) await removeInstallRequest();
   }
 };
 
 type Paths = Pick<ReturnType<typeof resolvePaths>, 'dataDir' | 'adminSocket'>;
 
-/** What an upgrade of the cluster is told by the replica when it starts again; null: a person did it, and reads it here. */
-type Note = { readonly write: (version: string, why: string) => Promise<void> } | null;
+/**
+ * Records a failure, which the replica reports to the cluster upgrade after its restart. It is null for a manual
+ * installation.
+ */
+type FailureRecorder = { readonly write: (version: string, reason: string) => Promise<void> } | null;
 
-/** Resolves to the version that runs now. Throws why the former one runs again, after `note` was told. */
-const replace = async (archive: string, { dataDir, adminSocket }: Paths, note: Note): Promise<string> => {
-  const former = await readlink(LINK).catch(() => null);
+/**
+ * Installs the archive and resolves to its version. On failure, records the reason, restores the previous release and
+ * throws.
+ */
+const switchRelease = async (
+  archive: string,
+  { dataDir, adminSocket }: Paths,
+  failureRecorder: FailureRecorder,
+): Promise<string> => {
+  const previousTarget = await readlink(CURRENT_LINK).catch(() => null);
   let version = 'another';
   let directory: string | null = null;
   let restoreStartScripts = async (): Promise<void> => undefined;
@@ -94,26 +105,27 @@ const replace = async (archive: string, { dataDir, adminSocket }: Paths, note: N
   try {
     const unpacked = await unpack(archive);
     version = unpacked.version;
-    const before = (await readLocalState(adminSocket))?.pid ?? null;
+    const previousPid = (await readLocalState(adminSocket))?.pid ?? null;
     await clearLastError(dataDir);
     directory = unpacked.directory;
     restoreStartScripts = await prepareRuntime(join(UPGRADES_DIR, directory), archive);
     await flushToDisk(join(UPGRADES_DIR, directory));
-    await pointTo(directory);
-    if (isRunning) await restartAndWatch({ dataDir, adminSocket }, before);
+    await setCurrentLink(directory);
+    if (isRunning) await restartAndWatch({ dataDir, adminSocket }, previousPid);
   } catch (error) {
     const { message } = toAppError(error);
-    await note?.write(version, message);
+    await failureRecorder?.write(version, message);
     if (directory !== null) {
-      await pointTo(former);
+      await setCurrentLink(previousTarget);
       await restoreStartScripts();
       await rm(join(UPGRADES_DIR, directory), { recursive: true, force: true });
     }
-    if (isRunning && (directory !== null || note !== null)) await restartUnit().catch(() => undefined);
+    if (isRunning && (directory !== null || failureRecorder !== null)) await restartUnit().catch(() => undefined);
     throw error;
   }
-  for (const left of await readdir(UPGRADES_DIR))
-    if (left !== directory && left !== 'current') await rm(join(UPGRADES_DIR, left), { recursive: true, force: true });
+  for (const entry of await readdir(UPGRADES_DIR))
+    if (entry !== directory && entry !== 'current')
+      await rm(join(UPGRADES_DIR, entry), { recursive: true, force: true });
   return version;
 };
 
@@ -138,21 +150,21 @@ const prepareRuntime = async (releaseDir: string, archive: string): Promise<() =
   });
 };
 
-/** Writes a new release to disk, so that a power failure after the switch cannot leave the host with a truncated Node.js. */
+/** Flushes a new release to disk, so that a power failure after the switch cannot leave a truncated Node.js. */
 const flushToDisk = async (releaseDir: string): Promise<void> => {
-  const { code, stderr } = await exec('sync', ['--file-system', releaseDir], { timeoutMs: TRIAL_MS });
+  const { code, stderr } = await exec('sync', ['--file-system', releaseDir], { timeoutMs: START_TIMEOUT_MS });
   if (code !== 0)
     throw new AppError('UNSUPPORTED', { message: `cannot write the new release to disk: ${stderr.trim()}` });
 };
 
-const LINK = join(UPGRADES_DIR, 'current');
+const CURRENT_LINK = join(UPGRADES_DIR, 'current');
 
-/** Into a directory of its own, which is there whole or not at all. */
+/** Unpacks a release into a new directory, which appears atomically. */
 const unpack = async (archive: string): Promise<{ readonly version: string; readonly directory: string }> => {
   await mkdir(UPGRADES_DIR, { recursive: true });
   const scratch = await mkdtemp(join(UPGRADES_DIR, 'new-'));
   try {
-    const { parent, version } = await unpackProgram(archive, scratch, AbortSignal.timeout(TRIAL_MS));
+    const { parent, version } = await unpackRelease(archive, scratch, AbortSignal.timeout(START_TIMEOUT_MS));
     const directory = `${version}-${randomHex(4)}`;
     await rename(join(parent, 'quorate'), join(UPGRADES_DIR, directory));
     return { version, directory };
@@ -161,37 +173,43 @@ const unpack = async (archive: string): Promise<{ readonly version: string; read
   }
 };
 
-/** Null: what was installed. In one step, which a power cut finds done or not done. */
-const pointTo = async (directory: string | null): Promise<void> => {
-  if (directory === null) await rm(LINK, { force: true });
+/**
+ * Atomically points the `current` link to a release directory. Null removes the link, which selects the original
+ * installation.
+ */
+const setCurrentLink = async (directory: string | null): Promise<void> => {
+  if (directory === null) await rm(CURRENT_LINK, { force: true });
   else {
-    await rm(`${LINK}.new`, { force: true });
-    await symlink(directory, `${LINK}.new`);
-    await rename(`${LINK}.new`, LINK);
+    await rm(`${CURRENT_LINK}.new`, { force: true });
+    await symlink(directory, `${CURRENT_LINK}.new`);
+    await rename(`${CURRENT_LINK}.new`, CURRENT_LINK);
   }
   await syncDirectory(UPGRADES_DIR);
 };
 
-/** Resolves once another process than `before` serves. Throws why it does not. */
-const restartAndWatch = async ({ dataDir, adminSocket }: Paths, before: number | null): Promise<void> => {
-  const until = performance.now() + TRIAL_MS;
-  // What systemd thinks of it is looked at below: its first failure may be the last.
+/**
+ * Restarts the unit, and resolves when a process other than `previousPid` serves. Throws if the release crashes or
+ * times out.
+ */
+const restartAndWatch = async ({ dataDir, adminSocket }: Paths, previousPid: number | null): Promise<void> => {
+  const deadline = performance.now() + START_TIMEOUT_MS;
+  // Ignore systemctl's error, because systemd may still restart the daemon successfully. The loop below decides.
   await restartUnit().catch(() => undefined);
-  const deaths = new Set<number>();
-  while (performance.now() < until) {
+  const crashedPids = new Set<number>();
+  while (performance.now() < deadline) {
     const state = await readLocalState(adminSocket);
-    if (state?.stage === 'serving' && state.pid !== before) return;
-    const last = await readLastError(dataDir);
-    if (last !== null) deaths.add(last.pid);
-    if (deaths.size >= DEATHS || (await unitState()) === 'inactive')
+    if (state?.stage === 'serving' && state.pid !== previousPid) return;
+    const lastError = await readLastError(dataDir);
+    if (lastError !== null) crashedPids.add(lastError.pid);
+    if (crashedPids.size >= MAX_CRASHES || (await unitState()) === 'inactive')
       throw new AppError('UNSUPPORTED', {
-        message: last?.message ?? 'the new release exits immediately after starting',
-        hint: TAKEN_BACK,
+        message: lastError?.message ?? 'the new release exits immediately after starting',
+        hint: ROLLBACK_HINT,
       });
-    await sleep(LOOK_EVERY_MS);
+    await sleep(POLL_INTERVAL_MS);
   }
   throw new AppError('TIMEOUT', {
-    message: `the new release did not become ready within ${TRIAL_MS / 1_000} seconds`,
-    hint: TAKEN_BACK,
+    message: `the new release did not become ready within ${START_TIMEOUT_MS / 1_000} seconds`,
+    hint: ROLLBACK_HINT,
   });
 };

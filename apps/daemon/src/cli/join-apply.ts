@@ -1,19 +1,21 @@
+// The second half of `quorated join`, which runs after the preflight checks and hands the join over to the daemon.
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { JOINED_STEPS } from '@quorate/core/cluster/startup-steps';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
-import { restartUnit, stopUnit, UNIT, unitState } from '@quorate/host/systemd';
+import { DAEMON_UNIT, restartUnit, stopUnit, unitState } from '@quorate/host/systemd';
 import { removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { systemClock } from '@quorate/kit/clock';
 import { isProcessAlive } from '@quorate/kit/process-info';
 import { DEFAULT_CONFIG_PATH } from '../config/load-config';
 import { writeJoinerState } from '../modules/cluster/join/joiner-state';
-import { endPushedJoin } from '../modules/cluster/join/pushed-join';
+import { finishPushedJoin } from '../modules/cluster/join/pushed-join';
 import type { JoinPlan } from './join-plan';
 import { clearLastError, readLastError } from './last-error';
 import { readLocalState, restartLocalDaemon } from './local-daemon';
 
-type Say = (line: string) => void;
+type Print = (line: string) => void;
 /** How the daemon ran on this host before the join. `process` is a daemon that systemd does not manage. */
 type Daemon = 'running-service' | 'stopped-service' | 'process';
 /** `role` is null while the join has not finished. */
@@ -23,8 +25,8 @@ const POLL_MS = 300;
 /** After this long without an answer from the daemon, check whether its process still exists. */
 const SILENCE_MS = 15_000;
 
-/** What becomes of a join that was pushed to this host and is still under way. */
-const OVERTAKEN = {
+/** The error that is recorded for an unfinished join that the cluster started on this host (an adoption). */
+const SUPERSEDED_ERROR = {
   code: 'JOIN_ROLLED_BACK',
   message: 'the join was superseded by a "quorated join" command on this host',
   hint: 'Check the output of "quorated join" on this host.',
@@ -32,45 +34,50 @@ const OVERTAKEN = {
 
 /**
  * Writes the token and the configuration, starts or restarts the daemon, and prints its progress until this host is a
- * voter or a standby. If the join fails on a host that was already running, the former configuration is restored.
- *
- * @throws AppError The daemon's error, or `JOIN_TIMEOUT` after `waitMs`. After a timeout, the daemon continues the join.
+ * voter or a standby. If the join fails on a host that was already running, the previous configuration is restored.
+ * @throws AppError The daemon's error, or `JOIN_TIMEOUT` after `waitMs`. After a timeout, the daemon continues the
+ *   join.
  */
 export const applyJoin = async (
   options: { readonly restart: boolean; readonly waitMs: number },
   plan: JoinPlan,
-  say: Say,
+  print: Print,
 ): Promise<void> => {
   const { paths } = plan;
   const { token, tokenFile } = plan.ticket;
   if (token !== '') await writeFileAtomic(plan.tokenPath, `${token}\n`);
-  // Moved, not copied: the daemon removes its token once that is used.
+  // Delete the original file, because the daemon deletes only its own copy after it has used the token.
   if (tokenFile !== null && tokenFile !== plan.tokenPath)
     await removeFile(tokenFile).catch(() =>
-      say(`failed to delete ${tokenFile}; delete it manually, because it contains a join token`),
+      print(`failed to delete ${tokenFile}; delete it manually, because it contains a join token`),
     );
-  // A join that goes on is the daemon's: it may have come further since the sidecar was read.
+  // Do not overwrite the state of a resumed join, because the daemon may have advanced it since it was read.
   if (!plan.resumes) await writeJoinerState(paths.dataDir, { ...plan.state, replaceLocalData: true });
-  await endPushedJoin(paths.dataDir, { phase: 'failed', nowMs: systemClock.now(), error: OVERTAKEN, lines: [] });
+  await finishPushedJoin(paths.dataDir, {
+    phase: 'failed',
+    nowMs: systemClock.now(),
+    error: SUPERSEDED_ERROR,
+    lines: [],
+  });
   await writeFileAtomic(plan.configPath, plan.configText);
   await clearLastError(paths.dataDir);
-  say(`wrote ${plan.configPath}`);
+  print(`wrote ${plan.configPath}`);
   if (!options.restart) {
-    say(`restart skipped (--no-restart); the join continues the next time quorated starts`);
+    print(`restart skipped (--no-restart); the join continues the next time quorated starts`);
     return;
   }
   const daemon = await findDaemon(plan);
   if (daemon === null) {
-    say(`quorated is not running; start it to continue the join:\n  quorated serve --config ${plan.configPath}`);
+    print(`quorated is not running; start it to continue the join:\n  quorated serve --config ${plan.configPath}`);
     return;
   }
   const deadline = performance.now() + options.waitMs;
   let progress: Progress;
   try {
-    await launch(daemon, plan, say);
-    progress = await follow(plan, { daemon, deadline, say });
+    await launch(daemon, plan, print);
+    progress = await followProgress(plan, { daemon, deadline, print });
   } catch (error) {
-    await cleanUp(plan, { daemon, error, say });
+    await cleanUp(plan, { daemon, error, print });
     throw error;
   }
   if (progress.role === null)
@@ -78,7 +85,7 @@ export const applyJoin = async (
       message: `this host has not become a voter yet; the last step was "${progress.lastStep}"`,
       hint: 'quorated continues the join in the background. Check "quorate cluster status" on another replica, and "journalctl -u quorated" on this host.',
     });
-  say(`this host joined the cluster as a ${progress.role}`);
+  print(`this host joined the cluster as a ${progress.role}`);
 };
 
 /** Returns null if no daemon is running and there is no service that would read the plan's configuration file. */
@@ -91,9 +98,9 @@ const findDaemon = async (plan: JoinPlan): Promise<Daemon | null> => {
     : null;
 };
 
-const launch = async (daemon: Daemon, { paths }: JoinPlan, say: Say): Promise<void> => {
+const launch = async (daemon: Daemon, { paths }: JoinPlan, print: Print): Promise<void> => {
   if (daemon === 'process') return restartLocalDaemon(paths.adminSocket);
-  say(`${daemon === 'stopped-service' ? 'starting' : 'restarting'} ${UNIT}`);
+  print(`${daemon === 'stopped-service' ? 'starting' : 'restarting'} ${DAEMON_UNIT}`);
   try {
     await restartUnit();
   } catch (error) {
@@ -106,43 +113,45 @@ const launch = async (daemon: Daemon, { paths }: JoinPlan, say: Say): Promise<vo
 
 const cleanUp = async (
   plan: JoinPlan,
-  { daemon, error, say }: { readonly daemon: Daemon; readonly error: unknown; readonly say: Say },
+  { daemon, error, print }: { readonly daemon: Daemon; readonly error: unknown; readonly print: Print },
 ): Promise<void> => {
   if (daemon === 'stopped-service') {
     // Unless the cluster undid the join, this host may be a member, so its service and configuration must stay.
     if (!isAppError(error, 'JOIN_ROLLED_BACK')) {
       if ((await unitState()) === 'active')
-        say(`${UNIT} is still running and may retry the join; see "systemctl status quorated"`);
+        print(`${DAEMON_UNIT} is still running and may retry the join; see "systemctl status quorated"`);
       return;
     }
     // With the former configuration, the service would create a new cluster on its next attempt.
     await stopUnit();
-    say(`stopped ${UNIT}`);
+    print(`stopped ${DAEMON_UNIT}`);
   }
   if (plan.formerText === null) return;
   await writeFileAtomic(plan.configPath, plan.formerText);
-  say(`restored the previous ${plan.configPath}`);
+  print(`restored the previous ${plan.configPath}`);
 };
 
-/** Prints the daemon's steps until it serves or the deadline (`performance.now()`) passes. Throws the daemon's error. */
-const follow = async (
+/**
+ * Prints the daemon's steps until it serves or the deadline (`performance.now()`) passes. Throws the daemon's error.
+ */
+const followProgress = async (
   plan: JoinPlan,
-  given: { readonly daemon: Daemon; readonly deadline: number; readonly say: Say },
+  options: { readonly daemon: Daemon; readonly deadline: number; readonly print: Print },
 ): Promise<Progress> => {
-  const { daemon, deadline, say } = given;
+  const { daemon, deadline, print } = options;
   // A process that restarts in place may still report the steps of its previous run.
   let shown = daemon === 'process' ? plan.formerLogLines : 0;
   let lastStep = 'starting';
   let pid: number | null = null;
   let hasJoined = false;
-  let lastHeard = performance.now();
+  let lastResponseAt = performance.now();
   while (performance.now() < deadline) {
     const state = await readLocalState(plan.paths.adminSocket);
     if (state !== null) {
-      lastHeard = performance.now();
+      lastResponseAt = performance.now();
       pid = state.pid;
       if (state.log.length < shown) shown = 0;
-      for (const line of state.log.slice(shown)) say(`  ${line}`);
+      for (const line of state.log.slice(shown)) print(`  ${line}`);
       shown = state.log.length;
       lastStep = state.log.at(-1) ?? lastStep;
       hasJoined ||= state.stage === 'joining';
@@ -152,9 +161,9 @@ const follow = async (
     // A host also serves after a failed join, with its old data, so check for an error before reporting success.
     await throwLastError(plan.paths.dataDir);
     if (state?.stage === 'serving' && hasJoined) return { role: 'voter', lastStep };
-    if (performance.now() - lastHeard > SILENCE_MS) {
+    if (performance.now() - lastResponseAt > SILENCE_MS) {
       await requireAlive(daemon, pid);
-      lastHeard = performance.now();
+      lastResponseAt = performance.now();
     }
     await sleep(POLL_MS);
   }

@@ -1,52 +1,56 @@
-/** A join that an earlier `quorated join` began: gone on with when it is the one that is asked for, and undone only when forced. */
+/**
+ * Handles an unfinished join from an earlier `quorated join`. The join is resumed if it has the same name and cluster,
+ * and otherwise rolled back only with `--force`.
+ */
 import { AppError } from '@quorate/core/errors/app-error';
 import { reapOrphan } from '@quorate/etcd/orphan';
 import { systemClock } from '@quorate/kit/clock';
-import { fingerprintOf, fingerprintsEqual } from '@quorate/pki/fingerprint';
+import { certificateFingerprint, fingerprintsEqual } from '@quorate/pki/fingerprint';
 import type { ReplicaPaths } from '../config/paths';
 import { toInstallPaths } from '../main/host';
-import { readPendingJoin, undoLocally } from '../modules/cluster/join/join-host';
 import { type JoinerState, readJoinerState } from '../modules/cluster/join/joiner-state';
-import { tellUndone } from '../modules/cluster/join/tell-undone';
+import { notifyAbort } from '../modules/cluster/join/notify-abort';
+import { readPendingJoin, undoLocally } from '../modules/cluster/join/run-join';
 
 export type EarlierJoinInput = {
   readonly paths: ReplicaPaths;
   readonly isDaemonRunning: boolean;
-  /** The join that is asked for now. */
+  /** The join that is being requested now. */
   readonly wanted: { readonly name: string; readonly caFingerprint: string; readonly urls: readonly string[] };
-  /** Undo another join that is not finished. */
+  /** Whether to roll back a different, unfinished join. */
   readonly force: boolean;
-  readonly say: (line: string) => void;
+  readonly print: (line: string) => void;
 };
 
 /**
- * The earlier join that this one goes on with, or begins from; null when there is none (any more). Throws JOIN_UNFINISHED for a join of
- * another name or cluster that was admitted, CONFLICT when it cannot be undone now.
+ * Returns the state of the earlier join to continue from, or null if there is none or it was rolled back.
+ * @throws AppError `JOIN_UNFINISHED` if an admitted join has another name or cluster, or `CONFLICT` if that join cannot
+ *   be rolled back now.
  */
-export const settleEarlierJoin = async (input: EarlierJoinInput): Promise<JoinerState | null> => {
-  const found = await readEarlierJoin(input.paths, input.isDaemonRunning);
-  if (found === null || found.answer === null || isWanted(found, input)) return found;
-  const { clusterId } = found.answer;
-  const what = `the earlier join to cluster ${clusterId} as ${found.name} (phase: ${found.phase})`;
+export const resolveEarlierJoin = async (input: EarlierJoinInput): Promise<JoinerState | null> => {
+  const earlier = await readEarlierJoin(input.paths, input.isDaemonRunning);
+  if (earlier === null || earlier.answer === null || isSameJoin(earlier, input)) return earlier;
+  const { clusterId } = earlier.answer;
+  const description = `the earlier join to cluster ${clusterId} as ${earlier.name} (phase: ${earlier.phase})`;
   if (!input.force)
     throw new AppError('JOIN_UNFINISHED', {
-      message: `${what} has not finished`,
-      data: { name: found.name, phase: found.phase, clusterId },
+      message: `${description} has not finished`,
+      data: { name: earlier.name, phase: earlier.phase, clusterId },
     });
   if (input.isDaemonRunning)
     throw new AppError('CONFLICT', {
-      message: `quorated is still processing ${what}`,
+      message: `quorated is still processing ${description}`,
       hint: 'Stop the daemon with "systemctl stop quorated", then run the command again.',
     });
-  await forceUndone(input, found, what);
+  await forceRollback(input, earlier, description);
   return null;
 };
 
-/** What an earlier run left. An undo that was interrupted is finished by whoever starts first: the daemon, or this command when it is down. */
+/** Reads the state of an earlier join. If the daemon is not running, this also completes an interrupted rollback. */
 const readEarlierJoin = async (paths: ReplicaPaths, isDaemonRunning: boolean): Promise<JoinerState | null> => {
   if (!isDaemonRunning) return readPendingJoin(toInstallPaths(paths));
-  const found = await readJoinerState(paths.dataDir);
-  if (found?.phase !== 'undoing' && found?.phase !== 'restoring') return found;
+  const earlier = await readJoinerState(paths.dataDir);
+  if (earlier?.phase !== 'undoing' && earlier?.phase !== 'restoring') return earlier;
   throw new AppError('CONFLICT', {
     message: 'quorated is rolling back an earlier join of this host',
     hint: 'Wait a few seconds, then run the command again.',
@@ -54,35 +58,38 @@ const readEarlierJoin = async (paths: ReplicaPaths, isDaemonRunning: boolean): P
 };
 
 const isSameCluster = ({ answer }: JoinerState, { wanted }: EarlierJoinInput): boolean =>
-  answer !== null && fingerprintsEqual(fingerprintOf(answer.caCertPem), wanted.caFingerprint);
+  answer !== null && fingerprintsEqual(certificateFingerprint(answer.caCertPem), wanted.caFingerprint);
 
-const isWanted = (found: JoinerState, input: EarlierJoinInput): boolean =>
-  found.name === input.wanted.name && isSameCluster(found, input);
+const isSameJoin = (earlier: JoinerState, input: EarlierJoinInput): boolean =>
+  earlier.name === input.wanted.name && isSameCluster(earlier, input);
 
-/** The cluster is told first; a host that may be a voter by now is never taken from it in the dark. */
-const forceUndone = async (input: EarlierJoinInput, found: JoinerState, what: string): Promise<void> => {
-  const { paths, wanted, say } = input;
-  const urls = isSameCluster(found, input) ? wanted.urls : [];
+/**
+ * Rolls back the earlier join. The cluster is notified first, because a host that may already be a voter must never
+ * leave without the cluster's knowledge.
+ */
+const forceRollback = async (input: EarlierJoinInput, earlier: JoinerState, description: string): Promise<void> => {
+  const { paths, wanted, print } = input;
+  const urls = isSameCluster(earlier, input) ? wanted.urls : [];
   const ticket = { urls, caFingerprint: wanted.caFingerprint, token: null };
-  const told = await tellUndone(
+  const outcome = await notifyAbort(
     { clock: systemClock },
     { dataDir: paths.dataDir, ticket, reason: 'the joining host canceled the join with --force' },
   );
-  if (told === 'voter')
+  if (outcome === 'voter')
     throw new AppError('CONFLICT', {
-      message: `${what} already succeeded, and this host is a voter in that cluster`,
+      message: `${description} already succeeded, and this host is a voter in that cluster`,
       hint: 'Start quorated to complete the join. To leave the cluster instead, first run "quorate cluster member remove" on another replica.',
     });
-  if (told === 'untold' && found.phase === 'started')
+  if (outcome === 'untold' && earlier.phase === 'started')
     throw new AppError('CONFLICT', {
-      message: `cannot roll back ${what}: the cluster is unreachable, and this host may already be a voter`,
+      message: `cannot roll back ${description}: the cluster is unreachable, and this host may already be a voter`,
       hint: 'Run the command again when a replica of that cluster is reachable.',
     });
   await reapOrphan(paths.etcdDataDir);
   const restored = await undoLocally(toInstallPaths(paths));
-  say(`rolled back ${what}${restored ? ' and restored the previous local data' : ''}`);
-  if (told === 'untold')
-    say(
+  print(`rolled back ${description}${restored ? ' and restored the previous local data' : ''}`);
+  if (outcome === 'untold')
+    print(
       '  failed to notify that cluster; it will remove the learner when membership.evict_after has elapsed, and the join token can then be used again',
     );
 };

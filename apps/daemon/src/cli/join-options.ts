@@ -19,7 +19,7 @@ export type JoinOptions = ConfigOptions & {
   readonly json?: boolean;
 };
 
-/** What proves that this host may join, and where. */
+/** The cluster's URLs and the credentials with which this host joins. */
 export type Ticket = {
   readonly urls: readonly string[];
   readonly caFingerprint: string;

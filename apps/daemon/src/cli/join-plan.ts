@@ -1,3 +1,5 @@
+// The first half of `quorated join`, which collects and validates everything that the join needs.
+
 import { setMaxListeners } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { parseDurationMs } from '@quorate/core/config/duration';
@@ -7,12 +9,11 @@ import type { JoinCheck } from '@quorate/core/join/saga';
 import { parseJoinToken } from '@quorate/core/join/token';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { systemClock } from '@quorate/kit/clock';
-import { openDataDir } from '@quorate/kit/data-dir';
+import { ensureDataDir } from '@quorate/kit/data-dir';
 import { readEnvironment } from '@quorate/kit/environment';
 import type { ReplicaPaths } from '../config/paths';
 import { resolveHost, toJoinHost } from '../main/host';
-import { refuseLocalData } from '../main/local-data';
-import { describeJoiner, releaseReservation } from '../modules/cluster/join/join-host';
+import { requireNoClusterMembership } from '../main/local-data';
 import {
   type JoinerState,
   loadJoinKey,
@@ -21,64 +22,65 @@ import {
   writeJoinerState,
 } from '../modules/cluster/join/joiner-state';
 import { runPreflight } from '../modules/cluster/join/preflight';
-import { openSession } from '../modules/cluster/join/redeem';
+import { openSession } from '../modules/cluster/join/request-admission';
+import { describeJoiner, releaseReservation } from '../modules/cluster/join/run-join';
 import { planJoinConfig } from './join-config';
-import { settleEarlierJoin } from './join-earlier';
+import { resolveEarlierJoin } from './join-earlier';
 import type { JoinOptions, Ticket } from './join-options';
 import { readLocalState } from './local-daemon';
 
-const DEFAULT_PATIENCE_MS = 30_000;
+const DEFAULT_TIMEOUT_MS = 30_000;
 
 export type JoinPlan = {
   readonly configPath: string;
-  /** The configuration file as it will be. */
+  /** The new text of the configuration file. */
   readonly configText: string;
-  /** The one that is there now; null when there is none. */
+  /** The current text of the configuration file, or null if the file does not exist. */
   readonly formerText: string | null;
   readonly paths: ReplicaPaths;
   readonly ticket: Ticket;
-  /** Where the daemon will find the token. */
+  /** The file from which the daemon will read the join token. */
   readonly tokenPath: string;
   readonly state: JoinerState;
-  /** True when an earlier run got past the checks: there is nothing to check again. */
+  /** True if an earlier join has already passed the preflight checks, so that they are skipped. */
   readonly resumes: boolean;
   readonly isDaemonRunning: boolean;
-  /** Lines that the running daemon had reported before. */
+  /** The number of progress lines that the running daemon had reported before this command. */
   readonly formerLogLines: number;
   readonly check: () => Promise<readonly JoinCheck[]>;
-  /** Forgets a join that was only looked at, here and in the cluster. */
+  /** Discards the local state and the cluster's token reservation after `--check-only`. */
   readonly abandon: () => Promise<void>;
 };
 
-/** Gathers everything a join needs, and refuses what cannot work, before anything is asked of the cluster. */
+/** Builds the join plan, and rejects a join that cannot work before the preflight checks contact the cluster. */
 export const prepareJoin = async (
   options: JoinOptions,
-  given: Omit<Ticket, 'token'> & { token: string | null },
-  say: (line: string) => void,
+  ticketOptions: Omit<Ticket, 'token'> & { token: string | null },
+  print: (line: string) => void,
 ): Promise<JoinPlan> => {
-  const written = await planJoinConfig(options, given);
-  const { config, paths, name, caFingerprint, tokenPath } = written;
+  const joinConfig = await planJoinConfig(options, ticketOptions);
+  const { config, paths, name, caFingerprint, tokenPath } = joinConfig;
   const local = await readLocalState(paths.adminSocket);
-  const found = await settleEarlierJoin({
+  const earlier = await resolveEarlierJoin({
     paths,
     isDaemonRunning: local !== null,
-    wanted: { name, caFingerprint, urls: given.urls },
-    // A look changes nothing, not even when it is forced.
+    wanted: { name, caFingerprint, urls: ticketOptions.urls },
+    // `--check-only` must not change anything, even with `--force`.
     force: options.force === true && options.checkOnly !== true,
-    say,
+    print,
   });
-  const resumes = found !== null && found.phase !== 'requested';
-  if (!resumes) await refuseLocalData(paths, options);
-  // An earlier run of the same command has moved the file that is named to where the daemon finds it.
-  const wasMoved = given.tokenFile !== null && (await readFileIfExists(given.tokenFile)) === null;
-  const kept = given.token === null && (resumes || wasMoved) ? await readFileIfExists(tokenPath) : null;
-  const token = kept === null ? await readGivenToken(given) : kept.trim();
-  const state = found !== null && found.name === name ? found : newJoinerState(name, true);
-  const ticket: Ticket = { urls: given.urls, caFingerprint, token, tokenFile: given.tokenFile };
+  const resumes = earlier !== null && earlier.phase !== 'requested';
+  if (!resumes) await requireNoClusterMembership(paths, options);
+  // An earlier run of the same command may have moved the token file to the daemon's token path.
+  const wasMoved = ticketOptions.tokenFile !== null && (await readFileIfExists(ticketOptions.tokenFile)) === null;
+  const savedToken = ticketOptions.token === null && (resumes || wasMoved) ? await readFileIfExists(tokenPath) : null;
+  const token = savedToken === null ? await readJoinToken(ticketOptions) : savedToken.trim();
+  const state = earlier !== null && earlier.name === name ? earlier : newJoinerState(name, true);
+  const ticket: Ticket = { urls: ticketOptions.urls, caFingerprint, token, tokenFile: ticketOptions.tokenFile };
   return {
-    configPath: written.configPath,
-    configText: written.configText,
-    formerText: written.formerText,
+    configPath: joinConfig.configPath,
+    configText: joinConfig.configText,
+    formerText: joinConfig.formerText,
     paths,
     ticket,
     tokenPath,
@@ -93,26 +95,29 @@ export const prepareJoin = async (
         state,
         ticket,
         isDaemonRunning: local !== null,
-        patienceMs: parseDurationMs(options.timeout ?? '') ?? DEFAULT_PATIENCE_MS,
+        timeoutMs: parseDurationMs(options.timeout ?? '') ?? DEFAULT_TIMEOUT_MS,
       }),
     abandon: async () => {
-      // A sidecar that was there before belongs to a join that was asked for: it stays.
-      if (found !== null) return;
+      // Keep state that existed before, because it belongs to a real join.
+      if (earlier !== null) return;
       await releaseReservation(
         { clock: systemClock },
-        { dataDir: paths.dataDir, request: { urls: given.urls, caFingerprint, token: { text: token } } },
+        { dataDir: paths.dataDir, request: { urls: ticketOptions.urls, caFingerprint, token: { text: token } } },
       );
       await removeJoinerState(paths.dataDir);
     },
   };
 };
 
-/** The token that was given inline or in a file; a mistyped one is found here already. Throws JOIN_TOKEN_INVALID. */
-const readGivenToken = async (given: {
+/**
+ * Reads the join token from the option or the file, and verifies its checksum.
+ * @throws AppError `JOIN_TOKEN_INVALID`.
+ */
+const readJoinToken = async (ticketOptions: {
   readonly token: string | null;
   readonly tokenFile: string | null;
 }): Promise<string> => {
-  const text = given.token ?? (await readTokenFile(given.tokenFile ?? ''));
+  const text = ticketOptions.token ?? (await readTokenFile(ticketOptions.tokenFile ?? ''));
   const parsed = parseJoinToken(text);
   if (parsed.ok) return parsed.plaintext;
   throw new AppError('JOIN_TOKEN_INVALID', {
@@ -138,24 +143,25 @@ type JoinCheckInput = {
   readonly state: JoinerState;
   readonly ticket: Ticket;
   readonly isDaemonRunning: boolean;
-  /** How long the cluster may take to answer at all. */
-  readonly patienceMs: number;
+  /** The time to wait for the cluster's first response. */
+  readonly timeoutMs: number;
 };
 
-/** Beyond the wait for an answer: all checks together take a few seconds. */
-const CHECKS_MS = 60_000;
+/** The time allowed for the checks after the first response. They normally take a few seconds. */
+const CHECKS_TIMEOUT_MS = 60_000;
 
-/** Runs the preflight of both sides from this command, before anything is changed. Throws what the cluster refuses outright with. */
+/** Runs the preflight checks on this host and on the cluster. Throws the cluster's error if it rejects the request. */
 const checkJoin = async (input: JoinCheckInput): Promise<readonly JoinCheck[]> => {
-  const { config, paths, state, ticket, patienceMs } = input;
-  await openDataDir(paths.dataDir);
+  const { config, paths, state, ticket, timeoutMs: patienceMs } = input;
+  await ensureDataDir(paths.dataDir);
   await writeJoinerState(paths.dataDir, { ...state, replaceLocalData: true });
-  const signal = AbortSignal.timeout(patienceMs + CHECKS_MS);
-  // Every attempt to reach the cluster listens to it for as long as its own time limit; a warning about that helps nobody at a terminal.
+  const signal = AbortSignal.timeout(patienceMs + CHECKS_TIMEOUT_MS);
+  // Each connection attempt adds a listener to the signal, and Node.js would print a confusing warning about their
+  // number.
   setMaxListeners(0, signal);
   const resolved = await resolveHost(config, { paths, searchPath: readEnvironment().PATH ?? '', peers: [] }, signal);
   const host = toJoinHost(config, paths, resolved);
-  const session = await openSession({ clock: systemClock }, { ...ticket, patienceMs }, signal);
+  const session = await openSession({ clock: systemClock }, { ...ticket, timeoutMs: patienceMs }, signal);
   try {
     const joiner = describeJoiner(host, state, await loadJoinKey(paths.dataDir, session.caCertPem));
     return (

@@ -1,4 +1,4 @@
-/** `quorated join`: checks everything first, then writes the configuration and lets the daemon run the saga. */
+/** `quorated join` runs the preflight checks, writes the configuration, and then lets the daemon perform the join. */
 
 import { resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -6,15 +6,16 @@ import { parseDurationMs } from '@quorate/core/config/duration';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { parseInvitation } from '@quorate/core/join/invitation';
 import type { JoinCheck } from '@quorate/core/join/saga';
-import { toFileDenied } from '@quorate/kit/file-denied';
+import { toFilePermissionError } from '@quorate/kit/file-permission-error';
 import { Command } from 'commander';
-import { checksError } from '../modules/cluster/join/redeem';
+import { toPreflightError } from '../modules/cluster/join/request-admission';
 import { applyJoin } from './join-apply';
 import type { JoinOptions, Ticket } from './join-options';
 import { type JoinPlan, prepareJoin } from './join-plan';
 import { withConfigOptions } from './options';
 import { runCommand } from './print-error';
 
+/** Defines `quorated join`. */
 export const joinCommand = (): Command =>
   withConfigOptions(
     new Command('join').description(
@@ -66,7 +67,7 @@ Values passed with --set are saved in the configuration file, so they also apply
     .action((options: JoinOptions) => runCommand(() => join(options)));
 
 const join = async (options: JoinOptions): Promise<void> => {
-  const say = (line: string) => {
+  const print = (line: string) => {
     if (!options.json) process.stdout.write(`${line}\n`);
   };
   const checks: JoinCheck[] = [];
@@ -76,24 +77,24 @@ const join = async (options: JoinOptions): Promise<void> => {
       throw new AppError('INVALID_INPUT', {
         message: `invalid --wait ${options.wait}: expected a duration such as 90s or 15m`,
       });
-    const plan = await prepareJoin(options, readTicketOptions(options), say);
-    if (plan.resumes) say(`resuming an earlier join of this host (phase: ${plan.state.phase})`);
+    const plan = await prepareJoin(options, readTicketOptions(options), print);
+    if (plan.resumes) print(`resuming an earlier join of this host (phase: ${plan.state.phase})`);
     else {
-      checks.push(...(options.checkOnly ? await plan.check() : await checkSettled(plan, say)));
-      for (const check of checks) say(formatCheck(check));
-      const failure = checksError(checks);
+      checks.push(...(options.checkOnly ? await plan.check() : await checkWhenStable(plan, print)));
+      for (const check of checks) print(formatCheck(check));
+      const failure = toPreflightError(checks);
       if (failure) throw failure;
     }
-    if (!options.checkOnly) await applyJoin({ restart: options.restart, waitMs }, plan, say);
+    if (!options.checkOnly) await applyJoin({ restart: options.restart, waitMs }, plan, print);
     else if (!plan.resumes) await plan.abandon();
     if (options.json)
       process.stdout.write(`${JSON.stringify({ ok: true, checkOnly: options.checkOnly ?? false, checks })}\n`);
     else if (options.checkOnly)
-      say(
+      print(
         plan.resumes ? 'nothing was changed' : 'all checks passed; nothing was changed and the join token was not used',
       );
   } catch (error) {
-    const failure = toFileDenied(error) ?? toAppError(error);
+    const failure = toFilePermissionError(error) ?? toAppError(error);
     if (options.json)
       process.stdout.write(
         `${JSON.stringify({ ok: false, checks, error: { code: failure.code, message: failure.message, hint: failure.hint } })}\n`,
@@ -102,25 +103,28 @@ const join = async (options: JoinOptions): Promise<void> => {
   }
 };
 
-/** What passes by itself where no host is really down: one that joined a moment ago, a voter that restarts. */
-const UNSETTLED_MS = { atMost: 30_000, every: 2_000 };
+/** The wait for a temporarily unstable cluster, for example just after another join or while a voter restarts. */
+const STABILITY_WAIT_MS = { timeout: 30_000, interval: 2_000 };
 
-/** The checks, once the cluster takes somebody in, or why it still does not. */
-const checkSettled = async (
+/** Runs the preflight checks, and retries for a while if the cluster's membership is not stable. */
+const checkWhenStable = async (
   { check }: Pick<JoinPlan, 'check'>,
-  say: (line: string) => void,
+  print: (line: string) => void,
 ): Promise<readonly JoinCheck[]> => {
-  const until = performance.now() + UNSETTLED_MS.atMost;
+  const deadline = performance.now() + STABILITY_WAIT_MS.timeout;
   for (;;) {
     const checks = await check();
-    const failure = checksError(checks);
-    if (!isAppError(failure, 'MEMBERSHIP_NOT_STABLE') || performance.now() > until) return checks;
-    say(`waiting: ${failure.message}`);
-    await sleep(UNSETTLED_MS.every);
+    const failure = toPreflightError(checks);
+    if (!isAppError(failure, 'MEMBERSHIP_NOT_STABLE') || performance.now() > deadline) return checks;
+    print(`waiting: ${failure.message}`);
+    await sleep(STABILITY_WAIT_MS.interval);
   }
 };
 
-/** What the options name; the invitation stands for three of them. Throws INVALID_INPUT. */
+/**
+ * Reads the cluster URLs, CA fingerprint and token from `--invite` or from the separate options.
+ * @throws AppError `INVALID_INPUT`.
+ */
 const readTicketOptions = (options: JoinOptions): Omit<Ticket, 'token'> & { token: string | null } => {
   if (options.invite !== undefined) {
     if (
@@ -163,7 +167,7 @@ const readTicketOptions = (options: JoinOptions): Omit<Ticket, 'token'> & { toke
   };
 };
 
-/** One line per check; the fix below it. */
+/** Formats a check as one line, followed by the suggested fix if there is one. */
 const formatCheck = (check: JoinCheck): string => {
   const line = `${check.verdict.padEnd(4)}  ${check.id.padEnd(18)} ${check.side.padEnd(8)} ${check.detail}`;
   return check.fix === null ? line : `${line}\n      fix: ${check.fix}`;

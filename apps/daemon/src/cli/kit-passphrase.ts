@@ -1,38 +1,48 @@
+// Reads a recovery kit and its passphrase for `quorated restore` and `quorated recovery-kit open`.
+
 import { readFile } from 'node:fs/promises';
 import { AppError } from '@quorate/core/errors/app-error';
 import { KIT_LIMIT_BYTES, type RecoveryKit, type RecoveryKitContent } from '@quorate/core/recovery/kit';
-import { openKit, parseKit } from '@quorate/pki/recovery-kit';
+import { decryptKit, parseKit } from '@quorate/pki/recovery-kit';
 import type { Command } from 'commander';
-import { askOnce, readPasswordFromInput } from './read-password';
+import { promptSecret, readPasswordFromInput } from './read-password';
 
 export type PassphraseOptions = { readonly passphraseFile?: string; readonly passphraseStdin?: boolean };
-export type OpenedKit = { readonly kit: RecoveryKit; readonly content: RecoveryKitContent };
+export type DecryptedKit = { readonly kit: RecoveryKit; readonly content: RecoveryKitContent };
 
-export const withPassphrase = (command: Command): Command =>
+/** Adds the options that supply the recovery kit's passphrase to a command. */
+export const withPassphraseOptions = (command: Command): Command =>
   command
     .option('--passphrase-file <file>', 'read the recovery kit passphrase from the first line of this file')
     .option('--passphrase-stdin', 'read the recovery kit passphrase from standard input (default: prompt for it)');
 
-/** Reads the file and opens it. Throws INVALID_INPUT, RECOVERY_KIT_UNREADABLE, RECOVERY_KIT_REFUSED. */
-export const openKitFile = async (file: string, options: PassphraseOptions): Promise<OpenedKit> => {
-  const text = await readNamed(file, 'the recovery kit');
+/**
+ * Reads and decrypts a recovery kit file.
+ * @throws AppError `INVALID_INPUT`, `RECOVERY_KIT_UNREADABLE`, or `RECOVERY_KIT_REFUSED` if decryption fails.
+ */
+export const decryptKitFile = async (file: string, options: PassphraseOptions): Promise<DecryptedKit> => {
+  const text = await readInputFile(file, 'the recovery kit');
   const kit = parseKit(text.slice(0, KIT_LIMIT_BYTES + 1), file);
-  return { kit, content: await openKit(kit, await passphraseOf(file, options)) };
+  return { kit, content: await decryptKit(kit, await readPassphrase(file, options)) };
 };
 
-const passphraseOf = async (file: string, { passphraseFile, passphraseStdin }: PassphraseOptions): Promise<string> => {
+const readPassphrase = async (
+  file: string,
+  { passphraseFile, passphraseStdin }: PassphraseOptions,
+): Promise<string> => {
   if (passphraseFile !== undefined && passphraseStdin)
     throw new AppError('INVALID_INPUT', {
       message: '--passphrase-file and --passphrase-stdin cannot be used together',
     });
-  if (passphraseFile !== undefined) return firstLine(await readNamed(passphraseFile, 'the passphrase'), passphraseFile);
+  if (passphraseFile !== undefined)
+    return firstLine(await readInputFile(passphraseFile, 'the passphrase'), passphraseFile);
   if (passphraseStdin) return readPasswordFromInput();
   if (process.stdin.isTTY !== true)
     throw new AppError('INVALID_INPUT', {
       message: 'cannot prompt for the passphrase without a terminal',
       hint: 'Use --passphrase-file or --passphrase-stdin.',
     });
-  return askOnce(`Passphrase for ${file}: `);
+  return promptSecret(`Passphrase for ${file}: `);
 };
 
 const firstLine = (text: string, file: string): string => {
@@ -42,7 +52,7 @@ const firstLine = (text: string, file: string): string => {
   return line;
 };
 
-const readNamed = (file: string, what: string): Promise<string> =>
+const readInputFile = (file: string, description: string): Promise<string> =>
   readFile(file, 'utf8').catch((cause: unknown) => {
-    throw new AppError('INVALID_INPUT', { message: `cannot read ${what} from ${file}`, cause });
+    throw new AppError('INVALID_INPUT', { message: `cannot read ${description} from ${file}`, cause });
   });

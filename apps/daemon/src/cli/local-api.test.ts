@@ -17,8 +17,8 @@ const rejectKey: Respond = (response) => {
   response.writeHead(503).end(JSON.stringify({ error: { data: { problem } } }));
 };
 
-/** Sends a change to a daemon that gives these responses in order. Without responses, no daemon listens. */
-const change = async (responses: readonly Respond[], forMs: number) => {
+/** Sends a mutation to a fake daemon that returns these responses in order. Without responses, no daemon listens. */
+const sendMutation = async (responses: readonly Respond[], forMs: number) => {
   const dir = await mkdtemp(join(tmpdir(), 'quorate-local-'));
   const socketPath = join(dir, 'admin.sock');
   const keys: unknown[] = [];
@@ -31,33 +31,33 @@ const change = async (responses: readonly Respond[], forMs: number) => {
     await rm(dir, { recursive: true });
   });
   if (responses.length > 0) await once(server.listen(socketPath), 'listening');
-  const ask = createLocalApi(socketPath, { forMs, onStart: () => undefined });
-  const result = await ask({
+  const callApi = createLocalApi(socketPath, { forMs, onStart: () => undefined });
+  const result = await callApi({
     kind: 'mutation',
     procedure: 'access.users.resetPassword',
     input: {},
-    answer: z.string(),
+    schema: z.string(),
   }).catch((error: unknown) => error);
   return { result, keys };
 };
 
-describe('a change over the admin socket', () => {
+describe('a mutation over the admin socket', () => {
   it('is resent with the same idempotency key if its response is lost', { timeout: 30_000 }, async () => {
-    const { result, keys } = await change([lose, succeed], 60_000);
+    const { result, keys } = await sendMutation([lose, succeed], 60_000);
     expect(result).toBe('new password');
     expect(keys).toEqual([expect.any(String), keys[0]]);
   });
 
   it('is reported as unknown if no response arrives in time', async () => {
-    expect((await change([lose], 0)).result).toMatchObject({ code: 'OUTCOME_UNKNOWN' });
+    expect((await sendMutation([lose], 0)).result).toMatchObject({ code: 'OUTCOME_UNKNOWN' });
   });
 
   it('fails immediately if the daemon is not running', async () => {
-    expect((await change([], 60_000)).result).toMatchObject({ code: 'DAEMON_UNREACHABLE' });
+    expect((await sendMutation([], 60_000)).result).toMatchObject({ code: 'DAEMON_UNREACHABLE' });
   });
 
   it('is sent without an idempotency key to a replica that lacks the cluster key', async () => {
-    expect(await change([rejectKey, succeed], 60_000)).toEqual({
+    expect(await sendMutation([rejectKey, succeed], 60_000)).toEqual({
       result: 'new password',
       keys: [expect.any(String), undefined],
     });

@@ -1,10 +1,10 @@
-/** Questions to the daemon on this host over its admin socket, as the local administrator. */
+/** Calls the API of the daemon on this host over its admin socket, as the local administrator. */
 
-import type { Question as Call } from '@quorate/client/exchange';
+import type { ApiRequest as Call } from '@quorate/client/exchange';
 import { createIdempotencyKey } from '@quorate/client/idempotency-key';
 import { platformPorts } from '@quorate/client/ports';
 import {
-  isOutcomeUnknown,
+  isMaybeAppliedError,
   markIfUnknown,
   mayHaveApplied,
   type OutcomeCheck,
@@ -17,7 +17,7 @@ import { requestJson } from '@quorate/kit/http-json';
 import { CHECK_OUTCOME_MS, checkingNotice, toOutcomeUnknown } from '@quorate/kit/terminal/unknown-outcome';
 import { z } from 'zod';
 import { resolvePaths } from '../config/paths';
-import { type ConfigOptions, loadFrom } from './options';
+import { type ConfigOptions, loadConfigFromOptions } from './options';
 
 /** Hashing a password and waiting for an election are the slowest parts. */
 const TIMEOUT_MS = 30_000;
@@ -25,21 +25,21 @@ const TIMEOUT_MS = 30_000;
 const ErrorBodySchema = z.object({ error: z.object({ data: z.object({ problem: ProblemSchema }) }) });
 const ResultBodySchema = z.object({ result: z.object({ data: z.unknown() }) });
 
-type Question<S extends z.ZodType> = {
+type LocalRequest<S extends z.ZodType> = {
   readonly kind: 'query' | 'mutation';
   readonly procedure: string;
   readonly input: unknown;
-  readonly answer: S;
+  readonly schema: S;
 };
-export type AskLocal = <S extends z.ZodType>(question: Question<S>) => Promise<z.output<S>>;
+export type LocalApi = <S extends z.ZodType>(request: LocalRequest<S>) => Promise<z.output<S>>;
 
 /**
  * Returns a function that calls the daemon that these options configure.
  *
  * @throws AppError `CONFIG_INVALID`. The returned function throws as `createLocalApi` describes.
  */
-export const openLocalApi = async (options: ConfigOptions): Promise<AskLocal> => {
-  const socketPath = resolvePaths((await loadFrom(options)).config).adminSocket;
+export const openLocalApi = async (options: ConfigOptions): Promise<LocalApi> => {
+  const socketPath = resolvePaths((await loadConfigFromOptions(options)).config).adminSocket;
   return createLocalApi(socketPath, {
     forMs: CHECK_OUTCOME_MS,
     onStart: ({ message }) => void process.stderr.write(checkingNotice(message)),
@@ -51,13 +51,13 @@ export const openLocalApi = async (options: ConfigOptions): Promise<AskLocal> =>
  * idempotency key. The function throws the daemon's error, `DAEMON_UNREACHABLE` or `OUTCOME_UNKNOWN`.
  */
 export const createLocalApi =
-  (socketPath: string, check: OutcomeCheck): AskLocal =>
-  async ({ kind, procedure: path, input, answer }) => {
-    if (kind === 'query') return answer.parse(await exchange(socketPath, { kind, path, input, key: null }));
+  (socketPath: string, check: OutcomeCheck): LocalApi =>
+  async ({ kind, procedure: path, input, schema }) => {
+    if (kind === 'query') return schema.parse(await exchange(socketPath, { kind, path, input, key: null }));
     try {
-      return answer.parse(await sendChange(socketPath, { kind, path, input, key: createIdempotencyKey() }, check));
+      return schema.parse(await sendChange(socketPath, { kind, path, input, key: createIdempotencyKey() }, check));
     } catch (error) {
-      throw isOutcomeUnknown(error) ? toOutcomeUnknown(toAppError(error)) : error;
+      throw isMaybeAppliedError(error) ? toOutcomeUnknown(toAppError(error)) : error;
     }
   };
 
@@ -74,8 +74,9 @@ const sendChange = async (socketPath: string, call: Call, check: OutcomeCheck): 
       signal: new AbortController().signal,
     });
   } catch (error) {
-    if (!isAppError(error, 'CA_KEY_MISSING') || isOutcomeUnknown(error)) throw error;
-    // A replica without the cluster key rejects idempotency keys, but root must still be able to reset a password there.
+    if (!isAppError(error, 'CA_KEY_MISSING') || isMaybeAppliedError(error)) throw error;
+    // A replica without the cluster key rejects idempotency keys, but root must still be able to reset a password
+    // there.
     return send({ ...call, key: null }, false);
   }
 };
@@ -92,16 +93,16 @@ const exchange = async (socketPath: string, { kind, path, input, key }: Call): P
   });
   const result = ResultBodySchema.safeParse(response.json);
   if (response.status === 200 && result.success) return result.data.result.data;
-  throw refusalIn(response.json, response.status);
+  throw parseErrorResponse(response.json, response.status);
 };
 
-const refusalIn = (body: unknown, status: number): AppError => {
+const parseErrorResponse = (body: unknown, status: number): AppError => {
   const parsed = ErrorBodySchema.safeParse(body);
-  return refusalFrom(parsed.success ? parsed.data.error.data.problem : null, status);
+  return problemToError(parsed.success ? parsed.data.error.data.problem : null, status);
 };
 
-/** A problem document as the error that it tells of. */
-export const refusalFrom = (problem: unknown, status: number): AppError => {
+/** Converts a problem document from the daemon to an `AppError`. An invalid document yields `DAEMON_UNREACHABLE`. */
+export const problemToError = (problem: unknown, status: number): AppError => {
   const parsed = ProblemSchema.safeParse(problem);
   if (!parsed.success)
     return new AppError('DAEMON_UNREACHABLE', {

@@ -1,3 +1,5 @@
+// Reads the state of the daemon on this host and restarts it, through admin socket endpoints that work without etcd.
+
 import { requestJson } from '@quorate/kit/http-json';
 import { z } from 'zod';
 
@@ -11,7 +13,7 @@ const LocalStateSchema = z.object({
 });
 export type LocalDaemonState = z.infer<typeof LocalStateSchema>;
 
-/** What the daemon on this host says of itself; null when none answers on the admin socket. */
+/** Returns the daemon's startup state, or null if no daemon responds on the admin socket. */
 export const readLocalState = async (socketPath: string): Promise<LocalDaemonState | null> => {
   const response = await requestJson({
     method: 'GET',
@@ -23,7 +25,10 @@ export const readLocalState = async (socketPath: string): Promise<LocalDaemonSta
   return parsed.success ? parsed.data : null;
 };
 
-/** Asks the daemon to start over with the configuration as it is now. Throws DAEMON_UNREACHABLE. */
+/**
+ * Asks the daemon to reload its configuration and restart.
+ * @throws AppError `DAEMON_UNREACHABLE`.
+ */
 export const restartLocalDaemon = async (socketPath: string): Promise<void> => {
   await requestJson({ method: 'POST', url: 'http://localhost/local/restart', socketPath, timeoutMs: 5_000 });
 };

@@ -1,15 +1,18 @@
-/** `quorated node enable`: prepares this host to run VMs. Every step checks first whether it is needed, so the command can be repeated. */
+/**
+ * `quorated node enable` prepares this host to run VMs. Every step first checks whether it is needed, so the command
+ * can be repeated.
+ */
 import { existsSync } from 'node:fs';
 import { access, chown, constants, mkdir, realpath, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { clearAgentStatus, readAgentStatus, waitForAgentConnection } from '@quorate/agent/agent-status';
-import { readJoined } from '@quorate/agent/own-membership';
-import { agentDirOf } from '@quorate/agent/run-agent';
+import { readNodeIdentity } from '@quorate/agent/node-membership';
+import { getAgentDir } from '@quorate/agent/run-agent';
 import { ClusterStatusSchema } from '@quorate/core/api/cluster';
-import { SafetySchema } from '@quorate/core/api/duties';
+import { SafetySchema } from '@quorate/core/api/member-operations';
 import { ListNodesOutputSchema, type Node } from '@quorate/core/api/nodes';
-import { restartingNow } from '@quorate/core/cluster/safety';
+import { findRestartingOperations } from '@quorate/core/cluster/safety';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { AGENT_UNIT, restartUnit, unitState } from '@quorate/host/systemd';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
@@ -17,26 +20,27 @@ import { readEnvironment } from '@quorate/kit/environment';
 import { enableNodeInConfig } from '../config/enable-node-in-config';
 import { resolvePaths } from '../config/paths';
 import { ensureQemu } from './install-qemu';
-import { type AskLocal, openLocalApi } from './local-api';
+import { type LocalApi, openLocalApi } from './local-api';
 import { readLocalState } from './local-daemon';
-import { type ConfigOptions, configPathOf, loadFrom } from './options';
+import { type ConfigOptions, getConfigPath, loadConfigFromOptions } from './options';
 
 const POLL_MS = 500;
 /** Long enough for the other replicas to restart first when the command runs on all hosts at once. */
 const SAFE_RESTART_TIMEOUT_MS = 60_000;
 const READY_TIMEOUT_MS = 180_000;
 
-const say = (line: string): void => void process.stdout.write(`${line}\n`);
+const print = (line: string): void => void process.stdout.write(`${line}\n`);
 
 /**
- * Installs QEMU, sets `node.enabled`, restarts the replica or the agent if necessary, and waits until the node is ready.
- *
- * @throws AppError `FILE_PERMISSION_DENIED`, `CONFIG_INVALID`, `QEMU_MISSING`, `NOT_SAFE`, `TIMEOUT` or `NODE_UNREACHABLE`.
+ * Installs QEMU, sets `node.enabled`, restarts the replica or the agent if necessary, and waits until the node is
+ * ready.
+ * @throws AppError `FILE_PERMISSION_DENIED`, `CONFIG_INVALID`, `QEMU_MISSING`, `NOT_SAFE`, `TIMEOUT` or
+ *   `NODE_UNREACHABLE`.
  */
 export const enableNode = async (options: ConfigOptions): Promise<void> => {
-  const configPath = configPathOf(options);
+  const configPath = getConfigPath(options);
   await requireWritable(configPath);
-  const { config, sources } = await loadFrom(options);
+  const { config, sources } = await loadConfigFromOptions(options);
   const source = sources['node.enabled'];
   if (source?.from === 'environment' && !config.node.enabled)
     throw new AppError('CONFIG_INVALID', {
@@ -48,12 +52,12 @@ export const enableNode = async (options: ConfigOptions): Promise<void> => {
     isRoot: process.getuid?.() === 0,
     write: (text) => process.stdout.write(text),
   });
-  say(`QEMU ${qemuVersion} is installed`);
+  print(`QEMU ${qemuVersion} is installed`);
 
   const { dataDir, adminSocket } = resolvePaths(config);
   const isReplica = existsSync(join(dataDir, 'identity.json'));
-  const agent = isReplica ? null : await readJoined(agentDirOf(dataDir));
-  if (agent !== null) return enableAgent(agentDirOf(dataDir), agent.name);
+  const agent = isReplica ? null : await readNodeIdentity(getAgentDir(dataDir));
+  if (agent !== null) return enableAgent(getAgentDir(dataDir), agent.name);
 
   await saveSetting(configPath);
   if ((await readLocalState(adminSocket)) !== null || (await isDefaultServiceActive(options)))
@@ -62,7 +66,7 @@ export const enableNode = async (options: ConfigOptions): Promise<void> => {
   const next = isReplica
     ? '"sudo systemctl start quorated"'
     : '"sudo systemctl start quorated" (new cluster) or "sudo quorated join" (existing cluster)';
-  say(`quorated is not running. This host becomes a node when you run ${next}.`);
+  print(`quorated is not running. This host becomes a node when you run ${next}.`);
 };
 
 /** A daemon that systemd is still starting, or that is overloaded, may not answer on its socket yet. */
@@ -89,7 +93,7 @@ const requireWritable = async (configPath: string): Promise<void> => {
 const saveSetting = async (configPath: string): Promise<void> => {
   const text = await readFileIfExists(configPath);
   const edited = enableNodeInConfig(text ?? '', configPath);
-  if (edited === text) return say(`node.enabled is already true in ${configPath}`);
+  if (edited === text) return print(`node.enabled is already true in ${configPath}`);
   if (text === null) {
     await mkdir(dirname(configPath), { recursive: true });
     await writeFileAtomic(configPath, edited);
@@ -99,7 +103,7 @@ const saveSetting = async (configPath: string): Promise<void> => {
     await writeFileAtomic(file, edited, { mode: mode & 0o777 });
     if (process.getuid?.() === 0) await chown(file, uid, gid);
   }
-  say(`set node.enabled: true in ${configPath}`);
+  print(`set node.enabled: true in ${configPath}`);
 };
 
 /** A standalone agent is always a node. It only needs a restart to detect a newly installed QEMU. */
@@ -107,9 +111,9 @@ const enableAgent = async (dir: string, name: string): Promise<void> => {
   const unit = await unitState({ unit: AGENT_UNIT });
   const hasDetectedQemu = ((await readAgentStatus(dir))?.qemuVersion ?? null) !== null;
   if (unit === 'absent' && !hasDetectedQemu)
-    return say('Restart "quorated agent" so that it detects QEMU. Running VMs are not affected.');
+    return print('Restart "quorated agent" so that it detects QEMU. Running VMs are not affected.');
   if (unit === 'inactive' || !hasDetectedQemu) {
-    say(`restarting ${AGENT_UNIT}; running VMs are not affected`);
+    print(`restarting ${AGENT_UNIT}; running VMs are not affected`);
     await clearAgentStatus(dir);
     await restartUnit({ unit: AGENT_UNIT });
   }
@@ -118,31 +122,31 @@ const enableAgent = async (dir: string, name: string): Promise<void> => {
       message: `QEMU is installed, but it is not on the PATH of ${AGENT_UNIT}`,
       hint: 'Link qemu-system-x86_64 and qemu-img into /usr/local/bin, then run this command again.',
     });
-  say(`node ${name} is ready`);
+  print(`node ${name} is ready`);
 };
 
-const enableReplica = async (ask: AskLocal): Promise<void> => {
-  const { name } = (await retry(() => readStatus(ask), { timeoutMs: SAFE_RESTART_TIMEOUT_MS })).servedBy;
-  let node = await findReadyNode(ask, name).catch(() => null);
+const enableReplica = async (callApi: LocalApi): Promise<void> => {
+  const { name } = (await retry(() => readStatus(callApi), { timeoutMs: SAFE_RESTART_TIMEOUT_MS })).servedBy;
+  let node = await findReadyNode(callApi, name).catch(() => null);
   if (node === null) {
-    await restartWhenSafe(ask);
-    say(`waiting for node ${name} to become ready`);
-    node = await retry(() => findReadyNode(ask, name), { timeoutMs: READY_TIMEOUT_MS });
+    await restartWhenSafe(callApi);
+    print(`waiting for node ${name} to become ready`);
+    node = await retry(() => findReadyNode(callApi, name), { timeoutMs: READY_TIMEOUT_MS });
   }
   const speed = node.accel === 'kvm' ? 'with KVM' : 'without KVM, so VMs are emulated and slow';
   if (node.state === 'maintenance')
-    say(`node ${name} is enabled but in maintenance mode. To place VMs on it, run "quorate node uncordon ${name}".`);
+    print(`node ${name} is enabled but in maintenance mode. To place VMs on it, run "quorate node uncordon ${name}".`);
   else if (node.state === 'cordoned')
-    say(`node ${name} is enabled but cordoned. To place VMs on it, run "quorate node uncordon ${name}".`);
-  else say(`node ${name} is ready (${speed})`);
+    print(`node ${name} is enabled but cordoned. To place VMs on it, run "quorate node uncordon ${name}".`);
+  else print(`node ${name} is ready (${speed})`);
 };
 
-const readStatus = (ask: AskLocal) =>
-  ask({ kind: 'query', procedure: 'cluster.status', input: {}, answer: ClusterStatusSchema });
+const readStatus = (callApi: LocalApi) =>
+  callApi({ kind: 'query', procedure: 'cluster.status', input: {}, schema: ClusterStatusSchema });
 
-const findReadyNode = async (ask: AskLocal, name: string): Promise<Node> => {
-  const { nodes } = await ask({ kind: 'query', procedure: 'nodes.list', input: {}, answer: ListNodesOutputSchema });
-  const node = nodes.find((one) => one.name === name && one.isReplica);
+const findReadyNode = async (callApi: LocalApi, name: string): Promise<Node> => {
+  const { nodes } = await callApi({ kind: 'query', procedure: 'nodes.list', input: {}, schema: ListNodesOutputSchema });
+  const node = nodes.find((candidate) => candidate.name === name && candidate.isReplica);
   // Free memory is requested from the node for each listing, so a stale record cannot pass this check.
   if (node?.isAlive && node.freeMemoryBytes !== null && node.qemuVersion !== null) return node;
   throw new AppError('TIMEOUT', {
@@ -151,26 +155,28 @@ const findReadyNode = async (ask: AskLocal, name: string): Promise<Node> => {
   });
 };
 
-const restartWhenSafe = async (ask: AskLocal): Promise<void> => {
+const restartWhenSafe = async (callApi: LocalApi): Promise<void> => {
   const restart = async (): Promise<void> => {
-    const { servedBy, healthChecks } = await readStatus(ask);
+    const { servedBy, healthChecks } = await readStatus(callApi);
     const id = servedBy.memberId;
-    const { isSafe, before } = await ask({
+    const { isSafe, before } = await callApi({
       kind: 'query',
       procedure: 'cluster.rebootSafe',
       input: { id },
-      answer: SafetySchema,
+      schema: SafetySchema,
     });
     // A cluster of one or two voters needs every voter, so waiting would never make the restart safe.
     const needsEveryVoter = before.needed === before.voters && before.reachable === before.voters;
-    const force = !isSafe && needsEveryVoter && restartingNow(healthChecks).length === 0;
-    await ask({ kind: 'mutation', procedure: 'cluster.restartMember', input: { id, force }, answer: SafetySchema });
-    say(`restarting ${servedBy.name}${force ? '; with fewer than three voters, writes pause for a few seconds' : ''}`);
+    const force = !isSafe && needsEveryVoter && findRestartingOperations(healthChecks).length === 0;
+    await callApi({ kind: 'mutation', procedure: 'cluster.restartMember', input: { id, force }, schema: SafetySchema });
+    print(
+      `restarting ${servedBy.name}${force ? '; with fewer than three voters, writes pause for a few seconds' : ''}`,
+    );
   };
   try {
     await retry(restart, {
       timeoutMs: SAFE_RESTART_TIMEOUT_MS,
-      onFirstFailure: ({ message }) => say(`waiting until a restart is safe: ${message}`),
+      onFirstFailure: ({ message }) => print(`waiting until a restart is safe: ${message}`),
     });
   } catch (error) {
     if (!isAppError(error, 'NOT_SAFE')) throw error;

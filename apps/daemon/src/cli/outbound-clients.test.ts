@@ -1,4 +1,7 @@
-/** Proxies and private CAs for every outbound client, in a bundled program with its own environment. */
+/**
+ * Tests proxy and private CA support in every outbound client. The clients run in a bundled child process, so that each
+ * test can set its own environment variables.
+ */
 
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
@@ -111,12 +114,12 @@ const runClients = async (
   expect(stdout + stderr).not.toContain(PASSWORD);
   return JSON.parse(stdout);
 };
-const trusting = () => ({ NODE_EXTRA_CA_CERTS: join(directory, 'ca.pem') });
+const extraCaEnv = () => ({ NODE_EXTRA_CA_CERTS: join(directory, 'ca.pem') });
 const proxyUrl = (credentials = `ada:${PASSWORD}`): string => proxy.origin.replace('//', `//${credentials}@`);
 
 describe('a private CA', { timeout: TIMEOUT_MS }, () => {
   it('is trusted by every client through NODE_EXTRA_CA_CERTS', async () => {
-    expect(await runClients('127.0.0.1', trusting())).toEqual(ALL_OK);
+    expect(await runClients('127.0.0.1', extraCaEnv())).toEqual(ALL_OK);
   });
 
   it('is rejected otherwise, with an error that names the setting', async () => {
@@ -135,10 +138,10 @@ describe('a private CA', { timeout: TIMEOUT_MS }, () => {
 
 describe('a proxy', { timeout: TIMEOUT_MS }, () => {
   it.each(['external.test', '192.0.2.1'])(
-    'carries the HTTP clients to %s, but not mail or internal requests',
+    'is used by the HTTP clients for %s, but not for mail or internal requests',
     async (host) => {
       const env = {
-        ...trusting(),
+        ...extraCaEnv(),
         https_proxy: proxyUrl(),
         http_proxy: proxyUrl(),
         NODE_USE_ENV_PROXY: '1',
@@ -152,7 +155,7 @@ describe('a proxy', { timeout: TIMEOUT_MS }, () => {
   );
 
   it.each(['other.test', '192.0.2.2'])('does not weaken the check that the certificate is for %s', async (host) => {
-    const results = await runClients(host, { ...trusting(), HTTPS_PROXY: proxyUrl() });
+    const results = await runClients(host, { ...extraCaEnv(), HTTPS_PROXY: proxyUrl() });
     for (const name of HTTP_CLIENTS)
       expect(results[name], name).toContain('its TLS certificate does not match the host name');
   });
@@ -160,12 +163,12 @@ describe('a proxy', { timeout: TIMEOUT_MS }, () => {
   it('can have an https URL', async () => {
     const url = `https://ada:${PASSWORD}@127.0.0.1:${ports.tlsProxy}`;
     const web = `http://external.test:${ports.internal}/`;
-    const results = await runClients('external.test', { ...trusting(), HTTPS_PROXY: url, HTTP_PROXY: url }, { web });
+    const results = await runClients('external.test', { ...extraCaEnv(), HTTPS_PROXY: url, HTTP_PROXY: url }, { web });
     expect(results).toMatchObject({ webhook: 'ok', image: 'ok', alert: 'ok', s3: 'ok' });
   });
 
   it('is named with its variable if it rejects the credentials', async () => {
-    const results = await runClients('external.test', { ...trusting(), HTTPS_PROXY: proxyUrl(`eve:${PASSWORD}`) });
+    const results = await runClients('external.test', { ...extraCaEnv(), HTTPS_PROXY: proxyUrl(`eve:${PASSWORD}`) });
     for (const name of HTTP_CLIENTS)
       expect(results[name], name).toContain(
         `the proxy ${proxy.origin} (HTTPS_PROXY) rejected the credentials (status 407)`,

@@ -2,13 +2,13 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
-import { errorRow } from '@quorate/core/errors/codes';
+import { getErrorDefinition } from '@quorate/core/errors/codes';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { clearLastError, readLastError, writeLastError } from './last-error';
 import { describeError, runCommand } from './print-error';
 
-describe('an error on the terminal', () => {
-  it('says what, why and how to fix it', () => {
+describe('describeError', () => {
+  it('prints the message, its causes and the hint', () => {
     const cause = new Error('connection refused', { cause: new Error('127.0.0.1:2379') });
     expect(
       describeError(new AppError('ETCD_UNAVAILABLE', { message: 'etcd does not answer', hint: 'Start it.', cause })),
@@ -17,7 +17,7 @@ describe('an error on the terminal', () => {
     );
   });
 
-  it('shows the last lines of etcd where there are any, eight at most', () => {
+  it("prints at most the last eight lines of etcd's log", () => {
     const lastLines = Array.from({ length: 12 }, (_, index) => `line ${index}`);
     const text = describeError(new AppError('ETCD_START_FAILED', { message: 'etcd ended', data: { lastLines } }));
     expect(text).not.toContain('line 3\n');
@@ -25,7 +25,7 @@ describe('an error on the terminal', () => {
     expect(text).toContain('  etcd: line 11\n');
   });
 
-  it('keeps the inside of a defect to itself: that goes to the log', () => {
+  it('hides the cause of an internal error', () => {
     expect(
       describeError(
         new AppError('INTERNAL', { message: 'an unexpected internal error occurred', cause: new Error('a secret') }),
@@ -34,7 +34,7 @@ describe('an error on the terminal', () => {
   });
 });
 
-describe('a command', () => {
+describe('runCommand', () => {
   let printed = '';
   beforeEach(() => {
     printed = '';
@@ -48,19 +48,19 @@ describe('a command', () => {
     process.exitCode = undefined;
   });
 
-  it('that fails prints its error once and exits with the status of the error table', async () => {
+  it('prints an error once and sets the exit status of its code', async () => {
     await runCommand(() => Promise.reject(new AppError('CONFIG_INVALID', { message: 'a key is wrong' })));
     expect(printed).toMatch(/^error CONFIG_INVALID: a key is wrong\n/);
-    expect(process.exitCode).toBe(errorRow('CONFIG_INVALID').exit);
+    expect(process.exitCode).toBe(getErrorDefinition('CONFIG_INVALID').exit);
   });
 
-  it('that throws what nobody expected is a defect, with the status of one', async () => {
+  it('reports an unexpected exception as INTERNAL', async () => {
     await runCommand(() => Promise.reject(new TypeError('undefined is not a function')));
     expect(printed).toMatch(/^error INTERNAL/);
-    expect(process.exitCode).toBe(errorRow('INTERNAL').exit);
+    expect(process.exitCode).toBe(getErrorDefinition('INTERNAL').exit);
   });
 
-  it('that may not use a file says so, naming the file, and is no defect', async () => {
+  it('reports a file permission error with the path', async () => {
     const denied = Object.assign(new Error("EACCES: permission denied, mkdir '/var/lib/quorate'"), {
       code: 'EACCES',
       path: '/var/lib/quorate',
@@ -70,20 +70,20 @@ describe('a command', () => {
     expect(process.exitCode).toBe(73);
   });
 
-  it('that succeeds prints nothing and leaves the exit status alone', async () => {
+  it('prints nothing and leaves the exit status unset on success', async () => {
     await runCommand(async () => undefined);
     expect([printed, process.exitCode]).toEqual(['', undefined]);
   });
 });
 
-describe('the last error of the daemon', () => {
+describe('last-error.json', () => {
   let dataDir: string;
   beforeEach(async () => {
     dataDir = await mkdtemp(join(tmpdir(), 'quorate-last-error-'));
   });
   afterEach(() => rm(dataDir, { recursive: true, force: true }));
 
-  it('is there for commands that waited for it, until it is cleared', async () => {
+  it('stores the error until it is cleared', async () => {
     expect(await readLastError(dataDir)).toBeNull();
     await writeLastError(dataDir, new AppError('JOIN_ROLLED_BACK', { message: 'evicted', hint: 'Join again.' }));
     expect(await readLastError(dataDir)).toEqual({
@@ -97,13 +97,13 @@ describe('the last error of the daemon', () => {
     expect(await readLastError(dataDir)).toBeNull();
   });
 
-  it('never fails the failure that it tells of', async () => {
+  it('does not throw if the file cannot be written', async () => {
     await expect(
       writeLastError(join(dataDir, 'gone'), new AppError('INTERNAL', { message: 'x' })),
     ).resolves.toBeUndefined();
   });
 
-  it('is none when the file holds something else', async () => {
+  it('reads as null if the file is invalid', async () => {
     await writeFile(join(dataDir, 'last-error.json'), '{"code":7}');
     expect(await readLastError(dataDir)).toBeNull();
     await writeFile(join(dataDir, 'last-error.json'), '{"co');

@@ -1,12 +1,12 @@
-/** The command line of `quorated`. */
+/** Defines the command line of `quorated`, and implements the small commands. Larger commands have their own files. */
 
 import { resolve } from 'node:path';
 import {
+  type AddressHint,
+  AddressHintSchema,
   FindReplicasOutputSchema,
   type FoundReplica,
-  type GivenPlace,
-  GivenPlaceSchema,
-} from '@quorate/core/cluster/whereabouts';
+} from '@quorate/core/cluster/replica-addresses';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
 import { QUORATE_VERSION } from '@quorate/core/version';
@@ -22,30 +22,30 @@ import type { ReleaseOutcome } from '../main/release-address';
 import type { AgentOptions } from './agent';
 import { backupVerifyCommand } from './backup-verify';
 import { caCommand } from './ca';
-import { checkPlaces } from './check-places';
+import { checkConfiguredPaths } from './check-paths';
 import { initCommand } from './init';
 import { installCommand } from './install';
-import { untilInterrupted } from './interrupt';
+import { withInterruptSignal } from './interrupt';
 import { joinCommand } from './join';
-import { type KeyOption, keysOf, withKeyOption } from './key-option';
-import { refusalFrom } from './local-api';
-import { type ConfigOptions, configPathOf, loadFrom, withConfigOptions } from './options';
+import { type KeyOption, loadSnapshotKeys, withKeyOption } from './key-option';
+import { problemToError } from './local-api';
+import { type ConfigOptions, getConfigPath, loadConfigFromOptions, withConfigOptions } from './options';
 import { runCommand } from './print-error';
 import { recoverCommand } from './recover';
 import { recoveryKitCommand } from './recovery-kit';
 import { restoreCommand } from './restore';
-import { withClusterRestore } from './restore-undo';
+import { withRestoreSubcommands } from './restore-undo';
 import { uninstallCommand } from './uninstall';
 import { userCommand } from './user';
 
-/** The tree of commands. */
+/** Creates the tree of commands. */
 export const createProgram = (): Command => {
   const program = new Command('quorated')
     .description(
       'Run and administer a Quorate replica or node on this host. Quorate is a self-hosted, highly available control plane for VMs and background jobs.',
     )
     .version(QUORATE_VERSION, '-V, --version')
-    // "restore" has options and commands below it, which have some of the same.
+    // `restore` and its subcommands have options with the same names, so options must be positional.
     .enablePositionalOptions()
     .addHelpText(
       'after',
@@ -67,7 +67,7 @@ Examples:
   program.addCommand(configCommand());
   program.addCommand(addressCommand());
   program.addCommand(backupCommand());
-  program.addCommand(withClusterRestore(restoreCommand()));
+  program.addCommand(withRestoreSubcommands(restoreCommand()));
   program.addCommand(recoverCommand());
   program.addCommand(recoveryKitCommand());
   program.addCommand(installCommand());
@@ -81,7 +81,7 @@ Examples:
   return program;
 };
 
-/** What only the daemon needs. The other commands would spend half of their time on evaluating it. */
+/** Loads the daemon's code on demand. Evaluating it would double the run time of the other commands. */
 const loadDaemon = (): Promise<typeof import('./serve')> => import('./serve');
 
 const serveCommand = (): Command =>
@@ -126,11 +126,16 @@ const backupCommand = (): Command =>
     .addCommand(backupVerifyCommand())
     .addCommand(backupDecodeCommand());
 
-/** Runs the command that the arguments name; what cannot be parsed is told like every other error, with its code, remedy and exit status. Never throws. */
+/**
+ * Runs the command in `args`. A usage error is printed like any other error, with a code, a hint and an exit status.
+ * Never throws.
+ */
 export const runProgram = async (args: readonly string[]): Promise<void> => {
   const program = createProgram();
-  // Help that nobody asked for (no command at all) still goes out; the line of an error does not, it is printed below.
-  for (const one of allOf(program)) one.exitOverride().configureOutput({ outputError: () => undefined });
+  // Suppress commander's own error line, because the error is printed below. The help for a missing subcommand is still
+  // printed.
+  for (const command of flattenCommands(program))
+    command.exitOverride().configureOutput({ outputError: () => undefined });
   await runCommand(async () => {
     try {
       await program.parseAsync(args, { from: 'user' });
@@ -139,17 +144,20 @@ export const runProgram = async (args: readonly string[]): Promise<void> => {
       if (thrown.exitCode === 0) return;
       const message =
         thrown.code === 'commander.help' ? 'a subcommand is required' : thrown.message.replace(/^error: /, '');
-      // biome-ignore lint/style/useErrorCause: commander's error says the same words once more.
+      // biome-ignore lint/style/useErrorCause: the cause would print the same message twice.
       throw new AppError('INVALID_INPUT', { message, hint: 'Use --help to list the available commands and options.' });
     }
   });
 };
 
-const allOf = (command: Command): readonly Command[] => [command, ...command.commands.flatMap(allOf)];
+const flattenCommands = (command: Command): readonly Command[] => [
+  command,
+  ...command.commands.flatMap(flattenCommands),
+];
 
 type DecodeOptions = KeyOption & { readonly to: string; readonly json?: boolean };
 
-/** `quorated backup decode`: from what lies in the directory of backups to what etcd's own tools read. */
+/** Defines `quorated backup decode`, which converts a cluster backup to a snapshot that etcd's tools can read. */
 const backupDecodeCommand = (): Command =>
   withKeyOption(
     new Command('decode')
@@ -173,8 +181,8 @@ Examples:
 
 const decode = async (file: string, options: DecodeOptions): Promise<void> => {
   const to = resolve(options.to);
-  const keys = await keysOf(options);
-  const { sizeBytes, sha256 } = await untilInterrupted((signal) =>
+  const keys = await loadSnapshotKeys(options);
+  const { sizeBytes, sha256 } = await withInterruptSignal((signal) =>
     decodeSnapshotFile({ keys, freeBytes }, { file, to }, signal),
   );
   process.stdout.write(
@@ -193,24 +201,24 @@ const configCommand = (): Command => {
       ),
     )
       .option('--json', 'print the result as JSON')
-      .action((options: ConfigOptions & { json?: boolean }) => runCommand(() => check(options))),
+      .action((options: ConfigOptions & { json?: boolean }) => runCommand(() => checkConfig(options))),
   );
   command.addCommand(
     withConfigOptions(
       new Command('show').description('Print the effective configuration, including defaults. Secrets are redacted.'),
     )
       .option('--json', 'print the result as JSON')
-      .action((options: ConfigOptions & { json?: boolean }) => runCommand(() => show(options))),
+      .action((options: ConfigOptions & { json?: boolean }) => runCommand(() => showConfig(options))),
   );
   return command;
 };
 
-const check = async (options: ConfigOptions & { json?: boolean }): Promise<void> => {
+const checkConfig = async (options: ConfigOptions & { json?: boolean }): Promise<void> => {
   let file: string | null = null;
   try {
-    const loaded = await loadFrom(options);
+    const loaded = await loadConfigFromOptions(options);
     for (const warning of loaded.warnings) process.stderr.write(`warning: ${warning}\n`);
-    await checkPlaces(loaded);
+    await checkConfiguredPaths(loaded);
     file = loaded.file;
   } catch (error) {
     if (options.json && isAppError(error)) {
@@ -223,21 +231,21 @@ const check = async (options: ConfigOptions & { json?: boolean }): Promise<void>
     options.json
       ? `${JSON.stringify({ ok: true, problems: [], dropIn: null })}\n`
       : file === null
-        ? `${configPathOf(options)} does not exist; the default configuration is valid\n`
+        ? `${getConfigPath(options)} does not exist; the default configuration is valid\n`
         : `${file} is valid\n`,
   );
 };
 
-const show = async (options: ConfigOptions & { json?: boolean }): Promise<void> => {
-  const { config } = await loadFrom(options);
-  const shown = redactConfig(config);
-  process.stdout.write(options.json ? `${JSON.stringify(shown)}\n` : stringify(shown));
+const showConfig = async (options: ConfigOptions & { json?: boolean }): Promise<void> => {
+  const { config } = await loadConfigFromOptions(options);
+  const redacted = redactConfig(config);
+  process.stdout.write(options.json ? `${JSON.stringify(redacted)}\n` : stringify(redacted));
 };
 
-/** Replicas that do not answer are given up within seconds. */
-const TIMEOUT_MS = 15_000;
+/** The daemon gives up on unresponsive replicas within a few seconds. */
+const SET_ADDRESSES_TIMEOUT_MS = 15_000;
 
-/** `quorated address`: for a cluster whose replicas have moved and do not find each other. */
+/** Defines `quorated address`, which reconnects replicas after their addresses changed, and releases the virtual IP. */
 const addressCommand = (): Command => {
   const command = new Command('address').description(
     'Update replica addresses after all IP addresses have changed, or release the virtual IP.',
@@ -251,8 +259,8 @@ const addressCommand = (): Command => {
       .argument('<name=address...>', 'replica name and its new IP address, hostname or URL')
       .option('--json', 'print the result as JSON')
       .addHelpText('after', '\nExample:\n  sudo quorated address set quorate-1=10.78.0.12 quorate-2=10.78.0.13')
-      .action((places: string[], options: ConfigOptions & { readonly json?: boolean }) =>
-        runCommand(() => set(places, options)),
+      .action((assignments: string[], options: ConfigOptions & { readonly json?: boolean }) =>
+        runCommand(() => setAddresses(assignments, options)),
       ),
   );
   command.addCommand(
@@ -260,7 +268,7 @@ const addressCommand = (): Command => {
       new Command('release').description(
         'Remove the virtual IP from this host after quorated has crashed, so that another replica can take it over immediately. The systemd unit runs this automatically.',
       ),
-    ).action((options: ConfigOptions) => runCommand(() => release(options))),
+    ).action((options: ConfigOptions) => runCommand(() => releaseVirtualIp(options))),
   );
   return command;
 };
@@ -271,8 +279,8 @@ const RELEASE_MESSAGES: Readonly<Record<ReleaseOutcome, string>> = {
   'not-notified': 'no other replica could be notified, so failover takes up to six seconds',
 };
 
-const release = async (options: ConfigOptions): Promise<void> => {
-  const { config } = await loadFrom(options);
+const releaseVirtualIp = async (options: ConfigOptions): Promise<void> => {
+  const { config } = await loadConfigFromOptions(options);
   if (config.virtual_ip === undefined) return;
   const { releaseAddress } = await import('../main/release-address');
   const outcome = await releaseAddress({
@@ -283,20 +291,25 @@ const release = async (options: ConfigOptions): Promise<void> => {
   process.stdout.write(`released the virtual IP; ${RELEASE_MESSAGES[outcome]}\n`);
 };
 
-const set = async (places: readonly string[], options: ConfigOptions & { readonly json?: boolean }): Promise<void> => {
-  const replicas = places.map(parsePlace);
-  const socketPath = resolvePaths((await loadFrom(options)).config).adminSocket;
+const setAddresses = async (
+  assignments: readonly string[],
+  options: ConfigOptions & { readonly json?: boolean },
+): Promise<void> => {
+  const replicas = assignments.map(parseAddressHint);
+  const socketPath = resolvePaths((await loadConfigFromOptions(options)).config).adminSocket;
   const response = await requestJson({
     method: 'POST',
     url: 'http://localhost/local/addresses',
     body: { replicas },
     socketPath,
-    timeoutMs: TIMEOUT_MS,
+    timeoutMs: SET_ADDRESSES_TIMEOUT_MS,
   });
-  if (response.status !== 200) throw refusalFrom(response.json, response.status);
+  if (response.status !== 200) throw problemToError(response.json, response.status);
   const found = FindReplicasOutputSchema.parse(response.json).replicas;
   process.stdout.write(
-    options.json ? `${JSON.stringify({ replicas: found })}\n` : found.map((one) => `${describe(one)}\n`).join(''),
+    options.json
+      ? `${JSON.stringify({ replicas: found })}\n`
+      : found.map((replica) => `${formatFoundReplica(replica)}\n`).join(''),
   );
   const missing = found.filter(({ name, foundName }) => foundName !== name);
   if (missing.length > 0)
@@ -306,17 +319,23 @@ const set = async (places: readonly string[], options: ConfigOptions & { readonl
     });
 };
 
-/** Throws INVALID_INPUT. */
-const parsePlace = (text: string): GivenPlace => {
-  const at = text.indexOf('=');
-  const place = GivenPlaceSchema.safeParse({ name: text.slice(0, Math.max(0, at)), address: text.slice(at + 1) });
-  if (at > 0 && place.success) return place.data;
+/**
+ * Parses a `NAME=ADDRESS` argument.
+ * @throws AppError `INVALID_INPUT`.
+ */
+const parseAddressHint = (text: string): AddressHint => {
+  const separator = text.indexOf('=');
+  const hint = AddressHintSchema.safeParse({
+    name: text.slice(0, Math.max(0, separator)),
+    address: text.slice(separator + 1),
+  });
+  if (separator > 0 && hint.success) return hint.data;
   throw new AppError('INVALID_INPUT', {
     message: `invalid argument "${text}": expected NAME=ADDRESS, such as quorate-1=10.78.0.12`,
   });
 };
 
-const describe = ({ name, url, foundName }: FoundReplica): string => {
+const formatFoundReplica = ({ name, url, foundName }: FoundReplica): string => {
   if (foundName === name) return `${name} is reachable at ${url}`;
   return foundName === null
     ? `${name} is not reachable at ${url}`

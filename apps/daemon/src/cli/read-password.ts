@@ -1,11 +1,16 @@
+// Reads passwords and confirmations from standard input or from a terminal prompt.
+
 import { createInterface } from 'node:readline/promises';
 import { Writable } from 'node:stream';
 import { AppError } from '@quorate/core/errors/app-error';
 
-/** Longer than any password. */
+/** The limit on the input that is read, which exceeds the length of any password. */
 const MAX_BYTES = 4_096;
 
-/** The first line of standard input. Throws INVALID_INPUT when there is none. */
+/**
+ * Returns the first line of standard input.
+ * @throws AppError `INVALID_INPUT` if that line is empty.
+ */
 export const readPasswordFromInput = async (): Promise<string> => {
   let text = '';
   for await (const chunk of process.stdin.setEncoding('utf8')) {
@@ -21,23 +26,32 @@ export const readPasswordFromInput = async (): Promise<string> => {
   return line;
 };
 
-/** Asks twice, unseen. Null when nothing was typed. Throws INVALID_INPUT when the two differ, CANCELLED on Ctrl-C. */
-export const askForPassword = async (question: string): Promise<string | null> => {
-  const first = await askUnseen(question);
+/**
+ * Prompts for a password twice, without echo. Returns null if the input is empty.
+ * @throws AppError `INVALID_INPUT` if the two entries differ, or `CANCELLED` on Ctrl-C.
+ */
+export const promptNewPassword = async (question: string): Promise<string | null> => {
+  const first = await promptHidden(question);
   if (first === '') return null;
-  if ((await askUnseen('Retype password: ')) === first) return first;
+  if ((await promptHidden('Retype password: ')) === first) return first;
   throw new AppError('INVALID_INPUT', { message: 'the passwords do not match', hint: 'Run the command again.' });
 };
 
-/** Asks once, unseen. Throws INVALID_INPUT when nothing was typed, CANCELLED on Ctrl-C. */
-export const askOnce = async (question: string): Promise<string> => {
-  const answer = await askUnseen(question);
+/**
+ * Prompts for a secret once, without echo.
+ * @throws AppError `INVALID_INPUT` if the input is empty, or `CANCELLED` on Ctrl-C.
+ */
+export const promptSecret = async (question: string): Promise<string> => {
+  const answer = await promptHidden(question);
   if (answer !== '') return answer;
   throw new AppError('INVALID_INPUT', { message: 'no input was entered, so nothing was changed' });
 };
 
-/** False without a terminal, and for anything but a yes. Throws CANCELLED on Ctrl-C. */
-export const askYesOrNo = async (question: string): Promise<boolean> => {
+/**
+ * Asks a yes-or-no question. Returns false for any other answer than yes, and if there is no terminal.
+ * @throws AppError `CANCELLED` on Ctrl-C.
+ */
+export const promptYesNo = async (question: string): Promise<boolean> => {
   if (process.stdin.isTTY !== true || process.stderr.isTTY !== true) return false;
   const lines = createInterface({ input: process.stdin, output: process.stderr });
   const interrupted = new AbortController();
@@ -53,10 +67,10 @@ export const askYesOrNo = async (question: string): Promise<boolean> => {
   }
 };
 
-const askUnseen = async (question: string): Promise<string> => {
-  const nowhere = new Writable({ write: (_chunk, _encoding, done) => done() });
-  const lines = createInterface({ input: process.stdin, output: nowhere, terminal: true });
-  // Only now, when the terminal has stopped to echo: whoever types ahead of the question must not be shown either.
+const promptHidden = async (question: string): Promise<string> => {
+  const discardOutput = new Writable({ write: (_chunk, _encoding, done) => done() });
+  const lines = createInterface({ input: process.stdin, output: discardOutput, terminal: true });
+  // Print the prompt only after echo is turned off, so that input typed immediately after it is not shown.
   process.stderr.write(question);
   const interrupted = new AbortController();
   lines.once('SIGINT', () =>

@@ -1,4 +1,4 @@
-/** `quorated recover`: when the quorum is lost for good, this host goes on alone. */
+/** `quorated recover` restarts the cluster with this host as its only replica, after the quorum is permanently lost. */
 
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -11,11 +11,17 @@ import { acquireLock } from '@quorate/kit/file-lock';
 import { RECOVERY_PHASE_TEXT } from '@quorate/kit/terminal/phase-text';
 import { Command } from 'commander';
 import { resolvePaths } from '../config/paths';
-import { keepDone, planHost, type RecoverHost, recoverDeps, reportHost } from '../main/recover-host';
+import {
+  createHostReport,
+  createRecoverDeps,
+  planHostRecovery,
+  type RecoverHost,
+  recordCompletedRecovery,
+} from '../main/recover-host';
 import { recoverMember, undoRecovery } from '../modules/backup/recovery/recover-member';
 import { type RecoveryState, readRecoveryState } from '../modules/backup/recovery/recovery-state';
-import { confirmed } from './confirmed';
-import { type ConfigOptions, loadFrom, withConfigOptions } from './options';
+import { requireConfirmation } from './confirm';
+import { type ConfigOptions, loadConfigFromOptions, withConfigOptions } from './options';
 import { runCommand } from './print-error';
 
 type Options = ConfigOptions & {
@@ -25,8 +31,9 @@ type Options = ConfigOptions & {
   readonly acceptLoss?: boolean;
 };
 
-const NEVER = new AbortController().signal;
+const NEVER_ABORTED = new AbortController().signal;
 
+/** Defines `quorated recover` and its subcommands. */
 export const recoverCommand = (): Command => {
   const command = new Command('recover')
     .description('Recover from permanent quorum loss by restarting the cluster with this host as its only replica.')
@@ -39,24 +46,24 @@ Examples:
   quorated recover apply --report n2.json --confirm n1-g2
   quorated recover undo --confirm n1-g2                 # restore the data from before the recovery`,
     );
-  const verb = (name: string, description: string): Command =>
+  const subcommand = (name: string, description: string): Command =>
     withConfigOptions(new Command(name).description(description)).option('--json', 'print the result as JSON');
-  const withReports = (made: Command): Command =>
-    made.option(
+  const withReports = (target: Command): Command =>
+    target.option(
       '--report <file>',
       'file with the output of "quorated recover report --json" from another surviving host (repeatable)',
       (file: string, all: string[]) => [...all, file],
       [],
     );
   command.addCommand(
-    verb(
+    subcommand(
       'report',
       "Show the latest Raft log position in this host's data. Read-only, and safe while quorated is running.",
     ).action((options: Options) => runCommand(() => report(options))),
   );
   command.addCommand(
     withReports(
-      verb(
+      subcommand(
         'plan',
         'Check whether the cluster can be recovered from this host, and show possible data loss and blockers. Makes no changes.',
       ),
@@ -64,7 +71,7 @@ Examples:
   );
   command.addCommand(
     withReports(
-      verb(
+      subcommand(
         'apply',
         'Recover the cluster with this host as its only replica. If the command is interrupted, run it again to resume.',
       ),
@@ -77,12 +84,12 @@ Examples:
       .action((options: Options) => runCommand(() => apply(options))),
   );
   command.addCommand(
-    verb('status', 'Show the progress of a quorum recovery on this host.').action((options: Options) =>
+    subcommand('status', 'Show the progress of a quorum recovery on this host.').action((options: Options) =>
       runCommand(() => status(options)),
     ),
   );
   command.addCommand(
-    verb(
+    subcommand(
       'undo',
       'Undo a quorum recovery by restoring the previous data. Data written since the recovery is moved to the set-aside directory.',
     )
@@ -95,8 +102,8 @@ Examples:
   return command;
 };
 
-const hostOf = async (options: ConfigOptions): Promise<RecoverHost> => {
-  const { config } = await loadFrom(options);
+const loadHost = async (options: ConfigOptions): Promise<RecoverHost> => {
+  const { config } = await loadConfigFromOptions(options);
   return { config, paths: resolvePaths(config), searchPath: readEnvironment().PATH ?? '' };
 };
 
@@ -104,95 +111,106 @@ const print = (options: Options, value: unknown, text: string): void =>
   void process.stdout.write(options.json ? `${JSON.stringify(value)}\n` : text);
 
 const report = async (options: Options): Promise<void> => {
-  const own = await reportHost(await hostOf(options));
-  print(options, own, describeReport(own));
+  const localReport = await createHostReport(await loadHost(options));
+  print(options, localReport, describeReport(localReport));
 };
 
 const plan = async (options: Options): Promise<void> => {
-  const made = await planHost(await hostOf(options), options.report ?? [], NEVER);
-  print(options, made, describePlan(made));
-  refuseBlocked(made, options);
+  const recoveryPlan = await planHostRecovery(await loadHost(options), options.report ?? [], NEVER_ABORTED);
+  print(options, recoveryPlan, describePlan(recoveryPlan));
+  requireNoBlockers(recoveryPlan, options);
 };
 
 const status = async (options: Options): Promise<void> => {
-  const state = await readRecoveryState((await hostOf(options)).paths.dataDir);
+  const state = await readRecoveryState((await loadHost(options)).paths.dataDir);
   print(options, { state }, state === null ? 'no recovery has been run on this host\n' : describeState(state));
 };
 
 const apply = async (options: Options): Promise<void> => {
-  const host = await hostOf(options);
-  await locked(host, async () => {
-    const begun = await unfinished(host);
-    const made = begun === null ? await planHost(host, options.report ?? [], NEVER) : null;
-    if (made !== null) {
-      if (!options.json) process.stdout.write(describePlan(made));
-      refuseBlocked(made, options);
-      await confirmed(options.confirm, made.confirmation);
-    } else say(options, 'resuming an earlier recovery on this host');
-    const deps = await handsOf(host, options);
+  const host = await loadHost(options);
+  await withDataDirLock(host, async () => {
+    const interrupted = await readInterruptedRecovery(host);
+    const recoveryPlan =
+      interrupted === null ? await planHostRecovery(host, options.report ?? [], NEVER_ABORTED) : null;
+    if (recoveryPlan !== null) {
+      if (!options.json) process.stdout.write(describePlan(recoveryPlan));
+      requireNoBlockers(recoveryPlan, options);
+      await requireConfirmation(options.confirm, recoveryPlan.confirmation);
+    } else printProgress(options, 'resuming an earlier recovery on this host');
+    const deps = await createRecoveryDeps(host, options);
     const clusterToken = `${host.config.etcd.cluster_token}-recovered-${Date.now().toString(36)}`;
-    const wish = begun ?? { memberName: host.config.etcd.name, peerUrl: deps.peerUrl, ...pickPlan(made) };
-    const state = await recoverMember(deps, { ...wish, clusterToken });
-    await keepDone(host, { kind: 'recover', wish: { ...wish, clusterToken } });
-    print(options, { ok: true, state }, `\n${describeState(state)}${afterApply(host, state)}`);
+    const request = interrupted ?? {
+      memberName: host.config.etcd.name,
+      peerUrl: deps.peerUrl,
+      ...pickPlan(recoveryPlan),
+    };
+    const state = await recoverMember(deps, { ...request, clusterToken });
+    await recordCompletedRecovery(host, { kind: 'recover', wish: { ...request, clusterToken } });
+    print(options, { ok: true, state }, `\n${describeState(state)}${formatNextSteps(host, state)}`);
   });
 };
 
-const pickPlan = (made: RecoveryPlan | null): Pick<RecoveryPlan, 'fromGeneration' | 'toGeneration' | 'losses'> => {
-  if (made === null)
+const pickPlan = (
+  recoveryPlan: RecoveryPlan | null,
+): Pick<RecoveryPlan, 'fromGeneration' | 'toGeneration' | 'losses'> => {
+  if (recoveryPlan === null)
     throw new AppError('INTERNAL', { message: 'no recovery plan exists and no recovery is in progress' });
-  return made;
+  return recoveryPlan;
 };
 
-/** A recovery that was begun and has not ended; it was confirmed when it began. */
-const unfinished = async ({ paths }: RecoverHost): Promise<RecoveryState | null> => {
+/** Returns the state of an interrupted recovery, or null. Such a recovery was already confirmed when it started. */
+const readInterruptedRecovery = async ({ paths }: RecoverHost): Promise<RecoveryState | null> => {
   const state = await readRecoveryState(paths.dataDir);
   return state === null || state.phase === 'done' || state.phase === 'undone' ? null : state;
 };
 
 const undo = async (options: Options): Promise<void> => {
-  const host = await hostOf(options);
-  await locked(host, async () => {
+  const host = await loadHost(options);
+  await withDataDirLock(host, async () => {
     const state = await readRecoveryState(host.paths.dataDir);
-    if (state?.phase === 'done') await confirmed(options.confirm, `${state.memberName}-g${state.toGeneration}`);
-    const undone = await undoRecovery(await handsOf(host, options));
-    await keepDone(host, { kind: 'undo', wish: { ...undone, clusterToken: '' } });
-    const aside =
+    if (state?.phase === 'done')
+      await requireConfirmation(options.confirm, `${state.memberName}-g${state.toGeneration}`);
+    const undone = await undoRecovery(await createRecoveryDeps(host, options));
+    await recordCompletedRecovery(host, { kind: 'undo', wish: { ...undone, clusterToken: '' } });
+    const setAsideNote =
       undone.undoneFolder === null
         ? ''
         : `\nthe data of generation ${undone.toGeneration} was moved to ${join(host.paths.dataDir, 'set-aside', undone.undoneFolder)}`;
     print(
       options,
       { ok: true, state: undone },
-      `recovery undone: this host is back at cluster generation ${undone.fromGeneration} with its previous data${aside}\n`,
+      `recovery undone: this host is back at cluster generation ${undone.fromGeneration} with its previous data${setAsideNote}\n`,
     );
   });
 };
 
-const handsOf = (host: RecoverHost, options: Options) =>
-  recoverDeps(host, {
+const createRecoveryDeps = (host: RecoverHost, options: Options) =>
+  createRecoverDeps(host, {
     failpoint: createFailpoint(readEnvironment().QUORATE_FAILPOINT ?? null),
-    report: (line) => say(options, line),
-    signal: NEVER,
+    report: (line) => printProgress(options, line),
+    signal: NEVER_ABORTED,
   });
 
-const say = (options: Options, line: string): void => {
+const printProgress = (options: Options, line: string): void => {
   if (!options.json) process.stdout.write(`${line}\n`);
 };
 
-/** Nobody else touches the data meanwhile: neither the daemon nor another command. Throws DATA_DIR_LOCKED. */
-const locked = async (host: RecoverHost, act: () => Promise<void>): Promise<void> => {
+/**
+ * Runs `action` while holding the data directory's lock, which excludes the daemon and other commands.
+ * @throws AppError `DATA_DIR_LOCKED`.
+ */
+const withDataDirLock = async (host: RecoverHost, action: () => Promise<void>): Promise<void> => {
   const lock = await acquireLock(join(host.paths.dataDir, 'quorated.lock'));
   try {
-    await act();
+    await action();
   } finally {
     await lock.release();
   }
 };
 
-/** Throws RECOVERY_REFUSED. */
-const refuseBlocked = (made: RecoveryPlan, options: Options): void => {
-  const blockers = made.blockers.filter(({ canAccept }) => !(canAccept && options.acceptLoss));
+/** Throws `RECOVERY_REFUSED` if the plan has blockers that `--accept-loss` does not override. */
+const requireNoBlockers = (recoveryPlan: RecoveryPlan, options: Options): void => {
+  const blockers = recoveryPlan.blockers.filter(({ canAccept }) => !(canAccept && options.acceptLoss));
   const [first] = blockers;
   if (first === undefined) return;
   throw new AppError('RECOVERY_REFUSED', {
@@ -202,7 +220,7 @@ const refuseBlocked = (made: RecoveryPlan, options: Options): void => {
   });
 };
 
-const afterApply = ({ paths }: RecoverHost, state: RecoveryState): string => `
+const formatNextSteps = ({ paths }: RecoverHost, state: RecoveryState): string => `
 Next steps:
   1. Start this replica: systemctl start quorated
   2. Create a join token: quorate cluster join-token create
@@ -213,7 +231,7 @@ To undo the recovery, stop quorated and run: quorated recover undo --confirm ${s
 The previous data is stored in ${join(paths.dataDir, 'set-aside', state.folder ?? '')}
 `;
 
-/** What "quorated recover" prints for people. */
+/** Formats the output of `quorated recover report`. */
 const describeReport = (report: SurvivorReport): string =>
   [
     `member      ${report.memberName} (${report.memberId}) of cluster ${report.clusterId}, generation ${report.generation}`,
@@ -230,8 +248,8 @@ const describePlan = (plan: RecoveryPlan): string =>
     '',
     'Surviving replicas, latest Raft log first:',
     ...plan.survivors.map(
-      (one) =>
-        `  ${one.memberName.padEnd(20)} term ${one.lastTerm}, index ${one.lastIndex}${one.entriesBehind === '0' ? '' : ` (${one.entriesBehind} behind)`}, last write ${formatTime(one.lastWriteAtMs)}`,
+      (survivor) =>
+        `  ${survivor.memberName.padEnd(20)} term ${survivor.lastTerm}, index ${survivor.lastIndex}${survivor.entriesBehind === '0' ? '' : ` (${survivor.entriesBehind} behind)`}, last write ${formatTime(survivor.lastWriteAtMs)}`,
     ),
     ...(plan.missing.length === 0 ? [] : [`  no report from: ${plan.missing.join(', ')}`]),
     '',

@@ -1,11 +1,14 @@
+// Starts a real daemon, creates a recovery kit and an etcd snapshot, deletes the cluster, and restores it from the two
+// files.
+
 import { execFileSync } from 'node:child_process';
 import { readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { errorRow } from '@quorate/core/errors/codes';
+import { getErrorDefinition } from '@quorate/core/errors/codes';
 import { findEtcdTool } from '@quorate/etcd/testing/etcd-binary';
 import { Secret, TOTP } from 'otpauth';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { createHost, type Daemon, type Host, openQuorated, type Quorated } from './testing/quorated';
+import { createHost, createQuoratedHarness, type Daemon, type Host, type QuoratedHarness } from './testing/quorated';
 
 const ADDRESS = '127.0.107.10';
 const OTHER = '127.0.107.11';
@@ -13,10 +16,10 @@ const PASSWORD = 'correct horse battery';
 const PASSPHRASE = 'five grey herons and a cat';
 const STEP_MS = 30_000;
 
-let quorated: Quorated;
+let quorated: QuoratedHarness;
 let totp: TOTP;
 let usedStep: number;
-let pinned: string;
+let originalFingerprint: string;
 let kitFile: string;
 let snapshot: string;
 let passphraseFile: string;
@@ -30,27 +33,31 @@ const start = async (host: Host): Promise<Daemon> => {
 };
 const stop = async (daemon: Daemon): Promise<void> => {
   daemon.signal('SIGTERM');
-  await daemon.ended;
+  await daemon.exited;
 };
 const post = async (path: string, body: object, token?: string) => {
   const headers = {
     'content-type': 'application/json',
     ...(token === undefined ? {} : { authorization: `Bearer ${token}` }),
   };
-  const answer = await fetch(`http://${ADDRESS}:8080${path}`, { method: 'POST', headers, body: JSON.stringify(body) });
-  return { status: answer.status, json: (await answer.json()) as Record<string, unknown> };
+  const response = await fetch(`http://${ADDRESS}:8080${path}`, {
+    method: 'POST',
+    headers,
+    body: JSON.stringify(body),
+  });
+  return { status: response.status, json: (await response.json()) as Record<string, unknown> };
 };
-/** A code that was not used yet: that of the present step, or the one behind the last that was. */
+/** Returns an unused TOTP code: for the current time step, or for the step after the last one that was used. */
 const nextCode = (): string => {
   usedStep = Math.max(Math.floor(Date.now() / STEP_MS), usedStep + 1);
   return totp.generate({ timestamp: usedStep * STEP_MS });
 };
-const fingerprintOf = async (host: Host): Promise<string> =>
+const readFingerprint = async (host: Host): Promise<string> =>
   (await quorated.run('ca', 'fingerprint', '--config', host.configFile)).stdout.trim();
-const open = (...args: readonly string[]) => quorated.run('recovery-kit', 'open', ...args);
+const openKit = (...args: readonly string[]) => quorated.run('recovery-kit', 'open', ...args);
 
 beforeAll(async () => {
-  quorated = await openQuorated();
+  quorated = await createQuoratedHarness();
   passphraseFile = join(quorated.directory, 'passphrase');
   kitFile = join(quorated.directory, 'kit.json');
   snapshot = join(quorated.directory, 'last.db');
@@ -61,21 +68,21 @@ beforeAll(async () => {
     (await quorated.feed(PASSWORD, 'init', '--user', 'ada', '--password-stdin', '--config', host.configFile)).code,
   ).toBe(0);
   const token = String((await post('/v1/session', { userName: 'ada', password: PASSWORD })).json.accessToken);
-  // A secret that lies in etcd sealed with the cluster key.
-  const begun = await post('/v1/account/2fa', { password: PASSWORD }, token);
-  totp = new TOTP({ secret: Secret.fromBase32(String(begun.json.secret).replaceAll(' ', '')) });
+  // Enable 2FA, so that etcd contains a secret that is encrypted with the cluster key.
+  const enrollment = await post('/v1/account/2fa', { password: PASSWORD }, token);
+  totp = new TOTP({ secret: Secret.fromBase32(String(enrollment.json.secret).replaceAll(' ', '')) });
   usedStep = 0;
   expect((await post('/v1/account/2fa/confirm', { code: nextCode() }, token)).status).toBe(200);
 
   expect(
     (await post('/v1/recovery-kit', { passphrase: PASSPHRASE, password: 'wrong, and long enough' }, token)).status,
   ).toBe(401);
-  const made = await post('/v1/recovery-kit', { passphrase: PASSPHRASE, password: PASSWORD }, token);
-  expect(made).toMatchObject({
+  const created = await post('/v1/recovery-kit', { passphrase: PASSPHRASE, password: PASSWORD }, token);
+  expect(created).toMatchObject({
     status: 201,
     json: { fileName: expect.stringMatching(/^quorate-recovery-kit-[0-9a-f]{16}-\d{8}\.json$/) },
   });
-  await writeFile(kitFile, JSON.stringify(made.json.kit, null, 2));
+  await writeFile(kitFile, JSON.stringify(created.json.kit, null, 2));
   const audit = (await host.call('query', 'audit.list', { limit: 50 })) as {
     entries: { action: string; input: string; result: string }[];
   };
@@ -83,7 +90,7 @@ beforeAll(async () => {
   expect(entries.map(({ result }) => result).sort()).toEqual(['done', 'refused']);
   expect(JSON.stringify(entries)).not.toContain(PASSPHRASE);
 
-  pinned = await fingerprintOf(host);
+  originalFingerprint = await readFingerprint(host);
   const pki = (name: string) => join(host.dataDir, 'pki', name);
   const tls = [`--cacert=${pki('client-ca.crt')}`, `--cert=${pki('client.crt')}`, `--key=${pki('client.key')}`];
   execFileSync(findEtcdTool('etcdctl'), [`--endpoints=https://${ADDRESS}:2379`, ...tls, 'snapshot', 'save', snapshot], {
@@ -91,20 +98,20 @@ beforeAll(async () => {
     stdio: 'pipe',
   });
   await stop(daemon);
-  // The cluster is lost whole: the kit and the snapshot are all that is left.
+  // Delete the entire cluster, so that only the kit and the snapshot remain.
   await rm(host.dataDir, { recursive: true, force: true });
   await rm(host.configFile);
 }, 120_000);
 afterAll(() => quorated?.remove());
 
 describe('quorated recovery-kit open', () => {
-  it('says whose it is and what is in it, and shows no secret', async () => {
-    const { code, stdout, stderr } = await open(kitFile, '--passphrase-file', passphraseFile);
+  it('shows the cluster and the contents of the kit, without secrets', async () => {
+    const { code, stdout, stderr } = await openKit(kitFile, '--passphrase-file', passphraseFile);
     expect([code, stderr]).toEqual([0, '']);
     expect(stdout).toMatch(
       /cluster +[0-9a-f]{16}\ncreated +\S+ \S+ UTC by ada\ncluster CA +sha256:[0-9a-f]{64}, expires \S+ \S+ UTC\n[\s\S]*replica +n0 {2}http/,
     );
-    expect(stdout).toContain(pinned);
+    expect(stdout).toContain(originalFingerprint);
     const json = await quorated.feed(
       `${PASSPHRASE}\n`,
       'recovery-kit',
@@ -114,7 +121,7 @@ describe('quorated recovery-kit open', () => {
       '--json',
     );
     expect(JSON.parse(json.stdout)).toMatchObject({
-      caFingerprint: pinned,
+      caFingerprint: originalFingerprint,
       createdBy: 'ada',
       generation: 1,
       replicas: [{ name: 'n0' }],
@@ -123,15 +130,17 @@ describe('quorated recovery-kit open', () => {
     for (const text of [stdout, json.stdout]) expect(text).not.toMatch(/PRIVATE KEY|quorate-cluster-key/);
   });
 
-  it('writes the three files into an empty directory, for other uses of them', async () => {
+  it('extracts the three key files, and never overwrites them', async () => {
     const to = join(quorated.directory, 'out');
-    expect((await open(kitFile, '--passphrase-file', passphraseFile, '--to', to)).code).toBe(0);
+    expect((await openKit(kitFile, '--passphrase-file', passphraseFile, '--to', to)).code).toBe(0);
     expect((await readdir(to)).sort()).toEqual(['cluster-ca.crt', 'cluster-ca.key', 'cluster.key']);
     expect((await stat(join(to, 'cluster-ca.key'))).mode & 0o777).toBe(0o600);
-    expect((await open(kitFile, '--passphrase-file', passphraseFile, '--to', to)).stderr).toContain('error CONFLICT');
+    expect((await openKit(kitFile, '--passphrase-file', passphraseFile, '--to', to)).stderr).toContain(
+      'error CONFLICT',
+    );
   });
 
-  it('refuses a wrong passphrase and a changed file with one error, and says of what is no kit that it is none', async () => {
+  it('reports a wrong passphrase and a modified file with the same error, and rejects a file that is not a kit', async () => {
     const wrong = await quorated.feed(
       'five grey herons and a dog\n',
       'recovery-kit',
@@ -142,18 +151,18 @@ describe('quorated recovery-kit open', () => {
     const kit = JSON.parse(await readFile(kitFile, 'utf8')) as { createdBy: string };
     const changed = join(quorated.directory, 'changed.json');
     await writeFile(changed, JSON.stringify({ ...kit, createdBy: 'eve' }));
-    const damaged = await open(changed, '--passphrase-file', passphraseFile);
-    expect([wrong.code, wrong.stderr]).toEqual([errorRow('RECOVERY_KIT_REFUSED').exit, damaged.stderr]);
-    expect((await open(passphraseFile, '--passphrase-file', passphraseFile)).code).toBe(
-      errorRow('RECOVERY_KIT_UNREADABLE').exit,
+    const tampered = await openKit(changed, '--passphrase-file', passphraseFile);
+    expect([wrong.code, wrong.stderr]).toEqual([getErrorDefinition('RECOVERY_KIT_REFUSED').exit, tampered.stderr]);
+    expect((await openKit(passphraseFile, '--passphrase-file', passphraseFile)).code).toBe(
+      getErrorDefinition('RECOVERY_KIT_UNREADABLE').exit,
     );
-    expect((await open(kitFile)).stderr).toContain('--passphrase-stdin');
-    expect((await open(join(quorated.directory, 'none.json'))).stderr).toContain('cannot read the recovery kit');
+    expect((await openKit(kitFile)).stderr).toContain('--passphrase-stdin');
+    expect((await openKit(join(quorated.directory, 'none.json'))).stderr).toContain('cannot read the recovery kit');
   });
 });
 
-describe('a cluster that was lost whole', () => {
-  it('comes back from kit and snapshot under the same CA, opens what was sealed, and grows', {
+describe('a cluster that was lost completely', () => {
+  it('is restored from the kit and the snapshot with the same CA, decrypts its secrets, and accepts a new replica', {
     timeout: 180_000,
   }, async () => {
     const host = await createHost(quorated.directory, { name: 'again', address: ADDRESS });
@@ -171,7 +180,7 @@ describe('a cluster that was lost whole', () => {
       '--config',
       host.configFile,
     );
-    expect(wrong.code).toBe(errorRow('RECOVERY_KIT_REFUSED').exit);
+    expect(wrong.code).toBe(getErrorDefinition('RECOVERY_KIT_REFUSED').exit);
     expect(await readdir(host.dataDir)).not.toContain('ca');
 
     const restored = await restore('--kit', kitFile, '--passphrase-file', passphraseFile, '--take-over');
@@ -180,7 +189,7 @@ describe('a cluster that was lost whole', () => {
       '',
       expect.stringContaining('restored: generation 2'),
     ]);
-    expect(await fingerprintOf(host)).toBe(pinned);
+    expect(await readFingerprint(host)).toBe(originalFingerprint);
     const daemon = await start(host);
     const signedIn = await post('/v1/session', { userName: 'ada', password: PASSWORD, code: nextCode() });
     expect([signedIn.status, signedIn.json]).toEqual([
@@ -188,13 +197,13 @@ describe('a cluster that was lost whole', () => {
       expect.objectContaining({ accessToken: expect.any(String) }),
     ]);
     expect(await host.call('query', 'recoveryKit.state')).toMatchObject({
-      last: { createdBy: 'ada', caFingerprint: pinned },
+      last: { createdBy: 'ada', caFingerprint: originalFingerprint },
       problem: null,
     });
 
-    const minted = (await host.call('mutation', 'joinTokens.create', { kind: 'cluster' })) as { plaintext: string };
-    const block = `  mode: join\ncluster_join: { cp_url: "https://${ADDRESS}:8443", token: "${minted.plaintext}", ca_fingerprint: "${pinned}" }\n`;
-    const joiner = await createHost(quorated.directory, { name: 'more', address: OTHER, etcd: block });
+    const joinToken = (await host.call('mutation', 'joinTokens.create', { kind: 'cluster' })) as { plaintext: string };
+    const joinConfig = `  mode: join\ncluster_join: { cp_url: "https://${ADDRESS}:8443", token: "${joinToken.plaintext}", ca_fingerprint: "${originalFingerprint}" }\n`;
+    const joiner = await createHost(quorated.directory, { name: 'more', address: OTHER, etcd: joinConfig });
     const second = await start(joiner);
     await expect
       .poll(
@@ -205,7 +214,10 @@ describe('a cluster that was lost whole', () => {
         { timeout: 30_000 },
       )
       .toEqual(['voter', 'voter']);
-    expect(await joiner.call('query', 'cluster.status')).toMatchObject({ generation: 2, caFingerprint: pinned });
+    expect(await joiner.call('query', 'cluster.status')).toMatchObject({
+      generation: 2,
+      caFingerprint: originalFingerprint,
+    });
     await Promise.all([daemon, second].map(stop));
   });
 });

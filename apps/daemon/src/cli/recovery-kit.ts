@@ -1,3 +1,5 @@
+// `quorated recovery-kit open` decrypts and verifies a recovery kit, and optionally extracts its key files.
+
 import { mkdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -5,17 +7,18 @@ import { formatTime } from '@quorate/core/text/format';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { checkKit } from '@quorate/pki/recovery-kit';
 import { Command } from 'commander';
-import { type OpenedKit, openKitFile, type PassphraseOptions, withPassphrase } from './kit-passphrase';
+import { type DecryptedKit, decryptKitFile, type PassphraseOptions, withPassphraseOptions } from './kit-passphrase';
 import { runCommand } from './print-error';
 
 type OpenOptions = PassphraseOptions & { readonly to?: string; readonly json?: boolean };
 
+/** Defines `quorated recovery-kit` and its subcommand. */
 export const recoveryKitCommand = (): Command => {
   const command = new Command('recovery-kit').description(
     'Work with recovery kit files on this host. Does not require a running quorated or a configuration file.',
   );
   command.addCommand(
-    withPassphrase(
+    withPassphraseOptions(
       new Command('open')
         .description(
           'Decrypt and verify a recovery kit, and show which cluster it belongs to. Does not print any secrets.',
@@ -42,11 +45,11 @@ Examples:
 };
 
 const open = async (file: string, options: OpenOptions): Promise<void> => {
-  const opened = await openKitFile(file, options);
-  const { clusterKeyId, caUntil } = checkKit(opened.content);
-  const written = options.to === undefined ? [] : await writeFiles(resolve(options.to), opened);
-  const { kit, content } = opened;
-  const facts = {
+  const decrypted = await decryptKitFile(file, options);
+  const { clusterKeyId, caUntil } = checkKit(decrypted.content);
+  const written = options.to === undefined ? [] : await writeFiles(resolve(options.to), decrypted);
+  const { kit, content } = decrypted;
+  const summary = {
     file,
     clusterId: kit.clusterId,
     caFingerprint: kit.caFingerprint,
@@ -59,10 +62,10 @@ const open = async (file: string, options: OpenOptions): Promise<void> => {
     replicas: content.replicas,
     written,
   };
-  process.stdout.write(options.json ? `${JSON.stringify(facts)}\n` : viewOf(facts));
+  process.stdout.write(options.json ? `${JSON.stringify(summary)}\n` : formatSummary(summary));
 };
 
-type Facts = {
+type KitSummary = {
   readonly clusterId: string;
   readonly caFingerprint: string;
   readonly caUntil: string;
@@ -71,26 +74,32 @@ type Facts = {
   readonly clusterToken: string;
   readonly createdAt: string;
   readonly createdBy: string;
-  readonly replicas: OpenedKit['content']['replicas'];
+  readonly replicas: DecryptedKit['content']['replicas'];
   readonly written: readonly string[];
 };
 
-const viewOf = (facts: Facts): string => {
+const formatSummary = (summary: KitSummary): string => {
   const rows = [
-    ['cluster', facts.clusterId],
-    ['created', `${formatTime(facts.createdAt)} by ${facts.createdBy}`],
-    ['cluster CA', `${facts.caFingerprint}, expires ${formatTime(facts.caUntil)}`],
-    ['cluster key', facts.clusterKeyId],
-    ['generation', String(facts.generation)],
-    ['cluster token', facts.clusterToken],
-    ...facts.replicas.map(({ name, publicUrl, peerUrls }) => ['replica', `${name}  ${publicUrl ?? peerUrls[0] ?? ''}`]),
-    ...facts.written.map((file) => ['written', file]),
+    ['cluster', summary.clusterId],
+    ['created', `${formatTime(summary.createdAt)} by ${summary.createdBy}`],
+    ['cluster CA', `${summary.caFingerprint}, expires ${formatTime(summary.caUntil)}`],
+    ['cluster key', summary.clusterKeyId],
+    ['generation', String(summary.generation)],
+    ['cluster token', summary.clusterToken],
+    ...summary.replicas.map(({ name, publicUrl, peerUrls }) => [
+      'replica',
+      `${name}  ${publicUrl ?? peerUrls[0] ?? ''}`,
+    ]),
+    ...summary.written.map((file) => ['written', file]),
   ];
   return `${rows.map(([name = '', value = '']) => `${name.padEnd(13)} ${value}`).join('\n')}\n\nThe recovery kit is valid: the CA key matches the CA certificate, and the cluster key is intact.\n`;
 };
 
-/** Throws CONFLICT for the first that is there already, before anything is written. */
-const writeFiles = async (directory: string, { content }: OpenedKit): Promise<readonly string[]> => {
+/**
+ * Writes the CA certificate, CA key and cluster key to a directory.
+ * @throws AppError `CONFLICT`, before anything is written, if one of the files exists.
+ */
+const writeFiles = async (directory: string, { content }: DecryptedKit): Promise<readonly string[]> => {
   const texts: readonly (readonly [string, string])[] = [
     ['cluster-ca.crt', content.caCert],
     ['cluster-ca.key', content.caKey],

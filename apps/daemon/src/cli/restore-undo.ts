@@ -1,4 +1,7 @@
-/** `quorated restore status` and `undo`: a restore of the whole cluster, seen and taken back from one host, also with everything down. */
+/**
+ * `quorated restore status` and `quorated restore undo` show and undo a full-cluster restore on one host. They work
+ * even if all replicas are stopped.
+ */
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { RestoreOperation, RestoreRecord } from '@quorate/core/restore/operation';
@@ -8,29 +11,32 @@ import { acquireLock } from '@quorate/kit/file-lock';
 import { restorePhaseText } from '@quorate/kit/terminal/phase-text';
 import { Command } from 'commander';
 import { type ReplicaPaths, resolvePaths } from '../config/paths';
-import { lookAtOthers, type RecoverHost } from '../main/recover-host';
+import { probeOtherMembers, type RecoverHost } from '../main/recover-host';
 import { openJournal } from '../modules/backup/restore/journal';
-import { planUndoHere, undoHere } from '../modules/backup/restore/undo-here';
-import { confirmed } from './confirmed';
-import { type ConfigOptions, loadFrom, withConfigOptions } from './options';
+import { commitOfflineUndo, planOfflineUndo } from '../modules/backup/restore/offline-undo';
+import { requireConfirmation } from './confirm';
+import { type ConfigOptions, loadConfigFromOptions, withConfigOptions } from './options';
 import { runCommand } from './print-error';
 
 type Options = ConfigOptions & { readonly json?: boolean; readonly confirm?: string };
 
-const verb = (name: string, description: string): Command =>
+const subcommand = (name: string, description: string): Command =>
   withConfigOptions(new Command(name).description(description)).option('--json', 'print the result as JSON');
 
-/** Adds both to the command that restores a snapshot on this host, whose own options then stand before them. */
-export const withClusterRestore = (restore: Command): Command =>
+/**
+ * Adds the `status` and `undo` subcommands to `quorated restore`. That command's own options must then precede a
+ * subcommand.
+ */
+export const withRestoreSubcommands = (restore: Command): Command =>
   restore.enablePositionalOptions().addCommand(statusCommand()).addCommand(undoCommand());
 
 const statusCommand = (): Command =>
-  verb(
+  subcommand(
     'status',
     'Show the progress of the latest full-cluster restore on this host. Read-only, and works whether or not quorated is running.',
   ).action((options: Options) =>
     runCommand(async () => {
-      const record = (await openHere((await hostOf(options)).paths)).current();
+      const record = (await openLocalJournal((await loadHost(options)).paths)).current();
       print(
         options,
         { restore: record },
@@ -40,7 +46,7 @@ const statusCommand = (): Command =>
   );
 
 const undoCommand = (): Command =>
-  verb(
+  subcommand(
     'undo',
     'Undo a full-cluster restore on this host. Use this command on every host if the restored cluster cannot reach quorum.',
   )
@@ -58,18 +64,18 @@ Examples:
     .action((options: Options) => runCommand(() => undo(options)));
 
 const undo = async (options: Options): Promise<void> => {
-  const host = await hostOf(options);
+  const host = await loadHost(options);
   const lock = await acquireLock(join(host.paths.dataDir, 'quorated.lock'));
   try {
-    const journal = await openHere(host.paths);
-    const operation = await planUndoHere(journal.current(), {
+    const journal = await openLocalJournal(host.paths);
+    const operation = await planOfflineUndo(journal.current(), {
       etcdDir: host.paths.etcdDataDir,
       nowMs: systemClock.now(),
     });
-    await refuseBesideOthers(host, operation);
+    await requireOthersStopped(host, operation);
     if (!options.json) process.stdout.write(describeUndo(operation));
-    await confirmed(options.confirm, operation.undoes ?? '');
-    await undoHere(journal, operation);
+    await requireConfirmation(options.confirm, operation.undoes ?? '');
+    await commitOfflineUndo(journal, operation);
     print(
       options,
       { ok: true, operation },
@@ -80,17 +86,20 @@ const undo = async (options: Options): Promise<void> => {
   }
 };
 
-const hostOf = async (options: ConfigOptions): Promise<RecoverHost> => {
-  const { config } = await loadFrom(options);
+const loadHost = async (options: ConfigOptions): Promise<RecoverHost> => {
+  const { config } = await loadConfigFromOptions(options);
   return { config, paths: resolvePaths(config), searchPath: readEnvironment().PATH ?? '' };
 };
 
-const openHere = ({ dataDir }: ReplicaPaths) =>
+const openLocalJournal = ({ dataDir }: ReplicaPaths) =>
   openJournal({ dataDir, clock: systemClock, failpoint: () => undefined });
 
-/** Those that did the same are of the generation to come. */
-const refuseBesideOthers = async (host: RecoverHost, { toGeneration, undoes }: RestoreOperation): Promise<void> => {
-  const running = (await lookAtOthers(host, new AbortController().signal)).filter(
+/**
+ * Throws `RESTORE_REFUSED` if other replicas are running. Replicas that have already undone the restore are in the
+ * target generation, and are allowed.
+ */
+const requireOthersStopped = async (host: RecoverHost, { toGeneration, undoes }: RestoreOperation): Promise<void> => {
+  const running = (await probeOtherMembers(host, new AbortController().signal)).filter(
     ({ generation }) => generation !== null && generation !== toGeneration,
   );
   if (running.length === 0) return;
@@ -121,8 +130,8 @@ const describeRecord = ({ operation, phase, reason, steps }: RestoreRecord): str
     ['local phase', restorePhaseText(phase)],
     ...(reason === null ? [] : [['reason', reason]]),
   ];
-  const told = steps.map(({ atMs, text }) => `  ${new Date(atMs).toISOString()}  ${text}`);
-  return `${rows.map(([name = '', value = '']) => `${String(name).padEnd(12)} ${value}`).join('\n')}\n\n${told.join('\n')}\n`;
+  const stepLines = steps.map(({ atMs, text }) => `  ${new Date(atMs).toISOString()}  ${text}`);
+  return `${rows.map(([name = '', value = '']) => `${String(name).padEnd(12)} ${value}`).join('\n')}\n\n${stepLines.join('\n')}\n`;
 };
 
 const print = (options: Options, value: unknown, text: string): void =>

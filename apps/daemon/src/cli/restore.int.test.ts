@@ -1,15 +1,17 @@
+// Takes an etcd snapshot of a real daemon with etcdctl, and then verifies and restores it on other simulated hosts.
+
 import { execFileSync } from 'node:child_process';
 import { copyFile, cp, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ClaimJobsOutputSchema, WorkerSchema } from '@quorate/core/api/workers';
-import { errorRow } from '@quorate/core/errors/codes';
+import { getErrorDefinition } from '@quorate/core/errors/codes';
 import { findEtcdTool } from '@quorate/etcd/testing/etcd-binary';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { createHost, type Daemon, type Host, openQuorated, type Quorated } from './testing/quorated';
-import { runInside } from './testing/run-inside';
+import { createHost, createQuoratedHarness, type Daemon, type Host, type QuoratedHarness } from './testing/quorated';
+import { runInProcess } from './testing/run-in-process';
 
 const ADDRESS = '127.0.82.10';
-let quorated: Quorated;
+let quorated: QuoratedHarness;
 let first: Host;
 let snapshot: string;
 let running: Daemon | null = null;
@@ -20,7 +22,7 @@ const start = async (host: Host): Promise<void> => {
 };
 const stop = async (): Promise<void> => {
   running?.signal('SIGTERM');
-  await running?.ended;
+  await running?.exited;
   running = null;
 };
 const users = async (host: Host) =>
@@ -29,7 +31,7 @@ const users = async (host: Host) =>
     .sort();
 const tokens = async (host: Host) =>
   ((await host.call('query', 'joinTokens.list')) as { tokens: { id: string }[] }).tokens.map(({ id }) => id);
-const mint = async (host: Host) =>
+const createToken = async (host: Host) =>
   ((await host.call('mutation', 'joinTokens.create', { kind: 'cluster' })) as { token: { id: string } }).token.id;
 const saveSnapshot = (host: Host, file: string): void => {
   const pki = (name: string) => join(host.dataDir, 'pki', name);
@@ -40,39 +42,45 @@ const saveSnapshot = (host: Host, file: string): void => {
     { env: {}, stdio: 'pipe' },
   );
 };
-const another = async (name: string, etcd = ''): Promise<Host> =>
+const createTestHost = async (name: string, etcd = ''): Promise<Host> =>
   createHost(quorated.directory, { name, address: ADDRESS, etcd });
-const keysFrom = (host: Host, to: Host) => cp(join(host.dataDir, 'ca'), join(to.dataDir, 'ca'), { recursive: true });
+const copyKeys = (host: Host, to: Host) => cp(join(host.dataDir, 'ca'), join(to.dataDir, 'ca'), { recursive: true });
 
 let token: string;
 let job: string;
 beforeAll(async () => {
-  quorated = await openQuorated();
-  first = await another('n0');
+  quorated = await createQuoratedHarness();
+  first = await createTestHost('n0');
   await start(first);
   await first.call('mutation', 'access.init', { userName: 'ada', password: 'correct horse battery' });
-  token = await mint(first);
-  const later = { kind: 'maintenance.compact', payload: {}, runAt: new Date(Date.now() + 86_400_000).toISOString() };
-  job = ((await first.call('mutation', 'jobs.enqueue', later)) as { job: { id: string } }).job.id;
+  token = await createToken(first);
+  const scheduledJob = {
+    kind: 'maintenance.compact',
+    payload: {},
+    runAt: new Date(Date.now() + 86_400_000).toISOString(),
+  };
+  job = ((await first.call('mutation', 'jobs.enqueue', scheduledJob)) as { job: { id: string } }).job.id;
   snapshot = join(quorated.directory, 'taken.db');
   saveSnapshot(first, snapshot);
-  await mint(first);
+  await createToken(first);
   await stop();
 });
 afterEach(() => stop());
 afterAll(() => quorated?.remove());
 
 describe('quorated backup verify', () => {
-  it('checks a snapshot by etcdctl with no quorated running, and leaves nothing', async () => {
-    const { configFile } = await another('v0');
-    const { code, stdout } = await runInside('backup', 'verify', snapshot, '--config', configFile);
+  it('verifies an etcdctl snapshot without a running daemon, and leaves no files behind', async () => {
+    const { configFile } = await createTestHost('v0');
+    const { code, stdout } = await runInProcess('backup', 'verify', snapshot, '--config', configFile);
     expect([code, stdout]).toEqual([
       0,
       expect.stringMatching(
         /footer +passed[\s\S]*restore +passed[\s\S]*records +passed[\s\S]*\nverified: the backup was restored and served requests after \d+ ms\n$/,
       ),
     ]);
-    const json = JSON.parse((await runInside('backup', 'verify', snapshot, '--json', '--config', configFile)).stdout);
+    const json = JSON.parse(
+      (await runInProcess('backup', 'verify', snapshot, '--json', '--config', configFile)).stdout,
+    );
     expect(json).toMatchObject({
       file: snapshot,
       verified: true,
@@ -81,27 +89,27 @@ describe('quorated backup verify', () => {
     expect(await readdir(join(quorated.directory, '.quorate-opened'))).toEqual([]);
   });
 
-  it('says which check a broken one fails, with an exit status of its own', async () => {
+  it('names the failed check of a corrupt snapshot, and exits with status 65', async () => {
     const broken = join(quorated.directory, 'broken.db');
     const bytes = await readFile(snapshot);
     bytes[9_000] = (bytes[9_000] ?? 0) ^ 1;
     await writeFile(broken, bytes);
-    const result = await runInside('backup', 'verify', broken);
+    const result = await runInProcess('backup', 'verify', broken);
     expect([result.code, result.stdout]).toEqual([
       65,
       expect.stringContaining('FAILED: the backup did not pass the "footer" check'),
     ]);
-    expect((await runInside('backup', 'verify', join(quorated.directory, 'none.db'))).code).toBe(
-      errorRow('NOT_FOUND').exit,
+    expect((await runInProcess('backup', 'verify', join(quorated.directory, 'none.db'))).code).toBe(
+      getErrorDefinition('NOT_FOUND').exit,
     );
   });
 });
 
 describe('quorated restore', () => {
-  it('makes a host without data serve what was stored then, as the next generation, and grow from there', async () => {
-    const host = await another('n1');
-    await keysFrom(first, host);
-    const { code, stdout, stderr } = await runInside(
+  it('restores the snapshot on an empty host as the next generation, which then accepts new work', async () => {
+    const host = await createTestHost('n1');
+    await copyKeys(first, host);
+    const { code, stdout, stderr } = await runInProcess(
       'restore',
       '--from',
       snapshot,
@@ -119,7 +127,7 @@ describe('quorated restore', () => {
       members: [{ name: 'n1', role: 'voter' }],
     });
     expect(await host.call('query', 'access.sessions.list', { all: true })).toMatchObject({ sessions: [] });
-    // It works on: jobs run, tokens are made.
+    // The restored cluster runs jobs and creates tokens.
     const done = (await host.call('mutation', 'jobs.enqueue', { kind: 'maintenance.compact', payload: {} })) as {
       job: { id: string };
     };
@@ -128,7 +136,7 @@ describe('quorated restore', () => {
         timeout: 15_000,
       })
       .toBe('succeeded');
-    await mint(host);
+    await createToken(host);
     await stop();
   });
 
@@ -138,9 +146,9 @@ describe('quorated restore', () => {
   }, async () => {
     /** Each job is a write, so more jobs lead to a higher revision. */
     const fenceAfterRestore = async (name: string, jobCount: number): Promise<bigint> => {
-      const host = await another(name);
-      await keysFrom(first, host);
-      await runInside('restore', '--from', snapshot, '--take-over', '--config', host.configFile);
+      const host = await createTestHost(name);
+      await copyKeys(first, host);
+      await runInProcess('restore', '--from', snapshot, '--take-over', '--config', host.configFile);
       await start(host);
       for (let count = 0; count < jobCount; count += 1)
         await host.call('mutation', 'jobs.enqueue', { kind: 'test.held' });
@@ -155,9 +163,9 @@ describe('quorated restore', () => {
     expect(await fenceAfterRestore('f2', 1)).toBeGreaterThan(before);
   });
 
-  it('asks at a terminal whether the new cluster takes the place of the old one', { tags: ['extended'] }, async () => {
-    const host = await another('n5');
-    await keysFrom(first, host);
+  it('asks at a terminal whether the new cluster replaces the original', { tags: ['extended'] }, async () => {
+    const host = await createTestHost('n5');
+    await copyKeys(first, host);
     const { code, stdout } = await quorated.type('y\n', 'restore', '--from', snapshot, '--config', host.configFile);
     expect([code, stdout]).toEqual([
       0,
@@ -166,25 +174,25 @@ describe('quorated restore', () => {
     expect(stdout).not.toContain('are suspended until');
   });
 
-  it('refuses a host whose keys are not those of the snapshot, and one that has data', {
+  it('rejects a host with missing or different keys, and a host that has data', {
     tags: ['extended'],
   }, async () => {
-    const host = await another('n2');
-    const missing = await runInside('restore', '--from', snapshot, '--config', host.configFile);
+    const host = await createTestHost('n2');
+    const missing = await runInProcess('restore', '--from', snapshot, '--config', host.configFile);
     expect([missing.code, missing.stderr]).toEqual([
-      errorRow('CA_MISSING').exit,
+      getErrorDefinition('CA_MISSING').exit,
       expect.stringContaining(join(host.dataDir, 'ca', 'cluster-ca.crt')),
     ]);
-    await runInside('ca', 'init', '--config', host.configFile);
-    expect((await runInside('restore', '--from', snapshot, '--config', host.configFile)).stderr).toContain(
+    await runInProcess('ca', 'init', '--config', host.configFile);
+    expect((await runInProcess('restore', '--from', snapshot, '--config', host.configFile)).stderr).toContain(
       'error CA_DIVERGED',
     );
-    const full = await runInside('restore', '--from', snapshot, '--config', first.configFile);
+    const full = await runInProcess('restore', '--from', snapshot, '--config', first.configFile);
     expect(full.stderr).toMatch(/error CONFLICT: .* already contains the data[\s\S]*--force/);
   });
 
-  it('with --force sets the data aside and goes back to the snapshot', { tags: ['extended'] }, async () => {
-    const { code, stdout } = await runInside(
+  it('with --force sets the existing data aside and restores the snapshot', { tags: ['extended'] }, async () => {
+    const { code, stdout } = await runInProcess(
       'restore',
       '--from',
       snapshot,
@@ -199,38 +207,38 @@ describe('quorated restore', () => {
     ]);
     await start(first);
     expect(await tokens(first)).toEqual([token]);
-    const locked = await runInside('restore', '--from', snapshot, '--force', '--config', first.configFile);
-    expect(locked.code).toBe(errorRow('DATA_DIR_LOCKED').exit);
+    const locked = await runInProcess('restore', '--from', snapshot, '--force', '--config', first.configFile);
+    expect(locked.code).toBe(getErrorDefinition('DATA_DIR_LOCKED').exit);
     await stop();
   });
 });
 
 describe('etcd.restore_from', { tags: ['extended'] }, () => {
-  it('begins a replica without data with the snapshot, and is ignored from then on', async () => {
+  it('restores the snapshot at the first start, and is ignored afterwards', async () => {
     const moved = join(quorated.directory, 'at-boot.db');
     await copyFile(snapshot, moved);
-    const host = await another('n3', `  restore_from: ${moved}\n`);
-    await keysFrom(first, host);
+    const host = await createTestHost('n3', `  restore_from: ${moved}\n`);
+    await copyKeys(first, host);
     await start(host);
     expect(await tokens(host)).toEqual([token]);
-    const more = await mint(host);
+    const newToken = await createToken(host);
     await stop();
     await rm(moved);
     await start(host);
-    expect((await tokens(host)).sort()).toEqual([token, more].sort());
+    expect((await tokens(host)).sort()).toEqual([token, newToken].sort());
     await stop();
   });
 });
 
-describe('the manual way', { tags: ['extended'] }, () => {
-  it('with etcdutl alone: the data put in place by hand are served under the identity that is there', async () => {
-    const { dataDir, configFile } = await another('n4');
-    const host = await another('n4');
-    await keysFrom(first, host);
+describe('a manual restore with etcdutl', { tags: ['extended'] }, () => {
+  it("is served under the host's existing identity", async () => {
+    const { dataDir, configFile } = await createTestHost('n4');
+    const host = await createTestHost('n4');
+    await copyKeys(first, host);
     await start(host);
-    const lost = await mint(host);
+    const savedToken = await createToken(host);
     saveSnapshot(host, join(quorated.directory, 'by-hand.db'));
-    const late = await mint(host);
+    const laterToken = await createToken(host);
     await stop();
     await mkdir(join(dataDir, 'old'));
     await rename(join(dataDir, 'etcd'), join(dataDir, 'old', 'etcd'));
@@ -252,8 +260,8 @@ describe('the manual way', { tags: ['extended'] }, () => {
     );
     running = quorated.serve(configFile);
     await running.ready();
-    expect(await tokens(host)).toEqual([lost]);
-    expect(await tokens(host)).not.toContain(late);
+    expect(await tokens(host)).toEqual([savedToken]);
+    expect(await tokens(host)).not.toContain(laterToken);
     await stop();
   });
 });

@@ -5,7 +5,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { formatTime, pluralize } from '@quorate/core/text/format';
 import { reapOrphan } from '@quorate/etcd/orphan';
 import { unitState } from '@quorate/host/systemd';
-import { openDataDir } from '@quorate/kit/data-dir';
+import { ensureDataDir } from '@quorate/kit/data-dir';
 import { readEnvironment } from '@quorate/kit/environment';
 import { createFailpoint } from '@quorate/kit/failpoint';
 import { acquireLock } from '@quorate/kit/file-lock';
@@ -14,15 +14,15 @@ import { parseProxySettings } from '@quorate/kit/proxy-settings';
 import { Command, Option } from 'commander';
 import { resolvePaths } from '../config/paths';
 import { resolveHost } from '../main/host';
-import { refuseBesideLiving } from '../main/refuse-beside-living';
-import { type RestoreOptions as Restoring, restoreHere } from '../main/restore-fresh';
+import { requireClusterDown } from '../main/require-cluster-down';
+import { type RestoreOptions as LocalRestoreOptions, restoreOnHost } from '../main/restore-fresh';
 import { type RestoredFromBucket, restoreFromBucket } from '../main/restore-from-bucket';
-import type { Restored } from '../modules/cluster/supervisor/fresh-restore';
-import { untilInterrupted } from './interrupt';
-import { openKitFile, type PassphraseOptions, withPassphrase } from './kit-passphrase';
-import { type ConfigOptions, configPathOf, loadFrom, withConfigOptions } from './options';
+import type { FreshRestoreResult } from '../modules/cluster/supervisor/fresh-restore';
+import { withInterruptSignal } from './interrupt';
+import { decryptKitFile, type PassphraseOptions, withPassphraseOptions } from './kit-passphrase';
+import { type ConfigOptions, getConfigPath, loadConfigFromOptions, withConfigOptions } from './options';
 import { runCommand } from './print-error';
-import { askYesOrNo } from './read-password';
+import { promptYesNo } from './read-password';
 
 type RestoreOptions = ConfigOptions &
   PassphraseOptions & {
@@ -36,9 +36,9 @@ type RestoreOptions = ConfigOptions &
     readonly json?: boolean;
   };
 
-/** `quorated restore`: a snapshot becomes a cluster of one on this host. */
+/** Defines `quorated restore`, which restores a cluster backup as a new single-replica cluster on this host. */
 export const restoreCommand = (): Command =>
-  withPassphrase(
+  withPassphraseOptions(
     withConfigOptions(
       new Command('restore').description(
         'Restore a cluster backup as a new single-replica cluster on this host. Stop quorated before you run this command. Add more replicas afterward with "quorated join".',
@@ -103,25 +103,24 @@ const restore = async (options: RestoreOptions): Promise<void> => {
       message: 'no backup was specified',
       hint: 'Use --from FILE or --from-bucket. To undo a full-cluster restore, run "quorated restore undo".',
     });
-  const { config } = await loadFrom(options);
-  const opened = options.kit === undefined ? null : await openKitFile(resolve(options.kit), options);
-  const kit = opened && { ...opened.content, createdAt: opened.kit.createdAt };
+  const { config } = await loadConfigFromOptions(options);
+  const decrypted = options.kit === undefined ? null : await decryptKitFile(resolve(options.kit), options);
+  const kit = decrypted && { ...decrypted.content, createdAt: decrypted.kit.createdAt };
   const env = readEnvironment();
   const paths = resolvePaths(config);
   const searchPath = env.PATH ?? '';
-  const say = (line: string) => {
+  const print = (line: string) => {
     if (!options.json) process.stdout.write(`${line}\n`);
   };
-  await openDataDir(paths.dataDir);
+  await ensureDataDir(paths.dataDir);
   const lock = await acquireLock(join(paths.dataDir, 'quorated.lock'));
   try {
-    if (options.drill !== true) await refuseBesideLiving({ config, paths });
-    const takesOver =
-      options.takeOver ?? (options.drill !== true && options.json !== true && (await askWhetherItTakesOver()));
+    if (options.drill !== true) await requireClusterDown({ config, paths });
+    const takesOver = options.takeOver ?? (options.drill !== true && options.json !== true && (await promptTakeOver()));
     await reapOrphan(paths.etcdDataDir);
     await mkdir(paths.etcdDataDir, { recursive: true, mode: 0o700 });
-    const restored = await untilInterrupted(async (signal): Promise<Restored | RestoredFromBucket> => {
-      const wish: Omit<Restoring, 'file'> = {
+    const restored = await withInterruptSignal(async (signal): Promise<FreshRestoreResult | RestoredFromBucket> => {
+      const restoreOptions: Omit<LocalRestoreOptions, 'file'> = {
         config,
         paths,
         searchPath,
@@ -129,36 +128,40 @@ const restore = async (options: RestoreOptions): Promise<void> => {
         failpoint: createFailpoint(env.QUORATE_FAILPOINT ?? null),
         host: await resolveHost(config, { paths, searchPath, peers: [] }, signal),
         force: options.force === true,
-        dropsSealed: options.dropEncrypted === true,
+        dropsEncrypted: options.dropEncrypted === true,
         kit,
-        takesOverBy: takesOver ? `${userInfo().username} with quorated restore` : null,
-        report: say,
-        onCheck: ({ check, outcome, detail }) => say(`  ${check.padEnd(10)} ${outcome.padEnd(8)} ${detail}`),
+        takeoverConfirmedBy: takesOver ? `${userInfo().username} with quorated restore` : null,
+        report: print,
+        onCheck: ({ check, outcome, detail }) => print(`  ${check.padEnd(10)} ${outcome.padEnd(8)} ${detail}`),
       };
       return options.fromBucket
-        ? restoreFromBucket({ ...wish, proxySettings: parseProxySettings(env), name: from ?? null }, signal)
-        : restoreHere({ ...wish, file: resolve(from ?? '') }, signal);
+        ? restoreFromBucket({ ...restoreOptions, proxySettings: parseProxySettings(env), name: from ?? null }, signal)
+        : restoreOnHost({ ...restoreOptions, file: resolve(from ?? '') }, signal);
     });
-    if ('changes' in restored) say(replayWords(restored));
+    if ('changes' in restored) print(describeReplay(restored));
     if (options.json) process.stdout.write(`${JSON.stringify(restored)}\n`);
-    if (!takesOver) say('jobs, schedules, alerts and uploads are suspended until you run "quorate cluster take-over"');
-    say(
-      `restored: generation ${restored.generation}, revision ${restored.revision}\nto start the replica, run: ${(await unitState()) === 'absent' ? `quorated serve --config ${configPathOf(options)}` : 'systemctl start quorated'}`,
+    if (!takesOver)
+      print('jobs, schedules, alerts and uploads are suspended until you run "quorate cluster take-over"');
+    print(
+      `restored: generation ${restored.generation}, revision ${restored.revision}\nto start the replica, run: ${(await unitState()) === 'absent' ? `quorated serve --config ${getConfigPath(options)}` : 'systemctl start quorated'}`,
     );
   } finally {
     await lock.release();
   }
 };
 
-const replayWords = ({
+const describeReplay = ({
   snapshot,
   changes: { segments, upToRevision, completeAt, stopped },
 }: RestoredFromBucket): string =>
   `using ${snapshot} and ${pluralize(segments, 'continuous backup segment')} up to revision ${upToRevision}${completeAt === null ? '' : `, which include all writes acknowledged before ${formatTime(completeAt)}`}` +
   (stopped === null ? '' : `\nwarning: later segments of the continuous backup could not be used: ${stopped}`);
 
-/** Nobody at the terminal: then it is a copy until somebody says otherwise. */
-const askWhetherItTakesOver = (): Promise<boolean> =>
-  askYesOrNo(
+/**
+ * Asks whether the restored cluster replaces the original. Without a terminal the answer is no, so the cluster stays
+ * suspended.
+ */
+const promptTakeOver = (): Promise<boolean> =>
+  promptYesNo(
     'If this cluster replaces the original, jobs, schedules and uploads resume immediately. Otherwise, they stay suspended.\nIs the original cluster permanently down, and should this cluster replace it? [y/N] ',
   );

@@ -3,19 +3,19 @@ import { chmod, cp, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { MemberListSchema } from '@quorate/core/api/cluster';
 import { CreateJoinTokenOutputSchema, ListJoinTokensOutputSchema } from '@quorate/core/api/join-tokens';
-import { errorRow } from '@quorate/core/errors/codes';
-import { qemuHere } from '@quorate/qemu/testing/installed';
+import { getErrorDefinition } from '@quorate/core/errors/codes';
+import { installedQemu } from '@quorate/qemu/testing/installed';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { readLastError } from './last-error';
-import { createHost, type Daemon, type Host, openQuorated, type Quorated } from './testing/quorated';
+import { createHost, createQuoratedHarness, type Daemon, type Host, type QuoratedHarness } from './testing/quorated';
 
-let quorated: Quorated;
+let quorated: QuoratedHarness;
 beforeAll(async () => {
-  quorated = await openQuorated();
+  quorated = await createQuoratedHarness();
 });
 afterAll(() => quorated?.remove());
 
-const mint = async (host: Host) =>
+const createToken = async (host: Host) =>
   CreateJoinTokenOutputSchema.parse(await host.call('mutation', 'joinTokens.create', { kind: 'cluster' }));
 const tokens = async (host: Host) =>
   ListJoinTokensOutputSchema.parse(await host.call('query', 'joinTokens.list')).tokens;
@@ -30,17 +30,17 @@ describe('quorated serve', () => {
     await daemon.ready();
   });
 
-  it('killed with -9 takes its etcd along, and comes back with its data', async () => {
-    const minted = await mint(host);
+  it('stops its etcd when it is killed with SIGKILL, and restarts with its data', async () => {
+    const joinToken = await createToken(host);
     daemon.signal('SIGKILL');
-    expect(await daemon.ended).toBe('SIGKILL');
+    expect(await daemon.exited).toBe('SIGKILL');
     await expect.poll(() => host.isEtcdAlive().catch(() => false), { timeout: 10_000 }).toBe(false);
     daemon = quorated.serve(host.configFile);
     await daemon.ready();
-    expect((await tokens(host)).map(({ id }) => id)).toEqual([minted.token.id]);
+    expect((await tokens(host)).map(({ id }) => id)).toEqual([joinToken.token.id]);
   });
 
-  it('restarts an etcd that is killed, and serves again by itself', async () => {
+  it('restarts a killed etcd and serves again', async () => {
     const before = await host.etcdPid();
     process.kill(before, 'SIGKILL');
     await expect
@@ -49,7 +49,7 @@ describe('quorated serve', () => {
     await expect.poll(() => tokens(host).then((list) => list.length), { timeout: 20_000 }).toBe(1);
   });
 
-  it.skipIf(qemuHere === null)(
+  it.skipIf(installedQemu === null)(
     'becomes a ready node with "quorated node enable", which does nothing the second time',
     async () => {
       await chmod(host.configFile, 0o640);
@@ -60,7 +60,7 @@ describe('quorated serve', () => {
         stdout: expect.stringMatching(/restarting n0.*node n0 is ready/s),
       });
       expect(await host.call('query', 'nodes.list')).toMatchObject({
-        nodes: [{ name: 'n0', state: 'ready', qemuVersion: qemuHere?.version }],
+        nodes: [{ name: 'n0', state: 'ready', qemuVersion: installedQemu?.version }],
       });
       const etcdPid = await host.etcdPid();
       const second = await quorated.run('node', 'enable', '--config', host.configFile);
@@ -72,53 +72,53 @@ describe('quorated serve', () => {
     120_000,
   );
 
-  it('cannot be started twice on the same data: terminal and exit status say why, and the one that runs is not said to have failed', async () => {
+  it('rejects a second daemon on the same data directory, without recording an error for the first', async () => {
     const second = await quorated.run('serve', '--config', host.configFile);
-    expect(second.code).toBe(errorRow('DATA_DIR_LOCKED').exit);
+    expect(second.code).toBe(getErrorDefinition('DATA_DIR_LOCKED').exit);
     expect(second.stderr).toMatch(new RegExp(`error DATA_DIR_LOCKED: process ${daemon.pid} `));
     expect(await readLastError(host.dataDir)).toBeNull();
     expect(await members(host)).toHaveLength(1);
   });
 
-  it('ends politely on SIGTERM, and its etcd with it', async () => {
+  it('shuts down gracefully on SIGTERM, and stops its etcd', async () => {
     daemon.signal('SIGTERM');
-    expect(await daemon.ended).toBe(0);
+    expect(await daemon.exited).toBe(0);
     expect(await host.isEtcdAlive().catch(() => false)).toBe(false);
     expect(daemon.stderr()).toBe('');
   });
 
-  it('refuses a configuration that it cannot follow before it touches anything', async () => {
-    const refused = await quorated.run('serve', '--config', host.configFile, '--set', 'etcd.mode=triple');
-    expect(refused.code).toBe(78);
-    expect(refused.stderr).toContain('etcd.mode');
+  it('rejects an invalid configuration', async () => {
+    const rejected = await quorated.run('serve', '--config', host.configFile, '--set', 'etcd.mode=triple');
+    expect(rejected.code).toBe(78);
+    expect(rejected.stderr).toContain('etcd.mode');
   });
 
-  it('leaves why it could not run for commands that wait for it', async () => {
-    const refused = await quorated.run('serve', '--config', host.configFile, '--set', 'etcd.name=another');
-    expect(refused).toMatchObject({
-      code: errorRow('IDENTITY_MISMATCH').exit,
+  it('writes a fatal error to last-error.json', async () => {
+    const rejected = await quorated.run('serve', '--config', host.configFile, '--set', 'etcd.name=another');
+    expect(rejected).toMatchObject({
+      code: getErrorDefinition('IDENTITY_MISMATCH').exit,
       stderr: expect.stringContaining('error IDENTITY_MISMATCH'),
     });
     expect(await readLastError(host.dataDir)).toMatchObject({ code: 'IDENTITY_MISMATCH' });
   });
 });
 
-describe('mode bootstrap', () => {
+describe('etcd.mode: bootstrap', () => {
   const names = ['b0', 'b1'];
-  const addressOf = (index: number) => `127.0.24.${162 + index}`;
-  const initialCluster = names.map((name, index) => `${name}=https://${addressOf(index)}:2380`).join(',');
+  const hostAddress = (index: number) => `127.0.24.${162 + index}`;
+  const initialCluster = names.map((name, index) => `${name}=https://${hostAddress(index)}:2380`).join(',');
   let hosts: Host[];
 
-  it('begins with all members at once, which share the CA of "quorated ca init"', async () => {
+  it('starts all members together, with the CA from "quorated ca init"', async () => {
     const etcd = `  mode: bootstrap\n  initial_cluster: ${initialCluster}\n`;
     hosts = await Promise.all(
-      names.map((name, index) => createHost(quorated.directory, { name, address: addressOf(index), etcd })),
+      names.map((name, index) => createHost(quorated.directory, { name, address: hostAddress(index), etcd })),
     );
     const [first] = hosts;
     if (!first) throw new Error('there are two hosts');
-    const alone = await quorated.run('serve', '--config', first.configFile);
-    expect(alone).toMatchObject({
-      code: errorRow('CA_MISSING').exit,
+    const withoutCa = await quorated.run('serve', '--config', first.configFile);
+    expect(withoutCa).toMatchObject({
+      code: getErrorDefinition('CA_MISSING').exit,
       stderr: expect.stringContaining('error CA_MISSING'),
     });
     await quorated.run('ca', 'init', '--config', first.configFile);
@@ -132,20 +132,20 @@ describe('mode bootstrap', () => {
         .toEqual(names.map((name) => `${name} voter ready`));
   });
 
-  it('has one set-up secret for all', async () => {
+  it('creates the setup secret on only one replica', async () => {
     const found = await Promise.all(
       hosts.map(({ dataDir }) => readFile(join(dataDir, 'setup-secret'), 'utf8').catch(() => null)),
     );
     expect(found.filter((secret) => secret !== null)).toHaveLength(1);
   });
 
-  it('is joined by a host: "quorated join" checks without leaving a trace, then turns a running single replica into a voter', async () => {
+  it('accepts a running single replica as a voter through "quorated join", after a --check-only run that changes nothing', async () => {
     const [first] = hosts;
     if (!first) throw new Error('there are two hosts');
     const second = await createHost(quorated.directory, { name: 'j1', address: '127.0.24.167' });
     await quorated.serve(second.configFile).ready();
-    const minted = await mint(first);
-    const args = ['join', '--config', second.configFile, '--invite', minted.invitation, '--name', 'j1'];
+    const joinToken = await createToken(first);
+    const args = ['join', '--config', second.configFile, '--invite', joinToken.invitation, '--name', 'j1'];
     const before = await readFile(second.configFile, 'utf8');
 
     const checked = await quorated.run(...args, '--check-only');
@@ -153,7 +153,7 @@ describe('mode bootstrap', () => {
     expect(await readFile(second.configFile, 'utf8')).toBe(before);
     expect(await members(second)).toMatchObject([{ name: 'j1', isLeader: true }]);
 
-    // At once, with the token that was only looked at, under another id: the look left no reservation behind.
+    // Join immediately with the same token and a new join ID, which shows that the check left no reservation.
     const joined = await quorated.run(...args);
     expect(joined, joined.stdout).toMatchObject({
       code: 0,

@@ -1,46 +1,51 @@
+// `quorated serve` runs the replica in the foreground. This file handles signals, systemd notifications and restarts.
+
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { isWaitingStep, WAITING_FOR_ETCD_STEP } from '@quorate/core/cluster/startup-steps';
 import { type AppError, errorChain, toAppError } from '@quorate/core/errors/app-error';
-import { errorRow } from '@quorate/core/errors/codes';
-import { findExecve, type OwnProgram, openOwnProgram } from '@quorate/host/own-program';
+import { getErrorDefinition } from '@quorate/core/errors/codes';
+import { findExecve, inspectRunningRelease, type RunningRelease } from '@quorate/host/running-release';
 import { notifyUnit } from '@quorate/host/systemd';
 import { systemClock } from '@quorate/kit/clock';
 import { type Environment, readEnvironment } from '@quorate/kit/environment';
 import { createFailpoint } from '@quorate/kit/failpoint';
-import { toFileDenied } from '@quorate/kit/file-denied';
+import { toFilePermissionError } from '@quorate/kit/file-permission-error';
 import { createLogTail } from '@quorate/kit/log-tail';
 import { createLogger } from '@quorate/kit/logger';
 import { type ProxySettings, parseProxySettings } from '@quorate/kit/proxy-settings';
 import { resolvePaths } from '../config/paths';
 import { redactConfig } from '../config/redact-config';
-import { createComeback } from '../main/comeback';
+import { createRetryHandler } from '../main/retry-after-failure';
 import type { RunOptions, SetupNotice } from '../main/run-options';
 import { runReplica } from '../main/run-replica';
 import type { Stage } from '../modules/cluster/supervisor/run-log';
 import { writeLastError } from './last-error';
-import { type ConfigOptions, loadFrom } from './options';
+import { type ConfigOptions, loadConfigFromOptions } from './options';
 import { describeError } from './print-error';
 
-/** Runs the replica; a restart (after `quorated join`) reads the configuration anew within the same process. */
+/**
+ * Runs the replica until it stops. A restart, for example after `quorated join`, reloads the configuration within the
+ * same process.
+ */
 export const serve = async (options: ConfigOptions): Promise<void> => {
   const stop = new AbortController();
   listenForSignals(stop);
-  const comeBack = createComeback();
-  const start = readEnvironment();
-  const around = await describeProcess(start);
-  const unit = createUnitTeller(start.NOTIFY_SOCKET, stop.signal);
+  const decideRestart = createRetryHandler();
+  const env = readEnvironment();
+  const processOptions = await describeProcess(env);
+  const unit = createSystemdNotifier(env.NOTIFY_SOCKET, stop.signal);
   stop.signal.addEventListener('abort', unit.stopping, { once: true });
-  const forJournal = Boolean(start.JOURNAL_STREAM) && process.stdout.isTTY !== true;
-  // Of all runs: why the one before ended is what people look for.
+  const forJournal = Boolean(env.JOURNAL_STREAM) && process.stdout.isTTY !== true;
+  // The log buffer is shared across restarts, because users need to see why the previous run ended.
   const logTail = createLogTail();
-  for (let loaded = await loadFrom(options), isFirstRun = true; ; isFirstRun = false) {
+  for (let loaded = await loadConfigFromOptions(options), isFirstRun = true; ; isFirstRun = false) {
     const { config, file } = loaded;
     const paths = resolvePaths(config);
     const logger = createLogger({ level: config.log.level, forJournal, tail: logTail });
     logger.info({ file, config: redactConfig(config) }, 'starting');
     for (const warning of loaded.warnings) logger.warn({ warning }, 'the configuration uses a deprecated key');
-    logProxySettings(logger, around.proxySettings);
+    logProxySettings(logger, processOptions.proxySettings);
     const onJoinFailed = async (error: AppError): Promise<void> => {
       logger.error(
         { code: error.code, chain: errorChain(error), hint: error.hint },
@@ -50,7 +55,7 @@ export const serve = async (options: ConfigOptions): Promise<void> => {
     };
     try {
       const run = {
-        ...around,
+        ...processOptions,
         config,
         paths,
         configFile: file,
@@ -61,15 +66,15 @@ export const serve = async (options: ConfigOptions): Promise<void> => {
         onStep: unit.progress,
         stop: stop.signal,
       };
-      const end = await runReplica(run);
-      logger.info({ end }, 'stopped');
-      if (end === 'renew') return renewProcess(around.program);
-      if (end === 'stopped') return;
+      const outcome = await runReplica(run);
+      logger.info({ end: outcome }, 'stopped');
+      if (outcome === 'renew') return replaceProcess(processOptions.program);
+      if (outcome === 'stopped') return;
     } catch (error) {
-      const failure = toFileDenied(error) ?? toAppError(error);
-      // Whoever holds the lock is well: the file is about that one.
+      const failure = toFilePermissionError(error) ?? toAppError(error);
+      // If another daemon holds the lock, the error file belongs to that daemon, which has not failed.
       if (failure.code !== 'DATA_DIR_LOCKED') await writeLastError(paths.dataDir, failure);
-      const next = await comeBack({
+      const next = await decideRestart({
         config,
         paths,
         logger,
@@ -78,10 +83,10 @@ export const serve = async (options: ConfigOptions): Promise<void> => {
         stop: stop.signal,
         onWait: () => unit.waiting(failure.message),
       });
-      if (next === 'end') failRun(failure, logger, forJournal);
+      if (next === 'end') reportFatalError(failure, logger, forJournal);
       if (next !== 'again') return;
     }
-    loaded = await loadFrom(options).catch((error: unknown) => {
+    loaded = await loadConfigFromOptions(options).catch((error: unknown) => {
       logger.error(
         { chain: errorChain(error) },
         'failed to reload the configuration; keeping the previous configuration',
@@ -97,19 +102,19 @@ const logProxySettings = (logger: ReturnType<typeof createLogger>, { summary, pr
     logger.error({ problem }, 'invalid proxy setting; requests that use this proxy will fail');
 };
 
-/** The one place that logs why a run ended; the terminal gets the same in words. */
-const failRun = (failure: AppError, logger: ReturnType<typeof createLogger>, forJournal: boolean): void => {
+/** Logs a fatal error, prints it to standard error, and sets the exit status. */
+const reportFatalError = (failure: AppError, logger: ReturnType<typeof createLogger>, forJournal: boolean): void => {
   logger.error(
     { code: failure.code, chain: errorChain(failure), hint: failure.hint, data: failure.data },
     'the replica is exiting because of a fatal error',
   );
-  // The journal has it by now, as JSON like everything else.
+  // The journal already has the error as a JSON log line.
   if (!forJournal) process.stderr.write(describeError(failure));
-  process.exitCode = errorRow(failure.code).exit;
+  process.exitCode = getErrorDefinition(failure.code).exit;
 };
 
-/** Signals closer together than this are one. */
-const ECHO_MS = 500;
+/** A second signal within this time counts as a duplicate of the first. */
+const DUPLICATE_SIGNAL_MS = 500;
 
 const listenForSignals = (stop: AbortController): void => {
   let stoppedAtMs = 0;
@@ -119,79 +124,92 @@ const listenForSignals = (stop: AbortController): void => {
       stop.abort();
       return;
     }
-    // A second signal does not wait: etcd goes with this process (parent-death signal) or is ended by the next start. One that comes at
-    // once is the first one's echo: whoever signals a process group may reach us twice.
-    if (performance.now() - stoppedAtMs > ECHO_MS) process.exit(1);
+    // A second signal exits immediately. etcd then receives the parent-death signal, or the next start stops it. An
+    // immediate duplicate is ignored, because a signal to the process group may arrive twice.
+    if (performance.now() - stoppedAtMs > DUPLICATE_SIGNAL_MS) process.exit(1);
   };
   process.on('SIGTERM', onSignal);
   process.on('SIGINT', onSignal);
 };
 
 /**
- * What systemd hears of this replica. "systemctl start" returns once it serves, or once it only waits for others or for something that passes: three hosts
- * that are started one after the other must not wait for each other.
+ * Reports the replica's state to systemd. The unit counts as ready when the replica serves, or when it only waits for
+ * other replicas or a temporary condition. Otherwise `systemctl start` would block when hosts are started one after
+ * another.
  */
-type UnitTeller = {
+type SystemdNotifier = {
   readonly progress: (stage: Stage, step: string) => void;
-  readonly waiting: (why: string) => void;
+  readonly waiting: (reason: string) => void;
   readonly stopping: () => void;
 };
 
-/** A quorum that is there is found in less. */
-const QUORUM_MS = 10_000;
+/** The wait before a waiting replica is reported as ready. An available quorum is found sooner. */
+const QUORUM_WAIT_MS = 10_000;
 
-/** `notifySocket`: the value of NOTIFY_SOCKET; without one nothing is told. `stop`: the process is to end. */
-const createUnitTeller = (notifySocket: string | undefined, stop: AbortSignal): UnitTeller => {
-  // One after the other: the last word has to stand.
-  let telling: Promise<unknown> = Promise.resolve();
-  let newest = '';
+/**
+ * Creates the notifier. It sends nothing if `notifySocket`, the value of NOTIFY_SOCKET, is unset. `stop` aborts when
+ * the process is stopping.
+ */
+const createSystemdNotifier = (notifySocket: string | undefined, stop: AbortSignal): SystemdNotifier => {
+  // Notifications are sent in order, so that the latest status wins.
+  let pending: Promise<unknown> = Promise.resolve();
+  let lastStatus = '';
   let isReady = false;
-  const tell = (state: Parameters<typeof notifyUnit>[1]) => {
-    if (state.status === newest && (isReady || !state.ready)) return;
+  const notify = (state: Parameters<typeof notifyUnit>[1]) => {
+    if (state.status === lastStatus && (isReady || !state.ready)) return;
     isReady ||= state.ready === true;
-    newest = state.status;
-    if (notifySocket) telling = telling.then(() => notifyUnit(notifySocket, state));
+    lastStatus = state.status;
+    if (notifySocket) pending = pending.then(() => notifyUnit(notifySocket, state));
   };
   return {
     progress: (stage, step) => {
-      if (stage === 'serving' || stage === 'joining') return tell({ ready: true, status: stage });
-      tell({ status: step });
-      // Whatever is said meanwhile, of an address or a clock: a start that never ends is killed by systemd.
+      if (stage === 'serving' || stage === 'joining') return notify({ ready: true, status: stage });
+      notify({ status: step });
+      // Report readiness after the wait even if other steps were reported since, because systemd kills a unit that
+      // never finishes starting.
       if (isWaitingStep(step) && notifySocket)
-        void systemClock.sleep(QUORUM_MS, stop).then(
-          () => tell({ ready: true, status: newest === WAITING_FOR_ETCD_STEP ? 'waiting for a quorum' : newest }),
+        void systemClock.sleep(QUORUM_WAIT_MS, stop).then(
+          () =>
+            notify({ ready: true, status: lastStatus === WAITING_FOR_ETCD_STEP ? 'waiting for a quorum' : lastStatus }),
           () => undefined,
         );
     },
-    waiting: (why) => tell({ ready: true, status: `waiting: ${why}` }),
-    stopping: () => tell({ stopping: true, status: 'stopping' }),
+    waiting: (reason) => notify({ ready: true, status: `waiting: ${reason}` }),
+    stopping: () => notify({ stopping: true, status: 'stopping' }),
   };
 };
 
-/** What a run of the replica is given from the process around it, and how that process becomes another program. */
-type Around = Required<
+/** The options of `runReplica` that come from the process, and stay the same across restarts. */
+type ProcessOptions = Required<
   Pick<
     RunOptions,
     'searchPath' | 'proxySettings' | 'dashboardDir' | 'programDir' | 'failpoint' | 'program' | 'onSetupSecret'
   >
 >;
 
-/** To be called when the process starts: what lies on the disk then is what runs. */
-const describeProcess = async (env: Environment): Promise<Around> => ({
+/** Collects the process options. Call this at startup, while the release on disk is still the one that is running. */
+const describeProcess = async (env: Environment): Promise<ProcessOptions> => ({
   searchPath: env.PATH ?? '',
   proxySettings: parseProxySettings(env),
   dashboardDir: findDashboard(),
   programDir: fileURLToPath(new URL('.', import.meta.url)),
   failpoint: createFailpoint(env.QUORATE_FAILPOINT ?? null),
-  program: await openOwnProgram({ file: fileURLToPath(import.meta.url), executable: process.argv[1] ?? '', env }),
-  onSetupSecret: tellSetupSecret,
+  program: await inspectRunningRelease({
+    file: fileURLToPath(import.meta.url),
+    executable: process.argv[1] ?? '',
+    env,
+  }),
+  onSetupSecret: printSetupSecret,
 });
 
-/** "Try again": systemd does, with what lies there then. */
-const STARTED_AGAIN = 75;
+/** The exit status EX_TEMPFAIL, after which systemd starts the release that is then installed. */
+const RESTART_EXIT_STATUS = 75;
 
-/** Goes on as the program that lies on the disk now: in place, with the same process id, or by ending so that the supervisor starts it. */
-const renewProcess = ({ restarts, executable }: Pick<OwnProgram, 'restarts' | 'executable'>): void => {
+/**
+ * Switches to the release that is now on disk, either with `execve` or by exiting so that the service manager starts
+ * it.
+ */
+const replaceProcess = ({ restarts, executable }: Pick<RunningRelease, 'restarts' | 'executable'>): void => {
   if (restarts === 'itself') {
     const env = Object.fromEntries(
       Object.entries(readEnvironment()).flatMap(([name, value]) => (value === undefined ? [] : [[name, value]])),
@@ -202,20 +220,23 @@ const renewProcess = ({ restarts, executable }: Pick<OwnProgram, 'restarts' | 'e
       env,
     );
   }
-  process.exitCode = STARTED_AGAIN;
+  process.exitCode = RESTART_EXIT_STATUS;
 };
 
-/** To people at a terminal only: what goes to a file or a journal would stay there. */
-const tellSetupSecret = ({ secret, file, publicUrl }: SetupNotice): void => {
+/** Prints the setup secret, but only to a terminal, because a file or the journal would retain it. */
+const printSetupSecret = ({ secret, file, publicUrl }: SetupNotice): void => {
   if (process.stderr.isTTY !== true) return;
   process.stderr.write(
     `\nThis cluster has no users yet. Open ${publicUrl ?? 'the dashboard'} and create the first administrator with this setup secret:\n\n  ${secret}\n\nThe secret is also stored in ${file}. Alternatively, run "quorated init --user <name>" on this host.\n\n`,
   );
 };
 
-/** The exported dashboard: beside the executable where it is installed, in the workspace where it is built, or is about to be. */
+/**
+ * Returns the dashboard's directory: next to an installed executable, or the workspace's build output, which may not
+ * exist yet. Returns null if neither applies.
+ */
 const findDashboard = (): string | null => {
-  const at = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
-  if (existsSync(at('./web'))) return at('./web');
-  return existsSync(at('../../web/package.json')) ? at('../../web/out') : null;
+  const resolveFromBundle = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
+  if (existsSync(resolveFromBundle('./web'))) return resolveFromBundle('./web');
+  return existsSync(resolveFromBundle('../../web/package.json')) ? resolveFromBundle('../../web/out') : null;
 };

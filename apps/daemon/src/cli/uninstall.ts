@@ -3,25 +3,27 @@ import { rm } from 'node:fs/promises';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { AppError } from '@quorate/core/errors/app-error';
-import { isLaunched, UPGRADES_DIR } from '@quorate/host/own-program';
+import { isLauncherDirectory, UPGRADES_DIR } from '@quorate/host/running-release';
 import { readEnvironment } from '@quorate/kit/environment';
 import { exec } from '@quorate/kit/exec';
 import { Command } from 'commander';
 import { resolvePaths } from '../config/paths';
-import { type ConfigOptions, loadFrom, withConfigOptions } from './options';
+import { type ConfigOptions, loadConfigFromOptions, withConfigOptions } from './options';
 import { runCommand } from './print-error';
 
 const UNITS = ['quorated', 'quorate-agent', 'quorate-install'];
-/** What `install.sh` writes, beside the directory of the program and that of its runtime. */
+/** The files that `install.sh` writes, in addition to the release and runtime directories. */
 const FILES = [...UNITS.map((unit) => `/etc/systemd/system/${unit}.service`), '/usr/bin/quorated', '/usr/bin/quorate'];
 const PROGRAM_DIR = '/usr/lib/quorate';
 const CONFIG_DIR = '/etc/quorate';
-/** The daemon has a minute to stop; guests have two, one start order after the other. */
-const STOP_MS = 900_000;
+/**
+ * The daemon has one minute to stop. VMs have two minutes for each start order group, and the groups stop in sequence.
+ */
+const STOP_TIMEOUT_MS = 900_000;
 
 type UninstallOptions = ConfigOptions & { readonly purge?: boolean; readonly yes?: boolean };
 
-/** `quorated uninstall`: undoes what `install.sh` did. */
+/** Defines `quorated uninstall`, which removes an installation that `install.sh` created. */
 export const uninstallCommand = (): Command =>
   withConfigOptions(
     new Command('uninstall').description(
@@ -37,10 +39,10 @@ export const uninstallCommand = (): Command =>
     .action((options: UninstallOptions) => runCommand(() => uninstall(options)));
 
 const uninstall = async (options: UninstallOptions): Promise<void> => {
-  const here = path.dirname(fileURLToPath(import.meta.url));
-  if (!isLaunched(here) || (await isPackage('quorate')))
+  const releaseDir = path.dirname(fileURLToPath(import.meta.url));
+  if (!isLauncherDirectory(releaseDir) || (await isPackageInstalled('quorate')))
     throw new AppError('UNSUPPORTED', {
-      message: `the Quorate installation in ${here} was not created by install.sh`,
+      message: `the Quorate installation in ${releaseDir} was not created by install.sh`,
       hint: 'For a Debian package, run "apt-get remove quorate", or "apt-get purge quorate" to also delete the data. Otherwise, delete the files manually.',
     });
   if (options.purge === true && options.yes !== true)
@@ -49,23 +51,23 @@ const uninstall = async (options: UninstallOptions): Promise<void> => {
         "--purge deletes this replica's configuration and data directory, including any backups and VM disks stored there",
       hint: 'Run the command again with --yes to confirm, or omit --purge to keep the data.',
     });
-  const { dataDir } = resolvePaths((await loadFrom(options)).config);
-  // An upgrade of the cluster brings no units, so one may be missing.
+  const { dataDir } = resolvePaths((await loadConfigFromOptions(options)).config);
+  // A rolling upgrade does not install new units, so a unit may be missing.
   const units = UNITS.filter((unit) => unit === 'quorated' || existsSync(`/etc/systemd/system/${unit}.service`));
   await systemctl('disable', ...units);
   // The same order as in deploy/debian/quorate.prerm, which explains it.
   await systemctl('stop', 'quorate-vm-*', ...units);
   await systemctl('stop', 'quorate-vm-*', 'quorate-proof-*', 'quorate-helper-*');
-  // What a package brought is for the package to take away.
-  const runtime = (await isPackage('quorate-runtime')) ? [] : [`${PROGRAM_DIR}-runtime`];
-  const gone = [
+  // Leave the runtime to dpkg if a package installed it.
+  const runtime = (await isPackageInstalled('quorate-runtime')) ? [] : [`${PROGRAM_DIR}-runtime`];
+  const pathsToRemove = [
     ...FILES,
     PROGRAM_DIR,
     UPGRADES_DIR,
     ...runtime,
     ...(options.purge === true ? [dataDir, CONFIG_DIR] : []),
   ];
-  for (const file of gone) await rm(file, { recursive: true, force: true });
+  for (const file of pathsToRemove) await rm(file, { recursive: true, force: true });
   await systemctl('daemon-reload');
   process.stdout.write(
     `Quorate was uninstalled from this host.${options.purge === true ? '' : ` The data remains in ${dataDir} and the configuration in ${CONFIG_DIR}.`}\nIf the cluster has other replicas, run "quorate cluster member remove" on one of them to remove this replica.\n`,
@@ -73,15 +75,15 @@ const uninstall = async (options: UninstallOptions): Promise<void> => {
 };
 
 const run = (file: string, args: readonly string[]) =>
-  exec(file, args, { timeoutMs: STOP_MS, env: { PATH: readEnvironment().PATH ?? '' } });
+  exec(file, args, { timeoutMs: STOP_TIMEOUT_MS, env: { PATH: readEnvironment().PATH ?? '' } });
 
-const isPackage = async (name: string): Promise<boolean> =>
+const isPackageInstalled = async (name: string): Promise<boolean> =>
   run('dpkg', ['-s', name]).then(
     ({ code }) => code === 0,
     () => false,
   );
 
-/** Throws what it says when it fails. */
+/** Runs systemctl, and throws its error output if it fails. */
 const systemctl = async (...args: readonly string[]): Promise<void> => {
   const { code, stderr } = await run('systemctl', args);
   if (code !== 0) throw new AppError('INTERNAL', { message: `systemctl ${args.join(' ')} failed: ${stderr.trim()}` });

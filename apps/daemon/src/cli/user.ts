@@ -3,22 +3,24 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { formatTime } from '@quorate/core/text/format';
 import { deliverSecret, SECRET_STDOUT } from '@quorate/kit/terminal/secret-output';
 import { Command } from 'commander';
-import { type AskLocal, openLocalApi } from './local-api';
+import { type LocalApi, openLocalApi } from './local-api';
 import { type ConfigOptions, withConfigOptions } from './options';
 import { runCommand } from './print-error';
 
 type UserOptions = ConfigOptions & { readonly json?: boolean; readonly disable2fa?: boolean };
 
-/** `quorated user`: help for people who cannot sign in, by whoever is root on a replica. */
+/** Defines `quorated user`, with which root on a replica can help users who cannot sign in. */
 export const userCommand = (): Command => {
   const command = new Command('user').description(
     'Manage users through the local admin socket, for example when no administrator can sign in.',
   );
-  const verb = (name: string, description: string): Command =>
+  const subcommand = (name: string, description: string): Command =>
     withConfigOptions(new Command(name).description(description)).option('--json', 'print the result as JSON');
-  command.addCommand(verb('list', 'List users.').action((options: UserOptions) => runCommand(() => list(options))));
   command.addCommand(
-    verb(
+    subcommand('list', 'List users.').action((options: UserOptions) => runCommand(() => list(options))),
+  );
+  command.addCommand(
+    subcommand(
       'reset-password',
       "Reset a user's password and print the new one. Also unlocks the account, revokes its sessions, and removes its passkeys and single sign-on (SSO) link.",
     )
@@ -30,7 +32,7 @@ export const userCommand = (): Command => {
       .action((name: string, options: UserOptions) => runCommand(() => resetPassword(name, options))),
   );
   command.addCommand(
-    verb('unlock', 'Unlock an account that was locked after too many failed sign-in attempts.')
+    subcommand('unlock', 'Unlock an account that was locked after too many failed sign-in attempts.')
       .argument('<name>', 'username')
       .action((name: string, options: UserOptions) => runCommand(() => unlock(name, options))),
   );
@@ -38,18 +40,18 @@ export const userCommand = (): Command => {
 };
 
 const list = async (options: UserOptions): Promise<void> => {
-  const users = await allUsers(await openLocalApi(options));
+  const users = await listAllUsers(await openLocalApi(options));
   if (options.json) process.stdout.write(`${JSON.stringify({ users })}\n`);
-  else process.stdout.write(tableOf(users));
+  else process.stdout.write(formatUserTable(users));
 };
 
 const resetPassword = async (name: string, options: UserOptions): Promise<void> => {
-  const ask = await openLocalApi(options);
-  const { id } = await findUser(ask, name);
+  const callApi = await openLocalApi(options);
+  const { id } = await findUser(callApi, name);
   const input = { id, disableTwoFactor: options.disable2fa === true };
   await deliverSecret(SECRET_STDOUT, {
     create: () =>
-      ask({ kind: 'mutation', procedure: 'access.users.resetPassword', input, answer: CreateUserOutputSchema }),
+      callApi({ kind: 'mutation', procedure: 'access.users.resetPassword', input, schema: CreateUserOutputSchema }),
     format: (reset) =>
       options.json
         ? `${JSON.stringify(reset)}\n`
@@ -60,34 +62,37 @@ const resetPassword = async (name: string, options: UserOptions): Promise<void> 
 };
 
 const unlock = async (name: string, options: UserOptions): Promise<void> => {
-  const ask = await openLocalApi(options);
-  const { id } = await findUser(ask, name);
-  const unlocked = await ask({
+  const callApi = await openLocalApi(options);
+  const { id } = await findUser(callApi, name);
+  const unlocked = await callApi({
     kind: 'mutation',
     procedure: 'access.users.unlock',
     input: { id },
-    answer: UserOutputSchema,
+    schema: UserOutputSchema,
   });
   process.stdout.write(
     options.json ? `${JSON.stringify(unlocked)}\n` : `${unlocked.user.userName} is ${unlocked.user.state}\n`,
   );
 };
 
-const allUsers = async (ask: AskLocal): Promise<User[]> => {
+const listAllUsers = async (callApi: LocalApi): Promise<User[]> => {
   const users: User[] = [];
   let cursor: string | null = null;
   do {
     const input: { limit: number; cursor?: string } = { limit: 200, ...(cursor === null ? {} : { cursor }) };
-    const page = await ask({ kind: 'query', procedure: 'access.users.list', input, answer: ListUsersOutputSchema });
+    const page = await callApi({ kind: 'query', procedure: 'access.users.list', input, schema: ListUsersOutputSchema });
     users.push(...page.users);
     cursor = page.nextCursor;
   } while (cursor !== null);
   return users;
 };
 
-/** Throws NOT_FOUND. */
-const findUser = async (ask: AskLocal, name: string): Promise<User> => {
-  const user = (await allUsers(ask)).find(({ userName }) => userName === name);
+/**
+ * Returns the user with this name.
+ * @throws AppError `NOT_FOUND`.
+ */
+const findUser = async (callApi: LocalApi, name: string): Promise<User> => {
+  const user = (await listAllUsers(callApi)).find(({ userName }) => userName === name);
   if (user) return user;
   throw new AppError('NOT_FOUND', {
     message: `user ${name} does not exist`,
@@ -95,7 +100,7 @@ const findUser = async (ask: AskLocal, name: string): Promise<User> => {
   });
 };
 
-const tableOf = (users: readonly User[]): string => {
+const formatUserTable = (users: readonly User[]): string => {
   if (users.length === 0) return 'No users found. Create the first administrator with "quorated init".\n';
   const rows = [
     ['NAME', 'ROLE', 'STATE', '2FA', 'LAST SIGN-IN'],
@@ -107,12 +112,12 @@ const tableOf = (users: readonly User[]): string => {
       user.lastSignInAt === null ? 'never' : formatTime(user.lastSignInAt),
     ]),
   ];
-  const widths = (rows[0] ?? []).map((_, at) => Math.max(...rows.map((row) => (row[at] ?? '').length)));
+  const widths = (rows[0] ?? []).map((_, column) => Math.max(...rows.map((row) => (row[column] ?? '').length)));
   return rows
     .map(
       (row) =>
         `${row
-          .map((cell, at) => cell.padEnd(widths[at] ?? 0))
+          .map((cell, column) => cell.padEnd(widths[column] ?? 0))
           .join('  ')
           .trimEnd()}\n`,
     )

@@ -1,33 +1,38 @@
-/** The keys of the configuration, read off the schema: for environment and flags, redaction, suggestions and the generated reference. */
+/**
+ * Derives the list of configuration keys from the schema. The list is used for environment variables and flags,
+ * redaction, typo suggestions and the generated reference.
+ */
 import { ConfigSchema } from '@quorate/core/config/schema';
 import { lazy } from '@quorate/kit/lazy';
 import { z } from 'zod';
 
 export type ConfigKeyType = 'text' | 'duration' | 'number' | 'boolean' | 'choice' | 'map';
 
+/** The description of one configuration key. */
 export type ConfigKey = {
-  /** Dotted: etcd.peer_url. */
+  /** The dotted key, such as `etcd.peer_url`. */
   readonly key: string;
   readonly type: ConfigKeyType;
-  /** Accepted values of a choice, or of the entries of a map; empty otherwise. */
+  /** The allowed values of a choice or of a map's entries. Empty for other types. */
   readonly choices: readonly string[];
-  /** Undefined when there is none. */
-  readonly fallback: string | number | boolean | undefined;
+  /** The default value, or undefined if there is none. */
+  readonly defaultValue: string | number | boolean | undefined;
   readonly description: string;
   readonly isSecret: boolean;
-  /** Missing while its group is given is an error. */
+  /** True if the key must be set whenever its group is present. */
   readonly isRequired: boolean;
   readonly minimum: number | undefined;
   readonly maximum: number | undefined;
 };
 
+/** A section of the configuration that contains other keys, such as `etcd`. */
 export type ConfigGroup = { readonly key: string; readonly description: string };
 
-/** What JSON Schema says of one key; the marks `secret` and `duration` come from `.meta()` in the schema. */
+/** The JSON Schema of one key. `secret` and `duration` come from `.meta()` in the zod schema. */
 const NodeSchema = z.looseObject({
   type: z.enum(['object', 'string', 'integer', 'number', 'boolean']),
   properties: z.record(z.string(), z.unknown()).optional(),
-  /** Of a map: what its values are. False for a group of keys. */
+  /** For a map, the schema of its values. False for a group of keys. */
   additionalProperties: z
     .union([z.literal(false), z.looseObject({ enum: z.array(z.string()).default([]) })])
     .optional(),
@@ -42,7 +47,7 @@ const NodeSchema = z.looseObject({
 });
 type Node = z.output<typeof NodeSchema>;
 
-/** All groups ("etcd", "listeners.public") and keys, in the order of the schema. */
+/** Returns all groups (such as "etcd" and "listeners.public") and keys, in schema order. */
 export const listConfigKeys = lazy(
   (): { readonly keys: readonly ConfigKey[]; readonly groups: readonly ConfigGroup[] } => {
     const keys: ConfigKey[] = [];
@@ -64,28 +69,28 @@ export const listConfigKeys = lazy(
   },
 );
 
-/** Environment variable of a key: etcd.peer_url → QUORATE_ETCD__PEER_URL. */
-export const variableOf = (key: string): string => `QUORATE_${key.toUpperCase().replaceAll('.', '__')}`;
+/** Returns the environment variable for a key, such as `QUORATE_ETCD__PEER_URL` for `etcd.peer_url`. */
+export const toEnvVariable = (key: string): string => `QUORATE_${key.toUpperCase().replaceAll('.', '__')}`;
 
-const FallbackSchema = z.union([z.string(), z.number(), z.boolean()]).optional();
+const DefaultValueSchema = z.union([z.string(), z.number(), z.boolean()]).optional();
 
 const toConfigKey = (key: string, node: Node, isRequired: boolean): ConfigKey => ({
   key,
-  type: typeOf(node),
+  type: getKeyType(node),
   choices: isMap(node) ? node.additionalProperties.enum : node.enum,
-  fallback: FallbackSchema.parse(node.default),
+  defaultValue: DefaultValueSchema.parse(node.default),
   description: node.description,
   isSecret: node.secret,
   isRequired,
-  minimum: boundOf(node.minimum),
-  maximum: boundOf(node.maximum),
+  minimum: toExplicitBound(node.minimum),
+  maximum: toExplicitBound(node.maximum),
 });
 
 type MapNode = Node & { readonly additionalProperties: { readonly enum: string[] } };
 
 const isMap = (node: Node): node is MapNode => typeof node.additionalProperties === 'object';
 
-const typeOf = (node: Node): ConfigKeyType => {
+const getKeyType = (node: Node): ConfigKeyType => {
   if (isMap(node)) return 'map';
   if (node.duration) return 'duration';
   if (node.enum.length > 0) return 'choice';
@@ -93,6 +98,6 @@ const typeOf = (node: Node): ConfigKeyType => {
   return node.type === 'string' ? 'text' : 'number';
 };
 
-/** "Any safe integer" is no bound worth telling. */
-const boundOf = (bound: number | undefined): number | undefined =>
+/** Drops the implicit safe-integer limits, which are not worth showing. */
+const toExplicitBound = (bound: number | undefined): number | undefined =>
   bound !== undefined && Number.isSafeInteger(bound) && Math.abs(bound) < Number.MAX_SAFE_INTEGER ? bound : undefined;

@@ -1,26 +1,31 @@
+// Describes and formats configuration errors, including where each invalid value was set.
+
 import { AppError } from '@quorate/core/errors/app-error';
 
-/** Where a value was set; `default` also stands for a key that nobody set. */
+/** Where a value was set. `default` is also used for a key that is not set anywhere. */
 export type ConfigOrigin =
   | { readonly from: 'default' }
   | { readonly from: 'file'; readonly file: string; readonly line: number }
   | { readonly from: 'environment'; readonly variable: string }
   | { readonly from: 'flag'; readonly flag: string };
 
-/** One thing that is wrong with the configuration; safe to print and to log. */
+/** One configuration error. It contains no secrets, so it is safe to print and log. */
 export type ConfigProblem = {
   readonly file: string | null;
   readonly line: number | null;
-  /** "quorate.yaml:12", a variable, a flag; empty when nothing more is known than the key. */
+  /** The location, such as "quorate.yaml:12", a variable or a flag. Empty if only the key is known. */
   readonly where: string;
-  /** Dotted key; empty when the problem is the file itself. */
+  /** The dotted key, or an empty string if the problem concerns the whole file. */
   readonly key: string;
-  /** As JSON; null when there is none to show. */
+  /** The value as JSON, or null if there is no value to show. */
   readonly value: string | null;
   readonly rule: string;
 };
 
-/** Describes a problem at its origin. `file` is the configuration file that was read, if any: a missing key belongs there. */
+/**
+ * Builds a problem with its location. `file` is the configuration file that was read, if any. Missing keys are
+ * attributed to that file.
+ */
 export const describeProblem = (
   {
     key,
@@ -31,18 +36,18 @@ export const describeProblem = (
   origin: ConfigOrigin,
   file: string | null,
 ): ConfigProblem => {
-  const place = placeOf(origin, file);
-  return { ...place, key, value: showValue(value, isSecret), rule };
+  const location = toLocation(origin, file);
+  return { ...location, key, value: formatValue(value, isSecret), rule };
 };
 
-/** "quorate.yaml:12 etcd.peer_url = "http://…": must be https: peer traffic is always mutual TLS". */
+/** Formats a problem as one line, such as `quorate.yaml:2 etcd.name = 7: must be a string`. */
 export const formatConfigProblem = (problem: ConfigProblem): string => {
-  const what = problem.value === null ? problem.key : `${problem.key} = ${problem.value}`;
-  return `${[problem.where, what].filter((part) => part !== '').join(' ')}: ${problem.rule}`;
+  const subject = problem.value === null ? problem.key : `${problem.key} = ${problem.value}`;
+  return `${[problem.where, subject].filter((part) => part !== '').join(' ')}: ${problem.rule}`;
 };
 
-/** One error with every problem: as lines of the message, as records in `data.problems`. */
-export const configInvalid = (problems: readonly ConfigProblem[], cause?: unknown): AppError => {
+/** Creates one `CONFIG_INVALID` error that lists all problems, in its message and in `data.problems`. */
+export const configInvalidError = (problems: readonly ConfigProblem[], cause?: unknown): AppError => {
   const count = problems.length === 1 ? '1 problem' : `${problems.length} problems`;
   const lines = problems.map((problem) => `  ${formatConfigProblem(problem)}`);
   return new AppError('CONFIG_INVALID', {
@@ -52,15 +57,15 @@ export const configInvalid = (problems: readonly ConfigProblem[], cause?: unknow
   });
 };
 
-/** What is printed of a value: JSON, shortened, and nothing of what is or looks like a secret. */
-const showValue = (value: unknown, isSecret: boolean): string | null => {
+/** Formats a value as truncated JSON. Secrets, and values that look like a token or an invitation, are hidden. */
+const formatValue = (value: unknown, isSecret: boolean): string | null => {
   if (value === undefined) return null;
   const text = JSON.stringify(value) ?? String(value);
   if (isSecret || /qr[ti]_/.test(text)) return '(hidden)';
   return text.length > 200 ? `${text.slice(0, 200)}…` : text;
 };
 
-const placeOf = (origin: ConfigOrigin, file: string | null): Pick<ConfigProblem, 'file' | 'line' | 'where'> => {
+const toLocation = (origin: ConfigOrigin, file: string | null): Pick<ConfigProblem, 'file' | 'line' | 'where'> => {
   switch (origin.from) {
     case 'file':
       return { file: origin.file, line: origin.line, where: `${origin.file}:${origin.line}` };

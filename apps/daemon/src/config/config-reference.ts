@@ -1,41 +1,41 @@
-/** docs/reference/config.md, generated: every key as the schema declares it. */
-import { type ConfigKey, listConfigKeys, variableOf } from './config-keys';
+/** Generates docs/reference/config.md from the configuration schema. `reference.test.ts` keeps the file up to date. */
+import { type ConfigKey, listConfigKeys, toEnvVariable } from './config-keys';
 import { COMMAND_VARIABLES } from './overlay';
 import { RENAMED_KEYS } from './renamed-keys';
 
+/** One row of the reference table. */
 export type ConfigRow = {
   readonly key: string;
   readonly variable: string;
-  /** "string", "duration", "one of a, b", "integer, 1 to 10". */
+  /** The type as shown to the reader, such as "string", "one of a, b" or "integer, 1 to 10". */
   readonly type: string;
-  readonly fallback: string;
+  readonly defaultValue: string;
   readonly description: string;
 };
 
-/** One row for each key, in the order of the schema. */
+/** Returns one row for each key, in schema order. */
 export const describeConfig = (): ConfigRow[] =>
   listConfigKeys().keys.map((key) => ({
     key: key.key,
-    variable: variableOf(key.key),
+    variable: toEnvVariable(key.key),
     type: describeType(key),
-    fallback:
-      key.fallback === undefined
-        ? key.isRequired
-          ? 'required'
-          : ''
-        : `\`${key.fallback === '' ? '""' : String(key.fallback)}\``,
+    defaultValue: describeDefault(key),
     description: key.isSecret ? `${key.description} The value is never displayed or logged.` : key.description,
   }));
 
-/** The whole page. */
+/** Renders the complete Markdown page. */
 export const renderConfigReference = (): string => {
   const rows = describeConfig();
   const { groups } = listConfigKeys();
-  const tops = [...new Set(rows.map(({ key }) => (key.includes('.') ? (key.split('.')[0] ?? '') : '')))];
-  const sections = tops.map((top) => {
-    const mine = rows.filter(({ key }) => (top === '' ? !key.includes('.') : key.startsWith(`${top}.`)));
-    const note = groups.find(({ key }) => key === top)?.description ?? '';
-    return [`## ${top === '' ? 'Top level' : top}`, ...(note === '' ? [] : [note]), renderTable(mine)].join('\n\n');
+  const sectionNames = [...new Set(rows.map(({ key }) => (key.includes('.') ? (key.split('.')[0] ?? '') : '')))];
+  const sections = sectionNames.map((section) => {
+    const sectionRows = rows.filter(({ key }) => (section === '' ? !key.includes('.') : key.startsWith(`${section}.`)));
+    const note = groups.find(({ key }) => key === section)?.description ?? '';
+    return [
+      `## ${section === '' ? 'Top level' : section}`,
+      ...(note === '' ? [] : [note]),
+      renderTable(sectionRows),
+    ].join('\n\n');
   });
   return `${[INTRODUCTION, ...sections].join('\n\n')}\n`;
 };
@@ -71,10 +71,15 @@ ${RENAMED_KEYS.map(([oldKey, newKey]) => `| \`${oldKey}\` | \`${newKey}\` |`).jo
 
 const renderTable = (rows: readonly ConfigRow[]): string => {
   const lines = rows.map(
-    ({ key, type, fallback, description }) =>
-      `| \`${key}\` | ${escapeCell(type)} | ${escapeCell(fallback)} | ${escapeCell(description)} |`,
+    ({ key, type, defaultValue, description }) =>
+      `| \`${key}\` | ${escapeCell(type)} | ${escapeCell(defaultValue)} | ${escapeCell(description)} |`,
   );
   return ['| Key | Type | Default | Description |', '|---|---|---|---|', ...lines].join('\n');
+};
+
+const describeDefault = ({ defaultValue, isRequired }: ConfigKey): string => {
+  if (defaultValue === undefined) return isRequired ? 'required' : '';
+  return `\`${defaultValue === '' ? '""' : String(defaultValue)}\``;
 };
 
 const describeType = (key: ConfigKey): string => {

@@ -4,19 +4,19 @@ import { listConfigKeys } from './config-keys';
 import { redactConfig } from './redact-config';
 import { getAt } from './tree';
 
-/** Every key of a configuration as people read it, without secrets. */
+/** Lists every configuration key with its effective value and description, without secrets, for the settings API. */
 export const describeSettings = (config: Config): SettingsOutput['settings'] => {
-  const shown = redactConfig(config);
-  return listConfigKeys().keys.map(({ key, fallback, description }) => {
-    const value = getAt(shown, key);
+  const redacted = redactConfig(config);
+  return listConfigKeys().keys.map(({ key, defaultValue, description }) => {
+    const value = getAt(redacted, key);
     return {
       key,
-      value: value === undefined ? null : textOf(value),
-      isDefault: value === undefined || value === fallback,
+      value: value === undefined ? null : formatValue(value),
+      isDefault: value === undefined || value === defaultValue,
       description,
     };
   });
 };
 
-/** A map as JSON, anything else as one would write it. */
-const textOf = (value: unknown): string => (typeof value === 'object' ? JSON.stringify(value) : String(value));
+/** Formats a map as JSON, and any other value as plain text. */
+const formatValue = (value: unknown): string => (typeof value === 'object' ? JSON.stringify(value) : String(value));

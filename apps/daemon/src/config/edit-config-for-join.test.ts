@@ -9,11 +9,11 @@ const edit: JoinEdit = {
   caFingerprint: `sha256:${'ab'.repeat(32)}`,
   tokenPath: '/var/lib/quorate/cluster-join-token',
 };
-const run = (text: string, over: Partial<JoinEdit> = {}): string =>
-  editConfigForJoin(text, { ...edit, ...over }, 'quorate.yaml');
+const run = (text: string, overrides: Partial<JoinEdit> = {}): string =>
+  editConfigForJoin(text, { ...edit, ...overrides }, 'quorate.yaml');
 
 describe('editConfigForJoin', () => {
-  it('keeps comments, order and every other key', () => {
+  it('preserves comments, key order and all other keys', () => {
     const before = `# Host 2, rack B
 data_dir: /srv/quorate   # on the fast disk
 
@@ -47,7 +47,7 @@ cluster_join:
   });
 
   it.each(['', '# only a comment\n', 'etcd:\n', 'etcd:\ncluster_join:\n'])(
-    'fills a file that sets nothing: %j',
+    'adds the join settings to a file without settings: %j',
     (text) => {
       expect(parse(run(text))).toEqual({
         etcd: { mode: 'join', name: 'quorate-1' },
@@ -57,7 +57,7 @@ cluster_join:
     },
   );
 
-  it('replaces an older join, and with it an inline token and the list of a bootstrap', () => {
+  it('replaces earlier join settings, and removes an inline token and `initial_cluster`', () => {
     const before =
       'etcd:\n  mode: bootstrap\n  initial_cluster: n0=https://a:1\ncluster_join:\n  cp_url: https://old:8443\n  token: old\n  timeout: 1m\n';
     expect(parse(run(before, { clusterToken: 'blue', peerUrl: 'https://10.0.0.12:2380', timeout: '2m' }))).toEqual({
@@ -72,16 +72,16 @@ cluster_join:
     expect(parse(run(before)).cluster_join.timeout).toBe('1m');
   });
 
-  it('gives the same text when it is applied twice', () => {
-    const once = run('# c\netcd: { name: a }\n');
-    expect(run(once)).toBe(once);
+  it('is idempotent', () => {
+    const edited = run('# c\netcd: { name: a }\n');
+    expect(run(edited)).toBe(edited);
   });
 
-  it('quotes a name that YAML would read as something else', () => {
+  it('quotes a name that YAML would parse as a number', () => {
     expect(parse(run('', { name: '12' })).etcd.name).toBe('12');
   });
 
-  it('writes further settings at any depth, beside what stands there, and the keys of the join last', () => {
+  it("writes extra settings at any depth, keeps existing ones, and gives the join's keys priority", () => {
     const settings = [
       { key: 'data_dir', value: '/srv/q' },
       { key: 'listeners.public.address', value: '0.0.0.0:9000' },
@@ -101,7 +101,7 @@ cluster_join:
     expect(run(text, { settings })).toBe(text);
   });
 
-  it('refuses a text that is not a configuration', () => {
+  it('rejects invalid YAML', () => {
     try {
       run('etcd: [1\n');
       expect.unreachable();

@@ -1,27 +1,30 @@
+// Edits the text of a configuration file so that the host joins a cluster the next time it starts.
+
 import { type Document, isMap, LineCounter, parseDocument, YAMLMap } from 'yaml';
-import { configInvalid } from './config-problem';
+import { configInvalidError } from './config-problem';
 import type { Override } from './overlay';
 import { readYaml } from './yaml-source';
 
+/** The settings that a join writes to the configuration file. */
 export type JoinEdit = {
-  /** etcd.name */
+  /** The value of `etcd.name`. */
   readonly name: string;
-  /** Replica listeners of the cluster, joined by commas. */
+  /** The comma-separated URLs of the cluster's replica listeners. */
   readonly cpUrl: string;
   readonly caFingerprint: string;
-  /** File that holds the token. The token itself is never written into the configuration. */
+  /** The file that contains the join token. The token itself is never written to the configuration. */
   readonly tokenPath: string;
-  /** etcd.cluster_token; left as it is when absent. */
+  /** The value of `etcd.cluster_token`. If omitted, the key is not changed. */
   readonly clusterToken?: string;
-  /** etcd.peer_url; left as it is when absent. */
+  /** The value of `etcd.peer_url`. If omitted, the key is not changed. */
   readonly peerUrl?: string;
-  /** "30s"; left as it is when absent. */
+  /** The value of `cluster_join.timeout`, such as "30s". If omitted, the key is not changed. */
   readonly timeout?: string;
-  /** Dotted key → value, as read from `--set`; written before the join's own keys. */
+  /** Extra settings from `--set`. They are written first, so the join's own keys override them. */
   readonly settings?: readonly Pick<Override, 'key' | 'value'>[];
 };
 
-/** Keys that the join itself writes or removes: a setting of one of them would not be what is read at the next start. */
+/** The keys that the join writes or removes. A `--set` for one of them would have no effect at the next start. */
 export const JOIN_KEYS: readonly string[] = [
   'etcd.mode',
   'etcd.name',
@@ -33,21 +36,20 @@ export const JOIN_KEYS: readonly string[] = [
 ];
 
 /**
- * The text of a configuration file, changed so that the next start joins a cluster. Comments and all other keys stay.
- * etcd.initial_cluster goes: it belongs to mode bootstrap and would be refused beside mode join.
- *
- * @param file Name of the file, for messages.
- * @throws AppError CONFIG_INVALID when the text is not a valid YAML mapping.
+ * Returns the configuration text with the join settings added. Comments and other keys are preserved.
+ * `etcd.initial_cluster` is removed, because it belongs to bootstrap mode and is rejected in join mode.
+ * @param file - The file's name, for error messages.
+ * @throws AppError `CONFIG_INVALID` if the text is not a valid YAML mapping.
  */
 export const editConfigForJoin = (text: string, edit: JoinEdit, file: string): string => {
   const { problems } = readYaml(text, file);
-  if (problems.length > 0) throw configInvalid(problems);
+  if (problems.length > 0) throw configInvalidError(problems);
   const document = parseDocument(text, { lineCounter: new LineCounter() });
   for (const { key, value } of edit.settings ?? []) setAt(document, key, value);
-  const etcd = groupOf(document, 'etcd');
+  const etcd = getOrCreateGroup(document, 'etcd');
   setAll(etcd, { mode: 'join', name: edit.name, peer_url: edit.peerUrl, cluster_token: edit.clusterToken });
   etcd.delete('initial_cluster');
-  const join = groupOf(document, 'cluster_join');
+  const join = getOrCreateGroup(document, 'cluster_join');
   setAll(join, {
     cp_url: edit.cpUrl,
     token_path: edit.tokenPath,
@@ -58,8 +60,8 @@ export const editConfigForJoin = (text: string, edit: JoinEdit, file: string): s
   return document.toString({ lineWidth: 0 });
 };
 
-/** The mapping at a top-level key; made when it is missing or empty ("etcd:" with nothing below it). */
-const groupOf = (document: Document, key: string): YAMLMap => {
+/** Returns the mapping at a top-level key. Creates it if it is missing or empty ("etcd:" with nothing below it). */
+const getOrCreateGroup = (document: Document, key: string): YAMLMap => {
   const found = document.get(key, true);
   if (isMap(found)) return found as YAMLMap;
   const group = new YAMLMap();
@@ -67,7 +69,7 @@ const groupOf = (document: Document, key: string): YAMLMap => {
   return group;
 };
 
-/** Sets a dotted key; groups on the way that are missing or empty are made. */
+/** Sets a dotted key, and creates any missing or empty parent groups. */
 const setAt = (document: Document, key: string, value: unknown): void => {
   const [first = '', ...rest] = key.split('.');
   const last = rest.pop();
@@ -75,7 +77,7 @@ const setAt = (document: Document, key: string, value: unknown): void => {
     document.set(first, value);
     return;
   }
-  let group = groupOf(document, first);
+  let group = getOrCreateGroup(document, first);
   for (const name of rest) {
     const found: unknown = group.get(name, true);
     const next = isMap(found) ? (found as YAMLMap) : new YAMLMap();

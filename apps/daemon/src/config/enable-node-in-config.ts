@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { AppError } from '@quorate/core/errors/app-error';
 import { isMap, isScalar, parseDocument } from 'yaml';
-import { configInvalid } from './config-problem';
+import { configInvalidError } from './config-problem';
 import { isTree } from './tree';
 import { readYaml } from './yaml-source';
 
@@ -14,7 +14,7 @@ import { readYaml } from './yaml-source';
  */
 export const enableNodeInConfig = (text: string, file: string): string => {
   const { values, problems } = readYaml(text, file);
-  if (problems.length > 0) throw configInvalid(problems);
+  if (problems.length > 0) throw configInvalidError(problems);
   const node = isTree(values['node']) ? values['node'] : {};
   if (node['enabled'] === true) return text;
   const edited = edit(text);

@@ -1,51 +1,51 @@
-/** docs/reference/errors.md, generated: every error code and what it means at each edge. */
+/** Generates docs/reference/errors.md, which lists every error code with its HTTP status, tRPC code and exit status. */
 import { type ErrorCode, errorTable } from '@quorate/core/errors/codes';
 
-/** The whole page. */
+/** Renders the complete Markdown page. */
 export const renderErrorReference = (): string => {
   const rows = Object.entries(errorTable)
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .map(
       ([code, row]) =>
-        `| \`${code}\` | ${row.http} | \`${row.trpc}\` | ${row.exit} | ${row.remedy.replaceAll('|', '\\|').replaceAll('<', '&lt;')}${more(code)} |`,
+        `| \`${code}\` | ${row.http} | \`${row.trpc}\` | ${row.exit} | ${row.remedy.replaceAll('|', '\\|').replaceAll('<', '&lt;')}${renderDetailsLink(code)} |`,
     );
   return `${[INTRODUCTION, ['| Code | HTTP status | tRPC code | Exit status | What to do |', '|---|--:|---|--:|---|', ...rows].join('\n')].join('\n\n')}\n`;
 };
 
-/** Tasks that tell more than the remedy: a chapter, and the codes that lead there. */
-const MORE: readonly { readonly task: string; readonly codes: readonly ErrorCode[] }[] = [
-  { task: 'troubleshooting/failed-join.md#invalid-join-token', codes: ['JOIN_TOKEN_INVALID', 'JOIN_TOKEN_EXHAUSTED'] },
-  { task: 'troubleshooting/failed-join.md#ca-fingerprint-mismatch', codes: ['JOIN_FINGERPRINT_MISMATCH'] },
+/** Links from error codes to the documentation pages that explain them in more detail. */
+const DETAIL_LINKS: readonly { readonly page: string; readonly codes: readonly ErrorCode[] }[] = [
+  { page: 'troubleshooting/failed-join.md#invalid-join-token', codes: ['JOIN_TOKEN_INVALID', 'JOIN_TOKEN_EXHAUSTED'] },
+  { page: 'troubleshooting/failed-join.md#ca-fingerprint-mismatch', codes: ['JOIN_FINGERPRINT_MISMATCH'] },
   {
-    task: 'troubleshooting/failed-join.md#network-problems',
+    page: 'troubleshooting/failed-join.md#network-problems',
     codes: ['JOIN_UNREACHABLE', 'JOIN_CHECK_FAILED', 'LISTEN_FAILED'],
   },
   {
-    task: 'troubleshooting/failed-join.md#name-or-peer-url-already-in-use',
+    page: 'troubleshooting/failed-join.md#name-or-peer-url-already-in-use',
     codes: ['JOIN_NAME_TAKEN', 'JOIN_PEER_URL_TAKEN'],
   },
   {
-    task: 'troubleshooting/failed-join.md#mismatched-settings-or-versions',
+    page: 'troubleshooting/failed-join.md#mismatched-settings-or-versions',
     codes: ['JOIN_CLUSTER_TOKEN_MISMATCH', 'JOIN_VERSION_INCOMPATIBLE'],
   },
-  { task: 'troubleshooting/failed-join.md#clock-skew', codes: ['JOIN_CLOCK_SKEW', 'JOIN_CERTIFICATE_DATES'] },
-  { task: 'troubleshooting/failed-join.md#the-join-is-waiting', codes: ['JOIN_QUEUED', 'MEMBERSHIP_NOT_STABLE'] },
-  { task: 'troubleshooting/failed-join.md#unfinished-earlier-join', codes: ['JOIN_UNFINISHED'] },
-  { task: 'troubleshooting/failed-join.md#the-host-belongs-to-another-cluster', codes: ['JOIN_LOCAL_DATA'] },
+  { page: 'troubleshooting/failed-join.md#clock-skew', codes: ['JOIN_CLOCK_SKEW', 'JOIN_CERTIFICATE_DATES'] },
+  { page: 'troubleshooting/failed-join.md#the-join-is-waiting', codes: ['JOIN_QUEUED', 'MEMBERSHIP_NOT_STABLE'] },
+  { page: 'troubleshooting/failed-join.md#unfinished-earlier-join', codes: ['JOIN_UNFINISHED'] },
+  { page: 'troubleshooting/failed-join.md#the-host-belongs-to-another-cluster', codes: ['JOIN_LOCAL_DATA'] },
   {
-    task: 'troubleshooting/failed-join.md#data-directory-problems',
+    page: 'troubleshooting/failed-join.md#data-directory-problems',
     codes: ['PARTIAL_JOIN', 'DATA_DIR_CORRUPT', 'DATA_DIR_LOCKED', 'IDENTITY_MISMATCH', 'CA_DIVERGED'],
   },
-  { task: 'troubleshooting/failed-join.md#the-join-was-rolled-back', codes: ['JOIN_ROLLED_BACK', 'JOIN_NOT_ACTIVE'] },
+  { page: 'troubleshooting/failed-join.md#the-join-was-rolled-back', codes: ['JOIN_ROLLED_BACK', 'JOIN_NOT_ACTIVE'] },
   {
-    task: 'getting-started/add-replicas.md#adopt-a-running-host',
+    page: 'getting-started/add-replicas.md#adopt-a-running-host',
     codes: ['HOST_UNREACHABLE', 'HOST_FINGERPRINT_MISMATCH', 'HOST_CREDENTIAL_REFUSED', 'HOST_REFUSED'],
   },
-  { task: 'guides/authentication.md#secrets-that-are-shown-once', codes: ['SECRET_NOT_DELIVERED'] },
-  { task: 'guides/configuration.md#fix-configuration-errors', codes: ['CONFIG_INVALID', 'FILE_PERMISSION_DENIED'] },
-  { task: 'getting-started/requirements.md#timers', codes: ['TIMER_PROFILE_UNSAFE'] },
+  { page: 'guides/authentication.md#secrets-that-are-shown-once', codes: ['SECRET_NOT_DELIVERED'] },
+  { page: 'guides/configuration.md#fix-configuration-errors', codes: ['CONFIG_INVALID', 'FILE_PERMISSION_DENIED'] },
+  { page: 'getting-started/requirements.md#timers', codes: ['TIMER_PROFILE_UNSAFE'] },
   {
-    task: 'guides/authentication.md#troubleshoot-sign-in-problems',
+    page: 'guides/authentication.md#troubleshoot-sign-in-problems',
     codes: [
       'SIGN_IN_REFUSED',
       'SIGN_IN_LOCKED',
@@ -56,50 +56,50 @@ const MORE: readonly { readonly task: string; readonly codes: readonly ErrorCode
     ],
   },
   {
-    task: 'guides/authentication.md#create-the-first-administrator',
+    page: 'guides/authentication.md#create-the-first-administrator',
     codes: ['SETUP_NEEDED', 'SETUP_DONE', 'SETUP_SECRET_INVALID'],
   },
-  { task: 'guides/authentication.md#roles', codes: ['UNAUTHENTICATED', 'FORBIDDEN'] },
-  { task: 'guides/reverse-proxy.md#cross-origin-requests', codes: ['CROSS_SITE'] },
-  { task: 'troubleshooting/lost-quorum.md', codes: ['NO_QUORUM', 'RECOVERY_REFUSED', 'RECOVERY_UNFINISHED'] },
+  { page: 'guides/authentication.md#roles', codes: ['UNAUTHENTICATED', 'FORBIDDEN'] },
+  { page: 'guides/reverse-proxy.md#cross-origin-requests', codes: ['CROSS_SITE'] },
+  { page: 'troubleshooting/lost-quorum.md', codes: ['NO_QUORUM', 'RECOVERY_REFUSED', 'RECOVERY_UNFINISHED'] },
   {
-    task: 'troubleshooting/lost-quorum.md#rejoin-an-old-replica',
+    page: 'troubleshooting/lost-quorum.md#rejoin-an-old-replica',
     codes: ['GENERATION_FENCED', 'MEMBER_REMOVED', 'CERTIFICATE_REVOKED'],
   },
-  { task: 'guides/maintenance-mode.md#check-whether-a-reboot-is-safe', codes: ['NOT_SAFE'] },
-  { task: 'guides/key-value-store.md#limits', codes: ['QUOTA_EXCEEDED'] },
-  { task: 'guides/replicated-files.md#troubleshooting', codes: ['FILE_CORRUPT', 'FILE_UNAVAILABLE'] },
-  { task: 'guides/virtual-machines.md#troubleshooting', codes: ['QEMU_MISSING', 'QEMU_FAILED', 'NODE_UNSCHEDULABLE'] },
-  { task: 'guides/storage-and-images.md#troubleshooting', codes: ['POOL_UNUSABLE', 'POOL_FULL', 'IMAGE_INVALID'] },
-  { task: 'guides/vm-backups.md#verification', codes: ['BACKUP_VERIFICATION_FAILED'] },
-  { task: 'guides/vm-backups.md#encryption-and-authentication', codes: ['BACKUP_UNAUTHENTICATED'] },
-  { task: 'guides/virtual-machines.md#states', codes: ['VM_STATE', 'VM_BUSY', 'VM_SHUTDOWN_TIMEOUT'] },
-  { task: 'guides/replace-a-replica.md', codes: ['MEMBER_REMOVE_UNSAFE', 'MEMBER_REMOVE_REFUSED'] },
-  { task: 'troubleshooting/full-or-corrupt-database.md#recover-from-a-full-database', codes: ['NO_SPACE'] },
+  { page: 'guides/maintenance-mode.md#check-whether-a-reboot-is-safe', codes: ['NOT_SAFE'] },
+  { page: 'guides/key-value-store.md#limits', codes: ['QUOTA_EXCEEDED'] },
+  { page: 'guides/replicated-files.md#troubleshooting', codes: ['FILE_CORRUPT', 'FILE_UNAVAILABLE'] },
+  { page: 'guides/virtual-machines.md#troubleshooting', codes: ['QEMU_MISSING', 'QEMU_FAILED', 'NODE_UNSCHEDULABLE'] },
+  { page: 'guides/storage-and-images.md#troubleshooting', codes: ['POOL_UNUSABLE', 'POOL_FULL', 'IMAGE_INVALID'] },
+  { page: 'guides/vm-backups.md#verification', codes: ['BACKUP_VERIFICATION_FAILED'] },
+  { page: 'guides/vm-backups.md#encryption-and-authentication', codes: ['BACKUP_UNAUTHENTICATED'] },
+  { page: 'guides/virtual-machines.md#states', codes: ['VM_STATE', 'VM_BUSY', 'VM_SHUTDOWN_TIMEOUT'] },
+  { page: 'guides/replace-a-replica.md', codes: ['MEMBER_REMOVE_UNSAFE', 'MEMBER_REMOVE_REFUSED'] },
+  { page: 'troubleshooting/full-or-corrupt-database.md#recover-from-a-full-database', codes: ['NO_SPACE'] },
   {
-    task: 'troubleshooting/full-or-corrupt-database.md#rebuild-a-member-with-inconsistent-data',
+    page: 'troubleshooting/full-or-corrupt-database.md#rebuild-a-member-with-inconsistent-data',
     codes: ['ETCD_CORRUPT'],
   },
   {
-    task: 'troubleshooting/full-or-corrupt-database.md#fix-a-full-or-read-only-disk',
+    page: 'troubleshooting/full-or-corrupt-database.md#fix-a-full-or-read-only-disk',
     codes: ['DISK_FULL', 'DISK_READ_ONLY'],
   },
   {
-    task: 'guides/upgrade.md#upgrade-manually',
+    page: 'guides/upgrade.md#upgrade-manually',
     codes: ['ETCD_CHANGE_REFUSED', 'ETCD_VERSION_UNSUPPORTED', 'ETCD_NOT_FOUND'],
   },
-  { task: 'guides/upgrade.md#from-a-version-before-032', codes: ['UPGRADE_UNSUPPORTED'] },
+  { page: 'guides/upgrade.md#from-a-version-before-032', codes: ['UPGRADE_UNSUPPORTED'] },
   {
-    task: 'guides/tls-certificates.md',
+    page: 'guides/tls-certificates.md',
     codes: ['CERT_INVALID', 'CLUSTER_KEY_DIVERGED', 'CLUSTER_KEY_INVALID', 'CLUSTER_KEY_MISSING', 'CA_KEY_MISSING'],
   },
-  { task: 'guides/recovery-kit.md', codes: ['RECOVERY_KIT_REFUSED', 'RECOVERY_KIT_UNREADABLE'] },
-  { task: 'guides/restore-a-cluster.md', codes: ['RESTORE_REFUSED'] },
-  { task: 'guides/disaster-recovery.md#take-over-from-the-original-cluster', codes: ['CLONE_SUSPENDED'] },
-  { task: 'guides/disaster-recovery.md#verify-a-backup-file', codes: ['SNAPSHOT_CORRUPT', 'SNAPSHOT_KEY_UNKNOWN'] },
-  { task: 'guides/cluster-backups.md#troubleshooting', codes: ['BACKUP_DIR_UNUSABLE'] },
+  { page: 'guides/recovery-kit.md', codes: ['RECOVERY_KIT_REFUSED', 'RECOVERY_KIT_UNREADABLE'] },
+  { page: 'guides/restore-a-cluster.md', codes: ['RESTORE_REFUSED'] },
+  { page: 'guides/disaster-recovery.md#take-over-from-the-original-cluster', codes: ['CLONE_SUSPENDED'] },
+  { page: 'guides/disaster-recovery.md#verify-a-backup-file', codes: ['SNAPSHOT_CORRUPT', 'SNAPSHOT_KEY_UNKNOWN'] },
+  { page: 'guides/cluster-backups.md#troubleshooting', codes: ['BACKUP_DIR_UNUSABLE'] },
   {
-    task: 'guides/cluster-backups.md#upload-backups-to-an-object-store',
+    page: 'guides/cluster-backups.md#upload-backups-to-an-object-store',
     codes: [
       'BUCKET_MISSING',
       'OBJECT_STORE_DENIED',
@@ -109,18 +109,18 @@ const MORE: readonly { readonly task: string; readonly codes: readonly ErrorCode
     ],
   },
   {
-    task: 'guides/jobs.md#troubleshooting',
+    page: 'guides/jobs.md#troubleshooting',
     codes: ['JOB_FAILED', 'JOB_CANCELLED', 'JOB_QUARANTINED', 'JOB_NOT_ALLOWED', 'DEPENDENCY_FAILED'],
   },
-  { task: 'guides/jobs.md#queues-and-limits', codes: ['TOO_MANY_UPDATES'] },
-  { task: 'guides/api-and-automation.md#when-the-result-of-a-change-is-unknown', codes: ['OUTCOME_UNKNOWN'] },
-  { task: 'guides/api-and-automation.md#prevent-conflicting-updates', codes: ['STALE_EDIT'] },
-  { task: 'guides/api-and-automation.md#retry-safely-with-idempotency-keys', codes: ['IDEMPOTENCY_MISMATCH'] },
+  { page: 'guides/jobs.md#queues-and-limits', codes: ['TOO_MANY_UPDATES'] },
+  { page: 'guides/api-and-automation.md#when-the-result-of-a-change-is-unknown', codes: ['OUTCOME_UNKNOWN'] },
+  { page: 'guides/api-and-automation.md#prevent-conflicting-updates', codes: ['STALE_EDIT'] },
+  { page: 'guides/api-and-automation.md#retry-safely-with-idempotency-keys', codes: ['IDEMPOTENCY_MISMATCH'] },
 ];
 
-const more = (code: string): string => {
-  const found = MORE.find(({ codes }) => codes.some((one) => one === code));
-  return found === undefined ? '' : ` [Details](../${found.task})`;
+const renderDetailsLink = (code: string): string => {
+  const found = DETAIL_LINKS.find(({ codes }) => codes.some((candidate) => candidate === code));
+  return found === undefined ? '' : ` [Details](../${found.page})`;
 };
 
 const INTRODUCTION = `# Error codes

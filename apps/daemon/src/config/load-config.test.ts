@@ -19,21 +19,21 @@ beforeAll(async () => {
 });
 afterAll(() => rm(dir, { recursive: true, force: true }));
 
-type Given = { yaml?: string; env?: LoadConfigOptions['env']; flags?: LoadConfigOptions['flags'] };
+type Sources = { yaml?: string; env?: LoadConfigOptions['env']; flags?: LoadConfigOptions['flags'] };
 
-const load = async ({ yaml, env = {}, flags = {} }: Given): Promise<LoadedConfig> => {
+const load = async ({ yaml, env = {}, flags = {} }: Sources): Promise<LoadedConfig> => {
   const path = join(dir, yaml === undefined ? 'missing.yaml' : 'quorate.yaml');
   if (yaml !== undefined) await writeFile(path, yaml);
   return loadConfig({ path, explicitPath: yaml !== undefined, env, flags });
 };
 
-/** The printed problems, with the directory cut off. */
-const problemsOf = async (given: Given): Promise<string[]> => {
-  const error = await load(given).then(
+/** Loads a configuration that must be invalid, and returns its formatted problems without the temporary directory. */
+const loadProblems = async (sources: Sources): Promise<string[]> => {
+  const error = await load(sources).then(
     () => null,
     (thrown: unknown) => thrown,
   );
-  if (!(error instanceof AppError)) throw new Error(`expected a refusal, got ${String(error)}`);
+  if (!(error instanceof AppError)) throw new Error(`expected an AppError, got ${String(error)}`);
   expect(error.code).toBe('CONFIG_INVALID');
   const problems = error.data.problems as ConfigProblem[];
   for (const problem of problems) expect(error.message).toContain(formatConfigProblem(problem));
@@ -49,21 +49,21 @@ describe('loadConfig', () => {
     expect(sources).toEqual({});
   });
 
-  it('refuses a missing file that somebody named', async () => {
+  it('rejects a missing file that was named explicitly', async () => {
     const path = join(dir, 'nowhere.yaml');
     await expect(loadConfig({ path, explicitPath: true, env: {}, flags: {} })).rejects.toThrow(
       `${path}: the file does not exist`,
     );
   });
 
-  it('refuses a file that cannot be read, with the reason as cause', async () => {
+  it('rejects an unreadable file, with the system error as the cause', async () => {
     await expect(loadConfig({ path: dir, explicitPath: false, env: {}, flags: {} })).rejects.toMatchObject({
       code: 'CONFIG_INVALID',
       cause: expect.objectContaining({ code: 'EISDIR' }),
     });
   });
 
-  it('lets flags win over the environment, the environment over the file, the file over defaults', async () => {
+  it('applies flags over the environment, the environment over the file, and the file over the defaults', async () => {
     const { config, sources } = await load({
       yaml: 'etcd:\n  name: of-file\n  cluster_token: of-file\nlog:\n  level: warn\n',
       env: { QUORATE_ETCD__NAME: 'of-env', QUORATE_ETCD__CLUSTER_TOKEN: 'of-env', PATH: '/bin' },
@@ -82,7 +82,7 @@ describe('loadConfig', () => {
     });
   });
 
-  it('reads numbers, booleans and durations from text', async () => {
+  it('parses numbers, booleans and durations from strings', async () => {
     const { config } = await load({
       env: {
         QUORATE_MEMBERSHIP__PROMOTE_MAX_LAG: '50',
@@ -97,7 +97,7 @@ describe('loadConfig', () => {
     expect([config.data_dir, config.etcd.name]).toEqual(['/data', '1']);
   });
 
-  it('leaves the variables of the commands to the commands', async () => {
+  it('ignores the environment variables of the command-line tools', async () => {
     expect(
       (
         await load({
@@ -107,7 +107,7 @@ describe('loadConfig', () => {
     ).toEqual({});
   });
 
-  it('leaves alone what Kubernetes tells of Services that are called quorate, or begin so', async () => {
+  it('ignores the variables that Kubernetes sets for Services whose names start with quorate', async () => {
     const env = {
       QUORATE_SERVICE_HOST: '10.96.3.4',
       QUORATE_SERVICE_PORT: '8080',
@@ -122,7 +122,7 @@ describe('loadConfig', () => {
     await expect(load({ env: { QUORATE_PORT: '8080' } })).rejects.toMatchObject({ code: 'CONFIG_INVALID' });
   });
 
-  it('takes an empty variable for one that is not set, as templates mean it', async () => {
+  it('treats an empty variable as unset', async () => {
     const { config } = await load({
       yaml: 'etcd: { name: of-file }\n',
       env: { QUORATE_ETCD__NAME: '', QUORATE_ETCD__PEER_URL: '' },
@@ -130,33 +130,33 @@ describe('loadConfig', () => {
     expect([config.etcd.name, config.etcd.peer_url]).toEqual(['of-file', 'auto']);
   });
 
-  it('is frozen all the way down', async () => {
+  it('returns a deeply frozen configuration', async () => {
     const { config } = await load({ yaml: 'etcd: { name: n1 }\n' });
     expect(() => Object.assign(config.etcd, { name: 'other' })).toThrow(TypeError);
     expect(() => Object.assign(config.listeners.public, { tls: 'off' })).toThrow(TypeError);
   });
 
   it.each(['', '# nothing yet\n', '---\n', 'etcd:\n  # name: n1\nworkers:\n', 'etcd:\n  name:\n'])(
-    'takes a file that sets nothing as all defaults: %j',
+    'uses the defaults for a file without settings: %j',
     async (yaml) => {
       expect((await load({ yaml })).config.etcd.name).toBe('quorate-0');
     },
   );
 });
 
-describe('loadConfig refuses', () => {
+describe('loadConfig errors', () => {
   const TOKEN = formatJoinToken({ id: 'abcdefghij', secret: new Uint8Array(32) });
 
-  it.each<[string, Given, string[]]>([
+  it.each<[string, Sources, string[]]>([
     [
-      'a wrong value by line, key, value and rule',
+      'an invalid value with its line, key, value and rule',
       { yaml: '# mine\netcd:\n  peer_url: http://10.0.0.12:2380\n' },
       [
         'quorate.yaml:3 etcd.peer_url = "http://10.0.0.12:2380": must use https, because peer traffic always uses mutual TLS',
       ],
     ],
     [
-      'an unknown key with the one that was meant',
+      'an unknown key with a suggestion',
       { yaml: 'etcd:\n  pear_url: auto\n' },
       ['quorate.yaml:2 etcd.pear_url: unknown key; did you mean etcd.peer_url?'],
     ],
@@ -170,14 +170,18 @@ describe('loadConfig refuses', () => {
       { yaml: 'listener:\n  public: {}\n' },
       ['quorate.yaml:1 listener: unknown key; did you mean listeners?'],
     ],
-    ['a key like nothing', { yaml: 'etcd:\n  zzzzzzzzzzz: 1\n' }, ['quorate.yaml:2 etcd.zzzzzzzzzzz: unknown key']],
     [
-      'a number where text belongs',
+      'an unknown key without a similar key',
+      { yaml: 'etcd:\n  zzzzzzzzzzz: 1\n' },
+      ['quorate.yaml:2 etcd.zzzzzzzzzzz: unknown key'],
+    ],
+    [
+      'a number instead of a string',
       { yaml: 'etcd:\n  name: 7\n' },
       ['quorate.yaml:2 etcd.name = 7: must be a string; put the value in quotes'],
     ],
     [
-      'text where a number belongs',
+      'a string instead of a number',
       { yaml: 'membership: { promote_max_lag: many }\n' },
       ['quorate.yaml:1 membership.promote_max_lag = "many": must be an integer'],
     ],
@@ -192,7 +196,7 @@ describe('loadConfig refuses', () => {
       ['quorate.yaml:2 membership.promote_max_lag = 1.5: must be an integer'],
     ],
     [
-      'a duration without unit',
+      'a duration without a unit',
       { yaml: 'membership:\n  evict_after: 300\n' },
       ['quorate.yaml:2 membership.evict_after = 300: must be a duration such as 500ms, 30s, 15m, 6h or 7d'],
     ],
@@ -207,7 +211,7 @@ describe('loadConfig refuses', () => {
       ['quorate.yaml:2 etcd.mode = "multi": must be one of single, bootstrap, join'],
     ],
     [
-      'a yes for true',
+      '"yes" instead of true',
       { yaml: 'workers:\n  backup:\n    enabled: yes\n' },
       ['quorate.yaml:3 workers.backup.enabled = "yes": must be true or false'],
     ],
@@ -220,33 +224,33 @@ describe('loadConfig refuses', () => {
       ],
     ],
     [
-      'text where a group belongs',
+      'a string instead of a group',
       { yaml: 'etcd: single\n' },
       ['quorate.yaml:1 etcd = "single": must be a section with nested keys'],
     ],
     [
-      'a list where a group belongs',
+      'a list instead of a group',
       { yaml: 'etcd:\n  - mode: single\n' },
       ['quorate.yaml:1 etcd = [{"mode":"single"}]: must be a section with nested keys'],
     ],
-    ['an empty text', { yaml: 'data_dir: ""\n' }, ['quorate.yaml:1 data_dir = "": must not be empty']],
+    ['an empty string', { yaml: 'data_dir: ""\n' }, ['quorate.yaml:1 data_dir = "": must not be empty']],
     [
-      'a missing key at the group that lacks it',
+      'a missing key at the line of its group',
       { yaml: 'log: {}\ncluster_join:\n  timeout: 5s\n' },
       [
         "quorate.yaml:2 cluster_join.cp_url: is required. Comma-separated URLs of the cluster's replica listeners (https://host:8443).",
       ],
     ],
     [
-      'a missing block at the file',
+      'a missing section without a line number',
       { yaml: 'etcd:\n  mode: join\n' },
       [
         'quorate.yaml cluster_join: is required in join mode. Set cp_url, ca_fingerprint, and either token_path or token',
       ],
     ],
-    ['a key given twice', { yaml: 'etcd:\n  name: a\n  name: b\n' }, ['quorate.yaml:3: invalid YAML: duplicate key']],
+    ['a duplicate key', { yaml: 'etcd:\n  name: a\n  name: b\n' }, ['quorate.yaml:3: invalid YAML: duplicate key']],
     [
-      'a text that is no mapping',
+      'a file that is not a mapping',
       { yaml: 'just words\n' },
       ['quorate.yaml:1: must be a YAML mapping, such as "etcd:" with "mode: single" indented below it'],
     ],
@@ -256,7 +260,7 @@ describe('loadConfig refuses', () => {
       ['QUORATE_ETCD__PEERURL: unknown environment variable; did you mean QUORATE_ETCD__PEER_URL?'],
     ],
     [
-      'a variable like nothing',
+      'an unknown variable without a similar variable',
       { env: { QUORATE_ZZ: '1' } },
       ['QUORATE_ZZ: unknown environment variable; unset it, because the prefix QUORATE_ is reserved'],
     ],
@@ -266,7 +270,7 @@ describe('loadConfig refuses', () => {
       ['QUORATE_LOG__LEVEL log.level = "loud": must be one of debug, info, warn, error'],
     ],
     [
-      'a boolean in the environment that is none',
+      'an invalid boolean in the environment',
       { env: { QUORATE_LISTENERS__PUBLIC__BEHIND_PROXY: '1' } },
       ['QUORATE_LISTENERS__PUBLIC__BEHIND_PROXY listeners.public.behind_proxy = "1": must be true or false'],
     ],
@@ -279,26 +283,26 @@ describe('loadConfig refuses', () => {
       ],
     ],
     [
-      'a secret without showing it',
+      'an invalid secret without showing it',
       { env: { QUORATE_CLUSTER_JOIN__CP_URL: 'https://h:8443', QUORATE_CLUSTER_JOIN__TOKEN: 'hunter2' } },
       [
         'QUORATE_CLUSTER_JOIN__TOKEN cluster_join.token = (hidden): is not a valid join token (qrt_join_…); check that you copied the whole token correctly',
       ],
     ],
     [
-      'a socket path that the system cannot hold',
+      'a socket path that is too long',
       { flags: { data_dir: `/${'d'.repeat(120)}` } },
       [
         `listeners.admin_socket.path: the socket path /${'d'.repeat(120)}/admin.sock is 132 bytes long, but the limit is 107. Set a shorter path (data_dir is /${'d'.repeat(120)})`,
       ],
     ],
-  ])('%s', async (_title, given, expected) => {
-    expect(await problemsOf(given)).toEqual(expected);
+  ])('reports %s', async (_title, sources, expected) => {
+    expect(await loadProblems(sources)).toEqual(expected);
   });
 
-  it('everything that is wrong at once, in the order of the file', async () => {
+  it('reports all problems at once, in file order', async () => {
     const yaml = 'etcd:\n  mode: bootstrap\n  nam: n1\n  client_url: https://10.0.0.1:2379\nlog:\n  level: loud\n';
-    expect(await problemsOf({ yaml, env: { QUORATE_X: '1' }, flags: { 'membership.evict_after': '1s' } })).toEqual([
+    expect(await loadProblems({ yaml, env: { QUORATE_X: '1' }, flags: { 'membership.evict_after': '1s' } })).toEqual([
       'quorate.yaml:1 etcd.initial_cluster: is required in bootstrap mode. List all members, for example "n0=https://10.0.0.10:2380,n1=https://10.0.0.11:2380"',
       'quorate.yaml:3 etcd.nam: unknown key; did you mean etcd.name?',
       'quorate.yaml:4 etcd.client_url = "https://10.0.0.1:2379": must use a loopback address (127.0.0.0/8, ::1 or localhost), because only the local daemon connects to etcd',
@@ -308,8 +312,8 @@ describe('loadConfig refuses', () => {
     ]);
   });
 
-  it('does not apply rules about a key whose value is not even readable', async () => {
-    expect(await problemsOf({ yaml: `etcd:\n  mode: joyn\n  initial_cluster: n0=https://a:1\n` })).toEqual([
+  it('skips the rules that involve a key with an invalid value', async () => {
+    expect(await loadProblems({ yaml: `etcd:\n  mode: joyn\n  initial_cluster: n0=https://a:1\n` })).toEqual([
       'quorate.yaml:2 etcd.mode = "joyn": must be one of single, bootstrap, join',
     ]);
   });
@@ -319,25 +323,25 @@ describe('loadConfig refuses', () => {
     ['etcd:\n  mode: [single\n', 3],
     ['etcd: "open\n', 2],
     ['etcd: !custom x\n', 1],
-  ])('YAML that is none, by line: %j', async (yaml, line) => {
-    const problems = await problemsOf({ yaml });
+  ])('reports invalid YAML with its line: %j', async (yaml, line) => {
+    const problems = await loadProblems({ yaml });
     expect(problems.join('\n')).toMatch(new RegExp(`^quorate\\.yaml:${line}: invalid YAML: \\S`, 'm'));
     expect(problems.join('\n')).not.toContain('etcd.');
   });
 
-  it('aliases that would grow without bound', async () => {
+  it('rejects aliases that expand exponentially', async () => {
     const levels = Array.from(
       { length: 9 },
       (_, n) => `k${n}: &a${n} [${Array.from({ length: 9 }, () => (n === 0 ? 'x' : `*a${n - 1}`)).join(', ')}]`,
     );
-    expect((await problemsOf({ yaml: `${levels.join('\n')}\n` })).join('\n')).toMatch(
+    expect((await loadProblems({ yaml: `${levels.join('\n')}\n` })).join('\n')).toMatch(
       /invalid YAML: the file has more than 32 aliases/,
     );
   });
 
-  it('and never prints a token, wherever it was put', async () => {
+  it('never prints a token, whichever key contains it', async () => {
     const yaml = `etcd:\n  name: ${TOKEN}\n  tokn: ${TOKEN}\ncluster_join:\n  cp_url: ${TOKEN}\n  token: ${TOKEN}x\n  token_path: ${TOKEN}\n`;
-    const problems = await problemsOf({ yaml });
+    const problems = await loadProblems({ yaml });
     expect(problems.length).toBeGreaterThan(4);
     expect(problems.join('\n')).not.toContain(TOKEN.slice(12));
   });

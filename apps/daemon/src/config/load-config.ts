@@ -1,8 +1,9 @@
 /**
- * Reads the configuration: defaults, then the file, then the environment, then flags; the later one wins.
+ * Loads the daemon's configuration from the defaults, the file, the environment and flags. Later sources override
+ * earlier ones.
  *
- * Everything that is wrong is found at once and refused together, each with file, line, key, value and rule. Nothing is corrected
- * silently: an unknown key or variable is a mistyped one.
+ * All problems are reported together, each with its file, line, key, value and rule. Nothing is corrected silently: an
+ * unknown key or variable is treated as a typo.
  */
 
 import { readFile } from 'node:fs/promises';
@@ -11,51 +12,50 @@ import { type Config, ConfigSchema } from '@quorate/core/config/schema';
 import { plainErrorMap } from '@quorate/core/text/validation';
 import type { Environment } from '@quorate/kit/environment';
 import { type ConfigGroup, type ConfigKey, listConfigKeys } from './config-keys';
-import { type ConfigOrigin, type ConfigProblem, configInvalid, describeProblem } from './config-problem';
+import { type ConfigOrigin, type ConfigProblem, configInvalidError, describeProblem } from './config-problem';
 import { type Override, overlayEnvironment, overlayFlags } from './overlay';
 import { checkPaths } from './paths';
 import { applyRenamedKeys } from './renamed-keys';
 import { toSchemaProblems } from './schema-problems';
-import { getAt, isTree, keysOf, type Tree, without, withValue } from './tree';
+import { getAt, isTree, listKeys, type Tree, without, withValue } from './tree';
 import { readYaml, type YamlSource } from './yaml-source';
 
 export const DEFAULT_CONFIG_PATH = '/etc/quorate/quorate.yaml';
 
 export type LoadConfigOptions = {
   readonly path: string;
-  /** Somebody named this path: then it must exist. A missing default file means "all defaults". */
+  /** True if the user chose the path, in which case the file must exist. The default file is optional. */
   readonly explicitPath: boolean;
   readonly env: Environment;
-  /** Dotted key → text, as in `--set etcd.name=n1`. */
+  /** The raw values by dotted key, as in `--set etcd.name=n1`. */
   readonly flags: Readonly<Record<string, string>>;
 };
 
 export type LoadedConfig = {
-  /** Frozen, all the way down. */
+  /** The configuration, deeply frozen. */
   readonly config: Config;
-  /** Where each key that is not at its default was set. */
+  /** The origin of each key that was set explicitly. */
   readonly sources: Readonly<Record<string, ConfigOrigin>>;
-  /** The file that was read; null when there is none. */
+  /** The file that was read, or null if there is none. */
   readonly file: string | null;
   /** One message for each deprecated key that is in use. */
   readonly warnings: readonly string[];
 };
 
-/** Path of the configuration file: flag, then QUORATE_CONFIG, then the default. */
+/** Returns the path of the configuration file from the flag, `QUORATE_CONFIG` or the default, in that order. */
 export const chooseConfigPath = (
   flag: string | undefined,
   env: Environment,
 ): Pick<LoadConfigOptions, 'path' | 'explicitPath'> => {
-  const named = flag ?? env.QUORATE_CONFIG;
-  return named === undefined || named === ''
+  const explicit = flag ?? env.QUORATE_CONFIG;
+  return explicit === undefined || explicit === ''
     ? { path: DEFAULT_CONFIG_PATH, explicitPath: false }
-    : { path: named, explicitPath: true };
+    : { path: explicit, explicitPath: true };
 };
 
 /**
- * The configuration of this replica.
- *
- * @throws AppError CONFIG_INVALID with every problem in `data.problems`.
+ * Loads and validates the configuration.
+ * @throws AppError `CONFIG_INVALID`, with all problems in `data.problems`.
  */
 export const loadConfig = async (options: LoadConfigOptions): Promise<LoadedConfig> => {
   const text = await readConfigFile(options);
@@ -66,30 +66,30 @@ export const loadConfig = async (options: LoadConfigOptions): Promise<LoadedConf
     { yaml: source, env: options.env, flags: options.flags },
     options.path,
   );
-  const known = listConfigKeys();
-  const environment = overlayEnvironment(renamed.env, known.keys);
-  const flags = overlayFlags(renamed.flags, known.keys);
+  const catalog = listConfigKeys();
+  const environment = overlayEnvironment(renamed.env, catalog.keys);
+  const flags = overlayFlags(renamed.flags, catalog.keys);
   const overrides = [...environment.overrides, ...flags.overrides];
   const input: Input = {
-    values: applyOverrides(withoutNulls(yaml.values, known), overrides),
+    values: applyOverrides(withoutNulls(yaml.values, catalog), overrides),
     overrides,
     lines: yaml.lines,
     file,
   };
   const problems = [...yaml.problems, ...environment.problems, ...flags.problems];
-  // Without its file the rest would be judged against defaults that nobody meant.
-  const judged = yaml.problems.length > 0 ? { config: null, problems: [] } : judge(input, known);
-  problems.push(...judged.problems);
-  if (judged.config === null || problems.length > 0) throw configInvalid(sortByLine(problems));
+  // If the file cannot be parsed, skip validation. It would check defaults that the user did not intend.
+  const validated = yaml.problems.length > 0 ? { config: null, problems: [] } : validate(input, catalog);
+  problems.push(...validated.problems);
+  if (validated.config === null || problems.length > 0) throw configInvalidError(sortByLine(problems));
   return Object.freeze({
-    config: deepFreeze(judged.config),
-    sources: Object.freeze(sourcesOf(input, known.keys)),
+    config: deepFreeze(validated.config),
+    sources: Object.freeze(collectOrigins(input, catalog.keys)),
     file,
     warnings,
   });
 };
 
-type Known = { readonly keys: readonly ConfigKey[]; readonly groups: readonly ConfigGroup[] };
+type KeyCatalog = { readonly keys: readonly ConfigKey[]; readonly groups: readonly ConfigGroup[] };
 type Input = {
   readonly values: Tree;
   readonly overrides: readonly Override[];
@@ -104,65 +104,74 @@ const readConfigFile = async ({ path, explicitPath }: LoadConfigOptions): Promis
     const isMissing = cause instanceof Error && 'code' in cause && cause.code === 'ENOENT';
     if (isMissing && !explicitPath) return null;
     const rule = isMissing ? 'the file does not exist' : 'the file cannot be read';
-    throw configInvalid([{ file: path, line: null, where: path, key: '', value: null, rule }], cause);
+    throw configInvalidError([{ file: path, line: null, where: path, key: '', value: null, rule }], cause);
   }
 };
 
 const applyOverrides = (values: Tree, overrides: readonly Override[]): Tree =>
   overrides.reduce((tree, { key, value }) => withValue(tree, key, value), values);
 
-/** "etcd:" with everything below it commented out is null in YAML, and means "nothing set". Unknown keys stay, to be refused. */
-const withoutNulls = (values: Tree, { keys, groups }: Known): Tree => {
-  const known = new Set([...keys, ...groups].map(({ key }) => key));
-  return keysOf(values).reduce(
-    (tree, key) => (known.has(key) && getAt(values, key) === null ? without(tree, key) : tree),
+/**
+ * Removes known keys that are null. YAML parses "etcd:" with nothing below it as null, which means "not set". Unknown
+ * keys stay, so that they are reported.
+ */
+const withoutNulls = (values: Tree, { keys, groups }: KeyCatalog): Tree => {
+  const knownKeys = new Set([...keys, ...groups].map(({ key }) => key));
+  return listKeys(values).reduce(
+    (tree, key) => (knownKeys.has(key) && getAt(values, key) === null ? without(tree, key) : tree),
     values,
   );
 };
 
-/** Judges shape and rules. What has the wrong shape is left out before the rules are asked, and rules about it are not applied. */
-const judge = (
+/**
+ * Validates the schema, and then the rules that span several keys. Keys that fail the schema are removed first, and the
+ * rules that involve them are skipped.
+ */
+const validate = (
   input: Input,
-  known: Known,
+  catalog: KeyCatalog,
 ): { readonly config: Config | null; readonly problems: readonly ConfigProblem[] } => {
   const describe = (problem: {
     readonly key: string;
     readonly value: unknown;
     readonly rule: string;
   }): ConfigProblem => {
-    const isSecret = known.keys.find(({ key }) => key === problem.key)?.isSecret ?? false;
-    return describeProblem({ ...problem, isSecret }, originOf(problem.key, input), input.file);
+    const isSecret = catalog.keys.find(({ key }) => key === problem.key)?.isSecret ?? false;
+    return describeProblem({ ...problem, isSecret }, findOrigin(problem.key, input), input.file);
   };
-  const first = ConfigSchema.safeParse(input.values, { error: plainErrorMap });
-  const shape = first.success ? [] : toSchemaProblems(first.error.issues, input.values, known);
-  const pruned = shape.map(({ prune }) => prune);
-  const second = first.success ? first : ConfigSchema.safeParse(pruned.reduce(without, input.values));
-  if (!second.success) return { config: null, problems: shape.map(describe) };
+  const parsed = ConfigSchema.safeParse(input.values, { error: plainErrorMap });
+  const schemaProblems = parsed.success ? [] : toSchemaProblems(parsed.error.issues, input.values, catalog);
+  const pruned = schemaProblems.map(({ prune }) => prune);
+  const reparsed = parsed.success ? parsed : ConfigSchema.safeParse(pruned.reduce(without, input.values));
+  if (!reparsed.success) return { config: null, problems: schemaProblems.map(describe) };
   const isPruned = (key: string): boolean =>
-    pruned.some((gone) => key === gone || key.startsWith(`${gone}.`) || gone.startsWith(`${key}.`));
-  const rules = [...checkRules(second.data), ...checkPaths(second.data)].filter(
+    pruned.some((prunedKey) => key === prunedKey || key.startsWith(`${prunedKey}.`) || prunedKey.startsWith(`${key}.`));
+  const violations = [...checkRules(reparsed.data), ...checkPaths(reparsed.data)].filter(
     ({ key, related }) => ![key, ...related].some(isPruned),
   );
-  // The text as it was written says more than the value it became.
-  const broken = rules.map((problem) => ({ ...problem, value: getAt(input.values, problem.key) ?? problem.value }));
-  return { config: second.data, problems: [...shape, ...broken].map(describe) };
+  // Show the value as the user wrote it, which is more helpful than the parsed value.
+  const ruleProblems = violations.map((problem) => ({
+    ...problem,
+    value: getAt(input.values, problem.key) ?? problem.value,
+  }));
+  return { config: reparsed.data, problems: [...schemaProblems, ...ruleProblems].map(describe) };
 };
 
-/** Where a key was set. A missing one belongs to the group that it is missing from. */
-const originOf = (key: string, { overrides, lines, file }: Input): ConfigOrigin => {
+/** Returns where a key was set. A missing key is attributed to its closest parent group in the file. */
+const findOrigin = (key: string, { overrides, lines, file }: Input): ConfigOrigin => {
   const override = overrides.findLast((candidate) => candidate.key === key || key.startsWith(`${candidate.key}.`));
   if (override) return override.origin;
   if (file === null) return { from: 'default' };
-  for (let at = key; at !== ''; at = at.split('.').slice(0, -1).join('.')) {
-    const line = lines.get(at);
+  for (let ancestor = key; ancestor !== ''; ancestor = ancestor.split('.').slice(0, -1).join('.')) {
+    const line = lines.get(ancestor);
     if (line !== undefined) return { from: 'file', file, line };
   }
   return { from: 'default' };
 };
 
-const sourcesOf = (input: Input, keys: readonly ConfigKey[]): Record<string, ConfigOrigin> =>
+const collectOrigins = (input: Input, keys: readonly ConfigKey[]): Record<string, ConfigOrigin> =>
   Object.fromEntries(
-    keys.filter(({ key }) => getAt(input.values, key) !== undefined).map(({ key }) => [key, originOf(key, input)]),
+    keys.filter(({ key }) => getAt(input.values, key) !== undefined).map(({ key }) => [key, findOrigin(key, input)]),
   );
 
 const sortByLine = (problems: readonly ConfigProblem[]): ConfigProblem[] =>

@@ -17,17 +17,17 @@ const load = async (yaml: string, env: Environment = {}) => {
   await writeFile(path, yaml);
   return loadConfig({ path, explicitPath: true, env, flags: {} });
 };
-const refusal = (yaml: string, env: Environment = {}): Promise<string> =>
+const loadError = (yaml: string, env: Environment = {}): Promise<string> =>
   load(yaml, env).then(
-    () => 'not refused',
+    () => 'no error',
     (error: unknown) => String(error).replaceAll(`${dir}/`, ''),
   );
 
 const OIDC =
   'access:\n  oidc:\n    issuer: https://id.example.com\n    client_id: quorate\n    client_secret: hunter2\n';
 
-describe('the configuration of the identity provider', () => {
-  it('takes a map from the file, with names of any form, and hides the secret', async () => {
+describe('OIDC configuration', () => {
+  it('reads the role map from the file with arbitrary keys, and redacts the client secret', async () => {
     const { config, sources } = await load(
       `${OIDC}    role_map:\n      "https://id.example.com/admins": admin\n      cn=ops,dc=example: operator\n`,
     );
@@ -41,25 +41,25 @@ describe('the configuration of the identity provider', () => {
     expect(JSON.stringify(redactConfig(config))).not.toContain('hunter2');
   });
 
-  it('takes a map from the environment as JSON', async () => {
+  it('reads the role map from the environment as JSON', async () => {
     const { config } = await load(OIDC, { QUORATE_ACCESS__OIDC__ROLE_MAP: '{"staff":"viewer"}' });
     expect(config.access.oidc?.role_map).toEqual({ staff: 'viewer' });
-    expect(await refusal(OIDC, { QUORATE_ACCESS__OIDC__ROLE_MAP: 'staff=viewer' })).toContain(
+    expect(await loadError(OIDC, { QUORATE_ACCESS__OIDC__ROLE_MAP: 'staff=viewer' })).toContain(
       'QUORATE_ACCESS__OIDC__ROLE_MAP access.oidc.role_map = "staff=viewer": must map each string to one of viewer, operator, admin',
     );
   });
 
-  it('refuses a role that does not exist, at its own line', async () => {
-    expect(await refusal(`${OIDC}    role_map:\n      admins: admin\n      my.staff: root\n`)).toContain(
+  it('rejects an unknown role, and reports its line', async () => {
+    expect(await loadError(`${OIDC}    role_map:\n      admins: admin\n      my.staff: root\n`)).toContain(
       'quorate.yaml:8 access.oidc.role_map.my.staff = "root": must map each string to one of viewer, operator, admin',
     );
-    expect(await refusal(`${OIDC}    default_role: root\n`)).toContain(
+    expect(await loadError(`${OIDC}    default_role: root\n`)).toContain(
       'quorate.yaml:6 access.oidc.default_role = "root": must be one of viewer, operator, admin',
     );
   });
 
-  it('refuses both forms of the secret and an issuer without TLS, and shows no secret', async () => {
-    const text = await refusal(
+  it('rejects an HTTP issuer and two sources for the client secret, without showing the secret', async () => {
+    const text = await loadError(
       `${OIDC.replace('https:', 'http:')}    client_secret_path: /etc/secret\n    default_role: viewer\n`,
     );
     expect(text).toContain('quorate.yaml:3 access.oidc.issuer = "http://id.example.com": must use https');
@@ -69,8 +69,8 @@ describe('the configuration of the identity provider', () => {
     expect(text).not.toContain('hunter2');
   });
 
-  it('names what is missing', async () => {
-    expect(await refusal('access:\n  oidc:\n    client_id: quorate\n')).toContain(
+  it('reports a missing required key', async () => {
+    expect(await loadError('access:\n  oidc:\n    client_id: quorate\n')).toContain(
       'quorate.yaml:2 access.oidc.issuer: is required',
     );
   });

@@ -1,15 +1,17 @@
-/** Values that arrive as text, from the environment and from flags, brought into the type of their key. */
+/** Converts environment variables and `--set` flags to typed configuration values, which override the file. */
 import { isTooDeep } from '@quorate/core/api/depth';
+import { findClosestMatch } from '@quorate/kit/closest-match';
 import type { Environment } from '@quorate/kit/environment';
-import { nearest } from '@quorate/kit/nearest';
-import { type ConfigKey, variableOf } from './config-keys';
+import { type ConfigKey, toEnvVariable } from './config-keys';
 import { type ConfigOrigin, type ConfigProblem, describeProblem } from './config-problem';
 
+/** A value for one dotted key, with the variable or flag that set it. */
 export type Override = { readonly key: string; readonly value: unknown; readonly origin: ConfigOrigin };
+/** The overrides from one source, and the unknown names that the source contained. */
 export type Overlay = { readonly overrides: readonly Override[]; readonly problems: readonly ConfigProblem[] };
 
 const PREFIX = 'QUORATE_';
-/** Variables that the commands read and that are no keys of the configuration. */
+/** `QUORATE_` variables that the command-line tools read, and that are not configuration keys. */
 export const COMMAND_VARIABLES = [
   'QUORATE_CONFIG',
   'QUORATE_ENDPOINT',
@@ -18,27 +20,32 @@ export const COMMAND_VARIABLES = [
   'QUORATE_CONTEXT',
   'QUORATE_CA_FINGERPRINT',
 ] as const;
-/** Variables for the tests of this repository: taken, and neither documented nor suggested. */
+/** Variables for this repository's tests. They are accepted, but not documented or suggested. */
 const TESTING_VARIABLES = ['QUORATE_FAILPOINT'];
 
-/** QUORATE_ETCD__NAME=n1 → etcd.name. An unknown QUORATE_ variable is a mistyped one, and refused; unless Kubernetes sets it. */
+/**
+ * Reads overrides from the environment, such as `QUORATE_ETCD__NAME=n1` for `etcd.name`. An unknown `QUORATE_` variable
+ * is reported as a typo, unless Kubernetes set it.
+ */
 export const overlayEnvironment = (environment: Environment, keys: readonly ConfigKey[]): Overlay => {
-  const known = new Map(keys.map((key) => [variableOf(key.key), key]));
+  const keysByVariable = new Map(keys.map((key) => [toEnvVariable(key.key), key]));
   const overrides: Override[] = [];
   const problems: ConfigProblem[] = [];
   for (const [variable, text] of Object.entries(environment)) {
     if (!variable.startsWith(PREFIX) || text === undefined || isCommandVariable(variable)) continue;
-    const key = known.get(variable);
-    // Templates write an empty text for what is not given, as null in the file.
+    const key = keysByVariable.get(variable);
+    // Deployment templates produce an empty string for an unset value, so treat it like null in the file.
     if (key !== undefined ? text === '' : isServiceVariable(variable, text)) continue;
     const origin: ConfigOrigin = { from: 'environment', variable };
     if (key) overrides.push({ key: key.key, value: parseText(text, key), origin });
-    else problems.push(unknown(variable, [...known.keys(), ...COMMAND_VARIABLES]));
+    else problems.push(unknownVariableProblem(variable, [...keysByVariable.keys(), ...COMMAND_VARIABLES]));
   }
   return { overrides, problems };
 };
 
-/** `--set etcd.name=n1` and flags that stand for a key; `flags` maps the dotted key to the text. */
+/**
+ * Reads overrides from `--set etcd.name=n1` and from flags that stand for a key. `flags` has raw values by dotted key.
+ */
 export const overlayFlags = (flags: Readonly<Record<string, string>>, keys: readonly ConfigKey[]): Overlay => {
   const overrides: Override[] = [];
   const problems: ConfigProblem[] = [];
@@ -52,7 +59,7 @@ export const overlayFlags = (flags: Readonly<Record<string, string>>, keys: read
           {
             key: name,
             value: undefined,
-            rule: unknownRule(
+            rule: describeUnknownKey(
               name,
               keys.map((candidate) => candidate.key),
             ),
@@ -66,13 +73,16 @@ export const overlayFlags = (flags: Readonly<Record<string, string>>, keys: read
   return { overrides, problems };
 };
 
-/** "no such key; did you mean etcd.peer_url?" */
-export const unknownRule = (name: string, candidates: readonly string[]): string => {
-  const guess = nearest(name, candidates);
-  return guess === null ? 'unknown key' : `unknown key; did you mean ${guess}?`;
+/** Returns the message for an unknown key, such as "unknown key; did you mean etcd.peer_url?". */
+export const describeUnknownKey = (name: string, candidates: readonly string[]): string => {
+  const suggestion = findClosestMatch(name, candidates);
+  return suggestion === null ? 'unknown key' : `unknown key; did you mean ${suggestion}?`;
 };
 
-/** Kubernetes tells every pod of every Service; of one that is called quorate, or quorate-…, in variables that begin as ours do. A pod cannot refuse them. */
+/**
+ * Detects the variables that Kubernetes injects into every pod for each Service. For a Service named quorate or
+ * quorate-*, they start with `QUORATE_`, so they must not be reported as typos.
+ */
 const isServiceVariable = (variable: string, text: string): boolean =>
   /_SERVICE_(HOST|PORT(_[A-Z0-9_]+)?)$|_PORT_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?$/.test(variable) ||
   (variable.endsWith('_PORT') && /^(tcp|udp|sctp):\/\//.test(text));
@@ -80,16 +90,16 @@ const isServiceVariable = (variable: string, text: string): boolean =>
 const isCommandVariable = (variable: string): boolean =>
   [...COMMAND_VARIABLES, ...TESTING_VARIABLES].includes(variable);
 
-const unknown = (variable: string, candidates: readonly string[]): ConfigProblem => {
-  const guess = nearest(variable, candidates);
+const unknownVariableProblem = (variable: string, candidates: readonly string[]): ConfigProblem => {
+  const suggestion = findClosestMatch(variable, candidates);
   const rule =
-    guess === null
+    suggestion === null
       ? 'unknown environment variable; unset it, because the prefix QUORATE_ is reserved'
-      : `unknown environment variable; did you mean ${guess}?`;
+      : `unknown environment variable; did you mean ${suggestion}?`;
   return describeProblem({ key: '', value: undefined, rule, isSecret: false }, { from: 'environment', variable }, null);
 };
 
-/** The value in the type of its key; text that does not fit stays text, and the schema says what is wrong with it. */
+/** Converts a string to the key's type. An invalid string is returned unchanged, so that the schema reports it. */
 const parseText = (text: string, key: ConfigKey): unknown => {
   if (key.type === 'number' && /^-?\d{1,15}$/.test(text)) return Number(text);
   if (key.type === 'boolean' && (text === 'true' || text === 'false')) return text === 'true';
@@ -97,7 +107,7 @@ const parseText = (text: string, key: ConfigKey): unknown => {
   return text;
 };
 
-/** A map arrives as JSON: {"admins":"admin"}. */
+/** Parses a map from JSON, such as {"admins":"admin"}. */
 const parseMap = (text: string): unknown => {
   try {
     const map: unknown = JSON.parse(text);

@@ -4,7 +4,7 @@ import { resolvePaths } from './paths';
 import { redactConfig } from './redact-config';
 
 describe('resolvePaths', () => {
-  it('derives everything from the data directory', () => {
+  it('derives all paths from the data directory', () => {
     expect(resolvePaths(ConfigSchema.parse({ data_dir: '/srv/q/' }), { isRoot: true })).toEqual({
       dataDir: '/srv/q',
       etcdDataDir: '/srv/q/etcd',
@@ -17,12 +17,12 @@ describe('resolvePaths', () => {
     });
   });
 
-  it('puts the admin socket into /run for root with the default data directory only', () => {
+  it('puts the admin socket in /run only for root with the default data directory', () => {
     expect(resolvePaths(ConfigSchema.parse({}), { isRoot: true }).adminSocket).toBe('/run/quorate/admin.sock');
     expect(resolvePaths(ConfigSchema.parse({}), { isRoot: false }).adminSocket).toBe('/var/lib/quorate/admin.sock');
   });
 
-  it('takes what is given', () => {
+  it('uses explicitly configured paths', () => {
     const config = ConfigSchema.parse({
       etcd: { data_dir: '/e' },
       cluster_ca: { cert_file: '/c', key_file: '/k' },
@@ -43,18 +43,18 @@ describe('resolvePaths', () => {
 });
 
 describe('redactConfig', () => {
-  it('hides the token, shows durations as text and leaves the configuration alone', () => {
+  it('hides the token and formats durations without modifying the configuration', () => {
     const config = ConfigSchema.parse({ cluster_join: { cp_url: 'https://h:8443', token: 'secret' } });
-    const shown = redactConfig(config);
-    expect(JSON.stringify(shown)).not.toContain('"secret"');
-    expect(shown).toMatchObject({
+    const redacted = redactConfig(config);
+    expect(JSON.stringify(redacted)).not.toContain('"secret"');
+    expect(redacted).toMatchObject({
       cluster_join: { token: '(hidden)', timeout: '30s' },
       membership: { evict_after: '5m' },
     });
     expect(config.cluster_join?.token).toBe('secret');
   });
 
-  it('is a valid configuration again when there was no secret', () => {
+  it('returns a valid configuration if there are no secrets', () => {
     const config = ConfigSchema.parse({ etcd: { heartbeat_interval: '50ms', election_timeout: '600ms' } });
     expect(ConfigSchema.parse(redactConfig(config))).toEqual(config);
   });

@@ -1,30 +1,31 @@
-/** Where this replica keeps its things, from the configuration alone. */
+/** Derives the locations of a replica's files and directories from its configuration. */
 import { dirname, join, resolve } from 'node:path';
 import type { RuleProblem } from '@quorate/core/config/rule-problem';
 import { type Config, ConfigSchema } from '@quorate/core/config/schema';
 
-/** Absolute paths. */
+/** The absolute paths of a replica's files and directories. */
 export type ReplicaPaths = {
   readonly dataDir: string;
   readonly etcdDataDir: string;
   readonly caCertFile: string;
   readonly caKeyFile: string;
-  /** Beside the key of the CA, with which it is shared and kept. */
+  /** In the same directory as the CA key, because the two keys are distributed and stored together. */
   readonly clusterKeyFile: string;
   readonly adminSocket: string;
-  /** Inventories of storage pools. */
+  /** The directory for the inventories of storage pools. */
   readonly scans: string;
-  /** Snapshots, where nothing else is said. */
+  /** The default directory for etcd snapshots. */
   readonly backups: string;
 };
 
-/** Room for the path of a Unix socket on Linux: 108 bytes with the final zero. */
+/** The maximum length of a Unix socket path on Linux: 108 bytes, minus the terminating NUL. */
 const SOCKET_PATH_MAX = 107;
 
 /**
- * Fills in every path that the configuration leaves open.
+ * Resolves all paths, using defaults for those that the configuration does not set.
  *
- * The admin socket lies in /run/quorate only for root with the default data directory: two replicas on one host must not share it.
+ * The admin socket is in /run/quorate only for root with the default data directory, because two replicas on one host
+ * must not share the socket.
  */
 export const resolvePaths = (
   config: Config,
@@ -47,7 +48,7 @@ export const resolvePaths = (
   };
 };
 
-/** Rules that need resolved paths. */
+/** Checks the rules that need resolved paths. Currently, that is only the length of the admin socket's path. */
 export const checkPaths = (config: Config): RuleProblem[] => {
   const { adminSocket, dataDir } = resolvePaths(config);
   const length = Buffer.byteLength(adminSocket);

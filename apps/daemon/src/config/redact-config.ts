@@ -3,7 +3,10 @@ import type { Config } from '@quorate/core/config/schema';
 import { listConfigKeys } from './config-keys';
 import { getAt, type Tree, withValue } from './tree';
 
-/** A copy to log and to show: secrets read "(hidden)", durations are text again. Without secrets it is a valid configuration. */
+/**
+ * Returns a copy of the configuration that is safe to log and display. Secrets become "(hidden)", and durations are
+ * formatted as strings. If there are no secrets, the copy is a valid configuration.
+ */
 export const redactConfig = (config: Config): Tree =>
   listConfigKeys().keys.reduce<Tree>(
     (tree, { key, type, isSecret }) => {

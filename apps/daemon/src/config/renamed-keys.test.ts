@@ -18,7 +18,7 @@ const load = async (yaml: string, overrides: Partial<LoadConfigOptions> = {}) =>
 };
 
 describe('renamed configuration keys', () => {
-  it('load from the file, with a warning that names the line and the new key', async () => {
+  it('loads old keys from the file, with a warning that names the line and the new key', async () => {
     const { config, warnings, sources } = await load(
       'virtual:\n  address: 192.0.2.7\n  load_balanced: true\nworkers:\n  backup:\n    each: true\n',
     );
@@ -32,7 +32,7 @@ describe('renamed configuration keys', () => {
     ]);
   });
 
-  it('load from the environment and from flags, and override the file', async () => {
+  it('loads old keys from the environment and flags, which override the file', async () => {
     const { config, warnings } = await load('maintenance:\n  auto_defragment: true\n', {
       env: { QUORATE_MAINTENANCE__AUTO_RECLAIM: 'false' },
       flags: { 'membership.admitted_by': 'operator' },
@@ -44,7 +44,7 @@ describe('renamed configuration keys', () => {
     ]);
   });
 
-  it('are ignored if the same source sets the new key', async () => {
+  it('ignores an old key if the same source sets the new key', async () => {
     const { config, warnings } = await load('membership:\n  admitted_by: operator\n  admission_role: admin\n');
     expect(config.membership.admission_role).toBe('admin');
     expect(warnings).toEqual([
@@ -52,7 +52,7 @@ describe('renamed configuration keys', () => {
     ]);
   });
 
-  it('accept an empty old section, and reject an unknown key in it', async () => {
+  it('accepts an empty old section, and rejects an unknown key in it', async () => {
     expect((await load('virtual:\n')).warnings).toEqual([]);
     await expect(load('virtual:\n  adress: 192.0.2.7\n')).rejects.toMatchObject({ code: 'CONFIG_INVALID' });
   });

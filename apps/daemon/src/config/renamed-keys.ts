@@ -1,7 +1,7 @@
 /** Configuration keys that were renamed in 0.4.0. The old names still load, with a warning. */
 
 import type { Environment } from '@quorate/kit/environment';
-import { variableOf } from './config-keys';
+import { toEnvVariable } from './config-keys';
 import { getAt, without, withValue } from './tree';
 import type { YamlSource } from './yaml-source';
 
@@ -16,8 +16,8 @@ export const RENAMED_KEYS = Object.entries({
   'workers.backup.each': 'workers.backup.per_replica',
 });
 const RENAMED_VARIABLES = RENAMED_KEYS.map(([oldKey, newKey]): [string, string] => [
-  variableOf(oldKey),
-  variableOf(newKey),
+  toEnvVariable(oldKey),
+  toEnvVariable(newKey),
 ]);
 
 type Sources = {
@@ -44,7 +44,7 @@ export const applyRenamedKeys = (
   return { yaml, env, flags, warnings };
 };
 
-const warningOf = (oldName: string, newName: string, isIgnored: boolean): string =>
+const formatWarning = (oldName: string, newName: string, isIgnored: boolean): string =>
   isIgnored
     ? `${oldName} is deprecated and is ignored because ${newName} is also set`
     : `${oldName} is deprecated; rename it to ${newName}`;
@@ -60,12 +60,12 @@ const renameInFile = (yaml: YamlSource, file: string, warnings: string[]): YamlS
     if (value === null) continue;
     const line = lines.get(oldKey);
     const isIgnored = (getAt(values, newKey) ?? null) !== null;
-    warnings.push(`${line === undefined ? file : `${file}:${line}`}: ${warningOf(oldKey, newKey, isIgnored)}`);
+    warnings.push(`${line === undefined ? file : `${file}:${line}`}: ${formatWarning(oldKey, newKey, isIgnored)}`);
     if (isIgnored) continue;
     values = withValue(values, newKey, value);
     if (line !== undefined) lines.set(newKey, line);
   }
-  // Unknown keys keep the old section alive, so that they are still reported.
+  // Remove the old section only if it is empty, so that unknown keys in it are still reported.
   const section = getAt(values, 'virtual');
   if (section === null || JSON.stringify(section) === '{}') values = without(values, 'virtual');
   return { ...yaml, values, lines };
@@ -82,7 +82,7 @@ const renameEntries = <Value extends string | undefined>(
     if (value === undefined) continue;
     delete renamed[oldName];
     const isIgnored = Boolean(renamed[newName]);
-    if (value !== '') warnings.push(warningOf(oldName, newName, isIgnored));
+    if (value !== '') warnings.push(formatWarning(oldName, newName, isIgnored));
     if (!isIgnored) renamed[newName] = value;
   }
   return renamed;

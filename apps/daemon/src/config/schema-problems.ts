@@ -1,68 +1,78 @@
-/** What the schema complains about, in the words of the configuration file: key, value, rule. */
+/** Translates zod's validation issues into messages about the configuration file's keys and values. */
 
-import { nearest } from '@quorate/kit/nearest';
+import { findClosestMatch } from '@quorate/kit/closest-match';
 import type { z } from 'zod';
 import type { ConfigGroup, ConfigKey } from './config-keys';
 import { getAt, isTree, type Tree } from './tree';
 
+/** A key that fails the schema. `rule` is the message that explains why. */
 export type SchemaProblem = {
   readonly key: string;
   readonly value: unknown;
   readonly rule: string;
-  /** What to leave out so that the rest can still be judged: the key, or its group when the key is missing. */
+  /** The key to remove so that the rest can still be validated: the invalid key, or the group of a missing key. */
   readonly prune: string;
 };
 
-type Known = { readonly keys: readonly ConfigKey[]; readonly groups: readonly ConfigGroup[] };
+type KeyCatalog = { readonly keys: readonly ConfigKey[]; readonly groups: readonly ConfigGroup[] };
 
-/** One problem for each wrong, missing or unknown key. Values of unknown keys are not repeated: nobody knows what they are. */
-export const toSchemaProblems = (issues: readonly z.core.$ZodIssue[], values: Tree, known: Known): SchemaProblem[] =>
+/**
+ * Returns one problem for each invalid, missing or unknown key. The values of unknown keys are omitted, because they
+ * could be secrets.
+ */
+export const toSchemaProblems = (
+  issues: readonly z.core.$ZodIssue[],
+  values: Tree,
+  catalog: KeyCatalog,
+): SchemaProblem[] =>
   issues.flatMap((issue): SchemaProblem[] => {
     const path = issue.path.map(String).join('.');
     if (issue.code === 'unrecognized_keys')
       return issue.keys.map((name) => {
         const key = path === '' ? name : `${path}.${name}`;
-        return { key, value: undefined, rule: unknownKeyRule(key, known), prune: key };
+        return { key, value: undefined, rule: unknownKeyRule(key, catalog), prune: key };
       });
-    const map = known.keys.find((candidate) => candidate.type === 'map' && path.startsWith(`${candidate.key}.`));
-    // Names in a map may hold dots: its entry is what follows the map's own key.
+    const map = catalog.keys.find((candidate) => candidate.type === 'map' && path.startsWith(`${candidate.key}.`));
+    // Map keys can contain dots, so the entry's name is everything after the map's own key.
     if (map)
       return [
         {
           key: path,
-          value: entryOf(getAt(values, map.key), path.slice(map.key.length + 1)),
+          value: getMapEntry(getAt(values, map.key), path.slice(map.key.length + 1)),
           rule: entryRule(map),
           prune: map.key,
         },
       ];
     const value = path === '' ? undefined : getAt(values, path);
-    const key = known.keys.find((candidate) => candidate.key === path);
+    const key = catalog.keys.find((candidate) => candidate.key === path);
     if (value === undefined)
-      return [{ key: path, value, rule: `is required${key ? `. ${key.description}` : ''}`, prune: parentOf(path) }];
+      return [{ key: path, value, rule: `is required${key ? `. ${key.description}` : ''}`, prune: getParentKey(path) }];
     return [
       {
         key: path,
         value,
-        rule: isQuoted(value, key) ? `${ruleOf(issue, key)}; remove the quotes` : ruleOf(issue, key),
+        rule: isQuoted(value, key) ? `${describeIssue(issue, key)}; remove the quotes` : describeIssue(issue, key),
         prune: path,
       },
     ];
   });
 
-/** Suggests a key of the same group first, then one with the same name elsewhere, then the most similar of all. */
-const unknownKeyRule = (key: string, { keys, groups }: Known): string => {
+/**
+ * Suggests a similar key in the same group, or else a key with the same name elsewhere, or else the most similar key.
+ */
+const unknownKeyRule = (key: string, { keys, groups }: KeyCatalog): string => {
   const all = [...keys, ...groups].map((candidate) => candidate.key);
-  const siblings = all.filter((candidate) => parentOf(candidate) === parentOf(key));
-  const name = lastOf(key);
-  const sibling = nearest(name, siblings.map(lastOf));
-  const guess =
+  const siblings = all.filter((candidate) => getParentKey(candidate) === getParentKey(key));
+  const name = getLastSegment(key);
+  const sibling = findClosestMatch(name, siblings.map(getLastSegment));
+  const suggestion =
     sibling === null
-      ? (all.find((candidate) => lastOf(candidate) === name) ?? nearest(key, all))
-      : (siblings.find((candidate) => lastOf(candidate) === sibling) ?? null);
-  return guess === null ? 'unknown key' : `unknown key; did you mean ${guess}?`;
+      ? (all.find((candidate) => getLastSegment(candidate) === name) ?? findClosestMatch(key, all))
+      : (siblings.find((candidate) => getLastSegment(candidate) === sibling) ?? null);
+  return suggestion === null ? 'unknown key' : `unknown key; did you mean ${suggestion}?`;
 };
 
-const ruleOf = (issue: z.core.$ZodIssue, key: ConfigKey | undefined): string => {
+const describeIssue = (issue: z.core.$ZodIssue, key: ConfigKey | undefined): string => {
   if (!key) return 'must be a section with nested keys';
   switch (issue.code) {
     case 'invalid_type':
@@ -77,12 +87,12 @@ const ruleOf = (issue: z.core.$ZodIssue, key: ConfigKey | undefined): string => 
   }
 };
 
-/** The right value, written as a text; in the environment and in flags that is the only way. */
+/** Returns whether the value is a number or a boolean that was written as a string. */
 const isQuoted = (value: unknown, key: ConfigKey | undefined): boolean =>
   typeof value === 'string' &&
   ((key?.type === 'number' && /^\d+$/.test(value)) || (key?.type === 'boolean' && /^(true|false)$/.test(value)));
 
-const entryOf = (map: unknown, name: string): unknown => (isTree(map) ? map[name] : undefined);
+const getMapEntry = (map: unknown, name: string): unknown => (isTree(map) ? map[name] : undefined);
 
 const entryRule = ({ choices }: ConfigKey): string => `must map each string to one of ${choices.join(', ')}`;
 
@@ -111,5 +121,5 @@ const rangeRule = ({ minimum, maximum }: ConfigKey): string => {
 const lengthRule = (issue: z.core.$ZodIssueTooSmall | z.core.$ZodIssueTooBig): string =>
   issue.code === 'too_small' ? 'must not be empty' : `must be at most ${issue.maximum} characters long`;
 
-const parentOf = (key: string): string => key.split('.').slice(0, -1).join('.');
-const lastOf = (key: string): string => key.split('.').at(-1) ?? '';
+const getParentKey = (key: string): string => key.split('.').slice(0, -1).join('.');
+const getLastSegment = (key: string): string => key.split('.').at(-1) ?? '';

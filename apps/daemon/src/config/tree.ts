@@ -1,20 +1,23 @@
-/** Nested values under dotted keys: what a configuration is before the schema has seen it. */
+// Immutable helpers for nested objects that are addressed by dotted keys, such as `etcd.peer_url`.
+
+/** A nested object, such as a configuration before validation. */
 export type Tree = Record<string, unknown>;
 
+/** Returns whether `value` is an object and not an array. */
 export const isTree = (value: unknown): value is Tree =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
-/** The value at a dotted key; undefined when it or a group above it is missing. */
+/** Returns the value at a dotted key, or undefined if the key or one of its parents is missing. */
 export const getAt = (tree: Tree, key: string): unknown => {
-  let at: unknown = tree;
+  let current: unknown = tree;
   for (const name of key.split('.')) {
-    if (!isTree(at) || !Object.hasOwn(at, name)) return undefined;
-    at = at[name];
+    if (!isTree(current) || !Object.hasOwn(current, name)) return undefined;
+    current = current[name];
   }
-  return at;
+  return current;
 };
 
-/** A copy with the value at a dotted key; something that is no group on the way is replaced by one. */
+/** Returns a copy with `value` at a dotted key. A parent that is not an object is replaced with one. */
 export const withValue = (tree: Tree, key: string, value: unknown): Tree => {
   const [name = '', ...rest] = key.split('.');
   if (rest.length === 0) return { ...tree, [name]: value };
@@ -22,7 +25,7 @@ export const withValue = (tree: Tree, key: string, value: unknown): Tree => {
   return { ...tree, [name]: withValue(isTree(child) ? child : {}, rest.join('.'), value) };
 };
 
-/** A copy without the dotted key; the same tree when it is not there. */
+/** Returns the tree without the dotted key. The input is not modified. */
 export const without = (tree: Tree, key: string): Tree => {
   const [name = '', ...rest] = key.split('.');
   if (!Object.hasOwn(tree, name)) return tree;
@@ -31,9 +34,9 @@ export const without = (tree: Tree, key: string): Tree => {
   return isTree(child) ? { ...tree, [name]: without(child, rest.join('.')) } : tree;
 };
 
-/** Every dotted key of a tree, groups included, outermost first. */
-export const keysOf = (tree: Tree, prefix = ''): string[] =>
+/** Returns all dotted keys of a tree, including groups. Parents come before their children. */
+export const listKeys = (tree: Tree, prefix = ''): string[] =>
   Object.entries(tree).flatMap(([name, value]) => {
     const key = prefix === '' ? name : `${prefix}.${name}`;
-    return isTree(value) ? [key, ...keysOf(value, key)] : [key];
+    return isTree(value) ? [key, ...listKeys(value, key)] : [key];
   });

@@ -1,3 +1,5 @@
+// Checks every route of a real replica against the access matrix, with each kind of token and certificate.
+
 import { readFile } from 'node:fs/promises';
 import https from 'node:https';
 import { join } from 'node:path';
@@ -9,18 +11,18 @@ import { ProblemSchema } from '@quorate/core/errors/problem';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { createEtcdClient } from '@quorate/etcd/client';
 import { createReplicaClient } from '@quorate/host/replica-client';
-import type { CertKind, ClusterCa, KeyAndCert } from '@quorate/pki/api';
 import { parseCertificate } from '@quorate/pki/ca';
 import { readClusterCa } from '@quorate/pki/ca-files';
 import { createLeaf } from '@quorate/pki/leaf';
 import { pinnedTlsOptions } from '@quorate/pki/pinned-tls';
-import { serialOf } from '@quorate/pki/revocation-list';
+import { getSerial } from '@quorate/pki/revocation-list';
+import type { CertKind, ClusterCa, KeyAndCert } from '@quorate/pki/types';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { z } from 'zod';
 import { type PublicRow, publicRows, type ReplicaRow, replicaRows } from '../api/access-matrix';
 import { REPLICA_RULES } from '../api/replica-access';
 import { idleReplicaServer } from '../api/testing/idle-replica-server';
-import { createEndedCertificatesStore } from '../modules/cluster/certificates/ended-certificates-store';
+import { createRevocationsStore } from '../modules/cluster/certificates/revocations-store';
 import { createLocalReplica, type LocalReplica } from './testing/local-replica';
 
 const ADDRESS = '127.0.88.61';
@@ -31,19 +33,19 @@ beforeAll(async () => {
   replica = await createLocalReplica(ADDRESS, 'n0');
   await replica.serve();
   await replica.call('mutation', 'access.init', { userName: 'ada', password: 'correct horse battery staple' });
-  const pki = (name: string) => readFile(join(replica.dataDir, 'pki', name), 'utf8');
+  const readPkiFile = (name: string) => readFile(join(replica.dataDir, 'pki', name), 'utf8');
   etcd = createEtcdClient({
     url: `https://${ADDRESS}:2379`,
-    caPem: await pki('client-ca.crt'),
-    certPem: await pki('client.crt'),
-    keyPem: await pki('client.key'),
+    caPem: await readPkiFile('client-ca.crt'),
+    certPem: await readPkiFile('client.crt'),
+    keyPem: await readPkiFile('client.key'),
   });
-  const found = await readClusterCa({
+  const clusterCa = await readClusterCa({
     certFile: join(replica.dataDir, 'ca/cluster-ca.crt'),
     keyFile: join(replica.dataDir, 'ca/cluster-ca.key'),
   });
-  if (found === null) throw new Error('there is no CA');
-  ca = found;
+  if (clusterCa === null) throw new Error('the replica did not create a CA');
+  ca = clusterCa;
 }, 60_000);
 afterAll(async () => {
   etcd?.close();
@@ -60,8 +62,11 @@ const CALLERS: readonly Caller[] = [
   { name: 'admin for settings', role: 'admin', scopes: ['settings'] },
 ];
 
-/** Whether somebody may pass; null: that is for the service behind to say, or it would really be done. */
-const expected = ({ access, scope, operation }: PublicRow, { role, scopes }: Caller): boolean | null => {
+/**
+ * Returns whether the caller should be authorized. Returns null to skip the route, either because its service makes the
+ * decision or because the request would really change something.
+ */
+const shouldBeAllowed = ({ access, scope, operation }: PublicRow, { role, scopes }: Caller): boolean | null => {
   if (role === null) return access === 'open';
   if (access === 'open' || access === 'self') return null;
   const isAllowed =
@@ -69,8 +74,8 @@ const expected = ({ access, scope, operation }: PublicRow, { role, scopes }: Cal
   return isAllowed && operation?.type === 'mutation' && operation.input === null ? null : isAllowed;
 };
 
-/** With an input that no call takes: who is let through hears of that, and nothing is done. */
-const isLetThrough = async ({ route, operation }: PublicRow, token: string | null): Promise<boolean> => {
+/** Calls a route with invalid input. An authorized caller gets a validation error, so nothing is changed. */
+const isAllowedOnPublicListener = async ({ route, operation }: PublicRow, token: string | null): Promise<boolean> => {
   const [method = '', path = ''] = route.split(' ');
   const url = `http://${ADDRESS}:8080${path.replace('{name}/', 'quorate-20260606T031500Z.db/').replaceAll(/\{\w+\}/g, 'x')}`;
   const takesInput = operation !== null && operation.input !== null && operation.type !== 'subscription';
@@ -81,20 +86,21 @@ const isLetThrough = async ({ route, operation }: PublicRow, token: string | nul
   };
   const stop = new AbortController();
   const body = isInBody ? { body: takesInput ? '{"unheardOf":1}' : '' } : {};
-  const answer = await fetch(`${url}${takesInput && !isInBody ? '?unheardOf=1' : ''}`, {
+  const response = await fetch(`${url}${takesInput && !isInBody ? '?unheardOf=1' : ''}`, {
     method,
     headers,
     signal: stop.signal,
     ...body,
   });
-  const isRefused =
-    answer.status === 401 || (answer.status === 403 && ProblemSchema.parse(await answer.json()).code === 'FORBIDDEN');
+  const isRejected =
+    response.status === 401 ||
+    (response.status === 403 && ProblemSchema.parse(await response.json()).code === 'FORBIDDEN');
   stop.abort();
-  return !isRefused;
+  return !isRejected;
 };
 
-describe('a running replica lets through whom the reference says, and nobody else', () => {
-  it('on its public listener', async () => {
+describe('authorization on a running replica', () => {
+  it('allows exactly the callers in the access matrix on the public listener', async () => {
     const { paths } = z
       .object({ paths: z.record(z.string(), z.record(z.string(), z.unknown())) })
       .parse(await (await fetch(`http://${ADDRESS}:8080/openapi.json`)).json());
@@ -105,7 +111,7 @@ describe('a running replica lets through whom the reference says, and nobody els
     );
     expect(rows.length).toBeGreaterThan(100);
     for (const caller of CALLERS) {
-      const made =
+      const created =
         caller.role === null
           ? null
           : await replica.call('mutation', 'access.tokens.create', {
@@ -113,41 +119,50 @@ describe('a running replica lets through whom the reference says, and nobody els
               role: caller.role,
               ...(caller.scopes === null ? {} : { scopes: caller.scopes }),
             });
-      const token = made === null ? null : CreateApiTokenOutputSchema.parse(made).plaintext;
-      const tried = rows.filter((row) => expected(row, caller) !== null);
-      const seen = await Promise.all(tried.map(async (row) => [row.route, await isLetThrough(row, token)]));
-      expect([caller.name, ...seen]).toEqual([caller.name, ...tried.map((row) => [row.route, expected(row, caller)])]);
+      const token = created === null ? null : CreateApiTokenOutputSchema.parse(created).plaintext;
+      const testedRows = rows.filter((row) => shouldBeAllowed(row, caller) !== null);
+      const results = await Promise.all(
+        testedRows.map(async (row) => [row.route, await isAllowedOnPublicListener(row, token)]),
+      );
+      expect([caller.name, ...results]).toEqual([
+        caller.name,
+        ...testedRows.map((row) => [row.route, shouldBeAllowed(row, caller)]),
+      ]);
     }
   }, 60_000);
 
-  it('on its replica listener and at the port of its etcd, with what a removed member has kept too', async () => {
-    const leaf = (kind: CertKind, memberName: string, generation = 1) =>
+  it('enforces the access matrix on the replica listener, and rejects revoked certificates there and on the etcd peer port', async () => {
+    const issueCertificate = (kind: CertKind, memberName: string, generation = 1) =>
       createLeaf(ca, { kind, clusterId: ca.clusterId, generation, memberName, hosts: [ADDRESS] });
-    const removed = await leaf('replica', 'n9');
-    const removedPeer = await leaf('peer', 'n9');
-    expect(await etcdAnswers(removedPeer)).toBe(true);
-    const serials = [removed, removedPeer].map(({ certPem }) => serialOf(parseCertificate(certPem)));
-    await createEndedCertificatesStore(etcd).add(serials.map((serial) => ({ serial, atMs: Date.now() })));
-    await vi.waitFor(async () => expect(await etcdAnswers(removedPeer)).toBe(false), { timeout: 10_000 });
-    expect(await etcdAnswers(await leaf('peer', 'n9'))).toBe(true);
+    const removed = await issueCertificate('replica', 'n9');
+    const removedPeer = await issueCertificate('peer', 'n9');
+    expect(await isAcceptedByEtcd(removedPeer)).toBe(true);
+    const serials = [removed, removedPeer].map(({ certPem }) => getSerial(parseCertificate(certPem)));
+    await createRevocationsStore(etcd).add(serials.map((serial) => ({ serial, atMs: Date.now() })));
+    await vi.waitFor(async () => expect(await isAcceptedByEtcd(removedPeer)).toBe(false), { timeout: 10_000 });
+    expect(await isAcceptedByEtcd(await issueCertificate('peer', 'n9'))).toBe(true);
 
     const callers = [
       { name: 'nobody', pair: null, passes: ({ rule }: ReplicaRow) => rule === 'anyone' || rule === 'join token' },
-      { name: 'removed', pair: removed, passes: ({ rule }: ReplicaRow) => REPLICA_RULES[rule]?.evenEnded ?? true },
+      { name: 'removed', pair: removed, passes: ({ rule }: ReplicaRow) => REPLICA_RULES[rule]?.allowRevoked ?? true },
       {
         name: 'older',
-        pair: await leaf('replica', 'n0', 7),
+        pair: await issueCertificate('replica', 'n0', 7),
         passes: ({ rule }: ReplicaRow) => REPLICA_RULES[rule]?.anyGeneration ?? rule !== 'joiner',
       },
       {
         name: 'learner',
-        pair: await leaf('replica', 'n8'),
+        pair: await issueCertificate('replica', 'n8'),
         passes: ({ rule }: ReplicaRow) => rule !== 'voter' && rule !== 'standby',
       },
-      { name: 'voter', pair: await leaf('replica', 'n0'), passes: ({ rule }: ReplicaRow) => rule !== 'standby' },
+      {
+        name: 'voter',
+        pair: await issueCertificate('replica', 'n0'),
+        passes: ({ rule }: ReplicaRow) => rule !== 'standby',
+      },
       {
         name: 'peer',
-        pair: await leaf('peer', 'n0'),
+        pair: await issueCertificate('peer', 'n0'),
         passes: ({ rule }: ReplicaRow) => REPLICA_RULES[rule] === null && rule !== 'joiner',
       },
     ];
@@ -155,14 +170,17 @@ describe('a running replica lets through whom the reference says, and nobody els
     const rows = replicaRows(idle.routes);
     await idle.close();
     for (const { name, pair, passes } of callers) {
-      const seen = [];
-      for (const row of rows) seen.push([row.route, await replicaLetsThrough(row, pair)]);
-      expect([name, ...seen]).toEqual([name, ...rows.map((row) => [row.route, passes(row)])]);
+      const results = [];
+      for (const row of rows) results.push([row.route, await isAllowedOnReplicaListener(row, pair)]);
+      expect([name, ...results]).toEqual([name, ...rows.map((row) => [row.route, passes(row)])]);
     }
   }, 60_000);
 });
 
-/** What voters alone may ask has to be well-formed to be refused to others. It changes nothing on a replica that is alone. */
+/**
+ * Valid bodies for the routes that validate their input before they check the caller. None of them changes anything on
+ * a single replica.
+ */
 const BODIES: Readonly<Record<string, object>> = {
   'POST /v1/replica/hand-over': { to: null, reason: 'a test' },
   'POST /v1/replica/restart': { force: false, by: 'a test' },
@@ -172,7 +190,7 @@ const BODIES: Readonly<Record<string, object>> = {
   'POST /v1/cluster/join/{id}/undo': { token: null, reason: 'a test' },
 };
 
-const replicaLetsThrough = async ({ route }: ReplicaRow, pair: KeyAndCert | null): Promise<boolean> => {
+const isAllowedOnReplicaListener = async ({ route }: ReplicaRow, pair: KeyAndCert | null): Promise<boolean> => {
   const [method, path = ''] = route.split(' ');
   const client = createReplicaClient({
     ...pinnedTlsOptions(ca.certPem),
@@ -193,8 +211,8 @@ const replicaLetsThrough = async ({ route }: ReplicaRow, pair: KeyAndCert | null
   return code !== 'UNAUTHENTICATED' && code !== 'FORBIDDEN' && code !== 'CERTIFICATE_REVOKED';
 };
 
-/** Whether the peer port of etcd answers whoever shows this. */
-const etcdAnswers = ({ certPem, keyPem }: KeyAndCert): Promise<boolean> =>
+/** Returns whether etcd's peer port accepts this client certificate. */
+const isAcceptedByEtcd = ({ certPem, keyPem }: KeyAndCert): Promise<boolean> =>
   new Promise((resolve) => {
     const request = https.get(
       {
@@ -207,9 +225,9 @@ const etcdAnswers = ({ certPem, keyPem }: KeyAndCert): Promise<boolean> =>
         cert: certPem,
         key: keyPem,
       },
-      (answer) => {
-        answer.resume();
-        resolve(answer.statusCode === 200);
+      (response) => {
+        response.resume();
+        resolve(response.statusCode === 200);
       },
     );
     request.once('error', () => resolve(false));

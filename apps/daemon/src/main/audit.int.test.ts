@@ -1,3 +1,5 @@
+// Runs an in-process replica. A failpoint interrupts a request after its change, before the response is recorded.
+
 import { join } from 'node:path';
 import { ListAuditOutputSchema, VerifyAuditOutputSchema } from '@quorate/core/api/audit';
 import { CreateJoinTokenOutputSchema, ListJoinTokensOutputSchema } from '@quorate/core/api/join-tokens';
@@ -11,7 +13,7 @@ beforeAll(async () => {
 });
 afterAll(() => replica?.remove());
 
-const create = async (key: string) => {
+const createJoinToken = async (key: string) => {
   const { status, json } = await requestJson({
     method: 'POST',
     url: 'http://localhost/trpc/joinTokens.create',
@@ -24,21 +26,21 @@ const create = async (key: string) => {
   return { status, data: (json as { result?: { data: unknown } }).result?.data };
 };
 
-describe('a replica that fails between a change and its record', () => {
-  it('completes the change after a restart, for the same key, and its audit log tells it once', async () => {
-    let isBroken = true;
+describe('a failure between a change and its idempotency record', () => {
+  it('completes the request after a restart with the same idempotency key, and writes one audit entry', async () => {
+    let shouldFail = true;
     const failpoint = (name: string) => {
-      if (name === 'once:ran' && isBroken) throw new Error('it failed here');
+      if (name === 'once:ran' && shouldFail) throw new Error('injected failure');
     };
-    const first = await replica.serve({}, { failpoint });
-    expect((await create('click-1')).status).toBe(500);
-    await first.stop();
-    isBroken = false;
+    const firstRun = await replica.serve({}, { failpoint });
+    expect((await createJoinToken('click-1')).status).toBe(500);
+    await firstRun.stop();
+    shouldFail = false;
     await replica.serve({}, { failpoint });
 
-    const answer = await create('click-1');
-    const { token } = CreateJoinTokenOutputSchema.parse(answer.data);
-    expect(await create('click-1')).toEqual(answer);
+    const response = await createJoinToken('click-1');
+    const { token } = CreateJoinTokenOutputSchema.parse(response.data);
+    expect(await createJoinToken('click-1')).toEqual(response);
 
     const { tokens } = ListJoinTokensOutputSchema.parse(await replica.call('query', 'joinTokens.list', {}));
     expect(tokens.map(({ id }) => id)).toEqual([token.id]);

@@ -1,3 +1,5 @@
+// Tests scheduled cluster backups on an in-process replica. Later tests reuse the replica that the first one starts.
+
 import { spawnSync } from 'node:child_process';
 import { chmod, mkdir, mkdtemp, readdir, rename, rm, stat, statfs, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -7,7 +9,7 @@ import { ListAuditOutputSchema } from '@quorate/core/api/audit';
 import { BackupPolicyOutputSchema } from '@quorate/core/api/backup-policy';
 import { SnapshotJobOutputSchema } from '@quorate/core/api/backups';
 import { JobSchema } from '@quorate/core/api/jobs';
-import { snapshotTimeOf } from '@quorate/core/backup/snapshot-name';
+import { parseSnapshotTime } from '@quorate/core/backup/snapshot-name';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { METRICS_PATH } from '../api/rest/metrics-exposition';
 import { prepareSnapshotDir } from '../modules/backup/snapshots/snapshot-dir';
@@ -18,17 +20,17 @@ let running: Run;
 let dir: string;
 let token: string;
 
-/** Bounds of waiting, on machines that are not quiet. */
-const PATIENCE = { timeout: 20_000, interval: 100 };
-const snapshots = async (): Promise<string[]> =>
-  (await readdir(dir)).filter((name) => snapshotTimeOf(name) !== null).sort();
-const conditions = async () => {
-  const { healthChecks: found } = (await replica.call('query', 'cluster.status')) as {
+/** Polling options with a timeout that is long enough for a busy host. */
+const POLL_OPTIONS = { timeout: 20_000, interval: 100 };
+const listBackupFiles = async (): Promise<string[]> =>
+  (await readdir(dir)).filter((name) => parseSnapshotTime(name) !== null).sort();
+const listBackupHealthChecks = async () => {
+  const { healthChecks: backups } = (await replica.call('query', 'cluster.status')) as {
     healthChecks: { code: string; subject: string | null }[];
   };
-  return found.filter(({ code }) => code.startsWith('BACKUP_')).map(({ code, subject }) => `${code} ${subject}`);
+  return backups.filter(({ code }) => code.startsWith('BACKUP_')).map(({ code, subject }) => `${code} ${subject}`);
 };
-const metric = async (name: string): Promise<string | undefined> => {
+const readMetric = async (name: string): Promise<string | undefined> => {
   const text = await (
     await fetch(`http://127.0.81.8:8080${METRICS_PATH}`, { headers: { authorization: `Bearer ${token}` } })
   ).text();
@@ -45,36 +47,36 @@ afterAll(async () => {
 });
 
 describe('a replica with backups enabled', () => {
-  it('takes the first by itself, and shows it proven', async () => {
+  it('takes the first backup automatically and lists it as verified', async () => {
     await prepareSnapshotDir(dir);
     running = await replica.serve({ workers: { backup: { enabled: true, dir, interval: '2s', retention: 5 } } });
-    const found = async () =>
+    const backups = async () =>
       ((await replica.call('query', 'backups.list', {})) as { snapshots: { state: string; origin: string }[] })
         .snapshots;
     await expect
-      .poll(async () => (await found()).map(({ state, origin }) => `${state} ${origin}`), PATIENCE)
+      .poll(async () => (await backups()).map(({ state, origin }) => `${state} ${origin}`), POLL_OPTIONS)
       .toContain('verified scheduled');
     const user = { userName: 'ada', displayName: 'Ada', password: 'quartz-lantern-forty-two' };
-    const made = InitOutputSchema.parse(
+    const initResult = InitOutputSchema.parse(
       await replica.call('mutation', 'access.init', { ...user, apiToken: { name: 'ci', role: 'viewer' } }),
     );
-    token = made.apiToken?.plaintext ?? '';
-    await expect.poll(() => metric('quorate_backup_last_success_timestamp_seconds'), PATIENCE).toBeDefined();
-    expect(await metric('quorate_backup_failures_total')).toBe('quorate_backup_failures_total 0');
-    expect(await conditions()).toEqual([]);
+    token = initResult.apiToken?.plaintext ?? '';
+    await expect.poll(() => readMetric('quorate_backup_last_success_timestamp_seconds'), POLL_OPTIONS).toBeDefined();
+    expect(await readMetric('quorate_backup_failures_total')).toBe('quorate_backup_failures_total 0');
+    expect(await listBackupHealthChecks()).toEqual([]);
   });
 
-  it('takes another when something has changed, and says so when it cannot', { tags: ['extended'] }, async () => {
+  it('takes another backup after a change, and reports a failure to do so', { tags: ['extended'] }, async () => {
     await rename(dir, `${dir}-away`);
     await replica.call('mutation', 'joinTokens.create', { kind: 'cluster' });
-    await expect.poll(conditions, PATIENCE).toEqual(['BACKUP_FAILING n0']);
-    expect(await metric('quorate_backup_failures_total')).toMatch(/ [1-9]\d*$/);
+    await expect.poll(listBackupHealthChecks, POLL_OPTIONS).toEqual(['BACKUP_FAILING n0']);
+    expect(await readMetric('quorate_backup_failures_total')).toMatch(/ [1-9]\d*$/);
     await rename(`${dir}-away`, dir);
-    await expect.poll(conditions, PATIENCE).toEqual([]);
-    expect((await snapshots()).length).toBeGreaterThan(0);
+    await expect.poll(listBackupHealthChecks, POLL_OPTIONS).toEqual([]);
+    expect((await listBackupFiles()).length).toBeGreaterThan(0);
   });
 
-  it('goes by the policy of the cluster as soon as one is set, without a restart, and by its file again when that is removed', {
+  it('applies a cluster-wide policy without a restart, and returns to the configuration file when the policy is reset', {
     tags: ['extended'],
   }, async () => {
     const status = async () => {
@@ -95,13 +97,13 @@ describe('a replica with backups enabled', () => {
       interval: '1h',
       ifMatch: policy.etag,
     });
-    await expect.poll(status, PATIENCE).toEqual([{ enabled: false, intervalMs: 3_600_000, isPlanned: false }]);
+    await expect.poll(status, POLL_OPTIONS).toEqual([{ enabled: false, intervalMs: 3_600_000, isPlanned: false }]);
     await replica.call('mutation', 'backups.policy.reset', {});
     const { entries } = ListAuditOutputSchema.parse(
       await replica.call('query', 'audit.list', { action: 'backups.policy.reset' }),
     );
     expect(JSON.parse(entries[0]?.before ?? '')).toMatchObject({ enabled: false, interval: '1h', retention: 5 });
-    await expect.poll(status, PATIENCE).toEqual([{ enabled: true, intervalMs: 2_000, isPlanned: true }]);
+    await expect.poll(status, POLL_OPTIONS).toEqual([{ enabled: true, intervalMs: 2_000, isPlanned: true }]);
   });
 });
 
@@ -118,11 +120,11 @@ describe('a replica whose files were copied without their modes', { tags: ['exte
     expect((await stat(keyFile)).mode & 0o777).toBe(0o600);
     const status = async () =>
       ((await replica.call('query', 'cluster.status')) as { healthChecks: unknown[] }).healthChecks;
-    const condition = {
+    const healthCheck = {
       code: 'FILE_PERMISSIONS_UNSAFE',
       remedy: expect.stringContaining(`"chmod 0640 ${secretFile}"`),
     };
-    await expect.poll(status, PATIENCE).toContainEqual(expect.objectContaining(condition));
+    await expect.poll(status, POLL_OPTIONS).toContainEqual(expect.objectContaining(healthCheck));
   });
 });
 
@@ -143,7 +145,7 @@ describe('a replica with a separate backup disk', { tags: ['extended'] }, () => 
       await rm(base, { recursive: true, force: true });
     });
     for (const path of [disk, mountPoint]) await mkdir(path);
-    // The first mount keeps the contents of the tmpfs while the second one comes and goes.
+    // The first mount keeps the contents of the tmpfs while the bind mount is removed and restored.
     const mount = () => run('mount', '--bind', disk, mountPoint);
     if (!run('mount', '-t', 'tmpfs', '-o', 'size=80m', 'tmpfs', disk) || !mount())
       skip('mounting a file system requires root');
@@ -156,21 +158,22 @@ describe('a replica with a separate backup disk', { tags: ['extended'] }, () => 
       const { jobId: id } = SnapshotJobOutputSchema.parse(await host.call('mutation', 'backups.create', {}));
       const show = async () => JobSchema.parse(await host.call('query', 'jobs.show', { id }));
       await expect
-        .poll(() => show().then(({ error, phase }) => error !== null || phase === 'succeeded'), PATIENCE)
+        .poll(() => show().then(({ error, phase }) => error !== null || phase === 'succeeded'), POLL_OPTIONS)
         .toBe(true);
       const { error } = await show();
       if (error !== null) await host.call('mutation', 'jobs.cancel', { id });
       return error?.code ?? 'ok';
     };
-    const stored = async () => (await readdir(mountPoint)).filter((name) => snapshotTimeOf(name) !== null);
+    const listStoredBackups = async () =>
+      (await readdir(mountPoint)).filter((name) => parseSnapshotTime(name) !== null);
     const first = await host.serve(config);
-    await expect.poll(stored, PATIENCE).toHaveLength(1);
+    await expect.poll(listStoredBackups, POLL_OPTIONS).toHaveLength(1);
     expect(await backUp()).toBe('ok');
     await first.stop();
 
     expect(run('umount', '--lazy', mountPoint)).toBe(true);
     await host.serve(config);
-    await expect.poll(remedy, PATIENCE).toContain(`mount ${mountPoint}`);
+    await expect.poll(remedy, POLL_OPTIONS).toContain(`mount ${mountPoint}`);
     expect(await backUp()).toBe('BACKUP_DIR_UNUSABLE');
     await expect(host.call('mutation', 'backups.upload', { name: 'quorate-20200101T000000Z.db' })).rejects.toThrow(
       'is not mounted',
@@ -179,12 +182,12 @@ describe('a replica with a separate backup disk', { tags: ['extended'] }, () => 
 
     expect(mount()).toBe(true);
     expect(await backUp()).toBe('ok');
-    await expect.poll(remedy, PATIENCE).toBeUndefined();
+    await expect.poll(remedy, POLL_OPTIONS).toBeUndefined();
 
     // A backup needs 64 MiB of reserve in addition to its own size.
     const { bavail, bsize } = await statfs(disk);
     await writeFile(join(disk, 'filler'), new Uint8Array(bavail * bsize - 60 * 2 ** 20));
     expect(await backUp()).toBe('DISK_FULL');
-    await expect.poll(remedy, PATIENCE).toContain('"quorate backup policy set --dir DIR"');
+    await expect.poll(remedy, POLL_OPTIONS).toContain('"quorate backup policy set --dir DIR"');
   });
 });

@@ -1,3 +1,5 @@
+// Browses two snapshots of an in-process replica. etcdctl saves one before and one after some schedule changes.
+
 // @module-tag extended
 import { execFileSync } from 'node:child_process';
 import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
@@ -24,7 +26,7 @@ let dir: string;
 let replica: LocalReplica;
 let run: Run;
 
-const saveTo = (name: string): void => {
+const saveSnapshot = (name: string): void => {
   const pki = (file: string) => join(replica.dataDir, 'pki', file);
   const tls = [`--cacert=${pki('client-ca.crt')}`, `--cert=${pki('client.crt')}`, `--key=${pki('client.key')}`];
   execFileSync(
@@ -39,7 +41,7 @@ const putSchedule = (name: string, every: string) =>
     timing: { every },
     job: { kind: 'http.request', payload: { url: 'http://127.0.85.20:1/' } },
   });
-const opened = () => readdir(join(replica.dataDir, 'opened')).catch(() => []);
+const listOpenedSnapshots = () => readdir(join(replica.dataDir, 'opened')).catch(() => []);
 
 beforeAll(async () => {
   dir = await mkdtemp(join(tmpdir(), 'quorate-browse-'));
@@ -48,21 +50,21 @@ beforeAll(async () => {
   await replica.call('mutation', 'joinTokens.create', { kind: 'cluster', name: 'first' });
   await putSchedule('nightly', '24h');
   await putSchedule('weekly', '24h');
-  // Gives the entries of these changes their numbers.
+  // Listing the audit log assigns sequence numbers to the pending entries of these changes.
   await replica.call('query', 'audit.list', {});
-  saveTo(BEFORE);
+  saveSnapshot(BEFORE);
   await putSchedule('nightly', '12h');
   await replica.call('mutation', 'schedules.remove', { name: 'weekly' });
   await putSchedule('hourly', '1h');
-  saveTo(AFTER);
+  saveSnapshot(AFTER);
 }, 90_000);
 afterAll(async () => {
   await replica?.remove();
   await rm(dir, { recursive: true, force: true });
 });
 
-describe('snapshots of a replica that serves', () => {
-  it('are looked into: every kind that the replica writes, all of it readable', async () => {
+describe('browsing the snapshots of a running replica', () => {
+  it('lists every kind of record that the replica writes', async () => {
     const { kinds } = ListRecordKindsOutputSchema.parse(await replica.call('query', 'browse.kinds', { name: BEFORE }));
     const names = kinds.map(({ kind }) => kind);
     for (const kind of [
@@ -79,45 +81,45 @@ describe('snapshots of a replica that serves', () => {
     expect(kinds.find(({ kind }) => kind === 'schedules')?.records).toBe(2);
   });
 
-  it('show no digest of a secret, but to an administrator who asks, which is recorded', async () => {
-    const wish = { name: BEFORE, path: 'access/setup' };
-    const shown = ShowRecordOutputSchema.parse(await replica.call('query', 'browse.get', wish));
+  it('redacts the hash of a secret, reveals it to an administrator on request, and audits that request', async () => {
+    const input = { name: BEFORE, path: 'access/setup' };
+    const shown = ShowRecordOutputSchema.parse(await replica.call('query', 'browse.get', input));
     expect(shown.record).toMatchObject({ isRedacted: true, problem: null, value: { sha256: '[redacted]' } });
-    const revealed = ShowRecordOutputSchema.parse(await replica.call('mutation', 'browse.reveal', wish));
+    const revealed = ShowRecordOutputSchema.parse(await replica.call('mutation', 'browse.reveal', input));
     expect(revealed.record.value).toMatchObject({ sha256: expect.stringMatching(/^[0-9a-f]{64}$/) });
     const audit = ListAuditOutputSchema.parse(await replica.call('query', 'audit.list', { action: 'browse.reveal' }));
     expect(audit.entries[0]).toMatchObject({ target: `${BEFORE} access/setup`, result: 'done' });
     expect(JSON.stringify(audit.entries)).not.toContain(
-      Object.values(revealed.record.value ?? {}).find((one) => String(one).length === 64),
+      Object.values(revealed.record.value ?? {}).find((value) => String(value).length === 64),
     );
   });
 
-  it('are compared with what the replica has now, and with each other', async () => {
-    const wish = { name: BEFORE, prefix: 'schedules/' };
-    const live = DiffSnapshotOutputSchema.parse(await replica.call('query', 'browse.diff', wish));
-    const changes = live.differences.map(({ change, path }) => `${change} ${path}`);
+  it('compares a snapshot with the live data and with another snapshot', async () => {
+    const input = { name: BEFORE, prefix: 'schedules/' };
+    const liveDiff = DiffSnapshotOutputSchema.parse(await replica.call('query', 'browse.diff', input));
+    const changes = liveDiff.differences.map(({ change, path }) => `${change} ${path}`);
     expect(changes).toEqual(['added schedules/hourly', 'changed schedules/nightly', 'removed schedules/weekly']);
-    const there = DiffSnapshotOutputSchema.parse(
-      await replica.call('query', 'browse.diff', { ...wish, against: AFTER }),
+    const snapshotDiff = DiffSnapshotOutputSchema.parse(
+      await replica.call('query', 'browse.diff', { ...input, against: AFTER }),
     );
-    expect(there.differences.map(({ change, path }) => `${change} ${path}`)).toEqual(changes);
+    expect(snapshotDiff.differences.map(({ change, path }) => `${change} ${path}`)).toEqual(changes);
     const record = CompareRecordOutputSchema.parse(
       await replica.call('query', 'browse.compare', { name: BEFORE, path: 'schedules/nightly' }),
     );
     expect(record.fields).toContainEqual({ field: 'timing.everyMs', before: 86_400_000, after: 43_200_000 });
-    // Whatever the replica kept for itself meanwhile.
-    const all = DiffSnapshotOutputSchema.parse(
+    // The replica's internal bookkeeping records are not listed as differences.
+    const fullDiff = DiffSnapshotOutputSchema.parse(
       await replica.call('query', 'browse.diff', { name: BEFORE, limit: 200 }),
     );
     expect(
-      all.differences.filter(({ kind }) =>
+      fullDiff.differences.filter(({ kind }) =>
         ['audit-head', 'once', 'jobs/lanes', 'jobs/counts', 'backups/states'].includes(kind),
       ),
     ).toEqual([]);
   });
 
-  it('tell which of them still has a record', async () => {
-    // The catalogue learns of files that came by hand within seconds.
+  it('finds the latest snapshot that still contains a record', async () => {
+    // The catalog picks up manually added files within seconds.
     const search = async () =>
       LastSeenOutputSchema.parse(
         await replica.call('query', 'browse.lastSeen', { name: AFTER, path: 'schedules/weekly' }),
@@ -132,13 +134,13 @@ describe('snapshots of a replica that serves', () => {
     );
   });
 
-  it('are closed when the replica stops, with nothing left behind', async () => {
+  it('closes opened snapshots and deletes their files when the replica stops', async () => {
     expect(ListSchedulesOutputSchema.parse(await replica.call('query', 'schedules.list', {})).schedules).toHaveLength(
       2,
     );
     await replica.call('query', 'browse.kinds', { name: BEFORE });
-    expect(await opened()).not.toEqual([]);
+    expect(await listOpenedSnapshots()).not.toEqual([]);
     await run.stop();
-    expect(await opened()).toEqual([]);
+    expect(await listOpenedSnapshots()).toEqual([]);
   });
 });

@@ -1,3 +1,5 @@
+// Runs three in-process replicas and corrupts one member's database file. The tests run in order and share the cluster.
+
 // @module-tag extended
 import { mkdir, open, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -9,13 +11,13 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createLocalReplica, type LocalReplica, type Run } from './testing/local-replica';
 
 const ADDRESSES = ['127.0.88.21', '127.0.88.22', '127.0.88.23'];
-/** Stored as it is, within a record. */
-const MARK = 'the-mark-of-the-drill';
+/** A string that is stored verbatim in a record, so that the test can find it in the database file. */
+const MARKER = 'the-mark-of-the-drill';
 const replicas: LocalReplica[] = [];
 const runs = new Map<LocalReplica, Run>();
 
 const initial_cluster = ADDRESSES.map((address, index) => `n${index}=https://${address}:2380`).join(',');
-const part = {
+const config = {
   etcd: { mode: 'bootstrap', initial_cluster },
   membership: { promote_interval: '1h' },
   maintenance: { hash_interval: '2s' },
@@ -37,57 +39,60 @@ beforeAll(async () => {
     );
     await saveClusterKey(join(replica.dataDir, 'ca', 'cluster.key'), clusterKey);
   }
-  await Promise.all(replicas.map(async (replica) => runs.set(replica, await replica.serve(part))));
+  await Promise.all(replicas.map(async (replica) => runs.set(replica, await replica.serve(config))));
 }, 150_000);
 afterAll(async () => {
   for (const replica of replicas.splice(0)) await replica.remove();
 }, 60_000);
 
-const at = (index: number): LocalReplica => {
+const replicaAt = (index: number): LocalReplica => {
   const replica = replicas[index];
-  if (replica === undefined) throw new Error('there are three replicas');
+  if (replica === undefined) throw new Error(`replica ${index} does not exist`);
   return replica;
 };
-const status = async (replica: LocalReplica): Promise<ClusterStatus> =>
+const getStatus = async (replica: LocalReplica): Promise<ClusterStatus> =>
   ClusterStatusSchema.parse(await replica.call('query', 'cluster.status'));
 const write = (replica: LocalReplica, name: string) =>
   replica.call('mutation', 'joinTokens.create', { kind: 'cluster', name });
 
-/** Changes one letter of every copy of the mark in the file: a value that a disk or a memory changed. */
-const flip = async (file: string): Promise<number> => {
+/**
+ * Simulates a disk or memory error by changing one letter in every occurrence of the marker. Returns the number of
+ * occurrences.
+ */
+const corruptMarker = async (file: string): Promise<number> => {
   const bytes = await readFile(file);
   const handle = await open(file, 'r+');
-  let found = 0;
+  let count = 0;
   try {
-    for (let from = bytes.indexOf(MARK); from >= 0; from = bytes.indexOf(MARK, from + 1)) {
+    for (let from = bytes.indexOf(MARKER); from >= 0; from = bytes.indexOf(MARKER, from + 1)) {
       await handle.write('T', from);
-      found += 1;
+      count += 1;
     }
   } finally {
     await handle.close();
   }
-  return found;
+  return count;
 };
 
-describe('a value that changed on the disk of one member', () => {
-  it('is found by comparison, and that member alone is named and stopped', async () => {
-    await write(at(0), MARK);
+describe("a corrupt value in one member's database", () => {
+  it('is detected by comparing hashes, and only that member is reported and stopped', async () => {
+    await write(replicaAt(0), MARKER);
     const follower = replicas.findIndex((_, index) => index > 0);
-    const victim = at(follower);
+    const victim = replicaAt(follower);
     await expect
-      .poll(async () => (await status(victim)).members.filter(({ phase }) => phase === 'ready').length, {
+      .poll(async () => (await getStatus(victim)).members.filter(({ phase }) => phase === 'ready').length, {
         timeout: 20_000,
       })
       .toBe(3);
-    // etcd writes its database at most 100 ms after a change, and always before it ends.
+    // etcd writes its database at most 100 ms after a change, and always before it exits.
     await runs.get(victim)?.stop();
-    expect(await flip(join(victim.dataDir, 'etcd', 'member', 'snap', 'db'))).toBeGreaterThan(0);
-    runs.set(victim, victim.start(part));
+    expect(await corruptMarker(join(victim.dataDir, 'etcd', 'member', 'snap', 'db'))).toBeGreaterThan(0);
+    runs.set(victim, victim.start(config));
 
-    const corrupt = async (replica: LocalReplica) =>
-      (await status(replica)).healthChecks.find(({ code }) => code === 'MEMBER_CORRUPT') ?? null;
+    const findCorruptionCheck = async (replica: LocalReplica) =>
+      (await getStatus(replica)).healthChecks.find(({ code }) => code === 'MEMBER_CORRUPT') ?? null;
     await expect
-      .poll(() => corrupt(at(0)), { timeout: 60_000, interval: 300 })
+      .poll(() => findCorruptionCheck(replicaAt(0)), { timeout: 60_000, interval: 300 })
       .toMatchObject({
         severity: 'critical',
         subject: `n${follower}`,
@@ -98,29 +103,31 @@ describe('a value that changed on the disk of one member', () => {
     await expect
       .poll(async () => (await victim.state())?.log.at(-1), { timeout: 20_000 })
       .toMatch(/^this replica is fenced/);
-    // Its own page says so as well, from its next look at the cluster on.
-    await expect.poll(() => corrupt(victim), { timeout: 20_000 }).toMatchObject({ subject: `n${follower}` });
-    // Its etcd is gone; the others do not mind.
+    // The corrupt replica also reports the problem, after its next poll of the cluster.
     await expect
-      .poll(async () => (await status(at(0))).members.find(({ name }) => name === `n${follower}`)?.phase, {
+      .poll(() => findCorruptionCheck(victim), { timeout: 20_000 })
+      .toMatchObject({ subject: `n${follower}` });
+    // The corrupt replica's etcd is stopped, and the other members keep working.
+    await expect
+      .poll(async () => (await getStatus(replicaAt(0))).members.find(({ name }) => name === `n${follower}`)?.phase, {
         timeout: 20_000,
       })
       .toBe('unreachable');
-    await expect(write(at(0), 'after')).resolves.toBeDefined();
-    expect((await status(at(0))).quorum.hasQuorum).toBe(true);
-    expect((await status(at(0))).healthChecks.map(({ code }) => code)).not.toContain('ALARM_CORRUPT');
+    await expect(write(replicaAt(0), 'after')).resolves.toBeDefined();
+    expect((await getStatus(replicaAt(0))).quorum.hasQuorum).toBe(true);
+    expect((await getStatus(replicaAt(0))).healthChecks.map(({ code }) => code)).not.toContain('ALARM_CORRUPT');
   }, 120_000);
 
-  it('is told as an event, once', async () => {
-    const events = async () =>
-      JSON.stringify(await at(0).call('query', 'events.list', { limit: 50 })).split('member.corrupt').length - 1;
-    await expect.poll(events, { timeout: 10_000 }).toBe(1);
+  it('is reported as exactly one event', async () => {
+    const countEvents = async () =>
+      JSON.stringify(await replicaAt(0).call('query', 'events.list', { limit: 50 })).split('member.corrupt').length - 1;
+    await expect.poll(countEvents, { timeout: 10_000 }).toBe(1);
   });
 
-  it('keeps its member stopped over a restart, and says why', async () => {
-    const victim = at(1);
+  it('keeps the member stopped after a restart, and reports the reason', async () => {
+    const victim = replicaAt(1);
     await runs.get(victim)?.stop();
-    const run = victim.start(part);
+    const run = victim.start(config);
     runs.set(victim, run);
     await expect
       .poll(async () => (await victim.state())?.log.some((line) => line.startsWith('this replica is fenced')), {
@@ -129,40 +136,40 @@ describe('a value that changed on the disk of one member', () => {
       .toBe(true);
     expect((await victim.state())?.stage).toBe('starting');
     await expect
-      .poll(async () => (await status(victim)).healthChecks.some(({ code }) => code === 'MEMBER_CORRUPT'), {
+      .poll(async () => (await getStatus(victim)).healthChecks.some(({ code }) => code === 'MEMBER_CORRUPT'), {
         timeout: 20_000,
       })
       .toBe(true);
     expect(await run.stop()).toBe('stopped');
   }, 60_000);
 
-  it('is overcome by rebuilding the member: removed, its data aside, joined again', async () => {
-    const victim = at(1);
-    const run = victim.start(part);
+  it('is repaired by a rebuild, which removes the member, sets its data aside and joins it again', async () => {
+    const victim = replicaAt(1);
+    const run = victim.start(config);
     runs.set(victim, run);
-    const marked = async () => (await status(at(0))).members.find(({ name }) => name === 'n1');
+    const findVictimMember = async () => (await getStatus(replicaAt(0))).members.find(({ name }) => name === 'n1');
     await expect
       .poll(async () => (await victim.state())?.log.some((line) => line.startsWith('this replica is fenced')), {
         timeout: 20_000,
       })
       .toBe(true);
-    const before = await marked();
+    const before = await findVictimMember();
     await expect(
-      at(0).call('mutation', 'cluster.rebuildMember', {
-        id: (await status(at(0))).members.find(({ name }) => name === 'n2')?.id,
+      replicaAt(0).call('mutation', 'cluster.rebuildMember', {
+        id: (await getStatus(replicaAt(0))).members.find(({ name }) => name === 'n2')?.id,
       }),
     ).rejects.toThrow('CONFLICT');
-    await at(0).call('mutation', 'cluster.rebuildMember', { id: before?.id });
-    // A real daemon begins its next run by itself.
+    await replicaAt(0).call('mutation', 'cluster.rebuildMember', { id: before?.id });
+    // The real daemon starts the next run automatically.
     expect(await run.end).toBe('restart');
-    runs.set(victim, await victim.serve(part));
-    await expect.poll(async () => (await marked())?.phase, { timeout: 20_000 }).toBe('ready');
-    expect((await marked())?.id).not.toBe(before?.id);
+    runs.set(victim, await victim.serve(config));
+    await expect.poll(async () => (await findVictimMember())?.phase, { timeout: 20_000 }).toBe('ready');
+    expect((await findVictimMember())?.id).not.toBe(before?.id);
     await expect
-      .poll(async () => (await status(at(0))).quorum, { timeout: 20_000 })
+      .poll(async () => (await getStatus(replicaAt(0))).quorum, { timeout: 20_000 })
       .toMatchObject({ voters: 3, reachable: 3 });
     await expect
-      .poll(async () => (await status(at(0))).healthChecks.map(({ code }) => code), { timeout: 20_000 })
+      .poll(async () => (await getStatus(replicaAt(0))).healthChecks.map(({ code }) => code), { timeout: 20_000 })
       .not.toContain('MEMBER_CORRUPT');
   }, 120_000);
 });

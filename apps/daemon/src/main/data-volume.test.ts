@@ -3,16 +3,16 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { ReplicaPaths } from '../config/paths';
-import { refuseAwayVolume, rememberVolume } from './data-volume';
+import { recordDataVolume, requireDataVolumeMounted } from './data-volume';
 
-/** A file system of its own on every Linux: it stands for the disk that the data lie on. */
+/** This is a separate file system on every Linux host, so it stands in for the data volume. */
 const DISK = '/dev/shm';
 const hasDisk = await Promise.all([stat(DISK), stat('/')]).then(
   ([disk, root]) => disk.dev !== root.dev,
   () => false,
 );
 
-describe.runIf(hasDisk)('data on a disk of their own', () => {
+describe.runIf(hasDisk)('a data directory on a separate volume', () => {
   let home: string;
   let disk: string;
   const dataDir = () => join(home, 'data');
@@ -28,32 +28,32 @@ describe.runIf(hasDisk)('data on a disk of their own', () => {
   });
   afterEach(() => Promise.all([home, disk].map((path) => rm(path, { recursive: true, force: true }))));
 
-  it('are waited for while the disk is not mounted, and served once it is', async () => {
-    await refuseAwayVolume(options());
-    await rememberVolume(options());
+  it('fails the check while the volume is unmounted, and passes once it is mounted again', async () => {
+    await requireDataVolumeMounted(options());
+    await recordDataVolume(options());
     await unmount();
-    await expect(refuseAwayVolume(options())).rejects.toMatchObject({
+    await expect(requireDataVolumeMounted(options())).rejects.toMatchObject({
       code: 'DATA_DIR_CORRUPT',
       hint: expect.stringContaining('quorate.yaml.volume.json'),
     });
     await rm(dataDir(), { recursive: true });
     await symlink(disk, dataDir());
-    await refuseAwayVolume(options());
+    await requireDataVolumeMounted(options());
   });
 
-  it('may move to the disk of the system: what lies there counts, and the note goes', async () => {
-    await rememberVolume(options());
+  it('accepts data that was moved to the system disk, and removes the marker file', async () => {
+    await recordDataVolume(options());
     await unmount();
     await writeFile(join(dataDir(), 'identity.json'), '{}');
-    await refuseAwayVolume(options());
-    await rememberVolume(options());
+    await requireDataVolumeMounted(options());
+    await recordDataVolume(options());
     expect(await readdir(home)).toEqual(['data']);
   });
 
-  it('are no matter where they never were: a fresh host begins in an empty directory', async () => {
+  it('accepts an empty directory on a host that never used a separate volume', async () => {
     await unmount();
-    await refuseAwayVolume(options());
-    await rememberVolume(options());
+    await requireDataVolumeMounted(options());
+    await recordDataVolume(options());
     expect(await readdir(home)).toEqual(['data']);
   });
 });

@@ -1,52 +1,64 @@
 /**
- * Data that lie on a disk of their own are away when it is not mounted, and their directory is empty: a replica would begin a new cluster there. So whoever has
- * served from another disk than the system's writes that beside its configuration, and looks at the next start.
+ * Prevents a replica from creating a new cluster in an empty data directory when its data volume is not mounted. A
+ * replica that serves from a separate file system writes a marker file next to its configuration file, and checks the
+ * marker at the next start.
  */
 import { join } from 'node:path';
-import { DATA_AWAY } from '@quorate/core/endings/endings';
 import { AppError } from '@quorate/core/errors/app-error';
-import { isOnOwnDisk } from '@quorate/host/disk';
+import { DATA_MISSING } from '@quorate/core/exit-reasons/exit-reasons';
+import { isOnSeparateFileSystem } from '@quorate/host/disk';
 import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { z } from 'zod';
 
-const VolumeSchema = z.object({ v: z.literal(1), dataDir: z.string() });
+const VolumeMarkerSchema = z.object({ v: z.literal(1), dataDir: z.string() });
 
-/** `configFile` null: there is none, and nothing to write beside. */
-type Place = { readonly configFile: string | null; readonly paths: { readonly dataDir: string } };
-const noteOf = (configFile: string): string => `${configFile}.volume.json`;
+/** If `configFile` is null, there is no place for the marker file, and the check is skipped. */
+type VolumeOptions = { readonly configFile: string | null; readonly paths: { readonly dataDir: string } };
+const getMarkerFile = (configFile: string): string => `${configFile}.volume.json`;
 
-/** Before anything is made in the data directory. Throws DATA_DIR_CORRUPT with the reason that they are away. */
-export const refuseAwayVolume = async ({ configFile, paths: { dataDir } }: Place): Promise<void> => {
+/**
+ * Checks that the data volume is mounted. Call this before anything is created in the data directory.
+ *
+ * @throws AppError `DATA_DIR_CORRUPT` with the reason `DATA_MISSING` if the volume is not mounted.
+ */
+export const requireDataVolumeMounted = async ({ configFile, paths: { dataDir } }: VolumeOptions): Promise<void> => {
   if (configFile === null) return;
-  const text = await readFileIfExists(noteOf(configFile)).catch(() => null);
-  if (text === null || VolumeSchema.safeParse(parse(text)).data?.dataDir !== dataDir) return;
-  if ((await isOnOwn(dataDir)) || (await readFileIfExists(join(dataDir, 'identity.json')).catch(() => '')) !== null)
+  const text = await readFileIfExists(getMarkerFile(configFile)).catch(() => null);
+  if (text === null || VolumeMarkerSchema.safeParse(tryParseJson(text)).data?.dataDir !== dataDir) return;
+  if (
+    (await isOnSeparateVolume(dataDir)) ||
+    (await readFileIfExists(join(dataDir, 'identity.json')).catch(() => '')) !== null
+  )
     return;
   throw new AppError('DATA_DIR_CORRUPT', {
     message: `${dataDir} is empty and is on the system disk, but this replica stored its data on a separate volume that is not mounted`,
-    hint: `Mount the volume. The replica will then start automatically. To start over without that data, delete ${noteOf(configFile)}.`,
-    data: { reason: DATA_AWAY },
+    hint: `Mount the volume. The replica will then start automatically. To start over without that data, delete ${getMarkerFile(configFile)}.`,
+    data: { reason: DATA_MISSING },
   });
 };
 
-/** Once this replica has served. What cannot be written is not there the next time, as before. */
-export const rememberVolume = async ({ configFile, paths: { dataDir } }: Place): Promise<void> => {
+/**
+ * Writes the marker file if the data directory is on a separate file system, and removes the marker otherwise. Call
+ * this once the replica is serving. Write errors are ignored, so the next start then runs without the check.
+ */
+export const recordDataVolume = async ({ configFile, paths: { dataDir } }: VolumeOptions): Promise<void> => {
   if (configFile === null) return;
-  const file = noteOf(configFile);
-  const isKnown = (await readFileIfExists(file).catch(() => null)) !== null;
-  const isOwn = await isOnOwn(dataDir);
-  if (isOwn === isKnown) return;
-  if (isOwn)
-    await writeFileAtomic(file, `${JSON.stringify({ v: 1, dataDir } satisfies z.output<typeof VolumeSchema>)}\n`).catch(
-      () => undefined,
-    );
+  const file = getMarkerFile(configFile);
+  const hasMarker = (await readFileIfExists(file).catch(() => null)) !== null;
+  const isSeparate = await isOnSeparateVolume(dataDir);
+  if (isSeparate === hasMarker) return;
+  if (isSeparate)
+    await writeFileAtomic(
+      file,
+      `${JSON.stringify({ v: 1, dataDir } satisfies z.output<typeof VolumeMarkerSchema>)}\n`,
+    ).catch(() => undefined);
   else await removeFile(file).catch(() => undefined);
 };
 
-/** A directory that is not there yet is on none. */
-const isOnOwn = (dataDir: string): Promise<boolean> => isOnOwnDisk(dataDir).catch(() => false);
+/** Returns false for a directory that does not exist yet. */
+const isOnSeparateVolume = (dataDir: string): Promise<boolean> => isOnSeparateFileSystem(dataDir).catch(() => false);
 
-const parse = (text: string): unknown => {
+const tryParseJson = (text: string): unknown => {
   try {
     return JSON.parse(text);
   } catch {

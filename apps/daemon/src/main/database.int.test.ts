@@ -1,3 +1,5 @@
+// Fills the database of an in-process replica up to a small quota. The tests run in order and share the replica.
+
 // @module-tag extended
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -16,7 +18,7 @@ let run: Run;
 let etcd: EtcdClient;
 beforeAll(async () => {
   replica = await createLocalReplica('127.0.88.11', 'n0');
-  run = await replica.serve({ etcd: { quota_backend_bytes: QUOTA }, maintenance: BY_HAND });
+  run = await replica.serve({ etcd: { quota_backend_bytes: QUOTA }, maintenance: MANUAL_DEFRAGMENTATION });
   const pki = (name: string) => readFile(join(replica.dataDir, 'pki', name), 'utf8');
   etcd = createEtcdClient({
     url: 'https://127.0.88.11:2379',
@@ -30,41 +32,43 @@ afterAll(async () => {
   await replica?.remove();
 });
 
-let kept = 0;
-const BY_HAND = { auto_defragment: false };
+let keyCounter = 0;
+const MANUAL_DEFRAGMENTATION = { auto_defragment: false };
 
-/** Writes until etcd refuses. One key over and over: nearly all of it is history. */
-const fillUp = async (key: () => string): Promise<void> => {
+/**
+ * Writes until etcd reports that it is full. If `key` always returns the same key, nearly all of the data is history.
+ */
+const fillDatabase = async (key: () => string): Promise<void> => {
   for (;;) {
-    const refused = await etcd
+    const writeError = await etcd
       .txn({ compares: [], then: [{ kind: 'put', key: key(), value: bytes('x'.repeat(900_000)) }] })
       .then(
         () => null,
         (error: unknown) => error,
       );
-    if (refused === null) continue;
-    expect(refused).toMatchObject({ code: 'NO_SPACE' });
+    if (writeError === null) continue;
+    expect(writeError).toMatchObject({ code: 'NO_SPACE' });
     return;
   }
 };
-const status = async () => ClusterStatusSchema.parse(await replica.call('query', 'cluster.status'));
+const getStatus = async () => ClusterStatusSchema.parse(await replica.call('query', 'cluster.status'));
 const write = (name: string) => replica.call('mutation', 'joinTokens.create', { kind: 'cluster', name });
-const reclaimed = async (): Promise<DefragmentStatus> => {
-  const begun = DefragmentStatusSchema.parse(await replica.call('mutation', 'database.defragment'));
-  expect(begun).toMatchObject({ phase: 'running', replica: 'n0' });
+const defragment = async (): Promise<DefragmentStatus> => {
+  const started = DefragmentStatusSchema.parse(await replica.call('mutation', 'database.defragment'));
+  expect(started).toMatchObject({ phase: 'running', replica: 'n0' });
   const state = async () => DefragmentStatusSchema.parse(await replica.call('query', 'database.defragmentStatus'));
   await expect.poll(async () => (await state()).phase, { timeout: 30_000 }).not.toBe('running');
   return state();
 };
 
 describe('a full database', () => {
-  it('refuses writes by name, and goes on reading, telling and showing what fills it', async () => {
-    await fillUp(() => 'filler/one');
+  it('rejects writes with NO_SPACE, but still serves reads, reports the alarm and shows the space usage', async () => {
+    await fillDatabase(() => 'filler/one');
     await expect(write('late')).rejects.toThrow('NO_SPACE');
     await expect
-      .poll(async () => (await status()).healthChecks.map(({ code }) => code), { timeout: 10_000 })
+      .poll(async () => (await getStatus()).healthChecks.map(({ code }) => code), { timeout: 10_000 })
       .toContain('ALARM_NOSPACE');
-    expect((await status()).healthChecks.find(({ code }) => code === 'ALARM_NOSPACE')?.remedy).toContain(
+    expect((await getStatus()).healthChecks.find(({ code }) => code === 'ALARM_NOSPACE')?.remedy).toContain(
       'quorate cluster defrag',
     );
     await expect(replica.call('query', 'events.list', { limit: 5 })).resolves.toMatchObject({
@@ -75,30 +79,30 @@ describe('a full database', () => {
     expect(usage.families[0]).toEqual({ name: '/filler/', keys: 1, bytes: 900_010 });
   });
 
-  it('serves again after a restart, although its start can write nothing', async () => {
+  it('serves again after a restart, although the startup cannot write', async () => {
     await run.stop();
-    run = await replica.serve({ etcd: { quota_backend_bytes: QUOTA }, maintenance: BY_HAND });
+    run = await replica.serve({ etcd: { quota_backend_bytes: QUOTA }, maintenance: MANUAL_DEFRAGMENTATION });
     await expect(write('late')).rejects.toThrow('NO_SPACE');
   }, 60_000);
 
-  it('is reclaimed by one call, and takes writes again', async () => {
-    const end = await reclaimed();
-    expect(end).toMatchObject({ phase: 'done', error: null });
-    expect(end.steps.map(({ action, member, phase }) => [action, member, phase])).toEqual([
+  it('accepts writes again after one defragmentation request', async () => {
+    const result = await defragment();
+    expect(result).toMatchObject({ phase: 'done', error: null });
+    expect(result.steps.map(({ action, member, phase }) => [action, member, phase])).toEqual([
       ['compact', null, 'done'],
       ['defragment', 'n0', 'done'],
       ['disarm', null, 'done'],
     ]);
-    const [, defragmented] = end.steps;
+    const [, defragmented] = result.steps;
     expect(defragmented?.bytesBefore).toBeGreaterThan(QUOTA / 2);
     expect(defragmented?.bytesAfter).toBeLessThan(QUOTA / 4);
     await expect(write('in time')).resolves.toBeDefined();
     await expect
-      .poll(async () => (await status()).healthChecks.map(({ code }) => code), { timeout: 10_000 })
+      .poll(async () => (await getStatus()).healthChecks.map(({ code }) => code), { timeout: 10_000 })
       .not.toContain('ALARM_NOSPACE');
   });
 
-  it('leaves an entry of the audit log and an event behind', async () => {
+  it('records the defragmentation in the audit log and as an event', async () => {
     const audit = async () =>
       ListAuditOutputSchema.parse(await replica.call('query', 'audit.list', { limit: 20 })).entries;
     await expect
@@ -117,23 +121,23 @@ describe('a full database', () => {
       });
   });
 
-  it('takes what makes room at once, also where all of it is in use, and no new jobs', async () => {
+  it('accepts operations that free space even when all data is in use, but rejects new jobs', async () => {
     await run.stop();
     run = await replica.serve({ etcd: { quota_backend_bytes: QUOTA } });
     const runAt = new Date(Date.now() + 86_400_000).toISOString();
     const job = { kind: 'maintenance.compact', payload: {}, runAt };
     const { job: waiting } = (await replica.call('mutation', 'jobs.enqueue', job)) as { job: { id: string } };
     const { token } = (await write('to be revoked')) as { token: { id: string } };
-    const ends = [
+    const cleanups = [
       () => replica.call('mutation', 'jobs.cancel', { id: waiting.id }),
       () => replica.call('mutation', 'jobs.remove', { id: waiting.id }),
       () => replica.call('mutation', 'joinTokens.revoke', { id: token.id }),
     ];
-    for (const [at, end] of ends.entries()) {
-      await fillUp(() => `kept/${at}/${kept++}`);
-      await expect(end()).resolves.toBeDefined();
+    for (const [index, cleanup] of cleanups.entries()) {
+      await fillDatabase(() => `kept/${index}/${keyCounter++}`);
+      await expect(cleanup()).resolves.toBeDefined();
     }
-    // As soon as this replica has looked at the etcd that began anew.
+    // New jobs are rejected once the replica has polled the restarted etcd.
     const enqueue = () =>
       replica
         .call('mutation', 'jobs.enqueue', { kind: 'backup.snapshot', payload: {}, runAt })

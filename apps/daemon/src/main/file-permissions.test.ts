@@ -14,14 +14,14 @@ beforeEach(async () => {
 });
 afterEach(() => rm(base, { recursive: true }));
 
-const create = async (path: string, mode: number): Promise<string> => {
+const createFile = async (path: string, mode: number): Promise<string> => {
   const file = join(base, path);
   await mkdir(dirname(file), { recursive: true, mode: 0o700 });
   await writeFile(file, '');
   await chmod(file, mode);
   return file;
 };
-const modeOf = async (path: string): Promise<string> => ((await stat(join(base, path))).mode & 0o7777).toString(8);
+const readMode = async (path: string): Promise<string> => ((await stat(join(base, path))).mode & 0o7777).toString(8);
 const check = (settings: object = {}, configFile: string | null = null) => {
   const config = ConfigSchema.parse({ data_dir: join(base, 'data'), ...settings });
   const logger = { warn: (fields: unknown) => void warnings.push(fields) };
@@ -31,8 +31,8 @@ const check = (settings: object = {}, configFile: string | null = null) => {
   );
 };
 
-describe('the check of file permissions', () => {
-  it('repairs the modes of keys, data and backups, and has nothing to say the next time', async () => {
+describe('checkFilePermissions', () => {
+  it('repairs the modes of keys, data and backups, and logs nothing on the next run', async () => {
     const secrets = [
       'data/ca/cluster-ca.key',
       'data/ca/cluster.key',
@@ -41,13 +41,13 @@ describe('the check of file permissions', () => {
       'data/setup-secret',
       'data/node/node.json',
     ];
-    for (const path of [...secrets, 'backups/quorate-20260101T000000Z.db']) await create(path, 0o644);
-    await create('data/ca/cluster-ca.crt', 0o666);
+    for (const path of [...secrets, 'backups/quorate-20260101T000000Z.db']) await createFile(path, 0o644);
+    await createFile('data/ca/cluster-ca.crt', 0o666);
     for (const dir of ['data', 'data/etcd']) await chmod(join(base, dir), 0o755);
     expect(await check()).toEqual([]);
-    expect(await Promise.all(secrets.map(modeOf))).toEqual(secrets.map(() => '600'));
+    expect(await Promise.all(secrets.map(readMode))).toEqual(secrets.map(() => '600'));
     const others = ['data', 'data/etcd', 'data/ca/cluster-ca.crt', 'backups/quorate-20260101T000000Z.db'];
-    expect(await Promise.all(others.map(modeOf))).toEqual(['700', '700', '644', '640']);
+    expect(await Promise.all(others.map(readMode))).toEqual(['700', '700', '644', '640']);
     await check();
     expect(warnings).toEqual([expect.objectContaining({ count: 10 })]);
   });
@@ -55,12 +55,12 @@ describe('the check of file permissions', () => {
   it("keeps the user of one VM out of the other VMs' directories, but not out of its own", async () => {
     const parents = ['data/node/machines', 'data/node/proofs'];
     for (const parent of parents) {
-      await create(`${parent}/vm/qemu.log`, 0o600);
+      await createFile(`${parent}/vm/qemu.log`, 0o600);
       await chmod(join(base, parent), 0o755);
       await chmod(join(base, parent, 'vm'), 0o711);
     }
     expect(await check()).toEqual([]);
-    expect(await Promise.all(parents.flatMap((parent) => [modeOf(parent), modeOf(`${parent}/vm`)]))).toEqual([
+    expect(await Promise.all(parents.flatMap((parent) => [readMode(parent), readMode(`${parent}/vm`)]))).toEqual([
       '700',
       '711',
       '700',
@@ -68,19 +68,19 @@ describe('the check of file permissions', () => {
     ]);
   });
 
-  it('does not change a data directory that is shared with something else, but protects its own part', async () => {
-    await create('data/www/index.html', 0o644);
-    await create('data/pki/peer.key', 0o600);
+  it("does not change a shared data directory, but protects the daemon's subdirectories", async () => {
+    await createFile('data/www/index.html', 0o644);
+    await createFile('data/pki/peer.key', 0o600);
     for (const dir of ['data', 'data/www', 'data/pki']) await chmod(join(base, dir), 0o755);
     expect(await check()).toEqual([]);
-    expect(await Promise.all(['data', 'data/www', 'data/pki'].map(modeOf))).toEqual(['755', '755', '700']);
+    expect(await Promise.all(['data', 'data/www', 'data/pki'].map(readMode))).toEqual(['755', '755', '700']);
   });
 
   it('reports files that an administrator supplied, and targets of symbolic links, without changing them', async () => {
-    const keyFile = await create('etc/tls key.pem', 0o644);
-    const configFile = await create('etc/quorate.yaml', 0o666);
+    const keyFile = await createFile('etc/tls key.pem', 0o644);
+    const configFile = await createFile('etc/quorate.yaml', 0o666);
     await mkdir(join(base, 'data/ca'), { recursive: true, mode: 0o700 });
-    await symlink(await create('etc/ca.key', 0o644), join(base, 'data/ca/cluster-ca.key'));
+    await symlink(await createFile('etc/ca.key', 0o644), join(base, 'data/ca/cluster-ca.key'));
     const problems = await check(
       { listeners: { public: { tls: 'files', cert_file: keyFile, key_file: keyFile } } },
       configFile,
@@ -90,16 +90,16 @@ describe('the check of file permissions', () => {
       `chmod 0664 ${configFile}`,
       `chmod 0640 '${keyFile}'`,
     ]);
-    expect(await Promise.all(['etc/tls key.pem', 'etc/ca.key'].map(modeOf))).toEqual(['644', '644']);
+    expect(await Promise.all(['etc/tls key.pem', 'etc/ca.key'].map(readMode))).toEqual(['644', '644']);
   });
 
   it.runIf(process.getuid?.() === 0)(
-    'keeps the access of a daemon that is not root to keys that root provides (requires root)',
+    "preserves a non-root daemon's access to keys that root provides (requires root)",
     async () => {
       await mkdir(join(base, 'data/ca'), { recursive: true, mode: 0o700 });
-      await symlink(await create('etc/cluster.key', 0o640), join(base, 'data/ca/cluster.key'));
+      await symlink(await createFile('etc/cluster.key', 0o640), join(base, 'data/ca/cluster.key'));
       const key = join(base, 'data/ca/cluster-ca.key');
-      await symlink(await create('etc/ca.key', 0o644), key);
+      await symlink(await createFile('etc/ca.key', 0o644), key);
       onTestFinished(() => void vi.restoreAllMocks());
       vi.spyOn(process, 'getuid').mockReturnValue(4321);
       vi.spyOn(process, 'getgid').mockReturnValue(4322);
@@ -110,7 +110,7 @@ describe('the check of file permissions', () => {
   it.runIf(process.getuid?.() === 0)(
     'reports a directory of another user once, with the command that fixes it (requires root)',
     async () => {
-      const key = await create('data/pki/peer.key', 0o600);
+      const key = await createFile('data/pki/peer.key', 0o600);
       for (const path of [key, dirname(key)]) await chown(path, 4321, 4321);
       expect(await check()).toEqual([
         {

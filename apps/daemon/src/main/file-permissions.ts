@@ -2,19 +2,21 @@
  * Checks the modes and owners of keys and data. A copy, an unpacked archive or a move to another file system can leave
  * them readable by other users.
  *
- * Modes of the daemon's own files are repaired. Owners are never changed, and neither are files that an administrator
- * supplies, because another program or user may depend on them. Those are reported with the command that fixes them.
+ * The check repairs the modes of the daemon's own files. It never changes owners or files that an administrator
+ * supplies, because another program or user may depend on them. Those problems are reported with the command that fixes
+ * them.
  */
 import { constants, type Stats } from 'node:fs';
 import { access, chmod, lstat, readdir, realpath, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { snapshotTimeOf } from '@quorate/core/backup/snapshot-name';
+import { parseSnapshotTime } from '@quorate/core/backup/snapshot-name';
 import type { Config } from '@quorate/core/config/schema';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { ConditionFacts } from '@quorate/core/health/catalogue';
+import type { HealthCheckFacts } from '@quorate/core/health/facts';
 import type { Logger } from '@quorate/kit/logger';
 
-export type PermissionProblem = ConditionFacts['FILE_PERMISSIONS_UNSAFE']['problems'][number];
+/** A path with an unsafe mode or owner, and the shell command that fixes it. */
+export type PermissionProblem = HealthCheckFacts['FILE_PERMISSIONS_UNSAFE']['problems'][number];
 
 /** Permission bits that a path must not have. */
 const NO_ACCESS = 0o077;
@@ -45,6 +47,7 @@ type Rule = {
   readonly kind: 'own' | 'supplied';
 };
 
+/** The configuration and paths that determine which files are checked. */
 export type CheckedFiles = {
   readonly config: Config;
   readonly paths: Readonly<Record<'dataDir' | 'etcdDataDir' | 'caCertFile' | 'caKeyFile' | 'clusterKeyFile', string>>;
@@ -54,10 +57,11 @@ export type CheckedFiles = {
 };
 
 /**
- * Checks the files, repairs what it can, and logs each repair.
+ * Checks the files, repairs the modes that it can, and logs the repairs.
  *
  * @returns The problems that remain, each with the command that fixes it.
- * @throws AppError `FILE_PERMISSION_DENIED` if the daemon cannot read its own keys or data because another user owns them.
+ * @throws AppError `FILE_PERMISSION_DENIED` if the daemon cannot read its own keys or data because another user owns
+ *   them.
  */
 export const checkFilePermissions = async (
   files: CheckedFiles,
@@ -65,32 +69,32 @@ export const checkFilePermissions = async (
 ): Promise<readonly PermissionProblem[]> => {
   const problems: PermissionProblem[] = [];
   const repaired: string[] = [];
-  /** The fix for a wrong owner is recursive, so the paths below such a directory are not reported again. */
-  const foreign: string[] = [];
-  for (const rule of [...(await ownRules(files)), ...suppliedRules(files)]) {
-    const found = await stat(rule.path).catch(() => null);
-    if (found === null) continue;
+  /** Paths with a wrong owner. The fix is recursive, so the paths below such a directory are not reported again. */
+  const wrongOwnerPaths: string[] = [];
+  for (const rule of [...(await listOwnRules(files)), ...listSuppliedRules(files)]) {
+    const stats = await stat(rule.path).catch(() => null);
+    if (stats === null) continue;
     const ownerProblem =
-      rule.kind === 'own' && !foreign.some((dir) => rule.path.startsWith(`${dir}/`))
-        ? await checkOwner(rule.path, found)
+      rule.kind === 'own' && !wrongOwnerPaths.some((dir) => rule.path.startsWith(`${dir}/`))
+        ? await checkOwner(rule.path, stats)
         : null;
     if (ownerProblem !== null) {
       problems.push(ownerProblem);
-      foreign.push(rule.path);
+      wrongOwnerPaths.push(rule.path);
     }
     // A daemon that is not root reaches root's files through their group, or because everyone may read them.
-    const isProvidedByRoot = rule.kind === 'own' && found.uid === 0 && (process.getuid?.() ?? 0) !== 0;
+    const isProvidedByRoot = rule.kind === 'own' && stats.uid === 0 && (process.getuid?.() ?? 0) !== 0;
     const forbidden = isProvidedByRoot ? rule.forbidden & ~GROUP_BITS : rule.forbidden;
-    if ((found.mode & forbidden) === 0) continue;
-    const wanted = found.mode & 0o7777 & ~forbidden;
-    const chgrp = isProvidedByRoot ? `chgrp ${process.getgid?.() ?? 0} ${quote(rule.path)} && ` : '';
-    if (rule.kind === 'own' && (await repairMode(rule.path, wanted)))
-      repaired.push(`${rule.path} (${octal(found.mode)} to ${octal(wanted)})`);
+    if ((stats.mode & forbidden) === 0) continue;
+    const safeMode = stats.mode & 0o7777 & ~forbidden;
+    const chgrp = isProvidedByRoot ? `chgrp ${process.getgid?.() ?? 0} ${shellQuote(rule.path)} && ` : '';
+    if (rule.kind === 'own' && (await repairMode(rule.path, safeMode)))
+      repaired.push(`${rule.path} (${formatMode(stats.mode)} to ${formatMode(safeMode)})`);
     else
       problems.push({
         path: rule.path,
-        problem: `has mode ${octal(found.mode)}`,
-        command: `${chgrp}chmod ${octal(wanted)} ${quote(rule.path)}`,
+        problem: `has mode ${formatMode(stats.mode)}`,
+        command: `${chgrp}chmod ${formatMode(safeMode)} ${shellQuote(rule.path)}`,
       });
   }
   if (repaired.length > 0)
@@ -101,11 +105,11 @@ export const checkFilePermissions = async (
   return problems;
 };
 
-const checkOwner = async (path: string, found: Stats): Promise<PermissionProblem | null> => {
+const checkOwner = async (path: string, stats: Stats): Promise<PermissionProblem | null> => {
   const uid = process.getuid?.() ?? 0;
-  if (found.uid === uid) return null;
-  const command = `chown -R ${uid}:${process.getgid?.() ?? 0} ${quote(path)}`;
-  const problem = `belongs to user ${found.uid}, but Quorate runs as user ${uid}`;
+  if (stats.uid === uid) return null;
+  const command = `chown -R ${uid}:${process.getgid?.() ?? 0} ${shellQuote(path)}`;
+  const problem = `belongs to user ${stats.uid}, but Quorate runs as user ${uid}`;
   const isReadable = await access(path, constants.R_OK).then(
     () => true,
     () => false,
@@ -113,14 +117,17 @@ const checkOwner = async (path: string, found: Stats): Promise<PermissionProblem
   if (!isReadable)
     throw new AppError('FILE_PERMISSION_DENIED', {
       message: `${path} ${problem}`,
-      hint: `Run "sudo ${command}", or start Quorate as user ${found.uid}.`,
+      hint: `Run "sudo ${command}", or start Quorate as user ${stats.uid}.`,
       data: { path },
     });
   // Root can read every file anyway, and may provide a key to a daemon that runs as another user.
-  return found.uid === 0 ? null : { path, problem, command };
+  return stats.uid === 0 ? null : { path, problem, command };
 };
 
-/** Some file systems accept chmod and ignore it, so the result is verified. A symbolic link may point to a file that is not ours. */
+/**
+ * Sets the mode and returns whether that worked. Some file systems accept chmod and ignore it, so the result is
+ * verified. Symbolic links are skipped, because their targets may not belong to the daemon.
+ */
 const repairMode = async (path: string, mode: number): Promise<boolean> => {
   try {
     if ((await lstat(path)).isSymbolicLink()) return false;
@@ -131,46 +138,47 @@ const repairMode = async (path: string, mode: number): Promise<boolean> => {
   }
 };
 
-const ownRules = async ({ paths, backupDir }: CheckedFiles): Promise<readonly Rule[]> => {
-  const dataDir = await resolved(paths.dataDir);
-  const entries = await list(dataDir);
+const listOwnRules = async ({ paths, backupDir }: CheckedFiles): Promise<readonly Rule[]> => {
+  const dataDir = await resolvePath(paths.dataDir);
+  const entries = await listEntries(dataDir);
   const directories = entries.filter((entry) => entry.isDirectory()).map(({ name }) => name);
   const isSticky = (((await stat(dataDir).catch(() => null))?.mode ?? 0) & STICKY) !== 0;
   const isShared = isSticky || directories.some((name) => !OWN_DIRECTORIES.has(name));
-  const own = (path: string, forbidden = NO_ACCESS): Rule => ({ path, forbidden, kind: 'own' });
-  const etcdDir = await resolved(paths.etcdDataDir);
+  const ownRule = (path: string, forbidden = NO_ACCESS): Rule => ({ path, forbidden, kind: 'own' });
+  const etcdDir = await resolvePath(paths.etcdDataDir);
   const backups =
     backupDir === undefined
       ? []
-      : (await list(backupDir))
-          .filter(({ name }) => snapshotTimeOf(name) !== null)
+      : (await listEntries(backupDir))
+          .filter(({ name }) => parseSnapshotTime(name) !== null)
           .map(({ name }) => join(backupDir, name));
   const rules: readonly Rule[] = [
-    ...(isShared ? [] : [own(dataDir)]),
+    ...(isShared ? [] : [ownRule(dataDir)]),
     ...(isShared && !isSticky ? [{ path: dataDir, forbidden: NO_WRITE, kind: 'supplied' } as const] : []),
     ...directories
       .filter((name) => OWN_DIRECTORIES.has(name) && name !== 'lost+found')
-      .map((name) => own(join(dataDir, name))),
-    ...entries.filter(({ name }) => SECRET_FILES.has(name)).map(({ name }) => own(join(dataDir, name))),
-    own(join(dataDir, 'identity.json'), NO_WRITE),
-    own(join(dataDir, 'node', 'node.json')),
-    // Each QEMU runs in a subdirectory of these. Only their modes keep it from the sockets and consoles of other VMs.
-    ...['machines', 'proofs'].map((name) => own(join(dataDir, 'node', name))),
-    own(paths.caCertFile, NO_WRITE),
-    own(paths.caKeyFile),
-    own(paths.clusterKeyFile),
+      .map((name) => ownRule(join(dataDir, name))),
+    ...entries.filter(({ name }) => SECRET_FILES.has(name)).map(({ name }) => ownRule(join(dataDir, name))),
+    ownRule(join(dataDir, 'identity.json'), NO_WRITE),
+    ownRule(join(dataDir, 'node', 'node.json')),
+    // Each QEMU process runs in a subdirectory of these directories (`proofs` holds the VMs of boot tests). Only these
+    // modes keep a process away from the sockets and consoles of other VMs.
+    ...['machines', 'proofs'].map((name) => ownRule(join(dataDir, 'node', name))),
+    ownRule(paths.caCertFile, NO_WRITE),
+    ownRule(paths.caKeyFile),
+    ownRule(paths.clusterKeyFile),
     ...(await listTree(join(dataDir, 'pki'))).map((path) =>
-      own(path, /\.(crt|crl)$/.test(path) ? NO_WRITE : NO_ACCESS),
+      ownRule(path, /\.(crt|crl)$/.test(path) ? NO_WRITE : NO_ACCESS),
     ),
-    own(etcdDir),
-    ...(await listTree(join(etcdDir, 'member'))).map((path) => own(path)),
+    ownRule(etcdDir),
+    ...(await listTree(join(etcdDir, 'member'))).map((path) => ownRule(path)),
     // Another program may read the backups through their group.
-    ...backups.map((path) => own(path, NO_WORLD_ACCESS)),
+    ...backups.map((path) => ownRule(path, NO_WORLD_ACCESS)),
   ];
   return [...new Map(rules.map((rule) => [rule.path, rule])).values()];
 };
 
-const suppliedRules = ({ config, configFile }: CheckedFiles): readonly Rule[] => {
+const listSuppliedRules = ({ config, configFile }: CheckedFiles): readonly Rule[] => {
   const { s3 } = config.workers.backup;
   const { oidc } = config.access;
   const hasSecret = [s3?.secret_access_key, oidc?.client_secret, config.cluster_join?.token].some(
@@ -187,16 +195,16 @@ const suppliedRules = ({ config, configFile }: CheckedFiles): readonly Rule[] =>
   ];
 };
 
-const resolved = (path: string): Promise<string> => realpath(path).catch(() => path);
+const resolvePath = (path: string): Promise<string> => realpath(path).catch(() => path);
 
-const list = (dir: string) => readdir(dir, { withFileTypes: true }).catch(() => []);
+const listEntries = (dir: string) => readdir(dir, { withFileTypes: true }).catch(() => []);
 
-/** A directory and everything below it, parents first. */
+/** Lists a directory and everything below it, parents first. */
 const listTree = async (dir: string): Promise<readonly string[]> => {
   const names = await readdir(dir, { recursive: true }).catch(() => []);
   return [dir, ...names.toSorted().map((name) => join(dir, name))];
 };
 
-const octal = (mode: number): string => (mode & 0o7777).toString(8).padStart(4, '0');
+const formatMode = (mode: number): string => (mode & 0o7777).toString(8).padStart(4, '0');
 
-const quote = (path: string): string => (/^[\w./+@-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`);
+const shellQuote = (path: string): string => (/^[\w./+@-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`);

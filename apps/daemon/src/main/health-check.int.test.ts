@@ -1,3 +1,5 @@
+// Tests the health endpoints of an in-process replica while signals pause or kill its etcd process.
+
 import { readFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { requestJson } from '@quorate/kit/http-json';
@@ -11,51 +13,51 @@ beforeAll(async () => {
 });
 afterAll(() => replica?.remove());
 
-const ask = async (path: string) => {
+const get = async (path: string) => {
   const { status, json } = await requestJson({ method: 'GET', url: `http://${replica.address}:8080${path}` });
   return { status, json };
 };
-const etcd = async (signal: NodeJS.Signals) => {
+const signalEtcd = async (signal: NodeJS.Signals) => {
   process.kill(JSON.parse(await readFile(`${replica.dataDir}/etcd.pid`, 'utf8')).pid, signal);
 };
 
-describe('the health of a replica', () => {
-  it('is asked of etcd each time: it serves, leads and has quorum', async () => {
-    expect((await ask('/healthz')).status).toBe(200);
-    expect((await ask('/readyz')).status).toBe(200);
-    expect((await ask('/v1/health/leader')).status).toBe(200);
-    expect((await ask('/v1/health/quorum')).status).toBe(200);
+describe('health endpoints', () => {
+  it('report a healthy replica as live, ready, leader and having quorum', async () => {
+    expect((await get('/healthz')).status).toBe(200);
+    expect((await get('/readyz')).status).toBe(200);
+    expect((await get('/v1/health/leader')).status).toBe(200);
+    expect((await get('/v1/health/quorum')).status).toBe(200);
   });
 
-  it('is live and not ready while its etcd hangs, and says so in bounded time', { tags: ['extended'] }, async () => {
-    await etcd('SIGSTOP');
+  it('promptly report the replica as live but not ready while etcd hangs', { tags: ['extended'] }, async () => {
+    await signalEtcd('SIGSTOP');
     try {
-      const ready = await ask('/readyz');
+      const ready = await get('/readyz');
       expect(ready).toMatchObject({
         status: 503,
         json: { reason: expect.stringContaining('etcd on this replica is too slow') },
       });
-      expect((await ask('/healthz')).status).toBe(200);
-      expect((await ask('/v1/health/leader')).status).not.toBe(200);
+      expect((await get('/healthz')).status).toBe(200);
+      expect((await get('/v1/health/leader')).status).not.toBe(200);
     } finally {
-      await etcd('SIGCONT');
+      await signalEtcd('SIGCONT');
     }
-    await expect.poll(async () => (await ask('/readyz')).status, { timeout: 10_000 }).toBe(200);
+    await expect.poll(async () => (await get('/readyz')).status, { timeout: 10_000 }).toBe(200);
   });
 
-  it('is ready, and says that it is slow, when its etcd answers late', { tags: ['extended'] }, async () => {
-    await etcd('SIGSTOP');
-    const answers = Promise.all([ask('/readyz'), ask('/v1/health/quorum')]);
+  it('report the replica as ready but slow when etcd responds late', { tags: ['extended'] }, async () => {
+    await signalEtcd('SIGSTOP');
+    const responses = Promise.all([get('/readyz'), get('/v1/health/quorum')]);
     // This pause is the injected fault.
     await sleep(2_500);
-    await etcd('SIGCONT');
+    await signalEtcd('SIGCONT');
     const slow = { status: 200, json: { status: 'ok', reason: expect.stringMatching(/^slow: /) } };
-    expect(await answers).toEqual([slow, slow]);
+    expect(await responses).toEqual([slow, slow]);
   });
 
-  it('comes back by itself when etcd was killed', { tags: ['extended'] }, async () => {
-    await etcd('SIGKILL');
-    await expect.poll(async () => (await ask('/readyz')).status, { interval: 10 }).toBe(503);
-    await expect.poll(async () => (await ask('/readyz')).status, { timeout: 20_000 }).toBe(200);
+  it('report the replica as ready again after a killed etcd has been restarted', { tags: ['extended'] }, async () => {
+    await signalEtcd('SIGKILL');
+    await expect.poll(async () => (await get('/readyz')).status, { interval: 10 }).toBe(503);
+    await expect.poll(async () => (await get('/readyz')).status, { timeout: 20_000 }).toBe(200);
   });
 });

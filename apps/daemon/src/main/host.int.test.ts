@@ -1,3 +1,5 @@
+// Tests `resolveHost` with the real etcd binary and disk. A local TCP server stands in for another member.
+
 import { setMaxListeners } from 'node:events';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { createServer, type Server } from 'node:net';
@@ -17,29 +19,29 @@ setMaxListeners(0, NEVER);
 const FINGERPRINT = `sha256:${'ab'.repeat(32)}`;
 
 let dataDir: string;
-let neighbour: Server;
-let neighbourUrl = '';
+let peerServer: Server;
+let peerServerUrl = '';
 beforeAll(async () => {
   dataDir = await mkdtemp(join(tmpdir(), 'quorate-host-'));
-  neighbour = createServer((socket) => socket.destroy());
-  await new Promise<void>((resolve) => neighbour.listen({ host: '127.0.24.171', port: 0 }, resolve));
-  const bound = neighbour.address();
-  neighbourUrl = `https://127.0.24.171:${typeof bound === 'object' && bound !== null ? bound.port : 0}`;
+  peerServer = createServer((socket) => socket.destroy());
+  await new Promise<void>((resolve) => peerServer.listen({ host: '127.0.24.171', port: 0 }, resolve));
+  const bound = peerServer.address();
+  peerServerUrl = `https://127.0.24.171:${typeof bound === 'object' && bound !== null ? bound.port : 0}`;
 });
 afterAll(async () => {
-  neighbour?.close();
+  peerServer?.close();
   await rm(dataDir, { recursive: true, force: true });
 });
 
-const config = (part: { etcd?: object; cluster_join?: object; cluster_ca?: object } = {}): Config =>
+const buildConfig = (overrides: { etcd?: object; cluster_join?: object; cluster_ca?: object } = {}): Config =>
   ConfigSchema.parse({
     data_dir: dataDir,
-    ...part,
-    etcd: { name: 'n1', peer_url: 'https://127.0.24.172:2380', ...part.etcd },
+    ...overrides,
+    etcd: { name: 'n1', peer_url: 'https://127.0.24.172:2380', ...overrides.etcd },
   });
-const paths = (of: Config): ReplicaPaths => resolvePaths(of, { isRoot: false });
-const resolve = (of: Config, peers: readonly CachedMember[] = [], searchPath = testPath()) =>
-  resolveHost(of, { paths: paths(of), searchPath, peers }, NEVER);
+const paths = (hostConfig: Config): ReplicaPaths => resolvePaths(hostConfig, { isRoot: false });
+const resolve = (hostConfig: Config, peers: readonly CachedMember[] = [], searchPath = testPath()) =>
+  resolveHost(hostConfig, { paths: paths(hostConfig), searchPath, peers }, NEVER);
 const peer = (name: string, url: string): CachedMember => ({
   id: 'b',
   name,
@@ -49,47 +51,49 @@ const peer = (name: string, url: string): CachedMember => ({
   publicUrl: null,
 });
 
-describe('this host', () => {
-  it('is its addresses, its etcd and its timers', async () => {
-    const host = await resolve(config());
+describe('resolveHost', () => {
+  it('resolves the URLs, the etcd binary and the timers', async () => {
+    const host = await resolve(buildConfig());
     expect(host.urls).toMatchObject({ peer: 'https://127.0.24.172:2380', replica: 'https://127.0.24.172:8443' });
     expect(host.binary).toMatch(/etcd$/);
     expect(host.etcdVersion).toMatch(/^3\.[5-9]\.\d+/);
     expect(host.timers).toEqual({ heartbeatMs: 100, electionMs: 1_000 });
   });
 
-  it('has an address that others can reach where none is configured', async () => {
-    const { urls } = await resolve(config({ etcd: { peer_url: 'auto' } }));
+  it('chooses a reachable address if none is configured', async () => {
+    const { urls } = await resolve(buildConfig({ etcd: { peer_url: 'auto' } }));
     expect(urls.peer).toMatch(/^https:\/\/\d+\.\d+\.\d+\.\d+:2380$/);
     expect(new URL(urls.replica).hostname).toBe(new URL(urls.peer).hostname);
   });
 
-  it('says that there is no etcd where there is none, or one that is none', async () => {
-    await expect(resolve(config(), [], '/nonexistent')).rejects.toMatchObject({ code: 'ETCD_NOT_FOUND' });
+  it('fails if the etcd binary is missing or is not etcd', async () => {
+    await expect(resolve(buildConfig(), [], '/nonexistent')).rejects.toMatchObject({ code: 'ETCD_NOT_FOUND' });
     const impostor = join(dataDir, 'impostor');
     await writeFile(impostor, '#!/bin/sh\necho "no version"\n', { mode: 0o755 });
-    await expect(resolve(config({ etcd: { binary: impostor } }))).rejects.toThrow();
+    await expect(resolve(buildConfig({ etcd: { binary: impostor } }))).rejects.toThrow();
   });
 });
 
 describe('timers', () => {
-  /** Slow enough for any disk: what this one takes is measured, and tests run side by side. */
-  const patient = { heartbeat_interval: '2s', election_timeout: '20s' };
+  /**
+   * Timers that are long enough for any disk. The disk's latency is really measured, and other tests run in parallel.
+   */
+  const slowTimers = { heartbeat_interval: '2s', election_timeout: '20s' };
 
-  it('may be configured, when the disk and the way to the others allow them', async () => {
-    const { timers } = await resolve(config({ etcd: patient }), [peer('n2', neighbourUrl)]);
+  it('can be configured if the disk and network latency allow it', async () => {
+    const { timers } = await resolve(buildConfig({ etcd: slowTimers }), [peer('n2', peerServerUrl)]);
     expect(timers).toEqual({ heartbeatMs: 2_000, electionMs: 20_000 });
   });
 
-  it('that cannot be safe are refused, and nothing is started with them', async () => {
+  it('are rejected if they can never be safe', async () => {
     const etcd = { heartbeat_interval: '300ms', election_timeout: '1s' };
-    await expect(resolve(config({ etcd }))).rejects.toMatchObject({
+    await expect(resolve(buildConfig({ etcd }))).rejects.toMatchObject({
       code: 'TIMER_PROFILE_UNSAFE',
       message: expect.stringContaining('300 ms'),
     });
   });
 
-  it('are kept by a member that has served, whatever is measured now', async () => {
+  it('are kept for a member that has served, regardless of the measured latency', async () => {
     const identity = {
       v: 1 as const,
       clusterId: 'a'.repeat(16),
@@ -100,23 +104,23 @@ describe('timers', () => {
       hasServed: true,
     };
     await writeIdentity(dataDir, identity);
-    const { timers, timersDoubt } = await resolve(
-      config({ etcd: { heartbeat_interval: '1ms', election_timeout: '10ms' } }),
+    const { timers, timersWarning } = await resolve(
+      buildConfig({ etcd: { heartbeat_interval: '1ms', election_timeout: '10ms' } }),
     );
     await rm(join(dataDir, 'identity.json'));
     expect(timers).toEqual({ heartbeatMs: 1, electionMs: 10 });
-    expect(timersDoubt === null || timersDoubt.includes('fsync latency')).toBe(true);
+    expect(timersWarning === null || timersWarning.includes('fsync latency')).toBe(true);
   });
 
-  it('that are to be chosen are those of etcd while nobody knows how far the others are', async () => {
-    expect((await resolve(config({ etcd: { timer_profile: 'auto' } }))).timers).toEqual({
+  it("default to etcd's values in the auto profile if no round-trip time is known", async () => {
+    expect((await resolve(buildConfig({ etcd: { timer_profile: 'auto' } }))).timers).toEqual({
       heartbeatMs: 100,
       electionMs: 1_000,
     });
   });
 
-  it('are not held up by a member that does not answer, nor measured against this one', async () => {
-    const { timers } = await resolve(config({ etcd: patient }), [
+  it('ignore unreachable members and the local member when measuring latency', async () => {
+    const { timers } = await resolve(buildConfig({ etcd: slowTimers }), [
       peer('n2', 'https://127.0.24.173:9'),
       peer('n1', 'https://127.0.24.173:9'),
     ]);
@@ -124,23 +128,23 @@ describe('timers', () => {
   });
 });
 
-describe('the disk that timers are judged by', () => {
-  it("is that of etcd's data", async () => {
+describe('the fsync measurement', () => {
+  it("uses etcd's data directory", async () => {
     const etcd = { heartbeat_interval: '200ms', election_timeout: '2s', data_dir: '/proc/quorate' };
-    await expect(resolve(config({ etcd }), [peer('n2', neighbourUrl)])).rejects.toMatchObject({
+    await expect(resolve(buildConfig({ etcd }), [peer('n2', peerServerUrl)])).rejects.toMatchObject({
       code: 'DATA_DIR_CORRUPT',
       data: { dir: '/proc' },
     });
   });
 });
 
-describe('this host as a joiner', () => {
-  it('is what it is, and where its things lie', async () => {
-    const of = config({
+describe('join parameters', () => {
+  it("describe the host's name, versions and paths", async () => {
+    const hostConfig = buildConfig({
       etcd: { cluster_token: 'blue', data_dir: '/srv/etcd' },
       cluster_ca: { cert_file: '/etc/quorate/ca.crt' },
     });
-    const host = toJoinHost(of, paths(of), { ...(await resolve(of)), etcdVersion: '3.5.16' });
+    const host = toJoinHost(hostConfig, paths(hostConfig), { ...(await resolve(hostConfig)), etcdVersion: '3.5.16' });
     expect(host).toMatchObject({
       name: 'n1',
       clusterToken: 'blue',
@@ -155,25 +159,25 @@ describe('this host as a joiner', () => {
       clusterKeyFile: join(dataDir, 'ca', 'cluster.key'),
       pkiDir: join(dataDir, 'pki'),
     });
-    expect(toInstallPaths(paths(of))).toEqual(host.paths);
+    expect(toInstallPaths(paths(hostConfig))).toEqual(host.paths);
   });
 
-  it('asks at every address of its configuration, with the token or its file', () => {
-    const block = { cp_url: 'https://a:8443, https://b:8443', ca_fingerprint: FINGERPRINT, timeout: '5s' };
-    expect(toJoinRequest(config({ cluster_join: { ...block, token_path: '/etc/quorate/token' } }))).toEqual({
+  it('contain every configured URL, and the token or its file', () => {
+    const section = { cp_url: 'https://a:8443, https://b:8443', ca_fingerprint: FINGERPRINT, timeout: '5s' };
+    expect(toJoinRequest(buildConfig({ cluster_join: { ...section, token_path: '/etc/quorate/token' } }))).toEqual({
       urls: ['https://a:8443', 'https://b:8443'],
       caFingerprint: FINGERPRINT,
       token: { path: '/etc/quorate/token' },
-      patienceMs: 5_000,
+      timeoutMs: 5_000,
     });
-    expect(toJoinRequest(config({ cluster_join: { ...block, token: 'qrt_join_x' } })).token).toEqual({
+    expect(toJoinRequest(buildConfig({ cluster_join: { ...section, token: 'qrt_join_x' } })).token).toEqual({
       text: 'qrt_join_x',
     });
   });
 
-  it('cannot ask without knowing where, and whom to believe', () => {
-    expect(() => toJoinRequest(config())).toThrow(expect.objectContaining({ code: 'CONFIG_INVALID' }));
-    expect(() => toJoinRequest(config({ cluster_join: { cp_url: 'https://a:8443', token: 'x' } }))).toThrow(
+  it('require a cluster URL and a CA fingerprint', () => {
+    expect(() => toJoinRequest(buildConfig())).toThrow(expect.objectContaining({ code: 'CONFIG_INVALID' }));
+    expect(() => toJoinRequest(buildConfig({ cluster_join: { cp_url: 'https://a:8443', token: 'x' } }))).toThrow(
       expect.objectContaining({ code: 'CONFIG_INVALID' }),
     );
   });

@@ -1,80 +1,99 @@
+// Resolves the configuration against the actual host: its addresses, its etcd binary and etcd's timers.
+// A replica does this at each start, and the join, restore and recover commands do the same.
+
 import { chooseTimers } from '@quorate/core/cluster/timers';
 import type { Config } from '@quorate/core/config/schema';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Timers } from '@quorate/core/join/wire';
 import { QUORATE_VERSION } from '@quorate/core/version';
-import { etcdVersion } from '@quorate/etcd/version';
+import { readEtcdVersion } from '@quorate/etcd/version';
 import { measureFsync, nearestDirectory } from '@quorate/host/disk';
 import { findEtcd } from '@quorate/host/executable';
 import { measureTcpRtt } from '@quorate/host/rtt';
-import { onceForEach } from '@quorate/kit/file-mark';
+import { memoizeByFile } from '@quorate/kit/file-stamp';
 import type { ReplicaPaths } from '../config/paths';
 import type { CachedMember } from '../modules/cluster/health/member-cache';
 import type { InstallPaths } from '../modules/cluster/join/install';
-import type { JoinRequest } from '../modules/cluster/join/join-host';
-import type { JoinHost } from '../modules/cluster/join/joining-host';
+import type { JoiningHost } from '../modules/cluster/join/joining-host';
+import type { JoinRequest } from '../modules/cluster/join/run-join';
 import { readIdentity } from '../modules/cluster/supervisor/identity';
-import { pkiDirOf } from '../modules/cluster/supervisor/prepare-member';
+import { getPkiDir } from '../modules/cluster/supervisor/prepare-member';
 import { parseListenAddress, type ReplicaUrls } from '../modules/cluster/supervisor/urls';
 import { type EtcdChoice, etcdToStart, readEtcdChoice } from '../modules/cluster/upgrade/etcd-choice';
-import { type OwnPlace, openOwnPlace } from './own-place';
+import { type AddressTracker, createAddressTracker } from './address-tracker';
 
-/** This host as the configuration describes it, with everything "auto" resolved. */
+/** This host's settings, with every "auto" value resolved. */
 export type Host = {
-  /** As of now: an address may change while the replica runs. */
+  /** The current URLs. They can change while the replica runs. */
   readonly urls: ReplicaUrls;
-  readonly place: OwnPlace;
-  /** What the member list said of this replica when it last ran; null: nothing is known. */
+  /** Tracks this host's IP address. */
+  readonly addressTracker: AddressTracker;
+  /** This replica's peer URL in the member list when the replica last ran, or null if it is unknown. */
   readonly listedPeerUrl: string | null;
   readonly binary: string;
   readonly etcdVersion: string;
-  /** A program is started only once to say it. */
-  readonly versionOf: typeof etcdVersion;
+  /** Reads the version of an etcd binary. The result is cached until the file changes. */
+  readonly readVersion: typeof readEtcdVersion;
   readonly timers: Timers;
-  /** Why they are not safe here at present; null: they are. */
-  readonly timersDoubt: string | null;
+  /** The reason why the timers are unsafe for the measured latency, or null if they are safe. */
+  readonly timersWarning: string | null;
   readonly etcdChoice: EtcdChoice;
-  /** What an upgrade tried here in vain, as the others are told. */
-  readonly failedProgram: { now: EtcdChoice['failed'] };
+  /** The etcd binary that an upgrade failed to start on this host, if any. It is reported to the other replicas. */
+  readonly failedUpgrade: { now: EtcdChoice['failed'] };
 };
 
+/**
+ * Resolves this host's addresses, etcd binary and timers. `options.peers` is the cached member list.
+ *
+ * @throws AppError `ETCD_NOT_FOUND` if there is no etcd binary.
+ * @throws AppError `TIMER_PROFILE_UNSAFE` if the configured timers are unsafe.
+ */
 export const resolveHost = async (
   config: Config,
-  given: { paths: ReplicaPaths; searchPath: string; peers: readonly CachedMember[] },
+  options: { paths: ReplicaPaths; searchPath: string; peers: readonly CachedMember[] },
   signal: AbortSignal,
 ): Promise<Host> => {
-  const listedPeerUrl = given.peers.find(({ name }) => name === config.etcd.name)?.peerUrls[0] ?? null;
-  const place = await openOwnPlace(config, listedPeerUrl);
-  const { binary, etcdChoice } = await findOwnEtcd({ config, ...given });
-  const versionOf = onceForEach(etcdVersion);
-  const [version, { timers, doubt }] = await Promise.all([
-    versionOf(binary, { signal }),
-    decideTimers(config, given, signal),
+  const listedPeerUrl = options.peers.find(({ name }) => name === config.etcd.name)?.peerUrls[0] ?? null;
+  const addressTracker = await createAddressTracker(config, listedPeerUrl);
+  const { binary, etcdChoice } = await findLocalEtcd({ config, ...options });
+  const readVersion = memoizeByFile(readEtcdVersion);
+  const [version, { timers, warning }] = await Promise.all([
+    readVersion(binary, { signal }),
+    decideTimers(config, options, signal),
   ]);
   return {
     get urls() {
-      return place.urls();
+      return addressTracker.urls();
     },
-    place,
+    addressTracker,
     listedPeerUrl,
     binary,
     etcdVersion: version.text,
-    versionOf,
+    readVersion,
     timers,
-    timersDoubt: doubt,
+    timersWarning: warning,
     etcdChoice,
-    failedProgram: { now: etcdChoice.failed },
+    failedUpgrade: { now: etcdChoice.failed },
   };
 };
 
-type Here = { readonly config: Config; readonly paths: Pick<ReplicaPaths, 'dataDir'>; readonly searchPath: string };
+type FindEtcdOptions = {
+  readonly config: Config;
+  readonly paths: Pick<ReplicaPaths, 'dataDir'>;
+  readonly searchPath: string;
+};
 
-/** The etcd that this replica starts: that of its configuration, unless an upgrade chose another that is still there. Throws ETCD_NOT_FOUND. */
-export const findOwnEtcd = async ({
+/**
+ * Finds the etcd binary that this replica starts. That is the binary that an upgrade chose if it still exists, and
+ * otherwise the configured binary.
+ *
+ * @throws AppError `ETCD_NOT_FOUND` if neither exists.
+ */
+export const findLocalEtcd = async ({
   config,
   paths,
   searchPath,
-}: Here): Promise<{ readonly binary: string; readonly etcdChoice: EtcdChoice }> => {
+}: FindEtcdOptions): Promise<{ readonly binary: string; readonly etcdChoice: EtcdChoice }> => {
   const { binary: configured } = config.etcd;
   const etcdChoice = await readEtcdChoice(paths.dataDir);
   const binary = await findEtcd(etcdToStart(etcdChoice, configured), searchPath).catch(() =>
@@ -83,36 +102,40 @@ export const findOwnEtcd = async ({
   return { binary, etcdChoice };
 };
 
-type ChosenTimers = { readonly timers: Timers; readonly doubt: string | null };
+type ChosenTimers = { readonly timers: Timers; readonly warning: string | null };
 
-/** The configured timers, refused when what is measured here makes them unsafe. The default profile needs no measuring; the others are judged by the disk that etcd's log lies on. */
+/**
+ * Chooses etcd's heartbeat interval and election timeout. The default profile needs no measurements. Other settings are
+ * validated against the fsync latency of etcd's disk and the round-trip time to the other members.
+ */
 const decideTimers = async (
   config: Config,
-  given: { paths: ReplicaPaths; peers: readonly CachedMember[] },
+  options: { paths: ReplicaPaths; peers: readonly CachedMember[] },
   signal: AbortSignal,
 ): Promise<ChosenTimers> => {
   const { timer_profile: profile, heartbeat_interval: heartbeatMs, election_timeout: electionMs } = config.etcd;
-  const isPlain = profile === 'default' && heartbeatMs === undefined;
-  const fsyncP99Ms = isPlain
+  const usesDefaults = profile === 'default' && heartbeatMs === undefined;
+  const fsyncP99Ms = usesDefaults
     ? null
-    : (await measureFsync(await nearestDirectory(given.paths.etcdDataDir), { signal })).p99Ms;
-  const rttMs = isPlain ? null : await largestRtt(given.peers, config.etcd.name, signal);
+    : (await measureFsync(await nearestDirectory(options.paths.etcdDataDir), { signal })).p99Ms;
+  const rttMs = usesDefaults ? null : await measureLargestRtt(options.peers, config.etcd.name, signal);
   const choice = chooseTimers({ profile, heartbeatMs, electionMs, rttMs, fsyncP99Ms });
-  if (choice.ok) return { timers: choice.timers, doubt: null };
-  // A member that has served keeps the timers that its cluster runs with: after a power cut every disk is slow for a minute, and it is needed now.
+  if (choice.ok) return { timers: choice.timers, warning: null };
+  // A member that has already served keeps the timers that its cluster uses. After a power failure, every disk is slow
+  // for a minute, and the cluster needs the member right then.
   const asConfigured = chooseTimers({ profile, heartbeatMs, electionMs, rttMs: null, fsyncP99Ms: null });
-  if (asConfigured.ok && (await readIdentity(given.paths.dataDir))?.hasServed)
-    return { timers: asConfigured.timers, doubt: choice.reason };
+  if (asConfigured.ok && (await readIdentity(options.paths.dataDir))?.hasServed)
+    return { timers: asConfigured.timers, warning: choice.reason };
   throw new AppError('TIMER_PROFILE_UNSAFE', { message: choice.reason });
 };
 
-/** Round trip to the farthest member that answers; null when there is none. */
-const largestRtt = async (
+/** Returns the largest round-trip time to a reachable member in milliseconds, or null if no member is reachable. */
+const measureLargestRtt = async (
   peers: readonly CachedMember[],
-  ownName: string,
+  localName: string,
   signal: AbortSignal,
 ): Promise<number | null> => {
-  const others = peers.filter((peer) => peer.name !== ownName && peer.peerUrls[0] !== undefined);
+  const others = peers.filter((peer) => peer.name !== localName && peer.peerUrls[0] !== undefined);
   const measured = await Promise.all(
     others.map(async (peer) => {
       const { hostname, port } = new URL(peer.peerUrls[0] ?? '');
@@ -122,22 +145,22 @@ const largestRtt = async (
       );
     }),
   );
-  const known = measured.filter((rtt) => rtt !== null);
-  return known.length === 0 ? null : Math.max(...known);
+  const rtts = measured.filter((rtt) => rtt !== null);
+  return rtts.length === 0 ? null : Math.max(...rtts);
 };
 
-/** Where the identity of this host lies. */
+/** Returns the paths where a join or a restore installs this host's identity and data. */
 export const toInstallPaths = (paths: ReplicaPaths): InstallPaths => ({
   dataDir: paths.dataDir,
   etcdDir: paths.etcdDataDir,
   caCertFile: paths.caCertFile,
   caKeyFile: paths.caKeyFile,
   clusterKeyFile: paths.clusterKeyFile,
-  pkiDir: pkiDirOf(paths.dataDir),
+  pkiDir: getPkiDir(paths.dataDir),
 });
 
-/** This host as a joiner. */
-export const toJoinHost = (config: Config, paths: ReplicaPaths, host: Host): JoinHost => ({
+/** Describes this host for a join. */
+export const toJoinHost = (config: Config, paths: ReplicaPaths, host: Host): JoiningHost => ({
   paths: toInstallPaths(paths),
   name: config.etcd.name,
   urls: host.urls,
@@ -147,17 +170,21 @@ export const toJoinHost = (config: Config, paths: ReplicaPaths, host: Host): Joi
   timers: host.timers,
 });
 
-/** The cluster_join block as a request. Throws CONFIG_INVALID when there is none. */
+/**
+ * Converts the `cluster_join` section of the configuration to a join request.
+ *
+ * @throws AppError `CONFIG_INVALID` if the section is missing or has no CA fingerprint.
+ */
 export const toJoinRequest = (config: Config): JoinRequest => {
-  const block = config.cluster_join;
-  if (!block?.ca_fingerprint)
+  const section = config.cluster_join;
+  if (!section?.ca_fingerprint)
     throw new AppError('CONFIG_INVALID', {
       message: 'etcd.mode "join" requires a cluster_join section with cp_url, token_path and ca_fingerprint',
     });
   return {
-    urls: block.cp_url.split(',').map((url) => url.trim()),
-    caFingerprint: block.ca_fingerprint,
-    token: block.token === undefined ? { path: block.token_path ?? '' } : { text: block.token },
-    patienceMs: block.timeout,
+    urls: section.cp_url.split(',').map((url) => url.trim()),
+    caFingerprint: section.ca_fingerprint,
+    token: section.token === undefined ? { path: section.token_path ?? '' } : { text: section.token },
+    timeoutMs: section.timeout,
   };
 };

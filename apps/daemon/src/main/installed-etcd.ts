@@ -1,37 +1,47 @@
 /**
- * What lets etcd be exchanged for another version. The file may be another one since the last start, also while this daemon runs: so each start asks
- * it anew, and what could not serve is told while the etcd that can is still there.
+ * Checks that the installed etcd version is compatible with this replica's data. The binary can be replaced at any
+ * time, even while the daemon runs. It is therefore checked before each start of etcd, and periodically, so that an
+ * incompatible version is reported while the previous version is still running.
  */
 import { stat } from 'node:fs/promises';
-import { type EtcdData, type EtcdVerdict, judgeEtcdChange } from '@quorate/core/cluster/etcd-change';
+import { type EtcdData, type EtcdVerdict, evaluateEtcdChange } from '@quorate/core/cluster/etcd-change';
 import { AppError } from '@quorate/core/errors/app-error';
-import { quotaAtStart } from '@quorate/core/health/database-room';
+import { getStartupQuota } from '@quorate/core/health/database-space';
 import type { EtcdFlags } from '@quorate/etcd/api';
-import { databaseFileOf, readEtcdData } from '@quorate/etcd/etcd-data';
-import { etcdVersion } from '@quorate/etcd/version';
-import { markOf } from '@quorate/kit/file-mark';
+import { databaseFilePath, readEtcdData } from '@quorate/etcd/etcd-data';
+import { readEtcdVersion } from '@quorate/etcd/version';
+import { readFileStamp } from '@quorate/kit/file-stamp';
 import { runLoop } from '@quorate/kit/loop';
-import { mendMemberRecords } from '../modules/cluster/membership/member-records';
-import { knownIdentity } from './ask-rejoin';
-import { findOwnEtcd, type Host } from './host';
+import { repairMemberRecords } from '../modules/cluster/membership/member-records';
+import { findLocalEtcd, type Host } from './host';
+import { tryReadIdentity } from './rejoin-client';
 import type { ReplicaContext } from './replica-context';
 import type { RunOptions } from './run-options';
 
-/** Some small reads each time; the program is asked only when it has changed. */
-const LOOK_EVERY_MS = 5_000;
+/** Each check does a few small reads. The binary is run only if it has changed. */
+const CHECK_INTERVAL_MS = 5_000;
 
-type Here = Pick<RunOptions, 'config' | 'paths' | 'searchPath'> & Partial<Pick<Host, 'versionOf'>>;
-type Installed = {
+type InstalledEtcdOptions = Pick<RunOptions, 'config' | 'paths' | 'searchPath'> & Partial<Pick<Host, 'readVersion'>>;
+type InstalledEtcd = {
   readonly binary: string;
   readonly version: string;
   readonly data: EtcdData | null;
   readonly verdict: EtcdVerdict;
 };
 
-/** The etcd that this host would start now, and what it would do with the data of this replica. Throws ETCD_NOT_FOUND, ETCD_VERSION_UNSUPPORTED. */
-const judgeInstalled = async ({ config, paths, searchPath, versionOf = etcdVersion }: Here): Promise<Installed> => {
-  const { binary } = await findOwnEtcd({ config, paths, searchPath });
-  // Of damaged data etcd itself says what is wrong.
+/**
+ * Finds the etcd binary that this host would start now, and evaluates whether it can serve this replica's data.
+ *
+ * @throws AppError `ETCD_NOT_FOUND` or `ETCD_VERSION_UNSUPPORTED`.
+ */
+const evaluateInstalledEtcd = async ({
+  config,
+  paths,
+  searchPath,
+  readVersion: versionOf = readEtcdVersion,
+}: InstalledEtcdOptions): Promise<InstalledEtcd> => {
+  const { binary } = await findLocalEtcd({ config, paths, searchPath });
+  // Read errors are ignored here, because etcd itself reports what is wrong with corrupt data.
   const [{ text: version }, data] = await Promise.all([
     versionOf(binary),
     readEtcdData(paths.etcdDataDir).catch(() => null),
@@ -41,13 +51,23 @@ const judgeInstalled = async ({ config, paths, searchPath, versionOf = etcdVersi
     binary,
     version,
     data,
-    verdict: judgeEtcdChange({ servedBy: (await knownIdentity(paths.dataDir))?.servedBy ?? null, next: version, data }),
+    verdict: evaluateEtcdChange({
+      servedBy: (await tryReadIdentity(paths.dataDir))?.servedBy ?? null,
+      next: version,
+      data,
+    }),
   };
 };
 
-/** For each start of etcd. Throws ETCD_CHANGE_REFUSED, before anything is touched. */
-export const flagsOfInstalled = async (here: Here): Promise<Pick<EtcdFlags, 'binary' | 'version'>> => {
-  const { binary, version, verdict } = await judgeInstalled(here);
+/**
+ * Returns the binary and version for the next start of etcd. Does not modify any data.
+ *
+ * @throws AppError `ETCD_CHANGE_REFUSED` if that version is incompatible with the data.
+ */
+export const requireCompatibleEtcd = async (
+  options: InstalledEtcdOptions,
+): Promise<Pick<EtcdFlags, 'binary' | 'version'>> => {
+  const { binary, version, verdict } = await evaluateInstalledEtcd(options);
   if (verdict.kind === 'serves') return { binary, version };
   throw new AppError('ETCD_CHANGE_REFUSED', {
     message: verdict.why,
@@ -56,34 +76,49 @@ export const flagsOfInstalled = async (here: Here): Promise<Pick<EtcdFlags, 'bin
   });
 };
 
-/** While a replica serves: its database is kept fit for newer versions, and one that was installed and is not fit for it is a condition. */
-export const watchEtcdVersions = (context: ReplicaContext, { versionOf }: Pick<Host, 'versionOf'>): void => {
+/**
+ * Starts the loops that check the installed etcd while the replica serves. They repair member records that newer etcd
+ * versions would reject, and raise a health check if the installed version is incompatible with the data.
+ */
+export const watchEtcdVersions = (
+  context: ReplicaContext,
+  { readVersion: versionOf }: Pick<Host, 'readVersion'>,
+): void => {
   const logger = context.logger.child({ component: 'membership' });
-  const here = { ...context, versionOf };
-  let judged: { readonly binary: string; readonly mark: string | null } | null = null;
-  const look = async (signal: AbortSignal): Promise<void> => {
-    const { binary, version, data, verdict } = await judgeInstalled(here);
-    if (judged?.binary !== binary) judged = { binary, mark: null };
+  const options = { ...context, readVersion: versionOf };
+  let lastChecked: { readonly binary: string; readonly stamp: string | null } | null = null;
+  const checkVersion = async (signal: AbortSignal): Promise<void> => {
+    const { binary, version, data, verdict } = await evaluateInstalledEtcd(options);
+    if (lastChecked?.binary !== binary) lastChecked = { binary, stamp: null };
     context.setEtcdVersions({
-      etcdUnfit: verdict.kind === 'refused' ? { version, why: verdict.why, fix: verdict.fix } : null,
+      incompatibleEtcd: verdict.kind === 'refused' ? { version, why: verdict.why, fix: verdict.fix } : null,
       etcdData: data,
     });
-    await mendMemberRecords({ etcd: context.etcd, logger }, data?.flaws ?? [], signal);
+    await repairMemberRecords({ etcd: context.etcd, logger }, data?.flaws ?? [], signal);
   };
-  const common = { everyMs: LOOK_EVERY_MS, signal: context.signal, logger };
-  const loop = runLoop({ ...common, name: 'etcd versions', calm: context.observer.unwatched, run: look });
-  // Who installs a package and then looks once is to be told at that look.
-  const lookAtProgram = async (): Promise<void> => {
-    if (judged === null) return;
-    const before = judged;
-    judged = { binary: before.binary, mark: await markOf(before.binary) };
-    if (judged.mark !== before.mark) loop.wake();
+  const loopOptions = { everyMs: CHECK_INTERVAL_MS, signal: context.signal, logger };
+  const loop = runLoop({
+    ...loopOptions,
+    name: 'etcd versions',
+    idleMarker: context.observer.unwatchedIdleMarker,
+    run: checkVersion,
+  });
+  // The loop above slows down while the cluster status is not being watched. Wake it when the binary changes, so that
+  // an administrator who installs a package sees the result in the next status request.
+  const checkBinary = async (): Promise<void> => {
+    if (lastChecked === null) return;
+    const previous = lastChecked;
+    lastChecked = { binary: previous.binary, stamp: await readFileStamp(previous.binary) };
+    if (lastChecked.stamp !== previous.stamp) loop.wake();
   };
-  runLoop({ ...common, name: 'etcd binary check', run: lookAtProgram });
+  runLoop({ ...loopOptions, name: 'etcd binary check', run: checkBinary });
 };
 
-/** The quota that etcd is started with, by the size of its database. For each start. */
-export const quotaHere = async ({ config, paths }: Pick<RunOptions, 'config' | 'paths'>): Promise<number> => {
-  const database = await stat(databaseFileOf(paths.etcdDataDir)).catch(() => null);
-  return quotaAtStart(config.etcd.quota_backend_bytes, database?.size ?? 0);
+/** Returns the quota for the next start of etcd in bytes, based on the configured quota and the database size. */
+export const getStartupQuotaBytes = async ({
+  config,
+  paths,
+}: Pick<RunOptions, 'config' | 'paths'>): Promise<number> => {
+  const database = await stat(databaseFilePath(paths.etcdDataDir)).catch(() => null);
+  return getStartupQuota(config.etcd.quota_backend_bytes, database?.size ?? 0);
 };

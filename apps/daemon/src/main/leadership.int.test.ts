@@ -1,3 +1,5 @@
+// Tests leadership transfers in a cluster of three in-process replicas.
+
 // @module-tag extended
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -46,80 +48,87 @@ afterAll(async () => {
   for (const replica of replicas.splice(0)) await replica.remove();
 });
 
-const statusOf = async (replica: LocalReplica) =>
+const getStatus = async (replica: LocalReplica) =>
   ClusterStatusSchema.parse(await replica.call('query', 'cluster.status'));
-const look = async () => {
-  const [any] = replicas;
-  if (!any) throw new Error('there is a replica');
-  // Every replica draws a picture of its own, once a second, and a busy machine may see another election at first.
-  const pictures = async () => {
-    const seen = await Promise.all(replicas.map(statusOf));
-    const drawn = seen.map((one) =>
+/** Waits until all replicas agree on the leader and all members are ready, and returns the leader and the followers. */
+const waitForStableCluster = async () => {
+  const [firstReplica] = replicas;
+  if (!firstReplica) throw new Error('the cluster has no replicas');
+  // Each replica updates its own cluster status once per second, and a busy host may see an extra election at first.
+  const listDistinctViews = async () => {
+    const statuses = await Promise.all(replicas.map(getStatus));
+    const summaries = statuses.map((view) =>
       [
-        one.leaderId,
-        one.raftTerm,
-        ...one.members.map(({ phase, replicaUrl }) => (replicaUrl === null ? 'nowhere' : phase)),
+        view.leaderId,
+        view.raftTerm,
+        ...view.members.map(({ phase, replicaUrl }) => (replicaUrl === null ? 'nowhere' : phase)),
       ].join(' '),
     );
-    return [...new Set(drawn)];
+    return [...new Set(summaries)];
   };
   await expect
-    .poll(pictures, { timeout: 20_000 })
+    .poll(listDistinctViews, { timeout: 20_000 })
     .toEqual([expect.stringMatching(`^\\w+ \\d+( ready){${replicas.length}}$`)]);
-  const status = await statusOf(any);
+  const status = await getStatus(firstReplica);
   const leader = replicas.find(
     ({ dataDir }, index) =>
       dataDir !== '' &&
       status.members.find(({ isLeader }) => isLeader)?.peerUrls[0]?.includes(`//${replicas[index]?.address}:`),
   );
-  const [one, other] = replicas.filter((replica) => replica !== leader);
-  if (!leader || !one) throw new Error('the cluster has a leader');
+  const [follower, otherFollower] = replicas.filter((replica) => replica !== leader);
+  if (!leader || !follower) throw new Error('the cluster has no leader or no follower');
   return {
     leader,
-    one,
-    other,
+    follower,
+    otherFollower,
     status,
-    idOf: (replica: LocalReplica) =>
+    getMemberId: (replica: LocalReplica) =>
       status.members.find(({ peerUrls }) => peerUrls[0]?.includes(`//${replica.address}:`))?.id ?? '',
   };
 };
-const eventsOf = async (replica: LocalReplica, type: string) =>
+const listEvents = async (replica: LocalReplica, type: string) =>
   ListEventsOutputSchema.parse(await replica.call('query', 'events.list', { limit: 50 })).events.filter(
     (event) => event.type === type,
   );
 
-describe('three replicas', () => {
-  it('hand leadership over through one that does not lead, over the wire between replicas', async () => {
-    const { leader, one, status, idOf } = await look();
+describe('a cluster of three replicas', () => {
+  it('transfers leadership when the request is sent to a follower', async () => {
+    const { leader, follower, status, getMemberId } = await waitForStableCluster();
     const preview = LeadershipPreviewSchema.parse(
-      await one.call('query', 'cluster.previewLeadership', { to: idOf(one) }),
+      await follower.call('query', 'cluster.previewLeadership', { to: getMemberId(follower) }),
     );
-    expect(preview).toMatchObject({ leader: { id: idOf(leader) }, successor: { id: idOf(one) }, reason: null });
-    const moved = TransferLeadershipOutputSchema.parse(
-      await one.call('mutation', 'cluster.transferLeadership', { to: idOf(one) }),
+    expect(preview).toMatchObject({
+      leader: { id: getMemberId(leader) },
+      successor: { id: getMemberId(follower) },
+      reason: null,
+    });
+    const transfer = TransferLeadershipOutputSchema.parse(
+      await follower.call('mutation', 'cluster.transferLeadership', { to: getMemberId(follower) }),
     );
-    expect(moved.leaderId).toBe(idOf(one));
-    await expect.poll(async () => (await statusOf(leader)).leaderId).toBe(idOf(one));
-    await expect.poll(async () => BigInt((await statusOf(one)).raftTerm)).toBe(BigInt(status.raftTerm) + 1n);
+    expect(transfer.leaderId).toBe(getMemberId(follower));
+    await expect.poll(async () => (await getStatus(leader)).leaderId).toBe(getMemberId(follower));
+    await expect.poll(async () => BigInt((await getStatus(follower)).raftTerm)).toBe(BigInt(status.raftTerm) + 1n);
     await expect
-      .poll(() => eventsOf(one, 'leader.transferred'))
-      .toMatchObject([{ subject: moved.name, event_src_id: expect.not.stringMatching(moved.name) }]);
+      .poll(() => listEvents(follower, 'leader.transferred'))
+      .toMatchObject([{ subject: transfer.name, event_src_id: expect.not.stringMatching(transfer.name) }]);
   });
 
-  it('remove the leader at its own wish: it hands over first, and the others tell it, once', async () => {
-    const { leader, one, other, status, idOf } = await look();
-    const name = status.members.find(({ id }) => id === idOf(leader))?.name ?? '';
-    // Its etcd stops with it, at times before it has answered: the caller is answered all the same.
-    expect(await leader.call('mutation', 'cluster.removeMember', { id: idOf(leader), force: true })).toMatchObject({
-      removedId: idOf(leader),
+  it('lets the leader remove itself after transferring leadership, and reports the removal once from another replica', async () => {
+    const { leader, follower, otherFollower, status, getMemberId } = await waitForStableCluster();
+    const name = status.members.find(({ id }) => id === getMemberId(leader))?.name ?? '';
+    // The leader's etcd may stop before it responds, but the caller must still get a response.
+    expect(
+      await leader.call('mutation', 'cluster.removeMember', { id: getMemberId(leader), force: true }),
+    ).toMatchObject({
+      removedId: getMemberId(leader),
     });
     await expect
-      .poll(() => eventsOf(one, 'member.removed'), { timeout: 10_000 })
+      .poll(() => listEvents(follower, 'member.removed'), { timeout: 10_000 })
       .toMatchObject([{ subject: name, event_src_id: expect.not.stringMatching(name) }]);
-    await expect.poll(async () => BigInt((await statusOf(one)).raftTerm)).toBe(BigInt(status.raftTerm) + 1n);
+    await expect.poll(async () => BigInt((await getStatus(follower)).raftTerm)).toBe(BigInt(status.raftTerm) + 1n);
     expect(await runs.get(leader)?.end).toMatchObject({ code: 'MEMBER_REMOVED' });
-    if (other) expect(await eventsOf(other, 'member.removed')).toHaveLength(1);
-    await expect.poll(async () => (await statusOf(one)).members.length, { timeout: 10_000 }).toBe(2);
+    if (otherFollower) expect(await listEvents(otherFollower, 'member.removed')).toHaveLength(1);
+    await expect.poll(async () => (await getStatus(follower)).members.length, { timeout: 10_000 }).toBe(2);
     replicas.splice(replicas.indexOf(leader), 1);
     await leader.remove();
   });

@@ -1,11 +1,21 @@
-/** What this host holds and would set aside for a join: the same question for `quorated join` and for a join that is pushed. */
+/**
+ * Protects the existing data that a join would set aside. Both `quorated join` and the adoption of a running host use
+ * this check.
+ */
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ReplicaPaths } from '../config/paths';
 import { readMemberCache } from '../modules/cluster/health/member-cache';
 import { readIdentity } from '../modules/cluster/supervisor/identity';
 
-/** A host that belongs to a cluster of several members is not taken from it by accident. Throws JOIN_LOCAL_DATA. */
-export const refuseLocalData = async (paths: ReplicaPaths, options: { readonly force?: boolean }): Promise<void> => {
+/**
+ * Prevents a host from accidentally leaving a cluster that has other members.
+ *
+ * @throws AppError `JOIN_LOCAL_DATA` if this host belongs to such a cluster and `force` is not set.
+ */
+export const requireNoClusterMembership = async (
+  paths: ReplicaPaths,
+  options: { readonly force?: boolean },
+): Promise<void> => {
   const identity = await readIdentity(paths.dataDir);
   if (identity === null || options.force) return;
   const others = (await readMemberCache(paths.dataDir)).filter((member) => member.name !== identity.memberName);

@@ -1,21 +1,22 @@
-/** What commands on this host may ask of a run, from its first moment. */
+/** Implements the admin socket's local endpoints, which work from the start of a run and do not need etcd. */
 
 import { systemClock } from '@quorate/kit/clock';
 import type { LocalPort } from '../api/ports';
 import type { RunLog } from '../modules/cluster/supervisor/run-log';
-import type { Here } from '../platform/context';
-import { flagsOfInstalled } from './installed-etcd';
-import { requireComeback } from './may-restart';
+import type { ServiceContext } from '../platform/context';
+import { requireCompatibleEtcd } from './installed-etcd';
+import { requireRestartable } from './restart-check';
 import type { RunOptions } from './run-options';
 
-export const localPort = (
+/** Creates the handlers with which local commands read the startup state and restart the replica. */
+export const createLocalPort = (
   options: RunOptions,
-  run: Pick<Here, 'restart'> & { readonly runLog: RunLog },
+  run: Pick<ServiceContext, 'restart'> & { readonly runLog: RunLog },
 ): LocalPort => ({
   restart: () => run.restart('local-restart-requested'),
-  mayRestart: async () => {
-    await requireComeback(options.paths, systemClock.now());
-    await flagsOfInstalled(options);
+  checkCanRestart: async () => {
+    await requireRestartable(options.paths, systemClock.now());
+    await requireCompatibleEtcd(options);
   },
   state: () => {
     const error = run.runLog.error();

@@ -2,16 +2,16 @@
  * Connects the modules of a replica, in two phases. `openModules` creates what must work while etcd has no quorum.
  * `startModules` creates the rest, once the replica can authenticate callers. Shutdown steps run in reverse order.
  */
-import type { EtcdEnding } from '@quorate/core/endings/endings';
-import { lookAtWal } from '@quorate/etcd/wal';
+import type { EtcdStopReason } from '@quorate/core/exit-reasons/exit-reasons';
+import { inspectWal } from '@quorate/etcd/wal';
 import { systemClock } from '@quorate/kit/clock';
-import { canHandOn } from '../api/install-routes';
+import { canServePackage } from '../api/install-routes';
 import type { ReplicaPort } from '../api/ports';
 import { secretFieldsByProcedure } from '../api/secret-fields';
 import { openBackupModule, startBackupModule } from '../modules/backup/module';
-import type { AddressesRoom } from '../modules/cluster/addresses/service';
+import type { AddressesService } from '../modules/cluster/addresses/service';
 import { createClusterReplicaApi, openClusterModule, startClusterModule } from '../modules/cluster/module';
-import type { EtcdKeeper } from '../modules/cluster/supervisor/etcd-keeper';
+import type { EtcdSupervisor } from '../modules/cluster/supervisor/etcd-supervisor';
 import type { RunLog } from '../modules/cluster/supervisor/run-log';
 import { startComputeModule } from '../modules/compute/module';
 import { imagesUsingFile } from '../modules/compute/pools/store';
@@ -19,28 +19,29 @@ import { openDataModule, startDataModule } from '../modules/data/module';
 import { startJobsModule } from '../modules/jobs/module';
 import { startPlatform } from '../platform/module';
 import type { ApiServices } from '../platform/rpc/services';
-import type { Edges } from './edges';
 import { type Host, toJoinHost } from './host';
-import { refuseLocalData } from './local-data';
-import { requireComeback } from './may-restart';
-import { formProblemOf } from './records';
-import { lookAt, recoverDeps, recoveredHere, reportHost } from './recover-host';
+import type { ListenerHandlers } from './listeners';
+import { requireNoClusterMembership } from './local-data';
+import { validateRecord } from './records';
+import { createHostReport, createRecoverDeps, probeMember, readLastRecovery } from './recover-host';
 import type { ReplicaContext } from './replica-context';
+import { requireRestartable } from './restart-check';
 
 type OpenDeps = {
   readonly host: Host;
-  readonly keeper: Pick<EtcdKeeper, 'process' | 'stop'>;
-  readonly renewEtcd: (why: EtcdEnding) => void;
+  readonly supervisor: Pick<EtcdSupervisor, 'process' | 'stop'>;
+  readonly restartLocalEtcd: (reason: EtcdStopReason) => void;
   readonly runLog: RunLog;
   readonly isStopping: () => boolean;
-  /** Members have changed: the picture of the cluster is taken anew. */
+  /** Refreshes the cluster status after a membership change. */
   readonly wakeObserver: () => void;
   readonly wakeMembership: () => void;
 };
 
+/** Creates the parts of the cluster, backup and data modules that must work without quorum. */
 export const openModules = (context: ReplicaContext, deps: OpenDeps) => {
   const { config, paths, signal } = context;
-  const { host, keeper, runLog } = deps;
+  const { host, supervisor, runLog } = deps;
   const cluster = openClusterModule(context, {
     ...deps,
     joiningHost: {
@@ -49,10 +50,10 @@ export const openModules = (context: ReplicaContext, deps: OpenDeps) => {
         return toJoinHost({ ...config, etcd }, paths, host);
       },
       lines: runLog.lines,
-      refuseLocalData: (wish) => refuseLocalData(paths, wish),
+      requireReplaceableData: (options) => requireNoClusterMembership(paths, options),
     },
-    canHandOn: () => canHandOn(context.programDir),
-    mayRestart: () => requireComeback(paths, systemClock.now()),
+    canServeInstaller: () => canServePackage(context.programDir),
+    mayRestart: () => requireRestartable(paths, systemClock.now()),
     isRestoring: (): boolean => backup.restore.isSwitching(),
   });
   const backup = openBackupModule(context, {
@@ -60,53 +61,54 @@ export const openModules = (context: ReplicaContext, deps: OpenDeps) => {
     runLog,
     binary: host.binary,
     etcdVersion: host.etcdVersion,
-    recovered: () => recoveredHere(paths.dataDir),
+    recovered: () => readLastRecovery(paths.dataDir),
     recovery: {
       peerUrl: host.urls.peer,
       neededMs: context.quorumLostMs,
-      stopEtcd: () => keeper.stop('recovery-in-progress'),
-      reportOwn: () => reportHost(context, lookAtWal),
-      lookAt,
-      hands: (report) => recoverDeps(context, { failpoint: context.failpoint, report, signal }),
+      stopEtcd: () => supervisor.stop('recovery-in-progress'),
+      getLocalReport: () => createHostReport(context, inspectWal),
+      probeMember,
+      createRecoverDeps: (report) => createRecoverDeps(context, { failpoint: context.failpoint, report, signal }),
     },
   });
   const data = openDataModule(context, {
-    isRestoring: backup.restore.isUnderWay,
-    imagesOf: (file, at) => imagesUsingFile(context.etcd, file, at),
+    isRestoring: backup.restore.isInProgress,
+    findImagesUsing: (file, callSignal) => imagesUsingFile(context.etcd, file, callSignal),
   });
   return { cluster, backup, data };
 };
+/** The modules that `openModules` creates. */
 export type Modules = ReturnType<typeof openModules>;
 
 /** Returns the handlers that the replica listener serves. */
 export const createReplicaApi = (
   context: ReplicaContext,
   { cluster, data, backup }: Modules,
-  addresses: Pick<AddressesRoom, 'hear'>,
+  addresses: Pick<AddressesService, 'handleAnnouncement'>,
 ): ReplicaPort => ({
   ...createClusterReplicaApi(context, cluster, addresses),
   ...data.replicaApi,
   ...backup.replicaApi,
 });
 
-type StartDeps = Pick<OpenDeps, 'host' | 'isStopping'> & { readonly edges: Pick<Edges, 'nodes'> };
+type StartDeps = Pick<OpenDeps, 'host' | 'isStopping'> & { readonly handlers: Pick<ListenerHandlers, 'nodes'> };
 
 /** Starts the background work of all modules and returns the services of the API. */
 export const startModules = (
   context: ReplicaContext,
-  opened: Modules,
-  { host, isStopping, edges }: StartDeps,
+  modules: Modules,
+  { host, isStopping, handlers }: StartDeps,
 ): ApiServices => {
   const jobs = startJobsModule(context);
   const { queue } = jobs;
-  const backup = startBackupModule(context, opened.backup, { queue, formProblemOf });
+  const backup = startBackupModule(context, modules.backup, { queue, validateRecord });
   const compute = startComputeModule(context, {
     jobs,
-    cluster: opened.cluster,
-    data: opened.data,
+    cluster: modules.cluster,
+    data: modules.data,
     snapshots: backup.snapshots,
   });
-  const cluster = startClusterModule(context, opened.cluster, {
+  const cluster = startClusterModule(context, modules.cluster, {
     host,
     isStopping,
     queue,
@@ -114,15 +116,15 @@ export const startModules = (
     moduleMetrics: compute.metricsText,
   });
   const platform = startPlatform(context, {
-    isFinalizingRestore: opened.backup.restore.isSettling,
+    isFinalizingRestore: modules.backup.restore.isFinalizing,
     secrets: secretFieldsByProcedure(),
   });
-  const data = startDataModule({ ...context, historyId: platform.historyId }, opened.data);
+  const data = startDataModule({ ...context, historyId: platform.historyId }, modules.data);
   queue.start([...jobs.jobKinds, ...cluster.jobKinds, ...backup.jobKinds, ...compute.jobKinds]);
-  edges.nodes = compute.nodeApi;
+  handlers.nodes = compute.nodeApi;
   return {
     ...platform.services,
-    ...context.accessRoom,
+    ...context.access,
     ...jobs.services,
     ...cluster.services,
     ...data.services,

@@ -1,7 +1,9 @@
+// Tests the API for VM networks on an in-process replica without nodes.
+
 import { ListNetworksOutputSchema } from '@quorate/core/api/networks';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { keysIn } from '../platform/store/keys';
-import { createLocalReplica, etcdctlAt, type LocalReplica } from './testing/local-replica';
+import { keysForKind } from '../platform/store/keys';
+import { createLocalReplica, type LocalReplica, runEtcdctl } from './testing/local-replica';
 
 let replica: LocalReplica;
 beforeAll(async () => {
@@ -15,7 +17,7 @@ const remove = (name: string) => replica.call('mutation', 'networks.delete', { n
 const list = async () => ListNetworksOutputSchema.parse(await replica.call('query', 'networks.list')).networks;
 
 describe('networks', () => {
-  it('that are made at once get blocks of their own', async () => {
+  it('get distinct address ranges when they are created concurrently', async () => {
     await Promise.all(['a', 'b', 'c'].map((name) => create({ name })));
     expect((await list()).map(({ cidr }) => cidr).sort()).toEqual([
       '10.92.0.0/16',
@@ -38,8 +40,8 @@ describe('networks', () => {
       { type: 'bridge', bridge: 'br0', cidr: '192.168.7.0/24', range: { first: '192.168.7.9', last: '192.168.8.9' } },
       'not a valid host address',
     ],
-  ])('are refused, and leave nothing: %j', async (input, words) => {
-    await expect(create({ name: 'bad', ...input })).rejects.toThrow(words);
+  ])('are not created from invalid input: %j', async (input, expectedMessage) => {
+    await expect(create({ name: 'bad', ...input })).rejects.toThrow(expectedMessage);
     expect(await list()).toHaveLength(1);
   });
 
@@ -49,7 +51,7 @@ describe('networks', () => {
     const rules = { allow: ['api', '192.0.2.5:8000-8099'], deny: ['192.0.2.0/24'] };
     await Promise.all([create({ name: 'ci' }), create({ name: 'lan', type: 'bridge', bridge: 'br0' })]);
     expect(await setRules('ci', rules)).toMatchObject({ rules });
-    for (const bad of [
+    for (const destination of [
       'api',
       'example.com',
       '192.0.2.5/24',
@@ -60,7 +62,7 @@ describe('networks', () => {
       '192.0.02.5',
       '::1',
     ])
-      await expect(setRules('ci', { deny: [bad] })).rejects.toThrow('a destination must be');
+      await expect(setRules('ci', { deny: [destination] })).rejects.toThrow('a destination must be');
     await expect(setRules('lan', rules)).rejects.toThrow('does not filter traffic on a bridge');
     await expect(setRules('missing', rules)).rejects.toThrow('network missing does not exist');
     expect((await list()).map((network) => network.rules.deny)).toEqual([[], rules.deny, []]);
@@ -70,11 +72,11 @@ describe('networks', () => {
     await remove('ci');
   });
 
-  it('show who is on them, and stay as long as anybody is', async () => {
+  it('list their VMs, and cannot be deleted while a VM uses them', async () => {
     await create({ name: 'office', type: 'bridge', bridge: 'br0' });
     const network = { name: 'office', type: 'bridge', bridge: 'br0', cidr: null, gateway: null };
-    const card = { mac: '52:54:00:00:00:01', address: null, forwards: [] };
-    const hardware = { cpus: 1, memoryBytes: 2 ** 24, disks: [], iso: null, seed: null, nics: [{ network, ...card }] };
+    const nic = { mac: '52:54:00:00:00:01', address: null, forwards: [] };
+    const hardware = { cpus: 1, memoryBytes: 2 ** 24, disks: [], iso: null, seed: null, nics: [{ network, ...nic }] };
     const spec = {
       id: crypto.randomUUID(),
       name: 'db',
@@ -85,13 +87,13 @@ describe('networks', () => {
       createdAt: '',
       createdBy: '',
     };
-    const key = keysIn('compute/vms').keyOf('db');
-    await etcdctlAt(replica, 'put', key, JSON.stringify({ v: 1, spec, node: 'n7', wanted: 'stopped', task: null }));
+    const key = keysForKind('compute/vms').getKey('db');
+    await runEtcdctl(replica, 'put', key, JSON.stringify({ v: 1, spec, node: 'n7', wanted: 'stopped', task: null }));
     expect(await replica.call('query', 'networks.get', { name: 'office' })).toMatchObject({
-      vms: [{ name: 'db', node: 'n7', ...card }],
+      vms: [{ name: 'db', node: 'n7', ...nic }],
     });
     await expect(remove('office')).rejects.toThrow('is in use by these VMs: db');
-    await etcdctlAt(replica, 'del', key);
+    await runEtcdctl(replica, 'del', key);
     await remove('office');
     await expect(remove('office')).rejects.toThrow('network office does not exist');
     await expect(remove('default')).rejects.toThrow('is built in');

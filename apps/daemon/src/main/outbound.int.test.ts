@@ -1,4 +1,4 @@
-/** A running replica sends its external requests through the proxy and honors Retry-After. */
+/** Verifies that a running replica sends its external requests through the proxy and honors Retry-After. */
 // @module-tag extended
 
 import { once } from 'node:events';
@@ -11,12 +11,12 @@ import { startTestProxy, type TestProxy } from '@quorate/kit/testing/test-proxy'
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { createLocalReplica, type LocalReplica } from './testing/local-replica';
 
-const PATIENCE = { timeout: 60_000, interval: 100 };
+const POLL_OPTIONS = { timeout: 60_000, interval: 100 };
 const ALERT_DELAY_SECONDS = 4;
 
 let replica: LocalReplica;
 let proxy: TestProxy;
-/** Only the proxy can resolve this host. */
+/** The origin of `busyServer`. Only the proxy can resolve its host name. */
 let origin: string;
 const alertTimesMs: number[] = [];
 const busyServer = createServer((request, response) => {
@@ -42,7 +42,7 @@ afterAll(async () => {
   busyServer.close();
 });
 
-it('schedules the retries of a webhook and an image download as Retry-After asks', async () => {
+it('schedules the retries of a webhook and an image download according to Retry-After', async () => {
   const earliestRetryMs = Date.now() + 1_700_000;
   await replica.call('mutation', 'jobs.enqueue', { kind: 'http.request', payload: { url: `${origin}/hook` } });
   await replica.call('mutation', 'images.add', { name: 'debian', url: `${origin}/image`, sha256: 'a'.repeat(64) });
@@ -52,7 +52,7 @@ it('schedules the retries of a webhook and an image download as Retry-After asks
       .filter(({ phase, runAt }) => phase === 'retrying' && Date.parse(runAt ?? '') > earliestRetryMs)
       .map(({ kind }) => kind);
   };
-  await expect.poll(postponedKinds, PATIENCE).toEqual(expect.arrayContaining(['http.request', 'image.import']));
+  await expect.poll(postponedKinds, POLL_OPTIONS).toEqual(expect.arrayContaining(['http.request', 'image.import']));
   expect(proxy.requests.toSorted()).toEqual([`GET ${origin}/image`, `POST ${origin}/hook`]);
 });
 
@@ -63,7 +63,7 @@ it('does not resend an alert before Retry-After allows it', async () => {
     url: `${origin}/alert`,
     severity: 'info',
   });
-  await expect.poll(() => alertTimesMs.length, PATIENCE).toBeGreaterThan(1);
+  await expect.poll(() => alertTimesMs.length, POLL_OPTIONS).toBeGreaterThan(1);
   const [firstMs = 0, secondMs = 0] = alertTimesMs;
   expect(secondMs - firstMs).toBeGreaterThanOrEqual(ALERT_DELAY_SECONDS * 1_000);
 });

@@ -1,3 +1,5 @@
+// Tests that a real public listener reloads the certificate files that an administrator supplies.
+
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { request } from 'node:https';
 import { tmpdir } from 'node:os';
@@ -9,19 +11,19 @@ import { createClusterCa } from '@quorate/pki/ca';
 import { createLeaf } from '@quorate/pki/leaf';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { createPublicServer } from '../api/http-server';
-import { openPublicTls } from '../modules/cluster/certificates/public-tls';
+import { loadPublicTls } from '../modules/cluster/certificates/public-tls';
 
 let directory: string;
-const undo: (() => unknown)[] = [];
+const cleanups: (() => unknown)[] = [];
 beforeEach(async () => {
   directory = await mkdtemp(path.join(tmpdir(), 'public-tls-'));
 });
 afterEach(async () => {
-  for (const step of undo.splice(0).reverse()) await step();
+  for (const step of cleanups.splice(0).reverse()) await step();
   await rm(directory, { recursive: true, force: true });
 });
 
-const makePair = async (name: string) => {
+const createKeyPair = async (name: string) => {
   const ca = await createClusterCa({ now: Date.now });
   return createLeaf(ca, {
     kind: 'server',
@@ -31,7 +33,7 @@ const makePair = async (name: string) => {
     hosts: ['127.0.33.2'],
   });
 };
-const put = async (
+const writeKeyPair = async (
   dir: string,
   names: readonly [string, string],
   pair: { certPem: string; keyPem: string },
@@ -39,7 +41,7 @@ const put = async (
   await writeFile(path.join(dir, names[0]), pair.certPem);
   await writeFile(path.join(dir, names[1]), pair.keyPem);
 };
-/** Name in the certificate that a new connection is shown, and the answer over it. */
+/** Opens a new connection. Resolves to the common name of the server's certificate and the HTTP status. */
 const connect = (url: string): Promise<{ name: string; status: number }> =>
   new Promise((resolve, reject) => {
     const call = request(`${url}/healthz`, { rejectUnauthorized: false, agent: false }, (response) => {
@@ -49,15 +51,19 @@ const connect = (url: string): Promise<{ name: string; status: number }> =>
     call.once('error', reject).end();
   });
 
-it('shows the cluster certificate until own files are there, then each new pair, while clients connect all the time', async () => {
-  const own = ['own.pem', 'own.key'] as const;
-  await put(directory, ['server.crt', 'server.key'], await makePair('stand-in'));
+it('serves the cluster certificate until custom files exist, then reloads each new pair without failing requests', async () => {
+  const customFiles = ['own.pem', 'own.key'] as const;
+  await writeKeyPair(directory, ['server.crt', 'server.key'], await createKeyPair('stand-in'));
   const config = ConfigSchema.parse({
     listeners: {
-      public: { tls: 'files', cert_file: path.join(directory, own[0]), key_file: path.join(directory, own[1]) },
+      public: {
+        tls: 'files',
+        cert_file: path.join(directory, customFiles[0]),
+        key_file: path.join(directory, customFiles[1]),
+      },
     },
   });
-  const tls = await openPublicTls({ config, logger: silentLogger }, directory);
+  const tls = await loadPublicTls({ config, logger: silentLogger }, directory);
   expect(tls.problem()).toMatch(/cannot read .*own\.pem/);
   const server = await createPublicServer({
     services: () => null,
@@ -66,10 +72,10 @@ it('shows the cluster certificate until own files are there, then each new pair,
     dashboardDir: null,
     behindProxy: false,
   });
-  undo.push(() => server.close({ graceMs: 100 }));
+  cleanups.push(() => server.close({ graceMs: 100 }));
   const { url } = await server.listen({ host: '127.0.33.2', port: 0 });
   const stop = new AbortController();
-  undo.push(() => stop.abort());
+  cleanups.push(() => stop.abort());
   tls.follow(stop.signal, server.reloadTls);
   expect((await connect(url)).name).toBe('stand-in');
 
@@ -78,10 +84,10 @@ it('shows the cluster certificate until own files are there, then each new pair,
     while (!stop.signal.aborted) statuses.add((await connect(url)).status);
   })();
   for (const name of ['first', 'second']) {
-    await put(directory, own, await makePair(name));
+    await writeKeyPair(directory, customFiles, await createKeyPair(name));
     await expect.poll(async () => (await connect(url)).name).toBe(name);
   }
-  await writeFile(path.join(directory, own[1]), 'no key at all');
+  await writeFile(path.join(directory, customFiles[1]), 'no key at all');
   await expect.poll(tls.problem).toMatch(/own\.key does not contain an unencrypted PEM private key/);
   expect((await connect(url)).name).toBe('second');
   expect(tls.certificates()).toMatchObject([{ file: path.join(directory, 'own.pem'), isRenewed: false }]);

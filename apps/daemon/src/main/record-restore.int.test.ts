@@ -1,3 +1,5 @@
+// Restores individual records from a snapshot of an in-process replica. The tests run in order and share the replica.
+
 // @module-tag extended
 import { execFileSync } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -25,10 +27,10 @@ const PREFIX = { name: NAME, prefix: 'schedules/' };
 let dir: string;
 let replica: LocalReplica;
 let run: Run;
-let fails: boolean;
+let shouldFail: boolean;
 let graceId: string;
 
-const save = (): void => {
+const saveSnapshot = (): void => {
   const pki = (file: string) => join(replica.dataDir, 'pki', file);
   const tls = [`--cacert=${pki('client-ca.crt')}`, `--cert=${pki('client.crt')}`, `--key=${pki('client.key')}`];
   execFileSync(
@@ -43,12 +45,12 @@ const putSchedule = (name: string, every: string) =>
     timing: { every },
     job: { kind: 'http.request', payload: { url: `http://${ADDRESS}:1/` } },
   });
-const names = async () =>
+const listScheduleNames = async () =>
   ListSchedulesOutputSchema.parse(await replica.call('query', 'schedules.list', {})).schedules.map(({ name }) => name);
-const remove = (name: string) => replica.call('mutation', 'schedules.remove', { name });
+const removeSchedule = (name: string) => replica.call('mutation', 'schedules.remove', { name });
 const plan = async () => RecordRestorePlanSchema.parse(await replica.call('mutation', 'recordRestore.plan', PREFIX));
-/** As a client asks that repeats itself. */
-const start = async (key: string, revision: string) =>
+/** Starts the restore with an idempotency key, as a client that retries would. */
+const startRestore = async (key: string, revision: string) =>
   requestJson({
     method: 'POST',
     url: 'http://localhost/trpc/recordRestore.start',
@@ -63,124 +65,129 @@ const serve = async () =>
     { workers: { backup: { dir } } },
     {
       failpoint: (point) => {
-        if (point === 'record-restore:part' && fails) throw new Error('it failed here');
+        if (point === 'record-restore:part' && shouldFail) throw new Error('injected failure');
       },
     },
   );
-const users = async () =>
+const listUserNames = async () =>
   ListUsersOutputSchema.parse(await replica.call('query', 'access.users.list', { limit: 50 })).users.map(
     ({ userName }) => userName,
   );
-const entries = async (action: string) =>
+const listAuditEntries = async (action: string) =>
   ListAuditOutputSchema.parse(await replica.call('query', 'audit.list', { action })).entries;
 
 beforeAll(async () => {
   dir = await mkdtemp(join(tmpdir(), 'quorate-record-restore-'));
   replica = await createLocalReplica(ADDRESS, 'n0');
-  fails = false;
+  shouldFail = false;
   run = await serve();
   await putSchedule('nightly', '24h');
   await putSchedule('weekly', '168h');
   await replica.call('mutation', 'access.init', { userName: 'ada', password: PASSWORD });
-  const made = await replica.call('mutation', 'access.users.create', {
+  const created = await replica.call('mutation', 'access.users.create', {
     userName: 'grace',
     role: 'admin',
     password: PASSWORD,
   });
-  graceId = CreateUserOutputSchema.parse(made).user.id;
-  save();
+  graceId = CreateUserOutputSchema.parse(created).user.id;
+  saveSnapshot();
 }, 90_000);
 afterAll(async () => {
   await replica?.remove();
   await rm(dir, { recursive: true, force: true });
 });
 
-describe('a replica that puts records of a snapshot back', () => {
-  it('does it once for a key, ticks on, and tells it in the audit log and as an event', async () => {
-    await remove('weekly');
+describe('restoring records from a snapshot', () => {
+  it('restores a schedule once per idempotency key, resumes it, and records an audit entry and an event', async () => {
+    await removeSchedule('weekly');
     const { live, counts } = await plan();
     expect(counts).toEqual({ create: 1, change: 0, equal: 1, refused: 0 });
-    const first = await start('click-1', live.revision);
-    expect([first.status, await names()]).toEqual([200, ['nightly', 'weekly']]);
-    expect((await start('click-1', live.revision)).json).toEqual(first.json);
-    const back = ListSchedulesOutputSchema.parse(await replica.call('query', 'schedules.list', {})).schedules.find(
-      ({ name }) => name === 'weekly',
-    );
-    expect(back).toMatchObject({ isPaused: false, timing: { everyMs: 604_800_000 }, missedTicks: 0 });
-    expect(back?.next).toHaveLength(5);
+    const first = await startRestore('click-1', live.revision);
+    expect([first.status, await listScheduleNames()]).toEqual([200, ['nightly', 'weekly']]);
+    expect((await startRestore('click-1', live.revision)).json).toEqual(first.json);
+    const restoredSchedule = ListSchedulesOutputSchema.parse(
+      await replica.call('query', 'schedules.list', {}),
+    ).schedules.find(({ name }) => name === 'weekly');
+    expect(restoredSchedule).toMatchObject({ isPaused: false, timing: { everyMs: 604_800_000 }, missedTicks: 0 });
+    expect(restoredSchedule?.next).toHaveLength(5);
 
-    const [entry, ...more] = await entries('recordRestore.start');
-    expect([entry?.result, entry?.target, more.length]).toEqual(['done', `${NAME} schedules/*`, 0]);
+    const [entry, ...otherEntries] = await listAuditEntries('recordRestore.start');
+    expect([entry?.result, entry?.target, otherEntries.length]).toEqual(['done', `${NAME} schedules/*`, 0]);
     expect([JSON.parse(entry?.before ?? ''), JSON.parse(entry?.after ?? '')]).toMatchObject([null, { name: 'weekly' }]);
-    expect(await entries('recordRestore.plan')).toEqual([]);
-    const told = async () =>
+    expect(await listAuditEntries('recordRestore.plan')).toEqual([]);
+    const listEvents = async () =>
       ListEventsOutputSchema.parse(await replica.call('query', 'events.list', { limit: 50 })).events.filter(
         ({ subject }) => subject === NAME,
       );
     await expect
-      .poll(async () => (await told()).map(({ type }) => type), { timeout: 20_000 })
+      .poll(async () => (await listEvents()).map(({ type }) => type), { timeout: 20_000 })
       .toEqual(['records.restored']);
 
     const { restores } = ListRecordRestoresOutputSchema.parse(await replica.call('query', 'recordRestore.list'));
     await replica.call('mutation', 'recordRestore.undo', { id: restores[0]?.id });
-    expect(await names()).toEqual(['nightly']);
-    expect((await entries('recordRestore.undo'))[0]).toMatchObject({
+    expect(await listScheduleNames()).toEqual(['nightly']);
+    expect((await listAuditEntries('recordRestore.undo'))[0]).toMatchObject({
       result: 'done',
       before: '{"written":1,"undone":0}',
     });
-    await expect.poll(async () => (await told())[0]?.type, { timeout: 20_000 }).toBe('records.restore-undone');
+    await expect.poll(async () => (await listEvents())[0]?.type, { timeout: 20_000 }).toBe('records.restore-undone');
   });
 
-  it('finishes after a restart, for the same key, what it had begun', async () => {
-    await remove('nightly');
+  it('completes an interrupted restore after a restart when the request is retried with the same key', async () => {
+    await removeSchedule('nightly');
     const { live } = await plan();
-    fails = true;
-    expect((await start('click-2', live.revision)).status).toBe(500);
+    shouldFail = true;
+    expect((await startRestore('click-2', live.revision)).status).toBe(500);
     await run.stop();
-    fails = false;
+    shouldFail = false;
     run = await serve();
-    // Written, and not told: whoever repeats the request hears of it.
-    expect(await names()).toEqual(['nightly', 'weekly']);
-    const answer = await start('click-2', live.revision);
-    const done = ApplyRecordRestoreOutputSchema.parse((answer.json as { result?: { data: unknown } }).result?.data);
-    expect(done.restore).toMatchObject({ planned: 2, written: 2 });
-    expect((await entries('recordRestore.start'))[0]).toMatchObject({ result: 'done', target: `${NAME} schedules/*` });
-    await replica.call('mutation', 'recordRestore.undo', { id: done.restore?.id });
-    expect(await names()).toEqual([]);
+    // The records are written but not yet reported. The retried request returns the result.
+    expect(await listScheduleNames()).toEqual(['nightly', 'weekly']);
+    const response = await startRestore('click-2', live.revision);
+    const applied = ApplyRecordRestoreOutputSchema.parse(
+      (response.json as { result?: { data: unknown } }).result?.data,
+    );
+    expect(applied.restore).toMatchObject({ planned: 2, written: 2 });
+    expect((await listAuditEntries('recordRestore.start'))[0]).toMatchObject({
+      result: 'done',
+      target: `${NAME} schedules/*`,
+    });
+    await replica.call('mutation', 'recordRestore.undo', { id: applied.restore?.id });
+    expect(await listScheduleNames()).toEqual([]);
   });
 
-  it('lets a user in again who was removed, with the old password, once', async () => {
+  it('restores a deleted user, who must change the old password after signing in, and can undo that', async () => {
     const signIn = async () => {
       const body = JSON.stringify({ userName: 'grace', password: PASSWORD });
-      const answer = await fetch(`http://${ADDRESS}:8080/trpc/session.signIn`, {
+      const response = await fetch(`http://${ADDRESS}:8080/trpc/session.signIn`, {
         method: 'POST',
         headers: { 'content-type': 'application/json' },
         body,
       });
       return [
-        answer.status,
-        ((await answer.json()) as { result?: { data: { user: { mustChangePassword: boolean } } } }).result?.data.user
+        response.status,
+        ((await response.json()) as { result?: { data: { user: { mustChangePassword: boolean } } } }).result?.data.user
           .mustChangePassword,
       ];
     };
     expect(await signIn()).toEqual([200, true]);
     await replica.call('mutation', 'access.users.remove', { id: graceId });
     expect((await signIn())[0]).toBe(401);
-    const wish = { name: NAME, paths: [`access/users/${graceId}`] };
-    const { live } = RecordRestorePlanSchema.parse(await replica.call('mutation', 'recordRestore.plan', wish));
-    const done = ApplyRecordRestoreOutputSchema.parse(
-      await replica.call('mutation', 'recordRestore.start', { ...wish, revision: live.revision }),
+    const input = { name: NAME, paths: [`access/users/${graceId}`] };
+    const { live } = RecordRestorePlanSchema.parse(await replica.call('mutation', 'recordRestore.plan', input));
+    const applied = ApplyRecordRestoreOutputSchema.parse(
+      await replica.call('mutation', 'recordRestore.start', { ...input, revision: live.revision }),
     );
-    // Whoever tries too early is slowed down: first the replica must know.
-    await expect.poll(() => users(), { timeout: 20_000 }).toContain('grace');
+    // Failed sign-ins are throttled, so wait until the replica has loaded the user.
+    await expect.poll(() => listUserNames(), { timeout: 20_000 }).toContain('grace');
     expect(await signIn()).toEqual([200, true]);
-    expect(JSON.stringify(await entries('recordRestore'))).not.toContain('scrypt');
-    await replica.call('mutation', 'recordRestore.undo', { id: done.restore?.id });
-    await expect.poll(() => users(), { timeout: 20_000 }).not.toContain('grace');
+    expect(JSON.stringify(await listAuditEntries('recordRestore'))).not.toContain('scrypt');
+    await replica.call('mutation', 'recordRestore.undo', { id: applied.restore?.id });
+    await expect.poll(() => listUserNames(), { timeout: 20_000 }).not.toContain('grace');
     expect((await signIn())[0]).toBe(401);
   });
 
-  it('does not put back who may sign in how, nor what belongs to the cluster', async () => {
+  it("rejects the list of administrators and the cluster's own records", async () => {
     const paths = ['ca', 'access/admins', 'audit-head', 'cluster-key'];
     const { records } = RecordRestorePlanSchema.parse(
       await replica.call('mutation', 'recordRestore.plan', { name: NAME, paths }),

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { adminsCodec } from '../modules/access/users/store';
 import { keys } from '../platform/store/keys';
-import { formProblemOf } from './records';
+import { validateRecord } from './records';
 
 const kv = (key: string, value: string | Uint8Array) => ({
   key,
@@ -11,9 +11,9 @@ const kv = (key: string, value: string | Uint8Array) => ({
   lease: 0n,
 });
 
-describe('a record', () => {
-  it('fits the form of its kind', () => {
-    expect(formProblemOf(kv(keys.admins, adminsCodec.encode({ v: 1, ids: ['u'] })))).toBeNull();
+describe('validateRecord', () => {
+  it('accepts a record that matches the schema of its kind', () => {
+    expect(validateRecord(kv(keys.admins, adminsCodec.encode({ v: 1, ids: ['u'] })))).toBeNull();
   });
 
   it.each([
@@ -23,12 +23,12 @@ describe('a record', () => {
     [keys.event('e'), '{}'],
     [keys.schedule('nightly'), '{"v":2}'],
     [keys.auditEntry(1), '[]'],
-  ])('that does not is told with its key: %s', (key, value) => {
-    expect(formProblemOf(kv(key, value))).toContain(key);
+  ])('reports an invalid record with its key: %s', (key, value) => {
+    expect(validateRecord(kv(key, value))).toContain(key);
   });
 
-  it('of a kind without a form of its own, or of somebody else, is as it is', () => {
-    expect(formProblemOf(kv('/registry/pods/a', new Uint8Array([0xff])))).toBeNull();
-    expect(formProblemOf(kv(keys.jobs.lane('n1'), '{}'))).toBeNull();
+  it('accepts a key that does not belong to Quorate, and a kind without a schema', () => {
+    expect(validateRecord(kv('/registry/pods/a', new Uint8Array([0xff])))).toBeNull();
+    expect(validateRecord(kv(keys.jobs.lane('n1'), '{}'))).toBeNull();
   });
 });

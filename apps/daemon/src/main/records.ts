@@ -1,3 +1,5 @@
+// Combines the record decoders of all modules. Backup verification and the backup browser use them to validate records.
+
 import { accessRecords } from '../modules/access/records';
 import { backupRecords } from '../modules/backup/records';
 import { clusterRecords } from '../modules/cluster/records';
@@ -7,8 +9,11 @@ import { jobsRecords } from '../modules/jobs/records';
 import { platformRecords } from '../platform/records';
 import { createRecordCheck } from '../platform/store/record-decoders';
 
-/** Checks a record of any module. */
-export const formProblemOf = createRecordCheck({
+/**
+ * Validates an etcd record of any module against the schema of its kind. Returns a description of the problem, or null
+ * if the record is valid or its kind has no schema.
+ */
+export const validateRecord = createRecordCheck({
   ...platformRecords,
   ...accessRecords,
   ...jobsRecords,

@@ -5,13 +5,13 @@ import { systemClock } from '@quorate/kit/clock';
 import { expect, it, onTestFinished } from 'vitest';
 import { openJournal } from '../modules/backup/restore/journal';
 import { restoreOperation } from '../modules/backup/restore/testing/records';
-import { reachedHere } from './recover-host';
+import { readReachedRevision } from './recover-host';
 
-it('knows where the revisions of a restore began after it was taken back', async () => {
+it('readReachedRevision returns the first revision of a restore that was undone', async () => {
   const dataDir = await mkdtemp(join(tmpdir(), 'quorate-reached-'));
   onTestFinished(() => rm(dataDir, { recursive: true }));
-  expect(await reachedHere(dataDir)).toBe(0n);
+  expect(await readReachedRevision(dataDir)).toBe(0n);
   const journal = await openJournal({ dataDir, clock: systemClock, failpoint: () => undefined });
   await journal.begin(restoreOperation({ kind: 'undo', source: null, reachedRevision: '50' }));
-  expect(await reachedHere(dataDir)).toBe(1_000_000_050n);
+  expect(await readReachedRevision(dataDir)).toBe(1_000_000_050n);
 });

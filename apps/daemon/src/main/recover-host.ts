@@ -1,11 +1,14 @@
-/** What "quorated recover" needs of this host: its report, what it sees of the others, and the hands that rebuild its member. */
+/**
+ * Connects quorum recovery to this host, for both `quorated recover` and the running daemon. It reports on the local
+ * data, probes the other members, and provides the dependencies that rebuild the local etcd member.
+ */
 import { readFile } from 'node:fs/promises';
 import type { Config } from '@quorate/core/config/schema';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type OtherMember, planRecovery, type RecoveryPlan } from '@quorate/core/recovery/recovery-plan';
 import { type SurvivorReport, SurvivorReportSchema } from '@quorate/core/recovery/survivor-report';
-import { beginningOf, highest } from '@quorate/core/restore/revision-bump';
-import { type lookAtWal, readWal } from '@quorate/etcd/wal';
+import { firstRestoredRevision, maxRevision } from '@quorate/core/restore/revision-bump';
+import { type inspectWal, readWal } from '@quorate/etcd/wal';
 import { findEtcdutl } from '@quorate/host/executable';
 import type { ReplicaClient } from '@quorate/host/replica-client';
 import { probeTcp } from '@quorate/host/tcp';
@@ -14,28 +17,34 @@ import type { Failpoint } from '@quorate/kit/failpoint';
 import { readClusterCa } from '@quorate/pki/ca-files';
 import { readTrust } from '@quorate/pki/ca-trust';
 import type { ReplicaPaths } from '../config/paths';
-import { type AskedJournal, type AskedRecovery, openAskedJournal } from '../modules/backup/recovery/asked';
-import { settleAsked } from '../modules/backup/recovery/carry-out';
-import { askGeneration } from '../modules/backup/recovery/fence';
-import { latestOutlived } from '../modules/backup/recovery/quorum-life';
+import { fetchGeneration } from '../modules/backup/recovery/fence';
+import { openRecoveryJournal, type RecoveryJournal, type RecoveryRequest } from '../modules/backup/recovery/journal';
+import { readLatestOutlivedGeneration } from '../modules/backup/recovery/quorum-history';
 import type { RecoverDeps } from '../modules/backup/recovery/recover-member';
 import { readRecoveryState } from '../modules/backup/recovery/recovery-state';
+import { resumeRecoveryAtBoot } from '../modules/backup/recovery/run-recovery';
 import { reportSurvivor } from '../modules/backup/recovery/survivor';
 import { openJournal } from '../modules/backup/restore/journal';
 import { openReplicaClient } from '../modules/cluster/certificates/keyring';
 import { type CachedMember, readMemberCache } from '../modules/cluster/health/member-cache';
 import { readIdentity, writeIdentity } from '../modules/cluster/supervisor/identity';
-import { pkiDirOf } from '../modules/cluster/supervisor/prepare-member';
+import { getPkiDir } from '../modules/cluster/supervisor/prepare-member';
 import { resolveHost } from './host';
 
-const DIAL_MS = 1_500;
+const DIAL_TIMEOUT_MS = 1_500;
 
+/** The settings of the host on which a recovery runs. */
 export type RecoverHost = { readonly config: Config; readonly paths: ReplicaPaths; readonly searchPath: string };
 
-/** What this host holds. Reads only. `readLog`: a daemon is asked again and again, and has to answer within seconds; its rebuilding checks all in any case. */
-export const reportHost = async (
+/**
+ * Reports which data this host has. Only reads files.
+ *
+ * @param readLog - Reads etcd's WAL. The daemon passes the faster `inspectWal`, because it is polled and must respond
+ *   within seconds. The rebuild verifies the whole WAL in any case.
+ */
+export const createHostReport = async (
   { paths }: RecoverHost,
-  readLog: typeof lookAtWal = readWal,
+  readLog: typeof inspectWal = readWal,
 ): Promise<SurvivorReport> => {
   const [identity, wal, ca, members] = await Promise.all([
     readIdentity(paths.dataDir),
@@ -52,27 +61,31 @@ export const reportHost = async (
   });
 };
 
-/** Compares this host with the reports of others and looks who still answers. Changes nothing. */
-export const planHost = async (
+/**
+ * Plans a recovery from this host. Compares the local data with the reports of other hosts, and probes which members
+ * still respond. Changes nothing.
+ *
+ * @throws AppError `INVALID_INPUT` if a report file is unreadable or invalid.
+ */
+export const planHostRecovery = async (
   host: RecoverHost,
   reportFiles: readonly string[],
   signal: AbortSignal,
 ): Promise<RecoveryPlan> => {
-  const [own, reports, others, state] = await Promise.all([
-    reportHost(host),
+  const [localReport, reports, others, state] = await Promise.all([
+    createHostReport(host),
     Promise.all(reportFiles.map(readReport)),
-    lookAtOthers(host, signal),
+    probeOtherMembers(host, signal),
     readRecoveryState(host.paths.dataDir),
   ]);
   return planRecovery({
-    own,
+    local: localReport,
     reports,
     others,
-    usedGeneration: Math.max(state?.toGeneration ?? 0, await latestOutlived(host.paths.dataDir)),
+    usedGeneration: Math.max(state?.toGeneration ?? 0, await readLatestOutlivedGeneration(host.paths.dataDir)),
   });
 };
 
-/** Throws INVALID_INPUT. */
 const readReport = async (file: string): Promise<SurvivorReport> => {
   const text = await readFile(file, 'utf8').catch((cause: unknown) => {
     throw new AppError('INVALID_INPUT', { message: `--report: cannot read ${file}`, cause });
@@ -88,14 +101,19 @@ const readReport = async (file: string): Promise<SurvivorReport> => {
   }
 };
 
-/** Who of the others answers, and as which generation. */
-export const lookAtOthers = async ({ config, paths }: RecoverHost, signal: AbortSignal): Promise<OtherMember[]> => {
+/** Probes every other member in the member cache, to find out which ones respond and at which generation. */
+export const probeOtherMembers = async (
+  { config, paths }: RecoverHost,
+  signal: AbortSignal,
+): Promise<OtherMember[]> => {
   const others = (await readMemberCache(paths.dataDir)).filter(({ name }) => name !== config.etcd.name);
   const ca = await readClusterCa({ certFile: paths.caCertFile, keyFile: paths.caKeyFile });
-  // Without a usable certificate only the ports are looked at.
+  // Without a usable certificate, only the ports are probed.
   const client = ca === null ? null : await openClient(paths, ca);
   try {
-    return await Promise.all(others.map((other) => lookAt(other, { client, clusterId: ca?.clusterId ?? '', signal })));
+    return await Promise.all(
+      others.map((other) => probeMember(other, { client, clusterId: ca?.clusterId ?? '', signal })),
+    );
   } finally {
     client?.close();
   }
@@ -103,76 +121,96 @@ export const lookAtOthers = async ({ config, paths }: RecoverHost, signal: Abort
 
 const openClient = async (paths: ReplicaPaths, ca: Parameters<typeof readTrust>[1]): Promise<ReplicaClient | null> => {
   try {
-    // Both, while one CA replaces the other.
+    // During a CA rotation, the trust bundle contains both CAs.
     const { pem } = await readTrust(paths.caCertFile, ca);
-    return openReplicaClient(pkiDirOf(paths.dataDir), { certPem: pem });
+    return openReplicaClient(getPkiDir(paths.dataDir), { certPem: pem });
   } catch {
     return null;
   }
 };
 
-type Looking = {
+type ProbeDeps = {
   readonly client: Pick<ReplicaClient, 'call'> | null;
   readonly clusterId: string;
   readonly signal: AbortSignal;
 };
 
-/** What another member shows of itself: its ports, and its generation. */
-export const lookAt = async (
+/** Probes which of a member's URLs accept connections, and asks the member for its generation. */
+export const probeMember = async (
   { id, name, peerUrls, replicaUrl }: CachedMember,
-  { client, clusterId, signal }: Looking,
+  { client, clusterId, signal }: ProbeDeps,
 ): Promise<OtherMember> => {
   const urls = [...peerUrls, ...(replicaUrl === null ? [] : [replicaUrl])];
-  const [answers, generation] = await Promise.all([
-    Promise.all(urls.map(async (url) => ({ url, isThere: await accepts(url, signal) }))),
+  const [probes, generation] = await Promise.all([
+    Promise.all(urls.map(async (url) => ({ url, isOpen: await acceptsConnections(url, signal) }))),
     client === null || replicaUrl === null
       ? null
-      : askGeneration({ client, clusterId }, replicaUrl, signal).then((answer) => answer?.generation ?? null),
+      : fetchGeneration({ client, clusterId }, replicaUrl, signal).then((response) => response?.generation ?? null),
   ]);
-  return { id, name, generation, answersAt: answers.filter(({ isThere }) => isThere).map(({ url }) => url) };
+  return { id, name, generation, answersAt: probes.filter(({ isOpen }) => isOpen).map(({ url }) => url) };
 };
 
-const accepts = async (url: string, signal: AbortSignal): Promise<boolean> => {
+const acceptsConnections = async (url: string, signal: AbortSignal): Promise<boolean> => {
   const { hostname, port } = new URL(url);
   return (
     await probeTcp({
       host: hostname.replace(/^\[|\]$/g, ''),
       port: Number(port),
-      timeoutMs: DIAL_MS,
+      timeoutMs: DIAL_TIMEOUT_MS,
       readBytes: 0,
       signal,
     })
   ).ok;
 };
 
-type Done = {
-  readonly kind: AskedRecovery['kind'];
-  readonly wish: Omit<AskedRecovery['wish'], 'losses'> & { readonly losses: readonly string[] };
+/** A finished recovery or undo. `wish` holds its parameters, under the field name that the journal stores. */
+type CompletedRecovery = {
+  readonly kind: RecoveryRequest['kind'];
+  readonly wish: Omit<RecoveryRequest['wish'], 'losses'> & { readonly losses: readonly string[] };
 };
 
-/** What a command did is told by the next start, as what was asked of the running daemon is. */
-export const keepDone = async ({ paths }: RecoverHost, { kind, wish }: Done): Promise<void> => {
-  const journal = await openAskedJournal({ dataDir: paths.dataDir, clock: systemClock, failpoint: () => undefined });
-  const by = { kind: 'admin-socket' as const, name: 'root', id: null, role: 'admin', from: 'this host', requestId: '' };
+/**
+ * Records a recovery or undo that a command completed. The next start reports it in the same way as a recovery that was
+ * requested through the API.
+ */
+export const recordCompletedRecovery = async (
+  { paths }: RecoverHost,
+  { kind, wish }: CompletedRecovery,
+): Promise<void> => {
+  const journal = await openRecoveryJournal({ dataDir: paths.dataDir, clock: systemClock, failpoint: () => undefined });
+  const actor = {
+    kind: 'admin-socket' as const,
+    name: 'root',
+    id: null,
+    role: 'admin',
+    from: 'this host',
+    requestId: '',
+  };
   const { memberName, peerUrl, clusterToken, fromGeneration, toGeneration, losses } = wish;
-  await journal.keep({
+  await journal.recordCompleted({
     kind,
-    by,
+    by: actor,
     wish: { memberName, peerUrl, clusterToken, fromGeneration, toGeneration, losses: [...losses] },
   });
 };
 
-/** Where the revisions of the newest restore or recovery of this host began: the data that are here lie far below, if that was taken back. What is damaged tells nothing. */
-export const reachedHere = async (dataDir: string): Promise<bigint> => {
+/**
+ * Returns the first revision of this host's latest restore or recovery, or 0 if there was none. If that operation was
+ * undone, the local data has a much lower revision. Corrupt state files are ignored.
+ */
+export const readReachedRevision = async (dataDir: string): Promise<bigint> => {
   const [journal, recovery] = await Promise.all([
     openJournal({ dataDir, clock: systemClock, failpoint: () => undefined }).catch(() => null),
     readRecoveryState(dataDir).catch(() => null),
   ]);
-  return highest([beginningOf(journal?.current()?.operation), BigInt(recovery?.firstRevision ?? 0)]);
+  return maxRevision([firstRestoredRevision(journal?.current()?.operation), BigInt(recovery?.firstRevision ?? 0)]);
 };
 
-/** The generation and the first revision of the newest recovery of this host that produced data, even if it was undone. */
-export const recoveredHere = async (
+/**
+ * Returns the generation and the first revision of this host's latest recovery that produced data, even if the recovery
+ * was undone.
+ */
+export const readLastRecovery = async (
   dataDir: string,
 ): Promise<{ generation: number; firstRevision: string } | undefined> => {
   const state = await readRecoveryState(dataDir).catch(() => null);
@@ -181,31 +219,36 @@ export const recoveredHere = async (
     : { generation: state.toGeneration, firstRevision: state.firstRevision };
 };
 
-export type Hands = {
+/** The failpoint hook, progress callback and abort signal of a recovery. */
+export type RecoveryHooks = {
   readonly failpoint: Failpoint;
   readonly report: (line: string) => void;
   readonly signal: AbortSignal;
 };
 
-/** Throws ETCD_NOT_FOUND when etcd or etcdutl is missing. */
-export const recoverDeps = async (
+/**
+ * Builds the dependencies that rebuild this host's etcd member.
+ *
+ * @throws AppError `ETCD_NOT_FOUND` if etcd or etcdutl is missing.
+ */
+export const createRecoverDeps = async (
   host: RecoverHost,
-  hands: Hands,
+  hooks: RecoveryHooks,
 ): Promise<RecoverDeps & { readonly peerUrl: string }> => {
   const { config, paths, searchPath } = host;
-  const { binary, urls } = await resolveHost(config, { paths, searchPath, peers: [] }, hands.signal);
+  const { binary, urls } = await resolveHost(config, { paths, searchPath, peers: [] }, hooks.signal);
   const identity = await readIdentity(paths.dataDir);
   const { clusterId } = identity ??
     (await readClusterCa({ certFile: paths.caCertFile, keyFile: paths.caKeyFile })) ?? { clusterId: '' };
   return {
-    ...hands,
+    ...hooks,
     etcd: binary,
     etcdutl: await findEtcdutl(binary, searchPath),
     searchPath,
     clock: systemClock,
-    paths: { dataDir: paths.dataDir, etcdDir: paths.etcdDataDir, pkiDir: pkiDirOf(paths.dataDir) },
+    paths: { dataDir: paths.dataDir, etcdDir: paths.etcdDataDir, pkiDir: getPkiDir(paths.dataDir) },
     peerUrl: urls.peer,
-    reached: await reachedHere(paths.dataDir),
+    reached: await readReachedRevision(paths.dataDir),
     writeIdentity: (generation) =>
       writeIdentity(paths.dataDir, {
         v: 1,
@@ -220,18 +263,22 @@ export const recoverDeps = async (
   };
 };
 
-/** Before anything looks at etcd's data: goes on with a recovery that was asked for. Throws RECOVERY_UNFINISHED for one that a command began. */
-export const settleRecovery = (
+/**
+ * Continues a recovery that was requested through the API. Call this before anything reads etcd's data.
+ *
+ * @throws AppError `RECOVERY_UNFINISHED` if a command started a recovery and did not finish it.
+ */
+export const resumeRecovery = (
   host: RecoverHost,
-  journal: AskedJournal,
-  { report, ...hands }: Hands,
+  journal: RecoveryJournal,
+  { report, ...hooks }: RecoveryHooks,
 ): Promise<void> => {
-  const tell = (line: string): void => {
+  const reportAndRecord = (line: string): void => {
     report(line);
     void journal.note(line).catch(() => undefined);
   };
-  return settleAsked(journal, {
+  return resumeRecoveryAtBoot(journal, {
     dataDir: host.paths.dataDir,
-    hands: () => recoverDeps(host, { ...hands, report: tell }),
+    createRecoverDeps: () => createRecoverDeps(host, { ...hooks, report: reportAndRecord }),
   });
 };

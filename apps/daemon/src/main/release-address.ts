@@ -1,13 +1,16 @@
-/** What the host does for a daemon that has died while it may have held the address of the cluster: another replica takes it at once instead of after six seconds. */
+/**
+ * Releases the virtual IP after the daemon has died, so that another replica takes over the address immediately instead
+ * of after six seconds.
+ */
 import { join } from 'node:path';
 import { acquireLock } from '@quorate/kit/file-lock';
 import { z } from 'zod';
-import { handsFor } from '../modules/cluster/virtual-ip/hands';
-import { knownIdentity, openFormerPeers } from './ask-rejoin';
+import { createVirtualIpDriver } from '../modules/cluster/virtual-ip/driver';
+import { openFormerPeers, tryReadIdentity } from './rejoin-client';
 import type { RunOptions } from './run-options';
 
-/** An election fits in; after twice as long the lease has ended by itself. */
-const TELL_MS = 3_000;
+/** This timeout is long enough for an election. After twice this time, the lease expires anyway. */
+const NOTIFY_TIMEOUT_MS = 3_000;
 
 /** `not-notified` means that no other replica responded, or that this host has no virtual IP to release. */
 export type ReleaseOutcome = 'was-active' | 'was-not-active' | 'not-notified';
@@ -22,27 +25,29 @@ export const releaseAddress = async ({
   paths,
   searchPath,
 }: Pick<RunOptions, 'config' | 'paths' | 'searchPath'>): Promise<ReleaseOutcome> => {
-  const identity = config.virtual_ip && (await knownIdentity(paths.dataDir));
+  const identity = config.virtual_ip && (await tryReadIdentity(paths.dataDir));
   if (!config.virtual_ip || !identity) return 'not-notified';
   const lock = await acquireLock(join(paths.dataDir, 'quorated.lock'));
   const peers = await openFormerPeers({ config, paths });
   try {
-    await handsFor(config.virtual_ip, { name: identity.memberName, searchPath }).drop();
-    const call = {
+    await createVirtualIpDriver(config.virtual_ip, { name: identity.memberName, searchPath }).drop();
+    const request = {
       method: 'POST',
       path: '/v1/replica/release',
       body: {},
       schema: z.object({ wasActive: z.boolean() }),
-      timeoutMs: TELL_MS,
+      timeoutMs: NOTIFY_TIMEOUT_MS,
     } as const;
-    const told =
-      peers?.urls.map((url) => peers.client.call({ ...call, url, signal: AbortSignal.timeout(TELL_MS) })) ?? [];
-    // All are waited for: one that arrived after the next start would end the lease of that run.
-    const answers = (await Promise.allSettled(told)).flatMap((one) =>
-      one.status === 'fulfilled' ? [one.value.wasActive] : [],
+    const requests =
+      peers?.urls.map((url) =>
+        peers.client.call({ ...request, url, signal: AbortSignal.timeout(NOTIFY_TIMEOUT_MS) }),
+      ) ?? [];
+    // Wait for all requests. A request that arrived after the next start would revoke the lease of the new run.
+    const responses = (await Promise.allSettled(requests)).flatMap((result) =>
+      result.status === 'fulfilled' ? [result.value.wasActive] : [],
     );
-    if (answers.length === 0) return 'not-notified';
-    return answers.includes(true) ? 'was-active' : 'was-not-active';
+    if (responses.length === 0) return 'not-notified';
+    return responses.includes(true) ? 'was-active' : 'was-not-active';
   } finally {
     peers?.client.close();
     await lock.release();

@@ -1,11 +1,13 @@
+// Starts an in-process replica on data that has been edited to look as if an older release had last used it.
+
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { readIdentity, writeIdentity } from '../modules/cluster/supervisor/identity';
 import { keys } from '../platform/store/keys';
-import { dataMark } from './data-mark';
-import { createLocalReplica, etcdctlAt, type LocalReplica } from './testing/local-replica';
+import { readEtcdDataStamp } from './etcd-data-stamp';
+import { createLocalReplica, type LocalReplica, runEtcdctl } from './testing/local-replica';
 
 let replica: LocalReplica;
 beforeEach(async () => {
@@ -14,13 +16,23 @@ beforeEach(async () => {
 afterEach(() => replica.remove());
 
 /** Leaves a data directory that records `version` for this replica, and 0.1.0 for a member that was removed. */
-const createDataOf = async (version: string): Promise<void> => {
+const createDataFromVersion = async (version: string): Promise<void> => {
   const run = await replica.serve();
-  const row = JSON.parse((await etcdctlAt(replica, 'get', '--prefix', '--print-value-only', keys.replicas)).stdout);
-  await etcdctlAt(replica, 'put', keys.replica(row.memberId), JSON.stringify({ ...row, quorateVersion: '0.2.0' }));
-  await etcdctlAt(replica, 'put', keys.replica(row.memberId), JSON.stringify({ ...row, quorateVersion: version }));
-  const removed = { ...row, memberId: 'abc', name: 'removed', quorateVersion: '0.1.0' };
-  await etcdctlAt(replica, 'put', keys.replica(removed.memberId), JSON.stringify(removed));
+  const record = JSON.parse((await runEtcdctl(replica, 'get', '--prefix', '--print-value-only', keys.replicas)).stdout);
+  await runEtcdctl(
+    replica,
+    'put',
+    keys.replica(record.memberId),
+    JSON.stringify({ ...record, quorateVersion: '0.2.0' }),
+  );
+  await runEtcdctl(
+    replica,
+    'put',
+    keys.replica(record.memberId),
+    JSON.stringify({ ...record, quorateVersion: version }),
+  );
+  const removed = { ...record, memberId: 'abc', name: 'removed', quorateVersion: '0.1.0' };
+  await runEtcdctl(replica, 'put', keys.replica(removed.memberId), JSON.stringify(removed));
   await run.stop();
   const identity = await readIdentity(replica.dataDir);
   if (identity === null) throw new Error('the replica did not write its identity');
@@ -28,9 +40,12 @@ const createDataOf = async (version: string): Promise<void> => {
 };
 
 it('rejects data that 0.3.1 last used, and leaves the data unchanged', async () => {
-  await createDataOf('0.3.1');
+  await createDataFromVersion('0.3.1');
   const identityFile = join(replica.dataDir, 'identity.json');
-  const readState = async () => [await dataMark(join(replica.dataDir, 'etcd')), await readFile(identityFile, 'utf8')];
+  const readState = async () => [
+    await readEtcdDataStamp(join(replica.dataDir, 'etcd')),
+    await readFile(identityFile, 'utf8'),
+  ];
   const before = await readState();
   expect(await replica.start().end).toMatchObject({
     code: 'UPGRADE_UNSUPPORTED',
@@ -40,7 +55,7 @@ it('rejects data that 0.3.1 last used, and leaves the data unchanged', async () 
 });
 
 it('serves data that 0.3.2 last used, even if older versions used the data before', async () => {
-  await createDataOf('0.3.2');
+  await createDataFromVersion('0.3.2');
   await replica.serve();
   expect(await readIdentity(replica.dataDir)).toMatchObject({ quorateVersion: QUORATE_VERSION });
 });

@@ -1,9 +1,9 @@
 /** Rejects a start on a data directory that has skipped the oldest supported release. */
 import { type ReplicaVersion, unsupportedUpgradeError } from '@quorate/core/versions/oldest-supported';
 import { readBuckets, readNewestFirst } from '@quorate/etcd/database-file';
-import { databaseFileOf } from '@quorate/etcd/etcd-data';
+import { databaseFilePath } from '@quorate/etcd/etcd-data';
 import type { ReplicaPaths } from '../config/paths';
-import { ReplicaRowSchema } from '../modules/cluster/membership/replicas-store';
+import { ReplicaRecordSchema } from '../modules/cluster/membership/replicas-store';
 import { readIdentity } from '../modules/cluster/supervisor/identity';
 import { keys } from '../platform/store/keys';
 
@@ -19,7 +19,7 @@ import { keys } from '../platform/store/keys';
 export const requireSupportedData = async (paths: Pick<ReplicaPaths, 'dataDir' | 'etcdDataDir'>): Promise<void> => {
   const identity = await readIdentity(paths.dataDir).catch(() => null);
   if (identity === null || !identity.hasServed || identity.quorateVersion !== undefined) return;
-  const versions = await readMemberVersions(databaseFileOf(paths.etcdDataDir)).catch(() => []);
+  const versions = await readMemberVersions(databaseFilePath(paths.etcdDataDir)).catch(() => []);
   const error = unsupportedUpgradeError(versions);
   if (error !== null) throw error;
 };
@@ -31,8 +31,8 @@ const readMemberVersions = async (databaseFile: string): Promise<ReplicaVersion[
   const versions: ReplicaVersion[] = [];
   for await (const { key, value } of readNewestFirst(databaseFile, (candidate) => unreadKeys.has(candidate))) {
     if (value !== null) {
-      const row = ReplicaRowSchema.parse(JSON.parse(Buffer.from(value).toString('utf8')));
-      versions.push({ name: row.name, version: row.quorateVersion });
+      const record = ReplicaRecordSchema.parse(JSON.parse(Buffer.from(value).toString('utf8')));
+      versions.push({ name: record.name, version: record.quorateVersion });
     }
     unreadKeys.delete(key);
     if (unreadKeys.size === 0) break;

@@ -1,116 +1,134 @@
-/** Restores a snapshot into this host as its configuration describes it: proven first, then put in place. */
+/**
+ * Restores a cluster backup on this host as a new single-replica cluster, for `quorated restore` and the
+ * `etcd.restore_from` setting. The snapshot is verified before it is installed.
+ */
 
 import { basename } from 'node:path';
-import { snapshotTimeOf } from '@quorate/core/backup/snapshot-name';
+import { parseSnapshotTime } from '@quorate/core/backup/snapshot-name';
 import { isVerified, type Verification } from '@quorate/core/backup/verification';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { RecoveryKitContent } from '@quorate/core/recovery/kit';
-import { highest } from '@quorate/core/restore/revision-bump';
+import { maxRevision } from '@quorate/core/restore/revision-bump';
 import { formatTime } from '@quorate/core/text/format';
-import { readForm } from '@quorate/etcd/snapshot-codec';
+import { readSnapshotFormat } from '@quorate/etcd/snapshot-codec';
 import { findEtcdutl } from '@quorate/host/executable';
 import { systemClock } from '@quorate/kit/clock';
-import { idsOf, parseClusterKey, readClusterKey, type StoredClusterKey } from '@quorate/pki/cluster-key';
+import { listKeyIds, parseClusterKey, readClusterKey, type StoredClusterKey } from '@quorate/pki/cluster-key';
 import { checkKit } from '@quorate/pki/recovery-kit';
-import { snapshotsHere } from '../modules/backup/snapshots/here';
-import { readManifestBeside } from '../modules/backup/snapshots/snapshot-dir';
+import { createSnapshotAccess } from '../modules/backup/snapshots/context';
+import { readManifestFile } from '../modules/backup/snapshots/snapshot-dir';
 import { type CheckResult, verifySnapshot } from '../modules/backup/snapshots/verify-snapshot';
 import {
-  type FreshRestore,
+  checkRestoreTarget,
   type FreshRestoreDeps,
+  type FreshRestoreOptions,
+  type FreshRestoreResult,
   finishRestore,
   hasData,
-  type Restored,
-  type RestorePlaces,
-  requireRoom,
+  type RestorePaths,
   restoreFresh,
 } from '../modules/cluster/supervisor/fresh-restore';
 import { readIdentity, writeIdentity } from '../modules/cluster/supervisor/identity';
-import { otherKit } from '../modules/cluster/supervisor/kit-keys';
+import { kitMismatchError } from '../modules/cluster/supervisor/kit-keys';
 import { type Host, toInstallPaths } from './host';
-import { formProblemOf } from './records';
-import { reachedHere } from './recover-host';
+import { validateRecord } from './records';
+import { readReachedRevision } from './recover-host';
 import type { RunOptions } from './run-options';
 
+/** The options for restoring a snapshot file on this host. */
 export type RestoreOptions = Pick<RunOptions, 'config' | 'paths' | 'searchPath' | 'logger' | 'failpoint'> & {
   readonly host: Pick<Host, 'binary' | 'urls'>;
   readonly file: string;
-  /** Old data are set aside; without it they are in the way. */
+  /** If true, existing data is set aside. If false, existing data makes the restore fail. */
   readonly force: boolean;
-  /** What a recovery kit holds, and when it was made: its CA and cluster key are taken in place of those on disk. */
+  /** A recovery kit's content and creation time. Its CA and cluster key replace those on disk. */
   readonly kit: (RecoveryKitContent & { readonly createdAt: string }) | null;
-  /** Go on without what only a cluster key opens that is not at hand. */
-  readonly dropsSealed?: boolean;
-  /** Who said that this cluster takes the place of the one that the snapshot is from; null: it is held as a copy until somebody does. */
-  readonly takesOverBy: string | null;
-  /** What is known beyond the snapshot: the highest generation and revision of its cluster, and the changes that followed it. */
-  readonly later?: Pick<FreshRestore, 'generation' | 'reached' | 'replay'>;
+  /** If true, the restore discards encrypted records whose cluster key is not available. */
+  readonly dropsEncrypted?: boolean;
+  /**
+   * The user who confirmed that this cluster replaces the original one. If null, the restored cluster is suspended
+   * until an administrator confirms that.
+   */
+  readonly takeoverConfirmedBy: string | null;
+  /**
+   * What is known about the time after the snapshot: the highest generation and revision that the original cluster
+   * reached, and a function that replays the later changes.
+   */
+  readonly afterSnapshot?: Pick<FreshRestoreOptions, 'generation' | 'reached' | 'replay'>;
   readonly report: (line: string) => void;
   readonly onCheck?: (result: CheckResult) => void;
 };
 
-export const restorePlaces = (paths: RunOptions['paths']): RestorePlaces => {
-  const { caCertFile, caKeyFile, ...places } = toInstallPaths(paths);
-  return { ...places, caFiles: { certFile: caCertFile, keyFile: caKeyFile } };
+/** Returns the paths that a restore writes to. */
+export const toRestorePaths = (paths: RunOptions['paths']): RestorePaths => {
+  const { caCertFile, caKeyFile, ...restorePaths } = toInstallPaths(paths);
+  return { ...restorePaths, caFiles: { certFile: caCertFile, keyFile: caKeyFile } };
 };
 
-/** Under the lock of the data directory. Throws SNAPSHOT_CORRUPT for a snapshot that fails a check, and what `restoreFresh` throws. */
-export const restoreHere = async (options: RestoreOptions, signal: AbortSignal): Promise<Restored> => {
+/**
+ * Verifies a snapshot file and restores it on this host. The caller must hold the data directory's lock.
+ *
+ * @throws AppError `SNAPSHOT_CORRUPT` if the snapshot fails a check, and any error of `restoreFresh`.
+ */
+export const restoreOnHost = async (options: RestoreOptions, signal: AbortSignal): Promise<FreshRestoreResult> => {
   const { config, host, file, kit, paths } = options;
   if (kit !== null) checkKit(kit);
   const tools = { etcd: host.binary, etcdutl: await findEtcdutl(host.binary, options.searchPath) };
   const deps: FreshRestoreDeps = {
-    places: restorePlaces(paths),
+    paths: toRestorePaths(paths),
     tools,
     path: options.searchPath,
-    stored: snapshotsHere({ ...options, binary: host.binary }, keyOf(kit)),
+    stored: createSnapshotAccess({ ...options, binary: host.binary }, parseKitKey(kit)),
     clock: systemClock,
     logger: options.logger,
     failpoint: options.failpoint,
     report: options.report,
   };
-  const beside = await readManifestBeside(file);
-  const takenAtMs = beside.kind === 'found' ? beside.manifest.takenAtMs : snapshotTimeOf(basename(file));
+  const manifestFile = await readManifestFile(file);
+  const takenAtMs = manifestFile.kind === 'found' ? manifestFile.manifest.takenAtMs : parseSnapshotTime(basename(file));
   const takenAt = takenAtMs === null ? null : new Date(takenAtMs).toISOString();
-  const wanted = {
-    ...options.later,
+  const restoreOptions = {
+    ...options.afterSnapshot,
     file,
     name: config.etcd.name,
     peerUrl: host.urls.peer,
     clusterToken: config.etcd.cluster_token,
     generation: Math.max(
-      beside.kind === 'found' ? (beside.manifest.cluster?.generation ?? 0) : 0,
+      manifestFile.kind === 'found' ? (manifestFile.manifest.cluster?.generation ?? 0) : 0,
       kit?.generation ?? 0,
-      options.later?.generation ?? 0,
+      options.afterSnapshot?.generation ?? 0,
     ),
     replacesData: options.force,
     keys: kit,
-    dropsSealed: options.dropsSealed === true,
+    dropsEncrypted: options.dropsEncrypted === true,
     takenAt,
-    takesOverBy: options.takesOverBy,
+    takeoverConfirmedBy: options.takeoverConfirmedBy,
   };
-  tellClusterToken(options);
-  // Before anything is read that takes long.
+  warnIfClusterTokenDiffers(options);
+  // Run the quick checks before the verification, which reads the whole snapshot.
   await finishRestore(deps);
-  await requireRoom(deps.places, wanted);
-  await requireKeyOf(options, takenAt);
-  const verification = await prove(options, signal);
-  requireProven(verification, file);
-  const reached = highest([options.later?.reached ?? 0n, await reachedHere(options.paths.dataDir)]);
-  return restoreFresh(deps, { ...wanted, reached, revision: verification.found?.revision ?? null }, signal);
+  await checkRestoreTarget(deps.paths, restoreOptions);
+  await requireSnapshotKey(options, takenAt);
+  const verification = await verifyBeforeRestore(options, signal);
+  requireVerified(verification, file);
+  const reached = maxRevision([options.afterSnapshot?.reached ?? 0n, await readReachedRevision(options.paths.dataDir)]);
+  return restoreFresh(deps, { ...restoreOptions, reached, revision: verification.found?.revision ?? null }, signal);
 };
 
-/** Ends a restore that was decided and interrupted; on a host without data, restores the snapshot that the configuration names. */
+/**
+ * Finishes a restore that was interrupted after its commit point. Then, if this host has no data, restores the snapshot
+ * that `etcd.restore_from` names.
+ */
 export const restoreAtBoot = async (
-  options: Omit<RestoreOptions, 'file' | 'force' | 'kit' | 'takesOverBy'>,
+  options: Omit<RestoreOptions, 'file' | 'force' | 'kit' | 'takeoverConfirmedBy'>,
   signal: AbortSignal,
 ): Promise<void> => {
-  const places = restorePlaces(options.paths);
-  await finishRestore({ places, failpoint: options.failpoint, report: options.report });
+  const restorePaths = toRestorePaths(options.paths);
+  await finishRestore({ paths: restorePaths, failpoint: options.failpoint, report: options.report });
   const file = options.config.etcd.restore_from;
-  if (file === undefined || (await hasData(places))) return;
-  const { generation, revision } = await restoreHere(
-    { ...options, file, force: false, kit: null, takesOverBy: null },
+  if (file === undefined || (await hasData(restorePaths))) return;
+  const { generation, revision } = await restoreOnHost(
+    { ...options, file, force: false, kit: null, takeoverConfirmedBy: null },
     signal,
   );
   options.report(
@@ -118,49 +136,53 @@ export const restoreAtBoot = async (
   );
 };
 
-/** An encrypted file that no key at hand opens is whole: the key is what lacks. Throws CLUSTER_KEY_MISSING, CLUSTER_KEY_DIVERGED. */
-const requireKeyOf = async ({ file, kit, paths }: RestoreOptions, takenAt: string | null): Promise<void> => {
-  const form = await readForm(file);
-  if (form.kind !== 'sealed') return;
-  const needs = form.header.keyId;
-  const held = [keyOf(kit), await readClusterKey(paths.clusterKeyFile)].filter((key) => key !== null);
-  if (held.some((key) => idsOf(key).includes(needs))) return;
-  const [first] = held;
-  if (kit !== null && first !== undefined)
-    throw otherKit('CLUSTER_KEY_DIVERGED', {
+/**
+ * Checks that the key of an encrypted snapshot is available, so that a missing key is not reported as corruption.
+ *
+ * @throws AppError `CLUSTER_KEY_MISSING` or `CLUSTER_KEY_DIVERGED`.
+ */
+const requireSnapshotKey = async ({ file, kit, paths }: RestoreOptions, takenAt: string | null): Promise<void> => {
+  const format = await readSnapshotFormat(file);
+  if (format.kind !== 'sealed') return;
+  const requiredKeyId = format.header.keyId;
+  const availableKeys = [parseKitKey(kit), await readClusterKey(paths.clusterKeyFile)].filter((key) => key !== null);
+  if (availableKeys.some((key) => listKeyIds(key).includes(requiredKeyId))) return;
+  const [firstKey] = availableKeys;
+  if (kit !== null && firstKey !== undefined)
+    throw kitMismatchError('CLUSTER_KEY_DIVERGED', {
       what: 'cluster key',
-      has: first.key.keyId,
-      needs,
+      has: firstKey.key.keyId,
+      needs: requiredKeyId,
       createdAt: kit.createdAt,
       takenAt,
       canDrop: false,
     });
-  const later = takenAt === null ? '' : ` created after ${formatTime(takenAt)}`;
-  throw new AppError(first === undefined ? 'CLUSTER_KEY_MISSING' : 'CLUSTER_KEY_DIVERGED', {
-    message: `the backup is encrypted with cluster key ${needs}, but ${paths.clusterKeyFile} ${first === undefined ? 'does not exist' : `contains a different key (${first.key.keyId})`}`,
-    hint: `Use --kit FILE with a recovery kit${later}, or copy cluster.key from any voter of the original cluster to that path.`,
-    data: { needs },
+  const createdAfter = takenAt === null ? '' : ` created after ${formatTime(takenAt)}`;
+  throw new AppError(firstKey === undefined ? 'CLUSTER_KEY_MISSING' : 'CLUSTER_KEY_DIVERGED', {
+    message: `the backup is encrypted with cluster key ${requiredKeyId}, but ${paths.clusterKeyFile} ${firstKey === undefined ? 'does not exist' : `contains a different key (${firstKey.key.keyId})`}`,
+    hint: `Use --kit FILE with a recovery kit${createdAfter}, or copy cluster.key from any voter of the original cluster to that path.`,
+    data: { needs: requiredKeyId },
   });
 };
 
-/** Replicas compare it when they join: better known now. */
-const tellClusterToken = ({ config, kit, report }: RestoreOptions): void => {
+/** Warns if this host's etcd cluster token differs from the original cluster's, because a join compares the tokens. */
+const warnIfClusterTokenDiffers = ({ config, kit, report }: RestoreOptions): void => {
   if (kit === null || kit.clusterToken === config.etcd.cluster_token) return;
   report(
     `note: the original cluster used etcd.cluster_token ${kit.clusterToken}, but this host uses ${config.etcd.cluster_token}; every host that joins must use the same value as this host`,
   );
 };
 
-/** Which key a recovery kit brings: it is not on disk yet. */
-const keyOf = (kit: RestoreOptions['kit']): StoredClusterKey | null =>
+/** Returns the cluster key from a recovery kit. That key is not on disk yet. */
+const parseKitKey = (kit: RestoreOptions['kit']): StoredClusterKey | null =>
   kit === null ? null : parseClusterKey(kit.clusterKey, 'the recovery kit');
 
-const prove = async (options: RestoreOptions, signal: AbortSignal): Promise<Verification> => {
-  const brought = keyOf(options.kit);
-  const { keys, openWhole: open } = snapshotsHere({ ...options, binary: options.host.binary }, brought);
-  const clusterKey = brought ?? (await readClusterKey(options.paths.clusterKeyFile));
+const verifyBeforeRestore = async (options: RestoreOptions, signal: AbortSignal): Promise<Verification> => {
+  const kitKey = parseKitKey(options.kit);
+  const { keys, openVerified: open } = createSnapshotAccess({ ...options, binary: options.host.binary }, kitKey);
+  const clusterKey = kitKey ?? (await readClusterKey(options.paths.clusterKeyFile));
   const deps = {
-    formProblemOf,
+    validateRecord,
     open,
     keys,
     clock: systemClock,
@@ -174,7 +196,7 @@ const prove = async (options: RestoreOptions, signal: AbortSignal): Promise<Veri
   });
 };
 
-const requireProven = (verification: Verification, file: string): void => {
+const requireVerified = (verification: Verification, file: string): void => {
   if (isVerified(verification)) return;
   const failed = verification.checks.find(({ outcome }) => outcome === 'failed');
   throw new AppError('SNAPSHOT_CORRUPT', {
@@ -183,7 +205,7 @@ const requireProven = (verification: Verification, file: string): void => {
   });
 };
 
-/** A restore has put data of another generation in place. */
+/** Updates the identity file after a restore has installed data of another generation. */
 export const setGeneration = async (
   dataDir: string,
   [generation, generationSinceMs]: [number, number | null],

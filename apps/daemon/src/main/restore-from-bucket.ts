@@ -1,24 +1,34 @@
-/** Makes this host a cluster of one out of a recovery kit and an object store: the newest snapshot there that is good, and the continuous copy behind it. */
+/**
+ * Implements `quorated restore --from-bucket`. It creates a single-replica cluster from a recovery kit, the newest
+ * valid snapshot in an object store, and the continuous backup that follows the snapshot.
+ */
 
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { changesFolderOf, parseSegmentName } from '@quorate/core/backup/continuous';
+import { getSegmentFolder, parseSegmentName } from '@quorate/core/backup/continuous';
 import type { Manifest } from '@quorate/core/backup/manifest';
-import { folderIn } from '@quorate/core/backup/off-site-place';
-import { manifestNameOf } from '@quorate/core/backup/snapshot-name';
+import { getLineageFolder } from '@quorate/core/backup/off-site-location';
+import { manifestFileName } from '@quorate/core/backup/snapshot-name';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import { highest } from '@quorate/core/restore/revision-bump';
+import { maxRevision } from '@quorate/core/restore/revision-bump';
 import type { ObjectStore } from '@quorate/host/object-store';
 import { parseClusterKey } from '@quorate/pki/cluster-key';
-import { openStore } from '../modules/backup/snapshots/follow-ups';
-import { listLyingSnapshots, type Replayed, replaySegments } from '../modules/backup/snapshots/segments';
-import { type FreshRestore, type Restored, requireRoom } from '../modules/cluster/supervisor/fresh-restore';
-import { type RestoreOptions, restoreHere, restorePlaces } from './restore-fresh';
+import { connectToBucket } from '../modules/backup/snapshots/follow-ups';
+import { listBucketSnapshots, type ReplayResult, replaySegments } from '../modules/backup/snapshots/segments';
+import {
+  checkRestoreTarget,
+  type FreshRestoreOptions,
+  type FreshRestoreResult,
+} from '../modules/cluster/supervisor/fresh-restore';
+import { type RestoreOptions, restoreOnHost, toRestorePaths } from './restore-fresh';
 import type { RunOptions } from './run-options';
 
-type Options = Omit<RestoreOptions, 'file' | 'later'> &
-  Pick<RunOptions, 'proxySettings'> & { /** Of a snapshot there; null: the newest. */ readonly name: string | null };
-export type RestoredFromBucket = Restored & { readonly snapshot: string; readonly changes: Replayed };
+type Options = Omit<RestoreOptions, 'file' | 'afterSnapshot'> &
+  Pick<RunOptions, 'proxySettings'> & {
+    /** The name of the snapshot to restore, or null for the newest one. */ readonly name: string | null;
+  };
+/** The result of the restore, with the snapshot's name and the changes that were replayed. */
+export type RestoredFromBucket = FreshRestoreResult & { readonly snapshot: string; readonly changes: ReplayResult };
 type Candidate = {
   readonly folder: string;
   readonly name: string;
@@ -26,7 +36,14 @@ type Candidate = {
   readonly generation: number;
 };
 
-/** Under the lock of the data directory. Only reads there. Throws INVALID_INPUT, NOT_FOUND, what the object store refuses, and what `restoreHere` throws. */
+/**
+ * Downloads and restores a snapshot, and replays the continuous backup. If a snapshot is corrupt, the next older one is
+ * tried. The caller must hold the data directory's lock. The object store is only read.
+ *
+ * @throws AppError `INVALID_INPUT` if the recovery kit or the object store settings are missing.
+ * @throws AppError `NOT_FOUND` if the bucket has no matching snapshot, and any error of the object store or
+ *   `restoreOnHost`.
+ */
 export const restoreFromBucket = async (options: Options, signal: AbortSignal): Promise<RestoredFromBucket> => {
   const { kit, paths, report } = options;
   const { s3 } = options.config.workers.backup;
@@ -35,55 +52,60 @@ export const restoreFromBucket = async (options: Options, signal: AbortSignal): 
       message: `--from-bucket requires ${kit === null ? 'the recovery kit of the cluster' : 'the object store settings'}`,
       hint: 'Pass --kit FILE, and use --set workers.backup.s3.KEY=… to set endpoint, bucket, access_key_id, secret_access_key_path and, if used, prefix.',
     });
-  await requireRoom(restorePlaces(paths), { replacesData: options.force, keys: kit });
+  await checkRestoreTarget(toRestorePaths(paths), { replacesData: options.force, keys: kit });
   const { key } = parseClusterKey(kit.clusterKey, 'the recovery kit');
-  const root = folderIn(s3, { clusterId: kit.clusterId, lineage: '' });
+  const root = getLineageFolder(s3, { clusterId: kit.clusterId, lineage: '' });
   const scratch = join(paths.dataDir, 'from-bucket');
-  const objects = await openStore({ clusterKey: () => key, proxySettings: options.proxySettings }, s3);
+  const objects = await connectToBucket({ clusterKey: () => key, proxySettings: options.proxySettings }, s3);
   try {
-    const { candidates, ...known } = await lookInto(objects, root, signal);
+    const { candidates, ...highest } = await scanBucket(objects, root, signal);
     let failure: unknown = new AppError('NOT_FOUND', {
       message: `no backup ${options.name === null ? '' : `named ${options.name} `}was found under ${root} in bucket ${s3.bucket}`,
       hint: 'Check that the bucket and prefix match the backup policy, and that the recovery kit belongs to that cluster.',
     });
-    if (options.name === null) requireOneLatest(candidates);
-    const tries = candidates
+    if (options.name === null) requireUnambiguousLatest(candidates);
+    const attempts = candidates
       .filter(({ name }) => (options.name ?? name) === name)
-      .map((one) => ({ ...one, keepsKeys: false }));
-    for (let one = tries.shift(); one !== undefined; one = tries.shift()) {
-      const { folder, generation, keepsKeys } = one;
-      let changes: Replayed = { segments: 0, upToRevision: '0', completeAt: null, stopped: null };
-      const replay: FreshRestore['replay'] = async (onto, at) => {
+      .map((candidate) => ({ ...candidate, keepsKeys: false }));
+    for (let candidate = attempts.shift(); candidate !== undefined; candidate = attempts.shift()) {
+      const { folder, generation, keepsKeys } = candidate;
+      let changes: ReplayResult = { segments: 0, upToRevision: '0', completeAt: null, stopped: null };
+      const replay: FreshRestoreOptions['replay'] = async (target, replaySignal) => {
         report('replaying the continuous backup');
         changes = await replaySegments(
-          { objects, key, folder: changesFolderOf(folder, root), generation, keepsKeys },
-          onto,
-          at,
+          { objects, key, folder: getSegmentFolder(folder, root), generation, keepsKeys },
+          target,
+          replaySignal,
         );
       };
       try {
-        report(`downloading ${one.folder}${one.name}`);
-        const restored = await restoreHere(
-          { ...options, file: await fetchSnapshot(objects, { ...one, scratch }, signal), later: { ...known, replay } },
+        report(`downloading ${candidate.folder}${candidate.name}`);
+        const restored = await restoreOnHost(
+          {
+            ...options,
+            file: await downloadSnapshot(objects, { ...candidate, scratch }, signal),
+            afterSnapshot: { ...highest, replay },
+          },
           signal,
         );
-        const later =
-          one.generation < known.generation
-            ? `the cluster reached generation ${known.generation}, but this backup is from generation ${one.generation}`
+        const generationWarning =
+          candidate.generation < highest.generation
+            ? `the cluster reached generation ${highest.generation}, but this backup is from generation ${candidate.generation}`
             : null;
-        const completeAt = changes.completeAt ?? new Date(one.manifest.takenAtMs).toISOString();
+        const completeAt = changes.completeAt ?? new Date(candidate.manifest.takenAtMs).toISOString();
         return {
           ...restored,
-          snapshot: one.name,
-          changes: { ...changes, completeAt, stopped: changes.stopped ?? later },
+          snapshot: candidate.name,
+          changes: { ...changes, completeAt, stopped: changes.stopped ?? generationWarning },
         };
       } catch (error) {
-        if (isOfOtherKeys(error) && changes.segments > 0 && !keepsKeys) {
-          tries.unshift({ ...one, keepsKeys: true });
+        if (isKeyMismatch(error) && changes.segments > 0 && !keepsKeys) {
+          // The replay included a key rotation that is newer than the kit. Retry, and stop before the rotation.
+          attempts.unshift({ ...candidate, keepsKeys: true });
           continue;
         }
         if (!isAppError(error, 'SNAPSHOT_CORRUPT')) throw error;
-        report(`cannot use ${one.name}: ${error.message}`);
+        report(`cannot use ${candidate.name}: ${error.message}`);
         failure = error;
       }
     }
@@ -94,51 +116,61 @@ export const restoreFromBucket = async (options: Options, signal: AbortSignal): 
   }
 };
 
-const isOfOtherKeys = (error: unknown): boolean =>
+const isKeyMismatch = (error: unknown): boolean =>
   isAppError(error, 'CA_DIVERGED') || isAppError(error, 'CLUSTER_KEY_DIVERGED');
 
-/** Generations put the states of one lineage in order, and no two lineages: a rehearsal, or one that was lost long ago, may have the higher one. */
-export const requireOneLatest = (
+/**
+ * Checks that the most recent snapshot also has the highest generation. Generations order the states of one lineage,
+ * but not of different lineages. A test restore or a long-lost cluster may have the higher generation.
+ *
+ * @param candidates - The snapshots, highest generation first.
+ * @throws AppError `CONFLICT` if the choice is ambiguous.
+ */
+export const requireUnambiguousLatest = (
   candidates: readonly (Pick<Candidate, 'name' | 'generation'> & { readonly manifest: Pick<Manifest, 'takenAtMs'> })[],
 ): void => {
-  const [furthest] = candidates;
-  const [newest] = candidates.toSorted((one, other) => other.manifest.takenAtMs - one.manifest.takenAtMs);
-  if (furthest === undefined || newest === undefined || newest.generation === furthest.generation) return;
+  const [highestGeneration] = candidates;
+  const [newest] = candidates.toSorted((a, b) => b.manifest.takenAtMs - a.manifest.takenAtMs);
+  if (highestGeneration === undefined || newest === undefined || newest.generation === highestGeneration.generation)
+    return;
   throw new AppError('CONFLICT', {
-    message: `cannot determine which backup to restore: ${newest.name} (generation ${newest.generation}) is the latest, but the older ${furthest.name} has a higher generation (${furthest.generation})`,
+    message: `cannot determine which backup to restore: ${newest.name} (generation ${newest.generation}) is the latest, but the older ${highestGeneration.name} has a higher generation (${highestGeneration.generation})`,
     hint: 'Choose a backup with --from.',
   });
 };
 
-/** Snapshots of all lineages, the latest state first; and how far the cluster has come, by all that lies there. */
-const lookInto = async (objects: ObjectStore, root: string, signal: AbortSignal) => {
-  const candidates = (await listLyingSnapshots(objects, root, signal))
-    .flatMap(({ manifest, ...one }): Candidate[] =>
-      manifest?.cluster ? [{ ...one, manifest, generation: manifest.cluster.generation }] : [],
+/**
+ * Lists the snapshots of all lineages, by descending generation and then newest first. Also returns the highest
+ * generation and revision of any snapshot or segment in the bucket.
+ */
+const scanBucket = async (objects: ObjectStore, root: string, signal: AbortSignal) => {
+  const candidates = (await listBucketSnapshots(objects, root, signal))
+    .flatMap(({ manifest, ...snapshot }): Candidate[] =>
+      manifest?.cluster ? [{ ...snapshot, manifest, generation: manifest.cluster.generation }] : [],
     )
-    .sort((one, other) => other.generation - one.generation || other.manifest.takenAtMs - one.manifest.takenAtMs);
-  const segments = (await objects.list(changesFolderOf(root, root), signal)).flatMap(
+    .sort((a, b) => b.generation - a.generation || b.manifest.takenAtMs - a.manifest.takenAtMs);
+  const segments = (await objects.list(getSegmentFolder(root, root), signal)).flatMap(
     ({ key }) => parseSegmentName(basename(key)) ?? [],
   );
   return {
     candidates,
-    generation: [...candidates, ...segments].reduce((most, { generation }) => Math.max(most, generation), 0),
-    reached: highest([
+    generation: [...candidates, ...segments].reduce((max, { generation }) => Math.max(max, generation), 0),
+    reached: maxRevision([
       ...candidates.map(({ manifest }) => BigInt(manifest.revision ?? 0)),
       ...segments.map(({ last }) => last),
     ]),
   };
 };
 
-/** With its manifest beside it. Resolves to where it lies. */
-const fetchSnapshot = async (
+/** Downloads a snapshot and its manifest to the scratch directory. Resolves to the snapshot's path. */
+const downloadSnapshot = async (
   objects: ObjectStore,
   { folder, name, scratch }: Candidate & { readonly scratch: string },
   signal: AbortSignal,
 ): Promise<string> => {
   await rm(scratch, { recursive: true, force: true });
   await mkdir(scratch, { mode: 0o700 });
-  for (const one of [name, manifestNameOf(name)])
-    await writeFile(join(scratch, one), objects.get(folder + one, signal), { mode: 0o600 });
+  for (const fileName of [name, manifestFileName(name)])
+    await writeFile(join(scratch, fileName), objects.get(folder + fileName, signal), { mode: 0o600 });
   return join(scratch, name);
 };

@@ -1,6 +1,10 @@
+// The inputs of `runReplica`. `quorated serve` builds them for the daemon, and tests build them for in-process
+// replicas.
+
 import type { Config } from '@quorate/core/config/schema';
 import type { AppError } from '@quorate/core/errors/app-error';
-import type { OwnProgram } from '@quorate/host/own-program';
+import type { RunningRelease } from '@quorate/host/running-release';
+import type { Closer } from '@quorate/kit/closer';
 import type { Failpoint } from '@quorate/kit/failpoint';
 import type { LogTail } from '@quorate/kit/log-tail';
 import type { Logger } from '@quorate/kit/logger';
@@ -8,47 +12,65 @@ import type { ProxySettings } from '@quorate/kit/proxy-settings';
 import type { ConfigOrigin } from '../config/config-problem';
 import type { ReplicaPaths } from '../config/paths';
 import type { PasswordHasher } from '../modules/access/users/password-hash';
-import type { Stage } from '../modules/cluster/supervisor/run-log';
+import type { RunLog, Stage } from '../modules/cluster/supervisor/run-log';
+import type { ServiceContext } from '../platform/context';
 
-/** `publicUrl`: where this replica's page is; null when that cannot be told. */
+/**
+ * The setup secret and the file that contains it. `publicUrl` is this replica's dashboard URL, or null if it is
+ * unknown.
+ */
 export type SetupNotice = { readonly secret: string; readonly file: string; readonly publicUrl: string | null };
 
-/** Everything a run of a replica is given from outside. */
+/** The configuration and external dependencies of one run of a replica. */
 export type RunOptions = {
   readonly config: Config;
   readonly paths: ReplicaPaths;
   readonly logger: Logger;
-  /** The end of what was logged; absent: it is not kept. */
+  /** The most recent log lines. If absent, they are not kept. */
   readonly logTail?: LogTail;
-  /** The file the configuration was read from; null: there is none. */
+  /** The file that the configuration was read from, or null if there is none. */
   readonly configFile: string | null;
-  /** Where each key that somebody has set was set. Absent: nobody knows. */
+  /** The source of each explicitly set configuration key, if known. */
   readonly configSources?: Readonly<Record<string, ConfigOrigin>>;
-  /** PATH, for etcd and setpriv. */
+  /** The value of PATH that is used to find etcd and setpriv. */
   readonly searchPath: string;
-  /** From HTTP_PROXY, HTTPS_PROXY and NO_PROXY. */
+  /** The settings from HTTP_PROXY, HTTPS_PROXY and NO_PROXY. */
   readonly proxySettings: ProxySettings;
-  /** Exported dashboard; null when there is none. */
+  /** The directory with the dashboard's static files, or null if there is none. */
   readonly dashboardDir: string | null;
-  /** Where the program of this process lies: what other hosts are given to install. */
+  /** The directory of the running release. Other hosts download their installation from it. */
   readonly programDir: string;
   readonly failpoint: Failpoint;
-  /** The program of this process. */
-  readonly program: OwnProgram;
-  /** Told when a join failed and this host goes on with the data it had before. */
+  /** The release that this process runs. */
+  readonly program: RunningRelease;
+  /** Called when a join has failed and this host continues with its previous data. */
   readonly onJoinFailed: (error: AppError) => Promise<void>;
-  /** True while a join runs that was asked of this host over its API: nobody here repeats a command, so what fails before it began is over. */
+  /**
+   * True during a join that was requested through this host's API. No local user can repeat the command, so a failure
+   * is final even if it occurs before the join has begun.
+   */
   readonly isPushed?: boolean;
-  /** Hears each step of a start. */
+  /** Called for each startup step. */
   readonly onStep?: (stage: Stage, line: string) => void;
-  /** Told once per start while set-up is still to be done and its secret lies on this host: for a terminal, never for a log. */
+  /**
+   * Called once per start while the initial setup is pending and its secret is stored on this host. Print the secret
+   * only to a terminal, and never log it.
+   */
   readonly onSetupSecret?: (notice: SetupNotice) => void;
-  /** Life of an access token, milliseconds; default ten minutes. Tests let it run out sooner. */
+  /** The lifetime of an access token. The default is ten minutes, and tests use less. */
   readonly accessTokenMs?: number;
-  /** Default: one that takes a quarter of a second of a processor for each password. Tests do not. */
+  /** The password hasher. The default takes about 250 ms of CPU time per password, and tests use a cheaper one. */
   readonly hasher?: PasswordHasher;
-  /** For so long there must have been no quorum before this replica may go on alone; default 20 s. Tests wait less. */
+  /**
+   * How long quorum must have been lost before a quorum recovery is allowed. The default is 20 s, and tests use less.
+   */
   readonly quorumLostMs?: number;
-  /** Aborts when this run shall end politely. */
+  /** Aborts to stop the run gracefully. */
   readonly stop: AbortSignal;
 };
+
+/** The lifecycle of one run: its cleanup steps, startup log, abort signal and restart function. */
+export type RunContext = { readonly closer: Closer; readonly runLog: RunLog; readonly signal: AbortSignal } & Pick<
+  ServiceContext,
+  'beforeStop' | 'restart'
+>;

@@ -1,179 +1,196 @@
 /**
- * One run of a replica, from its lock to its last closed listener. The only place that wires the rooms together.
+ * Runs a replica once, from locking the data directory to closing the last listener.
  *
- * Start registers its undo before the next step; stop is the reverse, network edge first. Order matters: the admin socket first (a start
- * that hangs can be watched), the listeners before etcd is waited for (a replica without quorum still tells why), etcd before everything that writes.
+ * Each startup step registers its cleanup before the next step runs. Shutdown runs the cleanups in reverse order,
+ * starting with the network listeners. The startup order matters:
+ *
+ * 1. The admin socket opens first, so that a start that hangs can be observed.
+ * 2. The listeners open before the wait for etcd, so that a replica without quorum can report the reason.
+ * 3. etcd is ready before anything writes to it.
  */
 
 import { setMaxListeners } from 'node:events';
 import { join } from 'node:path';
-import { endings } from '@quorate/core/endings/endings';
 import { AppError, errorChain, toAppError } from '@quorate/core/errors/app-error';
+import { exitReasons } from '@quorate/core/exit-reasons/exit-reasons';
 import type { EtcdFlags } from '@quorate/etcd/api';
 import { reapOrphan } from '@quorate/etcd/orphan';
 import { createLatch, untilAborted } from '@quorate/kit/abort';
 import { systemClock } from '@quorate/kit/clock';
-import { type Closer, createCloser } from '@quorate/kit/closer';
-import { openDataDir } from '@quorate/kit/data-dir';
+import { createCloser } from '@quorate/kit/closer';
+import { ensureDataDir } from '@quorate/kit/data-dir';
 import { acquireLock } from '@quorate/kit/file-lock';
 import { lazy } from '@quorate/kit/lazy';
-import { type AskedJournal, openAskedJournal } from '../modules/backup/recovery/asked';
-import type { Others } from '../modules/backup/recovery/fence';
-import { type Generations, openGenerations } from '../modules/backup/recovery/generations';
-import { refuseUnfinishedRecovery } from '../modules/backup/recovery/recovery-state';
-import { recoveredSince } from '../modules/backup/recovery/service';
+import type { GenerationCheckResult } from '../modules/backup/recovery/fence';
+import { createGenerationMonitor, type GenerationMonitor } from '../modules/backup/recovery/generations';
+import { openRecoveryJournal, type RecoveryJournal } from '../modules/backup/recovery/journal';
+import { assertNoUnfinishedRecovery } from '../modules/backup/recovery/recovery-state';
+import { findRecoveryOfGeneration } from '../modules/backup/recovery/service';
 import type { Journal } from '../modules/backup/restore/journal';
-import { beginWithRestore } from '../modules/backup/restore/service';
-import { isChangingPlaces, restoreUnderWay } from '../modules/backup/restore/under-way';
-import { readBackupMemory } from '../modules/backup/snapshots/policy-here';
-import { openPublicTls } from '../modules/cluster/certificates/public-tls';
-import { describeFence, type Fence, readFence, removeFence } from '../modules/cluster/corruption/fence';
-import { type CachedMember, readMemberCache, writeMemberCache } from '../modules/cluster/health/member-cache';
-import { createFailedJoin, type FailedJoin } from '../modules/cluster/join/failed-join';
-import { type JoinedIdentity, readPendingJoin, runJoin } from '../modules/cluster/join/join-host';
+import { describeRunningRestore, isSwitchingData } from '../modules/backup/restore/journal-status';
+import { openJournalAndResumeRestore } from '../modules/backup/restore/service';
+import { readBackupMemory } from '../modules/backup/snapshots/effective-policy';
+import { loadPublicTls, type PublicTls } from '../modules/cluster/certificates/public-tls';
+import { describeFence, type Fence, readFence } from '../modules/cluster/corruption/fence';
+import { type CachedMember, readMemberCache } from '../modules/cluster/health/member-cache';
+import { createJoinFailureHandler, type JoinFailureHandler } from '../modules/cluster/join/failed-join';
 import { readJoinerState } from '../modules/cluster/join/joiner-state';
-import { holdsWal, observeBoot } from '../modules/cluster/supervisor/boot-facts';
-import { planBoot } from '../modules/cluster/supervisor/boot-plan';
-import type { EtcdKeeper } from '../modules/cluster/supervisor/etcd-keeper';
-import { readIdentity, writeIdentity } from '../modules/cluster/supervisor/identity';
-import { openOlderData } from '../modules/cluster/supervisor/older-data';
-import { type PreparedMember, prepareMember } from '../modules/cluster/supervisor/prepare-member';
-import { createRunLog, type RunLog } from '../modules/cluster/supervisor/run-log';
-import { heedTwin } from '../modules/cluster/suspension/service';
-import { takeBackTrial } from '../modules/cluster/upgrade/etcd-choice';
-import type { Here } from '../platform/context';
-import { isAsClosed, noteClosed } from './data-mark';
-import { refuseAwayVolume } from './data-volume';
-import { arePortsFree, type Edges, openAdminSocket, openListeners } from './edges';
-import { type Host, resolveHost, toInstallPaths, toJoinHost, toJoinRequest } from './host';
-import { localPort } from './local-port';
-import type { openOwnNode } from './own-node';
-import { untilReachable } from './own-place';
-import { withPush } from './pushed-run';
-import { settleRecovery } from './recover-host';
+import { hasWriteAheadLog } from '../modules/cluster/supervisor/boot-facts';
+import type { EtcdSupervisor } from '../modules/cluster/supervisor/etcd-supervisor';
+import { readIdentity } from '../modules/cluster/supervisor/identity';
+import type { PreparedMember } from '../modules/cluster/supervisor/prepare-member';
+import { createRunLog } from '../modules/cluster/supervisor/run-log';
+import { startStaleDataCheck } from '../modules/cluster/supervisor/stale-data';
+import { waitForDuplicateToStop } from '../modules/cluster/suspension/service';
+import { rollBackEtcdTrial } from '../modules/cluster/upgrade/etcd-choice';
+import type { ServiceContext } from '../platform/context';
+import { requireDataVolumeMounted } from './data-volume';
+import { isUnchangedSinceCleanShutdown, recordCleanShutdown } from './etcd-data-stamp';
+import { type Host, resolveHost, toInstallPaths, toJoinRequest } from './host';
+import { arePortsFree, type ListenerHandlers, openAdminSocket, openListeners } from './listeners';
+import type { startLocalAgent } from './local-agent';
+import { createLocalPort } from './local-port';
+import { prepareBoot } from './prepare-boot';
+import { applyPushedJoin } from './pushed-join-options';
+import { resumeRecovery } from './recover-host';
 import { createReplicaContext } from './replica-context';
 import { requireSupportedData } from './require-supported-data';
 import { restoreAtBoot, setGeneration } from './restore-fresh';
-import type { RunOptions } from './run-options';
+import type { RunContext, RunOptions } from './run-options';
+import type { ServeDeps } from './serve-deps';
 import { serveReplica } from './serve-replica';
-import { startKeeper } from './start-keeper';
+import { startSupervisor } from './start-supervisor';
 import { watchFilePermissions } from './watch-permissions';
 
-const HASTY_MS = 20;
-/** Spawning etcd takes less; what holds it up for longer does not keep the listeners closed. */
-const SPAWN_MS = 200;
-/** What takes long is read while etcd reads its own; after so long also where something holds etcd back. */
-const ETCD_FIRST_MS = 2_000;
-/** For what is done before a stop that was asked for begins. */
-const FIRST_MS = 500;
+/** The listeners' shutdown grace period while a restore replaces the data. */
+const RESTORE_GRACE_MS = 20;
+/** The longest time that the listeners wait for etcd to be spawned. Spawning normally takes less. */
+const SPAWN_WAIT_MS = 200;
+/** Slow reads wait until etcd has been spawned, so that they overlap with its startup, but no longer than this. */
+const MAX_READ_DELAY_MS = 2_000;
+/** The time limit for the `beforeStop` steps, which run before a requested shutdown begins. */
+const BEFORE_STOP_TIMEOUT_MS = 500;
 
-/** `renew`: the process is to go on as the program that lies on the disk now. */
-export type RunEnd = 'stopped' | 'restart' | 'renew';
+/**
+ * How a run ended. `restart` starts a new run in this process. `renew` continues with the release that is now on disk.
+ */
+export type RunResult = 'stopped' | 'restart' | 'renew';
 
-/** Runs the replica until it is stopped, asked to restart, or cannot go on (AppError). */
-export const runReplica = async (options: RunOptions): Promise<RunEnd> => {
+/**
+ * Runs the replica until it is stopped or asked to restart.
+ *
+ * @throws AppError if the replica cannot start or cannot continue.
+ */
+export const runReplica = async (options: RunOptions): Promise<RunResult> => {
   const closer = createCloser();
-  const ending = new AbortController();
-  // Everything that waits listens on this one signal: more than Node's default of ten listeners is no leak.
-  setMaxListeners(0, ending.signal);
+  const controller = new AbortController();
+  // Every waiting operation listens on this signal, so more than Node's default of ten listeners is not a leak.
+  setMaxListeners(0, controller.signal);
   const runLog = createRunLog(options.logger, options.onStep);
-  let end: RunEnd = 'stopped';
-  const onStop = () => ending.abort(new AppError('STOPPING', { message: 'this replica is shutting down' }));
-  const first: (() => Promise<void>)[] = [];
-  const onAsked = (): void => {
-    if (first.length > 0)
+  let result: RunResult = 'stopped';
+  const abortRun = () => controller.abort(new AppError('STOPPING', { message: 'this replica is shutting down' }));
+  const beforeStopSteps: (() => Promise<void>)[] = [];
+  const onStopRequested = (): void => {
+    if (beforeStopSteps.length > 0)
       void Promise.race([
-        Promise.allSettled(first.map((step) => step())),
-        systemClock.sleep(FIRST_MS, ending.signal),
-      ]).then(onStop, onStop);
-    else onStop();
+        Promise.allSettled(beforeStopSteps.map((step) => step())),
+        systemClock.sleep(BEFORE_STOP_TIMEOUT_MS, controller.signal),
+      ]).then(abortRun, abortRun);
+    else abortRun();
   };
-  options.stop.addEventListener('abort', onAsked, { once: true });
-  if (options.stop.aborted) onStop();
-  const restart: Here['restart'] = (why, afterMs) => {
-    const begin = () => {
-      end = why === 'version-changed' ? 'renew' : 'restart';
-      options.logger.info({ exitReason: why, trigger: endings[why].when }, 'restarting the replica');
-      onStop();
+  options.stop.addEventListener('abort', onStopRequested, { once: true });
+  if (options.stop.aborted) abortRun();
+  const restart: ServiceContext['restart'] = (reason, afterMs) => {
+    const beginRestart = () => {
+      result = reason === 'version-changed' ? 'renew' : 'restart';
+      options.logger.info({ exitReason: reason, trigger: exitReasons[reason].when }, 'restarting the replica');
+      abortRun();
     };
-    // At once means before the caller goes on: what it throws then is no failure.
-    if (afterMs === undefined) begin();
-    else void systemClock.sleep(afterMs, ending.signal).then(begin, () => undefined);
+    // Without a delay, abort synchronously, so that an error that the caller throws next is not treated as a failure.
+    if (afterMs === undefined) beginRestart();
+    else void systemClock.sleep(afterMs, controller.signal).then(beginRestart, () => undefined);
   };
   try {
     await startAndServe(options, {
       closer,
       runLog,
-      signal: ending.signal,
+      signal: controller.signal,
       restart,
-      beforeStop: (step) => void first.push(step),
+      beforeStop: (step) => void beforeStopSteps.push(step),
     });
-    return end;
+    return result;
   } catch (error) {
-    if (ending.signal.aborted) return end;
+    if (controller.signal.aborted) return result;
     const failure = toAppError(error);
-    if (await takeBackTrial(options.paths.dataDir, failure)) {
+    if (await rollBackEtcdTrial(options.paths.dataDir, failure)) {
       options.logger.warn({ chain: errorChain(failure) }, 'the new etcd version failed to start; rolling back');
       restart('upgrade-rolled-back');
-      return end;
+      return result;
     }
     runLog.fail(failure);
-    // What still waits for this run must not keep the process alive.
-    ending.abort(failure);
+    // Operations that still wait on this run must not keep the process alive.
+    controller.abort(failure);
     throw failure;
   } finally {
-    options.stop.removeEventListener('abort', onAsked);
-    // Also after a failure: what still asks other replicas in the background ends with this run.
-    if (!ending.signal.aborted) onStop();
+    options.stop.removeEventListener('abort', onStopRequested);
+    // Always abort, so that background requests to other replicas stop with this run.
+    if (!controller.signal.aborted) abortRun();
     runLog.setStage(runLog.stage() === 'failed' ? 'failed' : 'stopping');
     for (const failed of await closer.close())
       options.logger.warn({ step: failed.name, chain: errorChain(failed.error) }, 'a shutdown step failed');
   }
 };
 
-type Run = { readonly closer: Closer; readonly runLog: RunLog; readonly signal: AbortSignal } & Pick<
-  Here,
-  'beforeStop' | 'restart'
->;
-
-const startAndServe = async (given: RunOptions, run: Run): Promise<void> => {
-  const { paths } = given;
+/** Locks the data directory, finishes interrupted restores and recoveries, and then starts the replica. */
+const startAndServe = async (baseOptions: RunOptions, run: RunContext): Promise<void> => {
+  const { paths } = baseOptions;
   const { closer, signal } = run;
-  await refuseAwayVolume(given);
-  const permissionProblems = await watchFilePermissions(given, signal);
-  await openDataDir(paths.dataDir);
+  await requireDataVolumeMounted(baseOptions);
+  const permissionProblems = await watchFilePermissions(baseOptions, signal);
+  await ensureDataDir(paths.dataDir);
   const lock = await acquireLock(join(paths.dataDir, 'quorated.lock'));
   closer.push('lock', () => lock.release());
   await requireSupportedData(paths);
-  const asked = await openAskedJournal({ dataDir: paths.dataDir, clock: systemClock, failpoint: given.failpoint });
-  // What a command began is left to it; what was asked of this replica goes on below.
-  if (asked.current()?.outcome !== 'open') await refuseUnfinishedRecovery(paths.dataDir);
-  const edges: Edges = { services: null, replica: null, restore: null, recovery: null, addresses: null };
+  const recoveryJournal = await openRecoveryJournal({
+    dataDir: paths.dataDir,
+    clock: systemClock,
+    failpoint: baseOptions.failpoint,
+  });
+  // A recovery that a command started must be finished by that command. One that was requested through the API is
+  // resumed below.
+  if (recoveryJournal.current()?.outcome !== 'open') await assertNoUnfinishedRecovery(paths.dataDir);
+  const handlers: ListenerHandlers = { services: null, replica: null, restore: null, recovery: null, addresses: null };
   await openAdminSocket(
-    { options: given, edges, closer },
-    { ...localPort(given, run), addresses: () => edges.addresses },
+    { options: baseOptions, handlers, closer },
+    { ...createLocalPort(baseOptions, run), addresses: () => handlers.addresses },
   );
-  const tellNode = given.config.node.enabled ? (await import('./own-node')).openOwnNode(given, run) : null;
-  // An etcd of a killed run holds ports and data: it goes before anything looks at them.
+  const notifyAgent = baseOptions.config.node.enabled
+    ? (await import('./local-agent')).startLocalAgent(baseOptions, run)
+    : null;
+  // An etcd process left by a killed run still holds the ports and the data, so stop it before anything uses them.
   const orphan = await reapOrphan(paths.etcdDataDir);
-  if (orphan.kind === 'ended') given.logger.warn({ etcdPid: orphan.pid }, 'stopped a leftover etcd process');
-  const options = await withPush(given, run.runLog);
+  if (orphan.kind === 'ended') baseOptions.logger.warn({ etcdPid: orphan.pid }, 'stopped a leftover etcd process');
+  const options = await applyPushedJoin(baseOptions, run.runLog);
   const report = run.runLog.step;
-  await settleRecovery(options, asked, { failpoint: options.failpoint, report, signal });
-  const journal = await beginWithRestore({
+  await resumeRecovery(options, recoveryJournal, { failpoint: options.failpoint, report, signal });
+  const journal = await openJournalAndResumeRestore({
     ...options,
     report,
-    setGeneration: (...of) => setGeneration(paths.dataDir, of),
+    setGeneration: (...args) => setGeneration(paths.dataDir, args),
   });
-  const remembered = await readMemberCache(paths.dataDir);
-  const host = await resolveHost(options.config, { paths, searchPath: options.searchPath, peers: remembered }, signal);
-  if (host.timersDoubt !== null)
+  const cachedMembers = await readMemberCache(paths.dataDir);
+  const host = await resolveHost(
+    options.config,
+    { paths, searchPath: options.searchPath, peers: cachedMembers },
+    signal,
+  );
+  if (host.timersWarning !== null)
     options.logger.warn(
-      { reason: host.timersDoubt },
+      { reason: host.timersWarning },
       'the etcd heartbeat interval and election timeout are too short for the measured latency; keeping them unchanged',
     );
   await restoreAtBoot({ ...options, host, report }, signal);
-  const failedJoin = createFailedJoin({
+  const joinFailureHandler = createJoinFailureHandler({
     ...options,
     paths: toInstallPaths(paths),
     request: () =>
@@ -181,241 +198,205 @@ const startAndServe = async (given: RunOptions, run: Run): Promise<void> => {
         ? { urls: [], caFingerprint: '', token: { text: '' } }
         : toJoinRequest(options.config),
     identity: () => readIdentity(paths.dataDir),
-    holdsLog: () => holdsWal(paths.etcdDataDir),
+    hasWriteAheadLog: () => hasWriteAheadLog(paths.etcdDataDir),
     report,
     restart: run.restart,
-    stopEtcd: async () => opened.keeper?.stop('replica-stopping'),
+    stopEtcd: async () => runState.supervisor?.stop('replica-stopping'),
   });
-  const opened: Opened = {
+  const runState: RunState = {
     host,
-    edges,
+    handlers,
     journal,
-    asked,
-    failedJoin,
-    tellNode,
+    recoveryJournal,
+    joinFailureHandler,
+    notifyAgent,
     permissionProblems,
-    keeper: null,
+    supervisor: null,
     fence: null,
     relay: null,
-    defragments: false,
+    defragmentOnStart: false,
   };
   try {
-    await joinAndServe(options, run, opened);
+    await joinAndServe(options, run, runState);
   } catch (error) {
-    if (!signal.aborted) await failedJoin.giveUp(toAppError(error));
+    if (!signal.aborted) await joinFailureHandler.abort(toAppError(error));
     throw error;
   }
 };
 
-/** What is open before this host knows what it is. */
-type Opened = {
+/** The state that exists before the boot plan is known. The mutable fields are set later in the run. */
+type RunState = {
   readonly host: Host;
-  readonly edges: Edges;
+  readonly handlers: ListenerHandlers;
   readonly journal: Journal;
-  readonly asked: AskedJournal;
-  readonly failedJoin: FailedJoin;
-  readonly tellNode: ReturnType<typeof openOwnNode> | null;
+  readonly recoveryJournal: RecoveryJournal;
+  readonly joinFailureHandler: JoinFailureHandler;
+  readonly notifyAgent: ReturnType<typeof startLocalAgent> | null;
   readonly permissionProblems: Awaited<ReturnType<typeof watchFilePermissions>>;
-  keeper: EtcdKeeper | null;
+  supervisor: EtcdSupervisor | null;
+  /** Set if this replica's data was found to differ from the majority's. etcd is then not started. */
   fence: Fence | null;
   relay: EtcdFlags['relay'];
-  defragments: boolean;
+  /** True if etcd must defragment its database at its next start. */
+  defragmentOnStart: boolean;
 };
 
-/** Joins if that is the plan, spawns etcd, and serves. */
-const joinAndServe = async (options: RunOptions, run: Run, opened: Opened): Promise<void> => {
+/** Joins a cluster if the boot plan requires it, spawns etcd, and serves. */
+const joinAndServe = async (options: RunOptions, run: RunContext, runState: RunState): Promise<void> => {
   const { closer, signal } = run;
   const { paths } = options;
-  const { host, edges } = opened;
-  const door = { options, edges, closer, signal };
-  const { prepared, joinedAs, modeIgnored, resumesJoin, isFirstStart } = await prepare(options, run, host);
-  const publicTls = await openPublicTls(options, prepared.pkiDir);
-  const remembered = await readMemberCache(paths.dataDir);
-  let generations: Generations | null = null;
-  const context = createReplicaContext(options, {
-    publicTls,
-    host,
-    prepared,
-    remembered,
-    backupMemory: await readBackupMemory(paths.dataDir),
-    journal: opened.journal,
-    asked: opened.asked,
-    permissionProblems: opened.permissionProblems,
-    ...run,
-    keeperState: () => opened.keeper?.state.get() ?? null,
-    fence: () => opened.fence,
-    lineage: () => ({
-      recovered: recoveredSince(opened.asked, prepared.identity.generation),
-      rivals: generations?.rivals() ?? [],
-    }),
-  });
-  generations = await openGenerations({
-    ...context,
-    remembered,
-    isEtcdRunning: () => opened.keeper?.state.get().phase === 'running',
-    isMember: async () =>
-      (await readJoinerState(paths.dataDir).catch(() => null)) === null && context.corrupt.fence() === null,
-  });
-  const { refuseFenced, untilFenced, describe } = generations;
-  if (joinedAs !== null) context.setMemberId(joinedAs);
+  const { host, handlers } = runState;
+  const listenerDeps = { options, handlers, closer, signal };
+  const { prepared, joinedMemberId, modeIgnored, resumesJoin, isFirstStart } = await prepareBoot(options, run, host);
+  const publicTls = await loadPublicTls(options, prepared.pkiDir);
+  const cachedMembers = await readMemberCache(paths.dataDir);
+  const { context, generations } = await createContext(options, { run, runState, prepared, publicTls, cachedMembers });
+  const { assertNotFenced, untilFenced, describe } = generations;
+  if (joinedMemberId !== null) context.setMemberId(joinedMemberId);
   if (modeIgnored) context.setModeIgnored();
   await context.reloadPki(prepared.ca);
-  const etcdFirst = createLatch<true>();
-  await context.accessRoom.loadCache(() =>
-    Promise.race([etcdFirst.wait(signal), systemClock.sleep(ETCD_FIRST_MS, signal)]),
+  const etcdSpawned = createLatch<true>();
+  await context.access.loadCache(() =>
+    Promise.race([etcdSpawned.wait(signal), systemClock.sleep(MAX_READ_DELAY_MS, signal)]),
   );
-  const olderData = await openOlderData({ ...context, remembered });
+  const staleData = await startStaleDataCheck({ ...context, cachedMembers });
   const listen = lazy(() =>
-    openListeners(door, { publicTls, prepared, context, describeGeneration: describe, known: olderData.known }),
+    openListeners(listenerDeps, {
+      publicTls,
+      prepared,
+      context,
+      describeGeneration: describe,
+      describeMember: staleData.describeMember,
+    }),
   );
-  // A new member takes a while, one that is alone up to an election time-out: the listeners are built meanwhile. Not where a port is taken: such a start must
-  // leave no data of etcd, so that a join can be taken back, and name and addresses may still be changed.
+  // A new member takes a while to start (a single member up to one election timeout), so etcd is spawned first and the
+  // listeners open in the meantime. The exception is when a listener's port is in use. Such a failed start must leave
+  // no etcd data, so that a join can be rolled back and the name and addresses can still be changed.
   const isEtcdFirst = isFirstStart && (await arePortsFree(options.config));
   if (!isEtcdFirst) await listen();
-  opened.tellNode?.({ ...prepared, known: [{ replicaUrl: host.urls.replica }, ...remembered] });
-  // Both ask the others: at once, for whom a replica that is down would cost its time-out twice.
-  let checked: Promise<void> | null = olderData.check(signal);
-  checked.catch(() => undefined);
-  let others: Others | null = await refuseFenced(signal);
-  // Data that a majority disowned are served by nobody; the edges stay, and tell why.
-  opened.fence = await readFence(paths.dataDir);
-  if (opened.fence !== null) run.runLog.step(describeFence(opened.fence));
-  const { keeper, spawned } = startKeeper(options, {
+  runState.notifyAgent?.({ ...prepared, replicas: [{ replicaUrl: host.urls.replica }, ...cachedMembers] });
+  // Both checks contact the other replicas. They run concurrently, so that a replica that is down costs only one
+  // timeout.
+  let staleDataCheck: Promise<void> | null = staleData.check(signal);
+  staleDataCheck.catch(() => undefined);
+  let others: GenerationCheckResult | null = await assertNotFenced(signal);
+  // Data that differs from the majority's is never served. The listeners stay open to report the reason.
+  runState.fence = await readFence(paths.dataDir);
+  if (runState.fence !== null) run.runLog.step(describeFence(runState.fence));
+  const { supervisor, spawned } = startSupervisor(options, {
     ...{ prepared, host, etcd: context.etcd },
-    wait: async () => {
-      if (opened.fence !== null) {
+    beforeStart: async () => {
+      if (runState.fence !== null) {
         await untilAborted(signal);
         throw toAppError(signal.reason);
       }
-      await heedTwin({ ...context, remembered }, signal);
-      await (checked ?? olderData.check(signal));
-      checked = null;
-      const asked = others ?? (await refuseFenced(signal).catch(() => null));
+      await waitForDuplicateToStop({ ...context, cachedMembers }, signal);
+      await (staleDataCheck ?? staleData.check(signal));
+      staleDataCheck = null;
+      const peers = others ?? (await assertNotFenced(signal).catch(() => null));
       others = null;
-      // After a restore all have the same data, and all start at once. Else each of the others would hash its whole database, and take no write meanwhile.
-      const isKnown = restoreUnderWay(opened.journal.current()) !== null || (await isAsClosed(paths));
+      // Skip etcd's initial corruption check if the data is known to be good. After a restore, all members have the
+      // same data and start at the same time. The check makes each other member hash its whole database, and accept no
+      // writes in the meantime.
+      const isDataTrusted =
+        describeRunningRestore(runState.journal.current()) !== null || (await isUnchangedSinceCleanShutdown(paths));
       return {
-        comparesFirst: asked?.areRunning === true && !isKnown,
-        relay: opened.relay ?? null,
-        defragmentsFirst: opened.defragments,
+        initialCorruptCheck: peers?.areRunning === true && !isDataTrusted,
+        relay: runState.relay ?? null,
+        defragmentOnStart: runState.defragmentOnStart,
       };
     },
   });
-  opened.keeper = keeper;
-  void spawned.then(() => etcdFirst.resolve(true));
-  closer.push('etcd', () => stopEtcd(keeper, paths), { deadlineMs: 15_000 });
-  // What runs is finished, and what asks etcd again and again has ended, before etcd goes: whoever waited for it would hear of nothing but its end.
-  closer.push('etcd requests', context.stopAsking);
-  if (isEtcdFirst) await Promise.race([spawned, systemClock.sleep(SPAWN_MS, signal)]);
+  runState.supervisor = supervisor;
+  void spawned.then(() => etcdSpawned.resolve(true));
+  closer.push('etcd', () => stopEtcd(supervisor, paths), { deadlineMs: 15_000 });
+  // Cleanups run in reverse order, so running requests finish and polling stops before etcd does. Otherwise they would
+  // all fail with errors that only say that etcd has stopped.
+  closer.push('etcd requests', context.stopEtcdRequests);
+  if (isEtcdFirst) await Promise.race([spawned, systemClock.sleep(SPAWN_WAIT_MS, signal)]);
   const servers = await listen();
-  // Of data that are replaced nobody has to hear how a change to them ended.
-  const grace = () => (isChangingPlaces(opened.journal.current()) ? { graceMs: HASTY_MS } : {});
-  closer.push('listeners', () => Promise.all(servers.map((server) => server.close(grace()))));
+  // While a restore replaces the data, clients do not need the results of their pending changes to the old data.
+  const getCloseOptions = () => (isSwitchingData(runState.journal.current()) ? { graceMs: RESTORE_GRACE_MS } : {});
+  closer.push('listeners', () => Promise.all(servers.map((server) => server.close(getCloseOptions()))));
   const serving = serveReplica({
     runLog: run.runLog,
     signal,
     host,
     prepared,
     context,
-    keeper,
-    fenceOff: async (fence) => {
-      opened.fence = fence;
-      run.runLog.step(describeFence(fence));
-      await keeper.stop('data-inconsistent');
-    },
-    edges,
-    failedJoin: opened.failedJoin,
+    supervisor,
+    handlers,
+    joinFailureHandler: runState.joinFailureHandler,
     servers,
     resumesJoin,
-    renewEtcd: (why, relay) => {
-      opened.relay = relay ?? opened.relay;
-      opened.defragments = why === 'standby-defragments';
-      keeper.renew(why);
-    },
+    ...createEtcdControls(run, runState, supervisor),
   });
   await Promise.race([serving, untilFenced()]);
 };
 
-const stopEtcd = async (keeper: EtcdKeeper, paths: RunOptions['paths']): Promise<void> => {
-  const child = keeper.process();
-  await keeper.stop('replica-stopping');
-  await noteClosed(paths, await child?.exited);
-};
-
-type Ready = {
+type ContextInputs = {
+  readonly run: RunContext;
+  readonly runState: RunState;
   readonly prepared: PreparedMember;
-  readonly joinedAs: string | null;
-  readonly modeIgnored: boolean;
-  /** An earlier run was admitted already: what became of the join since is the cluster's to say. */
-  readonly resumesJoin: boolean;
-  /** Alone, or as a learner: nobody's start depends on what its listeners say. */
-  readonly isFirstStart: boolean;
+  readonly publicTls: PublicTls;
+  readonly cachedMembers: readonly CachedMember[];
 };
 
-/** Plans the boot, joins if that is the plan, and makes everything ready that etcd needs. */
-const prepare = async (options: RunOptions, run: Run, host: Host): Promise<Ready> => {
-  const { config, paths } = options;
-  const pending = await readPendingJoin(toInstallPaths(paths));
-  const plan = planBoot(
-    await observeBoot({
-      mode: config.etcd.mode,
-      configuredName: config.etcd.name,
-      dataDir: paths.dataDir,
-      etcdDir: paths.etcdDataDir,
-      caCertFile: paths.caCertFile,
-      caKeyFile: paths.caKeyFile,
-      clusterKeyFile: paths.clusterKeyFile,
-      // A join that was only checked binds nobody: without mode join this host starts as it is.
-      pendingJoin: config.etcd.mode === 'join' || pending?.phase !== 'requested' ? pending : null,
-    }),
-  );
-  run.runLog.step(`starting: ${plan.kind}`);
-  const joined = plan.kind === 'join' ? await joinCluster(options, run, host) : null;
-  const prepared = await prepareMember(
-    {
-      dataDir: paths.dataDir,
-      etcdDir: paths.etcdDataDir,
-      caFiles: { certFile: paths.caCertFile, keyFile: paths.caKeyFile },
-      clusterKeyFile: paths.clusterKeyFile,
-      name: config.etcd.name,
-      clusterToken: config.etcd.cluster_token,
-      initialCluster: config.etcd.initial_cluster ?? null,
-      binary: host.binary,
-      etcdVersion: host.etcdVersion,
-      timers: host.timers,
-      quotaBackendBytes: config.etcd.quota_backend_bytes,
-      urls: host.urls,
-      httpSocket: `${paths.adminSocket.replace(/\.sock$/, '')}-etcd.sock`,
-      listedPeerUrl: host.listedPeerUrl,
-    },
-    plan,
-    joined?.initialCluster ?? null,
-  );
-  const state = joined?.state ?? pending;
-  const resumesJoin = pending !== null && pending.phase !== 'requested';
-  // The data that were fenced are set aside by now.
-  if (joined !== null || resumesJoin) await removeFence(paths.dataDir);
-  return {
+/** Creates the replica context and the generation monitor, which depend on each other. */
+const createContext = async (
+  options: RunOptions,
+  { run, runState, prepared, publicTls, cachedMembers }: ContextInputs,
+) => {
+  const { paths } = options;
+  const { host } = runState;
+  let generations: GenerationMonitor | null = null;
+  const context = createReplicaContext(options, {
+    publicTls,
+    host,
     prepared,
-    joinedAs: state?.answer?.memberId ?? null,
-    modeIgnored: plan.kind === 'resume' && plan.modeIgnored,
-    resumesJoin,
-    isFirstStart: plan.kind === 'new-single' || plan.kind === 'join',
-  };
+    cachedMembers,
+    backupMemory: await readBackupMemory(paths.dataDir),
+    journal: runState.journal,
+    recoveryJournal: runState.recoveryJournal,
+    permissionProblems: runState.permissionProblems,
+    ...run,
+    supervisorState: () => runState.supervisor?.state.get() ?? null,
+    fence: () => runState.fence,
+    lineage: () => ({
+      recovered: findRecoveryOfGeneration(runState.recoveryJournal, prepared.identity.generation),
+      competingReplicas: generations?.competingReplicas() ?? [],
+    }),
+  });
+  generations = await createGenerationMonitor({
+    ...context,
+    cachedMembers,
+    isEtcdRunning: () => runState.supervisor?.state.get().phase === 'running',
+    isMember: async () =>
+      (await readJoinerState(paths.dataDir).catch(() => null)) === null && context.corrupt.fence() === null,
+  });
+  return { context, generations };
 };
 
-/** Runs the join saga up to an installed member. */
-const joinCluster = async (options: RunOptions, run: Run, host: Host) => {
-  const { config, paths } = options;
-  run.runLog.setStage('joining');
-  await untilReachable(host.place, { report: run.runLog.step, signal: run.signal });
-  const deps = {
-    clock: systemClock,
-    failpoint: options.failpoint,
-    report: run.runLog.step,
-    rememberMembers: (members: readonly CachedMember[]) => writeMemberCache(paths.dataDir, members),
-    writeIdentity: async (identity: JoinedIdentity) =>
-      writeIdentity(paths.dataDir, { v: 1, ...identity, peerUrl: host.urls.peer, hasServed: false }),
-  };
-  return runJoin(deps, { host: toJoinHost(config, paths, host), request: toJoinRequest(config) }, run.signal);
+/** Creates the functions with which a serving replica fences or restarts its etcd. */
+const createEtcdControls = (
+  run: RunContext,
+  runState: RunState,
+  supervisor: EtcdSupervisor,
+): Pick<ServeDeps, 'fenceReplica' | 'restartLocalEtcd'> => ({
+  fenceReplica: async (fence) => {
+    runState.fence = fence;
+    run.runLog.step(describeFence(fence));
+    await supervisor.stop('data-inconsistent');
+  },
+  restartLocalEtcd: (reason, relay) => {
+    runState.relay = relay ?? runState.relay;
+    runState.defragmentOnStart = reason === 'standby-defragments';
+    supervisor.restart(reason);
+  },
+});
+
+const stopEtcd = async (supervisor: EtcdSupervisor, paths: RunOptions['paths']): Promise<void> => {
+  const child = supervisor.process();
+  await supervisor.stop('replica-stopping');
+  await recordCleanShutdown(paths, await child?.exited);
 };

@@ -1,4 +1,7 @@
-/** Searches in long logs: with their index they find what they find without it, in the same order, and read next to nothing. */
+/**
+ * Tests the search indexes of the audit log, events and jobs against a real etcd. An indexed search must return the
+ * same results in the same order as a full scan, while reading far fewer records.
+ */
 // @module-tag extended
 import { setMaxListeners } from 'node:events';
 import { EnqueueJobSchema } from '@quorate/core/api/jobs';
@@ -8,10 +11,10 @@ import { systemClock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
 import { silentLogger } from '@quorate/kit/logger';
 import { createFakeClock } from '@quorate/kit/testing/fake-clock';
-import { openPass } from '@quorate/kit/testing/open-pass';
+import { createTestPass } from '@quorate/kit/testing/test-pass';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest';
 import { z } from 'zod';
-import { anyKind } from '../modules/jobs/job-kind';
+import { defineJobKind } from '../modules/jobs/job-kind';
 import { createJobsEngine } from '../modules/jobs/queue/engine';
 import { createJobsService } from '../modules/jobs/queue/jobs-service';
 import { createJobsIndex } from '../modules/jobs/store/search-index';
@@ -23,9 +26,9 @@ import { keys } from '../platform/store/keys';
 import { createAuditIndex, createEventsIndex } from '../platform/store/log-indexes';
 import type { SearchIndex } from '../platform/store/search-index';
 
-const poll = { timeout: 30_000 };
+const POLL_OPTIONS = { timeout: 30_000 };
 let server: TestEtcd;
-let over: AbortController;
+let controller: AbortController;
 let signal: AbortSignal;
 let recordsRead = 0;
 beforeAll(async () => {
@@ -33,19 +36,19 @@ beforeAll(async () => {
 });
 afterAll(() => server?.stop());
 beforeEach(() => {
-  over = new AbortController();
-  ({ signal } = over);
+  controller = new AbortController();
+  ({ signal } = controller);
   setMaxListeners(0, signal);
 });
 afterEach(async () => {
-  over.abort();
+  controller.abort();
   await server.clear();
 });
 
-const counting = (): EtcdClient => ({
+const createCountingClient = (): EtcdClient => ({
   ...server.client,
-  range: async (...given) => {
-    const result = await server.client.range(...given);
+  range: async (...args) => {
+    const result = await server.client.range(...args);
     recordsRead += result.kvs.length;
     return result;
   },
@@ -58,7 +61,8 @@ type Search = (
   cursor: string | undefined,
 ) => Promise<{ readonly names: readonly string[]; readonly nextCursor: string | null }>;
 
-const toTheEnd = async (search: Search, text: string) => {
+/** Fetches all pages of a search, and counts the calls and the records read from etcd. */
+const searchAllPages = async (search: Search, text: string) => {
   const names: string[] = [];
   const before = recordsRead;
   let calls = 0;
@@ -70,24 +74,29 @@ const toTheEnd = async (search: Search, text: string) => {
   return { names, calls, records: recordsRead - before };
 };
 
-/** `texts`: each with how many fit. */
-const expectAlike = async ([plain, indexed]: readonly [Search, Search], texts: Readonly<Record<string, number>>) => {
+/**
+ * Asserts that both searches return the same results. `texts` maps each search text to its expected number of matches.
+ */
+const expectSameResults = async (
+  [plain, indexed]: readonly [Search, Search],
+  texts: Readonly<Record<string, number>>,
+) => {
   for (const [text, count] of Object.entries(texts)) {
-    const { names } = await toTheEnd(plain, text);
-    expect([text, names.length, (await toTheEnd(indexed, text)).names]).toEqual([text, count, names]);
+    const { names } = await searchAllPages(plain, text);
+    expect([text, names.length, (await searchAllPages(indexed, text)).names]).toEqual([text, count, names]);
   }
 };
 
-/** The first search is not helped by the index, and has it made. */
-const expectIndexed = async (search: Search, index: SearchIndex<unknown>, rare: string) => {
+/** Asserts that the first search triggers the index build, and that later searches read few records. */
+const expectIndexed = async (search: Search, index: SearchIndex<unknown>, rareText: string) => {
   expect(await isReady(index)).toBe(false);
   expect(await search('nowhere', undefined)).toEqual({ names: [], nextCursor: expect.any(String) });
-  await expect.poll(() => isReady(index), poll).toBe(true);
-  expect(await toTheEnd(search, 'nowhere')).toMatchObject({
+  await expect.poll(() => isReady(index), POLL_OPTIONS).toBe(true);
+  expect(await searchAllPages(search, 'nowhere')).toMatchObject({
     calls: 1,
     records: expect.toSatisfy((records) => records < 10),
   });
-  expect((await toTheEnd(search, rare)).records).toBeLessThan(600);
+  expect((await searchAllPages(search, rareText)).records).toBeLessThan(600);
 };
 
 const WORDS: Readonly<Record<number, string>> = {
@@ -96,15 +105,16 @@ const WORDS: Readonly<Record<number, string>> = {
   1500: 'zebra-crossing',
   2999: 'newest',
 };
-const wordOf = (at: number): string => `${WORDS[at] ?? (at % 100 === 1 ? 'often' : 'usual')} ${randomHex(8)}`;
-const FITTING = { oldest: 1, ZEBRA: 2, 'bra "übung': 1, newest: 1, often: 30, zeb: 2, 'crossing zebra!': 0 };
-const ALL = Array.from({ length: 3_000 }, (_, at) => at);
+const getText = (position: number): string =>
+  `${WORDS[position] ?? (position % 100 === 1 ? 'often' : 'usual')} ${randomHex(8)}`;
+const MATCH_COUNTS = { oldest: 1, ZEBRA: 2, 'bra "übung': 1, newest: 1, often: 30, zeb: 2, 'crossing zebra!': 0 };
+const POSITIONS = Array.from({ length: 3_000 }, (_, position) => position);
 
-it('of the audit log', async () => {
-  const store = createAuditStore(counting());
+it('searches the audit log with the index', async () => {
+  const store = createAuditStore(createCountingClient());
   const index = createAuditIndex(indexDeps());
-  const [plain, indexed] = [{}, { index }].map((more) =>
-    createAuditLog({ store, clock: systemClock, replica: 'n1', ...more }),
+  const [plain, indexed] = [{}, { index }].map((extra) =>
+    createAuditLog({ store, clock: systemClock, replica: 'n1', ...extra }),
   );
   const actor = { kind: 'session', name: 'ada', id: 'u1', role: 'admin' } as const;
   const append = (target: string) =>
@@ -120,91 +130,93 @@ it('of the audit log', async () => {
       code: null,
       requestId: 'r',
     });
-  await Promise.all(ALL.map((at) => append(wordOf(at))));
-  const searchIn =
+  await Promise.all(POSITIONS.map((position) => append(getText(position))));
+  const createSearch =
     (log: typeof plain): Search =>
     async (text, cursor) => {
       const { entries = [], nextCursor = null } = (await log?.list({ text, cursor, limit: 7 }, signal)) ?? {};
       return { names: entries.map(({ target }) => target), nextCursor };
     };
-  await expectIndexed(searchIn(indexed), index, 'zebra-crossing');
-  expect(await indexed?.list({ text: 'nowhere', limit: 7 }, signal)).toMatchObject({ searched: ALL.length });
+  await expectIndexed(createSearch(indexed), index, 'zebra-crossing');
+  expect(await indexed?.list({ text: 'nowhere', limit: 7 }, signal)).toMatchObject({ searched: POSITIONS.length });
   await append('just now');
-  expect((await toTheEnd(searchIn(indexed), 'just now')).names).toEqual(['just now']);
-  await expectAlike([searchIn(plain), searchIn(indexed)], { ...FITTING, 'bra "übung': 0 });
+  expect((await searchAllPages(createSearch(indexed), 'just now')).names).toEqual(['just now']);
+  await expectSameResults([createSearch(plain), createSearch(indexed)], { ...MATCH_COUNTS, 'bra "übung': 0 });
 });
 
-it('of events, also of one that is written late', async () => {
-  const store = createEventsStore(counting());
+it('searches events with the index, including an event that is written late', async () => {
+  const store = createEventsStore(createCountingClient());
   const index = createEventsIndex(indexDeps());
   const clock = createFakeClock(Date.now());
-  const logOf = (more: object) =>
-    createEventLog({ store, clock, logger: silentLogger, memberName: 'n1', signal, ...more });
+  const createLog = (extra: object) =>
+    createEventLog({ store, clock, logger: silentLogger, memberName: 'n1', signal, ...extra });
   const events = [];
-  for (const at of ALL) {
-    events.push(logOf({}).compose({ type: 'token.created', subject: 'token', detail: wordOf(at) }));
+  for (const position of POSITIONS) {
+    events.push(createLog({}).compose({ type: 'token.created', subject: 'token', detail: getText(position) }));
     await clock.advance(1_000);
   }
   const [late] = events.splice(1_500, 1);
-  for (let at = 0; at < events.length; at += 100)
+  for (let position = 0; position < events.length; position += 100)
     await server.client.txn({
       compares: [],
-      then: await Promise.all(events.slice(at, at + 100).map((event) => store.toPut(event))),
+      then: await Promise.all(events.slice(position, position + 100).map((event) => store.toPut(event))),
     });
-  const searchIn =
-    (more: object): Search =>
+  const createSearch =
+    (extra: object): Search =>
     async (text, cursor) => {
-      const page = await logOf(more).list({ text, cursor, limit: 7 }, signal);
+      const page = await createLog(extra).list({ text, cursor, limit: 7 }, signal);
       return { names: page.events.map(({ detail }) => detail), nextCursor: page.nextCursor };
     };
-  await expectIndexed(searchIn({ index }), index, 'zebra-crossing');
+  await expectIndexed(createSearch({ index }), index, 'zebra-crossing');
   if (late !== undefined) await store.append(late);
-  await store.append(logOf({}).compose({ type: 'token.created', subject: 'token', detail: 'just now' }));
-  await expectAlike([searchIn({ index }), searchIn({})], { 'just now': 1, ...FITTING });
+  await store.append(createLog({}).compose({ type: 'token.created', subject: 'token', detail: 'just now' }));
+  await expectSameResults([createSearch({ index }), createSearch({})], { 'just now': 1, ...MATCH_COUNTS });
 });
 
-it('of jobs, in whichever phase, by payload, error and id', async () => {
-  const etcd = counting();
+it('searches jobs in any phase by payload, error and ID', async () => {
+  const etcd = createCountingClient();
   const index = createJobsIndex(indexDeps());
   const stop = new AbortController();
   const run = async ({ n }: { n: number }) =>
     n % 500 === 77 ? Promise.reject(new Error(`the printer ${n} is on fire`)) : null;
-  const kinds = [anyKind({ kind: 'test.run', schema: z.object({ n: z.number() }), run })];
+  const kinds = [defineJobKind({ kind: 'test.run', schema: z.object({ n: z.number() }), run })];
   const engine = createJobsEngine(
     { etcd, clock: systemClock, logger: silentLogger, random: Math.random, signal },
     { replica: 'n1', concurrency: 100, ttlSeconds: 30, kinds },
   );
-  const serviceOf = (more: object) => createJobsService({ etcd, clock: systemClock, engine, replica: 'n1', ...more });
-  const jobs = serviceOf({});
-  const enqueue = async (numbers: readonly number[], more: object) => {
-    const wishes = numbers.map((n) =>
-      EnqueueJobSchema.parse({ kind: 'test.run', payload: { n, word: wordOf(n) }, retry: { attempts: 1 }, ...more }),
+  const createService = (extra: object) =>
+    createJobsService({ etcd, clock: systemClock, engine, replica: 'n1', ...extra });
+  const jobs = createService({});
+  const enqueue = async (numbers: readonly number[], extra: object) => {
+    const requests = numbers.map((n) =>
+      EnqueueJobSchema.parse({ kind: 'test.run', payload: { n, word: getText(n) }, retry: { attempts: 1 }, ...extra }),
     );
-    return (await jobs.enqueue(wishes, { by: 'ada', identity: 'ada', idempotencyKey: null, signal })).map(
+    return (await jobs.enqueue(requests, { by: 'ada', identity: 'ada', idempotencyKey: null, signal })).map(
       ({ job }) => job.id,
     );
   };
-  const working = engine.work(openPass(stop.signal));
+  const worker = engine.work(createTestPass(stop.signal));
   const ids: string[] = [];
-  for (let at = 0; at < 2_400; at += 200) ids.push(...(await enqueue(ALL.slice(at, at + 200), {})));
+  for (let position = 0; position < 2_400; position += 200)
+    ids.push(...(await enqueue(POSITIONS.slice(position, position + 200), {})));
   await expect
-    .poll(async () => (await jobs.queues(signal))[0]?.counts, poll)
+    .poll(async () => (await jobs.queues(signal))[0]?.counts, POLL_OPTIONS)
     .toMatchObject({ succeeded: 2_395, failed: 5 });
   stop.abort();
-  await working;
-  await enqueue(ALL.slice(2_400, 2_900), { delay: '1h' });
-  const searchIn = (service: typeof jobs): Search => {
+  await worker;
+  await enqueue(POSITIONS.slice(2_400, 2_900), { delay: '1h' });
+  const createSearch = (service: typeof jobs): Search => {
     return async (search, cursor) => {
       const page = await service.list({ search, limit: 100, ...(cursor === undefined ? {} : { cursor }) }, signal);
       return { names: page.jobs.map(({ id }) => id), nextCursor: page.nextCursor };
     };
   };
-  const indexed = searchIn(serviceOf({ index }));
+  const indexed = createSearch(createService({ index }));
   await expectIndexed(indexed, index, 'zebra-crossing');
-  await enqueue(ALL.slice(2_900), {});
-  expect((await toTheEnd(indexed, 'newest')).names).toHaveLength(1);
-  await expectAlike([searchIn(jobs), indexed], {
-    ...FITTING,
+  await enqueue(POSITIONS.slice(2_900), {});
+  expect((await searchAllPages(indexed, 'newest')).names).toHaveLength(1);
+  await expectSameResults([createSearch(jobs), indexed], {
+    ...MATCH_COUNTS,
     'bra "übung': 1,
     'printer fire': 5,
     [ids[1_234] ?? '']: 1,
@@ -212,9 +224,9 @@ it('of jobs, in whichever phase, by payload, error and id', async () => {
   });
 });
 
-it('of jobs knows them as they are shown: neither a secret in the clear, nor less of one that cannot be read', async () => {
-  const early = 'abc12340v5000000001aaaabbbb';
-  const broken = 'abc12340v5000000002aaaabbbb';
+it('indexes jobs as they are displayed, without secrets and with the placeholder text of unreadable records', async () => {
+  const readableId = 'abc12340v5000000001aaaabbbb';
+  const corruptId = 'abc12340v5000000002aaaabbbb';
   const retry = { attempts: 1, first: 1, factor: 1, cap: 1 };
   const record = {
     v: 1,
@@ -227,8 +239,8 @@ it('of jobs knows them as they are shown: neither a secret in the clear, nor les
     runAtMs: 2,
   };
   const values = {
-    [early]: JSON.stringify({ ...record, payload: { to: 'somebody', password: 'correct-horse' } }),
-    [broken]: '{',
+    [readableId]: JSON.stringify({ ...record, payload: { to: 'somebody', password: 'correct-horse' } }),
+    [corruptId]: '{',
   };
   const then = Object.entries(values).map(([id, text]) => ({
     kind: 'put' as const,
@@ -237,13 +249,13 @@ it('of jobs knows them as they are shown: neither a secret in the clear, nor les
   }));
   await server.client.txn({ compares: [], then });
   const index = createJobsIndex(indexDeps());
-  index.want(['word']);
-  await expect.poll(() => isReady(index), poll).toBe(true);
-  const mayFit = async (text: string) => (await index.find([text], signal))?.('scheduled', '') !== null;
-  expect(await Promise.all(['somebody', 'cannot be read', 'correct-horse'].map(mayFit))).toEqual([true, true, false]);
+  index.requestBuild(['word']);
+  await expect.poll(() => isReady(index), POLL_OPTIONS).toBe(true);
+  const mayMatch = async (text: string) => (await index.find([text], signal))?.('scheduled', '') !== null;
+  expect(await Promise.all(['somebody', 'cannot be read', 'correct-horse'].map(mayMatch))).toEqual([true, true, false]);
 });
 
-it('has what is written while it is made', async () => {
+it('indexes records that are written while the index is being built', async () => {
   const store = createEventsStore(server.client);
   const log = createEventLog({ store, clock: systemClock, logger: silentLogger, memberName: 'n1', signal });
   let isWritten = false;
@@ -255,22 +267,22 @@ it('has what is written while it is made', async () => {
     return result;
   };
   const index = createEventsIndex({ ...indexDeps(), etcd: { ...server.client, range } });
-  index.want(['word']);
-  await expect.poll(() => isReady(index), poll).toBe(true);
+  index.requestBuild(['word']);
+  await expect.poll(() => isReady(index), POLL_OPTIONS).toBe(true);
   expect(await index.find(['meanwhile'], signal)).toHaveLength(1);
 });
 
-it('is made only for words that it can help with, and forgotten an hour after the last search', async () => {
+it('builds the index only for searchable words, and drops it an hour after the last search', async () => {
   const clock = createFakeClock(0);
   const index = createEventsIndex({ ...indexDeps(), clock });
-  index.want(['ab', undefined]);
+  index.requestBuild(['ab', undefined]);
   expect(await isReady(index)).toBe(false);
-  index.want(['word']);
-  await expect.poll(() => isReady(index), poll).toBe(true);
+  index.requestBuild(['word']);
+  await expect.poll(() => isReady(index), POLL_OPTIONS).toBe(true);
   await clock.advance(59 * 60_000);
   expect(await isReady(index)).toBe(true);
   await clock.advance(59 * 60_000);
   expect(await isReady(index)).toBe(true);
   await clock.advance(61 * 60_000);
-  await expect.poll(() => isReady(index), poll).toBe(false);
+  await expect.poll(() => isReady(index), POLL_OPTIONS).toBe(false);
 });

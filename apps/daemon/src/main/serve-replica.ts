@@ -1,198 +1,182 @@
-/** From a spawned etcd to a serving replica, and what runs while it serves. */
+/**
+ * Takes a replica from a spawned etcd process to the serving state, and starts the loops that run while it serves.
+ * `runReplica` calls it after the listeners have opened.
+ */
 import { METRICS_STEPS } from '@quorate/core/api/metrics';
-import { reluctanceOf } from '@quorate/core/cluster/member-actions';
-import { JOINED_STEPS, WAITING_FOR_ETCD_STEP } from '@quorate/core/cluster/startup-steps';
-import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
+import { leadershipRank } from '@quorate/core/cluster/member-actions';
+import { toAppError } from '@quorate/core/errors/app-error';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { parsePeerUrl } from '@quorate/host/addresses';
-import { removeFile } from '@quorate/kit/atomic-file';
 import { systemClock } from '@quorate/kit/clock';
 import { coalesce } from '@quorate/kit/coalesce';
 import { type Loop, runLoop } from '@quorate/kit/loop';
-import { saveCaKey } from '@quorate/pki/ca-files';
 import { ensureLeaves } from '@quorate/pki/leaf-files';
 import { leafHosts } from '@quorate/pki/leaf-hosts';
-import type { TcpServer } from '../api/http/tcp-server';
-import { recoveredSince, tellOfRecovery } from '../modules/backup/recovery/service';
-import { endRestore, isRestoredInPlace, leavePresentData, settleRestoredData } from '../modules/backup/restore/service';
-import { openAddresses } from '../modules/cluster/addresses/service';
-import { tellOfIssuer } from '../modules/cluster/certificates/certificates';
-import { watchEndedCertificates } from '../modules/cluster/certificates/ended-certificates-store';
-import type { Fence } from '../modules/cluster/corruption/fence';
-import { type FailedJoin, isLocalFailure } from '../modules/cluster/join/failed-join';
-import { type FollowDeps, fetchCaKey, fetchClusterKey, followJoin } from '../modules/cluster/join/follow';
-import { readJoinerState, removeJoinerState, writeJoinerState } from '../modules/cluster/join/joiner-state';
-import { cutFormerMembers } from '../modules/cluster/membership/former-members';
-import { tellCertificates, writeOwnRow } from '../modules/cluster/membership/own-row';
+import { stopEtcdForDataSwitch } from '../modules/backup/restore/service';
+import { startAddressesService } from '../modules/cluster/addresses/service';
+import { recordRenewalEvent } from '../modules/cluster/certificates/certificates';
+import { watchRevocations } from '../modules/cluster/certificates/revocations-store';
+import { disconnectFormerMembers } from '../modules/cluster/membership/former-members';
+import { publishCertificateSerials, writeLocalReplicaRecord } from '../modules/cluster/membership/local-replica-record';
 import { watchDepartures } from '../modules/cluster/membership/service';
-import type { EtcdKeeper } from '../modules/cluster/supervisor/etcd-keeper';
-import { handOverLeadership } from '../modules/cluster/supervisor/hand-over';
-import { writeIdentity } from '../modules/cluster/supervisor/identity';
-import type { PreparedMember } from '../modules/cluster/supervisor/prepare-member';
-import type { RunLog } from '../modules/cluster/supervisor/run-log';
-import { settleOutward } from '../modules/cluster/suspension/service';
-import { settleUndoneRecovery } from '../modules/compute/recovery/undone';
-import { rememberVolume } from './data-volume';
-import type { Edges } from './edges';
-import type { Host } from './host';
+import type { EtcdSupervisor } from '../modules/cluster/supervisor/etcd-supervisor';
+import { transferLeadershipBeforeStop } from '../modules/cluster/supervisor/transfer-leadership';
+import { awaitJoinOutcome, completeStartup } from './complete-startup';
+import { recordDataVolume } from './data-volume';
 import { watchEtcdVersions } from './installed-etcd';
-import { requireComeback } from './may-restart';
 import { createReplicaApi, type Modules, openModules, startModules } from './modules';
-import { createPatience } from './patience';
-import { pushJoined } from './pushed-run';
 import type { ReplicaContext } from './replica-context';
-import { keepReceivedKey, settleCa, startClusterKey } from './settle-keys';
+import { requireRestartable } from './restart-check';
+import type { ServeDeps } from './serve-deps';
 
-export type Serving = {
-  readonly runLog: RunLog;
-  /** Aborts when this run is to end. */
-  readonly signal: AbortSignal;
-  readonly host: Host;
-  readonly prepared: PreparedMember;
-  readonly context: ReplicaContext;
-  readonly keeper: EtcdKeeper;
-  /** Stops etcd, which is not started again on these data. */
-  readonly fenceOff: (fence: Fence) => Promise<void>;
-  readonly edges: Edges;
-  readonly failedJoin: FailedJoin;
-  readonly servers: readonly TcpServer[];
-  /** The join that is under way was admitted in an earlier run. */
-  readonly resumesJoin: boolean;
-  readonly renewEtcd: Parameters<typeof openAddresses>[0]['renewEtcd'];
-};
+const EVENT_WATCH_RETRY_MS = 1_000;
+/** The minimum interval between cluster status updates that are triggered by new events. */
+const STATUS_UPDATE_INTERVAL_MS = 100;
+const METRICS_INTERVAL_MS = METRICS_STEPS.fine.stepSeconds * 1_000;
+/**
+ * The check is cheap, because it reads only three files. A voter that received the CA key late renews soon afterwards.
+ */
+const RENEWAL_INTERVAL_MS = 3_600_000;
+const REVOCATION_CHECK_INTERVAL_MS = 5_000;
+/**
+ * Most learners are promoted within this time. On a learner, the modules' loops would fail and back off, so the modules
+ * start before the promotion only if it takes longer.
+ */
+const PROMOTION_WAIT_MS = 3_000;
 
-const LOOK_EVERY_MS = 1_000;
-/** How often events alone may make the picture of the cluster anew. */
-const REDRAW_EVERY_MS = 100;
-const MEASURE_EVERY_MS = METRICS_STEPS.fine.stepSeconds * 1_000;
-/** Cheap: it reads three files. A voter that got its CA key late renews soon after. */
-const RENEW_EVERY_MS = 3_600_000;
-const LOOK_AT_ENDED_MS = 5_000;
-/** Longer than one call to a replica that does not answer, and the next one to another. */
-const LAST_WORD_MS = 8_000;
-/** Most learners are voters by then. The rooms of one would fail at every turn, and pause before the next: they start only where it takes longer. */
-const VOTES_WITHIN_MS = 3_000;
-const KEPT_LOOK_MS = 50;
-
-/** Serves until the signal aborts (then hands leadership over) or etcd can never run again (AppError). */
-export const serveReplica = async (serving: Serving): Promise<void> => {
-  const { signal, context, keeper, edges, host } = serving;
-  const { accessRoom, config, logger, signal: life } = context;
+/**
+ * Serves until the signal aborts, and then arranges for leadership to be transferred.
+ *
+ * @throws AppError if the startup fails or etcd fails permanently.
+ */
+export const serveReplica = async (deps: ServeDeps): Promise<void> => {
+  const { signal, context, supervisor, handlers, host } = deps;
+  const { access, config, logger, signal: backgroundSignal } = context;
   const loops: { observer: Loop | null; membership: Loop | null } = { observer: null, membership: null };
   const wakeObserver = () => loops.observer?.wake();
   const wakeMembership = () => loops.membership?.wake();
-  const modules = openModules(context, { ...serving, isStopping: () => signal.aborted, wakeObserver, wakeMembership });
+  const modules = openModules(context, { ...deps, isStopping: () => signal.aborted, wakeObserver, wakeMembership });
   const { restore, recovery } = modules.backup;
-  const start = (): void => {
-    edges.services ??= startModules(context, modules, { host, edges, isStopping: () => signal.aborted });
+  const ensureModulesStarted = (): void => {
+    handlers.services ??= startModules(context, modules, { host, handlers, isStopping: () => signal.aborted });
   };
-  accessRoom.start(life);
-  const sinceMs = systemClock.monotonic();
-  const look = async (at: AbortSignal): Promise<void> => {
-    await context.observer.look(at);
-    const votesSoon = serving.runLog.stage() === 'joining' && systemClock.monotonic() - sinceMs < VOTES_WITHIN_MS;
-    if (accessRoom.authenticate.isKnown() && !votesSoon) start();
+  access.start(backgroundSignal);
+  const startedAtMs = systemClock.monotonic();
+  const observe = async (callSignal: AbortSignal): Promise<void> => {
+    await context.observer.poll(callSignal);
+    const expectsPromotion =
+      deps.runLog.stage() === 'joining' && systemClock.monotonic() - startedAtMs < PROMOTION_WAIT_MS;
+    if (access.authenticate.isKnown() && !expectsPromotion) ensureModulesStarted();
   };
-  runLoop({ name: 'metrics', everyMs: MEASURE_EVERY_MS, signal: life, logger, run: context.recorder.measure });
-  loops.observer = runLoop({ name: 'observer', everyMs: context.observer.restMs, signal: life, logger, run: look });
-  // Before etcd is waited for: with certificates of another time it finds nobody.
-  const certificates = runLoop({
-    name: 'certificates',
-    everyMs: Math.min(RENEW_EVERY_MS, config.cluster_ca.rotate_every / 4),
-    signal: life,
+  runLoop({
+    name: 'metrics',
+    everyMs: METRICS_INTERVAL_MS,
+    signal: backgroundSignal,
     logger,
-    run: () => renewLeaves(serving),
+    run: context.recorder.measure,
   });
-  context.clock.whenSet((byMs) => {
-    logger.warn({ offsetMs: byMs }, 'the system clock was changed');
-    certificates.wake();
+  loops.observer = runLoop({
+    name: 'observer',
+    everyMs: context.observer.nextPollDelayMs,
+    signal: backgroundSignal,
+    logger,
+    run: observe,
   });
-  const addresses = openAddresses({
+  // Renew certificates before waiting for etcd, which cannot reach its peers with certificates that are not currently
+  // valid.
+  startCertificateLoop(deps);
+  const addresses = startAddressesService({
     ...context,
-    place: host.place,
-    renewEtcd: serving.renewEtcd,
-    renewLeaves: () => renewLeaves(serving),
-    writeRow: (at) => writeOwnRow(context, host.etcdVersion, at),
+    addressTracker: host.addressTracker,
+    restartLocalEtcd: deps.restartLocalEtcd,
+    renewCertificates: () => renewCertificates(deps),
+    writeReplicaRecord: (callSignal) => writeLocalReplicaRecord(context, host.etcdVersion, callSignal),
     onChange: wakeObserver,
-    tell: context.setAddress,
+    reportHealth: context.setAddress,
   });
-  edges.addresses = addresses;
-  edges.replica = createReplicaApi(context, modules, addresses);
-  edges.restore = restore;
-  edges.recovery = recovery;
-  // Without users, sessions and tokens at hand every call would be refused as unauthenticated: until then it is told that we are starting.
-  if (accessRoom.authenticate.isKnown()) start();
-  const over = untilOver(keeper, signal);
+  handlers.addresses = addresses;
+  handlers.replica = createReplicaApi(context, modules, addresses);
+  handlers.restore = restore;
+  handlers.recovery = recovery;
+  // Until users, sessions and tokens are loaded, every request would be rejected as unauthenticated. The API reports
+  // that the replica is starting instead.
+  if (access.authenticate.isKnown()) ensureModulesStarted();
+  const stopped = waitUntilStopped(supervisor, signal);
   try {
-    const up = bringUp(serving);
+    const startup = completeStartup(deps);
     await Promise.race([
-      up,
-      over.catch((error: unknown) => hearLastWord(serving, { up, error: toAppError(error) })),
+      startup,
+      stopped.catch((error: unknown) => awaitJoinOutcome(deps, { startup, error: toAppError(error) })),
     ]).catch(async (error: unknown) => {
-      throw await restore.verdictOn(toAppError(error), signal);
+      throw await restore.handleStartupError(toAppError(error), signal);
     });
     if (signal.aborted) return;
-    // Else the first to ask would hear of a cluster without users.
-    await accessRoom.catchUp(signal);
-    start();
+    // Without this, the first client could see a cluster without users.
+    await access.catchUp(signal);
+    ensureModulesStarted();
     const { promote_interval: everyMs } = config.membership;
     loops.membership = runLoop({
       name: 'membership',
       everyMs,
-      calm: context.observer.calm,
-      signal: life,
+      idleMarker: context.observer.idleMarker,
+      signal: backgroundSignal,
       logger,
-      run: modules.cluster.membership.turn,
+      run: modules.cluster.membership.reconcile,
     });
-    await beginServing(serving, modules.cluster);
+    await beginServing(deps, modules.cluster);
     void watchDepartures(context, wakeMembership);
-    await over;
+    await stopped;
   } finally {
-    // First of all on the way down: the leader gives leadership away while everything still works, unless all replicas end together.
+    // This step is registered last, so it runs first at shutdown. The leader transfers leadership while everything
+    // still works, unless all replicas are stopping together.
     if (signal.aborted && restore.isSwitching())
       context.closer.push('archive data before restore', () =>
-        leavePresentData(context, () => keeper.stop('replica-stopping', { graceMs: 0 })),
+        stopEtcdForDataSwitch(context, () => supervisor.stop('replica-stopping', { graceMs: 0 })),
       );
     else if (signal.aborted && !recovery.isSwitching())
       context.closer.push('leadership transfer', () =>
-        handOverLeadership({ etcd: context.etcd, logger }, successors(context)),
+        transferLeadershipBeforeStop({ etcd: context.etcd, logger }, listSuccessors(context)),
       );
   }
 };
 
-/** What a replica does from the moment that it serves, and that it does. */
+/** Starts the background work of a serving replica, and reports that the replica is ready. */
 const beginServing = async (
-  serving: Serving,
+  deps: ServeDeps,
   { active, alerts, certs, corruption, duties }: Modules['cluster'],
 ): Promise<void> => {
-  const { context, runLog } = serving;
+  const { context, runLog } = deps;
   const { logger, signal } = context;
-  const redraw = (at: AbortSignal) => coalesce(context.observer.redraw, { everyMs: REDRAW_EVERY_MS, signal: at });
+  const createStatusUpdater = (callSignal: AbortSignal) =>
+    coalesce(context.observer.rebuildStatus, { everyMs: STATUS_UPDATE_INTERVAL_MS, signal: callSignal });
   runLoop({
     name: 'newest-event',
-    everyMs: LOOK_EVERY_MS,
+    everyMs: EVENT_WATCH_RETRY_MS,
     signal,
     logger,
-    run: (at) => context.newestEvent.follow(redraw(at), at),
+    run: (callSignal) => context.newestEvent.follow(createStatusUpdater(callSignal), callSignal),
   });
-  watchEtcdVersions(context, serving.host);
-  corruption.watch(serving.fenceOff);
-  followEnded(serving);
-  duties.steer();
-  active.start(() => renewLeaves(serving));
+  watchEtcdVersions(context, deps.host);
+  corruption.watch(deps.fenceReplica);
+  startRevocationLoops(deps);
+  duties.startLeadershipLoop();
+  active.start(() => renewCertificates(deps));
   alerts.watch();
-  certs.follow(() => renewLeaves(serving));
+  certs.follow(() => renewCertificates(deps));
   context.setServing();
   runLog.step('ready');
-  await rememberVolume(context);
+  await recordDataVolume(context);
   const { name, memberId, publicUrl } = context.self();
-  // Whoever pulls this host into another cluster needs URL and pin.
+  // An administrator needs the URL and the CA fingerprint to adopt this host into another cluster.
   logger.info({ name, memberId, publicUrl, caFingerprint: context.ca().fingerprint }, 'ready');
   context.events.record({ type: 'replica.started', subject: name, detail: `Quorate version ${QUORATE_VERSION}` });
   void reportLeadership(context);
 };
 
-/** The new leader itself tells that it leads: every change is told once, by somebody who knows. Ends with the context. */
+/**
+ * Records an event whenever this replica is elected. Only the new leader reports an election, so each one is reported
+ * once. Runs until the context's signal aborts.
+ */
 const reportLeadership = async (context: ReplicaContext): Promise<void> => {
   const atStart = context.observer.feed.get();
   // Raft elects at most one leader per term, so the term identifies the election.
@@ -205,149 +189,43 @@ const reportLeadership = async (context: ReplicaContext): Promise<void> => {
   }
 };
 
+/** Resolves when the signal aborts. Rejects if etcd fails permanently. */
+const waitUntilStopped = async (supervisor: EtcdSupervisor, signal: AbortSignal): Promise<void> => {
+  for await (const state of supervisor.state.watch(signal)) if (state.phase === 'failed') throw state.error;
+};
+
+/** Renews certificates periodically, and whenever the system clock jumps. */
+const startCertificateLoop = (deps: ServeDeps): void => {
+  const { context } = deps;
+  const { config, logger, signal } = context;
+  const certificates = runLoop({
+    name: 'certificates',
+    everyMs: Math.min(RENEWAL_INTERVAL_MS, config.cluster_ca.rotate_every / 4),
+    signal,
+    logger,
+    run: () => renewCertificates(deps),
+  });
+  context.clock.onHostClockJump((offsetMs) => {
+    logger.warn({ offsetMs }, 'the system clock was changed');
+    certificates.wake();
+  });
+};
+
 /**
- * The etcd of a learner that the cluster removed ends for good, often before this host has heard why. The word of the cluster goes first,
- * because only then the old data return; without it the error of etcd stands, and the next start asks again.
+ * Renews leaf certificates that have less than a third of their lifetime left. etcd and the listeners load the new
+ * certificates without a restart.
  */
-const hearLastWord = async (serving: Serving, ending: { up: Promise<void>; error: AppError }): Promise<never> => {
-  const isJoining = !isLocalFailure(ending.error) && (await readJoinerState(serving.context.paths.dataDir)) !== null;
-  if (isJoining) await Promise.race([ending.up, systemClock.sleep(LAST_WORD_MS, serving.signal)]);
-  throw ending.error;
-};
-
-/** Rejects when etcd can never run again; resolves when this replica is stopped. */
-const untilOver = async (keeper: EtcdKeeper, signal: AbortSignal): Promise<void> => {
-  for await (const state of keeper.state.watch(signal)) if (state.phase === 'failed') throw state.error;
-};
-
-/** Waits until this replica may serve: as a voter, with the right CA. A joiner follows its join here. */
-const bringUp = async (serving: Serving): Promise<void> => {
-  const { runLog, signal, prepared, context, keeper } = serving;
-  const { asked, generation, logger, paths } = context;
-  const pending = await readJoinerState(paths.dataDir);
-  if (pending !== null && prepared.identity.joinId === pending.joinId) await finishJoin(serving, pending.joinId);
-  runLog.step(WAITING_FOR_ETCD_STEP);
-  await keeper.ready(signal);
-  const { until, untilOrLater } = createPatience({ signal, background: context.signal, logger, report: runLog.step });
-  const status = await until('read the etcd status', () => context.etcd.status({ signal }));
-  context.setMemberId(status.memberId.toString(16));
-  await writeIdentity(paths.dataDir, {
-    ...prepared.identity,
-    hasServed: true,
-    servedBy: status.version,
-    quorateVersion: QUORATE_VERSION,
-  });
-  if (status.isLearner) await standBy(context, signal);
-  if (context.ca().keyPem === null) await until('download the CA key', () => takeCaKey(serving));
-  const isNewCluster = await untilOrLater('register the cluster CA', () => settleCa(context, signal));
-  if (isNewCluster === true)
-    context.events.record({
-      type: 'cluster.created',
-      subject: context.ca().clusterId,
-      detail: `Created by replica ${context.self().name}`,
-    });
-  await startClusterKey(context, (keyId, at) => fetchClusterKey(followDeps(serving, []), keyId, at), signal);
-  const isRecovered = recoveredSince(asked, generation) !== null;
-  await untilOrLater('check whether the cluster is a clone', async () =>
-    settleOutward(context, { isRecovered, isRestoredInPlace: await isRestoredInPlace(context, signal) }, signal),
-  );
-  await untilOrLater('clean up the restored data', () => settleRestoredData(context, signal));
-  await untilOrLater('create the setup secret', () => context.accessRoom.ensureSetup(signal));
-  await untilOrLater('register this replica', () => writeOwnRow(context, status.version, signal));
-  await context.observer.look(signal);
-  await untilOrLater('finish a pending restore', () => endRestore(context));
-  await untilOrLater('finish a pending recovery', async () => {
-    await settleUndoneRecovery(context, signal);
-    await tellOfRecovery(context, (entry) => context.auditLog.append(entry, undefined, { signal: context.signal }));
-  });
-};
-
-/** A learner that has no join to follow is a standby: from now on it goes through the leader. Throws PARTIAL_JOIN for any other. */
-const standBy = async (
-  { client, etcd, longWay, observer, self, stores }: ReplicaContext,
-  signal: AbortSignal,
-): Promise<void> => {
-  const isKept = async () =>
-    (await stores.duties.known(signal)).duties.standbys?.some(({ memberId }) => memberId === self().memberId) ?? false;
-  // It has heard of the end of its join from another replica, perhaps before its own member has.
-  for (
-    const untilMs = systemClock.monotonic() + LAST_WORD_MS;
-    !(await isKept());
-    await systemClock.sleep(KEPT_LOOK_MS, signal)
-  ) {
-    if (!(await etcd.status({ signal })).isLearner) return;
-    if (systemClock.monotonic() > untilMs)
-      throw new AppError('PARTIAL_JOIN', {
-        message: 'this replica is a learner, but its join record is missing',
-        hint: 'Run "quorated join …" again.',
-      });
-  }
-  longWay.begin(async (leaderId) => {
-    const known = observer.members().find(({ id }) => id === leaderId)?.replicaUrl;
-    // The leader may have joined, or moved, while this standby was away.
-    const written = (await stores.replicas.list({ serializable: true })).find(
-      ({ memberId }) => memberId === leaderId,
-    )?.replicaUrl;
-    const [first = '', second] = new Set([known ?? [], written ?? []].flat());
-    return client()
-      .tunnel(first)
-      .catch((error: unknown) => (second === undefined ? Promise.reject(error) : client().tunnel(second)));
-  });
-};
-
-/** Follows a join from a spawned etcd to a voter that holds CA key and cluster key; takes everything back when the cluster undid it. */
-const finishJoin = async (serving: Serving, joinId: string): Promise<void> => {
-  const { context, runLog, signal } = serving;
-  const { config, failpoint, logger, paths } = context;
-  const { dataDir } = paths;
-  const deps = followDeps(serving, (await readJoinerState(dataDir))?.answer?.replicaUrls ?? []);
-  runLog.setStage('joining');
-  runLog.step('etcd started as a learner');
-  logger.info('joined as learner');
-  const state = await readJoinerState(dataDir);
-  if (state && state.phase !== 'started') await writeJoinerState(dataDir, { ...state, phase: 'started' });
-  try {
-    runLog.step((await followJoin(deps, joinId, signal)) === 'voter' ? JOINED_STEPS.voter : JOINED_STEPS.standby);
-  } catch (error) {
-    if (isAppError(error, 'JOIN_ROLLED_BACK'))
-      await serving.failedJoin.takeBack({ error, isFromEarlierRun: serving.resumesJoin });
-    throw error;
-  }
-  failpoint('joiner:promoted');
-  await takeCaKey(serving);
-  failpoint('joiner:ca-key');
-  const tokenFile = config.cluster_join?.token_path;
-  if (tokenFile !== undefined) await removeFile(tokenFile);
-  await removeJoinerState(dataDir);
-  await pushJoined(context);
-};
-
-const followDeps = ({ context, keeper, runLog }: Serving, urls: readonly string[]): FollowDeps => ({
-  client: context.client,
-  urls: () => context.otherReplicaUrls(urls),
-  etcd: context.etcd,
-  process: keeper.process,
-  clock: systemClock,
-  failpoint: context.failpoint,
-  report: runLog.step,
-});
-
-/** CA key and cluster key reach a replica only when it is a voter, over mutual TLS. */
-const takeCaKey = async (serving: Serving): Promise<void> => {
-  const { signal, context, runLog } = serving;
-  const { caCertFile: certFile, caKeyFile: keyFile, clusterKeyFile } = context.paths;
-  const { keyPem, clusterKey } = await fetchCaKey(followDeps(serving, []), signal);
-  await context.reloadPki(await saveCaKey({ certFile, keyFile }, keyPem));
-  runLog.step('CA key received');
-  if (clusterKey !== null && (await keepReceivedKey(clusterKeyFile, clusterKey))) runLog.step('cluster key received');
-};
-
-/** Renews leaves with less than a third of their life left; etcd and the listeners take them up without a restart. */
-const renewLeaves = async ({ prepared, context, host, servers }: Serving): Promise<void> => {
+const renewCertificates = async ({ prepared, context, host, servers }: ServeDeps): Promise<void> => {
   const { identity, pkiDir } = prepared;
-  // Others look for this replica at the peer URL that the member list has, and compare that.
-  const listed = context.observer.members().find(({ id }) => id === context.self().memberId)?.peerUrls ?? [];
-  const hosts = leafHosts([host.urls.peer, host.urls.replica, host.urls.public, ...host.urls.virtual, ...listed]);
+  // Other members connect to the peer URL in the member list, and verify the certificate against that URL.
+  const listedPeerUrls = context.observer.members().find(({ id }) => id === context.self().memberId)?.peerUrls ?? [];
+  const hosts = leafHosts([
+    host.urls.peer,
+    host.urls.replica,
+    host.urls.public,
+    ...host.urls.virtual,
+    ...listedPeerUrls,
+  ]);
   const { issued } = await ensureLeaves({
     dir: pkiDir,
     ca: context.ca(),
@@ -362,41 +240,48 @@ const renewLeaves = async ({ prepared, context, host, servers }: Serving): Promi
     await context.reloadPki(context.ca());
     for (const server of servers) server.reloadTls();
     context.logger.info({ issued }, 'certificates renewed');
-    if (context.isServing()) await tellOfIssuer(context);
+    if (context.isServing()) await recordRenewalEvent(context);
   }
-  if (context.isServing()) await tellCertificates(context, context.signal);
+  if (context.isServing()) await publishCertificateSerials(context, context.signal);
 };
 
-/** What ended is known here within moments, and its file looked at now and then; who left holds no connection. */
-const followEnded = ({ context, keeper, prepared, renewEtcd }: Serving): void => {
+/** Watches for revoked certificates, periodically repairs the revocation list file, and disconnects removed members. */
+const startRevocationLoops = ({ context, supervisor, prepared, restartLocalEtcd }: ServeDeps): void => {
   const { etcd, logger, signal } = context;
-  const wake = watchEndedCertificates(etcd, signal);
+  const wake = watchRevocations(etcd, signal);
   runLoop({
     name: 'revoked certificates',
-    everyMs: LOOK_AT_ENDED_MS,
-    calm: context.observer.calm,
+    everyMs: REVOCATION_CHECK_INTERVAL_MS,
+    idleMarker: context.observer.idleMarker,
     wake,
     signal,
     logger,
-    run: context.ended.follow,
+    run: context.revokedCertificates.follow,
   });
-  runLoop({ name: 'certificate revocation list', everyMs: LOOK_AT_ENDED_MS, signal, logger, run: context.ended.mend });
-  void cutFormerMembers({
+  runLoop({
+    name: 'certificate revocation list',
+    everyMs: REVOCATION_CHECK_INTERVAL_MS,
+    signal,
+    logger,
+    run: context.revokedCertificates.repairFile,
+  });
+  void disconnectFormerMembers({
     ...context,
     peerListener: parsePeerUrl(prepared.flags.listenPeerUrl),
-    revocations: context.ended.revocations(signal),
-    restartEtcd: async (why) => {
-      await requireComeback(context.paths, systemClock.now());
-      await handOverLeadership({ etcd, logger }, successors(context));
-      const before = keeper.process()?.pid;
-      renewEtcd(why);
-      for await (const state of keeper.state.watch(signal))
-        if (state.phase === 'running' && state.pid !== before) return;
+    revocations: context.revokedCertificates.revocations(signal),
+    restartEtcd: async (reason) => {
+      await requireRestartable(context.paths, systemClock.now());
+      await transferLeadershipBeforeStop({ etcd, logger }, listSuccessors(context));
+      const previousPid = supervisor.process()?.pid;
+      restartLocalEtcd(reason);
+      for await (const state of supervisor.state.watch(signal))
+        if (state.phase === 'running' && state.pid !== previousPid) return;
     },
   });
 };
 
-const successors = (context: ReplicaContext) =>
+/** Lists the voters to which this replica could transfer leadership. */
+const listSuccessors = (context: ReplicaContext) =>
   context.observer.feed
     .get()
     .members.filter((member) => member.role === 'voter' && !member.isSelf && member.phase === 'ready')
@@ -404,5 +289,5 @@ const successors = (context: ReplicaContext) =>
       id: member.id,
       name: member.name,
       appliedIndex: BigInt(member.raftAppliedIndex ?? '0'),
-      reluctance: reluctanceOf(member),
+      leadershipRank: leadershipRank(member),
     }));

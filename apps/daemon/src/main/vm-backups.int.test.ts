@@ -1,9 +1,13 @@
+// Tests VM backups with real QEMU, an in-process replica that is also a node, and a test object store. The tests run
+// in order and share the VM web1. Its guest accepts serial commands: C increments a counter in memory, W writes the
+// counter to disk, and D prints the value on disk.
+
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
-import { consoleOn, killQemusBelow, signal } from '@quorate/agent/testing/machines';
+import { attachConsole, killQemusUnder, signal } from '@quorate/agent/testing/test-node';
 import { CreateApiTokenOutputSchema } from '@quorate/core/api/access';
 import { EnqueuedSchema, JobSchema } from '@quorate/core/api/jobs';
 import { KeyRotationOutputSchema } from '@quorate/core/api/key-rotation';
@@ -13,41 +17,42 @@ import { VmSchema } from '@quorate/core/api/vms';
 import { type ObjectStore, openObjectStore } from '@quorate/host/object-store';
 import { startTestStore, type TestStore } from '@quorate/host/testing/test-store';
 import { DIRECT } from '@quorate/kit/proxy-settings';
-import { openPass } from '@quorate/kit/testing/open-pass';
+import { createTestPass } from '@quorate/kit/testing/test-pass';
 import { readSeed } from '@quorate/qemu/seed';
-import { qemuHere } from '@quorate/qemu/testing/installed';
+import { installedQemu } from '@quorate/qemu/testing/installed';
 import { TINY_GREETING } from '@quorate/qemu/tiny-guest';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { createWebSocketStream, WebSocket } from 'ws';
 import { z } from 'zod';
-import { keysIn } from '../platform/store/keys';
-import { createLocalReplica, etcdctlAt, type LocalReplica } from './testing/local-replica';
-import { askingOf, PATIENT } from './testing/node-replica';
+import { keysForKind } from '../platform/store/keys';
+import { createApiHelpers, POLL_OPTIONS } from './testing/api-helpers';
+import { createLocalReplica, type LocalReplica, runEtcdctl } from './testing/local-replica';
 
 const ADDRESS = '127.0.143.1';
 const BUCKET = 'machines';
 let replica: LocalReplica;
 let store: TestStore;
 let objects: ObjectStore;
-const { ask, done, eventsOf, job, tell, untilReady } = askingOf(() => replica);
+const { query, expectJobSucceeds, listEventTypes, runJob, mutate, waitForReadyNodes } = createApiHelpers(() => replica);
 
-const backups = async () => (await ask(ListVmBackupsOutputSchema, 'vmBackups.list')).backups;
-const take = async (wish: object) =>
-  z.object({ id: z.string() }).parse(await done('vmBackups.create', { vm: 'web1', ...wish })).id;
-const pool = (): string => join(replica.dataDir, 'node', 'pools', 'local');
-const inPool = () => readdirSync(pool()).filter((name) => name.includes('backup-') || name.startsWith('.'));
-const inBucket = async () =>
+const listBackups = async () => (await query(ListVmBackupsOutputSchema, 'vmBackups.list')).backups;
+const createBackup = async (input: object) =>
+  z.object({ id: z.string() }).parse(await expectJobSucceeds('vmBackups.create', { vm: 'web1', ...input })).id;
+const getPoolDir = (): string => join(replica.dataDir, 'node', 'pools', 'local');
+const listPoolBackupFiles = () =>
+  readdirSync(getPoolDir()).filter((name) => name.includes('backup-') || name.startsWith('.'));
+const listBucketKeys = async () =>
   (await objects.list('', signal)).map(({ key }) => key).filter((key) => key.includes('.machines/'));
 
-const consoleOf = async (name: string) => {
+const openConsole = async (name: string) => {
   const { path, protocols } = z
     .object({ path: z.string(), protocols: z.array(z.string()) })
-    .parse(await tell('vms.console', { name, kind: 'serial' }));
+    .parse(await mutate('vms.console', { name, kind: 'serial' }));
   const socket = new WebSocket(`ws://${ADDRESS}:8080${path}`, protocols);
   onTestFinished(() => socket.terminate());
-  const terminal = consoleOn(createWebSocketStream(socket));
+  const terminal = attachConsole(createWebSocketStream(socket));
   await once(socket, 'open');
-  await terminal.shows(TINY_GREETING);
+  await terminal.waitFor(TINY_GREETING);
   return terminal;
 };
 
@@ -57,20 +62,25 @@ const putObject = (key: string, bytes: Buffer) =>
   objects.putStream(
     key,
     { sizeBytes: bytes.length, content: Readable.from([bytes]) },
-    { pace: async () => undefined, signal: openPass(signal) },
+    { pace: async () => undefined, signal: createTestPass(signal) },
   );
-const keyOf = async (id: string, ending: string): Promise<string> =>
-  (await inBucket()).find((key) => key.includes(id) && key.endsWith(ending)) ?? '';
+const findObjectKey = async (id: string, suffix: string): Promise<string> =>
+  (await listBucketKeys()).find((key) => key.includes(id) && key.endsWith(suffix)) ?? '';
 const unauthenticatedIds = async () =>
-  (await ask(ListVmBackupsOutputSchema, 'vmBackups.list')).unauthenticated.map(({ id }) => id);
-/** Stores a backup as 0.3.2 or a forger would: the unencrypted disk of the stopped VM web1, and a manifest without a valid signature. */
+  (await query(ListVmBackupsOutputSchema, 'vmBackups.list')).unauthenticated.map(({ id }) => id);
+/**
+ * Stores a backup as 0.3.2 or an attacker would: the unencrypted disk of the stopped VM web1, and a manifest without a
+ * valid signature. The manifest is copied from the backup `templateId`.
+ */
 const putUnsigned = async (
-  like: string,
-  change: { readonly id: string; readonly fence: string; readonly signature?: undefined },
+  templateId: string,
+  overrides: { readonly id: string; readonly fence: string; readonly signature?: undefined },
 ): Promise<void> => {
-  const manifestKey = await keyOf(like, 'manifest.json');
+  const manifestKey = await findObjectKey(templateId, 'manifest.json');
   const manifest = JSON.parse((await readObject(manifestKey)).toString());
-  const disk = readFileSync(join(pool(), readdirSync(pool()).find((name) => name.startsWith('web1-')) ?? ''));
+  const disk = readFileSync(
+    join(getPoolDir(), readdirSync(getPoolDir()).find((name) => name.startsWith('web1-')) ?? ''),
+  );
   const disks = [
     {
       ...manifest.disks[0],
@@ -79,15 +89,15 @@ const putUnsigned = async (
       key: null,
     },
   ];
-  const prefix = `${manifestKey.slice(0, manifestKey.lastIndexOf('/'))}/backup-${change.id}-${change.fence}`;
+  const prefix = `${manifestKey.slice(0, manifestKey.lastIndexOf('/'))}/backup-${overrides.id}-${overrides.fence}`;
   await putObject(`${prefix}-disk0.qcow2`, disk);
   await putObject(
     `${prefix}-manifest.json`,
-    Buffer.from(JSON.stringify({ ...manifest, ...change, disks, takenAtMs: Date.now() + 3_600_000 })),
+    Buffer.from(JSON.stringify({ ...manifest, ...overrides, disks, takenAtMs: Date.now() + 3_600_000 })),
   );
 };
 
-describe.skipIf(qemuHere === null)('backups of a machine', () => {
+describe.skipIf(installedQemu === null)('VM backups', () => {
   beforeAll(async () => {
     store = await startTestStore({ address: ADDRESS, bucket: BUCKET });
     const { endpoint, accessKeyId, secretAccessKey } = store;
@@ -110,49 +120,53 @@ describe.skipIf(qemuHere === null)('backups of a machine', () => {
       path_style: true,
     };
     await replica.serve({ node: { enabled: true, accel: 'tcg' }, workers: { backup: { s3, retention: 1 } } });
-    await untilReady(1);
-    await done('vms.create', { name: 'web1', image: 'tiny', memoryBytes: 16 * 2 ** 20, nics: [] });
+    await waitForReadyNodes(1);
+    await expectJobSucceeds('vms.create', { name: 'web1', image: 'tiny', memoryBytes: 16 * 2 ** 20, nics: [] });
   }, 100_000);
   afterAll(async () => {
     objects?.close();
-    if (replica) killQemusBelow(replica.dataDir);
+    if (replica) killQemusUnder(replica.dataDir);
     await replica?.remove();
     await store?.stop();
   });
 
-  it('go to the object store sealed, are proven from there, and hold what the guest had written by then', async () => {
-    const terminal = await consoleOf('web1');
+  it("are encrypted in the object store, are verified from there, and contain the guest's earlier writes", async () => {
+    const terminal = await openConsole('web1');
     await terminal.type('CCW', 'disk 2');
-    const id = await take({});
+    const id = await createBackup({});
     await terminal.type('CW', 'disk 3');
-    expect(await backups()).toMatchObject([
+    expect(await listBackups()).toMatchObject([
       { id, wasRunning: true, place: { kind: 'object-store', isEncrypted: true }, verification: { passed: true } },
     ]);
     const disk = Buffer.concat(
       await Readable.from(
-        objects.get((await inBucket()).find((key) => key.endsWith('.qcow2')) ?? '', signal),
+        objects.get((await listBucketKeys()).find((key) => key.endsWith('.qcow2')) ?? '', signal),
       ).toArray(),
     );
-    expect([disk.includes('QFI\xfb', 0, 'latin1'), disk.includes(TINY_GREETING), inPool()]).toEqual([false, false, []]);
+    expect([disk.includes('QFI\xfb', 0, 'latin1'), disk.includes(TINY_GREETING), listPoolBackupFiles()]).toEqual([
+      false,
+      false,
+      [],
+    ]);
 
-    await done('vmBackups.restore', { id, as: 'again', start: true });
-    await (await consoleOf('again')).type('D', 'disk 2');
-    await expect(tell('vmBackups.restore', { id, as: 'web1' })).rejects.toThrow(/CONFLICT/);
+    await expectJobSucceeds('vmBackups.restore', { id, as: 'again', start: true });
+    await (await openConsole('again')).type('D', 'disk 2');
+    await expect(mutate('vmBackups.restore', { id, as: 'web1' })).rejects.toThrow(/CONFLICT/);
   });
 
   it('show the console output of their verification to operators but not to viewers', async () => {
-    await tell('access.init', { userName: 'ada', password: 'a password that is long enough' });
-    const { id } = (await backups())[0] ?? {};
+    await mutate('access.init', { userName: 'ada', password: 'a password that is long enough' });
+    const { id } = (await listBackups())[0] ?? {};
     for (const role of ['viewer', 'operator']) {
       const { plaintext } = z
         .object({ plaintext: z.string() })
-        .parse(await tell('access.tokens.create', { name: role, role }));
+        .parse(await mutate('access.tokens.create', { name: role, role }));
       const showsConsole = async (path: string) => {
-        const answer = await fetch(`http://${ADDRESS}:8080/v1/${path}`, {
+        const response = await fetch(`http://${ADDRESS}:8080/v1/${path}`, {
           headers: { authorization: `Bearer ${plaintext}` },
         });
-        expect([path, answer.status]).toEqual([path, 200]);
-        return (await answer.text()).includes(TINY_GREETING);
+        expect([path, response.status]).toEqual([path, 200]);
+        return (await response.text()).includes(TINY_GREETING);
       };
       for (const path of ['vm-backups', `vm-backups/${id}`])
         expect([path, await showsConsole(path)]).toEqual([path, role === 'operator']);
@@ -161,10 +175,10 @@ describe.skipIf(qemuHere === null)('backups of a machine', () => {
     }
   });
 
-  it('open a console once per ticket, also when the ticket is used concurrently', async () => {
+  it('a console ticket opens only one connection, even when it is used concurrently', async () => {
     const ticket = z
       .object({ path: z.string(), protocols: z.array(z.string()) })
-      .parse(await tell('vms.console', { name: 'web1', kind: 'serial' }));
+      .parse(await mutate('vms.console', { name: 'web1', kind: 'serial' }));
     const connect = () => {
       const socket = new WebSocket(`ws://${ADDRESS}:8080${ticket.path}`, ticket.protocols);
       onTestFinished(() => socket.terminate());
@@ -174,190 +188,214 @@ describe.skipIf(qemuHere === null)('backups of a machine', () => {
     expect((await Promise.all([connect(), connect(), connect()])).sort()).toEqual([denied, denied, 'open']);
   });
 
-  it('leave nothing when the store refuses, and cost none that is there', { tags: ['extended'] }, async () => {
-    const before = [await backups(), await inBucket()];
-    store.refuse({ status: 403, code: 'AccessDenied' });
-    expect((await job('vmBackups.create', { vm: 'web1' })).error).toMatchObject({ code: 'OBJECT_STORE_DENIED' });
-    store.refuse(null);
-    expect([await backups(), await inBucket(), inPool()]).toEqual([...before, []]);
+  it('leave no files and keep the existing backups if the object store denies the upload', {
+    tags: ['extended'],
+  }, async () => {
+    const before = [await listBackups(), await listBucketKeys()];
+    store.failWrites({ status: 403, code: 'AccessDenied' });
+    expect((await runJob('vmBackups.create', { vm: 'web1' })).error).toMatchObject({ code: 'OBJECT_STORE_DENIED' });
+    store.failWrites(null);
+    expect([await listBackups(), await listBucketKeys(), listPoolBackupFiles()]).toEqual([...before, []]);
     await expect
-      .poll(() => eventsOf('web1'), PATIENT)
+      .poll(() => listEventTypes('web1'), POLL_OPTIONS)
       .toEqual(expect.arrayContaining(['vm.backed-up', 'vm.backup-failed']));
   });
 
-  it('are kept as snapshots are, and the newest that was proven in any case', { tags: ['extended'] }, async () => {
-    await expect(tell('vmBackups.create', { vm: 'web1', to: 'node' })).rejects.toThrow(/NODE_UNSCHEDULABLE/);
-    await done('vms.stop', { name: 'web1' });
-    const [outside] = await backups();
-    const proven = await take({ node: 'n1' });
-    await take({ node: 'n1', verify: false });
-    const newest = await take({ node: 'n1', verify: false });
-    expect((await backups()).map(({ id, wasRunning }) => [id, wasRunning])).toEqual([
+  it('follow the retention policy, and the newest verified backup is always kept', { tags: ['extended'] }, async () => {
+    await expect(mutate('vmBackups.create', { vm: 'web1', to: 'node' })).rejects.toThrow(/NODE_UNSCHEDULABLE/);
+    await expectJobSucceeds('vms.stop', { name: 'web1' });
+    const [offSite] = await listBackups();
+    const verified = await createBackup({ node: 'n1' });
+    await createBackup({ node: 'n1', verify: false });
+    const newest = await createBackup({ node: 'n1', verify: false });
+    expect((await listBackups()).map(({ id, wasRunning }) => [id, wasRunning])).toEqual([
       [newest, false],
-      [proven, false],
-      [outside?.id, true],
+      [verified, false],
+      [offSite?.id, true],
     ]);
-    const { volumes } = await ask(GetPoolOutputSchema, 'pools.get', { name: 'local' });
-    expect([inPool().length, volumes.filter(({ owner }) => owner?.kind === 'backup').length]).toEqual([4, 4]);
+    const { volumes } = await query(GetPoolOutputSchema, 'pools.get', { name: 'local' });
+    expect([listPoolBackupFiles().length, volumes.filter(({ owner }) => owner?.kind === 'backup').length]).toEqual([
+      4, 4,
+    ]);
   });
 
   it('that were taken manually are not pruned by a schedule', { tags: ['extended'] }, async () => {
-    const manual = (await backups()).map(({ id }) => id);
-    await tell('schedules.put', {
+    const manual = (await listBackups()).map(({ id }) => id);
+    await mutate('schedules.put', {
       name: 'often',
       timing: { every: '24h' },
       job: { kind: 'vm.backup', payload: { vm: 'web1', node: 'n1', prove: false } },
     });
     const runSchedule = async (): Promise<string> => {
-      const { id } = EnqueuedSchema.parse(await tell('schedules.run', { name: 'often' })).job;
-      await expect.poll(async () => (await ask(JobSchema, 'jobs.show', { id })).phase, PATIENT).toBe('succeeded');
+      const { id } = EnqueuedSchema.parse(await mutate('schedules.run', { name: 'often' })).job;
+      await expect
+        .poll(async () => (await query(JobSchema, 'jobs.show', { id })).phase, POLL_OPTIONS)
+        .toBe('succeeded');
       return id;
     };
     await runSchedule();
     const newest = await runSchedule();
-    expect((await backups()).map(({ id }) => id)).toEqual([newest, ...manual]);
-    await done('vmBackups.delete', { id: newest, confirm: 'web1' });
+    expect((await listBackups()).map(({ id }) => id)).toEqual([newest, ...manual]);
+    await expectJobSucceeds('vmBackups.delete', { id: newest, confirm: 'web1' });
   });
 
-  it('fail their proof when a byte is another, and make no machine then', { tags: ['extended'] }, async () => {
-    const { id = '' } = (await backups())[0] ?? {};
-    const path = join(pool(), inPool().find((name) => name.includes(id) && name.endsWith('.qcow2')) ?? '');
+  it('fail verification if one byte has changed, and then cannot be restored', { tags: ['extended'] }, async () => {
+    const { id = '' } = (await listBackups())[0] ?? {};
+    const path = join(
+      getPoolDir(),
+      listPoolBackupFiles().find((name) => name.includes(id) && name.endsWith('.qcow2')) ?? '',
+    );
     const bytes = readFileSync(path);
     writeFileSync(path, bytes.fill(0x58, bytes.indexOf(TINY_GREETING), bytes.indexOf(TINY_GREETING) + 1));
-    expect((await job('vmBackups.verify', { id })).error).toMatchObject({
+    expect((await runJob('vmBackups.verify', { id })).error).toMatchObject({
       code: 'BACKUP_VERIFICATION_FAILED',
       message: expect.stringContaining('SHA-256'),
     });
-    expect((await job('vmBackups.restore', { id, as: 'bad' })).error).toMatchObject({ code: 'FILE_CORRUPT' });
+    expect((await runJob('vmBackups.restore', { id, as: 'bad' })).error).toMatchObject({ code: 'FILE_CORRUPT' });
     await expect
-      .poll(async () => JSON.stringify(await replica.call('query', 'vms.list')), PATIENT)
+      .poll(async () => JSON.stringify(await replica.call('query', 'vms.list')), POLL_OPTIONS)
       .not.toContain('"bad"');
   });
 
-  it('are kept when their record is of the time when they were being taken, as after a restore of the cluster', {
+  it('are kept if their record still shows them as in progress, as after a cluster restore', {
     tags: ['extended'],
   }, async () => {
-    const before = await backups();
-    const key = keysIn('compute/vm-backups').keyOf(before[1]?.id ?? '');
-    const row = JSON.parse((await etcdctlAt(replica, 'get', '--print-value-only', key)).stdout);
-    const disks = [{ ...row.disks[0], sizeBytes: 0, sha256: '' }];
-    await etcdctlAt(
+    const before = await listBackups();
+    const key = keysForKind('compute/vm-backups').getKey(before[1]?.id ?? '');
+    const record = JSON.parse((await runEtcdctl(replica, 'get', '--print-value-only', key)).stdout);
+    const disks = [{ ...record.disks[0], sizeBytes: 0, sha256: '' }];
+    await runEtcdctl(
       replica,
       'put',
       key,
-      JSON.stringify({ ...row, phase: 'taking', disks, work: { jobId: row.id, scratch: null } }),
+      JSON.stringify({ ...record, phase: 'taking', disks, work: { jobId: record.id, scratch: null } }),
     );
-    await done('vmBackups.scan', {});
-    expect(await backups()).toEqual(before);
+    await expectJobSucceeds('vmBackups.scan', {});
+    expect(await listBackups()).toEqual(before);
   });
 
-  it('are found again without their records, outlive their machine, and go when they are deleted', {
+  it('are found again without their records, remain after their VM is deleted, and can be deleted', {
     tags: ['extended'],
   }, async () => {
-    const ids = (await backups()).map(({ id }) => id);
-    await done('vms.delete', { name: 'web1', confirm: 'web1' });
-    await etcdctlAt(replica, 'del', '--prefix', keysIn('compute/vm-backups').prefix);
-    expect(await done('vmBackups.scan', {})).toEqual({ found: 3, unauthenticated: 0, gone: 0, unanswered: [] });
-    await done('vmBackups.restore', { id: ids[2], as: 'web1' });
-    await expect(tell('vmBackups.delete', { id: ids[0] })).rejects.toThrow(/CONFIRMATION_REQUIRED/);
-    for (const id of ids) await done('vmBackups.delete', { id, confirm: 'web1' });
-    expect([await backups(), await inBucket(), inPool()]).toEqual([[], [], []]);
+    const ids = (await listBackups()).map(({ id }) => id);
+    await expectJobSucceeds('vms.delete', { name: 'web1', confirm: 'web1' });
+    await runEtcdctl(replica, 'del', '--prefix', keysForKind('compute/vm-backups').prefix);
+    expect(await expectJobSucceeds('vmBackups.scan', {})).toEqual({
+      found: 3,
+      unauthenticated: 0,
+      gone: 0,
+      unanswered: [],
+    });
+    await expectJobSucceeds('vmBackups.restore', { id: ids[2], as: 'web1' });
+    await expect(mutate('vmBackups.delete', { id: ids[0] })).rejects.toThrow(/CONFIRMATION_REQUIRED/);
+    for (const id of ids) await expectJobSucceeds('vmBackups.delete', { id, confirm: 'web1' });
+    expect([await listBackups(), await listBucketKeys(), listPoolBackupFiles()]).toEqual([[], [], []]);
   });
 
-  it('list an unsigned or forged manifest separately, ignore it for retention, and restore it only on request', {
+  it('with an unsigned or forged manifest are listed separately, ignored for retention, and restored only on request', {
     tags: ['extended'],
   }, async () => {
-    const real = await take({ verify: false });
+    const real = await createBackup({ verify: false });
     await putUnsigned(real, { id: 'unsigned0001', fence: '1', signature: undefined });
     await putUnsigned(real, { id: 'forged000001', fence: '1' });
-    expect(await done('vmBackups.scan', {})).toMatchObject({ found: 0, unauthenticated: 2 });
-    const newer = await take({ verify: false });
-    expect([(await backups()).map(({ id }) => id), await unauthenticatedIds()]).toEqual([
+    expect(await expectJobSucceeds('vmBackups.scan', {})).toMatchObject({ found: 0, unauthenticated: 2 });
+    const newer = await createBackup({ verify: false });
+    expect([(await listBackups()).map(({ id }) => id), await unauthenticatedIds()]).toEqual([
       [newer],
       ['forged000001', 'unsigned0001'],
     ]);
 
-    await expect(tell('vmBackups.restore', { id: 'unsigned0001', as: 'old' })).rejects.toThrow(
+    await expect(mutate('vmBackups.restore', { id: 'unsigned0001', as: 'old' })).rejects.toThrow(
       /BACKUP_UNAUTHENTICATED/,
     );
-    await done('vmBackups.restore', { id: 'unsigned0001', as: 'old', start: true, allowUnauthenticated: true });
-    await (await consoleOf('old')).type('D', 'disk 2');
-    for (const id of await unauthenticatedIds()) await done('vmBackups.delete', { id, confirm: 'web1' });
+    await expectJobSucceeds('vmBackups.restore', {
+      id: 'unsigned0001',
+      as: 'old',
+      start: true,
+      allowUnauthenticated: true,
+    });
+    await (await openConsole('old')).type('D', 'disk 2');
+    for (const id of await unauthenticatedIds()) await expectJobSucceeds('vmBackups.delete', { id, confirm: 'web1' });
   });
 
-  it('refuse an operator who asks to restore an unauthenticated backup', async () => {
+  it('that are unauthenticated cannot be restored by an operator', async () => {
     const { plaintext } = CreateApiTokenOutputSchema.parse(
-      await tell('access.tokens.create', { name: 'ci', role: 'operator', scopes: ['vms'] }),
+      await mutate('access.tokens.create', { name: 'ci', role: 'operator', scopes: ['vms'] }),
     );
-    const answer = await fetch(`http://${ADDRESS}:8080/v1/vm-backups/unsigned0001/restore`, {
+    const response = await fetch(`http://${ADDRESS}:8080/v1/vm-backups/unsigned0001/restore`, {
       method: 'POST',
       headers: { authorization: `Bearer ${plaintext}`, 'content-type': 'application/json' },
       body: JSON.stringify({ as: 'refused', allowUnauthenticated: true }),
     });
-    expect([answer.status, await answer.text()]).toEqual([403, expect.stringContaining('requires the admin role')]);
+    expect([response.status, await response.text()]).toEqual([403, expect.stringContaining('requires the admin role')]);
   });
 
   it('are not hidden by a forged manifest with the same ID, and stay authenticated after a key rotation', {
     tags: ['extended'],
   }, async () => {
-    const { id = '' } = (await backups())[0] ?? {};
-    // The scan reads this one first.
+    const { id = '' } = (await listBackups())[0] ?? {};
+    // The scan reads this forged manifest first.
     await putUnsigned(id, { id, fence: '0' });
     await replica.call('mutation', 'clusterKey.start');
     await expect
-      .poll(async () => (await ask(KeyRotationOutputSchema, 'clusterKey.rotation')).rotation?.phase, PATIENT)
+      .poll(async () => (await query(KeyRotationOutputSchema, 'clusterKey.rotation')).rotation?.phase, POLL_OPTIONS)
       .toBe('done');
-    await etcdctlAt(replica, 'del', '--prefix', keysIn('compute/vm-backups').prefix);
-    await done('vmBackups.scan', {});
-    expect([await backups(), await unauthenticatedIds()]).toMatchObject([
+    await runEtcdctl(replica, 'del', '--prefix', keysForKind('compute/vm-backups').prefix);
+    await expectJobSucceeds('vmBackups.scan', {});
+    expect([await listBackups(), await unauthenticatedIds()]).toMatchObject([
       [{ id, isAuthenticated: true, place: { isEncrypted: true } }],
       [],
     ]);
-    await done('vmBackups.verify', { id });
+    await expectJobSucceeds('vmBackups.verify', { id });
     for (const part of ['manifest.json', 'disk0.qcow2'])
-      await objects.remove(await keyOf(`${id}-0-`, part), openPass(signal));
+      await objects.remove(await findObjectKey(`${id}-0-`, part), createTestPass(signal));
   });
 
   it("are not restored from another backup's disk or from an unencrypted disk", { tags: ['extended'] }, async () => {
-    const { id: other = '' } = (await backups())[0] ?? {};
-    const id = await take({ verify: false });
-    const plain = readFileSync(join(pool(), readdirSync(pool()).find((name) => name.startsWith('web1-')) ?? ''));
-    for (const [as, bytes] of Object.entries({ swapped: await readObject(await keyOf(other, '.qcow2')), plain })) {
-      await putObject(await keyOf(id, '.qcow2'), bytes);
-      expect((await job('vmBackups.restore', { id, as })).error).toMatchObject({ code: 'SNAPSHOT_CORRUPT' });
+    const { id: other = '' } = (await listBackups())[0] ?? {};
+    const id = await createBackup({ verify: false });
+    const plain = readFileSync(
+      join(getPoolDir(), readdirSync(getPoolDir()).find((name) => name.startsWith('web1-')) ?? ''),
+    );
+    for (const [as, bytes] of Object.entries({
+      swapped: await readObject(await findObjectKey(other, '.qcow2')),
+      plain,
+    })) {
+      await putObject(await findObjectKey(id, '.qcow2'), bytes);
+      expect((await runJob('vmBackups.restore', { id, as })).error).toMatchObject({ code: 'SNAPSHOT_CORRUPT' });
     }
   });
 
   it('do not trust a forged manifest that completes an unfinished record', { tags: ['extended'] }, async () => {
-    const { id = '' } = (await backups())[0] ?? {};
-    const key = keysIn('compute/vm-backups').keyOf(id);
-    const row = JSON.parse((await etcdctlAt(replica, 'get', '--print-value-only', key)).stdout);
-    await putUnsigned(id, { id, fence: row.fence });
-    await etcdctlAt(
+    const { id = '' } = (await listBackups())[0] ?? {};
+    const key = keysForKind('compute/vm-backups').getKey(id);
+    const record = JSON.parse((await runEtcdctl(replica, 'get', '--print-value-only', key)).stdout);
+    await putUnsigned(id, { id, fence: record.fence });
+    await runEtcdctl(
       replica,
       'put',
       key,
-      JSON.stringify({ ...row, phase: 'taking', work: { jobId: id, scratch: null } }),
+      JSON.stringify({ ...record, phase: 'taking', work: { jobId: id, scratch: null } }),
     );
-    await done('vmBackups.scan', {});
+    await expectJobSucceeds('vmBackups.scan', {});
     expect(await unauthenticatedIds()).toEqual([id]);
   });
 
-  it('include the cloud-init seed, whose user reaches restores and clones together with their own NICs', {
+  it('include the cloud-init seed, so that restored and cloned VMs keep the user and get their own NICs', {
     tags: ['extended'],
   }, async () => {
-    const seedOf = async (vm: string) => {
-      const name = readdirSync(pool()).find((one) => one.startsWith(`${vm}-`) && one.includes('-seed.')) ?? '';
+    const readSeedText = async (vm: string) => {
+      const name = readdirSync(getPoolDir()).find((item) => item.startsWith(`${vm}-`) && item.includes('-seed.')) ?? '';
       const format = name.endsWith('.raw') ? 'raw' : 'qcow2';
       return Object.values(
         (await readSeed(
-          { img: qemuHere?.img ?? '', path: join(pool(), name), format, scratch: replica.dataDir },
+          { img: installedQemu?.img ?? '', path: join(getPoolDir(), name), format, scratch: replica.dataDir },
           signal,
         )) ?? {},
       ).join('');
     };
     const cloudInit = { user: 'ada', password: 'secret' };
-    await done('vms.create', {
+    await expectJobSucceeds('vms.create', {
       name: 'seeded',
       image: 'tiny',
       memoryBytes: 16 * 2 ** 20,
@@ -365,26 +403,26 @@ describe.skipIf(qemuHere === null)('backups of a machine', () => {
       cloudInit,
       start: false,
     });
-    const [hash = 'no hash'] = /\$6\$[^"]+/.exec(await seedOf('seeded')) ?? [];
-    const id = await take({ vm: 'seeded' });
-    expect((await backups()).find((one) => one.id === id)).toMatchObject({
+    const [hash = 'no hash'] = /\$6\$[^"]+/.exec(await readSeedText('seeded')) ?? [];
+    const id = await createBackup({ vm: 'seeded' });
+    expect((await listBackups()).find((item) => item.id === id)).toMatchObject({
       disks: [{}],
       verification: { passed: true },
     });
-    await done('vms.delete', { name: 'seeded', confirm: 'seeded' });
+    await expectJobSucceeds('vms.delete', { name: 'seeded', confirm: 'seeded' });
 
-    await done('vmBackups.restore', { id, as: 'restored' });
-    await done('vms.clone', { name: 'restored', as: 'cloned' });
-    await done('vms.edit', { name: 'cloned', nics: [{ network: 'default' }] });
-    await done('vms.start', { name: 'cloned' });
-    const cloned = await ask(VmSchema, 'vms.get', { name: 'cloned' });
+    await expectJobSucceeds('vmBackups.restore', { id, as: 'restored' });
+    await expectJobSucceeds('vms.clone', { name: 'restored', as: 'cloned' });
+    await expectJobSucceeds('vms.edit', { name: 'cloned', nics: [{ network: 'default' }] });
+    await expectJobSucceeds('vms.start', { name: 'cloned' });
+    const cloned = await query(VmSchema, 'vms.get', { name: 'cloned' });
     expect(cloned.disks).toHaveLength(1);
     for (const part of [hash, '"local-hostname": "cloned"', `"macaddress": "${cloned.nics[0]?.mac}"`])
-      expect(await seedOf('cloned')).toContain(part);
+      expect(await readSeedText('cloned')).toContain(part);
 
     // The backup of a running VM reads a seed that QEMU has open.
-    await take({ vm: 'cloned', verify: false });
-    await done('vms.delete', { name: 'cloned', confirm: 'cloned' });
-    expect(readdirSync(pool()).filter((name) => name.startsWith('cloned-'))).toEqual([]);
+    await createBackup({ vm: 'cloned', verify: false });
+    await expectJobSucceeds('vms.delete', { name: 'cloned', confirm: 'cloned' });
+    expect(readdirSync(getPoolDir()).filter((name) => name.startsWith('cloned-'))).toEqual([]);
   });
 });

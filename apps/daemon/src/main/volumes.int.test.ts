@@ -1,4 +1,4 @@
-/** The pools of agents, asked over the real wire: real directories, real mounts, and QEMU's own tools. */
+/** Tests the agents' storage pools through the node protocol, with real directories, real mounts and QEMU's tools. */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
 import {
@@ -16,23 +16,23 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import type { NodeLinks } from '@quorate/agent/client/links';
-import { openPools } from '@quorate/agent/pools/open';
+import { createPoolService } from '@quorate/agent/pools/service';
 import { linkInMemory } from '@quorate/agent/testing/link-in-memory';
 import type { NodeInfo } from '@quorate/core/compute/node';
 import { poolCalls, volumeCalls } from '@quorate/core/compute/pool-calls';
-import type { PoolPlace, Volume } from '@quorate/core/compute/vm';
+import type { PoolLocation, Volume } from '@quorate/core/compute/vm';
 import { systemClock } from '@quorate/kit/clock';
-import { qemuHere } from '@quorate/qemu/testing/installed';
+import { installedQemu } from '@quorate/qemu/testing/installed';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { carryVolume, writeVolume } from '../modules/compute/pools/carry';
-import { sampleImage } from '../modules/compute/pools/image-jobs';
-import { provePool } from '../modules/compute/pools/trial';
+import { checkImageOnNodes } from '../modules/compute/pools/image-jobs';
+import { probePool } from '../modules/compute/pools/probe';
+import { transferVolume, writeVolume } from '../modules/compute/pools/volume-transfer';
 
 const MIB = 2 ** 20;
 const BASE = 'image-base@0123456789abcdef.raw';
 const { signal } = new AbortController();
 const run = { signal, progress: () => undefined };
-const img = (...args: string[]): string => execFileSync('qemu-img', args, { encoding: 'utf8' });
+const qemuImg = (...args: string[]): string => execFileSync('qemu-img', args, { encoding: 'utf8' });
 
 const newDir = (): string => {
   const dir = mkdtempSync(join(tmpdir(), 'quorate-pool-'));
@@ -40,30 +40,38 @@ const newDir = (): string => {
   return dir;
 };
 
-/** Null: this machine, or this user, cannot. */
-const mounted = (program: string, args: readonly string[]): string | null => {
-  const at = newDir();
-  if (spawnSync(program, [...args, at]).status !== 0) return null;
-  onTestFinished(() => void (spawnSync('umount', ['-l', at]).status === 0 || spawnSync('fusermount', ['-uz', at])));
-  return at;
+/** Mounts a file system on a new directory. Returns null if this host or user cannot mount it. */
+const tryMount = (program: string, args: readonly string[]): string | null => {
+  const mountPoint = newDir();
+  if (spawnSync(program, [...args, mountPoint]).status !== 0) return null;
+  onTestFinished(
+    () => void (spawnSync('umount', ['-l', mountPoint]).status === 0 || spawnSync('fusermount', ['-uz', mountPoint])),
+  );
+  return mountPoint;
 };
 
-const twoNodes = () => {
-  const one = linkInMemory();
-  const two = linkInMemory({ node: 'n2', replica: one.replica });
-  const pools = openPools(one.here);
-  openPools(two.here);
-  onTestFinished(async () => void (await Promise.all([one.close(), two.close()])));
-  return { links: one.links, replica: one.replica, pools, dirOfOne: one.here.dir, dirOfTwo: two.here.dir };
+const createTwoNodes = () => {
+  const node1 = linkInMemory();
+  const node2 = linkInMemory({ node: 'n2', replica: node1.replica });
+  const pools = createPoolService(node1.context);
+  createPoolService(node2.context);
+  onTestFinished(async () => void (await Promise.all([node1.close(), node2.close()])));
+  return {
+    links: node1.links,
+    replica: node1.replica,
+    pools,
+    node1Dir: node1.context.dir,
+    node2Dir: node2.context.dir,
+  };
 };
 
-const withPool = async (path = newDir()) => {
-  const { links, ...rest } = twoNodes();
-  const pool: PoolPlace = { name: 'fast', type: 'dir', path };
+const createPool = async (path = newDir()) => {
+  const { links, ...rest } = createTwoNodes();
+  const pool: PoolLocation = { name: 'fast', type: 'dir', path };
   const call: <I extends Parameters<NodeLinks['call']>[0]['call']>(call: I, input: unknown) => Promise<unknown> = (
-    one,
+    nodeCall,
     input,
-  ) => links.call({ node: 'n1', call: one }, input as never, { signal });
+  ) => links.call({ node: 'n1', call: nodeCall }, input as never, { signal });
   await call(poolCalls.mark, { pool });
   const volume = (name: string): Volume => ({ pool, name, format: name.endsWith('.qcow2') ? 'qcow2' : 'raw' });
   const write = (name: string, bytes: Buffer, sha256 = createHash('sha256').update(bytes).digest('hex')) =>
@@ -87,19 +95,20 @@ const withPool = async (path = newDir()) => {
     call,
     volume,
     write,
-    inPool: () => readdirSync(path).filter((name) => name !== '.quorate-pool'),
+    listPoolFiles: () => readdirSync(path).filter((name) => name !== '.quorate-pool'),
   };
 };
 
-describe.skipIf(qemuHere === null)('volumes', () => {
-  it('never overwrites, and a copy keeps its base and what was written', async () => {
-    const { call, inPool, path, volume, write } = await withPool();
+describe.skipIf(installedQemu === null)('volumes', () => {
+  it('never overwrites a volume, and a copy keeps the backing file and the written data', async () => {
+    const { call, listPoolFiles, path, volume, write } = await createPool();
     await write(BASE, Buffer.alloc(MIB, 7));
     await write(BASE, Buffer.alloc(MIB, 8));
-    const make = () => call(volumeCalls.create, { volume: volume('a.qcow2'), sizeBytes: 2 * MIB, base: volume(BASE) });
-    await make();
+    const createVolume = () =>
+      call(volumeCalls.create, { volume: volume('a.qcow2'), sizeBytes: 2 * MIB, base: volume(BASE) });
+    await createVolume();
     execFileSync('qemu-io', ['-f', 'qcow2', '-c', 'write -P 9 0 512', join(path, 'a.qcow2')]);
-    await make();
+    await createVolume();
     await call(volumeCalls.copy, { from: volume('a.qcow2'), to: volume('b.qcow2') });
 
     execFileSync('qemu-io', [
@@ -112,113 +121,113 @@ describe.skipIf(qemuHere === null)('volumes', () => {
       join(path, 'b.qcow2'),
     ]);
     expect(await call(volumeCalls.clones, { volume: volume(BASE) })).toEqual({ names: ['a.qcow2', 'b.qcow2'] });
-    expect(inPool()).toEqual(['a.qcow2', 'b.qcow2', BASE]);
+    expect(listPoolFiles()).toEqual(['a.qcow2', 'b.qcow2', BASE]);
   });
 
-  it('neither removes, copies nor reads one that a process has open', async () => {
-    const { call, inPool, links, pools, volume } = await withPool();
-    const one = volume('a.qcow2');
-    const over = new AbortController();
-    await call(volumeCalls.create, { volume: one, sizeBytes: MIB, base: null });
-    onTestFinished(() => over.abort());
-    const { released } = await pools.tool.hold(pools.pathOf(one), over.signal);
+  it('does not remove, copy or read a volume that a process has open', async () => {
+    const { call, listPoolFiles, links, pools, volume } = await createPool();
+    const disk = volume('a.qcow2');
+    const controller = new AbortController();
+    await call(volumeCalls.create, { volume: disk, sizeBytes: MIB, base: null });
+    onTestFinished(() => controller.abort());
+    const { released } = await pools.tool.hold(pools.getPath(disk), controller.signal);
 
-    await expect(call(volumeCalls.remove, { volume: one })).rejects.toMatchObject({ code: 'IN_USE' });
-    await expect(call(volumeCalls.copy, { from: one, to: volume('b.qcow2') })).rejects.toMatchObject({
+    await expect(call(volumeCalls.remove, { volume: disk })).rejects.toMatchObject({ code: 'IN_USE' });
+    await expect(call(volumeCalls.copy, { from: disk, to: volume('b.qcow2') })).rejects.toMatchObject({
       code: 'IN_USE',
     });
-    const carried = carryVolume(
+    const transfer = transferVolume(
       links,
-      { from: { node: 'n1', volume: one }, to: { node: 'n2', volume: volume('c.qcow2') } },
+      { from: { node: 'n1', volume: disk }, to: { node: 'n2', volume: volume('c.qcow2') } },
       run,
     );
-    await expect(carried).rejects.toMatchObject({ code: 'IN_USE' });
-    over.abort();
+    await expect(transfer).rejects.toMatchObject({ code: 'IN_USE' });
+    controller.abort();
     await released;
-    await call(volumeCalls.remove, { volume: one });
-    await expect.poll(inPool).toEqual([]);
+    await call(volumeCalls.remove, { volume: disk });
+    await expect.poll(listPoolFiles).toEqual([]);
   });
 
-  it('carries one to another node byte for byte, and zeros take no room', async () => {
-    const { dirOfTwo, links, path, volume } = await withPool();
+  it('transfers a volume to another node unchanged, and stores zeros sparsely', async () => {
+    const { node2Dir, links, path, volume } = await createPool();
     const bytes = Buffer.concat([randomBytes(MIB + 5), Buffer.alloc(8 * MIB)]);
     writeFileSync(join(path, 'a.raw'), bytes);
     const to: Volume = { ...volume('a.raw'), pool: { name: 'local', type: 'dir', path: null } };
-    await carryVolume(links, { from: { node: 'n1', volume: volume('a.raw') }, to: { node: 'n2', volume: to } }, run);
+    await transferVolume(links, { from: { node: 'n1', volume: volume('a.raw') }, to: { node: 'n2', volume: to } }, run);
 
-    const there = join(dirOfTwo, 'pools', 'local', 'a.raw');
-    expect(readFileSync(there).equals(bytes)).toBe(true);
-    expect(statSync(there).blocks * 512).toBeLessThan(4 * MIB);
+    const targetFile = join(node2Dir, 'pools', 'local', 'a.raw');
+    expect(readFileSync(targetFile).equals(bytes)).toBe(true);
+    expect(statSync(targetFile).blocks * 512).toBeLessThan(4 * MIB);
   });
 
-  it('refuses an image that names another file, is cut off or has other bytes, and keeps nothing of it', async () => {
-    const { inPool, write } = await withPool();
+  it('rejects an image that references another file, is truncated or has the wrong checksum, and deletes it', async () => {
+    const { listPoolFiles, write } = await createPool();
     const dir = newDir();
-    const made = (...args: string[]): Buffer => {
-      img('create', '-q', '-f', 'qcow2', ...args, join(dir, 'x'), '4M');
+    const createImage = (...args: string[]): Buffer => {
+      qemuImg('create', '-q', '-f', 'qcow2', ...args, join(dir, 'x'), '4M');
       return readFileSync(join(dir, 'x'));
     };
     writeFileSync(join(dir, 'secret'), 'of the host');
-    await expect(write('a.qcow2', made('-b', join(dir, 'secret'), '-F', 'raw'))).rejects.toMatchObject({
+    await expect(write('a.qcow2', createImage('-b', join(dir, 'secret'), '-F', 'raw'))).rejects.toMatchObject({
       code: 'IMAGE_INVALID',
       message: expect.stringContaining('backing'),
     });
-    await expect(write('a.qcow2', made('-o', `data_file=${join(dir, 'data')}`))).rejects.toMatchObject({
+    await expect(write('a.qcow2', createImage('-o', `data_file=${join(dir, 'data')}`))).rejects.toMatchObject({
       code: 'IMAGE_INVALID',
       message: expect.stringContaining('data file'),
     });
-    await expect(write('a.qcow2', made('-o', 'preallocation=full').subarray(0, MIB))).rejects.toMatchObject({
+    await expect(write('a.qcow2', createImage('-o', 'preallocation=full').subarray(0, MIB))).rejects.toMatchObject({
       code: 'IMAGE_INVALID',
       message: expect.stringContaining('corrupt'),
     });
-    await expect(write('a.qcow2', made(), '0'.repeat(64))).rejects.toMatchObject({ code: 'FILE_CORRUPT' });
-    expect(inPool()).toEqual([]);
+    await expect(write('a.qcow2', createImage(), '0'.repeat(64))).rejects.toMatchObject({ code: 'FILE_CORRUPT' });
+    expect(listPoolFiles()).toEqual([]);
   });
 
-  it('neither takes from another node nor copies a disk that leads to a file of the host', async () => {
-    const { call, dirOfTwo, links, path, volume, write } = await withPool();
+  it('does not transfer or copy a disk that references a file on the host', async () => {
+    const { call, node2Dir, links, path, volume, write } = await createPool();
     const secret = join(newDir(), 'secret');
-    const local: PoolPlace = { name: 'local', type: 'dir', path: null };
-    const carry = (name: string, pool = local) =>
-      carryVolume(
+    const local: PoolLocation = { name: 'local', type: 'dir', path: null };
+    const transferToNode2 = (name: string, pool = local) =>
+      transferVolume(
         links,
         { from: { node: 'n1', volume: volume(name) }, to: { node: 'n2', volume: { ...volume(`new-${name}`), pool } } },
         run,
       );
     writeFileSync(secret, Buffer.alloc(MIB, 1));
     await write(BASE, Buffer.alloc(MIB, 7));
-    img('create', '-q', '-f', 'qcow2', '-b', secret, '-F', 'raw', join(path, 'backing.qcow2'));
-    img('create', '-q', '-f', 'qcow2', '-o', `data_file=${secret}`, join(path, 'data.qcow2'), '1M');
-    img('create', '-q', '-f', 'qcow2', '-u', '-b', BASE, '-F', 'vmdk', join(path, 'format.qcow2'), '1M');
+    qemuImg('create', '-q', '-f', 'qcow2', '-b', secret, '-F', 'raw', join(path, 'backing.qcow2'));
+    qemuImg('create', '-q', '-f', 'qcow2', '-o', `data_file=${secret}`, join(path, 'data.qcow2'), '1M');
+    qemuImg('create', '-q', '-f', 'qcow2', '-u', '-b', BASE, '-F', 'vmdk', join(path, 'format.qcow2'), '1M');
     for (const name of ['backing.qcow2', 'data.qcow2', 'format.qcow2']) {
-      await expect(carry(name)).rejects.toMatchObject({ code: 'IMAGE_INVALID' });
+      await expect(transferToNode2(name)).rejects.toMatchObject({ code: 'IMAGE_INVALID' });
       await expect(call(volumeCalls.copy, { from: volume(name), to: volume('copy.qcow2') })).rejects.toMatchObject({
         code: 'IMAGE_INVALID',
       });
     }
     symlinkSync(secret, join(path, 'link.raw'));
-    await expect(carry('link.raw')).rejects.toMatchObject({ code: 'POOL_UNUSABLE' });
-    expect(readdirSync(join(dirOfTwo, 'pools', 'local'))).toEqual([]);
+    await expect(transferToNode2('link.raw')).rejects.toMatchObject({ code: 'POOL_UNUSABLE' });
+    expect(readdirSync(join(node2Dir, 'pools', 'local'))).toEqual([]);
 
     await call(volumeCalls.create, { volume: volume('good.qcow2'), sizeBytes: MIB, base: volume(BASE) });
-    await carry('good.qcow2', volume('').pool);
+    await transferToNode2('good.qcow2', volume('').pool);
   });
 
-  it('does not promise the same room twice, and takes back what a dead agent has left', async () => {
-    const { dirOfOne, pools } = twoNodes();
-    const driver = pools.driverOf({ name: 'local', type: 'dir', path: null });
+  it('does not reserve the same space twice, and deletes temporary files that a crashed agent left', async () => {
+    const { node1Dir, pools } = createTwoNodes();
+    const driver = pools.getDriver({ name: 'local', type: 'dir', path: null });
     const half = Math.floor((await driver.space()).freeBytes * 0.55);
-    const left = join(dirOfOne, 'pools', 'local', '.quorate-part-0');
-    writeFileSync(left, 'x');
-    utimesSync(left, new Date(Date.now() - 60_000), new Date(Date.now() - 60_000));
+    const leftoverFile = join(node1Dir, 'pools', 'local', '.quorate-part-0');
+    writeFileSync(leftoverFile, 'x');
+    utimesSync(leftoverFile, new Date(Date.now() - 60_000), new Date(Date.now() - 60_000));
     const use = async () => 'fits';
 
     await expect(driver.scratch(() => driver.scratch(use, half), half)).rejects.toMatchObject({ code: 'POOL_FULL' });
     expect([await driver.scratch(use, Math.floor(half / 2)), await driver.names()]).toEqual(['fits', []]);
   });
 
-  it('writes nothing where the mount is away', async () => {
-    const { call, path, volume, write } = await withPool();
+  it('writes nothing while the pool is unmounted', async () => {
+    const { call, path, volume, write } = await createPool();
     rmSync(path, { recursive: true });
     mkdirSync(path);
 
@@ -232,14 +241,14 @@ describe.skipIf(qemuHere === null)('volumes', () => {
     expect(readdirSync(path)).toEqual([]);
   });
 
-  it('says that a pool is full, before and while it writes, and keeps nothing', async ({ skip }) => {
-    const { inPool, links, path, volume, write } = await withPool(
-      mounted('mount', ['-t', 'tmpfs', '-o', 'size=20m', 'tmpfs']) ?? skip('no tmpfs may be mounted'),
+  it('reports a full pool before and during a write, and deletes the partial volume', async ({ skip }) => {
+    const { listPoolFiles, links, path, volume, write } = await createPool(
+      tryMount('mount', ['-t', 'tmpfs', '-o', 'size=20m', 'tmpfs']) ?? skip('no tmpfs may be mounted'),
     );
     await expect(write('a.raw', Buffer.alloc(8 * MIB, 1))).rejects.toMatchObject({ code: 'POOL_FULL' });
 
     const content = async function* () {
-      await expect.poll(inPool).toHaveLength(1);
+      await expect.poll(listPoolFiles).toHaveLength(1);
       writeFileSync(join(path, 'other'), Buffer.alloc(19 * MIB, 1));
       yield Buffer.alloc(2 * MIB, 1);
     };
@@ -247,19 +256,19 @@ describe.skipIf(qemuHere === null)('volumes', () => {
     await expect(
       writeVolume(links, { node: 'n1', volume: volume('a.raw'), as: 'disk', ...bytes }, run),
     ).rejects.toMatchObject({ code: 'POOL_FULL' });
-    expect(inPool()).toEqual(['other']);
+    expect(listPoolFiles()).toEqual(['other']);
   });
 });
 
-describe.skipIf(qemuHere === null)('an image that is added', () => {
-  it('is not refused on the word of one node, nor shown to one under maintenance', async () => {
-    const { links, replica } = twoNodes();
+describe.skipIf(installedQemu === null)('checking a new image', () => {
+  it('tries another node before it rejects the image, and skips nodes in maintenance', async () => {
+    const { links, replica } = createTwoNodes();
     const broken = newDir();
     writeFileSync(join(broken, 'qemu-img'), '#!/bin/sh\nexit 1\n', { mode: 0o755 });
-    const liar = linkInMemory({ node: 'liar', replica, searchPath: broken });
-    onTestFinished(liar.close);
-    openPools(liar.here);
-    img('create', '-q', '-f', 'qcow2', join(broken, 'good'), '1M');
+    const brokenNode = linkInMemory({ node: 'liar', replica, searchPath: broken });
+    onTestFinished(brokenNode.close);
+    createPoolService(brokenNode.context);
+    qemuImg('create', '-q', '-f', 'qcow2', join(broken, 'good'), '1M');
     const good = readFileSync(join(broken, 'good'));
     const image = {
       name: 'good',
@@ -270,10 +279,10 @@ describe.skipIf(qemuHere === null)('an image that is added', () => {
       virtualBytes: MIB,
     } as const;
     const bytes = () => ({ sizeBytes: good.length, content: Readable.from([good]), sha256: () => image.sha256 });
-    const sample = (states: Readonly<Record<string, 'ready' | 'maintenance'>>) => {
+    const checkImage = (states: Readonly<Record<string, 'ready' | 'maintenance'>>) => {
       const nodes = async () =>
         Object.entries(states).map(([name, state]) => ({ name, state, isReplica: false }) as NodeInfo);
-      return sampleImage({ links, nodes, bytes }, image, {
+      return checkImageOnNodes({ links, nodes, bytes }, image, {
         ...run,
         id: 'job',
         fence: '1',
@@ -282,64 +291,67 @@ describe.skipIf(qemuHere === null)('an image that is added', () => {
       });
     };
 
-    await expect(sample({ liar: 'ready' })).rejects.toMatchObject({ code: 'IMAGE_INVALID' });
-    await sample({ liar: 'ready', n1: 'ready' });
-    await sample({ liar: 'maintenance' });
+    await expect(checkImage({ liar: 'ready' })).rejects.toMatchObject({ code: 'IMAGE_INVALID' });
+    await checkImage({ liar: 'ready', n1: 'ready' });
+    await checkImage({ liar: 'maintenance' });
   });
 });
 
-describe.skipIf(qemuHere === null)('the trial of a pool', () => {
-  /** Each node finds something of its own at the pool's path, as two hosts do. */
-  const trial = async (
+describe.skipIf(installedQemu === null)('probePool', () => {
+  /**
+   * Probes a pool whose path leads to a different directory on each node, as on two hosts. Resolves to whether the pool
+   * supports locks.
+   */
+  const probe = async (
     paths: Readonly<Record<string, string>>,
     isShared: boolean,
   ): Promise<boolean | null | undefined> => {
-    const { links } = twoNodes();
-    const there = (node: string, input: unknown) =>
+    const { links } = createTwoNodes();
+    const withNodePath = (node: string, input: unknown) =>
       ({ ...(input as object), pool: { name: 'fast', type: 'dir', path: paths[node] } }) as never;
-    const apart: NodeLinks = {
+    const redirectedLinks: NodeLinks = {
       ...links,
-      call: (to, input, how) => links.call(to, there(to.node, input), how),
-      open: (to, input, at) => links.open(to, there(to.node, input), at),
+      call: (to, input, options) => links.call(to, withNodePath(to.node, input), options),
+      open: (to, input, callSignal) => links.open(to, withNodePath(to.node, input), callSignal),
     };
-    let found: boolean | null | undefined;
+    let lockSupport: boolean | null | undefined;
     const record = async (supportsLocks: boolean | null): Promise<void> => {
-      found = supportsLocks;
+      lockSupport = supportsLocks;
     };
     const place = { name: 'fast', type: 'dir', path: '/srv/fast' } as const;
-    await provePool(
-      { clock: { ...systemClock, sleep: async () => undefined } as never, links: apart },
-      { place, nodes: ['n1', 'n2'], isShared, record },
+    await probePool(
+      { clock: { ...systemClock, sleep: async () => undefined } as never, links: redirectedLinks },
+      { place, nodes: ['n1', 'n2'], isShared, save: record },
       signal,
     );
-    return found;
+    return lockSupport;
   };
 
-  it('finds that locks hold in one directory, and leaves only its mark', async () => {
+  it('detects that locks work in a shared directory, and leaves only the pool marker', async () => {
     const dir = newDir();
-    expect(await trial({ n1: dir, n2: dir }, true)).toBe(true);
+    expect(await probe({ n1: dir, n2: dir }, true)).toBe(true);
     await expect.poll(() => readdirSync(dir)).toEqual(['.quorate-pool']);
   });
 
-  it('finds that they do not between two mounts of it', async ({ skip }) => {
+  it('detects that locks do not work between two bindfs mounts of a directory', async ({ skip }) => {
     const dir = newDir();
-    const mount = () => mounted('bindfs', [dir]) ?? skip('bindfs is not installed, or may not mount');
-    expect(await trial({ n1: mount(), n2: mount() }, true)).toBe(false);
+    const mount = () => tryMount('bindfs', [dir]) ?? skip('bindfs is not installed, or may not mount');
+    expect(await probe({ n1: mount(), n2: mount() }, true)).toBe(false);
     await expect.poll(() => readdirSync(dir)).toEqual(['.quorate-pool']);
   });
 
-  it('refuses two directories as a shared one, one as two, and leaves nothing', async () => {
-    const one = newDir();
-    const other = newDir();
-    await expect(trial({ n1: one, n2: other }, true)).rejects.toMatchObject({
+  it('rejects a pool whose shared setting does not match its directories, and leaves no files', async () => {
+    const dir1 = newDir();
+    const dir2 = newDir();
+    await expect(probe({ n1: dir1, n2: dir2 }, true)).rejects.toMatchObject({
       code: 'POOL_UNUSABLE',
       message: expect.stringContaining('is not shared between'),
     });
-    await expect(trial({ n1: one, n2: one }, false)).rejects.toMatchObject({
+    await expect(probe({ n1: dir1, n2: dir1 }, false)).rejects.toMatchObject({
       code: 'POOL_UNUSABLE',
       hint: expect.stringContaining('--shared'),
     });
-    await expect.poll(() => [...readdirSync(one), ...readdirSync(other)]).toEqual([]);
-    expect(await trial({ n1: one, n2: other }, false)).toBeNull();
+    await expect.poll(() => [...readdirSync(dir1), ...readdirSync(dir2)]).toEqual([]);
+    expect(await probe({ n1: dir1, n2: dir2 }, false)).toBeNull();
   });
 });

@@ -1,17 +1,17 @@
 /** Checks the permissions of keys and data when a replica starts, and keeps the health check up to date afterwards. */
 
 import { runLoop } from '@quorate/kit/loop';
-import { readBackupMemory } from '../modules/backup/snapshots/policy-here';
+import { readBackupMemory } from '../modules/backup/snapshots/effective-policy';
 import { checkFilePermissions, type PermissionProblem } from './file-permissions';
 import type { RunOptions } from './run-options';
 
-const RECHECK_MS = 15_000;
+const RECHECK_INTERVAL_MS = 15_000;
 
 /**
  * Runs the check once. While problems remain, repeats the check until `signal` aborts, so that a fix clears the health
  * check without a restart.
  *
- * @returns A function that gives the current problems.
+ * @returns A function that returns the current problems.
  * @throws AppError `FILE_PERMISSION_DENIED` if the replica cannot read its own keys or data.
  */
 export const watchFilePermissions = async (
@@ -29,6 +29,6 @@ export const watchFilePermissions = async (
   const run = async (): Promise<void> => {
     if (problems.length > 0) problems = await check();
   };
-  runLoop({ name: 'file permissions', everyMs: RECHECK_MS, signal, logger, run });
+  runLoop({ name: 'file permissions', everyMs: RECHECK_INTERVAL_MS, signal, logger, run });
   return () => problems;
 };

@@ -1,51 +1,52 @@
 /**
- * What a room of `services` may know of the replica that it runs in. Each room picks what it needs (`Pick<Here, 'etcd' | 'clock'>`), so that its first lines
- * say what it leans on; `main` makes the whole, once for each run. Types only.
+ * Types for the dependencies that a replica provides to its services. `main` builds one `ServiceContext` each time the
+ * replica starts. Each service declares only the fields that it uses, such as `Pick<ServiceContext, 'etcd' | 'clock'>`.
  */
 
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import type { ListEventsOutput } from '@quorate/core/api/events';
 import type { Duties } from '@quorate/core/cluster/duties';
 import type { Config } from '@quorate/core/config/schema';
-import type { RunEnding } from '@quorate/core/endings/endings';
 import type { QuorateEvent, RecordEvent } from '@quorate/core/events/event';
+import type { RestartReason } from '@quorate/core/exit-reasons/exit-reasons';
 import type { KnownMember } from '@quorate/core/join/known-member';
 import type { ReplicaStatus } from '@quorate/core/join/wire';
 import type { EtcdClient, EtcdStatus, Op } from '@quorate/etcd/api';
 import type { SnapshotOpener } from '@quorate/etcd/open-snapshot';
-import type { PlainDeps } from '@quorate/etcd/stored-snapshot';
+import type { SnapshotDecodeDeps } from '@quorate/etcd/stored-snapshot';
 import type { ReplicaClient } from '@quorate/host/replica-client';
 import type { Closer } from '@quorate/kit/closer';
 import type { ClusterClock } from '@quorate/kit/cluster-clock';
+import type { ExternalGate } from '@quorate/kit/external-gate';
 import type { Failpoint } from '@quorate/kit/failpoint';
 import type { Feed } from '@quorate/kit/feed';
 import type { Logger } from '@quorate/kit/logger';
-import type { OutwardGate } from '@quorate/kit/outward-gate';
 import type { ProxySettings } from '@quorate/kit/proxy-settings';
-import type { ClusterCa } from '@quorate/pki/api';
-import type { ClusterKey } from '@quorate/pki/seal';
+import type { ClusterKey } from '@quorate/pki/secret-cipher';
 import type { SnapshotKeys } from '@quorate/pki/snapshot-keys';
+import type { ClusterCa } from '@quorate/pki/types';
 import type { ReplicaPaths } from '../config/paths';
 import type { PlatformStores } from './stores';
 
-export type Here = {
+/** The configuration, clients and cluster state that all services of a running replica share. */
+export type ServiceContext = {
   readonly config: Config;
   readonly paths: ReplicaPaths;
-  /** PATH, for etcd and its tools. */
+  /** The value of PATH that is used to find etcd and its tools. */
   readonly searchPath: string;
   readonly logger: Logger;
   readonly failpoint: Failpoint;
   readonly clock: ClusterClock;
-  /** Aborts while etcd still answers: ends whatever asks it again and again. */
+  /** Aborts at shutdown, before etcd is stopped, so that loops that poll etcd exit first. */
   readonly signal: AbortSignal;
-  /** Undoes what is started, newest first, while etcd still answers. */
+  /** Collects cleanup steps. They run in reverse order at shutdown, before etcd is stopped. */
   readonly closer: Pick<Closer, 'push'>;
-  /** Done when the daemon is told to stop, while it still serves everything; half a second at most. */
+  /** Registers a step that runs when shutdown is requested, while the replica still serves. It gets at most 500 ms. */
   readonly beforeStop: (step: () => Promise<void>) => void;
   readonly etcd: EtcdClient;
   readonly stores: PlatformStores;
-  /** Reads and opens snapshots on this host. */
-  readonly snapshots: SnapshotOpener & PlainDeps & { readonly keys: SnapshotKeys };
+  /** Decrypts and opens etcd snapshots on this host. */
+  readonly snapshots: SnapshotOpener & SnapshotDecodeDeps & { readonly keys: SnapshotKeys };
   readonly self: () => {
     readonly memberId: string;
     readonly name: string;
@@ -54,38 +55,43 @@ export type Here = {
   };
   readonly clusterId: string;
   readonly generation: number;
-  /** Null: it is the first. */
+  /** When the current generation started, in Unix milliseconds, or null in the first generation. */
   readonly generationSinceMs: number | null;
   readonly ca: () => ClusterCa;
-  /** Null on a learner, and on a voter that has not received it yet: ask each time, never keep it. */
+  /** Returns null on a learner, and on a voter that has not received the key yet. Do not cache the result. */
   readonly clusterKey: () => ClusterKey | null;
-  /** For other replicas. */
+  /** Returns the client for requests to other replicas. */
   readonly client: () => ReplicaClient;
-  /** Replica listeners of this cluster, as known now; this one first. */
+  /** Returns the currently known replica URLs of the cluster, starting with this replica's URL. */
   readonly replicaUrls: () => readonly string[];
-  /** Those of the others, and `extra`. */
+  /** Returns the URLs of the other replicas, combined with `extra`. */
   readonly otherReplicaUrls: (extra: readonly string[]) => readonly string[];
   /** Chooses the proxy for requests that leave the cluster. Requests to replicas, nodes and etcd never use it. */
   readonly proxySettings: ProxySettings;
-  /** What is done outwards passes it. */
-  readonly gate: OutwardGate;
-  /** The cluster as this replica sees it, from memory. */
+  /** Actions with effects outside the cluster must pass this gate, which blocks them in a suspended cluster. */
+  readonly gate: ExternalGate;
+  /** This replica's in-memory view of the cluster. */
   readonly observer: {
     readonly feed: Pick<Feed<ClusterStatus>, 'get' | 'watch'>;
     readonly members: () => readonly KnownMember[];
     readonly duties: () => Duties;
-    readonly heard: (memberId: string) => { readonly status: ReplicaStatus; readonly isFresh: boolean } | null;
-    /** Whether another replica answered the last poll or is only slow. */
+    /** Returns the status that a replica last reported and whether it is recent, or null if there is none. */
+    readonly getPeerReport: (memberId: string) => { readonly status: ReplicaStatus; readonly isFresh: boolean } | null;
+    /** Returns true if another replica responded to the last poll or is merely slow. */
     readonly isResponding: (memberId: string) => boolean;
-    /** Some seconds old while the etcd of this replica is slow, and null while it is down. */
+    /** The local etcd member's status. It can be seconds old while etcd is slow, and is null while etcd is down. */
     readonly etcdStatus: () => EtcdStatus | null;
-    readonly redraw: () => void;
-    /** For the option of a loop: the same while nothing is written and every replica answers. */
-    readonly calm: () => bigint | null;
+    /** Recomputes the cluster status immediately and publishes it to `feed`. */
+    readonly rebuildStatus: () => void;
+    /**
+     * Returns a value that stays the same while nothing is written and every replica responds. Background loops use it
+     * to detect that the cluster is idle.
+     */
+    readonly idleMarker: () => bigint | null;
   };
   readonly events: {
     readonly record: RecordEvent;
-    /** For a transaction that writes it together with something else. */
+    /** Builds an event without storing it, for a caller that writes the event in its own transaction. */
     readonly compose: (event: Parameters<RecordEvent>[0]) => QuorateEvent;
     readonly toPut: (event: Parameters<RecordEvent>[0], signal: AbortSignal) => Promise<Op>;
     readonly list: (
@@ -93,13 +99,19 @@ export type Here = {
       signal: AbortSignal,
     ) => Promise<ListEventsOutput>;
   };
-  /** True once everything of the start is done, until this replica stops. */
+  /** Returns true from the end of startup until the replica stops. */
   readonly isServing: () => boolean;
-  /** Resolves when it does. Throws the signal's reason. */
+  /** Resolves when `isServing` becomes true. Rejects with the signal's reason if the signal aborts first. */
   readonly untilServing: (signal: AbortSignal) => Promise<void>;
-  /** Ends this run, for a reason that is on the list, and begins another (`renewed`: as a new process); after `afterMs`, so that an answer can leave before. */
-  readonly restart: (why: RunEnding | 'version-changed', afterMs?: number) => void;
+  /**
+   * Stops the replica and starts it again. The exit reason determines whether it restarts in a new process. `afterMs`
+   * delays the restart, so that a pending response can be sent first.
+   */
+  readonly restart: (reason: RestartReason | 'version-changed', afterMs?: number) => void;
 };
 
-/** The context that satisfies each of the functions `F`, which take it as their first parameter: `ContextOf<typeof a | typeof b>`. */
+/**
+ * The context type that satisfies every function in the union `F`. Each function takes the context as its first
+ * parameter. Example: `ContextOf<typeof a | typeof b>`.
+ */
 export type ContextOf<F> = [F] extends [(context: infer Context, ...rest: never[]) => unknown] ? Context : never;

@@ -1,34 +1,35 @@
-/** Creates the platform's API services: the audit log, idempotent mutations and events. */
+/** Wires up the platform's API services (audit log, idempotent mutations and events) when the replica starts. */
 import { AppError } from '@quorate/core/errors/app-error';
 import type { AuditLog } from './audit/audit-log';
-import { openAuditRoom } from './audit/service';
+import { createAuditService } from './audit/service';
 import type { WriteWindow } from './backpressure/write-window';
-import type { ContextOf, Here } from './context';
+import type { ContextOf, ServiceContext } from './context';
 import { resumeEvents } from './events/follow-events';
 import type { shareEvents } from './events/share-events';
-import { openOnceRoom } from './idempotency/service';
+import { createIdempotencyService } from './idempotency/service';
 import { createHistoryId } from './store/history-id';
 
-type PlatformContext = Here &
-  ContextOf<typeof openOnceRoom | typeof createHistoryId> & {
+type PlatformContext = ServiceContext &
+  ContextOf<typeof createIdempotencyService | typeof createHistoryId> & {
     readonly auditLog: AuditLog;
     readonly maxAgeMs: () => number | null;
     readonly sharedEvents: ReturnType<typeof shareEvents>;
     readonly writeWindow: WriteWindow;
   };
 
-/** These come from higher layers, so `main` passes them in. */
-type PlatformHooks = Pick<Parameters<typeof openAuditRoom>[1], 'secrets'> & {
+/** Dependencies from higher layers. The platform may not import those layers, so `main` passes them in. */
+type PlatformHooks = Pick<Parameters<typeof createAuditService>[1], 'secrets'> & {
   readonly isFinalizingRestore: () => boolean;
 };
 
+/** Starts the audit log's background loops. Returns the history ID and the services for `ctx.services`. */
 export const startPlatform = (context: PlatformContext, { isFinalizingRestore, secrets }: PlatformHooks) => {
   const mayWrite = () => context.observer.feed.get().servedBy.role !== 'learner' && !isFinalizingRestore();
-  const audit = openAuditRoom(context, { log: context.auditLog, mayWrite, secrets });
-  const once = openOnceRoom(context, audit);
-  audit.keep(once.sweep);
+  const audit = createAuditService(context, { log: context.auditLog, mayWrite, secrets });
+  const idempotency = createIdempotencyService(context, audit);
+  audit.startMaintenance(idempotency.sweep);
   const historyId = createHistoryId(context);
-  const refusal = () =>
+  const getRejection = () =>
     isFinalizingRestore() ? new AppError('STARTING', { message: 'this replica is still finalizing a restore' }) : null;
   const follow = (lastEventId: string | null, signal: AbortSignal) =>
     resumeEvents({ store: context.sharedEvents, historyId }, lastEventId, signal);
@@ -38,7 +39,12 @@ export const startPlatform = (context: PlatformContext, { isFinalizingRestore, s
       audit,
       events: { list: context.events.list, follow },
       maxAgeMs: context.maxAgeMs,
-      mutations: { run: once.run, refusal, refused: audit.refused, auditText: audit.auditText },
+      mutations: {
+        run: idempotency.run,
+        getRejection,
+        recordRejection: audit.recordRejection,
+        auditText: audit.auditText,
+      },
       writes: context.writeWindow,
     },
   };

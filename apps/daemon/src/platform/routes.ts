@@ -1,7 +1,7 @@
 import { auditRouter } from './audit/router';
 import { eventsRouter } from './events/router';
 
-/** The tRPC routers of the platform, by the name under which the API serves them. */
+/** The platform's tRPC routers, keyed by their name in the API. */
 export const platformRoutes = {
   audit: auditRouter,
   events: eventsRouter,

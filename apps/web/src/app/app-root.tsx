@@ -2,46 +2,49 @@
 
 import { usePathname } from 'next/navigation';
 import type { ReactNode } from 'react';
-import { ClickBoundary } from '../components/lazy-dialog';
+import { LoadingBoundary } from '../components/lazy-dialog';
 import { SessionGate } from '../features/session/session-gate';
-import { keepShell } from '../lib/keep-shell';
-import { usePreload } from '../lib/lazy-part';
+import { usePreload } from '../lib/lazy-component';
 import { LiveProvider } from '../lib/live/live-context';
 import { pagePath } from '../lib/navigate';
-import { beginSessionEarly, useSession } from '../lib/session/session-context';
-import { overviewBelow } from './overview-route';
+import { registerServiceWorker } from '../lib/register-service-worker';
+import { startSessionEarly, useSession } from '../lib/session/session-context';
+import { deferredOverviewPanels } from './overview-route';
 import { findRoute, routes } from './routes';
 import { AppShell } from './shell/app-shell';
 
-/** Whoever is signed in and comes to /sign-in sees the overview; with an answer of the identity provider, the page that links the account. */
-const routeOf = (path: string) =>
+/**
+ * Returns the route for a path. A signed-in user who opens /sign-in gets the overview. If the URL carries a response
+ * from the identity provider, the user gets the Account page, which links the account.
+ */
+const resolveRoute = (path: string) =>
   findRoute(path === '/sign-in' ? (globalThis.location?.search ? '/account' : '/') : path);
 
-// Before React has woken the exported HTML: who is signed in and the code of the page are asked for at once, not one after the other.
+// Start resuming the session and loading the page's code in parallel, before React hydrates.
 if (typeof window !== 'undefined') {
-  const first = routeOf(pagePath(location.pathname));
-  if (first !== null) {
-    beginSessionEarly();
-    void first.part.preload();
+  const initialRoute = resolveRoute(pagePath(location.pathname));
+  if (initialRoute !== null) {
+    startSessionEarly();
+    void initialRoute.page.preload();
   }
 }
 
 /**
- * The whole dashboard, on every address: session, live cluster and shell stay, the page between them follows the address. `children` is what the
- * export holds for this address; it is shown only where no page is known.
+ * The root of the dashboard on every URL. The session, the live status and the shell stay mounted while the page inside
+ * them changes. `children` is the exported content for the URL, which is shown only if no route matches.
  */
 export const AppRoot = ({ children }: { readonly children: ReactNode }) => {
   const path = pagePath(usePathname());
-  const route = routeOf(path);
+  const route = resolveRoute(path);
   if (route === null) return children;
-  const Page = route.part.Part;
+  const Page = route.page.Component;
   return (
     <SessionGate>
       <LiveCluster>
         <AppShell path={path}>
-          <ClickBoundary key={path}>
+          <LoadingBoundary key={path}>
             <Page />
-          </ClickBoundary>
+          </LoadingBoundary>
           <PreloadPages />
         </AppShell>
       </LiveCluster>
@@ -50,18 +53,22 @@ export const AppRoot = ({ children }: { readonly children: ReactNode }) => {
 };
 
 const LiveCluster = ({ children }: { readonly children: ReactNode }) => (
-  <LiveProvider onFailure={useSession().heed}>{children}</LiveProvider>
+  <LiveProvider onFailure={useSession().handleFailure}>{children}</LiveProvider>
 );
 
 const allPages = {
   preload: async (): Promise<void> => {
-    // One after the other: thirty at once would keep the page from answering its user.
-    for (const { preload } of [overviewBelow, ...routes.map(({ part }) => part)]) await preload();
-    keepShell();
+    // Load the pages sequentially. Loading all of them at once would make the UI unresponsive.
+    for (const { preload } of [deferredOverviewPanels, ...routes.map(({ page: component }) => component)])
+      await preload();
+    registerServiceWorker();
   },
 };
 
-/** Fetches the code of all pages, so that going to one needs no replica, and lets the browser keep all of it for a reload. */
+/**
+ * Preloads the code of all pages, so that navigation needs no replica, and then registers the service worker that
+ * caches it for reloads.
+ */
 const PreloadPages = () => {
   usePreload(allPages);
   return null;

@@ -2,7 +2,7 @@
 
 import './globals.css';
 
-/** The last net: a defect of the page itself. Everything expected is shown where it happens. */
+/** The top-level error boundary, for bugs in the dashboard itself. Expected errors are shown where they occur. */
 const GlobalError = ({ error, reset }: { error: Error & { digest?: string }; reset: () => void }) => (
   <html lang="en">
     <body className="min-h-dvh font-sans antialiased">

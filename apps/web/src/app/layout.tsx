@@ -1,3 +1,5 @@
+// The Next.js root layout. It renders the HTML skeleton and mounts `AppRoot` on every URL.
+
 import type { Metadata, Viewport } from 'next';
 import type { ReactNode } from 'react';
 import { AppRoot } from './app-root';
@@ -13,7 +15,7 @@ export const metadata: Metadata = {
 export const viewport: Viewport = { colorScheme: 'light dark' };
 
 const RootLayout = ({ children }: { children: ReactNode }) => (
-  // early.js sets data-theme before React looks at the element.
+  // `early.js` sets `data-theme` on this element before React hydrates it.
   <html lang="en" suppressHydrationWarning>
     <head>
       <script src="/early.js" />
@@ -25,7 +27,9 @@ const RootLayout = ({ children }: { children: ReactNode }) => (
       >
         Skip to content
       </a>
-      {/* Seen only where the style sheet was not found, and so none of the other files: else the page would be blank. */}
+      {/*
+       * The style sheet hides this message. If the files fail to load, the message appears instead of a blank page.
+       */}
       <p className="hidden">
         The dashboard failed to load its files. If a reverse proxy serves Quorate under a path prefix such as /quorate/,
         the proxy must strip the prefix before it forwards requests.

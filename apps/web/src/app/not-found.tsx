@@ -1,5 +1,6 @@
 import { BrandMark } from '../components/brand-mark';
 
+/** The page for URLs that match no route. */
 const NotFound = () => (
   <main id="main" className="grid min-h-dvh place-items-center p-6">
     <div className="flex max-w-sm flex-col items-start gap-3">

@@ -3,55 +3,55 @@
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { Plus } from 'lucide-react';
 import { type ReactNode, Suspense, useState } from 'react';
-import type { Frame } from '../components/frame';
+import type { PageContext } from '../components/page-context';
 import { EventsPanel } from '../features/events/events-panel';
+import { addReplicaDialog } from '../features/join-tokens/token-dialogs';
 import { OverviewPanels } from '../features/overview/overview-panels';
-import { addReplicaDialog } from '../features/tokens/token-dialogs';
-import { createLazyPart, type LazyPart, usePreload, useTurn } from '../lib/lazy-part';
+import { createLazyComponent, type LazyComponent, useDeferredRender, usePreload } from '../lib/lazy-component';
 import { Button } from '../ui/button';
 import { Skeleton } from '../ui/skeleton';
 import { AppFrame } from './app-frame';
 
-const computeSummary = createLazyPart(() =>
-  import('../features/machines/compute-summary').then((file) => file.ComputeSummary),
+const computeSummary = createLazyComponent(() =>
+  import('../features/vms/compute-summary').then((file) => file.ComputeSummary),
 );
-const jobsGlance = createLazyPart(() => import('../features/jobs/jobs-glance').then((file) => file.JobsGlance));
-const backupsGlance = createLazyPart(() =>
-  import('../features/backups/backups-glance').then((file) => file.BackupsGlance),
+const jobsSummary = createLazyComponent(() => import('../features/jobs/jobs-summary').then((file) => file.JobsSummary));
+const backupsSummary = createLazyComponent(() =>
+  import('../features/backups/backups-summary').then((file) => file.BackupsSummary),
 );
-const memberSummary = createLazyPart(() =>
-  import('../features/members/member-summary').then((file) => file.MemberSummary),
+const memberSummary = createLazyComponent(() =>
+  import('../features/replicas/replica-summary').then((file) => file.ReplicaSummary),
 );
-const more = createLazyPart(() => import('./overview-more').then((file) => file.OverviewMore));
-const firstSteps = createLazyPart(() =>
+const sections = createLazyComponent(() => import('./overview-sections').then((file) => file.OverviewSections));
+const firstSteps = createLazyComponent(() =>
   import('../features/join/first-steps-panel').then((file) => file.FirstStepsPanel),
 );
-const parts = [computeSummary, jobsGlance, backupsGlance, memberSummary, more, firstSteps] as const;
+const lazyPanels = [computeSummary, jobsSummary, backupsSummary, memberSummary, sections, firstSteps] as const;
 
-/** What lies below the first screen. */
-export const overviewBelow: Pick<LazyPart<never>, 'preload' | 'isHere'> = {
+/** The combined loader of the overview's lazily loaded panels. */
+export const deferredOverviewPanels: Pick<LazyComponent<never>, 'preload' | 'isLoaded'> = {
   preload: async () => {
-    for (const { preload } of parts) await preload();
+    for (const { preload } of lazyPanels) await preload();
   },
-  isHere: () => parts.every(({ isHere }) => isHere()),
+  isLoaded: () => lazyPanels.every(({ isLoaded }) => isLoaded()),
 };
 
-/** The whole cluster at a glance. */
+/** The Overview page, which summarizes the state of the entire cluster. */
 export const OverviewRoute = () => (
   <AppFrame title="Overview" ownHeading>
-    {(frame) => <Overview {...frame} />}
+    {(page) => <Overview {...page} />}
   </AppFrame>
 );
 
-/** The dialog that adds a replica is mounted here, because it must outlive whichever panel opened it. */
-const Overview = ({ status, isStale, refusalFor }: Frame) => {
+/** The "Add replica" dialog is mounted here, because it must outlive the panel that opened it. */
+const Overview = ({ status, isStale, disabledReasonFor }: PageContext) => {
   const [isAdding, setIsAdding] = useState(false);
   usePreload(addReplicaDialog);
-  const isShown = useTurn(overviewBelow);
-  const refusal = refusalFor('admission');
-  const alone = isAlone(status);
+  const isShown = useDeferredRender(deferredOverviewPanels);
+  const disabledReason = disabledReasonFor('admission');
+  const isSingle = isSingleReplica(status);
   const addButton = (
-    <Button look="primary" icon={Plus} disabledReason={refusal} onClick={() => setIsAdding(true)}>
+    <Button variant="primary" icon={Plus} disabledReason={disabledReason} onClick={() => setIsAdding(true)}>
       Add replica
     </Button>
   );
@@ -61,40 +61,40 @@ const Overview = ({ status, isStale, refusalFor }: Frame) => {
         status={status}
         isStale={isStale}
         compute={
-          <Below isShown={isShown} size="h-22">
-            <computeSummary.Part />
-          </Below>
+          <Deferred isShown={isShown} size="h-22">
+            <computeSummary.Component />
+          </Deferred>
         }
       />
-      {alone && (
-        <Below isShown size="h-64">
-          <firstSteps.Part action={addButton} />
-        </Below>
+      {isSingle && (
+        <Deferred isShown size="h-64">
+          <firstSteps.Component action={addButton} />
+        </Deferred>
       )}
       <div className="grid grid-cols-1 items-start gap-4 xl:grid-cols-12">
         <div className="flex min-w-0 flex-col gap-4 xl:col-span-8">
-          <Below isShown={isShown} size="h-40">
-            <memberSummary.Part status={status} actions={alone ? null : addButton} />
-          </Below>
-          <Below isShown={isShown} size="h-19">
-            <jobsGlance.Part />
-          </Below>
-          <Below isShown={isShown} size="h-19">
-            <backupsGlance.Part replicaCount={status.members.length} />
-          </Below>
+          <Deferred isShown={isShown} size="h-40">
+            <memberSummary.Component status={status} actions={isSingle ? null : addButton} />
+          </Deferred>
+          <Deferred isShown={isShown} size="h-19">
+            <jobsSummary.Component />
+          </Deferred>
+          <Deferred isShown={isShown} size="h-19">
+            <backupsSummary.Component replicaCount={status.members.length} />
+          </Deferred>
         </div>
         <div className="min-w-0 xl:col-span-4">
           <EventsPanel />
         </div>
       </div>
-      <Below isShown={isShown} size="h-8">
-        <more.Part />
-      </Below>
+      <Deferred isShown={isShown} size="h-8">
+        <sections.Component />
+      </Deferred>
       {isAdding && (
-        <addReplicaDialog.Part
+        <addReplicaDialog.Component
           status={status}
-          defaultUses={alone ? 2 : 1}
-          disabledReason={refusal}
+          defaultUses={isSingle ? 2 : 1}
+          disabledReason={disabledReason}
           onClose={() => setIsAdding(false)}
         />
       )}
@@ -102,15 +102,17 @@ const Overview = ({ status, isStale, refusalFor }: Frame) => {
   );
 };
 
-const isAlone = (status: ClusterStatus): boolean => status.members.length === 1 && status.joins.length === 0;
+const isSingleReplica = (status: ClusterStatus): boolean => status.members.length === 1 && status.joins.length === 0;
 
-type BelowProps = {
-  readonly isShown: boolean /** Height of what keeps its place. */;
+type DeferredProps = {
+  readonly isShown: boolean;
+  /** The height class of the placeholder. */
   readonly size: string;
   readonly children: ReactNode;
 };
 
-const Below = ({ isShown, size, children }: BelowProps) => {
-  const place = <Skeleton className={size} />;
-  return <Suspense fallback={place}>{isShown ? children : place}</Suspense>;
+/** Shows a placeholder until `isShown` is true and the children's code has loaded. */
+const Deferred = ({ isShown, size, children }: DeferredProps) => {
+  const placeholder = <Skeleton className={size} />;
+  return <Suspense fallback={placeholder}>{isShown ? children : placeholder}</Suspense>;
 };

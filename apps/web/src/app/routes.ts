@@ -1,8 +1,8 @@
 'use client';
 
 /**
- * Every page: address, name, icon and code. The code of the first page comes with the shell; that of the others is fetched once the first stands, so that
- * it is there when the replica is not.
+ * The table of all pages. The overview's code is part of the main bundle. The other pages are preloaded after the first
+ * render, so that they stay available if the replica fails.
  */
 import {
   Activity,
@@ -29,7 +29,7 @@ import {
   UserCog,
   Users,
 } from 'lucide-react';
-import { createLazyPart, createReadyPart, type LazyPart } from '../lib/lazy-part';
+import { createEagerComponent, createLazyComponent, type LazyComponent } from '../lib/lazy-component';
 import { OverviewRoute } from './overview-route';
 
 /** The sections of the navigation, from top to bottom. */
@@ -40,11 +40,11 @@ export type Route = {
   readonly icon: LucideIcon;
   /** The section of the navigation. A page without a section is listed above all sections. */
   readonly group: (typeof ROUTE_GROUPS)[number] | null;
-  /** Second key of the shortcut "g …". */
+  /** The second key of the page's keyboard shortcut, which starts with "g". */
   readonly key: string;
-  /** The document that tells more. */
+  /** The page's documentation, as a path below `/docs/`. */
   readonly help: string;
-  readonly part: LazyPart<object>;
+  readonly page: LazyComponent<object>;
 };
 
 export const routes: readonly Route[] = [
@@ -55,7 +55,7 @@ export const routes: readonly Route[] = [
     group: null,
     key: 'o',
     help: 'guides/monitoring',
-    part: createReadyPart(OverviewRoute),
+    page: createEagerComponent(OverviewRoute),
   },
   {
     path: '/vms',
@@ -64,7 +64,7 @@ export const routes: readonly Route[] = [
     group: 'Compute',
     key: 'v',
     help: 'guides/virtual-machines',
-    part: createLazyPart(() => import('./vms/vms-route').then((file) => file.VmsRoute)),
+    page: createLazyComponent(() => import('./vms/vms-route').then((file) => file.VmsRoute)),
   },
   {
     path: '/images',
@@ -73,7 +73,7 @@ export const routes: readonly Route[] = [
     group: 'Compute',
     key: 'i',
     help: 'guides/storage-and-images',
-    part: createLazyPart(() => import('./images/images-route').then((file) => file.ImagesRoute)),
+    page: createLazyComponent(() => import('./images/images-route').then((file) => file.ImagesRoute)),
   },
   {
     path: '/nodes',
@@ -82,7 +82,7 @@ export const routes: readonly Route[] = [
     group: 'Compute',
     key: 'n',
     help: 'guides/nodes',
-    part: createLazyPart(() => import('./nodes/nodes-route').then((file) => file.NodesRoute)),
+    page: createLazyComponent(() => import('./nodes/nodes-route').then((file) => file.NodesRoute)),
   },
   {
     path: '/storage',
@@ -91,7 +91,7 @@ export const routes: readonly Route[] = [
     group: 'Compute',
     key: 'p',
     help: 'guides/storage-and-images',
-    part: createLazyPart(() => import('./storage/storage-route').then((file) => file.StorageRoute)),
+    page: createLazyComponent(() => import('./storage/storage-route').then((file) => file.StorageRoute)),
   },
   {
     path: '/networks',
@@ -100,7 +100,7 @@ export const routes: readonly Route[] = [
     group: 'Compute',
     key: 'x',
     help: 'guides/vm-networking',
-    part: createLazyPart(() => import('./networks/networks-route').then((file) => file.NetworksRoute)),
+    page: createLazyComponent(() => import('./networks/networks-route').then((file) => file.NetworksRoute)),
   },
   {
     path: '/vm-backups',
@@ -109,7 +109,7 @@ export const routes: readonly Route[] = [
     group: 'Compute',
     key: 'u',
     help: 'guides/vm-backups',
-    part: createLazyPart(() => import('./vm-backups/vm-backups-route').then((file) => file.VmBackupsRoute)),
+    page: createLazyComponent(() => import('./vm-backups/vm-backups-route').then((file) => file.VmBackupsRoute)),
   },
   {
     path: '/replicas',
@@ -118,7 +118,7 @@ export const routes: readonly Route[] = [
     group: 'Cluster',
     key: 'm',
     help: 'guides/replace-a-replica',
-    part: createLazyPart(() => import('./replicas/replicas-route').then((file) => file.ReplicasRoute)),
+    page: createLazyComponent(() => import('./replicas/replicas-route').then((file) => file.ReplicasRoute)),
   },
   {
     path: '/join',
@@ -127,7 +127,7 @@ export const routes: readonly Route[] = [
     group: 'Cluster',
     key: 'j',
     help: 'getting-started/add-replicas',
-    part: createLazyPart(() => import('./join/join-route').then((file) => file.JoinRoute)),
+    page: createLazyComponent(() => import('./join/join-route').then((file) => file.JoinRoute)),
   },
   {
     path: '/backups',
@@ -136,7 +136,7 @@ export const routes: readonly Route[] = [
     group: 'Cluster',
     key: 'b',
     help: 'guides/cluster-backups',
-    part: createLazyPart(() => import('./backups/backups-route').then((file) => file.BackupsRoute)),
+    page: createLazyComponent(() => import('./backups/backups-route').then((file) => file.BackupsRoute)),
   },
   {
     path: '/recovery',
@@ -145,7 +145,7 @@ export const routes: readonly Route[] = [
     group: 'Cluster',
     key: 'r',
     help: 'troubleshooting/lost-quorum',
-    part: createLazyPart(() => import('./recovery/recovery-route').then((file) => file.RecoveryRoute)),
+    page: createLazyComponent(() => import('./recovery/recovery-route').then((file) => file.RecoveryRoute)),
   },
   {
     path: '/certificates',
@@ -154,7 +154,7 @@ export const routes: readonly Route[] = [
     group: 'Cluster',
     key: 'c',
     help: 'guides/tls-certificates',
-    part: createLazyPart(() => import('./certificates/certificates-route').then((file) => file.CertificatesRoute)),
+    page: createLazyComponent(() => import('./certificates/certificates-route').then((file) => file.CertificatesRoute)),
   },
   {
     path: '/simulator',
@@ -163,7 +163,7 @@ export const routes: readonly Route[] = [
     group: 'Cluster',
     key: 's',
     help: 'getting-started/requirements#number-of-replicas',
-    part: createLazyPart(() => import('./simulator/simulator-route').then((file) => file.SimulatorRoute)),
+    page: createLazyComponent(() => import('./simulator/simulator-route').then((file) => file.SimulatorRoute)),
   },
   {
     path: '/jobs',
@@ -172,7 +172,7 @@ export const routes: readonly Route[] = [
     group: 'Jobs and data',
     key: 'w',
     help: 'guides/jobs',
-    part: createLazyPart(() => import('./jobs/jobs-route').then((file) => file.JobsRoute)),
+    page: createLazyComponent(() => import('./jobs/jobs-route').then((file) => file.JobsRoute)),
   },
   {
     path: '/keys',
@@ -181,7 +181,7 @@ export const routes: readonly Route[] = [
     group: 'Jobs and data',
     key: 'k',
     help: 'guides/key-value-store',
-    part: createLazyPart(() => import('./keys/keys-route').then((file) => file.KeysRoute)),
+    page: createLazyComponent(() => import('./keys/keys-route').then((file) => file.KeysRoute)),
   },
   {
     path: '/files',
@@ -190,7 +190,7 @@ export const routes: readonly Route[] = [
     group: 'Jobs and data',
     key: 'f',
     help: 'guides/replicated-files',
-    part: createLazyPart(() => import('./files/files-route').then((file) => file.FilesRoute)),
+    page: createLazyComponent(() => import('./files/files-route').then((file) => file.FilesRoute)),
   },
   {
     path: '/alerts',
@@ -199,7 +199,7 @@ export const routes: readonly Route[] = [
     group: 'Monitoring',
     key: 'l',
     help: 'guides/alerts',
-    part: createLazyPart(() => import('./alerts/alerts-route').then((file) => file.AlertsRoute)),
+    page: createLazyComponent(() => import('./alerts/alerts-route').then((file) => file.AlertsRoute)),
   },
   {
     path: '/events',
@@ -208,7 +208,7 @@ export const routes: readonly Route[] = [
     group: 'Monitoring',
     key: 'e',
     help: 'guides/monitoring',
-    part: createLazyPart(() => import('./events/events-route').then((file) => file.EventsRoute)),
+    page: createLazyComponent(() => import('./events/events-route').then((file) => file.EventsRoute)),
   },
   {
     path: '/diagnostics',
@@ -217,7 +217,7 @@ export const routes: readonly Route[] = [
     group: 'Monitoring',
     key: 'd',
     help: 'guides/logs-and-diagnostics',
-    part: createLazyPart(() => import('./diagnostics/diagnostics-route').then((file) => file.DiagnosticsRoute)),
+    page: createLazyComponent(() => import('./diagnostics/diagnostics-route').then((file) => file.DiagnosticsRoute)),
   },
   {
     path: '/access',
@@ -226,7 +226,7 @@ export const routes: readonly Route[] = [
     group: 'Administration',
     key: 'a',
     help: 'guides/authentication',
-    part: createLazyPart(() => import('./access/access-route').then((file) => file.AccessRoute)),
+    page: createLazyComponent(() => import('./access/access-route').then((file) => file.AccessRoute)),
   },
   {
     path: '/settings',
@@ -235,7 +235,7 @@ export const routes: readonly Route[] = [
     group: 'Administration',
     key: 't',
     help: 'guides/configuration',
-    part: createLazyPart(() => import('./settings/settings-route').then((file) => file.SettingsRoute)),
+    page: createLazyComponent(() => import('./settings/settings-route').then((file) => file.SettingsRoute)),
   },
   {
     path: '/account',
@@ -244,9 +244,9 @@ export const routes: readonly Route[] = [
     group: 'Administration',
     key: 'y',
     help: 'guides/authentication',
-    part: createLazyPart(() => import('./account/account-route').then((file) => file.AccountRoute)),
+    page: createLazyComponent(() => import('./account/account-route').then((file) => file.AccountRoute)),
   },
 ];
 
-/** The page at a path; null when there is none. */
+/** Returns the route for a path, or null if there is none. */
 export const findRoute = (path: string): Route | null => routes.find((route) => route.path === path) ?? null;

@@ -1,10 +1,11 @@
 'use client';
 
 type AnnouncerProps = {
-  /** What has just changed, for screen readers; empty while nothing has. */ readonly text: string;
+  /** The latest change to announce to screen readers, or an empty string. */
+  readonly text: string;
 };
 
-/** The one polite live region of the page. */
+/** The page's ARIA live region, which announces cluster changes to screen readers. */
 export const Announcer = ({ text }: AnnouncerProps) => (
   <div role="status" aria-live="polite" aria-label="Cluster changes" className="sr-only">
     {text}

@@ -1,4 +1,4 @@
-/** The product's mark: a ring of three arcs, two of them strong: a majority; with the tail of a Q. */
+/** The Quorate logo: a Q made of three arcs, two of which are solid to represent a majority. */
 export const BrandMark = ({ className = 'size-7' }: { readonly className?: string }) => (
   <svg
     aria-hidden="true"

@@ -1,27 +1,31 @@
 import type { JoinCheck } from '@quorate/core/join/saga';
 import type { Tone } from '../ui/tone';
-import { toneLooks } from '../ui/tone';
-import { checkWords, sortChecks } from './check-words';
+import { TONE_STYLES } from '../ui/tone';
+import { CHECK_LABELS, sortChecks } from './check-labels';
 import { TextWithTimes } from './text-with-times';
 
 type CheckListProps = {
-  /** Names the list: "Checks of the host". */ readonly label: string;
+  /** The accessible name of the list. */
+  readonly label: string;
   readonly checks: readonly JoinCheck[];
 };
 
-const sides = { cluster: 'cluster', joiner: 'host' } as const satisfies Record<JoinCheck['side'], string>;
-const verdicts = {
-  pass: { tone: 'ok', word: 'Passed' },
-  warn: { tone: 'warning', word: 'Warning' },
-  fail: { tone: 'critical', word: 'Failed' },
-} as const satisfies Record<JoinCheck['verdict'], { readonly tone: Tone; readonly word: string }>;
+const SIDE_LABELS = { cluster: 'cluster', joiner: 'host' } as const satisfies Record<JoinCheck['side'], string>;
+const VERDICT_STYLES = {
+  pass: { tone: 'ok', label: 'Passed' },
+  warn: { tone: 'warning', label: 'Warning' },
+  fail: { tone: 'critical', label: 'Failed' },
+} as const satisfies Record<JoinCheck['verdict'], { readonly tone: Tone; readonly label: string }>;
 
-/** What the preflight of a join found on either side, what needs attention first, each with what mends it. */
+/**
+ * Lists the preflight checks that the cluster and the joining host ran, with failures and warnings first and a
+ * suggested fix for each.
+ */
 export const CheckList = ({ label, checks }: CheckListProps) => (
   <ul aria-label={label} className="grid grid-cols-1 gap-x-6 lg:grid-cols-2 wide:grid-cols-3">
     {sortChecks(checks).map((check) => {
-      const { tone, word } = verdicts[check.verdict];
-      const { icon: Icon, text } = toneLooks[tone];
+      const { tone, label: verdictLabel } = VERDICT_STYLES[check.verdict];
+      const { icon: Icon, text } = TONE_STYLES[tone];
       return (
         <li
           key={`${check.side}-${check.id}`}
@@ -31,10 +35,10 @@ export const CheckList = ({ label, checks }: CheckListProps) => (
           <div className="flex min-w-0 grow flex-col">
             <span className="flex flex-wrap items-baseline justify-between gap-x-3">
               <span className={`font-medium ${check.verdict === 'pass' ? '' : text}`}>
-                <span className="sr-only">{word}: </span>
-                {checkWords[check.id]}
+                <span className="sr-only">{verdictLabel}: </span>
+                {CHECK_LABELS[check.id]}
               </span>
-              <span className="text-xs text-faint">checked by the {sides[check.side]}</span>
+              <span className="text-xs text-faint">checked by the {SIDE_LABELS[check.side]}</span>
             </span>
             <span className="text-xs wrap-anywhere text-soft">
               <TextWithTimes text={check.detail} />

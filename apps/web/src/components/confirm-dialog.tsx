@@ -10,44 +10,44 @@ import { FailureNotice } from './failure-notice';
 
 type ConfirmDialogProps = {
   readonly title: string;
-  /** What has to be typed; null: a click is enough. */
+  /** The text that the user must type to confirm, or null if a click is enough. */
   readonly name: string | null;
   readonly verb: string;
-  /** What the way out is called, where "Cancel" could be taken for the deed. */
-  readonly wayOut?: string;
+  /** The label of the dismiss button. Override it when "Cancel" could be mistaken for the action itself. */
+  readonly cancelLabel?: string;
   readonly icon: LucideIcon;
-  /** `primary` where nothing is lost. */
-  readonly look?: 'danger' | 'primary';
-  /** Why it cannot be done now; null when it can. */
-  readonly refusal: string | null;
+  /** Use `primary` for an action that is not destructive. */
+  readonly variant?: 'danger' | 'primary';
+  /** Why the action is unavailable, or null if it is available. */
+  readonly disabledReason: string | null;
   readonly busy: boolean;
   readonly failure: ApiFailure | null;
-  /** What did not happen, when it failed: "The user was not removed". */
-  readonly what: string;
+  /** The title of the error notice, such as "Failed to remove the user". */
+  readonly errorTitle: string;
   readonly onConfirm: () => void;
   readonly onClose: () => void;
-  /** What will happen. */
+  /** Describes the effect of the action. */
   readonly children: ReactNode;
 };
 
-/** Asks before something that cannot be taken back: says what will happen, and wants the name typed. */
+/** Asks the user to confirm an irreversible action, optionally by typing the resource's name. */
 export const ConfirmDialog = ({
   title,
   name,
   verb,
-  wayOut = 'Cancel',
+  cancelLabel = 'Cancel',
   icon,
-  look = 'danger',
-  refusal,
+  variant = 'danger',
+  disabledReason,
   busy,
   failure,
-  what,
+  errorTitle,
   onConfirm,
   onClose,
   children,
 }: ConfirmDialogProps) => {
   const [typed, setTyped] = useState('');
-  const reason = refusal ?? (name === null || typed.trim() === name ? null : `Type ${name} to confirm.`);
+  const reason = disabledReason ?? (name === null || typed.trim() === name ? null : `Type ${name} to confirm.`);
   return (
     <Dialog
       open
@@ -56,8 +56,8 @@ export const ConfirmDialog = ({
       title={title}
       footer={
         <>
-          <Button onClick={onClose}>{wayOut}</Button>
-          <Button look={look} icon={icon} disabledReason={reason} busy={busy} onClick={onConfirm}>
+          <Button onClick={onClose}>{cancelLabel}</Button>
+          <Button variant={variant} icon={icon} disabledReason={reason} busy={busy} onClick={onConfirm}>
             {verb}
           </Button>
         </>
@@ -86,7 +86,7 @@ export const ConfirmDialog = ({
           />
         </form>
       )}
-      {failure && <FailureNotice failure={failure} what={what} />}
+      {failure && <FailureNotice failure={failure} errorTitle={errorTitle} />}
     </Dialog>
   );
 };

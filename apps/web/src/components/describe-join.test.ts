@@ -3,7 +3,7 @@ import type { JoinProgress } from '@quorate/core/join/saga';
 import { describe, expect, it } from 'vitest';
 import { describeJoin } from './describe-join';
 
-const join = (part: Partial<JoinProgress>): JoinProgress => ({
+const createJoin = (overrides: Partial<JoinProgress>): JoinProgress => ({
   joinId: '3'.repeat(32),
   name: 'r3',
   peerUrl: 'https://r3.example:2380',
@@ -15,7 +15,7 @@ const join = (part: Partial<JoinProgress>): JoinProgress => ({
   stallReason: null,
   startedAt: '2026-01-02T03:04:05.000Z',
   updatedAt: '2026-01-02T03:04:05.000Z',
-  ...part,
+  ...overrides,
 });
 
 describe('describeJoin', () => {
@@ -34,7 +34,7 @@ describe('describeJoin', () => {
     [{ percent: 62.9 }, 'Replicating data · 62%'],
     [{ percent: 62, etaSeconds: 38 }, 'Replicating data · 62% · about 40 s left'],
     [{ percent: 62, etaSeconds: 38, stallReason: 'no answer' }, 'Replicating data · 62%'],
-  ] satisfies [Partial<JoinProgress>, string][])('tells %j as %j', (part, words) =>
-    expect(describeJoin(join(part))).toBe(words),
+  ] satisfies [Partial<JoinProgress>, string][])('describes %j as %j', (overrides, expected) =>
+    expect(describeJoin(createJoin(overrides))).toBe(expected),
   );
 });

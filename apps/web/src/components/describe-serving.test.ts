@@ -1,21 +1,25 @@
 import { describe, expect, it } from 'vitest';
-import { memberOf } from '../lib/testing/cluster';
-import { fateOf } from './describe-serving';
+import { createTestMember } from '../lib/testing/cluster';
+import { detectHomeReplicaChange } from './describe-serving';
 
 const home = 'https://r3.example:8080';
-const r3 = memberOf('r3', { id: '3c', publicUrl: `${home}/` });
-const fate = (...members: Parameters<typeof fateOf>[0]) => fateOf(members, { id: '3c', home });
+const r3 = createTestMember('r3', { id: '3c', publicUrl: `${home}/` });
+const detect = (...members: Parameters<typeof detectHomeReplicaChange>[0]) =>
+  detectHomeReplicaChange(members, { id: '3c', home });
 
-describe('what became of the replica that the page was loaded from', () => {
-  it('is nothing to tell while it is a member of that address, up or down', () => {
-    expect([fate(r3), fate({ ...r3, phase: 'unreachable' })]).toEqual([null, null]);
+describe('detectHomeReplicaChange', () => {
+  it('returns null while the replica is a member at the same URL, whether or not it is reachable', () => {
+    expect([detect(r3), detect({ ...r3, phase: 'unreachable' })]).toEqual([null, null]);
   });
-  it('is that it was removed, also when another host of its name has taken its place', () => {
-    expect([fate(memberOf('r1')), fate({ ...r3, id: '3d' })]).toEqual([{ kind: 'removed' }, { kind: 'removed' }]);
+  it('reports a removal, even if a new member has the same name', () => {
+    expect([detect(createTestMember('r1')), detect({ ...r3, id: '3d' })]).toEqual([
+      { kind: 'removed' },
+      { kind: 'removed' },
+    ]);
   });
-  it('is its new address, once it answers there', () => {
+  it('reports a new URL once the replica is reachable', () => {
     const moved = { ...r3, publicUrl: 'https://10.0.0.9:8080' };
-    expect([fate({ ...moved, phase: 'unreachable' }), fate(moved)]).toEqual([
+    expect([detect({ ...moved, phase: 'unreachable' }), detect(moved)]).toEqual([
       null,
       { kind: 'elsewhere', publicUrl: 'https://10.0.0.9:8080' },
     ]);

@@ -1,10 +1,13 @@
-import { addressOf } from '@quorate/client/endpoints';
-import { ASKED_FOR } from '@quorate/client/serving';
+// Explains why the dashboard failed over to another replica, and detects changes to the home replica (the one that
+// served the page).
+
+import { normalizeEndpointUrl } from '@quorate/client/endpoints';
+import { USER_REQUESTED } from '@quorate/client/replica-selector';
 import type { Member } from '@quorate/core/cluster/member';
 import { isUp } from '@quorate/core/cluster/member';
 
-/** Why a replica was left, in words: "stopped answering". The reasons are those of core's client. */
-export const describeFailure = (reason: string): string => {
+/** Converts a failover reason from the API client to a phrase such as "stopped responding". */
+export const describeFailoverReason = (reason: string): string => {
   switch (reason) {
     case 'no quorum':
       return 'had no quorum';
@@ -23,22 +26,32 @@ export const describeFailure = (reason: string): string => {
   }
 };
 
-/** Why the page went on elsewhere: "r1 stopped answering", or "as you asked". */
-export const describeLeaving = (name: string, reason: string): string =>
-  reason === ASKED_FOR ? 'you switched replicas' : `${name} ${describeFailure(reason)}`;
+/**
+ * Returns the clause that explains a switch of replicas, such as "r1 stopped responding" or "you switched replicas".
+ */
+export const describeSwitchReason = (name: string, reason: string): string =>
+  reason === USER_REQUESTED ? 'you switched replicas' : `${name} ${describeFailoverReason(reason)}`;
 
-/** `removed`: it is no member any more. `elsewhere`: it answers, at another address than that of the page. */
-export type HomeFate = { readonly kind: 'removed' } | { readonly kind: 'elsewhere'; readonly publicUrl: string };
+/**
+ * `removed`: the home replica is no longer a member. `elsewhere`: it is reachable, but at a different URL than the
+ * page's.
+ */
+export type HomeReplicaChange =
+  | { readonly kind: 'removed' }
+  | { readonly kind: 'elsewhere'; readonly publicUrl: string };
 
-/** What became of the replica that the page was loaded from, `id` as it said then; null: nothing that a page must know. */
-export const fateOf = (
+/**
+ * Returns how the home replica has changed since the page was loaded, or null if there is no relevant change. `id` and
+ * `home` are its member ID and URL at load time.
+ */
+export const detectHomeReplicaChange = (
   members: readonly Pick<Member, 'id' | 'phase' | 'publicUrl'>[],
   { id, home }: { readonly id: string; readonly home: string },
-): HomeFate | null => {
-  const member = members.find((one) => one.id === id);
+): HomeReplicaChange | null => {
+  const member = members.find((candidate) => candidate.id === id);
   if (member === undefined) return { kind: 'removed' };
   const { phase, publicUrl } = member;
-  return isUp({ phase }) && publicUrl !== null && addressOf(publicUrl) !== home
+  return isUp({ phase }) && publicUrl !== null && normalizeEndpointUrl(publicUrl) !== home
     ? { kind: 'elsewhere', publicUrl }
     : null;
 };

@@ -4,10 +4,14 @@ import type { ComponentProps } from 'react';
 import { useServingUrl } from '../lib/api-context';
 
 type DocumentLinkProps = Omit<ComponentProps<'a'>, 'href' | 'target' | 'rel'> & {
-  /** "getting-started/add-replicas#join-tokens-and-invitations"; "" is the list of all. */ readonly to: string;
+  /** The path below `/docs/`, such as "guides/jobs", optionally with an anchor. An empty string links to the index. */
+  readonly to: string;
 };
 
-/** A link into the documents, beside the page. Every replica has them: they are asked of the one that serves now, as that of the address may be dead. */
+/**
+ * A link that opens the documentation in a new tab. It points to the replica that currently serves the API, because the
+ * replica in the address bar may be down.
+ */
 export const DocumentLink = ({ to, className, ...rest }: DocumentLinkProps) => (
   <a
     {...rest}

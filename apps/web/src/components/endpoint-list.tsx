@@ -1,10 +1,10 @@
-import type { ServingState } from '@quorate/client/serving';
-import { ToneMark } from '../ui/tone-mark';
-import { describeFailure } from './describe-serving';
+import type { ServingState } from '@quorate/client/replica-selector';
+import { StatusLabel } from '../ui/status-label';
+import { describeFailoverReason } from './describe-serving';
 
 type EndpointListProps = { readonly endpoints: ServingState['endpoints'] };
 
-/** Where the page has asked, and how each place answered. */
+/** Lists the replicas that the dashboard tried to reach, with the reason why each one failed. */
 export const EndpointList = ({ endpoints }: EndpointListProps) => (
   <ul
     aria-label="Replicas that the dashboard tried to reach"
@@ -15,7 +15,9 @@ export const EndpointList = ({ endpoints }: EndpointListProps) => (
         {name !== null && <span className="font-medium">{name}</span>}
         <span className="font-mono text-xs break-all text-soft">{url}</span>
         <span className="ml-auto text-xs">
-          <ToneMark tone="critical">{failure ? describeFailure(failure.reason) : 'not responding'}</ToneMark>
+          <StatusLabel tone="critical">
+            {failure ? describeFailoverReason(failure.reason) : 'not responding'}
+          </StatusLabel>
         </span>
       </li>
     ))}

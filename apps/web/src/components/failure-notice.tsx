@@ -1,28 +1,33 @@
-import { type ApiFailure, readFailure } from '../lib/api-failure';
+// Components that display failed API calls.
+
+import { type ApiFailure, toApiFailure } from '../lib/api-failure';
 import { CopyButton } from '../ui/copy-button';
 import { Notice } from '../ui/notice';
 import { DocumentLink } from './document-link';
-import { useFrame } from './frame';
+import { usePageContext } from './page-context';
 
 type FailureNoticeProps = {
   readonly failure: ApiFailure;
-  /** What did not succeed: "The events could not be read". */
-  readonly what: string;
-  /** `critical` for something the reader asked for; `warning` for a part of the page that could not be read. */
+  /** The title that names the failed operation, such as "Failed to load the events". */
+  readonly errorTitle: string;
+  /** Use `critical` for an action that the user started, and `warning` for data that failed to load. */
   readonly tone?: 'critical' | 'warning';
-  /** What to do, where the page knows better than the answer did. */
+  /** Overrides the error's hint. */
   readonly hint?: string | null;
 };
 
-/** Shows an error: what failed, why, and what to do. A change that may have been applied is shown as unknown instead. */
-export const FailureNotice = ({ failure, what, tone = 'critical', hint = null }: FailureNoticeProps) => {
+/**
+ * Shows an error: what failed, why, and what to do. A change that may have been applied is shown as having an unknown
+ * result.
+ */
+export const FailureNotice = ({ failure, errorTitle, tone = 'critical', hint = null }: FailureNoticeProps) => {
   if (failure.outcome !== undefined) return <UnknownOutcomeNotice failure={failure} />;
   return (
-    <Notice tone={tone} role={tone === 'critical' ? 'alert' : 'status'} title={what}>
+    <Notice tone={tone} role={tone === 'critical' ? 'alert' : 'status'} title={errorTitle}>
       <p>
         {failure.message} <span className="text-soft">{hint ?? failure.hint}</span>
       </p>
-      <FailureFacts failure={failure} />
+      <FailureDetails failure={failure} />
     </Notice>
   );
 };
@@ -37,36 +42,39 @@ const UnknownOutcomeNotice = ({ failure }: { readonly failure: ApiFailure }) => 
           ? 'The dashboard resends the change until the cluster confirms it, and the change is applied only once. Closing the dialog or opening another page does not cancel the change.'
           : 'The change may have been applied. Check the audit log, or submit the same values again. Resubmitting does not apply the change twice.'}
       </p>
-      <FailureFacts failure={failure} />
+      <FailureDetails failure={failure} />
     </Notice>
   );
 };
 
 type ReadFailureProps = {
-  /** Whatever the call threw; null: nothing. */
+  /** The query's error, or null if there is none. */
   readonly error: unknown;
-  /** What was to be read: "The events". */
-  readonly what: string;
-  /** What an earlier answer brought is still there. */
-  readonly isShown?: boolean;
+  /** The name of the data, as the subject of a sentence, such as "The events". */
+  readonly subject: string;
+  /** Whether data from an earlier response is still displayed. */
+  readonly hasStaleData?: boolean;
 };
 
-/** A part of the page that etcd must confirm and that could not be read: why, and when it can be. Nothing while there is no error. */
-export const ReadFailure = ({ error, what, isShown = false }: ReadFailureProps) => {
-  const { readObstacle } = useFrame();
+/**
+ * Shows why a query failed and, if quorum is lost, when the data will be available again. Renders nothing if there is
+ * no error.
+ */
+export const ReadFailure = ({ error, subject, hasStaleData = false }: ReadFailureProps) => {
+  const { readBlockedReason } = usePageContext();
   if (error === null) return null;
   return (
     <FailureNotice
       tone="warning"
-      hint={readObstacle}
-      failure={readFailure(error)}
-      what={`${what} could not be ${isShown ? 'refreshed' : 'loaded'}`}
+      hint={readBlockedReason}
+      failure={toApiFailure(error)}
+      errorTitle={`${subject} could not be ${hasStaleData ? 'refreshed' : 'loaded'}`}
     />
   );
 };
 
-/** The code, which leads to all that is known of it, and the request id, for a bug report. */
-export const FailureFacts = ({ failure }: { readonly failure: ApiFailure }) => (
+/** Shows the error code, linked to its documentation, and the request ID for bug reports. */
+export const FailureDetails = ({ failure }: { readonly failure: ApiFailure }) => (
   <p className="flex flex-wrap items-center gap-x-3 font-mono text-xs text-soft">
     <DocumentLink to={`reference/errors#${failure.code}`} className="underline underline-offset-4">
       {failure.code}
@@ -74,7 +82,7 @@ export const FailureFacts = ({ failure }: { readonly failure: ApiFailure }) => (
     {failure.requestId !== '' && (
       <span className="inline-flex items-center gap-1">
         Request ID {failure.requestId}
-        <CopyButton text={failure.requestId} what="request ID" />
+        <CopyButton text={failure.requestId} description="request ID" />
       </span>
     )}
   </p>

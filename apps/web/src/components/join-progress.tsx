@@ -2,7 +2,7 @@ import type { JoinProgress } from '@quorate/core/join/saga';
 import { ProgressBar } from '../ui/progress-bar';
 import { describeJoin, hasFailedChecks } from './describe-join';
 
-/** A join with its bar, its line and, when nothing moves, the reason. */
+/** Shows a join's progress bar, its status line and, if the join has stalled, the reason. */
 export const JoinProgressView = ({ join }: { readonly join: JoinProgress }) => (
   <div className="flex flex-col gap-1.5">
     {join.queuePosition === null && !hasFailedChecks(join) && (

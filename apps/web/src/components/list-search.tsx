@@ -1,48 +1,56 @@
 'use client';
 
+// The search field for lists. The search text is stored in the URL's `search` parameter.
+
 import { SearchX } from 'lucide-react';
 import { useSearchParams } from 'next/navigation';
 import type { ReactNode } from 'react';
 import { formatCount } from '../lib/format';
-import { useAddressQuery } from '../lib/use-address-query';
+import { useQueryParams } from '../lib/use-query-params';
 import { Empty } from '../ui/empty';
 import { FilterField } from '../ui/filter-field';
 
-/** More the API does not take. */
-const MOST_LETTERS = 128;
+/** The maximum length that the API accepts. */
+const MAX_SEARCH_LENGTH = 128;
 
-/** What the list of this page is searched for: `?search=`. Empty: nothing. */
-export const useSearch = (): string => (useSearchParams().get('search') ?? '').trim().slice(0, MOST_LETTERS);
+/** Returns the search text from `?search=`, or an empty string. */
+export const useSearch = (): string => (useSearchParams().get('search') ?? '').trim().slice(0, MAX_SEARCH_LENGTH);
 
-/** As a part of what is asked; nothing without a search, which an older replica would refuse. */
+/**
+ * Returns the `search` property for an API request. An empty search is omitted, because older replicas reject the
+ * property.
+ */
 export const searchInput = (search: string): { readonly search?: string } => (search === '' ? {} : { search });
 
-/** The field for it; `placeholder` says what is looked through. */
+/** The search input. `placeholder` should name the fields that are searched. */
 export const SearchField = ({ placeholder }: { readonly placeholder: string }) => {
-  const [, changeAddress] = useAddressQuery();
+  const [, updateQuery] = useQueryParams();
   return (
     <FilterField
       type="search"
       label="Search"
       placeholder={placeholder}
-      maxLength={MOST_LETTERS}
+      maxLength={MAX_SEARCH_LENGTH}
       value={useSearch()}
-      onValue={(search) => changeAddress({ search })}
+      onValue={(search) => updateQuery({ search })}
     />
   );
 };
 
-/** The same in a row of its own above a list, with whatever else narrows that. `what`: "users". */
+/**
+ * A toolbar above a list, with the search input and any other filters as children. `itemsName` is the plural name of
+ * the items, such as "users".
+ */
 export const ListSearch = ({
-  what,
+  itemsName,
   placeholder,
   children,
 }: {
-  readonly what: string;
+  readonly itemsName: string;
   readonly placeholder: string;
   readonly children?: ReactNode;
 }) => (
-  <search aria-label={`Search ${what}`} className="flex flex-wrap items-end gap-3 border-b border-line px-4 py-3">
+  <search aria-label={`Search ${itemsName}`} className="flex flex-wrap items-end gap-3 border-b border-line px-4 py-3">
     <div className="min-w-0 grow basis-56 sm:max-w-96">
       <SearchField placeholder={placeholder} />
     </div>
@@ -50,18 +58,21 @@ export const ListSearch = ({
   </search>
 );
 
-/** In place of a list in which the search found nothing. */
+/** The empty state of a search without results. */
 export const NothingFound = ({ search }: { readonly search: string }) => (
   <Empty icon={SearchX} title={`No results for “${search}”`} />
 );
 
-type Counted = {
+type PagedData = {
   readonly pages: readonly { readonly total?: number | undefined; readonly nextCursor: string | null }[];
 };
 
-/** Beside the heading: how many there are, not how many were read. */
-export const countWords = (
-  data: Counted | undefined,
+/**
+ * Formats the item count for a list's heading. It prefers the server's total to `read`, the number of items loaded so
+ * far. Returns undefined while the list is loading.
+ */
+export const formatListCount = (
+  data: PagedData | undefined,
   { read, search }: { readonly read: number; readonly search: string },
 ): string | undefined => {
   if (data === undefined) return undefined;

@@ -1,10 +1,12 @@
+// Components that render the loading, error and empty states of lists.
+
 import type { ReactNode } from 'react';
 import { Button } from '../ui/button';
 import { Skeleton } from '../ui/skeleton';
 import { ReadFailure } from './failure-notice';
 
 type ListStateProps = {
-  /** What reads the list; with pages, those of an infinite query. */
+  /** The list's query, which is an infinite query if the list is paginated. */
   readonly query: {
     readonly isPending: boolean;
     readonly error: unknown;
@@ -13,31 +15,31 @@ type ListStateProps = {
     readonly isFetchingNextPage?: boolean;
     readonly fetchNextPage?: () => unknown;
   };
-  /** "The workers". */
-  readonly what: string;
+  /** The name of the list for error messages, such as "The workers". */
+  readonly subject: string;
   readonly isEmpty: boolean;
-  /** In place of a list that is empty: what that means, and what to do. */
+  /** The content to show instead of an empty list. */
   readonly empty?: ReactNode;
-  /** Leads to the next page: "Show older tokens". */
-  readonly more?: string;
-  /** The list itself. */
+  /** The label of the button that loads the next page, such as "Show older tokens". */
+  readonly loadMoreLabel?: string;
+  /** The list. */
   readonly children: ReactNode;
 };
 
-/** A list in a panel without inner spacing, in each of its states: being read, not readable, empty, there, with more behind it. */
-export const ListState = ({ query, what, isEmpty, empty, more, children }: ListStateProps) => (
+/** Wraps a list in a `flush` panel, and adds its loading, error and empty states and a button for the next page. */
+export const ListState = ({ query, subject, isEmpty, empty, loadMoreLabel, children }: ListStateProps) => (
   <>
     {query.isPending && <Skeleton className="m-4 h-24" />}
     {query.error !== null && (
       <div className="p-4">
-        <ReadFailure error={query.error} what={what} isShown={query.data !== undefined} />
+        <ReadFailure error={query.error} subject={subject} hasStaleData={query.data !== undefined} />
       </div>
     )}
     {isEmpty ? query.data !== undefined && empty && <div className="p-4">{empty}</div> : children}
     {query.hasNextPage && (
       <div className="border-t border-line px-4 py-3">
         <Button size="small" busy={query.isFetchingNextPage === true} onClick={() => void query.fetchNextPage?.()}>
-          {more}
+          {loadMoreLabel}
         </Button>
       </div>
     )}
@@ -45,19 +47,19 @@ export const ListState = ({ query, what, isEmpty, empty, more, children }: ListS
 );
 
 type ListFailureProps = {
-  /** Null: there is none. */
+  /** The query's error, or null if there is none. */
   readonly error: unknown;
-  /** "Further jobs". */
-  readonly what: string;
-  /** Absent: it is tried again by itself. */
+  /** The name of the data for the error message, such as "Further jobs". */
+  readonly subject: string;
+  /** Shows a retry button. Omit it if the query retries automatically. */
   readonly onRetry?: (() => void) | undefined;
 };
 
-/** Why a list that is read as one scrolls does not go on. */
-export const ListFailure = ({ error, what, onRetry }: ListFailureProps) =>
+/** Shows why an infinitely scrolling list failed to load more items. */
+export const ListFailure = ({ error, subject, onRetry }: ListFailureProps) =>
   error !== null && (
     <div className="flex flex-col items-start gap-3 p-4">
-      <ReadFailure error={error} what={what} />
+      <ReadFailure error={error} subject={subject} />
       {onRetry && <Button onClick={onRetry}>Try again</Button>}
     </div>
   );

@@ -1,13 +1,15 @@
-import type { Member } from '@quorate/core/cluster/member';
-import { inNaturalOrder } from '@quorate/core/cluster/natural-order';
+// Helpers for displaying etcd members.
 
-/** What people call a member: its name, or its id while it has none. */
+import type { Member } from '@quorate/core/cluster/member';
+import { compareNatural } from '@quorate/core/cluster/natural-order';
+
+/** Returns a member's name, or its ID if it has no name yet. */
 export const memberLabel = (member: Pick<Member, 'id' | 'name'>): string =>
   member.name === '' ? member.id : member.name;
 
-/** Members in the order in which people count them: r2 before r10; nameless ones last. */
+/** Sorts members in natural order (r2 before r10), with unnamed members last. */
 export const sortMembers = (members: readonly Member[]): Member[] =>
   [...members].sort(
     (a, b) =>
-      Number(a.name === '') - Number(b.name === '') || inNaturalOrder(a.name, b.name) || inNaturalOrder(a.id, b.id),
+      Number(a.name === '') - Number(b.name === '') || compareNatural(a.name, b.name) || compareNatural(a.id, b.id),
   );

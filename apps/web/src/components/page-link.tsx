@@ -1,19 +1,25 @@
 'use client';
 
 import type { ComponentProps } from 'react';
-import { linkTo, navigate } from '../lib/navigate';
+import { navigate, toHref } from '../lib/navigate';
 
-type PageLinkProps = Omit<ComponentProps<'a'>, 'href'> & { /** "/replicas?id=…". */ readonly href: string };
+type PageLinkProps = Omit<ComponentProps<'a'>, 'href'> & {
+  /** A dashboard path, such as "/replicas?id=…". */
+  readonly href: string;
+};
 
-/** A link to another page of the dashboard. It is a real address, so that it can be opened in a new tab or copied. */
+/**
+ * A link to another dashboard page. A plain click navigates on the client. The link has a real `href`, so it can also
+ * be copied or opened in a new tab.
+ */
 export const PageLink = ({ href, onClick, ...rest }: PageLinkProps) => (
   <a
     {...rest}
-    href={linkTo(href)}
+    href={toHref(href)}
     onClick={(event) => {
       onClick?.(event);
-      const isPlain = event.button === 0 && !event.metaKey && !event.ctrlKey && !event.shiftKey && !event.altKey;
-      if (event.defaultPrevented || !isPlain) return;
+      const isPlainClick = event.button === 0 && !event.metaKey && !event.ctrlKey && !event.shiftKey && !event.altKey;
+      if (event.defaultPrevented || !isPlainClick) return;
       event.preventDefault();
       navigate(href);
     }}

@@ -6,7 +6,7 @@ export type PageTab = { readonly href: string; readonly label: string; readonly 
 
 type PageTabsProps = { readonly label: string; readonly tabs: readonly PageTab[] };
 
-/** The parts of a page, each with an address of its own. */
+/** The tab bar of a page. Each tab is a link with its own URL. */
 export const PageTabs = ({ label, tabs }: PageTabsProps) => (
   <nav aria-label={label} className="flex gap-1 overflow-x-auto border-b border-line">
     {tabs.map((tab) => (

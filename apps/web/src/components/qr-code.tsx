@@ -2,14 +2,14 @@ import { encode } from 'uqr';
 
 type QrCodeProps = {
   readonly text: string;
-  /** What it holds, for the accessible name. */
+  /** Describes the encoded content in the accessible name. */
   readonly label: string;
-  /** `large` for texts of some hundred characters. */
+  /** Use `large` for texts of several hundred characters. */
   readonly size?: 'normal' | 'large';
 };
 
-/** A QR code as one SVG path, dark on light in both themes: cameras want it so. */
-export const QrCode = ({ text, label, size: extent = 'normal' }: QrCodeProps) => {
+/** A QR code drawn as one SVG path. It is black on white in both themes, because scanners expect that. */
+export const QrCode = ({ text, label, size: displaySize = 'normal' }: QrCodeProps) => {
   const { data, size } = encode(text, { ecc: 'M', border: 2 });
   const path = data.flatMap((row, y) => row.flatMap((isDark, x) => (isDark ? [`M${x} ${y}h1v1h-1z`] : []))).join('');
   return (
@@ -18,7 +18,7 @@ export const QrCode = ({ text, label, size: extent = 'normal' }: QrCodeProps) =>
       aria-label={`QR code: ${label}`}
       viewBox={`0 0 ${size} ${size}`}
       shapeRendering="crispEdges"
-      className={`max-w-full self-center rounded-md ${extent === 'large' ? 'size-72' : 'size-48'}`}
+      className={`max-w-full self-center rounded-md ${displaySize === 'large' ? 'size-72' : 'size-48'}`}
     >
       <rect width={size} height={size} fill="#fff" />
       <path d={path} fill="#000" />

@@ -1,13 +1,13 @@
 import type { QuorumReport } from '@quorate/core/api/cluster';
-import { capitalise, formatPlural } from '../lib/format';
-import { ToneMark } from '../ui/tone-mark';
+import { capitalize, formatPlural } from '../lib/format';
+import { StatusLabel } from '../ui/status-label';
 
-/** What the cluster survives, in one line. */
+/** A one-line summary of the cluster's failure tolerance and reachable voters. */
 export const QuorumStrip = ({ quorum }: { readonly quorum: QuorumReport }) => (
   <p className="flex flex-wrap items-center gap-x-3 gap-y-1">
-    <ToneMark tone={!quorum.hasQuorum ? 'critical' : quorum.toleranceNow === 0 ? 'warning' : 'ok'} pill>
-      <span className="whitespace-normal">{capitalise(quorum.summary)}</span>
-    </ToneMark>
+    <StatusLabel tone={!quorum.hasQuorum ? 'critical' : quorum.toleranceNow === 0 ? 'warning' : 'ok'} pill>
+      <span className="whitespace-normal">{capitalize(quorum.summary)}</span>
+    </StatusLabel>
     <span className="text-soft tabular-nums">
       {quorum.reachable} of {formatPlural(quorum.voters, 'voter')} reachable, {quorum.needed} required for quorum
     </span>

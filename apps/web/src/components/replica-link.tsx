@@ -5,9 +5,12 @@ import { useSession } from '../lib/session/session-context';
 
 type ReplicaLinkProps = { readonly publicUrl: string; readonly children: ReactNode };
 
-/** A link to the present page at another replica. Whoever follows it stays signed in; whoever copies it copies the address alone. */
+/**
+ * A link to the current page on another replica. A plain click transfers the session. The `href` contains no secret, so
+ * it is safe to copy.
+ */
 export const ReplicaLink = ({ publicUrl, children }: ReplicaLinkProps) => {
-  const { addressAt } = useSession();
+  const { getTransferUrl: addressAt } = useSession();
   return (
     <a
       href={publicUrl}

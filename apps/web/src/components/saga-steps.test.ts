@@ -3,10 +3,11 @@ import type { JoinPhase } from '@quorate/core/join/saga';
 import { describe, expect, it } from 'vitest';
 import { sagaSteps } from './saga-steps';
 
-const states = (phase: JoinPhase, isOver = false) => sagaSteps({ phase, isOver }).map((step) => step.state);
+const states = (phase: JoinPhase, isAborted = false) =>
+  sagaSteps({ phase, isOver: isAborted }).map((step) => step.state);
 
-describe('the steps of a join', () => {
-  it('go on with its phase, and all are done with the vote', () => {
+describe('sagaSteps', () => {
+  it('advances with the phase and marks all steps as done after the promotion', () => {
     expect(states('reserved')).toEqual(['active', 'waiting', 'waiting', 'waiting', 'waiting']);
     expect(states('checked')).toEqual(['done', 'active', 'waiting', 'waiting', 'waiting']);
     expect(states('learner-added')).toEqual(['done', 'done', 'active', 'waiting', 'waiting']);
@@ -15,7 +16,7 @@ describe('the steps of a join', () => {
     expect(states('promoted')).toEqual(['done', 'done', 'done', 'done', 'done']);
   });
 
-  it('show where it failed', () => {
+  it('marks the step at which the join failed', () => {
     expect(states('catching-up', true)).toEqual(['done', 'done', 'done', 'failed', 'waiting']);
     const checks = [
       failCheck({ id: 'name', side: 'cluster', detail: 'taken', fix: 'another', code: 'JOIN_NAME_TAKEN' }),

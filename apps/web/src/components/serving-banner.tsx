@@ -1,28 +1,31 @@
 'use client';
 
-import type { ServingState } from '@quorate/client/serving';
+import type { ServingState } from '@quorate/client/replica-selector';
 import { ArrowLeftRight, Undo2, X } from 'lucide-react';
 import { Button } from '../ui/button';
 import { IconButton } from '../ui/icon-button';
 import { Notice } from '../ui/notice';
-import { describeLeaving, type HomeFate } from './describe-serving';
+import { describeSwitchReason, type HomeReplicaChange } from './describe-serving';
 import { EndpointList } from './endpoint-list';
 import { ReplicaLink } from './replica-link';
 import { TimeText } from './time-text';
 
 type ServingBannerProps = {
   readonly serving: ServingState;
-  /** Origin of the page itself. */
+  /** The URL of the home replica, which served the page. */
   readonly home: string;
-  /** What is known of the replica that was there; null: nothing that matters. */
-  readonly fate: HomeFate | null;
-  /** The home replica is ready again: how to go back to it. Null while it is not, or serves. */
+  /** How the home replica has changed, or null if there is no relevant change. */
+  readonly homeChange: HomeReplicaChange | null;
+  /** Switches back to the home replica. Null while that replica is not ready or is already in use. */
   readonly onReturn: (() => void) | null;
   readonly onDismiss: () => void;
 };
 
-/** Which replica serves the page now and since when, after it has moved; where nobody answers, who was asked. */
-export const ServingBanner = ({ serving, home, fate, onReturn, onDismiss }: ServingBannerProps) => {
+/**
+ * After a failover, shows which replica now serves the dashboard, since when and why. If no replica responds, lists the
+ * replicas that were tried.
+ */
+export const ServingBanner = ({ serving, home, homeChange, onReturn, onDismiss }: ServingBannerProps) => {
   const { left } = serving;
   if (serving.phase === 'unreachable') {
     return (
@@ -36,23 +39,23 @@ export const ServingBanner = ({ serving, home, fate, onReturn, onDismiss }: Serv
     );
   }
   if (left === null) return null;
-  const now = serving.name ?? serving.url;
-  // Its name may have been learnt since.
-  const nameOf = (url: string) => serving.endpoints.find((endpoint) => endpoint.url === url)?.name;
-  const before = nameOf(left.url) ?? left.name ?? left.url;
-  const homeName = nameOf(home) ?? home;
+  const currentName = serving.name ?? serving.url;
+  // The client may have learned the replica's name after the failover.
+  const findName = (url: string) => serving.endpoints.find((endpoint) => endpoint.url === url)?.name;
+  const previousName = findName(left.url) ?? left.name ?? left.url;
+  const homeName = findName(home) ?? home;
   return (
     <Notice
       tone="info"
       role="status"
       icon={ArrowLeftRight}
       title={
-        fate?.kind === 'removed' ? (
-          `${homeName} was removed from the cluster. The dashboard is now served by ${now}.`
+        homeChange?.kind === 'removed' ? (
+          `${homeName} was removed from the cluster. The dashboard is now served by ${currentName}.`
         ) : (
           <>
-            {serving.url === home ? `Served by ${now} again` : `Now served by ${now}`} because{' '}
-            {describeLeaving(before, left.reason)} at <TimeText at={new Date(left.atMs).toISOString()} />
+            {serving.url === home ? `Served by ${currentName} again` : `Now served by ${currentName}`} because{' '}
+            {describeSwitchReason(previousName, left.reason)} at <TimeText at={new Date(left.atMs).toISOString()} />
           </>
         )
       }
@@ -69,18 +72,19 @@ export const ServingBanner = ({ serving, home, fate, onReturn, onDismiss }: Serv
     >
       {onReturn && (
         <p>
-          {homeName} is available again. You can also keep using {now}.
+          {homeName} is available again. You can also keep using {currentName}.
         </p>
       )}
       {!onReturn && serving.url !== home && (
         <p>
-          {fate?.kind === 'removed' && "The URL in your browser's address bar no longer works. "}
-          {fate?.kind === 'elsewhere' ? (
+          {homeChange?.kind === 'removed' && "The URL in your browser's address bar no longer works. "}
+          {homeChange?.kind === 'elsewhere' ? (
             <>
-              {homeName} has a new address: <ReplicaLink publicUrl={fate.publicUrl}>open its dashboard</ReplicaLink>
+              {homeName} has a new address:{' '}
+              <ReplicaLink publicUrl={homeChange.publicUrl}>open its dashboard</ReplicaLink>
             </>
           ) : (
-            <ReplicaLink publicUrl={serving.url}>Open the dashboard on {now}</ReplicaLink>
+            <ReplicaLink publicUrl={serving.url}>Open the dashboard on {currentName}</ReplicaLink>
           )}
           . You stay signed in.
         </p>

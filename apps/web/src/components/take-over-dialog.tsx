@@ -5,26 +5,28 @@ import { useApi } from '../lib/api-context';
 import { useChange } from '../lib/use-change';
 import { ConfirmDialog } from './confirm-dialog';
 
-/** Asks before a cluster that was held as a copy begins to act. */
+/** Confirms that a cluster that was suspended as a possible copy should take over from the original cluster. */
 export const TakeOverDialog = ({
-  refusal,
+  disabledReason,
   onClose,
 }: {
-  readonly refusal: string | null;
+  readonly disabledReason: string | null;
   readonly onClose: () => void;
 }) => {
   const { cluster } = useApi();
-  const change = useChange({ run: (input: Record<string, never>, once) => cluster.takeOver.mutate(input, once) });
+  const change = useChange({
+    run: (input: Record<string, never>, idempotency) => cluster.takeOver.mutate(input, idempotency),
+  });
   return (
     <ConfirmDialog
       title="Take over from the original cluster?"
       name="take over"
       verb="Take over"
       icon={Power}
-      refusal={refusal}
+      disabledReason={disabledReason}
       busy={change.isPending}
       failure={change.failure}
-      what="Failed to take over. The cluster is still suspended."
+      errorTitle="Failed to take over. The cluster is still suspended."
       onConfirm={() => change.mutate({}, { onSuccess: onClose })}
       onClose={onClose}
     >

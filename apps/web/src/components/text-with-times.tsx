@@ -9,9 +9,12 @@ const TIME = /(\d{4}-\d{2}-\d{2}[T ]\d{2}:\d{2}:\d{2}(?:\.\d+)?(?:Z| UTC))/;
 
 const toIso = (time: string): string => time.replace(' UTC', 'Z').replace(' ', 'T');
 
-/** Shows text from the daemon with formatted sizes, and with times in the reader's zone. Splitting by the pattern puts the times at the odd indexes. */
+/**
+ * Shows text from the daemon with formatted sizes, and with times in the user's time zone. Splitting by the pattern
+ * puts the times at the odd indexes.
+ */
 export const TextWithTimes = ({ text }: { readonly text: string }) =>
   text.split(TIME).map((part, index) => (
-    // biome-ignore lint/suspicious/noArrayIndexKey: parts of one sentence have no identity but their place
+    // biome-ignore lint/suspicious/noArrayIndexKey: the parts of a sentence are identified by their position
     <Fragment key={index}>{index % 2 === 1 ? <TimeText at={toIso(part)} /> : formatRawAmounts(part)}</Fragment>
   ));

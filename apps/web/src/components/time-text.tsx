@@ -1,26 +1,34 @@
 'use client';
 
+// Components that display absolute and relative times.
+
 import { formatRelative, formatShortTime, formatTimestamp } from '../lib/format';
 import { usePreference } from '../lib/preference';
 import { timeZonePreference } from '../lib/time-zone';
 import { Tooltip } from '../ui/tooltip';
 import { useNow } from './clock';
 
-type TimeProps = { /** ISO 8601. */ readonly at: string };
+type TimeProps = {
+  /** The time in ISO 8601 format. */
+  readonly at: string;
+};
 
-/** A point in time in the chosen zone: the time for today, with its date otherwise; whole in its title. */
+/**
+ * Shows a time in the preferred time zone, with the date unless it is today. The `title` attribute has the full
+ * timestamp.
+ */
 export const TimeText = ({ at }: TimeProps) => {
   const zone = usePreference(timeZonePreference);
   const now = useNow();
   const atMs = Date.parse(at);
   return (
-    <time dateTime={at} title={bothZones(atMs)} className="whitespace-nowrap tabular-nums">
+    <time dateTime={at} title={formatBothZones(atMs)} className="whitespace-nowrap tabular-nums">
       {formatShortTime(atMs, now, zone)}
     </time>
   );
 };
 
-/** How long ago (or how soon) something is; on hover and on focus the time in both zones. */
+/** Shows a time relative to now. A tooltip shows the local and UTC timestamps. */
 export const RelativeTime = ({ at }: TimeProps) => {
   const now = useNow();
   const atMs = Date.parse(at);
@@ -28,7 +36,7 @@ export const RelativeTime = ({ at }: TimeProps) => {
     <Tooltip text={<BothZones atMs={atMs} />}>
       <button
         type="button"
-        aria-label={`${formatRelative(atMs, now)}: ${bothZones(atMs)}`}
+        aria-label={`${formatRelative(atMs, now)}: ${formatBothZones(atMs)}`}
         className="rounded-sm text-left whitespace-nowrap tabular-nums decoration-field decoration-dotted underline-offset-4 hover:underline"
       >
         <time dateTime={at}>{formatRelative(atMs, now)}</time>
@@ -44,5 +52,5 @@ const BothZones = ({ atMs }: { readonly atMs: number }) => (
   </span>
 );
 
-const bothZones = (atMs: number): string =>
+const formatBothZones = (atMs: number): string =>
   `${formatTimestamp(atMs, 'local')} (local), ${formatTimestamp(atMs, 'utc')}`;

@@ -12,7 +12,7 @@ export const UnconfirmedChangesBanner = () => {
   const queryClient = useQueryClient();
   const changes = useQuery(unconfirmedChangesQuery).data ?? [];
   return changes.map((change) => {
-    const { tone, title, text } = describe(change);
+    const { tone, title, text } = describeChange(change);
     const dismiss = change.result !== 'checking' && (
       <Button size="small" onClick={() => dismissChange(queryClient, change.idempotencyKey)}>
         Dismiss
@@ -26,7 +26,7 @@ export const UnconfirmedChangesBanner = () => {
   });
 };
 
-const describe = ({
+const describeChange = ({
   procedure,
   result,
 }: UnconfirmedChange): { readonly tone: Tone; readonly title: string; readonly text: string } => {

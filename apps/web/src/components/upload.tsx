@@ -1,6 +1,8 @@
 'use client';
 
-import { sha256 as hashing } from '@noble/hashes/sha2.js';
+// Uploads a local file to the cluster's replicated file store, with progress reporting.
+
+import { sha256 as sha256Hash } from '@noble/hashes/sha2.js';
 import { bytesToHex } from '@noble/hashes/utils.js';
 import { putFile } from '@quorate/client/put-file';
 import { useEffect, useRef, useState } from 'react';
@@ -9,54 +11,61 @@ import { sendFile } from '../lib/send-file';
 import { useChange } from '../lib/use-change';
 import { ProgressBar } from '../ui/progress-bar';
 
-const PIECE_BYTES = 4 * 1024 * 1024;
-type Progress = { readonly doing: string; readonly percent: number | null };
+const HASH_CHUNK_BYTES = 4 * 1024 * 1024;
+type Progress = { readonly stage: string; readonly percent: number | null };
 
-/** Piece by piece: the browser's own SHA-256 wants all of a file in memory. */
-const sumOf = async (file: Blob, signal: AbortSignal, onPercent: (percent: number) => void): Promise<string> => {
-  const hash = hashing.create();
-  for (let at = 0; at < file.size; at += PIECE_BYTES) {
-    onPercent((100 * at) / file.size);
-    hash.update(new Uint8Array(await file.slice(at, at + PIECE_BYTES).arrayBuffer()));
+/** Computes a file's SHA-256 in chunks, because the browser's own digest API needs the entire file in memory. */
+const computeSha256 = async (
+  file: Blob,
+  signal: AbortSignal,
+  onPercent: (percent: number) => void,
+): Promise<string> => {
+  const hash = sha256Hash.create();
+  for (let offset = 0; offset < file.size; offset += HASH_CHUNK_BYTES) {
+    onPercent((100 * offset) / file.size);
+    hash.update(new Uint8Array(await file.slice(offset, offset + HASH_CHUNK_BYTES).arrayBuffer()));
     signal.throwIfAborted();
   }
   return bytesToHex(hash.digest());
 };
 
-/** Brings a file to the cluster under the name that `change` is given; it ends when what uses this goes. */
+/**
+ * Returns a `change` that uploads `file` under the name passed to `mutate`, and its progress. Unmounting the component
+ * aborts the upload.
+ */
 export const useUpload = (file: File | null, onChange: () => unknown) => {
   const { files } = useApi();
   const { url } = useServing();
-  const present = useRef({ url, stop: new AbortController() });
+  const uploadRef = useRef({ url, stop: new AbortController() });
   useEffect(() => {
-    present.current.url = url;
+    uploadRef.current.url = url;
   }, [url]);
-  useEffect(() => () => present.current.stop.abort(), []);
-  const [progress, setProgress] = useState<Progress>({ doing: '', percent: null });
+  useEffect(() => () => uploadRef.current.stop.abort(), []);
+  const [progress, setProgress] = useState<Progress>({ stage: '', percent: null });
   const change = useChange({
     run: async (name: string) => {
       if (file === null) return;
-      present.current.stop = new AbortController();
-      const { signal } = present.current.stop;
+      uploadRef.current.stop = new AbortController();
+      const { signal } = uploadRef.current.stop;
       const sizeBytes = file.size;
-      const sha256 = await sumOf(file, signal, (percent) =>
-        setProgress({ doing: 'Computing the SHA-256 checksum', percent }),
+      const sha256 = await computeSha256(file, signal, (percent) =>
+        setProgress({ stage: 'Computing the SHA-256 checksum', percent }),
       );
-      const sent = (bytes: number) =>
+      const reportSentBytes = (bytes: number) =>
         setProgress(
           bytes < sizeBytes
-            ? { doing: 'Uploading', percent: (100 * bytes) / sizeBytes }
-            : { doing: 'Copying the file to the other replicas', percent: null },
+            ? { stage: 'Uploading', percent: (100 * bytes) / sizeBytes }
+            : { stage: 'Copying the file to the other replicas', percent: null },
         );
       await putFile({
-        begin: () => files.upload.mutate({ name, sizeBytes, sha256 }, { signal }),
+        startUpload: () => files.upload.mutate({ name, sizeBytes, sha256 }, { signal }),
         send: (path, offset) => {
           signal.throwIfAborted();
-          sent(offset);
-          const onPercent = (percent: number) => sent(offset + (percent / 100) * (sizeBytes - offset));
-          return sendFile({ origin: present.current.url, path, file: file.slice(offset), signal, onPercent });
+          reportSentBytes(offset);
+          const onPercent = (percent: number) => reportSentBytes(offset + (percent / 100) * (sizeBytes - offset));
+          return sendFile({ origin: uploadRef.current.url, path, file: file.slice(offset), signal, onPercent });
         },
-        look: async () => (await files.get.query({ name }, { signal })).file,
+        getStatus: async () => (await files.get.query({ name }, { signal })).file,
         sleep: (ms) => new Promise<void>((resolve) => setTimeout(resolve, ms)).then(() => signal.throwIfAborted()),
       });
     },
@@ -65,10 +74,11 @@ export const useUpload = (file: File | null, onChange: () => unknown) => {
   return { change, progress };
 };
 
-export const UploadProgress = ({ doing, percent }: Progress) => (
+/** Shows the current stage of an upload with a progress bar. */
+export const UploadProgress = ({ stage, percent }: Progress) => (
   <div className="flex flex-col gap-1.5">
     <p role="status" className="text-soft">
-      {doing}
+      {stage}
     </p>
     <ProgressBar label="Upload progress" percent={percent} />
   </div>

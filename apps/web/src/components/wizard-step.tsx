@@ -6,31 +6,31 @@ import { type ReactNode, useEffect, useId, useRef } from 'react';
 type WizardStepProps = {
   readonly number: number;
   readonly title: string;
-  /** `waiting`: the steps before it come first. */
+  /** `waiting` means that an earlier step is not done yet. */
   readonly state: 'done' | 'active' | 'waiting';
   readonly children?: ReactNode;
 };
 
-const marks = {
+const BADGE_CLASSES = {
   done: 'bg-ok-soft text-ok',
   active: 'bg-accent text-on-accent',
   waiting: 'bg-raised text-faint',
 } as const satisfies Record<WizardStepProps['state'], string>;
-const words = { done: 'done', active: 'now', waiting: 'later' } as const satisfies Record<
+const STATE_LABELS = { done: 'done', active: 'now', waiting: 'later' } as const satisfies Record<
   WizardStepProps['state'],
   string
 >;
 
-/** One step of a wizard, inside an `ol`: its number, its heading, and what is to be done there. */
+/** One numbered step of a wizard, with its heading and content. Render it inside an `ol` element. */
 export const WizardStep = ({ number, title, state, children }: WizardStepProps) => {
   const headingId = useId();
   const heading = useRef<HTMLHeadingElement>(null);
-  const before = useRef(state);
+  const previousState = useRef(state);
   useEffect(() => {
-    // What was pressed to come here is gone, and the focus with it.
-    if (before.current === 'waiting' && state !== 'waiting' && document.activeElement === document.body)
+    // The button that advanced the wizard has been removed and the focus was lost, so focus the new step.
+    if (previousState.current === 'waiting' && state !== 'waiting' && document.activeElement === document.body)
       heading.current?.focus({ preventScroll: true });
-    before.current = state;
+    previousState.current = state;
   }, [state]);
   return (
     <li
@@ -47,12 +47,12 @@ export const WizardStep = ({ number, title, state, children }: WizardStepProps) 
         >
           <span
             aria-hidden
-            className={`grid size-6 shrink-0 place-items-center rounded-full text-xs font-semibold ${marks[state]}`}
+            className={`grid size-6 shrink-0 place-items-center rounded-full text-xs font-semibold ${BADGE_CLASSES[state]}`}
           >
             {state === 'done' ? <Check className="size-3.5" /> : number}
           </span>
           {title}
-          <span className="sr-only">, {words[state]}</span>
+          <span className="sr-only">, {STATE_LABELS[state]}</span>
         </h3>
         {children && <div className="flex min-w-0 flex-col gap-4 sm:pl-9">{children}</div>}
       </div>

@@ -1,7 +1,9 @@
 'use client';
 
+// Provides the API client and the query cache of the current session to React components.
+
 import type { ServingView } from '@quorate/client/quorate-client';
-import type { ServingState } from '@quorate/client/serving';
+import type { ServingState } from '@quorate/client/replica-selector';
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import type { AppRouter } from '@quorate/daemon/router';
 import { QueryClientProvider } from '@tanstack/react-query';
@@ -9,16 +11,17 @@ import type { TRPCClient, TRPCClientErrorLike } from '@trpc/client';
 import { createTRPCContext, createTRPCOptionsProxy, type TRPCOptionsProxy } from '@trpc/tanstack-react-query';
 import { createContext, type ReactNode, useContext, useState, useSyncExternalStore } from 'react';
 import type { ApiFailure } from './api-failure';
-import { homeAddress } from './navigate';
+import { getHomeUrl } from './navigate';
 import { createQueryClient } from './query-client';
 
 export type ApiClient = TRPCClient<AppRouter>;
+/** The tRPC client, together with a view of the replica that it currently uses. */
 export type Api = { readonly api: ApiClient; readonly serving: ServingView };
 
 /** Builds the query options, keys and filters of each procedure: `useQuery(trpc.vms.get.queryOptions({ name }))`. */
 export type Trpc = TRPCOptionsProxy<AppRouter>;
 
-/** The error of a failed query. `readFailure` converts it for display. */
+/** The error of a failed query. `toApiFailure` converts it for display. */
 export type QueryError = TRPCClientErrorLike<AppRouter>;
 
 const trpcContext = createTRPCContext<AppRouter>();
@@ -26,14 +29,17 @@ const ServingContext = createContext<ServingView | null>(null);
 
 type ApiProviderProps = {
   readonly client: Api;
-  /** Told of every failed call, wherever it is shown. */
+  /** Called for every failed API call, in addition to the error handling of the component that made the call. */
   readonly onFailure: (failure: ApiFailure) => void;
-  /** The state of the cluster, when it is known already. */
+  /** The cluster status, if it has already been fetched. It seeds the query cache. */
   readonly status?: ClusterStatus | null | undefined;
   readonly children: ReactNode;
 };
 
-/** Client and cache of one session. Give it the session as `key`, so that nothing of one session is left in the next. */
+/**
+ * Provides the API client and the query cache of one session. Pass the session ID as `key`, so that no cached data
+ * carries over to the next session.
+ */
 export const ApiProvider = ({ client, onFailure, status, children }: ApiProviderProps) => {
   const [queryClient] = useState(() => {
     const created = createQueryClient({ onFailure });
@@ -52,25 +58,28 @@ export const ApiProvider = ({ client, onFailure, status, children }: ApiProvider
   );
 };
 
-const neverChanges = () => () => undefined;
+const subscribeToNothing = () => () => undefined;
 
-/** Where files are that every replica has: at the one that serves now. At the one that the page came from, as long as nobody is signed in. */
+/**
+ * Returns the base URL for files that every replica serves. This is the URL of the replica that currently serves the
+ * API or, if no user is signed in, of the replica that served the page.
+ */
 export const useServingUrl = (): string => {
   const serving = useContext(ServingContext);
   return useSyncExternalStore(
-    serving?.subscribe ?? neverChanges,
-    () => serving?.state().url ?? homeAddress(),
+    serving?.subscribe ?? subscribeToNothing,
+    () => serving?.state().url ?? getHomeUrl(),
     () => '',
   );
 };
 
-/** The client of the present session: it finds a replica that answers by itself. */
+/** Returns the API client of the current session. The client fails over between replicas automatically. */
 export const useApi = trpcContext.useTRPCClient;
 
 /** Returns the builder of query options, keys and filters for the current session. */
 export const useTRPC = trpcContext.useTRPC;
 
-/** Which replica serves the page, and how to look for another. */
+/** Returns the state of the replica that currently serves the API, and functions to switch to another replica. */
 export const useServing = (): ServingState & Omit<ServingView, 'state' | 'subscribe'> => {
   const serving = useContext(ServingContext);
   if (!serving) throw new Error('useServing must be used inside an ApiProvider');

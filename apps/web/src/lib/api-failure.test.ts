@@ -1,14 +1,16 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import { describe, expect, it } from 'vitest';
-import { endsSession, isOutcomeUnknown, readFailure } from './api-failure';
+import { endsSession, isOutcomeUnknown, toApiFailure } from './api-failure';
 
-const thrown = (error: Error): unknown => new Error(error.message, { cause: error });
-const refused = (message: string, code: 'NO_QUORUM' | 'SESSION_EXPIRED' | 'FORBIDDEN' | 'INTERNAL' = 'NO_QUORUM') =>
-  thrown(new AppError(code, { message, hint: 'Start the replicas that are down.', data: { requestId: 'abc' } }));
+const wrapError = (error: Error): unknown => new Error(error.message, { cause: error });
+const createDaemonError = (
+  message: string,
+  code: 'NO_QUORUM' | 'SESSION_EXPIRED' | 'FORBIDDEN' | 'INTERNAL' = 'NO_QUORUM',
+) => wrapError(new AppError(code, { message, hint: 'Start the replicas that are down.', data: { requestId: 'abc' } }));
 
-describe('readFailure', () => {
-  it('takes code, message, hint and request id from the daemon', () => {
-    expect(readFailure(refused('the token was not stored'))).toEqual({
+describe('toApiFailure', () => {
+  it("copies the code, message, hint and request ID from the daemon's error", () => {
+    expect(toApiFailure(createDaemonError('the token was not stored'))).toEqual({
       code: 'NO_QUORUM',
       message: 'The token was not stored.',
       hint: 'Start the replicas that are down.',
@@ -20,22 +22,25 @@ describe('readFailure', () => {
     ['etcd did not answer', 'etcd did not answer.'],
     ['r3 is down', 'r3 is down.'],
     ['what now?', 'What now?'],
-  ])('makes a sentence of %j', (detail, message) => expect(readFailure(refused(detail)).message).toBe(message));
+  ])('formats %j as a sentence', (detail, message) =>
+    expect(toApiFailure(createDaemonError(detail)).message).toBe(message),
+  );
 
-  it('tells a defect of the daemon from an answer that is none of its own', () => {
-    expect(readFailure(refused('something went wrong', 'INTERNAL')).code).toBe('INTERNAL');
+  it('distinguishes an internal daemon error from a response that did not come from Quorate', () => {
+    expect(toApiFailure(createDaemonError('something went wrong', 'INTERNAL')).code).toBe('INTERNAL');
     expect(
-      readFailure(thrown(new AppError('INTERNAL', { message: 'a page of a proxy', data: { reason: 'not-quorate' } })))
-        .code,
+      toApiFailure(
+        wrapError(new AppError('INTERNAL', { message: 'a page of a proxy', data: { reason: 'not-quorate' } })),
+      ).code,
     ).toBe('UNKNOWN');
-    expect(readFailure(new Error('no')).code).toBe('UNKNOWN');
+    expect(toApiFailure(new Error('no')).code).toBe('UNKNOWN');
   });
 
-  it('knows what ends the session, and when nobody knows whether a change was made', () => {
-    expect(endsSession(readFailure(refused('x', 'SESSION_EXPIRED')))).toBe(true);
-    expect(endsSession(readFailure(refused('x')))).toBe(false);
-    expect(isOutcomeUnknown(readFailure(thrown(new AppError('DAEMON_UNREACHABLE', { message: 'x' }))))).toBe(true);
-    expect(isOutcomeUnknown(readFailure(refused('x', 'NO_QUORUM')))).toBe(true);
-    expect(isOutcomeUnknown(readFailure(refused('x', 'FORBIDDEN')))).toBe(false);
+  it('identifies errors that end the session and errors with an unknown outcome', () => {
+    expect(endsSession(toApiFailure(createDaemonError('x', 'SESSION_EXPIRED')))).toBe(true);
+    expect(endsSession(toApiFailure(createDaemonError('x')))).toBe(false);
+    expect(isOutcomeUnknown(toApiFailure(wrapError(new AppError('DAEMON_UNREACHABLE', { message: 'x' }))))).toBe(true);
+    expect(isOutcomeUnknown(toApiFailure(createDaemonError('x', 'NO_QUORUM')))).toBe(true);
+    expect(isOutcomeUnknown(toApiFailure(createDaemonError('x', 'FORBIDDEN')))).toBe(false);
   });
 });

@@ -1,54 +1,66 @@
+// Converts errors from API calls to the form that the dashboard displays, and classifies them.
+
 import { toClientError } from '@quorate/client/client-error';
 import type { AppError } from '@quorate/core/errors/app-error';
 import type { ErrorCode } from '@quorate/core/errors/codes';
-import { beginSentence } from './format';
+import { capitalizeSentence } from './format';
 
-/** Why a call did not succeed, ready to be shown: what happened, what to do, and what to quote when asking for help. */
+/**
+ * A failed API call, prepared for display: what happened, what to do, and the request ID to quote in a support request.
+ */
 export type ApiFailure = {
   readonly code: ErrorCode | 'UNKNOWN';
   readonly message: string;
   readonly hint: string;
   /** Empty when the request never reached a daemon. */
   readonly requestId: string;
-  /** Set for a change that may have been applied. `checking`: the dashboard is still finding out. `unknown`: it has stopped. */
+  /**
+   * Set for a change that may have been applied. It is `checking` while the dashboard is determining the result, and
+   * `unknown` after it has given up.
+   */
   readonly outcome?: 'checking' | 'unknown';
 };
 
-/** Reads whatever a call threw. */
-export const readFailure = (thrown: unknown): ApiFailure => {
+/** Converts any value thrown by an API call to an `ApiFailure`. */
+export const toApiFailure = (thrown: unknown): ApiFailure => {
   const error = toClientError(thrown);
-  return error.data.mayBeApplied === true ? { ...describe(error), outcome: 'unknown' } : describe(error);
+  return error.data.mayBeApplied === true ? { ...fromAppError(error), outcome: 'unknown' } : fromAppError(error);
 };
 
-const describe = (error: AppError): ApiFailure => {
+const fromAppError = (error: AppError): ApiFailure => {
   if (error.code === 'INTERNAL' && error.data.requestId === undefined)
-    return foreign(error.data.reason === 'not-quorate' ? sentence(error.message) : null);
+    return createUnknownFailure(error.data.reason === 'not-quorate' ? toSentence(error.message) : null);
   const { requestId = '' } = error.data;
   return {
     code: error.code,
-    message: sentence(error.message),
-    hint: hintOf(error.code) ?? error.hint,
+    message: toSentence(error.message),
+    hint: getDashboardHint(error.code) ?? error.hint,
     requestId: String(requestId),
   };
 };
 
-/** Not an answer of a daemon: of something in between, or a defect here. */
-const foreign = (message: string | null): ApiFailure => ({
+/**
+ * Creates the failure for an error that did not come from a daemon, such as a proxy error or a bug in the dashboard.
+ */
+const createUnknownFailure = (message: string | null): ApiFailure => ({
   code: 'UNKNOWN',
   message: message ?? 'The response did not come from the Quorate API.',
   hint: 'Check any proxy between your browser and the replica. If there is no proxy, reload the page, because the replica may have been upgraded.',
   requestId: '',
 });
 
-/** Where the remedy of the code speaks to somebody at a command line. */
-const hintOf = (code: ErrorCode): string | null => {
+/** Returns a hint for the dashboard if the default hint of the code is written for CLI users, and null otherwise. */
+const getDashboardHint = (code: ErrorCode): string | null => {
   if (code === 'DAEMON_UNREACHABLE')
     return 'The dashboard keeps retrying. Check that quorated is running on the replicas and that your browser can reach them.';
   if (code === 'UNAUTHENTICATED') return 'Sign in again.';
   return null;
 };
 
-/** Codes after which nobody knows whether the change was made: the request may have arrived, the answer did not, or the cluster could not tell. */
+/**
+ * Error codes that leave the outcome of a change unknown: the request may have arrived while the response was lost, or
+ * the cluster could not determine the result.
+ */
 const UNKNOWN_OUTCOMES: ReadonlySet<string> = new Set([
   'DAEMON_UNREACHABLE',
   'TIMEOUT',
@@ -60,16 +72,16 @@ const UNKNOWN_OUTCOMES: ReadonlySet<string> = new Set([
   'STOPPING',
 ] satisfies ApiFailure['code'][]);
 
-/** True when nobody knows whether the change was made. */
+/** Returns true if the change may or may not have been applied. */
 export const isOutcomeUnknown = (failure: ApiFailure): boolean =>
   failure.outcome !== undefined || UNKNOWN_OUTCOMES.has(failure.code);
 
-/** True when the credentials are no longer good: the reader has to sign in. */
+/** Returns true if the credentials are no longer valid, so the user must sign in again. */
 export const endsSession = (failure: ApiFailure): boolean =>
   failure.code === 'UNAUTHENTICATED' || failure.code === 'SESSION_EXPIRED';
 
-/** The daemon writes messages as parts of a sentence. */
-const sentence = (text: string): string => {
-  const begun = beginSentence(text);
-  return /[.!?…]$/.test(begun) ? begun : `${begun}.`;
+/** Capitalizes a daemon message and adds a final period. The daemon writes its messages as sentence fragments. */
+const toSentence = (text: string): string => {
+  const capitalized = capitalizeSentence(text);
+  return /[.!?…]$/.test(capitalized) ? capitalized : `${capitalized}.`;
 };

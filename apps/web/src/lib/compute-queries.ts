@@ -1,6 +1,9 @@
 'use client';
 
-/** What the pages Machines and Hosts both read. State is asked of the nodes each time, so it is asked for again while it is shown. */
+/**
+ * Queries shared by the pages for VMs, nodes, storage, images and networks. The API fetches the state from the nodes on
+ * each request, so these queries poll while their data is displayed.
+ */
 import { isJobSettled } from '@quorate/core/jobs/phase';
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { type Trpc, useTRPC } from './api-context';
@@ -8,36 +11,40 @@ import { derivedQueryKey } from './query-options';
 import { useChange } from './use-change';
 
 export const POLL_MS = 3_000;
-/** While a job works on what is shown. */
+/** The polling interval while a job is operating on the displayed resource. */
 export const POLL_BUSY_MS = 500;
 
+/** Polls the list of nodes. */
 export const useNodes = () => {
   const trpc = useTRPC();
   return useQuery(trpc.nodes.list.queryOptions({}, { refetchInterval: POLL_MS }));
 };
 
+/** Polls the list of storage pools. */
 export const usePools = () => {
   const trpc = useTRPC();
   return useQuery(trpc.pools.list.queryOptions(undefined, { refetchInterval: POLL_MS }));
 };
 
+/** Polls the list of images. */
 export const useImages = () => {
   const trpc = useTRPC();
   return useQuery(trpc.images.list.queryOptions(undefined, { refetchInterval: POLL_MS }));
 };
 
+/** Polls the list of networks. */
 export const useNetworks = () => {
   const trpc = useTRPC();
   return useQuery(trpc.networks.list.queryOptions(undefined, { refetchInterval: POLL_MS }));
 };
 
-/** Of the machine of that name; without one, of all. */
+/** Polls the backups of the named VM, or of all VMs if no name is given. */
 export const useVmBackups = (vm?: string) => {
   const trpc = useTRPC();
   return useQuery(trpc.vmBackups.list.queryOptions(vm ? { vm } : {}, { refetchInterval: POLL_MS }));
 };
 
-/** Followed until it is over. */
+/** Polls a job until it has finished. */
 export const useJob = (id: string) => {
   const trpc = useTRPC();
   return useQuery(
@@ -54,8 +61,8 @@ export const useJob = (id: string) => {
 /** The query key of one VM's page. The cached value is the VM, or null if the VM does not exist. */
 export const vmKey = (trpc: Trpc, name: string) => derivedQueryKey(trpc.vms.get.pathKey(), { name });
 
-/** Reads all of it anew. */
-export const useRefresh = (): (() => void) => {
+/** Returns a function that refetches all compute queries. */
+export const useRefreshCompute = (): (() => void) => {
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   return () => {
@@ -74,5 +81,6 @@ export const useRefresh = (): (() => void) => {
   };
 };
 
-/** A change after which all of it is read anew. */
-export const useComputeChange: typeof useChange = (options) => useChange({ ...options, onSettled: useRefresh() });
+/** Like `useChange`, but refetches all compute queries after the change has succeeded or failed. */
+export const useComputeChange: typeof useChange = (options) =>
+  useChange({ ...options, onSettled: useRefreshCompute() });

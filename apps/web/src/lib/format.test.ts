@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import {
-  beginSentence,
+  capitalizeSentence,
   formatBytes,
   formatCount,
   formatList,
@@ -29,7 +29,7 @@ describe('formatBytes', () => {
     [2_147_483_648, '2 GiB'],
     [5 * 1024 ** 4, '5 TiB'],
     [5000 * 1024 ** 4, '5000 TiB'],
-  ])('tells %i bytes as %s', (bytes, text) => expect(formatBytes(bytes)).toBe(text));
+  ])('formats %i bytes as %s', (bytes, text) => expect(formatBytes(bytes)).toBe(text));
 });
 
 describe('formatCount', () => {
@@ -48,7 +48,7 @@ describe('formatRoundTrip', () => {
     [0.42, '0.4 ms'],
     [12.3, '12 ms'],
     [1840, '1.8 s'],
-  ])('tells %f ms as %s', (ms, text) => expect(formatRoundTrip(ms)).toBe(text));
+  ])('formats %f ms as %s', (ms, text) => expect(formatRoundTrip(ms)).toBe(text));
 });
 
 describe('formatSpan', () => {
@@ -62,49 +62,49 @@ describe('formatSpan', () => {
     [7_200_000, '2 h'],
     [47 * 3_600_000, '47 h'],
     [4 * 86_400_000, '4 d'],
-  ])('tells %i ms as %s', (ms, text) => expect(formatSpan(ms)).toBe(text));
+  ])('formats %i ms as %s', (ms, text) => expect(formatSpan(ms)).toBe(text));
 });
 
 describe('formatRelative', () => {
-  it('calls both sides of the present "just now", because clocks differ', () => {
+  it('returns "just now" for the near past and the near future, to allow for clock skew', () => {
     expect(formatRelative(AT, AT + 9_000)).toBe('just now');
     expect(formatRelative(AT, AT - 9_000)).toBe('just now');
   });
-  it('tells the past and the future', () => {
+  it('formats past and future times', () => {
     expect(formatRelative(AT, AT + 180_000)).toBe('3 min ago');
     expect(formatRelative(AT, AT - 3_000_000)).toBe('in 50 min');
   });
 });
 
-describe('times', () => {
-  it('prints a whole timestamp in UTC', () => expect(formatTimestamp(AT, 'utc')).toBe('2026-11-21 14:03:22 UTC'));
-  it('names the offset of the local zone', () =>
+describe('time formatting', () => {
+  it('formats a full timestamp in UTC', () => expect(formatTimestamp(AT, 'utc')).toBe('2026-11-21 14:03:22 UTC'));
+  it('includes the offset of the local time zone', () =>
     expect(formatTimestamp(AT, 'local')).toMatch(/^2026-11-2\d \d\d:\d\d:22 UTC[+−]\d+(:\d\d)?$/));
-  it('leaves the date out on the same day only', () => {
+  it('omits the date only for the current day', () => {
     expect(formatShortTime(AT, AT + 60_000, 'utc')).toBe('14:03:22');
     expect(formatShortTime(AT, AT + 86_400_000, 'utc')).toBe('2026-11-21 14:03:22');
   });
 });
 
-describe('words', () => {
-  it('shortens only what is long', () => {
+describe('text formatting', () => {
+  it('shortens only long IDs', () => {
     expect(formatShortId('8e9e05c5')).toBe('8e9e05c5');
     expect(formatShortId('8e9e05c52164694d')).toBe('8e9e05c5…694d');
   });
-  it('knows one from many', () => {
+  it('chooses between singular and plural', () => {
     expect(formatPlural(1, 'replica')).toBe('1 replica');
     expect(formatPlural(0, 'replica')).toBe('0 replicas');
   });
-  it('lists with and, or with or', () => {
+  it('joins a list with "and" or "or"', () => {
     expect(formatList([])).toBe('');
     expect(formatList(['r1'])).toBe('r1');
     expect(formatList(['r1', 'r2', 'r3'])).toBe('r1, r2 and r3');
     expect(formatList(['r1', 'r2'], 'or')).toBe('r1 or r2');
   });
-  it('begins a sentence with a capital, but for names that keep their form', () => {
-    expect(beginSentence('no replica answers')).toBe('No replica answers');
-    expect(beginSentence('etcdutl refuses it')).toBe('etcdutl refuses it');
-    expect(beginSentence('quorated stops')).toBe('quorated stops');
+  it('capitalizes a sentence unless it starts with a program name', () => {
+    expect(capitalizeSentence('no replica answers')).toBe('No replica answers');
+    expect(capitalizeSentence('etcdutl refuses it')).toBe('etcdutl refuses it');
+    expect(capitalizeSentence('quorated stops')).toBe('quorated stops');
   });
 });
 

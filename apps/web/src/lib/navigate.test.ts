@@ -1,9 +1,9 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { linkTo, pagePath } from './navigate';
+import { pagePath, toHref } from './navigate';
 
 afterEach(() => vi.unstubAllGlobals());
 
-describe('the path of a page', () => {
+describe('pagePath', () => {
   it.each([
     ['/', '/'],
     ['/index', '/'],
@@ -11,11 +11,11 @@ describe('the path of a page', () => {
     ['/members', '/members'],
     ['/members/', '/members'],
     ['/members.html', '/members'],
-  ])('reads %s as %s', (pathname, path) => expect(pagePath(pathname)).toBe(path));
+  ])('normalizes %s to %s', (pathname, path) => expect(pagePath(pathname)).toBe(path));
 
-  it('is the same below a path that a proxy puts the dashboard below', () => {
+  it('handles the path prefix of a reverse proxy', () => {
     vi.stubGlobal('quorateBelow', '/quorate');
-    expect(['/quorate/', '/quorate/members', linkTo('/members?id=1')]).toEqual([
+    expect(['/quorate/', '/quorate/members', toHref('/members?id=1')]).toEqual([
       '/quorate/',
       '/quorate/members',
       '/quorate/members?id=1',

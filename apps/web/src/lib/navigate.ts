@@ -1,37 +1,44 @@
+'use client';
+
 import { withoutTrailingSlashes } from '@quorate/core/text/strings';
 
-('use client');
-
 /**
- * Moving between the pages without asking any replica for anything: the address changes, and the code of the other page is in memory already
- * (`app/routes.ts`). Next's own links would fetch the page from the replica that served the first one, which may be dead by then.
+ * Client-side navigation that needs no request to a replica. Only the URL changes, because the code of the other pages
+ * is already loaded (see `app/routes.ts`). Next.js links would fetch each page from the replica that served the first
+ * one, which may have failed since.
  */
 
-/** The path that a proxy puts the dashboard below, "/quorate"; empty where it has a host of its own. `public/early.js` reads it from its own address. */
-const below = (): string => (globalThis as { quorateBelow?: string }).quorateBelow ?? '';
+/**
+ * Returns the path prefix of a reverse proxy, such as "/quorate", or an empty string if there is none.
+ * `public/early.js` derives the prefix from its own URL and stores it in `quorateBelow`.
+ */
+const getPathPrefix = (): string => (globalThis as { quorateBelow?: string }).quorateBelow ?? '';
 
-/** Address of the replica that this page came from, as the client knows it. */
-export const homeAddress = (): string => location.origin + below();
+/** Returns the base URL of the replica that served this page, including any path prefix. */
+export const getHomeUrl = (): string => location.origin + getPathPrefix();
 
-/** What to link to: "/members" as the browser has to ask for it. */
-export const linkTo = (address: string): string => below() + address;
+/** Returns the `href` for a dashboard path such as "/members", by adding the path prefix. */
+export const toHref = (target: string): string => getPathPrefix() + target;
 
-/** "/members.html" and "/members/" are "/members", and so is "/quorate/members" below that path. */
+/**
+ * Normalizes a URL path to a page path. "/members.html", "/members/" and, with the prefix "/quorate",
+ * "/quorate/members" all become "/members".
+ */
 export const pagePath = (pathname: string): string => {
-  const own = pathname.startsWith(`${below()}/`) ? pathname.slice(below().length) : pathname;
-  const path = withoutTrailingSlashes(own.replace(/\.html$/, ''));
+  const unprefixed = pathname.startsWith(`${getPathPrefix()}/`) ? pathname.slice(getPathPrefix().length) : pathname;
+  const path = withoutTrailingSlashes(unprefixed.replace(/\.html$/, ''));
   return path === '/index' ? '/' : path;
 };
 
-/** Shows another page, with its query string if it has one. The page begins at its top. */
-export const navigate = (address: string): void => {
-  // Next hears this and tells usePathname and useSearchParams.
-  history.pushState(null, '', linkTo(address));
+/** Navigates to a page, which may include a query string, and scrolls to the top. */
+export const navigate = (target: string): void => {
+  // Next.js intercepts `pushState` and updates `usePathname` and `useSearchParams`.
+  history.pushState(null, '', toHref(target));
   scrollTo(0, 0);
 };
 
-/** Changes the query string of the present page without a new entry in the history. */
+/** Replaces the query string of the current page without adding a history entry. */
 export const replaceQuery = (search: string): void => {
-  // Without a state: one of Next's own would be taken for its own doing, and useSearchParams would not hear of it.
+  // Pass no state. Next.js ignores calls that carry its own state, so `useSearchParams` would not be updated.
   history.replaceState(null, '', location.pathname + (search === '' ? '' : `?${search}`));
 };

@@ -1,14 +1,15 @@
+/** A mutable value with change listeners. */
 export type Observable<Value> = {
   readonly get: () => Value;
-  /** Calls every listener after the change. */
+  /** Sets the value and then calls every listener. */
   readonly set: (next: Value) => void;
-  /** Returns how to stop listening. */
+  /** Adds a listener and returns a function that removes it. */
   readonly subscribe: (listener: () => void) => () => void;
 };
 
-/** A value that others follow, such as React with useSyncExternalStore. */
-export const createObservable = <Value>(first: Value): Observable<Value> => {
-  let value = first;
+/** Creates an observable value that is compatible with React's `useSyncExternalStore`. */
+export const createObservable = <Value>(initialValue: Value): Observable<Value> => {
+  let value = initialValue;
   const listeners = new Set<() => void>();
   return {
     get: () => value,

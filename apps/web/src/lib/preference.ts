@@ -1,13 +1,15 @@
 'use client';
 
+// User preferences, such as the theme, that are stored in the browser's `localStorage`.
+
 import { useSyncExternalStore } from 'react';
 
-/** A choice of the reader that this browser remembers. */
+/** A user setting that is stored in this browser. */
 export type Preference<Value extends string> = {
   readonly fallback: Value;
   readonly read: () => Value;
   readonly write: (value: Value) => void;
-  /** Calls the listener after each change, also one made in another tab; returns how to stop that. */
+  /** Calls the listener after each change, including changes in other tabs. Returns a function that unsubscribes. */
   readonly subscribe: (listener: () => void) => () => void;
 };
 
@@ -17,19 +19,19 @@ type PreferenceOptions<Value extends string> = {
   readonly fallback: Value;
 };
 
-/** A text that this browser remembers. */
-export const createRememberedText = (key: string): Preference<string> => ({
+/** Creates a preference that holds any string. The default is the empty string. */
+export const createTextPreference = (key: string): Preference<string> => ({
   ...createPreference<string>({ key, values: [], fallback: '' }),
   read: () => readStored(key) ?? '',
 });
 
-/** What is stored under `key` but not among `values` counts as `fallback`. */
+/** Creates a preference with a fixed set of values. A stored value that is not in `values` is read as `fallback`. */
 export const createPreference = <Value extends string>({
   key,
   values,
   fallback,
 }: PreferenceOptions<Value>): Preference<Value> => {
-  const changed = `quorate:preference:${key}`;
+  const changeEventName = `quorate:preference:${key}`;
   return {
     fallback,
     read: () => {
@@ -38,20 +40,20 @@ export const createPreference = <Value extends string>({
     },
     write: (value) => {
       writeStored(key, value);
-      window.dispatchEvent(new Event(changed));
+      window.dispatchEvent(new Event(changeEventName));
     },
     subscribe: (listener) => {
-      window.addEventListener(changed, listener);
+      window.addEventListener(changeEventName, listener);
       window.addEventListener('storage', listener);
       return () => {
-        window.removeEventListener(changed, listener);
+        window.removeEventListener(changeEventName, listener);
         window.removeEventListener('storage', listener);
       };
     },
   };
 };
 
-/** The present choice; the fallback in the exported HTML. */
+/** Returns the current value of a preference. The statically exported HTML uses the fallback. */
 export const usePreference = <Value extends string>(preference: Preference<Value>): Value =>
   useSyncExternalStore(preference.subscribe, preference.read, () => preference.fallback);
 
@@ -59,7 +61,7 @@ const readStored = (key: string): string | null => {
   try {
     return localStorage.getItem(key);
   } catch {
-    return null; // storage is closed to us: nothing is remembered
+    return null; // Storage is unavailable.
   }
 };
 
@@ -67,6 +69,6 @@ const writeStored = (key: string, value: string): void => {
   try {
     localStorage.setItem(key, value);
   } catch {
-    // storage is closed to us: the choice cannot be kept
+    // Storage is unavailable, so the preference is not saved.
   }
 };

@@ -1,15 +1,17 @@
-/** Has the browser fetch an address and save it by itself. */
-export const saveAddress = (name: string, address: string): void => {
+// Starts browser downloads.
+
+/** Makes the browser download a URL and save it under the given file name. */
+export const downloadUrl = (name: string, url: string): void => {
   const link = document.createElement('a');
-  link.href = address;
+  link.href = url;
   link.download = name;
   link.click();
 };
 
-/** Hands the browser a file to save. */
+/** Makes the browser save a blob under the given file name. */
 export const saveFile = (name: string, content: Blob): void => {
-  const address = URL.createObjectURL(content);
-  saveAddress(name, address);
-  // The download has its own hold on it by then.
-  setTimeout(() => URL.revokeObjectURL(address), 60_000);
+  const url = URL.createObjectURL(content);
+  downloadUrl(name, url);
+  // After a minute, the download holds its own reference to the blob.
+  setTimeout(() => URL.revokeObjectURL(url), 60_000);
 };

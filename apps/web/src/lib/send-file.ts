@@ -1,9 +1,12 @@
-/** Sends a file to an address of a replica that gave leave for it. By XMLHttpRequest, because fetch cannot tell how far an upload is. */
-import { refusalOf, unreachable } from '@quorate/client/exchange';
-import { readJson } from '@quorate/client/read-answer';
+/**
+ * Uploads a file to an upload URL that a replica has issued. Uses XMLHttpRequest because `fetch` does not report upload
+ * progress.
+ */
+import { toResponseError, unreachableError } from '@quorate/client/exchange';
+import { tryParseJson } from '@quorate/client/parse-response';
 import { AppError } from '@quorate/core/errors/app-error';
 
-type SendFile = {
+type SendFileOptions = {
   readonly origin: string;
   readonly path: string;
   readonly file: Blob;
@@ -11,23 +14,26 @@ type SendFile = {
   readonly onPercent: (percent: number) => void;
 };
 
-/** Resolves once the replica has taken it in; rejects with what it was refused with, or the signal's reason. */
-export const sendFile = ({ origin, path, file, signal, onPercent }: SendFile): Promise<void> =>
+/**
+ * Uploads the file and resolves once the replica has accepted it. Rejects with the replica's error, with
+ * `DAEMON_UNREACHABLE` if the connection is lost, or with the signal's reason.
+ */
+export const sendFile = ({ origin, path, file, signal, onPercent }: SendFileOptions): Promise<void> =>
   new Promise((resolve, reject) => {
     const request = new XMLHttpRequest();
-    const onEnd = (): void => {
+    const onResponse = (): void => {
       const text = request.responseText;
       if (request.status === 201 || request.status === 202) resolve();
-      else reject(refusalOf(new Response(text, { status: request.status }), readJson(text), origin));
+      else reject(toResponseError(new Response(text, { status: request.status }), tryParseJson(text), origin));
     };
     request.upload.onprogress = ({ loaded, total }) => onPercent(total === 0 ? 0 : (loaded / total) * 100);
-    request.onload = onEnd;
+    request.onload = onResponse;
     let isSent = false;
     request.upload.onload = () => {
       isSent = true;
     };
     request.onerror = () => {
-      const error = unreachable(origin, 'connection lost');
+      const error = unreachableError(origin, 'connection lost');
       // The replica may have stored a file that was sent completely.
       reject(
         isSent

@@ -27,7 +27,7 @@ export const dismissChange = (queryClient: QueryClient, idempotencyKey: string):
 
 /** Moves the changes that one component is checking to the banner when that component is unmounted. */
 export const createOutcomeReporter = (queryClient: QueryClient) => {
-  /** Procedures by idempotency key. */
+  /** The procedure of each change that is being checked, by idempotency key. */
   const checked = new Map<string, string>();
   let isMounted = true;
   const publish = (idempotencyKey: string, result: UnconfirmedChange['result']): void => {
@@ -40,7 +40,7 @@ export const createOutcomeReporter = (queryClient: QueryClient) => {
     ]);
   };
   return {
-    /** The effect of the component. */
+    /** Use this as the component's `useEffect` callback. */
     attach: () => {
       isMounted = true;
       return () => {

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import type { ApiFailure } from './api-failure';
-import { createChangeKey } from './use-change';
+import { createIdempotencyKeyTracker } from './use-change';
 
 const failure = (code: ApiFailure['code']): ApiFailure => ({ code, message: '', hint: '', requestId: '' });
 
-describe('the key of a change', () => {
+describe('createIdempotencyKeyTracker', () => {
   it.each([
     'DAEMON_UNREACHABLE',
     'TIMEOUT',
@@ -13,22 +13,22 @@ describe('the key of a change', () => {
     'ETCD_UNAVAILABLE',
     'STOPPING',
     'INTERNAL',
-  ] as const)('stays for a second click after %s, since the first may have been done', (code) => {
-    const key = createChangeKey();
-    const first = key.of({ name: 'a' });
-    key.ended(failure(code));
-    expect(key.of({ name: 'a' })).toBe(first);
+  ] as const)('reuses the key after %s, because the first attempt may have been applied', (code) => {
+    const tracker = createIdempotencyKeyTracker();
+    const first = tracker.getKey({ name: 'a' });
+    tracker.recordResult(failure(code));
+    expect(tracker.getKey({ name: 'a' })).toBe(first);
   });
 
-  it('is another one for other input, after an answer, and after a refusal', () => {
-    const key = createChangeKey();
-    const keys = [key.of({ name: 'a' })];
-    key.ended(failure('TIMEOUT'));
-    keys.push(key.of({ name: 'b' }));
-    key.ended(null);
-    keys.push(key.of({ name: 'b' }));
-    key.ended(failure('FORBIDDEN'));
-    keys.push(key.of({ name: 'b' }));
+  it('creates a new key for different input, after a success and after a rejection', () => {
+    const tracker = createIdempotencyKeyTracker();
+    const keys = [tracker.getKey({ name: 'a' })];
+    tracker.recordResult(failure('TIMEOUT'));
+    keys.push(tracker.getKey({ name: 'b' }));
+    tracker.recordResult(null);
+    keys.push(tracker.getKey({ name: 'b' }));
+    tracker.recordResult(failure('FORBIDDEN'));
+    keys.push(tracker.getKey({ name: 'b' }));
     expect(new Set(keys).size).toBe(4);
   });
 });

@@ -2,7 +2,9 @@
 
 import { useEffect } from 'react';
 
-/** Names the browser tab, also when Next writes the title of the exported HTML after the page stands. */
+/**
+ * Sets the document title, and sets it again if Next.js overwrites it with the exported HTML's title after mounting.
+ */
 export const useDocumentTitle = (title: string): void => {
   useEffect(() => {
     const write = (): void => {

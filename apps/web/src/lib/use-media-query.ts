@@ -2,10 +2,10 @@
 
 import { useCallback, useSyncExternalStore } from 'react';
 
-/** Where tables become cards: below Tailwind's `sm`. */
-export const NARROW = '(width < 40rem)';
+/** Matches screens below Tailwind's `sm` breakpoint, where tables are shown as cards. */
+export const NARROW_SCREEN = '(width < 40rem)';
 
-/** True while the media query matches; false in the exported HTML. */
+/** Returns true while the media query matches. Returns false in the statically exported HTML. */
 export const useMediaQuery = (query: string): boolean => {
   const subscribe = useCallback(
     (listener: () => void) => {

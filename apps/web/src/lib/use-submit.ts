@@ -1,31 +1,34 @@
 'use client';
 
 import { useState, useTransition } from 'react';
-import { type ApiFailure, readFailure } from './api-failure';
+import { type ApiFailure, toApiFailure } from './api-failure';
 
 export type Submit = {
   readonly isBusy: boolean;
-  /** Why the last try did not succeed; null when it did. */
+  /** The error of the last attempt, or null if it succeeded. */
   readonly failure: ApiFailure | null;
-  /** Runs the work unless the last one is still under way. */
-  readonly submit: (work: () => Promise<void>) => void;
+  /** Runs the action, unless the previous one is still in progress. */
+  readonly submit: (action: () => Promise<void>) => void;
 };
 
-/** For forms outside a session, where there is no cache of queries; inside, use `useChange`. */
-export const useSubmit = (first: ApiFailure | null = null): Submit => {
-  const [failure, setFailure] = useState(first);
+/**
+ * Tracks the submission of a form that is shown before sign-in, where there is no query cache. After sign-in, use
+ * `useChange`.
+ */
+export const useSubmit = (initialFailure: ApiFailure | null = null): Submit => {
+  const [failure, setFailure] = useState(initialFailure);
   const [isBusy, start] = useTransition();
   return {
     isBusy,
     failure,
-    submit: (work) => {
+    submit: (action) => {
       if (isBusy) return;
       start(async () => {
         try {
-          await work();
+          await action();
           setFailure(null);
         } catch (error) {
-          setFailure(readFailure(error));
+          setFailure(toApiFailure(error));
         }
       });
     },

@@ -27,7 +27,8 @@ type ActionMenuProps = {
 export const ActionMenu = ({ name, actions, size = 'small' }: ActionMenuProps) => {
   const trigger = useRef<HTMLButtonElement>(null);
   const select = (action: MenuAction): void => {
-    // A dialog returns the focus to the element that had it when the dialog opened, and the menu item is about to be removed.
+    // A dialog returns the focus to the element that had it when the dialog opened. The menu item is about to be
+    // removed, so focus the trigger first.
     trigger.current?.focus();
     action.onSelect();
   };

@@ -4,7 +4,7 @@ import { LoaderCircle, type LucideIcon } from 'lucide-react';
 import { type ComponentProps, useId } from 'react';
 import { Tooltip } from './tooltip';
 
-const looks = {
+const VARIANT_CLASSES = {
   primary: 'border-transparent bg-accent text-on-accent hover:not-aria-disabled:bg-accent-strong',
   secondary: 'border-line bg-surface text-ink shadow-panel hover:not-aria-disabled:bg-raised',
   quiet: 'border-transparent text-soft hover:not-aria-disabled:bg-raised hover:not-aria-disabled:text-ink',
@@ -14,18 +14,21 @@ const looks = {
 } as const;
 
 type ButtonProps = Omit<ComponentProps<'button'>, 'disabled' | 'className'> & {
-  readonly look?: keyof typeof looks;
+  readonly variant?: keyof typeof VARIANT_CLASSES;
   readonly size?: 'small' | 'normal';
   readonly icon?: LucideIcon;
-  /** Why it cannot be used now; null or absent when it can. It stays focusable, so that the reason can be read. */
+  /**
+   * Why the button is disabled, or null if it is enabled. A disabled button stays focusable, so that the reason can be
+   * read.
+   */
   readonly disabledReason?: string | null;
-  /** Something it started is under way: it does nothing until that ends. */
+  /** Shows a spinner and ignores clicks while the button's action is in progress. */
   readonly busy?: boolean;
 };
 
-/** A button that never vanishes: when it cannot be used it says why, on hover, on focus and to a screen reader. */
+/** The standard button. A disabled button shows the reason on hover and on focus, and exposes it to screen readers. */
 export const Button = ({
-  look = 'secondary',
+  variant = 'secondary',
   size = 'normal',
   icon: Icon,
   disabledReason = null,
@@ -36,7 +39,7 @@ export const Button = ({
 }: ButtonProps) => {
   const reasonId = useId();
   const isInert = disabledReason !== null || busy;
-  const frame = size === 'small' ? 'h-7 gap-1.5 px-2 text-xs' : 'h-8 gap-2 px-3 text-sm';
+  const sizeClasses = size === 'small' ? 'h-7 gap-1.5 px-2 text-xs' : 'h-8 gap-2 px-3 text-sm';
   const button = (
     <button
       type="button"
@@ -48,7 +51,7 @@ export const Button = ({
         if (isInert) event.preventDefault();
         else onClick?.(event);
       }}
-      className={`inline-flex shrink-0 items-center justify-center rounded-md border font-medium whitespace-nowrap select-none aria-disabled:cursor-not-allowed aria-disabled:opacity-55 motion-safe:transition-colors ${frame} ${looks[look]}`}
+      className={`inline-flex shrink-0 items-center justify-center rounded-md border font-medium whitespace-nowrap select-none aria-disabled:cursor-not-allowed aria-disabled:opacity-55 motion-safe:transition-colors ${sizeClasses} ${VARIANT_CLASSES[variant]}`}
     >
       {busy ? (
         <LoaderCircle aria-hidden className="size-4 shrink-0 motion-safe:animate-spin" />

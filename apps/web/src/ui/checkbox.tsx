@@ -6,7 +6,7 @@ type CheckboxProps = {
   readonly children: ReactNode;
 };
 
-/** A native checkbox whose whole line can be pressed. */
+/** A native checkbox with a clickable label. */
 export const Checkbox = ({ checked, onChange, children }: CheckboxProps) => (
   <label className="flex items-start gap-2.5">
     <input

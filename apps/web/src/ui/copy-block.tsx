@@ -2,7 +2,7 @@ import { CopyButton } from './copy-button';
 
 type CopyBlockProps = { readonly label: string; readonly text: string; readonly hint?: string };
 
-/** A text to be carried elsewhere: shown whole, in one piece when selected, with its copy button. */
+/** Shows a text in full, such as a command or a token, with a copy button. A click selects the entire text. */
 export const CopyBlock = ({ label, text, hint }: CopyBlockProps) => (
   <div role="group" aria-label={label} className="flex flex-col gap-1">
     <div className="flex items-baseline justify-between gap-3">
@@ -13,7 +13,7 @@ export const CopyBlock = ({ label, text, hint }: CopyBlockProps) => (
       <code className="min-w-0 grow self-center font-mono text-xs leading-5 break-all whitespace-pre-wrap select-all">
         {text}
       </code>
-      <CopyButton text={text} what={label.toLowerCase()} />
+      <CopyButton text={text} description={label.toLowerCase()} />
     </div>
   </div>
 );

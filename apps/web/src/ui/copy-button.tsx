@@ -6,27 +6,27 @@ import { IconButton } from './icon-button';
 
 type CopyState = 'idle' | 'copied' | 'failed';
 const icons = { idle: Copy, copied: Check, failed: X } as const satisfies Record<CopyState, unknown>;
-const SHOWN_MS = 2_000;
+const FEEDBACK_MS = 2_000;
 
 type CopyButtonProps = {
   readonly text: string;
-  /** What is copied, for the accessible name: "member id of r1". */
-  readonly what: string;
+  /** Describes the copied text in the accessible name, such as "member id of r1". */
+  readonly description: string;
   readonly size?: 'small' | 'normal';
 };
 
-/** Copies a text and says whether that worked. */
-export const CopyButton = ({ text, what, size = 'small' }: CopyButtonProps) => {
+/** A button that copies a text to the clipboard and briefly shows whether that succeeded. */
+export const CopyButton = ({ text, description, size = 'small' }: CopyButtonProps) => {
   const [state, setState] = useState<CopyState>('idle');
   useEffect(() => {
     if (state === 'idle') return;
-    const timer = setTimeout(() => setState('idle'), SHOWN_MS);
+    const timer = setTimeout(() => setState('idle'), FEEDBACK_MS);
     return () => clearTimeout(timer);
   }, [state]);
   const labels = {
-    idle: `Copy ${what}`,
-    copied: `Copied ${what}`,
-    failed: `Could not copy ${what}. Select the text and copy it manually.`,
+    idle: `Copy ${description}`,
+    copied: `Copied ${description}`,
+    failed: `Could not copy ${description}. Select the text and copy it manually.`,
   } as const;
   return (
     <>
@@ -44,8 +44,8 @@ export const CopyButton = ({ text, what, size = 'small' }: CopyButtonProps) => {
 };
 
 /**
- * Puts a text on the clipboard; false when the browser refuses. The page is often served over plain HTTP from a bare address, where
- * `navigator.clipboard` does not exist: the older way through a selection still works there.
+ * Copies a text to the clipboard, and returns false if the browser denies it. The dashboard is often served over plain
+ * HTTP, where `navigator.clipboard` does not exist, so this falls back to copying a selection.
  */
 const copyText = async (text: string): Promise<boolean> => {
   if (navigator.clipboard !== undefined) {
@@ -62,7 +62,7 @@ const copyBySelection = (text: string): boolean => {
   const field = document.createElement('textarea');
   field.value = text;
   field.className = 'sr-only';
-  // Inside an open dialog, so that its focus trap does not take the selection away.
+  // Add the field to the open dialog, if any, so that the dialog's focus trap does not clear the selection.
   (document.querySelector('[role="dialog"], [role="alertdialog"]') ?? document.body).append(field);
   field.select();
   const isCopied = document.execCommand('copy');

@@ -9,17 +9,20 @@ type DialogProps = {
   readonly onClose: () => void;
   readonly title: string;
   readonly description?: ReactNode;
-  /** It asks before something that cannot be taken back: announced as an alert, and a press outside does not close it. */
+  /**
+   * Marks the confirmation of an irreversible action. The dialog is announced as an alert, and an outside click does
+   * not close it.
+   */
   readonly alert?: boolean;
-  /** It shows something that is lost when it closes: a press outside does not close it. */
+  /** Prevents an outside click from closing the dialog. Use it for content that cannot be shown again. */
   readonly sticky?: boolean;
-  /** Where the focus goes when it closes, if not back to where it was; asked at that moment. */
+  /** Returns the element to focus when the dialog closes. The default is the previously focused element. */
   readonly returnFocus?: () => HTMLElement | null;
   readonly footer: ReactNode;
   readonly children: ReactNode;
 };
 
-/** A modal dialog: focus stays inside and returns where it was; a full sheet on narrow screens. */
+/** A modal dialog that traps the focus and restores it on close. It fills the screen on narrow devices. */
 export const Dialog = ({
   open,
   onClose,
@@ -39,7 +42,8 @@ export const Dialog = ({
         <Base.Viewport className="fixed inset-0 z-40 grid justify-items-center sm:items-start sm:overflow-y-auto sm:p-8 sm:pt-[10vh]">
           <Base.Popup
             ref={popup}
-            // The first field, or the dialog as a whole: never a button, that a key still held down would press.
+            // Focus the first input or the dialog itself. A focused button could be triggered by a key that is still
+            // held down.
             initialFocus={() => popup.current?.querySelector('input') ?? popup.current}
             finalFocus={() => returnFocus?.() ?? true}
             role={alert ? 'alertdialog' : 'dialog'}

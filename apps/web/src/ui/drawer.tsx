@@ -9,12 +9,12 @@ type DrawerProps = {
   readonly onClose: () => void;
   readonly title: ReactNode;
   readonly description?: ReactNode;
-  /** Room for two things beside each other. */
+  /** Makes the drawer wide enough for two columns. */
   readonly wide?: boolean;
   readonly children: ReactNode;
 };
 
-/** Details of one thing, beside the list it comes from: a modal sheet from the right, over the whole screen where it is narrow. */
+/** A modal panel on the right that shows the details of a list item. It fills the screen on narrow devices. */
 export const Drawer = ({ open, onClose, title, description, wide = false, children }: DrawerProps) => {
   const popup = useRef<HTMLDivElement>(null);
   return (

@@ -3,12 +3,12 @@ import { type ReactNode, useId } from 'react';
 type FileFieldProps = {
   readonly label: string;
   readonly hint?: ReactNode;
-  /** Endings of names, as browsers take them: ".db". */
+  /** The accepted file extensions, in the format of the HTML `accept` attribute, such as ".db". */
   readonly accept: string;
   readonly onFile: (file: File | null) => void;
 };
 
-/** Takes one file from the reader's disk. */
+/** A labeled input for choosing one local file. */
 export const FileField = ({ label, hint, accept, onFile }: FileFieldProps) => {
   const id = useId();
   return (

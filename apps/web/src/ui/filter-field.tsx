@@ -2,37 +2,37 @@
 
 import { type ComponentProps, useEffect, useId, useRef, useState } from 'react';
 
-/** After the last key, before what was typed is asked for. */
-const SETTLE_MS = 250;
+/** The delay between the last keystroke and the call to `onValue`. */
+const DEBOUNCE_MS = 250;
 
 type FilterFieldProps = Omit<ComponentProps<'input'>, 'className' | 'id' | 'value' | 'onChange'> & {
   readonly label: string;
   readonly value: string;
-  /** Told once the typing pauses, at Enter, and when the field is left. */
+  /** Called when the user pauses typing, presses Enter or leaves the field. */
   readonly onValue: (value: string) => void;
 };
 
-/** A line that narrows a list. What is typed stands at once; the list follows when the typing pauses. */
+/** A debounced text input that filters a list. */
 export const FilterField = ({ label, value, onValue, ...rest }: FilterFieldProps) => {
   const id = useId();
   const [text, setText] = useState(value);
-  const told = useRef(value);
-  // Set from outside: a cleared filter, an address that was opened.
-  if (told.current !== value) {
-    told.current = value;
+  const committedValue = useRef(value);
+  // The parent changed the value, for example because the filter was cleared or a link was opened.
+  if (committedValue.current !== value) {
+    committedValue.current = value;
     setText(value);
   }
-  const tell = (): void => {
+  const commit = (): void => {
     const next = text.trim();
-    if (next === told.current) return;
-    told.current = next;
+    if (next === committedValue.current) return;
+    committedValue.current = next;
     onValue(next);
   };
-  const latest = useRef(tell);
-  latest.current = tell;
-  // biome-ignore lint/correctness/useExhaustiveDependencies: each key begins the pause anew
+  const latestCommit = useRef(commit);
+  latestCommit.current = commit;
+  // biome-ignore lint/correctness/useExhaustiveDependencies: each keystroke restarts the debounce timer
   useEffect(() => {
-    const timer = setTimeout(() => latest.current(), SETTLE_MS);
+    const timer = setTimeout(() => latestCommit.current(), DEBOUNCE_MS);
     return () => clearTimeout(timer);
   }, [text]);
   return (
@@ -47,8 +47,8 @@ export const FilterField = ({ label, value, onValue, ...rest }: FilterFieldProps
         id={id}
         value={text}
         onChange={(event) => setText(event.target.value)}
-        onBlur={tell}
-        onKeyDown={(event) => event.key === 'Enter' && tell()}
+        onBlur={commit}
+        onKeyDown={(event) => event.key === 'Enter' && commit()}
         className="h-8 w-full min-w-0 rounded-md border border-field bg-surface px-2 text-sm placeholder:text-faint"
       />
     </div>

@@ -6,12 +6,12 @@ import { Tooltip } from './tooltip';
 
 type IconButtonProps = Omit<ComponentProps<'button'>, 'className' | 'children' | 'aria-label'> & {
   readonly icon: LucideIcon;
-  /** Accessible name; also the tooltip. */
+  /** The accessible name, which is also shown as the tooltip. */
   readonly label: string;
   readonly size?: 'small' | 'normal';
 };
 
-/** A button that shows only an icon; its name is in the tooltip. */
+/** A button that shows only an icon, with its label in a tooltip. */
 export const IconButton = ({ icon: Icon, label, size = 'normal', ...rest }: IconButtonProps) => (
   <Tooltip text={label}>
     <button

@@ -1,18 +1,18 @@
 import { type ReactNode, useId } from 'react';
 
 type PanelProps = {
-  /** Where links and returning focus may lead. */
+  /** The element ID, for use as a link or focus target. */
   readonly id?: string;
   readonly title: string;
-  /** A word about the whole, beside the title. */
+  /** A short summary that is shown next to the title. */
   readonly note?: ReactNode;
   readonly actions?: ReactNode;
-  /** Without inner spacing: for tables and lists that reach the edges. */
+  /** Removes the padding, for tables and lists that extend to the edges. */
   readonly flush?: boolean;
   readonly children: ReactNode;
 };
 
-/** One subject of the page: a region named by its heading. */
+/** A titled section of a page. The heading is the section's accessible name. */
 export const Panel = ({ id, title, note, actions, flush = false, children }: PanelProps) => {
   const headingId = useId();
   return (

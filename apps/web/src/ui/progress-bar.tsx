@@ -1,14 +1,14 @@
 type ProgressBarProps = {
-  /** Accessible name. */
+  /** The accessible name. */
   readonly label: string;
-  /** 0..100; null while it is not known. */
+  /** The progress from 0 to 100, or null if it is unknown. */
   readonly percent: number | null;
   readonly tone?: 'accent' | 'warning';
 };
 
 const fills = { accent: 'fill-accent', warning: 'fill-warning' } as const;
 
-/** How far something has come. Drawn as SVG because a width in percent would need an inline style. */
+/** A horizontal progress bar. It is drawn as SVG because a CSS width in percent would need an inline style. */
 export const ProgressBar = ({ label, percent, tone = 'accent' }: ProgressBarProps) => (
   <div
     role="progressbar"

@@ -8,12 +8,12 @@ type SelectFieldProps<Value extends string> = {
   readonly label: string;
   readonly options: readonly SelectOption<Value>[];
   readonly value: Value;
-  /** `normal` beside the fields of a form, `small` where it narrows a list. */
+  /** Use `normal` in forms and `small` for list filters. */
   readonly size?: 'small' | 'normal';
   readonly onValue: (value: Value) => void;
 };
 
-/** One of many: the browser's own select, so that keyboard, touch and screen readers work as everywhere. */
+/** A labeled native `select`, so that keyboard, touch and screen readers work normally. */
 export const SelectField = <Value extends string>({
   label,
   options,

@@ -3,12 +3,12 @@ import type { ReactNode } from 'react';
 type SwitchProps = {
   readonly checked: boolean;
   readonly onChange: () => void;
-  /** Why it cannot be turned; null or absent when it can. Shown beside it. */
+  /** Why the switch is disabled, or null if it is enabled. The reason is shown below the label. */
   readonly disabledReason?: string | null;
   readonly children: ReactNode;
 };
 
-/** On or off at once, without a button to confirm: a native checkbox that is drawn and announced as a switch. */
+/** A toggle that takes effect immediately. It is a native checkbox that is styled and announced as a switch. */
 export const Switch = ({ checked, onChange, disabledReason = null, children }: SwitchProps) => (
   <label
     className={`flex min-h-8 items-center gap-2.5 rounded-md px-2 py-1 ${disabledReason === null ? 'hover:bg-raised' : 'cursor-not-allowed'}`}

@@ -1,16 +1,20 @@
 'use client';
 
+// The table and cell components that the dashboard's lists use.
+
 import { type ReactNode, useLayoutEffect, useRef } from 'react';
 
 type TableProps = {
-  readonly label: string /** The `Head` cells. */;
+  readonly label: string;
+  /** The `Head` cells. */
   readonly head: ReactNode;
   readonly children: ReactNode;
 };
 
 /**
- * A table that scrolls sideways if the page is too narrow for it. The region is focusable, so that the keyboard can scroll it.
- * On a phone, a table with an `ActionsCell` shows each row as a card instead (see globals.css), so that the actions stay visible.
+ * A table that scrolls horizontally if the page is too narrow for it. The region is focusable, so that the keyboard can
+ * scroll it. On a phone, a table with an `ActionsCell` shows each row as a card instead (see globals.css), so that the
+ * actions stay visible.
  */
 export const Table = ({ label, head, children }: TableProps) => {
   const table = useRef<HTMLTableElement>(null);
@@ -18,9 +22,9 @@ export const Table = ({ label, head, children }: TableProps) => {
     if (table.current?.querySelector('[data-actions]')) labelCells(table.current);
   });
   return (
-    // biome-ignore lint/a11y/noNoninteractiveTabindex: a region that scrolls must be reachable with the keyboard
     <section
       aria-label={`${label} table`}
+      // biome-ignore lint/a11y/noNoninteractiveTabindex: a scrollable region must be reachable by keyboard
       tabIndex={0}
       className="relative min-w-0 overflow-x-auto rounded-b-xl focus-visible:-outline-offset-2"
     >
@@ -34,7 +38,10 @@ export const Table = ({ label, head, children }: TableProps) => {
   );
 };
 
-/** Copies each column's heading to the `data-label` attribute of its cells, which the card layout shows above the value. */
+/**
+ * Copies each column's heading to the `data-label` attribute of its cells. The card layout shows that label above the
+ * value.
+ */
 const labelCells = (table: HTMLTableElement): void => {
   const headings = table.tHead?.rows[0]?.cells;
   for (const cell of table.querySelectorAll('td'))
@@ -44,19 +51,21 @@ const labelCells = (table: HTMLTableElement): void => {
 type CellProps = { readonly align?: 'left' | 'right'; readonly children: ReactNode };
 const spacing = 'px-3 py-2 first:pl-4 last:pr-4 2xl:px-4';
 
+/** A column heading. */
 export const Head = ({ align = 'left', children }: CellProps) => (
   <th scope="col" className={`font-medium whitespace-nowrap ${spacing} ${align === 'right' ? 'text-right' : ''}`}>
     {children}
   </th>
 );
 
-/** The first cell of a row, which names it. */
+/** The first cell of a row, which acts as the row's heading. */
 export const RowHead = ({ children }: Pick<CellProps, 'children'>) => (
   <th scope="row" className={`text-left align-top font-normal ${spacing}`}>
     {children}
   </th>
 );
 
+/** A data cell. Right-aligned cells are styled for numbers. */
 export const Cell = ({ align = 'left', children }: CellProps) => (
   <td className={`align-top ${spacing} ${align === 'right' ? 'text-right whitespace-nowrap tabular-nums' : ''}`}>
     {children}

@@ -5,12 +5,15 @@ import { type ComponentProps, type ReactNode, useId } from 'react';
 type TextAreaProps = Omit<ComponentProps<'textarea'>, 'className' | 'id' | 'onChange'> & {
   readonly label: ReactNode;
   readonly hint?: string;
-  /** What is wrong with the present value; null or absent when nothing is. */
+  /** The validation error, or null if the value is valid. */
   readonly error?: string | null;
   readonly onValue: (value: string) => void;
 };
 
-/** Several lines of code or data, with label, hint and error, tied together for screen readers. Tab leaves it, as it leaves every field. */
+/**
+ * A multiline input for code or data. The label, hint and error are associated with it for screen readers. The Tab key
+ * moves the focus as usual.
+ */
 export const TextArea = ({ label, hint, error = null, onValue, ...rest }: TextAreaProps) => {
   const id = useId();
   const noteId = `${id}-note`;

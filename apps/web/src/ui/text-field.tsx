@@ -5,13 +5,13 @@ import { type ComponentProps, type ReactNode, useId } from 'react';
 type TextFieldProps = Omit<ComponentProps<'input'>, 'className' | 'id' | 'onChange'> & {
   readonly label: ReactNode;
   readonly hint?: string;
-  /** What is wrong with the present value; null or absent when nothing is. */
+  /** The validation error, or null if the value is valid. */
   readonly error?: string | null;
   readonly mono?: boolean;
   readonly onValue: (value: string) => void;
 };
 
-/** A line of input with label, hint and error, tied together for screen readers. */
+/** A single-line input. The label, hint and error are associated with it for screen readers. */
 export const TextField = ({ label, hint, error = null, mono = false, onValue, ...rest }: TextFieldProps) => {
   const id = useId();
   const noteId = `${id}-note`;
@@ -22,7 +22,7 @@ export const TextField = ({ label, hint, error = null, mono = false, onValue, ..
         {label}
       </label>
       <input
-        // The browser adds it to its complaint, which covers the hint.
+        // The browser's validation popup covers the hint, but it includes the title.
         title={rest.pattern === undefined ? undefined : hint}
         {...rest}
         id={id}

@@ -12,12 +12,15 @@ type PlaceTooltipOptions = {
 };
 
 const GAP = 6;
-const EDGE = 8;
+const VIEWPORT_MARGIN = 8;
 
-/** Above the trigger and centred on it; below where there is no room above; never beyond the edge of the window. Pixels in, pixels out. */
+/**
+ * Returns the position of a tooltip, in pixels. The tooltip is centered above the trigger, or below it if there is no
+ * space above, and stays within the left and right edges of the viewport.
+ */
 export const placeTooltip = ({ trigger, popup, viewport }: PlaceTooltipOptions): { left: number; top: number } => {
-  const centred = trigger.left + trigger.width / 2 - popup.width / 2;
-  const left = Math.max(EDGE, Math.min(centred, viewport.width - popup.width - EDGE));
+  const centered = trigger.left + trigger.width / 2 - popup.width / 2;
+  const left = Math.max(VIEWPORT_MARGIN, Math.min(centered, viewport.width - popup.width - VIEWPORT_MARGIN));
   const above = trigger.top - popup.height - GAP;
-  return { left: Math.round(left), top: Math.round(above >= EDGE ? above : trigger.bottom + GAP) };
+  return { left: Math.round(left), top: Math.round(above >= VIEWPORT_MARGIN ? above : trigger.bottom + GAP) };
 };

@@ -4,21 +4,21 @@ import { type ReactNode, useCallback, useEffect, useRef, useState } from 'react'
 import { placeTooltip } from './tooltip-placement';
 
 const OPEN_AFTER_MS = 300;
-/** Long enough for the pointer to move from the trigger onto the popup. */
+/** The delay is long enough for the pointer to move from the trigger onto the popup. */
 const CLOSE_AFTER_MS = 120;
 
 type TooltipProps = {
   readonly text: ReactNode;
-  /** One focusable element. */
+  /** A single focusable element. */
   readonly children: ReactNode;
 };
 
 /**
- * More about a focusable element, on hover and on focus; Escape and scrolling close it. Never the only place of what a reader must know: touch screens
- * do not show it, and screen readers get the same words from the element itself.
+ * Shows extra text for a focusable element on hover and on focus. Escape and scrolling close it. Do not put essential
+ * information only in a tooltip: touch screens do not show it, and screen readers read the element itself.
  *
- * Our own on the browser's popover, because the library's would be a tenth of all scripts of the page. The place is set through the CSSOM, which the
- * page's policy allows.
+ * It is built on the browser's Popover API, because the library's tooltip would be a tenth of the page's JavaScript.
+ * The position is set through the CSSOM, which the Content-Security-Policy allows.
  */
 export const Tooltip = ({ text, children }: TooltipProps) => {
   const [isOpen, setIsOpen] = useState(false);
@@ -26,7 +26,7 @@ export const Tooltip = ({ text, children }: TooltipProps) => {
   const timer = useRef<ReturnType<typeof setTimeout>>(undefined);
   useEffect(() => () => clearTimeout(timer.current), []);
 
-  const turn = (open: boolean, afterMs: number): void => {
+  const scheduleOpen = (open: boolean, afterMs: number): void => {
     clearTimeout(timer.current);
     timer.current = setTimeout(() => setIsOpen(open), afterMs);
   };
@@ -50,15 +50,15 @@ export const Tooltip = ({ text, children }: TooltipProps) => {
   }, []);
 
   return (
-    // biome-ignore lint/a11y/noStaticElementInteractions: it has no box and no role, it only hears what happens to the focusable element inside
+    // biome-ignore lint/a11y/noStaticElementInteractions: the wrapper only handles events of its focusable child
     <span
       ref={anchor}
       className="contents"
-      onPointerEnter={(event) => event.pointerType !== 'touch' && turn(true, OPEN_AFTER_MS)}
-      onPointerLeave={() => turn(false, CLOSE_AFTER_MS)}
-      onPointerDown={() => turn(false, 0)}
-      onFocus={(event) => event.target.matches(':focus-visible') && turn(true, 0)}
-      onBlur={() => turn(false, 0)}
+      onPointerEnter={(event) => event.pointerType !== 'touch' && scheduleOpen(true, OPEN_AFTER_MS)}
+      onPointerLeave={() => scheduleOpen(false, CLOSE_AFTER_MS)}
+      onPointerDown={() => scheduleOpen(false, 0)}
+      onFocus={(event) => event.target.matches(':focus-visible') && scheduleOpen(true, 0)}
+      onBlur={() => scheduleOpen(false, 0)}
     >
       {children}
       {isOpen && (

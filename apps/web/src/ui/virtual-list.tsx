@@ -3,55 +3,57 @@
 import { useVirtualizer } from '@tanstack/react-virtual';
 import { type ReactNode, useEffect, useRef } from 'react';
 
-/** Rows kept in the page above and below what is seen, so that a fast scroll finds them there. */
+/** The number of rows rendered above and below the visible area, so that fast scrolling shows no gaps. */
 const OVERSCAN = 4;
-/** How many rows before the last one more are asked for. */
-const AHEAD = 40;
+/** The distance from the end of the list, in rows, at which more items are requested. */
+const LOAD_AHEAD_ROWS = 40;
 
 type VirtualListProps<Item> = {
-  /** Name of the list. */
+  /** The accessible name of the list. */
   readonly label: string;
   readonly items: readonly Item[];
-  /** Stable for an item, whatever comes before it. */
-  readonly keyOf: (item: Item) => string;
-  /** Pixels, before a row has been measured. */
+  /** Returns a key for an item that does not depend on its position. */
+  readonly getKey: (item: Item) => string;
+  /** The estimated height in pixels of a row that has not been measured yet. */
   readonly estimateHeight: number;
   readonly renderItem: (item: Item) => ReactNode;
-  /** The end comes near: called anew after each change for as long as it is near. */
+  /** Called after every render while the end of the list is near. */
   readonly onEndNear: () => void;
-  /** Whether the reader is at the top, where new rows appear. */
+  /** Reports whether the list is scrolled to the top, where new rows appear. */
   readonly onTopChange?: (isAtTop: boolean) => void;
-  /** What stands below the last row. */
+  /** The content below the last row. */
   readonly footer?: ReactNode;
 };
 
 /**
- * A long list in a box that scrolls: only the rows in sight are in the page, so ten thousand cost as much as thirty. Places are written through the
- * CSSOM by the library, which the page's policy allows. The box is focusable, so that the keyboard scrolls it; positions are told to screen readers.
+ * A scrollable list that renders only the visible rows, so that its cost does not depend on its length.
+ *
+ * The library positions rows through the CSSOM, which the Content-Security-Policy allows. The container is focusable
+ * for keyboard scrolling, and each row exposes its position to screen readers.
  */
 export const VirtualList = <Item,>({
   label,
   items,
-  keyOf,
+  getKey,
   estimateHeight,
   renderItem,
   onEndNear,
   onTopChange,
   footer,
 }: VirtualListProps<Item>) => {
-  const box = useRef<HTMLElement>(null);
+  const container = useRef<HTMLElement>(null);
   const virtualizer = useVirtualizer({
     count: items.length,
-    getScrollElement: () => box.current,
+    getScrollElement: () => container.current,
     estimateSize: () => estimateHeight,
-    getItemKey: (index) => (items[index] === undefined ? index : keyOf(items[index])),
+    getItemKey: (index) => (items[index] === undefined ? index : getKey(items[index])),
     overscan: OVERSCAN,
     directDomUpdates: true,
     directDomUpdatesMode: 'position',
   });
   const rows = virtualizer.getVirtualItems();
   const lastIndex = rows.at(-1)?.index ?? 0;
-  const isNear = lastIndex + AHEAD >= items.length;
+  const isNear = lastIndex + LOAD_AHEAD_ROWS >= items.length;
   useEffect(() => {
     if (isNear) onEndNear();
   });
@@ -59,9 +61,9 @@ export const VirtualList = <Item,>({
   useEffect(() => onTopChange?.(isAtTop), [isAtTop, onTopChange]);
   return (
     <section
-      ref={box}
+      ref={container}
       aria-label={`${label}, scrollable`}
-      // biome-ignore lint/a11y/noNoninteractiveTabindex: a region that scrolls must be reachable with the keyboard
+      // biome-ignore lint/a11y/noNoninteractiveTabindex: a scrollable region must be reachable by keyboard
       tabIndex={0}
       className="relative max-h-[70dvh] overflow-y-auto rounded-b-xl focus-visible:-outline-offset-2"
     >

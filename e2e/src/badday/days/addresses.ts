@@ -1,19 +1,23 @@
-/** Addresses that come late, change, are swapped or lost. All replicas have `peer_url: auto`, and no data are ever in question. */
+/**
+ * Failure scenarios in which IP addresses are assigned late, changed, swapped or lost. All replicas use
+ * `peer_url: auto`, and their data stays intact.
+ */
 import { expectSuccess } from '../../harness/run-command';
 import { waitFor } from '../../harness/wait-for';
-import { clusterTopic } from '../cluster-topic';
-import type { Stage } from '../stage';
+import { defineClusterTopic } from '../cluster-topic';
+import type { ScenarioContext } from '../scenario-context';
 
 const WAIT = { timeoutMs: 90_000 };
 const ALL = [0, 1, 2] as const;
 
-const give = async ({ cluster }: Stage, index: number, ...addresses: string[]): Promise<void> => {
-  if (cluster.namespaces === null) throw new Error('this takes network namespaces');
+/** Replaces all IP addresses of a replica's host. Without addresses, the host is left with none. */
+const setAddresses = async ({ cluster }: ScenarioContext, index: number, ...addresses: string[]): Promise<void> => {
+  if (cluster.namespaces === null) throw new Error('this scenario requires network namespaces');
   await cluster.namespaces.readdress(index, addresses);
 };
 
-/** Where the member list has each replica, as a replica says. */
-const listedAt = async ({ cluster }: Stage, via: number): Promise<string[]> => {
+/** Returns the peer host of each replica, according to the member list of the replica with index `via`. */
+const listMemberHosts = async ({ cluster }: ScenarioContext, via: number): Promise<string[]> => {
   const { members } = await cluster.members(cluster.replica(via));
   return cluster.replicas.map(
     ({ name }) =>
@@ -24,57 +28,61 @@ const listedAt = async ({ cluster }: Stage, via: number): Promise<string[]> => {
   );
 };
 
-/** Until every replica has the others at these hosts. */
-const untilListed = async (stage: Stage, hosts: readonly string[], via: readonly number[] = ALL): Promise<void> => {
-  const isRight = async () => {
-    const lists = await Promise.all(via.map((index) => listedAt(stage, index)));
+/** Waits until the member list of each replica in `via` shows these hosts. */
+const waitForMemberHosts = async (
+  context: ScenarioContext,
+  hosts: readonly string[],
+  via: readonly number[] = ALL,
+): Promise<void> => {
+  const listsMatch = async () => {
+    const lists = await Promise.all(via.map((index) => listMemberHosts(context, index)));
     if (!lists.every((list) => list.join(' ') === hosts.join(' ')))
-      throw new Error(`listed are ${lists.map((list) => list.join(' ')).join(' | ')}`);
+      throw new Error(`the member lists are ${lists.map((list) => list.join(' ')).join(' | ')}`);
     return true;
   };
-  await waitFor(isRight, { ...WAIT, everyMs: 500, what: `the replicas to be listed at ${hosts.join(', ')}` });
+  await waitFor(listsMatch, { ...WAIT, everyMs: 500, what: `the replicas to be listed at ${hosts.join(', ')}` });
 };
 
-/** The same hosts with one or more at another place. */
-const changed = (hosts: readonly string[], change: Readonly<Record<number, string>>): string[] =>
+/** Returns a copy of `hosts` in which the entries at the indexes in `change` are replaced. */
+const replaceHosts = (hosts: readonly string[], change: Readonly<Record<number, string>>): string[] =>
   hosts.map((host, index) => change[index] ?? host);
-const inNetwork = (hosts: readonly string[], network: string): string[] =>
+const moveToNetwork = (hosts: readonly string[], network: string): string[] =>
   hosts.map((host) => `${network}.${host.split('.').at(-1)}`);
-/** An address in the network of the first that nobody has. */
-const unused = (hosts: readonly string[]): string => {
+/** Returns an unused address in the network of the first host. */
+const findUnusedAddress = (hosts: readonly string[]): string => {
   const last = Math.max(...hosts.map((host) => Number(host.split('.').at(-1))));
   return `${hosts[0]?.split('.').slice(0, 3).join('.')}.${last + 1}`;
 };
 
-const powerCut = ({ cluster }: Stage) => Promise.all(cluster.replicas.map((one) => one.killAll()));
-const startAll = ({ cluster }: Stage) => {
-  for (const one of cluster.replicas) one.start();
+const powerCut = ({ cluster }: ScenarioContext) => Promise.all(cluster.replicas.map((replica) => replica.killAll()));
+const startAll = ({ cluster }: ScenarioContext) => {
+  for (const replica of cluster.replicas) replica.start();
 };
 const secondsSince = (startedAt: number): string => `${Math.round((performance.now() - startedAt) / 1_000)} s`;
 
-export const addresses = clusterTopic({
+export const addresses = defineClusterTopic({
   name: 'addresses',
-  about: 'IP address changes',
-  cluster: { block: 24, config: { isMobile: true } },
-  days: [
+  title: 'IP address changes',
+  cluster: { block: 24, config: { hasDynamicAddress: true } },
+  scenarios: [
     {
       name: 'late-addresses',
       injected: 'After a power failure, all hosts boot before the network assigns their IP addresses.',
       promised: 'Each replica reports that it is waiting for an address. No replica advertises a loopback address.',
       by: 'nobody',
-      play: async (stage) => {
-        const hosts = await listedAt(stage, 0);
-        await powerCut(stage);
-        for (const index of ALL) await give(stage, index);
-        startAll(stage);
-        for (const one of stage.cluster.replicas)
-          await waitFor(() => one.output().includes('waiting for an IP address') && one.etcdPid() !== null, {
+      execute: async (context) => {
+        const hosts = await listMemberHosts(context, 0);
+        await powerCut(context);
+        for (const index of ALL) await setAddresses(context, index);
+        startAll(context);
+        for (const replica of context.cluster.replicas)
+          await waitFor(() => replica.output().includes('waiting for an IP address') && replica.etcdPid() !== null, {
             ...WAIT,
-            what: `${one.name} to wait for an address`,
+            what: `${replica.name} to wait for an address`,
           });
         const startedAt = performance.now();
-        for (const index of ALL) await give(stage, index, `${hosts[index]}/24`);
-        await untilListed(stage, hosts);
+        for (const index of ALL) await setAddresses(context, index, `${hosts[index]}/24`);
+        await waitForMemberHosts(context, hosts);
         return `All three replicas waited with etcd running. The cluster resumed ${secondsSince(startedAt)} after the addresses were assigned.`;
       },
     },
@@ -83,23 +91,23 @@ export const addresses = clusterTopic({
       injected: 'A running replica loses its IP address and later gets the same address back.',
       promised: 'The replica waits for the address. The cluster membership does not change.',
       by: 'nobody',
-      play: async (stage) => {
-        const { cluster } = stage;
-        const hosts = await listedAt(stage, 0);
-        const one = cluster.replica(1);
-        await give(stage, 1);
+      execute: async (context) => {
+        const { cluster } = context;
+        const hosts = await listMemberHosts(context, 0);
+        const replica = cluster.replica(1);
+        await setAddresses(context, 1);
         const isMissing = async () =>
-          (await cluster.status(one)).healthChecks.some(({ code }) => code === 'ADDRESS_MISSING');
-        await waitFor(isMissing, { ...WAIT, everyMs: 500, what: `${one.name} to say that it waits for an address` });
+          (await cluster.status(replica)).healthChecks.some(({ code }) => code === 'ADDRESS_MISSING');
+        await waitFor(isMissing, { ...WAIT, everyMs: 500, what: `${replica.name} to report the missing address` });
         await waitFor(async () => (await cluster.status(cluster.replica(0))).quorum.reachable === 2, {
           ...WAIT,
           everyMs: 500,
-          what: 'the others to miss it',
+          what: 'the other replicas to lose contact with the replica',
         });
         const startedAt = performance.now();
-        await give(stage, 1, `${hosts[1]}/24`);
-        await stage.settle();
-        await untilListed(stage, hosts);
+        await setAddresses(context, 1, `${hosts[1]}/24`);
+        await context.settle();
+        await waitForMemberHosts(context, hosts);
         return `The replica reported the missing address, and resumed ${secondsSince(startedAt)} after the address returned.`;
       },
     },
@@ -108,12 +116,12 @@ export const addresses = clusterTopic({
       injected: 'DHCP assigns a different IP address to a running replica.',
       promised: 'The cluster switches to the new address without a restart.',
       by: 'nobody',
-      play: async (stage) => {
-        const hosts = await listedAt(stage, 0);
-        const next = unused(hosts);
+      execute: async (context) => {
+        const hosts = await listMemberHosts(context, 0);
+        const next = findUnusedAddress(hosts);
         const startedAt = performance.now();
-        await give(stage, 1, `${next}/24`);
-        await untilListed(stage, changed(hosts, { 1: next }));
+        await setAddresses(context, 1, `${next}/24`);
+        await waitForMemberHosts(context, replaceHosts(hosts, { 1: next }));
         return `The member list showed ${next} after ${secondsSince(startedAt)}.`;
       },
     },
@@ -122,16 +130,16 @@ export const addresses = clusterTopic({
       injected: 'Two of three hosts boot with their IP addresses swapped.',
       promised: 'Both replicas resume as voters, and the member list shows their new addresses.',
       by: 'nobody',
-      play: async (stage) => {
-        const hosts = await listedAt(stage, 0);
+      execute: async (context) => {
+        const hosts = await listMemberHosts(context, 0);
         const [, second = '', third = ''] = hosts;
-        const pair = [stage.cluster.replica(1), stage.cluster.replica(2)];
-        await Promise.all(pair.map((one) => one.stop()));
-        await give(stage, 1, `${third}/24`);
-        await give(stage, 2, `${second}/24`);
+        const pair = [context.cluster.replica(1), context.cluster.replica(2)];
+        await Promise.all(pair.map((replica) => replica.stop()));
+        await setAddresses(context, 1, `${third}/24`);
+        await setAddresses(context, 2, `${second}/24`);
         const startedAt = performance.now();
-        for (const one of pair) one.start();
-        await untilListed(stage, changed(hosts, { 1: third, 2: second }));
+        for (const replica of pair) replica.start();
+        await waitForMemberHosts(context, replaceHosts(hosts, { 1: third, 2: second }));
         return `The member list was correct after ${secondsSince(startedAt)}.`;
       },
     },
@@ -141,28 +149,28 @@ export const addresses = clusterTopic({
         'A host gets the IP address of another host that is down. The second host later boots with a different address.',
       promised: 'The two running replicas keep the quorum. The third replica reconnects automatically.',
       by: 'nobody',
-      play: async (stage) => {
-        const { cluster } = stage;
-        const hosts = await listedAt(stage, 0);
+      execute: async (context) => {
+        const { cluster } = context;
+        const hosts = await listMemberHosts(context, 0);
         const dead = cluster.replica(1);
-        const heir = cluster.replica(2);
+        const successor = cluster.replica(2);
         await dead.killAll();
-        await heir.stop();
-        await give(stage, 1);
-        await give(stage, 2, `${hosts[1]}/24`);
-        heir.start();
-        await waitFor(async () => (await listedAt(stage, 0))[2] === hosts[1], {
+        await successor.stop();
+        await setAddresses(context, 1);
+        await setAddresses(context, 2, `${hosts[1]}/24`);
+        successor.start();
+        await waitFor(async () => (await listMemberHosts(context, 0))[2] === hosts[1], {
           ...WAIT,
           everyMs: 500,
-          what: `${heir.name} to be listed at its new address`,
+          what: `${successor.name} to be listed at its new address`,
         });
-        const written = await stage.writes.write(cluster.replica(0));
+        const written = await context.writes.write(cluster.replica(0));
         if (written.kind !== 'acknowledged')
-          throw new Error(`with two of three a write was ${JSON.stringify(written)}`);
-        const next = unused(hosts);
-        await give(stage, 1, `${next}/24`);
+          throw new Error(`a write with two of three replicas failed: ${JSON.stringify(written)}`);
+        const next = findUnusedAddress(hosts);
+        await setAddresses(context, 1, `${next}/24`);
         dead.start();
-        await untilListed(stage, changed(hosts, { 1: next, 2: hosts[1] ?? '' }));
+        await waitForMemberHosts(context, replaceHosts(hosts, { 1: next, 2: hosts[1] ?? '' }));
         return 'Two replicas kept accepting writes. The third replica was listed at its new address after it returned.';
       },
     },
@@ -172,21 +180,24 @@ export const addresses = clusterTopic({
         'A host boots with virtual IPs listed before its own address on the network interface. The virtual IPs later move to another host.',
       promised: 'The replica keeps advertising its own address.',
       by: 'nobody',
-      play: async (stage) => {
-        const hosts = await listedAt(stage, 0);
-        const virtual = [`${unused(hosts)}/32`, `${unused([...hosts, unused(hosts)])}/24`];
-        const one = stage.cluster.replica(1);
-        await one.stop();
-        await give(stage, 1, ...virtual, `${hosts[1]}/24`);
-        one.start();
-        await one.waitReady(WAIT);
-        await untilListed(stage, hosts);
-        await give(stage, 1, `${hosts[1]}/24`);
-        await give(stage, 2, ...virtual, `${hosts[2]}/24`);
-        await stage.settle();
-        await untilListed(stage, hosts);
-        // The next day gives out the same addresses.
-        await give(stage, 2, `${hosts[2]}/24`);
+      execute: async (context) => {
+        const hosts = await listMemberHosts(context, 0);
+        const virtual = [
+          `${findUnusedAddress(hosts)}/32`,
+          `${findUnusedAddress([...hosts, findUnusedAddress(hosts)])}/24`,
+        ];
+        const replica = context.cluster.replica(1);
+        await replica.stop();
+        await setAddresses(context, 1, ...virtual, `${hosts[1]}/24`);
+        replica.start();
+        await replica.waitReady(WAIT);
+        await waitForMemberHosts(context, hosts);
+        await setAddresses(context, 1, `${hosts[1]}/24`);
+        await setAddresses(context, 2, ...virtual, `${hosts[2]}/24`);
+        await context.settle();
+        await waitForMemberHosts(context, hosts);
+        // Remove the virtual IPs, because the next scenario assigns the same addresses.
+        await setAddresses(context, 2, `${hosts[2]}/24`);
         return 'The member list did not change at boot or when the virtual IPs moved.';
       },
     },
@@ -195,18 +206,18 @@ export const addresses = clusterTopic({
       injected: 'While one host is powered off, the other hosts get new IP addresses.',
       promised: 'The replica finds the other replicas when its host boots again.',
       by: 'nobody',
-      play: async (stage) => {
-        const hosts = await listedAt(stage, 0);
-        const one = stage.cluster.replica(2);
-        await one.stop();
-        let now = hosts;
+      execute: async (context) => {
+        const hosts = await listMemberHosts(context, 0);
+        const replica = context.cluster.replica(2);
+        await replica.stop();
+        let currentHosts = hosts;
         for (const index of [0, 1]) {
-          now = changed(now, { [index]: unused(now) });
-          await give(stage, index, `${now[index]}/24`);
-          await untilListed(stage, now, [0, 1]);
+          currentHosts = replaceHosts(currentHosts, { [index]: findUnusedAddress(currentHosts) });
+          await setAddresses(context, index, `${currentHosts[index]}/24`);
+          await waitForMemberHosts(context, currentHosts, [0, 1]);
         }
-        one.start();
-        await untilListed(stage, now);
+        replica.start();
+        await waitForMemberHosts(context, currentHosts);
         return 'The replica started with the old member list and received the new list.';
       },
     },
@@ -215,18 +226,18 @@ export const addresses = clusterTopic({
       injected: 'The hosts move to another subnet one at a time, without a restart.',
       promised: 'The cluster accepts writes throughout the move.',
       by: 'nobody',
-      play: async (stage) => {
-        let hosts = await listedAt(stage, 0);
-        const target = inNetwork(hosts, '10.98.24');
-        // Each gets its way to other networks with its addresses.
-        for (const index of ALL) await give(stage, index, `${hosts[index]}/24`);
+      execute: async (context) => {
+        let hosts = await listMemberHosts(context, 0);
+        const target = moveToNetwork(hosts, '10.98.24');
+        // Assigning an address also gives each host a route to other networks.
+        for (const index of ALL) await setAddresses(context, index, `${hosts[index]}/24`);
         for (const index of ALL) {
-          await give(stage, index, `${target[index]}/24`);
-          hosts = changed(hosts, { [index]: target[index] ?? '' });
-          await untilListed(stage, hosts);
-          const written = await stage.writes.write(stage.cluster.replica(index));
+          await setAddresses(context, index, `${target[index]}/24`);
+          hosts = replaceHosts(hosts, { [index]: target[index] ?? '' });
+          await waitForMemberHosts(context, hosts);
+          const written = await context.writes.write(context.cluster.replica(index));
           if (written.kind !== 'acknowledged')
-            throw new Error(`after the move of ${index} a write was ${JSON.stringify(written)}`);
+            throw new Error(`a write failed after replica ${index} moved: ${JSON.stringify(written)}`);
         }
         return `All replicas are in ${target[0]}/24.`;
       },
@@ -238,13 +249,13 @@ export const addresses = clusterTopic({
       promised:
         'The replicas find each other in the new subnet, although the member list still contains the old addresses.',
       by: 'nobody',
-      play: async (stage) => {
-        const target = inNetwork(await listedAt(stage, 0), '10.97.24');
-        await powerCut(stage);
-        for (const index of ALL) await give(stage, index, `${target[index]}/24`);
+      execute: async (context) => {
+        const target = moveToNetwork(await listMemberHosts(context, 0), '10.97.24');
+        await powerCut(context);
+        for (const index of ALL) await setAddresses(context, index, `${target[index]}/24`);
         const startedAt = performance.now();
-        startAll(stage);
-        await untilListed(stage, target);
+        startAll(context);
+        await waitForMemberHosts(context, target);
         return `The cluster had a quorum and a correct member list after ${secondsSince(startedAt)}.`;
       },
     },
@@ -254,28 +265,32 @@ export const addresses = clusterTopic({
       promised:
         'Each replica reports its old and new address, and the command that reconnects the cluster. No data is lost.',
       by: 'Run "quorated address set NAME=ADDRESS …" on one host.',
-      play: async (stage) => {
-        const { cluster } = stage;
+      execute: async (context) => {
+        const { cluster } = context;
         const target = ['10.96.24.31', '10.96.24.52', '10.96.24.73'];
-        await powerCut(stage);
-        for (const index of ALL) await give(stage, index, `${target[index]}/24`);
-        startAll(stage);
-        const at = cluster.replica(1);
-        const told = async () =>
-          (await cluster.status(at)).healthChecks
+        await powerCut(context);
+        for (const index of ALL) await setAddresses(context, index, `${target[index]}/24`);
+        startAll(context);
+        const replica = cluster.replica(1);
+        const reportsAddressChange = async () =>
+          (await cluster.status(replica)).healthChecks
             .find(({ code }) => code === 'ADDRESS_CHANGED')
             ?.remedy.includes('quorated address set') ?? false;
-        await waitFor(told, { ...WAIT, what: `${at.name} to say that all have moved`, everyMs: 500 });
+        await waitFor(reportsAddressChange, {
+          ...WAIT,
+          what: `${replica.name} to report ADDRESS_CHANGED`,
+          everyMs: 500,
+        });
         const startedAt = performance.now();
-        const places = [
+        const assignments = [
           `${cluster.replica(0).name}=${target[0]}`,
           `${cluster.replica(2).name}=https://${target[2]}:2380`,
         ];
         expectSuccess(
           'quorated address set',
-          await at.quorated(['address', 'set', ...places, '--config', at.configFile], WAIT),
+          await replica.quorated(['address', 'set', ...assignments, '--config', replica.configFile], WAIT),
         );
-        await untilListed(stage, target);
+        await waitForMemberHosts(context, target);
         return `All replicas had the new member list ${secondsSince(startedAt)} after the command ran on one host.`;
       },
     },
@@ -285,26 +300,27 @@ export const addresses = clusterTopic({
       promised:
         'Each replica switches to its IPv6 address. The cluster resumes after you give one replica the addresses of the other replicas.',
       by: 'Run "quorated address set NAME=ADDRESS …" on one host.',
-      play: async (stage) => {
-        const { cluster } = stage;
+      execute: async (context) => {
+        const { cluster } = context;
         const target = ALL.map((index) => `fd77::${index + 21}`);
-        await powerCut(stage);
-        for (const index of ALL) await give(stage, index, `${target[index]}/64`);
-        startAll(stage);
-        const at = cluster.replica(0);
-        await waitFor(() => /changed from \S+ to https:\/\/\[fd77::21\]:2380/.test(at.output()), {
+        await powerCut(context);
+        for (const index of ALL) await setAddresses(context, index, `${target[index]}/64`);
+        startAll(context);
+        const replica = cluster.replica(0);
+        await waitFor(() => /changed from \S+ to https:\/\/\[fd77::21\]:2380/.test(replica.output()), {
           ...WAIT,
-          what: `${at.name} to take its IPv6 address`,
+          what: `${replica.name} to take its IPv6 address`,
         });
-        const places = [1, 2].map((index) => `${cluster.replica(index).name}=${target[index]}`);
-        const tell = () => at.quorated(['address', 'set', ...places, '--config', at.configFile], WAIT);
-        await waitFor(async () => (await tell()).code === 0, {
+        const assignments = [1, 2].map((index) => `${cluster.replica(index).name}=${target[index]}`);
+        const runAddressSet = () =>
+          replica.quorated(['address', 'set', ...assignments, '--config', replica.configFile], WAIT);
+        await waitFor(async () => (await runAddressSet()).code === 0, {
           ...WAIT,
           everyMs: 1_000,
           what: 'the others to be found',
         });
-        await untilListed(
-          stage,
+        await waitForMemberHosts(
+          context,
           target.map((host) => `[${host}]`),
         );
         return `The member list shows ${target.join(', ')}.`;

@@ -1,39 +1,42 @@
-/** Hosts whose clock is wrong: from the start, all of a sudden, or until NTP comes. */
+/** Failure scenarios in which a host's clock is wrong at boot, jumps suddenly, or is corrected late by NTP. */
 import path from 'node:path';
 import { createHostClock, type HostClock, hasHostClocks } from '../../harness/host-clock';
 import type { Replica } from '../../harness/replica';
 import { expectSuccess } from '../../harness/run-command';
 import { waitFor } from '../../harness/wait-for';
-import type { Topic } from '../bad-day';
-import { clusterTopic } from '../cluster-topic';
-import type { Stage } from '../stage';
+import { defineClusterTopic } from '../cluster-topic';
+import type { Topic } from '../scenario';
+import type { ScenarioContext } from '../scenario-context';
 
 const WAIT = { timeoutMs: 60_000 };
 const HOUR_MS = 3_600_000;
 
-/** Starts a replica again on a host whose clock can be set. */
-const withClock = async (one: Replica, offset: string): Promise<HostClock> => {
-  const clock = createHostClock(path.join(one.dir, 'clock'), offset);
-  await one.stop();
-  one.start({ env: clock.env });
+/** Restarts a replica with an adjustable fake clock. `offset` is a libfaketime offset such as "+3h". */
+const restartWithClock = async (replica: Replica, offset: string): Promise<HostClock> => {
+  const clock = createHostClock(path.join(replica.dir, 'clock'), offset);
+  await replica.stop();
+  replica.start({ env: clock.env });
   return clock;
 };
 
-const skewAt = async ({ cluster }: Stage, at: Replica): Promise<readonly string[]> =>
-  (await cluster.status(at)).healthChecks.filter(({ code }) => code === 'CLOCK_SKEW').map(({ title }) => title);
+const listSkewWarnings = async ({ cluster }: ScenarioContext, replica: Replica): Promise<readonly string[]> =>
+  (await cluster.status(replica)).healthChecks.filter(({ code }) => code === 'CLOCK_SKEW').map(({ title }) => title);
 
-/** Every replica says the same about the clocks: what one title holds, or nothing. */
-const waitSkew = async (stage: Stage, words: string | null): Promise<void> => {
-  const isTold = (titles: readonly string[]) =>
-    words === null ? titles.length === 0 : titles.length === 1 && (titles[0] ?? '').includes(words);
-  for (const at of stage.cluster.replicas)
-    await waitFor(async () => isTold(await skewAt(stage, at)), {
+/**
+ * Waits until every replica reports exactly one clock skew whose title contains `expectedText`, or no skew if it is
+ * null.
+ */
+const waitForSkewWarning = async (context: ScenarioContext, expectedText: string | null): Promise<void> => {
+  const matches = (titles: readonly string[]) =>
+    expectedText === null ? titles.length === 0 : titles.length === 1 && (titles[0] ?? '').includes(expectedText);
+  for (const replica of context.cluster.replicas)
+    await waitFor(async () => matches(await listSkewWarnings(context, replica)), {
       ...WAIT,
-      what: `${at.name} to say ${words ?? 'nothing'} of clocks`,
+      what: `${replica.name} to report ${expectedText ?? 'no clock skew'}`,
     });
 };
 
-const schedule = async (at: Replica, name: string, ...timing: string[]): Promise<void> => {
+const createSchedule = async (replica: Replica, name: string, ...timing: string[]): Promise<void> => {
   const job = [
     '--kind',
     'http.request',
@@ -44,67 +47,70 @@ const schedule = async (at: Replica, name: string, ...timing: string[]): Promise
     '--timeout',
     '1s',
   ];
-  expectSuccess('quorate schedule set', await at.quorate(['schedule', 'set', name, ...timing, ...job]));
+  expectSuccess('quorate schedule set', await replica.quorate(['schedule', 'set', name, ...timing, ...job]));
 };
 
-type Shown = {
+type ScheduleStatus = {
   readonly next: readonly string[];
   readonly last: { readonly at: string } | null;
   readonly missedTicks: number;
 };
-const shown = async (at: Replica, name: string): Promise<Shown> => {
-  const { stdout } = await at.quorate(['schedule', 'show', name, '--json']);
-  const answer: unknown = JSON.parse(stdout);
-  return (typeof answer === 'object' && answer !== null && 'schedule' in answer ? answer.schedule : answer) as Shown;
+const showSchedule = async (replica: Replica, name: string): Promise<ScheduleStatus> => {
+  const { stdout } = await replica.quorate(['schedule', 'show', name, '--json']);
+  const output: unknown = JSON.parse(stdout);
+  return (
+    typeof output === 'object' && output !== null && 'schedule' in output ? output.schedule : output
+  ) as ScheduleStatus;
 };
 
-/** A schedule of every second goes on: its ticks are those of the right time. */
-const waitTicks = async (at: Replica, name: string): Promise<void> => {
+/** Waits until a schedule that runs every second has a new run with a correct timestamp. */
+const waitForScheduleRun = async (replica: Replica, name: string): Promise<void> => {
   const since = Date.now();
   await waitFor(
     async () => {
-      const tickMs = Date.parse((await shown(at, name)).last?.at ?? '');
+      const tickMs = Date.parse((await showSchedule(replica, name)).last?.at ?? '');
       return tickMs > since && tickMs <= Date.now() + 1_000;
     },
-    { ...WAIT, what: `the ticks of ${name} to be those of now` },
+    { ...WAIT, what: `schedule ${name} to run at the current time` },
   );
 };
 
-/** The next tick of an hourly schedule is the next full hour, and none has come early. */
-const assertHourly = async (at: Replica, name: string): Promise<void> => {
-  const { next, last, missedTicks } = await shown(at, name);
+/** Verifies that an hourly schedule is due at the next full hour and has not run early. */
+const assertHourly = async (replica: Replica, name: string): Promise<void> => {
+  const { next, last, missedTicks } = await showSchedule(replica, name);
   const dueMs = Math.ceil(Date.now() / HOUR_MS) * HOUR_MS;
-  const isRight = last === null && missedTicks === 0 && Math.abs(Date.parse(next[0] ?? '') - dueMs) <= HOUR_MS / 60;
-  if (!isRight) throw new Error(`${name} at ${at.name}: ${JSON.stringify({ next: next[0], last, missedTicks })}`);
+  const isOnTime = last === null && missedTicks === 0 && Math.abs(Date.parse(next[0] ?? '') - dueMs) <= HOUR_MS / 60;
+  if (!isOnTime) throw new Error(`${name} at ${replica.name}: ${JSON.stringify({ next: next[0], last, missedTicks })}`);
 };
 
-const topic = clusterTopic({
+const topic = defineClusterTopic({
   name: 'clocks',
-  about: 'Clock errors',
+  title: 'Clock errors',
   cluster: { block: 23, config: { rejoin: 'approval' } },
-  days: [
+  scenarios: [
     {
       name: 'clock-ahead',
       injected: 'One of three hosts restarts with its clock three hours ahead.',
       promised:
         'Schedules run on time, tokens stay valid on every replica, and every replica reports which clock is wrong. The warning clears when the clock is corrected.',
       by: 'nobody',
-      play: async (stage) => {
-        const { cluster } = stage;
+      execute: async (context) => {
+        const { cluster } = context;
         const first = cluster.replica(0);
         const ahead = cluster.replica(2);
-        await schedule(first, 'hourly', '--cron', '0 * * * *');
-        await schedule(first, 'steady', '--every', '1s');
-        const clock = await withClock(ahead, '+3h');
+        await createSchedule(first, 'hourly', '--cron', '0 * * * *');
+        await createSchedule(first, 'steady', '--every', '1s');
+        const clock = await restartWithClock(ahead, '+3h');
         await ahead.waitReady(WAIT);
-        await waitSkew(stage, `${ahead.name} is 3 hours ahead`);
-        const minted = await cluster.mint(first, { ttl: '5m' });
-        const told = (await cluster.tokens(ahead)).find(({ id }) => id === minted.token.id);
-        if (told?.state !== 'active') throw new Error(`a token of five minutes is ${told?.state} at ${ahead.name}`);
-        await waitTicks(first, 'steady');
-        for (const at of [first, ahead]) await assertHourly(at, 'hourly');
+        await waitForSkewWarning(context, `${ahead.name} is 3 hours ahead`);
+        const created = await cluster.createJoinToken(first, { ttl: '5m' });
+        const listedToken = (await cluster.tokens(ahead)).find(({ id }) => id === created.token.id);
+        if (listedToken?.state !== 'active')
+          throw new Error(`a token of five minutes is ${listedToken?.state} at ${ahead.name}`);
+        await waitForScheduleRun(first, 'steady');
+        for (const replica of [first, ahead]) await assertHourly(replica, 'hourly');
         clock.set('+0');
-        await waitSkew(stage, null);
+        await waitForSkewWarning(context, null);
         await assertHourly(ahead, 'hourly');
         return 'All three replicas reported the skew, and schedules ran on time. The warning cleared without a restart.';
       },
@@ -115,27 +121,30 @@ const topic = clusterTopic({
         'The clock of a running host briefly jumps more than a year ahead, past the expiry of all certificates. The clock then jumps to one day behind.',
       promised: 'Schedules keep running at the correct time. No scheduled run is postponed.',
       by: 'nobody',
-      play: async (stage) => {
-        const first = stage.cluster.replica(0);
-        const jumping = stage.cluster.replica(1);
-        await schedule(first, 'hourly-2', '--cron', '0 * * * *');
-        await schedule(first, 'steady-2', '--every', '1s');
-        const clock = await withClock(jumping, '+0');
+      execute: async (context) => {
+        const first = context.cluster.replica(0);
+        const jumping = context.cluster.replica(1);
+        await createSchedule(first, 'hourly-2', '--cron', '0 * * * *');
+        await createSchedule(first, 'steady-2', '--every', '1s');
+        const clock = await restartWithClock(jumping, '+0');
         await jumping.waitReady(WAIT);
-        await waitSkew(stage, null);
-        for (const [offset, words] of [
+        await waitForSkewWarning(context, null);
+        for (const [offset, expectedText] of [
           ['+400d', '400 days ahead'],
           ['-1d', '24 hours behind'],
         ] as const) {
           clock.set(offset);
-          await waitFor(async () => (await skewAt(stage, first)).some((title) => title.includes(words)), {
-            ...WAIT,
-            what: `${first.name} to say ${words}`,
-          });
-          await waitTicks(first, 'steady-2');
+          await waitFor(
+            async () => (await listSkewWarnings(context, first)).some((title) => title.includes(expectedText)),
+            {
+              ...WAIT,
+              what: `${first.name} to report ${expectedText}`,
+            },
+          );
+          await waitForScheduleRun(first, 'steady-2');
         }
         clock.set('+0');
-        await waitSkew(stage, null);
+        await waitForSkewWarning(context, null);
         await assertHourly(first, 'hourly-2');
         return 'Every jump was reported, and schedules kept running. The hourly schedule is due at the next full hour.';
       },
@@ -147,17 +156,17 @@ const topic = clusterTopic({
       promised:
         'The replica renews its certificates as soon as the clock is corrected, and resumes as a voter without a restart.',
       by: 'nobody',
-      play: async (stage) => {
-        const late = stage.cluster.replica(2);
-        const clock = await withClock(late, '-500d');
+      execute: async (context) => {
+        const late = context.cluster.replica(2);
+        const clock = await restartWithClock(late, '-500d');
         await waitFor(() => late.etcdPid() !== null, { ...WAIT, what: `etcd of ${late.name}` });
         const pid = late.pid();
         clock.set('+0');
-        const began = performance.now();
+        const startedAt = performance.now();
         await late.waitReady(WAIT);
-        await stage.settle();
-        if (late.pid() !== pid) throw new Error('the daemon was started anew');
-        return `The replica was a reachable voter ${Math.round((performance.now() - began) / 1_000)} s after its clock was corrected, without a restart.`;
+        await context.settle();
+        if (late.pid() !== pid) throw new Error('the daemon was restarted');
+        return `The replica was a reachable voter ${Math.round((performance.now() - startedAt) / 1_000)} s after its clock was corrected, without a restart.`;
       },
     },
     {
@@ -165,7 +174,7 @@ const topic = clusterTopic({
       injected: 'A host tries to join while its clock is 90 minutes behind.',
       promised: 'The host reports the clock skew, waits, and joins when the clock is corrected.',
       by: 'nobody',
-      play: async ({ cluster }) => {
+      execute: async ({ cluster }) => {
         const first = cluster.replica(0);
         const joiner = cluster.replica(2);
         await cluster.remove(first, joiner.name);
@@ -176,7 +185,7 @@ const topic = clusterTopic({
         joiner.start({ env: clock.env });
         await waitFor(() => joiner.output().includes('JOIN_CLOCK_SKEW'), {
           ...WAIT,
-          what: 'the joiner to name its clock',
+          what: 'the joining replica to report JOIN_CLOCK_SKEW',
         });
         clock.set('+0');
         await joiner.waitReady({ timeoutMs: 120_000 });
@@ -188,5 +197,6 @@ const topic = clusterTopic({
 
 export const clocks: Topic = {
   ...topic,
-  obstacle: async () => (hasHostClocks() ? topic.obstacle() : 'these scenarios require the libfaketime package'),
+  findSkipReason: async () =>
+    hasHostClocks() ? topic.findSkipReason() : 'these scenarios require the libfaketime package',
 };

@@ -1,43 +1,44 @@
-/** Another etcd than yesterday's lies on the hosts: an image or a package was updated. */
-import { installedEtcd, missingEtcd } from '../../harness/installed-etcd';
+/** Failure scenarios in which an image or package update replaces etcd with another version. */
+
+import { LOCAL_BINARIES, withEtcd } from '../../harness/binaries';
+import { createEtcdInstallation, describeMissingEtcd } from '../../harness/installed-etcd';
 import { testDir } from '../../harness/paths';
-import { OWN_PROGRAMS, withEtcd } from '../../harness/programs';
 import type { Replica } from '../../harness/replica';
 import { waitFor } from '../../harness/wait-for';
-import { clusterTopic } from '../cluster-topic';
-import type { Stage } from '../stage';
+import { defineClusterTopic } from '../cluster-topic';
+import type { ScenarioContext } from '../scenario-context';
 
 const WAIT = { timeoutMs: 90_000, everyMs: 500 };
-const etcd = installedEtcd(testDir('badday-etcd'));
+const etcd = createEtcdInstallation(testDir('badday-etcd'));
 
-const untilRefused = (replica: Replica) =>
+const waitForEtcdRejection = (replica: Replica) =>
   waitFor(() => replica.output().includes('ETCD_CHANGE_REFUSED'), {
     ...WAIT,
-    what: `${replica.name} to say why it waits`,
+    what: `${replica.name} to report ETCD_CHANGE_REFUSED`,
   });
-const powerCut = async ({ cluster }: Stage): Promise<void> => {
-  await Promise.all(cluster.replicas.map((one) => one.killAll()));
-  for (const one of cluster.replicas) one.start();
+const powerCycle = async ({ cluster }: ScenarioContext): Promise<void> => {
+  await Promise.all(cluster.replicas.map((replica) => replica.killAll()));
+  for (const replica of cluster.replicas) replica.start();
 };
-const versionsOf = async ({ cluster }: Stage): Promise<string> =>
+const listEtcdVersions = async ({ cluster }: ScenarioContext): Promise<string> =>
   [...new Set((await cluster.members(cluster.replica(0))).members.map(({ etcdVersion }) => etcdVersion))].join(', ');
 
-export const etcdVersions = clusterTopic({
+export const etcdVersions = defineClusterTopic({
   name: 'etcd-versions',
-  about: 'Unexpected etcd version changes',
-  needs: () => missingEtcd('3.5') ?? missingEtcd('3.6') ?? missingEtcd('3.7'),
-  cluster: { block: 28, programs: withEtcd(OWN_PROGRAMS, etcd.dir), prepare: () => void etcd.install('3.5') },
-  days: [
+  title: 'Unexpected etcd version changes',
+  needs: () => describeMissingEtcd('3.5') ?? describeMissingEtcd('3.6') ?? describeMissingEtcd('3.7'),
+  cluster: { block: 28, binaries: withEtcd(LOCAL_BINARIES, etcd.dir), prepare: () => void etcd.install('3.5') },
+  scenarios: [
     {
       name: 'newer-etcd-after-power-cut',
       injected: 'After a power failure, all hosts boot with the next minor version of etcd.',
       promised: 'The cluster resumes with all data.',
       by: 'nobody',
-      play: async (stage) => {
+      execute: async (context) => {
         etcd.install('3.6');
-        await powerCut(stage);
-        await stage.settle();
-        return `All replicas run etcd ${await versionsOf(stage)}.`;
+        await powerCycle(context);
+        await context.settle();
+        return `All replicas run etcd ${await listEtcdVersions(context)}.`;
       },
     },
     {
@@ -46,22 +47,22 @@ export const etcdVersions = clusterTopic({
       promised:
         'The replica leaves its data unchanged and reports the etcd version that it requires. The other replicas keep working.',
       by: 'Run "quorate status" on that host, and install the etcd version that the command reports. The replica then resumes automatically.',
-      play: async (stage) => {
-        const one = stage.cluster.replica(2);
+      execute: async (context) => {
+        const replica = context.cluster.replica(2);
         etcd.install('3.5');
-        // Until the data are those of 3.6, which takes all members some seconds together, 3.5 can still serve them.
-        const isUnfit = async () =>
-          (await stage.cluster.status(one)).healthChecks.some(({ code }) => code === 'ETCD_BINARY_INCOMPATIBLE');
-        await waitFor(isUnfit, { ...WAIT, what: 'the condition ETCD_BINARY_INCOMPATIBLE' });
-        await one.stop();
-        one.start();
-        await untilRefused(one);
+        // etcd 3.5 can read the data until the cluster has migrated it to the 3.6 format, which takes a few seconds.
+        const isIncompatible = async () =>
+          (await context.cluster.status(replica)).healthChecks.some(({ code }) => code === 'ETCD_BINARY_INCOMPATIBLE');
+        await waitFor(isIncompatible, { ...WAIT, what: 'the health check ETCD_BINARY_INCOMPATIBLE' });
+        await replica.stop();
+        replica.start();
+        await waitForEtcdRejection(replica);
         for (let count = 0; count < 20; count += 1) {
-          const { kind } = await stage.writes.write(stage.cluster.replica(count % 2));
+          const { kind } = await context.writes.write(context.cluster.replica(count % 2));
           if (kind !== 'acknowledged') throw new Error(`a write through the others was ${kind}`);
         }
         etcd.install('3.6');
-        await stage.settle();
+        await context.settle();
         return 'The replica waited while the other replicas accepted 20 writes, and then resumed without a restart.';
       },
     },
@@ -70,15 +71,15 @@ export const etcdVersions = clusterTopic({
       injected: 'A package update restarts the replicas one at a time with a newer etcd version.',
       promised: 'The cluster stays available, and no data is lost.',
       by: 'nobody',
-      play: async (stage) => {
+      execute: async (context) => {
         etcd.install('3.7');
-        for (const replica of stage.cluster.replicas) {
+        for (const replica of context.cluster.replicas) {
           await replica.stop();
           replica.start();
           await replica.waitReady({ timeoutMs: WAIT.timeoutMs });
         }
-        await stage.settle();
-        return `All replicas run etcd ${await versionsOf(stage)}.`;
+        await context.settle();
+        return `All replicas run etcd ${await listEtcdVersions(context)}.`;
       },
     },
   ],

@@ -1,57 +1,62 @@
-/** Somebody restores, or recovers, beside a cluster that lives; and beside one that does not. */
+/**
+ * Failure scenarios in which an operator restores or recovers one replica while the other replicas are still running or
+ * return later. Each restore or recovery starts a new generation of the cluster.
+ */
 import path from 'node:path';
 import { testDir } from '../../harness/paths';
 import type { Replica } from '../../harness/replica';
 import { expectSuccess } from '../../harness/run-command';
 import { waitFor } from '../../harness/wait-for';
-import { clusterTopic } from '../cluster-topic';
-import type { Stage } from '../stage';
+import { defineClusterTopic } from '../cluster-topic';
+import type { ScenarioContext } from '../scenario-context';
 
 const BACKUPS = testDir('badday-backups');
 const WAIT = { timeoutMs: 60_000 };
 const ALL = ['quorate-0', 'quorate-1', 'quorate-2'];
 
-const hasCondition = async ({ cluster }: Stage, at: Replica, code: string) =>
-  (await cluster.status(at)).healthChecks.some((one) => one.code === code);
+const hasHealthCheck = async ({ cluster }: ScenarioContext, replica: Replica, code: string) =>
+  (await cluster.status(replica)).healthChecks.some((check) => check.code === code);
 
-/** A snapshot of etcd, taken by the product. */
-const takeSnapshot = async ({ cluster }: Stage): Promise<string> => {
-  const at = cluster.replica(0);
-  const taken = await at.quorate(['backup', 'create', '--replica', at.name, '--wait', '--json'], { timeoutMs: 60_000 });
-  expectSuccess('quorate backup create', taken);
-  const name = /quorate-[\w-]+\.db/.exec(taken.stdout)?.[0];
-  if (name === undefined) throw new Error(`no snapshot is named in ${taken.stdout}`);
+/** Creates a cluster backup with `quorate backup create` and returns its path. */
+const takeSnapshot = async ({ cluster }: ScenarioContext): Promise<string> => {
+  const replica = cluster.replica(0);
+  const result = await replica.quorate(['backup', 'create', '--replica', replica.name, '--wait', '--json'], {
+    timeoutMs: 60_000,
+  });
+  expectSuccess('quorate backup create', result);
+  const name = /quorate-[\w-]+\.db/.exec(result.stdout)?.[0];
+  if (name === undefined) throw new Error(`no snapshot is named in ${result.stdout}`);
   return path.join(BACKUPS, name);
 };
 
-const restoreOne = async (stage: Stage, ...args: string[]) => {
-  const one = stage.cluster.replica(2);
-  return one.quorated(
-    ['restore', '--config', one.configFile, '--from', await takeSnapshot(stage), '--force', ...args],
+const restoreOnThirdReplica = async (context: ScenarioContext, ...args: string[]) => {
+  const replica = context.cluster.replica(2);
+  return replica.quorated(
+    ['restore', '--config', replica.configFile, '--from', await takeSnapshot(context), '--force', ...args],
     { timeoutMs: 120_000 },
   );
 };
 
-export const generations = clusterTopic({
+export const generations = defineClusterTopic({
   name: 'generations',
-  about: 'Restores and recoveries that conflict with other replicas',
+  title: 'Restores and recoveries that conflict with other replicas',
   cluster: { block: 20, config: { rejoin: 'approval', workers: { backup: { dir: BACKUPS } } } },
-  days: [
+  scenarios: [
     {
       name: 'one-replica-restored',
       injected: 'An operator tries to repair one of three replicas by restoring a cluster backup on that replica.',
       promised:
         'The restore is rejected while the other replicas have a quorum. The error explains how to repair a single replica.',
       by: 'nobody',
-      play: async (stage) => {
-        const one = stage.cluster.replica(2);
-        await one.stop();
-        const refused = await restoreOne(stage);
-        if (refused.code === 0 || !refused.stderr.includes('quorated join --invite'))
-          throw new Error(`not refused: ${refused.stdout}${refused.stderr}`);
-        one.start();
-        await one.waitReady(WAIT);
-        return `The restore failed with exit status ${refused.code}. After a restart, the replica resumed as a voter.`;
+      execute: async (context) => {
+        const replica = context.cluster.replica(2);
+        await replica.stop();
+        const rejected = await restoreOnThirdReplica(context);
+        if (rejected.code === 0 || !rejected.stderr.includes('quorated join --invite'))
+          throw new Error(`not refused: ${rejected.stdout}${rejected.stderr}`);
+        replica.start();
+        await replica.waitReady(WAIT);
+        return `The restore failed with exit status ${rejected.code}. After a restart, the replica resumed as a voter.`;
       },
     },
     {
@@ -61,33 +66,33 @@ export const generations = clusterTopic({
       promised:
         'The other two replicas continue as the original cluster, even after their restart. Both sides report that two clusters are running.',
       by: 'Run "quorated join --invite … --force" on the host whose data you want to discard.',
-      play: async (stage) => {
-        const { cluster } = stage;
+      execute: async (context) => {
+        const { cluster } = context;
         const first = cluster.replica(0);
         const second = cluster.replica(1);
         const restored = cluster.replica(2);
         await restored.stop();
-        expectSuccess('quorated restore --drill', await restoreOne(stage, '--drill'));
+        expectSuccess('quorated restore --drill', await restoreOnThirdReplica(context, '--drill'));
         restored.start();
         await restored.waitReady(WAIT);
-        const told = { ...WAIT, what: 'both sides to say that they run side by side' };
+        const waitOptions = { ...WAIT, what: 'both sides to report GENERATIONS_DIVERGED' };
         await waitFor(
           async () =>
-            (await hasCondition(stage, first, 'GENERATIONS_DIVERGED')) &&
-            (await hasCondition(stage, restored, 'GENERATIONS_DIVERGED')),
-          told,
+            (await hasHealthCheck(context, first, 'GENERATIONS_DIVERGED')) &&
+            (await hasHealthCheck(context, restored, 'GENERATIONS_DIVERGED')),
+          waitOptions,
         );
-        for (const one of [first, second]) {
-          await one.stop();
-          one.start();
-          await one.waitReady(WAIT);
+        for (const replica of [first, second]) {
+          await replica.stop();
+          replica.start();
+          await replica.waitReady(WAIT);
         }
-        const written = await stage.writes.write(first);
+        const written = await context.writes.write(first);
         if (written.kind !== 'acknowledged')
           throw new Error(`a write after the restarts was ${JSON.stringify(written)}`);
         await waitFor(async () => (await cluster.status(first)).quorum.reachable === 2, {
           ...WAIT,
-          what: `${first.name} to hear of ${second.name} again`,
+          what: `${first.name} to reach ${second.name} again`,
         });
         await cluster.remove(first, restored.name);
         await restored.stop();
@@ -104,11 +109,11 @@ export const generations = clusterTopic({
       promised: 'The two returning replicas do not form a quorum of their own. Both wait for approval to rejoin.',
       by: 'Run "quorate cluster rejoin approve NAME" on the recovered replica.',
       usesUp: true,
-      play: async (stage) => {
-        const { cluster } = stage;
+      execute: async (context) => {
+        const { cluster } = context;
         const survivor = cluster.replica(0);
         const lost = [cluster.replica(1), cluster.replica(2)] as const;
-        await Promise.all(lost.map((one) => one.killAll()));
+        await Promise.all(lost.map((replica) => replica.killAll()));
         await survivor.stop();
         const recover = (...args: string[]) =>
           survivor.quorated(['recover', ...args, '--config', survivor.configFile], WAIT);
@@ -124,22 +129,25 @@ export const generations = clusterTopic({
         expectSuccess('quorated recover apply', recovered);
         survivor.start();
         await survivor.waitReady(WAIT);
-        for (const one of lost) one.start();
-        for (const one of lost)
-          await waitFor(() => one.output().includes('GENERATION_FENCED'), { ...WAIT, what: `${one.name} to notice` });
-        const served = lost.filter((one) => one.log().some((line) => line['from'] === 'etcd'));
-        if (served.length > 0)
-          throw new Error(`${served.map(({ name }) => name).join(' and ')} started etcd on the data of before`);
-        for (const one of lost) {
-          const approve = () => survivor.quorate(['cluster', 'rejoin', 'approve', one.name]);
+        for (const replica of lost) replica.start();
+        for (const replica of lost)
+          await waitFor(() => replica.output().includes('GENERATION_FENCED'), {
+            ...WAIT,
+            what: `${replica.name} to report GENERATION_FENCED`,
+          });
+        const startedEtcd = lost.filter((replica) => replica.log().some((line) => line['from'] === 'etcd'));
+        if (startedEtcd.length > 0)
+          throw new Error(`${startedEtcd.map(({ name }) => name).join(' and ')} started etcd with the old data`);
+        for (const replica of lost) {
+          const approve = () => survivor.quorate(['cluster', 'rejoin', 'approve', replica.name]);
           await waitFor(async () => (await approve()).code === 0, {
             ...WAIT,
-            what: `${one.name} to ask`,
+            what: `${replica.name} to request a rejoin`,
             everyMs: 500,
           });
         }
         await cluster.waitVoters(survivor, ALL, 90_000);
-        await stage.settle();
+        await context.settle();
         return 'Both replicas waited without starting etcd. After approval, they rejoined as voters with all acknowledged writes.';
       },
     },

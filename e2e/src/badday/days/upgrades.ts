@@ -1,21 +1,24 @@
-/** A newer etcd on the hosts that does not come up, and hosts that die while they go over to one. */
+/**
+ * Failure scenarios for etcd upgrades: a new binary that fails to start, a host that crashes during the upgrade, and a
+ * downgrade.
+ */
 import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { UpgradeOutputSchema, type UpgradeStatus } from '@quorate/core/api/upgrade';
-import { otherEtcd } from '../../harness/other-etcd';
+import { findEtcdVersion } from '../../harness/other-etcd';
 import { testDir } from '../../harness/paths';
 import type { Replica } from '../../harness/replica';
 import { expectSuccess } from '../../harness/run-command';
 import { waitFor } from '../../harness/wait-for';
-import { clusterTopic } from '../cluster-topic';
-import type { Stage } from '../stage';
+import { defineClusterTopic } from '../cluster-topic';
+import type { ScenarioContext } from '../scenario-context';
 
-const POINT = 'upgrade:chosen';
+const FAILPOINT = 'upgrade:chosen';
 
-const statusAt = async (replica: Replica): Promise<UpgradeStatus | null> =>
-  UpgradeOutputSchema.parse(await replica.ask('upgrade.status')).upgrade;
+const getUpgradeStatus = async (replica: Replica): Promise<UpgradeStatus | null> =>
+  UpgradeOutputSchema.parse(await replica.query('upgrade.status')).upgrade;
 
-const start = async ({ cluster }: Stage, etcd: string, ...args: string[]) =>
+const startUpgrade = async ({ cluster }: ScenarioContext, etcd: string, ...args: string[]) =>
   expectSuccess(
     'quorate upgrade start',
     await cluster
@@ -23,31 +26,33 @@ const start = async ({ cluster }: Stage, etcd: string, ...args: string[]) =>
       .quorate(['upgrade', 'start', '--etcd', etcd, '--no-snapshot', '--yes', '--no-wait', ...args]),
   );
 
-/** Resolves to how it stands once it is over, or waits for somebody. */
-const untilStill = ({ cluster }: Stage): Promise<UpgradeStatus> =>
+/** Waits until the upgrade has finished or has stopped for an operator, and returns its status. */
+const waitForUpgradeEnd = ({ cluster }: ScenarioContext): Promise<UpgradeStatus> =>
   waitFor(
     async () => {
-      const all = await Promise.all(cluster.replicas.map((replica) => statusAt(replica).catch(() => null)));
-      return all.find((one) => one?.state === 'done' || one?.state === 'stopped') ?? null;
+      const statuses = await Promise.all(
+        cluster.replicas.map((replica) => getUpgradeStatus(replica).catch(() => null)),
+      );
+      return statuses.find((status) => status?.state === 'done' || status?.state === 'stopped') ?? null;
     },
-    { timeoutMs: 180_000, everyMs: 500, what: 'the upgrade to be over, or to stop' },
+    { timeoutMs: 180_000, everyMs: 500, what: 'the upgrade to finish or stop' },
   );
 
-const versionsOf = ({ replicas }: UpgradeStatus): string =>
+const formatVersions = ({ replicas }: UpgradeStatus): string =>
   replicas.map(({ name, etcd }) => `${name} ${etcd}`).join(', ');
 
-export const upgrades = clusterTopic({
+export const upgrades = defineClusterTopic({
   name: 'upgrades',
-  about: 'Failed upgrades',
+  title: 'Failed upgrades',
   cluster: { block: 27 },
-  days: [
+  scenarios: [
     {
       name: 'new-etcd-does-not-come-up',
       injected: 'During an upgrade, the new etcd binary exits immediately after it starts.',
       promised:
         'The replica rolls back to its previous etcd binary, and the other replicas are not upgraded. The upgrade status shows why the upgrade stopped.',
       by: 'nobody',
-      play: async (stage) => {
+      execute: async (context) => {
         const broken = path.join(testDir('badday-broken-etcd'), 'etcd');
         mkdirSync(path.dirname(broken), { recursive: true });
         writeFileSync(
@@ -55,11 +60,11 @@ export const upgrades = clusterTopic({
           '#!/bin/sh\n[ "$1" = --version ] && echo "etcd Version: 3.5.99" && exit 0\necho "panic: it was built for another host" >&2\nexit 2\n',
         );
         chmodSync(broken, 0o755);
-        await start(stage, broken);
-        const seen = await untilStill(stage);
-        if (seen.state !== 'stopped' || !seen.now?.includes('failed to start'))
-          throw new Error(`it did not stop: ${JSON.stringify(seen)}`);
-        return `${seen.now}; ${versionsOf(seen)}`;
+        await startUpgrade(context, broken);
+        const status = await waitForUpgradeEnd(context);
+        if (status.state !== 'stopped' || !status.now?.includes('failed to start'))
+          throw new Error(`the upgrade did not stop: ${JSON.stringify(status)}`);
+        return `${status.now}; ${formatVersions(status)}`;
       },
     },
     {
@@ -67,21 +72,21 @@ export const upgrades = clusterTopic({
       injected: 'A host crashes just after its replica has switched to the new etcd binary, and then reboots.',
       promised: 'The upgrade resumes, and all replicas finish on the new version.',
       by: 'nobody',
-      play: async (stage) => {
-        const { cluster } = stage;
-        const { version, dir } = otherEtcd('3.6');
+      execute: async (context) => {
+        const { cluster } = context;
+        const { version, dir } = findEtcdVersion('3.6');
         const victim = cluster.replica(2);
         await victim.stop();
-        victim.start({ env: { QUORATE_FAILPOINT: POINT } });
+        victim.start({ env: { QUORATE_FAILPOINT: FAILPOINT } });
         await victim.waitReady({ timeoutMs: 60_000 });
-        await stage.settle();
-        await start(stage, path.join(dir, 'etcd'));
-        await waitFor(() => !victim.isRunning(), { timeoutMs: 120_000, what: `${victim.name} to die at ${POINT}` });
+        await context.settle();
+        await startUpgrade(context, path.join(dir, 'etcd'));
+        await waitFor(() => !victim.isRunning(), { timeoutMs: 120_000, what: `${victim.name} to die at ${FAILPOINT}` });
         victim.start();
-        const seen = await untilStill(stage);
-        if (seen.state !== 'done' || seen.replicas.some(({ etcd }) => etcd !== version))
-          throw new Error(`it is not there: ${JSON.stringify(seen)}`);
-        return `The upgrade completed: ${versionsOf(seen)}`;
+        const status = await waitForUpgradeEnd(context);
+        if (status.state !== 'done' || status.replicas.some(({ etcd }) => etcd !== version))
+          throw new Error(`the upgrade is incomplete: ${JSON.stringify(status)}`);
+        return `The upgrade completed: ${formatVersions(status)}`;
       },
     },
     {
@@ -90,14 +95,14 @@ export const upgrades = clusterTopic({
       promised: 'The cluster is downgraded without data loss.',
       by: 'Run "quorate upgrade start --downgrade --etcd FILE".',
       usesUp: true,
-      play: async (stage) => {
-        const { version, dir } = otherEtcd('3.5');
-        await start(stage, path.join(dir, 'etcd'), '--downgrade');
-        const seen = await untilStill(stage);
-        if (seen.state !== 'done' || seen.replicas.some(({ etcd }) => etcd !== version))
-          throw new Error(`it is not there: ${JSON.stringify(seen)}`);
-        await stage.settle();
-        return `The upgrade completed: ${versionsOf(seen)}`;
+      execute: async (context) => {
+        const { version, dir } = findEtcdVersion('3.5');
+        await startUpgrade(context, path.join(dir, 'etcd'), '--downgrade');
+        const status = await waitForUpgradeEnd(context);
+        if (status.state !== 'done' || status.replicas.some(({ etcd }) => etcd !== version))
+          throw new Error(`the downgrade is incomplete: ${JSON.stringify(status)}`);
+        await context.settle();
+        return `The upgrade completed: ${formatVersions(status)}`;
       },
     },
   ],

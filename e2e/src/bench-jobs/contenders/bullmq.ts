@@ -1,4 +1,4 @@
-import type { Handler, Open, Payload } from '../contender';
+import type { ConnectQueue, Handler, Payload } from '../contender';
 import { loadPeer } from './load-module';
 
 type Connection = { readonly connection: { readonly host: string; readonly port: number } };
@@ -17,8 +17,11 @@ type BullMq = {
   ) => Omit<Queue, 'add'>;
 };
 
-/** One queue and one worker, as its manual shows them. Jobs that are over are not kept, which is to its advantage. */
-export const openBullMq: Open = async ({ target, concurrency, work }, handler: Handler) => {
+/**
+ * Connects the job benchmark to BullMQ with one queue and one worker, as in BullMQ's manual. Finished jobs are not
+ * kept, which favors BullMQ.
+ */
+export const connectBullMq: ConnectQueue = async ({ target, concurrency, work }, handler: Handler) => {
   const { Queue, Worker } = await loadPeer<BullMq>('bullmq');
   const connection = target as Connection['connection'];
   const queue = new Queue('bench', { connection });

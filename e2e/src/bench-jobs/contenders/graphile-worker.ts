@@ -1,4 +1,4 @@
-import type { Open, Payload } from '../contender';
+import type { ConnectQueue, Payload } from '../contender';
 import { loadPeer } from './load-module';
 
 type Runner = { readonly stop: () => Promise<void> };
@@ -13,11 +13,15 @@ type Graphile = {
   readonly Logger: new (factory: () => () => void) => unknown;
 };
 
-/** Jobs are fetched 500 at a time and completed in batches: the fastest of its settings. */
+/**
+ * The size of the local queue. graphile-worker was fastest when it fetched 500 jobs at a time and completed jobs in
+ * batches.
+ */
 const BATCH = 500;
 const MAX_CONNECTIONS = 20;
 
-export const openGraphile: Open = async ({ target, concurrency, work }, handler) => {
+/** Connects the job benchmark to graphile-worker, after creating its PostgreSQL schema. */
+export const connectGraphile: ConnectQueue = async ({ target, concurrency, work }, handler) => {
   const { run, makeWorkerUtils, Logger } = await loadPeer<Graphile>('graphile-worker');
   const logger = new Logger(() => () => undefined);
   const { connectionString } = target as { connectionString: string };

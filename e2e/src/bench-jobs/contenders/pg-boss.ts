@@ -1,8 +1,8 @@
-import type { Open, Payload } from '../contender';
+import type { ConnectQueue, Payload } from '../contender';
 import { loadPeer } from './load-module';
 
 type Boss = {
-  readonly on: (event: 'error', hear: () => void) => void;
+  readonly on: (event: 'error', listener: () => void) => void;
   readonly start: () => Promise<unknown>;
   readonly stop: (options: object) => Promise<void>;
   readonly createQueue: (name: string) => Promise<void>;
@@ -15,11 +15,15 @@ type Boss = {
   ) => Promise<unknown>;
 };
 
-/** Four workers that fetch 500 jobs at a time: the fastest of its settings. It polls; half a second is the least it takes. */
+/**
+ * pg-boss was fastest with four workers that each fetch 500 jobs at a time. Its shortest polling interval is half a
+ * second.
+ */
 const WORKERS = 4;
 const BATCH = 500;
 
-export const openPgBoss: Open = async ({ target, work }, handler) => {
+/** Connects the job benchmark to pg-boss and creates its queue. */
+export const connectPgBoss: ConnectQueue = async ({ target, work }, handler) => {
   const { default: PgBoss } = await loadPeer<{ default: new (options: object) => Boss }>('pg-boss');
   const boss = new PgBoss({ ...target, max: 20 });
   boss.on('error', () => undefined);
@@ -27,7 +31,7 @@ export const openPgBoss: Open = async ({ target, work }, handler) => {
   await boss.createQueue('bench');
   const run = async (jobs: readonly { data: Payload }[]): Promise<void> =>
     void (await Promise.all(jobs.map(({ data }) => handler(data))));
-  for (let at = 0; work && at < WORKERS; at += 1)
+  for (let index = 0; work && index < WORKERS; index += 1)
     await boss.work('bench', { batchSize: BATCH, pollingIntervalSeconds: 0.5 }, run);
   return {
     one: async (payload) => void (await boss.send('bench', payload)),

@@ -1,11 +1,11 @@
-/** PostgreSQL with data of its own below the benchmark's directory: alone, or with a standby that every commit waits for. */
+/** Runs a temporary PostgreSQL server for the job benchmark, optionally with a synchronous standby. */
 import { execFileSync } from 'node:child_process';
 import { appendFileSync, chownSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { childEnv } from '../../harness/paths';
 import { createProcessGroup } from '../../harness/processes';
 import { waitFor } from '../../harness/wait-for';
-import { benchJobsDir } from '../places';
+import { benchJobsDir } from '../paths';
 import type { Server } from './redis-server';
 
 const ROOT = '/usr/lib/postgresql';
@@ -13,8 +13,8 @@ const PRIMARY = '127.0.50.31';
 const STANDBY = '127.0.50.32';
 const PORT = 5490;
 
-/** The newest PostgreSQL on this machine; null for none. */
-export const postgresBin = (): string | null => {
+/** Returns the bin directory of the newest installed PostgreSQL, or null if none is installed. */
+export const findPostgresBin = (): string | null => {
   try {
     const newest = readdirSync(ROOT)
       .filter((name) => /^\d+$/.test(name))
@@ -25,11 +25,16 @@ export const postgresBin = (): string | null => {
   }
 };
 
+/**
+ * Starts PostgreSQL with a new database. `close` kills the servers and deletes their data.
+ *
+ * @throws Error if PostgreSQL is not installed.
+ */
 export const startPostgres = async ({ isReplicated }: { isReplicated: boolean }): Promise<Server> => {
-  const bin = postgresBin();
+  const bin = findPostgresBin();
   if (bin === null) throw new Error('PostgreSQL is not installed');
-  const data = dataDir('primary');
-  const standby = dataDir('standby');
+  const data = createDataDir('primary');
+  const standby = createDataDir('standby');
   run(bin, 'initdb', [
     '--pgdata',
     data,
@@ -66,16 +71,19 @@ export const startPostgres = async ({ isReplicated }: { isReplicated: boolean })
       encoding: 'utf8',
       stdio: ['ignore', 'pipe', 'ignore'],
     }).trim();
-  const answers = async (host: string, text: string, answer: string): Promise<boolean> => {
+  const queryReturns = async (host: string, text: string, expected: string): Promise<boolean> => {
     try {
-      return sql(host, text) === answer;
+      return sql(host, text) === expected;
     } catch {
       return false;
     }
   };
   start(PRIMARY ?? '', data);
   try {
-    await waitFor(() => answers(PRIMARY ?? '', 'select 1', '1'), { timeoutMs: 30_000, what: 'PostgreSQL to answer' });
+    await waitFor(() => queryReturns(PRIMARY ?? '', 'select 1', '1'), {
+      timeoutMs: 30_000,
+      what: 'PostgreSQL to answer',
+    });
     if (isReplicated) {
       run(bin, 'pg_basebackup', [
         '-h',
@@ -96,7 +104,7 @@ export const startPostgres = async ({ isReplicated }: { isReplicated: boolean })
       sql(PRIMARY ?? '', "alter system set synchronous_standby_names = '*'");
       sql(PRIMARY ?? '', 'select pg_reload_conf()');
       const isSync = () =>
-        answers(PRIMARY ?? '', "select count(*) from pg_stat_replication where sync_state = 'sync'", '1');
+        queryReturns(PRIMARY ?? '', "select count(*) from pg_stat_replication where sync_state = 'sync'", '1');
       await waitFor(isSync, { timeoutMs: 30_000, what: 'the standby to be synchronous' });
     }
   } catch (error) {
@@ -112,7 +120,10 @@ export const startPostgres = async ({ isReplicated }: { isReplicated: boolean })
   };
 };
 
-/** Every commit is on disk before it is answered, as with the others; room for as many connections as both queues use. */
+/**
+ * Commits are synced to disk before they are acknowledged, as with the other queues. The connection limit suffices for
+ * both PostgreSQL queues.
+ */
 const SETTINGS = `
 unix_socket_directories = ''
 max_connections = 200
@@ -123,18 +134,21 @@ fsync = on
 `;
 
 const USER = 'postgres';
-const idOf = (flag: '-u' | '-g'): number => Number(execFileSync('id', [flag, USER], { encoding: 'utf8' }));
-/** PostgreSQL refuses to run as root. */
+const lookUpId = (flag: '-u' | '-g'): number => Number(execFileSync('id', [flag, USER], { encoding: 'utf8' }));
+/** PostgreSQL refuses to run as root, so root runs it as the `postgres` user. */
 const isRoot = (): boolean => process.getuid?.() === 0;
 const asPostgres = (): string[] =>
-  isRoot() ? ['--reuid', String(idOf('-u')), '--regid', String(idOf('-g')), '--clear-groups'] : [];
+  isRoot() ? ['--reuid', String(lookUpId('-u')), '--regid', String(lookUpId('-g')), '--clear-groups'] : [];
 
-/** Outside the checkout, whose directories another user may not enter. */
-const dataDir = (name: string): string => {
+/**
+ * Creates an empty data directory outside the checkout, because the `postgres` user may not have access to the
+ * checkout.
+ */
+const createDataDir = (name: string): string => {
   const dir = path.join('/var/tmp', `quorate-bench-jobs-${process.pid}`, name);
   rmSync(dir, { recursive: true, force: true });
   mkdirSync(dir, { recursive: true, mode: 0o700 });
-  if (isRoot()) for (const at of [path.dirname(dir), dir]) chownSync(at, idOf('-u'), idOf('-g'));
+  if (isRoot()) for (const ownedDir of [path.dirname(dir), dir]) chownSync(ownedDir, lookUpId('-u'), lookUpId('-g'));
   return dir;
 };
 

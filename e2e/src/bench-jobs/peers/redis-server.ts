@@ -3,14 +3,18 @@ import { connect } from 'node:net';
 import { childEnv } from '../../harness/paths';
 import { createProcessGroup } from '../../harness/processes';
 import { waitFor } from '../../harness/wait-for';
-import { benchJobsDir } from '../places';
+import { benchJobsDir } from '../paths';
 
+/** A running database server. `target` holds the connection options for the queue's client. */
 export type Server = { readonly target: Readonly<Record<string, unknown>>; readonly close: () => Promise<void> };
 
 const HOST = '127.0.50.30';
 const PORT = 6390;
 
-/** Redis alone, every write in its append-only file; `always`: on disk before it is answered. */
+/**
+ * Starts a single Redis server with an append-only file for the job benchmark. With `always`, Redis syncs each write to
+ * disk before it responds.
+ */
 export const startRedis = async (fsync: 'always' | 'everysec'): Promise<Server> => {
   const group = createProcessGroup();
   const dir = benchJobsDir('data', `redis-${fsync}`);
@@ -28,11 +32,11 @@ export const startRedis = async (fsync: 'always' | 'everysec'): Promise<Server> 
   };
   const command = ['redis-server', ...Object.entries(flags).flatMap(([name, value]) => [`--${name}`, String(value)])];
   group.start({ command, env: childEnv(), logFile: benchJobsDir('data', 'redis.log'), deathSignal: 'SIGKILL' });
-  await waitFor(() => accepts(HOST, PORT), { timeoutMs: 10_000, what: 'Redis to listen' });
+  await waitFor(() => acceptsConnections(HOST, PORT), { timeoutMs: 10_000, what: 'Redis to listen' });
   return { target: { host: HOST, port: PORT }, close: group.killAll };
 };
 
-const accepts = (host: string, port: number): Promise<boolean> =>
+const acceptsConnections = (host: string, port: number): Promise<boolean> =>
   new Promise((resolve) => {
     const socket = connect(port, host, () => {
       socket.destroy();

@@ -1,36 +1,40 @@
-/** Replicas behind a fake fetch: each can be killed, made silent or made to refuse. Nothing leaves the process. */
+/**
+ * Simulates replicas behind a fake `fetch`, for the client's tests. Each replica can be killed, silenced or made to
+ * return errors.
+ */
 import type { platformPorts } from '../ports';
 
-export type Asked = {
+export type ReceivedRequest = {
   readonly url: string;
   readonly path: string;
   readonly headers: Headers;
   readonly body: string | null;
 };
-type Behaviour = 'up' | 'dead' | 'silent';
+type Behavior = 'up' | 'dead' | 'silent';
 
 export type FakeReplica = {
-  /** `dead` refuses connections and breaks open ones; `silent` swallows everything. */
-  set: (behaviour: Behaviour) => void;
-  /** What it answers to calls; health routes answer by themselves. */
-  answer: (asked: Asked) => Response | Promise<Response>;
+  /** `dead` refuses new connections and breaks open ones. `silent` accepts requests and never responds. */
+  set: (behavior: Behavior) => void;
+  /** Produces the response to an API call. Health probes are answered separately. */
+  respond: (requests: ReceivedRequest) => Response | Promise<Response>;
   isReady: boolean;
-  /** Milliseconds that its health routes take. */
+  /** The response time of the health probes, in milliseconds. */
   probeDelayMs: number;
-  /** Health probes that it has received and that the client cancelled before the answer. */
-  cancelledProbes: number;
+  /** The number of health probes that the client canceled before the response. */
+  canceledProbes: number;
 };
 export type FakeCluster = {
   readonly fetch: typeof platformPorts.fetch;
   readonly replica: (url: string) => FakeReplica;
-  /** Calls, without health routes, oldest first. */
-  readonly asked: readonly Asked[];
+  /** The API calls received by all replicas, oldest first. Health probes are not included. */
+  readonly requests: readonly ReceivedRequest[];
 };
 
-export const okBody = (data: unknown): Response => Response.json({ result: { data } });
+/** Creates a successful tRPC response. */
+export const okResponse = (data: unknown): Response => Response.json({ result: { data } });
 
-/** A refusal as the daemon sends it. */
-export const refusalBody = (code: string, status: number): Response => {
+/** Creates an error response in the daemon's format. */
+export const errorResponse = (code: string, status: number): Response => {
   const problem = {
     type: `urn:quorate:error:${code}`,
     title: code,
@@ -44,7 +48,7 @@ export const refusalBody = (code: string, status: number): Response => {
   return Response.json({ error: { message: 'x', code: -32000, data: { problem } } }, { status });
 };
 
-/** An event stream that stays open, and how to write to it. */
+/** Creates an event stream response that stays open, with functions to write to it and to close it. */
 export const createStream = (): {
   readonly response: Response;
   readonly send: (text: string) => void;
@@ -52,8 +56,8 @@ export const createStream = (): {
 } => {
   let controller: ReadableStreamDefaultController<Uint8Array> | undefined;
   const body = new ReadableStream<Uint8Array>({
-    start: (own) => {
-      controller = own;
+    start: (streamController) => {
+      controller = streamController;
     },
   });
   return {
@@ -63,20 +67,21 @@ export const createStream = (): {
   };
 };
 
+/** Creates one fake replica per URL. By default, a replica is ready and responds to every call with its own URL. */
 export const createFakeCluster = (urls: readonly string[]): FakeCluster => {
-  const asked: Asked[] = [];
+  const requests: ReceivedRequest[] = [];
   const states = new Map(
     urls.map((url) => {
-      const state = { behaviour: 'up' as Behaviour, dying: new AbortController() };
+      const state = { behavior: 'up' as Behavior, killed: new AbortController() };
       const replica: FakeReplica = {
         isReady: true,
         probeDelayMs: 0,
-        cancelledProbes: 0,
-        answer: () => okBody(url),
-        set: (behaviour) => {
-          state.behaviour = behaviour;
-          if (behaviour === 'dead') state.dying.abort();
-          if (behaviour === 'up') state.dying = new AbortController();
+        canceledProbes: 0,
+        respond: () => okResponse(url),
+        set: (behavior) => {
+          state.behavior = behavior;
+          if (behavior === 'dead') state.killed.abort();
+          if (behavior === 'up') state.killed = new AbortController();
         },
       };
       return [url, { state, replica }] as const;
@@ -88,27 +93,27 @@ export const createFakeCluster = (urls: readonly string[]): FakeCluster => {
     return found;
   };
   return {
-    asked,
+    requests,
     replica: (url) => find(url).replica,
     fetch: async (address, init) => {
       const { origin, pathname, search } = new URL(address);
       const { state, replica } = find(origin);
-      const failed = broken([init.signal ?? null, state.dying.signal]);
-      if (state.behaviour === 'dead') throw new TypeError('connection refused');
+      const failed = rejectOnAbort([init.signal ?? null, state.killed.signal]);
+      if (state.behavior === 'dead') throw new TypeError('connection refused');
       if (pathname === '/healthz' || pathname === '/readyz') {
-        if (state.behaviour === 'silent') return failed;
+        if (state.behavior === 'silent') return failed;
         if (replica.probeDelayMs > 0) await delayProbe(replica, failed);
         return Response.json({}, { status: pathname === '/healthz' || replica.isReady ? 200 : 503 });
       }
-      const call: Asked = {
+      const call: ReceivedRequest = {
         url: origin,
         path: pathname + search,
         headers: new Headers(init.headers),
         body: typeof init.body === 'string' ? init.body : null,
       };
-      asked.push(call);
-      if (state.behaviour === 'silent') return failed;
-      return breakable(await Promise.race([replica.answer(call), failed]), failed);
+      requests.push(call);
+      if (state.behavior === 'silent') return failed;
+      return withBreakableBody(await Promise.race([replica.respond(call), failed]), failed);
     },
   };
 };
@@ -116,13 +121,13 @@ export const createFakeCluster = (urls: readonly string[]): FakeCluster => {
 const delayProbe = (replica: FakeReplica, failed: Promise<never>): Promise<unknown> =>
   Promise.race([new Promise((resolve) => setTimeout(resolve, replica.probeDelayMs)), failed]).catch(
     (error: unknown) => {
-      replica.cancelledProbes += 1;
+      replica.canceledProbes += 1;
       throw error;
     },
   );
 
-/** Rejects as soon as one of the signals aborts. */
-const broken = (signals: readonly (AbortSignal | null)[]): Promise<never> => {
+/** Returns a promise that rejects as soon as one of the signals aborts. */
+const rejectOnAbort = (signals: readonly (AbortSignal | null)[]): Promise<never> => {
   const promise = new Promise<never>((_resolve, reject) => {
     for (const signal of signals) {
       if (signal?.aborted) reject(signal.reason);
@@ -133,16 +138,16 @@ const broken = (signals: readonly (AbortSignal | null)[]): Promise<never> => {
   return promise;
 };
 
-/** The same answer, whose body breaks off when `failed` rejects. */
-const breakable = (response: Response, failed: Promise<never>): Response => {
+/** Returns a copy of the response whose body fails when `failed` rejects. */
+const withBreakableBody = (response: Response, failed: Promise<never>): Response => {
   const reader = response.body?.getReader();
   if (!reader) return response;
   const body = new ReadableStream<Uint8Array>({
     pull: async (controller) => {
       try {
-        const part = await Promise.race([reader.read(), failed]);
-        if (part.done) controller.close();
-        else controller.enqueue(part.value);
+        const chunk = await Promise.race([reader.read(), failed]);
+        if (chunk.done) controller.close();
+        else controller.enqueue(chunk.value);
       } catch (error) {
         controller.error(error);
       }

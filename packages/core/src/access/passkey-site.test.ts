@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { relyingPartyOf, whyNoPasskeys } from './passkey-site';
+import { getPasskeyUnsupportedReason, getRelyingPartyId } from './passkey-site';
 
-describe('where passkeys work', () => {
+describe('passkey origins', () => {
   it.each([
     ['https://10.0.0.10:8080', /IP address/],
     ['https://[fd00::1]:8080', /IP address/],
@@ -9,19 +9,22 @@ describe('where passkeys work', () => {
     ['http://q0.example.net', /only over HTTPS/],
     ['http://notlocalhost', /only over HTTPS/],
     ['null', /only in a browser/],
-  ])('is not at %s', (origin, why) => expect(whyNoPasskeys(origin)).toMatch(why));
-
-  it.each(['https://q0.example.net:8080', 'https://10.example', 'http://localhost:8080'])('is at %s', (origin) =>
-    expect(whyNoPasskeys(origin)).toBeNull(),
+  ])('reports why passkeys are unsupported at %s', (origin, reason) =>
+    expect(getPasskeyUnsupportedReason(origin)).toMatch(reason),
   );
 
-  it('is the shared domain for hosts below it, and the host for all others', () => {
+  it.each(['https://q0.example.net:8080', 'https://10.example', 'http://localhost:8080'])(
+    'supports passkeys at %s',
+    (origin) => expect(getPasskeyUnsupportedReason(origin)).toBeNull(),
+  );
+
+  it('uses the shared domain as the relying party ID for its subdomains, and the host name otherwise', () => {
     const origins = ['https://q0.example.net:8080', 'https://example.net', 'https://badexample.net'];
-    expect(origins.map((origin) => relyingPartyOf(origin, 'example.net'))).toEqual([
+    expect(origins.map((origin) => getRelyingPartyId(origin, 'example.net'))).toEqual([
       'example.net',
       'example.net',
       'badexample.net',
     ]);
-    expect(relyingPartyOf('https://q0.example.net', undefined)).toBe('q0.example.net');
+    expect(getRelyingPartyId('https://q0.example.net', undefined)).toBe('q0.example.net');
   });
 });

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { checkPassword, normalisePassword } from './password';
+import { checkPassword, normalizePassword } from './password';
 
 const check = (password: string, userName = 'marta') => checkPassword(password, { userName });
 
-describe('a password that is refused', () => {
+describe('checkPassword with short or weak passwords', () => {
   it.each([
     ['eleven chars', 'has 12 characters', false],
     ['elevenchars', 'at least 12', true],
@@ -20,25 +20,25 @@ describe('a password that is refused', () => {
     ['1Q2w3e4r5t6y', 'too common', true],
     ['CorrectHorseBatteryStaple', 'too common', true],
     ['ＰＡＳＳＷＯＲＤ１２３４', 'too common', true],
-  ])('%s', (password, reason, refused) => {
+  ])('returns the expected verdict for %s', (password, reason, isRejected) => {
     const verdict = check(password);
-    expect(verdict.ok).toBe(!refused);
+    expect(verdict.ok).toBe(!isRejected);
     if (!verdict.ok) expect(verdict.reason).toContain(reason);
   });
 });
 
-describe('a password that is taken', () => {
+describe('checkPassword with strong passwords', () => {
   it.each([
     'four-grey-herons',
     'пароль длинный и добрый',
     '鶴は千年、亀は万年と言います',
     'kЖ9\u{1F980} some tail',
     'ed ran uphill, twice',
-  ])('%s', (password) => {
-    expect(check(password, 'ed')).toEqual({ ok: true, password: normalisePassword(password) });
+  ])('accepts %s', (password) => {
+    expect(check(password, 'ed')).toEqual({ ok: true, password: normalizePassword(password) });
   });
 
-  it('is the same text whether accents were typed as one character or as two', () => {
+  it('normalizes composed and decomposed accents to the same password', () => {
     expect(check('cafe\u0301 de la gare')).toEqual(check('caf\u00e9 de la gare'));
   });
 });

@@ -1,10 +1,16 @@
+// This check is separate from the schemas in `role.ts`, because the dashboard needs it for the first page and must not
+// wait for zod to load.
+
 import type { AccessRule, Role } from './role';
 
-/** Apart from the schemas, because the first page needs it and must not wait for zod. */
-const RUNGS = { viewer: 0, operator: 1, admin: 2 } as const satisfies Record<Role, number>;
+const ROLE_RANKS = { viewer: 0, operator: 1, admin: 2 } as const satisfies Record<Role, number>;
 
-/** True when a caller of this role may do what the rule asks for. `admissionRole`: the least role that may let hosts in. */
+/**
+ * Returns true if a caller with `role` satisfies the access rule of an API procedure.
+ *
+ * @param admissionRole - The lowest role that may add hosts to the cluster.
+ */
 export const roleAllows = (role: Role, rule: AccessRule, admissionRole: Role = 'admin'): boolean => {
   if (rule === 'open' || rule === 'self') return true;
-  return RUNGS[role] >= RUNGS[rule === 'admission' ? admissionRole : rule];
+  return ROLE_RANKS[role] >= ROLE_RANKS[rule === 'admission' ? admissionRole : rule];
 };

@@ -1,23 +1,30 @@
 /**
- * Who may do what. A role is a rung of one ladder: each may do all that the rungs below it may. A scope narrows an API token to some
- * nouns; a person's session has no scopes.
+ * Roles and scopes, which determine what a caller may do. Each role includes the permissions of all lower roles. Scopes
+ * restrict an API token to some areas of the API. User sessions have no scopes.
  */
 
 import { z } from 'zod';
 import { currentScope } from '../versions/legacy-names';
 
-/** From least to most: reads everything but secrets · runs the cluster · also grants access. */
+/**
+ * All roles, from lowest to highest. A viewer reads everything except secrets, an operator also operates the cluster,
+ * and an admin also grants access.
+ */
 export const ROLES = ['viewer', 'operator', 'admin'] as const;
 export const RoleSchema = /*#__PURE__*/ z.enum(ROLES);
 export type Role = z.infer<typeof RoleSchema>;
 
 /**
- * What a procedure asks for: nothing at all, a signed-in caller of any role, or a role. `admission`: it lets a host in. Root on a host of the cluster is an
- * administrator, and holds its keys; so only administrators may, unless `membership.admission_role` says otherwise.
+ * What an API procedure requires of its caller: nothing (`open`), authentication with any role (`self`), or a minimum
+ * role.
+ *
+ * `admission` marks procedures that add a host to the cluster. The root user of a cluster host has administrator access
+ * and holds the cluster's keys, so these procedures require the admin role unless `membership.admission_role` specifies
+ * another role.
  */
 export type AccessRule = 'open' | 'self' | 'admission' | Role;
 
-/** The nouns an API token can be narrowed to: those that the API is divided into. */
+/** The areas of the API to which an API token can be restricted. */
 export const SCOPES = [
   'cluster',
   'join-tokens',
@@ -32,23 +39,26 @@ export const SCOPES = [
   'files',
   'vms',
 ] as const;
-/** Also accepts the legacy scope names, which stored tokens and existing scripts use. */
+/** Parses a scope. Also accepts the legacy scope names, which stored tokens and existing scripts use. */
 export const ScopeSchema = /*#__PURE__*/ z.preprocess(currentScope, /*#__PURE__*/ z.enum(SCOPES));
 export type Scope = z.infer<typeof ScopeSchema>;
 
-/** Scopes that a token with the role admin can make itself everything with, and how: told wherever scopes are chosen. */
-export const scopesLikeAll = {
+/**
+ * The scopes with which an admin token can escalate to unrestricted access, each with an explanation. The explanation
+ * is shown as a warning wherever a user selects scopes.
+ */
+export const escalatingScopes = {
   'join-tokens': 'can add replicas, and the root user of any replica has administrator access',
   cluster: 'can add replicas, and the root user of any replica has administrator access',
   backups: 'can restore data, including user accounts',
 } as const satisfies Partial<Record<Scope, string>>;
 
-/** True when these scopes (null: all) include the noun. */
+/** Returns true if `scopes` includes `scope`. Null means that the caller is not restricted by scopes. */
 export const scopeAllows = (scopes: readonly Scope[] | null, scope: Scope): boolean =>
   scopes === null || scopes.includes(scope);
 
-/** What each role is for, one sentence, for forms and help. */
-export const roleWords = {
+/** A short description of each role, for forms and help text. */
+export const roleDescriptions = {
   viewer: 'has read-only access to everything except secrets',
   operator: 'operates the cluster: transfers leadership, removes replicas, and manages VMs, jobs and backups',
   admin: 'has full access: also adds replicas, restores backups, and manages users and permissions',

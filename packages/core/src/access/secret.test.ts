@@ -9,17 +9,17 @@ import {
   parseStoredSecret,
 } from './secret';
 
-const secret = Uint8Array.from({ length: 32 }, (_, at) => at * 7);
+const secret = Uint8Array.from({ length: 32 }, (_, index) => index * 7);
 const id = 'abcdefg234';
 
-describe('a secret that the cluster keeps the digest of', () => {
-  it.each(['api', 'session'] as const)('is read back, kind %s, also with a newline behind it', (kind) => {
+describe('stored secrets', () => {
+  it.each(['api', 'session'] as const)('round-trips a secret of kind %s and ignores a trailing newline', (kind) => {
     const plaintext = formatStoredSecret(kind, { id, secret });
     expect(plaintext).toMatch(new RegExp(`^qrt_${kind}_abcdefg234_[a-z2-7]{56}$`));
     expect(parseStoredSecret(kind, `${plaintext}\n`)).toEqual({ id, plaintext });
   });
 
-  it('is not read as another kind, with a changed character, or when it is enormous', () => {
+  it('rejects a secret of another kind, a modified secret and oversized input', () => {
     const plaintext = formatStoredSecret('api', { id, secret });
     const changed = plaintext.slice(0, -8) + (plaintext.at(-8) === 'a' ? 'b' : 'a') + plaintext.slice(-7);
     for (const text of [plaintext.replace('api', 'session'), '', 'x'.repeat(100_000)])
@@ -28,8 +28,8 @@ describe('a secret that the cluster keeps the digest of', () => {
   });
 });
 
-describe('a set-up secret', () => {
-  it('is read back, and nothing else is', () => {
+describe('setup secrets', () => {
+  it('round-trips a setup secret and rejects other input', () => {
     const plaintext = formatSetupSecret(secret);
     expect(parseSetupSecret(` ${plaintext} `)).toBe(plaintext);
     expect(parseSetupSecret(plaintext.slice(0, -1))).toBeNull();
@@ -37,8 +37,8 @@ describe('a set-up secret', () => {
   });
 });
 
-describe('a signed secret', () => {
-  it('is read back in its parts', () => {
+describe('signed secrets', () => {
+  it('round-trips the kind, payload and MAC, and rejects malformed input', () => {
     const parts = { kind: 'access', payload: 'eyJzIjoiYSJ9', mac: 'm'.repeat(43) } as const;
     expect(parseSignedSecret(formatSignedSecret(parts))).toEqual(parts);
     expect(parseSignedSecret(`${formatSignedSecret(parts)}x`)).toBeNull();
@@ -46,8 +46,8 @@ describe('a signed secret', () => {
   });
 });
 
-describe('text to type', () => {
-  it('comes in groups', () => {
+describe('formatGroups', () => {
+  it('splits base32 text into hyphen-separated groups', () => {
     expect(formatGroups(secret.slice(0, 10), 4)).toMatch(/^([a-z2-7]{4}-){3}[a-z2-7]{4}$/);
   });
 });

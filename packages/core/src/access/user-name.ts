@@ -1,6 +1,8 @@
+// Validation of usernames and display names, shared by the API and its clients.
+
 import { z } from 'zod';
 
-/** A user's name as it is typed at sign-in: lower-case letters, digits, ".", "_", "-" and "@"; compared as it is written. */
+/** The name that a user enters to sign in. Usernames are compared exactly, without normalization. */
 export const UserNameSchema = z
   .string()
   .regex(
@@ -8,7 +10,10 @@ export const UserNameSchema = z
     'a username must be 1 to 64 lowercase letters, digits, ".", "_", "-" or "@", and must start with a letter or digit',
   );
 
-/** What people are called on the page: any script; no control, format or line-breaking characters, so that it cannot disguise what stands around it. */
+/**
+ * The name that the dashboard shows for a user, in any writing system. Control, format and line-breaking characters are
+ * rejected, because they could alter how the surrounding text is displayed.
+ */
 export const DisplayNameSchema = z
   .string()
   .trim()

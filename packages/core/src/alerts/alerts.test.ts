@@ -1,24 +1,27 @@
+// Tests the alert state machine (`incident.ts`) and the notification rules (`channel.ts`) with a fake status of a
+// cluster of three replicas: n0, n1 and n2.
+
 import { describe, expect, it } from 'vitest';
 import { type Member, MemberSchema } from '../cluster/member';
 import { reportQuorum, toQuorumMember } from '../cluster/quorum';
-import { buildCondition } from '../health/catalogue';
-import type { Condition } from '../health/condition';
+import { buildHealthCheck } from '../health/catalog';
 import { exampleFacts } from '../health/example-facts';
-import { type Channel, isQuiet, owedTo } from './channel';
+import type { HealthCheck } from '../health/health-check';
+import { type Channel, getPendingNotification, isQuiet } from './channel';
 import {
-  afterBeingCutOff,
   applyStep,
+  filterStepsAfterPartition,
   type Incident,
+  type IncidentStep,
   type IncidentView,
-  PLANNED_MS,
+  PLANNED_RESTART_MS,
   planSteps,
   SETTLE_MS,
-  type Step,
 } from './incident';
 
 const NOW = Date.parse('2026-03-01T12:00:00Z');
-const HEARD = '2026-03-01T11:59:57.000Z';
-const UNKNOWN = {
+const LAST_CONTACT = '2026-03-01T11:59:57.000Z';
+const UNKNOWN_MEMBER_FIELDS = {
   replicaUrl: null,
   publicUrl: null,
   etcdVersion: null,
@@ -30,23 +33,29 @@ const UNKNOWN = {
   join: null,
 };
 const DISK = {
-  ...buildCondition('DISK_NEARLY_FULL', exampleFacts.DISK_NEARLY_FULL),
+  ...buildHealthCheck('DISK_NEARLY_FULL', exampleFacts.DISK_NEARLY_FULL),
   severity: 'warning',
   subject: 'n2',
 } as const;
 
-type Scene = Partial<Omit<IncidentView, 'status'>> & {
+type Scenario = Partial<Omit<IncidentView, 'status'>> & {
   readonly down?: readonly string[];
-  readonly more?: readonly Condition[];
-  readonly of?: Readonly<Record<string, Partial<Member>>>;
+  readonly extraChecks?: readonly HealthCheck[];
+  readonly memberOverrides?: Readonly<Record<string, Partial<Member>>>;
 };
 
-/** What one of three replicas plans. */
-const plan = (self: string, { down = [], more = [], of = {}, ...part }: Scene = {}): Step[] => {
+/**
+ * Returns the steps that the replica `self` plans. In the scenario, `down` lists the unreachable replicas,
+ * `extraChecks` adds failing health checks, and `memberOverrides` changes individual members.
+ */
+const plan = (
+  self: string,
+  { down = [], extraChecks = [], memberOverrides = {}, ...viewOverrides }: Scenario = {},
+): IncidentStep[] => {
   const members = ['n0', 'n1', 'n2'].map((name, at) => {
     const phase = down.includes(name) ? 'unreachable' : 'ready';
     return MemberSchema.parse({
-      ...UNKNOWN,
+      ...UNKNOWN_MEMBER_FIELDS,
       id: String(at),
       name,
       peerUrls: [],
@@ -54,17 +63,19 @@ const plan = (self: string, { down = [], more = [], of = {}, ...part }: Scene = 
       phase,
       isLeader: false,
       isSelf: name === self,
-      lastContactAt: HEARD,
-      ...of[name],
+      lastContactAt: LAST_CONTACT,
+      ...memberOverrides[name],
     });
   });
   const quorum = reportQuorum(members.map(toQuorumMember));
   const healthChecks = [
     ...(down.length === 0
       ? []
-      : [buildCondition(quorum.hasQuorum ? 'TOLERANCE_ZERO' : 'NO_QUORUM', { ...quorum, down })]),
-    ...down.map((name) => buildCondition('MEMBER_UNREACHABLE', { name, lastContactAt: HEARD, told: null })),
-    ...more,
+      : [buildHealthCheck(quorum.hasQuorum ? 'TOLERANCE_ZERO' : 'NO_QUORUM', { ...quorum, down })]),
+    ...down.map((name) =>
+      buildHealthCheck('MEMBER_UNREACHABLE', { name, lastContactAt: LAST_CONTACT, reportedError: null }),
+    ),
+    ...extraChecks,
   ];
   const status = { members, quorum, healthChecks, servedBy: { memberId: '0', name: self, role: 'voter' as const } };
   return planSteps({
@@ -73,11 +84,12 @@ const plan = (self: string, { down = [], more = [], of = {}, ...part }: Scene = 
     hasLeader: quorum.hasQuorum,
     incidents: new Map(),
     unchangedMs: () => 0,
-    leastWanted: 'warning',
-    ...part,
+    minSubscribedSeverity: 'warning',
+    ...viewOverrides,
   });
 };
-const after = (steps: readonly Step[], before: ReadonlyMap<string, Incident> = new Map()) => {
+/** Returns the incidents that result from applying the steps. */
+const applySteps = (steps: readonly IncidentStep[], before: ReadonlyMap<string, Incident> = new Map()) => {
   const incidents = new Map(before);
   for (const step of steps) {
     const next = applyStep(incidents.get(step.key), step);
@@ -85,22 +97,22 @@ const after = (steps: readonly Step[], before: ReadonlyMap<string, Incident> = n
   }
   return incidents;
 };
-const words = (steps: readonly Step[]) =>
+const summarize = (steps: readonly IncidentStep[]) =>
   steps.map(({ kind, key, event }) => `${kind} ${key}${event === undefined ? '' : ` ${event.type}`}`);
 
-describe('a lost replica', () => {
-  it('is raised by the first one in contact alone, with the time at which it was heard last', () => {
+describe('an alert for an unreachable replica', () => {
+  it('is raised only by the first reachable voter, with the time of the last contact', () => {
     expect(plan('n1', { down: ['n0'] })).toMatchObject([
-      { kind: 'raise', event: { type: 'member.lost', subject: 'n0', atMs: Date.parse(HEARD) } },
+      { kind: 'raise', event: { type: 'member.lost', subject: 'n0', atMs: Date.parse(LAST_CONTACT) } },
     ]);
     expect(plan('n2', { down: ['n0'] })).toEqual([]);
   });
 
-  it('is not raised again by one that has not yet seen what another has: that it is back', () => {
-    const raised = after(plan('n0', { down: ['n2'] }));
+  it('is not raised again by a replica that has not yet noticed the recovery', () => {
+    const raised = applySteps(plan('n0', { down: ['n2'] }));
     const late = {
       down: ['n2'],
-      incidents: after(plan('n0', { incidents: raised }), raised),
+      incidents: applySteps(plan('n0', { incidents: raised }), raised),
       unchangedMs: () => 9_000,
     };
     expect(plan('n0', { ...late, nowMs: NOW + 200 })).toEqual([]);
@@ -112,93 +124,100 @@ describe('a lost replica', () => {
     ]);
   });
 
-  it('is resolved by who raised it, and by another when that one has gone, but never by itself', () => {
-    const incidents = after(plan('n1', { down: ['n0'] }));
-    expect(['n0', 'n1', 'n2'].map((self) => words(plan(self, { incidents })))).toEqual([
+  it('is resolved by the replica that raised it or a substitute, but never by the affected replica', () => {
+    const incidents = applySteps(plan('n1', { down: ['n0'] }));
+    expect(['n0', 'n1', 'n2'].map((self) => summarize(plan(self, { incidents })))).toEqual([
       [],
       ['resolve MEMBER_UNREACHABLE/n0 member.returned'],
       [],
     ]);
-    expect(words(plan('n0', { incidents, down: ['n1'] }))).toEqual(['raise MEMBER_UNREACHABLE/n1 member.lost']);
-    expect(words(plan('n2', { incidents, down: ['n1'] }))).toEqual(['resolve MEMBER_UNREACHABLE/n0 member.returned']);
+    expect(summarize(plan('n0', { incidents, down: ['n1'] }))).toEqual(['raise MEMBER_UNREACHABLE/n1 member.lost']);
+    expect(summarize(plan('n2', { incidents, down: ['n1'] }))).toEqual([
+      'resolve MEMBER_UNREACHABLE/n0 member.returned',
+    ]);
   });
 
-  it('has not returned because it was put under maintenance, or removed', () => {
-    const incidents = after(plan('n0', { down: ['n2'] }));
+  it('records no return event if the replica enters maintenance mode or is removed', () => {
+    const incidents = applySteps(plan('n0', { down: ['n2'] }));
     expect(
       plan('n0', {
         incidents,
-        of: { n2: { phase: 'unreachable', maintenance: { until: 'later', reason: '', by: 'ada' } } },
+        memberOverrides: { n2: { phase: 'unreachable', maintenance: { until: 'later', reason: '', by: 'ada' } } },
       }),
     ).toEqual([]);
-    expect(words(plan('n0', { incidents, of: { n2: { name: 'other' } } }))).toEqual(['resolve MEMBER_UNREACHABLE/n2']);
+    expect(summarize(plan('n0', { incidents, memberOverrides: { n2: { name: 'other' } } }))).toEqual([
+      'resolve MEMBER_UNREACHABLE/n2',
+    ]);
   });
 
-  it.each<[string, Scene, number]>([
-    ['was never heard of', { of: { n2: { lastContactAt: null } } }, SETTLE_MS],
+  it.each<[string, Scenario, number]>([
+    ['has never been in contact', { memberOverrides: { n2: { lastContactAt: null } } }, SETTLE_MS],
     [
-      'an upgrade restarts',
-      { more: [{ ...buildCondition('UPGRADE_RUNNING', exampleFacts.UPGRADE_RUNNING), severity: 'info' }] },
-      PLANNED_MS,
+      'is being restarted by an upgrade',
+      { extraChecks: [{ ...buildHealthCheck('UPGRADE_RUNNING', exampleFacts.UPGRADE_RUNNING), severity: 'info' }] },
+      PLANNED_RESTART_MS,
     ],
-  ])('that %s is given time', (_what, scene, graceMs) => {
+  ])('is delayed by a grace period if the replica %s', (_title, scenario, graceMs) => {
     expect(
-      [graceMs - 1, graceMs].map((ms) => plan('n0', { ...scene, down: ['n2'], unchangedMs: () => ms }).length),
+      [graceMs - 1, graceMs].map((ms) => plan('n0', { ...scenario, down: ['n2'], unchangedMs: () => ms }).length),
     ).toEqual([0, 1]);
   });
 });
 
-describe('without a quorum', () => {
-  const alone = (self: string) =>
-    plan(self, { down: ['n0', 'n1', 'n2'].filter((name) => name !== self), more: [DISK] });
+describe('alerts without quorum', () => {
+  const planWhenIsolated = (self: string) =>
+    plan(self, { down: ['n0', 'n1', 'n2'].filter((name) => name !== self), extraChecks: [DISK] });
 
-  it('every side notes the same episode, and whoever writes it second changes nothing', () => {
-    expect(words(alone('n2'))).toEqual([
+  it('have the same episode on all sides of a partition, so a duplicate step has no effect', () => {
+    expect(summarize(planWhenIsolated('n2'))).toEqual([
       'raise NO_QUORUM quorum.lost',
       'raise MEMBER_UNREACHABLE/n0 member.lost',
       'raise MEMBER_UNREACHABLE/n1 member.lost',
     ]);
-    const written = after(alone('n0'));
-    const [second] = alone('n2');
+    const written = applySteps(planWhenIsolated('n0'));
+    const [second] = planWhenIsolated('n2');
     expect(second && applyStep(written.get('NO_QUORUM'), second)).toBeNull();
-    expect(second && applyStep(after(plan('n0', { incidents: written }), written).get('NO_QUORUM'), second)).toBeNull();
+    expect(
+      second && applyStep(applySteps(plan('n0', { incidents: written }), written).get('NO_QUORUM'), second),
+    ).toBeNull();
   });
 
-  it('one that was only cut off tells no event', () => {
-    expect(words(afterBeingCutOff(alone('n2')))).toEqual(['raise NO_QUORUM']);
+  it('record no events if only this replica was partitioned', () => {
+    expect(summarize(filterStepsAfterPartition(planWhenIsolated('n2')))).toEqual(['raise NO_QUORUM']);
   });
 
-  it('as the daemons see it, while etcd has a leader, the quorum is not lost', () => {
-    expect(words(plan('n0', { down: ['n1', 'n2'], hasLeader: true }))).not.toContain('raise NO_QUORUM quorum.lost');
+  it('are not raised while etcd has a leader, even if the other daemons are unreachable', () => {
+    expect(summarize(plan('n0', { down: ['n1', 'n2'], hasLeader: true }))).not.toContain('raise NO_QUORUM quorum.lost');
   });
 });
 
-describe('another finding', () => {
-  it('is followed only where a channel listens, and also by the replica that it is about', () => {
+describe('an alert for any other health check', () => {
+  it('is raised only if a channel subscribes to its severity, and also by the affected replica', () => {
     expect([
-      plan('n0', { more: [DISK], leastWanted: null }),
-      plan('n0', { more: [DISK], leastWanted: 'critical' }),
-      plan('n1', { more: [DISK] }),
+      plan('n0', { extraChecks: [DISK], minSubscribedSeverity: null }),
+      plan('n0', { extraChecks: [DISK], minSubscribedSeverity: 'critical' }),
+      plan('n1', { extraChecks: [DISK] }),
     ]).toEqual([[], [], []]);
-    expect(words(plan('n2', { more: [DISK] }))).toEqual(['raise DISK_NEARLY_FULL/n2']);
+    expect(summarize(plan('n2', { extraChecks: [DISK] }))).toEqual(['raise DISK_NEARLY_FULL/n2']);
   });
 
-  it('gets worse within its episode, and is resolved when it has been gone for a while', () => {
-    const incidents = after(plan('n0', { more: [DISK] }));
+  it('escalates within its episode, and is resolved after the check has passed for a while', () => {
+    const incidents = applySteps(plan('n0', { extraChecks: [DISK] }));
     expect(
-      after(plan('n0', { incidents, more: [{ ...DISK, severity: 'critical' }] }), incidents).get('DISK_NEARLY_FULL/n2'),
+      applySteps(plan('n0', { incidents, extraChecks: [{ ...DISK, severity: 'critical' }] }), incidents).get(
+        'DISK_NEARLY_FULL/n2',
+      ),
     ).toMatchObject({
       episode: 1,
       severity: 'critical',
     });
-    expect([SETTLE_MS - 1, SETTLE_MS].map((ms) => words(plan('n0', { incidents, unchangedMs: () => ms })))).toEqual([
-      [],
-      ['resolve DISK_NEARLY_FULL/n2'],
-    ]);
+    expect([SETTLE_MS - 1, SETTLE_MS].map((ms) => summarize(plan('n0', { incidents, unchangedMs: () => ms })))).toEqual(
+      [[], ['resolve DISK_NEARLY_FULL/n2']],
+    );
   });
 });
 
-describe('a channel', () => {
+describe('an alert channel', () => {
   const channel: Channel = {
     name: 'constructor',
     kind: 'webhook',
@@ -213,25 +232,25 @@ describe('a channel', () => {
   const incident: Incident = { v: 1, ...DISK, episode: 1, by: 'n0', sinceMs: 0, untilMs: null, told: {} };
   const quiet = { from: '11:00', to: '13:00', timeZone: 'UTC' };
   const mute = { v: 1, code: DISK.code, subject: null, untilMs: NOW + 1, reason: '', by: '' } as const;
-  const told = { constructor: 'raised' } as const;
+  const notified = { constructor: 'raised' } as const;
 
   it.each<[string, Partial<Channel>, Partial<Incident>, number, string | null]>([
-    ['what stands', {}, {}, 0, 'raised'],
-    ['nothing twice', {}, { told }, 0, null],
+    ['a firing alert', {}, {}, 0, 'raised'],
+    ['no duplicate notification', {}, { told: notified }, 0, null],
     ['nothing below its severity', { severity: 'critical' }, {}, 0, null],
-    ['no end without a beginning', {}, { untilMs: 1 }, 0, null],
-    ['the end of what it was told, muted or not', {}, { untilMs: 1, told }, 1, 'resolved'],
-    ['nothing that is muted', {}, {}, 1, null],
-    ['no warning in quiet times', { quiet }, {}, 0, null],
-    ['what is critical in quiet times', { quiet }, { severity: 'critical' }, 0, 'raised'],
-  ])('is owed %s', (_what, ofChannel, ofIncident, mutes, owed) => {
+    ['no resolution of an alert that it never received', {}, { untilMs: 1 }, 0, null],
+    ['the resolution of an alert that it received, even if muted', {}, { untilMs: 1, told: notified }, 1, 'resolved'],
+    ['no muted alert', {}, {}, 1, null],
+    ['no warning during quiet hours', { quiet }, {}, 0, null],
+    ['a critical alert during quiet hours', { quiet }, { severity: 'critical' }, 0, 'raised'],
+  ])('receives %s', (_title, channelOverrides, incidentOverrides, mutes, expected) => {
     expect(
-      owedTo(
-        { ...channel, ...ofChannel },
-        { ...incident, ...ofIncident },
+      getPendingNotification(
+        { ...channel, ...channelOverrides },
+        { ...incident, ...incidentOverrides },
         { mutes: [mute].slice(0, mutes), nowMs: NOW },
       ),
-    ).toBe(owed);
+    ).toBe(expected);
   });
 
   it.each([
@@ -241,7 +260,7 @@ describe('a channel', () => {
     ['2026-01-11T06:00:00Z', false],
     ['2026-07-10T20:00:00Z', true],
     ['2026-07-11T05:00:00Z', false],
-  ])('that is quiet from 22:00 to 07:00 in Berlin is so at %s: %s', (at, expected) => {
+  ])('with quiet hours from 22:00 to 07:00 in Berlin is quiet at %s: %s', (at, expected) => {
     expect(isQuiet({ from: '22:00', to: '07:00', timeZone: 'Europe/Berlin' }, Date.parse(at))).toBe(expected);
   });
 });

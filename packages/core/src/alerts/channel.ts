@@ -1,15 +1,17 @@
-/** Where alerts go, and which of them go there now. Pure. */
+/**
+ * The schemas of alert channels and mutes, and the pure rules that decide which notification a channel should receive.
+ */
 
 import { z } from 'zod';
-import { SeveritySchema } from '../health/condition';
+import { SeveritySchema } from '../health/health-check';
 import { currentHealthCode } from '../versions/legacy-names';
-import { type AlertState, type Incident, isAtLeast } from './incident';
+import { type AlertState, type Incident, isSeverityAtLeast } from './incident';
 
 export const CHANNEL_KINDS = ['webhook', 'slack', 'ntfy', 'mail'] as const;
 export const ChannelKindSchema = z.enum(CHANNEL_KINDS);
 export type ChannelKind = z.infer<typeof ChannelKindSchema>;
 
-const isZone = (timeZone: string): boolean => {
+const isTimeZone = (timeZone: string): boolean => {
   try {
     return new Intl.DateTimeFormat('en', { timeZone }) !== null;
   } catch {
@@ -19,43 +21,46 @@ const isZone = (timeZone: string): boolean => {
 const TimeOfDaySchema = z
   .string()
   .regex(/^([01]\d|2[0-3]):[0-5]\d$/, 'the time must have the format HH:MM, from 00:00 to 23:59');
-const QuietFields = z.object({ from: TimeOfDaySchema, to: TimeOfDaySchema, timeZone: z.string().max(64) });
-export type Quiet = z.infer<typeof QuietFields>;
+const StoredQuietHoursSchema = z.object({ from: TimeOfDaySchema, to: TimeOfDaySchema, timeZone: z.string().max(64) });
+export type QuietHours = z.infer<typeof StoredQuietHoursSchema>;
 
-/** As it is asked for. */
-export const QuietSchema = QuietFields.extend({
-  timeZone: z.string().max(64).refine(isZone, 'unknown time zone; use a name such as Europe/Berlin').default('UTC'),
+/** Quiet hours in an API request. Unlike the stored form, this schema validates the time zone. */
+export const QuietHoursSchema = StoredQuietHoursSchema.extend({
+  timeZone: z.string().max(64).refine(isTimeZone, 'unknown time zone; use a name such as Europe/Berlin').default('UTC'),
 })
   .strict()
   .refine(({ from, to }) => from !== to, 'the start and end of the quiet hours must be different times');
 
-/** All of a channel that may be shown. */
+/** An alert channel without its secrets, as the API returns it. */
 export const ChannelSchema = z.object({
   name: z.string(),
   kind: ChannelKindSchema,
-  /** Scheme, host and port: the rest of a URL is often all that it takes to write there. */
+  /** The scheme, host and port of the channel's URL. The rest is omitted, because it often acts as a credential. */
   origin: z.string(),
   from: z.string().nullable(),
   to: z.array(z.string()),
-  /** The least that it is told of. */
+  /** The minimum severity of the alerts that the channel receives. */
   severity: SeveritySchema,
-  /** Every day, when only what is critical is sent; the rest follows afterwards if it still stands. */
-  quiet: QuietFields.nullable(),
-  /** Why the last message did not arrive; null: it did, or there was none. */
+  /**
+   * The daily quiet hours, during which only critical alerts are sent. Other alerts follow afterward if they are still
+   * firing.
+   */
+  quiet: StoredQuietHoursSchema.nullable(),
+  /** The reason why the last notification failed, or null if it was delivered or none was sent. */
   failure: z.string().nullable(),
   updatedBy: z.string(),
 });
 export type Channel = z.infer<typeof ChannelSchema>;
 
-/** `sealed`: its `Target` as JSON. */
-export const ChannelRowSchema = ChannelSchema.extend({ v: z.literal(1), sealed: z.string() });
-export type ChannelRow = z.infer<typeof ChannelRowSchema>;
+/** The stored record of a channel. `sealed` is its `ChannelTarget` as encrypted JSON. */
+export const ChannelRecordSchema = ChannelSchema.extend({ v: z.literal(1), sealed: z.string() });
+export type ChannelRecord = z.infer<typeof ChannelRecordSchema>;
 
-export const TargetSchema = z.object({ url: z.string(), secret: z.string().nullable() });
-export type Target = z.infer<typeof TargetSchema>;
+export const ChannelTargetSchema = z.object({ url: z.string(), secret: z.string().nullable() });
+export type ChannelTarget = z.infer<typeof ChannelTargetSchema>;
 
-/** No alert is sent for this finding; `subject` null: whatever it is about. */
-export const MuteRowSchema = z.object({
+/** The stored record of a mute, which suppresses alerts for a health check. A null `subject` matches all subjects. */
+export const MuteRecordSchema = z.object({
   v: z.literal(1),
   code: z.string().overwrite(currentHealthCode),
   subject: z.string().nullable(),
@@ -63,15 +68,19 @@ export const MuteRowSchema = z.object({
   reason: z.string(),
   by: z.string(),
 });
-export type MuteRow = z.infer<typeof MuteRowSchema>;
+export type MuteRecord = z.infer<typeof MuteRecordSchema>;
 
-export const isMuted = ({ code, subject }: Incident, mutes: readonly MuteRow[], nowMs: number): boolean =>
+/** Returns true if an unexpired mute matches the incident. */
+export const isMuted = ({ code, subject }: Incident, mutes: readonly MuteRecord[], nowMs: number): boolean =>
   mutes.some(
     (mute) => mute.code === code && (mute.subject === null || mute.subject === subject) && mute.untilMs > nowMs,
   );
 
-/** By the clock on the wall there: over midnight too, and whatever summer time does. */
-export const isQuiet = (quiet: Quiet | null, nowMs: number): boolean => {
+/**
+ * Returns true during the quiet hours. They use wall-clock time in their time zone, including daylight saving time, and
+ * may span midnight.
+ */
+export const isQuiet = (quiet: QuietHours | null, nowMs: number): boolean => {
   if (quiet === null) return false;
   const now = new Intl.DateTimeFormat('en-GB', {
     timeZone: quiet.timeZone,
@@ -82,19 +91,22 @@ export const isQuiet = (quiet: Quiet | null, nowMs: number): boolean => {
   return quiet.from < quiet.to ? now >= quiet.from && now < quiet.to : now >= quiet.from || now < quiet.to;
 };
 
-/** What the channel is still to be told of the incident now; null: nothing. Who was told that it stands is always told that it has passed. */
-export const owedTo = (
+/**
+ * Returns the notification that the channel should receive about the incident now, or null if there is none. A channel
+ * that was notified of a firing alert is always notified of its resolution, even if the alert is muted.
+ */
+export const getPendingNotification = (
   channel: Channel,
   incident: Incident,
-  { mutes, nowMs }: { readonly mutes: readonly MuteRow[]; readonly nowMs: number },
+  { mutes, nowMs }: { readonly mutes: readonly MuteRecord[]; readonly nowMs: number },
 ): AlertState | null => {
-  const told = Object.hasOwn(incident.told, channel.name) ? incident.told[channel.name] : undefined;
-  const isNews =
-    told === undefined &&
+  const lastSent = Object.hasOwn(incident.told, channel.name) ? incident.told[channel.name] : undefined;
+  const isNewAlert =
+    lastSent === undefined &&
     incident.untilMs === null &&
-    isAtLeast(incident.severity, channel.severity) &&
+    isSeverityAtLeast(incident.severity, channel.severity) &&
     !isMuted(incident, mutes, nowMs);
-  if (!isNews && !(told === 'raised' && incident.untilMs !== null)) return null;
+  if (!isNewAlert && !(lastSent === 'raised' && incident.untilMs !== null)) return null;
   if (incident.severity !== 'critical' && isQuiet(channel.quiet, nowMs)) return null;
-  return isNews ? 'raised' : 'resolved';
+  return isNewAlert ? 'raised' : 'resolved';
 };

@@ -1,41 +1,48 @@
 /**
- * A finding over time: it was raised, told to channels, and resolved. Decides what one replica is to do about the findings that it sees. Pure.
+ * The alert state machine. An incident tracks a failing health check from when its alert is raised until it is
+ * resolved. The functions are pure, and decide which changes one replica should make.
  *
- * Every change is a `Step` that applies to one state of the record and to no other. So steps that were noted without a quorum can be written later, and by
- * several replicas, and each happens once.
+ * Every change is an `IncidentStep` that applies to only one state of the record. Steps that were planned without
+ * quorum can therefore be written later, even by several replicas, and each takes effect only once.
  */
 
 import { z } from 'zod';
 import type { ClusterStatus } from '../api/cluster';
 import { isUp, type Member } from '../cluster/member';
-import { restartingNow } from '../cluster/safety';
+import { findRestartingOperations } from '../cluster/safety';
 import type { EventType } from '../events/event';
-import { type Condition, ConditionSchema, type Severity } from '../health/condition';
+import { type HealthCheck, HealthCheckSchema, type Severity } from '../health/health-check';
 import { currentHealthCode, legacyHealthCode } from '../versions/legacy-names';
 
 export const AlertStateSchema = z.enum(['raised', 'resolved']);
 export type AlertState = z.infer<typeof AlertStateSchema>;
 
-/** The newest time that a finding about one subject stood. */
-export const IncidentSchema = ConditionSchema.extend({
+/** The stored record of the latest period in which a health check failed for one subject. */
+export const IncidentSchema = HealthCheckSchema.extend({
   v: z.literal(1),
-  /** Any text: a newer version has more. */
+  /** Any string is accepted, because newer versions have additional codes. */
   code: z.string().overwrite(currentHealthCode),
-  /** Counts the times. With cluster, code and subject it makes the id of the alert, so that replicas which cannot reach each other arrive at the same. */
+  /**
+   * Counts how often the check has started failing. The alert ID is derived from the cluster, code, subject and
+   * episode, so that partitioned replicas compute the same ID.
+   */
   episode: z.number().int().positive(),
-  /** The replica that tells of it, as long as that is in contact. */
+  /** The replica that is responsible for the notifications, as long as it is reachable. */
   by: z.string(),
   sinceMs: z.number().int(),
-  /** Null: it stands. */
+  /** The time at which the incident was resolved, or null while the alert is firing. */
   untilMs: z.number().int().nullable(),
-  /** What each channel was told last, by its name. */
+  /** The last state that was sent to each channel, by channel name. */
   told: z.record(z.string(), AlertStateSchema),
 });
 export type Incident = z.infer<typeof IncidentSchema>;
 
-type Finding = { readonly code: string; readonly subject: string | null };
-/** Identifies an alert in etcd keys and alert IDs. It uses the legacy code, so that all versions compute the same key. */
-export const findingKey = ({ code, subject }: Finding): string =>
+type AlertIdentity = { readonly code: string; readonly subject: string | null };
+/**
+ * Returns the key that identifies an alert in etcd and in alert IDs. It uses the legacy code, so that all versions
+ * compute the same key.
+ */
+export const toAlertKey = ({ code, subject }: AlertIdentity): string =>
   `${legacyHealthCode(code)}${subject === null ? '' : `/${encodeURIComponent(subject)}`}`;
 
 export type StepEvent = {
@@ -45,15 +52,19 @@ export type StepEvent = {
   readonly atMs: number;
 };
 
-export type Step = { readonly key: string; readonly episode: number; readonly event?: StepEvent } & (
+/**
+ * One change to an incident: `raise` starts an episode, `worsen` increases its severity, `resolve` ends it, and `tell`
+ * records that a channel was notified.
+ */
+export type IncidentStep = { readonly key: string; readonly episode: number; readonly event?: StepEvent } & (
   | { readonly kind: 'raise'; readonly incident: Incident }
-  | { readonly kind: 'worsen'; readonly condition: Condition }
+  | { readonly kind: 'worsen'; readonly condition: HealthCheck }
   | { readonly kind: 'resolve'; readonly untilMs: number; readonly by: string }
   | { readonly kind: 'tell'; readonly channel: string; readonly state: AlertState }
 );
 
-/** The record after the step; null: the step was made already, or is overtaken. */
-export const applyStep = (before: Incident | undefined, step: Step): Incident | null => {
+/** Returns the record after the step, or null if the step was already applied or is obsolete. */
+export const applyStep = (before: Incident | undefined, step: IncidentStep): Incident | null => {
   if (step.kind === 'raise')
     return (before?.episode ?? 0) === step.episode - 1 && before?.untilMs !== null ? step.incident : null;
   if (before?.episode !== step.episode) return null;
@@ -63,103 +74,133 @@ export const applyStep = (before: Incident | undefined, step: Step): Incident | 
       : { ...before, told: { ...before.told, [step.channel]: step.state } };
   if (before.untilMs !== null) return null;
   if (step.kind === 'resolve') return { ...before, untilMs: step.untilMs, by: step.by };
-  return isAtLeast(before.severity, step.condition.severity) ? null : { ...before, ...step.condition };
+  return isSeverityAtLeast(before.severity, step.condition.severity) ? null : { ...before, ...step.condition };
 };
 
 const RANK = { info: 0, warning: 1, critical: 2 } as const satisfies Record<Severity, number>;
-export const isAtLeast = (severity: Severity, least: Severity): boolean => RANK[severity] >= RANK[least];
+/** Returns true if `severity` is at least as severe as `minimum`. */
+export const isSeverityAtLeast = (severity: Severity, minimum: Severity): boolean => RANK[severity] >= RANK[minimum];
 
-/** Told as events, whether or not any channel listens; the only ones that are followed without a quorum. */
+/**
+ * Returns true for the health checks that report an outage. Outages are recorded as events even if no channel exists,
+ * and are the only checks that are tracked without quorum.
+ */
 export const isOutage = (code: string): boolean => code === 'MEMBER_UNREACHABLE' || code === 'NO_QUORUM';
 
+/** What one replica knows when it plans steps. */
 export type IncidentView = {
   readonly nowMs: number;
   readonly status: Pick<ClusterStatus, 'healthChecks' | 'members' | 'quorum' | 'servedBy'>;
-  /** As the own etcd says: something can be written. */
+  /** Whether the local etcd member has a leader, so that writes are possible. */
   readonly hasLeader: boolean;
   readonly incidents: ReadonlyMap<string, Incident>;
-  /** For how long this replica has seen the finding of this key stand, or not stand. */
+  /**
+   * Returns how long this replica has observed the health check with this key in its current state, failing or passing.
+   */
   readonly unchangedMs: (key: string) => number;
-  /** The least severity that a channel listens to; null: there is no channel. */
-  readonly leastWanted: Severity | null;
+  /** The lowest severity to which any channel subscribes, or null if there are no channels. */
+  readonly minSubscribedSeverity: Severity | null;
 };
 
-/** An election is no news. */
-const ELECTION_MS = 5_000;
-/** For those that start together to find each other; and for a finding at the edge of its threshold to make up its mind. */
+/** The grace period for NO_LEADER, so that a normal election does not raise an alert. */
+const ELECTION_GRACE_MS = 5_000;
+/** Gives replicas that start together time to find each other, and keeps a check near its threshold from flapping. */
 export const SETTLE_MS = 15_000;
-/** A replica that an upgrade, a CA rotation or a restore restarts is back by then. */
-export const PLANNED_MS = 60_000;
+/** The time within which a replica is expected back after a restart by an upgrade, a CA rotation or a restore. */
+export const PLANNED_RESTART_MS = 60_000;
 /** A short load peak does not raise an alert. */
-const SLOW_MS = PLANNED_MS;
-/** By then each replica has asked the others anew, also after their connections broke. */
-const LOOKED_AGAIN_MS = 5_000;
-/** The own etcd is missed at once, where others are given three seconds. */
-const OWN_ETCD_MS = 3_000;
+const SLOW_GRACE_MS = PLANNED_RESTART_MS;
+/** Within this time, every replica has polled the others again, even if its connections were broken. */
+const REPOLL_MS = 5_000;
+/**
+ * The grace period for the local etcd. Its failure is detected immediately, whereas other members get three seconds.
+ */
+const LOCAL_ETCD_GRACE_MS = 3_000;
 
-/** The findings that count. That the cluster survives no further failure follows from who is missing, and is said with it. */
-export const findingsOf = ({ status, hasLeader }: Pick<IncidentView, 'hasLeader' | 'status'>): readonly Condition[] =>
+/**
+ * Returns the failing health checks that can raise an alert. TOLERANCE_ZERO is excluded, because it follows from the
+ * unreachable members and is reported with them.
+ */
+export const getAlertableChecks = ({
+  status,
+  hasLeader,
+}: Pick<IncidentView, 'hasLeader' | 'status'>): readonly HealthCheck[] =>
   status.healthChecks.filter(({ code, subject }) => {
     if (code === 'NO_QUORUM') return !hasLeader;
     return code !== 'TOLERANCE_ZERO' && !(code === 'MEMBER_UNREACHABLE' && subject === status.servedBy.name);
   });
 
-/** Who speaks for all that can reach each other: the first voter in contact, whether or not there is a leader. */
-const speakerOf = ({ members, servedBy }: IncidentView['status'], except: string | null = null): string =>
+/**
+ * Returns the replica that raises alerts for all replicas that can reach each other. This is the first reachable voter,
+ * whether or not there is a leader.
+ */
+const chooseReporter = ({ members, servedBy }: IncidentView['status'], except: string | null = null): string =>
   members.find((member) => member.role === 'voter' && isUp(member) && member.name !== except)?.name ?? servedBy.name;
 
-/** Whether it is for this replica to tell of it and to resolve it. Nobody takes over what is said about itself: it may be the one that cannot see it. */
-export const isOwn = (incident: Incident, status: IncidentView['status']): boolean => {
-  const isThere =
+/**
+ * Returns true if this replica is responsible for sending the incident's notifications and for resolving it. A replica
+ * does not take over an incident about itself, because it may be unable to see the problem.
+ */
+export const isResponsibleFor = (incident: Incident, status: IncidentView['status']): boolean => {
+  const isOwnerReachable =
     incident.by === status.servedBy.name ||
     status.members.some((member) => member.name === incident.by && isUp(member));
-  return (isThere ? incident.by : speakerOf(status, incident.subject)) === status.servedBy.name;
+  return (isOwnerReachable ? incident.by : chooseReporter(status, incident.subject)) === status.servedBy.name;
 };
 
-/** What this replica is to note now. */
-export const planSteps = (view: IncidentView): Step[] => {
-  const standing = new Map(findingsOf(view).map((condition) => [findingKey(condition), condition]));
-  const steps = [...standing].flatMap(([key, condition]) => planRaise(view, key, condition));
+/** Returns the steps that this replica should record now, to raise, escalate or resolve incidents. */
+export const planSteps = (view: IncidentView): IncidentStep[] => {
+  const failing = new Map(getAlertableChecks(view).map((condition) => [toAlertKey(condition), condition]));
+  const steps = [...failing].flatMap(([key, condition]) => planRaise(view, key, condition));
   for (const [key, incident] of view.incidents)
-    if (incident.untilMs === null && !standing.has(key)) steps.push(...planResolve(view, key, incident));
+    if (incident.untilMs === null && !failing.has(key)) steps.push(...planResolve(view, key, incident));
   return steps;
 };
 
-const planRaise = (view: IncidentView, key: string, condition: Condition): Step[] => {
-  const { status, hasLeader, leastWanted, nowMs } = view;
+const planRaise = (view: IncidentView, key: string, condition: HealthCheck): IncidentStep[] => {
+  const { status, hasLeader, minSubscribedSeverity, nowMs } = view;
   const self = status.servedBy.name;
   const before = view.incidents.get(key);
-  const isFollowed =
-    isOutage(condition.code) || (hasLeader && leastWanted !== null && isAtLeast(condition.severity, leastWanted));
-  // What only this replica can see is about itself.
-  if (!isFollowed || (speakerOf(status) !== self && condition.subject !== self)) return [];
+  const isTracked =
+    isOutage(condition.code) ||
+    (hasLeader && minSubscribedSeverity !== null && isSeverityAtLeast(condition.severity, minSubscribedSeverity));
+  // A replica also raises alerts about itself, because some problems are visible only locally.
+  if (!isTracked || (chooseReporter(status) !== self && condition.subject !== self)) return [];
   if (before?.untilMs === null)
-    return isAtLeast(before.severity, condition.severity)
+    return isSeverityAtLeast(before.severity, condition.severity)
       ? []
       : [{ kind: 'worsen', key, episode: before.episode, condition }];
-  if (view.unchangedMs(key) < graceOf(condition, status)) return [];
+  if (view.unchangedMs(key) < getGracePeriodMs(condition, status)) return [];
   const endedMs = before?.untilMs ?? Number.NEGATIVE_INFINITY;
-  // Another replica has seen it pass, and this one has not looked since.
-  if (nowMs - view.unchangedMs(key) < endedMs && nowMs - endedMs < LOOKED_AGAIN_MS) return [];
+  // Another replica has resolved the incident, and this replica's observation may be older than that.
+  if (nowMs - view.unchangedMs(key) < endedMs && nowMs - endedMs < REPOLL_MS) return [];
   const episode = (before?.episode ?? 0) + 1;
-  const sinceMs = Math.round(Math.max(endedMs, beganAt(condition, status.members) ?? nowMs - view.unchangedMs(key)));
+  const sinceMs = Math.round(
+    Math.max(endedMs, getOutageStartMs(condition, status.members) ?? nowMs - view.unchangedMs(key)),
+  );
   const incident: Incident = { v: 1, ...condition, episode, by: self, sinceMs, untilMs: null, told: {} };
-  return [{ kind: 'raise', key, episode, incident, ...eventOf(incident, condition.evidence, sinceMs) }];
+  return [{ kind: 'raise', key, episode, incident, ...buildOutageEvent(incident, condition.evidence, sinceMs) }];
 };
 
-const graceOf = ({ code, subject }: Condition, { healthChecks, members }: IncidentView['status']): number => {
-  if (code === 'REPLICAS_SLOW') return SLOW_MS;
-  if (!isOutage(code)) return code === 'NO_LEADER' ? ELECTION_MS : 0;
-  if (restartingNow(healthChecks).length > 0) return PLANNED_MS;
+const getGracePeriodMs = (
+  { code, subject }: HealthCheck,
+  { healthChecks, members }: IncidentView['status'],
+): number => {
+  if (code === 'REPLICAS_SLOW') return SLOW_GRACE_MS;
+  if (!isOutage(code)) return code === 'NO_LEADER' ? ELECTION_GRACE_MS : 0;
+  if (findRestartingOperations(healthChecks).length > 0) return PLANNED_RESTART_MS;
   const missing = members.filter(
     ({ name, phase }) => phase === 'unreachable' && (subject === null || name === subject),
   );
   if (missing.some(({ lastContactAt }) => lastContactAt === null)) return SETTLE_MS;
-  return missing.some(({ isSelf }) => isSelf) ? OWN_ETCD_MS : 0;
+  return missing.some(({ isSelf }) => isSelf) ? LOCAL_ETCD_GRACE_MS : 0;
 };
 
-/** When the last of those who are missing was heard; null: that is not known, or says nothing. */
-const beganAt = ({ code, subject }: Condition, members: readonly Member[]): number | null => {
+/**
+ * Returns the start of an outage, which is the latest contact with any of the unreachable members. Returns null if that
+ * time is unknown or the check is not an outage.
+ */
+const getOutageStartMs = ({ code, subject }: HealthCheck, members: readonly Member[]): number | null => {
   const missing = members.filter(
     ({ name, phase, isSelf }) => phase === 'unreachable' && !isSelf && (subject === null || name === subject),
   );
@@ -167,18 +208,19 @@ const beganAt = ({ code, subject }: Condition, members: readonly Member[]): numb
   return isOutage(code) && times.length > 0 ? Math.max(...times) : null;
 };
 
-const planResolve = (view: IncidentView, key: string, incident: Incident): Step[] => {
+const planResolve = (view: IncidentView, key: string, incident: Incident): IncidentStep[] => {
   const { status, hasLeader } = view;
   const member = status.members.find(({ name }) => name === incident.subject);
-  // Of one that is away, or under maintenance, nothing is known to have passed.
-  if (!isOwn(incident, status) || (member !== undefined && member.role !== 'learner' && !isUp(member))) return [];
+  // While the subject is unreachable or in maintenance mode, there is no evidence that the problem is gone.
+  if (!isResponsibleFor(incident, status) || (member !== undefined && member.role !== 'learner' && !isUp(member)))
+    return [];
   if (incident.code !== 'MEMBER_UNREACHABLE' && (!hasLeader || member?.maintenance)) return [];
   if (!isOutage(incident.code) && view.unchangedMs(key) < SETTLE_MS) return [];
   const untilMs = Math.round(view.nowMs - (isOutage(incident.code) ? 0 : view.unchangedMs(key)));
   const isRemoved = incident.subject !== null && (member === undefined || member.role === 'learner');
   const event = isRemoved
     ? {}
-    : eventOf(
+    : buildOutageEvent(
         { ...incident, untilMs },
         `Resolved after ${Math.max(1, Math.round((untilMs - incident.sinceMs) / 1_000))} s`,
         untilMs,
@@ -186,7 +228,7 @@ const planResolve = (view: IncidentView, key: string, incident: Incident): Step[
   return [{ kind: 'resolve', key, episode: incident.episode, untilMs, by: status.servedBy.name, ...event }];
 };
 
-const eventOf = (
+const buildOutageEvent = (
   { code, subject, untilMs }: Incident,
   detail: string,
   atMs: number,
@@ -198,8 +240,9 @@ const eventOf = (
 };
 
 /**
- * What is left of the steps that were noted without a leader, once it is known that the cluster had one all along: this replica was the one that was lost.
- * What it has told the channels still has to be resolved, and its number used up.
+ * Filters the steps that were planned without a leader, once it turns out that the cluster had a leader all along and
+ * only this replica was partitioned. All events are dropped. The NO_QUORUM steps are kept, because channels that were
+ * notified still need a resolution, and the episode number must be used up.
  */
-export const afterBeingCutOff = (steps: readonly Step[]): Step[] =>
+export const filterStepsAfterPartition = (steps: readonly IncidentStep[]): IncidentStep[] =>
   steps.flatMap(({ event, ...step }) => (event === undefined || step.key === 'NO_QUORUM' ? [step] : []));

@@ -1,18 +1,18 @@
-/** Users, their sessions, their second factor, and API tokens. */
+/** API schemas for managing users, sessions, two-factor authentication (2FA) and API tokens. */
 import { z } from 'zod';
 import { RoleSchema, ScopeSchema } from '../access/role';
 import { DisplayNameSchema, UserNameSchema } from '../access/user-name';
 import { DurationSchema } from '../config/duration';
 import { SearchSchema, TotalSchema } from './search';
 
-/** Of every list below: `limit` and the `nextCursor` of the page before. */
+/** The pagination and search parameters that list endpoints share. */
 export const PageInputSchema = z.object({
   limit: z.number().int().min(1).max(200).default(50).describe('Maximum number of results per page.'),
   cursor: z.string().max(256).optional().describe('The `nextCursor` value from the previous page.'),
   search: SearchSchema,
 });
 
-/** Changes whenever the record does; goes back as `ifMatch` (header If-Match). */
+/** A version that changes whenever the record changes. Clients send it back as `ifMatch` (the If-Match header). */
 const etag = z.string().regex(/^[0-9]{1,20}$/);
 const ifMatch = etag
   .optional()
@@ -27,12 +27,12 @@ export const UserSchema = z.object({
   displayName: z.string(),
   role: RoleSchema,
   state: z.enum(['active', 'locked', 'disabled']),
-  /** Until when too many wrong passwords keep the account closed; null when they do not. */
+  /** The end of the lockout caused by too many wrong passwords, or null if the account is not locked. */
   lockedUntil: z.string().nullable(),
   hasPassword: z.boolean(),
   hasTwoFactor: z.boolean(),
   mustChangePassword: z.boolean(),
-  /** Issuer and subject at the identity provider; null for a user with a password alone. */
+  /** The user's issuer and subject at the identity provider, or null if the user only has a password. */
   oidcSubject: z.string().nullable(),
   createdAt: z.string(),
   createdBy: z.string(),
@@ -60,7 +60,7 @@ export const CreateUserInputSchema = z.object({
     ),
 });
 export type CreateUserInput = z.output<typeof CreateUserInputSchema>;
-/** The only answer that carries a password, and only one that was made for the user. */
+/** The only response that contains a password. `password` is null unless the server generated it. */
 export const CreateUserOutputSchema = z.object({ user: UserSchema, password: z.string().nullable() });
 export const UpdateUserInputSchema = z.object({
   id: userId,
@@ -83,38 +83,44 @@ export const ResetPasswordInputSchema = z.object({
     ),
 });
 
-/** `POST /v1/account/password`: of the caller. Ends all other sessions of the user. */
+/** `POST /v1/account/password`: changes the caller's password and revokes all of the user's other sessions. */
 export const ChangePasswordInputSchema = z.object({
   current: z.string().min(1).max(256),
   next: z.string().min(1).max(256),
 });
-/** `POST /v1/account/2fa`: begins; nothing holds until it is confirmed with a code. Asks for the password again. */
-export const BeginSecondFactorInputSchema = z.object({ password: z.string().min(1).max(256) });
-export const BeginSecondFactorOutputSchema = z.object({
-  /** otpauth://totp/… for the QR code. */
+/**
+ * `POST /v1/account/2fa`: starts 2FA enrollment and requires the password. 2FA takes effect only after the user
+ * confirms it with a code.
+ */
+export const StartTwoFactorInputSchema = z.object({ password: z.string().min(1).max(256) });
+export const StartTwoFactorOutputSchema = z.object({
+  /** The otpauth://totp/… URI to show as a QR code. */
   uri: z.string(),
-  /** The same secret to type in, base32 in groups of four. */
+  /** The same secret for manual entry, in Base32 with groups of four characters. */
   secret: z.string(),
 });
-export const ConfirmSecondFactorInputSchema = z.object({ code: z.string().regex(/^\d{6}$/, 'must be six digits') });
+export const ConfirmTwoFactorInputSchema = z.object({ code: z.string().regex(/^\d{6}$/, 'must be six digits') });
 export const RecoveryCodesOutputSchema = z.object({ recoveryCodes: z.array(z.string()) });
-export const RemoveSecondFactorInputSchema = z.object({ password: z.string().min(1).max(256) });
-/** `POST /v1/account/identity-link`: answered as a sign-in at the identity provider is begun; ended with what comes back from there; `/remove` undoes it. */
+export const RemoveTwoFactorInputSchema = z.object({ password: z.string().min(1).max(256) });
+/**
+ * `POST /v1/account/identity-link`: starts linking the account to the identity provider. The response has the same form
+ * as the start of an SSO sign-in, and the provider's callback completes the link. `/remove` removes the link.
+ */
 export const IdentityLinkInputSchema = z.object({ password: z.string().min(1).max(256) });
 
 export const SessionSchema = z.object({
   id: z.string(),
   userId: z.string(),
   userName: z.string(),
-  /** The one that asks. */
+  /** True for the session that made this request. */
   isCurrent: z.boolean(),
   createdAt: z.string(),
   lastUsedAt: z.string(),
-  /** If it stays unused. */
+  /** The time at which the session expires if it is not used again. */
   idleExpiresAt: z.string(),
   expiresAt: z.string(),
   from: z.string(),
-  /** Browser in a few words, from its User-Agent; "unknown". */
+  /** A short description of the browser, derived from its User-Agent header, or "unknown". */
   agent: z.string(),
   method: z.enum(['password', 'password+second-factor', 'passkey', 'oidc', 'setup']),
 });
@@ -133,21 +139,23 @@ export const ListSessionsOutputSchema = z.object({
 export const RevokeSessionInputSchema = z.object({ id: z.string().min(1).max(64) });
 export const RevokedSessionsSchema = z.object({ revoked: z.number().int().nonnegative() });
 
-/** Shortest and longest life of an API token; null: it does not expire. */
+/** The minimum, default and maximum lifetime of an API token that expires. */
 export const API_TOKEN_TTL_MS = { min: 300_000, default: 90 * 86_400_000, max: 366 * 86_400_000 } as const;
 export const ApiTokenSchema = z.object({
   id: z.string(),
   name: z.string(),
   role: RoleSchema,
-  /** Null: everything the role may. */
+  /** The scopes to which the token is limited, or null if it can do everything that its role allows. */
   scopes: z.array(ScopeSchema).nullable(),
   state: z.enum(['active', 'expired', 'revoked']),
   createdAt: z.string(),
   createdBy: z.string(),
-  /** The token that made it, and ends it with itself; null: none did. */
+  /**
+   * The ID of the token that created this token, or null if no token did. Revoking the parent also revokes this token.
+   */
   parentId: z.string().nullable().default(null),
   expiresAt: z.string().nullable(),
-  /** To the minute; null: never used. */
+  /** The time of the last use, accurate to one minute, or null if the token was never used. */
   lastUsedAt: z.string().nullable(),
   lastUsedFrom: z.string().nullable(),
 });
@@ -182,17 +190,20 @@ export const CreateApiTokenInputSchema = z.object({
     .describe('Your password. Required only when a signed-in user creates a token that never expires.'),
 });
 export type CreateApiTokenInput = z.output<typeof CreateApiTokenInputSchema>;
-/** The only answer that carries the plaintext: it is shown once. */
+/** The only response that contains the plaintext token. */
 export const CreateApiTokenOutputSchema = z.object({ token: ApiTokenSchema, plaintext: z.string() });
 
-/** `access.init`, on the admin socket alone: makes the first administrator, and on request an API token that does not expire. */
+/**
+ * `access.init`, available only on the admin socket: creates the first administrator and, optionally, an API token that
+ * does not expire.
+ */
 export const InitInputSchema = CreateUserInputSchema.omit({ role: true }).extend({
   apiToken: CreateApiTokenInputSchema.pick({ name: true, role: true, scopes: true })
     .optional()
     .describe('Also create an API token for automation.'),
 });
 export type InitInput = Omit<z.output<typeof InitInputSchema>, 'apiToken'>;
-/** Answered like the creation of a user. */
+/** The response to creating a user, plus the API token if one was requested. */
 export const InitOutputSchema = CreateUserOutputSchema.extend({ apiToken: CreateApiTokenOutputSchema.nullable() });
 export const RevokeApiTokenInputSchema = z.object({ id: z.string().min(1).max(64) });
 export const RevokeApiTokenOutputSchema = z.object({ token: ApiTokenSchema });

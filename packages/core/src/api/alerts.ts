@@ -1,9 +1,9 @@
-/** Alerts: where they go, what stands, what is muted. `/v1/alerts`. */
+/** API schemas for alerts, alert channels and mutes (`/v1/alerts`). */
 import { z } from 'zod';
 import { DisplayNameSchema } from '../access/user-name';
-import { ChannelKindSchema, ChannelSchema, QuietSchema } from '../alerts/channel';
+import { ChannelKindSchema, ChannelSchema, QuietHoursSchema } from '../alerts/channel';
 import { DurationSchema } from '../config/duration';
-import { ConditionCodeSchema, ConditionSchema, SeveritySchema } from '../health/condition';
+import { HealthCheckCodeSchema, HealthCheckSchema, SeveritySchema } from '../health/health-check';
 
 export const CHANNELS_MAX = 32;
 export const MUTES_MAX = 200;
@@ -19,7 +19,7 @@ export const ChannelInputSchema = z.object({
     .describe('Name of the alert channel.'),
 });
 
-/** Also without a dot: `root@localhost` is where many hosts keep their mail. */
+/** An email address. The domain does not need a dot, because many hosts deliver mail to `root@localhost`. */
 const MailboxSchema = z
   .string()
   .max(254)
@@ -51,7 +51,7 @@ export const PutChannelInputSchema = ChannelInputSchema.extend({
   from: MailboxSchema.optional().describe('Sender address of an email channel.'),
   to: z.array(MailboxSchema).max(16).default([]).describe('Recipient addresses of an email channel.'),
   severity: SeveritySchema.default('warning').describe('Minimum severity of the alerts that are sent to this channel.'),
-  quiet: QuietSchema.nullable()
+  quiet: QuietHoursSchema.nullable()
     .default(null)
     .describe(
       'Daily quiet hours, during which only critical alerts are sent. Other alerts are sent afterward if they are still firing.',
@@ -61,7 +61,7 @@ export type PutChannelInput = z.output<typeof PutChannelInputSchema>;
 
 export const PutChannelOutputSchema = z.object({
   channel: ChannelSchema,
-  /** What the webhook is signed with, where it was made just now: shown this once. */
+  /** The webhook signing key if this request generated one, otherwise null. The key is returned only once. */
   secret: z.string().nullable(),
 });
 export type PutChannelOutput = z.infer<typeof PutChannelOutputSchema>;
@@ -69,7 +69,7 @@ export type PutChannelOutput = z.infer<typeof PutChannelOutputSchema>;
 export const ChannelOutputSchema = z.object({ channel: ChannelSchema });
 
 export const UnmuteInputSchema = z.object({
-  code: ConditionCodeSchema.describe('Code of the health check.'),
+  code: HealthCheckCodeSchema.describe('Code of the health check.'),
   subject: z
     .string()
     .min(1)
@@ -87,7 +87,7 @@ export const MuteInputSchema = UnmuteInputSchema.extend({
 });
 export type MuteInput = z.output<typeof MuteInputSchema>;
 
-/** Times: ISO 8601, UTC. */
+/** A rule that suppresses an alert. `until` is in ISO 8601 format (UTC). */
 export const MuteSchema = z.object({
   code: z.string(),
   subject: z.string().nullable(),
@@ -98,29 +98,32 @@ export const MuteSchema = z.object({
 export type Mute = z.infer<typeof MuteSchema>;
 export const MutesOutputSchema = z.object({ mutes: z.array(MuteSchema) });
 
-/** Times: ISO 8601, UTC. */
-export const AlertSchema = ConditionSchema.extend({
-  /** The same in the message that raises it and in the one that resolves it, from whichever replica and however often. */
+/** A firing or resolved alert. Times are in ISO 8601 format (UTC). */
+export const AlertSchema = HealthCheckSchema.extend({
+  /**
+   * The ID is the same in the firing and the resolved notification, regardless of which replica sends them and how
+   * often.
+   */
   id: z.string(),
   code: z.string(),
   since: z.string(),
-  /** Null: it stands. */
+  /** The time at which the alert was resolved, or null while it is firing. */
   until: z.string().nullable(),
 });
 export type Alert = z.infer<typeof AlertSchema>;
 
 export const AlertsOutputSchema = z.object({
-  /** What stands, then the newest that have passed. `told`: the channels that have heard of it. */
+  /** The firing alerts, followed by the most recently resolved alerts. */
   alerts: z.array(AlertSchema.extend({ isMuted: z.boolean(), notifiedChannels: z.array(z.string()) })),
   channels: z.array(ChannelSchema),
   mutes: z.array(MuteSchema),
 });
 export type AlertsOutput = z.infer<typeof AlertsOutputSchema>;
 
-/** The body of a webhook. */
+/** The body of a webhook request. */
 export type AlertMessage = Alert & {
   readonly state: 'raised' | 'resolved' | 'test';
-  /** `quorum`: in words, as the sender sees it now. */
+  /** `quorum` is a human-readable summary of the quorum, as the sending replica currently sees it. */
   readonly cluster: { readonly id: string; readonly quorum: string; readonly url: string | null };
   readonly sentBy: string;
 };

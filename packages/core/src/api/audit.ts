@@ -1,44 +1,44 @@
-/** The audit log: one record for every change that somebody asked for, chained by hashes. */
+/** API schemas for the audit log, which has one entry for every requested change. The entries form a hash chain. */
 import { z } from 'zod';
 
 export const AuditEntrySchema = z.object({
   v: z.literal(1),
-  /** 1, 2, 3 …: without gaps, whichever replica wrote it. */
+  /** The sequence number. It starts at 1 and has no gaps, regardless of which replica wrote the entry. */
   seq: z.number().int().positive(),
-  /** ISO 8601, UTC. */
+  /** The time of the request, in ISO 8601 format (UTC). */
   at: z.string(),
-  /** Who: kind of credentials, name, id of the user, session or token. */
+  /** The caller: the type of credentials, the name, and the ID of the user, session or token. */
   actor: z.object({
     kind: z.enum(['session', 'api-token', 'admin-socket', 'anonymous']),
     name: z.string(),
     id: z.string().nullable(),
     role: z.string().nullable(),
   }),
-  /** Remote address, or "admin-socket". */
+  /** The client's address, or "admin-socket". */
   from: z.string(),
-  /** Name of the replica that carried it out. */
+  /** The name of the replica that handled the request. */
   replica: z.string(),
-  /** The procedure: "joinTokens.create". */
+  /** The name of the API procedure, such as "joinTokens.create". */
   action: z.string(),
-  /** What it was done to: an id or a name; empty when there is none. */
+  /** The ID or name of the affected resource, or an empty string if there is none. */
   target: z.string(),
-  /** The input with secrets replaced by "[redacted]", as JSON text. */
+  /** The request's input as JSON text, with secrets replaced by "[redacted]". */
   input: z.string(),
-  /** The record before and after, secrets left out, as JSON text; null where the action has none. */
+  /** The record before and after the change, as JSON text without secrets. Null if the action has no such record. */
   before: z.string().nullable(),
   after: z.string().nullable(),
   result: z.enum(['done', 'refused', 'failed', 'unknown']),
-  /** Error code of what was refused or failed. */
+  /** The error code if the request was rejected or failed, otherwise null. */
   code: z.string().nullable(),
   requestId: z.string(),
-  /** `hash` of the entry before; 64 zeros for the first. */
+  /** The `hash` of the previous entry, or 64 zeros for the first entry. */
   prevHash: z.string(),
-  /** SHA-256, hex, of this entry's canonical JSON without `hash`. */
+  /** The hex-encoded SHA-256 of this entry's canonical JSON without the `hash` field. */
   hash: z.string(),
 });
 export type AuditEntry = z.infer<typeof AuditEntrySchema>;
 
-/** `GET /v1/audit`: newest first. */
+/** `GET /v1/audit`: lists entries, newest first. */
 export const ListAuditInputSchema = z.object({
   limit: z.number().int().min(1).max(200).default(50).describe('Maximum number of entries per page.'),
   cursor: z
@@ -59,7 +59,10 @@ export const ListAuditInputSchema = z.object({
   until: z.iso.datetime().optional(),
 });
 export type ListAuditInput = z.output<typeof ListAuditInputSchema>;
-/** `searched`: how many entries were looked at for this page; a page may be short while `nextCursor` is not null. */
+/**
+ * One page of entries. `searched` is the number of entries that were scanned for this page. A page can have fewer than
+ * `limit` entries even if `nextCursor` is not null.
+ */
 export const ListAuditOutputSchema = z.object({
   entries: z.array(AuditEntrySchema),
   nextCursor: z.string().nullable(),
@@ -67,14 +70,14 @@ export const ListAuditOutputSchema = z.object({
 });
 export type ListAuditOutput = z.infer<typeof ListAuditOutputSchema>;
 
-/** `POST /v1/audit/verify`: the chain from the oldest kept entry to the newest. */
+/** `POST /v1/audit/verify`: the result of verifying the hash chain from the oldest retained entry to the newest. */
 export const VerifyAuditOutputSchema = z.object({
   ok: z.boolean(),
   entries: z.number().int(),
   firstSeq: z.number().int().nullable(),
   lastSeq: z.number().int().nullable(),
   lastHash: z.string().nullable(),
-  /** What is wrong, in words, with the first entry where it is; null when all is well. */
+  /** The first invalid entry and a description of the problem, or null if the chain is valid. */
   problem: z.object({ seq: z.number().int(), message: z.string() }).nullable(),
 });
 export type VerifyAuditOutput = z.infer<typeof VerifyAuditOutputSchema>;

@@ -1,16 +1,16 @@
 import { describe, expect, it } from 'vitest';
-import { differingRules, rulesTextOf } from '../backup/rules-text';
+import { findDifferingRules, toRulesText } from '../backup/rules-text';
 import { BackupConfigSchema, BackupRulesSchema } from '../config/backup-schema';
 import { plainErrorMap } from '../text/validation';
 import { PreviewBackupPolicyInputSchema, SetBackupPolicyInputSchema } from './backup-policy';
 
-const rules = rulesTextOf(BackupRulesSchema.parse({}));
-const problemsOf = (input: object): readonly string[] =>
+const rules = toRulesText(BackupRulesSchema.parse({}));
+const validate = (input: object): readonly string[] =>
   SetBackupPolicyInputSchema.strict()
     .safeParse({ ...rules, ...input }, { error: plainErrorMap })
     .error?.issues.map(({ path, message }) => `${path.join('.')}: ${message}`) ?? [];
 
-describe('a policy for the whole cluster', () => {
+describe('the cluster-wide backup policy', () => {
   it.each([
     [{ interval: '0s' }, ['interval: must be greater than zero']],
     [{ target_age: '99999d' }, ['target_age: must be at most 3650d']],
@@ -27,29 +27,34 @@ describe('a policy for the whole cluster', () => {
       ['s3.bucket: must be a valid bucket name (3 to 63 lowercase letters, digits, dots or hyphens)'],
     ],
     [{ enabled: true, interval: '90m', keep_weekly: 4, encryption: 'cluster-key', ifMatch: '7' }, []],
-  ])('is judged as the configuration is: %j', (input, problems) => {
-    expect(problemsOf(input)).toEqual(problems);
-    const { ifMatch: _, ...shown } = { ...rules, ifMatch: '', ...input };
-    expect(PreviewBackupPolicyInputSchema.strict().safeParse(shown).success).toBe(problems.length === 0);
+  ])('is validated by the same rules as the configuration: %j', (input, problems) => {
+    expect(validate(input)).toEqual(problems);
+    const { ifMatch: _, ...previewInput } = { ...rules, ifMatch: '', ...input };
+    expect(PreviewBackupPolicyInputSchema.strict().safeParse(previewInput).success).toBe(problems.length === 0);
   });
 
-  it('is never set by half: what is left out would be turned off', () => {
-    const { keep_daily: _, ...half } = rules;
-    expect(SetBackupPolicyInputSchema.safeParse(half).error?.issues.map(({ path }) => path)).toEqual([['keep_daily']]);
+  it('rejects an incomplete policy, because an omitted rule would be disabled', () => {
+    const { keep_daily: _, ...incomplete } = rules;
+    expect(SetBackupPolicyInputSchema.safeParse(incomplete).error?.issues.map(({ path }) => path)).toEqual([
+      ['keep_daily'],
+    ]);
   });
 
-  it('reads back what it writes, and leaves out what belongs to a host', () => {
+  it('round-trips through its text form and omits host-specific settings', () => {
     const config = BackupConfigSchema.parse({ enabled: true, dir: '/b', interval: '90m', retention: 3, copies: false });
-    const text = rulesTextOf(config);
+    const text = toRulesText(config);
     expect(text).toMatchObject({ enabled: true, interval: '90m', target_age: '12h', copies: false });
     expect(text).not.toHaveProperty('dir');
     const { dir: _, ping_url: _url, s3: _store, ...rules } = config;
     expect(BackupRulesSchema.parse(text)).toEqual(rules);
   });
 
-  it('knows which rules the files of the replicas do not agree on', () => {
-    const one = rulesTextOf(BackupRulesSchema.parse({}));
-    expect(differingRules([one, one])).toEqual([]);
-    expect(differingRules([one, { ...one, retention: 3, copies: false }])).toEqual(['retention', 'copies']);
+  it('reports the rules that differ between the configuration files of replicas', () => {
+    const defaults = toRulesText(BackupRulesSchema.parse({}));
+    expect(findDifferingRules([defaults, defaults])).toEqual([]);
+    expect(findDifferingRules([defaults, { ...defaults, retention: 3, copies: false }])).toEqual([
+      'retention',
+      'copies',
+    ]);
   });
 });

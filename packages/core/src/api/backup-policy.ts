@@ -1,10 +1,13 @@
-/** The policy of backups for the whole cluster: `/v1/backups/policy`. What it says has the names and forms of `workers.backup` in the configuration. */
+/**
+ * API schemas for the cluster-wide backup policy (`/v1/backups/policy`). The policy uses the same keys and value
+ * formats as `workers.backup` in the configuration file.
+ */
 import { z } from 'zod';
 import { BackupRulesTextSchema } from '../backup/rules-text';
-import { type BackupRules, BackupRulesSchema, WholeBackupRulesSchema } from '../config/backup-schema';
+import { type BackupRules, BackupRulesSchema, CompleteBackupRulesSchema } from '../config/backup-schema';
 import { S3ConfigSchema } from '../config/off-site-schema';
 import type { RuleProblem } from '../config/rule-problem';
-import { checkBackupRules, isFullPath } from '../config/rules-backup';
+import { checkBackupRules, isSafeAbsolutePath } from '../config/rules-backup';
 import { checkBucket, checkPingUrl } from '../config/rules-off-site';
 
 const etag = z.string().regex(/^[0-9]{1,20}$/);
@@ -16,60 +19,74 @@ const ifMatch = etag
 
 const BucketSchema = S3ConfigSchema.omit({ secret_access_key: true, secret_access_key_path: true });
 
-/** Where snapshots go and who hears of them, for the whole cluster; secrets are never shown. Null: nothing is set. */
-const PlaceSchema = z.object({
+/** The cluster-wide backup destinations and monitoring URL, without secrets. A field is null if it is not set. */
+const DestinationSchema = z.object({
   dir: z.string().nullable(),
   s3: BucketSchema.nullable(),
-  /** Host of `ping_url`. */
+  /** The host of `ping_url`. */
   pingHost: z.string().nullable(),
 });
-const NO_PLACE: z.output<typeof PlaceSchema> = { dir: null, s3: null, pingHost: null };
+const NO_DESTINATION: z.output<typeof DestinationSchema> = { dir: null, s3: null, pingHost: null };
 
 export const BackupPolicySchema = z.object({
-  /** `files`: none is set, and each replica goes by its configuration file. */
+  /** `files` means that no policy is set, so each replica uses its own configuration file. */
   source: z.enum(['cluster', 'files']),
-  /** Without a policy those of one replica, one with backups enabled if there is one: what a first policy begins with. */
+  /**
+   * The rules in effect. If no policy is set, these are the rules of one replica (preferably one with backups enabled),
+   * as a starting point for the first policy.
+   */
   rules: BackupRulesTextSchema,
-  place: PlaceSchema.default(NO_PLACE),
-  /** Rules that the files of the replicas do not agree on. */
+  place: DestinationSchema.default(NO_DESTINATION),
+  /** The names of the rules that differ between the replicas' configuration files. */
   differing: z.array(z.string()),
   setAt: z.string().nullable(),
   setBy: z.string().nullable(),
-  /** Every replica, with what its own configuration says: that goes before the policy there. */
+  /** Every replica with its local settings, which take precedence over the policy on that replica. */
   replicas: z.array(
     z.object({
       replica: z.string(),
-      /** Null: it has none (an older version), and neither takes nor keeps snapshots. */
+      /**
+       * The backup directory. Null if the replica has none (an older version), in which case it neither creates nor
+       * stores backups.
+       */
       dir: z.string().nullable(),
-      /** Keys that its configuration sets, as in `workers.backup`, and where: "/etc/quorate/quorate.yaml:12". */
+      /**
+       * The `workers.backup` keys that the replica sets itself, each with its location, such as
+       * "/etc/quorate/quorate.yaml:12".
+       */
       overrides: z.array(z.object({ key: z.string(), source: z.string() })).default([]),
-      /** Whether it goes by what is shown here. False: it is away, or about to take it up. */
+      /** Whether the replica has applied this policy. False if the replica is unreachable or has not applied it yet. */
       isFollowing: z.boolean(),
     }),
   ),
-  /** True: more is kept than it says, as before a restore, until somebody sets it again. */
+  /**
+   * True after a restore if the previous, longer retention still applies. Setting the policy again clears this flag.
+   */
   isUnconfirmed: z.boolean().default(false),
-  /** "0" while none is set. */
+  /** The version of the policy, or "0" if no policy is set. */
   etag,
 });
 export type BackupPolicy = z.infer<typeof BackupPolicySchema>;
 export const BackupPolicyOutputSchema = z.object({ policy: BackupPolicySchema });
 
-/** By the rules of the configuration; `at`: the key in it that is judged here. */
+/**
+ * Reports configuration problems as zod issues. `at` is the configuration key that corresponds to the validated value.
+ */
 const addIssues = (problems: readonly RuleProblem[], context: z.RefinementCtx, at = 'workers.backup'): void => {
   for (const { key, rule } of problems) {
     const path = key.slice(at.length).split('.');
     context.addIssue({ code: 'custom', path: path.filter((part) => part !== ''), message: rule });
   }
 };
-const judge = (rules: BackupRules, context: z.RefinementCtx): void => addIssues(checkBackupRules(rules), context);
+const validateRules = (rules: BackupRules, context: z.RefinementCtx): void =>
+  addIssues(checkBackupRules(rules), context);
 
-/** What is left out stays as it is; null takes it away. */
-const place = {
+/** The destination fields of a request. An omitted field keeps its current value, and null removes the value. */
+const destinationFields = {
   dir: z
     .string()
     .max(4_096)
-    .refine(isFullPath, 'must be an absolute directory path')
+    .refine(isSafeAbsolutePath, 'must be an absolute directory path')
     .nullable()
     .optional()
     .describe(
@@ -95,17 +112,20 @@ const place = {
     ),
 };
 
-/** `PUT /v1/backups/policy`: all rules at once. */
+/** `PUT /v1/backups/policy`: replaces all rules at once. */
 export const SetBackupPolicyInputSchema = z
-  .object({ ...WholeBackupRulesSchema.shape, ...place, ifMatch })
-  .superRefine(judge);
+  .object({ ...CompleteBackupRulesSchema.shape, ...destinationFields, ifMatch })
+  .superRefine(validateRules);
 export type SetBackupPolicy = z.output<typeof SetBackupPolicyInputSchema>;
 
-/** `DELETE /v1/backups/policy`: the files hold again. */
+/** `DELETE /v1/backups/policy`: deletes the policy, so that the configuration files apply again. */
 export const ResetBackupPolicyInputSchema = z.object({ ifMatch });
 export type ResetBackupPolicy = z.output<typeof ResetBackupPolicyInputSchema>;
 
-/** `GET /v1/backups/policy/preview`: what these rules would do, or with `files` what going back to the files would. */
+/**
+ * `GET /v1/backups/policy/preview`: shows the effect of these rules or, with `files`, of returning to the configuration
+ * files.
+ */
 export const PreviewBackupPolicyInputSchema = z
   .object({
     ...BackupRulesSchema.shape,
@@ -114,12 +134,15 @@ export const PreviewBackupPolicyInputSchema = z
       .default(false)
       .describe('Preview the effect of deleting the policy and using the configuration files instead.'),
   })
-  .superRefine(judge);
+  .superRefine(validateRules);
 export type PreviewBackupPolicy = z.output<typeof PreviewBackupPolicyInputSchema>;
 export const BackupPolicyPreviewSchema = z.object({
-  /** Snapshots that would be deleted at once, oldest first, and where. `isLast`: no copy would be left anywhere. */
+  /**
+   * The backups that would be deleted immediately, oldest first, with their locations. `isLast` is true if no copy
+   * would remain.
+   */
   removed: z.array(z.object({ name: z.string(), from: z.array(z.string()), isLast: z.boolean() })),
-  /** When the next ones would be taken, soonest first; empty: none. */
+  /** The times of the next backups, earliest first. Empty if none would be created. */
   next: z.array(z.object({ replica: z.string(), at: z.string() })),
 });
 export type BackupPolicyPreview = z.infer<typeof BackupPolicyPreviewSchema>;

@@ -1,10 +1,13 @@
-/** Snapshots of the whole state: taken, verified by restoring them, copied to other replicas. `/v1/backups`. */
+/**
+ * API schemas for cluster backups (`/v1/backups`). A backup is an etcd snapshot of the whole cluster state. It is
+ * verified by a test restore and copied to other replicas.
+ */
 
 import { z } from 'zod';
 import { ContinuousStatusSchema } from '../backup/continuous';
 import { SnapshotEncodingSchema } from '../backup/encoding';
 import { SnapshotOriginSchema } from '../backup/manifest';
-import { snapshotTimeOf } from '../backup/snapshot-name';
+import { parseSnapshotTime } from '../backup/snapshot-name';
 import { VerificationCheckSchema } from '../backup/verification';
 import { currentErrorCode } from '../versions/legacy-names';
 import { JobIdSchema } from './jobs';
@@ -13,10 +16,10 @@ import { SearchSchema, TotalSchema } from './search';
 export const SnapshotNameSchema = z
   .string()
   .refine(
-    (name) => snapshotTimeOf(name) !== null,
+    (name) => parseSnapshotTime(name) !== null,
     'must be a backup name of the form quorate-<UTC time>-<digits>.db, as shown in the backup list',
   );
-/** Of a replica, or of a place that is none: `s3:<bucket>@<host>`. */
+/** The name of a replica, or `s3:<bucket>@<host>` for an object store. */
 const ReplicaNameSchema = z.string().min(1).max(640);
 
 const CheckSchema = z.object({
@@ -25,21 +28,24 @@ const CheckSchema = z.object({
   detail: z.string(),
 });
 
-/** One file on one replica. */
+/** One copy of a snapshot file, on a replica or in an object store. */
 export const SnapshotCopySchema = z.object({
-  /** Its name; `s3:<bucket>@<host>` for a copy in an object store. */
+  /** The name of the replica, or `s3:<bucket>@<host>` for a copy in an object store. */
   replica: z.string(),
-  /** The replica it was pulled from; null: taken or imported there. */
+  /** The replica from which this copy was downloaded, or null if the snapshot was created or imported here. */
   copiedFrom: z.string().nullable(),
-  /** False: its replica is away, and so is the file. */
+  /** False if the replica, and therefore the file, is unreachable. */
   isReachable: z.boolean(),
-  /** True: its host is no member any more; it proves nothing, and its record goes once there is a newer verified snapshot. */
+  /**
+   * True if the host is no longer a member. The copy then does not count as a backup, and its record is deleted once a
+   * newer verified snapshot exists.
+   */
   isReplicaRemoved: z.boolean().optional(),
   verification: z.object({
     state: z.enum(['verified', 'failed', 'not-yet']),
     at: z.string().nullable(),
     checks: z.array(CheckSchema),
-    /** Measured: restoring it and starting an etcd with it until that answered. */
+    /** The measured time to restore the snapshot and start an etcd from it, until that etcd responded. */
     restoreMs: z.number().nullable(),
   }),
 });
@@ -48,34 +54,40 @@ export const SnapshotSchema = z.object({
   name: z.string(),
   origin: SnapshotOriginSchema,
   takenAt: z.string(),
-  /** Nothing had changed up to here: as good as one taken then. */
+  /**
+   * The latest time at which the cluster state was still unchanged. The snapshot is equivalent to one created at this
+   * time.
+   */
   currentAt: z.string(),
   sizeBytes: z.number().int(),
   sha256: z.string(),
-  /** When the file is compressed or encrypted: how, and what it holds. Absent: as etcd wrote it. */
+  /**
+   * The compression, the encryption and the decoded contents of the file. Absent if the file is stored as etcd wrote
+   * it.
+   */
   encoding: SnapshotEncodingSchema.optional(),
   revision: z.string().nullable(),
-  /** Records by kind; null: not counted yet. */
+  /** The number of records of each kind, or null if they have not been counted yet. */
   keys: z.record(z.string(), z.number().int()).nullable(),
-  /** False: of another cluster, or from before a restore. */
+  /** False if the snapshot is from another cluster, or from before a restore. */
   isOfThisCluster: z.boolean(),
-  /** True: of this very cluster, from before a restore, an undo or a recovery. */
+  /** True if the snapshot is from this cluster, but from before a restore, an undo or a recovery. */
   isFromEarlierGeneration: z.boolean().optional(),
   generation: z.number().int().nullable(),
   durationMs: z.number(),
   copies: z.array(SnapshotCopySchema).min(1),
-  /** The best any copy has: one verified copy makes the snapshot verified. */
+  /** The best state of any copy. One verified copy makes the snapshot verified. */
   state: z.enum(['verified', 'failed', 'not-yet']),
 });
 export type Snapshot = z.infer<typeof SnapshotSchema>;
 
 export const ListSnapshotsInputSchema = z.object({
   limit: z.number().int().min(1).max(500).default(100),
-  /** `nextCursor` of the page before. */
+  /** The `nextCursor` value from the previous page. */
   cursor: SnapshotNameSchema.optional(),
   search: SearchSchema,
 });
-/** Newest first. */
+/** One page of snapshots, newest first. */
 export const ListSnapshotsOutputSchema = z.object({
   snapshots: z.array(SnapshotSchema),
   nextCursor: SnapshotNameSchema.nullable(),
@@ -92,7 +104,9 @@ const FailureSchema = z.object({
   hint: z.string().optional().describe('How to fix the failure.'),
 });
 
-/** How backups stand: what each replica is set to do, how it went, and how old the newest proven copies are. */
+/**
+ * The status of cluster backups: each replica's settings and latest results, and the age of the newest verified copies.
+ */
 export const BackupStatusSchema = z.object({
   replicas: z.array(
     z.object({
@@ -111,41 +125,56 @@ export const BackupStatusSchema = z.object({
       lastSuccessAt: z.string().nullable(),
       lastFailure: FailureSchema.nullable(),
       nextAt: z.string().nullable(),
-      /** Its copies in an object store, and its signs of life; absent: there are none in its configuration. */
+      /**
+       * The status of the replica's uploads to the object store and, in `ping`, of its monitoring pings. Each is absent
+       * if it is not configured.
+       */
       offSite: z
         .object({ place: z.string(), lastSuccessAt: z.string().nullable(), lastFailure: FailureSchema.nullable() })
         .optional(),
       ping: z.object({ lastSuccessAt: z.string().nullable(), lastFailure: FailureSchema.nullable() }).optional(),
     }),
   ),
-  /** Age of the newest verified snapshot anywhere, and of the newest that is verified on two replicas or lies in an object store, milliseconds; null: none. */
+  /**
+   * The age of the newest verified snapshot, or null if there is none. `newestOffHostAgeMs` counts only snapshots that
+   * are verified on two replicas or stored in an object store.
+   */
   newestVerifiedAgeMs: z.number().nullable(),
   newestOffHostAgeMs: z.number().nullable(),
-  /** What the configuration promises: the smallest `workers.backup.target_age`. Null: no replica takes backups. */
+  /** The smallest `workers.backup.target_age` of all replicas, or null if no replica creates backups. */
   targetAgeMs: z.number().nullable(),
-  /** The newest measured time to restore; null: never verified. */
+  /** The most recently measured restore time, or null if no snapshot was ever verified. */
   restoreMs: z.number().nullable(),
-  /** The continuous copy: who brings it where, and how much the loss of all replicas would cost. Absent: it is off, or has not begun. */
+  /**
+   * The status of continuous backup: the uploading replica, the destination, and how much would be lost if all replicas
+   * failed. Absent if continuous backup is disabled or has not started.
+   */
   continuous: ContinuousStatusSchema.optional(),
 });
 export type BackupStatus = z.infer<typeof BackupStatusSchema>;
 export const BackupStatusOutputSchema = z.object({ status: BackupStatusSchema });
 
-/** `POST /v1/backups`: takes one now, as a job; `replica` null: whichever the cluster prefers. */
+/** `POST /v1/backups`: starts a job that creates a backup. If `replica` is null, the cluster chooses the replica. */
 export const TakeSnapshotInputSchema = z.object({ replica: ReplicaNameSchema.nullable().default(null) });
-/** `POST /v1/backups/{name}/verify`: restores it in a throwaway etcd, as a job, where `replica` has a copy. */
+/** `POST /v1/backups/{name}/verify`: starts a job that restores the copy on `replica` into a temporary etcd. */
 export const VerifySnapshotInputSchema = z.object({
   name: SnapshotNameSchema,
   replica: ReplicaNameSchema.nullable().default(null),
 });
-/** `POST /v1/backups/{name}/fetch`: brings a copy from the object store back to a replica that knows it, as a job; there it is verified. */
+/**
+ * `POST /v1/backups/{name}/fetch`: starts a job that downloads a copy from the object store to a replica that uses this
+ * store, and verifies the copy there.
+ */
 export const FetchSnapshotInputSchema = z.object({
   name: SnapshotNameSchema,
   replica: ReplicaNameSchema.nullable().default(null),
 });
 export const SnapshotJobOutputSchema = z.object({ jobId: JobIdSchema, links: z.object({ self: z.string() }) });
 
-/** `DELETE /v1/backups/{name}`: the file and its manifest on every replica that has it, or on one. The newest verified one is refused without `force`. */
+/**
+ * `DELETE /v1/backups/{name}`: deletes the file and its manifest on one replica or on all. Deleting the newest verified
+ * backup requires `force`.
+ */
 export const DeleteSnapshotInputSchema = z.object({
   name: SnapshotNameSchema,
   replica: ReplicaNameSchema.nullable().default(null),
@@ -153,10 +182,13 @@ export const DeleteSnapshotInputSchema = z.object({
 });
 export const DeleteSnapshotOutputSchema = z.object({ deleted: z.array(z.string()), waiting: z.array(z.string()) });
 
-/** `POST /v1/backups/{name}/download`, `…/upload`: a ticket to fetch or send the file without further credentials, for a while. */
+/**
+ * `POST /v1/backups/{name}/download` and `…/upload`: request a short-lived ticket to transfer the file without other
+ * credentials.
+ */
 export const SnapshotTransferInputSchema = z.object({ name: SnapshotNameSchema });
 export const SnapshotDownloadSchema = z.object({
-  /** Paths at this replica, with the ticket in them: `GET`. */
+  /** The path for downloading the file from this replica with `GET`. This path and `manifest` contain the ticket. */
   file: z.string(),
   manifest: z.string(),
   sizeBytes: z.number().int(),
@@ -164,7 +196,7 @@ export const SnapshotDownloadSchema = z.object({
   expiresAt: z.string(),
 });
 export type SnapshotDownload = z.infer<typeof SnapshotDownloadSchema>;
-/** `file`: `PUT` the snapshot there, as application/octet-stream. */
+/** `file` is the path to which the client sends the snapshot with `PUT`, as application/octet-stream. */
 export const SnapshotUploadSchema = z.object({ file: z.string(), expiresAt: z.string() });
 export type SnapshotUpload = z.infer<typeof SnapshotUploadSchema>;
 export const ImportedSnapshotSchema = z.object({

@@ -1,60 +1,68 @@
-/** What lies in a snapshot: its records by kind, one by one, and what is different now or in another snapshot. `/v1/backups/{name}/…`. */
+/**
+ * API schemas for browsing a cluster backup (`/v1/backups/{name}/…`): listing and reading its records, and comparing
+ * them with the live state or with another backup.
+ */
 import { z } from 'zod';
-import { snapshotTimeOf } from '../backup/snapshot-name';
-import { otherPath } from '../browse/kinds';
+import { parseSnapshotTime } from '../backup/snapshot-name';
+import { toForeignPath } from '../browse/kinds';
 import { SnapshotNameSchema } from './backups';
 import { JsonSchema } from './json';
 
 const RevisionSchema = z.string().regex(/^[0-9]{1,20}$/);
 const CountSchema = z.number().int().nonnegative();
 
-/** "access/users/01H…": the key below the root of Quorate; "other:<key>" for keys of others. */
+/**
+ * A record's key relative to Quorate's root prefix, such as "access/users/01H…". Keys of other applications have the
+ * path "other:<key>".
+ */
 export const RecordPathSchema = z.string().min(1).max(4_096);
 const PrefixSchema = z
   .string()
   .max(4_096)
   .default('')
-  // Keys of others, as Kubernetes has them, are named "other:/registry/…": whoever leaves that out means the same.
-  .transform((prefix) => (prefix.startsWith('/') ? otherPath(prefix) : prefix))
+  // Keys of other applications, such as Kubernetes, have paths like "other:/registry/…". Users may omit "other:".
+  .transform((prefix) => (prefix.startsWith('/') ? toForeignPath(prefix) : prefix))
   .describe(
     'Filter by path prefix, for example "access/" or "jobs/over/failed/". For etcd keys that do not belong to Quorate, start with a slash, as in "/registry/".',
   );
 const limit = z.number().int().min(1).max(200).default(50);
 const cursor = z.string().max(8_192).optional().describe('The `nextCursor` value from the previous page.');
 
-/** A snapshot that is open, or the live store. */
-export const SideSchema = z.object({
-  /** Of the snapshot; "live": the store as it is. */
+/** One side of a comparison: an opened snapshot or the live store. */
+export const RecordSourceSchema = z.object({
+  /** The name of the snapshot, or "live" for the current cluster state. */
   name: z.string(),
-  /** What is shown is as of this one. */
+  /** The etcd revision at which the records were read. */
   revision: RevisionSchema,
 });
-export type Side = z.infer<typeof SideSchema>;
+export type RecordSource = z.infer<typeof RecordSourceSchema>;
 
 export const RecordKindSchema = z.object({
-  /** "access/users". */
+  /** The record kind, such as "access/users". */
   kind: z.string(),
-  /** Its first part: "access". */
+  /** The first segment of the kind, such as "access". */
   family: z.string(),
   records: CountSchema,
-  /** Of keys and values together; null: still being measured, ask again. */
+  /**
+   * The total size of keys and values. Null while it is still being measured, in which case the client should retry.
+   */
   bytes: CountSchema.nullable(),
-  /** Kept by the daemon for itself: left out of comparisons unless asked for. */
+  /** True for the daemon's internal records, which comparisons omit by default. */
   isInternal: z.boolean(),
 });
 export type RecordKind = z.infer<typeof RecordKindSchema>;
 export const ListRecordKindsInputSchema = z.object({ name: SnapshotNameSchema });
-export const ListRecordKindsOutputSchema = z.object({ snapshot: SideSchema, kinds: z.array(RecordKindSchema) });
+export const ListRecordKindsOutputSchema = z.object({ snapshot: RecordSourceSchema, kinds: z.array(RecordKindSchema) });
 export type ListRecordKindsOutput = z.infer<typeof ListRecordKindsOutputSchema>;
 
 export const RecordHeadSchema = z.object({
   path: z.string(),
   kind: z.string(),
-  /** Of the value. */
+  /** The size of the value. */
   sizeBytes: CountSchema,
   createRevision: RevisionSchema,
   modRevision: RevisionSchema,
-  /** It goes away by itself when its lease ends. */
+  /** True if etcd deletes the record when its lease expires. */
   isLeased: z.boolean(),
 });
 export type RecordHead = z.infer<typeof RecordHeadSchema>;
@@ -68,32 +76,35 @@ export const ListRecordsInputSchema = z.object({
 });
 export type ListRecordsInput = z.output<typeof ListRecordsInputSchema>;
 export const ListRecordsOutputSchema = z.object({
-  snapshot: SideSchema,
+  snapshot: RecordSourceSchema,
   records: z.array(RecordHeadSchema),
-  /** How many were looked at for this page. */
+  /** The number of records that were scanned for this page. */
   searched: CountSchema,
-  /** Null: there are no more. A page may be short, or empty, and still have a next one. */
+  /** Null on the last page. A short or empty page can still have a next page. */
   nextCursor: z.string().nullable(),
 });
 export type ListRecordsOutput = z.infer<typeof ListRecordsOutputSchema>;
 
 export const ShowRecordInputSchema = z.object({ name: SnapshotNameSchema, path: RecordPathSchema });
 export const RecordSchema = RecordHeadSchema.extend({
-  /** `hidden`: of somebody else, shown only with its secrets. `binary`: base64. */
+  /**
+   * How `value` is represented. `binary` is Base64. `hidden` is a record of another application, which is shown only if
+   * secrets are requested.
+   */
   form: z.enum(['json', 'text', 'binary', 'hidden']),
   value: JsonSchema,
-  /** Why this version cannot read it; null: it can. */
+  /** The reason why this version cannot decode the record, or null if it can. */
   problem: z.string().nullable(),
   isRedacted: z.boolean(),
 });
 export type SnapshotRecord = z.infer<typeof RecordSchema>;
-export const ShowRecordOutputSchema = z.object({ snapshot: SideSchema, record: RecordSchema });
+export const ShowRecordOutputSchema = z.object({ snapshot: RecordSourceSchema, record: RecordSchema });
 export type ShowRecordOutput = z.infer<typeof ShowRecordOutputSchema>;
 
 const AgainstSchema = z
   .string()
   .refine(
-    (name) => name === 'live' || snapshotTimeOf(name) !== null,
+    (name) => name === 'live' || parseSnapshotTime(name) !== null,
     'must be "live" or a backup name of the form quorate-<UTC time>-<digits>.db',
   )
   .default('live')
@@ -120,18 +131,18 @@ export const RecordDifferenceSchema = z.object({
   path: z.string(),
   kind: z.string(),
   change: RecordChangeSchema,
-  /** Null: it is not there. */
+  /** The record on each side of the comparison, or null if it does not exist there. */
   before: RecordHeadSchema.nullable(),
   after: RecordHeadSchema.nullable(),
 });
 export type RecordDifference = z.infer<typeof RecordDifferenceSchema>;
 export const DiffSnapshotOutputSchema = z.object({
-  before: SideSchema,
-  after: SideSchema,
+  before: RecordSourceSchema,
+  after: RecordSourceSchema,
   differences: z.array(RecordDifferenceSchema),
-  /** How many records were compared for this page. */
+  /** The number of records that were compared for this page. */
   searched: CountSchema,
-  /** Null: there are no more. A page may be short, or empty, and still have a next one. */
+  /** Null on the last page. A short or empty page can still have a next page. */
   nextCursor: z.string().nullable(),
 });
 export type DiffSnapshotOutput = z.infer<typeof DiffSnapshotOutputSchema>;
@@ -143,23 +154,23 @@ export const CompareRecordInputSchema = z.object({
 });
 export type CompareRecordInput = z.output<typeof CompareRecordInputSchema>;
 export const FieldDifferenceSchema = z.object({
-  /** "job.retry.attempts"; empty: the record as a whole. */
+  /** The dotted path of the field, such as "job.retry.attempts". Empty for the whole record. */
   field: z.string(),
-  /** Absent: the field is not there. */
+  /** The value on each side of the comparison. Absent if the field does not exist there. */
   before: JsonSchema.optional(),
   after: JsonSchema.optional(),
 });
 export const CompareRecordOutputSchema = z.object({
-  before: SideSchema,
-  after: SideSchema,
-  /** Null: it is not there. */
+  before: RecordSourceSchema,
+  after: RecordSourceSchema,
+  /** The record on each side of the comparison, or null if it does not exist there. */
   records: z.object({ before: RecordSchema.nullable(), after: RecordSchema.nullable() }),
-  /** What differs; secrets that differ are named, not shown. */
+  /** The fields that differ. Secret fields are listed, but their values are redacted. */
   fields: z.array(FieldDifferenceSchema),
 });
 export type CompareRecordOutput = z.infer<typeof CompareRecordOutputSchema>;
 
-/** Searches this snapshot and older ones, newest first, until one has the record. */
+/** A request to search this snapshot and older ones, newest first, until one contains the record. */
 export const LastSeenInputSchema = z.object({
   name: SnapshotNameSchema,
   path: RecordPathSchema,
@@ -173,11 +184,14 @@ export const LastSeenInputSchema = z.object({
 });
 export type LastSeenInput = z.output<typeof LastSeenInputSchema>;
 export const LastSeenOutputSchema = z.object({
-  /** The newest of them that has it; null: none of those that were searched. */
+  /** The newest searched snapshot that contains the record, or null if none does. */
   found: z.object({ name: z.string(), record: RecordHeadSchema }).nullable(),
-  /** Newest first. `elsewhere`: no copy on the replica that was asked. `broken`: it does not open. */
+  /**
+   * The searched snapshots, newest first. `there` and `not-there` say whether the record was found. `elsewhere` means
+   * that this replica has no copy of the snapshot, and `broken` that it cannot be opened.
+   */
   searched: z.array(z.object({ name: z.string(), outcome: z.enum(['there', 'not-there', 'elsewhere', 'broken']) })),
-  /** The next older snapshot, to go on with; null: there is none. */
+  /** The next older snapshot, with which the client can continue the search, or null if there is none. */
   nextName: z.string().nullable(),
 });
 export type LastSeenOutput = z.infer<typeof LastSeenOutputSchema>;

@@ -1,4 +1,4 @@
-/** Replacing the CA of the cluster while it serves. `/v1/ca/rotation`. */
+/** API schemas for rotating the cluster CA without downtime (`/v1/ca/rotation`). */
 import { z } from 'zod';
 import { CaRotationPhaseSchema } from '../cluster/ca-rotation';
 import { MemberIdSchema } from '../cluster/member';
@@ -6,33 +6,36 @@ import { MemberIdSchema } from '../cluster/member';
 export const CaRotationStatusSchema = z.object({
   id: z.string(),
   phase: CaRotationPhaseSchema,
-  /** Fingerprint of the CA that goes, and of the one that comes. */
+  /** The fingerprint of the old CA. `to` is the fingerprint of the new CA. */
   from: z.string(),
   to: z.string(),
   startedAt: z.string(),
   startedBy: z.string(),
   phaseSince: z.string(),
-  /** What it waits for or does now; null when it is over. */
+  /** A description of what the rotation is doing or waiting for, or null if it has finished. */
   now: z.string().nullable(),
   canAbort: z.boolean(),
-  /** It goes no further than to where all trust both CAs, until somebody resumes it. */
+  /** True if the rotation pauses once all replicas trust both CAs, until a user resumes it. */
   isHeld: z.boolean().default(false),
   replicas: z.array(
     z.object({
       memberId: MemberIdSchema,
       name: z.string(),
       isReachable: z.boolean(),
-      /** Whom its running etcd trusts, and whose certificates it shows; null: it has not said yet. */
+      /**
+       * The CAs that the replica's running etcd trusts. `issuer` is the CA that signed its certificates. Both are null
+       * until the replica reports them.
+       */
       trusts: z.enum(['old', 'both', 'new']).nullable(),
       issuer: z.enum(['old', 'new']).nullable(),
-      /** It has reached what this phase asks for. */
+      /** True if the replica has completed the current phase. */
       isStepComplete: z.boolean(),
     }),
   ),
 });
 export type CaRotationStatus = z.infer<typeof CaRotationStatusSchema>;
 
-/** Null: the CA was never replaced. */
+/** The latest rotation, or null if the CA was never rotated. */
 export const CaRotationOutputSchema = z.object({ rotation: CaRotationStatusSchema.nullable() });
 export type CaRotationOutput = z.infer<typeof CaRotationOutputSchema>;
 
@@ -51,18 +54,18 @@ export const StartCaRotationInputSchema = z.object({
     ),
 });
 
-/** `GET /v1/ca`: whom clients have to trust now; two while one replaces the other. */
+/** `GET /v1/ca`: the CAs that clients must currently trust. There are two during a rotation. */
 export const TrustedCasSchema = z.object({
   certificates: z.array(z.object({ fingerprint: z.string(), certPem: z.string() })).min(1),
 });
 
-/** On both listeners of a replica. */
+/** Both listeners of a replica serve this path. */
 export const CA_SUCCESSOR_PATH = '/v1/ca/successor';
-/** `GET /v1/ca/successor`, open to everybody: for whoever pins a CA that no replica shows any more. */
+/** `GET /v1/ca/successor`, without authentication: lets a client that pinned a retired CA look up the current CA. */
 export const CaSuccessorInputSchema = z.object({
   of: z.string().max(160).describe('Fingerprint of the CA that the client has pinned.'),
 });
 export const CaSuccessorOutputSchema = z.object({
-  /** Fingerprint of the present CA; null: this cluster never had the one that was named, or has it still. */
+  /** The fingerprint of the current CA. Null if the requested CA is still in use or never belonged to this cluster. */
   successor: z.string().nullable(),
 });

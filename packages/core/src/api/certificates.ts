@@ -1,8 +1,8 @@
-/** Certificates in use, of every replica that answers. Keys are never read for this. */
+/** API schemas for listing the certificates of all reachable replicas. Listing them never reads a private key. */
 import { z } from 'zod';
 import { MemberIdSchema } from '../cluster/member';
 
-/** What each file below `pki/` and `ca/` is for; see ARCHITECTURE.md, "Certificates". */
+/** The purposes of the certificate files in `pki/` and `ca/`. See the daemon's `certificates/DESIGN.md`. */
 export const CERTIFICATE_USES = [
   'cluster-ca',
   'issuing-ca',
@@ -17,34 +17,34 @@ export const CERTIFICATE_USES = [
 
 export const CertificateSchema = z.object({
   use: z.enum(CERTIFICATE_USES),
-  /** Common name. */
+  /** The subject's common name. */
   subject: z.string(),
   issuer: z.string(),
-  /** Subject alternative names, without their kind. */
+  /** The subject alternative names, without their type prefix. */
   hosts: z.array(z.string()),
-  /** Of the whole certificate, sha256:<64 hex digits>. */
+  /** The hash of the whole certificate, in the form sha256:<64 hex digits>. */
   fingerprint: z.string(),
   notBefore: z.string(),
   notAfter: z.string(),
-  /** True: Quorate renews it by itself before it ends. */
+  /** True if Quorate renews the certificate automatically before it expires. */
   isRenewed: z.boolean(),
 });
 export type Certificate = z.infer<typeof CertificateSchema>;
 
-/** `GET /v1/replica/certificates` on the replica listener. */
-export const OwnCertificatesSchema = z.object({ certificates: z.array(CertificateSchema).max(64) });
+/** `GET /v1/replica/certificates` on the replica listener: the certificates of the responding replica. */
+export const LocalCertificatesSchema = z.object({ certificates: z.array(CertificateSchema).max(64) });
 
-/** `GET /v1/certificates`. */
+/** `GET /v1/certificates`: the certificates of all replicas. */
 export const ListCertificatesOutputSchema = z.object({
   replicas: z.array(
     z.object({
       memberId: MemberIdSchema,
       name: z.string(),
-      /** Null: the replica did not answer. */
+      /** Null if the replica did not respond. */
       certificates: z.array(CertificateSchema).nullable(),
     }),
   ),
-  /** The clock that dates are compared with. */
+  /** The server's current time, for comparison with the validity dates. */
   now: z.string(),
 });
 export type ListCertificatesOutput = z.infer<typeof ListCertificatesOutputSchema>;

@@ -10,8 +10,8 @@ const quorum = {
   toleranceNow: 0,
   summary: 'does not survive another failure',
 };
-/** What a daemon answers that was built before links were drawn and events were numbered. */
-const older = {
+/** The response of an older daemon, which has neither `links` nor `lastEventId`. */
+const legacyStatus = {
   clusterId: '37ba7c1fb061fc6d',
   caFingerprint: `sha256:${'ab'.repeat(32)}`,
   generation: 1,
@@ -26,20 +26,20 @@ const older = {
   observedAt: '2026-01-02T03:04:05.000Z',
 };
 
-describe('the status of a cluster', () => {
-  it('is read from an older daemon while replicas are upgraded one by one', () => {
-    expect(ClusterStatusSchema.parse(older)).toMatchObject({ links: [], lastEventId: null });
+describe('ClusterStatusSchema', () => {
+  it('accepts the response of an older daemon during a rolling upgrade', () => {
+    expect(ClusterStatusSchema.parse(legacyStatus)).toMatchObject({ links: [], lastEventId: null });
   });
 
-  it('keeps what a present daemon tells', () => {
-    expect(ClusterStatusSchema.parse({ ...older, lastEventId: '12', links: [] })).toMatchObject({
+  it('keeps the fields that a current daemon sends', () => {
+    expect(ClusterStatusSchema.parse({ ...legacyStatus, lastEventId: '12', links: [] })).toMatchObject({
       links: [],
       lastEventId: '12',
     });
   });
 
-  it('is refused when something is missing that every daemon tells', () => {
-    const { members: _members, ...rest } = older;
+  it('rejects a response without a field that all versions send', () => {
+    const { members: _members, ...rest } = legacyStatus;
     expect(ClusterStatusSchema.safeParse(rest).success).toBe(false);
   });
 });

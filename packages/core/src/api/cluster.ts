@@ -1,22 +1,28 @@
+// API schemas for cluster status and membership: removing, promoting and rebuilding members, transferring leadership,
+// and simulating failures.
+
 import { z } from 'zod';
 import { RoleSchema } from '../access/role';
 import { LinkSchema } from '../cluster/links';
 import { MemberIdSchema, MemberRoleSchema, MemberSchema } from '../cluster/member';
-import { ConditionSchema } from '../health/condition';
+import { HealthCheckSchema } from '../health/health-check';
 import { JoinProgressSchema } from '../join/saga';
 
-/** Quorum arithmetic in figures and words; built by `cluster/quorum.ts`, printed by CLI and page alike. */
+/**
+ * The state of the quorum, in numbers and as text. `cluster/quorum.ts` builds it, and the CLI and the dashboard display
+ * it.
+ */
 export const QuorumReportSchema = z.object({
   voters: z.number().int().nonnegative(),
-  /** Votes needed to commit: floor(voters / 2) + 1. */
+  /** The number of votes needed to commit a write: floor(voters / 2) + 1. */
   needed: z.number().int().nonnegative(),
   reachable: z.number().int().nonnegative(),
   hasQuorum: z.boolean(),
-  /** Failures survived with all voters up. */
+  /** The number of failures that the cluster tolerates when all voters are up. */
   toleranceNominal: z.number().int().nonnegative(),
-  /** Further failures survived from the present state. */
+  /** The number of additional failures that the cluster tolerates now. */
   toleranceNow: z.number().int().nonnegative(),
-  /** "survives 1 more failure", "does not survive another failure", "cannot write: 2 of 3 voters are down". */
+  /** A human-readable summary of the failure tolerance or of the loss of quorum. */
   summary: z.string(),
 });
 export type QuorumReport = z.infer<typeof QuorumReportSchema>;
@@ -25,26 +31,32 @@ export const ClusterStatusSchema = z.object({
   clusterId: z.string(),
   caFingerprint: z.string(),
   generation: z.number().int().positive(),
-  /** The replica that answered. */
+  /** The replica that handled the request. */
   servedBy: z.object({ memberId: MemberIdSchema, name: z.string(), role: MemberRoleSchema }),
   leaderId: MemberIdSchema.nullable(),
   raftTerm: z.string(),
   quorum: QuorumReportSchema,
   members: z.array(MemberSchema),
-  /** Id of the newest event that the answering replica knows of: when it changes, lists that show what happened are out of date. */
+  /**
+   * The ID of the newest event that the responding replica knows. When it changes, clients must reload their event
+   * lists.
+   */
   lastEventId: z.string().nullable().default(null),
-  /** The address of the cluster, and the name of the replica that is active; absent where this one is configured with none. */
+  /**
+   * The virtual IP addresses and the name of the replica that holds them. Absent if this replica has no virtual IP
+   * configured.
+   */
   virtualIp: z.object({ addresses: z.array(z.string()), active: z.string().nullable() }).optional(),
-  /** Raft links, one per pair of members. */
+  /** The Raft links, one for each pair of members. */
   links: z.array(LinkSchema).default([]),
-  /** Joins that are under way, those still waiting in the queue included. */
+  /** The joins in progress, including those that are still queued. */
   joins: z.array(JoinProgressSchema),
-  healthChecks: z.array(ConditionSchema),
-  /** The least role that may let hosts in: `membership.admission_role`. */
+  healthChecks: z.array(HealthCheckSchema),
+  /** The minimum role required to add hosts to the cluster (`membership.admission_role`). */
   admissionRole: RoleSchema.default('admin'),
-  /** Replica listeners, for --cp-url and invitations. */
+  /** The URLs of the replica listeners, for --cp-url and invitations. */
   replicaUrls: z.array(z.string()),
-  /** ISO 8601, UTC. */
+  /** The time of the observation, in ISO 8601 format (UTC). */
   observedAt: z.string(),
 });
 export type ClusterStatus = z.infer<typeof ClusterStatusSchema>;
@@ -56,9 +68,9 @@ export const RemovalPreviewSchema = z.object({
   member: MemberSchema,
   before: QuorumReportSchema,
   after: QuorumReportSchema,
-  /** `safe`: goes; `unsafe`: goes with force; `refused`: never. */
+  /** A `safe` removal is allowed, an `unsafe` one requires `force`, and a `refused` one is never allowed. */
   verdict: z.enum(['safe', 'unsafe', 'refused']),
-  /** What will be true afterwards, one sentence each. */
+  /** The effects of the removal, one sentence each. */
   consequences: z.array(z.string()),
 });
 export type RemovalPreview = z.infer<typeof RemovalPreviewSchema>;
@@ -74,27 +86,35 @@ export const RemoveMemberOutputSchema = z.object({
   removedId: MemberIdSchema,
   before: QuorumReportSchema,
   after: QuorumReportSchema,
-  /** How many certificates ended with it; 0: none of them was known. Null: the others end them, within moments. */
+  /**
+   * The number of certificates revoked with the member, which is 0 if none was known. Null if the other replicas will
+   * revoke them shortly.
+   */
   revokedCertificates: z.number().int().nonnegative().nullable().default(null),
 });
 
 const NamedMemberSchema = z.object({ id: MemberIdSchema, name: z.string() });
 
-/** Who leads, who could, and what handing leadership over would mean. */
+/** The current leader, the candidates, and the effects of a leadership transfer. */
 export const LeadershipPreviewSchema = z.object({
   /** Null while there is no leader. */
   leader: NamedMemberSchema.nullable(),
-  /** Who would lead afterwards: the member that was named, else the best one; null when leadership cannot be handed over. */
+  /**
+   * The new leader: the requested member, or otherwise the best candidate. Null if leadership cannot be transferred.
+   */
   successor: NamedMemberSchema.nullable(),
-  /** Why it cannot be handed over; null when it can. */
+  /** The reason why leadership cannot be transferred, or null if it can. */
   reason: z.string().nullable(),
-  /** Every member but the leader; `reason` says why it cannot lead, null when it can. Best successor first. */
+  /**
+   * Every member except the leader, best candidate first. `reason` explains why a member cannot lead, and is null if it
+   * can.
+   */
   candidates: z.array(
     NamedMemberSchema.extend({ lagEntries: z.number().int().nonnegative().nullable(), reason: z.string().nullable() }),
   ),
-  /** Handing leadership over leaves it as it is. */
+  /** The current quorum, which a leadership transfer does not change. */
   quorum: QuorumReportSchema,
-  /** What will be true afterwards, one sentence each. */
+  /** The effects of the transfer, one sentence each. */
   consequences: z.array(z.string()),
 });
 export type LeadershipPreview = z.infer<typeof LeadershipPreviewSchema>;
@@ -107,14 +127,14 @@ export const TransferLeadershipInputSchema = z.object({
 export const TransferLeadershipOutputSchema = z.object({
   leaderId: MemberIdSchema,
   name: z.string(),
-  /** Milliseconds from the wish to the leader's confirmation; 0 when it led already. */
+  /** The time from the request until the new leader was confirmed, or 0 if the member was already the leader. */
   tookMs: z.number().nonnegative(),
 });
 export type TransferLeadershipOutput = z.infer<typeof TransferLeadershipOutputSchema>;
 
-/** `POST /v1/cluster/take-over`: this cluster takes the place of the one that its data are from. */
+/** `POST /v1/cluster/take-over`: makes this suspended cluster replace the cluster from which its data came. */
 export const TakeOverOutputSchema = z.object({
-  /** False: it was not held, and nothing has changed. */
+  /** False if the cluster was not suspended, so that nothing changed. */
   wasSuspended: z.boolean(),
 });
 export type TakeOverOutput = z.infer<typeof TakeOverOutputSchema>;
@@ -123,7 +143,7 @@ export const PromoteMemberInputSchema = z.object({ id: RemoveMemberInputSchema.s
 export const PromoteMemberOutputSchema = z.object({
   promotedId: MemberIdSchema,
   name: z.string(),
-  /** True when it had a vote already and nothing was changed. */
+  /** True if the member was already a voter, so that nothing changed. */
   wasVoter: z.boolean(),
   before: QuorumReportSchema,
   after: QuorumReportSchema,
@@ -134,7 +154,7 @@ export const RebuildMemberInputSchema = z.object({ id: RemoveMemberInputSchema.s
 export const RebuildMemberOutputSchema = z.object({
   name: z.string(),
   removedId: MemberIdSchema,
-  /** Public id of the token it joins with: GET /v1/cluster/replicas/{tokenId} tells how far it is. */
+  /** The ID of the token with which the replica rejoins. `GET /v1/cluster/replicas/{tokenId}` reports the progress. */
   tokenId: z.string(),
 });
 export type RebuildMemberOutput = z.infer<typeof RebuildMemberOutputSchema>;
@@ -152,46 +172,47 @@ export const SimulateInputSchema = z.object({
 export type SimulateInput = z.infer<typeof SimulateInputSchema>;
 
 /**
- * - `leads`: the leader, or the only one that can be
- * - `follows`: a voter in direct contact with whoever leads
- * - `undecided`: it works or not, depending on who is elected
- * - `copies`: a learner in direct contact with whoever leads
+ * The state of a replica after a simulated failure:
+ * - `leads`: the leader, or the only member that can become the leader
+ * - `follows`: a voter that is directly connected to the leader
+ * - `undecided`: works or fails, depending on which member is elected
+ * - `copies`: a learner that is directly connected to the leader
  * - `alone`: up, but without a leader
- * - `down`
+ * - `down`: not running
  */
 export const OUTLOOKS = ['leads', 'follows', 'undecided', 'copies', 'alone', 'down'] as const;
 export const ReplicaOutlookSchema = z.object({
   id: MemberIdSchema,
   name: z.string(),
   outlook: z.enum(OUTLOOKS),
-  /** What the replica can still do, in one sentence. */
+  /** One sentence that describes what the replica can still do. */
   ability: z.string(),
-  /** What a program that is connected to this replica sees, in one sentence. */
+  /** One sentence that describes what a client of this replica experiences. */
   client: z.string(),
 });
 export type ReplicaOutlook = z.infer<typeof ReplicaOutlookSchema>;
 
-/** Members that are up and can reach each other, directly or through others. */
+/** A group of members that are up and can reach each other, directly or through other members. */
 export const SimulatedGroupSchema = z.object({
   memberIds: z.array(MemberIdSchema),
-  /** Voters among them. */
+  /** The number of voters in the group. */
   voters: z.number().int().nonnegative(),
-  /** True for the one group in which somebody can lead. */
+  /** True if the group can elect a leader. At most one group can. */
   hasQuorum: z.boolean(),
 });
 export type SimulatedGroup = z.infer<typeof SimulatedGroupSchema>;
 
 export const SimulateOutputSchema = z.object({
   down: z.array(NamedMemberSchema),
-  /** Links that are cut, those that are cut already included. */
+  /** The links that are down, including those that were already down before the simulation. */
   cut: z.array(z.object({ from: NamedMemberSchema, to: NamedMemberSchema })),
   now: QuorumReportSchema,
   then: QuorumReportSchema,
-  /** The largest first. */
+  /** The connected groups, largest first. */
   groups: z.array(SimulatedGroupSchema),
-  /** Every member, those that are down included. */
+  /** Every member, including those that are down. */
   replicas: z.array(ReplicaOutlookSchema),
-  /** What each surviving replica could still do, in words. */
+  /** Sentences that describe what the surviving replicas could still do. */
   consequences: z.array(z.string()),
 });
 export type SimulateOutput = z.infer<typeof SimulateOutputSchema>;

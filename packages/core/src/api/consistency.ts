@@ -1,4 +1,7 @@
-/** Reads that the cluster confirms, and reads from one replica alone, which work without a quorum and say how old they may be. */
+/**
+ * Shared API fields for read consistency. A `confirmed` read is linearizable. A `local` read uses only one replica,
+ * works without quorum, and reports how stale it may be.
+ */
 import { z } from 'zod';
 
 export const ConsistencySchema = z

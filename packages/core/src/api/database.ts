@@ -1,88 +1,101 @@
-/** The database of the cluster: how full it is, what fills it, and getting it back when it is full. */
+/** API schemas for the etcd database: its size, the records that use the space, and defragmentation. */
 
 import { z } from 'zod';
 import { MemberIdSchema } from '../cluster/member';
 import { currentErrorCode } from '../versions/legacy-names';
 
-/** Records that belong together, by the beginning of their keys. */
+/** The usage of a group of records that share a key prefix. */
 export const KeyFamilySchema = z.object({
-  /** `jobs/log`, `events` …: below the root of Quorate. What is not Quorate's begins with "/". */
+  /**
+   * The prefix relative to Quorate's root, such as `jobs/log` or `events`. Prefixes of other applications start with
+   * "/".
+   */
   name: z.string(),
   keys: z.number().int().nonnegative(),
-  /** Of keys and newest values; the history of a key is not counted. */
+  /** The total size of the keys and their latest values. Older revisions are not counted. */
   bytes: z.number().int().nonnegative(),
 });
 export type KeyFamily = z.infer<typeof KeyFamilySchema>;
 
-/** `GET /v1/cluster/database` */
+/** `GET /v1/cluster/database`: the space usage of the database. */
 export const DatabaseUsageSchema = z.object({
-  /** The replica that looked. */
+  /** The replica that measured the usage. */
   replica: z.string(),
   quotaBytes: z.number().int(),
-  /** Size of the file of each member that is heard of. */
+  /** The size of the database file of each reachable member. */
   members: z.array(z.object({ id: MemberIdSchema, name: z.string(), sizeBytes: z.number().int().nullable() })),
-  /** Of the member that looked: what a compaction and a defragmentation would leave is at most this. */
+  /**
+   * The space in use on the measuring member. This is an upper bound for its size after compaction and defragmentation.
+   */
   inUseBytes: z.number().int().nullable(),
-  /** Milliseconds until the quota is reached if it goes on as in the last day; null: it does not grow, or too little is known. */
+  /**
+   * The time until the quota is reached at the growth rate of the last day. Null if the database is not growing or
+   * there is too little data.
+   */
   fullInMs: z.number().nonnegative().nullable(),
-  /** True while the cluster refuses writes because a member has reached its quota. */
+  /** True while the cluster rejects writes because a member has reached its quota. */
   isFull: z.boolean(),
-  /** The largest first. */
+  /** The usage by key prefix, largest first. */
   families: z.array(KeyFamilySchema),
-  /** False: the records were so many that only a part of them is counted yet; the counting goes on. */
+  /** False if only some of the records have been counted so far. Counting continues in the background. */
   isComplete: z.boolean(),
-  /** Milliseconds since the counting of the records began: a large database is not counted anew for each call. A replica of 0.3.0 or older does not say. */
+  /**
+   * The time since counting started. A large database is not recounted for each request. Replicas of version 0.3.0 or
+   * older omit this field.
+   */
   countedAgoMs: z.number().nonnegative().optional(),
 });
 export type DatabaseUsage = z.infer<typeof DatabaseUsageSchema>;
 
-export const RECLAIM_STEP_PHASES = ['waiting', 'running', 'done', 'skipped', 'failed'] as const;
-export const ReclaimStepSchema = z.object({
+export const DEFRAGMENT_STEP_PHASES = ['waiting', 'running', 'done', 'skipped', 'failed'] as const;
+export const PeerDefragmentStepSchema = z.object({
   what: z.enum(['compact', 'defragment', 'disarm']),
-  /** Whose database is defragmented; null for what all members do together. */
+  /** The member that is defragmented, or null for a cluster-wide step. */
   member: z.string().nullable(),
-  phase: z.enum(RECLAIM_STEP_PHASES),
-  /** Why it was skipped or failed, or what it did; empty before. */
+  phase: z.enum(DEFRAGMENT_STEP_PHASES),
+  /** The result of the step, or the reason why it was skipped or failed. Empty until the step has finished. */
   words: z.string().max(500),
   bytesBefore: z.number().int().nullable(),
   bytesAfter: z.number().int().nullable(),
 });
-export type ReclaimStep = z.infer<typeof ReclaimStepSchema>;
+export type PeerDefragmentStep = z.infer<typeof PeerDefragmentStepSchema>;
 
 /** The state of a defragmentation as replicas exchange it, with the field names of 0.3.2. */
-export const ReclaimStateSchema = z.object({
-  /** `none`: no replica that is heard of has done it since it started. */
+export const PeerDefragmentStateSchema = z.object({
+  /** `none` means that no reachable replica has run a defragmentation since it started. */
   phase: z.enum(['none', 'running', 'done', 'failed']),
-  /** The replica that does it; empty with `none`. */
+  /** The replica that coordinates the defragmentation. Empty if the phase is `none`. */
   replica: z.string(),
   startedAt: z.string().nullable(),
   endedAt: z.string().nullable(),
-  steps: z.array(ReclaimStepSchema).max(64),
-  /** Why it failed; null otherwise. */
+  steps: z.array(PeerDefragmentStepSchema).max(64),
+  /** The error if the defragmentation failed, otherwise null. */
   error: z.object({ code: z.string().overwrite(currentErrorCode), message: z.string(), hint: z.string() }).nullable(),
 });
-export type ReclaimState = z.infer<typeof ReclaimStateSchema>;
+export type PeerDefragmentState = z.infer<typeof PeerDefragmentStateSchema>;
 
-const DefragmentStepSchema = ReclaimStepSchema.omit({ what: true, words: true }).extend({
-  action: ReclaimStepSchema.shape.what,
-  message: ReclaimStepSchema.shape.words,
+const DefragmentStepSchema = PeerDefragmentStepSchema.omit({ what: true, words: true }).extend({
+  action: PeerDefragmentStepSchema.shape.what,
+  message: PeerDefragmentStepSchema.shape.words,
 });
 export type DefragmentStep = z.infer<typeof DefragmentStepSchema>;
 
-/** `POST` and `GET /v1/cluster/database/defragment` */
-export const DefragmentStatusSchema = ReclaimStateSchema.extend({ steps: z.array(DefragmentStepSchema).max(64) });
+/** The response of `POST` and `GET /v1/cluster/database/defragment`. */
+export const DefragmentStatusSchema = PeerDefragmentStateSchema.extend({
+  steps: z.array(DefragmentStepSchema).max(64),
+});
 export type DefragmentStatus = z.infer<typeof DefragmentStatusSchema>;
 
 /** Converts the state that replicas exchange to the form that the API returns. */
-export const toDefragmentStatus = (state: ReclaimState): DefragmentStatus => ({
+export const toDefragmentStatus = (state: PeerDefragmentState): DefragmentStatus => ({
   ...state,
   steps: state.steps.map(({ what, words, ...step }) => ({ ...step, action: what, message: words })),
 });
 
-/** What a replica tells another one that asked it to defragment its member. */
-export const DefragmentedSchema = z.object({
+/** A replica's response to another replica's request to defragment its etcd member. */
+export const DefragmentResultSchema = z.object({
   bytesBefore: z.number().int(),
   bytesAfter: z.number().int(),
   tookMs: z.number(),
 });
-export type Defragmented = z.infer<typeof DefragmentedSchema>;
+export type DefragmentResult = z.infer<typeof DefragmentResultSchema>;

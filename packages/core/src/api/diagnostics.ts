@@ -1,35 +1,43 @@
-/** A look into the hosts of a cluster through any of its replicas: how they are now and were over weeks, and the end of their logs. */
+/**
+ * API schemas for inspecting all hosts through any replica: current host stats, metrics history, logs and the debug
+ * bundle.
+ */
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { DurationSchema } from '../config/duration';
 import { DiskSchema } from '../health/disk';
-import { TREND_DAYS } from '../health/trend-figures';
+import { TREND_DAYS } from '../health/trend-metrics';
 
-/** Percent of one processor. */
+/** The resource usage of a process. `cpuPercent` is relative to one CPU. */
 const ProcessSchema = z.object({ cpuPercent: z.number(), residentBytes: z.number() });
 
-export const VitalsSchema = z.object({
+export const HostStatsSchema = z.object({
   hostName: z.string(),
-  /** Kernel, architecture, Node.js. */
+  /** The kernel version, the CPU architecture and the Node.js version. */
   system: z.string(),
   uptimeSeconds: z.number(),
-  /** `busyPercent`: of all processors, since the look before or for a moment. `load`: of the last minute. */
+  /**
+   * `busyPercent` is the usage of all CPUs since the previous sample, or over a short interval. `load` is the
+   * one-minute load average.
+   */
   cpu: z.object({ count: z.number().int(), busyPercent: z.number(), load: z.number() }),
   memory: z.object({ totalBytes: z.number(), availableBytes: z.number() }),
   daemon: ProcessSchema,
-  /** Null: it does not run, or the system does not tell. */
+  /** Null if etcd is not running, or if the operating system does not report its usage. */
   etcd: ProcessSchema.nullable(),
   disks: z.array(DiskSchema),
-  /** From this host to the other replicas; null: it does not hear of that one. */
+  /** The round-trip times from this host to the other replicas. `ms` is null for an unreachable replica. */
   roundTrips: z.array(z.object({ to: z.string(), ms: z.number().nullable() })),
-  /** By so much its clock is ahead of the time of the cluster. */
+  /** How far this host's clock is ahead of the cluster time. */
   clockOffsetMs: z.number(),
 });
-export type Vitals = z.infer<typeof VitalsSchema>;
+export type HostStats = z.infer<typeof HostStatsSchema>;
 
-/** Either `vitals`, or why there are none. */
+/**
+ * The stats of each host. Each entry has either `vitals` (the stats) or a `problem` that explains why they are missing.
+ */
 export const HostsOutputSchema = z.object({
-  hosts: z.array(z.object({ replica: z.string(), vitals: VitalsSchema.nullable(), problem: z.string().nullable() })),
+  hosts: z.array(z.object({ replica: z.string(), vitals: HostStatsSchema.nullable(), problem: z.string().nullable() })),
 });
 export type HostsOutput = z.infer<typeof HostsOutputSchema>;
 
@@ -62,7 +70,10 @@ export const TrendsInputSchema = z.object({
 });
 export type TrendsInput = z.output<typeof TrendsInputSchema>;
 
-/** What one replica asks of another: `count` steps, from a minute since 1970 on. */
+/**
+ * The time range that one replica requests from another: `count` steps, starting at `firstMinute` (minutes since the
+ * Unix epoch).
+ */
 export const TrendGridSchema = z
   .object({
     firstMinute: z.number().int().min(0),
@@ -75,13 +86,13 @@ export const TrendGridSchema = z
   );
 export type TrendGrid = z.infer<typeof TrendGridSchema>;
 
-/** By figure, one value a step, oldest first; null: nothing was measured then. */
+/** One value per step for each metric ID, oldest first. A value is null if nothing was measured in that step. */
 export const TrendValuesSchema = z.record(z.string(), z.array(z.number().nullable()));
 export type TrendValues = z.infer<typeof TrendValuesSchema>;
 
-/** Of each replica either `metrics`, or why there are none. */
+/** The metrics history. Each replica has either `metrics` or a `problem` that explains why they are missing. */
 export const TrendsOutputSchema = z.object({
-  /** Start of the first step, ISO 8601, UTC. */
+  /** The start of the first step, in ISO 8601 format (UTC). */
   from: z.string(),
   stepSeconds: z.number().int(),
   count: z.number().int(),
@@ -91,7 +102,7 @@ export const TrendsOutputSchema = z.object({
 });
 export type TrendsOutput = z.infer<typeof TrendsOutputSchema>;
 
-export const SHOWN_LEVELS = ['debug', 'info', 'warn', 'error'] as const;
+export const VISIBLE_LOG_LEVELS = ['debug', 'info', 'warn', 'error'] as const;
 export const LOG_LINES_MAX = 1_000;
 
 export const LogQuerySchema = z.object({
@@ -99,7 +110,7 @@ export const LogQuerySchema = z.object({
     .enum(['daemon', 'etcd'])
     .default('daemon')
     .describe('Log source: the quorated daemon, or the most recent etcd process on the replica.'),
-  level: z.enum(SHOWN_LEVELS).default('debug').describe('Minimum log level.'),
+  level: z.enum(VISIBLE_LOG_LEVELS).default('debug').describe('Minimum log level.'),
   text: z.string().min(1).max(128).optional().describe('Return only lines that contain this text (case-insensitive).'),
   limit: z
     .number()
@@ -117,26 +128,32 @@ export const LogQuerySchema = z.object({
 export type LogQuery = z.output<typeof LogQuerySchema>;
 export const ReadLogInputSchema = LogQuerySchema.extend({ replica: MemberNameSchema });
 
-/** `facts`: what else the line says, as name=value. */
+/** One log line. `facts` holds the line's additional fields as name=value pairs. */
 const LogLineSchema = z.object({
   id: z.string(),
   at: z.string(),
-  level: z.enum(SHOWN_LEVELS),
+  level: z.enum(VISIBLE_LOG_LEVELS),
   message: z.string(),
   facts: z.string(),
 });
 export type LogLine = z.infer<typeof LogLineSchema>;
 
 export const ReadLogOutputSchema = z.object({
-  /** Oldest first. */
+  /** The matching lines, oldest first. */
   lines: z.array(LogLineSchema),
   cursor: z.string(),
-  /** Lines between `after` and these may be missing: more came than are kept or wanted, or the process is another. */
+  /**
+   * True if lines between `after` and these lines may be missing, because the buffer or the limit was exceeded or the
+   * process has restarted.
+   */
   hasGap: z.boolean(),
 });
 export type ReadLogOutput = z.infer<typeof ReadLogOutputSchema>;
 
-/** `parts`: answers of the API, by name. `missing`: why a part is not in it. */
+/**
+ * A debug bundle. `parts` holds API responses by name, and `missing` holds the reason for each part that could not be
+ * collected.
+ */
 export const DebugBundleSchema = z.object({
   takenAt: z.string(),
   takenBy: z.string(),

@@ -1,7 +1,9 @@
+// API schemas for listing and watching cluster events.
+
 import { z } from 'zod';
 import { EventSchema } from '../events/event';
 
-/** `GET /v1/events`: newest first. */
+/** `GET /v1/events`: lists events, newest first. */
 export const ListEventsInputSchema = z.object({
   limit: z.number().int().min(1).max(200).default(50).describe('Maximum number of events per page.'),
   cursor: z
@@ -31,7 +33,7 @@ export const ListEventsInputSchema = z.object({
 export const ListEventsOutputSchema = z.object({ events: z.array(EventSchema), nextCursor: z.string().nullable() });
 export type ListEventsOutput = z.infer<typeof ListEventsOutputSchema>;
 
-/** `GET /v1/events/watch`: `lastEventId` is the id of the last message that was seen, on whichever replica. */
+/** `GET /v1/events/watch`: `lastEventId` is the ID of the last message that the client received from any replica. */
 export const WatchEventsInputSchema = z.object({
   lastEventId: z
     .string()
@@ -39,8 +41,10 @@ export const WatchEventsInputSchema = z.object({
     .nullish(),
 });
 /**
- * One message of the stream; its id is an opaque position to resume from. `reset`: the newest events, newest first; comes
- * first, and whenever what was missed can no longer be told one by one: it replaces what the reader had. `news`: what happened next, oldest first.
+ * One message of the event stream. The message's ID is an opaque position from which a client can resume.
+ *
+ * A `reset` message contains the latest events, newest first, and replaces the client's list. It is sent first, and
+ * whenever missed events can no longer be replayed. A `news` message contains new events, oldest first.
  */
 export const EventsMessageSchema = z.object({ kind: z.enum(['reset', 'news']), events: z.array(EventSchema) });
 export type EventsMessage = z.infer<typeof EventsMessageSchema>;

@@ -1,7 +1,10 @@
-/** Files that lie on every replica: images, archives, whatever a host has to find. The bytes are known by their SHA-256, and a name leads to them. */
+/**
+ * API schemas for replicated files, such as images and archives, which are copied to every replica. File contents are
+ * addressed by their SHA-256, and a file name refers to such contents.
+ */
 import { z } from 'zod';
 
-/** Safe in a URL, in a header and as the name of a file. */
+/** A file name that is safe to use in a URL, in an HTTP header and in the file system. */
 export const FileNameSchema = z
   .string()
   .regex(
@@ -11,7 +14,10 @@ export const FileNameSchema = z
   .describe('File name, for example `debian-13.iso`.');
 export const Sha256Schema = z.string().regex(/^[0-9a-f]{64}$/, 'must be a SHA-256 checksum (64 lowercase hex digits)');
 
-/** `uploading`: no replica has had all of it. `copying`: one has. `stored`: a majority of the voters has had it on disk. */
+/**
+ * A file is `uploading` until one replica has all of it, then `copying`, and `stored` once a majority of the voters has
+ * had it on disk.
+ */
 export const FilePhaseSchema = z.enum(['uploading', 'copying', 'stored']);
 
 export const StoredFileSchema = z.object({
@@ -19,13 +25,13 @@ export const StoredFileSchema = z.object({
   sha256: z.string(),
   sizeBytes: z.number(),
   phase: FilePhaseSchema,
-  /** It is stored, and a majority of the voters says now that it has it. */
+  /** True if the file is stored and a majority of the voters currently report having it. */
   isSafe: z.boolean(),
   createdAt: z.string(),
   createdBy: z.string(),
-  /** Replicas that say now that they have it whole. */
+  /** The number of replicas that currently report having the complete file. */
   copies: z.number(),
-  /** Each replica, as it answers now. `problem`: why it could not get the file. */
+  /** The current state on each replica. `problem` explains why a replica could not download the file. */
   replicas: z.array(
     z.object({
       replica: z.string(),
@@ -45,7 +51,7 @@ export const ListFilesOutputSchema = z.object({
 export type ListFilesOutput = z.infer<typeof ListFilesOutputSchema>;
 
 export const NamedFileSchema = z.object({ name: FileNameSchema });
-/** `content`: where its bytes are fetched without credentials, at any replica, for a quarter of an hour. */
+/** `content` is the download path. It works on any replica, without credentials, for 15 minutes. */
 export const GetFileOutputSchema = z.object({ file: StoredFileSchema, content: z.string() });
 export type GetFileOutput = z.infer<typeof GetFileOutputSchema>;
 
@@ -54,9 +60,12 @@ export const UploadFileInputSchema = z.object({
   sizeBytes: z.number().int().nonnegative(),
   sha256: Sha256Schema,
 });
-/** What a file is. */
+/** The name, size and checksum of a file. */
 export type FileContent = z.infer<typeof UploadFileInputSchema>;
-/** `content`: where the bytes are sent to, with `&offset=`. `offset`: so many of them the cluster has already. */
+/**
+ * `content` is the upload path, to which the client appends `&offset=`. `offset` is the number of bytes that the
+ * cluster already has.
+ */
 export const FileUploadSchema = GetFileOutputSchema.extend({ offset: z.number() });
 export type FileUpload = z.infer<typeof FileUploadSchema>;
 
@@ -66,11 +75,11 @@ export const DeleteFileInputSchema = z.object({
 });
 export type DeleteFileInput = z.infer<typeof DeleteFileInputSchema>;
 
-/** What a replica tells another of its disk, by SHA-256. */
-export const HoldingsSchema = z.object({
-  /** What it may still take. */
+/** The file contents on a replica's disk, keyed by SHA-256, as that replica reports them to other replicas. */
+export const FileInventorySchema = z.object({
+  /** The space that the replica can still use for files. */
   roomBytes: z.number(),
   held: z.record(z.string(), z.object({ bytes: z.number(), isWhole: z.boolean() })),
   problems: z.record(z.string(), z.string()),
 });
-export type Holdings = z.infer<typeof HoldingsSchema>;
+export type FileInventory = z.infer<typeof FileInventorySchema>;

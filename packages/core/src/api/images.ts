@@ -1,9 +1,12 @@
-/** Images: what the disk of a machine begins as, or lies in its CD drive. The bytes are a file on every replica; a node gets them when it needs them. */
+/**
+ * API schemas for images, which are disk templates or ISO files for VMs. An image's contents are a replicated file, and
+ * nodes download them on demand.
+ */
 import { z } from 'zod';
 import { FileNameSchema, Sha256Schema } from './files';
 import { JobIdSchema } from './jobs';
 
-/** Is there without being added: a guest of one sector, to try things with. */
+/** The name of the built-in test image, whose guest consists of a single boot sector. */
 export const TINY_IMAGE = 'tiny';
 
 export const ImageNameSchema = z
@@ -15,26 +18,32 @@ export const ImageNameSchema = z
 export const ImageFormatSchema = z.enum(['qcow2', 'raw', 'iso']);
 export type ImageFormat = z.infer<typeof ImageFormatSchema>;
 
-/** What to upload a file as that is for this image alone: it goes with the image, also when that is refused. Any other file stays. */
-export const ownFileOf = (image: string): string => `${image}.image`;
+/**
+ * Returns the name under which to upload a file that belongs only to this image. Such a file is deleted with the image,
+ * or if the image is rejected. Files with other names are kept.
+ */
+export const imageFileName = (image: string): string => `${image}.image`;
 
 export const ImageSchema = z.object({
   name: z.string(),
-  /** `failed`: its job was cancelled or gave up; it can be added again, or deleted. One that is refused is not listed: its job says why. */
+  /**
+   * `failed` means that the job was canceled or ran out of attempts. The image can then be created again or deleted. A
+   * rejected image is not listed, and its job reports the reason.
+   */
   phase: z.enum(['importing', 'ready', 'failed', 'deleting']),
-  /** Null, as the sizes: not known before it is inspected. */
+  /** The format and the sizes are null until the image has been inspected. */
   format: ImageFormatSchema.nullable(),
   sizeBytes: z.number().nullable(),
-  /** Of the disk that a guest sees; null for an ISO. */
+  /** The disk size that a guest sees, or null for an ISO image. */
   virtualBytes: z.number().nullable(),
   sha256: z.string(),
-  /** Null: it is built in, and cannot be deleted. */
+  /** The name of the replicated file. Null for the built-in image, which cannot be deleted. */
   file: z.string().nullable(),
-  /** Where it was fetched from, without credentials and query. */
+  /** The URL from which the image was downloaded, without credentials and query string. */
   url: z.string().nullable(),
-  /** Those that read from it. */
+  /** The names of the VMs that use the image. */
   vms: z.array(z.string()),
-  /** That imports or deletes it. */
+  /** The job that is importing or deleting the image. */
   jobId: z.string().nullable(),
   createdAt: z.string().nullable(),
   createdBy: z.string().nullable(),
@@ -45,7 +54,7 @@ export const ListImagesOutputSchema = z.object({ images: z.array(ImageSchema) })
 export type ListImagesOutput = z.infer<typeof ListImagesOutputSchema>;
 export const NamedImageSchema = z.object({ name: ImageNameSchema });
 
-/** Either `file`, or `url` with `sha256`. */
+/** A request to create an image. It must contain either `file`, or `url` and `sha256`. */
 export const AddImageInputSchema = NamedImageSchema.extend({
   file: FileNameSchema.optional().describe(
     'Name of an uploaded file to import. A file named `<name>.image` is deleted together with the image.',
@@ -70,6 +79,6 @@ export const DeleteImageInputSchema = NamedImageSchema.extend({
 });
 export type DeleteImageInput = z.output<typeof DeleteImageInputSchema>;
 
-/** 202: recorded, and its job will run. */
+/** The 202 response: the request was recorded, and the job will carry it out. */
 export const ImageTaskSchema = z.object({ name: z.string(), jobId: JobIdSchema });
 export type ImageTask = z.infer<typeof ImageTaskSchema>;

@@ -1,24 +1,27 @@
-/** What a job says while it runs: lines, kept within bounds, the newest for longest. */
+/**
+ * API schemas for the log that a job writes while it runs. The log has a size limit, and the oldest lines are dropped
+ * first.
+ */
 import { z } from 'zod';
 import { JobIdSchema } from './jobs';
 
-/** Kept of one job, in bytes of text; what is older goes first. */
+/** The maximum size of the log text that is kept for one job. */
 export const JOB_LOG_MAX_BYTES = 256 * 1024;
-/** One line; the rest of a longer one is cut off. */
+/** The maximum size of one line. Longer lines are truncated. */
 export const JOB_LOG_LINE_MAX_BYTES = 4 * 1024;
 
 export const JobLogLineSchema = z.object({
-  /** Counts up from 1 over all attempts of the job. */
+  /** The line number, counted from 1 across all attempts of the job. */
   seq: z.number().int().positive(),
   at: z.string(),
   attempt: z.number().int().positive(),
-  /** `note`: Quorate itself says it. */
+  /** `note` marks a line that Quorate itself wrote. */
   stream: z.enum(['out', 'err', 'note']),
   text: z.string(),
 });
 export type JobLogLine = z.infer<typeof JobLogLineSchema>;
 
-/** `GET /v1/jobs/{id}/log`: oldest first, behind line `after`. */
+/** `GET /v1/jobs/{id}/log`: returns the lines after line number `after`, oldest first. */
 export const ReadJobLogInputSchema = z.object({
   id: JobIdSchema,
   after: z.coerce.number().int().nonnegative().default(0).describe('Return only lines after this line number.'),
@@ -26,16 +29,19 @@ export const ReadJobLogInputSchema = z.object({
 });
 export const JobLogSchema = z.object({
   lines: z.array(JobLogLineSchema),
-  /** Lines that are not kept any more. */
+  /** The number of lines that were dropped because of the size limit. */
   dropped: z.number().int().nonnegative(),
-  /** `after` of the next page; null: this was everything up to now. */
+  /** The `after` value for the next page, or null if there are currently no more lines. */
   nextAfter: z.number().int().nullable(),
-  /** No line will follow: the job is over. */
+  /** True if the job has finished, so that no more lines will follow. */
   isOver: z.boolean(),
 });
 export type JobLog = z.infer<typeof JobLogSchema>;
 
-/** `GET /v1/jobs/{id}/log/watch`: resumes behind `lastEventId`, the number of the last line that was seen; ends when the job is over. */
+/**
+ * `GET /v1/jobs/{id}/log/watch`: streams the log until the job finishes. `lastEventId` is the number of the last line
+ * that the client received.
+ */
 export const WatchJobLogInputSchema = z.object({
   id: JobIdSchema,
   lastEventId: z

@@ -1,4 +1,4 @@
-/** Jobs as the API, the command line and the page see them. */
+/** API schemas for jobs and queues, shared by the daemon, the CLI and the dashboard. */
 
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
@@ -10,17 +10,17 @@ import { ConsistencySchema, MaxAgeSchema } from './consistency';
 import { JsonSchema } from './json';
 import { SearchSchema } from './search';
 
-/** Bytes of JSON text. */
+/** The maximum size of a payload, as JSON text. */
 export const JOB_PAYLOAD_MAX_BYTES = 256 * 1024;
 export const JOB_RESULT_MAX_BYTES = 64 * 1024;
-/** Of a request: a payload with what stands around it, and many of them. */
+/** The maximum request body size for one job, including the fields around the payload. */
 export const JOB_BODY_MAX_BYTES = JOB_PAYLOAD_MAX_BYTES + 64 * 1024;
 export const JOB_BULK_BODY_MAX_BYTES = 2 * 1024 * 1024;
-/** Jobs in one call. */
+/** The maximum number of jobs in one bulk request. */
 export const JOB_BULK_MAX = 1_000;
-/** Jobs that one may come after. */
+/** The maximum number of jobs that one job can depend on. */
 export const JOB_AFTER_MAX = 64;
-/** 0 is claimed first. */
+/** The range of job priorities. Jobs with a lower number are claimed first. */
 export const JOB_PRIORITY = { first: 0, default: 5, last: 9 } as const;
 
 export const JobIdSchema = z
@@ -40,7 +40,7 @@ export const JobKindSchema = z
   )
   .max(63);
 
-/** `POST /v1/jobs`: what is asked for. */
+/** `POST /v1/jobs`: a request to enqueue a job. */
 export const EnqueueJobSchema = z.object({
   kind: JobKindSchema.describe('Job kind, for example "http.request".'),
   payload: z.record(z.string(), JsonSchema).default({}).describe('Input for the job, at most 256 KiB of JSON.'),
@@ -106,24 +106,24 @@ export const JobSchema = z.object({
   queue: z.string(),
   phase: JobPhaseSchema,
   priority: z.number().int(),
-  /** Without secrets: "…" stands where they are. Whoever claims the job has them. */
+  /** The payload with each secret replaced by "…". Only the worker that claims the job receives the secrets. */
   payload: z.record(z.string(), JsonSchema),
-  /** Attempts begun so far. */
+  /** The number of attempts started so far. */
   attempts: z.number().int().nonnegative(),
   maxAttempts: z.number().int().positive(),
   createdAt: z.string(),
   createdBy: z.string(),
-  /** When it may run next; null while it may now, runs, or is over. */
+  /** The earliest time of the next attempt. Null if the job is ready, running or finished. */
   runAt: z.string().nullable(),
   startedAt: z.string().nullable(),
   endedAt: z.string().nullable(),
   uniqueKey: z.string().nullable(),
   after: z.array(JobIdSchema),
-  /** Only the workers of this replica may run it; null: any. */
+  /** The replica to which the job is pinned, or null if it can run anywhere. */
   replica: z.string().nullable(),
-  /** Whom it waits for although it may run: "n1, which is no member of this cluster"; null: nobody in particular. */
+  /** A description of the replica or worker that a ready job is waiting for, or null if any worker can run the job. */
   waitsFor: z.string().nullable().default(null),
-  /** It is ready, and nobody can run it: no worker takes its kind, or its replica is no member. */
+  /** True if the job is ready but cannot run, because no worker handles its kind or its replica is not a member. */
   isStranded: z.boolean().optional(),
   /** Percentage and status message. Null if the handler reports no progress. */
   progress: z
@@ -134,20 +134,20 @@ export const JobSchema = z.object({
     .nullable(),
   result: JsonSchema.nullable(),
   error: JobErrorSchema.nullable(),
-  /** Newest last; the last ten. */
+  /** The last ten attempts, oldest first. */
   history: z.array(JobAttemptSchema),
 });
 export type Job = z.infer<typeof JobSchema>;
 
-/** 202: written to a majority; it will run. */
+/** The 202 response: the job was written to a majority of the voters and will run. */
 export const EnqueuedSchema = z.object({
   job: JobSchema,
-  /** False: the unique key or the idempotency key was known, and this is that job. */
+  /** False if the unique key or the idempotency key matched an existing job, which is returned instead. */
   isNew: z.boolean(),
   links: z.object({ self: z.string() }),
 });
 
-/** `GET /v1/jobs`: newest first within a phase. */
+/** `GET /v1/jobs`: lists jobs, newest first within each phase. */
 export const ListJobsInputSchema = z.object({
   phase: JobPhaseSchema.optional().describe('Filter by job phase.'),
   queue: QueueNameSchema.optional(),
@@ -170,21 +170,21 @@ export const ListJobsOutputSchema = z.object({
   maxAgeMs: MaxAgeSchema,
 });
 
-/** Counts per queue and phase, kept by counting, never by scanning. */
+/** A queue with its number of jobs in each phase. The numbers come from counters, never from a scan. */
 export const QueueSchema = z.object({
   name: z.string(),
   isPaused: z.boolean(),
-  /** Jobs that may run at once, cluster-wide and on one replica; null: no limit. */
+  /** The maximum number of concurrent jobs in the cluster and on each replica. Null means no limit. */
   concurrency: z.object({ cluster: z.number().int().nullable(), replica: z.number().int().nullable() }),
   counts: z.record(JobPhaseSchema, z.number().int().nonnegative()),
-  /** Kinds of ready jobs in it that no worker takes. */
+  /** The kinds of the ready jobs in this queue that no worker handles. */
   idleKinds: z.array(z.string()).default([]),
 });
 export type Queue = z.infer<typeof QueueSchema>;
 export const ListQueuesOutputSchema = z.object({ queues: z.array(QueueSchema) });
 
-/** `POST /v1/jobs/bulk`: in the order that was asked for. */
+/** `POST /v1/jobs/bulk`: the enqueued jobs, in the order of the request. */
 export const EnqueuedJobsSchema = z.object({ jobs: z.array(EnqueuedSchema) });
 export const JobInputSchema = z.object({ id: JobIdSchema });
-/** `GET /v1/jobs/{id}/watch`: nothing is replayed, the first event is always the present state. */
+/** `GET /v1/jobs/{id}/watch`: the first event is always the job's current state. Missed events are not replayed. */
 export const WatchJobInputSchema = z.object({ id: JobIdSchema, lastEventId: z.string().max(64).optional() });

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { CreateJoinTokenInputSchema } from './join-tokens';
 
-describe('the request for a join token', () => {
-  it('takes a life between a minute and a day, in words', () => {
+describe('CreateJoinTokenInputSchema', () => {
+  it('parses the lifetime as a duration and trims the name', () => {
     expect(CreateJoinTokenInputSchema.parse({ kind: 'cluster', ttl: '24h', maxUses: 2, name: ' rack b ' })).toEqual({
       kind: 'cluster',
       ttl: 86_400_000,
@@ -20,7 +20,7 @@ describe('the request for a join token', () => {
     { kind: 'cluster', ttl: 3600 },
     { kind: 'cluster', maxUses: 0 },
     { kind: 'cluster', maxUses: 33 },
-  ])('refuses %j', (input) => {
+  ])('rejects %j', (input) => {
     expect(CreateJoinTokenInputSchema.safeParse(input).success).toBe(false);
   });
 });

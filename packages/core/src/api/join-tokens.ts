@@ -1,16 +1,18 @@
+// API schemas for join tokens, which allow a host to join the cluster as a replica or as a node.
+
 import { z } from 'zod';
 import { DisplayNameSchema } from '../access/user-name';
 import { DurationSchema } from '../config/duration';
 import { PageInputSchema } from './access';
 import { TotalSchema } from './search';
 
-/** Shortest and longest life of a join token. */
+/** The minimum, default and maximum lifetime of a join token. */
 export const JOIN_TOKEN_TTL_MS = { min: 60_000, default: 3_600_000, max: 86_400_000 } as const;
 export const JOIN_TOKEN_MAX_USES = 32;
 
 export const JoinTokenKindSchema = z.enum(['cluster', 'node']);
 
-/** `POST /v1/nodes/join-tokens`. */
+/** `POST /v1/nodes/join-tokens`: a request to create a join token. */
 export const CreateJoinTokenInputSchema = z.object({
   kind: JoinTokenKindSchema.describe(
     'Use `cluster` to add a replica, or `node` to add a node that runs VMs and stores no cluster state.',
@@ -40,11 +42,11 @@ export type CreateJoinTokenInput = z.output<typeof CreateJoinTokenInputSchema>;
 
 export const JoinTokenUseSchema = z.object({
   joinId: z.string(),
-  /** Name of the replica, or node, that used it. */
+  /** The name of the replica or node that used the token. */
   memberName: z.string(),
-  /** ISO 8601, UTC. */
+  /** The time of the use, in ISO 8601 format (UTC). */
   at: z.string(),
-  /** Remote address. */
+  /** The address of the joining host. */
   from: z.string(),
 });
 
@@ -57,28 +59,31 @@ export const JoinTokenSchema = z.object({
   createdBy: z.string(),
   expiresAt: z.string(),
   maxUses: z.number().int(),
-  /** Who joins with it gets no vote. */
+  /** True if hosts that use this token join as non-voting standbys. */
   standby: z.boolean().optional(),
   uses: z.array(JoinTokenUseSchema),
 });
 export type JoinToken = z.infer<typeof JoinTokenSchema>;
 
-/** The only answer that carries the plaintext: it is shown once. */
+/** The only response that contains the plaintext token. */
 export const CreateJoinTokenOutputSchema = z.object({
   token: JoinTokenSchema,
   plaintext: z.string(),
-  /** One string with token, addresses and CA pin, for `quorated join --invite`. */
+  /** The token, the replica addresses and the CA fingerprint in one string, for `quorated join --invite`. */
   invitation: z.string(),
   caFingerprint: z.string(),
   replicaUrls: z.array(z.string()),
-  /** Complete command for the new host. */
+  /** The complete command to run on the new host. */
   joinCommand: z.string(),
-  /** The same for a host without Quorate: it fetches the program from the replica that answers. Null: that one has no packages to hand on. */
+  /**
+   * The command for a host that does not have Quorate yet. It downloads Quorate from the responding replica. Null if
+   * that replica has no packages to serve.
+   */
   installCommand: z.string().nullable().default(null),
 });
 export type CreateJoinTokenOutput = z.infer<typeof CreateJoinTokenOutputSchema>;
 
-/** `GET /v1/nodes/join-tokens`: newest first. */
+/** `GET /v1/nodes/join-tokens`: lists join tokens, newest first. */
 export const ListJoinTokensInputSchema = PageInputSchema;
 export const ListJoinTokensOutputSchema = z.object({
   tokens: z.array(JoinTokenSchema),

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { z } from 'zod';
 import { JsonSchema } from './json';
 
-it('takes and refuses what the schema of zod does', () => {
+it('accepts the same values as z.json()', () => {
   const anything = fc.anything({
     withBigInt: true,
     withDate: true,
@@ -12,17 +12,19 @@ it('takes and refuses what the schema of zod does', () => {
     withSparseArray: true,
     withTypedArray: true,
   });
-  const theirs = z.json();
+  const zodJson = z.json();
   fc.assert(
     fc.property(
       fc.oneof(anything, fc.jsonValue()),
-      (value) => JsonSchema.safeParse(value).success === theirs.safeParse(value).success,
+      (value) => JsonSchema.safeParse(value).success === zodJson.safeParse(value).success,
     ),
   );
 });
 
-it('must be there as a field of an object', () => {
+it('is required when used as an object field', () => {
   expect(
-    [{}, { result: undefined }, { result: null }].map((one) => z.object({ result: JsonSchema }).safeParse(one).success),
+    [{}, { result: undefined }, { result: null }].map(
+      (input) => z.object({ result: JsonSchema }).safeParse(input).success,
+    ),
   ).toEqual([false, false, true]);
 });

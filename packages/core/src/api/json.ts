@@ -1,9 +1,12 @@
-/** Any value that JSON can hold. Not zod's own schema for it: that copies the value, and none that has it within can be compiled. */
+/**
+ * A schema for any JSON value. It replaces `z.json()`, which copies the value and prevents any schema that contains it
+ * from being compiled.
+ */
 import { z } from 'zod';
 
 export type Json = z.core.util.JSONType;
 
-/** By recursion: whoever calls has bounded the depth. */
+/** Checks the value recursively. The caller must already have limited the nesting depth. */
 const isJson = (value: unknown): boolean => {
   if (typeof value !== 'object')
     return typeof value === 'string' || typeof value === 'boolean' || Number.isFinite(value);
@@ -13,7 +16,10 @@ const isJson = (value: unknown): boolean => {
   return (prototype === Object.prototype || prototype === null) && Object.values(value).every(isJson);
 };
 
-/** The value passes as it is. Generated documents and types know it by its title. */
+/**
+ * Accepts any JSON value without copying it. The generators of API documents and types recognize this schema by its
+ * title.
+ */
 export const JsonSchema = z.unknown().refine(isJson, 'must be a JSON value').meta({ title: 'Json' }) as z.ZodType<
   Json,
   Json

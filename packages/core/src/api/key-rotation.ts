@@ -1,4 +1,4 @@
-/** Replacing the cluster key. `/v1/cluster-key/rotation`. */
+/** API schemas for rotating the cluster key (`/v1/cluster-key/rotation`). */
 import { z } from 'zod';
 import { KeyRotationPhaseSchema } from '../cluster/key-rotation';
 import { MemberIdSchema } from '../cluster/member';
@@ -6,12 +6,12 @@ import { MemberIdSchema } from '../cluster/member';
 export const KeyRotationStatusSchema = z.object({
   id: z.string(),
   phase: KeyRotationPhaseSchema,
-  /** Ids of the old key and of the new one. */
+  /** The ID of the old key. `to` is the ID of the new key. */
   from: z.string(),
   to: z.string(),
   startedAt: z.string(),
   startedBy: z.string(),
-  /** What it waits for or does; null when it is done. */
+  /** A description of what the rotation is doing or waiting for, or null if it has finished. */
   now: z.string().nullable(),
   replicas: z.array(
     z.object({
@@ -25,6 +25,6 @@ export const KeyRotationStatusSchema = z.object({
 });
 export type KeyRotationStatus = z.infer<typeof KeyRotationStatusSchema>;
 
-/** Null: the key was never replaced. */
+/** The latest rotation, or null if the key was never rotated. */
 export const KeyRotationOutputSchema = z.object({ rotation: KeyRotationStatusSchema.nullable() });
 export type KeyRotationOutput = z.infer<typeof KeyRotationOutputSchema>;

@@ -1,4 +1,7 @@
-/** Keys and values of one's own: small facts that programs agree on, as who is the master of a database. */
+/**
+ * API schemas for the key-value store, in which applications keep small shared values, such as the address of a
+ * database's primary.
+ */
 import { z } from 'zod';
 import { ConsistencySchema, MaxAgeSchema } from './consistency';
 import { SearchSchema } from './search';
@@ -6,7 +9,7 @@ import { SearchSchema } from './search';
 export const KV_VALUE_MAX_BYTES = 32 * 1024;
 const KEY_MAX = 256;
 
-/** Safe in a URL as it stands: no part is "." or "..". */
+/** A key that is safe in a URL without escaping. No segment can be "." or "..". */
 const KeySchema = z
   .string()
   .max(KEY_MAX)
@@ -33,7 +36,7 @@ const VersionSchema = z.number().int().nonnegative();
 export const KvEntrySchema = z.object({
   key: z.string(),
   value: z.string(),
-  /** Larger than that of every earlier write, of whichever key: good as a fencing token. */
+  /** The version is higher than that of every earlier write to any key, so it can be used as a fencing token. */
   version: z.number().int(),
   updatedAt: z.string(),
   updatedBy: z.string(),
@@ -54,9 +57,9 @@ export type ListKvInput = z.output<typeof ListKvInputSchema>;
 export const ListKvOutputSchema = z.object({
   entries: z.array(KvEntrySchema),
   nextCursor: z.string().nullable(),
-  /** Keys that begin so and fit the search, from this page on. */
+  /** The number of keys that match the prefix and the search, on this page and all following pages. */
   count: z.number().int(),
-  /** Of all keys. */
+  /** The space used by all keys and values, regardless of the filters. */
   usedBytes: z.number().int(),
   quotaBytes: z.number().int(),
   maxAgeMs: MaxAgeSchema,
@@ -90,8 +93,9 @@ export const WatchKvInputSchema = z.object({
 });
 export type WatchKvInput = z.output<typeof WatchKvInputSchema>;
 /**
- * `reset`: all that there is; comes first, and whenever what was missed can no longer be told one by one: it replaces what the reader had. `put`, `delete`:
- * each further change, in order.
+ * One message of a watch stream. A `reset` message contains all watched entries and replaces the client's state. It is
+ * sent first, and whenever missed changes can no longer be replayed. `put` and `delete` messages report later changes
+ * in order.
  */
 export const KvMessageSchema = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('reset'), entries: z.array(KvEntrySchema) }),

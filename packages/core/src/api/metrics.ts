@@ -1,8 +1,11 @@
-/** Figures over time, as one replica measured them: kept in its memory, gone with its process. */
+/**
+ * API schemas for the recent metrics of one replica. The replica keeps them in memory, so they are lost when it
+ * restarts.
+ */
 import { z } from 'zod';
 import { MemberIdSchema } from '../cluster/member';
 
-/** Seconds between points: fine ones of the last half hour, coarse ones of the last day. */
+/** The two resolutions of the metrics: `fine` covers the last 30 minutes, and `coarse` covers the last day. */
 export const METRICS_STEPS = {
   fine: { stepSeconds: 5, points: 360 },
   coarse: { stepSeconds: 60, points: 1_440 },
@@ -16,30 +19,35 @@ export const MetricsInputSchema = z.object({
 });
 
 export const MetricsPointSchema = z.object({
-  /** Start of the interval, ISO 8601, UTC. */
+  /** The start of the interval, in ISO 8601 format (UTC). */
   at: z.string(),
-  /** Acknowledged writes of this replica in the interval, and how long they took; null when there were none. */
+  /**
+   * The number and latency of the writes that this replica acknowledged in the interval, or null if there were none.
+   */
   writes: z.object({ count: z.number().int(), p50Ms: z.number(), p99Ms: z.number() }).nullable(),
-  /** A read that the cluster confirmed, milliseconds; null when it failed. */
+  /** The latency of a linearizable read, or null if the read failed. */
   confirmedReadMs: z.number().nullable(),
-  /** Mean of this member's disk syncs, milliseconds; null when there were none. */
+  /** The mean fsync latency of this replica's etcd member, or null if there were no syncs. */
   fsyncMs: z.number().nullable(),
-  /** Entries behind the leader, by member id; members that were not heard are absent. */
+  /**
+   * The number of Raft entries by which each member lags behind the leader, by member ID. Unreachable members are
+   * omitted.
+   */
   lag: z.record(MemberIdSchema, z.number().int()),
   dbSizeBytes: z.number().int().nullable(),
   dbInUseBytes: z.number().int().nullable(),
   leaderId: MemberIdSchema.nullable(),
-  /** Jobs that this replica took in, ended and ran; null from a replica that does not tell. */
+  /** The jobs that this replica enqueued, finished and ran. Null if the replica does not report job metrics. */
   jobs: z
     .object({
       enqueued: z.number().int(),
       succeeded: z.number().int(),
-      /** For good: their attempts are used up. */
+      /** The number of jobs that failed permanently, with no attempts left. */
       failed: z.number().int(),
-      /** From the moment a job might begin to the moment it began; null when none began. */
+      /** The delay from when a job was ready until it started, or null if no job started. */
       pickupP50Ms: z.number().nullable(),
       pickupP99Ms: z.number().nullable(),
-      /** The most that ran at once. */
+      /** The highest number of jobs that ran concurrently. */
       running: z.number().int(),
     })
     .nullable()
@@ -47,9 +55,9 @@ export const MetricsPointSchema = z.object({
 });
 export type MetricsPoint = z.infer<typeof MetricsPointSchema>;
 
-/** `GET /v1/metrics`: oldest first. */
+/** `GET /v1/metrics`: the data points, oldest first. */
 export const MetricsOutputSchema = z.object({
-  /** The replica that measured. */
+  /** The replica that measured the metrics. */
   replica: z.string(),
   stepSeconds: z.number().int(),
   quotaBytes: z.number().int(),

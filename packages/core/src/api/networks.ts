@@ -1,4 +1,4 @@
-/** Networks of machines as the API, the command line and the page see them. */
+/** API schemas for VM networks, shared by the daemon, the CLI and the dashboard. */
 import { z } from 'zod';
 import { NetworkRulesSchema, NO_RULES } from '../compute/network-rules';
 import { ComputeNameSchema, ForwardSchema } from '../compute/vm';
@@ -9,21 +9,27 @@ const RangeSchema = z.strictObject({ first: z.ipv4(), last: z.ipv4() });
 export const NetworkSchema = z.object({
   name: z.string(),
   type: TypeSchema,
-  /** Its name on each host; null: nat. */
+  /** The name of the Linux bridge on each host, or null for a NAT network. */
   bridge: z.string().nullable(),
-  /** Null: somebody else gives out the addresses. */
+  /** The subnet, or null if an external DHCP server assigns the addresses. */
   cidr: z.string().nullable(),
   gateway: z.string().nullable(),
   dns: z.array(z.string()),
-  /** What is given to machines; null: all of the block. */
+  /** The addresses that are assigned to VMs, or null if the whole subnet is used. */
   range: RangeSchema.nullable(),
-  /** In addition to the protected endpoints, which are blocked by default. Always empty for a bridge network. */
+  /**
+   * Firewall rules in addition to the protected endpoints, which are blocked by default. Always empty for a bridge
+   * network.
+   */
   rules: NetworkRulesSchema.default(NO_RULES),
-  /** It is always there, and cannot be deleted. */
+  /** True for the built-in network, which always exists and cannot be deleted. */
   isBuiltIn: z.boolean(),
-  /** Of a bridge: the nodes that answered, and whether they have it. Null: nat, which every node has. */
+  /**
+   * The nodes that responded, and whether each has the bridge. Null for a NAT network, which is available on every
+   * node.
+   */
   nodes: z.array(z.object({ node: z.string(), hasBridge: z.boolean() })).nullable(),
-  /** Who is on it: one entry for each network card. */
+  /** The attached VMs, with one entry for each NIC. */
   vms: z.array(
     z.object({
       name: z.string(),
@@ -38,7 +44,7 @@ export const NetworkSchema = z.object({
 });
 export type Network = z.infer<typeof NetworkSchema>;
 
-/** `default` first, the others by name. */
+/** All networks: `default` first, then the others by name. */
 export const ListNetworksOutputSchema = z.object({ networks: z.array(NetworkSchema) });
 export type ListNetworksOutput = z.infer<typeof ListNetworksOutputSchema>;
 

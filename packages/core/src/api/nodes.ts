@@ -1,4 +1,7 @@
-/** Nodes as the API, the command line and the page see them. A token for a new one is a join token of the kind `node`. */
+/**
+ * API schemas for nodes, shared by the daemon, the CLI and the dashboard. New nodes join with a join token of the kind
+ * `node` (see `join-tokens.ts`).
+ */
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { NodeInfoSchema } from '../compute/node';
@@ -6,10 +9,13 @@ import { SearchSchema } from './search';
 import { VmTaskSchema } from './vms';
 
 export const NodeSchema = NodeInfoSchema.extend({
-  /** As it says now; null: it does not answer. The disk is that of its data directory. */
+  /**
+   * The current free space on the disk of the node's data directory. This and `freeMemoryBytes` are null if the node
+   * does not respond.
+   */
   freeDiskBytes: z.number().nullable(),
   freeMemoryBytes: z.number().nullable(),
-  /** What the machines that are recorded on it have together, running or not. */
+  /** The total resources of the VMs assigned to the node, whether or not they are running. */
   used: z.object({ vms: z.number(), cpus: z.number(), memoryBytes: z.number() }),
   pools: z.array(z.string()),
   networks: z.array(z.string()),
@@ -18,12 +24,12 @@ export type Node = z.infer<typeof NodeSchema>;
 
 export const ListNodesInputSchema = z.object({ search: SearchSchema });
 export type ListNodesInput = z.output<typeof ListNodesInputSchema>;
-/** All of them, by name. */
+/** All nodes, sorted by name. */
 export const ListNodesOutputSchema = z.object({ nodes: z.array(NodeSchema) });
 export type ListNodesOutput = z.infer<typeof ListNodesOutputSchema>;
 
 export const NamedNodeSchema = z.object({ name: MemberNameSchema });
-/** `tasks`: the jobs that move or stop its machines. */
+/** `tasks` lists the jobs that migrate or stop the node's VMs. */
 export const DrainNodeOutputSchema = z.object({ node: NodeSchema, tasks: z.array(VmTaskSchema) });
 export type DrainNodeOutput = z.infer<typeof DrainNodeOutputSchema>;
 
@@ -37,6 +43,6 @@ export const RemoveNodeInputSchema = NamedNodeSchema.extend({
   confirm: z.string().max(64).optional().describe('The node name, as confirmation. Required with `force`.'),
 });
 export type RemoveNodeInput = z.output<typeof RemoveNodeInputSchema>;
-/** `forgotten`: names of machines. */
+/** `forgotten` lists the names of the VMs that were removed from the cluster with the node. */
 export const RemoveNodeOutputSchema = z.object({ name: z.string(), forgotten: z.array(z.string()) });
 export type RemoveNodeOutput = z.infer<typeof RemoveNodeOutputSchema>;

@@ -1,23 +1,29 @@
-/** Passkeys (WebAuthn). Bytes travel as base64url; what begins is answered with a ticket, which any replica takes back once, within five minutes. */
+/**
+ * API schemas for passkeys (WebAuthn). Binary values are encoded as base64url. Starting a registration or a sign-in
+ * returns a ticket, which any replica accepts once within five minutes.
+ */
 import { z } from 'zod';
 import { DisplayNameSchema } from '../access/user-name';
 
-const bytes = (most: number) =>
+const base64url = (maxLength: number) =>
   z
     .string()
     .min(1)
-    .max(most)
+    .max(maxLength)
     .regex(/^[\w-]+$/, 'base64url');
-const short = bytes(1_400);
-const long = bytes(8_192);
+const shortBytes = base64url(1_400);
+const longBytes = base64url(8_192);
 const passkeyId = z.string().min(1).max(64).describe('Passkey ID, as shown in the passkey list.');
 
 export const PasskeySchema = z.object({
   id: z.string(),
   name: z.string(),
-  /** The relying party: browsers offer it at this name and below. */
+  /** The relying party ID. Browsers offer the passkey on this domain and its subdomains. */
   rpId: z.string(),
-  /** It asked for a PIN or a finger when it was made, and so does without the password. */
+  /**
+   * True if the passkey required user verification (a PIN or biometrics) when it was created. Such a passkey works
+   * without the password.
+   */
   isVerifying: z.boolean(),
   createdAt: z.string(),
   lastUsedAt: z.string().nullable(),
@@ -30,20 +36,23 @@ export const RenamePasskeyInputSchema = z.object({ id: passkeyId, name: DisplayN
 
 export const PasskeyChallengeSchema = z.object({ ticket: z.string(), challenge: z.string(), rpId: z.string() });
 export type PasskeyChallenge = z.infer<typeof PasskeyChallengeSchema>;
-/** `algorithms`: COSE numbers, the preferred one first. `excludeCredentials`: credentials that the user has already. */
-export const BeginPasskeyOutputSchema = PasskeyChallengeSchema.extend({
+/**
+ * The options for registering a passkey. `algorithms` are COSE identifiers in order of preference. `excludeCredentials`
+ * lists the user's existing credentials.
+ */
+export const StartPasskeyRegistrationOutputSchema = PasskeyChallengeSchema.extend({
   userHandle: z.string(),
   algorithms: z.array(z.number()),
   excludeCredentials: z.array(z.string()),
 });
-export type BeginPasskeyOutput = z.infer<typeof BeginPasskeyOutputSchema>;
+export type StartPasskeyRegistrationOutput = z.infer<typeof StartPasskeyRegistrationOutputSchema>;
 
-const answered = { ticket: z.string().min(1).max(2_048), credentialId: short, clientData: long };
+const responseFields = { ticket: z.string().min(1).max(2_048), credentialId: shortBytes, clientData: longBytes };
 
 export const AddPasskeyInputSchema = z.object({
   name: DisplayNameSchema.describe('A name that helps you recognize the passkey.'),
   credential: z
-    .strictObject({ ...answered, attestation: long })
+    .strictObject({ ...responseFields, attestation: longBytes })
     .describe(
       'The ticket and the result of `navigator.credentials.create`: `credentialId`, `clientData` and `attestation`.',
     )
@@ -51,10 +60,15 @@ export const AddPasskeyInputSchema = z.object({
 });
 export type AddPasskeyInput = z.output<typeof AddPasskeyInputSchema>;
 
-export const PasskeyProofSchema = z
-  .strictObject({ ...answered, authenticatorData: long, signature: short, userHandle: short.optional() })
+export const PasskeyAssertionSchema = z
+  .strictObject({
+    ...responseFields,
+    authenticatorData: longBytes,
+    signature: shortBytes,
+    userHandle: shortBytes.optional(),
+  })
   .describe(
     'The ticket and the result of `navigator.credentials.get`: `credentialId`, `clientData`, `authenticatorData`, `signature` and `userHandle`.',
   )
   .meta({ secret: true });
-export type PasskeyProof = z.output<typeof PasskeyProofSchema>;
+export type PasskeyAssertion = z.output<typeof PasskeyAssertionSchema>;

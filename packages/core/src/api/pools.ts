@@ -1,22 +1,31 @@
-/** Storage pools: where the disks of machines lie. How full one is, and what lies in it, is asked of its nodes at that moment. */
+/**
+ * API schemas for storage pools, which hold VM disks. A pool's free space and volumes are queried from its nodes for
+ * each request.
+ */
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { ComputeNameSchema } from '../compute/vm';
 import { JobIdSchema } from './jobs';
 
-/** Is on every node without being made, below that node's data. */
+/** The name of the built-in pool that every node has in its data directory. */
 export const LOCAL_POOL = 'local';
 
 export const PoolSchema = z.object({
   name: z.string(),
   type: z.literal('dir'),
-  /** Null: `local`, which cannot be changed or deleted. */
+  /** The pool's directory. Null for the `local` pool, which cannot be changed or deleted. */
   path: z.string().nullable(),
-  /** All its nodes were seen to have the same directory. */
+  /** True if Quorate verified that all of the pool's nodes see the same directory. */
   isShared: z.boolean(),
-  /** Whether QEMU on one node was refused a disk that another had open. Null: it is not shared, or has one node. */
+  /**
+   * Whether file locks work across nodes: QEMU on one node could not open a disk that was open on another. Null if the
+   * pool is not shared or has only one node.
+   */
   supportsLocks: z.boolean().nullable(),
-  /** `unknown`: the node does not answer. `problem`: why it is not `ready`. */
+  /**
+   * The state on each node. It is `unknown` if the node does not respond. `problem` explains why the state is not
+   * `ready`.
+   */
   nodes: z.array(
     z.object({
       node: z.string(),
@@ -27,9 +36,9 @@ export const PoolSchema = z.object({
       volumes: z.number().nullable(),
     }),
   ),
-  /** Those that have a volume in it. */
+  /** The names of the VMs that have a volume in the pool. */
   vms: z.array(z.string()),
-  /** How many volumes it found that were new, and how many it missed. */
+  /** The time of the last scan, and the numbers of new and missing volumes that it found. */
   lastScan: z.object({ at: z.string(), appeared: z.number(), missing: z.number() }).nullable(),
   createdAt: z.string().nullable(),
   createdBy: z.string().nullable(),
@@ -38,17 +47,20 @@ export type Pool = z.infer<typeof PoolSchema>;
 
 export const PoolVolumeSchema = z.object({
   name: z.string(),
-  /** Null: the pool is shared. */
+  /** The node that stores the volume, or null if the pool is shared. */
   node: z.string().nullable(),
-  /** `appeared`: Quorate did not put it there, and it is new with the last scan or since. `missing`: a machine needs it, or a scan had seen it. */
+  /**
+   * An `appeared` volume was not created by Quorate and is new in the last scan or since then. A `missing` volume does
+   * not exist, although a VM needs it or a scan had seen it.
+   */
   state: z.enum(['present', 'appeared', 'missing']),
-  /** Null: nobody's that the cluster knows. */
+  /** Null if the volume belongs to nothing that the cluster knows. */
   owner: z.object({ kind: z.enum(['vm', 'image', 'backup']), name: z.string() }).nullable(),
   format: z.enum(['qcow2', 'raw']).nullable(),
-  /** What it takes of the pool, and what a guest sees. */
+  /** The space that the volume uses in the pool. `virtualBytes` is the size that a guest sees. */
   sizeBytes: z.number().nullable(),
   virtualBytes: z.number().nullable(),
-  /** The file that it reads from. */
+  /** The volume's backing file. */
   base: z.string().nullable(),
 });
 export type PoolVolume = z.infer<typeof PoolVolumeSchema>;
@@ -56,7 +68,7 @@ export type PoolVolume = z.infer<typeof PoolVolumeSchema>;
 export const ListPoolsOutputSchema = z.object({ pools: z.array(PoolSchema) });
 export type ListPoolsOutput = z.infer<typeof ListPoolsOutputSchema>;
 export const NamedPoolSchema = z.object({ name: ComputeNameSchema });
-/** `isComplete` false: a node did not answer, or has more volumes than it tells. */
+/** A pool with its volumes. `isComplete` is false if a node did not respond or truncated its list of volumes. */
 export const GetPoolOutputSchema = z.object({
   pool: PoolSchema,
   volumes: z.array(PoolVolumeSchema),
@@ -64,7 +76,7 @@ export const GetPoolOutputSchema = z.object({
 });
 export type GetPoolOutput = z.infer<typeof GetPoolOutputSchema>;
 
-const Nodes = z
+const PoolNodesSchema = z
   .array(MemberNameSchema)
   .min(1)
   .max(32)
@@ -79,7 +91,7 @@ export const CreatePoolInputSchema = NamedPoolSchema.extend({
       'must be an absolute directory path without a trailing slash, containing only letters, digits, spaces and . _ + @ = : -',
     )
     .describe('Path of a directory that exists on each of the nodes.'),
-  nodes: Nodes,
+  nodes: PoolNodesSchema,
   shared: z
     .boolean()
     .default(false)
@@ -89,7 +101,7 @@ export const CreatePoolInputSchema = NamedPoolSchema.extend({
 });
 export type CreatePoolInput = z.output<typeof CreatePoolInputSchema>;
 export const EditPoolInputSchema = NamedPoolSchema.extend({
-  nodes: Nodes.describe(
+  nodes: PoolNodesSchema.describe(
     'The complete new list of nodes for the pool. Quorate tests the directory on these nodes again.',
   ),
 });
@@ -103,10 +115,13 @@ export const DeletePoolInputSchema = NamedPoolSchema.extend({
 });
 export type DeletePoolInput = z.output<typeof DeletePoolInputSchema>;
 
-/** 202: its job will run. */
+/** The 202 response: the job will carry out the request. */
 export const PoolTaskSchema = z.object({ name: z.string(), jobId: JobIdSchema });
 export type PoolTask = z.infer<typeof PoolTaskSchema>;
-/** The result of that job. `first`: some names of each sort. `unanswered`: nodes whose directory was left out. */
+/**
+ * The result of a pool scan job. `first` lists some of the volume names in each category. `unanswered` lists the nodes
+ * that were skipped because they did not respond.
+ */
 export const PoolScanResultSchema = z.object({
   pool: z.string(),
   volumes: z.number(),

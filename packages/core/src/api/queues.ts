@@ -1,11 +1,11 @@
-/** Changing queues. What a queue is, and its counts: `QueueSchema` in jobs.ts. */
+/** API schemas for changing, pausing and draining queues. `QueueSchema` in `jobs.ts` describes the queue itself. */
 import { z } from 'zod';
 import { DurationSchema } from '../config/duration';
 import { QueueNameSchema, QueueSchema } from './jobs';
 
 const LimitSchema = z.number().int().min(1).max(100_000).nullable();
 
-/** `PATCH /v1/queues/{name}`: what is absent stays. Makes the queue when it is new. */
+/** `PATCH /v1/queues/{name}`: omitted fields keep their values. The queue is created if it does not exist. */
 export const ChangeQueueInputSchema = z.object({
   name: QueueNameSchema,
   cluster: LimitSchema.optional().describe(
@@ -16,21 +16,24 @@ export const ChangeQueueInputSchema = z.object({
   ),
 });
 export type ChangeQueueInput = z.output<typeof ChangeQueueInputSchema>;
-/** `POST /v1/queues/{name}/pause|resume`. A paused queue takes jobs in and begins none. */
+/** `POST /v1/queues/{name}/pause` and `…/resume`. A paused queue accepts jobs but does not start them. */
 export const QueueInputSchema = z.object({ name: QueueNameSchema });
 
-/** Longest wait of one call, milliseconds. */
+/** The maximum time that one drain request waits. */
 export const DRAIN_WAIT_MAX_MS = 60_000;
-/** `POST /v1/queues/{name}/drain`: pauses, and answers when nothing of it runs any more, or after `wait`. */
+/**
+ * `POST /v1/queues/{name}/drain`: pauses the queue, and responds when none of its jobs is running or `wait` has
+ * elapsed.
+ */
 export const DrainQueueInputSchema = QueueInputSchema.extend({
   wait: DurationSchema.prefault('30s').describe('How long to wait for running jobs to finish, at most 60s.'),
 });
 export type DrainQueueInput = z.output<typeof DrainQueueInputSchema>;
 export const DrainQueueOutputSchema = z.object({
   queue: QueueSchema,
-  /** False: jobs of it still run; repeat the call to go on waiting. */
+  /** False if jobs are still running. The client can repeat the request to keep waiting. */
   isDrained: z.boolean(),
-  /** Jobs of it that run. */
+  /** The number of the queue's jobs that are still running. */
   running: z.number().int().nonnegative(),
 });
 export type DrainQueueOutput = z.infer<typeof DrainQueueOutputSchema>;

@@ -1,18 +1,19 @@
 /**
- * Putting single records of a snapshot back into the live store. What a plan shows is what is done: whoever applies it names the revision it was judged
- * at, and each record is written only if it is still as it was then.
+ * API schemas for restoring individual records from a cluster backup into the live store. A restore does exactly what
+ * its plan showed: the client passes the revision at which the plan was computed, and a record is written only if it
+ * has not changed since then.
  */
 import { z } from 'zod';
 import { SnapshotNameSchema } from './backups';
-import { RecordPathSchema, SideSchema } from './browse';
+import { RecordPathSchema, RecordSourceSchema } from './browse';
 
 const RevisionSchema = z.string().regex(/^[0-9]{1,19}$/);
 const CountSchema = z.number().int().nonnegative();
 
-/** Records that one call names by their paths. */
+/** The maximum number of record paths in one request. */
 export const RESTORE_PATHS_MAX = 200;
 
-const selected = {
+const selectionFields = {
   name: SnapshotNameSchema,
   paths: z
     .array(RecordPathSchema)
@@ -27,16 +28,23 @@ const selected = {
     .optional()
     .describe('Restore all records with this path prefix, for example "schedules/".'),
 };
-const isOneOf = ({ paths, prefix }: { readonly paths?: unknown; readonly prefix?: unknown }): boolean =>
+const hasEitherPathsOrPrefix = ({ paths, prefix }: { readonly paths?: unknown; readonly prefix?: unknown }): boolean =>
   (paths === undefined) !== (prefix === undefined);
-const ONE_OF = 'specify either paths or prefix';
+const SELECTION_ERROR = 'specify either paths or prefix';
 
-export const PlanRecordRestoreInputSchema = z.strictObject(selected).refine(isOneOf, ONE_OF);
+export const PlanRecordRestoreInputSchema = z
+  .strictObject(selectionFields)
+  .refine(hasEitherPathsOrPrefix, SELECTION_ERROR);
 export type PlanRecordRestoreInput = z.output<typeof PlanRecordRestoreInputSchema>;
 
 /**
- * `create`: it is not there now. `change`: it is another one now. `equal`: nothing to do. `refused`: it is not put back, the reason says why.
- * What is there now and not in the snapshot is never touched.
+ * What a restore does with a record:
+ * - `create`: the record does not exist in the live store
+ * - `change`: the live record differs from the backup
+ * - `equal`: nothing needs to be done
+ * - `refused`: the record cannot be restored (see `reason`)
+ *
+ * Live records that are not in the backup are never modified.
  */
 export const RECORD_ACTIONS = ['create', 'change', 'equal', 'refused'] as const;
 export const RecordActionSchema = z.enum(RECORD_ACTIONS);
@@ -46,65 +54,73 @@ export const PlannedRecordSchema = z.object({
   path: z.string(),
   kind: z.string(),
   action: RecordActionSchema,
-  /** Why it is refused. */
+  /** The reason why the record cannot be restored, or null if it can. */
   reason: z.string().nullable(),
-  /** Of a record that changes: the fields that do. */
+  /** The fields that differ, if the action is `change`. */
   fields: z.array(z.string()),
-  /** It was last changed at; null: it is not there. */
+  /** The record's modification revision in the backup, or null if the backup does not contain it. */
   snapshotRevision: RevisionSchema.nullable(),
-  /** The same of the live record: what it is compared with when it is written. */
+  /**
+   * The modification revision of the live record, or null if there is none. The write is conditional on this revision.
+   */
   liveRevision: RevisionSchema.nullable(),
 });
 export type PlannedRecord = z.infer<typeof PlannedRecordSchema>;
 
 export const RecordRestorePlanSchema = z.object({
-  snapshot: SideSchema,
-  /** Give its `revision` to whoever applies the plan. */
-  live: SideSchema,
+  snapshot: RecordSourceSchema,
+  /** The live store. The client must pass its `revision` when it applies the plan. */
+  live: RecordSourceSchema,
   counts: z.object({ create: CountSchema, change: CountSchema, equal: CountSchema, refused: CountSchema }),
-  /** All that were named by path; of a prefix those that are not equal. */
+  /** All records that were selected by path. For a prefix, only the records whose action is not `equal`. */
   records: z.array(PlannedRecordSchema),
-  /** Kinds below the prefix that are never put back, with their records in the snapshot. */
+  /** The kinds under the prefix that can never be restored, each with its number of records in the backup. */
   refusedKinds: z.array(z.object({ kind: z.string(), records: CountSchema, reason: z.string() })),
-  /** Records below the prefix that are there now and not in the snapshot: they stay. */
+  /** The number of live records under the prefix that are not in the backup. These records are kept. */
   onlyLive: CountSchema,
 });
 export type RecordRestorePlan = z.infer<typeof RecordRestorePlanSchema>;
 
 export const ApplyRecordRestoreInputSchema = z
   .strictObject({
-    ...selected,
+    ...selectionFields,
     revision: RevisionSchema.describe(
       'The `live.revision` value from the restore plan. Records that changed after this revision are not overwritten.',
     ),
   })
-  .refine(isOneOf, ONE_OF);
+  .refine(hasEitherPathsOrPrefix, SELECTION_ERROR);
 export type ApplyRecordRestoreInput = z.output<typeof ApplyRecordRestoreInputSchema>;
 
-/** One that was carried out, at least in part, in the last day. */
+/** A record restore that was applied, completely or partially, within the last day. */
 export const RecordRestoreSchema = z.object({
   id: z.string(),
   snapshot: z.string(),
-  /** What was named: a path, a prefix with "*" behind it, or "12 records". */
+  /** A description of the selection: a path, a prefix followed by "*", or a count such as "12 records". */
   selection: z.string(),
   by: z.string(),
-  /** ISO 8601, UTC. */
+  /** The time of the restore, in ISO 8601 format (UTC). */
   at: z.string(),
-  /** Records it was to write, and those that were written; fewer: it was stopped, and the rest is as it was. */
+  /**
+   * The number of records to write. If `written` is lower, the restore was interrupted, and the remaining records are
+   * unchanged.
+   */
   planned: CountSchema,
   written: CountSchema,
-  /** Of those that were written: put back again by an undo. */
+  /** The number of written records that an undo has reverted. */
   undone: CountSchema,
-  /** Until then it can be undone; null: there is nothing left to undo. */
+  /** The deadline for undoing the restore, or null if nothing is left to undo. */
   undoUntil: z.string().nullable(),
 });
 export type RecordRestore = z.infer<typeof RecordRestoreSchema>;
 
-/** Of one that was stopped there is no answer but an error, whose `data` has `restoreId`, `written` and `planned`. */
+/**
+ * The response to a completed restore. An interrupted restore returns an error instead, whose `data` contains
+ * `restoreId`, `written` and `planned`.
+ */
 export const ApplyRecordRestoreOutputSchema = z.object({
-  /** Null: there was nothing to write. */
+  /** Null if there was nothing to write. */
   restore: RecordRestoreSchema.nullable(),
-  /** What the plan had besides: not written. */
+  /** The numbers of planned records that were not written. */
   counts: z.object({ equal: CountSchema, refused: CountSchema }),
 });
 export type ApplyRecordRestoreOutput = z.infer<typeof ApplyRecordRestoreOutputSchema>;
@@ -121,11 +137,11 @@ export const UndoRecordRestoreInputSchema = z.strictObject({
 export type UndoRecordRestoreInput = z.output<typeof UndoRecordRestoreInputSchema>;
 export const UndoRecordRestoreOutputSchema = z.object({
   restore: RecordRestoreSchema,
-  /** Records that somebody changed since the restore: left alone. */
+  /** The paths of the records that were not reverted because they changed after the restore. */
   skipped: z.array(z.string()),
 });
 export type UndoRecordRestoreOutput = z.infer<typeof UndoRecordRestoreOutputSchema>;
 
-/** Newest first. */
+/** The recent record restores, newest first. */
 export const ListRecordRestoresOutputSchema = z.object({ restores: z.array(RecordRestoreSchema) });
 export type ListRecordRestoresOutput = z.infer<typeof ListRecordRestoresOutputSchema>;

@@ -1,9 +1,9 @@
-/** Making a recovery kit, and what is known of the newest one. */
+/** API schemas for creating a recovery kit and for checking whether the latest kit is up to date. */
 import { z } from 'zod';
 import { PASSWORD_LENGTH } from '../access/password';
 import { KIT_PROBLEMS, RecoveryKitSchema } from '../recovery/kit';
 
-/** `POST /v1/recovery-kit`. */
+/** `POST /v1/recovery-kit`: a request to create a recovery kit. */
 export const CreateRecoveryKitInputSchema = z.object({
   passphrase: z
     .string()
@@ -26,9 +26,9 @@ export type CreateRecoveryKitInput = z.output<typeof CreateRecoveryKitInputSchem
 export const CreateRecoveryKitOutputSchema = z.object({ fileName: z.string(), kit: RecoveryKitSchema });
 export type CreateRecoveryKitOutput = z.infer<typeof CreateRecoveryKitOutputSchema>;
 
-/** `GET /v1/recovery-kit`. */
+/** `GET /v1/recovery-kit`: the state of the latest recovery kit. */
 export const RecoveryKitStateSchema = z.object({
-  /** The newest that was made; null: none. */
+  /** The most recently created kit, or null if none was created. */
   last: z
     .object({
       createdAt: z.string(),
@@ -38,7 +38,7 @@ export const RecoveryKitStateSchema = z.object({
       generation: z.number().int(),
     })
     .nullable(),
-  /** Null: it opens what this cluster has now. */
+  /** Null if the latest kit contains the cluster's current CA and key. */
   problem: z.enum(KIT_PROBLEMS).nullable(),
 });
 export type RecoveryKitState = z.infer<typeof RecoveryKitStateSchema>;

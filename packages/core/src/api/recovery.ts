@@ -1,22 +1,25 @@
-/** Going on with one survivor when the quorum is lost for good, asked of that very replica. `/v1/recovery`. */
+/**
+ * API schemas for quorum recovery (`/v1/recovery`), which restarts the cluster from one surviving voter after the
+ * quorum is permanently lost. Requests are sent to that surviving replica.
+ */
 import { z } from 'zod';
 import { MemberIdSchema, MemberRoleSchema } from '../cluster/member';
 import { RECOVERY_PHASES } from '../recovery/phases';
 import { SurvivorReportSchema } from '../recovery/survivor-report';
 
-/** A member as the replica that is asked knows it. */
+/** What the responding replica knows about a member. */
 export const SurvivorSchema = z.object({
   id: MemberIdSchema,
   name: z.string(),
   isSelf: z.boolean(),
   role: MemberRoleSchema,
-  /** What its disk holds; null: nobody can tell. */
+  /** A summary of the data on the member's disk, or null if it is unknown. */
   report: SurvivorReportSchema.nullable(),
-  /** Which of its addresses accepted a connection. */
+  /** The member's addresses that accepted a connection. */
   answersAt: z.array(z.string()),
-  /** The generation that its replica listener told; null: it did not. */
+  /** The generation that the member's replica listener reported, or null if it reported none. */
   generation: z.number().int().nullable(),
-  /** Why it would not stand aside, where it runs; null: it would, or it does not run. */
+  /** The reason why a running member would not stop for the recovery. Null if it would stop, or is not running. */
   refusal: z.string().nullable(),
 });
 export type Survivor = z.output<typeof SurvivorSchema>;
@@ -28,64 +31,69 @@ export const RecoveryPlanSchema = z.object({
   clusterId: z.string(),
   fromGeneration: z.number().int(),
   toGeneration: z.number().int(),
-  /** Every member, this replica first, and what is known of it. */
+  /** All members, starting with this replica. */
   members: z.array(SurvivorSchema),
-  /** Those whose logs are known, the newest first. */
+  /** The members whose Raft logs are known, most up-to-date first. */
   survivors: z.array(SurvivorReportSchema.extend({ entriesBehind: z.string() })),
   freshest: z.string(),
-  /** Voters whose data nobody has reported. */
+  /** The voters for which no data was reported. */
   missing: z.array(z.string()),
-  /** What may be lost, in words; empty: nothing. */
+  /** Descriptions of the data that may be lost. Empty if nothing is lost. */
   losses: z.array(z.string()),
-  /** `canAccept`: `acceptLoss` overrides it. */
+  /** The problems that prevent the recovery. `acceptLoss` overrides those for which `canAccept` is true. */
   blockers: z.array(z.object({ text: z.string(), fix: z.string(), canAccept: z.boolean() })),
-  /** Replicas that run, and will be stopped when this one goes on alone. */
+  /** The running replicas that the recovery will stop. */
   replicasToStop: z.array(z.string()),
-  /** What is to be typed to confirm this very plan. */
+  /** The text that the user must enter to confirm this plan. */
   confirmation: z.string(),
 });
 export type RecoveryPlanOutput = z.output<typeof RecoveryPlanSchema>;
 
-/** The newest recovery of this host. */
+/** The latest recovery on this host. */
 export const RecoverySchema = z.object({
-  /** `recover`, or the taking back of it. */
+  /** Whether this is a recovery or the undo of a recovery. */
   kind: z.enum(['recover', 'undo']),
   by: z.string(),
   askedAt: z.string(),
-  /** `failed`: given up, and the host is as it was before. */
+  /** `open` means in progress. `failed` means that the operation was aborted and the host is unchanged. */
   outcome: z.enum(['open', 'done', 'failed']),
-  /** Null: it has not begun yet. */
+  /** Null if the operation has not started yet. */
   phase: z.enum(RECOVERY_PHASES).nullable(),
   fromGeneration: z.number().int(),
   toGeneration: z.number().int(),
   losses: z.array(z.string()),
-  /** What etcd served from the replayed log, and again from the data that were made of it. */
+  /**
+   * The revision and key count that etcd served from the replayed log, and again from the data rebuilt from that log.
+   */
   verification: z.object({ revision: z.string(), keys: z.string() }).nullable(),
-  /** Folder below set-aside/ that holds the data of the old generation. */
+  /** The directory in set-aside/ that holds the data of the old generation. */
   folder: z.string().nullable(),
-  /** Why it failed. */
+  /** The reason for the failure, or null. */
   problem: z.string().nullable(),
-  /** There was a quorum with other voters since: a quorum that is lost now is another loss. */
+  /**
+   * True if the cluster has had quorum with other voters since this recovery, so that a current loss of quorum is a new
+   * incident.
+   */
   isPast: z.boolean(),
   steps: z.array(z.object({ at: z.string(), text: z.string() })),
 });
 export type Recovery = z.output<typeof RecoverySchema>;
 
 export const RecoveryStatusSchema = z.object({
-  /** The replica that answers, and its generation now. */
+  /** The name of the responding replica. `generation` is its current generation. */
   name: z.string(),
   generation: z.number().int(),
-  /** Milliseconds for which this replica itself has seen no quorum; null: there is one. */
+  /** How long this replica has observed no quorum, or null if the cluster has quorum. */
   lostForMs: z.number().nullable(),
-  /** For so long it must have seen none before a recovery may begin. */
+  /** How long the quorum must have been lost before a recovery can start. */
   neededMs: z.number(),
-  /** Why none may begin here now; null: one may. */
+  /** The reason why a recovery cannot start on this replica now, or null if it can. */
   refusal: z.string().nullable(),
-  /** Null: there never was one. */
+  /** Null if this host has never run a recovery. */
   recovery: RecoverySchema.nullable(),
-  /** Why it cannot be taken back; null: it can. */
+  /** The reason why the recovery cannot be undone, or null if it can. */
   undoRefusal: z.string().nullable(),
-  /** What is to be typed to take it back; null: there is nothing to take back. */
+  /** The text that the user must enter to undo the recovery, or null if there is nothing to undo. */
   undoConfirmation: z.string().nullable(),
 });
 export type RecoveryStatus = z.output<typeof RecoveryStatusSchema>;

@@ -1,4 +1,7 @@
-/** Replicas that were removed or left behind, and ask to come back. */
+/**
+ * API schemas for rejoin requests. A replica sends one if it was removed, missed a restore or recovery, or found its
+ * data corrupt.
+ */
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { REJOIN_REASONS } from '../join/rejoin';
@@ -6,16 +9,16 @@ import { REJOIN_REASONS } from '../join/rejoin';
 export const RejoinSchema = z.object({
   name: z.string(),
   reason: z.enum(REJOIN_REASONS),
-  /** That it was of. */
+  /** The cluster generation to which the replica last belonged. */
   generation: z.number().int(),
   state: z.enum(['waiting', 'approved', 'refused']),
   askedAt: z.string(),
-  /** Who decided; null: nobody yet. */
+  /** The user who approved or denied the request, or null while it is waiting. */
   by: z.string().nullable(),
 });
 export type Rejoin = z.infer<typeof RejoinSchema>;
 
-/** `GET /v1/cluster/rejoins`. */
+/** `GET /v1/cluster/rejoins`: lists the rejoin requests. */
 export const ListRejoinsOutputSchema = z.object({ rejoins: z.array(RejoinSchema) });
-/** `POST /v1/cluster/rejoins/{name}/approve` and `…/deny`. */
+/** The input of `POST /v1/cluster/rejoins/{name}/approve` and `…/deny`. */
 export const DecideRejoinInputSchema = z.object({ name: MemberNameSchema });

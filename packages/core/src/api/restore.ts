@@ -1,4 +1,4 @@
-/** Restoring the whole cluster from a snapshot, and taking that back. `/v1/restore`. */
+/** API schemas for restoring the whole cluster from a backup, and for undoing a restore (`/v1/restore`). */
 import { z } from 'zod';
 import { RestoreCountsSchema } from '../restore/counts';
 import { OperationIdSchema, RestorePhaseSchema } from '../restore/operation';
@@ -8,13 +8,13 @@ export const RestorePlanInputSchema = z.object({
   name: SnapshotNameSchema.describe('Name of the cluster backup. The backup can be stored on any replica.'),
 });
 
-/** One line of the plan; a restore is refused while one of them has failed. */
+/** One check of a restore plan. The restore is rejected if any check has failed. */
 export const RestoreCheckSchema = z.object({
   check: z.string(),
   replica: z.string().nullable(),
   outcome: z.enum(['passed', 'failed', 'warning']),
   detail: z.string(),
-  /** What to do about what failed; null: nothing has to be done. */
+  /** How to fix the problem, or null if no action is needed. */
   fix: z.string().nullable(),
 });
 export type RestoreCheck = z.output<typeof RestoreCheckSchema>;
@@ -26,7 +26,10 @@ export const RestorePlanSchema = z.object({
   revision: z.string().nullable(),
   replicas: z.array(z.string()),
   checks: z.array(RestoreCheckSchema),
-  /** By kind of record. `lost`: made or changed since the snapshot; `returning`: deleted since. Null: cannot be told. */
+  /**
+   * The effect on each record kind. `lost` counts records created or changed since the backup, and `returning` counts
+   * records deleted since then. Both are null if they are unknown.
+   */
   changes: z.array(
     z.object({
       kind: z.string(),
@@ -36,7 +39,7 @@ export const RestorePlanSchema = z.object({
       returning: z.number().nullable(),
     }),
   ),
-  /** What will be true afterwards, one sentence each. */
+  /** The effects of the restore, one sentence each. */
   consequences: z.array(z.string()),
   isAllowed: z.boolean(),
 });
@@ -52,11 +55,11 @@ export const UndoRestoreInputSchema = z.object({
 });
 export const AbortRestoreInputSchema = z.object({ id: OperationIdSchema.describe('ID of the restore to abort.') });
 
-/** The newest operation, as the replica that answers knows it. */
+/** The latest restore or undo, as the responding replica knows it. */
 export const RestoreStatusSchema = z.object({
   id: OperationIdSchema,
   kind: z.enum(['restore', 'undo']),
-  /** The snapshot; null for an undo. */
+  /** The name of the backup, or null for an undo. */
   name: z.string().nullable(),
   coordinator: z.string(),
   by: z.string(),
@@ -65,21 +68,24 @@ export const RestoreStatusSchema = z.object({
   toGeneration: z.number(),
   phase: RestorePhaseSchema,
   reason: z.string().nullable(),
-  /** The replica that answers. */
+  /** The name of the responding replica. */
   reportedBy: z.string(),
   canUndo: z.boolean(),
-  /** What was restored, counted by kind before anybody wrote; null: not counted yet, or what the snapshot held is not known. */
+  /**
+   * The restored records by kind, counted before any new writes. Null if they are not counted yet, or if the contents
+   * of the backup are unknown.
+   */
   counts: RestoreCountsSchema.nullable(),
   steps: z.array(z.object({ at: z.string(), text: z.string() })),
-  /** Every voter; `phase` null: it has no record of it. Empty `phase` and `isReachable` false: it does not answer. */
+  /** Every voter. `phase` is null if the voter has no record of the operation, or if it is unreachable. */
   replicas: z.array(z.object({ name: z.string(), isReachable: z.boolean(), phase: RestorePhaseSchema.nullable() })),
 });
 export type RestoreStatus = z.output<typeof RestoreStatusSchema>;
 
 export const RestoreStatusOutputSchema = z.object({
-  /** Null: there never was one. */
+  /** Null if the cluster was never restored. */
   restore: RestoreStatusSchema.nullable(),
-  /** One that was asked for later, and given up before any replica prepared it; null: there is none. */
+  /** A later request that was aborted before any replica prepared it, or null if there is none. */
   refused: z
     .object({ id: OperationIdSchema, name: z.string().nullable(), by: z.string(), at: z.string(), reason: z.string() })
     .nullable()

@@ -1,4 +1,7 @@
-/** Jobs that come again: by a cron expression in a time zone, or at an interval. One run for each tick in the whole cluster. */
+/**
+ * API schemas for schedules, which create jobs from a cron expression or at a fixed interval. Each scheduled time (a
+ * tick) creates at most one job in the whole cluster.
+ */
 
 import { z } from 'zod';
 import { DurationSchema } from '../config/duration';
@@ -15,12 +18,12 @@ export const ScheduleNameSchema = z
   );
 
 /**
- * What happens with ticks that nobody was there for. `skip`: they are lost, the next one counts. `once`: one run makes up for all of them.
- * `all`: each runs, up to the newest hundred.
+ * The policy for ticks that were missed, for example during an outage. `skip` drops them, `once` runs one job for all
+ * of them, and `all` runs a job for each of the latest 100.
  */
 export const MissedTicksSchema = z.enum(['skip', 'once', 'all']);
 
-/** Exactly one of the two. */
+/** Either a cron expression or an interval. */
 export const ScheduleTimingSchema = z.union([
   z.strictObject({
     cron: z
@@ -39,7 +42,10 @@ export const ScheduleTimingSchema = z.union([
   }),
 ]);
 
-/** Changes with every change of a person, not with ticks; goes back as `ifMatch` (header If-Match). */
+/**
+ * A version that changes when a user edits the schedule, but not on ticks. Clients send it back as `ifMatch` (the
+ * If-Match header).
+ */
 const etag = z.string().regex(/^[0-9]{1,20}$/);
 const ifMatch = etag
   .optional()
@@ -47,7 +53,7 @@ const ifMatch = etag
     'The `etag` of the schedule as you last read it. If the schedule has changed since then, the request fails with STALE_EDIT.',
   );
 
-/** The job that each tick makes. */
+/** The job that each tick creates. */
 export const ScheduledJobSchema = EnqueueJobSchema.omit({
   delay: true,
   runAt: true,
@@ -55,13 +61,13 @@ export const ScheduledJobSchema = EnqueueJobSchema.omit({
   uniqueKey: true,
 }).strict();
 
-/** `PUT /v1/schedules/{name}`: makes it, or replaces it. */
+/** `PUT /v1/schedules/{name}`: creates or replaces a schedule. */
 export const PutScheduleInputSchema = z.object({
   name: ScheduleNameSchema,
   timing: ScheduleTimingSchema,
   job: ScheduledJobSchema,
   missed: MissedTicksSchema.default('once'),
-  /** No tick while the job of the tick before is not over. */
+  /** With `skip`, a tick creates no job while the previous job has not finished. */
   overlap: z.enum(['allow', 'skip']).default('allow'),
   isPaused: z.boolean().default(false),
   ifMatch,
@@ -77,9 +83,9 @@ export const ScheduleSchema = z.object({
     priority: z.number().int(),
     replica: z.string().nullable(),
     payload: z.record(z.string(), JsonSchema),
-    /** Of one attempt; null: that of the kind. */
+    /** The timeout of each attempt, or null to use the default of the job kind. */
     timeoutMs: z.number().nullable(),
-    /** Milliseconds; null: that of the kind. */
+    /** The retry policy with delays in milliseconds, or null to use the default of the job kind. */
     retry: z.object({ attempts: z.number().int(), first: z.number(), factor: z.number(), cap: z.number() }).nullable(),
   }),
   missed: MissedTicksSchema,
@@ -87,20 +93,23 @@ export const ScheduleSchema = z.object({
   isPaused: z.boolean(),
   createdAt: z.string(),
   createdBy: z.string(),
-  /** The next five ticks; empty while paused. */
+  /** The times of the next five ticks. Empty while the schedule is paused. */
   next: z.array(z.string()),
-  /** The newest tick that made a job, and that job. */
+  /** The latest tick that created a job, and that job's ID. */
   last: z.object({ at: z.string(), jobId: JobIdSchema }).nullable(),
-  /** Ticks that made no job since it was made: missed, skipped for an overlap, or impossible. */
+  /** The total number of ticks that created no job because they were missed, overlapped or failed. */
   missedTicks: z.number().int().nonnegative(),
-  /** Why the newest tick could not make its job; null: it could. The schedule goes on with the next tick. */
+  /**
+   * The reason why the latest tick could not create its job, or null if it could. The schedule continues with the next
+   * tick.
+   */
   problem: z.object({ code: z.string().overwrite(currentErrorCode), message: z.string(), at: z.string() }).nullable(),
   etag,
 });
 export type Schedule = z.infer<typeof ScheduleSchema>;
 
 export const ScheduleInputSchema = z.object({ name: ScheduleNameSchema });
-/** Delete, pause, resume. */
+/** The input for deleting, pausing and resuming a schedule. */
 export const ChangeScheduleInputSchema = z.object({ name: ScheduleNameSchema, ifMatch });
 export type ChangeSchedule = z.output<typeof ChangeScheduleInputSchema>;
 export const ScheduleOutputSchema = z.object({ schedule: ScheduleSchema });
@@ -111,7 +120,10 @@ export const ListSchedulesInputSchema = z.object({
 });
 export const ListSchedulesOutputSchema = z.object({
   schedules: z.array(ScheduleSchema),
-  /** Names of those on this page whose record cannot be read: they do not tick; put them anew, or delete them. */
+  /**
+   * The names of the schedules on this page whose records cannot be decoded. They do not run until they are replaced,
+   * and they can be deleted.
+   */
   unreadable: z.array(z.string()),
   nextCursor: z.string().nullable(),
   total: TotalSchema,

@@ -1,4 +1,4 @@
-/** What all lists that can be searched share. */
+/** The search parameter of list endpoints, and the functions that filter rows by it. */
 import { z } from 'zod';
 
 export const SearchSchema = z
@@ -7,70 +7,81 @@ export const SearchSchema = z
   .optional()
   .describe('Return only results that contain all of these words (case-insensitive).');
 
-/** Of a list that comes whole; it may be left out. */
+/** The optional input of a list endpoint that is searchable but not paginated. */
 export const SearchInputSchema = z.strictObject({ search: SearchSchema }).optional();
 
-/** How many fit, on all pages together. A replica older than 0.2.5 does not say. */
+/** The number of matching results on all pages. Replicas older than 0.2.5 omit this field. */
 export const TotalSchema = z.number().int().nonnegative().optional();
 
 type Texts = readonly (string | null | undefined)[];
 
-/** What a row is searched in. The texts must hold nothing that the asker may not see. */
-export const searchTextOf = (texts: Texts): string => texts.join(' ').toLowerCase();
+/**
+ * Joins a row's searchable fields into one lowercase text. The fields must not contain anything that the caller is not
+ * allowed to see.
+ */
+export const toSearchText = (texts: Texts): string => texts.join(' ').toLowerCase();
 
-const wordsOf = (search: string | undefined): readonly string[] => search?.toLowerCase().match(/\S+/g) ?? [];
+const splitWords = (search: string | undefined): readonly string[] => search?.toLowerCase().match(/\S+/g) ?? [];
 
-/** Whether each word of the search occurs in such a text. */
-export const searchFor = (search: string | undefined): ((text: string) => boolean) => {
-  const words = wordsOf(search);
+/** Creates a function that checks whether a text from {@link toSearchText} contains every word of the search. */
+export const createSearchMatcher = (search: string | undefined): ((text: string) => boolean) => {
+  const words = splitWords(search);
   return (text) => words.every((word) => text.includes(word));
 };
 
-/** Those in whose texts each word of the search occurs; all of them without a word. */
-export const searched = <Row>(
+/** Returns the rows whose fields contain every word of the search, or all rows if the search is empty. */
+export const filterBySearch = <Row>(
   rows: readonly Row[],
   search: string | undefined,
-  textsOf: (row: Row) => Texts,
+  getTexts: (row: Row) => Texts,
 ): readonly Row[] => {
-  const fits = searchFor(search);
-  return wordsOf(search).length === 0 ? rows : rows.filter((row) => fits(searchTextOf(textsOf(row))));
+  const matches = createSearchMatcher(search);
+  return splitWords(search).length === 0 ? rows : rows.filter((row) => matches(toSearchText(getTexts(row))));
 };
 
-/** The same for rows that are searched again and again: their texts are made once, at the first search, and gone through as one. */
-export const searchable = <Row>(
+/**
+ * Creates a function like {@link filterBySearch} for rows that are searched repeatedly.
+ *
+ * The first search concatenates the texts of all rows. Each search then scans that string for its longest word, and
+ * checks the other words only in the rows that contain it.
+ */
+export const createSearchIndex = <Row>(
   rows: readonly Row[],
-  textsOf: (row: Row) => Texts,
+  getTexts: (row: Row) => Texts,
 ): ((search: string | undefined) => readonly Row[]) => {
-  let made: { readonly whole: string; readonly ends: readonly number[] } | null = null;
-  const make = () => {
-    const texts = rows.map((row) => searchTextOf(textsOf(row)));
+  let cache: { readonly allText: string; readonly ends: readonly number[] } | null = null;
+  const buildIndex = () => {
+    const texts = rows.map((row) => toSearchText(getTexts(row)));
     const ends: number[] = [];
     for (const { length } of texts) ends.push((ends.at(-1) ?? 0) + length + 1);
-    return { whole: texts.join(' '), ends };
+    return { allText: texts.join(' '), ends };
   };
   return (search) => {
-    const [longest] = wordsOf(search).toSorted((one, other) => other.length - one.length);
+    const [longest] = splitWords(search).toSorted((a, b) => b.length - a.length);
     if (longest === undefined) return rows;
-    made ??= make();
-    const { whole, ends } = made;
-    const fits = searchFor(search);
+    cache ??= buildIndex();
+    const { allText, ends } = cache;
+    const matches = createSearchMatcher(search);
     const found: Row[] = [];
-    for (let at = whole.indexOf(longest); at !== -1; ) {
-      const index = firstWhere(ends, (end) => end > at);
-      if (fits(whole.slice(ends[index - 1] ?? 0, ends[index]))) found.push(rows[index] as Row);
-      at = whole.indexOf(longest, ends[index]);
+    for (let offset = allText.indexOf(longest); offset !== -1; ) {
+      const index = partitionPoint(ends, (end) => end > offset);
+      if (matches(allText.slice(ends[index - 1] ?? 0, ends[index]))) found.push(rows[index] as Row);
+      offset = allText.indexOf(longest, ends[index]);
     }
     return found;
   };
 };
 
-/** Of rows in order, where something holds from one on: the index of that one, or their number. */
-export const firstWhere = <Row>(rows: readonly Row[], holds: (row: Row) => boolean): number => {
+/**
+ * Returns the index of the first row that satisfies the predicate, or `rows.length` if none does (binary search). The
+ * predicate must be false for all rows before that index and true for all rows after it.
+ */
+export const partitionPoint = <Row>(rows: readonly Row[], predicate: (row: Row) => boolean): number => {
   let low = 0;
   let high = rows.length;
   while (low < high) {
     const middle = Math.floor((low + high) / 2);
-    if (holds(rows[middle] as Row)) high = middle;
+    if (predicate(rows[middle] as Row)) high = middle;
     else low = middle + 1;
   }
   return low;

@@ -1,25 +1,27 @@
 /**
- * Signing in, staying signed in on any replica, signing out. A session is a record in the cluster; what proves it is either an HttpOnly
- * cookie of the origin that was signed in at, or a short-lived access token that the page keeps in memory and every replica accepts.
+ * API schemas for signing in, refreshing a session on any replica, and signing out.
+ *
+ * A session is a record in etcd. The browser authenticates with either an HttpOnly cookie for the origin where the user
+ * signed in, or a short-lived access token that the dashboard keeps in memory and that every replica accepts.
  */
 import { z } from 'zod';
 import { RoleSchema } from '../access/role';
 import { DisplayNameSchema, UserNameSchema } from '../access/user-name';
-import { PasskeyProofSchema } from './passkeys';
+import { PasskeyAssertionSchema } from './passkeys';
 
-/** `GET /v1/session/start`, open to everybody: what the sign-in page must know before anybody is known. */
+/** `GET /v1/session/start`, without authentication: the information that the sign-in page needs. */
 export const SignInOptionsSchema = z.object({
   /** True until the first administrator exists. */
   needsSetup: z.boolean(),
-  /** The identity provider that may be used instead of a password; null: none. */
+  /** The identity provider that users can sign in with, or null if SSO is not configured. */
   oidc: z.object({ label: z.string() }).nullable(),
 });
 export type SignInOptions = z.infer<typeof SignInOptionsSchema>;
 
-/** One line for people, before the rules proper are checked on the server (`access/password.ts`). */
+/** Checks only the length. The server checks the password rules separately (see `access/password.ts`). */
 const PasswordInput = z.string().min(1).max(256);
 
-/** `POST /v1/session/setup`: makes the first administrator; answered like a sign-in. */
+/** `POST /v1/session/setup`: creates the first administrator. The response is the same as for a sign-in. */
 export const SetupInputSchema = z.object({
   secret: z
     .string()
@@ -32,7 +34,10 @@ export const SetupInputSchema = z.object({
 });
 export type SetupInput = z.output<typeof SetupInputSchema>;
 
-/** `POST /v1/session`. A user with a second factor gets TWO_FACTOR_REQUIRED until `code` or `assertion` is there; `data.passkeys` names the credentials that would do. */
+/**
+ * `POST /v1/session`: signs in. For a user with 2FA, the request fails with TWO_FACTOR_REQUIRED unless it contains
+ * `code` or `assertion`. The error's `data.passkeys` lists the usable credentials.
+ */
 export const SignInInputSchema = z.object({
   userName: z.string().min(1).max(64),
   password: PasswordInput,
@@ -43,7 +48,7 @@ export const SignInInputSchema = z.object({
     .max(32)
     .optional()
     .describe('The six-digit code from the authenticator app, or a recovery code.'),
-  assertion: PasskeyProofSchema.optional(),
+  assertion: PasskeyAssertionSchema.optional(),
 });
 export type SignInInput = z.output<typeof SignInInputSchema>;
 
@@ -53,51 +58,61 @@ export const SessionUserSchema = z.object({
   displayName: z.string(),
   role: RoleSchema,
   hasTwoFactor: z.boolean(),
-  /** True after a reset: nothing but a change of the password is allowed. */
+  /** True after a password reset. The user can then do nothing but change the password. */
   mustChangePassword: z.boolean(),
-  /** False for people who come from the identity provider. */
+  /** False for users who were created through the identity provider. */
   hasPassword: z.boolean(),
-  /** True for people who come from the identity provider, and for those who linked their account to it. */
+  /** True for users who were created through the identity provider or have linked their account to it. */
   hasIdentity: z.boolean(),
 });
 
-/** A replica where the session may go on. `publicUrl` is null while it is unknown. */
+/** A replica to which the dashboard can fail over. `publicUrl` is null while it is unknown. */
 export const SessionReplicaSchema = z.object({
   name: z.string(),
   publicUrl: z.string().nullable(),
   isSelf: z.boolean(),
 });
 
-/** The answer to set-up, sign-in, refresh and hand-over. Sign-in, set-up and refresh on the own origin also set the cookie. */
-export const SessionAnswerSchema = z.object({
+/**
+ * The response to setup, sign-in, refresh and session transfer. Same-origin setup, sign-in and refresh requests also
+ * set the cookie.
+ */
+export const SessionResponseSchema = z.object({
   user: SessionUserSchema,
   sessionId: z.string(),
-  /** Sent as "authorization: Bearer …", to any replica; kept in memory only. */
+  /** The bearer token for requests to any replica. The dashboard keeps it only in memory. */
   accessToken: z.string(),
-  /** Of the access token; refresh well before. ISO 8601, UTC. */
+  /**
+   * The expiration time of the access token, in ISO 8601 format (UTC). Clients should refresh well before this time.
+   */
   accessTokenExpiresAt: z.string(),
-  /** Latest end of the session. */
+  /** The time at which the session expires at the latest. */
   sessionExpiresAt: z.string(),
-  /** Good once, for as long as the access token, on any replica: how a page that was loaded again from a dead origin goes on elsewhere. */
+  /**
+   * A single-use code that any replica accepts for as long as the access token is valid. It lets the dashboard continue
+   * the session on another replica if it is reloaded while its origin is down.
+   */
   transferCode: z.string(),
   replicas: z.array(SessionReplicaSchema),
 });
-export type SessionAnswer = z.infer<typeof SessionAnswerSchema>;
+export type SessionResponse = z.infer<typeof SessionResponseSchema>;
 
-/** `POST /v1/session/refresh`: by cookie (own origin) or with the present access token. */
-/** `POST /v1/session/transfer`. */
-export const RedeemHandOverInputSchema = z.object({ code: z.string().min(1).max(512) });
+/** `POST /v1/session/transfer`: redeems a transfer code to continue a session on this replica. */
+export const RedeemTransferCodeInputSchema = z.object({ code: z.string().min(1).max(512) });
 
-/** `POST /v1/session/end`. `everywhere` ends all sessions of the user. */
+/** `POST /v1/session/end`: signs out. `everywhere` revokes all of the user's sessions. */
 export const EndSessionInputSchema = z.object({ everywhere: z.boolean().default(false) });
 export const EndSessionOutputSchema = z.object({
   revoked: z.number().int().nonnegative(),
-  /** Where the session at the identity provider can be ended too, by a browser that goes there; null when this one did not begin there. */
+  /**
+   * The URL at which the browser can also sign out of the identity provider. Null if the session was not started
+   * through SSO.
+   */
   provider: z.object({ label: z.string(), url: z.string() }).nullable(),
 });
 export type EndSessionOutput = z.infer<typeof EndSessionOutputSchema>;
 
-/** `GET /v1/session`: who the caller is, whatever the credentials. */
+/** `GET /v1/session`: the caller's identity, for any type of credentials. */
 export const WhoAmISchema = z.object({
   kind: z.enum(['session', 'api-token', 'admin-socket']),
   name: z.string(),
@@ -110,8 +125,9 @@ export const WhoAmISchema = z.object({
 export type WhoAmI = z.infer<typeof WhoAmISchema>;
 
 /**
- * `POST /v1/session/oidc/start` and `/finish`: the page sends the browser to `url`, which returns to /sign-in?code=…&state=…. The ticket stays
- * in the browser that started (in its session storage) and comes back with finish: nobody else can end what this browser began.
+ * `POST /v1/session/oidc/start` and `/finish`: the dashboard sends the browser to `url`, and the provider redirects it
+ * to /sign-in?code=…&state=…. The browser keeps the ticket in its session storage and sends it to `/finish`, so that
+ * only the browser that started a sign-in can complete it.
  */
 export const OidcStartInputSchema = z.object({
   returnTo: z.string().max(512).default('/').describe('Dashboard path to return to after sign-in.'),

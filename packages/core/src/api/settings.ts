@@ -1,20 +1,23 @@
-/** What the answering replica runs with. Settings are changed in its configuration file, by whoever has root on the host. */
+/**
+ * API schemas for the effective configuration of the responding replica. The settings are read-only here: root changes
+ * them in the host's configuration file.
+ */
 import { z } from 'zod';
 
 export const SettingSchema = z.object({
-  /** Dotted: etcd.peer_url. */
+  /** The dotted configuration key, such as etcd.peer_url. */
   key: z.string(),
-  /** As one would write it; "(hidden)" for a secret; null when it is not set. */
+  /** The value as it would be written in the file, "(hidden)" for a secret, or null if the key is not set. */
   value: z.string().nullable(),
   isDefault: z.boolean(),
   description: z.string(),
 });
 export type Setting = z.infer<typeof SettingSchema>;
 
-/** `GET /v1/settings`. */
+/** The response of `GET /v1/settings`. */
 export const SettingsOutputSchema = z.object({
   replica: z.string(),
-  /** Null: there is none, every key has its default. */
+  /** The path of the configuration file, or null if the replica runs without one. */
   configFile: z.string().nullable(),
   dataDir: z.string(),
   versions: z.object({ quorate: z.string(), etcd: z.string(), node: z.string() }),

@@ -1,17 +1,26 @@
-/** Backups of machines: all disks of one instant, which need neither the machine nor its image to come back. */
+/**
+ * API schemas for VM backups. A backup is a point-in-time copy of all of a VM's disks, and can be restored without the
+ * original VM or its image.
+ */
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { ComputeNameSchema } from '../compute/vm';
 import { JobIdSchema } from './jobs';
-import { NicWishSchema } from './vms';
+import { NicRequestSchema } from './vms';
 
-/** The kind of job that takes one. A schedule of this kind, with `TakeVmBackupInputSchema` as its payload, takes them regularly. */
+/**
+ * The job kind that creates a VM backup. For regular backups, use a schedule of this kind with
+ * `TakeVmBackupInputSchema` as its payload.
+ */
 export const VM_BACKUP_KIND = 'vm.backup';
 
-/** The id of the job that took it. */
+/** The ID of a backup is the ID of the job that created it. */
 export const VmBackupIdSchema = JobIdSchema;
 
-/** The result of a boot test. It does not show that the guest's applications work, but `consoleText` helps to assess that. */
+/**
+ * The result of a boot test. It does not show that the guest's applications work, but `consoleText` helps to assess
+ * that.
+ */
 const VerificationSchema = z.object({
   at: z.string(),
   passed: z.boolean(),
@@ -22,31 +31,34 @@ const VerificationSchema = z.object({
 
 export const VmBackupSchema = z.object({
   id: z.string(),
-  /** The name that the machine had; it may be gone. */
+  /** The VM's name at the time of the backup. The VM may no longer exist. */
   vm: z.string(),
   takenAt: z.string(),
   takenBy: z.string(),
-  /** Then its disks are as after a power cut. */
+  /** True if the VM was running, so that the disks are only crash-consistent. */
   wasRunning: z.boolean(),
-  /** Where it lies: in a pool of a node, or in the object store of the snapshots. */
+  /** The backup's location: a storage pool on a node, or the object store for cluster backups. */
   place: z.discriminatedUnion('kind', [
     z.object({ kind: z.literal('node'), node: z.string(), pool: z.string() }),
     z.object({ kind: z.literal('object-store'), isEncrypted: z.boolean() }),
   ]),
-  /** False if a scan found the backup and its manifest has no valid signature of this cluster. It can then be forged. */
+  /**
+   * False if a scan found the backup and its manifest has no valid signature of this cluster, so that it could be
+   * forged.
+   */
   isAuthenticated: z.boolean().default(true),
   sizeBytes: z.number(),
   cpus: z.number().int(),
   memoryBytes: z.number(),
   disks: z.array(z.object({ sizeBytes: z.number(), virtualBytes: z.number(), sha256: z.string() })),
-  /** Null: it was never started. */
+  /** The result of the boot test, or null if the backup was never tested. */
   verification: VerificationSchema.nullable(),
 });
 export type VmBackup = z.infer<typeof VmBackupSchema>;
 
 export const ListVmBackupsInputSchema = z.object({ vm: ComputeNameSchema.optional().describe('Filter by VM name.') });
 export type ListVmBackupsInput = z.output<typeof ListVmBackupsInputSchema>;
-/** Newest first. */
+/** The VM backups, newest first. */
 export const ListVmBackupsOutputSchema = z.object({
   backups: z.array(VmBackupSchema),
   /** Backups whose `isAuthenticated` is false. Retention ignores them, and only an administrator can restore them. */
@@ -80,11 +92,11 @@ export const VmBackupPayloadSchema = TakeVmBackupInputSchema.extend({
 });
 
 export const OneVmBackupSchema = z.object({ id: VmBackupIdSchema });
-/** 202: its job will run. */
+/** The 202 response: the job will carry out the request. */
 export const VmBackupTaskSchema = z.object({ id: z.string(), jobId: JobIdSchema });
 export type VmBackupTask = z.infer<typeof VmBackupTaskSchema>;
 
-/** Answered as creating a machine is. */
+/** A request to restore a backup as a new VM. The response is the same as for creating a VM. */
 export const RestoreVmBackupInputSchema = OneVmBackupSchema.extend({
   as: ComputeNameSchema.describe('Name of the new VM.'),
   node: MemberNameSchema.optional().describe(
@@ -92,7 +104,7 @@ export const RestoreVmBackupInputSchema = OneVmBackupSchema.extend({
   ),
   pool: ComputeNameSchema.optional().describe('Storage pool for the disks. Default: `local`.'),
   nics: z
-    .array(NicWishSchema)
+    .array(NicRequestSchema)
     .max(8)
     .optional()
     .describe(
@@ -113,11 +125,18 @@ export const DeleteVmBackupInputSchema = OneVmBackupSchema.extend({
 });
 export type DeleteVmBackupInput = z.output<typeof DeleteVmBackupInputSchema>;
 
-/** 202: its job will run, and says in its result how many were `found`, how many more are `unauthenticated`, and how many are `gone`. */
+/**
+ * The 202 response to a scan request. The job's result reports how many backups were `found`, how many more are
+ * `unauthenticated`, and how many are `gone`.
+ */
 export const ScanVmBackupsOutputSchema = z.object({ jobId: JobIdSchema });
 
-/** Those that nobody reaches without this node. `sharedPools`: names. */
-export const backupsOnlyOn = (
+/**
+ * Returns the backups that become inaccessible without this node, because they are in one of its unshared pools.
+ *
+ * @param sharedPools - The names of the shared storage pools.
+ */
+export const findBackupsOnlyOnNode = (
   node: string,
   { backups, unauthenticated }: ListVmBackupsOutput,
   sharedPools: readonly string[],

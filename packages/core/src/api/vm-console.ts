@@ -1,4 +1,7 @@
-/** The consoles of a machine: a call gives a ticket, and with that any replica opens a WebSocket that carries their bytes. */
+/**
+ * API schemas for a VM's serial and VNC consoles. An API call returns a ticket, with which the client opens a WebSocket
+ * to the console on any replica.
+ */
 import { z } from 'zod';
 import { NamedVmSchema } from './vms';
 
@@ -11,11 +14,14 @@ export const VmConsoleInputSchema = NamedVmSchema.extend({
 export type VmConsoleInput = z.output<typeof VmConsoleInputSchema>;
 
 export const VmConsoleSchema = z.object({
-  /** Of the WebSocket, at any replica. */
+  /** The path of the WebSocket on any replica. */
   path: z.string(),
-  /** What to offer as its subprotocols. The second one is the ticket: there no proxy writes it into a log. */
+  /**
+   * The WebSocket subprotocols that the client must offer. The second one is the ticket, which is passed this way so
+   * that proxies do not log it.
+   */
   protocols: z.array(z.string()),
-  /** Until then it may be opened. It stays open for as long as the session or the token that asked is good. */
+  /** The deadline for opening the WebSocket. It then stays open as long as the requesting session or token is valid. */
   expiresAt: z.string(),
 });
 export type VmConsole = z.infer<typeof VmConsoleSchema>;

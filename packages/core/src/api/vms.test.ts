@@ -3,7 +3,7 @@ import { CloudInitSchema } from './vms';
 
 const isAccepted = (line: string): boolean => CloudInitSchema.safeParse({ user: 'ada', sshKeys: [line] }).success;
 
-describe('an SSH key for cloud-init', () => {
+describe('SSH key validation in CloudInitSchema', () => {
   it.each([
     'ssh-ed25519 AAAA',
     'ecdsa-sha2-nistp256 AAAA= ada@laptop "work"',
@@ -11,7 +11,7 @@ describe('an SSH key for cloud-init', () => {
     'cert-authority ssh-ed25519 AAAA',
     'from="10.0.0.0/8,192.168.1.*",no-pty ssh-rsa AAAA ada',
     'restrict,command="echo \\"a b\\"" ssh-ed25519 AAAA',
-  ])('is accepted: %s', (line) => expect(isAccepted(line)).toBe(true));
+  ])('accepts %s', (line) => expect(isAccepted(line)).toBe(true));
 
   it.each([
     'AAAA',
@@ -21,5 +21,5 @@ describe('an SSH key for cloud-init', () => {
     'no-pty, restrict ssh-ed25519 AAAA',
     'ssh-ed25519 AAAA\nssh-ed25519 BBBB',
     '-----BEGIN OPENSSH PRIVATE KEY-----',
-  ])('is rejected: %j', (line) => expect(isAccepted(line)).toBe(false));
+  ])('rejects %j', (line) => expect(isAccepted(line)).toBe(false));
 });

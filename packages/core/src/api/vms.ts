@@ -1,4 +1,7 @@
-/** Virtual machines as the API, the command line and the page see them. Every change is a job: its answer names it. */
+/**
+ * API schemas for VMs, shared by the daemon, the CLI and the dashboard. Every change to a VM runs as a job, and the
+ * response contains the job's ID.
+ */
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { ComputeNameSchema, ForwardSchema, VmSampleSchema, VmSnapshotSchema, VmStateSchema } from '../compute/vm';
@@ -7,16 +10,16 @@ import { JobErrorSchema, JobIdSchema } from './jobs';
 import { SearchSchema } from './search';
 
 const MIB = 2 ** 20;
-const inMib = (leastMib: number, mostMib: number) =>
+const byteSizeSchema = (minMib: number, maxMib: number) =>
   z
     .number()
     .int()
-    .min(leastMib * MIB, `must be at least ${leastMib} MiB, specified in bytes`)
-    .max(mostMib * MIB)
+    .min(minMib * MIB, `must be at least ${minMib} MiB, specified in bytes`)
+    .max(maxMib * MIB)
     .multipleOf(MIB, 'must be a multiple of 1 MiB, specified in bytes');
 const Cpus = z.number().int().min(1).max(255);
-const MemoryBytes = inMib(16, 4 * 2 ** 20);
-const DiskBytes = inMib(1, 64 * 2 ** 20);
+const MemoryBytes = byteSizeSchema(16, 4 * 2 ** 20);
+const DiskBytes = byteSizeSchema(1, 64 * 2 ** 20);
 const ImageName = z.string().min(1).max(100);
 const StartOrder = z.number().int().min(0).max(1_000);
 
@@ -24,7 +27,7 @@ export const VmSchema = z.object({
   id: z.string(),
   name: z.string(),
   node: z.string(),
-  /** As its node says now. */
+  /** The state that the VM's node currently reports. */
   state: VmStateSchema,
   since: z.string().nullable(),
   detail: z.string().nullable(),
@@ -47,9 +50,9 @@ export const VmSchema = z.object({
   ha: z.boolean(),
   startOrder: z.number().int(),
   snapshots: z.array(VmSnapshotSchema),
-  /** The job that works on it now; until that is over only a stop by force is taken. */
+  /** The job that is currently operating on the VM. Until it finishes, only a forced stop is accepted. */
   task: z.object({ jobId: z.string(), kind: z.string() }).nullable(),
-  /** The last job, if it failed. */
+  /** The error of the VM's last job, or null if that job did not fail. */
   failure: JobErrorSchema.extend({ jobId: z.string(), kind: z.string() }).nullable(),
   createdAt: z.string(),
   createdBy: z.string(),
@@ -63,23 +66,28 @@ export const ListVmsInputSchema = z.object({
   cursor: ComputeNameSchema.optional().describe('The `nextCursor` value from the previous page.'),
 });
 export type ListVmsInput = z.output<typeof ListVmsInputSchema>;
-const Amounts = z.object({ vms: z.number(), cpus: z.number(), memoryBytes: z.number(), diskBytes: z.number() });
-/** `quota`: 0 is no limit. */
+const ResourceTotalsSchema = z.object({
+  vms: z.number(),
+  cpus: z.number(),
+  memoryBytes: z.number(),
+  diskBytes: z.number(),
+});
+/** One page of VMs, with the cluster's resource usage. In `quota`, 0 means no limit. */
 export const ListVmsOutputSchema = z.object({
   vms: z.array(VmSchema),
   total: z.number(),
   nextCursor: z.string().nullable(),
-  used: Amounts,
-  quota: Amounts,
+  used: ResourceTotalsSchema,
+  quota: ResourceTotalsSchema,
 });
 export type ListVmsOutput = z.infer<typeof ListVmsOutputSchema>;
 
 export const NamedVmSchema = z.object({ name: ComputeNameSchema });
-/** 202: recorded, and its job will run. */
+/** The 202 response: the request was recorded, and the job will carry it out. */
 export const VmTaskSchema = z.object({ name: z.string(), node: z.string(), jobId: JobIdSchema });
 export type VmTask = z.infer<typeof VmTaskSchema>;
 
-export const NicWishSchema = z.strictObject({
+export const NicRequestSchema = z.strictObject({
   network: ComputeNameSchema,
   address: z.ipv4().optional().describe('Static IP address. Default: the next free address in the network.'),
   forwards: z
@@ -88,8 +96,8 @@ export const NicWishSchema = z.strictObject({
     .default([])
     .describe('Ports to forward from the node to the VM. Only for NAT networks.'),
 });
-export type NicWish = z.output<typeof NicWishSchema>;
-const Nics = z.array(NicWishSchema).max(8);
+export type NicRequest = z.output<typeof NicRequestSchema>;
+const Nics = z.array(NicRequestSchema).max(8);
 
 /**
  * One line of authorized_keys: optional options, the key type, the key, and an optional comment. Options contain spaces
@@ -102,15 +110,10 @@ export const CloudInitSchema = z.strictObject({
   user: z
     .string()
     .regex(/^[a-z_][a-z0-9_-]{0,31}$/, 'must be a username of 1 to 32 lowercase letters, digits, "_" or "-"'),
-  password: z
-    .string()
-    .min(1)
-    .max(128)
-    .optional()
-    .meta({
-      secret: true,
-      description: 'Password for signing in on the console. Only its hash is passed to the guest.',
-    }),
+  password: z.string().min(1).max(128).optional().meta({
+    secret: true,
+    description: 'Password for signing in on the console. Only its hash is passed to the guest.',
+  }),
   sshKeys: z
     .array(z.string().max(4_096).regex(AUTHORIZED_KEY, 'must be a single SSH public key in authorized_keys format'))
     .max(16)
@@ -182,11 +185,11 @@ export const RebootVmInputSchema = NamedVmSchema.extend({
 });
 export type RebootVmInput = z.output<typeof RebootVmInputSchema>;
 
-export const GrowVmInputSchema = NamedVmSchema.extend({
+export const ResizeVmInputSchema = NamedVmSchema.extend({
   disk: z.number().int().min(0).default(0),
   sizeBytes: DiskBytes,
 });
-export type GrowVmInput = z.output<typeof GrowVmInputSchema>;
+export type ResizeVmInput = z.output<typeof ResizeVmInputSchema>;
 export const VmSnapshotInputSchema = NamedVmSchema.extend({ snapshot: ComputeNameSchema });
 export type VmSnapshotInput = z.output<typeof VmSnapshotInputSchema>;
 export const CloneVmInputSchema = NamedVmSchema.extend({
@@ -194,7 +197,7 @@ export const CloneVmInputSchema = NamedVmSchema.extend({
   start: z.boolean().default(false),
 });
 export type CloneVmInput = z.output<typeof CloneVmInputSchema>;
-export const MoveVmInputSchema = NamedVmSchema.extend({
+export const MigrateVmInputSchema = NamedVmSchema.extend({
   node: MemberNameSchema.optional().describe(
     'Target node. Default: the node with the smallest share of its memory allocated.',
   ),
@@ -202,7 +205,7 @@ export const MoveVmInputSchema = NamedVmSchema.extend({
     'Target storage pool. Default: the current pool. The disks are copied unless they stay in the same shared pool.',
   ),
 });
-export type MoveVmInput = z.output<typeof MoveVmInputSchema>;
+export type MigrateVmInput = z.output<typeof MigrateVmInputSchema>;
 export const DeleteVmInputSchema = NamedVmSchema.extend({
   confirm: z
     .string()
@@ -212,5 +215,5 @@ export const DeleteVmInputSchema = NamedVmSchema.extend({
 });
 export type DeleteVmInput = z.output<typeof DeleteVmInputSchema>;
 
-export const VmFiguresSchema = z.object({ samples: z.array(VmSampleSchema) });
+export const VmMetricsSchema = z.object({ samples: z.array(VmSampleSchema) });
 export const VmConsoleLogSchema = z.object({ text: z.string() });

@@ -1,6 +1,7 @@
 /**
- * Workers outside of Quorate: programs in any language that claim jobs of their own kinds over REST or tRPC, under the same fence as the built-in
- * ones. A worker registers under a lease; while it sends heartbeats its claims hold, on every replica alike, whichever it speaks to.
+ * API schemas for external workers: programs in any language that claim jobs of their own kinds over REST or tRPC, with
+ * the same fencing as built-in workers. A worker registers with a lease. Its claims stay valid on all replicas as long
+ * as it sends heartbeats to any of them.
  */
 import { z } from 'zod';
 import { JobIdSchema, JobKindSchema, JobSchema, QueueNameSchema } from './jobs';
@@ -14,7 +15,7 @@ const NameSchema = z
   .string()
   .regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/, 'must be 1 to 63 letters, digits, ".", "_" or "-"');
 
-/** `POST /v1/workers`. */
+/** `POST /v1/workers`: registers an external worker. */
 export const RegisterWorkerInputSchema = z.object({
   name: NameSchema.describe(
     'Display name of the worker, such as a host or application name. The name does not need to be unique.',
@@ -30,19 +31,19 @@ export const RegisterWorkerInputSchema = z.object({
 export const WorkerSchema = z.object({
   id: WorkerIdSchema,
   name: z.string(),
-  /** `replica`: a built-in worker. */
+  /** `replica` means a replica's built-in worker. */
   type: z.enum(['replica', 'external']),
   startedAt: z.string(),
-  /** Null: of a built-in worker, whose replica was configured with it. */
+  /** Null for a built-in worker, whose lease is set in its replica's configuration. */
   leaseSeconds: z.number().int().nullable(),
   running: z.number().int().nonnegative(),
-  /** Of a worker from outside: what it has asked for so far. A built-in one runs every kind of Quorate's own. */
+  /** The job kinds that an external worker has requested so far. A built-in worker runs all built-in kinds. */
   kinds: z.array(z.string()).default([]),
-  /** Of a built-in worker: the commands that `command.run` may run there; null: not known. */
+  /** The commands that `command.run` jobs may run on a built-in worker, or null if they are unknown. */
   commands: z.array(z.string()).nullable().default(null),
 });
 export type Worker = z.infer<typeof WorkerSchema>;
-/** `GET /v1/workers`: by id. */
+/** `GET /v1/workers`: lists workers, sorted by ID. */
 export const ListWorkersInputSchema = z.object({
   limit: z.number().int().min(1).max(200).default(100),
   cursor: WorkerIdSchema.optional().describe('The `nextCursor` value from the previous page.'),
@@ -56,9 +57,11 @@ export const ListWorkersOutputSchema = z.object({
 export const WorkerInputSchema = z.object({ id: WorkerIdSchema });
 
 /**
- * `POST /v1/workers/{id}/claim`: waits up to `wait` seconds for jobs of these kinds, and answers with none when there are none. Renews the lease. Kinds
- * that Quorate itself runs cannot be claimed. A worker waits in one call at a time: a second one ends the first. An answer can be lost on its way; who
- * says what it holds is given the rest again.
+ * `POST /v1/workers/{id}/claim`: waits up to `wait` seconds for jobs of the given kinds, and renews the lease. The
+ * response is empty if no job is available. Built-in kinds cannot be claimed.
+ *
+ * A worker can wait in only one request at a time, so a second request ends the first. A worker that sends `holding`
+ * receives the jobs from a lost response again.
  */
 export const ClaimJobsInputSchema = z.object({
   id: WorkerIdSchema,
@@ -78,24 +81,31 @@ export type ClaimJobsInput = z.output<typeof ClaimJobsInputSchema>;
 export const ClaimedJobSchema = z.object({
   job: JobSchema,
   attempt: z.number().int().positive(),
-  /** Grows with every attempt of a job: whoever keeps the highest one it has seen can refuse the effects of a lost worker. */
+  /**
+   * The fencing token, which increases with each attempt of a job. A system that stores the highest token it has seen
+   * can reject requests from a lost worker.
+   */
   fence: z.string(),
-  /** Milliseconds that the attempt may take; null: no limit. */
+  /** The timeout of the attempt, or null if there is no limit. */
   timeoutMs: z.number().int().nullable(),
 });
 export type ClaimedJob = z.infer<typeof ClaimedJobSchema>;
 export const ClaimJobsOutputSchema = z.object({ jobs: z.array(ClaimedJobSchema) });
 
 /**
- * `POST /v1/workers/{id}/heartbeat`: renews the lease, and says which of the worker's jobs somebody wishes to cancel. The worker fails or hands back
- * such a job; one that it keeps for longer than its lease is taken away.
+ * `POST /v1/workers/{id}/heartbeat`: renews the lease, and lists the worker's jobs for which a cancellation was
+ * requested. The worker must fail or release such a job. If it keeps the job for longer than its lease duration, the
+ * job is taken from it.
  */
 export const HeartbeatOutputSchema = z.object({ leaseSeconds: z.number().int(), cancelled: z.array(JobIdSchema) });
 
-const Attempt = { id: WorkerIdSchema, jobId: JobIdSchema, fence: z.string().regex(/^\d{1,20}$/) };
-/** `POST /v1/workers/{id}/jobs/{jobId}/progress`: each part replaces the one before; lines are added. */
+const attemptFields = { id: WorkerIdSchema, jobId: JobIdSchema, fence: z.string().regex(/^\d{1,20}$/) };
+/**
+ * `POST /v1/workers/{id}/jobs/{jobId}/progress`: `percent` and `message` replace their previous values, and `lines` are
+ * appended to the log.
+ */
 export const ReportProgressInputSchema = z.object({
-  ...Attempt,
+  ...attemptFields,
   percent: z.number().min(0).max(100).nullable().optional(),
   message: z.string().max(256).optional(),
   lines: z
@@ -104,11 +114,14 @@ export const ReportProgressInputSchema = z.object({
     .default([]),
 });
 export type ReportProgressInput = z.output<typeof ReportProgressInputSchema>;
-/** `POST /v1/workers/{id}/jobs/{jobId}/complete`. Repeating one of these three with the same fence answers the same. */
-export const CompleteJobInputSchema = z.object({ ...Attempt, result: JsonSchema.default(null) });
-/** `POST /v1/workers/{id}/jobs/{jobId}/fail`. */
+/**
+ * `POST /v1/workers/{id}/jobs/{jobId}/complete`. Retrying a complete, fail or release request with the same fencing
+ * token returns the same response.
+ */
+export const CompleteJobInputSchema = z.object({ ...attemptFields, result: JsonSchema.default(null) });
+/** `POST /v1/workers/{id}/jobs/{jobId}/fail`: reports that the attempt failed. */
 export const FailJobInputSchema = z.object({
-  ...Attempt,
+  ...attemptFields,
   error: z.object({
     code: z.string().min(1).max(64).default('FAILED'),
     message: z.string().max(2_000),
@@ -116,8 +129,8 @@ export const FailJobInputSchema = z.object({
   }),
   isFinal: z.boolean().default(false).describe('Mark the failure as permanent, so that the job is not retried.'),
 });
-/** `POST /v1/workers/{id}/jobs/{jobId}/release`: no attempt is counted. */
-export const HandBackJobInputSchema = z.object(Attempt);
-/** `DELETE /v1/workers/{id}`: ends the registration; what it had runs elsewhere at once. */
+/** `POST /v1/workers/{id}/jobs/{jobId}/release`: returns the job to its queue without counting the attempt. */
+export const ReleaseJobInputSchema = z.object(attemptFields);
+/** Identifies one attempt of a job by its worker ID, job ID and fencing token. */
 
-export type AttemptInput = z.output<typeof HandBackJobInputSchema>;
+export type AttemptInput = z.output<typeof ReleaseJobInputSchema>;

@@ -1,42 +1,52 @@
 /**
- * The chain of the audit log: each entry holds the hash of the one before, so that no entry can be changed, left out or slipped in
- * without every later hash changing. Hashing comes from the caller: this runs in a replica, in the client and in a browser alike.
+ * The hash chain of the audit log. Each entry contains the hash of the previous entry, so modifying, removing or
+ * inserting an entry changes all later hashes. The caller supplies the hash function, because this code runs in the
+ * daemon, in the client and in the browser.
  */
 import type { AuditEntry, VerifyAuditOutput } from '../api/audit';
 import { canonicalJson } from './canonical-json';
 
-/** SHA-256 of a text in UTF-8, as 64 hexadecimal digits. */
+/** Returns the SHA-256 hash of a UTF-8 string as 64 hexadecimal digits. */
 export type Sha256 = (text: string) => string;
 
-/** What the first entry of all says stands before it. */
+/** The `prevHash` of the very first audit log entry. */
 export const GENESIS_HASH = '0'.repeat(64);
 
-/** Where a chain begins: the number of the first entry and the hash that it must name. */
+/** The start of a chain: the sequence number and the `prevHash` that its first entry must have. */
 export type ChainStart = { readonly firstSeq: number; readonly prevHash: string };
+/** The start of a complete audit log. */
 export const GENESIS: ChainStart = { firstSeq: 1, prevHash: GENESIS_HASH };
 
-/** The hash that an entry must carry. */
-export const hashOfEntry = (
+/** Computes the hash of an entry from all of its fields except `hash`. */
+export const computeEntryHash = (
   { hash: _, ...entry }: Omit<AuditEntry, 'hash'> & { readonly hash?: string },
   sha256: Sha256,
 ): string => sha256(canonicalJson(entry));
 
-/** An entry with its hash. */
-export const sealEntry = (entry: Omit<AuditEntry, 'hash'>, sha256: Sha256): AuditEntry => ({
+/** Returns a copy of the entry with its `hash` field set. */
+export const withEntryHash = (entry: Omit<AuditEntry, 'hash'>, sha256: Sha256): AuditEntry => ({
   ...entry,
-  hash: hashOfEntry(entry, sha256),
+  hash: computeEntryHash(entry, sha256),
 });
 
-export type ChainCheck = {
-  /** Looks at the next entry, oldest first. False once something is wrong: the rest need not be looked at. */
+/** Verifies audit log entries one at a time. `report` returns the result so far. */
+export type ChainVerifier = {
+  /** Verifies the next entry, oldest first. Returns false once a problem was found, so that the caller can stop. */
   readonly add: (entry: AuditEntry) => boolean;
-  /** Something that is wrong in another way: an entry that cannot be read, a head that names another hash. The first counts. */
-  readonly fail: (seq: number, words: string) => void;
+  /**
+   * Records a problem that the caller found, such as an unreadable entry or a head record with a different hash. Only
+   * the first problem is kept.
+   */
+  readonly fail: (seq: number, message: string) => void;
   readonly report: () => VerifyAuditOutput;
 };
 
-/** A check over any number of entries that keeps none of them. `start` null: the chain begins with whatever entry comes first. */
-export const createChainCheck = (sha256: Sha256, start: ChainStart | null): ChainCheck => {
+/**
+ * Creates a verifier that checks any number of entries in constant memory.
+ *
+ * @param start - The expected start of the chain, or null to start at whichever entry is added first.
+ */
+export const createChainVerifier = (sha256: Sha256, start: ChainStart | null): ChainVerifier => {
   let report: VerifyAuditOutput = {
     ok: true,
     entries: 0,
@@ -46,15 +56,15 @@ export const createChainCheck = (sha256: Sha256, start: ChainStart | null): Chai
     problem: null,
   };
   let expected = start;
-  const fail = (seq: number, words: string): void => {
-    if (report.problem === null) report = { ...report, ok: false, problem: { seq, message: words } };
+  const fail = (seq: number, message: string): void => {
+    if (report.problem === null) report = { ...report, ok: false, problem: { seq, message } };
   };
   const add = (entry: AuditEntry): boolean => {
     if (report.problem !== null) return false;
-    const due = expected ?? { firstSeq: entry.seq, prevHash: entry.seq === 1 ? GENESIS_HASH : entry.prevHash };
-    const words = wrongWith(entry, due, sha256);
-    if (words !== null) {
-      fail(Math.min(entry.seq, due.firstSeq), words);
+    const expectedLink = expected ?? { firstSeq: entry.seq, prevHash: entry.seq === 1 ? GENESIS_HASH : entry.prevHash };
+    const message = findChainProblem(entry, expectedLink, sha256);
+    if (message !== null) {
+      fail(Math.min(entry.seq, expectedLink.firstSeq), message);
       return false;
     }
     expected = { firstSeq: entry.seq + 1, prevHash: entry.hash };
@@ -70,12 +80,15 @@ export const createChainCheck = (sha256: Sha256, start: ChainStart | null): Chai
   return { add, fail, report: () => report };
 };
 
-const wrongWith = (entry: AuditEntry, due: ChainStart, sha256: Sha256): string | null => {
-  if (entry.seq > due.firstSeq) return `audit log entry ${due.firstSeq} is missing (the next entry is ${entry.seq})`;
-  if (entry.seq < due.firstSeq) return `audit log entry ${entry.seq} is out of order (expected entry ${due.firstSeq})`;
-  if (entry.prevHash !== due.prevHash)
+/** Returns a message that describes how the entry breaks the chain, or null if the entry is valid. */
+const findChainProblem = (entry: AuditEntry, expected: ChainStart, sha256: Sha256): string | null => {
+  if (entry.seq > expected.firstSeq)
+    return `audit log entry ${expected.firstSeq} is missing (the next entry is ${entry.seq})`;
+  if (entry.seq < expected.firstSeq)
+    return `audit log entry ${entry.seq} is out of order (expected entry ${expected.firstSeq})`;
+  if (entry.prevHash !== expected.prevHash)
     return `audit log entry ${entry.seq} does not match the hash of the previous entry, so one of the two was modified`;
-  return entry.hash === hashOfEntry(entry, sha256)
+  return entry.hash === computeEntryHash(entry, sha256)
     ? null
     : `audit log entry ${entry.seq} was modified (its hash does not match its content)`;
 };

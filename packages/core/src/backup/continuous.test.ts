@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { type ContinuousRow, continuousStatusOf, createSuperfluousTest } from './continuous';
+import { type ContinuousRecord, createObsoleteSegmentFilter, toContinuousStatus } from './continuous';
 
-const ROW: ContinuousRow = {
+const RECORD: ContinuousRecord = {
   v: 1,
   replica: 'n0',
   place: 's3:b',
@@ -16,27 +16,35 @@ const ROW: ContinuousRow = {
   problem: null,
 };
 
-describe('the continuous copy', () => {
-  it('is as far behind as was measured, and ever further when nobody tells of it, it fails or has no base', () => {
-    expect(continuousStatusOf(ROW, 109_000)).toMatchObject({ lagMs: 1_100, isBehind: false, problem: null });
-    expect(continuousStatusOf(ROW, 140_000)).toMatchObject({
+describe('continuous backup', () => {
+  it('reports the measured lag, or a growing lag if the record is stale, uploads fail or there is no base snapshot', () => {
+    expect(toContinuousStatus(RECORD, 109_000)).toMatchObject({ lagMs: 1_100, isBehind: false, problem: null });
+    expect(toContinuousStatus(RECORD, 140_000)).toMatchObject({
       lagMs: 41_000,
       isBehind: true,
       problem: 'no replica is uploading changes',
     });
-    expect(continuousStatusOf({ ...ROW, problem: 'denied' }, 104_000)).toMatchObject({ lagMs: 5_000, isBehind: false });
-    expect(continuousStatusOf({ ...ROW, base: null, completeAtMs: null }, 100_000)).toMatchObject({
+    expect(toContinuousStatus({ ...RECORD, problem: 'denied' }, 104_000)).toMatchObject({
+      lagMs: 5_000,
+      isBehind: false,
+    });
+    expect(toContinuousStatus({ ...RECORD, base: null, completeAtMs: null }, 100_000)).toMatchObject({
       lagMs: 100_000,
       isBehind: true,
     });
   });
 
-  it('keeps what follows the two newest snapshots of each generation, and all of the present one until it has one', () => {
-    const isSuperfluous = createSuperfluousTest(
+  it('keeps segments after the two newest snapshots of a generation, and all segments of a current generation without snapshots', () => {
+    const isObsolete = createObsoleteSegmentFilter(
       [10n, 30n, 20n].map((revision) => ({ generation: 2, revision })),
       3,
     );
-    const of = (generation: number, last: bigint) => isSuperfluous({ generation, first: 1n, last });
-    expect([of(2, 20n), of(2, 21n), of(1, 99n), of(3, 1n)]).toEqual([true, false, true, false]);
+    const isSegmentObsolete = (generation: number, last: bigint) => isObsolete({ generation, first: 1n, last });
+    expect([
+      isSegmentObsolete(2, 20n),
+      isSegmentObsolete(2, 21n),
+      isSegmentObsolete(1, 99n),
+      isSegmentObsolete(3, 1n),
+    ]).toEqual([true, false, true, false]);
   });
 });

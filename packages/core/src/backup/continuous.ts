@@ -1,84 +1,103 @@
-/** The continuous copy: every change of the cluster, in segments, in the object store. How it stands, how its segments are named, and which of them are needed. Pure. */
+/**
+ * Pure logic of continuous backup, which uploads every etcd revision to the object store in objects called segments.
+ * Defines the progress record, the segment names, and which segments can be deleted.
+ */
 import { z } from 'zod';
 
 const RevisionSchema = z.string().regex(/^\d{1,19}$/);
 
-/** Written by the replica whose turn it is, every few seconds. */
-export const ContinuousRowSchema = z.object({
+/** The progress record. The replica that holds the continuous backup lock updates it every few seconds. */
+export const ContinuousRecordSchema = z.object({
   v: z.literal(1),
   replica: z.string(),
-  /** Revisions of another place or generation say nothing of this one. */
+  /** The object store location. The revisions in this record are valid only for this location and generation. */
   place: z.string(),
   generation: z.number(),
-  /** Every revision behind the one and up to the other lies there. */
+  /** The object store contains every revision after `after`, up to and including `upTo`. */
   after: RevisionSchema,
   upTo: RevisionSchema,
-  /** The newest snapshot there that they lead on from; null: none yet. */
+  /** The newest uploaded snapshot onto which the segments can be replayed, or null if there is none yet. */
   base: z.string().nullable(),
-  /** What was acknowledged before then can be had from there; null: nothing yet, since `sinceMs`. */
+  /**
+   * All writes acknowledged before this time can be restored. Null if nothing has become restorable since `sinceMs`.
+   */
   completeAtMs: z.number().nullable(),
   sinceMs: z.number(),
-  /** The most that would have been lost, since the record before. */
+  /** The longest period of writes that could have been lost since the previous update of this record. */
   lagMs: z.number(),
   atMs: z.number(),
   problem: z.string().nullable(),
 });
-export type ContinuousRow = z.output<typeof ContinuousRowSchema>;
+export type ContinuousRecord = z.output<typeof ContinuousRecordSchema>;
 
-export const ContinuousStatusSchema = ContinuousRowSchema.pick({
+/** The status of continuous backup, as the API reports it. */
+export const ContinuousStatusSchema = ContinuousRecordSchema.pick({
   replica: true,
   place: true,
   base: true,
   lagMs: true,
   problem: true,
 }).extend({
-  /** So far behind that it is a finding. */
+  /** Whether the lag is large enough to fail a health check. */
   isBehind: z.boolean(),
 });
 export type ContinuousStatus = z.output<typeof ContinuousStatusSchema>;
 
-export const TELL_EVERY_MS = 10_000;
-const BEHIND_MS = 30_000;
+/** The interval at which the progress record is written to etcd. */
+export const PROGRESS_REPORT_INTERVAL_MS = 10_000;
+const MAX_HEALTHY_LAG_MS = 30_000;
 
-/** Where nobody has told of it lately, or it does not work, it is as far behind as its last complete moment. */
-export const continuousStatusOf = (row: ContinuousRow, nowMs: number): ContinuousStatus => {
-  const { replica, place, base } = row;
-  const isSilent = nowMs - row.atMs > 2 * TELL_EVERY_MS;
+/**
+ * Computes the status from the progress record. If the record is stale, has no base snapshot or reports a problem, the
+ * lag is the time since the backup was last complete.
+ */
+export const toContinuousStatus = (record: ContinuousRecord, nowMs: number): ContinuousStatus => {
+  const { replica, place, base } = record;
+  const isStale = nowMs - record.atMs > 2 * PROGRESS_REPORT_INTERVAL_MS;
   const problem =
-    row.problem ??
+    record.problem ??
     (base === null
       ? 'the object store does not contain a base backup yet'
-      : isSilent
+      : isStale
         ? 'no replica is uploading changes'
         : null);
-  const lagMs = Math.round(problem === null ? row.lagMs : Math.max(0, nowMs - (row.completeAtMs ?? row.sinceMs)));
-  return { replica, place, base, lagMs, problem, isBehind: lagMs > BEHIND_MS };
+  const lagMs = Math.round(
+    problem === null ? record.lagMs : Math.max(0, nowMs - (record.completeAtMs ?? record.sinceMs)),
+  );
+  return { replica, place, base, lagMs, problem, isBehind: lagMs > MAX_HEALTHY_LAG_MS };
 };
 
-/** Whole revisions from one up to and with another. */
+/** A range of complete revisions, from `first` to `last` inclusive. */
 export type Segment = { readonly generation: number; readonly first: bigint; readonly last: bigint };
 
-/** Beside the folder of the snapshots, which is listed often and must stay small: "prod/4f0c…/g2-1f0a9c/" has "prod/4f0c….changes/g2-1f0a9c/". */
-export const changesFolderOf = (folder: string, clusterFolder: string): string =>
+/**
+ * Returns the folder of the segments: "prod/4f0c…/g2-1f0a9c/" maps to "prod/4f0c….changes/g2-1f0a9c/". Segments are
+ * stored outside the snapshot folder, because that folder is listed often and must stay small.
+ */
+export const getSegmentFolder = (folder: string, clusterFolder: string): string =>
   `${clusterFolder.slice(0, -1)}.changes/${folder.slice(clusterFolder.length)}`;
 
-const padded = (revision: bigint): string => String(revision).padStart(19, '0');
+const padRevision = (revision: bigint): string => String(revision).padStart(19, '0');
+/** Returns a segment's object name. Revisions are zero-padded, so that a generation's names sort by revision. */
 export const segmentName = ({ generation, first, last }: Segment): string =>
-  `${generation}-${padded(first)}-${padded(last)}.seg`;
+  `${generation}-${padRevision(first)}-${padRevision(last)}.seg`;
 
-/** Null: it is none, or lies in a folder below. */
+/** Parses a segment's object name. Returns null for other names, including names in a subfolder. */
 export const parseSegmentName = (name: string): Segment | null => {
   const [, generation, first = '', last = ''] = /^(\d{1,9})-(\d{19})-(\d{19})\.seg$/.exec(name) ?? [];
   return generation === undefined ? null : { generation: Number(generation), first: BigInt(first), last: BigInt(last) };
 };
 
-/** Changes are kept behind so many of the newest snapshots of a generation: the newest may turn out damaged. */
+/** Segments are kept for this many of a generation's newest snapshots, because the newest one may be corrupt. */
 const BASES_KEPT = 2;
 
-/** Tells the segments that no snapshot needs any more. Of the present generation none goes while it has no snapshot there. */
-export const createSuperfluousTest = (
+/**
+ * Returns a predicate that is true for segments that no snapshot needs anymore. All segments of the current generation
+ * are kept until that generation has a snapshot in the object store.
+ */
+export const createObsoleteSegmentFilter = (
   snapshots: readonly { readonly generation: number; readonly revision: bigint }[],
-  present: number,
+  currentGeneration: number,
 ) => {
   const newestFirst = snapshots.toSorted((one, other) => Number(other.revision - one.revision));
   return ({ generation, last }: Segment): boolean => {
@@ -86,6 +105,6 @@ export const createSuperfluousTest = (
       .filter((one) => one.generation === generation)
       .slice(0, BASES_KEPT)
       .at(-1);
-    return oldestKept === undefined ? generation < present : last <= oldestKept.revision;
+    return oldestKept === undefined ? generation < currentGeneration : last <= oldestKept.revision;
   };
 };

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { SnapshotEncodingSchema } from './encoding';
-import { encodingWords } from './encoding-words';
+import { formatEncoding } from './format-encoding';
 import { ManifestSchema, signedText } from './manifest';
 
 const KEY = '0123456789abcdef';
@@ -26,20 +26,20 @@ const manifest = {
   signature: null,
 } as const;
 
-describe('how a snapshot is stored', () => {
-  it('is told in words, without the key', () => {
-    expect(encodingWords(encoding)).toBe(`gzip, AES-256-GCM with cluster key ${KEY}`);
-    expect(encodingWords({ compression: 'gzip', keyId: null })).toBe('gzip');
-    expect(encodingWords({ compression: 'none', keyId: KEY })).toBe(`AES-256-GCM with cluster key ${KEY}`);
+describe('snapshot encoding', () => {
+  it('is formatted with the key ID, never the key', () => {
+    expect(formatEncoding(encoding)).toBe(`gzip, AES-256-GCM with cluster key ${KEY}`);
+    expect(formatEncoding({ compression: 'gzip', keyId: null })).toBe('gzip');
+    expect(formatEncoding({ compression: 'none', keyId: KEY })).toBe(`AES-256-GCM with cluster key ${KEY}`);
   });
 
-  it('takes no other ways than those that are known', () => {
+  it('rejects an unknown compression or an invalid key ID', () => {
     expect(SnapshotEncodingSchema.safeParse(encoding).success).toBe(true);
     expect(SnapshotEncodingSchema.safeParse({ ...encoding, compression: 'zip' }).success).toBe(false);
     expect(SnapshotEncodingSchema.safeParse({ ...encoding, keyId: 'secret' }).success).toBe(false);
   });
 
-  it('stands in the manifest and under its signature, and a manifest without it is signed as ever', () => {
+  it('is covered by the manifest signature, and does not affect the signed text when absent', () => {
     const plain = ManifestSchema.parse(manifest);
     expect('encoding' in plain).toBe(false);
     expect(signedText(plain)).not.toContain('encoding');

@@ -1,27 +1,27 @@
-/** How a snapshot lies on disk: as etcd wrote it, or made smaller, or sealed so that nobody reads it without the cluster key. */
+/** Describes how a snapshot file is stored: exactly as etcd wrote it, compressed, encrypted, or both. */
 import { z } from 'zod';
 
-/** What Node itself can do in a stream. A file that is only compressed is an ordinary gzip file. */
+/** Limited to what Node.js can stream natively. A file that is compressed but not encrypted is a regular gzip file. */
 export const SNAPSHOT_COMPRESSIONS = ['none', 'gzip'] as const;
-/** `cluster-key`: AES-256-GCM under a key of the file's own, which is sealed with the cluster key. */
+/** `cluster-key` means AES-256-GCM with a per-file key, which is itself encrypted with the cluster key. */
 export const SNAPSHOT_ENCRYPTIONS = ['none', 'cluster-key'] as const;
 
-const form = {
+const encodingFields = {
   compression: z.enum(SNAPSHOT_COMPRESSIONS),
   encryption: z.enum(SNAPSHOT_ENCRYPTIONS),
 };
-/** What the configuration asks for. */
-export type EncodingWish = z.output<z.ZodObject<typeof form>>;
+/** The compression and encryption that the configuration requests. */
+export type EncodingOptions = z.output<z.ZodObject<typeof encodingFields>>;
 
-/** What is known of a file that is not as etcd wrote it; size and SHA-256 of the manifest itself are those of the file as it lies there. */
+/** Describes a compressed or encrypted file. The manifest's own size and SHA-256 refer to the encoded file. */
 export const SnapshotEncodingSchema = z.object({
-  ...form,
-  /** Which cluster key opens it: its id, never the key. Null: none is needed. */
+  ...encodingFields,
+  /** The ID of the cluster key that decrypts the file, or null if the file is not encrypted. */
   keyId: z
     .string()
     .regex(/^[0-9a-f]{16}$/)
     .nullable(),
-  /** Of etcd's file that it holds, with its footer. */
+  /** This size and the following hash refer to the decoded etcd snapshot, including its checksum footer. */
   plainSizeBytes: z.number().int().nonnegative(),
   plainSha256: z.string().regex(/^[0-9a-f]{64}$/),
 });

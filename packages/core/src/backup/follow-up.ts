@@ -1,4 +1,7 @@
-/** What follows a backup and may fail without it: its copy in an object store, the sign of life that is sent. Kept in the state of the replica that does it. */
+/**
+ * Tracks the follow-up steps of a backup: the upload to an object store, and the success ping to a monitoring URL. A
+ * failed follow-up does not fail the backup. The results are stored in the backup state of the replica.
+ */
 import { z } from 'zod';
 
 /** A failed attempt. `hint` says how to fix the failure; version 0.3.2 did not store it. */
@@ -11,38 +14,45 @@ export const StoredFailureSchema = z.object({
 
 const fields = {
   lastSuccessAtMs: z.number().nullable(),
-  /** Why the newest attempt failed; null: it did not. */
+  /** The error of the latest attempt, or null if that attempt succeeded. */
   lastFailure: StoredFailureSchema.nullable(),
   failuresInRow: z.number().int().nonnegative(),
 };
 
-/** Copies in an object store. */
+/** The state of uploads to an object store. */
 export const OffSiteStateSchema = z.object({
   ...fields,
-  /** As copies are listed: `s3:<bucket>@<host>`. */ place: z.string(),
+  /** The location name under which the uploaded copies are listed: `s3:<bucket>@<host>`. */
+  place: z.string(),
 });
 export type OffSiteState = z.output<typeof OffSiteStateSchema>;
 
-/** Signs of life. */
+/** The state of success pings. */
 export const PingStateSchema = z.object({
   ...fields,
-  /** Of the newest success that was told; null: none yet. */ toldAtMs: z.number().nullable(),
+  /** The time of the latest successful backup for which a ping was sent, or null if none. */
+  toldAtMs: z.number().nullable(),
 });
 export type PingState = z.output<typeof PingStateSchema>;
 
-type Going = Pick<OffSiteState, keyof typeof fields>;
-export const NEVER_FOLLOWED: Going = { lastSuccessAtMs: null, lastFailure: null, failuresInRow: 0 };
+type FollowUpState = Pick<OffSiteState, keyof typeof fields>;
+/** The state of a follow-up step that has never been attempted. */
+export const INITIAL_FOLLOW_UP_STATE: FollowUpState = { lastSuccessAtMs: null, lastFailure: null, failuresInRow: 0 };
 
-/** As it goes after one more that went well. */
-export const wentWell = (nowMs: number): Going => ({ lastSuccessAtMs: nowMs, lastFailure: null, failuresInRow: 0 });
+/** Returns the state after a successful attempt. */
+export const recordFollowUpSuccess = (nowMs: number): FollowUpState => ({
+  lastSuccessAtMs: nowMs,
+  lastFailure: null,
+  failuresInRow: 0,
+});
 
-/** As it goes after one more that did not. */
-export const wentWrong = (
-  before: Going,
+/** Returns the state after a failed attempt. */
+export const recordFollowUpFailure = (
+  previous: FollowUpState,
   failure: { readonly code: string; readonly message: string; readonly hint?: string },
   nowMs: number,
-): Going => ({
-  lastSuccessAtMs: before.lastSuccessAtMs,
+): FollowUpState => ({
+  lastSuccessAtMs: previous.lastSuccessAtMs,
   lastFailure: { atMs: nowMs, code: failure.code, message: failure.message, hint: failure.hint },
-  failuresInRow: before.failuresInRow + 1,
+  failuresInRow: previous.failuresInRow + 1,
 });

@@ -7,20 +7,23 @@ type FullDisk = {
   /** How much more free space the next backup needs. */
   readonly missingBytes: number;
   readonly retention: Retention;
-  /** The `workers.backup` keys that the replica's configuration sets, each with its location: "/etc/quorate/quorate.yaml:12". */
+  /**
+   * The `workers.backup` keys that the replica's configuration sets, each with its location, such as
+   * "/etc/quorate/quorate.yaml:12".
+   */
   readonly setIn: Readonly<Record<string, string>>;
 };
 
 const TIERS = ['hourly', 'daily', 'weekly', 'monthly'] as const;
 
 /**
- * Returns the hint for a DISK_FULL error of a backup. A key in the replica's configuration overrides the cluster's policy,
- * so the hint names the file for such a key and the command for the others.
+ * Returns the hint for a DISK_FULL error of a backup. A key in the replica's configuration overrides the cluster's
+ * policy, so the hint names the file for such a key and the command for the others.
  */
 export const adviseOnFullDisk = ({ sizesBytes, missingBytes, retention, setIn }: FullDisk): string => {
   const fitting = countFitting(sizesBytes, missingBytes);
   if (fitting === 0)
-    return `Deleting old backups would not free enough space. Enlarge the disk, or use a larger one: ${howToSet({ dir: 'DIR' }, setIn)}.`;
+    return `Deleting old backups would not free enough space. Enlarge the disk, or use a larger one: ${formatSettingSteps({ dir: 'DIR' }, setIn)}.`;
   const tiers = TIERS.filter((tier) => retention[tier] > 0);
   const values = {
     retention: Math.min(fitting, retention.newest),
@@ -30,7 +33,7 @@ export const adviseOnFullDisk = ({ sizesBytes, missingBytes, retention, setIn }:
     `retention is ${retention.newest}`,
     ...tiers.map((tier) => `keep_${tier} is ${retention[tier]}`),
   ].join(', ');
-  return `The disk has space for only ${fitting} retained ${fitting === 1 ? 'backup' : 'backups'} plus the next backup, but ${policy}. Enlarge the disk, or ${howToSet(values, setIn)}.`;
+  return `The disk has space for only ${fitting} retained ${fitting === 1 ? 'backup' : 'backups'} plus the next backup, but ${policy}. Enlarge the disk, or ${formatSettingSteps(values, setIn)}.`;
 };
 
 /** How many of the latest backups can stay if the oldest are deleted until `missingBytes` are free. */
@@ -43,7 +46,7 @@ const countFitting = (sizesBytes: readonly number[], missingBytes: number): numb
   return 0;
 };
 
-const howToSet = (values: Readonly<Record<string, string | number>>, setIn: FullDisk['setIn']): string => {
+const formatSettingSteps = (values: Readonly<Record<string, string | number>>, setIn: FullDisk['setIn']): string => {
   const entries = Object.entries(values);
   const flags = entries
     .filter(([key]) => setIn[key] === undefined)

@@ -1,35 +1,41 @@
 /**
- * Keeps a policy that came back with restored data from deleting snapshots: what keeps less than was in force before holds only once somebody has set it in
- * the present life of the cluster. Pure.
+ * Prevents a policy that returns with restored data from deleting snapshots. A retention that is lower than the
+ * previous one takes effect only after a user has set it in the current generation of the cluster.
  */
 import type { Retention } from './retention';
 
-export type InForce = {
+/** The retention that a replica applies. The replica stores these fields in `backup-memory.json`. */
+export type EffectiveRetention = {
   readonly generation: number;
-  /** The edit of the policy that said so; null: the configuration did. */
+  /** The edit ID of the cluster policy that set the retention, or null if it comes from the configuration. */
   readonly edit: string | null;
   readonly retention: Retention;
-  /** True: more is kept than the policy says. */
+  /** True while more snapshots are kept than the policy requests. */
   readonly isHeld: boolean;
 };
 
 const TIERS = ['newest', 'hourly', 'daily', 'weekly', 'monthly'] as const satisfies readonly (keyof Retention)[];
 
-/** What is in force from now on. `before` null: nothing is known of before. */
-export const guardRetention = (before: InForce | null, now: Omit<InForce, 'isHeld'>): InForce => {
-  const isLess = before !== null && TIERS.some((tier) => now.retention[tier] < before.retention[tier]);
-  if (!isLess) return { ...now, isHeld: false };
-  // A change within one life is what somebody wants; so is another edit than the one that came back.
-  const isWanted = before.generation === now.generation && (!before.isHeld || before.edit !== now.edit);
-  return isWanted
-    ? { ...now, isHeld: false }
-    : { ...now, retention: mostOf(before.retention, now.retention), isHeld: true };
+/** Returns the effective retention for the `requested` policy. `previous` is null if no earlier retention is known. */
+export const guardRetention = (
+  previous: EffectiveRetention | null,
+  requested: Omit<EffectiveRetention, 'isHeld'>,
+): EffectiveRetention => {
+  const isLower = previous !== null && TIERS.some((tier) => requested.retention[tier] < previous.retention[tier]);
+  if (!isLower) return { ...requested, isHeld: false };
+  // A change within one generation is intentional. If the retention was deferred, the edit ID must also differ from the
+  // restored one.
+  const isIntentional =
+    previous.generation === requested.generation && (!previous.isHeld || previous.edit !== requested.edit);
+  return isIntentional
+    ? { ...requested, isHeld: false }
+    : { ...requested, retention: maxRetention(previous.retention, requested.retention), isHeld: true };
 };
 
-const mostOf = (one: Retention, other: Retention): Retention => ({
-  newest: Math.max(one.newest, other.newest),
-  hourly: Math.max(one.hourly, other.hourly),
-  daily: Math.max(one.daily, other.daily),
-  weekly: Math.max(one.weekly, other.weekly),
-  monthly: Math.max(one.monthly, other.monthly),
+const maxRetention = (a: Retention, b: Retention): Retention => ({
+  newest: Math.max(a.newest, b.newest),
+  hourly: Math.max(a.hourly, b.hourly),
+  daily: Math.max(a.daily, b.daily),
+  weekly: Math.max(a.weekly, b.weekly),
+  monthly: Math.max(a.monthly, b.monthly),
 });

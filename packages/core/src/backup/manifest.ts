@@ -1,13 +1,13 @@
 /**
- * What is known of a snapshot when it is taken: written beside it, `<name>.json`, and signed with a key that belongs to the cluster. The file of the
- * snapshot is etcd's own; without the manifest it can still be restored.
+ * The manifest describes a snapshot at the time of its creation. It is stored next to the snapshot as `<name>.json` and
+ * signed with a key derived from the cluster key. A snapshot can still be restored without its manifest.
  */
 import { z } from 'zod';
 import { SnapshotEncodingSchema } from './encoding';
 
 const Uint64Schema = z.string().regex(/^[0-9]{1,20}$/);
 
-/** Why there is this snapshot. `safety`: before something that replaces the data. */
+/** The reasons for which a snapshot exists. A `safety` snapshot is created before a restore or an upgrade. */
 export const SNAPSHOT_ORIGINS = ['scheduled', 'on-demand', 'safety', 'imported'] as const;
 export const SnapshotOriginSchema = z.enum(SNAPSHOT_ORIGINS);
 
@@ -16,20 +16,23 @@ export const ManifestSchema = z.object({
   name: z.string(),
   takenAtMs: z.number(),
   origin: SnapshotOriginSchema,
-  /** Of the file with its footer. */
+  /** The size of the stored file, including the checksum footer. */
   sizeBytes: z.number().int().nonnegative(),
-  /** Of the file with its footer, hex. The footer itself is the SHA-256 of what precedes it. */
+  /** The hex SHA-256 of the stored file, including the footer. The footer is the SHA-256 of the bytes before it. */
   sha256: z.string().regex(/^[0-9a-f]{64}$/),
-  /** When the file is compressed or encrypted: how, and what it holds. Absent: it lies there as etcd wrote it. */
+  /** Present if the file is compressed or encrypted. Absent if the file is stored exactly as etcd wrote it. */
   encoding: SnapshotEncodingSchema.optional(),
-  /** Of the data in it: at least this one, as the member that was asked had applied when the stream began. Null: not known (imported). */
+  /** A lower bound for the snapshot's revision: the member's revision when the stream started. Null if imported. */
   revision: Uint64Schema.nullable(),
-  /** Records by kind: the first part of the key below the root (`jobs`, `access`, `events` …); what is not Quorate's counts as `other`. Null: not counted yet. */
+  /**
+   * Record counts by the first key segment below the root (`jobs`, `access`, `events`, …). Keys that do not belong to
+   * Quorate count as `other`. Null if the records have not been counted.
+   */
   keys: z.record(z.string(), z.number().int().nonnegative()).nullable(),
-  /** Null for an import of a foreign cluster. */
+  /** The origin of the snapshot, or null for a snapshot that was imported from another cluster. */
   cluster: z
     .object({
-      /** Hex, as everywhere. */
+      /** The cluster ID, in hex. */
       clusterId: z.string(),
       generation: z.number().int().nonnegative(),
       caFingerprint: z.string(),
@@ -38,9 +41,9 @@ export const ManifestSchema = z.object({
     })
     .nullable(),
   versions: z.object({ quorate: z.string(), etcd: z.string() }),
-  /** Of the stream, until the file had its final name. */
+  /** The time from the start of the snapshot until the file received its final name. */
   durationMs: z.number().nonnegative(),
-  /** HMAC-SHA-256 over the manifest without this field, as JSON with sorted keys; hex. Null: taken where the cluster key is not at hand. */
+  /** The hex HMAC-SHA-256 of `signedText(manifest)`, or null if the cluster key was unavailable. */
   signature: z
     .string()
     .regex(/^[0-9a-f]{64}$/)
@@ -48,12 +51,12 @@ export const ManifestSchema = z.object({
 });
 export type Manifest = z.output<typeof ManifestSchema>;
 
-/** What the signature covers: the same text for the same manifest, whatever order its fields came in. */
+/** Returns the text that the signature covers: the manifest without its signature, as JSON with sorted keys. */
 export const signedText = ({ signature: _signature, ...manifest }: Manifest): string => sortedJson(manifest);
 
 const sortedJson = (value: unknown): string =>
-  JSON.stringify(value, (_key, part: unknown) =>
-    typeof part === 'object' && part !== null && !Array.isArray(part)
-      ? Object.fromEntries(Object.entries(part).toSorted(([one], [other]) => (one < other ? -1 : 1)))
-      : part,
+  JSON.stringify(value, (_key, field: unknown) =>
+    typeof field === 'object' && field !== null && !Array.isArray(field)
+      ? Object.fromEntries(Object.entries(field).toSorted(([a], [b]) => (a < b ? -1 : 1)))
+      : field,
   );

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import type { BackupState, CatalogueRecord } from './catalogue';
-import { backupPlacesOf, backupStatusOf, type CatalogueEntry, mergeCopies } from './merge-copies';
-import { snapshotNameAt } from './snapshot-name';
+import type { BackupState, CatalogRecord } from './catalog';
+import { type CatalogEntry, computeBackupStatus, mergeCopies, summarizeBackupRedundancy } from './merge-copies';
+import { formatSnapshotName } from './snapshot-name';
 import type { Verification } from './verification';
 
 const T0 = Date.UTC(2026, 5, 6, 3, 15);
@@ -16,14 +16,17 @@ const verification = (atMs: number, outcome: 'passed' | 'failed' = 'passed', res
   found: { revision: '42', keys: {}, caFingerprint: null, dbSizeBytes: 1 },
   restoreMs,
 });
-type Part = {
+type ManifestOverrides = {
   readonly takenAtMs?: number;
   readonly sha?: string;
   readonly clusterId?: string | null;
   readonly generation?: number;
 };
-const entry = (replica: string, part: Part & Partial<Omit<CatalogueRecord, 'manifest'>> = {}): CatalogueEntry => {
-  const { takenAtMs = T0, sha = 'a', clusterId = 'c1', generation = 2, ...record } = part;
+const makeEntry = (
+  replica: string,
+  overrides: ManifestOverrides & Partial<Omit<CatalogRecord, 'manifest'>> = {},
+): CatalogEntry => {
+  const { takenAtMs = T0, sha = 'a', clusterId = 'c1', generation = 2, ...record } = overrides;
   const cluster =
     clusterId === null ? null : { clusterId, generation, caFingerprint: 'ff', replica: 'n1', memberId: 'a' };
   return {
@@ -32,7 +35,7 @@ const entry = (replica: string, part: Part & Partial<Omit<CatalogueRecord, 'mani
       v: 1,
       manifest: {
         v: 1,
-        name: snapshotNameAt(takenAtMs),
+        name: formatSnapshotName(takenAtMs),
         takenAtMs,
         origin: 'scheduled',
         sizeBytes: 100,
@@ -70,9 +73,9 @@ const state = (replica: string, enabled: boolean, targetAgeMs: number): BackupSt
   nextAtMs: null,
 });
 
-describe('copies of one file', () => {
-  it('are one snapshot, with who has it, from whom, and whether that replica is there', () => {
-    const [snapshot, ...others] = mergeCopies([entry('n3', { copiedFrom: 'n1' }), entry('n1')], view);
+describe('mergeCopies', () => {
+  it('merges copies of one file into a snapshot that lists the location, source and reachability of each copy', () => {
+    const [snapshot, ...others] = mergeCopies([makeEntry('n3', { copiedFrom: 'n1' }), makeEntry('n1')], view);
     expect(others).toEqual([]);
     expect(snapshot).toMatchObject({
       name: 'quorate-20260606T031500Z.db',
@@ -86,21 +89,21 @@ describe('copies of one file', () => {
     ]);
   });
 
-  it('make it as good as the best of them, and as current as the most current', () => {
-    const stateOf = (...verifications: (Verification | null)[]) =>
+  it('uses the best verification state and the latest currentAt of all copies', () => {
+    const mergeWithVerifications = (...verifications: (Verification | null)[]) =>
       mergeCopies(
-        verifications.map((one, at) => entry(`n${at}`, { verification: one, currentAtMs: T0 + at })),
+        verifications.map((one, at) => makeEntry(`n${at}`, { verification: one, currentAtMs: T0 + at })),
         view,
       )[0];
-    expect(stateOf(null, verification(T0, 'failed'))?.state).toBe('not-yet');
-    expect(stateOf(verification(T0), verification(T0, 'failed'), null)).toMatchObject({
+    expect(mergeWithVerifications(null, verification(T0, 'failed'))?.state).toBe('not-yet');
+    expect(mergeWithVerifications(verification(T0), verification(T0, 'failed'), null)).toMatchObject({
       state: 'verified',
       currentAt: '2026-06-06T03:15:00.002Z',
     });
-    expect(stateOf(verification(T0, 'failed'))?.state).toBe('failed');
+    expect(mergeWithVerifications(verification(T0, 'failed'))?.state).toBe('failed');
   });
 
-  it('tell how it is stored, when that is not as etcd wrote it', () => {
+  it('includes the encoding only for an encoded file', () => {
     const encoding = {
       compression: 'gzip',
       encryption: 'none',
@@ -108,26 +111,26 @@ describe('copies of one file', () => {
       plainSizeBytes: 400,
       plainSha256: 'b'.repeat(64),
     } as const;
-    const { record } = entry('n1');
+    const { record } = makeEntry('n1');
     const [encoded] = mergeCopies(
       [{ replica: 'n1', record: { ...record, manifest: { ...record.manifest, encoding } } }],
       view,
     );
     expect(encoded).toMatchObject({ sizeBytes: 100, encoding });
-    expect(mergeCopies([entry('n1')], view)[0]).not.toHaveProperty('encoding');
+    expect(mergeCopies([makeEntry('n1')], view)[0]).not.toHaveProperty('encoding');
   });
 
-  it('that only share a name are different snapshots', () => {
-    const found = mergeCopies([entry('n1'), entry('n2', { sha: 'b', verification: verification(T0) })], view);
+  it('treats different files with the same name as different snapshots', () => {
+    const found = mergeCopies([makeEntry('n1'), makeEntry('n2', { sha: 'b', verification: verification(T0) })], view);
     expect(found.map(({ sha256, copies }) => [sha256[0], copies[0]?.replica])).toEqual([
       ['b', 'n2'],
       ['a', 'n1'],
     ]);
   });
 
-  it('of another cluster or generation are told from those of this one', () => {
+  it('distinguishes snapshots of other clusters and earlier generations', () => {
     const found = mergeCopies(
-      [entry('n1', { clusterId: null }), entry('n1', { takenAtMs: T0 + HOUR, generation: 1 })],
+      [makeEntry('n1', { clusterId: null }), makeEntry('n1', { takenAtMs: T0 + HOUR, generation: 1 })],
       view,
     );
     expect(
@@ -143,66 +146,82 @@ describe('copies of one file', () => {
   });
 });
 
-describe('hosts that are members no more', () => {
-  const proven = verification(T0 + HOUR);
+describe('copies on removed replicas', () => {
+  const verified = verification(T0 + HOUR);
   const now = { ...view, isReplicaRemoved: (replica: string) => replica.startsWith('old') };
 
-  it('prove nothing, and are told', () => {
+  it('do not count as verified, and their replicas are reported', () => {
     const [newer, older] = mergeCopies(
-      [entry('old1', { takenAtMs: T0 + HOUR, verification: proven }), entry('n1', { verification: proven })],
+      [
+        makeEntry('old1', { takenAtMs: T0 + HOUR, verification: verified }),
+        makeEntry('n1', { verification: verified }),
+      ],
       now,
     );
     expect([newer?.state, newer?.copies[0]?.isReplicaRemoved, older?.state]).toEqual(['not-yet', true, 'verified']);
     const snapshots = [newer, older].flatMap((one) => one ?? []);
-    expect(backupStatusOf([], snapshots, T0 + 10 * HOUR)).toMatchObject({
+    expect(computeBackupStatus([], snapshots, T0 + 10 * HOUR)).toMatchObject({
       newestVerifiedAgeMs: 10 * HOUR,
       newestOffHostAgeMs: null,
     });
-    expect(backupPlacesOf([], snapshots)).toEqual({ newestSafeAtMs: null, loneReplica: 'n1', gone: ['old1'] });
+    expect(summarizeBackupRedundancy([], snapshots)).toEqual({
+      newestSafeAtMs: null,
+      soleBackupHolder: 'n1',
+      gone: ['old1'],
+    });
   });
 
-  it('are no matter once a member has something as new', () => {
+  it('are not reported once a current replica has a newer verified snapshot', () => {
     const snapshots = mergeCopies(
-      [entry('old1', { verification: proven }), entry('n1', { takenAtMs: T0 + HOUR, verification: proven })],
+      [
+        makeEntry('old1', { verification: verified }),
+        makeEntry('n1', { takenAtMs: T0 + HOUR, verification: verified }),
+      ],
       now,
     );
-    expect(backupPlacesOf([], snapshots).gone).toEqual([]);
+    expect(summarizeBackupRedundancy([], snapshots).gone).toEqual([]);
   });
 });
 
-describe('the place of the newest proof', () => {
-  const proven = { verification: verification(T0 + HOUR) };
-  const at = (...entries: CatalogueEntry[]) => mergeCopies(entries, view);
+describe('summarizeBackupRedundancy', () => {
+  const verified = { verification: verification(T0 + HOUR) };
+  const at = (...entries: CatalogEntry[]) => mergeCopies(entries, view);
 
-  it('is safe on two replicas, in an object store, and on a disk that is not that of the data', () => {
-    expect(backupPlacesOf([], at(entry('n1', proven), entry('n2', proven))).newestSafeAtMs).toBe(T0);
-    expect(backupPlacesOf([], at(entry('s3:b', proven))).newestSafeAtMs).toBe(T0);
+  it('treats a snapshot as safe if it is verified on two replicas, in an object store, or on a separate disk', () => {
+    expect(summarizeBackupRedundancy([], at(makeEntry('n1', verified), makeEntry('n2', verified))).newestSafeAtMs).toBe(
+      T0,
+    );
+    expect(summarizeBackupRedundancy([], at(makeEntry('s3:b', verified))).newestSafeAtMs).toBe(T0);
     expect(
-      backupPlacesOf([{ ...state('n1', true, HOUR), isOnDataDisk: false }], at(entry('n1', proven))).newestSafeAtMs,
+      summarizeBackupRedundancy([{ ...state('n1', true, HOUR), isOnDataDisk: false }], at(makeEntry('n1', verified)))
+        .newestSafeAtMs,
     ).toBe(T0);
     expect(
-      backupPlacesOf([{ ...state('n1', true, HOUR), isOnDataDisk: true }], at(entry('n1', proven), entry('n2'))),
+      summarizeBackupRedundancy(
+        [{ ...state('n1', true, HOUR), isOnDataDisk: true }],
+        at(makeEntry('n1', verified), makeEntry('n2')),
+      ),
     ).toMatchObject({
       newestSafeAtMs: null,
-      loneReplica: 'n1',
+      soleBackupHolder: 'n1',
     });
   });
 });
 
-describe('how backups stand', () => {
+describe('computeBackupStatus', () => {
   const now = T0 + 10 * HOUR;
-  it('is told by the newest proven snapshot, on one host and on two', () => {
+  it('reports the age of the newest verified snapshot and of the newest one that is verified on two hosts', () => {
     const snapshots = mergeCopies(
       [
-        entry('n1', { takenAtMs: T0 + HOUR, verification: verification(T0 + 2 * HOUR, 'passed', 70) }),
-        entry('n1', { verification: verification(T0 + HOUR, 'passed', 500), currentAtMs: T0 + 1 }),
-        entry('n2', { verification: verification(T0 + HOUR) }),
-        entry('n2', { takenAtMs: T0 + 2 * HOUR }),
-        entry('n2', { takenAtMs: T0 + 3 * HOUR, clusterId: 'other', verification: verification(T0 + 4 * HOUR) }),
+        makeEntry('n1', { takenAtMs: T0 + HOUR, verification: verification(T0 + 2 * HOUR, 'passed', 70) }),
+        makeEntry('n1', { verification: verification(T0 + HOUR, 'passed', 500), currentAtMs: T0 + 1 }),
+        makeEntry('n2', { verification: verification(T0 + HOUR) }),
+        makeEntry('n2', { takenAtMs: T0 + 2 * HOUR }),
+        makeEntry('n2', { takenAtMs: T0 + 3 * HOUR, clusterId: 'other', verification: verification(T0 + 4 * HOUR) }),
       ],
       view,
     );
-    const status = backupStatusOf(
+    const status = computeBackupStatus(
       [state('n1', true, 6 * HOUR), state('n2', true, 4 * HOUR), state('n3', false, HOUR)],
       snapshots,
       now,
@@ -221,25 +240,25 @@ describe('how backups stand', () => {
     });
   });
 
-  it('counts a copy in an object store as one on another host, also when it is the last one', () => {
-    const proven = verification(T0 + HOUR);
-    const brought = mergeCopies(
-      [entry('n1', { verification: proven }), entry('s3:b', { verification: proven, copiedFrom: 'n1' })],
+  it('counts a copy in an object store as off-host, even if it is the only copy', () => {
+    const verified = verification(T0 + HOUR);
+    const uploaded = mergeCopies(
+      [makeEntry('n1', { verification: verified }), makeEntry('s3:b', { verification: verified, copiedFrom: 'n1' })],
       view,
     );
-    expect(backupStatusOf([], brought, now)).toMatchObject({
+    expect(computeBackupStatus([], uploaded, now)).toMatchObject({
       newestVerifiedAgeMs: 10 * HOUR,
       newestOffHostAgeMs: 10 * HOUR,
     });
-    const last = mergeCopies([entry('s3:b', { verification: proven, copiedFrom: 'n1' })], view);
-    expect(backupStatusOf([], last, now).newestOffHostAgeMs).toBe(10 * HOUR);
+    const last = mergeCopies([makeEntry('s3:b', { verification: verified, copiedFrom: 'n1' })], view);
+    expect(computeBackupStatus([], last, now).newestOffHostAgeMs).toBe(10 * HOUR);
   });
 
-  it('tells of what follows a backup where it is set up', () => {
+  it('includes the upload and ping states only for replicas that have them configured', () => {
     const failure = { atMs: T0, code: 'OBJECT_STORE_DENIED', message: 'no' };
     const offSite = { place: 's3:b', lastSuccessAtMs: null, lastFailure: failure, failuresInRow: 3 };
     const ping = { lastSuccessAtMs: T0, lastFailure: null, failuresInRow: 0, toldAtMs: T0 };
-    const [one, other] = backupStatusOf(
+    const [one, other] = computeBackupStatus(
       [{ ...state('n1', true, HOUR), offSite, ping }, state('n2', true, HOUR)],
       [],
       now,
@@ -252,8 +271,8 @@ describe('how backups stand', () => {
     expect(other).not.toHaveProperty('ping');
   });
 
-  it('says nothing where there is nothing', () => {
-    expect(backupStatusOf([], [], now)).toEqual({
+  it('returns null values when there are no backups', () => {
+    expect(computeBackupStatus([], [], now)).toEqual({
       replicas: [],
       newestVerifiedAgeMs: null,
       newestOffHostAgeMs: null,
@@ -262,23 +281,26 @@ describe('how backups stand', () => {
     });
   });
 
-  it('takes nothing from the future for fresh', () => {
+  it('ignores timestamps in the future', () => {
     const ahead = now + 24 * HOUR;
     const found = [
-      entry('n1', { takenAtMs: ahead, verification: verification(ahead, 'passed', 9) }),
-      // Found "still current" by a clock that was ahead: as old as itself.
-      entry('n1', { verification: verification(T0 + HOUR, 'passed', 70), currentAtMs: ahead }),
+      makeEntry('n1', { takenAtMs: ahead, verification: verification(ahead, 'passed', 9) }),
+      // A clock that was ahead set `currentAtMs`, so the age is computed from the creation time.
+      makeEntry('n1', { verification: verification(T0 + HOUR, 'passed', 70), currentAtMs: ahead }),
     ];
-    expect(backupStatusOf([], mergeCopies(found, view), now)).toMatchObject({
+    expect(computeBackupStatus([], mergeCopies(found, view), now)).toMatchObject({
       newestVerifiedAgeMs: 10 * HOUR,
       restoreMs: 70,
     });
   });
 
-  it('knows no negative age: clocks of replicas differ', () => {
+  it('never reports a negative age when clocks differ slightly', () => {
     expect(
-      backupStatusOf([], mergeCopies([entry('n1', { takenAtMs: now + 5, verification: verification(now) })], view), now)
-        .newestVerifiedAgeMs,
+      computeBackupStatus(
+        [],
+        mergeCopies([makeEntry('n1', { takenAtMs: now + 5, verification: verification(now) })], view),
+        now,
+      ).newestVerifiedAgeMs,
     ).toBe(0);
   });
 });

@@ -1,38 +1,43 @@
-/** From the records of all replicas to snapshots as people see them: the copies of one file together, newest first. */
+/**
+ * Merges the catalog records of all replicas into the snapshots that the API lists, with one entry for each file. Also
+ * derives the cluster's backup status and redundancy from those snapshots.
+ */
 import type { BackupStatus, Snapshot } from '../api/backups';
 import { AppError } from '../errors/app-error';
-import type { BackupState, CatalogueRecord } from './catalogue';
-import { isFromEarlierGeneration, type Lineage } from './held';
-import { isOffSite } from './off-site-place';
+import type { BackupState, CatalogRecord } from './catalog';
+import { isOffSite } from './off-site-location';
+import { isFromEarlierGeneration, type Lineage } from './protected-snapshots';
 import { isFromFuture } from './snapshot-name';
 import { isVerified, type Verification } from './verification';
 
-export type CatalogueEntry = { readonly replica: string; readonly record: CatalogueRecord };
-/** How the cluster looks from the replica that answers. */
-export type CatalogueView = Lineage & {
+/** A catalog record with the location of its file: a replica name or an object store location. */
+export type CatalogEntry = { readonly replica: string; readonly record: CatalogRecord };
+/** The cluster as seen by the replica that handles the request. */
+export type CatalogView = Lineage & {
   readonly isReachable: (replica: string) => boolean;
-  /** Whether its host is a member no more. Absent: all are. */
+  /** Returns whether a replica was removed from the cluster. If absent, no replica counts as removed. */
   readonly isReplicaRemoved?: (replica: string) => boolean;
 };
 type Copy = Snapshot['copies'][number];
 
-/** Best first: one verified copy makes a snapshot verified, and one that may still turn out well is better than none. */
+/** Verification states, best first. A snapshot has the best state of any of its copies. */
 const STATES = ['verified', 'not-yet', 'failed'] as const satisfies readonly Snapshot['state'][];
 
-/** Files of one name that are not the same file are different snapshots: two replicas may have taken theirs in the same second. */
-export const mergeCopies = (entries: readonly CatalogueEntry[], view: CatalogueView): Snapshot[] =>
-  filesIn(entries)
-    .map((copies) => snapshotOf(copies, view))
+/**
+ * Groups catalog records into snapshots, newest first. Files with the same name but different checksums are different
+ * snapshots, because two replicas may have created them in the same second.
+ */
+export const mergeCopies = (entries: readonly CatalogEntry[], view: CatalogView): Snapshot[] =>
+  groupByFile(entries)
+    .map((copies) => toSnapshot(copies, view))
     .toSorted(
-      (one, other) =>
-        compare(other.name, one.name) ||
-        STATES.indexOf(one.state) - STATES.indexOf(other.state) ||
-        compare(one.sha256, other.sha256),
+      (a, b) =>
+        compare(b.name, a.name) || STATES.indexOf(a.state) - STATES.indexOf(b.state) || compare(a.sha256, b.sha256),
     );
 
-/** The copies of each file together. */
-const filesIn = (entries: readonly CatalogueEntry[]): readonly (readonly CatalogueEntry[])[] => {
-  const files = new Map<string, CatalogueEntry[]>();
+/** Groups the entries by file name and checksum. */
+const groupByFile = (entries: readonly CatalogEntry[]): readonly (readonly CatalogEntry[])[] => {
+  const files = new Map<string, CatalogEntry[]>();
   for (const entry of entries) {
     const { name, sha256 } = entry.record.manifest;
     const file = `${name} ${sha256}`;
@@ -41,11 +46,11 @@ const filesIn = (entries: readonly CatalogueEntry[]): readonly (readonly Catalog
   return [...files.values()];
 };
 
-const compare = (one: string, other: string): number => (one < other ? -1 : Number(one > other));
+const compare = (a: string, b: string): number => (a < b ? -1 : Number(a > b));
 
-const snapshotOf = (entries: readonly CatalogueEntry[], view: CatalogueView): Snapshot => {
-  const sorted = entries.toSorted((one, other) => compare(one.replica, other.replica));
-  // Whoever took it or was given it knows most of it; copies hold what they were told.
+const toSnapshot = (entries: readonly CatalogEntry[], view: CatalogView): Snapshot => {
+  const sorted = entries.toSorted((a, b) => compare(a.replica, b.replica));
+  // Prefer the record of the replica that created or imported the file. The other records were copied from it.
   const first = sorted.find(({ record }) => record.copiedFrom === null) ?? sorted[0];
   if (first === undefined) throw new AppError('INTERNAL', { message: 'a cluster backup is listed without any copy' });
   const { manifest } = first.record;
@@ -55,7 +60,7 @@ const snapshotOf = (entries: readonly CatalogueEntry[], view: CatalogueView): Sn
       copiedFrom: record.copiedFrom,
       isReachable: view.isReachable(replica),
       ...(view.isReplicaRemoved?.(replica) === true ? { isReplicaRemoved: true } : {}),
-      verification: verificationOf(record.verification),
+      verification: toCopyVerification(record.verification),
     }),
   );
   const { cluster } = manifest;
@@ -81,7 +86,7 @@ const snapshotOf = (entries: readonly CatalogueEntry[], view: CatalogueView): Sn
   };
 };
 
-const verificationOf = (verification: Verification | null): Copy['verification'] =>
+const toCopyVerification = (verification: Verification | null): Copy['verification'] =>
   verification === null
     ? { state: 'not-yet', at: null, checks: [], restoreMs: null }
     : {
@@ -91,72 +96,75 @@ const verificationOf = (verification: Verification | null): Copy['verification']
         restoreMs: verification.restoreMs,
       };
 
-/** Copies that would really help: verified, on hosts that there are. */
+/** Returns the verified copies, except those on removed replicas. */
 const verifiedCopies = ({ copies }: Pick<Snapshot, 'copies'>): readonly Copy[] =>
   copies.filter(({ verification, isReplicaRemoved }) => isReplicaRemoved !== true && verification.state === 'verified');
 
 /**
- * Of all snapshots the few that tell how backups stand now: the newest that is verified, the newest that is so off its host, and the one that was restored last.
- * `untilMs`: up to when they are the ones; by then a time that a wrong clock wrote has come.
+ * Selects the snapshots that determine the backup status, so that callers can cache them: the newest verified one, the
+ * newest one that is verified off-host, and the most recently verified one.
+ *
+ * The selection is valid until `untilMs`. It expires immediately if a future timestamp was ignored, because that
+ * timestamp becomes valid as time passes.
  */
-export const tellingOf = (
+export const selectStatusSnapshots = (
   snapshots: readonly Snapshot[],
   nowMs: number,
 ): { readonly snapshots: readonly Snapshot[]; readonly untilMs: number } => {
-  const { verified, offHost, restored, hasFuture } = newestOf(snapshots, nowMs);
+  const { verified, offHost, restored, hasFuture } = findNewestByCategory(snapshots, nowMs);
   return {
-    snapshots: [verified, offHost, restored].flatMap((one) => one?.snapshot ?? []),
+    snapshots: [verified, offHost, restored].flatMap((candidate) => candidate?.snapshot ?? []),
     untilMs: hasFuture ? nowMs : Number.POSITIVE_INFINITY,
   };
 };
 
-type Newest = { readonly snapshot: Snapshot; readonly at: string; readonly restoreMs?: number | null };
+type Candidate = { readonly snapshot: Snapshot; readonly at: string; readonly restoreMs?: number | null };
 
-const newestOf = (snapshots: readonly Snapshot[], nowMs: number) => {
-  const newest: Partial<Record<'verified' | 'offHost' | 'restored', Newest>> & { hasFuture: boolean } = {
+const findNewestByCategory = (snapshots: readonly Snapshot[], nowMs: number) => {
+  const newest: Partial<Record<'verified' | 'offHost' | 'restored', Candidate>> & { hasFuture: boolean } = {
     hasFuture: false,
   };
-  const offer = (as: 'verified' | 'offHost' | 'restored', one: Newest): boolean => {
-    if (one.at <= (newest[as]?.at ?? '')) return true;
-    const isPast = !isFromFuture(Date.parse(one.at), nowMs);
-    if (isPast) newest[as] = one;
+  const offer = (category: 'verified' | 'offHost' | 'restored', candidate: Candidate): boolean => {
+    if (candidate.at <= (newest[category]?.at ?? '')) return true;
+    const isPast = !isFromFuture(Date.parse(candidate.at), nowMs);
+    if (isPast) newest[category] = candidate;
     else newest.hasFuture = true;
     return isPast;
   };
   for (const snapshot of snapshots) {
-    // What was imported from elsewhere, or is from before a restore, proves nothing about the present state.
+    // Imported snapshots and snapshots from before a restore do not protect the current state.
     const copies = snapshot.isOfThisCluster ? verifiedCopies(snapshot) : [];
-    // One that a wrong clock found "still current" is as old as itself.
-    const offerAs = (as: 'verified' | 'offHost') =>
-      offer(as, { snapshot, at: snapshot.currentAt }) || offer(as, { snapshot, at: snapshot.takenAt });
-    if (copies.length > 0) offerAs('verified');
-    if (copies.length > 1 || copies.some(({ replica }) => isOffSite(replica))) offerAs('offHost');
+    // If a wrong clock put `currentAt` in the future, fall back to the creation time.
+    const offerSnapshot = (category: 'verified' | 'offHost') =>
+      offer(category, { snapshot, at: snapshot.currentAt }) || offer(category, { snapshot, at: snapshot.takenAt });
+    if (copies.length > 0) offerSnapshot('verified');
+    if (copies.length > 1 || copies.some(({ replica }) => isOffSite(replica))) offerSnapshot('offHost');
     for (const { verification } of copies)
       offer('restored', { snapshot, at: verification.at ?? '', restoreMs: verification.restoreMs });
   }
   return newest;
 };
 
-/** How backups stand, from what each replica told and what lies on their disks. */
-export const backupStatusOf = (
+/** Computes the cluster's backup status from the replicas' backup states and the merged snapshots. */
+export const computeBackupStatus = (
   states: readonly BackupState[],
   snapshots: readonly Snapshot[],
   nowMs: number,
 ): BackupStatus => {
-  const { verified, offHost, restored } = newestOf(snapshots, nowMs);
-  const ageOf = (one: Newest | undefined): number | null =>
-    one === undefined ? null : Math.max(0, nowMs - Date.parse(one.at));
-  const promised = states.filter(({ policy }) => policy.enabled).map(({ policy }) => policy.targetAgeMs);
+  const { verified, offHost, restored } = findNewestByCategory(snapshots, nowMs);
+  const ageOf = (candidate: Candidate | undefined): number | null =>
+    candidate === undefined ? null : Math.max(0, nowMs - Date.parse(candidate.at));
+  const targetAges = states.filter(({ policy }) => policy.enabled).map(({ policy }) => policy.targetAgeMs);
   return {
-    replicas: states.map(replicaOf),
+    replicas: states.map(toReplicaStatus),
     newestVerifiedAgeMs: ageOf(verified),
     newestOffHostAgeMs: ageOf(offHost),
-    targetAgeMs: promised.length === 0 ? null : Math.min(...promised),
+    targetAgeMs: targetAges.length === 0 ? null : Math.min(...targetAges),
     restoreMs: restored?.restoreMs ?? null,
   };
 };
 
-const replicaOf = ({
+const toReplicaStatus = ({
   replica,
   policy,
   freeBytes,
@@ -173,7 +181,7 @@ const replicaOf = ({
   retention: policy.retention,
   freeBytes,
   lastSuccessAt: isoOrNull(lastSuccessAtMs),
-  lastFailure: failureOf(lastFailure),
+  lastFailure: toApiFailure(lastFailure),
   nextAt: isoOrNull(nextAtMs),
   ...(offSite === undefined
     ? {}
@@ -181,43 +189,52 @@ const replicaOf = ({
         offSite: {
           place: offSite.place,
           lastSuccessAt: isoOrNull(offSite.lastSuccessAtMs),
-          lastFailure: failureOf(offSite.lastFailure),
+          lastFailure: toApiFailure(offSite.lastFailure),
         },
       }),
   ...(ping === undefined
     ? {}
-    : { ping: { lastSuccessAt: isoOrNull(ping.lastSuccessAtMs), lastFailure: failureOf(ping.lastFailure) } }),
+    : { ping: { lastSuccessAt: isoOrNull(ping.lastSuccessAtMs), lastFailure: toApiFailure(ping.lastFailure) } }),
 });
 
-const failureOf = (failure: BackupState['lastFailure']): BackupStatus['replicas'][number]['lastFailure'] =>
+const toApiFailure = (failure: BackupState['lastFailure']): BackupStatus['replicas'][number]['lastFailure'] =>
   failure === null ? null : { at: iso(failure.atMs), code: failure.code, message: failure.message, hint: failure.hint };
 
 const iso = (ms: number): string => new Date(ms).toISOString();
 const isoOrNull = (ms: number | null): string | null => (ms === null ? null : iso(ms));
 
-/** Where the newest proof lies. `newestSafeAtMs`: of the newest that survives the loss of any one disk of the data; null: none does. */
-export type BackupPlaces = {
+/** Summarizes how well the verified snapshots are protected against the loss of a disk. */
+export type BackupRedundancy = {
+  /** The time of the newest verified snapshot that survives the loss of any one data disk, or null if none does. */
   readonly newestSafeAtMs: number | null;
-  /** The only replica that has the newest verified one; null: several, or none. */
-  readonly loneReplica: string | null;
-  /** Hosts that are members no more, and have what is newer than anything that is verified on living ones. */
+  /** The only replica with a verified copy of the newest verified snapshot. Null if there are several or none. */
+  readonly soleBackupHolder: string | null;
+  /** Removed replicas whose verified snapshots are newer than any verified snapshot that the cluster still has. */
   readonly gone: readonly string[];
 };
 
-export const backupPlacesOf = (states: readonly BackupState[], snapshots: readonly Snapshot[]): BackupPlaces => {
-  const own = snapshots.filter(({ isOfThisCluster }) => isOfThisCluster);
-  const apart = new Set(states.flatMap(({ replica, isOnDataDisk }) => (isOnDataDisk === false ? [replica] : [])));
+/** Computes the redundancy summary for the backup health checks. `snapshots` must be sorted newest first. */
+export const summarizeBackupRedundancy = (
+  states: readonly BackupState[],
+  snapshots: readonly Snapshot[],
+): BackupRedundancy => {
+  const currentSnapshots = snapshots.filter(({ isOfThisCluster }) => isOfThisCluster);
+  const onSeparateDisk = new Set(
+    states.flatMap(({ replica, isOnDataDisk }) => (isOnDataDisk === false ? [replica] : [])),
+  );
   const isSafe = (copies: readonly Copy[]): boolean =>
-    copies.length > 1 || copies.some(({ replica }) => isOffSite(replica) || apart.has(replica));
-  const safe = own.filter((one) => isSafe(verifiedCopies(one))).map(({ currentAt }) => Date.parse(currentAt));
-  const newest = own.find((one) => verifiedCopies(one).length > 0);
+    copies.length > 1 || copies.some(({ replica }) => isOffSite(replica) || onSeparateDisk.has(replica));
+  const safe = currentSnapshots
+    .filter((snapshot) => isSafe(verifiedCopies(snapshot)))
+    .map(({ currentAt }) => Date.parse(currentAt));
+  const newest = currentSnapshots.find((snapshot) => verifiedCopies(snapshot).length > 0);
   const [lone, ...others] = newest === undefined ? [] : verifiedCopies(newest);
-  const lost = own
+  const lost = currentSnapshots
     .filter(({ name }) => newest === undefined || name > newest.name)
     .flatMap(({ copies }) => copies.filter(isLost));
   return {
     newestSafeAtMs: safe.length === 0 ? null : Math.max(...safe),
-    loneReplica: others.length === 0 ? (lone?.replica ?? null) : null,
+    soleBackupHolder: others.length === 0 ? (lone?.replica ?? null) : null,
     gone: [...new Set(lost.map(({ replica }) => replica))].toSorted(),
   };
 };

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { CatalogueRecord } from './catalogue';
+import type { CatalogRecord } from './catalog';
 import { newestSuccessMs } from './newest-success';
 import type { Verification } from './verification';
 
@@ -13,9 +13,9 @@ const verified = (atMs: number, outcome: 'passed' | 'failed' = 'passed'): Verifi
   restoreMs: 100,
 });
 const record = (
-  part: Partial<CatalogueRecord>,
-  origin: CatalogueRecord['manifest']['origin'] = 'scheduled',
-): CatalogueRecord => ({
+  overrides: Partial<CatalogRecord>,
+  origin: CatalogRecord['manifest']['origin'] = 'scheduled',
+): CatalogRecord => ({
   v: 1,
   manifest: {
     v: 1,
@@ -34,17 +34,17 @@ const record = (
   verification: null,
   copiedFrom: null,
   currentAtMs: 1,
-  ...part,
+  ...overrides,
 });
 
-describe('the newest proven backup of a replica', () => {
-  it('is none without records, and none while nothing is verified', () => {
+describe('newestSuccessMs', () => {
+  it('returns null if no snapshot is verified', () => {
     expect(newestSuccessMs([], 1_000)).toBeNull();
     expect(newestSuccessMs([null, record({ currentAtMs: 900 })], 1_000)).toBeNull();
     expect(newestSuccessMs([record({ verification: verified(50, 'failed') })], 1_000)).toBeNull();
   });
 
-  it('counts from its verification, and again each time it was found still current', () => {
+  it('returns the later of the verification time and the time the snapshot was last found current', () => {
     expect(
       newestSuccessMs(
         [record({ verification: verified(50) }), record({ verification: verified(40), currentAtMs: 10 })],
@@ -54,7 +54,7 @@ describe('the newest proven backup of a replica', () => {
     expect(newestSuccessMs([record({ verification: verified(50), currentAtMs: 700 })], 1_000)).toBe(700);
   });
 
-  it('is none that a wrong clock has dated ahead', () => {
+  it('ignores timestamps in the future', () => {
     const ahead = 1_000 + 3_600_000;
     expect(
       newestSuccessMs(
@@ -67,7 +67,7 @@ describe('the newest proven backup of a replica', () => {
     ).toBe(50);
   });
 
-  it('is its own: what it pulled or was given tells nothing of it', () => {
+  it('ignores copied and imported snapshots', () => {
     expect(newestSuccessMs([record({ verification: verified(50), copiedFrom: 'n2' })], 1_000)).toBeNull();
     expect(newestSuccessMs([record({ verification: verified(50) }, 'imported')], 1_000)).toBeNull();
   });

@@ -1,13 +1,13 @@
-import type { CatalogueRecord } from './catalogue';
+import type { CatalogRecord } from './catalog';
 import { isFromFuture } from './snapshot-name';
 import { isVerified } from './verification';
 
 /**
- * When this replica last had a proven backup of its own: the newest time at which one that it took had been verified, or was found still current.
- * Copies of others are theirs to tell. Null: never.
+ * Returns the latest time at which a verified snapshot that this replica created passed verification or was found to be
+ * still current, or null if there is none. Copies are ignored, because their creator sends the success ping.
  */
-export const newestSuccessMs = (own: readonly (CatalogueRecord | null)[], nowMs: number): number | null => {
-  const times = own.flatMap((record) => {
+export const newestSuccessMs = (localRecords: readonly (CatalogRecord | null)[], nowMs: number): number | null => {
+  const times = localRecords.flatMap((record) => {
     if (record === null || record.copiedFrom !== null || record.manifest.origin === 'imported') return [];
     const { verification, currentAtMs } = record;
     return verification !== null && isVerified(verification)

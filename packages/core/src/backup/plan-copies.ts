@@ -1,32 +1,36 @@
-/** Which snapshots of other replicas a replica should pull: those that it has not, newest first, as many as it would keep. */
+/** Plans which snapshots a replica copies from other replicas, so that losing one host does not lose a backup. */
 import type { Snapshot } from '../api/backups';
-import { isOffSite } from './off-site-place';
+import { isOffSite } from './off-site-location';
 import { planPrune, type Retention } from './retention';
 
+/** A snapshot file to copy, and the location (`from`) to read it from. */
 export type CopySource = {
   readonly name: string;
   readonly sha256: string;
   readonly sizeBytes: number;
   readonly from: string;
 };
-type Surroundings = {
+type CopyPlanInput = {
   readonly self: string;
   readonly retention: Retention;
-  /** Files in its directory, whatever is known of them. */
+  /** The names of the snapshot files in this replica's backup directory. */
   readonly present: readonly string[];
-  /** Names that somebody wants gone anywhere: a copy would bring them back. */
+  /** The names with a pending deletion request on any replica. Copying them would undo the deletion. */
   readonly unwanted: ReadonlySet<string>;
   readonly nowMs: number;
 };
 
-/** One entry for each file to pull; of several sources a verified copy is preferred. Nothing is pulled that retention would delete at once. */
+/**
+ * Returns the missing snapshots to copy, newest first, preferring a verified copy as the source. Snapshots that
+ * retention would delete immediately are skipped.
+ */
 export const planCopies = (
   snapshots: readonly Snapshot[],
-  { self, retention, present, unwanted, nowMs }: Surroundings,
+  { self, retention, present, unwanted, nowMs }: CopyPlanInput,
 ): readonly CopySource[] => {
-  const here = new Set(present);
-  const others = snapshots.flatMap((snapshot): CopySource[] => {
-    if (!snapshot.isOfThisCluster || here.has(snapshot.name) || unwanted.has(snapshot.name)) return [];
+  const localNames = new Set(present);
+  const candidates = snapshots.flatMap((snapshot): CopySource[] => {
+    if (!snapshot.isOfThisCluster || localNames.has(snapshot.name) || unwanted.has(snapshot.name)) return [];
     const sources = snapshot.copies.filter(
       ({ replica, isReachable, verification }) =>
         replica !== self && !isOffSite(replica) && isReachable && verification.state !== 'failed',
@@ -36,9 +40,11 @@ export const planCopies = (
       ? []
       : [{ name: snapshot.name, sha256: snapshot.sha256, sizeBytes: snapshot.sizeBytes, from: source.replica }];
   });
-  if (others.length === 0) return [];
-  // Of two files that share a name only one can lie here: the first, which is the better one.
-  const first = [...new Map(others.toReversed().map((one) => [one.name, one])).values()];
-  const superfluous = new Set(planPrune([...present, ...first.map(({ name }) => name)], retention, { nowMs }));
-  return first.filter(({ name }) => !superfluous.has(name)).toSorted((one, other) => (one.name < other.name ? 1 : -1));
+  if (candidates.length === 0) return [];
+  // Only one file of each name can be stored. Keep the first, which has the better verification state.
+  const uniqueByName = [...new Map(candidates.toReversed().map((one) => [one.name, one])).values()];
+  const prunable = new Set(planPrune([...present, ...uniqueByName.map(({ name }) => name)], retention, { nowMs }));
+  return uniqueByName
+    .filter(({ name }) => !prunable.has(name))
+    .toSorted((one, other) => (one.name < other.name ? 1 : -1));
 };

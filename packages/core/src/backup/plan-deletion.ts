@@ -1,35 +1,40 @@
-/** What a deletion of a snapshot would take away, and whether it may. */
+/** Checks a user's request to delete a snapshot, and lists the affected copies. */
 import type { Snapshot } from '../api/backups';
-import { newestVerified } from './newest-verified';
+import { findNewestVerified } from './newest-verified';
 
 export type DeletionPlan = {
-  /** The replicas whose copy goes. */
+  /** The locations whose copy is deleted. */
   readonly from: readonly string[];
-  /** Why it needs `force`; null: it does not. */
-  readonly refusal: string | null;
+  /** The reason why the deletion requires `force`, or null if it does not. */
+  readonly rejection: string | null;
 };
 
-/** `replica` null: all copies. The last proven way back must not be lost by a slip. */
+/**
+ * Plans the deletion of one replica's copy, or of all copies if `replica` is null. Deleting the last verified copy of
+ * the newest verified snapshot requires `force`, so that it cannot happen by accident.
+ */
 export const planDeletion = (
   snapshots: readonly Snapshot[],
-  wish: { readonly name: string; readonly replica: string | null; readonly nowMs: number },
+  request: { readonly name: string; readonly replica: string | null; readonly nowMs: number },
 ): DeletionPlan => {
   const from = [
     ...new Set(
-      snapshots.filter(({ name }) => name === wish.name).flatMap(({ copies }) => copies.map(({ replica }) => replica)),
+      snapshots
+        .filter(({ name }) => name === request.name)
+        .flatMap(({ copies }) => copies.map(({ replica }) => replica)),
     ),
-  ].filter((replica) => wish.replica === null || replica === wish.replica);
-  const newest = newestVerified(snapshots, wish.nowMs);
-  if (newest?.name !== wish.name) return { from, refusal: null };
-  const left = newest.copies.filter(
+  ].filter((replica) => request.replica === null || replica === request.replica);
+  const newest = findNewestVerified(snapshots, request.nowMs);
+  if (newest?.name !== request.name) return { from, rejection: null };
+  const remaining = newest.copies.filter(
     ({ replica, verification, isReplicaRemoved }) =>
       isReplicaRemoved !== true && verification.state === 'verified' && !from.includes(replica),
   );
   return {
     from,
-    refusal:
-      left.length > 0
+    rejection:
+      remaining.length > 0
         ? null
-        : `${wish.name} is the latest verified backup, and this would delete its last verified copy`,
+        : `${request.name} is the latest verified backup, and this would delete its last verified copy`,
   };
 };

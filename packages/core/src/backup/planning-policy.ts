@@ -1,8 +1,8 @@
 import type { BackupRules } from '../config/backup-schema';
-import type { BackupState } from './catalogue';
+import type { BackupState } from './catalog';
 
-/** What a replica plans by. Without a directory it takes none, whatever the rules say. */
-export const planningPolicyOf = (rules: BackupRules, dir: string): BackupState['policy'] => ({
+/** Converts backup rules to the policy that the planners use. An empty `dir` disables backups. */
+export const toPlanningPolicy = (rules: BackupRules, dir: string): BackupState['policy'] => ({
   enabled: rules.enabled && dir !== '',
   intervalMs: rules.interval,
   dir,

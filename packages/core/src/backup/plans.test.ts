@@ -2,19 +2,23 @@ import { describe, expect, it } from 'vitest';
 import type { Snapshot } from '../api/backups';
 import { planCopies } from './plan-copies';
 import { planDeletion } from './plan-deletion';
-import { snapshotNameAt } from './snapshot-name';
+import { formatSnapshotName } from './snapshot-name';
 
-type CopyPart = { readonly state?: Snapshot['state']; readonly isReachable?: boolean };
-/** After all of them. */
+type CopyOverrides = { readonly state?: Snapshot['state']; readonly isReachable?: boolean };
+/** A time after the creation of all snapshots in these tests. */
 const nowMs = Date.UTC(2026, 5, 7);
-const name = (at: number): string => snapshotNameAt(Date.UTC(2026, 5, 6) + at * 1_000);
-const snapshot = (at: number, copies: Readonly<Record<string, CopyPart>>, part: Partial<Snapshot> = {}): Snapshot => ({
-  name: name(at),
+const name = (second: number): string => formatSnapshotName(Date.UTC(2026, 5, 6) + second * 1_000);
+const snapshot = (
+  second: number,
+  copies: Readonly<Record<string, CopyOverrides>>,
+  overrides: Partial<Snapshot> = {},
+): Snapshot => ({
+  name: name(second),
   origin: 'scheduled',
   takenAt: 'then',
   currentAt: 'then',
-  sizeBytes: 10 + at,
-  sha256: `sha of ${at}`,
+  sizeBytes: 10 + second,
+  sha256: `sha of ${second}`,
   revision: null,
   keys: null,
   isOfThisCluster: true,
@@ -27,38 +31,43 @@ const snapshot = (at: number, copies: Readonly<Record<string, CopyPart>>, part: 
     verification: { state, at: null, checks: [], restoreMs: null },
   })),
   state: Object.values(copies).some(({ state }) => state === 'verified') ? 'verified' : 'not-yet',
-  ...part,
+  ...overrides,
 });
-const keeps = (newest: number) => ({ newest, hourly: 0, daily: 0, weekly: 0, monthly: 0 });
-const around = (part: object = {}) => ({
+const makeRetention = (newest: number) => ({ newest, hourly: 0, daily: 0, weekly: 0, monthly: 0 });
+const makeInput = (overrides: object = {}) => ({
   self: 'n2',
-  retention: keeps(7),
+  retention: makeRetention(7),
   present: [],
   unwanted: new Set<string>(),
   nowMs,
-  ...part,
+  ...overrides,
 });
 
-describe('copies to pull', () => {
-  it('are those that are not here, newest first, from a verified copy if there is one', () => {
+describe('planCopies', () => {
+  it('selects missing snapshots, newest first, and prefers a verified source', () => {
     const all = [
       snapshot(1, { n1: {}, n3: { state: 'verified' } }),
       snapshot(3, { n1: {} }),
       snapshot(2, { n1: {}, n2: {} }),
     ];
-    expect(planCopies(all, around({ present: [name(2)] }))).toEqual([
+    expect(planCopies(all, makeInput({ present: [name(2)] }))).toEqual([
       { name: name(3), sha256: 'sha of 3', sizeBytes: 13, from: 'n1' },
       { name: name(1), sha256: 'sha of 1', sizeBytes: 11, from: 'n3' },
     ]);
   });
 
-  it('are no more than would be kept, with what is here counted', () => {
-    const all = [1, 2, 3, 4].map((at) => snapshot(at, { n1: {} }));
-    expect(planCopies(all, around({ retention: keeps(2) })).map((one) => one.name)).toEqual([name(4), name(3)]);
-    expect(planCopies(all.slice(0, 3), around({ retention: keeps(2), present: [name(4), name(5)] }))).toEqual([]);
+  it('selects no more than retention keeps, counting the local snapshots', () => {
+    const all = [1, 2, 3, 4].map((second) => snapshot(second, { n1: {} }));
+    expect(planCopies(all, makeInput({ retention: makeRetention(2) })).map((one) => one.name)).toEqual([
+      name(4),
+      name(3),
+    ]);
+    expect(
+      planCopies(all.slice(0, 3), makeInput({ retention: makeRetention(2), present: [name(4), name(5)] })),
+    ).toEqual([]);
   });
 
-  it('leave out what cannot be read now, what failed, what is foreign, and what somebody wants gone', () => {
+  it('skips snapshots that are unreachable, failed verification, belong to another cluster or are being deleted', () => {
     const all = [
       snapshot(1, { n1: { isReachable: false } }),
       snapshot(2, { n1: { state: 'failed' } }),
@@ -66,51 +75,53 @@ describe('copies to pull', () => {
       snapshot(4, { n1: {} }),
       snapshot(5, { n2: {} }),
     ];
-    expect(planCopies(all, around({ unwanted: new Set([name(4)]) }))).toEqual([]);
+    expect(planCopies(all, makeInput({ unwanted: new Set([name(4)]) }))).toEqual([]);
   });
 
-  it('take the better one of two files with one name', () => {
+  it('selects the better of two files with the same name', () => {
     const all = [snapshot(1, { n1: { state: 'verified' } }), snapshot(1, { n3: {} }, { sha256: 'other' })];
-    expect(planCopies(all, around()).map(({ from }) => from)).toEqual(['n1']);
+    expect(planCopies(all, makeInput()).map(({ from }) => from)).toEqual(['n1']);
   });
 
-  it('is not pulled from an object store: whoever wants that one back fetches it', () => {
-    expect(planCopies([snapshot(1, { 's3:b': { state: 'verified' } })], around())).toEqual([]);
+  it('never copies from an object store', () => {
+    expect(planCopies([snapshot(1, { 's3:b': { state: 'verified' } })], makeInput())).toEqual([]);
     expect(
-      planCopies([snapshot(1, { 's3:b': { state: 'verified' }, n3: {} })], around()).map(({ from }) => from),
+      planCopies([snapshot(1, { 's3:b': { state: 'verified' }, n3: {} })], makeInput()).map(({ from }) => from),
     ).toEqual(['n3']);
   });
 });
 
-describe('a deletion', () => {
+describe('planDeletion', () => {
   const all = [
     snapshot(3, { n1: {} }),
     snapshot(2, { n1: { state: 'verified' }, n2: { state: 'verified' }, n3: {} }),
     snapshot(1, { n1: { state: 'verified' } }),
   ];
-  it('takes all copies, or that of one replica', () => {
-    expect(planDeletion(all, { name: name(3), replica: null, nowMs })).toEqual({ from: ['n1'], refusal: null });
-    expect(planDeletion(all, { name: name(2), replica: 'n1', nowMs })).toEqual({ from: ['n1'], refusal: null });
-    expect(planDeletion(all, { name: name(1), replica: null, nowMs })).toEqual({ from: ['n1'], refusal: null });
+  it('deletes all copies, or the copy of one replica', () => {
+    expect(planDeletion(all, { name: name(3), replica: null, nowMs })).toEqual({ from: ['n1'], rejection: null });
+    expect(planDeletion(all, { name: name(2), replica: 'n1', nowMs })).toEqual({ from: ['n1'], rejection: null });
+    expect(planDeletion(all, { name: name(1), replica: null, nowMs })).toEqual({ from: ['n1'], rejection: null });
     expect(planDeletion(all, { name: name(9), replica: null, nowMs }).from).toEqual([]);
   });
 
-  it('guards the newest verified one of those that are not from the future', () => {
+  it('ignores future-dated snapshots when it protects the newest verified snapshot', () => {
     const ahead = snapshot(9, { n1: { state: 'verified' } }, { takenAt: new Date(nowMs + 86_400_000).toISOString() });
-    expect(planDeletion([ahead, ...all], { name: name(2), replica: null, nowMs }).refusal).toContain('latest verified');
-    expect(planDeletion([ahead, ...all], { name: name(9), replica: null, nowMs }).refusal).toBeNull();
+    expect(planDeletion([ahead, ...all], { name: name(2), replica: null, nowMs }).rejection).toContain(
+      'latest verified',
+    );
+    expect(planDeletion([ahead, ...all], { name: name(9), replica: null, nowMs }).rejection).toBeNull();
   });
 
-  it('of the last verified copy of the newest verified snapshot is refused', () => {
-    expect(planDeletion(all, { name: name(2), replica: null, nowMs }).refusal).toContain('latest verified');
+  it('rejects deleting the last verified copy of the newest verified snapshot', () => {
+    expect(planDeletion(all, { name: name(2), replica: null, nowMs }).rejection).toContain('latest verified');
     const alone = [snapshot(2, { n1: { state: 'verified' }, n2: {} })];
-    expect(planDeletion(alone, { name: name(2), replica: 'n1', nowMs }).refusal).toContain('latest verified');
-    expect(planDeletion(alone, { name: name(2), replica: 'n2', nowMs }).refusal).toBeNull();
-    const brought = [snapshot(2, { n1: { state: 'verified' }, 's3:b': { state: 'verified' } })];
-    expect(planDeletion(brought, { name: name(2), replica: 'n1', nowMs }).refusal).toBeNull();
-    expect(planDeletion(brought, { name: name(2), replica: null, nowMs })).toMatchObject({
+    expect(planDeletion(alone, { name: name(2), replica: 'n1', nowMs }).rejection).toContain('latest verified');
+    expect(planDeletion(alone, { name: name(2), replica: 'n2', nowMs }).rejection).toBeNull();
+    const uploaded = [snapshot(2, { n1: { state: 'verified' }, 's3:b': { state: 'verified' } })];
+    expect(planDeletion(uploaded, { name: name(2), replica: 'n1', nowMs }).rejection).toBeNull();
+    expect(planDeletion(uploaded, { name: name(2), replica: null, nowMs })).toMatchObject({
       from: ['n1', 's3:b'],
-      refusal: expect.stringContaining('latest verified'),
+      rejection: expect.stringContaining('latest verified'),
     });
   });
 });

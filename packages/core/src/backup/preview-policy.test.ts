@@ -1,28 +1,28 @@
 import { describe, expect, it } from 'vitest';
 import { type BackupRules, BackupRulesSchema } from '../config/backup-schema';
-import type { BackupState, CatalogueRecord } from './catalogue';
-import type { CatalogueEntry } from './merge-copies';
-import { planningPolicyOf } from './planning-policy';
+import type { BackupState, CatalogRecord } from './catalog';
+import type { CatalogEntry } from './merge-copies';
+import { toPlanningPolicy } from './planning-policy';
 import { previewPolicy } from './preview-policy';
-import { snapshotNameAt } from './snapshot-name';
+import { formatSnapshotName } from './snapshot-name';
 
 const HOUR = 3_600_000;
 const NOW = Date.UTC(2026, 5, 10, 12);
-const at = (hoursAgo: number): string => snapshotNameAt(NOW - hoursAgo * HOUR);
-const rules = (part: Partial<BackupRules>): BackupRules => ({
+const nameHoursAgo = (hoursAgo: number): string => formatSnapshotName(NOW - hoursAgo * HOUR);
+const rules = (overrides: Partial<BackupRules>): BackupRules => ({
   ...BackupRulesSchema.parse({ enabled: true, retention: 2 }),
-  ...part,
+  ...overrides,
 });
-const stateOf = (
+const makeState = (
   replica: string,
-  set: BackupRules,
-  part: Partial<BackupState> & { readonly dir?: string } = {},
+  backupRules: BackupRules,
+  overrides: Partial<BackupState> & { readonly dir?: string } = {},
 ): BackupState => {
-  const { dir = '/b', ...state } = part;
+  const { dir = '/b', ...state } = overrides;
   return {
     v: 1,
     replica,
-    policy: planningPolicyOf(set, dir),
+    policy: toPlanningPolicy(backupRules, dir),
     freeBytes: 1,
     lastSuccessAtMs: null,
     lastFailure: null,
@@ -31,13 +31,13 @@ const stateOf = (
     ...state,
   };
 };
-const entry = (replica: string, hoursAgo: number, part: Partial<CatalogueRecord> = {}): CatalogueEntry => ({
+const entry = (replica: string, hoursAgo: number, overrides: Partial<CatalogRecord> = {}): CatalogEntry => ({
   replica,
   record: {
     v: 1,
     manifest: {
       v: 1,
-      name: at(hoursAgo),
+      name: nameHoursAgo(hoursAgo),
       takenAtMs: NOW - hoursAgo * HOUR,
       origin: 'scheduled',
       sizeBytes: 1,
@@ -52,10 +52,10 @@ const entry = (replica: string, hoursAgo: number, part: Partial<CatalogueRecord>
     verification: null,
     copiedFrom: null,
     currentAtMs: NOW - hoursAgo * HOUR,
-    ...part,
+    ...overrides,
   },
 });
-const verified: Partial<CatalogueRecord> = {
+const verified: Partial<CatalogRecord> = {
   verification: {
     v: 1,
     atMs: 0,
@@ -65,7 +65,7 @@ const verified: Partial<CatalogueRecord> = {
     restoreMs: 1,
   },
 };
-const look = (states: readonly BackupState[], entries: readonly CatalogueEntry[]) =>
+const preview = (states: readonly BackupState[], entries: readonly CatalogEntry[]) =>
   previewPolicy({
     nowMs: NOW,
     states,
@@ -74,17 +74,21 @@ const look = (states: readonly BackupState[], entries: readonly CatalogueEntry[]
     view: { clusterId: 'c1', generation: 1, isReachable: (replica) => replica !== 'n3' },
   });
 
-describe('what other rules would delete', () => {
-  it('is named with the places it goes from, and whether a copy is left', () => {
+describe('previewPolicy: deleted snapshots', () => {
+  it('lists each snapshot with its locations and whether any copy remains', () => {
     const entries = [...[4, 3, 2, 1].map((hours) => entry('n1', hours)), ...[3, 1].map((hours) => entry('n2', hours))];
-    expect(look([stateOf('n1', rules({})), stateOf('n2', rules({ retention: 1 }))], entries).removed).toEqual([
-      { name: at(4), from: ['n1'], isLast: true },
-      { name: at(3), from: ['n1', 'n2'], isLast: true },
+    expect(preview([makeState('n1', rules({})), makeState('n2', rules({ retention: 1 }))], entries).removed).toEqual([
+      { name: nameHoursAgo(4), from: ['n1'], isLast: true },
+      { name: nameHoursAgo(3), from: ['n1', 'n2'], isLast: true },
     ]);
-    expect(look([stateOf('n1', rules({}))], entries).removed[1]).toEqual({ name: at(3), from: ['n1'], isLast: false });
+    expect(preview([makeState('n1', rules({}))], entries).removed[1]).toEqual({
+      name: nameHoursAgo(3),
+      from: ['n1'],
+      isLast: false,
+    });
   });
 
-  it('is never the newest verified one, nor what was fetched for somebody, nor of a replica without a directory', () => {
+  it('never lists the newest verified snapshot, a fetched snapshot, or a snapshot of a replica without a directory', () => {
     const entries = [
       entry('n1', 9, verified),
       entry('n1', 8, verified),
@@ -92,36 +96,38 @@ describe('what other rules would delete', () => {
       entry('n1', 2),
       entry('n1', 1),
     ];
-    expect(look([stateOf('n1', rules({}))], entries).removed.map(({ name }) => name)).toEqual([at(9)]);
-    expect(look([stateOf('n1', rules({}), { dir: '' })], entries).removed).toEqual([]);
+    expect(preview([makeState('n1', rules({}))], entries).removed.map(({ name }) => name)).toEqual([nameHoursAgo(9)]);
+    expect(preview([makeState('n1', rules({}), { dir: '' })], entries).removed).toEqual([]);
   });
 
-  it('counts an object store as one place, by the rules of all that know it', () => {
+  it('treats an object store as one location with the highest retention of its replicas', () => {
     const offSite = { place: 's3:b', lastSuccessAtMs: null, lastFailure: null, failuresInRow: 0 };
     const entries = [3, 2, 1].map((hours) => entry('s3:b', hours));
-    const states = [stateOf('n1', rules({}), { offSite }), stateOf('n2', rules({ retention: 3 }), { offSite })];
-    expect(look(states, entries).removed).toEqual([]);
-    expect(look(states.slice(0, 1), entries).removed).toEqual([{ name: at(3), from: ['s3:b'], isLast: true }]);
+    const states = [makeState('n1', rules({}), { offSite }), makeState('n2', rules({ retention: 3 }), { offSite })];
+    expect(preview(states, entries).removed).toEqual([]);
+    expect(preview(states.slice(0, 1), entries).removed).toEqual([
+      { name: nameHoursAgo(3), from: ['s3:b'], isLast: true },
+    ]);
   });
 });
 
-describe('when the next one would be taken', () => {
-  it('is after the interval, by one replica for the cluster or by each that is there', () => {
-    const under = (part: Partial<BackupRules>) =>
-      look(
-        ['n1', 'n2', 'n3'].map((name) => stateOf(name, rules({ interval: 6 * HOUR, ...part }))),
+describe('previewPolicy: next backup', () => {
+  it('is after the interval, on one replica or on every reachable replica', () => {
+    const nextWithRules = (overrides: Partial<BackupRules>) =>
+      preview(
+        ['n1', 'n2', 'n3'].map((name) => makeState(name, rules({ interval: 6 * HOUR, ...overrides }))),
         [entry('n1', 1)],
       ).next;
-    expect(under({})).toEqual([{ replica: 'n2', atMs: NOW + 5 * HOUR }]);
-    expect(under({ interval: HOUR / 2 })).toEqual([{ replica: 'n2', atMs: NOW }]);
-    expect(under({ per_replica: true })).toEqual([
+    expect(nextWithRules({})).toEqual([{ replica: 'n2', atMs: NOW + 5 * HOUR }]);
+    expect(nextWithRules({ interval: HOUR / 2 })).toEqual([{ replica: 'n2', atMs: NOW }]);
+    expect(nextWithRules({ per_replica: true })).toEqual([
       { replica: 'n2', atMs: NOW },
       { replica: 'n1', atMs: NOW + 5 * HOUR },
     ]);
   });
 
-  it('is never while backups are off, or no replica has a directory', () => {
-    expect(look([stateOf('n1', rules({ enabled: false }))], []).next).toEqual([]);
-    expect(look([stateOf('n1', rules({}), { dir: '' })], []).next).toEqual([]);
+  it('is absent if backups are disabled or no replica has a directory', () => {
+    expect(preview([makeState('n1', rules({ enabled: false }))], []).next).toEqual([]);
+    expect(preview([makeState('n1', rules({}), { dir: '' })], []).next).toEqual([]);
   });
 });

@@ -1,71 +1,77 @@
-/** What other rules would do to the snapshots that there are, and when the next one would come: shown before they hold. Pure; decides as the replicas do. */
+/** Previews a backup policy before it is applied, with the same planning functions that the replicas use. */
 
-import type { BackupState } from './catalogue';
-import { heldOn } from './held';
-import { type CatalogueEntry, type CatalogueView, mergeCopies } from './merge-copies';
+import type { BackupState } from './catalog';
+import { type CatalogEntry, type CatalogView, mergeCopies } from './merge-copies';
 import { planOffSitePrune, sharedRetention } from './off-site';
-import { type BackupSurroundings, planBackup } from './plan-backup';
+import { type BackupPlanInput, planBackup } from './plan-backup';
+import { findProtectedSnapshots } from './protected-snapshots';
 import { planPrune } from './retention';
 
 export type PolicyPreview = {
-  /** Oldest first. `isLast`: no copy of it would be left anywhere. */
+  /** The snapshots that would be deleted, oldest first. `isLast` is true if no copy would remain anywhere. */
   readonly removed: readonly { readonly name: string; readonly from: readonly string[]; readonly isLast: boolean }[];
-  /** Soonest first; one for the cluster, or one of each replica. Empty: none would be taken. */
+  /** The next backups, soonest first: one for the cluster, one per replica, or none if no backup would be created. */
   readonly next: readonly { readonly replica: string; readonly atMs: number }[];
 };
 
-type Around = Pick<BackupSurroundings, 'nowMs' | 'replicas'> & {
-  /** Of all replicas that have told, with the policy that would hold there. */
+type PreviewInput = Pick<BackupPlanInput, 'nowMs' | 'replicas'> & {
+  /** The backup states of the replicas, each with the proposed policy filled in. */
   readonly states: readonly BackupState[];
-  readonly entries: readonly CatalogueEntry[];
-  readonly view: CatalogueView;
+  readonly entries: readonly CatalogEntry[];
+  readonly view: CatalogView;
 };
 
-export const previewPolicy = (around: Around): PolicyPreview => ({ removed: removedBy(around), next: nextOf(around) });
+/** Returns the snapshots that the proposed policy would delete, and when the next backup would run. */
+export const previewPolicy = (input: PreviewInput): PolicyPreview => ({
+  removed: previewDeletions(input),
+  next: previewNextBackups(input),
+});
 
-const removedBy = ({ nowMs, states, entries, view }: Around): PolicyPreview['removed'] => {
+const previewDeletions = ({ nowMs, states, entries, view }: PreviewInput): PolicyPreview['removed'] => {
   const snapshots = mergeCopies(entries, view);
   const onDisks = states.flatMap(({ replica, policy }) => {
-    const own = entries
+    const local = entries
       .filter((entry) => entry.replica === replica)
       .map(({ record }) => ({ name: record.manifest.name, record }));
-    const names = own.map(({ name }) => name);
+    const names = local.map(({ name }) => name);
     return policy.dir === ''
       ? []
-      : planPrune(names, policy.retention, { nowMs, held: heldOn(own, { ...view, nowMs }) }).map((name) => ({
-          name,
-          place: replica,
-        }));
+      : planPrune(names, policy.retention, { nowMs, held: findProtectedSnapshots(local, { ...view, nowMs }) }).map(
+          (name) => ({
+            name,
+            place: replica,
+          }),
+        );
   });
-  const places = new Set(states.flatMap(({ offSite }) => (offSite === undefined ? [] : [offSite.place])));
-  const offSite = [...places].flatMap((place) =>
+  const locations = new Set(states.flatMap(({ offSite }) => (offSite === undefined ? [] : [offSite.place])));
+  const offSite = [...locations].flatMap((place) =>
     planOffSitePrune(snapshots, { place, retention: sharedRetention(place, states), nowMs }).map((name) => ({
       name,
       place,
     })),
   );
-  const gone = [...onDisks, ...offSite];
-  return [...new Set(gone.map(({ name }) => name))].toSorted().map((name) => {
-    const from = gone.flatMap((one) => (one.name === name ? [one.place] : []));
+  const deletions = [...onDisks, ...offSite];
+  return [...new Set(deletions.map(({ name }) => name))].toSorted().map((name) => {
+    const from = deletions.flatMap((deletion) => (deletion.name === name ? [deletion.place] : []));
     return { name, from, isLast: entries.filter(({ record }) => record.manifest.name === name).length <= from.length };
   });
 };
 
-const nextOf = ({ nowMs, states, entries, view, replicas }: Around): PolicyPreview['next'] => {
-  const ofNow = entries.filter(
+const previewNextBackups = ({ nowMs, states, entries, view, replicas }: PreviewInput): PolicyPreview['next'] => {
+  const currentEntries = entries.filter(
     ({ record: { manifest } }) =>
       manifest.cluster?.clusterId === view.clusterId && manifest.cluster.generation === view.generation,
   );
   return states
     .filter(({ replica, policy }) => policy.enabled && view.isReachable(replica))
-    .flatMap((own) => {
-      const counted = ofNow.filter(({ replica }) => !own.policy.each || replica === own.replica);
+    .flatMap((local) => {
+      const counted = currentEntries.filter(({ replica }) => !local.policy.each || replica === local.replica);
       const takenAtMs = [
         ...counted.map(({ record }) => record.currentAtMs),
-        ...(own.lastSuccessAtMs === null ? [] : [own.lastSuccessAtMs]),
+        ...(local.lastSuccessAtMs === null ? [] : [local.lastSuccessAtMs]),
       ];
-      const { nextAtMs } = planBackup({ nowMs, own, states, replicas, takenAtMs, sinceMs: nowMs });
-      return nextAtMs === null ? [] : [{ replica: own.replica, atMs: Math.max(nowMs, nextAtMs) }];
+      const { nextAtMs } = planBackup({ nowMs, local, states, replicas, takenAtMs, sinceMs: nowMs });
+      return nextAtMs === null ? [] : [{ replica: local.replica, atMs: Math.max(nowMs, nextAtMs) }];
     })
-    .toSorted((one, other) => one.atMs - other.atMs || (one.replica < other.replica ? -1 : 1));
+    .toSorted((a, b) => a.atMs - b.atMs || (a.replica < b.replica ? -1 : 1));
 };

@@ -1,62 +1,62 @@
 import { describe, expect, it } from 'vitest';
 import { planPrune, type Retention } from './retention';
-import { snapshotNameAt } from './snapshot-name';
+import { formatSnapshotName } from './snapshot-name';
 
 const HOUR = 3_600_000;
 const now = Date.UTC(2026, 5, 10, 12, 30);
-const plain = (newest: number): Retention => ({ newest, hourly: 0, daily: 0, weekly: 0, monthly: 0 });
-const every = (count: number, stepMs: number): string[] =>
-  Array.from({ length: count }, (_, at) => snapshotNameAt(now - at * stepMs));
+const keepNewest = (newest: number): Retention => ({ newest, hourly: 0, daily: 0, weekly: 0, monthly: 0 });
+const makeNames = (count: number, stepMs: number): string[] =>
+  Array.from({ length: count }, (_, index) => formatSnapshotName(now - index * stepMs));
 
-describe('the plain count', () => {
-  it('keeps the newest and drops the rest, oldest first', () => {
-    const names = every(5, HOUR);
-    expect(planPrune(names.toReversed(), plain(2), { nowMs: now })).toEqual([names[4], names[3], names[2]]);
+describe('planPrune with a count', () => {
+  it('keeps the newest snapshots and returns the rest, oldest first', () => {
+    const names = makeNames(5, HOUR);
+    expect(planPrune(names.toReversed(), keepNewest(2), { nowMs: now })).toEqual([names[4], names[3], names[2]]);
   });
 
-  it('never empties the directory, and never names what is not ours or is held', () => {
-    const names = every(3, HOUR);
+  it('keeps at least one snapshot, and never returns unrelated files or protected snapshots', () => {
+    const names = makeNames(3, HOUR);
     expect(
-      planPrune([...names, 'keep.me', 'quorate-x.db'], plain(0), { nowMs: now, held: new Set([names[2] ?? '']) }),
+      planPrune([...names, 'keep.me', 'quorate-x.db'], keepNewest(0), { nowMs: now, held: new Set([names[2] ?? '']) }),
     ).toEqual([names[1]]);
-    expect(planPrune(['keep.me'], plain(1), { nowMs: now })).toEqual([]);
+    expect(planPrune(['keep.me'], keepNewest(1), { nowMs: now })).toEqual([]);
   });
 });
 
-describe('what is from the future', () => {
-  it('takes no place among the newest, and stays: who knows which clock was wrong', () => {
-    const real = every(4, HOUR);
-    const ahead = every(3, HOUR).map((_, at) => snapshotNameAt(now + (at + 1) * 24 * HOUR));
-    expect(planPrune([...real, ...ahead], { ...plain(2), daily: 1 }, { nowMs: now })).toEqual([real[3], real[2]]);
-    // A clock that is a month behind sees nothing but the future.
-    expect(planPrune(real, plain(1), { nowMs: now - 30 * 24 * HOUR })).toEqual([]);
+describe('planPrune with future-dated snapshots', () => {
+  it('keeps them without counting them toward the retention', () => {
+    const real = makeNames(4, HOUR);
+    const ahead = makeNames(3, HOUR).map((_, index) => formatSnapshotName(now + (index + 1) * 24 * HOUR));
+    expect(planPrune([...real, ...ahead], { ...keepNewest(2), daily: 1 }, { nowMs: now })).toEqual([real[3], real[2]]);
+    // If the local clock is a month behind, all snapshots appear to be in the future.
+    expect(planPrune(real, keepNewest(1), { nowMs: now - 30 * 24 * HOUR })).toEqual([]);
   });
 });
 
-describe('tiers', () => {
-  it('keep the newest of each period that has one, and share their snapshots', () => {
-    // Every half hour for three days.
-    const names = every(144, HOUR / 2);
-    const dropped = new Set(planPrune(names, { ...plain(1), hourly: 3, daily: 3 }, { nowMs: now }));
+describe('planPrune with tiers', () => {
+  it('keeps the newest snapshot of each period, and lets tiers share a snapshot', () => {
+    // One snapshot every half hour for three days.
+    const names = makeNames(144, HOUR / 2);
+    const dropped = new Set(planPrune(names, { ...keepNewest(1), hourly: 3, daily: 3 }, { nowMs: now }));
     const kept = names.filter((name) => !dropped.has(name));
     expect(kept).toEqual([
-      snapshotNameAt(now),
-      snapshotNameAt(now - HOUR),
-      snapshotNameAt(now - 2 * HOUR),
-      snapshotNameAt(Date.UTC(2026, 5, 9, 23, 30)),
-      snapshotNameAt(Date.UTC(2026, 5, 8, 23, 30)),
+      formatSnapshotName(now),
+      formatSnapshotName(now - HOUR),
+      formatSnapshotName(now - 2 * HOUR),
+      formatSnapshotName(Date.UTC(2026, 5, 9, 23, 30)),
+      formatSnapshotName(Date.UTC(2026, 5, 8, 23, 30)),
     ]);
   });
 
-  it('count weeks from Monday and months as the calendar does; a gap uses up no place', () => {
+  it('uses weeks that start on Monday and calendar months, and does not count empty periods', () => {
     const [monday, sunday, may, march] = [
       Date.UTC(2026, 5, 8),
       Date.UTC(2026, 5, 7, 23),
       Date.UTC(2026, 4, 3),
       Date.UTC(2026, 2, 1),
-    ].map((ms) => snapshotNameAt(ms));
+    ].map((ms) => formatSnapshotName(ms));
     const names = [monday, sunday, may, march].map(String);
-    expect(planPrune(names, { ...plain(1), weekly: 2 }, { nowMs: now })).toEqual([march, may]);
-    expect(planPrune(names, { ...plain(1), monthly: 3 }, { nowMs: now })).toEqual([sunday]);
+    expect(planPrune(names, { ...keepNewest(1), weekly: 2 }, { nowMs: now })).toEqual([march, may]);
+    expect(planPrune(names, { ...keepNewest(1), monthly: 3 }, { nowMs: now })).toEqual([sunday]);
   });
 });

@@ -1,10 +1,16 @@
-/** Which snapshots stay: the newest ones, and the newest of each hour, day, week and month for as many of these as are asked for. */
-import { isFromFuture, snapshotTimeOf } from './snapshot-name';
+/**
+ * Applies backup retention: keeps the newest snapshots, plus the newest snapshot of a configured number of hours, days,
+ * weeks and months.
+ */
+import { isFromFuture, parseSnapshotTime } from './snapshot-name';
 
 export type Retention = {
-  /** So many of the newest, whatever their age; at least 1. */
+  /** The number of newest snapshots to keep, regardless of age. At least 1. */
   readonly newest: number;
-  /** So many hours (days …) that have a snapshot keep the newest one of each; 0: none for the sake of it. */
+  /**
+   * The number of hours that keep their newest snapshot; likewise for the following tiers. Periods without a snapshot
+   * are not counted. 0 disables a tier.
+   */
   readonly hourly: number;
   readonly daily: number;
   readonly weekly: number;
@@ -13,21 +19,23 @@ export type Retention = {
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
-/** 1 January 1970 was a Thursday; weeks begin on Monday (ISO 8601). */
-const weekOf = (ms: number): number => Math.floor((ms / DAY_MS + 3) / 7);
+/** Returns the week number since the Unix epoch. January 1, 1970 was a Thursday, and ISO 8601 weeks start on Monday. */
+const toWeekNumber = (ms: number): number => Math.floor((ms / DAY_MS + 3) / 7);
 const PERIODS: readonly {
   readonly tier: keyof Omit<Retention, 'newest'>;
-  readonly of: (ms: number) => string | number;
+  readonly toPeriod: (ms: number) => string | number;
 }[] = [
-  { tier: 'hourly', of: (ms) => Math.floor(ms / HOUR_MS) },
-  { tier: 'daily', of: (ms) => Math.floor(ms / DAY_MS) },
-  { tier: 'weekly', of: weekOf },
-  { tier: 'monthly', of: (ms) => new Date(ms).toISOString().slice(0, 7) },
+  { tier: 'hourly', toPeriod: (ms) => Math.floor(ms / HOUR_MS) },
+  { tier: 'daily', toPeriod: (ms) => Math.floor(ms / DAY_MS) },
+  { tier: 'weekly', toPeriod: toWeekNumber },
+  { tier: 'monthly', toPeriod: (ms) => new Date(ms).toISOString().slice(0, 7) },
 ];
 
 /**
- * Of these names those that may go, oldest first. Names that are not ours are never among them, and neither is what is `held` for another reason. Those from
- * the future stay and take nobody's place: either a clock was ahead when they were taken, or this one is behind.
+ * Returns the names that can be deleted, oldest first. Never returns a name that is not a snapshot name or that is in
+ * `held`, the set of protected snapshots.
+ *
+ * Future-dated snapshots are kept and not counted, because it is unknown which clock is wrong.
  */
 export const planPrune = (
   names: readonly string[],
@@ -36,15 +44,15 @@ export const planPrune = (
 ): readonly string[] => {
   const newestFirst = names
     .filter((name) => {
-      const atMs = snapshotTimeOf(name);
+      const atMs = parseSnapshotTime(name);
       return atMs !== null && !isFromFuture(atMs, nowMs);
     })
-    .toSorted((one, other) => (one < other ? 1 : -1));
+    .toSorted((a, b) => (a < b ? 1 : -1));
   const kept = new Set(newestFirst.slice(0, Math.max(1, retention.newest)));
-  for (const { tier, of } of PERIODS) {
+  for (const { tier, toPeriod } of PERIODS) {
     const seen = new Set<string | number>();
     for (const name of newestFirst) {
-      const period = of(snapshotTimeOf(name) ?? 0);
+      const period = toPeriod(parseSnapshotTime(name) ?? 0);
       if (seen.has(period)) continue;
       if (seen.size >= retention[tier]) break;
       seen.add(period);

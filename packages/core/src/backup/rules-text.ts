@@ -1,9 +1,9 @@
-/** The rules of backups as people read and write them. Pure. */
+/** Converts backup rules to the text format that users read and write. */
 import { z } from 'zod';
 import { type BackupRules, BackupRulesSchema } from '../config/backup-schema';
 import { formatDuration } from '../config/duration';
 
-/** As records, answers and forms have them: durations are texts, "6h". A key that a newer version knows is left out. */
+/** Backup rules as used in records, API responses and forms, with durations such as "6h". Unknown keys are dropped. */
 export const BackupRulesTextSchema = z.object({
   ...BackupRulesSchema.shape,
   interval: z.string(),
@@ -11,14 +11,14 @@ export const BackupRulesTextSchema = z.object({
 });
 export type BackupRulesText = z.output<typeof BackupRulesTextSchema>;
 
-/** Of a whole configuration of backups it takes the rules alone. */
-export const rulesTextOf = (rules: BackupRules): BackupRulesText =>
+/** Formats the durations in `rules`. If given a complete backup configuration, returns only the rules. */
+export const toRulesText = (rules: BackupRules): BackupRulesText =>
   BackupRulesTextSchema.parse({
     ...rules,
     interval: formatDuration(rules.interval),
     target_age: formatDuration(rules.target_age),
   });
 
-/** Names of the rules that are not the same everywhere. */
-export const differingRules = (all: readonly BackupRulesText[]): readonly (keyof BackupRulesText)[] =>
+/** Returns the names of the rules whose values differ between the given rule sets. */
+export const findDifferingRules = (all: readonly BackupRulesText[]): readonly (keyof BackupRulesText)[] =>
   BackupRulesTextSchema.keyof().options.filter((key) => new Set(all.map((rules) => rules[key])).size > 1);

@@ -1,23 +1,25 @@
 import { describe, expect, it } from 'vitest';
-import { manifestNameOf, snapshotNameAt, snapshotTimeOf } from './snapshot-name';
+import { formatSnapshotName, manifestFileName, parseSnapshotTime } from './snapshot-name';
 
-describe('the name of a snapshot', () => {
-  it('tells its time to the second, in UTC, and is read back', () => {
-    const at = Date.UTC(2026, 5, 6, 3, 15, 0);
-    expect(snapshotNameAt(at + 999)).toBe('quorate-20260606T031500Z.db');
-    expect(snapshotTimeOf(snapshotNameAt(at))).toBe(at);
-    expect(manifestNameOf('quorate-20260606T031500Z.db')).toBe('quorate-20260606T031500Z.db.json');
+describe('snapshot names', () => {
+  it('encode the UTC time to the second and can be parsed', () => {
+    const timeMs = Date.UTC(2026, 5, 6, 3, 15, 0);
+    expect(formatSnapshotName(timeMs + 999)).toBe('quorate-20260606T031500Z.db');
+    expect(parseSnapshotTime(formatSnapshotName(timeMs))).toBe(timeMs);
+    expect(manifestFileName('quorate-20260606T031500Z.db')).toBe('quorate-20260606T031500Z.db.json');
   });
 
-  it('has digits of the file, so that two files of one second have two names, and is read without them too', () => {
-    const at = Date.UTC(2026, 5, 6, 3, 15, 0);
-    const names = ['a', 'b'].map((digit) => snapshotNameAt(at, digit.repeat(64)));
+  it('include a checksum prefix that distinguishes files from the same second', () => {
+    const timeMs = Date.UTC(2026, 5, 6, 3, 15, 0);
+    const names = ['a', 'b'].map((digit) => formatSnapshotName(timeMs, digit.repeat(64)));
     expect(names).toEqual(['quorate-20260606T031500Z-aaaaaaaa.db', 'quorate-20260606T031500Z-bbbbbbbb.db']);
-    expect(names.map((name) => snapshotTimeOf(name))).toEqual([at, at]);
-    expect([snapshotNameAt(at + 1_000), ...names, snapshotNameAt(at)].sort().at(-1)).toBe(snapshotNameAt(at + 1_000));
+    expect(names.map((name) => parseSnapshotTime(name))).toEqual([timeMs, timeMs]);
+    expect([formatSnapshotName(timeMs + 1_000), ...names, formatSnapshotName(timeMs)].sort().at(-1)).toBe(
+      formatSnapshotName(timeMs + 1_000),
+    );
   });
 
-  it('is told from whatever else lies in the directory', () => {
+  it('are distinguishable from other file names', () => {
     const foreign = [
       'quorate-20260606T031500Z.db.tmp',
       'quorate-20261306T031500Z.db',
@@ -28,6 +30,6 @@ describe('the name of a snapshot', () => {
       'notes.txt',
       '',
     ];
-    expect(foreign.map(snapshotTimeOf)).toEqual(foreign.map(() => null));
+    expect(foreign.map(parseSnapshotTime)).toEqual(foreign.map(() => null));
   });
 });

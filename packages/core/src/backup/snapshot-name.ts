@@ -1,36 +1,41 @@
 /**
- * Names of snapshot files: `quorate-<UTC time, to the second>-<first 8 digits of the file's SHA-256>.db`, so that two replicas never give one name to two
- * files. Those of before 0.2.1, and imported ones, are without the digits. Sorted as text they are sorted by time.
+ * Formats and parses snapshot file names: `quorate-<UTC time>-<first 8 hex digits of the SHA-256>.db`. The checksum
+ * prevents two replicas from using one name for different files. Imported snapshots and snapshots from before version
+ * 0.2.1 have no checksum. Sorting the names as text sorts them by time.
  */
 
 const PATTERN = /^quorate-(\d{4})(\d{2})(\d{2})T(\d{2})(\d{2})(\d{2})Z(?:-([0-9a-f]{8}))?\.db$/;
-const PLAIN_TIME = /(?:0[1-9]|1[0-2])(?:0[1-9]|1\d|2[0-8])T(?:[01]\d|2[0-3])[0-5]\d[0-5]\dZ/;
-const DIGITS = 8;
+const ALWAYS_VALID_TIME = /(?:0[1-9]|1[0-2])(?:0[1-9]|1\d|2[0-8])T(?:[01]\d|2[0-3])[0-5]\d[0-5]\dZ/;
+const CHECKSUM_DIGITS = 8;
 
-/** `quorate-20260606T031500Z-1f2e3d4c.db`; milliseconds are dropped. Without a SHA-256 (hex) the short form. */
-export const snapshotNameAt = (ms: number, sha256 = ''): string => {
+/** Returns a name such as `quorate-20260606T031500Z-1f2e3d4c.db`, or the short form if no hex `sha256` is given. */
+export const formatSnapshotName = (ms: number, sha256 = ''): string => {
   const time = new Date(ms).toISOString().slice(0, 19).replaceAll(/[-:]/g, '');
-  return `quorate-${time}Z${sha256 === '' ? '' : `-${sha256.slice(0, DIGITS)}`}.db`;
+  return `quorate-${time}Z${sha256 === '' ? '' : `-${sha256.slice(0, CHECKSUM_DIGITS)}`}.db`;
 };
 
-/** When a snapshot of this name was taken, milliseconds since 1970; null: not a name of ours, and so never touched. */
-export const snapshotTimeOf = (name: string): number | null => {
+/** Returns the time in a snapshot name, in Unix milliseconds, or null if `name` is not a valid snapshot name. */
+export const parseSnapshotTime = (name: string): number | null => {
   const [, year, month, day, hour, minute, second, digits] = PATTERN.exec(name) ?? [];
   if (year === undefined) return null;
   const ms = Date.UTC(Number(year), Number(month) - 1, Number(day), Number(hour), Number(minute), Number(second));
-  // A thirteenth month is not ours either. Whole directories pass here: what is a date in every month is not written out to see that.
-  const isPlain = year >= '1000' && PLAIN_TIME.test(name);
-  return isPlain || snapshotNameAt(ms, digits) === name ? ms : null;
+  // Reject impossible dates, such as month 13, by formatting the time again. This runs for entire directories, so that
+  // check is skipped for days 1 to 28, which exist in every month.
+  const isAlwaysValid = year >= '1000' && ALWAYS_VALID_TIME.test(name);
+  return isAlwaysValid || formatSnapshotName(ms, digits) === name ? ms : null;
 };
 
-/** Clocks differ by less. */
-const SKEW_MS = 300_000;
+/** The largest expected difference between the clocks of two hosts. */
+const MAX_CLOCK_SKEW_MS = 300_000;
 
-/** The work of a clock that was wrong. Whatever says so of itself decides nothing until that time has come: not what is newest, kept, fresh or due. */
-export const isFromFuture = (atMs: number, nowMs: number): boolean => atMs > nowMs + SKEW_MS;
+/**
+ * Returns whether a timestamp is so far ahead that a clock must be wrong. Callers ignore such a timestamp when they
+ * decide which snapshot is the newest, what to keep and when a backup is due.
+ */
+export const isFromFuture = (atMs: number, nowMs: number): boolean => atMs > nowMs + MAX_CLOCK_SKEW_MS;
 
-/** What is said about a snapshot, beside it. */
-export const manifestNameOf = (name: string): string => `${name}.json`;
+/** Returns the name of the manifest file that is stored next to a snapshot. */
+export const manifestFileName = (name: string): string => `${name}.json`;
 
-/** What came of verifying the file that lies here, beside it. */
-export const verificationNameOf = (name: string): string => `${name}.verification.json`;
+/** Returns the name of the file next to a snapshot that stores its verification result. */
+export const verificationFileName = (name: string): string => `${name}.verification.json`;

@@ -1,11 +1,20 @@
-/** What came of restoring a snapshot in a throwaway etcd and comparing it with its manifest. Kept in the catalogue and beside the file. */
+/**
+ * The result of restoring a snapshot into a temporary etcd and comparing it with its manifest. The result is stored in
+ * the catalog and in a file next to the snapshot.
+ */
 import { z } from 'zod';
 
 /**
- * `decode`: it is compressed or encrypted and cannot be read back: changed, truncated, or under a key that is not here. Others have no such check.
- * `footer`: the file is truncated or a byte of it has changed. `sha256`: it is whole, and not the file that was taken. `restore`: etcd refuses it.
- * `keys`, `revision`: fewer or other records than when it was taken. `ca`: its CA row is not that of the manifest. `records`: some cannot be read.
- * `signature`: the manifest was not written by this cluster, or was changed. `manifest`: there is none that can be read.
+ * The verification checks, and what a failure means:
+ * - `decode`: an encoded file is modified or truncated, or needs an unavailable key. Plain files omit this check.
+ * - `footer`: the file is truncated or modified.
+ * - `sha256`: the file is intact, but is not the file that the manifest describes.
+ * - `manifest`: the manifest cannot be read.
+ * - `signature`: the manifest was modified, or was not written by this cluster.
+ * - `restore`: etcd rejects the file.
+ * - `revision`, `keys`: the data differs from the data at the time of the backup.
+ * - `ca`: the CA record does not match the manifest.
+ * - `records`: some records cannot be decoded.
  */
 export const VERIFICATION_CHECKS = [
   'decode',
@@ -24,33 +33,36 @@ export const VerificationCheckSchema = z.enum(VERIFICATION_CHECKS);
 export const VerificationSchema = z.object({
   v: z.literal(1),
   atMs: z.number(),
-  /** The replica that did it. */
+  /** The replica that ran the verification. */
   by: z.string(),
-  /** In the order they were made; what follows a check that failed may be missing. */
+  /** The checks in the order in which they ran. Checks after a failed check may be missing. */
   checks: z.array(
     z.object({ check: VerificationCheckSchema, outcome: z.enum(['passed', 'failed', 'skipped']), detail: z.string() }),
   ),
-  /** Found in the restored data; null when it did not come that far. */
+  /** What the restored data contains, or null if the verification stopped before reading it. */
   found: z
     .object({
       revision: z.string(),
       keys: z.record(z.string(), z.number().int().nonnegative()),
-      /** The same more finely, as it is browsed; beside the file alone. */
+      /** Finer-grained record counts for the backup browser. Stored only in the result file, not in the catalog. */
       kinds: z.record(z.string(), z.number().int().nonnegative()).optional(),
       caFingerprint: z.string().nullable(),
       dbSizeBytes: z.number(),
     })
     .nullable(),
-  /** How long `etcdutl snapshot restore` and the start of etcd took until it answered: the measured time to recover. Null when it did not come that far. */
+  /**
+   * The measured recovery time: `etcdutl snapshot restore` plus the time until etcd responded. Null if the verification
+   * stopped earlier.
+   */
   restoreMs: z.number().nonnegative().nullable(),
 });
 export type Verification = z.output<typeof VerificationSchema>;
 
-/** One failed check is enough. */
+/** Returns whether the data was restored and no check failed. */
 export const isVerified = ({ checks, found }: Verification): boolean =>
   found !== null && checks.every(({ outcome }) => outcome !== 'failed');
 
-/** As the catalogue has it, which is read whole again and again. */
+/** Removes the `kinds` counts. The catalog omits them to stay small, because it is often read in full. */
 export const withoutKinds = (verification: Verification): Verification => {
   if (verification.found === null) return verification;
   const { kinds: _, ...found } = verification.found;

@@ -1,9 +1,12 @@
-/** Two versions of a record side by side, field by field. */
+/** Compares two versions of a stored record field by field, for browsing backups and planning record restores. */
 
-/** `before` or `after` undefined: the field is not there. */
+/** A field that differs. `before` or `after` is undefined if the field does not exist in that version. */
 export type FieldChange = { readonly field: string; readonly before: unknown; readonly after: unknown };
 
-/** The fields that differ, in the order in which they stand; "." leads into objects. Lists are compared as a whole, and so is what lies very deep. */
+/**
+ * Returns the fields that differ, in their original order, with dotted paths for nested fields. Arrays, and objects
+ * nested deeper than `MAX_DEPTH`, are compared as a whole.
+ */
 export const compareFields = (before: unknown, after: unknown): FieldChange[] => compareAt('', { before, after }, 0);
 
 const MAX_DEPTH = 12;
@@ -13,7 +16,7 @@ const compareAt = (
   { before, after }: { readonly before: unknown; readonly after: unknown },
   depth: number,
 ): FieldChange[] => {
-  if (isSame(before, after)) return [];
+  if (isDeepEqual(before, after)) return [];
   if (depth >= MAX_DEPTH || !isObject(before) || !isObject(after)) return [{ field, before, after }];
   const names = [...new Set([...Object.keys(before), ...Object.keys(after)])];
   return names.flatMap((name) =>
@@ -24,15 +27,15 @@ const compareAt = (
 const isObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
-/** The same JSON, whatever the order of its fields. */
-const isSame = (one: unknown, other: unknown): boolean => {
-  if (one === other) return true;
-  if (Array.isArray(one) && Array.isArray(other))
-    return one.length === other.length && one.every((item, at) => isSame(item, other[at]));
-  if (!isObject(one) || !isObject(other)) return false;
-  const names = Object.keys(one);
+/** Returns true if two JSON values are deeply equal, ignoring the order of object fields. */
+const isDeepEqual = (a: unknown, b: unknown): boolean => {
+  if (a === b) return true;
+  if (Array.isArray(a) && Array.isArray(b))
+    return a.length === b.length && a.every((item, index) => isDeepEqual(item, b[index]));
+  if (!isObject(a) || !isObject(b)) return false;
+  const names = Object.keys(a);
   return (
-    names.length === Object.keys(other).length &&
-    names.every((name) => Object.hasOwn(other, name) && isSame(one[name], other[name]))
+    names.length === Object.keys(b).length &&
+    names.every((name) => Object.hasOwn(b, name) && isDeepEqual(a[name], b[name]))
   );
 };

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { familyOf, isInternal, kindOf, otherKeyIn, otherPath } from './kinds';
+import { getRecordFamily, getRecordKind, isInternalKind, parseForeignKey, toForeignPath } from './kinds';
 
-describe('kinds of records', () => {
+describe('record kinds', () => {
   it.each([
     ['access/users/u1', 'access', 'access/users'],
     ['access/admins', 'access', 'access/admins'],
@@ -10,18 +10,18 @@ describe('kinds of records', () => {
     ['events/01', 'events', 'events'],
     ['ca', 'ca', 'ca'],
     ['other:/registry/pods/a', 'other', 'other'],
-  ])('of %s are told by its path', (path, family, kind) => {
-    expect([familyOf(path), kindOf(path)]).toEqual([family, kind]);
+  ])('derives the family and kind from the path %s', (path, family, kind) => {
+    expect([getRecordFamily(path), getRecordKind(path)]).toEqual([family, kind]);
   });
 
-  it('name a key that is not ours so that it is found again', () => {
-    expect(otherKeyIn(otherPath('/registry/a'))).toBe('/registry/a');
-    expect(otherKeyIn('events/other:1')).toBeNull();
+  it('converts a foreign key to a path and back', () => {
+    expect(parseForeignKey(toForeignPath('/registry/a'))).toBe('/registry/a');
+    expect(parseForeignKey('events/other:1')).toBeNull();
   });
 
-  it('part what the daemon notes for itself from what people made', () => {
-    expect(['jobs/lanes', 'jobs/counts', 'jobs/leases', 'audit-head', 'once'].every(isInternal)).toBe(true);
-    expect(['access/users', 'jobs/live', 'jobs/over', 'schedules', 'join-tokens', 'audit'].some(isInternal)).toBe(
+  it('distinguishes internal records from user data', () => {
+    expect(['jobs/lanes', 'jobs/counts', 'jobs/leases', 'audit-head', 'once'].every(isInternalKind)).toBe(true);
+    expect(['access/users', 'jobs/live', 'jobs/over', 'schedules', 'join-tokens', 'audit'].some(isInternalKind)).toBe(
       false,
     );
   });

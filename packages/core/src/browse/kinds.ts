@@ -1,78 +1,88 @@
 /**
- * Every kind of record that is stored, and what is true of it: a new one is entered here. What is shown, compared, put back by itself, kept over a restore, and
- * worth another backup follows from its row; keys are made for no other kind (`platform/store/keys.ts` of the daemon).
+ * The table of all record kinds that Quorate stores in etcd. Every new kind needs an entry, because the daemon's
+ * `platform/store/keys.ts` builds keys only for the kinds listed here.
  *
- * A record is named by its path, what its key says below the root ("access/users/01H…"); keys that are not Quorate's are named "other:<key>".
+ * An entry determines how records are shown and compared, whether they can be restored individually, how a cluster
+ * restore treats them, and whether a change calls for a new backup.
+ *
+ * A record is identified by its path, which is its key relative to Quorate's root prefix ("access/users/01H…"). Foreign
+ * keys, which belong to other applications, have the path "other:<key>".
  */
 
-type Kind = {
-  /** Why a record of it is not put back from a snapshot by itself; null: it is. Absent: it is the daemon's own affair. */
+type KindTraits = {
+  /**
+   * The reason why a record cannot be restored individually, or null if it can. If this is absent, the record cannot be
+   * restored because it is internal.
+   */
   readonly refusal?: string | null;
   /**
-   * `news`: written by the daemon for people to read, no reason for another backup. `own`: what it notes for itself, left out of comparisons as well, unless
-   * asked for. Absent: what people said, or made.
+   * Absent for user data. `news` marks status and history that the daemon writes for users to read. `own` marks the
+   * daemon's internal state, which comparisons omit by default. Changes to either do not call for a new backup.
    */
   readonly is?: 'news' | 'own';
-  /** When the data of a snapshot take the place of those that are served. Absent: it is as it was in the snapshot. */
-  readonly restored?: Fate;
-  /** Fields with digests of secrets, or secrets that are sealed; dots lead into objects. */
+  /** How a cluster restore treats the records. If this is absent, they are restored from the snapshot unchanged. */
+  readonly restored?: RestoreTreatment;
+  /** The dotted paths of the fields that contain encrypted secrets or hashes of secrets. */
   readonly secrets?: readonly string[];
 };
 /**
- * `goes`: it belongs to the replicas as they were. `ends`: it goes also when a restore is taken back. `expires`: it goes with its lease, at once where none of
- * the old replicas serve the data. `continues`: it stays as it is now, for what happened has happened.
+ * How a cluster restore treats a record kind:
+ * - `goes`: deleted, because it describes the replicas at the time of the snapshot
+ * - `ends`: deleted, and also deleted when a restore is undone
+ * - `expires`: deleted when its lease expires, or immediately if none of the original replicas serves the data
+ * - `continues`: keeps its current contents, because history must not be rolled back
  */
-export type Fate = 'goes' | 'ends' | 'expires' | 'continues';
+export type RestoreTreatment = 'goes' | 'ends' | 'expires' | 'continues';
 
-const OF_THE_CLUSTER = 'describes the current state of the cluster, so an older version cannot be restored';
-const A_SECRET = 'is a credential that may have been revoked on purpose; create a new credential instead';
-const WITH_ITS_USER = 'is restored together with its user record (access/users/…)';
-const A_JOB = 'is a job that would run again if restored; enqueue a new job instead';
-const HISTORY = 'is part of the history, which cannot be modified';
-const ON_DISKS = 'describes the files that are currently on disk';
+const CLUSTER_STATE_REASON = 'describes the current state of the cluster, so an older version cannot be restored';
+const CREDENTIAL_REASON = 'is a credential that may have been revoked on purpose; create a new credential instead';
+const PART_OF_USER_REASON = 'is restored together with its user record (access/users/…)';
+const JOB_REASON = 'is a job that would run again if restored; enqueue a new job instead';
+const HISTORY_REASON = 'is part of the history, which cannot be modified';
+const FILES_ON_DISK_REASON = 'describes the files that are currently on disk';
 
 const KINDS = {
-  ca: { refusal: OF_THE_CLUSTER },
+  ca: { refusal: CLUSTER_STATE_REASON },
   'ca-rotation': { restored: 'goes' },
   'ca-rotation-reports': { is: 'own', restored: 'goes' },
-  'cluster-key': { refusal: OF_THE_CLUSTER },
+  'cluster-key': { refusal: CLUSTER_STATE_REASON },
   'cluster-key-rotation': { restored: 'goes' },
   'cluster-key-rotation-reports': { is: 'own', restored: 'goes' },
   'ended-certificates': {},
   'recovery-kit': {},
   upgrade: { restored: 'goes' },
   'upgrade-program': { restored: 'goes' },
-  restored: { refusal: OF_THE_CLUSTER },
+  restored: { refusal: CLUSTER_STATE_REASON },
   'outward/state': { is: 'news' },
   'outward/moved': { is: 'own', restored: 'ends' },
   'outward/place-mark': { is: 'own', restored: 'ends' },
 
   'access/users': { refusal: null },
   'access/credentials': {
-    refusal: WITH_ITS_USER,
+    refusal: PART_OF_USER_REASON,
     secrets: ['password', 'secondFactor.sealed', 'secondFactor.recovery', 'pending.sealed', 'resetTag'],
   },
-  'access/user-names': { refusal: WITH_ITS_USER },
-  'access/oidc-subjects': { refusal: WITH_ITS_USER },
+  'access/user-names': { refusal: PART_OF_USER_REASON },
+  'access/oidc-subjects': { refusal: PART_OF_USER_REASON },
   'access/admins': { refusal: 'is derived from the roles of the users' },
-  'access/setup': { refusal: A_SECRET, secrets: ['sha256'] },
-  // Some may have been ended since the snapshot was taken.
-  'access/sessions': { refusal: A_SECRET, secrets: ['sha256', 'idToken'], restored: 'ends' },
-  'access/api-tokens': { refusal: A_SECRET, secrets: ['sha256'] },
+  'access/setup': { refusal: CREDENTIAL_REASON, secrets: ['sha256'] },
+  // A restore deletes all sessions, because some may have been revoked after the snapshot was created.
+  'access/sessions': { refusal: CREDENTIAL_REASON, secrets: ['sha256', 'idToken'], restored: 'ends' },
+  'access/api-tokens': { refusal: CREDENTIAL_REASON, secrets: ['sha256'] },
   'access/account-pauses': { is: 'own' },
   'access/address-counts': { is: 'own' },
   'access/spent': { is: 'own' },
 
-  replicas: { refusal: OF_THE_CLUSTER, is: 'news', restored: 'goes' },
-  removals: { refusal: OF_THE_CLUSTER, is: 'own', restored: 'goes' },
+  replicas: { refusal: CLUSTER_STATE_REASON, is: 'news', restored: 'goes' },
+  removals: { refusal: CLUSTER_STATE_REASON, is: 'own', restored: 'goes' },
   active: { is: 'own', restored: 'goes' },
   duties: {
     refusal: 'stores the current leader preference and maintenance state; use "quorate cluster member set" instead',
   },
   rejoins: { restored: 'expires' },
-  'join-tokens': { refusal: A_SECRET, secrets: ['sha256'] },
-  joins: { refusal: OF_THE_CLUSTER, restored: 'goes' },
-  'join-admission': { refusal: OF_THE_CLUSTER, is: 'own', restored: 'goes' },
+  'join-tokens': { refusal: CREDENTIAL_REASON, secrets: ['sha256'] },
+  joins: { refusal: CLUSTER_STATE_REASON, restored: 'goes' },
+  'join-admission': { refusal: CLUSTER_STATE_REASON, is: 'own', restored: 'goes' },
   'maintenance/corrupt': { is: 'news' },
   'maintenance/defragmenting': { is: 'own', restored: 'goes' },
   'maintenance/defragment-wishes': { is: 'own', restored: 'goes' },
@@ -83,20 +93,20 @@ const KINDS = {
   },
   'alerts/mutes': { is: 'own' },
   'alerts/incidents': { is: 'own', restored: 'goes' },
-  events: { refusal: HISTORY, is: 'news', restored: 'continues' },
-  audit: { refusal: HISTORY, restored: 'continues' },
-  'audit-head': { refusal: HISTORY, is: 'own', restored: 'continues' },
-  'audit-owed': { refusal: HISTORY, is: 'own', restored: 'continues' },
-  'audit-anchor': { refusal: HISTORY, is: 'own', restored: 'continues' },
+  events: { refusal: HISTORY_REASON, is: 'news', restored: 'continues' },
+  audit: { refusal: HISTORY_REASON, restored: 'continues' },
+  'audit-head': { refusal: HISTORY_REASON, is: 'own', restored: 'continues' },
+  'audit-owed': { refusal: HISTORY_REASON, is: 'own', restored: 'continues' },
+  'audit-anchor': { refusal: HISTORY_REASON, is: 'own', restored: 'continues' },
   once: { is: 'own', secrets: ['sealed'] },
   'once-running': { is: 'own' },
 
   'backups/policy': {
     refusal: 'is the backup policy, and restoring it could delete backups; use "quorate backup policy set" instead',
   },
-  'backups/snapshots': { refusal: ON_DISKS, is: 'news' },
-  'backups/deletions': { refusal: ON_DISKS, is: 'news' },
-  'backups/states': { refusal: ON_DISKS, is: 'own' },
+  'backups/snapshots': { refusal: FILES_ON_DISK_REASON, is: 'news' },
+  'backups/deletions': { refusal: FILES_ON_DISK_REASON, is: 'news' },
+  'backups/states': { refusal: FILES_ON_DISK_REASON, is: 'own' },
   'backups/turn': { is: 'own', restored: 'goes' },
   'backups/continuous': { is: 'own', restored: 'goes' },
   'backups/continuous-turn': { is: 'own', restored: 'goes' },
@@ -113,7 +123,7 @@ const KINDS = {
   'files/names': {
     refusal: 'refers to file contents that backups do not include; upload the file again with "quorate file put"',
   },
-  // The same bytes may have been put again since.
+  // A restore deletes these markers, because the same contents may have been uploaded again after the snapshot.
   'files/deleted': { is: 'own', restored: 'ends' },
 
   'compute/vms': {
@@ -150,13 +160,13 @@ const KINDS = {
 
   schedules: { refusal: null },
   'jobs/queues': { refusal: null },
-  'jobs/pages': { refusal: A_JOB },
-  'jobs/ends': { refusal: A_JOB },
-  'jobs/own': { refusal: A_JOB },
-  'jobs/live': { refusal: A_JOB },
-  'jobs/waiting': { refusal: A_JOB },
-  'jobs/over': { refusal: A_JOB },
-  'jobs/quarantined': { refusal: A_JOB },
+  'jobs/pages': { refusal: JOB_REASON },
+  'jobs/ends': { refusal: JOB_REASON },
+  'jobs/own': { refusal: JOB_REASON },
+  'jobs/live': { refusal: JOB_REASON },
+  'jobs/waiting': { refusal: JOB_REASON },
+  'jobs/over': { refusal: JOB_REASON },
+  'jobs/quarantined': { refusal: JOB_REASON },
   'jobs/log': {},
   'jobs/cancels': { is: 'own' },
   'jobs/claimed': { is: 'own' },
@@ -174,53 +184,60 @@ const KINDS = {
   'jobs/progress': { is: 'own' },
   'jobs/unique': { is: 'own' },
   'jobs/wants': { is: 'own' },
-  // Others take over at once what they had.
+  // Once these records expire, other workers immediately take over the work.
   'jobs/owners': { is: 'own', restored: 'expires' },
   'jobs/workers': { is: 'own', restored: 'expires' },
-} as const satisfies Readonly<Record<string, Kind>>;
+} as const satisfies Readonly<Record<string, KindTraits>>;
 
 export type StoredKind = keyof typeof KINDS;
-/** Kinds with a property of this value. */
-type KindsWith<Fact> = { [K in StoredKind]: (typeof KINDS)[K] extends Fact ? K : never }[StoredKind];
-/** What may be put back by itself: known to do no harm when it comes back behind the daemon's back. The whole state has a restore of its own. */
+/** The names of the kinds whose entries match the given traits. */
+type KindsWith<Traits> = { [K in StoredKind]: (typeof KINDS)[K] extends Traits ? K : never }[StoredKind];
+/**
+ * The kinds that can be restored individually, because writing them directly to etcd is known to be safe. All other
+ * kinds require a cluster restore.
+ */
 export type RestorableKind = KindsWith<{ readonly refusal: null }>;
-/** What is not the daemon's own affair alone. */
+/** All kinds except the daemon's internal state. */
 export type ReadableKind = Exclude<StoredKind, KindsWith<{ readonly is: 'own' }>>;
 
-const OTHER = 'other';
-const OTHER_PREFIX = `${OTHER}:`;
+const FOREIGN_KIND = 'other';
+const FOREIGN_PREFIX = `${FOREIGN_KIND}:`;
 
-const FACTS: ReadonlyMap<string, Kind> = new Map<string, Kind>([
+const TRAITS_BY_KIND: ReadonlyMap<string, KindTraits> = new Map<string, KindTraits>([
   ...Object.entries(KINDS),
-  [OTHER, { refusal: 'was not created by Quorate' }],
+  [FOREIGN_KIND, { refusal: 'was not created by Quorate' }],
 ]);
-/** Families with several kinds of records below them. */
-const DIVIDED: ReadonlySet<string> = new Set(
-  [...FACTS.keys()].flatMap((kind) => (kind.includes('/') ? [kind.split('/', 1)[0] ?? ''] : [])),
+/** The families that have several kinds, such as "access" and "jobs". */
+const MULTI_KIND_FAMILIES: ReadonlySet<string> = new Set(
+  [...TRAITS_BY_KIND.keys()].flatMap((kind) => (kind.includes('/') ? [kind.split('/', 1)[0] ?? ''] : [])),
 );
 
-/** Nothing is known of a kind that a newer version stores. */
-export const factsOf = (kind: string): Kind => FACTS.get(kind) ?? {};
-export const isStoredKind = (kind: string): kind is StoredKind => kind !== OTHER && FACTS.has(kind);
-/** In the order of the table. */
-export const kindsThat = (has: (facts: Kind) => boolean): readonly StoredKind[] =>
-  [...FACTS].flatMap(([kind, facts]) => (isStoredKind(kind) && has(facts) ? [kind] : []));
+/** Returns the table entry of a kind. The entry is empty for an unknown kind, such as one from a newer version. */
+export const getKindTraits = (kind: string): KindTraits => TRAITS_BY_KIND.get(kind) ?? {};
+/** Returns true if the kind is in the table of Quorate's own kinds. */
+export const isStoredKind = (kind: string): kind is StoredKind => kind !== FOREIGN_KIND && TRAITS_BY_KIND.has(kind);
+/** Returns the kinds whose traits satisfy the predicate, in table order. */
+export const filterKinds = (predicate: (traits: KindTraits) => boolean): readonly StoredKind[] =>
+  [...TRAITS_BY_KIND].flatMap(([kind, traits]) => (isStoredKind(kind) && predicate(traits) ? [kind] : []));
 
-/** The path of a key that is not below the root. */
-export const otherPath = (key: string): string => `${OTHER_PREFIX}${key}`;
-/** The key behind such a path; null: the path of one of Quorate's own. */
-export const otherKeyIn = (path: string): string | null =>
-  path.startsWith(OTHER_PREFIX) ? path.slice(OTHER_PREFIX.length) : null;
+/** Returns the record path of a foreign key, which is a key outside of Quorate's root prefix. */
+export const toForeignPath = (key: string): string => `${FOREIGN_PREFIX}${key}`;
+/** Returns the etcd key of a foreign record, or null if the path belongs to Quorate. */
+export const parseForeignKey = (path: string): string | null =>
+  path.startsWith(FOREIGN_PREFIX) ? path.slice(FOREIGN_PREFIX.length) : null;
 
-/** "access/users", "jobs/live", "events", "other". */
-export const kindOf = (path: string): string => {
-  if (otherKeyIn(path) !== null) return OTHER;
+/** Returns the kind of a record, such as "access/users", "jobs/live", "events" or "other". */
+export const getRecordKind = (path: string): string => {
+  if (parseForeignKey(path) !== null) return FOREIGN_KIND;
   const [family = '', part] = path.split('/');
-  return DIVIDED.has(family) && part !== undefined ? `${family}/${part}` : family;
+  return MULTI_KIND_FAMILIES.has(family) && part !== undefined ? `${family}/${part}` : family;
 };
 
-/** The first part: what manifests count by. */
-export const familyOf = (path: string): string => (otherKeyIn(path) === null ? (path.split('/')[0] ?? '') : OTHER);
+/** Returns the family of a record, which is the first segment of its path. Backup manifests count records by family. */
+export const getRecordFamily = (path: string): string =>
+  parseForeignKey(path) === null ? (path.split('/')[0] ?? '') : FOREIGN_KIND;
 
-/** Written all the time by the daemon itself, and telling nobody anything. */
-export const isInternal = (kind: string): boolean => factsOf(kind).is === 'own';
+/**
+ * Returns true if the kind holds the daemon's internal state, which changes constantly and is of no interest to users.
+ */
+export const isInternalKind = (kind: string): boolean => getKindTraits(kind).is === 'own';

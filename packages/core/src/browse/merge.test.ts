@@ -2,20 +2,23 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { mergeSorted, type Pair } from './merge';
 
-type Item = { key: string; of: number };
-async function* pagesOf(
+type Item = { key: string; streamId: number };
+/**
+ * Yields the keys in pages, with an empty page before each. Appends `streamId` to `closed` when the stream is closed.
+ */
+async function* generatePages(
   keys: readonly number[],
   size: number,
-  of: number,
-  ended: number[] = [],
+  streamId: number,
+  closed: number[] = [],
 ): AsyncGenerator<Item[]> {
   try {
-    for (let at = 0; at < keys.length; at += size) {
+    for (let offset = 0; offset < keys.length; offset += size) {
       yield [];
-      yield keys.slice(at, at + size).map((key) => ({ key: String(key).padStart(6, '0'), of }));
+      yield keys.slice(offset, offset + size).map((key) => ({ key: String(key).padStart(6, '0'), streamId }));
     }
   } finally {
-    ended.push(of);
+    closed.push(streamId);
   }
 }
 const collect = async (merged: AsyncIterable<readonly Pair<Item>[]>) => {
@@ -23,18 +26,18 @@ const collect = async (merged: AsyncIterable<readonly Pair<Item>[]>) => {
   for await (const pairs of merged) all.push(...pairs);
   return all;
 };
-const sorted = fc.uniqueArray(fc.nat(200), { maxLength: 60 }).map((keys) => keys.toSorted((one, other) => one - other));
+const sorted = fc.uniqueArray(fc.nat(200), { maxLength: 60 }).map((keys) => keys.toSorted((a, b) => a - b));
 const size = fc.integer({ min: 1, max: 7 });
 
-describe('two sorted streams', () => {
-  it('come together key by key, whatever their pages', async () => {
+describe('mergeSorted', () => {
+  it('pairs items by key for any page sizes', async () => {
     await fc.assert(
-      fc.asyncProperty(sorted, sorted, size, size, async (left, right, one, other) => {
-        const pairs = await collect(mergeSorted(pagesOf(left, one, 1), pagesOf(right, other, 2)));
-        const wanted = [...new Set([...left, ...right])].toSorted((a, b) => a - b);
-        expect(pairs.map(({ key }) => Number(key))).toEqual(wanted);
-        expect(pairs.map(({ before }) => before !== null)).toEqual(wanted.map((key) => left.includes(key)));
-        expect(pairs.map(({ after }) => after !== null)).toEqual(wanted.map((key) => right.includes(key)));
+      fc.asyncProperty(sorted, sorted, size, size, async (left, right, leftSize, rightSize) => {
+        const pairs = await collect(mergeSorted(generatePages(left, leftSize, 1), generatePages(right, rightSize, 2)));
+        const expectedKeys = [...new Set([...left, ...right])].toSorted((a, b) => a - b);
+        expect(pairs.map(({ key }) => Number(key))).toEqual(expectedKeys);
+        expect(pairs.map(({ before }) => before !== null)).toEqual(expectedKeys.map((key) => left.includes(key)));
+        expect(pairs.map(({ after }) => after !== null)).toEqual(expectedKeys.map((key) => right.includes(key)));
         expect(
           pairs.every(({ key, before, after }) => (before?.key ?? key) === key && (after?.key ?? key) === key),
         ).toBe(true);
@@ -42,12 +45,15 @@ describe('two sorted streams', () => {
     );
   });
 
-  it('end with their reader', async () => {
-    const ended: number[] = [];
-    for await (const pairs of mergeSorted(pagesOf([1, 2, 3], 1, 1, ended), pagesOf([1, 2, 3], 1, 2, ended))) {
+  it('closes both streams when the consumer stops', async () => {
+    const closed: number[] = [];
+    for await (const pairs of mergeSorted(
+      generatePages([1, 2, 3], 1, 1, closed),
+      generatePages([1, 2, 3], 1, 2, closed),
+    )) {
       expect(pairs.length).toBeGreaterThan(0);
       break;
     }
-    expect(ended.toSorted()).toEqual([1, 2]);
+    expect(closed.toSorted()).toEqual([1, 2]);
   });
 });

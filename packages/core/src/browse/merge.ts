@@ -1,10 +1,17 @@
-/** Two sorted streams side by side: what only one has, and what both have. Holds one page of each. */
+/**
+ * Joins two sorted, paged streams of records by key, in order to compare two snapshots. Only one page of each stream is
+ * held in memory.
+ */
 import { compareKeys } from './key-order';
 
 type Keyed = { readonly key: string };
 export type Pair<T> = { readonly key: string; readonly before: T | null; readonly after: T | null };
 
-/** Pages are in order, and so are their items; an empty page is no end. Ends both streams when its reader goes away. */
+/**
+ * Yields batches of pairs in key order. A pair's `before` or `after` is null if that stream does not have the key.
+ *
+ * Both streams must be sorted by key, and may contain empty pages. Both are closed when the consumer stops iterating.
+ */
 export async function* mergeSorted<T extends Keyed>(
   before: AsyncIterable<readonly T[]>,
   after: AsyncIterable<readonly T[]>,
@@ -15,7 +22,7 @@ export async function* mergeSorted<T extends Keyed>(
     for (;;) {
       await Promise.all([left.fill(), right.fill()]);
       if (left.isDone() && right.isDone()) return;
-      yield pairsOf(left, right);
+      yield takePairs(left, right);
     }
   } finally {
     await Promise.all([left.end(), right.end()]);
@@ -27,40 +34,43 @@ type Reader<T> = ReturnType<typeof createReader<T>>;
 const createReader = <T>(source: AsyncIterable<readonly T[]>) => {
   const pages = source[Symbol.asyncIterator]();
   let page: readonly T[] = [];
-  let at = 0;
+  let position = 0;
   let isDone = false;
   return {
-    /** Until there is an item, or there are no more. */
+    /** Reads pages until an item is available or the stream has ended. */
     fill: async (): Promise<void> => {
-      while (!isDone && at >= page.length) {
+      while (!isDone && position >= page.length) {
         const next = await pages.next();
         page = next.done === true ? [] : next.value;
-        at = 0;
+        position = 0;
         isDone = next.done === true;
       }
     },
-    peek: (): T | undefined => page[at],
-    take: (): T | null => page[at++] ?? null,
+    peek: (): T | undefined => page[position],
+    take: (): T | null => page[position++] ?? null,
     isDone: () => isDone,
     end: async (): Promise<void> => void (await pages.return?.()),
   };
 };
 
-/** Up to the end of the page that ends first; what follows it in the other may still be in both. */
-const pairsOf = <T extends Keyed>(left: Reader<T>, right: Reader<T>): Pair<T>[] => {
+/**
+ * Pairs items until one of the current pages runs out. The remaining items of the other page must wait, because the
+ * next page may contain the same keys.
+ */
+const takePairs = <T extends Keyed>(left: Reader<T>, right: Reader<T>): Pair<T>[] => {
   const pairs: Pair<T>[] = [];
   for (;;) {
-    const one = left.peek();
-    const other = right.peek();
+    const leftItem = left.peek();
+    const rightItem = right.peek();
     if (
-      (one === undefined && !left.isDone()) ||
-      (other === undefined && !right.isDone()) ||
-      (one === undefined && other === undefined)
+      (leftItem === undefined && !left.isDone()) ||
+      (rightItem === undefined && !right.isDone()) ||
+      (leftItem === undefined && rightItem === undefined)
     )
       return pairs;
-    const order = one === undefined ? 1 : other === undefined ? -1 : compareKeys(one.key, other.key);
+    const order = leftItem === undefined ? 1 : rightItem === undefined ? -1 : compareKeys(leftItem.key, rightItem.key);
     pairs.push({
-      key: (order <= 0 ? one : other)?.key ?? '',
+      key: (order <= 0 ? leftItem : rightItem)?.key ?? '',
       before: order <= 0 ? left.take() : null,
       after: order >= 0 ? right.take() : null,
     });

@@ -4,8 +4,8 @@ import { isHiddenKind, REDACTED, redactRecord } from './redact';
 const HASH = 'a'.repeat(64);
 const SEALED = `qs1.${'0'.repeat(16)}.AAAA-BBBB_CCCC`;
 
-describe('a record that is shown', () => {
-  it('has no password, second factor or recovery codes, and still tells whether there are any', () => {
+describe('redactRecord', () => {
+  it('redacts the password, 2FA secret and recovery codes, and keeps null fields', () => {
     const credentials = {
       v: 1,
       id: 'u',
@@ -24,29 +24,29 @@ describe('a record that is shown', () => {
   });
 
   it.each(['access/sessions/s', 'access/api-tokens/t', 'access/setup', 'join-tokens/j'])(
-    'has no digest of a secret: %s',
+    'redacts the hash of the secret in %s',
     (path) => {
       expect(redactRecord(path, { id: 'x', sha256: HASH })).toEqual({ id: 'x', sha256: REDACTED });
     },
   );
 
-  it('keeps digests that prove nothing', () => {
+  it('keeps hashes that are not derived from secrets', () => {
     expect(redactRecord('backups/snapshots/n1/f', { manifest: { sha256: HASH } })).toEqual({
       manifest: { sha256: HASH },
     });
   });
 
-  it('has no secret by its form, wherever it stands', () => {
-    const said = {
+  it('redacts values that look like secrets in any field', () => {
+    const record = {
       payload: { list: [`x ${SEALED} y`, 'qrt_api_abcdefghijkl'], key: '-----BEGIN RSA PRIVATE KEY-----\nabc' },
     };
-    expect(redactRecord('jobs/live/00/q/1', said)).toEqual({
+    expect(redactRecord('jobs/live/00/q/1', record)).toEqual({
       payload: { list: [`x ${REDACTED} y`, REDACTED], key: REDACTED },
     });
     expect(redactRecord('once/o', { sealed: 'anything' })).toEqual({ sealed: REDACTED });
   });
 
-  it('hides a secret field also when it is shown alone', () => {
+  it('redacts a secret field that is passed on its own', () => {
     expect(redactRecord('access/credentials/u', 'x', 'secondFactor.sealed')).toBe(REDACTED);
     expect(redactRecord('access/credentials/u', { sealed: 'x', lastStep: 1 }, 'secondFactor')).toEqual({
       sealed: REDACTED,
@@ -55,7 +55,7 @@ describe('a record that is shown', () => {
     expect(redactRecord('access/credentials/u', 3, 'epoch')).toBe(3);
   });
 
-  it('is hidden as a whole where nobody knows what it holds', () => {
+  it('hides the whole record if it belongs to another application', () => {
     expect(isHiddenKind('other:/registry/secrets/a')).toBe(true);
     expect(redactRecord('other:/registry/secrets/a', { data: 1 })).toBe(REDACTED);
     expect(isHiddenKind('events/1')).toBe(false);

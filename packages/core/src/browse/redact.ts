@@ -1,36 +1,50 @@
-/** What of a record is shown to those who may read it, but not what proves anybody's identity. */
-import { withShownPayload } from '../jobs/payload-secrets';
-import { factsOf, kindOf } from './kinds';
+/** Removes credentials and other secrets from stored records before they are shown to users. */
+import { withRedactedPayload } from '../jobs/payload-secrets';
+import { getKindTraits, getRecordKind } from './kinds';
 
 export const REDACTED = '[redacted]';
 
-/** Of a payload whose kind nobody tells: one field of a job or a schedule, alone. Versions before 0.2.1 did not seal them. */
+/**
+ * The secret payload fields of a job or schedule. They are matched by path when a single field is shown, because the
+ * job kind is then unknown. Versions before 0.2.1 stored them unencrypted.
+ */
 const PAYLOAD_SECRETS = /^(job\.)?payload\.(url|headers|env)\b/;
 
-/** Sealed values, hashed passwords, tokens and private keys, in whatever record they stand. */
-const SECRET_FORMS =
+/** Matches encrypted values, password hashes, tokens and private keys in any record. */
+const SECRET_PATTERNS =
   /\bqs1\.[0-9a-f]{16}\.[\w-]+|\$(?:scrypt|argon2)[\w$=,+/.-]*|\bqr[tis]\w*[_.][\w.-]{8,}|-----BEGIN [A-Z ]*PRIVATE KEY-----[\s\S]*/g;
 
-/** True when no record of this kind is shown without being asked for with its secrets: nobody here knows what others keep. */
-export const isHiddenKind = (path: string): boolean => kindOf(path) === 'other';
+/**
+ * Returns true if the record belongs to another application. Such a record is hidden entirely unless secrets are
+ * requested, because Quorate cannot know which parts are secret.
+ */
+export const isHiddenKind = (path: string): boolean => getRecordKind(path) === 'other';
 
-/** The same value without secrets; what is absent (null) stays visible as absent. `field`: the value is that of a field within, "secondFactor.sealed". */
+/**
+ * Returns the value with its secrets replaced by {@link REDACTED}. Null values are kept, so that users can see that a
+ * secret is not set.
+ *
+ * @param field - If `value` is only one field of the record, that field's dotted path, such as "secondFactor.sealed".
+ */
 export const redactRecord = (path: string, value: unknown, field = ''): unknown => {
   if (isHiddenKind(path)) return REDACTED;
-  const kind = kindOf(path);
+  const kind = getRecordKind(path);
   if ((kind.startsWith('jobs/') || kind === 'schedules') && PAYLOAD_SECRETS.test(field)) return REDACTED;
-  return redactAt(value, field, new Set(factsOf(kind).secrets));
+  return redactAt(value, field, new Set(getKindTraits(kind).secrets));
 };
 
-const redactAt = (value: unknown, at: string, secret: ReadonlySet<string>): unknown => {
+const redactAt = (value: unknown, fieldPath: string, secretFields: ReadonlySet<string>): unknown => {
   if (value === null) return null;
-  if (secret.has(at)) return REDACTED;
-  if (typeof value === 'string') return value.replaceAll(SECRET_FORMS, REDACTED);
-  if (Array.isArray(value)) return value.map((item: unknown) => redactAt(item, `${at}[]`, secret));
+  if (secretFields.has(fieldPath)) return REDACTED;
+  if (typeof value === 'string') return value.replaceAll(SECRET_PATTERNS, REDACTED);
+  if (Array.isArray(value)) return value.map((item: unknown) => redactAt(item, `${fieldPath}[]`, secretFields));
   if (typeof value !== 'object') return value;
-  return withShownPayload(
+  return withRedactedPayload(
     Object.fromEntries(
-      Object.entries(value).map(([name, item]) => [name, redactAt(item, at === '' ? name : `${at}.${name}`, secret)]),
+      Object.entries(value).map(([name, item]) => [
+        name,
+        redactAt(item, fieldPath === '' ? name : `${fieldPath}.${name}`, secretFields),
+      ]),
     ),
   );
 };

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { kindOf, kindsThat } from './kinds';
-import { isKindBelow, isRestorableKind, refusalOfKind, restorablePrefixes } from './restorable';
+import { filterKinds, getRecordKind } from './kinds';
+import { getUnrestorableReason, isKindUnderPrefix, isRestorableKind, restorablePrefixes } from './restorable';
 
-describe('kinds of records that may be put back', () => {
+describe('individually restorable record kinds', () => {
   it.each([
     'ca',
     'cluster-key',
@@ -31,15 +31,17 @@ describe('kinds of records that may be put back', () => {
     'other',
     'something-new',
     'constructor',
-  ])('are not those of %s', (kind) => {
-    expect(refusalOfKind(kind)).toEqual(expect.any(String));
+  ])('do not include %s', (kind) => {
+    expect(getUnrestorableReason(kind)).toEqual(expect.any(String));
   });
 
-  it('are what people made and no secret hangs on', () => {
-    expect(kindsThat(({ refusal }) => refusal === null)).toEqual(['access/users', 'schedules', 'jobs/queues']);
-    expect(kindsThat(({ secrets }) => secrets !== undefined).some(isRestorableKind)).toBe(false);
+  it('are users, schedules and queues, none of which contains secrets', () => {
+    expect(filterKinds(({ refusal }) => refusal === null)).toEqual(['access/users', 'schedules', 'jobs/queues']);
+    expect(filterKinds(({ secrets }) => secrets !== undefined).some(isRestorableKind)).toBe(false);
     expect(
-      ['schedules/nightly', 'jobs/queues/q1', 'access/users/u1'].map((path) => refusalOfKind(kindOf(path))),
+      ['schedules/nightly', 'jobs/queues/q1', 'access/users/u1'].map((path) =>
+        getUnrestorableReason(getRecordKind(path)),
+      ),
     ).toEqual([null, null, null]);
   });
 
@@ -53,25 +55,25 @@ describe('kinds of records that may be put back', () => {
     ['access/sessions/', []],
     ['events/', []],
     ['other:schedules/', []],
-  ])('below %s are found in %j', (prefix, found) => {
-    expect(restorablePrefixes(prefix)).toEqual(found);
+  ])('narrow the prefix %s to %j', (prefix, expected) => {
+    expect(restorablePrefixes(prefix)).toEqual(expected);
   });
 
-  it('tells which kinds a prefix can reach', () => {
-    expect(['access/users', 'access/sessions', 'events'].map((kind) => isKindBelow(kind, 'access/'))).toEqual([
-      true,
-      true,
-      false,
-    ]);
-    expect([isKindBelow('ca', 'ca'), isKindBelow('ca', 'c'), isKindBelow('cluster-key', 'ca')]).toEqual([
+  it('are matched against a prefix by isKindUnderPrefix', () => {
+    expect(['access/users', 'access/sessions', 'events'].map((kind) => isKindUnderPrefix(kind, 'access/'))).toEqual([
       true,
       true,
       false,
     ]);
     expect([
-      isKindBelow('schedules', 'schedules/night'),
-      isKindBelow('other', 'other:/a'),
-      isKindBelow('other', 'access/'),
+      isKindUnderPrefix('ca', 'ca'),
+      isKindUnderPrefix('ca', 'c'),
+      isKindUnderPrefix('cluster-key', 'ca'),
+    ]).toEqual([true, true, false]);
+    expect([
+      isKindUnderPrefix('schedules', 'schedules/night'),
+      isKindUnderPrefix('other', 'other:/a'),
+      isKindUnderPrefix('other', 'access/'),
     ]).toEqual([true, true, false]);
   });
 });

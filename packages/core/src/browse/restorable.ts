@@ -1,24 +1,31 @@
-/** Which records of a snapshot may be put back one by one, as the table of kinds says. What has no row is refused. */
-import { factsOf, kindsThat, otherKeyIn, type RestorableKind } from './kinds';
+/**
+ * Decides which records can be restored individually from a backup, based on the table in `kinds.ts`. Kinds that are
+ * not in the table cannot be restored.
+ */
+import { filterKinds, getKindTraits, parseForeignKey, type RestorableKind } from './kinds';
 
-export const isRestorableKind = (kind: string): kind is RestorableKind => factsOf(kind).refusal === null;
+/** Returns true if records of this kind can be restored individually. */
+export const isRestorableKind = (kind: string): kind is RestorableKind => getKindTraits(kind).refusal === null;
 
-/** Why records of a kind are not put back; null: they are. */
-export const refusalOfKind = (kind: string): string | null => {
-  const { refusal = 'is internal to Quorate' } = factsOf(kind);
+/** Returns the reason why records of this kind cannot be restored individually, or null if they can. */
+export const getUnrestorableReason = (kind: string): string | null => {
+  const { refusal = 'is internal to Quorate' } = getKindTraits(kind);
   return refusal;
 };
 
-/** The parts of what begins with a prefix that hold records that may be put back: "access/" → ["access/users/"]. */
+/**
+ * Narrows a path prefix to the prefixes that contain restorable records. For example, "access/" becomes
+ * ["access/users/"].
+ */
 export const restorablePrefixes = (prefix: string): readonly string[] => {
-  if (otherKeyIn(prefix) !== null) return [];
-  return kindsThat(({ refusal }) => refusal === null).flatMap((kind) => {
-    const all = `${kind}/`;
-    if (all.startsWith(prefix)) return [all];
-    return prefix.startsWith(all) ? [prefix] : [];
+  if (parseForeignKey(prefix) !== null) return [];
+  return filterKinds(({ refusal }) => refusal === null).flatMap((kind) => {
+    const kindPrefix = `${kind}/`;
+    if (kindPrefix.startsWith(prefix)) return [kindPrefix];
+    return prefix.startsWith(kindPrefix) ? [prefix] : [];
   });
 };
 
-/** True when records of this kind can be below a prefix. */
-export const isKindBelow = (kind: string, prefix: string): boolean =>
-  kind === 'other' ? otherKeyIn(prefix) !== null : `${kind}/`.startsWith(prefix) || prefix.startsWith(`${kind}/`);
+/** Returns true if records of this kind can have a path with this prefix. */
+export const isKindUnderPrefix = (kind: string, prefix: string): boolean =>
+  kind === 'other' ? parseForeignKey(prefix) !== null : `${kind}/`.startsWith(prefix) || prefix.startsWith(`${kind}/`);

@@ -12,19 +12,19 @@ import {
 const OLD = `sha256:${'a'.repeat(64)}`;
 const NEW = `sha256:${'b'.repeat(64)}`;
 
-const rotationAt = (phase: CaRotationPhase, turn: string | null = null): CaRotation => ({
+const rotationAt = (phase: CaRotationPhase, restartingId: string | null = null): CaRotation => ({
   v: 1,
   id: '0123456789abcdef',
   phase,
   from: { certPem: 'old', fingerprint: OLD },
   to: { certPem: 'new', fingerprint: NEW },
-  turn,
+  turn: restartingId,
   startedAtMs: 1,
   startedBy: 'ada',
   phaseAtMs: 1,
 });
 
-const report = (memberId: string, part: Partial<CaRotationReport> = {}): CaRotationReport => ({
+const report = (memberId: string, overrides: Partial<CaRotationReport> = {}): CaRotationReport => ({
   v: 1,
   rotationId: '0123456789abcdef',
   memberId,
@@ -33,24 +33,24 @@ const report = (memberId: string, part: Partial<CaRotationReport> = {}): CaRotat
   willTrust: [OLD, NEW],
   issuer: OLD,
   holdsNewKey: true,
-  ...part,
+  ...overrides,
 });
 
-const members = (part: { leader?: string; away?: readonly string[] } = {}) =>
+const members = (overrides: { leader?: string; down?: readonly string[] } = {}) =>
   ['1', '2', '3'].map((id) => ({
     id,
     name: `n${id}`,
-    isReady: !(part.away ?? []).includes(id),
-    isLeader: id === (part.leader ?? '1'),
+    isReady: !(overrides.down ?? []).includes(id),
+    isLeader: id === (overrides.leader ?? '1'),
   }));
 
 describe('planCaRotation', () => {
-  it('waits for replicas that have said nothing, and names them', () => {
+  it('waits for replicas that have not reported, and names them', () => {
     const step = planCaRotation({ rotation: rotationAt('trust-both'), members: members(), reports: [report('1')] });
-    expect(step).toEqual({ kind: 'wait', why: 'n2, n3 are preparing certificates' });
+    expect(step).toEqual({ kind: 'wait', reason: 'n2, n3 are preparing certificates' });
   });
 
-  it('gives the turn to one member that only has to restart, the leader last', () => {
+  it('restarts one prepared member at a time, and the leader last', () => {
     const rotation = rotationAt('trust-both');
     const restarted = { trusts: [NEW, OLD] };
     expect(
@@ -68,13 +68,13 @@ describe('planCaRotation', () => {
     ).toMatchObject({ to: '1' });
   });
 
-  it('waits for whoever holds the turn, and passes it on once that one is there or gone', () => {
+  it('waits for the restarting member, and continues once it has finished or was removed', () => {
     const reports = [report('1'), report('2'), report('3')];
     expect(
-      planCaRotation({ rotation: rotationAt('trust-both', '2'), members: members({ away: ['2'] }), reports }),
+      planCaRotation({ rotation: rotationAt('trust-both', '2'), members: members({ down: ['2'] }), reports }),
     ).toEqual({
       kind: 'wait',
-      why: 'n2 is restarting',
+      reason: 'n2 is restarting',
     });
     const done = [report('1'), report('2', { trusts: [OLD, NEW] }), report('3')];
     expect(
@@ -86,47 +86,47 @@ describe('planCaRotation', () => {
     });
   });
 
-  it('restarts nobody while another member is down, also one that is done', () => {
+  it('restarts no member while another is down, even if that member has finished the phase', () => {
     const reports = [report('1'), report('2'), report('3', { trusts: [OLD, NEW] })];
-    expect(planCaRotation({ rotation: rotationAt('trust-both'), members: members({ away: ['3'] }), reports })).toEqual({
+    expect(planCaRotation({ rotation: rotationAt('trust-both'), members: members({ down: ['3'] }), reports })).toEqual({
       kind: 'wait',
-      why: 'n3 is unreachable, so restarts are paused',
+      reason: 'n3 is unreachable, so restarts are paused',
     });
   });
 
-  it('does not go on while a member that is there already is down', () => {
+  it('does not advance while a member that has finished the phase is down', () => {
     const reports = ['1', '2', '3'].map((id) => report(id, { trusts: [OLD, NEW], issuer: NEW }));
-    expect(planCaRotation({ rotation: rotationAt('issue'), members: members({ away: ['2'] }), reports })).toEqual({
+    expect(planCaRotation({ rotation: rotationAt('issue'), members: members({ down: ['2'] }), reports })).toEqual({
       kind: 'wait',
-      why: 'n2 is unreachable',
+      reason: 'n2 is unreachable',
     });
   });
 
-  it('is held where all trust both CAs when that was wished, and only there', () => {
+  it('pauses on request once all replicas trust both CAs, and in no other phase', () => {
     const plan = (phase: CaRotationPhase, reports: readonly CaRotationReport[]) =>
       planCaRotation({ rotation: { ...rotationAt(phase), isHeld: true }, members: members(), reports });
-    const there = ['1', '2', '3'].map((id) => report(id, { trusts: [OLD, NEW] }));
-    expect(plan('trust-both', there)).toMatchObject({ kind: 'held' });
-    expect(plan('trust-both', [...there.slice(1), report('1')])).toMatchObject({ kind: 'turn', to: '1' });
+    const completedReport = ['1', '2', '3'].map((id) => report(id, { trusts: [OLD, NEW] }));
+    expect(plan('trust-both', completedReport)).toMatchObject({ kind: 'held' });
+    expect(plan('trust-both', [...completedReport.slice(1), report('1')])).toMatchObject({ kind: 'turn', to: '1' });
     expect(
       plan(
         'issue',
-        there.map((one) => ({ ...one, issuer: NEW })),
+        completedReport.map((entry) => ({ ...entry, issuer: NEW })),
       ),
     ).toEqual({ kind: 'advance', phase: 'drop-old' });
   });
 
-  it('never goes on without a replica that is away', () => {
+  it('never advances without an unreachable replica', () => {
     for (const phase of ['trust-both', 'issue', 'drop-old'] as const) {
       const rotation = rotationAt(phase);
       const { trusts, issuer } = caTarget(rotation);
-      const there = { trusts: [...trusts], willTrust: [...trusts], issuer };
+      const completedReport = { trusts: [...trusts], willTrust: [...trusts], issuer };
       const step = planCaRotation({
         rotation,
-        members: members({ away: ['3'] }),
-        reports: [report('1', there), report('2', there)],
+        members: members({ down: ['3'] }),
+        reports: [report('1', completedReport), report('2', completedReport)],
       });
-      expect(step).toEqual({ kind: 'wait', why: 'n3 is unreachable' });
+      expect(step).toEqual({ kind: 'wait', reason: 'n3 is unreachable' });
     }
   });
 
@@ -135,14 +135,14 @@ describe('planCaRotation', () => {
     ['issue', 'drop-old'],
     ['drop-old', 'done'],
     ['take-back', 'aborted'],
-  ] as const)('goes from %s to %s when all are there', (phase, next) => {
+  ] as const)('advances from %s to %s when all replicas have finished the phase', (phase, next) => {
     const rotation = rotationAt(phase);
     const { trusts, issuer } = caTarget(rotation);
     const reports = ['1', '2', '3'].map((id) => report(id, { trusts: [...trusts], willTrust: [...trusts], issuer }));
     expect(planCaRotation({ rotation, members: members(), reports })).toEqual({ kind: 'advance', phase: next });
   });
 
-  it('is over when it is done or aborted, and waits while no members are known', () => {
+  it('is finished when done or aborted, and waits while the member list is empty', () => {
     expect(planCaRotation({ rotation: rotationAt('done'), members: members(), reports: [] })).toEqual({ kind: 'over' });
     expect(planCaRotation({ rotation: rotationAt('aborted'), members: members(), reports: [] })).toEqual({
       kind: 'over',
@@ -152,26 +152,26 @@ describe('planCaRotation', () => {
 });
 
 describe('caProgress', () => {
-  it('counts a report of an earlier rotation as none', () => {
+  it('ignores a report from an earlier rotation', () => {
     expect(
       caProgress(report('1', { rotationId: 'ffffffffffffffff', trusts: [OLD, NEW] }), rotationAt('trust-both')),
     ).toBe('prepares');
   });
 
-  it('wants the key of the new CA before anything is issued, and not after it', () => {
+  it('requires the new CA key only until the replica has certificates from the new CA', () => {
     expect(caProgress(report('1', { holdsNewKey: false }), rotationAt('trust-both'))).toBe('prepares');
     const issued = report('1', { holdsNewKey: false, issuer: NEW, trusts: [OLD, NEW] });
     expect(caProgress(issued, rotationAt('issue'))).toBe('there');
   });
 
-  it('asks for a restart only when the files are ready for it', () => {
+  it('requests a restart only when the files on disk are ready', () => {
     expect(caProgress(report('1', { willTrust: [OLD] }), rotationAt('trust-both'))).toBe('prepares');
     expect(caProgress(report('1'), rotationAt('trust-both'))).toBe('restart');
   });
 });
 
 describe('isRotating', () => {
-  it('is true between start and end', () => {
+  it('is true until the rotation is done or aborted', () => {
     expect(
       [null, rotationAt('trust-both'), rotationAt('take-back'), rotationAt('done'), rotationAt('aborted')].map(
         isRotating,

@@ -1,13 +1,17 @@
 /**
- * Replacing the CA of a running cluster: what is recorded of it, what each replica has to reach in each phase, and what comes next. Pure.
+ * The stored records and the planner for rotating the CA of a running cluster.
  *
- * The order is what keeps every replica in contact with every other: all trust both CAs before anybody shows a certificate of the new one, and all
- * show one before anybody stops trusting the old one. etcd reads whom it trusts only when it starts, so both steps of trust are rolling restarts.
+ * The order of the phases keeps all replicas connected. Every replica trusts both CAs before any replica presents a
+ * certificate from the new CA, and every replica presents one before any replica stops trusting the old CA. etcd reads
+ * its trusted CAs only at startup, so both trust changes require a rolling restart.
  */
 import { z } from 'zod';
 import { MemberIdSchema } from './member';
 
-/** `trust-both` → `issue` → `drop-old` → `done`; or, before anything was issued, `trust-both` → `take-back` → `aborted`. */
+/**
+ * A rotation goes through `trust-both` → `issue` → `drop-old` → `done`. Before any certificate is issued, it can be
+ * rolled back: `trust-both` → `take-back` → `aborted`.
+ */
 export const CA_ROTATION_PHASES = ['trust-both', 'issue', 'drop-old', 'done', 'take-back', 'aborted'] as const;
 export const CaRotationPhaseSchema = z.enum(CA_ROTATION_PHASES);
 export type CaRotationPhase = z.infer<typeof CaRotationPhaseSchema>;
@@ -15,46 +19,52 @@ export type CaRotationPhase = z.infer<typeof CaRotationPhaseSchema>;
 const FingerprintSchema = z.string().regex(/^sha256:[0-9a-f]{64}$/);
 const CaSchema = z.object({ certPem: z.string(), fingerprint: FingerprintSchema });
 
+/** The stored record of a CA rotation. `from` is the old CA and `to` is the new CA. */
 export const CaRotationSchema = z.object({
   v: z.literal(1),
   id: z.string().regex(/^[0-9a-f]{16}$/),
   phase: CaRotationPhaseSchema,
   from: CaSchema,
   to: CaSchema,
-  /** The one member that may restart now. */
+  /** The only member that may restart now, or null if none may. */
   turn: MemberIdSchema.nullable(),
   startedAtMs: z.number().int(),
   startedBy: z.string(),
-  /** Since when it is in this phase. */
+  /** When the current phase started, in Unix milliseconds. */
   phaseAtMs: z.number().int(),
-  /** It stays where all trust both, so that clients can take the new CA, until somebody lets it go on. */
+  /**
+   * If true, the rotation pauses once all replicas trust both CAs, so that clients can install the new CA. An
+   * administrator resumes it.
+   */
   isHeld: z.boolean().optional(),
 });
 export type CaRotation = z.infer<typeof CaRotationSchema>;
 
-/** What a replica says of itself; it is the only writer. */
+/** A replica's progress in a rotation. Only that replica writes the record. */
 export const CaRotationReportSchema = z.object({
   v: z.literal(1),
   rotationId: z.string(),
   memberId: MemberIdSchema,
   name: z.string(),
-  /** Fingerprints of the CAs that its run, and the etcd in it, began to trust. */
+  /** The fingerprints of the CAs that the replica and its etcd loaded at startup. */
   trusts: z.array(FingerprintSchema),
-  /** The same, as its files say for its next start. */
+  /** The fingerprints of the CAs that the replica will load from disk at its next start. */
   willTrust: z.array(FingerprintSchema),
-  /** Of the CA that its certificates are of. */
+  /** The fingerprint of the CA that issued the replica's certificates. */
   issuer: FingerprintSchema,
-  /** The key of the new CA is on its disk. */
+  /** Whether the replica has the private key of the new CA on disk. */
   holdsNewKey: z.boolean(),
 });
 export type CaRotationReport = z.infer<typeof CaRotationReportSchema>;
 
+/** The state that a phase requires of each replica. CAs are identified by their fingerprints. */
 export type CaTarget = { readonly trusts: readonly string[]; readonly issuer: string; readonly needsNewKey: boolean };
 
+/** Returns true if a CA rotation exists and is neither done nor aborted. */
 export const isRotating = (rotation: Pick<CaRotation, 'phase'> | null): boolean =>
   rotation !== null && rotation.phase !== 'done' && rotation.phase !== 'aborted';
 
-/** What every replica has to reach before the rotation goes on. */
+/** Returns the state that every replica must reach before the rotation advances to its next phase. */
 export const caTarget = ({ phase, from, to }: CaRotation): CaTarget => {
   const both = [from.fingerprint, to.fingerprint];
   if (phase === 'trust-both') return { trusts: both, issuer: from.fingerprint, needsNewKey: true };
@@ -64,10 +74,14 @@ export const caTarget = ({ phase, from, to }: CaRotation): CaTarget => {
   return { trusts: [only], issuer: only, needsNewKey: false };
 };
 
-export const isSameTrust = (one: readonly string[], other: readonly string[]): boolean =>
-  one.length === other.length && one.every((fingerprint) => other.includes(fingerprint));
+/** Returns true if two lists contain the same CA fingerprints, in any order. */
+export const isSameTrust = (left: readonly string[], right: readonly string[]): boolean =>
+  left.length === right.length && left.every((fingerprint) => right.includes(fingerprint));
 
-/** How far a replica is: `prepares` what is on its disk, `restart` is all that is missing, or `there`. */
+/**
+ * Returns a replica's progress in the current phase: `prepares` (its files on disk are not ready), `restart` (it only
+ * needs to restart) or `there` (it has finished the phase).
+ */
 export const caProgress = (report: CaRotationReport | null, rotation: CaRotation): 'prepares' | 'restart' | 'there' => {
   const target = caTarget(rotation);
   if (report === null || report.rotationId !== rotation.id) return 'prepares';
@@ -82,23 +96,27 @@ export type RotatingMember = {
   readonly isReady: boolean;
   readonly isLeader: boolean;
 };
+/** The input of `planCaRotation`. */
 export type CaRotationView = {
   readonly rotation: CaRotation;
-  /** Every member of etcd. */
+  /** All members of the etcd cluster. */
   readonly members: readonly RotatingMember[];
   readonly reports: readonly CaRotationReport[];
 };
 
-/** At most one change; `wait` says whom for. */
+/**
+ * The next action of a rotation, which makes at most one change. `turn` lets the member `to` restart, `over` means that
+ * the rotation has finished, and `reason` is a status message for users.
+ */
 export type CaRotationStep =
   | { readonly kind: 'advance'; readonly phase: CaRotationPhase }
-  | { readonly kind: 'turn'; readonly to: string | null; readonly why: string }
-  | { readonly kind: 'wait'; readonly why: string }
-  /** All are there; somebody has to let it go on. */
-  | { readonly kind: 'held'; readonly why: string }
+  | { readonly kind: 'turn'; readonly to: string | null; readonly reason: string }
+  | { readonly kind: 'wait'; readonly reason: string }
+  /** All replicas have finished the phase, and the rotation is paused until an administrator resumes it. */
+  | { readonly kind: 'held'; readonly reason: string }
   | { readonly kind: 'over' };
 
-const NEXT: Readonly<Record<CaRotationPhase, CaRotationPhase | null>> = {
+const NEXT_PHASE: Readonly<Record<CaRotationPhase, CaRotationPhase | null>> = {
   'trust-both': 'issue',
   issue: 'drop-old',
   'drop-old': 'done',
@@ -107,39 +125,43 @@ const NEXT: Readonly<Record<CaRotationPhase, CaRotationPhase | null>> = {
   aborted: null,
 };
 
-/** What the rotation needs next. One member restarts at a time, only while all others are up, the leader last. */
+/**
+ * Returns the next step of the rotation. Members restart one at a time and only while all others are up. The leader
+ * restarts last.
+ */
 export const planCaRotation = ({ rotation, members, reports }: CaRotationView): CaRotationStep => {
-  const next = NEXT[rotation.phase];
+  const next = NEXT_PHASE[rotation.phase];
   if (next === null) return { kind: 'over' };
-  if (members.length === 0) return { kind: 'wait', why: 'the member list is not available yet' };
+  if (members.length === 0) return { kind: 'wait', reason: 'the member list is not available yet' };
   const progress = (id: string) => caProgress(reports.find(({ memberId }) => memberId === id) ?? null, rotation);
-  const open = members.filter(({ id }) => progress(id) !== 'there');
+  const pending = members.filter(({ id }) => progress(id) !== 'there');
   const down = members.filter(({ isReady }) => !isReady);
   const isHeld = rotation.phase === 'trust-both' && rotation.isHeld === true;
-  if (open.length === 0 && isHeld)
+  if (pending.length === 0 && isHeld)
     return {
       kind: 'held',
-      why: 'every replica trusts both CAs; the rotation is paused so that clients can install the new CA',
+      reason: 'every replica trusts both CAs; the rotation is paused so that clients can install the new CA',
     };
-  if (open.length === 0)
-    return down.length === 0 ? { kind: 'advance', phase: next } : { kind: 'wait', why: silent(down) };
-  const holder = open.find(({ id }) => id === rotation.turn);
-  if (holder !== undefined) return { kind: 'wait', why: `${holder.name} is restarting` };
-  const away = open.filter(({ isReady }) => !isReady);
-  if (away.length > 0) return { kind: 'wait', why: silent(away) };
-  const preparing = open.filter(({ id }) => progress(id) === 'prepares');
+  if (pending.length === 0)
+    return down.length === 0 ? { kind: 'advance', phase: next } : { kind: 'wait', reason: describeUnreachable(down) };
+  const restarting = pending.find(({ id }) => id === rotation.turn);
+  if (restarting !== undefined) return { kind: 'wait', reason: `${restarting.name} is restarting` };
+  const pendingAndDown = pending.filter(({ isReady }) => !isReady);
+  if (pendingAndDown.length > 0) return { kind: 'wait', reason: describeUnreachable(pendingAndDown) };
+  const preparing = pending.filter(({ id }) => progress(id) === 'prepares');
   if (preparing.length > 0)
     return {
       kind: 'wait',
-      why: `${namesOf(preparing)} ${preparing.length === 1 ? 'is' : 'are'} preparing certificates`,
+      reason: `${formatNames(preparing)} ${preparing.length === 1 ? 'is' : 'are'} preparing certificates`,
     };
-  if (down.length > 0) return { kind: 'wait', why: `${silent(down)}, so restarts are paused` };
-  const [first] = [...open].sort((a, b) => Number(a.isLeader) - Number(b.isLeader) || (a.name < b.name ? -1 : 1));
+  if (down.length > 0) return { kind: 'wait', reason: `${describeUnreachable(down)}, so restarts are paused` };
+  const [first] = [...pending].sort((a, b) => Number(a.isLeader) - Number(b.isLeader) || (a.name < b.name ? -1 : 1));
   return first === undefined
-    ? { kind: 'wait', why: 'no more replicas need to be restarted' }
-    : { kind: 'turn', to: first.id, why: `${first.name} restarts next` };
+    ? { kind: 'wait', reason: 'no more replicas need to be restarted' }
+    : { kind: 'turn', to: first.id, reason: `${first.name} restarts next` };
 };
 
-const silent = (members: readonly RotatingMember[]): string =>
-  `${namesOf(members)} ${members.length === 1 ? 'is' : 'are'} unreachable`;
-const namesOf = (members: readonly RotatingMember[]): string => members.map(({ id, name }) => name || id).join(', ');
+const describeUnreachable = (members: readonly RotatingMember[]): string =>
+  `${formatNames(members)} ${members.length === 1 ? 'is' : 'are'} unreachable`;
+const formatNames = (members: readonly RotatingMember[]): string =>
+  members.map(({ id, name }) => name || id).join(', ');

@@ -1,16 +1,23 @@
 /**
- * What time it is when the clocks of the replicas differ: what a majority of the voters' clocks has reached, the middle one. So one wrong clock moves
- * nothing. Of an even number two are in the middle; then the one counts that goes on where the time was until now.
+ * Determines the cluster time when the replicas' clocks differ. The cluster time is the median of the voters' clocks,
+ * so a single wrong clock has no effect.
  */
 
-/** How far a clock is ahead of the time of the cluster. `errorMs`: what the reading cannot tell, half its round trip. */
+/**
+ * How far a member's clock is ahead of the cluster time. `errorMs` is the measurement error, half of the round trip.
+ */
 export type ClockOffset = { readonly memberId: string; readonly offsetMs: number; readonly errorMs: number };
 
 /**
- * The time of the cluster from what the clocks of its voters say, all in milliseconds on one scale. `expectedMs`: what it would be if nobody had set a clock since
- * it was last judged; null when it never was. Then, of two clocks, the one that is behind counts: what is late can still be done, what came too early not undone.
+ * Returns the median of the voters' clocks, or null if there are none. All times are milliseconds on the same scale.
+ *
+ * An even number of clocks has two medians, and the one closer to `expectedMs` is used. Without an expected time, the
+ * earlier clock is used, because late work can still be done but early work cannot be undone.
+ *
+ * @param expectedMs - What the cluster time would be if no clock had been changed since the last call, or null on the
+ *   first call.
  */
-export const judgeClocks = (clocksMs: readonly number[], expectedMs: number | null): number | null => {
+export const chooseClusterTime = (clocksMs: readonly number[], expectedMs: number | null): number | null => {
   const sorted = [...clocksMs].sort((a, b) => a - b);
   const lower = sorted[Math.ceil(sorted.length / 2) - 1];
   const upper = sorted[Math.floor(sorted.length / 2)];

@@ -1,6 +1,9 @@
 /**
- * What replicas are to do beyond voting: who is preferred as leader, who is a witness, who is under maintenance, who was too slow to lead, who stands by.
- * One record for the whole cluster, by the names of members, so that it outlasts a rejoin and its rules hold over all of them at once. Pure.
+ * The stored member settings, or "duties": the preferred leader, the witnesses, the replicas in maintenance mode, the
+ * leaders that were recently too slow, and the standbys.
+ *
+ * The whole cluster shares one record, so rules that span members are checked atomically. The record identifies members
+ * by name, so the settings survive a rejoin.
  */
 import { z } from 'zod';
 import { AppError } from '../errors/app-error';
@@ -9,12 +12,12 @@ import { votesNeeded } from './quorum';
 
 const StandbySchema = z.object({
   name: z.string(),
-  /** The learner that is kept; null: it has not joined as one yet. */
+  /** The ID of the learner that is kept as a standby, or null if the replica has not joined as a standby yet. */
   memberId: z.string().nullable(),
   replacesAfterMs: z.number().int().nullable(),
-  /** When its vote was taken: it is let in again without anybody being asked. Null once it is back. */
+  /** When the replica was demoted, which lets it rejoin without approval. Null once it has rejoined. */
   demotedAtMs: z.number().int().nullable(),
-  /** Of the certificate that it had then: that holds for this host alone. */
+  /** The hash of the replica's public key at its demotion. Only the host with this key may rejoin without approval. */
   publicKeySha256: z.string().optional(),
 });
 export type Standby = z.infer<typeof StandbySchema>;
@@ -24,77 +27,90 @@ export const DutiesSchema = z.object({
   preferred: z.string().nullable(),
   witnesses: z.array(z.string()),
   maintenance: z.array(z.object({ name: z.string(), untilMs: z.number().int(), reason: z.string(), by: z.string() })),
-  /** Leaders that handed over because they were slow. */
+  /** The leaders that transferred leadership because they were slow. */
   slow: z.array(z.object({ name: z.string(), atMs: z.number().int() })),
   standbys: z.array(StandbySchema).optional(),
 });
 export type Duties = z.infer<typeof DutiesSchema>;
 export type MaintenanceMark = Duties['maintenance'][number];
 
+/** The settings of a cluster that has no stored record. */
 export const NO_DUTIES: Duties = { v: 1, preferred: null, witnesses: [], maintenance: [], slow: [] };
 
-/** What holds for the member of this name at this time. */
-export const dutiesOf = (
+const getLeadership = (duties: Duties, name: string): Leadership => {
+  if (duties.witnesses.includes(name)) return 'never';
+  return duties.preferred === name ? 'preferred' : 'any';
+};
+
+/** Returns the settings that apply to the named member at `nowMs`. Expired maintenance is ignored. */
+export const getMemberDuties = (
   duties: Duties,
   name: string,
   nowMs: number,
 ): Pick<Member, 'leadership' | 'maintenance' | 'replacesAfterMs'> => {
-  const replacesAfterMs = duties.standbys?.find((one) => one.name === name)?.replacesAfterMs ?? null;
-  const mark = duties.maintenance.find((one) => one.name === name && one.untilMs > nowMs);
+  const replacesAfterMs = duties.standbys?.find((entry) => entry.name === name)?.replacesAfterMs ?? null;
+  const mark = duties.maintenance.find((entry) => entry.name === name && entry.untilMs > nowMs);
   return {
-    leadership: duties.witnesses.includes(name) ? 'never' : duties.preferred === name ? 'preferred' : 'any',
+    leadership: getLeadership(duties, name),
     maintenance:
       mark === undefined ? null : { until: new Date(mark.untilMs).toISOString(), reason: mark.reason, by: mark.by },
     ...(replacesAfterMs === null ? {} : { replacesAfterMs }),
   };
 };
 
-/** Why this member cannot be a witness; null: it can. Every majority has to hold somebody who may lead. */
-export const whyNoWitness = (
+/**
+ * Returns the reason why the named member cannot be a witness, or null if it can. Every majority must contain a voter
+ * that can become the leader.
+ */
+export const findWitnessBlocker = (
   members: readonly Pick<Member, 'name' | 'role' | 'leadership'>[],
   name: string,
 ): string | null => {
   const voters = members.filter((member) => member.role === 'voter' || member.name === name);
   const witnesses = voters.filter((member) => member.leadership === 'never' || member.name === name).length;
-  const most = votesNeeded(voters.length) - 1;
-  if (witnesses <= most) return null;
-  return most === 0
+  const maxWitnesses = votesNeeded(voters.length) - 1;
+  if (witnesses <= maxWitnesses) return null;
+  return maxWitnesses === 0
     ? 'The only voter must be able to become the leader.'
-    : `With ${voters.length} voters, at most ${most} can be ${most === 1 ? 'a witness' : 'witnesses'}. Otherwise, a quorum could consist only of witnesses, which cannot become the leader.`;
+    : `With ${voters.length} voters, at most ${maxWitnesses} can be ${maxWitnesses === 1 ? 'a witness' : 'witnesses'}. Otherwise, a quorum could consist only of witnesses, which cannot become the leader.`;
 };
 
-type Wish = { readonly name: string; readonly leadership: Leadership; readonly members: readonly Member[] };
+type LeadershipChange = { readonly name: string; readonly leadership: Leadership; readonly members: readonly Member[] };
 
 /**
- * The duties with another part in leading for one member. Whoever was preferred before is not any more.
+ * Returns the settings with one member's leadership preference changed. A new preferred leader replaces the old one.
  *
- * @throws AppError CONFLICT for one witness too many.
+ * @throws AppError `CONFLICT` if the cluster would have too many witnesses.
  */
-export const withLeadership = (duties: Duties, { name, leadership, members }: Wish): Duties => {
-  const stored = members.map((member) => ({ ...member, leadership: dutiesOf(duties, member.name, 0).leadership }));
-  const why = leadership === 'never' ? whyNoWitness(stored, name) : null;
-  if (why !== null)
+export const withLeadership = (duties: Duties, { name, leadership, members }: LeadershipChange): Duties => {
+  const stored = members.map((member) => ({
+    ...member,
+    leadership: getMemberDuties(duties, member.name, 0).leadership,
+  }));
+  const blocker = leadership === 'never' ? findWitnessBlocker(stored, name) : null;
+  if (blocker !== null)
     throw new AppError('CONFLICT', {
-      message: `${name} cannot be a witness. ${why}`,
+      message: `${name} cannot be a witness. ${blocker}`,
       hint: 'Add voters first, or change an existing witness back to a regular voter.',
     });
+  const otherPreferred = duties.preferred === name ? null : duties.preferred;
   return {
     ...duties,
-    preferred: leadership === 'preferred' ? name : duties.preferred === name ? null : duties.preferred,
-    witnesses: [...duties.witnesses.filter((one) => one !== name), ...(leadership === 'never' ? [name] : [])],
+    preferred: leadership === 'preferred' ? name : otherPreferred,
+    witnesses: [...duties.witnesses.filter((entry) => entry !== name), ...(leadership === 'never' ? [name] : [])],
   };
 };
 
-/** The duties with this mark in the place of the member's former one; null: with none. */
+/** Returns the settings with the member's maintenance entry replaced, or removed if `mark` is null. */
 export const withMaintenance = (duties: Duties, name: string, mark: Omit<MaintenanceMark, 'name'> | null): Duties => ({
   ...duties,
   maintenance: [
-    ...duties.maintenance.filter((one) => one.name !== name),
+    ...duties.maintenance.filter((entry) => entry.name !== name),
     ...(mark === null ? [] : [{ name, ...mark }]),
   ],
 });
 
-/** What a mark would mean for this member, one sentence each. */
+/** Describes the effects of putting a member into maintenance mode, as messages for the user. */
 export const describeMaintenance = (members: readonly Member[], member: Member): string[] => {
   const others = members.filter(
     (other) =>

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import {
+  hasCompletedKeyPhase,
   isKeyRotating,
-  isKeyThere,
   type KeyRotation,
   type KeyRotationPhase,
   type KeyRotationReport,
@@ -19,14 +19,14 @@ const rotation = (phase: KeyRotationPhase): KeyRotation => ({
   startedAtMs: 1,
   startedBy: 'ada',
 });
-const report = (memberId: string, part: Partial<KeyRotationReport> = {}): KeyRotationReport => ({
+const report = (memberId: string, overrides: Partial<KeyRotationReport> = {}): KeyRotationReport => ({
   v: 1,
   rotationId: '0123456789abcdef',
   memberId,
   name: `n${memberId}`,
   holdsNew: true,
   uses: OLD,
-  ...part,
+  ...overrides,
 });
 const members = [
   { id: '1', name: 'n1' },
@@ -34,19 +34,19 @@ const members = [
 ];
 
 describe('planKeyRotation', () => {
-  it('lets nobody seal with the new key before all hold it', () => {
+  it('does not encrypt with the new key until all voters have it', () => {
     const plan = (reports: KeyRotationReport[]) =>
       planKeyRotation({ rotation: rotation('hand-out'), members, reports });
-    expect(plan([])).toEqual({ kind: 'wait', why: 'waiting for n1, 2' });
-    expect(plan([report('1'), report('2', { holdsNew: false })])).toEqual({ kind: 'wait', why: 'waiting for 2' });
+    expect(plan([])).toEqual({ kind: 'wait', reason: 'waiting for n1, 2' });
+    expect(plan([report('1'), report('2', { holdsNew: false })])).toEqual({ kind: 'wait', reason: 'waiting for 2' });
     expect(plan([report('1'), report('2', { rotationId: 'ffffffffffffffff' })])).toEqual({
       kind: 'wait',
-      why: 'waiting for 2',
+      reason: 'waiting for 2',
     });
     expect(plan([report('1'), report('2')])).toEqual({ kind: 'advance', phase: 'use' });
   });
 
-  it('seals the store anew only when nobody seals with the old key any more', () => {
+  it('re-encrypts stored secrets only after all voters have switched to the new key', () => {
     const plan = (reports: KeyRotationReport[]) => planKeyRotation({ rotation: rotation('use'), members, reports });
     expect(plan([report('1', { uses: NEW }), report('2')])).toMatchObject({ kind: 'wait' });
     expect(plan([report('1', { uses: NEW }), report('2', { uses: NEW })])).toEqual({
@@ -57,21 +57,21 @@ describe('planKeyRotation', () => {
     expect(planKeyRotation({ rotation: rotation('reseal'), members, reports: all })).toEqual({ kind: 'reseal' });
   });
 
-  it('is over when it is done, and waits while no members are known', () => {
+  it('is finished when done, and waits while the member list is empty', () => {
     expect(planKeyRotation({ rotation: rotation('done'), members, reports: [] })).toEqual({ kind: 'over' });
     expect(planKeyRotation({ rotation: rotation('use'), members: [], reports: [] })).toEqual({
       kind: 'wait',
-      why: 'the member list is not available yet',
+      reason: 'the member list is not available yet',
     });
   });
 });
 
-describe('the state of one voter', () => {
-  it('asks for the key first and for its use then', () => {
-    expect(isKeyThere(undefined, rotation('hand-out'))).toBe(false);
-    expect(isKeyThere(report('1'), rotation('hand-out'))).toBe(true);
-    expect(isKeyThere(report('1'), rotation('use'))).toBe(false);
-    expect(isKeyThere(report('1', { uses: NEW }), rotation('reseal'))).toBe(true);
+describe('hasCompletedKeyPhase', () => {
+  it('first requires a voter to have the new key, and then to use it', () => {
+    expect(hasCompletedKeyPhase(undefined, rotation('hand-out'))).toBe(false);
+    expect(hasCompletedKeyPhase(report('1'), rotation('hand-out'))).toBe(true);
+    expect(hasCompletedKeyPhase(report('1'), rotation('use'))).toBe(false);
+    expect(hasCompletedKeyPhase(report('1', { uses: NEW }), rotation('reseal'))).toBe(true);
     expect([null, rotation('use'), rotation('done')].map(isKeyRotating)).toEqual([false, true, false]);
   });
 });

@@ -1,23 +1,25 @@
 /**
- * Replacing the cluster key: what is recorded of it, and what comes next. Pure.
+ * The stored records and the planner for rotating the cluster key.
  *
- * Every voter holds the new key before anybody seals with it; so whatever one voter seals, any other opens. The old key stays with them for what is
- * older (snapshots above all), and what is sealed in the store itself is sealed anew.
+ * Every voter receives the new key before any voter encrypts with it, so all voters can always decrypt each other's
+ * data. Voters keep the old key for older data, mainly snapshots. Secrets stored in etcd are re-encrypted.
  */
 import { z } from 'zod';
 import { MemberIdSchema } from './member';
 
+/** `hand-out` distributes the new key, `use` switches encryption to it, and `reseal` re-encrypts the stored secrets. */
 export const KEY_ROTATION_PHASES = ['hand-out', 'use', 'reseal', 'done'] as const;
 export const KeyRotationPhaseSchema = z.enum(KEY_ROTATION_PHASES);
 export type KeyRotationPhase = z.infer<typeof KeyRotationPhaseSchema>;
 
 const KeyIdSchema = z.string().regex(/^[0-9a-f]{16}$/);
 
+/** The stored record of a cluster key rotation. */
 export const KeyRotationSchema = z.object({
   v: z.literal(1),
   id: KeyIdSchema,
   phase: KeyRotationPhaseSchema,
-  /** Ids of the keys, never the keys. */
+  /** The IDs of the old and the new key. The record never contains the keys themselves. */
   from: KeyIdSchema,
   to: KeyIdSchema,
   startedAtMs: z.number().int(),
@@ -25,15 +27,15 @@ export const KeyRotationSchema = z.object({
 });
 export type KeyRotation = z.infer<typeof KeyRotationSchema>;
 
-/** What a voter says of itself; it is the only writer. */
+/** A voter's progress in a rotation. Only that voter writes the record. */
 export const KeyRotationReportSchema = z.object({
   v: z.literal(1),
   rotationId: KeyIdSchema,
   memberId: MemberIdSchema,
   name: z.string(),
-  /** The new key is on its disk. */
+  /** Whether the voter has the new key on disk. */
   holdsNew: z.boolean(),
-  /** Id of the key that it seals with. */
+  /** The ID of the key that the voter encrypts with. */
   uses: KeyIdSchema,
 });
 export type KeyRotationReport = z.infer<typeof KeyRotationReportSchema>;
@@ -43,38 +45,45 @@ export type KeyRotationView = {
   readonly members: readonly { readonly id: string; readonly name: string }[];
   readonly reports: readonly KeyRotationReport[];
 };
+/**
+ * The next action of a rotation. `reseal` re-encrypts the stored secrets, and `over` means that the rotation is done.
+ */
 export type KeyRotationStep =
   | { readonly kind: 'advance'; readonly phase: KeyRotationPhase }
   | { readonly kind: 'reseal' }
-  | { readonly kind: 'wait'; readonly why: string }
+  | { readonly kind: 'wait'; readonly reason: string }
   | { readonly kind: 'over' };
 
+/** Returns true if a key rotation exists and is not done. */
 export const isKeyRotating = (rotation: Pick<KeyRotation, 'phase'> | null): boolean =>
   rotation !== null && rotation.phase !== 'done';
 
-/** Whether a voter has reached what the phase asks for. */
-export const isKeyThere = (report: KeyRotationReport | undefined, { id, phase, to }: KeyRotation): boolean => {
+/** Returns true if a voter's report shows that the voter has finished the current phase. */
+export const hasCompletedKeyPhase = (
+  report: KeyRotationReport | undefined,
+  { id, phase, to }: KeyRotation,
+): boolean => {
   if (report === undefined || report.rotationId !== id || !report.holdsNew) return false;
   return phase === 'hand-out' || report.uses === to;
 };
 
-/** What the rotation needs next. */
+/** Returns the next step of the rotation. A phase ends only after all members have finished it. */
 export const planKeyRotation = ({ rotation, members, reports }: KeyRotationView): KeyRotationStep => {
   if (rotation.phase === 'done') return { kind: 'over' };
-  const open = members.filter(
+  const pending = members.filter(
     (member) =>
-      !isKeyThere(
+      !hasCompletedKeyPhase(
         reports.find(({ memberId }) => memberId === member.id),
         rotation,
       ),
   );
-  if (members.length === 0 || open.length > 0)
+  if (members.length === 0 || pending.length > 0)
     return {
       kind: 'wait',
-      why:
-        open.length === 0
+      reason:
+        pending.length === 0
           ? 'the member list is not available yet'
-          : `waiting for ${open.map(({ id, name }) => name || id).join(', ')}`,
+          : `waiting for ${pending.map(({ id, name }) => name || id).join(', ')}`,
     };
   if (rotation.phase === 'hand-out') return { kind: 'advance', phase: 'use' };
   return rotation.phase === 'use' ? { kind: 'advance', phase: 'reseal' } : { kind: 'reseal' };

@@ -2,37 +2,39 @@ import type { LeadershipPreview } from '../api/cluster';
 import { AppError } from '../errors/app-error';
 import { pluralize } from '../text/format';
 import type { Member } from './member';
-import { byLag, chooseSuccessor, memberActions, reluctanceOf } from './member-actions';
+import { chooseSuccessor, compareByLag, leadershipRank, memberActions } from './member-actions';
 import { reportQuorum, toQuorumMember } from './quorum';
 
 /**
- * Who leads, who could, and what handing leadership over would mean. Pure.
+ * Previews a leadership transfer: the current leader, the candidates and the consequences.
  *
- * @param to Id of the wanted leader; null for the best successor.
- * @throws AppError MEMBER_NOT_FOUND when no member has this id.
+ * @param to - The ID of the requested leader, or null to choose the best successor.
+ * @throws AppError `MEMBER_NOT_FOUND` if no member has the ID `to`.
  */
 export const previewLeadership = (members: readonly Member[], to: string | null): LeadershipPreview => {
   const leader = members.find((member) => member.isLeader) ?? null;
-  const wanted = to === null ? chooseSuccessor(members) : findById(members, to);
-  const reason = wanted === null ? whyNobody(members) : refusalOf(members, wanted);
+  const target = to === null ? chooseSuccessor(members) : findById(members, to);
+  const reason = target === null ? explainNoSuccessor(members) : findTransferBlocker(members, target);
   const quorum = reportQuorum(members.map(toQuorumMember));
-  const successor = reason === null ? wanted : null;
+  const successor = reason === null ? target : null;
   return {
-    leader: leader && named(leader),
-    successor: successor && named(successor),
+    leader: leader && toMemberRef(leader),
+    successor: successor && toMemberRef(successor),
     reason,
     candidates: members
       .filter((member) => !member.isLeader)
-      .map((member) => ({ member, reason: refusalOf(members, member) }))
-      .sort((a, b) => Number(a.reason !== null) - Number(b.reason !== null) || byLag(a.member, b.member))
+      .map((member) => ({ member, reason: findTransferBlocker(members, member) }))
+      .sort((a, b) => Number(a.reason !== null) - Number(b.reason !== null) || compareByLag(a.member, b.member))
       .map((candidate) => ({
-        ...named(candidate.member),
+        ...toMemberRef(candidate.member),
         lagEntries: candidate.member.lagEntries,
         reason: candidate.reason,
       })),
     quorum,
     consequences:
-      successor && leader ? [...describe(leader, successor, quorum.summary), ...comesBack(members, successor)] : [],
+      successor && leader
+        ? [...describeTransfer(leader, successor, quorum.summary), ...describePreferredLeader(members, successor)]
+        : [],
   };
 };
 
@@ -42,36 +44,36 @@ const findById = (members: readonly Member[], id: string): Member => {
   return found;
 };
 
-const refusalOf = (members: readonly Member[], member: Member): string | null => {
+const findTransferBlocker = (members: readonly Member[], member: Member): string | null => {
   const permission = memberActions(members, member).transfer;
   return permission.allowed ? null : permission.reason;
 };
 
-const whyNobody = (members: readonly Member[]): string => {
+const explainNoSuccessor = (members: readonly Member[]): string => {
   const others = members.filter((member) => member.role === 'voter' && !member.isLeader);
   return others.length === 0 ? 'There is no other voter that could become the leader.' : 'No other voter is reachable.';
 };
 
-const describe = (leader: Member, successor: Member, words: string): string[] => {
+const describeTransfer = (leader: Member, successor: Member, quorumSummary: string): string[] => {
   const lines = [
-    `Leadership is transferred from ${labelOf(leader)} to ${labelOf(successor)}. Writes pause for a few milliseconds, but do not fail.`,
+    `Leadership is transferred from ${displayName(leader)} to ${displayName(successor)}. Writes pause for a few milliseconds, but do not fail.`,
   ];
   if (successor.lagEntries !== null && successor.lagEntries > 0)
     lines.push(
-      `${labelOf(successor)} is ${pluralize(successor.lagEntries, 'log entry', 'log entries')} behind and must catch up before the transfer.`,
+      `${displayName(successor)} is ${pluralize(successor.lagEntries, 'log entry', 'log entries')} behind and must catch up before the transfer.`,
     );
-  lines.push(`Quorum and failure tolerance do not change (${words}).`);
+  lines.push(`Quorum and failure tolerance do not change (${quorumSummary}).`);
   return lines;
 };
 
-const comesBack = (members: readonly Member[], successor: Member): string[] =>
+const describePreferredLeader = (members: readonly Member[], successor: Member): string[] =>
   members.flatMap((member) =>
-    reluctanceOf(member) < 0 && member !== successor
+    leadershipRank(member) < 0 && member !== successor
       ? [
-          `${labelOf(member)} is the preferred leader. It becomes the leader again after it has been healthy for 10 seconds, unless it is in maintenance mode.`,
+          `${displayName(member)} is the preferred leader. It becomes the leader again after it has been healthy for 10 seconds, unless it is in maintenance mode.`,
         ]
       : [],
   );
 
-const named = (member: Member): { id: string; name: string } => ({ id: member.id, name: member.name });
-const labelOf = (member: Member): string => (member.name === '' ? member.id : member.name);
+const toMemberRef = (member: Member): { id: string; name: string } => ({ id: member.id, name: member.name });
+const displayName = (member: Member): string => (member.name === '' ? member.id : member.name);

@@ -1,26 +1,26 @@
 import { describe, expect, it } from 'vitest';
-import { drawLinks, type PeerLink } from './links';
+import { buildLinks, type PeerLink } from './links';
 
 const up = (toId: string, rttMs: number | null = null): PeerLink => ({ toId, isUp: true, rttMs });
 const down = (toId: string): PeerLink => ({ toId, isUp: false, rttMs: 3 });
 
-describe('links between members', () => {
-  it('are one per pair, up when both ends say so, with the slower round trip', () => {
+describe('buildLinks', () => {
+  it('builds one link per pair, which is up if both ends report it up and has the slower round trip', () => {
     const reports = new Map([
       ['a', [up('b', 1), up('c', 2)]],
       ['b', [up('a', 4), up('c')]],
       ['c', [up('a', 1), up('b')]],
     ]);
-    expect(drawLinks(['a', 'b', 'c'], reports)).toEqual([
+    expect(buildLinks(['a', 'b', 'c'], reports)).toEqual([
       { fromId: 'a', toId: 'b', state: 'up', rttMs: 4 },
       { fromId: 'a', toId: 'c', state: 'up', rttMs: 2 },
       { fromId: 'b', toId: 'c', state: 'up', rttMs: null },
     ]);
   });
 
-  it('are one-way while only one end has lost the other, and cut when both have', () => {
+  it('marks a link one-way if one end has lost the connection, and cut if both have', () => {
     expect(
-      drawLinks(
+      buildLinks(
         ['a', 'b'],
         new Map([
           ['a', [up('b', 1)]],
@@ -29,7 +29,7 @@ describe('links between members', () => {
       ),
     ).toEqual([{ fromId: 'a', toId: 'b', state: 'one-way', rttMs: 1 }]);
     expect(
-      drawLinks(
+      buildLinks(
         ['a', 'b'],
         new Map([
           ['a', [down('b')]],
@@ -39,9 +39,9 @@ describe('links between members', () => {
     ).toMatchObject({ state: 'cut', rttMs: null });
   });
 
-  it('are cut when the only report says so, and unknown when it does not or there is none', () => {
-    expect(drawLinks(['a', 'b'], new Map([['a', [down('b')]]]))[0]?.state).toBe('cut');
-    expect(drawLinks(['a', 'b'], new Map([['a', [up('b', 1)]]]))[0]?.state).toBe('unknown');
-    expect(drawLinks(['a', 'b'], new Map())[0]?.state).toBe('unknown');
+  it('marks a link cut if the only report says it is down, and otherwise unknown without two reports', () => {
+    expect(buildLinks(['a', 'b'], new Map([['a', [down('b')]]]))[0]?.state).toBe('cut');
+    expect(buildLinks(['a', 'b'], new Map([['a', [up('b', 1)]]]))[0]?.state).toBe('unknown');
+    expect(buildLinks(['a', 'b'], new Map())[0]?.state).toBe('unknown');
   });
 });

@@ -1,51 +1,55 @@
 /**
- * The Raft links between members, as both ends see them. Each member reports its own connections; a link is drawn from the two reports.
+ * The state of the Raft links between members, for the cluster status. Each member reports its own connections, and a
+ * link combines the reports of its two ends.
  */
 import { z } from 'zod';
 import { MemberIdSchema } from './member';
 
-/** What one member says of its connection to another. */
+/** One member's report of its connection to another member. */
 export const PeerLinkSchema = z.object({
   toId: MemberIdSchema,
   isUp: z.boolean(),
-  /** Mean round trip of the last half minute that was measured, milliseconds; null before the first. */
+  /** The mean round-trip time in the last measured 30 seconds, or null before the first measurement. */
   rttMs: z.number().nonnegative().nullable(),
 });
 export type PeerLink = z.infer<typeof PeerLinkSchema>;
 
 /**
- * - `up`: both ends have the other connected
- * - `one-way`: one end has the other connected, the other end does not
- * - `cut`: every end that reports has lost the other
- * - `unknown`: no end reports, or only one, which believes itself connected: to a frozen host etcd stays connected for long
+ * - `up`: both ends report a connection.
+ * - `one-way`: only one of the two ends reports a connection.
+ * - `cut`: every end that reported has lost the connection.
+ * - `unknown`: neither end reported, or only one did and it reports a connection. A single report is not enough,
+ *   because etcd stays connected to a frozen host for a long time.
  */
 export const LINK_STATES = ['up', 'one-way', 'cut', 'unknown'] as const;
 export const LinkSchema = z.object({
   fromId: MemberIdSchema,
   toId: MemberIdSchema,
   state: z.enum(LINK_STATES),
-  /** The slower of what both ends measured. */
+  /** The slower of the round-trip times that the two ends measured. */
   rttMs: z.number().nonnegative().nullable(),
 });
 export type Link = z.infer<typeof LinkSchema>;
 
 /**
- * One link per pair of members, in the order of `memberIds`. `reports` holds what each member that was heard lately says; a member
- * that is down has no report, and its links are what the others say of them.
+ * Builds one link per pair of members, in the order of `memberIds`.
+ *
+ * @param reports - The recent reports, by member ID. A member that is down has no report, so the state of its links
+ *   comes from the other ends.
  */
-export const drawLinks = (memberIds: readonly string[], reports: ReadonlyMap<string, readonly PeerLink[]>): Link[] =>
+export const buildLinks = (memberIds: readonly string[], reports: ReadonlyMap<string, readonly PeerLink[]>): Link[] =>
   memberIds.flatMap((fromId, index) =>
     memberIds.slice(index + 1).map((toId) => {
-      const ends = [reportOf(reports, fromId, toId), reportOf(reports, toId, fromId)].filter((end) => end !== null);
+      const ends = [findReport(reports, fromId, toId), findReport(reports, toId, fromId)].filter((end) => end !== null);
       const rtts = ends.flatMap((end) => (end.isUp && end.rttMs !== null ? [end.rttMs] : []));
-      return { fromId, toId, state: stateOf(ends), rttMs: rtts.length === 0 ? null : Math.max(...rtts) };
+      return { fromId, toId, state: toLinkState(ends), rttMs: rtts.length === 0 ? null : Math.max(...rtts) };
     }),
   );
 
-const reportOf = (reports: ReadonlyMap<string, readonly PeerLink[]>, fromId: string, toId: string): PeerLink | null =>
+const findReport = (reports: ReadonlyMap<string, readonly PeerLink[]>, fromId: string, toId: string): PeerLink | null =>
   reports.get(fromId)?.find((link) => link.toId === toId) ?? null;
 
-const stateOf = (ends: readonly PeerLink[]): Link['state'] => {
+const toLinkState = (ends: readonly PeerLink[]): Link['state'] => {
   if (ends.length === 0) return 'unknown';
   if (ends.every((end) => !end.isUp)) return 'cut';
   if (ends.length === 1) return 'unknown';

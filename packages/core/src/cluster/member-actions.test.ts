@@ -3,7 +3,7 @@ import { previewLeadership } from './leadership';
 import type { Member } from './member';
 import { chooseSuccessor, MEMBER_ACTIONS, type MemberAction, memberActions } from './member-actions';
 
-const shown = (id: string, part: Partial<Member> = {}): Member => ({
+const createMember = (id: string, overrides: Partial<Member> = {}): Member => ({
   id,
   name: `n-${id}`,
   peerUrls: [],
@@ -23,84 +23,84 @@ const shown = (id: string, part: Partial<Member> = {}): Member => ({
   lastContactAt: null,
   rttMs: null,
   join: null,
-  ...part,
+  ...overrides,
 });
-const leader = shown('a', { isLeader: true });
-const follower = shown('b');
-const down = shown('c', { phase: 'unreachable' });
-const learner = shown('d', { role: 'learner', phase: 'catching-up' });
-const dead = shown('e', { role: 'learner', phase: 'unstarted' });
-const healthy = [leader, follower, shown('c')];
-const without = (members: readonly Member[]) => members.map((member) => ({ ...member, isLeader: false }));
-const lost = [leader, { ...follower, phase: 'unreachable' as const }, down, learner];
+const leader = createMember('a', { isLeader: true });
+const follower = createMember('b');
+const down = createMember('c', { phase: 'unreachable' });
+const learner = createMember('d', { role: 'learner', phase: 'catching-up' });
+const unstarted = createMember('e', { role: 'learner', phase: 'unstarted' });
+const healthy = [leader, follower, createMember('c')];
+const withoutLeader = (members: readonly Member[]) => members.map((member) => ({ ...member, isLeader: false }));
+const withoutQuorum = [leader, { ...follower, phase: 'unreachable' as const }, down, learner];
 
 const allowed = (members: readonly Member[], member: Member): MemberAction[] => {
   const actions = memberActions(members, member);
   return MEMBER_ACTIONS.filter((action) => actions[action].allowed);
 };
-const reasonOf = (members: readonly Member[], member: Member, action: MemberAction) =>
+const getReason = (members: readonly Member[], member: Member, action: MemberAction) =>
   memberActions(members, member)[action].reason;
 
-describe('what may be done with a member', () => {
+describe('memberActions', () => {
   const standby: Member = { ...learner, role: 'standby', phase: 'ready' };
   it.each([
     ['the leader of three may be removed', healthy, leader, ['set', 'drain', 'restart', 'remove', 'demote']],
     [
-      'a follower may lead, and may be removed',
+      'a follower may become the leader, and may be removed',
       healthy,
       follower,
       ['transfer', 'set', 'drain', 'restart', 'remove', 'demote'],
     ],
     [
-      'a voter that is down may be marked, removed or demoted only',
+      'a voter that is down may only be configured, drained, removed or demoted',
       [leader, follower, down],
       down,
       ['set', 'drain', 'remove', 'demote'],
     ],
     [
-      'a standby may get a vote, and never leads',
+      'a standby may be promoted, but may not become the leader',
       [...healthy, standby],
       standby,
       ['set', 'drain', 'restart', 'promote', 'remove'],
     ],
     ['a learner that catches up may be promoted or evicted', [...healthy, learner], learner, ['promote', 'evict']],
-    ['a learner that never came may be evicted only', [...healthy, dead], dead, ['evict']],
-    ['without quorum nothing may be done with a voter', lost, leader, []],
-    ['without quorum nothing may be done with a learner', lost, learner, []],
+    ['a learner that never started may only be evicted', [...healthy, unstarted], unstarted, ['evict']],
+    ['without quorum nothing may be done with a voter', withoutQuorum, leader, []],
+    ['without quorum nothing may be done with a learner', withoutQuorum, learner, []],
     ['the only voter may not be removed', [leader], leader, ['set', 'drain', 'restart']],
-    ['during an election nobody is promoted', without([...healthy, learner]), learner, ['evict']],
+    ['a learner may not be promoted during an election', withoutLeader([...healthy, learner]), learner, ['evict']],
   ] as const)('%s', (_title, members, member, expected) => {
     expect(allowed(members, member)).toEqual(expected);
   });
 
-  it('says with every refusal why, and where something else leads to the same end, what', () => {
+  it('gives a reason for every rejected action, and an alternative if there is one', () => {
     expect(memberActions(healthy, follower).evict).toEqual({
       allowed: false,
       reason: 'Only learners can be evicted, and this member is a voter.',
-      instead: 'Remove the member instead.',
+      alternative: 'Remove the member instead.',
     });
-    expect(reasonOf([{ ...leader, etcdVersion: '3.5.30' }, follower], follower, 'demote')).toContain(
+    expect(getReason([{ ...leader, etcdVersion: '3.5.30' }, follower], follower, 'demote')).toContain(
       'etcd 3.6 or newer',
     );
-    expect(reasonOf([...healthy, learner], learner, 'demote')).toContain('learner, so it is already non-voting');
-    expect(reasonOf(healthy, leader, 'transfer')).toBe('This member is already the leader.');
-    expect(reasonOf([leader, follower, down], down, 'transfer')).toContain('unreachable');
-    expect(reasonOf([...healthy, learner], learner, 'transfer')).toContain('Only a voter');
-    expect(reasonOf([...healthy, dead], dead, 'promote')).toContain('put quorum at risk');
-    expect(reasonOf(healthy, follower, 'promote')).toContain('already a voter');
-    expect(reasonOf(lost, learner, 'promote')).toContain('cannot write: 2 of 3 voters are down');
-    expect(reasonOf(without(healthy), follower, 'transfer')).toContain('election');
-    expect(reasonOf([...healthy, learner], learner, 'remove')).toContain('learner');
-    expect(reasonOf(healthy, follower, 'evict')).toContain('voter');
+    expect(getReason([...healthy, learner], learner, 'demote')).toContain('learner, so it is already non-voting');
+    expect(getReason(healthy, leader, 'transfer')).toBe('This member is already the leader.');
+    expect(getReason([leader, follower, down], down, 'transfer')).toContain('unreachable');
+    expect(getReason([...healthy, learner], learner, 'transfer')).toContain('Only a voter');
+    expect(getReason([...healthy, unstarted], unstarted, 'promote')).toContain('put quorum at risk');
+    expect(getReason(healthy, follower, 'promote')).toContain('already a voter');
+    expect(getReason(withoutQuorum, learner, 'promote')).toContain('cannot write: 2 of 3 voters are down');
+    expect(getReason(withoutLeader(healthy), follower, 'transfer')).toContain('election');
+    expect(getReason([...healthy, learner], learner, 'remove')).toContain('learner');
+    expect(getReason(healthy, follower, 'evict')).toContain('voter');
   });
 
-  it('asks for force where a removal costs the tolerance, and says what it costs', () => {
+  it('requires force for a removal that leaves no failure tolerance, and explains why', () => {
     expect(memberActions(healthy, follower).remove).toMatchObject({
       allowed: true,
       needsForce: true,
       reason: expect.stringContaining('would tolerate none'),
     });
-    expect(memberActions([...healthy, shown('f'), shown('g')], follower).remove).toEqual({
+    expect(memberActions([...healthy, createMember('f'), createMember('g')], follower).remove).toEqual({
       allowed: true,
       needsForce: false,
       reason: null,
@@ -108,28 +108,30 @@ describe('what may be done with a member', () => {
   });
 });
 
-describe('the successor', () => {
-  it('is the voter in contact that is least behind; names decide between equals', () => {
+describe('chooseSuccessor', () => {
+  it('chooses the reachable voter with the least lag, and breaks ties by name', () => {
     const candidates = [
       leader,
-      shown('b', { lagEntries: 9 }),
-      shown('c', { lagEntries: 2 }),
-      shown('f', { lagEntries: 2 }),
+      createMember('b', { lagEntries: 9 }),
+      createMember('c', { lagEntries: 2 }),
+      createMember('f', { lagEntries: 2 }),
       learner,
       down,
     ];
     expect(chooseSuccessor(candidates)?.id).toBe('c');
-    expect(chooseSuccessor([leader, shown('b', { lagEntries: null }), shown('c', { lagEntries: 70 })])?.id).toBe('c');
+    expect(
+      chooseSuccessor([leader, createMember('b', { lagEntries: null }), createMember('c', { lagEntries: 70 })])?.id,
+    ).toBe('c');
   });
 
-  it('is nobody where no other voter is in contact', () => {
+  it('returns null if no other voter is reachable', () => {
     expect(chooseSuccessor([leader, down, learner])).toBeNull();
   });
 });
 
-describe('a preview of a hand-over', () => {
-  it('names the leader, the successor, everybody who could, and what stays as it is', () => {
-    const preview = previewLeadership([leader, shown('b', { lagEntries: 3 }), down], null);
+describe('previewLeadership', () => {
+  it('lists the leader, the successor, the candidates and the consequences', () => {
+    const preview = previewLeadership([leader, createMember('b', { lagEntries: 3 }), down], null);
     expect(preview).toMatchObject({
       leader: { id: 'a' },
       successor: { id: 'b', name: 'n-b' },
@@ -150,49 +152,51 @@ describe('a preview of a hand-over', () => {
     ['to a learner', [...healthy, learner], 'd', 'Only a voter'],
     ['without a second voter', [leader], null, 'no other voter'],
     ['while the other voters are down', [leader, down], null, 'No other voter is reachable.'],
-    ['without quorum', lost, 'b', 'unreachable'],
-  ] as const)('%s says why not, and promises nothing', (_title, members, to, why) => {
+    ['without quorum', withoutQuorum, 'b', 'unreachable'],
+  ] as const)('rejects a transfer %s with a reason and no consequences', (_title, members, to, expectedReason) => {
     expect(previewLeadership(members, to)).toMatchObject({
       successor: null,
-      reason: expect.stringContaining(why),
+      reason: expect.stringContaining(expectedReason),
       consequences: [],
     });
   });
 
-  it('during an election knows no leader', () => {
-    expect(previewLeadership(without(healthy), null)).toMatchObject({
+  it('reports no leader during an election', () => {
+    expect(previewLeadership(withoutLeader(healthy), null)).toMatchObject({
       leader: null,
       successor: null,
       reason: expect.stringContaining('election'),
     });
   });
 
-  it('to nobody is MEMBER_NOT_FOUND', () => {
+  it('throws MEMBER_NOT_FOUND for an unknown member', () => {
     expect(() => previewLeadership(healthy, 'ff')).toThrow(expect.objectContaining({ code: 'MEMBER_NOT_FOUND' }));
   });
 });
 
-describe('while voters are slow', () => {
-  const slow = (id: string, part: Partial<Member> = {}) => shown(id, { phase: 'slow', ...part });
+describe('memberActions with slow voters', () => {
+  const slow = (id: string, overrides: Partial<Member> = {}) => createMember(id, { phase: 'slow', ...overrides });
 
-  it('allows what does not endanger the quorum', () => {
-    const learner = shown('d', { role: 'learner', phase: 'stalled' });
+  it('allows actions that do not put quorum at risk', () => {
+    const learner = createMember('d', { role: 'learner', phase: 'stalled' });
     const members = [leader, slow('b'), slow('c'), learner];
     expect(memberActions(members, slow('b'))).toMatchObject({ set: { allowed: true }, drain: { allowed: true } });
     expect(memberActions(members, learner).evict).toMatchObject({ allowed: true, needsForce: false });
   });
 
-  it('is as careful with removals and restarts as if they were down, without calling them down', () => {
+  it('treats slow voters as down for removals and restarts, but describes them as slow', () => {
     const reason = expect.stringMatching(/respond(ing)? slowly/);
     expect(memberActions([leader, slow('b'), slow('c')], leader).remove).toMatchObject({ allowed: false, reason });
     expect(memberActions([leader, follower, slow('c')], follower).restart).toMatchObject({ needsForce: true, reason });
-    expect(memberActions([leader, follower, shown('c'), shown('d'), slow('e')], follower).remove).toMatchObject({
+    expect(
+      memberActions([leader, follower, createMember('c'), createMember('d'), slow('e')], follower).remove,
+    ).toMatchObject({
       needsForce: true,
       reason,
     });
   });
 
-  it('does not take a slow voter for one that is lost anyway', () => {
+  it('requires force to remove a slow voter, unlike a voter that is down', () => {
     expect(memberActions([leader, follower, slow('c')], slow('c')).remove).toMatchObject({ needsForce: true });
   });
 });

@@ -1,7 +1,12 @@
+// The schemas of a cluster member as the API, the CLI and the dashboard show it.
+
 import { z } from 'zod';
 import { JoinProgressSchema } from '../join/saga';
 
-/** A member id as etcd's tools print it: lower-case hex of an unsigned 64-bit number (it exceeds 2^53, so never a number). */
+/**
+ * A member ID as etcd's tools print it: an unsigned 64-bit integer in lowercase hex. It can exceed 2^53, so it is never
+ * converted to a number.
+ */
 export const MemberIdSchema = z
   .string()
   .regex(
@@ -9,7 +14,9 @@ export const MemberIdSchema = z
     'a member ID must be 1 to 16 lowercase hex digits, as shown by "quorate cluster member list"',
   );
 
-/** Member names go into certificates, etcd flags and pages: letters, digits, dot, dash, underscore; starts with a letter or digit; 63 at most. */
+/**
+ * A member name. The character set is restricted because names appear in certificates, etcd flags and the dashboard.
+ */
 export const MemberNameSchema = z
   .string()
   .regex(
@@ -17,19 +24,23 @@ export const MemberNameSchema = z
     'the name must be 1 to 63 letters, digits, ".", "_" or "-", and must start with a letter or digit',
   );
 
-/** A `learner` is on its way; a `standby` is one that was kept on purpose: it has all data, serves, and never votes. */
+/**
+ * A `learner` is still joining. A `standby` is a permanent etcd learner: it has all data and serves requests, but never
+ * votes.
+ */
 export const MEMBER_ROLES = ['voter', 'learner', 'standby'] as const;
 export const MemberRoleSchema = z.enum(MEMBER_ROLES);
 export type MemberRole = z.infer<typeof MemberRoleSchema>;
 
 /**
- * What a member is doing, as its peers see it.
- * - `unstarted`: added to the cluster, its etcd has never been seen
- * - `catching-up`: a learner that copies the log
- * - `stalled`: a learner without progress (it is evicted when that lasts)
- * - `ready`: a voter or a standby in contact
- * - `slow`: a voter or a standby that is up, but responds slowly. It counts toward quorum; safety checks do not rely on it
- * - `unreachable`: a voter or a standby that nobody has heard of for a while
+ * The state of a member as the other replicas see it.
+ * - `unstarted`: the member was added, but its etcd has never been seen.
+ * - `catching-up`: a learner that is copying the Raft log.
+ * - `stalled`: a learner that makes no progress. It is evicted if this continues.
+ * - `ready`: a reachable voter or standby.
+ * - `slow`: a voter or standby that is up but responds slowly. A slow voter counts toward quorum, but safety checks do
+ *   not rely on it.
+ * - `unreachable`: a voter or standby that has not responded for some time.
  */
 export const MEMBER_PHASES = ['unstarted', 'catching-up', 'stalled', 'ready', 'slow', 'unreachable'] as const;
 export const MemberPhaseSchema = z.enum(MEMBER_PHASES);
@@ -39,55 +50,57 @@ export type MemberPhase = z.infer<typeof MemberPhaseSchema>;
 export const isUp = ({ phase }: { readonly phase: MemberPhase }): boolean => phase === 'ready' || phase === 'slow';
 
 /**
- * Whether a voter is to lead.
- * - `any`: whenever it is elected
- * - `preferred`: whenever it is well; one member at most
- * - `never`: a witness. It votes, and hands leadership on when it is elected
+ * A voter's leadership preference.
+ * - `any`: the voter leads whenever it is elected.
+ * - `preferred`: the voter leads whenever it is healthy. At most one member is preferred.
+ * - `never`: the voter is a witness. It votes, but transfers leadership if it is elected.
  */
 export const LEADERSHIPS = ['any', 'preferred', 'never'] as const;
 export const LeadershipSchema = z.enum(LEADERSHIPS);
 export type Leadership = z.infer<typeof LeadershipSchema>;
 
-/** A replica that is under repair: it raises no warnings, does not lead and takes no jobs. It votes as before. */
+/**
+ * Maintenance mode, in which a replica triggers no warnings, does not lead and runs no jobs. The replica still votes.
+ */
 export const MaintenanceSchema = z.object({
-  /** When the mark ends by itself. ISO 8601, UTC. */
+  /** When maintenance mode expires, in ISO 8601 (UTC). */
   until: z.string(),
   reason: z.string(),
   by: z.string(),
 });
 export type Maintenance = z.infer<typeof MaintenanceSchema>;
 
-/** A member with every figure that the API, the CLI and the page show. Null means: not known to the answering replica. */
+/** A member with its current status. A null measurement means that the responding replica does not know the value. */
 export const MemberSchema = z.object({
   id: MemberIdSchema,
-  /** Empty while the member is `unstarted` and no join record names it. */
+  /** Empty while the member is `unstarted` and has no join record. */
   name: z.string(),
   peerUrls: z.array(z.string()),
-  /** Replica listener, https://host:8443. */
+  /** The URL of the replica listener, such as https://host:8443. */
   replicaUrl: z.string().nullable(),
-  /** Public listener, where its page and API are. */
+  /** The URL of the public listener, which serves the dashboard and the API. */
   publicUrl: z.string().nullable(),
   role: MemberRoleSchema,
   isLeader: z.boolean(),
   leadership: LeadershipSchema.default('any'),
   maintenance: MaintenanceSchema.nullable().default(null),
-  /** Of a standby: it takes the place of a voter that has been away for so many milliseconds. Absent: it takes none. */
+  /** For a standby: how long a voter must be unreachable before the standby replaces it. Absent if it never does. */
   replacesAfterMs: z.number().int().optional(),
-  /** True for the replica that answered. */
+  /** True for the replica that sent the response. */
   isSelf: z.boolean(),
   phase: MemberPhaseSchema,
   etcdVersion: z.string().nullable(),
   quorateVersion: z.string().nullable(),
-  /** Raft applied index, decimal. */
+  /** The Raft applied index, as a decimal string. */
   raftAppliedIndex: z.string().nullable(),
-  /** Entries behind the leader's applied index; 0 for the leader. */
+  /** The number of log entries by which the member trails the leader's applied index. Zero for the leader. */
   lagEntries: z.number().int().nonnegative().nullable(),
   dbSizeBytes: z.number().int().nonnegative().nullable(),
-  /** ISO 8601, UTC. */
+  /** When the member last responded, in ISO 8601 (UTC). */
   lastContactAt: z.string().nullable(),
-  /** Round trip of the last status call from the answering replica. */
+  /** The round-trip time of the responding replica's last status request to this member. */
   rttMs: z.number().nonnegative().nullable(),
-  /** The join that brought this member, while it is not finished. */
+  /** The member's join while it is in progress, otherwise null. */
   join: JoinProgressSchema.nullable(),
 });
 export type Member = z.infer<typeof MemberSchema>;

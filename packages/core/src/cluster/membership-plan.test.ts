@@ -15,7 +15,7 @@ const JOIN = 'a'.repeat(32);
 
 const voter = (id: string, up = true): PlannedMember => ({ id, name: `n-${id}`, role: 'voter', up });
 const learnerMember = (id: string, up = true): PlannedMember => ({ id, name: `n-${id}`, role: 'learner', up });
-const learner = (over: Partial<PlannedLearner> = {}): PlannedLearner => ({
+const learner = (overrides: Partial<PlannedLearner> = {}): PlannedLearner => ({
   memberId: 'b',
   peerUrl: 'https://10.0.0.12:2380',
   joinId: JOIN,
@@ -24,16 +24,16 @@ const learner = (over: Partial<PlannedLearner> = {}): PlannedLearner => ({
   appliedIndexIsLowerBound: false,
   addedAtMs: NOW - 30_000,
   progressedAtMs: NOW - 1000,
-  ...over,
+  ...overrides,
 });
-const view = (over: Partial<MembershipView> = {}): MembershipView => ({
+const view = (overrides: Partial<MembershipView> = {}): MembershipView => ({
   nowMs: NOW,
   hasLeader: true,
   leaderAppliedIndex: 100_000n,
   members: [voter('a'), learnerMember('b')],
   learners: [],
   orphanedJoins: [],
-  ...over,
+  ...overrides,
 });
 
 const cases: readonly {
@@ -44,24 +44,24 @@ const cases: readonly {
 }[] = [
   { name: 'an ordinary cluster without learners', view: view({ members: [voter('a')] }), change: null, reasons: [] },
   {
-    name: 'a learner within the lag gate',
+    name: 'a learner within the lag limit',
     view: view({ learners: [learner()] }),
     change: { kind: 'promote', memberId: 'b', joinId: JOIN, lag: 10n },
     reasons: [['evict', /progress 1 s ago and will be evicted only after 300 s/]],
   },
   {
-    name: 'a learner exactly at the gate',
+    name: 'a learner exactly at the lag limit',
     view: view({ learners: [learner({ appliedIndex: 99_000n })] }),
     change: { kind: 'promote', memberId: 'b', joinId: JOIN, lag: 1000n },
   },
   {
-    name: 'a learner one entry beyond the gate, which etcd would let through',
+    name: 'a learner one entry over the lag limit, which etcd would accept',
     view: view({ learners: [learner({ appliedIndex: 98_999n })] }),
     change: null,
     reasons: [['promote', /1001 log entries behind the leader \(the limit is 1000\)/]],
   },
   {
-    name: 'a learner read after the leader was',
+    name: 'a learner whose index was read after the index of the leader',
     view: view({ learners: [learner({ appliedIndex: 100_007n })] }),
     change: { kind: 'promote', memberId: 'b', joinId: JOIN, lag: 0n },
   },
@@ -77,12 +77,12 @@ const cases: readonly {
     reasons: [['promote', /unknown, and etcd's own check would allow a lag of 1001 log entries/]],
   },
   {
-    name: 'a lower bound that already proves the gate',
+    name: 'an index whose lower bound is within the lag limit',
     view: view({ learners: [learner({ appliedIndex: 99_500n, appliedIndexIsLowerBound: true })] }),
     change: { kind: 'promote', memberId: 'b', joinId: JOIN, lag: 500n },
   },
   {
-    name: 'a lower bound that proves nothing, on a short log',
+    name: 'an index whose lower bound is outside the lag limit, on a short log',
     view: view({
       leaderAppliedIndex: 9_000n,
       learners: [learner({ appliedIndex: 10n, appliedIndexIsLowerBound: true })],
@@ -99,7 +99,7 @@ const cases: readonly {
     reasons: [['promote', /unreachable/]],
   },
   {
-    name: 'a learner that progressed just now and whose status nobody has read',
+    name: 'a learner that progressed just now and whose status has not been read yet',
     view: view({
       members: [voter('a'), learnerMember('b', false)],
       learners: [learner({ progressedAtMs: NOW - 2000 })],
@@ -140,7 +140,7 @@ const cases: readonly {
     },
   },
   {
-    name: 'a learner that is in contact but does not move',
+    name: 'a reachable learner that makes no progress',
     view: view({ learners: [learner({ appliedIndex: 5n, addedAtMs: 0, progressedAtMs: NOW - 301_000 })] }),
     change: {
       kind: 'evict',
@@ -188,7 +188,7 @@ const cases: readonly {
     },
   },
   {
-    name: 'a learner in contact whose index stayed unknown for five minutes, on a short log',
+    name: 'a reachable learner whose index stayed unknown for five minutes, on a short log',
     view: view({
       leaderAppliedIndex: 100n,
       learners: [learner({ appliedIndex: null, addedAtMs: 0, progressedAtMs: NOW - 300_000 })],
@@ -213,7 +213,7 @@ const cases: readonly {
     reasons: [['promote', /rolled back/]],
   },
   {
-    name: 'a learner that no join names',
+    name: 'a learner without a join record',
     view: view({ learners: [learner({ joinId: null, phase: null })] }),
     change: { kind: 'promote', memberId: 'b', joinId: null, lag: 10n },
   },
@@ -227,7 +227,7 @@ const cases: readonly {
     reasons: [['promote', /applied one at a time/]],
   },
   {
-    name: 'one to promote, one to evict, one join to undo',
+    name: 'a pending promotion, eviction and join rollback at the same time',
     view: view({
       members: [voter('a'), learnerMember('b'), learnerMember('c', false)],
       learners: [learner({ memberId: 'c', appliedIndex: null, addedAtMs: 0, progressedAtMs: 0 }), learner()],
@@ -249,13 +249,13 @@ const cases: readonly {
     },
   },
   {
-    name: 'an admitted join whose learner is on the way',
+    name: 'an admitted join whose learner may still be added',
     view: view({ orphanedJoins: [{ joinId: JOIN, admittedAtMs: NOW - 60_000, memberId: null }] }),
     change: null,
     reasons: [['undo-join', /accepted 60 s ago, so its learner may still be added/]],
   },
   {
-    name: 'an admitted join whose learner somebody removed',
+    name: 'an admitted join whose learner was removed',
     view: view({ orphanedJoins: [{ joinId: JOIN, admittedAtMs: NOW - 90_000, memberId: 'e' }] }),
     change: {
       kind: 'undo-join',
@@ -270,7 +270,7 @@ const cases: readonly {
     reasons: [['undo-join', /in the cluster as a voter/]],
   },
   {
-    name: 'a learner whose times lie in the future of this clock',
+    name: 'a learner whose timestamps are in the future',
     view: view({
       members: [voter('a'), learnerMember('b', false)],
       learners: [learner({ appliedIndex: 1n, progressedAtMs: NOW + 999_000 })],
@@ -281,8 +281,8 @@ const cases: readonly {
 ];
 
 describe('planMembership', () => {
-  it.each(cases)('plans for $name', ({ view: given, change, reasons }) => {
-    const plan = planMembership(given, policy);
+  it.each(cases)('plans for $name', ({ view: state, change, reasons }) => {
+    const plan = planMembership(state, policy);
     expect(plan.change).toEqual(change);
     for (const [kind, reason] of reasons ?? [])
       expect(plan.rejected).toContainEqual(expect.objectContaining({ kind, reason: expect.stringMatching(reason) }));
@@ -328,69 +328,74 @@ describe('planMembership', () => {
     ),
   });
 
-  it('accounts for every learner and every orphan: chosen once, or rejected with a reason', () => {
+  it('either chooses or rejects, with a reason, every possible change', () => {
     fc.assert(
-      fc.property(arbitraryView, (given) => {
-        const plan = planMembership(given, policy);
+      fc.property(arbitraryView, (state) => {
+        const plan = planMembership(state, policy);
         const chosen = plan.change === null ? 0 : 1;
-        expect(plan.rejected.length + chosen).toBe(2 * given.learners.length + given.orphanedJoins.length);
+        expect(plan.rejected.length + chosen).toBe(2 * state.learners.length + state.orphanedJoins.length);
         for (const { reason } of plan.rejected) expect(reason).not.toBe('');
       }),
     );
   });
 
-  it('never promotes beyond the gate, without contact or without a leader', () => {
+  it('never promotes a learner that is over the lag limit or unreachable, or while there is no leader', () => {
     fc.assert(
-      fc.property(arbitraryView, (given) => {
-        const { change } = planMembership(given, policy);
+      fc.property(arbitraryView, (state) => {
+        const { change } = planMembership(state, policy);
         if (change?.kind !== 'promote') return;
-        const chosen = given.learners.find(({ memberId }) => memberId === change.memberId);
-        expect(given.hasLeader).toBe(true);
+        const chosen = state.learners.find(({ memberId }) => memberId === change.memberId);
+        expect(state.hasLeader).toBe(true);
         expect(chosen?.phase).not.toBe('undone');
-        const leaderIndex = given.leaderAppliedIndex ?? -1n;
-        // The least that etcd's ratio lets through, where the exact index is unknown.
-        const least = change.lag === null ? (leaderIndex * 9n) / 10n : leaderIndex - change.lag;
-        expect(leaderIndex - least).toBeLessThanOrEqual(1001n);
-        const up = given.members.some(({ id, up }) => id === change.memberId && up);
+        const leaderIndex = state.leaderAppliedIndex ?? -1n;
+        // If the exact index is unknown, assume the lowest index that etcd's own check accepts.
+        const lowestIndex = change.lag === null ? (leaderIndex * 9n) / 10n : leaderIndex - change.lag;
+        expect(leaderIndex - lowestIndex).toBeLessThanOrEqual(1001n);
+        const up = state.members.some(({ id, up }) => id === change.memberId && up);
         expect(up || NOW - Math.max(chosen?.addedAtMs ?? 0, chosen?.progressedAtMs ?? 0) <= 10_000).toBe(true);
       }),
     );
   });
 
-  it('plans the same whatever the order of the learners', () => {
+  it('plans the same promotion for any order of the learners', () => {
     fc.assert(
-      fc.property(arbitraryView, (given) => {
-        const reversed = planMembership({ ...given, learners: [...given.learners].reverse() }, policy).change;
-        const straight = planMembership(given, policy).change;
-        if (straight?.kind === 'promote' || reversed?.kind === 'promote') expect(reversed).toEqual(straight);
+      fc.property(arbitraryView, (state) => {
+        const reversed = planMembership({ ...state, learners: [...state.learners].reverse() }, policy).change;
+        const original = planMembership(state, policy).change;
+        if (original?.kind === 'promote' || reversed?.kind === 'promote') expect(reversed).toEqual(original);
       }),
     );
   });
 });
 
 describe('planPromotion', () => {
-  it('goes through the same gates, whoever else could be promoted', () => {
-    const two = view({
+  it('promotes the requested learner even if another learner is further ahead', () => {
+    const twoLearners = view({
       members: [voter('a'), learnerMember('b'), learnerMember('c')],
       learners: [learner(), learner({ memberId: 'c', appliedIndex: 99_500n })],
     });
-    expect(planPromotion(two, policy, 'c')).toEqual({
+    expect(planPromotion(twoLearners, policy, 'c')).toEqual({
       ok: true,
       change: { kind: 'promote', memberId: 'c', joinId: JOIN, lag: 500n },
     });
   });
 
   it.each([
-    ['it is too far behind', view({ learners: [learner({ appliedIndex: 5n })] }), 'b', /99995 log entries behind/],
     [
-      'it is not in contact',
+      'the learner is too far behind',
+      view({ learners: [learner({ appliedIndex: 5n })] }),
+      'b',
+      /99995 log entries behind/,
+    ],
+    [
+      'the learner is unreachable',
       view({ members: [voter('a'), learnerMember('b', false)], learners: [learner({ progressedAtMs: 0 })] }),
       'b',
       /unreachable/,
     ],
     ['there is no leader', view({ hasLeader: false, learners: [learner()] }), 'b', /no leader/],
-    ['it is no learner', view(), 'a', /not a learner/],
-  ] as const)('says why not when %s', (_when, at, id, reason) => {
-    expect(planPromotion(at, policy, id)).toEqual({ ok: false, reason: expect.stringMatching(reason) });
+    ['the member is not a learner', view(), 'a', /not a learner/],
+  ] as const)('rejects the promotion when %s', (_when, state, id, reason) => {
+    expect(planPromotion(state, policy, id)).toEqual({ ok: false, reason: expect.stringMatching(reason) });
   });
 });

@@ -10,6 +10,6 @@ it.each([
   ['fd77::22', '10.78.0.21', 24, null],
   ['n1.example', '10.78.0.21', 24, null],
   ['n1.example', 'fd78::1', 64, null],
-])('%s beside %s/%i is %s', (address, neighbour, prefix, expected) => {
-  expect(moveToSubnet(address, { address: neighbour, prefix })).toBe(expected);
+])('maps %s into the subnet of %s/%i as %s', (address, neighbor, prefix, expected) => {
+  expect(moveToSubnet(address, { address: neighbor, prefix })).toBe(expected);
 });

@@ -1,5 +1,5 @@
-/** An address as a number; null: it is none of this length. */
-const numberOf = (address: string, bits: 32 | 128): bigint | null => {
+/** Parses an IPv4 (32 bits) or IPv6 (128 bits) address into an integer. Returns null if it is not of that family. */
+const parseAddress = (address: string, bits: 32 | 128): bigint | null => {
   const isIpv6 = address.includes(':');
   if (isIpv6 !== (bits === 128)) return null;
   const [head = '', tail] = address.split('::');
@@ -14,28 +14,30 @@ const numberOf = (address: string, bits: 32 | 128): bigint | null => {
   return parts.reduce((number, part) => number * (isIpv6 ? 65_536n : 256n) + BigInt(isIpv6 ? `0x${part}` : part), 0n);
 };
 
-const textOf = (number: bigint, bits: 32 | 128): string => {
-  const size = bits === 32 ? 8n : 16n;
+const formatAddress = (number: bigint, bits: 32 | 128): string => {
+  const bitsPerPart = bits === 32 ? 8n : 16n;
   const parts = Array.from(
-    { length: bits / Number(size) },
-    (_, at) => (number >> (BigInt(bits) - size * BigInt(at + 1))) & ((1n << size) - 1n),
+    { length: bits / Number(bitsPerPart) },
+    (_, index) => (number >> (BigInt(bits) - bitsPerPart * BigInt(index + 1))) & ((1n << bitsPerPart) - 1n),
   );
   return parts.map((part) => part.toString(bits === 32 ? 10 : 16)).join(bits === 32 ? '.' : ':');
 };
 
 /**
- * The same host in the network of `neighbour`: whole clusters move with the last part of their addresses unchanged. 10.77.0.22 beside 10.78.0.21/24 is
- * 10.78.0.22. Null: of another family, a name, or nothing would change.
+ * Returns the address with the same host part in the subnet of `neighbor`. When a whole cluster moves to another
+ * network, its hosts usually keep their host parts. For example, 10.77.0.22 with 10.78.0.21/24 gives 10.78.0.22.
+ *
+ * @returns Null if `address` is a hostname, belongs to another address family, or is already in that subnet.
  */
 export const moveToSubnet = (
   address: string,
-  neighbour: { readonly address: string; readonly prefix: number },
+  neighbor: { readonly address: string; readonly prefix: number },
 ): string | null => {
-  const bits = neighbour.address.includes(':') ? 128 : 32;
-  const host = numberOf(address, bits);
-  const network = numberOf(neighbour.address, bits);
+  const bits = neighbor.address.includes(':') ? 128 : 32;
+  const host = parseAddress(address, bits);
+  const network = parseAddress(neighbor.address, bits);
   if (host === null || network === null) return null;
-  const rest = (1n << BigInt(bits - neighbour.prefix)) - 1n;
-  const moved = (network & ~rest) | (host & rest);
-  return moved === host ? null : textOf(moved, bits);
+  const hostMask = (1n << BigInt(bits - neighbor.prefix)) - 1n;
+  const moved = (network & ~hostMask) | (host & hostMask);
+  return moved === host ? null : formatAddress(moved, bits);
 };

@@ -5,6 +5,6 @@ it.each([
   [['quorate-0', 'quorate-1', 'quorate-2'], 'quorate-3'],
   [['n3', 'n1', 'spare-9'], 'n4'],
   [['berlin'], 'berlin-2'],
-])('after %j comes %s', (taken, next) => {
+])('given the names %j, suggests %s', (taken, next) => {
   expect(nextName(taken)).toBe(next);
 });

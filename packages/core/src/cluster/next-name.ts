@@ -1,11 +1,11 @@
-/** What comes after the names that are taken, as people number hosts: behind n1 and n3 comes n4. Pure. */
+/** Suggests a name for a new host by continuing the most common numbering of the existing names: n1, n3 → n4. */
 export const nextName = (taken: readonly string[]): string => {
   const numbered = taken.flatMap((name) => {
     const [, stem, number] = /^(.*?)(\d{1,6})$/.exec(name) ?? [];
     return stem === undefined ? [] : [{ stem, number: Number(number) }];
   });
-  const countOf = (wanted: string): number => numbered.filter(({ stem }) => stem === wanted).length;
-  const stem = numbered.map((one) => one.stem).toSorted((one, other) => countOf(other) - countOf(one))[0];
+  const countWithStem = (wanted: string): number => numbered.filter(({ stem }) => stem === wanted).length;
+  const stem = numbered.map((entry) => entry.stem).toSorted((a, b) => countWithStem(b) - countWithStem(a))[0];
   if (stem === undefined) return `${taken[0] ?? 'quorate'}-${taken.length + 1}`;
-  return `${stem}${Math.max(...numbered.filter((one) => one.stem === stem).map(({ number }) => number)) + 1}`;
+  return `${stem}${Math.max(...numbered.filter((entry) => entry.stem === stem).map(({ number }) => number)) + 1}`;
 };

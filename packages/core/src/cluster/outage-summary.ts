@@ -1,4 +1,7 @@
-/** The summary of a cluster that has no quorum. API responses carry only the summary, and some messages quote its cause. */
+/**
+ * Builds and parses the summary of a cluster that has no quorum. API responses contain only the summary, and some
+ * messages quote its cause.
+ */
 
 const PREFIX = 'cannot write: ';
 

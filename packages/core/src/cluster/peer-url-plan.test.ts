@@ -1,54 +1,59 @@
 import { describe, expect, it } from 'vitest';
-import { placeholderFor, planPeerUrl } from './peer-url-plan';
+import { placeholderPeerUrl, planPeerUrl } from './peer-url-plan';
 
 const X = 'https://10.0.0.1:2380';
 const Y = 'https://10.0.0.2:2380';
 const Z = 'https://10.0.0.3:2380';
-type Row = Parameters<typeof planPeerUrl>[0][number];
-const row = (id: string, ...peerUrls: string[]): Row => ({ id, name: `n-${id}`, peerUrls });
-const nobody = () => false;
+type ListedMember = Parameters<typeof planPeerUrl>[0][number];
+const member = (id: string, ...peerUrls: string[]): ListedMember => ({ id, name: `n-${id}`, peerUrls });
+const noneRunning = () => false;
 
-/** Applies changes until there is nothing left to do. */
-const settle = (rows: readonly Row[], wish: Parameters<typeof planPeerUrl>[1]): readonly Row[] => {
-  const change = planPeerUrl(rows, wish, nobody);
-  if (change.kind !== 'update') return rows;
-  return settle(
-    rows.map((one) => (one.id === change.id ? { ...one, peerUrls: [change.peerUrl] } : one)),
-    wish,
+/** Applies planned changes until no update remains. */
+const applyAll = (
+  members: readonly ListedMember[],
+  request: Parameters<typeof planPeerUrl>[1],
+): readonly ListedMember[] => {
+  const change = planPeerUrl(members, request, noneRunning);
+  if (change.kind !== 'update') return members;
+  return applyAll(
+    members.map((entry) => (entry.id === change.id ? { ...entry, peerUrls: [change.peerUrl] } : entry)),
+    request,
   );
 };
 
-describe('the next change of the member list', () => {
-  it.each<[string, readonly Row[], ReturnType<typeof planPeerUrl>]>([
-    ['is the new URL', [row('a', X), row('b', Y)], { kind: 'update', id: 'a', peerUrl: Z }],
-    ['is none when the list says so, however it is spelled', [row('a', `${Z}/`), row('b', Y)], { kind: 'none' }],
+describe('planPeerUrl', () => {
+  it.each<[string, readonly ListedMember[], ReturnType<typeof planPeerUrl>]>([
+    ['sets the new URL', [member('a', X), member('b', Y)], { kind: 'update', id: 'a', peerUrl: Z }],
+    ['changes nothing if an equivalent URL is listed', [member('a', `${Z}/`), member('b', Y)], { kind: 'none' }],
     [
-      'takes the URL from who had it before',
-      [row('a', X), row('b', Z)],
-      { kind: 'update', id: 'b', peerUrl: placeholderFor('b') },
+      'first gives the previous owner of the URL a placeholder',
+      [member('a', X), member('b', Z)],
+      { kind: 'update', id: 'b', peerUrl: placeholderPeerUrl('b') },
     ],
-    ['is refused for somebody who is no member', [row('b', Y)], { kind: 'refused', why: 'member a does not exist' }],
-  ])('%s', (_, rows, expected) => {
-    expect(planPeerUrl(rows, { id: 'a', peerUrl: Z }, nobody)).toEqual(expected);
+    ['rejects an unknown member', [member('b', Y)], { kind: 'refused', reason: 'member a does not exist' }],
+  ])('%s', (_, members, expected) => {
+    expect(planPeerUrl(members, { id: 'a', peerUrl: Z }, noneRunning)).toEqual(expected);
   });
 
-  it('takes nothing from a member that is there', () => {
-    const change = planPeerUrl([row('a', X), row('b', Z)], { id: 'a', peerUrl: Z }, (id) => id === 'b');
-    expect(change).toMatchObject({ kind: 'refused', why: expect.stringContaining('n-b') });
+  it('does not take the URL of a member that is running at that address', () => {
+    const change = planPeerUrl([member('a', X), member('b', Z)], { id: 'a', peerUrl: Z }, (id) => id === 'b');
+    expect(change).toMatchObject({ kind: 'refused', reason: expect.stringContaining('n-b') });
   });
 
-  it('never tells others to look for a member on their own loopback, unless all are there', () => {
+  it('rejects a loopback URL unless all other members use loopback too', () => {
     const loopback = { id: 'a', peerUrl: 'https://127.0.0.1:2380' };
-    expect(planPeerUrl([row('a', X), row('b', Y)], loopback, nobody).kind).toBe('refused');
-    expect(planPeerUrl([row('a', X), row('b', 'https://127.0.0.2:2380')], loopback, nobody).kind).toBe('update');
-    expect(planPeerUrl([row('a', X)], loopback, nobody).kind).toBe('update');
+    expect(planPeerUrl([member('a', X), member('b', Y)], loopback, noneRunning).kind).toBe('refused');
+    expect(planPeerUrl([member('a', X), member('b', 'https://127.0.0.2:2380')], loopback, noneRunning).kind).toBe(
+      'update',
+    );
+    expect(planPeerUrl([member('a', X)], loopback, noneRunning).kind).toBe('update');
   });
 
-  it('leads two that have swapped their addresses to a right list, whoever tells first', () => {
-    const rows = [row('a', X), row('b', Y), row('c', Z)];
+  it('resolves an address swap between two members, in either order', () => {
+    const members = [member('a', X), member('b', Y), member('c', Z)];
     const a = { id: 'a', peerUrl: Y };
     const b = { id: 'b', peerUrl: X };
-    const right = [row('a', Y), row('b', X), row('c', Z)];
-    expect([settle(settle(rows, a), b), settle(settle(rows, b), a)]).toEqual([right, right]);
+    const swapped = [member('a', Y), member('b', X), member('c', Z)];
+    expect([applyAll(applyAll(members, a), b), applyAll(applyAll(members, b), a)]).toEqual([swapped, swapped]);
   });
 });

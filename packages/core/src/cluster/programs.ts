@@ -1,27 +1,34 @@
-/** What a replica runs, and what lies on its host: how replicas tell each other. */
+/**
+ * The schemas with which replicas report the Quorate and etcd versions that they run and have installed. Rolling
+ * upgrades are planned from these reports. In these schemas, a "program" is Quorate or etcd.
+ */
 import { z } from 'zod';
 import { MemberIdSchema } from './member';
 
 const VersionSchema = z.string().max(64);
 
-/** A program that did not come up; the replica runs again what it ran before. */
+/** A new version that failed to start, after which the replica rolled back to its previous version. */
 export const FailedProgramSchema = z.object({ attempt: z.string(), version: VersionSchema, why: z.string() });
 
-/** `itself`: the process becomes the new program; `supervisor`: it ends, and systemd starts it; `person`: somebody has to restart it there. */
-const RESTARTS = ['itself', 'supervisor', 'person'] as const;
+/**
+ * How a replica switches to a new Quorate version. `itself`: the process re-executes itself. `supervisor`: the process
+ * exits and systemd restarts it. `person`: an administrator must restart it on the host.
+ */
+const RESTART_METHODS = ['itself', 'supervisor', 'person'] as const;
 
-/** Part of what every replica says of itself all the time. */
-export const ProgramsNowSchema = z.object({
-  /** Everything of its start is done. */
+/** The upgrade-related part of the status that every replica reports continuously. */
+export const ProgramStatusSchema = z.object({
+  /** Whether the replica has finished starting. */
   isServing: z.boolean(),
-  /** Another Quorate than the one that runs lies on its disk. */
+  /** Whether the installed Quorate release differs from the running release. */
   isQuorateNew: z.boolean(),
-  /** How it goes over to that one. */
-  restarts: z.enum(RESTARTS),
+  /** How the replica switches to the installed release. */
+  restarts: z.enum(RESTART_METHODS),
   failed: FailedProgramSchema.nullable(),
 });
-export type ProgramsNow = z.infer<typeof ProgramsNowSchema>;
+export type ProgramStatus = z.infer<typeof ProgramStatusSchema>;
 
+/** The absolute paths of etcd executables. */
 export const EtcdFilesSchema = z
   .array(
     z
@@ -32,53 +39,58 @@ export const EtcdFilesSchema = z
   )
   .max(16);
 
-/** `POST /v1/replica/programs`: looks at the executables that are named, and at those that the replica knows. */
+/**
+ * The body of `POST /v1/replica/programs`, which inspects the given executables and those that the replica already
+ * knows.
+ */
 export const ProgramsRequestSchema = z.object({ etcdFiles: EtcdFilesSchema });
 export type ProgramsRequest = z.infer<typeof ProgramsRequestSchema>;
 
 /**
- * `configured`: what the configuration of that host names; `named`: by whoever asks; `kept`: a copy of one that ran, made before it was replaced.
+ * An etcd executable on a host. `from` is `configured` if the host's configuration names it, `named` if the request
+ * does, and `kept` if it is a saved copy of an executable that was replaced.
  */
 export const FoundEtcdSchema = z.object({
   file: z.string(),
   from: z.enum(['configured', 'named', 'kept']),
-  /** Null: it cannot be used, and `problem` says why. */
+  /** Null if the executable cannot be used. `problem` then contains the reason. */
   version: VersionSchema.nullable(),
   problem: z.string().nullable(),
 });
 export type FoundEtcd = z.infer<typeof FoundEtcdSchema>;
 
+/** The response of `POST /v1/replica/programs`: the running and installed versions on one replica. */
 export const ProgramsSchema = z.object({
   memberId: MemberIdSchema,
   name: z.string(),
   quorate: z.object({
     running: VersionSchema,
-    /** Null: what lies there does not say. */
+    /** The installed version, or null if it cannot be determined. */
     onDisk: VersionSchema.nullable(),
     isNew: z.boolean(),
-    restarts: z.enum(RESTARTS),
+    restarts: z.enum(RESTART_METHODS),
   }),
   etcd: z.object({
-    /** Null while it does not answer. */
+    /** Null while etcd does not respond. */
     running: VersionSchema.nullable(),
-    /** The executable that was started. */
+    /** The path of the running executable. */
     file: z.string(),
     found: z.array(FoundEtcdSchema),
   }),
 });
 export type Programs = z.infer<typeof ProgramsSchema>;
 
-/** A release archive has about 5 MiB, or about 50 MiB if it bundles Node.js. */
-export const PROGRAM_MAX_BYTES = 64 * 1024 * 1024;
+/** The size limit for an uploaded Quorate package. A release archive is about 5 MB. */
+export const PACKAGE_MAX_BYTES = 64 * 1024 * 1024;
 
-/** Another Quorate that the cluster was given: the archive that every replica keeps until it runs. */
-export const GivenProgramSchema = z.object({
+/** The record of an uploaded Quorate package. Every replica keeps the archive until it runs that release. */
+export const UploadedPackageSchema = z.object({
   v: z.literal(1),
   version: VersionSchema,
-  /** Of the archive, hex. */
+  /** The SHA-256 hash of the archive, in hex. */
   sha256: z.string(),
   sizeBytes: z.number().int().positive(),
   addedAtMs: z.number().int(),
   addedBy: z.string(),
 });
-export type GivenProgram = z.infer<typeof GivenProgramSchema>;
+export type UploadedPackage = z.infer<typeof UploadedPackageSchema>;

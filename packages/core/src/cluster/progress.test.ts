@@ -5,11 +5,11 @@ import {
   describeStall,
   estimateEtaSeconds,
   type ProgressSample,
-  percentOf,
+  percentApplied,
   type StallFacts,
 } from './progress';
 
-describe('percentOf', () => {
+describe('percentApplied', () => {
   it.each<[bigint | null, bigint | null, number | null]>([
     [null, 10n, null],
     [1n, null, null],
@@ -19,17 +19,17 @@ describe('percentOf', () => {
     [999_999n, 1_000_000n, 99.9],
     [10n, 10n, 100],
     [12n, 10n, 100],
-  ])('of %s within %s is %s', (applied, leader, percent) => {
-    expect(percentOf(applied, leader)).toBe(percent);
+  ])('converts index %s of %s to %s', (applied, leader, percent) => {
+    expect(percentApplied(applied, leader)).toBe(percent);
   });
 
-  it('stays within 0 and 100 and is 100 only when nothing is missing', () => {
+  it('stays between 0 and 100, and is 100 only when the learner has caught up', () => {
     fc.assert(
       fc.property(
         fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }),
         fc.bigInt({ min: 1n, max: 2n ** 64n - 1n }),
         (applied, leader) => {
-          const percent = percentOf(applied, leader) ?? -1;
+          const percent = percentApplied(applied, leader) ?? -1;
           expect(percent).toBeGreaterThanOrEqual(0);
           expect(percent).toBeLessThanOrEqual(100);
           expect(percent === 100).toBe(applied >= leader);
@@ -45,11 +45,11 @@ describe('estimateEtaSeconds', () => {
     { atMs: 3000, appliedIndex: 200n },
   ];
 
-  it('extrapolates the speed of the history', () => {
+  it('extrapolates from the rate in the history', () => {
     expect(estimateEtaSeconds(history, 1200n)).toBe(10);
   });
 
-  it('is zero once the leader is reached and unknown without movement, history or leader', () => {
+  it('returns zero once caught up, and null without progress, history or a leader index', () => {
     expect(estimateEtaSeconds(history, 200n)).toBe(0);
     expect(estimateEtaSeconds([{ atMs: 1, appliedIndex: 5n }], 9n)).toBeNull();
     expect(
@@ -64,7 +64,7 @@ describe('estimateEtaSeconds', () => {
 });
 
 describe('addSample', () => {
-  it('keeps the last minute, in order, without going back in time', () => {
+  it('keeps the last minute of samples and drops samples that are newer than the added one', () => {
     const history = [5, 30, 90].map((second) => ({ atMs: second * 1000, appliedIndex: BigInt(second) }));
     expect(addSample(history, { atMs: 85_000, appliedIndex: 85n }).map(({ appliedIndex }) => appliedIndex)).toEqual([
       30n,
@@ -105,7 +105,7 @@ describe('describeStall', () => {
     ['waiting for another replica to finish joining', { phase: 'reserved', queuePosition: 1, idleMs: 0 }],
     ['waiting at position 3 in the join queue', { phase: 'reserved', queuePosition: 3 }],
     ['the joining replica has made no progress for 12 s', { phase: 'checked' }],
-  ])('says %s', (text, over) => {
-    expect(describeStall({ ...facts, ...over })).toBe(text);
+  ])('returns %s', (text, overrides) => {
+    expect(describeStall({ ...facts, ...overrides })).toBe(text);
   });
 });

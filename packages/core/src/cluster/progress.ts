@@ -1,28 +1,39 @@
-/** How far a learner is, when it will be there, and why it does not move: for API, CLI and page. Pure. */
+/**
+ * Computes a learner's catch-up progress, estimated time remaining and stall reason for the API, the CLI and the
+ * dashboard.
+ */
 import { formatDuration } from '../config/duration';
 import type { JoinPhase } from '../join/saga';
 
 export type ProgressSample = { readonly atMs: number; readonly appliedIndex: bigint };
 
-/** A learner that has not moved for this long is said to stall; two ticks of the slowest election profile and then some. */
+/**
+ * A learner without progress for this long counts as stalled. This is well over two ticks of the slowest timer profile.
+ */
 export const STALLED_AFTER_MS = 10_000;
-/** Samples older than this say nothing about the present speed. */
+/** Samples older than this are too old to estimate the current rate. */
 export const HISTORY_MS = 60_000;
 
-/** Percent (0..100, one decimal) of the leader's log that is applied; 100 only at its very end. Null when either index is unknown. */
-export const percentOf = (appliedIndex: bigint | null, leaderIndex: bigint | null): number | null => {
+/**
+ * Returns the percentage of the leader's log that a learner has applied, rounded down to one decimal. Returns null if
+ * either index is unknown.
+ */
+export const percentApplied = (appliedIndex: bigint | null, leaderIndex: bigint | null): number | null => {
   if (appliedIndex === null || leaderIndex === null || leaderIndex <= 0n) return null;
   if (appliedIndex >= leaderIndex) return 100;
   return Number((appliedIndex * 1000n) / leaderIndex) / 10;
 };
 
-/** The history with the sample added: in order of time, at most a minute long. */
+/** Returns the history with the sample appended. The result is in time order and covers at most one minute. */
 export const addSample = (history: readonly ProgressSample[], sample: ProgressSample): ProgressSample[] => [
   ...history.filter(({ atMs }) => atMs < sample.atMs && sample.atMs - atMs <= HISTORY_MS),
   sample,
 ];
 
-/** Whole seconds until the leader's present index is reached at the speed of the history; null when it does not move or is too short to tell. */
+/**
+ * Estimates the seconds until the learner reaches the leader's current index, at the rate in the history. Returns null
+ * if there is no progress or too little history.
+ */
 export const estimateEtaSeconds = (history: readonly ProgressSample[], leaderIndex: bigint | null): number | null => {
   const first = history[0];
   const last = history.at(-1);
@@ -36,21 +47,21 @@ export const estimateEtaSeconds = (history: readonly ProgressSample[], leaderInd
 
 export type StallFacts = {
   readonly phase: JoinPhase;
-  /** 1 = next to be admitted; null when it does not wait. */
+  /** The position in the join queue, where 1 is next. Null if the join is not queued. */
   readonly queuePosition: number | null;
-  /** Since its index last grew or it was added. */
+  /** The time since the learner's index last increased, or since the learner was added. */
   readonly idleMs: number;
-  /** In contact with the observer. */
+  /** Whether this replica can reach the learner. */
   readonly isUp: boolean;
-  /** Null when its index is unknown. */
+  /** Null if the learner's index is unknown. */
   readonly lagEntries: bigint | null;
-  /** membership.promote_max_lag */
+  /** The setting `membership.promote_max_lag`. */
   readonly maxLagEntries: number;
-  /** membership.evict_after */
+  /** The setting `membership.evict_after`. */
   readonly evictAfterMs: number;
 };
 
-/** Why nothing moves, in one sentence; null while it moves. */
+/** Returns a message that explains why a join makes no progress, or null if the join is progressing or has finished. */
 export const describeStall = (facts: StallFacts): string | null => {
   const { phase, queuePosition, idleMs, lagEntries } = facts;
   if (phase === 'promoted' || phase === 'undone') return null;
@@ -59,7 +70,7 @@ export const describeStall = (facts: StallFacts): string | null => {
       ? 'waiting for another replica to finish joining'
       : `waiting at position ${queuePosition} in the join queue`;
   if (idleMs < STALLED_AFTER_MS) return null;
-  const idle = seconds(idleMs);
+  const idle = formatSeconds(idleMs);
   if (phase === 'reserved' || phase === 'checked') return `the joining replica has made no progress for ${idle}`;
   const removal = `the learner will be evicted after ${formatDuration(facts.evictAfterMs)} without progress`;
   if (!facts.isUp)
@@ -69,4 +80,4 @@ export const describeStall = (facts: StallFacts): string | null => {
   return `reachable, but no progress for ${idle} (${lagEntries === null ? 'applied index unknown' : `${lagEntries} log entries behind`}); ${removal}`;
 };
 
-const seconds = (ms: number): string => `${Math.floor(ms / 1000)} s`;
+const formatSeconds = (ms: number): string => `${Math.floor(ms / 1000)} s`;

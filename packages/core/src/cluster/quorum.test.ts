@@ -3,11 +3,14 @@ import { describe, expect, it } from 'vitest';
 import { previewPromotion, previewRemoval } from './preview-change';
 import { type QuorumMember, reportQuorum } from './quorum';
 
-/** "V" voter up, "v" voter down, "L" / "l" learner, "*" before a letter marks the leader. Names n0, n1, …; ids a0, a1, … */
-const cluster = (picture: string): QuorumMember[] => {
+/**
+ * Builds members from a layout string: "V" is a voter and "L" a learner, lowercase means down, and "*" precedes the
+ * leader. The names are n0, n1, … and the IDs are a0, a1, ….
+ */
+const cluster = (layout: string): QuorumMember[] => {
   const members: QuorumMember[] = [];
   let isLeader = false;
-  for (const letter of picture) {
+  for (const letter of layout) {
     if (letter === '*') {
       isLeader = true;
       continue;
@@ -48,11 +51,11 @@ describe('reportQuorum', () => {
     ['*VVVVV', 'survives 2 more failures'],
     ['*VVVVv', 'survives 1 more failure'],
     ['*VL', 'one replica: no redundancy, does not survive a failure'],
-  ])('says of %j: %s', (picture, words) => {
-    expect(reportQuorum(cluster(picture)).summary).toBe(words);
+  ])('summarizes %j as: %s', (layout, summary) => {
+    expect(reportQuorum(cluster(layout)).summary).toBe(summary);
   });
 
-  it('needs more than half and tolerates the rest, for any number of voters', () => {
+  it('requires a majority and tolerates the failure of the rest, for any number of voters', () => {
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 99 }), (voters) => {
         const report = reportQuorum(cluster('V'.repeat(voters)));
@@ -72,7 +75,7 @@ describe('reportQuorum', () => {
     );
   });
 
-  it('never gets better when a member fails', () => {
+  it('never improves when a member fails', () => {
     fc.assert(
       fc.property(arbitraryMembers, (members) => {
         const before = reportQuorum(members);
@@ -85,26 +88,26 @@ describe('reportQuorum', () => {
     );
   });
 
-  it('agrees with trying every combination of failures, up to seven voters', () => {
+  it('matches a brute-force search of all failures, for up to seven voters', () => {
     fc.assert(
       fc.property(arbitraryVoters, (members) => {
-        expect(reportQuorum(members).toleranceNow).toBe(toleranceByTrying(members));
+        expect(reportQuorum(members).toleranceNow).toBe(bruteForceTolerance(members));
       }),
     );
   });
 });
 
-/** Most further failures that leave a majority whichever voters fail; tries every subset of those that are up. */
-const toleranceByTrying = (members: readonly QuorumMember[]): number => {
+/** Computes the failure tolerance by testing every subset of the running voters. */
+const bruteForceTolerance = (members: readonly QuorumMember[]): number => {
   const up = members.filter((member) => member.up).length;
-  const worst = new Map<number, boolean>();
+  const alwaysHasQuorum = new Map<number, boolean>();
   for (let subset = 0; subset < 2 ** up; subset += 1) {
     const failed = subset.toString(2).split('1').length - 1;
-    const isKept = (up - failed) * 2 > members.length;
-    worst.set(failed, (worst.get(failed) ?? true) && isKept);
+    const hasQuorum = (up - failed) * 2 > members.length;
+    alwaysHasQuorum.set(failed, (alwaysHasQuorum.get(failed) ?? true) && hasQuorum);
   }
   let tolerance = 0;
-  while (worst.get(tolerance + 1)) tolerance += 1;
+  while (alwaysHasQuorum.get(tolerance + 1)) tolerance += 1;
   return tolerance;
 };
 
@@ -117,37 +120,43 @@ describe('previewRemoval', () => {
     ['one of two voters', '*VV', 'a1', 'unsafe', /Only one voter would remain/],
     ['one of three healthy voters', '*VVV', 'a2', 'unsafe', /tolerates 1 failure, and would tolerate none/],
     [
-      'the dead one of three',
+      'the failed voter out of three',
       '*VVv',
       'a2',
       'safe',
       /is down, so removing it does not reduce the number of working replicas/,
     ],
     [
-      'a living one of three with one down',
+      'a running voter out of three, with one down',
       '*VVv',
       'a1',
       'unsafe',
       /Quorum would be lost: 2 of the remaining 2 voters would be required, and only 1 is up/,
     ],
-    ['the dead one of two', '*Vv', 'a1', 'refused', /without quorum \(1 of 2 voters are down\)/],
+    ['the failed voter out of two', '*Vv', 'a1', 'refused', /without quorum \(1 of 2 voters are down\)/],
     ['one of four healthy voters', '*VVVV', 'a3', 'safe', /voters changes from 4 to 3/],
-    ['the dead one of four', '*VVVv', 'a3', 'safe', /Failure tolerance increases from 0 to 1/],
+    ['the failed voter out of four', '*VVVv', 'a3', 'safe', /Failure tolerance increases from 0 to 1/],
     ['one of five healthy voters', '*VVVVV', 'a4', 'safe', /4 voters tolerate no more failures than 3/],
-    ['a living one of five with one down', '*VVVVv', 'a1', 'unsafe', /tolerates 1 failure, and would tolerate none/],
+    [
+      'a running voter out of five, with one down',
+      '*VVVVv',
+      'a1',
+      'unsafe',
+      /tolerates 1 failure, and would tolerate none/,
+    ],
     ['the leader of five', '*VVVVV', 'a0', 'safe', /leadership is first transferred to another voter/],
     ['any voter without quorum', 'Vvv', 'a0', 'refused', /Restore quorum first/],
-  ] as const)('judges %s', (_title, picture, id, verdict, text) => {
-    const preview = previewRemoval(cluster(picture), id);
+  ] as const)('evaluates the removal of %s', (_title, layout, id, verdict, text) => {
+    const preview = previewRemoval(cluster(layout), id);
     expect(preview.verdict).toBe(verdict);
     expect(preview.consequences.join('\n')).toMatch(text);
   });
 
-  it('refuses an id that nobody has', () => {
+  it('throws MEMBER_NOT_FOUND for an unknown ID', () => {
     expect(() => previewRemoval(cluster('*V'), 'ff')).toThrow(expect.objectContaining({ code: 'MEMBER_NOT_FOUND' }));
   });
 
-  it('calls nothing safe that loses quorum, loses all tolerance or leaves the data on one voter', () => {
+  it('never reports a removal as safe if it loses quorum, loses all tolerance or leaves one voter', () => {
     fc.assert(
       fc.property(arbitraryMembers, (members) => {
         for (const { id, role } of members) {
@@ -162,7 +171,7 @@ describe('previewRemoval', () => {
     );
   });
 
-  it('never lets the cluster lose present tolerance by removing a voter that is down', () => {
+  it('never reduces the current tolerance when the removed voter is down', () => {
     fc.assert(
       fc.property(arbitraryMembers, (members) => {
         for (const member of members.filter(({ role, up }) => role === 'voter' && !up)) {
@@ -183,14 +192,14 @@ describe('previewPromotion', () => {
     });
   });
 
-  it('shows what the vote of a learner that is down would cost', () => {
+  it('reports a loss of quorum when the promoted learner is down', () => {
     expect(previewPromotion(cluster('*Vl'), 'a1')).toMatchObject({
       before: { hasQuorum: true },
       after: { voters: 2, hasQuorum: false },
     });
   });
 
-  it('of nobody is MEMBER_NOT_FOUND', () => {
+  it('throws MEMBER_NOT_FOUND for an unknown ID', () => {
     expect(() => previewPromotion(cluster('*V'), 'zz')).toThrow(expect.objectContaining({ code: 'MEMBER_NOT_FOUND' }));
   });
 });

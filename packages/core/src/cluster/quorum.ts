@@ -1,25 +1,24 @@
 /**
- * Quorum arithmetic: the one place that knows what a cluster survives. Server, CLI and page all print what is computed here.
- *
- * Pure: it sees members as (role, up, leader) and nothing else. It never decides on its own to change anything; `membership-plan.ts` does that.
+ * Quorum arithmetic: whether a cluster has quorum and how many failures it tolerates. The daemon, the CLI and the
+ * dashboard all show these results. Membership changes are decided in `membership-plan.ts`.
  */
 import type { QuorumReport } from '../api/cluster';
 import { isUp, type Member, type MemberRole } from './member';
 import { outageSummary } from './outage-summary';
 
-/** A member as quorum arithmetic sees it. */
+/** The fields of a member that quorum arithmetic needs. */
 export type QuorumMember = {
   readonly id: string;
   readonly name: string;
   readonly role: MemberRole;
-  /** True while it is in contact with the observer. */
+  /** Whether the observing replica can reach the member. */
   readonly up: boolean;
-  /** It is up, but responds too slowly for a safety check to rely on it. */
+  /** True if the member is up, but responds too slowly for a safety check to rely on it. */
   readonly isSlow?: boolean;
   readonly isLeader: boolean;
 };
 
-/** A member of the API as quorum arithmetic sees it. */
+/** Converts an API member to a `QuorumMember`. */
 export const toQuorumMember = (member: Member): QuorumMember => ({
   id: member.id,
   name: member.name,
@@ -29,24 +28,24 @@ export const toQuorumMember = (member: Member): QuorumMember => ({
   isLeader: member.isLeader,
 });
 
-/** The same members with the slow ones counted as down, because a member that looks slow may have just failed. */
+/** Returns the members with the slow ones counted as down, because a member that looks slow may have just failed. */
 export const withSlowAsDown = (members: readonly QuorumMember[]): QuorumMember[] =>
   members.map((member) => (member.isSlow ? { ...member, up: false } : member));
 
-/** The quorum that a safety check may rely on: only voters that respond in time are counted. */
+/** Returns the quorum that a safety check may rely on, which counts only voters that respond in time. */
 export const reportDependableQuorum = (members: readonly Member[]): QuorumReport =>
   reportQuorum(withSlowAsDown(members.map(toQuorumMember)));
 
-/** Votes needed to commit with so many voters: floor(voters / 2) + 1. */
+/** Returns the size of a majority of the voters. */
 export const votesNeeded = (voters: number): number => Math.floor(voters / 2) + 1;
 
-/** Quorum of the members in figures and words. Learners have no vote and do not count. */
+/** Computes the quorum, the failure tolerance and a summary. Learners do not vote and are ignored. */
 export const reportQuorum = (members: readonly QuorumMember[]): QuorumReport => {
-  const all = members.filter((member) => member.role === 'voter');
-  const voters = all.length;
+  const votingMembers = members.filter((member) => member.role === 'voter');
+  const voters = votingMembers.length;
   const needed = votesNeeded(voters);
-  const reachable = all.filter((member) => member.up).length;
-  const figures = {
+  const reachable = votingMembers.filter((member) => member.up).length;
+  const counts = {
     voters,
     needed,
     reachable,
@@ -54,16 +53,19 @@ export const reportQuorum = (members: readonly QuorumMember[]): QuorumReport => 
     toleranceNominal: Math.max(0, voters - needed),
     toleranceNow: Math.max(0, reachable - needed),
   };
-  return { ...figures, summary: describeQuorum(figures) };
+  return { ...counts, summary: describeQuorum(counts) };
 };
 
 /**
- * The quorum that a replica reports in its status. etcd decides whether there is one; the status polls only supply the count.
+ * Returns the quorum that a replica reports in its status. etcd decides whether there is a quorum, and the status polls
+ * only supply the counts.
  *
- * A leader steps down when it has not heard from a majority for an election timeout (Raft's CheckQuorum: Ongaro, "Consensus:
- * Bridging Theory and Practice", 6.2). So a voter that has a leader is part of a quorum, whatever the polls say.
+ * A leader steps down when it has not heard from a majority for an election timeout (Raft's CheckQuorum: Ongaro,
+ * "Consensus: Bridging Theory and Practice", 6.2). So a voter that has a leader is part of a quorum, regardless of the
+ * polls.
  *
- * @param etcd - Of the local member. `hasLeader` must be false for a learner. `isLeaderOverdue`: it has been without a leader for longer than an election takes.
+ * @param etcd - The state of the local member. `hasLeader` must be false for a learner. `isLeaderOverdue` means that
+ *   the member has had no leader for longer than an election takes.
  */
 export const reportLiveQuorum = (
   members: readonly Member[],
@@ -83,7 +85,7 @@ export const reportLiveQuorum = (
   return counted;
 };
 
-/** What a cluster with these figures survives, in words. */
+/** Summarizes a quorum for users, such as "survives 1 more failure". */
 export const describeQuorum = (report: Omit<QuorumReport, 'summary'>): string => {
   if (report.voters === 0) return outageSummary('the list of voters is unknown');
   if (!report.hasQuorum)

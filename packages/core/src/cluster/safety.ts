@@ -1,18 +1,21 @@
-/** Whether the cluster would go on without one member, judged by what every voter says at this moment and not by the picture of a second ago. Pure. */
+/**
+ * Decides whether a member can be stopped without losing quorum. The decision uses a fresh response from every voter,
+ * because the cached cluster status can be a second old.
+ */
 
 import { z } from 'zod';
-import type { Safety } from '../api/duties';
-import type { Condition, ConditionCode } from '../health/condition';
+import type { Safety } from '../api/member-operations';
+import type { HealthCheck, HealthCheckCode } from '../health/health-check';
 import { pluralize } from '../text/format';
 import type { Member } from './member';
 import { reportQuorum, toQuorumMember } from './quorum';
 
-/** `GET /v1/replica/fitness`: how a replica is right now. */
+/** The response of `GET /v1/replica/fitness`: a replica's current readiness and latency. */
 export const FitnessSchema = z.object({
   memberId: z.string(),
-  /** False while it starts, and from the moment that it was asked to stop or restart. */
+  /** False while the replica starts, and as soon as it was asked to stop or restart. */
   isServing: z.boolean(),
-  /** Decimal. */
+  /** The Raft applied index, as a decimal string. */
   raftAppliedIndex: z.string().regex(/^\d{1,20}$/),
   fsyncMs: z.number().nonnegative(),
   answerMs: z.number().nonnegative(),
@@ -21,58 +24,64 @@ export type Fitness = z.infer<typeof FitnessSchema>;
 
 export type SafetyView = {
   readonly members: readonly Member[];
-  readonly conditions: readonly Condition[];
-  /** What the cluster had committed when the question came; null: it confirms nothing. */
+  readonly conditions: readonly HealthCheck[];
+  /** The cluster's commit index at the time of the request, or null if the cluster could not confirm it. */
   readonly committedIndex: bigint | null;
-  /** By id; absent: it does not answer. */
+  /** The responses by member ID. A member that did not respond has no entry. */
   readonly fitness: ReadonlyMap<string, Fitness>;
 };
 
-/** Each of them restarts replicas by itself. */
-const RESTARTING: readonly ConditionCode[] = ['UPGRADE_RUNNING', 'CA_ROTATION_RUNNING', 'RESTORE_RUNNING'];
+/** The health checks that indicate an operation that restarts replicas automatically. */
+const RESTARTING_OPERATIONS: readonly HealthCheckCode[] = ['UPGRADE_RUNNING', 'CA_ROTATION_RUNNING', 'RESTORE_RUNNING'];
 
-/** What is under way that restarts replicas by itself. */
-export const restartingNow = (conditions: readonly Condition[]): readonly Condition[] =>
-  conditions.filter(({ code }) => RESTARTING.includes(code));
+/** Returns the health checks for running operations that restart replicas automatically. */
+export const findRestartingOperations = (conditions: readonly HealthCheck[]): readonly HealthCheck[] =>
+  conditions.filter(({ code }) => RESTARTING_OPERATIONS.includes(code));
 
-/** Safe: without `going` a majority of voters is left that serves and has every acknowledged write. `going` null: there is no leader to ask about. */
-export const judgeSafety = (view: SafetyView, going: Member | null): Safety => {
-  const flaws = new Map(view.members.map((member) => [member.id, flawOf(view, member)]));
-  const upIf = (isUp: (id: string) => boolean) =>
+/**
+ * Checks whether `target` can be stopped. That is safe if a majority of voters remains that is serving and has every
+ * acknowledged write, and no operation is restarting replicas.
+ *
+ * @param target - The member to stop. Null if the caller asked about the leader and there is none.
+ */
+export const evaluateShutdownSafety = (view: SafetyView, target: Member | null): Safety => {
+  const problems = new Map(view.members.map((member) => [member.id, findProblem(view, member)]));
+  const quorumWhere = (isUp: (id: string) => boolean) =>
     reportQuorum(view.members.map((member) => ({ ...toQuorumMember(member), up: isUp(member.id) })));
-  const before = upIf((id) => (id === going?.id ? view.fitness.has(id) : flaws.get(id) === null));
-  const after = upIf((id) => id !== going?.id && flaws.get(id) === null);
-  const reasons = (): string[] => {
-    if (going !== null && going.role !== 'voter') return [];
-    if (going === null || view.committedIndex === null)
+  const before = quorumWhere((id) => (id === target?.id ? view.fitness.has(id) : problems.get(id) === null));
+  const after = quorumWhere((id) => id !== target?.id && problems.get(id) === null);
+  const listReasons = (): string[] => {
+    if (target !== null && target.role !== 'voter') return [];
+    if (target === null || view.committedIndex === null)
       return [
         'The cluster state cannot be confirmed, because there is no leader or this replica cannot reach the leader.',
       ];
-    const busy = restartingNow(view.conditions).map(({ title }) => title);
-    if (after.hasQuorum) return busy;
-    const unfit = view.members.flatMap(({ id, name, role }) =>
-      role === 'voter' && id !== going.id && flaws.get(id) ? [`${name} ${flaws.get(id)}.`] : [],
+    const operations = findRestartingOperations(view.conditions).map(({ title }) => title);
+    if (after.hasQuorum) return operations;
+    const unavailable = view.members.flatMap(({ id, name, role }) =>
+      role === 'voter' && id !== target.id && problems.get(id) ? [`${name} ${problems.get(id)}.`] : [],
     );
     return [
-      `Without ${going.name}, ${after.reachable} of ${after.voters} voters would be available, but quorum requires ${after.needed}.`,
-      ...unfit,
-      ...busy,
+      `Without ${target.name}, ${after.reachable} of ${after.voters} voters would be available, but quorum requires ${after.needed}.`,
+      ...unavailable,
+      ...operations,
     ];
   };
-  const found = reasons();
+  const unsafeReasons = listReasons();
   return {
-    isSafe: found.length === 0,
-    member: going && { id: going.id, name: going.name },
-    reasons: found,
+    isSafe: unsafeReasons.length === 0,
+    member: target && { id: target.id, name: target.name },
+    reasons: unsafeReasons,
     before,
     after,
   };
 };
 
-const flawOf = ({ fitness, committedIndex }: SafetyView, { id }: Member): string | null => {
-  const told = fitness.get(id);
-  if (told === undefined) return 'is unreachable';
-  if (!told.isServing) return 'is starting or stopping';
-  const behind = (committedIndex ?? 0n) - BigInt(told.raftAppliedIndex);
+/** Returns the reason why a member cannot be counted toward the quorum, or null if it can. */
+const findProblem = ({ fitness, committedIndex }: SafetyView, { id }: Member): string | null => {
+  const report = fitness.get(id);
+  if (report === undefined) return 'is unreachable';
+  if (!report.isServing) return 'is starting or stopping';
+  const behind = (committedIndex ?? 0n) - BigInt(report.raftAppliedIndex);
   return behind > 0n ? `is ${pluralize(behind, 'log entry', 'log entries')} behind the leader` : null;
 };

@@ -1,37 +1,41 @@
 import type { SimulateInput, SimulateOutput } from '../api/cluster';
 import { AppError } from '../errors/app-error';
-import { type LinkPair, reportCuts } from './cuts';
+import { type LinkPair, reportPartitionedQuorum } from './partitions';
 import { type QuorumMember, reportQuorum } from './quorum';
 import { simulateLinks } from './simulate-links';
-import { describeSimulation } from './simulate-words';
+import { describeSimulation } from './simulate-messages';
 
-/** The cluster as it is. */
-export type PresentCluster = {
+/** The current state of the cluster. */
+export type CurrentCluster = {
   readonly members: readonly QuorumMember[];
-  /** Links that are cut already. */
+  /** The links that are already cut. */
   readonly cut: readonly LinkPair[];
 };
 
 /**
- * What would be true if these members failed and these links were cut as well, on top of what is down and cut already. Names are resolved here;
- * `simulateLinks` does the thinking.
+ * Simulates member failures and cut links in addition to the current ones. This function resolves member names and
+ * formats the result, and `simulateLinks` runs the simulation.
  *
- * @throws AppError MEMBER_NOT_FOUND for a member that is neither id nor name; INVALID_INPUT for a link that is no pair of members.
+ * @throws AppError `MEMBER_NOT_FOUND` if an entry of `down` is not a member's ID or name.
+ * @throws AppError `INVALID_INPUT` if an entry of `links` does not identify exactly one pair of members.
  */
-export const simulateCluster = (present: PresentCluster, { down, links }: SimulateInput): SimulateOutput => {
-  const { members } = present;
-  const failed = new Set(down.map((idOrName) => findMember(members, idOrName).id));
-  const asked = links.map((link) => parseLink(members, link));
-  const cut = dedupe([...present.cut, ...asked]);
+export const simulateCluster = (current: CurrentCluster, { down, links }: SimulateInput): SimulateOutput => {
+  const { members } = current;
+  const failed = new Set(down.map((idOrName) => requireMember(members, idOrName).id));
+  const requestedCuts = links.map((link) => parseLink(members, link));
+  const cut = dedupe([...current.cut, ...requestedCuts]);
   const simulation = simulateLinks({ members, down: [...failed], cut });
-  const named = (id: string): { id: string; name: string } => ({
+  const toMemberRef = (id: string): { id: string; name: string } => ({
     id,
     name: members.find((member) => member.id === id)?.name ?? '',
   });
   return {
-    down: members.filter(({ id }) => failed.has(id)).map(({ id }) => named(id)),
-    cut: cut.map(([from, to]) => ({ from: named(from), to: named(to) })),
-    now: present.cut.length === 0 ? reportQuorum(members) : reportCuts({ members, down: [], cut: present.cut }),
+    down: members.filter(({ id }) => failed.has(id)).map(({ id }) => toMemberRef(id)),
+    cut: cut.map(([from, to]) => ({ from: toMemberRef(from), to: toMemberRef(to) })),
+    now:
+      current.cut.length === 0
+        ? reportQuorum(members)
+        : reportPartitionedQuorum({ members, down: [], cut: current.cut }),
     then: simulation.report,
     groups: [...simulation.groups],
     replicas: [...simulation.replicas],
@@ -39,12 +43,15 @@ export const simulateCluster = (present: PresentCluster, { down, links }: Simula
   };
 };
 
-/** "a-b" as two ids. Names may hold dashes themselves: every dash is tried, and exactly one must stand between two members. */
+/**
+ * Parses "a-b" into two member IDs. Names can contain dashes, so every dash is tried, and exactly one must separate two
+ * members.
+ */
 const parseLink = (members: readonly QuorumMember[], link: string): LinkPair => {
   const pairs = dedupe(
     [...link.matchAll(/-/g)].flatMap(({ index }): LinkPair[] => {
-      const from = memberOf(members, link.slice(0, index));
-      const to = memberOf(members, link.slice(index + 1));
+      const from = lookUpMember(members, link.slice(0, index));
+      const to = lookUpMember(members, link.slice(index + 1));
       return from && to && from !== to ? [[from.id, to.id]] : [];
     }),
   );
@@ -59,8 +66,8 @@ const parseLink = (members: readonly QuorumMember[], link: string): LinkPair => 
   return pair;
 };
 
-const findMember = (members: readonly QuorumMember[], idOrName: string): QuorumMember => {
-  const found = memberOf(members, idOrName);
+const requireMember = (members: readonly QuorumMember[], idOrName: string): QuorumMember => {
+  const found = lookUpMember(members, idOrName);
   if (!found) {
     const known = members.map(({ id, name }) => (name === '' ? id : name)).join(', ');
     throw new AppError('MEMBER_NOT_FOUND', {
@@ -71,8 +78,8 @@ const findMember = (members: readonly QuorumMember[], idOrName: string): QuorumM
   return found;
 };
 
-/** An id wins over an equal name. */
-const memberOf = (members: readonly QuorumMember[], idOrName: string): QuorumMember | undefined =>
+/** Finds a member by ID or, if no ID matches, by name. */
+const lookUpMember = (members: readonly QuorumMember[], idOrName: string): QuorumMember | undefined =>
   members.find((member) => member.id === idOrName) ??
   members.find((member) => member.name !== '' && member.name === idOrName);
 

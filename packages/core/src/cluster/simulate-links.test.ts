@@ -1,12 +1,15 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { CutCluster, LinkPair } from './cuts';
+import type { LinkPair, PartitionedCluster } from './partitions';
 import { type QuorumMember, reportQuorum } from './quorum';
 import { simulateLinks } from './simulate-links';
 
-/** "V" voter, "v" voter that is down, "L" learner, "*" before the leader; ids a, b, c … */
-const cluster = (picture: string): QuorumMember[] =>
-  [...picture.matchAll(/(\*?)([VvL])/g)].map(([, star, letter = 'V'], index) => {
+/**
+ * Builds members from a layout string: "V" is a voter, "v" a voter that is down, "L" a learner, and "*" precedes the
+ * leader. The IDs are a, b, c, …, and a cut link is written as two IDs, such as "ab".
+ */
+const cluster = (layout: string): QuorumMember[] =>
+  [...layout.matchAll(/(\*?)([VvL])/g)].map(([, star, letter = 'V'], index) => {
     const id = String.fromCharCode(97 + index);
     return {
       id,
@@ -18,12 +21,12 @@ const cluster = (picture: string): QuorumMember[] =>
   });
 const cuts = (text: string): LinkPair[] =>
   text.split(' ').flatMap((pair): LinkPair[] => (pair === '' ? [] : [[pair.charAt(0), pair.charAt(1)]]));
-const simulate = (picture: string, { down = '', cut = '' } = {}) =>
-  simulateLinks({ members: cluster(picture), down: [...down], cut: cuts(cut) });
+const simulate = (layout: string, { down = '', cut = '' } = {}) =>
+  simulateLinks({ members: cluster(layout), down: [...down], cut: cuts(cut) });
 const outlooks = (...args: Parameters<typeof simulate>) => simulate(...args).replicas.map(({ outlook }) => outlook);
 
 describe('simulateLinks', () => {
-  it('keeps the leader while it reaches a majority, and leaves the one behind a cut link without a leader', () => {
+  it('keeps a leader that reaches a majority, and isolates the follower behind the cut link', () => {
     const { leaderId, candidateIds, needsElection, report } = simulate('*VVV', { cut: 'ab' });
     expect({ leaderId, candidateIds, needsElection }).toEqual({
       leaderId: 'a',
@@ -34,7 +37,7 @@ describe('simulateLinks', () => {
     expect(report).toMatchObject({ reachable: 3, hasQuorum: true });
   });
 
-  it('shows that a cut link costs tolerance although all voters are up', () => {
+  it('reduces failure tolerance for a cut link even though all voters are up', () => {
     expect(simulate('*VVV').report).toMatchObject({ toleranceNow: 1 });
     expect(simulate('*VVV', { cut: 'bc' }).report).toMatchObject({
       toleranceNow: 0,
@@ -42,7 +45,7 @@ describe('simulateLinks', () => {
     });
   });
 
-  it('elects the only one that reaches a majority when the leader is cut off', () => {
+  it('requires an election in the majority partition when the leader is isolated', () => {
     const { leaderId, needsElection, groups } = simulate('*VVV', { cut: 'ab ac' });
     expect({ leaderId, needsElection }).toEqual({ leaderId: null, needsElection: true });
     expect(groups).toEqual([
@@ -52,17 +55,17 @@ describe('simulateLinks', () => {
     expect(outlooks('*VVV', { cut: 'ab ac' })).toEqual(['alone', 'follows', 'follows']);
   });
 
-  it('finds the hub of a star, and that only it can lead', () => {
+  it('elects the hub of a star topology, which is the only candidate', () => {
     const star = { cut: 'ab ac ad bc bd cd' };
     expect(simulate('*VVVVV', star)).toMatchObject({ leaderId: 'e', candidateIds: ['e'], needsElection: true });
     expect(outlooks('*VVVVV', star)).toEqual(['follows', 'follows', 'follows', 'follows', 'leads']);
     expect(simulate('*VVVVV', star).report.toleranceNow).toBe(0);
   });
 
-  it('says that a replica depends on the election when a cut link stands between it and one who may win', () => {
+  it('reports a replica as undecided if it cannot reach one of the candidates', () => {
     const { replicas } = simulate('*VVVV', { down: 'a', cut: 'bL' });
     expect(replicas.map(({ outlook }) => outlook)).toEqual(['down', 'follows', 'follows', 'follows']);
-    // d is cut from b; b, c and e reach three of five each, d too: whoever leads, one of b and d may be left out.
+    // b, c, d and e can all win. The link between b and d is cut, so if either wins, the other has no leader.
     expect(outlooks('*VVVVV', { down: 'a', cut: 'bd' })).toEqual([
       'down',
       'undecided',
@@ -72,7 +75,7 @@ describe('simulateLinks', () => {
     ]);
   });
 
-  it('calls a cluster of single voters split, not down', () => {
+  it('reports a partition, not failed voters, when all links are cut', () => {
     const { report, candidateIds } = simulate('*VVV', { cut: 'ab ac bc' });
     expect(candidateIds).toEqual([]);
     expect(report).toMatchObject({
@@ -83,13 +86,13 @@ describe('simulateLinks', () => {
     });
   });
 
-  it('lets a learner copy while it reaches the leader, and never vote', () => {
+  it('lets a learner replicate while it reaches the leader, but never makes it a candidate', () => {
     expect(outlooks('*VVVL')).toEqual(['leads', 'follows', 'follows', 'copies']);
     expect(outlooks('*VVVL', { cut: 'ad' })).toEqual(['leads', 'follows', 'follows', 'alone']);
     expect(simulate('*VL').candidateIds).toEqual(['a']);
   });
 
-  it('says nothing of nobody', () =>
+  it('handles a cluster without members', () =>
     expect(simulateLinks({ members: [], down: [], cut: [] })).toMatchObject({
       groups: [],
       replicas: [],
@@ -97,7 +100,7 @@ describe('simulateLinks', () => {
     }));
 });
 
-const arbitrary: fc.Arbitrary<CutCluster> = fc
+const arbitraryCluster: fc.Arbitrary<PartitionedCluster> = fc
   .tuple(
     fc.array(
       fc.record({ role: fc.constantFrom('voter' as const, 'voter' as const, 'learner' as const), up: fc.boolean() }),
@@ -118,25 +121,25 @@ const arbitrary: fc.Arbitrary<CutCluster> = fc
     );
     return { members, down: down.map((n) => `a${n}`), cut: pairs.map(([a, b]): LinkPair => [`a${a}`, `a${b}`]) };
   });
-const isCut = ({ cut }: CutCluster, a: string, b: string) =>
+const isCut = ({ cut }: PartitionedCluster, a: string, b: string) =>
   cut.some((pair) => a !== b && pair.includes(a) && pair.includes(b));
 
-describe('every simulation', () => {
-  const check = (property: (given: CutCluster, result: ReturnType<typeof simulateLinks>) => void) =>
-    fc.assert(fc.property(arbitrary, (given) => void property(given, simulateLinks(given))));
+describe('simulateLinks on random clusters', () => {
+  const check = (property: (input: PartitionedCluster, result: ReturnType<typeof simulateLinks>) => void) =>
+    fc.assert(fc.property(arbitraryCluster, (input) => void property(input, simulateLinks(input))));
 
-  it('agrees with the plain arithmetic of votes when no link is cut', () =>
+  it('matches reportQuorum when no link is cut', () =>
     check(({ members, down }) => {
       const after = members.map((member) => ({ ...member, up: member.up && !down.includes(member.id) }));
       expect(simulateLinks({ members, down, cut: [] }).report).toEqual(reportQuorum(after));
     }));
 
-  it('never lets two parts of a cluster have quorum', () =>
+  it('never gives two partitions a quorum', () =>
     check((_, { groups, report }) =>
       expect(groups.filter((group) => group.hasQuorum)).toHaveLength(report.hasQuorum ? 1 : 0),
     ));
 
-  it('puts each member that is up into exactly one part', () =>
+  it('puts each running member in exactly one partition', () =>
     check(({ members, down }, { groups }) =>
       expect(groups.flatMap((group) => group.memberIds).sort()).toEqual(
         members
@@ -146,30 +149,30 @@ describe('every simulation', () => {
       ),
     ));
 
-  it('only lets a voter lead that reaches a majority directly', () =>
-    check((given, { candidateIds, report }) => {
+  it('lists a voter as a candidate only if it reaches a majority directly', () =>
+    check((input, { candidateIds, report }) => {
       for (const id of candidateIds) {
-        const near = given.members.filter(
+        const reachableVoters = input.members.filter(
           (member) =>
-            member.role === 'voter' && member.up && !given.down.includes(member.id) && !isCut(given, id, member.id),
+            member.role === 'voter' && member.up && !input.down.includes(member.id) && !isCut(input, id, member.id),
         );
-        expect(near.length).toBeGreaterThanOrEqual(report.needed);
-        expect(near.map((member) => member.id)).toContain(id);
+        expect(reachableVoters.length).toBeGreaterThanOrEqual(report.needed);
+        expect(reachableVoters.map((member) => member.id)).toContain(id);
       }
     }));
 
-  it('never says that a replica works which is cut off from the leader', () =>
-    check((given, { leaderId, replicas }) => {
+  it('never reports a replica as working when it is cut off from the leader', () =>
+    check((input, { leaderId, replicas }) => {
       for (const replica of replicas)
-        if (leaderId !== null && isCut(given, replica.id, leaderId))
+        if (leaderId !== null && isCut(input, replica.id, leaderId))
           expect(['alone', 'down', 'undecided']).toContain(replica.outlook);
     }));
 
-  it('is not made better by cutting one more link', () =>
-    check((given, { report }) => {
-      const [first, second] = given.members;
+  it('never improves when another link is cut', () =>
+    check((input, { report }) => {
+      const [first, second] = input.members;
       if (!first || !second) return;
-      const worse = simulateLinks({ ...given, cut: [...given.cut, [first.id, second.id]] }).report;
+      const worse = simulateLinks({ ...input, cut: [...input.cut, [first.id, second.id]] }).report;
       expect(worse.reachable).toBeLessThanOrEqual(report.reachable);
       expect(worse.toleranceNow).toBeLessThanOrEqual(report.toleranceNow);
     }));

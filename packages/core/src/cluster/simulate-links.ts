@@ -1,50 +1,60 @@
 /**
- * What a cluster can still do when members are down and Raft links are cut: "what would be if", for API, CLI and page.
+ * Simulates what a cluster can still do when members are down and Raft links are cut. The API, the CLI and the
+ * dashboard show the result.
  *
- * Pure. It follows what etcd does with PreVote and CheckQuorum, which are always on:
- * - Raft talks from member to member, never through a third one. A leader needs a majority of voters (itself included) that it reaches directly.
- * - A leader that loses that majority steps down; one that keeps it stays, whoever else would like to lead.
- * - A replica passes writes and confirmed reads to the leader: without a direct link to it, it can do neither.
- * Which of several candidates wins also depends on how far their logs are, which nobody knows beforehand: then it says "it depends".
+ * The model follows etcd with PreVote and CheckQuorum, which are always enabled:
+ * - Raft messages are never relayed. A leader must reach a majority of voters directly, including itself.
+ * - A leader that loses this majority steps down. A leader that keeps it cannot be displaced.
+ * - A replica forwards writes and linearizable reads to the leader, so both need a direct link to the leader.
+ *
+ * Which of several candidates wins also depends on their logs and cannot be predicted. A replica whose availability
+ * depends on the winner is reported as `undecided`.
  */
 import type { QuorumReport, ReplicaOutlook, SimulatedGroup } from '../api/cluster';
-import { type CutCluster, candidatesOf, type Net, reportCuts, toNet } from './cuts';
+import {
+  findLeaderCandidates,
+  type PartitionedCluster,
+  reportPartitionedQuorum,
+  type Topology,
+  toTopology,
+} from './partitions';
 import type { QuorumMember } from './quorum';
-import { describeAbility, describeClient } from './simulate-words';
+import { describeAbility, describeClient } from './simulate-messages';
 
 export type LinkSimulation = {
   readonly report: QuorumReport;
-  /** Who leads for certain; null when nobody does, or when an election decides. */
+  /** The member that is certain to be the leader. Null if there is no leader or several candidates could win. */
   readonly leaderId: string | null;
-  /** Every voter that could lead. */
+  /** All voters that could become the leader. */
   readonly candidateIds: readonly string[];
-  /** True when the present leader no longer can lead, and somebody else can. */
+  /** True if the current leader can no longer lead and another voter can. */
   readonly needsElection: boolean;
-  /** The largest first. */
+  /** The network partitions, largest first. */
   readonly groups: readonly SimulatedGroup[];
-  /** In the order of the members. */
+  /** The outcome for each member, in the order of the member list. */
   readonly replicas: readonly ReplicaOutlook[];
 };
 
-/** What is left of the cluster. Pairs with an id that no member has, and pairs of one id, change nothing. */
-export const simulateLinks = (cluster: CutCluster): LinkSimulation => {
-  const net = toNet(cluster);
-  const candidates = candidatesOf(net, net.up);
+/** Runs the simulation. A cut link is ignored if it has an unknown member ID or the same ID at both ends. */
+export const simulateLinks = (cluster: PartitionedCluster): LinkSimulation => {
+  const topology = toTopology(cluster);
+  const candidates = findLeaderCandidates(topology, topology.up);
   const candidateIds = candidates.map(({ id }) => id);
-  const present = cluster.members.find((member) => member.isLeader) ?? null;
-  const stays = present !== null && candidateIds.includes(present.id);
-  const leader = stays ? present : candidates.length === 1 ? (candidates[0] ?? null) : null;
+  const currentLeader = cluster.members.find((member) => member.isLeader) ?? null;
+  const keepsLeader = currentLeader !== null && candidateIds.includes(currentLeader.id);
+  const onlyCandidate = candidates.length === 1 ? (candidates[0] ?? null) : null;
+  const leader = keepsLeader ? currentLeader : onlyCandidate;
   const leaders = leader === null ? candidates : [leader];
   return {
-    report: reportCuts(cluster),
+    report: reportPartitionedQuorum(cluster),
     leaderId: leader?.id ?? null,
     candidateIds,
-    needsElection: !stays && candidates.length > 0,
-    groups: groupsOf(net, candidateIds),
+    needsElection: !keepsLeader && candidates.length > 0,
+    groups: findPartitions(topology, candidateIds),
     replicas: cluster.members.map((member) => {
-      const near = leaders.filter((leader) => net.isLinked(member.id, leader.id));
-      const outlook = outlookOf(net, member, { leaders, near });
-      const facts = { member, outlook, near };
+      const reachableLeaders = leaders.filter((leader) => topology.isLinked(member.id, leader.id));
+      const outlook = predictOutlook(topology, member, { leaders, reachableLeaders });
+      const facts = { member, outlook, reachableLeaders };
       return {
         id: member.id,
         name: member.name,
@@ -56,17 +66,18 @@ export const simulateLinks = (cluster: CutCluster): LinkSimulation => {
   };
 };
 
-const groupsOf = (net: Net, candidateIds: readonly string[]): SimulatedGroup[] => {
-  const left = [...net.up];
+/** Finds the connected components of the running members with a breadth-first search. */
+const findPartitions = (topology: Topology, candidateIds: readonly string[]): SimulatedGroup[] => {
+  const unvisited = [...topology.up];
   const groups: SimulatedGroup[] = [];
-  for (let first = left.shift(); first !== undefined; first = left.shift()) {
+  for (let first = unvisited.shift(); first !== undefined; first = unvisited.shift()) {
     const group = [first];
     for (const member of group) {
-      const near = left.filter((other) => net.isLinked(member.id, other.id));
-      for (const other of near) left.splice(left.indexOf(other), 1);
-      group.push(...near);
+      const neighbors = unvisited.filter((other) => topology.isLinked(member.id, other.id));
+      for (const other of neighbors) unvisited.splice(unvisited.indexOf(other), 1);
+      group.push(...neighbors);
     }
-    const memberIds = net.up.filter((member) => group.includes(member)).map(({ id }) => id);
+    const memberIds = topology.up.filter((member) => group.includes(member)).map(({ id }) => id);
     groups.push({
       memberIds,
       voters: group.filter((member) => member.role === 'voter').length,
@@ -77,14 +88,20 @@ const groupsOf = (net: Net, candidateIds: readonly string[]): SimulatedGroup[] =
 };
 
 type Leaders = {
-  readonly leaders: readonly QuorumMember[] /** Those that the member reaches. */;
-  readonly near: readonly QuorumMember[];
+  /** The leader or, if an election decides, all candidates. */
+  readonly leaders: readonly QuorumMember[];
+  /** The members of `leaders` that the replica can reach. */
+  readonly reachableLeaders: readonly QuorumMember[];
 };
 
-const outlookOf = (net: Net, member: QuorumMember, { leaders, near }: Leaders): ReplicaOutlook['outlook'] => {
-  if (!net.up.includes(member)) return 'down';
+const predictOutlook = (
+  topology: Topology,
+  member: QuorumMember,
+  { leaders, reachableLeaders }: Leaders,
+): ReplicaOutlook['outlook'] => {
+  if (!topology.up.includes(member)) return 'down';
   if (leaders.length === 1 && leaders[0] === member) return 'leads';
-  if (near.length === 0) return 'alone';
-  if (near.length < leaders.length) return 'undecided';
+  if (reachableLeaders.length === 0) return 'alone';
+  if (reachableLeaders.length < leaders.length) return 'undecided';
   return member.role === 'voter' ? 'follows' : 'copies';
 };

@@ -1,133 +1,155 @@
 /**
- * Standbys: learners that are kept. Whether a cluster can have one, what it costs a voter to become one, and when one takes the place of a voter. Pure.
+ * The rules for standbys, which are permanent etcd learners: whether a cluster can have one, what a demotion means, and
+ * when a standby replaces a failed voter.
  *
- * etcd has no way from voter to learner: a voter that is demoted is removed, and joins again.
+ * etcd cannot turn a voter into a learner, so a demoted voter is removed and then rejoins.
  */
 import { formatDuration } from '../config/duration';
 import type { Duties, Standby } from './duties';
 import { isUp, type Member } from './member';
-import { inNaturalOrder } from './natural-order';
+import { compareNatural } from './natural-order';
 import { previewRemoval, type RemovalVerdict } from './preview-change';
 import { toQuorumMember } from './quorum';
 
-/** The leader sends each of them every write. */
+/** The number of standbys is limited because the leader sends every write to each of them. */
 export const MAX_STANDBYS = 8;
-/** What every etcd is told. The same on all of them: each judges for itself whether one more learner is added. */
+/**
+ * The learner limit passed to etcd. It must be equal on all members, because each member decides independently whether
+ * to accept another learner.
+ */
 export const MAX_LEARNERS = 16;
-/** A restart, an upgrade or a slow disk is no death. */
+/**
+ * The allowed delay before a standby replaces a voter. The minimum keeps a restart, an upgrade or a slow disk from
+ * counting as a failure.
+ */
 export const REPLACES_AFTER_MS = { min: 10_000, max: 7 * 86_400_000 } as const;
 
 type Versions = Pick<Member, 'name' | 'etcdVersion'>;
 
-/** Why these replicas cannot be in one cluster with a standby; null: they can. Versions that are not known do not count. */
-export const whyNoStandbyWith = (replicas: readonly Versions[]): string | null => {
-  const oneLearner = replicas.find(({ etcdVersion }) => etcdVersion !== null && inNaturalOrder(etcdVersion, '3.6') < 0);
-  if (oneLearner !== undefined)
-    return `Standby replicas require etcd 3.6 or newer, but ${oneLearner.name} runs ${oneLearner.etcdVersion}. That version allows only one learner, so a standby would block all other joins.`;
+/**
+ * Returns the reason why these replicas' etcd versions do not support a standby, or null if they do. Unknown versions
+ * are ignored.
+ */
+export const findStandbyVersionBlocker = (replicas: readonly Versions[]): string | null => {
+  const tooOld = replicas.find(({ etcdVersion }) => etcdVersion !== null && compareNatural(etcdVersion, '3.6') < 0);
+  if (tooOld !== undefined)
+    return `Standby replicas require etcd 3.6 or newer, but ${tooOld.name} runs ${tooOld.etcdVersion}. That version allows only one learner, so a standby would block all other joins.`;
   return null;
 };
 
-/** Why this cluster cannot have one more standby; null: it can. */
-export const whyNoStandby = (members: readonly Member[]): string | null =>
+/** Returns the reason why the cluster cannot have another standby, or null if it can. */
+export const findStandbyBlocker = (members: readonly Member[]): string | null =>
   members.filter(({ role }) => role === 'standby').length >= MAX_STANDBYS
     ? `A cluster can have at most ${MAX_STANDBYS} standby replicas.`
-    : whyNoStandbyWith(members);
+    : findStandbyVersionBlocker(members);
 
 /**
- * What taking the vote of this member would leave; the verdict is that of its removal.
+ * Previews the demotion of a voter to a standby. The verdict is the same as for removing the voter.
  *
- * @throws AppError MEMBER_NOT_FOUND
+ * @throws AppError `MEMBER_NOT_FOUND` if `member` is not in `members`.
  */
 export const previewDemotion = (members: readonly Member[], member: Member): RemovalVerdict => {
   const { before, after, verdict, reasons } = previewRemoval(members.map(toQuorumMember), member.id);
-  const what = [
+  const effects = [
     ...(member.isLeader ? ['Leadership is transferred to another voter before the demotion.'] : []),
     `The etcd member is removed, and the replica automatically rejoins as a standby ${isUp(member) ? 'within a minute' : 'if it comes back online within a day'}. It then copies all data again.`,
     ...(after.voters % 2 === 0 ? [`${after.voters} voters tolerate no more failures than ${after.voters - 1}.`] : []),
   ];
-  return { before, after, verdict, reasons, consequences: verdict === 'refused' ? reasons : [...reasons, ...what] };
+  return { before, after, verdict, reasons, consequences: verdict === 'refused' ? reasons : [...reasons, ...effects] };
 };
 
-/** The duties with this standby as it is said, and else as it was; null: without it. A standby is neither preferred nor a witness. */
+/**
+ * Returns the member settings with `change` merged into the named standby's entry, or with the entry removed if
+ * `change` is null. A standby that gets a member ID stops being the preferred leader or a witness.
+ */
 export const withStandby = (duties: Duties, name: string, change: Partial<Omit<Standby, 'name'>> | null): Duties => {
   const { standbys = [] } = duties;
-  const others = standbys.filter((one) => one.name !== name);
+  const others = standbys.filter((entry) => entry.name !== name);
   if (change === null) return { ...duties, standbys: others };
-  const before = standbys.find((one) => one.name === name) ?? {
+  const before = standbys.find((entry) => entry.name === name) ?? {
     name,
     memberId: null,
     replacesAfterMs: null,
     demotedAtMs: null,
   };
-  const leading = typeof change.memberId === 'string' && {
+  const leadershipReset = typeof change.memberId === 'string' && {
     preferred: duties.preferred === name ? null : duties.preferred,
-    witnesses: duties.witnesses.filter((one) => one !== name),
+    witnesses: duties.witnesses.filter((entry) => entry !== name),
   };
-  return { ...duties, ...leading, standbys: [...others, { ...before, ...change }] };
+  return { ...duties, ...leadershipReset, standbys: [...others, { ...before, ...change }] };
 };
 
-/** What a standby does about dead voters, to follow "it". */
-export const describeReplacing = (afterMs: number | null): string =>
+/** Describes whether a standby replaces failed voters. The text follows a subject, as in "The standby …". */
+export const describeReplacementPolicy = (afterMs: number | null): string =>
   afterMs === null
     ? 'does not replace failed voters automatically'
     : `automatically replaces a voter that has been unreachable for ${formatDuration(afterMs)}`;
 
 export type StandbyView = {
-  /** With the roles that the cluster has just confirmed. */
+  /** The members, with roles that the cluster has just confirmed. */
   readonly members: readonly Member[];
   readonly standbys: readonly Standby[];
   readonly nowMs: number;
-  /** Since when this replica looks: of the time before it knows nothing. */
+  /** When this replica started monitoring the members. Earlier downtime is not counted. */
   readonly sinceMs: number;
   readonly maxLagEntries: number;
 };
 
 export type StandbyStep =
-  /** It gets a vote, since this voter is away. */
-  | { readonly kind: 'promote'; readonly standby: Member; readonly away: Member }
-  /** It has got its vote: the voter that is away loses its own. */
-  | { readonly kind: 'replace'; readonly standby: Member; readonly away: Member }
-  /** It was to lose its vote, and still has it. */
-  | { readonly kind: 'remove'; readonly away: Member }
-  /** It votes, and stands by no more. `hasStoodBy` false: its demotion came to nothing, or it has joined anew as a voter. */
-  | { readonly kind: 'forget'; readonly name: string; readonly hasStoodBy: boolean };
+  /** Promote the standby, because the voter `lostVoter` is unreachable. */
+  | { readonly kind: 'promote'; readonly standby: Member; readonly lostVoter: Member }
+  /** The standby has been promoted. Now remove the unreachable voter `lostVoter`. */
+  | { readonly kind: 'replace'; readonly standby: Member; readonly lostVoter: Member }
+  /** Finish a demotion whose unreachable voter is still a member. */
+  | { readonly kind: 'remove'; readonly lostVoter: Member }
+  /**
+   * Delete the standby entry, because the member is a voter. `wasStandby` is false if its demotion failed or it
+   * rejoined as a voter.
+   */
+  | { readonly kind: 'forget'; readonly name: string; readonly wasStandby: boolean };
 
-/** Between the note of a demotion and the removal, with all its tries. */
-const DEMOTION_MS = 120_000;
+/** The longest time between recording a demotion and removing the member, including retries. */
+const DEMOTION_TIMEOUT_MS = 120_000;
 
-/** What the leader does next about standbys; null: nothing. The vote is given before one is taken: whoever dies in between leaves one voter too many, never too few. */
+/**
+ * Returns the leader's next action for standbys, or null if there is none. A standby is promoted before the failed
+ * voter is removed, so a crash between the two steps leaves one voter too many instead of too few.
+ */
 export const planStandbys = (view: StandbyView): StandbyStep | null => {
   const { members, standbys, nowMs } = view;
   const present = standbys.flatMap((entry) =>
     members.flatMap((member) => (member.name === entry.name ? [{ entry, member }] : [])),
   );
-  const left = present.find(
-    ({ entry, member }) => entry.demotedAtMs !== null && member.role === 'voter' && isGone(member, view.nowMs),
+  const unfinishedDemotion = present.find(
+    ({ entry, member }) =>
+      entry.demotedAtMs !== null && member.role === 'voter' && isLongUnreachable(member, view.nowMs),
   );
-  if (left !== undefined) return { kind: 'remove', away: left.member };
+  if (unfinishedDemotion !== undefined) return { kind: 'remove', lostVoter: unfinishedDemotion.member };
   const voting = present.find(
     ({ entry, member }) =>
-      member.role === 'voter' && nowMs - (entry.demotedAtMs ?? Number.NEGATIVE_INFINITY) > DEMOTION_MS,
+      member.role === 'voter' && nowMs - (entry.demotedAtMs ?? Number.NEGATIVE_INFINITY) > DEMOTION_TIMEOUT_MS,
   );
   if (voting !== undefined) {
-    const hasStoodBy = voting.entry.memberId === voting.member.id;
-    const away = hasStoodBy ? awayFor(view, voting.entry) : undefined;
-    return away === undefined || away === voting.member
-      ? { kind: 'forget', name: voting.entry.name, hasStoodBy }
-      : { kind: 'replace', standby: voting.member, away };
+    const wasStandby = voting.entry.memberId === voting.member.id;
+    const failedVoter = wasStandby ? findReplaceableVoter(view, voting.entry) : undefined;
+    return failedVoter === undefined || failedVoter === voting.member
+      ? { kind: 'forget', name: voting.entry.name, wasStandby }
+      : { kind: 'replace', standby: voting.member, lostVoter: failedVoter };
   }
-  const fit = present.filter(
-    ({ member }) => member.role === 'standby' && whyNoVote(member, view.maxLagEntries) === null,
+  const promotable = present.filter(
+    ({ member }) => member.role === 'standby' && findPromotionBlocker(member, view.maxLagEntries) === null,
   );
-  for (const { entry, member } of fit.sort((a, b) => (a.entry.replacesAfterMs ?? 0) - (b.entry.replacesAfterMs ?? 0))) {
-    const away = awayFor(view, entry);
-    if (away !== undefined) return { kind: 'promote', standby: member, away };
+  for (const { entry, member } of promotable.sort(
+    (a, b) => (a.entry.replacesAfterMs ?? 0) - (b.entry.replacesAfterMs ?? 0),
+  )) {
+    const failedVoter = findReplaceableVoter(view, entry);
+    if (failedVoter !== undefined) return { kind: 'promote', standby: member, lostVoter: failedVoter };
   }
   return null;
 };
 
-/** Why this standby cannot have a vote now; null: it can. */
-export const whyNoVote = ({ phase, lagEntries }: Member, maxLagEntries: number): string | null => {
+/** Returns the reason why a standby cannot be promoted now, or null if it can. */
+export const findPromotionBlocker = ({ phase, lagEntries }: Member, maxLagEntries: number): string | null => {
   if (phase === 'slow') return 'the replica is responding slowly, and promoting it would put quorum at risk';
   if (phase !== 'ready' || lagEntries === null)
     return 'the replica is unreachable, and promoting it would put quorum at risk';
@@ -136,18 +158,24 @@ export const whyNoVote = ({ phase, lagEntries }: Member, maxLagEntries: number):
     : null;
 };
 
-const isGone = ({ phase, lastContactAt }: Member, nowMs: number): boolean =>
+const isLongUnreachable = ({ phase, lastContactAt }: Member, nowMs: number): boolean =>
   phase === 'unreachable' && (lastContactAt === null || nowMs - Date.parse(lastContactAt) >= REPLACES_AFTER_MS.min);
 
-/** Whoever is under maintenance is expected back. */
-const awayFor = ({ members, nowMs, sinceMs }: StandbyView, { replacesAfterMs }: Standby): Member | undefined =>
+/**
+ * Finds a voter that has been unreachable long enough for this standby to replace it. A voter in maintenance mode is
+ * expected to return and is never replaced.
+ */
+const findReplaceableVoter = (
+  { members, nowMs, sinceMs }: StandbyView,
+  { replacesAfterMs }: Standby,
+): Member | undefined =>
   members.find(({ role, phase, maintenance, lastContactAt }) => {
-    const heardAtMs = Math.max(sinceMs, lastContactAt === null ? 0 : Date.parse(lastContactAt));
+    const lastContactMs = Math.max(sinceMs, lastContactAt === null ? 0 : Date.parse(lastContactAt));
     return (
       replacesAfterMs !== null &&
       role === 'voter' &&
       phase === 'unreachable' &&
       maintenance === null &&
-      nowMs - heardAtMs >= replacesAfterMs
+      nowMs - lastContactMs >= replacesAfterMs
     );
   });

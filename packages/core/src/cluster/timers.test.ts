@@ -2,12 +2,12 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { chooseTimers, TIMER_PROFILES, type TimerRequest } from './timers';
 
-const ask = (over: Partial<TimerRequest> = {}) =>
-  chooseTimers({ profile: 'default', rttMs: 0.3, fsyncP99Ms: 2, ...over });
+const choose = (overrides: Partial<TimerRequest> = {}) =>
+  chooseTimers({ profile: 'default', rttMs: 0.3, fsyncP99Ms: 2, ...overrides });
 
 describe('chooseTimers', () => {
-  it('never refuses the default, whatever was measured', () => {
-    expect(ask({ rttMs: 900, fsyncP99Ms: 4000 })).toMatchObject({
+  it('accepts the default profile regardless of the measurements', () => {
+    expect(choose({ rttMs: 900, fsyncP99Ms: 4000 })).toMatchObject({
       ok: true,
       timers: { heartbeatMs: 100, electionMs: 1000 },
       profile: 'default',
@@ -22,8 +22,8 @@ describe('chooseTimers', () => {
     ['a disk too slow for both', { fsyncP99Ms: 26 }, 'default'],
     ['an unknown disk', { fsyncP99Ms: null }, 'default'],
     ['an unknown network', { rttMs: null }, 'default'],
-  ])('auto chooses for %s', (_title, over, profile) => {
-    expect(ask({ profile: 'auto', ...over })).toMatchObject({ ok: true, profile });
+  ])('automatically chooses a profile for %s', (_title, overrides, profile) => {
+    expect(choose({ profile: 'auto', ...overrides })).toMatchObject({ ok: true, profile });
   });
 
   it.each<[string, Partial<TimerRequest>, RegExp]>([
@@ -33,51 +33,51 @@ describe('chooseTimers', () => {
       /profile fast: the p99 fsync latency is 11 ms, but a heartbeat interval of 20 ms allows at most 10 ms/,
     ],
     [
-      'fast over a long line',
+      'fast on a high-latency network',
       { profile: 'fast', rttMs: 24 },
       /round-trip time between members \(24 ms\) is longer than the heartbeat interval \(20 ms\)/,
     ],
-    ['lan over a longer line', { profile: 'lan', rttMs: 50.5 }, /50\.5 ms/],
+    ['lan on a high-latency network', { profile: 'lan', rttMs: 50.5 }, /50\.5 ms/],
     [
-      'an election time-out of ten round trips less a little',
+      'an election timeout of just under ten round trips',
       { heartbeatMs: 100, electionMs: 600, rttMs: 61 },
       /less than 10 times the round-trip time \(61 ms\)/,
     ],
     [
-      'an election time-out of five heartbeats',
+      'an election timeout of five heartbeats',
       { heartbeatMs: 100, electionMs: 500 },
       /must be more than 5 times the heartbeat/,
     ],
-    ['an election time-out that etcd refuses', { heartbeatMs: 100, electionMs: 50_001 }, /at most 50000 ms/],
-    ['a heartbeat alone', { heartbeatMs: 100 }, /must be set together/],
-    ['an election time-out alone', { electionMs: 1000 }, /must be set together/],
-  ])('refuses %s', (_title, over, reason) => {
-    expect(ask(over)).toEqual({ ok: false, reason: expect.stringMatching(reason) });
+    ['an election timeout above the limit of etcd', { heartbeatMs: 100, electionMs: 50_001 }, /at most 50000 ms/],
+    ['a heartbeat interval without an election timeout', { heartbeatMs: 100 }, /must be set together/],
+    ['an election timeout without a heartbeat interval', { electionMs: 1000 }, /must be set together/],
+  ])('rejects %s', (_title, overrides, reason) => {
+    expect(choose(overrides)).toEqual({ ok: false, reason: expect.stringMatching(reason) });
   });
 
-  it('takes a named profile whose figures were not measured, and a pair that keeps the rules', () => {
-    expect(ask({ profile: 'lan', rttMs: null, fsyncP99Ms: null })).toMatchObject({ ok: true, profile: 'lan' });
-    expect(ask({ heartbeatMs: 300, electionMs: 3000, rttMs: 150 })).toMatchObject({
+  it('accepts a named profile without measurements, and valid custom timers', () => {
+    expect(choose({ profile: 'lan', rttMs: null, fsyncP99Ms: null })).toMatchObject({ ok: true, profile: 'lan' });
+    expect(choose({ heartbeatMs: 300, electionMs: 3000, rttMs: 150 })).toMatchObject({
       ok: true,
       profile: 'custom',
       timers: { heartbeatMs: 300, electionMs: 3000 },
     });
   });
 
-  it('keeps its own rules in every profile', () => {
+  it('has an election timeout of more than five heartbeats in every profile', () => {
     for (const { heartbeatMs, electionMs } of Object.values(TIMER_PROFILES))
       expect(electionMs).toBeGreaterThan(5 * heartbeatMs);
   });
 
-  it('auto never chooses what it would refuse by name', () => {
+  it('never automatically chooses a profile that it would reject if requested', () => {
     fc.assert(
       fc.property(
         fc.double({ min: 0, max: 500, noNaN: true }),
         fc.double({ min: 0, max: 500, noNaN: true }),
         (rttMs, fsyncP99Ms) => {
-          const chosen = ask({ profile: 'auto', rttMs, fsyncP99Ms });
+          const chosen = choose({ profile: 'auto', rttMs, fsyncP99Ms });
           if (!chosen.ok || chosen.profile === 'custom') throw new Error('auto must always find a profile');
-          expect(ask({ profile: chosen.profile, rttMs, fsyncP99Ms }).ok).toBe(true);
+          expect(choose({ profile: chosen.profile, rttMs, fsyncP99Ms }).ok).toBe(true);
         },
       ),
     );

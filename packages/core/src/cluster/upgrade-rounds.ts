@@ -1,92 +1,107 @@
 /**
- * Which rounds lead from the programs that run to those that are on the hosts. Pure.
+ * Plans the rounds of a rolling upgrade, from the running versions to the versions installed on the hosts. Each round
+ * brings all replicas to one version of Quorate or etcd.
  *
- * etcd goes one minor version at a time, and leaves 3.5 only from a release that writes its members down as 3.6 reads them.
+ * etcd is upgraded one minor version at a time. An upgrade from 3.5 must start from a release that stores the member
+ * records that 3.6 reads.
  */
-import soundEtcd from '../health/sound-etcd.json';
-import { features, without } from '../versions/features';
-import { isSoundEtcd, minorOf } from './etcd-change';
-import { inNaturalOrder } from './natural-order';
+import recommendedEtcd from '../health/recommended-etcd.json';
+import { features, findMembersWithoutFeature } from '../versions/features';
+import { isRecommendedEtcd, toMinorVersion } from './etcd-change';
+import { compareNatural } from './natural-order';
 import type { UpgradeRound } from './upgrade';
 
-/** What one replica runs, and what lies on its host. */
-export type Offer = {
+/** The versions that one replica runs and has installed. */
+export type HostVersions = {
   readonly name: string;
   readonly quorate: { readonly running: string; readonly onDisk: string | null; readonly isNew: boolean };
-  /** Versions; `running` null: not known. */
+  /** `running` is null if the version is unknown. `found` lists the versions installed on the host. */
   readonly etcd: { readonly running: string | null; readonly found: readonly string[] };
 };
 
-export type Rounds = {
+export type RoundPlan = {
   readonly rounds: readonly UpgradeRound[];
-  /** Why they do not lead further: one sentence each, with what would help. */
+  /** Messages that explain why no further round is possible, and what to do about it. */
   readonly missing: readonly string[];
 };
 
-/** Quorate first: the newer one knows the newer etcd. */
-export const planRounds = (offers: readonly Offer[], { isDowngrade }: { readonly isDowngrade: boolean }): Rounds => {
-  const quorate = quorateRound(offers, isDowngrade);
-  const etcd = isDowngrade ? roundDown(offers) : roundsUp(offers);
+/**
+ * Plans the upgrade or downgrade. Quorate is changed first, because a newer Quorate release supports newer etcd
+ * versions.
+ */
+export const planRounds = (
+  hosts: readonly HostVersions[],
+  { isDowngrade }: { readonly isDowngrade: boolean },
+): RoundPlan => {
+  const quorate = planQuorateRound(hosts, isDowngrade);
+  const etcd = isDowngrade ? planEtcdDowngrade(hosts) : planEtcdUpgrade(hosts);
   return { rounds: [...quorate.rounds, ...etcd.rounds], missing: [...quorate.missing, ...etcd.missing] };
 };
 
-const quorateRound = (offers: readonly Offer[], isDowngrade: boolean): Rounds => {
-  const changed = offers.filter(({ quorate }) => quorate.isNew);
-  if (changed.length === 0) return NOTHING;
-  const versions = distinct(offers.map(({ quorate }) => quorate.onDisk ?? quorate.running));
+const planQuorateRound = (hosts: readonly HostVersions[], isDowngrade: boolean): RoundPlan => {
+  const changed = hosts.filter(({ quorate }) => quorate.isNew);
+  if (changed.length === 0) return NO_ROUNDS;
+  const versions = sortedDistinct(hosts.map(({ quorate }) => quorate.onDisk ?? quorate.running));
   const [version = '', ...others] = versions;
   if (others.length > 0)
     return {
       rounds: [],
       missing: [
-        `The installed Quorate version differs between hosts: ${whereIs(offers, ({ quorate }) => quorate.onDisk)}. Install ${versions.at(-1)} on every host.`,
+        `The installed Quorate version differs between hosts: ${describeHosts(hosts, ({ quorate }) => quorate.onDisk)}. Install ${versions.at(-1)} on every host.`,
       ],
     };
-  const isLower = changed.some(({ quorate }) => inNaturalOrder(version, quorate.running) < 0);
+  const isLower = changed.some(({ quorate }) => compareNatural(version, quorate.running) < 0);
   if (isLower !== isDowngrade && isLower)
     return {
       rounds: [],
       missing: [`The installed Quorate ${version} is older than the running version. To downgrade, use --downgrade.`],
     };
   const hasFenceOffset =
-    without(
+    findMembersWithoutFeature(
       'fence-offset',
-      offers.map(({ quorate }) => ({ version: quorate.running })),
+      hosts.map(({ quorate }) => ({ version: quorate.running })),
     ).length === 0;
-  if (hasFenceOffset && without('fence-offset', [{ version }]).length > 0) {
+  if (hasFenceOffset && findMembersWithoutFeature('fence-offset', [{ version }]).length > 0) {
     const reason = `Quorate ${version} would issue lower fencing tokens than those already in use, so nodes would reject operations on VMs.`;
     return { rounds: [], missing: [`${reason} Install ${features['fence-offset']} or newer on each host.`] };
   }
   return { rounds: [{ program: 'quorate', version, isDowngrade: isLower }], missing: [] };
 };
 
-const roundsUp = (offers: readonly Offer[]): Rounds => {
-  const running = distinct(offers.map(({ etcd }) => etcd.running));
+const planEtcdUpgrade = (hosts: readonly HostVersions[]): RoundPlan => {
+  const running = sortedDistinct(hosts.map(({ etcd }) => etcd.running));
   const [lowest] = running;
-  if (lowest === undefined) return NOTHING;
-  const everywhere = offeredByAll(offers);
-  const highest = distinct(offers.flatMap(({ etcd }) => etcd.found)).at(-1) ?? lowest;
-  const target = everywhere.at(-1) ?? lowest;
+  if (lowest === undefined) return NO_ROUNDS;
+  const onAllHosts = installedOnAllHosts(hosts);
+  const highest = sortedDistinct(hosts.flatMap(({ etcd }) => etcd.found)).at(-1) ?? lowest;
+  const target = onAllHosts.at(-1) ?? lowest;
   const missing =
-    inNaturalOrder(highest, target) > 0
+    compareNatural(highest, target) > 0
       ? [
-          `etcd ${highest} is not installed on every host: ${whereIs(offers, ({ etcd }) => (etcd.found.includes(highest) ? highest : null))}.`,
+          `etcd ${highest} is not installed on every host: ${describeHosts(hosts, ({ etcd }) => (etcd.found.includes(highest) ? highest : null))}.`,
         ]
       : [];
-  if (inNaturalOrder(target, lowest) <= 0) return { rounds: [], missing };
+  if (compareNatural(target, lowest) <= 0) return { rounds: [], missing };
   const rounds: UpgradeRound[] = [];
-  const needs = [
-    ...(minorOf(lowest) === SOUND_SERIES && minorOf(target) !== SOUND_SERIES && !isSoundEtcd(lowest)
-      ? [SOUND_SERIES]
+  const requiredSeries = [
+    ...(toMinorVersion(lowest) === BUGGY_MEMBERSHIP_SERIES &&
+    toMinorVersion(target) !== BUGGY_MEMBERSHIP_SERIES &&
+    !isRecommendedEtcd(lowest)
+      ? [BUGGY_MEMBERSHIP_SERIES]
       : []),
     ...seriesBetween(lowest, target),
   ];
-  for (const series of needs.length === 0 ? [minorOf(target)] : needs) {
-    const best = everywhere.filter((version) => minorOf(version) === series).at(-1);
-    const isSound = series !== SOUND_SERIES || needs.length === 0 || (best !== undefined && isSoundEtcd(best));
-    if (best === undefined || !isSound) {
+  for (const series of requiredSeries.length === 0 ? [toMinorVersion(target)] : requiredSeries) {
+    const best = onAllHosts.filter((version) => toMinorVersion(version) === series).at(-1);
+    const isUsable =
+      series !== BUGGY_MEMBERSHIP_SERIES ||
+      requiredSeries.length === 0 ||
+      (best !== undefined && isRecommendedEtcd(best));
+    if (best === undefined || !isUsable) {
       const wanted =
-        series === SOUND_SERIES ? `${soundEtcd.version} or a newer ${series} release` : `${series} (any release)`;
+        series === BUGGY_MEMBERSHIP_SERIES
+          ? `${recommendedEtcd.version} or a newer ${series} release`
+          : `${series} (any release)`;
       return {
         rounds,
         missing: [
@@ -100,11 +115,11 @@ const roundsUp = (offers: readonly Offer[]): Rounds => {
   return { rounds, missing };
 };
 
-/** One step at a time: etcd itself goes down one minor version, and has to be asked for each. */
-const roundDown = (offers: readonly Offer[]): Rounds => {
-  const highest = distinct(offers.map(({ etcd }) => etcd.running)).at(-1);
-  if (highest === undefined) return NOTHING;
-  const lower = offeredByAll(offers).filter((version) => inNaturalOrder(version, highest) < 0);
+/** Plans at most one round, because etcd downgrades one minor version at a time and each step must be requested. */
+const planEtcdDowngrade = (hosts: readonly HostVersions[]): RoundPlan => {
+  const highest = sortedDistinct(hosts.map(({ etcd }) => etcd.running)).at(-1);
+  if (highest === undefined) return NO_ROUNDS;
+  const lower = installedOnAllHosts(hosts).filter((version) => compareNatural(version, highest) < 0);
   const version = lower.at(-1);
   if (version === undefined)
     return {
@@ -113,35 +128,36 @@ const roundDown = (offers: readonly Offer[]): Rounds => {
         `No etcd version older than ${highest} is installed on every host. Install one, and pass its path with --etcd.`,
       ],
     };
-  if (numberOf(highest) - numberOf(version) > 1)
+  if (minorNumber(highest) - minorNumber(version) > 1)
     return {
       rounds: [],
       missing: [
-        `etcd can be downgraded only one minor version at a time. To go from ${highest} to ${version}, downgrade to 3.${numberOf(highest) - 1} first.`,
+        `etcd can be downgraded only one minor version at a time. To go from ${highest} to ${version}, downgrade to 3.${minorNumber(highest) - 1} first.`,
       ],
     };
   return { rounds: [{ program: 'etcd', version, isDowngrade: true }], missing: [] };
 };
 
-const NOTHING: Rounds = { rounds: [], missing: [] };
-const SOUND_SERIES = minorOf(soundEtcd.version);
+const NO_ROUNDS: RoundPlan = { rounds: [], missing: [] };
+/** The minor version (3.5) whose early releases have membership bugs. */
+const BUGGY_MEMBERSHIP_SERIES = toMinorVersion(recommendedEtcd.version);
 
-const numberOf = (version: string): number => Number(version.split('.')[1]);
+const minorNumber = (version: string): number => Number(version.split('.')[1]);
 
-/** The minor versions behind that of `from`, up to and with that of `to`. */
+/** Returns the minor versions after that of `from`, up to and including that of `to`. */
 const seriesBetween = (from: string, to: string): string[] =>
   Array.from(
-    { length: Math.max(0, numberOf(to) - numberOf(from)) },
-    (_, at) => `${from.split('.')[0]}.${numberOf(from) + at + 1}`,
+    { length: Math.max(0, minorNumber(to) - minorNumber(from)) },
+    (_, index) => `${from.split('.')[0]}.${minorNumber(from) + index + 1}`,
   );
 
-const offeredByAll = (offers: readonly Offer[]): string[] =>
-  distinct(offers.flatMap(({ etcd }) => etcd.found)).filter((version) =>
-    offers.every(({ etcd }) => etcd.found.includes(version) || etcd.running === version),
+const installedOnAllHosts = (hosts: readonly HostVersions[]): string[] =>
+  sortedDistinct(hosts.flatMap(({ etcd }) => etcd.found)).filter((version) =>
+    hosts.every(({ etcd }) => etcd.found.includes(version) || etcd.running === version),
   );
 
-const whereIs = (offers: readonly Offer[], versionOf: (offer: Offer) => string | null): string =>
-  offers.map((offer) => `${offer.name} has ${versionOf(offer) ?? 'none'}`).join(', ');
+const describeHosts = (hosts: readonly HostVersions[], getVersion: (host: HostVersions) => string | null): string =>
+  hosts.map((host) => `${host.name} has ${getVersion(host) ?? 'none'}`).join(', ');
 
-const distinct = (versions: readonly (string | null)[]): string[] =>
-  [...new Set(versions.filter((version) => version !== null))].sort(inNaturalOrder);
+const sortedDistinct = (versions: readonly (string | null)[]): string[] =>
+  [...new Set(versions.filter((version) => version !== null))].sort(compareNatural);

@@ -1,8 +1,15 @@
 import { describe, expect, it } from 'vitest';
 import type { EtcdData } from './etcd-change';
-import { judgeGates, planUpgrade, redOf, type Upgrade, type UpgradeView, type UpgradingMember } from './upgrade';
+import {
+  evaluateGates,
+  findGateFailure,
+  planUpgrade,
+  type Upgrade,
+  type UpgradeView,
+  type UpgradingMember,
+} from './upgrade';
 
-const member = (name: string, etcd: string, part: Partial<UpgradingMember> = {}): UpgradingMember => ({
+const member = (name: string, etcd: string, overrides: Partial<UpgradingMember> = {}): UpgradingMember => ({
   id: name.replace('n', '6e3'),
   name,
   isVoter: true,
@@ -10,9 +17,9 @@ const member = (name: string, etcd: string, part: Partial<UpgradingMember> = {})
   isLeader: name === 'n1',
   lagEntries: 0,
   programs: { etcd, etcdData: null, quorate: '0.1.1', isQuorateNew: false, restarts: 'itself', failed: null },
-  ...part,
+  ...overrides,
 });
-const upgrade = (part: Partial<Upgrade> = {}): Upgrade => ({
+const upgrade = (overrides: Partial<Upgrade> = {}): Upgrade => ({
   v: 1,
   id: '00112233445566aa',
   rounds: [{ program: 'etcd', version: '3.6.17', isDowngrade: false }],
@@ -26,20 +33,22 @@ const upgrade = (part: Partial<Upgrade> = {}): Upgrade => ({
   startedAtMs: 0,
   startedBy: 'ada',
   endedAtMs: null,
-  ...part,
+  ...overrides,
 });
-const plan = (members: readonly UpgradingMember[], part: Partial<Upgrade> = {}, view: Partial<UpgradeView> = {}) =>
-  planUpgrade({ upgrade: upgrade(part), members, alarms: [], operations: [], ...view });
-const old = [member('n1', '3.5.36'), member('n2', '3.5.36'), member('n3', '3.5.36')];
+const plan = (members: readonly UpgradingMember[], overrides: Partial<Upgrade> = {}, view: Partial<UpgradeView> = {}) =>
+  planUpgrade({ upgrade: upgrade(overrides), members, alarms: [], operations: [], ...view });
+const oldMembers = [member('n1', '3.5.36'), member('n2', '3.5.36'), member('n3', '3.5.36')];
 
-describe('the next step of an upgrade', () => {
-  it('is the snapshot, before anybody restarts', () => {
-    expect(plan(old, { snapshot: { jobId: null, name: null, isVerified: false } })).toEqual({ kind: 'snapshot' });
-    expect(plan(old, { snapshot: null })).toMatchObject({ kind: 'turn' });
+describe('planUpgrade', () => {
+  it('takes a snapshot before any replica restarts', () => {
+    expect(plan(oldMembers, { snapshot: { jobId: null, name: null, isVerified: false } })).toEqual({
+      kind: 'snapshot',
+    });
+    expect(plan(oldMembers, { snapshot: null })).toMatchObject({ kind: 'turn' });
   });
 
-  it('is the followers one by one, then the leader, then the next round', () => {
-    expect(plan(old)).toMatchObject({ kind: 'turn', to: '6e32' });
+  it('restarts the followers one at a time, then the leader, then starts the next round', () => {
+    expect(plan(oldMembers)).toMatchObject({ kind: 'turn', to: '6e32' });
     const second = [member('n1', '3.5.36'), member('n2', '3.6.17'), member('n3', '3.5.36')];
     expect(plan(second, { turn: '6e32' })).toMatchObject({ kind: 'turn', to: '6e33' });
     const last = [member('n1', '3.5.36'), member('n2', '3.6.17'), member('n3', '3.6.17')];
@@ -49,51 +58,51 @@ describe('the next step of an upgrade', () => {
     });
   });
 
-  it('waits while somebody restarts, and until that one is back', () => {
-    const away = [
+  it('waits until the restarting replica is ready again', () => {
+    const restarting = [
       member('n1', '3.5.36'),
       member('n2', '3.5.36', { isReady: false, programs: null }),
       member('n3', '3.5.36'),
     ];
-    expect(plan(away, { turn: '6e32' })).toEqual({ kind: 'wait', why: 'n2 is restarting with etcd 3.6.17' });
+    expect(plan(restarting, { turn: '6e32' })).toEqual({ kind: 'wait', why: 'n2 is restarting with etcd 3.6.17' });
     const starting = [member('n1', '3.5.36'), member('n2', '3.6.17', { isReady: false }), member('n3', '3.5.36')];
     expect(plan(starting, { turn: '6e32' })).toMatchObject({ kind: 'wait' });
   });
 
-  it('is to stop where the new one did not come up, until somebody lets it try again', () => {
+  it('pauses if the new version failed to start, until the upgrade is resumed', () => {
     const failed = { attempt: '00112233445566aa.1', version: '3.6.17', why: 'too many learners' };
-    const back = [
+    const rolledBack = [
       member('n1', '3.5.36'),
       member('n2', '3.5.36', {
         programs: { etcd: '3.5.36', etcdData: null, quorate: '0.1.1', isQuorateNew: false, restarts: 'itself', failed },
       }),
       member('n3', '3.5.36'),
     ];
-    expect(plan(back, { turn: '6e32' })).toEqual({
+    expect(plan(rolledBack, { turn: '6e32' })).toEqual({
       kind: 'hold',
       why: 'etcd 3.6.17 failed to start on n2 (too many learners), so the replica was rolled back to 3.5.36',
     });
-    expect(plan(back, { attempt: 2 })).toMatchObject({ kind: 'turn', to: '6e32' });
+    expect(plan(rolledBack, { attempt: 2 })).toMatchObject({ kind: 'turn', to: '6e32' });
   });
 
-  it('waits while the databases still say what the next etcd would misunderstand', () => {
+  it('waits while the databases contain stale member records', () => {
     const flaws = [{ id: '6e39', flaw: 'removed' as const }];
     const etcdData = { clusterVersion: '3.5', storageVersion: null, downgradeTo: null, flaws };
-    const flawed = old.map(
-      (one): UpgradingMember => ({
-        ...one,
+    const flawed = oldMembers.map(
+      (oldMember): UpgradingMember => ({
+        ...oldMember,
         programs: { etcd: '3.5.36', etcdData, quorate: '0.1.1', isQuorateNew: false, restarts: 'itself', failed: null },
       }),
     );
     expect(plan(flawed)).toMatchObject({ kind: 'wait', why: expect.stringContaining('the removed member 6e39') });
   });
 
-  it('leads the cluster back before anybody runs an older etcd', () => {
-    const on = (data: Partial<EtcdData>) =>
-      old.map((one): UpgradingMember => {
+  it('downgrades the cluster version before any replica runs an older etcd', () => {
+    const withEtcdData = (data: Partial<EtcdData>) =>
+      oldMembers.map((oldMember): UpgradingMember => {
         const etcdData = { clusterVersion: '3.6', storageVersion: '3.6', downgradeTo: null, flaws: [], ...data };
         return {
-          ...one,
+          ...oldMember,
           programs: {
             etcd: '3.6.17',
             etcdData,
@@ -104,40 +113,44 @@ describe('the next step of an upgrade', () => {
           },
         };
       });
-    const down = { rounds: [{ program: 'etcd' as const, version: '3.5.36', isDowngrade: true }] };
-    expect(plan(on({}), down)).toEqual({ kind: 'lead-back', to: '3.5' });
-    expect(plan(on({ downgradeTo: '3.5' }), down)).toMatchObject({ kind: 'wait' });
-    expect(plan(on({ downgradeTo: '3.5', clusterVersion: '3.5', storageVersion: '3.5' }), down)).toMatchObject({
+    const downgrade = { rounds: [{ program: 'etcd' as const, version: '3.5.36', isDowngrade: true }] };
+    expect(plan(withEtcdData({}), downgrade)).toEqual({ kind: 'lead-back', to: '3.5' });
+    expect(plan(withEtcdData({ downgradeTo: '3.5' }), downgrade)).toMatchObject({ kind: 'wait' });
+    expect(
+      plan(withEtcdData({ downgradeTo: '3.5', clusterVersion: '3.5', storageVersion: '3.5' }), downgrade),
+    ).toMatchObject({
       kind: 'turn',
       to: '6e32',
     });
   });
 
-  it('is nothing while it is held, and when it is over', () => {
-    expect(plan(old, { held: { by: 'ada', why: 'paused by ada', atMs: 0 } })).toEqual({
+  it('does nothing while paused or after the upgrade has finished', () => {
+    expect(plan(oldMembers, { held: { by: 'ada', why: 'paused by ada', atMs: 0 } })).toEqual({
       kind: 'wait',
       why: 'paused by ada',
     });
-    expect(plan(old, { endedAtMs: 5 })).toEqual({ kind: 'over' });
+    expect(plan(oldMembers, { endedAtMs: 5 })).toEqual({ kind: 'over' });
   });
 });
 
-describe('gates', () => {
-  const red = (members: readonly UpgradingMember[], view: Partial<UpgradeView> = {}) =>
-    redOf(judgeGates({ members, alarms: [], operations: [], ...view }));
+describe('evaluateGates', () => {
+  const failedGate = (members: readonly UpgradingMember[], view: Partial<UpgradeView> = {}) =>
+    findGateFailure(evaluateGates({ members, alarms: [], operations: [], ...view }));
 
-  it('let nobody restart while anything is wrong', () => {
-    expect(red(old)).toBeNull();
-    expect(red([...old.slice(1), member('n1', '3.5.36', { isReady: false })])).toBe('n1 is unreachable');
-    expect(red([...old, member('n4', '3.5.36', { isVoter: false })])).toBe('n4 is joining');
-    expect(red([...old.slice(1), member('n1', '3.5.36', { lagEntries: 50_000 })])).toBe('n1 is behind the leader');
-    expect(red(old, { alarms: ['The database is full.'] })).toBe('The database is full.');
-    expect(red(old, { operations: ['A restore is under way.'] })).toBe('A restore is under way.');
+  it('blocks restarts while any gate fails', () => {
+    expect(failedGate(oldMembers)).toBeNull();
+    expect(failedGate([...oldMembers.slice(1), member('n1', '3.5.36', { isReady: false })])).toBe('n1 is unreachable');
+    expect(failedGate([...oldMembers, member('n4', '3.5.36', { isVoter: false })])).toBe('n4 is joining');
+    expect(failedGate([...oldMembers.slice(1), member('n1', '3.5.36', { lagEntries: 50_000 })])).toBe(
+      'n1 is behind the leader',
+    );
+    expect(failedGate(oldMembers, { alarms: ['The database is full.'] })).toBe('The database is full.');
+    expect(failedGate(oldMembers, { operations: ['A restore is under way.'] })).toBe('A restore is under way.');
   });
 
-  it('say that a cluster of one or two stops for a moment, and let it', () => {
-    expect(red(old.slice(0, 1))).toBeNull();
-    expect(judgeGates({ members: old.slice(0, 2), alarms: [], operations: [] })).toContainEqual({
+  it('warns about downtime in a cluster of one or two replicas, but allows the upgrade', () => {
+    expect(failedGate(oldMembers.slice(0, 1))).toBeNull();
+    expect(evaluateGates({ members: oldMembers.slice(0, 2), alarms: [], operations: [] })).toContainEqual({
       gate: 'tolerance',
       outcome: 'warning',
       detail: 'with two replicas, writes stop for a few seconds during each restart',

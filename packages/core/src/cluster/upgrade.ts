@@ -1,40 +1,45 @@
 /**
- * Bringing every replica to other programs while the cluster serves: what is recorded of it, and what comes next. Pure.
+ * The stored record and the planner for a rolling upgrade of Quorate and etcd.
  *
- * One replica restarts at a time, and only while the others would survive one more failure; the leader last. Whoever leads goes on with the record, so that
- * no process has to live through it.
+ * Replicas restart one at a time, only while the cluster tolerates another failure, and the leader restarts last. The
+ * current leader continues from the stored record, so no single process has to survive the whole upgrade.
  */
 import { z } from 'zod';
-import { type EtcdData, judgeEtcdChange, minorOf } from './etcd-change';
+import { type EtcdData, evaluateEtcdChange, toMinorVersion } from './etcd-change';
 import { MemberIdSchema } from './member';
-import type { ProgramsNow } from './programs';
+import type { ProgramStatus } from './programs';
 
 const UPGRADE_PROGRAMS = ['quorate', 'etcd'] as const;
 
+/** One round of an upgrade, which restarts every replica with one version of Quorate or etcd. */
 export const UpgradeRoundSchema = z.object({
   program: z.enum(UPGRADE_PROGRAMS),
-  /** What every replica runs afterwards. */
+  /** The version that every replica runs after the round. */
   version: z.string().min(1).max(64),
   isDowngrade: z.boolean(),
 });
 export type UpgradeRound = z.infer<typeof UpgradeRoundSchema>;
 
+/** The stored record of a rolling upgrade. */
 export const UpgradeSchema = z.object({
   v: z.literal(1),
   id: z.string().regex(/^[0-9a-f]{16}$/),
   rounds: z.array(UpgradeRoundSchema).min(1),
-  /** Which of them is under way; their number: all are done. */
+  /** The index of the current round. Equal to the number of rounds when all are done. */
   round: z.number().int().nonnegative(),
   roundAtMs: z.number().int(),
-  /** Executables that were named for it, absolute paths on every host. */
+  /** The etcd executables specified for this upgrade, as absolute paths on every host. */
   etcdFiles: z.array(z.string()),
-  /** The one member that may restart now. */
+  /** The only member that may restart now, or null if none may. */
   turn: MemberIdSchema.nullable(),
-  /** What was taken before anything restarted: the job, and the snapshot once it is verified. Null: it was told to go without. */
+  /**
+   * The backup taken before the first restart: its job and, once verified, the snapshot's name. Null if the user
+   * skipped the backup.
+   */
   snapshot: z.object({ jobId: z.string().nullable(), name: z.string().nullable(), isVerified: z.boolean() }).nullable(),
-  /** Nobody restarts until somebody lets it go on; `by` null: it stopped by itself. */
+  /** Set while the upgrade is paused. `by` is null if the upgrade paused itself. */
   held: z.object({ by: z.string().nullable(), why: z.string(), atMs: z.number().int() }).nullable(),
-  /** Counts how often somebody let it go on: what failed before is tried again. */
+  /** Increases each time the upgrade is resumed, so that a failed step is retried. */
   attempt: z.number().int().positive(),
   startedAtMs: z.number().int(),
   startedBy: z.string(),
@@ -42,38 +47,40 @@ export const UpgradeSchema = z.object({
 });
 export type Upgrade = z.infer<typeof UpgradeSchema>;
 
+/** Returns true if an upgrade exists and has not ended. */
 export const isUpgrading = (upgrade: Pick<Upgrade, 'endedAtMs'> | null): boolean =>
   upgrade !== null && upgrade.endedAtMs === null;
 
-/** Names one attempt among all that ever were. */
-export const attemptOf = ({ id, attempt }: Pick<Upgrade, 'id' | 'attempt'>): string => `${id}.${attempt}`;
+/** Returns an ID for the current attempt that is unique across all upgrades. */
+export const getUpgradeAttemptId = ({ id, attempt }: Pick<Upgrade, 'id' | 'attempt'>): string => `${id}.${attempt}`;
 
-/** A member as an upgrade sees it. */
+/** The fields of a member that the upgrade planner needs. */
 export type UpgradingMember = {
   readonly id: string;
   readonly name: string;
   readonly isVoter: boolean;
-  /** It has its turn like a voter, and counts for no tolerance. */
+  /** A standby is restarted like a voter, but does not count toward failure tolerance. */
   readonly isStandby?: boolean;
   readonly isReady: boolean;
   readonly isLeader: boolean;
-  /** Entries behind the leader; null: not known. */
+  /** The number of log entries behind the leader, or null if unknown. */
   readonly lagEntries: number | null;
-  /** Null while it does not answer. */
+  /** The replica's versions, or null while the replica does not respond. */
   readonly programs: {
     readonly etcd: string | null;
     readonly quorate: string;
-    /** What the database of its etcd says; null: not known. */
+    /** The versions and stale records in the member's database, or null if unknown. */
     readonly etcdData: EtcdData | null;
-    /** The program on its disk is another one than the one that runs. */
+    /** Whether the installed Quorate release differs from the running release. */
     readonly isQuorateNew: boolean;
-    readonly restarts: ProgramsNow['restarts'];
-    /** What did not come up here; the replica runs again what it ran before. */
+    readonly restarts: ProgramStatus['restarts'];
+    /** The version that failed to start on this replica and was rolled back, if any. */
     readonly failed: { readonly attempt: string; readonly version: string; readonly why: string } | null;
   } | null;
 };
 
-export const isThere = (
+/** Returns true if the member already runs the version of the round. */
+export const hasCompletedRound = (
   { programs }: Pick<UpgradingMember, 'programs'>,
   { program, version }: UpgradeRound,
 ): boolean => {
@@ -81,7 +88,9 @@ export const isThere = (
   return program === 'etcd' ? programs.etcd === version : programs.quorate === version && !programs.isQuorateNew;
 };
 
+/** The preconditions, or "gates", that must pass before a replica restarts. */
 export const GATES = ['members', 'tolerance', 'lag', 'alarms', 'operations', 'programs', 'snapshot'] as const;
+/** The result of one gate. The outcome `red` blocks the upgrade. */
 export const GateSchema = z.object({
   gate: z.enum(GATES),
   outcome: z.enum(['ok', 'warning', 'red']),
@@ -91,34 +100,35 @@ export type Gate = z.infer<typeof GateSchema>;
 
 export type GateView = {
   readonly members: readonly UpgradingMember[];
-  /** Titles of what is wrong with the data of the cluster. */
+  /** The titles of the active alarms about the cluster's data. */
   readonly alarms: readonly string[];
-  /** What else goes on that restarts replicas or changes members. */
+  /** Other running operations that restart replicas or change the membership. */
   readonly operations: readonly string[];
 };
 
-/** Under writes a follower is always some way behind, and figures of two replicas are up to a second apart. */
+/**
+ * The highest lag that passes the `lag` gate. Under load a follower always lags, and the indexes of two replicas are
+ * sampled up to a second apart.
+ */
 export const MAX_LAG_ENTRIES = 10_000;
 
-/** Looked at before each restart. All hold, or nobody restarts. */
-export const judgeGates = ({ members, alarms, operations }: GateView): readonly Gate[] => {
+/** Evaluates the gates that are checked before each restart. If any gate fails, no replica restarts. */
+export const evaluateGates = ({ members, alarms, operations }: GateView): readonly Gate[] => {
   const voters = members.filter(({ isVoter }) => isVoter);
   const behind = members.filter(({ lagEntries }) => (lagEntries ?? 0) > MAX_LAG_ENTRIES);
   const tolerance = voters.filter(({ isReady }) => isReady).length - (Math.floor(voters.length / 2) + 1);
-  const gate = (name: Gate['gate'], red: string | null, ok: string): Gate => ({
+  const gate = (name: Gate['gate'], failure: string | null, ok: string): Gate => ({
     gate: name,
-    outcome: red === null ? 'ok' : 'red',
-    detail: red ?? ok,
+    outcome: failure === null ? 'ok' : 'red',
+    detail: failure ?? ok,
   });
+  const votersReachable =
+    voters.length === 1 ? 'the only voter is reachable' : `all ${voters.length} voters are reachable`;
   return [
     gate(
       'members',
-      whoIsMissing(members),
-      voters.length === members.length
-        ? voters.length === 1
-          ? 'the only voter is reachable'
-          : `all ${voters.length} voters are reachable`
-        : `all ${members.length} replicas are reachable`,
+      findMembershipProblem(members),
+      voters.length === members.length ? votersReachable : `all ${members.length} replicas are reachable`,
     ),
     voters.length < 3
       ? {
@@ -133,7 +143,7 @@ export const judgeGates = ({ members, alarms, operations }: GateView): readonly 
         ),
     gate(
       'lag',
-      behind.length > 0 ? `${namesOf(behind)} ${behind.length === 1 ? 'is' : 'are'} behind the leader` : null,
+      behind.length > 0 ? `${formatNames(behind)} ${behind.length === 1 ? 'is' : 'are'} behind the leader` : null,
       'all replicas are up to date with the leader',
     ),
     gate('alarms', alarms.length > 0 ? alarms.join(' ') : null, 'no etcd alarm is active'),
@@ -141,30 +151,36 @@ export const judgeGates = ({ members, alarms, operations }: GateView): readonly 
   ];
 };
 
-const whoIsMissing = (members: readonly UpgradingMember[]): string | null => {
+const findMembershipProblem = (members: readonly UpgradingMember[]): string | null => {
   const learners = members.filter(({ isVoter, isStandby }) => !isVoter && !isStandby);
-  const silent = members.filter(({ isReady }) => !isReady);
+  const unreachable = members.filter(({ isReady }) => !isReady);
   if (members.length === 0) return 'the member list is not available yet';
-  if (silent.length > 0) return `${namesOf(silent)} ${silent.length === 1 ? 'is' : 'are'} unreachable`;
-  return learners.length > 0 ? `${namesOf(learners)} ${learners.length === 1 ? 'is' : 'are'} joining` : null;
+  if (unreachable.length > 0)
+    return `${formatNames(unreachable)} ${unreachable.length === 1 ? 'is' : 'are'} unreachable`;
+  return learners.length > 0 ? `${formatNames(learners)} ${learners.length === 1 ? 'is' : 'are'} joining` : null;
 };
 
-export const redOf = (gates: readonly Gate[]): string | null =>
+/** Returns the message of the first failed gate, or null if none failed. */
+export const findGateFailure = (gates: readonly Gate[]): string | null =>
   gates.find(({ outcome }) => outcome === 'red')?.detail ?? null;
 
 export type UpgradeView = GateView & { readonly upgrade: Upgrade };
 
-/** At most one change; `wait` says whom or what for, `hold` stops until a person looks. */
+/**
+ * The next action of an upgrade, which makes at most one change. `hold` pauses the upgrade until a user resumes it,
+ * `turn` lets the member `to` restart, and `over` means that the upgrade has ended. `why` is a status message.
+ */
 export type UpgradeStep =
   | { readonly kind: 'over' }
   | { readonly kind: 'wait'; readonly why: string }
   | { readonly kind: 'hold'; readonly why: string }
   | { readonly kind: 'snapshot' }
-  /** The cluster has to speak this older minor version before anybody can run it. */
+  /** Downgrade the cluster version to the minor version `to`, which must happen before any member runs that version. */
   | { readonly kind: 'lead-back'; readonly to: string }
   | { readonly kind: 'next-round' }
   | { readonly kind: 'turn'; readonly to: string; readonly why: string };
 
+/** Returns the next step of the upgrade. */
 export const planUpgrade = (view: UpgradeView): UpgradeStep => {
   const { upgrade, members } = view;
   const round = upgrade.rounds[upgrade.round];
@@ -172,62 +188,65 @@ export const planUpgrade = (view: UpgradeView): UpgradeStep => {
   if (upgrade.held !== null) return { kind: 'wait', why: upgrade.held.why };
   if (round === undefined) return { kind: 'next-round' };
   if (upgrade.snapshot !== null && !upgrade.snapshot.isVerified) return { kind: 'snapshot' };
-  const failed = members.find(({ programs }) => programs?.failed?.attempt === attemptOf(upgrade));
+  const failed = members.find(({ programs }) => programs?.failed?.attempt === getUpgradeAttemptId(upgrade));
   if (failed !== undefined)
     return {
       kind: 'hold',
-      why: `${wordsOf(round)} failed to start on ${labelOf(failed)} (${failed.programs?.failed?.why}), so the replica was rolled back to ${runningOf(failed, round)}`,
+      why: `${describeRound(round)} failed to start on ${displayName(failed)} (${failed.programs?.failed?.why}), so the replica was rolled back to ${getRunningVersion(failed, round)}`,
     };
-  const open = members.filter((member) => !isThere(member, round));
-  const holder = open.find(({ id }) => id === upgrade.turn);
-  if (holder !== undefined) {
-    const byHand = round.program === 'quorate' && holder.programs?.restarts === 'person';
+  const pending = members.filter((member) => !hasCompletedRound(member, round));
+  const restarting = pending.find(({ id }) => id === upgrade.turn);
+  if (restarting !== undefined) {
+    const needsManualRestart = round.program === 'quorate' && restarting.programs?.restarts === 'person';
     return {
       kind: 'wait',
-      why: byHand
-        ? `quorated on ${labelOf(holder)} must be restarted manually`
-        : `${labelOf(holder)} is restarting with ${wordsOf(round)}`,
+      why: needsManualRestart
+        ? `quorated on ${displayName(restarting)} must be restarted manually`
+        : `${displayName(restarting)} is restarting with ${describeRound(round)}`,
     };
   }
-  const red = redOf(judgeGates(view));
-  if (red !== null) return { kind: 'wait', why: `${red}; restarts are paused` };
-  const obstacle = open.flatMap((member) => obstacleOf(member, round) ?? [])[0];
-  if (obstacle !== undefined) return obstacle;
-  const [next] = inOrder(open);
+  const failure = findGateFailure(evaluateGates(view));
+  if (failure !== null) return { kind: 'wait', why: `${failure}; restarts are paused` };
+  const prerequisite = pending.flatMap((member) => findPrerequisite(member, round) ?? [])[0];
+  if (prerequisite !== undefined) return prerequisite;
+  const [next] = sortByRestartOrder(pending);
   return next === undefined
     ? { kind: 'next-round' }
-    : { kind: 'turn', to: next.id, why: `${labelOf(next)} restarts next with ${wordsOf(round)}` };
+    : { kind: 'turn', to: next.id, why: `${displayName(next)} restarts next with ${describeRound(round)}` };
 };
 
-/** What has to come before the etcd of this member can be exchanged; null: nothing. */
-const obstacleOf = (
+/** Returns the step that must come before this member's etcd can be replaced, or null if there is none. */
+const findPrerequisite = (
   { programs }: UpgradingMember,
   { program, version, isDowngrade }: UpgradeRound,
 ): UpgradeStep | null => {
   if (program !== 'etcd' || !programs?.etcdData) return null;
-  const verdict = judgeEtcdChange({ servedBy: programs.etcd, next: version, data: programs.etcdData });
+  const verdict = evaluateEtcdChange({ servedBy: programs.etcd, next: version, data: programs.etcdData });
   if (verdict.kind === 'serves') return null;
-  // The one that runs corrects its records by itself.
+  // The running etcd version corrects its stale records automatically.
   if (verdict.reason === 'records') return { kind: 'wait', why: verdict.why };
   if (!isDowngrade) return { kind: 'hold', why: `${verdict.why}. ${verdict.fix}` };
-  if (programs.etcdData.downgradeTo !== minorOf(version)) return { kind: 'lead-back', to: minorOf(version) };
-  return { kind: 'wait', why: `the databases are being converted to the format of etcd ${minorOf(version)}` };
+  if (programs.etcdData.downgradeTo !== toMinorVersion(version))
+    return { kind: 'lead-back', to: toMinorVersion(version) };
+  return { kind: 'wait', why: `the databases are being converted to the format of etcd ${toMinorVersion(version)}` };
 };
 
-/** Followers first, by name; the leader last. */
-export const inOrder = <M extends Pick<UpgradingMember, 'isLeader' | 'name'>>(members: readonly M[]): M[] =>
+/** Sorts members into restart order: the followers by name, then the leader. */
+export const sortByRestartOrder = <M extends Pick<UpgradingMember, 'isLeader' | 'name'>>(members: readonly M[]): M[] =>
   [...members].sort((a, b) => Number(a.isLeader) - Number(b.isLeader) || (a.name < b.name ? -1 : 1));
 
-/** What every replica runs in the end. */
-export const goalOf = (rounds: readonly UpgradeRound[]): string =>
+/** Describes the versions that all replicas run after the last round, such as "Quorate 0.4.0 and etcd 3.6.17". */
+export const describeUpgradeTarget = (rounds: readonly UpgradeRound[]): string =>
   UPGRADE_PROGRAMS.flatMap((program) => rounds.findLast((round) => round.program === program) ?? [])
-    .map(wordsOf)
+    .map(describeRound)
     .join(' and ');
 
-export const wordsOf = ({ program, version }: Pick<UpgradeRound, 'program' | 'version'>): string =>
+/** Formats the target of a round, such as "etcd 3.6.17". */
+export const describeRound = ({ program, version }: Pick<UpgradeRound, 'program' | 'version'>): string =>
   `${program === 'etcd' ? 'etcd' : 'Quorate'} ${version}`;
 
-const runningOf = ({ programs }: UpgradingMember, { program }: UpgradeRound): string =>
+const getRunningVersion = ({ programs }: UpgradingMember, { program }: UpgradeRound): string =>
   (program === 'etcd' ? programs?.etcd : programs?.quorate) ?? 'its previous version';
-const labelOf = ({ id, name }: Pick<UpgradingMember, 'id' | 'name'>): string => name || id;
-const namesOf = (members: readonly Pick<UpgradingMember, 'id' | 'name'>[]): string => members.map(labelOf).join(', ');
+const displayName = ({ id, name }: Pick<UpgradingMember, 'id' | 'name'>): string => name || id;
+const formatNames = (members: readonly Pick<UpgradingMember, 'id' | 'name'>[]): string =>
+  members.map(displayName).join(', ');

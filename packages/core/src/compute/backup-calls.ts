@@ -1,29 +1,42 @@
-/** What is asked of a node about backups of machines. */
+/** The calls that a replica makes to a node's agent to create and verify VM backups. */
 import { z } from 'zod';
 import { Sha256Schema } from '../api/files';
 import { nodeCall } from './link';
 import { VmIdSchema, VmSpecSchema, VolumeSchema } from './vm';
 
-/** Characters that are kept of what a guest printed when it was proven. */
-export const PROOF_TEXT_MAX = 1_000;
+/** The maximum number of characters of console output that a boot test returns. */
+export const MAX_BOOT_TEST_OUTPUT_CHARS = 1_000;
 
 const CheckedVolumeSchema = z.object({ volume: VolumeSchema, sha256: Sha256Schema });
 
 export const backupCalls = {
-  /** Makes `volumes`, one for each disk and in its pool: what the guest sees at one instant, standing alone. All or none. Throws POOL_FULL. */
+  /**
+   * Copies the VM's disks, as of one instant, to the standalone `volumes`. There is one volume for each disk, in that
+   * disk's pool. Either all volumes are created or none. Throws `POOL_FULL`.
+   */
   take: nodeCall(
     'backup.take',
     z.object({ id: VmIdSchema, volumes: z.array(VolumeSchema) }),
     z.object({ wasRunning: z.boolean(), virtualBytes: z.array(z.number().int().positive()) }),
   ),
-  /** Compares and checks the volumes, and starts a machine on top of them that is thrown away. What is wrong with them is an answer, not an error. */
+  /**
+   * Verifies the checksums and the structure of the volumes, then boots a temporary VM from them. A bad backup is not
+   * an error: the response has `isGood: false`, and `words` holds the message.
+   */
   prove: nodeCall(
     'backup.prove',
     VmSpecSchema.pick({ cpus: true, memoryBytes: true }).extend({
       disks: z.array(CheckedVolumeSchema),
-      /** Verified, but not attached: cloud-init would wait for NICs that the test VM does not have. */
+      /**
+       * The cloud-init seed. It is verified but not attached, because cloud-init would wait for NICs that the test VM
+       * does not have.
+       */
       seed: CheckedVolumeSchema.optional(),
     }),
-    z.object({ isGood: z.boolean(), words: z.string().max(1_000), consoleText: z.string().max(PROOF_TEXT_MAX) }),
+    z.object({
+      isGood: z.boolean(),
+      words: z.string().max(1_000),
+      consoleText: z.string().max(MAX_BOOT_TEST_OUTPUT_CHARS),
+    }),
   ),
 };

@@ -1,68 +1,97 @@
-/** A *claim* is the right to run a machine that has `ha`: of one process on one node, under a lease. Its times, and when a machine without one is started. Pure. */
+/**
+ * The protocol and the rules for HA claims. A claim is an etcd key, attached to a lease, that allows one QEMU process
+ * on one node to run a high-availability VM. Agents use this file to renew claims, and replicas use it to decide when
+ * to restart a VM that has no claim.
+ */
 import { z } from 'zod';
-import { nodeAsk } from './link';
+import { agentRequest } from './link';
 import { hasTaskTrait } from './task-kinds';
 import { hasProcess, type ProcessState, VmIdSchema } from './vm';
 
-/** `run`: names one process of the machine, and never another. */
-const OfRun = z.object({ id: VmIdSchema, run: z.string().regex(/^[\w-]{1,80}$/) });
+/** Identifies a QEMU process: `id` is the VM's ID, and `run` is unique to one process of that VM. */
+const ProcessRefSchema = z.object({ id: VmIdSchema, run: z.string().regex(/^[\w-]{1,80}$/) });
 
-export const claimAsks = {
+/** The requests that an agent sends to a replica about its HA claims. */
+export const claimRequests = {
   /**
-   * Takes it, or renews it. `isHeld`: this run had it, and its time is not over. Refused with VM_BUSY while another run has it or may have, and with
-   * JOB_LEASE_LOST when the machine is not this node's to run.
+   * Acquires or renews the claim. `isHeld` means that this process already had the claim and its deadline has not
+   * passed. Throws `VM_BUSY` while another process holds or may hold the claim, and `JOB_LEASE_LOST` if this node is
+   * not supposed to run the VM.
    */
-  hold: nodeAsk(
+  hold: agentRequest(
     'claim.hold',
-    OfRun.extend({ isHeld: z.boolean() }),
+    ProcessRefSchema.extend({ isHeld: z.boolean() }),
     z.object({ ttlSeconds: z.number().int().positive() }),
   ),
-  /** Only when the process is gone. */
-  release: nodeAsk('claim.release', OfRun, z.object({})),
+  /** Releases the claim. An agent may send this only after the process has exited. */
+  release: agentRequest('claim.release', ProcessRefSchema, z.object({})),
 };
 
-/** `holdsMs` counts from before a renewal was asked for: the rest of the lease is for the process to die. */
+/**
+ * Derives the agent's timing from the TTL of a claim's lease. `holdsMs` is how long the process may run, measured from
+ * just before a renewal was requested. The rest of the lease gives the process time to exit.
+ */
 export const claimTimes = (ttlSeconds: number): { readonly holdsMs: number; readonly renewEveryMs: number } => {
   const sixthMs = (ttlSeconds * 1_000) / 6;
   return { holdsMs: ttlSeconds * 1_000 - Math.max(2_000, sixthMs), renewEveryMs: sixthMs };
 };
 
-export const RESTARTS = { most: 5, withinMs: 600_000 } as const;
-/** Times 1, 4, 9, 16: together longer than a file server keeps the locks of a client that has died. */
-const PAUSE_MS = 5_000;
+/** The limit on automatic restarts: at most `most` restarts of a VM within `withinMs`. */
+export const RESTART_LIMIT = { most: 5, withinMs: 600_000 } as const;
+/**
+ * The delay before a restart is this value times 1, 4, 9 and 16. In total, that is longer than a file server keeps the
+ * locks of a dead client.
+ */
+const RESTART_DELAY_MS = 5_000;
 
-/** A machine with `ha` that is to run, and of which nobody has a claim. */
-export type Unclaimed = {
-  /** The task that has not done its work; null: there is none. */
+/** The state of an HA VM that should be running but has no claim. */
+export type UnclaimedVm = {
+  /**
+   * The VM's unfinished task, or null if there is none. `job` is `over` if the job has ended without being canceled.
+   */
   readonly task: { readonly kind: string; readonly job: 'alive' | 'cancelled' | 'over' } | null;
-  /** What its node says of it. `lost`: that has no heartbeat; `silent`: it has one, but does not answer; `absent`: it does not know the machine. */
+  /**
+   * The state that the VM's node reports. `lost` means that the node sends no heartbeats, `silent` that it sends
+   * heartbeats but does not respond, and `absent` that it does not know the VM.
+   */
   readonly state: ProcessState | 'lost' | 'silent' | 'absent';
-  /** Its disks were made, whatever has become of the job that did it. */
+  /** True if the VM's disks were created, regardless of how the creating job ended. */
   readonly isMade: boolean;
-  /** Those of the last `RESTARTS.withinMs`, oldest first. */
+  /**
+   * The times of the automatic restarts within the last `RESTART_LIMIT.withinMs`, in Unix milliseconds, oldest first.
+   */
   readonly restartsMs: readonly number[];
   readonly nowMs: number;
 };
 
-/** `leave`: nothing is to be done until its record changes. `wait`: look again. `drop` and `give-up`: it is to stay stopped. */
+/**
+ * Decides what the failover loop does with an HA VM that has no claim.
+ *
+ * - `leave`: do nothing until the VM's record changes.
+ * - `wait`: check again later.
+ * - `drop`: keep the VM stopped, because the guest powered off or its start was canceled.
+ * - `give-up`: keep the VM stopped, because it has reached the restart limit.
+ * - `start`: restart the VM.
+ */
 export const decideRestart = ({
   task,
   state,
   isMade,
   restartsMs,
   nowMs,
-}: Unclaimed): 'leave' | 'wait' | 'drop' | 'give-up' | 'start' => {
-  const isMaking = task !== null && hasTaskTrait(task.kind, 'createsVm');
-  // One that its node has never heard of is taken out again.
-  if (isMaking && (!isMade || (state === 'absent' && task.job !== 'alive'))) return 'leave';
-  // A stop needs no node, and going back to a snapshot may be writing the disks without a claim; all else would wait for a lost one in vain.
+}: UnclaimedVm): 'leave' | 'wait' | 'drop' | 'give-up' | 'start' => {
+  const isCreating = task !== null && hasTaskTrait(task.kind, 'createsVm');
+  // If the creation fails and the node never learned about the VM, reconciliation deletes the VM.
+  if (isCreating && (!isMade || (state === 'absent' && task.job !== 'alive'))) return 'leave';
+  // Wait for an active job, unless its node is lost. Some jobs delay failover even then: a stop needs no node, and a
+  // snapshot revert may be writing the disks without a claim.
   if (task?.job === 'alive' && (state !== 'lost' || hasTaskTrait(task.kind, 'delaysFailover'))) return 'wait';
   if (
     state === 'powered-off' ||
-    (state === 'stopped' && (isMaking || task?.kind === 'vm.start') && task?.job === 'cancelled')
+    (state === 'stopped' && (isCreating || task?.kind === 'vm.start') && task?.job === 'cancelled')
   )
     return 'drop';
   if (state === 'silent' || (state !== 'lost' && state !== 'absent' && hasProcess(state))) return 'wait';
-  if (restartsMs.length >= RESTARTS.most) return 'give-up';
-  return nowMs < (restartsMs.at(-1) ?? 0) + PAUSE_MS * restartsMs.length ** 2 ? 'wait' : 'start';
+  if (restartsMs.length >= RESTART_LIMIT.most) return 'give-up';
+  return nowMs < (restartsMs.at(-1) ?? 0) + RESTART_DELAY_MS * restartsMs.length ** 2 ? 'wait' : 'start';
 };

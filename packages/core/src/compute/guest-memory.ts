@@ -6,9 +6,9 @@
  * already sent go unnoticed. The fast path is used for memory blocks whose size is a multiple of 64 pages.
  * Source: `cpu_physical_memory_sync_dirty_bitmap` in QEMU's include/exec/ram_addr.h, fixed in March 2024.
  */
-import { inNaturalOrder } from '../cluster/natural-order';
+import { compareNatural } from '../cluster/natural-order';
 
-/** `version`: of QEMU, for example "7.2.22". */
+/** A node's QEMU. `version` is QEMU's version, for example "7.2.22". */
 type Emulator = { readonly accel: 'kvm' | 'tcg'; readonly version: string };
 
 const MIB = 2 ** 20;
@@ -19,7 +19,7 @@ const PADDING_BYTES = 8 * 1_024;
 
 /** Whether a QEMU process with this much guest memory must be paused before its memory is migrated. */
 export const mustPauseToMigrate = ({ accel, version }: Emulator, memoryBytes: number): boolean =>
-  accel === 'tcg' && inNaturalOrder(version, FIRST_FIXED_VERSION) < 0 && memoryBytes % FAST_PATH_ALIGNMENT_BYTES === 0;
+  accel === 'tcg' && compareNatural(version, FIRST_FIXED_VERSION) < 0 && memoryBytes % FAST_PATH_ALIGNMENT_BYTES === 0;
 
 /** The memory size in bytes for a VM that boots: the configured size, padded if that makes live migration safe. */
 export const bootMemoryBytes = (emulator: Emulator, configuredBytes: number): number =>

@@ -1,11 +1,14 @@
-/** What the first bytes of a file say of it. An image is judged by them before QEMU sees it: merely opening one can make QEMU open the files that it names. */
+/**
+ * Parses and validates the first bytes of a disk image. Replicas and agents do this before QEMU opens an untrusted
+ * image, because opening an image can make QEMU open other files that its header names.
+ */
 
 import type { ImageFormat } from '../api/images';
 import { AppError } from '../errors/app-error';
 import { formatBytes } from '../text/format';
 
-/** Enough to tell all formats apart. */
-export const HEAD_BYTES = 0x8006;
+/** The number of bytes at the start of a file that is enough to distinguish all supported formats. */
+export const IMAGE_HEADER_BYTES = 0x8006;
 const QCOW2 = {
   magic: 0x514649fb,
   headerBytes: 104,
@@ -15,22 +18,26 @@ const QCOW2 = {
   hasDataFile: 4n,
 };
 const BASE_NAME = /^image-[a-z0-9._-]+@[0-9a-f]{16}\.(qcow2|raw)$/;
-const NAME_MAX = 1_023;
+const MAX_BACKING_NAME_BYTES = 1_023;
 const DISK_MAX_BYTES = 64 * 2 ** 40;
 
+/** The fields of a qcow2 header that matter for validation. */
 export type Qcow2Header = {
   readonly version: number;
   readonly virtualBytes: number;
-  /** Where in the file the name of its backing file stands; null: it has none. */
+  /** The position and length of the backing file's name within the file, or null if there is no backing file. */
   readonly backing: { readonly offset: number; readonly bytes: number } | null;
-  /** As it states it for its backing file; null: QEMU would guess, or it stands further on than was read. */
+  /**
+   * The declared format of the backing file. Null if there is none, so that QEMU would guess, or if it lies beyond the
+   * bytes that were read.
+   */
   readonly backingFormat: string | null;
   readonly hasDataFile: boolean;
   readonly isEncrypted: boolean;
   readonly isCorrupt: boolean;
 };
 
-/** Null: it is no qcow2 file. */
+/** Parses the qcow2 header at the start of a file. Returns null if the file is not a qcow2 image. */
 export const readQcow2Header = (head: Uint8Array): Qcow2Header | null => {
   const view = new DataView(head.buffer, head.byteOffset, head.byteLength);
   if (head.length < QCOW2.headerBytes || view.getUint32(0) !== QCOW2.magic) return null;
@@ -40,28 +47,43 @@ export const readQcow2Header = (head: Uint8Array): Qcow2Header | null => {
   return {
     version,
     virtualBytes: Number(view.getBigUint64(24)),
-    backing: offset === 0 ? null : { offset, bytes: Math.min(view.getUint32(16), NAME_MAX) },
-    backingFormat: backingFormatOf(head.subarray(0, offset), version >= 3 ? view.getUint32(100) : QCOW2.oldHeaderBytes),
+    backing: offset === 0 ? null : { offset, bytes: Math.min(view.getUint32(16), MAX_BACKING_NAME_BYTES) },
+    backingFormat: readBackingFormat(
+      head.subarray(0, offset),
+      version >= 3 ? view.getUint32(100) : QCOW2.oldHeaderBytes,
+    ),
     hasDataFile: (features & QCOW2.hasDataFile) !== 0n,
     isEncrypted: view.getUint32(32) !== 0,
     isCorrupt: (features & QCOW2.isCorrupt) !== 0n,
   };
 };
 
-/** Extensions follow the header, each a type, a length and its padded data; type 0 ends them. QEMU reads none behind the name of the backing file. */
-const backingFormatOf = (head: Uint8Array, from: number): string | null => {
+/**
+ * Finds the backing format among the header extensions. Each extension consists of a type, a length and padded data,
+ * and type 0 ends the list. QEMU reads no extensions beyond the name of the backing file.
+ */
+const readBackingFormat = (head: Uint8Array, from: number): string | null => {
   const view = new DataView(head.buffer, head.byteOffset, head.byteLength);
   let format: string | null = null;
-  for (let at = from; at + 8 <= head.length; at += 8 + 8 * Math.ceil(view.getUint32(at + 4) / 8)) {
-    if (view.getUint32(at) === 0) return format;
-    if (view.getUint32(at) === QCOW2.backingFormat)
-      format = String.fromCharCode(...head.subarray(at + 8, at + 8 + Math.min(16, view.getUint32(at + 4))));
+  for (
+    let position = from;
+    position + 8 <= head.length;
+    position += 8 + 8 * Math.ceil(view.getUint32(position + 4) / 8)
+  ) {
+    if (view.getUint32(position) === 0) return format;
+    if (view.getUint32(position) === QCOW2.backingFormat)
+      format = String.fromCharCode(
+        ...head.subarray(position + 8, position + 8 + Math.min(16, view.getUint32(position + 4))),
+      );
   }
   return null;
 };
 
-/** What the disk of a machine may read from: the copy of an image that lies beside it, in the format that its name says. Null: it names anything else. */
-export const baseIn = (
+/**
+ * Returns the backing file of a VM disk if it is a base image in the same directory, and its declared format matches
+ * its file extension. Returns null if the header names any other file, or none.
+ */
+export const parseBaseImage = (
   head: Uint8Array,
   { backing, backingFormat }: Qcow2Header,
 ): { readonly name: string; readonly format: 'qcow2' | 'raw' } | null => {
@@ -71,35 +93,52 @@ export const baseIn = (
   return name.length === backing?.bytes && BASE_NAME.test(name) && backingFormat === format ? { name, format } : null;
 };
 
-type Offered = { readonly name: string; readonly sizeBytes: number; readonly stated: ImageFormat | null };
+type ImageCandidate = {
+  readonly name: string;
+  readonly sizeBytes: number;
+  readonly declaredFormat: ImageFormat | null;
+};
 
-/** Any file can be read as a raw disk: one is taken for that only when it has a boot sector, or is stated to be one. Throws IMAGE_INVALID. */
-export const judgeImage = (
+/**
+ * Detects the format of an image and checks that the image is safe to use. Any file can be read as a raw disk, so a
+ * file counts as raw only if it has a boot sector or is declared as raw.
+ *
+ * @returns The format and the virtual size in bytes, which is null for an ISO image.
+ * @throws AppError `IMAGE_INVALID` if the image is empty, unsupported or not in the declared format.
+ */
+export const validateImageHeader = (
   head: Uint8Array,
-  { name, sizeBytes, stated }: Offered,
+  { name, sizeBytes, declaredFormat }: ImageCandidate,
 ): { readonly format: ImageFormat; readonly virtualBytes: number | null } => {
-  const invalid = (why: string, hint?: string) =>
-    new AppError('IMAGE_INVALID', { message: `${name} ${why}`, ...(hint === undefined ? {} : { hint }) });
+  const invalid = (reason: string, hint?: string) =>
+    new AppError('IMAGE_INVALID', { message: `${name} ${reason}`, ...(hint === undefined ? {} : { hint }) });
   if (sizeBytes === 0) throw invalid('is empty');
   const qcow2 = readQcow2Header(head);
   const isIso = ['CD001', 'BEA01'].includes(String.fromCharCode(...head.subarray(0x8001, 0x8006)));
-  const boots = head[510] === 0x55 && head[511] === 0xaa;
-  const format = qcow2 !== null ? 'qcow2' : stated === 'raw' ? 'raw' : isIso ? 'iso' : boots ? 'raw' : null;
+  const hasBootSector = head[510] === 0x55 && head[511] === 0xaa;
+  const detectFormat = (): ImageFormat | null => {
+    if (qcow2 !== null) return 'qcow2';
+    if (declaredFormat === 'raw') return 'raw';
+    if (isIso) return 'iso';
+    return hasBootSector ? 'raw' : null;
+  };
+  const format = detectFormat();
   if (format === null)
     throw invalid(
       'is not a qcow2 image, an ISO image or a raw disk with a boot sector',
       'Decompress the file if it is compressed, or convert it with "qemu-img convert -O qcow2". For a non-bootable raw disk, set the format to raw.',
     );
-  if (stated !== null && stated !== format)
-    throw invalid(`has the format ${format}, but the format ${stated} was specified`);
+  if (declaredFormat !== null && declaredFormat !== format)
+    throw invalid(`has the format ${format}, but the format ${declaredFormat} was specified`);
   if (qcow2 === null) return { format, virtualBytes: format === 'iso' ? null : sizeBytes };
-  const flaw = flawOfHeader(qcow2);
-  if (flaw !== null) throw invalid(flaw, 'Convert the file to a standalone image with "qemu-img convert -O qcow2".');
+  const problem = findHeaderProblem(qcow2);
+  if (problem !== null)
+    throw invalid(problem, 'Convert the file to a standalone image with "qemu-img convert -O qcow2".');
   return { format, virtualBytes: qcow2.virtualBytes };
 };
 
-/** Why it cannot be used by itself; null: nothing in its header says so. */
-export const flawOfHeader = ({
+/** Returns why a qcow2 image cannot be used as a standalone image, or null if its header shows no problem. */
+export const findHeaderProblem = ({
   version,
   backing,
   hasDataFile,

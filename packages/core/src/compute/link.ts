@@ -1,6 +1,7 @@
 /**
- * What a cluster and the agent of a node say to each other, declared once for both ends. The agent dials every replica; over each such link the replica makes
- * *calls* and opens *streams*. The other way round the agent *asks*, any replica that answers. Both ends check what they receive by these schemas.
+ * Declares the message types of the link between a replica and a node's agent. The agent connects to every replica.
+ * Over each link, the replica makes calls and opens streams, and the agent sends requests (kind `ask`) to any replica
+ * that responds. Both sides validate what they receive against the declared schemas.
  */
 import type { z } from 'zod';
 
@@ -11,23 +12,29 @@ type Message<Kind extends string, Input extends z.ZodType, Output extends z.ZodT
   readonly output: Output;
 };
 
+/** A call from a replica to an agent. */
 export type NodeCall<Input extends z.ZodType = z.ZodType, Output extends z.ZodType = z.ZodType> = Message<
   'call',
   Input,
   Output
 >;
-export type NodeAsk<Input extends z.ZodType = z.ZodType, Output extends z.ZodType = z.ZodType> = Message<
+/** A request from an agent to a replica. */
+export type AgentRequest<Input extends z.ZodType = z.ZodType, Output extends z.ZodType = z.ZodType> = Message<
   'ask',
   Input,
   Output
 >;
+/** A byte stream that a replica opens to an agent. */
 export type NodeStream<Input extends z.ZodType = z.ZodType> = {
   readonly kind: 'stream';
   readonly name: string;
   readonly input: Input;
 };
 
-/** Replica to agent: one input, progress, one answer. Whatever a call does must bear being repeated: the replica that made it may have died. */
+/**
+ * Declares a call from a replica to an agent, with one input, progress reports and one response. Every call must be
+ * idempotent, because another replica repeats it if the caller dies.
+ */
 export const nodeCall = <Input extends z.ZodType, Output extends z.ZodType>(
   name: string,
   input: Input,
@@ -39,24 +46,29 @@ export const nodeCall = <Input extends z.ZodType, Output extends z.ZodType>(
   output,
 });
 
-/** Replica to agent: one input, then bytes both ways until one end closes. */
+/**
+ * Declares a stream from a replica to an agent: one input, followed by bytes in both directions until one side closes.
+ */
 export const nodeStream = <Input extends z.ZodType>(name: string, input: Input): NodeStream<Input> => ({
   kind: 'stream',
   name,
   input,
 });
 
-/** Agent to replica. Who asks is known by its certificate, and may ask about nothing but its own work. */
-export const nodeAsk = <Input extends z.ZodType, Output extends z.ZodType>(
+/**
+ * Declares a request from an agent to a replica. The replica identifies the node by its certificate, and a node may
+ * send requests only about its own resources.
+ */
+export const agentRequest = <Input extends z.ZodType, Output extends z.ZodType>(
   name: string,
   input: Input,
   output: Output,
-): NodeAsk<Input, Output> => ({
+): AgentRequest<Input, Output> => ({
   kind: 'ask',
   name,
   input,
   output,
 });
 
-/** How far a call is: `percent` 0 to 100, null when nobody can tell. */
+/** The progress of a call. `percent` is 0 to 100, or null if unknown. `words` is a message for users. */
 export type Progress = { readonly percent: number | null; readonly words: string };

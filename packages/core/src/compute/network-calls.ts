@@ -1,4 +1,7 @@
-/** What is asked of a node about its networks, and about what a guest is told of itself at its first start. */
+/**
+ * The calls that a replica makes to a node's agent about networks and cloud-init seeds. A seed is a small volume from
+ * which cloud-init configures the guest.
+ */
 import { z } from 'zod';
 import { nodeCall } from './link';
 import { ProtectionSchema, RuleSetSchema } from './network-rules';
@@ -7,7 +10,10 @@ import { ComputeNameSchema, VmNicSchema, VmSpecSchema, VolumeSchema } from './vm
 /** The virtual size of a seed volume: a 1.44 MB floppy disk. */
 export const SEED_BYTES = 1_474_560;
 
-/** Whom cloud-init lets in. `passwordHash`: as in /etc/shadow; null: by key alone. */
+/**
+ * The user that cloud-init creates. `passwordHash` has the format of /etc/shadow, and is null if only SSH keys are
+ * allowed.
+ */
 export const SeedUserSchema = z.object({
   user: z.string(),
   passwordHash: z.string().nullable(),
@@ -15,6 +21,7 @@ export const SeedUserSchema = z.object({
 });
 export type SeedUser = z.infer<typeof SeedUserSchema>;
 
+/** The content of a cloud-init seed. */
 export const SeedSchema = z.object({
   instanceId: z.string(),
   hostname: ComputeNameSchema,
@@ -26,14 +33,23 @@ export type Seed = z.infer<typeof SeedSchema>;
 const SeedVmSchema = VmSpecSchema.pick({ id: true, name: true, seed: true, nics: true });
 export type SeedVm = z.infer<typeof SeedVmSchema>;
 
+/** The calls that write cloud-init seeds. */
 export const seedCalls = {
-  /** A raw volume, to be given to the machine as a disk that is only read. Never overwrites: finding it made is success. */
+  /**
+   * Writes the seed as a raw volume, which the VM gets as a read-only disk. If the volume exists, the call succeeds
+   * without overwriting it.
+   */
   write: nodeCall('seed.write', SeedSchema.extend({ volume: VolumeSchema }), z.object({})),
-  /** Adapts a seed that was copied from another VM to this VM, and keeps its user. Nodes before 0.4.0 reject the call. */
+  /**
+   * Adapts a seed that was copied from another VM to this VM, and keeps its user. Nodes before 0.4.0 reject the call.
+   */
   update: nodeCall('seed.update', SeedVmSchema, z.object({})),
 };
 
-/** `members`: the names of all replicas. The node forgets the reports of former members. */
+/**
+ * One replica's input for a node's packet filter. `members` lists all replicas, and the node discards the reports of
+ * former members.
+ */
 const FilterUpdateSchema = z.object({
   replica: z.string(),
   members: z.array(z.string()),
@@ -42,9 +58,10 @@ const FilterUpdateSchema = z.object({
 });
 export type FilterUpdate = z.infer<typeof FilterUpdateSchema>;
 
+/** The calls about a node's networks. */
 export const networkCalls = {
   /** Each replica sends this when a link starts and after every change. Resolves when the node enforces the update. */
   filter: nodeCall('network.filter', FilterUpdateSchema, z.object({})),
-  /** Those that its host has now. */
+  /** Lists the network bridges that currently exist on the host. */
   bridges: nodeCall('network.bridges', z.object({}), z.object({ bridges: z.array(z.string()) })),
 };

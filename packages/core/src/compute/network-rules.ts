@@ -1,13 +1,16 @@
-/** Which destinations the guests of a NAT network may reach: the cluster's protected endpoints and an administrator's rules. */
+/**
+ * Defines which destinations the guests of a NAT network may reach. Replicas send the cluster's protected endpoints and
+ * the administrator's rules to each agent, which compiles them into a filter for the node's switch.
+ */
 import { z } from 'zod';
-import { addressOf, blockOf } from './network';
+import { numberToIpv4, parseCidr } from './network';
 
 /** Names that an allow list may use for endpoints whose addresses follow the cluster. */
 const NAMED_SERVICES: readonly string[] = ['api', 'object-store'];
 const MAX_RULES = 64;
 const ALL_PORTS = { firstPort: 0, lastPort: 65_535 };
 const DESTINATION = /^([\d.]+)(?:\/(\d{1,2}))?(?::(\d{1,5})(?:-(\d{1,5}))?)?$/;
-const FORM =
+const FORMAT_MESSAGE =
   'a destination must be an IPv4 address or CIDR block with optional ports, such as 10.0.0.5, 10.0.0.0/24:443 or 10.0.0.5:8000-8099';
 
 /** IPv4 addresses as numbers. Both ends are included. */
@@ -26,8 +29,8 @@ export type GuestFilter = {
 export const parseDestination = (text: string): Destination | null => {
   const [, address = '', prefix = '32', firstPort, lastPort = firstPort] = DESTINATION.exec(text) ?? [];
   if (!z.ipv4().safeParse(address).success || Number(prefix) > 32) return null;
-  const { base, top } = blockOf(`${address}/${prefix}`);
-  if (addressOf(base) !== address) return null;
+  const { base, top } = parseCidr(`${address}/${prefix}`);
+  if (numberToIpv4(base) !== address) return null;
   if (firstPort === undefined) return { first: base, last: top, ...ALL_PORTS };
   const ports = { firstPort: Number(firstPort), lastPort: Number(lastPort) };
   return ports.firstPort >= 1 && ports.firstPort <= ports.lastPort && ports.lastPort <= ALL_PORTS.lastPort
@@ -37,6 +40,7 @@ export const parseDestination = (text: string): Destination | null => {
 
 const isDestination = (text: string): boolean => parseDestination(text) !== null;
 
+/** The allow and deny rules of one NAT network. */
 export const NetworkRulesSchema = z.object({
   allow: z
     .array(
@@ -44,7 +48,7 @@ export const NetworkRulesSchema = z.object({
         .string()
         .refine(
           (text) => NAMED_SERVICES.includes(text) || isDestination(text),
-          `${FORM}, or one of "api" and "object-store"`,
+          `${FORMAT_MESSAGE}, or one of "api" and "object-store"`,
         ),
     )
     .max(MAX_RULES)
@@ -52,7 +56,7 @@ export const NetworkRulesSchema = z.object({
       'Destinations that VMs are allowed to reach: "api", "object-store" or ADDRESS[/PREFIX][:PORT[-PORT]]. A protected port is allowed only if a rule lists it explicitly.',
     ),
   deny: z
-    .array(z.string().refine(isDestination, FORM))
+    .array(z.string().refine(isDestination, FORMAT_MESSAGE))
     .max(MAX_RULES)
     .describe(
       'Destinations that VMs are not allowed to reach: ADDRESS[/PREFIX][:PORT[-PORT]]. If allow and deny rules overlap, the most specific rule applies.',
@@ -61,11 +65,17 @@ export const NetworkRulesSchema = z.object({
 export type NetworkRules = z.infer<typeof NetworkRulesSchema>;
 export const NO_RULES: NetworkRules = { allow: [], deny: [] };
 
-/** Every port on every host. A host is an IPv4 address, an IPv4 network or a DNS name. */
+/**
+ * The endpoints of a service: each of the ports on each of the hosts. A host is an IPv4 address, an IPv4 network or a
+ * DNS name.
+ */
 const EndpointsSchema = z.object({ service: z.string(), hosts: z.array(z.string()), ports: z.array(z.number().int()) });
 export type Endpoints = z.infer<typeof EndpointsSchema>;
 
-/** What one replica wants protected. Replicas can differ in addresses, ports and object store, so a node combines their reports. */
+/**
+ * The endpoints that one replica wants to block for guests. Replicas can differ in addresses, ports and object store,
+ * so a node combines their reports.
+ */
 export const ProtectionSchema = z.object({
   /** The ports that the replica listens on. A node also blocks them on its own addresses. */
   ports: z.array(z.number().int()),
@@ -94,7 +104,7 @@ export const compileFilter = (endpoints: readonly Endpoints[], networks: RuleSet
       .map(({ first, last }) => ({ first, last }));
     return { service, ports, ranges };
   });
-  const destinationsOf = (text: string): Destination[] => {
+  const resolveDestinations = (text: string): Destination[] => {
     const destination = parseDestination(text);
     if (destination !== null) return [destination];
     const named = blocked.filter(({ service }) => service === text);
@@ -102,18 +112,17 @@ export const compileFilter = (endpoints: readonly Endpoints[], networks: RuleSet
       ranges.flatMap((range) => ports.map((port) => ({ ...range, firstPort: port, lastPort: port }))),
     );
   };
-  const rulesOf = (texts: readonly string[], isAllowed: boolean) =>
-    texts.flatMap(destinationsOf).map((destination) => ({ ...destination, isAllowed }));
+  const toRules = (texts: readonly string[], isAllowed: boolean) =>
+    texts.flatMap(resolveDestinations).map((destination) => ({ ...destination, isAllowed }));
   return {
     blocked,
     networks: networks.map(({ network, allow, deny }) => ({
       network,
-      rules: [...rulesOf(deny, false), ...rulesOf(allow, true)].sort(bySpecificity),
+      rules: [...toRules(deny, false), ...toRules(allow, true)].sort(bySpecificity),
     })),
   };
 };
 
 /** Fewer addresses first, then fewer ports. The sort is stable, so a deny rule stays before an equal allow rule. */
-const bySpecificity = (one: Destination, other: Destination): number =>
-  one.last - one.first - (other.last - other.first) ||
-  one.lastPort - one.firstPort - (other.lastPort - other.firstPort);
+const bySpecificity = (a: Destination, b: Destination): number =>
+  a.last - a.first - (b.last - b.first) || a.lastPort - a.firstPort - (b.lastPort - b.firstPort);

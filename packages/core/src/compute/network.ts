@@ -1,11 +1,16 @@
-/** Networks: the one that is always there, which addresses each has, and who gets which. */
+/**
+ * The default network, IPv4 address arithmetic, and the assignment of MAC addresses, IP addresses and port forwards to
+ * the NICs of a VM.
+ */
 import { AppError } from '../errors/app-error';
-import type { Forward, NetworkPlace, VmNic } from './vm';
+import type { Forward, NetworkConfig, VmNic } from './vm';
 
-/** `range`: what is given to machines; null: all of the block. */
-export type NetworkPlan = NetworkPlace & { readonly range: { readonly first: string; readonly last: string } | null };
+/**
+ * A network with its address range. `range` limits the addresses that VMs get, and is null if the whole subnet is used.
+ */
+export type NetworkPlan = NetworkConfig & { readonly range: { readonly first: string; readonly last: string } | null };
 
-/** Has no record. Its block is one that neither home routers nor container engines take. */
+/** The built-in NAT network, which has no record in etcd. Home routers and container engines do not use its subnet. */
 export const DEFAULT_NETWORK: NetworkPlan = {
   name: 'default',
   type: 'nat',
@@ -15,103 +20,112 @@ export const DEFAULT_NETWORK: NetworkPlan = {
   range: null,
 };
 
-export const numberOf = (address: string): number =>
+/** Converts a dotted IPv4 address to a number. */
+export const ipv4ToNumber = (address: string): number =>
   address.split('.').reduce((sum, part) => sum * 256 + Number(part), 0);
-export const addressOf = (number: number): string => [24, 16, 8, 0].map((shift) => (number >>> shift) & 255).join('.');
+/** Converts a number to a dotted IPv4 address. */
+export const numberToIpv4 = (number: number): string =>
+  [24, 16, 8, 0].map((shift) => (number >>> shift) & 255).join('.');
 
-/** Its first and its last address, which are no host's. */
-export const blockOf = (cidr: string): { readonly base: number; readonly top: number; readonly prefix: number } => {
+/** Parses a CIDR block. `base` is the network address and `top` is the broadcast address, both as numbers. */
+export const parseCidr = (cidr: string): { readonly base: number; readonly top: number; readonly prefix: number } => {
   const [address = '', bits] = cidr.split('/');
   const size = 2 ** (32 - Number(bits));
-  const base = numberOf(address) - (numberOf(address) % size);
+  const base = ipv4ToNumber(address) - (ipv4ToNumber(address) % size);
   return { base, top: base + size - 1, prefix: Number(bits) };
 };
 
-export const isHostOf = (cidr: string, address: string): boolean =>
-  numberOf(address) > blockOf(cidr).base && numberOf(address) < blockOf(cidr).top;
+/** Returns true if the address is in the block and is neither its network address nor its broadcast address. */
+export const isHostAddress = (cidr: string, address: string): boolean =>
+  ipv4ToNumber(address) > parseCidr(cidr).base && ipv4ToNumber(address) < parseCidr(cidr).top;
 
-/** What the node itself is in a nat network. */
-export const natAddressesOf = (cidr: string): { readonly gateway: string; readonly dns: string } => {
-  const { base } = blockOf(cidr);
-  return { gateway: addressOf(base + 1), dns: addressOf(base + 2) };
+/** Returns the gateway and DNS addresses that the node serves in a NAT network. */
+export const getNatAddresses = (cidr: string): { readonly gateway: string; readonly dns: string } => {
+  const { base } = parseCidr(cidr);
+  return { gateway: numberToIpv4(base + 1), dns: numberToIpv4(base + 2) };
 };
 
-type Wish = {
+type NicRequest = {
   readonly network: NetworkPlan;
   readonly address?: string | undefined;
   readonly forwards: readonly Forward[];
 };
-type Neighbour = { readonly name: string; readonly node: string; readonly nics: readonly VmNic[] };
-type Asked = {
-  readonly wishes: readonly Wish[];
-  /** One that stays in its network keeps MAC and address. */
-  readonly had: readonly VmNic[];
+type OtherVm = { readonly name: string; readonly node: string; readonly nics: readonly VmNic[] };
+type PlanNicsInput = {
+  readonly requests: readonly NicRequest[];
+  /** The VM's current NICs. A NIC that stays in its network keeps its MAC and IP address. */
+  readonly currentNics: readonly VmNic[];
   readonly node: string;
-  /** All other machines: an address is given once in the cluster, so that it stays wherever its machine goes. */
-  readonly others: readonly Neighbour[];
+  /** All other VMs. Addresses are unique across the cluster, so a VM keeps its address when it migrates. */
+  readonly others: readonly OtherVm[];
   readonly newMac: () => string;
 };
 
-/** Throws INVALID_INPUT, IN_USE, QUOTA_EXCEEDED. */
-export const planNics = ({ wishes, had, node, others, newMac }: Asked): VmNic[] => {
-  const clash = clashOfForwards({ node, nics: wishes }, others);
-  if (clash !== null) throw new AppError('IN_USE', { message: clash, hint: 'Choose a different node port.' });
-  const left = [...had];
-  const matched = wishes.map((wish) => {
-    const at = left.findIndex(({ network }) => network.name === wish.network.name);
-    const before = at < 0 ? undefined : left.splice(at, 1)[0];
-    return { ...wish, mac: before?.mac, address: wish.address ?? before?.address ?? null };
+/**
+ * Assigns a MAC address and an IP address to each requested NIC, and validates its port forwards.
+ *
+ * @throws AppError `INVALID_INPUT` for an invalid address or a forward on a bridge, `IN_USE` if an address or port is
+ *   taken, or `QUOTA_EXCEEDED` if a network has no free address.
+ */
+export const planNics = ({ requests, currentNics, node, others, newMac }: PlanNicsInput): VmNic[] => {
+  const conflict = findForwardConflict({ node, nics: requests }, others);
+  if (conflict !== null) throw new AppError('IN_USE', { message: conflict, hint: 'Choose a different node port.' });
+  const unmatched = [...currentNics];
+  const matched = requests.map((request) => {
+    const index = unmatched.findIndex(({ network }) => network.name === request.network.name);
+    const existing = index < 0 ? undefined : unmatched.splice(index, 1)[0];
+    return { ...request, mac: existing?.mac, address: request.address ?? existing?.address ?? null };
   });
-  const macs = new Set([...others.flatMap(({ nics }) => nics), ...had].map(({ mac }) => mac));
+  const macs = new Set([...others.flatMap(({ nics }) => nics), ...currentNics].map(({ mac }) => mac));
   const holders = new Map(
     others.flatMap(({ name, nics }) =>
       nics.map(({ network, address }) => [`${network.name} ${address}`, name] as const),
     ),
   );
-  // Those that are named first: the next free one must not be one of them.
-  for (const { network, address } of matched) if (address !== null) take(holders, network, address);
+  // Reserve the fixed addresses first, so that automatic assignment skips them.
+  for (const { network, address } of matched) if (address !== null) reserveAddress(holders, network, address);
   return matched.map(({ network, address, forwards, mac }) => {
-    const { range: _, ...place } = network;
+    const { range: _, ...config } = network;
     if (forwards.length > 0 && network.type !== 'nat')
       throw new AppError('INVALID_INPUT', {
         message: `port forwarding requires a NAT network, but ${network.name} is a bridge network whose VMs are directly reachable`,
       });
     while (mac === undefined) {
-      const made = newMac();
-      if (!macs.has(made)) mac = made;
+      const candidate = newMac();
+      if (!macs.has(candidate)) mac = candidate;
     }
     macs.add(mac);
-    return { network: place, mac, address: address ?? takeNext(holders, network), forwards: [...forwards] };
+    return { network: config, mac, address: address ?? reserveNextAddress(holders, network), forwards: [...forwards] };
   });
 };
 
-/** Why a machine with these forwards cannot be on that node; null: it can. */
-export const clashOfForwards = (
-  { node, nics }: { readonly node: string; readonly nics: readonly Pick<Wish, 'forwards'>[] },
-  others: readonly Neighbour[],
+/** Returns why a VM with these port forwards cannot run on the node, or null if there is no conflict. */
+export const findForwardConflict = (
+  { node, nics }: { readonly node: string; readonly nics: readonly Pick<NicRequest, 'forwards'>[] },
+  others: readonly OtherVm[],
 ): string | null => {
-  const portsOf = (all: typeof nics) =>
+  const listPorts = (all: typeof nics) =>
     all.flatMap(({ forwards }) => forwards.map(({ hostPort, protocol }) => `${hostPort}/${protocol}`));
-  const ports = portsOf(nics);
-  const twice = ports.find((port, at) => ports.indexOf(port) !== at);
-  if (twice !== undefined) return `port ${twice} is forwarded twice`;
+  const ports = listPorts(nics);
+  const duplicate = ports.find((port, index) => ports.indexOf(port) !== index);
+  if (duplicate !== undefined) return `port ${duplicate} is forwarded twice`;
   for (const other of others) {
-    const taken = other.node === node ? portsOf(other.nics).find((port) => ports.includes(port)) : undefined;
+    const taken = other.node === node ? listPorts(other.nics).find((port) => ports.includes(port)) : undefined;
     if (taken !== undefined) return `port ${taken} on node ${node} is already forwarded to VM ${other.name}`;
   }
   return null;
 };
 
-const keptOf = ({ type, cidr, gateway, dns = [] }: NetworkPlan): readonly (string | null)[] =>
-  type === 'nat' && cidr !== null ? Object.values(natAddressesOf(cidr)) : [gateway, ...dns];
+const getReservedAddresses = ({ type, cidr, gateway, dns = [] }: NetworkPlan): readonly (string | null)[] =>
+  type === 'nat' && cidr !== null ? Object.values(getNatAddresses(cidr)) : [gateway, ...dns];
 
-const take = (holders: Map<string, string>, network: NetworkPlan, address: string): void => {
+const reserveAddress = (holders: Map<string, string>, network: NetworkPlan, address: string): void => {
   const { name, cidr } = network;
   if (cidr === null)
     throw new AppError('INVALID_INPUT', {
       message: `cannot assign a static IP address, because Quorate does not manage the addresses of network ${name}`,
     });
-  if (!isHostOf(cidr, address) || keptOf(network).includes(address))
+  if (!isHostAddress(cidr, address) || getReservedAddresses(network).includes(address))
     throw new AppError('INVALID_INPUT', {
       message: `${address} is not a valid VM address in network ${name} (${cidr})`,
     });
@@ -124,16 +138,18 @@ const take = (holders: Map<string, string>, network: NetworkPlan, address: strin
   holders.set(`${name} ${address}`, 'this VM');
 };
 
-const takeNext = (holders: Map<string, string>, network: NetworkPlan): string | null => {
+const reserveNextAddress = (holders: Map<string, string>, network: NetworkPlan): string | null => {
   const { name, cidr, range } = network;
   if (cidr === null) return null;
   const [first, last] =
-    range === null ? [blockOf(cidr).base + 1, blockOf(cidr).top - 1] : [numberOf(range.first), numberOf(range.last)];
-  const kept = keptOf(network);
+    range === null
+      ? [parseCidr(cidr).base + 1, parseCidr(cidr).top - 1]
+      : [ipv4ToNumber(range.first), ipv4ToNumber(range.last)];
+  const reserved = getReservedAddresses(network);
   for (let number = first; number <= last; number += 1) {
-    const address = addressOf(number);
-    if (kept.includes(address) || holders.has(`${name} ${address}`)) continue;
-    take(holders, network, address);
+    const address = numberToIpv4(number);
+    if (reserved.includes(address) || holders.has(`${name} ${address}`)) continue;
+    reserveAddress(holders, network, address);
     return address;
   }
   throw new AppError('QUOTA_EXCEEDED', {

@@ -1,31 +1,37 @@
-/** How a host becomes a node, and what its agent and the replicas say to each other about the node itself. */
+/**
+ * The protocol with which a host joins the cluster as a node, and the messages that its agent and the replicas exchange
+ * about the node itself.
+ */
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
-import { nodeAsk, nodeCall } from './link';
+import { agentRequest, nodeCall } from './link';
 import { NodeFactsSchema } from './node';
 
-/** On the replica listener. */
+/** The path of the join request. The replica listener serves this path and the following ones. */
 export const NODE_JOIN_PATH = '/v1/node/join';
 export const NODE_LINK_PATH = '/v1/node/link';
 export const NODE_GENERATION_PATH = '/v1/node/generation';
 export const NODE_LINK_PROTOCOL = 'quorate-node/1';
 
-/** A node remembers this many revoked certificates, the newest ones. */
-export const ENDED_SERIALS_MAX = 1_000;
+/** The number of most recently revoked certificates that a node remembers. */
+export const MAX_REVOKED_SERIALS = 1_000;
 
-const Pem = z.string().max(16_384);
+const PemSchema = z.string().max(16_384);
 
-/** May be repeated with the same key: that costs no further use of the token. */
+/** A host's request to join as a node. A retry with the same key does not count as another use of the token. */
 export const NodeJoinRequestSchema = z.object({
   token: z.string().max(256),
   name: MemberNameSchema,
-  csrPem: Pem,
+  csrPem: PemSchema,
   facts: NodeFactsSchema,
 });
 export type NodeJoinRequest = z.infer<typeof NodeJoinRequestSchema>;
-export const NodeCertificateSchema = z.object({ certPem: Pem });
+export const NodeCertificateSchema = z.object({ certPem: PemSchema });
 
-/** What a node asks a replica whose generation is older than the one that the node has followed. */
+/**
+ * A replica's generation. A node requests it from a replica whose generation is older than the one that the node has
+ * followed.
+ */
 export const NodeGenerationSchema = z.object({
   generation: z.number().int().positive(),
   /** A later generation whose recovery was undone, so that `generation` is the current one again. */
@@ -33,30 +39,37 @@ export const NodeGenerationSchema = z.object({
 });
 export type NodeGeneration = z.infer<typeof NodeGenerationSchema>;
 
-/** What a node has to know of its cluster. */
-export const BriefingSchema = z.object({
+/** The cluster configuration that replicas send to a node. */
+export const ClusterInfoSchema = z.object({
   replicaUrls: z.array(z.string().max(256)).max(64),
-  /** The CAs to trust; two while one replaces the other. */
-  trustPem: Pem,
-  /** The one of them that signs now. */
-  caPem: Pem,
-  /** Serial numbers of the certificates of removed members. Replicas before 0.4.0 send none. */
-  endedSerials: z.array(z.string().max(64)).max(ENDED_SERIALS_MAX).default([]),
+  /** The CA certificates to trust. There are two during a CA rotation. */
+  trustPem: PemSchema,
+  /** The certificate of the CA that currently signs. */
+  caPem: PemSchema,
+  /** The serial numbers of the revoked certificates of removed members. Replicas before 0.4.0 send none. */
+  endedSerials: z.array(z.string().max(64)).max(MAX_REVOKED_SERIALS).default([]),
 });
-export type Briefing = z.infer<typeof BriefingSchema>;
+export type ClusterInfo = z.infer<typeof ClusterInfoSchema>;
 
+/** The calls that a replica makes about the node itself. `free` returns the node's free disk space and memory. */
 export const nodeCalls = {
-  /** When a link begins, and when any of it changes. */
-  brief: nodeCall('node.brief', BriefingSchema, z.object({})),
+  /**
+   * Sends the cluster configuration. A replica calls this when a link starts and whenever the configuration changes.
+   */
+  brief: nodeCall('node.brief', ClusterInfoSchema, z.object({})),
   free: nodeCall('node.free', z.object({}), z.object({ diskBytes: z.number(), memoryBytes: z.number() })),
 };
 
-export const nodeAsks = {
-  heartbeat: nodeAsk(
+/**
+ * The requests that an agent sends about the node itself. The response to a heartbeat gives the delay until the next
+ * one.
+ */
+export const nodeRequests = {
+  heartbeat: agentRequest(
     'node.heartbeat',
     z.object({ facts: NodeFactsSchema }),
     z.object({ everyMs: z.number().min(1_000).max(60_000) }),
   ),
-  /** For the key that it has. */
-  renew: nodeAsk('node.renew', z.object({}), NodeCertificateSchema),
+  /** Requests a new certificate for the node's existing key. */
+  renew: agentRequest('node.renew', z.object({}), NodeCertificateSchema),
 };

@@ -1,22 +1,27 @@
-/** A node: a host that runs machines, as its agent describes it and as the cluster sees it. */
+/**
+ * The schemas of a node, which is a host that runs VMs: the facts that its agent reports, and its state in the cluster.
+ */
 import { z } from 'zod';
 
-const Word = z.string().max(64);
+const ShortTextSchema = z.string().max(64);
 export const MAX_NODE_ADDRESSES = 256;
 
-/** What changes only when the host does. `qemuVersion` and `accel` null: it has no QEMU. */
+/** The static properties of a node's host. `qemuVersion` and `accel` are null if QEMU is not installed. */
 export const NodeFactsSchema = z.object({
   cpus: z.number().int().min(0),
   memoryBytes: z.number().min(0),
-  /** As Node.js names it: x64, arm64. */
-  arch: Word,
-  /** `tcg`: emulated in software, many times slower. */
+  /** The CPU architecture as Node.js names it, such as x64 or arm64. */
+  arch: ShortTextSchema,
+  /** QEMU's accelerator. `tcg` is software emulation, which is many times slower than KVM. */
   accel: z.enum(['kvm', 'tcg']).nullable(),
-  qemuVersion: Word.nullable(),
-  quorateVersion: Word,
+  qemuVersion: ShortTextSchema.nullable(),
+  quorateVersion: ShortTextSchema,
   /** The host's IPv4 addresses, each with a prefix length. Nodes older than 0.4.0 do not report them. */
-  addresses: z.array(Word).max(MAX_NODE_ADDRESSES).optional(),
-  /** VMs run as the daemon's user, and `node.allow_shared_user` is not set. Nodes older than 0.4.0 do not report this. */
+  addresses: z.array(ShortTextSchema).max(MAX_NODE_ADDRESSES).optional(),
+  /**
+   * True if VMs run as the daemon's user and `node.allow_shared_user` is not set. Nodes older than 0.4.0 do not report
+   * this.
+   */
   hasUnexpectedSharedUser: z.boolean().optional(),
 });
 export type NodeFacts = z.infer<typeof NodeFactsSchema>;
@@ -29,21 +34,25 @@ export type NodeFacts = z.infer<typeof NodeFactsSchema>;
 export const NodeStateSchema = z.enum(['ready', 'not-ready', 'cordoned', 'maintenance']);
 export type NodeState = z.infer<typeof NodeStateSchema>;
 
+/** A node's facts together with its state in the cluster. */
 export const NodeInfoSchema = NodeFactsSchema.extend({
   name: z.string(),
   state: NodeStateSchema,
   /** Present while the node is cordoned, even if its state is `not-ready` or `maintenance`. */
   isCordoned: z.boolean().optional(),
-  /** Its heartbeats come, also under maintenance. */
+  /** True while the node sends heartbeats, even if it is in maintenance. */
   isAlive: z.boolean(),
-  /** Since when they do, or do not; ISO 8601. */
+  /** The time at which `isAlive` last changed, in ISO 8601 format. */
   since: z.string(),
-  /** Its agent runs within the replica of this name. */
+  /** True if the agent runs inside the replica of the same name. */
   isReplica: z.boolean(),
   joinedAt: z.string(),
 });
 export type NodeInfo = z.infer<typeof NodeInfoSchema>;
 
-/** Returns true if the node is reachable and not drained. Cordoning only affects the placement of VMs, so a cordoned node is in service. */
+/**
+ * Returns true if the node is reachable and not drained. Cordoning only affects the placement of VMs, so a cordoned
+ * node is in service.
+ */
 export const isInService = ({ state }: { readonly state: NodeState }): boolean =>
   state === 'ready' || state === 'cordoned';

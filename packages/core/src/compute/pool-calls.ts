@@ -1,20 +1,26 @@
-/** What is asked of a node about its pools and the volumes in them. Each call may be repeated. All throw POOL_UNUSABLE for a pool that is not there. */
+/**
+ * The calls and streams that a replica uses to manage a node's storage pools and volumes. Every call is idempotent, and
+ * throws `POOL_UNUSABLE` if the pool is not available.
+ */
 
 import { z } from 'zod';
 import { currentErrorCode } from '../versions/legacy-names';
 import { nodeCall, nodeStream } from './link';
-import { PoolPlaceSchema, VolumeSchema } from './vm';
+import { PoolLocationSchema, VolumeSchema } from './vm';
 
-/** Volumes that a node tells of one pool, at most. */
-export const VOLUMES_MAX = 4_000;
+/** The maximum number of volumes that a node reports for one pool. */
+export const MAX_LISTED_VOLUMES = 4_000;
 
-const Nothing = z.object({});
-const OfPool = z.object({ pool: PoolPlaceSchema });
-const OfVolume = z.object({ volume: VolumeSchema });
-const OfTrial = OfPool.extend({ trial: z.string().regex(/^[0-9a-f]{16}$/) });
-const Bytes = z.number().int().nonnegative();
+const EmptySchema = z.object({});
+const PoolInputSchema = z.object({ pool: PoolLocationSchema });
+const VolumeInputSchema = z.object({ volume: VolumeSchema });
+const ProbeInputSchema = PoolInputSchema.extend({ trial: z.string().regex(/^[0-9a-f]{16}$/) });
+const BytesSchema = z.number().int().nonnegative();
 
-/** `sizeBytes`: what it takes of the pool. `base`: the file that it names to read from. `format` null: it cannot be read. */
+/**
+ * A volume that a node found in a pool. `sizeBytes` is the space that it uses, `base` is its backing file, and `format`
+ * is null if the volume is unreadable.
+ */
 const FoundVolumeSchema = z.object({
   name: z.string().max(255),
   format: z.enum(['qcow2', 'raw']).nullable(),
@@ -24,34 +30,46 @@ const FoundVolumeSchema = z.object({
 });
 export type FoundVolume = z.infer<typeof FoundVolumeSchema>;
 
+/** The calls about a pool as a whole. */
 export const poolCalls = {
-  /** Makes a directory that is there this pool's. Throws CONFLICT when it is another's. `wasMarked`: it had been this pool's before. */
-  mark: nodeCall('pool.mark', OfPool, z.object({ wasMarked: z.boolean() })),
-  /** Its volumes stay. */
-  unmark: nodeCall('pool.unmark', OfPool, Nothing),
+  /**
+   * Writes a marker file that assigns an existing directory to the pool. `wasMarked` means that the directory already
+   * belonged to the pool. Throws `CONFLICT` if it belongs to another pool.
+   */
+  mark: nodeCall('pool.mark', PoolInputSchema, z.object({ wasMarked: z.boolean() })),
+  /** Removes the marker file and keeps the volumes. */
+  unmark: nodeCall('pool.unmark', PoolInputSchema, EmptySchema),
   space: nodeCall(
     'pool.space',
-    OfPool,
+    PoolInputSchema,
     z.object({ freeBytes: z.number(), totalBytes: z.number(), volumes: z.number() }),
   ),
   list: nodeCall(
     'pool.list',
-    OfPool,
-    z.object({ volumes: z.array(FoundVolumeSchema).max(VOLUMES_MAX), isComplete: z.boolean() }),
+    PoolInputSchema,
+    z.object({ volumes: z.array(FoundVolumeSchema).max(MAX_LISTED_VOLUMES), isComplete: z.boolean() }),
   ),
-  /** The files of a trial that this node sees, and whether QEMU is refused there. */
+  /**
+   * Lists the files of a sharing probe (`trial` is its ID) that this node sees, and whether QEMU finds each file
+   * locked.
+   */
   witness: nodeCall(
     'pool.witness',
-    OfTrial,
+    ProbeInputSchema,
     z.object({ seen: z.array(z.object({ part: z.number().int(), isLocked: z.boolean() })) }),
   ),
 };
 
+/** The stream of the probe that tests whether nodes share a directory. */
 export const poolStreams = {
-  /** While it is open the pool holds a file of this trial, which QEMU has locked as for a machine. No bytes pass. */
-  trial: nodeStream('pool.trial', OfTrial.extend({ part: z.number().int().min(0) })),
+  /**
+   * Keeps a probe file in the pool, locked by QEMU like a VM disk, while the stream is open. `part` is the node's index
+   * in the probe. The stream carries no data.
+   */
+  trial: nodeStream('pool.trial', ProbeInputSchema.extend({ part: z.number().int().min(0) })),
 };
 
+/** The calls about a single volume. */
 export const volumeCalls = {
   /**
    * Creates an empty volume, and succeeds without a change if the volume exists. `base` is a volume in the same pool.
@@ -59,32 +77,46 @@ export const volumeCalls = {
    */
   create: nodeCall(
     'volume.create',
-    OfVolume.extend({ sizeBytes: Bytes.positive(), base: VolumeSchema.nullable() }),
-    Nothing,
+    VolumeInputSchema.extend({ sizeBytes: BytesSchema.positive(), base: VolumeSchema.nullable() }),
+    EmptySchema,
   ),
-  /** `sizeBytes`: its length; null: it is not there. */
-  look: nodeCall('volume.look', OfVolume, z.object({ sizeBytes: Bytes.nullable(), freeBytes: z.number() })),
-  /** Throws IN_USE while a process has it. */
-  remove: nodeCall('volume.remove', OfVolume, Nothing),
-  /** The volumes of its pool that read from it. */
-  clones: nodeCall('volume.clones', OfVolume, z.object({ names: z.array(z.string()) })),
-  /** What a guest sees of it, without snapshots. It keeps its base, which must be in the pool of `to`. Throws IN_USE while a process has it, POOL_FULL. */
-  copy: nodeCall('volume.copy', z.object({ from: VolumeSchema, to: VolumeSchema }), Nothing),
+  /** Returns the volume's file size, or null if it does not exist, and the pool's free space. */
+  inspect: nodeCall(
+    'volume.look',
+    VolumeInputSchema,
+    z.object({ sizeBytes: BytesSchema.nullable(), freeBytes: z.number() }),
+  ),
+  /** Deletes the volume. Throws `IN_USE` while a process has it open. */
+  remove: nodeCall('volume.remove', VolumeInputSchema, EmptySchema),
+  /** Lists the volumes in the same pool that use this volume as their backing file. */
+  clones: nodeCall('volume.clones', VolumeInputSchema, z.object({ names: z.array(z.string()) })),
+  /**
+   * Copies the guest-visible content of a volume, without its snapshots. The copy keeps the backing file, which must
+   * exist in the pool of `to`. Throws `IN_USE` while a process has the source open, or `POOL_FULL`.
+   */
+  copy: nodeCall('volume.copy', z.object({ from: VolumeSchema, to: VolumeSchema }), EmptySchema),
 };
 
-/** Both carry `sizeBytes` bytes as they lie in the pool, snapshots included, and then the 32 bytes of their SHA-256. */
+/**
+ * The streams that transfer a volume. Both carry the `sizeBytes` bytes of the file, including snapshots, followed by
+ * their 32-byte SHA-256.
+ */
 export const volumeStreams = {
-  /** Throws IN_USE while a process has it. */
-  read: nodeStream('volume.read', OfVolume.extend({ sizeBytes: Bytes })),
+  /** Reads a volume. Throws `IN_USE` while a process has it open. */
+  read: nodeStream('volume.read', VolumeInputSchema.extend({ sizeBytes: BytesSchema })),
   /**
-   * Answered by one line, `WrittenSchema`. The volume is there whole or not at all, and one that is there stays. `as`: a `disk` may name the base beside it; all others are checked and must
-   * name no other file; an `image` can only be read afterwards, a `sample` is dropped.
+   * Writes a volume atomically, and never overwrites an existing one. The node responds with one line of JSON
+   * (`WriteResultSchema`).
+   *
+   * `as` selects the validation. A `disk` may name a base image in the same directory. The other kinds are checked and
+   * must not name any other file. An `image` becomes read-only, and a `sample` is discarded after the check.
    */
   write: nodeStream(
     'volume.write',
-    OfVolume.extend({ sizeBytes: Bytes, as: z.enum(['disk', 'standalone', 'image', 'sample']) }),
+    VolumeInputSchema.extend({ sizeBytes: BytesSchema, as: z.enum(['disk', 'standalone', 'image', 'sample']) }),
   ),
 };
-export const WrittenSchema = z.object({
+/** The node's response to the `volume.write` stream. */
+export const WriteResultSchema = z.object({
   error: z.object({ code: z.string().overwrite(currentErrorCode), message: z.string() }).nullable(),
 });

@@ -17,7 +17,9 @@ type TaskTrait =
   | 'interruptible'
   /** The task opens no disk, so it does not have to wait until an earlier HA lease of the VM has expired. */
   | 'opensNoDisk'
-  /** Failover waits for the task even if the node is lost. A stop needs no node, and a revert may be writing the disks. */
+  /**
+   * Failover waits for the task even if the node is lost. A stop needs no node, and a revert may be writing the disks.
+   */
   | 'delaysFailover'
   /** By requesting the task, a user accepts the size of an adopted VM, which then counts toward the quota. */
   | 'acceptsAdoptedVm';

@@ -1,39 +1,55 @@
-/** What is asked of a node about its machines. Each call may be repeated; one that finds done what it was to do succeeds. */
+/**
+ * The calls, streams and requests between replicas and a node's agent about the node's VMs. Every call is idempotent:
+ * it succeeds if its work is already done.
+ */
 import { z } from 'zod';
-import { nodeAsk, nodeCall, nodeStream } from './link';
+import { agentRequest, nodeCall, nodeStream } from './link';
 import { ComputeNameSchema, VmIdSchema, VmSampleSchema, VmSnapshotSchema, VmSpecSchema, VmStatusSchema } from './vm';
 
-const One = z.object({ id: VmIdSchema });
-/** `fence`: of the job's attempt. A node keeps the highest for each machine, and refuses a lower one with JOB_LEASE_LOST. */
-export const FencedSchema = One.extend({ fence: z.string().regex(/^\d{1,20}$/) });
-const OfSnapshot = FencedSchema.extend({ name: ComputeNameSchema });
+const VmInputSchema = z.object({ id: VmIdSchema });
+/**
+ * The input of a call that changes a VM. `fence` is the fencing token of the job attempt. A node stores the highest
+ * token for each VM, and rejects a lower one with `JOB_LEASE_LOST`.
+ */
+export const FencedSchema = VmInputSchema.extend({ fence: z.string().regex(/^\d{1,20}$/) });
+const SnapshotInputSchema = FencedSchema.extend({ name: ComputeNameSchema });
 
+/** The calls that a replica makes about VMs. */
 export const vmCalls = {
-  /** From memory, at once. */
+  /** Returns the status of all VMs immediately, from the agent's memory. */
   list: nodeCall('vm.list', z.object({}), z.object({ vms: z.array(VmStatusSchema) })),
-  /** All that the node keeps, or one, for comparing with the records. */
+  /** Returns the stored specs of all VMs, or of one VM, for comparison with the cluster's records. */
   specs: nodeCall(
     'vm.specs',
-    One.partial(),
+    VmInputSchema.partial(),
     z.object({
       vms: z.array(
         z.object({
           spec: VmSpecSchema,
           status: VmStatusSchema,
           fence: FencedSchema.shape.fence,
-          /** The actual memory size of the VM's process (see guest-memory.ts). Absent without a process, and on 0.3.2 nodes. */
+          /**
+           * The actual memory size of the VM's process (see guest-memory.ts). Absent without a process, and on 0.3.2
+           * nodes.
+           */
           processMemoryBytes: z.number().int().positive().optional(),
         }),
       ),
     }),
   ),
-  /** Keeps the spec, on disk; a process that runs stays as it is. */
+  /** Stores the spec on disk. A running process is not affected. */
   define: nodeCall('vm.define', FencedSchema.extend({ spec: VmSpecSchema }), VmStatusSchema),
-  /** Forgets the machine and its console's log; its volumes stay. Throws VM_STATE while it has a process. */
+  /** Deletes the VM's spec and console log, and keeps its volumes. Throws `VM_STATE` while the VM has a process. */
   undefine: nodeCall('vm.undefine', FencedSchema, z.object({})),
-  /** Defines it and answers when the guest runs. From then on it starts again after a power cut. */
+  /**
+   * Stores the spec, starts the VM, and returns when the guest runs. From then on, the node restarts the VM after a
+   * power failure.
+   */
   start: nodeCall('vm.start', FencedSchema.extend({ spec: VmSpecSchema }), VmStatusSchema),
-  /** Presses the button and waits `waitMs` (0: no button); then ends the process if `isForced`, else throws VM_SHUTDOWN_TIMEOUT. */
+  /**
+   * Presses the ACPI power button and waits up to `waitMs` (0 skips the button). Then kills the process if `isForced`
+   * is set, and throws `VM_SHUTDOWN_TIMEOUT` otherwise.
+   */
   stop: nodeCall(
     'vm.stop',
     FencedSchema.extend({ waitMs: z.number().int().min(0), isForced: z.boolean() }),
@@ -41,43 +57,56 @@ export const vmCalls = {
   ),
   reset: nodeCall('vm.reset', FencedSchema, VmStatusSchema),
   pause: nodeCall('vm.pause', FencedSchema, VmStatusSchema),
-  /** Also from `out-of-space`, but only when there is room: throws POOL_FULL. */
+  /**
+   * Resumes a paused VM. For a VM in the state `out-of-space`, throws `POOL_FULL` unless the pool has free space again.
+   */
   resume: nodeCall('vm.resume', FencedSchema, VmStatusSchema),
-  /** `disk`: its place in the spec. Running or not. */
-  grow: nodeCall(
+  /** Enlarges a disk of a running or stopped VM. `disk` is the disk's index in the spec. */
+  resizeDisk: nodeCall(
     'vm.grow',
     FencedSchema.extend({ disk: z.number().int().min(0), sizeBytes: z.number().int().positive() }),
     VmStatusSchema,
   ),
-  /** Within its disks; with its memory while it has a process. */
-  snapshot: nodeCall('vm.snapshot', OfSnapshot, VmSnapshotSchema),
-  /** With memory it then runs as it did, without it is stopped. */
-  revert: nodeCall('vm.revert', OfSnapshot.extend({ hasMemory: z.boolean() }), VmStatusSchema),
-  deleteSnapshot: nodeCall('vm.delete-snapshot', OfSnapshot, z.object({})),
-  /** Of one machine: what the node has kept, oldest first. */
-  samples: nodeCall('vm.samples', One, z.object({ samples: z.array(VmSampleSchema) })),
-  /** Of all that run: the newest. */
+  /** Creates a snapshot inside the VM's disk files. The snapshot includes the memory if the VM has a process. */
+  snapshot: nodeCall('vm.snapshot', SnapshotInputSchema, VmSnapshotSchema),
+  /**
+   * Reverts to a snapshot. If the snapshot includes memory, the VM continues from that state. Otherwise the VM is
+   * stopped.
+   */
+  revert: nodeCall('vm.revert', SnapshotInputSchema.extend({ hasMemory: z.boolean() }), VmStatusSchema),
+  deleteSnapshot: nodeCall('vm.delete-snapshot', SnapshotInputSchema, z.object({})),
+  /** Returns the metric samples that the node has kept for one VM, oldest first. */
+  samples: nodeCall('vm.samples', VmInputSchema, z.object({ samples: z.array(VmSampleSchema) })),
+  /** Returns the latest metric sample of each running VM. */
   counters: nodeCall(
     'vm.counters',
     z.object({}),
     z.object({ vms: z.array(VmSampleSchema.extend({ id: VmIdSchema })) }),
   ),
-  /** The end of what the serial console printed, also in earlier runs. */
+  /** Returns the end of the serial console's output, including output of earlier processes. */
   consoleLog: nodeCall(
     'vm.console-log',
-    One.extend({ maxBytes: z.number().int().positive() }),
+    VmInputSchema.extend({ maxBytes: z.number().int().positive() }),
     z.object({ text: z.string() }),
   ),
 };
 
+/** The console streams of a VM. */
 export const vmStreams = {
-  /** Begins with the end of the log; all who look may type. Goes on over a stop and a start. */
-  serial: nodeStream('vm.serial', One),
-  /** RFB (RFC 6143), as QEMU speaks it. */
-  screen: nodeStream('vm.screen', One),
+  /**
+   * The serial console. The stream starts with the end of the log and stays open across a stop and a start. All viewers
+   * can type.
+   */
+  serial: nodeStream('vm.serial', VmInputSchema),
+  /** The VNC console: QEMU's RFB stream (RFC 6143). */
+  vnc: nodeStream('vm.screen', VmInputSchema),
 };
 
-export const vmAsks = {
-  /** A machine did something that nobody had asked of it: powered off, panicked, died, ran out of space, or was started after a power cut. */
-  happened: nodeAsk('vm.happened', z.object({ status: VmStatusSchema }), z.object({})),
+/** The requests that an agent sends about its VMs. */
+export const vmRequests = {
+  /**
+   * Reports a state change that no job requested: the guest powered off, panicked or ran out of space, the process
+   * died, or the VM was started after a power failure.
+   */
+  statusChanged: agentRequest('vm.happened', z.object({ status: VmStatusSchema }), z.object({})),
 };

@@ -1,4 +1,7 @@
-/** The virtual hardware that a running guest or its saved memory depends on. */
+/**
+ * Describes, compares and encodes the virtual hardware that a running guest or its saved memory depends on. A memory
+ * snapshot can be loaded only on the same hardware.
+ */
 import { withoutPadding } from './guest-memory';
 import type { VmSpec } from './vm';
 
@@ -16,7 +19,7 @@ const MIB = 2 ** 20;
 const STORED_FORMAT = /^processors: (\d+), memory: ([\d.]+) MiB, disks: (\d+), network cards: (\d+), ISO: (.*)$/;
 
 /** Returns the hardware that a VM with this spec has. */
-export const hardwareOf = ({ cpus, memoryBytes, disks, nics, iso }: VmSpec): VmHardware => ({
+export const getHardware = ({ cpus, memoryBytes, disks, nics, iso }: VmSpec): VmHardware => ({
   cpus,
   memoryBytes,
   diskCount: disks.length,
@@ -24,13 +27,15 @@ export const hardwareOf = ({ cpus, memoryBytes, disks, nics, iso }: VmSpec): VmH
   isoImage: iso?.image ?? 'none',
 });
 
-/** Returns true if both describe the same configuration. Memory padding is ignored, because users do not configure it. */
-export const isSameHardware = (one: VmHardware, other: VmHardware): boolean =>
-  one.cpus === other.cpus &&
-  withoutPadding(one.memoryBytes) === withoutPadding(other.memoryBytes) &&
-  one.diskCount === other.diskCount &&
-  one.nicCount === other.nicCount &&
-  one.isoImage === other.isoImage;
+/**
+ * Returns true if both describe the same configuration. Memory padding is ignored, because users do not configure it.
+ */
+export const isSameHardware = (a: VmHardware, b: VmHardware): boolean =>
+  a.cpus === b.cpus &&
+  withoutPadding(a.memoryBytes) === withoutPadding(b.memoryBytes) &&
+  a.diskCount === b.diskCount &&
+  a.nicCount === b.nicCount &&
+  a.isoImage === b.isoImage;
 
 /** Describes the configured hardware for an error message. Nothing stores or compares this text. */
 export const describeHardware = ({ cpus, memoryBytes, diskCount, nicCount, isoImage }: VmHardware): string =>

@@ -1,45 +1,57 @@
-/** A virtual machine: what it is made of, as the cluster records it and as its node keeps it, and what its process can be doing. */
+/**
+ * The schemas of a VM: its spec, which both the cluster and its node store, and the states and metrics of its QEMU
+ * process.
+ */
 import { z } from 'zod';
 
-/** Of machines, pools, networks and snapshots: good as a host name, and in the name of a file. */
+/** The name of a VM, pool, network or snapshot. It is valid as a hostname and as part of a file name. */
 export const ComputeNameSchema = z
   .string()
   .regex(
     /^[a-z]([a-z0-9-]{0,38}[a-z0-9])?$/,
     'the name must be 1 to 40 lowercase letters, digits or "-", must start with a letter and must not end with "-"',
   );
-/** Never used twice; nodes know a machine by it, and it is the UUID that the guest sees. */
+/**
+ * The ID of a VM, which is never reused. Nodes identify a VM by its ID, and the guest sees the ID as its system UUID.
+ */
 export const VmIdSchema = z.string().regex(/^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/);
 export const VolumeNameSchema = z.string().regex(/^\w[\w.+@-]{0,127}$/, 'must be a valid volume name');
 
-/** A node tells its specs, and one may be recorded as it is told: so all of it is bounded. */
-const Words = z.string().max(256);
+/** The cluster may store a spec that a node has reported, so every field of a spec has a size limit. */
+const BoundedTextSchema = z.string().max(256);
 
-/** All that a node needs to find a pool. `path` null: the directory that each node has for it below its data. */
-export const PoolPlaceSchema = z.object({
+/**
+ * The information that a node needs to find a pool. `path` is null for the local pool, which is in each node's data
+ * directory.
+ */
+export const PoolLocationSchema = z.object({
   name: ComputeNameSchema,
   type: z.literal('dir'),
   path: z.string().max(1_024).nullable(),
 });
-export type PoolPlace = z.infer<typeof PoolPlaceSchema>;
+export type PoolLocation = z.infer<typeof PoolLocationSchema>;
 
-/** The format is always stated: one that is guessed from the content is the guest's to choose. */
+/**
+ * A volume in a pool. The format is always explicit, because a guest could influence a format that is guessed from the
+ * content.
+ */
 export const VolumeSchema = z.object({
-  pool: PoolPlaceSchema,
+  pool: PoolLocationSchema,
   name: VolumeNameSchema,
   format: z.enum(['qcow2', 'raw']),
 });
 export type Volume = z.infer<typeof VolumeSchema>;
 
-/** `image`: what it began as, and still reads from; null: it stands alone. */
+/** A VM disk. `image` names the image that backs the disk, or is null for a standalone disk. */
 export const VmDiskSchema = z.object({
   volume: VolumeSchema,
   sizeBytes: z.number().int().positive(),
-  image: Words.nullable(),
+  image: BoundedTextSchema.nullable(),
 });
 export type VmDisk = z.infer<typeof VmDiskSchema>;
 
 const PortSchema = z.number().int().min(1).max(65_535);
+/** A port forward from a node to a guest in a NAT network. */
 export const ForwardSchema = z.object({
   protocol: z.enum(['tcp', 'udp']).default('tcp'),
   hostPort: PortSchema,
@@ -47,8 +59,11 @@ export const ForwardSchema = z.object({
 });
 export type Forward = z.infer<typeof ForwardSchema>;
 
-/** All that a node needs to connect a machine. `cidr` null: somebody else gives out the addresses. */
-export const NetworkPlaceSchema = z.object({
+/**
+ * The information that a node needs to connect a VM to a network. `cidr` is null if Quorate does not assign the
+ * addresses.
+ */
+export const NetworkConfigSchema = z.object({
   name: ComputeNameSchema,
   type: z.enum(['nat', 'bridge']),
   bridge: z
@@ -57,27 +72,27 @@ export const NetworkPlaceSchema = z.object({
     .nullable(),
   cidr: z.cidrv4().nullable(),
   gateway: z.ipv4().nullable(),
-  /** Name servers, of a bridge that has a `cidr`. */
+  /** The DNS servers of a bridge network that has a `cidr`. */
   dns: z.array(z.ipv4()).max(8).optional(),
 });
-export type NetworkPlace = z.infer<typeof NetworkPlaceSchema>;
+export type NetworkConfig = z.infer<typeof NetworkConfigSchema>;
 
 export const VmNicSchema = z.object({
-  network: NetworkPlaceSchema,
+  network: NetworkConfigSchema,
   mac: z.string().regex(/^[0-9a-f]{2}(:[0-9a-f]{2}){5}$/),
   address: z.ipv4().nullable(),
   forwards: z.array(ForwardSchema).max(32),
 });
 export type VmNic = z.infer<typeof VmNicSchema>;
 
-/** The exact version of an emulated board, as "pc-i440fx-7.2". */
-export const BoardSchema = z.string().regex(/^[\w.-]{1,64}$/);
+/** A versioned QEMU machine type, such as "pc-i440fx-7.2". Stored fields call it `board`. */
+export const MachineTypeSchema = z.string().regex(/^[\w.-]{1,64}$/);
 export const VmSnapshotSchema = z.object({
   name: ComputeNameSchema,
-  createdAt: Words,
+  createdAt: BoundedTextSchema,
   hasMemory: z.boolean(),
   /** The hardware that the saved memory requires. `hardware` is the result of `encodeHardware`. */
-  fits: z.object({ hardware: z.string().max(256), board: BoardSchema }).optional(),
+  fits: z.object({ hardware: z.string().max(256), board: MachineTypeSchema }).optional(),
   /** The NICs that the guest in the saved memory has configured. 0.3.2 did not record them. */
   nics: z
     .array(VmNicSchema.pick({ mac: true, address: true }))
@@ -86,45 +101,56 @@ export const VmSnapshotSchema = z.object({
 });
 export type VmSnapshot = z.infer<typeof VmSnapshotSchema>;
 
-/** Its node keeps a copy: from that it starts after a power cut without asking anybody, and gets a record again after a restore. Holds no secret. */
+/**
+ * The configuration of a VM, which contains no secrets. The VM's node keeps a copy, so that the node can start the VM
+ * on its own after a power failure, and the cluster can recreate the record after a restore.
+ */
 export const VmSpecSchema = z.object({
   id: VmIdSchema,
   name: ComputeNameSchema,
   cpus: z.number().int().positive(),
   memoryBytes: z.number().int().positive(),
-  /** It boots from the first, and from the ISO while that has nothing to boot. */
+  /** The VM boots from the first disk, or from the ISO if that disk is not bootable. */
   disks: z.array(VmDiskSchema).max(16),
-  iso: z.object({ image: Words, volume: VolumeSchema }).nullable(),
+  iso: z.object({ image: BoundedTextSchema, volume: VolumeSchema }).nullable(),
   /** The cloud-init seed. The node rewrites it before a start if the NICs have changed. */
   seed: VolumeSchema.nullable(),
   nics: z.array(VmNicSchema).max(8),
-  /** Runs only under a claim, and elsewhere when its node is lost. */
+  /**
+   * High availability: the VM runs only while it holds an HA claim, and restarts on another node if its node is lost.
+   */
   ha: z.boolean(),
-  /** Lower ones start first and stop last. */
+  /** VMs with a lower value start first and stop last. */
   startOrder: z.number().int(),
   snapshots: z.array(VmSnapshotSchema).max(64),
-  createdAt: Words,
-  createdBy: Words,
+  createdAt: BoundedTextSchema,
+  createdBy: BoundedTextSchema,
 });
 export type VmSpec = z.infer<typeof VmSpecSchema>;
 
-/** Those that belong to the machine alone, and go with it. */
-export const ownVolumesOf = ({ disks, seed }: Pick<VmSpec, 'disks' | 'seed'>): readonly Volume[] => [
+/** Returns the volumes that belong only to this VM and are deleted with it: its disks and its seed. */
+export const getOwnedVolumes = ({ disks, seed }: Pick<VmSpec, 'disks' | 'seed'>): readonly Volume[] => [
   ...disks.map(({ volume }) => volume),
   ...(seed === null ? [] : [seed]),
 ];
 
-/** The part of each NIC that a running guest holds in its memory. A NIC that changes its network gets a new MAC. */
-export const nicAddressesOf = (nics: readonly VmNic[]): NonNullable<VmSnapshot['nics']> =>
+/**
+ * Returns the addresses of each NIC, which a running guest holds in its memory. A NIC that changes its network gets a
+ * new MAC.
+ */
+export const getNicAddresses = (nics: readonly VmNic[]): NonNullable<VmSnapshot['nics']> =>
   nics.map(({ mac, address }) => ({ mac, address }));
 
-/** Whether one of them is that volume, by pool and name. */
-export const isAmong = (volumes: readonly Volume[], { pool, name }: Volume): boolean =>
-  volumes.some((one) => one.pool.name === pool.name && one.name === name);
+/** Returns true if the list contains a volume with the same pool and name. */
+export const includesVolume = (volumes: readonly Volume[], { pool, name }: Volume): boolean =>
+  volumes.some((volume) => volume.pool.name === pool.name && volume.name === name);
 
 /**
- * What a node sees. Without a process: `stopped` (it was ended, or never began), `powered-off` (by the guest itself), `crashed` (the process died). With one:
- * `starting`, `running`, `paused`, `out-of-space` and `io-error` (QEMU holds the guest, nothing is lost), `panicked`, `migrating`, `unresponsive` (QEMU does not answer).
+ * The states that a node reports for a VM.
+ *
+ * A VM has no process in the states `stopped` (stopped on request, or never started), `powered-off` (shut down by the
+ * guest) and `crashed` (the process died). In all other states it has a process. In `out-of-space` and `io-error`, QEMU
+ * has paused the guest and no data is lost. In `unresponsive`, QEMU does not respond.
  */
 export const PROCESS_STATES = [
   'stopped',
@@ -140,31 +166,35 @@ export const PROCESS_STATES = [
   'unresponsive',
 ] as const;
 export type ProcessState = (typeof PROCESS_STATES)[number];
-/** `unknown`: its node does not answer, or does not know it yet. */
+/** A VM's state in the API. `unknown` means that its node does not respond or does not know the VM yet. */
 export const VmStateSchema = z.enum([...PROCESS_STATES, 'unknown']);
 export type VmState = z.infer<typeof VmStateSchema>;
 
-/** Whether a process holds its disks. */
+/** Returns true if a VM in this state has a QEMU process, which holds its disks open. */
 export const hasProcess = (state: ProcessState): boolean =>
   state !== 'stopped' && state !== 'powered-off' && state !== 'crashed';
 
 /** Whether QEMU has paused the guest because a disk write failed. QEMU retries the write when the guest resumes. */
 export const isPausedByDisk = (state: ProcessState): boolean => state === 'out-of-space' || state === 'io-error';
 
+/** The status that a node reports for a VM. */
 export const VmStatusSchema = z.object({
   id: VmIdSchema,
   state: z.enum(PROCESS_STATES),
-  /** ISO 8601, by the clock of its node. */
-  since: Words,
+  /** The time at which the VM entered this state, by the node's clock, in ISO 8601 format. */
+  since: BoundedTextSchema,
   pid: z.number().int().nullable(),
-  /** Why, in words: the pool that is full, QEMU's last line. */
+  /** An explanation of the state for users, such as the pool that is full or QEMU's last line of output. */
   detail: z.string().nullable(),
-  /** It was changed since its process began: that takes a stop and a start. */
+  /** True if the spec has changed since the process started. The changes take effect after a stop and a start. */
   isRestartNeeded: z.boolean(),
 });
 export type VmStatus = z.infer<typeof VmStatusSchema>;
 
-/** Counters since the process began, but for `memoryBytes`, which is what it holds of its node's. */
+/**
+ * One sample of a VM's metrics. `memoryBytes` is the host memory that the process uses. The other metrics are totals
+ * since the process started.
+ */
 export const VmSampleSchema = z.object({
   atMs: z.number(),
   cpuSeconds: z.number(),

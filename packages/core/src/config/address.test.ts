@@ -7,7 +7,7 @@ describe('parseAddress', () => {
     ['0.0.0.0:8080', '0.0.0.0', 8080],
     ['[::1]:0', '::1', 0],
     ['Host-1.example:65535', 'host-1.example', 65_535],
-  ])('reads %s', (text, host, port) => {
+  ])('parses %s', (text, host, port) => {
     expect(parseAddress(text)).toEqual({ host, port });
   });
 
@@ -25,13 +25,13 @@ describe('parseAddress', () => {
     '-h:80',
     'https://h:80',
     'h:80/',
-  ])('refuses %j', (text) => {
+  ])('rejects %j', (text) => {
     expect(parseAddress(text)).toBeNull();
   });
 });
 
 describe('parsePlainUrl', () => {
-  it('takes scheme, host, port and what follows apart', () => {
+  it('splits a URL into scheme, host, port and remainder', () => {
     expect(parsePlainUrl('https://[fd00::1]:2380/raft?x')).toEqual({
       scheme: 'https',
       host: 'fd00::1',
@@ -42,27 +42,27 @@ describe('parsePlainUrl', () => {
   });
 
   it.each(['h:80', 'https://h', 'https://:80', 'https://u:p@h:80', 'https://h:99999', 'https:// h:80'])(
-    'refuses %j',
+    'rejects %j',
     (text) => {
       expect(parsePlainUrl(text)).toBeNull();
     },
   );
 });
 
-describe('hosts', () => {
-  it('knows loopback from what only looks like it', () => {
+describe('host and URL helpers', () => {
+  it('distinguishes loopback addresses from similar-looking hosts', () => {
     expect(['127.0.0.1', '127.8.9.10', '::1', 'localhost'].every(isLoopbackHost)).toBe(true);
     expect(
       ['10.0.0.1', '127.0.0.1.example.org', '127.0.0.256', '0.0.0.0', '::', 'localhost.example'].some(isLoopbackHost),
     ).toBe(false);
   });
 
-  it('knows the addresses that mean "all"', () => {
+  it('recognizes wildcard addresses', () => {
     expect(['0.0.0.0', '::'].every(isWildcardHost)).toBe(true);
     expect(isWildcardHost('127.0.0.1')).toBe(false);
   });
 
-  it('gives one text for one URL', () => {
+  it('normalizes equivalent URLs to the same text', () => {
     expect(normalizeUrl('https://Host:2380/')).toBe('https://host:2380');
     expect(normalizeUrl('https://[FD00::1]:02380')).toBe('https://[fd00::1]:2380');
     expect(normalizeUrl('not a url')).toBe('not a url');
@@ -70,19 +70,19 @@ describe('hosts', () => {
 });
 
 describe('parseInitialCluster', () => {
-  it('reads names and URLs, with white space around them', () => {
+  it('parses names and URLs, ignoring surrounding whitespace', () => {
     expect(parseInitialCluster('n0=https://a:1, n1 = https://b:2')).toEqual([
       { name: 'n0', peerUrl: 'https://a:1' },
       { name: 'n1', peerUrl: 'https://b:2' },
     ]);
   });
 
-  it.each(['', 'n0', 'n0=', '=https://a:1', 'n0=https://a:1,'])('refuses %j', (text) => {
+  it.each(['', 'n0', 'n0=', '=https://a:1', 'n0=https://a:1,'])('rejects %j', (text) => {
     expect(parseInitialCluster(text)).toBeNull();
   });
 });
 
-describe('notations of an IP address', () => {
+describe('IP address notations', () => {
   it.each([
     ['192.0.2.7', '192.0.2.7'],
     ['[::FFFF:c000:207]', '192.0.2.7'],
@@ -91,7 +91,7 @@ describe('notations of an IP address', () => {
     ['127.0.0.999', null],
     ['127.08.0.1', null],
     ['example.org', null],
-  ])('%s is converted to %s', (text, expected) => {
+  ])('converts %s to %s', (text, expected) => {
     expect(canonicalAddress(text)).toBe(expected);
   });
 

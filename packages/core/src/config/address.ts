@@ -1,14 +1,17 @@
-/** Reading of "host:port" and of URLs that are nothing but scheme, host and port. Names are not resolved here. */
+/**
+ * Parses, formats and classifies the "host:port" addresses and "scheme://host:port" URLs in the configuration. These
+ * functions never resolve hostnames.
+ */
 import { chunkText } from '../text/strings';
 
 export type Address = {
-  /** Without the brackets of an IPv6 address; lower case. */
+  /** The host in lowercase, without the brackets of an IPv6 address. */
   readonly host: string;
-  /** 0 asks the system for a free one. */
+  /** Port 0 lets the operating system choose a free port. */
   readonly port: number;
 };
 
-/** A URL such as https://host:2380. `rest` is what follows the port: a path, or nothing. */
+/** A parsed URL such as https://host:2380. `rest` is everything after the port, and may be empty. */
 export type PlainUrl = Address & { readonly scheme: string; readonly rest: string };
 
 const HOST = String.raw`\[[0-9a-fA-F:.]+\]|[A-Za-z0-9](?:[A-Za-z0-9._-]*[A-Za-z0-9])?`;
@@ -16,20 +19,20 @@ const ADDRESS = new RegExp(`^(${HOST}):(\\d{1,5})$`);
 const PLAIN_URL = new RegExp(`^([a-z][a-z0-9+.-]*)://(${HOST}):(\\d{1,5})([/?#].*)?$`);
 const IPV4 = /^(\d{1,3})\.(\d{1,3})\.(\d{1,3})\.(\d{1,3})$/;
 
-/** Reads "host:port"; null when it is not one. */
+/** Parses "host:port". Returns null if the text has another form. */
 export const parseAddress = (text: string): Address | null => {
   const match = ADDRESS.exec(text);
   return match ? toAddress(match[1] ?? '', match[2] ?? '') : null;
 };
 
-/** Reads "scheme://host:port…"; null when it is not one, also when the port is missing. */
+/** Parses "scheme://host:port…". Returns null if the text has another form or has no port. */
 export const parsePlainUrl = (text: string): PlainUrl | null => {
   const match = PLAIN_URL.exec(text);
   const address = match && toAddress(match[2] ?? '', match[3] ?? '');
   return match && address ? { ...address, scheme: match[1] ?? '', rest: match[4] ?? '' } : null;
 };
 
-/** `host:port`, IPv6 in brackets. */
+/** Formats an address as `host:port`, with an IPv6 host in brackets. */
 export const formatAddress = ({ host, port }: Address): string => `${host.includes(':') ? `[${host}]` : host}:${port}`;
 
 /** Removes the brackets that enclose an IPv6 address in a URL: "[::1]" becomes "::1". Other hosts are unchanged. */
@@ -42,7 +45,10 @@ export const ipv6FromHex = (digits: string): string => shortenIpv6(chunkText(dig
 /** The URL parser writes every IPv6 address in the short form of RFC 5952. */
 const shortenIpv6 = (address: string): string => withoutBrackets(new URL(`http://[${address}]`).hostname);
 
-/** The same text for the same address, for comparisons: lower case, no trailing slash. Anything unreadable comes back as it is. */
+/**
+ * Normalizes a URL for comparisons: the host is in lowercase, and a path of only "/" is removed. Text that cannot be
+ * parsed is returned unchanged.
+ */
 export const normalizeUrl = (text: string): string => {
   const url = parsePlainUrl(text);
   return url ? `${url.scheme}://${formatAddress(url)}${url.rest === '/' ? '' : url.rest}` : text;
@@ -51,7 +57,7 @@ export const normalizeUrl = (text: string): string => {
 /**
  * Converts an IP address to one notation, so that equal addresses are equal as text.
  *
- * @param text - An IPv4 address in dotted decimal, or an IPv6 address in any notation, with or without brackets and zone.
+ * @param text - An IPv4 address in dotted decimal, or an IPv6 address in any notation, with optional brackets and zone.
  * @returns Dotted decimal for IPv4 and IPv4-mapped addresses, the short form of RFC 5952 for other IPv6 addresses, and
  *   null if the text is not an IP address.
  */
@@ -72,7 +78,7 @@ export const isLoopbackHost = (host: string): boolean => {
   return address === null ? host.toLowerCase() === 'localhost' : address === '::1' || address.startsWith('127.');
 };
 
-/** True for 0.0.0.0 and ::, which mean "every address of this host" and are no address to reach it under. */
+/** Returns true for 0.0.0.0 and ::, which are used to listen on all addresses and cannot be used to reach a host. */
 export const isWildcardHost = (host: string): boolean => ['0.0.0.0', '::'].includes(canonicalAddress(host) ?? '');
 
 const isIpv4 = (host: string): boolean => {
@@ -86,6 +92,6 @@ const toAddress = (host: string, port: string): Address | null => {
   return number <= 65_535 ? { host: withoutBrackets(host).toLowerCase(), port: number } : null;
 };
 
-/** What stands between commas, as in workers.commands, workers.pools and listeners.public.proxies. */
-export const itemsIn = (list: string): readonly string[] =>
+/** Splits a comma-separated setting, such as `workers.pools`, into trimmed, non-empty items. */
+export const splitList = (list: string): readonly string[] =>
   list.split(',').flatMap((item) => (item.trim() === '' ? [] : [item.trim()]));

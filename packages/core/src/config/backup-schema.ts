@@ -1,6 +1,6 @@
 /**
- * `workers.backup`. Each of its keys may also be set for the whole cluster, by a policy in etcd; what the configuration of a replica says itself goes before
- * it. `describe()` texts become docs/reference/config.md.
+ * The schema of `workers.backup`. Each key can also be set by the cluster-wide backup policy in etcd, but a replica's
+ * own configuration takes precedence. docs/reference/config.md is generated from the `describe()` texts.
  */
 import { z } from 'zod';
 import { SNAPSHOT_COMPRESSIONS, SNAPSHOT_ENCRYPTIONS } from '../backup/encoding';
@@ -70,8 +70,11 @@ const rules = {
     .min(0)
     .describe('Bandwidth limit for writing and copying backups, in bytes per second. 0 means no limit.'),
 };
-/** Every rule said: for whoever replaces them all, and must not turn one off by leaving it out. */
-export const WholeBackupRulesSchema = z.strictObject(rules);
+/**
+ * The backup rules without defaults. A request that replaces all rules must use this schema, so that it cannot disable
+ * a rule by omitting it.
+ */
+export const CompleteBackupRulesSchema = z.strictObject(rules);
 
 export const BackupConfigSchema = z.strictObject({
   enabled: rules.enabled.default(true),
@@ -96,15 +99,18 @@ export const BackupConfigSchema = z.strictObject({
 });
 export type BackupConfig = z.output<typeof BackupConfigSchema>;
 
-/** The rules among them, in the words of the configuration, and with its defaults. */
+/** The backup rules with their defaults: `workers.backup` without the destinations and the monitoring URL. */
 export const BackupRulesSchema = BackupConfigSchema.omit({ dir: true, ping_url: true, s3: true });
-/** Durations in milliseconds. */
+/** The parsed backup rules. Durations are in milliseconds. */
 export type BackupRules = z.output<typeof BackupRulesSchema>;
 
-/** Where snapshots go and who hears of them, as a policy for the whole cluster says it. A secret in it is sealed with the cluster key. */
-export const BackupPlaceSchema = z.object({
+/**
+ * The backup destinations and the monitoring URL as stored in the cluster-wide policy. Secrets are encrypted with the
+ * cluster key.
+ */
+export const BackupDestinationSchema = z.object({
   dir: z.string().optional(),
   ping_url: z.string().optional(),
   s3: z.object({ ...S3ConfigSchema.shape, secret_access_key: z.string() }).optional(),
 });
-export type BackupPlace = z.output<typeof BackupPlaceSchema>;
+export type BackupDestination = z.output<typeof BackupDestinationSchema>;

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { DurationSchema, formatDuration, parseDurationMs } from './duration';
 
-describe('duration', () => {
+describe('durations', () => {
   it.each([
     ['500ms', 500],
     ['30s', 30_000],
@@ -10,16 +10,16 @@ describe('duration', () => {
     ['6h', 21_600_000],
     ['7d', 604_800_000],
     ['0s', 0],
-  ])('%s is %d ms', (text, ms) => {
+  ])('parses %s as %d ms', (text, ms) => {
     expect(parseDurationMs(text)).toBe(ms);
   });
 
-  it.each(['', '5', '5 s', '-5s', '1.5h', '5S', '1h30m', '1w', 's', '9999999999s'])('%j is none', (text) => {
+  it.each(['', '5', '5 s', '-5s', '1.5h', '5S', '1h30m', '1w', 's', '9999999999s'])('rejects %j', (text) => {
     expect(parseDurationMs(text)).toBeNull();
     expect(DurationSchema.safeParse(text).error?.issues[0]?.message).toMatch(/must be a duration such as/);
   });
 
-  it('comes back from its shortest text', () => {
+  it('round-trips through formatDuration, which uses the largest exact unit', () => {
     fc.assert(
       fc.property(fc.nat({ max: 999_999 }), fc.constantFrom('ms', 's', 'm', 'h', 'd'), (count, unit) => {
         const ms = parseDurationMs(`${count}${unit}`) ?? Number.NaN;

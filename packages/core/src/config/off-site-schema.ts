@@ -1,4 +1,7 @@
-/** Where copies of backups go beside the replicas: `workers.backup.s3`. `describe()` texts become docs/reference/config.md. */
+/**
+ * The schemas of `workers.backup.s3` (off-site copies of cluster backups) and `workers.backup.ping_url`.
+ * docs/reference/config.md is generated from the `describe()` texts.
+ */
 import { z } from 'zod';
 
 export const S3ConfigSchema = z.strictObject({

@@ -1,4 +1,7 @@
-/** Signing in at an identity provider (OpenID Connect). `describe()` texts become docs/reference/config.md. */
+/**
+ * The schema of `access.oidc`, which configures single sign-on with OpenID Connect. docs/reference/config.md is
+ * generated from the `describe()` texts.
+ */
 import { z } from 'zod';
 import { RoleSchema } from '../access/role';
 import { DisplayNameSchema } from '../access/user-name';

@@ -1,11 +1,11 @@
-/** A configuration that breaks a rule. */
+/** A violation of a configuration rule, as returned by `checkRules` in `rules.ts`. */
 export type RuleProblem = {
-  /** Dotted key that should change. */
+  /** The dotted configuration key that the user must change. */
   readonly key: string;
-  /** Its value; undefined when it is missing. */
+  /** The key's current value, or undefined if it is not set. */
   readonly value: unknown;
-  /** What it must be, and why. */
+  /** The requirement and its reason. The text is printed after `key = value: `. */
   readonly rule: string;
-  /** Other keys that the rule looked at. */
+  /** The other keys that the rule depends on. */
   readonly related: readonly string[];
 };

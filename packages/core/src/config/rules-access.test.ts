@@ -6,12 +6,12 @@ import { ConfigSchema } from './schema';
 type Oidc = NonNullable<NonNullable<z.input<typeof ConfigSchema>['access']>['oidc']>;
 
 const provider: Oidc = { issuer: 'https://id.example.com/realm', client_id: 'quorate', role_map: { admins: 'admin' } };
-const problemsOf = (part: Partial<Oidc>): string[] =>
-  checkRules(ConfigSchema.parse({ access: { oidc: { ...provider, ...part } } })).map(
+const validate = (overrides: Partial<Oidc>): string[] =>
+  checkRules(ConfigSchema.parse({ access: { oidc: { ...provider, ...overrides } } })).map(
     ({ key, rule }) => `${key}: ${rule}`,
   );
 
-describe('the rules of the identity provider', () => {
+describe('OIDC configuration rules', () => {
   it.each<[string, Partial<Oidc>]>([
     ['a provider with a map of roles', {}],
     ['a default role alone', { role_map: {}, default_role: 'viewer' }],
@@ -21,23 +21,23 @@ describe('the rules of the identity provider', () => {
       { issuer: 'http://127.0.0.9:9000', allow_insecure_issuer: true },
     ],
     ['plain HTTP on ::1 that is allowed', { issuer: 'http://[::1]:9000/realm', allow_insecure_issuer: true }],
-  ])('accept %s', (_what, part) => expect(problemsOf(part)).toEqual([]));
+  ])('accepts %s', (_title, overrides) => expect(validate(overrides)).toEqual([]));
 
   it.each<[string, Partial<Oidc>, RegExp]>([
-    ['what is no URL', { issuer: 'id.example.com' }, /^access\.oidc\.issuer: must be the URL/],
+    ['an issuer that is not a URL', { issuer: 'id.example.com' }, /^access\.oidc\.issuer: must be the URL/],
     ['another scheme', { issuer: 'ftp://id.example.com' }, /^access\.oidc\.issuer: must be the URL/],
     [
-      'plain HTTP elsewhere, allowed or not',
+      'plain HTTP on another host, even with allow_insecure_issuer',
       { issuer: 'http://id.example.com', allow_insecure_issuer: true },
       /^access\.oidc\.issuer: must use https; otherwise an attacker/,
     ],
     [
-      'plain HTTP on loopback that nobody allowed',
+      'plain HTTP on loopback without allow_insecure_issuer',
       { issuer: 'http://localhost:9000' },
       /set access\.oidc\.allow_insecure_issuer to true$/,
     ],
     [
-      'an allowance without a use',
+      'allow_insecure_issuer with an HTTPS issuer',
       { allow_insecure_issuer: true },
       /^access\.oidc\.allow_insecure_issuer: must be false/,
     ],
@@ -50,9 +50,13 @@ describe('the rules of the identity provider', () => {
     ],
     ['scopes without openid', { scopes: 'email profile' }, /must include openid/],
     ['scopes with commas and line breaks', { scopes: 'openid\nemail' }, /separated by single spaces/],
-    ['a map that lets nobody in', { role_map: {} }, /^access\.oidc\.role_map: must have at least one entry/],
-  ])('refuse %s', (_what, part, rule) => {
-    const problems = problemsOf(part);
+    [
+      'an empty role map without a default role',
+      { role_map: {} },
+      /^access\.oidc\.role_map: must have at least one entry/,
+    ],
+  ])('rejects %s', (_title, overrides, rule) => {
+    const problems = validate(overrides);
     expect(problems).toHaveLength(1);
     expect(problems[0]).toMatch(rule);
   });

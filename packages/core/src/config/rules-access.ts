@@ -3,15 +3,15 @@ import type { OidcConfig } from './oidc-schema';
 import type { RuleProblem } from './rule-problem';
 import type { Config } from './schema';
 
-/** Rules of the access block: where the identity provider is, the secret, who gets a role. */
+/** Validates the `access.oidc` settings: the issuer URL, the client secret, the scopes and the role mapping. */
 export const checkAccess = ({ access: { oidc } }: Config): RuleProblem[] =>
   oidc === undefined ? [] : [...checkIssuer(oidc), ...checkSecret(oidc), ...checkScopes(oidc), ...checkRoles(oidc)];
 
-const keyOf = (name: keyof OidcConfig): string => `access.oidc.${name}`;
+const oidcKey = (name: keyof OidcConfig): string => `access.oidc.${name}`;
 
 const checkIssuer = ({ issuer: value, allow_insecure_issuer: allowInsecure }: OidcConfig): RuleProblem[] => {
-  const key = keyOf('issuer');
-  const insecure = keyOf('allow_insecure_issuer');
+  const key = oidcKey('issuer');
+  const insecureKey = oidcKey('allow_insecure_issuer');
   const problem = (rule: string, related: string[] = []): RuleProblem[] => [{ key, value, rule, related }];
   const url = URL.canParse(value) ? new URL(value) : null;
   if (url === null || !['https:', 'http:'].includes(url.protocol))
@@ -21,24 +21,29 @@ const checkIssuer = ({ issuer: value, allow_insecure_issuer: allowInsecure }: Oi
   if (url.protocol === 'https:') {
     if (!allowInsecure) return [];
     return [
-      { key: insecure, value: allowInsecure, rule: `must be false because ${key} already uses https`, related: [key] },
+      {
+        key: insecureKey,
+        value: allowInsecure,
+        rule: `must be false because ${key} already uses https`,
+        related: [key],
+      },
     ];
   }
   if (!isLoopbackHost(withoutBrackets(url.hostname)))
     return problem('must use https; otherwise an attacker on the network could sign in as any user');
   return allowInsecure
     ? []
-    : problem(`must use https. To allow http for a provider on this host, set ${insecure} to true`, [insecure]);
+    : problem(`must use https. To allow http for a provider on this host, set ${insecureKey} to true`, [insecureKey]);
 };
 
 const checkSecret = ({ client_secret: secret, client_secret_path: path }: OidcConfig): RuleProblem[] => {
-  const keys = { secret: keyOf('client_secret'), path: keyOf('client_secret_path') };
+  const keys = { secret: oidcKey('client_secret'), path: oidcKey('client_secret_path') };
   if (secret === undefined || path === undefined) return [];
   return [{ key: keys.secret, value: secret, rule: `cannot be set together with ${keys.path}`, related: [keys.path] }];
 };
 
 const checkScopes = ({ scopes: value }: OidcConfig): RuleProblem[] => {
-  const problem = (rule: string): RuleProblem[] => [{ key: keyOf('scopes'), value, rule, related: [] }];
+  const problem = (rule: string): RuleProblem[] => [{ key: oidcKey('scopes'), value, rule, related: [] }];
   if (!/^[\x21\x23-\x5b\x5d-\x7e]+( [\x21\x23-\x5b\x5d-\x7e]+)*$/.test(value))
     return problem('must be a list of scopes separated by single spaces');
   return value.split(' ').includes('openid')
@@ -48,6 +53,6 @@ const checkScopes = ({ scopes: value }: OidcConfig): RuleProblem[] => {
 
 const checkRoles = ({ role_map: map, default_role: role }: OidcConfig): RuleProblem[] => {
   if (role !== undefined || Object.keys(map ?? {}).length > 0) return [];
-  const rule = `must have at least one entry unless ${keyOf('default_role')} is set; otherwise no user could sign in`;
-  return [{ key: keyOf('role_map'), value: map, rule, related: [keyOf('default_role')] }];
+  const rule = `must have at least one entry unless ${oidcKey('default_role')} is set; otherwise no user could sign in`;
+  return [{ key: oidcKey('role_map'), value: map, rule, related: [oidcKey('default_role')] }];
 };

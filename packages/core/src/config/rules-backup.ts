@@ -1,13 +1,16 @@
-/** Rules of `workers.backup`. The worst failure mode is an operator who believes that backups run: refuse rather than ignore. */
+/**
+ * Validation rules for `workers.backup`. Invalid settings are rejected rather than ignored, because an operator must
+ * never wrongly believe that backups are running.
+ */
 import type { BackupRules } from './backup-schema';
 import { formatDuration } from './duration';
 import type { RuleProblem } from './rule-problem';
 import type { Config } from './schema';
 
-/** Beyond it lie times that no calendar has. */
-const LONGEST_MS = 3_650 * 86_400_000;
+/** The upper limit for backup durations (ten years). Very large values would produce invalid dates. */
+const MAX_DURATION_MS = 3_650 * 86_400_000;
 
-/** What the rules alone break, in a configuration as in a policy for the whole cluster. */
+/** Validates the backup rules. Both the configuration file and the cluster-wide policy use this function. */
 export const checkBackupRules = (rules: BackupRules): RuleProblem[] => {
   const problems: RuleProblem[] = [];
   const add = (key: keyof BackupRules, value: unknown, rule: string): void => {
@@ -15,25 +18,29 @@ export const checkBackupRules = (rules: BackupRules): RuleProblem[] => {
   };
   for (const key of ['interval', 'target_age'] as const) {
     if (rules[key] <= 0) add(key, formatDuration(rules[key]), 'must be greater than zero');
-    if (rules[key] > LONGEST_MS) add(key, formatDuration(rules[key]), `must be at most ${formatDuration(LONGEST_MS)}`);
+    if (rules[key] > MAX_DURATION_MS)
+      add(key, formatDuration(rules[key]), `must be at most ${formatDuration(MAX_DURATION_MS)}`);
   }
   if (rules.retention < 1) add('retention', rules.retention, 'must be at least 1');
   return problems;
 };
 
-/** What the configuration of backups breaks. Whether the directory can be used is seen when it is. */
+/** Validates `workers.backup`. Whether the directory is writable is checked only when it is used. */
 export const checkBackup = (config: Config): RuleProblem[] => {
   const { backup } = config.workers;
   return [...checkBackupRules(backup), ...(backup.dir === '' ? [] : checkSnapshotDir(backup.dir, config))];
 };
 
-/** What is wrong with a directory of snapshots, on a replica with this configuration. */
+/** Validates the backup directory against the data directories of a replica. */
 export const checkSnapshotDir = (dir: string, { data_dir, etcd }: Pick<Config, 'data_dir' | 'etcd'>): RuleProblem[] => {
   const problem = (rule: string, related: readonly string[] = []): RuleProblem[] => [
     { key: 'workers.backup.dir', value: dir, rule, related },
   ];
-  if (!isFullPath(dir)) return problem('must be an absolute directory path');
-  if (isWithin(dir, etcd.data_dir ?? `${trimmed(data_dir)}/etcd`) || trimmed(dir) === trimmed(data_dir))
+  if (!isSafeAbsolutePath(dir)) return problem('must be an absolute directory path');
+  if (
+    isWithin(dir, etcd.data_dir ?? `${trimTrailingSlash(data_dir)}/etcd`) ||
+    trimTrailingSlash(dir) === trimTrailingSlash(data_dir)
+  )
     return problem(
       'must not be data_dir itself or inside the etcd data directory, because a join or restore would move the backups along with the data',
       ['data_dir'],
@@ -41,7 +48,9 @@ export const checkSnapshotDir = (dir: string, { data_dir, etcd }: Pick<Config, '
   return [];
 };
 
-export const isFullPath = (dir: string): boolean => dir.startsWith('/') && !dir.split('/').includes('..');
+/** Returns true if the path is absolute and has no ".." segment. */
+export const isSafeAbsolutePath = (dir: string): boolean => dir.startsWith('/') && !dir.split('/').includes('..');
 
-const trimmed = (path: string): string => path.replace(/\/+$/, '');
-const isWithin = (path: string, directory: string): boolean => `${trimmed(path)}/`.startsWith(`${trimmed(directory)}/`);
+const trimTrailingSlash = (path: string): string => path.replace(/\/+$/, '');
+const isWithin = (path: string, directory: string): boolean =>
+  `${trimTrailingSlash(path)}/`.startsWith(`${trimTrailingSlash(directory)}/`);

@@ -7,7 +7,7 @@ import type { Config } from './schema';
 
 type Etcd = Config['etcd'];
 
-/** Rules of the etcd block: URLs, timers, the member list of mode bootstrap. */
+/** Validates the `etcd` settings: the URLs, the Raft timers, the member list for bootstrap mode, and `restore_from`. */
 export const checkEtcd = ({ etcd }: Config): RuleProblem[] => [
   ...checkPeerUrl(etcd),
   ...checkClientUrl(etcd),
@@ -16,8 +16,8 @@ export const checkEtcd = ({ etcd }: Config): RuleProblem[] => [
   ...checkRestoreFrom(etcd),
 ];
 
-/** The rule that a peer URL breaks; null when it is fine. The form is etcd's: scheme, host, port, nothing else. */
-const peerUrlRule = (text: string, { allowsAuto }: { readonly allowsAuto: boolean }): string | null => {
+/** Returns the rule that a peer URL violates, or null if it is valid. etcd accepts only scheme, host and port. */
+const findPeerUrlViolation = (text: string, { allowsAuto }: { readonly allowsAuto: boolean }): string | null => {
   const url = parsePlainUrl(text);
   if (!url) return `must be https://host:port, for example https://10.0.0.12:2380${allowsAuto ? ', or auto' : ''}`;
   if (url.scheme !== 'https') return 'must use https, because peer traffic always uses mutual TLS';
@@ -28,7 +28,7 @@ const peerUrlRule = (text: string, { allowsAuto }: { readonly allowsAuto: boolea
 };
 
 const checkPeerUrl = ({ peer_url: value }: Etcd): RuleProblem[] => {
-  const rule = value === 'auto' ? null : peerUrlRule(value, { allowsAuto: true });
+  const rule = value === 'auto' ? null : findPeerUrlViolation(value, { allowsAuto: true });
   return rule === null ? [] : [{ key: 'etcd.peer_url', value, rule, related: [] }];
 };
 
@@ -47,9 +47,9 @@ const checkClientUrl = ({ client_url: value }: Etcd): RuleProblem[] => {
   return [];
 };
 
-/** etcd refuses election time-outs above 50 s (`maxElectionMs` in its embed/config.go). */
+/** etcd rejects election timeouts above 50 s (`maxElectionMs` in its embed/config.go). */
 const ELECTION_MAX_MS = 50_000;
-/** Below this a busy host alone makes a leader look dead. */
+/** With a shorter heartbeat interval, a busy host alone can make the leader appear dead. */
 const HEARTBEAT_MIN_MS = 10;
 
 const checkTimers = (etcd: Etcd): RuleProblem[] => {
@@ -92,7 +92,10 @@ const checkTimers = (etcd: Etcd): RuleProblem[] => {
   return problems;
 };
 
-/** A joiner takes the data of its cluster, and several that restored one snapshot would be several clusters. */
+/**
+ * Allows `restore_from` only in single mode. A joining replica gets its data from the cluster, and several replicas
+ * that each restored the snapshot would form separate clusters.
+ */
 const checkRestoreFrom = ({ mode, restore_from: value }: Etcd): RuleProblem[] => {
   const problem = (rule: string): RuleProblem[] => [{ key: 'etcd.restore_from', value, rule, related: ['etcd.mode'] }];
   if (value === undefined) return [];
@@ -103,7 +106,7 @@ const checkRestoreFrom = ({ mode, restore_from: value }: Etcd): RuleProblem[] =>
   return value.startsWith('/') ? [] : problem('must be the absolute path of an etcd snapshot file');
 };
 
-const KEY = 'etcd.initial_cluster';
+const INITIAL_CLUSTER_KEY = 'etcd.initial_cluster';
 
 const checkInitialCluster = (etcd: Etcd): RuleProblem[] => {
   const { mode, initial_cluster: value } = etcd;
@@ -111,7 +114,7 @@ const checkInitialCluster = (etcd: Etcd): RuleProblem[] => {
   if (mode === 'bootstrap' && value === undefined)
     return [
       {
-        key: KEY,
+        key: INITIAL_CLUSTER_KEY,
         value,
         rule: 'is required in bootstrap mode. List all members, for example "n0=https://10.0.0.10:2380,n1=https://10.0.0.11:2380"',
         related,
@@ -120,18 +123,23 @@ const checkInitialCluster = (etcd: Etcd): RuleProblem[] => {
   if (value === undefined) return [];
   const problems: RuleProblem[] = [];
   if (mode !== 'bootstrap') {
-    const why =
+    const reason =
       mode === 'join'
         ? 'a joining replica gets the member list from the cluster'
         : 'the first replica starts alone and the others join it later';
-    problems.push({ key: KEY, value, rule: `cannot be set when etcd.mode is ${mode}, because ${why}`, related });
+    problems.push({
+      key: INITIAL_CLUSTER_KEY,
+      value,
+      rule: `cannot be set when etcd.mode is ${mode}, because ${reason}`,
+      related,
+    });
   }
   const members = parseInitialCluster(value);
   if (!members)
     return [
       ...problems,
       {
-        key: KEY,
+        key: INITIAL_CLUSTER_KEY,
         value,
         rule: 'must be a comma-separated list with one name=https://host:port entry per member',
         related: [],
@@ -147,46 +155,49 @@ const checkEntries = (members: readonly InitialMember[], value: string): RulePro
   for (const { name, peerUrl } of members) {
     if (!MemberNameSchema.safeParse(name).success)
       rules.push(`"${name}" is not a valid member name (at most 63 letters, digits, ".", "_" or "-")`);
-    const rule = peerUrlRule(peerUrl, { allowsAuto: false });
+    const rule = findPeerUrlViolation(peerUrl, { allowsAuto: false });
     if (rule !== null) rules.push(`the URL of ${name} ("${peerUrl}") ${rule}`);
   }
-  for (const name of repeated(members.map((member) => member.name)))
+  for (const name of findDuplicates(members.map((member) => member.name)))
     rules.push(`the name ${name} appears more than once`);
-  for (const url of repeated(members.map((member) => normalizeUrl(member.peerUrl))))
+  for (const url of findDuplicates(members.map((member) => normalizeUrl(member.peerUrl))))
     rules.push(`the URL ${url} appears more than once`);
-  return rules.map((rule) => ({ key: KEY, value, rule, related: [] }));
+  return rules.map((rule) => ({ key: INITIAL_CLUSTER_KEY, value, rule, related: [] }));
 };
 
 const checkSelf = (members: readonly InitialMember[], etcd: Etcd): RuleProblem[] => {
   const self = members.find((member) => member.name === etcd.name);
-  const related = ['etcd.mode', 'etcd.name', KEY];
+  const related = ['etcd.mode', 'etcd.name', INITIAL_CLUSTER_KEY];
   if (!self)
     return [
       {
-        key: KEY,
+        key: INITIAL_CLUSTER_KEY,
         value: etcd.initial_cluster,
         rule: `must include this member: etcd.name is ${etcd.name}, but the list contains ${members.map(({ name }) => name).join(', ')}`,
         related,
       },
     ];
-  if (etcd.peer_url === 'auto' && isAutoForm(self.peerUrl)) return [];
+  if (etcd.peer_url === 'auto' && isCompatibleWithAuto(self.peerUrl)) return [];
   if (normalizeUrl(self.peerUrl) === normalizeUrl(etcd.peer_url)) return [];
   return [
     {
       key: 'etcd.peer_url',
       value: etcd.peer_url,
-      rule: `must match the URL of ${etcd.name} in ${KEY} (${self.peerUrl})`,
+      rule: `must match the URL of ${etcd.name} in ${INITIAL_CLUSTER_KEY} (${self.peerUrl})`,
       related,
     },
   ];
 };
 
-/** "auto" is an address with the default port: it can begin as what the list says, and follow the host from then on. */
-const isAutoForm = (peerUrl: string): boolean => {
+/**
+ * Returns true if `peer_url: auto` could produce this URL, which requires an IP address and the default port. The
+ * replica can then start with the listed URL and follow the host's address afterward.
+ */
+const isCompatibleWithAuto = (peerUrl: string): boolean => {
   const url = parsePlainUrl(peerUrl);
   return url?.port === 2380 && (url.host.includes(':') || /^[\d.]+$/.test(url.host));
 };
 
-const repeated = (texts: readonly string[]): string[] => [
-  ...new Set(texts.filter((text, at) => texts.indexOf(text) !== at)),
+const findDuplicates = (texts: readonly string[]): string[] => [
+  ...new Set(texts.filter((text, index) => texts.indexOf(text) !== index)),
 ];

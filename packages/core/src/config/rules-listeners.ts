@@ -1,9 +1,9 @@
 import { z } from 'zod';
-import { type Address, isLoopbackHost, isWildcardHost, itemsIn, parseAddress, parsePlainUrl } from './address';
+import { type Address, isLoopbackHost, isWildcardHost, parseAddress, parsePlainUrl, splitList } from './address';
 import type { RuleProblem } from './rule-problem';
 import type { Config } from './schema';
 
-/** Rules of the listeners: addresses, TLS, ports that collide. */
+/** Validates the `listeners` settings: addresses, advertised URLs, TLS, trusted proxies and port conflicts. */
 export const checkListeners = (config: Config): RuleProblem[] => [
   ...checkAddresses(config),
   ...checkAdvertised(config),
@@ -14,8 +14,8 @@ export const checkListeners = (config: Config): RuleProblem[] => [
 ];
 
 const LISTENERS = ['public', 'replica'] as const;
-/** Below which a proxy puts a replica: "/quorate". */
-const PATH = /^(?:\/[\w.~-]+)*$/;
+/** The optional path prefix under which a reverse proxy serves the replica, such as "/quorate". */
+const PATH_PREFIX = /^(?:\/[\w.~-]+)*$/;
 
 const checkAddresses = ({ listeners }: Config): RuleProblem[] =>
   LISTENERS.flatMap((name) => {
@@ -37,7 +37,7 @@ const checkAdvertised = ({ listeners }: Config): RuleProblem[] =>
     if (value === 'auto') return [];
     const key = `listeners.${name}.advertise_url`;
     const url = parsePlainUrl(value);
-    const path = name === 'public' ? PATH : /^$/;
+    const path = name === 'public' ? PATH_PREFIX : /^$/;
     const isPlainAllowed = name === 'public' && listeners.public.tls === 'off';
     const scheme = isPlainAllowed ? 'http(s)' : 'https';
     if (url === null || !path.test(url.rest) || url.port === 0) {
@@ -46,11 +46,11 @@ const checkAdvertised = ({ listeners }: Config): RuleProblem[] =>
     }
     const related = name === 'public' ? ['listeners.public.tls'] : [];
     if (url.scheme !== 'https' && !(isPlainAllowed && url.scheme === 'http')) {
-      const why =
+      const reason =
         name === 'public'
           ? `listeners.public.tls is ${listeners.public.tls}`
           : 'traffic between replicas always uses TLS';
-      return [{ key, value, rule: `must use https, because ${why}`, related }];
+      return [{ key, value, rule: `must use https, because ${reason}`, related }];
     }
     if (isWildcardHost(url.host))
       return [
@@ -78,12 +78,12 @@ const ProxySchema = z.union([z.ipv4(), z.ipv6(), z.cidrv4(), z.cidrv6()]);
 
 const checkProxies = ({ listeners: { public: listener } }: Config): RuleProblem[] => {
   const key = 'listeners.public.proxies';
-  const wrong = itemsIn(listener.proxies).find((one) => !ProxySchema.safeParse(one).success);
-  if (wrong !== undefined)
+  const invalidProxy = splitList(listener.proxies).find((proxy) => !ProxySchema.safeParse(proxy).success);
+  if (invalidProxy !== undefined)
     return [
       {
         key,
-        value: wrong,
+        value: invalidProxy,
         rule: 'must be an IP address or CIDR range, for example 203.0.113.7 or 10.1.0.0/16',
         related: [],
       },
@@ -103,16 +103,16 @@ const PUBLIC_FILES = ['cert_file', 'key_file'] as const;
 
 const checkPublicFiles = ({ listeners: { public: listener } }: Config): RuleProblem[] => {
   const related = ['listeners.public.tls'];
-  const keyOf = (name: (typeof PUBLIC_FILES)[number]): string => `listeners.public.${name}`;
+  const publicKey = (name: (typeof PUBLIC_FILES)[number]): string => `listeners.public.${name}`;
   if (listener.tls !== 'files')
     return PUBLIC_FILES.filter((name) => listener[name] !== undefined).map((name) => ({
-      key: keyOf(name),
+      key: publicKey(name),
       value: listener[name],
       rule: `cannot be set when listeners.public.tls is ${listener.tls}. To use this file, set listeners.public.tls: files`,
       related,
     }));
   const missing = PUBLIC_FILES.filter((name) => listener[name] === undefined).map((name) => ({
-    key: keyOf(name),
+    key: publicKey(name),
     value: undefined,
     rule: 'is required when listeners.public.tls is files',
     related,
@@ -120,15 +120,15 @@ const checkPublicFiles = ({ listeners: { public: listener } }: Config): RuleProb
   if (missing.length > 0 || listener.cert_file !== listener.key_file) return missing;
   return [
     {
-      key: keyOf('key_file'),
+      key: publicKey('key_file'),
       value: listener.key_file,
       rule: 'must not be the same file as listeners.public.cert_file',
-      related: [keyOf('cert_file')],
+      related: [publicKey('cert_file')],
     },
   ];
 };
 
-/** `host` is null for "auto": the routable address, which is not known here. */
+/** A port that the replica listens on. `host` is null for "auto", because the routable address is not known here. */
 type Port = { readonly key: string; readonly value: string; readonly host: string | null; readonly port: number };
 
 const checkPorts = ({ etcd, listeners }: Config): RuleProblem[] => {
@@ -141,10 +141,10 @@ const checkPorts = ({ etcd, listeners }: Config): RuleProblem[] => {
       toPort(`listeners.${name}.address`, listeners[name].address, parseAddress(listeners[name].address)),
     ),
   ].filter((port) => port !== null);
-  return ports.flatMap((port, at) =>
+  return ports.flatMap((port, index) =>
     ports
-      .slice(0, at)
-      .filter((earlier) => collide(earlier, port))
+      .slice(0, index)
+      .filter((earlier) => isConflict(earlier, port))
       .map((earlier) => ({
         key: port.key,
         value: port.value,
@@ -157,8 +157,8 @@ const checkPorts = ({ etcd, listeners }: Config): RuleProblem[] => {
 const toPort = (key: string, value: string, address: Address | null): Port | null =>
   address && { key, value, host: address.host, port: address.port };
 
-const collide = (one: Port, other: Port): boolean => {
-  if (one.port !== other.port || one.port === 0) return false;
-  if (one.host === null || other.host === null) return !isLoopbackHost(one.host ?? other.host ?? '');
-  return one.host === other.host || isWildcardHost(one.host) || isWildcardHost(other.host);
+const isConflict = (a: Port, b: Port): boolean => {
+  if (a.port !== b.port || a.port === 0) return false;
+  if (a.host === null || b.host === null) return !isLoopbackHost(a.host ?? b.host ?? '');
+  return a.host === b.host || isWildcardHost(a.host) || isWildcardHost(b.host);
 };

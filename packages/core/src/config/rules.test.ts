@@ -6,7 +6,7 @@ import { ConfigSchema } from './schema';
 
 type Input = z.input<typeof ConfigSchema>;
 
-const problemsOf = (input: Input): string[] =>
+const validate = (input: Input): string[] =>
   checkRules(ConfigSchema.parse(input)).map(
     ({ key, value, rule }) => `${key} = ${value === undefined ? '(missing)' : JSON.stringify(value)}: ${rule}`,
   );
@@ -14,7 +14,7 @@ const problemsOf = (input: Input): string[] =>
 const FINGERPRINT = `sha256:${'ab'.repeat(32)}`;
 const join = { cp_url: 'https://10.0.0.10:8443', token_path: '/etc/quorate/token', ca_fingerprint: FINGERPRINT };
 const TOKEN = formatJoinToken({ id: 'abcdefghij', secret: new Uint8Array(32) });
-const pair = 'n0=https://10.0.0.10:2380,n1=https://10.0.0.11:2380';
+const twoMembers = 'n0=https://10.0.0.10:2380,n1=https://10.0.0.11:2380';
 
 describe('checkRules accepts', () => {
   it.each<[string, Input]>([
@@ -31,15 +31,15 @@ describe('checkRules accepts', () => {
         },
       },
     ],
-    ['a join block that stayed in a single replica', { cluster_join: { cp_url: 'https://h:8443' } }],
-    ['a snapshot to begin with', { etcd: { restore_from: '/b/a.db' } }],
-    ['a bootstrap with peer_url auto', { etcd: { mode: 'bootstrap', name: 'n1', initial_cluster: pair } }],
+    ['leftover join settings in single mode', { cluster_join: { cp_url: 'https://h:8443' } }],
+    ['restore_from in single mode', { etcd: { restore_from: '/b/a.db' } }],
+    ['a bootstrap with peer_url auto', { etcd: { mode: 'bootstrap', name: 'n1', initial_cluster: twoMembers } }],
     [
-      'a bootstrap that contains itself',
-      { etcd: { mode: 'bootstrap', name: 'n1', peer_url: 'https://10.0.0.11:2380', initial_cluster: pair } },
+      'a bootstrap list that contains this member',
+      { etcd: { mode: 'bootstrap', name: 'n1', peer_url: 'https://10.0.0.11:2380', initial_cluster: twoMembers } },
     ],
     [
-      'own TLS files',
+      'custom TLS files',
       { listeners: { public: { tls: 'files', cert_file: '/tls/cert.pem', key_file: '/tls/key.pem' } } },
     ],
     ['plain HTTP on loopback', { listeners: { public: { address: '127.0.0.1:8080', tls: 'off' } } }],
@@ -51,7 +51,10 @@ describe('checkRules accepts', () => {
       'plain HTTP behind a proxy',
       { listeners: { public: { tls: 'off', behind_proxy: true, advertise_url: 'http://10.0.0.1:80' } } },
     ],
-    ['timers that keep the ratio', { etcd: { heartbeat_interval: '100ms', election_timeout: '501ms' } }],
+    [
+      'an election timeout of more than five heartbeats',
+      { etcd: { heartbeat_interval: '100ms', election_timeout: '501ms' } },
+    ],
     [
       'equal ports on different addresses',
       {
@@ -64,24 +67,24 @@ describe('checkRules accepts', () => {
       { listeners: { public: { address: '127.0.0.1:0' }, replica: { address: '127.0.0.1:0' } } },
     ],
   ])('%s', (_title, input) => {
-    expect(problemsOf(input)).toEqual([]);
+    expect(validate(input)).toEqual([]);
   });
 });
 
-describe('checkRules refuses', () => {
+describe('checkRules rejects', () => {
   it.each<[string, Input, RegExp]>([
     [
-      'mode join without its block',
+      'join mode without cluster_join',
       { etcd: { mode: 'join' } },
       /^cluster_join = \(missing\): is required in join mode/,
     ],
     [
-      'a join without the pin',
+      'a join without a CA fingerprint',
       { etcd: { mode: 'join' }, cluster_join: { ...join, ca_fingerprint: undefined } },
       /^cluster_join\.ca_fingerprint = \(missing\): is required in join mode/,
     ],
     [
-      'a pin of the wrong form',
+      'a malformed CA fingerprint',
       { etcd: { mode: 'join' }, cluster_join: { ...join, ca_fingerprint: 'AB:CD' } },
       /ca_fingerprint = "AB:CD": must be "sha256:" followed by 64/,
     ],
@@ -101,12 +104,12 @@ describe('checkRules refuses', () => {
       /token = .* is not a valid join token/,
     ],
     [
-      'a token where its file belongs',
+      'a token in token_path',
       { cluster_join: { ...join, token_path: TOKEN } },
       /token_path = .* must be the path of a file/,
     ],
     [
-      'a plain cp_url',
+      'an HTTP cp_url',
       { etcd: { mode: 'join' }, cluster_join: { ...join, cp_url: 'http://10.0.0.10:8443' } },
       /cp_url = "http:\/\/10\.0\.0\.10:8443": must use https to protect the join token/,
     ],
@@ -115,9 +118,9 @@ describe('checkRules refuses', () => {
       { cluster_join: { ...join, cp_url: 'https://10.0.0.10' } },
       /cp_url .* must be a comma-separated list of replica listener URLs/,
     ],
-    ['a second cp_url that is none', { cluster_join: { ...join, cp_url: 'https://h:8443,nonsense' } }, /cp_url/],
+    ['a malformed second cp_url', { cluster_join: { ...join, cp_url: 'https://h:8443,nonsense' } }, /cp_url/],
     [
-      'a join time-out of nothing',
+      'a join timeout of zero',
       { cluster_join: { ...join, timeout: '0s' } },
       /timeout = "0ms": must be between 1s and 1h/,
     ],
@@ -127,13 +130,13 @@ describe('checkRules refuses', () => {
       /etcd\.initial_cluster = \(missing\): is required in bootstrap mode/,
     ],
     [
-      'a bootstrap without itself',
-      { etcd: { mode: 'bootstrap', name: 'n9', initial_cluster: pair } },
+      'a bootstrap list without this member',
+      { etcd: { mode: 'bootstrap', name: 'n9', initial_cluster: twoMembers } },
       /must include this member: etcd\.name is n9, but the list contains n0, n1/,
     ],
     [
-      'a bootstrap with another URL for itself',
-      { etcd: { mode: 'bootstrap', name: 'n1', peer_url: 'https://10.0.0.99:2380', initial_cluster: pair } },
+      'a bootstrap list with a different URL for this member',
+      { etcd: { mode: 'bootstrap', name: 'n1', peer_url: 'https://10.0.0.99:2380', initial_cluster: twoMembers } },
       /etcd\.peer_url = "https:\/\/10\.0\.0\.99:2380": must match the URL of n1 in etcd\.initial_cluster \(https:\/\/10\.0\.0\.11:2380\)/,
     ],
     [
@@ -142,18 +145,18 @@ describe('checkRules refuses', () => {
       /etcd\.peer_url = "auto": must match the URL/,
     ],
     [
-      'a snapshot to begin with in mode bootstrap',
+      'restore_from in bootstrap mode',
       { etcd: { mode: 'bootstrap', restore_from: '/b/a.db' } },
       /etcd\.restore_from .*: cannot be set when etcd\.mode is bootstrap/,
     ],
     [
-      'a snapshot to begin with by half a path',
+      'a relative restore_from path',
       { etcd: { restore_from: 'a.db' } },
       /etcd\.restore_from .*: must be the absolute path/,
     ],
     [
-      'a list outside mode bootstrap',
-      { etcd: { initial_cluster: pair } },
+      'initial_cluster outside of bootstrap mode',
+      { etcd: { initial_cluster: twoMembers } },
       /initial_cluster .*: cannot be set when etcd\.mode is single/,
     ],
     [
@@ -181,7 +184,7 @@ describe('checkRules refuses', () => {
       /the URL https:\/\/a:1 appears more than once/,
     ],
     [
-      'a plain URL in the list',
+      'an HTTP URL in the list',
       {
         etcd: {
           mode: 'bootstrap',
@@ -193,7 +196,7 @@ describe('checkRules refuses', () => {
       /the URL of n1 \("http:\/\/b:1"\) must use https/,
     ],
     [
-      'a list that is none',
+      'a malformed initial_cluster',
       { etcd: { mode: 'bootstrap', initial_cluster: 'n0' } },
       /one name=https:\/\/host:port entry per member/,
     ],
@@ -210,50 +213,50 @@ describe('checkRules refuses', () => {
       /"-x" is not a valid member name/,
     ],
     [
-      'a plain peer URL',
+      'an HTTP peer URL',
       { etcd: { peer_url: 'http://10.0.0.12:2380' } },
       /etcd\.peer_url = "http:\/\/10\.0\.0\.12:2380": must use https, because peer traffic always uses mutual TLS/,
     ],
     ['a peer URL with a path', { etcd: { peer_url: 'https://10.0.0.12:2380/raft' } }, /must not contain a path/],
     ['a peer URL without port', { etcd: { peer_url: 'https://10.0.0.12' } }, /must be https:\/\/host:port/],
     [
-      'a peer URL that nobody can reach',
+      'a wildcard peer URL',
       { etcd: { peer_url: 'https://0.0.0.0:2380' } },
       /must be an address that the other replicas can reach/,
     ],
     [
-      'a plain client URL',
+      'an HTTP client URL',
       { etcd: { client_url: 'http://127.0.0.1:2379' } },
       /etcd\.client_url .* must use https, because the daemon/,
     ],
-    ['a client URL beyond loopback', { etcd: { client_url: 'https://10.0.0.12:2379' } }, /must use a loopback address/],
+    ['a non-loopback client URL', { etcd: { client_url: 'https://10.0.0.12:2379' } }, /must use a loopback address/],
     [
       'a client URL that only looks like loopback',
       { etcd: { client_url: 'https://127.0.0.1.example.org:2379' } },
       /must use a loopback address/,
     ],
     [
-      'an election time-out of five heartbeats',
+      'an election timeout of exactly five heartbeats',
       { etcd: { heartbeat_interval: '100ms', election_timeout: '500ms' } },
       /election_timeout = "500ms": must be more than 5 × etcd\.heartbeat_interval \(5 × 100ms = 500ms\)/,
     ],
     [
-      'a heartbeat alone',
+      'a heartbeat interval without an election timeout',
       { etcd: { heartbeat_interval: '100ms' } },
       /election_timeout = \(missing\): must be set together with etcd\.heartbeat_interval/,
     ],
     [
-      'an election time-out alone',
+      'an election timeout without a heartbeat interval',
       { etcd: { election_timeout: '1s' } },
       /heartbeat_interval = \(missing\): must be set together/,
     ],
     [
-      'an election time-out beyond what etcd takes',
+      'an election timeout above the etcd maximum',
       { etcd: { heartbeat_interval: '1s', election_timeout: '51s' } },
       /must be at most 50s, the maximum that etcd accepts/,
     ],
     [
-      'an address that is none',
+      'a listen address without a host',
       { listeners: { public: { address: '8080' } } },
       /listeners\.public\.address = "8080": must be host:port/,
     ],
@@ -263,27 +266,27 @@ describe('checkRules refuses', () => {
       /listeners\.replica\.advertise_url .* must be auto or https:\/\/host:port/,
     ],
     [
-      'an advertised plain URL for TLS',
+      'an advertised HTTP URL for a TLS listener',
       { listeners: { public: { advertise_url: 'http://h:8080' } } },
       /must use https, because listeners\.public\.tls is auto/,
     ],
     [
-      'plain HTTP for everybody',
+      'plain HTTP on all addresses',
       { listeners: { public: { tls: 'off' } } },
       /listeners\.public\.tls = "off": must be auto or files, because listeners\.public\.address \[::\]:8080 is reachable/,
     ],
     [
-      'a proxy by its name',
+      'a hostname as a proxy',
       { listeners: { public: { behind_proxy: true, proxies: 'proxy.example' } } },
       /proxies = "proxy\.example": must be an IP address or CIDR range/,
     ],
     [
-      'proxies that nobody would be',
+      'proxies without behind_proxy',
       { listeners: { public: { proxies: '10.0.0.1' } } },
       /proxies = "10\.0\.0\.1": cannot be set unless .*behind_proxy is true/,
     ],
     [
-      'TLS files that are not named',
+      'a missing TLS key file',
       { listeners: { public: { tls: 'files', cert_file: '/tls/cert.pem' } } },
       /listeners\.public\.key_file = \(missing\): is required when listeners\.public\.tls is files/,
     ],
@@ -318,7 +321,7 @@ describe('checkRules refuses', () => {
       /etcd\.client_url .* must not use the same address and port as etcd\.peer_url/,
     ],
     [
-      'a member directory that is the data directory',
+      'an etcd data directory that equals data_dir',
       { data_dir: '/d/', etcd: { data_dir: '/d' } },
       /etcd\.data_dir = "\/d": must not be data_dir itself/,
     ],
@@ -333,60 +336,64 @@ describe('checkRules refuses', () => {
       /cluster_ca\.key_file = \(missing\): must be set together with cluster_ca\.cert_file/,
     ],
     [
-      'an eviction before the next tick',
+      'evict_after that is not longer than promote_interval',
       { membership: { evict_after: '15s' } },
       /evict_after = "15s": must be longer than membership\.promote_interval \(15s\)/,
     ],
     [
-      'a tick of nothing',
+      'a promote_interval of zero',
       { membership: { promote_interval: '0s' } },
       /promote_interval = "0ms": must be between 100ms and 10m/,
     ],
     [
-      'a pool by a relative path',
+      'a relative pool path',
       { workers: { pools: '/srv/a, srv/b' } },
       /workers\.pools = "srv\/b": must be an absolute directory path/,
     ],
-    ['a pool by a way up', { workers: { pools: '/srv/../etc' } }, /must be an absolute directory path/],
+    ['a pool path with ".."', { workers: { pools: '/srv/../etc' } }, /must be an absolute directory path/],
     [
-      'a backup every nothing',
+      'a backup interval of zero',
       { workers: { backup: { interval: '0s' } } },
       /workers\.backup\.interval = "0ms": must be greater than zero/,
     ],
     [
-      'a retention of nothing',
+      'a retention of zero',
       { workers: { backup: { retention: 0 } } },
       /workers\.backup\.retention = 0: must be at least 1/,
     ],
     ['a negative retention', { workers: { backup: { retention: -1 } } }, /must be at least 1/],
     [
-      'backups in a place that depends on where one stands',
+      'a relative backup directory',
       { workers: { backup: { enabled: true, dir: 'b' } } },
       /dir = "b": must be an absolute directory path/,
     ],
-    ['backups by a way up', { workers: { backup: { dir: '/srv/../etc' } } }, /must be an absolute directory path/],
     [
-      'backups among the data of etcd',
+      'a backup directory with ".."',
+      { workers: { backup: { dir: '/srv/../etc' } } },
+      /must be an absolute directory path/,
+    ],
+    [
+      'a backup directory inside the etcd data directory',
       { data_dir: '/d', workers: { backup: { enabled: true, dir: '/d/etcd/b' } } },
       /inside the etcd data directory/,
     ],
     [
-      'backups loose in the data directory',
+      'a backup directory that equals data_dir',
       { data_dir: '/d/', workers: { backup: { enabled: true, dir: '/d' } } },
       /must not be data_dir itself/,
     ],
     [
-      'a promise of nothing',
+      'a target_age of zero',
       { workers: { backup: { target_age: '0s' } } },
       /target_age = "0ms": must be greater than zero/,
     ],
   ])('%s', (_title, input, message) => {
-    expect(problemsOf(input).join('\n')).toMatch(new RegExp(message, 'm'));
+    expect(validate(input).join('\n')).toMatch(new RegExp(message, 'm'));
   });
 
-  it('several things at once, each by name', () => {
+  it('several invalid keys at once, with one problem for each', () => {
     expect(
-      problemsOf({
+      validate({
         etcd: { peer_url: 'http://h:2380', client_url: 'http://h:2379' },
         workers: { backup: { retention: -3 } },
       }),

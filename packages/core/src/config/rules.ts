@@ -1,11 +1,12 @@
 /**
- * What a configuration must keep beyond the shape of single keys: rules over several keys, and forms of addresses.
+ * Validates what the configuration schema cannot: rules that involve several keys, and the formats of addresses.
  *
- * Pure: no rule looks at files, the network or the clock. Each message reads after `key = value: ` and names the other key where there is one.
+ * The rules are pure, and never access files, the network or the clock. Each message is printed after `key = value: `,
+ * and names any other key that is involved.
  */
 import { FINGERPRINT_RULE, isFingerprint } from '../join/fingerprint';
 import { parseJoinToken } from '../join/token';
-import { itemsIn, parsePlainUrl } from './address';
+import { parsePlainUrl, splitList } from './address';
 import { formatDuration } from './duration';
 import type { RuleProblem } from './rule-problem';
 import { checkAccess } from './rules-access';
@@ -14,14 +15,14 @@ import { checkEtcd } from './rules-etcd';
 import { checkListeners } from './rules-listeners';
 import { checkOffSite } from './rules-off-site';
 import type { Config } from './schema';
-import { checkVirtual } from './virtual';
+import { checkVirtualIp } from './virtual-ip';
 
-/** Every rule that the configuration breaks; empty when it may be used. */
+/** Returns all rule violations of a configuration. The list is empty if the configuration is valid. */
 export const checkRules = (config: Config): RuleProblem[] => [
   ...checkEtcd(config),
   ...checkClusterJoin(config),
   ...checkListeners(config),
-  ...checkVirtual(config),
+  ...checkVirtualIp(config),
   ...checkFiles(config),
   ...checkMembership(config),
   ...checkAccess(config),
@@ -31,7 +32,7 @@ export const checkRules = (config: Config): RuleProblem[] => [
 ];
 
 const CP_URL_RULE = 'must be a comma-separated list of replica listener URLs (https://host:port, port 8443 by default)';
-/** Bounds of cluster_join.timeout. */
+/** The allowed range of `cluster_join.timeout`. */
 const JOIN_TIMEOUT_MS = { min: 1000, max: 3_600_000 };
 
 type JoinBlock = NonNullable<Config['cluster_join']>;
@@ -135,43 +136,43 @@ const checkFiles = ({ data_dir, etcd, cluster_ca: ca }: Config): RuleProblem[] =
       related: ['cluster_ca.cert_file'],
     });
   if ((ca.cert_file === undefined) !== (ca.key_file === undefined)) {
-    const [missing, given] =
+    const [missing, present] =
       ca.cert_file === undefined ? (['cert_file', 'key_file'] as const) : (['key_file', 'cert_file'] as const);
     problems.push({
       key: `cluster_ca.${missing}`,
       value: undefined,
-      rule: `must be set together with cluster_ca.${given}`,
-      related: [`cluster_ca.${given}`],
+      rule: `must be set together with cluster_ca.${present}`,
+      related: [`cluster_ca.${present}`],
     });
   }
   return problems;
 };
 
-/** A tick faster than this only burdens the leader; one slower than this leaves learners waiting. */
+/** A shorter interval only adds load on the leader, and a longer one keeps learners waiting. */
 const PROMOTE_INTERVAL_MS = { min: 100, max: 600_000 };
 
 const checkMembership = ({ membership }: Config): RuleProblem[] => {
   const problems: RuleProblem[] = [];
-  const { promote_interval: tick, evict_after: evict } = membership;
-  if (tick < PROMOTE_INTERVAL_MS.min || tick > PROMOTE_INTERVAL_MS.max)
+  const { promote_interval: intervalMs, evict_after: evictAfterMs } = membership;
+  if (intervalMs < PROMOTE_INTERVAL_MS.min || intervalMs > PROMOTE_INTERVAL_MS.max)
     problems.push({
       key: 'membership.promote_interval',
-      value: formatDuration(tick),
+      value: formatDuration(intervalMs),
       rule: 'must be between 100ms and 10m',
       related: [],
     });
-  if (evict <= tick)
+  if (evictAfterMs <= intervalMs)
     problems.push({
       key: 'membership.evict_after',
-      value: formatDuration(evict),
-      rule: `must be longer than membership.promote_interval (${formatDuration(tick)}); otherwise a learner would be evicted before it could be promoted`,
+      value: formatDuration(evictAfterMs),
+      rule: `must be longer than membership.promote_interval (${formatDuration(intervalMs)}); otherwise a learner would be evicted before it could be promoted`,
       related: ['membership.promote_interval'],
     });
   return problems;
 };
 
 const checkPools = ({ workers: { pools } }: Config): RuleProblem[] =>
-  itemsIn(pools).flatMap((path) =>
+  splitList(pools).flatMap((path) =>
     path.startsWith('/') && !path.split('/').includes('..')
       ? []
       : [{ key: 'workers.pools', value: path, rule: 'must be an absolute directory path', related: [] }],

@@ -1,15 +1,15 @@
 import { describe, expect, it } from 'vitest';
 import { AppError, errorChain, isAppError, toAppError } from './app-error';
-import { type ErrorCode, errorRow, errorTable, isErrorCode } from './codes';
+import { type ErrorCode, errorTable, getErrorDefinition, isErrorCode } from './codes';
 import { ProblemSchema, toProblem } from './problem';
 
 describe('AppError', () => {
-  it('carries the remedy of its code unless it has a better hint', () => {
-    expect(new AppError('NO_QUORUM', { message: 'm' }).hint).toBe(errorRow('NO_QUORUM').remedy);
+  it('uses the remedy of its code as the default hint', () => {
+    expect(new AppError('NO_QUORUM', { message: 'm' }).hint).toBe(getErrorDefinition('NO_QUORUM').remedy);
     expect(new AppError('NO_QUORUM', { message: 'm', hint: 'h' }).hint).toBe('h');
   });
 
-  it('is matched on its code', () => {
+  it('can be matched by code with isAppError', () => {
     const error = new AppError('NO_LEADER', { message: 'm' });
     expect(isAppError(error)).toBe(true);
     expect(isAppError(error, 'NO_LEADER')).toBe(true);
@@ -19,9 +19,9 @@ describe('AppError', () => {
 });
 
 describe('toAppError', () => {
-  it('leaves ours alone and tells cancelled from late from broken', () => {
-    const ours = new AppError('CONFLICT', { message: 'm' });
-    expect(toAppError(ours)).toBe(ours);
+  it('returns an AppError unchanged, and classifies aborts, timeouts, disk errors and bugs', () => {
+    const appError = new AppError('CONFLICT', { message: 'm' });
+    expect(toAppError(appError)).toBe(appError);
     expect(toAppError(new DOMException('stop', 'AbortError')).code).toBe('CANCELLED');
     expect(toAppError(new DOMException('late', 'TimeoutError')).code).toBe('TIMEOUT');
     expect(toAppError(new TypeError('x is not a function'))).toMatchObject({
@@ -43,7 +43,7 @@ describe('toAppError', () => {
 });
 
 describe('errorChain', () => {
-  it('walks the causes, outermost first, and ends', () => {
+  it('lists the messages outermost first, and stops on a cycle', () => {
     const inner = new Error('inner');
     expect(
       errorChain(new Error('outer', { cause: new AppError('TIMEOUT', { message: 'middle', cause: inner }) })),
@@ -54,19 +54,19 @@ describe('errorChain', () => {
   });
 });
 
-describe('the table of codes', () => {
-  it('has a sensible row for every code', () => {
-    for (const [code, row] of Object.entries(errorTable)) {
+describe('errorTable', () => {
+  it('has a valid HTTP status, exit status and remedy for every code', () => {
+    for (const [code, definition] of Object.entries(errorTable)) {
       expect(code).toMatch(/^[A-Z][A-Z_]+$/);
-      expect(row.http).toBeGreaterThanOrEqual(400);
-      expect(row.exit).toBeGreaterThan(0);
-      expect(row.remedy, code).toMatch(/[.)]$/);
+      expect(definition.http).toBeGreaterThanOrEqual(400);
+      expect(definition.exit).toBeGreaterThan(0);
+      expect(definition.remedy, code).toMatch(/[.)]$/);
       expect(isErrorCode(code)).toBe(true);
     }
     expect(isErrorCode('toString')).toBe(false);
   });
 
-  it('becomes a problem document that hides the cause', () => {
+  it('converts every code to a problem document that omits the cause', () => {
     for (const code of Object.keys(errorTable) as ErrorCode[]) {
       const problem = toProblem(
         new AppError(code, { message: 'm', cause: new Error('secret detail'), data: { a: 1 } }),

@@ -1,16 +1,16 @@
-import { type ErrorCode, errorRow } from './codes';
+import { type ErrorCode, getErrorDefinition } from './codes';
 
 export type AppErrorOptions = {
-  /** What was being done, or what is wrong; never repeats the message of `cause`. */
+  /** What failed. The message does not repeat the message of `cause`. */
   readonly message: string;
-  /** How to fix it, when the remedy of the code is too general. */
+  /** How to fix the problem. Overrides the default remedy of the error code. */
   readonly hint?: string;
   readonly cause?: unknown;
-  /** Facts for machines; no secrets. */
+  /** Machine-readable details. Must not contain secrets. */
   readonly data?: Readonly<Record<string, unknown>>;
 };
 
-/** The only error class of Quorate. Match on `code`, never on text. */
+/** The error class for all Quorate errors. Match on `code`, never on the message. */
 export class AppError extends Error {
   readonly code: ErrorCode;
   readonly hint: string;
@@ -20,16 +20,19 @@ export class AppError extends Error {
     super(options.message, options.cause === undefined ? undefined : { cause: options.cause });
     this.name = 'AppError';
     this.code = code;
-    this.hint = options.hint ?? errorRow(code).remedy;
+    this.hint = options.hint ?? getErrorDefinition(code).remedy;
     this.data = options.data ?? {};
   }
 }
 
-/** True for an AppError, with the given code if one is named. */
+/** Returns true if `error` is an `AppError` and, if `code` is given, has that code. */
 export const isAppError = (error: unknown, code?: ErrorCode): error is AppError =>
   error instanceof AppError && (code === undefined || error.code === code);
 
-/** Turns anything thrown into an AppError: once, at an edge. Unknown things become INTERNAL with the original as cause. */
+/**
+ * Converts any thrown value to an `AppError`, typically once in the API layer or the CLI. An unrecognized value becomes
+ * `INTERNAL`, with the original as its cause.
+ */
 export const toAppError = (error: unknown): AppError => {
   if (error instanceof AppError) return error;
   if (error instanceof Error && error.name === 'AbortError')
@@ -37,29 +40,34 @@ export const toAppError = (error: unknown): AppError => {
   if (error instanceof Error && error.name === 'TimeoutError')
     return new AppError('TIMEOUT', { message: 'the operation timed out', cause: error });
   return (
-    diskFailure(error) ?? new AppError('INTERNAL', { message: 'an unexpected internal error occurred', cause: error })
+    toDiskError(error) ?? new AppError('INTERNAL', { message: 'an unexpected internal error occurred', cause: error })
   );
 };
 
-/** What a system refuses to write with, whoever writes: a matter of that disk, and no defect of ours. */
-const diskFailure = (error: unknown): AppError | null => {
+/**
+ * Recognizes a full or read-only disk, which is not a bug. ENOSPC from `watch` refers to the limit on file watchers
+ * instead.
+ */
+const toDiskError = (error: unknown): AppError | null => {
   if (!(error instanceof Error) || !('code' in error) || ('syscall' in error && error.syscall === 'watch')) return null;
-  const where = 'path' in error && typeof error.path === 'string' ? ` containing ${error.path}` : '';
+  const location = 'path' in error && typeof error.path === 'string' ? ` containing ${error.path}` : '';
   if (error.code === 'ENOSPC' || error.code === 'EDQUOT')
-    return new AppError('DISK_FULL', { message: `the disk${where} is full`, cause: error });
+    return new AppError('DISK_FULL', { message: `the disk${location} is full`, cause: error });
   if (error.code === 'EROFS')
-    return new AppError('DISK_READ_ONLY', { message: `the file system${where} is read-only`, cause: error });
+    return new AppError('DISK_READ_ONLY', { message: `the file system${location} is read-only`, cause: error });
   return null;
 };
 
-/** The messages of an error and its causes, outermost first. */
+/**
+ * Returns the messages of an error and its causes, outermost first. Stops after eight, in case the causes form a cycle.
+ */
 export const errorChain = (error: unknown): string[] => {
   const lines: string[] = [];
   for (
-    let at: unknown = error;
-    at !== undefined && at !== null && lines.length < 8;
-    at = at instanceof Error ? at.cause : undefined
+    let current: unknown = error;
+    current !== undefined && current !== null && lines.length < 8;
+    current = current instanceof Error ? current.cause : undefined
   )
-    lines.push(at instanceof Error ? at.message : String(at));
+    lines.push(current instanceof Error ? current.message : String(current));
   return lines;
 };

@@ -1,4 +1,4 @@
-/** Marks a place that exhaustive handling makes unreachable; a new union member fails to compile here. */
+/** Marks a branch as unreachable after an exhaustive check. An unhandled union member causes a compile error here. */
 export const assertNever = (value: never): never => {
   throw new Error(`unhandled case: ${JSON.stringify(value)}`);
 };

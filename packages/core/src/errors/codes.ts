@@ -1,16 +1,15 @@
 /**
- * The closed set of error codes and what each means at every edge.
+ * The table of all error codes, each with its HTTP status, tRPC code, exit status and default remedy.
  *
- * A code without a row does not compile: `ErrorCode` is derived from the table. Adding a code is adding a row,
- * and every edge (HTTP, tRPC, exit status, printed remedy) follows.
+ * `ErrorCode` is derived from the table, so adding an entry is all that is needed to add a code.
  *
- * Exit statuses follow sysexits(3): 64 usage, 65 data, 69 unavailable, 70 internal, 73 cannot create, 75 try again,
- * 77 no permission, 78 configuration.
+ * Exit statuses follow sysexits(3): 64 usage, 65 data, 69 unavailable, 70 internal, 73 cannot create, 75 try again, 77
+ * no permission, 78 configuration.
  */
 
-import { clusterRows } from './cluster-codes';
-import { computeRows } from './compute-codes';
-import type { ErrorRow } from './error-row';
+import { clusterErrors } from './cluster-codes';
+import { computeErrors } from './compute-codes';
+import type { ErrorDefinition } from './error-definition';
 
 export const errorTable = {
   // --- input and access
@@ -94,7 +93,7 @@ export const errorTable = {
     remedy: 'Review the consequences and confirm the operation. On the command line, use --yes.',
   },
 
-  // --- access
+  // --- users and sign-in
   SETUP_NEEDED: {
     http: 409,
     trpc: 'CONFLICT',
@@ -193,7 +192,7 @@ export const errorTable = {
       'Sign in as the user who is linked to this identity, or ask an administrator to delete that user and then link the identity again.',
   },
 
-  // --- changes
+  // --- updates, pagination and the audit log
   STALE_EDIT: {
     http: 412,
     trpc: 'PRECONDITION_FAILED',
@@ -279,7 +278,7 @@ export const errorTable = {
     remedy: 'Stop the process that is using the address, or configure a different address.',
   },
 
-  ...clusterRows,
+  ...clusterErrors,
 
   // --- jobs
   DEPENDENCY_FAILED: {
@@ -334,9 +333,9 @@ export const errorTable = {
     remedy: 'The cluster is at its write capacity. Wait for the time given in the Retry-After header, then retry.',
   },
 
-  ...computeRows,
+  ...computeErrors,
 
-  // --- edges
+  // --- availability and general failures
   DAEMON_UNREACHABLE: {
     http: 503,
     trpc: 'SERVICE_UNAVAILABLE',
@@ -381,12 +380,12 @@ export const errorTable = {
     exit: 70,
     remedy: "This is a bug in Quorate. Report it with the request ID and the daemon's log.",
   },
-} as const satisfies Record<string, ErrorRow>;
+} as const satisfies Record<string, ErrorDefinition>;
 
 export type ErrorCode = keyof typeof errorTable;
 
-/** The row of a code. */
-export const errorRow = (code: ErrorCode): ErrorRow => errorTable[code];
+/** Returns the table entry for an error code. */
+export const getErrorDefinition = (code: ErrorCode): ErrorDefinition => errorTable[code];
 
-/** True when the text is one of our codes (for bodies that came over the wire). */
+/** Returns true if `text` is a known error code. Use it to validate codes received over the network. */
 export const isErrorCode = (text: string): text is ErrorCode => Object.hasOwn(errorTable, text);

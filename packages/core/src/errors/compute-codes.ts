@@ -1,17 +1,20 @@
-/** Rows of the error map that are about nodes, pools, networks and machines. */
-import type { ErrorRow } from './error-row';
+/** The error codes for nodes, storage pools, images and VMs. `codes.ts` merges them into the full error table. */
+import type { ErrorDefinition } from './error-definition';
 
-const refused = { http: 409, trpc: 'CONFLICT', exit: 65 } as const;
+const conflict = { http: 409, trpc: 'CONFLICT', exit: 65 } as const;
 
-export const computeRows = {
+export const computeErrors = {
   NODE_UNREACHABLE: {
     http: 503,
     trpc: 'SERVICE_UNAVAILABLE',
     exit: 69,
     remedy: 'Check that the node is running and can reach the replicas. Run "quorate node list" to see its status.',
   },
-  NODE_UNSCHEDULABLE: { ...refused, remedy: 'Choose another node, or fix the problem described in the error message.' },
-  QEMU_MISSING: { ...refused, remedy: 'Run "sudo quorated node enable" on that host. The command installs QEMU.' },
+  NODE_UNSCHEDULABLE: {
+    ...conflict,
+    remedy: 'Choose another node, or fix the problem described in the error message.',
+  },
+  QEMU_MISSING: { ...conflict, remedy: 'Run "sudo quorated node enable" on that host. The command installs QEMU.' },
   QEMU_FAILED: {
     http: 502,
     trpc: 'INTERNAL_SERVER_ERROR',
@@ -19,17 +22,17 @@ export const computeRows = {
     remedy: 'Fix the problem that QEMU reported, then retry.',
   },
   VM_BUSY: {
-    ...refused,
+    ...conflict,
     exit: 75,
     remedy:
       'Another job is in progress for this VM. Find the job with "quorate vm show", then wait for it or cancel it.',
   },
   VM_STATE: {
-    ...refused,
+    ...conflict,
     remedy: 'The VM does not allow this operation in its current state. Check the state with "quorate vm show".',
   },
   VM_SHUTDOWN_TIMEOUT: {
-    ...refused,
+    ...conflict,
     remedy: 'Shut down the VM from inside the guest, use a longer timeout, or power it off with "quorate vm poweroff".',
   },
   POOL_FULL: {
@@ -40,7 +43,7 @@ export const computeRows = {
       'Free up space in the storage pool, choose another pool ("quorate pool list"), or migrate a VM with "quorate vm migrate NAME --pool OTHER".',
   },
   POOL_UNUSABLE: {
-    ...refused,
+    ...conflict,
     exit: 73,
     remedy:
       'Make sure that the directory of the storage pool exists on the node, is mounted and is writable by Quorate.',
@@ -52,17 +55,17 @@ export const computeRows = {
     remedy: 'Use a qcow2, raw or ISO image that has no backing file or external data file.',
   },
   BACKUP_VERIFICATION_FAILED: {
-    ...refused,
+    ...conflict,
     remedy:
       'Run "quorate vm backup show" to see the verification result. If the VM itself is the cause, fix it and create a new backup.',
   },
   BACKUP_UNAUTHENTICATED: {
-    ...refused,
+    ...conflict,
     remedy:
       'Choose another backup. If you trust this one, an administrator can restore it with "quorate vm backup restore --allow-unauthenticated".',
   },
   IN_USE: {
-    ...refused,
+    ...conflict,
     remedy: 'The resource is still in use. Delete or move the resources listed in the error message first.',
   },
-} as const satisfies Record<string, ErrorRow>;
+} as const satisfies Record<string, ErrorDefinition>;

@@ -1,9 +1,9 @@
 import { z } from 'zod';
 import { currentErrorCode } from '../versions/legacy-names';
 import type { AppError } from './app-error';
-import { errorRow } from './codes';
+import { getErrorDefinition } from './codes';
 
-/** The body of every refused REST request: RFC 9457 "application/problem+json" with our stable `code`. */
+/** The body of every REST error response: RFC 9457 "application/problem+json", extended with a stable `code`. */
 export const ProblemSchema = z.object({
   type: z.string(),
   title: z.string(),
@@ -16,11 +16,11 @@ export const ProblemSchema = z.object({
 });
 export type Problem = z.infer<typeof ProblemSchema>;
 
-/** Builds the body for an error. `INTERNAL` hides its cause: that goes to the log with the request id. */
+/** Builds the response body for an error. The error's cause is omitted, and is logged with the request ID instead. */
 export const toProblem = (error: AppError, requestId: string): Problem => ({
   type: `urn:quorate:error:${error.code}`,
   title: error.code,
-  status: errorRow(error.code).http,
+  status: getErrorDefinition(error.code).http,
   code: error.code,
   detail: error.message,
   hint: error.hint,

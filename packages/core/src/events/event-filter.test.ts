@@ -12,30 +12,30 @@ const event: QuorateEvent = {
   detail: 'term 7',
 };
 
-describe('a filter of events', () => {
+describe('event filter', () => {
   it.each<[string, EventFilter, boolean]>([
-    ['takes everything when it asks for nothing', {}, true],
-    ['takes a type', { type: 'leader.changed' }, true],
-    ['takes all types of a noun', { type: 'member,leader' }, true],
-    ['leaves out other types', { type: 'member' }, false],
-    ['leaves out everything when it names a type that does not exist', { type: 'lead' }, false],
-    ['takes the subject as a whole', { subject: 'n2' }, true],
-    ['leaves out a subject that only begins alike', { subject: 'n' }, false],
-    ['takes the replica that told', { replica: 'n1' }, true],
-    ['leaves out what another replica told', { replica: 'n2' }, false],
-    ['takes a text in whatever case', { text: 'TERM 7' }, true],
-    ['leaves out what lacks the text', { text: 'term 8' }, false],
-    ['wants all that it asks for', { type: 'leader', text: 'term 8' }, false],
+    ['matches any event if the filter is empty', {}, true],
+    ['matches a type', { type: 'leader.changed' }, true],
+    ['matches all types in a category', { type: 'member,leader' }, true],
+    ['excludes other types', { type: 'member' }, false],
+    ['matches nothing for an unknown type', { type: 'lead' }, false],
+    ['matches the exact subject', { subject: 'n2' }, true],
+    ['does not match a prefix of the subject', { subject: 'n' }, false],
+    ['matches the reporting replica', { replica: 'n1' }, true],
+    ['excludes events from other replicas', { replica: 'n2' }, false],
+    ['matches text case-insensitively', { text: 'TERM 7' }, true],
+    ['excludes events without the text', { text: 'term 8' }, false],
+    ['requires all criteria to match', { type: 'leader', text: 'term 8' }, false],
   ])('%s', (_, filter, expected) => {
     expect(eventMatcher(filter)(event)).toBe(expected);
   });
 
-  it('says whether it leaves anything out', () => {
+  it('is empty only if no criterion is set', () => {
     expect(isEmptyFilter({ type: undefined })).toBe(true);
     expect(isEmptyFilter({ text: 'x' })).toBe(false);
   });
 
-  it('expands nouns to types, each once', () => {
+  it('expands categories to types without duplicates', () => {
     expect(expandTypes('leader,leader.changed,nothing')).toEqual(['leader.changed', 'leader.transferred']);
   });
 });

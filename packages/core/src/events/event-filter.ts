@@ -1,22 +1,22 @@
-/** Which events a reader wants: the same answer in the daemon, which searches the log, and on the page, which follows it. */
+/** Filters events. The daemon uses the filter to search the event log, and the dashboard applies it to live events. */
 import { EVENT_TYPES, type EventType, type QuorateEvent } from './event';
 
 export type EventFilter = {
-  /** Types, or nouns that stand for all of theirs, separated by commas: "leader,member.removed". */
+  /** A comma-separated list of event types or categories, such as "leader,member.removed". */
   readonly type?: string | undefined;
-  /** Name of a member, id of a token: as events tell it. */
+  /** The event's exact subject, such as a member name or a token ID. */
   readonly subject?: string | undefined;
-  /** Name of the replica that told of it. */
+  /** The name of the replica that recorded the event. */
   readonly replica?: string | undefined;
-  /** In whatever case, anywhere in an event. */
+  /** Text to find in the event's type, subject, detail or replica name, ignoring case. */
   readonly text?: string | undefined;
 };
 
-/** True when the filter leaves nothing out. */
+/** Returns true if the filter has no criteria. */
 export const isEmptyFilter = ({ type, subject, replica, text }: EventFilter): boolean =>
   type === undefined && subject === undefined && replica === undefined && text === undefined;
 
-/** A judge of events. */
+/** Returns a predicate that is true for events that match all criteria of the filter. */
 export const eventMatcher = (filter: EventFilter): ((event: QuorateEvent) => boolean) => {
   const types = filter.type === undefined ? null : new Set(expandTypes(filter.type));
   const text = filter.text?.toLowerCase();
@@ -31,8 +31,11 @@ export const eventMatcher = (filter: EventFilter): ((event: QuorateEvent) => boo
   };
 };
 
-/** "leader,member.removed" → leader.changed, leader.transferred, member.removed. Names that no event has stand for nothing. */
+/**
+ * Expands a list of types and categories: "leader,member.removed" → leader.changed, leader.transferred, member.removed.
+ * Unknown names are ignored.
+ */
 export const expandTypes = (list: string): readonly EventType[] => {
   const wanted = list.split(',');
-  return EVENT_TYPES.filter((type) => wanted.some((one) => one === type || type.startsWith(`${one}.`)));
+  return EVENT_TYPES.filter((type) => wanted.some((name) => name === type || type.startsWith(`${name}.`)));
 };

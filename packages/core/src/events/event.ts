@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { currentEventType } from '../versions/legacy-names';
 
-/** Things that happened, past tense. */
+/** All types of cluster events. A type consists of a category and what happened, in the past tense. */
 export const EVENT_TYPES = [
   'cluster.created',
   'cluster.restored',
@@ -79,20 +79,21 @@ export const EVENT_TYPES = [
 export const EventTypeSchema = z.enum(EVENT_TYPES);
 export type EventType = z.infer<typeof EventTypeSchema>;
 
+/** An entry in the cluster's event log. */
 export const EventSchema = z.object({
   v: z.literal(1),
-  /** Sorts by time: 48-bit milliseconds and random bits, hex. */
+  /** A hex ID that sorts by time: a 48-bit timestamp in milliseconds, followed by random bits. */
   id: z.string(),
   type: z.preprocess(currentEventType, EventTypeSchema),
-  /** Name of the replica that emitted it. */
+  /** The name of the replica that recorded the event. */
   event_src_id: z.string(),
-  /** ISO 8601, UTC. */
+  /** When the event happened, in ISO 8601 (UTC). */
   at: z.string(),
-  /** Member name, token id, … */
+  /** The resource that the event is about, such as a member name or a token ID. */
   subject: z.string(),
   detail: z.string(),
 });
 export type QuorateEvent = z.infer<typeof EventSchema>;
 
-/** Writes one event; never throws and never blocks what it reports. */
+/** Records an event. Never throws, and never blocks the operation that it reports. */
 export type RecordEvent = (event: { type: EventType; subject: string; detail: string }) => void;

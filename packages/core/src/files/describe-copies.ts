@@ -2,7 +2,10 @@ import type { StoredFile } from '../api/files';
 
 export type FileState = 'stored' | 'too few copies' | 'no copy' | 'being copied' | 'upload not finished';
 
-/** How a file stands, and what is the matter with each replica that lacks it; in the same words on the page and at a terminal. Pure. */
+/**
+ * Describes the replication state of a file, and the problem on each replica that has no complete copy. The dashboard
+ * and the CLI both show this text.
+ */
 export const describeCopies = ({
   phase,
   isSafe,
@@ -16,12 +19,13 @@ export const describeCopies = ({
       state: 'upload not finished',
       detail: `${percent(Math.max(0, ...replicas.map(({ bytes }) => bytes)))} received`,
     };
-  const lacks = replicas.flatMap(({ replica, has, bytes, problem }) => {
-    const words = { all: null, part: `has ${percent(bytes)}`, nothing: 'has no copy', 'no-answer': 'is unreachable' }[
+  const problems = replicas.flatMap(({ replica, has, bytes, problem }) => {
+    const status = { all: null, part: `has ${percent(bytes)}`, nothing: 'has no copy', 'no-answer': 'is unreachable' }[
       has
     ];
-    return words === null ? [] : [`${replica} ${words}${problem === null || copies === 0 ? '' : ` (${problem})`}`];
+    return status === null ? [] : [`${replica} ${status}${problem === null || copies === 0 ? '' : ` (${problem})`}`];
   });
-  const few = phase === 'copying' ? 'being copied' : 'too few copies';
-  return { state: isSafe ? 'stored' : copies === 0 ? 'no copy' : few, detail: lacks.join(', ') };
+  const partialState = phase === 'copying' ? 'being copied' : 'too few copies';
+  const unsafeState = copies === 0 ? 'no copy' : partialState;
+  return { state: isSafe ? 'stored' : unsafeState, detail: problems.join(', ') };
 };

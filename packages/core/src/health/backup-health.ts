@@ -1,11 +1,11 @@
-/** What one replica knows of the backups of its cluster, for conditions. Pure. */
+/** The backup state that one replica knows, and the pure functions that the backup health checks use to evaluate it. */
 
 import type { ContinuousStatus } from '../backup/continuous';
 import type { Retention } from '../backup/retention';
 import type { KitProblem } from '../recovery/kit';
 
 export type BackupHealth = {
-  /** Replicas whose newest attempts failed. */
+  /** The replicas whose latest backup attempt failed. */
   readonly failing: readonly {
     readonly name: string;
     readonly code: string;
@@ -14,70 +14,86 @@ export type BackupHealth = {
     readonly failuresInRow: number;
     readonly atMs: number;
   }[];
-  /** Replicas whose copies in an object store, or whose signs of life, do not get through. */
+  /**
+   * The failing follow-up steps of a backup: uploads to the object store (`off-site`) and monitoring pings (`ping`).
+   */
   readonly following: readonly {
     readonly what: 'off-site' | 'ping';
     readonly name: string;
-    /** Of the object store; empty for signs of life. */
+    /** The location of the object store. Empty for a ping. */
     readonly place: string;
     readonly message: string;
     readonly hint?: string | undefined;
     readonly failuresInRow: number;
     readonly atMs: number;
   }[];
-  /** When the newest snapshot that is verified was taken, or was last still current; null: there is none. */
+  /**
+   * The time at which the newest verified backup was created or last confirmed as current, or null if there is none.
+   */
   readonly newestVerifiedAtMs: number | null;
-  /** No older should it be: the smallest promise of a replica that takes backups. Null: none does. */
+  /** The smallest target age of the replicas that create backups, or null if none does. */
   readonly targetAgeMs: number | null;
-  /** When the newest that survives the loss of any one disk was current; null: none does. */
+  /** The same as `newestVerifiedAtMs`, but only for backups that would survive the loss of any one disk. */
   readonly newestSafeAtMs: number | null;
-  /** The only replica that has the newest verified one; null: several, or none. */
-  readonly loneReplica: string | null;
-  /** Hosts that are members no more, and have newer ones than the cluster. */
+  /** The only replica that has the newest verified backup, or null if several or none have it. */
+  readonly soleBackupHolder: string | null;
+  /** The removed replicas that have newer backups than any current member. */
   readonly gone: readonly string[];
-  /** What is kept as before a restore, and what the policy says now; null: there is no such doubt. */
+  /**
+   * Set if a restore brought back a stricter retention that is not confirmed yet. `kept` is the retention from before
+   * the restore, which still applies, and `wanted` is the restored one.
+   */
   readonly heldRetention: { readonly kept: Retention; readonly wanted: Retention } | null;
-  /** What is wrong with the newest recovery kit; null: nothing, or it is not known. */
+  /** The problem with the latest recovery kit, or null if there is none or it is unknown. */
   readonly kit: KitProblem | null;
-  /** Absent: it is off. */
+  /** Absent if continuous backup is disabled. */
   readonly continuous?: ContinuousStatus | undefined;
-  /** Since when this replica looks: for a while after a start, or in a new cluster, none need be there yet. */
+  /** The time at which this replica started monitoring. A missing backup is tolerated for a while after this time. */
   readonly sinceMs: number;
 };
 
+/** The state of a cluster in which no replica creates backups. */
 export const NO_BACKUPS: BackupHealth = {
   failing: [],
   following: [],
   newestVerifiedAtMs: null,
   targetAgeMs: null,
   newestSafeAtMs: null,
-  loneReplica: null,
+  soleBackupHolder: null,
   gone: [],
   heldRetention: null,
   kit: null,
   sinceMs: 0,
 };
 
-/** Taking and verifying the first one is a matter of minutes, also of a large database. */
-const FIRST_MS = 600_000;
+/** The time allowed for creating and verifying the first backup, which takes minutes even for a large database. */
+const FIRST_BACKUP_GRACE_MS = 600_000;
 
-/** How much older than promised the newest verified snapshot is; null: it is not, or nothing is promised. */
-export const staleBackups = (
+/**
+ * Checks whether the newest verified backup is older than the target age.
+ *
+ * @returns The backup's age and the target, or null if the backup is recent enough or there is no target. `ageMs` is
+ *   null if there is still no verified backup after the grace period.
+ */
+export const findStaleBackup = (
   health: BackupHealth,
   nowMs: number,
 ): { readonly ageMs: number | null; readonly targetAgeMs: number } | null => {
   const { newestVerifiedAtMs, targetAgeMs, sinceMs } = health;
   if (targetAgeMs === null) return null;
   if (newestVerifiedAtMs === null)
-    return nowMs - sinceMs > Math.min(FIRST_MS, targetAgeMs) ? { ageMs: null, targetAgeMs } : null;
+    return nowMs - sinceMs > Math.min(FIRST_BACKUP_GRACE_MS, targetAgeMs) ? { ageMs: null, targetAgeMs } : null;
   const ageMs = nowMs - newestVerifiedAtMs;
   return ageMs > targetAgeMs ? { ageMs, targetAgeMs } : null;
 };
 
-/** The replica on whose disk alone the newest proof lies, for longer than copies take; null: there is none, or no proof at all. */
-export const loneBackups = (health: BackupHealth, nowMs: number): string | null => {
-  const { newestSafeAtMs, loneReplica, targetAgeMs, sinceMs } = health;
-  if (targetAgeMs === null || loneReplica === null || staleBackups(health, nowMs) !== null) return null;
+/**
+ * Returns the replica whose disk has held the only copy of the newest verified backup for longer than copying should
+ * take. Returns null if there is no such replica, or if the backups are stale anyway.
+ */
+export const findSoleBackupHolder = (health: BackupHealth, nowMs: number): string | null => {
+  const { newestSafeAtMs, soleBackupHolder, targetAgeMs, sinceMs } = health;
+  if (targetAgeMs === null || soleBackupHolder === null || findStaleBackup(health, nowMs) !== null) return null;
   const sinceSafeMs = nowMs - (newestSafeAtMs ?? sinceMs);
-  return sinceSafeMs > (newestSafeAtMs === null ? FIRST_MS : targetAgeMs) ? loneReplica : null;
+  return sinceSafeMs > (newestSafeAtMs === null ? FIRST_BACKUP_GRACE_MS : targetAgeMs) ? soleBackupHolder : null;
 };

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { type Disk, judgeDisk } from './disk';
+import { type Disk, evaluateDisk } from './disk';
 
 const MIB = 1_048_576;
-const disk = (part: Partial<Disk>): Disk => ({
+const disk = (overrides: Partial<Disk>): Disk => ({
   ...{
     use: 'data',
     path: '/var/lib/quorate',
@@ -12,26 +12,22 @@ const disk = (part: Partial<Disk>): Disk => ({
     isReadOnly: false,
     fullInMs: null,
   },
-  ...part,
+  ...overrides,
 });
 
-describe('a disk', () => {
+describe('evaluateDisk', () => {
   it.each([
-    ['half empty', {}, 'fine'],
+    ['that is half empty', {}, 'fine'],
     ['with 4 of 100 GB left', { freeBytes: 4_000 * MIB }, 'nearly-full'],
     ['with 50 of 4,000 GB left', { totalBytes: 4_000_000 * MIB, freeBytes: 50_000 * MIB }, 'fine'],
-    ['that is full in a day', { freeBytes: 20_000 * MIB, fullInMs: 86_400_000 }, 'nearly-full'],
-    [
-      'that is full in a day by a line through nearly nothing',
-      { freeBytes: 90_000 * MIB, fullInMs: 86_400_000 },
-      'fine',
-    ],
-    ['without room for the next file of the log', { freeBytes: 60 * MIB }, 'full'],
-    ['that may hold 20 more files', { freeFiles: 20 }, 'full'],
-    ['that may hold 1,000 more files', { freeFiles: 1_000 }, 'nearly-full'],
-    ['that counts no files', { freeFiles: null }, 'fine'],
+    ['that will be full in a day', { freeBytes: 20_000 * MIB, fullInMs: 86_400_000 }, 'nearly-full'],
+    ['that is nearly empty, regardless of the forecast', { freeBytes: 90_000 * MIB, fullInMs: 86_400_000 }, 'fine'],
+    ['without space for the next WAL file', { freeBytes: 60 * MIB }, 'full'],
+    ['with 20 free inodes', { freeFiles: 20 }, 'full'],
+    ['with 1,000 free inodes', { freeFiles: 1_000 }, 'nearly-full'],
+    ['without an inode count', { freeFiles: null }, 'fine'],
     ['that is read-only', { isReadOnly: true, freeBytes: 0 }, 'read-only'],
-  ] as const)('%s', (_, part, verdict) => {
-    expect(judgeDisk(disk(part))).toBe(verdict);
+  ] as const)('classifies a disk %s', (_, overrides, verdict) => {
+    expect(evaluateDisk(disk(overrides))).toBe(verdict);
   });
 });

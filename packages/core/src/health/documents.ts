@@ -1,7 +1,10 @@
-import type { ConditionCode } from './condition';
+import type { HealthCheckCode } from './health-check';
 
-/** What tells more about a condition: a document below docs/, which every replica serves at /docs, and the chapter in it. */
-export const conditionDocuments = {
+/**
+ * The documentation page for each health check, as a path in docs/ with an optional section anchor. Every replica
+ * serves these pages at /docs.
+ */
+export const healthCheckDocuments = {
   NO_QUORUM: 'troubleshooting/lost-quorum',
   NO_LEADER: 'getting-started/requirements#timers',
   TOLERANCE_ZERO: 'getting-started/add-replicas',
@@ -61,4 +64,4 @@ export const conditionDocuments = {
   CONTINUOUS_BACKUP_LAGGING: 'guides/continuous-backup#troubleshooting',
   BACKUP_PING_FAILING: 'guides/cluster-backups#send-a-heartbeat-after-each-backup',
   ALERTS_FAILING: 'guides/alerts#troubleshooting',
-} as const satisfies Record<ConditionCode, string>;
+} as const satisfies Record<HealthCheckCode, string>;

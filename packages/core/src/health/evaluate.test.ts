@@ -3,17 +3,18 @@ import type { Member } from '../cluster/member';
 import { reportQuorum } from '../cluster/quorum';
 import type { JoinProgress } from '../join/saga';
 import { NO_BACKUPS } from './backup-health';
-import { buildCondition } from './catalogue';
-import { CONDITION_CODES, ConditionSchema } from './condition';
-import { evaluateConditions, type HealthView } from './evaluate';
+import { buildHealthCheck } from './catalog';
+import { evaluateHealthChecks } from './evaluate';
 import { exampleFacts } from './example-facts';
-import { ACTS } from './outward-words';
+import { HEALTH_CHECK_CODES, HealthCheckSchema } from './health-check';
+import type { HealthView } from './health-view';
+import { NOT_SUSPENDED } from './suspension-messages';
 
 const NOW = Date.parse('2026-03-01T12:00:00Z');
 const DAY = 86_400_000;
 const GiB = 1_073_741_824;
 
-const member = (name: string, over: Partial<Member> = {}): Member => ({
+const member = (name: string, overrides: Partial<Member> = {}): Member => ({
   id: name.replace(/\D/g, '') || 'ff',
   name,
   peerUrls: [`https://${name}:2380`],
@@ -33,7 +34,7 @@ const member = (name: string, over: Partial<Member> = {}): Member => ({
   lastContactAt: '2026-03-01T11:59:59Z',
   rttMs: 1,
   join: null,
-  ...over,
+  ...overrides,
 });
 const join: JoinProgress = {
   joinId: 'a'.repeat(32),
@@ -49,7 +50,7 @@ const join: JoinProgress = {
   updatedAt: '',
 };
 const restoring = { id: '00112233445566aa', name: 's.db', phase: 'prepared', coordinator: 'n1' } as const;
-const three = [member('n0'), member('n1'), member('n2')];
+const threeVoters = [member('n0'), member('n1'), member('n2')];
 
 const disk = {
   use: 'data',
@@ -61,8 +62,8 @@ const disk = {
   fullInMs: null,
 } as const;
 
-const view = (over: Partial<HealthView> = {}): HealthView => {
-  const members = over.members ?? three;
+const view = (overrides: Partial<HealthView> = {}): HealthView => {
+  const members = overrides.members ?? threeVoters;
   return {
     nowMs: NOW,
     quorum: reportQuorum(
@@ -73,23 +74,23 @@ const view = (over: Partial<HealthView> = {}): HealthView => {
     clocks: [],
     ca: { validFromMs: 0, validToMs: NOW * 2 },
     etcdErrors: [],
-    troubles: new Map(),
+    peerErrors: new Map(),
     disks: [],
     quotaBytes: 2 * GiB,
     fullInMs: null,
     corrupt: [],
-    brokenSnapshots: [],
+    corruptSnapshots: [],
     rejoins: [],
     boundWork: [],
     failingChannels: [],
-    virtualProblem: null,
+    virtualIpProblem: null,
     recovered: null,
-    rivals: [],
-    outward: ACTS,
+    competingReplicas: [],
+    suspension: NOT_SUSPENDED,
     generation: 1,
     undoneJoins: [],
     etcdRestarting: null,
-    etcdUnfit: null,
+    incompatibleEtcd: null,
     etcdData: [],
     address: null,
     modeIgnored: false,
@@ -102,13 +103,13 @@ const view = (over: Partial<HealthView> = {}): HealthView => {
     upgrade: null,
     restore: null,
     unreadableKeys: [],
-    ...over,
+    ...overrides,
   };
 };
-const found = (over: Partial<HealthView> = {}): string[] =>
-  evaluateConditions(view(over)).map(({ code, severity, evidence }) => `${code} ${severity}: ${evidence}`);
-const keeps = (newest: number, daily = 0) => ({ newest, hourly: 0, daily, weekly: 0, monthly: 0 });
-const following = (what: 'off-site' | 'ping', place: string) => ({
+const summarizeChecks = (overrides: Partial<HealthView> = {}): string[] =>
+  evaluateHealthChecks(view(overrides)).map(({ code, severity, evidence }) => `${code} ${severity}: ${evidence}`);
+const retention = (newest: number, daily = 0) => ({ newest, hourly: 0, daily, weekly: 0, monthly: 0 });
+const failedFollowUp = (what: 'off-site' | 'ping', place: string) => ({
   what,
   name: 'n1',
   place,
@@ -116,33 +117,33 @@ const following = (what: 'off-site' | 'ping', place: string) => ({
   failuresInRow: 1,
   atMs: NOW - 1_000,
 });
-const replace = (name: string, over: Partial<Member>): Member[] =>
-  three.map((each) => (each.name === name ? { ...each, ...over } : each));
+const withMember = (name: string, overrides: Partial<Member>): Member[] =>
+  threeVoters.map((voter) => (voter.name === name ? { ...voter, ...overrides } : voter));
 
-describe('evaluateConditions', () => {
-  it('finds nothing in a healthy cluster of three', () => {
-    expect(found()).toEqual([]);
+describe('evaluateHealthChecks', () => {
+  it('reports nothing for a healthy cluster of three replicas', () => {
+    expect(summarizeChecks()).toEqual([]);
   });
 
   it.each<[string, Partial<HealthView>, string[]]>([
     ['a single replica', { members: [member('n0')] }, ['TOLERANCE_ZERO info: 1 voter']],
     [
       'two voters',
-      { members: three.slice(0, 2) },
+      { members: threeVoters.slice(0, 2) },
       ['TOLERANCE_ZERO warning: 2 of 2 voters are up', 'EVEN_VOTERS info: 2 voters, failure tolerance 0'],
     ],
     [
       'one of three down',
-      { members: replace('n2', { phase: 'unreachable' }) },
+      { members: withMember('n2', { phase: 'unreachable' }) },
       [
         'TOLERANCE_ZERO warning: 2 of 3 voters are up; down: n2',
         'MEMBER_UNREACHABLE warning: last seen at 2026-03-01 11:59:59 UTC',
       ],
     ],
     [
-      'one of three down under maintenance',
+      'one of three down in maintenance mode',
       {
-        members: replace('n2', {
+        members: withMember('n2', {
           phase: 'unreachable',
           maintenance: { until: '2026-03-01T13:00:00.000Z', reason: 'new disk', by: 'ada' },
         }),
@@ -153,7 +154,7 @@ describe('evaluateConditions', () => {
       ],
     ],
     [
-      'one down beside one under maintenance that is up',
+      'one voter down while another is up in maintenance mode',
       {
         members: [
           member('n0'),
@@ -172,7 +173,7 @@ describe('evaluateConditions', () => {
       {
         members: [
           member('n0'),
-          ...three.slice(1).map((each) => ({ ...each, phase: 'unreachable' as const, lastContactAt: null })),
+          ...threeVoters.slice(1).map((voter) => ({ ...voter, phase: 'unreachable' as const, lastContactAt: null })),
         ],
         hasLeader: false,
       },
@@ -183,9 +184,9 @@ describe('evaluateConditions', () => {
       ],
     ],
     [
-      'two of three that change over to restored data',
+      'two of three switching to restored data',
       {
-        members: [member('n0'), ...three.slice(1).map((each) => ({ ...each, phase: 'catching-up' as const }))],
+        members: [member('n0'), ...threeVoters.slice(1).map((voter) => ({ ...voter, phase: 'catching-up' as const }))],
         hasLeader: false,
         restore: { ...restoring, phase: 'switched', beganAtMs: NOW },
       },
@@ -194,9 +195,9 @@ describe('evaluateConditions', () => {
       ],
     ],
     [
-      'a damaged replica that waits for a word',
+      'a corrupt replica that waits for rejoin approval',
       {
-        members: replace('n2', { phase: 'unreachable' }),
+        members: withMember('n2', { phase: 'unreachable' }),
         rejoins: [{ name: 'n2', reason: 'damaged', askedAtMs: NOW - 120_000 }],
       },
       [
@@ -206,7 +207,7 @@ describe('evaluateConditions', () => {
       ],
     ],
     [
-      'work for a replica that is gone, and for one that is there',
+      'work pinned to a removed replica and to a member',
       {
         boundWork: [
           { replica: 'n1', schedules: ['hourly'], waitingJobs: 0 },
@@ -216,12 +217,12 @@ describe('evaluateConditions', () => {
       ['JOBS_WITHOUT_WORKER warning: the schedule nightly and 2 waiting jobs'],
     ],
     [
-      'a restore that runs',
+      'a running restore',
       { restore: { ...restoring, beganAtMs: NOW - 120_000 } },
       ['RESTORE_RUNNING info: s.db (ID 00112233445566aa), requested on n1 2 min ago; phase on this replica: prepared'],
     ],
     [
-      'a restore that was left undone',
+      'an overdue restore',
       { restore: { ...restoring, phase: 'switched', beganAtMs: NOW - 900_000 } },
       [
         'RESTORE_RUNNING warning: s.db (ID 00112233445566aa), requested on n1 15 min ago; phase on this replica: switched',
@@ -258,7 +259,7 @@ describe('evaluateConditions', () => {
     ],
     [
       'backups on one disk of three',
-      { backups: { ...NO_BACKUPS, targetAgeMs: 3_600_000, newestVerifiedAtMs: NOW, loneReplica: 'n1' } },
+      { backups: { ...NO_BACKUPS, targetAgeMs: 3_600_000, newestVerifiedAtMs: NOW, soleBackupHolder: 'n1' } },
       [
         'BACKUP_ON_ONE_DISK warning: no recent verified copy exists on another replica, on another disk or in an object store',
       ],
@@ -270,42 +271,42 @@ describe('evaluateConditions', () => {
           ...NO_BACKUPS,
           targetAgeMs: 3_600_000,
           newestVerifiedAtMs: NOW,
-          loneReplica: 'n1',
+          soleBackupHolder: 'n1',
           sinceMs: NOW - 60_000,
         },
       },
       [],
     ],
     [
-      'backups on hosts that are gone',
+      'backups on removed replicas',
       { backups: { ...NO_BACKUPS, gone: ['old1', 'old2'] } },
       ['BACKUP_ON_REMOVED_REPLICAS warning: no current replica has an equally recent verified backup'],
     ],
     [
       'a stricter policy that a restore brought back',
-      { backups: { ...NO_BACKUPS, heldRetention: { kept: keeps(60, 14), wanted: keeps(7) } } },
+      { backups: { ...NO_BACKUPS, heldRetention: { kept: retention(60, 14), wanted: retention(7) } } },
       [
         'BACKUP_RETENTION_SUSPENDED warning: retention before the restore: 60 latest, 14 daily; restored retention: 7 latest',
       ],
     ],
     ['no recovery kit where nothing is backed up', { backups: { ...NO_BACKUPS, kit: 'never' } }, []],
     [
-      'a recovery kit of before a rotation',
+      'a recovery kit from before a key rotation',
       { backups: { ...NO_BACKUPS, targetAgeMs: 3_600_000, newestVerifiedAtMs: NOW, kit: 'older-key' } },
       ['RECOVERY_KIT_OUTDATED warning: the cluster key was rotated after the kit was created'],
     ],
     [
-      'copies that do not get to the object store',
-      { backups: { ...NO_BACKUPS, following: [following('off-site', 's3:b')] } },
+      'failing uploads to the object store',
+      { backups: { ...NO_BACKUPS, following: [failedFollowUp('off-site', 's3:b')] } },
       ['BACKUP_OFF_SITE_FAILING warning: no answer; failed once, most recently less than a minute ago'],
     ],
     [
-      'signs of life that do not get through',
-      { backups: { ...NO_BACKUPS, following: [{ ...following('ping', ''), failuresInRow: 4 }] } },
+      'failing monitoring pings',
+      { backups: { ...NO_BACKUPS, following: [{ ...failedFollowUp('ping', ''), failuresInRow: 4 }] } },
       ['BACKUP_PING_FAILING warning: no answer; failed 4 times in a row, most recently less than a minute ago'],
     ],
     [
-      'a continuous copy that keeps up',
+      'a continuous backup that keeps up',
       {
         backups: {
           ...NO_BACKUPS,
@@ -315,7 +316,7 @@ describe('evaluateConditions', () => {
       [],
     ],
     [
-      'a continuous copy that is behind',
+      'a continuous backup that lags',
       {
         backups: {
           ...NO_BACKUPS,
@@ -325,51 +326,55 @@ describe('evaluateConditions', () => {
       ['CONTINUOUS_BACKUP_LAGGING warning: the last 45s of changes have not been uploaded: no answer'],
     ],
     ['an election', { hasLeader: false }, ['NO_LEADER critical: 3 of 3 voters are up, but none is the leader']],
-    ['four voters', { members: [...three, member('n3')] }, ['EVEN_VOTERS info: 4 voters, failure tolerance 1']],
+    ['four voters', { members: [...threeVoters, member('n3')] }, ['EVEN_VOTERS info: 4 voters, failure tolerance 1']],
     [
       'a learner that catches up',
-      { members: [...three, member('n3', { role: 'learner', phase: 'catching-up', join })] },
+      { members: [...threeVoters, member('n3', { role: 'learner', phase: 'catching-up', join })] },
       [],
     ],
     [
       'a learner that stalls',
-      { members: [...three, member('n3', { role: 'learner', phase: 'stalled', join })] },
+      { members: [...threeVoters, member('n3', { role: 'learner', phase: 'stalled', join })] },
       ['LEARNER_STALLED warning: no contact for 20 s'],
     ],
     [
       'a learner without a join',
-      { members: [...three, member('', { id: 'ab', role: 'learner', phase: 'unstarted' })] },
+      { members: [...threeVoters, member('', { id: 'ab', role: 'learner', phase: 'unstarted' })] },
       ['LEARNER_DANGLING warning: member ab at https://:2380 has no join record'],
     ],
     [
-      'a join undone ten minutes ago',
+      'a join that was rolled back ten minutes ago',
       { undoneJoins: [{ name: 'n3', reason: 'no progress', atMs: NOW - 600_000 }] },
       ['JOIN_ROLLED_BACK warning: no progress; 10 min ago'],
     ],
-    ['a join undone yesterday', { undoneJoins: [{ name: 'n3', reason: 'no progress', atMs: NOW - DAY }] }, []],
+    [
+      'a join that was rolled back yesterday',
+      { undoneJoins: [{ name: 'n3', reason: 'no progress', atMs: NOW - DAY }] },
+      [],
+    ],
     [
       'a database at 80 %',
-      { members: replace('n1', { dbSizeBytes: 1.6 * GiB }) },
+      { members: withMember('n1', { dbSizeBytes: 1.6 * GiB }) },
       ['DATABASE_NEARLY_FULL warning: 1.6 GiB of 2 GiB used (80%)'],
     ],
     [
       'a database at 96 %',
-      { members: replace('n1', { dbSizeBytes: 1.92 * GiB }) },
+      { members: withMember('n1', { dbSizeBytes: 1.92 * GiB }) },
       ['DATABASE_NEARLY_FULL critical: 1.92 GiB of 2 GiB used (96%)'],
     ],
     [
-      'a database that is full the day after tomorrow',
-      { members: replace('n0', { dbSizeBytes: 0.7 * GiB }), fullInMs: 2.5 * DAY },
+      'a database that will be full in two days',
+      { members: withMember('n0', { dbSizeBytes: 0.7 * GiB }), fullInMs: 2.5 * DAY },
       ['DATABASE_NEARLY_FULL warning: 717 MiB of 2 GiB used (35%); full in 2 days at the current growth rate'],
     ],
     [
-      'a fast growth at the very beginning, by nothing',
-      { members: replace('n0', { dbSizeBytes: 0.2 * GiB }), fullInMs: 1 * DAY },
+      'a small database that grows quickly',
+      { members: withMember('n0', { dbSizeBytes: 0.2 * GiB }), fullInMs: 1 * DAY },
       [],
     ],
-    ['a slow growth, by nothing', { members: replace('n0', { dbSizeBytes: 0.7 * GiB }), fullInMs: 20 * DAY }, []],
+    ['a database that grows slowly', { members: withMember('n0', { dbSizeBytes: 0.7 * GiB }), fullInMs: 20 * DAY }, []],
     [
-      'the growth of this replica at that of this replica alone',
+      'two large databases, with a forecast only for the local one',
       {
         members: [member('n0', { dbSizeBytes: 1.7 * GiB }), member('n1', { dbSizeBytes: 1.7 * GiB }), member('n2')],
         fullInMs: 1.5 * 3_600_000,
@@ -390,12 +395,18 @@ describe('evaluateConditions', () => {
       ['ETCD_RESTARTING critical: 3 restarts; last reason: exit status 1'],
     ],
     [
-      'an etcd that was installed too early',
-      { etcdUnfit: { version: '3.7.4', why: 'the database lists voters as learners', fix: 'Install 3.5.26 first.' } },
+      'an incompatible etcd binary',
+      {
+        incompatibleEtcd: {
+          version: '3.7.4',
+          why: 'the database lists voters as learners',
+          fix: 'Install 3.5.26 first.',
+        },
+      },
       ['ETCD_BINARY_INCOMPATIBLE warning: the database lists voters as learners'],
     ],
     [
-      'records that an earlier etcd left',
+      'outdated records from an older etcd',
       {
         etcdData: [
           {
@@ -412,7 +423,7 @@ describe('evaluateConditions', () => {
       ['ETCD_ADVISORY info: outdated records found in the database of n1'],
     ],
     [
-      'a disk that fills up, and one that takes no writes',
+      'a nearly full disk and a read-only disk',
       {
         disks: [
           { name: 'n1', disk: { ...disk, freeBytes: 0.2 * GiB } },
@@ -427,20 +438,20 @@ describe('evaluateConditions', () => {
     ],
     [
       'an etcd with known defects',
-      { members: three.map((each) => ({ ...each, etcdVersion: '3.5.16' })) },
+      { members: threeVoters.map((voter) => ({ ...voter, etcdVersion: '3.5.16' })) },
       ['ETCD_ADVISORY info: etcd 3.5.16 on n0, n1, n2'],
     ],
     [
-      'an upgrade under way',
-      { members: replace('n1', { quorateVersion: '0.10.0', etcdVersion: '3.6.1' }) },
+      'mixed versions',
+      { members: withMember('n1', { quorateVersion: '0.10.0', etcdVersion: '3.6.1' }) },
       ['VERSION_SKEW info: Quorate 0.1.0, 0.10.0', 'VERSION_SKEW info: etcd 3.5.30, 3.6.1'],
     ],
     [
       'a Node.js version past its end of life',
-      { members: three.map((each) => ({ ...each, quorateVersion: '0.4.0' })), nodeVersion: '23.11.0' },
+      { members: threeVoters.map((voter) => ({ ...voter, quorateVersion: '0.4.0' })), nodeVersion: '23.11.0' },
       ['RUNTIME_END_OF_LIFE warning: support ended on 2025-06-01'],
     ],
-    ['an unknown version', { members: replace('n1', { quorateVersion: null, etcdVersion: null }) }, []],
+    ['an unknown version', { members: withMember('n1', { quorateVersion: null, etcdVersion: null }) }, []],
     [
       'a certificate with 29 days left',
       { certificates: [{ file: 'pki/peer.crt', notAfterMs: NOW + 29 * DAY, isRenewed: true }] },
@@ -462,17 +473,17 @@ describe('evaluateConditions', () => {
       ['CERTIFICATE_EXPIRING warning: own.pem is valid until 2026-03-14 12:00:00 UTC (13 days left)'],
     ],
     [
-      'a CA that is being replaced',
+      'a running CA rotation',
       { caRotation: { phase: 'issue', now: 'n2 prepares', isHeld: false, phaseAtMs: NOW - 5_000 } },
       ['CA_ROTATION_RUNNING info: in phase issue for less than an hour: n2 prepares'],
     ],
     [
-      'a CA whose replacing waits',
+      'a stalled CA rotation',
       { caRotation: { phase: 'drop-old', now: null, isHeld: false, phaseAtMs: NOW - 2 * 3_600_000 } },
       ['CA_ROTATION_RUNNING warning: in phase drop-old for 2 hours'],
     ],
     [
-      'TLS files that do not fit together',
+      'a TLS key that does not match its certificate',
       { tlsFilesProblem: 'a is not the key of b' },
       ['TLS_FILES_INVALID warning: a is not the key of b'],
     ],
@@ -495,14 +506,14 @@ describe('evaluateConditions', () => {
         hasClusterKey: false,
         members: [
           member('n0', { role: 'learner', phase: 'catching-up', join, isLeader: false }),
-          ...three.slice(1),
+          ...threeVoters.slice(1),
           member('n3'),
         ],
       },
       [],
     ],
     [
-      'the clock that differs from the majority, and not what a slow answer may have made of one',
+      'one skewed clock, and one within its measurement error',
       {
         clocks: [
           { memberId: '0', offsetMs: 0, errorMs: 0 },
@@ -513,7 +524,7 @@ describe('evaluateConditions', () => {
       ['CLOCK_SKEW warning: compared with the clocks of n0, n2'],
     ],
     [
-      'a CA that has expired, and not of the certificates that ended with it',
+      'an expired CA whose certificates expired with it',
       {
         ca: { validFromMs: 0, validToMs: NOW - 1 },
         certificates: [{ file: 'peer.crt', notAfterMs: NOW - 1, isRenewed: true }],
@@ -526,19 +537,19 @@ describe('evaluateConditions', () => {
       ['CA_VALIDITY critical: valid from 2026-03-01 12:00:00 UTC to 2082-04-30 00:00:00 UTC'],
     ],
     [
-      'a mode that has no effect',
+      'an ignored etcd.mode',
       { modeIgnored: true },
       ['MODE_IGNORED info: etcd.mode is "join", but the data directory was not created by a join'],
     ],
     [
-      'a member that holds other data',
+      'a member whose data differs from the majority',
       { corrupt: [{ name: 'n1', revision: '9', hash: '00000001', majorityHash: '00000002', majority: ['n0', 'n2'] }] },
       ['MEMBER_CORRUPT critical: at revision 9, the hash is 00000001 on n1 but 00000002 on n0, n2'],
     ],
     [
-      'a broken snapshot',
+      'a corrupt backup',
       {
-        brokenSnapshots: [
+        corruptSnapshots: [
           {
             replica: 'n1',
             name: 'quorate-20260606T031500Z.db',
@@ -551,61 +562,65 @@ describe('evaluateConditions', () => {
       ['BACKUP_CORRUPT warning: the check "footer" failed: it is truncated'],
     ],
     [
-      'a replica that goes on alone since a recovery',
+      'a single replica after a quorum recovery',
       { recovered: { atMs: NOW, fromGeneration: 1 }, members: [member('n0')] },
       [
         'RECOVERED_SINGLE_REPLICA warning: recovered from generation 1 at 2026-03-01 12:00:00 UTC; 1 voter',
         'TOLERANCE_ZERO info: 1 voter',
       ],
     ],
-    ['nothing of a recovery once the cluster has grown again', { recovered: { atMs: NOW, fromGeneration: 1 } }, []],
+    ['a recovered cluster that has three voters again', { recovered: { atMs: NOW, fromGeneration: 1 } }, []],
     ['records that cannot be read', { unreadableKeys: ['a', 'b'] }, ['RECORD_UNREADABLE warning: a, b']],
-    ['a picture without members', { members: [], hasLeader: false }, []],
-  ])('tells of %s', (_title, over, expected) => {
-    expect(found(over)).toEqual(expected);
+    ['a view without members', { members: [], hasLeader: false }, []],
+  ])('reports the expected checks for %s', (_title, overrides, expected) => {
+    expect(summarizeChecks(overrides)).toEqual(expected);
   });
 
-  it('puts the most severe first', () => {
-    const severities = evaluateConditions(
-      view({ members: [...replace('n1', { dbSizeBytes: 2 * GiB }), member('n3')], modeIgnored: true, hasCaKey: false }),
+  it('sorts the most severe checks first', () => {
+    const severities = evaluateHealthChecks(
+      view({
+        members: [...withMember('n1', { dbSizeBytes: 2 * GiB }), member('n3')],
+        modeIgnored: true,
+        hasCaKey: false,
+      }),
     ).map(({ severity }) => severity);
     expect(severities).toEqual(['critical', 'warning', 'info', 'info']);
   });
 });
 
-describe('the address of this replica', () => {
+describe('health checks for the address of this replica', () => {
   const from = 'https://10.0.0.1:2380';
   const to = 'https://10.0.1.1:2380';
 
-  it('names old and new one and the command that helps, when all have moved and nobody finds anybody', () => {
-    const found = evaluateConditions(view({ address: { state: 'moved', from, to } })).find(
+  it('report the old and new address and the command to run if the replicas cannot find each other', () => {
+    const found = evaluateHealthChecks(view({ address: { state: 'moved', from, to } })).find(
       ({ code }) => code === 'ADDRESS_CHANGED',
     );
     expect(found).toMatchObject({ evidence: expect.stringMatching(/10\.0\.0\.1.*10\.0\.1\.1/), severity: 'critical' });
     expect(found?.remedy).toContain('quorated address set n1=ADDRESS n2=ADDRESS');
   });
 
-  it('is waited for, which is bad news only where there are others', () => {
+  it('treat a missing address as critical only if there are other replicas', () => {
     const address = { state: 'missing', formerUrl: from } as const;
     const severity = (members: readonly Member[]) =>
-      evaluateConditions(view({ address, members })).find(({ code }) => code === 'ADDRESS_MISSING')?.severity;
-    expect([severity(three), severity([member('n0')])]).toEqual(['critical', 'info']);
+      evaluateHealthChecks(view({ address, members })).find(({ code }) => code === 'ADDRESS_MISSING')?.severity;
+    expect([severity(threeVoters), severity([member('n0')])]).toEqual(['critical', 'info']);
   });
 });
 
-describe('the catalogue', () => {
-  it.each(CONDITION_CODES)('has all its words for %s', (code) => {
-    const condition = buildCondition(code, exampleFacts[code]);
-    expect(ConditionSchema.parse(condition)).toEqual(condition);
-    for (const text of [condition.title, condition.why, condition.evidence, condition.remedy]) {
+describe('the health check catalog', () => {
+  it.each(HEALTH_CHECK_CODES)('has complete messages for %s', (code) => {
+    const check = buildHealthCheck(code, exampleFacts[code]);
+    expect(HealthCheckSchema.parse(check)).toEqual(check);
+    for (const text of [check.title, check.why, check.evidence, check.remedy]) {
       expect(text.length).toBeGreaterThan(0);
       expect(text).not.toMatch(/undefined|null|NaN|\[object/);
     }
-    expect(condition.title).toMatch(/[.]$/);
+    expect(check.title).toMatch(/[.]$/);
   });
 
-  it('shortens long lists', () => {
-    expect(buildCondition('RECORD_UNREADABLE', exampleFacts.RECORD_UNREADABLE).evidence).toBe(
+  it('truncates long lists', () => {
+    expect(buildHealthCheck('RECORD_UNREADABLE', exampleFacts.RECORD_UNREADABLE).evidence).toBe(
       'a, b, c, d, e and 2 more',
     );
   });

@@ -1,7 +1,11 @@
-/** One set of facts for every condition: what docs/troubleshooting/README.md is made from, and what the catalogue is tried with. */
-import type { ConditionFacts } from './catalogue';
-import type { ConditionCode } from './condition';
+/**
+ * Example facts for every health check. They are used to generate docs/troubleshooting/README.md and to test the
+ * messages in `catalog.ts`.
+ */
+
 import type { Disk } from './disk';
+import type { HealthCheckFacts } from './facts';
+import type { HealthCheckCode } from './health-check';
 
 const disk: Disk = {
   use: 'data',
@@ -12,9 +16,9 @@ const disk: Disk = {
   isReadOnly: false,
   fullInMs: null,
 };
-const keeps = (newest: number) => ({ newest, hourly: 0, daily: 0, weekly: 0, monthly: 0 });
+const retention = (newest: number) => ({ newest, hourly: 0, daily: 0, weekly: 0, monthly: 0 });
 
-export const exampleFacts: { readonly [Code in ConditionCode]: ConditionFacts[Code] } = {
+export const exampleFacts: { readonly [Code in HealthCheckCode]: HealthCheckFacts[Code] } = {
   NO_QUORUM: { voters: 3, needed: 2, reachable: 1, down: ['quorate-1', 'quorate-2'] },
   NO_LEADER: { reachable: 3, voters: 3 },
   TOLERANCE_ZERO: { voters: 3, reachable: 2, down: ['quorate-1'] },
@@ -22,7 +26,7 @@ export const exampleFacts: { readonly [Code in ConditionCode]: ConditionFacts[Co
   GENERATIONS_DIVERGED: { generation: 1, other: 'quorate-4', otherGeneration: 3 },
   RECOVERED_SINGLE_REPLICA: { name: 'quorate-1', at: '2026-03-01T11:00:00.000Z', fromGeneration: 1 },
   REPLICAS_SLOW: { names: ['quorate-1', 'quorate-2'] },
-  MEMBER_UNREACHABLE: { name: 'quorate-1', lastContactAt: null, told: null },
+  MEMBER_UNREACHABLE: { name: 'quorate-1', lastContactAt: null, reportedError: null },
   MEMBER_IN_MAINTENANCE: {
     name: 'quorate-1',
     until: '2026-03-01T11:00:00.000Z',
@@ -37,9 +41,9 @@ export const exampleFacts: { readonly [Code in ConditionCode]: ConditionFacts[Co
     others: ['quorate-1', 'quorate-2'],
   },
   ADDRESS_MISSING: { name: 'quorate-0', formerUrl: null, isAlone: false },
-  ADDRESS_REFUSED: { name: 'quorate-0', url: 'https://10.0.0.2:2380', why: 'n1 is running at that address' },
+  ADDRESS_REFUSED: { name: 'quorate-0', url: 'https://10.0.0.2:2380', reason: 'n1 is running at that address' },
   ALERTS_FAILING: { channel: 'on-call', failure: 'hooks.example.net responded with status 404' },
-  VIRTUAL_IP_FAILING: { name: 'quorate-0', why: 'interface eth1 is down or has no IP address' },
+  VIRTUAL_IP_FAILING: { name: 'quorate-0', reason: 'interface eth1 is down or has no IP address' },
   REJOIN_WAITING: { name: 'quorate-1', reason: 'damaged', agoMs: 0 },
   JOBS_WITHOUT_WORKER: { replica: 'quorate-1', schedules: ['nightly'], waitingJobs: 0 },
   LEARNER_STALLED: { name: 'quorate-1', reason: 'r' },
@@ -61,7 +65,7 @@ export const exampleFacts: { readonly [Code in ConditionCode]: ConditionFacts[Co
   BACKUP_STALE: { ageMs: null, targetAgeMs: 1 },
   BACKUP_ON_ONE_DISK: { name: 'quorate-1', isAlone: true },
   BACKUP_ON_REMOVED_REPLICAS: { names: ['quorate-9'] },
-  BACKUP_RETENTION_SUSPENDED: { kept: keeps(60), wanted: keeps(7) },
+  BACKUP_RETENTION_SUSPENDED: { kept: retention(60), wanted: retention(7) },
   RECOVERY_KIT_MISSING: {},
   RECOVERY_KIT_OUTDATED: { problem: 'older-ca' },
   CLONE_SUSPENDED: { why: 'restored', what: 'restored from s.db', agoMs: 1, schedules: 1, jobs: 2 },
@@ -97,10 +101,10 @@ export const exampleFacts: { readonly [Code in ConditionCode]: ConditionFacts[Co
   CA_ROTATION_RUNNING: { phase: 'issue', now: null, isHeld: false, sinceMs: 1 },
   NODE_SHARED_USER: { name: 'host-4' },
   NODE_NOT_READY: { name: 'host-4', since: '2026-06-06T03:15:00.000Z' },
-  FILES_UNDER_REPLICATED: { name: 'quorate-1', files: [{ file: 'debian.iso', why: 'w' }] },
+  FILES_UNDER_REPLICATED: { name: 'quorate-1', files: [{ file: 'debian.iso', reason: 'w' }] },
   CA_KEY_MISSING: { name: 'quorate-1' },
   CLUSTER_KEY_MISSING: { name: 'quorate-1' },
-  UPGRADE_RUNNING: { to: 'etcd 3.6.17', now: 'n1 is restarting', stoppedWhy: null, sinceMs: 1_000 },
+  UPGRADE_RUNNING: { to: 'etcd 3.6.17', now: 'n1 is restarting', pauseReason: null, sinceMs: 1_000 },
   CLOCK_BEHIND_DATA: { name: 'quorate-0', behindMs: 40 * 86_400_000, latestAt: '2026-02-11T03:04:05.000Z' },
   CLOCK_SKEW: { name: 'quorate-1', offsetMs: -5_000, others: ['quorate-0'], isOutvoted: false },
   VERSION_SKEW: { what: 'etcd', versions: ['3.5.1', '3.6.0'], downgradeTo: null, defects: ['3.5.1'] },

@@ -1,16 +1,23 @@
-/** When the database will reach its quota if it goes on as it did. Pure. */
+/** Forecasts when the etcd database will reach its quota, for the DATABASE_NEARLY_FULL health check and the API. */
 
 export type SizePoint = { readonly atMs: number; readonly inUseBytes: number };
 
-/** Shorter than this, and the saw of writing and compacting (every hour) is all that one sees. */
+/**
+ * The minimum time that the points must cover. A shorter period shows only the sawtooth pattern of writes and hourly
+ * compactions.
+ */
 export const FORECAST_MIN_MS = 2 * 3_600_000;
 const FORECAST_MIN_POINTS = 30;
-/** Beyond this a straight line says nothing. */
+/** A linear forecast beyond this time is meaningless. */
 export const FORECAST_MAX_MS = 365 * 86_400_000;
 
 /**
- * Milliseconds until what is in use reaches the quota, along the line of least squares through the points; 0 when it has. Null: too little is known
- * yet, or it does not grow. Bytes in use, not the size of the file: the file grows only when nothing free is left in it.
+ * Estimates the time until the used space reaches the quota, with a least-squares line through the points. The forecast
+ * uses the bytes in use instead of the file size, because the file grows only when it has no free pages left.
+ *
+ * @param points - The measurements, oldest first.
+ * @returns Milliseconds, or 0 if the quota is already reached. Null if there is too little data, if the database is not
+ *   growing, or if the result exceeds `FORECAST_MAX_MS`.
  */
 export const forecastFull = (points: readonly SizePoint[], quotaBytes: number): number | null => {
   const first = points[0];
@@ -23,15 +30,15 @@ export const forecastFull = (points: readonly SizePoint[], quotaBytes: number): 
   let covariance = 0;
   let variance = 0;
   for (const { atMs, inUseBytes } of points) {
-    const away = atMs - first.atMs - meanMs;
-    covariance += away * (inUseBytes - meanBytes);
-    variance += away * away;
+    const deviationMs = atMs - first.atMs - meanMs;
+    covariance += deviationMs * (inUseBytes - meanBytes);
+    variance += deviationMs * deviationMs;
   }
   const bytesPerMs = covariance / variance;
   if (!(bytesPerMs > 0)) return null;
-  const onLine = meanBytes + bytesPerMs * (last.atMs - first.atMs - meanMs);
-  // Where the newest point lies above the line, it counts.
-  const leftMs = Math.max(0, (quotaBytes - Math.max(onLine, last.inUseBytes)) / bytesPerMs);
+  const fittedBytes = meanBytes + bytesPerMs * (last.atMs - first.atMs - meanMs);
+  // If the latest point is above the line, the forecast starts from that point.
+  const leftMs = Math.max(0, (quotaBytes - Math.max(fittedBytes, last.inUseBytes)) / bytesPerMs);
   return leftMs > FORECAST_MAX_MS ? null : Math.round(leftMs);
 };
 

@@ -1,8 +1,8 @@
 /** The health check for a replica whose Node.js version is no longer supported. */
 import type { Member } from '../cluster/member';
-import { without } from '../versions/features';
-import { buildCondition } from './catalogue';
-import type { Condition } from './condition';
+import { findMembersWithoutFeature } from '../versions/features';
+import { buildHealthCheck } from './catalog';
+import type { HealthCheck } from './health-check';
 
 /**
  * The end-of-life date (UTC) of each major version of Node.js.
@@ -35,11 +35,11 @@ type RuntimeView = {
  * @returns `RUNTIME_END_OF_LIFE` from the day after the end-of-life date. The list is empty for a version that is not
  *   in the table, and while any replica may be too old to read the code.
  */
-export const evaluateRuntime = ({ nodeVersion, nowMs, members }: RuntimeView, name: string): Condition[] => {
+export const evaluateRuntime = ({ nodeVersion, nowMs, members }: RuntimeView, name: string): HealthCheck[] => {
   if (nodeVersion === undefined) return [];
   const endOfLife = END_OF_LIFE[Number.parseInt(nodeVersion, 10)];
   if (endOfLife === undefined || nowMs < Date.parse(endOfLife) + DAY_MS) return [];
   const versions = members.map(({ quorateVersion }) => ({ version: quorateVersion }));
-  if (without('runtime-health-check', versions).length > 0) return [];
-  return [buildCondition('RUNTIME_END_OF_LIFE', { name, version: nodeVersion, endOfLife })];
+  if (findMembersWithoutFeature('runtime-health-check', versions).length > 0) return [];
+  return [buildHealthCheck('RUNTIME_END_OF_LIFE', { name, version: nodeVersion, endOfLife })];
 };

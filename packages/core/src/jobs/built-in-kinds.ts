@@ -7,8 +7,11 @@ import type { Role, Scope } from '../access/role';
 /** Queues that are reserved for built-in kinds. Using or controlling one requires the permissions of its kinds. */
 export const SYSTEM_QUEUES = ['machines', 'backup', 'cluster-maintenance'] as const;
 
+/** The permissions and restrictions of a built-in job kind. */
 export type KindRule = {
-  /** The lowest role that may enqueue, schedule, retry, cancel or delete jobs of this kind. Every role may read them. */
+  /**
+   * The lowest role that may enqueue, schedule, retry, cancel or delete jobs of this kind. Every role may read them.
+   */
   readonly role: Role;
   /** The scope that an API token needs to read or change jobs of this kind. */
   readonly scope: Scope;
@@ -16,7 +19,10 @@ export type KindRule = {
   readonly queue?: (typeof SYSTEM_QUEUES)[number];
   /** The command that creates these jobs together with a record. They cannot be enqueued or scheduled directly. */
   readonly command?: string;
-  /** The job destroys data or a guest's running state. It cannot be retried by hand, because the request may be stale. */
+  /**
+   * True if the job destroys data or a guest's running state. It cannot be retried manually, because the request may be
+   * stale.
+   */
   readonly isDestructive?: true;
 };
 

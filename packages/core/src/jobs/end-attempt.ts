@@ -1,11 +1,14 @@
-/** What an attempt's end makes of a job. Pure: the store writes what comes out, in one transaction. */
+/**
+ * Computes a job's next phase and record when an attempt ends. The functions are pure, and the job store writes the
+ * result in one transaction.
+ */
 import type { z } from 'zod';
 import { type AttemptRecord, changeJob, type JobRecord } from './job-record';
 import { type JobEvent, nextJobPhase } from './phase';
 import { retryDelayMs } from './retry';
 
-/** A job that took this many processes with it, one after the other, is set aside. */
-export const LOST_LIMIT = 3;
+/** A job is quarantined after losing this many workers in a row, because it may be crashing them. */
+export const MAX_LOST_WORKERS = 3;
 const HISTORY_LIMIT = 10;
 const MESSAGE_LIMIT = 2_000;
 const HINT_LIMIT = 1_000;
@@ -15,11 +18,13 @@ type Failure = { readonly code: string; readonly message: string; readonly hint?
 
 export type AttemptEnd =
   | { readonly kind: 'succeeded'; readonly result: Json }
-  /** `isFinal`: another attempt cannot do better. `retryAfterMs`: the minimum delay that a remote server asked for. */
+  /**
+   * `isFinal` means that a retry cannot succeed. `retryAfterMs` is the minimum delay that a remote server asked for.
+   */
   | { readonly kind: 'failed'; readonly error: Failure; readonly isFinal: boolean; readonly retryAfterMs?: number }
   | { readonly kind: 'cancelled'; readonly error: Failure }
   | { readonly kind: 'handed-back' }
-  /** `wasClusterAway`: nobody could be reached, which is not the fault of the job. */
+  /** `wasClusterAway` means that the lease expired during a cluster outage, which is not the job's fault. */
   | { readonly kind: 'worker-lost'; readonly wasClusterAway: boolean };
 
 export type Attempt = {
@@ -30,24 +35,28 @@ export type Attempt = {
   readonly fence?: string;
 };
 
-/** Where the job goes; `record` is what is stored there. */
+/** The job's next phase, and the `record` to store for that phase. */
 export type EndedJob =
   | { readonly phase: 'succeeded' | 'failed' | 'cancelled'; readonly record: JobRecord; readonly result: Json }
   | { readonly phase: 'retrying'; readonly record: JobRecord; readonly dueAtMs: number }
   | { readonly phase: 'queued' | 'quarantined'; readonly record: JobRecord };
 
-/** One attempt and how it ended. */
-export type Ending = { readonly attempt: Attempt; readonly end: AttemptEnd; readonly nowMs: number };
+/** An attempt, with the way and the time it ended. */
+export type FinishedAttempt = { readonly attempt: Attempt; readonly end: AttemptEnd; readonly nowMs: number };
 
-/** `random` in [0, 1) spreads the pause before the next attempt. */
-export const endAttempt = (job: JobRecord, ending: Ending, random: number): EndedJob => {
-  const { attempt, end, nowMs } = ending;
+/**
+ * Returns the phase and record of a job after one of its attempts has ended.
+ *
+ * @param random - A random number in [0, 1), used as jitter for the retry delay.
+ */
+export const endAttempt = (job: JobRecord, finished: FinishedAttempt, random: number): EndedJob => {
+  const { attempt, end, nowMs } = finished;
   const backoffMs = end.kind === 'failed' && !end.isFinal ? retryDelayMs(job.retry, attempt.number, random) : null;
   const delayMs = end.kind === 'failed' && backoffMs !== null ? Math.max(backoffMs, end.retryAfterMs ?? 0) : null;
   const lost = end.kind === 'worker-lost' ? (job.lost ?? 0) + (end.wasClusterAway ? 0 : 1) : 0;
-  const phase = nextJobPhase('running', eventOf(end, { delayMs, lost }));
-  const tried = withAttempt(job, ending);
-  const record = lost > 0 ? { ...tried, lost } : tried;
+  const phase = nextJobPhase('running', toJobEvent(end, { delayMs, lost }));
+  const updated = withAttempt(job, finished);
+  const record = lost > 0 ? { ...updated, lost } : updated;
   switch (phase) {
     case 'succeeded':
     case 'failed':
@@ -62,7 +71,7 @@ export const endAttempt = (job: JobRecord, ending: Ending, random: number): Ende
   }
 };
 
-const eventOf = (end: AttemptEnd, { delayMs, lost }: { delayMs: number | null; lost: number }): JobEvent => {
+const toJobEvent = (end: AttemptEnd, { delayMs, lost }: { delayMs: number | null; lost: number }): JobEvent => {
   switch (end.kind) {
     case 'succeeded':
       return 'succeed';
@@ -73,18 +82,21 @@ const eventOf = (end: AttemptEnd, { delayMs, lost }: { delayMs: number | null; l
     case 'handed-back':
       return 'hand-back';
     case 'worker-lost':
-      return lost >= LOST_LIMIT ? 'quarantine' : 'lose-worker';
+      return lost >= MAX_LOST_WORKERS ? 'quarantine' : 'lose-worker';
   }
 };
 
-/** An attempt that came to nothing through no fault of the job or its worker does not count. */
+/** Returns false if the attempt ended through no fault of the job or its worker, so that it does not use up a retry. */
 const isCounted = (end: AttemptEnd): boolean =>
   end.kind !== 'handed-back' && !(end.kind === 'worker-lost' && end.wasClusterAway);
 
-/** The job with this attempt in its history. What the attempt before this one left is gone. */
-const withAttempt = (job: JobRecord, { attempt, end, nowMs }: Ending): JobRecord => {
+/**
+ * Returns the job with the attempt added to its history. The previous error, lost-worker count and retry time are
+ * cleared.
+ */
+const withAttempt = (job: JobRecord, { attempt, end, nowMs }: FinishedAttempt): JobRecord => {
   const { number, replica, worker, startedAtMs, fence } = attempt;
-  const error = errorOf(end);
+  const error = toAttemptError(end);
   const entry: AttemptRecord = {
     number,
     replica,
@@ -104,7 +116,7 @@ const withAttempt = (job: JobRecord, { attempt, end, nowMs }: Ending): JobRecord
   });
 };
 
-const errorOf = (end: AttemptEnd): Failure | null => {
+const toAttemptError = (end: AttemptEnd): Failure | null => {
   if (end.kind === 'worker-lost')
     return {
       code: 'WORKER_LOST',

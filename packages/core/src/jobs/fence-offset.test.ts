@@ -14,24 +14,24 @@ const facts = {
   isStart: true,
 };
 
-describe('the fencing offset', () => {
-  it('is raised to the clock when a replica starts, and left alone afterwards', () => {
+describe('planFenceLevel', () => {
+  it('raises the offset to the clock when a replica starts, and not afterward', () => {
     expect(planFenceLevel(facts)).toEqual({ generation: 1, floor: NOW, offset: NOW - 500n });
     expect(planFenceLevel({ ...facts, stored: null })?.floor).toBe(NOW);
     expect(planFenceLevel({ ...facts, isStart: false })).toBeNull();
   });
 
-  it('is not lowered by a replica whose clock is behind', () => {
+  it('does not lower the offset if the clock is behind', () => {
     expect(planFenceLevel({ ...facts, stored: storedAt(NOW + HOUR), highestKnown: NOW + HOUR })).toBeNull();
   });
 
-  it('stays at the clock after a restore, so that a second restore of the same snapshot gets higher tokens', () => {
+  it('follows the clock after a restore, so that a second restore of the same snapshot gets higher tokens', () => {
     const restored = { ...facts, stored: storedAt(NOW - 1_000n), generation: 2, revision: 1_000_000_500n };
     expect(planFenceLevel(restored)?.floor).toBe(NOW);
     expect(planFenceLevel({ ...restored, nowMs: NOW_MS + 5_000 })?.floor).toBe(NOW + 5_000_000n);
   });
 
-  it('skips past a known token when the data went back and the clock is behind', () => {
+  it('skips past a known token if the data was rolled back and the clock is behind', () => {
     expect(planFenceLevel({ ...facts, highestKnown: NOW + HOUR, isStart: false })?.floor).toBe(
       NOW + HOUR + 1_000_000_000n,
     );

@@ -3,7 +3,7 @@
  * enough, because they go back when a restore or a recovery is undone, and they repeat when the same snapshot is
  * restored twice. See `modules/jobs/fencing/DESIGN.md` in the daemon.
  */
-import { highest, REVISIONS_SKIPPED } from '../restore/revision-bump';
+import { maxRevision, REVISIONS_SKIPPED } from '../restore/revision-bump';
 
 /**
  * Neither a wrong clock nor a node can push tokens beyond this value (the year 2112 in microseconds). The limit keeps
@@ -49,14 +49,14 @@ export const planFenceLevel = ({
   // that a restore skips would push tokens ahead of the clock.
   const isCurrent = stored?.generation === generation;
   const lastIssued = revision + (isCurrent ? stored.offset : 0n);
-  const known = highest([highestKnown, stored?.floor ?? 0n]);
+  const known = maxRevision([highestKnown, stored?.floor ?? 0n]);
   const isBehind = known > lastIssued;
   if (isCurrent && !isBehind && !isStart) return null;
 
   const microseconds = BigInt(Math.floor(nowMs)) * 1_000n;
   const isClockUsable = microseconds > known && microseconds <= MAX_FENCE_FLOOR;
   const afterKnown = isBehind ? known + REVISIONS_SKIPPED : 0n;
-  const floor = highest([lastIssued, isClockUsable ? microseconds : afterKnown]);
+  const floor = maxRevision([lastIssued, isClockUsable ? microseconds : afterKnown]);
   if (isCurrent && floor === lastIssued) return null;
   return { generation, offset: floor - revision, floor };
 };

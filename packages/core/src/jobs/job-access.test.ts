@@ -6,16 +6,16 @@ import { isBuiltInKind } from './job-class';
 
 const admin = { name: 'ada', role: 'admin', scopes: null } as const;
 
-describe('the permissions of job kinds', () => {
+describe('job kind permissions', () => {
   it.each(Object.entries<KindRule>(BUILT_IN_KINDS))('%s has a consistent declaration', (kind, rule) => {
     expect(isBuiltInKind(kind)).toBe(true);
-    // Otherwise a token with only the scope jobs could hold the job back by pausing its queue.
+    // Otherwise, a token with only the scope `jobs` could delay the job by pausing its queue.
     if (rule.scope !== 'jobs') expect(rule.queue).toBeDefined();
     // The error for a denied retry names the command.
     if (rule.isDestructive) expect(rule.command).toBeDefined();
   });
 
-  it('restrict a reserved kind without a declaration to administrators without scopes', () => {
+  it('restrict an undeclared reserved kind to administrators without a scope limit', () => {
     const kind = 'vm.from-a-newer-version';
     expect(canReadKind({ ...admin, scopes: SCOPES }, kind)).toBe(false);
     expect(() => requireChangeKind({ ...admin, scopes: SCOPES }, kind)).toThrow('requires all scopes');

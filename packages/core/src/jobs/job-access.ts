@@ -22,7 +22,7 @@ const SYSTEM_QUEUE_RULES: ReadonlyMap<string, readonly Permission[]> = new Map(
   SYSTEM_QUEUES.map((queue) => [queue, Object.values<KindRule>(BUILT_IN_KINDS).filter((rule) => rule.queue === queue)]),
 );
 
-const permissionOf = (kind: string): Permission =>
+const getKindPermission = (kind: string): Permission =>
   builtInRule(kind) ?? (isBuiltInKind(kind) ? UNDECLARED_KIND : EXTERNAL_KIND);
 
 const hasScope = ({ scopes }: JobCaller, scope: Scope | null): boolean =>
@@ -46,21 +46,30 @@ const requirePermission = (caller: JobCaller, { role, scope }: Permission, subje
 };
 
 /** Returns true if the caller may see jobs and schedules of this kind, including their payloads, logs and results. */
-export const canReadKind = (caller: JobCaller, kind: string): boolean => hasScope(caller, permissionOf(kind).scope);
-
-/** @throws AppError `FORBIDDEN` unless {@link canReadKind} is true. */
-export const requireReadKind = (caller: JobCaller, kind: string): void =>
-  requirePermission(caller, { role: 'viewer', scope: permissionOf(kind).scope }, `the job kind ${kind}`);
-
-/** @throws AppError `FORBIDDEN` unless the caller may change jobs and schedules of this kind. */
-export const requireChangeKind = (caller: JobCaller, kind: string): void =>
-  requirePermission(caller, permissionOf(kind), `the job kind ${kind}`);
+export const canReadKind = (caller: JobCaller, kind: string): boolean =>
+  hasScope(caller, getKindPermission(kind).scope);
 
 /**
- * Checks that the caller may pause, resume, drain or limit a queue. Controlling a system queue affects all of its kinds,
- * so the caller needs the permissions of each.
+ * Checks that the caller may read jobs and schedules of this kind.
  *
- * @throws AppError `FORBIDDEN`.
+ * @throws AppError `FORBIDDEN` unless {@link canReadKind} is true.
+ */
+export const requireReadKind = (caller: JobCaller, kind: string): void =>
+  requirePermission(caller, { role: 'viewer', scope: getKindPermission(kind).scope }, `the job kind ${kind}`);
+
+/**
+ * Checks that the caller may change jobs and schedules of this kind.
+ *
+ * @throws AppError `FORBIDDEN` if the caller lacks the required role or scope.
+ */
+export const requireChangeKind = (caller: JobCaller, kind: string): void =>
+  requirePermission(caller, getKindPermission(kind), `the job kind ${kind}`);
+
+/**
+ * Checks that the caller may pause, resume, drain or limit a queue. Controlling a system queue affects all of its
+ * kinds, so the caller needs the permissions of each.
+ *
+ * @throws AppError `FORBIDDEN` if the caller lacks a required role or scope.
  */
 export const requireControlQueue = (caller: JobCaller, queue: string): void => {
   const subject = `the queue ${queue}`;
@@ -71,7 +80,8 @@ export const requireControlQueue = (caller: JobCaller, queue: string): void => {
 /**
  * Checks that the caller may enqueue or schedule a job.
  *
- * @throws AppError `FORBIDDEN`, or `INVALID_INPUT` for an unknown reserved kind and for a kind that only its own command creates.
+ * @throws AppError `FORBIDDEN` if the caller lacks a required role or scope.
+ * @throws AppError `INVALID_INPUT` for an unknown reserved kind, or a kind that only its own command creates.
  */
 export const requireCreateJob = (caller: JobCaller, job: { readonly kind: string; readonly queue: string }): void => {
   const { kind } = job;

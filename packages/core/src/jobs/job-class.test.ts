@@ -1,38 +1,38 @@
 import { describe, expect, it } from 'vitest';
-import { isBuiltInKind, isOwnClass, isSameClass, type JobClass } from './job-class';
+import { isBuiltInKind, isLocalClass, isSameClass, type JobClass } from './job-class';
 
-const plain: JobClass = { queue: 'default', kind: null, replica: null };
+const defaultClass: JobClass = { queue: 'default', kind: null, replica: null };
 
-describe('the class of a job', () => {
+describe('job classes', () => {
   it.each([
-    ['the plain class of a queue', plain, true],
-    ['a class of this replica', { ...plain, replica: 'n1' }, true],
-    ['a class of another replica', { ...plain, replica: 'n2' }, false],
-    ['a class of a kind from outside', { ...plain, kind: 'video.encode' }, false],
+    ['the default class of a queue', defaultClass, true],
+    ['a class of this replica', { ...defaultClass, replica: 'n1' }, true],
+    ['a class of another replica', { ...defaultClass, replica: 'n2' }, false],
+    ['a class of an external kind', { ...defaultClass, kind: 'video.encode' }, false],
     [
-      'a class of a kind from outside that names this replica',
-      { ...plain, kind: 'video.encode', replica: 'n1' },
+      'a class of an external kind that is pinned to this replica',
+      { ...defaultClass, kind: 'video.encode', replica: 'n1' },
       false,
     ],
-  ] as const)('%s may be claimed directly by the worker of n1: %s', (_, one, isOwn) => {
-    expect(isOwnClass(one, 'n1')).toBe(isOwn);
+  ] as const)('%s can be claimed by the built-in worker of n1: %s', (_, jobClass, expected) => {
+    expect(isLocalClass(jobClass, 'n1')).toBe(expected);
   });
 
-  it('is the same when queue, kind and replica are', () => {
-    expect(isSameClass(plain, { ...plain })).toBe(true);
-    for (const part of [{ queue: 'q' }, { kind: 'a' }, { replica: 'n1' }])
-      expect(isSameClass(plain, { ...plain, ...part })).toBe(false);
+  it('are equal if queue, kind and replica are equal', () => {
+    expect(isSameClass(defaultClass, { ...defaultClass })).toBe(true);
+    for (const overrides of [{ queue: 'q' }, { kind: 'a' }, { replica: 'n1' }])
+      expect(isSameClass(defaultClass, { ...defaultClass, ...overrides })).toBe(false);
   });
 });
 
-describe('a kind', () => {
+describe('isBuiltInKind', () => {
   it.each(['http.request', 'http', 'command.run', 'backup.x', 'maintenance.compact', 'storage-pool.scan'])(
-    "%s is Quorate's own",
+    'is true for %s',
     (kind) => {
       expect(isBuiltInKind(kind)).toBe(true);
     },
   );
-  it.each(['video.encode', 'https.request', 'my.http.request', 'storage.scan'])("%s may be somebody else's", (kind) => {
+  it.each(['video.encode', 'https.request', 'my.http.request', 'storage.scan'])('is false for %s', (kind) => {
     expect(isBuiltInKind(kind)).toBe(false);
   });
 });

@@ -1,11 +1,17 @@
 /**
- * Which workers may run a job: its class. Jobs of one class share windows, counts and places in lists. The plain class of a queue is for every
- * built-in worker; a class with a kind is for workers from outside, one with a replica for the built-in worker of that replica.
+ * A job's class determines which workers can run it. Jobs of the same class share their claim windows, counters and
+ * position in lists.
+ *
+ * Any built-in worker can run a queue's default class, in which `kind` and `replica` are null. A class with a `kind` is
+ * for external workers, and a class with a `replica` is for the built-in worker of that replica.
  */
 
 export type JobClass = { readonly queue: string; readonly kind: string | null; readonly replica: string | null };
 
-/** First words of kinds that Quorate keeps for itself: an unknown kind among them is a mistake, never work for somebody outside. */
+/**
+ * The first segments of the job kinds that are reserved for Quorate. An unknown kind with one of these prefixes is an
+ * error, and is never given to an external worker.
+ */
 export const BUILT_IN_FAMILIES: readonly string[] = [
   'http',
   'command',
@@ -16,12 +22,13 @@ export const BUILT_IN_FAMILIES: readonly string[] = [
   'image',
 ];
 
-/** True for kinds that only Quorate itself may run. */
+/** Returns true if the kind is reserved for Quorate's built-in workers. */
 export const isBuiltInKind = (kind: string): boolean => BUILT_IN_FAMILIES.includes(kind.split('.')[0] ?? '');
 
-export const isSameClass = (one: JobClass, other: JobClass): boolean =>
-  one.queue === other.queue && one.kind === other.kind && one.replica === other.replica;
+/** Returns true if two classes have the same queue, kind and replica. */
+export const isSameClass = (a: JobClass, b: JobClass): boolean =>
+  a.queue === b.queue && a.kind === b.kind && a.replica === b.replica;
 
-/** True when the built-in worker of this replica may claim jobs of the class. */
-export const isOwnClass = ({ kind, replica }: Pick<JobClass, 'kind' | 'replica'>, self: string): boolean =>
+/** Returns true if the built-in worker of the replica named `self` can claim jobs of this class. */
+export const isLocalClass = ({ kind, replica }: Pick<JobClass, 'kind' | 'replica'>, self: string): boolean =>
   kind === null && (replica === null || replica === self);

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { endAttempt, LOST_LIMIT } from './end-attempt';
-import { jobErrorOf } from './job-error';
+import { endAttempt, MAX_LOST_WORKERS } from './end-attempt';
+import { getJobError } from './job-error';
 import type { JobRecord } from './job-record';
 
 const attempt = { number: 1, replica: 'n1', worker: 'w1', startedAtMs: 1 };
-const recordOf = (kind: string): JobRecord => ({
+const createRecord = (kind: string): JobRecord => ({
   v: 1,
   kind,
   queue: 'machines',
@@ -16,35 +16,35 @@ const recordOf = (kind: string): JobRecord => ({
 });
 const hintAfterLostWorkers = (kind: string, lost: number) => {
   const ended = endAttempt(
-    { ...recordOf(kind), lost: lost - 1 },
+    { ...createRecord(kind), lost: lost - 1 },
     { attempt, end: { kind: 'worker-lost', wasClusterAway: false }, nowMs: 2 },
     0,
   );
-  return jobErrorOf({ id: 'job1', ...ended })?.hint;
+  return getJobError({ id: 'job1', ...ended })?.hint;
 };
 
-describe('the error of a job', () => {
+describe('getJobError', () => {
   it("keeps the handler's hint, also in the attempt history", () => {
     const error = { code: 'IMAGE_INVALID', message: 'it is compressed', hint: 'Unpack it.' };
     const ended = endAttempt(
-      recordOf('image.import'),
+      createRecord('image.import'),
       { attempt, end: { kind: 'failed', error, isFinal: true }, nowMs: 2 },
       0,
     );
-    expect([jobErrorOf({ id: 'job1', ...ended }), ended.record.history?.[0]?.error]).toEqual([error, error]);
+    expect([getJobError({ id: 'job1', ...ended }), ended.record.history?.[0]?.error]).toEqual([error, error]);
   });
 
   it.each(['vm.create', 'vm.clone', 'vm.restore'])(
     'says that the VM exists when %s is quarantined after lost leases',
     (kind) => {
-      expect(hintAfterLostWorkers(kind, LOST_LIMIT)).toMatch(/^The VM web exists.*"quorate job retry job1"/);
+      expect(hintAfterLostWorkers(kind, MAX_LOST_WORKERS)).toMatch(/^The VM web exists.*"quorate job retry job1"/);
       expect(hintAfterLostWorkers(kind, 1)).toBe('The job will run again automatically.');
     },
   );
 
   it('never recommends retrying a destructive job', () => {
-    expect(hintAfterLostWorkers('vm.delete', LOST_LIMIT)).toContain('run "quorate vm delete" again');
-    const record = { ...recordOf('vm.delete'), error: { code: 'CANCELLED', message: 'the job was cancelled' } };
-    expect(jobErrorOf({ id: 'job1', phase: 'cancelled', record })?.hint).toContain('cannot be retried');
+    expect(hintAfterLostWorkers('vm.delete', MAX_LOST_WORKERS)).toContain('run "quorate vm delete" again');
+    const record = { ...createRecord('vm.delete'), error: { code: 'CANCELLED', message: 'the job was cancelled' } };
+    expect(getJobError({ id: 'job1', phase: 'cancelled', record })?.hint).toContain('cannot be retried');
   });
 });

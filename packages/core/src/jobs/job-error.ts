@@ -12,7 +12,7 @@ type JobState = {
 };
 
 /** Returns the job's last error with the hint that fits the job's current phase, or null if the job has no error. */
-export const jobErrorOf = (job: JobState): NonNullable<JobRecord['error']> | null => {
+export const getJobError = (job: JobState): NonNullable<JobRecord['error']> | null => {
   const { error } = job.record;
   if (error === undefined) return null;
   const hint = error.hint ?? queueHint(job, error.code);

@@ -1,7 +1,12 @@
-/** What is stored of a job. One record holds everything while it is alive; the record of one that is over adds how it ended. */
+/**
+ * The schemas of the records that the job queue stores in etcd: jobs, claims, workers and queues.
+ *
+ * Jobs that are enqueued together share one record, called a page, in which each job has a numbered slot. Other jobs
+ * have a `JobRecord` of their own. The record of a finished job additionally holds its outcome.
+ */
 import { z } from 'zod';
 import { JsonSchema } from '../api/json';
-import { takeUnknown } from '../versions/unknown-fields';
+import { copyUnknownFields } from '../versions/unknown-fields';
 import { SlotsSchema } from './slots';
 
 const ErrorSchema = z.object({ code: z.string(), message: z.string(), hint: z.string().optional() });
@@ -14,12 +19,12 @@ export const AttemptRecordSchema = z.object({
   endedAtMs: z.number(),
   outcome: z.enum(['succeeded', 'failed', 'cancelled', 'handed-back', 'worker-lost']),
   error: ErrorSchema.nullable(),
-  /** Tells a repeated answer of a worker from outside from a late one. */
+  /** The attempt's fencing token, which distinguishes an external worker's retried request from a stale one. */
   fence: z.string().optional(),
 });
 export type AttemptRecord = z.infer<typeof AttemptRecordSchema>;
 
-/** Milliseconds, as they come out of `RetryPolicySchema`. */
+/** The parsed form of `RetryPolicySchema`. `first` and `cap` are in milliseconds. */
 const StoredRetrySchema = z.object({ attempts: z.number(), first: z.number(), factor: z.number(), cap: z.number() });
 
 export const JobRecordSchema = z.object({
@@ -27,43 +32,45 @@ export const JobRecordSchema = z.object({
   kind: z.string(),
   queue: z.string(),
   payload: z.record(z.string(), JsonSchema),
-  /** Fields of the payload that hold secrets, sealed with the cluster key; the payload shows where. */
+  /** The secret payload fields, encrypted with the cluster key. `payload` contains placeholders in their place. */
   sealed: z.string().optional(),
   createdAtMs: z.number(),
   createdBy: z.string(),
-  /** Attempts that ended so far; one that was handed back does not count. */
+  /** The number of attempts that have ended. Attempts that a worker released are not counted. */
   attempts: z.number().int().nonnegative(),
   retry: StoredRetrySchema,
-  /** Of one attempt. */
+  /** The timeout of each attempt. */
   timeoutMs: z.number().optional(),
   uniqueKey: z.string().optional(),
-  /** Only the workers of this replica may run it. */
+  /** The replica to which the job is pinned. */
   replica: z.string().optional(),
-  /** It comes after these. Kept when they have succeeded, to be shown. */
+  /** The IDs of the jobs that this job depends on. They are kept for display after they have succeeded. */
   after: z.array(z.string()).optional(),
-  /** Of a job that waits for others: those that have not succeeded yet. */
+  /** The dependencies that have not succeeded yet. */
   awaits: z.array(z.string()).min(1).optional(),
-  /** Of a job that waits. */
+  /** The earliest start time of a delayed or retrying job. */
   runAtMs: z.number().optional(),
-  /** Of a job that waited: when its time came. */
+  /** The time at which a job that had been waiting became ready. */
   readyAtMs: z.number().optional(),
-  /** Workers in a row that were lost while they ran it. */
+  /** The number of consecutive workers that were lost while running this job. */
   lost: z.number().int().optional(),
-  /** The last ten, oldest first. */
+  /** The last ten attempts, oldest first. */
   history: z.array(AttemptRecordSchema).optional(),
   error: ErrorSchema.optional(),
 });
 export type JobRecord = z.infer<typeof JobRecordSchema>;
 
 /**
- * A job with these fields changed, as one literal: records pass by the ten thousand a second, and a copy by spread takes several times as long. What is not
- * changed stays, `undefined` takes a field away; one that is missing here does not compile.
+ * Returns a copy of the job with the given fields replaced. `undefined` removes a field.
+ *
+ * The copy is an object literal, because tens of thousands of records are processed per second and a spread is several
+ * times slower. The return type makes a forgotten field a compile error.
  */
 export const changeJob = (
   job: JobRecord,
   changes: Pick<JobRecord, 'attempts' | 'history' | 'error' | 'lost' | 'runAtMs'>,
 ): AllFields<JobRecord> =>
-  takeUnknown(job, {
+  copyUnknownFields(job, {
     v: job.v,
     kind: job.kind,
     queue: job.queue,
@@ -86,22 +93,22 @@ export const changeJob = (
   });
 type AllFields<T> = { [K in keyof Required<T>]: T[K] };
 
-export const OverRecordSchema = JobRecordSchema.extend({
+export const FinishedJobRecordSchema = JobRecordSchema.extend({
   phase: z.enum(['succeeded', 'failed', 'cancelled']),
   startedAtMs: z.number().nullable(),
   endedAtMs: z.number(),
   result: JsonSchema.nullable(),
-  /** Revision of the claim it ended under; null when it never ran. */
+  /** The fencing token of the claim under which the job finished, or null if it never ran. */
   fence: z.string().nullable(),
 });
-export type OverRecord = z.infer<typeof OverRecordSchema>;
+export type FinishedJobRecord = z.infer<typeof FinishedJobRecordSchema>;
 
-/** The record of a job that is over; a literal for the same reason. */
-export const overRecordOf = (
+/** Builds the record of a finished job. Like {@link changeJob}, it uses an object literal for speed. */
+export const toFinishedJobRecord = (
   job: JobRecord,
-  end: Pick<OverRecord, 'phase' | 'startedAtMs' | 'endedAtMs' | 'result' | 'fence'>,
-): AllFields<OverRecord> =>
-  takeUnknown(job, {
+  end: Pick<FinishedJobRecord, 'phase' | 'startedAtMs' | 'endedAtMs' | 'result' | 'fence'>,
+): AllFields<FinishedJobRecord> =>
+  copyUnknownFields(job, {
     v: job.v,
     kind: job.kind,
     queue: job.queue,
@@ -128,30 +135,33 @@ export const overRecordOf = (
     fence: end.fence,
   });
 
-/** One transaction of a worker took these jobs; its revision plus `fenceOffset` is their fence. */
+/**
+ * The jobs that a worker claimed in one transaction. Their fencing token is the revision of that transaction plus
+ * `fenceOffset`.
+ */
 export const ClaimRecordSchema = z.object({
   v: z.literal(1),
   replica: z.string(),
   claimedAtMs: z.number(),
-  /** Absent means 0. */
+  /** An absent offset means 0. */
   fenceOffset: z
     .string()
     .regex(/^\d{1,19}$/)
     .optional(),
-  /** Those with a record of their own. */
+  /** The claimed jobs that have their own record. */
   jobs: z.array(
     z.object({
       id: z.string(),
       attempt: z.number().int().positive(),
-      /** For a worker from outside whoever tends the queue ends the attempt. */
+      /** For an external worker, the replica that maintains the queue enforces this timeout. */
       timeoutMs: z.number().optional(),
     }),
   ),
-  /** Those that lie in pages: each is in its first attempt. */
+  /** The claimed jobs that are stored in pages. All of them are in their first attempt. */
   pages: z.array(z.object({ page: z.string(), slots: SlotsSchema, timeoutMs: z.number().optional() })).optional(),
 });
 
-/** What the jobs of a page have in common. */
+/** The fields that all jobs in a page share. */
 export const PageHeadSchema = JobRecordSchema.pick({
   v: true,
   kind: true,
@@ -163,45 +173,51 @@ export const PageHeadSchema = JobRecordSchema.pick({
 });
 export type PageHead = z.infer<typeof PageHeadSchema>;
 
-/** What may be claimed: slots of a page, or one job with a record of its own. It tells all that a claim needs to know. */
-export const OpenRecordSchema = z.object({
+/**
+ * An entry for work that can be claimed: either slots of a page, or one job with its own record. It contains everything
+ * that a claim needs.
+ */
+export const ClaimableRecordSchema = z.object({
   v: z.literal(1),
   kind: z.string(),
   timeoutMs: z.number().optional(),
-  /** Of a page. */
+  /** The claimable slots, if the entry is for a page. */
   slots: SlotsSchema.optional(),
-  /** Of a job: the number of its next one. */
+  /** The number of the next attempt, if the entry is for a single job. */
   attempt: z.number().int().positive().optional(),
 });
-export type OpenRecord = z.infer<typeof OpenRecordSchema>;
+export type ClaimableRecord = z.infer<typeof ClaimableRecordSchema>;
 
-/** Jobs of one page that succeeded under one claim, and were written down together. */
-export const EndsRecordSchema = z.object({
+/** The results of jobs from one page that succeeded under the same claim and were written together. */
+export const PageResultsRecordSchema = z.object({
   v: z.literal(1),
   replica: z.string(),
   worker: z.string(),
   fence: z.string(),
   startedAtMs: z.number(),
-  /** Slot, the milliseconds that it took, result. */
+  /** One tuple for each job: its slot, its duration in milliseconds, and its result. */
   jobs: z.array(z.tuple([z.number().int(), z.number(), JsonSchema])),
 });
-export type EndsRecord = z.infer<typeof EndsRecordSchema>;
+export type PageResultsRecord = z.infer<typeof PageResultsRecordSchema>;
 
 export const WorkerRecordSchema = z.object({
-  /** 2: a built-in worker that reads pages. Versions before 0.3.0 cannot read that, and so keep no shards free for it. */
+  /**
+   * Version 2 is a built-in worker that supports pages. Releases before 0.3.0 cannot decode such a record, and
+   * therefore do not reserve shards for the worker.
+   */
   v: z.union([z.literal(1), z.literal(2)]),
-  /** Where it runs; of a worker from outside, its name. */
+  /** The replica that runs a built-in worker, or the name of an external worker. */
   replica: z.string(),
   startedAtMs: z.number(),
-  /** Of a built-in worker: what `command.run` may run there. */
+  /** The commands that `command.run` jobs may run on a built-in worker. */
   commands: z.array(z.string()).optional(),
-  /** Only of a worker from outside: it tends nothing. */
+  /** Present only for an external worker. External workers do not maintain queues. */
   external: z
     .object({
       leaseSeconds: z.number().int().positive(),
-      /** All that it has asked for. */
+      /** All job kinds that the worker has requested. */
       kinds: z.array(z.string()).optional(),
-      /** Random with each call for jobs: two never write the same bytes. */
+      /** A random value that changes with each claim request, so that no two requests write identical bytes. */
       mark: z.string().optional(),
     })
     .optional(),
@@ -211,17 +227,20 @@ export type WorkerRecord = z.infer<typeof WorkerRecordSchema>;
 export const QueueRecordSchema = z.object({
   v: z.literal(1),
   name: z.string(),
-  /** Of a class of the queue: its jobs are all of this kind, and workers from outside run them. */
+  /** Set if the record describes a job class of the queue whose jobs all have this kind and run on external workers. */
   kind: z.string().optional(),
-  /** Of a class of the queue: only the built-in worker of this replica runs its jobs. */
+  /** Set if the record describes a job class of the queue whose jobs are pinned to this replica. */
   replica: z.string().optional(),
-  /** What people said about the queue: in the record of its plain class, for all of them. */
+  /**
+   * This and the limits are user settings. They are stored in the record of the queue's default class, and apply to all
+   * of its classes.
+   */
   isPaused: z.boolean(),
-  /** Jobs of the queue that may run at once on one replica. */
+  /** The maximum number of the queue's jobs that run concurrently on one replica. */
   replicaLimit: z.number().int().positive().nullable(),
-  /** Jobs of the queue that may run at once in the whole cluster. */
+  /** The maximum number of the queue's jobs that run concurrently in the whole cluster. */
   clusterLimit: z.number().int().positive().nullable().default(null),
-  /** Random with each change: two changes never write the same bytes. */
+  /** A random value that changes with each update, so that no two updates write identical bytes. */
   mark: z.string().optional(),
 });
 export type QueueRecord = z.infer<typeof QueueRecordSchema>;

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { isJobOver, isJobSettled, JOB_EVENTS, JOB_PHASES, jobCan, nextJobPhase } from './phase';
+import { isJobFinished, isJobSettled, JOB_EVENTS, JOB_PHASES, nextJobPhase, PHASES_BY_JOB_ACTION } from './phase';
 
-describe('the life of a job', () => {
-  it('lets only a claim make a job run, and only a running one succeed', () => {
+describe('the job state machine', () => {
+  it('starts a job only through a claim, and lets only a running job succeed', () => {
     for (const phase of JOB_PHASES)
       for (const event of JOB_EVENTS) {
         const next = nextJobPhase(phase, event);
@@ -12,26 +12,30 @@ describe('the life of a job', () => {
       }
   });
 
-  it('never leaves the end but by the wish of a person', () => {
-    for (const phase of JOB_PHASES.filter(isJobOver))
+  it('leaves a finished phase only through a manual retry', () => {
+    for (const phase of JOB_PHASES.filter(isJobFinished))
       for (const event of JOB_EVENTS) if (nextJobPhase(phase, event) !== null) expect(event).toBe('retry');
   });
 
-  it('allows people exactly what the table allows', () => {
+  it('lists the same phases for user actions as the transition table', () => {
     for (const phase of JOB_PHASES) {
-      expect(nextJobPhase(phase, 'cancel') !== null).toBe((jobCan.cancel as readonly string[]).includes(phase));
-      expect(nextJobPhase(phase, 'retry') !== null).toBe((jobCan.retry as readonly string[]).includes(phase));
+      expect(nextJobPhase(phase, 'cancel') !== null).toBe(
+        (PHASES_BY_JOB_ACTION.cancel as readonly string[]).includes(phase),
+      );
+      expect(nextJobPhase(phase, 'retry') !== null).toBe(
+        (PHASES_BY_JOB_ACTION.retry as readonly string[]).includes(phase),
+      );
     }
   });
 
-  it('can bring every job to an end from wherever events have led it', () => {
+  it('lets any reachable unfinished phase be canceled', () => {
     fc.assert(
       fc.property(fc.array(fc.constantFrom(...JOB_EVENTS), { maxLength: 30 }), (events) => {
         const phase = events.reduce<(typeof JOB_PHASES)[number]>(
-          (now, event) => nextJobPhase(now, event) ?? now,
+          (current, event) => nextJobPhase(current, event) ?? current,
           'scheduled',
         );
-        expect(isJobOver(phase) || nextJobPhase(phase, 'cancel') === 'cancelled').toBe(true);
+        expect(isJobFinished(phase) || nextJobPhase(phase, 'cancel') === 'cancelled').toBe(true);
       }),
     );
   });
@@ -39,7 +43,7 @@ describe('the life of a job', () => {
 
 describe('finished and settled jobs', () => {
   it('counts a quarantined job as settled but not as finished', () => {
-    expect(JOB_PHASES.filter(isJobOver)).toEqual(['succeeded', 'failed', 'cancelled']);
+    expect(JOB_PHASES.filter(isJobFinished)).toEqual(['succeeded', 'failed', 'cancelled']);
     expect(JOB_PHASES.filter(isJobSettled)).toEqual(['succeeded', 'failed', 'cancelled', 'quarantined']);
   });
 });

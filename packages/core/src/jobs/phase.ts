@@ -1,16 +1,17 @@
 /**
- * The life of a job as one table. The store's compare-and-set, the API, the command line and the page ask nothing else about what may
- * follow what.
+ * The job state machine. The job store, the API, the CLI and the dashboard all use this table to decide which
+ * transitions are allowed.
  */
 import { z } from 'zod';
 
 /**
- * - `scheduled`: waits for its time, or for the jobs it comes after
- * - `queued`: may be claimed
- * - `running`: claimed by a worker; the attempt is counted
- * - `retrying`: failed, and waits for its next attempt
- * - `succeeded`, `failed`, `cancelled`: over
- * - `quarantined`: set aside, because it killed its process repeatedly or cannot be read; a person decides
+ * The phases of a job:
+ * - `scheduled`: waiting for its start time or for its dependencies
+ * - `queued`: ready to be claimed
+ * - `running`: claimed by a worker, which counts as an attempt
+ * - `retrying`: failed, and waiting for its next attempt
+ * - `succeeded`, `failed`, `cancelled`: finished
+ * - `quarantined`: held until a user decides, because it repeatedly killed its worker or cannot be decoded
  */
 export const JOB_PHASES = [
   'scheduled',
@@ -25,7 +26,7 @@ export const JOB_PHASES = [
 export const JobPhaseSchema = z.enum(JOB_PHASES);
 export type JobPhase = z.infer<typeof JobPhaseSchema>;
 
-/** What can happen to a job. */
+/** The events that change a job's phase. */
 export const JOB_EVENTS = [
   'due',
   'claim',
@@ -41,9 +42,12 @@ export const JOB_EVENTS = [
 export type JobEvent = (typeof JOB_EVENTS)[number];
 
 /**
- * The next phase; absent: the event is refused.
- * `fail` is followed by another attempt, `give-up` is not. `hand-back`: the worker stops politely, no attempt is counted.
- * `lose-worker`: its lease ended. `retry` is a person's wish.
+ * The next phase for each phase and event. An event that is not listed is rejected.
+ * - `fail`: the attempt failed, and another will follow
+ * - `give-up`: the attempt failed, and no other will follow
+ * - `hand-back`: the worker released the job, so the attempt is not counted
+ * - `lose-worker`: the worker's lease expired
+ * - `retry`: a user requested a retry
  */
 export const jobTransitions = {
   scheduled: { due: 'queued', cancel: 'cancelled', quarantine: 'quarantined' },
@@ -64,7 +68,7 @@ export const jobTransitions = {
   quarantined: { retry: 'queued', cancel: 'cancelled' },
 } as const satisfies Record<JobPhase, Partial<Record<JobEvent, JobPhase>>>;
 
-/** The phase after the event, or null when the table has none. */
+/** Returns the phase after the event, or null if the event is not allowed in this phase. */
 export const nextJobPhase = (phase: JobPhase, event: JobEvent): JobPhase | null => {
   const row: Partial<Record<JobEvent, JobPhase>> = jobTransitions[phase];
   return row[event] ?? null;
@@ -75,13 +79,13 @@ export const FINISHED_JOB_PHASES = ['succeeded', 'failed', 'cancelled'] as const
 export type FinishedJobPhase = (typeof FINISHED_JOB_PHASES)[number];
 
 /** Returns true if the job has finished. A quarantined job has not finished: see `isJobSettled`. */
-export const isJobOver = (phase: JobPhase): boolean => FINISHED_JOB_PHASES.some((finished) => finished === phase);
+export const isJobFinished = (phase: JobPhase): boolean => FINISHED_JOB_PHASES.some((finished) => finished === phase);
 
 /** Returns true if the job has finished or is quarantined, so that it will not run again unless a user retries it. */
-export const isJobSettled = (phase: JobPhase): boolean => isJobOver(phase) || phase === 'quarantined';
+export const isJobSettled = (phase: JobPhase): boolean => isJobFinished(phase) || phase === 'quarantined';
 
-/** What a person may ask for, by phase. */
-export const jobCan = {
+/** The phases in which a user can cancel, retry or delete a job. */
+export const PHASES_BY_JOB_ACTION = {
   cancel: ['scheduled', 'queued', 'running', 'retrying', 'quarantined'],
   retry: ['retrying', 'failed', 'cancelled', 'quarantined'],
   delete: ['succeeded', 'failed', 'cancelled', 'quarantined'],

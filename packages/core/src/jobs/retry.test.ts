@@ -4,28 +4,28 @@ import { RetryPolicySchema, retryDelayMs } from './retry';
 
 const policy = RetryPolicySchema.parse({});
 
-describe('the pause before the next attempt', () => {
-  it('doubles from one second to five minutes', () => {
+describe('retryDelayMs', () => {
+  it('doubles from one second up to five minutes', () => {
     expect([1, 2, 3, 8, 9, 10, 24].map((attempt) => retryDelayMs(policy, attempt, 0.5))).toEqual([
       1_000, 2_000, 4_000, 128_000, 256_000, 300_000, 300_000,
     ]);
   });
 
-  it('is none after the last attempt', () => {
+  it('returns null after the last attempt', () => {
     expect(retryDelayMs(policy, 25, 0.5)).toBeNull();
     expect(retryDelayMs({ ...policy, attempts: 1 }, 1, 0.5)).toBeNull();
   });
 
-  it('stays within a fifth of the planned pause', () => {
+  it('keeps the jitter within 20% of the base delay', () => {
     fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 24 }),
         fc.double({ min: 0, max: 0.999, noNaN: true }),
         (attempt, random) => {
-          const planned = retryDelayMs(policy, attempt, 0.5) ?? 0;
+          const baseDelay = retryDelayMs(policy, attempt, 0.5) ?? 0;
           const delay = retryDelayMs(policy, attempt, random) ?? 0;
-          expect(delay).toBeGreaterThanOrEqual(Math.floor(planned * 0.8));
-          expect(delay).toBeLessThanOrEqual(Math.ceil(planned * 1.2));
+          expect(delay).toBeGreaterThanOrEqual(Math.floor(baseDelay * 0.8));
+          expect(delay).toBeLessThanOrEqual(Math.ceil(baseDelay * 1.2));
         },
       ),
     );

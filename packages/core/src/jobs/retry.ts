@@ -1,7 +1,9 @@
+// The retry policy of jobs: exponential backoff with jitter.
+
 import { z } from 'zod';
 import { DurationSchema } from '../config/duration';
 
-/** 1 s, 2 s, 4 s … 5 min; 25 attempts. */
+/** By default, a job has 25 attempts, with delays of 1 s, 2 s, 4 s and so on, up to 5 minutes. */
 export const RETRY_DEFAULTS = { attempts: 25, firstMs: 1_000, factor: 2, capMs: 300_000, jitter: 0.2 } as const;
 
 export const RetryPolicySchema = z.object({
@@ -24,11 +26,14 @@ export const RetryPolicySchema = z.object({
 export type RetryPolicy = z.output<typeof RetryPolicySchema>;
 
 /**
- * Milliseconds to wait after the attempt with this number (1 is the first) failed; null: it was the last. `random` in [0, 1) spreads
- * jobs that failed together over ±20 % of the pause.
+ * Returns the delay before the next attempt, or null if the failed attempt was the last.
+ *
+ * @param attempt - The number of the failed attempt, starting at 1.
+ * @param random - A random number in [0, 1). It varies the delay by ±20%, so that jobs that failed together do not
+ *   retry together.
  */
 export const retryDelayMs = (policy: RetryPolicy, attempt: number, random: number): number | null => {
   if (attempt >= policy.attempts) return null;
-  const pause = Math.min(policy.cap, policy.first * policy.factor ** (attempt - 1));
-  return Math.round(pause * (1 - RETRY_DEFAULTS.jitter + 2 * RETRY_DEFAULTS.jitter * random));
+  const baseDelayMs = Math.min(policy.cap, policy.first * policy.factor ** (attempt - 1));
+  return Math.round(baseDelayMs * (1 - RETRY_DEFAULTS.jitter + 2 * RETRY_DEFAULTS.jitter * random));
 };

@@ -1,45 +1,57 @@
-/** What a job waits for that may run now, and what only one replica may do. Pure. */
+/** Pure functions that explain why ready jobs are not running, for the job API and the health checks. */
 import type { Job } from '../api/jobs';
 import { isUp, type Member } from '../cluster/member';
 import { isBuiltInKind } from './job-class';
 
-/** Whom a job waits for that is ready to run; null: nobody in particular. */
-export const waitsFor = (
+/**
+ * Describes the replica or external worker that a queued job is waiting for. Returns null if the job is not queued or
+ * needs no worker that could be missing.
+ *
+ * @param hasWorker - Returns whether an external worker for the kind is connected.
+ */
+export const describeJobWait = (
   { phase, kind, replica }: Pick<Job, 'phase' | 'kind' | 'replica'>,
   members: readonly Pick<Member, 'name' | 'phase'>[],
-  isTaken: (kind: string) => boolean = () => true,
+  hasWorker: (kind: string) => boolean = () => true,
 ): string | null => {
   if (phase !== 'queued') return null;
-  if (!isBuiltInKind(kind)) return `an external worker for ${kind} jobs${isTaken(kind) ? '' : ' (none is connected)'}`;
+  if (!isBuiltInKind(kind))
+    return `an external worker for ${kind} jobs${hasWorker(kind) ? '' : ' (none is connected)'}`;
   if (replica === null) return null;
   const member = members.find(({ name }) => name === replica);
   if (member === undefined) return `${replica}, which is not a member of this cluster`;
   return isUp(member) ? null : `${replica}, which is unreachable`;
 };
 
-/** Work that only the replica of this name may do; with a kind, that only workers from outside may do who take that, and none does. */
+/**
+ * The jobs and schedules that are pinned to `replica`. If `kind` is set, they instead need an external worker for that
+ * kind, and none is connected.
+ */
 export type BoundWork = {
   readonly replica: string;
   readonly kind?: string;
-  /** Names of schedules that are not paused. */
+  /** The names of the schedules that are not paused. */
   readonly schedules: readonly string[];
   readonly waitingJobs: number;
 };
 
-/** "the schedule nightly and 2 waiting jobs". */
+/** Formats the work as text, such as "the schedule nightly and 2 waiting jobs". */
 export const describeBoundWork = ({ schedules, waitingJobs }: Pick<BoundWork, 'schedules' | 'waitingJobs'>): string => {
-  const named =
+  const scheduleNames =
     schedules.length > 5
       ? `${schedules.slice(0, 5).join(', ')} and ${schedules.length - 5} more`
       : schedules.join(', ');
   const parts = [
-    ...(schedules.length === 0 ? [] : [`the schedule${schedules.length === 1 ? '' : 's'} ${named}`]),
+    ...(schedules.length === 0 ? [] : [`the schedule${schedules.length === 1 ? '' : 's'} ${scheduleNames}`]),
     ...(waitingJobs === 0 ? [] : [`${waitingJobs} waiting job${waitingJobs === 1 ? '' : 's'}`]),
   ];
   return parts.join(' and ');
 };
 
-/** Whether nobody can run work of this kind, or for this replica, until somebody does something about it. */
+/**
+ * Returns true if the work cannot run until an operator intervenes, because no worker handles its kind (`idleKinds`) or
+ * its replica is not a member.
+ */
 export const isStranded = (
   { kind, replica }: { readonly kind?: string | undefined; readonly replica?: string | null | undefined },
   { members, idleKinds }: { readonly members: readonly Pick<Member, 'name'>[]; readonly idleKinds: readonly string[] },

@@ -1,9 +1,11 @@
+// Constructors for the results of the preflight checks of a join.
+
 import type { ErrorCode } from '../errors/codes';
 import type { JoinCheck } from './saga';
 
 type Common = Pick<JoinCheck, 'id' | 'side' | 'detail'>;
 
-/** A check that found what it should. `detail` says what was found, with figures. */
+/** Builds a passed check. `detail` describes what was measured. */
 export const passCheck = ({ id, side, detail }: Common): JoinCheck => ({
   id,
   side,
@@ -13,7 +15,7 @@ export const passCheck = ({ id, side, detail }: Common): JoinCheck => ({
   code: null,
 });
 
-/** A check whose finding does not prevent the join and deserves attention. */
+/** Builds a warning, which needs attention but does not prevent the join. */
 export const warnCheck = ({ id, side, detail, fix }: Common & { readonly fix: string }): JoinCheck => ({
   id,
   side,
@@ -23,7 +25,7 @@ export const warnCheck = ({ id, side, detail, fix }: Common & { readonly fix: st
   code: null,
 });
 
-/** A check that prevents the join; `code` is the error that the join ends with when this is the first failure. */
+/** Builds a failed check, which prevents the join. If it is the first failure, the join fails with `code`. */
 export const failCheck = ({
   id,
   side,

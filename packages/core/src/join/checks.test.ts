@@ -4,6 +4,7 @@ import { isErrorCode } from '../errors/codes';
 import { failCheck, passCheck, warnCheck } from './check-result';
 import {
   type Dial,
+  type ExistingMember,
   evaluateClock,
   evaluateClockOfRequest,
   evaluateClusterToken,
@@ -18,13 +19,12 @@ import {
   evaluateVersions,
   evaluateVoters,
   firstFailure,
-  type TakenMember,
 } from './checks';
 import { type JoinCheck, JoinCheckSchema } from './saga';
 
 const standard = { heartbeatMs: 100, electionMs: 1000 };
 const fast = { heartbeatMs: 20, electionMs: 250 };
-const members: TakenMember[] = [{ id: 'a1', name: 'n0', role: 'voter', peerUrls: ['https://10.0.0.10:2380'] }];
+const members: ExistingMember[] = [{ id: 'a1', name: 'n0', role: 'voter', peerUrls: ['https://10.0.0.10:2380'] }];
 const MiB = 1_048_576;
 const versions = (etcd: string, quorate = '0.1.0') => ({ etcd, quorate });
 const clock = (offsetMs: number, roundTripMs = 2) =>
@@ -72,14 +72,14 @@ const cases: readonly [
   ],
   ['a free name', evaluateName({ name: 'n1', members }), 'pass', /the name n1 is available/],
   [
-    'a name that differs from a taken one in capitals alone',
+    'a name that differs from a taken name only in case',
     evaluateName({ name: 'N0', members }),
     'fail',
     /n0 is already used by voter a1 \(names are case-insensitive/,
     'JOIN_NAME_TAKEN',
   ],
   [
-    'a name that the other side does not know',
+    'a hostname that cannot be resolved',
     dial({ kind: 'failed', reason: 'dns' }),
     'fail',
     /cannot be resolved/,
@@ -88,7 +88,7 @@ const cases: readonly [
   ['a taken name', evaluateName({ name: 'n0', members }), 'fail', /n0 is already used by voter a1/, 'JOIN_NAME_TAKEN'],
   ['a free peer URL', evaluatePeerUrl({ peerUrl: 'https://10.0.0.11:2380', members }), 'pass', /no other member uses/],
   [
-    'a taken peer URL, written otherwise',
+    'a taken peer URL with a trailing slash',
     evaluatePeerUrl({ peerUrl: 'https://10.0.0.10:2380/', members }),
     'fail',
     /peer URL of voter n0/,
@@ -156,9 +156,9 @@ const cases: readonly [
     'JOIN_CHECK_FAILED',
   ],
   ['clocks that agree', clock(-40), 'pass', /differ by at most 40 ms/],
-  ['a clock whose offset the line may explain', clock(1500, 1200), 'pass', /1500 ms/],
+  ['a clock offset that network latency may explain', clock(1500, 1200), 'pass', /1500 ms/],
   ['a clock two seconds ahead', clock(2000), 'warn', /is 2 s ahead of/],
-  ['a clock five minutes behind, just', clock(-300_001), 'warn', /300 s behind/],
+  ['a clock five minutes behind, within the measurement error', clock(-300_001), 'warn', /300 s behind/],
   ['a clock more than five minutes off', clock(-300_100), 'fail', /300\.1 s behind/, 'JOIN_CLOCK_SKEW'],
   [
     'a short round trip',
@@ -169,14 +169,14 @@ const cases: readonly [
   ['a round trip of half a heartbeat', evaluateRoundTrip({ rttMs: 50, timers: standard }), 'pass', /50 ms/],
   ['a round trip that is long for a heartbeat', evaluateRoundTrip({ rttMs: 100, timers: standard }), 'warn', /100 ms/],
   [
-    'a round trip that elections cannot stand',
+    'a round trip that is too long for the election timeout',
     evaluateRoundTrip({ rttMs: 101, timers: standard }),
     'fail',
     /101 ms/,
     'JOIN_CHECK_FAILED',
   ],
   [
-    'the same line with fast timers',
+    'a round trip that is too long for fast timers',
     evaluateRoundTrip({ rttMs: 26, timers: fast }),
     'fail',
     /26 ms/,
@@ -193,7 +193,7 @@ const cases: readonly [
     /456 MiB free; a 100 MiB database requires 456 MiB/,
   ],
   [
-    'too little space in one of two places',
+    'too little space in one of two directories',
     evaluateFreeSpace({
       places: [
         { place: '/srv/etcd', freeBytes: 1024 * MiB },
@@ -212,10 +212,16 @@ const cases: readonly [
     /requires 456 MiB/,
     'JOIN_CHECK_FAILED',
   ],
-  ['an address that answers', dial(ok), 'pass', /https:\/\/10\.0\.0\.10:2380 responded in 0\.4 ms/],
-  ['an address that refuses', dial({ kind: 'refused' }), 'fail', /refused the connection/, 'JOIN_CHECK_FAILED'],
+  ['an address that responds', dial(ok), 'pass', /https:\/\/10\.0\.0\.10:2380 responded in 0\.4 ms/],
   [
-    'an address that is silent',
+    'an address that refuses the connection',
+    dial({ kind: 'refused' }),
+    'fail',
+    /refused the connection/,
+    'JOIN_CHECK_FAILED',
+  ],
+  [
+    'an address that times out',
     dial({ kind: 'timeout', afterMs: 2000 }),
     'fail',
     /did not respond within 2000 ms/,
@@ -229,26 +235,26 @@ const cases: readonly [
     'JOIN_CHECK_FAILED',
   ],
   [
-    'one of two that is unreachable',
+    'one unreachable address out of two',
     dial(ok, { kind: 'failed', reason: 'no route to host' }),
     'fail',
     /no route to host/,
     'JOIN_CHECK_FAILED',
   ],
-  ['one of three that is down', dial(ok, ok, { kind: 'refused' }), 'warn', /10\.0\.0\.12:2380 refused/],
+  ['one unreachable address out of three', dial(ok, ok, { kind: 'refused' }), 'warn', /10\.0\.0\.12:2380 refused/],
   ['no address at all', dial(), 'fail', /no address to test/, 'JOIN_CHECK_FAILED'],
   ['an empty queue', evaluateQueue({ position: null, joining: null }), 'pass', /no other replica is joining/],
   ['a queue', evaluateQueue({ position: 2, joining: 'n3' }), 'warn', /n3 is joining, and this host is at position 2/],
 ];
 
 describe('join checks', () => {
-  it.each(cases)('judge %s', (_title, check, verdict, detail, code) => {
+  it.each(cases)('evaluate %s', (_title, check, verdict, detail, code) => {
     expect(check.verdict).toBe(verdict);
     expect(check.detail).toMatch(detail);
     expect(check.code).toBe(code ?? null);
   });
 
-  it('give a fix whenever they do not pass, and a known code exactly when they fail', () => {
+  it('include a fix unless they pass, and a known error code only if they fail', () => {
     for (const [, check] of cases) {
       expect(JoinCheckSchema.parse(check)).toEqual(check);
       expect(check.fix === null).toBe(check.verdict === 'pass');
@@ -256,7 +262,7 @@ describe('join checks', () => {
     }
   });
 
-  it('never judge a longer round trip or a slower disk better', () => {
+  it('never rate a longer round trip or a slower disk better', () => {
     const rank = { pass: 0, warn: 1, fail: 2 };
     fc.assert(
       fc.property(
@@ -280,7 +286,7 @@ describe('join checks', () => {
 describe('firstFailure', () => {
   const common = { side: 'joiner', detail: 'd', fix: 'f', code: 'JOIN_CHECK_FAILED' } as const;
 
-  it('takes the first in the order of the checks, whatever the order of the list', () => {
+  it('returns the first failure in the order of CHECK_IDS, not of the input', () => {
     const checks = [
       failCheck({ ...common, id: 'fsync' }),
       passCheck({ ...common, id: 'token' }),
@@ -289,20 +295,20 @@ describe('firstFailure', () => {
     expect(firstFailure(checks)?.id).toBe('name');
   });
 
-  it('is null when nothing failed', () => {
+  it('returns null if no check failed', () => {
     expect(firstFailure([passCheck({ ...common, id: 'token' }), warnCheck({ ...common, id: 'queue' })])).toBeNull();
   });
 });
 
 describe('evaluateVoters', () => {
-  it('passes while every voter is in contact', () => {
+  it('passes if every voter is reachable', () => {
     expect(evaluateVoters({ voters: 3, down: [] })).toMatchObject({
       verdict: 'pass',
       detail: 'all 3 voters are reachable',
     });
   });
 
-  it('fails with the names of those that are not, before anything is spent', () => {
+  it('fails and names the unreachable voters', () => {
     const check = evaluateVoters({ voters: 3, down: ['quorate-2'] });
     expect(check).toMatchObject({ verdict: 'fail', code: 'MEMBERSHIP_NOT_STABLE' });
     expect(check.detail).toContain('quorate-2');

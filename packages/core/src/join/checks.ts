@@ -1,6 +1,6 @@
 /**
- * Judges what the preflight of a join has measured. Pure: measuring is the daemon's, on both sides; the thresholds and words are here.
- * Nothing of this spends the token.
+ * Evaluates the preflight checks of a join. The daemon takes the measurements on the joining host and in the cluster,
+ * and this file holds the thresholds and messages. The checks do not use up the join token.
  */
 
 import type { MemberRole } from '../cluster/member';
@@ -13,26 +13,39 @@ import type { Timers, Versions } from './wire';
 
 type Side = JoinCheck['side'];
 
-/** Beyond a second log lines of two hosts no longer tell what came first; certificates tolerate far more. */
+/**
+ * With a larger clock difference, logs from two hosts no longer show the order of events. Certificates tolerate far
+ * more.
+ */
 export const CLOCK_WARN_MS = 1000;
-/** Certificates are dated back by this much at least: a host further off may find its own certificate not valid yet. */
+/**
+ * Certificates are backdated by at least this much. A host with a larger difference may find its own certificate not
+ * yet valid.
+ */
 export const CLOCK_FAIL_MS = 300_000;
-/** A round trip of at most half a heartbeat leaves the other half for the disk. */
+/**
+ * The round-trip time that passes without a warning, as a fraction of the heartbeat interval. The rest is left for the
+ * disk.
+ */
 export const ROUND_TRIP_PER_HEARTBEAT = 0.5;
-/** A quarter of a heartbeat for the disk is comfortable. */
-export const FSYNC_COMFORT_PER_HEARTBEAT = 0.25;
-/** The joiner receives the database as a snapshot beside the one it will have; the log before a snapshot and room to grow come on top. */
+/** The fsync latency that passes without a warning, as a fraction of the heartbeat interval. */
+export const FSYNC_WARN_PER_HEARTBEAT = 0.25;
+/**
+ * The required free space, as a multiple of the database size. The joiner stores the received snapshot next to its own
+ * database. `FREE_SPACE_EXTRA_BYTES` adds space for the Raft log and for growth.
+ */
 export const FREE_SPACE_PER_DB = 2;
 export const FREE_SPACE_EXTRA_BYTES = 256 * 1024 * 1024;
 
-/** A member that exists already. Leave out the joiner's own learner when a join continues. */
-export type TakenMember = {
+/** An existing member. When a join is resumed, callers must exclude the joiner's own learner. */
+export type ExistingMember = {
   readonly id: string;
   readonly name: string;
   readonly role: MemberRole;
   readonly peerUrls: readonly string[];
 };
 
+/** Checks that the joiner and the cluster use the same `etcd.cluster_token`. */
 export const evaluateClusterToken = ({
   joiner,
   cluster,
@@ -51,12 +64,13 @@ export const evaluateClusterToken = ({
   });
 };
 
+/** Checks that no member has the joiner's name, ignoring case. */
 export const evaluateName = ({
   name,
   members,
 }: {
   readonly name: string;
-  readonly members: readonly TakenMember[];
+  readonly members: readonly ExistingMember[];
 }): JoinCheck => {
   const common = { id: 'name', side: 'cluster' } as const;
   const taken = members.find((member) => member.name.toLowerCase() === name.toLowerCase());
@@ -69,12 +83,13 @@ export const evaluateName = ({
   });
 };
 
+/** Checks that no member has the joiner's peer URL. */
 export const evaluatePeerUrl = ({
   peerUrl,
   members,
 }: {
   readonly peerUrl: string;
-  readonly members: readonly TakenMember[];
+  readonly members: readonly ExistingMember[];
 }): JoinCheck => {
   const common = { id: 'peer-url', side: 'cluster' } as const;
   const taken = members.find((member) => member.peerUrls.some((url) => normalizeUrl(url) === normalizeUrl(peerUrl)));
@@ -87,7 +102,10 @@ export const evaluatePeerUrl = ({
   });
 };
 
-/** etcd refuses to add a member, also a learner, unless every voter is connected: said before the token is spent. `down` holds names. */
+/**
+ * Checks that all voters are reachable, because etcd does not add a member, even a learner, otherwise. `down` lists the
+ * names of the unreachable voters.
+ */
 export const evaluateVoters = ({
   voters,
   down,
@@ -110,7 +128,10 @@ export const evaluateVoters = ({
   });
 };
 
-/** etcd lets a member of the cluster's minor version or the next one in; Quorate replicas speak to each other within one minor version. */
+/**
+ * Checks version compatibility. etcd accepts a member of the cluster's minor version or the next one. Quorate must have
+ * the same minor version as the cluster.
+ */
 export const evaluateVersions = ({
   joiner,
   cluster,
@@ -127,12 +148,12 @@ export const evaluateVersions = ({
   if (isUnsupportedVersion(cluster.quorate) && !isUnsupportedVersion(joiner.quorate))
     return fail(
       quorateMismatch,
-      `Upgrade the cluster to ${OLDEST_SUPPORTED_VERSION} first, and then to ${releaseSeriesOf(joiner.quorate)}.`,
+      `Upgrade the cluster to ${OLDEST_SUPPORTED_VERSION} first, and then to ${toReleaseSeries(joiner.quorate)}.`,
     );
   if (isUnsupportedVersion(joiner.quorate) && !isUnsupportedVersion(cluster.quorate))
     return fail(
       quorateMismatch,
-      `Install Quorate ${releaseSeriesOf(cluster.quorate)} on this host. ` +
+      `Install Quorate ${toReleaseSeries(cluster.quorate)} on this host. ` +
         `If the host already runs a replica, upgrade it to ${OLDEST_SUPPORTED_VERSION} first.`,
     );
   if (
@@ -143,7 +164,7 @@ export const evaluateVersions = ({
   )
     return fail(
       `etcd ${joiner.etcd} cannot join a cluster that runs etcd ${cluster.etcd}`,
-      `Install etcd ${releaseSeriesOf(cluster.etcd)} on this host.`,
+      `Install etcd ${toReleaseSeries(cluster.etcd)} on this host.`,
     );
   if (
     !quorate.joiner ||
@@ -151,16 +172,17 @@ export const evaluateVersions = ({
     quorate.joiner.major !== quorate.cluster.major ||
     quorate.joiner.minor !== quorate.cluster.minor
   )
-    return fail(quorateMismatch, `Install Quorate ${releaseSeriesOf(cluster.quorate)} on this host.`);
+    return fail(quorateMismatch, `Install Quorate ${toReleaseSeries(cluster.quorate)} on this host.`);
   const detail = `etcd ${joiner.etcd} (cluster: ${cluster.etcd}), Quorate ${joiner.quorate} (cluster: ${cluster.quorate})`;
   if (etcd.joiner.minor === etcd.cluster.minor) return passCheck({ ...common, detail });
   return warnCheck({
     ...common,
     detail,
-    fix: `Upgrade etcd on the other replicas to ${releaseSeriesOf(joiner.etcd)} soon. Mixed versions should be temporary.`,
+    fix: `Upgrade etcd on the other replicas to ${toReleaseSeries(joiner.etcd)} soon. Mixed versions should be temporary.`,
   });
 };
 
+/** Checks that the joiner has the same heartbeat interval and election timeout as the cluster. */
 export const evaluateTimers = ({
   joiner,
   cluster,
@@ -169,21 +191,24 @@ export const evaluateTimers = ({
   readonly cluster: Timers;
 }): JoinCheck => {
   const common = { id: 'timers', side: 'cluster' } as const;
-  const show = ({ heartbeatMs, electionMs }: Timers): string => `${heartbeatMs}/${electionMs} ms`;
+  const formatTimers = ({ heartbeatMs, electionMs }: Timers): string => `${heartbeatMs}/${electionMs} ms`;
   if (joiner.heartbeatMs === cluster.heartbeatMs && joiner.electionMs === cluster.electionMs)
     return passCheck({
       ...common,
-      detail: `the heartbeat interval and election timeout match the cluster (${show(cluster)})`,
+      detail: `the heartbeat interval and election timeout match the cluster (${formatTimers(cluster)})`,
     });
   return failCheck({
     ...common,
-    detail: `the heartbeat interval and election timeout are ${show(joiner)} on this host but ${show(cluster)} in the cluster, which would cause unnecessary elections`,
+    detail: `the heartbeat interval and election timeout are ${formatTimers(joiner)} on this host but ${formatTimers(cluster)} in the cluster, which would cause unnecessary elections`,
     fix: 'Set etcd.timer_profile (or heartbeat_interval and election_timeout) to the values that the cluster uses.',
     code: 'JOIN_CHECK_FAILED',
   });
 };
 
-/** The cluster's clock was read somewhere within the round trip: half of it is the uncertainty. */
+/**
+ * Checks the difference between the joiner's and the cluster's clocks. The cluster's clock was read at some point
+ * during the round trip, so half of the round trip is allowed as measurement error.
+ */
 export const evaluateClock = (facts: {
   readonly side: Side;
   readonly joinerMs: number;
@@ -192,15 +217,15 @@ export const evaluateClock = (facts: {
 }): JoinCheck => {
   const common = { id: 'clock', side: facts.side } as const;
   const offsetMs = facts.joinerMs - facts.clusterMs;
-  const sureMs = Math.max(0, Math.abs(offsetMs) - facts.roundTripMs / 2);
-  if (sureMs <= CLOCK_WARN_MS)
+  const minOffsetMs = Math.max(0, Math.abs(offsetMs) - facts.roundTripMs / 2);
+  if (minOffsetMs <= CLOCK_WARN_MS)
     return passCheck({
       ...common,
       detail: `the clocks differ by at most ${Math.max(1, Math.round(Math.abs(offsetMs)))} ms`,
     });
   const detail = `the clock of this host is ${Math.round(Math.abs(offsetMs) / 100) / 10} s ${offsetMs > 0 ? 'ahead of' : 'behind'} the cluster's`;
   const fix = 'Synchronize the clock of this host with chrony or systemd-timesyncd.';
-  return sureMs > CLOCK_FAIL_MS
+  return minOffsetMs > CLOCK_FAIL_MS
     ? failCheck({ ...common, detail, fix, code: 'JOIN_CLOCK_SKEW' })
     : warnCheck({ ...common, detail, fix });
 };
@@ -209,8 +234,9 @@ export const evaluateClock = (facts: {
 export const PREPARE_TIMEOUT_MS = 15_000;
 
 /**
- * The cluster's clock check. The cluster knows only when the request was sent, not how long it took, so a slow request looks like
- * a clock that is behind. It therefore allows for the longest possible request. The joiner's own check measures the round trip.
+ * The cluster's clock check. The cluster knows only when the request was sent, not how long it took, so a slow request
+ * looks like a clock that is behind. It therefore allows for the longest possible request. The joiner's own check
+ * measures the round trip.
  */
 export const evaluateClockOfRequest = ({
   sentMs,
@@ -226,6 +252,7 @@ export const evaluateClockOfRequest = ({
     roundTripMs: sentMs < nowMs ? 2 * PREPARE_TIMEOUT_MS : 0,
   });
 
+/** Checks that the round-trip time to the cluster is short enough for etcd's timers. */
 export const evaluateRoundTrip = ({
   rttMs,
   timers,
@@ -235,7 +262,7 @@ export const evaluateRoundTrip = ({
 }): JoinCheck => {
   const common = { id: 'round-trip', side: 'joiner' } as const;
   const limitMs = timers.electionMs / ELECTION_PER_ROUND_TRIP;
-  const detail = `the round-trip time to the cluster is ${figure(rttMs)} (heartbeat interval ${timers.heartbeatMs} ms, election timeout ${timers.electionMs} ms)`;
+  const detail = `the round-trip time to the cluster is ${formatMs(rttMs)} (heartbeat interval ${timers.heartbeatMs} ms, election timeout ${timers.electionMs} ms)`;
   if (rttMs <= timers.heartbeatMs * ROUND_TRIP_PER_HEARTBEAT) return passCheck({ ...common, detail });
   if (rttMs <= limitMs)
     return warnCheck({
@@ -243,13 +270,15 @@ export const evaluateRoundTrip = ({
       detail,
       fix: 'Use a slower etcd.timer_profile on all replicas, or reduce the network latency.',
     });
-  const fix = `The configured election timeout allows a round-trip time of at most ${figure(limitMs)}. Increase etcd.heartbeat_interval and etcd.election_timeout on all replicas, or reduce the network latency.`;
+  const fix = `The configured election timeout allows a round-trip time of at most ${formatMs(limitMs)}. Increase etcd.heartbeat_interval and etcd.election_timeout on all replicas, or reduce the network latency.`;
   return failCheck({ ...common, detail, fix, code: 'JOIN_CHECK_FAILED' });
 };
 
 /**
- * A slow disk slows the cluster and rarely breaks it: with default timers it never prevents a join; with faster ones etcd would not be
- * started. `place` says what was measured: where etcd's log will lie.
+ * Checks the fsync latency of the directory for etcd's log, which `place` names.
+ *
+ * A slow disk slows the cluster but rarely breaks it, so with the default timers it causes only a warning. With faster
+ * timers the check can fail, because the daemon would not start etcd.
  */
 export const evaluateFsync = ({
   p99Ms,
@@ -261,8 +290,8 @@ export const evaluateFsync = ({
   readonly place?: string;
 }): JoinCheck => {
   const common = { id: 'fsync', side: 'joiner' } as const;
-  const detail = `the p99 fsync latency of ${place} is ${figure(p99Ms)} (heartbeat interval ${timers.heartbeatMs} ms)`;
-  if (p99Ms <= timers.heartbeatMs * FSYNC_COMFORT_PER_HEARTBEAT) return passCheck({ ...common, detail });
+  const detail = `the p99 fsync latency of ${place} is ${formatMs(p99Ms)} (heartbeat interval ${timers.heartbeatMs} ms)`;
+  if (p99Ms <= timers.heartbeatMs * FSYNC_WARN_PER_HEARTBEAT) return passCheck({ ...common, detail });
   const fix = `Move ${place} to a faster disk (SSD) or to a dedicated disk.`;
   const isFast = timers.heartbeatMs < TIMER_PROFILES.default.heartbeatMs;
   if (isFast && p99Ms > timers.heartbeatMs * FSYNC_PER_HEARTBEAT)
@@ -270,7 +299,10 @@ export const evaluateFsync = ({
   return warnCheck({ ...common, detail, fix });
 };
 
-/** Every place is judged against the same need: etcd's data grow in one, snapshots and what is set aside lie in the other. */
+/**
+ * Checks that each directory has enough free space. The same requirement applies to the directory for etcd's data and
+ * to the directory for snapshots and set-aside data.
+ */
 export const evaluateFreeSpace = ({
   places,
   dbSizeBytes,
@@ -281,30 +313,31 @@ export const evaluateFreeSpace = ({
   const common = { id: 'free-space', side: 'joiner' } as const;
   const neededBytes = FREE_SPACE_PER_DB * dbSizeBytes + FREE_SPACE_EXTRA_BYTES;
   const free = places
-    .map(({ place, freeBytes }) => `${mebibytes(freeBytes)} free${places.length > 1 ? ` in ${place}` : ''}`)
+    .map(({ place, freeBytes }) => `${formatMebibytes(freeBytes)} free${places.length > 1 ? ` in ${place}` : ''}`)
     .join(', ');
-  const detail = `${free}; a ${mebibytes(dbSizeBytes)} database requires ${mebibytes(neededBytes)}`;
-  const short = places.filter(({ freeBytes }) => freeBytes < neededBytes);
-  if (short.length === 0) return passCheck({ ...common, detail });
-  const fix = `Free up disk space for ${short.map(({ place }) => place).join(' and ')}, or use a different directory.`;
+  const detail = `${free}; a ${formatMebibytes(dbSizeBytes)} database requires ${formatMebibytes(neededBytes)}`;
+  const insufficient = places.filter(({ freeBytes }) => freeBytes < neededBytes);
+  if (insufficient.length === 0) return passCheck({ ...common, detail });
+  const fix = `Free up disk space for ${insufficient.map(({ place }) => place).join(' and ')}, or use a different directory.`;
   return failCheck({ ...common, detail, fix, code: 'JOIN_CHECK_FAILED' });
 };
 
 export type DiskSpace = { readonly place: string; readonly freeBytes: number };
 
+/** The result of a test connection. */
 export type DialResult =
   | { readonly kind: 'ok'; readonly rttMs: number }
   | { readonly kind: 'refused' }
   | { readonly kind: 'timeout'; readonly afterMs: number }
-  /** Something answered, and it was not the joiner. */
+  /** A host other than the joiner responded. */
   | { readonly kind: 'wrong-host' }
   | { readonly kind: 'failed'; readonly reason: string };
 
 export type Dial = { readonly target: string; readonly result: DialResult };
 
 /**
- * Judges connections to one or several addresses. A majority must answer, as for quorum: a voter that is down must not prevent its
- * replacement from joining. One address alone must answer.
+ * Evaluates test connections to one or more addresses. Only a majority must respond, so that a failed voter does not
+ * prevent its replacement from joining.
  */
 export const evaluateDial = ({
   id,
@@ -316,29 +349,31 @@ export const evaluateDial = ({
   readonly dials: readonly Dial[];
 }): JoinCheck => {
   const common = { id, side };
-  const good = dials.flatMap(({ result }) => (result.kind === 'ok' ? [result.rttMs] : []));
-  const reached = dials.map(({ target, result }) =>
-    result.kind === 'ok' ? `${target} responded in ${figure(result.rttMs)}` : `${target} ${describeDial(result)}`,
+  const successfulRtts = dials.flatMap(({ result }) => (result.kind === 'ok' ? [result.rttMs] : []));
+  const results = dials.map(({ target, result }) =>
+    result.kind === 'ok' ? `${target} responded in ${formatMs(result.rttMs)}` : `${target} ${describeDial(result)}`,
   );
-  const detail = reached.join('; ') || 'there is no address to test';
-  if (dials.length > 0 && good.length === dials.length) return passCheck({ ...common, detail });
-  if (good.length > dials.length / 2)
+  const detail = results.join('; ') || 'there is no address to test';
+  if (dials.length > 0 && successfulRtts.length === dials.length) return passCheck({ ...common, detail });
+  if (successfulRtts.length > dials.length / 2)
     return warnCheck({
       ...common,
       detail,
       fix: 'Start the unreachable replica, or allow this host to connect to its port.',
     });
   const isWrongHost = dials.some(({ result }) => result.kind === 'wrong-host');
-  const unknown = dials.find(({ result }) => result.kind === 'failed' && result.reason === 'dns')?.target;
+  const unresolved = dials.find(({ result }) => result.kind === 'failed' && result.reason === 'dns')?.target;
   const fix = isWrongHost
     ? 'A different host uses this address. Correct etcd.peer_url or listeners.replica.advertise_url.'
-    : unknown !== undefined
-      ? `${side === 'joiner' ? 'This host' : 'The replica that handles the join'} cannot resolve the hostname in ${unknown}. Add the name to DNS or /etc/hosts, or use an IP address.`
+    : unresolved !== undefined
+      ? `${side === 'joiner' ? 'This host' : 'The replica that handles the join'} cannot resolve the hostname in ${unresolved}. Add the name to DNS or /etc/hosts, or use an IP address.`
       : `Connections ${side === 'joiner' ? 'from this host to the cluster' : 'from the cluster to this host'} fail. Check the address, and open the port in both directions.`;
   return failCheck({ ...common, detail, fix, code: 'JOIN_CHECK_FAILED' });
 };
 
-/** `position` counts from 1; null when nobody else is joining. */
+/**
+ * Warns if the joiner must wait for another join. `position` starts at 1, and is null if no other replica is joining.
+ */
 export const evaluateQueue = ({
   position,
   joining,
@@ -352,7 +387,10 @@ export const evaluateQueue = ({
   return warnCheck({ ...common, detail, fix: 'No action is needed. The join continues automatically.' });
 };
 
-/** The failure that a join ends with: the first in the order of `CHECK_IDS`, on whichever side. Null when none failed. */
+/**
+ * Returns the failed check that comes first in `CHECK_IDS`, from either side, or null if none failed. The join reports
+ * this failure.
+ */
 export const firstFailure = (checks: readonly JoinCheck[]): JoinCheck | null => {
   for (const id of CHECK_IDS) {
     const failed = checks.find((check) => check.id === id && check.verdict === 'fail');
@@ -366,7 +404,7 @@ const describeDial = (result: Exclude<DialResult, { kind: 'ok' }>): string => {
     case 'refused':
       return 'refused the connection';
     case 'timeout':
-      return `did not respond within ${figure(result.afterMs)}`;
+      return `did not respond within ${formatMs(result.afterMs)}`;
     case 'wrong-host':
       return 'belongs to a different host';
     case 'failed':
@@ -379,6 +417,6 @@ const parseVersion = (text: string): { readonly major: number; readonly minor: n
   const match = VERSION.exec(text);
   return match && { major: Number(match[1]), minor: Number(match[2]) };
 };
-const releaseSeriesOf = (version: string): string => `${version.split('.').slice(0, 2).join('.')}.x`;
-const figure = (ms: number): string => (ms < 10 ? `${Math.round(ms * 10) / 10} ms` : `${Math.round(ms)} ms`);
-const mebibytes = (bytes: number): string => `${Math.ceil(bytes / 1_048_576)} MiB`;
+const toReleaseSeries = (version: string): string => `${version.split('.').slice(0, 2).join('.')}.x`;
+const formatMs = (ms: number): string => (ms < 10 ? `${Math.round(ms * 10) / 10} ms` : `${Math.round(ms)} ms`);
+const formatMebibytes = (bytes: number): string => `${Math.ceil(bytes / 1_048_576)} MiB`;

@@ -1,30 +1,30 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { AppError } from '../errors/app-error';
-import { checksumOf } from './checksum';
+import { computeChecksum } from './checksum';
 import { formatInvitation, INVITATION_MAX_LENGTH, type Invitation, parseInvitation } from './invitation';
 import { formatJoinToken } from './token';
 
 const token = formatJoinToken({ id: 'abcdefghij', secret: new Uint8Array(32).fill(7) });
 const invitation: Invitation = { token, urls: ['https://10.0.0.10:8443'], caFingerprint: `sha256:${'0a'.repeat(32)}` };
 
-const refusal = (run: () => unknown): AppError => {
+const catchAppError = (run: () => unknown): AppError => {
   try {
     run();
   } catch (error) {
     if (error instanceof AppError) return error;
     throw error;
   }
-  throw new Error('it was not refused');
+  throw new Error('expected an AppError to be thrown');
 };
 
 const encode = (value: unknown): string => {
   const body = `qri_${Buffer.from(JSON.stringify(value)).toString('base64url')}`;
-  return body + checksumOf(body);
+  return body + computeChecksum(body);
 };
 
 describe('invitation', () => {
-  it('comes back from its text, with any addresses and cluster token', () => {
+  it('round-trips with any addresses and cluster token', () => {
     const arbitrary = fc.record(
       {
         token: fc
@@ -42,28 +42,32 @@ describe('invitation', () => {
       { requiredKeys: ['token', 'urls', 'caFingerprint'] },
     );
     fc.assert(
-      fc.property(arbitrary, (given) => {
-        const text = formatInvitation(given);
+      fc.property(arbitrary, (input) => {
+        const text = formatInvitation(input);
         expect(text).toMatch(/^qri_[A-Za-z0-9_-]+$/);
         expect(text.length).toBeLessThanOrEqual(INVITATION_MAX_LENGTH);
-        expect(parseInvitation(text)).toEqual(given);
+        expect(parseInvitation(text)).toEqual(input);
       }),
     );
   });
 
-  it('survives line breaks that a mail program puts into it', () => {
+  it('ignores line breaks that an email client inserted', () => {
     expect(parseInvitation(`${formatInvitation(invitation).replace(/(.{40})/g, '$1\r\n  ')}\n`)).toEqual(invitation);
   });
 
-  it('is found mistyped when any character changes', () => {
+  it('detects any single changed character', () => {
     const text = formatInvitation(invitation);
     fc.assert(
-      fc.property(fc.integer({ min: 4, max: text.length - 1 }), fc.constantFrom('a', 'Z', '0', '_'), (at, letter) => {
-        fc.pre(text[at] !== letter);
-        expect(refusal(() => parseInvitation(text.slice(0, at) + letter + text.slice(at + 1))).message).toMatch(
-          /incomplete or mistyped/,
-        );
-      }),
+      fc.property(
+        fc.integer({ min: 4, max: text.length - 1 }),
+        fc.constantFrom('a', 'Z', '0', '_'),
+        (index, letter) => {
+          fc.pre(text[index] !== letter);
+          expect(
+            catchAppError(() => parseInvitation(text.slice(0, index) + letter + text.slice(index + 1))).message,
+          ).toMatch(/incomplete or mistyped/);
+        },
+      ),
     );
   });
 
@@ -81,22 +85,22 @@ describe('invitation', () => {
     [encode({ ...invitation, v: 1, urls: ['http://h:8443'] }), /urls\.0: an address must be https/],
     [encode({ ...invitation, v: 1, caFingerprint: 'md5:1' }), /caFingerprint: the CA fingerprint must be "sha256:"/],
     [encode({ ...invitation, v: 1, token: 'qrt_join_x' }), /token: it does not contain a valid join token/],
-  ])('refuses %j by name', (text, message) => {
-    const error = refusal(() => parseInvitation(text));
+  ])('rejects %j with a specific message', (text, message) => {
+    const error = catchAppError(() => parseInvitation(text));
     expect(error.code).toBe('INVALID_INPUT');
     expect(error.message).toMatch(message);
   });
 
-  it('never repeats the token in a refusal', () => {
-    const error = refusal(() => parseInvitation(encode({ ...invitation, v: 1, urls: [] })));
+  it('never includes the token in an error', () => {
+    const error = catchAppError(() => parseInvitation(encode({ ...invitation, v: 1, urls: [] })));
     expect(JSON.stringify([error.message, error.hint, error.data])).not.toContain(token.slice(-20));
   });
 
-  it('is not made from wrong parts or beyond its size', () => {
-    expect(refusal(() => formatInvitation({ ...invitation, urls: ['https://h:8443/path'] })).message).toMatch(
+  it('cannot be created with invalid fields or above the size limit', () => {
+    expect(catchAppError(() => formatInvitation({ ...invitation, urls: ['https://h:8443/path'] })).message).toMatch(
       /urls\.0/,
     );
     const urls = Array.from({ length: 16 }, (_, n) => `https://${'h'.repeat(240)}${n}:8443`);
-    expect(refusal(() => formatInvitation({ ...invitation, urls })).message).toMatch(/the limit is 4096/);
+    expect(catchAppError(() => formatInvitation({ ...invitation, urls })).message).toMatch(/the limit is 4096/);
   });
 });

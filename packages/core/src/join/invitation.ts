@@ -1,19 +1,19 @@
 /**
- * An invitation: token, addresses and CA pin in one string that survives copy and paste.
+ * Formats and parses invitations, and builds the install command that contains one. An invitation holds a join token,
+ * replica addresses and the CA fingerprint in one string that is safe to copy and paste:
+ * `qri_<base64url of JSON><checksum>`.
  *
- *   qri_<base64url of JSON><checksum>
- *
- * Whoever holds it can join as often as the token allows: it is as secret as the token.
+ * An invitation is as secret as its token, because anyone who has it can join as often as the token allows.
  */
 
 import { z } from 'zod';
 import { AppError } from '../errors/app-error';
 import { describeIssue } from '../text/validation';
-import { CHECKSUM_LENGTH, checksumOf, hasValidChecksum } from './checksum';
+import { CHECKSUM_LENGTH, computeChecksum, hasValidChecksum } from './checksum';
 import { FINGERPRINT_RULE, isFingerprint } from './fingerprint';
 import { parseJoinToken } from './token';
 
-/** Longest invitation; also bounds what is decoded from an untrusted text. */
+/** The maximum length of an invitation, which also limits how much untrusted input is decoded. */
 export const INVITATION_MAX_LENGTH = 4096;
 const PREFIX = 'qri_';
 const SHAPE = new RegExp(`^${PREFIX}[A-Za-z0-9_-]+$`);
@@ -25,49 +25,54 @@ const ReplicaUrlSchema = z
 const InvitationSchema = z.object({
   v: z.literal(1),
   token: z.string().refine((text) => parseJoinToken(text).ok, 'it does not contain a valid join token'),
-  /** Replica listeners of the cluster, at least one. */
+  /** The URLs of the cluster's replica listeners. */
   urls: z
     .array(ReplicaUrlSchema)
     .min(1, 'it contains no replica address')
     .max(16, 'it contains more than 16 replica addresses'),
   caFingerprint: z.string().refine(isFingerprint, `the CA fingerprint ${FINGERPRINT_RULE}`),
-  /** etcd.cluster_token of the cluster; absent when it is the default. */
+  /** The cluster's `etcd.cluster_token`. Absent if it is the default. */
   clusterToken: z.string().min(1).max(128).optional(),
 });
 export type Invitation = Omit<z.infer<typeof InvitationSchema>, 'v'>;
 
 /**
- * One string for `quorated join --invite`.
+ * Encodes an invitation for `quorated join --invite`.
  *
- * @throws AppError INVALID_INPUT when a part is wrong or the whole is longer than 4 KiB.
+ * @throws AppError `INVALID_INPUT` if a field is invalid or the result is longer than 4 KiB.
  */
 export const formatInvitation = (invitation: Invitation): string => {
   const parsed = InvitationSchema.safeParse({ v: 1, ...invitation });
-  if (!parsed.success) throw refuse(`cannot create the invitation: ${messageOf(parsed.error)}`);
+  if (!parsed.success) throw invalidInvitation(`cannot create the invitation: ${describeIssues(parsed.error)}`);
   const body = PREFIX + encodeBase64Url(JSON.stringify(parsed.data));
-  const text = body + checksumOf(body);
+  const text = body + computeChecksum(body);
   if (text.length > INVITATION_MAX_LENGTH)
-    throw refuse(`the invitation would be ${text.length} characters long, but the limit is ${INVITATION_MAX_LENGTH}`);
+    throw invalidInvitation(
+      `the invitation would be ${text.length} characters long, but the limit is ${INVITATION_MAX_LENGTH}`,
+    );
   return text;
 };
 
 /**
- * Reads an invitation. White space inside is ignored: terminals and mail programs break long lines.
+ * Parses an invitation. Whitespace is ignored, because terminals and email clients wrap long lines.
  *
- * @throws AppError INVALID_INPUT with what is wrong with it. The message never contains the token.
+ * @throws AppError `INVALID_INPUT` if the text is not a valid invitation. The message never contains the token.
  */
 export const parseInvitation = (text: string): Invitation => {
   if (text.length > 2 * INVITATION_MAX_LENGTH)
-    throw refuse(`the invitation is longer than ${INVITATION_MAX_LENGTH} characters`);
+    throw invalidInvitation(`the invitation is longer than ${INVITATION_MAX_LENGTH} characters`);
   const compact = text.replace(/\s+/g, '');
-  if (compact === '') throw refuse('the invitation is empty');
+  if (compact === '') throw invalidInvitation('the invitation is empty');
   if (parseJoinToken(compact).ok)
-    throw refuse('this is a join token, not an invitation; use it with --token-path, --cp-url and --ca-fingerprint');
-  if (!compact.startsWith(PREFIX)) throw refuse(`an invitation must start with "${PREFIX}"`);
+    throw invalidInvitation(
+      'this is a join token, not an invitation; use it with --token-path, --cp-url and --ca-fingerprint',
+    );
+  if (!compact.startsWith(PREFIX)) throw invalidInvitation(`an invitation must start with "${PREFIX}"`);
   if (compact.length > INVITATION_MAX_LENGTH)
-    throw refuse(`the invitation is longer than ${INVITATION_MAX_LENGTH} characters`);
-  if (!SHAPE.test(compact)) throw refuse('the invitation contains an invalid character');
-  if (!hasValidChecksum(compact)) throw refuse('the invitation is incomplete or mistyped: its checksum does not match');
+    throw invalidInvitation(`the invitation is longer than ${INVITATION_MAX_LENGTH} characters`);
+  if (!SHAPE.test(compact)) throw invalidInvitation('the invitation contains an invalid character');
+  if (!hasValidChecksum(compact))
+    throw invalidInvitation('the invitation is incomplete or mistyped: its checksum does not match');
   return decodeBody(compact.slice(PREFIX.length, -CHECKSUM_LENGTH));
 };
 
@@ -80,20 +85,20 @@ const decodeBody = (body: string): Invitation => {
   }
   const version = z.object({ v: z.number() }).safeParse(decoded);
   if (version.success && version.data.v !== 1)
-    throw refuse(
+    throw invalidInvitation(
       `the invitation uses format version ${version.data.v}, but this release supports only version 1; install the release that the cluster runs`,
     );
   const parsed = InvitationSchema.safeParse(decoded);
-  if (!parsed.success) throw refuse(`the invitation is invalid: ${messageOf(parsed.error)}`);
+  if (!parsed.success) throw invalidInvitation(`the invitation is invalid: ${describeIssues(parsed.error)}`);
   const { v: _, ...invitation } = parsed.data;
   return invitation;
 };
 
 const HINT = 'Copy the invitation again, or create a new one with "quorate cluster join-token create".';
-const refuse = (message: string): AppError => new AppError('INVALID_INPUT', { message, hint: HINT });
+const invalidInvitation = (message: string): AppError => new AppError('INVALID_INPUT', { message, hint: HINT });
 
-/** Key and rule of each problem; values stay out, one of them is the token. */
-const messageOf = (error: z.ZodError): string =>
+/** Lists the path and message of each issue. Values are omitted, because one of them is the token. */
+const describeIssues = (error: z.ZodError): string =>
   error.issues.map(({ path, message }) => describeIssue(path.join('.') || 'content', message)).join('; ');
 
 function isReplicaUrl(text: string): boolean {
@@ -110,7 +115,7 @@ function isReplicaUrl(text: string): boolean {
 }
 
 const encodeBase64Url = (text: string): string => {
-  // The schema bounds it: some thousand arguments at most.
+  // The schema limits the length, so this passes at most a few thousand arguments.
   const binary: string = Reflect.apply(String.fromCharCode, null, new TextEncoder().encode(text));
   return btoa(binary).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '');
 };
@@ -122,14 +127,14 @@ const decodeBase64Url = (text: string): string => {
   );
 };
 
-/** On the replica listener. */
+/** The paths on the replica listener from which a new host downloads Quorate. */
 export const INSTALL_PATHS = {
   ca: '/install/ca.pem',
   program: '/install/quorate.tar',
   runtime: '/install/runtime.tar',
 } as const;
 
-type Installing = {
+type InstallOptions = {
   readonly from: string;
   readonly caSha256: string;
   readonly invitation: string;
@@ -137,13 +142,15 @@ type Installing = {
 };
 
 /**
- * One line that makes a host without Quorate a replica, or a node: it fetches the program from a replica of the cluster.
- * For a shell on the new host. Only the CA is fetched from somebody who is not known yet; nothing else is before its SHA-256 was compared.
+ * Builds a shell command that installs Quorate on a new host and joins the host as a replica or a node.
  *
- * @param from a replica listener, https://HOST:PORT
- * @param caSha256 of the PEM text of the CA as that listener gives it, in hex
+ * The command downloads the package from a replica. Only the CA certificate is downloaded without TLS verification, and
+ * its hash is checked before anything else is downloaded.
+ *
+ * @param from - The URL of a replica listener, https://HOST:PORT.
+ * @param caSha256 - The hex SHA-256 hash of the CA's PEM text, as that listener serves it.
  */
-export const installCommand = ({ from, caSha256, invitation, isNode = false }: Installing): string =>
+export const installCommand = ({ from, caSha256, invitation, isNode = false }: InstallOptions): string =>
   [
     `sudo sh -c 'set -e; cd "$(mktemp -d)"`,
     `curl -fsSko ca.pem --noproxy "*" ${from}${INSTALL_PATHS.ca}`,

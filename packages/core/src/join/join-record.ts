@@ -3,36 +3,42 @@ import { KnownMemberSchema } from './known-member';
 import { JoinCheckSchema, JoinIdSchema, JoinPhaseSchema } from './saga';
 import { JoinerSchema } from './wire';
 
-/** The record of a join in the store. Under a lease while `reserved` or `checked` without `admittedAt`; plain afterwards. */
+/**
+ * The record of a join in etcd. It is attached to a lease until the join is admitted (`admittedAtMs`), and is permanent
+ * afterward.
+ */
 export const JoinRecordSchema = z.object({
   v: z.literal(1),
   id: JoinIdSchema,
   phase: JoinPhaseSchema,
   joiner: JoinerSchema,
   tokenId: z.string(),
-  /** Remote address of the joiner as the admitting replica saw it. */
+  /** The joiner's remote address, as seen by the admitting replica. */
   from: z.string(),
-  /** Wall-clock milliseconds; for people. No decision but the 5-minute eviction depends on them. */
+  /** The timestamps are Unix milliseconds. They are shown to users and used for timeouts such as eviction. */
   startedAtMs: z.number().int(),
   updatedAtMs: z.number().int(),
-  /** Set in the transaction that spends the token. */
+  /** Set in the transaction that uses up the token. */
   admittedAtMs: z.number().int().nullable(),
   memberId: z.string().nullable(),
-  /** Last report of the joiner. */
+  /** The Raft applied index from the joiner's last report. */
   appliedIndex: z.string().nullable(),
   leaderIndexAtStart: z.string().nullable(),
-  /** When `appliedIndex` last grew. */
+  /** When `appliedIndex` last increased. */
   progressedAtMs: z.number().int(),
   undoneReason: z.string().nullable(),
-  /** Its learner is kept, not promoted; the phase `promoted` is the end of such a join too. */
+  /** True if the learner becomes a standby instead of a voter. Such a join also ends in the phase `promoted`. */
   standby: z.boolean().optional(),
-  /** Serials of the certificates that the joiner was given: what ends when the join is undone. */
+  /** The serial numbers of the certificates issued to the joiner, which are revoked if the join is rolled back. */
   certificates: z.array(z.string()).optional(),
-  /** What the cluster's checks found when it last prepared; absent in records of older replicas. */
+  /** The results of the cluster's checks in the last `prepare` request. Absent in records written by older replicas. */
   checks: z.array(JoinCheckSchema).optional(),
 });
 export type JoinRecord = z.infer<typeof JoinRecordSchema>;
 
-/** What a voter tells a learner, whose own etcd serves no lists: `GET /v1/replica/view`. */
+/**
+ * The response of `GET /v1/replica/view`. A learner gets these lists from a voter, because its own etcd cannot serve
+ * them.
+ */
 export const PeerViewSchema = z.object({ members: z.array(KnownMemberSchema), joins: z.array(JoinRecordSchema) });
 export type PeerView = z.infer<typeof PeerViewSchema>;

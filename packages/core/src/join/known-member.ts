@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { MemberRoleSchema } from '../cluster/member';
 
-/** A member without the figures that change all the time: what replicas tell learners, and remember on disk. */
+/** The stable fields of a member, without its live status. Replicas send this to learners and cache it on disk. */
 export const KnownMemberSchema = z.object({
   id: z.string(),
   name: z.string(),

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { AUTOMATIC_WITHIN_MS, decideRejoin, RejoinAnswerSchema, type RejoinFacts } from './rejoin';
+import { AUTOMATIC_WITHIN_MS, decideRejoin, type RejoinFacts, RejoinResponseSchema } from './rejoin';
 
 const KEY = 'aa';
 const NOW = 10 * AUTOMATIC_WITHIN_MS;
-const facts = (part: Partial<RejoinFacts> = {}): RejoinFacts => ({
+const facts = (overrides: Partial<RejoinFacts> = {}): RejoinFacts => ({
   policy: 'approval',
   reason: 'removed',
   nowMs: NOW,
@@ -11,16 +11,16 @@ const facts = (part: Partial<RejoinFacts> = {}): RejoinFacts => ({
   member: 'none',
   row: null,
   publicKeySha256: KEY,
-  ...part,
+  ...overrides,
 });
-const row = (state: 'waiting' | 'approved' | 'refused', publicKeySha256 = KEY) => ({
+const storedRequest = (state: 'waiting' | 'approved' | 'refused', publicKeySha256 = KEY) => ({
   state,
   by: 'ada',
   publicKeySha256,
 });
 
-describe('a replica that wants to come back', () => {
-  it('waits for somebody, unless the policy lets it in within a day of its going', () => {
+describe('decideRejoin', () => {
+  it('waits for approval, unless the policy is automatic and the replica left within a day', () => {
     expect(decideRejoin(facts())).toEqual({ kind: 'wait' });
     expect(decideRejoin(facts({ policy: 'automatic' }))).toEqual({ kind: 'admit' });
     expect(decideRejoin(facts({ policy: 'automatic', leftAtMs: NOW - AUTOMATIC_WITHIN_MS }))).toEqual({
@@ -36,52 +36,56 @@ describe('a replica that wants to come back', () => {
     });
   });
 
-  it('is let in or refused by what somebody decided, whatever the policy', () => {
-    expect(decideRejoin(facts({ row: row('approved') }))).toEqual({ kind: 'admit' });
-    expect(decideRejoin(facts({ row: row('waiting') }))).toEqual({ kind: 'wait' });
-    expect(decideRejoin(facts({ policy: 'automatic', row: row('refused') }))).toEqual({
+  it('follows the decision of an administrator, unless rejoining is disabled', () => {
+    expect(decideRejoin(facts({ row: storedRequest('approved') }))).toEqual({ kind: 'admit' });
+    expect(decideRejoin(facts({ row: storedRequest('waiting') }))).toEqual({ kind: 'wait' });
+    expect(decideRejoin(facts({ policy: 'automatic', row: storedRequest('refused') }))).toEqual({
       kind: 'refuse',
       why: 'denied by ada',
     });
-    expect(decideRejoin(facts({ policy: 'never', row: row('approved') })).kind).toBe('refuse');
+    expect(decideRejoin(facts({ policy: 'never', row: storedRequest('approved') })).kind).toBe('refuse');
   });
 
-  it('gets nothing from what was decided about another host of its name', () => {
-    expect(decideRejoin(facts({ row: row('approved', 'bb') }))).toEqual({ kind: 'wait' });
-    expect(decideRejoin(facts({ policy: 'automatic', row: row('refused', 'bb') }))).toEqual({ kind: 'admit' });
+  it('ignores a decision about another host with the same name', () => {
+    expect(decideRejoin(facts({ row: storedRequest('approved', 'bb') }))).toEqual({ kind: 'wait' });
+    expect(decideRejoin(facts({ policy: 'automatic', row: storedRequest('refused', 'bb') }))).toEqual({
+      kind: 'admit',
+    });
   });
 
-  it('never takes the place of a member that is there', () => {
+  it('rejects a removed or fenced replica whose name is still in the cluster', () => {
     for (const state of ['approved', 'waiting'] as const)
       for (const reason of ['removed', 'fenced'] as const)
-        expect(decideRejoin(facts({ member: 'away', reason, row: row(state), policy: 'automatic' })).kind).toBe(
-          'refuse',
-        );
+        expect(
+          decideRejoin(facts({ member: 'away', reason, row: storedRequest(state), policy: 'automatic' })).kind,
+        ).toBe('refuse');
   });
 
-  it('takes the place of a learner that nobody hears of: a way back that was begun and never ended must not bar the next', () => {
+  it('replaces an unreachable learner, so that an interrupted rejoin does not block the next one', () => {
     expect(decideRejoin(facts({ member: 'learner', policy: 'automatic' }))).toEqual({ kind: 'admit' });
     expect(decideRejoin(facts({ member: 'learner' }))).toEqual({ kind: 'wait' });
   });
 
-  it('gives up its own place when its data are damaged, but not that of one that runs', () => {
-    const damaged = (part: Partial<RejoinFacts>) =>
-      decideRejoin(facts({ reason: 'damaged', member: 'away', leftAtMs: NOW, ...part })).kind;
+  it('lets a replica with corrupt data replace its own member, unless that member is running', () => {
+    const decideWithCorruptData = (overrides: Partial<RejoinFacts>) =>
+      decideRejoin(facts({ reason: 'damaged', member: 'away', leftAtMs: NOW, ...overrides })).kind;
     expect([
-      damaged({}),
-      damaged({ row: row('approved') }),
-      damaged({ policy: 'automatic' }),
-      damaged({ policy: 'never' }),
+      decideWithCorruptData({}),
+      decideWithCorruptData({ row: storedRequest('approved') }),
+      decideWithCorruptData({ policy: 'automatic' }),
+      decideWithCorruptData({ policy: 'never' }),
     ]).toEqual([...['wait', 'admit', 'admit', 'refuse']]);
-    expect(damaged({ member: 'in-contact', row: row('approved'), policy: 'automatic' })).toBe('wait');
+    expect(decideWithCorruptData({ member: 'in-contact', row: storedRequest('approved'), policy: 'automatic' })).toBe(
+      'wait',
+    );
   });
 });
 
-describe('the answer of the cluster', () => {
-  it('carries a ticket only when it is let in', () => {
+describe('the rejoin response', () => {
+  it('contains a ticket only if the replica is admitted', () => {
     const ticket = { token: 'qrt_x', tokenId: 'x', cpUrls: ['https://a:8443'], caFingerprint: 'sha256:aa' };
-    expect(RejoinAnswerSchema.parse({ verdict: 'admitted', ticket })).toEqual({ verdict: 'admitted', ticket });
-    expect(RejoinAnswerSchema.parse({ verdict: 'waiting', ticket })).toEqual({ verdict: 'waiting' });
-    expect(RejoinAnswerSchema.safeParse({ verdict: 'admitted' }).success).toBe(false);
+    expect(RejoinResponseSchema.parse({ verdict: 'admitted', ticket })).toEqual({ verdict: 'admitted', ticket });
+    expect(RejoinResponseSchema.parse({ verdict: 'waiting', ticket })).toEqual({ verdict: 'waiting' });
+    expect(RejoinResponseSchema.safeParse({ verdict: 'admitted' }).success).toBe(false);
   });
 });

@@ -1,30 +1,37 @@
 /**
- * A replica that the cluster removed, or went on without, or whose data are damaged, comes back by itself and asks to be let in again: as a learner, with
- * nothing of its old data.
- * What the two say to each other, and how the cluster decides.
+ * The messages and the decision rules for a rejoin. A replica automatically requests to rejoin if it was removed, if
+ * the cluster was recovered or restored without it, or if its data is corrupt. It rejoins as a learner with an empty
+ * database.
  */
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 
-/** `automatic`: at once, within a day · `approval`: when somebody says so · `never`: it is told no. */
+/**
+ * `automatic`: admit a replica that left within the last day. `approval`: wait for an administrator. `never`: reject
+ * the request.
+ */
 export const REJOIN_POLICIES = ['automatic', 'approval', 'never'] as const;
 export type RejoinPolicy = (typeof REJOIN_POLICIES)[number];
 
-/** Longer than that nobody remembers why it was away. */
+/** After this long, a rejoin needs approval, because the reason for the replica's absence may have been forgotten. */
 export const AUTOMATIC_WITHIN_MS = 24 * 3_600_000;
 
-/** `removed`: its member was taken out of the cluster · `fenced`: the cluster is of a later generation · `damaged`: its data cannot be used any more. */
+/**
+ * `removed`: the member was removed. `fenced`: the cluster has moved to a newer generation. `damaged`: the replica's
+ * data is corrupt.
+ */
 export const REJOIN_REASONS = ['removed', 'fenced', 'damaged'] as const;
 export type RejoinReason = (typeof REJOIN_REASONS)[number];
 
-/** `POST /v1/replica/rejoin`, with the replica certificate that it had, of whatever generation. */
+/** The body of `POST /v1/replica/rejoin`. The replica authenticates with its old certificate, from any generation. */
 export const RejoinRequestSchema = z.object({
   reason: z.enum(REJOIN_REASONS),
-  /** It stood by, and wants no vote: restored data may not know that. */
+  /** True if the replica was a standby and should remain one. Restored cluster data may not record this. */
   standby: z.boolean().optional(),
 });
 export type RejoinRequest = z.infer<typeof RejoinRequestSchema>;
 
+/** What an admitted replica needs to join: a join token, the replica listener URLs and the CA fingerprint. */
 const TicketSchema = z.object({
   token: z.string().min(1).max(256),
   tokenId: z.string().max(64),
@@ -33,41 +40,44 @@ const TicketSchema = z.object({
 });
 export type RejoinTicket = z.infer<typeof TicketSchema>;
 
-export const RejoinAnswerSchema = z.discriminatedUnion('verdict', [
+export const RejoinResponseSchema = z.discriminatedUnion('verdict', [
   z.object({ verdict: z.literal('admitted'), ticket: TicketSchema }),
   z.object({ verdict: z.literal('waiting') }),
   z.object({ verdict: z.literal('refused'), why: z.string().max(500) }),
 ]);
-export type RejoinAnswer = z.infer<typeof RejoinAnswerSchema>;
+export type RejoinResponse = z.infer<typeof RejoinResponseSchema>;
 
-/** One that wants to come back, or about which somebody has decided. */
-export const RejoinRowSchema = z.object({
+/** The stored record of a rejoin request, and of an administrator's decision about it. */
+export const RejoinRecordSchema = z.object({
   v: z.literal(1),
   name: MemberNameSchema,
   reason: z.enum(REJOIN_REASONS),
-  /** Of its certificate. */
+  /** The generation in the replica's certificate. */
   generation: z.number().int().positive(),
-  /** Of the key of its certificate: what was decided holds for this host alone. */
+  /** The hash of the public key in the replica's certificate. A decision applies only to the host with this key. */
   publicKeySha256: z.string(),
   state: z.enum(['waiting', 'approved', 'refused']),
   askedAtMs: z.number().int(),
-  /** Who decided; null: nobody yet. */
+  /** The user who approved or denied the request, or null while it is pending. */
   by: z.string().nullable(),
 });
-export type RejoinRow = z.infer<typeof RejoinRowSchema>;
+export type RejoinRecord = z.infer<typeof RejoinRecordSchema>;
 
 export type RejoinFacts = {
   readonly policy: RejoinPolicy;
   readonly reason: RejoinReason;
   readonly nowMs: number;
-  /** When the cluster removed it, or went on without it; null: not known. */
+  /** When the replica was removed or left behind by a new generation, or null if unknown. */
   readonly leftAtMs: number | null;
-  /** A member of that name is in the cluster: `away` when nobody hears of it, `learner` when it is one as well: it holds no vote, and nothing of its own. */
+  /**
+   * The state of the existing member with the same name: `none`, an unreachable `learner` (which has no vote and no
+   * unique data), another unreachable member (`away`), or a reachable member (`in-contact`).
+   */
   readonly member: 'none' | 'learner' | 'away' | 'in-contact';
-  /** When its vote was taken so that it would come back as a standby; absent: it was not. */
+  /** When the replica was demoted to rejoin as a standby. Absent or null if it was not. */
   readonly demotedAtMs?: number | null;
-  /** What is written down about it; null: nothing. */
-  readonly row: Pick<RejoinRow, 'state' | 'by' | 'publicKeySha256'> | null;
+  /** The stored request for this name, or null if there is none. */
+  readonly row: Pick<RejoinRecord, 'state' | 'by' | 'publicKeySha256'> | null;
   readonly publicKeySha256: string;
 };
 export type RejoinDecision =
@@ -75,7 +85,10 @@ export type RejoinDecision =
   | { readonly kind: 'wait' }
   | { readonly kind: 'refuse'; readonly why: string };
 
-/** What somebody decided goes before the policy; what was decided about another host of the same name counts for nothing. */
+/**
+ * Decides whether a replica may rejoin. An administrator's decision overrides the policy, except for `never`. A
+ * decision about another host with the same name is ignored.
+ */
 export const decideRejoin = ({
   policy,
   reason,
@@ -83,16 +96,16 @@ export const decideRejoin = ({
   leftAtMs,
   demotedAtMs = null,
   member,
-  row,
+  row: record,
   publicKeySha256,
 }: RejoinFacts): RejoinDecision => {
-  // One with damaged data gives its place up for a new one.
+  // Only a replica with corrupt data may replace its existing member.
   if ((member === 'away' || member === 'in-contact') && reason !== 'damaged')
     return { kind: 'refuse', why: 'a member with this name is still in the cluster and must be removed first' };
   if (policy === 'never') return { kind: 'refuse', why: 'rejoining is disabled (membership.rejoin is "never")' };
-  // Heard of a moment ago, or there are two hosts with one certificate: nobody takes away the member of one that runs.
+  // Never replace a running member. Either it stopped only a moment ago, or two hosts share one certificate.
   if (member === 'in-contact') return { kind: 'wait' };
-  const decided = row?.publicKeySha256 === publicKeySha256 ? row : null;
+  const decided = record?.publicKeySha256 === publicKeySha256 ? record : null;
   if (decided?.state === 'refused') return { kind: 'refuse', why: `denied by ${decided.by ?? 'an administrator'}` };
   if (decided?.state === 'approved') return { kind: 'admit' };
   const isRecent = (atMs: number | null): boolean => atMs !== null && nowMs - atMs <= AUTOMATIC_WITHIN_MS;

@@ -4,8 +4,8 @@ import { canMoveJoin, isJoinLive, JOIN_PHASES, joinTransitions } from './saga';
 
 const phase = fc.constantFrom(...JOIN_PHASES);
 
-describe('the phases of a join', () => {
-  it('never go back, and every step may be repeated', () => {
+describe('join phases', () => {
+  it('never move backward, and can always be repeated', () => {
     fc.assert(
       fc.property(phase, phase, (from, to) => {
         if (canMoveJoin(from, to)) expect(JOIN_PHASES.indexOf(to)).toBeGreaterThanOrEqual(JOIN_PHASES.indexOf(from));
@@ -14,7 +14,7 @@ describe('the phases of a join', () => {
     );
   });
 
-  it('can be undone until the replica is a voter, and end nowhere else', () => {
+  it('can be rolled back until the promotion, and end only in promoted or undone', () => {
     for (const from of JOIN_PHASES) {
       expect(canMoveJoin(from, 'undone')).toBe(isJoinLive(from) || from === 'undone');
       expect(joinTransitions[from].length === 0).toBe(!isJoinLive(from));

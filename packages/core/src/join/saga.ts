@@ -1,16 +1,18 @@
+// The state machine of a join, and the schemas for its preflight checks and progress.
+
 import { z } from 'zod';
 import { currentErrorCode } from '../versions/legacy-names';
 
 /**
- * The phases of a join, in order. `undone` is the only other end. See apps/daemon/src/modules/cluster/join/DESIGN.md.
- *
- * - `reserved`: the token holds a place for this joiner; nothing is spent (the record dies with its lease)
- * - `checked`: the checks of both sides passed; once `admittedAt` is set the token is spent and the learner is being added
- * - `learner-added`: etcd lists the learner; certificates are issued
- * - `started`: the joiner's etcd runs
- * - `catching-up`: it copies the log
- * - `promoted`: it is a voter
- * - `undone`: learner removed, token use given back
+ * The phases of a join, in order. See apps/daemon/src/modules/cluster/join/DESIGN.md.
+ * - `reserved`: a place is reserved for the joiner. The token is unused, and the record expires with its lease.
+ * - `checked`: the checks on both sides passed. Once `admittedAtMs` is set, the token is used and the learner is being
+ *   added.
+ * - `learner-added`: etcd lists the learner, and certificates are issued.
+ * - `started`: the joiner's etcd is running.
+ * - `catching-up`: the learner is copying the Raft log.
+ * - `promoted`: the join succeeded.
+ * - `undone`: the join was rolled back. The learner was removed and the token use was refunded.
  */
 export const JOIN_PHASES = [
   'reserved',
@@ -24,7 +26,7 @@ export const JOIN_PHASES = [
 export const JoinPhaseSchema = z.enum(JOIN_PHASES);
 export type JoinPhase = z.infer<typeof JoinPhaseSchema>;
 
-/** Phases that a join may move to from each phase. */
+/** The phases that can follow each phase. */
 export const joinTransitions = {
   reserved: ['checked', 'undone'],
   checked: ['learner-added', 'undone'],
@@ -35,21 +37,24 @@ export const joinTransitions = {
   undone: [],
 } as const satisfies Record<JoinPhase, readonly JoinPhase[]>;
 
-/** True when `to` may follow `from`; staying in the same phase is always allowed (every step is repeatable). */
+/** Returns true if `to` may follow `from`. Staying in a phase is always allowed, because every step is idempotent. */
 export const canMoveJoin = (from: JoinPhase, to: JoinPhase): boolean =>
   from === to || (joinTransitions[from] as readonly JoinPhase[]).includes(to);
 
-/** What a join has reached that went from one phase to the other, in order: between two reports it may pass several. */
+/**
+ * Returns the phases after `from`, up to and including `to`. A join can pass several phases between two reports.
+ * Returns an empty list for a rollback.
+ */
 export const phasesPassed = (from: JoinPhase, to: JoinPhase): readonly JoinPhase[] =>
   to === 'undone' ? [] : JOIN_PHASES.slice(JOIN_PHASES.indexOf(from) + 1, JOIN_PHASES.indexOf(to) + 1);
 
-/** True while the join is neither finished nor undone. */
+/** Returns true while the join has neither succeeded nor been rolled back. */
 export const isJoinLive = (phase: JoinPhase): boolean => phase !== 'promoted' && phase !== 'undone';
 
-/** A 128-bit random id that the joiner makes once, as 32 hex digits; the same id makes every step repeatable. */
+/** A random 128-bit ID in hex. The joiner generates it once and sends it in every step, which makes retries safe. */
 export const JoinIdSchema = z.string().regex(/^[0-9a-f]{32}$/, 'a join ID must be 32 hex digits');
 
-/** The checks of the preflight; each side reports its own. */
+/** The preflight checks. The joiner and the cluster each report their own. */
 export const CHECK_IDS = [
   'token',
   'cluster-token',
@@ -75,40 +80,43 @@ export type CheckId = z.infer<typeof CheckIdSchema>;
 
 export const JoinCheckSchema = z.object({
   id: CheckIdSchema,
-  /** Who looked. */
+  /** The side that ran the check. */
   side: z.enum(['joiner', 'cluster']),
   verdict: z.enum(['pass', 'warn', 'fail']),
-  /** What was found, with figures. */
+  /** What the check measured. */
   detail: z.string(),
-  /** What to do; null when the verdict is pass. */
+  /** How to fix the problem, or null if the check passed. */
   fix: z.string().nullable(),
-  /** Error code that a failed check stands for (an ErrorCode); null when it did not fail. */
+  /** The `ErrorCode` of a failed check, or null if the check did not fail. */
   code: z.string().overwrite(currentErrorCode).nullable(),
 });
 export type JoinCheck = z.infer<typeof JoinCheckSchema>;
 
-/** What the API, the CLI and the page show of a join that is under way. */
+/** A join in progress, as the API, the CLI and the dashboard show it. */
 export const JoinProgressSchema = z.object({
   joinId: JoinIdSchema,
   name: z.string(),
   peerUrl: z.string(),
   phase: JoinPhaseSchema,
-  /** It gets no vote. */
+  /** True if the replica joins as a standby. */
   standby: z.boolean().optional(),
-  /** Hex member id once the learner is added. */
+  /** The member ID in hex, once the learner has been added. */
   memberId: z.string().nullable(),
-  /** 1 = next to be admitted; null when it is not waiting. */
+  /** The position in the join queue, where 1 is next. Null if the join is not queued. */
   queuePosition: z.number().int().positive().nullable(),
-  /** 0..100 of the leader's log that the learner has applied; null when nothing is known yet. */
+  /** The percentage of the leader's log that the learner has applied, or null if unknown. */
   percent: z.number().min(0).max(100).nullable(),
   etaSeconds: z.number().nonnegative().nullable(),
-  /** Why nothing moves; null while it moves. */
+  /** The reason why the join makes no progress, or null while it does. */
   stallReason: z.string().nullable(),
-  /** Public id of the join token that it came with; absent when the serving replica is older. */
+  /** The public ID of the join token. Absent if the responding replica runs an older version. */
   tokenId: z.string().optional(),
-  /** What the cluster's side of the preflight found; absent when the admitting replica is older. The host prints its own side. */
+  /**
+   * The results of the cluster's preflight checks. Absent if the admitting replica runs an older version. The joining
+   * host prints its own results.
+   */
   checks: z.array(JoinCheckSchema).optional(),
-  /** ISO 8601, UTC. */
+  /** When the join started, in ISO 8601 (UTC). */
   startedAt: z.string(),
   updatedAt: z.string(),
 });

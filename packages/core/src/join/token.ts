@@ -1,16 +1,15 @@
 /**
- * The text form of Quorate's secrets.
+ * Formats and parses join tokens. The format is `qrt_join_<id>_<secret><checksum>`, with 10, 52 and 4 characters of
+ * lowercase base32.
  *
- *   qrt_join_<id>_<secret><checksum>    join token: 10, 52 and 4 characters of lower-case base32
- *
- * The id is public: lists and events show it. The secret is 256 random bits. Random bytes come from the caller, and so does hashing:
- * a replica stores the SHA-256 of the whole text and nothing else.
+ * The ID is public and appears in lists and events. The secret is 256 random bits. The caller supplies the random bytes
+ * and does the hashing. A replica stores only the SHA-256 hash of the complete token.
  */
 import { encodeBase32 } from './base32';
-import { CHECKSUM_LENGTH, checksumOf, hasValidChecksum } from './checksum';
+import { CHECKSUM_LENGTH, computeChecksum, hasValidChecksum } from './checksum';
 
 export const TOKEN_SECRET_BYTES = 32;
-/** Random bytes that a token id is made from; 50 of their 56 bits are used. */
+/** The number of random bytes for a token ID. The ID uses 50 of the 56 bits. */
 export const TOKEN_ID_BYTES = 7;
 
 const ID_LENGTH = 10;
@@ -18,23 +17,23 @@ const SECRET_LENGTH = 52;
 const TAIL_LENGTH = SECRET_LENGTH + CHECKSUM_LENGTH;
 const BASE32 = 'a-z2-7';
 const JOIN_TOKEN = new RegExp(`^qrt_join_([${BASE32}]{${ID_LENGTH}})_[${BASE32}]{${TAIL_LENGTH}}$`);
-/** Of the right length, with a wrong character somewhere. */
+/** Matches text that has the length of a token but may contain invalid characters. */
 const ALMOST_JOIN_TOKEN = new RegExp(`^qrt_join_[^_\\s]{${ID_LENGTH}}_[^_\\s]{${TAIL_LENGTH}}$`);
 
-/** `plaintext` is the text without surrounding white space: what is hashed and sent. */
+/** `plaintext` is the token without surrounding whitespace, which is the form that is hashed and sent. */
 export type ParsedJoinToken = { readonly ok: true; readonly id: string; readonly plaintext: string } | TokenProblem;
-/** `malformed`: not a token of this kind at all. `mistyped`: one with a wrong or swapped character. */
+/** `malformed`: the text is not a join token. `mistyped`: the token has a wrong or swapped character. */
 export type TokenProblem = { readonly ok: false; readonly reason: 'malformed' | 'mistyped' };
 
-/** A token id of 10 characters from `TOKEN_ID_BYTES` random bytes. */
+/** Builds a token ID of 10 characters from `TOKEN_ID_BYTES` random bytes. */
 export const formatTokenId = (random: Uint8Array): string =>
   encodeBase32(checkLength(random, TOKEN_ID_BYTES)).slice(0, ID_LENGTH);
 
-/** The plaintext of a join token: shown once, never stored. */
+/** Builds the plaintext of a join token, which is shown once and never stored. */
 export const formatJoinToken = ({ id, secret }: { readonly id: string; readonly secret: Uint8Array }): string =>
   withChecksum(`qrt_join_${id}_${encodeBase32(checkLength(secret, TOKEN_SECRET_BYTES))}`);
 
-/** Reads a join token, also with white space around it (a file ends with a newline). */
+/** Parses a join token. Surrounding whitespace, such as the newline at the end of a file, is ignored. */
 export const parseJoinToken = (text: string): ParsedJoinToken => {
   const plaintext = text.trim();
   const id = JOIN_TOKEN.exec(plaintext)?.[1];
@@ -42,7 +41,7 @@ export const parseJoinToken = (text: string): ParsedJoinToken => {
   return { ok: false, reason: ALMOST_JOIN_TOKEN.test(plaintext) ? 'mistyped' : 'malformed' };
 };
 
-const withChecksum = (text: string): string => text + checksumOf(text);
+const withChecksum = (text: string): string => text + computeChecksum(text);
 
 const checkLength = (bytes: Uint8Array, length: number): Uint8Array => {
   if (bytes.length !== length) throw new RangeError(`expected ${length} random bytes, not ${bytes.length}`);

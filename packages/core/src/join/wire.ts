@@ -1,21 +1,24 @@
 /**
- * What joiner and cluster say to each other over the replica listener (:8443, TLS 1.3, cluster CA).
+ * The messages that joining hosts and replicas exchange over the replica listener (port 8443, TLS 1.3, cluster CA).
  *
- *   POST /v1/cluster/join/prepare        token           → checks; reserves, spends nothing
- *   POST /v1/cluster/join                token           → spends the token, adds the learner, signs (repeatable)
- *   POST /v1/cluster/join/:id/progress   replica cert    → reports, learns its role
- *   POST /v1/cluster/join/:id/undo       replica cert or token
- *   GET  /v1/replica/status              replica cert    → ReplicaStatus
- *   GET  /v1/replica/certificates        replica cert    → OwnCertificates (core/api/certificates.ts)
- *   POST /v1/replica/ca-key              replica cert of a voter
- *   POST /v1/replica/hand-over           replica cert of a voter; asked of the leader's replica
+ * Authenticated with a join token:
+ * - `POST /v1/cluster/join/prepare` runs the checks and reserves a place, without using the token.
+ * - `POST /v1/cluster/join` uses the token, adds the learner and signs certificates. It is idempotent.
+ *
+ * Authenticated with a replica certificate:
+ * - `POST /v1/cluster/join/:id/progress` reports the joiner's progress and returns its phase.
+ * - `POST /v1/cluster/join/:id/undo` rolls back the join. It also accepts the join token.
+ * - `GET /v1/replica/status` returns a `ReplicaStatus`.
+ * - `GET /v1/replica/certificates` lists the replica's certificates (see `api/certificates.ts`).
+ * - `POST /v1/replica/ca-key` returns the CA key. Only voters may call it.
+ * - `POST /v1/replica/hand-over` asks the leader to transfer leadership. Only voters may call it.
  */
 import { z } from 'zod';
-import { DefragmentedSchema, ReclaimStateSchema } from '../api/database';
+import { DefragmentResultSchema, PeerDefragmentStateSchema } from '../api/database';
 import { EtcdDataSchema } from '../cluster/etcd-change';
 import { PeerLinkSchema } from '../cluster/links';
 import { MemberIdSchema, MemberNameSchema } from '../cluster/member';
-import { ProgramsNowSchema } from '../cluster/programs';
+import { ProgramStatusSchema } from '../cluster/programs';
 import { DiskSchema } from '../health/disk';
 import { KnownMemberSchema } from './known-member';
 import { JoinCheckSchema, JoinIdSchema, JoinPhaseSchema } from './saga';
@@ -27,6 +30,7 @@ const UrlSchema = z
 const TokenSchema = z.string().min(1).max(256);
 const PemSchema = z.string().min(1).max(16_384);
 
+/** The heartbeat interval and election timeout of etcd. */
 export const TimersSchema = z.object({
   heartbeatMs: z.number().int().positive(),
   electionMs: z.number().int().positive(),
@@ -36,14 +40,14 @@ export type Timers = z.infer<typeof TimersSchema>;
 export const VersionsSchema = z.object({ quorate: z.string().max(64), etcd: z.string().max(64) });
 export type Versions = z.infer<typeof VersionsSchema>;
 
-/** Who the joiner is: the same in every step. */
+/** The joiner's identity, which is the same in every step. */
 export const JoinerSchema = z.object({
   joinId: JoinIdSchema,
   name: MemberNameSchema,
   peerUrl: UrlSchema,
   replicaUrl: UrlSchema,
   publicUrl: UrlSchema.nullable(),
-  /** SHA-256 (hex) of the DER SubjectPublicKeyInfo of the joiner's key: the reservation belongs to this key. */
+  /** The hex SHA-256 hash of the DER SubjectPublicKeyInfo of the joiner's key. The reservation is bound to this key. */
   publicKeySha256: z.string().regex(/^[0-9a-f]{64}$/),
   clusterToken: z.string().max(128),
   versions: VersionsSchema,
@@ -52,21 +56,22 @@ export const JoinerSchema = z.object({
 export type Joiner = z.infer<typeof JoinerSchema>;
 
 /**
- * Dial-back: the joiner listens on its peer and replica address and answers any connection with the nonce, so that the
- * cluster proves it reached this very host. A null nonce means that the joiner's own daemon holds the port already: the
- * cluster then only checks that the port answers.
+ * The nonces for the dial-back test. The joiner listens on its peer and replica addresses and sends the nonce to any
+ * connection, so the cluster can verify that it reached this host. A nonce is null if the joiner's daemon already uses
+ * the port. The cluster then checks only that the port responds.
  */
 export const DialBackSchema = z.object({
   peerNonce: z.string().max(64).nullable(),
   replicaNonce: z.string().max(64).nullable(),
 });
 
+/** The body of `POST /v1/cluster/join/prepare`. */
 export const PrepareRequestSchema = z.object({
   v: z.literal(1),
   token: TokenSchema,
   joiner: JoinerSchema,
   dialBack: DialBackSchema,
-  /** The joiner's wall clock when it sent this, ISO 8601. */
+  /** The joiner's wall clock when it sent the request, in ISO 8601. */
   sentAt: z.string().max(40),
 });
 export type PrepareRequest = z.infer<typeof PrepareRequestSchema>;
@@ -75,49 +80,55 @@ export const PrepareResponseSchema = z.object({
   checks: z.array(JoinCheckSchema),
   clusterId: z.string(),
   servedBy: z.string(),
-  /** The answering replica's wall clock, ISO 8601. */
+  /** The responding replica's wall clock, in ISO 8601. */
   serverTime: z.string(),
   timers: TimersSchema,
   versions: VersionsSchema,
-  /** Bytes of the database that the joiner will copy. */
+  /** The size of the database that the joiner will copy. */
   dbSizeBytes: z.number().int().nonnegative(),
-  /** Replica listeners of the cluster; the joiner tries them all from now on. */
+  /** The cluster's replica listeners. The joiner tries all of them for later requests. */
   replicaUrls: z.array(z.string()),
-  /** Peer URLs that the joiner must reach. */
+  /** The peer URLs that the joiner must be able to reach. */
   peerUrls: z.array(z.string()),
 });
 export type PrepareResponse = z.infer<typeof PrepareResponseSchema>;
 
+/** The body of `POST /v1/cluster/join`. */
 export const CommitRequestSchema = z.object({
   v: z.literal(1),
   token: TokenSchema,
   joiner: JoinerSchema,
-  /** PKCS#10 request for the joiner's one key; the cluster issues the three leaves for it. */
+  /** A PKCS#10 request for the joiner's key. The cluster issues all three leaf certificates for this key. */
   csrPem: PemSchema,
 });
 export type CommitRequest = z.infer<typeof CommitRequestSchema>;
 
 export const CertificatesSchema = z.object({ peerPem: PemSchema, replicaPem: PemSchema, serverPem: PemSchema });
 
+/** Everything that the joiner needs to start its etcd as a learner. */
 export const CommitResponseSchema = z.object({
   clusterId: z.string(),
   generation: z.number().int().positive(),
-  /** When that began, milliseconds since 1970; null: not known. */
+  /** When the generation started, in Unix milliseconds, or null if unknown. */
   generationSinceMs: z.number().int().nullable().default(null),
   memberId: z.string(),
   caCertPem: PemSchema,
   certificates: CertificatesSchema,
-  /** For etcd's --initial-cluster, the joiner included. */
+  /** The value for etcd's --initial-cluster flag, including the joiner. */
   initialCluster: z.string(),
   replicaUrls: z.array(z.string()),
-  /** As the asked replica knows them: the new one knows its neighbours before it has heard of them. None from an older replica. */
+  /**
+   * The members that the responding replica knows, so that the new replica knows its peers from the start. Empty if the
+   * responding replica runs an older version.
+   */
   members: z.array(KnownMemberSchema).default([]),
 });
 export type CommitResponse = z.infer<typeof CommitResponseSchema>;
 
+/** The body of `POST /v1/cluster/join/:id/progress`. */
 export const ProgressRequestSchema = z.object({
   phase: z.enum(['started', 'catching-up']),
-  /** Raft applied index, decimal; null while the joiner's etcd does not answer yet. */
+  /** The Raft applied index as a decimal string, or null while the joiner's etcd does not respond yet. */
   appliedIndex: z.string().regex(/^\d+$/).nullable(),
   dbSizeBytes: z.number().int().nonnegative().nullable(),
 });
@@ -129,18 +140,19 @@ export const ProgressResponseSchema = z.object({
   percent: z.number().nullable(),
   etaSeconds: z.number().nullable(),
   stallReason: z.string().nullable(),
-  /** Why it was undone; null otherwise. */
+  /** The reason for the rollback, or null if the join was not rolled back. */
   undoneReason: z.string().nullable(),
-  /** It gets no vote. */
+  /** True if the replica joins as a standby. */
   standby: z.boolean().optional(),
 });
 export type ProgressResponse = z.infer<typeof ProgressResponseSchema>;
 
+/** The body of `POST /v1/cluster/join/:id/undo`. */
 export const UndoRequestSchema = z.object({ token: TokenSchema.nullable(), reason: z.string().max(500) });
 export type UndoRequest = z.infer<typeof UndoRequestSchema>;
 export const UndoResponseSchema = z.object({ phase: JoinPhaseSchema });
 
-/** What a replica tells its peers about itself. */
+/** The status that a replica reports to the other replicas. */
 export const ReplicaStatusSchema = z.object({
   memberId: z.string(),
   name: z.string(),
@@ -157,37 +169,42 @@ export const ReplicaStatusSchema = z.object({
   publicUrl: z.string().nullable(),
   replicaUrl: z.string(),
   hasCaKey: z.boolean(),
-  /** Its Raft connections, as its etcd counts them. */
+  /** The Raft connections of the replica's etcd. */
   links: z.array(PeerLinkSchema).max(64).default([]),
-  /** The newest reclaiming of space that it did itself; null when there is none to tell of. */
-  reclaim: ReclaimStateSchema.nullable().default(null),
-  /** That its data and its backups lie on. */
+  /** The latest defragmentation that this replica ran, or null if there is none to report. */
+  reclaim: PeerDefragmentStateSchema.nullable().default(null),
+  /** The disks that store the replica's data and backups. */
   disks: z.array(DiskSchema).max(8).default([]),
-  /** What its database says of versions and members; null when it cannot be read. */
+  /** The versions and stale member records in its database, or null if the database cannot be read. */
   etcdData: EtcdDataSchema.nullable().default(null),
-  /** Null from a replica that cannot be led through an upgrade. */
-  programs: ProgramsNowSchema.nullable().default(null),
-  /** The wall clock of its host, ISO 8601. */
+  /** Null if the replica does not support rolling upgrades. */
+  programs: ProgramStatusSchema.nullable().default(null),
+  /** The host's wall clock, in ISO 8601. */
   time: z.string(),
-  /** The time it goes by, once it has compared clocks with a majority; null before. */
+  /** The cluster time that the replica uses. Null until it has compared its clock with a majority. */
   clusterTime: z.string().nullable().default(null),
 });
 export type ReplicaStatus = z.infer<typeof ReplicaStatusSchema>;
 
-/** Asks the leader to hand leadership over. `to` is null for the best successor; `reason` is told in the event. */
+/**
+ * Asks the leader to transfer leadership. If `to` is null, the best successor is chosen. `reason` appears in the event.
+ */
 export const HandOverRequestSchema = z.object({ to: MemberIdSchema.nullable(), reason: z.string().max(200) });
 export type HandOverRequest = z.infer<typeof HandOverRequestSchema>;
-/** Who leads now. */
+/** The new leader. */
 export const HandOverResponseSchema = z.object({ leaderId: MemberIdSchema, name: z.string() });
 export type HandOverResponse = z.infer<typeof HandOverResponseSchema>;
 
-/** Asks a replica to defragment its member. The same `run` goes on waiting for what it began; `done` is null while it goes on. */
+/**
+ * Asks a replica to defragment its member. Repeating the request with the same `run` ID waits for the same
+ * defragmentation. In the response, `done` is null while the defragmentation is running.
+ */
 export const DefragmentRequestSchema = z.object({ run: z.string().regex(/^[0-9a-f]{16}$/) });
 export type DefragmentRequest = z.infer<typeof DefragmentRequestSchema>;
-export const DefragmentResponseSchema = z.object({ done: DefragmentedSchema.nullable() });
+export const DefragmentResponseSchema = z.object({ done: DefragmentResultSchema.nullable() });
 export type DefragmentResponse = z.infer<typeof DefragmentResponseSchema>;
 
-/** Asks a replica for the hash of its member's records at a revision. */
+/** Asks a replica for the hash of its member's key-value store at a revision. */
 export const HashRequestSchema = z.object({ revision: z.string().regex(/^\d{1,19}$/) });
 export type HashRequest = z.infer<typeof HashRequestSchema>;
 export const HashResponseSchema = z.object({
@@ -196,7 +213,10 @@ export const HashResponseSchema = z.object({
 });
 export type HashResponse = z.infer<typeof HashResponseSchema>;
 
-/** Asks a fenced replica to set its data aside and join again; without a ticket only whether it would. */
+/**
+ * Asks a fenced replica to set its data aside and rejoin. Without a ticket, the request only checks whether the replica
+ * would do so.
+ */
 export const RebuildRequestSchema = z.object({
   ticket: z
     .object({
@@ -211,28 +231,34 @@ export type RebuildRequest = z.infer<typeof RebuildRequestSchema>;
 export const RebuildResponseSchema = z.object({ name: z.string() });
 export type RebuildResponse = z.infer<typeof RebuildResponseSchema>;
 
-/** Asked for by what everybody may know of a key: the fingerprint of the CA, or the id of the cluster key. */
+/** Requests a secret key during a rotation, by its public identifier: the CA fingerprint or the cluster key ID. */
 export const RotationKeyRequestSchema = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('ca'), fingerprint: z.string().regex(/^sha256:[0-9a-f]{64}$/) }),
   z.object({ kind: z.literal('cluster-key'), keyId: z.string().regex(/^[0-9a-f]{16}$/) }),
 ]);
 export type RotationKeyRequest = z.infer<typeof RotationKeyRequestSchema>;
-/** The private key of the CA in PEM, or the line of the cluster key. */
+/** The CA's private key in PEM format, or the cluster key as one line of cluster.key. */
 export const RotationKeyResponseSchema = z.object({ key: z.string().min(1).max(16_384).nullable() });
 export type RotationKeyResponse = z.infer<typeof RotationKeyResponseSchema>;
 
-/** `clusterKey` is the text of cluster.key; null when the replica that answers does not hold it (yet), or is of a version without one. */
+/**
+ * `clusterKey` is the content of cluster.key. Null if the responding replica does not have it yet, or runs a version
+ * without a cluster key.
+ */
 export const CaKeyResponseSchema = z.object({
   keyPem: PemSchema,
   clusterKey: z.string().min(1).max(16_384).nullable().default(null),
 });
 export type CaKeyResponse = z.infer<typeof CaKeyResponseSchema>;
 
-/** Where a standby asks for a connection to the leader's etcd, and what it is upgraded to (RFC 9110, 7.8). */
+/**
+ * The path at which a standby requests a tunnel to the leader's etcd. The connection is upgraded to `TUNNEL_PROTOCOL`
+ * (RFC 9110, section 7.8).
+ */
 export const TUNNEL_PATH = '/v1/replica/etcd';
 export const TUNNEL_PROTOCOL = 'quorate-etcd';
 
-/** One replica asks another which connections to the asker's etcd peer port come from the other's etcd. */
+/** One replica asks another which connections to the caller's etcd peer port come from the other replica's etcd. */
 export const PEER_CONNECTIONS_PATH = '/v1/replica/peer-connections';
 export const PeerConnectionsSchema = z.object({
   sourcePorts: z.array(z.number().int().min(0).max(65_535)).max(10_000),

@@ -1,65 +1,79 @@
 /**
- * Replicas of one cluster that are of different generations meet: what they say to each other, and who goes on.
+ * The messages and the rule for when replicas of one cluster find that they belong to different generations.
  *
- * A recovery and a restore begin a later generation. Voters that had no quorum at that moment were left behind and must not become one for each other. A
- * quorum that lived through it was not: somebody restored a second cluster beside it, and it goes on until a person chooses.
+ * A quorum recovery or a restore starts a new generation. Voters that had no quorum at that moment were left behind,
+ * and must not form a quorum with each other. If the old generation did have a quorum, a second cluster was restored
+ * next to it, and the old cluster keeps running until an administrator chooses between them.
  */
 import { z } from 'zod';
 
-/** One generation among others of the same number: two people may restore the same cluster. */
+/** Identifies a generation. The number alone is not unique, because the same cluster can be restored twice. */
 export const GenerationMarkSchema = z.object({
   generation: z.number().int().positive(),
-  /** When it began, by the clock of whoever began it: the same at all its replicas. Null: an older version did, or nobody knows. */
+  /**
+   * When the generation started, by the clock of the host that started it. All its replicas have the same value. Null
+   * if the time is unknown or an older version started the generation.
+   */
   sinceMs: z.number().int().nullable(),
 });
 export type GenerationMark = z.output<typeof GenerationMarkSchema>;
-export const isSameGeneration = (one: GenerationMark, other: GenerationMark): boolean =>
-  one.generation === other.generation && one.sinceMs === other.sinceMs;
+/** Returns true if two generations have the same number and start time. */
+export const isSameGeneration = (a: GenerationMark, b: GenerationMark): boolean =>
+  a.generation === b.generation && a.sinceMs === b.sinceMs;
 
-/** `GET /v1/replica/generation` of the replica listener: for replicas of the same cluster CA, whatever their own generation. */
-export const GenerationAnswerSchema = z.object({
+/**
+ * The response of `GET /v1/replica/generation`. Any replica with a certificate from the cluster CA may call it,
+ * regardless of its generation.
+ */
+export const GenerationResponseSchema = z.object({
   clusterId: z.string(),
   generation: z.number().int().positive(),
-  /** Whether its etcd answers; absent: an older version does not tell. */
+  /** Whether the responder's etcd responds. Absent in responses from older versions. */
   isEtcdRunning: z.boolean().optional(),
   /** See `GenerationMark`. */
   sinceMs: z.number().int().nullable().default(null),
-  /** How long ago that was, by its own clock; null: it does not know. */
+  /** The age of the generation by the responder's clock, or null if unknown. */
   ageMs: z.number().int().nonnegative().nullable().default(null),
-  /** It sees a leader and a majority of the voters. */
+  /** Whether the responder sees a leader and a majority of the voters. */
   hasQuorum: z.boolean().optional(),
-  /** The certificates that it knows to have ended before their time: a list signed by the cluster's CA, base64. */
+  /** The revoked certificates that the responder knows, as a base64 list signed by the cluster CA. */
   ended: z.string().max(1_000_000).optional(),
-  /** The certificate that asks is one of them: its member was removed. */
+  /** True if the caller's certificate is revoked, which means that its member was removed. */
   hasLeft: z.boolean().optional(),
-  /** Later generations that its quorum lived through the beginning of. */
+  /** The newer generations that started while the responder's cluster had quorum. */
   outlived: z.array(GenerationMarkSchema).max(64).default([]),
 });
-export type GenerationAnswer = z.output<typeof GenerationAnswerSchema>;
+export type GenerationResponse = z.output<typeof GenerationResponseSchema>;
 
-/** Whoever asks says whether it goes on beside a later generation, so that both sides know of each other. */
+/**
+ * With `goesOn`, the caller reports that it keeps running next to a newer generation, so both sides know of the
+ * conflict.
+ */
 export const GenerationQuerySchema = z.object({ goesOn: z.stringbool().default(false) });
 
-type Meeting = {
+type GenerationView = {
   readonly generation: number;
   readonly nowMs: number;
-  readonly answers: readonly GenerationAnswer[];
-  /** Whether this replica saw a quorum at that moment, by its own clock. */
-  readonly livedAt: (atMs: number) => boolean;
-  /** Later generations that this was found out about before. */
+  readonly answers: readonly GenerationResponse[];
+  /** Returns whether this replica had quorum at the given time, by its own clock. */
+  readonly hadQuorumAt: (atMs: number) => boolean;
+  /** The newer generations that this replica is already known to have outlived. */
   readonly outlived: readonly GenerationMark[];
 };
 
-/** Whether the quorum of this replica lived through the beginning of that later generation. Where nobody knows when that was, a quorum that lives now counts. */
+/**
+ * Returns true if this replica's cluster had quorum when the `later` generation started, according to this replica or a
+ * peer of its generation. If the start time is unknown, having quorum now counts.
+ */
 export const hasOutlived = (
-  later: GenerationAnswer,
-  { generation, nowMs, answers, livedAt, outlived }: Meeting,
+  later: GenerationResponse,
+  { generation, nowMs, answers, hadQuorumAt: livedAt, outlived }: GenerationView,
 ): boolean =>
-  outlived.some((one) => isSameGeneration(one, later)) ||
+  outlived.some((entry) => isSameGeneration(entry, later)) ||
   livedAt(nowMs - (later.ageMs ?? 0)) ||
   answers.some(
-    (one) =>
-      one.generation === generation &&
-      one.hasQuorum === true &&
-      one.outlived.some((known) => isSameGeneration(known, later)),
+    (entry) =>
+      entry.generation === generation &&
+      entry.hasQuorum === true &&
+      entry.outlived.some((known) => isSameGeneration(known, later)),
   );

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { judgeKit, kitFileName, type RecoveryKit, RecoveryKitSchema } from './kit';
+import { findKitProblem, kitFileName, type RecoveryKit, RecoveryKitSchema } from './kit';
 
 const KEYS = { caFingerprint: 'sha256:aa', clusterKeyId: '00112233445566aa' };
 const kit: RecoveryKit = {
@@ -16,11 +16,11 @@ const kit: RecoveryKit = {
 };
 
 describe('a recovery kit', () => {
-  it('is named after its cluster and the day it was made', () => {
+  it('has a file name with the cluster ID and the creation date', () => {
     expect(kitFileName(kit)).toBe('quorate-recovery-kit-4f0c0a6f1d7a9b52-20261121.json');
   });
 
-  it('is refused in another version, and when opening it would take more memory than a kit of ours', () => {
+  it('is rejected if its format is invalid or its scrypt parameters need too much memory', () => {
     expect(RecoveryKitSchema.safeParse(kit).success).toBe(true);
     for (const other of [
       { v: 2 },
@@ -34,15 +34,15 @@ describe('a recovery kit', () => {
   });
 });
 
-describe('the newest kit', () => {
-  it('is good as long as CA and cluster key are those of its day', () => {
-    expect(judgeKit(KEYS, KEYS)).toBeNull();
-    expect(judgeKit(null, KEYS)).toBe('never');
-    expect(judgeKit(KEYS, { ...KEYS, caFingerprint: 'sha256:bb' })).toBe('older-ca');
-    expect(judgeKit(KEYS, { ...KEYS, clusterKeyId: 'ffff' })).toBe('older-key');
+describe('findKitProblem', () => {
+  it('accepts a kit until the CA or the cluster key is rotated', () => {
+    expect(findKitProblem(KEYS, KEYS)).toBeNull();
+    expect(findKitProblem(null, KEYS)).toBe('never');
+    expect(findKitProblem(KEYS, { ...KEYS, caFingerprint: 'sha256:bb' })).toBe('older-ca');
+    expect(findKitProblem(KEYS, { ...KEYS, clusterKeyId: 'ffff' })).toBe('older-key');
   });
 
-  it('is not blamed by a replica that does not hold the cluster key', () => {
-    expect(judgeKit(KEYS, { ...KEYS, clusterKeyId: null })).toBeNull();
+  it('does not compare the cluster key on a replica that does not have it', () => {
+    expect(findKitProblem(KEYS, { ...KEYS, clusterKeyId: null })).toBeNull();
   });
 });

@@ -1,16 +1,22 @@
 /**
- * The recovery kit: the secrets of a cluster that no snapshot holds, in one file, sealed with a passphrase. With it and one snapshot a cluster that
- * was lost whole comes back under the same CA. This is its form, and when one is too old; sealing is the daemon's (`pki/recovery-kit.ts`).
+ * The file format of the recovery kit, and the check for whether a kit is outdated. The daemon encrypts and decrypts
+ * kits.
+ *
+ * A kit holds the cluster secrets that snapshots do not contain, encrypted with a passphrase. With a kit and a
+ * snapshot, a cluster that was completely lost can be rebuilt under the same CA.
  */
 import { z } from 'zod';
 
 const Base64 = z.string().regex(/^[A-Za-z0-9+/]+={0,2}$/);
 const ClusterId = z.string().regex(/^[0-9a-f]{16}$/);
 
-/** The largest that a kit is: it is some 10 KiB. */
+/** The size limit for a kit file. A typical kit is about 10 KiB. */
 export const KIT_LIMIT_BYTES = 1024 * 1024;
 
-/** The file, as it lies in a safe. All but `sealed` can be read by anybody, and is authenticated together with it. */
+/**
+ * The kit file. `sealed` is the encrypted content. The other fields are plaintext, and are authenticated together with
+ * it.
+ */
 export const RecoveryKitSchema = z.object({
   format: z.literal('quorate-recovery-kit'),
   v: z.literal(1),
@@ -19,7 +25,9 @@ export const RecoveryKitSchema = z.object({
   generation: z.number().int().positive(),
   createdAt: z.string(),
   createdBy: z.string(),
-  /** How the key is made from the passphrase. The bounds keep a file of somebody else from taking all memory. */
+  /**
+   * The parameters for deriving the key from the passphrase. The limits keep an untrusted file from exhausting memory.
+   */
   kdf: z.object({
     name: z.literal('scrypt'),
     ln: z.number().int().min(14).max(20),
@@ -32,20 +40,20 @@ export const RecoveryKitSchema = z.object({
 });
 export type RecoveryKit = z.infer<typeof RecoveryKitSchema>;
 
-/** What is sealed in it. The files are held as they lie in `ca/` of a voter. */
+/** The decrypted content of a kit. Certificates and keys have the same format as in a voter's `ca/` directory. */
 export const RecoveryKitContentSchema = z.object({
   v: z.literal(1),
   clusterId: ClusterId,
-  /** The newest when the kit was made: what comes back is later than it. */
+  /** The generation when the kit was created. A rebuilt cluster gets a higher one. */
   generation: z.number().int().positive(),
   clusterToken: z.string(),
   caCert: z.string(),
   caKey: z.string(),
-  /** One line for each key, those of earlier times included. */
+  /** The cluster keys, one per line, including previous keys. */
   clusterKey: z.string(),
-  /** Fingerprints of the CAs before: snapshots of their time belong to the cluster as well. */
+  /** The fingerprints of previous CAs. Snapshots taken under those CAs also belong to this cluster. */
   formerCas: z.array(z.string()),
-  /** Where the replicas were, for whoever has to find out. */
+  /** The replicas' addresses, as a reference for the administrator. */
   replicas: z.array(
     z.object({
       name: z.string(),
@@ -57,23 +65,29 @@ export const RecoveryKitContentSchema = z.object({
 });
 export type RecoveryKitContent = z.infer<typeof RecoveryKitContentSchema>;
 
-/** quorate-recovery-kit-4f0c0a6f1d7a9b52-20261121.json */
+/** Returns the default file name, such as quorate-recovery-kit-4f0c0a6f1d7a9b52-20261121.json. */
 export const kitFileName = ({ clusterId, createdAt }: Pick<RecoveryKit, 'clusterId' | 'createdAt'>): string =>
   `quorate-recovery-kit-${clusterId}-${createdAt.slice(0, 10).replaceAll('-', '')}.json`;
 
-/** What a kit opens: compared with what the cluster has now. */
+/** Identifies the CA and the cluster key that a kit contains. */
 export type KitKeys = { readonly caFingerprint: string; readonly clusterKeyId: string };
 
-/** `never`: none was made. `older-ca`, `older-key`: it was made before the CA or the cluster key was changed, and opens nothing of later. */
+/**
+ * `never`: no kit was created. `older-ca` and `older-key`: the kit predates a rotation of the CA or the cluster key,
+ * and cannot be used for newer backups.
+ */
 export const KIT_PROBLEMS = ['never', 'older-ca', 'older-key'] as const;
 export type KitProblem = (typeof KIT_PROBLEMS)[number];
 
-/** What is wrong with the newest kit; null: nothing. `clusterKeyId` null: not known on this replica, then it is not compared. */
-export const judgeKit = (
-  last: KitKeys | null,
-  now: { readonly caFingerprint: string; readonly clusterKeyId: string | null },
+/**
+ * Compares the latest kit with the cluster's current keys, and returns the problem or null. The cluster key is not
+ * compared if this replica does not know it (`clusterKeyId` is null).
+ */
+export const findKitProblem = (
+  latestKit: KitKeys | null,
+  current: { readonly caFingerprint: string; readonly clusterKeyId: string | null },
 ): KitProblem | null => {
-  if (last === null) return 'never';
-  if (last.caFingerprint !== now.caFingerprint) return 'older-ca';
-  return now.clusterKeyId !== null && last.clusterKeyId !== now.clusterKeyId ? 'older-key' : null;
+  if (latestKit === null) return 'never';
+  if (latestKit.caFingerprint !== current.caFingerprint) return 'older-ca';
+  return current.clusterKeyId !== null && latestKit.clusterKeyId !== current.clusterKeyId ? 'older-key' : null;
 };

@@ -1,7 +1,13 @@
 /**
- * How far a recovery of a host is. `begun`: nothing but a copy was made. `proven`: the new member's data lie ready and have served once. `clearing`: the
- * old data move aside. `cleared`: they did; the new ones move in. `done`. `undoing`: what came after moves aside. `returning`: the old data move back.
- * `undone`: they did; what stays is which generation was given out.
+ * The phases of a quorum recovery on one host, followed by the phases of undoing it.
+ * - `begun`: the data has been copied, and nothing else has changed.
+ * - `proven`: the new member's data is ready, and etcd has run on it once.
+ * - `clearing`: the old data is being set aside.
+ * - `cleared`: the old data is set aside, and the new data is being moved into place.
+ * - `done`: the recovery is complete.
+ * - `undoing`: the recovered data is being set aside.
+ * - `returning`: the old data is being moved back.
+ * - `undone`: the old data is back. The record remains so that the generation number is not reused.
  */
 export const RECOVERY_PHASES = [
   'begun',

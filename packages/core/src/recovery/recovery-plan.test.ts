@@ -3,7 +3,7 @@ import { type OtherMember, planRecovery } from './recovery-plan';
 import { compareLogs, type SurvivorReport, SurvivorReportSchema } from './survivor-report';
 
 const MEMBERS = [1, 2, 3].map((n) => ({ id: `${n}a`, name: `n${n}`, role: 'voter' as const }));
-const report = (name: string, part: Partial<SurvivorReport> = {}): SurvivorReport =>
+const report = (name: string, overrides: Partial<SurvivorReport> = {}): SurvivorReport =>
   SurvivorReportSchema.parse({
     v: 1,
     clusterId: '0123456789abcdef',
@@ -18,37 +18,37 @@ const report = (name: string, part: Partial<SurvivorReport> = {}): SurvivorRepor
     takenAtMs: 1,
     hasCaKey: true,
     members: MEMBERS,
-    ...part,
+    ...overrides,
   });
-const silent = (n: number): OtherMember => ({ id: `${n}a`, name: `n${n}`, answersAt: [], generation: null });
+const unreachable = (n: number): OtherMember => ({ id: `${n}a`, name: `n${n}`, answersAt: [], generation: null });
 const plan = (
-  own: SurvivorReport,
+  local: SurvivorReport,
   reports: readonly SurvivorReport[] = [],
-  others: readonly OtherMember[] = [silent(2), silent(3)],
-) => planRecovery({ own, reports, others, usedGeneration: 0 });
+  others: readonly OtherMember[] = [unreachable(2), unreachable(3)],
+) => planRecovery({ local, reports, others, usedGeneration: 0 });
 
-describe('whose log is newer', () => {
+describe('compareLogs', () => {
   it.each([
     [
-      'a later term goes before a larger index',
+      'ranks a later term above a higher index',
       { lastTerm: '5', lastIndex: '1' },
       { lastTerm: '4', lastIndex: '900' },
       1,
     ],
     [
-      'within a term the index decides, as a number',
+      'compares indexes numerically within a term',
       { lastTerm: '4', lastIndex: '9' },
       { lastTerm: '4', lastIndex: '10' },
       -1,
     ],
-    ['the same log is the same', { lastTerm: '4', lastIndex: '10' }, { lastTerm: '4', lastIndex: '10' }, 0],
-  ])('%s', (_title, one, other, sign) => {
-    expect(compareLogs(one, other)).toBe(sign);
+    ['returns zero for equal logs', { lastTerm: '4', lastIndex: '10' }, { lastTerm: '4', lastIndex: '10' }, 0],
+  ])('%s', (_title, entry, other, sign) => {
+    expect(compareLogs(entry, other)).toBe(sign);
   });
 });
 
-describe('a plan to go on alone', () => {
-  it('with both others gone: raises the generation, says what may be lost, holds nothing back', () => {
+describe('planRecovery', () => {
+  it('increments the generation and lists possible losses when both other voters are gone', () => {
     expect(plan(report('n1'))).toMatchObject({
       fromGeneration: 1,
       toGeneration: 2,
@@ -60,11 +60,11 @@ describe('a plan to go on alone', () => {
     });
   });
 
-  it('of five with one report more loses what the three others had alone, and with two more would have a quorum', () => {
+  it('treats two of five voters as a minority, and blocks the recovery when three still have data', () => {
     const members = [1, 2, 3, 4, 5].map((n) => ({ id: `${n}a`, name: `n${n}`, role: 'voter' as const }));
-    const own = report('n1', { members });
-    expect(plan(own, [report('n2')])).toMatchObject({ missing: ['n3', 'n4', 'n5'], blockers: [] });
-    const three = plan(own, [report('n2'), report('n3')]);
+    const local = report('n1', { members });
+    expect(plan(local, [report('n2')])).toMatchObject({ missing: ['n3', 'n4', 'n5'], blockers: [] });
+    const three = plan(local, [report('n2'), report('n3')]);
     expect(three.losses).toEqual([]);
     expect(three.blockers).toEqual([
       expect.objectContaining({
@@ -74,7 +74,7 @@ describe('a plan to go on alone', () => {
     ]);
   });
 
-  it('of one that others are ahead of names who is, and by how much', () => {
+  it('names a survivor with a newer log, and how far ahead it is', () => {
     const { blockers, losses, freshest, survivors } = plan(report('n1'), [report('n2', { lastIndex: '140' })]);
     expect(freshest).toBe('n2');
     expect(losses[0]).toBe('up to 40 log entries stored on n2 but not on n1');
@@ -85,7 +85,7 @@ describe('a plan to go on alone', () => {
     ]);
   });
 
-  it('takes the newest of two reports of a member, and its own word over a report of itself', () => {
+  it('uses the latest report of each member, and the local state for this host', () => {
     const { survivors } = plan(report('n1'), [
       report('n2', { lastIndex: '90', takenAtMs: 5 }),
       report('n2', { lastIndex: '80', takenAtMs: 2 }),
@@ -99,59 +99,67 @@ describe('a plan to go on alone', () => {
 
   it.each([
     [
-      'somebody who still answers',
+      'a member that still responds',
       report('n1'),
       [],
-      { ...silent(2), answersAt: ['https://n2:2380'] },
+      { ...unreachable(2), answersAt: ['https://n2:2380'] },
       /n2 is still responding at/,
     ],
     [
-      'a cluster that went on without this host',
+      'a cluster that was recovered without this host',
       report('n1'),
       [],
-      { ...silent(2), generation: 2, answersAt: ['https://n2:8443'] },
+      { ...unreachable(2), generation: 2, answersAt: ['https://n2:8443'] },
       /is at generation 2/,
     ],
     [
       'a report of another cluster',
       report('n1'),
       [report('n9', { clusterId: 'f'.repeat(16) })],
-      silent(2),
+      unreachable(2),
       /belongs to a different cluster/,
     ],
-    ['a report of a later generation', report('n1'), [report('n2', { generation: 2 })], silent(2), /for generation 2/],
+    [
+      'a report of a later generation',
+      report('n1'),
+      [report('n2', { generation: 2 })],
+      unreachable(2),
+      /for generation 2/,
+    ],
     [
       'a report of an earlier generation',
       report('n1', { generation: 3 }),
       [report('n2', { generation: 2 })],
-      silent(2),
+      unreachable(2),
       /for generation 2, but this host is at generation 3/,
     ],
-    ['a host without the CA key', report('n1', { hasCaKey: false }), [], silent(2), /cluster CA key/],
+    ['a host without the CA key', report('n1', { hasCaKey: false }), [], unreachable(2), /cluster CA key/],
     [
       'a learner',
-      report('n1', { members: MEMBERS.map((one) => ({ ...one, role: one.name === 'n1' ? 'learner' : 'voter' })) }),
+      report('n1', {
+        members: MEMBERS.map((entry) => ({ ...entry, role: entry.name === 'n1' ? 'learner' : 'voter' })),
+      }),
       [],
-      silent(2),
+      unreachable(2),
       /is a learner/,
     ],
-  ] as const)('is held back by %s, whatever is accepted', (_title, own, reports, other, text) => {
-    const { blockers } = plan(own, reports, [other, silent(3)]);
+  ] as const)('is blocked by %s, even if data loss is accepted', (_title, local, reports, other, text) => {
+    const { blockers } = plan(local, reports, [other, unreachable(3)]);
     expect(blockers).toContainEqual(expect.objectContaining({ text: expect.stringMatching(text), canAccept: false }));
   });
 
-  it('without knowing the others is held back until that is accepted', () => {
+  it('is blocked without a member list, unless data loss is accepted', () => {
     expect(plan(report('n1', { members: [] }), [], []).blockers).toMatchObject([
       { text: expect.stringContaining('members.json'), canAccept: true },
     ]);
   });
 
-  it('never gives a generation out twice, not even one that was taken back', () => {
-    const again = planRecovery({ own: report('n1'), reports: [], others: [], usedGeneration: 4 });
+  it('never reuses a generation, even one whose recovery was undone', () => {
+    const again = planRecovery({ local: report('n1'), reports: [], others: [], usedGeneration: 4 });
     expect(again).toMatchObject({ fromGeneration: 1, toGeneration: 5, confirmation: 'n1-g5' });
   });
 
-  it('of a cluster of one has nobody to compare with', () => {
+  it('has no losses or blockers for a single-member cluster', () => {
     expect(plan(report('n1', { members: MEMBERS.slice(0, 1) }), [], [])).toMatchObject({
       missing: [],
       losses: [],

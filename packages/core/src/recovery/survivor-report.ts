@@ -1,4 +1,7 @@
-/** What one replica of a cluster without quorum holds on its disk: read from its write-ahead log, without starting anything. */
+/**
+ * A report of the data that a replica has on disk, used to plan a quorum recovery. The report is read from the
+ * write-ahead log without starting etcd.
+ */
 import { z } from 'zod';
 import { MemberIdSchema, MemberNameSchema, MemberRoleSchema } from '../cluster/member';
 
@@ -10,31 +13,32 @@ export const SurvivorReportSchema = z.object({
   generation: z.number().int().positive(),
   memberName: MemberNameSchema,
   memberId: MemberIdSchema,
-  /** The newest term it has heard of. */
+  /** The latest Raft term that the member has seen. */
   raftTerm: IndexSchema,
-  /** Term and index of the last entry in its log: raft's own measure of whose log is the newest. */
+  /** The term and index of the last log entry, by which Raft determines the most recent log. */
   lastTerm: IndexSchema,
   lastIndex: IndexSchema,
-  /** The newest entry that it knew to be committed. */
+  /** The last entry that the member knew to be committed. */
   commitIndex: IndexSchema,
-  /** When its log was last written. */
+  /** When the log was last written, in Unix milliseconds. */
   lastWriteAtMs: z.number().nonnegative(),
   takenAtMs: z.number().nonnegative(),
-  /** Whether it holds the key that signs certificates; without it nothing can be signed for the new generation. */
+  /** Whether the host has the CA key, which is required to sign the new generation. */
   hasCaKey: z.boolean(),
-  /** The members it knew, itself included. */
+  /** The members that the replica knew, including itself. */
   members: z.array(z.object({ id: MemberIdSchema, name: z.string(), role: MemberRoleSchema })),
 });
 export type SurvivorReport = z.output<typeof SurvivorReportSchema>;
 
-/** Positive: `one` has the newer log, by raft's rule. */
+/**
+ * Compares two logs by last term and then by last index, as Raft does. Returns 1 if `a` is newer, -1 if `b` is, and
+ * otherwise 0.
+ */
 export const compareLogs = (
-  one: Pick<SurvivorReport, 'lastTerm' | 'lastIndex'>,
-  other: Pick<SurvivorReport, 'lastTerm' | 'lastIndex'>,
+  a: Pick<SurvivorReport, 'lastTerm' | 'lastIndex'>,
+  b: Pick<SurvivorReport, 'lastTerm' | 'lastIndex'>,
 ): number => {
   const difference =
-    one.lastTerm === other.lastTerm
-      ? BigInt(one.lastIndex) - BigInt(other.lastIndex)
-      : BigInt(one.lastTerm) - BigInt(other.lastTerm);
+    a.lastTerm === b.lastTerm ? BigInt(a.lastIndex) - BigInt(b.lastIndex) : BigInt(a.lastTerm) - BigInt(b.lastTerm);
   return difference > 0n ? 1 : difference < 0n ? -1 : 0;
 };

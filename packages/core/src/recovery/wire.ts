@@ -1,18 +1,26 @@
-/** What replicas without a quorum say to each other about a recovery: `/v1/replica/recovery` on the replica listener, with replica certificates. */
+/**
+ * The messages with which replicas coordinate a quorum recovery. They are sent to `/v1/replica/recovery` on the replica
+ * listener, with replica certificates.
+ */
 import { z } from 'zod';
 import { SurvivorReportSchema } from './survivor-report';
 
-/** What a replica that still runs holds, and whether it would stand aside for another one. */
+/**
+ * The state of a running replica's data, and whether it would stop its etcd so that another replica can recover the
+ * cluster.
+ */
 export const PeerRecoverySchema = z.object({
   report: SurvivorReportSchema,
-  /** Why it would not; null: it would. */
+  /** The reason why the replica would not stop its etcd, or null if it would. */
   refusal: z.string().nullable(),
 });
 export type PeerRecovery = z.output<typeof PeerRecoverySchema>;
 
 /**
- * `stand-aside`: stop etcd, because the replica that asks goes on alone. Whoever is asked looks for itself: without a quorum, and with a log that is not
- * newer unless that loss was accepted. `release`: nothing came of it.
+ * A command from the recovering replica.
+ * - `stand-aside`: stop etcd. The receiver first verifies that it has no quorum, and that its log is not newer unless
+ *   `acceptLoss` is set.
+ * - `release`: the recovery was abandoned.
  */
 export const RecoveryOrderSchema = z.discriminatedUnion('order', [
   z.object({ order: z.literal('stand-aside'), report: SurvivorReportSchema, acceptLoss: z.boolean() }),

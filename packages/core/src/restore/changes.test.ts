@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { planChanges } from './changes';
 
-describe('what a restore changes', () => {
-  it('counts what is lost and what returns, kind by kind, the largest change first', () => {
+describe('planChanges', () => {
+  it('counts lost and returning records per kind, with the largest change first', () => {
     const changes = planChanges(
       { jobs: 10, access: 4, ca: 1 },
       { jobs: { total: 12, created: 5, changed: 2 }, access: { total: 4, created: 0, changed: 0 } },
@@ -15,7 +15,7 @@ describe('what a restore changes', () => {
     ]);
   });
 
-  it('says nothing of what cannot be compared', () => {
+  it('returns null counts if the snapshot and the live data are not comparable', () => {
     expect(planChanges({ jobs: 1 }, { jobs: { total: 3, created: 3, changed: 0 } }, { isComparable: false })).toEqual([
       { kind: 'jobs', inSnapshot: 1, now: 3, lost: null, returning: null },
     ]);

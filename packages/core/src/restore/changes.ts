@@ -1,32 +1,40 @@
-/** What replacing the present state by a snapshot means, kind by kind. Pure. */
-import { factsOf } from '../browse/kinds';
+/** Previews how restoring a snapshot would change the cluster's records. */
+import { getKindTraits } from '../browse/kinds';
 
-/** Of one kind (`jobs`, `access`, `events` …). */
+/** The effect of a restore on one kind of record, such as `jobs`, `access` or `events`. */
 export type KindChange = {
   readonly kind: string;
   readonly inSnapshot: number;
   readonly now: number;
-  /** Written anew or made since the snapshot: lost. Null: the two are not of one history and cannot be compared. */
+  /**
+   * The number of records created or changed since the snapshot, whose current state would be lost. Null if the
+   * snapshot and the live data do not share a history.
+   */
   readonly lost: number | null;
-  /** Deleted since the snapshot: come back. */
+  /** The number of records deleted since the snapshot, which would be restored. Null in the same case as `lost`. */
   readonly returning: number | null;
 };
 
-/** What is in etcd now. */
+/** The current number of records of one kind, and how many were created or changed since the snapshot. */
 export type LiveKind = { readonly total: number; readonly created: number; readonly changed: number };
 
-/** By kind, those that change first. `live` counts what was made and what was changed since the snapshot; null where that cannot be told. */
+/**
+ * Returns the effect of a restore on each kind of record, largest change first. Kinds that a restore preserves are
+ * omitted.
+ *
+ * @param snapshot - The number of records in the snapshot, by kind.
+ */
 export const planChanges = (
   snapshot: Readonly<Record<string, number>>,
   live: Readonly<Record<string, LiveKind>>,
   { isComparable }: { readonly isComparable: boolean },
 ): readonly KindChange[] =>
   [...new Set([...Object.keys(snapshot), ...Object.keys(live)])]
-    .filter((kind) => factsOf(kind).restored !== 'continues')
+    .filter((kind) => getKindTraits(kind).restored !== 'continues')
     .map((kind) => {
       const inSnapshot = snapshot[kind] ?? 0;
       const { total, created, changed } = live[kind] ?? { total: 0, created: 0, changed: 0 };
-      // What is in the snapshot and was not made since must still be there, or was deleted.
+      // Each record in the snapshot either still exists or has been deleted since.
       const returning = Math.max(0, inSnapshot - (total - created));
       return {
         kind,
@@ -37,7 +45,5 @@ export const planChanges = (
       };
     })
     .toSorted(
-      (one, other) =>
-        (other.lost ?? 0) + (other.returning ?? 0) - (one.lost ?? 0) - (one.returning ?? 0) ||
-        (one.kind < other.kind ? -1 : 1),
+      (a, b) => (b.lost ?? 0) + (b.returning ?? 0) - (a.lost ?? 0) - (a.returning ?? 0) || (a.kind < b.kind ? -1 : 1),
     );

@@ -1,14 +1,14 @@
 import { describe, expect, it } from 'vitest';
 import { compareCounts, describeCounts } from './counts';
 
-describe('what was restored beside the snapshot', () => {
-  it('is the same when each kind has as many records', () => {
+describe('compareCounts', () => {
+  it('reports no differences if all counts match', () => {
     const counts = compareCounts({ jobs: 3, access: 2 }, { access: 2, jobs: 3 });
     expect(counts).toEqual({ kinds: 2, records: 5, differences: [] });
     expect(counts && describeCounts(counts)).toBe('5 records of 2 kinds; all counts match the backup');
   });
 
-  it('names every kind of which there are more or fewer, also those that only one side has', () => {
+  it('lists every kind whose count differs, including kinds on only one side', () => {
     const counts = compareCounts({ jobs: 3, access: 2, ca: 1 }, { jobs: 4, access: 2, other: 7 });
     expect(counts?.differences).toEqual([
       { kind: 'ca', inSnapshot: 1, restored: 0 },
@@ -20,11 +20,11 @@ describe('what was restored beside the snapshot', () => {
     );
   });
 
-  it('is not compared when nobody knows what the snapshot held', () => {
+  it('returns null if the counts of the snapshot are unknown', () => {
     expect(compareCounts(null, { jobs: 1 })).toBeNull();
   });
 
-  it('may be of nothing', () => {
+  it('handles empty counts', () => {
     expect(compareCounts({}, {})).toEqual({ kinds: 0, records: 0, differences: [] });
   });
 });

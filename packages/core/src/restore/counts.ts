@@ -1,21 +1,21 @@
-/** What a restore brought back, counted by kind, beside what the snapshot held. Pure. */
+/** Verifies a restore by comparing the number of restored records of each kind with the number in the snapshot. */
 
 import { z } from 'zod';
 import { pluralize } from '../text/format';
 
 export const RestoreCountsSchema = z.object({
-  /** All that were compared. */
+  /** The number of kinds that were compared. */
   kinds: z.number().int().nonnegative(),
   records: z.number().int().nonnegative(),
-  /** Kinds of which another number is there than the snapshot held; empty: all is there. */
+  /** The kinds whose counts differ. Empty if all counts match. */
   differences: z.array(z.object({ kind: z.string(), inSnapshot: z.number().int(), restored: z.number().int() })),
 });
 export type RestoreCounts = z.output<typeof RestoreCountsSchema>;
 
-type Counted = Readonly<Record<string, number>>;
+type CountsByKind = Readonly<Record<string, number>>;
 
-/** Null: what the snapshot held is not known. */
-export const compareCounts = (snapshot: Counted | null, restored: Counted): RestoreCounts | null => {
+/** Compares record counts by kind. Returns null if the snapshot's counts are unknown. */
+export const compareCounts = (snapshot: CountsByKind | null, restored: CountsByKind): RestoreCounts | null => {
   if (snapshot === null) return null;
   const kinds = [...new Set([...Object.keys(snapshot), ...Object.keys(restored)])].toSorted();
   const pairs = kinds.map((kind) => ({ kind, inSnapshot: snapshot[kind] ?? 0, restored: restored[kind] ?? 0 }));
@@ -26,12 +26,12 @@ export const compareCounts = (snapshot: Counted | null, restored: Counted): Rest
   };
 };
 
-/** In a sentence without its end. */
+/** Summarizes the comparison for users, without a final period. */
 export const describeCounts = ({ kinds, records, differences }: RestoreCounts): string => {
   if (differences.length === 0)
     return `${pluralize(records, 'record')} of ${pluralize(kinds, 'kind')}; all counts match the backup`;
-  const told = differences.map(
+  const details = differences.map(
     ({ kind, inSnapshot, restored }) => `${kind}: ${restored} restored, ${inSnapshot} in the backup`,
   );
-  return `${pluralize(records, 'record')}; some counts differ from the backup: ${told.join('; ')}`;
+  return `${pluralize(records, 'record')}; some counts differ from the backup: ${details.join('; ')}`;
 };

@@ -1,65 +1,82 @@
-/** What a replica does about an operation that it has not finished, from what the others say of it. Pure. */
+/** Decides how a replica continues an unfinished restore, based on the phases that the other voters report. */
 import { isCommitted, type RestorePhase } from './operation';
 
-/** What one other replica said: how far it is, `unknown` when it has no record of this operation, `silent` when it does not answer. */
-export type Heard = { readonly name: string; readonly says: RestorePhase | 'unknown' | 'silent' };
+/**
+ * Another voter's state: its phase, `unknown` if it has no record of the operation, or `silent` if it does not respond.
+ */
+export type PeerRestoreState = { readonly name: string; readonly state: RestorePhase | 'unknown' | 'silent' };
 
-export type OwnSide = { readonly name: string; readonly phase: RestorePhase; readonly coordinator: string };
+export type LocalRestoreState = { readonly name: string; readonly phase: RestorePhase; readonly coordinator: string };
 
 /**
- * `commit`: go forward; `abort`: go back; `wait`: the one that decides is at it; `ask`: it may be gone, or is this one after a crash, so the register in
- * etcd tells; it is closed at once unless the other `mayComeBack`. `alone`: the others serve what this one cannot.
+ * What the replica does next.
+ * - `commit`: continue the restore.
+ * - `abort`: roll back.
+ * - `wait`: the outcome is not decided yet.
+ * - `ask`: read the decision from etcd, because the coordinator may be gone or is this replica after a crash. An open
+ *   decision is closed immediately, unless the coordinator `mayReconnect`.
+ * - `alone`: other replicas serve the restored data, but this replica cannot.
  */
-export type Decision =
+export type RestoreDecision =
   | { readonly act: 'commit' | 'abort' | 'wait' | 'alone'; readonly reason: string }
-  | { readonly act: 'ask'; readonly reason: string; readonly mayComeBack: boolean };
+  | { readonly act: 'ask'; readonly reason: string; readonly mayReconnect: boolean };
 
 /**
- * One committed replica is enough to go forward, since only the decision in etcd lets one commit; one that gave up before is enough to go back, since that
- * one was needed. What was decided is taken back by all when a majority can never serve it: etcd does not run with it there, or an operator gave it up
- * while nothing could be asked of etcd. Nobody has served it then.
+ * Decides the next action for this replica.
+ *
+ * One committed replica is enough to continue, because a replica commits only after the decision is stored in etcd. One
+ * replica that aborted earlier is enough to roll back, because the commit needs every voter.
+ *
+ * A committed restore is rolled back on all replicas if no majority can serve it, either because etcd fails to start
+ * with the data or because an operator aborted while etcd was unavailable. In that case no replica has served the data.
  */
-export const decideRestore = (own: OwnSide, others: readonly Heard[]): Decision => {
-  const forward = others.find(({ says }) => says !== 'unknown' && says !== 'silent' && isCommitted(says));
-  if (isCommitted(own.phase) || forward !== undefined) return decideDecided(own, others, forward);
-  const first = others.find(hasGivenUp);
-  if (first !== undefined) return { act: 'abort', reason: `${first.name} aborted the restore` };
-  if (own.name === own.coordinator)
-    return { act: 'ask', reason: 'the restore was interrupted before it was committed', mayComeBack: false };
-  const says = others.find(({ name }) => name === own.coordinator)?.says ?? 'silent';
-  if (says === 'unknown')
-    return { act: 'ask', reason: `${own.coordinator} has no record of the restore`, mayComeBack: false };
-  if (says === 'silent')
+export const decideRestore = (local: LocalRestoreState, others: readonly PeerRestoreState[]): RestoreDecision => {
+  const committedPeer = others.find(({ state }) => state !== 'unknown' && state !== 'silent' && isCommitted(state));
+  if (isCommitted(local.phase) || committedPeer !== undefined) return decideAfterCommit(local, others, committedPeer);
+  const abortedPeer = others.find(hasAborted);
+  if (abortedPeer !== undefined) return { act: 'abort', reason: `${abortedPeer.name} aborted the restore` };
+  if (local.name === local.coordinator)
+    return { act: 'ask', reason: 'the restore was interrupted before it was committed', mayReconnect: false };
+  const state = others.find(({ name }) => name === local.coordinator)?.state ?? 'silent';
+  if (state === 'unknown')
+    return { act: 'ask', reason: `${local.coordinator} has no record of the restore`, mayReconnect: false };
+  if (state === 'silent')
     return {
       act: 'ask',
-      reason: `${own.coordinator} is unreachable and had not committed the restore`,
-      mayComeBack: true,
+      reason: `${local.coordinator} is unreachable and had not committed the restore`,
+      mayReconnect: true,
     };
-  return { act: 'wait', reason: `${own.coordinator} has not committed the restore yet` };
+  return { act: 'wait', reason: `${local.coordinator} has not committed the restore yet` };
 };
 
-const decideDecided = (own: OwnSide, others: readonly Heard[], forward: Heard | undefined): Decision => {
-  const served = others.find(({ says }) => says === 'done');
-  const hasFailed = own.phase === 'failed';
+const decideAfterCommit = (
+  local: LocalRestoreState,
+  others: readonly PeerRestoreState[],
+  committedPeer: PeerRestoreState | undefined,
+): RestoreDecision => {
+  const served = others.find(({ state }) => state === 'done');
+  const hasFailed = local.phase === 'failed';
   if (served !== undefined)
     return { act: hasFailed ? 'alone' : 'commit', reason: `${served.name} is already serving the restored data` };
   const voters = others.length + 1;
-  const out = others.filter((one) => one.says === 'failed' || hasGivenUp(one));
-  const left = voters - out.length - (hasFailed ? 1 : 0);
-  if (left * 2 > voters)
+  const unavailable = others.filter((peer) => peer.state === 'failed' || hasAborted(peer));
+  const remaining = voters - unavailable.length - (hasFailed ? 1 : 0);
+  if (remaining * 2 > voters)
     return {
       act: hasFailed ? 'wait' : 'commit',
       reason:
-        forward === undefined ? 'the restore was committed' : `${forward.name} reports that the restore was committed`,
+        committedPeer === undefined
+          ? 'the restore was committed'
+          : `${committedPeer.name} reports that the restore was committed`,
     };
-  const why = out.map(
-    ({ name, says }) =>
-      `${name} ${says === 'failed' ? 'failed to start with the restored data' : 'aborted the restore'}`,
+  const reasons = unavailable.map(
+    ({ name, state }) =>
+      `${name} ${state === 'failed' ? 'failed to start with the restored data' : 'aborted the restore'}`,
   );
   return {
     act: 'abort',
-    reason: [...(hasFailed ? [`${own.name} failed to start with the restored data`] : []), ...why].join(', '),
+    reason: [...(hasFailed ? [`${local.name} failed to start with the restored data`] : []), ...reasons].join(', '),
   };
 };
 
-const hasGivenUp = ({ says }: Heard): boolean => says === 'aborted' || says === 'returning';
+const hasAborted = ({ state }: PeerRestoreState): boolean => state === 'aborted' || state === 'returning';

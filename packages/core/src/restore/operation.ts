@@ -1,6 +1,8 @@
 /**
- * Replacing the whole state of a cluster as one operation, or taking that back. While it goes on etcd is down, so it is not kept in etcd: every
- * replica keeps what it knows of the newest operation in a file of its own, and they ask each other.
+ * The schemas for an operation that restores the whole cluster from a snapshot, or undoes such a restore.
+ *
+ * etcd is down during the operation, so the state cannot be stored there. Each replica keeps its state of the latest
+ * operation in a local file, and asks the other replicas for theirs.
  */
 import { z } from 'zod';
 import { AuditEntrySchema } from '../api/audit';
@@ -18,41 +20,44 @@ export const RestoreVoterSchema = z.object({
 });
 export type RestoreVoter = z.output<typeof RestoreVoterSchema>;
 
-/** The snapshot that is restored. */
+/** The snapshot to restore. */
 export const RestoreSourceSchema = z.object({
   name: z.string().max(255),
   sha256: z.string().regex(/^[0-9a-f]{64}$/),
   sizeBytes: z.number().int().nonnegative(),
-  /** What it was taken with; null: not known. */
+  /** The snapshot's etcd revision and (in `keys`) its record counts by kind. Null if unknown. */
   revision: z.string().nullable(),
   keys: z.record(z.string(), z.number().int().nonnegative()).nullable(),
 });
 export type RestoreSource = z.output<typeof RestoreSourceSchema>;
 
-/** Who asked, and from where, as the audit log tells it. */
-export const RestoreAskerSchema = AuditEntrySchema.pick({ actor: true, from: true, requestId: true });
-export type RestoreAsker = z.output<typeof RestoreAskerSchema>;
+/** The user who made a request and where it came from, for the audit log. */
+export const RestoreRequesterSchema = AuditEntrySchema.pick({ actor: true, from: true, requestId: true });
+export type RestoreRequester = z.output<typeof RestoreRequesterSchema>;
 
 export const RestoreOperationSchema = z.object({
   id: OperationIdSchema,
-  /** `undo` puts back what the operation `undoes` set aside. */
+  /** An `undo` puts back the data that was set aside by the operation named in `undoes`. */
   kind: z.enum(['restore', 'undo']),
   undoes: OperationIdSchema.nullable(),
-  /** The replica that was asked: it alone decides whether the operation is committed. */
+  /** The replica that received the request. Only the coordinator decides whether the operation is committed. */
   coordinator: MemberNameSchema,
-  /** Who asked. */
+  /** The name of the user who requested the operation. */
   by: z.string().max(200),
-  /** Null: an earlier version did not say. */
-  asker: RestoreAskerSchema.nullable().default(null),
+  /** The requester's audit details. Null in records written by older versions. */
+  asker: RestoreRequesterSchema.nullable().default(null),
   beganAtMs: z.number(),
   source: RestoreSourceSchema.nullable(),
-  /** All voters of the cluster, the coordinator among them. */
+  /** All voters of the cluster, including the coordinator. */
   voters: z.array(RestoreVoterSchema).min(1).max(9),
-  /** Of the restored cluster: members of the old one and of this one never take each other for their own. */
+  /** The etcd cluster token of the restored cluster. It keeps old and restored members from accepting each other. */
   clusterToken: z.string().max(255),
   fromGeneration: z.number().int().positive(),
   toGeneration: z.number().int().positive(),
-  /** The highest revision that the cluster is known to have had: the restored data begin far beyond it. Absent: a replica is too old for that. */
+  /**
+   * The highest revision that the cluster is known to have reached. The restored data starts far above it. Absent if a
+   * replica is too old to support this.
+   */
   reachedRevision: z
     .string()
     .regex(/^\d{1,19}$/)
@@ -61,14 +66,14 @@ export const RestoreOperationSchema = z.object({
 export type RestoreOperation = z.output<typeof RestoreOperationSchema>;
 
 /**
- * How far one replica is with an operation; each is on disk before the next step begins.
- * - `preparing`, `prepared`: nothing has changed; the data to come lie beside the present ones
- * - `committed`: it will be done here, whatever happens in between
- * - `switched`: the data have changed places, the next generation is written down
- * - `failed`: etcd does not serve them here; what the others say tells whether all go back
- * - `done`: it has served with them
- * - `returning`: it will be taken back here, because the others gave it up
- * - `aborted`: as before it
+ * The phase of an operation on one replica. Each phase is written to disk before the next step starts.
+ * - `preparing`, `prepared`: nothing has changed. The new data is staged next to the current data.
+ * - `committed`: this replica will complete the operation, even after a crash.
+ * - `switched`: the data has been swapped, and the new generation is recorded.
+ * - `failed`: etcd cannot serve the new data here. The other replicas' phases decide whether all roll back.
+ * - `done`: the replica has served the new data.
+ * - `returning`: the replica is rolling back, because the others aborted.
+ * - `aborted`: the replica is in its state from before the operation.
  */
 export const RESTORE_PHASES = [
   'preparing',
@@ -83,32 +88,34 @@ export const RESTORE_PHASES = [
 export const RestorePhaseSchema = z.enum(RESTORE_PHASES);
 export type RestorePhase = z.output<typeof RestorePhaseSchema>;
 
-export const MAX_EARLIER = 50;
+/** The number of previous operation IDs that a replica remembers. */
+export const MAX_EARLIER_OPERATIONS = 50;
 
-/** The state file of one replica: the newest operation that it took part in. */
+/** A replica's state file, which describes the latest operation that the replica took part in. */
 export const RestoreRecordSchema = z.object({
   v: z.literal(1),
   operation: RestoreOperationSchema,
   phase: RestorePhaseSchema,
-  /** Why it was given up; null otherwise. */
+  /** The reason for aborting the operation, or null if it was not aborted. */
   reason: z.string().nullable(),
   /** When each phase was reached. */
   steps: z.array(z.object({ atMs: z.number(), text: z.string() })).max(200),
-  /** The end of it stands in the audit log and among the events of the data that are served now. */
+  /** Whether the outcome has been written to the audit log and the event log of the data now being served. */
   isTold: z.boolean().default(true),
-  /** Who gave it up by hand; null: nobody did. */
-  endedBy: RestoreAskerSchema.nullable().default(null),
-  /** What was restored, counted before anybody wrote; null: not counted, or not restored. */
+  /** The user who aborted the operation manually, or null if none did. */
+  endedBy: RestoreRequesterSchema.nullable().default(null),
+  /** The restored records, counted before the first write. Null if nothing was restored or counted. */
   counts: RestoreCountsSchema.nullable().default(null),
-  /** How often etcd could not serve the data that were put in place. */
+  /** How many times etcd failed to serve the new data. */
   failures: z.number().int().nonnegative().default(0),
-  /** Ids of operations before this one, the newest last: an order for one of them that comes late begins nothing. */
-  earlier: z.array(OperationIdSchema).max(MAX_EARLIER).default([]),
+  /** The IDs of previous operations, newest last. A delayed command for one of them does not start it again. */
+  earlier: z.array(OperationIdSchema).max(MAX_EARLIER_OPERATIONS).default([]),
 });
 export type RestoreRecord = z.output<typeof RestoreRecordSchema>;
 
-/** The operation is neither done nor given up here. */
-export const isUnderWay = ({ phase }: Pick<RestoreRecord, 'phase'>): boolean => phase !== 'done' && phase !== 'aborted';
-/** It will be, or has been, done here. */
+/** Returns true if the operation is neither done nor aborted on this replica. */
+export const isRestoreInProgress = ({ phase }: Pick<RestoreRecord, 'phase'>): boolean =>
+  phase !== 'done' && phase !== 'aborted';
+/** Returns true if a replica in this phase has committed to the operation. */
 export const isCommitted = (phase: RestorePhase): boolean =>
   phase === 'committed' || phase === 'switched' || phase === 'failed' || phase === 'done';

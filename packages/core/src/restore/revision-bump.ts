@@ -1,9 +1,15 @@
-/** Far more than a cluster writes without anybody knowing: between two snapshots, or while it is being restored. */
+// Computes how far a restore advances etcd's revision, so that the cluster never uses a revision twice.
+
+/**
+ * The safety margin. It is far more than the writes that can go unnoticed between two snapshots or during a restore.
+ */
 export const REVISIONS_SKIPPED = 1_000_000_000n;
 
 /**
- * By how much the revision of a snapshot is raised, so that none is given out twice. `reached`: the
- * highest that the cluster is known to have had, in any generation. `snapshot`: its revision, or one below. Null: not known. Pure.
+ * Returns the amount to add to a snapshot's revision. Either input is null if unknown.
+ *
+ * @param reached - The highest revision that the cluster is known to have reached, in any generation.
+ * @param snapshot - The snapshot's revision, or a lower bound for it.
  */
 export const revisionBump = ({
   reached,
@@ -16,10 +22,14 @@ export const revisionBump = ({
   return REVISIONS_SKIPPED + (ahead > 0n ? ahead : 0n);
 };
 
-/** Where the revisions of the data of this restore began, also if it was taken back; 0 where there was none, or that is not known. */
-export const beginningOf = (operation: { readonly reachedRevision?: string | undefined } | undefined): bigint =>
-  operation?.reachedRevision === undefined ? 0n : BigInt(operation.reachedRevision) + REVISIONS_SKIPPED;
+/**
+ * Returns the first revision of the data from a restore, even if that restore was undone. Returns 0 if there was no
+ * restore or the revision is unknown.
+ */
+export const firstRestoredRevision = (
+  operation: { readonly reachedRevision?: string | undefined } | undefined,
+): bigint => (operation?.reachedRevision === undefined ? 0n : BigInt(operation.reachedRevision) + REVISIONS_SKIPPED);
 
-/** The highest of them. */
-export const highest = (revisions: readonly bigint[]): bigint =>
-  revisions.reduce((most, one) => (one - most > 0n ? one : most), 0n);
+/** Returns the highest of the revisions, or 0 for an empty list. */
+export const maxRevision = (revisions: readonly bigint[]): bigint =>
+  revisions.reduce((max, revision) => (revision - max > 0n ? revision : max), 0n);

@@ -1,36 +1,39 @@
-/** What replicas say to each other about a restore: `/v1/replica/restore…` on the replica listener, with replica certificates. */
+/**
+ * The messages with which replicas coordinate a restore. They are sent to `/v1/replica/restore…` on the replica
+ * listener, with replica certificates.
+ */
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
-import { OperationIdSchema, RestoreAskerSchema, RestoreOperationSchema, RestorePhaseSchema } from './operation';
+import { OperationIdSchema, RestoreOperationSchema, RestorePhaseSchema, RestoreRequesterSchema } from './operation';
 
-/** What a replica has and can, before it is asked to prepare. */
+/** The facts that the coordinator checks on each replica before it asks the replica to prepare. */
 export const RestoreReadinessSchema = z.object({
   name: MemberNameSchema,
   generation: z.number().int().positive(),
   isLearner: z.boolean(),
   caFingerprint: z.string(),
-  /** Fingerprints of the CAs that its cluster had before. */
+  /** The fingerprints of the cluster's previous CAs. */
   formerCas: z.array(z.string()).default([]),
   hasCaKey: z.boolean(),
-  /** Null: it has none. */
+  /** Null if the replica has no cluster key. */
   clusterKeyId: z.string().nullable(),
-  /** Where its etcd keeps its data. */
+  /** The free space in etcd's data directory. */
   freeBytes: z.number(),
   versions: z.object({ quorate: z.string(), etcd: z.string() }),
-  /** Why it could not restore: no etcdutl, … Null: it can. */
+  /** The reason why the replica cannot restore, such as a missing etcdutl, or null if it can. */
   problem: z.string().nullable(),
-  /** The newest recovery of its host, even if that was undone. Absent if there was none, and before 0.4.0. */
+  /** The latest quorum recovery on the host, even if it was undone. Absent if there was none, and before 0.4.0. */
   recovered: z
     .object({ generation: z.number().int().positive(), firstRevision: z.string().regex(/^\d{1,19}$/) })
     .optional(),
-  /** The operation that it has not finished. */
+  /** The replica's unfinished operation, if any. */
   underWay: OperationIdSchema.nullable(),
-  /** The operation that it could take back. */
+  /** The operation that the replica can undo, if any. */
   undoable: OperationIdSchema.nullable(),
 });
 export type RestoreReadiness = z.output<typeof RestoreReadinessSchema>;
 
-/** Asks a replica to prepare, to commit, or to give up. */
+/** Asks a replica to prepare, commit or abort an operation. */
 export const RestoreOrderSchema = z.discriminatedUnion('order', [
   z.object({ order: z.literal('prepare'), operation: RestoreOperationSchema }),
   z.object({ order: z.literal('commit'), id: OperationIdSchema }),
@@ -38,15 +41,15 @@ export const RestoreOrderSchema = z.discriminatedUnion('order', [
 ]);
 export type RestoreOrder = z.output<typeof RestoreOrderSchema>;
 
-/** A restore that a replica was asked for which has no copy of the snapshot: passed on to one that has. */
-export const AskedRestoreSchema = z.object({
+/** A restore request that a replica without a copy of the snapshot forwards to a replica that has one. */
+export const ForwardedRestoreSchema = z.object({
   id: OperationIdSchema,
   name: z.string().max(255),
-  by: RestoreAskerSchema,
+  by: RestoreRequesterSchema,
 });
-export type AskedRestore = z.output<typeof AskedRestoreSchema>;
+export type ForwardedRestore = z.output<typeof ForwardedRestoreSchema>;
 
-/** How far a replica is with an operation; `phase` null: it has no record of it. */
+/** A replica's progress in an operation. `phase` is null if the replica has no record of the operation. */
 export const RestoreProgressSchema = z.object({
   name: MemberNameSchema,
   id: OperationIdSchema,

@@ -1,30 +1,41 @@
-/** What is to be done about the ticks that are due. Pure: whoever fires does the steps one after the other, each in one transaction. */
+/**
+ * Plans how to handle the due ticks (scheduled times) of a schedule. The function is pure, and the scheduler applies
+ * the steps in order, each in its own transaction.
+ */
 import type { Ticks } from './ticks';
 
-/** `skip`: lost; `once`: one run makes up for all; `all`: each runs, up to the newest hundred. */
+/**
+ * The policy for missed ticks: `skip` drops them, `once` runs one job for all, and `all` runs each of the latest 100.
+ */
 export type MissedTicks = 'skip' | 'once' | 'all';
 
-/** Ticks that run one after the other when all of them are to be made up for. */
+/** The maximum number of missed ticks that the policy `all` runs. */
 export const CATCH_UP_MAX = 100;
-/** The newest tick that is due is not a missed one when it came due less than this ago: firing may have moved to another replica. */
+/**
+ * The latest due tick is not considered missed within this time, which allows the scheduler to fail over to another
+ * replica.
+ */
 export const ON_TIME_MS = 60_000;
-/** Missed ticks are counted up to here: nobody needs to know how many seconds a year had. */
+/** The maximum number of missed ticks that are counted, which bounds the work after a long outage. */
 export const COUNT_MAX = 250;
 
-/** With `isRun` a job is made for the tick `toMs`. All ticks up to `toMs` are done with, `missed` of them without a job. */
+/**
+ * Marks all ticks up to `toMs` as handled, `missed` of them without a job. If `isRun` is true, a job is created for the
+ * tick at `toMs`.
+ */
 export type TickStep = { readonly toMs: number; readonly isRun: boolean; readonly missed: number };
 
-/** `doneMs`: up to there ticks are done with. */
+/** `doneMs` is the time up to which all ticks have been handled. */
 export type DueTicks = { readonly doneMs: number; readonly nowMs: number; readonly missed: MissedTicks };
 
-/** Empty: nothing is due. */
+/** Returns the steps for the ticks between `doneMs` and `nowMs`, oldest first. The list is empty if no tick is due. */
 export const planTicks = (ticks: Ticks, { doneMs, nowMs, missed }: DueTicks): readonly TickStep[] => {
   const due = ticks.newest({ afterMs: doneMs, upToMs: nowMs }, COUNT_MAX);
   const newest = due.at(-1);
   if (newest === undefined) return [];
   if (missed === 'all') {
-    const run = due.slice(-CATCH_UP_MAX);
-    return run.map((toMs, at) => ({ toMs, isRun: true, missed: at === 0 ? due.length - run.length : 0 }));
+    const toRun = due.slice(-CATCH_UP_MAX);
+    return toRun.map((toMs, index) => ({ toMs, isRun: true, missed: index === 0 ? due.length - toRun.length : 0 }));
   }
   const isRun = missed === 'once' || nowMs - newest < ON_TIME_MS;
   return [{ toMs: newest, isRun, missed: isRun ? due.length - 1 : due.length }];

@@ -1,22 +1,24 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { nextTicks, type Timing, ticksOf } from './ticks';
+import { createTicks, nextTicks, type Timing } from './ticks';
 
-const at = (text: string): number => Date.parse(text);
-const texts = (cron: string, zone: string, after: string, count: number): string[] =>
-  nextTicks(ticksOf({ cron, zone }, 0), at(after), count).map((ms) => new Date(ms).toISOString().replace('.000Z', 'Z'));
-const codeOf = (timing: Timing): unknown => {
+const parseTime = (text: string): number => Date.parse(text);
+const formatNextTicks = (cron: string, zone: string, after: string, count: number): string[] =>
+  nextTicks(createTicks({ cron, zone }, 0), parseTime(after), count).map((ms) =>
+    new Date(ms).toISOString().replace('.000Z', 'Z'),
+  );
+const getErrorCode = (timing: Timing): unknown => {
   try {
-    ticksOf(timing, 0);
+    createTicks(timing, 0);
     return null;
   } catch (error) {
     return (error as { code?: unknown }).code;
   }
 };
 
-describe('an interval', () => {
-  it('is counted from its anchor, whoever asks when', () => {
-    const ticks = ticksOf({ everyMs: 7_000 }, 1_000);
+describe('an interval schedule', () => {
+  it('counts from its anchor, regardless of the query time', () => {
+    const ticks = createTicks({ everyMs: 7_000 }, 1_000);
     expect(nextTicks(ticks, -50_000, 2)).toEqual([8_000, 15_000]);
     expect(nextTicks(ticks, 8_000, 2)).toEqual([15_000, 22_000]);
     expect(ticks.newest({ afterMs: 8_000, upToMs: 29_000 }, 10)).toEqual([15_000, 22_000, 29_000]);
@@ -24,72 +26,84 @@ describe('an interval', () => {
     expect(ticks.newest({ afterMs: 29_000, upToMs: 8_000 }, 2)).toEqual([]);
   });
 
-  it('of a second over years costs nothing', () => {
-    const ticks = ticksOf({ everyMs: 1_000 }, 0);
+  it('finds the latest ticks of a ten-year span without iterating over it', () => {
+    const ticks = createTicks({ everyMs: 1_000 }, 0);
     expect(ticks.newest({ afterMs: 0, upToMs: 10 * 365 * 86_400_000 }, 3)).toHaveLength(3);
   });
 });
 
-describe('a cron expression', () => {
-  it('of five or six fields is read in its zone', () => {
-    expect(texts('0 3 * * *', 'Europe/Berlin', '2026-01-10T12:00:00Z', 2)).toEqual([
+describe('a cron schedule', () => {
+  it('evaluates five or six fields in its time zone', () => {
+    expect(formatNextTicks('0 3 * * *', 'Europe/Berlin', '2026-01-10T12:00:00Z', 2)).toEqual([
       '2026-01-11T02:00:00Z',
       '2026-01-12T02:00:00Z',
     ]);
-    expect(texts('*/20 * * * * *', 'UTC', '2026-01-10T12:00:05.250Z', 3)).toEqual([
+    expect(formatNextTicks('*/20 * * * * *', 'UTC', '2026-01-10T12:00:05.250Z', 3)).toEqual([
       '2026-01-10T12:00:20Z',
       '2026-01-10T12:00:40Z',
       '2026-01-10T12:01:00Z',
     ]);
-    expect(texts('0 0 1 1 MON', 'UTC', '2026-01-02T00:00:00Z', 1)).toEqual(['2026-01-05T00:00:00Z']);
+    expect(formatNextTicks('0 0 1 1 MON', 'UTC', '2026-01-02T00:00:00Z', 1)).toEqual(['2026-01-05T00:00:00Z']);
   });
 
-  it.each(['', 'x', '61 * * * *', '* * * *', '* * * * * * *', '@daily', '0 25 * * *'])('"%s" is refused', (cron) => {
-    expect(codeOf({ cron, zone: 'UTC' })).toBe('INVALID_INPUT');
+  it.each(['', 'x', '61 * * * *', '* * * *', '* * * * * * *', '@daily', '0 25 * * *'])('rejects "%s"', (cron) => {
+    expect(getErrorCode({ cron, zone: 'UTC' })).toBe('INVALID_INPUT');
   });
 
-  it('is refused in a zone that does not exist, and ticks never where no day fits', () => {
-    expect(codeOf({ cron: '0 3 * * *', zone: 'Mars/Olympus' })).toBe('INVALID_INPUT');
-    expect(codeOf({ everyMs: 999 })).toBe('INVALID_INPUT');
-    expect(ticksOf({ cron: '0 0 30 2 *', zone: 'UTC' }, 0).next(0)).toBeNull();
+  it('rejects an unknown time zone or a too short interval, and never ticks on an impossible date', () => {
+    expect(getErrorCode({ cron: '0 3 * * *', zone: 'Mars/Olympus' })).toBe('INVALID_INPUT');
+    expect(getErrorCode({ everyMs: 999 })).toBe('INVALID_INPUT');
+    expect(createTicks({ cron: '0 0 30 2 *', zone: 'UTC' }, 0).next(0)).toBeNull();
   });
 });
 
-describe('when the clocks skip an hour (Berlin, 29 March 2026, 02:00 becomes 03:00)', () => {
+describe('when daylight saving time skips an hour (Berlin, March 29, 2026, 02:00 becomes 03:00)', () => {
   const after = '2026-03-28T12:00:00Z';
-  it('a time of day within it ticks in the moment they are moved, once', () => {
-    expect(texts('30 2 * * *', 'Europe/Berlin', after, 2)).toEqual(['2026-03-29T01:00:00Z', '2026-03-30T00:30:00Z']);
-    expect(texts('0,30 2 * * *', 'Europe/Berlin', after, 2)).toEqual(['2026-03-29T01:00:00Z', '2026-03-30T00:00:00Z']);
-    expect(texts('0 2,3 * * *', 'Europe/Berlin', after, 2)).toEqual(['2026-03-29T01:00:00Z', '2026-03-30T00:00:00Z']);
+  it('a fixed time in that hour ticks once, at the transition', () => {
+    expect(formatNextTicks('30 2 * * *', 'Europe/Berlin', after, 2)).toEqual([
+      '2026-03-29T01:00:00Z',
+      '2026-03-30T00:30:00Z',
+    ]);
+    expect(formatNextTicks('0,30 2 * * *', 'Europe/Berlin', after, 2)).toEqual([
+      '2026-03-29T01:00:00Z',
+      '2026-03-30T00:00:00Z',
+    ]);
+    expect(formatNextTicks('0 2,3 * * *', 'Europe/Berlin', after, 2)).toEqual([
+      '2026-03-29T01:00:00Z',
+      '2026-03-30T00:00:00Z',
+    ]);
   });
 
-  it('what comes every hour goes on without a pause, and steps within it are left out', () => {
-    expect(texts('30 * * * *', 'Europe/Berlin', '2026-03-29T00:00:00Z', 3)).toEqual([
+  it('an hourly schedule continues without a gap, and stepped times in that hour are skipped', () => {
+    expect(formatNextTicks('30 * * * *', 'Europe/Berlin', '2026-03-29T00:00:00Z', 3)).toEqual([
       '2026-03-29T00:30:00Z',
       '2026-03-29T01:30:00Z',
       '2026-03-29T02:30:00Z',
     ]);
-    expect(texts('*/30 2 * * *', 'Europe/Berlin', after, 1)).toEqual(['2026-03-30T00:00:00Z']);
+    expect(formatNextTicks('*/30 2 * * *', 'Europe/Berlin', after, 1)).toEqual(['2026-03-30T00:00:00Z']);
   });
 });
 
-describe('when the clocks repeat an hour (Berlin, 25 October 2026, 03:00 becomes 02:00)', () => {
+describe('when daylight saving time repeats an hour (Berlin, October 25, 2026, 03:00 becomes 02:00)', () => {
   const after = '2026-10-24T12:00:00Z';
-  it('a time of day within it ticks the first time only', () => {
-    expect(texts('30 2 * * *', 'Europe/Berlin', after, 2)).toEqual(['2026-10-25T00:30:00Z', '2026-10-26T01:30:00Z']);
-    expect(texts('0,30 2 * * *', 'Europe/Berlin', after, 3)).toEqual([
+  it('a fixed time in that hour ticks only the first time', () => {
+    expect(formatNextTicks('30 2 * * *', 'Europe/Berlin', after, 2)).toEqual([
+      '2026-10-25T00:30:00Z',
+      '2026-10-26T01:30:00Z',
+    ]);
+    expect(formatNextTicks('0,30 2 * * *', 'Europe/Berlin', after, 3)).toEqual([
       '2026-10-25T00:00:00Z',
       '2026-10-25T00:30:00Z',
       '2026-10-26T01:00:00Z',
     ]);
-    expect(texts('30 1 * * *', 'America/New_York', '2026-10-31T12:00:00Z', 2)).toEqual([
+    expect(formatNextTicks('30 1 * * *', 'America/New_York', '2026-10-31T12:00:00Z', 2)).toEqual([
       '2026-11-01T05:30:00Z',
       '2026-11-02T06:30:00Z',
     ]);
   });
 
-  it('what comes every hour comes in both passes', () => {
-    expect(texts('30 * * * *', 'Europe/Berlin', '2026-10-25T00:00:00Z', 3)).toEqual([
+  it('an hourly schedule ticks in both occurrences of the hour', () => {
+    expect(formatNextTicks('30 * * * *', 'Europe/Berlin', '2026-10-25T00:00:00Z', 3)).toEqual([
       '2026-10-25T00:30:00Z',
       '2026-10-25T01:30:00Z',
       '2026-10-25T02:30:00Z',
@@ -97,7 +111,7 @@ describe('when the clocks repeat an hour (Berlin, 25 October 2026, 03:00 becomes
   });
 });
 
-describe('whatever the timing', () => {
+describe('any schedule', () => {
   const zones = [
     'UTC',
     'Europe/Berlin',
@@ -107,12 +121,12 @@ describe('whatever the timing', () => {
     'Asia/Kathmandu',
     'Pacific/Apia',
   ];
-  const field = (max: number, least = 0) =>
+  const field = (max: number, min = 0) =>
     fc.oneof(
       fc.constant('*'),
-      fc.integer({ min: least, max }).map(String),
+      fc.integer({ min, max }).map(String),
       fc.constantFrom(2, 5, 7).map((step) => `*/${step}`),
-      fc.uniqueArray(fc.integer({ min: least, max }), { minLength: 1, maxLength: 3 }).map((all) => all.join(',')),
+      fc.uniqueArray(fc.integer({ min, max }), { minLength: 1, maxLength: 3 }).map((all) => all.join(',')),
     );
   const timings: fc.Arbitrary<Timing> = fc.oneof(
     fc.integer({ min: 1_000, max: 90_000_000 }).map((everyMs) => ({ everyMs })),
@@ -120,18 +134,18 @@ describe('whatever the timing', () => {
       .tuple(field(59), field(23), fc.constantFrom('*', '*', '1', '15', '*/3'), fc.constantFrom(...zones))
       .map(([minute, hour, day, zone]) => ({ cron: `${minute} ${hour} ${day} * *`, zone })),
   );
-  // Around the days on which clocks are moved, where mistakes live.
+  // Most of these times are near daylight saving transitions, where bugs are most likely.
   const moments = fc
     .tuple(
       fc.constantFrom('2026-03-08', '2026-03-29', '2026-04-05', '2026-10-04', '2026-10-25', '2026-11-01', '2026-07-01'),
       fc.integer({ min: -86_400_000, max: 86_400_000 }),
     )
-    .map(([day, offset]) => at(`${day}T00:00:00Z`) + offset);
+    .map(([day, offset]) => parseTime(`${day}T00:00:00Z`) + offset);
 
-  it('ticks only go forward, and looking back finds the same ones as looking ahead', () => {
+  it('has increasing ticks, and searching backward finds the same ticks as searching forward', () => {
     fc.assert(
       fc.property(timings, moments, fc.integer({ min: 0, max: 2 * 86_400_000 }), (timing, afterMs, lengthMs) => {
-        const ticks = ticksOf(timing, at('2026-01-01T00:00:00Z'));
+        const ticks = createTicks(timing, parseTime('2026-01-01T00:00:00Z'));
         const ahead: number[] = [];
         for (
           let tick = ticks.next(afterMs);
@@ -149,13 +163,13 @@ describe('whatever the timing', () => {
     );
   });
 
-  it('the next tick does not depend on where one asks from in between', () => {
+  it('returns the same next tick from any time before that tick', () => {
     fc.assert(
-      fc.property(timings, moments, fc.double({ min: 0, max: 0.999, noNaN: true }), (timing, afterMs, share) => {
-        const ticks = ticksOf(timing, 0);
+      fc.property(timings, moments, fc.double({ min: 0, max: 0.999, noNaN: true }), (timing, afterMs, fraction) => {
+        const ticks = createTicks(timing, 0);
         const next = ticks.next(afterMs);
         if (next === null) return;
-        expect(ticks.next(Math.floor(afterMs + (next - 1 - afterMs) * share))).toBe(next);
+        expect(ticks.next(Math.floor(afterMs + (next - 1 - afterMs) * fraction))).toBe(next);
         expect(ticks.next(next)).not.toBe(next);
       }),
       { numRuns: 150 },

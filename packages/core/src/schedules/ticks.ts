@@ -1,40 +1,47 @@
 /**
- * When a schedule ticks. Pure: the time is always passed in.
+ * Computes a schedule's ticks, which are the times at which it creates jobs. The functions never read the clock.
  *
- * An interval is counted from its anchor, so that its ticks are the same on every replica and after every restart: anchor + n × interval, n ≥ 1.
- * It knows no time zone and no summer time.
+ * An interval is counted from an anchor time (anchor + n × interval, for n ≥ 1), so its ticks are the same on every
+ * replica and after every restart. Time zones and daylight saving time do not affect it.
  *
- * A cron expression means wall-clock time in its zone. Where the hours are values, lists or ranges ("30 2 * * *"), it is about a time of day, and
- * each of them comes once a day: when the clocks skip it, it ticks in the moment they are moved; when they repeat it, it ticks the first time.
- * With a wildcard or a step in second, minute or hour ("30 * * * *") it is about what passes: it ticks in both passes of a repeated hour, and
- * not at all in a skipped one.
+ * A cron expression uses wall-clock time in its time zone. At daylight saving transitions:
+ * - A fixed time of day (values, lists or ranges, as in "30 2 * * *") ticks once a day. A skipped time ticks at the
+ *   transition, and a repeated time ticks only the first time.
+ * - An expression with a wildcard or step in the second, minute or hour (as in "30 * * * *") ticks in both occurrences
+ *   of a repeated hour, and not in a skipped hour.
  */
 import { Cron } from 'croner';
 import { AppError } from '../errors/app-error';
 
 export type Timing = { readonly cron: string; readonly zone: string } | { readonly everyMs: number };
 
-/** After `afterMs`, up to and including `upToMs`. */
+/** A time range that excludes `afterMs` and includes `upToMs`. */
 export type Span = { readonly afterMs: number; readonly upToMs: number };
 
 export type Ticks = {
-  /** The first tick after this time; null: there is none any more. */
+  /** Returns the first tick after this time, or null if there are no more ticks. */
   readonly next: (afterMs: number) => number | null;
-  /** The newest ticks of a span, oldest first, at most `limit`. */
+  /** Returns at most `limit` of the latest ticks in the span, oldest first. */
   readonly newest: (span: Span, limit: number) => readonly number[];
 };
 
-/** An interval is at least this long. */
+/** The minimum interval of a schedule. */
 export const INTERVAL_MIN_MS = 1_000;
 
-/** Throws INVALID_INPUT when the expression, its zone or the interval says no time. */
-export const ticksOf = (timing: Timing, anchorMs: number): Ticks =>
+/**
+ * Creates the tick calculator of a schedule.
+ *
+ * @param anchorMs - The time from which an interval is counted. Cron expressions ignore it.
+ * @throws AppError `INVALID_INPUT` if the cron expression, the time zone or the interval is invalid.
+ */
+export const createTicks = (timing: Timing, anchorMs: number): Ticks =>
   'cron' in timing ? cronTicks(timing) : intervalTicks(timing.everyMs, anchorMs);
 
-/** The next ticks after a time, at most `count`. */
+/** Returns at most `count` of the next ticks after the given time. */
 export const nextTicks = (ticks: Ticks, afterMs: number, count: number): readonly number[] => {
   const found: number[] = [];
-  for (let at = ticks.next(afterMs); at !== null && found.length < count; at = ticks.next(at)) found.push(at);
+  for (let tickMs = ticks.next(afterMs); tickMs !== null && found.length < count; tickMs = ticks.next(tickMs))
+    found.push(tickMs);
   return found;
 };
 
@@ -43,14 +50,14 @@ const intervalTicks = (everyMs: number, anchorMs: number): Ticks => {
     throw new AppError('INVALID_INPUT', {
       message: `the interval must be at least ${INTERVAL_MIN_MS} ms, but is ${everyMs} ms`,
     });
-  /** Number of the last tick up to and including this time. */
-  const numberAt = (ms: number): number => Math.max(0, Math.floor((ms - anchorMs) / everyMs));
+  /** Returns the index of the last tick at or before this time. */
+  const tickIndexAt = (ms: number): number => Math.max(0, Math.floor((ms - anchorMs) / everyMs));
   return {
-    next: (afterMs) => anchorMs + (numberAt(afterMs) + 1) * everyMs,
+    next: (afterMs) => anchorMs + (tickIndexAt(afterMs) + 1) * everyMs,
     newest: ({ afterMs, upToMs }, limit) => {
-      const last = numberAt(upToMs);
-      const count = Math.min(limit, Math.max(0, last - numberAt(afterMs)));
-      return Array.from({ length: count }, (_, at) => anchorMs + (last - count + 1 + at) * everyMs);
+      const last = tickIndexAt(upToMs);
+      const count = Math.min(limit, Math.max(0, last - tickIndexAt(afterMs)));
+      return Array.from({ length: count }, (_, index) => anchorMs + (last - count + 1 + index) * everyMs);
     },
   };
 };
@@ -59,40 +66,40 @@ const cronTicks = ({ cron, zone }: { readonly cron: string; readonly zone: strin
   checkZone(zone);
   const pattern = parseCron(cron, zone);
   const next = (afterMs: number): number | null => pattern.nextRun(new Date(afterMs))?.getTime() ?? null;
-  /** The last tick before this time. */
-  const before = (ms: number): number | null => pattern.previousRuns(1, new Date(ms))[0]?.getTime() ?? null;
+  /** Returns the last tick before this time. */
+  const previous = (ms: number): number | null => pattern.previousRuns(1, new Date(ms))[0]?.getTime() ?? null;
   return {
     next,
     newest: ({ afterMs, upToMs }, limit) => {
       const first = next(afterMs);
       if (first === null || first > upToMs) return [];
       const found: number[] = [];
-      // Ticks stand on whole seconds: the last one up to now is the last one before the next second.
-      let at = before((Math.floor(upToMs / 1_000) + 1) * 1_000);
-      for (; at !== null && at >= first && found.length < limit; at = before(at)) found.push(at);
+      // Ticks fall on whole seconds, so the last tick up to `upToMs` is the last one before the next second.
+      let tickMs = previous((Math.floor(upToMs / 1_000) + 1) * 1_000);
+      for (; tickMs !== null && tickMs >= first && found.length < limit; tickMs = previous(tickMs)) found.push(tickMs);
       return found.reverse();
     },
   };
 };
 
 const parseCron = (cron: string, zone: string): Cron => {
-  // Nicknames such as "@daily" would be one more way to write the same.
-  if (cron.trim().startsWith('@')) throw refused(cron, 'macros such as @daily are not supported');
+  // Macros such as "@daily" are rejected, because they would only be a second way to write the same schedule.
+  if (cron.trim().startsWith('@')) throw invalidCronError(cron, 'macros such as @daily are not supported');
   try {
     return new Cron(cron, { paused: true, timezone: zone, mode: '5-or-6-parts', fixedTimeRule: 'no-wildcard' });
   } catch (error) {
-    throw refused(cron, error instanceof Error ? error.message.replace(/^CronPattern: /, '') : String(error));
+    throw invalidCronError(cron, error instanceof Error ? error.message.replace(/^CronPattern: /, '') : String(error));
   }
 };
 
-const refused = (cron: string, why: string): AppError =>
+const invalidCronError = (cron: string, reason: string): AppError =>
   new AppError('INVALID_INPUT', {
-    message: `invalid cron expression "${cron}": ${why}`,
+    message: `invalid cron expression "${cron}": ${reason}`,
     hint: 'Use five fields (minute, hour, day, month, weekday), such as "0 3 * * *". An optional sixth field at the start sets the second.',
   });
 
 const checkZone = (zone: string): void => {
-  // The usual one. To ask takes a third of a millisecond.
+  // Skip the check for the most common zone, because it takes about 0.3 ms.
   if (zone === 'UTC') return;
   try {
     new Intl.DateTimeFormat('en', { timeZone: zone });

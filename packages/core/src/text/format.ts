@@ -1,8 +1,10 @@
-/** Formats sizes, times and counts for messages that people read. The output does not depend on the locale. */
+/** Formats sizes, times and counts for user-facing messages. The output does not depend on the locale. */
 
 const BYTE_UNITS = ['KiB', 'MiB', 'GiB', 'TiB'] as const;
 
-/** Formats a size with three significant digits and a binary unit: 0 → "0 B", 1536 → "1.5 KiB", 16056320 → "15.3 MiB". */
+/**
+ * Formats a size with three significant digits and a binary unit: 0 → "0 B", 1536 → "1.5 KiB", 16056320 → "15.3 MiB".
+ */
 export const formatBytes = (bytes: number): string => {
   if (bytes < 1024) return `${bytes} B`;
   let value = bytes;
@@ -17,7 +19,7 @@ export const formatBytes = (bytes: number): string => {
 /**
  * Formats a point in time as "2026-12-26 17:57:20 UTC".
  *
- * @param time - Milliseconds since the epoch, or an ISO 8601 string. A value that is not a valid time is returned as text, unchanged.
+ * @param time - Unix milliseconds, or an ISO 8601 string. An invalid time is returned unchanged, as a string.
  */
 export const formatTime = (time: number | string): string => {
   const date = new Date(time);

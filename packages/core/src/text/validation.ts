@@ -1,8 +1,8 @@
 /**
- * Plain messages for input that does not match a schema, shared by the API, the CLI and the configuration.
+ * Readable messages for input that does not match a schema, shared by the API, the CLI and the configuration.
  *
- * Importing this module makes them the default for every zod schema in the process. A message that a schema sets itself takes
- * precedence. Messages never repeat the rejected value, because it may be a secret.
+ * Importing this module makes them the default for every zod schema in the process. A message that a schema sets itself
+ * takes precedence. Messages never repeat the rejected value, because it may be a secret.
  */
 import { z } from 'zod';
 import { pluralize } from './format';
@@ -93,7 +93,8 @@ export const plainErrorMap: z.core.$ZodErrorMap = (issue) => {
 z.config({ customError: plainErrorMap });
 
 /**
- * Joins the name of a field and the message of its issue: "cpus must be at least 1". A message that has its own subject follows a colon.
+ * Joins the name of a field and the message of its issue: "cpus must be at least 1". A message that has its own subject
+ * follows a colon.
  *
  * @param field - The field's path or the option's name. Empty if the issue is about the whole input.
  */

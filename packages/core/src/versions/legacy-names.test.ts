@@ -6,7 +6,7 @@ import { AppError } from '../errors/app-error';
 import { errorTable, isErrorCode } from '../errors/codes';
 import { ProblemSchema, toProblem } from '../errors/problem';
 import { EVENT_TYPES } from '../events/event';
-import { CONDITION_CODES } from '../health/condition';
+import { HEALTH_CHECK_CODES } from '../health/health-check';
 import { JoinCheckSchema } from '../join/saga';
 import {
   currentErrorCode,
@@ -22,7 +22,7 @@ import {
 describe('legacy names', () => {
   it.each([
     ['error codes', Object.keys(errorTable), legacyErrorCode, currentErrorCode, 20],
-    ['health codes', CONDITION_CODES, legacyHealthCode, currentHealthCode, 15],
+    ['health codes', HEALTH_CHECK_CODES, legacyHealthCode, currentHealthCode, 15],
     ['event types', EVENT_TYPES, legacyEventType, currentEventType, 10],
   ])('translates %s in both directions', (_kind, names: readonly string[], toLegacy, toCurrent, renamed) => {
     expect(names.map(toLegacy).map(toCurrent)).toEqual(names);

@@ -1,5 +1,5 @@
 /**
- * Names that changed in 0.4.0, and the translation between the two sets.
+ * The names that changed in 0.4.0, and the translation between the old and the new names.
  *
  * The code and the public API use only the current names. Stored records and the protocol between replicas and nodes
  * keep the names of 0.3.2, so that both versions can run in one cluster. Readers accept either name. Each table maps
@@ -72,14 +72,22 @@ const toCurrent = (renames: Renames, name: string): string =>
 const toLegacy = (renames: Renames, name: string): string =>
   Object.keys(renames).find((legacy) => renames[legacy] === name) ?? name;
 
-// Each of these functions returns its argument unchanged if the name was not renamed.
+// Each of the following functions returns its argument unchanged if the name is the same in both versions.
+/** Translates an error code of 0.3.2 to its current name. */
 export const currentErrorCode = (code: string): string => toCurrent(ERROR_CODES, code);
+/** Translates an error code to its name in 0.3.2. */
 export const legacyErrorCode = (code: string): string => toLegacy(ERROR_CODES, code);
+/** Translates a health check code of 0.3.2 to its current name. */
 export const currentHealthCode = (code: string): string => toCurrent(HEALTH_CODES, code);
+/** Translates a health check code to its name in 0.3.2. */
 export const legacyHealthCode = (code: string): string => toLegacy(HEALTH_CODES, code);
+/** Translates an event type of 0.3.2 to its current name. */
 export const currentEventType = (type: string): string => toCurrent(EVENT_TYPES, type);
+/** Translates an event type to its name in 0.3.2. */
 export const legacyEventType = (type: string): string => toLegacy(EVENT_TYPES, type);
+/** Translates an API token scope of 0.3.2 to its current name. */
 export const currentScope = (scope: string): string => toCurrent(SCOPES, scope);
+/** Translates an API token scope to its name in 0.3.2. */
 export const legacyScope = (scope: string): string => toLegacy(SCOPES, scope);
 
 /** Replaces the value of every `code` field in a compact JSON text with its legacy error code. */
@@ -97,6 +105,7 @@ const renameKeys = (value: unknown, rename: (key: string) => string): unknown =>
 /** Renames the keys of an object that is indexed by backup rule. Any other value is returned unchanged. */
 export const withCurrentRuleNames = (rules: unknown): unknown =>
   renameKeys(rules, (key) => toCurrent(BACKUP_RULES, key));
+/** The inverse of `withCurrentRuleNames`. */
 export const withLegacyRuleNames = (rules: unknown): unknown => renameKeys(rules, (key) => toLegacy(BACKUP_RULES, key));
 
 /** Returns a function that applies `withCurrentRuleNames` to the given fields of a stored record. */
@@ -124,9 +133,11 @@ const RESPONSE_FIELDS: Renames = {
 };
 
 /**
- * Lets a client read the response of a replica that still runs 0.3.2, such as the cluster status during a rolling upgrade.
+ * Lets a client read the response of a replica that still runs 0.3.2, such as the cluster status during a rolling
+ * upgrade.
  *
- * Adds the current name next to each legacy field, at any depth. The response's schema then drops the names that do not apply.
+ * Adds the current name next to each legacy field, at any depth. The response's schema then drops the names that do not
+ * apply.
  */
 export const withCurrentResponseNames = (response: unknown): unknown => {
   if (Array.isArray(response)) return response.map(withCurrentResponseNames);
@@ -140,6 +151,8 @@ export const withCurrentResponseNames = (response: unknown): unknown => {
   return { ...Object.fromEntries(added), ...fields };
 };
 
-/** Lets the CLI wait for a job on a replica that still runs 0.3.2, whose API returns the progress message as `words`. */
+/**
+ * Lets the CLI wait for a job on a replica that still runs 0.3.2, whose API returns the progress message as `words`.
+ */
 export const withCurrentProgressNames = (progress: unknown): unknown =>
   renameKeys(progress, (key) => (key === 'words' ? 'message' : key));

@@ -1,11 +1,11 @@
 /** The oldest Quorate release that this release can be upgraded from, and can run next to. */
-import { inNaturalOrder } from '../cluster/natural-order';
+import { compareNatural } from '../cluster/natural-order';
 import { AppError } from '../errors/app-error';
 
 export const OLDEST_SUPPORTED_VERSION = '0.3.2';
 
 /** Returns true if a Quorate version, such as "0.3.1", is older than `OLDEST_SUPPORTED_VERSION`. */
-export const isUnsupportedVersion = (version: string): boolean => inNaturalOrder(version, OLDEST_SUPPORTED_VERSION) < 0;
+export const isUnsupportedVersion = (version: string): boolean => compareNatural(version, OLDEST_SUPPORTED_VERSION) < 0;
 
 /** A replica's name and the Quorate version that the replica runs or last ran. */
 export type ReplicaVersion = { readonly name: string; readonly version: string };

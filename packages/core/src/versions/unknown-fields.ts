@@ -1,53 +1,62 @@
 /**
- * Lets replicas of two versions work side by side: what a newer one put into a stored record outlives a change by an older one.
+ * Preserves the fields that a newer replica added to a stored record when an older replica updates that record.
  *
- * A schema drops the fields that it does not know. Whoever reads a record keeps them beside it, at every depth, under a symbol: a copy by spread takes
- * them along, while JSON, schemas and answers to callers never see them. Whoever writes the record puts them back.
+ * A schema drops the fields that it does not know. When a record is read, these fields are attached to the parsed
+ * record under a symbol, at every depth. Object spread copies the symbol, but JSON, schemas and API responses ignore
+ * it. When the record is written, the fields are merged back in.
  */
 const UNKNOWN = Symbol('fields of another version');
 
 type Fields = { readonly [name: string]: unknown; readonly [UNKNOWN]?: object };
 
-/** Keeps beside `record` what `raw` holds besides: one record, as its schema left it and as it was stored. */
-export const keepUnknown = (raw: unknown, record: unknown): void => {
-  // Also where only something below holds more: so one look at the top tells that there is nothing.
-  if (keepBeside(raw, record) && isFields(record) && record[UNKNOWN] === undefined)
+/** Attaches to the parsed `record` the fields of the stored value `raw` that the schema dropped. Mutates `record`. */
+export const attachUnknownFields = (raw: unknown, record: unknown): void => {
+  // Mark the top level even if only nested objects have unknown fields, so that writers need only one check.
+  if (attachRecursively(raw, record) && isFields(record) && record[UNKNOWN] === undefined)
     Object.assign(record, { [UNKNOWN]: {} });
 };
 
-/** `copy`, which was made of `record` field by field, with what is kept beside that. */
-export const takeUnknown = <T extends object>(record: object, copy: T): T =>
+/**
+ * Attaches the top-level unknown fields of `record` to `copy`, and returns `copy`. Use it for a copy that was built
+ * field by field.
+ */
+export const copyUnknownFields = <T extends object>(record: object, copy: T): T =>
   UNKNOWN in record ? Object.assign(copy, { [UNKNOWN]: record[UNKNOWN] }) : copy;
 
-/** The record as it is stored. `known`: what of it passed its schema, when it was checked. */
-export const withUnknown = (record: unknown, known: unknown = record): unknown =>
-  isFields(record) && record[UNKNOWN] !== undefined ? putBack(record, known) : known;
+/**
+ * Returns the value to store, with the record's unknown fields merged back in.
+ *
+ * @param known - The result of validating `record` against its schema, if it was validated.
+ */
+export const withUnknownFields = (record: unknown, known: unknown = record): unknown =>
+  isFields(record) && record[UNKNOWN] !== undefined ? mergeRecursively(record, known) : known;
 
-/** True when there was anything. */
-const keepBeside = (raw: unknown, known: unknown): boolean => {
+/** Attaches unknown fields recursively. Returns true if there were any. */
+const attachRecursively = (raw: unknown, known: unknown): boolean => {
   if (raw === known) return false;
   if (Array.isArray(raw) && Array.isArray(known))
-    return raw.map((item, at) => keepBeside(item, known[at])).includes(true);
+    return raw.map((item, index) => attachRecursively(item, known[index])).includes(true);
   if (!isFields(raw) || !isFields(known)) return false;
-  // Every record that is read passes here, and next to none holds more: nothing is made for those.
+  // This runs for every record that is read, and few have unknown fields, so the object is allocated lazily.
   let unknown: Record<string, unknown> | null = null;
-  let isAnyBelow = false;
+  let hasNestedUnknown = false;
   for (const name in raw) {
-    // No schema lets a field of this name through: it would not become one.
+    // Schemas always drop this key, and assigning it would set the prototype instead of a field.
     if (name === '__proto__') continue;
     if (!Object.hasOwn(known, name)) unknown = Object.assign(unknown ?? {}, { [name]: raw[name] });
-    else if (raw[name] !== known[name] && keepBeside(raw[name], known[name])) isAnyBelow = true;
+    else if (raw[name] !== known[name] && attachRecursively(raw[name], known[name])) hasNestedUnknown = true;
   }
   if (unknown !== null) Object.assign(known, { [UNKNOWN]: unknown });
-  return isAnyBelow || unknown !== null;
+  return hasNestedUnknown || unknown !== null;
 };
 
-const putBack = (record: unknown, known: unknown): unknown => {
-  if (Array.isArray(record) && Array.isArray(known)) return known.map((item, at) => putBack(record[at], item));
+const mergeRecursively = (record: unknown, known: unknown): unknown => {
+  if (Array.isArray(record) && Array.isArray(known))
+    return known.map((item, index) => mergeRecursively(record[index], item));
   if (!isFields(record) || !isFields(known)) return known;
   return {
     ...record[UNKNOWN],
-    ...Object.fromEntries(Object.entries(known).map(([name, value]) => [name, putBack(record[name], value)])),
+    ...Object.fromEntries(Object.entries(known).map(([name, value]) => [name, mergeRecursively(record[name], value)])),
   };
 };
 

@@ -1,28 +1,33 @@
+// Locates the etcd binaries that tests run.
+
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import versions from '../../../../scripts/lib/etcd-versions.json';
 
-const tools = fileURLToPath(new URL('../../../../.quorate/tools', import.meta.url));
+const toolsDir = fileURLToPath(new URL('../../../../.quorate/tools', import.meta.url));
 
-/** Set-up links the etcd that it chose here. Nobody looks elsewhere, so what it named is what runs, unless a run is told to take another one. */
-const chosen = (): string => process.env.TEST_ETCD_DIR ?? join(tools, 'bin');
+/** `npm run setup` links the selected etcd into this directory. TEST_ETCD_DIR selects another one. */
+const etcdBinDir = (): string => process.env.TEST_ETCD_DIR ?? join(toolsDir, 'bin');
 
-/** PATH for whatever looks for etcd itself. */
-export const testPath = (): string => [chosen(), process.env.PATH ?? ''].join(delimiter);
+/** Returns a PATH value that starts with the test etcd's directory. */
+export const testPath = (): string => [etcdBinDir(), process.env.PATH ?? ''].join(delimiter);
 
-/** Absolute path of etcd, etcdctl or etcdutl for tests. Throws, never skips: a test without etcd tests nothing. */
+/** Returns the absolute path of an etcd tool. Throws if it is missing, so that tests fail instead of being skipped. */
 export const findEtcdTool = (name: 'etcd' | 'etcdctl' | 'etcdutl'): string =>
-  requireFile(join(chosen(), name), 'npm run setup');
+  requireFile(join(etcdBinDir(), name), 'npm run setup');
 
-/** Directory with another version of etcd, for drills; `stale`: one that does not record who was promoted. Throws, never skips. */
-export const otherEtcd = (version: keyof typeof versions): string => {
-  const directory = join(tools, 'etcd-versions', versions[version]);
+/**
+ * Returns the directory of a specific etcd version for drills, and throws if it is not installed. The version `stale`
+ * is a release that does not persist learner promotions.
+ */
+export const etcdVersionDir = (version: keyof typeof versions): string => {
+  const directory = join(toolsDir, 'etcd-versions', versions[version]);
   requireFile(join(directory, 'etcd'), 'npm run test:all');
   return directory;
 };
 
 const requireFile = (file: string, command: string): string => {
-  if (!existsSync(file)) throw new Error(`${file} does not exist: "${command}" brings it`);
+  if (!existsSync(file)) throw new Error(`${file} does not exist: run "${command}" to install it`);
   return file;
 };

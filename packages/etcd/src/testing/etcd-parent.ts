@@ -1,4 +1,7 @@
-/** A process that does nothing but start etcd, to be killed by tests. Argument: JSON of { flags, path }. Prints the pid of etcd. */
+/**
+ * A script that starts etcd and prints its PID, so that tests can kill etcd's parent process. The only argument is
+ * `{ flags, path }` as JSON.
+ */
 
 import { silentLogger } from '@quorate/kit/logger';
 import { z } from 'zod';

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 
-/** Ports that nobody listens on at this address now. Held open together, so they differ. */
+/** Returns `count` free TCP ports on the address. All ports are bound at the same time, so they are distinct. */
 export const freePorts = async (address: string, count: number): Promise<number[]> => {
   const servers = Array.from({ length: count }, () => createServer());
   const ports: number[] = [];
@@ -9,7 +9,7 @@ export const freePorts = async (address: string, count: number): Promise<number[
     server.listen(0, address);
     await once(server, 'listening');
     const bound = server.address();
-    if (bound === null || typeof bound === 'string') throw new Error('a TCP server has a port');
+    if (bound === null || typeof bound === 'string') throw new Error('the server is not bound to a TCP port');
     ports.push(bound.port);
   }
   for (const server of servers) {

@@ -1,16 +1,17 @@
 import { readdir, readFile } from 'node:fs/promises';
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 
-/** SIGSTOP, and the certainty that it took: the kernel stops the threads of a process one by one, after the signal was sent. Linux only. */
+/** Sends SIGSTOP and waits until all threads have stopped, which the kernel does asynchronously. Linux only. */
 export const freeze = async (pid: number): Promise<void> => {
   process.kill(pid, 'SIGSTOP');
-  const giveUpAt = performance.now() + 5_000;
+  const deadline = performance.now() + 5_000;
   while (!(await isFrozen(pid))) {
-    if (performance.now() > giveUpAt) throw new Error(`process ${pid} does not stop`);
-    await nextTurn();
+    if (performance.now() > deadline) throw new Error(`process ${pid} does not stop`);
+    await yieldToEventLoop();
   }
 };
 
+/** Resumes a frozen process with SIGCONT. */
 export const thaw = (pid: number): void => void process.kill(pid, 'SIGCONT');
 
 const isFrozen = async (pid: number): Promise<boolean> => {
@@ -18,6 +19,6 @@ const isFrozen = async (pid: number): Promise<boolean> => {
   const stats = await Promise.all(
     threads.map((thread) => readFile(`/proc/${pid}/task/${thread}/stat`, 'utf8').catch(() => '')),
   );
-  // The state stands behind the command in brackets, which may hold brackets itself.
+  // The state follows the command name, which is in parentheses and may itself contain parentheses.
   return stats.every((stat) => stat === '' || stat.slice(stat.lastIndexOf(')') + 2).startsWith('T'));
 };

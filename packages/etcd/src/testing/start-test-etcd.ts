@@ -7,24 +7,26 @@ import { createTestMember, testCerts } from './test-member';
 export type TestEtcd = {
   readonly client: EtcdClient;
   readonly flags: EtcdFlags;
-  /** Another client, of the same etcd or of a proxy before it. The caller closes it. */
+  /** Creates another client, for this etcd or for a proxy in front of it. The caller must close the client. */
   readonly connect: (url?: string) => EtcdClient;
   /** Deletes every key. */
   readonly clear: () => Promise<void>;
-  /** Pid of the running etcd. */
+  /** Returns the PID of the running etcd. */
   readonly pid: () => number;
-  /** Ends etcd, closes the client and removes its data. Idempotent. */
+  /** Stops etcd, closes the client and removes the data. Idempotent. */
   readonly stop: () => Promise<void>;
-  /** SIGKILL; the data stays. */
+  /** Sends SIGKILL and keeps the data. */
   readonly kill: () => void;
-  /** Ends etcd if it runs and starts it again on the same data and ports; resolves when it serves. */
+  /** Restarts etcd with the same data and ports, and resolves when it is ready. */
   readonly restart: () => Promise<void>;
 };
 
-/** A member alone waits up to its election time-out before it leads, and can lose no election by a short one. */
-const ALONE = { heartbeatMs: 20, electionMs: 100 };
+/**
+ * A single member waits up to one election timeout before it becomes the leader, and a short timeout is safe for it.
+ */
+const SINGLE_MEMBER_TIMERS = { heartbeatMs: 20, electionMs: 100 };
 
-/** A cluster of one, real etcd with mutual TLS on free ports, for the integration tests of any room. Stop it in afterAll. */
+/** Starts a real single-member etcd with mutual TLS on free ports, for integration tests. Stop it in `afterAll`. */
 export const startTestEtcd = async (
   options: { readonly address?: string; readonly flags?: Partial<EtcdFlags> } = {},
 ): Promise<TestEtcd> => {
@@ -35,7 +37,7 @@ export const startTestEtcd = async (
     name: 'test',
     address,
     certs: testCerts(directory, [address]),
-    flags: () => ({ ...ALONE, ...options.flags }),
+    flags: () => ({ ...SINGLE_MEMBER_TIMERS, ...options.flags }),
   });
   const stop = async () => {
     member.client.close();

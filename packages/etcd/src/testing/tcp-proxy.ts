@@ -2,61 +2,61 @@ import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
 
 export type TcpProxy = {
-  /** https://… of the proxy, to use in place of the member's. */
+  /** The proxy's https:// URL, to use instead of the member's URL. */
   readonly url: string;
-  /** Breaks all connections now. */
+  /** Closes all current connections. */
   readonly cut: () => void;
-  /** Breaks the next connections, one after the other, each after so many bytes from the server. */
-  readonly cutAfter: (bytes: readonly number[]) => void;
-  /** While on, what the server says is dropped and connections stay open. */
+  /** Closes each of the next connections after the corresponding number of bytes from the server. */
+  readonly dropConnectionsAfter: (bytes: readonly number[]) => void;
+  /** While muted, the proxy discards data from the server but keeps connections open. */
   readonly mute: (on: boolean) => void;
-  /** Connections taken so far. */
+  /** The number of connections accepted so far. */
   readonly connections: () => number;
   readonly close: () => Promise<void>;
 };
 
-/** A wire between a client and a member that can be damaged. It passes TLS through unread. */
+/** Starts a TCP proxy that injects network faults between a client and a member. It does not terminate TLS. */
 export const startTcpProxy = async (targetUrl: string, address: string): Promise<TcpProxy> => {
   const { hostname, port } = new URL(targetUrl);
-  const open = new Set<Socket>();
+  const sockets = new Set<Socket>();
   let limits: number[] = [];
   let muted = false;
   let connections = 0;
 
-  const server = createServer((near) => {
+  const server = createServer((clientSocket) => {
     connections += 1;
-    const far = connect(Number(port), hostname);
-    let left = limits.shift() ?? Number.POSITIVE_INFINITY;
-    const end = () => {
-      for (const socket of [near, far]) {
+    const serverSocket = connect(Number(port), hostname);
+    let remainingBytes = limits.shift() ?? Number.POSITIVE_INFINITY;
+    const closeBoth = () => {
+      for (const socket of [clientSocket, serverSocket]) {
         socket.destroy();
-        open.delete(socket);
+        sockets.delete(socket);
       }
     };
-    for (const socket of [near, far]) {
-      open.add(socket);
-      socket.on('error', end);
-      socket.on('close', end);
+    for (const socket of [clientSocket, serverSocket]) {
+      sockets.add(socket);
+      socket.on('error', closeBoth);
+      socket.on('close', closeBoth);
     }
-    near.on('data', (data) => far.write(data));
-    far.on('data', (data) => {
+    clientSocket.on('data', (data) => serverSocket.write(data));
+    serverSocket.on('data', (data) => {
       if (muted) return;
-      left -= data.length;
-      near.write(data);
-      if (left <= 0) end();
+      remainingBytes -= data.length;
+      clientSocket.write(data);
+      if (remainingBytes <= 0) closeBoth();
     });
   });
   server.listen(0, address);
   await once(server, 'listening');
   const bound = server.address();
-  if (bound === null || typeof bound === 'string') throw new Error('a TCP server has a port');
+  if (bound === null || typeof bound === 'string') throw new Error('the server is not bound to a TCP port');
   const cut = () => {
-    for (const socket of open) socket.destroy();
+    for (const socket of sockets) socket.destroy();
   };
   return {
     url: `https://${address}:${bound.port}`,
     cut,
-    cutAfter: (bytes) => {
+    dropConnectionsAfter: (bytes) => {
       limits = [...bytes];
     },
     mute: (on) => {

@@ -11,7 +11,10 @@ export type TestCerts = {
   readonly keyPem: string;
 };
 
-/** One throwaway certificate that serves as server, client and peer, and is its own CA. Made by the openssl command, independent of the pki room. */
+/**
+ * Creates one self-signed certificate that serves as the CA, server, client and peer certificate. It uses the openssl
+ * command, so that these tests do not depend on the pki package.
+ */
 export const createTestCerts = (
   directory: string,
   options: { readonly commonName: string; readonly addresses: readonly string[] },

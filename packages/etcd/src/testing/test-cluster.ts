@@ -6,29 +6,37 @@ import { createTestMember, type TestMember, testCerts } from './test-member';
 
 export type TestCluster = {
   readonly members: readonly TestMember[];
-  /** A member that is not part of the cluster yet, with flags to join it once it was added. Not started. `present`: default those that it began with. */
-  readonly newcomer: (name: string, address: string, present?: readonly TestMember[]) => Promise<TestMember>;
+  /**
+   * Creates, but does not start, a member with the flags to join the cluster after it has been added. `present` lists
+   * the current members and defaults to the initial ones.
+   */
+  readonly createJoiner: (name: string, address: string, present?: readonly TestMember[]) => Promise<TestMember>;
   /** Kills all members and removes their data. */
   readonly stop: () => Promise<void>;
 };
 
-/** Members that start together as one cluster, one per address, named after their place: m0, m1 … */
+/**
+ * Starts a real etcd cluster with one member per address, named m0, m1 and so on. The certificate also covers the
+ * `spare` addresses, for members that join later.
+ */
 export const startTestCluster = async (
   addresses: readonly string[],
   spare: readonly string[] = [],
-  options: { /** Directory of the etcd that they run; default: the one of set-up. */ readonly etcd?: string } = {},
+  options: {
+    /** The directory of the etcd binary. The default is the one from `npm run setup`. */ readonly etcd?: string;
+  } = {},
 ): Promise<TestCluster> => {
   const directory = await mkdtemp(join(tmpdir(), 'quorate-etcd-'));
   const certs = testCerts(directory, [...addresses, ...spare]);
-  const all: TestMember[] = [];
-  const member = async (name: string, address: string, flags: (own: EtcdFlags) => Partial<EtcdFlags>) => {
-    const made = await createTestMember({ directory, name, address, certs, flags });
-    all.push(made);
-    return made;
+  const allMembers: TestMember[] = [];
+  const member = async (name: string, address: string, flags: (defaults: EtcdFlags) => Partial<EtcdFlags>) => {
+    const created = await createTestMember({ directory, name, address, certs, flags });
+    allMembers.push(created);
+    return created;
   };
   const stop = async () => {
-    for (const { client } of all) client.close();
-    await Promise.all(all.map(({ kill }) => kill()));
+    for (const { client } of allMembers) client.close();
+    await Promise.all(allMembers.map(({ kill }) => kill()));
     await rm(directory, { recursive: true, force: true });
   };
   const initialCluster = (members: readonly { readonly flags: EtcdFlags }[]) =>
@@ -47,10 +55,10 @@ export const startTestCluster = async (
     await Promise.all(members.map(({ start }) => start()));
     return {
       members,
-      newcomer: (name, address, present = members) =>
-        member(name, address, (own) => ({
+      createJoiner: (name, address, present = members) =>
+        member(name, address, (defaults) => ({
           initialClusterState: 'existing',
-          initialCluster: initialCluster([...present, { flags: own }]),
+          initialCluster: initialCluster([...present, { flags: defaults }]),
         })),
       stop,
     };

@@ -1,32 +1,35 @@
+// Runs one real etcd member for tests. `start-test-etcd.ts` and `test-cluster.ts` build on this file.
+
 import { join } from 'node:path';
 import { silentLogger } from '@quorate/kit/logger';
 import type { EtcdClient, EtcdFlags, EtcdProcess } from '../api';
 import { createEtcdClient } from '../client';
 import { startEtcdProcess } from '../process';
 import { waitReady } from '../ready';
-import { etcdVersion } from '../version';
+import { readEtcdVersion } from '../version';
 import { findEtcdTool, testPath } from './etcd-binary';
 import { freePorts } from './free-port';
 import { createTestCerts, type TestCerts } from './test-certs';
 
+/** The common name of the test certificate. */
 export const TEST_CN = 'etcd-test';
 
 export type TestMember = {
   readonly flags: EtcdFlags;
   readonly client: EtcdClient;
-  /** Another client, of this member or of a proxy before it. The caller closes it. */
+  /** Creates another client, for this member or for a proxy in front of it. The caller must close the client. */
   readonly connect: (url?: string) => EtcdClient;
-  /** From the next start on it runs the etcd of this directory. */
+  /** Switches to the etcd binary in this directory for subsequent starts. */
   readonly use: (directory: string) => Promise<void>;
-  /** Of the etcd that the next start runs. */
+  /** The etcd version that the next start will run. */
   readonly version: () => string;
   /** Starts etcd without waiting for it to serve. */
   readonly spawn: () => Promise<EtcdProcess>;
   /** Starts etcd and waits until it serves. */
   readonly start: () => Promise<void>;
-  /** SIGTERM; resolves when it is gone. */
+  /** Sends SIGTERM and waits for the exit. */
   readonly halt: () => Promise<void>;
-  /** SIGKILL; resolves when it is gone. */
+  /** Kills the process and waits for the exit. */
   readonly kill: () => Promise<void>;
   /** The running (or last) process. */
   readonly process: () => EtcdProcess;
@@ -37,15 +40,15 @@ export type TestMemberOptions = {
   readonly name: string;
   readonly address: string;
   readonly certs: TestCerts;
-  /** Changes to the flags of a cluster of one. */
-  readonly flags?: (own: EtcdFlags) => Partial<EtcdFlags>;
+  /** Overrides the default flags, which describe a single-member cluster. */
+  readonly flags?: (defaults: EtcdFlags) => Partial<EtcdFlags>;
 };
 
-/** Certificates for members on the given addresses, in `directory`. */
+/** Creates a certificate in `directory` for members on the given addresses. */
 export const testCerts = (directory: string, addresses: readonly string[]): TestCerts =>
   createTestCerts(directory, { commonName: TEST_CN, addresses });
 
-/** One member, not started yet: real etcd, real TLS, own ports. */
+/** Creates a member with TLS and free ports, without starting it. */
 export const createTestMember = async (options: TestMemberOptions): Promise<TestMember> => {
   const flags = await testFlags(options);
   const { certs } = options;
@@ -54,13 +57,18 @@ export const createTestMember = async (options: TestMemberOptions): Promise<Test
   const client = connect();
   const signal = new AbortController().signal;
   let process: EtcdProcess | null = null;
-  let other: Partial<EtcdFlags> = {};
+  let binaryOverride: Partial<EtcdFlags> = {};
   const running = (): EtcdProcess => {
     if (process === null) throw new Error(`${flags.name} was not started`);
     return process;
   };
   const spawn = async () => {
-    process = await startEtcdProcess({ flags: { ...flags, ...other }, path: testPath(), logger: silentLogger, signal });
+    process = await startEtcdProcess({
+      flags: { ...flags, ...binaryOverride },
+      path: testPath(),
+      logger: silentLogger,
+      signal,
+    });
     return process;
   };
   return {
@@ -69,9 +77,9 @@ export const createTestMember = async (options: TestMemberOptions): Promise<Test
     connect,
     use: async (directory) => {
       const binary = join(directory, 'etcd');
-      other = { binary, version: await versionOf(binary) };
+      binaryOverride = { binary, version: await cachedVersion(binary) };
     },
-    version: () => other.version ?? flags.version,
+    version: () => binaryOverride.version ?? flags.version,
     spawn,
     start: async () => {
       await waitReady({ process: await spawn(), client, signal, timeoutMs: 20_000 });
@@ -83,11 +91,11 @@ export const createTestMember = async (options: TestMemberOptions): Promise<Test
 };
 
 const versions = new Map<string, Promise<string>>();
-/** Asked once for each program. */
-const versionOf = (binary: string): Promise<string> => {
-  const known = versions.get(binary) ?? etcdVersion(binary).then(({ text }) => text);
-  versions.set(binary, known);
-  return known;
+/** Returns a binary's version, which is cached per binary. */
+const cachedVersion = (binary: string): Promise<string> => {
+  const version = versions.get(binary) ?? readEtcdVersion(binary).then(({ text }) => text);
+  versions.set(binary, version);
+  return version;
 };
 
 const testFlags = async ({ directory, name, address, certs, flags }: TestMemberOptions): Promise<EtcdFlags> => {
@@ -95,9 +103,9 @@ const testFlags = async ({ directory, name, address, certs, flags }: TestMemberO
   const peerUrl = `https://${address}:${peerPort}`;
   const files = { certFile: certs.certFile, keyFile: certs.keyFile, caFile: certs.caFile };
   const binary = findEtcdTool('etcd');
-  const own: EtcdFlags = {
+  const defaults: EtcdFlags = {
     binary,
-    version: await versionOf(binary),
+    version: await cachedVersion(binary),
     name,
     dataDir: join(directory, name),
     peerUrl,
@@ -113,5 +121,5 @@ const testFlags = async ({ directory, name, address, certs, flags }: TestMemberO
     peer: { ...files, allowedCn: TEST_CN },
     client: files,
   };
-  return { ...own, ...flags?.(own) };
+  return { ...defaults, ...flags?.(defaults) };
 };

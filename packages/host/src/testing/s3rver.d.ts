@@ -1,4 +1,4 @@
-/** The part of it that tests use; the package brings no types of its own. */
+/** Types for the part of s3rver that the tests use. The package does not include type declarations. */
 declare module 's3rver' {
   import type { RequestListener } from 'node:http';
 

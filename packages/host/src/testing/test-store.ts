@@ -1,5 +1,8 @@
 /// <reference path="./s3rver.d.ts" />
-/** An object store of its own for a test: s3rver, behind a listener that checks signatures (s3rver does not) and can be told to fail. */
+/**
+ * An S3 server for tests. It runs s3rver behind a listener that verifies request signatures, which s3rver does not do,
+ * and that can inject failures.
+ */
 import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
@@ -14,12 +17,14 @@ export type TestStore = {
   readonly endpoint: string;
   readonly accessKeyId: string;
   readonly secretAccessKey: string;
-  /** "PUT /bucket/key?partNumber=1", in the order they came. */
+  /** Returns the received requests in order, such as `PUT /bucket/key?partNumber=1`. */
   readonly requests: () => readonly string[];
-  /** From now on all that write are answered so; null: as they should be. */
-  readonly refuse: (answer: { readonly status: number; readonly code: string } | null) => void;
-  /** From now on connections are broken after so many bytes of a request; null: no more. */
-  readonly cutAfter: (bytes: number | null) => void;
+  /**
+   * Makes all following PUT and POST requests fail with this status and S3 error code. Null restores normal behavior.
+   */
+  readonly failWrites: (error: { readonly status: number; readonly code: string } | null) => void;
+  /** Drops the connection of each following request after this many body bytes. Null restores normal behavior. */
+  readonly dropConnectionsAfter: (bytes: number | null) => void;
   readonly stop: () => Promise<void>;
 };
 
@@ -28,10 +33,11 @@ const SECRET = 'S3RVER';
 type Options = {
   readonly address: string;
   readonly bucket: string;
-  /** With a certificate of its own. */
+  /** Serves HTTPS with this certificate. */
   readonly tls?: { readonly certPem: string; readonly keyPem: string };
 };
 
+/** Starts a store with one empty bucket on a free port. `stop` deletes its data. */
 export const startTestStore = async ({ address, bucket, tls }: Options): Promise<TestStore> => {
   const directory = await mkdtemp(join(tmpdir(), 'quorate-s3-'));
   const store = new S3rver({
@@ -44,36 +50,38 @@ export const startTestStore = async ({ address, bucket, tls }: Options): Promise
   await store.configureBuckets();
   const serve = store.callback();
   const requests: string[] = [];
-  let refusal: { readonly status: number; readonly code: string } | null = null;
-  let limit: number | null = null;
-  const answer = (request: IncomingMessage, response: ServerResponse): void => {
+  let writeError: { readonly status: number; readonly code: string } | null = null;
+  let dropAfterBytes: number | null = null;
+  const handleRequest = (request: IncomingMessage, response: ServerResponse): void => {
     requests.push(`${request.method} ${request.url}`);
-    if (refusal !== null && (request.method === 'PUT' || request.method === 'POST')) {
-      answerError(request, response, refusal);
+    if (writeError !== null && (request.method === 'PUT' || request.method === 'POST')) {
+      respondWithError(request, response, writeError);
       return;
     }
     if (!isSignedWith(request, SECRET)) {
-      answerError(request, response, { status: 403, code: 'SignatureDoesNotMatch' });
+      respondWithError(request, response, { status: 403, code: 'SignatureDoesNotMatch' });
       return;
     }
-    if (limit !== null) cutSoon(request, limit);
+    if (dropAfterBytes !== null) dropConnectionAfter(request, dropAfterBytes);
     serve(request, response);
   };
   const server =
-    tls === undefined ? createServer(answer) : createTlsServer({ cert: tls.certPem, key: tls.keyPem }, answer);
+    tls === undefined
+      ? createServer(handleRequest)
+      : createTlsServer({ cert: tls.certPem, key: tls.keyPem }, handleRequest);
   server.listen(0, address);
   await once(server, 'listening');
   return {
     endpoint: `${tls === undefined ? 'http' : 'https'}://${address}:${(server.address() as AddressInfo).port}`,
-    // The one account that it knows.
+    // s3rver has only this built-in account.
     accessKeyId: 'S3RVER',
     secretAccessKey: SECRET,
     requests: () => requests,
-    refuse: (answer) => {
-      refusal = answer;
+    failWrites: (error) => {
+      writeError = error;
     },
-    cutAfter: (bytes) => {
-      limit = bytes;
+    dropConnectionsAfter: (bytes) => {
+      dropAfterBytes = bytes;
     },
     stop: async () => {
       server.closeAllConnections();
@@ -83,7 +91,7 @@ export const startTestStore = async ({ address, bucket, tls }: Options): Promise
   };
 };
 
-const answerError = (
+const respondWithError = (
   request: IncomingMessage,
   response: ServerResponse,
   { status, code }: { readonly status: number; readonly code: string },
@@ -94,10 +102,10 @@ const answerError = (
     .end(`<Error><Code>${code}</Code><Message>as the test wants it</Message></Error>`);
 };
 
-const cutSoon = (request: IncomingMessage, limit: number): void => {
-  let left = limit;
+const dropConnectionAfter = (request: IncomingMessage, dropAfterBytes: number): void => {
+  let remainingBytes = dropAfterBytes;
   request.on('data', (chunk: Buffer) => {
-    left -= chunk.length;
-    if (left <= 0) request.socket.destroy();
+    remainingBytes -= chunk.length;
+    if (remainingBytes <= 0) request.socket.destroy();
   });
 };

@@ -2,6 +2,7 @@
 import type { RECOVERY_PHASES } from '@quorate/core/recovery/phases';
 import type { RESTORE_PHASES } from '@quorate/core/restore/operation';
 
+/** The label that the CLIs print for each phase of a quorum recovery. */
 export const RECOVERY_PHASE_TEXT: Readonly<Record<(typeof RECOVERY_PHASES)[number], string>> = {
   begun: 'started',
   proven: 'recovered data verified',
@@ -13,5 +14,6 @@ export const RECOVERY_PHASE_TEXT: Readonly<Record<(typeof RECOVERY_PHASES)[numbe
   undone: 'undone',
 };
 
+/** Returns the label that the CLIs print for a phase of a cluster restore. */
 export const restorePhaseText = (phase: (typeof RESTORE_PHASES)[number]): string =>
   phase === 'returning' ? 'rolling back' : phase;

@@ -1,6 +1,6 @@
 /**
- * Delivers secrets that are shown only once, to a file or to standard output. The destination is checked before the secret
- * is created. If the write still fails, the error says what happened to the secret and how to get a new one.
+ * Delivers secrets that are shown only once, to a file or to standard output. The destination is checked before the
+ * secret is created. If the write still fails, the error says what happened to the secret and how to get a new one.
  */
 import { randomBytes } from 'node:crypto';
 import { fstatSync } from 'node:fs';
@@ -9,6 +9,7 @@ import { basename, dirname, join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { syncDirectory } from '../atomic-file';
 
+/** A destination for a secret. */
 export type SecretOutput = {
   /** Names the destination in messages. */
   readonly name: string;
@@ -20,6 +21,7 @@ export type SecretOutput = {
   readonly release: () => Promise<void>;
 };
 
+/** Describes how to create and format a secret, and what to do if it cannot be written. */
 export type Delivery<T> = {
   readonly create: () => Promise<T>;
   /** The text to write. */
@@ -34,9 +36,9 @@ const RESERVED_BYTES = 64 * 1024;
 /**
  * Checks the output, creates the secret and writes it.
  *
- * @returns What `create` returned.
- * @throws AppError `INVALID_INPUT` if the output is unusable and nothing was created, `SECRET_NOT_DELIVERED` if the write
- *   failed afterwards, and any error of `create`.
+ * @returns The result of `create`.
+ * @throws AppError `INVALID_INPUT` if the output is unusable and nothing was created, `SECRET_NOT_DELIVERED` if the
+ *   write failed afterward, and any error of `create`.
  */
 export const deliverSecret = async <T>(output: SecretOutput, { create, format, recover }: Delivery<T>): Promise<T> => {
   try {
@@ -67,7 +69,7 @@ const prepareOutput = (output: SecretOutput): Promise<void> =>
   });
 
 /**
- * A file with mode 0600. The file gets its name only when it is complete and on disk.
+ * Returns an output that writes a file with mode 0600. The file gets its name only when it is complete and on disk.
  *
  * @param ifExists - Whether an existing regular file is replaced. Directories, links and devices are never replaced.
  */
@@ -75,16 +77,16 @@ export const secretFile = (path: string, ifExists: 'reject' | 'replace'): Secret
   const temporary = join(dirname(path), `.quorate-${randomBytes(6).toString('hex')}.tmp`);
   let handle: FileHandle | null = null;
   const checkPath = async (): Promise<void> => {
-    const found = await lstat(path).catch((error: NodeJS.ErrnoException) =>
+    const stats = await lstat(path).catch((error: NodeJS.ErrnoException) =>
       error.code === 'ENOENT' ? null : Promise.reject(error),
     );
-    const isFile = found === null ? basename(path) !== '' && !path.endsWith('/') : found.isFile();
+    const isFile = stats === null ? basename(path) !== '' && !path.endsWith('/') : stats.isFile();
     if (!isFile)
       throw new AppError('INVALID_INPUT', {
         message: `"${path}" is not a regular file`,
         hint: 'Specify a regular file, not a directory, link or device.',
       });
-    if (found !== null && ifExists === 'reject')
+    if (stats !== null && ifExists === 'reject')
       throw new AppError('INVALID_INPUT', {
         message: `${path} already exists`,
         hint: 'Specify a new file. Existing files are never overwritten.',
@@ -103,8 +105,8 @@ export const secretFile = (path: string, ifExists: 'reject' | 'replace'): Secret
     write: async (text) => {
       if (handle === null) throw new Error('the output file was not opened before writing');
       const bytes = Buffer.from(text);
-      for (let done = 0; done < bytes.length; )
-        done += (await handle.write(bytes, done, bytes.length - done, done)).bytesWritten;
+      for (let offset = 0; offset < bytes.length; )
+        offset += (await handle.write(bytes, offset, bytes.length - offset, offset)).bytesWritten;
       await handle.truncate(bytes.length);
       await handle.sync();
       await checkPath();

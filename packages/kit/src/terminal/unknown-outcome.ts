@@ -4,7 +4,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 /** How long a command checks the result, in milliseconds. Long enough for a failover or the restart of a replica. */
 export const CHECK_OUTCOME_MS = 60_000;
 
-/** The line for standard error when the check starts. */
+/** Returns the line that is printed to standard error when the check starts. */
 export const checkingNotice = (reason: string): string =>
   `Result unknown: ${reason}. Checking whether the change was applied…\n`;
 

@@ -3,19 +3,19 @@ import type { Clock } from '../clock';
 type Sleeper = { readonly wakeAt: number; readonly wake: () => void };
 
 export type FakeClock = Clock & {
-  /** Moves time forward, waking each sleeper at its own moment and letting what it started settle before going on. */
+  /** Advances the time. Each sleeper wakes at its scheduled time, and its promises settle before the time continues. */
   readonly advance: (ms: number) => Promise<void>;
-  /** How many sleeps are pending. */
+  /** Returns the number of pending sleeps. */
   readonly sleepers: () => number;
   /** Lets pending promises settle without moving time. */
   readonly settle: () => Promise<void>;
 };
 
 const settle = async (): Promise<void> => {
-  for (let turn = 0; turn < 5; turn += 1) await new Promise<void>((resolve) => setImmediate(resolve));
+  for (let round = 0; round < 5; round += 1) await new Promise<void>((resolve) => setImmediate(resolve));
 };
 
-/** A clock that stands still until a test moves it. `startMs` is both the wall clock and the zero of `monotonic`. */
+/** Creates a clock that advances only when a test calls `advance`. `now` starts at `startMs` and `monotonic` at 0. */
 export const createFakeClock = (startMs = 1_750_000_000_000): FakeClock => {
   let elapsed = 0;
   const pending = new Set<Sleeper>();

@@ -15,7 +15,11 @@ export type TestProxy = {
   readonly stop: () => Promise<void>;
 };
 
-/** @param credentials - `user:password` if the proxy requires Basic authentication. */
+/**
+ * Starts a forward proxy on a free loopback port.
+ *
+ * @param credentials - `user:password` if the proxy requires Basic authentication.
+ */
 export const startTestProxy = async (credentials?: string): Promise<TestProxy> => {
   const sockets = new Set<Socket>();
   const admit = ({ method, url, headers }: IncomingMessage): TestProxy['rejectWith'] => {
@@ -31,8 +35,8 @@ export const startTestProxy = async (credentials?: string): Promise<TestProxy> =
     const { port, pathname, search } = new URL(request.url ?? '');
     const { 'proxy-authorization': _consumed, ...headers } = request.headers;
     const options = { host: '127.0.0.1', port, path: pathname + search, method: request.method, headers, agent: false };
-    const forwarded = sendRequest(options, (answer) =>
-      answer.pipe(response.writeHead(answer.statusCode ?? 502, answer.headers)),
+    const forwarded = sendRequest(options, (upstreamResponse) =>
+      upstreamResponse.pipe(response.writeHead(upstreamResponse.statusCode ?? 502, upstreamResponse.headers)),
     );
     return void request.pipe(forwarded.on('error', () => response.destroy()));
   });

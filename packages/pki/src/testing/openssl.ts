@@ -6,7 +6,10 @@ import { promisify } from 'node:util';
 
 const run = promisify(execFile);
 
-/** Runs the openssl command line on texts: each key of `inputs` becomes a file that arguments name as "@key". Resolves to all it printed; rejects when it fails. */
+/**
+ * Runs the `openssl` command for tests. Each entry of `inputs` is written to a temporary file, which arguments refer to
+ * as `@name`. Resolves to the combined standard output and standard error, and rejects if the command fails.
+ */
 export const openssl = async (args: readonly string[], inputs: Readonly<Record<string, string>>): Promise<string> => {
   const dir = await mkdtemp(join(tmpdir(), 'quorate-openssl-'));
   try {

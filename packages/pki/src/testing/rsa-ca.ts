@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto';
-import type { ClusterCa } from '../api';
-import { certifyCa } from '../ca';
+import { selfSignCa } from '../ca';
 import { generateKey } from '../keys';
+import type { ClusterCa } from '../types';
 
-/** The CA of a cluster that began when Quorate made RSA keys; with `clusterId` that of a cluster that exists. */
+/** Creates a legacy RSA cluster CA, as older Quorate versions did. Pass `clusterId` to use an existing cluster's ID. */
 export const createRsaCa = async (clusterId = randomBytes(8).toString('hex')): Promise<ClusterCa> =>
-  certifyCa({ clusterId, key: await generateKey('rsa'), nowMs: Date.now() });
+  selfSignCa({ clusterId, key: await generateKey('rsa'), nowMs: Date.now() });

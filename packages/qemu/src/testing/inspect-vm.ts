@@ -35,16 +35,18 @@ const createForQemu = (dir: string, name: string): string => {
 
 /** The number of pages that differ between the first `bytes` of memory of two paused guests. */
 export const countDifferentPages = (dirs: readonly string[], bytes: number): number => {
-  const [one, other] = dirs.map((dir) => {
+  const [first, second] = dirs.map((dir) => {
     runQmpSync(dir, 'pmemsave', { val: 0, size: bytes, filename: createForQemu(dir, 'memory.dump') });
     return readFileSync(join(dir, 'memory.dump'));
   });
-  if (one === undefined || other === undefined) throw new Error('two guests are needed for a comparison');
+  if (first === undefined || second === undefined) throw new Error('two guests are needed for a comparison');
   const offsets = Array.from({ length: bytes / PAGE_BYTES }, (_, page) => page * PAGE_BYTES);
-  return offsets.filter((at) => one.compare(other, at, at + PAGE_BYTES, at, at + PAGE_BYTES) !== 0).length;
+  return offsets.filter(
+    (offset) => first.compare(second, offset, offset + PAGE_BYTES, offset, offset + PAGE_BYTES) !== 0,
+  ).length;
 };
 
-/** Starts to capture the frames of the first network card. Returns a function that counts the RARP announcements since then. */
+/** Starts capturing the frames of the first NIC. Returns a function that counts the RARP announcements since then. */
 export const captureAnnouncements = (dir: string): (() => number) => {
   runQmpSync(dir, 'object-add', {
     'qom-type': 'filter-dump',
@@ -55,8 +57,12 @@ export const captureAnnouncements = (dir: string): (() => number) => {
   return () => {
     const pcap = readFileSync(join(dir, 'frames.pcap'));
     let count = 0;
-    for (let at = PCAP_HEADER_BYTES; at < pcap.length; at += PCAP_RECORD_HEADER_BYTES + pcap.readUInt32LE(at + 8))
-      if (pcap.readUInt16BE(at + PCAP_RECORD_HEADER_BYTES + 12) === ETHERTYPE_RARP) count += 1;
+    for (
+      let offset = PCAP_HEADER_BYTES;
+      offset < pcap.length;
+      offset += PCAP_RECORD_HEADER_BYTES + pcap.readUInt32LE(offset + 8)
+    )
+      if (pcap.readUInt16BE(offset + PCAP_RECORD_HEADER_BYTES + 12) === ETHERTYPE_RARP) count += 1;
     return count;
   };
 };
@@ -64,7 +70,9 @@ export const captureAnnouncements = (dir: string): (() => number) => {
 /** What the guest of `installMemoryWriter` prints on its serial port before it starts to write. */
 export const MEMORY_WRITER_READY = '#';
 
-/** Replaces the boot sector of a qcow2 disk with a guest that keeps incrementing a counter in each of 128 memory pages. */
+/**
+ * Replaces the boot sector of a qcow2 disk with a guest that keeps incrementing a counter in each of 128 memory pages.
+ */
 export const installMemoryWriter = (disk: string, scratchDir: string): void => {
   const code = [
     'fa', // cli

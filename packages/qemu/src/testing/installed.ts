@@ -1,19 +1,21 @@
+// Detects the QEMU that is installed on the test host.
+
 import { tmpdir } from 'node:os';
 import { canChangeUser, readGuestUsers } from '../guest-users';
 import { detachedLauncher, type Launcher } from '../launcher';
 import { probeQemu } from '../probe';
 
-/** The QEMU of this machine, emulating; null where there is none: `describe.skipIf(qemuHere === null)`. */
-export const qemuHere = await probeQemu(
+/** The installed QEMU with TCG emulation, or null. Use it as `describe.skipIf(installedQemu === null)`. */
+export const installedQemu = await probeQemu(
   { searchPath: process.env.PATH ?? '', accel: 'tcg', dir: tmpdir() },
   new AbortController().signal,
 );
 
-if (qemuHere === null)
+if (installedQemu === null)
   process.stderr.write(
-    'Tests of machines are skipped: QEMU is not installed (apt install --no-install-recommends qemu-system-x86 qemu-utils).\n',
+    'VM tests are skipped: QEMU is not installed (apt install --no-install-recommends qemu-system-x86 qemu-utils).\n',
   );
 
-/** The launcher that a daemon without systemd would use here. It changes users when the tests run as root. */
-export const launcherHere = async (searchPath = process.env.PATH ?? ''): Promise<Launcher> =>
-  detachedLauncher(searchPath, (await canChangeUser()) ? await readGuestUsers() : null, qemuHere?.version);
+/** Creates the launcher that a daemon without systemd would use. It changes users if the tests run as root. */
+export const createTestLauncher = async (searchPath = process.env.PATH ?? ''): Promise<Launcher> =>
+  detachedLauncher(searchPath, (await canChangeUser()) ? await readGuestUsers() : null, installedQemu?.version);

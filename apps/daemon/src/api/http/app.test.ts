@@ -6,22 +6,22 @@ import { pinnedTlsOptions } from '@quorate/pki/pinned-tls';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { createTestPki } from '../testing/certificates';
 import { type App, type AppOptions, createApp } from './app';
-import { tcpServer } from './tcp-server';
+import { createTcpServer } from './tcp-server';
 
 const HOST = '127.0.23.3';
-const open: App[] = [];
+const openApps: App[] = [];
 afterEach(async () => {
-  await Promise.all(open.splice(0).map((app) => app.close({ graceMs: 100 })));
+  await Promise.all(openApps.splice(0).map((app) => app.close({ graceMs: 100 })));
 });
 
 const listen = async (
-  part: Partial<AppOptions>,
+  overrides: Partial<AppOptions>,
   addRoutes: (app: App) => void = () => undefined,
 ): Promise<{ app: App; port: number }> => {
-  const app = createApp({ logger: silentLogger, tls: null, ...part });
-  open.push(app);
+  const app = createApp({ logger: silentLogger, tls: null, ...overrides });
+  openApps.push(app);
   addRoutes(app);
-  const server = await tcpServer(app, { isTls: part.tls !== undefined, routes: [] });
+  const server = await createTcpServer(app, { isTls: overrides.tls !== undefined, routes: [] });
   return { app, port: (await server.listen({ host: HOST, port: 0 })).port };
 };
 const untilClosed = (socket: net.Socket): Promise<string> =>
@@ -34,23 +34,23 @@ const untilClosed = (socket: net.Socket): Promise<string> =>
     socket.once('close', () => resolve(text));
   });
 
-describe('a listener', () => {
-  it('cuts off a client that trickles its headers', async () => {
+describe('createApp', () => {
+  it('disconnects a client that sends its headers too slowly', async () => {
     const { port } = await listen({ headersTimeoutMs: 200 });
     const socket = net.connect(port, HOST);
     socket.write('GET / HTTP/1.1\r\nhost: x\r\n');
     expect(await untilClosed(socket)).toContain('408');
   });
 
-  it('refuses headers that are too large', async () => {
+  it('rejects headers that are too large', async () => {
     const { port } = await listen({});
     const socket = net.connect(port, HOST);
     socket.write(`GET / HTTP/1.1\r\nhost: x\r\nx-large: ${'x'.repeat(20_000)}\r\n\r\n`);
     expect(await untilClosed(socket)).toMatch(/^HTTP\/1.1 431 [\s\S]*problem\+json[\s\S]*"code":"HEADERS_TOO_LARGE"/);
   });
 
-  it('takes no more connections than it can bear: who has the most loses the oldest that is idle, and nobody is kept out', async () => {
-    const { app, port } = await listen({ maxConnections: 20 }, (one) => one.fastify.get('/', async () => 'ok'));
+  it('closes the oldest idle connections of the busiest address at the connection limit, and still serves others', async () => {
+    const { app, port } = await listen({ maxConnections: 20 }, (testApp) => testApp.fastify.get('/', async () => 'ok'));
     const connect = async (localAddress: string): Promise<net.Socket> => {
       const socket = net.connect({ port, host: HOST, localAddress }).resume();
       socket.on('error', () => undefined);
@@ -64,51 +64,51 @@ describe('a listener', () => {
     expect(await (await fetch(`http://${HOST}:${port}/`)).text()).toBe('ok');
     early.write('GET / HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n');
     expect(await untilClosed(early)).toContain('200 OK');
-    expect(await connections(app)).toBeLessThanOrEqual(20);
+    expect(await countConnections(app)).toBeLessThanOrEqual(20);
     for (const socket of idle) socket.destroy();
   });
 
-  it('gives strangers of one address a share, which neither those who are signed in nor a named proxy count towards', async () => {
+  it('limits unauthenticated connections per address, except for a trusted proxy', async () => {
     const connect = async (port: number): Promise<net.Socket> => {
       const socket = net.connect({ port, host: HOST }).resume();
       socket.on('error', () => undefined);
       await new Promise((resolve) => socket.once('connect', resolve));
       return socket;
     };
-    const many = async (port: number) => {
+    const connectMany = async (port: number) => {
       const sockets: net.Socket[] = [];
       for (let i = 0; i < 12; i += 1) sockets.push(await connect(port));
       return sockets;
     };
-    // A share of 5.
-    const { app, port } = await listen({ maxConnections: 40 }, (one) =>
-      one.fastify.get('/', async (request) => {
-        one.signedIn(request);
+    // The limit per address is 40 / 8 = 5 connections.
+    const { app, port } = await listen({ maxConnections: 40 }, (testApp) =>
+      testApp.fastify.get('/', async (request) => {
+        testApp.markAuthenticated(request);
         return 'ok';
       }),
     );
-    const known = await connect(port);
-    known.write('GET / HTTP/1.1\r\nhost: x\r\n\r\n');
-    await new Promise((resolve) => known.once('data', resolve));
-    const strangers = await many(port);
-    await vi.waitFor(() => expect(strangers.filter(({ destroyed }) => !destroyed)).toHaveLength(5));
-    expect(known.destroyed).toBe(false);
+    const authenticated = await connect(port);
+    authenticated.write('GET / HTTP/1.1\r\nhost: x\r\n\r\n');
+    await new Promise((resolve) => authenticated.once('data', resolve));
+    const unauthenticated = await connectMany(port);
+    await vi.waitFor(() => expect(unauthenticated.filter(({ destroyed }) => !destroyed)).toHaveLength(5));
+    expect(authenticated.destroyed).toBe(false);
     const proxied = await listen({ maxConnections: 40, behindProxy: true });
-    const clients = await many(proxied.port);
-    await vi.waitFor(async () => expect(await connections(proxied.app)).toBe(12));
-    const elsewhere = await listen({ maxConnections: 40, behindProxy: true, proxies: ['10.1.0.0/16'] });
-    const unnamed = await many(elsewhere.port);
-    await vi.waitFor(async () => expect(await connections(elsewhere.app)).toBe(5));
-    for (const socket of [known, ...strangers, ...clients, ...unnamed]) socket.destroy();
+    const clients = await connectMany(proxied.port);
+    await vi.waitFor(async () => expect(await countConnections(proxied.app)).toBe(12));
+    const withOtherProxy = await listen({ maxConnections: 40, behindProxy: true, proxies: ['10.1.0.0/16'] });
+    const untrusted = await connectMany(withOtherProxy.port);
+    await vi.waitFor(async () => expect(await countConnections(withOtherProxy.app)).toBe(5));
+    for (const socket of [authenticated, ...unauthenticated, ...clients, ...untrusted]) socket.destroy();
     expect(app.closing.aborted).toBe(false);
   });
 
-  it('says that it stops as soon as its replica does, and finishes what runs', async () => {
+  it('rejects new requests with STOPPING as soon as the replica stops, and finishes running requests', async () => {
     const stopping = new AbortController();
     let finish: () => void = () => undefined;
     let isRunning = false;
-    const { port } = await listen({ stopping: stopping.signal }, (one) =>
-      one.fastify.get('/slow', async () => {
+    const { port } = await listen({ stopping: stopping.signal }, (testApp) =>
+      testApp.fastify.get('/slow', async () => {
         isRunning = true;
         await new Promise<void>((resolve) => {
           finish = resolve;
@@ -119,21 +119,21 @@ describe('a listener', () => {
     const slow = fetch(`http://${HOST}:${port}/slow`);
     await vi.waitFor(() => expect(isRunning).toBe(true));
     stopping.abort();
-    const refused = await fetch(`http://${HOST}:${port}/slow`);
-    expect([refused.status, await refused.json()]).toEqual([503, expect.objectContaining({ code: 'STOPPING' })]);
+    const rejected = await fetch(`http://${HOST}:${port}/slow`);
+    expect([rejected.status, await rejected.json()]).toEqual([503, expect.objectContaining({ code: 'STOPPING' })]);
     finish();
     expect(await (await slow).text()).toBe('done');
   });
 
-  it('lets a running request end before it closes, and refuses new ones meanwhile', async () => {
+  it('waits for a running request on close, and rejects new connections', async () => {
     let finish: () => void = () => undefined;
-    let reached: () => void = () => undefined;
+    let onStarted: () => void = () => undefined;
     const isRunning = new Promise<void>((resolve) => {
-      reached = resolve;
+      onStarted = resolve;
     });
-    const { app, port } = await listen({}, (one) =>
-      one.fastify.get('/slow', async () => {
-        reached();
+    const { app, port } = await listen({}, (testApp) =>
+      testApp.fastify.get('/slow', async () => {
+        onStarted();
         await new Promise<void>((resolve) => {
           finish = resolve;
         });
@@ -151,8 +151,8 @@ describe('a listener', () => {
     expect(performance.now() - before).toBeLessThan(1_000);
   });
 
-  it('does not wait for connections that carry no request: fresh ones, kept ones', async () => {
-    const { app, port } = await listen({}, (one) => one.fastify.get('/', async () => 'ok'));
+  it('does not wait for new or keep-alive connections without a request on close', async () => {
+    const { app, port } = await listen({}, (testApp) => testApp.fastify.get('/', async () => 'ok'));
     const fresh = net.connect(port, HOST);
     await new Promise((resolve) => fresh.once('connect', resolve));
     await (await fetch(`http://${HOST}:${port}/`)).text();
@@ -162,30 +162,32 @@ describe('a listener', () => {
     await untilClosed(fresh);
   });
 
-  it('does not wait for ever for a TLS handshake that does not end', async () => {
+  it('closes an unfinished TLS handshake after the grace period', async () => {
     const pki = await createTestPki();
     const certificate = await pki.server();
     const { app, port } = await listen({ tls: { certificate: () => certificate, minVersion: 'TLSv1.3' } });
-    const half = net.connect(port, HOST);
-    await new Promise((resolve) => half.once('connect', resolve));
-    while ((await connections(app)) === 0) await new Promise((resolve) => setTimeout(resolve, 5));
+    const halfOpen = net.connect(port, HOST);
+    await new Promise((resolve) => halfOpen.once('connect', resolve));
+    while ((await countConnections(app)) === 0) await new Promise((resolve) => setTimeout(resolve, 5));
     await app.close({ graceMs: 100 });
-    await untilClosed(half);
+    await untilClosed(halfOpen);
   });
 
-  it('does not wait for ever for a request that does not end', async () => {
-    const { app, port } = await listen({}, (one) => one.fastify.get('/stuck', () => new Promise(() => undefined)));
+  it('closes an unfinished request after the grace period', async () => {
+    const { app, port } = await listen({}, (testApp) =>
+      testApp.fastify.get('/stuck', () => new Promise(() => undefined)),
+    );
     const stuck = fetch(`http://${HOST}:${port}/stuck`).catch(() => 'cut');
-    while ((await connections(app)) === 0) await new Promise((resolve) => setTimeout(resolve, 5));
+    while ((await countConnections(app)) === 0) await new Promise((resolve) => setTimeout(resolve, 5));
     await app.close({ graceMs: 100 });
     expect(await stuck).toBe('cut');
   });
 
-  it('takes up a renewed certificate for new connections, and keeps the old ones open', async () => {
+  it('uses a renewed certificate for new connections and keeps existing connections open', async () => {
     const pki = await createTestPki();
     let current = await pki.server();
-    const { app, port } = await listen({ tls: { certificate: () => current, minVersion: 'TLSv1.2' } }, (one) =>
-      one.fastify.get('/', async () => 'ok'),
+    const { app, port } = await listen({ tls: { certificate: () => current, minVersion: 'TLSv1.2' } }, (testApp) =>
+      testApp.fastify.get('/', async () => 'ok'),
     );
     const agent = new https.Agent({ keepAlive: true, maxSockets: 1, ...pinnedTlsOptions(pki.ca.certPem) });
     const get = () =>
@@ -210,7 +212,7 @@ describe('a listener', () => {
   });
 });
 
-const connections = (app: App): Promise<number> =>
+const countConnections = (app: App): Promise<number> =>
   new Promise((resolve, reject) =>
     app.fastify.server.getConnections((error, count) => (error ? reject(error) : resolve(count))),
   );

@@ -1,41 +1,48 @@
 /**
- * The Fastify instance under every listener: sizes, times, request ids, errors as problems, a debug line per request, a close that
- * ends within its time. It knows no route. Query strings, headers and bodies never reach the log.
+ * Creates the Fastify instance that every listener is built on. It provides size limits, timeouts, request IDs, RFC
+ * 9457 error responses, request logging and graceful shutdown, but no routes. Query strings, headers and bodies are
+ * never logged.
  */
 import http from 'node:http';
 import https from 'node:https';
 import type { Socket } from 'node:net';
 import type { SecureVersion, TlsOptions } from 'node:tls';
-import { isTooDeep, tooDeep } from '@quorate/core/api/depth';
+import { createTooDeepError, isTooDeep } from '@quorate/core/api/depth';
 import { AppError } from '@quorate/core/errors/app-error';
 import { randomHex } from '@quorate/kit/ids';
 import type { Logger } from '@quorate/kit/logger';
 import Fastify, { type FastifyInstance, type FastifyRequest } from 'fastify';
-import { amongProxies, type Connections, trackConnections } from './connections';
-import { refuseConnection, sendProblem } from './problem-reply';
+import { type Connections, createProxyMatcher, trackConnections } from './connections';
+import { rejectConnection, sendProblem } from './problem-reply';
 
-/** Largest request body: the largest legitimate one is a certificate request. */
+/** The default size limit of a request body, which is enough for a certificate request. Routes can raise it. */
 export const BODY_LIMIT_BYTES = 64 * 1024;
 const HEADER_LIMIT_BYTES = 16 * 1024;
-/** All headers must have arrived by then, the whole request by the second: a trickling client is cut off. */
+/** The time limits for receiving the headers and the complete request, which disconnect slow clients. */
 const HEADERS_TIMEOUT_MS = 10_000;
 const REQUEST_TIMEOUT_MS = 20_000;
-/** How long a connection may be silent; event streams speak every 10 s, the slowest mutation answers within a minute. */
-const SILENCE_TIMEOUT_MS = 90_000;
+/**
+ * How long a connection may be inactive. Event streams send data every 10 seconds, and the slowest mutation responds
+ * within a minute.
+ */
+const IDLE_TIMEOUT_MS = 90_000;
 const KEEP_ALIVE_MS = 30_000;
 const TLS_HANDSHAKE_MS = 10_000;
 const MAX_CONNECTIONS = 2_048;
-/** Part of all connections that strangers from one address may have. */
-const SHARE = 1 / 8;
+/** The fraction of all connections that unauthenticated clients from one address may use. */
+const PER_ADDRESS_FRACTION = 1 / 8;
 const DEFAULT_GRACE_MS = 3_000;
-/** A request id from a proxy is taken over when it looks like one. */
+/** A request ID from a client or proxy is reused if it matches this pattern. */
 const REQUEST_ID = /^[A-Za-z0-9._-]{8,64}$/;
 
-/** `certPem`: leaf first, then the CA, so that a client that only knows the CA's fingerprint can check it. */
+/**
+ * A listener's TLS certificate. `certPem` contains the leaf followed by the CA, so that a client that knows only the
+ * CA's fingerprint can verify the chain.
+ */
 export type ServerCertificate = {
   readonly certPem: string;
   readonly keyPem: string;
-  /** Whose client certificates are asked for; only the replica listener asks. */
+  /** The CA that issues client certificates. Only the replica listener requests them. */
   readonly caPem?: string;
 };
 
@@ -47,47 +54,55 @@ export type AppTls = {
 
 export type AppOptions = {
   readonly logger: Logger;
-  /** Aborts when the replica begins to stop: new requests are told so from then on, and those under way are finished. */
+  /** Aborts when the replica starts to shut down. New requests then fail with `STOPPING`, and running ones finish. */
   readonly stopping?: AbortSignal | undefined;
   readonly tls: AppTls | null;
-  /** One proxy in front is believed about the address of the client. */
+  /** Whether to trust one reverse proxy to report the client's address. */
   readonly behindProxy?: boolean;
-  /** Addresses and networks of the proxies; none: those near by. */
+  /** The addresses and CIDR ranges of trusted proxies. The default is loopback and private networks. */
   readonly proxies?: readonly string[] | undefined;
   readonly maxConnections?: number;
-  /** Of every answer, unless its route says otherwise. */
+  /** Headers to add to every response. A route can override them. */
   readonly headers?: Readonly<Record<string, string>>;
-  /** Only a request for a WebSocket is an upgrade here; one that offers anything else, such as h2c, is answered like any other. */
-  readonly takesWebSockets?: true;
-  /** By when all headers must have arrived. Default 10,000. */
+  /**
+   * Treats only WebSocket requests as upgrades. Requests that offer other upgrades, such as h2c, are served normally.
+   */
+  readonly acceptsWebSockets?: true;
+  /** The time limit for receiving all headers. The default is 10,000. */
   readonly headersTimeoutMs?: number;
 };
 
+/** A Fastify instance with connection management and graceful shutdown. */
 export type App = {
   readonly fastify: FastifyInstance;
-  /** Aborts when nothing new is taken any more. */
+  /** Aborts when the listener stops accepting new requests. */
   readonly closing: AbortSignal;
-  /** The caller of this request is known: its connection counts no more towards the share of strangers. */
-  readonly signedIn: (request: FastifyRequest) => void;
-  /** Takes the present certificate for all new connections. */
+  /** Marks the request's connection as authenticated, which exempts it from the connection limit per address. */
+  readonly markAuthenticated: (request: FastifyRequest) => void;
+  /** Loads the current certificate for all new connections. */
   readonly reloadTls: () => void;
-  /** Stops accepting, lets running requests end, then cuts what is left after `graceMs` (default 3,000). Idempotent. */
+  /**
+   * Stops accepting connections and waits for running requests. Connections that remain after `graceMs` (default 3,000)
+   * are destroyed. This function is idempotent.
+   */
   readonly close: (options?: { readonly graceMs?: number }) => Promise<void>;
 };
 
-/** Builds the instance; add routes, then `listen`. */
+/** Creates the Fastify instance. The caller adds routes and then starts listening. */
 export const createApp = (options: AppOptions): App => {
   const { logger, tls } = options;
   const closing = new AbortController();
   const servers: http.Server[] = [];
   const connections: Connections[] = [];
-  const isProxy = options.behindProxy === true ? amongProxies(options.proxies ?? []) : () => false;
+  const isProxy = options.behindProxy === true ? createProxyMatcher(options.proxies ?? []) : () => false;
   const fastify = Fastify({
     serverFactory: (handler) => {
       const server = createServer(options, handler);
       servers.push(server);
       const max = options.maxConnections ?? MAX_CONNECTIONS;
-      connections.push(trackConnections(server, { max, share: Math.ceil(max * SHARE), isProxy }));
+      connections.push(
+        trackConnections(server, { max, maxPerAddress: Math.ceil(max * PER_ADDRESS_FRACTION), isProxy }),
+      );
       return server;
     },
     logger: false,
@@ -96,51 +111,55 @@ export const createApp = (options: AppOptions): App => {
     return503OnClosing: false,
     trustProxy: options.behindProxy === true && ((address, hop) => hop === 0 && isProxy(address)),
     requestIdHeader: false,
-    genReqId: (request) => requestIdOf(request.headers['x-request-id']),
-    clientErrorHandler: refuseConnection,
+    genReqId: (request) => chooseRequestId(request.headers['x-request-id']),
+    clientErrorHandler: rejectConnection,
     frameworkErrors: (error, request, reply) => sendProblem({ error, request, reply, logger }),
   });
-  // A text/plain body would be a form's way around CORS; JSON is the only language spoken here.
+  // An HTML form can send a text/plain body without a CORS preflight, so accept only JSON.
   fastify.removeContentTypeParser('text/plain');
   addJsonParser(fastify);
   fastify.setErrorHandler((error, request, reply) => sendProblem({ error, request, reply, logger }));
   addHooks(fastify, options, closing.signal);
-  const refuse = (): void => closing.abort(new AppError('STOPPING', { message: 'this replica is stopping' }));
-  if (options.stopping?.aborted) refuse();
-  options.stopping?.addEventListener('abort', refuse, { once: true });
+  const startRejecting = (): void => closing.abort(new AppError('STOPPING', { message: 'this replica is stopping' }));
+  if (options.stopping?.aborted) startRejecting();
+  options.stopping?.addEventListener('abort', startRejecting, { once: true });
 
   let closed: Promise<void> | null = null;
   return Object.freeze({
     fastify,
     closing: closing.signal,
-    signedIn: ({ raw }: FastifyRequest) => {
-      for (const one of connections) one.signedIn(raw.socket);
+    markAuthenticated: ({ raw }: FastifyRequest) => {
+      for (const tracker of connections) tracker.markAuthenticated(raw.socket);
     },
     reloadTls: () => {
       if (tls === null) return;
-      for (const server of servers) if (server instanceof https.Server) server.setSecureContext(secureContextOf(tls));
+      for (const server of servers)
+        if (server instanceof https.Server) server.setSecureContext(toSecureContextOptions(tls));
     },
     close: ({ graceMs = DEFAULT_GRACE_MS } = {}) => {
-      refuse();
+      startRejecting();
       closed ??= closeApp(fastify, connections, graceMs);
       return closed;
     },
   });
 };
 
-/** A listener on both families sees IPv4 clients as ::ffff:a.b.c.d. Limits, sessions and the audit log know them by a.b.c.d, whatever is listened on. */
-const showPlainAddress = (socket: Socket): void => {
-  const plain = /^::ffff:(\d+\.\d+\.\d+\.\d+)$/i.exec(socket.remoteAddress ?? '')?.[1];
-  if (plain !== undefined) Object.defineProperty(socket, 'remoteAddress', { value: plain });
+/**
+ * Rewrites an IPv4-mapped client address (::ffff:a.b.c.d), which a dual-stack listener reports, to a.b.c.d. Rate
+ * limits, sessions and the audit log then see the same address on every kind of listener.
+ */
+const unmapIpv4Address = (socket: Socket): void => {
+  const ipv4 = /^::ffff:(\d+\.\d+\.\d+\.\d+)$/i.exec(socket.remoteAddress ?? '')?.[1];
+  if (ipv4 !== undefined) Object.defineProperty(socket, 'remoteAddress', { value: ipv4 });
 };
 
 const createServer = (options: AppOptions, handler: http.RequestListener): http.Server => {
   const headersTimeout = options.headersTimeoutMs ?? HEADERS_TIMEOUT_MS;
   const limits = {
-    ...(options.takesWebSockets ? { IncomingMessage: WebSocketsOnly } : {}),
+    ...(options.acceptsWebSockets ? { IncomingMessage: WebSocketOnlyRequest } : {}),
     maxHeaderSize: HEADER_LIMIT_BYTES,
     headersTimeout,
-    // Asked for by the hooks, of all but the health routes.
+    // The `onRequest` hook requires the Host header instead, so that it can exempt the health routes.
     requireHostHeader: false,
     requestTimeout: REQUEST_TIMEOUT_MS,
     keepAliveTimeout: KEEP_ALIVE_MS,
@@ -148,15 +167,19 @@ const createServer = (options: AppOptions, handler: http.RequestListener): http.
   };
   const server =
     options.tls === null ? http.createServer(limits, handler) : createTlsServer(options.tls, limits, handler);
-  server.setTimeout(SILENCE_TIMEOUT_MS);
-  // Beyond the share-out, for what comes before the connections that it cuts are gone.
+  server.setTimeout(IDLE_TIMEOUT_MS);
+  // This hard limit covers connections that arrive before the ones that `trackConnections` dropped have closed.
   server.maxConnections = 2 * (options.maxConnections ?? MAX_CONNECTIONS);
-  for (const event of ['connection', 'secureConnection']) server.prependListener(event, showPlainAddress);
+  for (const event of ['connection', 'secureConnection']) server.prependListener(event, unmapIpv4Address);
   return server;
 };
 
-/** Once a server listens for upgrades, Node takes every request that offers one away from it, body and all; Node 20 gives no other say in that. */
-class WebSocketsOnly extends http.IncomingMessage {
+/**
+ * A request class that counts only WebSocket and CONNECT requests as upgrades. If a server has an `upgrade` listener,
+ * Node.js passes every request with an Upgrade header to that listener, including the body. Node.js 20 has no option to
+ * change this.
+ */
+class WebSocketOnlyRequest extends http.IncomingMessage {
   declare offersUpgrade: boolean | null;
   get upgrade(): boolean {
     return (
@@ -170,48 +193,51 @@ class WebSocketsOnly extends http.IncomingMessage {
 }
 
 const createTlsServer = (tls: AppTls, limits: http.ServerOptions, handler: http.RequestListener): http.Server =>
-  https.createServer({ ...limits, ...secureContextOf(tls), handshakeTimeout: TLS_HANDSHAKE_MS }, handler);
+  https.createServer({ ...limits, ...toSecureContextOptions(tls), handshakeTimeout: TLS_HANDSHAKE_MS }, handler);
 
-const secureContextOf = (tls: AppTls): TlsOptions => {
+const toSecureContextOptions = (tls: AppTls): TlsOptions => {
   const { certPem, keyPem, caPem } = tls.certificate();
-  // Without any `ca` Node reads the roots of the web, which no listener asks for: 1.4 MB.
+  // Without `ca`, Node.js loads its bundled root certificates (1.4 MB), which no listener needs.
   return { ...tls.options, cert: certPem, key: keyPem, minVersion: tls.minVersion, ca: caPem ?? [] };
 };
 
-const requestIdOf = (header: string | string[] | undefined): string =>
+const chooseRequestId = (header: string | string[] | undefined): string =>
   typeof header === 'string' && REQUEST_ID.test(header) ? header : randomHex(8);
 
-/** An empty body is no body, whatever its declared type; all else must be JSON without "__proto__" and its like, and of bounded depth. */
+/**
+ * Installs a JSON parser that treats an empty body as no body. It rejects keys that allow prototype pollution, such as
+ * `__proto__`, and input that is nested too deeply.
+ */
 const addJsonParser = (fastify: FastifyInstance): void => {
   const parse = fastify.getDefaultJsonParser('error', 'error');
   fastify.removeContentTypeParser('application/json');
   fastify.addContentTypeParser('application/json', { parseAs: 'string' }, (request, text: string, done) => {
     if (text.length === 0) return done(null, undefined);
     return parse(request, text, (error, value: unknown) =>
-      error === null && isTooDeep(value) ? done(tooDeep()) : done(error, value),
+      error === null && isTooDeep(value) ? done(createTooDeepError()) : done(error, value),
     );
   });
 };
 
-/** With callbacks, as all hooks that every request passes: a promise for each costs more than what they do. */
+/** Adds the hooks that run for every request. They use callbacks, because a promise would cost more than they do. */
 const addHooks = (fastify: FastifyInstance, { logger, headers }: AppOptions, closing: AbortSignal): void => {
-  const usual = { 'cache-control': 'no-store', ...headers };
+  const defaultHeaders = { 'cache-control': 'no-store', ...headers };
   fastify.addHook('onRequest', (request, reply, done) => {
-    reply.headers(usual).header('x-request-id', request.id);
+    reply.headers(defaultHeaders).header('x-request-id', request.id);
     if (
       request.headers.host === undefined &&
       request.raw.httpVersion === '1.1' &&
-      request.routeOptions.config.alwaysAnswers !== true
+      request.routeOptions.config.isHealthCheck !== true
     )
       return done(new AppError('INVALID_INPUT', { message: 'the Host header is missing' }));
     if (!closing.aborted) return done();
     reply.header('connection', 'close');
-    done(request.routeOptions.config.alwaysAnswers === true ? undefined : closing.reason);
+    done(request.routeOptions.config.isHealthCheck === true ? undefined : closing.reason);
   });
   if (logger.dropsDebug) return;
   fastify.addHook('onResponse', (request, reply, done) => {
     const { method, id, ip } = request;
-    // The route, not the URL: a query string may hold what nobody should read.
+    // Log the route instead of the URL, because a query string can contain secrets.
     logger.debug(
       {
         method,
@@ -232,21 +258,21 @@ const closeApp = async (
   connections: readonly Connections[],
   graceMs: number,
 ): Promise<void> => {
-  const force = setTimeout(() => {
-    for (const one of connections) one.destroy();
+  const forceCloseTimer = setTimeout(() => {
+    for (const tracker of connections) tracker.destroy();
   }, graceMs);
   try {
     const closed = fastify.close();
-    for (const one of connections) one.drain();
+    for (const tracker of connections) tracker.drain();
     await closed;
   } finally {
-    clearTimeout(force);
+    clearTimeout(forceCloseTimer);
   }
 };
 
 declare module 'fastify' {
   interface FastifyContextConfig {
-    /** The route answers also while the listener closes, and is never rate limited: health routes. */
-    alwaysAnswers?: boolean;
+    /** Marks a health route. It also responds while the listener is closing, and does not require a Host header. */
+    isHealthCheck?: boolean;
   }
 }

@@ -1,3 +1,5 @@
+// Authenticates requests to the public listener by the bearer token in their `Authorization` header.
+
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import type { FastifyRequest } from 'fastify';
 import type { Actor, Origin } from '../../platform/rpc/actor';
@@ -5,37 +7,44 @@ import type { ApiServices } from '../../platform/rpc/services';
 
 const BEARER = /^Bearer +(\S+)$/i;
 
-/** Who a request comes from; `refusal` says why its credentials are not valid, where that may be said. */
-export type Caller = { readonly actor: Actor | null; readonly refusal: AppError | null };
+/**
+ * The result of authentication. `actor` is null if the request is not authenticated. `error` then explains why the
+ * credentials were rejected, or is null if the token is missing or unknown.
+ */
+export type Caller = { readonly actor: Actor | null; readonly error: AppError | null };
 
-/** Counts a wrong credential of the request's address: the seconds it has to wait, or null while it is within its allowance. */
+/**
+ * Counts a failed authentication for the request's address. Resolves to the number of seconds that the client must
+ * wait, or null if the address is within its limit.
+ */
 export type CountFailure = (request: FastifyRequest) => Promise<number | null>;
 
-const STRANGER: Caller = { actor: null, refusal: null };
-const known = new WeakMap<FastifyRequest, Caller>();
+const UNAUTHENTICATED: Caller = { actor: null, error: null };
+/** Caches the result of `hasCredentials`, so that `authenticate` does not verify the token again. */
+const callerByRequest = new WeakMap<FastifyRequest, Caller>();
 
-/** Where a request comes from. */
-export const originOf = (request: FastifyRequest): Origin => ({
+/** Returns the IP address and user agent of a request. */
+export const getRequestOrigin = (request: FastifyRequest): Origin => ({
   from: request.ip,
   agent: request.headers['user-agent'] ?? '',
 });
 
-/** The caller behind the `Authorization` header as known now; from memory. */
-export const lookUp = (request: FastifyRequest, services: ApiServices | null): Caller => {
+/** Looks up the request's bearer token in the in-memory cache of sessions and API tokens. */
+export const lookUpCaller = (request: FastifyRequest, services: ApiServices | null): Caller => {
   const secret = BEARER.exec(request.headers.authorization ?? '')?.[1];
-  if (secret === undefined || services === null || !services.authenticate.isKnown()) return STRANGER;
+  if (secret === undefined || services === null || !services.authenticate.isKnown()) return UNAUTHENTICATED;
   try {
-    return { actor: services.authenticate.byBearer(secret, originOf(request)), refusal: null };
+    return { actor: services.authenticate.byBearer(secret, getRequestOrigin(request)), error: null };
   } catch (error) {
-    return { actor: null, refusal: renewable(toAppError(error)) };
+    return { actor: null, error: toRefreshableError(toAppError(error)) };
   }
 };
 
 /**
- * An access token that ran out says nothing of its session, which the cookie or a newer token goes on with: clients renew on UNAUTHENTICATED, and
- * take SESSION_EXPIRED for the end.
+ * Converts the error for an expired access token to `UNAUTHENTICATED`. The session may still be valid, and clients
+ * refresh their token on `UNAUTHENTICATED`, but treat `SESSION_EXPIRED` as the end of the session.
  */
-const renewable = (error: AppError): AppError =>
+const toRefreshableError = (error: AppError): AppError =>
   error.code === 'SESSION_EXPIRED' && error.data['reason'] === 'access-token-expired'
     ? new AppError('UNAUTHENTICATED', {
         message: error.message,
@@ -45,31 +54,33 @@ const renewable = (error: AppError): AppError =>
       })
     : error;
 
-/** True when the request carries a valid bearer secret. */
+/** Returns true if the request has a valid bearer token. */
 export const hasCredentials = (request: FastifyRequest, services: ApiServices | null): boolean => {
-  const caller = lookUp(request, services);
-  known.set(request, caller);
+  const caller = lookUpCaller(request, services);
+  callerByRequest.set(request, caller);
   return caller.actor !== null;
 };
 
 /**
- * Finds the caller of a request by its `Authorization` header. A right secret always passes, also from an address that is over its
- * allowance of wrong ones: secrets hold 256 random bits, so the limit only protects log and processor, and must not let a stranger
- * behind the same proxy lock the operator out. One that was right once (SESSION_EXPIRED) is not counted as wrong.
+ * Authenticates a request and counts invalid tokens toward the address's failure limit.
+ *
+ * A valid token is always accepted, even from an address that is over the limit. Tokens contain 256 random bits, so the
+ * limit only protects the log and the CPU, and an attacker behind the same proxy must not be able to lock out the
+ * operator. An expired token is not counted as a failure.
  */
 export const authenticate = async (
   request: FastifyRequest,
   services: ApiServices | null,
   countFailure: CountFailure,
 ): Promise<Caller> => {
-  if (services === null || request.headers.authorization === undefined) return STRANGER;
-  const caller = known.get(request) ?? lookUp(request, services);
-  if (caller.actor !== null || caller.refusal !== null) return caller;
+  if (services === null || request.headers.authorization === undefined) return UNAUTHENTICATED;
+  const caller = callerByRequest.get(request) ?? lookUpCaller(request, services);
+  if (caller.actor !== null || caller.error !== null) return caller;
   const retryAfterSeconds = await countFailure(request);
-  if (retryAfterSeconds === null) return STRANGER;
+  if (retryAfterSeconds === null) return UNAUTHENTICATED;
   return {
     actor: null,
-    refusal: new AppError('RATE_LIMITED', {
+    error: new AppError('RATE_LIMITED', {
       message: 'too many failed authentication attempts from this IP address',
       data: { retryAfterSeconds },
     }),

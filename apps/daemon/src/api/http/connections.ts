@@ -1,93 +1,106 @@
+// Tracks the connections of an HTTP server, to limit them per client address and to shut down gracefully.
+
 import type http from 'node:http';
 import https from 'node:https';
 import { BlockList, isIPv6, type Socket } from 'node:net';
-import { clientNetworkOf } from '@quorate/kit/client-network';
+import { toClientNetworkKey } from '@quorate/kit/client-network';
 
-/** The open connections of a server: shared out fairly, and closed without cutting an answer or waiting for browsers that opened one in advance. */
+/** Controls the open connections of a server. */
 export type Connections = {
-  /** Closes all that carry no request, those that never did included (Node's own `close` waits for these), and each other one after its answer. */
+  /**
+   * Closes idle connections now, and the others after their response. This includes connections that never sent a
+   * request, which browsers open in advance and which Node.js's `server.close` would wait for.
+   */
   readonly drain: () => void;
-  /** Cuts everything, half-made TLS connections included. */
+  /** Destroys all connections, including those with an unfinished TLS handshake. */
   readonly destroy: () => void;
-  /** Whoever speaks here has shown who it is: the connection counts no more towards the share of its address. */
-  readonly signedIn: (socket: Socket) => void;
+  /** Marks a connection as authenticated, which exempts it from the limit per address. */
+  readonly markAuthenticated: (socket: Socket) => void;
 };
 
 type Limits = {
-  /** Of all addresses together. */
+  /** The maximum number of connections from all addresses together. */
   readonly max: number;
-  /** Of one address, besides those that are signed in. */
-  readonly share: number;
-  /** A proxy brings everybody's: it has no share. */
+  /** The maximum number of unauthenticated connections from one address. */
+  readonly maxPerAddress: number;
+  /** Identifies trusted proxies. They forward many clients, so the limit per address does not apply to them. */
   readonly isProxy?: (address: string) => boolean;
 };
 
 /**
- * Follows the connections of a server from now on. An address that has more than its share, and whoever has the most when there are more than `max`, loses
- * one: the oldest that carries no request, strangers first. So idle connections keep nobody out, load balancers least of all.
+ * Starts tracking a server's connections and enforces the limits.
+ *
+ * An address that exceeds `maxPerAddress` loses one connection. If the total exceeds `max`, the address with the most
+ * connections loses one. The oldest idle connection is closed, preferably an unauthenticated one. Idle connections
+ * therefore cannot lock out other clients, such as load balancers.
  */
-export const trackConnections = (server: http.Server, { max, share, isProxy = () => false }: Limits): Connections => {
-  /** As accepted; of TLS the raw ones. */
+export const trackConnections = (
+  server: http.Server,
+  { max, maxPerAddress, isProxy = () => false }: Limits,
+): Connections => {
+  /** All accepted sockets by connection ID. With TLS, these are the underlying TCP sockets. */
   const accepted = new Map<string, Socket>();
-  /** Their names by where they come from, the oldest first. */
+  /** The connection IDs of each client network, oldest first. */
   const bySource = new Map<string, Set<string>>();
-  /** That may carry requests; of TLS the established ones. */
+  /** The sockets that can carry requests. With TLS, these have completed the handshake. */
   const ready = new Set<Socket>();
-  /** Names of those that carry a request. */
+  /** The IDs of the connections with a request in progress. */
   const busy = new Set<string>();
-  /** Names of those that are signed in. */
-  const known = new Set<string>();
+  /** The IDs of the authenticated connections. */
+  const authenticated = new Set<string>();
   let isDraining = false;
-  const names = new WeakMap<Socket, string>();
-  /** The same for a connection and for the TLS within it. */
-  const nameOf = (socket: Socket): string => {
-    if (!names.has(socket)) names.set(socket, `${socket.remoteAddress} ${socket.remotePort}`);
-    return names.get(socket) ?? '';
+  const idBySocket = new WeakMap<Socket, string>();
+  /** Returns the connection ID, which is the same for a TCP socket and the TLS socket on top of it. */
+  const getConnectionId = (socket: Socket): string => {
+    if (!idBySocket.has(socket)) idBySocket.set(socket, `${socket.remoteAddress} ${socket.remotePort}`);
+    return idBySocket.get(socket) ?? '';
   };
 
-  const shed = (own: ReadonlySet<string>): void => {
-    const idle = [...own].filter((one) => !busy.has(one));
-    const name = idle.find((one) => !known.has(one)) ?? idle[0] ?? [...own].at(-1);
-    if (name !== undefined) accepted.get(name)?.destroy();
+  const dropOne = (sourceIds: ReadonlySet<string>): void => {
+    const idle = [...sourceIds].filter((candidate) => !busy.has(candidate));
+    const id = idle.find((candidate) => !authenticated.has(candidate)) ?? idle[0] ?? [...sourceIds].at(-1);
+    if (id !== undefined) accepted.get(id)?.destroy();
   };
-  const most = (): ReadonlySet<string> =>
-    [...bySource.values()].reduce((one, other) => (other.size > one.size ? other : one), new Set<string>());
-  const strangers = (own: ReadonlySet<string>): number =>
-    own.size <= share ? own.size : [...own].filter((one) => !known.has(one)).length;
+  const findBusiestSource = (): ReadonlySet<string> =>
+    [...bySource.values()].reduce((largest, ids) => (ids.size > largest.size ? ids : largest), new Set<string>());
+  const countUnauthenticated = (sourceIds: ReadonlySet<string>): number =>
+    sourceIds.size <= maxPerAddress
+      ? sourceIds.size
+      : [...sourceIds].filter((candidate) => !authenticated.has(candidate)).length;
   server.on('connection', (socket: Socket) => {
-    const name = nameOf(socket);
-    const source = clientNetworkOf(socket.remoteAddress ?? '');
-    const own = bySource.get(source) ?? new Set();
-    accepted.set(name, socket);
-    bySource.set(source, own.add(name));
+    const id = getConnectionId(socket);
+    const source = toClientNetworkKey(socket.remoteAddress ?? '');
+    const sourceIds = bySource.get(source) ?? new Set();
+    accepted.set(id, socket);
+    bySource.set(source, sourceIds.add(id));
     socket.once('close', () => {
-      accepted.delete(name);
-      known.delete(name);
-      if (own.delete(name) && own.size === 0) bySource.delete(source);
+      accepted.delete(id);
+      authenticated.delete(id);
+      if (sourceIds.delete(id) && sourceIds.size === 0) bySource.delete(source);
     });
-    if (strangers(own) > share && !isProxy(socket.remoteAddress ?? '')) shed(own);
-    else if (accepted.size > max) shed(most());
+    if (countUnauthenticated(sourceIds) > maxPerAddress && !isProxy(socket.remoteAddress ?? '')) dropOne(sourceIds);
+    else if (accepted.size > max) dropOne(findBusiestSource());
   });
   server.on(server instanceof https.Server ? 'secureConnection' : 'connection', (socket: Socket) => {
     ready.add(socket);
     socket.once('close', () => ready.delete(socket));
   });
   server.on('request', ({ socket }, response) => {
-    const name = nameOf(socket);
-    busy.add(name);
+    const id = getConnectionId(socket);
+    busy.add(id);
     response.on('close', () => {
-      busy.delete(name);
+      busy.delete(id);
       if (isDraining) socket.destroySoon();
     });
   });
   return Object.freeze({
-    signedIn: (socket: Socket) => {
-      const name = nameOf(socket);
-      if (accepted.has(name)) known.add(name);
+    markAuthenticated: (socket: Socket) => {
+      const id = getConnectionId(socket);
+      if (accepted.has(id)) authenticated.add(id);
     },
     drain: () => {
       isDraining = true;
-      for (const socket of ready) if (!busy.has(nameOf(socket))) socket.destroy();
+      for (const socket of ready) if (!busy.has(getConnectionId(socket))) socket.destroy();
     },
     destroy: () => {
       for (const socket of [...ready, ...accepted.values()]) socket.destroy();
@@ -95,8 +108,8 @@ export const trackConnections = (server: http.Server, { max, share, isProxy = ()
   });
 };
 
-/** This host and private networks: where a proxy is that nobody has named. */
-const NEARBY = [
+/** Loopback, private and link-local networks, which are trusted if no proxies are configured. */
+const PRIVATE_NETWORKS = [
   '127.0.0.0/8',
   '10.0.0.0/8',
   '172.16.0.0/12',
@@ -107,17 +120,21 @@ const NEARBY = [
   'fe80::/10',
 ];
 
-/** Whether an address is one of these, or in one of these networks; `named` empty: near by. */
-export const amongProxies = (named: readonly string[]): ((address: string) => boolean) => {
+/**
+ * Returns a function that checks whether an address belongs to a trusted proxy.
+ *
+ * @param configured - IP addresses and CIDR ranges. If the list is empty, all private networks are trusted.
+ */
+export const createProxyMatcher = (configured: readonly string[]): ((address: string) => boolean) => {
   const proxies = new BlockList();
-  for (const one of named.length === 0 ? NEARBY : named) {
-    const [address = '', bits = isIPv6(address) ? 128 : 32] = one.split('/');
-    proxies.addSubnet(address, Number(bits), familyOf(address));
+  for (const network of configured.length === 0 ? PRIVATE_NETWORKS : configured) {
+    const [address = '', bits = isIPv6(address) ? 128 : 32] = network.split('/');
+    proxies.addSubnet(address, Number(bits), getIpFamily(address));
   }
   return (address) => {
-    const [plain = ''] = address.split('%');
-    return proxies.check(plain, familyOf(plain));
+    const [withoutZone = ''] = address.split('%');
+    return proxies.check(withoutZone, getIpFamily(withoutZone));
   };
 };
 
-const familyOf = (address: string): 'ipv4' | 'ipv6' => (isIPv6(address) ? 'ipv6' : 'ipv4');
+const getIpFamily = (address: string): 'ipv4' | 'ipv6' => (isIPv6(address) ? 'ipv6' : 'ipv4');

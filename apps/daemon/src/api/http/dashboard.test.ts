@@ -1,3 +1,5 @@
+// Serves a small fake dashboard export from a temporary directory through a real public listener.
+
 import { createHash } from 'node:crypto';
 import { mkdir, mkdtemp, rename, rm, writeFile } from 'node:fs/promises';
 import http from 'node:http';
@@ -11,23 +13,23 @@ import { contentSecurityPolicy } from './dashboard';
 let directory: string;
 let served: ServedPublic;
 const script = 'self.__next_f.push([1,"a"])';
-const hashOf = (text: string) => `'sha256-${createHash('sha256').update(text).digest('base64')}'`;
+const scriptHash = (text: string) => `'sha256-${createHash('sha256').update(text).digest('base64')}'`;
 
 beforeAll(async () => {
   directory = await mkdtemp(path.join(tmpdir(), 'dashboard-'));
-  const put = async (file: string, text: string | Buffer) => {
+  const writeExportFile = async (file: string, text: string | Buffer) => {
     await mkdir(path.dirname(path.join(directory, file)), { recursive: true });
     await writeFile(path.join(directory, file), text);
   };
-  await put('index.html', `<script src="/_next/static/a.js" async></script><script>${script}</script>`);
-  await put('members.html', '<p>members</p><script id="x">one()</script><script>two()</script>');
-  await put('members/data.txt', 'payload');
-  await put('members/__next.$d$id, x:y.txt', 'odd');
-  await put('sw.js', 'self.x = 1');
-  await put('404.html', '<p>not here</p>');
-  await put('_next/static/a.js', 'console.log(1)'.repeat(50));
-  await put('_next/static/a.js.br', brotliCompressSync('console.log(1)'.repeat(50)));
-  await put('.secret', 'no');
+  await writeExportFile('index.html', `<script src="/_next/static/a.js" async></script><script>${script}</script>`);
+  await writeExportFile('members.html', '<p>members</p><script id="x">one()</script><script>two()</script>');
+  await writeExportFile('members/data.txt', 'payload');
+  await writeExportFile('members/__next.$d$id, x:y.txt', 'odd');
+  await writeExportFile('sw.js', 'self.x = 1');
+  await writeExportFile('404.html', '<p>not here</p>');
+  await writeExportFile('_next/static/a.js', 'console.log(1)'.repeat(50));
+  await writeExportFile('_next/static/a.js.br', brotliCompressSync('console.log(1)'.repeat(50)));
+  await writeExportFile('.secret', 'no');
   await writeFile(path.join(path.dirname(directory), `${path.basename(directory)}-outside.txt`), 'outside');
   served = await servePublic({ dashboardDir: directory });
 });
@@ -37,8 +39,8 @@ afterAll(async () => {
   await rm(`${directory}-outside.txt`, { force: true });
 });
 
-describe('the dashboard', () => {
-  it('lets the service worker fetch the files of this origin, and nothing else', async () => {
+describe('dashboard', () => {
+  it('allows the service worker to fetch only from its own origin', async () => {
     const worker = await fetch(`${served.url}/sw.js`);
     expect(worker.headers.get('content-security-policy')).toBe(
       "default-src 'none'; connect-src 'self'; frame-ancestors 'none'",
@@ -47,57 +49,61 @@ describe('the dashboard', () => {
     expect(worker.headers.get('service-worker-allowed')).toBe('/');
   });
 
-  it('is served page by page, each with the hashes of its own inline scripts', async () => {
+  it('serves each page with a content security policy that lists the hashes of its inline scripts', async () => {
     const index = await fetch(`${served.url}/`);
     const members = await fetch(`${served.url}/members`);
     expect(await index.text()).toContain(script);
     expect(index.headers.get('content-type')).toContain('text/html');
-    expect(index.headers.get('content-security-policy')).toContain(`script-src 'self' blob: ${hashOf(script)};`);
+    expect(index.headers.get('content-security-policy')).toContain(`script-src 'self' blob: ${scriptHash(script)};`);
     expect(members.headers.get('content-security-policy')).toContain(
-      `script-src 'self' blob: ${hashOf('one()')} ${hashOf('two()')};`,
+      `script-src 'self' blob: ${scriptHash('one()')} ${scriptHash('two()')};`,
     );
     expect(members.headers.get('content-security-policy')).not.toContain('unsafe');
     expect(members.headers.get('cache-control')).toBe('no-cache');
     expect((await fetch(`${served.url}/members/data.txt`)).status).toBe(200);
   });
 
-  it('follows an upgrade that puts other files in place while it runs: new pages with the hashes of their own scripts', async () => {
-    const own = await mkdtemp(path.join(tmpdir(), 'dashboard-upgrade-'));
-    await writeFile(path.join(own, 'index.html'), '<script>before()</script>');
-    const running = await servePublic({ dashboardDir: own });
+  it('serves the new pages and script hashes after an upgrade replaces the files', async () => {
+    const upgradeDir = await mkdtemp(path.join(tmpdir(), 'dashboard-upgrade-'));
+    await writeFile(path.join(upgradeDir, 'index.html'), '<script>before()</script>');
+    const running = await servePublic({ dashboardDir: upgradeDir });
     try {
-      expect((await fetch(`${running.url}/`)).headers.get('content-security-policy')).toContain(hashOf('before()'));
-      await writeFile(path.join(own, 'jobs.html'), '<script>jobs()</script>');
-      await writeFile(path.join(own, 'index.html.new'), '<script>after()</script>');
-      await rename(path.join(own, 'index.html.new'), path.join(own, 'index.html'));
+      expect((await fetch(`${running.url}/`)).headers.get('content-security-policy')).toContain(scriptHash('before()'));
+      await writeFile(path.join(upgradeDir, 'jobs.html'), '<script>jobs()</script>');
+      await writeFile(path.join(upgradeDir, 'index.html.new'), '<script>after()</script>');
+      await rename(path.join(upgradeDir, 'index.html.new'), path.join(upgradeDir, 'index.html'));
       const index = await fetch(`${running.url}/`);
-      expect(index.headers.get('content-security-policy')).toContain(`script-src 'self' blob: ${hashOf('after()')};`);
+      expect(index.headers.get('content-security-policy')).toContain(
+        `script-src 'self' blob: ${scriptHash('after()')};`,
+      );
       expect(await index.text()).toContain('after()');
-      expect((await fetch(`${running.url}/jobs`)).headers.get('content-security-policy')).toContain(hashOf('jobs()'));
-      await rm(path.join(own, 'index.html'));
-      // In the middle of an upgrade: what is there goes on being served.
+      expect((await fetch(`${running.url}/jobs`)).headers.get('content-security-policy')).toContain(
+        scriptHash('jobs()'),
+      );
+      await rm(path.join(upgradeDir, 'index.html'));
+      // While an upgrade is in progress, the remaining files are still served.
       expect((await fetch(`${running.url}/jobs`)).status).toBe(200);
     } finally {
       await running.close();
-      await rm(own, { recursive: true, force: true });
+      await rm(upgradeDir, { recursive: true, force: true });
     }
   });
 
-  it('finds files with unusual names under each spelling of their address', async () => {
+  it('finds files with special characters in their names, with or without percent-encoding', async () => {
     for (const spelling of ['__next.$d$id,%20x:y.txt', '__next.%24d%24id%2C%20x%3Ay.txt'])
       expect([spelling, await (await fetch(`${served.url}/members/${spelling}`)).text()]).toEqual([spelling, 'odd']);
   });
 
-  it('sends hashed files compressed and to be kept for ever', async () => {
+  it('serves hashed assets compressed and with an immutable cache header', async () => {
     const response = await fetch(`${served.url}/_next/static/a.js`, { headers: { 'accept-encoding': 'br' } });
     expect(response.headers.get('content-encoding')).toBe('br');
     expect(response.headers.get('cache-control')).toContain('immutable');
     expect(await response.text()).toContain('console.log(1)');
   });
 
-  it('answers 304 to a browser that has the page already', async () => {
+  it('returns 304 if the ETag matches', async () => {
     const etag = (await fetch(`${served.url}/members`)).headers.get('etag') ?? '';
-    // fetch would add "cache-control: no-cache", which asks for the page whatever its tag.
+    // `fetch` would add "cache-control: no-cache", which makes the server ignore the ETag.
     const response = await new Promise<http.IncomingMessage>((resolve) =>
       http.get(`${served.url}/members`, { headers: { 'if-none-match': etag } }, resolve),
     );
@@ -105,7 +111,7 @@ describe('the dashboard', () => {
     expect(response.statusCode).toBe(304);
   });
 
-  it('shows its own page for an address that leads nowhere, and a problem to programs', async () => {
+  it('returns the 404 page to browsers and problem details to API clients', async () => {
     const page = await fetch(`${served.url}/nowhere`, { headers: { accept: 'text/html' } });
     expect([page.status, await page.text()]).toEqual([404, '<p>not here</p>']);
     const problem = await fetch(`${served.url}/nowhere`);
@@ -118,40 +124,40 @@ describe('the dashboard', () => {
     '/%2e%2e/{name}-outside.txt',
     '/_next/static/..%2f..%2f.secret',
     '/members%00.html',
-  ])('gives nothing away at %s', async (target) => {
+  ])('does not serve hidden files or files outside the directory: %s', async (target) => {
     const response = await fetch(served.url + target.replace('{name}', path.basename(directory)));
     expect(response.status).toBeGreaterThanOrEqual(400);
     expect(await response.text()).not.toMatch(/^(no|outside)$/);
   });
 
-  it('is not needed: without it the root says what this is, until it is there', async () => {
-    const late = path.join(directory, 'late');
-    const bare = await servePublic({ dashboardDir: late });
+  it('serves a placeholder at the root until the dashboard directory exists', async () => {
+    const lateDir = path.join(directory, 'late');
+    const withoutDashboard = await servePublic({ dashboardDir: lateDir });
     try {
-      const response = await fetch(`${bare.url}/`);
+      const response = await fetch(`${withoutDashboard.url}/`);
       expect([response.status, await response.text()]).toEqual([
         200,
         'This is the Quorate API. The dashboard is not included in this installation.\n',
       ]);
-      await mkdir(late);
-      await writeFile(path.join(late, 'index.html'), '<p>built meanwhile</p>');
-      expect(await (await fetch(`${bare.url}/`)).text()).toBe('<p>built meanwhile</p>');
+      await mkdir(lateDir);
+      await writeFile(path.join(lateDir, 'index.html'), '<p>built meanwhile</p>');
+      expect(await (await fetch(`${withoutDashboard.url}/`)).text()).toBe('<p>built meanwhile</p>');
     } finally {
-      await bare.close();
+      await withoutDashboard.close();
     }
   });
 });
 
-describe('the policy of a page', () => {
-  it('hashes inline scripts only, whatever their case and attributes, and each once', () => {
+describe('contentSecurityPolicy', () => {
+  it('hashes each inline script once, regardless of tag case and attributes', () => {
     const html =
       '<SCRIPT type="module">a()</SCRIPT><script data-x="1">a()</script><script src=x.js></script><script>\nb("<p>")\n</script>';
     expect(contentSecurityPolicy(html, true)).toContain(
-      `script-src 'self' blob: ${hashOf('a()')} ${hashOf('\nb("<p>")\n')};`,
+      `script-src 'self' blob: ${scriptHash('a()')} ${scriptHash('\nb("<p>")\n')};`,
     );
   });
 
-  it('lets the page call replicas that did not exist when it was loaded, unencrypted only from a listener without TLS', () => {
+  it('allows connections to any host, and unencrypted ones only if the listener has no TLS', () => {
     expect(contentSecurityPolicy('', true)).toContain("; connect-src 'self' https: wss:; ");
     expect(contentSecurityPolicy('', false)).toContain("; connect-src 'self' https: wss: http: ws:; ");
     expect(contentSecurityPolicy('', true)).not.toContain('unsafe');

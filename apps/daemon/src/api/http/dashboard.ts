@@ -1,6 +1,6 @@
 /**
- * Serves the exported dashboard: exactly the files that were found, looked up by their address, so that no path can lead outside.
- * Every page gets a content security policy made of the hashes of its own inline scripts.
+ * Serves the exported dashboard on the public listener. A request path is looked up in an index of the exported files,
+ * so path traversal is impossible. Each page gets a content security policy with the hashes of its inline scripts.
  */
 import { createHash } from 'node:crypto';
 import { readdir, readFile, stat } from 'node:fs/promises';
@@ -9,29 +9,32 @@ import fastifyStatic from '@fastify/static';
 import type { FastifyInstance, FastifyReply } from 'fastify';
 
 const IMMUTABLE = 'public, max-age=31536000, immutable';
-/** Kept, but asked for anew each time (by ETag): a page must not outlive an upgrade. */
+/** Browsers may cache the file, but must revalidate it by ETag, so that they load new pages after an upgrade. */
 const REVALIDATE = 'no-cache';
-const FIRST_PAGE = 'index.html';
+const INDEX_PAGE = 'index.html';
 const NOT_FOUND_PAGE = '404.html';
 const COMPRESSED = /\.(br|gz)$/;
-const OWN_ORIGIN = "connect-src 'self'";
-/** Keeps the page in the browser: it fetches the files of this origin, and nothing else. */
+const CONNECT_SELF = "connect-src 'self'";
+/** The service worker caches the dashboard in the browser. It may fetch only from its own origin. */
 const SERVICE_WORKER = 'sw.js';
-const WORKER_POLICY = `default-src 'none'; ${OWN_ORIGIN}; frame-ancestors 'none'`;
+const WORKER_POLICY = `default-src 'none'; ${CONNECT_SELF}; frame-ancestors 'none'`;
 const INLINE_SCRIPT = /<script(?![^>]*\ssrc\s*=)[^>]*>([\s\S]*?)<\/script>/gi;
 
 export type Dashboard = {
-  /** Answers 404 with the page made for that; false when there is none. */
+  /** Sends the dashboard's 404 page. Returns false, without responding, if there is no such page. */
   readonly sendNotFound: (reply: FastifyReply) => boolean;
 };
 
-/** Adds a route for all files of the directory. While it is missing or empty there is a note at "/". `isTls`: the listener speaks TLS itself. */
+/**
+ * Registers a route that serves the files in `directory`. While the directory is missing or empty, "/" returns a
+ * placeholder text. `isTls` is true if the listener itself uses TLS.
+ */
 export const registerDashboard = async (
   fastify: FastifyInstance,
   { directory, isTls }: { readonly directory: string | null; readonly isTls: boolean },
 ): Promise<Dashboard> => {
   if (directory === null) return withoutDashboard(fastify);
-  const shelf = createShelf(directory, isTls);
+  const fileIndex = createFileIndex(directory, isTls);
   await fastify.register(fastifyStatic, {
     root: directory,
     serve: false,
@@ -43,16 +46,16 @@ export const registerDashboard = async (
     method: ['GET', 'HEAD'],
     url: '/*',
     handler: async (request, reply) => {
-      const address = (request.params as { '*': string })['*'];
-      const { byAddress, policies } = await shelf.now(address);
-      const file = byAddress.get(address);
+      const urlPath = (request.params as { '*': string })['*'];
+      const { filesByUrlPath, policies } = await fileIndex.forRequest(urlPath);
+      const file = filesByUrlPath.get(urlPath);
       if (file !== undefined) return sendFile(reply, file, policies);
-      return address === '' ? sendNote(reply) : reply.callNotFound();
+      return urlPath === '' ? sendPlaceholder(reply) : reply.callNotFound();
     },
   });
   return {
     sendNotFound: (reply) => {
-      const { policies } = shelf.last();
+      const { policies } = fileIndex.latest();
       if (!policies.has(NOT_FOUND_PAGE)) return false;
       sendFile(reply.code(404), NOT_FOUND_PAGE, policies);
       return true;
@@ -60,46 +63,54 @@ export const registerDashboard = async (
   };
 };
 
-type Contents = { readonly byAddress: ReadonlyMap<string, string>; readonly policies: ReadonlyMap<string, string> };
-type Shelf = {
-  /** What there is for a request: read anew when an upgrade, or a build, has put other pages in place of those that were read. */
-  readonly now: (address: string) => Promise<Contents>;
-  readonly last: () => Contents;
+/** The exported files by URL path, and the content security policy of each HTML file. */
+type Contents = {
+  readonly filesByUrlPath: ReadonlyMap<string, string>;
+  readonly policies: ReadonlyMap<string, string>;
+};
+type FileIndex = {
+  /** Returns the index for a request. The index is rebuilt first if an upgrade or a build has replaced the files. */
+  readonly forRequest: (urlPath: string) => Promise<Contents>;
+  /** Returns the most recently built index. */
+  readonly latest: () => Contents;
 };
 
-/** Nothing is read before the first request: it is a tenth of a start, and most replicas never serve a page. */
-const createShelf = (directory: string, isTls: boolean): Shelf => {
+/**
+ * Creates an index that is built on the first request. Building it at startup would take a tenth of the startup time,
+ * and most replicas never serve a page.
+ */
+const createFileIndex = (directory: string, isTls: boolean): FileIndex => {
   const read = async (): Promise<Contents | null> => {
     const files = await listFiles(directory);
-    if (!files.includes(FIRST_PAGE)) return null;
+    if (!files.includes(INDEX_PAGE)) return null;
     return {
-      byAddress: new Map(files.flatMap((file) => addressesOf(file).map((address) => [address, file]))),
+      filesByUrlPath: new Map(files.flatMap((file) => toUrlPaths(file).map((urlPath) => [urlPath, file]))),
       policies: await readPolicies({ directory, files, isTls }),
     };
   };
-  let mark: string | null = null;
+  let indexedBuildId: string | null = null;
   let reading = Promise.resolve();
-  let contents: Contents = { byAddress: new Map(), policies: new Map() };
-  const readAnew = (): Promise<void> =>
+  let contents: Contents = { filesByUrlPath: new Map(), policies: new Map() };
+  const reload = (): Promise<void> =>
     read().then(
       (found) => {
         contents = found ?? contents;
       },
       (error: unknown) => {
-        mark = null;
+        indexedBuildId = null;
         throw error;
       },
     );
   return {
-    last: () => contents,
-    now: async (address) => {
-      // A file that is known and no page stays what it is: its name holds its hash.
-      if (contents.byAddress.get(address)?.endsWith('.html') === false) return contents;
-      const present = await markOf(directory);
-      // Once for all who ask meanwhile.
-      if (present !== null && present !== mark) {
-        mark = present;
-        reading = readAnew();
+    latest: () => contents,
+    forRequest: async (urlPath) => {
+      // A known file that is not a page never changes, because its name contains its hash.
+      if (contents.filesByUrlPath.get(urlPath)?.endsWith('.html') === false) return contents;
+      const buildId = await readBuildId(directory);
+      // Concurrent requests share one rebuild.
+      if (buildId !== null && buildId !== indexedBuildId) {
+        indexedBuildId = buildId;
+        reading = reload();
       }
       await reading;
       return contents;
@@ -107,9 +118,9 @@ const createShelf = (directory: string, isTls: boolean): Shelf => {
   };
 };
 
-/** Tells one build from the next; null while there is none, in the middle of an upgrade. */
-const markOf = async (directory: string): Promise<string | null> => {
-  const found = await stat(path.join(directory, FIRST_PAGE)).catch(() => null);
+/** Returns a value that changes with each build, or null if `index.html` is missing, as it is during an upgrade. */
+const readBuildId = async (directory: string): Promise<string | null> => {
+  const found = await stat(path.join(directory, INDEX_PAGE)).catch(() => null);
   return found === null ? null : `${found.ino} ${found.size} ${found.mtimeMs}`;
 };
 
@@ -122,18 +133,21 @@ const sendFile = (reply: FastifyReply, file: string, policies: ReadonlyMap<strin
   return reply.sendFile(file);
 };
 
-const sendNote = (reply: FastifyReply): FastifyReply =>
+const sendPlaceholder = (reply: FastifyReply): FastifyReply =>
   reply
     .type('text/plain; charset=utf-8')
     .header('cache-control', REVALIDATE)
     .send('This is the Quorate API. The dashboard is not included in this installation.\n');
 
 const withoutDashboard = (fastify: FastifyInstance): Dashboard => {
-  fastify.route({ method: ['GET', 'HEAD'], url: '/', handler: async (_request, reply) => sendNote(reply) });
+  fastify.route({ method: ['GET', 'HEAD'], url: '/', handler: async (_request, reply) => sendPlaceholder(reply) });
   return { sendNotFound: () => false };
 };
 
-/** All files below the directory, with "/" between names; without the compressed twins. Empty when it does not exist. */
+/**
+ * Lists all files under the directory as relative paths with "/" separators, except precompressed copies. Returns an
+ * empty list if the directory does not exist.
+ */
 const listFiles = async (directory: string): Promise<readonly string[]> => {
   const entries = await readdir(directory, { recursive: true, withFileTypes: true }).catch(
     (error: NodeJS.ErrnoException) => {
@@ -147,8 +161,11 @@ const listFiles = async (directory: string): Promise<readonly string[]> => {
     .sort();
 };
 
-/** Addresses of a file, without the first "/": pages lose ".html", an index stands for its directory. */
-const addressesOf = (file: string): readonly string[] => {
+/**
+ * Returns the URL paths of a file, without the leading "/". A page is also served without ".html", and an index page is
+ * also served at its directory.
+ */
+const toUrlPaths = (file: string): readonly string[] => {
   if (!file.endsWith('.html')) return [file];
   const page = file.slice(0, -'.html'.length);
   if (page === 'index') return ['', file];
@@ -169,7 +186,10 @@ const readPolicies = async ({ directory, files, isTls }: Pages): Promise<Readonl
   );
 };
 
-/** The policy of one page: its own files, the inline scripts it came with, by their SHA-256, and whatever replicas it may have to call. */
+/**
+ * Builds the content security policy of a page. It allows same-origin files, the page's inline scripts by their SHA-256
+ * hashes, and connections to other replicas.
+ */
 export const contentSecurityPolicy = (html: string, isTls: boolean): string => {
   const hashes = [...html.matchAll(INLINE_SCRIPT)].map(
     (match) =>
@@ -179,13 +199,15 @@ export const contentSecurityPolicy = (html: string, isTls: boolean): string => {
   );
   return [
     "default-src 'none'",
-    // `blob:`: files of the page that its own code fetched from another replica when this one was silent. No markup can make such an address.
+    // `blob:` allows scripts that the page fetched from another replica while this one was unreachable. Injected markup
+    // cannot create a blob URL.
     ["script-src 'self' blob:", ...new Set(hashes)].join(' '),
     "style-src 'self'",
     "img-src 'self' data:",
     "font-src 'self'",
-    // Not a list of the replicas: the page must also reach those that joined after it was loaded, and after a cache kept it.
-    `${OWN_ORIGIN} https: wss:${isTls ? '' : ' http: ws:'}`,
+    // The policy does not list the replicas, because a loaded or cached page must also reach replicas that joined
+    // later.
+    `${CONNECT_SELF} https: wss:${isTls ? '' : ' http: ws:'}`,
     "manifest-src 'self'",
     "worker-src 'self'",
     "base-uri 'none'",

@@ -1,58 +1,75 @@
 /**
- * Which other sites may call this listener from a browser: those of the cluster's own replicas, and no other. One that was removed, or has got another
- * address, counts for as long as a page that it served may live: that page goes on here. Their pages use bearer secrets, never the cookie, so answers
- * allow no credentials; whatever else a browser sends across sites is refused before it is read.
+ * Implements CORS and cross-site request protection for the public listener. Only the dashboards of the cluster's own
+ * replicas may make cross-origin calls. The origin of a removed or readdressed replica stays allowed for as long as a
+ * page that it served may be open, because that page fails over to this replica.
+ *
+ * Those pages use bearer tokens and never the cookie, so responses do not allow credentials. Write requests from any
+ * other site are rejected before the body is read.
  */
 import { AppError } from '@quorate/core/errors/app-error';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 
-/** How long a browser may keep the answer to a preflight: as long as Chromium keeps any. */
+/** How long a browser may cache a preflight response. This is the maximum that Chromium allows. */
 const PREFLIGHT_SECONDS = 7_200;
 const METHODS = 'GET, HEAD, POST, PUT, PATCH, DELETE';
 const REQUEST_HEADERS =
   'authorization, content-type, idempotency-key, if-match, last-event-id, x-request-id, trpc-accept';
-const ANSWER_HEADERS = 'etag, retry-after, x-request-id, link, www-authenticate';
+const EXPOSED_HEADERS = 'etag, retry-after, x-request-id, link, www-authenticate';
 const SAFE_METHODS: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS']);
 
-/** `own`: the page came from this very listener. `sibling`: from another replica. `none`: no browser, or one that reads at its own origin. */
+/**
+ * Where a request comes from:
+ * - `none`: a non-browser client, or a same-origin read.
+ * - `own`: a page that this listener served.
+ * - `sibling`: a page that another replica served.
+ * - `foreign`: any other site.
+ */
 export type Site = 'none' | 'own' | 'sibling' | 'foreign';
 
-/** Scheme, host and port that the caller reached this listener by, and the path that a proxy puts it below. */
-export const ownAddressOf = (request: FastifyRequest): string =>
-  `${request.protocol}://${request.host}${prefixOf(request)}`;
+/** Returns the base URL that the client used to reach this listener, including any path prefix of a proxy. */
+export const getBaseUrl = (request: FastifyRequest): string =>
+  `${request.protocol}://${request.host}${getForwardedPrefix(request)}`;
 
-/** What a trusted proxy says that it took away from the path; `ips` is there only where one is trusted. */
-const prefixOf = ({ ips, headers }: FastifyRequest): string => {
-  const given = ips === undefined ? undefined : headers['x-forwarded-prefix'];
-  return typeof given === 'string' && /^(?:\/[\w.~-]+)+\/?$/.test(given) ? given.replace(/\/$/, '') : '';
+/** Returns the path prefix that a trusted proxy removed, or "". Fastify sets `ips` only if it trusts a proxy. */
+const getForwardedPrefix = ({ ips, headers }: FastifyRequest): string => {
+  const prefix = ips === undefined ? undefined : headers['x-forwarded-prefix'];
+  return typeof prefix === 'string' && /^(?:\/[\w.~-]+)+\/?$/.test(prefix) ? prefix.replace(/\/$/, '') : '';
 };
 
-/** Where the request comes from, by what browsers say and pages cannot change. `publicUrls`: of all replicas, as known now, and for a while those of before. */
-export const siteOf = (request: FastifyRequest, publicUrls: () => readonly string[]): Site => {
+/**
+ * Classifies a request by its `Origin` and `Sec-Fetch-Site` headers, which pages cannot forge.
+ *
+ * @param publicUrls - Returns the current and recent public URLs of all replicas.
+ */
+export const classifySite = (request: FastifyRequest, publicUrls: () => readonly string[]): Site => {
   const { origin } = request.headers;
   if (origin === undefined) return request.headers['sec-fetch-site'] === 'cross-site' ? 'foreign' : 'none';
-  if (origin === originOf(ownAddressOf(request))) return 'own';
-  return publicUrls().some((url) => originOf(url) === origin) ? 'sibling' : 'foreign';
+  if (origin === parseOrigin(getBaseUrl(request))) return 'own';
+  return publicUrls().some((url) => parseOrigin(url) === origin) ? 'sibling' : 'foreign';
 };
 
-/** Answers preflights, marks answers that a sibling's page may read, and refuses changes that another site asks for (CROSS_SITE). */
+/**
+ * Adds a hook that answers preflights and adds CORS headers for the origins of other replicas. The hook rejects write
+ * requests from other sites with `CROSS_SITE`.
+ */
 export const registerOrigins = (fastify: FastifyInstance, publicUrls: () => readonly string[]): void => {
   fastify.addHook('onRequest', (request, reply, done) => {
-    const site = siteOf(request, publicUrls);
-    // Also without an origin: a cache must not give an answer without these headers to a page that needs them.
+    const site = classifySite(request, publicUrls);
+    // Set this header even without an Origin, so that a cache never gives a response without CORS headers to a page
+    // that needs them.
     reply.header('vary', 'Origin');
     if (site === 'foreign' && !SAFE_METHODS.has(request.method))
       return done(new AppError('CROSS_SITE', { message: 'cross-site requests cannot make changes' }));
     if (site !== 'sibling') return done();
     reply
       .header('access-control-allow-origin', request.headers.origin)
-      .header('access-control-expose-headers', ANSWER_HEADERS);
+      .header('access-control-expose-headers', EXPOSED_HEADERS);
     if (request.method !== 'OPTIONS' || request.headers['access-control-request-method'] === undefined) return done();
-    answerPreflight(reply);
+    sendPreflightResponse(reply);
   });
 };
 
-const answerPreflight = (reply: FastifyReply): FastifyReply =>
+const sendPreflightResponse = (reply: FastifyReply): FastifyReply =>
   reply
     .header('access-control-allow-methods', METHODS)
     .header('access-control-allow-headers', REQUEST_HEADERS)
@@ -61,5 +78,5 @@ const answerPreflight = (reply: FastifyReply): FastifyReply =>
     .code(204)
     .send();
 
-/** As browsers write it, without a default port; null for what is no address. */
-const originOf = (url: string): string | null => (URL.canParse(url) ? new URL(url).origin : null);
+/** Returns a URL's origin as browsers send it, without the default port, or null if the URL is invalid. */
+const parseOrigin = (url: string): string | null => (URL.canParse(url) ? new URL(url).origin : null);

@@ -1,34 +1,40 @@
 import rateLimit from '@fastify/rate-limit';
 import { AppError } from '@quorate/core/errors/app-error';
-import { clientNetworkOf } from '@quorate/kit/client-network';
+import { toClientNetworkKey } from '@quorate/kit/client-network';
 import type { FastifyInstance, FastifyRequest, onRequestHookHandler } from 'fastify';
 import type { CountFailure } from './authenticate';
 
 const WINDOW_MS = 60_000;
 
 export type RateLimits = {
-  /** Requests a minute of one address (IPv6: of one /64). */
+  /** The maximum number of requests per minute from one IPv4 address or IPv6 /64 network. */
   readonly requestsPerMinute: number;
-  /** Wrong credentials a minute of one address. */
+  /** The maximum number of failed authentications per minute from one address. */
   readonly failuresPerMinute: number;
 };
 
-export type FailureCount = {
-  /** Counts one more; the seconds to wait once that is too many, else null. */
+/** Counts failed authentications per client address. */
+export type FailureCounter = {
+  /** Counts a failure. Resolves to the number of seconds to wait if the limit is now exceeded, or else to null. */
   readonly count: CountFailure;
-  /** The seconds to wait when there were too many already, else null; counts nothing. */
+  /** Resolves to the number of seconds to wait if the limit has been reached, or else to null. It counts nothing. */
   readonly peek: CountFailure;
 };
 
-/** Limits requests per address, except those that `isExempt` and routes with `rateLimit: false`. Register before the routes. */
+/**
+ * Limits requests per client address, except for exempt requests and routes with `rateLimit: false`. Call this before
+ * registering routes.
+ *
+ * @returns The counter for failed authentications.
+ */
 export const registerRateLimits = async (
   fastify: FastifyInstance,
   limits: RateLimits,
   isExempt: (request: FastifyRequest) => boolean,
-): Promise<FailureCount> => {
+): Promise<FailureCounter> => {
   await fastify.register(rateLimit, {
     global: false,
-    keyGenerator: (request) => clientNetworkOf(request.ip),
+    keyGenerator: (request) => toClientNetworkKey(request.ip),
     max: limits.requestsPerMinute,
     timeWindow: WINDOW_MS,
     allowList: (request) => isExempt(request),
@@ -38,24 +44,25 @@ export const registerRateLimits = async (
         data: { retryAfterSeconds: Math.ceil(ttl / 1000) },
       }),
   });
-  // Not the plugin's own hook: that works out the address, and takes three promises, also for whom it then lets pass.
-  const limitStranger = fastify.rateLimit();
+  // The plugin's own hook computes the client's address and creates three promises even for exempt requests, so check
+  // for an exemption first.
+  const applyRateLimit = fastify.rateLimit();
   const onRequest: onRequestHookHandler = (request, reply, done) => {
     if (isExempt(request)) done();
-    else limitStranger.call(fastify, request, reply).then(() => done(), done);
+    else applyRateLimit.call(fastify, request, reply).then(() => done(), done);
   };
   fastify.addHook('onRoute', (route) => {
     if (route.config?.rateLimit !== false) route.onRequest = [route.onRequest ?? [], onRequest].flat();
   });
-  const limit = fastify.createRateLimit({ max: limits.failuresPerMinute, timeWindow: WINDOW_MS, allowList: [] });
-  const secondsOf = async (request: FastifyRequest, increment: boolean): Promise<number | null> => {
-    const state = await limit(request, { increment });
+  const failureLimit = fastify.createRateLimit({ max: limits.failuresPerMinute, timeWindow: WINDOW_MS, allowList: [] });
+  const getRetryAfterSeconds = async (request: FastifyRequest, increment: boolean): Promise<number | null> => {
+    const state = await failureLimit(request, { increment });
     if (state.isAllowed) return null;
-    const isOver = increment ? state.isExceeded : state.remaining === 0;
-    return isOver ? Math.max(1, state.ttlInSeconds) : null;
+    const isOverLimit = increment ? state.isExceeded : state.remaining === 0;
+    return isOverLimit ? Math.max(1, state.ttlInSeconds) : null;
   };
   return Object.freeze({
-    count: (request: FastifyRequest) => secondsOf(request, true),
-    peek: (request: FastifyRequest) => secondsOf(request, false),
+    count: (request: FastifyRequest) => getRetryAfterSeconds(request, true),
+    peek: (request: FastifyRequest) => getRetryAfterSeconds(request, false),
   });
 };

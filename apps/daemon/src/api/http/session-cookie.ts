@@ -1,7 +1,7 @@
 /**
- * The session cookie: HttpOnly, SameSite=Strict, and good for one thing only, to go on with or to end its session at the origin that was
- * signed in at. Everything else needs a bearer secret, which no browser sends by itself: so no other site can make a signed-in browser do
- * anything.
+ * Reads and sets the session cookie (HttpOnly, SameSite=Strict). The cookie can only refresh or end its session, and
+ * only at the origin where the user signed in. Every other call needs a bearer token, which browsers never send
+ * automatically, so other sites cannot forge requests on behalf of a signed-in user.
  */
 import cookies from '@fastify/cookie';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
@@ -9,46 +9,49 @@ import type { Actor } from '../../platform/rpc/actor';
 import type { SessionCookie } from '../../platform/rpc/init';
 
 const PLAIN_NAME = 'quorate-session';
-/** Browsers take this name only with Secure and Path=/, and without Domain: no neighbour can plant it. */
+/** Browsers accept a `__Host-` cookie only with Secure and Path=/ and without Domain, so other hosts cannot set it. */
 const SECURE_NAME = `__Host-${PLAIN_NAME}`;
 
-type Wish = { readonly secret: string; readonly maxAgeSeconds: number };
-const wishes = new WeakMap<FastifyRequest, Wish>();
+type PendingCookie = { readonly secret: string; readonly maxAgeSeconds: number };
+const pendingCookies = new WeakMap<FastifyRequest, PendingCookie>();
 
-/** The cookie of one request. `find` looks a secret up. */
-export const sessionCookieOf = (request: FastifyRequest, find: (secret: string) => Actor | null): SessionCookie => ({
+/** Creates the accessor for a request's session cookie. `findActor` returns the user that a cookie belongs to. */
+export const createSessionCookie = (
+  request: FastifyRequest,
+  findActor: (secret: string) => Actor | null,
+): SessionCookie => ({
   actor: () => {
-    const secret = request.server.parseCookie(request.headers.cookie ?? '')[nameFor(request)];
-    return secret === undefined ? null : find(secret);
+    const secret = request.server.parseCookie(request.headers.cookie ?? '')[getCookieName(request)];
+    return secret === undefined ? null : findActor(secret);
   },
-  set: (secret, maxAgeSeconds) => void wishes.set(request, { secret, maxAgeSeconds }),
-  clear: () => void wishes.set(request, { secret: '', maxAgeSeconds: 0 }),
+  set: (secret, maxAgeSeconds) => void pendingCookies.set(request, { secret, maxAgeSeconds }),
+  clear: () => void pendingCookies.set(request, { secret: '', maxAgeSeconds: 0 }),
 });
 
-/** Sends what calls wished for with every answer that succeeds. */
+/** Adds a hook that sends the cookie that a procedure set or cleared, if the response is successful. */
 export const registerSessionCookie = async (fastify: FastifyInstance): Promise<void> => {
-  // Read where it is asked for: few calls are.
+  // Cookies are parsed on demand, because few calls need them.
   await fastify.register(cookies, { hook: false });
-  // biome-ignore lint/complexity/useMaxParams: Fastify's form of a hook without a promise
+  // biome-ignore lint/complexity/useMaxParams: Fastify defines the signature of a callback hook.
   fastify.addHook('onSend', (request, reply, payload, done) => {
-    const wish = wishes.get(request);
-    if (wish === undefined) return done();
-    // tRPC's adapter answers with a Response, whose status Fastify takes over only after this hook.
+    const pending = pendingCookies.get(request);
+    if (pending === undefined) return done();
+    // The tRPC adapter sends a `Response`, and Fastify copies its status only after this hook.
     if ((payload instanceof Response ? payload.status : reply.statusCode) >= 400) return done();
     const secure = request.protocol === 'https';
     reply.header(
       'set-cookie',
-      cookies.serialize(nameFor(request), wish.secret, {
+      cookies.serialize(getCookieName(request), pending.secret, {
         httpOnly: true,
         secure,
         sameSite: 'strict',
         path: '/',
-        maxAge: wish.maxAgeSeconds,
+        maxAge: pending.maxAgeSeconds,
       }),
     );
     done();
   });
 };
 
-/** Behind a proxy that ends TLS the protocol is the one the browser speaks. */
-const nameFor = (request: FastifyRequest): string => (request.protocol === 'https' ? SECURE_NAME : PLAIN_NAME);
+/** Returns the cookie's name. Behind a proxy that terminates TLS, `protocol` is the protocol that the browser uses. */
+const getCookieName = (request: FastifyRequest): string => (request.protocol === 'https' ? SECURE_NAME : PLAIN_NAME);

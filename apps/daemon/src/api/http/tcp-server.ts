@@ -1,3 +1,5 @@
+// Wraps an `App` as a TCP listener. The public listener and the replica listener both use it.
+
 import { formatAddress } from '@quorate/core/config/address';
 import { AppError } from '@quorate/core/errors/app-error';
 import { bindableHost } from '@quorate/host/bindable';
@@ -7,29 +9,38 @@ import type { App } from './app';
 
 export type Listening = {
   readonly host: string;
-  readonly port: number /** With the address that was really taken. */;
+  readonly port: number;
+  /** The listener's URL, with the address and port that were actually bound. */
   readonly url: string;
 };
 
-/** What a listener over TCP can do, once built. */
+/** An HTTP or HTTPS listener on a TCP port. */
 export type TcpServer = {
-  /** `port` 0 takes a free one. Throws LISTEN_FAILED. */
+  /**
+   * Starts listening. Port 0 selects a free port.
+   *
+   * @throws AppError `LISTEN_FAILED` if the address cannot be bound.
+   */
   readonly listen: (address: { readonly host: string; readonly port: number }) => Promise<Listening>;
-  /** New connections get the present certificate. */
+  /** Loads the current certificate for all new connections. */
   readonly reloadTls: () => void;
-  /** Ends event streams, lets running requests end, then cuts what is left. Idempotent. */
+  /**
+   * Ends event streams, waits for running requests, and then destroys the remaining connections. This function is
+   * idempotent.
+   */
   readonly close: (options?: { readonly graceMs?: number }) => Promise<void>;
-  /** Every route, as Fastify names it. */
+  /** All registered routes, with paths in Fastify's syntax. */
   readonly routes: readonly Route[];
 };
 export type Route = {
   readonly method: string;
-  readonly url: string /** On the replica listener: who may ask. */;
-  readonly asks?: ReplicaRule;
+  readonly url: string;
+  /** The route's access rule. Only routes of the replica listener have one. */
+  readonly accessRule?: ReplicaRule;
 };
 
-/** An app with all its routes, ready to listen. */
-export const tcpServer = async (
+/** Waits until the app's routes and plugins are loaded, and returns a server that is ready to listen. */
+export const createTcpServer = async (
   app: App,
   options: { readonly isTls: boolean; readonly routes: readonly Route[] },
 ): Promise<TcpServer> => {
@@ -43,21 +54,21 @@ export const tcpServer = async (
   });
 };
 
-/** Remembers every route as it is added; call before adding any. */
+/** Returns an array that collects every route that is registered from now on. */
 export const collectRoutes = (fastify: FastifyInstance): readonly Route[] => {
   const routes: Route[] = [];
   fastify.addHook('onRoute', ({ method, url, config }) => {
-    for (const one of [method].flat())
+    for (const routeMethod of [method].flat())
       routes.push({
-        method: one,
+        method: routeMethod,
         url: config?.declaredAs ?? url,
-        ...(config?.asks === undefined ? {} : { asks: config.asks }),
+        ...(config?.accessRule === undefined ? {} : { accessRule: config.accessRule }),
       });
   });
   return routes;
 };
 
-/** Starts to accept. Throws LISTEN_FAILED with the address and what to do. */
+/** Binds the address, or throws `LISTEN_FAILED` with a hint on how to fix the problem. */
 const listenTcp = async (
   fastify: FastifyInstance,
   address: { readonly host: string; readonly port: number },
@@ -70,7 +81,7 @@ const listenTcp = async (
     throw new AppError('LISTEN_FAILED', {
       message: `cannot listen on ${formatAddress({ host, port: address.port })}`,
       cause: error,
-      hint: hintFor(error),
+      hint: getListenHint(error),
       data: { host, port: address.port },
     });
   }
@@ -79,7 +90,7 @@ const listenTcp = async (
   return { host, port, url: `${isTls ? 'https' : 'http'}://${formatAddress({ host, port })}` };
 };
 
-const hintFor = (error: unknown): string => {
+const getListenHint = (error: unknown): string => {
   const code = error instanceof Error && 'code' in error ? error.code : '';
   if (code === 'EADDRINUSE')
     return 'Another process is using this address. Stop that process, or configure a different address.';
@@ -92,7 +103,7 @@ const hintFor = (error: unknown): string => {
 
 declare module 'fastify' {
   interface FastifyContextConfig {
-    /** Of a route that ends with "*": the same with the name of what stands there. */
+    /** For a route that ends with "*", the same path with a named parameter in place of the wildcard. */
     declaredAs?: string;
   }
 }

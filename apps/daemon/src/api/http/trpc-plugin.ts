@@ -1,22 +1,22 @@
 import { AppError } from '@quorate/core/errors/app-error';
-import { errorRow } from '@quorate/core/errors/codes';
+import { getErrorDefinition } from '@quorate/core/errors/codes';
 import type { Logger } from '@quorate/kit/logger';
 import { type FastifyTRPCPluginOptions, fastifyRequestHandler, fastifyTRPCPlugin } from '@trpc/server/adapters/fastify';
 import type { FastifyInstance, FastifyPluginAsync, FastifyRequest, preParsingAsyncHookHandler } from 'fastify';
 import type { ApiContext } from '../../platform/rpc/init';
-import { appErrorOf } from '../../platform/rpc/trpc-error';
+import { fromTrpcError } from '../../platform/rpc/trpc-error';
 import { declaredProcedures } from '../rest/operations';
 import { type AppRouter, appRouter, pulseRouter } from '../router';
 import { BODY_LIMIT_BYTES } from './app';
 import { restrictLargeBodies } from './large-bodies';
-import { headersOf, logFailure } from './problem-reply';
+import { getErrorHeaders, logFailure } from './problem-reply';
 
-/** Most calls in one batch. */
+/** The maximum number of calls in one tRPC batch. */
 const MAX_BATCH = 16;
 
 type TrpcDeps = { readonly context: (request: FastifyRequest) => Promise<ApiContext>; readonly logger: Logger };
 
-/** Serves the router below /trpc; a single call's answer has the very status and headers that REST gives. */
+/** Serves the API router under `/trpc`. An error of a single call has the same status and headers as over REST. */
 export const registerTrpc = async (fastify: FastifyInstance, deps: TrpcDeps): Promise<void> => {
   const options: FastifyTRPCPluginOptions<AppRouter> = {
     prefix: '/trpc',
@@ -26,7 +26,7 @@ export const registerTrpc = async (fastify: FastifyInstance, deps: TrpcDeps): Pr
       maxBodySize: LARGEST_BODY_BYTES,
       createContext: async ({ req, info }) => {
         const context = await deps.context(req);
-        // One key stands for one change: with several calls it would say nothing about any of them.
+        // An idempotency key identifies one mutation, so it would be ambiguous in a batch.
         if (context.idempotencyKey !== null && info.calls.length > 1)
           throw new AppError('INVALID_INPUT', {
             message: 'the Idempotency-Key header cannot be used with a batch of calls; send the call on its own',
@@ -36,28 +36,34 @@ export const registerTrpc = async (fastify: FastifyInstance, deps: TrpcDeps): Pr
       responseMeta: ({ errors }) => {
         // The adapter replaces the Vary and Cache-Control headers that the listener's hooks have set.
         const headers = { vary: 'Origin', 'cache-control': 'no-store' };
-        const [error] = errors.map(appErrorOf);
+        const [error] = errors.map(fromTrpcError);
         if (error === undefined || errors.length > 1) return { headers: new Headers(headers) };
-        return { status: errorRow(error.code).http, headers: new Headers({ ...headers, ...headersOf(error) }) };
+        return {
+          status: getErrorDefinition(error.code).http,
+          headers: new Headers({ ...headers, ...getErrorHeaders(error) }),
+        };
       },
       onError: ({ error, path, req }) =>
-        logFailure(deps.logger, appErrorOf(error), { requestId: req.id, procedure: path ?? null }),
+        logFailure(deps.logger, fromTrpcError(error), { requestId: req.id, procedure: path ?? null }),
     },
   };
   await fastify.register(withHooks(options, restrictLargeBodies(deps.context)));
 };
 
+/** Wraps the tRPC plugin with body size limits per procedure and the `cluster.watch?pulse` route. */
 const withHooks =
   (options: FastifyTRPCPluginOptions<AppRouter>, limitBody: preParsingAsyncHookHandler): FastifyPluginAsync =>
   async (scope) => {
     scope.addHook('onRoute', (route) => {
       route.bodyLimit = LARGEST_BODY_BYTES;
     });
-    // What is declared too long is not read at all; what does not say how long it is, is measured.
-    scope.addHook('onRequest', async (request) => checkBody(request, Number(request.headers['content-length'] ?? 0)));
+    // Reject a body before reading it if its Content-Length is too large. Other bodies are measured after reading.
+    scope.addHook('onRequest', async (request) =>
+      checkBodySize(request, Number(request.headers['content-length'] ?? 0)),
+    );
     scope.addHook('preParsing', limitBody);
     scope.addHook('preValidation', async (request) =>
-      checkBody(request, typeof request.body === 'string' ? Buffer.byteLength(request.body) : 0),
+      checkBodySize(request, typeof request.body === 'string' ? Buffer.byteLength(request.body) : 0),
     );
     scope.get<{ Querystring: { pulse?: string } }>('/trpc/cluster.watch', async (req, res) => {
       const router = req.query.pulse === undefined ? appRouter : pulseRouter;
@@ -66,7 +72,7 @@ const withHooks =
     await scope.register(fastifyTRPCPlugin, options);
   };
 
-/** Limits of the calls that take more than others, by their dotted names. */
+/** The body size limits of the procedures that override the default, by dotted name. */
 const BODY_LIMITS: ReadonlyMap<string, number> = new Map(
   declaredProcedures().flatMap(({ procedure, meta }) =>
     meta.rest?.bodyLimitBytes === undefined ? [] : [[procedure, meta.rest.bodyLimitBytes] as const],
@@ -74,22 +80,26 @@ const BODY_LIMITS: ReadonlyMap<string, number> = new Map(
 );
 const LARGEST_BODY_BYTES = Math.max(BODY_LIMIT_BYTES, ...BODY_LIMITS.values());
 
-/** Throws PAYLOAD_TOO_LARGE. Several calls at once have no more than one that says nothing. */
-const checkBody = (request: FastifyRequest, bytes: number): void => {
+/** Throws `PAYLOAD_TOO_LARGE` if the body exceeds the procedure's limit. A batch always has the default limit. */
+const checkBodySize = (request: FastifyRequest, bytes: number): void => {
   const { path = '' } = request.params as { readonly path?: string };
   if (bytes > (BODY_LIMITS.get(path) ?? BODY_LIMIT_BYTES))
     throw new AppError('PAYLOAD_TOO_LARGE', { message: 'the request body exceeds the size limit of this endpoint' });
 };
 
-/** Lower case, as Node gives header names. */
-const HEADER = 'idempotency-key';
-const KEY = /^[\x21-\x7e]{1,128}$/;
+/** The name is lowercase because Node.js lowercases header names. */
+const IDEMPOTENCY_HEADER = 'idempotency-key';
+const IDEMPOTENCY_KEY_PATTERN = /^[\x21-\x7e]{1,128}$/;
 
-/** The key by which a client may repeat a change; null when there is none. Throws INVALID_INPUT. */
-export const idempotencyKeyOf = (request: FastifyRequest): string | null => {
-  const header = request.headers[HEADER];
+/**
+ * Returns the request's `Idempotency-Key` header, or null if there is none.
+ *
+ * @throws AppError `INVALID_INPUT` if the key is malformed.
+ */
+export const parseIdempotencyKey = (request: FastifyRequest): string | null => {
+  const header = request.headers[IDEMPOTENCY_HEADER];
   if (header === undefined) return null;
-  if (typeof header === 'string' && KEY.test(header)) return header;
+  if (typeof header === 'string' && IDEMPOTENCY_KEY_PATTERN.test(header)) return header;
   throw new AppError('INVALID_INPUT', {
     message: 'the Idempotency-Key header must be 1 to 128 printable ASCII characters without spaces',
   });

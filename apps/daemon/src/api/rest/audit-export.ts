@@ -7,14 +7,14 @@ import type { ApiContext } from '../../platform/rpc/init';
 import { requestSignal } from '../http/request-signal';
 import { appRouter } from '../router';
 
-/** The same address on the public listener and on the admin socket. */
+/** The path of the export, on both the public listener and the admin socket. */
 export const AUDIT_EXPORT_PATH = '/v1/audit/export';
-/** About this much text goes to the socket at once. */
+/** The approximate number of characters that are written to the socket at a time. */
 const CHUNK_CHARS = 64 * 1024;
 
 /**
- * `GET /v1/audit/export`: the whole log, oldest first, one JSON object a line. A route of its own, because an answer of this form is no
- * procedure's; who may list the log may export it, so the list is asked for first.
+ * Registers `GET /v1/audit/export`, which streams the complete audit log as newline-delimited JSON, oldest entry first.
+ * A procedure cannot return this format, so the route is separate and calls `audit.list` to check access.
  */
 export const registerAuditExport = (
   fastify: FastifyInstance,
@@ -36,12 +36,12 @@ export const registerAuditExport = (
     if (ctx.services === null) throw new AppError('STARTING', { message: 'this replica is still starting' });
     const name = `audit-${new Date().toISOString().slice(0, 10)}.ndjson`;
     reply.type('application/x-ndjson').header('content-disposition', `attachment; filename="${name}"`);
-    // A failure on the way cuts the connection: a copy that is not whole must not look whole.
-    return reply.send(Readable.from(lines(ctx.services.audit.export(signal)), { objectMode: false }));
+    // An error during streaming destroys the connection, so that a truncated export cannot look complete.
+    return reply.send(Readable.from(toNdjsonChunks(ctx.services.audit.export(signal)), { objectMode: false }));
   });
 };
 
-async function* lines(entries: AsyncIterable<AuditEntry>): AsyncGenerator<Buffer> {
+async function* toNdjsonChunks(entries: AsyncIterable<AuditEntry>): AsyncGenerator<Buffer> {
   let text = '';
   for await (const entry of entries) {
     text += `${JSON.stringify(entry)}\n`;

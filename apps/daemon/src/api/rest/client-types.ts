@@ -1,33 +1,33 @@
 /**
- * Types of all calls for the npm package `quorate-client`, from the schemas of the procedures: plain TypeScript, so that whoever uses the package needs neither zod
- * nor tRPC, and no part of this repository.
+ * Generates the type declarations of the `quorate-client` npm package from the procedures' schemas. The output is plain
+ * TypeScript, so users of the package do not need zod, tRPC or this repository.
  */
 import { errorTable } from '@quorate/core/errors/codes';
 import { z } from 'zod';
-import { accessWords, type RestOperation, restOperations } from './operations';
+import { describeAccess, type RestOperation, restOperations } from './operations';
 
 type Schema = z.core.JSONSchema.JSONSchema | boolean;
 type Tree = { [name: string]: Tree | RestOperation };
 
-/** What follows `published.ts` in the package's `index.d.ts`. */
+/** Renders the part of the package's `index.d.ts` that follows the declarations from `published.ts`. */
 export const renderClientTypes = (): string => {
   const api: Tree = {};
   for (const operation of restOperations()) {
     if (operation.aliasOf !== null) continue;
     const names = operation.procedure.split('.');
-    let at = api;
+    let node = api;
     for (const name of names.slice(0, -1)) {
-      const below = (at[name] ?? {}) as Tree;
-      at[name] = below;
-      at = below;
+      const child = (node[name] ?? {}) as Tree;
+      node[name] = child;
+      node = child;
     }
-    at[names.at(-1) ?? ''] = operation;
+    node[names.at(-1) ?? ''] = operation;
   }
   return [
     `export type ErrorCode = ${union(Object.keys(errorTable).map((code) => JSON.stringify(code)))};`,
     '',
     '/** All API procedures, grouped by resource. */',
-    `export type QuorateApi = ${treeText(api)};`,
+    `export type QuorateApi = ${renderTree(api)};`,
     '',
     '/** Creates a client. Throws INVALID_INPUT if an endpoint is missing or invalid. */',
     'export declare const createQuorateClient: (options: QuorateClientOptions) => QuorateClient<QuorateApi>;',
@@ -39,51 +39,52 @@ export const renderClientTypes = (): string => {
   ].join('\n');
 };
 
-const treeText = (tree: Tree): string =>
+const renderTree = (tree: Tree): string =>
   `{\n${Object.entries(tree)
     .map(([name, part]) =>
       isOperation(part)
-        ? `${comment(`${part.rest.summary}. ${accessWords(part)}`)}readonly ${name}: ${callText(part)};`
-        : `readonly ${name}: ${treeText(part)};`,
+        ? `${renderComment(`${part.rest.summary}. ${describeAccess(part)}`)}readonly ${name}: ${renderProcedure(part)};`
+        : `readonly ${name}: ${renderTree(part)};`,
     )
     .join('\n')}\n}`;
 
 const isOperation = (part: Tree | RestOperation): part is RestOperation => typeof part.procedure === 'string';
 
-const callText = ({ type, input, output }: RestOperation): string => {
-  const answer = typeText(schemaOf(output, 'output'));
-  // Where a stream goes on stands in a header over REST, and in the input here.
-  const nothing = type === 'subscription' ? '{ readonly lastEventId?: string | undefined } | undefined' : 'undefined';
-  const given = input === null ? nothing : inputText(schemaOf(input, 'input'));
-  return `${{ query: 'Query', mutation: 'Mutation', subscription: 'Subscription' }[type]}<${given}, ${answer}>`;
+const renderProcedure = ({ type, input, output }: RestOperation): string => {
+  const outputType = renderType(toJsonSchema(output, 'output'));
+  // REST sends the position to resume from in the Last-Event-ID header, but the client takes it as input.
+  const emptyInput =
+    type === 'subscription' ? '{ readonly lastEventId?: string | undefined } | undefined' : 'undefined';
+  const inputType = input === null ? emptyInput : renderInput(toJsonSchema(input, 'input'));
+  return `${{ query: 'Query', mutation: 'Mutation', subscription: 'Subscription' }[type]}<${inputType}, ${outputType}>`;
 };
 
-/** What asks for nothing may be left out. */
-const inputText = (schema: Schema): string => {
-  const text = typeText(schema);
+/** Renders an input type. The input is optional if it has no required fields. */
+const renderInput = (schema: Schema): string => {
+  const text = renderType(schema);
   return typeof schema === 'object' && (schema.required ?? []).length === 0 ? `${text} | undefined` : text;
 };
 
-const schemaOf = (schema: z.ZodType, io: 'input' | 'output'): Schema =>
+const toJsonSchema = (schema: z.ZodType, io: 'input' | 'output'): Schema =>
   z.toJSONSchema(schema, { io, unrepresentable: 'any' });
 
-const typeText = (schema: Schema): string => {
+const renderType = (schema: Schema): string => {
   if (typeof schema === 'boolean') return 'unknown';
   if (schema.title === 'Json') return 'Json';
   if (schema.const !== undefined) return JSON.stringify(schema.const);
   if (schema.enum !== undefined) return union(schema.enum.map((value) => JSON.stringify(value)));
-  const forms = schema.anyOf ?? schema.oneOf;
-  if (forms !== undefined) return union(forms.map(typeText));
-  if (schema.allOf !== undefined) return schema.allOf.map((part) => `(${typeText(part)})`).join(' & ');
+  const variants = schema.anyOf ?? schema.oneOf;
+  if (variants !== undefined) return union(variants.map(renderType));
+  if (schema.allOf !== undefined) return schema.allOf.map((part) => `(${renderType(part)})`).join(' & ');
   switch (schema.type) {
     case 'integer':
       return 'number';
     case 'array':
       return Array.isArray(schema.prefixItems)
-        ? `readonly [${schema.prefixItems.map(typeText).join(', ')}]`
-        : `readonly (${schema.items === undefined || Array.isArray(schema.items) ? 'unknown' : typeText(schema.items)})[]`;
+        ? `readonly [${schema.prefixItems.map(renderType).join(', ')}]`
+        : `readonly (${schema.items === undefined || Array.isArray(schema.items) ? 'unknown' : renderType(schema.items)})[]`;
     case 'object':
-      return objectText(schema);
+      return renderObject(schema);
     case undefined:
       return 'unknown';
     default:
@@ -91,18 +92,19 @@ const typeText = (schema: Schema): string => {
   }
 };
 
-const objectText = ({ properties = {}, required = [], additionalProperties }: Exclude<Schema, boolean>): string => {
-  const names = Object.entries(properties);
-  if (names.length === 0)
-    return `{ readonly [key: string]: ${additionalProperties === undefined || additionalProperties === false ? 'never' : typeText(additionalProperties)} }`;
-  const lines = names.map(([name, schema]) => {
+const renderObject = ({ properties = {}, required = [], additionalProperties }: Exclude<Schema, boolean>): string => {
+  const fields = Object.entries(properties);
+  if (fields.length === 0)
+    return `{ readonly [key: string]: ${additionalProperties === undefined || additionalProperties === false ? 'never' : renderType(additionalProperties)} }`;
+  const lines = fields.map(([name, schema]) => {
     const key = /^[A-Za-z_$][\w$]*$/.test(name) ? name : JSON.stringify(name);
-    const about = typeof schema === 'object' && schema.description !== undefined ? comment(schema.description) : '';
-    return `${about}readonly ${key}${required.includes(name) ? '' : '?'}: ${typeText(schema)}${required.includes(name) ? '' : ' | undefined'};`;
+    const docComment =
+      typeof schema === 'object' && schema.description !== undefined ? renderComment(schema.description) : '';
+    return `${docComment}readonly ${key}${required.includes(name) ? '' : '?'}: ${renderType(schema)}${required.includes(name) ? '' : ' | undefined'};`;
   });
   return `{\n${lines.join('\n')}\n}`;
 };
 
-const comment = (text: string): string => `/** ${text.replaceAll('*/', '* /')} */\n`;
+const renderComment = (text: string): string => `/** ${text.replaceAll('*/', '* /')} */\n`;
 
-const union = (forms: readonly string[]): string => [...new Set(forms)].join(' | ');
+const union = (variants: readonly string[]): string => [...new Set(variants)].join(' | ');

@@ -1,48 +1,62 @@
 /**
- * From the texts of a path and a query string to the values of a schema. Only what a text says exactly is taken: "12" for an
- * integer, "true" or "false" for a boolean. Nothing is coerced, no schema is touched; what does not fit is refused by name.
+ * Decodes path and query parameters into the values that a procedure's input schema expects. Only exact forms are
+ * accepted, such as "12" for an integer and "true" or "false" for a boolean. Anything else is rejected with the
+ * parameter's name. The schemas themselves are not changed to coerce values.
  */
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
 
 type Decode = (text: string) => unknown;
-/** What decodes each parameter of an input. */
+/** The decoder of each parameter, by name. */
 export type Decoders = ReadonlyMap<string, Decode>;
 
 const INTEGER = /^-?(0|[1-9]\d{0,15})$/;
 
-/** Decoders for all members of an input schema. Throws INTERNAL for a member that has no exact text form. */
-export const decodersOf = (input: z.ZodObject | null): Decoders => {
+/**
+ * Creates a decoder for each field of an input schema. The decoder of a field that is not a string, an integer or a
+ * boolean rejects every value.
+ */
+export const createDecoders = (input: z.ZodObject | null): Decoders => {
   if (input === null) return new Map();
   const { properties = {} } = z.toJSONSchema(input, { io: 'input', unrepresentable: 'any' });
-  return new Map(Object.entries(properties).map(([name, schema]) => [name, decoderOf(name, typeOf(schema))]));
+  return new Map(
+    Object.entries(properties).map(([name, schema]) => [name, createDecoder(name, getSchemaType(schema))]),
+  );
 };
 
-/** The decoded parameters. Throws INVALID_INPUT for unknown and for repeated names, and for texts of another type. */
+/**
+ * Decodes path or query parameters.
+ *
+ * @throws AppError `INVALID_INPUT` if a parameter is unknown, repeated or of the wrong type.
+ */
 export const decodeParams = (raw: Readonly<Record<string, unknown>>, decoders: Decoders): Record<string, unknown> => {
   const entries = Object.entries(raw).map(([name, text]) => {
     const decode = decoders.get(name);
     if (decode === undefined)
-      throw new AppError('INVALID_INPUT', { message: `unknown parameter "${printable(name)}"` });
+      throw new AppError('INVALID_INPUT', { message: `unknown parameter "${sanitizeName(name)}"` });
     if (typeof text !== 'string') throw new AppError('INVALID_INPUT', { message: `${name}: specified more than once` });
     return [name, decode(text)] as const;
   });
   return Object.fromEntries(entries);
 };
 
-/** Two sources of one input. Throws INVALID_INPUT when both name the same member: nobody can say which one was meant. */
+/**
+ * Merges two parts of an input, such as the query and the body.
+ *
+ * @throws AppError `INVALID_INPUT` if both contain the same field, because the value would be ambiguous.
+ */
 export const mergeInputs = (
   first: Readonly<Record<string, unknown>>,
   second: Readonly<Record<string, unknown>>,
 ): Record<string, unknown> => {
-  const twice = Object.keys(second).find((name) => Object.hasOwn(first, name));
-  if (twice !== undefined)
-    throw new AppError('INVALID_INPUT', { message: `${printable(twice)}: specified more than once` });
-  // A spread defines members; assignment would let "__proto__" change the object instead.
+  const duplicate = Object.keys(second).find((name) => Object.hasOwn(first, name));
+  if (duplicate !== undefined)
+    throw new AppError('INVALID_INPUT', { message: `${sanitizeName(duplicate)}: specified more than once` });
+  // Spreading defines own properties, whereas assigning "__proto__" would change the object's prototype.
   return { ...first, ...second };
 };
 
-const decoderOf = (name: string, type: unknown): Decode => {
+const createDecoder = (name: string, type: unknown): Decode => {
   switch (type) {
     case 'string':
       return (text) => text;
@@ -63,7 +77,7 @@ const decoderOf = (name: string, type: unknown): Decode => {
   }
 };
 
-const typeOf = (schema: unknown): unknown =>
+const getSchemaType = (schema: unknown): unknown =>
   typeof schema === 'object' && schema !== null && 'type' in schema ? schema.type : undefined;
 
-const printable = (name: string): string => name.slice(0, 64).replaceAll(/[^\w.-]/g, '?');
+const sanitizeName = (name: string): string => name.slice(0, 64).replaceAll(/[^\w.-]/g, '?');

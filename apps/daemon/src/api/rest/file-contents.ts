@@ -1,34 +1,52 @@
-/** The bytes of files: fetched with Range, sent with PUT from any offset on. Credentials and tickets are as with snapshots. */
+/**
+ * The routes that download and upload the content of replicated files. Downloads support Range requests, and uploads
+ * can resume at an offset. Credentials and tickets work as in `snapshot-files.ts`.
+ */
 import { FileNameSchema, type FileUpload, type GetFileOutput, Sha256Schema } from '@quorate/core/api/files';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { requestSignal } from '../http/request-signal';
-import { askProcedure, type BytesDeps, lengthOf, routeOf, sendBytes, takeBytes, ticketIn } from './bytes';
+import {
+  callTicketProcedure,
+  type FileRouteDeps,
+  getContentLength,
+  parseTicket,
+  receiveUpload,
+  sendDownload,
+  toFastifyPath,
+} from './file-transfer';
 
 export const FILE_CONTENT_PATH = '/v1/files/{name}/content';
 
-/** For a scope that leaves bodies of bytes unread. */
-export const addFileContents = (scope: FastifyInstance, deps: BytesDeps): void => {
-  scope.get(routeOf(FILE_CONTENT_PATH), async (request, reply) => {
-    const { ctx, files, name, ticket, sha256 = '' } = await read(deps, request);
-    const given =
+/**
+ * Registers the routes. `scope` must have a parser that passes `application/octet-stream` bodies through as streams.
+ */
+export const addFileContentRoutes = (scope: FastifyInstance, deps: FileRouteDeps): void => {
+  scope.get(toFastifyPath(FILE_CONTENT_PATH), async (request, reply) => {
+    const { ctx, files, name, ticket, sha256 = '' } = await parseRequest(deps, request);
+    const issued =
       ticket === undefined
-        ? ((await askProcedure({ ctx, path: 'files.get', input: { name } }, reply)) as GetFileOutput)
+        ? ((await callTicketProcedure({ ctx, path: 'files.get', input: { name } }, reply)) as GetFileOutput)
         : null;
-    const leave = { name, sha256: given?.file.sha256 ?? sha256, ticket: ticket ?? ticketIn(given?.content ?? '') };
-    return sendBytes(reply, name, (range) => files.open(leave, range, requestSignal(reply)));
+    const download = {
+      name,
+      sha256: issued?.file.sha256 ?? sha256,
+      ticket: ticket ?? parseTicket(issued?.content ?? ''),
+    };
+    return sendDownload(reply, name, (range) => files.open(download, range, requestSignal(reply)));
   });
-  // How large a file may be is the service's to say.
-  scope.put(routeOf(FILE_CONTENT_PATH), { bodyLimit: Number.MAX_SAFE_INTEGER }, (request, reply) =>
-    takeBytes(reply, async () => {
-      const { ctx, files, name, offset, sha256 = '', ticket: shown } = await read(deps, request);
-      const length = lengthOf(request);
+  // The files service enforces the size limit.
+  scope.put(toFastifyPath(FILE_CONTENT_PATH), { bodyLimit: Number.MAX_SAFE_INTEGER }, (request, reply) =>
+    receiveUpload(reply, async () => {
+      const { ctx, files, name, offset, sha256 = '', ticket: presentedTicket } = await parseRequest(deps, request);
+      const length = getContentLength(request);
       const input = { name, sha256, sizeBytes: length === null ? undefined : offset + length };
       const ticket =
-        shown ?? ticketIn(((await askProcedure({ ctx, path: 'files.upload', input }, reply)) as FileUpload).content);
+        presentedTicket ??
+        parseTicket(((await callTicketProcedure({ ctx, path: 'files.upload', input }, reply)) as FileUpload).content);
       return async (body) => {
-        // What is refused half-way is answered: the connection must outlive the reading.
+        // Keep the connection open if the service stops reading early, so that the client receives the error.
         const content = body.iterator({ destroyOnReturn: false });
         const file = await files.receive({ name, sha256, ticket }, { offset, content }, requestSignal(reply));
         return reply.code(file.isSafe ? 201 : 202).send(file);
@@ -37,15 +55,15 @@ export const addFileContents = (scope: FastifyInstance, deps: BytesDeps): void =
   );
 };
 
-const read = async (deps: BytesDeps, request: FastifyRequest) => {
+const parseRequest = async (deps: FileRouteDeps, request: FastifyRequest) => {
   const ctx = await deps.context(request);
   const { name } = z.object({ name: FileNameSchema }).parse(request.params);
-  const query = z.object({
+  const querySchema = z.object({
     ticket: z.string().max(200).optional(),
     sha256: Sha256Schema.optional(),
     offset: z.coerce.number().int().min(0).default(0),
   });
-  const asked = query.parse(request.query);
+  const query = querySchema.parse(request.query);
   if (ctx.services === null) throw new AppError('STARTING', { message: 'this replica is still starting' });
-  return { ctx, files: ctx.services.files, name, ...asked };
+  return { ctx, files: ctx.services.files, name, ...query };
 };

@@ -10,23 +10,23 @@ beforeAll(async () => {
 afterAll(() => served.close());
 
 describe('GET /metrics', () => {
-  it('gives a viewer the figures in the form and with the content type of the exposition', async () => {
-    const answer = await fetch(`${served.url}/metrics`, { headers: { authorization: `Bearer ${VIEWER_TOKEN}` } });
+  it('returns the metrics to a viewer in the Prometheus text format', async () => {
+    const response = await fetch(`${served.url}/metrics`, { headers: { authorization: `Bearer ${VIEWER_TOKEN}` } });
     const expected = await fakeServices().metrics.exposition();
-    expect(answer.status).toBe(200);
-    expect(answer.headers.get('content-type')).toContain(expected.contentType);
-    expect(await answer.text()).toBe(expected.text);
+    expect(response.status).toBe(200);
+    expect(response.headers.get('content-type')).toContain(expected.contentType);
+    expect(await response.text()).toBe(expected.text);
   });
 
-  it('is for nobody without credentials', async () => {
-    const answer = await fetch(`${served.url}/metrics`);
-    expect([answer.status, answer.headers.get('content-type')]).toEqual([
+  it('rejects a request without credentials', async () => {
+    const response = await fetch(`${served.url}/metrics`);
+    expect([response.status, response.headers.get('content-type')]).toEqual([
       401,
       expect.stringContaining('application/problem+json'),
     ]);
   });
 
-  it('says so while the replica starts', async () => {
+  it('returns 503 while the replica is starting', async () => {
     const starting = await servePublic({ services: () => null });
     try {
       expect((await fetch(`${starting.url}/metrics`)).status).toBe(503);

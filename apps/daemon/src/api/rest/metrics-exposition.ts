@@ -5,12 +5,12 @@ import type { ApiContext } from '../../platform/rpc/init';
 import { requestSignal } from '../http/request-signal';
 import { appRouter } from '../router';
 
-/** Where Prometheus looks by itself. */
+/** The path that Prometheus scrapes by default. */
 export const METRICS_PATH = '/metrics';
 
 /**
- * `GET /metrics`: the figures of this replica for monitoring, in the Prometheus text format. A route of its own, because an answer of this form is
- * no procedure's; who may read the figures over time may read these, so those are asked for first.
+ * Registers `GET /metrics`, which returns this replica's metrics in the Prometheus text format. A procedure cannot
+ * return this format, so the route is separate and calls `metrics.history` to check access.
  */
 export const registerMetricsExposition = (
   fastify: FastifyInstance,

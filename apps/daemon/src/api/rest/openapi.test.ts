@@ -19,11 +19,11 @@ beforeAll(async () => {
 });
 afterAll(() => served.close());
 
-/** Dashboard and tRPC are not REST; HEAD and OPTIONS follow from GET. */
+/** The document omits the dashboard and tRPC, which are not REST, and HEAD and OPTIONS routes, which mirror GET. */
 const isDocumented = ({ method, url }: { method: string; url: string }): boolean =>
   method !== 'HEAD' && method !== 'OPTIONS' && url !== '/' && !url.startsWith('/trpc');
 
-describe('the OpenAPI document', () => {
+describe('OpenAPI document', () => {
   it('lists exactly the routes that are served', () => {
     const routes = served.routes
       .filter(isDocumented)
@@ -34,8 +34,8 @@ describe('the OpenAPI document', () => {
     expect(documented.sort()).toEqual([...new Set(routes)].sort());
   });
 
-  it('can be read by generators of clients: every reference leads somewhere, and no parameter is there twice', () => {
-    const references = [...JSON.stringify(document).matchAll(/"\$ref":"([^"]+)"/g)].map(([, to]) => to);
+  it('has no dangling references or duplicate parameters, which would break client generators', () => {
+    const references = [...JSON.stringify(document).matchAll(/"\$ref":"([^"]+)"/g)].map(([, target]) => target);
     expect(new Set(references)).toEqual(new Set(['#/components/schemas/Problem', '#/components/responses/Problem']));
     for (const { parameters = [] } of Object.values(document.paths).flatMap((methods) => Object.values(methods))) {
       const names = parameters.map(({ name }) => name.replaceAll('-', '').toLowerCase());
@@ -43,7 +43,7 @@ describe('the OpenAPI document', () => {
     }
   });
 
-  it('is of version 3.1 and names each operation once', () => {
+  it('uses OpenAPI 3.1 and has unique operation IDs', () => {
     const ids = Object.values(document.paths).flatMap((methods) =>
       Object.values(methods).map((operation) => operation.operationId),
     );
@@ -51,13 +51,13 @@ describe('the OpenAPI document', () => {
     expect(new Set(ids).size).toBe(ids.length);
   });
 
-  it('asks for a bearer secret everywhere but on health routes, itself and what one needs to sign in', () => {
+  it('requires a bearer token except for health checks, the document itself, sign-in and CA discovery', () => {
     const open = Object.entries(document.paths).flatMap(([path, methods]) =>
       Object.entries(methods).flatMap(([method, operation]) =>
         operation.security?.length === 0 ? [`${method} ${path}`] : [],
       ),
     );
-    expect(open.filter((one) => !/ \/(api|healthz|readyz|v1\/health|openapi)/.test(one)).sort()).toEqual([
+    expect(open.filter((route) => !/ \/(api|healthz|readyz|v1\/health|openapi)/.test(route)).sort()).toEqual([
       'get /v1/ca/successor',
       'get /v1/session/start',
       'post /v1/session',
@@ -70,7 +70,7 @@ describe('the OpenAPI document', () => {
     ]);
   });
 
-  it('names role and scope of each call', () => {
+  it('states the required role and scope of each operation', () => {
     expect(document.paths['/v1/nodes/join-tokens']?.['post']).toMatchObject({
       'x-quorate-access': 'admission',
       'x-quorate-scope': 'join-tokens',
@@ -81,16 +81,16 @@ describe('the OpenAPI document', () => {
     });
   });
 
-  it('says of an alias what it stands for, with a name of its own', () => {
-    const own = document.paths['/v1/jobs/{id}']?.['get'];
+  it('describes an alias like the original operation, with its own operation ID', () => {
+    const original = document.paths['/v1/jobs/{id}']?.['get'];
     const alias = document.paths['/v1/tasks/{id}']?.['get'];
-    expect([own?.operationId, alias?.operationId]).toEqual(['jobs.show', 'jobs.show:tasks']);
+    expect([original?.operationId, alias?.operationId]).toEqual(['jobs.show', 'jobs.show:tasks']);
     expect(alias).toMatchObject({ description: expect.stringContaining('Alias of GET /v1/jobs/{id}.') });
-    expect({ ...alias, operationId: '', description: '' }).toEqual({ ...own, operationId: '', description: '' });
+    expect({ ...alias, operationId: '', description: '' }).toEqual({ ...original, operationId: '', description: '' });
     expect(Object.keys(document.paths['/v1/tasks'] ?? {}).sort()).toEqual(['get', 'post']);
   });
 
-  it('declares every parameter of every path, and inputs as they are written, not as they are parsed', () => {
+  it('declares every path parameter, and describes inputs before zod transforms them', () => {
     for (const { rest, pathParams } of restOperations()) {
       const operation = document.paths[rest.path]?.[rest.method.toLowerCase()];
       const inPath = operation?.parameters

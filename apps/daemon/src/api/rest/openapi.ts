@@ -1,4 +1,7 @@
-/** The OpenAPI 3.1 document, built from the very declarations that make the routes. A test compares it with what is really served. */
+/**
+ * Builds the OpenAPI 3.1 document from the procedure declarations that also define the REST routes. A test compares the
+ * document with the routes that are actually served.
+ */
 import { errorTable } from '@quorate/core/errors/codes';
 import { ProblemSchema } from '@quorate/core/errors/problem';
 import { QUORATE_VERSION } from '@quorate/core/version';
@@ -8,14 +11,14 @@ import { HEALTH_BODY, HEALTH_ROUTES } from '../health-routes';
 import { PROBLEM_TYPE } from '../http/problem-reply';
 import { AUDIT_EXPORT_PATH } from './audit-export';
 import { METRICS_PATH } from './metrics-exposition';
-import { accessWords, type RestOperation, restOperations } from './operations';
-import { wholeFileOperations } from './snapshot-file-operations';
+import { describeAccess, type RestOperation, restOperations } from './operations';
+import { streamingOperations } from './streaming-operations';
 
 type Json = { readonly [key: string]: unknown };
 
 export const OPENAPI_PATH = '/openapi.json';
 
-/** The whole document; the same for every replica of one version. */
+/** Builds the OpenAPI document. It is identical on all replicas that run the same version. */
 export const openApiDocument = (): Json => ({
   openapi: '3.1.0',
   info: {
@@ -27,7 +30,7 @@ export const openApiDocument = (): Json => ({
   },
   security: [{ bearer: [] }],
   tags: [...Object.keys(restTags), 'health', 'meta'].map((name) => ({ name })),
-  paths: paths(),
+  paths: buildPaths(),
   components: {
     securitySchemes: {
       bearer: {
@@ -53,16 +56,16 @@ export const openApiDocument = (): Json => ({
   },
 });
 
-const paths = (): Json => {
-  const all = new Map<string, Record<string, unknown>>();
+const buildPaths = (): Json => {
+  const pathItems = new Map<string, Record<string, unknown>>();
   const add = (path: string, method: string, operation: Json) =>
-    all.set(path, { ...all.get(path), [method.toLowerCase()]: operation });
+    pathItems.set(path, { ...pathItems.get(path), [method.toLowerCase()]: operation });
   for (const operation of restOperations()) add(operation.rest.path, operation.rest.method, operationObject(operation));
   for (const route of HEALTH_ROUTES) add(route.path, 'get', healthOperation(route));
   add(AUDIT_EXPORT_PATH, 'get', {
     operationId: 'audit.export',
     summary: 'Export the audit log as newline-delimited JSON, oldest entry first',
-    description: accessWords({ access: 'operator', scope: 'audit' }),
+    description: describeAccess({ access: 'operator', scope: 'audit' }),
     tags: ['audit'],
     responses: {
       200: { description: 'The audit log.', content: { 'application/x-ndjson': { schema: { type: 'string' } } } },
@@ -72,14 +75,14 @@ const paths = (): Json => {
   add(METRICS_PATH, 'get', {
     operationId: 'metrics.exposition',
     summary: "Get this replica's metrics in the Prometheus text format",
-    description: accessWords({ access: 'viewer', scope: 'cluster' }),
+    description: describeAccess({ access: 'viewer', scope: 'cluster' }),
     tags: ['cluster'],
     responses: {
       200: { description: 'The metrics.', content: { 'text/plain': { schema: { type: 'string' } } } },
       default: { $ref: '#/components/responses/Problem' },
     },
   });
-  for (const { path, method, ...operation } of wholeFileOperations()) add(path, method, operation);
+  for (const { path, method, ...operation } of streamingOperations()) add(path, method, operation);
   add(OPENAPI_PATH, 'get', {
     operationId: 'openapi',
     summary: 'Get this OpenAPI document',
@@ -87,22 +90,24 @@ const paths = (): Json => {
     security: [],
     responses: { 200: { description: 'The OpenAPI 3.1 document.', content: { 'application/json': { schema: {} } } } },
   });
-  return Object.fromEntries(all);
+  return Object.fromEntries(pathItems);
+};
+
+/** Returns the `security` field of an operation that differs from the default, which is a bearer token. */
+const securityOverride = ({ access, acceptsCookie }: RestOperation): Json => {
+  if (access === 'open') return { security: [] };
+  return acceptsCookie ? { security: [{ bearer: [] }, { sessionCookie: [] }] } : {};
 };
 
 const operationObject = (operation: RestOperation): Json => {
-  const { rest, procedure, type, access, scope, acceptsCookie, aliasOf } = operation;
+  const { rest, procedure, type, access, scope, aliasOf } = operation;
   const body = requestBody(operation);
   return {
     operationId: aliasOf === null ? procedure : `${procedure}:${rest.path.split('/')[2]}`,
     summary: rest.summary,
-    description: `${aliasOf === null ? '' : `Alias of ${rest.method} ${aliasOf}. `}${accessWords(operation)}`,
+    description: `${aliasOf === null ? '' : `Alias of ${rest.method} ${aliasOf}. `}${describeAccess(operation)}`,
     tags: [rest.tag],
-    ...(access === 'open'
-      ? { security: [] }
-      : acceptsCookie
-        ? { security: [{ bearer: [] }, { sessionCookie: [] }] }
-        : {}),
+    ...securityOverride(operation),
     'x-quorate-access': access,
     ...(scope === null ? {} : { 'x-quorate-scope': scope }),
     parameters: [...parameters(operation), ...headerParameters(operation)],
@@ -113,17 +118,20 @@ const operationObject = (operation: RestOperation): Json => {
           ? eventsResponse(operation.output)
           : {
               description: 'The request succeeded.',
-              content: { 'application/json': { schema: schemaOf(operation.output, 'output') } },
+              content: { 'application/json': { schema: toJsonSchema(operation.output, 'output') } },
             },
       default: { $ref: '#/components/responses/Problem' },
     },
   };
 };
 
-/** Path parameters, then what GET and DELETE take in the query; what stands in a header as well is left out. */
+/**
+ * Returns the path parameters and, for GET and DELETE, the query parameters. Input fields that are sent as headers are
+ * omitted.
+ */
 const parameters = (operation: RestOperation): readonly Json[] => {
   if (operation.input === null) return [];
-  const { properties = {}, required = [] } = schemaOf(operation.input, 'input') as {
+  const { properties = {}, required = [] } = toJsonSchema(operation.input, 'input') as {
     readonly properties?: Json;
     readonly required?: readonly string[];
   };
@@ -139,7 +147,7 @@ const parameters = (operation: RestOperation): readonly Json[] => {
     }));
 };
 
-/** Headers that say more about a change. */
+/** Returns the header parameters: `Last-Event-ID` for streams, and `Idempotency-Key` and `If-Match` for writes. */
 const headerParameters = ({ rest, type, input }: RestOperation): readonly Json[] => {
   if (rest.method === 'GET') {
     const description = 'ID of the last event received. The stream resumes after this event.';
@@ -147,16 +155,16 @@ const headerParameters = ({ rest, type, input }: RestOperation): readonly Json[]
       ? [{ name: 'Last-Event-ID', in: 'header', required: false, description, schema: { type: 'string' } }]
       : [];
   }
-  const key = {
+  const idempotencyKey = {
     name: 'Idempotency-Key',
     in: 'header',
     required: false,
     description: 'Requests with the same key are applied only once.',
     schema: { type: 'string', maxLength: 128 },
   };
-  if (input === null || !Object.hasOwn(input.shape, 'ifMatch')) return [key];
+  if (input === null || !Object.hasOwn(input.shape, 'ifMatch')) return [idempotencyKey];
   return [
-    key,
+    idempotencyKey,
     {
       name: 'If-Match',
       in: 'header',
@@ -167,20 +175,23 @@ const headerParameters = ({ rest, type, input }: RestOperation): readonly Json[]
   ];
 };
 
-/** POST, PUT and PATCH say all in the body. DELETE may, too, but one way is enough for whoever reads this. */
+/**
+ * Returns the request body of a POST, PUT or PATCH operation, or null if there is none. DELETE also accepts a body, but
+ * the document shows only its query parameters.
+ */
 const requestBody = ({ input, pathParams, rest }: RestOperation): Json | null => {
   if (input === null || rest.method === 'GET' || rest.method === 'DELETE') return null;
-  const restOfInput = z.strictObject(
+  const bodySchema = z.strictObject(
     Object.fromEntries(Object.entries(input.shape).filter(([name]) => !pathParams.includes(name))),
   );
-  if (Object.keys(restOfInput.shape).length === 0) return null;
-  return { required: true, content: { 'application/json': { schema: schemaOf(restOfInput, 'input') } } };
+  if (Object.keys(bodySchema.shape).length === 0) return null;
+  return { required: true, content: { 'application/json': { schema: toJsonSchema(bodySchema, 'input') } } };
 };
 
 const eventsResponse = (schema: z.ZodType): Json => ({
   description:
     'Server-sent events whose data is JSON with this schema. If the stream ends with an error, the last event is named "problem".',
-  content: { 'text/event-stream': { schema: schemaOf(schema, 'output') } },
+  content: { 'text/event-stream': { schema: toJsonSchema(schema, 'output') } },
 });
 
 const healthOperation = (route: (typeof HEALTH_ROUTES)[number]): Json => ({
@@ -202,29 +213,32 @@ const healthOperation = (route: (typeof HEALTH_ROUTES)[number]): Json => ({
   responses: Object.fromEntries(
     Object.entries(route.responses).map(([status, description]) => [
       status,
-      { description, content: { 'application/json': { schema: schemaOf(HEALTH_BODY, 'output') } } },
+      { description, content: { 'application/json': { schema: toJsonSchema(HEALTH_BODY, 'output') } } },
     ]),
   ),
 });
 
 const problemSchema = (): Json => {
-  const { properties = {}, ...schema } = schemaOf(ProblemSchema, 'output') as Json & {
+  const { properties = {}, ...schema } = toJsonSchema(ProblemSchema, 'output') as Json & {
     properties?: Record<string, unknown>;
   };
   return { ...schema, properties: { ...properties, code: { type: 'string', enum: Object.keys(errorTable) } } };
 };
 
-const schemaOf = (schema: z.ZodType, io: 'input' | 'output'): Json => {
+const toJsonSchema = (schema: z.ZodType, io: 'input' | 'output'): Json => {
   const { $schema: _, ...rest } = z.toJSONSchema(schema, {
     io,
     unrepresentable: 'any',
-    override: ({ jsonSchema }) => includeBounds(jsonSchema),
+    override: ({ jsonSchema }) => useInclusiveMinimum(jsonSchema),
   });
   return rest as Json;
 };
 
-/** For whole numbers "more than 0" and "at least 1" are the same, and generators that know OpenAPI 3.0 best read the second alone. */
-const includeBounds = (schema: z.core.JSONSchema.BaseSchema): void => {
+/**
+ * Rewrites an integer's `exclusiveMinimum` as the equivalent `minimum`, because client generators that target OpenAPI
+ * 3.0 understand only the latter.
+ */
+const useInclusiveMinimum = (schema: z.core.JSONSchema.BaseSchema): void => {
   if (schema.type !== 'integer' || typeof schema.exclusiveMinimum !== 'number') return;
   schema.minimum = schema.exclusiveMinimum + 1;
   delete schema.exclusiveMinimum;

@@ -1,3 +1,6 @@
+// Derives the REST operations from the procedure declarations. The REST routes, the OpenAPI document, the API reference
+// and the client types are all generated from this list.
+
 import type { AccessRule, Scope } from '@quorate/core/access/role';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { TRPCProcedureType } from '@trpc/server';
@@ -6,33 +9,35 @@ import { type RestMeta, restTags } from '../../platform/rpc/init';
 import { listProcedures, type ProcedureDeclaration } from '../../platform/rpc/introspect';
 import { appRouter } from '../router';
 
-/** One procedure as REST shows it. */
+/** A procedure as the REST API exposes it. */
 export type RestOperation = {
-  /** "cluster.removeMember": also the operation id of the OpenAPI document. */
+  /** The dotted name, such as "cluster.removeMember". It is also the OpenAPI operation ID. */
   readonly procedure: string;
   readonly type: TRPCProcedureType;
   readonly rest: RestMeta;
-  /** The path that this one stands for; null when it is the call's own. */
+  /** The primary path if this operation is an alias, or else null. */
   readonly aliasOf: string | null;
   readonly access: AccessRule;
-  /** What an API token with scopes must be scoped for; null: any will do. */
+  /** The scope that a scoped API token must have, or null if any token is accepted. */
   readonly scope: Scope | null;
-  /** True when the session cookie will do, too. */
+  /** Whether the session cookie is accepted instead of a bearer token. */
   readonly acceptsCookie: boolean;
-  /** Null when it takes nothing. */
+  /** The input schema, or null if the operation takes no input. */
   readonly input: z.ZodObject | null;
-  /** Of the answer, or of each event of a subscription. */
+  /** The schema of the response, or of each event of a subscription. */
   readonly output: z.ZodType;
-  /** Names in the path, in order. */
+  /** The names of the path parameters, in order. */
   readonly pathParams: readonly string[];
 };
 
-/** Every procedure with what it declares, dotted names. */
+/** Returns the dotted name and declaration of every procedure in the API router. */
 export const declaredProcedures = (): readonly ProcedureDeclaration[] => listProcedures(appRouter);
 
 /**
- * All procedures with a REST shape, in the order of the router; the others are served on the admin socket alone. Throws INTERNAL when a
- * declaration is incomplete: at start, not at a request.
+ * Returns all REST operations, including aliases, in the order of the router. Procedures that are available only on the
+ * admin socket are omitted.
+ *
+ * @throws AppError `INTERNAL` if a declaration is incomplete, so that the mistake is found at startup.
  */
 export const restOperations = (): readonly RestOperation[] =>
   declaredProcedures().flatMap((definition) => {
@@ -40,15 +45,15 @@ export const restOperations = (): readonly RestOperation[] =>
     const { rest, access } = meta;
     if (rest === undefined && meta.localOnly === true) return [];
     const output = rest?.events ?? definition.output;
-    const pathParams = rest === undefined ? [] : pathParamsOf(rest.path);
+    const pathParams = rest === undefined ? [] : parsePathParams(rest.path);
     const [declared] = definition.inputs;
     const isFilter =
       (definition.type === 'subscription' || declared instanceof z.ZodOptional) && pathParams.length === 0;
-    const input = isFilter ? filterOf(declared) : declared;
+    const input = isFilter ? toFilterSchema(declared) : declared;
     if (rest === undefined || access === undefined || !(output instanceof z.ZodType))
-      throw incomplete(procedure, 'must declare access, meta.rest and an output schema');
+      throw declarationError(procedure, 'must declare access, meta.rest and an output schema');
     if (input !== undefined && !(input instanceof z.ZodObject))
-      throw incomplete(procedure, 'must have an object as its input');
+      throw declarationError(procedure, 'must have an object as its input');
     const scope = access === 'open' || access === 'self' ? null : (meta.scope ?? restTags[rest.tag]);
     const operation = {
       procedure,
@@ -62,26 +67,29 @@ export const restOperations = (): readonly RestOperation[] =>
       output,
       pathParams,
     };
-    return [operation, ...(rest.aliases ?? []).map((path) => aliased(operation, path))];
+    return [operation, ...(rest.aliases ?? []).map((path) => createAlias(operation, path))];
   });
 
-/** What narrows a stream or a list, if anything does. Where a stream goes on stands in a header. */
-const filterOf = (input: unknown): z.ZodObject | undefined => {
-  const given = input instanceof z.ZodOptional ? input.unwrap() : input;
+/**
+ * Returns the filter fields of a stream or list as a schema, or undefined if there are none. `lastEventId` is omitted
+ * because it is sent as a header.
+ */
+const toFilterSchema = (input: unknown): z.ZodObject | undefined => {
+  const unwrapped = input instanceof z.ZodOptional ? input.unwrap() : input;
   const fields =
-    given instanceof z.ZodObject ? Object.entries(given.shape).filter(([name]) => name !== 'lastEventId') : [];
+    unwrapped instanceof z.ZodObject ? Object.entries(unwrapped.shape).filter(([name]) => name !== 'lastEventId') : [];
   return fields.length === 0 ? undefined : z.strictObject(Object.fromEntries(fields));
 };
 
-/** The same call at another path. Throws INTERNAL when that path lacks what the call needs, or asks for more. */
-const aliased = (operation: RestOperation, path: `/v1/${string}`): RestOperation => {
-  if (pathParamsOf(path).join() !== operation.pathParams.join())
-    throw incomplete(operation.procedure, `has an alias with different path parameters (${path})`);
+/** Returns a copy of an operation at another path. Throws `INTERNAL` if the two paths have different parameters. */
+const createAlias = (operation: RestOperation, path: `/v1/${string}`): RestOperation => {
+  if (parsePathParams(path).join() !== operation.pathParams.join())
+    throw declarationError(operation.procedure, `has an alias with different path parameters (${path})`);
   return { ...operation, rest: { ...operation.rest, path }, aliasOf: operation.rest.path };
 };
 
-/** Who may call it, for the documents. */
-export const accessWords = ({ access, scope }: Pick<RestOperation, 'access' | 'scope'>): string => {
+/** Describes who may call an operation, for the generated documentation. */
+export const describeAccess = ({ access, scope }: Pick<RestOperation, 'access' | 'scope'>): string => {
   if (access === 'open') return 'Requires no authentication.';
   if (access === 'self') return 'Available to any authenticated caller.';
   if (access === 'admission')
@@ -89,8 +97,8 @@ export const accessWords = ({ access, scope }: Pick<RestOperation, 'access' | 's
   return `Requires the ${access} role.${scope === null ? '' : ` A scoped API token must have the ${scope} scope.`}`;
 };
 
-const pathParamsOf = (path: string): readonly string[] =>
+const parsePathParams = (path: string): readonly string[] =>
   [...path.matchAll(/\{(\w+)\}/g)].map((match) => match[1] ?? '');
 
-const incomplete = (procedure: string, what: string): AppError =>
-  new AppError('INTERNAL', { message: `the procedure ${procedure} ${what}` });
+const declarationError = (procedure: string, problem: string): AppError =>
+  new AppError('INTERNAL', { message: `the procedure ${procedure} ${problem}` });

@@ -23,7 +23,7 @@ const names = fc.oneof(
 const query = fc.array(fc.tuple(names, texts), { maxLength: 4 }).map((pairs) => new URLSearchParams(pairs));
 const id = member('n2').id;
 
-/** Sends it and gives status and the inputs that reached a service. */
+/** Sends a request, and returns the response status and the inputs that reached a service. */
 const send = async (method: string, path: string, body?: string): Promise<{ status: number; inputs: unknown[] }> => {
   fake.calls.length = 0;
   const response = await fetch(served.url + path, {
@@ -32,41 +32,41 @@ const send = async (method: string, path: string, body?: string): Promise<{ stat
     ...(body === undefined ? {} : { body }),
   });
   await response.arrayBuffer();
-  return { status: response.status, inputs: fake.calls.map((one) => one.args[0]) };
+  return { status: response.status, inputs: fake.calls.map((call) => call.args[0]) };
 };
 
-describe('REST, for any request', () => {
-  it('removes with force only if the query says exactly force=true, and never crashes', async () => {
+describe('REST routes with arbitrary requests', () => {
+  it('force a removal only if the query is exactly force=true, and reject malformed queries', async () => {
     await fc.assert(
       fc.asyncProperty(query, async (params) => {
         const { status, inputs } = await send('DELETE', `/v1/cluster/members/${id}?${params}`);
         const pairs = [...params];
         const [name, text] = pairs[0] ?? [];
-        const isClean =
+        const isValid =
           pairs.length === 0 || (pairs.length === 1 && name === 'force' && (text === 'true' || text === 'false'));
-        expect(status).toBe(isClean ? 200 : 400);
-        expect(inputs).toEqual(isClean ? [{ id, force: text === 'true' }] : []);
+        expect(status).toBe(isValid ? 200 : 400);
+        expect(inputs).toEqual(isValid ? [{ id, force: text === 'true' }] : []);
       }),
       runs,
     );
   });
 
-  it('takes a limit only if it is written as a whole number within its bounds', async () => {
+  it('accept a limit only if it is a plain integer within its bounds', async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.oneof(fc.integer({ min: -300, max: 300 }).map(String), fc.double().map(String), texts),
         async (text) => {
           const { status, inputs } = await send('GET', `/v1/events?limit=${encodeURIComponent(text)}`);
-          const isGood = /^[1-9]\d*$/.test(text) && Number(text) <= 200;
-          expect(status).toBe(isGood ? 200 : 400);
-          expect(inputs).toEqual(isGood ? [{ limit: Number(text) }] : []);
+          const isValid = /^[1-9]\d*$/.test(text) && Number(text) <= 200;
+          expect(status).toBe(isValid ? 200 : 400);
+          expect(inputs).toEqual(isValid ? [{ limit: Number(text) }] : []);
         },
       ),
       runs,
     );
   });
 
-  it('passes a body on only as it was sent: no value changes its type', async () => {
+  it('pass the body to the service without coercing any value', async () => {
     const body = fc.oneof(
       fc.record(
         { down: fc.oneof(fc.array(fc.oneof(fc.string(), fc.integer(), fc.boolean())), fc.anything()) },
@@ -88,7 +88,7 @@ describe('REST, for any request', () => {
     );
   });
 
-  it('answers anything at any address with a status below 500', async () => {
+  it('never respond with a server error', async () => {
     const path = fc.oneof(
       fc.webPath(),
       fc
@@ -102,12 +102,12 @@ describe('REST, for any request', () => {
         path,
         query,
         fc.option(fc.string(), { nil: undefined }),
-        async (method, where, params, body) => {
-          // The routes that never end by themselves.
-          fc.pre(!/^\/(v1|trpc)\/(cluster|events)[/.]watch/.test(where));
+        async (method, urlPath, params, body) => {
+          // Skip the event streams, which never end.
+          fc.pre(!/^\/(v1|trpc)\/(cluster|events)[/.]watch/.test(urlPath));
           const { status } = await send(
             method,
-            `${where === '' ? '/' : where}?${params}`,
+            `${urlPath === '' ? '/' : urlPath}?${params}`,
             method === 'GET' ? undefined : body,
           );
           expect(status).toBeLessThan(500);

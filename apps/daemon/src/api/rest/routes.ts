@@ -1,24 +1,24 @@
 /**
- * REST from the procedures: for each `meta.rest` one native route that calls the very procedure tRPC would call, with the same
- * context, checks and errors. Decides nothing by itself.
+ * Generates the REST API from the tRPC procedures. Each procedure with `meta.rest` gets a Fastify route that calls the
+ * procedure with the same context, access checks and errors as tRPC. The routes contain no business logic.
  */
 import { AppError } from '@quorate/core/errors/app-error';
 import { lazy } from '@quorate/kit/lazy';
 import type { FastifyInstance, FastifyPluginAsync, FastifyRequest } from 'fastify';
 import type { ApiContext } from '../../platform/rpc/init';
-import { callProcedure } from '../call';
+import { callProcedure } from '../call-procedure';
 import { restrictLargeBodies } from '../http/large-bodies';
 import { registerAuditExport } from './audit-export';
-import { routeOf } from './bytes';
-import { type Decoders, decodeParams, decodersOf, mergeInputs } from './decode';
+import { createDecoders, type Decoders, decodeParams, mergeInputs } from './decode';
 import { sendEvents } from './event-stream';
+import { toFastifyPath } from './file-transfer';
 import { registerMetricsExposition } from './metrics-exposition';
 import { type RestOperation, restOperations } from './operations';
 import { registerSnapshotFiles } from './snapshot-files';
 
 export type RestDeps = { readonly context: (request: FastifyRequest) => Promise<ApiContext> };
 
-/** A plugin with all REST routes; encapsulated, because tRPC reads JSON bodies its own way. */
+/** Returns a plugin with all REST routes. The plugin is encapsulated because tRPC uses its own JSON body parser. */
 export const restRoutes =
   (deps: RestDeps): FastifyPluginAsync =>
   async (scope) => {
@@ -30,9 +30,9 @@ export const restRoutes =
 
 const addRoute = (fastify: FastifyInstance, operation: RestOperation, deps: RestDeps): void => {
   const { rest, type } = operation;
-  // Most routes are never called between two starts of a replica.
-  const decoders = lazy(() => decodersOf(operation.input));
-  const url = routeOf(rest.path);
+  // Create the decoders lazily, because most routes are never called during the lifetime of a process.
+  const decoders = lazy(() => createDecoders(operation.input));
+  const url = toFastifyPath(rest.path);
   fastify.route({
     method: rest.method === 'GET' && type !== 'subscription' ? ['GET', 'HEAD'] : rest.method,
     ...(rest.endsWithPath ? { url: url.replace(/:\w+$/, '*'), config: { declaredAs: url } } : { url }),
@@ -42,24 +42,26 @@ const addRoute = (fastify: FastifyInstance, operation: RestOperation, deps: Rest
     handler: async (request, reply) => {
       const ctx = await deps.context(request);
       const getRawInput = lazy(async () =>
-        (type === 'subscription' ? streamInputOf : inputOf)(operation, request, decoders()),
+        (type === 'subscription' ? readStreamInput : readInput)(operation, request, decoders()),
       );
-      // tRPC asks for an input only where one is declared, and after it has checked the caller; so must this.
+      // tRPC does not read the input of a procedure that declares none, so reject unexpected input here. Skip this for
+      // a caller who will get an authentication error, because tRPC also checks the caller first.
       if (operation.input === null && (ctx.actor !== null || operation.access === 'open' || operation.acceptsCookie))
         await getRawInput();
-      const { answer, signal } = callProcedure({ path: operation.procedure, ctx, getRawInput }, reply);
-      const result = await answer;
+      const { result: pending, signal } = callProcedure({ path: operation.procedure, ctx, getRawInput }, reply);
+      const result = await pending;
       if (type === 'subscription') return sendEvents(reply, result, { requestId: ctx.requestId, signal });
-      const etag = etagOf(result);
+      const etag = getEtagHeader(result);
       if (etag !== null) reply.header('etag', etag);
-      const location = locationOf(rest.status, result);
+      const location = getLocation(rest.status, result);
       if (location !== null) reply.header('location', location);
       return reply.code(rest.status).send(rest.status === 204 ? null : result);
     },
   });
 };
 
-const paramsOf = ({ pathParams }: RestOperation, request: FastifyRequest): Record<string, unknown> =>
+/** Returns the path parameters. A trailing wildcard gets the name of the operation's last parameter. */
+const getPathParams = ({ pathParams }: RestOperation, request: FastifyRequest): Record<string, unknown> =>
   Object.fromEntries(
     Object.entries(request.params as Record<string, unknown>).map(([name, text]) => [
       name === '*' ? pathParams.at(-1) : name,
@@ -67,72 +69,79 @@ const paramsOf = ({ pathParams }: RestOperation, request: FastifyRequest): Recor
     ]),
   );
 
-/** Where what was made or taken in is found: `links.self` of the answer, in the header that HTTP has for it. */
-const locationOf = (status: number, answer: unknown): string | null => {
-  if ((status !== 201 && status !== 202) || typeof answer !== 'object' || answer === null || !('links' in answer))
+/** Returns the `Location` header for a 201 or 202 response, which is the result's `links.self`, or null. */
+const getLocation = (status: number, result: unknown): string | null => {
+  if ((status !== 201 && status !== 202) || typeof result !== 'object' || result === null || !('links' in result))
     return null;
-  const { links } = answer;
+  const { links } = result;
   return typeof links === 'object' && links !== null && 'self' in links && typeof links.self === 'string'
     ? links.self
     : null;
 };
 
-const inputOf = (
+/** Assembles the input of a query or mutation from the path, query string, body and `If-Match` header. */
+const readInput = (
   operation: RestOperation,
   request: FastifyRequest,
   decoders: Decoders,
 ): Record<string, unknown> | undefined => {
   if (operation.input === null) {
-    decodeParams(queryOf(request), new Map());
-    // An empty object asks for nothing: many clients send one with every POST.
-    return Object.keys(bodyOf(request, operation) ?? {}).length === 0 ? undefined : refuseBody();
+    decodeParams(getQuery(request), new Map());
+    // Accept an empty object, because many clients send one with every POST.
+    return Object.keys(getBody(request, operation) ?? {}).length === 0 ? undefined : rejectBody();
   }
-  // Most changes say everything in their body.
+  // Most mutations have only a body.
   if (operation.pathParams.length === 0 && !request.url.includes('?') && request.headers['if-match'] === undefined)
-    return bodyOf(request, operation) ?? {};
-  const inPath = decodeParams(paramsOf(operation, request), decoders);
-  // A POST, PUT or PATCH says everything in its body: a second place would only hide mistakes.
-  const inQuery = decodeParams(queryOf(request), isInBody(operation) ? new Map() : decoders);
+    return getBody(request, operation) ?? {};
+  const inPath = decodeParams(getPathParams(operation, request), decoders);
+  // POST, PUT and PATCH accept no query parameters, because a second source of input would hide mistakes.
+  const inQuery = decodeParams(getQuery(request), usesBody(operation) ? new Map() : decoders);
   return mergeInputs(
-    mergeInputs(mergeInputs(inPath, inQuery), bodyOf(request, operation) ?? {}),
-    preconditionOf(operation, request),
+    mergeInputs(mergeInputs(inPath, inQuery), getBody(request, operation) ?? {}),
+    readPrecondition(operation, request),
   );
 };
 
-/** From the header If-Match. A call that cannot keep the promise refuses it: it must not overwrite what it was asked not to. */
-const preconditionOf = ({ rest, input }: RestOperation, request: FastifyRequest): { readonly ifMatch?: string } => {
+/**
+ * Returns the `If-Match` header as an input field. An operation that does not support the precondition rejects the
+ * request, because ignoring the header could overwrite a concurrent change.
+ */
+const readPrecondition = ({ rest, input }: RestOperation, request: FastifyRequest): { readonly ifMatch?: string } => {
   const header = request.headers['if-match'];
   if (header === undefined || rest.method === 'GET') return {};
-  const ifMatch = ifMatchOf(header);
+  const ifMatch = parseIfMatch(header);
   if (ifMatch === null) return {};
   if (input === null || !Object.hasOwn(input.shape, 'ifMatch'))
     throw new AppError('INVALID_INPUT', { message: 'this endpoint does not support the If-Match header' });
   return { ifMatch };
 };
 
-/** What a stream is of, from path and query, and where it goes on: from the header that browsers send when they reconnect, or from the query. */
-const streamInputOf = (
+/**
+ * Assembles the input of a subscription from the path and query string. The position to resume from is the
+ * `Last-Event-ID` header, which browsers send when they reconnect, or else the `lastEventId` query parameter.
+ */
+const readStreamInput = (
   operation: RestOperation,
   request: FastifyRequest,
   decoders: Decoders,
 ): Record<string, unknown> | undefined => {
   const header = request.headers['last-event-id'];
-  const inQuery = decodeParams(queryOf(request), new Map([...decoders, ['lastEventId', (text: string) => text]]));
+  const inQuery = decodeParams(getQuery(request), new Map([...decoders, ['lastEventId', (text: string) => text]]));
   const input = {
-    ...mergeInputs(decodeParams(paramsOf(operation, request), decoders), inQuery),
+    ...mergeInputs(decodeParams(getPathParams(operation, request), decoders), inQuery),
     ...(typeof header === 'string' ? { lastEventId: header } : {}),
   };
   return Object.keys(input).length === 0 ? undefined : input;
 };
 
-/** True when the input stands in the body alone. */
-const isInBody = ({ rest }: RestOperation): boolean => ['POST', 'PUT', 'PATCH'].includes(rest.method);
+/** Returns true if the operation takes its input from the body instead of the query string. */
+const usesBody = ({ rest }: RestOperation): boolean => ['POST', 'PUT', 'PATCH'].includes(rest.method);
 
-const queryOf = (request: FastifyRequest): Record<string, unknown> => ({
+const getQuery = (request: FastifyRequest): Record<string, unknown> => ({
   ...(request.query as Record<string, unknown>),
 });
 
-const bodyOf = (request: FastifyRequest, operation: RestOperation): Record<string, unknown> | undefined => {
+const getBody = (request: FastifyRequest, operation: RestOperation): Record<string, unknown> | undefined => {
   const { body } = request;
   if (body === undefined || operation.rest.method === 'GET') return undefined;
   if (typeof body !== 'object' || body === null || Array.isArray(body))
@@ -140,25 +149,30 @@ const bodyOf = (request: FastifyRequest, operation: RestOperation): Record<strin
   return body as Record<string, unknown>;
 };
 
-const refuseBody = (): never => {
+const rejectBody = (): never => {
   throw new AppError('INVALID_INPUT', { message: 'this endpoint does not accept a request body' });
 };
 
-// The version of a record, as HTTP says it: header ETag in answers, If-Match in changes. It is the `etag` of the record, in quotes.
+// Optimistic locking: responses send a record's `etag` field in quotes as `ETag`, and writes send it back as
+// `If-Match`.
 
-/** The tag of an answer: its own `etag`, or that of the one record in it; null without one. */
-const etagOf = (answer: unknown): string | null => {
-  const own = textIn(answer);
-  if (own !== null) return `"${own}"`;
+/** Returns the `ETag` header for a result: its own `etag`, or that of the only record in it. Otherwise returns null. */
+const getEtagHeader = (result: unknown): string | null => {
+  const etag = getEtagField(result);
+  if (etag !== null) return `"${etag}"`;
   const tags =
-    typeof answer === 'object' && answer !== null
-      ? Object.values(answer).flatMap((record) => textIn(record) ?? [])
+    typeof result === 'object' && result !== null
+      ? Object.values(result).flatMap((record) => getEtagField(record) ?? [])
       : [];
   return tags.length === 1 ? `"${tags[0]}"` : null;
 };
 
-/** What a header If-Match asks for; null when it asks for any version. Throws INVALID_INPUT for lists, weak tags and what is no tag. */
-const ifMatchOf = (header: string): string | null => {
+/**
+ * Parses an `If-Match` header. Returns null for "*", which matches any version.
+ *
+ * @throws AppError `INVALID_INPUT` for a list, a weak tag or a malformed tag.
+ */
+const parseIfMatch = (header: string): string | null => {
   const text = header.trim();
   if (text === '*') return null;
   const tag = /^"?([0-9]{1,20})"?$/.exec(text)?.[1];
@@ -168,5 +182,5 @@ const ifMatchOf = (header: string): string | null => {
   });
 };
 
-const textIn = (value: unknown): string | null =>
+const getEtagField = (value: unknown): string | null =>
   typeof value === 'object' && value !== null && 'etag' in value && typeof value.etag === 'string' ? value.etag : null;

@@ -1,16 +1,16 @@
-import type { ClusterCa, KeyAndCert, LeafSubject } from '@quorate/pki/api';
 import { createClusterCa } from '@quorate/pki/ca';
 import { createLeaf, type LeafRequest } from '@quorate/pki/leaf';
+import type { ClusterCa, KeyAndCert, LeafSubject } from '@quorate/pki/types';
 
 export type TestPki = {
   readonly ca: ClusterCa;
-  /** A leaf of this CA; by default the replica n2 of generation 1. */
-  readonly leaf: (part?: Partial<LeafRequest>) => Promise<KeyAndCert>;
-  /** A server leaf with the CA behind it, for 127.0.23.1. */
+  /** Issues a leaf certificate. The default is a replica certificate for n2 in generation 1. */
+  readonly leaf: (overrides?: Partial<LeafRequest>) => Promise<KeyAndCert>;
+  /** Issues a server certificate for 127.0.23.1. `certPem` contains the leaf followed by the CA. */
   readonly server: () => Promise<KeyAndCert>;
 };
 
-/** A cluster CA and what it signs. */
+/** Creates a cluster CA that issues certificates for tests. */
 export const createTestPki = async (): Promise<TestPki> => {
   const ca = await createClusterCa({ now: Date.now });
   const subject: LeafSubject = {
@@ -20,7 +20,7 @@ export const createTestPki = async (): Promise<TestPki> => {
     memberName: 'n2',
     hosts: ['127.0.23.1'],
   };
-  const leaf = (part: Partial<LeafRequest> = {}) => createLeaf(ca, { ...subject, ...part });
+  const leaf = (overrides: Partial<LeafRequest> = {}) => createLeaf(ca, { ...subject, ...overrides });
   const server = async (): Promise<KeyAndCert> => {
     const { certPem, keyPem } = await leaf({ kind: 'server', memberName: 'n1' });
     return { certPem: `${certPem}\n${ca.certPem}`, keyPem };

@@ -1,10 +1,10 @@
-/** Hand-made access for the tests of the edges: one secret for each kind of caller, one user, one session. */
+/** Fake access services for API tests, with one token for each kind of caller, one user and one session. */
 import type { ApiToken, Session, User } from '@quorate/core/api/access';
-import type { SessionAnswer } from '@quorate/core/api/session';
+import type { SessionResponse } from '@quorate/core/api/session';
 import { AppError } from '@quorate/core/errors/app-error';
 import { createFeed } from '@quorate/kit/feed';
 import type { AccessPorts } from '../../modules/access/access';
-import type { SignedIn } from '../../modules/access/sessions/session-maker';
+import type { SignInResult } from '../../modules/access/sessions/session-issuer';
 import type { Actor } from '../../platform/rpc/actor';
 
 const CHALLENGE = { ticket: 'qs1.ticket', challenge: 'AQID', rpId: 'quorate.example.net' };
@@ -17,7 +17,8 @@ const PASSKEY = {
   lastUsedAt: null,
 };
 
-export const actor = (part: Partial<Actor> = {}): Actor => ({
+/** Builds an authenticated caller. The default is an API token with the admin role. */
+export const actor = (overrides: Partial<Actor> = {}): Actor => ({
   kind: 'api-token',
   name: 'ci',
   from: '127.0.0.1',
@@ -26,20 +27,22 @@ export const actor = (part: Partial<Actor> = {}): Actor => ({
   id: 'k3v9x2m4qd',
   sessionId: null,
   mustChangePassword: false,
-  ...part,
+  ...overrides,
 });
 
-/** What each of these texts proves. */
+/** An API token with the admin role. The next two tokens have the operator and viewer roles. */
 export const ADMIN_TOKEN = 'qrt_api_admin';
 export const OPERATOR_TOKEN = 'qrt_api_operator';
 export const VIEWER_TOKEN = 'qrt_api_viewer';
-/** Of an administrator, for join tokens alone. */
+/** An administrator's API token that is limited to the `join-tokens` scope. */
 export const SCOPED_TOKEN = 'qrt_api_scoped';
-/** Of a session. */
+/** The access token of the user ada's session. */
 export const ACCESS_TOKEN = 'qrt_access_ada';
+/** The access token of a user who must change their password. */
 export const RESET_TOKEN = 'qrt_access_reset';
+/** The access token of a session that has ended. */
 export const ENDED_TOKEN = 'qrt_access_ended';
-/** Of a session that lives, ten minutes old. */
+/** An expired access token of a session that is still valid. */
 export const EXPIRED_TOKEN = 'qrt_access_expired';
 export const COOKIE = 'qrt_session_ada';
 
@@ -53,7 +56,8 @@ const callers: Readonly<Record<string, Actor>> = {
   [RESET_TOKEN]: { ...ada, mustChangePassword: true },
 };
 
-export const user = (part: Partial<User> = {}): User => ({
+/** Builds a user. The default is the administrator ada. */
+export const user = (overrides: Partial<User> = {}): User => ({
   id: 'u-ada',
   userName: 'ada',
   displayName: 'Ada',
@@ -68,10 +72,10 @@ export const user = (part: Partial<User> = {}): User => ({
   createdBy: 'setup',
   lastSignInAt: null,
   etag: '7',
-  ...part,
+  ...overrides,
 });
 
-const answer: SessionAnswer = {
+const sessionResponse: SessionResponse = {
   user: {
     id: 'u-ada',
     userName: 'ada',
@@ -89,7 +93,7 @@ const answer: SessionAnswer = {
   transferCode: 'qrt_handover_ada',
   replicas: [{ name: 'n1', publicUrl: 'https://n1.example:8080', isSelf: true }],
 };
-const signedIn: SignedIn = { answer, cookie: COOKIE, maxAgeSeconds: 604_800 };
+const signedIn: SignInResult = { response: sessionResponse, cookie: COOKIE, maxAgeSeconds: 604_800 };
 const session: Session = {
   id: 's-ada',
   userId: 'u-ada',
@@ -118,19 +122,19 @@ const token: ApiToken = {
 };
 
 export type FakeAccess = AccessPorts & {
-  /** Ends everything that the session of ADA proves, as a sign-out on another replica does. */
+  /** Ends ada's session, like a sign-out on another replica. */
   readonly endSession: () => void;
-  readonly setNeedsSetup: (needs: boolean) => void;
+  readonly setNeedsSetup: (isNeeded: boolean) => void;
 };
 
-/** `record` notes what was asked and gives the result back. */
+/** Creates the fake access services. `record` logs a call and returns its result. */
 export const fakeAccess = (record: <T>(name: string, args: unknown[], result: T) => T): FakeAccess => {
   let isEnded = false;
   const version = createFeed(0);
   let needsSetup = false;
-  const tickets: { readonly who: Actor; readonly purpose: string }[] = [];
+  const tickets: { readonly caller: Actor; readonly purpose: string }[] = [];
   const usedTickets = new Set<string>();
-  const ended = (): AppError =>
+  const sessionEndedError = (): AppError =>
     new AppError('SESSION_EXPIRED', {
       message: 'the session has expired or was signed out',
       data: { reason: 'session-ended' },
@@ -140,24 +144,24 @@ export const fakeAccess = (record: <T>(name: string, args: unknown[], result: T)
       isEnded = true;
       version.set(1);
     },
-    setNeedsSetup: (needs) => {
-      needsSetup = needs;
+    setNeedsSetup: (isNeeded) => {
+      needsSetup = isNeeded;
     },
     authenticate: {
       accessTokenMs: 600_000,
-      giveTicket: (who, purpose) => ({
-        ticket: `ticket.${tickets.push({ who, purpose }) - 1}`,
+      issueTicket: (caller, purpose) => ({
+        ticket: `ticket.${tickets.push({ caller, purpose }) - 1}`,
         expiresAt: '2026-01-02T03:04:35.000Z',
       }),
       byTicket: (text, purpose) => {
-        const given = tickets.find((one, at) => text === `ticket.${at}` && one.purpose === purpose);
-        return given === undefined ? null : () => (isEnded && given.who.kind === 'session' ? null : given.who);
+        const issued = tickets.find((ticket, index) => text === `ticket.${index}` && ticket.purpose === purpose);
+        return issued === undefined ? null : () => (isEnded && issued.caller.kind === 'session' ? null : issued.caller);
       },
-      spendTicket: async (text) => !usedTickets.has(text) && usedTickets.add(text).has(text),
+      markTicketUsed: async (text) => !usedTickets.has(text) && usedTickets.add(text).has(text),
       isKnown: () => true,
       changes: (signal) => version.watch(signal),
       byBearer: (secret, { from }) => {
-        if (secret === ENDED_TOKEN || (isEnded && secret === ACCESS_TOKEN)) throw ended();
+        if (secret === ENDED_TOKEN || (isEnded && secret === ACCESS_TOKEN)) throw sessionEndedError();
         if (secret === EXPIRED_TOKEN)
           throw new AppError('SESSION_EXPIRED', {
             message: 'the access token has expired',
@@ -176,9 +180,10 @@ export const fakeAccess = (record: <T>(name: string, args: unknown[], result: T)
           throw new AppError('SIGN_IN_REFUSED', { message: 'the username or password is incorrect' });
         return record('signIn', [input, origin], signedIn);
       },
-      refresh: async (who) => record('refresh', [who], signedIn),
-      redeemHandOver: async (code, origin) => record('redeemHandOver', [code, origin], signedIn),
-      end: async (who, everywhere) => record('end', [who, everywhere], { revoked: everywhere ? 3 : 1, provider: null }),
+      refresh: async (caller) => record('refresh', [caller], signedIn),
+      redeemTransferCode: async (code, origin) => record('redeemTransferCode', [code, origin], signedIn),
+      end: async (caller, everywhere) =>
+        record('end', [caller, everywhere], { revoked: everywhere ? 3 : 1, provider: null }),
       whoAmI: ({ kind, name, role, scopes, sessionId }) => ({
         kind,
         name,
@@ -186,7 +191,7 @@ export const fakeAccess = (record: <T>(name: string, args: unknown[], result: T)
         scopes: scopes === null ? null : [...scopes],
         user: null,
         sessionId,
-        replicas: answer.replicas,
+        replicas: sessionResponse.replicas,
       }),
       oidcStart: async (input) =>
         record('oidcStart', [input], { url: 'https://id.example/authorize', ticket: 'qs1.ticket' }),
@@ -195,12 +200,21 @@ export const fakeAccess = (record: <T>(name: string, args: unknown[], result: T)
       passkeyStart: () => CHALLENGE,
       passkeyFinish: async (proof, origin) => record('passkeyFinish', [proof, origin], signedIn),
     },
+    ...fakeUserServices(record),
+  };
+};
+
+/** Creates the stateless fakes for the caller's account and for managing users, sessions and API tokens. */
+const fakeUserServices = (
+  record: <T>(name: string, args: unknown[], result: T) => T,
+): Pick<AccessPorts, 'account' | 'users' | 'sessions' | 'apiTokens'> => {
+  return {
     account: {
       confirm: async (input) => {
         if (input.password === 'a wrong password')
           throw new AppError('SIGN_IN_REFUSED', { message: 'the password is incorrect' });
       },
-      changePassword: async (input, { actor: who }) => record('changePassword', [input, who], { revoked: 2 }),
+      changePassword: async (input, { actor: caller }) => record('changePassword', [input, caller], { revoked: 2 }),
       beginSecondFactor: async () => ({ uri: 'otpauth://totp/x', secret: 'abcd efgh' }),
       confirmSecondFactor: async () => ({ recoveryCodes: ['aaaa-bbbb'] }),
       disableTwoFactor: async () => undefined,
@@ -218,30 +232,33 @@ export const fakeAccess = (record: <T>(name: string, args: unknown[], result: T)
     users: {
       list: async (page) => record('users', [page], { users: [user()], nextCursor: null }),
       get: (id) => user({ id }),
-      create: async (input, { actor: who }) =>
-        record('createUser', [input, who], { user: user({ userName: input.userName }), password: 'made-password' }),
-      update: async (input, { actor: who }) => {
+      create: async (input, { actor: caller }) =>
+        record('createUser', [input, caller], { user: user({ userName: input.userName }), password: 'made-password' }),
+      update: async (input, { actor: caller }) => {
         if (input.ifMatch !== undefined && input.ifMatch !== '7')
           throw new AppError('STALE_EDIT', { message: 'the user was modified by another request' });
-        return record('updateUser', [input, who], user({ id: input.id, etag: '8' }));
+        return record('updateUser', [input, caller], user({ id: input.id, etag: '8' }));
       },
-      remove: async (input, { actor: who }) => record('removeUser', [input, who], user({ id: input.id })),
-      resetPassword: async (input, { actor: who }) =>
-        record('resetPassword', [input, who], { user: user({ id: input.id }), password: 'made-password' }),
-      unlock: async (id, { actor: who }) => record('unlock', [id, who], user({ id })),
-      init: async (input, { actor: who }) =>
-        record('init', [input, who], { user: user({ userName: input.userName }), password: null }),
+      remove: async (input, { actor: caller }) => record('removeUser', [input, caller], user({ id: input.id })),
+      resetPassword: async (input, { actor: caller }) =>
+        record('resetPassword', [input, caller], { user: user({ id: input.id }), password: 'made-password' }),
+      unlock: async (id, { actor: caller }) => record('unlock', [id, caller], user({ id })),
+      init: async (input, { actor: caller }) =>
+        record('init', [input, caller], { user: user({ userName: input.userName }), password: null }),
     },
     sessions: {
       list: () => ({ sessions: [session], nextCursor: null }),
-      revoke: async (id, { actor: who }) => record('revokeSession', [id, who], { revoked: 1 }),
+      revoke: async (id, { actor: caller }) => record('revokeSession', [id, caller], { revoked: 1 }),
     },
     apiTokens: {
       list: () => ({ tokens: [token], nextCursor: null }),
-      create: async (input, { actor: who }) =>
-        record('createApiToken', [input, who], { token: { ...token, name: input.name }, plaintext: 'qrt_api_secret' }),
-      revoke: async (id, { actor: who }) =>
-        record('revokeApiToken', [id, who], { ...token, id, state: 'revoked' as const }),
+      create: async (input, { actor: caller }) =>
+        record('createApiToken', [input, caller], {
+          token: { ...token, name: input.name },
+          plaintext: 'qrt_api_secret',
+        }),
+      revoke: async (id, { actor: caller }) =>
+        record('revokeApiToken', [id, caller], { ...token, id, state: 'revoked' as const }),
     },
   };
 };

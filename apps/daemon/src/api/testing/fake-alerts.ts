@@ -1,12 +1,12 @@
 import type { Channel } from '@quorate/core/alerts/channel';
 import type { AlertsOutput, Mute } from '@quorate/core/api/alerts';
 import { AppError } from '@quorate/core/errors/app-error';
-import { buildCondition } from '@quorate/core/health/catalogue';
+import { buildHealthCheck } from '@quorate/core/health/catalog';
 import { exampleFacts } from '@quorate/core/health/example-facts';
 import type { ApiServices } from '../../platform/rpc/services';
 
-const ago = (minutes: number): string => new Date(Date.now() - minutes * 60_000).toISOString();
-const CHANNEL = {
+const minutesAgo = (minutes: number): string => new Date(Date.now() - minutes * 60_000).toISOString();
+const CHANNEL_DEFAULTS = {
   from: null,
   to: [],
   severity: 'warning',
@@ -15,28 +15,28 @@ const CHANNEL = {
   updatedBy: 'ada',
 } satisfies Partial<Channel>;
 
-const past = (): AlertsOutput => ({
+const sampleAlerts = (): AlertsOutput => ({
   alerts: [
     {
-      ...buildCondition('DISK_NEARLY_FULL', exampleFacts.DISK_NEARLY_FULL),
+      ...buildHealthCheck('DISK_NEARLY_FULL', exampleFacts.DISK_NEARLY_FULL),
       id: 'a1',
-      since: ago(42),
+      since: minutesAgo(42),
       until: null,
       isMuted: false,
       notifiedChannels: ['pager'],
     },
     {
-      ...buildCondition('MEMBER_UNREACHABLE', exampleFacts.MEMBER_UNREACHABLE),
+      ...buildHealthCheck('MEMBER_UNREACHABLE', exampleFacts.MEMBER_UNREACHABLE),
       id: 'a2',
-      since: ago(300),
-      until: ago(296),
+      since: minutesAgo(300),
+      until: minutesAgo(296),
       isMuted: false,
       notifiedChannels: ['mail', 'pager'],
     },
   ],
   channels: [
     {
-      ...CHANNEL,
+      ...CHANNEL_DEFAULTS,
       name: 'mail',
       kind: 'mail',
       origin: 'smtp://mail.example.net:587',
@@ -45,7 +45,7 @@ const past = (): AlertsOutput => ({
       failure: 'quorate-0 cannot reach mail.example.net:587: no response within 10 s',
     },
     {
-      ...CHANNEL,
+      ...CHANNEL_DEFAULTS,
       name: 'pager',
       kind: 'webhook',
       origin: 'https://hooks.example.net',
@@ -56,32 +56,35 @@ const past = (): AlertsOutput => ({
     {
       code: 'RECOVERY_KIT_MISSING',
       subject: null,
-      until: ago(-4_000),
+      until: minutesAgo(-4_000),
       reason: 'will be created after the data center migration',
       by: 'ada',
     },
   ],
 });
 
-/** Channels and mutes in memory; nothing is sent. */
-export const fakeAlerts = (hasPast = false): ApiServices['alerts'] => {
-  let all: AlertsOutput = hasPast ? past() : { alerts: [], channels: [], mutes: [] };
-  const others = (name: string) => all.channels.filter((one) => one.name !== name);
-  const withMutes = async (
+/** Creates an in-memory alerts service that sends nothing. `hasSampleData` adds example alerts, channels and a mute. */
+export const fakeAlerts = (hasSampleData = false): ApiServices['alerts'] => {
+  let state: AlertsOutput = hasSampleData ? sampleAlerts() : { alerts: [], channels: [], mutes: [] };
+  const channelsExcept = (name: string) => state.channels.filter((existing) => existing.name !== name);
+  const replaceMutes = async (
     { code, subject }: { readonly code: string; readonly subject?: string | undefined },
-    more: readonly Mute[],
+    replacements: readonly Mute[],
   ) => {
-    all = {
-      ...all,
-      mutes: [...all.mutes.filter((one) => one.code !== code || one.subject !== (subject ?? null)), ...more],
+    state = {
+      ...state,
+      mutes: [
+        ...state.mutes.filter((existing) => existing.code !== code || existing.subject !== (subject ?? null)),
+        ...replacements,
+      ],
     };
-    return { mutes: all.mutes };
+    return { mutes: state.mutes };
   };
   return {
-    list: async () => all,
+    list: async () => state,
     putChannel: async ({ name, kind, url = 'https://hooks.example.net', from = null, to, severity, quiet, secret }) => {
       const channel = {
-        ...CHANNEL,
+        ...CHANNEL_DEFAULTS,
         name,
         kind,
         origin: `${new URL(url).protocol}//${new URL(url).host}`,
@@ -90,28 +93,28 @@ export const fakeAlerts = (hasPast = false): ApiServices['alerts'] => {
         severity,
         quiet,
       };
-      all = { ...all, channels: [...others(name), channel] };
+      state = { ...state, channels: [...channelsExcept(name), channel] };
       return { channel, secret: kind === 'webhook' && secret === undefined ? 'made-up-secret' : null };
     },
     testChannel: async ({ name }) => {
-      const channel = all.channels.find((one) => one.name === name);
+      const channel = state.channels.find((existing) => existing.name === name);
       if (channel === undefined) throw new AppError('NOT_FOUND', { message: `channel ${name} does not exist` });
       if (channel.failure !== null) throw new AppError('HOST_UNREACHABLE', { message: channel.failure });
       return { channel };
     },
     deleteChannel: async ({ name }) => {
-      all = { ...all, channels: others(name) };
+      state = { ...state, channels: channelsExcept(name) };
     },
     mute: (input, { actor }) =>
-      withMutes(input, [
+      replaceMutes(input, [
         {
           code: input.code,
           subject: input.subject ?? null,
-          until: ago(-input.for / 60_000),
+          until: minutesAgo(-input.for / 60_000),
           reason: input.reason ?? '',
           by: actor.name,
         },
       ]),
-    unmute: (input) => withMutes(input, []),
+    unmute: (input) => replaceMutes(input, []),
   };
 };

@@ -1,9 +1,10 @@
-/** The replacing of a CA as hand-made ports answer it. */
+/** Fake CA rotation and cluster key rotation services for API tests. */
 import type { CaRotationStatus } from '@quorate/core/api/ca-rotation';
 import type { KeyRotationStatus } from '@quorate/core/api/key-rotation';
 import type { ApiServices } from '../../platform/rpc/services';
 
-export const caRotation = (part: Partial<CaRotationStatus> = {}): CaRotationStatus => ({
+/** Builds the status of a CA rotation. By default, the rotation is waiting for the unreachable replica n3. */
+export const caRotation = (overrides: Partial<CaRotationStatus> = {}): CaRotationStatus => ({
   id: '00112233445566aa',
   phase: 'issue',
   from: `sha256:${'ab'.repeat(32)}`,
@@ -19,7 +20,7 @@ export const caRotation = (part: Partial<CaRotationStatus> = {}): CaRotationStat
     { memberId: '6e32', name: 'n2', isReachable: true, trusts: 'both', issuer: 'new', isStepComplete: true },
     { memberId: '6e33', name: 'n3', isReachable: false, trusts: 'both', issuer: 'old', isStepComplete: false },
   ],
-  ...part,
+  ...overrides,
 });
 
 const fakeCa = (record: <T>(name: string, args: unknown[], result: T) => T): ApiServices['ca'] => ({
@@ -33,12 +34,13 @@ const fakeCa = (record: <T>(name: string, args: unknown[], result: T) => T): Api
       certPem: `-----BEGIN CERTIFICATE-----\n${byte}\n-----END CERTIFICATE-----\n`,
     })),
   }),
-  successorOf: async (fingerprint) =>
+  findSuccessor: async (fingerprint) =>
     fingerprint === `sha256:${'00'.repeat(32)}` ? `sha256:${'ab'.repeat(32)}` : null,
   abort: async ({ actor }) => record('caRotationAbort', [actor.name], { rotation: caRotation({ phase: 'take-back' }) }),
 });
 
-export const keyRotation = (part: Partial<KeyRotationStatus> = {}): KeyRotationStatus => ({
+/** Builds the status of a cluster key rotation. By default, the rotation is done. */
+export const keyRotation = (overrides: Partial<KeyRotationStatus> = {}): KeyRotationStatus => ({
   id: '00112233445566bb',
   phase: 'done',
   from: 'aaaaaaaaaaaaaaaa',
@@ -47,7 +49,7 @@ export const keyRotation = (part: Partial<KeyRotationStatus> = {}): KeyRotationS
   startedBy: 'ada',
   now: null,
   replicas: [{ memberId: '6e31', name: 'n1', holdsNew: true, usesNew: true, isStepComplete: true }],
-  ...part,
+  ...overrides,
 });
 
 const fakeClusterKey = (record: <T>(name: string, args: unknown[], result: T) => T): ApiServices['clusterKey'] => ({
@@ -56,7 +58,7 @@ const fakeClusterKey = (record: <T>(name: string, args: unknown[], result: T) =>
     record('keyRotationStart', [actor.name], { rotation: keyRotation({ phase: 'hand-out', now: 'waiting for n1' }) }),
 });
 
-/** Both together, as the services hold them. */
+/** Creates the fake `ca` and `clusterKey` services. `record` logs a call and returns its result. */
 export const fakeKeys = (
   record: <T>(name: string, args: unknown[], result: T) => T,
 ): { ca: ApiServices['ca']; clusterKey: ApiServices['clusterKey'] } => ({

@@ -1,22 +1,28 @@
-/** Consoles without machines: the serial one greets, and repeats what is typed; the screen is one colour. */
+/** Fake VM consoles. The serial console prints a login prompt and echoes its input, and VNC shows a solid color. */
 import { Duplex } from 'node:stream';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type Consoles, createConsoles } from '../../modules/compute/consoles/service';
 
-export type FakeConsoles = Consoles & { /** The guests' ends, oldest first. */ readonly opened: readonly Duplex[] };
+export type FakeConsoles = Consoles & {
+  /** The guest side of each opened console, oldest first. */
+  readonly opened: readonly Duplex[];
+};
 
-/** Every name is a machine on n1, but `nobody`, which is none, and `far`, whose node is away. `firmware` has no screen. */
+/**
+ * Creates the real consoles service on fake VMs. Every name is a VM on node n1, with three exceptions: `nobody` does
+ * not exist, `far` is on an unreachable node, and `firmware` has no VNC console.
+ */
 export const fakeConsoles = (): FakeConsoles => {
   const opened: Duplex[] = [];
   const consoles = createConsoles({
-    machine: async (name) => (name === 'nobody' ? null : { id: name, name, node: name === 'far' ? 'n9' : 'n1' }),
+    findVm: async (name) => (name === 'nobody' ? null : { id: name, name, node: name === 'far' ? 'n9' : 'n1' }),
     links: {
-      linked: () => ['n1'],
+      connectedNodes: () => ['n1'],
       open: async ({ stream }, input, signal) => {
         const { id } = input as { readonly id: string };
         if (stream.name === 'vm.screen' && id === 'firmware')
           throw new AppError('VM_STATE', { message: 'the VM is not running' });
-        const guest = stream.name === 'vm.serial' ? serial(id) : screen();
+        const guest = stream.name === 'vm.serial' ? createSerialStream(id) : createVncStream();
         signal.addEventListener('abort', () => guest.destroy(), { once: true });
         opened.push(guest);
         return guest;
@@ -26,12 +32,12 @@ export const fakeConsoles = (): FakeConsoles => {
   return { ...consoles, opened };
 };
 
-const answering = (greeting: string, answer: (bytes: Buffer) => Buffer | null): Duplex => {
+const createGuestStream = (greeting: string, respond: (bytes: Buffer) => Buffer | null): Duplex => {
   const guest = new Duplex({
     read: () => undefined,
     write: (bytes: Buffer, _encoding, done) => {
-      const said = answer(bytes);
-      if (said !== null) guest.push(said);
+      const response = respond(bytes);
+      if (response !== null) guest.push(response);
       done();
     },
   });
@@ -39,14 +45,14 @@ const answering = (greeting: string, answer: (bytes: Buffer) => Buffer | null): 
   return guest;
 };
 
-const serial = (name: string): Duplex =>
-  answering(
+const createSerialStream = (name: string): Duplex =>
+  createGuestStream(
     `[  \u001b[32mOK\u001b[0m  ] Reached target \u001b[1mMulti-User System\u001b[0m.\r\n\r\n${name} login: `,
     (bytes) => Buffer.from(bytes.toString('latin1').replaceAll('\r', '\r\n'), 'latin1'),
   );
 
-/** RFB 3.8 without a password, 640 by 400, and one rectangle in RRE. */
-const screen = (): Duplex => {
+/** Simulates an RFB 3.8 server without authentication. It sends a 640x400 screen as one RRE-encoded rectangle. */
+const createVncStream = (): Duplex => {
   const size = '02800190';
   const steps = [
     '0101',
@@ -54,5 +60,7 @@ const screen = (): Duplex => {
     `${size}2018000100ff00ff00ff10080000000000000000`,
     `0000000100000000${size}00000002000000001c3a5e00`,
   ];
-  return answering('RFB 003.008\n', () => (steps.length === 0 ? null : Buffer.from(steps.shift() ?? '', 'hex')));
+  return createGuestStream('RFB 003.008\n', () =>
+    steps.length === 0 ? null : Buffer.from(steps.shift() ?? '', 'hex'),
+  );
 };

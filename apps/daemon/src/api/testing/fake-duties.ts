@@ -1,11 +1,14 @@
 import type { ClusterStatus } from '@quorate/core/api/cluster';
-import { type Duties, dutiesOf, NO_DUTIES, withLeadership, withMaintenance } from '@quorate/core/cluster/duties';
-import { judgeSafety } from '@quorate/core/cluster/safety';
+import { type Duties, getMemberDuties, NO_DUTIES, withLeadership, withMaintenance } from '@quorate/core/cluster/duties';
+import { evaluateShutdownSafety } from '@quorate/core/cluster/safety';
 import { withStandby } from '@quorate/core/cluster/standby';
 import { findMember } from '../../modules/cluster/duties/safety';
 import type { ApiServices } from '../../platform/rpc/services';
 
-/** Duties in memory, judged by core's rules from the picture of a cluster; whoever is ready there is fit. */
+/**
+ * Creates an in-memory service for leadership preferences, standbys and maintenance mode. Shutdown safety is evaluated
+ * with the real rules on the given cluster status, and every ready member counts as healthy.
+ */
 export const fakeDuties = (
   status: () => ClusterStatus,
   onChange: (duties: Duties) => void = () => undefined,
@@ -15,15 +18,18 @@ export const fakeDuties = (
     const member = findMember(status().members, id);
     duties = next(member.name);
     onChange(duties);
-    return { member: { ...member, ...dutiesOf(duties, member.name, Date.now()) } };
+    return { member: { ...member, ...getMemberDuties(duties, member.name, Date.now()) } };
   };
-  const judge = async ({ id }: { readonly id: string }) => {
+  const evaluateSafety = async ({ id }: { readonly id: string }) => {
     const { members, healthChecks: conditions } = status();
-    const fit = members.filter(({ phase }) => phase === 'ready');
+    const readyMembers = members.filter(({ phase }) => phase === 'ready');
     const fitness = new Map(
-      fit.map((one) => [one.id, { memberId: one.id, isServing: true, raftAppliedIndex: '1', fsyncMs: 1, answerMs: 1 }]),
+      readyMembers.map((member) => [
+        member.id,
+        { memberId: member.id, isServing: true, raftAppliedIndex: '1', fsyncMs: 1, answerMs: 1 },
+      ]),
     );
-    return judgeSafety({ members, conditions, committedIndex: 1n, fitness }, findMember(members, id));
+    return evaluateShutdownSafety({ members, conditions, committedIndex: 1n, fitness }, findMember(members, id));
   };
   return {
     setMember: ({ id, leadership, replacesAfter: replacesAfterMs = null }) =>
@@ -35,8 +41,8 @@ export const fakeDuties = (
     beginMaintenance: ({ id, for: forMs, reason = '' }, { actor }) =>
       change(id, (name) => withMaintenance(duties, name, { untilMs: Date.now() + forMs, reason, by: actor.name })),
     endMaintenance: ({ id }) => change(id, (name) => withMaintenance(duties, name, null)),
-    rebootSafe: judge,
-    restartMember: judge,
-    failoverSafe: () => judge({ id: status().leaderId ?? '' }),
+    rebootSafe: evaluateSafety,
+    restartMember: evaluateSafety,
+    failoverSafe: () => evaluateSafety({ id: status().leaderId ?? '' }),
   };
 };

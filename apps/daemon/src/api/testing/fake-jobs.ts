@@ -1,12 +1,13 @@
-/** A hand-made job queue for the tests of the edges: a few jobs, and a record of what was asked. */
+/** A fake job service for API tests, which serves a fixed list of jobs and records the calls. */
 import type { JobLogLine } from '@quorate/core/api/job-log';
 import type { Job, Queue } from '@quorate/core/api/jobs';
-import { searched } from '@quorate/core/api/search';
+import { filterBySearch } from '@quorate/core/api/search';
 import { AppError } from '@quorate/core/errors/app-error';
-import { isJobOver, type JobPhase, jobCan } from '@quorate/core/jobs/phase';
+import { isJobFinished, type JobPhase, PHASES_BY_JOB_ACTION } from '@quorate/core/jobs/phase';
 import type { JobsService } from '../../modules/jobs/queue/jobs-service';
 
-export const job = (part: Partial<Job> = {}): Job => ({
+/** Builds a job. The default is a queued HTTP request. */
+export const job = (overrides: Partial<Job> = {}): Job => ({
   id: 'jobone01',
   kind: 'http.request',
   queue: 'default',
@@ -28,94 +29,101 @@ export const job = (part: Partial<Job> = {}): Job => ({
   result: null,
   error: null,
   history: [],
-  ...part,
+  ...overrides,
 });
 
-export const queue = (part: Partial<Queue> = {}): Queue => ({
+/** Builds a queue. The default is the unpaused `default` queue. */
+export const queue = (overrides: Partial<Queue> = {}): Queue => ({
   name: 'default',
   isPaused: false,
   concurrency: { cluster: null, replica: null },
   counts: { scheduled: 0, queued: 2, running: 1, retrying: 0, succeeded: 40, failed: 3, cancelled: 0, quarantined: 0 },
   idleKinds: [],
-  ...part,
+  ...overrides,
 });
 
-const PAGE = 2;
+const PAGE_SIZE = 2;
 
-const aborted = (signal: AbortSignal): Promise<void> =>
+const untilAborted = (signal: AbortSignal): Promise<void> =>
   new Promise((resolve) => {
     if (signal.aborted) resolve();
     signal.addEventListener('abort', () => resolve(), { once: true });
   });
 
-type Given = {
+type FakeJobsOptions = {
   readonly jobs?: readonly Job[];
   readonly queues?: readonly Queue[];
-  /** What each of them said; two lines a page, and two a message. */
+  /** The log lines of every job. They are returned two per page or stream message. */
   readonly lines?: readonly JobLogLine[];
   readonly record?: (name: string, args: readonly unknown[]) => void;
 };
 
-/** The part of the queue that the edges ask for, over these jobs; one that is there several times is watched through all of these states. */
+/**
+ * Creates the fake job service. If `jobs` contains an ID several times, `watch` yields each of those states in order.
+ */
 export const fakeJobs = ({
   jobs = [job()],
   queues = [queue()],
   lines = [],
   record = () => undefined,
-}: Given = {}): JobsService => {
+}: FakeJobsOptions = {}): JobsService => {
   const find = (id: string): Job => {
-    const found = jobs.find((one) => one.id === id);
+    const found = jobs.find((candidate) => candidate.id === id);
     if (found === undefined) throw new AppError('NOT_FOUND', { message: `job ${id} does not exist`, data: { id } });
     return found;
   };
-  const change = async (verb: keyof typeof jobCan, id: string, phase: JobPhase): Promise<Job> => {
+  const change = async (verb: keyof typeof PHASES_BY_JOB_ACTION, id: string, phase: JobPhase): Promise<Job> => {
     record(verb, [id]);
     const found = find(id);
-    if ((jobCan[verb] as readonly JobPhase[]).includes(found.phase)) return { ...found, phase };
+    if ((PHASES_BY_JOB_ACTION[verb] as readonly JobPhase[]).includes(found.phase)) return { ...found, phase };
     throw new AppError('JOB_NOT_ALLOWED', { message: `job ${id} is ${found.phase}` });
   };
   return {
     enqueue: async (inputs, { idempotencyKey }) => {
       record('enqueue', [inputs, idempotencyKey]);
-      return inputs.map((input, at) => ({
-        job: job({ id: `jobnew0${at}`, kind: input.kind, queue: input.queue, payload: input.payload }),
+      return inputs.map((input, index) => ({
+        job: job({ id: `jobnew0${index}`, kind: input.kind, queue: input.queue, payload: input.payload }),
         isNew: input.uniqueKey !== 'known',
       }));
     },
     show: async (id) => find(id),
-    kindsOf: async (ids) => jobs.filter(({ id }) => ids.includes(id)).map(({ kind }) => kind),
+    getKinds: async (ids) => jobs.filter(({ id }) => ids.includes(id)).map(({ kind }) => kind),
     watch: async function* (id, signal) {
-      for (const one of jobs.filter((each) => each.id === find(id).id)) yield one;
-      await aborted(signal);
+      for (const candidate of jobs.filter((state) => state.id === find(id).id)) yield candidate;
+      await untilAborted(signal);
     },
     log: async ({ id, after }) => {
       const { phase } = find(id);
-      const behind = lines.filter(({ seq }) => seq > after);
-      const page = behind.slice(0, PAGE);
+      const remaining = lines.filter(({ seq }) => seq > after);
+      const page = remaining.slice(0, PAGE_SIZE);
       return {
         lines: page,
         dropped: 0,
-        nextAfter: behind.length > PAGE ? (page.at(-1)?.seq ?? null) : null,
-        isOver: isJobOver(phase),
+        nextAfter: remaining.length > PAGE_SIZE ? (page.at(-1)?.seq ?? null) : null,
+        isOver: isJobFinished(phase),
       };
     },
     watchLog: async function* ({ id, after }) {
       record('watchLog', [id, after]);
-      const behind = lines.filter(({ seq }) => seq > after);
-      for (let from = 0; from < behind.length; from += PAGE) {
-        const some = behind.slice(from, from + PAGE);
+      const remaining = lines.filter(({ seq }) => seq > after);
+      for (let from = 0; from < remaining.length; from += PAGE_SIZE) {
+        const batch = remaining.slice(from, from + PAGE_SIZE);
         yield {
-          seq: some.at(-1)?.seq ?? 0,
-          message: { lines: some, dropped: 3, isOver: from + PAGE >= behind.length },
+          seq: batch.at(-1)?.seq ?? 0,
+          message: { lines: batch, dropped: 3, isOver: from + PAGE_SIZE >= remaining.length },
         };
       }
     },
     list: async (input) => {
       record('list', [input]);
-      const isWanted = (one: Job) =>
-        (['phase', 'queue', 'kind'] as const).every((part) => input[part] === undefined || input[part] === one[part]);
+      const matchesFilter = (candidate: Job) =>
+        (['phase', 'queue', 'kind'] as const).every(
+          (field) => input[field] === undefined || input[field] === candidate[field],
+        );
       return {
-        jobs: searched(jobs, input.search, ({ kind, payload }) => [kind, JSON.stringify(payload)]).filter(isWanted),
+        jobs: filterBySearch(jobs, input.search, ({ kind, payload }) => [kind, JSON.stringify(payload)]).filter(
+          matchesFilter,
+        ),
         nextCursor: null,
       };
     },

@@ -1,14 +1,14 @@
 import type { Network } from '@quorate/core/api/networks';
-import { DEFAULT_NETWORK, type NetworkPlan, natAddressesOf } from '@quorate/core/compute/network';
+import { DEFAULT_NETWORK, getNatAddresses, type NetworkPlan } from '@quorate/core/compute/network';
 import { NO_RULES } from '@quorate/core/compute/network-rules';
 import { AppError } from '@quorate/core/errors/app-error';
 import { planNetwork } from '../../modules/compute/networks/plan-network';
 import type { ApiServices } from '../../platform/rpc/services';
 
-const shown = (plan: NetworkPlan, vms: Network['vms'] = []): Network => ({
+const buildNetwork = (plan: NetworkPlan, vms: Network['vms'] = []): Network => ({
   ...plan,
-  dns: plan.type === 'nat' ? [natAddressesOf(plan.cidr ?? '').dns] : (plan.dns ?? []),
-  nodes: plan.bridge === null ? null : [0, 1, 2].map((at) => ({ node: `quorate-${at}`, hasBridge: at < 2 })),
+  dns: plan.type === 'nat' ? [getNatAddresses(plan.cidr ?? '').dns] : (plan.dns ?? []),
+  nodes: plan.bridge === null ? null : [0, 1, 2].map((index) => ({ node: `quorate-${index}`, hasBridge: index < 2 })),
   vms,
   rules: NO_RULES,
   ...(plan === DEFAULT_NETWORK
@@ -16,17 +16,19 @@ const shown = (plan: NetworkPlan, vms: Network['vms'] = []): Network => ({
     : { isBuiltIn: false, createdAt: new Date().toISOString(), createdBy: 'ada' }),
 });
 
-/** Networks in memory, planned as real ones are. */
-export const fakeNetworks = (hasPast = false): ApiServices['networks'] => {
+/**
+ * Creates an in-memory networks service that uses the real `planNetwork`. `hasSampleData` adds a bridge and two VMs.
+ */
+export const fakeNetworks = (hasSampleData = false): ApiServices['networks'] => {
   const forwards = [{ protocol: 'tcp', hostPort: 8_081, guestPort: 80 } as const];
   const web = { name: 'web', node: 'quorate-0', mac: '52:54:3a:91:0c:7e', address: '10.92.0.3', forwards };
   const db = { name: 'db', node: 'quorate-1', mac: '52:54:c4:18:5b:02', address: null, forwards: [] };
   const office = { name: 'office', type: 'bridge', bridge: 'br0', cidr: null, gateway: null, range: null } as const;
   const networks = new Map(
-    (hasPast ? [shown(DEFAULT_NETWORK, [web]), shown(office, [db])] : [shown(DEFAULT_NETWORK)]).map((one) => [
-      one.name,
-      one,
-    ]),
+    (hasSampleData
+      ? [buildNetwork(DEFAULT_NETWORK, [web]), buildNetwork(office, [db])]
+      : [buildNetwork(DEFAULT_NETWORK)]
+    ).map((network) => [network.name, network]),
   );
   const get = async (name: string): Promise<Network> => {
     const network = networks.get(name);
@@ -38,7 +40,7 @@ export const fakeNetworks = (hasPast = false): ApiServices['networks'] => {
     list: async () => ({ networks: [...networks.values()] }),
     create: async (input) => {
       if (networks.has(input.name)) throw new AppError('IN_USE', { message: `network ${input.name} already exists` });
-      networks.set(input.name, shown(planNetwork(input, [...networks.values()])));
+      networks.set(input.name, buildNetwork(planNetwork(input, [...networks.values()])));
       return get(input.name);
     },
     setRules: async ({ name, ...rules }) => {
@@ -49,7 +51,7 @@ export const fakeNetworks = (hasPast = false): ApiServices['networks'] => {
       const { vms } = await get(name);
       if (vms.length > 0)
         throw new AppError('IN_USE', {
-          message: `network ${name} is used by these VMs: ${vms.map((one) => one.name).join(', ')}`,
+          message: `network ${name} is used by these VMs: ${vms.map((vm) => vm.name).join(', ')}`,
         });
       networks.delete(name);
       return { name };

@@ -1,12 +1,12 @@
 import type { Node } from '@quorate/core/api/nodes';
-import { searched } from '@quorate/core/api/search';
+import { filterBySearch } from '@quorate/core/api/search';
 import { AppError } from '@quorate/core/errors/app-error';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import type { ApiServices } from '../../platform/rpc/services';
 
 const GIB = 1024 ** 3;
 
-const nodeOf = (name: string, part: Partial<Node> = {}): Node => ({
+const buildNode = (name: string, overrides: Partial<Node> = {}): Node => ({
   name,
   state: 'ready',
   isAlive: true,
@@ -24,13 +24,15 @@ const nodeOf = (name: string, part: Partial<Node> = {}): Node => ({
   used: { vms: 0, cpus: 0, memoryBytes: 0 },
   pools: ['local'],
   networks: ['default'],
-  ...part,
+  ...overrides,
 });
 
-/** Nodes in memory: three replicas; with a past they have machines, and a fourth host does not answer. */
-export const fakeNodes = (hasPast = false): ApiServices['nodes'] => {
-  const used = hasPast ? { used: { vms: 2, cpus: 3, memoryBytes: 6 * GIB } } : {};
-  const silent = {
+/**
+ * Creates an in-memory nodes service with three replicas. `hasSampleData` adds VM usage and an unreachable fourth node.
+ */
+export const fakeNodes = (hasSampleData = false): ApiServices['nodes'] => {
+  const used = hasSampleData ? { used: { vms: 2, cpus: 3, memoryBytes: 6 * GIB } } : {};
+  const unreachable = {
     state: 'not-ready',
     isAlive: false,
     isReplica: false,
@@ -38,28 +40,28 @@ export const fakeNodes = (hasPast = false): ApiServices['nodes'] => {
     freeDiskBytes: null,
     freeMemoryBytes: null,
   } as const;
-  const all = [
-    nodeOf('quorate-0', used),
-    nodeOf('quorate-1', used),
-    nodeOf('quorate-2'),
-    ...(hasPast ? [nodeOf('rack-4', silent)] : []),
+  const initialNodes = [
+    buildNode('quorate-0', used),
+    buildNode('quorate-1', used),
+    buildNode('quorate-2'),
+    ...(hasSampleData ? [buildNode('rack-4', unreachable)] : []),
   ];
-  const nodes = new Map(all.map((node) => [node.name, node]));
+  const nodes = new Map(initialNodes.map((node) => [node.name, node]));
   const get = (name: string): Node => {
     const node = nodes.get(name);
     if (node === undefined) throw new AppError('NOT_FOUND', { message: `node ${name} does not exist` });
     return node;
   };
-  const set = (name: string, state: Node['state']): Node =>
+  const setState = (name: string, state: Node['state']): Node =>
     nodes.set(name, { ...get(name), state }).get(name) ?? get(name);
   return {
     list: async ({ search }) => ({
-      nodes: [...searched([...nodes.values()], search, ({ name, state }) => [name, state])],
+      nodes: [...filterBySearch([...nodes.values()], search, ({ name, state }) => [name, state])],
     }),
     get: async (name) => get(name),
-    drain: async (name) => ({ node: set(name, 'maintenance'), tasks: [] }),
-    cordon: async (name) => set(name, get(name).state === 'ready' ? 'cordoned' : get(name).state),
-    uncordon: async (name) => set(name, get(name).isAlive ? 'ready' : 'not-ready'),
+    drain: async (name) => ({ node: setState(name, 'maintenance'), tasks: [] }),
+    cordon: async (name) => setState(name, get(name).state === 'ready' ? 'cordoned' : get(name).state),
+    uncordon: async (name) => setState(name, get(name).isAlive ? 'ready' : 'not-ready'),
     remove: async ({ name, force, confirm }) => {
       if (force && confirm !== name)
         throw new AppError('CONFIRMATION_REQUIRED', {

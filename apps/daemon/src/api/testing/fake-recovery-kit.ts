@@ -1,8 +1,9 @@
-/** A recovery kit as a hand-made port answers it. */
+/** A fake recovery kit service for API tests. */
 import type { RecoveryKit } from '@quorate/core/recovery/kit';
-import type { RecoveryKits } from '../../modules/cluster/certificates/recovery-kit';
+import type { RecoveryKitService } from '../../modules/cluster/certificates/recovery-kit';
 
-export const recoveryKit = (part: Partial<RecoveryKit> = {}): RecoveryKit => ({
+/** Builds a recovery kit with placeholder ciphertext. */
+export const recoveryKit = (overrides: Partial<RecoveryKit> = {}): RecoveryKit => ({
   format: 'quorate-recovery-kit',
   v: 1,
   clusterId: 'c0ffee00c0ffee00',
@@ -13,10 +14,11 @@ export const recoveryKit = (part: Partial<RecoveryKit> = {}): RecoveryKit => ({
   kdf: { name: 'scrypt', ln: 17, r: 8, p: 1, salt: 'c2FsdA==' },
   cipher: { name: 'aes-256-gcm', nonce: 'bm9uY2U=' },
   sealed: 'c2VhbGVk',
-  ...part,
+  ...overrides,
 });
 
-export const fakeRecoveryKit = (record: <T>(name: string, args: unknown[], result: T) => T): RecoveryKits => ({
+/** Creates the fake service. `record` logs a call and returns its result. */
+export const fakeRecoveryKit = (record: <T>(name: string, args: unknown[], result: T) => T): RecoveryKitService => ({
   create: async (input, by) => record('recoveryKit', [input, by], recoveryKit({ createdBy: by })),
   state: async () => ({ last: null, problem: 'never' }),
 });

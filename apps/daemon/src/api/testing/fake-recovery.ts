@@ -1,10 +1,11 @@
-/** A cluster that lost its quorum, as hand-made ports tell of it. */
+/** Fake quorum recovery services and fixtures, for a cluster of three in which only n1 survives. */
 import type { RecoveryPlanOutput, RecoveryReport, RecoveryStatus } from '@quorate/core/api/recovery';
 import type { SurvivorReport } from '@quorate/core/recovery/survivor-report';
 import type { ApiServices } from '../../platform/rpc/services';
 import type { RecoveryReplicaPort } from '../ports';
 
-export const survivorReport = (part: Partial<SurvivorReport> = {}): SurvivorReport => ({
+/** Builds the report of a surviving replica. The default is n1. */
+export const survivorReport = (overrides: Partial<SurvivorReport> = {}): SurvivorReport => ({
   v: 1,
   clusterId: 'c0ffee00c0ffee00',
   generation: 1,
@@ -18,9 +19,10 @@ export const survivorReport = (part: Partial<SurvivorReport> = {}): SurvivorRepo
   takenAtMs: 1_780_000_060_000,
   hasCaKey: true,
   members: ['1a', '2a', '3a'].map((id) => ({ id, name: `n${id.slice(0, 1)}`, role: 'voter' as const })),
-  ...part,
+  ...overrides,
 });
 
+/** Builds a report in which n1 is reachable, and n2 and n3 are not. */
 export const recoveryReport = (): RecoveryReport => ({
   members: [
     {
@@ -56,7 +58,8 @@ export const recoveryReport = (): RecoveryReport => ({
   ],
 });
 
-export const recoveryPlan = (part: Partial<RecoveryPlanOutput> = {}): RecoveryPlanOutput => ({
+/** Builds a plan to recover the cluster from n1. */
+export const recoveryPlan = (overrides: Partial<RecoveryPlanOutput> = {}): RecoveryPlanOutput => ({
   memberName: 'n1',
   clusterId: 'c0ffee00c0ffee00',
   fromGeneration: 1,
@@ -69,10 +72,11 @@ export const recoveryPlan = (part: Partial<RecoveryPlanOutput> = {}): RecoveryPl
   blockers: [],
   replicasToStop: [],
   confirmation: 'n1-g2',
-  ...part,
+  ...overrides,
 });
 
-export const recoveryStatus = (part: Partial<RecoveryStatus> = {}): RecoveryStatus => ({
+/** Builds the status of a replica that lost quorum 45 seconds ago and has not started a recovery. */
+export const recoveryStatus = (overrides: Partial<RecoveryStatus> = {}): RecoveryStatus => ({
   name: 'n1',
   generation: 1,
   lostForMs: 45_000,
@@ -81,11 +85,12 @@ export const recoveryStatus = (part: Partial<RecoveryStatus> = {}): RecoveryStat
   recovery: null,
   undoRefusal: 'there is no recovery to undo',
   undoConfirmation: null,
-  ...part,
+  ...overrides,
 });
 
+/** Builds the `recovery` field of a status. By default, the recovery has completed. */
 export const recovered = (
-  part: Partial<NonNullable<RecoveryStatus['recovery']>> = {},
+  overrides: Partial<NonNullable<RecoveryStatus['recovery']>> = {},
 ): NonNullable<RecoveryStatus['recovery']> => ({
   kind: 'recover',
   by: 'ada',
@@ -102,9 +107,10 @@ export const recovered = (
   steps: [
     { at: '2026-05-28T20:27:40.000Z', text: 'requested by ada: this replica becomes the only member of the cluster' },
   ],
-  ...part,
+  ...overrides,
 });
 
+/** Creates the fake recovery service of the public API. `record` logs a call and returns its result. */
 export const fakeRecovery = (record: <T>(name: string, args: unknown[], result: T) => T): ApiServices['recovery'] => ({
   status: async () => recoveryStatus(),
   report: async () => recoveryReport(),
@@ -115,8 +121,9 @@ export const fakeRecovery = (record: <T>(name: string, args: unknown[], result: 
     record('recoveryUndo', [input, by], recoveryStatus({ recovery: recovered({ kind: 'undo', outcome: 'open' }) })),
 });
 
-export const fakeRecoveryReplica = (part: Partial<RecoveryReplicaPort> = {}): RecoveryReplicaPort => ({
+/** Creates the fake recovery operations of the replica listener. */
+export const fakeRecoveryReplica = (overrides: Partial<RecoveryReplicaPort> = {}): RecoveryReplicaPort => ({
   view: async () => ({ report: survivorReport(), refusal: null }),
-  obey: async () => ({ report: survivorReport(), refusal: null }),
-  ...part,
+  handleOrder: async () => ({ report: survivorReport(), refusal: null }),
+  ...overrides,
 });

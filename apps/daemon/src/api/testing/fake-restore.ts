@@ -1,4 +1,4 @@
-/** A restore as hand-made ports answer it. */
+/** Fake cluster restore services and fixtures for API tests. */
 import type { RestorePlan, RestoreStatus } from '@quorate/core/api/restore';
 import type { RestoreProgress, RestoreReadiness } from '@quorate/core/restore/wire';
 import type { ApiServices } from '../../platform/rpc/services';
@@ -7,7 +7,8 @@ import type { RestoreReplicaPort } from '../ports';
 export const RESTORE_ID = '00112233445566aa';
 export const RESTORE_SNAPSHOT = 'quorate-20260606T031500Z.db';
 
-export const restorePlan = (part: Partial<RestorePlan> = {}): RestorePlan => ({
+/** Builds a restore plan. By default, all checks pass. */
+export const restorePlan = (overrides: Partial<RestorePlan> = {}): RestorePlan => ({
   name: RESTORE_SNAPSHOT,
   takenAt: '2026-06-06T03:15:00.000Z',
   sizeBytes: 20_480,
@@ -26,10 +27,11 @@ export const restorePlan = (part: Partial<RestorePlan> = {}): RestorePlan => ({
   changes: [{ kind: 'jobs', inSnapshot: 3, now: 5, lost: 4, returning: 2 }],
   consequences: ['All users are signed out.'],
   isAllowed: true,
-  ...part,
+  ...overrides,
 });
 
-export const restoreStatus = (part: Partial<RestoreStatus> = {}): RestoreStatus => ({
+/** Builds the status of a restore. By default, the restore has completed and n2 is unreachable. */
+export const restoreStatus = (overrides: Partial<RestoreStatus> = {}): RestoreStatus => ({
   id: RESTORE_ID,
   kind: 'restore',
   name: RESTORE_SNAPSHOT,
@@ -48,18 +50,20 @@ export const restoreStatus = (part: Partial<RestoreStatus> = {}): RestoreStatus 
     { name: 'n1', isReachable: true, phase: 'done' },
     { name: 'n2', isReachable: false, phase: null },
   ],
-  ...part,
+  ...overrides,
 });
 
+/** Creates the fake restore service of the public API. `record` logs a call and returns its result. */
 export const fakeRestore = (record: <T>(name: string, args: unknown[], result: T) => T): ApiServices['restore'] => ({
   plan: async (name) => record('restorePlan', [name], restorePlan()),
-  apply: async (input, click) => record('restoreApply', [input, click], { id: RESTORE_ID }),
-  undo: async (input, click) => record('restoreUndo', [input, click], { id: RESTORE_ID }),
+  apply: async (input, request) => record('restoreApply', [input, request], { id: RESTORE_ID }),
+  undo: async (input, request) => record('restoreUndo', [input, request], { id: RESTORE_ID }),
   abort: async (id, by) => record('restoreAbort', [id, by], undefined),
   status: async () => ({ restore: restoreStatus(), refused: null }),
 });
 
-export const fakeRestoreReplica = (part: Partial<RestoreReplicaPort> = {}): RestoreReplicaPort => ({
+/** Creates the fake restore operations of the replica listener. */
+export const fakeRestoreReplica = (overrides: Partial<RestoreReplicaPort> = {}): RestoreReplicaPort => ({
   readiness: async (): Promise<RestoreReadiness> => ({
     name: 'n1',
     generation: 1,
@@ -74,10 +78,10 @@ export const fakeRestoreReplica = (part: Partial<RestoreReplicaPort> = {}): Rest
     underWay: null,
     undoable: null,
   }),
-  obey: async (): Promise<RestoreProgress> => ({ name: 'n1', id: RESTORE_ID, phase: 'preparing', reason: null }),
+  handleOrder: async (): Promise<RestoreProgress> => ({ name: 'n1', id: RESTORE_ID, phase: 'preparing', reason: null }),
   progress: (id) => ({ name: 'n1', id, phase: null, reason: null }),
-  fileFor: () => '/nowhere',
-  planHere: async () => restorePlan(),
-  applyHere: async ({ id }) => ({ id }),
-  ...part,
+  getSnapshotToServe: () => '/nowhere',
+  planLocally: async () => restorePlan(),
+  applyForwarded: async ({ id }) => ({ id }),
+  ...overrides,
 });

@@ -1,27 +1,22 @@
-/** Hand-made services for the tests of the edges: a fixed cluster of three, and a record of what was asked. */
+/** A complete set of fake `ApiServices` for API tests. It simulates a cluster of three replicas and records calls. */
+
+import type { AdoptState } from '@quorate/core/api/adopt';
 import type { ClusterStatus, QuorumReport } from '@quorate/core/api/cluster';
-import type { DatabaseUsage, ReclaimState } from '@quorate/core/api/database';
+import type { DatabaseUsage, PeerDefragmentState } from '@quorate/core/api/database';
 import type { JoinToken } from '@quorate/core/api/join-tokens';
-import type { PullInState } from '@quorate/core/api/push-join';
 import { previewLeadership } from '@quorate/core/cluster/leadership';
 import type { Member } from '@quorate/core/cluster/member';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { Browse } from '../../modules/backup/browse/browse';
-import type { RecordRestores } from '../../modules/backup/record-restore/record-restore';
-import type { PolicyEditor } from '../../modules/backup/snapshots/edit-policy';
 import type { Health } from '../../modules/cluster/health/check-health';
-import type { ExternalWorkers } from '../../modules/jobs/external-workers/external-workers';
-import type { JobsService } from '../../modules/jobs/queue/jobs-service';
-import type { QueueSettings } from '../../modules/jobs/queue/queue-settings';
-import type { Schedules } from '../../modules/jobs/schedules/schedules';
-import type { ApiServices, MutationsPort } from '../../platform/rpc/services';
+import type { ApiServices } from '../../platform/rpc/services';
+import { emptyServices } from './empty-services';
 import { type FakeAccess, fakeAccess } from './fake-access';
 import { fakeAlerts } from './fake-alerts';
 import { fakeKeys } from './fake-ca';
 import { fakeConsoles } from './fake-consoles';
 import { fakeDuties } from './fake-duties';
 import { fakeFiles } from './fake-files';
-import { fakeDiagnostics, fakeKv } from './fake-looks';
+import { fakeDiagnostics, fakeKv } from './fake-kv-diagnostics';
 import { fakeNetworks } from './fake-networks';
 import { fakeNodes } from './fake-nodes';
 import { fakeRecovery } from './fake-recovery';
@@ -42,7 +37,8 @@ export const quorum: QuorumReport = {
   summary: 'survives 1 more failure',
 };
 
-export const member = (name: string, part: Partial<Member> = {}): Member => ({
+/** Builds a cluster member. The default is a ready voter, whose ID is its name in hexadecimal. */
+export const member = (name: string, overrides: Partial<Member> = {}): Member => ({
   id: Buffer.from(name).toString('hex').slice(0, 16),
   name,
   peerUrls: [`https://${name}.example:2380`],
@@ -62,10 +58,11 @@ export const member = (name: string, part: Partial<Member> = {}): Member => ({
   lastContactAt: '2026-01-02T03:04:05.000Z',
   rttMs: 0.4,
   join: null,
-  ...part,
+  ...overrides,
 });
 
-export const clusterStatus = (part: Partial<ClusterStatus> = {}): ClusterStatus => ({
+/** Builds the status of a healthy cluster of n1, n2 and n3, as reported by the leader n1. */
+export const clusterStatus = (overrides: Partial<ClusterStatus> = {}): ClusterStatus => ({
   clusterId: 'c0ffee00c0ffee00',
   caFingerprint: `sha256:${'ab'.repeat(32)}`,
   generation: 1,
@@ -81,10 +78,11 @@ export const clusterStatus = (part: Partial<ClusterStatus> = {}): ClusterStatus 
   admissionRole: 'admin',
   replicaUrls: ['https://n1.example:8443'],
   observedAt: '2026-01-02T03:04:05.000Z',
-  ...part,
+  ...overrides,
 });
 
-export const joinToken = (part: Partial<JoinToken> = {}): JoinToken => ({
+/** Builds a join token. The default is an unused token for one replica. */
+export const joinToken = (overrides: Partial<JoinToken> = {}): JoinToken => ({
   id: 'tok-1',
   kind: 'cluster',
   name: null,
@@ -94,10 +92,10 @@ export const joinToken = (part: Partial<JoinToken> = {}): JoinToken => ({
   expiresAt: '2026-01-02T04:04:05.000Z',
   maxUses: 1,
   uses: [],
-  ...part,
+  ...overrides,
 });
 
-const pullInState = (part: Partial<PullInState>): PullInState => ({
+const adoptState = (overrides: Partial<AdoptState>): AdoptState => ({
   tokenId: 'tokenaaaaa',
   phase: 'accepted',
   name: 'n4',
@@ -106,7 +104,7 @@ const pullInState = (part: Partial<PullInState>): PullInState => ({
   join: null,
   error: null,
   startedAt: '2026-01-02T03:04:05.000Z',
-  ...part,
+  ...overrides,
 });
 
 const databaseUsage: DatabaseUsage = {
@@ -123,7 +121,7 @@ const databaseUsage: DatabaseUsage = {
   isComplete: true,
 };
 
-const reclaimState = (part: Partial<ReclaimState>): ReclaimState => ({
+const defragmentState = (overrides: Partial<PeerDefragmentState>): PeerDefragmentState => ({
   phase: 'none',
   replica: 'n1',
   startedAt: '2026-01-02T03:04:05.000Z',
@@ -139,28 +137,28 @@ const reclaimState = (part: Partial<ReclaimState>): ReclaimState => ({
     },
   ],
   error: null,
-  ...part,
+  ...overrides,
 });
 
 export type FakeServices = ApiServices &
   FakeAccess & {
-    /** Name and arguments of every call that changes something, in order. */
+    /** The name and arguments of every recorded call, in order. Mutations and a few queries are recorded. */
     readonly calls: { name: string; args: unknown[] }[];
-    /** Sends a status to all who watch. */
+    /** Sends a cluster status to all watchers. */
     readonly publish: (status: ClusterStatus) => void;
-    /** How many watch at present. */
+    /** Returns the current number of watchers. */
     readonly watchers: () => number;
-    /** What the health check says from now on; an Error makes it fail. */
+    /** Sets the result of the health check. An `Error` makes the check throw. */
     readonly setHealth: (health: Partial<Health> | Error) => void;
   };
 
 type RecordCall = <T>(name: string, args: unknown[], result: T) => T;
 
-/** What keeps a cluster well, brings it back, or gives it other keys. */
-const fakeSafety = (record: RecordCall) =>
+/** Combines the fakes that are defined in other files with a few constant ones. */
+const fakeFeatureServices = (record: RecordCall) =>
   ({
     active: {
-      notice: () => false,
+      trackConnection: () => false,
       fence: () => ({ kind: 'create-revision', key: 'active', equals: 0n }),
       requireActive: async () => undefined,
     },
@@ -183,10 +181,63 @@ const fakeSafety = (record: RecordCall) =>
   }) satisfies Partial<ApiServices>;
 
 const HEALTHY: Health = { live: true, ready: true, reason: null, isLeader: true, hasQuorum: true };
-const REMOVED = { before: quorum, after: quorum, revokedCertificates: 3 } as const;
+const REMOVAL_RESULT = { before: quorum, after: quorum, revokedCertificates: 3 } as const;
 
-/** A fresh set; override single ports for the case at hand. */
-export const fakeServices = (part: Partial<ApiServices> = {}): FakeServices => {
+/** Creates the fake membership service. `watch` adds its subscribers to `listeners`. */
+const fakeClusterService = (
+  record: RecordCall,
+  listeners: Set<(status: ClusterStatus) => void>,
+): ApiServices['cluster'] => ({
+  status: () => clusterStatus(),
+  watch: (signal) => watchStatus(listeners, signal),
+  members: () => ({ members: clusterStatus().members, quorum }),
+  previewRemoval: (id) => {
+    const found = clusterStatus().members.find((candidate) => candidate.id === id);
+    if (found === undefined)
+      throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the ID ${id}`, data: { id } });
+    return {
+      member: found,
+      before: quorum,
+      after: { ...quorum, voters: 2, toleranceNow: 0 },
+      verdict: 'unsafe',
+      consequences: ['Two voters remain.'],
+    };
+  },
+  removeMember: async (input, actor) =>
+    record('removeMember', [input, actor], { removedId: input.id, ...REMOVAL_RESULT }),
+  takeOver: async (by) => ({
+    ...record('takeOver', [by], { wasSuspended: true }),
+    before: { hold: null, contested: null },
+  }),
+  previewLeadership: (to) => previewLeadership(clusterStatus().members, to),
+  transferLeadership: async (input, actor) =>
+    record('transferLeadership', [input, actor], { leaderId: input.to ?? member('n2').id, name: 'n2', tookMs: 12 }),
+  rebuildMember: async (input, { actor }) =>
+    record('rebuildMember', [input, actor], { name: 'n2', removedId: input.id, tokenId: 'tokenaaaaa' }),
+  demoteMember: async (input, actor) =>
+    record('demoteMember', [input, actor], { name: 'n2', before: quorum, after: { ...quorum, voters: 2 } }),
+  promoteMember: async (input, actor) =>
+    record('promoteMember', [input, actor], {
+      promotedId: input.id,
+      name: 'n4',
+      wasVoter: false,
+      before: quorum,
+      after: { ...quorum, voters: 4 },
+    }),
+  simulate: (input) =>
+    record('simulate', [input], {
+      down: [],
+      cut: [],
+      now: quorum,
+      then: quorum,
+      groups: [],
+      replicas: [],
+      consequences: ['Nothing changes.'],
+    }),
+});
+
+/** Creates a new set of fake services. `overrides` replaces individual services. */
+export const fakeServices = (overrides: Partial<ApiServices> = {}): FakeServices => {
   const calls: FakeServices['calls'] = [];
   const listeners = new Set<(status: ClusterStatus) => void>();
   let health: Health | Error = HEALTHY;
@@ -201,58 +252,12 @@ export const fakeServices = (part: Partial<ApiServices> = {}): FakeServices => {
     setHealth: (next) => {
       health = next instanceof Error ? next : { ...(health instanceof Error ? HEALTHY : health), ...next };
     },
-    cluster: {
-      status: () => clusterStatus(),
-      watch: (signal) => watchFrom(listeners, signal),
-      members: () => ({ members: clusterStatus().members, quorum }),
-      previewRemoval: (id) => {
-        const found = clusterStatus().members.find((one) => one.id === id);
-        if (found === undefined)
-          throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the ID ${id}`, data: { id } });
-        return {
-          member: found,
-          before: quorum,
-          after: { ...quorum, voters: 2, toleranceNow: 0 },
-          verdict: 'unsafe',
-          consequences: ['Two voters remain.'],
-        };
-      },
-      removeMember: async (input, actor) => record('removeMember', [input, actor], { removedId: input.id, ...REMOVED }),
-      takeOver: async (by) => ({
-        ...record('takeOver', [by], { wasSuspended: true }),
-        before: { hold: null, contested: null },
-      }),
-      previewLeadership: (to) => previewLeadership(clusterStatus().members, to),
-      transferLeadership: async (input, actor) =>
-        record('transferLeadership', [input, actor], { leaderId: input.to ?? member('n2').id, name: 'n2', tookMs: 12 }),
-      rebuildMember: async (input, { actor }) =>
-        record('rebuildMember', [input, actor], { name: 'n2', removedId: input.id, tokenId: 'tokenaaaaa' }),
-      demoteMember: async (input, actor) =>
-        record('demoteMember', [input, actor], { name: 'n2', before: quorum, after: { ...quorum, voters: 2 } }),
-      promoteMember: async (input, actor) =>
-        record('promoteMember', [input, actor], {
-          promotedId: input.id,
-          name: 'n4',
-          wasVoter: false,
-          before: quorum,
-          after: { ...quorum, voters: 4 },
-        }),
-      simulate: (input) =>
-        record('simulate', [input], {
-          down: [],
-          cut: [],
-          now: quorum,
-          then: quorum,
-          groups: [],
-          replicas: [],
-          consequences: ['Nothing changes.'],
-        }),
-    },
+    cluster: fakeClusterService(record, listeners),
     database: {
       usage: async () => databaseUsage,
-      reclaim: (asked) => record('reclaim', [asked], reclaimState({ phase: 'running' })),
-      reclaimState: () => reclaimState({ phase: 'done', endedAt: '2026-01-02T03:04:09.000Z' }),
-      untilRoom: async () => false,
+      startDefragmentation: (request) => record('reclaim', [request], defragmentState({ phase: 'running' })),
+      defragmentationState: () => defragmentState({ phase: 'done', endedAt: '2026-01-02T03:04:09.000Z' }),
+      waitForSpace: async () => false,
     },
     tokens: {
       create: async (input, { actor }) =>
@@ -281,14 +286,14 @@ export const fakeServices = (part: Partial<ApiServices> = {}): FakeServices => {
         endedAt: null,
       }),
     },
-    pullIn: {
+    adopt: {
       start: async (input, { actor }) =>
         record(
-          'pullIn',
+          'adopt',
           [input, actor],
-          pullInState({ phase: input.checkOnly ? 'checked' : 'accepted', url: input.url }),
+          adoptState({ phase: input.checkOnly ? 'checked' : 'accepted', url: input.url }),
         ),
-      state: async (tokenId) => pullInState({ tokenId, phase: 'promoted' }),
+      state: async (tokenId) => adoptState({ tokenId, phase: 'promoted' }),
     },
     rejoins: fakeRejoins(record),
     certificates: { list: async () => ({ replicas: [], now: clusterStatus().observedAt }) },
@@ -314,12 +319,8 @@ export const fakeServices = (part: Partial<ApiServices> = {}): FakeServices => {
         yield { id: '41', message: { kind: lastEventId === null ? 'reset' : 'news', events: [] } };
       },
     },
-    jobs: noJobs,
-    workers: noWorkers,
-    queues: noQueues,
     writes: { enter: () => ({ leave: () => undefined }) },
-    schedules: noSchedules,
-    ...fakeSafety(record),
+    ...fakeFeatureServices(record),
     health: {
       check: async () => {
         if (health instanceof Error) throw health;
@@ -327,125 +328,12 @@ export const fakeServices = (part: Partial<ApiServices> = {}): FakeServices => {
       },
     },
     ...fakeAccess(record),
-    mutations: unrecordedMutations,
-    ...noBackup,
-    browse: noBrowse,
-    recordRestore: noRecordRestore,
-    audit: emptyAudit,
-    ...part,
+    ...emptyServices,
+    ...overrides,
   };
 };
 
-const noJob = async (wish: string | { readonly id: string }): Promise<never> => {
-  const id = typeof wish === 'string' ? wish : wish.id;
-  throw new AppError('NOT_FOUND', { message: `job ${id} does not exist` });
-};
-const noJobs: JobsService = {
-  enqueue: async () => [],
-  show: noJob,
-  log: noJob,
-  watchLog: async function* ({ id }) {
-    yield await noJob(id);
-  },
-  watch: async function* (id) {
-    yield await noJob(id);
-  },
-  list: async () => ({ jobs: [], nextCursor: null }),
-  kindsOf: async () => [],
-  cancel: noJob,
-  retry: noJob,
-  remove: noJob,
-  queues: async () => [],
-};
-
-const noWorker = async (): Promise<never> => {
-  throw new AppError('WORKER_UNKNOWN', { message: 'the worker does not exist' });
-};
-const noWorkers: ExternalWorkers = {
-  register: noWorker,
-  list: async () => ({ workers: [], nextCursor: null }),
-  claim: noWorker,
-  heartbeat: noWorker,
-  progress: noWorker,
-  end: noWorker,
-  unregister: noWorker,
-};
-
-const noQueue = async (): Promise<never> => {
-  throw new AppError('NOT_FOUND', { message: 'the queue does not exist' });
-};
-const noQueues: QueueSettings = { change: noQueue, pause: noQueue, resume: noQueue, drain: noQueue };
-
-const noSchedule = async (): Promise<never> => {
-  throw new AppError('NOT_FOUND', { message: 'the schedule does not exist' });
-};
-const noSchedules: Schedules = {
-  put: noSchedule,
-  get: noSchedule,
-  list: async () => ({ schedules: [], unreadable: [], nextCursor: null }),
-  pause: noSchedule,
-  resume: noSchedule,
-  remove: noSchedule,
-  run: noSchedule,
-};
-
-const noSnapshot = async (): Promise<never> => {
-  throw new AppError('NOT_FOUND', { message: 'the backup does not exist' });
-};
-const noBackups: ApiServices['backups'] = {
-  list: async () => ({ snapshots: [], nextCursor: null }),
-  show: noSnapshot,
-  status: async () => ({
-    replicas: [],
-    newestVerifiedAgeMs: null,
-    newestOffHostAgeMs: null,
-    targetAgeMs: null,
-    restoreMs: null,
-  }),
-  create: noSnapshot,
-  verify: noSnapshot,
-  fetch: noSnapshot,
-  remove: noSnapshot,
-  download: noSnapshot,
-  upload: noSnapshot,
-  openFile: noSnapshot,
-  openManifest: noSnapshot,
-  receive: noSnapshot,
-};
-
-const noBackupPolicy: PolicyEditor = { get: noSnapshot, preview: noSnapshot, set: noSnapshot, reset: noSnapshot };
-const noBackup = { backups: noBackups, backupPolicy: noBackupPolicy };
-
-const noBrowse: Browse = {
-  kinds: noSnapshot,
-  list: noSnapshot,
-  show: noSnapshot,
-  diff: noSnapshot,
-  compare: noSnapshot,
-  lastSeen: noSnapshot,
-};
-
-const noRecordRestore: RecordRestores = {
-  plan: noSnapshot,
-  apply: noSnapshot,
-  undo: noSnapshot,
-  list: async () => ({ restores: [] }),
-};
-
-/** Every change runs as it comes, and leaves no trace. */
-const unrecordedMutations: MutationsPort = {
-  run: async (_mutation, run) => (await run({ once: { seed: () => Buffer.alloc(32, 7), isRepeat: false } })).outcome,
-  refused: async () => undefined,
-  auditText: (_procedure, value) => (value === undefined ? null : JSON.stringify(value)),
-};
-
-const emptyAudit: ApiServices['audit'] = {
-  list: async () => ({ entries: [], nextCursor: null, searched: 0 }),
-  export: async function* () {},
-  verify: async () => ({ ok: true, entries: 0, firstSeq: null, lastSeq: null, lastHash: null, problem: null }),
-};
-
-async function* watchFrom(
+async function* watchStatus(
   listeners: Set<(status: ClusterStatus) => void>,
   signal: AbortSignal,
 ): AsyncGenerator<ClusterStatus> {

@@ -1,3 +1,5 @@
+// In-memory fakes of the storage pool, image and VM backup services, for API and dashboard tests.
+
 import type { Image } from '@quorate/core/api/images';
 import type { Pool, PoolVolume } from '@quorate/core/api/pools';
 import type { VmBackup } from '@quorate/core/api/vm-backups';
@@ -7,12 +9,12 @@ import type { ApiServices } from '../../platform/rpc/services';
 const GIB = 1024 ** 3;
 const NODES = ['quorate-0', 'quorate-1', 'quorate-2'];
 
-/** Has a job that is over at once, and tells its id. */
+/** Simulates a job that finishes immediately, and resolves to its ID. */
 export type FakeJob = (kind: string, payload: Record<string, string>) => Promise<string>;
-const anyJob: FakeJob = async () => 'job000000001';
+const defaultJob: FakeJob = async () => 'job000000001';
 
-const born = () => ({ createdAt: new Date().toISOString(), createdBy: 'ada' });
-const onNodes = (nodes: readonly string[]): Pool['nodes'] =>
+const creationFields = () => ({ createdAt: new Date().toISOString(), createdBy: 'ada' });
+const readyOnNodes = (nodes: readonly string[]): Pool['nodes'] =>
   nodes.map((node) => ({
     node,
     state: 'ready',
@@ -22,13 +24,13 @@ const onNodes = (nodes: readonly string[]): Pool['nodes'] =>
     volumes: 3,
   }));
 
-const find = <T>(all: ReadonlyMap<string, T>, name: string): T => {
-  const found = all.get(name);
+const find = <T>(items: ReadonlyMap<string, T>, name: string): T => {
+  const found = items.get(name);
   if (found === undefined) throw new AppError('NOT_FOUND', { message: `${name} does not exist` });
   return found;
 };
-const requireNew = (all: ReadonlyMap<string, unknown>, name: string): void => {
-  if (all.has(name)) throw new AppError('CONFLICT', { message: `${name} already exists` });
+const requireNew = (items: ReadonlyMap<string, unknown>, name: string): void => {
+  if (items.has(name)) throw new AppError('CONFLICT', { message: `${name} already exists` });
 };
 const requireUnused = ({ name, vms }: Pool | Image, confirm: string | undefined): void => {
   if (vms.length > 0) throw new AppError('IN_USE', { message: `${name} is used by ${vms.join(', ')}` });
@@ -51,23 +53,26 @@ const VOLUMES: PoolVolume[] = [
     ({ node: null, format: 'qcow2', sizeBytes: GIB / 2, virtualBytes: 8 * GIB, base: null, ...volume }) as PoolVolume,
 );
 
-/** Pools in memory; a path that ends in `/away` is not there. */
-export const fakePools = (hasPast = false, job = anyJob): ApiServices['pools'] => {
-  const plain = {
+/**
+ * Creates an in-memory pools service. Creating a pool fails if its path ends with `/away`. `hasSampleData` adds a
+ * shared pool.
+ */
+export const fakePools = (hasSampleData = false, job = defaultJob): ApiServices['pools'] => {
+  const defaults = {
     type: 'dir',
     isShared: false,
     supportsLocks: null,
-    nodes: onNodes(NODES),
+    nodes: readyOnNodes(NODES),
     vms: [],
     lastScan: null,
   } satisfies Partial<Pool>;
   const pools = new Map<string, Pool>([
-    ['local', { ...plain, name: 'local', path: null, createdAt: null, createdBy: null }],
+    ['local', { ...defaults, name: 'local', path: null, createdAt: null, createdBy: null }],
   ]);
-  if (hasPast) {
+  if (hasSampleData) {
     const problem =
       '/mnt/vms does not contain the marker file .quorate-pool of storage pool shared; its file system may not be mounted';
-    const away = {
+    const unusableNode = {
       node: 'quorate-2',
       state: 'unusable',
       problem,
@@ -77,7 +82,12 @@ export const fakePools = (hasPast = false, job = anyJob): ApiServices['pools'] =
     } as const;
     const lastScan = { at: new Date().toISOString(), appeared: 1, missing: 1 };
     const shared = { name: 'shared', path: '/mnt/vms', isShared: true, supportsLocks: false, vms: ['web1'], lastScan };
-    pools.set('shared', { ...plain, ...born(), ...shared, nodes: [...onNodes(NODES.slice(0, 2)), away] });
+    pools.set('shared', {
+      ...defaults,
+      ...creationFields(),
+      ...shared,
+      nodes: [...readyOnNodes(NODES.slice(0, 2)), unusableNode],
+    });
   }
   const save = (pool: Pool): Pool => find(pools.set(pool.name, pool), pool.name);
   return {
@@ -88,16 +98,16 @@ export const fakePools = (hasPast = false, job = anyJob): ApiServices['pools'] =
       if (path.endsWith('/away'))
         throw new AppError('POOL_UNUSABLE', { message: `${nodes[0]}: directory ${path} does not exist` });
       return save({
-        ...plain,
-        ...born(),
+        ...defaults,
+        ...creationFields(),
         name,
         path,
-        nodes: onNodes(nodes),
+        nodes: readyOnNodes(nodes),
         isShared: shared,
         supportsLocks: shared && nodes.length > 1 ? true : null,
       });
     },
-    edit: async ({ name, nodes }) => save({ ...find(pools, name), nodes: onNodes(nodes) }),
+    edit: async ({ name, nodes }) => save({ ...find(pools, name), nodes: readyOnNodes(nodes) }),
     remove: async ({ name, confirm }) => {
       requireUnused(find(pools, name), confirm);
       pools.delete(name);
@@ -110,9 +120,9 @@ export const fakePools = (hasPast = false, job = anyJob): ApiServices['pools'] =
   };
 };
 
-/** Images in memory; what is added is ready at once. */
-export const fakeImages = (hasPast = false, job = anyJob): ApiServices['images'] => {
-  const imageOf = (name: string, more: Partial<Image> = {}): Image => ({
+/** Creates an in-memory images service, in which a new image is ready immediately. `hasSampleData` adds two images. */
+export const fakeImages = (hasSampleData = false, job = defaultJob): ApiServices['images'] => {
+  const buildImage = (name: string, overrides: Partial<Image> = {}): Image => ({
     ...{
       name,
       phase: 'ready',
@@ -121,9 +131,9 @@ export const fakeImages = (hasPast = false, job = anyJob): ApiServices['images']
       virtualBytes: 3 * GIB,
       sha256: '5f1c2d3e4a5b6c7d'.repeat(4),
     },
-    ...{ file: `${name}.image`, url: null, vms: [], jobId: null, ...born(), ...more },
+    ...{ file: `${name}.image`, url: null, vms: [], jobId: null, ...creationFields(), ...overrides },
   });
-  const tiny = imageOf('tiny', {
+  const tiny = buildImage('tiny', {
     format: 'raw',
     sizeBytes: 2 ** 20,
     virtualBytes: 2 ** 20,
@@ -131,17 +141,17 @@ export const fakeImages = (hasPast = false, job = anyJob): ApiServices['images']
     createdAt: null,
     createdBy: null,
   });
-  const past = [
-    imageOf('debian-13', { url: 'https://images.example/debian-13.qcow2', vms: ['web1'] }),
-    imageOf('installer', { format: 'iso', virtualBytes: null }),
+  const sampleImages = [
+    buildImage('debian-13', { url: 'https://images.example/debian-13.qcow2', vms: ['web1'] }),
+    buildImage('installer', { format: 'iso', virtualBytes: null }),
   ];
-  const images = new Map([tiny, ...(hasPast ? past : [])].map((image) => [image.name, image]));
+  const images = new Map([tiny, ...(hasSampleData ? sampleImages : [])].map((image) => [image.name, image]));
   return {
     list: async () => ({ images: [...images.values()] }),
     get: async (name) => find(images, name),
     add: async ({ name, url = null, format = 'qcow2' }) => {
       requireNew(images, name);
-      images.set(name, imageOf(name, { url, format }));
+      images.set(name, buildImage(name, { url, format }));
       return { name, jobId: await job('image.import', { name }) };
     },
     remove: async ({ name, confirm }) => {
@@ -152,8 +162,11 @@ export const fakeImages = (hasPast = false, job = anyJob): ApiServices['images']
   };
 };
 
-/** Backups of machines in memory; what is taken is there and proven at once. */
-export const fakeVmBackups = (hasPast = false, job = anyJob): ApiServices['vmBackups'] => {
+/**
+ * Creates an in-memory VM backups service, in which backups and verifications finish immediately. `hasSampleData` adds
+ * backups in several states.
+ */
+export const fakeVmBackups = (hasSampleData = false, job = defaultJob): ApiServices['vmBackups'] => {
   const backups = new Map<string, VmBackup>();
   const verification = (passed: boolean, message: string) => ({
     at: new Date().toISOString(),
@@ -161,15 +174,15 @@ export const fakeVmBackups = (hasPast = false, job = anyJob): ApiServices['vmBac
     message,
     consoleText: passed ? 'web1 login: ' : '',
   });
-  const good = () =>
+  const passedVerification = () =>
     verification(
       true,
       'the disks passed the checksum and integrity checks; the test VM booted and showed a login prompt on the serial console',
     );
-  const keep = (vm: string, more: Partial<VmBackup> = {}): string => {
+  const addBackup = (vm: string, overrides: Partial<VmBackup> = {}): string => {
     const id = `backup${String(backups.size).padStart(6, '0')}`;
     const disks = [{ sizeBytes: GIB / 2, virtualBytes: 8 * GIB, sha256: '5f1c2d3e4a5b6c7d'.repeat(4) }];
-    const usual = {
+    const defaults = {
       takenAt: new Date().toISOString(),
       takenBy: 'ada',
       wasRunning: true,
@@ -181,19 +194,19 @@ export const fakeVmBackups = (hasPast = false, job = anyJob): ApiServices['vmBac
     backups.set(id, {
       id,
       vm,
-      ...usual,
+      ...defaults,
       isAuthenticated: true,
       place: { kind: 'node', node: 'quorate-1', pool: 'local' },
-      verification: good(),
-      ...more,
+      verification: passedVerification(),
+      ...overrides,
     });
     return id;
   };
-  if (hasPast) {
-    keep('gone', { place: { kind: 'object-store', isEncrypted: true }, verification: null });
-    keep('web1', { verification: verification(false, 'disk 0 does not match its SHA-256 checksum') });
-    keep('web1');
-    keep('unsigned', {
+  if (hasSampleData) {
+    addBackup('gone', { place: { kind: 'object-store', isEncrypted: true }, verification: null });
+    addBackup('web1', { verification: verification(false, 'disk 0 does not match its SHA-256 checksum') });
+    addBackup('web1');
+    addBackup('unsigned', {
       place: { kind: 'object-store', isEncrypted: false },
       verification: null,
       isAuthenticated: false,
@@ -201,19 +214,19 @@ export const fakeVmBackups = (hasPast = false, job = anyJob): ApiServices['vmBac
   }
   return {
     list: async ({ vm }) => {
-      const all = [...backups.values()].filter((one) => one.vm === (vm ?? one.vm)).toReversed();
+      const all = [...backups.values()].filter((backup) => backup.vm === (vm ?? backup.vm)).toReversed();
       return {
-        backups: all.filter((one) => one.isAuthenticated),
-        unauthenticated: all.filter((one) => !one.isAuthenticated),
+        backups: all.filter((backup) => backup.isAuthenticated),
+        unauthenticated: all.filter((backup) => !backup.isAuthenticated),
       };
     },
     get: async (id) => find(backups, id),
-    take: async ({ vm, verify }) => ({
-      id: keep(vm, verify ? {} : { verification: null }),
+    create: async ({ vm, verify }) => ({
+      id: addBackup(vm, verify ? {} : { verification: null }),
       jobId: await job('vm.backup', { vm }),
     }),
-    prove: async (id) => {
-      backups.set(id, { ...find(backups, id), verification: good() });
+    verify: async (id) => {
+      backups.set(id, { ...find(backups, id), verification: passedVerification() });
       return { id, jobId: await job('vm.backup-prove', { id }) };
     },
     scan: async () => ({ jobId: await job('vm.backup-scan', {}) }),
@@ -228,4 +241,5 @@ export const fakeVmBackups = (hasPast = false, job = anyJob): ApiServices['vmBac
   };
 };
 
+/** Creates the three storage services without sample data. */
 export const fakeStorage = () => ({ images: fakeImages(), pools: fakePools(), vmBackups: fakeVmBackups() });

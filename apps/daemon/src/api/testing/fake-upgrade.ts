@@ -1,12 +1,13 @@
-/** An upgrade as hand-made ports answer it. */
+/** A fake rolling upgrade service and fixtures for API tests. */
 import type { UpgradePlan, UpgradeStatus } from '@quorate/core/api/upgrade';
 import type { ApiServices } from '../../platform/rpc/services';
 
-const THREE = ['n2', 'n3', 'n1'] as const;
+const REPLICAS = ['n2', 'n3', 'n1'] as const;
 const ROUND = { program: 'etcd', version: '3.6.17', isDowngrade: false } as const;
 
-export const upgradePlan = (part: Partial<UpgradePlan> = {}): UpgradePlan => ({
-  replicas: THREE.map((name) => ({
+/** Builds a plan to upgrade etcd on three replicas. */
+export const upgradePlan = (overrides: Partial<UpgradePlan> = {}): UpgradePlan => ({
+  replicas: REPLICAS.map((name) => ({
     memberId: Buffer.from(name).toString('hex'),
     name,
     isLeader: name === 'n1',
@@ -27,10 +28,11 @@ export const upgradePlan = (part: Partial<UpgradePlan> = {}): UpgradePlan => ({
   ],
   notes: [],
   confirm: 'etcd 3.6.17',
-  ...part,
+  ...overrides,
 });
 
-export const upgradeStatus = (part: Partial<UpgradeStatus> = {}): UpgradeStatus => ({
+/** Builds the status of an upgrade. By default, n2 is upgraded and n3 is restarting. */
+export const upgradeStatus = (overrides: Partial<UpgradeStatus> = {}): UpgradeStatus => ({
   id: '00112233445566cc',
   state: 'running',
   rounds: [{ ...ROUND, state: 'now' }],
@@ -39,7 +41,7 @@ export const upgradeStatus = (part: Partial<UpgradeStatus> = {}): UpgradeStatus 
   startedBy: 'ada',
   endedAt: null,
   snapshot: 'quorate-20260606T040001Z.db',
-  replicas: THREE.map((name) => ({
+  replicas: REPLICAS.map((name) => ({
     memberId: Buffer.from(name).toString('hex'),
     name,
     isReachable: name !== 'n3',
@@ -48,18 +50,19 @@ export const upgradeStatus = (part: Partial<UpgradeStatus> = {}): UpgradeStatus 
     etcd: name === 'n2' ? '3.6.17' : '3.5.36',
     isThere: name === 'n2',
   })),
-  ...part,
+  ...overrides,
 });
 
+/** Creates the fake service. `record` logs a call and returns its result. */
 export const fakeUpgrade = (
   record: <T>(name: string, args: unknown[], result: T) => T,
 ): { upgrade: ApiServices['upgrade'] } => ({
   upgrade: {
-    plan: async (wish) => record('upgradePlan', [wish], upgradePlan()),
+    plan: async (options) => record('upgradePlan', [options], upgradePlan()),
     status: async () => ({ upgrade: upgradeStatus() }),
-    giveProgram: async ({ archive }, { actor }) => {
+    uploadPackage: async ({ archive }, { actor }) => {
       const content = Buffer.from(archive, 'base64');
-      return record('giveProgram', [content.toString(), actor.name], {
+      return record('uploadPackage', [content.toString(), actor.name], {
         program: { version: '0.9.0', sha256: 'ab'.repeat(32), sizeBytes: content.length },
       });
     },

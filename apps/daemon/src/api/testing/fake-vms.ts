@@ -3,22 +3,24 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { ApiServices } from '../../platform/rpc/services';
 
 const MIB = 2 ** 20;
-const JOB = '1k2j3h4g5f0a5m9x8c7v6b0001a';
+const JOB_ID = '1k2j3h4g5f0a5m9x8c7v6b0001a';
 
-const vmOf = (name: string, at: number, more: Partial<Vm> = {}): Vm => ({
-  id: `00000000-0000-4000-8000-${String(at).padStart(12, '0')}`,
+const buildVm = (name: string, index: number, overrides: Partial<Vm> = {}): Vm => ({
+  id: `00000000-0000-4000-8000-${String(index).padStart(12, '0')}`,
   name,
-  node: `quorate-${at % 3}`,
+  node: `quorate-${index % 3}`,
   state: 'running',
   since: new Date(Date.now() - 3_600_000).toISOString(),
   detail: null,
-  pid: 4_000 + at,
+  pid: 4_000 + index,
   isRestartNeeded: false,
   cpus: 1,
   memoryBytes: 256 * MIB,
   disks: [{ pool: 'local', volume: `${name}-00000000-disk0.qcow2`, sizeBytes: 1_024 * MIB, image: 'tiny' }],
   iso: null,
-  nics: [{ network: 'default', mac: `52:54:00:00:00:${String(10 + at)}`, address: `10.0.2.${16 + at}`, forwards: [] }],
+  nics: [
+    { network: 'default', mac: `52:54:00:00:00:${String(10 + index)}`, address: `10.0.2.${16 + index}`, forwards: [] },
+  ],
   ha: false,
   startOrder: 100,
   snapshots: [],
@@ -26,28 +28,28 @@ const vmOf = (name: string, at: number, more: Partial<Vm> = {}): Vm => ({
   failure: null,
   createdAt: new Date(Date.now() - 86_400_000).toISOString(),
   createdBy: 'ada',
-  ...more,
+  ...overrides,
 });
 
-const pastVms = (): readonly Vm[] => [
-  vmOf('db1', 0, {
+const sampleVms = (): readonly Vm[] => [
+  buildVm('db1', 0, {
     cpus: 4,
     memoryBytes: 8_192 * MIB,
     ha: true,
     snapshots: [{ name: 'before-upgrade', createdAt: new Date().toISOString(), hasMemory: true }],
   }),
-  vmOf('logs', 1, { state: 'out-of-space', detail: 'storage pool local is full' }),
-  vmOf('old', 2, {
+  buildVm('logs', 1, { state: 'out-of-space', detail: 'storage pool local is full' }),
+  buildVm('old', 2, {
     state: 'stopped',
     pid: null,
-    failure: { jobId: JOB, kind: 'vm.start', code: 'QEMU_FAILED', message: 'port 2222 is taken' },
+    failure: { jobId: JOB_ID, kind: 'vm.start', code: 'QEMU_FAILED', message: 'port 2222 is taken' },
   }),
-  vmOf('web1', 3),
+  buildVm('web1', 3),
 ];
 
-/** Machines in memory, whose jobs are over at once. */
-export const fakeVms = (hasPast = false): ApiServices['vms'] => {
-  const vms = new Map((hasPast ? pastVms() : []).map((vm) => [vm.name, vm]));
+/** Creates an in-memory VM service whose jobs finish immediately. `hasSampleData` adds four VMs in different states. */
+export const fakeVms = (hasSampleData = false): ApiServices['vms'] => {
+  const vms = new Map((hasSampleData ? sampleVms() : []).map((vm) => [vm.name, vm]));
   const get = (name: string): Vm => {
     const vm = vms.get(name);
     if (vm === undefined) throw new AppError('NOT_FOUND', { message: `VM ${name} does not exist` });
@@ -55,22 +57,22 @@ export const fakeVms = (hasPast = false): ApiServices['vms'] => {
   };
   const put = (vm: Vm): VmTask => {
     vms.set(vm.name, vm);
-    return { name: vm.name, node: vm.node, jobId: JOB };
+    return { name: vm.name, node: vm.node, jobId: JOB_ID };
   };
   const change =
-    <Input extends { readonly name: string }>(to: (vm: Vm, input: Input) => Partial<Vm>) =>
+    <Input extends { readonly name: string }>(getChanges: (vm: Vm, input: Input) => Partial<Vm>) =>
     async (input: Input) =>
-      put({ ...get(input.name), failure: null, ...to(get(input.name), input) });
+      put({ ...get(input.name), failure: null, ...getChanges(get(input.name), input) });
   const running = { state: 'running', pid: 4_711, detail: null } as const;
   const stopped = { state: 'stopped', pid: null, detail: null } as const;
-  const add = (name: string, more: Partial<Vm>): VmTask => {
+  const add = (name: string, overrides: Partial<Vm>): VmTask => {
     if (vms.has(name)) throw new AppError('CONFLICT', { message: `VM ${name} already exists` });
-    return put(vmOf(name, vms.size, more));
+    return put(buildVm(name, vms.size, overrides));
   };
   return {
     list: async ({ node, search = '' }) => {
-      const all = [...vms.values()].sort((one, other) => one.name.localeCompare(other.name));
-      const fitting = all.filter((vm) => vm.name.includes(search) && vm.node === (node ?? vm.node));
+      const all = [...vms.values()].sort((a, b) => a.name.localeCompare(b.name));
+      const matching = all.filter((vm) => vm.name.includes(search) && vm.node === (node ?? vm.node));
       const used = {
         vms: all.length,
         cpus: all.length,
@@ -78,23 +80,23 @@ export const fakeVms = (hasPast = false): ApiServices['vms'] => {
         diskBytes: all.length * 1_024 * MIB,
       };
       return {
-        vms: fitting,
-        total: fitting.length,
+        vms: matching,
+        total: matching.length,
         nextCursor: null,
         used,
         quota: { vms: 1_000, cpus: 0, memoryBytes: 0, diskBytes: 0 },
       };
     },
     get: async (name) => get(name),
-    figures: async () => ({
-      samples: Array.from({ length: 30 }, (_, at) => ({
-        atMs: Date.now() - (30 - at) * 10_000,
-        cpuSeconds: at * 2 + (at % 3),
-        memoryBytes: (120 + at) * MIB,
-        diskReadBytes: at * MIB,
-        diskWrittenBytes: at * at * 9_000,
-        networkReceivedBytes: at * 80_000,
-        networkSentBytes: at * 20_000,
+    metrics: async () => ({
+      samples: Array.from({ length: 30 }, (_, index) => ({
+        atMs: Date.now() - (30 - index) * 10_000,
+        cpuSeconds: index * 2 + (index % 3),
+        memoryBytes: (120 + index) * MIB,
+        diskReadBytes: index * MIB,
+        diskWrittenBytes: index * index * 9_000,
+        networkReceivedBytes: index * 80_000,
+        networkSentBytes: index * 20_000,
       })),
     }),
     consoleLog: async (name) => ({ text: `${get(name).name} login: ` }),
@@ -108,7 +110,7 @@ export const fakeVms = (hasPast = false): ApiServices['vms'] => {
       ha,
       isRestartNeeded: vm.pid !== null,
     })),
-    move: change((vm, { node = vm.node === 'quorate-1' ? 'quorate-2' : 'quorate-1', pool }) => ({
+    migrate: change((vm, { node = vm.node === 'quorate-1' ? 'quorate-2' : 'quorate-1', pool }) => ({
       node,
       disks: vm.disks.map((disk) => ({ ...disk, pool: pool ?? disk.pool })),
     })),
@@ -118,7 +120,7 @@ export const fakeVms = (hasPast = false): ApiServices['vms'] => {
     reset: change(() => running),
     pause: change(() => ({ state: 'paused' })),
     resume: change(() => running),
-    grow: change(({ disks }, { sizeBytes }) => ({ disks: disks.map((disk) => ({ ...disk, sizeBytes })) })),
+    resize: change(({ disks }, { sizeBytes }) => ({ disks: disks.map((disk) => ({ ...disk, sizeBytes })) })),
     snapshot: change((vm, { snapshot }) => ({
       snapshots: [...vm.snapshots, { name: snapshot, createdAt: new Date().toISOString(), hasMemory: vm.pid !== null }],
     })),

@@ -3,7 +3,7 @@ import type { TcpServer } from '../http/tcp-server';
 import { createReplicaServer } from '../replica-server';
 import { createTestPki } from './certificates';
 
-/** A replica listener that nobody listens at: for its routes. */
+/** Creates a replica listener that has no services and is not listening, so that tests can inspect its routes. */
 export const idleReplicaServer = async (): Promise<TcpServer> => {
   const pki = await createTestPki();
   const certificate = await pki.server();
@@ -14,9 +14,9 @@ export const idleReplicaServer = async (): Promise<TcpServer> => {
     restore: () => null,
     recovery: () => null,
     identify: () => null,
-    endedAt: () => null,
+    revokedAt: () => null,
     describeGeneration: () => ({ ...generation, sinceMs: null, ageMs: null, outlived: [] }),
-    known: () => ({ index: null, hasQuorum: true, wentBack: false }),
+    describeMember: () => ({ index: null, hasQuorum: true, wentBack: false }),
     certificate: () => certificate,
     caCertPem: () => pki.ca.certPem,
     install: { programDir: '/nowhere', caPem: () => pki.ca.certPem },

@@ -1,18 +1,21 @@
-/** A replica's edge on a real etcd, with the rooms that run changes once and record them: several on one etcd stand for several replicas. */
+/**
+ * A test replica that runs the API router with the real idempotency, audit and join token services on a real etcd. Its
+ * other services are fakes. Several instances on one etcd simulate a cluster.
+ */
 
 import type { EtcdClient } from '@quorate/etcd/api';
 import { type Clock, systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
-import { openClusterKey } from '@quorate/pki/seal';
+import { clusterKeyFromBytes } from '@quorate/pki/secret-cipher';
 import { createJoinTokens } from '../../modules/cluster/join/tokens';
 import { createJoinTokensStore } from '../../modules/cluster/join/tokens-store';
 import { type AuditLog, createAuditLog } from '../../platform/audit/audit-log';
-import { auditText } from '../../platform/audit/redact-input';
-import { createRefusals } from '../../platform/audit/refusals';
+import { toAuditJson } from '../../platform/audit/redact-input';
+import { createRejectionRecorder } from '../../platform/audit/rejections';
 import { type AuditStore, createAuditStore } from '../../platform/audit/store';
-import type { OnceDeps } from '../../platform/idempotency/mutation';
-import { createOnce } from '../../platform/idempotency/service';
-import { createOnceStore } from '../../platform/idempotency/store';
+import type { IdempotencyDeps } from '../../platform/idempotency/mutation';
+import { createMutationRunner } from '../../platform/idempotency/service';
+import { createIdempotencyStore } from '../../platform/idempotency/store';
 import { createSweep } from '../../platform/idempotency/sweep';
 import { type ApiContext, t } from '../../platform/rpc/init';
 import type { ApiServices } from '../../platform/rpc/services';
@@ -21,44 +24,45 @@ import { appRouter } from '../router';
 import { actor } from './fake-access';
 import { fakeServices } from './fake-services';
 
-/** The same on all replicas, as in a cluster. */
-const CLUSTER_KEY = openClusterKey(Buffer.alloc(32, 5));
+/** All test replicas share this key, as in a real cluster. */
+const CLUSTER_KEY = clusterKeyFromBytes(Buffer.alloc(32, 5));
 
 export type RecordingReplica = {
   readonly services: ApiServices;
   readonly log: AuditLog;
   readonly auditStore: AuditStore;
   readonly sweep: (signal: AbortSignal) => Promise<number>;
-  /** Calls procedures as this person, with this idempotency key. */
-  readonly as: (name: string, key?: string | null) => ReturnType<typeof callerOf>;
-  readonly context: (part?: Partial<ApiContext>) => ApiContext;
+  /** Returns a tRPC caller for a user, with an optional idempotency key. */
+  readonly as: (name: string, key?: string | null) => ReturnType<typeof createCaller>;
+  readonly context: (overrides?: Partial<ApiContext>) => ApiContext;
 };
 
-type Options = Partial<Pick<OnceDeps, 'clusterKey' | 'failpoint'>> & {
+type Options = Partial<Pick<IdempotencyDeps, 'clusterKey' | 'failpoint'>> & {
   readonly name?: string;
   readonly clock?: Clock;
-  readonly services?: (own: ApiServices) => Partial<ApiServices>;
+  readonly services?: (defaults: ApiServices) => Partial<ApiServices>;
 };
 
+/** Creates a test replica. `options.services` replaces individual services. */
 export const createRecordingReplica = (etcd: EtcdClient, options: Options = {}): RecordingReplica => {
   const { name = 'n1', clock = systemClock } = options;
   const auditStore = createAuditStore(etcd);
   const log = createAuditLog({ store: auditStore, clock, replica: name });
-  const onceStore = createOnceStore(etcd, clock);
-  const once = createOnce({
-    store: onceStore,
+  const idempotencyStore = createIdempotencyStore(etcd, clock);
+  const runner = createMutationRunner({
+    store: idempotencyStore,
     appendAudit: log.append,
-    oweAudit: log.owe,
-    onAuditOwed: () => undefined,
+    toPendingAuditPut: log.toPendingPut,
+    onPendingAuditWritten: () => undefined,
     clusterKey: options.clusterKey ?? (() => CLUSTER_KEY),
     clock,
     logger: silentLogger,
     replica: name,
     failpoint: options.failpoint ?? (() => undefined),
   });
-  const refusals = createRefusals({ clock, append: (record) => log.append(record) });
+  const rejections = createRejectionRecorder({ clock, append: (record) => log.append(record) });
   const tokens = createJoinTokens({
-    handsOn: () => null,
+    installerCaSha256: () => null,
     store: createJoinTokensStore(etcd),
     clock,
     eventToPut: createEventToPut(etcd),
@@ -66,17 +70,21 @@ export const createRecordingReplica = (etcd: EtcdClient, options: Options = {}):
     clusterToken: 'quorate-cluster',
     replicaUrls: () => ['https://n1.example:8443'],
   });
-  const own = fakeServices({
+  const defaults = fakeServices({
     tokens,
     audit: { list: log.list, export: log.export, verify: log.verify },
-    mutations: { run: once.run, refused: refusals.note, auditText: (_procedure, value) => auditText(value) },
+    mutations: {
+      run: runner.run,
+      recordRejection: rejections.note,
+      auditText: (_procedure, value) => toAuditJson(value),
+    },
   });
-  const services = { ...own, ...options.services?.(own) };
+  const services = { ...defaults, ...options.services?.(defaults) };
   const closing = new AbortController();
-  const context = (part: Partial<ApiContext> = {}): ApiContext => ({
+  const context = (overrides: Partial<ApiContext> = {}): ApiContext => ({
     services,
     actor: actor({ kind: 'admin-socket', name: 'ada', id: null, from: 'admin-socket' }),
-    refusal: null,
+    authError: null,
     recheck: () => null,
     cookie: { actor: () => null, set: () => undefined, clear: () => undefined },
     isLocal: true,
@@ -86,22 +94,22 @@ export const createRecordingReplica = (etcd: EtcdClient, options: Options = {}):
     idempotencyKey: null,
     from: 'admin-socket',
     closing: closing.signal,
-    ...part,
+    ...overrides,
   });
   return {
     services,
     log,
     auditStore,
     context,
-    sweep: createSweep({ store: onceStore, appendAudit: log.append, clock, isAtWork: once.isAtWork }),
-    as: (person, key = null) =>
-      callerOf(
+    sweep: createSweep({ store: idempotencyStore, appendAudit: log.append, clock, isRunning: runner.isRunning }),
+    as: (userName, key = null) =>
+      createCaller(
         context({
-          actor: actor({ kind: 'admin-socket', name: person, id: null, from: 'admin-socket' }),
+          actor: actor({ kind: 'admin-socket', name: userName, id: null, from: 'admin-socket' }),
           idempotencyKey: key,
         }),
       ),
   };
 };
 
-const callerOf = (context: ApiContext) => t.createCallerFactory(appRouter)(context);
+const createCaller = (context: ApiContext) => t.createCallerFactory(appRouter)(context);

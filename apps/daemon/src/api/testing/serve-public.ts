@@ -11,11 +11,11 @@ export type ServedPublic = {
   readonly routes: TcpServer['routes'];
 };
 
-/** A public listener over a real socket, with hand-made services. */
+/** Starts a real public listener with fake services on a free port. */
 export const servePublic = async (
-  part: Partial<PublicServerDeps> & { readonly fake?: FakeServices } = {},
+  options: Partial<PublicServerDeps> & { readonly fake?: FakeServices } = {},
 ): Promise<ServedPublic> => {
-  const { fake = fakeServices(), ...deps } = part;
+  const { fake = fakeServices(), ...deps } = options;
   const server = await createPublicServer({
     services: () => fake,
     logger: silentLogger,
@@ -28,5 +28,5 @@ export const servePublic = async (
   return { url, services: fake, close: () => server.close(), routes: server.routes };
 };
 
-/** Headers of an API token with the role admin. */
+/** Request headers that authenticate with an administrator's API token. */
 export const asAdmin = { authorization: `Bearer ${ADMIN_TOKEN}` } as const;

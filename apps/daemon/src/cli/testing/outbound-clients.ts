@@ -7,7 +7,7 @@ import { readEnvironment } from '@quorate/kit/environment';
 import { sendHttp } from '@quorate/kit/http-send';
 import { openDownload, sendOutgoing } from '@quorate/kit/outgoing-request';
 import { parseProxySettings } from '@quorate/kit/proxy-settings';
-import { openPass } from '@quorate/kit/testing/open-pass';
+import { createTestPass } from '@quorate/kit/testing/test-pass';
 import { createProviderFetch } from '../../modules/access/oidc/provider-fetch';
 import { sendAlert } from '../../modules/cluster/alerts/send';
 
@@ -22,7 +22,7 @@ export type Targets = {
 /** Prints a JSON object that has "ok" or the error messages for each client. */
 export const runClients = async ({ web, s3, smtp, internal, caPem }: Targets): Promise<void> => {
   const proxySettings = parseProxySettings(readEnvironment());
-  const signal = openPass(new AbortController().signal);
+  const signal = createTestPass(new AbortController().signal);
   const request = { url: web, allowLocal: true, proxySettings, signal };
   const alert = (kind: Channel['kind'], url: string) => {
     const channel = { kind, from: 'quorate@example.test', to: ['ops@example.test'] } as Channel;

@@ -1,3 +1,5 @@
+// Test helpers that run the built `quorated` executable in child processes, and create simulated hosts for it.
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
@@ -9,41 +11,42 @@ import { requestJson } from '@quorate/kit/http-json';
 import { isProcessAlive } from '@quorate/kit/process-info';
 import { builtExecutables } from '../../../../../scripts/lib/built-executables.mjs';
 
-const READY_MS = 60_000;
+const READY_TIMEOUT_MS = 60_000;
 const POLL_MS = 30;
 
 export type CommandResult = { readonly code: number | null; readonly stdout: string; readonly stderr: string };
 
-/** The executable as it would be installed, built from the sources as they are now. */
-export type Quorated = {
-  /** For whatever a test writes. */
+/** A test harness for the `quorated` executable, built from the current sources. */
+export type QuoratedHarness = {
+  /** A temporary directory for the test's files. */
   readonly directory: string;
-  /** Path of the other program, `quorate`. */
+  /** The path of the `quorate` executable. */
   readonly quorate: string;
-  /** Runs a command to its end. */
+  /** Runs a command until it exits. */
   readonly run: (...args: readonly string[]) => Promise<CommandResult>;
-  /** The same with this text on standard input. */
+  /** Runs a command with `input` on standard input. */
   readonly feed: (input: string, ...args: readonly string[]) => Promise<CommandResult>;
-  /** The same at a terminal, where somebody types this; both outputs come as one. */
+  /** Runs a command in a pseudo-terminal and types `typed`. The result's `stdout` contains both output streams. */
   readonly type: (typed: string, ...args: readonly string[]) => Promise<CommandResult>;
-  /** Starts `serve`; resolves when the process exists. */
+  /** Starts `quorated serve` and returns without waiting for it to be ready. */
   readonly serve: (configFile: string, env?: Readonly<Record<string, string>>) => Daemon;
-  /** Kills what was started and removes the directory. */
+  /** Kills all started processes and deletes the directory. */
   readonly remove: () => Promise<void>;
 };
 
 export type Daemon = {
   readonly pid: number;
-  /** Exit status, or the signal that ended it. */
-  readonly ended: Promise<number | string | null>;
+  /** Resolves to the exit status, or to the name of the signal that killed the process. */
+  readonly exited: Promise<number | string | null>;
   readonly signal: (signal: NodeJS.Signals) => void;
   readonly stdout: () => string;
   readonly stderr: () => string;
-  /** Resolves to the milliseconds until it said that it is ready. */
+  /** Waits until the daemon logs that it is ready, and resolves to the startup time in milliseconds. */
   readonly ready: () => Promise<number>;
 };
 
-export const openQuorated = async (): Promise<Quorated> => {
+/** Builds the executables if necessary, and creates a harness with an empty temporary directory. */
+export const createQuoratedHarness = async (): Promise<QuoratedHarness> => {
   const built = await builtExecutables();
   const directory = await mkdtemp(join(tmpdir(), 'quorate-cli-'));
   const running = new Set<ChildProcess>();
@@ -62,10 +65,12 @@ export const openQuorated = async (): Promise<Quorated> => {
   return {
     directory,
     quorate: built.quorate,
-    run: (...args) => toEnd(start(args)),
-    feed: (input, ...args) => toEnd(start(args, input)),
+    run: (...args) => waitForResult(start(args)),
+    feed: (input, ...args) => waitForResult(start(args, input)),
     type: (typed, ...args) =>
-      toEnd(launch(['script', '-qec', [...program, ...args].map((part) => `'${part}'`).join(' '), '/dev/null'], typed)),
+      waitForResult(
+        launch(['script', '-qec', [...program, ...args].map((part) => `'${part}'`).join(' '), '/dev/null'], typed),
+      ),
     serve: (configFile, env) => createDaemon(launch([...program, 'serve', '--config', configFile], undefined, env)),
     remove: async () => {
       for (const child of [...running]) {
@@ -77,7 +82,7 @@ export const openQuorated = async (): Promise<Quorated> => {
   };
 };
 
-const toEnd = async (child: ChildProcess): Promise<CommandResult> => {
+const waitForResult = async (child: ChildProcess): Promise<CommandResult> => {
   const stdout = collect(child.stdout);
   const stderr = collect(child.stderr);
   await once(child, 'close');
@@ -96,18 +101,19 @@ const createDaemon = (child: ChildProcess): Daemon => {
   const startedAt = performance.now();
   const stdout = collect(child.stdout);
   const stderr = collect(child.stderr);
-  const ended = once(child, 'close').then(() => child.exitCode ?? child.signalCode);
+  const exited = once(child, 'close').then(() => child.exitCode ?? child.signalCode);
   return {
     pid: child.pid ?? 0,
-    ended,
+    exited,
     signal: (signal) => void child.kill(signal),
     stdout,
     stderr,
     ready: async () => {
       while (!stdout().includes('"msg":"ready"')) {
         if (child.exitCode !== null || child.signalCode !== null)
-          throw new Error(`quorated ended instead of serving: ${stderr()}`);
-        if (performance.now() - startedAt > READY_MS) throw new Error(`quorated does not serve after ${READY_MS} ms`);
+          throw new Error(`quorated exited before it was ready: ${stderr()}`);
+        if (performance.now() - startedAt > READY_TIMEOUT_MS)
+          throw new Error(`quorated is not ready after ${READY_TIMEOUT_MS} ms`);
         await sleep(POLL_MS);
       }
       return performance.now() - startedAt;
@@ -115,22 +121,25 @@ const createDaemon = (child: ChildProcess): Daemon => {
   };
 };
 
-/** A host: its configuration file, its data, its address with the default ports. */
+/** A simulated host: a configuration file, a data directory and a loopback address with the default ports. */
 export type Host = {
   readonly address: string;
   readonly dataDir: string;
   readonly configFile: string;
-  /** The result of a tRPC call through the admin socket. */
+  /** Calls a tRPC procedure over the admin socket and returns its result. */
   readonly call: (kind: 'query' | 'mutation', procedure: string, input?: unknown) => Promise<unknown>;
   readonly etcdPid: () => Promise<number>;
   readonly isEtcdAlive: () => Promise<boolean>;
 };
 
+/**
+ * Creates a host's data directory and configuration file. `etcd` is YAML text that is appended to the `etcd` section.
+ */
 export const createHost = async (
   directory: string,
-  given: { readonly name: string; readonly address: string; readonly etcd?: string },
+  options: { readonly name: string; readonly address: string; readonly etcd?: string },
 ): Promise<Host> => {
-  const { name, address, etcd = '' } = given;
+  const { name, address, etcd = '' } = options;
   const dataDir = join(directory, name);
   const configFile = join(directory, `${name}.yaml`);
   await mkdir(dataDir, { recursive: true });
@@ -161,9 +170,9 @@ ${etcd}listeners:
         socketPath: join(dataDir, 's'),
         ...(kind === 'query' ? {} : { body: input }),
       });
-      const answer = json as { result?: { data: unknown }; error?: unknown };
-      if (answer.result === undefined) throw new Error(`${procedure} was refused: ${JSON.stringify(answer.error)}`);
-      return answer.result.data;
+      const response = json as { result?: { data: unknown }; error?: unknown };
+      if (response.result === undefined) throw new Error(`${procedure} failed: ${JSON.stringify(response.error)}`);
+      return response.result.data;
     },
     etcdPid,
     isEtcdAlive: async () => isProcessAlive(await etcdPid(), null),

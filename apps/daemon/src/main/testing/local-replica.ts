@@ -1,3 +1,6 @@
+// Runs a real replica, with a real etcd, inside the test process. The integration tests use it and call the replica
+// through its admin socket.
+
 import { execFile } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -7,17 +10,17 @@ import { promisify } from 'node:util';
 import { type Config, ConfigSchema } from '@quorate/core/config/schema';
 import { type AppError, toAppError } from '@quorate/core/errors/app-error';
 import { findEtcdTool, testPath } from '@quorate/etcd/testing/etcd-binary';
-import { unchangedProgram } from '@quorate/host/testing/unchanged-program';
+import { unchangedRelease } from '@quorate/host/testing/unchanged-release';
 import { requestJson } from '@quorate/kit/http-json';
 import { silentLogger } from '@quorate/kit/logger';
 import { DIRECT } from '@quorate/kit/proxy-settings';
 import { resolvePaths } from '../../config/paths';
 import { createPasswordHasher } from '../../modules/access/users/password-hash';
 import type { RunOptions } from '../run-options';
-import { type RunEnd, runReplica } from '../run-replica';
+import { type RunResult, runReplica } from '../run-replica';
 
-/** What a test changes of the configuration; `replica` belongs to the replica listener. */
-type Input = {
+/** A test's configuration overrides. `replica` configures the replica listener. */
+type ConfigOverrides = {
   readonly etcd?: object;
   readonly workers?: { readonly backup?: object; readonly [key: string]: unknown };
   readonly membership?: object;
@@ -30,6 +33,7 @@ type Input = {
   readonly node?: object;
   readonly vms?: object;
 };
+/** The response of the admin socket's `/local/state` endpoint. */
 export type LocalState = {
   readonly stage: string;
   readonly log: readonly string[];
@@ -37,46 +41,54 @@ export type LocalState = {
   readonly pid: number;
 };
 
-/** Far more than a start or a join takes on two busy cores. */
-const START_MS = 90_000;
-const POLL_MS = 60;
+/** This is much longer than a start or a join takes on two busy CPU cores. */
+const START_TIMEOUT_MS = 90_000;
+const POLL_INTERVAL_MS = 60;
 
-/** A run of a replica within this process; ends with an error as its value, so that none is left unhandled. */
+/**
+ * One run of an in-process replica. If the run fails, `end` resolves to the error, so that no rejection is left
+ * unhandled.
+ */
 export type Run = {
-  readonly end: Promise<RunEnd | AppError>;
-  readonly stop: () => Promise<RunEnd | AppError>;
-  /** Why joins failed from which this host went back to its own data. */
+  readonly end: Promise<RunResult | AppError>;
+  readonly stop: () => Promise<RunResult | AppError>;
+  /** The errors of failed joins after which this host returned to its previous data. */
   readonly joinFailures: readonly AppError[];
 };
 
 type StartOptions = Partial<Pick<RunOptions, 'failpoint' | 'accessTokenMs' | 'proxySettings' | 'quorumLostMs'>>;
 
+/** A replica that a test can start, stop and call. */
 export type LocalReplica = {
   readonly address: string;
   readonly dataDir: string;
-  readonly config: (part?: Input) => Config;
-  readonly start: (part?: Input, options?: StartOptions) => Run;
-  /** Starts and waits until it serves. */
-  readonly serve: (part?: Input, options?: StartOptions) => Promise<Run>;
+  readonly config: (overrides?: ConfigOverrides) => Config;
+  readonly start: (overrides?: ConfigOverrides, options?: StartOptions) => Run;
+  /** Starts a run and waits until the replica is serving. */
+  readonly serve: (overrides?: ConfigOverrides, options?: StartOptions) => Promise<Run>;
+  /** Returns the startup state, or null if the admin socket does not respond. */
   readonly state: () => Promise<LocalState | null>;
-  /** A call through the admin socket; resolves to the JSON answer. */
+  /** Sends an HTTP request to the admin socket. */
   readonly admin: (method: 'GET' | 'POST', path: string, body?: unknown) => Promise<{ status: number; json: unknown }>;
-  /** The result of a tRPC call through the admin socket. Throws what it was refused with. */
+  /** Calls a tRPC procedure through the admin socket and returns its result. Throws if the call is rejected. */
   readonly call: (kind: 'query' | 'mutation', procedure: string, input?: unknown) => Promise<unknown>;
-  /** Stops what runs and removes the data. */
+  /** Stops all runs and deletes the data directory. */
   readonly remove: () => Promise<void>;
 };
 
-/** A replica on an address of its own, with the default ports, that runs in this process. */
+/**
+ * Creates an in-process replica with a temporary data directory, without starting it. The replica uses the default
+ * ports, so `address` must be a loopback address that no other test uses.
+ */
 export const createLocalReplica = async (address: string, name: string): Promise<LocalReplica> => {
   const dataDir = await mkdtemp(join(tmpdir(), 'quorate-run-'));
   const runs = new Set<Run>();
 
-  const config = ({ etcd, replica, workers, ...part }: Input = {}): Config =>
+  const config = ({ etcd, replica, workers, ...overrides }: ConfigOverrides = {}): Config =>
     ConfigSchema.parse({
       data_dir: dataDir,
-      ...part,
-      // Backups are taken where a test is about them.
+      ...overrides,
+      // Backups are disabled unless a test enables them.
       workers: { ...workers, backup: { enabled: false, ...workers?.backup } },
       etcd: { name, peer_url: `https://${address}:2380`, client_url: `https://${address}:2379`, ...etcd },
       listeners: {
@@ -86,10 +98,10 @@ export const createLocalReplica = async (address: string, name: string): Promise
       },
     });
 
-  const start: LocalReplica['start'] = (part = {}, options = {}) => {
+  const start: LocalReplica['start'] = (overrides = {}, options = {}) => {
     const stopping = new AbortController();
     const joinFailures: AppError[] = [];
-    const parsed = config(part);
+    const parsed = config(overrides);
     const end = runReplica({
       config: parsed,
       paths: resolvePaths(parsed),
@@ -100,7 +112,7 @@ export const createLocalReplica = async (address: string, name: string): Promise
       dashboardDir: null,
       programDir: '/nowhere',
       failpoint: () => undefined,
-      program: unchangedProgram,
+      program: unchangedRelease,
       hasher: createPasswordHasher({ cost: { ln: 4, r: 8, p: 1 } }),
       onJoinFailed: async (error) => void joinFailures.push(error),
       ...options,
@@ -130,8 +142,8 @@ export const createLocalReplica = async (address: string, name: string): Promise
     return { status, json };
   };
   const state = async (): Promise<LocalState | null> => {
-    const answer = await admin('GET', '/local/state').catch(() => null);
-    return (answer?.json as LocalState | undefined) ?? null;
+    const response = await admin('GET', '/local/state').catch(() => null);
+    return (response?.json as LocalState | undefined) ?? null;
   };
 
   return {
@@ -141,17 +153,17 @@ export const createLocalReplica = async (address: string, name: string): Promise
     start,
     state,
     admin,
-    serve: async (part, options) => {
-      const run = start(part, options);
-      let ended: unknown = null;
+    serve: async (overrides, options) => {
+      const run = start(overrides, options);
+      let exitResult: unknown = null;
       void run.end.then((end) => {
-        ended = end;
+        exitResult = end;
       });
-      const deadline = performance.now() + START_MS;
+      const deadline = performance.now() + START_TIMEOUT_MS;
       while ((await state())?.stage !== 'serving') {
-        if (ended !== null) throw new Error(`${name} ended instead of serving`, { cause: ended });
-        if (performance.now() > deadline) throw new Error(`${name} does not serve after ${START_MS} ms`);
-        await sleep(POLL_MS);
+        if (exitResult !== null) throw new Error(`${name} exited before it was serving`, { cause: exitResult });
+        if (performance.now() > deadline) throw new Error(`${name} is not serving after ${START_TIMEOUT_MS} ms`);
+        await sleep(POLL_INTERVAL_MS);
       }
       return run;
     },
@@ -162,9 +174,10 @@ export const createLocalReplica = async (address: string, name: string): Promise
         `/trpc/${procedure}${query}`,
         kind === 'query' ? undefined : (input ?? {}),
       );
-      const answer = json as { result?: { data: unknown }; error?: { message: string } };
-      if (answer.result === undefined) throw new Error(`${procedure} was refused: ${JSON.stringify(answer.error)}`);
-      return answer.result.data;
+      const response = json as { result?: { data: unknown }; error?: { message: string } };
+      if (response.result === undefined)
+        throw new Error(`${procedure} was rejected: ${JSON.stringify(response.error)}`);
+      return response.result.data;
     },
     remove: async () => {
       for (const run of [...runs]) await run.stop();
@@ -173,8 +186,8 @@ export const createLocalReplica = async (address: string, name: string): Promise
   };
 };
 
-/** Runs etcdctl against its member: for what the daemon itself never does. */
-export const etcdctlAt = ({ address, dataDir }: LocalReplica, ...args: readonly string[]) => {
+/** Runs etcdctl against the replica's etcd member, for reads and writes that the daemon's API does not offer. */
+export const runEtcdctl = ({ address, dataDir }: LocalReplica, ...args: readonly string[]) => {
   const tls = Object.entries({ cacert: 'client-ca.crt', cert: 'client.crt', key: 'client.key' }).map(
     ([flag, name]) => `--${flag}=${join(dataDir, 'pki', name)}`,
   );

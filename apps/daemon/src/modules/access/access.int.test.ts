@@ -1,3 +1,5 @@
+// Tests the access service with several in-process replicas that share one real etcd server.
+
 import { access, readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
@@ -5,17 +7,17 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import type { Actor } from '../../platform/rpc/actor';
 import { keys } from '../../platform/store/keys';
 import {
-  callerAt,
-  change,
-  codeOf,
+  authenticateOn,
+  CLIENT_ORIGIN,
   createTestReplicas,
-  HERE,
-  HOST,
-  NEVER,
+  errorCodeOf,
+  LOCAL_ADMIN,
+  NEVER_ABORTED,
   PASSWORD,
+  requestBy,
   type TestReplicas,
-  until,
-} from './testing/two-replicas';
+  waitUntil,
+} from './testing/test-replicas';
 
 let server: TestEtcd;
 let replicas: TestReplicas;
@@ -32,469 +34,567 @@ const exists = (file: string) =>
     () => false,
   );
 
-describe('set-up', () => {
-  it('makes one secret for a new cluster, in a file for root alone, and tells the terminal', async () => {
-    const one = await replicas.start('n1');
-    const two = await replicas.start('n2');
-    await one.room.ensureSetup(NEVER);
-    await two.room.ensureSetup(NEVER);
-    const secret = (await readFile(join(one.dataDir, 'setup-secret'), 'utf8')).trim();
-    expect((await stat(join(one.dataDir, 'setup-secret'))).mode & 0o777).toBe(0o600);
-    expect(one.announced).toEqual([secret]);
-    expect(await exists(join(two.dataDir, 'setup-secret'))).toBe(false);
+describe('initial setup', () => {
+  it('creates one setup secret per cluster, stores it in a file with mode 0600 and announces it', async () => {
+    const replica1 = await replicas.start('n1');
+    const replica2 = await replicas.start('n2');
+    await replica1.service.ensureSetup(NEVER_ABORTED);
+    await replica2.service.ensureSetup(NEVER_ABORTED);
+    const secret = (await readFile(join(replica1.dataDir, 'setup-secret'), 'utf8')).trim();
+    expect((await stat(join(replica1.dataDir, 'setup-secret'))).mode & 0o777).toBe(0o600);
+    expect(replica1.announced).toEqual([secret]);
+    expect(await exists(join(replica2.dataDir, 'setup-secret'))).toBe(false);
     const stored = new TextDecoder().decode((await server.client.get(keys.setup))?.value);
     expect(stored).not.toContain(secret.slice(-20));
-    expect(one.room.session.options()).toEqual({ needsSetup: true, oidc: null });
+    expect(replica1.service.session.options()).toEqual({ needsSetup: true, oidc: null });
   });
 
-  it('makes the first administrator at any replica, who is signed in at once; the file goes', async () => {
-    const one = await replicas.start('n1');
-    const two = await replicas.start('n2');
-    await one.room.ensureSetup(NEVER);
-    const secret = await readFile(join(one.dataDir, 'setup-secret'), 'utf8');
-    const signedIn = await two.room.session.setup(
+  it('creates and signs in the first administrator on any replica, and deletes the secret file', async () => {
+    const replica1 = await replicas.start('n1');
+    const replica2 = await replicas.start('n2');
+    await replica1.service.ensureSetup(NEVER_ABORTED);
+    const secret = await readFile(join(replica1.dataDir, 'setup-secret'), 'utf8');
+    const signedIn = await replica2.service.session.setup(
       { secret, userName: 'ada', displayName: 'Ada', password: PASSWORD },
-      HERE,
-      NEVER,
+      CLIENT_ORIGIN,
+      NEVER_ABORTED,
     );
-    expect(signedIn.answer.user).toMatchObject({
+    expect(signedIn.response.user).toMatchObject({
       userName: 'ada',
       displayName: 'Ada',
       role: 'admin',
       mustChangePassword: false,
     });
-    await until(async () => !(await exists(join(one.dataDir, 'setup-secret'))));
-    expect(one.room.session.options().needsSetup).toBe(false);
+    await waitUntil(async () => !(await exists(join(replica1.dataDir, 'setup-secret'))));
+    expect(replica1.service.session.options().needsSetup).toBe(false);
     expect(await server.client.get(keys.setup)).toBeNull();
   });
 
-  it('is known to a replica that starts later as soon as it has caught up, not some time after', async () => {
+  it('shows the administrator on a replica that starts later as soon as catchUp resolves', async () => {
     await replicas.setUp(await replicas.start('n1'));
-    const late = await replicas.start('n2', { isFollowing: false });
+    const late = await replicas.start('n2', { autoStart: false });
     const stopped = new AbortController();
-    late.room.start(stopped.signal);
-    await late.room.catchUp(stopped.signal);
-    expect((await late.room.users.list({ limit: 10 })).users.map(({ userName }) => userName)).toEqual(['ada']);
+    late.service.start(stopped.signal);
+    await late.service.catchUp(stopped.signal);
+    expect((await late.service.users.list({ limit: 10 })).users.map(({ userName }) => userName)).toEqual(['ada']);
     stopped.abort();
   });
 
-  it('makes one administrator of two callers with the right secret', async () => {
-    const one = await replicas.start('n1');
-    const two = await replicas.start('n2');
-    await one.room.ensureSetup(NEVER);
-    const secret = await readFile(join(one.dataDir, 'setup-secret'), 'utf8');
+  it('creates only one administrator when two callers use the secret concurrently', async () => {
+    const replica1 = await replicas.start('n1');
+    const replica2 = await replicas.start('n2');
+    await replica1.service.ensureSetup(NEVER_ABORTED);
+    const secret = await readFile(join(replica1.dataDir, 'setup-secret'), 'utf8');
     const codes = await Promise.all(
-      [one, two].map(({ room }, at) =>
-        codeOf(() => room.session.setup({ secret, userName: `admin${at}`, password: PASSWORD }, HERE, NEVER)),
+      [replica1, replica2].map(({ service }, index) =>
+        errorCodeOf(() =>
+          service.session.setup(
+            { secret, userName: `admin${index}`, password: PASSWORD },
+            CLIENT_ORIGIN,
+            NEVER_ABORTED,
+          ),
+        ),
       ),
     );
     expect(codes.toSorted()).toEqual(['SETUP_DONE', null].toSorted());
-    expect((await one.room.users.list({ limit: 10 })).users).toHaveLength(1);
+    expect((await replica1.service.users.list({ limit: 10 })).users).toHaveLength(1);
   });
 
-  it('refuses a wrong secret, a bad password, and everything once it is done', async () => {
-    const one = await replicas.start('n1');
-    await one.room.ensureSetup(NEVER);
-    const secret = (await readFile(join(one.dataDir, 'setup-secret'), 'utf8')).trim();
+  it('rejects a wrong secret, a weak password and a second setup', async () => {
+    const replica1 = await replicas.start('n1');
+    await replica1.service.ensureSetup(NEVER_ABORTED);
+    const secret = (await readFile(join(replica1.dataDir, 'setup-secret'), 'utf8')).trim();
     const wrong = `${secret.slice(0, -5)}${secret.at(-5) === 'a' ? 'b' : 'a'}${secret.slice(-4)}`;
-    const setup = (part: object) =>
-      codeOf(() => one.room.session.setup({ secret, userName: 'ada', password: PASSWORD, ...part }, HERE, NEVER));
+    const setup = (overrides: object) =>
+      errorCodeOf(() =>
+        replica1.service.session.setup(
+          { secret, userName: 'ada', password: PASSWORD, ...overrides },
+          CLIENT_ORIGIN,
+          NEVER_ABORTED,
+        ),
+      );
     expect(await setup({ secret: wrong })).toBe('SETUP_SECRET_INVALID');
     expect(await setup({ password: 'ada is my name' })).toBe('PASSWORD_REFUSED');
     expect(await setup({})).toBeNull();
     expect(await setup({})).toBe('SETUP_DONE');
   });
 
-  it('from the host itself needs no secret, and a repeated request finds its own work', async () => {
-    const one = await replicas.start('n1');
-    await one.room.ensureSetup(NEVER);
-    const first = await one.room.users.init({ userName: 'ada' }, change(HOST, { key: 'k' }));
-    expect(await one.room.users.init({ userName: 'ada' }, change(HOST, { key: 'k', isRepeat: true }))).toEqual(first);
-    expect(await codeOf(() => one.room.users.init({ userName: 'bob' }, change(HOST)))).toBe('SETUP_DONE');
-    const signedIn = await one.room.session.signIn({ userName: 'ada', password: first.password ?? '' }, HERE, NEVER);
-    expect(signedIn.answer.user).toMatchObject({ role: 'admin', mustChangePassword: true });
-    await until(async () => !(await exists(join(one.dataDir, 'setup-secret'))));
+  it('needs no secret on the admin socket, and returns the same result for a retried request', async () => {
+    const replica1 = await replicas.start('n1');
+    await replica1.service.ensureSetup(NEVER_ABORTED);
+    const first = await replica1.service.users.init({ userName: 'ada' }, requestBy(LOCAL_ADMIN, { key: 'k' }));
+    expect(
+      await replica1.service.users.init({ userName: 'ada' }, requestBy(LOCAL_ADMIN, { key: 'k', isRetry: true })),
+    ).toEqual(first);
+    expect(await errorCodeOf(() => replica1.service.users.init({ userName: 'bob' }, requestBy(LOCAL_ADMIN)))).toBe(
+      'SETUP_DONE',
+    );
+    const signedIn = await replica1.service.session.signIn(
+      { userName: 'ada', password: first.password ?? '' },
+      CLIENT_ORIGIN,
+      NEVER_ABORTED,
+    );
+    expect(signedIn.response.user).toMatchObject({ role: 'admin', mustChangePassword: true });
+    await waitUntil(async () => !(await exists(join(replica1.dataDir, 'setup-secret'))));
   });
 });
 
-describe('a session', () => {
-  it('made at one replica is accepted at the other, by access token, and its end is known there at once', async () => {
-    const one = await replicas.start('n1');
-    const two = await replicas.start('n2');
-    const { answer } = await replicas.setUp(one);
-    expect(callerAt(two, answer.accessToken)).toMatchObject({
+describe('sessions', () => {
+  it('accepts an access token on every replica until the user signs out', async () => {
+    const replica1 = await replicas.start('n1');
+    const replica2 = await replicas.start('n2');
+    const { response } = await replicas.setUp(replica1);
+    expect(authenticateOn(replica2, response.accessToken)).toMatchObject({
       kind: 'session',
       name: 'ada',
       role: 'admin',
-      sessionId: answer.sessionId,
+      sessionId: response.sessionId,
     });
-    expect(await one.room.session.end(callerAt(one, answer.accessToken), false, NEVER)).toEqual({
+    expect(
+      await replica1.service.session.end(authenticateOn(replica1, response.accessToken), false, NEVER_ABORTED),
+    ).toEqual({
       revoked: 1,
       provider: null,
     });
-    expect(await codeOf(() => callerAt(one, answer.accessToken))).toBe('SESSION_EXPIRED');
-    await until(async () => (await codeOf(() => callerAt(two, answer.accessToken))) === 'SESSION_EXPIRED');
+    expect(await errorCodeOf(() => authenticateOn(replica1, response.accessToken))).toBe('SESSION_EXPIRED');
+    await waitUntil(
+      async () => (await errorCodeOf(() => authenticateOn(replica2, response.accessToken))) === 'SESSION_EXPIRED',
+    );
   });
 
-  it('is accepted by a replica that has not heard of it yet, and not by one that heard of its end', async () => {
-    const one = await replicas.start('n1');
+  it('accepts a new session on a lagging replica and rejects a revoked one on an up-to-date replica', async () => {
+    const replica1 = await replicas.start('n1');
     const late = await replicas.start('n2');
     late.stop();
-    const { answer } = await replicas.setUp(one);
-    const bob = await one.room.users.create({ userName: 'bob', role: 'viewer' }, change(HOST));
-    const behind = await replicas.start('n3');
-    behind.stop();
-    const signedIn = await one.room.session.signIn({ userName: 'bob', password: bob.password ?? '' }, HERE, NEVER);
-    expect(callerAt(behind, signedIn.answer.accessToken)).toMatchObject({ name: 'bob', mustChangePassword: true });
-    await one.room.sessions.revoke(signedIn.answer.sessionId, change(callerAt(one, answer.accessToken)));
+    const { response } = await replicas.setUp(replica1);
+    const bob = await replica1.service.users.create({ userName: 'bob', role: 'viewer' }, requestBy(LOCAL_ADMIN));
+    const lagging = await replicas.start('n3');
+    lagging.stop();
+    const signedIn = await replica1.service.session.signIn(
+      { userName: 'bob', password: bob.password ?? '' },
+      CLIENT_ORIGIN,
+      NEVER_ABORTED,
+    );
+    expect(authenticateOn(lagging, signedIn.response.accessToken)).toMatchObject({
+      name: 'bob',
+      mustChangePassword: true,
+    });
+    await replica1.service.sessions.revoke(
+      signedIn.response.sessionId,
+      requestBy(authenticateOn(replica1, response.accessToken)),
+    );
     const fresh = await replicas.start('n4');
-    expect(await codeOf(() => callerAt(fresh, signedIn.answer.accessToken))).toBe('SESSION_EXPIRED');
+    expect(await errorCodeOf(() => authenticateOn(fresh, signedIn.response.accessToken))).toBe('SESSION_EXPIRED');
   });
 
-  it('is proven by its cookie, at every replica, and by no other text', async () => {
-    const one = await replicas.start('n1');
-    const two = await replicas.start('n2');
-    const { cookie, answer, maxAgeSeconds } = await replicas.setUp(one);
+  it('authenticates the session cookie on every replica and rejects other values', async () => {
+    const replica1 = await replicas.start('n1');
+    const replica2 = await replicas.start('n2');
+    const { cookie, response, maxAgeSeconds } = await replicas.setUp(replica1);
     expect(maxAgeSeconds).toBeGreaterThan(7 * 86_400 - 60);
-    await until(() => two.room.authenticate.byCookie(cookie, HERE) !== null);
-    for (const text of ['', `${cookie}a`, cookie.replace('session', 'api'), answer.accessToken])
-      expect(two.room.authenticate.byCookie(text, HERE)).toBeNull();
-    expect(two.room.authenticate.byBearer(cookie, HERE)).toBeNull();
+    await waitUntil(() => replica2.service.authenticate.byCookie(cookie, CLIENT_ORIGIN) !== null);
+    for (const text of ['', `${cookie}a`, cookie.replace('session', 'api'), response.accessToken])
+      expect(replica2.service.authenticate.byCookie(text, CLIENT_ORIGIN)).toBeNull();
+    expect(replica2.service.authenticate.byBearer(cookie, CLIENT_ORIGIN)).toBeNull();
   });
 
-  it('is refreshed at another replica with the same cookie, and tells who one is', async () => {
-    const one = await replicas.start('n1');
-    const two = await replicas.start('n2');
-    const { answer, cookie } = await replicas.setUp(one);
-    const again = await two.room.session.refresh(callerAt(two, answer.accessToken), NEVER);
-    expect(again.cookie).toBe(cookie);
-    expect(again.answer.sessionId).toBe(answer.sessionId);
-    expect(two.room.session.whoAmI(callerAt(two, again.answer.accessToken))).toMatchObject({
+  it('refreshes a session on another replica with the same cookie, and identifies the caller', async () => {
+    const replica1 = await replicas.start('n1');
+    const replica2 = await replicas.start('n2');
+    const { response, cookie } = await replicas.setUp(replica1);
+    const refreshed = await replica2.service.session.refresh(
+      authenticateOn(replica2, response.accessToken),
+      NEVER_ABORTED,
+    );
+    expect(refreshed.cookie).toBe(cookie);
+    expect(refreshed.response.sessionId).toBe(response.sessionId);
+    expect(replica2.service.session.whoAmI(authenticateOn(replica2, refreshed.response.accessToken))).toMatchObject({
       kind: 'session',
       name: 'ada',
       user: { userName: 'ada' },
     });
   });
 
-  it('goes on elsewhere by its hand-over code, once', async () => {
-    const one = await replicas.start('n1');
-    const two = await replicas.start('n2');
-    const { answer } = await replicas.setUp(one);
-    const redeem = (at: typeof one) => at.room.session.redeemHandOver(answer.transferCode, HERE, NEVER);
-    const codes = await Promise.all([codeOf(() => redeem(one)), codeOf(() => redeem(two))]);
+  it('redeems a transfer code only once', async () => {
+    const replica1 = await replicas.start('n1');
+    const replica2 = await replicas.start('n2');
+    const { response } = await replicas.setUp(replica1);
+    const redeem = (target: typeof replica1) =>
+      target.service.session.redeemTransferCode(response.transferCode, CLIENT_ORIGIN, NEVER_ABORTED);
+    const codes = await Promise.all([errorCodeOf(() => redeem(replica1)), errorCodeOf(() => redeem(replica2))]);
     expect(codes.toSorted()).toEqual(['SESSION_EXPIRED', null].toSorted());
-    expect(await codeOf(() => redeem(two))).toBe('SESSION_EXPIRED');
-    expect(await codeOf(() => two.room.session.redeemHandOver(answer.accessToken, HERE, NEVER))).toBe(
-      'SESSION_EXPIRED',
-    );
-    expect(two.room.authenticate.byBearer(answer.transferCode, HERE)).toBeNull();
+    expect(await errorCodeOf(() => redeem(replica2))).toBe('SESSION_EXPIRED');
+    expect(
+      await errorCodeOf(() =>
+        replica2.service.session.redeemTransferCode(response.accessToken, CLIENT_ORIGIN, NEVER_ABORTED),
+      ),
+    ).toBe('SESSION_EXPIRED');
+    expect(replica2.service.authenticate.byBearer(response.transferCode, CLIENT_ORIGIN)).toBeNull();
   });
 
-  it('goes on for whoever repeats that very request elsewhere, because its answer was lost', async () => {
-    const one = await replicas.start('n1');
-    const two = await replicas.start('n2');
-    const { answer } = await replicas.setUp(one);
-    const redeem = (at: typeof one, key: string | null) =>
-      at.room.session.redeemHandOver(answer.transferCode, { ...HERE, key }, NEVER);
-    await redeem(one, 'mine');
-    expect((await redeem(two, 'mine')).answer.sessionId).toBe(answer.sessionId);
-    expect([await codeOf(() => redeem(two, 'another')), await codeOf(() => redeem(two, null))]).toEqual([
-      'SESSION_EXPIRED',
-      'SESSION_EXPIRED',
-    ]);
+  it('redeems a transfer code again for a retry with the same idempotency key', async () => {
+    const replica1 = await replicas.start('n1');
+    const replica2 = await replicas.start('n2');
+    const { response } = await replicas.setUp(replica1);
+    const redeem = (target: typeof replica1, key: string | null) =>
+      target.service.session.redeemTransferCode(response.transferCode, { ...CLIENT_ORIGIN, key }, NEVER_ABORTED);
+    await redeem(replica1, 'mine');
+    expect((await redeem(replica2, 'mine')).response.sessionId).toBe(response.sessionId);
+    expect([
+      await errorCodeOf(() => redeem(replica2, 'another')),
+      await errorCodeOf(() => redeem(replica2, null)),
+    ]).toEqual(['SESSION_EXPIRED', 'SESSION_EXPIRED']);
   });
 
-  it('ends when it is idle for twelve hours, and in any case after seven days; an access token after ten minutes', async () => {
-    const one = await replicas.start('n1');
-    const { answer, cookie } = await replicas.setUp(one);
+  it('expires an access token after 10 minutes, and a session after 12 idle hours or 7 days in total', async () => {
+    const replica1 = await replicas.start('n1');
+    const { response, cookie } = await replicas.setUp(replica1);
     replicas.clock.move(11 * 60_000);
-    expect(await codeOf(() => callerAt(one, answer.accessToken))).toBe('SESSION_EXPIRED');
-    expect(one.room.authenticate.byCookie(cookie, HERE)).not.toBeNull();
+    expect(await errorCodeOf(() => authenticateOn(replica1, response.accessToken))).toBe('SESSION_EXPIRED');
+    expect(replica1.service.authenticate.byCookie(cookie, CLIENT_ORIGIN)).not.toBeNull();
     for (let used = 0; used < 14; used += 1) {
       replicas.clock.move(11.9 * 3_600_000);
-      expect(one.room.authenticate.byCookie(cookie, HERE)).not.toBeNull();
+      expect(replica1.service.authenticate.byCookie(cookie, CLIENT_ORIGIN)).not.toBeNull();
     }
     replicas.clock.move(11.9 * 3_600_000);
-    expect(one.room.authenticate.byCookie(cookie, HERE)).toBeNull();
-    const next = await one.room.session.signIn({ userName: 'ada', password: PASSWORD }, HERE, NEVER);
+    expect(replica1.service.authenticate.byCookie(cookie, CLIENT_ORIGIN)).toBeNull();
+    const next = await replica1.service.session.signIn(
+      { userName: 'ada', password: PASSWORD },
+      CLIENT_ORIGIN,
+      NEVER_ABORTED,
+    );
     replicas.clock.move(12.1 * 3_600_000);
-    expect(one.room.authenticate.byCookie(next.cookie, HERE)).toBeNull();
+    expect(replica1.service.authenticate.byCookie(next.cookie, CLIENT_ORIGIN)).toBeNull();
   });
 
-  it('tells other replicas of its use within minutes, so that it does not end as idle there', async () => {
-    const one = await replicas.start('n1');
-    const two = await replicas.start('n2');
-    const { cookie } = await replicas.setUp(one);
+  it('saves the last-used time, so that other replicas do not expire the session as idle', async () => {
+    const replica1 = await replicas.start('n1');
+    const replica2 = await replicas.start('n2');
+    const { cookie } = await replicas.setUp(replica1);
     replicas.clock.move(10 * 3_600_000);
-    one.room.authenticate.byCookie(cookie, HERE);
-    await one.room.flushLastUses(NEVER);
-    await until(
+    replica1.service.authenticate.byCookie(cookie, CLIENT_ORIGIN);
+    await replica1.service.flushLastUses(NEVER_ABORTED);
+    await waitUntil(
       () =>
-        Date.parse(two.room.sessions.list({ limit: 9, all: true }, HOST).sessions[0]?.lastUsedAt ?? '') >
+        Date.parse(replica2.service.sessions.list({ limit: 9, all: true }, LOCAL_ADMIN).sessions[0]?.lastUsedAt ?? '') >
         replicas.clock.now() - 3_600_000,
     );
     replicas.clock.move(10 * 3_600_000);
-    expect(two.room.authenticate.byCookie(cookie, HERE)).not.toBeNull();
+    expect(replica2.service.authenticate.byCookie(cookie, CLIENT_ORIGIN)).not.toBeNull();
   });
 
-  it('is listed to its user, and all to an administrator; ended by both and by nobody else', async () => {
-    const one = await replicas.start('n1');
-    const ada = callerAt(one, (await replicas.setUp(one)).answer.accessToken);
-    const made = await one.room.users.create({ userName: 'bob', role: 'operator' }, change(ada));
-    const bob = callerAt(
-      one,
-      (await one.room.session.signIn({ userName: 'bob', password: made.password ?? '' }, HERE, NEVER)).answer
-        .accessToken,
+  it('lets users list and revoke their own sessions, and administrators all sessions', async () => {
+    const replica1 = await replicas.start('n1');
+    const ada = authenticateOn(replica1, (await replicas.setUp(replica1)).response.accessToken);
+    const created = await replica1.service.users.create({ userName: 'bob', role: 'operator' }, requestBy(ada));
+    const bob = authenticateOn(
+      replica1,
+      (
+        await replica1.service.session.signIn(
+          { userName: 'bob', password: created.password ?? '' },
+          CLIENT_ORIGIN,
+          NEVER_ABORTED,
+        )
+      ).response.accessToken,
     );
-    expect(one.room.sessions.list({ limit: 9, all: false }, bob).sessions).toMatchObject([
-      { userName: 'bob', isCurrent: true, agent: 'curl 8', from: HERE.from },
+    expect(replica1.service.sessions.list({ limit: 9, all: false }, bob).sessions).toMatchObject([
+      { userName: 'bob', isCurrent: true, agent: 'curl 8', from: CLIENT_ORIGIN.from },
     ]);
-    expect(one.room.sessions.list({ limit: 9, all: true }, ada).sessions).toHaveLength(2);
-    expect(await codeOf(() => one.room.sessions.list({ limit: 9, all: true }, bob))).toBe('FORBIDDEN');
-    expect(await codeOf(() => one.room.sessions.revoke(ada.sessionId ?? '', change(bob)))).toBe('NOT_FOUND');
-    expect(await one.room.sessions.revoke(bob.sessionId ?? '', change(ada))).toEqual({ revoked: 1 });
-    expect(await codeOf(() => one.room.sessions.revoke(bob.sessionId ?? '', change(ada)))).toBe('NOT_FOUND');
-    expect(await one.room.sessions.revoke(bob.sessionId ?? '', change(ada, { isRepeat: true }))).toEqual({
+    expect(replica1.service.sessions.list({ limit: 9, all: true }, ada).sessions).toHaveLength(2);
+    expect(await errorCodeOf(() => replica1.service.sessions.list({ limit: 9, all: true }, bob))).toBe('FORBIDDEN');
+    expect(await errorCodeOf(() => replica1.service.sessions.revoke(ada.sessionId ?? '', requestBy(bob)))).toBe(
+      'NOT_FOUND',
+    );
+    expect(await replica1.service.sessions.revoke(bob.sessionId ?? '', requestBy(ada))).toEqual({ revoked: 1 });
+    expect(await errorCodeOf(() => replica1.service.sessions.revoke(bob.sessionId ?? '', requestBy(ada)))).toBe(
+      'NOT_FOUND',
+    );
+    expect(await replica1.service.sessions.revoke(bob.sessionId ?? '', requestBy(ada, { isRetry: true }))).toEqual({
       revoked: 0,
     });
   });
 
-  it('ends with all others of its user when the user says so', async () => {
-    const one = await replicas.start('n1');
-    const two = await replicas.start('n2');
-    const first = await replicas.setUp(one);
-    const second = await two.room.session.signIn({ userName: 'ada', password: PASSWORD }, HERE, NEVER);
-    await until(() => one.room.authenticate.byCookie(second.cookie, HERE));
-    expect(await one.room.session.end(callerAt(one, first.answer.accessToken), true, NEVER)).toEqual({
+  it('revokes all sessions of a user who signs out everywhere', async () => {
+    const replica1 = await replicas.start('n1');
+    const replica2 = await replicas.start('n2');
+    const first = await replicas.setUp(replica1);
+    const second = await replica2.service.session.signIn(
+      { userName: 'ada', password: PASSWORD },
+      CLIENT_ORIGIN,
+      NEVER_ABORTED,
+    );
+    await waitUntil(() => replica1.service.authenticate.byCookie(second.cookie, CLIENT_ORIGIN));
+    expect(
+      await replica1.service.session.end(authenticateOn(replica1, first.response.accessToken), true, NEVER_ABORTED),
+    ).toEqual({
       revoked: 2,
       provider: null,
     });
-    await until(() => two.room.authenticate.byCookie(second.cookie, HERE) === null);
-    expect(one.room.authenticate.byCookie(first.cookie, HERE)).toBeNull();
+    await waitUntil(() => replica2.service.authenticate.byCookie(second.cookie, CLIENT_ORIGIN) === null);
+    expect(replica1.service.authenticate.byCookie(first.cookie, CLIENT_ORIGIN)).toBeNull();
   });
 });
 
 describe('a replica without the cluster key', () => {
-  it('sends people to another one, and still knows API tokens and cookies', async () => {
-    const one = await replicas.start('n1');
+  it('rejects requests that need the key, but still accepts API tokens and cookies', async () => {
+    const replica1 = await replicas.start('n1');
     const learner = await replicas.start('n2', { key: () => null });
-    const { answer, cookie } = await replicas.setUp(one);
-    const { plaintext } = await one.room.apiTokens.create({ name: 'ci', role: 'viewer' }, change(HOST));
-    for (const work of [
-      () => callerAt(learner, answer.accessToken),
-      () => learner.room.session.signIn({ userName: 'ada', password: PASSWORD }, HERE, NEVER),
-      () => learner.room.session.redeemHandOver(answer.transferCode, HERE, NEVER),
+    const { response, cookie } = await replicas.setUp(replica1);
+    const { plaintext } = await replica1.service.apiTokens.create(
+      { name: 'ci', role: 'viewer' },
+      requestBy(LOCAL_ADMIN),
+    );
+    for (const operation of [
+      () => authenticateOn(learner, response.accessToken),
+      () => learner.service.session.signIn({ userName: 'ada', password: PASSWORD }, CLIENT_ORIGIN, NEVER_ABORTED),
+      () => learner.service.session.redeemTransferCode(response.transferCode, CLIENT_ORIGIN, NEVER_ABORTED),
     ])
-      expect(await codeOf(work)).toBe('LEARNER_READ_ONLY');
-    await until(() => learner.room.authenticate.byBearer(plaintext, HERE));
-    expect(learner.room.authenticate.byCookie(cookie, HERE)).toMatchObject({ name: 'ada' });
+      expect(await errorCodeOf(operation)).toBe('LEARNER_READ_ONLY');
+    await waitUntil(() => learner.service.authenticate.byBearer(plaintext, CLIENT_ORIGIN));
+    expect(learner.service.authenticate.byCookie(cookie, CLIENT_ORIGIN)).toMatchObject({ name: 'ada' });
   });
 });
 
-describe('an API token', () => {
-  it('made at one replica is good at the other until it is revoked', async () => {
-    const one = await replicas.start('n1');
-    const two = await replicas.start('n2');
-    const ada = callerAt(one, (await replicas.setUp(one)).answer.accessToken);
-    const { plaintext, token } = await one.room.apiTokens.create(
+describe('API tokens', () => {
+  it('accepts a token on every replica until it is revoked', async () => {
+    const replica1 = await replicas.start('n1');
+    const replica2 = await replicas.start('n2');
+    const ada = authenticateOn(replica1, (await replicas.setUp(replica1)).response.accessToken);
+    const { plaintext, token } = await replica1.service.apiTokens.create(
       { name: 'terraform', role: 'operator', scopes: ['join-tokens'] },
-      change(ada),
+      requestBy(ada),
     );
-    await until(() => two.room.authenticate.byBearer(plaintext, HERE));
-    expect(two.room.authenticate.byBearer(plaintext, HERE)).toEqual({
+    await waitUntil(() => replica2.service.authenticate.byBearer(plaintext, CLIENT_ORIGIN));
+    expect(replica2.service.authenticate.byBearer(plaintext, CLIENT_ORIGIN)).toEqual({
       kind: 'api-token',
       name: 'terraform',
-      from: HERE.from,
+      from: CLIENT_ORIGIN.from,
       role: 'operator',
       scopes: ['join-tokens'],
       id: token.id,
       sessionId: null,
       mustChangePassword: false,
     });
-    expect(await two.room.apiTokens.revoke(token.id, change(ada))).toMatchObject({ state: 'revoked' });
-    await until(() => one.room.authenticate.byBearer(plaintext, HERE) === null);
-    expect(one.room.apiTokens.list({ limit: 9 }, ada).tokens).toMatchObject([{ id: token.id, state: 'revoked' }]);
+    expect(await replica2.service.apiTokens.revoke(token.id, requestBy(ada))).toMatchObject({ state: 'revoked' });
+    await waitUntil(() => replica1.service.authenticate.byBearer(plaintext, CLIENT_ORIGIN) === null);
+    expect(replica1.service.apiTokens.list({ limit: 9 }, ada).tokens).toMatchObject([
+      { id: token.id, state: 'revoked' },
+    ]);
     const stored = new TextDecoder().decode((await server.client.get(keys.apiToken(token.id)))?.value);
     expect(stored).not.toContain(plaintext.slice(-20));
   });
 
-  it('is the same when its making is repeated, also elsewhere', async () => {
-    const one = await replicas.start('n1');
-    const two = await replicas.start('n2');
+  it('returns the same token when the request is retried on another replica', async () => {
+    const replica1 = await replicas.start('n1');
+    const replica2 = await replicas.start('n2');
     const input = { name: 'ci', role: 'viewer' as const };
-    const first = await one.room.apiTokens.create(input, change(HOST, { key: 'same' }));
+    const first = await replica1.service.apiTokens.create(input, requestBy(LOCAL_ADMIN, { key: 'same' }));
     replicas.clock.move(1_000);
-    expect(await two.room.apiTokens.create(input, change(HOST, { key: 'same', isRepeat: true }))).toEqual(first);
-    expect(one.room.apiTokens.list({ limit: 9 }, HOST).tokens).toHaveLength(1);
-  });
-
-  it('may do no more than whoever made it, then and later', async () => {
-    const one = await replicas.start('n1');
-    const ada = callerAt(one, (await replicas.setUp(one)).answer.accessToken);
-    const made = await one.room.users.create({ userName: 'bob', role: 'operator' }, change(ada));
-    const bob = callerAt(
-      one,
-      (await one.room.session.signIn({ userName: 'bob', password: made.password ?? '' }, HERE, NEVER)).answer
-        .accessToken,
-    );
-    expect(await codeOf(() => one.room.apiTokens.create({ name: 'x', role: 'admin' }, change(bob)))).toBe('FORBIDDEN');
-    const { plaintext, token } = await one.room.apiTokens.create({ name: 'bob’s', role: 'operator' }, change(bob));
-    await one.room.users.update({ id: made.user.id, role: 'viewer' }, change(ada));
-    expect(one.room.authenticate.byBearer(plaintext, HERE)).toMatchObject({ role: 'viewer' });
-    await one.room.users.update({ id: made.user.id, isDisabled: true }, change(ada));
-    expect(one.room.authenticate.byBearer(plaintext, HERE)).toBeNull();
-    expect(one.room.apiTokens.list({ limit: 9 }, ada).tokens).toMatchObject([{ id: token.id, state: 'revoked' }]);
-  });
-
-  it('with scopes makes none that is wider', async () => {
-    const one = await replicas.start('n1');
-    const { plaintext } = await one.room.apiTokens.create(
-      { name: 'narrow', role: 'admin', scopes: ['access', 'events'] },
-      change(HOST),
-    );
-    const narrow = callerAt(one, plaintext);
     expect(
-      await codeOf(() => one.room.apiTokens.create({ name: 'x', role: 'viewer', scopes: ['cluster'] }, change(narrow))),
+      await replica2.service.apiTokens.create(input, requestBy(LOCAL_ADMIN, { key: 'same', isRetry: true })),
+    ).toEqual(first);
+    expect(replica1.service.apiTokens.list({ limit: 9 }, LOCAL_ADMIN).tokens).toHaveLength(1);
+  });
+
+  it('limits a token to the current role of its owner', async () => {
+    const replica1 = await replicas.start('n1');
+    const ada = authenticateOn(replica1, (await replicas.setUp(replica1)).response.accessToken);
+    const created = await replica1.service.users.create({ userName: 'bob', role: 'operator' }, requestBy(ada));
+    const bob = authenticateOn(
+      replica1,
+      (
+        await replica1.service.session.signIn(
+          { userName: 'bob', password: created.password ?? '' },
+          CLIENT_ORIGIN,
+          NEVER_ABORTED,
+        )
+      ).response.accessToken,
+    );
+    expect(
+      await errorCodeOf(() => replica1.service.apiTokens.create({ name: 'x', role: 'admin' }, requestBy(bob))),
     ).toBe('FORBIDDEN');
-    const { token } = await one.room.apiTokens.create({ name: 'y', role: 'viewer' }, change(narrow));
+    const { plaintext, token } = await replica1.service.apiTokens.create(
+      { name: 'bob’s', role: 'operator' },
+      requestBy(bob),
+    );
+    await replica1.service.users.update({ id: created.user.id, role: 'viewer' }, requestBy(ada));
+    expect(replica1.service.authenticate.byBearer(plaintext, CLIENT_ORIGIN)).toMatchObject({ role: 'viewer' });
+    await replica1.service.users.update({ id: created.user.id, isDisabled: true }, requestBy(ada));
+    expect(replica1.service.authenticate.byBearer(plaintext, CLIENT_ORIGIN)).toBeNull();
+    expect(replica1.service.apiTokens.list({ limit: 9 }, ada).tokens).toMatchObject([
+      { id: token.id, state: 'revoked' },
+    ]);
+  });
+
+  it('prevents a scoped token from creating a token with more scopes', async () => {
+    const replica1 = await replicas.start('n1');
+    const { plaintext } = await replica1.service.apiTokens.create(
+      { name: 'narrow', role: 'admin', scopes: ['access', 'events'] },
+      requestBy(LOCAL_ADMIN),
+    );
+    const narrow = authenticateOn(replica1, plaintext);
+    expect(
+      await errorCodeOf(() =>
+        replica1.service.apiTokens.create({ name: 'x', role: 'viewer', scopes: ['cluster'] }, requestBy(narrow)),
+      ),
+    ).toBe('FORBIDDEN');
+    const { token } = await replica1.service.apiTokens.create({ name: 'y', role: 'viewer' }, requestBy(narrow));
     expect(token.scopes).toEqual(['access', 'events']);
   });
 
-  it('ends with the token that made it, however far back, and no later than that', async () => {
-    const one = await replicas.start('n1');
-    const first = await one.room.apiTokens.create({ name: 'leaked', role: 'admin', ttl: 300_000 }, change(HOST));
-    const second = await one.room.apiTokens.create(
-      { name: 'its own', role: 'admin', ttl: null },
-      change(callerAt(one, first.plaintext)),
+  it('expires and revokes a token together with its ancestor tokens', async () => {
+    const replica1 = await replicas.start('n1');
+    const first = await replica1.service.apiTokens.create(
+      { name: 'leaked', role: 'admin', ttl: 300_000 },
+      requestBy(LOCAL_ADMIN),
     );
-    const third = await one.room.apiTokens.create(
+    const second = await replica1.service.apiTokens.create(
+      { name: 'its own', role: 'admin', ttl: null },
+      requestBy(authenticateOn(replica1, first.plaintext)),
+    );
+    const third = await replica1.service.apiTokens.create(
       { name: 'and its', role: 'viewer' },
-      change(callerAt(one, second.plaintext)),
+      requestBy(authenticateOn(replica1, second.plaintext)),
     );
     expect([second.token, third.token]).toMatchObject([
       { parentId: first.token.id, expiresAt: first.token.expiresAt },
       { parentId: second.token.id, expiresAt: first.token.expiresAt },
     ]);
-    await one.room.apiTokens.revoke(first.token.id, change(HOST));
-    expect([second, third].map(({ plaintext }) => one.room.authenticate.byBearer(plaintext, HERE))).toEqual([
-      null,
-      null,
-    ]);
-    expect(one.room.apiTokens.list({ limit: 9 }, HOST).tokens.map(({ state }) => state)).toEqual([
+    await replica1.service.apiTokens.revoke(first.token.id, requestBy(LOCAL_ADMIN));
+    expect(
+      [second, third].map(({ plaintext }) => replica1.service.authenticate.byBearer(plaintext, CLIENT_ORIGIN)),
+    ).toEqual([null, null]);
+    expect(replica1.service.apiTokens.list({ limit: 9 }, LOCAL_ADMIN).tokens.map(({ state }) => state)).toEqual([
       'revoked',
       'revoked',
       'revoked',
     ]);
   });
 
-  it('makes others only as long as few stand behind it', async () => {
-    const one = await replicas.start('n1');
-    let maker: Actor = HOST;
-    for (let made = 0; made < 9; made += 1)
-      maker = callerAt(
-        one,
-        (await one.room.apiTokens.create({ name: `${made}`, role: 'viewer' }, change(maker))).plaintext,
+  it('limits the length of a chain of tokens that were created by tokens', async () => {
+    const replica1 = await replicas.start('n1');
+    let creator: Actor = LOCAL_ADMIN;
+    for (let depth = 0; depth < 9; depth += 1)
+      creator = authenticateOn(
+        replica1,
+        (await replica1.service.apiTokens.create({ name: `${depth}`, role: 'viewer' }, requestBy(creator))).plaintext,
       );
-    expect(await codeOf(() => one.room.apiTokens.create({ name: 'one more', role: 'viewer' }, change(maker)))).toBe(
+    expect(
+      await errorCodeOf(() =>
+        replica1.service.apiTokens.create({ name: 'one more', role: 'viewer' }, requestBy(creator)),
+      ),
+    ).toBe('FORBIDDEN');
+  });
+
+  it('prevents a scoped token from creating or taking over a user with a role above viewer', async () => {
+    const replica1 = await replicas.start('n1');
+    const ada = authenticateOn(replica1, (await replicas.setUp(replica1)).response.accessToken);
+    const narrow = authenticateOn(
+      replica1,
+      (
+        await replica1.service.apiTokens.create(
+          { name: 'narrow', role: 'admin', scopes: ['access'] },
+          requestBy(LOCAL_ADMIN),
+        )
+      ).plaintext,
+    );
+    const { users } = replica1.service;
+    expect(await errorCodeOf(() => users.create({ userName: 'eve', role: 'admin' }, requestBy(narrow)))).toBe(
       'FORBIDDEN',
+    );
+    const { user } = await users.create({ userName: 'bob', role: 'viewer' }, requestBy(narrow));
+    expect(await errorCodeOf(() => users.update({ id: user.id, role: 'operator' }, requestBy(narrow)))).toBe(
+      'FORBIDDEN',
+    );
+    expect(
+      await errorCodeOf(() => users.resetPassword({ id: ada.id ?? '', disableTwoFactor: true }, requestBy(narrow))),
+    ).toBe('FORBIDDEN');
+    expect((await users.resetPassword({ id: user.id, disableTwoFactor: false }, requestBy(narrow))).password).not.toBe(
+      '',
     );
   });
 
-  it('with scopes gives nobody a role that reaches further: users have none', async () => {
-    const one = await replicas.start('n1');
-    const ada = callerAt(one, (await replicas.setUp(one)).answer.accessToken);
-    const narrow = callerAt(
-      one,
-      (await one.room.apiTokens.create({ name: 'narrow', role: 'admin', scopes: ['access'] }, change(HOST))).plaintext,
-    );
-    const { users } = one.room;
-    expect(await codeOf(() => users.create({ userName: 'eve', role: 'admin' }, change(narrow)))).toBe('FORBIDDEN');
-    const { user } = await users.create({ userName: 'bob', role: 'viewer' }, change(narrow));
-    expect(await codeOf(() => users.update({ id: user.id, role: 'operator' }, change(narrow)))).toBe('FORBIDDEN');
-    expect(await codeOf(() => users.resetPassword({ id: ada.id ?? '', disableTwoFactor: true }, change(narrow)))).toBe(
-      'FORBIDDEN',
-    );
-    expect((await users.resetPassword({ id: user.id, disableTwoFactor: false }, change(narrow))).password).not.toBe('');
-  });
-
-  it('expires, stays listed, and tells when and from where it was used', async () => {
-    const one = await replicas.start('n1');
-    const { plaintext, token } = await one.room.apiTokens.create(
+  it('records the time and address of the last use, and keeps an expired token listed', async () => {
+    const replica1 = await replicas.start('n1');
+    const { plaintext, token } = await replica1.service.apiTokens.create(
       { name: 'ci', role: 'viewer', ttl: 300_000 },
-      change(HOST),
+      requestBy(LOCAL_ADMIN),
     );
     expect(token.lastUsedAt).toBeNull();
-    callerAt(one, plaintext);
-    await one.room.flushLastUses(NEVER);
-    const listed = one.room.apiTokens.list({ limit: 9 }, HOST).tokens[0];
+    authenticateOn(replica1, plaintext);
+    await replica1.service.flushLastUses(NEVER_ABORTED);
+    const listed = replica1.service.apiTokens.list({ limit: 9 }, LOCAL_ADMIN).tokens[0];
     expect(listed).toMatchObject({
       state: 'active',
-      lastUsedFrom: HERE.from,
+      lastUsedFrom: CLIENT_ORIGIN.from,
       lastUsedAt: expect.stringMatching(/:00\.000Z$/),
     });
     const stored = new TextDecoder().decode((await server.client.get(keys.apiToken(token.id)))?.value);
-    expect(stored).toContain(`"lastUsedFrom":"${HERE.from}"`);
+    expect(stored).toContain(`"lastUsedFrom":"${CLIENT_ORIGIN.from}"`);
     replicas.clock.move(301_000);
-    expect(one.room.authenticate.byBearer(plaintext, HERE)).toBeNull();
-    expect(one.room.apiTokens.list({ limit: 9 }, HOST).tokens[0]).toMatchObject({ state: 'expired' });
+    expect(replica1.service.authenticate.byBearer(plaintext, CLIENT_ORIGIN)).toBeNull();
+    expect(replica1.service.apiTokens.list({ limit: 9 }, LOCAL_ADMIN).tokens[0]).toMatchObject({ state: 'expired' });
   });
 
-  it('is listed in pages, the newest first', async () => {
-    const one = await replicas.start('n1');
+  it('paginates tokens, newest first', async () => {
+    const replica1 = await replicas.start('n1');
     for (const name of ['a', 'b', 'c']) {
-      await one.room.apiTokens.create({ name, role: 'viewer', ttl: null }, change(HOST));
+      await replica1.service.apiTokens.create({ name, role: 'viewer', ttl: null }, requestBy(LOCAL_ADMIN));
       replicas.clock.move(5);
     }
-    const first = one.room.apiTokens.list({ limit: 2 }, HOST);
+    const first = replica1.service.apiTokens.list({ limit: 2 }, LOCAL_ADMIN);
     expect(first.tokens.map(({ name }) => name)).toEqual(['c', 'b']);
-    const second = one.room.apiTokens.list({ limit: 2, cursor: first.nextCursor ?? '' }, HOST);
+    const second = replica1.service.apiTokens.list({ limit: 2, cursor: first.nextCursor ?? '' }, LOCAL_ADMIN);
     expect(second).toMatchObject({ tokens: [{ name: 'a', expiresAt: null }], nextCursor: null });
   });
 });
 
-describe('a replica that waits for its quorum', () => {
-  it('knows its callers by what the last run remembers, and nothing in that file opens anything', async () => {
-    const one = await replicas.start('n1');
-    const { answer, cookie } = await replicas.setUp(one);
-    const { plaintext } = await one.room.apiTokens.create({ name: 'ci', role: 'viewer' }, change(HOST));
-    const file = join(one.dataDir, 'access-cache.json');
-    await until(async () => (await readFile(file, 'utf8').catch(() => '')).includes('"ci"'));
+describe('the access cache of a replica that is waiting for a quorum', () => {
+  it('authenticates callers from the cache file, which contains no secrets', async () => {
+    const replica1 = await replicas.start('n1');
+    const { response, cookie } = await replicas.setUp(replica1);
+    const { plaintext } = await replica1.service.apiTokens.create(
+      { name: 'ci', role: 'viewer' },
+      requestBy(LOCAL_ADMIN),
+    );
+    const file = join(replica1.dataDir, 'access-cache.json');
+    await waitUntil(async () => (await readFile(file, 'utf8').catch(() => '')).includes('"ci"'));
     expect((await stat(file)).mode & 0o777).toBe(0o600);
     const text = await readFile(file, 'utf8');
     for (const secret of [cookie, plaintext, PASSWORD]) expect(text).not.toContain(secret.slice(-16));
     expect(text).not.toContain('$scrypt$');
-    const restarted = await replicas.start('n1', { dataDir: one.dataDir, isFollowing: false });
-    expect(restarted.room.authenticate.isKnown()).toBe(false);
-    await restarted.room.loadCache();
-    expect(restarted.room.authenticate.isKnown()).toBe(true);
-    expect(restarted.room.authenticate.byCookie(cookie, HERE)).toMatchObject({ name: 'ada' });
-    expect(restarted.room.authenticate.byBearer(plaintext, HERE)).toMatchObject({ name: 'ci' });
-    expect(callerAt(restarted, answer.accessToken)).toMatchObject({ name: 'ada' });
-    expect(restarted.room.session.options().needsSetup).toBe(false);
+    const restarted = await replicas.start('n1', { dataDir: replica1.dataDir, autoStart: false });
+    expect(restarted.service.authenticate.isKnown()).toBe(false);
+    await restarted.service.loadCache();
+    expect(restarted.service.authenticate.isKnown()).toBe(true);
+    expect(restarted.service.authenticate.byCookie(cookie, CLIENT_ORIGIN)).toMatchObject({ name: 'ada' });
+    expect(restarted.service.authenticate.byBearer(plaintext, CLIENT_ORIGIN)).toMatchObject({ name: 'ci' });
+    expect(authenticateOn(restarted, response.accessToken)).toMatchObject({ name: 'ada' });
+    expect(restarted.service.session.options().needsSetup).toBe(false);
   });
 
-  it('knows nobody of a cluster that its host belonged to before', async () => {
-    const one = await replicas.start('n1');
-    const { cookie } = await replicas.setUp(one);
-    await until(async () =>
-      (await readFile(join(one.dataDir, 'access-cache.json'), 'utf8').catch(() => '')).includes('"ada"'),
+  it('ignores the cache file of a different cluster', async () => {
+    const replica1 = await replicas.start('n1');
+    const { cookie } = await replicas.setUp(replica1);
+    await waitUntil(async () =>
+      (await readFile(join(replica1.dataDir, 'access-cache.json'), 'utf8').catch(() => '')).includes('"ada"'),
     );
-    const moved = await replicas.start('n1', {
-      dataDir: one.dataDir,
+    const otherClusterReplica = await replicas.start('n1', {
+      dataDir: replica1.dataDir,
       clusterId: 'fedcba9876543210',
-      isFollowing: false,
+      autoStart: false,
     });
-    await moved.room.loadCache();
-    expect(moved.room.authenticate.isKnown()).toBe(false);
-    expect(moved.room.authenticate.byCookie(cookie, HERE)).toBeNull();
+    await otherClusterReplica.service.loadCache();
+    expect(otherClusterReplica.service.authenticate.isKnown()).toBe(false);
+    expect(otherClusterReplica.service.authenticate.byCookie(cookie, CLIENT_ORIGIN)).toBeNull();
   });
 
-  it('takes a damaged file for none', async () => {
-    const one = await replicas.start('n1', { isFollowing: false });
+  it('ignores a corrupt cache file', async () => {
+    const replica1 = await replicas.start('n1', { autoStart: false });
     for (const text of ['', '{', '{"v":1}', '[]']) {
-      await writeFile(join(one.dataDir, 'access-cache.json'), text);
-      await one.room.loadCache();
-      expect(one.room.authenticate.isKnown()).toBe(false);
+      await writeFile(join(replica1.dataDir, 'access-cache.json'), text);
+      await replica1.service.loadCache();
+      expect(replica1.service.authenticate.isKnown()).toBe(false);
     }
   });
 });

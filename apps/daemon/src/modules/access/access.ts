@@ -1,13 +1,14 @@
 /**
- * The room `access`: users, passwords, second factors, passkeys, sessions, API tokens, set-up. It says who a caller is and lets people in; what a caller
- * may do is declared by each procedure and checked at the edge, and what was done is written down by the room `audit`. It never stores or logs
- * a secret that opens anything. How it holds under attack, crash and partition: DESIGN.md.
+ * The access service manages users, passwords, two-factor authentication, passkeys, sessions, API tokens and the
+ * initial setup. It only authenticates callers: the API layer enforces the role that each procedure declares, and the
+ * audit module records what was done. The service never logs a secret or stores one in etcd as plaintext. DESIGN.md
+ * describes its behavior under attacks, crashes and network partitions.
  */
 
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { formatSetupSecret, parseSetupSecret } from '@quorate/core/access/secret';
-import type { SessionAnswer } from '@quorate/core/api/session';
+import type { SessionResponse } from '@quorate/core/api/session';
 import type { OidcConfig } from '@quorate/core/config/oidc-schema';
 import type { RecordEvent } from '@quorate/core/events/event';
 import { TOKEN_SECRET_BYTES } from '@quorate/core/join/token';
@@ -15,58 +16,68 @@ import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atom
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import type { ProxySettings } from '@quorate/kit/proxy-settings';
-import { createApiTokens } from './api-tokens/api-tokens';
+import { createApiTokensService } from './api-tokens/api-tokens';
 import { createAccessCache } from './authentication/access-cache';
 import { type AccessView, createAccessView } from './authentication/access-view';
-import { createAuthenticate, isDigestOf, sha256 } from './authentication/authenticate';
-import { createLastUsed } from './authentication/last-used';
-import type { AccessKeyPort } from './sessions/signed-secrets';
+import { createAuthenticator, isDigestOf, sha256 } from './authentication/authenticate';
+import { createLastUsedTracker } from './authentication/last-used';
+import type { AccessKeyGetter } from './sessions/signed-secrets';
 import type { AccessStores } from './stores';
 import type { PasswordHasher } from './users/password-hash';
-import { createPeople } from './users/people';
 import type { SetupStore } from './users/setup-store';
 import type { UsersStore } from './users/store';
+import { createUserServices } from './users/user-services';
 
 export type AccessDeps = {
   readonly stores: AccessStores;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Null while this replica does not hold the cluster key: as a learner, or before it fetched it. */
-  readonly key: AccessKeyPort;
+  /** Returns the cluster key, or null if this replica is a learner or has not fetched the key yet. */
+  readonly key: AccessKeyGetter;
   readonly dataDir: string;
   readonly clusterId: string;
   readonly memberName: string;
-  /** Replicas where a session may go on. */
-  readonly replicas: () => SessionAnswer['replicas'];
-  /** The identity provider; undefined: passwords alone. */
+  /** Lists the replicas on which a client can continue its session. */
+  readonly replicas: () => SessionResponse['replicas'];
+  /** The identity provider's configuration, or undefined if single sign-on is disabled. */
   readonly oidc?: OidcConfig | undefined;
-  /** For requests to the identity provider. */
+  /** The proxy settings for requests to the identity provider. */
   readonly proxySettings: ProxySettings;
-  /** Below it a passkey works at every name; undefined: only at the one where it was made. */
+  /**
+   * The domain on whose subdomains a passkey works. If undefined, a passkey works only on the host name where it was
+   * registered.
+   */
   readonly passkeyDomain?: string | undefined;
   readonly recordEvent?: RecordEvent;
-  /** Shown to whoever started the replica at a terminal. */
+  /** Shows the setup secret to the operator who started the replica in a terminal. */
   readonly announceSetup: (notice: { readonly secret: string; readonly file: string }) => void;
-  /** Since when the present data are served here, where a restore put them in place; absent: ever since. */
+  /** The time at which a restore replaced this replica's data, in Unix milliseconds, if there was a restore. */
   readonly dataSinceMs?: number | undefined;
-  /** Life of an access token, milliseconds; default ACCESS_TOKEN_MS. Tests let it run out sooner. */
+  /** The lifetime of an access token. Defaults to `ACCESS_TOKEN_MS`. Tests use a shorter one. */
   readonly accessTokenMs?: number | undefined;
-  /** Tests hash with less work. */
+  /** Replaces the password hasher. Tests use a cheaper one. */
   readonly hasher?: PasswordHasher;
 };
 
-const UNKNOWN_SECONDS = 30;
+const MAX_INITIAL_LOAD_SECONDS = 30;
 
-export const createAccessRoom = (deps: AccessDeps) => {
+/** Creates the access service. Call `start` to begin loading and watching its records. */
+export const createAccessService = (deps: AccessDeps) => {
   const { clock, logger, key, stores } = deps;
   const { users, sessions, apiTokens } = stores;
   const view = createAccessView({ records: stores.records, clock, logger });
   const cache = createAccessCache({ view, dataDir: deps.dataDir, clusterId: deps.clusterId, logger });
-  const lastUsed = createLastUsed({ view, sessions, apiTokens, clock, logger, mayWrite: () => key() !== null });
-  const setupSecret = createSetupSecret({ ...deps, store: stores.setup, users, view, announce: deps.announceSetup });
-  let following: ReturnType<typeof view.start> | null = null;
+  const lastUsed = createLastUsedTracker({ view, sessions, apiTokens, clock, logger, mayWrite: () => key() !== null });
+  const setupSecret = createSetupSecretManager({
+    ...deps,
+    store: stores.setup,
+    users,
+    view,
+    announce: deps.announceSetup,
+  });
+  let watchLoop: ReturnType<typeof view.start> | null = null;
   return {
-    authenticate: createAuthenticate({
+    authenticate: createAuthenticator({
       view,
       key,
       clock,
@@ -75,32 +86,44 @@ export const createAccessRoom = (deps: AccessDeps) => {
       dataSinceMs: deps.dataSinceMs,
       accessTokenMs: deps.accessTokenMs,
     }),
-    ...createPeople({ stores, view, lastUsed, key, clock, logger, replicas: deps.replicas, ...signInDeps(deps) }),
-    apiTokens: createApiTokens({ view, store: apiTokens, lastUsed, clock }),
-    /** What the last run knew, before etcd answers. */
+    ...createUserServices({
+      stores,
+      view,
+      lastUsed,
+      key,
+      clock,
+      logger,
+      replicas: deps.replicas,
+      ...toSignInDeps(deps),
+    }),
+    apiTokens: createApiTokensService({ view, store: apiTokens, lastUsed, clock }),
+    /** Loads the view from the cache file, so that callers can be authenticated before etcd is available. */
     loadCache: cache.load,
-    /** Follows etcd and keeps the cache; ends with the signal. */
+    /** Starts watching etcd, updating the cache file and saving last-used times, until `signal` aborts. */
     start: (signal: AbortSignal): void => {
-      following = view.start(signal);
+      watchLoop = view.start(signal);
       cache.start(signal);
       lastUsed.start(signal);
       void setupSecret.removeWhenUsed(signal);
     },
-    /** Now that etcd answers: resolves when all that it holds is known here, or after a second; where not even the cache has told anything, after 30. */
+    /**
+     * Waits for the view to load after etcd has become available. Waits at most one second if the view was loaded from
+     * the cache file, and at most 30 seconds if the view is still empty.
+     */
     catchUp: async (signal: AbortSignal): Promise<void> => {
-      following?.wake();
-      await view.settle(1n, signal);
-      // Tens of thousands of records take seconds.
-      for (let waited = 1; waited < UNKNOWN_SECONDS && !view.isKnown() && !signal.aborted; waited += 1)
-        await view.settle(1n, signal);
+      watchLoop?.wake();
+      await view.waitForRevision(1n, signal);
+      // Reading tens of thousands of records takes several seconds.
+      for (let waited = 1; waited < MAX_INITIAL_LOAD_SECONDS && !view.isKnown() && !signal.aborted; waited += 1)
+        await view.waitForRevision(1n, signal);
     },
-    /** As a voter: makes the set-up secret where it is needed. */
+    /** Creates the setup secret if the cluster has no administrator yet. Must be called on a voter. */
     ensureSetup: setupSecret.ensure,
     flushLastUses: lastUsed.flush,
   };
 };
 
-const signInDeps = ({
+const toSignInDeps = ({
   hasher,
   accessTokenMs,
   oidc,
@@ -120,12 +143,8 @@ const signInDeps = ({
   },
 });
 
-export type AccessRoom = ReturnType<typeof createAccessRoom>;
+export type AccessService = ReturnType<typeof createAccessService>;
 
-/**
- * The set-up secret: made by the first replica of a cluster without users, good for one administrator. Its plaintext lies in one file (0600)
- * and never in a log; the cluster keeps its SHA-256 until set-up removes it in the transaction that makes the administrator.
- */
 type SetupSecretDeps = {
   readonly store: SetupStore;
   readonly users: Pick<UsersStore, 'admins'>;
@@ -134,38 +153,48 @@ type SetupSecretDeps = {
   readonly logger: Logger;
   readonly dataDir: string;
   readonly memberName: string;
-  /** Told once per start while set-up is still to be done and the secret lies on this host. */
+  /** Called once per start if the setup is not complete and the secret is stored on this host. */
   readonly announce: (notice: { readonly secret: string; readonly file: string }) => void;
 };
 
-const createSetupSecret = (deps: SetupSecretDeps) => {
+/**
+ * Manages the one-time secret for creating the first administrator. The first replica of a new cluster generates the
+ * secret and writes it to a file with mode 0600, never to a log. etcd stores its SHA-256 digest until the transaction
+ * that creates the administrator deletes it.
+ */
+const createSetupSecretManager = (deps: SetupSecretDeps) => {
   const { store, logger } = deps;
   const file = join(deps.dataDir, 'setup-secret');
-  const kept = async (): Promise<string | null> => parseSetupSecret((await readFileIfExists(file)) ?? '');
+  const readSecretFile = async (): Promise<string | null> => parseSetupSecret((await readFileIfExists(file)) ?? '');
 
   return {
-    /** Makes the secret when the cluster has neither users nor a secret. The file is written first, so that a crash in between loses nothing. */
+    /**
+     * Creates the secret if the cluster has neither an administrator nor a secret. The file is written before the
+     * digest, so that a crash between the two steps does not lose the secret.
+     */
     ensure: async (signal: AbortSignal): Promise<void> => {
       if ((await deps.users.admins(signal)) !== null) return removeFile(file);
-      let row = (await store.get({ signal }))?.value ?? null;
-      const secret = (await kept()) ?? formatSetupSecret(randomBytes(TOKEN_SECRET_BYTES));
-      if (row === null) {
+      let record = (await store.get({ signal }))?.value ?? null;
+      const secret = (await readSecretFile()) ?? formatSetupSecret(randomBytes(TOKEN_SECRET_BYTES));
+      if (record === null) {
         await writeFileAtomic(file, `${secret}\n`, { mode: 0o600 });
-        const made = {
+        const newRecord = {
           v: 1 as const,
           sha256: sha256(secret).toString('hex'),
           createdAtMs: deps.clock.now(),
           createdBy: deps.memberName,
         };
-        row = (await store.create(made, { signal })) ? made : ((await store.get({ signal }))?.value ?? null);
+        record = (await store.create(newRecord, { signal }))
+          ? newRecord
+          : ((await store.get({ signal }))?.value ?? null);
       }
-      // Another replica was faster, or set-up was done in this very moment.
-      if (row === null) return removeFile(file);
-      if (!isDigestOf(row.sha256, secret)) {
+      // Another replica created a secret first, and the setup has just been completed with it.
+      if (record === null) return removeFile(file);
+      if (!isDigestOf(record.sha256, secret)) {
         const hint =
           'Use the setup-secret file on the replica that created the secret. If the file is lost, run "quorated init --user NAME" on any replica.';
         logger.info(
-          { createdBy: row.createdBy, hint },
+          { createdBy: record.createdBy, hint },
           'initial setup is required, and the setup secret is stored on another replica',
         );
         return removeFile(file);
@@ -173,7 +202,7 @@ const createSetupSecret = (deps: SetupSecretDeps) => {
       logger.info({ file }, 'initial setup is required; the setup secret is in this file');
       deps.announce({ secret, file });
     },
-    /** Removes the file once there is an administrator, made wherever it was. Ends with the signal. */
+    /** Deletes the secret file once an administrator was created on any replica. Stops when `signal` aborts. */
     removeWhenUsed: async (signal: AbortSignal): Promise<void> => {
       for await (const _ of deps.view.version.watch(signal)) {
         if (!deps.view.hasAdmin()) continue;
@@ -187,4 +216,7 @@ const createSetupSecret = (deps: SetupSecretDeps) => {
 };
 
 /** The part of the module that the API exposes. */
-export type AccessPorts = Pick<AccessRoom, 'account' | 'apiTokens' | 'authenticate' | 'session' | 'sessions' | 'users'>;
+export type AccessPorts = Pick<
+  AccessService,
+  'account' | 'apiTokens' | 'authenticate' | 'session' | 'sessions' | 'users'
+>;

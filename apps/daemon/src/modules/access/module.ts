@@ -1,30 +1,33 @@
-import type { Here } from '../../platform/context';
-import { type AccessDeps, type AccessRoom, createAccessRoom } from './access';
+import type { ServiceContext } from '../../platform/context';
+import { type AccessDeps, type AccessService, createAccessService } from './access';
 import { createAccessStores } from './stores';
 
-/** Creates the access module. Nothing in it needs etcd to answer yet; it follows the records from `start` on. */
-export const openAccessModule = (
-  here: Pick<
-    Here,
+/**
+ * Creates the access service from the replica's shared context. etcd does not need to be available until the service is
+ * started.
+ */
+export const createAccessModule = (
+  context: Pick<
+    ServiceContext,
     'clock' | 'clusterKey' | 'config' | 'etcd' | 'events' | 'logger' | 'observer' | 'paths' | 'proxySettings' | 'self'
   >,
-  given: Pick<AccessDeps, 'accessTokenMs' | 'announceSetup' | 'dataSinceMs' | 'hasher'>,
-): AccessRoom =>
-  createAccessRoom({
-    ...given,
-    stores: createAccessStores(here.etcd),
-    key: here.clusterKey,
-    memberName: here.self().name,
-    recordEvent: here.events.record,
-    oidc: here.config.access.oidc,
-    proxySettings: here.proxySettings,
-    passkeyDomain: here.config.access.passkey_domain,
-    clusterId: here.observer.feed.get().clusterId,
-    clock: here.clock,
-    logger: here.logger.child({ component: 'access' }),
-    dataDir: here.paths.dataDir,
+  options: Pick<AccessDeps, 'accessTokenMs' | 'announceSetup' | 'dataSinceMs' | 'hasher'>,
+): AccessService =>
+  createAccessService({
+    ...options,
+    stores: createAccessStores(context.etcd),
+    key: context.clusterKey,
+    memberName: context.self().name,
+    recordEvent: context.events.record,
+    oidc: context.config.access.oidc,
+    proxySettings: context.proxySettings,
+    passkeyDomain: context.config.access.passkey_domain,
+    clusterId: context.observer.feed.get().clusterId,
+    clock: context.clock,
+    logger: context.logger.child({ component: 'access' }),
+    dataDir: context.paths.dataDir,
     replicas: () =>
-      here.observer.feed
+      context.observer.feed
         .get()
         .members.flatMap(({ name, publicUrl, isSelf }) => (name === '' ? [] : [{ name, publicUrl, isSelf }])),
   });

@@ -1,8 +1,8 @@
-import { decoderOf, type RecordDecoders } from '../../platform/store/record-decoders';
+import { createDecoder, type RecordDecoders } from '../../platform/store/record-decoders';
 import { apiTokenCodec } from './api-tokens/store';
 import { sessionCodec } from './sessions/store';
-import { accountPauseCodec } from './sessions/throttle-store';
-import { SetupRowSchema } from './users/setup-store';
+import { accountLockoutCodec } from './sessions/throttle-store';
+import { SetupRecordSchema } from './users/setup-store';
 import { adminsCodec, credentialsCodec, idCodec, userCodec } from './users/store';
 
 /** The decoders of the records that the access module stores, by record kind. */
@@ -12,8 +12,8 @@ export const accessRecords = {
   'access/user-names': idCodec.decode,
   'access/oidc-subjects': idCodec.decode,
   'access/admins': adminsCodec.decode,
-  'access/setup': decoderOf(SetupRowSchema),
+  'access/setup': createDecoder(SetupRecordSchema),
   'access/sessions': sessionCodec.decode,
   'access/api-tokens': apiTokenCodec.decode,
-  'access/account-pauses': accountPauseCodec.decode,
+  'access/account-pauses': accountLockoutCodec.decode,
 } satisfies RecordDecoders;

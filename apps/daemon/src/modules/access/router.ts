@@ -1,26 +1,31 @@
+// The `access` API router, which combines the procedures for users, sessions and API tokens.
+
 import { InitInputSchema, InitOutputSchema } from '@quorate/core/api/access';
 import { t } from '../../platform/rpc/init';
-import { adminProcedure, changeOf } from '../../platform/rpc/procedures';
+import { adminProcedure, toMutationContext } from '../../platform/rpc/procedures';
 import { tokensRouter } from './api-tokens/router';
 import { sessionsRouter } from './sessions/router';
 import { usersRouter } from './users/router';
 
-/** The first administrator, for whoever is root on a replica: no set-up secret, and with an API token in the same step where automation wants one. */
+/**
+ * Creates the first administrator through the admin socket, without the setup secret. For automation, the same request
+ * can also create an API token.
+ */
 const initAccess = adminProcedure
   .meta({ localOnly: true })
   .input(InitInputSchema.strict())
   .output(InitOutputSchema)
-  .mutation(async ({ ctx, input: { apiToken, ...person }, signal }) => {
-    const change = changeOf(ctx, signal);
-    const made = await ctx.services.users.init(person, change);
-    ctx.audit.change({ target: made.user.userName, after: made.user });
+  .mutation(async ({ ctx, input: { apiToken, ...userInput }, signal }) => {
+    const change = toMutationContext(ctx, signal);
+    const created = await ctx.services.users.init(userInput, change);
+    ctx.audit.change({ target: created.user.userName, after: created.user });
     return {
-      ...made,
+      ...created,
       apiToken: apiToken === undefined ? null : await ctx.services.apiTokens.create({ ...apiToken, ttl: null }, change),
     };
   });
 
-/** Who may come in. */
+/** The procedures for managing who has access to the cluster. */
 export const accessRouter = t.router({
   users: usersRouter,
   sessions: sessionsRouter,

@@ -1,45 +1,51 @@
 /** Creates and connects the features of the backup module. */
-import { isUnderWay } from '@quorate/core/restore/operation';
+import { isRestoreInProgress } from '@quorate/core/restore/operation';
 import type { ContextOf } from '../../platform/context';
 import type { ClusterContext, ClusterModule } from '../cluster/module';
-import { whyNotServing } from '../cluster/supervisor/keeper-state';
 import type { RunLog } from '../cluster/supervisor/run-log';
+import { getNotServingReason } from '../cluster/supervisor/supervisor-state';
 import type { JobsModule } from '../jobs/module';
 import { SCHEDULES_MAX } from '../jobs/schedules/schedules';
-import { openBrowseRoom } from './browse/service';
-import { openRecordRestoreRoom } from './record-restore/service';
-import { openRecoveryRoom } from './recovery/service';
-import { openRestoreRoom } from './restore/service';
-import type { BackupHere } from './snapshots/here';
-import { openBackupRoom } from './snapshots/service';
-import { createSnapshotBeforeUpgrade, takeBeforeRestore } from './snapshots/snapshot-before';
-import { countedKinds } from './snapshots/snapshot-dir';
+import { createBackupBrowser } from './browse/service';
+import { createReplicaRecordRestoreService } from './record-restore/service';
+import { startRecoveryService } from './recovery/service';
+import { startRestoreService } from './restore/service';
+import type { SnapshotContext } from './snapshots/context';
+import { createSnapshotBeforeUpgrade, takeBeforeRestore } from './snapshots/safety-snapshots';
+import { startSnapshotService } from './snapshots/service';
+import { readVerifiedKindCounts } from './snapshots/snapshot-dir';
 import { openForPeer } from './snapshots/transfers';
 
-type BackupContext = Omit<BackupHere, 'formProblemOf' | 'isRestoring'> &
+type BackupContext = Omit<SnapshotContext, 'validateRecord' | 'isRestoring'> &
   ContextOf<
-    typeof openRestoreRoom | typeof openRecoveryRoom | typeof openRecordRestoreRoom | typeof takeBeforeRestore
+    | typeof startRestoreService
+    | typeof startRecoveryService
+    | typeof createReplicaRecordRestoreService
+    | typeof takeBeforeRestore
   > &
-  Pick<ClusterContext, 'corrupt' | 'keeperState'>;
+  Pick<ClusterContext, 'corrupt' | 'supervisorState'>;
 
 /** The parts of a restore or recovery that depend on this host's installation, which `main` knows. */
-type BackupDeps = Pick<Parameters<typeof openRestoreRoom>[1], 'binary' | 'etcdVersion' | 'recovered'> & {
+type BackupDeps = Pick<Parameters<typeof startRestoreService>[1], 'binary' | 'etcdVersion' | 'recovered'> & {
   readonly cluster: Pick<ClusterModule, 'upgrades'>;
   readonly runLog: Pick<RunLog, 'stage'>;
-  readonly recovery: Omit<Parameters<typeof openRecoveryRoom>[1], 'obstacle'>;
+  readonly recovery: Omit<Parameters<typeof startRecoveryService>[1], 'findBlocker'>;
 };
 
+/**
+ * Creates the parts of the backup module that do not need the job queue: restore, quorum recovery and the replica API.
+ */
 export const openBackupModule = (context: BackupContext, { cluster, recovery, runLog, ...host }: BackupDeps) => {
   const snapshotDir = () => context.backupPolicy.now().dir;
   return {
-    restore: openRestoreRoom(context, {
+    restore: startRestoreService(context, {
       ...host,
       snapshotDir,
-      takeSafety: (at) => takeBeforeRestore(context, at),
-      etcdTrouble: () => whyNotServing(context.keeperState()),
-      isUpgrading: cluster.upgrades.isMoving,
+      createSafetyBackup: (signal) => takeBeforeRestore(context, signal),
+      getEtcdFailure: () => getNotServingReason(context.supervisorState()),
+      isUpgrading: cluster.upgrades.mayRestartReplicas,
     }),
-    recovery: openRecoveryRoom(context, { ...recovery, obstacle: () => obstacleOf(context, runLog) }),
+    recovery: startRecoveryService(context, { ...recovery, findBlocker: () => findRecoveryObstacle(context, runLog) }),
     replicaApi: {
       /** Opens a local snapshot for a replica that copies it. Throws NOT_FOUND. */
       snapshot: (name: string) => openForPeer(snapshotDir(), name),
@@ -49,27 +55,34 @@ export const openBackupModule = (context: BackupContext, { cluster, recovery, ru
 export type BackupModule = ReturnType<typeof openBackupModule>;
 export type BackupReplicaApi = BackupModule['replicaApi'];
 
-/** `formProblemOf` includes the record kinds of higher modules, so `main` passes it in. */
-type StartDeps = Pick<BackupHere, 'formProblemOf'> & Pick<JobsModule, 'queue'>;
+/** `validateRecord` includes the record kinds of higher modules, so `main` passes it in. */
+type StartDeps = Pick<SnapshotContext, 'validateRecord'> & Pick<JobsModule, 'queue'>;
 
+/** Starts the snapshot loops, and returns the module's job kinds and API services. */
 export const startBackupModule = (
   context: BackupContext,
   { recovery, restore }: BackupModule,
-  { formProblemOf, queue }: StartDeps,
+  { validateRecord: formProblemOf, queue }: StartDeps,
 ) => {
-  const snapshots = openBackupRoom({ ...context, formProblemOf, isRestoring: restore.isUnderWay }, queue);
+  const snapshots = startSnapshotService(
+    { ...context, validateRecord: formProblemOf, isRestoring: restore.isInProgress },
+    queue,
+  );
   const { backups, backupPolicy } = snapshots;
-  const { browse, withSnapshot } = openBrowseRoom({
+  const { browse, withSnapshot } = createBackupBrowser({
     ...context,
-    formProblemOf,
-    counted: countedKinds,
+    validateRecord: formProblemOf,
+    readCachedCounts: readVerifiedKindCounts,
     snapshotDir: () => context.backupPolicy.now().dir,
   });
-  const recordRestore = openRecordRestoreRoom(context, { withSnapshot, limits: { schedules: SCHEDULES_MAX } });
+  const recordRestore = createReplicaRecordRestoreService(context, {
+    withSnapshot,
+    limits: { schedules: SCHEDULES_MAX },
+  });
   return {
     snapshots,
     upgradeSnapshots: createSnapshotBeforeUpgrade(context, {
-      enqueue: queue.enqueueOwn,
+      enqueue: queue.enqueueInternal,
       showJob: queue.jobs.show,
       showSnapshot: backups.show,
     }),
@@ -78,10 +91,11 @@ export const startBackupModule = (
   };
 };
 
-/** What else is under way here that forbids going on alone; null: nothing. */
-const obstacleOf = ({ corrupt, journal }: BackupContext, runLog: Pick<RunLog, 'stage'>): string | null => {
+/** Returns the reason why this replica cannot run a quorum recovery now, or null if it can. */
+const findRecoveryObstacle = ({ corrupt, journal }: BackupContext, runLog: Pick<RunLog, 'stage'>): string | null => {
   const restore = journal.current();
-  if (restore !== null && isUnderWay(restore)) return `restore ${restore.operation.id} is in progress on this replica`;
+  if (restore !== null && isRestoreInProgress(restore))
+    return `restore ${restore.operation.id} is in progress on this replica`;
   if (corrupt.fence() !== null) return 'the data on this replica is corrupt (it differs from the majority)';
   return runLog.stage() === 'joining' ? 'this replica is still joining the cluster' : null;
 };

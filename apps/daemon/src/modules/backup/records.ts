@@ -1,13 +1,13 @@
-import { BackupPolicyRowSchema, BackupStateSchema, CatalogueRecordSchema } from '@quorate/core/backup/catalogue';
-import { decoderOf, type RecordDecoders } from '../../platform/store/record-decoders';
-import { RestoredSchema } from './restore/store';
+import { BackupPolicyRecordSchema, BackupStateSchema, CatalogRecordSchema } from '@quorate/core/backup/catalog';
+import { createDecoder, type RecordDecoders } from '../../platform/store/record-decoders';
+import { OutcomeRecordSchema } from './restore/store';
 import { DeletionSchema } from './snapshots/store';
 
 /** The decoders of the records that the backup module stores, by record kind. */
 export const backupRecords = {
-  restored: decoderOf(RestoredSchema),
-  'backups/snapshots': decoderOf(CatalogueRecordSchema),
-  'backups/policy': decoderOf(BackupPolicyRowSchema),
-  'backups/deletions': decoderOf(DeletionSchema),
-  'backups/states': decoderOf(BackupStateSchema),
+  restored: createDecoder(OutcomeRecordSchema),
+  'backups/snapshots': createDecoder(CatalogRecordSchema),
+  'backups/policy': createDecoder(BackupPolicyRecordSchema),
+  'backups/deletions': createDecoder(DeletionSchema),
+  'backups/states': createDecoder(BackupStateSchema),
 } satisfies RecordDecoders;

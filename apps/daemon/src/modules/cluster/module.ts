@@ -1,75 +1,75 @@
-/** Creates and connects the features of the cluster module. */
+/** Creates and connects the services of the cluster module. `main` calls these functions when a replica starts. */
 import { reportDependableQuorum } from '@quorate/core/cluster/quorum';
-import type { EtcdEnding } from '@quorate/core/endings/endings';
-import { databaseFileOf, readEtcdData } from '@quorate/etcd/etcd-data';
-import { onceForEach } from '@quorate/kit/file-mark';
+import type { EtcdStopReason } from '@quorate/core/exit-reasons/exit-reasons';
+import { databaseFilePath, readEtcdData } from '@quorate/etcd/etcd-data';
+import { memoizeByFile } from '@quorate/kit/file-stamp';
 import type { AuditLog } from '../../platform/audit/audit-log';
 import type { ContextOf } from '../../platform/context';
-import { sealContext } from '../access/sessions/second-factor-check';
+import { totpEncryptionContext } from '../access/sessions/two-factor-codes';
 import type { JobsModule } from '../jobs/module';
 import { payloadContext } from '../jobs/queue/payload-vault';
-import type { AddressesRoom } from './addresses/service';
+import type { AddressesService } from './addresses/service';
 import { channelContext } from './alerts/channels';
-import { openAlertsRoom } from './alerts/service';
-import { openCertsRoom } from './certificates/service';
-import { openCorruptionRoom } from './corruption/service';
-import { compactKind } from './database/jobs/maintenance-compact';
-import { defragmentKind } from './database/jobs/maintenance-defragment';
-import { openMaintenanceRoom } from './database/service';
-import { openDiagnosticsRoom } from './diagnostics/service';
-import { openDutiesRoom } from './duties/service';
+import { createAlertsService } from './alerts/service';
+import { createCertificatesService } from './certificates/service';
+import { createCorruptionService } from './corruption/service';
+import { defineCompactJob } from './database/jobs/maintenance-compact';
+import { defineDefragmentJob } from './database/jobs/maintenance-defragment';
+import { createMaintenanceService } from './database/service';
+import { createDiagnosticsService } from './diagnostics/service';
+import { createDutiesService } from './duties/service';
 import { checkHealth } from './health/check-health';
+import type { startDiskMonitor } from './health/disk-monitor';
 import type { Observer } from './health/observer';
-import type { openOwnDisks } from './health/own-disks';
-import { followWaits, type Waits } from './health/waits';
-import { openJoinRoom } from './join/service';
+import { type PendingWorkMonitor, startPendingWorkLoops } from './health/pending-work';
+import { createJoinService } from './join/service';
 import { reportPeerConnections } from './membership/former-members';
-import { openMembershipRoom } from './membership/service';
-import { viewCluster } from './membership/view';
+import { createMembershipService } from './membership/service';
+import { createClusterView } from './membership/view';
 import { createMetricsService } from './metrics/service';
-import { createSettings } from './settings/service';
-import type { EtcdKeeper, KeeperState } from './supervisor/etcd-keeper';
-import { etcdExitOf, pidOf, troubleOf } from './supervisor/keeper-state';
-import type { OutwardRoom } from './suspension/outward-room';
-import { openUpgrades } from './upgrade/service';
-import { openActiveRoom } from './virtual-ip/service';
+import { createSettingsService } from './settings/service';
+import type { EtcdSupervisor, SupervisorState } from './supervisor/etcd-supervisor';
+import { classifyEtcdExit, getCrashLoopError, getEtcdPid } from './supervisor/supervisor-state';
+import type { SuspensionService } from './suspension/suspension';
+import { createUpgradeService } from './upgrade/service';
+import { createVirtualIpService } from './virtual-ip/service';
 
-type JoinDeps = Parameters<typeof openJoinRoom>[1];
-type UpgradeDeps = Parameters<typeof openUpgrades>[1];
+type JoinDeps = Parameters<typeof createJoinService>[1];
+type UpgradeDeps = Parameters<typeof createUpgradeService>[1];
 
 export type ClusterContext = ContextOf<
   | typeof checkHealth
   | typeof createMetricsService
-  | typeof createSettings
-  | typeof followWaits
-  | typeof openActiveRoom
-  | typeof openAlertsRoom
-  | typeof openCertsRoom
-  | typeof openCorruptionRoom
-  | typeof openDiagnosticsRoom
-  | typeof openDutiesRoom
-  | typeof openJoinRoom
-  | typeof openMaintenanceRoom
-  | typeof openMembershipRoom
-  | typeof openUpgrades
+  | typeof createSettingsService
+  | typeof startPendingWorkLoops
+  | typeof createVirtualIpService
+  | typeof createAlertsService
+  | typeof createCertificatesService
+  | typeof createCorruptionService
+  | typeof createDiagnosticsService
+  | typeof createDutiesService
+  | typeof createJoinService
+  | typeof createMaintenanceService
+  | typeof createMembershipService
+  | typeof createUpgradeService
 > &
   Pick<JoinDeps, 'clusterKeyText'> &
-  Pick<Parameters<typeof openDiagnosticsRoom>[1], 'logTail'> & {
+  Pick<Parameters<typeof createDiagnosticsService>[1], 'logTail'> & {
     readonly auditLog: AuditLog;
-    readonly disks: ReturnType<typeof openOwnDisks>;
-    readonly keeperState: () => KeeperState | null;
+    readonly disks: ReturnType<typeof startDiskMonitor>;
+    readonly supervisorState: () => SupervisorState | null;
     readonly observer: Observer;
-    readonly outward: OutwardRoom;
-    readonly waits: Waits;
+    readonly suspension: SuspensionService;
+    readonly pendingWork: PendingWorkMonitor;
   };
 
-/** The installation on this host and the lifecycle of this run, which `main` owns. */
-type ClusterDeps = Pick<JoinDeps, 'canHandOn' | 'wakeMembership'> & {
-  readonly host: Pick<UpgradeDeps, 'binary' | 'etcdChoice' | 'failedProgram'> &
+/** The installation on this host and the replica's lifecycle, which `main` owns. */
+type ClusterDeps = Pick<JoinDeps, 'canServeInstaller' | 'wakeMembership'> & {
+  readonly host: Pick<UpgradeDeps, 'binary' | 'etcdChoice' | 'failedUpgrade'> &
     Pick<JoinDeps, 'etcdVersion' | 'timers'>;
   readonly joiningHost: JoinDeps['host'];
-  readonly keeper: Pick<EtcdKeeper, 'process'>;
-  readonly renewEtcd: (why: EtcdEnding) => void;
+  readonly supervisor: Pick<EtcdSupervisor, 'process'>;
+  readonly restartLocalEtcd: (reason: EtcdStopReason) => void;
   readonly isStopping: () => boolean;
   /** Throws if this replica would not start again after a restart. */
   readonly mayRestart: () => Promise<void>;
@@ -79,68 +79,74 @@ type ClusterDeps = Pick<JoinDeps, 'canHandOn' | 'wakeMembership'> & {
   readonly isRestoring: () => boolean;
 };
 
+/** Creates the services of the cluster module. `startClusterModule` starts the loops that depend on other modules. */
 export const openClusterModule = (context: ClusterContext, deps: ClusterDeps) => {
-  const { auditLog, keeperState, paths } = context;
-  const { isStopping, keeper, mayRestart, renewEtcd, wakeMembership, wakeObserver: onChange } = deps;
-  const { binary, etcdChoice, etcdVersion, failedProgram, timers } = deps.host;
-  const upgrades = openUpgrades(context, {
+  const { auditLog, supervisorState: keeperState, paths } = context;
+  const { isStopping, supervisor, mayRestart, restartLocalEtcd, wakeMembership, wakeObserver: onChange } = deps;
+  const { binary, etcdChoice, etcdVersion, failedUpgrade, timers } = deps.host;
+  const upgrades = createUpgradeService(context, {
     binary,
     etcdChoice,
-    failedProgram,
-    etcdPid: () => pidOf(keeperState()),
+    failedUpgrade,
+    etcdPid: () => getEtcdPid(keeperState()),
     mayStart: mayRestart,
   });
-  const certs = openCertsRoom(context, {
-    contexts: { secondFactor: sealContext, payload: payloadContext, channel: channelContext },
+  const certs = createCertificatesService(context, {
+    contexts: { secondFactor: totpEncryptionContext, payload: payloadContext, channel: channelContext },
     isRestoring: deps.isRestoring,
-    isUpgrading: upgrades.isMoving,
+    isUpgrading: upgrades.mayRestartReplicas,
   });
-  const maintenance = openMaintenanceRoom(context, {
+  const maintenance = createMaintenanceService(context, {
     appendAudit: (record, write) => auditLog.append(record, undefined, write),
-    etcdProcess: keeper.process,
-    renewEtcd,
+    etcdProcess: supervisor.process,
+    restartLocalEtcd,
   });
-  // Every other replica asks for it each second.
-  const etcdData = onceForEach(() => readEtcdData(paths.etcdDataDir));
-  const join = openJoinRoom(context, {
+  // The result is cached, because every other replica requests it once per second.
+  const etcdData = memoizeByFile(() => readEtcdData(paths.etcdDataDir));
+  const join = createJoinService(context, {
     clusterKeyText: context.clusterKeyText,
     timers,
     view: context.observer.view,
-    told: {
-      certificates: certs.own,
+    statusSources: {
+      certificates: certs.listLocal,
       disks: context.disks.now,
-      etcdData: () => etcdData(databaseFileOf(paths.etcdDataDir)),
-      etcdTrouble: () => troubleOf(keeperState()),
+      etcdData: () => etcdData(databaseFilePath(paths.etcdDataDir)),
+      getEtcdFailure: () => getCrashLoopError(keeperState()),
       links: context.recorder.links,
-      programs: upgrades.now,
-      reclaim: maintenance.told,
+      programs: upgrades.programStatus,
+      reclaim: maintenance.reportedState,
     },
     etcdVersion,
     host: deps.joiningHost,
-    canHandOn: deps.canHandOn,
+    canServeInstaller: deps.canServeInstaller,
     wakeMembership,
   });
   const { create: createToken } = join.tokens;
-  const membership = openMembershipRoom(context, {
+  const membership = createMembershipService(context, {
     onChange,
-    reportOf: join.reportOf,
+    getJoinReport: join.getJoinReport,
     undoJoin: join.undo,
-    boundWork: context.waits.boundWork,
-    etcdExit: () => etcdExitOf(keeperState()),
+    boundWork: context.pendingWork.boundWork,
+    etcdExit: () => classifyEtcdExit(keeperState()),
     createToken,
   });
-  const corruption = openCorruptionRoom(context, {
+  const corruption = createCorruptionService(context, {
     createToken,
     removeMember: membership.removeMember,
-    joinAnew: join.joinAnew,
+    scheduleRejoin: join.scheduleRejoin,
   });
-  const duties = openDutiesRoom(context, { handOver: membership.handOverHere, isStopping, mayRestart, onChange });
+  const duties = createDutiesService(context, {
+    handOver: membership.transferLocalLeadership,
+    isStopping,
+    mayRestart,
+    onChange,
+  });
   return {
-    active: openActiveRoom(context),
-    alerts: openAlertsRoom(context),
+    active: createVirtualIpService(context),
+    alerts: createAlertsService(context),
     certs,
     corruption,
-    diagnostics: openDiagnosticsRoom(context, { logTail: context.logTail, etcdProcess: keeper.process }),
+    diagnostics: createDiagnosticsService(context, { logTail: context.logTail, etcdProcess: supervisor.process }),
     duties,
     join,
     maintenance,
@@ -154,39 +160,39 @@ export type ClusterModule = ReturnType<typeof openClusterModule>;
 export const createClusterReplicaApi = (
   context: ClusterContext,
   cluster: ClusterModule,
-  { hear }: Pick<AddressesRoom, 'hear'>,
+  { handleAnnouncement }: Pick<AddressesService, 'handleAnnouncement'>,
 ) => {
   const { certs, corruption, duties, join, maintenance, membership, upgrades } = cluster;
-  const { requireNone, successorOf, keyFor } = certs.ca;
+  const { requireNoRotation, findSuccessor, getKeyForPeer } = certs.ca;
   return {
     ...join.peers,
-    // A joiner is given one CA to trust.
-    prepare: async (...asked: Parameters<typeof join.peers.prepare>) => {
-      await requireNone(asked[2]);
-      return join.peers.prepare(...asked);
+    // Reject joins during a CA rotation, because a joining host receives only one CA to trust.
+    prepare: async (...args: Parameters<typeof join.peers.prepare>) => {
+      await requireNoRotation(args[2]);
+      return join.peers.prepare(...args);
     },
-    commit: async (...asked: Parameters<typeof join.peers.commit>) => {
-      await requireNone(asked[2]);
-      return join.peers.commit(...asked);
+    commit: async (...args: Parameters<typeof join.peers.commit>) => {
+      await requireNoRotation(args[2]);
+      return join.peers.commit(...args);
     },
     ...corruption.peers,
-    caSuccessor: successorOf,
+    caSuccessor: findSuccessor,
     defragment: maintenance.defragment,
     fitness: duties.fitness,
-    givenProgram: upgrades.givenProgram,
+    readUploadedPackage: upgrades.readUploadedPackage,
     handOver: membership.handOver,
-    log: cluster.diagnostics.ownLog,
-    peerConnections: (asker: { readonly memberName: string }) =>
-      reportPeerConnections({ observer: context.observer, etcdPid: pidOf(context.keeperState()) }, asker),
+    log: cluster.diagnostics.localLog,
+    peerConnections: (caller: { readonly memberName: string }) =>
+      reportPeerConnections({ observer: context.observer, etcdPid: getEtcdPid(context.supervisorState()) }, caller),
     programs: upgrades.programs,
-    rejoin: membership.rejoins.ask,
-    restart: duties.restartFor,
-    releaseActive: cluster.active.releaseFor,
-    rotationKey: keyFor,
-    trends: cluster.diagnostics.ownTrends,
-    tunnel: membership.tunnelFor,
-    vitals: cluster.diagnostics.ownVitals,
-    whereabouts: hear,
+    rejoin: membership.rejoins.handleRequest,
+    restart: duties.handleRestartRequest,
+    releaseActive: cluster.active.releaseForPeer,
+    rotationKey: getKeyForPeer,
+    trends: cluster.diagnostics.localTrends,
+    tunnel: membership.openStandbyTunnel,
+    vitals: cluster.diagnostics.localHostStats,
+    handleAddressAnnouncement: handleAnnouncement,
   };
 };
 export type ClusterReplicaApi = ReturnType<typeof createClusterReplicaApi>;
@@ -199,16 +205,20 @@ type StartDeps = Pick<ClusterDeps, 'host' | 'isStopping'> &
     readonly moduleMetrics: () => Promise<string>;
   };
 
+/** Starts the module's background loops, and returns its job kinds and API services. */
 export const startClusterModule = (context: ClusterContext, cluster: ClusterModule, deps: StartDeps) => {
   const { clock, etcd, observer } = context;
   const { active, certs, corruption, join, maintenance, membership } = cluster;
-  followWaits(context);
-  corruption.rebuildByPolicy();
+  startPendingWorkLoops(context);
+  corruption.startAutoRebuild();
   const upgrade = cluster.upgrades.start(deps.upgradeSnapshots);
-  maintenance.follow(deps.queue.enqueueOwn);
+  maintenance.startAutoDefragment(deps.queue.enqueueInternal);
   const votes = () => reportDependableQuorum(observer.feed.get().members);
   return {
-    jobKinds: [compactKind({ etcd }), defragmentKind({ etcd, store: context.stores.maintenance, clock, votes })],
+    jobKinds: [
+      defineCompactJob({ etcd }),
+      defineDefragmentJob({ etcd, store: context.stores.maintenance, clock, votes }),
+    ],
     services: {
       active,
       alerts: cluster.alerts,
@@ -216,9 +226,9 @@ export const startClusterModule = (context: ClusterContext, cluster: ClusterModu
       certificates: certs,
       cluster: {
         ...membership,
-        ...viewCluster(observer),
+        ...createClusterView(observer),
         rebuildMember: corruption.rebuild,
-        takeOver: context.outward.takeOver,
+        takeOver: context.suspension.takeOver,
       },
       clusterKey: certs.clusterKey,
       database: maintenance,
@@ -230,10 +240,10 @@ export const startClusterModule = (context: ClusterContext, cluster: ClusterModu
       },
       host: join.host,
       metrics: createMetricsService(context, deps.moduleMetrics),
-      pullIn: join.pullIn,
+      adopt: join.adopt,
       recoveryKit: certs.kits,
       rejoins: membership.rejoins,
-      settings: createSettings(context, deps.host),
+      settings: createSettingsService(context, deps.host),
       tokens: join.tokens,
       upgrade,
     },

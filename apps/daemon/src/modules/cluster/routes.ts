@@ -11,11 +11,11 @@ import { clusterRouter } from './membership/router';
 import { metricsRouter } from './metrics/router';
 import { settingsRouter } from './settings/router';
 import { upgradeRouter } from './upgrade/router';
-import type { ActiveRoom } from './virtual-ip/service';
+import type { VirtualIpService } from './virtual-ip/service';
 
 declare module '../../platform/rpc/services' {
   interface ApiServices {
-    readonly active: Pick<ActiveRoom, 'fence' | 'notice' | 'requireActive'>;
+    readonly active: Pick<VirtualIpService, 'fence' | 'trackConnection' | 'requireActive'>;
     readonly health: { readonly check: (signal: AbortSignal) => Promise<Health> };
   }
 }

@@ -2,8 +2,8 @@ import type { EtcdClient } from '@quorate/etcd/api';
 import type { PlatformStores } from '../../platform/stores';
 import { createCaStore } from './certificates/ca-store';
 import { createClusterKeyStore } from './certificates/cluster-key-store';
-import { createEndedCertificatesStore } from './certificates/ended-certificates-store';
 import { createRecoveryKitStore } from './certificates/recovery-kit-store';
+import { createRevocationsStore } from './certificates/revocations-store';
 import { createMaintenanceStore } from './database/store';
 import { createDutiesStore } from './duties/store';
 import { createJoinsStore } from './join/store';
@@ -11,7 +11,7 @@ import { createJoinTokensStore } from './join/tokens-store';
 import { createRejoinsStore } from './membership/rejoins-store';
 import { createRemovalsStore } from './membership/removals-store';
 import { createReplicasStore } from './membership/replicas-store';
-import { createOutwardStore } from './suspension/store';
+import { createSuspensionStore } from './suspension/store';
 
 /** Creates the stores that several features share. A feature creates a store that only it uses. */
 export const createClusterStores = (etcd: EtcdClient, { events }: PlatformStores) => {
@@ -20,10 +20,10 @@ export const createClusterStores = (etcd: EtcdClient, { events }: PlatformStores
     ca: createCaStore(etcd),
     clusterKey: createClusterKeyStore(etcd),
     duties: createDutiesStore(etcd),
-    ended: createEndedCertificatesStore(etcd),
+    revocations: createRevocationsStore(etcd),
     joins: createJoinsStore(etcd, tokens),
     maintenance: createMaintenanceStore(etcd),
-    outward: createOutwardStore(etcd),
+    suspension: createSuspensionStore(etcd),
     recoveryKits: createRecoveryKitStore(etcd),
     rejoins: createRejoinsStore(etcd),
     removals: createRemovalsStore(etcd, events),

@@ -1,25 +1,29 @@
-/** Creates and connects the features of the compute module. */
-import { itemsIn } from '@quorate/core/config/address';
+/** The entry point of the compute module, which manages nodes, storage pools, images, networks, VMs and VM backups. */
+import { splitList } from '@quorate/core/config/address';
 import type { ContextOf } from '../../platform/context';
-import type { BackupHere } from '../backup/snapshots/here';
+import type { SnapshotContext } from '../backup/snapshots/context';
 import type { SnapshotService } from '../backup/snapshots/service';
 import type { ClusterModule } from '../cluster/module';
 import type { DataModule } from '../data/module';
 import type { JobsModule } from '../jobs/module';
-import { openVmBackupsRoom } from './backups/service';
-import { openConsolesRoom } from './consoles/service';
-import { openNetworksRoom } from './networks/service';
-import { followDepartures } from './nodes/departed-replicas';
-import { createNodes } from './nodes/nodes';
-import { openNodesRoom } from './nodes/service';
+import { createVmBackupsService } from './backups/service';
+import { createConsolesService } from './consoles/service';
+import { startNetworksService } from './networks/service';
+import { createNodesApi } from './nodes/api';
+import { watchDepartures } from './nodes/departed-replicas';
+import { startNodesService } from './nodes/service';
 import { storagePoolScanKind, withDirectoryScans } from './pools/jobs/storage-pool-scan';
-import { openPoolsRoom } from './pools/service';
-import { openVmsRoom } from './vms/service';
+import { createPoolsService } from './pools/service';
+import { startVmsService } from './vms/service';
 
 type ComputeContext = ContextOf<
-  typeof openNodesRoom | typeof openPoolsRoom | typeof openNetworksRoom | typeof openVmBackupsRoom | typeof openVmsRoom
+  | typeof startNodesService
+  | typeof createPoolsService
+  | typeof startNetworksService
+  | typeof createVmBackupsService
+  | typeof startVmsService
 > &
-  Pick<BackupHere, 'backupPolicy' | 'paths'>;
+  Pick<SnapshotContext, 'backupPolicy' | 'paths'>;
 
 type ComputeDeps = {
   readonly jobs: JobsModule;
@@ -28,58 +32,68 @@ type ComputeDeps = {
   readonly snapshots: SnapshotService;
 };
 
+/** Creates and connects the compute services, and starts their background loops. */
 export const startComputeModule = (
   context: ComputeContext,
   { jobs: { fencing, queue }, cluster, data, snapshots }: ComputeDeps,
 ) => {
-  const nodes = openNodesRoom(context, { proveToken: cluster.join.proveNodeToken, trusted: cluster.certs.ca.trusted });
+  const nodes = startNodesService(context, {
+    verifyToken: cluster.join.verifyNodeToken,
+    trusted: cluster.certs.ca.trusted,
+  });
   const { links, store } = nodes;
-  const pools = openPoolsRoom(context, { links, nodes: nodes.all, files: data.files.forRooms, queue });
-  const networks = openNetworksRoom(context, {
+  const pools = createPoolsService(context, { links, nodes: nodes.all, files: data.files.internalApi, queue });
+  const networks = startNetworksService(context, {
     links,
     nodes: async (signal) => nodes.last() ?? nodes.all(signal),
-    objectStore: (signal) => context.backupPolicy.known(signal).then(() => context.backupPolicy.now().s3),
+    objectStore: (signal) => context.backupPolicy.waitUntilLoaded(signal).then(() => context.backupPolicy.now().s3),
   });
-  const backups = openVmBackupsRoom(context, { links, nodes: nodes.all, pools, policy: snapshots.forMachines, queue });
-  const vms = openVmsRoom(context, {
+  const backups = createVmBackupsService(context, {
+    links,
+    nodes: nodes.all,
+    pools,
+    policy: snapshots.vmBackupSettings,
+    queue,
+  });
+  const vms = startVmsService(context, {
     links,
     nodes: nodes.all,
     fencing,
     pools,
     networks,
-    backups: backups.forMachines,
+    backups: backups.forVms,
     queue,
   });
 
-  // Listing, draining and deleting nodes use all the features above.
+  // Listing, draining and deleting nodes depend on all the services above.
   const { backupsOn } = backups;
-  const nodesService = createNodes({
+  const nodesApi = createNodesApi({
     ...context,
     store,
     links,
     backupsOn,
     drain: vms.drain,
-    poolsOf: pools.poolsOf,
-    networksOf: networks.networksOf,
+    getPoolsByNode: pools.getPoolsByNode,
+    getNetworksByNode: networks.getNetworksByNode,
   });
-  followDepartures(context, { store, backupsOn });
+  watchDepartures(context, { store, backupsOn });
 
   const directoryScan = storagePoolScanKind({
-    pools: itemsIn(context.config.workers.pools),
+    pools: splitList(context.config.workers.pools),
     directory: context.paths.scans,
     clock: context.clock,
   });
   return {
-    nodeApi: nodes.door,
+    nodeApi: nodes.endpoints,
     metricsText: vms.metricsText,
     jobKinds: withDirectoryScans([directoryScan, ...pools.kinds, ...backups.kinds, ...vms.kinds]),
     services: {
-      consoles: openConsolesRoom(context, links),
+      consoles: createConsolesService(context, links),
       images: pools.images,
       networks,
-      nodes: nodesService,
+      nodes: nodesApi,
       pools: pools.pools,
-      vmBackups: backups.forPeople,
+      vmBackups: backups.api,
       vms: vms.vms,
     },
   };

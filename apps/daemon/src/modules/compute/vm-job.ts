@@ -1,16 +1,20 @@
-/** What the jobs have in common that drive nodes: their queue, and that what may pass is tried again while a refusal ends them. */
+/**
+ * The queue and the retry policy of all jobs that call nodes (VM, backup, image and pool jobs). Transient errors are
+ * retried, and all other errors fail the job immediately.
+ */
 
 import { type EnqueueJob, JOB_PRIORITY } from '@quorate/core/api/jobs';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
-import { errorRow } from '@quorate/core/errors/codes';
+import { getErrorDefinition } from '@quorate/core/errors/codes';
 import type { BuiltInKind } from '@quorate/core/jobs/built-in-kinds';
 import type { z } from 'zod';
-import { anyKind, type DeclaredJobKind, type JobKind } from '../jobs/job-kind';
+import { type DeclaredJobKind, defineJobKind, type JobKind } from '../jobs/job-kind';
 
-/** For some two minutes: a node that restarts is waited for, one that is lost is not. */
-export const MACHINES_RETRY = { attempts: 16, first: 250, factor: 2, cap: 10_000 };
+/** Retries for about two minutes, which is long enough for a node to restart. */
+export const VM_JOB_RETRY = { attempts: 16, first: 250, factor: 2, cap: 10_000 };
 
-export const machinesJob = (kind: BuiltInKind, payload: EnqueueJob['payload']): EnqueueJob => ({
+/** Builds a job for the queue of VM jobs, which is named `machines`. */
+export const buildVmJob = (kind: BuiltInKind, payload: EnqueueJob['payload']): EnqueueJob => ({
   kind,
   payload,
   queue: 'machines',
@@ -18,21 +22,22 @@ export const machinesJob = (kind: BuiltInKind, payload: EnqueueJob['payload']): 
   after: [],
 });
 
-/** Whether another attempt may do better. */
+/** Returns true if the error is transient. An explicit `data.isFinal` overrides the classification by error code. */
 export const isRetryableVmJobError = ({ code, data }: AppError): boolean =>
   typeof data.isFinal === 'boolean'
     ? !data.isFinal
-    : errorRow(code).http === 503 ||
+    : getErrorDefinition(code).http === 503 ||
       ['TIMEOUT', 'HOST_UNREACHABLE', 'FILE_UNAVAILABLE', 'CLONE_SUSPENDED'].includes(code);
 
-export const machinesKind = <S extends z.ZodType>({ run, ...kind }: JobKind<S, BuiltInKind>): DeclaredJobKind =>
-  anyKind({
-    retry: MACHINES_RETRY,
+/** Declares a job kind with the default retry policy. Errors that are not transient are marked as final. */
+export const defineVmJobKind = <S extends z.ZodType>({ run, ...kind }: JobKind<S, BuiltInKind>): DeclaredJobKind =>
+  defineJobKind({
+    retry: VM_JOB_RETRY,
     ...kind,
-    run: (payload, at) =>
-      (async () => run(payload, at))().catch((thrown: unknown) => {
+    run: (payload, jobRun) =>
+      (async () => run(payload, jobRun))().catch((thrown: unknown) => {
         const error = toAppError(thrown);
-        if (at.signal.aborted || isRetryableVmJobError(error)) throw error;
+        if (jobRun.signal.aborted || isRetryableVmJobError(error)) throw error;
         throw new AppError(error.code, {
           message: error.message,
           hint: error.hint,

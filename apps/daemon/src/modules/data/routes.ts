@@ -1,7 +1,7 @@
 import { filesRouter } from './files/router';
 import { kvRouter } from './kv/router';
 
-/** The tRPC routers of the data module, by the name under which the API serves them. */
+/** The data module's tRPC routers, keyed by their name in the API. */
 export const dataRoutes = {
   kv: kvRouter,
   files: filesRouter,

@@ -1,4 +1,7 @@
-/** What a kind of job is: a schema for its payload and the work itself. Any room may bring some; the queue runs them. */
+/**
+ * Defines a job kind, which consists of a payload schema and a handler. Any module can provide job kinds, and the queue
+ * runs them.
+ */
 
 import type { BuiltInKind } from '@quorate/core/jobs/built-in-kinds';
 import type { AttemptEnd } from '@quorate/core/jobs/end-attempt';
@@ -8,42 +11,54 @@ import type { z } from 'zod';
 
 export type JobResult = Extract<AttemptEnd, { kind: 'succeeded' }>['result'];
 
+/** The context that a handler receives for one attempt. */
 export type JobRun = {
   readonly id: string;
-  /** Aborts when the job is cancelled, takes too long, or its worker stops or has lost it: nothing may be changed outside after that. */
+  /**
+   * Aborts when the job is canceled or times out, or when its worker stops or loses the job. The handler must cause no
+   * side effects after that.
+   */
   readonly signal: AbortSignal;
-  /** Revision of the claim: whoever keeps the highest one it has seen can refuse the late effects of a lost worker. */
+  /**
+   * The fencing token. A system that stores the highest token it has seen can reject late requests from a lost worker.
+   */
   readonly fence: string;
-  /** 1 is the first. */
+  /** The attempt number, starting at 1. */
   readonly attempt: number;
-  /** How far it is: `percent` 0 to 100, null when nobody can tell. Shown at most once a second; never waits, never fails. */
-  readonly progress: (at: { readonly percent: number | null; readonly words: string }) => void;
-  /** A line of its log; kept within bounds. Never waits, never fails. */
+  /**
+   * Reports progress. `percent` is 0 to 100, or null if unknown, and `words` is a status message. Progress is stored at
+   * most once per second. Never blocks or throws.
+   */
+  readonly progress: (jobRun: { readonly percent: number | null; readonly words: string }) => void;
+  /** Appends a line to the job's size-limited log. Never blocks or throws. */
   readonly log: (text: string, stream?: 'out' | 'err' | 'note') => void;
 };
 
-/** `run` throws AppError; with `data.isFinal` true another attempt cannot do better. */
+/**
+ * The definition of a job kind. `run` throws an AppError to fail the attempt, and sets `data.isFinal` if a retry cannot
+ * succeed.
+ */
 export type JobKind<S extends z.ZodType = z.ZodType, K extends string = string> = {
   readonly kind: K;
   readonly schema: S;
   readonly retry?: RetryPolicy;
-  /** Of one attempt, unless the job says otherwise. */
+  /** The default timeout of one attempt. A job can override it. */
   readonly timeoutMs?: number;
-  /** Jobs of this kind that one replica runs at once, at most. */
+  /** The maximum number of jobs of this kind that one replica runs at once. */
   readonly concurrency?: number;
-  /** Reads and writes nothing outside of the cluster: it also runs where that is held as a copy. */
-  readonly isInward?: boolean;
+  /** True if the job accesses nothing outside the cluster. Such jobs also run while the cluster is suspended. */
+  readonly isInternal?: boolean;
   readonly run: (payload: z.output<S>, run: JobRun) => Promise<JobResult> | JobResult;
 };
 
-/** A kind among others, its payload checked where it is run. */
+/** A job kind without a static payload type. The payload is validated when the job runs. */
 export type AnyJobKind<K extends string = string> = {
   readonly kind: K;
   readonly retry: RetryPolicy | null;
   readonly timeoutMs: number | null;
   readonly concurrency: number | null;
-  readonly isInward: boolean;
-  /** Null: the payload fits; else what does not. */
+  readonly isInternal: boolean;
+  /** Validates a payload. Returns an error message, or null if the payload is valid. */
   readonly problem: (payload: unknown) => string | null;
   readonly run: (payload: unknown, run: JobRun) => Promise<JobResult>;
 };
@@ -51,24 +66,27 @@ export type AnyJobKind<K extends string = string> = {
 /** A kind whose permissions are declared in `BUILT_IN_KINDS`. A replica runs only these. */
 export type DeclaredJobKind = AnyJobKind<BuiltInKind>;
 
-/** Forgets the type of the payload: from here on the schema tells it. */
-export const anyKind = <S extends z.ZodType, K extends string>({
+/**
+ * Erases the payload type of a job kind, so that different kinds can be stored together. The schema validates the
+ * payload at run time.
+ */
+export const defineJobKind = <S extends z.ZodType, K extends string>({
   kind,
   schema,
   retry,
   timeoutMs,
   concurrency,
-  isInward,
+  isInternal,
   run,
 }: JobKind<S, K>): AnyJobKind<K> => ({
   kind,
   retry: retry ?? null,
   timeoutMs: timeoutMs ?? null,
   concurrency: concurrency ?? null,
-  isInward: isInward ?? false,
+  isInternal: isInternal ?? false,
   problem: (payload) => {
     const issue = schema.safeParse(payload).error?.issues[0];
     return issue === undefined ? null : describeIssue(issue.path.join('.'), issue.message);
   },
-  run: async (payload, at) => run(schema.parse(payload), at),
+  run: async (payload, jobRun) => run(schema.parse(payload), jobRun),
 });

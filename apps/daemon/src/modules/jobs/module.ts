@@ -1,22 +1,22 @@
 /** Creates and connects the features of the jobs module. */
-import { itemsIn } from '@quorate/core/config/address';
+import { splitList } from '@quorate/core/config/address';
 import type { ContextOf } from '../../platform/context';
-import { openFencing } from './fencing/service';
+import { startFencing } from './fencing/service';
 import { commandRunKind } from './kinds/command-run';
 import { httpRequestKind } from './kinds/http-request';
-import { openJobsRoom } from './queue/service';
-import { openSchedulesRoom } from './schedules/service';
+import { startJobQueue } from './queue/service';
+import { startSchedulesService } from './schedules/service';
 
-type JobsContext = Omit<ContextOf<typeof openJobsRoom>, 'fencing'> &
-  ContextOf<typeof openFencing | typeof openSchedulesRoom>;
+type JobsContext = Omit<ContextOf<typeof startJobQueue>, 'fencing'> &
+  ContextOf<typeof startFencing | typeof startSchedulesService>;
 
-/** The queue runs no job until `queue.start` has received the job kinds of all modules. */
+/** Starts the jobs module. The queue runs no job until `queue.start` has received the job kinds of all modules. */
 export const startJobsModule = (context: JobsContext) => {
   const { clock, config, gate, proxySettings } = context;
   const { workers } = config;
-  const fencing = openFencing(context);
-  const queue = openJobsRoom({ ...context, fencing });
-  const schedules = openSchedulesRoom(context, queue);
+  const fencing = startFencing(context);
+  const queue = startJobQueue({ ...context, fencing });
+  const schedules = startSchedulesService(context, queue);
   return {
     fencing,
     queue,
@@ -28,7 +28,7 @@ export const startJobsModule = (context: JobsContext) => {
         nowMs: clock.now,
         pass: gate.pass,
       }),
-      commandRunKind({ allowed: itemsIn(workers.commands) }),
+      commandRunKind({ allowed: splitList(workers.commands) }),
     ],
     services: { jobs: queue.jobs, queues: queue.queues, schedules, workers: queue.workers },
   };

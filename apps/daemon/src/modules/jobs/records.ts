@@ -1,19 +1,27 @@
-import { decoderOf, type RecordDecoders } from '../../platform/store/record-decoders';
-import { ScheduleRowSchema } from './schedules/store';
+import { createDecoder, type RecordDecoders } from '../../platform/store/record-decoders';
+import { ScheduleRecordSchema } from './schedules/store';
 import { logChunkCodec } from './store/log-plan';
 import { checkPage } from './store/pages';
-import { claimCodec, decodeJob, decodeOver, endsCodec, openCodec, queueCodec, workerCodec } from './store/records';
+import {
+  claimCodec,
+  decodeFinishedJob,
+  decodeJob,
+  endsCodec,
+  openCodec,
+  queueCodec,
+  workerCodec,
+} from './store/records';
 
 /** The decoders of the records that the jobs module stores, by record kind. */
 export const jobsRecords = {
-  schedules: decoderOf(ScheduleRowSchema),
+  schedules: createDecoder(ScheduleRecordSchema),
   'jobs/pages': checkPage,
   'jobs/ends': endsCodec.decode,
   'jobs/own': decodeJob,
   'jobs/live': decodeJob,
   'jobs/waiting': decodeJob,
   'jobs/quarantined': decodeJob,
-  'jobs/over': decodeOver,
+  'jobs/over': decodeFinishedJob,
   'jobs/log': logChunkCodec.decode,
   'jobs/queues': queueCodec.decode,
   'jobs/workers': workerCodec.decode,

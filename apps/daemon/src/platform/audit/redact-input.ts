@@ -1,13 +1,14 @@
 /**
- * What of a mutation's input and of the records around it may stand in the audit log. A value is left out by the name it goes by, by the
- * mark its schema gives it (`meta({ secret: true })`), and by its own form: a token is a token whatever it is called.
+ * Removes secrets from a mutation's input and records before they are written to the audit log. A value is redacted
+ * because of its field name, because its schema has `meta({ secret: true })`, or because it looks like a secret, such
+ * as a token in a field of any name.
  */
-import { withShownPayload } from '@quorate/core/jobs/payload-secrets';
-import { withoutSecretForms } from '@quorate/kit/redact';
+import { withRedactedPayload } from '@quorate/core/jobs/payload-secrets';
+import { redactSecretsInText } from '@quorate/kit/redact';
 
 const REDACTED = '[redacted]';
 
-/** Whole names, compared without case, "-" and "_". */
+/** Field names that are secret on an exact match, ignoring case, "-" and "_". */
 const SECRET_NAMES = new Set([
   'code',
   'current',
@@ -21,8 +22,8 @@ const SECRET_NAMES = new Set([
   'uri',
   'callbackurl',
 ]);
-/** Also as the last word of a longer name ("newPassword", "ca_key_pem"), not as the first ("tokenId"). */
-const SECRET_ENDINGS = [
+/** A field is secret if its name ends with one of these ("newPassword", "ca_key_pem", but not "tokenId"). */
+const SECRET_SUFFIXES = [
   'password',
   'passphrase',
   'secret',
@@ -38,39 +39,46 @@ const SECRET_ENDINGS = [
 ];
 
 const MAX_DEPTH = 8;
-/** Longest text of an input or a record; what is longer is cut and says so. */
+/** The maximum length of an input or a record. Longer text is truncated and marked as such. */
 const MAX_TEXT = 4_096;
 
-/** True when a value of this name is never written down. */
+/** Returns true if the value of a field with this name must be redacted. */
 export const isSecretName = (name: string): boolean => {
-  const plain = name.replaceAll(/[-_]/g, '').toLowerCase();
-  return SECRET_NAMES.has(plain) || SECRET_ENDINGS.some((ending) => plain.endsWith(ending));
+  const normalized = name.replaceAll(/[-_]/g, '').toLowerCase();
+  return SECRET_NAMES.has(normalized) || SECRET_SUFFIXES.some((suffix) => normalized.endsWith(suffix));
 };
 
-/** The value as JSON text without secrets; `fields` are further names that a schema marks. Null for undefined. */
-export const auditText = (value: unknown, fields: ReadonlySet<string> = new Set()): string | null => {
+/**
+ * Serializes a value to JSON without secrets, or returns null for undefined. If the JSON is too long, the result is
+ * `{ cutAt, of, begin }`: the limit, the full length and the start of the text.
+ * @param secretFields - Additional field names that the schema marks as secret.
+ */
+export const toAuditJson = (value: unknown, secretFields: ReadonlySet<string> = new Set()): string | null => {
   if (value === undefined) return null;
-  const text = JSON.stringify(redact(value, fields, 0)) ?? 'null';
+  const text = JSON.stringify(redact(value, secretFields, 0)) ?? 'null';
   return text.length <= MAX_TEXT
     ? text
     : JSON.stringify({ cutAt: MAX_TEXT, of: text.length, begin: text.slice(0, MAX_TEXT) });
 };
 
-/** A text from outside, fit for a line of the log: without secrets by form, and of bounded length. */
-export const auditWord = (text: string, maxLength = 128): string => withoutSecretForms(text).slice(0, maxLength);
+/** Redacts anything that looks like a secret in a client-supplied string, and truncates the result. */
+export const toAuditString = (text: string, maxLength = 128): string => redactSecretsInText(text).slice(0, maxLength);
 
-const redact = (value: unknown, fields: ReadonlySet<string>, depth: number): unknown => {
-  if (typeof value === 'string') return withoutSecretForms(value);
+const redact = (value: unknown, secretFields: ReadonlySet<string>, depth: number): unknown => {
+  if (typeof value === 'string') return redactSecretsInText(value);
   if (typeof value === 'bigint') return value.toString();
   if (typeof value !== 'object' || value === null) return value;
   if (depth >= MAX_DEPTH) return '[too deep]';
-  if (Array.isArray(value)) return value.map((item) => redact(item, fields, depth + 1));
-  const shown = Object.entries(value)
+  if (Array.isArray(value)) return value.map((item) => redact(item, secretFields, depth + 1));
+  const entries = Object.entries(value)
     .filter(([, item]) => item !== undefined)
-    .map(([name, item]) => [name, isHidden(name, item, fields) ? REDACTED : redact(item, fields, depth + 1)]);
-  return withShownPayload(Object.fromEntries(shown));
+    .map(([name, item]) => [
+      name,
+      shouldRedact(name, item, secretFields) ? REDACTED : redact(item, secretFields, depth + 1),
+    ]);
+  return withRedactedPayload(Object.fromEntries(entries));
 };
 
-/** Absence and switches are no secrets: whether a password was set may be known. */
-const isHidden = (name: string, item: unknown, fields: ReadonlySet<string>): boolean =>
-  item !== null && typeof item !== 'boolean' && (fields.has(name) || isSecretName(name));
+/** Null and boolean values are never redacted, because whether a password was set is not a secret. */
+const shouldRedact = (name: string, item: unknown, secretFields: ReadonlySet<string>): boolean =>
+  item !== null && typeof item !== 'boolean' && (secretFields.has(name) || isSecretName(name));

@@ -1,15 +1,17 @@
+// The API procedures that read and verify the audit log.
+
 import { ListAuditInputSchema, ListAuditOutputSchema, VerifyAuditOutputSchema } from '@quorate/core/api/audit';
 import { t } from '../rpc/init';
 import { operatorProcedure } from '../rpc/procedures';
-import type { AuditRoom } from './service';
+import type { AuditService } from './service';
 
 declare module '../rpc/services' {
   interface ApiServices {
-    readonly audit: Pick<AuditRoom, 'export' | 'list' | 'verify'>;
+    readonly audit: Pick<AuditService, 'export' | 'list' | 'verify'>;
   }
 }
 
-/** Who changed what, newest first; a page searches at most 2,000 entries and says how many. */
+/** Each page searches at most 2,000 entries, and reports how many it searched. */
 const listAudit = operatorProcedure
   .meta({
     rest: {
@@ -24,7 +26,7 @@ const listAudit = operatorProcedure
   .output(ListAuditOutputSchema)
   .query(({ ctx, input, signal }) => ctx.services.audit.list(input, signal ?? ctx.closing));
 
-/** Walks the whole chain; ends early when the caller goes away. */
+/** Verifies the whole hash chain, and stops early if the client disconnects. */
 const verifyAudit = operatorProcedure
   .meta({
     rest: {

@@ -1,74 +1,80 @@
+// The audit service. It combines the audit log with its background work: chaining pending entries, summarizing
+// rejections, recording abandoned mutations and trimming old entries.
+
 import { systemClock } from '@quorate/kit/clock';
 import { coalesce } from '@quorate/kit/coalesce';
 import { runLoop } from '@quorate/kit/loop';
-import type { Here } from '../context';
+import type { ServiceContext } from '../context';
 import type { AuditLog } from './audit-log';
-import { auditText as redacted } from './redact-input';
-import { createRefusals } from './refusals';
+import { toAuditJson } from './redact-input';
+import { createRejectionRecorder } from './rejections';
 import { trimAudit } from './trim';
 
-const TURN_EVERY_MS = 15_000;
-/** Entries of changes in one write gather for this long before they get their numbers. */
-const OWED_EVERY_MS = 500;
-/** A refusal is told although nothing can be written: it does not wait for an election. */
-const REFUSAL_MS = 500;
-/** Trimming reads entries: once an hour is often enough. */
+const LOOP_INTERVAL_MS = 15_000;
+/** Pending entries accumulate for this long before they are added to the chain in one batch. */
+const CHAIN_DELAY_MS = 500;
+/** The time limit for recording a rejection. It is short, so that the error response does not wait for an election. */
+const REJECTION_TIMEOUT_MS = 500;
+/** Trimming reads entries, so it runs only once an hour. */
 const TRIM_EVERY_MS = 3_600_000;
 
-type Given = {
+type AuditOptions = {
   readonly log: AuditLog;
   readonly mayWrite: () => boolean;
-  /** Fields of an input that its schema marks as secret, by procedure. */
+  /** The input fields that the schema marks as secret, by procedure. */
   readonly secrets: ReadonlyMap<string, ReadonlySet<string>>;
 };
 
-/** Opens the room. `keep` starts the loop that keeps the log in order; both loops end with this run. */
-export const openAuditRoom = (
-  here: Pick<Here, 'clock' | 'logger' | 'self' | 'signal' | 'stores'>,
-  { log, mayWrite, secrets }: Given,
+/**
+ * Creates the service and starts the loop that chains pending entries. `startMaintenance` starts the second loop. Both
+ * loops stop when the context's signal aborts.
+ */
+export const createAuditService = (
+  context: Pick<ServiceContext, 'clock' | 'logger' | 'self' | 'signal' | 'stores'>,
+  { log, mayWrite, secrets }: AuditOptions,
 ) => {
-  const { clock, signal } = here;
-  const store = here.stores.audit;
-  const logger = here.logger.child({ component: 'audit' });
-  const settleOwed = async (at: AbortSignal): Promise<void> => {
-    if (mayWrite()) await store.settleOwed({ signal: at });
+  const { clock, signal } = context;
+  const store = context.stores.audit;
+  const logger = context.logger.child({ component: 'audit' });
+  const chainPending = async (runSignal: AbortSignal): Promise<void> => {
+    if (mayWrite()) await store.chainPending({ signal: runSignal });
   };
-  const owed = runLoop({ name: 'audit-owed', everyMs: TURN_EVERY_MS, signal, logger, run: settleOwed });
-  const settleSoon = coalesce(() => owed.wake(), { everyMs: OWED_EVERY_MS, signal, isLazy: true });
-  const refusals = createRefusals({
+  const chainLoop = runLoop({ name: 'audit-owed', everyMs: LOOP_INTERVAL_MS, signal, logger, run: chainPending });
+  const chainSoon = coalesce(() => chainLoop.wake(), { everyMs: CHAIN_DELAY_MS, signal, isLazy: true });
+  const rejections = createRejectionRecorder({
     clock,
-    append: (record) => log.append(record, undefined, { signal, totalMs: REFUSAL_MS }),
+    append: (record) => log.append(record, undefined, { signal, totalMs: REJECTION_TIMEOUT_MS }),
   });
-  let trimAtMs = 0;
-  const trim = async (at: AbortSignal): Promise<void> => {
-    if (systemClock.monotonic() < trimAtMs) return;
-    await clock.settled(at);
-    const forgotten = await trimAudit({ store, clock, replica: here.self().name }, at);
-    if (forgotten > 0) logger.info({ deleted: forgotten }, 'deleted the oldest audit log entries');
-    trimAtMs = systemClock.monotonic() + (forgotten > 0 ? 0 : TRIM_EVERY_MS);
+  let nextTrimAtMs = 0;
+  const trim = async (runSignal: AbortSignal): Promise<void> => {
+    if (systemClock.monotonic() < nextTrimAtMs) return;
+    await clock.settled(runSignal);
+    const deletedCount = await trimAudit({ store, clock, replica: context.self().name }, runSignal);
+    if (deletedCount > 0) logger.info({ deleted: deletedCount }, 'deleted the oldest audit log entries');
+    nextTrimAtMs = systemClock.monotonic() + (deletedCount > 0 ? 0 : TRIM_EVERY_MS);
   };
   return {
     ...log,
-    /** An entry was written with its change, and waits for its number. */
-    onOwed: (): void => {
-      store.noteOwed();
-      settleSoon();
+    /** Call this after a pending entry was committed. It schedules the entry to be added to the chain. */
+    onPendingWritten: (): void => {
+      store.markPending();
+      chainSoon();
     },
-    /** Writes down what was refused before it ran, within bounds. Throws what etcd refuses with. */
-    refused: refusals.note,
-    /** A value as JSON text for the log, without the secrets of this procedure; null for undefined. */
-    auditText: (procedure: string, value: unknown): string | null => redacted(value, secrets.get(procedure)),
-    /** `sweep` writes down the changes that nobody knows the end of, and resolves to how many there were. */
-    keep: (sweep: (signal: AbortSignal) => Promise<number>): void => {
-      const run = async (at: AbortSignal): Promise<void> => {
+    /** Records a rejected request, subject to rate limits. Throws if etcd rejects the write. */
+    recordRejection: rejections.note,
+    /** Serializes a value for the log without the secrets of `procedure`. Returns null for undefined. */
+    auditText: (procedure: string, value: unknown): string | null => toAuditJson(value, secrets.get(procedure)),
+    /** Starts the maintenance loop. `sweep` records mutations with an unknown outcome and resolves to their number. */
+    startMaintenance: (sweep: (signal: AbortSignal) => Promise<number>): void => {
+      const run = async (runSignal: AbortSignal): Promise<void> => {
         if (!mayWrite()) return;
-        await refusals.flush();
-        const recorded = await sweep(at);
+        await rejections.flush();
+        const recorded = await sweep(runSignal);
         if (recorded > 0) logger.warn({ recorded }, 'recorded audit log entries for changes whose outcome is unknown');
-        await trim(at);
+        await trim(runSignal);
       };
-      runLoop({ name: 'audit', everyMs: TURN_EVERY_MS, signal, logger, run });
+      runLoop({ name: 'audit', everyMs: LOOP_INTERVAL_MS, signal, logger, run });
     },
   };
 };
-export type AuditRoom = ReturnType<typeof openAuditRoom>;
+export type AuditService = ReturnType<typeof createAuditService>;

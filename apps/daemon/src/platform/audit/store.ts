@@ -1,19 +1,23 @@
+// Stores the audit log in etcd as a hash chain. Each append compares and updates a head record, which orders the
+// entries of all replicas. A mutation can also write a pending entry in its own transaction, and that entry is added to
+// the chain later. See DESIGN.md.
+
 import { hash as hashOf } from 'node:crypto';
 import { type AuditEntry, AuditEntrySchema } from '@quorate/core/api/audit';
-import { type ChainStart, GENESIS, GENESIS_HASH, sealEntry } from '@quorate/core/audit/chain';
+import { type ChainStart, GENESIS, GENESIS_HASH, withEntryHash } from '@quorate/core/audit/chain';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Compare, KeyValue, Op } from '@quorate/etcd/api';
 import { randomHex } from '@quorate/kit/ids';
 import { z } from 'zod';
 import { confirmedRead } from '../store/confirmed-read';
 import { keys } from '../store/keys';
-import { createCodec, type ReadOptions, type RecordsEtcd, readable, sieveOf } from '../store/records';
-import { createLoad } from '../store/shared-commit';
+import { createCodec, createTextPrefilter, type ReadOptions, type RecordsEtcd, tryDecode } from '../store/records';
+import { createBatchLimiter } from '../store/shared-commit';
 import { type CommitOptions, commit } from '../store/txn';
 
 const HashSchema = z.string().regex(/^[0-9a-f]{64}$/);
 const HeadSchema = z.object({ v: z.literal(1), seq: z.number().int().positive(), hash: HashSchema });
-/** The first entry that is kept, and the hash of the last one that is not: what the rest is verified against. */
+/** The first retained entry and the hash of the last deleted entry. Verification starts here. */
 const AnchorSchema = z.object({
   v: z.literal(1),
   firstSeq: z.number().int().positive(),
@@ -22,43 +26,52 @@ const AnchorSchema = z.object({
   by: z.string(),
 });
 
+/** The sequence number and hash of the newest entry. */
 export type AuditHead = { readonly seq: number; readonly hash: string };
-/** What somebody asked for; number, hashes and form are the store's. */
+/** An entry without the fields that the store assigns. */
 export type AuditDraft = Omit<AuditEntry, 'v' | 'seq' | 'prevHash' | 'hash'>;
-/** What else the transaction of an entry compares and writes. `holds` looks at `reads` when a comparison failed: false gives up. */
+/**
+ * Additional comparisons and writes for an entry's transaction. After a failed comparison, `holds` receives the current
+ * values of `reads`. If it returns false, the append gives up instead of retrying.
+ */
 export type AppendWith = {
   readonly compares: readonly Compare[];
   readonly then: readonly Op[];
   readonly reads: readonly string[];
   readonly holds: (reads: readonly (KeyValue | null)[]) => boolean;
 };
+/** The result of an append. If `ok` is false, the caller's own comparisons failed. */
 export type Appended = { readonly ok: true } | { readonly ok: false; readonly reads: readonly (KeyValue | null)[] };
-/** Entries in order of their number; `unreadable` is the number of the first that does not have the expected form, where the rest is left out. */
+/** Entries in sequence order. If an entry is unreadable, the list stops before it and `unreadable` is its number. */
 export type AuditRange = { readonly entries: readonly AuditEntry[]; readonly unreadable: number | null };
 
-/** Entries that get their numbers in one transaction: each takes a comparison, a put and a deletion, of which etcd takes 128 of a kind. */
-const OWED_BATCH = 50;
-/** Entries of different callers in one transaction, each of 40 KB at worst, and what else it may write for them. */
-const TOGETHER = { entries: 24, ops: 96, bytes: 400_000 };
+/**
+ * The number of pending entries that are chained per transaction. Each needs a comparison, a put and a delete, and etcd
+ * allows 128 comparisons and 128 operations.
+ */
+const PENDING_BATCH_SIZE = 50;
+/** The limits for one batch: the number of entries (up to 40 KB each), and the callers' additional writes. */
+const BATCH_LIMITS = { entries: 24, ops: 96, bytes: 400_000 };
 
-/** Replicas append at the same time, and each round has one winner: with five replicas at it this many rounds never lose. */
+/** Replicas append concurrently, and one of them wins each round. This many rounds are enough for five replicas. */
 const APPEND_ROUNDS = 64;
 
+/** Returns the SHA-256 hash of `text` in hex. */
 export const sha256Hex = (text: string): string => hashOf('sha256', text);
 
-/** `areOwed`: any replica may be at them too. */
-type Drafts = { readonly drafts: readonly AuditDraft[]; readonly areOwed: boolean };
+/** `arePending` is true for pending entries, which another replica may be chaining at the same time. */
+type Drafts = { readonly drafts: readonly AuditDraft[]; readonly arePending: boolean };
 type Append = Drafts & { readonly other: AppendWith; readonly write: CommitOptions };
-type Asked = Append & { readonly end: (appended: Promise<Appended>) => void };
-type Known = { readonly head: AuditHead | null; readonly compare: Compare };
+type QueuedAppend = Append & { readonly resolve: (appended: Promise<Appended>) => void };
+type HeadState = { readonly head: AuditHead | null; readonly compare: Compare };
 
 export const entryCodec = createCodec(AuditEntrySchema.strict());
-/** An entry that has no number yet. */
-export const owedCodec = createCodec(AuditEntrySchema.omit({ seq: true, prevHash: true, hash: true }).strict());
+/** The codec of a pending entry, which has no sequence number or hashes yet. */
+export const pendingCodec = createCodec(AuditEntrySchema.omit({ seq: true, prevHash: true, hash: true }).strict());
 export const headCodec = createCodec(HeadSchema);
 export const anchorCodec = createCodec(AnchorSchema);
 
-const knownFrom = (kv: KeyValue | null): Known =>
+const toHeadState = (kv: KeyValue | null): HeadState =>
   kv === null
     ? { head: null, compare: { kind: 'create-revision', key: keys.auditHead, equals: 0n } }
     : {
@@ -69,7 +82,9 @@ const knownFrom = (kv: KeyValue | null): Known =>
 const readHead = (etcd: RecordsEtcd, read: ReadOptions): Promise<KeyValue | null> =>
   confirmedRead(etcd, () => etcd.get(keys.auditHead, read.signal ? { signal: read.signal } : {}));
 
-/** Without `before` etcd walks its index to the end of the log, whatever the limit. */
+/**
+ * Reads entries from `fromSeq`. Without `before`, etcd scans its index to the end of the log, regardless of the limit.
+ */
 const readEntries = async (
   etcd: RecordsEtcd,
   { fromSeq, limit, before }: { fromSeq: number; limit: number; before?: number },
@@ -84,19 +99,19 @@ const readEntries = async (
   return (await confirmedRead(etcd, () => etcd.range(range, signal ? { signal } : {}))).kvs;
 };
 
-/** Appends entries one after the other; of several replicas that try, each round has one winner. */
+/** Returns a function that appends entries. It queues this replica's appends, and retries if another replica wins. */
 const createAppender = (etcd: RecordsEtcd) => {
-  /** The head as it was after this replica's last entry: right unless another replica wrote since, and then the comparison tells. */
-  let known: Known | null = null;
-  /** Entries of one replica wait for each other instead of losing rounds to each other; those that have waited together are written together. */
-  const waiting: Asked[] = [];
-  let isAtWork = false;
+  /** The head after this replica's last append. If another replica has appended since, the comparison fails. */
+  let cachedHead: HeadState | null = null;
+  /** Local appends are queued so that they do not conflict with each other. Queued appends are written as a batch. */
+  const queue: QueuedAppend[] = [];
+  let isDraining = false;
 
-  const appendNow = async ({ drafts, areOwed, other, write }: Append): Promise<Appended> => {
+  const appendNow = async ({ drafts, arePending, other, write }: Append): Promise<Appended> => {
     for (let round = 0; round < APPEND_ROUNDS; round += 1) {
       write.signal?.throwIfAborted();
-      const at: Known = known ?? knownFrom(await readHead(etcd, write));
-      const entries = chain(at.head ?? { seq: 0, hash: GENESIS_HASH }, drafts);
+      const current: HeadState = cachedHead ?? toHeadState(await readHead(etcd, write));
+      const entries = linkEntries(current.head ?? { seq: 0, hash: GENESIS_HASH }, drafts);
       const { seq, hash } = entries.at(-1) ?? { seq: 0, hash: GENESIS_HASH };
       const next = { v: 1 as const, seq, hash };
       const puts = entries.map(
@@ -106,11 +121,12 @@ const createAppender = (etcd: RecordsEtcd) => {
       const result = await commit(
         { etcd },
         {
-          compares: [at.compare, ...other.compares],
+          compares: [current.compare, ...other.compares],
           then: [
-            // First: what tells a lost answer from a lost race. An entry of one's own is nobody else's; those that are owed may have got the same numbers
-            // from another replica, with more behind them, and only the head tells.
-            ...(areOwed ? [putHead, ...puts] : [...puts, putHead]),
+            // `commit` uses the first write to tell a lost response from a conflict. A new entry is unique, so it can
+            // go first. Another replica may have chained the same pending entries and more, so for those only the head
+            // identifies this transaction.
+            ...(arePending ? [putHead, ...puts] : [...puts, putHead]),
             ...other.then,
           ],
           reads: [keys.auditHead, ...other.reads],
@@ -118,60 +134,60 @@ const createAppender = (etcd: RecordsEtcd) => {
         write,
       );
       if (result.ok) {
-        known = { head: next, compare: { kind: 'mod-revision', key: keys.auditHead, equals: result.revision } };
+        cachedHead = { head: next, compare: { kind: 'mod-revision', key: keys.auditHead, equals: result.revision } };
         return { ok: true };
       }
       const [found = null, ...reads] = result.reads;
-      known = knownFrom(found);
+      cachedHead = toHeadState(found);
       if (!other.holds(reads)) return { ok: false, reads };
     }
-    known = null;
+    cachedHead = null;
     throw new AppError('CONFLICT', {
       message: 'failed to write to the audit log because of too many concurrent writes',
     });
   };
 
-  const work = async (): Promise<void> => {
-    isAtWork = true;
-    for (let [first] = waiting; first !== undefined; [first] = waiting) {
-      const turn = waiting.splice(0, countTogether(first, waiting));
-      const common = appendNow(joined(first, turn));
-      // What does not hold for one of them is nothing to the others.
-      const isOfAll =
-        (await common.then(
+  const drainQueue = async (): Promise<void> => {
+    isDraining = true;
+    for (let [first] = queue; first !== undefined; [first] = queue) {
+      const batch = queue.splice(0, countBatchable(first, queue));
+      const batchResult = appendNow(mergeAppends(first, batch));
+      // If a condition in the batch fails, retry each append separately, so that the others still succeed.
+      const appliesToAll =
+        (await batchResult.then(
           ({ ok }) => ok,
           () => true,
-        )) || turn.length === 1;
-      for (const one of turn) {
-        const own = isOfAll ? common : appendNow(one);
-        one.end(own);
-        await own.catch(() => undefined);
+        )) || batch.length === 1;
+      for (const queued of batch) {
+        const result = appliesToAll ? batchResult : appendNow(queued);
+        queued.resolve(result);
+        await result.catch(() => undefined);
       }
     }
-    isAtWork = false;
+    isDraining = false;
   };
 
-  return (entries: Drafts, other: AppendWith = ALONE, write: CommitOptions = {}): Promise<Appended> =>
-    new Promise((end) => {
-      waiting.push({ ...entries, other, write, end });
-      if (!isAtWork) void work();
+  return (entries: Drafts, other: AppendWith = NO_EXTRA_OPS, write: CommitOptions = {}): Promise<Appended> =>
+    new Promise((resolve) => {
+      queue.push({ ...entries, other, write, resolve });
+      if (!isDraining) void drainQueue();
     });
 };
 
-/** How many from the front go into one transaction: at least the first. */
-const countTogether = (first: Append, waiting: readonly Append[]): number => {
+/** Returns how many appends from the front of the queue fit in one transaction. The result is at least 1. */
+const countBatchable = (first: Append, queue: readonly Append[]): number => {
   if (first.write.signal?.aborted) return 1;
-  const takes = createLoad(TOGETHER);
-  const front = waiting.slice(0, TOGETHER.entries);
+  const tryAdd = createBatchLimiter(BATCH_LIMITS);
+  const front = queue.slice(0, BATCH_LIMITS.entries);
   const other = front.findIndex(
-    ({ areOwed, other, write }) =>
-      areOwed || write.totalMs !== first.write.totalMs || write.signal?.aborted || !takes(other),
+    ({ arePending, other, write }) =>
+      arePending || write.totalMs !== first.write.totalMs || write.signal?.aborted || !tryAdd(other),
   );
   return other === -1 ? front.length : Math.max(1, other);
 };
 
-/** With the signal of the youngest, which has most time left. */
-const joined = (first: Append, all: readonly Append[]): Append => ({
+/** Merges appends into one. The batch uses the signal of the newest append, which has the most time left. */
+const mergeAppends = (first: Append, all: readonly Append[]): Append => ({
   ...(all.at(-1) ?? first),
   drafts: all.flatMap(({ drafts }) => drafts),
   other: {
@@ -185,50 +201,50 @@ const joined = (first: Append, all: readonly Append[]): Append => ({
   },
 });
 
-/** The drafts as entries, each behind the one before. */
-const chain = (head: AuditHead, drafts: readonly AuditDraft[]): readonly AuditEntry[] => {
-  let before = head;
+/** Assigns sequence numbers and hashes to the drafts, continuing the chain after `head`. */
+const linkEntries = (head: AuditHead, drafts: readonly AuditDraft[]): readonly AuditEntry[] => {
+  let previous = head;
   return drafts.map((draft) => {
-    const entry = sealEntry({ v: 1, ...draft, seq: before.seq + 1, prevHash: before.hash }, sha256Hex);
-    before = entry;
+    const entry = withEntryHash({ v: 1, ...draft, seq: previous.seq + 1, prevHash: previous.hash }, sha256Hex);
+    previous = entry;
     return entry;
   });
 };
 
-/** One that cannot be read stays, and never stops the others. */
-const readOwed = (
+/** Decodes a pending entry. An unreadable entry is skipped and left in etcd, so that it does not block the others. */
+const decodePending = (
   kv: KeyValue,
 ): { readonly key: string; readonly modRevision: bigint; readonly draft: AuditDraft }[] => {
   try {
-    return [{ key: kv.key, modRevision: kv.modRevision, draft: owedCodec.decode(kv).value }];
+    return [{ key: kv.key, modRevision: kv.modRevision, draft: pendingCodec.decode(kv).value }];
   } catch {
     return [];
   }
 };
 
-/** Gives the oldest of the entries that are owed their numbers. Resolves to how many there were; 0 also when another replica did it meanwhile. */
-const settleBatch = async (
+/** Chains the oldest batch of pending entries. `count` is 0 if there are none or another replica chained them first. */
+const chainPendingBatch = async (
   etcd: RecordsEtcd,
   append: ReturnType<typeof createAppender>,
   write: CommitOptions,
 ): Promise<{ count: number; more: boolean }> => {
   const { kvs, more } = await confirmedRead(etcd, () =>
-    etcd.range({ prefix: keys.auditOwed, limit: OWED_BATCH }, write.signal ? { signal: write.signal } : {}),
+    etcd.range({ prefix: keys.auditPending, limit: PENDING_BATCH_SIZE }, write.signal ? { signal: write.signal } : {}),
   );
-  const owed = kvs.flatMap(readOwed);
-  if (owed.length === 0) return { count: 0, more: false };
+  const pending = kvs.flatMap(decodePending);
+  if (pending.length === 0) return { count: 0, more: false };
   const other: AppendWith = {
-    compares: owed.map(({ key, modRevision }) => ({ kind: 'mod-revision', key, equals: modRevision })),
-    then: owed.map(({ key }) => ({ kind: 'delete', key })),
-    reads: owed.map(({ key }) => key),
+    compares: pending.map(({ key, modRevision }) => ({ kind: 'mod-revision', key, equals: modRevision })),
+    then: pending.map(({ key }) => ({ kind: 'delete', key })),
+    reads: pending.map(({ key }) => key),
     holds: (reads) => reads.every((found) => found !== null),
   };
-  const drafts = owed.map(({ draft }) => draft);
-  const { ok } = await append({ drafts, areOwed: true }, other, write);
-  return { count: ok ? owed.length : 0, more: more || !ok };
+  const drafts = pending.map(({ draft }) => draft);
+  const { ok } = await append({ drafts, arePending: true }, other, write);
+  return { count: ok ? pending.length : 0, more: more || !ok };
 };
 
-/** The audit log: entries by number, the head that the next one compares, the anchor where the kept part begins. */
+/** Creates the store for the audit log's entries, head and anchor. */
 export const createAuditStore = (etcd: RecordsEtcd) => {
   const anchor = async (read: ReadOptions = {}): Promise<{ start: ChainStart; modRevision: bigint }> => {
     const kv = await confirmedRead(etcd, () => etcd.get(keys.auditAnchor, read.signal ? { signal: read.signal } : {}));
@@ -238,57 +254,58 @@ export const createAuditStore = (etcd: RecordsEtcd) => {
   };
 
   const append = createAppender(etcd);
-  /** True while entries of this replica may be without a number. */
-  let owes = false;
-  let owedCount = 0;
-  /** Sorts by time, within a millisecond in the order in which this replica made them. */
-  const owedId = (atMs: number): string => {
-    owedCount += 1;
-    return `${atMs.toString(16).padStart(12, '0')}-${owedCount.toString(16).padStart(8, '0')}-${randomHex(8)}`;
+  /** True while this replica may have pending entries. */
+  let mayHavePending = false;
+  let pendingCounter = 0;
+  /** Returns an ID that sorts by time, and within a millisecond by creation order on this replica. */
+  const nextPendingId = (atMs: number): string => {
+    pendingCounter += 1;
+    return `${atMs.toString(16).padStart(12, '0')}-${pendingCounter.toString(16).padStart(8, '0')}-${randomHex(8)}`;
   };
-  const settleOwed = async (write: CommitOptions = {}): Promise<number> => {
-    owes = false;
-    for (let settled = 0; ; ) {
-      const { count, more } = await settleBatch(etcd, append, write);
-      settled += count;
-      if (!more) return settled;
+  const chainPending = async (write: CommitOptions = {}): Promise<number> => {
+    mayHavePending = false;
+    for (let chained = 0; ; ) {
+      const { count, more } = await chainPendingBatch(etcd, append, write);
+      chained += count;
+      if (!more) return chained;
     }
   };
   return {
-    /** Writes the next entry together with what else the caller wants to be true at the same moment. Throws as `commit` does. */
+    /** Appends an entry, atomically with the comparisons and writes in `other`. Throws the same errors as `commit`. */
     append: async (draft: AuditDraft, other?: AppendWith, write?: CommitOptions): Promise<Appended> => {
-      // What this replica did before stands before it. When that cannot be written now, this entry is not held up by it.
-      if (owes) await settleOwed(write).catch(() => undefined);
-      return append({ drafts: [draft], areOwed: false }, other, write);
+      // Chain this replica's earlier entries first, to keep their order. A failure there does not block this entry.
+      if (mayHavePending) await chainPending(write).catch(() => undefined);
+      return append({ drafts: [draft], arePending: false }, other, write);
     },
     /**
-     * An entry as part of the change that it tells of, without waiting for a place in the chain. That change compares what it writes, so the entry is
-     * written once; whoever reads the log, or comes by, gives it a number.
+     * Returns the put of a pending entry for the audited change's transaction, so that the change does not contend for
+     * the head. The change's comparisons ensure that the entry is written once. A reader or a background loop later
+     * adds the entry to the chain.
      */
-    owe: (draft: AuditDraft): Op => {
-      owes = true;
+    toPendingPut: (draft: AuditDraft): Op => {
+      mayHavePending = true;
       return {
         kind: 'put',
-        key: keys.auditOwedEntry(owedId(Date.parse(draft.at))),
-        value: owedCodec.encode({ v: 1, ...draft }),
+        key: keys.auditPendingEntry(nextPendingId(Date.parse(draft.at))),
+        value: pendingCodec.encode({ v: 1, ...draft }),
       };
     },
-    /** Such an entry is written: an entry that came between has not seen it. */
-    noteOwed: (): void => {
-      owes = true;
+    /** Call this after a pending entry is committed. An append that ran before the commit did not see the entry. */
+    markPending: (): void => {
+      mayHavePending = true;
     },
-    /** Gives every entry that is owed its number. Resolves to how many there were. */
-    settleOwed,
+    /** Adds all pending entries to the chain, and resolves to their number. */
+    chainPending,
     head: async (read: ReadOptions = {}): Promise<AuditHead | null> => {
       const kv = await readHead(etcd, read);
       return kv && headCodec.decode(kv).value;
     },
     anchor,
-    /** Up to `limit` entries from `fromSeq` on. */
+    /** Returns up to `limit` entries, starting at `fromSeq`. */
     range: async (fromSeq: number, limit: number, read: ReadOptions = {}): Promise<AuditRange> => {
-      const near = await readEntries(etcd, { fromSeq, limit, before: fromSeq + limit }, read);
-      // Fewer: the log ends here, or goes on behind a gap.
-      const kvs = near.length === limit ? near : await readEntries(etcd, { fromSeq, limit }, read);
+      const bounded = await readEntries(etcd, { fromSeq, limit, before: fromSeq + limit }, read);
+      // A short result means that the log ends here or has a gap, so read again without an upper bound.
+      const kvs = bounded.length === limit ? bounded : await readEntries(etcd, { fromSeq, limit }, read);
       const entries: AuditEntry[] = [];
       for (const kv of kvs) {
         try {
@@ -299,24 +316,30 @@ export const createAuditStore = (etcd: RecordsEtcd) => {
       }
       return { entries, unreadable: null };
     },
-    /** Of `count` numbers from `fromSeq` on the entries that can be read and may hold each word of `holding`, and the oldest in any case. */
-    sift: async (
+    /**
+     * Returns the readable entries among `count` sequence numbers from `fromSeq` that may contain every term in
+     * `searchTexts`. The oldest entry is always included, so that the caller can check its time.
+     */
+    search: async (
       fromSeq: number,
       count: number,
-      read: ReadOptions & { readonly holding: readonly (string | undefined)[] },
+      read: ReadOptions & { readonly searchTexts: readonly (string | undefined)[] },
     ): Promise<readonly AuditEntry[]> => {
-      const mayFit = sieveOf(read.holding);
+      const mayMatch = createTextPrefilter(read.searchTexts);
       const kvs = await readEntries(etcd, { fromSeq, limit: count, before: fromSeq + count }, read);
-      return kvs.flatMap((kv, at) => (at === 0 || mayFit(kv) ? (readable(entryCodec, kv) ?? []) : []));
+      return kvs.flatMap((kv, index) => (index === 0 || mayMatch(kv) ? (tryDecode(entryCodec, kv) ?? []) : []));
     },
-    /** Forgets entries `from.start.firstSeq` to `to.seq`, and remembers the hash of the last one. False: another replica was faster. */
+    /**
+     * Deletes the entries from `from.start.firstSeq` through `to.seq`, and moves the anchor past them. Resolves to
+     * false if another replica trimmed first.
+     */
     trim: async (
       from: { readonly start: ChainStart; readonly modRevision: bigint },
       to: { readonly seq: number; readonly hash: string; readonly nowMs: number; readonly by: string },
       write: CommitOptions = {},
     ): Promise<boolean> => {
-      const doomed = Array.from({ length: to.seq - from.start.firstSeq + 1 }, (_, at) =>
-        keys.auditEntry(from.start.firstSeq + at),
+      const expiredKeys = Array.from({ length: to.seq - from.start.firstSeq + 1 }, (_, index) =>
+        keys.auditEntry(from.start.firstSeq + index),
       );
       const value = anchorCodec.encode({
         v: 1,
@@ -331,7 +354,7 @@ export const createAuditStore = (etcd: RecordsEtcd) => {
           : { kind: 'mod-revision', key: keys.auditAnchor, equals: from.modRevision };
       const then: Op[] = [
         { kind: 'put', key: keys.auditAnchor, value },
-        ...doomed.map((key): Op => ({ kind: 'delete', key })),
+        ...expiredKeys.map((key): Op => ({ kind: 'delete', key })),
       ];
       return (await commit({ etcd }, { compares: [compare], then }, write)).ok;
     },
@@ -339,4 +362,4 @@ export const createAuditStore = (etcd: RecordsEtcd) => {
 };
 export type AuditStore = ReturnType<typeof createAuditStore>;
 
-const ALONE: AppendWith = { compares: [], then: [], reads: [], holds: () => true };
+const NO_EXTRA_OPS: AppendWith = { compares: [], then: [], reads: [], holds: () => true };

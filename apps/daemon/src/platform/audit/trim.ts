@@ -1,14 +1,16 @@
+// Enforces the retention limits of the audit log. The audit service calls `trimAudit` from its maintenance loop.
+
 import type { Clock } from '@quorate/kit/clock';
 import type { AuditStore } from './store';
 
-/** How much of the log is kept: whichever is reached first. */
+/** The retention limits. An entry is deleted when it exceeds either limit. */
 export type AuditRetention = { readonly maxEntries: number; readonly maxAgeMs: number };
 export const AUDIT_RETENTION: AuditRetention = { maxEntries: 200_000, maxAgeMs: 400 * 24 * 3_600_000 };
 
-/** etcd takes 128 operations a transaction; the anchor is one of them. */
-const BATCH = 100;
-/** What one turn forgets at most: what is more waits for the next. */
-const BATCHES_A_TURN = 20;
+/** The number of entries deleted per transaction. etcd allows 128 operations, and the anchor update is one of them. */
+const BATCH_SIZE = 100;
+/** The maximum number of batches per call. Remaining entries are deleted by the next call. */
+const MAX_BATCHES = 20;
 
 type TrimDeps = {
   readonly store: AuditStore;
@@ -17,26 +19,29 @@ type TrimDeps = {
   readonly retention?: AuditRetention;
 };
 
-/** Forgets the oldest entries beyond what is kept. Any replica may do it; the anchor is compared, so that one succeeds. Resolves to how many. */
+/**
+ * Deletes the oldest entries that exceed the retention limits, and resolves to their number. Any replica may call this.
+ * The transaction compares the anchor, so only one concurrent trim succeeds.
+ */
 export const trimAudit = async (deps: TrimDeps, signal: AbortSignal): Promise<number> => {
   const { maxEntries, maxAgeMs } = deps.retention ?? AUDIT_RETENTION;
-  let forgotten = 0;
-  for (let batch = 0; batch < BATCHES_A_TURN; batch += 1) {
+  let deletedCount = 0;
+  for (let batch = 0; batch < MAX_BATCHES; batch += 1) {
     const anchor = await deps.store.anchor({ signal });
     const head = await deps.store.head({ signal });
-    if (head === null) return forgotten;
-    const { entries } = await deps.store.range(anchor.start.firstSeq, BATCH, { signal });
+    if (head === null) return deletedCount;
+    const { entries } = await deps.store.range(anchor.start.firstSeq, BATCH_SIZE, { signal });
     const nowMs = deps.clock.now();
-    const tooMany = head.seq - maxEntries;
-    // A prefix, so that the rest stays one chain; never the newest, which the next entry follows.
-    const kept = entries.findIndex(
-      ({ seq, at }) => seq === head.seq || (seq > tooMany && nowMs - Date.parse(at) <= maxAgeMs),
+    const lastExcessSeq = head.seq - maxEntries;
+    // Delete only from the front, so that the rest stays one chain. Keep the newest entry, which the next one links to.
+    const firstRetained = entries.findIndex(
+      ({ seq, at }) => seq === head.seq || (seq > lastExcessSeq && nowMs - Date.parse(at) <= maxAgeMs),
     );
-    const last = (kept === -1 ? entries : entries.slice(0, kept)).at(-1);
-    if (last === undefined) return forgotten;
+    const last = (firstRetained === -1 ? entries : entries.slice(0, firstRetained)).at(-1);
+    if (last === undefined) return deletedCount;
     if (!(await deps.store.trim(anchor, { seq: last.seq, hash: last.hash, nowMs, by: deps.replica }, { signal })))
-      return forgotten;
-    forgotten += last.seq - anchor.start.firstSeq + 1;
+      return deletedCount;
+    deletedCount += last.seq - anchor.start.firstSeq + 1;
   }
-  return forgotten;
+  return deletedCount;
 };

@@ -1,20 +1,20 @@
+import { WINDOW_FLOOR, WINDOW_START } from '@quorate/core/backpressure/adaptive-window';
 import { AppError } from '@quorate/core/errors/app-error';
-import { WINDOW_FLOOR, WINDOW_START } from '@quorate/core/pressure/adaptive-window';
 import { describe, expect, it } from 'vitest';
 import { createWriteWindow } from './write-window';
 
 const setUp = (max = 4_000) => {
   let nowMs = 0;
-  const worked: number[] = [];
-  let refused = 0;
+  const durations: number[] = [];
+  let rejectedCount = 0;
   const window = createWriteWindow(
     {
       clock: { monotonic: () => nowMs },
       random: () => 0.5,
       notes: {
-        worked: (tookMs) => void worked.push(tookMs),
-        refused: () => {
-          refused += 1;
+        onFinished: (tookMs) => void durations.push(tookMs),
+        onRejected: () => {
+          rejectedCount += 1;
         },
       },
     },
@@ -22,38 +22,38 @@ const setUp = (max = 4_000) => {
   );
   return {
     window,
-    worked,
-    refused: () => refused,
-    pass: (ms: number) => {
+    durations,
+    rejectedCount: () => rejectedCount,
+    advance: (ms: number) => {
       nowMs += ms;
     },
   };
 };
 const noQuorum = new AppError('NO_QUORUM', { message: 'too few voters' });
 
-describe('the window of writes', () => {
-  it('lets in as many as it is wide, and refuses the next at once, with a time to come back', () => {
-    const { window, refused } = setUp();
-    for (let at = 0; at < WINDOW_START; at += 1) window.enter(1);
+describe('createWriteWindow', () => {
+  it('admits writes up to its size, and rejects the next one immediately with a retry delay', () => {
+    const { window, rejectedCount } = setUp();
+    for (let index = 0; index < WINDOW_START; index += 1) window.enter(1);
     expect(() => window.enter(1)).toThrow(
       expect.objectContaining({ code: 'TOO_MANY_UPDATES', data: { retryAfterSeconds: 1, waiting: 250, window: 250 } }),
     );
-    expect([window.waiting(), refused()]).toEqual([WINDOW_START, 1]);
+    expect([window.waiting(), rejectedCount()]).toEqual([WINDOW_START, 1]);
   });
 
-  it('has a place again when work leaves, however it ended and however often it says so', () => {
-    const { window, worked, pass } = setUp(WINDOW_FLOOR);
+  it('frees a slot on `leave`, even after an error, and ignores a second `leave`', () => {
+    const { window, durations, advance } = setUp(WINDOW_FLOOR);
     const [first] = Array.from({ length: WINDOW_FLOOR }, () => window.enter(1));
-    pass(7);
+    advance(7);
     first?.leave(new AppError('CONFLICT', { message: 'changed' }));
     first?.leave(null);
-    expect(worked).toEqual([7]);
+    expect(durations).toEqual([7]);
     expect(window.waiting()).toBe(WINDOW_FLOOR - 1);
     window.enter(1);
     expect(() => window.enter(1)).toThrow();
   });
 
-  it('counts a caller by its writes: a large one enters while there is a place, and the others wait for it', () => {
+  it('admits a bulk request while a slot is free, and rejects others until it finishes', () => {
     const { window } = setUp();
     const bulk = window.enter(1_000);
     expect(() => window.enter(1)).toThrow();
@@ -62,22 +62,22 @@ describe('the window of writes', () => {
     expect(window.size()).toBeGreaterThan(1_000);
   });
 
-  it('narrows when the cluster does not answer, and learns nothing from a request that was wrong', () => {
+  it('shrinks on cluster errors, but not on invalid requests', () => {
     const { window } = setUp();
-    for (let at = 0; at < 40; at += 1) window.enter(1).leave(new AppError('INVALID_INPUT', { message: 'no' }));
+    for (let index = 0; index < 40; index += 1) window.enter(1).leave(new AppError('INVALID_INPUT', { message: 'no' }));
     expect(window.size()).toBe(WINDOW_START);
-    for (let at = 0; at < 40; at += 1) window.enter(1).leave(noQuorum);
+    for (let index = 0; index < 40; index += 1) window.enter(1).leave(noQuorum);
     expect(window.size()).toBeLessThan(WINDOW_START * 0.7);
   });
 
-  it('takes what waits for more than half a minute as backoff, once, while it still waits', () => {
-    const { window, pass } = setUp();
+  it('backs off once for a write that has been pending for more than 30 seconds', () => {
+    const { window, advance } = setUp();
     const slow = Array.from({ length: 20 }, () => window.enter(1));
-    pass(30_001);
+    advance(30_001);
     window.enter(1);
-    const narrowed = window.size();
-    expect(narrowed).toBeLessThan(WINDOW_START);
-    for (const one of slow) one.leave(null);
-    expect(window.size()).toBe(narrowed);
+    const reducedSize = window.size();
+    expect(reducedSize).toBeLessThan(WINDOW_START);
+    for (const slot of slow) slot.leave(null);
+    expect(window.size()).toBe(reducedSize);
   });
 });

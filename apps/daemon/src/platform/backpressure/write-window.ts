@@ -1,19 +1,22 @@
 /**
- * The window of writes that callers of this replica may have waiting. Owns how many wait and how wide the window is. Never: queues anybody; who comes
- * over the window is told at once. Administrators and the admin socket do not pass here: their lane stays open.
+ * Limits the number of pending API writes on this replica. The limit (the window) grows while writes succeed, and
+ * shrinks when the cluster is slow or failing. Requests over the limit are rejected immediately instead of being
+ * queued. The mutation middleware exempts administrators and the admin socket.
  */
+
+import { classifyOutcome, createAdaptiveWindow, SLOW_WRITE_MS } from '@quorate/core/backpressure/adaptive-window';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ErrorCode } from '@quorate/core/errors/codes';
-import { createAdaptiveWindow, outcomeOf, WINDOW_OLD_MS } from '@quorate/core/pressure/adaptive-window';
 import type { Clock } from '@quorate/kit/clock';
 
 export type WriteWindow = {
   /**
-   * Begins some writes; whoever began them calls `leave`, once, with what they failed of. Throws TOO_MANY_UPDATES when the window is full. A caller
-   * with many writes is let in while there is any place, and fills the window for those behind it.
+   * Admits a request that counts as `writes` writes. The caller must call `leave` with the request's error, or null on
+   * success. A large request is admitted if any slot is free, and can fill the window for later requests.
+   * @throws AppError `TOO_MANY_UPDATES` if the window is full.
    */
   readonly enter: (writes: number) => { readonly leave: (error: AppError | null) => void };
-  /** Writes that wait now. */
+  /** Returns the number of pending writes. */
   readonly waiting: () => number;
   readonly size: () => number;
 };
@@ -21,24 +24,27 @@ export type WriteWindow = {
 type WindowDeps = {
   readonly clock: Pick<Clock, 'monotonic'>;
   readonly random: () => number;
-  /** Hears of every piece of work that ended, and of every refusal. */
-  readonly notes: { readonly worked: (tookMs: number) => void; readonly refused: () => void };
+  /** Metrics hooks. `onFinished` is called for each finished request, and `onRejected` for each rejected request. */
+  readonly notes: { readonly onFinished: (tookMs: number) => void; readonly onRejected: () => void };
 };
 
-/** What a cluster that does not keep up fails with. Anything else is an answer, or says nothing about the cluster. */
+/** Errors that indicate an overloaded or unavailable cluster. Other errors do not affect the window. */
 const BACKOFF_CODES: readonly ErrorCode[] = ['TIMEOUT', 'NO_QUORUM', 'NO_LEADER', 'ETCD_UNAVAILABLE', 'NO_SPACE'];
 
 const RETRY_AFTER_SECONDS = 1;
-/** While the window is narrow the cluster is in trouble: those who were refused come back less often. */
+/**
+ * A window smaller than `NARROW_WINDOW_SIZE` means that the cluster is struggling, so clients should retry less often.
+ */
 const RETRY_AFTER_NARROW_SECONDS = 5;
-const NARROW = 50;
+const NARROW_WINDOW_SIZE = 50;
 
+/** Creates a write window whose size never exceeds `max`. */
 export const createWriteWindow = (
   { clock, random, notes }: WindowDeps,
   { max }: { readonly max: number },
 ): WriteWindow => {
   const window = createAdaptiveWindow({ max, random });
-  const underWay = new Map<symbol, { readonly writes: number; readonly startedAtMs: number; isOld: boolean }>();
+  const inFlight = new Map<symbol, { readonly writes: number; readonly startedAtMs: number; isOverdue: boolean }>();
   let waiting = 0;
 
   const record = (outcome: 'success' | 'backoff', writes: number): void => {
@@ -46,35 +52,35 @@ export const createWriteWindow = (
     for (let count = 0; count < writes; count += 1) window.record(outcome, nowMs);
   };
 
-  /** What waits for too long counts as backoff while it still waits. The oldest come first. */
-  const noteOld = (): void => {
+  /** Counts each overdue request as a backoff once, while it is still pending. The map is ordered oldest first. */
+  const backOffForOverdue = (): void => {
     const nowMs = clock.monotonic();
-    for (const work of underWay.values()) {
-      if (nowMs - work.startedAtMs <= WINDOW_OLD_MS) return;
-      if (!work.isOld) record('backoff', work.writes);
-      work.isOld = true;
+    for (const request of inFlight.values()) {
+      if (nowMs - request.startedAtMs <= SLOW_WRITE_MS) return;
+      if (!request.isOverdue) record('backoff', request.writes);
+      request.isOverdue = true;
     }
   };
 
   return {
     enter: (writes) => {
-      noteOld();
+      backOffForOverdue();
       if (waiting >= window.size()) {
-        notes.refused();
-        throw tooMany(waiting, window.size());
+        notes.onRejected();
+        throw tooManyWritesError(waiting, window.size());
       }
-      const mark = Symbol('work');
-      const work = { writes, startedAtMs: clock.monotonic(), isOld: false };
-      underWay.set(mark, work);
+      const requestId = Symbol('work');
+      const request = { writes, startedAtMs: clock.monotonic(), isOverdue: false };
+      inFlight.set(requestId, request);
       waiting += writes;
       return {
         leave: (error) => {
-          if (!underWay.delete(mark)) return;
+          if (!inFlight.delete(requestId)) return;
           waiting -= writes;
-          const tookMs = clock.monotonic() - work.startedAtMs;
-          notes.worked(tookMs);
-          if (work.isOld || (error !== null && !BACKOFF_CODES.includes(error.code))) return;
-          record(outcomeOf({ isDone: error === null, tookMs }), writes);
+          const tookMs = clock.monotonic() - request.startedAtMs;
+          notes.onFinished(tookMs);
+          if (request.isOverdue || (error !== null && !BACKOFF_CODES.includes(error.code))) return;
+          record(classifyOutcome({ isDone: error === null, tookMs }), writes);
         },
       };
     },
@@ -83,12 +89,12 @@ export const createWriteWindow = (
   };
 };
 
-const tooMany = (waiting: number, size: number): AppError =>
+const tooManyWritesError = (waiting: number, size: number): AppError =>
   new AppError('TOO_MANY_UPDATES', {
     message: `too many pending writes on this replica: ${waiting} waiting, and the current limit is ${size}`,
     hint: 'Retry after the time given in the Retry-After header, or use another replica. The limit increases as writes succeed.',
     data: {
-      retryAfterSeconds: size < NARROW ? RETRY_AFTER_NARROW_SECONDS : RETRY_AFTER_SECONDS,
+      retryAfterSeconds: size < NARROW_WINDOW_SIZE ? RETRY_AFTER_NARROW_SECONDS : RETRY_AFTER_SECONDS,
       waiting,
       window: size,
     },

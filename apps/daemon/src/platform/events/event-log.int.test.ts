@@ -19,9 +19,9 @@ afterAll(() => server?.stop());
 let clock: FakeClock;
 let logged: { level: string; message: string }[];
 const logger = (): Logger => {
-  const note = (level: string) => (first: string | LogFields, message?: string) =>
+  const capture = (level: string) => (first: string | LogFields, message?: string) =>
     void logged.push({ level, message: message ?? String(first) });
-  return { ...silentLogger, info: note('info'), warn: note('warn') };
+  return { ...silentLogger, info: capture('info'), warn: capture('warn') };
 };
 beforeEach(async () => {
   clock = createFakeClock(NOON_MS);
@@ -30,16 +30,16 @@ beforeEach(async () => {
 });
 const create = (store: EventsStore = createEventsStore(server.client), signal = NEVER) =>
   createEventLog({ store, clock, logger: logger(), memberName: 'n1', signal });
-const stored = async () => (await server.client.range({ prefix: keys.events, keysOnly: true })).kvs.length;
+const countStored = async () => (await server.client.range({ prefix: keys.events, keysOnly: true })).kvs.length;
 
-describe('things that happened', () => {
-  it('are kept with time, replica and subject, and told newest first', async () => {
+describe('event log', () => {
+  it('stores events with time, replica and subject, and lists them newest first', async () => {
     const log = create();
     for (const subject of ['one', 'two', 'three']) {
       log.record({ type: 'token.created', subject, detail: 'by administrator' });
       await clock.advance(1_000);
     }
-    await expect.poll(stored).toBe(3);
+    await expect.poll(countStored).toBe(3);
     const { events, nextCursor } = await log.list({ limit: 10 }, NEVER);
     expect(events.map(({ subject }) => subject)).toEqual(['three', 'two', 'one']);
     expect(events[2]).toMatchObject({
@@ -52,13 +52,13 @@ describe('things that happened', () => {
     expect(nextCursor).toBeNull();
   });
 
-  it('come page by page', async () => {
+  it('lists events in pages', async () => {
     const log = create();
     for (let index = 0; index < 5; index += 1) {
       log.record({ type: 'replica.started', subject: String(index), detail: '' });
       await clock.advance(1_000);
     }
-    await expect.poll(stored).toBe(5);
+    await expect.poll(countStored).toBe(5);
     const seen: string[] = [];
     let cursor: string | undefined;
     do {
@@ -69,13 +69,13 @@ describe('things that happened', () => {
     expect(seen).toEqual(['4', '3', '2', '1', '0']);
   });
 
-  it('are found by what they happened to, each once, page by page', async () => {
+  it('filters by subject across pages without duplicates', async () => {
     const log = create();
     for (const subject of ['n1', 'n2', 'n1', 'n3', 'n1', 'n2']) {
       log.record({ type: 'member.promoted', subject, detail: '' });
       await clock.advance(1_000);
     }
-    await expect.poll(stored).toBe(6);
+    await expect.poll(countStored).toBe(6);
     const first = await log.list({ limit: 2, subject: 'n1' }, NEVER);
     expect(first.events.map(({ subject }) => subject)).toEqual(['n1', 'n1']);
     const second = await log.list({ limit: 2, subject: 'n1', cursor: first.nextCursor ?? undefined }, NEVER);
@@ -85,7 +85,7 @@ describe('things that happened', () => {
     expect(await log.list({ limit: 2, subject: 'nobody' }, NEVER)).toEqual({ events: [], nextCursor: null });
   });
 
-  it('are found by type, replica and text, all of what is asked for', async () => {
+  it('filters by type, replica and text, and combines filters', async () => {
     const log = create();
     for (const [type, subject] of [
       ['leader.changed', 'n1'],
@@ -96,7 +96,7 @@ describe('things that happened', () => {
       log.record({ type, subject, detail: `about ${subject}` });
       await clock.advance(1_000);
     }
-    await expect.poll(stored).toBe(4);
+    await expect.poll(countStored).toBe(4);
     const types = async (filter: object) =>
       (await log.list({ limit: 10, ...filter }, NEVER)).events.map(({ type }) => type);
     expect(await types({ type: 'leader' })).toEqual(['leader.transferred', 'leader.changed']);
@@ -106,7 +106,7 @@ describe('things that happened', () => {
     expect(await types({ replica: 'n9' })).toEqual([]);
   });
 
-  it('that cannot be kept never stop what they report, and are in the log instead', async () => {
+  it('logs an event that cannot be stored, and does not throw', async () => {
     const failing = {
       ...createEventsStore(server.client),
       append: () => Promise.reject(new AppError('NO_QUORUM', { message: 'no' })),
@@ -120,7 +120,7 @@ describe('things that happened', () => {
       ]);
   });
 
-  it('are not complained about when this replica is stopping', async () => {
+  it('does not warn about a failed write while the replica is stopping', async () => {
     const abort = new AbortController();
     abort.abort(new AppError('STOPPING', { message: 'stop' }));
     create(createEventsStore(server.client), abort.signal).record({

@@ -1,3 +1,5 @@
+// Records and lists cluster events, such as leader changes. Services use it through `context.events`.
+
 import type { ListEventsOutput } from '@quorate/core/api/events';
 import { errorChain } from '@quorate/core/errors/app-error';
 import type { QuorateEvent, RecordEvent } from '@quorate/core/events/event';
@@ -11,7 +13,7 @@ import type { EventPage, EventsStore } from './store';
 
 type EventLogDeps = {
   readonly store: EventsStore;
-  /** Without one a search reads the log itself. */
+  /** Without an index, a search scans the log. */
   readonly index?: EventsIndex;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -19,7 +21,10 @@ type EventLogDeps = {
   readonly signal: AbortSignal;
 };
 
-/** Things that happened, kept in the cluster. An event that cannot be written is logged instead: it is news, not state. */
+/**
+ * Creates the event log. Events are informational, so `record` does not wait for the write. If the write fails, the
+ * event appears only in the daemon's log.
+ */
 export const createEventLog = (deps: EventLogDeps) => {
   const compose = ({ type, subject, detail }: Parameters<RecordEvent>[0]): QuorateEvent => {
     const nowMs = deps.clock.now();
@@ -43,14 +48,20 @@ export const createEventLog = (deps: EventLogDeps) => {
   };
   return {
     record,
-    /** An event of this replica, now, for a transaction that writes it together with something else. */
+    /** Builds an event with the current time and this replica's name, for a caller that writes the event itself. */
     compose,
-    /** The write of an event, for a transaction of what it tells: both are written, or neither. Throws what etcd refuses with. */
+    /**
+     * Returns the put of an event, so that the caller can write it atomically with the change that it describes. Throws
+     * if the event's lease cannot be granted.
+     */
     toPut: (event: Parameters<RecordEvent>[0], signal: AbortSignal): Promise<Op> => {
       deps.logger.info({ ...event }, 'event');
       return deps.store.toPut(compose(event), { signal });
     },
-    /** Newest first; `nextCursor` is null on the last page. With a filter, a page goes through a bounded part of the log. */
+    /**
+     * Returns a page of events, newest first. `nextCursor` is null on the last page. With a filter, each page searches
+     * a bounded part of the log.
+     */
     list: async (input: ListInput, signal: AbortSignal): Promise<ListEventsOutput> => {
       if (isEmptyFilter(input)) {
         const { events, more } = await deps.store.page({ limit: input.limit, before: input.cursor }, signal);
@@ -65,40 +76,46 @@ export type EventLog = ReturnType<typeof createEventLog>;
 
 type ListInput = EventFilter & { readonly limit: number; readonly cursor?: string | undefined };
 
-/** Rows of the first read of a search and of the others, and what one request may cost in all. */
-const SEARCH_ROWS = { first: 200, next: 900, all: 2_000 };
-/** A span of the index counts as so many. */
-const SPAN_ROWS = 200;
+/** The number of records in the first read of a search, in each later read, and in total for one request. */
+const SEARCH_LIMITS = { first: 200, next: 900, all: 2_000 };
+/** The number of records that the last read of a span is charged against the total. */
+const SPAN_COST = 200;
 
-/** The cursor is the last event that was looked at, found or not: no event is told twice and none is left out. */
+/**
+ * Returns one page of a filtered search. The cursor is the last event that was examined, whether or not it matched, so
+ * no event is repeated or skipped.
+ */
 const searchPage = async (
   { store, index }: EventLogDeps,
   input: ListInput,
   signal: AbortSignal,
 ): Promise<ListEventsOutput> => {
   const matches = eventMatcher(input);
-  const holding = [input.text, input.subject, input.replica, input.type?.includes(',') ? undefined : input.type];
+  const searchTexts = [input.text, input.subject, input.replica, input.type?.includes(',') ? undefined : input.type];
   const found: QuorateEvent[] = [];
   let before = input.cursor;
-  let read = 0;
-  for (const within of (await index?.find(holding, signal)) ?? [undefined])
+  let readCount = 0;
+  for (const within of (await index?.find(searchTexts, signal)) ?? [undefined])
     for (let more = true; more; ) {
-      if (read >= SEARCH_ROWS.all) {
-        index?.want(holding);
+      if (readCount >= SEARCH_LIMITS.all) {
+        index?.requestBuild(searchTexts);
         return { events: found, nextCursor: before ?? null };
       }
-      const limit = read === 0 ? SEARCH_ROWS.first : SEARCH_ROWS.next;
-      const page = await store.page({ limit, before, holding, within }, signal);
+      const limit = readCount === 0 ? SEARCH_LIMITS.first : SEARCH_LIMITS.next;
+      const page = await store.page({ limit, before, searchTexts, within }, signal);
       const last = page.events.find((event) => matches(event) && found.push(event) === input.limit);
-      if (last !== undefined) return { events: found, nextCursor: cursorAt(last, page, within === undefined) };
+      if (last !== undefined) return { events: found, nextCursor: cursorAfter(last, page, within === undefined) };
       if (page.lastId === undefined) break;
       before = page.lastId;
       more = page.more;
-      read += more ? limit : SPAN_ROWS;
+      readCount += more ? limit : SPAN_COST;
     }
   return { events: found, nextCursor: null };
 };
 
-/** `isOfAll`: the page was not read within a span, so where it has no more the log ends. */
-const cursorAt = (event: QuorateEvent, { events, more }: EventPage, isOfAll: boolean): string | null =>
-  isOfAll && !more && event === events.at(-1) ? null : event.id;
+/**
+ * Returns the cursor after `event`, or null at the end of the log. `isWholeLog` is true if the page was not limited to
+ * an index span, so that `more: false` means the end of the log.
+ */
+const cursorAfter = (event: QuorateEvent, { events, more }: EventPage, isWholeLog: boolean): string | null =>
+  isWholeLog && !more && event === events.at(-1) ? null : event.id;

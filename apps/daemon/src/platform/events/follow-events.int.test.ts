@@ -1,3 +1,5 @@
+// Tests event streams against a real etcd: resuming, resets, and the watch that readers share.
+
 import type { QuorateEvent } from '@quorate/core/events/event';
 import { etcdctl } from '@quorate/etcd/testing/etcdctl';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
@@ -31,8 +33,8 @@ const write = async (subject: string): Promise<void> => {
   };
   await store.append(event);
 };
-/** Reads until it is told to stop; every message that came. */
-const reader = (lastEventId: string | null, log: Parameters<typeof followEvents>[0] = store) => {
+/** Starts a reader that collects all messages. `stop` ends it and returns the last message ID. */
+const startReader = (lastEventId: string | null, log: Parameters<typeof followEvents>[0] = store) => {
   const stop = new AbortController();
   const seen: EventsUpdate[] = [];
   const done = (async () => {
@@ -49,11 +51,11 @@ const reader = (lastEventId: string | null, log: Parameters<typeof followEvents>
   };
 };
 
-describe('the log of events, followed', () => {
-  it('begins with the newest, newest first, and goes on with each that is written', async () => {
+describe('followEvents', () => {
+  it('starts with the recent events, newest first, and then delivers each new event', async () => {
     await write('one');
     await write('two');
-    const follower = reader(null);
+    const follower = startReader(null);
     await expect.poll(() => follower.seen.length).toBe(1);
     expect(follower.seen[0]?.message).toMatchObject({
       kind: 'reset',
@@ -82,14 +84,14 @@ describe('the log of events, followed', () => {
     for (const other of [1, 999_998]) expect((await firstMessage(other, position))?.message.kind).toBe('reset');
   });
 
-  it('goes on where a reader left, without a gap and without a repeat', async () => {
-    const first = reader(null);
+  it('resumes after the last message without gaps or duplicates', async () => {
+    const first = startReader(null);
     await expect.poll(() => first.seen.length).toBe(1);
     await write('seen');
     await expect.poll(() => first.subjects()).toContain('seen');
     const last = await first.stop();
     for (const subject of ['missed 1', 'missed 2', 'missed 3']) await write(subject);
-    const second = reader(last);
+    const second = startReader(last);
     await expect.poll(() => second.seen.length).toBe(3);
     await write('live');
     await expect.poll(() => second.subjects()).toEqual(['missed 1', 'missed 2', 'missed 3', 'live']);
@@ -97,43 +99,43 @@ describe('the log of events, followed', () => {
     await second.stop();
   });
 
-  it('begins anew when what was missed is compacted', async () => {
-    const first = reader(null);
+  it('sends a reset when the missed events have been compacted', async () => {
+    const first = startReader(null);
     await expect.poll(() => first.seen.length).toBe(1);
     const last = await first.stop();
     await write('compacted away');
     await write('newest');
     etcdctl(server.flags, 'compact', String((await store.page({ limit: 1 })).revision));
-    const second = reader(last);
+    const second = startReader(last);
     await expect.poll(() => second.seen.length).toBe(1);
     expect(second.seen[0]?.message.kind).toBe('reset');
     expect(second.subjects().slice(0, 2)).toEqual(['newest', 'compacted away']);
     await second.stop();
   });
 
-  it('sends a reset to a reader that is too many revisions behind, and so does the key store', async () => {
+  it('sends a reset to a reader that is too many revisions behind, and the key-value store applies the same limit', async () => {
     const { revision } = await store.page({ limit: 1 });
     await write('long ago');
     const put = () =>
       server.client.txn({ compares: [], then: [{ kind: 'put', key: 'unrelated', value: Buffer.alloc(0) }] });
     for (let written = 0n; written < MAX_RESUME_REVISIONS; written += 100n)
       await Promise.all(Array.from({ length: 100 }, put));
-    const follower = reader(String(revision), shareEvents(store));
+    const follower = startReader(String(revision), shareEvents(store));
     await expect.poll(() => follower.seen[0]?.message.kind, { timeout: 10_000 }).toBe('reset');
     await follower.stop();
     const changes = createKvStore(server.client).changes({ prefix: '', after: revision }, AbortSignal.timeout(10_000));
     await expect(changes.next()).rejects.toMatchObject({ data: { etcd: 'compacted' } });
   }, 120_000);
 
-  it('begins anew for a reader of another history, which this one has not reached', async () => {
-    const follower = reader('999999999');
+  it('sends a reset to a reader whose revision is in the future', async () => {
+    const follower = startReader('999999999');
     await expect.poll(() => follower.seen.length).toBe(1);
     expect(follower.seen[0]?.message.kind).toBe('reset');
     await follower.stop();
   });
 });
 
-describe('the log of events, shared', () => {
+describe('shareEvents', () => {
   const share = () => {
     const watches: AbortSignal[] = [];
     const follow: EventsStore['follow'] = (from, signal) => {
@@ -142,36 +144,36 @@ describe('the log of events, shared', () => {
     };
     return { log: shareEvents({ page: store.page, follow }), watches };
   };
-  const now = async (): Promise<bigint> => (await store.page({ limit: 1 })).revision;
+  const currentRevision = async (): Promise<bigint> => (await store.page({ limit: 1 })).revision;
 
-  it('tells twenty readers the very same update by one watch, which ends with the last of them', async () => {
+  it('serves 20 readers the same update object from one watch, which stops with the last reader', async () => {
     const { log, watches } = share();
-    const from = String(await now());
-    const readers = Array.from({ length: 20 }, () => reader(from, log));
+    const from = String(await currentRevision());
+    const readers = Array.from({ length: 20 }, () => startReader(from, log));
     await write('for all');
     await expect
-      .poll(() => readers.map((one) => one.subjects()), { timeout: 10_000 })
+      .poll(() => readers.map((reader) => reader.subjects()), { timeout: 10_000 })
       .toEqual(readers.map(() => ['for all']));
     expect(new Set(readers.flatMap(({ seen }) => seen)).size).toBe(1);
-    await Promise.all(readers.map((one) => one.stop()));
+    await Promise.all(readers.map((reader) => reader.stop()));
     expect(watches.map(({ aborted }) => aborted)).toEqual([true]);
   });
 
-  it('tells a reader that fell behind what is kept everything, once and in order', async () => {
+  it('delivers every event once and in order to a reader that fell behind the shared buffer', async () => {
     const { log, watches } = share();
-    const from = await now();
+    const from = await currentRevision();
     const stop = new AbortController();
     const slow = log.follow(from + 1n, stop.signal);
-    const quick = reader(String(from), log);
+    const fast = startReader(String(from), log);
     const subjects = Array.from({ length: 70 }, (_, index) => `e${index}`);
     const first = slow.next();
     for (const subject of subjects) await write(subject);
-    await expect.poll(quick.subjects, { timeout: 10_000 }).toEqual(subjects);
-    const told = [(await first).value];
-    while (told.length < subjects.length) told.push((await slow.next()).value);
-    expect(told.map(({ events }) => events[0].subject)).toEqual(subjects);
+    await expect.poll(fast.subjects, { timeout: 10_000 }).toEqual(subjects);
+    const received = [(await first).value];
+    while (received.length < subjects.length) received.push((await slow.next()).value);
+    expect(received.map(({ events }) => events[0].subject)).toEqual(subjects);
     expect(watches).toHaveLength(2);
     stop.abort();
-    await Promise.all([slow.return(undefined), quick.stop()]);
+    await Promise.all([slow.return(undefined), fast.stop()]);
   });
 });

@@ -1,44 +1,50 @@
-/** The log of events as it grows, for readers that come and go: whoever says what was seen last misses nothing and is told nothing twice. */
+/** Resumable streams of cluster events. A reader that passes its last message ID gets no gaps and no duplicates. */
 import type { EventsMessage } from '@quorate/core/api/events';
 import { isAppError } from '@quorate/core/errors/app-error';
-import { lazyFor } from '@quorate/kit/lazy';
+import { lazyPerKey } from '@quorate/kit/lazy';
 import type { HistoryId } from '../store/history-id';
-import type { EventNews, EventsStore } from './store';
+import type { EventBatch, EventsStore } from './store';
 
-/** Events in the first message. */
-const PAGE = 50;
+/** The number of events in a `reset` message. */
+const RESET_EVENT_COUNT = 50;
 
-/** A message ID is the revision plus a multiple of this number, which names the history. The ID has at most 19 digits. */
+/**
+ * A message ID is the revision plus a multiple of this number. The multiple identifies the history (see `HistoryId`).
+ * An ID has at most 19 digits.
+ */
 const REVISIONS_PER_HISTORY = 10n ** 13n;
 
+/** A stream message with the ID from which a reader can resume. */
 export type EventsUpdate = { readonly id: string; readonly message: EventsMessage };
 
 /**
- * The newest events, or what followed `lastEventId` (a revision, known to every replica alike), then each further one as it is written.
- * Begins anew with a `reset` when that revision is compacted, or is one that this store has not reached: it was of another history.
- * Throws NO_QUORUM, LEARNER_READ_ONLY.
+ * Yields the recent events as a `reset`, or the events after `lastEventId`, and then each new event.
+ *
+ * `lastEventId` is an etcd revision, so it is valid on every replica. The stream restarts with a `reset` if that
+ * revision is compacted, or if it is in the future and so belongs to another history.
+ * @throws AppError `NO_QUORUM` or `LEARNER_READ_ONLY`.
  */
 export async function* followEvents(
   store: Pick<EventsStore, 'page' | 'follow'>,
   lastEventId: string | null,
   signal: AbortSignal,
 ): AsyncGenerator<EventsUpdate> {
-  let seen = lastEventId === null ? null : BigInt(lastEventId);
-  if (seen !== null && seen > (await store.page({ limit: 1 }, signal)).revision) seen = null;
+  let lastRevision = lastEventId === null ? null : BigInt(lastEventId);
+  if (lastRevision !== null && lastRevision > (await store.page({ limit: 1 }, signal)).revision) lastRevision = null;
   while (!signal.aborted) {
-    if (seen === null) {
-      const { events, revision } = await store.page({ limit: PAGE }, signal);
-      seen = revision;
+    if (lastRevision === null) {
+      const { events, revision } = await store.page({ limit: RESET_EVENT_COUNT }, signal);
+      lastRevision = revision;
       yield { id: String(revision), message: { kind: 'reset', events } };
     }
     try {
-      for await (const news of store.follow(seen + 1n, signal)) {
-        seen = news.revision;
-        yield updateOf(news);
+      for await (const batch of store.follow(lastRevision + 1n, signal)) {
+        lastRevision = batch.revision;
+        yield toUpdate(batch);
       }
     } catch (error) {
       if (!isAppError(error) || error.data['etcd'] !== 'compacted') throw error;
-      seen = null;
+      lastRevision = null;
     }
   }
 }
@@ -59,8 +65,9 @@ export async function* resumeEvents(
     yield { id: String(base + BigInt(id)), message };
 }
 
-const updateOf = lazyFor(
-  ({ events, revision }: EventNews): EventsUpdate => ({
+/** Converts a batch to a message. The result is cached per batch, so that readers of a shared watch share it. */
+const toUpdate = lazyPerKey(
+  ({ events, revision }: EventBatch): EventsUpdate => ({
     id: String(revision),
     message: { kind: 'news', events: [...events] },
   }),

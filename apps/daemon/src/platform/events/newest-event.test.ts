@@ -1,7 +1,7 @@
 import type { QuorateEvent } from '@quorate/core/events/event';
 import { expect, it } from 'vitest';
 import { createNewestEvent } from './newest-event';
-import type { EventNews } from './store';
+import type { EventBatch } from './store';
 
 const event = (id: string): QuorateEvent => ({
   v: 1,
@@ -13,18 +13,18 @@ const event = (id: string): QuorateEvent => ({
   detail: '',
 });
 
-it('is the newest of the log at first, then the last that was written, whatever time it names', async () => {
+it('tracks the newest stored event, and then the last written event regardless of its timestamp', async () => {
   const stop = new AbortController();
-  const told: (string | null)[] = [];
+  const observedIds: (string | null)[] = [];
   const newest = createNewestEvent({
     page: async () => ({ events: [event('0b'), event('0a')], more: false, revision: 7n }),
-    follow: async function* (): AsyncGenerator<EventNews> {
+    follow: async function* (): AsyncGenerator<EventBatch> {
       yield { events: [event('0c')], revision: 8n };
       yield { events: [event('0a')], revision: 9n };
       stop.abort();
     },
   });
   expect(newest.id()).toBeNull();
-  await newest.follow(() => told.push(newest.id()), stop.signal);
-  expect(told).toEqual(['0b', '0c', '0a']);
+  await newest.follow(() => observedIds.push(newest.id()), stop.signal);
+  expect(observedIds).toEqual(['0b', '0c', '0a']);
 });

@@ -1,3 +1,5 @@
+// The API procedures that list and stream cluster events.
+
 import {
   type EventsMessage,
   EventsMessageSchema,
@@ -5,7 +7,7 @@ import {
   ListEventsOutputSchema,
   WatchEventsInputSchema,
 } from '@quorate/core/api/events';
-import { lazyFor } from '@quorate/kit/lazy';
+import { lazyPerKey } from '@quorate/kit/lazy';
 import { type TrackedEnvelope, tracked } from '@trpc/server';
 import { t } from '../rpc/init';
 import { viewerProcedure } from '../rpc/procedures';
@@ -16,7 +18,9 @@ import type { EventsUpdate } from './follow-events';
 declare module '../rpc/services' {
   interface ApiServices {
     readonly events: Pick<EventLog, 'list'> & {
-      /** The newest events, or those behind `lastEventId`, then each further one, until the signal aborts. */
+      /**
+       * Streams the recent events, or the events after `lastEventId`, and then each new event until the signal aborts.
+       */
       readonly follow: (
         lastEventId: string | null,
         signal: AbortSignal,
@@ -25,7 +29,6 @@ declare module '../rpc/services' {
   }
 }
 
-/** What happened, newest first, page by page. */
 const listEvents = viewerProcedure
   .meta({
     rest: {
@@ -40,10 +43,10 @@ const listEvents = viewerProcedure
   .output(ListEventsOutputSchema)
   .query(({ ctx, input, signal }) => ctx.services.events.list(input, signal ?? ctx.closing));
 
-/** One for all who follow. */
-const envelopeOf = lazyFor(({ id, message }: EventsUpdate) => tracked(id, EventsMessageSchema.parse(message)));
+/** Validates an update and wraps it for tRPC. The result is cached per update, so all subscribers share it. */
+const toEnvelope = lazyPerKey(({ id, message }: EventsUpdate) => tracked(id, EventsMessageSchema.parse(message)));
 
-/** What happens, as it happens; resumes behind `lastEventId` on any replica. */
+/** A client can resume the stream on any replica by passing `lastEventId`. */
 const watchEvents = viewerProcedure
   .meta({
     rest: {
@@ -61,10 +64,10 @@ const watchEvents = viewerProcedure
     input,
     signal,
   }): AsyncGenerator<TrackedEnvelope<EventsMessage>, void, unknown> {
-    const updates = streamUntil({ closing: ctx.closing, signal }, (until) =>
-      ctx.services.events.follow(input?.lastEventId ?? null, until),
+    const updates = streamUntil({ closing: ctx.closing, signal }, (streamSignal) =>
+      ctx.services.events.follow(input?.lastEventId ?? null, streamSignal),
     );
-    for await (const update of updates) yield envelopeOf(update);
+    for await (const update of updates) yield toEnvelope(update);
   });
 
 export const eventsRouter = t.router({ list: listEvents, watch: watchEvents });

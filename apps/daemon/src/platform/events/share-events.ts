@@ -1,61 +1,67 @@
-/** One watch of the log of events for all who follow its end. Whoever is behind what that has kept, or outlives it, has a watch of their own. */
+/**
+ * Lets all readers at the end of the event log share one etcd watch. A reader switches to its own watch if it falls
+ * behind the shared buffer, or if the shared watch ends.
+ */
 import { createFeed } from '@quorate/kit/feed';
-import type { EventNews, EventsStore } from './store';
+import type { EventBatch, EventsStore } from './store';
 
-type Log = Pick<EventsStore, 'page' | 'follow'>;
+type EventSource = Pick<EventsStore, 'page' | 'follow'>;
 
-/** `news`: all that was written from revision `from` on. Null: the watch has ended. */
-type Kept = { readonly from: bigint; readonly news: readonly EventNews[] } | null;
+/** The buffer of the shared watch: all batches from revision `from` onward. Null means that the watch has ended. */
+type TailBuffer = { readonly from: bigint; readonly batches: readonly EventBatch[] } | null;
 
-/** Revisions that are kept for readers who take their time. */
-const KEPT = 64;
+/** The number of revisions that are buffered for slow readers. */
+const BUFFERED_REVISIONS = 64;
 
-/** The same log, with the same promises; readers are given the very same objects. The watch lasts while somebody reads. */
-export const shareEvents = (store: Log): Log => {
+/**
+ * Wraps an events store so that its readers share a watch and receive the same objects. The guarantees of `follow` are
+ * unchanged. The shared watch runs only while it has readers.
+ */
+export const shareEvents = (store: EventSource): EventSource => {
   let shared: ReturnType<typeof startTail> | null = null;
   return {
     page: store.page,
     follow: async function* (fromRevision, signal) {
       if (shared === null || shared.stop.signal.aborted) shared = startTail(store, fromRevision);
       const tail = shared;
-      let next = fromRevision;
+      let nextRevision = fromRevision;
       tail.readers += 1;
       try {
-        for await (const kept of tail.feed.watch(signal)) {
-          if (kept === null || next < kept.from) break;
-          for (const news of kept.news.filter(({ revision }) => revision >= next)) {
-            next = news.revision + 1n;
-            yield news;
+        for await (const buffer of tail.feed.watch(signal)) {
+          if (buffer === null || nextRevision < buffer.from) break;
+          for (const batch of buffer.batches.filter(({ revision }) => revision >= nextRevision)) {
+            nextRevision = batch.revision + 1n;
+            yield batch;
           }
         }
       } finally {
         tail.readers -= 1;
         if (tail.readers === 0) tail.stop.abort();
       }
-      if (!signal.aborted) yield* store.follow(next, signal);
+      if (!signal.aborted) yield* store.follow(nextRevision, signal);
     },
   };
 };
 
-const startTail = (store: Log, fromRevision: bigint) => {
-  let kept: NonNullable<Kept> = { from: fromRevision, news: [] };
-  const feed = createFeed<Kept>(kept);
+const startTail = (store: EventSource, fromRevision: bigint) => {
+  let buffer: NonNullable<TailBuffer> = { from: fromRevision, batches: [] };
+  const feed = createFeed<TailBuffer>(buffer);
   const stop = new AbortController();
   const follow = async (): Promise<void> => {
-    for await (const news of store.follow(fromRevision, stop.signal)) {
-      const dropped = kept.news.at(-KEPT);
-      kept = {
-        from: dropped === undefined ? kept.from : dropped.revision + 1n,
-        news: [...kept.news.slice(1 - KEPT), news],
+    for await (const batch of store.follow(fromRevision, stop.signal)) {
+      const dropped = buffer.batches.at(-BUFFERED_REVISIONS);
+      buffer = {
+        from: dropped === undefined ? buffer.from : dropped.revision + 1n,
+        batches: [...buffer.batches.slice(1 - BUFFERED_REVISIONS), batch],
       };
-      feed.set(kept);
+      feed.set(buffer);
     }
   };
-  // Why it ended, each reader learns from its own watch.
-  const end = (): void => {
+  // The error is dropped here. Each reader falls back to its own watch, which reports any persistent error.
+  const finish = (): void => {
     stop.abort();
     feed.set(null);
   };
-  follow().then(end, end);
+  follow().then(finish, finish);
   return { feed, stop, readers: 0 };
 };

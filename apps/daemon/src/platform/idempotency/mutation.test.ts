@@ -1,14 +1,14 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ErrorCode } from '@quorate/core/errors/codes';
 import { describe, expect, it } from 'vitest';
-import { finalityOf, outcomeFrom, outcomeText } from './mutation';
+import { classifyOutcome, parseOutcome, serializeOutcome } from './mutation';
 
-const refused = (code: ErrorCode) => ({
+const failure = (code: ErrorCode) => ({
   ok: false as const,
   error: new AppError(code, { message: 'no', hint: 'do this', data: { id: 'x' } }),
 });
 
-describe('the outcome of a mutation', () => {
+describe('mutation outcomes', () => {
   it.each([
     ['NOT_FOUND', 'final'],
     ['MEMBER_NOT_FOUND', 'final'],
@@ -21,20 +21,20 @@ describe('the outcome of a mutation', () => {
     ['TIMEOUT', 'retry'],
     ['INTERNAL', 'retry'],
     ['INVALID_INPUT', 'nothing'],
-  ] as const)('%s is %s for a repeat of its key', (code, finality) => {
-    expect(finalityOf(refused(code))).toBe(finality);
+  ] as const)('classifies %s as %s', (code, finality) => {
+    expect(classifyOutcome(failure(code))).toBe(finality);
   });
 
-  it('comes back as it was stored', () => {
-    expect(outcomeFrom(outcomeText({ ok: true, data: { a: [1, null] } }))).toEqual({
+  it('round-trips successes and errors through serialization', () => {
+    expect(parseOutcome(serializeOutcome({ ok: true, data: { a: [1, null] } }))).toEqual({
       ok: true,
       data: { a: [1, null] },
     });
-    const again = outcomeFrom(outcomeText(refused('NOT_FOUND')));
-    expect(again).toMatchObject({
+    const restored = parseOutcome(serializeOutcome(failure('NOT_FOUND')));
+    expect(restored).toMatchObject({
       ok: false,
       error: { code: 'NOT_FOUND', message: 'no', hint: 'do this', data: { id: 'x' } },
     });
-    expect(finalityOf(outcomeFrom(outcomeText({ ok: true, data: undefined })))).toBe('final');
+    expect(classifyOutcome(parseOutcome(serializeOutcome({ ok: true, data: undefined })))).toBe('final');
   });
 });

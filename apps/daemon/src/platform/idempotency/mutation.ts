@@ -1,55 +1,65 @@
-/** What the room `once` is asked to do, and what both of its ways share: the seed, the kept answer, the entry. */
+/**
+ * Types and helpers of the idempotency service (`service.ts`): the seed of a mutation, the response that is stored for
+ * retries, and the audit entry. See DESIGN.md.
+ */
 
 import { createHmac } from 'node:crypto';
 import { AppError } from '@quorate/core/errors/app-error';
-import { type ErrorCode, errorRow, isErrorCode } from '@quorate/core/errors/codes';
+import { type ErrorCode, getErrorDefinition, isErrorCode } from '@quorate/core/errors/codes';
 import { currentErrorCode, legacyErrorCode } from '@quorate/core/versions/legacy-names';
 import type { Op } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import type { Failpoint } from '@quorate/kit/failpoint';
 import { randomHex } from '@quorate/kit/ids';
 import type { Logger } from '@quorate/kit/logger';
-import type { ClusterKey } from '@quorate/pki/seal';
+import type { ClusterKey } from '@quorate/pki/secret-cipher';
 import { z } from 'zod';
 import type { Appended, AppendWith } from '../audit/store';
-import type { Fence } from '../store/held-key';
-import type { CommitOptions, Once } from '../store/txn';
-import type { AnswerRow, OnceStore, PlannedEntry } from './store';
+import type { Fence } from '../store/lock';
+import type { CommitOptions, Idempotency } from '../store/txn';
+import type { IdempotencyStore, PlannedEntry, StoredResponse } from './store';
 
-/** One request to change something. */
+/** One API request that changes something. */
 export type Mutation = {
-  /** Of the caller: the same for the same person or token, whatever the replica. */
+  /** Identifies the caller. It is the same for a given user or token on every replica. */
   readonly identity: string;
-  /** From the header Idempotency-Key; null: nobody will repeat it. */
+  /** The Idempotency-Key header, or null if the request has none. */
   readonly key: string | null;
-  /** As it came, before any schema: a repeat is byte for byte the same. */
+  /** The input before validation. A retry must have the same input. */
   readonly rawInput: unknown;
   readonly entry: PlannedEntry;
-  /** Of the caller's wait for another try of the same key; what runs has its own. */
+  /** Aborts the wait for another attempt with the same key. The running mutation has a separate signal. */
   readonly signal: AbortSignal;
-  /** All that it changes goes through `together`, where it is given one. */
+  /** True if the mutation passes all its changes to `idempotency.deferTxn`, when that is provided. */
   readonly isOneWrite: boolean;
-  /** The lease of the address at which it came in. Its first transaction compares it: refused with NOT_ACTIVE, it has written nothing. */
+  /**
+   * Set if the request arrived at the virtual IP. The first transaction checks that this replica still holds the
+   * virtual IP. If not, the request fails with `NOT_ACTIVE` and nothing is written.
+   */
   readonly fence?: Fence | undefined;
 };
 
-/** What the mutation itself is given. */
-type Scope = { readonly once: Once };
+/** What the mutation's handler receives. */
+type HandlerContext = { readonly idempotency: Idempotency };
 
-/** The result of running it: how it ended, and what the audit entry says beyond what was planned. */
-export type Ran = {
+/** The result of running a mutation: its outcome, and the audit fields that are known only afterward. */
+export type MutationResult = {
   readonly outcome: Outcome;
   readonly target: string;
   readonly before: string | null;
   readonly after: string | null;
-  /** True when the change itself ended this replica's part in the cluster: others write the entry. */
-  readonly endsStore: boolean;
+  /** True if the change removed this replica from the cluster, so that another replica must write the audit entry. */
+  readonly removesSelf: boolean;
 };
 
-export type Run = (scope: Scope) => Promise<Ran>;
+/** Runs the procedure of a mutation. Errors are returned in the outcome. */
+export type MutationHandler = (scope: HandlerContext) => Promise<MutationResult>;
 
-/** A mutation with what it is known by. `digest` tells requests of one key apart; null without a key. */
-export type Request = { readonly id: string; readonly digest: string | null; readonly mutation: Mutation };
+/**
+ * A mutation with its storage ID. `digest` is a hash of the request that detects the reuse of a key for a different
+ * request. It is null if there is no key.
+ */
+export type IdentifiedMutation = { readonly id: string; readonly digest: string | null; readonly mutation: Mutation };
 
 type AuditRecord = PlannedEntry & {
   readonly before: string | null;
@@ -58,45 +68,58 @@ type AuditRecord = PlannedEntry & {
   readonly code: ErrorCode | null;
 };
 
-export type OnceDeps = {
-  readonly store: OnceStore;
-  /** From the audit room: writes one entry, and what else shall be true with it. */
+/** The dependencies of the idempotency service. */
+export type IdempotencyDeps = {
+  readonly store: IdempotencyStore;
+  /** Appends an audit entry, atomically with the comparisons and writes in `other`. */
   readonly appendAudit: (record: AuditRecord, other: AppendWith, write: CommitOptions) => Promise<Appended>;
-  /** From there too: the write of an entry, for the transaction of the change that it tells of. */
-  readonly oweAudit: (record: AuditRecord) => Op;
-  /** Such an entry was written. */
-  readonly onAuditOwed: () => void;
-  /** Null while this replica does not hold the cluster key. */
-  readonly clusterKey: () => Pick<ClusterKey, 'sealer' | 'deriveKey'> | null;
+  /** Returns the put of a pending audit entry, for the transaction of the audited change. */
+  readonly toPendingAuditPut: (record: AuditRecord) => Op;
+  /** Called after a pending audit entry was committed. */
+  readonly onPendingAuditWritten: () => void;
+  /** Returns null while this replica does not have the cluster key. */
+  readonly clusterKey: () => Pick<ClusterKey, 'cipher' | 'deriveKey'> | null;
   readonly clock: Pick<Clock, 'now' | 'sleep'>;
   readonly logger: Pick<Logger, 'warn'>;
   readonly replica: string;
   readonly failpoint: Failpoint;
 };
 
-/** The entry is written even when the caller is gone: what was done must be recorded. */
-export const SETTLE_MS = 5_000;
-/** When the mutation itself found no quorum, the entry will hardly find one. */
-export const SETTLE_HOPELESS_MS = 300;
+/** The time limit for writing the audit entry. The entry is written even if the client has disconnected. */
+export const RECORD_TIMEOUT_MS = 5_000;
+/**
+ * A shorter limit for when the write is unlikely to succeed, such as after the mutation failed for lack of a quorum.
+ */
+export const RECORD_SHORT_TIMEOUT_MS = 300;
 
-export const contextOf = (id: string): string => `once/${id}`;
+/** Returns the encryption context that binds a stored response to its mutation ID. */
+export const toEncryptionContext = (id: string): string => `once/${id}`;
 
-/** The same bytes for the same key and label on every replica; without a key, bytes that nobody can have again. */
-export const seedOf = (
-  deps: OnceDeps,
-  { id, mutation }: Pick<Request, 'id' | 'mutation'>,
+/**
+ * Returns the mutation's `seed` function. It gives the same bytes for the same idempotency key and label on every
+ * replica. Without a key, the bytes are random.
+ */
+export const createSeed = (
+  deps: IdempotencyDeps,
+  { id, mutation }: Pick<IdentifiedMutation, 'id' | 'mutation'>,
 ): ((label: string) => Buffer) => {
   const secret = (mutation.key === null ? null : deps.clusterKey()?.deriveKey('once')) ?? randomHex(32);
   return (label) => createHmac('sha256', secret).update(`${id}\0${label}`).digest();
 };
 
-type Answered = Pick<Request, 'id' | 'digest'> & { readonly startedAtMs: number; readonly outcome: Outcome };
+type FinishedMutation = Pick<IdentifiedMutation, 'id' | 'digest'> & {
+  readonly startedAtMs: number;
+  readonly outcome: Outcome;
+};
 
-/** What a repeat of the key will be answered with; null when it shall try again, or nobody can repeat it. */
-export const answerToKeep = (deps: OnceDeps, { id, digest, startedAtMs, outcome }: Answered): AnswerRow | null => {
+/** Returns the encrypted response to store for retries, or null if a retry should run again or no retry is possible. */
+export const toStoredResponse = (
+  deps: IdempotencyDeps,
+  { id, digest, startedAtMs, outcome }: FinishedMutation,
+): StoredResponse | null => {
   const key = deps.clusterKey();
-  if (digest === null || key === null || finalityOf(outcome) !== 'final') return null;
-  const sealed = key.sealer.seal(outcomeText(outcome), contextOf(id));
+  if (digest === null || key === null || classifyOutcome(outcome) !== 'final') return null;
+  const ciphertext = key.cipher.encrypt(serializeOutcome(outcome), toEncryptionContext(id));
   return {
     v: 1,
     digest,
@@ -104,54 +127,60 @@ export const answerToKeep = (deps: OnceDeps, { id, digest, startedAtMs, outcome 
     startedAtMs,
     answeredAtMs: deps.clock.now(),
     outcome: outcome.ok ? 'answer' : 'refusal',
-    sealed,
+    sealed: ciphertext,
   };
 };
 
-export const entryOf = (mutation: Mutation, { outcome, target, before, after }: Ran): AuditRecord => ({
+/** Combines the planned audit entry with the result of the mutation. */
+export const toAuditRecord = (mutation: Mutation, { outcome, target, before, after }: MutationResult): AuditRecord => ({
   ...mutation.entry,
   target,
   before,
   after,
-  ...resultOf(outcome),
+  ...toAuditResult(outcome),
 });
 
-const resultOf = (outcome: Outcome): Pick<AuditRecord, 'result' | 'code'> => {
+const toAuditResult = (outcome: Outcome): Pick<AuditRecord, 'result' | 'code'> => {
   if (outcome.ok) return { result: 'done', code: null };
   return {
-    result: finalityOf(outcome) === 'retry' && isDefectOrOutage(outcome.error) ? 'failed' : 'refused',
+    result: classifyOutcome(outcome) === 'retry' && isServerFailure(outcome.error) ? 'failed' : 'refused',
     code: outcome.error.code,
   };
 };
 
-export const isDefectOrOutage = (error: AppError): boolean =>
-  errorRow(error.code).http >= 500 || error.code === 'CANCELLED';
+/** Returns true for server errors (HTTP 5xx) and canceled calls, as opposed to rejections of the request. */
+export const isServerFailure = (error: AppError): boolean =>
+  getErrorDefinition(error.code).http >= 500 || error.code === 'CANCELLED';
 
-/** How a mutation ended: its answer, or what it was refused with. */
+/** The response of a mutation, or its error. */
 export type Outcome = { readonly ok: true; readonly data: unknown } | { readonly ok: false; readonly error: AppError };
 
 /**
- * What an outcome means for a repeat of its key. `final`: the repeat gets this very outcome. `retry`: something stood in the way that may be gone
- * next time, so the repeat really tries. `nothing`: the request was never understood; it changed nothing and tells nothing.
+ * What an outcome means for a retry with the same key:
+ * - `final`: the retry gets the same outcome.
+ * - `retry`: the error may be temporary, so the retry runs the mutation again.
+ * - `nothing`: the request was invalid, so it changed nothing and is not recorded.
  */
 type Finality = 'final' | 'retry' | 'nothing';
 
-/** Exit status 75 of the error map says "try again". */
-const TRY_AGAIN = 75;
-const NOT_UNDERSTOOD = new Set(['INVALID_INPUT', 'PAYLOAD_TOO_LARGE', 'UNSUPPORTED_MEDIA_TYPE']);
+/** The exit status that marks temporary errors in the error table (EX_TEMPFAIL). */
+const TEMPORARY_FAILURE_EXIT = 75;
+const INVALID_REQUEST_CODES = new Set(['INVALID_INPUT', 'PAYLOAD_TOO_LARGE', 'UNSUPPORTED_MEDIA_TYPE']);
 
-export const finalityOf = (outcome: Outcome): Finality => {
+/** Classifies an outcome to decide whether it is stored for retries. */
+export const classifyOutcome = (outcome: Outcome): Finality => {
   if (outcome.ok) return 'final';
   const { code } = outcome.error;
-  if (NOT_UNDERSTOOD.has(code)) return 'nothing';
-  const row = errorRow(code);
-  return row.http >= 500 || row.exit === TRY_AGAIN || code === 'CANCELLED' ? 'retry' : 'final';
+  if (INVALID_REQUEST_CODES.has(code)) return 'nothing';
+  const errorInfo = getErrorDefinition(code);
+  return errorInfo.http >= 500 || errorInfo.exit === TEMPORARY_FAILURE_EXIT || code === 'CANCELLED' ? 'retry' : 'final';
 };
 
-/** Errors after which etcd takes no entry either: not worth waiting for. */
-export const isStoreGone = (error: AppError): boolean =>
+/** Returns true for errors that indicate that etcd will not accept the audit entry either. */
+export const isStoreUnavailable = (error: AppError): boolean =>
   ['NO_QUORUM', 'NO_LEADER', 'ETCD_UNAVAILABLE', 'NO_SPACE', 'ETCD_CORRUPT'].includes(error.code);
 
+/** The stored outcome. The kind `answer` is a success, and `refusal` is an error. */
 const StoredOutcomeSchema = z.union([
   z.object({ kind: z.literal('answer'), data: z.unknown().optional() }).strict(),
   z
@@ -167,15 +196,18 @@ const StoredOutcomeSchema = z.union([
     .strict(),
 ]);
 
-/** As text, to be sealed. */
-export const outcomeText = (outcome: Outcome): string => {
+/** Serializes an outcome to JSON, which the caller encrypts. Error codes use their legacy names. */
+export const serializeOutcome = (outcome: Outcome): string => {
   if (outcome.ok) return JSON.stringify({ kind: 'answer', data: outcome.data });
   const { code, message, hint, data } = outcome.error;
   return JSON.stringify({ kind: 'refusal', problem: { code: legacyErrorCode(code), message, hint, data } });
 };
 
-/** The very outcome that was stored. Throws RECORD_UNREADABLE. */
-export const outcomeFrom = (text: string): Outcome => {
+/**
+ * Parses the result of `serializeOutcome`.
+ * @throws AppError `RECORD_UNREADABLE` if the JSON has an unexpected format.
+ */
+export const parseOutcome = (text: string): Outcome => {
   const parsed = StoredOutcomeSchema.safeParse(JSON.parse(text));
   if (!parsed.success)
     throw new AppError('RECORD_UNREADABLE', {

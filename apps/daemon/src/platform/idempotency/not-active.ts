@@ -1,7 +1,10 @@
 import { AppError } from '@quorate/core/errors/app-error';
 
-/** Of a change that came in at the address of the cluster where that does not belong: a paused machine keeps it for some seconds. */
-export const notActive = (name: string): AppError =>
+/**
+ * Creates the error for a mutation that arrived at the virtual IP on a replica that no longer holds the IP's lease.
+ * This can happen because a host that was paused keeps the address for a few seconds.
+ */
+export const notActiveError = (name: string): AppError =>
   new AppError('NOT_ACTIVE', {
     message: `${name} cannot confirm that it still holds the virtual IP`,
     data: { outcome: 'not-applied' },

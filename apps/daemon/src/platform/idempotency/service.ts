@@ -1,126 +1,128 @@
 /**
- * Every change happens once and is written down, however often it is asked for with the same idempotency key, on whichever replica.
+ * Applies each mutation once and records it in the audit log, no matter how often or on which replica a request with
+ * the same idempotency key is retried. The RPC middleware calls it for every recorded mutation.
  *
- * Owns: the row of a mutation under way, the first answer to a key, the seed that makes a repeat find what the first try made. The entry
- * of the audit log, the answer and the end of the row are one transaction. Never: knows what a mutation does, or who may do it.
- * The design is in DESIGN.md.
- *
- *   (nothing) → running → answered          the usual way
- *               running → retry → running   a try that failed, or died and was recorded as unknown
+ * A mutation first creates a `running` record. One transaction then writes the audit entry, stores the response and
+ * deletes that record. If an attempt fails temporarily or its replica dies, the record moves to the phase `retry`, and
+ * the next request with the key runs the mutation again. See DESIGN.md.
  */
 import { createHash, createHmac } from 'node:crypto';
 import { canonicalJson } from '@quorate/core/audit/canonical-json';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { randomHex } from '@quorate/kit/ids';
-import type { Here } from '../context';
+import type { ServiceContext } from '../context';
 import type { Stored } from '../store/records';
 import type { Txn } from '../store/txn';
 import {
-  answerToKeep,
-  contextOf,
-  entryOf,
-  finalityOf,
-  isDefectOrOutage,
-  isStoreGone,
+  classifyOutcome,
+  createSeed,
+  type IdempotencyDeps,
+  type IdentifiedMutation,
+  isServerFailure,
+  isStoreUnavailable,
   type Mutation,
-  type OnceDeps,
+  type MutationHandler,
+  type MutationResult,
   type Outcome,
-  outcomeFrom,
-  type Ran,
-  type Request,
-  type Run,
-  SETTLE_HOPELESS_MS,
-  SETTLE_MS,
-  seedOf,
+  parseOutcome,
+  RECORD_SHORT_TIMEOUT_MS,
+  RECORD_TIMEOUT_MS,
+  toAuditRecord,
+  toEncryptionContext,
+  toStoredResponse,
 } from './mutation';
-import { type AnswerRow, createOnceStore, type MutationRow, type OnceStore } from './store';
+import { createIdempotencyStore, type IdempotencyStore, type MutationRecord, type StoredResponse } from './store';
 import { createSweep } from './sweep';
 
-/** From the audit room. */
-type Audit = {
-  readonly append: OnceDeps['appendAudit'];
-  readonly owe: OnceDeps['oweAudit'];
-  readonly onOwed: OnceDeps['onAuditOwed'];
+/** The parts of the audit service that this service uses. */
+type AuditHooks = {
+  readonly append: IdempotencyDeps['appendAudit'];
+  readonly toPendingPut: IdempotencyDeps['toPendingAuditPut'];
+  readonly onPendingWritten: IdempotencyDeps['onPendingAuditWritten'];
 };
 
-/** Opens the room. `sweep` is one turn of looking for changes whose replica died. */
-export const openOnceRoom = (
-  here: Pick<Here, 'clock' | 'clusterKey' | 'etcd' | 'failpoint' | 'logger' | 'self'>,
-  { append, owe, onOwed }: Audit,
+/** Creates the service. `sweep` runs one check for mutations whose replica died before recording them. */
+export const createIdempotencyService = (
+  context: Pick<ServiceContext, 'clock' | 'clusterKey' | 'etcd' | 'failpoint' | 'logger' | 'self'>,
+  { append, toPendingPut, onPendingWritten }: AuditHooks,
 ) => {
-  const { clock, clusterKey, failpoint } = here;
-  const store = createOnceStore(here.etcd, clock);
-  const logger = here.logger.child({ component: 'audit' });
-  const audit = { appendAudit: append, oweAudit: owe, onAuditOwed: onOwed };
-  const { run, isAtWork } = createOnce({
+  const { clock, clusterKey, failpoint } = context;
+  const store = createIdempotencyStore(context.etcd, clock);
+  const logger = context.logger.child({ component: 'audit' });
+  const audit = { appendAudit: append, toPendingAuditPut: toPendingPut, onPendingAuditWritten: onPendingWritten };
+  const { run, isRunning } = createMutationRunner({
     store,
     ...audit,
     clusterKey,
     clock,
     logger,
-    replica: here.self().name,
+    replica: context.self().name,
     failpoint,
   });
-  return { run, sweep: createSweep({ store, appendAudit: append, clock, isAtWork }) };
+  return { run, sweep: createSweep({ store, appendAudit: append, clock, isRunning }) };
 };
-export type OnceRoom = ReturnType<typeof openOnceRoom>;
+export type IdempotencyService = ReturnType<typeof createIdempotencyService>;
 
-/** How long a repeat waits for a try that is under way elsewhere before it runs it again. */
-const WAIT_MS = 500;
-const WAIT_STEP_MS = 25;
+/** How long a retry waits for an attempt on another replica before it takes over and runs the mutation again. */
+const TAKEOVER_AFTER_MS = 500;
+const POLL_INTERVAL_MS = 25;
 
-type Held = {
+/** A mutation record that the current attempt owns. */
+type OwnedMutation = {
   readonly id: string;
   readonly digest: string | null;
-  readonly row: Stored<MutationRow>;
-  readonly isRepeat: boolean;
+  readonly record: Stored<MutationRecord>;
+  readonly isRetry: boolean;
 };
 
-export const createOnce = (deps: OnceDeps) => {
-  /** Tries of this replica that are under way. */
+/** Creates the runner that executes mutations idempotently. */
+export const createMutationRunner = (deps: IdempotencyDeps) => {
+  /** The attempts that are running on this replica, by mutation ID. */
   const inFlight = new Map<string, Promise<unknown>>();
 
-  const execute = async (request: Request, run: Run): Promise<Outcome> => {
-    const whole = request.mutation.isOneWrite ? await runOneWrite(deps, request, run) : null;
-    if (whole !== null) return whole;
-    const held = await begin(deps, request);
-    if ('answer' in held) return held.answer;
-    const ran = await run({ once: { seed: seedOf(deps, request), isRepeat: held.isRepeat } });
+  const execute = async (request: IdentifiedMutation, run: MutationHandler): Promise<Outcome> => {
+    const fastOutcome = request.mutation.isOneWrite ? await runOneWrite(deps, request, run) : null;
+    if (fastOutcome !== null) return fastOutcome;
+    const owned = await acquire(deps, request);
+    if ('response' in owned) return owned.response;
+    const result = await run({ idempotency: { seed: createSeed(deps, request), isRetry: owned.isRetry } });
     deps.failpoint('once:ran');
-    const outcome = await settle(deps, { mutation: request.mutation, held, ran }).catch((error: unknown) => {
+    const outcome = await settle(deps, { mutation: request.mutation, owned, ran: result }).catch((error: unknown) => {
       throw withUnknownOutcome(toAppError(error));
     });
     // "Not applied" describes only the last write. A change with several writes may have applied the earlier ones.
     const isPartial =
       !outcome.ok &&
       outcome.error.data.outcome === 'not-applied' &&
-      isDefectOrOutage(outcome.error) &&
+      isServerFailure(outcome.error) &&
       outcome.error.code !== 'NO_SPACE';
     return isPartial ? { ok: false, error: withUnknownOutcome(outcome.error) } : outcome;
   };
 
   return {
-    /** Ids of what this replica is at. */
-    isAtWork: (id: string): boolean => inFlight.has(id),
+    /** Returns whether this replica is currently running the mutation with this ID. */
+    isRunning: (id: string): boolean => inFlight.has(id),
     /**
-     * Runs a mutation, or gives the first answer to its key. Resolves to the outcome, whatever it is; throws IDEMPOTENCY_MISMATCH,
-     * CA_KEY_MISSING, and what etcd refuses with when nothing can be written: then a repeat of the key tells what became of it.
+     * Runs a mutation, or returns the stored outcome for its idempotency key. An error of the mutation itself is
+     * returned as an outcome.
+     * @throws AppError `IDEMPOTENCY_MISMATCH` if the key was used for a different request, `CA_KEY_MISSING` if this
+     *   replica lacks the cluster key, or an etcd error. After an etcd error, a retry with the key reveals the outcome.
      */
-    run: async (mutation: Mutation, run: Run): Promise<Outcome> => {
+    run: async (mutation: Mutation, run: MutationHandler): Promise<Outcome> => {
       if (mutation.key !== null && deps.clusterKey() === null)
         throw new AppError('CA_KEY_MISSING', {
           message: 'this replica cannot process idempotency keys yet, because it does not have the cluster key',
         });
       const id = mutation.key === null ? randomHex(32) : sha256(JSON.stringify([mutation.identity, mutation.key]));
-      const digest = mutation.key === null ? null : digestOf(deps, mutation);
+      const digest = mutation.key === null ? null : hashRequest(deps, mutation);
       for (;;) {
         const earlier = inFlight.get(id);
         if (earlier !== undefined) await untilSettled(earlier, mutation.signal);
         if (inFlight.has(id)) continue;
-        const work = execute({ id, digest, mutation }, run);
-        inFlight.set(id, work);
+        const attempt = execute({ id, digest, mutation }, run);
+        inFlight.set(id, attempt);
         try {
-          return await work;
+          return await attempt;
         } finally {
           inFlight.delete(id);
         }
@@ -129,7 +131,7 @@ export const createOnce = (deps: OnceDeps) => {
   };
 };
 
-/** For an error that happened after the change had started to run. */
+/** Marks an error that occurred after the change had started, so the change may have been applied. */
 const withUnknownOutcome = (error: AppError): AppError =>
   new AppError(error.code, {
     message: 'the change may have been applied, but the replica could not confirm it',
@@ -140,14 +142,17 @@ const withUnknownOutcome = (error: AppError): AppError =>
 
 const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex');
 
-/** Tells requests apart. Keyed, because inputs hold passwords, and whoever reads the store must not be able to try words against it. */
-const digestOf = (deps: OnceDeps, { entry, rawInput }: Mutation): string =>
+/**
+ * Hashes a request to detect the reuse of a key. The hash is keyed (HMAC), because inputs contain passwords, and
+ * someone who can read etcd must not be able to test guesses against it.
+ */
+const hashRequest = (deps: IdempotencyDeps, { entry, rawInput }: Mutation): string =>
   createHmac('sha256', deps.clusterKey()?.deriveKey('once-request') ?? '')
     .update(canonicalJson({ procedure: entry.action, input: rawInput ?? null }))
     .digest('hex');
 
-/** Waits for a try of this very process, which is known to live. */
-const untilSettled = async (work: Promise<unknown>, signal: AbortSignal): Promise<void> => {
+/** Waits until an attempt in this process finishes, or rejects when the signal aborts. */
+const untilSettled = async (attempt: Promise<unknown>, signal: AbortSignal): Promise<void> => {
   let onAbort: () => void = () => undefined;
   const aborted = new Promise<never>((_, reject) => {
     onAbort = () => reject(toAppError(signal.reason));
@@ -156,7 +161,7 @@ const untilSettled = async (work: Promise<unknown>, signal: AbortSignal): Promis
   });
   try {
     await Promise.race([
-      work.then(
+      attempt.then(
         () => undefined,
         () => undefined,
       ),
@@ -167,14 +172,17 @@ const untilSettled = async (work: Promise<unknown>, signal: AbortSignal): Promis
   }
 };
 
-/** Holds the mutation for this try, or finds its answer. A try elsewhere gets a moment to end; then it is taken to be dead. */
-const begin = async (
-  deps: OnceDeps,
-  { id, digest, mutation }: Request,
-): Promise<Held | { readonly answer: Outcome }> => {
+/**
+ * Acquires the mutation record for this attempt, or returns the stored outcome. An attempt on another replica gets
+ * `TAKEOVER_AFTER_MS` to finish, and is then assumed to be dead.
+ */
+const acquire = async (
+  deps: IdempotencyDeps,
+  { id, digest, mutation }: IdentifiedMutation,
+): Promise<OwnedMutation | { readonly response: Outcome }> => {
   const { store, clock } = deps;
   const { signal, fence } = mutation;
-  const mine: MutationRow = {
+  const newRecord: MutationRecord = {
     v: 1,
     phase: 'running',
     digest,
@@ -183,96 +191,108 @@ const begin = async (
     startedAtMs: clock.now(),
     entry: mutation.entry,
   };
-  const first = await store.begin(id, mine, { signal, fence });
-  if (first.kind === 'begun') return { id, digest, row: first.row, isRepeat: false };
+  const first = await store.begin(id, newRecord, { signal, fence });
+  if (first.kind === 'begun') return { id, digest, record: first.record, isRetry: false };
   let found: typeof first | null = first;
   for (let waitedMs = 0; ; ) {
-    if (found === null) return begin(deps, { id, digest, mutation });
-    if (found.kind === 'answered') return { answer: firstAnswer(deps, id, { row: found.row, digest }) };
-    if (found.row.value.digest !== digest) throw mismatch();
-    if (found.row.value.phase === 'retry' || waitedMs >= WAIT_MS) {
-      const row = await store.takeOver(id, { row: found.row, next: mine }, { signal, fence });
-      if (row !== null) return { id, digest, row, isRepeat: true };
+    if (found === null) return acquire(deps, { id, digest, mutation });
+    if (found.kind === 'answered') return { response: decryptOutcome(deps, id, { record: found.record, digest }) };
+    if (found.record.value.digest !== digest) throw mismatchError();
+    if (found.record.value.phase === 'retry' || waitedMs >= TAKEOVER_AFTER_MS) {
+      const record = await store.takeOver(id, { record: found.record, next: newRecord }, { signal, fence });
+      if (record !== null) return { id, digest, record, isRetry: true };
       waitedMs = 0;
     }
-    await clock.sleep(WAIT_STEP_MS, signal);
-    waitedMs += WAIT_STEP_MS;
-    const now = await store.find(id, { signal });
-    found = now?.kind === 'begun' ? null : now;
+    await clock.sleep(POLL_INTERVAL_MS, signal);
+    waitedMs += POLL_INTERVAL_MS;
+    const current = await store.find(id, { signal });
+    found = current?.kind === 'begun' ? null : current;
   }
 };
 
-const mismatch = (): AppError =>
+const mismatchError = (): AppError =>
   new AppError('IDEMPOTENCY_MISMATCH', { message: 'this idempotency key was already used for a different request' });
 
-/** The first answer to a key. Throws IDEMPOTENCY_MISMATCH for another request, DECRYPTION_FAILED when it can no longer be read. */
-const firstAnswer = (
-  deps: OnceDeps,
+/**
+ * Decrypts the stored outcome for a key.
+ * @throws AppError `IDEMPOTENCY_MISMATCH` if it belongs to a different request, `CA_KEY_MISSING` without the cluster
+ *   key, or `DECRYPTION_FAILED` if it can no longer be decrypted.
+ */
+const decryptOutcome = (
+  deps: IdempotencyDeps,
   id: string,
-  { row, digest }: { row: AnswerRow; digest: string | null },
+  { record, digest }: { record: StoredResponse; digest: string | null },
 ): Outcome => {
-  if (row.digest !== digest) throw mismatch();
+  if (record.digest !== digest) throw mismatchError();
   const key = deps.clusterKey();
   if (key === null)
     throw new AppError('CA_KEY_MISSING', {
       message:
         'this replica cannot read the stored response for this idempotency key yet, because it does not have the cluster key',
     });
-  return outcomeFrom(key.sealer.open(row.sealed, contextOf(id)).toString('utf8'));
+  return parseOutcome(key.cipher.decrypt(record.sealed, toEncryptionContext(id)).toString('utf8'));
 };
 
-type Done = { readonly mutation: Mutation; readonly held: Held; readonly ran: Ran };
+type FinishedAttempt = { readonly mutation: Mutation; readonly owned: OwnedMutation; readonly ran: MutationResult };
 
-/** Writes the entry and what a repeat will find, at once. */
-const settle = async (deps: OnceDeps, done: Done): Promise<Outcome> => {
-  const { held, ran } = done;
-  const { outcome } = ran;
-  const finality = finalityOf(outcome);
-  if (finality === 'nothing' && !held.isRepeat) {
-    // A row that stays is cleared away later; the caller need not wait for a store that does not answer.
-    await deps.store.forget(held.id, held.row, { totalMs: SETTLE_HOPELESS_MS }).catch(() => undefined);
+/** Finishes a mutation by writing its audit entry and the state for retries in one transaction. */
+const settle = async (deps: IdempotencyDeps, finished: FinishedAttempt): Promise<Outcome> => {
+  const { owned, ran: result } = finished;
+  const { outcome } = result;
+  const finality = classifyOutcome(outcome);
+  if (finality === 'nothing' && !owned.isRetry) {
+    // A leftover record is cleaned up later, so the caller does not have to wait for an unresponsive etcd.
+    await deps.store.discard(owned.id, owned.record, { totalMs: RECORD_SHORT_TIMEOUT_MS }).catch(() => undefined);
     return outcome;
   }
   try {
-    return await record(deps, done);
+    return await writeOutcome(deps, finished);
   } catch (error) {
-    // What failed is not made better by a second failure; what was done must not be called done before it is written down.
-    if (outcome.ok && !ran.endsStore) throw error;
+    // A success must not be reported before it is audited. If the mutation failed, its own error is more useful than
+    // this one.
+    if (outcome.ok && !result.removesSelf) throw error;
     deps.logger.warn(
-      { action: done.mutation.entry.action, requestId: done.mutation.entry.requestId, err: error },
+      { action: finished.mutation.entry.action, requestId: finished.mutation.entry.requestId, err: error },
       'failed to write an audit log entry',
     );
     return outcome;
   }
 };
 
-const record = async (deps: OnceDeps, { mutation, held, ran }: Done): Promise<Outcome> => {
-  const { outcome } = ran;
-  const isHopeless = ran.endsStore || (!outcome.ok && isStoreGone(outcome.error));
-  const totalMs = isHopeless ? SETTLE_HOPELESS_MS : SETTLE_MS;
-  const entry = entryOf(mutation, ran);
-  for (let { row } = held; ; ) {
+const writeOutcome = async (
+  deps: IdempotencyDeps,
+  { mutation, owned, ran: result }: FinishedAttempt,
+): Promise<Outcome> => {
+  const { outcome } = result;
+  const isUnlikelyToSucceed = result.removesSelf || (!outcome.ok && isStoreUnavailable(outcome.error));
+  const totalMs = isUnlikelyToSucceed ? RECORD_SHORT_TIMEOUT_MS : RECORD_TIMEOUT_MS;
+  const entry = toAuditRecord(mutation, result);
+  for (let { record } = owned; ; ) {
     const appended = await deps.appendAudit(
       entry,
-      deps.store.settle(held.id, row, settlementOf(deps, { ...held, row }, outcome)),
+      deps.store.settle(owned.id, record, toSettlement(deps, { ...owned, record }, outcome)),
       {
         totalMs,
         signal: AbortSignal.timeout(2 * totalMs),
       },
     );
     if (appended.ok) return outcome;
-    // Another try took this mutation over, thinking this one dead, or a sweep recorded it as unknown.
-    const found = deps.store.foundIn(appended.reads);
-    if (found?.kind === 'answered') return firstAnswer(deps, held.id, { row: found.row, digest: held.digest });
-    if (found === null) return recordAlone(deps, { entry, outcome, totalMs });
-    row = found.row;
+    // Another attempt assumed that this one was dead and took over, or the sweep recorded the outcome as unknown.
+    const found = deps.store.parseReads(appended.reads);
+    if (found?.kind === 'answered')
+      return decryptOutcome(deps, owned.id, { record: found.record, digest: owned.digest });
+    if (found === null) return writeAuditEntryOnly(deps, { entry, outcome, totalMs });
+    record = found.record;
   }
 };
 
-/** The row is gone (a sweep recorded a mutation without key, or a day went by): the entry is still owed. */
-const recordAlone = async (
-  deps: OnceDeps,
-  { entry, outcome, totalMs }: { entry: ReturnType<typeof entryOf>; outcome: Outcome; totalMs: number },
+/**
+ * Writes only the audit entry, because the mutation record is gone. Either the sweep deleted it (for a mutation without
+ * a key), or its lease expired.
+ */
+const writeAuditEntryOnly = async (
+  deps: IdempotencyDeps,
+  { entry, outcome, totalMs }: { entry: ReturnType<typeof toAuditRecord>; outcome: Outcome; totalMs: number },
 ): Promise<Outcome> => {
   await deps.appendAudit(
     entry,
@@ -282,48 +302,53 @@ const recordAlone = async (
   return outcome;
 };
 
-const settlementOf = (
-  deps: OnceDeps,
-  { id, digest, row }: Held,
+const toSettlement = (
+  deps: IdempotencyDeps,
+  { id, digest, record }: OwnedMutation,
   outcome: Outcome,
-): Parameters<OnceStore['settle']>[2] => {
+): Parameters<IdempotencyStore['settle']>[2] => {
   if (digest === null) return { kind: 'forgotten' };
-  const answer = answerToKeep(deps, { id, digest, startedAtMs: row.value.startedAtMs, outcome });
-  return answer === null ? { kind: 'retry' } : { kind: 'answered', row: answer };
+  const response = toStoredResponse(deps, { id, digest, startedAtMs: record.value.startedAtMs, outcome });
+  return response === null ? { kind: 'retry' } : { kind: 'answered', record: response };
 };
 
 /**
- * The short way of a mutation that changes the store in one transaction: that one holds the change, its audit entry and the answer to its key.
- * It needs no row of its own: whoever dies, all of it is written or nothing. Whatever else there is (a refusal, an earlier answer, another try, a
- * record that changed meanwhile) is left to the long way, with nothing written. Resolves to the answer; null: nothing was written, and the long way has to
- * find out why. Throws what etcd refuses with.
+ * The fast path for a mutation that makes its change in one transaction. That transaction also writes the audit entry
+ * and the stored response. It is atomic, so no `running` record is needed. Throws if etcd rejects the write.
+ * @returns The outcome, or null if nothing was written (after an error, a stored response, a concurrent attempt or a
+ *   conflict). The caller then runs the mutation again on the general path, which determines the cause.
  */
-const runOneWrite = async (deps: OnceDeps, request: Request, run: Run): Promise<Outcome | null> => {
+const runOneWrite = async (
+  deps: IdempotencyDeps,
+  request: IdentifiedMutation,
+  run: MutationHandler,
+): Promise<Outcome | null> => {
   const { id, digest, mutation } = request;
   const startedAtMs = deps.clock.now();
   const txns: Txn[] = [];
-  const ran = await run({
-    once: { seed: seedOf(deps, request), isRepeat: false, together: (txn) => void txns.push(txn) },
+  const result = await run({
+    idempotency: { seed: createSeed(deps, request), isRetry: false, deferTxn: (txn) => void txns.push(txn) },
   });
   deps.failpoint('once:ran');
-  const { outcome } = ran;
+  const { outcome } = result;
   const [change, ...others] = txns;
   if (!outcome.ok || change === undefined) return null;
-  // The change goes first: it is there for good, so that an answer that was lost is known by it. That something is gone could be the work of others.
+  // The first write must be a put, because `commit` uses it to recognize the transaction after a lost response. A
+  // deleted key could be the work of another writer.
   if (others.length > 0 || change.then[0]?.kind !== 'put')
     throw new AppError('INTERNAL', {
       message: `${mutation.entry.action} is declared as a single write, so it must be one transaction that starts with a put`,
     });
-  const whole = {
+  const auditedChange = {
     compares: [...change.compares, ...(mutation.fence ? [mutation.fence] : [])],
-    then: [...change.then, deps.oweAudit(entryOf(mutation, ran))],
+    then: [...change.then, deps.toPendingAuditPut(toAuditRecord(mutation, result))],
   };
-  const answer = answerToKeep(deps, { id, digest, startedAtMs, outcome });
-  const isWritten = await deps.store.whole(
-    { id: digest === null ? null : id, change: whole, answer },
+  const response = toStoredResponse(deps, { id, digest, startedAtMs, outcome });
+  const isWritten = await deps.store.commitOneWrite(
+    { id: digest === null ? null : id, change: auditedChange, response },
     { signal: mutation.signal },
   );
   if (!isWritten) return null;
-  deps.onAuditOwed();
+  deps.onPendingAuditWritten();
   return outcome;
 };

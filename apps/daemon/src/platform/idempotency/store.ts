@@ -1,23 +1,19 @@
+// Stores the idempotency state in etcd: a record for each mutation in progress, and the response for each idempotency
+// key. See DESIGN.md.
+
 import { AuditEntrySchema } from '@quorate/core/api/audit';
 import type { EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
 import { z } from 'zod';
 import type { AppendWith } from '../audit/store';
 import { confirmedRead } from '../store/confirmed-read';
-import type { Fence } from '../store/held-key';
 import { keys } from '../store/keys';
-import {
-  createCodec,
-  createRecords,
-  createSharedLease,
-  type ReadOptions,
-  type RecordsEtcd,
-  type Stored,
-} from '../store/records';
+import type { Fence } from '../store/lock';
+import { createCodec, createSharedLease, type ReadOptions, type RecordsEtcd, type Stored } from '../store/records';
 import { createSharedCommit } from '../store/shared-commit';
 import { type CommitOptions, commit, type Txn } from '../store/txn';
-import { notActive } from './not-active';
+import { notActiveError } from './not-active';
 
-/** What the audit entry will say, known before the mutation runs; secrets in `input` are replaced already. */
+/** The audit fields that are known before the mutation runs. Secrets in `input` are already redacted. */
 const PlannedEntrySchema = AuditEntrySchema.pick({
   actor: true,
   from: true,
@@ -29,23 +25,27 @@ const PlannedEntrySchema = AuditEntrySchema.pick({
 export type PlannedEntry = z.infer<typeof PlannedEntrySchema>;
 
 /**
- * A mutation that has begun and has no audit entry yet. `running`: somebody is at it, or died at it. `retry`: that try is recorded (it failed,
- * or nobody knows), and a repeat of the key may try again at once. `digest` is null for a mutation without a key: nobody can repeat it.
+ * A mutation that has started and has no final outcome yet. In the phase `running`, a replica is executing it or died
+ * while doing so. In the phase `retry`, the last attempt was audited as failed or unknown, and a retry may run
+ * immediately. `digest` is null for a mutation without a key, which cannot be retried.
  */
-const MutationRowSchema = z.object({
+const MutationRecordSchema = z.object({
   v: z.literal(1),
   phase: z.enum(['running', 'retry']),
   digest: z.string().nullable(),
-  /** Random for each try: two tries never write the same bytes. */
+  /** Random for each attempt, so that two attempts never write the same bytes. */
   tryId: z.string(),
   replica: z.string(),
   startedAtMs: z.number().int(),
   entry: PlannedEntrySchema,
 });
-export type MutationRow = z.infer<typeof MutationRowSchema>;
+export type MutationRecord = z.infer<typeof MutationRecordSchema>;
 
-/** The first answer to a key; `sealed` because answers may hold secrets that are shown once. */
-const AnswerRowSchema = z.object({
+/**
+ * The stored response for a key. `outcome` is `answer` for a success and `refusal` for an error. `sealed` is the
+ * encrypted outcome, because responses can contain secrets that are shown only once.
+ */
+const StoredResponseSchema = z.object({
   v: z.literal(1),
   digest: z.string(),
   replica: z.string(),
@@ -54,163 +54,192 @@ const AnswerRowSchema = z.object({
   outcome: z.enum(['answer', 'refusal']),
   sealed: z.string(),
 });
-export type AnswerRow = z.infer<typeof AnswerRowSchema>;
+export type StoredResponse = z.infer<typeof StoredResponseSchema>;
 
-export type Begun =
-  | { readonly kind: 'begun'; readonly row: Stored<MutationRow> }
-  | { readonly kind: 'running'; readonly row: Stored<MutationRow> }
-  | { readonly kind: 'answered'; readonly row: AnswerRow };
+/**
+ * The state of a mutation ID: newly created by this call (`begun`), owned by another attempt (`running`), or finished
+ * with a stored response (`answered`).
+ */
+export type MutationState =
+  | { readonly kind: 'begun'; readonly record: Stored<MutationRecord> }
+  | { readonly kind: 'running'; readonly record: Stored<MutationRecord> }
+  | { readonly kind: 'answered'; readonly record: StoredResponse };
 
-/** What becomes of a mutation's row, in the transaction that writes its entry. */
+/**
+ * What happens to the mutation record in the transaction that writes the audit entry. It is replaced by a stored
+ * response (`answered`), marked for a retry (`retry`), or deleted (`forgotten`).
+ */
 export type Settlement =
-  | { readonly kind: 'answered'; readonly row: AnswerRow }
+  | { readonly kind: 'answered'; readonly record: StoredResponse }
   | { readonly kind: 'retry' }
   | { readonly kind: 'forgotten' };
 
-/** `fence`: what must still be held for a mutation to begin; else NOT_ACTIVE is thrown. */
-type Beginning = Pick<CommitOptions, 'signal'> & { readonly fence?: Fence | undefined };
+/** If `fence` is set and no longer holds, starting the mutation fails with `NOT_ACTIVE`. */
+type StartOptions = Pick<CommitOptions, 'signal'> & { readonly fence?: Fence | undefined };
 
-type Whole = { readonly id: string | null; readonly change: Txn; readonly answer: AnswerRow | null };
+type OneWrite = { readonly id: string | null; readonly change: Txn; readonly response: StoredResponse | null };
 
-/** Keys are kept for a day; leases are shared by all rows of an hour, so that a mutation costs no grant of its own. */
+/** Idempotency keys are kept for a day. The records of one hour share a lease, so a mutation needs no lease grant. */
 const KEEP_SECONDS = 24 * 3600;
 
-/** Mutations under way and first answers. */
-export const createOnceStore = (
+const mutationCodec = createCodec(MutationRecordSchema);
+const responseCodec = createCodec(StoredResponseSchema);
+
+const toMutationState = (response: KeyValue | null, mutation: KeyValue | null): MutationState | null => {
+  if (response !== null) return { kind: 'answered', record: responseCodec.decode(response).value };
+  return mutation === null ? null : { kind: 'running', record: mutationCodec.decode(mutation) };
+};
+
+const put = (id: string, record: MutationRecord, lease: bigint): Op => ({
+  kind: 'put',
+  key: keys.runningMutation(id),
+  value: mutationCodec.encode(record),
+  lease,
+});
+
+const compareAbsent = (id: string) =>
+  [keys.runningMutation(id), keys.storedResponse(id)].map((key) => ({
+    kind: 'create-revision' as const,
+    key,
+    equals: 0n,
+  }));
+
+/**
+ * Returns the operations that finish a mutation, for the audit entry's transaction. They require an unchanged
+ * record.
+ */
+const settle = (id: string, record: Stored<MutationRecord>, settlement: Settlement): AppendWith => {
+  const key = keys.runningMutation(id);
+  const deleteRecord: Op = { kind: 'delete', key };
+  const toOps = (outcome: Settlement): Op[] => {
+    if (outcome.kind === 'forgotten') return [deleteRecord];
+    if (outcome.kind === 'retry') return [put(id, { ...record.value, phase: 'retry' }, record.lease)];
+    return [
+      deleteRecord,
+      {
+        kind: 'put',
+        key: keys.storedResponse(id),
+        value: responseCodec.encode(outcome.record),
+        lease: record.lease,
+      },
+    ];
+  };
+  return {
+    compares: [{ kind: 'mod-revision', key, equals: record.modRevision }],
+    then: toOps(settlement),
+    reads: [keys.storedResponse(id), key],
+    holds: ([, mutation]) => mutation?.modRevision === record.modRevision,
+  };
+};
+
+/** Creates the store for mutations in progress and stored responses. */
+export const createIdempotencyStore = (
   etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant'>,
   clock: { readonly monotonic: () => number },
 ) => {
-  const mutations = createRecords(etcd, {
-    schema: MutationRowSchema,
-    prefix: keys.onceRunning,
-    keyOf: keys.onceMutation,
-  });
-  const answers = createCodec(AnswerRowSchema);
-  const shared = createSharedLease(etcd, KEEP_SECONDS, clock);
+  const sharedLease = createSharedLease(etcd, KEEP_SECONDS, clock);
   const commitShared = createSharedCommit(etcd);
 
-  const begunFrom = (answer: KeyValue | null, mutation: KeyValue | null): Begun | null => {
-    if (answer !== null) return { kind: 'answered', row: answers.decode(answer).value };
-    return mutation === null ? null : { kind: 'running', row: mutations.codec.decode(mutation) };
-  };
-
-  const put = (id: string, row: MutationRow, lease: bigint): Op => ({
-    kind: 'put',
-    key: keys.onceMutation(id),
-    value: mutations.codec.encode(row),
-    lease,
-  });
-
-  const unknown = (id: string) =>
-    [keys.onceMutation(id), keys.onceAnswer(id)].map((key) => ({ kind: 'create-revision' as const, key, equals: 0n }));
-
-  const commitBeginning = async (
+  const commitStart = async (
     txn: Txn & { readonly reads: readonly string[] },
-    { replica }: MutationRow,
-    { fence, signal }: Beginning,
+    { replica }: MutationRecord,
+    { fence, signal }: StartOptions,
   ) => {
     signal?.throwIfAborted();
     if (fence === undefined) return commitShared(txn);
     const result = await commitShared({ ...txn, compares: [...txn.compares, fence], reads: [...txn.reads, fence.key] });
-    if (!result.ok && result.reads.at(-1)?.createRevision !== fence.equals) throw notActive(replica);
+    if (!result.ok && result.reads.at(-1)?.createRevision !== fence.equals) throw notActiveError(replica);
     return result;
   };
 
   return {
-    /** Writes the row of a new mutation, or tells what is known of the id. One transaction. */
-    begin: async (id: string, row: MutationRow, write: Beginning = {}): Promise<Begun> => {
+    /** Creates the record of a new mutation in one transaction, or returns the existing state of the ID. */
+    begin: async (id: string, record: MutationRecord, write: StartOptions = {}): Promise<MutationState> => {
       for (;;) {
-        const lease = await shared.now(write);
-        const reads = [keys.onceAnswer(id), keys.onceMutation(id)];
-        const result = await commitBeginning(
-          { compares: unknown(id), then: [put(id, row, lease)], reads },
-          row,
+        const lease = await sharedLease.now(write);
+        const reads = [keys.storedResponse(id), keys.runningMutation(id)];
+        const result = await commitStart(
+          { compares: compareAbsent(id), then: [put(id, record, lease)], reads },
+          record,
           write,
         ).catch((error: unknown) => {
-          shared.forget();
+          sharedLease.invalidate();
           throw error;
         });
         if (result.ok)
           return {
             kind: 'begun',
-            row: { value: row, modRevision: result.revision, createRevision: result.revision, lease },
+            record: { value: record, modRevision: result.revision, createRevision: result.revision, lease },
           };
-        const found = begunFrom(result.reads[0] ?? null, result.reads[1] ?? null);
+        const found = toMutationState(result.reads[0] ?? null, result.reads[1] ?? null);
         if (found !== null) return found;
       }
     },
-    /** What is known of an id now; null: nothing. */
-    find: async (id: string, read: ReadOptions = {}): Promise<Begun | null> => {
+    /** Returns the current state of an ID, or null if the ID is unknown. */
+    find: async (id: string, read: ReadOptions = {}): Promise<MutationState | null> => {
       const call = read.signal ? { signal: read.signal } : {};
-      // In this order: a row that was settled in between is found as an answer.
-      const mutation = await confirmedRead(etcd, () => etcd.get(keys.onceMutation(id), call));
-      const answer = await confirmedRead(etcd, () => etcd.get(keys.onceAnswer(id), call));
-      return begunFrom(answer, mutation);
+      // Read in this order, so that a mutation that finishes between the reads is found by its response.
+      const mutation = await confirmedRead(etcd, () => etcd.get(keys.runningMutation(id), call));
+      const response = await confirmedRead(etcd, () => etcd.get(keys.storedResponse(id), call));
+      return toMutationState(response, mutation);
     },
-    /** Takes a mutation over from a try that ended or died. Null: somebody else was faster. */
+    /** Takes over a mutation from an attempt that failed or died. Returns null if the record has changed meanwhile. */
     takeOver: async (
       id: string,
-      { row, next }: { row: Stored<MutationRow>; next: MutationRow },
-      write: Beginning = {},
-    ): Promise<Stored<MutationRow> | null> => {
-      const compares = [{ kind: 'mod-revision' as const, key: keys.onceMutation(id), equals: row.modRevision }];
-      const result = await commitBeginning({ compares, then: [put(id, next, row.lease)], reads: [] }, next, write);
-      return result.ok ? { ...row, value: next, modRevision: result.revision } : null;
+      { record, next }: { record: Stored<MutationRecord>; next: MutationRecord },
+      write: StartOptions = {},
+    ): Promise<Stored<MutationRecord> | null> => {
+      const compares = [{ kind: 'mod-revision' as const, key: keys.runningMutation(id), equals: record.modRevision }];
+      const result = await commitStart({ compares, then: [put(id, next, record.lease)], reads: [] }, next, write);
+      return result.ok ? { ...record, value: next, modRevision: result.revision } : null;
     },
-    /** Forgets a mutation that never began in earnest. */
-    forget: async (id: string, row: Stored<MutationRow>, write: CommitOptions = {}): Promise<void> => {
-      const key = keys.onceMutation(id);
+    /** Deletes the record of a mutation whose request was invalid. */
+    discard: async (id: string, record: Stored<MutationRecord>, write: CommitOptions = {}): Promise<void> => {
+      const key = keys.runningMutation(id);
       await commit(
         { etcd },
-        { compares: [{ kind: 'mod-revision', key, equals: row.modRevision }], then: [{ kind: 'delete', key }] },
+        { compares: [{ kind: 'mod-revision', key, equals: record.modRevision }], then: [{ kind: 'delete', key }] },
         write,
       );
     },
-    /** The part of an audit entry's transaction that settles the mutation. `holds` is true while the row is as it was. */
-    settle: (id: string, row: Stored<MutationRow>, settlement: Settlement): AppendWith => {
-      const key = keys.onceMutation(id);
-      const gone: Op = { kind: 'delete', key };
-      const opsOf = (become: Settlement): Op[] => {
-        if (become.kind === 'forgotten') return [gone];
-        if (become.kind === 'retry') return [put(id, { ...row.value, phase: 'retry' }, row.lease)];
-        return [gone, { kind: 'put', key: keys.onceAnswer(id), value: answers.encode(become.row), lease: row.lease }];
-      };
-      return {
-        compares: [{ kind: 'mod-revision', key, equals: row.modRevision }],
-        then: opsOf(settlement),
-        reads: [keys.onceAnswer(id), key],
-        holds: ([, mutation]) => mutation?.modRevision === row.modRevision,
-      };
-    },
-    /** Writes a whole mutation, and its first answer. `id` null: it has no key. False: nothing is written, for something is known of the id, or the
-     * change itself does not hold. */
-    whole: async ({ id, change, answer }: Whole, write: Pick<CommitOptions, 'signal'>): Promise<boolean> => {
-      const compares = id === null ? [] : unknown(id);
-      const answerOps: Op[] = [];
-      if (id !== null && answer !== null) {
-        const lease = await shared.now(write);
-        answerOps.push({ kind: 'put', key: keys.onceAnswer(id), value: answers.encode(answer), lease });
+    settle,
+    /**
+     * Commits a single-write mutation with its stored response. `id` is null if the mutation has no key. Resolves to
+     * false, with nothing written, if the ID is already in use or the change's comparisons fail.
+     */
+    commitOneWrite: async (
+      { id, change, response }: OneWrite,
+      write: Pick<CommitOptions, 'signal'>,
+    ): Promise<boolean> => {
+      const compares = id === null ? [] : compareAbsent(id);
+      const responseOps: Op[] = [];
+      if (id !== null && response !== null) {
+        const lease = await sharedLease.now(write);
+        responseOps.push({ kind: 'put', key: keys.storedResponse(id), value: responseCodec.encode(response), lease });
       }
       write.signal?.throwIfAborted();
       const { ok } = await commitShared({
         compares: [...change.compares, ...compares],
-        then: [...change.then, ...answerOps],
+        then: [...change.then, ...responseOps],
       }).catch((error: unknown) => {
-        shared.forget();
+        sharedLease.invalidate();
         throw error;
       });
       return ok;
     },
-    /** What `reads` of a settlement that did not hold tell: null when the row is gone without an answer. */
-    foundIn: (reads: readonly (KeyValue | null)[]): Begun | null => begunFrom(reads[0] ?? null, reads[1] ?? null),
-    /** Mutations without an entry, by id. */
-    unsettled: async (read: ReadOptions = {}): Promise<{ id: string; row: Stored<MutationRow> }[]> => {
+    /**
+     * Parses the `reads` of a failed settlement. Returns null if the record is gone and there is no stored response.
+     */
+    parseReads: (reads: readonly (KeyValue | null)[]): MutationState | null =>
+      toMutationState(reads[0] ?? null, reads[1] ?? null),
+    /** Returns up to 1,000 readable mutation records with their IDs. */
+    unsettled: async (read: ReadOptions = {}): Promise<{ id: string; record: Stored<MutationRecord> }[]> => {
       const { kvs } = await confirmedRead(etcd, () =>
-        etcd.range({ prefix: keys.onceRunning, limit: 1_000 }, read.signal ? { signal: read.signal } : {}),
+        etcd.range({ prefix: keys.runningMutations, limit: 1_000 }, read.signal ? { signal: read.signal } : {}),
       );
       return kvs.flatMap((kv) => {
         try {
-          return [{ id: kv.key.slice(keys.onceRunning.length), row: mutations.codec.decode(kv) }];
+          return [{ id: kv.key.slice(keys.runningMutations.length), record: mutationCodec.decode(kv) }];
         } catch {
           return [];
         }
@@ -218,4 +247,4 @@ export const createOnceStore = (
     },
   };
 };
-export type OnceStore = ReturnType<typeof createOnceStore>;
+export type IdempotencyStore = ReturnType<typeof createIdempotencyStore>;

@@ -1,40 +1,49 @@
-/** Mutations whose replica died between doing and recording: told as "unknown", so that no change is missing from the audit log. */
+/**
+ * Finds mutations whose replica died before recording them, and audits them with the result "unknown". This ensures
+ * that no change is missing from the audit log.
+ */
 import type { Clock } from '@quorate/kit/clock';
-import type { OnceDeps } from './mutation';
-import type { OnceStore } from './store';
+import type { IdempotencyDeps } from './mutation';
+import type { IdempotencyStore } from './store';
 
-/** A try that is not recorded after this long is taken to be dead. Timed by whoever watches, so that no clock of another host matters. */
+/**
+ * An attempt that is still unrecorded after this long is assumed to be dead. The observing replica measures the time,
+ * so the clocks of other hosts do not matter.
+ */
 const ABANDONED_MS = 60_000;
 
 type SweepDeps = {
-  readonly store: OnceStore;
-  readonly appendAudit: OnceDeps['appendAudit'];
+  readonly store: IdempotencyStore;
+  readonly appendAudit: IdempotencyDeps['appendAudit'];
   readonly clock: Pick<Clock, 'monotonic'>;
-  /** True for what this replica itself is still at. */
-  readonly isAtWork: (id: string) => boolean;
+  /** Returns true if this replica is still running the mutation. */
+  readonly isRunning: (id: string) => boolean;
 };
 
 /**
- * One turn of the sweep, for `runLoop` on every voter: of several that see the same row, one writes. `seen` is kept between the turns.
- * Resolves to how many were recorded.
+ * Returns a function that runs one sweep and resolves to the number of mutations recorded. Every voter calls it
+ * periodically. If several voters see the same record, only one write succeeds.
  */
 export const createSweep = (deps: SweepDeps): ((signal: AbortSignal) => Promise<number>) => {
-  let seen = new Map<string, number>();
+  let firstSeenAtMs = new Map<string, number>();
   return async (signal) => {
     const nowMs = deps.clock.monotonic();
-    const rows = (await deps.store.unsettled({ signal })).filter(
-      ({ id, row }) => row.value.phase === 'running' && !deps.isAtWork(id),
+    const running = (await deps.store.unsettled({ signal })).filter(
+      ({ id, record }) => record.value.phase === 'running' && !deps.isRunning(id),
     );
-    // By try: one that was taken over is a new one.
-    seen = new Map(
-      rows.map(({ id, row }) => [`${id} ${row.value.tryId}`, seen.get(`${id} ${row.value.tryId}`) ?? nowMs]),
+    // Track each attempt separately, so that a takeover restarts the timer.
+    firstSeenAtMs = new Map(
+      running.map(({ id, record }) => [
+        `${id} ${record.value.tryId}`,
+        firstSeenAtMs.get(`${id} ${record.value.tryId}`) ?? nowMs,
+      ]),
     );
     let recorded = 0;
-    for (const { id, row } of rows) {
-      if (nowMs - (seen.get(`${id} ${row.value.tryId}`) ?? nowMs) < ABANDONED_MS) continue;
-      const entry = { ...row.value.entry, before: null, after: null, result: 'unknown' as const, code: null };
-      const settlement = row.value.digest === null ? ({ kind: 'forgotten' } as const) : ({ kind: 'retry' } as const);
-      if ((await deps.appendAudit(entry, deps.store.settle(id, row, settlement), { signal })).ok) recorded += 1;
+    for (const { id, record } of running) {
+      if (nowMs - (firstSeenAtMs.get(`${id} ${record.value.tryId}`) ?? nowMs) < ABANDONED_MS) continue;
+      const entry = { ...record.value.entry, before: null, after: null, result: 'unknown' as const, code: null };
+      const settlement = record.value.digest === null ? ({ kind: 'forgotten' } as const) : ({ kind: 'retry' } as const);
+      if ((await deps.appendAudit(entry, deps.store.settle(id, record, settlement), { signal })).ok) recorded += 1;
     }
     return recorded;
   };

@@ -1,24 +1,26 @@
+// Types that describe the caller of an API request.
+
 import type { Role, Scope } from '@quorate/core/access/role';
-import type { Change } from '../store/txn';
+import type { MutationContext } from '../store/txn';
 
 /**
- * Who asks, for every procedure but the open ones. `id` is the user's for a session, the token's for an API token, null on the admin socket. `from` is the
- * remote address, or "admin-socket".
+ * The authenticated caller of a procedure. `id` is the user ID for a session, the token ID for an API token, and null
+ * on the admin socket. `from` is the remote address, or "admin-socket".
  */
 export type Actor = {
   readonly kind: 'session' | 'api-token' | 'admin-socket';
   readonly name: string;
   readonly from: string;
   readonly role: Role;
-  /** Null: everything the role may. */
+  /** The scopes that the caller is limited to, or null if only the role limits the caller. */
   readonly scopes: readonly Scope[] | null;
   readonly id: string | null;
   readonly sessionId: string | null;
-  /** True: nothing but the own account may be touched until the password is changed. */
+  /** If true, the caller can access only their own account until they change the password. */
   readonly mustChangePassword: boolean;
 };
 
-/** Whoever may write to the admin socket. */
+/** The actor for requests on the admin socket. Anyone who can write to that socket is an administrator. */
 export const LOCAL_ADMINISTRATOR: Actor = {
   kind: 'admin-socket',
   name: 'local administrator',
@@ -30,7 +32,8 @@ export const LOCAL_ADMINISTRATOR: Actor = {
   mustChangePassword: false,
 };
 
-/** Where a request comes from, for sign-ins: throttled, locked and recorded by it. `agent` is its User-Agent. */
+/** The source of a sign-in request, used for rate limits, lockouts and records. `agent` is the User-Agent header. */
 export type Origin = { readonly from: string; readonly agent: string };
 
-export type ActorChange = Change<Actor>;
+/** The context of a mutation, with the full details of the caller. */
+export type ActorChange = MutationContext<Actor>;

@@ -1,6 +1,7 @@
 /**
- * The tRPC instance: context, what a procedure declares about itself, and how an error leaves.
- * Nothing of HTTP is known here; `api/http-server.ts`, `api/rest` and `api/admin-socket.ts` bring their own context.
+ * Creates the tRPC instance, and defines the request context, the procedure metadata and the error format. This file
+ * knows nothing about HTTP. The HTTP server, the REST bridge and the admin socket (all in `api/`) each build the
+ * context.
  */
 import type { AccessRule, Scope } from '@quorate/core/access/role';
 import type { AppError } from '@quorate/core/errors/app-error';
@@ -8,68 +9,74 @@ import { initTRPC } from '@trpc/server';
 import type { z } from 'zod';
 import type { Actor } from './actor';
 import type { ApiServices } from './services';
-import { problemOf } from './trpc-error';
+import { toErrorBody } from './trpc-error';
 
-/** The cookie that proves a session to its own origin. */
+/** Access to the session cookie of the current request. */
 export type SessionCookie = {
-  /** Whose session it is; null without a valid one, and for requests that another origin caused. */
+  /** Returns the session's user, or null if the cookie is missing or invalid or the request is cross-origin. */
   readonly actor: () => Actor | null;
-  /** Takes effect when the call succeeds. */
+  /** Sets the cookie. The cookie is sent only if the call succeeds. */
   readonly set: (secret: string, maxAgeSeconds: number) => void;
   readonly clear: () => void;
 };
 
-/** What every procedure finds. Built by the edge that received the call. */
+/** The context of every procedure call. The listener that received the request builds it. */
 export type ApiContext = {
-  /** Null until the replica serves: procedures then answer STARTING. */
+  /** Null until the replica has started. Procedures fail with `STARTING` until then. */
   readonly services: ApiServices | null;
-  /** Null when the caller showed no valid credentials. */
+  /** Null if the caller presented no valid credentials. */
   readonly actor: Actor | null;
-  /** Why the credentials that were shown are not valid, where that may be said: SESSION_EXPIRED, RATE_LIMITED; null: for no reason given. */
-  readonly refusal: AppError | null;
-  /** Asks again, during a long answer, whether the caller still is who it was; the reason when not. */
+  /** Why the credentials were rejected, if the caller may know (`SESSION_EXPIRED`, `RATE_LIMITED`). Otherwise null. */
+  readonly authError: AppError | null;
+  /** Validates the credentials again during a long response. Returns the error, or null if they are still valid. */
   readonly recheck: () => AppError | null;
   readonly cookie: SessionCookie;
-  /** True on the admin socket. */
+  /** True if the request arrived on the admin socket. */
   readonly isLocal: boolean;
-  /** True where it came in at the address of the cluster. */
+  /** True if the request arrived at the cluster's virtual IP. */
   readonly isAtClusterAddress?: boolean;
-  /** What the caller reached this listener by: "https://n1.example:8080", or below the path of a proxy, "https://example.net/quorate". */
+  /**
+   * The base URL that the caller used, such as "https://n1.example:8080". Behind a reverse proxy, it can include a
+   * path, such as "https://example.net/quorate".
+   */
   readonly ownAddress: string;
-  /** Of the page that calls, as its browser says. */
+  /** The origin of the calling web page, as reported by the browser. */
   readonly pageOrigin?: string | undefined;
-  /** Its User-Agent; empty without one. */
+  /** The User-Agent header, or an empty string if it is missing. */
   readonly agent: string;
   readonly requestId: string;
-  /** From the header Idempotency-Key: see `platform/rpc/procedures.ts`. */
+  /** The Idempotency-Key header, or null if it is missing. See `platform/idempotency/DESIGN.md`. */
   readonly idempotencyKey: string | null;
-  /** Remote address, or "admin-socket". */
+  /** The remote address, or "admin-socket". */
   readonly from: string;
-  /** Aborts when the listener closes: ends event streams. */
+  /** Aborts when the listener closes, which ends event streams. */
   readonly closing: AbortSignal;
 };
 
-/** How a procedure appears over REST; read by the bridge and by the OpenAPI document. Subscriptions become event streams. */
+/**
+ * Describes a procedure's REST endpoint for the REST bridge and the OpenAPI document. Subscriptions are served as
+ * server-sent events.
+ */
 export type RestMeta = {
   readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
-  /** OpenAPI style: /v1/cluster/members/{id}. */
+  /** The path in OpenAPI syntax, such as `/v1/cluster/members/{id}`. */
   readonly path: `/v1/${string}`;
-  /** The name in braces at its end may hold slashes. */
+  /** Set if the last path parameter may contain slashes. */
   readonly endsWithPath?: true;
-  /** Other paths of the very same call, with the same names in braces. */
+  /** Other paths of the same endpoint, with the same path parameters. */
   readonly aliases?: readonly `/v1/${string}`[];
-  /** Largest body of a request, over tRPC too, where 64 KiB are too few. */
+  /** The maximum size of the request body, if the default of 64 KiB is too small. It also applies to tRPC. */
   readonly bodyLimitBytes?: number;
-  /** Of a successful answer. */
+  /** The HTTP status of a successful response. */
   readonly status: 200 | 201 | 202 | 204;
-  /** One sentence, imperative. */
+  /** One sentence in the imperative mood. */
   readonly summary: string;
   readonly tag: RestTag;
-  /** Of a subscription: what each event holds. */
+  /** For a subscription, the schema of each event. */
   readonly events?: z.ZodType;
 };
 
-/** The nouns that the documents group calls by, and the scope that an API token needs for each; null: no scope narrows it. */
+/** Maps each OpenAPI tag to the scope that an API token needs for its endpoints. Null means that no scope is needed. */
 export const restTags = {
   session: null,
   account: null,
@@ -94,34 +101,43 @@ export const restTags = {
 } as const satisfies Record<string, Scope | null>;
 type RestTag = keyof typeof restTags;
 
-/** What a procedure declares. Those of `procedures.ts` bring `access`; everything else is said by the procedure itself. */
+/** The metadata of a procedure. The base procedures in `procedures.ts` set `access`. Each procedure sets the rest. */
 export type ProcedureMeta = {
-  /** Absent only together with `localOnly`. */
+  /** The REST endpoint. Only `localOnly` procedures may omit it. */
   readonly rest?: RestMeta;
-  /** Who may call it. */
+  /** Who may call the procedure. */
   readonly access?: AccessRule;
-  /** What an API token with scopes must be scoped for; that of the tag when absent. */
+  /** The scope that a scoped API token needs. Defaults to the scope of the REST tag. */
   readonly scope?: Scope;
-  /** Served on the admin socket alone. */
+  /** If true, the procedure is available only on the admin socket. */
   readonly localOnly?: boolean;
-  /** The session cookie is proof enough, from the own origin: only what ends or renews that very session. */
+  /**
+   * If true, a same-origin session cookie is enough to authenticate. Use this only for procedures that end or renew
+   * that session.
+   */
   readonly acceptsCookie?: boolean;
   /**
-   * Of a mutation. `once` (default): in the audit log, and repeated with its first answer. `audit-only`: in the audit log; its answer is never
-   * kept. `never`: changes nothing that matters to anybody else.
+   * How a mutation is recorded:
+   * - `once` (default): it is audited, and a retry with the same idempotency key gets the stored response.
+   * - `audit-only`: it is audited, but its response is never stored.
+   * - `never`: it is not recorded, because it changes nothing that affects other users.
    */
   readonly record?: 'once' | 'audit-only' | 'never';
   /**
-   * Of a mutation: all that it changes is one transaction, which it hands to `once.together` where that is given, and whose first write is a record
-   * that nobody else writes alike. Then audit entry and answer are part of it, and the call costs one commit instead of three. It may run a second
-   * time, when that commit finds something changed.
+   * Set if the mutation makes all its changes in one transaction, whose first write is a value that no other writer
+   * * produces. The mutation passes that transaction to `idempotency.deferTxn`, if present. The audit entry and the
+   * response are then added to it, so the call costs one commit instead of three. If that commit conflicts, the
+   * mutation runs a second time.
    */
   readonly isOneWrite?: true;
-  /** Of a mutation: the writes that it counts as in the window of writes (`procedures.ts`), by its input; 1 when absent, 0: it may wait for long, and does not count. */
+  /**
+   * Returns how many writes a mutation counts as in the write window (backpressure). The default is 1. A mutation that
+   * may block for a long time returns 0, so that it is not counted.
+   */
   readonly writes?: (rawInput: unknown) => number;
 };
 
-/** Milliseconds between the comments that keep an event stream alive through proxies, and after which a client thinks it dead. */
+/** The interval between the SSE comments that keep an event stream open through proxies. */
 export const SSE_PING_MS = 10_000;
 const SSE_CLIENT = { reconnectAfterInactivityMs: 25_000 };
 
@@ -136,8 +152,9 @@ export const createTrpc = (pingMs: number) =>
       // `data.problem` is the same body that REST returns, with the code, hint, data and request ID.
       errorFormatter: ({ shape, error, ctx }) => ({
         ...shape,
-        data: { ...shape.data, problem: problemOf(error, ctx?.requestId ?? '') },
+        data: { ...shape.data, problem: toErrorBody(error, ctx?.requestId ?? '') },
       }),
     });
 
+/** The tRPC instance from which all routers and procedures are built. */
 export const t = createTrpc(SSE_PING_MS);

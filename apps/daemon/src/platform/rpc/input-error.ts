@@ -1,12 +1,17 @@
+// Converts zod validation errors of API requests to Quorate errors.
+
 import { AppError } from '@quorate/core/errors/app-error';
 import { describeIssue } from '@quorate/core/text/validation';
 import { z } from 'zod';
 
-/** True for what a zod schema throws. */
+/** Returns true if `error` was thrown by a zod schema. */
 export const isZodError = (error: unknown): error is z.core.$ZodError => error instanceof z.core.$ZodError;
 
-/** INVALID_INPUT that names each field and its rule; `data.issues` holds the same for machines. Never repeats values: they may be secrets. */
-export const inputError = (error: z.core.$ZodError): AppError => {
+/**
+ * Creates an `INVALID_INPUT` error that names up to 16 invalid fields and the rules they violate. `data.issues` has the
+ * same information in structured form. The error never includes the values, because they may be secrets.
+ */
+export const toInputError = (error: z.core.$ZodError): AppError => {
   const issues = error.issues
     .slice(0, 16)
     .map((issue) => ({ path: issue.path.map(String).join('.'), message: issue.message }));

@@ -1,10 +1,13 @@
-/** The services that procedures find in `ctx.services`. Every method throws AppError only. */
+/**
+ * The type of `ctx.services`, through which procedures call the replica's services. Service methods throw only
+ * AppError.
+ */
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import type { AppError } from '@quorate/core/errors/app-error';
-import type { AuditRoom } from '../audit/service';
+import type { AuditService } from '../audit/service';
 import type { WriteWindow } from '../backpressure/write-window';
-import type { OnceRoom } from '../idempotency/service';
-import type { Fence } from '../store/held-key';
+import type { IdempotencyService } from '../idempotency/service';
+import type { Fence } from '../store/lock';
 
 /**
  * Each feature adds its own entry in its router file:
@@ -18,10 +21,10 @@ import type { Fence } from '../store/held-key';
  * ```
  */
 export interface ApiServices extends MiddlewareHooks {
-  /** The maximum age of a read from this replica alone, in milliseconds, or null if it is unknown. */
+  /** Returns the maximum staleness of a local read, in milliseconds, or null if it is unknown. */
   readonly maxAgeMs: () => number | null;
-  readonly mutations: MutationsPort;
-  /** Limits the writes that callers may have waiting at this replica. */
+  readonly mutations: MutationService;
+  /** Limits the number of pending writes on this replica. */
   readonly writes: Pick<WriteWindow, 'enter'>;
 }
 
@@ -33,13 +36,13 @@ interface MiddlewareHooks {
     readonly changes: (signal: AbortSignal) => AsyncIterable<unknown>;
   };
   readonly cluster: { readonly status: () => ClusterStatus };
-  readonly database: { readonly untilRoom: (signal: AbortSignal) => Promise<boolean> };
+  readonly database: { readonly waitForSpace: (signal: AbortSignal) => Promise<boolean> };
   readonly session: { readonly options: () => { readonly needsSetup: boolean } };
 }
 
-/** Every change happens once, and is written down. */
-export type MutationsPort = Pick<OnceRoom, 'run'> &
-  Pick<AuditRoom, 'auditText' | 'refused'> & {
-    /** Why no change can be taken in for a moment; null, or absent: they can. */
-    readonly refusal?: () => AppError | null;
+/** What the mutation middleware needs to run a mutation idempotently and to audit it. */
+export type MutationService = Pick<IdempotencyService, 'run'> &
+  Pick<AuditService, 'auditText' | 'recordRejection'> & {
+    /** Returns an error while the replica temporarily rejects all mutations, and null otherwise. */
+    readonly getRejection?: () => AppError | null;
   };

@@ -1,21 +1,26 @@
+// Converts between Quorate's AppError, tRPC's errors and the error body of API responses.
+
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
-import { errorRow } from '@quorate/core/errors/codes';
+import { getErrorDefinition } from '@quorate/core/errors/codes';
 import { type Problem, toProblem } from '@quorate/core/errors/problem';
 import { TRPCError } from '@trpc/server';
-import { inputError, isZodError } from './input-error';
+import { isZodError, toInputError } from './input-error';
 
-/** An AppError as tRPC wants to see it; the AppError stays its cause. */
+/** Wraps an AppError in a tRPC error with the matching tRPC code. The AppError becomes the `cause`. */
 export const toTrpcError = (error: AppError): TRPCError =>
-  new TRPCError({ code: errorRow(error.code).trpc, message: error.message, cause: error });
+  new TRPCError({ code: getErrorDefinition(error.code).trpc, message: error.message, cause: error });
 
-/** What went wrong in our own words, whoever noticed it: our code, zod at the input, or tRPC itself (unknown procedure, bad body). */
-export const appErrorOf = (error: unknown): AppError => {
+/**
+ * Converts any error of a procedure call to an AppError. The error can come from Quorate's code, from input validation,
+ * or from tRPC itself (an unknown procedure or a malformed body).
+ */
+export const fromTrpcError = (error: unknown): AppError => {
   if (!(error instanceof TRPCError)) return toAppError(error);
   const { cause } = error;
   if (cause instanceof AppError) return cause;
   switch (error.code) {
     case 'BAD_REQUEST':
-      return isZodError(cause) ? inputError(cause) : new AppError('INVALID_INPUT', { message: error.message });
+      return isZodError(cause) ? toInputError(cause) : new AppError('INVALID_INPUT', { message: error.message });
     case 'PARSE_ERROR':
     case 'METHOD_NOT_SUPPORTED':
       return new AppError('INVALID_INPUT', { message: error.message });
@@ -35,5 +40,5 @@ export const appErrorOf = (error: unknown): AppError => {
   }
 };
 
-/** The body that REST and tRPC give for an error. */
-export const problemOf = (error: unknown, requestId: string): Problem => toProblem(appErrorOf(error), requestId);
+/** Returns the response body for an error. REST and tRPC use the same body. */
+export const toErrorBody = (error: unknown, requestId: string): Problem => toProblem(fromTrpcError(error), requestId);

@@ -22,23 +22,23 @@ const failing = (code: 'NO_LEADER' | 'NO_SPACE' | 'TIMEOUT') => async (): Promis
 };
 
 describe('confirmedRead', () => {
-  it('hands the answer on', async () => {
+  it('returns the result of the read', async () => {
     expect(await confirmedRead({ status: async () => status }, async () => 'value')).toBe('value');
   });
 
-  it('tells a read without a leader, on a member that knows none, as NO_QUORUM', async () => {
+  it('converts NO_LEADER to NO_QUORUM if the member still has no leader', async () => {
     await expect(confirmedRead({ status: async () => status }, failing('NO_LEADER'))).rejects.toMatchObject({
       code: 'NO_QUORUM',
     });
   });
 
-  it('tells a read that nobody answered, on a member that knows no leader by now, as NO_QUORUM', async () => {
+  it('converts TIMEOUT to NO_QUORUM if the member has no leader', async () => {
     await expect(confirmedRead({ status: async () => status }, failing('TIMEOUT'))).rejects.toMatchObject({
       code: 'NO_QUORUM',
     });
   });
 
-  it('leaves TIMEOUT as it is while there is a leader', async () => {
+  it('keeps TIMEOUT while there is a leader', async () => {
     await expect(
       confirmedRead({ status: async () => ({ ...status, leaderId: 7n }) }, failing('TIMEOUT')),
     ).rejects.toMatchObject({ code: 'TIMEOUT' });
@@ -46,12 +46,12 @@ describe('confirmedRead', () => {
 
   it.each([
     ['a leader has been elected meanwhile', { status: async () => ({ ...status, leaderId: 7n }) }],
-    ['the member itself does not answer', { status: failing('NO_SPACE') }],
-  ])('leaves NO_LEADER as it is when %s', async (_when, etcd) => {
+    ['the member does not report its status', { status: failing('NO_SPACE') }],
+  ])('keeps NO_LEADER when %s', async (_when, etcd) => {
     await expect(confirmedRead(etcd, failing('NO_LEADER'))).rejects.toMatchObject({ code: 'NO_LEADER' });
   });
 
-  it('does not touch other refusals', async () => {
+  it('passes other errors through', async () => {
     await expect(confirmedRead({ status: async () => status }, failing('NO_SPACE'))).rejects.toMatchObject({
       code: 'NO_SPACE',
     });

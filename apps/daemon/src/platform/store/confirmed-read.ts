@@ -2,9 +2,13 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { EtcdClient } from '@quorate/etcd/api';
 
 /**
- * Runs a linearizable read. etcd's client repeats one that finds no leader for two seconds, longer than an election takes: a read that
- * still has none, on a member that still knows none, is told as NO_QUORUM, so that nobody waits for an election that cannot end. So is one
- * that was on its way when quorum was lost, and ran into its deadline.
+ * Runs a linearizable read, and reports a lost quorum as `NO_QUORUM`.
+ *
+ * The etcd client retries a read without a leader for two seconds, which is longer than an election takes. If the
+ * member still has no leader after that, callers should not wait for an election that cannot finish. The same applies
+ * to a read that was in flight when quorum was lost and then timed out.
+ * @throws AppError `NO_QUORUM` if the read failed with `NO_LEADER` or `TIMEOUT` and the member has no leader. Other
+ *   errors are passed through.
  */
 export const confirmedRead = async <T>(etcd: Pick<EtcdClient, 'status'>, read: () => Promise<T>): Promise<T> => {
   try {

@@ -13,9 +13,9 @@ beforeAll(async () => {
 });
 afterAll(() => etcd.stop());
 
-describe('records by kind', () => {
-  it('are counted as of one revision, single records and those of others too', async () => {
-    const empty = (await etcd.client.status()).revision;
+describe('countKinds', () => {
+  it('counts records by kind at one revision, including single-key kinds and keys of other applications', async () => {
+    const emptyRevision = (await etcd.client.status()).revision;
     for (const key of [
       keys.ca,
       `${keys.ca}/old`,
@@ -30,8 +30,8 @@ describe('records by kind', () => {
     for (const key of ['/foreign', '/quorate/v2/x', 'zz']) await put(key);
     const { revision } = await put(keys.jobs.lane('n2'));
     await put(keys.user('late'));
-    const counted = await countKinds(etcd.client, revision, signal);
-    expect(Object.fromEntries(counted)).toEqual({
+    const counts = await countKinds(etcd.client, revision, signal);
+    expect(Object.fromEntries(counts)).toEqual({
       ca: 2,
       'access/users': 2,
       'access/admins': 1,
@@ -40,6 +40,6 @@ describe('records by kind', () => {
       'jobs/lanes': 2,
       other: 3,
     });
-    expect([...(await countKinds(etcd.client, empty, signal))]).toEqual([]);
+    expect([...(await countKinds(etcd.client, emptyRevision, signal))]).toEqual([]);
   });
 });

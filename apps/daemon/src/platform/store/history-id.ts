@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import type { EtcdClient } from '@quorate/etcd/api';
 
-/** Resolves to a number from 1 to 999,999 that is the same on all replicas. Throws if the local etcd does not answer. */
+/** Resolves to a number from 1 to 999,999 that is the same on all replicas. Throws if the local etcd is unavailable. */
 export type HistoryId = (signal: AbortSignal) => Promise<number>;
 
 /**
@@ -18,11 +18,11 @@ export const createHistoryId = ({
   readonly etcd: Pick<EtcdClient, 'status'>;
   readonly generation: number;
 }): HistoryId => {
-  let known = generation === 1 ? 1 : null;
+  let cachedId = generation === 1 ? 1 : null;
   return async (signal) => {
-    if (known !== null) return known;
+    if (cachedId !== null) return cachedId;
     const { clusterId } = await etcd.status({ signal });
-    known = 2 + (createHash('sha256').update(`${generation}/${clusterId}`).digest().readUInt32BE() % 999_998);
-    return known;
+    cachedId = 2 + (createHash('sha256').update(`${generation}/${clusterId}`).digest().readUInt32BE() % 999_998);
+    return cachedId;
   };
 };

@@ -1,6 +1,6 @@
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { countFamilies, familyOf } from './key-families';
+import { countFamilies, getKeyFamily } from './key-families';
 import { keys } from './keys';
 
 let etcd: TestEtcd;
@@ -13,12 +13,12 @@ beforeAll(async () => {
 });
 afterAll(() => etcd.stop());
 
-describe('records by kind', () => {
-  it('are none in an empty etcd', async () => {
+describe('countFamilies', () => {
+  it('returns no counts for an empty etcd', async () => {
     expect((await countFamilies(etcd.client, { signal })).keys).toEqual({});
   });
 
-  it('are counted by the first part of the key, single records and foreign keys too, as of one revision', async () => {
+  it('counts keys by their first path segment at one revision, including single keys and keys of other applications', async () => {
     for (const key of [
       keys.ca,
       keys.clusterKey,
@@ -31,21 +31,21 @@ describe('records by kind', () => {
       'zz',
     ])
       await put(key);
-    const counted = await countFamilies(etcd.client, { signal });
-    expect(counted.keys).toEqual({ ca: 1, 'cluster-key': 1, access: 3, cab: 1, other: 3 });
+    const counts = await countFamilies(etcd.client, { signal });
+    expect(counts.keys).toEqual({ ca: 1, 'cluster-key': 1, access: 3, cab: 1, other: 3 });
 
     await put(keys.user('c'));
     expect((await countFamilies(etcd.client, { signal })).keys.access).toBe(4);
-    expect(await countFamilies(etcd.client, { revision: counted.revision, signal })).toEqual(counted);
+    expect(await countFamilies(etcd.client, { revision: counts.revision, signal })).toEqual(counts);
   });
 
-  it('tells a record from a kind that begins alike, and counts both when a kind has the name of a record', async () => {
+  it('separates families with a common prefix, and adds a single key to the family of the same name', async () => {
     await put(`${keys.ca}/old`);
     await put(`${keys.ca}-x`);
     expect((await countFamilies(etcd.client, { signal })).keys).toMatchObject({ ca: 2, 'ca-x': 1, cab: 1, other: 3 });
   });
 
-  it('are named alike wherever they lie', () => {
-    expect([keys.ca, keys.user('a'), '/foreign', keys.root].map(familyOf)).toEqual(['ca', 'access', 'other', '']);
+  it('derives the family name from a key', () => {
+    expect([keys.ca, keys.user('a'), '/foreign', keys.root].map(getKeyFamily)).toEqual(['ca', 'access', 'other', '']);
   });
 });

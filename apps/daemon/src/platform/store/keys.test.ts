@@ -1,41 +1,44 @@
-import { isStoredKind, kindOf, kindsThat } from '@quorate/core/browse/kinds';
+import { filterKinds, getRecordKind, isStoredKind } from '@quorate/core/browse/kinds';
 import { describe, expect, it } from 'vitest';
-import { keys, keysIn } from './keys';
-import { pathOf } from './walk-records';
+import { keys, keysForKind } from './keys';
+import { keyToPath } from './walk-records';
 
 const JOB = 'abc12340v5000000001aaaabbbb';
 
 describe('keys', () => {
-  /** Each of them, made of anything. */
-  const keysOf = (of: object): readonly string[] =>
-    Object.entries(of).flatMap(([name, made]: [string, unknown]) => {
-      if (typeof made === 'string') return [made];
-      if (typeof made === 'object' && made !== null) return keysOf(made);
-      return typeof made === 'function' && name !== 'idOfLive' ? [String(made(JOB, JOB, JOB))] : [];
+  /** Collects all key constants, and the results of calling all key builders with a sample ID. */
+  const collectKeys = (group: object): readonly string[] =>
+    Object.entries(group).flatMap(([name, value]: [string, unknown]) => {
+      if (typeof value === 'string') return [value];
+      if (typeof value === 'object' && value !== null) return collectKeys(value);
+      return typeof value === 'function' && name !== 'parseLiveKey' ? [String(value(JOB, JOB, JOB))] : [];
     });
-  const all = keysOf(keys);
+  const all = collectKeys(keys);
 
-  it('all lie below one root, so that a snapshot can be read by kind', () => {
+  it('keeps all keys under one root, so that a snapshot can be read by kind', () => {
     for (const key of all) expect(key.startsWith(keys.root)).toBe(true);
   });
 
-  it('belong to kinds that stand in the table of what is stored', () => {
-    const kinds = all.map((key) => kindOf(pathOf(key)));
-    // "access/" is where several kinds lie, and so is "jobs/claim".
+  it('uses only kinds that are in the table of stored kinds', () => {
+    const kinds = all.map((key) => getRecordKind(keyToPath(key)));
+    // "access/" and "jobs/claim" are prefixes that cover several kinds.
     const isFamily = (kind: string) =>
       kind === '' ||
-      ((kind.endsWith('/') || kind === 'jobs/claim') && kindsThat(() => true).some((one) => one.startsWith(kind)));
+      ((kind.endsWith('/') || kind === 'jobs/claim') &&
+        filterKinds(() => true).some((storedKind) => storedKind.startsWith(kind)));
     expect(kinds.filter((kind) => !isFamily(kind) && !isStoredKind(kind))).toEqual([]);
   });
 
-  it('of a kind are listed by a prefix that no other kind has', () => {
-    const prefixes = kindsThat(() => true).map((kind) => keysIn(kind).prefix);
-    for (const kind of kindsThat(() => true))
-      expect(prefixes.filter((prefix) => keysIn(kind).keyOf('x').startsWith(prefix))).toEqual([keysIn(kind).prefix]);
+  it('gives each kind a prefix that matches no other kind', () => {
+    const prefixes = filterKinds(() => true).map((kind) => keysForKind(kind).prefix);
+    for (const kind of filterKinds(() => true))
+      expect(prefixes.filter((prefix) => keysForKind(kind).getKey('x').startsWith(prefix))).toEqual([
+        keysForKind(kind).prefix,
+      ]);
   });
 
-  it('of a job tell its id', () => {
-    expect(keys.jobs.idOfLive(keys.jobs.live(JOB))).toBe(JOB);
+  it('recovers a job ID from its key in `live/`', () => {
+    expect(keys.jobs.parseLiveKey(keys.jobs.live(JOB))).toBe(JOB);
     expect(keys.jobs.live(JOB).startsWith(keys.jobs.shardQueue('0v', 'abc1234'))).toBe(true);
   });
 });

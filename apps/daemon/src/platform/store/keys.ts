@@ -1,209 +1,212 @@
 /**
- * The only place that knows key strings. Everything Quorate stores lies below one root, so that a snapshot can be read by kind; the kinds and what is true of
- * them stand in one table (`browse/kinds.ts` in core).
+ * Defines all etcd keys. Everything that Quorate stores is under one root, so that a snapshot can be read by kind. The
+ * kinds are listed in `browse/kinds.ts` in `@quorate/core`, and STORED.md describes what each key holds.
  */
 import type { StoredKind } from '@quorate/core/browse/kinds';
-import { newestFirst, parseJobId, queueIdIn, rankOf, timeText } from '@quorate/core/jobs/job-id';
+import { encodeTime, getJobQueueId, getJobRank, newestFirst, parseJobId } from '@quorate/core/jobs/job-id';
 
 const ROOT = '/quorate/v1';
 const JOBS = `${ROOT}/jobs`;
 
-/** Of a kind whose records lie side by side, each under its id: all that most stores need. */
-export const keysIn = (kind: StoredKind) => ({
+/**
+ * Returns the prefix and the key builder of a kind that stores one record per ID, which is all that most stores need.
+ */
+export const keysForKind = (kind: StoredKind) => ({
   prefix: `${ROOT}/${kind}/`,
-  keyOf: (id: string): string => `${ROOT}/${kind}/${id}`,
+  getKey: (id: string): string => `${ROOT}/${kind}/${id}`,
 });
 
-/** Of kinds that are one record, or share transactions with others. */
+/** The keys of kinds that are a single record, or that are written in the same transaction as other kinds. */
 export const keys = {
   root: `${ROOT}/`,
-  /** Certificate of the cluster CA: compared with the file on every boot. */
+  /** The certificate of the cluster CA. Each replica compares it with its local file at startup. */
   ca: `${ROOT}/ca`,
-  /** Id of the key that secrets are sealed with: compared with the file on every boot. */
+  /** The ID of the key that encrypts secrets. Each replica compares it with its local key file at startup. */
   clusterKey: `${ROOT}/cluster-key`,
-  /** When the newest recovery kit was made, and what it opens; never anything of the kit. */
+  /** When the latest recovery kit was created and which keys it covers. The kit's contents are never stored. */
   recoveryKit: `${ROOT}/recovery-kit`,
-  /** How much the keys of one's own take. */
+  /** The space used by the user-facing key-value store. */
   kvUsage: `${ROOT}/kv/usage`,
-  /** Everything about files; their bytes lie on the replicas. */
+  /** The prefix of the replicated files' records. The file contents are on the replicas' disks. */
   files: `${ROOT}/files/`,
-  /** The newest replacing of the cluster CA. */
+  /** The latest rotation of the cluster CA. */
   caRotation: `${ROOT}/ca-rotation`,
-  /** The newest upgrade of the programs on the hosts. */
+  /** The latest rolling upgrade. */
   upgrade: `${ROOT}/upgrade`,
-  /** Another Quorate that the cluster was given for its next upgrade; the archive itself lies on the replicas. */
-  givenProgram: `${ROOT}/upgrade-program`,
-  /** The newest replacing of the cluster key, the same way. */
+  /** The Quorate package that was uploaded for the next upgrade. The archive is on the replicas' disks. */
+  uploadedPackage: `${ROOT}/upgrade-program`,
+  /** The latest rotation of the cluster key. */
   keyRotation: `${ROOT}/cluster-key-rotation`,
-  /** Everything below is followed by every replica (modules/access/authentication/access-records.ts). */
+  /** The prefix of users, sessions and tokens. Every replica watches and caches it (`modules/access`). */
   access: `${ROOT}/access/`,
   user: (id: string) => `${ROOT}/access/users/${id}`,
   credentials: (id: string) => `${ROOT}/access/credentials/${id}`,
-  /** Holds the id of the user; makes names unique. */
+  /** Holds the user's ID, and makes user names unique. */
   userName: (name: string) => `${ROOT}/access/user-names/${name}`,
-  /** Holds the id of the user; `digest` is the SHA-256 of issuer and subject, hex. */
+  /** Holds the user's ID. `digest` is the hex SHA-256 of the OIDC issuer and subject. */
   oidcSubject: (digest: string) => `${ROOT}/access/oidc-subjects/${digest}`,
-  /** Ids of all administrators who may sign in: exists once set-up is done, never empty. */
+  /** The IDs of all administrators who can sign in. The key exists after setup, and the list is never empty. */
   admins: `${ROOT}/access/admins`,
   setup: `${ROOT}/access/setup`,
   sessions: `${ROOT}/access/sessions/`,
   session: (id: string) => `${ROOT}/access/sessions/${id}`,
   apiToken: (id: string) => `${ROOT}/access/api-tokens/${id}`,
-  accountPause: (id: string) => `${ROOT}/access/account-pauses/${id}`,
+  accountLockout: (id: string) => `${ROOT}/access/account-pauses/${id}`,
   addressCount: (id: string) => `${ROOT}/access/address-counts/${id}`,
-  /** Exists when a secret that is good once was used. */
+  /** Exists if a single-use secret has been used. */
   spent: (id: string) => `${ROOT}/access/spent/${id}`,
   joinTokens: `${ROOT}/join-tokens/`,
   joinToken: (id: string) => `${ROOT}/join-tokens/${id}`,
   joins: `${ROOT}/joins/`,
   join: (id: string) => `${ROOT}/joins/${id}`,
-  /** Holds the id of the one join that is admitted and not finished. */
+  /** Holds the ID of a join that is admitted and not yet finished. */
   admission: `${ROOT}/join-admission`,
   replicas: `${ROOT}/replicas/`,
   replica: (memberId: string) => `${ROOT}/replicas/${memberId}`,
-  /** Exists while a replica holds the address of the cluster. */
+  /** Exists while a replica holds the virtual IP. */
   active: `${ROOT}/active`,
-  /** Who is to lead, and who is under maintenance. */
+  /** Replica roles: the preferred leader, witnesses and replicas in maintenance mode. */
   duties: `${ROOT}/duties`,
-  /** Removals under way, by the id of the member. */
+  /** Member removals in progress, by member ID. */
   removals: `${ROOT}/removals/`,
   removal: (memberId: string) => `${ROOT}/removals/${memberId}`,
-  /** Everything about alerts. */
+  /** The prefix of all alert records. */
   alerts: `${ROOT}/alerts/`,
   events: `${ROOT}/events/`,
   event: (id: string) => `${ROOT}/events/${id}`,
-  /** Entries of the audit log by their number, padded so that they sort by it. */
+  /** Audit log entries by sequence number, zero-padded so that the keys sort in order. */
   audit: `${ROOT}/audit/`,
   auditEntry: (seq: number) => `${ROOT}/audit/${String(seq).padStart(16, '0')}`,
-  /** Number and hash of the newest entry. */
+  /** The sequence number and hash of the newest audit entry. */
   auditHead: `${ROOT}/audit-head`,
-  /** Entries that are written and have no number yet. */
-  auditOwed: `${ROOT}/audit-owed/`,
-  auditOwedEntry: (id: string) => `${ROOT}/audit-owed/${id}`,
-  /** Where the kept part of the log begins. */
+  /** Pending audit entries, which are stored but have no sequence number yet. */
+  auditPending: `${ROOT}/audit-owed/`,
+  auditPendingEntry: (id: string) => `${ROOT}/audit-owed/${id}`,
+  /** Where the retained part of the audit log starts. */
   auditAnchor: `${ROOT}/audit-anchor`,
-  /** First answers to idempotency keys. */
-  once: `${ROOT}/once/`,
-  onceAnswer: (id: string) => `${ROOT}/once/${id}`,
-  /** Mutations that have begun and are not recorded yet. */
-  onceRunning: `${ROOT}/once-running/`,
-  onceMutation: (id: string) => `${ROOT}/once-running/${id}`,
-  /** Jobs that come again, by name. */
+  /** Stored responses for idempotency keys. */
+  storedResponses: `${ROOT}/once/`,
+  storedResponse: (id: string) => `${ROOT}/once/${id}`,
+  /** Mutations that have started and are not yet recorded in the audit log. */
+  runningMutations: `${ROOT}/once-running/`,
+  runningMutation: (id: string) => `${ROOT}/once-running/${id}`,
+  /** Job schedules, by name. */
   schedules: `${ROOT}/schedules/`,
   schedule: (name: string) => `${ROOT}/schedules/${name}`,
   /** Exists while a member is being defragmented. */
   defragmenting: `${ROOT}/maintenance/defragmenting`,
-  /** Members that shall be defragmented, by id, while somebody waits for it. */
-  defragmentWishes: `${ROOT}/maintenance/defragment-wishes/`,
-  defragmentWish: (memberId: string) => `${ROOT}/maintenance/defragment-wishes/${memberId}`,
-  /** Everything about backups. */
+  /** Pending defragmentation requests, by member ID. A request exists while its caller waits. */
+  defragmentRequests: `${ROOT}/maintenance/defragment-wishes/`,
+  defragmentRequest: (memberId: string) => `${ROOT}/maintenance/defragment-wishes/${memberId}`,
+  /** The prefix of all cluster backup records. */
   backups: `${ROOT}/backups/`,
-  /** Snapshots on the disks of replicas: one record for each file, by the name of the replica and of the file. */
+  /** One record for each snapshot file on a replica's disk, by replica name and file name. */
   snapshots: `${ROOT}/backups/snapshots/`,
-  snapshotsOf: (replica: string) => `${ROOT}/backups/snapshots/${replica}/`,
+  replicaSnapshots: (replica: string) => `${ROOT}/backups/snapshots/${replica}/`,
   snapshot: (replica: string, name: string) => `${ROOT}/backups/snapshots/${replica}/${name}`,
-  /** The policy that holds for the whole cluster; absent: each replica goes by its configuration. */
+  /** The cluster-wide backup policy. If it is absent, each replica uses its own configuration. */
   backupPolicy: `${ROOT}/backups/policy`,
-  /** How backups go on each replica, by its name. */
+  /** The backup status of each replica, by replica name. */
   backupStates: `${ROOT}/backups/states/`,
   backupState: (replica: string) => `${ROOT}/backups/states/${replica}`,
-  /** Exists while a replica takes the one snapshot for the cluster. */
-  backupTurn: `${ROOT}/backups/turn`,
-  /** How far the continuous copy is. */
+  /** A lock that a replica holds while it takes the cluster's snapshot. */
+  backupLock: `${ROOT}/backups/turn`,
+  /** The progress of the continuous backup. */
   continuous: `${ROOT}/backups/continuous`,
-  /** Exists while a replica brings it. */
-  continuousTurn: `${ROOT}/backups/continuous-turn`,
-  /** Files that shall be deleted by the replica that has them, while it was not there. */
+  /** A lock held by the replica that uploads the continuous backup. */
+  continuousLock: `${ROOT}/backups/continuous-turn`,
+  /** Snapshot files to delete, recorded while the replica that has the file was unavailable. */
   snapshotDeletions: `${ROOT}/backups/deletions/`,
   snapshotDeletion: (replica: string, name: string) => `${ROOT}/backups/deletions/${replica}/${name}`,
-  /** Single records that were put back from a snapshot, by the id of the act, and what is needed to undo it: a part for each transaction. */
+  /** Restores of individual records from a snapshot, by ID. The undo data has one part for each transaction. */
   recordRestores: `${ROOT}/backups/record-restores/`,
   recordRestore: (id: string) => `${ROOT}/backups/record-restores/${id}`,
   recordUndos: (id: string) => `${ROOT}/backups/record-undos/${id}/`,
   recordUndo: (id: string, part: number) => `${ROOT}/backups/record-undos/${id}/${String(part).padStart(6, '0')}`,
-  /** Whether this cluster acts outside of itself: everything about it. */
-  outward: `${ROOT}/outward/`,
-  /** Absent: it does, as it always did. */
-  outwardState: `${ROOT}/outward/state`,
-  /** What this cluster wrote last into the place where its copies lie, to know it again. */
+  /** The prefix of the records that control the cluster's external actions. */
+  suspension: `${ROOT}/outward/`,
+  /** Whether external actions are suspended. If the key is absent, they are allowed. */
+  suspensionState: `${ROOT}/outward/state`,
+  /** The latest markers that this cluster wrote to its backup destination, so that it can recognize its own uploads. */
   placeMark: `${ROOT}/outward/place-mark`,
-  /** Replicas that run on another machine than before, by member id, until one that does not has seen them. */
+  /** Replicas that now run on a different host, by member ID. A record remains until an unmoved replica has seen it. */
   movedReplicas: `${ROOT}/outward/moved/`,
   movedReplica: (memberId: string) => `${ROOT}/outward/moved/${memberId}`,
-  /** The newest restore of this data: written once, by the first replica that served with it. */
+  /** The latest restore of this data. The first replica that serves the restored data writes it once. */
   restored: `${ROOT}/restored`,
-  /** The job queue; what each key means is told in modules/jobs/DESIGN.md. */
+  /** The job queue. `modules/jobs/DESIGN.md` explains each key. */
   jobs: {
     root: `${JOBS}/`,
     fenceOffset: `${JOBS}/fence-offset`,
     pages: `${JOBS}/pages/`,
-    /** Oldest first. */
-    page: (page: string) => `${JOBS}/pages/${page.slice(10)}/${queueIdIn(page)}/${page}`,
-    opens: `${JOBS}/open/`,
-    opensOf: (queueId: string) => `${JOBS}/open/${queueId}/`,
-    /** Of a page or a job, in the order of claiming. */
-    open: (id: string) => `${JOBS}/open/${queueIdIn(id)}/${rankOf(id)}/${id}`,
-    endings: `${JOBS}/ends/`,
-    /** Newest first, as `over`; below it each under its first slot. */
-    ends: (page: string) => `${JOBS}/ends/${newestFirst(page.slice(10))}/${queueIdIn(page)}/${page}/`,
+    /** A page is a batch of jobs that were submitted together. Pages sort oldest first. */
+    page: (page: string) => `${JOBS}/pages/${page.slice(10)}/${getJobQueueId(page)}/${page}`,
+    openPrefix: `${JOBS}/open/`,
+    queueOpenPrefix: (queueId: string) => `${JOBS}/open/${queueId}/`,
+    /** The entry of a claimable page or job. Entries sort in claim order. */
+    open: (id: string) => `${JOBS}/open/${getJobQueueId(id)}/${getJobRank(id)}/${id}`,
+    completionsPrefix: `${JOBS}/ends/`,
+    /** The prefix of a page's completion records, each keyed by its first slot. Pages sort newest first. */
+    pageCompletions: (page: string) => `${JOBS}/ends/${newestFirst(page.slice(10))}/${getJobQueueId(page)}/${page}/`,
+    /** A job that has its own record. Like `live`, this builder is selected by its name, a `RecordStorage` value. */
     own: (id: string) => `${JOBS}/own/${id}`,
-    /** Where versions before 0.3.0 keep jobs that may be claimed or run, by shard, queue and rank. */
-    lives: `${JOBS}/live/`,
+    /** Where versions before 0.3.0 store claimable and running jobs, by shard, queue and rank. */
+    legacyLivePrefix: `${JOBS}/live/`,
     shard: (shard: string) => `${JOBS}/live/${shard}/`,
     shardQueue: (shard: string, queueId: string) => `${JOBS}/live/${shard}/${queueId}/`,
     live: (id: string) => {
       const { shard = '', queueId = '', rank = '' } = parseJobId(id) ?? {};
       return `${JOBS}/live/${shard}/${queueId}/${rank}`;
     },
-    /** The id of the job that such a key belongs to. */
-    idOfLive: (key: string) => {
+    /** Returns the job ID for a key under `live/`. */
+    parseLiveKey: (key: string) => {
       const [shard = '', queueId = '', rank = ''] = key.slice(`${JOBS}/live/`.length).split('/');
       return `${queueId}${shard}${rank}`;
     },
-    waitings: `${JOBS}/waiting/`,
+    waitingPrefix: `${JOBS}/waiting/`,
     waiting: (id: string) => `${JOBS}/waiting/${id}`,
-    dues: `${JOBS}/due/`,
-    due: (atMs: number, id: string) => `${JOBS}/due/${timeText(atMs)}/${id}`,
-    overs: (phase: string) => `${JOBS}/over/${phase}/`,
-    /** Newest first within a phase. */
-    over: (phase: string, id: string) => `${JOBS}/over/${phase}/${newestFirst(id.slice(10))}/${id}`,
-    quarantines: `${JOBS}/quarantined/`,
+    duePrefix: `${JOBS}/due/`,
+    due: (atMs: number, id: string) => `${JOBS}/due/${encodeTime(atMs)}/${id}`,
+    finishedPrefix: (phase: string) => `${JOBS}/over/${phase}/`,
+    /** A finished job. Jobs sort newest first within a phase. */
+    finished: (phase: string, id: string) => `${JOBS}/over/${phase}/${newestFirst(id.slice(10))}/${id}`,
+    quarantinedPrefix: `${JOBS}/quarantined/`,
     quarantined: (id: string) => `${JOBS}/quarantined/${id}`,
     owner: (shard: string) => `${JOBS}/owners/${shard}`,
     workers: `${JOBS}/workers/`,
     worker: (id: string) => `${JOBS}/workers/${id}`,
-    /** Claims of both sorts. */
+    /** The common prefix of `claimed/` and `claims/`. */
     claims: `${JOBS}/claim`,
     claimed: `${JOBS}/claimed/`,
-    /** Of jobs in `live/`, as versions before 0.3.0 read and write them. */
-    olderClaims: `${JOBS}/claims/`,
+    /** Claims of jobs in `live/`, in the format that versions before 0.3.0 read and write. */
+    legacyClaims: `${JOBS}/claims/`,
     claim: (worker: string, seq: number, isOlder = false) =>
-      `${JOBS}/${isOlder ? 'claims' : 'claimed'}/${worker}/${timeText(seq)}`,
+      `${JOBS}/${isOlder ? 'claims' : 'claimed'}/${worker}/${encodeTime(seq)}`,
     cancels: `${JOBS}/cancels/`,
     cancel: (id: string) => `${JOBS}/cancels/${id}`,
     queues: `${JOBS}/queues/`,
     queue: (queueId: string) => `${JOBS}/queues/${queueId}`,
-    /** Changed by each claim of a queue whose jobs are limited cluster-wide. */
+    /** Updated by every claim from a queue that has a cluster-wide concurrency limit. */
     limit: (queue: string) => `${JOBS}/limits/${queue}`,
-    freeds: `${JOBS}/freed/`,
-    /** Changed when jobs of such a queue have ended. */
+    freedPrefix: `${JOBS}/freed/`,
+    /** Updated when jobs of a queue with a cluster-wide concurrency limit finish. */
     freed: (queue: string) => `${JOBS}/freed/${queue}`,
     lane: (lane: string) => `${JOBS}/lanes/${lane}`,
     counts: `${JOBS}/counts/`,
-    countsOf: (lane: string) => `${JOBS}/counts/${lane}/`,
-    /** `bucket` is "live", or names the hour whose lease the count ends with. */
+    laneCountsPrefix: (lane: string) => `${JOBS}/counts/${lane}/`,
+    /** `bucket` is "live", or identifies the hour whose lease the counter is attached to. */
     count: (lane: string, queueId: string, bucket: string) => `${JOBS}/counts/${lane}/${queueId}/${bucket}`,
     lease: (bucket: string) => `${JOBS}/leases/${bucket}`,
-    /** What a job says: chunks of lines by the number of their first one. */
+    /** A job's log, in chunks that are keyed by the number of their first line. */
     logs: (id: string) => `${JOBS}/log/${id}/`,
-    logChunk: (id: string, seq: number) => `${JOBS}/log/${id}/${timeText(seq)}`,
-    /** Who waits for whom. */
+    logChunk: (id: string, seq: number) => `${JOBS}/log/${id}/${encodeTime(seq)}`,
+    /** The jobs that wait for each dependency. */
     dependents: `${JOBS}/dependents/`,
-    dependentsOf: (dependency: string) => `${JOBS}/dependents/${dependency}/`,
+    dependentsPrefix: (dependency: string) => `${JOBS}/dependents/${dependency}/`,
     dependent: (dependency: string, id: string) => `${JOBS}/dependents/${dependency}/${id}`,
-    /** How far a running job is. */
+    /** The progress of a running job. */
     progress: (id: string) => `${JOBS}/progress/${id}`,
     unique: (digest: string) => `${JOBS}/unique/${digest}`,
-    once: (digest: string) => `${JOBS}/once/${digest}`,
+    idempotencyKey: (digest: string) => `${JOBS}/once/${digest}`,
   },
 } as const;

@@ -1,6 +1,6 @@
-/** Records stay in the form that 0.3.2 reads and writes, while the stores expose the current names. */
-import { findingKey } from '@quorate/core/alerts/incident';
-import { rulesTextOf } from '@quorate/core/backup/rules-text';
+/** Checks against a real etcd that records keep the format of version 0.3.2, while the stores use the current names. */
+import { toAlertKey } from '@quorate/core/alerts/incident';
+import { toRulesText } from '@quorate/core/backup/rules-text';
 import { BackupRulesSchema } from '@quorate/core/config/backup-schema';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
@@ -21,7 +21,7 @@ beforeEach(async () => {
 
 const signal = AbortSignal.timeout(120_000);
 
-const storedBelow = async (prefix: string) => {
+const readRaw = async (prefix: string) => {
   const { kvs } = await server.client.range({ prefix });
   return kvs.map(({ key, value }) => ({ key, record: JSON.parse(Buffer.from(value).toString()) }));
 };
@@ -38,11 +38,11 @@ it('stores an event with its legacy type and finds it by its current type', asyn
     detail: '',
   } as const;
   await events.append(event);
-  expect(await storedBelow(keys.events)).toMatchObject([{ record: { type: 'vm.moved' } }]);
-  expect((await events.page({ limit: 10, holding: ['vm.migrated'] })).events).toEqual([event]);
+  expect(await readRaw(keys.events)).toMatchObject([{ record: { type: 'vm.moved' } }]);
+  expect((await events.page({ limit: 10, searchTexts: ['vm.migrated'] })).events).toEqual([event]);
 });
 
-it('stores the scope vms as machines', async () => {
+it('stores the scope "vms" as "machines"', async () => {
   const tokens = createApiTokensStore(server.client);
   const unused = { ownerId: null, expiresAtMs: null, revokedAtMs: null, lastUsedAtMs: null, lastUsedFrom: null };
   await tokens.create(
@@ -59,16 +59,16 @@ it('stores the scope vms as machines', async () => {
     },
     {},
   );
-  expect(await storedBelow(keys.apiToken('t1'))).toMatchObject([{ record: { scopes: ['machines', 'jobs'] } }]);
+  expect(await readRaw(keys.apiToken('t1'))).toMatchObject([{ record: { scopes: ['machines', 'jobs'] } }]);
   expect((await tokens.get('t1', signal))?.value.scopes).toEqual(['vms', 'jobs']);
 });
 
 it('stores mutes and alerts under their legacy health codes', async () => {
   const alerts = createAlertsStore(server.client);
-  const about = { v: 1, code: 'FILES_UNDER_REPLICATED', subject: 'n1', by: 'n2' } as const;
-  const mute = { ...about, untilMs: 1, reason: '' };
+  const common = { v: 1, code: 'FILES_UNDER_REPLICATED', subject: 'n1', by: 'n2' } as const;
+  const mute = { ...common, untilMs: 1, reason: '' };
   const incident = {
-    ...about,
+    ...common,
     severity: 'warning',
     title: '',
     why: '',
@@ -80,25 +80,25 @@ it('stores mutes and alerts under their legacy health codes', async () => {
     told: {},
   } as const;
   await alerts.mute(mute, 600, { signal });
-  await alerts.changeIncident(findingKey(incident), () => ({ value: incident }), { signal });
+  await alerts.changeIncident(toAlertKey(incident), () => ({ value: incident }), { signal });
   const stored = { key: expect.stringContaining('/FILES_LACKING/n1'), record: { code: 'FILES_LACKING' } };
-  expect(await storedBelow(keys.alerts)).toMatchObject([stored, stored]);
+  expect(await readRaw(keys.alerts)).toMatchObject([stored, stored]);
   const { mutes, incidents } = await alerts.read({ signal });
-  expect([mutes, incidents.get(findingKey(incident))]).toEqual([[mute], incident]);
+  expect([mutes, incidents.get(toAlertKey(incident))]).toEqual([[mute], incident]);
   await alerts.unmute(mute, { signal });
   expect((await alerts.read({ signal })).mutes).toEqual([]);
 });
 
-it('stores the backup rule per_replica as each, also after a change', async () => {
+it('stores the backup rule "per_replica" as "each", including after an update', async () => {
   const policies = createBackupPolicyStore(server.client);
-  const rules = rulesTextOf(BackupRulesSchema.parse({ per_replica: true }));
+  const rules = toRulesText(BackupRulesSchema.parse({ per_replica: true }));
   await policies.put({ v: 1, rules, setBy: 'ada', setAtMs: 1, edit: 'e1' }, 0n, {});
   const { per_replica: _renamed, ...others } = rules;
-  expect((await storedBelow(keys.backupPolicy))[0]?.record.rules).toEqual({ ...others, each: true });
+  expect((await readRaw(keys.backupPolicy))[0]?.record.rules).toEqual({ ...others, each: true });
 
   const found = await policies.find(signal);
   if (found?.row == null) throw new Error('the policy is unreadable');
   expect(found.row.rules.per_replica).toBe(true);
   await policies.put({ ...found.row, rules: { ...found.row.rules, per_replica: false } }, found.modRevision, {});
-  expect((await storedBelow(keys.backupPolicy))[0]?.record.rules).toEqual({ ...others, each: false });
+  expect((await readRaw(keys.backupPolicy))[0]?.record.rules).toEqual({ ...others, each: false });
 });

@@ -1,12 +1,15 @@
-/** Reads from this member alone, and how old they may be. */
+/**
+ * Wrappers of the etcd client for the API's `local` read consistency: one serves reads from the local member, and the
+ * other tracks how stale such reads can be.
+ */
 import type { Consistency } from '@quorate/core/api/consistency';
 import type { EtcdClient } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 
-type Reading = Pick<EtcdClient, 'get' | 'range'>;
+type EtcdReader = Pick<EtcdClient, 'get' | 'range'>;
 
-/** The same client; for `local` it asks nobody else, whatever its caller says. */
-export const readingAs = <E extends Reading>(etcd: E, consistency: Consistency): E =>
+/** For `local` consistency, returns a client whose reads are all serializable. Otherwise, returns `etcd` itself. */
+export const withConsistency = <E extends EtcdReader>(etcd: E, consistency: Consistency): E =>
   consistency === 'local'
     ? {
         ...etcd,
@@ -16,26 +19,26 @@ export const readingAs = <E extends Reading>(etcd: E, consistency: Consistency):
     : etcd;
 
 /**
- * The same client, which notes when the newest read began that the cluster confirmed: this member has everything that was acknowledged before that. `maxAgeMs` is
- * null before the first.
+ * Wraps a client to record when the latest successful linearizable read started. The local member has every write that
+ * was acknowledged before that time. `maxAgeMs` returns the time since then, or null before the first such read.
  */
-export const noteConfirmed = <E extends Reading>(
+export const trackConfirmedReads = <E extends EtcdReader>(
   etcd: E,
   clock: Pick<Clock, 'monotonic'>,
 ): { readonly etcd: E; readonly maxAgeMs: () => number | null } => {
   let confirmedAtMs: number | null = null;
-  const noting = async <T>(read: () => Promise<T>): Promise<T> => {
+  const track = async <T>(read: () => Promise<T>): Promise<T> => {
     const startedAtMs = clock.monotonic();
-    const answer = await read();
+    const result = await read();
     confirmedAtMs = Math.max(confirmedAtMs ?? startedAtMs, startedAtMs);
-    return answer;
+    return result;
   };
   return {
     etcd: {
       ...etcd,
-      get: (key, call) => (call?.serializable ? etcd.get(key, call) : noting(() => etcd.get(key, call))),
+      get: (key, call) => (call?.serializable ? etcd.get(key, call) : track(() => etcd.get(key, call))),
       range: (options, call) =>
-        options.serializable ? etcd.range(options, call) : noting(() => etcd.range(options, call)),
+        options.serializable ? etcd.range(options, call) : track(() => etcd.range(options, call)),
     },
     maxAgeMs: () => (confirmedAtMs === null ? null : Math.ceil(clock.monotonic() - confirmedAtMs)),
   };

@@ -1,38 +1,44 @@
-/** The indexes of the audit log and the events, which are too long to be gone through: which keys each is of, and what it tells in the terms of that log's list. */
+/** Configures the search indexes of the audit log and the event log, which are too long to scan for each search. */
 
-import { searchTextOfEvent } from '../events/store';
+import { toEventSearchText } from '../events/store';
 import { keys } from './keys';
 import { createSearchIndex, type IndexDeps, type SearchIndex, type Span } from './search-index';
 
-export const telling = <A, B>(
-  { find, want, coversRevision }: SearchIndex<A>,
-  tell: (found: A) => B,
+/** Returns a view of a search index whose results are converted by `map`. */
+export const mapIndex = <A, B>(
+  { find, requestBuild, coversRevision }: SearchIndex<A>,
+  map: (found: A) => B,
 ): SearchIndex<B> => ({
-  want,
+  requestBuild,
   coversRevision,
-  find: (texts, signal) => find(texts, signal).then((found) => (found === null ? null : tell(found))),
+  find: (texts, signal) => find(texts, signal).then((found) => (found === null ? null : map(found))),
 });
 
-/** Numbers of entries, both included; oldest first. */
+/** Finds the inclusive ranges of sequence numbers that may contain matches, oldest first. */
 export type AuditIndex = SearchIndex<readonly { readonly first: number; readonly last: number }[]>;
 
+/** Creates the search index of the audit log. */
 export const createAuditIndex = (deps: IndexDeps): AuditIndex => {
-  // The head is written with each entry, and lies beside them.
+  // The head is written with every entry. Without its trailing slash, the entries' prefix also covers the head key.
   const log = {
     watched: keys.audit.slice(0, -1),
     prefixes: [keys.audit],
     pageSize: 200,
     newest: { prefix: keys.auditHead },
   };
-  const seqOf = (key: string): number => Number(key.slice(keys.audit.length));
-  return telling(createSearchIndex(deps, log), (below) =>
-    below(keys.audit).map(({ first, last }) => ({ first: seqOf(first), last: seqOf(last) })),
+  const parseSeq = (key: string): number => Number(key.slice(keys.audit.length));
+  return mapIndex(createSearchIndex(deps, log), (getSpans) =>
+    getSpans(keys.audit).map(({ first, last }) => ({ first: parseSeq(first), last: parseSeq(last) })),
   );
 };
 
-/** Newest first. An event that is written late, with an earlier time, may be missed for as long as a watch takes. */
+/**
+ * Finds the key ranges that may contain matches, newest first. An event that is written late with an earlier timestamp
+ * may be missed until the index's watch delivers it.
+ */
 export type EventsIndex = SearchIndex<readonly Span[]>;
 
+/** Creates the search index of the event log. */
 export const createEventsIndex = (deps: IndexDeps): EventsIndex => {
   const log = {
     watched: keys.events,
@@ -40,5 +46,5 @@ export const createEventsIndex = (deps: IndexDeps): EventsIndex => {
     pageSize: 1_000,
     newest: { prefix: keys.events, limit: 1 },
   };
-  return telling(createSearchIndex(deps, { ...log, textOf: searchTextOfEvent }), (below) => below(keys.events));
+  return mapIndex(createSearchIndex(deps, { ...log, getText: toEventSearchText }), (getSpans) => getSpans(keys.events));
 };

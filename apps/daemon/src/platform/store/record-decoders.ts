@@ -1,25 +1,30 @@
 /** Checks whether this version can read a record, in the live store or in a snapshot. */
-import { isStoredKind, kindOf, type ReadableKind, type StoredKind } from '@quorate/core/browse/kinds';
+import { getRecordKind, isStoredKind, type ReadableKind, type StoredKind } from '@quorate/core/browse/kinds';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { KeyValue } from '@quorate/etcd/api';
 import type { z } from 'zod';
 import { createCodec } from './records';
-import { pathOf } from './walk-records';
+import { keyToPath } from './walk-records';
 
 /** Throws AppError if the record is invalid. */
 type RecordDecoder = (kv: KeyValue) => unknown;
+/** The decoders that a module provides, by record kind. */
 export type RecordDecoders = Readonly<Partial<Record<StoredKind, RecordDecoder>>>;
 
 /** Returns why this version cannot read the record, or null if it can or if the record's kind has no decoder. */
 export type RecordCheck = (kv: KeyValue) => string | null;
 
-export const decoderOf = (schema: z.ZodType): RecordDecoder => createCodec(schema).decode;
+/** Creates a decoder that validates records against `schema`. */
+export const createDecoder = (schema: z.ZodType): RecordDecoder => createCodec(schema).decode;
 
-/** Every kind that users can browse needs a decoder. Internal kinds may have one. */
+/**
+ * Creates the record check from the decoders of all modules. Every kind that users can browse needs a decoder. For
+ * internal kinds, a decoder is optional.
+ */
 export const createRecordCheck =
   (decoders: RecordDecoders & Readonly<Record<ReadableKind, RecordDecoder>>): RecordCheck =>
   (kv) => {
-    const kind = kindOf(pathOf(kv.key));
+    const kind = getRecordKind(keyToPath(kv.key));
     try {
       if (isStoredKind(kind)) decoders[kind]?.(kv);
       return null;

@@ -1,9 +1,11 @@
+// Tests `createRecords`, and two stores that are built on it, against a real etcd.
+
 import { bytes } from '@quorate/etcd/testing/bytes';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { createCaStore } from '../../modules/cluster/certificates/ca-store';
-import { createReplicasStore, type ReplicaRow } from '../../modules/cluster/membership/replicas-store';
+import { createReplicasStore, type ReplicaRecord } from '../../modules/cluster/membership/replicas-store';
 import { keys } from './keys';
 import { createRecords } from './records';
 
@@ -13,89 +15,92 @@ beforeAll(async () => {
 });
 afterAll(() => server?.stop());
 
-const raw = (key: string, value: string) =>
+const putRaw = (key: string, value: string) =>
   server.client.txn({ compares: [], then: [{ kind: 'put', key, value: bytes(value) }] });
 const schema = z.object({ v: z.literal(1), name: z.string() });
-/** A noun of its own for each test. */
-const noun = (name: string) =>
-  createRecords(server.client, { schema, prefix: `${name}/`, keyOf: (id) => `${name}/${id}` });
+/** Creates a store with its own prefix, so that tests do not share keys. */
+const createTestStore = (name: string) =>
+  createRecords(server.client, { schema, prefix: `${name}/`, getKey: (id) => `${name}/${id}` });
 
-describe('records of a noun', () => {
-  it('are created once: the second creation is told that it came too late', async () => {
-    const rows = noun('created');
-    expect(await rows.create('a', { v: 1, name: 'first' })).toBe(true);
-    expect(await rows.create('a', { v: 1, name: 'second' })).toBe(false);
-    expect((await rows.get('a'))?.value.name).toBe('first');
-    expect(await rows.get('b')).toBeNull();
+describe('createRecords', () => {
+  it('creates a record once, and returns false for a second create', async () => {
+    const store = createTestStore('created');
+    expect(await store.create('a', { v: 1, name: 'first' })).toBe(true);
+    expect(await store.create('a', { v: 1, name: 'second' })).toBe(false);
+    expect((await store.get('a'))?.value.name).toBe('first');
+    expect(await store.get('b')).toBeNull();
   });
 
-  it('are replaced only at the revision that was read', async () => {
-    const rows = noun('replaced');
-    await rows.create('a', { v: 1, name: '1' });
-    const read = await rows.get('a');
-    expect(await rows.replace('a', { value: { v: 1, name: '2' }, expected: read?.modRevision ?? 0n })).toBe(true);
-    expect(await rows.replace('a', { value: { v: 1, name: '3' }, expected: read?.modRevision ?? 0n })).toBe(false);
-    expect((await rows.get('a'))?.value.name).toBe('2');
+  it('replaces a record only at the expected revision', async () => {
+    const store = createTestStore('replaced');
+    await store.create('a', { v: 1, name: '1' });
+    const read = await store.get('a');
+    expect(await store.replace('a', { value: { v: 1, name: '2' }, expected: read?.modRevision ?? 0n })).toBe(true);
+    expect(await store.replace('a', { value: { v: 1, name: '3' }, expected: read?.modRevision ?? 0n })).toBe(false);
+    expect((await store.get('a'))?.value.name).toBe('2');
   });
 
-  it('keep the revision of their creation when they are replaced', async () => {
-    const rows = noun('age');
-    await rows.create('a', { v: 1, name: '1' });
-    const read = await rows.get('a');
-    await rows.replace('a', { value: { v: 1, name: '2' }, expected: read?.modRevision ?? 0n });
-    expect((await rows.get('a'))?.createRevision).toBe(read?.createRevision);
+  it('keeps the create revision when a record is replaced', async () => {
+    const store = createTestStore('age');
+    await store.create('a', { v: 1, name: '1' });
+    const read = await store.get('a');
+    await store.replace('a', { value: { v: 1, name: '2' }, expected: read?.modRevision ?? 0n });
+    expect((await store.get('a'))?.createRevision).toBe(read?.createRevision);
   });
 
-  it('hang on a lease where one is given, and lose it when they are replaced without one', async () => {
-    const rows = noun('leased');
+  it('attaches a lease if one is given, and detaches it on a replace without a lease', async () => {
+    const store = createTestStore('leased');
     const lease = await server.client.leaseGrant(60);
-    await rows.create('a', { v: 1, name: '1' }, { lease });
-    const read = await rows.get('a');
+    await store.create('a', { v: 1, name: '1' }, { lease });
+    const read = await store.get('a');
     expect(read?.lease).toBe(lease);
-    await rows.replace('a', { value: { v: 1, name: '2' }, expected: read?.modRevision ?? 0n });
+    await store.replace('a', { value: { v: 1, name: '2' }, expected: read?.modRevision ?? 0n });
     await server.client.leaseRevoke(lease);
-    expect(await rows.get('a')).toMatchObject({ lease: 0n, value: { name: '2' } });
+    expect(await store.get('a')).toMatchObject({ lease: 0n, value: { name: '2' } });
   });
 
-  it('are all listed, also when there are more than etcd is asked for at once', async () => {
-    const rows = noun('many');
+  it('lists all records across several pages', async () => {
+    const store = createTestStore('many');
     const value = bytes('{"v":1,"name":"x"}');
     for (let first = 0; first < 2_100; first += 100) {
-      const then = Array.from({ length: 100 }, (_, at) => ({ kind: 'put', key: `many/${first + at}`, value }) as const);
+      const then = Array.from(
+        { length: 100 },
+        (_, index) => ({ kind: 'put', key: `many/${first + index}`, value }) as const,
+      );
       await server.client.txn({ compares: [], then });
     }
-    expect((await rows.list()).records).toHaveLength(2_100);
+    expect((await store.list()).records).toHaveLength(2_100);
   });
 
-  it('are listed in the order of their keys, with unreadable ones named and left out', async () => {
-    const rows = noun('listed');
-    await rows.create('c', { v: 1, name: 'c' });
-    await rows.create('a', { v: 1, name: 'a' });
-    await raw('listed/b', 'not json');
-    await raw('listed/d', '{"v":9}');
-    const { records, unreadable } = await rows.list();
+  it('lists records in key order, and reports the keys of unreadable records separately', async () => {
+    const store = createTestStore('listed');
+    await store.create('c', { v: 1, name: 'c' });
+    await store.create('a', { v: 1, name: 'a' });
+    await putRaw('listed/b', 'not json');
+    await putRaw('listed/d', '{"v":9}');
+    const { records, unreadable } = await store.list();
     expect(records.map(({ value }) => value.name)).toEqual(['a', 'c']);
     expect(unreadable).toEqual(['listed/b', 'listed/d']);
   });
 
-  it('are unreadable one by one with an error that names the key', async () => {
-    await raw('single/a', 'not json');
-    await expect(noun('single').get('a')).rejects.toMatchObject({
+  it('rejects a get of an unreadable record with an error that names the key', async () => {
+    await putRaw('single/a', 'not json');
+    await expect(createTestStore('single').get('a')).rejects.toMatchObject({
       code: 'RECORD_UNREADABLE',
       data: { key: 'single/a' },
     });
   });
 
-  it('can be read from this member alone', async () => {
-    const rows = noun('serial');
-    await rows.create('a', { v: 1, name: 'a' });
-    expect((await rows.get('a', { serializable: true }))?.value.name).toBe('a');
-    expect((await rows.list({ serializable: true })).records).toHaveLength(1);
+  it('supports serializable reads from the local member', async () => {
+    const store = createTestStore('serial');
+    await store.create('a', { v: 1, name: 'a' });
+    expect((await store.get('a', { serializable: true }))?.value.name).toBe('a');
+    expect((await store.list({ serializable: true })).records).toHaveLength(1);
   });
 });
 
-describe('the rows of replicas', () => {
-  const row = (part: Partial<ReplicaRow> = {}): ReplicaRow => ({
+describe('replicas store', () => {
+  const record = (overrides: Partial<ReplicaRecord> = {}): ReplicaRecord => ({
     v: 1,
     memberId: 'abc1',
     name: 'n1',
@@ -105,32 +110,32 @@ describe('the rows of replicas', () => {
     etcdVersion: '3.5.16',
     generation: 1,
     updatedAtMs: 1,
-    ...part,
+    ...overrides,
   });
-  const unreadable = () => raw(keys.replica('abc9'), 'not json');
+  const unreadable = () => putRaw(keys.replica('abc9'), 'not json');
 
-  it('are written by their replica whatever they held', async () => {
+  it('overwrites the existing record of a replica', async () => {
     const replicas = createReplicasStore(server.client);
-    await replicas.save(row());
-    await replicas.save(row({ etcdVersion: '3.5.17' }));
-    expect(await replicas.list()).toEqual([row({ etcdVersion: '3.5.17' })]);
+    await replicas.save(record());
+    await replicas.save(record({ etcdVersion: '3.5.17' }));
+    expect(await replicas.list()).toEqual([record({ etcdVersion: '3.5.17' })]);
   });
 
-  it('never keep a replica from starting, even when one cannot be read', async () => {
+  it('overwrites an unreadable record, so that the replica can still start', async () => {
     const replicas = createReplicasStore(server.client);
     await unreadable();
-    await replicas.save(row({ memberId: 'abc9' }));
-    expect(await replicas.list()).toContainEqual(row({ memberId: 'abc9' }));
+    await replicas.save(record({ memberId: 'abc9' }));
+    expect(await replicas.list()).toContainEqual(record({ memberId: 'abc9' }));
   });
 });
 
-describe('rows that exist once', () => {
-  it('the CA row is written by the first member and by nobody after it', async () => {
+describe('singleton records', () => {
+  it('lets only the first member create the CA record', async () => {
     const store = createCaStore(server.client);
     expect(await store.get()).toBeNull();
-    const row = { v: 1, certPem: 'pem', fingerprint: 'sha256:a', clusterId: 'c' } as const;
-    expect(await store.create(row)).toBe(true);
-    expect(await store.create({ ...row, fingerprint: 'sha256:b' })).toBe(false);
-    expect(await store.get({ serializable: true })).toEqual(row);
+    const record = { v: 1, certPem: 'pem', fingerprint: 'sha256:a', clusterId: 'c' } as const;
+    expect(await store.create(record)).toBe(true);
+    expect(await store.create({ ...record, fingerprint: 'sha256:b' })).toBe(false);
+    expect(await store.get({ serializable: true })).toEqual(record);
   });
 });

@@ -23,7 +23,7 @@ const kv = (value: string): KeyValue => ({
   lease: 7n,
 });
 
-const failureOf = (value: string): unknown => {
+const catchDecodeError = (value: string): unknown => {
   try {
     return codec.decode(kv(value));
   } catch (error) {
@@ -31,8 +31,8 @@ const failureOf = (value: string): unknown => {
   }
 };
 
-describe('a stored record', () => {
-  it('comes back as it was written, with the revisions and the lease of its key', () => {
+describe('createCodec', () => {
+  it('round-trips a record, and adds the revisions and the lease of its key', () => {
     const value = text(codec.encode({ v: 1, name: 'größer', count: 3 }));
     expect(codec.decode(kv(value))).toEqual({
       value: { v: 1, name: 'größer', count: 3 },
@@ -42,11 +42,11 @@ describe('a stored record', () => {
     });
   });
 
-  it('gets the defaults of fields that an older version did not write', () => {
+  it('fills in defaults for fields that an older version did not write', () => {
     expect(codec.decode(kv('{"v":1,"name":"old"}')).value).toEqual({ v: 1, name: 'old', count: 0 });
   });
 
-  it('keeps what a newer version put into it through a change by this one, at every depth, and shows it to nobody', () => {
+  it('preserves unknown fields of a newer version at every depth across an update, without exposing them', () => {
     const newer =
       '{"v":1,"name":"new","colour":"red","parts":[{"id":1,"weight":{"kg":2}},{"id":2}],"timing":{"everyMs":5,"jitter":1},"by":{"x":{"hue":"blue","deep":{"a":[1]}}},"more":null}';
     const { value } = nested.decode(kv(newer));
@@ -73,30 +73,30 @@ describe('a stored record', () => {
     });
   });
 
-  it('takes nothing that a caller passes besides: only what was stored is put back', () => {
-    const given = { v: 1 as const, name: 'new', count: 0, password: 'hunter2' };
-    expect(text(codec.encode(given))).not.toContain('hunter2');
+  it('drops unknown fields that the caller adds', () => {
+    const input = { v: 1 as const, name: 'new', count: 0, password: 'hunter2' };
+    expect(text(codec.encode(input))).not.toContain('hunter2');
   });
 
-  it('is never written in a form that could not be read back', () => {
+  it('rejects writing a record that could not be read back', () => {
     expect(() => codec.encode({ v: 1, name: '', count: 0 })).toThrow(z.ZodError);
   });
 
   it.each([
-    ['is no JSON', 'not json'],
+    ['is not JSON', 'not json'],
     ['is empty', ''],
-    ['is cut off', '{"v":1,"name":"ha'],
-    ['is JSON of another form', '{"v":1}'],
-    ['is of a later version', '{"v":2,"name":"later"}'],
+    ['is truncated', '{"v":1,"name":"ha'],
+    ['does not match the schema', '{"v":1}'],
+    ['has a newer version', '{"v":2,"name":"later"}'],
     ['is a bare value', 'null'],
-  ])('that %s is RECORD_UNREADABLE, and the error names its key', (_title, value) => {
-    const failure = failureOf(value);
+  ])('throws RECORD_UNREADABLE with the key for a value that %s', (_title, value) => {
+    const failure = catchDecodeError(value);
     expect(isAppError(failure, 'RECORD_UNREADABLE')).toBe(true);
     expect(failure).toMatchObject({ data: { key: '/some/key' }, message: expect.stringContaining('/some/key') });
   });
 
-  it('does not repeat its content in the error: it may hold what nobody shall read', () => {
-    const failure = failureOf('{"v":1,"name":"","secret":"hunter2"}');
+  it('keeps the value out of the error, because the value may contain secrets', () => {
+    const failure = catchDecodeError('{"v":1,"name":"","secret":"hunter2"}');
     expect(JSON.stringify(failure, Object.getOwnPropertyNames(failure as object))).not.toContain('hunter2');
   });
 });

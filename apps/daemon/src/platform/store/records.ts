@@ -1,85 +1,96 @@
-import { isTooDeep, tooDeep } from '@quorate/core/api/depth';
+// Typed access to JSON records in etcd. The feature stores build on these helpers: a validating codec, compare-and-swap
+// writes, paged reads, a text prefilter for searches, and shared leases.
+
+import { createTooDeepError, isTooDeep } from '@quorate/core/api/depth';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import { keepUnknown, withUnknown } from '@quorate/core/versions/unknown-fields';
+import { attachUnknownFields, withUnknownFields } from '@quorate/core/versions/unknown-fields';
 import type { EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
 import { systemClock } from '@quorate/kit/clock';
 import type { z } from 'zod';
 import { confirmedRead } from './confirmed-read';
-import { type CommitOptions, commitOrJoin, grantLease, type JoinableCommitOptions, type WriteOutcome } from './txn';
+import { type CommitOptions, commitOrDefer, type DeferrableCommitOptions, grantLease, type WriteOutcome } from './txn';
 
 export type RecordsEtcd = Pick<EtcdClient, 'txn' | 'status' | 'range' | 'get'>;
 
 export type ReadOptions = {
   readonly signal?: AbortSignal | undefined;
-  /** From this member alone: works without quorum and on a learner, may be stale. */
+  /** Reads from the local member only. This works without a quorum and on a learner, but the result may be stale. */
   readonly serializable?: boolean;
 };
 
 type RecordWrite = CommitOptions & {
-  /** What is written with the record, or not at all; the first of it tells a lost answer from a lost race, so it is nobody else's. */
-  readonly besides?: readonly Op[];
+  /**
+   * More operations for the same transaction. They are placed first, so the first one becomes the witness that `commit`
+   * checks after a lost response. No other writer may produce the same key and value.
+   */
+  readonly extraOps?: readonly Op[];
 };
 
 /** The options of a write that may be deferred, so that it is committed in one transaction with other writes. */
-export type JoinableRecordWrite = RecordWrite & JoinableCommitOptions;
+export type DeferrableRecordWrite = RecordWrite & DeferrableCommitOptions;
 
 type Replacement<T> = { readonly value: T; readonly expected: bigint; readonly lease?: bigint };
 
-/** Records that are read at once. */
-const PAGE = 1_000;
+/** The number of records per range request. */
+const PAGE_SIZE = 1_000;
 const UTF_8 = new TextDecoder();
 
 /** Converts a validated record to the form in which it is stored. The schema must accept that form. */
 type ToStored<T> = (record: T) => unknown;
 
-/** Renames the legacy keys of a stored record before it is validated, so that they are not kept as fields of a newer version. */
+/** Renames the legacy keys of a stored record before validation, so that they are not preserved as unknown fields. */
 type FromStored = (stored: unknown) => unknown;
 
 type RecordsOptions<S extends z.ZodType> = {
   schema: S;
   prefix: string;
-  keyOf: (id: string) => string;
+  getKey: (id: string) => string;
   toStored?: ToStored<z.output<S>>;
 };
 
 /**
- * Records of one noun below one prefix. All writes are compare-and-set: `create` wants the key absent, `replace` and `remove` want the
- * revision that was read. They resolve to null / false when somebody else was faster.
+ * Creates a store for the records of one kind under one key prefix.
+ *
+ * All writes are compare-and-swap: `create` requires that the key is absent, and `replace` requires the revision that
+ * the caller read. Both resolve to false on a conflict. `createOrDefer` and `replaceOrDefer` can instead pass the write
+ * to a larger transaction.
  */
 export const createRecords = <S extends z.ZodType>(etcd: RecordsEtcd, options: RecordsOptions<S>) => {
   type T = z.output<S>;
   const codec = createCodec(options.schema, options.toStored);
-  const call = (read: ReadOptions) => ({
+  const toCallOptions = (read: ReadOptions) => ({
     ...(read.signal ? { signal: read.signal } : {}),
     ...(read.serializable ? { serializable: true } : {}),
   });
-  const createOrJoin = (
+  const createOrDefer = (
     id: string,
     value: T,
-    { lease, besides = [], ...write }: JoinableRecordWrite & { lease?: bigint },
+    { lease, extraOps = [], ...write }: DeferrableRecordWrite & { lease?: bigint },
   ): Promise<WriteOutcome> => {
-    const key = options.keyOf(id);
-    const then = [...besides, put(key, codec.encode(value), lease)];
-    return commitOrJoin({ etcd }, { compares: [{ kind: 'create-revision', key, equals: 0n }], then }, write);
+    const key = options.getKey(id);
+    const then = [...extraOps, put(key, codec.encode(value), lease)];
+    return commitOrDefer({ etcd }, { compares: [{ kind: 'create-revision', key, equals: 0n }], then }, write);
   };
-  const replaceOrJoin = (
+  const replaceOrDefer = (
     id: string,
     change: Replacement<T>,
-    { besides = [], ...write }: JoinableRecordWrite,
+    { extraOps = [], ...write }: DeferrableRecordWrite,
   ): Promise<WriteOutcome> => {
-    const key = options.keyOf(id);
-    const then = [...besides, put(key, codec.encode(change.value), change.lease)];
-    return commitOrJoin({ etcd }, { compares: [{ kind: 'mod-revision', key, equals: change.expected }], then }, write);
+    const key = options.getKey(id);
+    const then = [...extraOps, put(key, codec.encode(change.value), change.lease)];
+    return commitOrDefer({ etcd }, { compares: [{ kind: 'mod-revision', key, equals: change.expected }], then }, write);
   };
   return {
     codec,
     get: async (id: string, read: ReadOptions = {}): Promise<Stored<T> | null> => {
-      const kv = await confirmedRead(etcd, () => etcd.get(options.keyOf(id), call(read)));
+      const kv = await confirmedRead(etcd, () => etcd.get(options.getKey(id), toCallOptions(read)));
       return kv ? codec.decode(kv) : null;
     },
-    /** Readable records in key order; `unreadable` names the keys of the others, which never stop a list. */
+    /**
+     * Returns the valid records in key order. Invalid records do not cause an error; their keys are in `unreadable`.
+     */
     list: async (read: ReadOptions = {}): Promise<{ records: Stored<T>[]; unreadable: string[] }> => {
-      const kvs = await readAll(etcd, { prefix: options.prefix, pageSize: PAGE, ...read });
+      const kvs = await readAll(etcd, { prefix: options.prefix, pageSize: PAGE_SIZE, ...read });
       const records: Stored<T>[] = [];
       const unreadable: string[] = [];
       for (const kv of kvs) {
@@ -91,14 +102,14 @@ export const createRecords = <S extends z.ZodType>(etcd: RecordsEtcd, options: R
       }
       return { records, unreadable };
     },
-    createOrJoin,
-    replaceOrJoin,
+    createOrDefer,
+    replaceOrDefer,
     /** Resolves to true if the record was written, and to false if it already exists. */
     create: (id: string, value: T, write: RecordWrite & { lease?: bigint } = {}): Promise<boolean> =>
-      createOrJoin(id, value, write).then(isCommitted),
+      createOrDefer(id, value, write).then(isCommitted),
     /** Resolves to true if the record was written, and to false if its revision is no longer `expected`. */
     replace: (id: string, change: Replacement<T>, write: RecordWrite = {}): Promise<boolean> =>
-      replaceOrJoin(id, change, write).then(isCommitted),
+      replaceOrDefer(id, change, write).then(isCommitted),
   };
 };
 
@@ -111,7 +122,7 @@ const put = (key: string, value: Uint8Array, lease: bigint | undefined): Op => (
   ...(lease === undefined ? {} : { lease }),
 });
 
-/** A record with the revision that the next write compares. */
+/** A decoded record with its etcd metadata. The next write compares `modRevision`. */
 export type Stored<T> = {
   readonly value: T;
   readonly modRevision: bigint;
@@ -121,13 +132,16 @@ export type Stored<T> = {
 
 export type Codec<T> = {
   readonly encode: (value: T) => Uint8Array;
-  /** Throws RECORD_UNREADABLE with the key when the value is not JSON or does not fit the schema. */
+  /** @throws AppError `RECORD_UNREADABLE` if the value is not JSON or does not match the schema. */
   readonly decode: (kv: KeyValue) => Stored<T>;
 };
 
 /**
- * JSON in UTF-8, checked by the schema in both directions. Records carry `v`; a later version migrates here, on read. What the schema does not know, at any
- * depth, is of a newer version: it stays with a record that is read, copied with changes, and written.
+ * Creates a codec that stores records as UTF-8 JSON and validates them in both directions. Records have a version field
+ * `v`, and older formats are migrated on read.
+ *
+ * Fields that the schema does not know, at any depth, are assumed to come from a newer Quorate version. They are
+ * preserved when a record is read, copied with changes and written back.
  */
 export const createCodec = <S extends z.ZodType>(
   schema: S,
@@ -136,21 +150,21 @@ export const createCodec = <S extends z.ZodType>(
 ): Codec<z.output<S>> => {
   return {
     encode: (value) => {
-      return Buffer.from(JSON.stringify(toStored(withUnknown(value, schema.parse(value)) as z.output<S>)));
+      return Buffer.from(JSON.stringify(toStored(withUnknownFields(value, schema.parse(value)) as z.output<S>)));
     },
     decode: (kv) => {
       const raw = fromStored(readJson(kv));
-      if (isTooDeep(raw)) throw unreadable(kv.key, tooDeep());
+      if (isTooDeep(raw)) throw unreadableError(kv.key, createTooDeepError());
       const parsed = schema.safeParse(raw);
-      if (!parsed.success) throw unreadable(kv.key, parsed.error);
-      keepUnknown(raw, parsed.data);
+      if (!parsed.success) throw unreadableError(kv.key, parsed.error);
+      attachUnknownFields(raw, parsed.data);
       return { value: parsed.data, modRevision: kv.modRevision, createRevision: kv.createRevision, lease: kv.lease };
     },
   };
 };
 
-/** Null: it cannot be read. */
-export const readable = <T>(codec: Codec<T>, kv: KeyValue): T | null => {
+/** Decodes a record, or returns null if it is invalid. */
+export const tryDecode = <T>(codec: Codec<T>, kv: KeyValue): T | null => {
   try {
     return codec.decode(kv).value;
   } catch (error) {
@@ -159,24 +173,28 @@ export const readable = <T>(codec: Codec<T>, kv: KeyValue): T | null => {
   }
 };
 
-/** Of a word, what JSON writes as it is. */
-const AS_WRITTEN = /[!#-[\]-~]+/g;
+/** Matches runs of printable ASCII that JSON does not escape, which excludes spaces, quotes and backslashes. */
+const UNESCAPED_RUN = /[!#-[\]-~]+/g;
 
-/** What a record holds, as `textIn` gives it, that holds each word of these texts. */
-export const wordsAsWritten = (texts: readonly (string | undefined)[]): readonly string[] =>
-  texts.join(' ').toLowerCase().match(AS_WRITTEN) ?? [];
-export const textIn = ({ value }: KeyValue): string => UTF_8.decode(value).toLowerCase();
+/** Splits search texts into lower-case terms that appear literally in the JSON of every matching record. */
+export const toSearchTerms = (texts: readonly (string | undefined)[]): readonly string[] =>
+  texts.join(' ').toLowerCase().match(UNESCAPED_RUN) ?? [];
+/** Returns the stored value as lower-case text, for searching. */
+export const toSearchText = ({ value }: KeyValue): string => UTF_8.decode(value).toLowerCase();
 
 /**
- * Tells from its bytes that a record cannot fit a search, without decoding it. True: each word of these texts may occur in it, in
- * capitals or not.
+ * Creates a fast filter that rules out records for a search without decoding them. The filter returns true if the raw
+ * text contains every search term, ignoring case. The caller must still check the decoded record.
  */
-export const sieveOf = (texts: readonly (string | undefined)[], textOf = textIn): ((kv: KeyValue) => boolean) => {
-  const words = wordsAsWritten(texts);
-  if (words.length === 0) return () => true;
+export const createTextPrefilter = (
+  texts: readonly (string | undefined)[],
+  getText = toSearchText,
+): ((kv: KeyValue) => boolean) => {
+  const terms = toSearchTerms(texts);
+  if (terms.length === 0) return () => true;
   return (kv) => {
-    const text = textOf(kv);
-    return words.every((word) => text.includes(word));
+    const text = getText(kv);
+    return terms.every((term) => text.includes(term));
   };
 };
 
@@ -184,37 +202,37 @@ const readJson = (kv: KeyValue): unknown => {
   try {
     return JSON.parse(UTF_8.decode(kv.value));
   } catch (error) {
-    throw unreadable(kv.key, error);
+    throw unreadableError(kv.key, error);
   }
 };
 
-const unreadable = (key: string, cause: unknown): AppError =>
+const unreadableError = (key: string, cause: unknown): AppError =>
   new AppError('RECORD_UNREADABLE', { message: `the record ${key} has an invalid format`, cause, data: { key } });
 
-type Below = {
+type PrefixRead = {
   readonly prefix: string;
-  /** Keys that are read at once: no answer may grow beyond what etcd sends. */
+  /** The number of keys per request. It must keep each response below etcd's message size limit. */
   readonly pageSize: number;
-  /** From this member alone. */
+  /** Reads from the local member only. */
   readonly serializable?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
 };
 
-/** All below a prefix as of one revision, in the order of the keys, however many there are. Throws as `confirmedRead` does. */
-export const readAll = async (etcd: Pick<EtcdClient, 'range' | 'status'>, below: Below): Promise<KeyValue[]> =>
-  (await readAllAt(etcd, below)).kvs;
+/** Reads all keys under a prefix, in key order and at a single revision. Throws the same errors as `confirmedRead`. */
+export const readAll = async (etcd: Pick<EtcdClient, 'range' | 'status'>, options: PrefixRead): Promise<KeyValue[]> =>
+  (await readAllWithRevision(etcd, options)).kvs;
 
-/** The same, with that revision. */
-export const readAllAt = async (
+/** Like `readAll`, but also returns the revision of the read. */
+export const readAllWithRevision = async (
   etcd: Pick<EtcdClient, 'range' | 'status'>,
-  { prefix, pageSize, serializable, signal }: Below,
+  { prefix, pageSize, serializable, signal }: PrefixRead,
 ) => {
   const found: KeyValue[] = [];
   const common = { prefix, limit: pageSize, ...(serializable ? { serializable } : {}) };
   let revision: bigint | undefined;
   for (let more = true; more; ) {
     const last = found.at(-1)?.key;
-    // The zero byte makes it the first key behind the one before.
+    // Appending a zero byte gives the smallest key after `last`.
     const range = {
       ...common,
       ...(last === undefined ? {} : { from: `${last}\0` }),
@@ -228,20 +246,21 @@ export const readAllAt = async (
   return { kvs: found, revision: revision ?? 0n };
 };
 
-const SHARED_SECONDS = 3_600;
+const LEASE_SHARING_SECONDS = 3_600;
 
 type SharedLease = {
-  /** The lease of this hour, granted when it is the first time. */
+  /** Returns the current shared lease, and grants a new one if there is none or it is an hour old. */
   readonly now: (write: CommitOptions) => Promise<bigint>;
-  /** A write with it failed: it can vanish with a restored database, so the next call asks for another. */
-  readonly forget: () => void;
+  /**
+   * Discards the cached lease. Call this after a write with the lease fails, because a restore can remove the lease.
+   */
+  readonly invalidate: () => void;
 };
 
 /**
- * One lease for everything that is written within the same hour and lives equally long: a grant is a write of its own, with a commit of its own, and etcd
- * keeps each lease in memory. What hangs on a shared one lives up to an hour longer than asked for, never shorter.
- *
- * @param keepSeconds how long what hangs on it lives at least
+ * Shares one lease among all keys with the same lifetime that are written within an hour. This saves a commit for each
+ * grant, and memory in etcd. A key lives up to an hour longer than requested, but never shorter.
+ * @param keepSeconds - The minimum lifetime of the keys that use the lease.
  */
 export const createSharedLease = (
   etcd: Parameters<typeof grantLease>[0]['etcd'] & Pick<EtcdClient, 'leaseGrant'>,
@@ -251,16 +270,16 @@ export const createSharedLease = (
   let shared: { readonly lease: Promise<bigint>; readonly untilMs: number } | null = null;
 
   const grant = (write: CommitOptions): Promise<bigint> => {
-    const mine = {
-      lease: grantLease({ etcd }, keepSeconds + SHARED_SECONDS, write),
-      untilMs: clock.monotonic() + SHARED_SECONDS * 1_000,
+    const granted = {
+      lease: grantLease({ etcd }, keepSeconds + LEASE_SHARING_SECONDS, write),
+      untilMs: clock.monotonic() + LEASE_SHARING_SECONDS * 1_000,
     };
-    shared = mine;
-    // Callers of the same moment share the grant, but not the failure of the one who asked: each asks again.
-    mine.lease.catch(() => {
-      if (shared === mine) shared = null;
+    shared = granted;
+    // Concurrent callers share a grant. If the grant fails, each waiting caller requests a lease again.
+    granted.lease.catch(() => {
+      if (shared === granted) shared = null;
     });
-    return mine.lease;
+    return granted.lease;
   };
 
   return {
@@ -269,7 +288,7 @@ export const createSharedLease = (
       const { lease } = shared;
       return lease.catch(() => grant(write));
     },
-    forget: () => {
+    invalidate: () => {
       shared = null;
     },
   };

@@ -1,164 +1,190 @@
 /**
- * Tells which parts of a long log need not be read for a search. Records that lie side by side form a block, and each block has a Bloom filter of all runs of four
- * characters in it (Harrison, "Implementation of the substring test by hashing", 1971): a sixteenth of their size. It may name a block in vain, and leaves none out.
+ * An in-memory index that lets a text search skip most of a long log in etcd.
  *
- * It is in memory alone, and there only while people search: made behind the first search that gave up, kept true by a watch, forgotten an hour after the last.
+ * Adjacent records form a block. Each block has a Bloom filter of all its four-character substrings, which takes one
+ * sixteenth of the block's size (Harrison, "Implementation of the substring test by hashing", 1971). The index can
+ * return blocks without a match, but never omits a block with a match.
+ *
+ * The index exists only while users search. It is built after the first search that reaches its read limit, is kept
+ * current by a watch, and is discarded an hour after the last search.
  */
-import { setImmediate as giveWay } from 'node:timers/promises';
-import { firstWhere } from '@quorate/core/api/search';
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
+import { partitionPoint } from '@quorate/core/api/search';
 import { keyAfter } from '@quorate/core/browse/key-order';
 import type { EtcdClient, KeyValue } from '@quorate/etcd/api';
 import { type Clock, systemClock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
+import { withBoundedRanges } from './bounded-ranges';
 import { confirmedRead } from './confirmed-read';
-import { readingNear } from './near-reads';
-import { textIn, wordsAsWritten } from './records';
+import { toSearchTerms, toSearchText } from './records';
 
+/** The dependencies of a search index. */
 export type IndexDeps = {
   readonly etcd: Pick<EtcdClient, 'range' | 'status' | 'watch'>;
   readonly logger: Pick<Logger, 'warn'>;
-  /** Ends it. */
+  /** Stops and discards the index. */
   readonly signal: AbortSignal;
   readonly clock?: Pick<Clock, 'monotonic' | 'sleep'>;
 };
-type Log = {
-  /** One prefix above all of `prefixes`. */
+type LogLayout = {
+  /** A prefix that covers all of `prefixes`. */
   readonly watched: string;
   readonly prefixes: readonly string[];
-  /** Records that are read at once. */
+  /** The number of records per range request. */
   readonly pageSize: number;
-  /** Keys among which is one that the last write below `watched` has changed. */
+  /** A key range that includes a key changed by the latest write under `watched`. */
   readonly newest: { readonly prefix: string; readonly limit?: number };
-  /** What a record is found by, in lower case; never more than its readers may see. Default: its value. */
-  readonly textOf?: (kv: KeyValue) => string;
+  /**
+   * Returns a record's searchable text in lower case. It must include only what readers may see. The default is the
+   * stored value.
+   */
+  readonly getText?: (kv: KeyValue) => string;
 };
 
-/** Keys, both included. */
+/** An inclusive range of keys. */
 export type Span = { readonly first: string; readonly last: string };
 type Texts = readonly (string | undefined)[];
 
-/** `T`: where records lie that may hold each word of the texts. */
+/** A search index. `T` describes where the records are that may contain every search term. */
 export type SearchIndex<T> = {
-  /** With all that was acknowledged before the call. Null: anywhere, for there is no index now, or no word is long enough. Throws as `confirmedRead` does. */
+  /**
+   * Returns the candidate locations, covering every write that was acknowledged before the call. Returns null if the
+   * whole log must be searched, because the index is missing or behind, or no term is long enough. Throws the same
+   * errors as `confirmedRead`.
+   */
   readonly find: (texts: Texts, signal: AbortSignal) => Promise<T | null>;
-  /** A search for these has read as much as one call may. */
-  readonly want: (texts: Texts) => void;
+  /** Reports that a search for these texts reached its read limit. This builds the index if there is none. */
+  readonly requestBuild: (texts: Texts) => void;
   /** Whether the index includes every record that existed at this revision, even those that were deleted since. */
   readonly coversRevision: (revision: bigint) => boolean;
 };
 
-const GRAM = 4;
+const GRAM_LENGTH = 4;
 const BLOCK_CHARS = 32_768;
 /** The size of one block's filter in bits, as a power of two. */
 const BLOCK_BITS = 14;
 /** The size of the filter for the whole log in bits, as a power of two. It is the best at ruling out rare text. */
-const WHOLE_BITS = 21;
-/** Behind so many, 32 MiB, the last ones grow instead; an index that has come to twice as many by what is written later is made anew. */
+const GLOBAL_BITS = 21;
+/**
+ * At this many blocks (32 MiB of filters), the initial build grows existing blocks instead of adding more. If later
+ * writes double the number of blocks, the index is discarded and must be rebuilt.
+ */
 const BLOCKS_MAX = 16_384;
-/** Blocks in one span at most: etcd walks the whole of what it is asked for. */
+/** The maximum number of blocks in a span, because etcd scans the whole of each requested range. */
 const SPAN_BLOCKS = 8;
-/** A log that grows by more while it is read gets no index for now. */
-const NEWS_BYTES_MAX = 64 * 2 ** 20;
-const KEPT_MS = 3_600_000;
-/** How long a search waits for the watch. */
-const BEHIND = { ms: 200, stepMs: 2 };
+/** The build is abandoned if the log grows by more than this while it is being read. */
+const BACKLOG_BYTES_MAX = 64 * 2 ** 20;
+const IDLE_TIMEOUT_MS = 3_600_000;
+/** How long a search waits for the watch to catch up, and how often it checks. */
+const WATCH_WAIT = { ms: 200, stepMs: 2 };
 
-/** `find` gives, for each prefix, spans in the order of keys. */
-export const createSearchIndex = (deps: IndexDeps, log: Log): SearchIndex<(prefix: string) => readonly Span[]> => {
+/** Creates an index for one log. `find` returns a function that lists the candidate spans of a prefix in key order. */
+export const createSearchIndex = (
+  deps: IndexDeps,
+  log: LogLayout,
+): SearchIndex<(prefix: string) => readonly Span[]> => {
   const { etcd, logger, clock = systemClock } = deps;
-  /** `revision`: up to which it is whole. */
+  /** The finished index. It is complete up to `revision`. */
   let ready: { readonly filters: Filters; revision: bigint } | null = null;
   /** The revision at which the log had been read completely. Nothing is ever removed from the filters. */
   let builtAtRevision = 0n;
-  const near = readingNear(etcd);
-  let isKept = false;
+  const bounded = withBoundedRanges(etcd);
+  let isRunning = false;
   let usedAtMs = 0;
 
-  const keep = async (signal: AbortSignal): Promise<void> => {
+  const buildAndFollow = async (signal: AbortSignal): Promise<void> => {
     const filters = createFilters(log);
     const index = {
       filters,
       revision: (await etcd.range({ prefix: log.newest.prefix, limit: 1, keysOnly: true }, { signal })).revision,
     };
-    /** What is written while the log is read. It is watched from the beginning: for a watch that begins in the past etcd reads all its history since. */
-    let news: (readonly KeyValue[])[] | null = [];
-    let newsBytes = 0;
+    /**
+     * Writes that arrive during the build, or null after the build. The watch starts before the build, because etcd
+     * must read all history for a watch that starts in the past.
+     */
+    let backlog: (readonly KeyValue[])[] | null = [];
+    let backlogBytes = 0;
     const addAll = async (written: readonly KeyValue[]): Promise<void> => {
-      for (const kv of written) if (filters.add(kv, Number.POSITIVE_INFINITY)) await giveWay();
+      for (const kv of written) if (filters.add(kv, Number.POSITIVE_INFINITY)) await yieldToEventLoop();
     };
-    const read = async (): Promise<void> => {
-      for await (const kv of readLog(etcd, log, signal)) if (filters.add(kv, BLOCKS_MAX)) await giveWay();
+    const build = async (): Promise<void> => {
+      for await (const kv of readLog(etcd, log, signal)) if (filters.add(kv, BLOCKS_MAX)) await yieldToEventLoop();
       builtAtRevision = (
         await etcd.range({ prefix: log.newest.prefix, limit: 1, keysOnly: true, serializable: true }, { signal })
       ).revision;
-      for (const written of news ?? []) await addAll(written);
+      for (const written of backlog ?? []) await addAll(written);
       signal.throwIfAborted();
-      news = null;
+      backlog = null;
       ready = index;
     };
     const follow = async (): Promise<void> => {
       for await (const { events } of etcd.watch({ prefix: log.watched, fromRevision: index.revision + 1n, signal })) {
-        const written = events.flatMap(({ kind, kv }) => (kind === 'put' && filters.takes(kv) ? [kv] : []));
-        newsBytes = news === null ? 0 : written.reduce((sum, { value }) => sum + value.length, newsBytes);
-        if (news === null) await addAll(written);
-        else news.push(written);
+        const written = events.flatMap(({ kind, kv }) => (kind === 'put' && filters.covers(kv) ? [kv] : []));
+        backlogBytes = backlog === null ? 0 : written.reduce((sum, { value }) => sum + value.length, backlogBytes);
+        if (backlog === null) await addAll(written);
+        else backlog.push(written);
         index.revision = events.at(-1)?.kv.modRevision ?? index.revision;
-        if (filters.blocks() > 2 * BLOCKS_MAX || newsBytes > NEWS_BYTES_MAX) return;
+        if (filters.blocks() > 2 * BLOCKS_MAX || backlogBytes > BACKLOG_BYTES_MAX) return;
       }
     };
     const following = follow();
-    await Promise.race([following, read().then(() => following)]);
+    await Promise.race([following, build().then(() => following)]);
   };
   const untilUnused = async (signal: AbortSignal): Promise<void> => {
-    while (clock.monotonic() < usedAtMs + KEPT_MS) await clock.sleep(usedAtMs + KEPT_MS - clock.monotonic(), signal);
+    while (clock.monotonic() < usedAtMs + IDLE_TIMEOUT_MS)
+      await clock.sleep(usedAtMs + IDLE_TIMEOUT_MS - clock.monotonic(), signal);
   };
-  const live = async (): Promise<void> => {
-    const over = new AbortController();
-    const signal = AbortSignal.any([deps.signal, over.signal]);
-    await Promise.race([keep(signal), untilUnused(signal)]).catch((err: unknown) => {
+  const run = async (): Promise<void> => {
+    const stop = new AbortController();
+    const signal = AbortSignal.any([deps.signal, stop.signal]);
+    await Promise.race([buildAndFollow(signal), untilUnused(signal)]).catch((err: unknown) => {
       if (!signal.aborted)
         logger.warn({ err, prefix: log.watched }, 'failed to update the search index; discarding it');
     });
-    over.abort();
+    stop.abort();
     ready = null;
-    isKept = false;
+    isRunning = false;
   };
 
   return {
     find: async (texts, signal) => {
       const index = ready;
-      const grams = gramsOf(texts);
+      const grams = hashGrams(texts);
       if (index === null || grams.length === 0) return null;
       usedAtMs = clock.monotonic();
-      const { kvs } = await confirmedRead(etcd, () => near.range({ ...log.newest, keysOnly: true }, { signal }));
-      for (let waitedMs = 0; kvs.some(({ modRevision }) => modRevision > index.revision); waitedMs += BEHIND.stepMs) {
-        if (waitedMs >= BEHIND.ms) return null;
-        await systemClock.sleep(BEHIND.stepMs, signal);
+      const { kvs } = await confirmedRead(etcd, () => bounded.range({ ...log.newest, keysOnly: true }, { signal }));
+      for (
+        let waitedMs = 0;
+        kvs.some(({ modRevision }) => modRevision > index.revision);
+        waitedMs += WATCH_WAIT.stepMs
+      ) {
+        if (waitedMs >= WATCH_WAIT.ms) return null;
+        await systemClock.sleep(WATCH_WAIT.stepMs, signal);
       }
-      return (prefix) => index.filters.spansOf(prefix, grams);
+      return (prefix) => index.filters.findSpans(prefix, grams);
     },
     coversRevision: (revision) => ready !== null && builtAtRevision <= revision,
-    want: (texts) => {
-      if (gramsOf(texts).length === 0) return;
+    requestBuild: (texts) => {
+      if (hashGrams(texts).length === 0) return;
       usedAtMs = clock.monotonic();
-      if (isKept) return;
-      isKept = true;
-      void live();
+      if (isRunning) return;
+      isRunning = true;
+      void run();
     },
   };
 };
 
-/** Each page as it is when it is read: what is written meanwhile, the watch tells. */
+/** Yields all records of the log. The pages are not read at one revision; the watch delivers concurrent writes. */
 async function* readLog(
   etcd: IndexDeps['etcd'],
-  { prefixes, pageSize: limit }: Log,
+  { prefixes, pageSize: limit }: LogLayout,
   signal: AbortSignal,
 ): AsyncGenerator<KeyValue> {
-  const near = readingNear(etcd);
+  const bounded = withBoundedRanges(etcd);
   for (const prefix of prefixes)
     for (let from: string | null = prefix; from !== null; ) {
-      // This member has reached the revision that the watch begins behind.
-      const { kvs, more }: { kvs: readonly KeyValue[]; more: boolean } = await near.range(
+      // A serializable read is enough, because the local member has reached the revision at which the watch starts.
+      const { kvs, more }: { kvs: readonly KeyValue[]; more: boolean } = await bounded.range(
         { prefix, from, limit, serializable: true },
         { signal },
       );
@@ -170,21 +196,23 @@ async function* readLog(
 type Block = { first: string; last: string; chars: number; readonly bits: Uint8Array };
 type Filters = ReturnType<typeof createFilters>;
 
-const createFilters = ({ prefixes, textOf = textIn }: Log) => {
-  const whole = new Uint8Array(2 ** WHOLE_BITS / 8);
-  const below = new Map(prefixes.map((prefix) => [prefix, [] as Block[]]));
+const createFilters = ({ prefixes, getText = toSearchText }: LogLayout) => {
+  const globalFilter = new Uint8Array(2 ** GLOBAL_BITS / 8);
+  const blocksByPrefix = new Map(prefixes.map((prefix) => [prefix, [] as Block[]]));
   let count = 0;
 
-  /** The one that the key lies in; else one beside it that has room; else a new one between. */
-  const blockFor = (blocks: Block[], key: string, most: number): Block => {
-    const at = firstWhere(blocks, ({ last }) => last >= key);
-    const before = blocks[at - 1];
-    const behind = blocks[at];
-    if (behind !== undefined && behind.first <= key) return behind;
-    const beside = [before, behind].find((one) => one !== undefined && (one.chars < BLOCK_CHARS || count >= most));
-    if (beside !== undefined) return Object.assign(beside, beside === before ? { last: key } : { first: key });
+  /** Returns the block that covers the key. Otherwise, extends a neighbor that has room, or inserts a new block. */
+  const findOrCreateBlock = (blocks: Block[], key: string, maxBlocks: number): Block => {
+    const position = partitionPoint(blocks, ({ last }) => last >= key);
+    const before = blocks[position - 1];
+    const after = blocks[position];
+    if (after !== undefined && after.first <= key) return after;
+    const neighbor = [before, after].find(
+      (candidate) => candidate !== undefined && (candidate.chars < BLOCK_CHARS || count >= maxBlocks),
+    );
+    if (neighbor !== undefined) return Object.assign(neighbor, neighbor === before ? { last: key } : { first: key });
     const block = { first: key, last: key, chars: 0, bits: new Uint8Array(2 ** BLOCK_BITS / 8) };
-    blocks.splice(at, 0, block);
+    blocks.splice(position, 0, block);
     count += 1;
     return block;
   };
@@ -192,37 +220,37 @@ const createFilters = ({ prefixes, textOf = textIn }: Log) => {
   let chars = 0;
   return {
     blocks: () => count,
-    takes: ({ key }: KeyValue): boolean => prefixes.some((prefix) => key.startsWith(prefix)),
-    /** True now and then, when others should have a turn. `most`: blocks in all. */
-    add: (kv: KeyValue, most: number): boolean => {
-      const blocks = below.get(prefixes.find((prefix) => kv.key.startsWith(prefix)) ?? '');
+    covers: ({ key }: KeyValue): boolean => prefixes.some((prefix) => key.startsWith(prefix)),
+    /** Indexes a record. Returns true after about one block of text, when the caller should yield to the event loop. */
+    add: (kv: KeyValue, maxBlocks: number): boolean => {
+      const blocks = blocksByPrefix.get(prefixes.find((prefix) => kv.key.startsWith(prefix)) ?? '');
       if (blocks === undefined) return false;
-      const block = blockFor(blocks, kv.key, most);
-      const text = textOf(kv);
-      mark(text, block.bits, whole);
+      const block = findOrCreateBlock(blocks, kv.key, maxBlocks);
+      const text = getText(kv);
+      addToFilters(text, block.bits, globalFilter);
       block.chars += text.length;
       chars = (chars < BLOCK_CHARS ? chars : 0) + text.length;
       return chars >= BLOCK_CHARS;
     },
-    spansOf: (prefix: string, grams: readonly number[]): readonly Span[] => {
-      if (!hasAll(whole, WHOLE_BITS, grams)) return [];
+    findSpans: (prefix: string, grams: readonly number[]): readonly Span[] => {
+      if (!hasAll(globalFilter, GLOBAL_BITS, grams)) return [];
       const spans: { first: string; last: string }[] = [];
-      let inSpan = 0;
-      for (const { first, last, bits } of below.get(prefix) ?? []) {
-        inSpan = hasAll(bits, BLOCK_BITS, grams) ? (inSpan % SPAN_BLOCKS) + 1 : 0;
-        if (inSpan === 1) spans.push({ first, last });
-        else if (inSpan > 1) Object.assign(spans.at(-1) ?? {}, { last });
+      let blocksInSpan = 0;
+      for (const { first, last, bits } of blocksByPrefix.get(prefix) ?? []) {
+        blocksInSpan = hasAll(bits, BLOCK_BITS, grams) ? (blocksInSpan % SPAN_BLOCKS) + 1 : 0;
+        if (blocksInSpan === 1) spans.push({ first, last });
+        else if (blocksInSpan > 1) Object.assign(spans.at(-1) ?? {}, { last });
       }
       return spans;
     },
   };
 };
 
-/** Knuth's multiplicative hash: its highest bits are the best. */
+/** The constant of Knuth's multiplicative hash. The high bits of the product are the best distributed. */
 const GOLDEN = 0x9e3779b1;
 
 /** Returns the position of a 32-bit hash in a filter of 2^`bits` bits. */
-const bitIndexOf = (hash: number, bits: number): number => hash >>> (32 - bits);
+const toBitIndex = (hash: number, bits: number): number => hash >>> (32 - bits);
 
 const setBit = (filter: Uint8Array, index: number): void => {
   filter[index >> 3] = (filter[index >> 3] as number) | (1 << (index & 7));
@@ -231,24 +259,24 @@ const setBit = (filter: Uint8Array, index: number): void => {
 const isBitSet = (filter: Uint8Array, index: number): boolean =>
   ((filter[index >> 3] as number) & (1 << (index & 7))) !== 0;
 
-/** Runs for every character of the log. */
-const mark = (text: string, block: Uint8Array, whole: Uint8Array): void => {
-  let run = 0;
-  for (let at = 0; at < text.length; at += 1) {
-    run = (run << 8) | (text.charCodeAt(at) & 0xff);
-    const hash = Math.imul(run, GOLDEN);
-    setBit(block, bitIndexOf(hash, BLOCK_BITS));
-    setBit(whole, bitIndexOf(hash, WHOLE_BITS));
+/** Adds every four-character substring of `text` to both filters. This loop runs for every character of the log. */
+const addToFilters = (text: string, block: Uint8Array, globalFilter: Uint8Array): void => {
+  let gram = 0;
+  for (let position = 0; position < text.length; position += 1) {
+    gram = (gram << 8) | (text.charCodeAt(position) & 0xff);
+    const hash = Math.imul(gram, GOLDEN);
+    setBit(block, toBitIndex(hash, BLOCK_BITS));
+    setBit(globalFilter, toBitIndex(hash, GLOBAL_BITS));
   }
 };
 
-/** Hashes, as `mark` makes them. */
-const gramsOf = (texts: Texts): readonly number[] =>
-  wordsAsWritten(texts).flatMap((word) =>
-    Array.from({ length: Math.max(0, word.length - GRAM + 1) }, (_, at) =>
-      Math.imul(Buffer.from(word, 'latin1').readInt32BE(at), GOLDEN),
+/** Returns the hashes of all four-character substrings of the search terms, computed as in `addToFilters`. */
+const hashGrams = (texts: Texts): readonly number[] =>
+  toSearchTerms(texts).flatMap((term) =>
+    Array.from({ length: Math.max(0, term.length - GRAM_LENGTH + 1) }, (_, position) =>
+      Math.imul(Buffer.from(term, 'latin1').readInt32BE(position), GOLDEN),
     ),
   );
 
 const hasAll = (filter: Uint8Array, bits: number, hashes: readonly number[]): boolean =>
-  hashes.every((hash) => isBitSet(filter, bitIndexOf(hash, bits)));
+  hashes.every((hash) => isBitSet(filter, toBitIndex(hash, bits)));

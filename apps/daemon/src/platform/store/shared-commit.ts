@@ -1,77 +1,86 @@
 /**
- * Transactions of different callers in one: most of what a small write costs, here and in etcd, is the call and its entry in the log. Each is as whole as it
- * would be alone. Where the common one is refused, each goes alone, all at once: so nobody fails for another's reason, and it costs them one commit more.
+ * Batches the transactions of concurrent callers into one etcd transaction (group commit). Most of the cost of a small
+ * write is the request and its Raft log entry.
+ *
+ * Each transaction stays atomic. If the batch fails, its transactions are retried individually and concurrently. No
+ * caller therefore fails because of another, and the failed batch costs each caller one extra commit.
  */
 import type { Op } from '@quorate/etcd/api';
 import { isRetryableEtcdWrite } from '@quorate/etcd/errors';
 import type { RecordsEtcd } from './records';
 import { type CommitResult, commit, commitUnwitnessed, isApplied, type Txn } from './txn';
 
-/** Of each kind; etcd takes 128, and 1.5 MiB. */
+/** The limits of a batch. etcd accepts 128 comparisons, 128 operations and 1.5 MiB per transaction. */
 const LIMITS = { ops: 128, bytes: 1_000_000 };
-/** Nobody waits longer for a transaction that is under way: it may be lost in an election. */
-const GATHER_MS = 10;
+/** The longest time that a batch waits for the commit in flight, which may have been lost in an election. */
+const MAX_BATCH_WAIT_MS = 10;
 
-type Reading = Txn & { readonly reads?: readonly string[] };
-type Part = { readonly txn: Reading; readonly end: (result: Promise<CommitResult>) => void };
+type TxnWithReads = Txn & { readonly reads?: readonly string[] };
+type BatchEntry = { readonly txn: TxnWithReads; readonly resolve: (result: Promise<CommitResult>) => void };
 
 /**
- * Commits as `commit` does, and at once while nothing else is under way. For transactions that read nothing where they hold, and begin with a put that nobody
- * else writes alike. It takes no signal: what one caller has given up still holds the changes of others.
+ * Returns a function that commits like `commit`, but batches concurrent calls. A call is sent immediately if no other
+ * commit is in flight.
+ *
+ * A transaction must have no `get` operations, and must start with a put that no other writer produces. The function
+ * takes no abort signal, because a batch also contains the changes of other callers.
  */
-export const createSharedCommit = (etcd: RecordsEtcd): ((txn: Reading) => Promise<CommitResult>) => {
-  let parts: Part[] = [];
-  let takes = createLoad();
-  let underWay = 0;
+export const createSharedCommit = (etcd: RecordsEtcd): ((txn: TxnWithReads) => Promise<CommitResult>) => {
+  let batch: BatchEntry[] = [];
+  let tryAdd = createBatchLimiter();
+  let inFlight = 0;
   let timer: NodeJS.Timeout | undefined;
 
   const send = (): void => {
-    const sent = parts;
+    const sent = batch;
     if (sent.length === 0) return;
     clearTimeout(timer);
-    parts = [];
-    takes = createLoad();
-    underWay += 1;
-    void commitParts(etcd, sent).then(() => {
-      underWay -= 1;
-      if (underWay === 0) send();
+    batch = [];
+    tryAdd = createBatchLimiter();
+    inFlight += 1;
+    void commitBatch(etcd, sent).then(() => {
+      inFlight -= 1;
+      if (inFlight === 0) send();
     });
   };
 
   return (txn) =>
-    new Promise((end) => {
-      const fitsThese = takes(txn);
-      if (!fitsThese) send();
-      const fitsAny = fitsThese || takes(txn);
-      parts.push({ txn, end });
-      if (underWay === 0 || !fitsAny) send();
-      else if (parts.length === 1) timer = setTimeout(send, GATHER_MS);
+    new Promise((resolve) => {
+      const fitsCurrentBatch = tryAdd(txn);
+      if (!fitsCurrentBatch) send();
+      const fitsAnyBatch = fitsCurrentBatch || tryAdd(txn);
+      batch.push({ txn, resolve });
+      if (inFlight === 0 || !fitsAnyBatch) send();
+      else if (batch.length === 1) timer = setTimeout(send, MAX_BATCH_WAIT_MS);
     });
 };
 
-/** Resolves when the common transaction is over; never rejects. */
-const commitParts = async (etcd: RecordsEtcd, parts: readonly Part[]): Promise<void> => {
-  const [only] = parts;
-  if (only !== undefined && parts.length === 1) {
-    const own = commit({ etcd }, only.txn);
-    only.end(own);
-    return void (await own.catch(() => undefined));
+/** Commits a batch and resolves its entries. Resolves when the combined transaction has finished, and never rejects. */
+const commitBatch = async (etcd: RecordsEtcd, batch: readonly BatchEntry[]): Promise<void> => {
+  const [only] = batch;
+  if (only !== undefined && batch.length === 1) {
+    const single = commit({ etcd }, only.txn);
+    only.resolve(single);
+    return void (await single.catch(() => undefined));
   }
-  // No first write speaks for the others: were it written alike by somebody else, they would be called written and be lost.
-  const common = commitUnwitnessed(
+  // A batch has no single witness. If another writer duplicated the first write, all other transactions would be
+  // reported as committed although they were lost.
+  const combined = commitUnwitnessed(
     { etcd },
-    { compares: parts.flatMap(({ txn }) => txn.compares), then: parts.flatMap(({ txn }) => txn.then), reads: [] },
+    { compares: batch.flatMap(({ txn }) => txn.compares), then: batch.flatMap(({ txn }) => txn.then), reads: [] },
   );
-  const resultOf = await common.then(
-    (result) => (txn: Reading) =>
-      result.ok ? common : result.isUnsure ? commitUnlessApplied(etcd, txn) : commit({ etcd }, txn),
-    (error: unknown) => (txn: Reading) => (isRetryableEtcdWrite(error) ? common : commit({ etcd }, txn)),
+  const getResult = await combined.then(
+    (result) => (txn: TxnWithReads) =>
+      result.ok ? combined : result.isOutcomeUnknown ? commitUnlessApplied(etcd, txn) : commit({ etcd }, txn),
+    (error: unknown) => (txn: TxnWithReads) => (isRetryableEtcdWrite(error) ? combined : commit({ etcd }, txn)),
   );
-  for (const { txn, end } of parts) end(resultOf(txn));
+  for (const { txn, resolve } of batch) resolve(getResult(txn));
 };
 
-/** Alone, after a common one that may have been applied. */
-const commitUnlessApplied = async (etcd: RecordsEtcd, txn: Reading): Promise<CommitResult> => {
+/**
+ * Commits one transaction of a batch whose outcome is unknown. Also succeeds if the batch did apply the transaction.
+ */
+const commitUnlessApplied = async (etcd: RecordsEtcd, txn: TxnWithReads): Promise<CommitResult> => {
   const [witness] = txn.then;
   const result = await commit({ etcd }, { ...txn, reads: [witness?.key ?? '', ...(txn.reads ?? [])] });
   if (result.ok) return result;
@@ -82,10 +91,13 @@ const commitUnlessApplied = async (etcd: RecordsEtcd, txn: Reading): Promise<Com
 };
 
 /**
- * What goes into one transaction. The function takes another in, or says that it does not fit: by size, because it names a range, or because one of them writes
- * what the other compares or writes. All comparisons are made before any write, so such two would not do together what they do one after the other.
+ * Returns a function that tries to add a transaction to a batch, and returns whether it fits.
+ *
+ * A transaction does not fit if it exceeds the limits, uses a key range, or writes a key that the batch compares or
+ * writes, or vice versa. etcd evaluates all comparisons before any write, so overlapping transactions would behave
+ * differently in a batch than in sequence.
  */
-export const createLoad = (limits = LIMITS): ((txn: Txn) => boolean) => {
+export const createBatchLimiter = (limits = LIMITS): ((txn: Txn) => boolean) => {
   const compared = new Set<string>();
   const written = new Set<string>();
   const used = { compares: 0, ops: 0, bytes: 0 };
@@ -94,13 +106,13 @@ export const createLoad = (limits = LIMITS): ((txn: Txn) => boolean) => {
       used.bytes + then.reduce((sum, op) => sum + op.key.length + (op.kind === 'put' ? op.value.length : 0), 0);
     if (bytes > limits.bytes || used.ops + then.length > limits.ops || used.compares + compares.length > limits.ops)
       return false;
-    if (compares.some((one) => !('key' in one) || written.has(one.key))) return false;
-    if (then.some((op) => !isOfOneKey(op) || written.has(op.key) || compared.has(op.key))) return false;
-    for (const one of compares) if ('key' in one) compared.add(one.key);
+    if (compares.some((compare) => !('key' in compare) || written.has(compare.key))) return false;
+    if (then.some((op) => !isSingleKeyWrite(op) || written.has(op.key) || compared.has(op.key))) return false;
+    for (const compare of compares) if ('key' in compare) compared.add(compare.key);
     for (const { key } of then) written.add(key);
     Object.assign(used, { bytes, ops: used.ops + then.length, compares: used.compares + compares.length });
     return true;
   };
 };
 
-const isOfOneKey = (op: Op): boolean => op.kind === 'put' || (op.kind === 'delete' && op.through === undefined);
+const isSingleKeyWrite = (op: Op): boolean => op.kind === 'put' || (op.kind === 'delete' && op.through === undefined);

@@ -9,8 +9,8 @@ beforeAll(async () => {
 });
 afterAll(() => server?.stop());
 
-describe('a shared lease', () => {
-  it('is granted once for an hour and lives that hour longer; then there is another', async () => {
+describe('createSharedLease', () => {
+  it('reuses one lease for an hour, adds that hour to its TTL, and then grants a new lease', async () => {
     let nowMs = 5_000;
     const shared = createSharedLease(server.client, 7_200, { monotonic: () => nowMs });
     const [first, second] = await Promise.all([shared.now({}), shared.now({})]);
@@ -22,14 +22,14 @@ describe('a shared lease', () => {
     expect(await shared.now({})).not.toBe(first);
   });
 
-  it('is asked for anew after a write with it has failed, and when whoever asked first gave up', async () => {
+  it('grants a new lease after `invalidate`, and when the first caller aborts', async () => {
     const shared = createSharedLease(server.client, 7_200);
     const first = await shared.now({});
-    shared.forget();
+    shared.invalidate();
     expect(await shared.now({})).not.toBe(first);
-    shared.forget();
-    const gone = AbortSignal.abort();
-    const [given, waited] = await Promise.allSettled([shared.now({ signal: gone }), shared.now({})]);
-    expect([given.status, waited.status]).toEqual(['rejected', 'fulfilled']);
+    shared.invalidate();
+    const abortedSignal = AbortSignal.abort();
+    const [aborted, waiting] = await Promise.allSettled([shared.now({ signal: abortedSignal }), shared.now({})]);
+    expect([aborted.status, waiting.status]).toEqual(['rejected', 'fulfilled']);
   });
 });

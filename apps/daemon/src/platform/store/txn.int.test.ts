@@ -1,3 +1,5 @@
+// Tests `commit` against real etcd, including lost responses, broken connections and the loss of the leader or quorum.
+
 import { AppError } from '@quorate/core/errors/app-error';
 import type { EtcdClient, Op } from '@quorate/etcd/api';
 import { bytes, text } from '@quorate/etcd/testing/bytes';
@@ -19,16 +21,16 @@ const create = (
   options?: CommitOptions,
 ) => commit({ etcd }, { compares: [absent(key)], then: [put(key, value)] }, options);
 
-/** Something that others wait for. */
-const createMoment = () => {
-  let comes: () => void = () => undefined;
-  const came = new Promise<void>((resolve) => {
-    comes = resolve;
+/** Creates a latch: `opened` resolves when `open` is called. */
+const createLatch = () => {
+  let open: () => void = () => undefined;
+  const opened = new Promise<void>((resolve) => {
+    open = resolve;
   });
-  return { came, comes };
+  return { opened, open };
 };
 
-describe('a transaction', () => {
+describe('commit', () => {
   let server: TestEtcd;
   let etcd: EtcdClient;
   beforeAll(async () => {
@@ -37,7 +39,7 @@ describe('a transaction', () => {
   });
   afterAll(() => server?.stop());
 
-  it('is written when every comparison holds, and says at which revision', async () => {
+  it('applies the writes if all comparisons hold, and returns the revision', async () => {
     const result = await commit(
       { etcd },
       { compares: [absent('t/a'), absent('t/b')], then: [put('t/a', '1'), put('t/b', '2')] },
@@ -47,7 +49,7 @@ describe('a transaction', () => {
     expect((await etcd.get('t/a'))?.modRevision).toBe(found?.modRevision);
   });
 
-  it('writes nothing at all when one comparison does not hold', async () => {
+  it('writes nothing if one comparison fails', async () => {
     await create(etcd, 't/taken', 'first');
     expect(
       await commit(
@@ -61,14 +63,14 @@ describe('a transaction', () => {
     expect(text((await etcd.get('t/taken'))?.value ?? bytes(''))).toBe('first');
   });
 
-  it('has one winner of ten that create the same key', async () => {
+  it('lets exactly one of ten concurrent creates of a key succeed', async () => {
     const results = await Promise.all(
       Array.from({ length: 10 }, (_, index) => create(etcd, 't/race', `writer ${index}`)),
     );
     expect(results.filter((result) => result.ok)).toHaveLength(1);
   });
 
-  it('needs a comparison and a write: without them a repetition would not be safe', async () => {
+  it('rejects a transaction without a comparison or a write, because it cannot be retried safely', async () => {
     await expect(commit({ etcd }, { compares: [], then: [put('t/x', '1')] })).rejects.toMatchObject({
       code: 'INTERNAL',
     });
@@ -76,7 +78,7 @@ describe('a transaction', () => {
   });
 });
 
-describe('a transaction whose answer is lost', () => {
+describe('commit with a lost response', () => {
   let server: TestEtcd;
   let etcd: EtcdClient;
   beforeAll(async () => {
@@ -85,44 +87,46 @@ describe('a transaction whose answer is lost', () => {
   });
   afterAll(() => server?.stop());
 
-  /** Written once: a second write would have raised the modification revision above that of the creation. */
+  /**
+   * Asserts that the key was written only once. A second write would make its mod revision exceed its create revision.
+   */
   const expectWrittenOnce = async (key: string, value: string) => {
     const kv = await etcd.get(key);
     expect(text(kv?.value ?? bytes(''))).toBe(value);
     expect(kv?.modRevision).toBe(kv?.createRevision);
   };
 
-  it('is reported as written, and is written once', async () => {
+  it('reports success and writes only once', async () => {
     const lossy = createLossyEtcd(etcd, ['apply-and-lose']);
     expect(await create(lossy.etcd, 'l/once', 'mine')).toMatchObject({ ok: true });
     expect(lossy.calls()).toBe(2);
     await expectWrittenOnce('l/once', 'mine');
   });
 
-  it('is written once also when three answers in a row are lost', async () => {
+  it('writes only once when three responses in a row are lost', async () => {
     const lossy = createLossyEtcd(etcd, ['apply-and-lose', 'apply-and-lose', 'apply-and-lose']);
     expect(await create(lossy.etcd, 'l/thrice', 'mine')).toMatchObject({ ok: true });
     await expectWrittenOnce('l/thrice', 'mine');
   });
 
-  it('is written once when the first copies never arrived', async () => {
+  it('writes only once when the first attempts never reach etcd', async () => {
     const lossy = createLossyEtcd(etcd, ['lose', 'lose']);
     expect(await create(lossy.etcd, 'l/late', 'mine')).toMatchObject({ ok: true });
     expect(lossy.calls()).toBe(3);
     await expectWrittenOnce('l/late', 'mine');
   });
 
-  it('is answered by its first copy when the cluster was only slow', async () => {
-    const second = createMoment();
+  it('uses the response of the first attempt when the cluster was only slow', async () => {
+    const secondAttempt = createLatch();
     let calls = 0;
     const txn: EtcdClient['txn'] = async (...call) => {
       calls += 1;
       if (calls > 1) {
-        second.comes();
+        secondAttempt.open();
         return new Promise(() => undefined);
       }
       const result = await etcd.txn(...call);
-      await second.came;
+      await secondAttempt.opened;
       return result;
     };
     expect(await create({ ...etcd, txn }, 'l/slow', 'mine')).toMatchObject({ ok: true });
@@ -130,15 +134,15 @@ describe('a transaction whose answer is lost', () => {
     await expectWrittenOnce('l/slow', 'mine');
   });
 
-  it('is a conflict when somebody else wrote the very same, and each copy says that it was not applied', async () => {
-    const second = createMoment();
+  it('reports a conflict when another writer stored the same value and no attempt was applied', async () => {
+    const secondAttempt = createLatch();
     let calls = 0;
     const txn: EtcdClient['txn'] = async (...call) => {
       calls += 1;
-      if (calls > 1) second.comes();
+      if (calls > 1) secondAttempt.open();
       else {
         await create(etcd, 'l/same', 'same');
-        await second.came;
+        await secondAttempt.opened;
       }
       return etcd.txn(...call);
     };
@@ -146,7 +150,7 @@ describe('a transaction whose answer is lost', () => {
     expect(calls).toBe(2);
   });
 
-  it('is reported as written when it changes a key that exists', async () => {
+  it('reports success for an update of an existing key', async () => {
     await create(etcd, 'l/changed', 'before');
     const before = (await etcd.get('l/changed'))?.modRevision ?? 0n;
     const lossy = createLossyEtcd(etcd, ['apply-and-lose']);
@@ -158,7 +162,7 @@ describe('a transaction whose answer is lost', () => {
     expect(text((await etcd.get('l/changed'))?.value ?? bytes(''))).toBe('after');
   });
 
-  it('is reported as written when it removes a key', async () => {
+  it('reports success for a delete', async () => {
     await create(etcd, 'l/removed', 'before');
     const before = (await etcd.get('l/removed'))?.modRevision ?? 0n;
     const lossy = createLossyEtcd(etcd, ['apply-and-lose']);
@@ -170,45 +174,45 @@ describe('a transaction whose answer is lost', () => {
     expect(await etcd.get('l/removed')).toBeNull();
   });
 
-  it('is a conflict when somebody else wrote the key while nothing of ours arrived', async () => {
+  it('reports a conflict when another writer stored the key and the lost attempt never reached etcd', async () => {
     const lossy = createLossyEtcd(etcd, ['lose'], async () => void (await create(etcd, 'l/other', 'theirs')));
     expect(await create(lossy.etcd, 'l/other', 'mine')).toMatchObject({ ok: false });
     await expectWrittenOnce('l/other', 'theirs');
   });
 
-  it('is a conflict at once when no answer was lost, whatever the key holds', async () => {
+  it('reports a conflict immediately if no response was lost, even if the key holds the same value', async () => {
     await create(etcd, 'l/same', 'same');
     const lossy = createLossyEtcd(etcd, []);
     expect(await create(lossy.etcd, 'l/same', 'same')).toMatchObject({ ok: false });
     expect(lossy.calls()).toBe(1);
   });
 
-  it('is not sent again when etcd refuses it', async () => {
+  it('does not retry a write that etcd rejects', async () => {
     const lossy = createLossyEtcd(etcd, [new AppError('NO_SPACE', { message: 'full' })]);
     await expect(create(lossy.etcd, 'l/full', 'mine')).rejects.toMatchObject({ code: 'NO_SPACE' });
     expect(lossy.calls()).toBe(1);
   });
 
-  it('survives a connection that dies between the write and its answer', async () => {
+  it('succeeds when the connection breaks between the write and its response', async () => {
     const proxy = await startTcpProxy(server.flags.clientUrl, '127.0.24.2');
-    const through = server.connect(proxy.url);
+    const proxiedClient = server.connect(proxy.url);
     try {
-      await through.status();
+      await proxiedClient.status();
       proxy.mute(true);
-      const written = create(through, 'l/wire', 'mine');
+      const written = create(proxiedClient, 'l/wire', 'mine');
       await expect.poll(() => etcd.get('l/wire'), { interval: 10 }).not.toBeNull();
       proxy.mute(false);
       proxy.cut();
       expect(await written).toMatchObject({ ok: true });
       await expectWrittenOnce('l/wire', 'mine');
     } finally {
-      through.close();
+      proxiedClient.close();
       await proxy.close();
     }
   });
 });
 
-describe('a transaction that nobody answers', () => {
+describe('commit without any response', () => {
   let server: TestEtcd;
   beforeAll(async () => {
     server = await startTestEtcd({ address: '127.0.24.3' });
@@ -216,7 +220,7 @@ describe('a transaction that nobody answers', () => {
   afterAll(() => server?.stop());
   const always = (error: AppError) => Array.from({ length: 100 }, () => error);
 
-  it('ends in time with "may have been written" while there is a leader', async () => {
+  it('fails with TIMEOUT in bounded time while there is a leader', async () => {
     const lossy = createLossyEtcd(server.client, always(new AppError('TIMEOUT', { message: 'lost' })));
     const startedAt = performance.now();
     await expect(create(lossy.etcd, 'n/a', '1', { totalMs: 300 })).rejects.toMatchObject({ code: 'TIMEOUT' });
@@ -224,65 +228,65 @@ describe('a transaction that nobody answers', () => {
     expect(lossy.calls()).toBeGreaterThan(2);
   });
 
-  it('is a timeout, not a lost quorum, when etcd keeps its leader but is too slow to confirm a read', async () => {
-    const late = new AppError('TIMEOUT', { message: 'late' });
-    const slow = { ...createLossyEtcd(server.client, always(late)).etcd, get: () => Promise.reject(late) };
+  it('fails with TIMEOUT, not NO_QUORUM, when etcd has a leader but is too slow to confirm a read', async () => {
+    const timeout = new AppError('TIMEOUT', { message: 'late' });
+    const slow = { ...createLossyEtcd(server.client, always(timeout)).etcd, get: () => Promise.reject(timeout) };
     await expect(create(slow, 'n/slow', '1', { totalMs: 300 })).rejects.toMatchObject({ code: 'TIMEOUT' });
   });
 
-  it('says that nothing was written when every copy was refused', async () => {
-    const refused = new AppError('NO_LEADER', { message: 'none', data: { outcome: 'not-applied' } });
-    const lossy = createLossyEtcd(server.client, always(refused));
+  it('reports that nothing was written when every attempt was rejected', async () => {
+    const rejection = new AppError('NO_LEADER', { message: 'none', data: { outcome: 'not-applied' } });
+    const lossy = createLossyEtcd(server.client, always(rejection));
     await expect(create(lossy.etcd, 'n/refused', '1', { totalMs: 300 })).rejects.toMatchObject({
       code: 'TIMEOUT',
       data: { outcome: 'not-applied' },
     });
-    const cut = { ...lossy.etcd, status: async () => ({ ...(await server.client.status()), leaderId: 0n }) };
-    await expect(create(cut, 'n/refused', '1', { totalMs: 300 })).rejects.toMatchObject({
+    const leaderless = { ...lossy.etcd, status: async () => ({ ...(await server.client.status()), leaderId: 0n }) };
+    await expect(create(leaderless, 'n/refused', '1', { totalMs: 300 })).rejects.toMatchObject({
       code: 'NO_QUORUM',
       hint: expect.stringContaining('Nothing was'),
     });
   });
 
-  it('ends at once when its signal aborts', async () => {
+  it('fails immediately when the signal aborts', async () => {
     const proxy = await startTcpProxy(server.flags.clientUrl, '127.0.24.3');
-    const through = server.connect(proxy.url);
+    const proxiedClient = server.connect(proxy.url);
     const abort = new AbortController();
     try {
-      await through.status();
+      await proxiedClient.status();
       proxy.mute(true);
       const startedAt = performance.now();
-      const written = create(through, 'n/aborted', '1', { signal: abort.signal, totalMs: 60_000 });
-      const refused = expect(written).rejects.toThrow();
+      const written = create(proxiedClient, 'n/aborted', '1', { signal: abort.signal, totalMs: 60_000 });
+      const rejection = expect(written).rejects.toThrow();
       await expect.poll(() => server.client.get('n/aborted'), { interval: 10 }).not.toBeNull();
       abort.abort(new AppError('STOPPING', { message: 'enough' }));
-      await refused;
+      await rejection;
       expect(performance.now() - startedAt).toBeLessThan(5_000);
     } finally {
-      through.close();
+      proxiedClient.close();
       await proxy.close();
     }
   });
 
-  it('is not begun when its signal has aborted already, and rejects with the reason', async () => {
+  it('sends nothing and rejects with the abort reason if the signal is already aborted', async () => {
     const reason = new AppError('STOPPING', { message: 'enough' });
     const lossy = createLossyEtcd(server.client, []);
     await expect(create(lossy.etcd, 'n/never', '1', { signal: AbortSignal.abort(reason) })).rejects.toBe(reason);
     expect(lossy.calls()).toBe(0);
   });
 
-  it('rejects with the reason of its signal also in the pause between two attempts', async () => {
+  it('rejects with the abort reason during the delay between two attempts', async () => {
     const abort = new AbortController();
     const reason = new AppError('STOPPING', { message: 'enough' });
     const lossy = createLossyEtcd(server.client, always(new AppError('NO_LEADER', { message: 'none' })));
     const written = create(lossy.etcd, 'n/pause', '1', { signal: abort.signal, totalMs: 60_000 });
-    const refused = expect(written).rejects.toBe(reason);
+    const rejection = expect(written).rejects.toBe(reason);
     await expect.poll(() => lossy.calls()).toBeGreaterThan(0);
     abort.abort(reason);
-    await refused;
+    await rejection;
   });
 
-  it('is ETCD_UNAVAILABLE when the etcd of this replica is gone', async () => {
+  it('fails with ETCD_UNAVAILABLE when the local etcd member is down', async () => {
     server.kill();
     const startedAt = performance.now();
     await expect(create(server.client, 'n/gone', '1', { totalMs: 400 })).rejects.toMatchObject({
@@ -292,28 +296,28 @@ describe('a transaction that nobody answers', () => {
   });
 });
 
-describe('a transaction in a cluster of three', () => {
+describe('commit in a cluster of three members', () => {
   let cluster: TestCluster;
   beforeAll(async () => {
     cluster = await startTestCluster(['127.0.24.4', '127.0.24.5', '127.0.24.6']);
   });
   afterAll(() => cluster?.stop());
   beforeEach(async () => {
-    // Whatever the test before stopped comes back.
+    // Restart the members that the previous test stopped.
     for (const { client, start } of cluster.members)
       if ((await client.status({ timeoutMs: 300 }).catch(() => null)) === null) await start();
   });
 
-  const leaderOf = async () => {
+  const findLeader = async () => {
     for (const member of cluster.members) {
       const status = await member.client.status();
       if (status.leaderId === status.memberId) return member;
     }
-    throw new Error('the cluster has a leader');
+    throw new Error('the cluster has no leader');
   };
 
-  it('outlives the death of the leader without the caller noticing more than the wait', async () => {
-    const leader = await leaderOf();
+  it('succeeds after the leader is killed, and writes only once', async () => {
+    const leader = await findLeader();
     const [survivor] = cluster.members.filter((member) => member !== leader);
     await leader.kill();
     expect(await create(survivor?.client ?? leader.client, 'c/election', 'mine')).toMatchObject({ ok: true });
@@ -321,12 +325,12 @@ describe('a transaction in a cluster of three', () => {
     expect(kv?.modRevision).toBe(kv?.createRevision);
   });
 
-  it('is NO_QUORUM, outcome unknown, when quorum is lost while it is on its way and the leader does not know yet', async () => {
-    const leader = await leaderOf();
+  it('fails with NO_QUORUM and an unknown outcome when quorum is lost before the leader notices', async () => {
+    const leader = await findLeader();
     const followers = cluster.members.filter((member) => member !== leader);
     for (const member of followers) await freeze(member.process().pid);
     try {
-      // Shorter than the election time-out, after which the leader steps down by itself.
+      // `totalMs` is shorter than the election timeout, after which the leader steps down.
       const written = create(leader.client, 'c/in-flight', 'mine', { totalMs: 200 });
       await expect(written).rejects.toMatchObject({
         code: 'NO_QUORUM',
@@ -341,8 +345,8 @@ describe('a transaction in a cluster of three', () => {
       .not.toBeNull();
   });
 
-  it('is refused with NO_QUORUM, within bounded time, when two of the three are gone', async () => {
-    const leader = await leaderOf();
+  it('fails with NO_QUORUM in bounded time when two of the three members are down', async () => {
+    const leader = await findLeader();
     const [survivor] = cluster.members.filter((member) => member !== leader);
     for (const member of cluster.members) if (member !== survivor) await member.kill();
     const startedAt = performance.now();

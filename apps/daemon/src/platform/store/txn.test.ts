@@ -1,13 +1,17 @@
+// Tests when `commit` resends a write, with a fake etcd client and fake timers.
+
 import type { EtcdClient, EtcdStatus, TxnResult } from '@quorate/etcd/api';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { commit } from './txn';
 
-/** The port of a member that answers when the test says so. */
+/**
+ * Creates a fake etcd client whose transactions stay pending until the test calls `respond` with the attempt's index.
+ */
 const createSilentEtcd = () => {
-  const copies: ((result: TxnResult) => void)[] = [];
+  const attempts: ((result: TxnResult) => void)[] = [];
   const member = { leaderId: 1n, raftTerm: 2n };
   const status = vi.fn(async () => ({ ...member }) as EtcdStatus);
-  const txn: EtcdClient['txn'] = () => new Promise((resolve) => copies.push(resolve));
+  const txn: EtcdClient['txn'] = () => new Promise((resolve) => attempts.push(resolve));
   const get = vi.fn(async () => null);
   const etcd = { txn, status, get };
   const write = (key = 'k', totalMs?: number) =>
@@ -16,22 +20,22 @@ const createSilentEtcd = () => {
       { compares: [{ kind: 'create-revision', key, equals: 0n }], then: [{ kind: 'put', key, value: Buffer.of(1) }] },
       { totalMs },
     );
-  const answer = (copy: number, succeeded = true) =>
-    copies[copy]?.({ succeeded, revision: 1n, gets: succeeded ? [] : [null] });
-  return { write, answer, member, status, get, sent: () => copies.length };
+  const respond = (attemptIndex: number, succeeded = true) =>
+    attempts[attemptIndex]?.({ succeeded, revision: 1n, gets: succeeded ? [] : [null] });
+  return { write, respond, member, status, get, sent: () => attempts.length };
 };
 
-describe('a write that is not answered', () => {
+describe('commit without a response', () => {
   beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] }));
   afterEach(() => void vi.useRealTimers());
 
-  it('is not sent again because it waits behind others, and all of them share each look', async () => {
-    const { write, answer, sent, status } = createSilentEtcd();
+  it('does not resend writes that are only slow, and shares the status polls between them', async () => {
+    const { write, respond, sent, status } = createSilentEtcd();
     const written = Array.from({ length: 100 }, (_, index) => write(`k${index}`));
     await vi.advanceTimersByTimeAsync(400);
     expect(sent()).toBe(100);
     expect(status.mock.calls.length).toBeLessThanOrEqual(101);
-    for (const index of written.keys()) answer(index);
+    for (const index of written.keys()) respond(index);
     await Promise.all(written);
     status.mockClear();
     await vi.advanceTimersByTimeAsync(10_000);
@@ -40,9 +44,9 @@ describe('a write that is not answered', () => {
 
   it.each([
     ['the leader has changed', { leaderId: 2n }],
-    ['the same one was elected anew', { raftTerm: 3n }],
-  ])('is sent again with the next look when %s', async (_, change) => {
-    const { write, answer, sent, member } = createSilentEtcd();
+    ['the same leader was reelected', { raftTerm: 3n }],
+  ])('resends the write after the next status poll when %s', async (_, change) => {
+    const { write, respond, sent, member } = createSilentEtcd();
     const written = write();
     await vi.advanceTimersByTimeAsync(50);
     Object.assign(member, change);
@@ -50,20 +54,20 @@ describe('a write that is not answered', () => {
     expect(sent()).toBe(2);
     await vi.advanceTimersByTimeAsync(400);
     expect(sent()).toBe(2);
-    answer(1);
+    respond(1);
     expect(await written).toMatchObject({ ok: true });
   });
 
-  it('counts an answer that comes while it is found out why none came', async () => {
-    const { write, answer, get } = createSilentEtcd();
-    get.mockImplementation(async () => answer(0) ?? null);
+  it('accepts a response that arrives while the timeout is being diagnosed', async () => {
+    const { write, respond, get } = createSilentEtcd();
+    get.mockImplementation(async () => respond(0) ?? null);
     const written = write();
     await vi.advanceTimersByTimeAsync(4_000);
     expect(get).toHaveBeenCalled();
     expect(await written).toMatchObject({ ok: true });
   });
 
-  it('has the member asked seldom when the silence outlasts every election', async () => {
+  it('polls less often once the wait is longer than any election', async () => {
     const { write, status } = createSilentEtcd();
     void write('k', 60_000);
     await vi.advanceTimersByTimeAsync(6_000);
@@ -72,7 +76,7 @@ describe('a write that is not answered', () => {
     expect(status).toHaveBeenCalledTimes(10);
   });
 
-  it('is not sent again while nobody leads', async () => {
+  it('does not resend the write while there is no leader', async () => {
     const { write, sent, member } = createSilentEtcd();
     void write();
     member.leaderId = 0n;
@@ -80,12 +84,12 @@ describe('a write that is not answered', () => {
     expect(sent()).toBe(1);
   });
 
-  it('is sent again after a long silence, and a conflict of that copy does not wait for the first for ever', async () => {
-    const { write, answer, sent } = createSilentEtcd();
+  it('resends after a long wait, and reports a conflict without waiting forever for the first attempt', async () => {
+    const { write, respond, sent } = createSilentEtcd();
     const written = write();
     await vi.advanceTimersByTimeAsync(600);
     expect(sent()).toBe(2);
-    answer(1, false);
+    respond(1, false);
     await vi.advanceTimersByTimeAsync(200);
     expect(await written).toEqual({ ok: false, reads: [] });
   });

@@ -1,54 +1,67 @@
 /**
- * The only place that repeats a write.
+ * Commits etcd transactions, and is the only place that retries a write.
  *
- * While a leader is being elected etcd drops proposals without a word, so a write must be sent again (`lookout.ts` says when). That is safe here because
- * every transaction compares a revision that it changes itself (a create compares "does not exist", a change compares the last revision):
- * of all copies that reach the log exactly one applies. A copy that finds its comparison false waits for what the others say: one of them may be
- * the one that was applied. Where an answer is lost for good, it reads back the key it wanted to write; when that key holds exactly what this
- * transaction puts there, the write succeeded.
+ * During a leader election, etcd silently drops proposals, so a write must be sent again (`leader-monitor.ts` decides
+ * when). Retrying is safe because every transaction compares a revision that it also changes: a create compares "does
+ * not exist", and an update compares the last revision. At most one of the attempts that reach the Raft log is
+ * therefore applied.
  *
- * Most records carry an id or a time that no other writer has, so "exactly what this transaction puts there" is not true by accident.
+ * If an attempt's comparison fails, the commit waits for the other attempts, because one of them may have been applied.
+ * If a response is lost, the commit checks the key of the transaction's first write, called the witness. If that key
+ * holds exactly the value that the transaction writes, the write succeeded. Most records contain a unique ID or a
+ * timestamp, so another writer does not produce the same value by accident.
  */
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { Compare, EtcdClient, KeyValue, Op, TxnResult } from '@quorate/etcd/api';
 import { keys } from './keys';
-import { lookoutOf } from './lookout';
+import { getLeaderMonitor } from './leader-monitor';
 
+/** The result of `commit`. If `ok` is false, a comparison failed and nothing was written. */
 export type CommitResult =
-  /** `gets`: what its own reads found; absent when it has none, or its answer was lost. */
+  /** `gets` holds the results of the `get` operations. It is absent if there are none or the response was lost. */
   | { readonly ok: true; readonly revision: bigint; readonly gets?: TxnResult['gets'] }
-  /** `reads`: what the keys that were asked for held when the comparison failed, in order. */
+  /** `reads` holds the requested keys, in order, as they were when the comparison failed. */
   | { readonly ok: false; readonly reads: readonly (KeyValue | null)[] };
 
 export type CommitOptions = {
   readonly signal?: AbortSignal | undefined;
-  /** How long to go on sending before the write is refused. */
+  /** How long to keep retrying before the write fails. The default is 3,500 ms. */
   readonly totalMs?: number;
 };
 
-/** What one transaction compares and writes. */
+/** The comparisons of a transaction, and the operations that run if all comparisons hold. */
 export type Txn = { readonly compares: readonly Compare[]; readonly then: readonly Op[] };
 
-/** Takes a transaction, to be committed with others, later and all at once. */
-export type Together = (txn: Txn) => void;
+/** Accepts a transaction that will be committed later, atomically with other writes. */
+export type DeferTxn = (txn: Txn) => void;
 
 type TxnDeps = { readonly etcd: Pick<EtcdClient, 'txn' | 'status' | 'get'> };
 
-/** Between a copy that failed and the next, unless another member leads before that. */
-const PAUSE_MS = 20;
-/** A copy that was applied is answered with the one that it made fail, or nearly; one that an election dropped never is. */
-const OTHER_COPIES_MS = 150;
-const TOTAL_MS = 3_500;
-/** A leader with a majority confirms a read within a few heartbeats (100 ms each by default); nobody waits longer to be told why. */
+/** The delay between a failed attempt and the next one. A leader change ends the delay early. */
+const RETRY_DELAY_MS = 20;
+/**
+ * How long to wait for other pending attempts after a comparison failed. An applied attempt gets its response at about
+ * the same time as the attempt that it caused to fail. An attempt that an election dropped never gets one.
+ */
+const PENDING_ATTEMPTS_WAIT_MS = 150;
+const DEFAULT_TOTAL_MS = 3_500;
+/**
+ * The timeout of the read that checks for a quorum. A leader with a majority confirms a read within a few heartbeats
+ * (100 ms each by default).
+ */
 const CONFIRM_MS = 1_000;
 /** With the default timers, a leader without a majority has stepped down after this many unconfirmed reads. */
-const CONFIRM_TRIES = 4;
+const MAX_CONFIRM_READS = 4;
 
 /**
- * Commits `then` when all compares hold. `{ ok: false }`: a comparison does not hold, nothing was written: read again and decide anew.
- * `reads` are keys that come back in that case, so that the decision needs no further call.
- * Throws NO_QUORUM when nothing was confirmed for `totalMs` and the cluster has no quorum, TIMEOUT when it has one but did not answer, else what
- * etcd refused with. `data.outcome` of the first two says whether the write may have taken place ('unknown') or did not ('not-applied').
+ * Applies `then` if all comparisons hold, and retries across leader elections.
+ *
+ * If the result is `{ ok: false }`, nothing was written, and the caller should decide again based on current data. The
+ * keys in `reads` are returned with that result, which saves a round trip.
+ * @throws AppError `NO_QUORUM` if the write was not confirmed within `totalMs` and the cluster has no leader, `TIMEOUT`
+ *   if the cluster has a leader, or `ETCD_UNAVAILABLE` if the local member does not respond. In these errors,
+ *   `data.outcome` is 'unknown' if the write may have been applied, and 'not-applied' otherwise. Other etcd errors are
+ *   passed through.
  */
 export const commit = async (
   deps: TxnDeps,
@@ -58,205 +71,231 @@ export const commit = async (
   const witness = txn.then[0];
   if (!witness || txn.compares.length === 0)
     throw new AppError('INTERNAL', { message: 'a transaction requires at least one comparison and one write' });
-  const sent = await commitUnwitnessed(deps, { ...txn, reads: [witness.key, ...reads] }, options);
-  if (sent.ok) return sent;
-  const [found = null, ...asked] = sent.reads;
-  // The revision of the write itself, not of the answer that told of it.
-  if (sent.isUnsure && isApplied(witness, found)) return { ok: true, revision: found?.modRevision ?? sent.revision };
-  return { ok: false, reads: asked };
+  const result = await commitUnwitnessed(deps, { ...txn, reads: [witness.key, ...reads] }, options);
+  if (result.ok) return result;
+  const [found = null, ...requestedReads] = result.reads;
+  // Report the revision of the original write, not the revision of the retry that detected it.
+  if (result.isOutcomeUnknown && isApplied(witness, found))
+    return { ok: true, revision: found?.modRevision ?? result.revision };
+  return { ok: false, reads: requestedReads };
 };
 
-/** `isUnsure`: a copy of which nothing was heard may be why the comparison failed, at `revision`. */
-type Unwitnessed =
+/** `isOutcomeUnknown` is true if an attempt without a response may have caused the comparison to fail at `revision`. */
+type UnwitnessedResult =
   | Extract<CommitResult, { ok: true }>
-  | (Extract<CommitResult, { ok: false }> & { readonly isUnsure: boolean; readonly revision: bigint });
+  | (Extract<CommitResult, { ok: false }> & { readonly isOutcomeUnknown: boolean; readonly revision: bigint });
 
-/** As `commit`, for whoever finds out by itself what became of a copy whose answer was lost. */
+/** Like `commit`, but without the witness check. The caller must determine whether a lost attempt was applied. */
 export const commitUnwitnessed = async (
   deps: TxnDeps,
   { compares, then, reads }: Txn & { readonly reads: readonly string[] },
   options: CommitOptions = {},
-): Promise<Unwitnessed> => {
+): Promise<UnwitnessedResult> => {
   const txn = { compares, then, otherwise: reads.map((key): Op => ({ kind: 'get', key })) };
-  const { result, heard } = await repeat(deps, (call) => deps.etcd.txn(txn, call), options);
-  const applied = () => heard.answers.find(({ succeeded }) => succeeded);
-  for (const dueAt = performance.now() + OTHER_COPIES_MS; !applied() && heard.open > 0 && performance.now() < dueAt; )
-    await untilNews(heard, dueAt);
-  const own = applied();
-  if (own) return { ok: true, revision: own.revision, ...(own.gets.length === 0 ? {} : { gets: own.gets }) };
-  return { ok: false, reads: result.gets, isUnsure: isUnsure(heard), revision: result.revision };
+  const { result, attempts } = await sendWithRetries(deps, (call) => deps.etcd.txn(txn, call), options);
+  const findApplied = () => attempts.responses.find(({ succeeded }) => succeeded);
+  for (
+    const dueAt = performance.now() + PENDING_ATTEMPTS_WAIT_MS;
+    !findApplied() && attempts.pendingCount > 0 && performance.now() < dueAt;
+  )
+    await waitForUpdate(attempts, dueAt);
+  const applied = findApplied();
+  if (applied)
+    return { ok: true, revision: applied.revision, ...(applied.gets.length === 0 ? {} : { gets: applied.gets }) };
+  return { ok: false, reads: result.gets, isOutcomeUnknown: hasUnknownOutcome(attempts), revision: result.revision };
 };
 
 /**
- * - `committed`: the transaction was applied.
+ * The result of `commitOrDefer`:
+ * * - `committed`: the transaction was applied.
  * - `conflict`: a comparison failed, and nothing was written.
- * - `deferred`: the transaction was passed to `together` and has not been sent. The code that commits it handles a conflict.
+ * - `deferred`: the transaction was passed to `deferTxn` and has not been sent. The code that commits it handles a
+ *   conflict.
  */
 export type WriteOutcome = 'committed' | 'conflict' | 'deferred';
 
-export type JoinableCommitOptions = CommitOptions & { readonly together?: Together };
+/** The options of a write that can be deferred to a larger transaction. */
+export type DeferrableCommitOptions = CommitOptions & { readonly deferTxn?: DeferTxn };
 
-/** Commits the transaction, or passes it to `together` if that is given. Throws the errors of `commit`. */
-export const commitOrJoin = async (
+/** Commits the transaction, or defers it to `deferTxn` if that option is set. Throws the same errors as `commit`. */
+export const commitOrDefer = async (
   deps: TxnDeps,
   txn: Txn,
-  { together, ...write }: JoinableCommitOptions,
+  { deferTxn, ...write }: DeferrableCommitOptions,
 ): Promise<WriteOutcome> => {
-  if (!together) return (await commit(deps, txn, write)).ok ? 'committed' : 'conflict';
-  together(txn);
+  if (!deferTxn) return (await commit(deps, txn, write)).ok ? 'committed' : 'conflict';
+  deferTxn(txn);
   return 'deferred';
 };
 
-/** A new lease. A grant whose answer was lost is granted again; the lease nobody knows of ends by itself. Throws as `commit` does. */
+/**
+ * Grants a lease and returns its ID. If a response is lost, the grant is retried, and the unused lease expires by
+ * itself. Throws the same errors as `commit`.
+ */
 export const grantLease = async (
   deps: { readonly etcd: Pick<EtcdClient, 'leaseGrant' | 'status' | 'get'> },
   ttlSeconds: number,
   options: CommitOptions = {},
-): Promise<bigint> => (await repeat(deps, (call) => deps.etcd.leaseGrant(ttlSeconds, call), options)).result;
+): Promise<bigint> => (await sendWithRetries(deps, (call) => deps.etcd.leaseGrant(ttlSeconds, call), options)).result;
 
 type Send<T> = (call: { timeoutMs: number; signal?: AbortSignal }) => Promise<T>;
 
-/** What the copies of one write have brought so far. */
-type Heard<T> = {
-  /** In the order in which they came. */
-  readonly answers: T[];
-  /** The first refusal that a further copy would not change. */
-  refusal: { readonly error: unknown } | null;
+/** The combined state of all attempts of one write. */
+type Attempts<T> = {
+  /** The responses, in order of arrival. */
+  readonly responses: T[];
+  /** The first error that a retry would not fix. */
+  fatalError: { readonly error: unknown } | null;
   lastFailure: AppError | null;
-  /** Copies that nothing was heard of. */
-  open: number;
-  /** One failed, and nobody knows what became of it. */
-  isOneLost: boolean;
-  /** Called when there is news of a copy. */
+  /** The number of attempts that have neither succeeded nor failed yet. */
+  pendingCount: number;
+  /** True if an attempt failed in a way that leaves open whether it was applied. */
+  hasLostAttempt: boolean;
+  /** Called when an attempt settles or the leader changes. */
   wake: () => void;
 };
 
-/** Sends until an answer comes: again when a copy failed, when another member leads, and after a long silence. Earlier copies stay under way. */
-const repeat = async <T>(
+/**
+ * Sends a write until a response arrives. A new attempt starts when an attempt fails, when the leader changes, or after
+ * a long wait. Earlier attempts are not canceled.
+ */
+const sendWithRetries = async <T>(
   deps: { readonly etcd: Pick<EtcdClient, 'status' | 'get'> },
   send: Send<T>,
   options: CommitOptions,
 ) => {
   const { signal } = options;
-  const deadline = performance.now() + (options.totalMs ?? TOTAL_MS);
-  const heard: Heard<T> = {
-    answers: [],
-    refusal: null,
+  const deadline = performance.now() + (options.totalMs ?? DEFAULT_TOTAL_MS);
+  const attempts: Attempts<T> = {
+    responses: [],
+    fatalError: null,
     lastFailure: null,
-    open: 0,
-    isOneLost: false,
+    pendingCount: 0,
+    hasLostAttempt: false,
     wake: () => undefined,
   };
-  const lookout = lookoutOf(deps.etcd);
+  const monitor = getLeaderMonitor(deps.etcd);
   for (;;) {
     signal?.throwIfAborted();
     const sentAt = performance.now();
-    const leftMs = Math.max(PAUSE_MS, deadline - sentAt);
-    const timeoutMs = leftMs + CONFIRM_MS;
-    let dueAt = sentAt + Math.min(lookout.patienceMs(), leftMs);
-    listen(heard, send(signal ? { timeoutMs, signal } : { timeoutMs }), {
+    const remainingMs = Math.max(RETRY_DELAY_MS, deadline - sentAt);
+    const timeoutMs = remainingMs + CONFIRM_MS;
+    let dueAt = sentAt + Math.min(monitor.resendTimeoutMs(), remainingMs);
+    trackAttempt(attempts, send(signal ? { timeoutMs, signal } : { timeoutMs }), {
       signal,
-      onAnswer: () => lookout.answered(performance.now() - sentAt),
+      onResponse: () => monitor.recordLatency(performance.now() - sentAt),
       onFailure: () => {
-        dueAt = Math.min(dueAt, sentAt + PAUSE_MS);
+        dueAt = Math.min(dueAt, sentAt + RETRY_DELAY_MS);
       },
     });
-    const stopLooking = lookout.onNewLeader(() => {
+    const unsubscribe = monitor.onNewLeader(() => {
       dueAt = sentAt;
-      heard.wake();
+      attempts.wake();
     });
-    do await untilNews(heard, dueAt);
-    while (!isOver(heard) && performance.now() < dueAt);
-    stopLooking();
-    const isGivenUp = !isOver(heard) && performance.now() + PAUSE_MS >= deadline;
-    // An answer that comes meanwhile counts: a confirmed read has waited for all that was committed before it.
-    const silence = isGivenUp
-      ? await explainSilence(deps, { cause: heard.lastFailure, mayBeApplied: isUnsure(heard), signal })
+    do await waitForUpdate(attempts, dueAt);
+    while (!isSettled(attempts) && performance.now() < dueAt);
+    unsubscribe();
+    const isOutOfTime = !isSettled(attempts) && performance.now() + RETRY_DELAY_MS >= deadline;
+    // A response that arrives during the diagnosis still counts. The diagnosis uses a linearizable read, which waits
+    // for all earlier commits.
+    const timeoutError = isOutOfTime
+      ? await diagnoseTimeout(deps, { cause: attempts.lastFailure, mayBeApplied: hasUnknownOutcome(attempts), signal })
       : null;
-    const [result] = heard.answers;
-    if (result !== undefined) return { result, heard };
-    if (silence !== null) throw silence;
-    if (heard.refusal !== null) throw heard.refusal.error;
+    const [result] = attempts.responses;
+    if (result !== undefined) return { result, attempts };
+    if (timeoutError !== null) throw timeoutError;
+    if (attempts.fatalError !== null) throw attempts.fatalError.error;
   }
 };
 
-const isOver = (heard: Heard<unknown>): boolean => heard.answers.length > 0 || heard.refusal !== null;
+const isSettled = (attempts: Attempts<unknown>): boolean =>
+  attempts.responses.length > 0 || attempts.fatalError !== null;
 
-/** Whether a copy may have been applied of which no answer says so. */
-const isUnsure = (heard: Heard<unknown>): boolean => heard.isOneLost || heard.open > 0;
+/** Returns whether an attempt may have been applied without a response that says so. */
+const hasUnknownOutcome = (attempts: Attempts<unknown>): boolean =>
+  attempts.hasLostAttempt || attempts.pendingCount > 0;
 
-/** `onFailure`: it failed, and another may do better. */
-type Listener = {
+/** `onFailure` is called only for errors that a retry may fix. */
+type AttemptCallbacks = {
   readonly signal: AbortSignal | undefined;
-  readonly onAnswer: () => void;
+  readonly onResponse: () => void;
   readonly onFailure: () => void;
 };
 
-/** Notes what becomes of a copy. */
-const listen = <T>(heard: Heard<T>, copy: Promise<T>, { signal, onAnswer, onFailure }: Listener): void => {
-  heard.open += 1;
-  copy.then(
-    (answer) => {
-      heard.open -= 1;
-      heard.answers.push(answer);
-      onAnswer();
-      heard.wake();
+/** Records the outcome of `attempt` in `attempts`, and wakes the waiting retry loop. */
+const trackAttempt = <T>(
+  attempts: Attempts<T>,
+  attempt: Promise<T>,
+  { signal, onResponse, onFailure }: AttemptCallbacks,
+): void => {
+  attempts.pendingCount += 1;
+  attempt.then(
+    (response) => {
+      attempts.pendingCount -= 1;
+      attempts.responses.push(response);
+      onResponse();
+      attempts.wake();
     },
     (error: unknown) => {
-      heard.open -= 1;
-      heard.isOneLost ||= !isAppError(error) || error.data.outcome !== 'not-applied';
-      if (signal?.aborted || !isRepeatable(error)) heard.refusal ??= { error };
+      attempts.pendingCount -= 1;
+      attempts.hasLostAttempt ||= !isAppError(error) || error.data.outcome !== 'not-applied';
+      if (signal?.aborted || !isRetryable(error)) attempts.fatalError ??= { error };
       else {
-        heard.lastFailure = error;
+        attempts.lastFailure = error;
         onFailure();
       }
-      heard.wake();
+      attempts.wake();
     },
   );
 };
 
-/** At `dueAt`, by `performance.now()`, at the latest. */
-const untilNews = (heard: Heard<unknown>, dueAt: number): Promise<void> =>
+/** Resolves when `attempts.wake` is called, or at the latest at `dueAt` (a `performance.now()` time). */
+const waitForUpdate = (attempts: Attempts<unknown>, dueAt: number): Promise<void> =>
   new Promise((resolve) => {
-    // Whole milliseconds: Node keeps a list for each length of time.
+    // Round to whole milliseconds, because Node.js keeps a separate timer list for each duration.
     const timer = setTimeout(resolve, Math.max(1, Math.ceil(dueAt - performance.now())));
-    heard.wake = () => {
+    attempts.wake = () => {
       clearTimeout(timer);
       resolve();
     };
   });
 
-const isRepeatable = (error: unknown): error is AppError =>
+const isRetryable = (error: unknown): error is AppError =>
   isAppError(error, 'TIMEOUT') ||
   isAppError(error, 'ETCD_UNAVAILABLE') ||
   isAppError(error, 'NO_LEADER') ||
   isAppError(error, 'NO_QUORUM');
 
-/** Whether a key is as this operation leaves it. */
+/** Returns whether `found` is the state in which the operation `witness` leaves its key. */
 export const isApplied = (witness: Op, found: KeyValue | null): boolean => {
   if (witness.kind === 'delete') return found === null;
   if (witness.kind === 'get' || found === null) return false;
-  return found.value.length === witness.value.length && found.value.every((byte, at) => byte === witness.value[at]);
+  return (
+    found.value.length === witness.value.length && found.value.every((byte, index) => byte === witness.value[index])
+  );
 };
 
-type Silence = {
+type UnansweredWrite = {
   readonly cause: AppError | null;
   readonly mayBeApplied: boolean;
   readonly signal: AbortSignal | undefined;
 };
 
 /**
- * Why nothing came back. The local member answers without quorum too; but a leader that lost the others calls itself leader, and its followers
- * call it so, until an election time-out has passed. So its word counts only when the cluster confirms a read, or when it still has a
- * leader some seconds later: then the cluster is slow. NO_QUORUM is reported only when etcd has no leader.
+ * Determines why a write got no response, and returns the matching error.
+ *
+ * The local member reports its status even without a quorum. However, a leader that has lost its majority is still
+ * reported as the leader, by itself and by its followers, until an election timeout has passed. The reported leader is
+ * therefore trusted only if the cluster confirms a read, or if there is still a leader several seconds later. In those
+ * cases the cluster is only slow. `NO_QUORUM` is returned only if etcd has no leader.
  */
-const explainSilence = async (
+const diagnoseTimeout = async (
   deps: { readonly etcd: Pick<EtcdClient, 'status' | 'get'> },
-  silence: Silence,
+  write: UnansweredWrite,
 ): Promise<AppError> => {
-  const { cause, mayBeApplied } = silence;
+  const { cause, mayBeApplied } = write;
   const data = { outcome: mayBeApplied ? 'unknown' : 'not-applied' };
-  for (let tries = 0; tries < CONFIRM_TRIES && !silence.signal?.aborted; tries += 1) {
+  for (let tries = 0; tries < MAX_CONFIRM_READS && !write.signal?.aborted; tries += 1) {
     const status = await deps.etcd.status({ timeoutMs: 500 }).catch(() => null);
     if (status === null)
       return new AppError('ETCD_UNAVAILABLE', { message: "this replica's etcd did not respond in time", cause, data });
@@ -264,7 +303,7 @@ const explainSilence = async (
       const message = 'the cluster cannot accept writes: too few voters are reachable';
       return new AppError('NO_QUORUM', { message, hint: mayBeApplied ? HINT_UNKNOWN : HINT_NOT_APPLIED, cause, data });
     }
-    if (await confirmsReads(deps, silence.signal)) break;
+    if (await confirmsReads(deps, write.signal)) break;
   }
   const message = `the cluster has a leader but did not confirm the write in time; the write ${mayBeApplied ? 'may have been' : 'was not'} applied`;
   return new AppError('TIMEOUT', { message, cause, data });
@@ -284,31 +323,43 @@ const confirmsReads = (
     () => false,
   );
 
-/** What makes a mutation happen once: see `platform/rpc/procedures.ts`. */
-export type Once = {
-  /** 32 bytes that are the same whenever the same key is repeated, on any replica; random without a key. Ids and secrets of what is made derive from it. */
+/** The idempotency state of a mutation. See `platform/idempotency/DESIGN.md`. */
+export type Idempotency = {
+  /**
+   * Returns 32 bytes that are the same for every retry with the same idempotency key, on any replica. Without a key,
+   * the bytes are random. Mutations derive the IDs and secrets of new resources from them.
+   */
   readonly seed: (label: string) => Buffer;
-  /** True when an earlier try of the same key may have done it already, here or elsewhere. */
-  readonly isRepeat: boolean;
-  /** Of a mutation that declares `isOneWrite`: takes its one write, to be committed with the audit entry; without it, it commits by itself. */
-  readonly together?: Together;
+  /** True if an earlier attempt with the same key, on any replica, may already have made the change. */
+  readonly isRetry: boolean;
+  /**
+   * For a mutation that declares `isOneWrite`: accepts its transaction, which is then committed with the audit entry.
+   * If this field is absent, the mutation commits the transaction itself.
+   */
+  readonly deferTxn?: DeferTxn;
 };
 
-/** What a mutation tells the audit log beyond its input. Secrets are left out by name and form, so a record may be given as it is. */
+/**
+ * Lets a mutation add details to its audit entry. Secrets are redacted by field name and format, so records can be
+ * passed unmodified.
+ */
 export type AuditNotes = {
-  /** What it was done to, and the record before and after. A later call adds to an earlier one. */
+  /** Sets the target of the change and the record before and after it. Omitted fields keep their earlier values. */
   readonly change: (part: { readonly target?: string; readonly before?: unknown; readonly after?: unknown }) => void;
-  /** The change ends this replica's part in the cluster: its answer stands although the entry must be written by others. */
-  readonly endsStore: () => void;
+  /**
+   * Declares that the change removes this replica from the cluster. The call then succeeds even if this replica cannot
+   * write the audit entry, and another replica writes the entry.
+   */
+  readonly removesSelf: () => void;
 };
 
-/** What everybody who changes something is given: in whose name, and what makes the change happen once and be told of. */
-export type Change<Who = { readonly name: string }> = {
-  readonly actor: Who;
-  readonly once: Once;
+/** What a service receives for each mutation: the caller, the idempotency state and the request's signal. */
+export type MutationContext<Caller = { readonly name: string }> = {
+  readonly actor: Caller;
+  readonly idempotency: Idempotency;
   readonly signal: AbortSignal;
 };
-/** Of a service that tells the audit log itself. */
-export type AuditedChange<Who = { readonly name: string }> = Change<Who> & {
+/** The mutation context for a service that adds details to the audit entry itself. */
+export type AuditedMutationContext<Caller = { readonly name: string }> = MutationContext<Caller> & {
   readonly audit: Pick<AuditNotes, 'change'>;
 };

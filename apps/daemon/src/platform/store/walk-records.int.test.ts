@@ -1,67 +1,73 @@
+// Tests `walkRecords` against a real etcd with about 8,000 keys, including keys of other applications.
+
 import { compareKeys } from '@quorate/core/browse/key-order';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { keys } from './keys';
-import { keyOfPath, pathOf, type Walk, walkRecords } from './walk-records';
+import { keyToPath, pathToKey, type WalkOptions, walkRecords } from './walk-records';
 
 let etcd: TestEtcd;
 let revision = 0n;
 const { signal } = new AbortController();
 const putAll = async (written: readonly string[], bytes = 20) => {
-  for (let at = 0; at < written.length; at += 100) {
+  for (let index = 0; index < written.length; index += 100) {
     const then = written
-      .slice(at, at + 100)
+      .slice(index, index + 100)
       .map((key) => ({ kind: 'put' as const, key, value: new Uint8Array(bytes) }));
     revision = (await etcd.client.txn({ compares: [], then })).revision;
   }
 };
-const many = (count: number, keyOf: (at: number) => string) => Array.from({ length: count }, (_, at) => keyOf(at));
-const walk = async (part: Partial<Walk> = {}) => {
+const generateKeys = (count: number, getKey: (index: number) => string) =>
+  Array.from({ length: count }, (_, index) => getKey(index));
+const walk = async (overrides: Partial<WalkOptions> = {}) => {
   const found: string[] = [];
   let pages = 0;
-  for await (const page of walkRecords(etcd.client, { prefix: '', revision, ...part }, signal)) {
+  for await (const page of walkRecords(etcd.client, { prefix: '', revision, ...overrides }, signal)) {
     pages += 1;
-    found.push(...page.map(({ key }) => pathOf(key)));
+    found.push(...page.map(({ key }) => keyToPath(key)));
   }
   return { found, pages };
 };
 
-const users = many(40, (at) => keys.user(`u${at}`));
-const over = many(5_000, (at) => `${keys.jobs.overs('succeeded')}${String(at).padStart(12, '0')}/j`);
-const counts = many(3_000, (at) => keys.jobs.count(`lane${at}`, 'q', 'live'));
+const users = generateKeys(40, (index) => keys.user(`u${index}`));
+const finishedJobs = generateKeys(
+  5_000,
+  (index) => `${keys.jobs.finishedPrefix('succeeded')}${String(index).padStart(12, '0')}/j`,
+);
+const counts = generateKeys(3_000, (index) => keys.jobs.count(`lane${index}`, 'q', 'live'));
 const foreign = ['/a', '/quorate/', '/quorate/v1', '/quorate/v10/x', 'zz', 'ä', '\u{1f600}'];
 
 beforeAll(async () => {
   etcd = await startTestEtcd({ address: '127.0.85.2' });
-  await putAll([...users, ...over, ...counts, ...foreign, keys.ca, keys.auditHead, keys.once]);
+  await putAll([...users, ...finishedJobs, ...counts, ...foreign, keys.ca, keys.auditHead, keys.storedResponses]);
 });
 afterAll(() => etcd.stop());
 
-describe('walking over records', () => {
-  it('meets every record once, in the order of the keys', async () => {
-    const all = [...users, ...over, ...counts, ...foreign, keys.ca, keys.auditHead, keys.once]
+describe('walkRecords', () => {
+  it('visits every record once, in key order', async () => {
+    const all = [...users, ...finishedJobs, ...counts, ...foreign, keys.ca, keys.auditHead, keys.storedResponses]
       .toSorted(compareKeys)
-      .map(pathOf);
+      .map(keyToPath);
     const { found, pages } = await walk();
     expect(found).toEqual(all);
     expect(pages).toBeLessThan(120);
   });
 
-  it('goes over what the daemon keeps for itself without reading it', async () => {
+  it('skips internal records without reading all of them', async () => {
     const { found, pages } = await walk({ prefix: 'jobs/', withoutBookkeeping: true });
-    expect(found).toEqual(over.map(pathOf));
+    expect(found).toEqual(finishedJobs.map(keyToPath));
     expect(pages).toBeLessThan(20);
     expect((await walk({ withoutBookkeeping: true })).found).not.toContain('audit-head');
   });
 
-  it('leaves out what others keep beside ours', async () => {
+  it('can exclude the keys of other applications', async () => {
     const { found } = await walk({ withoutOthers: true });
-    expect(found).toHaveLength(users.length + over.length + counts.length + 3);
+    expect(found).toHaveLength(users.length + finishedJobs.length + counts.length + 3);
     expect(found.filter((path) => path.startsWith('other:'))).toEqual([]);
   });
 
-  it('stays below a prefix, of a foreign one too, and goes on behind a record', async () => {
-    expect((await walk({ prefix: 'access/users/' })).found).toEqual(users.toSorted(compareKeys).map(pathOf));
+  it('supports a Quorate or foreign prefix, and resumes after a path', async () => {
+    expect((await walk({ prefix: 'access/users/' })).found).toEqual(users.toSorted(compareKeys).map(keyToPath));
     expect((await walk({ prefix: 'access/users/', after: 'access/users/u8' })).found).toEqual(['access/users/u9']);
     expect((await walk({ prefix: 'other:/quorate' })).found).toEqual([
       'other:/quorate/',
@@ -71,7 +77,7 @@ describe('walking over records', () => {
     expect((await walk({ prefix: 'nothing/' })).found).toEqual([]);
   });
 
-  it('sees one revision, whatever is written meanwhile', async () => {
+  it('reads at one revision, ignoring later writes', async () => {
     const before = revision;
     await putAll([keys.user('late')]);
     expect((await walk({ prefix: 'access/', revision: before })).found).toHaveLength(users.length);
@@ -80,7 +86,7 @@ describe('walking over records', () => {
 
   it('reads large records in small pages', async () => {
     await putAll(
-      many(60, (at) => keys.schedule(`big${at}`)),
+      generateKeys(60, (index) => keys.schedule(`big${index}`)),
       8_000,
     );
     const sizes: number[] = [];
@@ -91,7 +97,7 @@ describe('walking over records', () => {
     expect(Math.max(...sizes)).toBeLessThan(300);
   });
 
-  it('names records so that their keys are found again', () => {
-    for (const key of [keys.ca, keys.user('a'), ...foreign]) expect(keyOfPath(pathOf(key))).toBe(key);
+  it('converts between keys and paths without loss', () => {
+    for (const key of [keys.ca, keys.user('a'), ...foreign]) expect(pathToKey(keyToPath(key))).toBe(key);
   });
 });

@@ -1,60 +1,69 @@
 /**
- * Every record there is, in the order of the keys and as of one revision: of the store as it lives, or of a snapshot that was opened. Read in pages
- * that stay small whatever the records hold; only the pages are in memory.
+ * Iterates over all records of the live etcd or an opened snapshot, in key order and at one revision. The page size
+ * adapts to the size of the records, so memory use stays small.
  */
 
 import {
-  behindPrefix,
-  boundOf,
   compareKeys,
   FIRST_STRIDE,
   keyAfter,
   nextStride,
+  prefixRangeEnd,
   strideFrom,
+  strideRangeEnd,
 } from '@quorate/core/browse/key-order';
-import { isInternal, kindOf, otherKeyIn, otherPath } from '@quorate/core/browse/kinds';
+import { getRecordKind, isInternalKind, parseForeignKey, toForeignPath } from '@quorate/core/browse/kinds';
 import type { EtcdClient, KeyValue } from '@quorate/etcd/api';
 import { keys } from './keys';
 
-/** What a record is called outside of this room: its key below the root, or "other:" and the key of one that is not ours. */
-export const pathOf = (key: string): string =>
-  key.startsWith(keys.root) ? key.slice(keys.root.length) : otherPath(key);
-export const keyOfPath = (path: string): string => otherKeyIn(path) ?? `${keys.root}${path}`;
+/**
+ * Converts an etcd key to the path that the API shows: the key without Quorate's root, or "other:" followed by the key
+ * if it belongs to another application.
+ */
+export const keyToPath = (key: string): string =>
+  key.startsWith(keys.root) ? key.slice(keys.root.length) : toForeignPath(key);
+/** Converts a path back to its etcd key. This is the inverse of `keyToPath`. */
+export const pathToKey = (path: string): string => parseForeignKey(path) ?? `${keys.root}${path}`;
 
-export type Walk = {
-  /** Of paths: "access/", "other:/registry/"; "" is everything. */
+/** Selects the records that `walkRecords` visits. */
+export type WalkOptions = {
+  /** A path prefix, such as "access/" or "other:/registry/". An empty prefix selects everything. */
   readonly prefix: string;
-  /** Go on behind this path. */
+  /** Resumes after this path. */
   readonly after?: string | undefined;
   readonly revision: bigint;
-  /** Leave out what the daemon keeps for itself. */
+  /** Skips the daemon's internal records. */
   readonly withoutBookkeeping?: boolean;
-  /** Of everything only what is Quorate's: what others keep in the same etcd is not even read. */
+  /** With an empty prefix, selects only Quorate's keys. Other applications' keys are not read. */
   readonly withoutOthers?: boolean;
 };
 
 const PAGE_RECORDS = 1_000;
 const PAGE_BYTES = 512 * 1024;
-/** Before it is known how large records are here. */
-const FIRST_PAGE = 50;
-/** A page of large records on a slow disk. */
-const READ_MS = 30_000;
+/** The size of the first page, when the size of the records is still unknown. */
+const FIRST_PAGE_RECORDS = 50;
+/** The timeout of one read. It allows for a page of large records on a slow disk. */
+const READ_TIMEOUT_MS = 30_000;
 
-/** Pages, some of them empty. Asks this member alone. Throws as a read does; CONFLICT when the revision is no longer known. */
+/**
+ * Yields pages of records, some of which may be empty. Reads from the local member only.
+ * @throws AppError `CONFLICT` if the revision is no longer available, and the errors of any etcd read.
+ */
 export async function* walkRecords(
   etcd: Pick<EtcdClient, 'range'>,
-  walk: Walk,
+  walk: WalkOptions,
   signal: AbortSignal,
 ): AsyncGenerator<readonly KeyValue[], void, void> {
-  const prefix = walk.prefix === '' && !walk.withoutOthers ? '' : keyOfPath(walk.prefix);
-  const isForeign = otherKeyIn(walk.prefix) !== null;
-  const isLeftOut = (key: string): boolean =>
-    (isForeign && key.startsWith(keys.root)) || (walk.withoutBookkeeping === true && isInternal(kindOf(pathOf(key))));
-  let from = walk.after === undefined ? prefix : keyAfter(keyOfPath(walk.after));
+  const prefix = walk.prefix === '' && !walk.withoutOthers ? '' : pathToKey(walk.prefix);
+  const isForeign = parseForeignKey(walk.prefix) !== null;
+  const isExcluded = (key: string): boolean =>
+    (isForeign && key.startsWith(keys.root)) ||
+    (walk.withoutBookkeeping === true && isInternalKind(getRecordKind(keyToPath(key))));
+  let from = walk.after === undefined ? prefix : keyAfter(pathToKey(walk.after));
   let stride = walk.after === undefined ? FIRST_STRIDE : strideFrom(from);
-  let limit = FIRST_PAGE;
+  let limit = FIRST_PAGE_RECORDS;
   for (;;) {
-    const before = boundOf(stride, { from, prefix });
+    const before = strideRangeEnd(stride, { from, prefix });
     const range = {
       prefix,
       from,
@@ -63,30 +72,30 @@ export async function* walkRecords(
       serializable: true,
       ...(before === null ? {} : { before }),
     };
-    const { kvs, more, count } = await etcd.range(range, { signal, timeoutMs: READ_MS });
-    yield kvs.filter(({ key }) => !isLeftOut(key));
+    const { kvs, more, count } = await etcd.range(range, { signal, timeoutMs: READ_TIMEOUT_MS });
+    yield kvs.filter(({ key }) => !isExcluded(key));
     if (!more && before === null) return;
     stride = nextStride(stride, { keys: kvs.map(({ key }) => key), count: Number(count), more });
-    limit = limitFor(kvs) ?? limit;
+    limit = estimatePageSize(kvs) ?? limit;
     const last = kvs.at(-1)?.key ?? '';
-    const next = more ? (isLeftOut(last) ? behindKind(last) : keyAfter(last)) : (before ?? '');
+    const next = more ? (isExcluded(last) ? keyAfterKind(last) : keyAfter(last)) : (before ?? '');
     if (!isWithin(next, prefix)) return;
     from = next;
   }
 }
 
-/** As many as fit; null: nothing is known. */
-const limitFor = (kvs: readonly KeyValue[]): number | null => {
+/** Returns how many records of this average size fit in a page, or null if `kvs` is empty. */
+const estimatePageSize = (kvs: readonly KeyValue[]): number | null => {
   if (kvs.length === 0) return null;
   const bytes = kvs.reduce((sum, { value }) => sum + value.length, 0);
   return Math.max(5, Math.min(PAGE_RECORDS, Math.floor((PAGE_BYTES * kvs.length) / Math.max(bytes, 1))));
 };
 
-/** The first key behind all of the kind; of one that is a single record, behind that. */
-const behindKind = (key: string): string => {
+/** Returns the first key after all records of this key's kind. For a single-key kind, returns the next possible key. */
+const keyAfterKind = (key: string): string => {
   if (!key.startsWith(keys.root)) return keyAfter(key);
-  const kind = `${keys.root}${kindOf(pathOf(key))}`;
-  return key.startsWith(`${kind}/`) ? (behindPrefix(`${kind}/`) ?? keyAfter(key)) : keyAfter(key);
+  const kind = `${keys.root}${getRecordKind(keyToPath(key))}`;
+  return key.startsWith(`${kind}/`) ? (prefixRangeEnd(`${kind}/`) ?? keyAfter(key)) : keyAfter(key);
 };
 
 const isWithin = (key: string, prefix: string): boolean => key.startsWith(prefix) || compareKeys(key, prefix) < 0;

@@ -1,12 +1,12 @@
 'use client';
 
-import type { Frame } from '../../components/frame';
 import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialog';
+import type { PageContext } from '../../components/page-context';
 import { type PageTab, PageTabs } from '../../components/page-tabs';
 import { ApiTokensPanel } from '../../features/access/api-tokens-panel';
 import { SessionsPanel } from '../../features/access/sessions-panel';
 import { UsersPanel } from '../../features/access/users-panel';
-import { useAddressQuery } from '../../lib/use-address-query';
+import { useQueryParams } from '../../lib/use-query-params';
 import { AppFrame } from '../app-frame';
 
 const removedUsers = createLazyDialog(() =>
@@ -14,23 +14,23 @@ const removedUsers = createLazyDialog(() =>
 );
 
 const tabs = [
-  { name: 'users', label: 'Users', Part: UsersPanel },
-  { name: 'tokens', label: 'API tokens', Part: ApiTokensPanel },
-  { name: 'sessions', label: 'Sessions', Part: SessionsPanel },
+  { name: 'users', label: 'Users', Component: UsersPanel },
+  { name: 'tokens', label: 'API tokens', Component: ApiTokensPanel },
+  { name: 'sessions', label: 'Sessions', Component: SessionsPanel },
 ] as const;
 
-/** Users, API tokens and sessions. */
+/** The Access control page, with tabs for users, API tokens and sessions. */
 export const AccessRoute = () => (
   <AppFrame title="Access control" description="Manage users, roles, API tokens and active sessions.">
-    {(frame) => <Access frame={frame} />}
+    {(page) => <Access page={page} />}
   </AppFrame>
 );
 
-const Access = ({ frame }: { readonly frame: Frame }) => {
-  const [address, changeAddress] = useAddressQuery();
+const Access = ({ page }: { readonly page: PageContext }) => {
+  const [query, updateQuery] = useQueryParams();
   usePreloadDialogs(removedUsers);
-  const wanted = address.get('tab');
-  const current = tabs.find(({ name }) => name === wanted) ?? tabs[0];
+  const requestedTab = query.get('tab');
+  const current = tabs.find(({ name }) => name === requestedTab) ?? tabs[0];
   const links: PageTab[] = tabs.map(({ name, label }) => ({
     href: name === 'users' ? '/access' : `/access?tab=${name}`,
     label,
@@ -39,11 +39,11 @@ const Access = ({ frame }: { readonly frame: Frame }) => {
   return (
     <>
       <PageTabs label="Access control" tabs={links} />
-      <current.Part {...frame} />
-      {address.has('removed') && (
-        <removedUsers.Part
-          onClose={() => changeAddress({ removed: null })}
-          onDone={(search) => changeAddress({ removed: null, search })}
+      <current.Component {...page} />
+      {query.has('removed') && (
+        <removedUsers.Component
+          onClose={() => updateQuery({ removed: null })}
+          onDone={(search) => updateQuery({ removed: null, search })}
         />
       )}
     </>

@@ -3,7 +3,7 @@
 import { AlertsPage } from '../../features/alerts/alerts-page';
 import { AppFrame } from '../app-frame';
 
-/** Who is told when something is wrong, and what they were told. */
+/** The Alerts page, with the alert history and the alert channels. */
 export const AlertsRoute = () => (
   <AppFrame title="Alerts" description="View firing and resolved alerts, and configure alert channels.">
     {() => <AlertsPage />}

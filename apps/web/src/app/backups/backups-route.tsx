@@ -6,30 +6,30 @@ import { BackupsPanel } from '../../features/backups/backups-panel';
 import { TakeSnapshotButton } from '../../features/backups/take-snapshot-button';
 import { RestoreArea } from '../../features/restore/restore-area';
 import { navigate } from '../../lib/navigate';
-import { useAddressQuery } from '../../lib/use-address-query';
+import { useQueryParams } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { AppFrame } from '../app-frame';
 
 const browse = createLazyDialog(() => import('./browse-route').then((file) => file.BrowseRoute));
 
-/** Snapshots of the whole state; `?browse=` in the address leads into one of them. */
+/** The Cluster backups page. With `?browse=NAME` it shows the contents of one backup. */
 export const BackupsRoute = () => {
-  const [address] = useAddressQuery();
+  const [query] = useQueryParams();
   usePreloadDialogs(browse);
-  return address.get('browse') === null ? <Snapshots /> : <browse.Part />;
+  return query.get('browse') === null ? <Snapshots /> : <browse.Component />;
 };
 
-/** Whether one could restore now, and from what. */
+/** The default view, with the restore status and the list of backups. */
 const Snapshots = () => (
   <AppFrame
     title="Cluster backups"
     description="Backups of the cluster state (etcd snapshots), verified by a test restore. They do not include VM disks."
-    actions={({ refusalFor }) => (
+    actions={({ disabledReasonFor }) => (
       <>
-        <Button icon={Upload} disabledReason={refusalFor('admin')} onClick={() => navigate('/backups?import=1')}>
+        <Button icon={Upload} disabledReason={disabledReasonFor('admin')} onClick={() => navigate('/backups?import=1')}>
           Import
         </Button>
-        <TakeSnapshotButton replica={null} look="primary" />
+        <TakeSnapshotButton replica={null} variant="primary" />
       </>
     )}
   >

@@ -8,7 +8,7 @@ const restoreDialog = createLazyDialog(() =>
   import('../../features/record-restore/restore-records-dialog').then((file) => file.RestoreRecordsDialog),
 );
 
-/** One snapshot from within: `/backups?browse=NAME`. */
+/** The view of one cluster backup's contents, at `/backups?browse=NAME`. */
 export const BrowseRoute = () => {
   usePreloadDialogs(restoreDialog);
   return (
@@ -16,7 +16,7 @@ export const BrowseRoute = () => {
       title="Browse a cluster backup"
       description="Inspect the records in a backup, compare them with the current state, and find deleted records."
     >
-      {() => <BrowseView restore={restoreDialog.Part} />}
+      {() => <BrowseView restoreDialog={restoreDialog.Component} />}
     </AppFrame>
   );
 };

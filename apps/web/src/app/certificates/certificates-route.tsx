@@ -3,7 +3,7 @@
 import { CertificatesPage } from '../../features/certificates/certificates-page';
 import { AppFrame } from '../app-frame';
 
-/** Every certificate with the time it has left. */
+/** The Certificates page, which lists all TLS certificates with their expiry dates. */
 export const CertificatesRoute = () => (
   <AppFrame
     title="Certificates"

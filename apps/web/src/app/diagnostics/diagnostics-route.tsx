@@ -3,15 +3,15 @@
 import { useSearchParams } from 'next/navigation';
 import { Suspense } from 'react';
 import { PageTabs } from '../../components/page-tabs';
-import { HostsPanel } from '../../features/diagnostics/hosts-panel';
+import { ReplicaHostsPanel } from '../../features/diagnostics/hosts-panel';
 import { LogPanel } from '../../features/diagnostics/log-panel';
-import { createLazyPart, usePreload } from '../../lib/lazy-part';
+import { createLazyComponent, usePreload } from '../../lib/lazy-component';
 import { Skeleton } from '../../ui/skeleton';
 import { AppFrame } from '../app-frame';
 
-const trends = createLazyPart(async () => (await import('../../features/metrics/trends-panel')).TrendsPanel);
+const trends = createLazyComponent(async () => (await import('../../features/metrics/trends-panel')).TrendsPanel);
 
-/** A look into the host of each replica. */
+/** The Diagnostics page, with the host stats, logs and metrics history of each replica. */
 export const DiagnosticsRoute = () => (
   <AppFrame title="Diagnostics" description="View the resource usage, metrics history and logs of each replica.">
     {() => <DiagnosticsPage />}
@@ -30,11 +30,11 @@ const DiagnosticsPage = () => {
       <PageTabs label="Diagnostics" tabs={tabs} />
       {isTrends ? (
         <Suspense fallback={<Skeleton className="h-64" />}>
-          <trends.Part />
+          <trends.Component />
         </Suspense>
       ) : (
         <>
-          <HostsPanel />
+          <ReplicaHostsPanel />
           <LogPanel />
         </>
       )}

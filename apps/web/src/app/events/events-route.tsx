@@ -2,7 +2,7 @@
 
 import { roleAllows } from '@quorate/core/access/role-allows';
 import { useSearchParams } from 'next/navigation';
-import type { Frame } from '../../components/frame';
+import type { PageContext } from '../../components/page-context';
 import { PageTabs } from '../../components/page-tabs';
 import { AuditPanel } from '../../features/audit/audit-panel';
 import { EventLogPanel } from '../../features/events/event-log-panel';
@@ -16,34 +16,35 @@ const tabs = [
   { tab: 'audit', href: '/events?tab=audit', label: 'Audit log' },
 ] as const;
 
-/** What happened, and who asked for it. */
+/** The Events page, with tabs for the event log, the timeline and the audit log. */
 export const EventsRoute = () => (
   <AppFrame title="Events" description="View cluster events, the history of leader changes, and the audit log.">
-    {(frame) => <EventsPage frame={frame} />}
+    {(page) => <EventsPage page={page} />}
   </AppFrame>
 );
 
-const EventsPage = ({ frame }: { readonly frame: Frame }) => {
-  const asked = useSearchParams().get('tab');
-  const tab = tabs.find((one) => one.tab === asked)?.tab ?? null;
+const EventsPage = ({ page }: { readonly page: PageContext }) => {
+  const requestedTab = useSearchParams().get('tab');
+  const tab = tabs.find((candidate) => candidate.tab === requestedTab)?.tab ?? null;
   return (
     <>
       <PageTabs
         label="Events"
-        tabs={tabs.map(({ href, label, tab: own }) => ({ href, label, isCurrent: own === tab }))}
+        tabs={tabs.map(({ href, label, tab: name }) => ({ href, label, isCurrent: name === tab }))}
       />
       {tab === null && <EventLogPanel />}
       {tab === 'timeline' && <TimelinePanel />}
-      {tab === 'audit' && (roleAllows(frame.reader.role, 'operator') ? <AuditPanel /> : <AuditRefusal frame={frame} />)}
+      {tab === 'audit' &&
+        (roleAllows(page.currentUser.role, 'operator') ? <AuditPanel /> : <AuditAccessNotice page={page} />)}
     </>
   );
 };
 
-const AuditRefusal = ({ frame }: { readonly frame: Frame }) => (
+const AuditAccessNotice = ({ page }: { readonly page: PageContext }) => (
   <Notice tone="info" title="The audit log requires the operator or admin role">
     <p>
-      Your role is {frame.reader.role}. The audit log shows who made each change and from which IP address, so access is
-      restricted. An administrator can change your role on the Access control page.
+      Your role is {page.currentUser.role}. The audit log shows who made each change and from which IP address, so
+      access is restricted. An administrator can change your role on the Access control page.
     </p>
   </Notice>
 );

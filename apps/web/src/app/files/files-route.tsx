@@ -3,7 +3,7 @@
 import { FilesPanel } from '../../features/files/files-panel';
 import { AppFrame } from '../app-frame';
 
-/** Files on every replica. */
+/** The Files page, which lists the replicated files. */
 export const FilesRoute = () => (
   <AppFrame
     title="Files"

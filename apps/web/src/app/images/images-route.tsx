@@ -1,6 +1,6 @@
 'use client';
 
-import { ImagesPanel } from '../../features/machines/images-panel';
+import { ImagesPanel } from '../../features/vms/images-panel';
 import { AppFrame } from '../app-frame';
 
 /** The Images page. */

@@ -6,7 +6,7 @@ import { Suspense } from 'react';
 import { PageTabs } from '../../components/page-tabs';
 import { JobsPanel } from '../../features/jobs/jobs-panel';
 import { QueuesPanel } from '../../features/jobs/queues-panel';
-import { jobCharts } from '../../features/metrics/job-charts-part';
+import { lazyJobCharts } from '../../features/metrics/lazy-job-charts';
 import { SchedulesPanel } from '../../features/schedules/schedules-panel';
 import { WorkersPanel } from '../../features/workers/workers-panel';
 import { navigate } from '../../lib/navigate';
@@ -20,16 +20,16 @@ const tabs = [
   { tab: 'workers', href: '/jobs?tab=workers', label: 'Workers' },
 ] as const;
 
-/** Work that the cluster does: what waits, runs and ended, when it comes again, and who does it. */
+/** The Jobs page, with tabs for jobs, queues, schedules and workers. */
 export const JobsRoute = () => (
   <AppFrame
     title="Jobs"
     description="Background jobs are stored in the replicated queue and run on any available worker."
-    actions={(frame) => (
+    actions={(page) => (
       <Button
-        look="primary"
+        variant="primary"
         icon={Plus}
-        disabledReason={frame.refusalFor('operator')}
+        disabledReason={page.disabledReasonFor('operator')}
         onClick={() => navigate('/jobs?new=1')}
       >
         Create job
@@ -41,19 +41,19 @@ export const JobsRoute = () => (
 );
 
 const JobsPage = () => {
-  const asked = useSearchParams().get('tab');
-  const tab = tabs.find((one) => one.tab === asked)?.tab ?? null;
+  const requestedTab = useSearchParams().get('tab');
+  const tab = tabs.find((candidate) => candidate.tab === requestedTab)?.tab ?? null;
   return (
     <>
       <PageTabs
         label="Jobs"
-        tabs={tabs.map(({ href, label, tab: own }) => ({ href, label, isCurrent: own === tab }))}
+        tabs={tabs.map(({ href, label, tab: name }) => ({ href, label, isCurrent: name === tab }))}
       />
       {tab === null && (
         <JobsPanel
           charts={
             <Suspense>
-              <jobCharts.Part />
+              <lazyJobCharts.Component />
             </Suspense>
           }
         />

@@ -1,48 +1,48 @@
 'use client';
 
 import { useSearchParams } from 'next/navigation';
-import type { Frame } from '../../components/frame';
-import { type JoinPlace, placeFrom, placeToQuery } from '../../features/join/join-address';
+import type { PageContext } from '../../components/page-context';
+import { AdoptWizard } from '../../features/join/adopt-wizard';
 import { JoinWizardPanel } from '../../features/join/join-wizard-panel';
+import { formatWizardState, type JoinWizardState, parseWizardState } from '../../features/join/join-wizard-url';
 import { JoinsPanel } from '../../features/join/joins-panel';
-import { PullInWizard } from '../../features/join/pull-in-wizard';
-import { InviteWizard } from '../../features/tokens/invite-wizard';
-import { TokensPanel } from '../../features/tokens/tokens-panel';
+import { InviteWizard } from '../../features/join-tokens/invite-wizard';
+import { TokensPanel } from '../../features/join-tokens/tokens-panel';
 import { replaceQuery } from '../../lib/navigate';
 import { AppFrame } from '../app-frame';
 
-/** Invitations, tokens, and the joins under way. */
+/** The Add replica page, with the join wizards, the joins in progress and the join tokens. */
 export const JoinRoute = () => (
   <AppFrame title="Add replica" description="Join a new host to the cluster as a replica, and manage join tokens.">
-    {(frame) => <Join {...frame} />}
+    {(page) => <Join {...page} />}
   </AppFrame>
 );
 
-const Join = ({ status, refusalFor }: Frame) => {
-  const place = placeFrom(new URLSearchParams(useSearchParams()));
-  const refusal = refusalFor('admission');
-  const go = (part: Partial<JoinPlace>): void => {
-    const next = placeToQuery({ ...place, ...part });
-    if (next !== placeToQuery(place)) replaceQuery(next);
+const Join = ({ status, disabledReasonFor }: PageContext) => {
+  const urlState = parseWizardState(new URLSearchParams(useSearchParams()));
+  const disabledReason = disabledReasonFor('admission');
+  const updateUrl = (changes: Partial<JoinWizardState>): void => {
+    const next = formatWizardState({ ...urlState, ...changes });
+    if (next !== formatWizardState(urlState)) replaceQuery(next);
   };
   return (
     <div className="grid grid-cols-1 items-start gap-4 xl:grid-cols-12">
       <div className="flex min-w-0 flex-col gap-4 xl:col-span-8">
-        <JoinWizardPanel way={place.way} onWay={(way) => go({ way, tokenId: null })}>
-          {place.way === 'invite' ? (
+        <JoinWizardPanel method={urlState.way} onMethodChange={(way) => updateUrl({ way, tokenId: null })}>
+          {urlState.way === 'invite' ? (
             <InviteWizard
               status={status}
-              refusal={refusal}
-              tokenId={place.tokenId}
-              onToken={(tokenId) => go({ tokenId })}
+              disabledReason={disabledReason}
+              tokenId={urlState.tokenId}
+              onToken={(tokenId) => updateUrl({ tokenId })}
             />
           ) : (
-            <PullInWizard
+            <AdoptWizard
               status={status}
-              refusal={refusal}
-              firstDraft={place.draft}
-              tokenId={place.tokenId}
-              onProgress={(draft, tokenId) => go({ way: 'pull', draft, tokenId })}
+              disabledReason={disabledReason}
+              initialDraft={urlState.draft}
+              tokenId={urlState.tokenId}
+              onProgress={(draft, tokenId) => updateUrl({ way: 'pull', draft, tokenId })}
             />
           )}
         </JoinWizardPanel>
@@ -51,7 +51,7 @@ const Join = ({ status, refusalFor }: Frame) => {
         <JoinsPanel joins={status.joins} />
       </div>
       <div className="min-w-0 xl:col-span-12">
-        <TokensPanel disabledReason={refusalFor('operator')} />
+        <TokensPanel disabledReason={disabledReasonFor('operator')} />
       </div>
     </div>
   );

@@ -3,7 +3,7 @@
 import { KeysPanel } from '../../features/kv/keys-panel';
 import { AppFrame } from '../app-frame';
 
-/** Keys and values of one's own. */
+/** The Key-value store page. */
 export const KeysRoute = () => (
   <AppFrame
     title="Key-value store"

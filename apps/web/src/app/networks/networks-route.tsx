@@ -1,6 +1,6 @@
 'use client';
 
-import { NetworksPanel } from '../../features/hosts/networks-panel';
+import { NetworksPanel } from '../../features/nodes/networks-panel';
 import { AppFrame } from '../app-frame';
 
 /** The Networks page. */

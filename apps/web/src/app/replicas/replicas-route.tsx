@@ -3,43 +3,43 @@
 import { Plus } from 'lucide-react';
 import { Suspense } from 'react';
 import { QuorumStrip } from '../../components/quorum-strip';
-import { AloneNotice } from '../../features/members/alone-notice';
-import { MembersPanel } from '../../features/members/members-panel';
-import { rejoinsPanel } from '../../features/members/rejoins-part';
 import { LagSparkline } from '../../features/metrics/lag-sparkline';
-import { upgradePanel } from '../../features/upgrade/upgrade-part';
+import { lazyRejoinsPanel } from '../../features/replicas/lazy-rejoins-panel';
+import { ReplicasPanel } from '../../features/replicas/replicas-panel';
+import { SingleReplicaNotice } from '../../features/replicas/single-replica-notice';
+import { lazyUpgradePanel } from '../../features/upgrade/lazy-upgrade-panel';
 import { navigate } from '../../lib/navigate';
 import { Button } from '../../ui/button';
 import { AppFrame } from '../app-frame';
 
-/** Voters and learners with all figures and what can be done with them. */
+/** The Replicas page, with the etcd members, their metrics and actions, rejoin requests and upgrades. */
 export const ReplicasRoute = () => (
   <AppFrame
     title="Replicas"
     description="The control plane replicas, with their etcd roles and health."
-    actions={(frame) => (
+    actions={(page) => (
       <Button
-        look="primary"
+        variant="primary"
         icon={Plus}
-        disabledReason={frame.refusalFor('admission')}
+        disabledReason={page.disabledReasonFor('admission')}
         onClick={() => navigate('/join')}
       >
         Add replica
       </Button>
     )}
   >
-    {({ status, refusalFor }) => (
+    {({ status, disabledReasonFor }) => (
       <>
         <QuorumStrip quorum={status.quorum} />
-        {status.members.length === 1 && <AloneNotice />}
-        <MembersPanel
+        {status.members.length === 1 && <SingleReplicaNotice />}
+        <ReplicasPanel
           status={status}
-          refusal={refusalFor('operator')}
-          historyOf={(member) => <LagSparkline memberId={member.id} />}
+          disabledReason={disabledReasonFor('operator')}
+          renderLagChart={(member) => <LagSparkline memberId={member.id} />}
         />
         <Suspense>
-          <rejoinsPanel.Part refusal={refusalFor('operator')} />
-          <upgradePanel.Part refusal={refusalFor('admin')} />
+          <lazyRejoinsPanel.Component disabledReason={disabledReasonFor('operator')} />
+          <lazyUpgradePanel.Component disabledReason={disabledReasonFor('admin')} />
         </Suspense>
       </>
     )}

@@ -3,7 +3,7 @@
 import { SettingsPage } from '../../features/settings/settings-page';
 import { AppFrame } from '../app-frame';
 
-/** The configuration of the serving replica, the identity of the cluster, the preferences of this browser. */
+/** The Settings page, with the serving replica's configuration, the cluster's identity and the display preferences. */
 export const SettingsRoute = () => (
   <AppFrame
     title="Settings"

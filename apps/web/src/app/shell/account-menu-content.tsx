@@ -3,7 +3,7 @@
 import { LogOut, Monitor, Moon, Sun, UserCog } from 'lucide-react';
 import { PageLink } from '../../components/page-link';
 import { usePreference } from '../../lib/preference';
-import { useReader, useSession } from '../../lib/session/session-context';
+import { useCurrentUser, useSession } from '../../lib/session/session-context';
 import { type Theme, themePreference, useTheme } from '../../lib/theme';
 import { type TimeZone, timeZonePreference } from '../../lib/time-zone';
 import { Button } from '../../ui/button';
@@ -20,9 +20,9 @@ const themeSegments = [
   { value: 'dark', label: 'Dark', icon: Moon },
 ] as const satisfies readonly Segment<Theme>[];
 
-/** What stands in the reader's menu. */
-export const AccountMenuContent = ({ onLeave }: { readonly onLeave: () => void }) => {
-  const reader = useReader();
+/** The content of the account menu: the user's name and role, display preferences and the sign-out button. */
+export const AccountMenuContent = ({ onNavigate }: { readonly onNavigate: () => void }) => {
+  const currentUser = useCurrentUser();
   const session = useSession();
   const zone = usePreference(timeZonePreference);
   const theme = useTheme();
@@ -30,8 +30,8 @@ export const AccountMenuContent = ({ onLeave }: { readonly onLeave: () => void }
     <>
       <div className="flex flex-col gap-4 p-4">
         <div className="flex flex-col">
-          <span className="font-semibold break-words">{reader.name}</span>
-          <span className="text-xs text-soft">{reader.role}</span>
+          <span className="font-semibold break-words">{currentUser.name}</span>
+          <span className="text-xs text-soft">{currentUser.role}</span>
         </div>
         <div className="flex items-center justify-between gap-3">
           <span className="text-soft">Time zone</span>
@@ -45,7 +45,7 @@ export const AccountMenuContent = ({ onLeave }: { readonly onLeave: () => void }
       <div className="flex flex-col gap-2 border-t border-line p-4">
         <PageLink
           href="/account"
-          onClick={onLeave}
+          onClick={onNavigate}
           className="flex items-center gap-2 font-medium text-accent underline-offset-4 hover:underline"
         >
           <UserCog aria-hidden className="size-4" />

@@ -3,15 +3,15 @@
 import { CircleUser } from 'lucide-react';
 import { useId, useRef } from 'react';
 import { createLazyDialog } from '../../components/lazy-dialog';
-import { useTurn } from '../../lib/lazy-part';
-import { useReader } from '../../lib/session/session-context';
+import { useDeferredRender } from '../../lib/lazy-component';
+import { useCurrentUser } from '../../lib/session/session-context';
 
 const content = createLazyDialog(() => import('./account-menu-content').then((file) => file.AccountMenuContent));
 
-/** Who is signed in, how they want to see the page, and the way out. On the browser's own popover. */
+/** The account button in the header. It opens the account menu in a native popover. */
 export const AccountMenu = () => {
-  const reader = useReader();
-  const isShown = useTurn(content);
+  const currentUser = useCurrentUser();
+  const isShown = useDeferredRender(content);
   const id = useId();
   const popup = useRef<HTMLDivElement>(null);
   return (
@@ -24,7 +24,7 @@ export const AccountMenu = () => {
       >
         <CircleUser aria-hidden className="size-4 shrink-0 text-soft" />
         <span className="sr-only">Account:</span>
-        <span className="truncate max-sm:sr-only">{reader.name}</span>
+        <span className="truncate max-sm:sr-only">{currentUser.name}</span>
       </button>
       <div
         ref={popup}
@@ -34,7 +34,7 @@ export const AccountMenu = () => {
         aria-label="Account"
         className="fixed inset-auto top-13 right-4 m-0 w-72 max-w-[calc(100vw-2rem)] rounded-xl border border-line bg-surface p-0 text-ink shadow-float"
       >
-        {isShown && <content.Part onLeave={() => popup.current?.hidePopover()} />}
+        {isShown && <content.Component onNavigate={() => popup.current?.hidePopover()} />}
       </div>
     </>
   );

@@ -10,9 +10,13 @@ import { ServingNotice } from './serving-notice';
 import { ShellHeader } from './shell-header';
 import { useAnnouncement } from './use-announcement';
 
-type AppShellProps = { /** Path of the page shown. */ readonly path: string; readonly children: ReactNode };
+type AppShellProps = {
+  /** The path of the current page. */
+  readonly path: string;
+  readonly children: ReactNode;
+};
 
-/** What stands around every page: navigation, which cluster and replica, how fresh, who is signed in. */
+/** The layout around every page: the navigation, the header and the notices about the serving replica. */
 export const AppShell = ({ path, children }: AppShellProps) => {
   const { status, receivedAtMs } = useLive();
   const announcement = useAnnouncement(status);

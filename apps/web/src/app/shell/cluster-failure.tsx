@@ -1,30 +1,30 @@
 'use client';
 
 import { RotateCw } from 'lucide-react';
-import { FailureFacts } from '../../components/failure-notice';
+import { FailureDetails } from '../../components/failure-notice';
 import type { ApiFailure } from '../../lib/api-failure';
 import { Button } from '../../ui/button';
-import { toneLooks } from '../../ui/tone';
+import { TONE_STYLES } from '../../ui/tone';
 
 type ClusterFailureProps = { readonly failure: ApiFailure; readonly onRetry: () => void };
 
-/** Stands in for the page while there is nothing to show yet and the replica does not answer as it should. */
+/** Replaces the page content if the first request for the cluster status fails. */
 export const ClusterFailure = ({ failure, onRetry }: ClusterFailureProps) => {
-  const isPassing = failure.code === 'STARTING' || failure.code === 'NO_LEADER';
-  const look = toneLooks[isPassing ? 'info' : 'critical'];
-  const Icon = look.icon;
+  const isTransient = failure.code === 'STARTING' || failure.code === 'NO_LEADER';
+  const style = TONE_STYLES[isTransient ? 'info' : 'critical'];
+  const Icon = style.icon;
   return (
     <div
       role="alert"
       className="mx-auto my-16 flex w-full max-w-lg flex-col items-start gap-4 rounded-xl border border-line bg-surface p-6 shadow-panel"
     >
-      <Icon aria-hidden className={`size-7 ${look.text}`} />
+      <Icon aria-hidden className={`size-7 ${style.text}`} />
       <div className="flex flex-col gap-1.5">
-        <h1 className="text-xl font-semibold tracking-tight text-balance">{titleOf(failure)}</h1>
+        <h1 className="text-xl font-semibold tracking-tight text-balance">{getTitle(failure)}</h1>
         <p>{failure.message}</p>
         <p className="text-soft">{failure.hint}</p>
       </div>
-      <FailureFacts failure={failure} />
+      <FailureDetails failure={failure} />
       <div className="flex items-center gap-3">
         <Button icon={RotateCw} onClick={onRetry}>
           Retry now
@@ -35,7 +35,7 @@ export const ClusterFailure = ({ failure, onRetry }: ClusterFailureProps) => {
   );
 };
 
-const titleOf = (failure: ApiFailure): string => {
+const getTitle = (failure: ApiFailure): string => {
   switch (failure.code) {
     case 'STARTING':
       return 'This replica is starting';

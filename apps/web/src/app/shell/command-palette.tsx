@@ -8,25 +8,34 @@ import { type PaletteItem, searchItems } from './palette-search';
 export type PaletteCommand = PaletteItem & { readonly icon: LucideIcon; readonly run: () => void };
 type CommandPaletteProps = {
   readonly commands: readonly PaletteCommand[];
-  /** What the replica has found for the text: behind the commands, so that nothing moves under the mark when it comes. */
-  readonly things: readonly PaletteCommand[];
+  /**
+   * The resources that the server found for the text. They are listed after the commands, so that the highlighted row
+   * does not move when they arrive.
+   */
+  readonly resources: readonly PaletteCommand[];
   readonly text: string;
   readonly onText: (text: string) => void;
-  /** Said below the list; null: nothing. */
+  /** A status message below the list, or null for none. */
   readonly note: string | null;
   readonly onClose: () => void;
 };
 
-/** More commands would push the things out of sight. */
-const MOST_FOUND = 12;
+/** The maximum number of matching commands. More would push the resources out of view. */
+const MAX_COMMAND_RESULTS = 12;
 
-/** Everything by its name: a search field over one list (an ARIA combobox). Enter does what is marked. */
-export const CommandPalette = ({ commands, things, text, onText, note, onClose }: CommandPaletteProps) => {
+/**
+ * The command palette's dialog: a search field with a result list, following the ARIA combobox pattern. Enter runs the
+ * highlighted entry.
+ */
+export const CommandPalette = ({ commands, resources, text, onText, note, onClose }: CommandPaletteProps) => {
   const id = useId();
   const field = useRef<HTMLInputElement>(null);
-  const [marked, setMarked] = useState(0);
-  const found = [...searchItems(commands, text).slice(0, text.trim() === '' ? undefined : MOST_FOUND), ...things];
-  const current = found[Math.min(marked, found.length - 1)];
+  const [activeIndex, setActiveIndex] = useState(0);
+  const results = [
+    ...searchItems(commands, text).slice(0, text.trim() === '' ? undefined : MAX_COMMAND_RESULTS),
+    ...resources,
+  ];
+  const current = results[Math.min(activeIndex, results.length - 1)];
 
   const run = (command: PaletteCommand | undefined): void => {
     if (!command) return;
@@ -35,10 +44,10 @@ export const CommandPalette = ({ commands, things, text, onText, note, onClose }
   };
   const onKeyDown = (event: KeyboardEvent): void => {
     const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
-    if (step !== undefined && found.length > 0) {
+    if (step !== undefined && results.length > 0) {
       event.preventDefault();
-      const next = (Math.min(marked, found.length - 1) + step + found.length) % found.length;
-      setMarked(next);
+      const next = (Math.min(activeIndex, results.length - 1) + step + results.length) % results.length;
+      setActiveIndex(next);
       document.getElementById(`${id}-${next}`)?.scrollIntoView({ block: 'nearest' });
     }
     if (event.key === 'Enter') {
@@ -64,14 +73,14 @@ export const CommandPalette = ({ commands, things, text, onText, note, onClose }
                 role="combobox"
                 aria-expanded="true"
                 aria-controls={`${id}-list`}
-                aria-activedescendant={current ? `${id}-${found.indexOf(current)}` : undefined}
+                aria-activedescendant={current ? `${id}-${results.indexOf(current)}` : undefined}
                 aria-autocomplete="list"
                 aria-label="Search pages, actions, resources and documentation"
                 placeholder="Search pages, actions, resources and documentation"
                 value={text}
                 onChange={(event) => {
                   onText(event.target.value);
-                  setMarked(0);
+                  setActiveIndex(0);
                 }}
                 onKeyDown={onKeyDown}
                 maxLength={128}
@@ -81,18 +90,18 @@ export const CommandPalette = ({ commands, things, text, onText, note, onClose }
               />
             </div>
             <div id={`${id}-list`} role="listbox" aria-label="Search results" className="min-h-0 overflow-y-auto p-1.5">
-              {found.map((command, at) => (
+              {results.map((command, index) => (
                 <PaletteOption
                   key={command.id}
-                  id={`${id}-${at}`}
+                  id={`${id}-${index}`}
                   command={command}
-                  isMarked={command === current}
+                  isActive={command === current}
                   onRun={() => run(command)}
                 />
               ))}
             </div>
             <p role="status" className="px-4 pb-3 text-xs text-soft empty:hidden">
-              {note ?? (found.length === 0 ? 'No results.' : null)}
+              {note ?? (results.length === 0 ? 'No results.' : null)}
             </p>
           </Base.Popup>
         </Base.Viewport>
@@ -104,25 +113,25 @@ export const CommandPalette = ({ commands, things, text, onText, note, onClose }
 type PaletteOptionProps = {
   readonly id: string;
   readonly command: PaletteCommand;
-  readonly isMarked: boolean;
+  readonly isActive: boolean;
   readonly onRun: () => void;
 };
 
-const PaletteOption = ({ id, command, isMarked, onRun }: PaletteOptionProps) => {
+const PaletteOption = ({ id, command, isActive, onRun }: PaletteOptionProps) => {
   const Icon = command.icon;
   return (
-    // biome-ignore lint/a11y/useKeyWithClickEvents lint/a11y/useFocusableInteractive: the focus stays in the field, which handles the keys (ARIA combobox)
+    // biome-ignore lint/a11y/useKeyWithClickEvents lint/a11y/useFocusableInteractive: the input handles the keys
     <div
       id={id}
       role="option"
-      aria-selected={isMarked}
+      aria-selected={isActive}
       onClick={onRun}
       className="flex cursor-pointer items-center gap-3 rounded-md px-2.5 py-2 hover:bg-raised aria-selected:bg-accent-soft aria-selected:text-accent"
     >
       <Icon aria-hidden className="size-4 shrink-0" />
       <span className="min-w-0 grow truncate font-medium">{command.label}</span>
       <span className="shrink-0 text-xs text-faint">{command.group}</span>
-      {isMarked && <CornerDownLeft aria-hidden className="size-3.5 shrink-0" />}
+      {isActive && <CornerDownLeft aria-hidden className="size-3.5 shrink-0" />}
     </div>
   );
 };

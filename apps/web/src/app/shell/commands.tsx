@@ -5,26 +5,29 @@ import { Search } from 'lucide-react';
 import { useEffect, useEffectEvent, useRef, useState } from 'react';
 import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialog';
 import { navigate } from '../../lib/navigate';
-import { readKey } from './shortcuts';
+import { toKeyCommand } from './shortcuts';
 
 const palette = createLazyDialog(() => import('./palette').then((file) => file.Palette));
 const help = createLazyDialog(() => import('./shortcuts-help').then((file) => file.ShortcutsHelp));
-/** How long `g` waits for the key of a page. */
-const PREFIX_MS = 1_500;
-/** It was not pressed. Not 0: that is when the page began to load. */
+/** How long after "g" the second key of a page shortcut is accepted. */
+const PREFIX_TIMEOUT_MS = 1_500;
+/** The timestamp that means "g" was not pressed. Zero would mean the start of the page load. */
 const NEVER = Number.NEGATIVE_INFINITY;
 
-/** Palette, help and keys, and the button that opens the palette. */
+/**
+ * The search button in the header. It also handles the global keyboard shortcuts, and opens the command palette and the
+ * shortcut help.
+ */
 export const Commands = ({ members }: { readonly members: readonly Member[] }) => {
   const [open, setOpen] = useState<'palette' | 'help' | null>(null);
-  const gAtMs = useRef(NEVER);
+  const prefixPressedAtMs = useRef(NEVER);
   usePreloadDialogs(palette, help);
   const onKey = useEffectEvent((event: KeyboardEvent) => {
-    // When it was pressed, not when a busy page came to it.
-    const command = readKey(keyOf(event), event.timeStamp - gAtMs.current < PREFIX_MS);
-    gAtMs.current = command?.do === 'prefix' ? performance.now() : NEVER;
+    // Use the event's timestamp, because a busy page may handle the event late.
+    const command = toKeyCommand(toKeyPress(event), event.timeStamp - prefixPressedAtMs.current < PREFIX_TIMEOUT_MS);
+    prefixPressedAtMs.current = command?.do === 'prefix' ? performance.now() : NEVER;
     if (command === null || command.do === 'prefix') return;
-    // A dialog of a page is not to be covered.
+    // While a dialog of the page is open, ignore all shortcuts except the one for the palette.
     if (
       open === null &&
       command.do !== 'palette' &&
@@ -52,13 +55,13 @@ export const Commands = ({ members }: { readonly members: readonly Member[] }) =
         <span className="max-sm:sr-only">Search</span>
         <kbd className="rounded-sm border border-line bg-raised px-1 font-mono text-xs max-lg:hidden">Ctrl K</kbd>
       </button>
-      {open === 'palette' && <palette.Part members={members} onHelp={() => setOpen('help')} onClose={close} />}
-      {open === 'help' && <help.Part onClose={close} />}
+      {open === 'palette' && <palette.Component members={members} onHelp={() => setOpen('help')} onClose={close} />}
+      {open === 'help' && <help.Component onClose={close} />}
     </>
   );
 };
 
-const keyOf = (event: KeyboardEvent) => {
+const toKeyPress = (event: KeyboardEvent) => {
   const { key, ctrlKey, metaKey, altKey, target } = event;
   const isTyping =
     target instanceof HTMLElement &&

@@ -1,18 +1,19 @@
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import type { Member } from '@quorate/core/cluster/member';
 import { memberLabel } from '../../components/member-label';
-import { phaseLooks } from '../../components/phase-mark';
-import { capitalise } from '../../lib/format';
+import { MEMBER_PHASE_STYLES } from '../../components/member-phase-label';
+import { capitalize } from '../../lib/format';
 
-/** What happened between two states of the cluster, one sentence each, for people who cannot see the page change. */
+/** Describes the differences between two cluster statuses for screen readers, with one sentence per change. */
 export const describeChanges = (before: ClusterStatus, after: ClusterStatus): string[] => {
   const lines: string[] = [];
-  const known = new Map(before.members.map((member) => [member.id, member]));
-  for (const member of after.members) lines.push(...describeMember(known.get(member.id), member));
-  const left = new Set(after.members.map((member) => member.id));
-  for (const member of before.members) if (!left.has(member.id)) lines.push(`${memberLabel(member)} was removed.`);
+  const previousMembers = new Map(before.members.map((member) => [member.id, member]));
+  for (const member of after.members) lines.push(...describeMember(previousMembers.get(member.id), member));
+  const remainingIds = new Set(after.members.map((member) => member.id));
+  for (const member of before.members)
+    if (!remainingIds.has(member.id)) lines.push(`${memberLabel(member)} was removed.`);
   if (before.leaderId !== after.leaderId) lines.push(describeLeader(after));
-  if (before.quorum.summary !== after.quorum.summary) lines.push(`${capitalise(after.quorum.summary)}.`);
+  if (before.quorum.summary !== after.quorum.summary) lines.push(`${capitalize(after.quorum.summary)}.`);
   return lines;
 };
 
@@ -21,7 +22,7 @@ const describeMember = (before: Member | undefined, after: Member): string[] => 
   const lines: string[] = [];
   if (before.role !== after.role) lines.push(`${memberLabel(after)} is now a ${after.role}.`);
   if (before.phase !== after.phase)
-    lines.push(`${memberLabel(after)} is now ${phaseLooks[after.phase].words.toLowerCase()}.`);
+    lines.push(`${memberLabel(after)} is now ${MEMBER_PHASE_STYLES[after.phase].label.toLowerCase()}.`);
   return lines;
 };
 

@@ -6,16 +6,16 @@ import { BrandMark } from '../../components/brand-mark';
 import { IconButton } from '../../ui/icon-button';
 import { NavList } from './nav-list';
 
-/** The navigation of narrow windows: a sheet from the left, on the browser's own modal dialog. */
+/** The navigation for narrow windows: a drawer on the left, built on the native `dialog` element. */
 export const NavDrawer = ({ path }: { readonly path: string }) => {
-  const sheet = useRef<HTMLDialogElement>(null);
-  const close = (): void => sheet.current?.close();
+  const dialog = useRef<HTMLDialogElement>(null);
+  const close = (): void => dialog.current?.close();
   return (
     <div className="lg:hidden">
-      <IconButton icon={Menu} label="Pages" aria-haspopup="dialog" onClick={() => sheet.current?.showModal()} />
-      {/* biome-ignore lint/a11y/useKeyWithClickEvents: a press on the backdrop; Escape is the dialog's own */}
+      <IconButton icon={Menu} label="Pages" aria-haspopup="dialog" onClick={() => dialog.current?.showModal()} />
+      {/* biome-ignore lint/a11y/useKeyWithClickEvents: handles backdrop clicks; the dialog handles Escape */}
       <dialog
-        ref={sheet}
+        ref={dialog}
         aria-label="Pages"
         onClick={(event) => event.target === event.currentTarget && close()}
         className="m-0 h-dvh max-h-none w-64 max-w-[85vw] border-r border-line bg-surface text-ink shadow-float backdrop:bg-scrim"

@@ -3,23 +3,27 @@
 import { PageLink } from '../../components/page-link';
 import { ROUTE_GROUPS, type Route, routes } from '../routes';
 
-type NavListProps = { readonly path: string /** Told when a page was chosen. */; readonly onChoose?: () => void };
+type NavListProps = {
+  readonly path: string;
+  /** Called when the user selects a page. */
+  readonly onChoose?: () => void;
+};
 
-/** The pages by group; the present one is marked. */
+/** The navigation links, grouped by section, with the current page highlighted. */
 export const NavList = ({ path, onChoose }: NavListProps) => {
-  const itemsOf = (group: Route['group']) =>
+  const renderGroup = (group: Route['group']) =>
     routes
       .filter((route) => route.group === group)
       .map((route) => <NavItem key={route.path} route={route} isCurrent={route.path === path} onChoose={onChoose} />);
   return (
     <nav aria-label="Pages" className="flex flex-col gap-2.5">
-      {itemsOf(null)}
+      {renderGroup(null)}
       {ROUTE_GROUPS.map((group) => (
         <div key={group} role="group" aria-label={group} className="flex flex-col">
           <p aria-hidden className="px-2.5 pb-0.5 text-xs font-medium text-faint">
             {group}
           </p>
-          {itemsOf(group)}
+          {renderGroup(group)}
         </div>
       ))}
     </nav>
@@ -35,8 +39,8 @@ const NavItem = ({ route, isCurrent, onChoose }: NavItemProps) => {
       href={route.path}
       aria-current={isCurrent ? 'page' : undefined}
       onClick={onChoose}
-      onPointerEnter={route.part.preload}
-      onFocus={route.part.preload}
+      onPointerEnter={route.page.preload}
+      onFocus={route.page.preload}
       className="relative flex min-h-9 lg:min-h-7 items-center gap-2.5 rounded-md px-2.5 font-medium text-soft hover:bg-raised hover:text-ink aria-[current=page]:bg-accent-soft aria-[current=page]:text-accent"
     >
       <Icon aria-hidden className="size-4 shrink-0" />

@@ -6,7 +6,7 @@ import { NavList } from './nav-list';
 
 type NavRailProps = { readonly path: string; readonly status: ClusterStatus | undefined };
 
-/** The navigation of wide windows, always in sight. */
+/** The fixed navigation sidebar for wide windows. */
 export const NavRail = ({ path, status }: NavRailProps) => (
   <aside
     className="fixed inset-y-0 left-0 z-30 hidden w-56 flex-col gap-3 overflow-y-auto border-r border-line bg-surface px-3 pt-3 pb-4 lg:flex"
@@ -22,7 +22,7 @@ export const NavRail = ({ path, status }: NavRailProps) => (
         <dt className="text-faint">Cluster ID</dt>
         <dd className="flex items-center gap-0.5 font-mono">
           <span title={status.clusterId}>{formatShortId(status.clusterId)}</span>
-          <CopyButton text={status.clusterId} what="cluster ID" />
+          <CopyButton text={status.clusterId} description="cluster ID" />
         </dd>
       </dl>
     )}

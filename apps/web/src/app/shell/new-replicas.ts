@@ -1,11 +1,17 @@
 import type { Member } from '@quorate/core/cluster/member';
 
-type Addressed = Pick<Member, 'name' | 'publicUrl'>;
+type MemberAddress = Pick<Member, 'name' | 'publicUrl'>;
 
-/** Names of the members whose public address was not known at first: those that the page may not call yet. */
-export const newReplicas = (atFirst: readonly Addressed[], now: readonly Addressed[]): readonly string[] => {
-  const known = new Set(atFirst.map((member) => member.publicUrl));
-  return now
+/**
+ * Returns the names of the members whose public URL was unknown when the page was loaded. The page's
+ * Content-Security-Policy does not allow requests to them.
+ */
+export const findNewReplicas = (
+  initial: readonly MemberAddress[],
+  current: readonly MemberAddress[],
+): readonly string[] => {
+  const known = new Set(initial.map((member) => member.publicUrl));
+  return current
     .filter((member) => member.publicUrl !== null && member.name !== '' && !known.has(member.publicUrl))
     .map((member) => member.name);
 };

@@ -1,6 +1,6 @@
 import { Skeleton } from '../../ui/skeleton';
 
-/** The shape of the page while the first status is on its way. */
+/** The placeholder for a page while the first cluster status is loading. */
 export const PageSkeleton = ({ title }: { readonly title: string }) => (
   <div role="status" aria-label={`Loading: ${title}`} className="flex flex-col gap-4">
     <h1 className="sr-only">{title}</h1>

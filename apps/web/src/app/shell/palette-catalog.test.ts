@@ -35,7 +35,7 @@ describe('the command palette', () => {
     ['learner', '/replicas'],
     ['members', '/replicas'],
     ['machines', '/vms'],
-  ])('leads from %j to %s', (term, address) => expect(searchItems(catalog, term)[0]?.address).toBe(address));
+  ])('resolves the search %j to %s', (term, address) => expect(searchItems(catalog, term)[0]?.address).toBe(address));
 
   it('does not list a guide a second time as a document', () => {
     expect(withoutCatalogGuides([{ title: 'Continuous backup' }, { title: 'Exit reasons' }], catalog)).toEqual([

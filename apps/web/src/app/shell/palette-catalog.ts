@@ -3,7 +3,7 @@ import type { Role } from '@quorate/core/access/role';
 import { roleAllows } from '@quorate/core/access/role-allows';
 import { ArrowRight, BookOpen, type LucideIcon, Zap } from 'lucide-react';
 import { routes } from '../routes';
-import { ACTIONS, GUIDES, PAGE_WORDS, TABS } from './palette-places';
+import { ACTIONS, GUIDES, PAGE_KEYWORDS, TABS } from './palette-links';
 import type { PaletteItem } from './palette-search';
 
 /** `address` is a URL of the dashboard, or a path below `/docs/` if `isGuide` is true. */
@@ -11,31 +11,31 @@ type CatalogEntry = PaletteItem & { readonly icon: LucideIcon; readonly address:
 
 /** Lists the entries that are useful to a user with this role. */
 export const listCatalog = (role: Role): readonly CatalogEntry[] => {
-  const entriesOf = (places: typeof ACTIONS, group: string, icon: LucideIcon): CatalogEntry[] =>
-    places
-      .filter(([, , , leastRole = 'viewer']) => roleAllows(role, leastRole))
-      .map(([label, address, words]) => ({
+  const toEntries = (links: typeof ACTIONS, group: string, icon: LucideIcon): CatalogEntry[] =>
+    links
+      .filter(([, , , minRole = 'viewer']) => roleAllows(role, minRole))
+      .map(([label, address, keywords]) => ({
         id: `${group} ${label}`,
         group,
         label,
-        words,
+        keywords,
         icon,
         address,
-        isGuide: places === GUIDES,
+        isGuide: links === GUIDES,
       }));
   return [
     ...routes.map(({ path, label, icon }) => ({
       id: path,
       group: 'Pages',
       label,
-      words: PAGE_WORDS[path] ?? '',
+      keywords: PAGE_KEYWORDS[path] ?? '',
       icon,
       address: path,
       isGuide: false,
     })),
-    ...entriesOf(TABS, 'Pages', ArrowRight),
-    ...entriesOf(ACTIONS, 'Actions', Zap),
-    ...entriesOf(GUIDES, 'Help', BookOpen),
+    ...toEntries(TABS, 'Pages', ArrowRight),
+    ...toEntries(ACTIONS, 'Actions', Zap),
+    ...toEntries(GUIDES, 'Help', BookOpen),
   ];
 };
 

@@ -4,12 +4,12 @@ import { searchItems } from './palette-search';
 const items = [
   { id: '1', group: 'Pages', label: 'Overview' },
   { id: '2', group: 'Pages', label: 'Members' },
-  { id: '3', group: 'Members', label: 'r2', words: 'voter e6652a86' },
+  { id: '3', group: 'Members', label: 'r2', keywords: 'voter e6652a86' },
   { id: '4', group: 'Actions', label: 'Show times in UTC' },
 ];
-const found = (text: string) => searchItems(items, text).map((item) => item.id);
+const searchIds = (text: string) => searchItems(items, text).map((item) => item.id);
 
-describe('the search of the palette', () => {
+describe('searchItems', () => {
   it.each([
     ['', ['1', '2', '3', '4']],
     ['mem', ['2', '3']],
@@ -18,14 +18,14 @@ describe('the search of the palette', () => {
     ['utc times', ['4']],
     ['o', ['1', '4', '3']],
     ['nothing', []],
-  ])('finds for %j %j', (text, ids) => expect(found(text)).toEqual(ids));
+  ])('for the query %j returns %j', (text, ids) => expect(searchIds(text)).toEqual(ids));
 
-  it('shows what is rare only when it is asked for, and last', () => {
-    const some = [
-      { id: 'rare', group: '', label: 'Snap', isRare: true },
+  it('lists search-only items last, and only for a nonempty query', () => {
+    const mixedItems = [
+      { id: 'rare', group: '', label: 'Snap', isSearchOnly: true },
       { id: 'usual', group: '', label: 'Take a snapshot' },
     ];
-    expect(['', 'snap'].map((text) => searchItems(some, text).map(({ id }) => id))).toEqual([
+    expect(['', 'snap'].map((text) => searchItems(mixedItems, text).map(({ id }) => id))).toEqual([
       ['usual'],
       ['usual', 'rare'],
     ]);

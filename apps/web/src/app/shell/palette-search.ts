@@ -1,28 +1,34 @@
-/** Something the palette can do. `words` is searched too and not shown. */
+/** An entry of the command palette. `keywords` is searched but not displayed. */
 export type PaletteItem = {
   readonly id: string;
   readonly group: string;
   readonly label: string;
-  readonly words?: string /** One of very many: shown only when it is asked for. */;
-  readonly isRare?: boolean;
+  readonly keywords?: string;
+  /** Hides the entry until the user types a query, and ranks it last. Use it for entries of which there are many. */
+  readonly isSearchOnly?: boolean;
 };
 
-/** The items that hold every word of the text, those that begin with it first, then those that show it; all but the rare ones for an empty text. Order within is kept. Pure. */
+/**
+ * Returns the items that contain every word of the text, best match first. Items of equal rank keep their order. For an
+ * empty text, returns all items that are not search-only.
+ */
 export const searchItems = <Item extends PaletteItem>(items: readonly Item[], text: string): readonly Item[] => {
   const query = text.trim().toLowerCase();
-  const words = query.split(/\s+/).filter((word) => word !== '');
-  const found = items.filter((item) => {
-    const searched = `${item.label} ${item.words ?? ''} ${item.group}`.toLowerCase();
-    return words.every((word) => searched.includes(word));
+  const terms = query.split(/\s+/).filter((term) => term !== '');
+  const matches = items.filter((item) => {
+    const searched = `${item.label} ${item.keywords ?? ''} ${item.group}`.toLowerCase();
+    return terms.every((term) => searched.includes(term));
   });
-  const rank = ({ label, words: keywords = '', isRare }: Item): number => {
+  const rank = ({ label, keywords = '', isSearchOnly }: Item): number => {
     const name = label.toLowerCase();
-    const penalty = isRare ? 5 : 0;
+    const penalty = isSearchOnly ? 5 : 0;
     if (name.startsWith(query)) return penalty;
     // A whole word ranks above part of a word, so that "ha" finds high availability before "change".
     if (name.split(/[^\w-]+/).includes(query)) return penalty + 1;
     if (keywords.split(' ').includes(query)) return penalty + 2;
     return penalty + (name.includes(query) ? 3 : 4);
   };
-  return query === '' ? found.filter(({ isRare }) => !isRare) : found.toSorted((one, other) => rank(one) - rank(other));
+  return query === ''
+    ? matches.filter(({ isSearchOnly }) => !isSearchOnly)
+    : matches.toSorted((a, b) => rank(a) - rank(b));
 };

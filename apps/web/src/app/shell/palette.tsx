@@ -6,25 +6,29 @@ import { queryOptions, useQuery } from '@tanstack/react-query';
 import { BookOpen, Clock, Keyboard, LogOut, Moon, Server, Settings, Sun } from 'lucide-react';
 import { useState } from 'react';
 import { memberLabel } from '../../components/member-label';
-import { actionLooks, offersOf } from '../../features/members/member-action';
+import { listMemberActions, MEMBER_ACTION_DISPLAY } from '../../features/replicas/member-action';
 import { settingsQuery } from '../../features/settings/settings-query';
 import { useApi, useServingUrl, useTRPC } from '../../lib/api-context';
-import { linkTo, navigate } from '../../lib/navigate';
-import { useReader, useSession } from '../../lib/session/session-context';
+import { navigate, toHref } from '../../lib/navigate';
+import { useCurrentUser, useSession } from '../../lib/session/session-context';
 import { themePreference } from '../../lib/theme';
 import { timeZonePreference } from '../../lib/time-zone';
 import { CommandPalette, type PaletteCommand } from './command-palette';
 import { listCatalog, withoutCatalogGuides } from './palette-catalog';
-import { useThings } from './use-things';
+import { useResourceSearch } from './use-resource-search';
 
 type PaletteProps = { readonly members: readonly Member[]; readonly onHelp: () => void; readonly onClose: () => void };
 
-/** The palette with all that it knows: pages, actions, members, documents, settings, and what the replica finds by the text. */
+/**
+ * Collects the command palette's entries (pages, actions, replicas, documents, settings and server search results) and
+ * renders the palette.
+ */
 export const Palette = ({ members, onHelp, onClose }: PaletteProps) => {
   const session = useSession();
   const servingUrl = useServingUrl();
-  const read = (document: string) => () => void window.open(`${servingUrl}/docs/${document}`, '_blank', 'noopener');
-  const { role } = useReader();
+  const openDocument = (document: string) => () =>
+    void window.open(`${servingUrl}/docs/${document}`, '_blank', 'noopener');
+  const { role } = useCurrentUser();
   const [text, setText] = useState('');
   const documents = useQuery(documentsQuery);
   const settings = useQuery(settingsQuery(useTRPC(), useApi(), members.find(({ isSelf }) => isSelf)?.id ?? ''));
@@ -32,13 +36,13 @@ export const Palette = ({ members, onHelp, onClose }: PaletteProps) => {
   const commands: readonly PaletteCommand[] = [
     ...catalog.map(({ address, isGuide, ...entry }) => ({
       ...entry,
-      run: isGuide ? read(address) : () => navigate(address),
+      run: isGuide ? openDocument(address) : () => navigate(address),
     })),
     ...members.map((member) => ({
       id: member.id,
       group: 'Replicas',
       label: memberLabel(member),
-      words: `${member.role} ${member.id}`,
+      keywords: `${member.role} ${member.id}`,
       icon: Server,
       run: () => navigate(`/replicas?id=${member.id}`),
     })),
@@ -71,46 +75,52 @@ export const Palette = ({ members, onHelp, onClose }: PaletteProps) => {
       id: path,
       group: 'Help',
       label: title,
-      words,
+      keywords: words,
       icon: BookOpen,
-      isRare: true,
-      run: read(path),
+      isSearchOnly: true,
+      run: openDocument(path),
     })),
     ...(settings.data?.settings ?? []).map(({ key }) => ({
       id: `setting ${key}`,
       group: 'Settings',
       label: key,
       icon: Settings,
-      isRare: true,
+      isSearchOnly: true,
       run: () => navigate(`/settings?search=${key}`),
     })),
   ];
   return (
-    <CommandPalette commands={commands} {...useThings(text, role)} text={text} onText={setText} onClose={onClose} />
+    <CommandPalette
+      commands={commands}
+      {...useResourceSearch(text, role)}
+      text={text}
+      onText={setText}
+      onClose={onClose}
+    />
   );
 };
 
 const memberActions = (members: readonly Member[]): readonly PaletteCommand[] =>
   members.flatMap((member) =>
-    offersOf(members, member, null)
+    listMemberActions(members, member, null)
       .filter(({ disabledReason }) => disabledReason === null)
       .map(({ action }) => ({
         id: `${action} ${member.id}`,
         group: 'Replicas',
-        label: `${actionLooks[action].verb} ${memberLabel(member)}…`,
-        icon: actionLooks[action].icon,
-        isRare: true,
+        label: `${MEMBER_ACTION_DISPLAY[action].verb} ${memberLabel(member)}…`,
+        icon: MEMBER_ACTION_DISPLAY[action].icon,
+        isSearchOnly: true,
         run: () => navigate(`/replicas?do=${action}&of=${member.id}`),
       })),
   );
 
-/** Written by `render-documents.mjs`. */
+/** The index of the documentation, which `render-documents.mjs` generates. */
 const documentsQuery = queryOptions({
   queryKey: ['documents'],
   queryFn: async ({
     signal,
   }): Promise<readonly { readonly path: string; readonly title: string; readonly words: string }[]> =>
-    (await fetch(linkTo('/docs/titles.json'), { signal })).json().then((list) => (Array.isArray(list) ? list : [])),
+    (await fetch(toHref('/docs/titles.json'), { signal })).json().then((list) => (Array.isArray(list) ? list : [])),
   staleTime: Number.POSITIVE_INFINITY,
   retry: false,
 });

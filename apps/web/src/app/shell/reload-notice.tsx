@@ -7,18 +7,18 @@ import { formatList } from '../../lib/format';
 import { Button } from '../../ui/button';
 import { IconButton } from '../../ui/icon-button';
 import { Notice } from '../../ui/notice';
-import { newReplicas } from './new-replicas';
+import { findNewReplicas } from './new-replicas';
 import { useFault } from './use-fault';
 
 /**
- * The policy that came with the page names the replicas it may call. One that has joined since is not among them: until the page is loaded again it
- * cannot go on there.
+ * Suggests a reload after a replica has joined. The page's Content-Security-Policy lists the replicas that it may call,
+ * so the page cannot fail over to a new replica until it is reloaded.
  */
 export const ReloadNotice = ({ status }: { readonly status: ClusterStatus }) => {
-  const [atLoad] = useState(status.members);
+  const [initialMembers] = useState(status.members);
   const [dismissed, setDismissed] = useState('');
   const fault = useFault();
-  const names = newReplicas(atLoad, status.members);
+  const names = findNewReplicas(initialMembers, status.members);
   const text = formatList(names);
   if (fault !== null || names.length === 0 || text === dismissed) return null;
   return (

@@ -8,12 +8,15 @@ import { useLive } from '../../lib/live/live-context';
 import { findRoute } from '../routes';
 import { AccountMenu } from './account-menu';
 import { Commands } from './commands';
-import { ConnectionMark } from './connection-mark';
+import { ConnectionBadge } from './connection-badge';
 import { NavDrawer } from './nav-drawer';
 
 type ShellHeaderProps = { readonly path: string; readonly status: ClusterStatus | undefined };
 
-/** Which replica serves, how fresh the page is, the document about it, and the reader's own menu. */
+/**
+ * The header bar, with the connection state, the serving replica, the help link, the search button and the account
+ * menu.
+ */
 export const ShellHeader = ({ path, status }: ShellHeaderProps) => {
   const { connection, failure } = useLive();
   const serving = useServing();
@@ -21,9 +24,9 @@ export const ShellHeader = ({ path, status }: ShellHeaderProps) => {
     <header className="sticky top-0 z-20 border-b border-line bg-surface">
       <div className="mx-auto flex h-14 max-w-[140rem] items-center gap-x-3 px-4 sm:gap-x-5 sm:px-6">
         <NavDrawer path={path} />
-        <ConnectionMark
+        <ConnectionBadge
           connection={connection}
-          isAnswering={failure === null}
+          isResponding={failure === null}
           isUnreachable={serving.phase === 'unreachable'}
           hasQuorum={status?.quorum.hasQuorum ?? true}
         />

@@ -4,12 +4,12 @@ import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
 import { shortcuts } from './shortcuts';
 
-/** The keys of the page. */
+/** The dialog that lists the keyboard shortcuts. */
 export const ShortcutsHelp = ({ onClose }: { readonly onClose: () => void }) => (
   <Dialog open onClose={onClose} title="Keyboard shortcuts" footer={<Button onClick={onClose}>Close</Button>}>
     <dl className="grid grid-cols-[auto_1fr] items-center gap-x-6 gap-y-2">
-      {shortcuts.map(({ keys, what }) => (
-        <div key={what} className="col-span-2 grid grid-cols-subgrid">
+      {shortcuts.map(({ keys, description }) => (
+        <div key={description} className="col-span-2 grid grid-cols-subgrid">
           <dt className="flex gap-2">
             {keys.map((key) => (
               <kbd key={key} className="rounded-sm border border-line bg-raised px-1.5 py-0.5 font-mono text-xs">
@@ -17,7 +17,7 @@ export const ShortcutsHelp = ({ onClose }: { readonly onClose: () => void }) => 
               </kbd>
             ))}
           </dt>
-          <dd>{what}</dd>
+          <dd>{description}</dd>
         </div>
       ))}
     </dl>

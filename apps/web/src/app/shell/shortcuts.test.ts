@@ -1,38 +1,38 @@
 import { describe, expect, it } from 'vitest';
 import { routes } from '../routes';
-import { readKey } from './shortcuts';
+import { toKeyCommand } from './shortcuts';
 
-const press = (key: string, part: object = {}) => ({
+const press = (key: string, overrides: object = {}) => ({
   key,
   ctrlKey: false,
   metaKey: false,
   altKey: false,
   isTyping: false,
-  ...part,
+  ...overrides,
 });
 
-describe('the keys of the page', () => {
-  it('opens the palette by Ctrl-K and ⌘-K, also while text is typed', () => {
-    expect(readKey(press('k', { ctrlKey: true, isTyping: true }), false)).toEqual({ do: 'palette' });
-    expect(readKey(press('K', { metaKey: true }), false)).toEqual({ do: 'palette' });
+describe('keyboard shortcuts', () => {
+  it('opens the palette with Ctrl-K or ⌘-K, even while typing', () => {
+    expect(toKeyCommand(press('k', { ctrlKey: true, isTyping: true }), false)).toEqual({ do: 'palette' });
+    expect(toKeyCommand(press('K', { metaKey: true }), false)).toEqual({ do: 'palette' });
   });
 
-  it('goes to a page by g and its key', () => {
-    expect(readKey(press('g'), false)).toEqual({ do: 'prefix' });
-    expect(readKey(press('m'), true)).toEqual({ do: 'go', path: '/replicas' });
-    expect(readKey(press('m'), false)).toBeNull();
-    expect(readKey(press('z'), true)).toBeNull();
-    // Pressed twice, or again after it led nowhere.
-    expect(readKey(press('g'), true)).toEqual({ do: 'prefix' });
+  it("navigates with g followed by the page's key", () => {
+    expect(toKeyCommand(press('g'), false)).toEqual({ do: 'prefix' });
+    expect(toKeyCommand(press('m'), true)).toEqual({ do: 'go', path: '/replicas' });
+    expect(toKeyCommand(press('m'), false)).toBeNull();
+    expect(toKeyCommand(press('z'), true)).toBeNull();
+    // A second "g" starts a new shortcut.
+    expect(toKeyCommand(press('g'), true)).toEqual({ do: 'prefix' });
   });
 
-  it('leaves what is typed alone', () => {
-    expect(readKey(press('?', { isTyping: true }), false)).toBeNull();
-    expect(readKey(press('g', { isTyping: true }), false)).toBeNull();
-    expect(readKey(press('?'), false)).toEqual({ do: 'help' });
+  it('ignores plain keys while typing', () => {
+    expect(toKeyCommand(press('?', { isTyping: true }), false)).toBeNull();
+    expect(toKeyCommand(press('g', { isTyping: true }), false)).toBeNull();
+    expect(toKeyCommand(press('?'), false)).toEqual({ do: 'help' });
   });
 
-  it('gives each page a key of its own', () => {
+  it('assigns a unique key to each page', () => {
     expect(new Set(routes.map((route) => route.key)).size).toBe(routes.length);
   });
 });

@@ -1,16 +1,17 @@
-/** The keys of the page, for the handler and for the help. */
+/** The keyboard shortcuts, shared by the key handler and the help dialog. */
 import { routes } from '../routes';
 
-export type Shortcut = { readonly keys: readonly string[]; readonly what: string };
+export type Shortcut = { readonly keys: readonly string[]; readonly description: string };
 
 export const shortcuts: readonly Shortcut[] = [
-  { keys: ['Ctrl K', '⌘ K'], what: 'Search (command palette)' },
-  { keys: ['?'], what: 'Show keyboard shortcuts' },
-  ...routes.map((route) => ({ keys: [`g ${route.key}`], what: route.label })),
+  { keys: ['Ctrl K', '⌘ K'], description: 'Search (command palette)' },
+  { keys: ['?'], description: 'Show keyboard shortcuts' },
+  ...routes.map((route) => ({ keys: [`g ${route.key}`], description: route.label })),
 ];
 
 export type KeyPress = Pick<KeyboardEvent, 'key' | 'ctrlKey' | 'metaKey' | 'altKey'> & {
-  /** The focus is where text is typed. */ readonly isTyping: boolean;
+  /** Whether the focus is in an input field. */
+  readonly isTyping: boolean;
 };
 export type KeyCommand =
   | { readonly do: 'palette' }
@@ -18,12 +19,18 @@ export type KeyCommand =
   | { readonly do: 'prefix' }
   | { readonly do: 'go'; readonly path: string };
 
-/** What a key means after `g` was pressed or not; null: nothing of ours. Pure. */
-export const readKey = ({ key, ctrlKey, metaKey, altKey, isTyping }: KeyPress, afterG: boolean): KeyCommand | null => {
+/**
+ * Returns the command for a key press, or null if the key is not a shortcut. `afterG` is true if the prefix key "g" was
+ * just pressed.
+ */
+export const toKeyCommand = (
+  { key, ctrlKey, metaKey, altKey, isTyping }: KeyPress,
+  afterG: boolean,
+): KeyCommand | null => {
   if ((ctrlKey || metaKey) && !altKey && key.toLowerCase() === 'k') return { do: 'palette' };
   if (isTyping || ctrlKey || metaKey || altKey) return null;
   if (key === '?') return { do: 'help' };
-  const route = afterG ? routes.find((one) => one.key === key) : undefined;
+  const route = afterG ? routes.find((candidate) => candidate.key === key) : undefined;
   if (route !== undefined) return { do: 'go', path: route.path };
   return key === 'g' ? { do: 'prefix' } : null;
 };

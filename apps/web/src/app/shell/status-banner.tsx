@@ -1,8 +1,10 @@
 'use client';
 
+// The banners that `AppFrame` shows on every page when the cluster has a problem.
+
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { isUp } from '@quorate/core/cluster/member';
-import { FailureFacts } from '../../components/failure-notice';
+import { FailureDetails } from '../../components/failure-notice';
 import { memberLabel } from '../../components/member-label';
 import { PageLink } from '../../components/page-link';
 import { ReplicaLink } from '../../components/replica-link';
@@ -11,7 +13,7 @@ import type { ApiFailure } from '../../lib/api-failure';
 import { formatList, formatPlural } from '../../lib/format';
 import { Notice } from '../../ui/notice';
 
-/** What to expect while all replicas change over, on every page. */
+/** Explains what to expect while a cluster restore restarts all replicas. */
 export const RestoreBanner = () => (
   <Notice tone="info" role="status" title="A cluster restore is in progress">
     <p>
@@ -24,18 +26,18 @@ export const RestoreBanner = () => (
   </Notice>
 );
 
-/** Writes are refused, and why; nothing while there is a quorum. */
+/** Explains why the cluster is read-only. Renders nothing while the cluster has quorum. */
 export const QuorumBanner = ({ status }: { readonly status: ClusterStatus }) => {
   if (status.quorum.hasQuorum) return null;
   const { voters, needed, reachable } = status.quorum;
   const down = status.members.filter((member) => member.role === 'voter' && !isUp(member)).map(memberLabel);
-  const condition = status.healthChecks.find(({ code }) => code === 'NO_QUORUM');
+  const healthCheck = status.healthChecks.find(({ code }) => code === 'NO_QUORUM');
   // Neither starting a replica nor disaster recovery helps when all the replicas that are needed are running.
-  if (condition && (reachable >= needed || (voters === 1 && status.servedBy.role === 'voter')))
+  if (healthCheck && (reachable >= needed || (voters === 1 && status.servedBy.role === 'voter')))
     return (
-      <Notice tone="critical" role="alert" title={condition.title}>
+      <Notice tone="critical" role="alert" title={healthCheck.title}>
         <p>
-          {condition.why} {condition.remedy}
+          {healthCheck.why} {healthCheck.remedy}
         </p>
       </Notice>
     );
@@ -56,20 +58,20 @@ export const QuorumBanner = ({ status }: { readonly status: ClusterStatus }) => 
   );
 };
 
-/** Says that replicas respond slowly. It disables nothing, because the cluster still accepts writes. */
+/** Warns that replicas are responding slowly. It disables nothing, because the cluster still accepts writes. */
 export const SlowBanner = ({ status }: { readonly status: ClusterStatus }) => {
-  const condition = status.healthChecks.find(({ code }) => code === 'REPLICAS_SLOW');
-  if (condition === undefined) return null;
+  const healthCheck = status.healthChecks.find(({ code }) => code === 'REPLICAS_SLOW');
+  if (healthCheck === undefined) return null;
   return (
-    <Notice tone="warning" role="status" title={condition.title}>
-      <p>{condition.why}</p>
+    <Notice tone="warning" role="status" title={healthCheck.title}>
+      <p>{healthCheck.why}</p>
     </Notice>
   );
 };
 
 type StaleBannerProps = { readonly status: ClusterStatus; readonly failure: ApiFailure | null };
 
-/** What is shown is no longer current: since when, why, and where else to look. */
+/** Warns that the displayed data is stale, with the time of the last update, the cause and links to other replicas. */
 export const StaleBanner = ({ status, failure }: StaleBannerProps) => {
   const others = status.members.flatMap((member) =>
     member.isSelf || member.publicUrl === null ? [] : [{ ...member, publicUrl: member.publicUrl }],
@@ -95,7 +97,7 @@ export const StaleBanner = ({ status, failure }: StaleBannerProps) => {
           </span>
         ))}
       </p>
-      {failure && <FailureFacts failure={failure} />}
+      {failure && <FailureDetails failure={failure} />}
     </Notice>
   );
 };

@@ -4,7 +4,9 @@ import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { useEffect, useRef, useState } from 'react';
 import { describeChanges } from './describe-changes';
 
-/** The latest change of the cluster in words; empty until something changes. */
+/**
+ * Returns a description of the latest cluster change for screen readers, or an empty string before the first change.
+ */
 export const useAnnouncement = (status: ClusterStatus | undefined): string => {
   const previous = useRef<ClusterStatus | undefined>(undefined);
   const [text, setText] = useState('');

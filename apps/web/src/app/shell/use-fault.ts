@@ -5,7 +5,10 @@ import { useServing } from '../../lib/api-context';
 import { isRestoring, isStaleStatus } from '../../lib/live/freshness';
 import { useLive } from '../../lib/live/live-context';
 
-/** The one thing that the banner above every page speaks of; null: nothing is amiss. Each explains those after it, and all other banners wait for it to pass. */
+/**
+ * Returns the most important current problem, or null if there is none. Each problem in the list can cause the later
+ * ones, so only its banner is shown and all other banners are suppressed.
+ */
 export const useFault = (): 'restore' | 'unreachable' | 'stale' | 'quorum' | null => {
   const { status, connection } = useLive();
   const { phase } = useServing();

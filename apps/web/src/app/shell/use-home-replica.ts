@@ -3,37 +3,40 @@
 import { useEffect, useState } from 'react';
 import { useServing } from '../../lib/api-context';
 
-/** How often the home replica is asked whether it is ready while another one serves. */
-const ASK_EVERY_MS = 3_000;
+/** The interval between readiness probes of the home replica while another replica is in use. */
+const PROBE_INTERVAL_MS = 3_000;
 
 export type HomeReplica = {
-  /** It is not the one that serves, and it is ready. */
+  /** True if the home replica is ready but not in use. */
   readonly isBack: boolean;
-  /** Goes back to it; stays when it is not ready after all. */
+  /** Switches back to the home replica, unless it turns out not to be ready. */
   readonly goBack: () => void;
 };
 
-/** Watches the replica at the page's own origin while another one serves the page. Going back is the reader's choice: nothing is wrong with the other. */
+/**
+ * Probes the home replica (the page's origin) while another replica serves the API. The dashboard does not switch back
+ * automatically, because the current replica works.
+ */
 export const useHomeReplica = (home: string): HomeReplica => {
   const { url, isReady, use } = useServing();
-  const isAway = url !== home;
+  const hasFailedOver = url !== home;
   const [isBack, setIsBack] = useState(false);
   useEffect(() => {
     setIsBack(false);
-    if (!isAway) return;
+    if (!hasFailedOver) return;
     let timer: ReturnType<typeof setTimeout> | undefined;
-    let isOver = false;
-    const ask = async (): Promise<void> => {
-      const found = await isReady(home);
-      if (isOver) return;
-      setIsBack(found);
-      timer = setTimeout(() => void ask(), ASK_EVERY_MS);
+    let isStopped = false;
+    const probe = async (): Promise<void> => {
+      const isHomeReady = await isReady(home);
+      if (isStopped) return;
+      setIsBack(isHomeReady);
+      timer = setTimeout(() => void probe(), PROBE_INTERVAL_MS);
     };
-    void ask();
+    void probe();
     return () => {
-      isOver = true;
+      isStopped = true;
       clearTimeout(timer);
     };
-  }, [isAway, home, isReady]);
-  return { isBack: isAway && isBack, goBack: () => void use(home).then(setIsBack) };
+  }, [hasFailedOver, home, isReady]);
+  return { isBack: hasFailedOver && isBack, goBack: () => void use(home).then(setIsBack) };
 };

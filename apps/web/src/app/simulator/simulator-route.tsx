@@ -3,7 +3,7 @@
 import { SimulatorPage } from '../../features/simulator/simulator-page';
 import { AppFrame } from '../app-frame';
 
-/** What would be left without some replicas or links, before anybody turns them off. */
+/** The Failure simulator page, which shows the effect of replica and link failures without causing them. */
 export const SimulatorRoute = () => (
   <AppFrame
     title="Failure simulator"

@@ -1,6 +1,6 @@
 'use client';
 
-import { PoolsPanel } from '../../features/hosts/pools-panel';
+import { PoolsPanel } from '../../features/nodes/pools-panel';
 import { AppFrame } from '../app-frame';
 
 /** The Storage page. */

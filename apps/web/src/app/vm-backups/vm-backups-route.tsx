@@ -1,6 +1,6 @@
 'use client';
 
-import { BackupsPanel } from '../../features/machines/backups-panel';
+import { BackupsPanel } from '../../features/vms/backups-panel';
 import { AppFrame } from '../app-frame';
 
 /** The VM backups page. */

@@ -2,40 +2,40 @@
 
 import { useSearchParams } from 'next/navigation';
 import { useState } from 'react';
-import { machineAddress } from '../../components/compute-parts';
-import { ClickBoundary } from '../../components/lazy-dialog';
-import type { Made } from '../../features/machines/create-machine-dialog';
-import { MachineView } from '../../features/machines/machine-view';
-import { MachinesPanel } from '../../features/machines/machines-panel';
-import { machineCharts } from '../../features/metrics/machine-charts-part';
+import { vmPagePath } from '../../components/compute-components';
+import { LoadingBoundary } from '../../components/lazy-dialog';
+import { lazyVmCharts } from '../../features/metrics/lazy-vm-charts';
+import type { CreatedVm } from '../../features/vms/create-vm-dialog';
+import { VmView } from '../../features/vms/vm-view';
+import { VmsPanel } from '../../features/vms/vms-panel';
 import { navigate, replaceQuery } from '../../lib/navigate';
 import { AppFrame } from '../app-frame';
 
-const charts: Parameters<typeof MachineView>[0]['charts'] = (vm) => (
-  <ClickBoundary>
-    <machineCharts.Part vm={vm} />
-  </ClickBoundary>
+const charts: Parameters<typeof VmView>[0]['charts'] = (vm) => (
+  <LoadingBoundary>
+    <lazyVmCharts.Component vm={vm} />
+  </LoadingBoundary>
 );
 
 /** The list of VMs, or one VM if the URL has `?name=`. */
 export const VmsRoute = () => {
-  const address = useSearchParams();
-  const [made, setMade] = useState<Made | null>(null);
-  const name = address.get('name');
-  const show = (one: Made): void => {
-    setMade(one);
-    // The way back leads to the list, not into the form.
+  const query = useSearchParams();
+  const [createdVm, setCreatedVm] = useState<CreatedVm | null>(null);
+  const name = query.get('name');
+  const showCreatedVm = (vm: CreatedVm): void => {
+    setCreatedVm(vm);
+    // Remove the form's query parameter, so that the Back button leads to the list.
     replaceQuery('');
     // Show the new VM booting. Installers use the graphical console.
-    navigate(machineAddress(one.name, one.hasIso ? 'screen' : 'console'));
+    navigate(vmPagePath(vm.name, vm.hasIso ? 'screen' : 'console'));
   };
   return name ? (
     <AppFrame title={name} ownHeading>
-      {() => <MachineView key={name} name={name} made={made?.name === name ? made : null} charts={charts} />}
+      {() => <VmView key={name} name={name} createdVm={createdVm?.name === name ? createdVm : null} charts={charts} />}
     </AppFrame>
   ) : (
     <AppFrame title="VMs" description="Virtual machines that run on the nodes of this cluster.">
-      {() => <MachinesPanel onMade={show} />}
+      {() => <VmsPanel onCreated={showCreatedVm} />}
     </AppFrame>
   );
 };

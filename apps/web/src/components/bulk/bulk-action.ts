@@ -1,18 +1,22 @@
 import type { LucideIcon } from 'lucide-react';
-import type { Once } from '../../lib/use-change';
+import type { IdempotencyOptions } from '../../lib/use-change';
 
-/** Something that is done to many, one call each: each has its own entry in the audit log, and fails alone. */
+/**
+ * An action on several list items. It makes one API call per item, so each item has its own audit log entry and fails
+ * independently.
+ */
 export type BulkAction<Item> = {
-  /** "Cancel", "cancelled". */
+  /** The button label, such as "Cancel". */
   readonly verb: string;
+  /** The past participle for the result summary, such as "canceled". */
   readonly done: string;
   readonly icon: LucideIcon;
-  /** What will happen. */
+  /** Describes the effect of the action in the confirmation dialog. */
   readonly consequence: string;
-  /** What has to be typed; null: a click is enough. */
+  /** The text that the user must type to confirm, or null if a click is enough. */
   readonly word: string | null;
   readonly isHarmless?: boolean;
-  /** Absent: to each. */
+  /** Returns whether the action applies to an item. By default it applies to all items. */
   readonly appliesTo?: (item: Item) => boolean;
-  readonly run: (item: Item, once: Once) => Promise<unknown>;
+  readonly run: (item: Item, idempotency: IdempotencyOptions) => Promise<unknown>;
 };

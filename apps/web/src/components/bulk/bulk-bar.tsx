@@ -9,33 +9,36 @@ import type { Selection } from './selection';
 
 type BulkBarProps<Item> = {
   readonly selection: Selection<Item>;
-  /** "job". */
+  /** The singular name of the item type, such as "job". */
   readonly noun: string;
-  readonly nameOf: (item: Item) => string;
+  readonly getName: (item: Item) => string;
   readonly actions: readonly BulkAction<Item>[];
-  /** A search or a filter has chosen already: while nothing is ticked, the actions are for all that are listed. */
-  readonly isNarrowed: boolean;
-  readonly refusal: string | null;
-  /** Something may have changed. */
+  /** Whether a search or filter is active. If so, and nothing is selected, the actions apply to all listed items. */
+  readonly isFiltered: boolean;
+  readonly disabledReason: string | null;
+  /** Called after an action has run, so that the list can be refetched. */
   readonly onSettled: () => void;
 };
 
-/** Above a list: ticks all of it, and offers what can be done with those that are ticked. Keep it mounted while the list is empty: its report stays. */
+/**
+ * The toolbar above a list, with a "select all" checkbox and the actions for the selected items. Keep it mounted while
+ * the list is empty, so that the result dialog stays open.
+ */
 export const BulkBar = <Item,>({
   selection,
   noun,
-  nameOf,
+  getName,
   actions,
-  isNarrowed,
-  refusal,
+  isFiltered,
+  disabledReason,
   onSettled,
 }: BulkBarProps<Item>) => {
-  // As they were at the click: the list goes on changing.
-  const [doing, setDoing] = useState<{ readonly action: BulkAction<Item>; readonly items: readonly Item[] } | null>(
+  // Capture the items at the time of the click, because the list keeps changing.
+  const [pending, setPending] = useState<{ readonly action: BulkAction<Item>; readonly items: readonly Item[] } | null>(
     null,
   );
-  const { items, chosen } = selection;
-  const meant = chosen.length === 0 && isNarrowed ? items : chosen;
+  const { items, selected } = selection;
+  const targets = selected.length === 0 && isFiltered ? items : selected;
   return (
     <>
       {items.length > 0 && (
@@ -43,47 +46,47 @@ export const BulkBar = <Item,>({
           <label className="mr-2 flex items-center gap-4 py-1 text-xs text-soft">
             <input
               type="checkbox"
-              ref={(box) => {
-                if (box) box.indeterminate = chosen.length > 0 && chosen.length < items.length;
+              ref={(checkbox) => {
+                if (checkbox) checkbox.indeterminate = selected.length > 0 && selected.length < items.length;
               }}
-              checked={chosen.length === items.length}
+              checked={selected.length === items.length}
               onChange={(event) => selection.set(items, event.target.checked)}
               className="size-4 shrink-0 accent-accent"
             />
-            {chosen.length === 0
+            {selected.length === 0
               ? `Select all ${formatCount(items.length)} listed`
-              : `${formatCount(chosen.length)} of ${formatCount(items.length)} selected`}
+              : `${formatCount(selected.length)} of ${formatCount(items.length)} selected`}
           </label>
           {actions.map((action) => {
-            const some = meant.filter((item) => action.appliesTo?.(item) ?? true);
+            const applicable = targets.filter((item) => action.appliesTo?.(item) ?? true);
             return (
-              some.length > 0 && (
+              applicable.length > 0 && (
                 <Button
                   key={action.verb}
                   size="small"
                   icon={action.icon}
-                  disabledReason={refusal}
-                  onClick={() => setDoing({ action, items: some })}
+                  disabledReason={disabledReason}
+                  onClick={() => setPending({ action, items: applicable })}
                 >
-                  {action.verb} {formatPlural(some.length, noun)}…
+                  {action.verb} {formatPlural(applicable.length, noun)}…
                 </Button>
               )
             );
           })}
         </div>
       )}
-      {doing && (
+      {pending && (
         <BulkDialog
-          {...doing}
+          {...pending}
           noun={noun}
-          keyOf={selection.keyOf}
-          nameOf={nameOf}
-          refusal={refusal}
+          getKey={selection.getKey}
+          getName={getName}
+          disabledReason={disabledReason}
           onSettled={() => {
             selection.clear();
             onSettled();
           }}
-          onClose={() => setDoing(null)}
+          onClose={() => setPending(null)}
         />
       )}
     </>

@@ -2,7 +2,7 @@
 
 import { createIdempotencyKey } from '@quorate/client/idempotency-key';
 import { useEffect, useRef, useState } from 'react';
-import { type ApiFailure, isOutcomeUnknown, readFailure } from '../../lib/api-failure';
+import { type ApiFailure, isOutcomeUnknown, toApiFailure } from '../../lib/api-failure';
 import { formatCount, formatPlural } from '../../lib/format';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
@@ -16,45 +16,47 @@ type BulkDialogProps<Item> = {
   readonly action: BulkAction<Item>;
   readonly items: readonly Item[];
   readonly noun: string;
-  readonly keyOf: (item: Item) => string;
-  readonly nameOf: (item: Item) => string;
-  readonly refusal: string | null;
+  readonly getKey: (item: Item) => string;
+  readonly getName: (item: Item) => string;
+  readonly disabledReason: string | null;
   readonly onSettled: () => void;
   readonly onClose: () => void;
 };
 
-/** Asks before something is done to many, shows how far it is, and says in the end to which it was not done, and why. */
+/** Confirms a bulk action, shows its progress, and finally lists the items that failed with their errors. */
 export const BulkDialog = <Item,>(props: BulkDialogProps<Item>) => {
-  const { action, items, noun, keyOf, nameOf, refusal, onClose } = props;
-  const { phase, outcomes, start, stop } = useBulk(props);
-  const deed = `${action.verb} ${formatPlural(items.length, noun)}`;
+  const { action, items, noun, getKey, getName, disabledReason, onClose } = props;
+  const { phase, outcomes, start, stop } = useBulkRun(props);
+  const actionLabel = `${action.verb} ${formatPlural(items.length, noun)}`;
   if (phase === 'asking')
     return (
       <ConfirmDialog
-        title={`${deed}?`}
+        title={`${actionLabel}?`}
         name={action.word}
-        verb={deed}
-        wayOut="Go back"
+        verb={actionLabel}
+        cancelLabel="Go back"
         icon={action.icon}
-        look={action.isHarmless ? 'primary' : 'danger'}
-        refusal={refusal}
+        variant={action.isHarmless ? 'primary' : 'danger'}
+        disabledReason={disabledReason}
         busy={false}
         failure={null}
-        what=""
+        errorTitle=""
         onConfirm={start}
         onClose={onClose}
       >
         <p>{action.consequence}</p>
-        <Names label="Selected items" rows={items.map((item) => ({ key: keyOf(item), name: nameOf(item) }))} />
+        <ItemList label="Selected items" rows={items.map((item) => ({ key: getKey(item), name: getName(item) }))} />
       </ConfirmDialog>
     );
   const problems = items.flatMap((item) => {
     const failure = outcomes.get(item);
-    return failure ? [{ key: keyOf(item), name: nameOf(item), why: failure.message, outcome: failure.outcome }] : [];
+    return failure
+      ? [{ key: getKey(item), name: getName(item), error: failure.message, outcome: failure.outcome }]
+      : [];
   });
-  const done = outcomes.size - problems.length;
-  const untried = items.length - outcomes.size;
-  const sum = `${formatCount(done)} of ${formatPlural(items.length, noun)} ${action.done}`;
+  const succeededCount = outcomes.size - problems.length;
+  const unprocessedCount = items.length - outcomes.size;
+  const summary = `${formatCount(succeededCount)} of ${formatPlural(items.length, noun)} ${action.done}`;
   const footer =
     phase === 'running' ? (
       <Button key="main" onClick={stop}>
@@ -62,26 +64,26 @@ export const BulkDialog = <Item,>(props: BulkDialogProps<Item>) => {
       </Button>
     ) : (
       [
-        done < items.length && (
-          <Button key="again" disabledReason={refusal} onClick={start}>
+        succeededCount < items.length && (
+          <Button key="again" disabledReason={disabledReason} onClick={start}>
             Retry remaining
           </Button>
         ),
-        <Button key="main" look="primary" onClick={onClose}>
+        <Button key="main" variant="primary" onClick={onClose}>
           Done
         </Button>,
       ]
     );
   return (
-    <Dialog open sticky title={deed} onClose={phase === 'running' ? stop : onClose} footer={footer}>
+    <Dialog open sticky title={actionLabel} onClose={phase === 'running' ? stop : onClose} footer={footer}>
       {phase === 'running' ? (
         <>
-          <ProgressBar label={deed} percent={(outcomes.size / items.length) * 100} />
-          <p className="text-soft tabular-nums">{sum}. Keep this page open until all items are processed.</p>
+          <ProgressBar label={actionLabel} percent={(outcomes.size / items.length) * 100} />
+          <p className="text-soft tabular-nums">{summary}. Keep this page open until all items are processed.</p>
         </>
       ) : (
-        <Notice tone={done === items.length ? 'ok' : 'warning'} role="alert" title={sum}>
-          {untried > 0 && <p>Stopped. Items not processed: {formatCount(untried)}</p>}
+        <Notice tone={succeededCount === items.length ? 'ok' : 'warning'} role="alert" title={summary}>
+          {unprocessedCount > 0 && <p>Stopped. Items not processed: {formatCount(unprocessedCount)}</p>}
         </Notice>
       )}
       {PROBLEM_GROUPS.map(({ outcome, label }) => {
@@ -90,7 +92,7 @@ export const BulkDialog = <Item,>(props: BulkDialogProps<Item>) => {
           rows.length > 0 && (
             <div key={label} className="flex flex-col gap-1">
               <h3 className="font-semibold">{label}</h3>
-              <Names label={label} rows={rows} />
+              <ItemList label={label} rows={rows} />
             </div>
           )
         );
@@ -108,17 +110,24 @@ const PROBLEM_GROUPS = [
 /** Shorter than for a single change, because the dialog stays open until the check ends. */
 const CHECK_OUTCOME_MS = 60_000;
 
-const useBulk = <Item,>({ action, items, onSettled }: BulkDialogProps<Item>) => {
+/**
+ * Runs the action. `outcomes` maps each processed item to its error, or to null on success. Calling `start` again skips
+ * the items that succeeded.
+ */
+const useBulkRun = <Item,>({ action, items, onSettled }: BulkDialogProps<Item>) => {
   const [phase, setPhase] = useState<'asking' | 'running' | 'over'>('asking');
   const [outcomes, setOutcomes] = useState<ReadonlyMap<Item, ApiFailure | null>>(new Map());
-  /** Kept while nobody knows what became of a call, so that its repeat happens once. */
+  /**
+   * The idempotency key of each item. A key is kept while the outcome is unknown, so that a retry cannot apply the
+   * action twice.
+   */
   const [keys] = useState(() => new Map<Item, string>());
-  const stopper = useRef<AbortController | null>(null);
-  useEffect(() => () => stopper.current?.abort(), []);
+  const abortController = useRef<AbortController | null>(null);
+  useEffect(() => () => abortController.current?.abort(), []);
   const run = (item: Item) => {
     const idempotencyKey = keys.get(item) ?? createIdempotencyKey();
     keys.set(item, idempotencyKey);
-    const onStart = (error: unknown) => onEach(item, { ...readFailure(error), outcome: 'checking' });
+    const onStart = (error: unknown) => onEach(item, { ...toApiFailure(error), outcome: 'checking' });
     return action.run(item, { context: { idempotencyKey, checkOutcome: { forMs: CHECK_OUTCOME_MS, onStart } } });
   };
   const onEach = (item: Item, failure: ApiFailure | null): void => {
@@ -126,36 +135,36 @@ const useBulk = <Item,>({ action, items, onSettled }: BulkDialogProps<Item>) => 
     setOutcomes((before) => new Map(before).set(item, failure));
   };
   const start = async (): Promise<void> => {
-    stopper.current = new AbortController();
+    abortController.current = new AbortController();
     setPhase('running');
     setOutcomes(new Map([...outcomes].filter(([, failure]) => failure === null)));
     await runBulk(
       items.filter((item) => outcomes.get(item) !== null),
-      { run, onEach, signal: stopper.current.signal },
+      { run, onEach, signal: abortController.current.signal },
     );
     setPhase('over');
     onSettled();
   };
-  return { phase, outcomes, start: () => void start(), stop: () => stopper.current?.abort() };
+  return { phase, outcomes, start: () => void start(), stop: () => abortController.current?.abort() };
 };
 
-type NamesProps = {
+type ItemListProps = {
   readonly label: string;
-  readonly rows: readonly { readonly key: string; readonly name: string; readonly why?: string }[];
+  readonly rows: readonly { readonly key: string; readonly name: string; readonly error?: string }[];
 };
 
-const Names = ({ label, rows }: NamesProps) => (
-  // biome-ignore lint/a11y/noNoninteractiveTabindex: a region that scrolls must be reachable with the keyboard
+const ItemList = ({ label, rows }: ItemListProps) => (
   <section
     aria-label={`${label}, scrollable`}
+    // biome-ignore lint/a11y/noNoninteractiveTabindex: a scrollable region must be reachable by keyboard
     tabIndex={0}
     className="max-h-56 overflow-y-auto rounded-md border border-line focus-visible:-outline-offset-2"
   >
     <ul aria-label={label} className="divide-y divide-line text-xs">
-      {rows.map(({ key, name, why }) => (
+      {rows.map(({ key, name, error }) => (
         <li key={key} className="px-3 py-1.5 wrap-anywhere">
           {name}
-          {why && <span className="block text-critical">{why}</span>}
+          {error && <span className="block text-critical">{error}</span>}
         </li>
       ))}
     </ul>

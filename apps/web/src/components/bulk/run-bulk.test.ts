@@ -1,34 +1,34 @@
 import { expect, it } from 'vitest';
 import { runBulk } from './run-bulk';
 
-const items = Array.from({ length: 20 }, (_, at) => at);
+const items = Array.from({ length: 20 }, (_, index) => index);
 
-it('does it to each once, a few at a time, and goes on after a failure', async () => {
-  const told = new Map<number, boolean>();
-  let open = 0;
-  let most = 0;
+it('runs each item once with limited concurrency and continues after a failure', async () => {
+  const results = new Map<number, boolean>();
+  let active = 0;
+  let maxActive = 0;
   const run = async (item: number) => {
-    open += 1;
-    most = Math.max(most, open);
+    active += 1;
+    maxActive = Math.max(maxActive, active);
     await Promise.resolve();
-    open -= 1;
+    active -= 1;
     if (item === 3) throw new Error('no');
   };
   await runBulk(items, {
     run,
-    onEach: (item, failure) => told.set(item, failure === null),
+    onEach: (item, failure) => results.set(item, failure === null),
     signal: new AbortController().signal,
   });
-  expect([told.size, most, items.filter((item) => !told.get(item))]).toEqual([20, 4, [3]]);
+  expect([results.size, maxActive, items.filter((item) => !results.get(item))]).toEqual([20, 4, [3]]);
 });
 
-it('begins none after it was stopped, and tells of those under way', async () => {
+it('starts no more items after an abort and reports the items in progress', async () => {
   const stop = new AbortController();
-  const told: number[] = [];
+  const results: number[] = [];
   const onEach = (item: number) => {
-    told.push(item);
+    results.push(item);
     stop.abort();
   };
   await runBulk(items, { run: async () => undefined, onEach, signal: stop.signal });
-  expect(told).toEqual([0, 1, 2, 3]);
+  expect(results).toEqual([0, 1, 2, 3]);
 });

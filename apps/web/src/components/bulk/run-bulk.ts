@@ -1,9 +1,12 @@
-import { type ApiFailure, readFailure } from '../../lib/api-failure';
+import { type ApiFailure, toApiFailure } from '../../lib/api-failure';
 
-/** Calls that are under way at once. */
-const AT_ONCE = 4;
+/** The maximum number of concurrent calls. */
+const CONCURRENCY = 4;
 
-/** Does it to each, a few at a time, and tells what became of each; null: it was done. Once the signal aborts none is begun, and those under way end. */
+/**
+ * Calls `run` for each item with limited concurrency, and reports each result to `onEach` (null on success). After the
+ * signal aborts, no new calls start, but calls in progress finish.
+ */
 export const runBulk = async <Item>(
   items: readonly Item[],
   {
@@ -17,11 +20,11 @@ export const runBulk = async <Item>(
   },
 ): Promise<void> => {
   const waiting = items.values();
-  const work = async (): Promise<void> => {
+  const runWorker = async (): Promise<void> => {
     for (const item of waiting) {
       if (signal.aborted) return;
-      onEach(item, await run(item).then(() => null, readFailure));
+      onEach(item, await run(item).then(() => null, toApiFailure));
     }
   };
-  await Promise.all(Array.from({ length: AT_ONCE }, work));
+  await Promise.all(Array.from({ length: CONCURRENCY }, runWorker));
 };

@@ -1,30 +1,35 @@
 'use client';
 
+// The row selection state and checkboxes for lists that support bulk actions.
+
 import { type ReactNode, useState } from 'react';
 
 export type Selection<Item> = {
-  /** All that can be selected. */
+  /** All selectable items. */
   readonly items: readonly Item[];
-  /** Of those that are listed now: what has left the list is not acted on unseen. */
-  readonly chosen: readonly Item[];
-  readonly keyOf: (item: Item) => string;
+  /**
+   * The selected items that are currently listed. Items that have left the list are excluded, so that no action affects
+   * a hidden item.
+   */
+  readonly selected: readonly Item[];
+  readonly getKey: (item: Item) => string;
   readonly has: (item: Item) => boolean;
-  readonly set: (items: readonly Item[], isChosen: boolean) => void;
+  readonly set: (items: readonly Item[], isSelected: boolean) => void;
   readonly clear: () => void;
 };
 
-/** Which rows of a list are ticked. */
-export const useSelection = <Item,>(items: readonly Item[], keyOf: (item: Item) => string): Selection<Item> => {
+/** Tracks which rows of a list are selected. */
+export const useSelection = <Item,>(items: readonly Item[], getKey: (item: Item) => string): Selection<Item> => {
   const [keys, setKeys] = useState<ReadonlySet<string>>(new Set());
-  const has = (item: Item): boolean => keys.has(keyOf(item));
+  const has = (item: Item): boolean => keys.has(getKey(item));
   return {
     items,
-    chosen: items.filter(has),
-    keyOf,
+    selected: items.filter(has),
+    getKey,
     has,
-    set: (some, isChosen) => {
+    set: (changedItems, isSelected) => {
       const next = new Set(keys);
-      for (const item of some) next[isChosen ? 'add' : 'delete'](keyOf(item));
+      for (const item of changedItems) next[isSelected ? 'add' : 'delete'](getKey(item));
       setKeys(next);
     },
     clear: () => setKeys(new Set()),
@@ -33,29 +38,29 @@ export const useSelection = <Item,>(items: readonly Item[], keyOf: (item: Item) 
 
 type SelectableProps<Item> = {
   readonly selection: Selection<Item>;
-  /** Null: this row cannot be selected, and keeps the room. */
+  /** The row's item, or null if the row is not selectable. The space for the checkbox is kept. */
   readonly item: Item | null;
-  /** "the job 01h…". */
+  /** Describes the item in the checkbox's accessible name, such as "the job 01h…". */
   readonly name: string;
   readonly children: ReactNode;
 };
 
-/** A row with its tick before it. */
+/** A list row with a selection checkbox in front of it. */
 export const Selectable = <Item,>({ selection, item, name, children }: SelectableProps<Item>) => (
   <div className={`flex ${item !== null && selection.has(item) ? 'bg-raised' : ''}`}>
     {item === null ? (
       <span className="w-8 shrink-0" />
     ) : (
       <span className="flex w-8 shrink-0 items-center justify-end">
-        <Tick selection={selection} item={item} name={name} />
+        <SelectionCheckbox selection={selection} item={item} name={name} />
       </span>
     )}
     <div className="min-w-0 grow">{children}</div>
   </div>
 );
 
-/** The tick alone. */
-export const Tick = <Item,>({
+/** The checkbox that selects one item. */
+export const SelectionCheckbox = <Item,>({
   selection,
   item,
   name,

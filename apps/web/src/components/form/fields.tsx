@@ -94,14 +94,14 @@ export const FormSegmented = <Values extends FieldValues, Input>({
   return <Segmented<string> {...rest} value={field.value} onChange={field.onChange} />;
 };
 
-type Labelled = { readonly children: ReactNode };
+type LabelProps = { readonly children: ReactNode };
 
 /** A checkbox whose value is a boolean. */
 export const FormCheckbox = <Values extends FieldValues, Input>({
   control,
   name,
   children,
-}: FieldProps<Values, Input> & Labelled) => {
+}: FieldProps<Values, Input> & LabelProps) => {
   const { field } = useController({ control, name });
   return (
     <Checkbox checked={field.value} onChange={field.onChange}>
@@ -115,7 +115,7 @@ export const FormSwitch = <Values extends FieldValues, Input>({
   control,
   name,
   children,
-}: FieldProps<Values, Input> & Labelled) => {
+}: FieldProps<Values, Input> & LabelProps) => {
   const { field } = useController({ control, name });
   return (
     <Switch checked={field.value} onChange={() => field.onChange(!field.value)}>

@@ -7,8 +7,8 @@ import type { FieldValues, UseFormReturn } from 'react-hook-form';
 import type { ApiFailure } from '../../lib/api-failure';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
-import { ComputeFailure } from '../compute-parts';
-import { useFrame } from '../frame';
+import { ComputeFailure } from '../compute-components';
+import { usePageContext } from '../page-context';
 import { type FieldProps, FormText } from './fields';
 import { Form } from './form';
 
@@ -22,10 +22,10 @@ type FormDialogProps<Values extends FieldValues, Input> = {
   /** The role that is required to submit the form. The default is operator. */
   readonly rule?: AccessRule;
   /** Why the form cannot be submitted yet, or null if it can. */
-  readonly lack?: string | null;
+  readonly incompleteReason?: string | null;
   readonly change: { readonly isPending: boolean; readonly failure: ApiFailure | null };
   /** The title of the error message: "Failed to create the VM". */
-  readonly what: string;
+  readonly errorTitle: string;
   readonly onSubmit: (input: Input) => void;
   readonly onClose: () => void;
   readonly children: ReactNode;
@@ -40,24 +40,24 @@ export const FormDialog = <Values extends FieldValues, Input>({
   icon,
   isDanger,
   rule = 'operator',
-  lack = null,
+  incompleteReason = null,
   change,
-  what,
+  errorTitle,
   onSubmit,
   onClose,
   children,
 }: FormDialogProps<Values, Input>) => {
   const formId = useId();
-  const refusal = useFrame().refusalFor(rule) ?? lack;
+  const disabledReason = usePageContext().disabledReasonFor(rule) ?? incompleteReason;
   const footer = (
     <>
       <Button onClick={onClose}>Cancel</Button>
       <Button
-        look={isDanger ? 'danger' : 'primary'}
+        variant={isDanger ? 'danger' : 'primary'}
         type="submit"
         form={formId}
         icon={icon}
-        disabledReason={refusal}
+        disabledReason={disabledReason}
         busy={change.isPending}
       >
         {verb}
@@ -70,21 +70,21 @@ export const FormDialog = <Values extends FieldValues, Input>({
         form={form}
         id={formId}
         className="flex flex-col gap-3"
-        isBlocked={refusal !== null || change.isPending}
+        isBlocked={disabledReason !== null || change.isPending}
         onSubmit={onSubmit}
       >
         {children}
       </Form>
       {change.failure && (
-        <div ref={bringIntoSight}>
-          <ComputeFailure failure={change.failure} what={what} />
+        <div ref={scrollIntoView}>
+          <ComputeFailure failure={change.failure} errorTitle={errorTitle} />
         </div>
       )}
     </Dialog>
   );
 };
 
-const bringIntoSight = (element: HTMLElement | null): void => element?.scrollIntoView({ block: 'nearest' });
+const scrollIntoView = (element: HTMLElement | null): void => element?.scrollIntoView({ block: 'nearest' });
 
 /** The name of a VM, a storage pool, a network or a snapshot. */
 export const NameField = <Values extends FieldValues, Input>(

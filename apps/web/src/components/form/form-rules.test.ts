@@ -36,12 +36,12 @@ describe('readForm', () => {
   });
 
   it("prefers the form's own checks and messages to the schema's messages", () => {
-    const own = {
+    const customRules = {
       ...rules,
       messages: { name: 'Unused.', dns: 'Enter addresses.' },
       check: () => ({ name: 'The name is taken.', first: null }),
     };
-    expect(readForm(own, { ...valid, name: 'LAN', dns: 'x' })).toEqual({
+    expect(readForm(customRules, { ...valid, name: 'LAN', dns: 'x' })).toEqual({
       ok: false,
       errors: { name: 'The name is taken.', dns: 'Enter addresses.' },
     });

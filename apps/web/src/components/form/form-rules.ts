@@ -2,7 +2,7 @@
 import { describeIssue } from '@quorate/core/text/validation';
 import { type FieldPath, type FieldValues, get } from 'react-hook-form';
 import type { z } from 'zod';
-import { beginSentence } from '../../lib/format';
+import { capitalizeSentence } from '../../lib/format';
 
 /** The name under which an error is reported if the error belongs to no field. */
 export const FORM_ERROR = 'form';
@@ -79,7 +79,7 @@ const describeFieldIssue = (message: string, value: unknown): string => {
   return toSentence(describeIssue('', message).replace(/^the input /, 'the value '));
 };
 
-const toSentence = (text: string): string => `${beginSentence(text).replace(/\.$/, '')}.`;
+const toSentence = (text: string): string => `${capitalizeSentence(text).replace(/\.$/, '')}.`;
 
 /** Parses a number field. An empty field gives NaN, which schemas reject, where `Number` would give 0. */
 export const toNumber = (text: string): number => (text.trim() === '' ? Number.NaN : Number(text));

@@ -9,21 +9,21 @@ describe('describePayload', () => {
     ['command.run', { command: '/bin/date' }, '/bin/date'],
     ['mail.send', { to: 'a@b' }, '{"to":"a@b"}'],
     ['mail.send', {}, ''],
-  ])('tells a %s with %o as %s', (kind, payload, told) => {
-    expect(describePayload(kind, payload)).toBe(told);
+  ])('summarizes a %s job with payload %o as %s', (kind, payload, summary) => {
+    expect(describePayload(kind, payload)).toBe(summary);
   });
 
-  it('tells the input itself where a known kind was given something else', () => {
+  it('falls back to JSON when a built-in kind has an unexpected payload', () => {
     expect(describePayload('http.request', { uri: 7 })).toBe('{"uri":7}');
   });
 
-  it('keeps to one line of bounded length', () => {
-    const told = describePayload('command.run', {
+  it('returns a single line of limited length', () => {
+    const summary = describePayload('command.run', {
       command: '/bin/sh',
       args: ['-c', `echo a\n\techo ${'b'.repeat(500)}`],
     });
-    expect(told).toHaveLength(160);
-    expect(told.startsWith('/bin/sh -c echo a echo b')).toBe(true);
-    expect(told.endsWith('…')).toBe(true);
+    expect(summary).toHaveLength(160);
+    expect(summary.startsWith('/bin/sh -c echo a echo b')).toBe(true);
+    expect(summary.endsWith('…')).toBe(true);
   });
 });

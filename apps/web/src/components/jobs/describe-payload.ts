@@ -1,19 +1,23 @@
-/** What a job is about, in one line of its list: what a person would say of its input. */
-const MOST = 160;
+/** The maximum length of a summary, in characters. */
+const MAX_LENGTH = 160;
 
 type Payload = Readonly<Record<string, unknown>>;
 
-/** "POST https://example.org/hook", "/bin/sleep 5", or the input itself. Empty for an empty input. Pure. */
+/**
+ * Summarizes a job's payload in one line for the job list, such as "POST https://example.org/hook" or "/bin/sleep 5".
+ * Other payloads are shown as JSON, and an empty payload as an empty string.
+ */
 export const describePayload = (kind: string, payload: Payload): string => {
-  const text = (tellers[kind]?.(payload) ?? tellRest(payload)).replace(/\s+/g, ' ').trim();
-  return text.length > MOST ? `${text.slice(0, MOST - 1)}…` : text;
+  const text = (SUMMARIZERS[kind]?.(payload) ?? summarizeAsJson(payload)).replace(/\s+/g, ' ').trim();
+  return text.length > MAX_LENGTH ? `${text.slice(0, MAX_LENGTH - 1)}…` : text;
 };
 
-const tellers: Readonly<Record<string, (payload: Payload) => string | null>> = {
+const SUMMARIZERS: Readonly<Record<string, (payload: Payload) => string | null>> = {
   'http.request': ({ url, method }) =>
     typeof url === 'string' ? `${typeof method === 'string' ? method : 'POST'} ${url}` : null,
   'command.run': ({ command, args }) =>
     typeof command === 'string' ? [command, ...(Array.isArray(args) ? args.map(String) : [])].join(' ') : null,
 };
 
-const tellRest = (payload: Payload): string => (Object.keys(payload).length === 0 ? '' : JSON.stringify(payload));
+const summarizeAsJson = (payload: Payload): string =>
+  Object.keys(payload).length === 0 ? '' : JSON.stringify(payload);

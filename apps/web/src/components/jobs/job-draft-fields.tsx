@@ -16,13 +16,16 @@ const priorityOptions = Array.from({ length: 10 }, (_, priority) => ({
 }));
 
 type JobDraftFieldsProps = {
-  /** Names of the replicas that there are. */
+  /** The names of the cluster's replicas. */
   readonly replicas: readonly string[];
-  /** A job that comes again has no delay. */
+  /** Whether to show the delay field. Scheduled jobs have no delay. */
   readonly withDelay: boolean;
 };
 
-/** The fields that say what a job does and where it waits. */
+/**
+ * The form fields that define a job: kind, payload, queue, delay, priority and replica. The job form and the schedule
+ * form both use them.
+ */
 export const JobDraftFields = ({ replicas, withDelay }: JobDraftFieldsProps) => {
   const commands = useAllowedCommands();
   const { control, getValues, setValue, watch } = useFormContext<JobValues>();
@@ -109,12 +112,15 @@ const AllowedCommands = ({ commands }: { readonly commands: readonly string[] })
   </p>
 );
 
-const PAGE = 200;
+const WORKER_LIMIT = 200;
 
-/** Commands that some replica allows; null: not known yet, or not told by all. */
+/**
+ * Returns the commands that at least one replica allows, or null if the list is still loading or a replica does not
+ * report its commands.
+ */
 const useAllowedCommands = (): readonly string[] | null => {
   const trpc = useTRPC();
-  const { data } = useQuery(trpc.workers.list.queryOptions({ limit: PAGE }));
+  const { data } = useQuery(trpc.workers.list.queryOptions({ limit: WORKER_LIMIT }));
   const replicas = data?.workers.filter(({ type }) => type === 'replica') ?? [];
   if (replicas.length === 0 || replicas.some(({ commands }) => commands === null)) return null;
   return [...new Set(replicas.flatMap(({ commands }) => commands ?? []))].sort();

@@ -1,26 +1,26 @@
-/** What somebody types to make a job, and what the API is asked for. Pure. */
+/** The values of the job form, and their conversion to an API request. */
 import { EnqueueJobSchema } from '@quorate/core/api/jobs';
-import { beginSentence } from '../../lib/format';
+import { capitalizeSentence } from '../../lib/format';
 import { type FormRules, toOptional } from '../form/form-rules';
 
-/** A kind of an external worker, named in the field beside. */
+/** The value of `choice` for a kind that an external worker runs. The kind's name is then in `otherKind`. */
 export const OTHER_KIND = 'other';
 
 export type JobDraft = {
-  /** One of the known kinds, or OTHER_KIND. */
+  /** A built-in job kind, or `OTHER_KIND`. */
   readonly choice: string;
   readonly otherKind: string;
   readonly payload: string;
   readonly queue: string;
-  /** "0" to "9". */
+  /** A digit from "0" (highest) to "9" (lowest). */
   readonly priority: string;
-  /** Empty: now. */
+  /** A duration such as "15m", or empty for no delay. */
   readonly delay: string;
-  /** Empty: any. */
+  /** The name of the replica that must run the job, or empty for any replica. */
   readonly replica: string;
 };
 
-/** Kinds that Quorate runs itself, each with an input to begin with. */
+/** The built-in job kinds, each with a description and an example payload. */
 export const KIND_EXAMPLES: Readonly<Record<string, { readonly meaning: string; readonly payload: unknown }>> = {
   'http.request': {
     meaning:
@@ -33,31 +33,37 @@ export const KIND_EXAMPLES: Readonly<Record<string, { readonly meaning: string; 
   },
 };
 
-export const pretty = (value: unknown): string => JSON.stringify(value, null, 2);
+/** Formats a value as indented JSON. */
+export const formatJson = (value: unknown): string => JSON.stringify(value, null, 2);
 
 export const newJobDraft: JobDraft = {
   choice: 'http.request',
   otherKind: '',
-  payload: pretty(KIND_EXAMPLES['http.request']?.payload),
+  payload: formatJson(KIND_EXAMPLES['http.request']?.payload),
   queue: 'default',
   priority: '5',
   delay: '',
   replica: '',
 };
 
-/** The draft with another kind. An input that nobody has changed makes room for the example of the new kind; `command`: one that some replica allows. */
+/**
+ * Returns the draft with a different kind. An unedited payload is replaced with the new kind's example. `command` is an
+ * allowed command to use in the example for `command.run`.
+ */
 export const withKind = (draft: JobDraft, choice: string, command?: string): JobDraft => {
-  const exampleOf = (kind: string): string =>
-    pretty(
+  const formatExample = (kind: string): string =>
+    formatJson(
       kind === 'command.run' && command !== undefined ? { command, args: [] } : (KIND_EXAMPLES[kind]?.payload ?? {}),
     );
-  const isUntouched = draft.payload.trim() === '' || draft.payload === exampleOf(draft.choice);
-  return { ...draft, choice, payload: isUntouched ? exampleOf(choice) : draft.payload };
+  const isUntouched = draft.payload.trim() === '' || draft.payload === formatExample(draft.choice);
+  return { ...draft, choice, payload: isUntouched ? formatExample(choice) : draft.payload };
 };
 
-export const kindOf = ({ choice, otherKind }: JobDraft): string => (choice === OTHER_KIND ? otherKind.trim() : choice);
+/** Returns the job kind that the draft selects. */
+export const getDraftKind = ({ choice, otherKind }: JobDraft): string =>
+  choice === OTHER_KIND ? otherKind.trim() : choice;
 
-export type JobWish = {
+export type JobRequest = {
   readonly kind: string;
   readonly payload: Record<string, JsonValue>;
   readonly queue: string;
@@ -71,10 +77,10 @@ export type JsonValue = string | number | boolean | null | JsonValue[] | { [key:
 export type JobValues = { readonly job: JobDraft };
 
 /** Builds the request for a job. A payload that is not a JSON object is left empty, and `JOB_FORM.check` reports it. */
-export const toJobInput = (draft: JobDraft): JobWish => {
-  const payload = readPayload(draft.payload);
+export const toJobInput = (draft: JobDraft): JobRequest => {
+  const payload = parsePayload(draft.payload);
   return {
-    kind: kindOf(draft),
+    kind: getDraftKind(draft),
     payload: typeof payload === 'string' ? {} : payload,
     queue: draft.queue.trim(),
     priority: Number(draft.priority),
@@ -95,18 +101,18 @@ export const JOB_FORM = {
     'job.delay': 'Enter a whole number and a unit, such as 30s, 15m, 6h or 7d.',
   },
   check: ({ job }) => {
-    const payload = readPayload(job.payload);
+    const payload = parsePayload(job.payload);
     return { 'job.payload': typeof payload === 'string' ? payload : null };
   },
-} satisfies FormRules<JobValues, JobWish>;
+} satisfies FormRules<JobValues, JobRequest>;
 
-/** The object, or what is wrong with the text. */
-const readPayload = (text: string): Record<string, JsonValue> | string => {
+/** Parses the payload. Returns an error message if the text is not a JSON object. */
+const parsePayload = (text: string): Record<string, JsonValue> | string => {
   try {
     const value: unknown = JSON.parse(text.trim() === '' ? '{}' : text);
     if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value as Record<string, JsonValue>;
     return 'The payload must be a JSON object, such as { "name": "value" }.';
   } catch (error) {
-    return `The payload is not valid JSON. ${beginSentence(error instanceof Error ? error.message : 'Parsing failed')}.`;
+    return `The payload is not valid JSON. ${capitalizeSentence(error instanceof Error ? error.message : 'Parsing failed')}.`;
   }
 };

@@ -3,58 +3,64 @@
 import { useElementSize } from '../../lib/use-element-size';
 import { type Placed, placeNodes, requiredHeight, shortNames } from './topology-layout';
 import { type DrawnLink, TopologyLabel, TopologyLine } from './topology-link';
-import { type DrawnNode, lettersIn, TopologyNodeView } from './topology-node';
+import { type DrawnNode, maxNameLength, TopologyNodeView } from './topology-node';
 
 type TopologyDrawingProps = {
-  /** In the order in which they stand. */
+  /** The replicas, in layout order. */
   readonly nodes: readonly DrawnNode[];
   readonly links: readonly DrawnLink[];
-  /** What the drawing shows, in words; null where a list beside it says and does the same. */
+  /**
+   * The text alternative of the diagram, or null to hide it from screen readers because an adjacent list has the same
+   * content and controls.
+   */
   readonly label: string | null;
   readonly onNode?: (id: string) => void;
   readonly onLink?: (fromId: string, toId: string) => void;
 };
 
-/** Replicas and the links between them. The list or table beside it tells the same in text. */
+/**
+ * An SVG diagram of the replicas and the links between them. Callers also provide the same information as a list or
+ * table.
+ */
 export const TopologyDrawing = ({ nodes, links, label, onNode, onLink }: TopologyDrawingProps) => {
   const [ref, size] = useElementSize();
-  const drawn = size && placeNodes(nodes, size);
+  const layout = size && placeNodes(nodes, size);
   const names =
-    drawn === null
+    layout === null
       ? []
       : shortNames(
-          drawn.nodes.map(({ node }) => node.label),
-          lettersIn(drawn.nodeWidth),
+          layout.nodes.map(({ node }) => node.label),
+          maxNameLength(layout.nodeWidth),
         );
-  const named = label === null ? ({ 'aria-hidden': true } as const) : { role: 'img', 'aria-label': label };
-  const ends = drawn
+  const ariaProps = label === null ? ({ 'aria-hidden': true } as const) : { role: 'img', 'aria-label': label };
+  const segments = layout
     ? links.flatMap((link) => {
-        const from = findNode(drawn.nodes, link.fromId);
-        const to = findNode(drawn.nodes, link.toId);
+        const from = findNode(layout.nodes, link.fromId);
+        const to = findNode(layout.nodes, link.toId);
         return from && to ? [{ link, from, to, key: `${link.fromId}-${link.toId}` }] : [];
       })
     : [];
   return (
     <div ref={ref} className="relative min-h-36 grow">
-      {/* Keeps the room that the drawing needs; the drawing itself fills whatever there is. */}
+      {/* Reserves the minimum height. The diagram itself fills the available space. */}
       <svg aria-hidden="true" width="0" height={requiredHeight(nodes.length, size?.width ?? 0)} className="block" />
-      {drawn && (
-        // biome-ignore lint/a11y/noSvgWithoutTitle: named by aria-label, or hidden
-        <svg {...named} width={drawn.width} height={drawn.height} className="absolute inset-0">
-          {ends.map(({ key, link, ...line }) => (
+      {layout && (
+        // biome-ignore lint/a11y/noSvgWithoutTitle: the element has an aria-label or is hidden
+        <svg {...ariaProps} width={layout.width} height={layout.height} className="absolute inset-0">
+          {segments.map(({ key, link, ...line }) => (
             <TopologyLine key={key} link={link} {...line} onPress={onLink && (() => onLink(link.fromId, link.toId))} />
           ))}
-          {ends.map(({ key, link, from, to }) =>
-            drawn.isCrowded && link.state === 'up' ? null : (
-              <TopologyLabel key={key} link={link} from={from} to={to} share={shareOf(nodes, link)} />
+          {segments.map(({ key, link, from, to }) =>
+            layout.isCrowded && link.state === 'up' ? null : (
+              <TopologyLabel key={key} link={link} from={from} to={to} fraction={getLabelFraction(nodes, link)} />
             ),
           )}
-          {drawn.nodes.map((placed, at) => (
+          {layout.nodes.map((placed, index) => (
             <TopologyNodeView
               key={placed.node.id}
               placed={placed}
-              name={names[at] ?? placed.node.label}
-              width={drawn.nodeWidth}
+              name={names[index] ?? placed.node.label}
+              width={layout.nodeWidth}
               onPress={onNode && (() => onNode(placed.node.id))}
             />
           ))}
@@ -67,8 +73,11 @@ export const TopologyDrawing = ({ nodes, links, label, onNode, onLink }: Topolog
 const findNode = (nodes: readonly Placed<DrawnNode>[], id: string): Placed<DrawnNode> | undefined =>
   nodes.find(({ node }) => node.id === id);
 
-/** The two diagonals of four replicas cross in the middle of both: there the words stand a little off it. */
-const shareOf = (nodes: readonly DrawnNode[], link: DrawnLink): number => {
+/**
+ * Returns the position of a link's label as a fraction of the line. The diagonals between four replicas cross in the
+ * middle, so their labels are moved off center.
+ */
+const getLabelFraction = (nodes: readonly DrawnNode[], link: DrawnLink): number => {
   const distance = Math.abs(
     nodes.findIndex(({ id }) => id === link.fromId) - nodes.findIndex(({ id }) => id === link.toId),
   );

@@ -7,7 +7,7 @@ const cases = [290, 480, 560, 760, 1200].flatMap((width) =>
 );
 
 describe('placeNodes', () => {
-  it.each(cases)('keeps %i replicas inside a drawing %i pixels wide, and apart from each other', (count, width) => {
+  it.each(cases)('places %i replicas without overlap inside a diagram that is %i pixels wide', (count, width) => {
     const { nodes: placed, height, nodeWidth } = placeNodes(nodes(count), { width, height: 0 });
     expect(placed).toHaveLength(count);
     for (const node of placed) {
@@ -22,23 +22,23 @@ describe('placeNodes', () => {
     }
   });
 
-  it('uses the height there is, and takes what it needs where there is less', () => {
+  it('uses the available height, but at least the required height', () => {
     expect(placeNodes(nodes(3), { width: 700, height: 500 }).height).toBe(500);
     expect(placeNodes(nodes(3), { width: 700, height: 10 }).height).toBe(requiredHeight(3, 700));
   });
 
-  it('keeps the order it is given', () => {
+  it('preserves the order of the nodes', () => {
     expect(placeNodes(['b', 'a'], { width: 700, height: 0 }).nodes.map(({ node }) => node)).toEqual(['b', 'a']);
   });
 
-  it('says where there is no room to write on links', () => {
+  it('reports when there is no space for link labels', () => {
     const crowded = (count: number, width: number) => placeNodes(nodes(count), { width, height: 0 }).isCrowded;
     expect([crowded(3, 290), crowded(4, 290), crowded(5, 700), crowded(6, 700)]).toEqual([false, true, false, true]);
   });
 });
 
-describe('names that are drawn', () => {
-  it('are told apart although they begin alike, and keep what fits', () => {
+describe('shortNames', () => {
+  it('keeps names with a common prefix distinguishable and leaves short names unchanged', () => {
     expect(shortNames(['n1', 'n2'], 14)).toEqual(['n1', 'n2']);
     expect(shortNames(['node-17.lab.example.org', 'node-18.lab.example.org'], 14)).toEqual(['node-17', 'node-18']);
     expect(shortNames(['storage-rack-east-1', 'storage-rack-east-2', 'b'], 14)).toEqual([

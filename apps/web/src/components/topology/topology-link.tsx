@@ -1,33 +1,35 @@
+// The lines and labels of the links in the topology diagram.
+
 import type { Link } from '@quorate/core/cluster/links';
 import { labelPoint, type Point } from './topology-layout';
 
-/** A Raft link as it is drawn. */
+/** A Raft link between two replicas in the diagram. */
 export type DrawnLink = {
   readonly fromId: string;
   readonly toId: string;
-  /** `off`: nothing is to be said of it, because one end is down. */
+  /** `off` means that the link's state is irrelevant, because one of its ends is down. */
   readonly state: Link['state'] | 'off';
-  /** What is written on a link that is up; null for nothing. */
+  /** The label for a link that is up, or null for no label. */
   readonly label: string | null;
 };
 
-type Look = {
+type LinkStyle = {
   readonly line: string;
   readonly width: number;
   readonly dash?: string;
-  readonly words: string | null;
+  readonly label: string | null;
   readonly text: string;
   readonly pill: string;
 };
 
-/** The state of a link is its kind of line and a word; the colour only underlines it. */
-const looks = {
-  up: { line: 'stroke-accent-line', width: 1.75, words: null, text: 'fill-soft', pill: 'fill-surface stroke-line' },
+/** Each state has its own line pattern and label, so that it is not conveyed by color alone. */
+const LINK_STYLES = {
+  up: { line: 'stroke-accent-line', width: 1.75, label: null, text: 'fill-soft', pill: 'fill-surface stroke-line' },
   'one-way': {
     line: 'stroke-warning',
     width: 2,
     dash: '10 5',
-    words: 'one-way',
+    label: 'one-way',
     text: 'fill-warning',
     pill: 'fill-warning-soft stroke-warning',
   },
@@ -35,7 +37,7 @@ const looks = {
     line: 'stroke-critical',
     width: 2.5,
     dash: '3 7',
-    words: 'down',
+    label: 'down',
     text: 'fill-critical',
     pill: 'fill-critical-soft stroke-critical',
   },
@@ -43,50 +45,52 @@ const looks = {
     line: 'stroke-field',
     width: 1.25,
     dash: '1 5',
-    words: 'unknown',
+    label: 'unknown',
     text: 'fill-soft',
     pill: 'fill-surface stroke-line',
   },
-  off: { line: 'stroke-line', width: 1, dash: '2 6', words: null, text: 'fill-soft', pill: 'fill-surface stroke-line' },
-} as const satisfies Record<DrawnLink['state'], Look>;
+  off: { line: 'stroke-line', width: 1, dash: '2 6', label: null, text: 'fill-soft', pill: 'fill-surface stroke-line' },
+} as const satisfies Record<DrawnLink['state'], LinkStyle>;
 
 type LinkProps = { readonly link: DrawnLink; readonly from: Point; readonly to: Point };
 
-/** The line, and a wide invisible one over it for the pointer where it can be pressed. */
+/** The line of a link. A clickable link also has a wide, invisible line as its pointer target. */
 export const TopologyLine = ({
   link,
   from,
   to,
   onPress,
 }: LinkProps & { readonly onPress?: (() => void) | undefined }) => {
-  const look: Look = looks[link.state];
-  const ends = { x1: from.x, y1: from.y, x2: to.x, y2: to.y };
+  const style: LinkStyle = LINK_STYLES[link.state];
+  const coordinates = { x1: from.x, y1: from.y, x2: to.x, y2: to.y };
   return (
-    // biome-ignore lint/a11y/noStaticElementInteractions: the same is a switch in the list beside the drawing
+    // biome-ignore lint/a11y/noStaticElementInteractions: the list next to the diagram has an equivalent switch
     <g onClick={onPress} className={onPress ? 'group cursor-pointer' : undefined}>
-      {onPress && <line {...ends} strokeWidth="22" className="stroke-transparent group-hover:stroke-accent-soft" />}
+      {onPress && (
+        <line {...coordinates} strokeWidth="22" className="stroke-transparent group-hover:stroke-accent-soft" />
+      )}
       <line
-        {...ends}
-        strokeWidth={look.width}
-        strokeDasharray={look.dash}
+        {...coordinates}
+        strokeWidth={style.width}
+        strokeDasharray={style.dash}
         strokeLinecap="round"
-        className={look.line}
+        className={style.line}
       />
     </g>
   );
 };
 
-/** The words in the middle of a link: its round trip, or what is wrong with it. */
-export const TopologyLabel = ({ link, from, to, share }: LinkProps & { readonly share: number }) => {
-  const look: Look = looks[link.state];
-  const words = look.words ?? link.label;
-  if (words === null) return null;
-  const { x, y } = labelPoint(from, to, share);
+/** The label of a link, which shows its round-trip time or its problem. */
+export const TopologyLabel = ({ link, from, to, fraction }: LinkProps & { readonly fraction: number }) => {
+  const style: LinkStyle = LINK_STYLES[link.state];
+  const label = style.label ?? link.label;
+  if (label === null) return null;
+  const { x, y } = labelPoint(from, to, fraction);
   const isCut = link.state === 'cut';
-  const width = words.length * 6 + (isCut ? 34 : 18);
+  const width = label.length * 6 + (isCut ? 34 : 18);
   return (
     <g transform={`translate(${x} ${y})`} pointerEvents="none">
-      <rect x={-width / 2} y="-10" width={width} height="20" rx="10" className={look.pill} />
+      <rect x={-width / 2} y="-10" width={width} height="20" rx="10" className={style.pill} />
       {isCut && (
         <path
           d="M-3.5-3.5l7 7M3.5-3.5l-7 7"
@@ -100,9 +104,9 @@ export const TopologyLabel = ({ link, from, to, share }: LinkProps & { readonly 
         x={isCut ? 7 : 0}
         y="4"
         textAnchor="middle"
-        className={`text-[11px] tabular-nums select-none ${isCut ? 'font-semibold' : ''} ${look.text}`}
+        className={`text-[11px] tabular-nums select-none ${isCut ? 'font-semibold' : ''} ${style.text}`}
       >
-        {words}
+        {label}
       </text>
     </g>
   );

@@ -1,42 +1,47 @@
+// The box that represents a replica in the topology diagram.
+
 import { Crown, X } from 'lucide-react';
 import { NODE, type Placed } from './topology-layout';
 
 const RING_RADIUS = 12;
 const RING_LENGTH = 2 * Math.PI * RING_RADIUS;
-/** Where the text begins, and about how wide a letter of a name is. */
+/** The horizontal offset of the text and the approximate character widths, in pixels. */
 const TEXT_X = 50;
 const LETTER_WIDTH = 7.4;
 const CAPTION_LETTER_WIDTH = 5.6;
 
-/** Letters of a name that a node of this width has room for. */
-export const lettersIn = (width: number): number => Math.floor((width - TEXT_X - 8) / LETTER_WIDTH);
+/** Returns how many characters of a name fit into a box of the given width. */
+export const maxNameLength = (width: number): number => Math.floor((width - TEXT_X - 8) / LETTER_WIDTH);
 
-/** A replica as it is drawn. */
+/** A replica in the diagram. */
 export type DrawnNode = {
   readonly id: string;
   readonly label: string;
-  /** One short line below the name. */
+  /** A short line below the name. */
   readonly caption: string;
-  readonly look: 'leader' | 'voter' | 'learner' | 'stalled' | 'down';
-  /** 0..100 of the data that a learner has; null where that is not known or not asked. */
+  readonly variant: 'leader' | 'voter' | 'learner' | 'stalled' | 'down';
+  /** A learner's replication progress from 0 to 100, or null if it is unknown or does not apply. */
   readonly percent: number | null;
-  /** It is not there yet: only thought of. */
+  /** True for a hypothetical replica that does not exist yet. */
   readonly isGhost?: boolean;
-  /** It is up, but cannot serve. */
+  /** True if the replica is running but cannot serve requests. */
   readonly isMuted?: boolean;
 };
 
 type TopologyNodeViewProps = {
   readonly placed: Placed<DrawnNode>;
-  /** As it fits. */
+  /** The name, shortened to fit. */
   readonly name: string;
   readonly width: number;
   readonly onPress?: (() => void) | undefined;
 };
 
-/** One replica: a card with a glyph for its role, its name and its state. Pressing is for the pointer; the keyboard has the list beside the drawing. */
+/**
+ * Draws a replica with an icon for its role, its name and its state. Only pointers can activate it. Keyboard users use
+ * the list next to the diagram.
+ */
 export const TopologyNodeView = ({ placed: { node, x, y }, name, width, onPress }: TopologyNodeViewProps) => (
-  // biome-ignore lint/a11y/noStaticElementInteractions: the same is a switch or a link in the list beside the drawing
+  // biome-ignore lint/a11y/noStaticElementInteractions: the list next to the diagram has an equivalent control
   <g
     transform={`translate(${x - width / 2} ${y - NODE.height / 2})`}
     onClick={onPress}
@@ -46,9 +51,9 @@ export const TopologyNodeView = ({ placed: { node, x, y }, name, width, onPress 
       width={width}
       height={NODE.height}
       rx="10"
-      strokeWidth={node.look === 'leader' ? 1.75 : 1}
-      strokeDasharray={node.look === 'down' || node.isGhost ? '4 4' : undefined}
-      className={`${node.isMuted ? 'fill-warning-soft' : 'fill-surface'} ${frameOf(node)} group-hover:stroke-2`}
+      strokeWidth={node.variant === 'leader' ? 1.75 : 1}
+      strokeDasharray={node.variant === 'down' || node.isGhost ? '4 4' : undefined}
+      className={`${node.isMuted ? 'fill-warning-soft' : 'fill-surface'} ${getBorderClass(node)} group-hover:stroke-2`}
     />
     <g transform={`translate(27 ${NODE.height / 2})`}>
       <Glyph node={node} />
@@ -59,22 +64,22 @@ export const TopologyNodeView = ({ placed: { node, x, y }, name, width, onPress 
     <text
       x={TEXT_X}
       y="40"
-      className={`text-[11px] tabular-nums select-none ${node.look === 'down' ? 'fill-critical' : node.isMuted ? 'fill-warning' : 'fill-soft'}`}
+      className={`text-[11px] tabular-nums select-none ${node.variant === 'down' ? 'fill-critical' : node.isMuted ? 'fill-warning' : 'fill-soft'}`}
     >
       {fitCaption(node.caption, Math.floor((width - TEXT_X - 6) / CAPTION_LETTER_WIDTH))}
     </text>
   </g>
 );
 
-const frameOf = (node: DrawnNode): string => {
-  if (node.look === 'down') return 'stroke-critical';
+const getBorderClass = (node: DrawnNode): string => {
+  if (node.variant === 'down') return 'stroke-critical';
   if (node.isMuted) return 'stroke-warning';
-  if (node.look === 'leader') return 'stroke-accent';
-  return node.look === 'voter' ? 'stroke-field' : 'stroke-info-line';
+  if (node.variant === 'leader') return 'stroke-accent';
+  return node.variant === 'voter' ? 'stroke-field' : 'stroke-info-line';
 };
 
 const Glyph = ({ node }: { readonly node: DrawnNode }) => {
-  if (node.look === 'down') {
+  if (node.variant === 'down') {
     return (
       <>
         <circle r="15" className="fill-critical-soft" />
@@ -82,9 +87,9 @@ const Glyph = ({ node }: { readonly node: DrawnNode }) => {
       </>
     );
   }
-  if (node.look === 'learner' || node.look === 'stalled')
-    return <ProgressRing percent={node.percent} isStalled={node.look === 'stalled'} />;
-  if (node.look === 'leader') {
+  if (node.variant === 'learner' || node.variant === 'stalled')
+    return <ProgressRing percent={node.percent} isStalled={node.variant === 'stalled'} />;
+  if (node.variant === 'leader') {
     return (
       <>
         <circle r="15" className="fill-accent" />
@@ -100,7 +105,7 @@ const Glyph = ({ node }: { readonly node: DrawnNode }) => {
   );
 };
 
-/** How much of the log a learner has: drawn from the top, clockwise. */
+/** Shows a learner's replication progress as a ring that fills clockwise from the top. */
 const ProgressRing = ({ percent, isStalled }: { readonly percent: number | null; readonly isStalled: boolean }) => (
   <g fill="none" strokeWidth="4" transform="rotate(-90)">
     <circle r={RING_RADIUS} className="stroke-line" />
@@ -113,8 +118,9 @@ const ProgressRing = ({ percent, isStalled }: { readonly percent: number | null;
   </g>
 );
 
-const clip = (name: string, length: number): string => (name.length <= length ? name : `${name.slice(0, length - 1)}…`);
+const truncate = (name: string, length: number): string =>
+  name.length <= length ? name : `${name.slice(0, length - 1)}…`;
 
-/** What stands behind the last comma is the first to go. */
+/** Shortens a caption that is too long, first by dropping everything after its first comma. */
 const fitCaption = (caption: string, length: number): string =>
-  caption.length <= length ? caption : clip(caption.split(', ')[0] ?? '', length);
+  caption.length <= length ? caption : truncate(caption.split(', ')[0] ?? '', length);

@@ -1,33 +1,35 @@
 'use client';
 
+// TanStack Query options for the users, API tokens and sessions on the Access control page.
+
 import { useQueryClient } from '@tanstack/react-query';
 import { searchInput } from '../../components/list-search';
 import { type Trpc, useTRPC } from '../../lib/api-context';
 import { ABORT_ON_UNMOUNT, PAGINATED } from '../../lib/query-options';
 
 const PAGE_SIZE = 100;
-/** No stream carries these lists. */
+/** These lists are polled, because no subscription reports their changes. */
 const POLL_MS = 10_000;
-const pages = { ...PAGINATED, refetchInterval: POLL_MS };
-const pageOf = (search: string) => ({ limit: PAGE_SIZE, ...searchInput(search) });
+const listOptions = { ...PAGINATED, refetchInterval: POLL_MS };
+const toListInput = (search: string) => ({ limit: PAGE_SIZE, ...searchInput(search) });
 
-/** All users, by name. For administrators. */
+/** Lists all users, sorted by name. Requires the admin role. */
 export const usersQuery = (trpc: Trpc, search: string) =>
-  trpc.access.users.list.infiniteQueryOptions(pageOf(search), pages);
+  trpc.access.users.list.infiniteQueryOptions(toListInput(search), listOptions);
 
-/** One user, as it is now. */
+/** Reads the current version of one user. The result is never cached. */
 export const userQuery = (trpc: Trpc, id: string) =>
   trpc.access.users.get.queryOptions({ id }, { ...ABORT_ON_UNMOUNT, staleTime: 0, gcTime: 0 });
 
-/** API tokens: all of them for administrators, else the own ones; newest first. */
+/** Lists API tokens, newest first. Administrators see all tokens, and other users see only their own. */
 export const apiTokensQuery = (trpc: Trpc, search: string) =>
-  trpc.access.tokens.list.infiniteQueryOptions(pageOf(search), pages);
+  trpc.access.tokens.list.infiniteQueryOptions(toListInput(search), listOptions);
 
-/** Live sessions, newest first. `all` is for administrators. */
+/** Lists active sessions, newest first. `all` includes other users' sessions and requires the admin role. */
 export const sessionsQuery = (trpc: Trpc, all: boolean, search = '') =>
-  trpc.access.sessions.list.infiniteQueryOptions({ ...pageOf(search), all }, pages);
+  trpc.access.sessions.list.infiniteQueryOptions({ ...toListInput(search), all }, listOptions);
 
-/** After any change here: reads all of it anew, the events with it. */
+/** Returns a function that refetches all access queries and the event list. Call it after any access change. */
 export const useInvalidateAccess = (): (() => Promise<void>) => {
   const queryClient = useQueryClient();
   const trpc = useTRPC();

@@ -1,8 +1,8 @@
-/** What an API token is to be, and as the daemon takes it. Pure. */
-import { type Role, type Scope, scopesLikeAll } from '@quorate/core/access/role';
+/** The options and values of the "Create API token" form, and their conversion to API input. */
+import { escalatingScopes, type Role, type Scope } from '@quorate/core/access/role';
 
-/** The nouns of the API, in the words of an operator. */
-export const scopeWords = {
+/** The display label of each API scope. */
+export const scopeLabels = {
   cluster: 'Cluster and replicas',
   'join-tokens': 'Join tokens',
   events: 'Events',
@@ -26,7 +26,10 @@ export const lifetimes = [
 ] as const;
 export type Lifetime = (typeof lifetimes)[number]['value'];
 
-/** `scopes`: null means all. `password`: of the reader, who is asked for it where the token does not expire. */
+/**
+ * The values of the form. `scopes` is null for all scopes. `password` is the current user's password, which the form
+ * asks for if the token never expires.
+ */
 export type NewApiToken = {
   readonly name: string;
   readonly role: Role;
@@ -36,6 +39,10 @@ export type NewApiToken = {
 };
 type CreateInput = { name: string; role: Role; scopes?: Scope[]; ttl: string | null; password?: string };
 
+/**
+ * Converts the form values to the input of `access.tokens.create`. The password is sent only for a token that never
+ * expires.
+ */
 export const toCreateInput = ({ name, role, scopes, lifetime, password = '' }: NewApiToken): CreateInput => ({
   name: name.trim(),
   role,
@@ -44,16 +51,19 @@ export const toCreateInput = ({ name, role, scopes, lifetime, password = '' }: N
   ...(lifetime !== 'never' || password === '' ? {} : { password }),
 });
 
-/** What of these scopes makes an administrator's token as good as one without any, a sentence each. */
-export const widenings = (role: Role, scopes: readonly Scope[]): readonly string[] =>
+/**
+ * Returns one warning for each selected scope that would make an admin token as powerful as a token without scope
+ * limits. Returns an empty list for other roles.
+ */
+export const getEscalationWarnings = (role: Role, scopes: readonly Scope[]): readonly string[] =>
   role !== 'admin'
     ? []
     : scopes.flatMap((scope) =>
-        scope in scopesLikeAll
-          ? [`The “${scopeWords[scope]}” scope ${scopesLikeAll[scope as keyof typeof scopesLikeAll]}.`]
+        scope in escalatingScopes
+          ? [`The “${scopeLabels[scope]}” scope ${escalatingScopes[scope as keyof typeof escalatingScopes]}.`]
           : [],
       );
 
-/** "all that an operator may", "Events, Jobs". */
+/** Formats a token's scopes, for example "Events, Jobs". Null means "All scopes". */
 export const describeScopes = (scopes: readonly Scope[] | null): string =>
-  scopes === null ? 'All scopes' : scopes.map((scope) => scopeWords[scope]).join(', ');
+  scopes === null ? 'All scopes' : scopes.map((scope) => scopeLabels[scope]).join(', ');

@@ -1,22 +1,26 @@
 import type { ApiToken } from '@quorate/core/api/access';
 import { Ban, CircleCheck, Clock } from 'lucide-react';
 import { RelativeTime } from '../../components/time-text';
-import { capitalise } from '../../lib/format';
+import { capitalize } from '../../lib/format';
 import { Button } from '../../ui/button';
-import { ToneMark } from '../../ui/tone-mark';
+import { StatusLabel } from '../../ui/status-label';
 import { describeScopes } from './api-token-form';
 
-const stateLooks = {
-  active: { tone: 'ok', icon: CircleCheck, words: 'Active' },
-  expired: { tone: 'neutral', icon: Clock, words: 'Expired' },
-  revoked: { tone: 'neutral', icon: Ban, words: 'Revoked' },
+const stateStyles = {
+  active: { tone: 'ok', icon: CircleCheck, label: 'Active' },
+  expired: { tone: 'neutral', icon: Clock, label: 'Expired' },
+  revoked: { tone: 'neutral', icon: Ban, label: 'Revoked' },
 } as const;
 
-type ApiTokenRowProps = { readonly token: ApiToken; readonly refusal: string | null; readonly onRevoke: () => void };
+type ApiTokenRowProps = {
+  readonly token: ApiToken;
+  readonly disabledReason: string | null;
+  readonly onRevoke: () => void;
+};
 
-/** One API token: what it is for, what it may, when it was used. */
-export const ApiTokenRow = ({ token, refusal, onRevoke }: ApiTokenRowProps) => {
-  const look = stateLooks[token.state];
+/** A row of the API token list, with the token's name, role, scopes, last use, status and a Revoke button. */
+export const ApiTokenRow = ({ token, disabledReason, onRevoke }: ApiTokenRowProps) => {
+  const stateStyle = stateStyles[token.state];
   return (
     <div className="grid grid-cols-1 items-start gap-x-6 gap-y-2 px-4 py-3 sm:grid-cols-2 lg:grid-cols-[minmax(0,3fr)_minmax(0,3fr)_minmax(0,3fr)_7rem_6rem]">
       <div className="flex min-w-0 flex-col">
@@ -32,7 +36,7 @@ export const ApiTokenRow = ({ token, refusal, onRevoke }: ApiTokenRowProps) => {
         </span>
       </div>
       <div className="flex min-w-0 flex-col">
-        <span>{capitalise(token.role)}</span>
+        <span>{capitalize(token.role)}</span>
         <span className="text-xs text-soft">{describeScopes(token.scopes)}</span>
       </div>
       <div className="flex min-w-0 flex-col">
@@ -44,16 +48,16 @@ export const ApiTokenRow = ({ token, refusal, onRevoke }: ApiTokenRowProps) => {
           {token.expiresAt === null ? 'never expires' : <>expires {<RelativeTime at={token.expiresAt} />}</>}
         </span>
       </div>
-      <ToneMark tone={look.tone} icon={look.icon}>
-        {look.words}
-      </ToneMark>
+      <StatusLabel tone={stateStyle.tone} icon={stateStyle.icon}>
+        {stateStyle.label}
+      </StatusLabel>
       <div className="-my-1 lg:text-right">
         {token.state === 'active' && (
           <Button
-            look="quiet-danger"
+            variant="quiet-danger"
             size="small"
             aria-label={`Revoke ${token.name}…`}
-            disabledReason={refusal}
+            disabledReason={disabledReason}
             onClick={onRevoke}
           >
             Revoke…

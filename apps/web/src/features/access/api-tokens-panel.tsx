@@ -7,13 +7,13 @@ import { useState } from 'react';
 import { BulkBar } from '../../components/bulk/bulk-bar';
 import { Selectable, useSelection } from '../../components/bulk/selection';
 import { ConfirmDialog } from '../../components/confirm-dialog';
-import type { Frame } from '../../components/frame';
-import { countWords, ListSearch, NothingFound, useSearch } from '../../components/list-search';
+import { formatListCount, ListSearch, NothingFound, useSearch } from '../../components/list-search';
 import { ListState } from '../../components/list-state';
+import type { PageContext } from '../../components/page-context';
 import { RelativeTime } from '../../components/time-text';
 import { useApi, useTRPC } from '../../lib/api-context';
-import { useAddressFlag } from '../../lib/use-address-query';
 import { useChange } from '../../lib/use-change';
+import { useQueryFlag } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
@@ -21,17 +21,17 @@ import { apiTokensQuery, useInvalidateAccess } from './access-queries';
 import { ApiTokenRow } from './api-token-row';
 import { CreateTokenDialog } from './create-token-dialog';
 
-type ApiTokensPanelProps = Pick<Frame, 'refusal' | 'reader'>;
+type ApiTokensPanelProps = Pick<PageContext, 'disabledReason' | 'currentUser'>;
 
-/** API tokens: everybody's for administrators, else the reader's own. */
-export const ApiTokensPanel = ({ refusal, reader }: ApiTokensPanelProps) => {
+/** Lists, creates and revokes API tokens. Administrators see all tokens, and other users see only their own. */
+export const ApiTokensPanel = ({ disabledReason, currentUser }: ApiTokensPanelProps) => {
   const api = useApi();
   const trpc = useTRPC();
   const search = useSearch();
   const query = useInfiniteQuery(apiTokensQuery(trpc, search));
-  const readAgain = useInvalidateAccess();
-  const [isCreating, setIsCreating] = useAddressFlag('new');
-  const [revoking, setRevoking] = useState<ApiToken | null>(null);
+  const invalidateAccess = useInvalidateAccess();
+  const [isCreating, setIsCreating] = useQueryFlag('new');
+  const [tokenToRevoke, setTokenToRevoke] = useState<ApiToken | null>(null);
   const tokens = query.data?.pages.flatMap((page) => page.tokens) ?? [];
   const selection = useSelection(
     tokens.filter(({ state }) => state === 'active'),
@@ -39,14 +39,14 @@ export const ApiTokensPanel = ({ refusal, reader }: ApiTokensPanelProps) => {
   );
   return (
     <Panel
-      title={reader.role === 'admin' ? 'API tokens' : 'Your API tokens'}
-      note={countWords(query.data, { read: tokens.length, search })}
+      title={currentUser.role === 'admin' ? 'API tokens' : 'Your API tokens'}
+      note={formatListCount(query.data, { read: tokens.length, search })}
       actions={
         <Button
           size="small"
-          look="primary"
+          variant="primary"
           icon={KeyRound}
-          disabledReason={refusal}
+          disabledReason={disabledReason}
           onClick={() => setIsCreating(true)}
         >
           Create API token
@@ -54,11 +54,11 @@ export const ApiTokensPanel = ({ refusal, reader }: ApiTokensPanelProps) => {
       }
       flush
     >
-      <ListSearch what="API tokens" placeholder="Name, ID, creator, role or status" />
+      <ListSearch itemsName="API tokens" placeholder="Name, ID, creator, role or status" />
       <BulkBar
         selection={selection}
         noun="token"
-        nameOf={({ name, id }) => `${name} (${id})`}
+        getName={({ name, id }) => `${name} (${id})`}
         actions={[
           {
             verb: 'Revoke',
@@ -66,16 +66,16 @@ export const ApiTokensPanel = ({ refusal, reader }: ApiTokensPanelProps) => {
             icon: Ban,
             word: 'revoke',
             consequence: 'All replicas immediately reject these tokens and any tokens that were created with them.',
-            run: ({ id }, once) => api.access.tokens.revoke.mutate({ id }, once),
+            run: ({ id }, idempotency) => api.access.tokens.revoke.mutate({ id }, idempotency),
           },
         ]}
-        isNarrowed={search !== ''}
-        refusal={refusal}
-        onSettled={readAgain}
+        isFiltered={search !== ''}
+        disabledReason={disabledReason}
+        onSettled={invalidateAccess}
       />
       <ListState
         query={query}
-        what="The API tokens"
+        subject="The API tokens"
         isEmpty={tokens.length === 0}
         empty={
           search !== '' ? (
@@ -89,21 +89,32 @@ export const ApiTokensPanel = ({ refusal, reader }: ApiTokensPanelProps) => {
             </Empty>
           )
         }
-        more="Show older tokens"
+        loadMoreLabel="Show older tokens"
       >
         <ul aria-label="API tokens" className="divide-y divide-line">
           {tokens.map((token) => (
             <li key={token.id} aria-label={token.name}>
               <Selectable selection={selection} item={token.state === 'active' ? token : null} name={token.name}>
-                <ApiTokenRow token={token} refusal={refusal} onRevoke={() => setRevoking(token)} />
+                <ApiTokenRow token={token} disabledReason={disabledReason} onRevoke={() => setTokenToRevoke(token)} />
               </Selectable>
             </li>
           ))}
         </ul>
       </ListState>
-      {isCreating && <CreateTokenDialog refusal={refusal} limit={reader.role} onClose={() => setIsCreating(false)} />}
-      {revoking && (
-        <RevokeApiTokenDialog key={revoking.id} token={revoking} refusal={refusal} onClose={() => setRevoking(null)} />
+      {isCreating && (
+        <CreateTokenDialog
+          disabledReason={disabledReason}
+          limit={currentUser.role}
+          onClose={() => setIsCreating(false)}
+        />
+      )}
+      {tokenToRevoke && (
+        <RevokeApiTokenDialog
+          key={tokenToRevoke.id}
+          token={tokenToRevoke}
+          disabledReason={disabledReason}
+          onClose={() => setTokenToRevoke(null)}
+        />
       )}
     </Panel>
   );
@@ -111,15 +122,15 @@ export const ApiTokensPanel = ({ refusal, reader }: ApiTokensPanelProps) => {
 
 type RevokeApiTokenDialogProps = {
   readonly token: ApiToken;
-  readonly refusal: string | null;
+  readonly disabledReason: string | null;
   readonly onClose: () => void;
 };
 
-/** Before an API token ends. */
-const RevokeApiTokenDialog = ({ token, refusal, onClose }: RevokeApiTokenDialogProps) => {
+/** Asks for confirmation and then revokes an API token. */
+const RevokeApiTokenDialog = ({ token, disabledReason, onClose }: RevokeApiTokenDialogProps) => {
   const { access } = useApi();
   const revocation = useChange({
-    run: (input: { id: string }, once) => access.tokens.revoke.mutate(input, once),
+    run: (input: { id: string }, idempotency) => access.tokens.revoke.mutate(input, idempotency),
     onSettled: useInvalidateAccess(),
   });
   return (
@@ -128,10 +139,10 @@ const RevokeApiTokenDialog = ({ token, refusal, onClose }: RevokeApiTokenDialogP
       name={token.name}
       verb="Revoke token"
       icon={Ban}
-      refusal={refusal}
+      disabledReason={disabledReason}
       busy={revocation.isPending}
       failure={revocation.failure}
-      what="Failed to revoke the token"
+      errorTitle="Failed to revoke the token"
       onConfirm={() => revocation.mutate({ id: token.id }, { onSuccess: onClose })}
       onClose={onClose}
     >

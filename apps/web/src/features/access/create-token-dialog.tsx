@@ -17,25 +17,25 @@ import { CopyBlock } from '../../ui/copy-block';
 import { Dialog } from '../../ui/dialog';
 import { Notice } from '../../ui/notice';
 import { useInvalidateAccess } from './access-queries';
-import { type Lifetime, lifetimes, scopeWords, toCreateInput, widenings } from './api-token-form';
+import { getEscalationWarnings, type Lifetime, lifetimes, scopeLabels, toCreateInput } from './api-token-form';
 import { RoleField } from './role-field';
 
 type CreateTokenDialogProps = {
-  readonly refusal: string | null;
-  /** The highest role that the token may have. */
+  readonly disabledReason: string | null;
+  /** The highest role that the token can have. */
   readonly limit: Role;
   readonly onClose: () => void;
 };
 
-const ranges = [
+const scopeModes = [
   { value: 'all', label: 'All scopes' },
   { value: 'some', label: 'Selected scopes' },
 ] as const;
 
-const scopeOptions = Object.entries(scopeWords).map(([value, label]) => ({ value, label }));
+const scopeOptions = Object.entries(scopeLabels).map(([value, label]) => ({ value, label }));
 
-/** Makes an API token and shows it once. */
-export const CreateTokenDialog = ({ refusal, limit, onClose }: CreateTokenDialogProps) => {
+/** A dialog that creates an API token and then shows its secret once. */
+export const CreateTokenDialog = ({ disabledReason, limit, onClose }: CreateTokenDialogProps) => {
   const { access } = useApi();
   const formId = useId();
   const session = useSessionState();
@@ -55,12 +55,12 @@ export const CreateTokenDialog = ({ refusal, limit, onClose }: CreateTokenDialog
   });
   const { role, range, scopes, lifetime } = values;
   const creation = useChange({
-    run: (input: ReturnType<typeof toCreateInput>, once) => access.tokens.create.mutate(input, once),
+    run: (input: ReturnType<typeof toCreateInput>, idempotency) => access.tokens.create.mutate(input, idempotency),
     onSettled: useInvalidateAccess(),
     gcTime: 0,
   });
   if (creation.data)
-    return <MadeToken plaintext={creation.data.plaintext} name={creation.data.token.name} onClose={onClose} />;
+    return <CreatedTokenDialog plaintext={creation.data.plaintext} name={creation.data.token.name} onClose={onClose} />;
 
   return (
     <Dialog
@@ -74,9 +74,9 @@ export const CreateTokenDialog = ({ refusal, limit, onClose }: CreateTokenDialog
           <Button
             type="submit"
             form={formId}
-            look="primary"
+            variant="primary"
             icon={KeyRound}
-            disabledReason={refusal}
+            disabledReason={disabledReason}
             busy={creation.isPending}
           >
             Create
@@ -88,7 +88,7 @@ export const CreateTokenDialog = ({ refusal, limit, onClose }: CreateTokenDialog
         form={form}
         id={formId}
         className="flex flex-col gap-4"
-        isBlocked={refusal !== null || creation.isPending}
+        isBlocked={disabledReason !== null || creation.isPending}
         onSubmit={(input) => creation.mutate(input)}
       >
         <FormText
@@ -110,16 +110,16 @@ export const CreateTokenDialog = ({ refusal, limit, onClose }: CreateTokenDialog
           <span aria-hidden className="text-sm font-medium">
             Access
           </span>
-          <FormSegmented control={control} name="range" label="Access" segments={ranges} />
+          <FormSegmented control={control} name="range" label="Access" segments={scopeModes} />
           {range === 'some' && (
             <fieldset className="grid w-full grid-cols-1 gap-1.5 sm:grid-cols-2">
               <legend className="sr-only">Scopes</legend>
               <FormCheckboxList control={control} name="scopes" options={scopeOptions} />
             </fieldset>
           )}
-          {range === 'some' && widenings(role, scopes).length > 0 && (
+          {range === 'some' && getEscalationWarnings(role, scopes).length > 0 && (
             <p className="text-xs text-warning">
-              These scopes are equivalent to full administrator access. {widenings(role, scopes).join(' ')}
+              These scopes are equivalent to full administrator access. {getEscalationWarnings(role, scopes).join(' ')}
             </p>
           )}
         </div>
@@ -148,12 +148,13 @@ export const CreateTokenDialog = ({ refusal, limit, onClose }: CreateTokenDialog
           />
         )}
       </Form>
-      {creation.failure && <FailureNotice failure={creation.failure} what="Failed to create the API token" />}
+      {creation.failure && <FailureNotice failure={creation.failure} errorTitle="Failed to create the API token" />}
     </Dialog>
   );
 };
 
-const MadeToken = ({
+/** Shows the secret of the new token. The secret cannot be retrieved again later. */
+const CreatedTokenDialog = ({
   plaintext,
   name,
   onClose,
@@ -168,7 +169,7 @@ const MadeToken = ({
     onClose={onClose}
     title={`API token “${name}”`}
     footer={
-      <Button look="primary" onClick={onClose}>
+      <Button variant="primary" onClick={onClose}>
         Done
       </Button>
     }

@@ -15,18 +15,18 @@ import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
 import { useInvalidateAccess } from './access-queries';
-import { MadePassword } from './made-password';
 import { RoleField } from './role-field';
+import { TemporaryPasswordDialog } from './temporary-password-dialog';
 
-type CreateUserDialogProps = { readonly refusal: string | null; readonly onClose: () => void };
+type CreateUserDialogProps = { readonly disabledReason: string | null; readonly onClose: () => void };
 
-/** Makes a user with a password that is shown once. */
-export const CreateUserDialog = ({ refusal, onClose }: CreateUserDialogProps) => {
+/** A dialog that creates a user and then shows the generated temporary password once. */
+export const CreateUserDialog = ({ disabledReason, onClose }: CreateUserDialogProps) => {
   const { access } = useApi();
   const formId = useId();
   const creation = useChange({
-    run: (input: { userName: string; displayName?: string; role: Role }, once) =>
-      access.users.create.mutate(input, once),
+    run: (input: { userName: string; displayName?: string; role: Role }, idempotency) =>
+      access.users.create.mutate(input, idempotency),
     onSettled: useInvalidateAccess(),
     gcTime: 0,
   });
@@ -41,18 +41,18 @@ export const CreateUserDialog = ({ refusal, onClose }: CreateUserDialogProps) =>
     messages: { userName: 'Use lowercase letters, digits, ".", "_", "-" or "@", and start with a letter or digit.' },
     onChange: () => creation.isError && creation.reset(),
   });
-  const made = creation.data;
-  if (made)
+  const created = creation.data;
+  if (created)
     return (
-      <MadePassword
-        title={`User ${made.user.userName} created`}
-        userName={made.user.userName}
-        password={made.password}
+      <TemporaryPasswordDialog
+        title={`User ${created.user.userName} created`}
+        userName={created.user.userName}
+        password={created.password}
         onClose={onClose}
       />
     );
 
-  const isTaken = creation.failure?.code === 'USER_NAME_TAKEN';
+  const isNameTaken = creation.failure?.code === 'USER_NAME_TAKEN';
   return (
     <Dialog
       open
@@ -65,9 +65,9 @@ export const CreateUserDialog = ({ refusal, onClose }: CreateUserDialogProps) =>
           <Button
             type="submit"
             form={formId}
-            look="primary"
+            variant="primary"
             icon={UserPlus}
-            disabledReason={refusal}
+            disabledReason={disabledReason}
             busy={creation.isPending}
           >
             Create
@@ -79,7 +79,7 @@ export const CreateUserDialog = ({ refusal, onClose }: CreateUserDialogProps) =>
         form={form}
         id={formId}
         className="flex flex-col gap-4"
-        isBlocked={refusal !== null || creation.isPending}
+        isBlocked={disabledReason !== null || creation.isPending}
         onSubmit={(input) => creation.mutate(input)}
       >
         <FormText
@@ -92,7 +92,7 @@ export const CreateUserDialog = ({ refusal, onClose }: CreateUserDialogProps) =>
           spellCheck={false}
           required
           maxLength={64}
-          externalError={isTaken ? creation.failure?.message : null}
+          externalError={isNameTaken ? creation.failure?.message : null}
         />
         <FormText
           control={control}
@@ -108,7 +108,9 @@ export const CreateUserDialog = ({ refusal, onClose }: CreateUserDialogProps) =>
           render={({ field }) => <RoleField value={field.value} onValue={field.onChange} />}
         />
       </Form>
-      {creation.failure && !isTaken && <FailureNotice failure={creation.failure} what="Failed to create the user" />}
+      {creation.failure && !isNameTaken && (
+        <FailureNotice failure={creation.failure} errorTitle="Failed to create the user" />
+      )}
     </Dialog>
   );
 };

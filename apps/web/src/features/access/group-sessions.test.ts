@@ -1,6 +1,6 @@
 import type { Session } from '@quorate/core/api/access';
 import { describe, expect, it } from 'vitest';
-import { groupSessions, idsToEnd } from './group-sessions';
+import { getIdsToRevoke, groupSessions } from './group-sessions';
 
 const session = (id: string, userName: string, isCurrent = false): Session => ({
   id,
@@ -16,8 +16,8 @@ const session = (id: string, userName: string, isCurrent = false): Session => ({
   method: 'password',
 });
 
-describe('sessions', () => {
-  it('stand by user, the own ones first', () => {
+describe('session list helpers', () => {
+  it('groups sessions by user and lists the current user first', () => {
     const groups = groupSessions(
       [session('1', 'zoe'), session('2', 'ada'), session('3', 'zoe', true), session('4', 'bob')],
       'id-zoe',
@@ -28,6 +28,6 @@ describe('sessions', () => {
       ['bob', ['4']],
     ]);
   });
-  it('end with the present one last', () =>
-    expect(idsToEnd([session('1', 'a', true), session('2', 'a')])).toEqual(['2', '1']));
+  it('revokes the current session last', () =>
+    expect(getIdsToRevoke([session('1', 'a', true), session('2', 'a')])).toEqual(['2', '1']));
 });

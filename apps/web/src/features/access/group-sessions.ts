@@ -1,3 +1,5 @@
+// Groups and orders sign-in sessions for the Sessions panel and the user drawer.
+
 import type { Session } from '@quorate/core/api/access';
 
 export type SessionGroup = {
@@ -6,17 +8,23 @@ export type SessionGroup = {
   readonly sessions: readonly Session[];
 };
 
-/** By user, the reader's own first, the others by name; within a user as listed. */
+/**
+ * Groups sessions by user. The current user (`selfId`) comes first, and the other users are sorted by name. Sessions
+ * keep their order within a group.
+ */
 export const groupSessions = (sessions: readonly Session[], selfId: string | null): SessionGroup[] =>
   [...new Set(sessions.map(({ userId }) => userId))]
     .map((userId) => {
-      const own = sessions.filter((session) => session.userId === userId);
-      return { userId, userName: own[0]?.userName ?? userId, sessions: own };
+      const userSessions = sessions.filter((session) => session.userId === userId);
+      return { userId, userName: userSessions[0]?.userName ?? userId, sessions: userSessions };
     })
     .sort(
       (a, b) => Number(b.userId === selfId) - Number(a.userId === selfId) || a.userName.localeCompare(b.userName, 'en'),
     );
 
-/** The present session last: those before it could not be ended without it. */
-export const idsToEnd = (sessions: readonly Pick<Session, 'id' | 'isCurrent'>[]): string[] =>
+/**
+ * Returns the session IDs in the order in which to revoke them. The current session comes last, because it
+ * authenticates the requests that revoke the others.
+ */
+export const getIdsToRevoke = (sessions: readonly Pick<Session, 'id' | 'isCurrent'>[]): string[] =>
   [...sessions].sort((a, b) => Number(a.isCurrent) - Number(b.isCurrent)).map(({ id }) => id);

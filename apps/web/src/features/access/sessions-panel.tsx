@@ -7,9 +7,9 @@ import { useState } from 'react';
 import { BulkBar } from '../../components/bulk/bulk-bar';
 import { Selectable, type Selection, useSelection } from '../../components/bulk/selection';
 import { FailureNotice } from '../../components/failure-notice';
-import type { Frame } from '../../components/frame';
-import { countWords, ListSearch, NothingFound, useSearch } from '../../components/list-search';
+import { formatListCount, ListSearch, NothingFound, useSearch } from '../../components/list-search';
 import { ListState } from '../../components/list-state';
+import type { PageContext } from '../../components/page-context';
 import { RelativeTime } from '../../components/time-text';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { useSessionState } from '../../lib/session/session-context';
@@ -18,11 +18,11 @@ import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
 import { Segmented } from '../../ui/segmented';
 import { sessionsQuery, useInvalidateAccess } from './access-queries';
-import { groupSessions, idsToEnd, type SessionGroup } from './group-sessions';
-import { useEndSessions } from './use-end-sessions';
-import { EndSessionsDialog } from './user-dialogs';
+import { getIdsToRevoke, groupSessions, type SessionGroup } from './group-sessions';
+import { useRevokeSessions } from './use-revoke-sessions';
+import { RevokeSessionsDialog } from './user-dialogs';
 
-const methodWords = {
+const methodLabels = {
   password: 'password',
   'password+second-factor': 'password and 2FA',
   passkey: 'passkey',
@@ -30,22 +30,22 @@ const methodWords = {
   setup: 'setup secret',
 } as const satisfies Record<Session['method'], string>;
 
-const ranges = [
+const userFilters = [
   { value: 'all', label: 'All users' },
   { value: 'own', label: 'Only mine' },
 ] as const;
 
-type SessionsPanelProps = Pick<Frame, 'refusal' | 'reader'>;
+type SessionsPanelProps = Pick<PageContext, 'disabledReason' | 'currentUser'>;
 
-/** Who is signed in, where. Administrators see everybody. */
-export const SessionsPanel = ({ refusal, reader }: SessionsPanelProps) => {
-  const isAdmin = reader.role === 'admin';
-  const [range, setRange] = useState<'all' | 'own'>('all');
+/** Lists active sessions by user and lets the user revoke them. Only administrators see other users' sessions. */
+export const SessionsPanel = ({ disabledReason, currentUser }: SessionsPanelProps) => {
+  const isAdmin = currentUser.role === 'admin';
+  const [userFilter, setUserFilter] = useState<'all' | 'own'>('all');
   const search = useSearch();
-  const query = useInfiniteQuery(sessionsQuery(useTRPC(), isAdmin && range === 'all', search));
+  const query = useInfiniteQuery(sessionsQuery(useTRPC(), isAdmin && userFilter === 'all', search));
   const session = useSessionState();
   const selfId = session.phase === 'signed-in' ? (session.user?.id ?? null) : null;
-  const [ending, setEnding] = useState<SessionGroup | null>(null);
+  const [groupToRevoke, setGroupToRevoke] = useState<SessionGroup | null>(null);
   const sessions = query.data?.pages.flatMap((page) => page.sessions) ?? [];
   const selection = useSelection(
     sessions.filter(({ isCurrent }) => !isCurrent),
@@ -54,17 +54,19 @@ export const SessionsPanel = ({ refusal, reader }: SessionsPanelProps) => {
   return (
     <Panel
       title={isAdmin ? 'Sessions' : 'Your sessions'}
-      note={countWords(query.data, { read: sessions.length, search })}
+      note={formatListCount(query.data, { read: sessions.length, search })}
       actions={
-        isAdmin ? <Segmented label="Sessions to show" segments={ranges} value={range} onChange={setRange} /> : undefined
+        isAdmin ? (
+          <Segmented label="Sessions to show" segments={userFilters} value={userFilter} onChange={setUserFilter} />
+        ) : undefined
       }
       flush
     >
-      <ListSearch what="sessions" placeholder="User, IP address or browser" />
-      <EndMany selection={selection} isNarrowed={search !== ''} refusal={refusal} />
+      <ListSearch itemsName="sessions" placeholder="User, IP address or browser" />
+      <RevokeSessionsBar selection={selection} isFiltered={search !== ''} disabledReason={disabledReason} />
       <ListState
         query={query}
-        what="The sessions"
+        subject="The sessions"
         isEmpty={sessions.length === 0}
         empty={
           search !== '' ? (
@@ -75,7 +77,7 @@ export const SessionsPanel = ({ refusal, reader }: SessionsPanelProps) => {
             </Empty>
           )
         }
-        more="Show older sessions"
+        loadMoreLabel="Show older sessions"
       >
         {groupSessions(sessions, selfId).map((group) => (
           <section
@@ -90,19 +92,23 @@ export const SessionsPanel = ({ refusal, reader }: SessionsPanelProps) => {
               </h3>
               <Button
                 size="small"
-                look="quiet-danger"
+                variant="quiet-danger"
                 aria-label={`Revoke all sessions of ${group.userName}…`}
-                disabledReason={refusal}
-                onClick={() => setEnding(group)}
+                disabledReason={disabledReason}
+                onClick={() => setGroupToRevoke(group)}
               >
                 Revoke all…
               </Button>
             </div>
             <ul aria-label={`Sessions of ${group.userName}`} className="divide-y divide-line">
-              {group.sessions.map((one) => (
-                <li key={one.id}>
-                  <Selectable selection={selection} item={one.isCurrent ? null : one} name={nameOf(one)}>
-                    <SessionRow session={one} refusal={refusal} />
+              {group.sessions.map((userSession) => (
+                <li key={userSession.id}>
+                  <Selectable
+                    selection={selection}
+                    item={userSession.isCurrent ? null : userSession}
+                    name={formatSessionName(userSession)}
+                  >
+                    <SessionRow session={userSession} disabledReason={disabledReason} />
                   </Selectable>
                 </li>
               ))}
@@ -110,33 +116,34 @@ export const SessionsPanel = ({ refusal, reader }: SessionsPanelProps) => {
           </section>
         ))}
       </ListState>
-      {ending && (
-        <EndSessionsDialog
-          userName={ending.userName}
-          sessionIds={idsToEnd(ending.sessions)}
-          refusal={refusal}
-          isSelf={ending.userId === selfId}
-          onClose={() => setEnding(null)}
+      {groupToRevoke && (
+        <RevokeSessionsDialog
+          userName={groupToRevoke.userName}
+          sessionIds={getIdsToRevoke(groupToRevoke.sessions)}
+          disabledReason={disabledReason}
+          isSelf={groupToRevoke.userId === selfId}
+          onClose={() => setGroupToRevoke(null)}
         />
       )}
     </Panel>
   );
 };
 
-const nameOf = ({ userName, agent, from }: Session): string => `${userName}: ${agent} from ${from}`;
+const formatSessionName = ({ userName, agent, from }: Session): string => `${userName}: ${agent} from ${from}`;
 
-const EndMany = (bar: {
+/** The bulk action bar that revokes the selected sessions. */
+const RevokeSessionsBar = (props: {
   readonly selection: Selection<Session>;
-  readonly isNarrowed: boolean;
-  readonly refusal: string | null;
+  readonly isFiltered: boolean;
+  readonly disabledReason: string | null;
 }) => {
   const { access } = useApi();
   const consequence = 'The users of these sessions must sign in again. Your current session is not affected.';
   return (
     <BulkBar
-      {...bar}
+      {...props}
       noun="session"
-      nameOf={nameOf}
+      getName={formatSessionName}
       actions={[
         {
           verb: 'Revoke',
@@ -144,7 +151,7 @@ const EndMany = (bar: {
           icon: LogOut,
           word: null,
           consequence,
-          run: ({ id }, once) => access.sessions.revoke.mutate({ id }, once),
+          run: ({ id }, idempotency) => access.sessions.revoke.mutate({ id }, idempotency),
         },
       ]}
       onSettled={useInvalidateAccess()}
@@ -152,8 +159,14 @@ const EndMany = (bar: {
   );
 };
 
-const SessionRow = ({ session, refusal }: { readonly session: Session; readonly refusal: string | null }) => {
-  const ending = useEndSessions();
+const SessionRow = ({
+  session,
+  disabledReason,
+}: {
+  readonly session: Session;
+  readonly disabledReason: string | null;
+}) => {
+  const revocation = useRevokeSessions();
   return (
     <div className="flex flex-col gap-2 px-4 py-2.5">
       <div className="flex flex-wrap items-center gap-x-4 gap-y-1">
@@ -163,7 +176,7 @@ const SessionRow = ({ session, refusal }: { readonly session: Session; readonly 
           </span>
           <span className="flex flex-wrap gap-x-3 gap-y-2.5 text-xs text-soft">
             <span className="inline-flex gap-1">
-              Signed in <RelativeTime at={session.createdAt} /> with {methodWords[session.method]}
+              Signed in <RelativeTime at={session.createdAt} /> with {methodLabels[session.method]}
             </span>
             <span className="inline-flex gap-1">
               Last active <RelativeTime at={session.lastUsedAt} />
@@ -178,17 +191,17 @@ const SessionRow = ({ session, refusal }: { readonly session: Session; readonly 
         ) : (
           <Button
             size="small"
-            look="quiet-danger"
+            variant="quiet-danger"
             aria-label={`Revoke the session of ${session.userName} from ${session.from}`}
-            disabledReason={refusal}
-            busy={ending.isPending}
-            onClick={() => ending.mutate([session.id])}
+            disabledReason={disabledReason}
+            busy={revocation.isPending}
+            onClick={() => revocation.mutate([session.id])}
           >
             Revoke
           </Button>
         )}
       </div>
-      {ending.failure && <FailureNotice failure={ending.failure} what="Failed to revoke the session" />}
+      {revocation.failure && <FailureNotice failure={revocation.failure} errorTitle="Failed to revoke the session" />}
     </div>
   );
 };

@@ -1,5 +1,7 @@
 'use client';
 
+// Confirmation dialogs for administrative actions on a user: reset the password, disable, delete and revoke sessions.
+
 import type { User } from '@quorate/core/api/access';
 import { Ban, KeyRound, LogOut, Trash2 } from 'lucide-react';
 import { useState } from 'react';
@@ -9,13 +11,13 @@ import { useChange } from '../../lib/use-change';
 import { Checkbox } from '../../ui/checkbox';
 import { Notice } from '../../ui/notice';
 import { useInvalidateAccess } from './access-queries';
-import { MadePassword } from './made-password';
-import { useEndSessions } from './use-end-sessions';
+import { TemporaryPasswordDialog } from './temporary-password-dialog';
+import { useRevokeSessions } from './use-revoke-sessions';
 
 export type UserDialogProps = {
   readonly user: User;
-  /** Why it cannot be done now; null when it can. */
-  readonly refusal: string | null;
+  /** The reason why the action is unavailable, or null if it is available. */
+  readonly disabledReason: string | null;
   readonly isSelf: boolean;
   readonly onClose: () => void;
 };
@@ -27,18 +29,19 @@ const SelfWarning = ({ isSelf, text }: { readonly isSelf: boolean; readonly text
     </Notice>
   );
 
-/** Before a password is replaced; then shows the new one, once. */
-export const ResetPasswordDialog = ({ user, refusal, isSelf, onClose }: UserDialogProps) => {
+/** Asks for confirmation, resets a user's password, and then shows the temporary password once. */
+export const ResetPasswordDialog = ({ user, disabledReason, isSelf, onClose }: UserDialogProps) => {
   const { access } = useApi();
   const [disableTwoFactor, setDisableTwoFactor] = useState(false);
   const reset = useChange({
-    run: (input: { id: string; disableTwoFactor: boolean }, once) => access.users.resetPassword.mutate(input, once),
+    run: (input: { id: string; disableTwoFactor: boolean }, idempotency) =>
+      access.users.resetPassword.mutate(input, idempotency),
     onSettled: useInvalidateAccess(),
     gcTime: 0,
   });
   if (reset.data)
     return (
-      <MadePassword
+      <TemporaryPasswordDialog
         title={`New password for ${user.userName}`}
         userName={user.userName}
         password={reset.data.password}
@@ -51,10 +54,10 @@ export const ResetPasswordDialog = ({ user, refusal, isSelf, onClose }: UserDial
       name={null}
       verb="Reset password"
       icon={KeyRound}
-      refusal={refusal}
+      disabledReason={disabledReason}
       busy={reset.isPending}
       failure={reset.failure}
-      what="Failed to reset the password"
+      errorTitle="Failed to reset the password"
       onConfirm={() => reset.mutate({ id: user.id, disableTwoFactor })}
       onClose={onClose}
     >
@@ -84,11 +87,12 @@ export const ResetPasswordDialog = ({ user, refusal, isSelf, onClose }: UserDial
   );
 };
 
-/** Before somebody is shut out. */
-export const DisableUserDialog = ({ user, refusal, isSelf, onClose }: UserDialogProps) => {
+/** Asks for confirmation and then disables a user. */
+export const DisableUserDialog = ({ user, disabledReason, isSelf, onClose }: UserDialogProps) => {
   const { access } = useApi();
-  const disabling = useChange({
-    run: (input: { id: string; isDisabled: boolean; ifMatch: string }, once) => access.users.update.mutate(input, once),
+  const disable = useChange({
+    run: (input: { id: string; isDisabled: boolean; ifMatch: string }, idempotency) =>
+      access.users.update.mutate(input, idempotency),
     onSettled: useInvalidateAccess(),
   });
   return (
@@ -97,11 +101,11 @@ export const DisableUserDialog = ({ user, refusal, isSelf, onClose }: UserDialog
       name={user.userName}
       verb="Disable user"
       icon={Ban}
-      refusal={refusal}
-      busy={disabling.isPending}
-      failure={disabling.failure}
-      what="Failed to disable the user"
-      onConfirm={() => disabling.mutate({ id: user.id, isDisabled: true, ifMatch: user.etag }, { onSuccess: onClose })}
+      disabledReason={disabledReason}
+      busy={disable.isPending}
+      failure={disable.failure}
+      errorTitle="Failed to disable the user"
+      onConfirm={() => disable.mutate({ id: user.id, isDisabled: true, ifMatch: user.etag }, { onSuccess: onClose })}
       onClose={onClose}
     >
       <p>
@@ -117,17 +121,17 @@ export const DisableUserDialog = ({ user, refusal, isSelf, onClose }: UserDialog
   );
 };
 
-/** Before a user goes for good. */
+/** Asks for confirmation and then permanently deletes a user. */
 export const RemoveUserDialog = ({
   user,
-  refusal,
+  disabledReason,
   isSelf,
   onClose,
   onRemoved,
 }: UserDialogProps & { readonly onRemoved: () => void }) => {
   const { access } = useApi();
   const removal = useChange({
-    run: (input: { id: string; ifMatch: string }, once) => access.users.remove.mutate(input, once),
+    run: (input: { id: string; ifMatch: string }, idempotency) => access.users.remove.mutate(input, idempotency),
     onSettled: useInvalidateAccess(),
   });
   return (
@@ -136,10 +140,10 @@ export const RemoveUserDialog = ({
       name={user.userName}
       verb="Delete user"
       icon={Trash2}
-      refusal={refusal}
+      disabledReason={disabledReason}
       busy={removal.isPending}
       failure={removal.failure}
-      what="Failed to delete the user"
+      errorTitle="Failed to delete the user"
       onConfirm={() => removal.mutate({ id: user.id, ifMatch: user.etag }, { onSuccess: onRemoved })}
       onClose={onClose}
     >
@@ -153,25 +157,31 @@ export const RemoveUserDialog = ({
   );
 };
 
-type EndSessionsDialogProps = Omit<UserDialogProps, 'user'> & {
+type RevokeSessionsDialogProps = Omit<UserDialogProps, 'user'> & {
   readonly userName: string;
   readonly sessionIds: readonly string[];
 };
 
-/** Before all sessions of somebody end. */
-export const EndSessionsDialog = ({ userName, sessionIds, refusal, isSelf, onClose }: EndSessionsDialogProps) => {
-  const ending = useEndSessions();
+/** Asks for confirmation and then revokes all sessions of a user. */
+export const RevokeSessionsDialog = ({
+  userName,
+  sessionIds,
+  disabledReason,
+  isSelf,
+  onClose,
+}: RevokeSessionsDialogProps) => {
+  const revocation = useRevokeSessions();
   return (
     <ConfirmDialog
       title={`Revoke all sessions of ${userName}?`}
       name={userName}
       verb="Revoke all sessions"
       icon={LogOut}
-      refusal={refusal}
-      busy={ending.isPending}
-      failure={ending.failure}
-      what="Failed to revoke some sessions"
-      onConfirm={() => ending.mutate(sessionIds, { onSuccess: onClose })}
+      disabledReason={disabledReason}
+      busy={revocation.isPending}
+      failure={revocation.failure}
+      errorTitle="Failed to revoke some sessions"
+      onConfirm={() => revocation.mutate(sessionIds, { onSuccess: onClose })}
       onClose={onClose}
     >
       <p>

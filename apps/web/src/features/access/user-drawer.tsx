@@ -13,24 +13,27 @@ import { Button } from '../../ui/button';
 import { Drawer } from '../../ui/drawer';
 import { Fact } from '../../ui/fact';
 import { sessionsQuery, useInvalidateAccess } from './access-queries';
-import { idsToEnd } from './group-sessions';
-import { DisableUserDialog, EndSessionsDialog, RemoveUserDialog, ResetPasswordDialog } from './user-dialogs';
-import { LastSignIn, SignInWay, UserStateMark } from './user-facts';
+import { getIdsToRevoke } from './group-sessions';
+import { DisableUserDialog, RemoveUserDialog, ResetPasswordDialog, RevokeSessionsDialog } from './user-dialogs';
+import { LastSignIn, SignInMethod, UserStateMark } from './user-facts';
 import { UserForm } from './user-form';
 
 type UserDrawerProps = {
   readonly user: User;
-  readonly refusal: string | null;
-  /** Why this user must stay an administrator who may sign in; null when it need not. */
-  readonly lastAdmin: string | null;
+  readonly disabledReason: string | null;
+  /**
+   * If this user is the last enabled administrator, the message that explains why the user cannot be demoted, disabled
+   * or deleted. Otherwise null.
+   */
+  readonly lastAdminReason: string | null;
   readonly isSelf: boolean;
   readonly onClose: () => void;
 };
 
-type Ask = 'reset' | 'sessions' | 'disable' | 'remove';
+type DialogKind = 'reset' | 'sessions' | 'disable' | 'remove';
 
-/** One user: facts, name and role, and everything that can be done. */
-export const UserDrawer = ({ user, refusal, lastAdmin, isSelf, onClose }: UserDrawerProps) => (
+/** A drawer that shows a user's details, the form for the display name and role, and the administrative actions. */
+export const UserDrawer = ({ user, disabledReason, lastAdminReason, isSelf, onClose }: UserDrawerProps) => (
   <Drawer
     open
     onClose={onClose}
@@ -50,7 +53,7 @@ export const UserDrawer = ({ user, refusal, lastAdmin, isSelf, onClose }: UserDr
         <LastSignIn user={user} />
       </Fact>
       <Fact name="Authentication">
-        <SignInWay user={user} />
+        <SignInMethod user={user} />
       </Fact>
       <Fact name="Created">
         <RelativeTime at={user.createdAt} />{' '}
@@ -62,41 +65,47 @@ export const UserDrawer = ({ user, refusal, lastAdmin, isSelf, onClose }: UserDr
         </Fact>
       )}
     </dl>
-    <UserForm key={user.id} user={user} refusal={refusal} lastAdmin={lastAdmin} />
-    <UserActions user={user} refusal={refusal} lastAdmin={lastAdmin} isSelf={isSelf} onRemoved={onClose} />
+    <UserForm key={user.id} user={user} disabledReason={disabledReason} lastAdminReason={lastAdminReason} />
+    <UserActions
+      user={user}
+      disabledReason={disabledReason}
+      lastAdminReason={lastAdminReason}
+      isSelf={isSelf}
+      onRemoved={onClose}
+    />
   </Drawer>
 );
 
 type UserActionsProps = Omit<UserDrawerProps, 'onClose'> & { readonly onRemoved: () => void };
 
-const UserActions = ({ user, refusal, lastAdmin, isSelf, onRemoved }: UserActionsProps) => {
+const UserActions = ({ user, disabledReason, lastAdminReason, isSelf, onRemoved }: UserActionsProps) => {
   const api = useApi();
   const trpc = useTRPC();
   const onSettled = useInvalidateAccess();
-  const [ask, setAsk] = useState<Ask | null>(null);
+  const [openDialog, setOpenDialog] = useState<DialogKind | null>(null);
   const sessions = useInfiniteQuery(sessionsQuery(trpc, true));
-  const own = sessions.data?.pages.flatMap((page) => page.sessions).filter(({ userId }) => userId === user.id);
+  const userSessions = sessions.data?.pages.flatMap((page) => page.sessions).filter(({ userId }) => userId === user.id);
   const unlock = useChange({
-    run: (input: { id: string }, once) => api.access.users.unlock.mutate(input, once),
+    run: (input: { id: string }, idempotency) => api.access.users.unlock.mutate(input, idempotency),
     onSettled,
   });
   const enable = useChange({
-    run: (input: { id: string; isDisabled: boolean; ifMatch: string }, once) =>
-      api.access.users.update.mutate(input, once),
+    run: (input: { id: string; isDisabled: boolean; ifMatch: string }, idempotency) =>
+      api.access.users.update.mutate(input, idempotency),
     onSettled,
   });
   const failure = unlock.failure ?? enable.failure;
-  const close = (): void => setAsk(null);
-  const shared = { user, refusal, isSelf, onClose: close };
-  const noSessions = own?.length === 0 ? `${user.userName} has no active sessions.` : null;
+  const close = (): void => setOpenDialog(null);
+  const dialogProps = { user, disabledReason, isSelf, onClose: close };
+  const noSessionsReason = userSessions?.length === 0 ? `${user.userName} has no active sessions.` : null;
   return (
     <section aria-label="Actions" className="flex flex-col gap-3 border-t border-line pt-5">
-      {failure && <FailureNotice failure={failure} what="Failed to update the user" />}
+      {failure && <FailureNotice failure={failure} errorTitle="Failed to update the user" />}
       <div className="flex flex-wrap gap-2">
         {user.state === 'locked' && (
           <Button
             icon={LockOpen}
-            disabledReason={refusal}
+            disabledReason={disabledReason}
             busy={unlock.isPending}
             onClick={() => unlock.mutate({ id: user.id })}
           >
@@ -104,40 +113,53 @@ const UserActions = ({ user, refusal, lastAdmin, isSelf, onRemoved }: UserAction
           </Button>
         )}
         {(user.oidcSubject === null || user.hasPassword) && (
-          <Button icon={KeyRound} disabledReason={refusal} onClick={() => setAsk('reset')}>
+          <Button icon={KeyRound} disabledReason={disabledReason} onClick={() => setOpenDialog('reset')}>
             Reset password…
           </Button>
         )}
-        <Button icon={LogOut} disabledReason={refusal ?? noSessions} onClick={() => setAsk('sessions')}>
-          Revoke {own === undefined ? 'all sessions' : formatPlural(own.length, 'session')}…
+        <Button
+          icon={LogOut}
+          disabledReason={disabledReason ?? noSessionsReason}
+          onClick={() => setOpenDialog('sessions')}
+        >
+          Revoke {userSessions === undefined ? 'all sessions' : formatPlural(userSessions.length, 'session')}…
         </Button>
         {user.state === 'disabled' ? (
           <Button
             icon={Undo2}
-            disabledReason={refusal}
+            disabledReason={disabledReason}
             busy={enable.isPending}
             onClick={() => enable.mutate({ id: user.id, isDisabled: false, ifMatch: user.etag })}
           >
             Enable
           </Button>
         ) : (
-          <Button icon={Ban} disabledReason={refusal ?? lastAdmin} onClick={() => setAsk('disable')}>
+          <Button
+            icon={Ban}
+            disabledReason={disabledReason ?? lastAdminReason}
+            onClick={() => setOpenDialog('disable')}
+          >
             Disable…
           </Button>
         )}
-        <Button look="danger" icon={Trash2} disabledReason={refusal ?? lastAdmin} onClick={() => setAsk('remove')}>
+        <Button
+          variant="danger"
+          icon={Trash2}
+          disabledReason={disabledReason ?? lastAdminReason}
+          onClick={() => setOpenDialog('remove')}
+        >
           Delete…
         </Button>
       </div>
-      {lastAdmin !== null && <p className="text-xs text-soft">{lastAdmin}</p>}
-      {ask === 'reset' && <ResetPasswordDialog {...shared} />}
-      {ask === 'disable' && <DisableUserDialog {...shared} />}
-      {ask === 'remove' && <RemoveUserDialog {...shared} onRemoved={onRemoved} />}
-      {ask === 'sessions' && (
-        <EndSessionsDialog
+      {lastAdminReason !== null && <p className="text-xs text-soft">{lastAdminReason}</p>}
+      {openDialog === 'reset' && <ResetPasswordDialog {...dialogProps} />}
+      {openDialog === 'disable' && <DisableUserDialog {...dialogProps} />}
+      {openDialog === 'remove' && <RemoveUserDialog {...dialogProps} onRemoved={onRemoved} />}
+      {openDialog === 'sessions' && (
+        <RevokeSessionsDialog
           userName={user.userName}
-          sessionIds={idsToEnd(own ?? [])}
-          refusal={refusal}
+          sessionIds={getIdsToRevoke(userSessions ?? [])}
+          disabledReason={disabledReason}
           isSelf={isSelf}
           onClose={close}
         />

@@ -1,8 +1,8 @@
 import type { User } from '@quorate/core/api/access';
 import { describe, expect, it } from 'vitest';
-import { changesOf, divergencesOf, isEdited, lastAdminReason, rolesUpTo } from './user-edit';
+import { compareUserVersions, getChangedFields, getLastAdminReason, isEdited, rolesUpTo } from './user-edit';
 
-const user = (userName: string, part: Partial<User> = {}): User => ({
+const user = (userName: string, overrides: Partial<User> = {}): User => ({
   id: userName,
   userName,
   displayName: userName,
@@ -17,42 +17,45 @@ const user = (userName: string, part: Partial<User> = {}): User => ({
   createdBy: 'ada',
   lastSignInAt: null,
   etag: '1',
-  ...part,
+  ...overrides,
 });
 
-describe('an edit of a user', () => {
-  it('sends only what it changes', () => {
+describe('editing a user', () => {
+  it('sends only the changed fields', () => {
     const bob = user('bob');
-    expect(changesOf(bob, { displayName: ' bob ', role: 'viewer' })).toEqual({});
+    expect(getChangedFields(bob, { displayName: ' bob ', role: 'viewer' })).toEqual({});
     expect(isEdited(bob, { displayName: 'bob', role: 'viewer' })).toBe(false);
-    expect(changesOf(bob, { displayName: 'Bob', role: 'operator' })).toEqual({ displayName: 'Bob', role: 'operator' });
+    expect(getChangedFields(bob, { displayName: 'Bob', role: 'operator' })).toEqual({
+      displayName: 'Bob',
+      role: 'operator',
+    });
   });
 
-  it('shows what somebody else changed meanwhile beside what it wants', () => {
-    const was = user('bob');
-    const now = user('bob', { role: 'admin', state: 'disabled' });
-    expect(divergencesOf(was, now, { displayName: 'Bob', role: 'viewer' })).toEqual([
-      { what: 'Display name', was: 'bob', now: 'bob', mine: 'Bob' },
-      { what: 'Role', was: 'viewer', now: 'admin', mine: 'viewer' },
-      { what: 'Sign-in', was: 'Enabled', now: 'Disabled', mine: 'Enabled' },
+  it('lists concurrent changes next to the edited values', () => {
+    const original = user('bob');
+    const current = user('bob', { role: 'admin', state: 'disabled' });
+    expect(compareUserVersions(original, current, { displayName: 'Bob', role: 'viewer' })).toEqual([
+      { label: 'Display name', original: 'bob', current: 'bob', edited: 'Bob' },
+      { label: 'Role', original: 'viewer', current: 'admin', edited: 'viewer' },
+      { label: 'Sign-in', original: 'Enabled', current: 'Disabled', edited: 'Enabled' },
     ]);
-    expect(divergencesOf(was, was, { displayName: 'bob', role: 'viewer' })).toEqual([]);
+    expect(compareUserVersions(original, original, { displayName: 'bob', role: 'viewer' })).toEqual([]);
   });
 });
 
-describe('the last administrator', () => {
+describe('getLastAdminReason', () => {
   const ada = user('ada', { role: 'admin' });
-  it('is told before anything is tried', () => {
-    expect(lastAdminReason(ada, [ada, user('bob')], true)).toContain('ada is the only enabled administrator');
-    expect(lastAdminReason(ada, [ada, user('bob', { role: 'admin', state: 'disabled' })], true)).not.toBeNull();
-    expect(lastAdminReason(ada, [ada, user('bob', { role: 'admin', state: 'locked' })], true)).toBeNull();
-    expect(lastAdminReason(user('bob'), [ada, user('bob')], true)).toBeNull();
+  it('returns a reason only for the last enabled administrator', () => {
+    expect(getLastAdminReason(ada, [ada, user('bob')], true)).toContain('ada is the only enabled administrator');
+    expect(getLastAdminReason(ada, [ada, user('bob', { role: 'admin', state: 'disabled' })], true)).not.toBeNull();
+    expect(getLastAdminReason(ada, [ada, user('bob', { role: 'admin', state: 'locked' })], true)).toBeNull();
+    expect(getLastAdminReason(user('bob'), [ada, user('bob')], true)).toBeNull();
   });
-  it('is left to the daemon while not all users are known', () =>
-    expect(lastAdminReason(ada, [ada], false)).toBeNull());
+  it('leaves the check to the server if the user list is incomplete', () =>
+    expect(getLastAdminReason(ada, [ada], false)).toBeNull());
 });
 
-it('nobody hands out a role above the own one', () => {
+it('rolesUpTo omits roles above the limit', () => {
   expect(rolesUpTo('operator').map(({ role }) => role)).toEqual(['viewer', 'operator']);
   expect(rolesUpTo('admin')).toHaveLength(3);
 });

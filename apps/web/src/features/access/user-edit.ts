@@ -1,41 +1,67 @@
-/** What an edit of a user would change, and what somebody else has changed meanwhile. Pure. */
-import { type Role, roleWords } from '@quorate/core/access/role';
+/**
+ * Pure helpers for the user form. They compute the changes to send, compare an edit with concurrent changes, and detect
+ * the last administrator.
+ */
+import { type Role, roleDescriptions } from '@quorate/core/access/role';
 import type { User } from '@quorate/core/api/access';
 
 export type UserEdit = { readonly displayName: string; readonly role: Role };
-type Facts = Pick<User, 'displayName' | 'role' | 'state'>;
+type UserFields = Pick<User, 'displayName' | 'role' | 'state'>;
 
-export const editOf = ({ displayName, role }: Facts): UserEdit => ({ displayName, role });
+/** Extracts the editable fields of a user. */
+export const toUserEdit = ({ displayName, role }: UserFields): UserEdit => ({ displayName, role });
 
-/** Only what is different goes over the wire. */
-export const changesOf = (base: Facts, edit: UserEdit): Partial<UserEdit> => ({
+/** Returns only the fields that differ from `base`, so that the request does not overwrite other fields. */
+export const getChangedFields = (base: UserFields, edit: UserEdit): Partial<UserEdit> => ({
   ...(edit.displayName.trim() === base.displayName ? {} : { displayName: edit.displayName.trim() }),
   ...(edit.role === base.role ? {} : { role: edit.role }),
 });
 
-export const isEdited = (base: Facts, edit: UserEdit): boolean => Object.keys(changesOf(base, edit)).length > 0;
+/** Returns true if the edit changes at least one field of `base`. */
+export const isEdited = (base: UserFields, edit: UserEdit): boolean =>
+  Object.keys(getChangedFields(base, edit)).length > 0;
 
-export type Divergence = { readonly what: string; readonly was: string; readonly now: string; readonly mine: string };
+/** One row of the conflict table: a field with its original, current and edited values. */
+export type FieldComparison = {
+  readonly label: string;
+  readonly original: string;
+  readonly current: string;
+  readonly edited: string;
+};
 
-/** What somebody else has changed since the form was opened, or what the form would change: as it was, as it is, as the form has it. */
-export const divergencesOf = (was: Facts, now: Facts, mine: UserEdit): Divergence[] =>
+/** Lists the fields that were changed concurrently since the form was opened, or that the edit would change. */
+export const compareUserVersions = (original: UserFields, current: UserFields, edited: UserEdit): FieldComparison[] =>
   [
-    { what: 'Display name', was: was.displayName, now: now.displayName, mine: mine.displayName.trim() },
-    { what: 'Role', was: was.role, now: now.role, mine: mine.role },
-    { what: 'Sign-in', was: signInWord(was), now: signInWord(now), mine: signInWord(was) },
-  ].filter((row) => row.was !== row.now || row.mine !== row.now);
+    {
+      label: 'Display name',
+      original: original.displayName,
+      current: current.displayName,
+      edited: edited.displayName.trim(),
+    },
+    { label: 'Role', original: original.role, current: current.role, edited: edited.role },
+    {
+      label: 'Sign-in',
+      original: formatSignInState(original),
+      current: formatSignInState(current),
+      edited: formatSignInState(original),
+    },
+  ].filter((row) => row.original !== row.current || row.edited !== row.current);
 
-const signInWord = ({ state }: Facts): string => (state === 'disabled' ? 'Disabled' : 'Enabled');
+const formatSignInState = ({ state }: UserFields): string => (state === 'disabled' ? 'Disabled' : 'Enabled');
 
-/** Why this user must stay an administrator who may sign in; null when somebody else would be left. `isComplete`: all users are known. */
-export const lastAdminReason = (user: User, users: readonly User[], isComplete: boolean): string | null => {
-  const isActing = (one: User): boolean => one.role === 'admin' && one.state !== 'disabled';
-  if (!isComplete || !isActing(user) || users.some((other) => other.id !== user.id && isActing(other))) return null;
+/**
+ * Returns a message if `user` is the last enabled administrator, or null otherwise. If `users` is not the full list
+ * (`isComplete` is false), returns null and leaves the check to the server.
+ */
+export const getLastAdminReason = (user: User, users: readonly User[], isComplete: boolean): string | null => {
+  const isEnabledAdmin = (candidate: User): boolean => candidate.role === 'admin' && candidate.state !== 'disabled';
+  if (!isComplete || !isEnabledAdmin(user) || users.some((other) => other.id !== user.id && isEnabledAdmin(other)))
+    return null;
   return `${user.userName} is the only enabled administrator. Give another user the admin role first.`;
 };
 
-/** The roles as a choice, with what each is for; those above `limit` are left out. */
-export const rolesUpTo = (limit: Role): readonly { readonly role: Role; readonly words: string }[] => {
-  const ladder = Object.keys(roleWords) as Role[];
-  return ladder.slice(0, ladder.indexOf(limit) + 1).map((role) => ({ role, words: roleWords[role] }));
+/** Lists the roles from the lowest up to `limit`, with their descriptions. */
+export const rolesUpTo = (limit: Role): readonly { readonly role: Role; readonly description: string }[] => {
+  const roles = Object.keys(roleDescriptions) as Role[];
+  return roles.slice(0, roles.indexOf(limit) + 1).map((role) => ({ role, description: roleDescriptions[role] }));
 };

@@ -1,11 +1,13 @@
+// Small components that each display one attribute of a user. The user list and the user drawer share them.
+
 import type { User } from '@quorate/core/api/access';
 import { Ban, CircleCheck, Lock } from 'lucide-react';
 import { RelativeTime } from '../../components/time-text';
-import { ToneMark } from '../../ui/tone-mark';
+import { StatusLabel } from '../../ui/status-label';
 
 type UserProps = { readonly user: User };
 
-/** What people call the user, and the name that is typed at sign-in. */
+/** Shows the user's display name and username. */
 export const UserIdentity = ({ user, isSelf }: UserProps & { readonly isSelf: boolean }) => (
   <span className="flex min-w-0 flex-col">
     <span className="font-medium wrap-anywhere">
@@ -16,42 +18,44 @@ export const UserIdentity = ({ user, isSelf }: UserProps & { readonly isSelf: bo
   </span>
 );
 
+/** Shows whether the user is active, locked or disabled. */
 export const UserStateMark = ({ user }: UserProps) => {
   if (user.state === 'disabled') {
     return (
-      <ToneMark tone="neutral" icon={Ban}>
+      <StatusLabel tone="neutral" icon={Ban}>
         Disabled
-      </ToneMark>
+      </StatusLabel>
     );
   }
   if (user.state === 'locked') {
     return (
-      <ToneMark tone="warning" icon={Lock}>
+      <StatusLabel tone="warning" icon={Lock}>
         Locked
-      </ToneMark>
+      </StatusLabel>
     );
   }
   return (
-    <ToneMark tone="ok" icon={CircleCheck}>
+    <StatusLabel tone="ok" icon={CircleCheck}>
       Active
-    </ToneMark>
+    </StatusLabel>
   );
 };
 
-/** How the user signs in. */
-export const SignInWay = ({ user }: UserProps) => (
+/** Shows the user's sign-in method, with a warning if the password is temporary or not set. */
+export const SignInMethod = ({ user }: UserProps) => (
   <span className="flex flex-col">
-    <span>{signInWords(user)}</span>
+    <span>{formatSignInMethod(user)}</span>
     {user.mustChangePassword && <span className="text-xs text-warning">Must change password at next sign-in</span>}
     {user.oidcSubject === null && !user.hasPassword && <span className="text-xs text-warning">No password set</span>}
   </span>
 );
 
-const signInWords = ({ oidcSubject, hasPassword, hasTwoFactor }: User): string => {
+const formatSignInMethod = ({ oidcSubject, hasPassword, hasTwoFactor }: User): string => {
   if (oidcSubject !== null && !hasPassword) return 'Single sign-on';
   const password = hasTwoFactor ? 'Password and 2FA' : 'Password';
   return oidcSubject === null ? password : `${password}, or single sign-on`;
 };
 
+/** Shows the time of the user's last sign-in, or "Never". */
 export const LastSignIn = ({ user }: UserProps) =>
   user.lastSignInAt === null ? <span className="text-faint">Never</span> : <RelativeTime at={user.lastSignInAt} />;

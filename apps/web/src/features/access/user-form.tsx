@@ -13,24 +13,31 @@ import { useApi } from '../../lib/api-context';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
 import { useInvalidateAccess } from './access-queries';
+import { EditConflictNotice } from './edit-conflict-notice';
 import { RoleField } from './role-field';
-import { StaleEdit } from './stale-edit';
-import { changesOf, editOf, isEdited, type UserEdit } from './user-edit';
+import { getChangedFields, isEdited, toUserEdit, type UserEdit } from './user-edit';
 
 type UserFormProps = {
-  /** As the list has it. */
+  /** The latest known version of the user. */
   readonly user: User;
-  readonly refusal: string | null;
-  /** Why the role has to stay administrator; null when it need not. */
-  readonly lastAdmin: string | null;
+  readonly disabledReason: string | null;
+  /**
+   * If this user is the last enabled administrator, the message that explains why the role cannot be changed. Otherwise
+   * null.
+   */
+  readonly lastAdminReason: string | null;
 };
 
-/** Name and role of a user. What is saved is refused when somebody else was faster, and then shown beside theirs. */
-export const UserForm = ({ user, refusal, lastAdmin }: UserFormProps) => {
+/**
+ * Edits a user's display name and role. The update is conditional on the ETag. If the user was modified concurrently,
+ * the server rejects the update and the form shows both versions.
+ */
+export const UserForm = ({ user, disabledReason, lastAdminReason }: UserFormProps) => {
   const { access } = useApi();
   const [base, setBase] = useState(user);
   const update = useChange({
-    run: (input: Partial<UserEdit> & { id: string; ifMatch: string }, once) => access.users.update.mutate(input, once),
+    run: (input: Partial<UserEdit> & { id: string; ifMatch: string }, idempotency) =>
+      access.users.update.mutate(input, idempotency),
     onSettled: useInvalidateAccess(),
   });
   const {
@@ -39,18 +46,18 @@ export const UserForm = ({ user, refusal, lastAdmin }: UserFormProps) => {
     values: edit,
   } = useApiForm({
     schema: UpdateUserInputSchema,
-    defaultValues: editOf(user),
-    toInput: (values) => ({ id: user.id, ...changesOf(base, values) }),
+    defaultValues: toUserEdit(user),
+    toInput: (values) => ({ id: user.id, ...getChangedFields(base, values) }),
     mode: 'onChange',
     onChange: () => update.isError && update.reset(),
   });
   const isDirty = isEdited(base, edit);
-  const rebase = (now: User): void => {
-    setBase(now);
-    form.reset(editOf(now));
+  const rebase = (current: User): void => {
+    setBase(current);
+    form.reset(toUserEdit(current));
   };
-  const takeTheirs = (now: User): void => {
-    rebase(now);
+  const discardEdit = (current: User): void => {
+    rebase(current);
     update.reset();
   };
   // As long as the user has changed nothing, the form shows the latest version of the record.
@@ -59,17 +66,17 @@ export const UserForm = ({ user, refusal, lastAdmin }: UserFormProps) => {
   useEffect(() => {
     if (isOutdated) followRecord();
   }, [isOutdated]);
-  const save = (upon: User): void => {
-    setBase(upon);
+  const save = (version: User): void => {
+    setBase(version);
     update.mutate(
-      { id: user.id, ifMatch: upon.etag, ...changesOf(upon, edit) },
+      { id: user.id, ifMatch: version.etag, ...getChangedFields(version, edit) },
       { onSuccess: ({ user: saved }) => rebase(saved) },
     );
   };
 
-  const problem = form.formState.errors.displayName?.message ?? null;
-  const demotion = edit.role === 'admin' ? null : lastAdmin;
-  const reason = refusal ?? (isDirty ? demotion : 'There are no changes.') ?? problem;
+  const validationError = form.formState.errors.displayName?.message ?? null;
+  const demotionError = edit.role === 'admin' ? null : lastAdminReason;
+  const reason = disabledReason ?? (isDirty ? demotionError : 'There are no changes.') ?? validationError;
   const isStale = update.failure?.code === 'STALE_EDIT';
   return (
     <Form
@@ -85,12 +92,12 @@ export const UserForm = ({ user, refusal, lastAdmin }: UserFormProps) => {
         name="role"
         render={({ field }) => <RoleField value={field.value} onValue={field.onChange} />}
       />
-      {demotion !== null && <p className="text-sm font-medium text-warning">{demotion}</p>}
-      {isStale && <StaleEdit was={base} mine={edit} onTake={takeTheirs} onOverwrite={save} />}
-      {update.failure && !isStale && <FailureNotice failure={update.failure} what="Failed to update the user" />}
+      {demotionError !== null && <p className="text-sm font-medium text-warning">{demotionError}</p>}
+      {isStale && <EditConflictNotice original={base} edited={edit} onDiscard={discardEdit} onOverwrite={save} />}
+      {update.failure && !isStale && <FailureNotice failure={update.failure} errorTitle="Failed to update the user" />}
       {!isStale && (
         <div className="flex items-center gap-3">
-          <Button type="submit" look="primary" icon={Save} disabledReason={reason} busy={update.isPending}>
+          <Button type="submit" variant="primary" icon={Save} disabledReason={reason} busy={update.isPending}>
             Save
           </Button>
           <span role="status" className="text-sm text-ok">

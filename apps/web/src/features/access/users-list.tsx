@@ -1,9 +1,11 @@
+// The two layouts of the user list. `UsersPanel` selects one based on the screen width.
+
 import type { User } from '@quorate/core/api/access';
-import { capitalise } from '../../lib/format';
+import { capitalize } from '../../lib/format';
 import { Button } from '../../ui/button';
 import { Fact } from '../../ui/fact';
 import { Cell, Head, RowHead, Table } from '../../ui/table';
-import { LastSignIn, SignInWay, UserIdentity, UserStateMark } from './user-facts';
+import { LastSignIn, SignInMethod, UserIdentity, UserStateMark } from './user-facts';
 
 export type UsersListProps = {
   readonly users: readonly User[];
@@ -11,7 +13,7 @@ export type UsersListProps = {
   readonly onOpen: (user: User) => void;
 };
 
-/** The users, one row each. */
+/** Shows the users as a table. */
 export const UserTable = ({ users, selfId, onOpen }: UsersListProps) => (
   <Table
     label="Users"
@@ -33,12 +35,12 @@ export const UserTable = ({ users, selfId, onOpen }: UsersListProps) => (
         <RowHead>
           <UserIdentity user={user} isSelf={user.id === selfId} />
         </RowHead>
-        <Cell>{capitalise(user.role)}</Cell>
+        <Cell>{capitalize(user.role)}</Cell>
         <Cell>
           <UserStateMark user={user} />
         </Cell>
         <Cell>
-          <SignInWay user={user} />
+          <SignInMethod user={user} />
         </Cell>
         <Cell>
           <LastSignIn user={user} />
@@ -53,7 +55,7 @@ export const UserTable = ({ users, selfId, onOpen }: UsersListProps) => (
   </Table>
 );
 
-/** The users as cards, for screens where the table would not fit. */
+/** Shows the users as cards, for screens that are too narrow for the table. */
 export const UserCards = ({ users, selfId, onOpen }: UsersListProps) => (
   <ul aria-label="Users" className="divide-y divide-line">
     {users.map((user) => (
@@ -63,12 +65,12 @@ export const UserCards = ({ users, selfId, onOpen }: UsersListProps) => (
           <UserStateMark user={user} />
         </div>
         <dl className="grid grid-cols-2 gap-x-4 gap-y-2.5">
-          <Fact name="Role">{capitalise(user.role)}</Fact>
+          <Fact name="Role">{capitalize(user.role)}</Fact>
           <Fact name="Last sign-in">
             <LastSignIn user={user} />
           </Fact>
           <Fact name="Authentication" wide>
-            <SignInWay user={user} />
+            <SignInMethod user={user} />
           </Fact>
         </dl>
         <div>

@@ -4,60 +4,65 @@ import { useInfiniteQuery, useQuery } from '@tanstack/react-query';
 import { ArchiveRestore, UserPlus, Users } from 'lucide-react';
 import { useSearchParams } from 'next/navigation';
 import { ReadFailure } from '../../components/failure-notice';
-import type { Frame } from '../../components/frame';
-import { countWords, ListSearch, NothingFound, useSearch } from '../../components/list-search';
+import { formatListCount, ListSearch, NothingFound, useSearch } from '../../components/list-search';
 import { ListState } from '../../components/list-state';
+import type { PageContext } from '../../components/page-context';
 import { useTRPC } from '../../lib/api-context';
-import { readFailure } from '../../lib/api-failure';
+import { toApiFailure } from '../../lib/api-failure';
 import { useSessionState } from '../../lib/session/session-context';
-import { useAddressFlag, useAddressQuery } from '../../lib/use-address-query';
-import { NARROW, useMediaQuery } from '../../lib/use-media-query';
+import { NARROW_SCREEN, useMediaQuery } from '../../lib/use-media-query';
+import { useQueryFlag, useQueryParams } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
 import { userQuery, usersQuery } from './access-queries';
 import { CreateUserDialog } from './create-user-dialog';
 import { UserDrawer } from './user-drawer';
-import { lastAdminReason } from './user-edit';
+import { getLastAdminReason } from './user-edit';
 import { UserCards, UserTable } from './users-list';
 
-type UsersPanelProps = Pick<Frame, 'refusalFor' | 'reader'>;
+type UsersPanelProps = Pick<PageContext, 'disabledReasonFor' | 'currentUser'>;
 
-/** Who may sign in. Only administrators may see that. */
+/** Lists and manages users. Only administrators can view users, so other roles see a notice instead. */
 export const UsersPanel = (frame: UsersPanelProps) => {
-  if (frame.reader.role === 'admin') return <AllUsers {...frame} />;
+  if (frame.currentUser.role === 'admin') return <AllUsers {...frame} />;
   return (
     <Panel title="Users">
       <Notice tone="info" icon={Users} title="Only administrators can view users">
         <p>
-          Your role is {frame.reader.role}. You can view your own API tokens and sessions here, and change your password
-          on the Account page.
+          Your role is {frame.currentUser.role}. You can view your own API tokens and sessions here, and change your
+          password on the Account page.
         </p>
       </Notice>
     </Panel>
   );
 };
 
-const AllUsers = ({ refusalFor }: UsersPanelProps) => {
-  const refusal = refusalFor('admin');
+/**
+ * The user list for administrators. `?user=ID` opens a user's drawer. If that user is not on a loaded page of the list,
+ * the user is fetched separately.
+ */
+const AllUsers = ({ disabledReasonFor }: UsersPanelProps) => {
+  const disabledReason = disabledReasonFor('admin');
   const trpc = useTRPC();
   const search = useSearch();
   const query = useInfiniteQuery(usersQuery(trpc, search));
   const session = useSessionState();
   const selfId = session.phase === 'signed-in' ? (session.user?.id ?? null) : null;
-  const openId = useSearchParams().get('user');
-  const [, setQuery] = useAddressQuery();
-  const [isCreating, setIsCreating] = useAddressFlag('new');
-  const List = useMediaQuery(NARROW) ? UserCards : UserTable;
+  const selectedId = useSearchParams().get('user');
+  const [, setQuery] = useQueryParams();
+  const [isCreating, setIsCreating] = useQueryFlag('new');
+  const List = useMediaQuery(NARROW_SCREEN) ? UserCards : UserTable;
   const users = query.data?.pages.flatMap((page) => page.users) ?? [];
-  const listed = users.find(({ id }) => id === openId);
-  const isUnlisted = openId !== null && listed === undefined && !query.isPending;
-  const linked = useQuery({ ...userQuery(trpc, openId ?? ''), enabled: isUnlisted });
-  const open = listed ?? (isUnlisted && !linked.isError ? linked.data?.user : undefined);
+  const listedUser = users.find(({ id }) => id === selectedId);
+  const isUnlisted = selectedId !== null && listedUser === undefined && !query.isPending;
+  const unlistedUserQuery = useQuery({ ...userQuery(trpc, selectedId ?? ''), enabled: isUnlisted });
+  const selectedUser =
+    listedUser ?? (isUnlisted && !unlistedUserQuery.isError ? unlistedUserQuery.data?.user : undefined);
   return (
     <Panel
       title="Users"
-      note={countWords(query.data, { read: users.length, search })}
+      note={formatListCount(query.data, { read: users.length, search })}
       actions={
         <>
           <Button size="small" icon={ArchiveRestore} onClick={() => setQuery({ removed: '1', user: null })}>
@@ -65,9 +70,9 @@ const AllUsers = ({ refusalFor }: UsersPanelProps) => {
           </Button>
           <Button
             size="small"
-            look="primary"
+            variant="primary"
             icon={UserPlus}
-            disabledReason={refusal}
+            disabledReason={disabledReason}
             onClick={() => setIsCreating(true)}
           >
             Create user
@@ -76,14 +81,14 @@ const AllUsers = ({ refusalFor }: UsersPanelProps) => {
       }
       flush
     >
-      <ListSearch what="users" placeholder="Name or role" />
-      {isUnlisted && linked.isError && <NoSuchUser error={linked.error} />}
+      <ListSearch itemsName="users" placeholder="Name or role" />
+      {isUnlisted && unlistedUserQuery.isError && <UserLoadError error={unlistedUserQuery.error} />}
       <ListState
         query={query}
-        what="The users"
+        subject="The users"
         isEmpty={users.length === 0}
         empty={<NothingFound search={search} />}
-        more="Show more users"
+        loadMoreLabel="Show more users"
       >
         <List users={users} selfId={selfId} onOpen={({ id }) => setQuery({ user: id })} />
         {users.length === 1 && search === '' && (
@@ -93,14 +98,14 @@ const AllUsers = ({ refusalFor }: UsersPanelProps) => {
           </p>
         )}
       </ListState>
-      {isCreating && <CreateUserDialog refusal={refusal} onClose={() => setIsCreating(false)} />}
-      {open && (
+      {isCreating && <CreateUserDialog disabledReason={disabledReason} onClose={() => setIsCreating(false)} />}
+      {selectedUser && (
         <UserDrawer
-          key={open.id}
-          user={open}
-          refusal={refusal}
-          lastAdmin={lastAdminReason(open, users, search === '' && !query.hasNextPage)}
-          isSelf={open.id === selfId}
+          key={selectedUser.id}
+          user={selectedUser}
+          disabledReason={disabledReason}
+          lastAdminReason={getLastAdminReason(selectedUser, users, search === '' && !query.hasNextPage)}
+          isSelf={selectedUser.id === selfId}
           onClose={() => setQuery({ user: null })}
         />
       )}
@@ -108,14 +113,14 @@ const AllUsers = ({ refusalFor }: UsersPanelProps) => {
   );
 };
 
-const NoSuchUser = ({ error }: { readonly error: unknown }) => (
+const UserLoadError = ({ error }: { readonly error: unknown }) => (
   <div className="border-b border-line p-4">
-    {readFailure(error).code === 'NOT_FOUND' ? (
+    {toApiFailure(error).code === 'NOT_FOUND' ? (
       <Notice tone="neutral" role="status" title="User not found">
         <p className="text-soft">To restore a deleted user from a cluster backup, click “Restore deleted user”.</p>
       </Notice>
     ) : (
-      <ReadFailure error={error} what="The user" />
+      <ReadFailure error={error} subject="The user" />
     )}
   </div>
 );

@@ -1,9 +1,11 @@
 'use client';
 
+// The dialogs of the Alerts page, which create, edit and delete an alert channel, and mute an alert.
+
 import type { Channel, ChannelKind } from '@quorate/core/alerts/channel';
 import type { Alert } from '@quorate/core/api/alerts';
 import { MuteInputSchema, PutChannelInputSchema } from '@quorate/core/api/alerts';
-import type { ConditionCode } from '@quorate/core/health/condition';
+import type { HealthCheckCode } from '@quorate/core/health/health-check';
 import { BellOff, Trash2 } from 'lucide-react';
 import { useId } from 'react';
 import { useFormContext } from 'react-hook-form';
@@ -14,40 +16,43 @@ import { FormCheckbox, FormSelect, FormText } from '../../components/form/fields
 import { Form } from '../../components/form/form';
 import { toList, toOptional } from '../../components/form/form-rules';
 import { useApiForm } from '../../components/form/use-api-form';
-import { useFrame } from '../../components/frame';
+import { usePageContext } from '../../components/page-context';
 import { useApi } from '../../lib/api-context';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
 import { CopyBlock } from '../../ui/copy-block';
 import { Dialog } from '../../ui/dialog';
-import { kindLabels, severityLabels, useReadAlertsAgain } from './alert-queries';
+import { CHANNEL_KIND_LABELS, SEVERITY_LABELS, useInvalidateAlerts } from './alert-queries';
 
-type Closing = { readonly onClose: () => void };
+type DialogProps = { readonly onClose: () => void };
 
-const optionsOf = <Value extends string>(labels: Readonly<Record<Value, string>>) =>
+const toOptions = <Value extends string>(labels: Readonly<Record<Value, string>>) =>
   (Object.keys(labels) as Value[]).map((value) => ({ value, label: labels[value] }));
 
-/** `secret` null: this kind has none. */
-const kindFields = {
+/**
+ * For each type of channel: an example URL, the label of the secret field (null if the type has no secret), and the
+ * hint for that field.
+ */
+const FIELDS_BY_KIND = {
   webhook: {
     example: 'https://hooks.example.net/quorate',
     secret: 'Signing secret',
-    without: 'Leave empty to generate a secret.',
+    secretHint: 'Leave empty to generate a secret.',
   },
-  slack: { example: 'https://chat.example.net/hooks/…', secret: null, without: '' },
+  slack: { example: 'https://chat.example.net/hooks/…', secret: null, secretHint: '' },
   ntfy: {
     example: 'https://ntfy.example.net/topic',
     secret: 'Access token',
-    without: 'Required only if the topic is protected.',
+    secretHint: 'Required only if the topic is protected.',
   },
   mail: {
     example: 'smtp://user@mail.example.net:587',
     secret: 'Password',
-    without: 'Required only if the URL contains a username.',
+    secretHint: 'Required only if the URL contains a username.',
   },
 } as const satisfies Record<ChannelKind, object>;
 
-const draftOf = (channel: Channel | null) => ({
+const toDraft = (channel: Channel | null) => ({
   name: channel?.name ?? '',
   kind: channel?.kind ?? 'webhook',
   url: '',
@@ -58,45 +63,49 @@ const draftOf = (channel: Channel | null) => ({
   hasQuietHours: Boolean(channel?.quiet),
   quiet: channel?.quiet ?? { from: '22:00', to: '07:00', timeZone: Intl.DateTimeFormat().resolvedOptions().timeZone },
 });
-type Draft = ReturnType<typeof draftOf>;
+type Draft = ReturnType<typeof toDraft>;
 
-const inputOf = ({ name, kind, url, secret, from, to, severity, hasQuietHours, quiet }: Draft) => ({
+const toChannelInput = ({ name, kind, url, secret, from, to, severity, hasQuietHours, quiet }: Draft) => ({
   ...{ name: name.trim(), kind, severity, quiet: hasQuietHours ? quiet : null },
   ...(url.trim() === '' ? {} : { url: url.trim() }),
-  ...(secret === '' || kindFields[kind].secret === null ? {} : { secret }),
+  ...(secret === '' || FIELDS_BY_KIND[kind].secret === null ? {} : { secret }),
   ...(kind === 'mail' ? { from: from.trim(), to: toList(to) } : {}),
 });
 
-/** Makes a channel or changes one. `taken`: the names that there are. */
+/**
+ * Creates an alert channel, or edits the channel `edited`. If the server generates a signing secret, the dialog shows
+ * the secret once.
+ */
 export const ChannelDialog = ({
   edited,
-  taken,
+  existingNames,
   onClose,
-}: Closing & { readonly edited: Channel | null; readonly taken: readonly string[] }) => {
+}: DialogProps & { readonly edited: Channel | null; readonly existingNames: readonly string[] }) => {
   const api = useApi();
   const formId = useId();
-  const keptOrigin = (kind: ChannelKind): string | null => (edited?.kind === kind ? edited.origin : null);
+  const getSavedOrigin = (kind: ChannelKind): string | null => (edited?.kind === kind ? edited.origin : null);
   const {
     form,
     control,
     values: draft,
   } = useApiForm({
     schema: PutChannelInputSchema,
-    defaultValues: draftOf(edited),
-    toInput: inputOf,
+    defaultValues: toDraft(edited),
+    toInput: toChannelInput,
     fields: { quiet: 'quiet.to', 'quiet.from': 'quiet.from', 'quiet.timeZone': 'quiet.timeZone' },
     check: ({ kind, url, to }) => ({
-      url: url.trim() === '' && keptOrigin(kind) === null ? 'Enter a URL.' : null,
+      url: url.trim() === '' && getSavedOrigin(kind) === null ? 'Enter a URL.' : null,
       to: kind === 'mail' && toList(to).length === 0 ? 'Enter at least one email address.' : null,
     }),
   });
   const put = useChange({
-    run: (input: ReturnType<typeof inputOf>, once) => api.alerts.putChannel.mutate(input, once),
+    run: (input: ReturnType<typeof toChannelInput>, idempotency) => api.alerts.putChannel.mutate(input, idempotency),
     onSuccess: ({ secret }) => secret === null && onClose(),
-    onSettled: useReadAlertsAgain(),
+    onSettled: useInvalidateAlerts(),
   });
-  const isTaken = edited === null && put.isIdle && taken.includes(draft.name.trim());
-  const refusal = useFrame().refusalFor('admin') ?? (isTaken ? 'A channel with this name already exists.' : null);
+  const isTaken = edited === null && put.isIdle && existingNames.includes(draft.name.trim());
+  const disabledReason =
+    usePageContext().disabledReasonFor('admin') ?? (isTaken ? 'A channel with this name already exists.' : null);
   if (put.data?.secret)
     return (
       <Dialog
@@ -118,7 +127,7 @@ export const ChannelDialog = ({
       footer={
         <>
           <Button onClick={onClose}>Cancel</Button>
-          <Button look="primary" type="submit" form={formId} disabledReason={refusal} busy={put.isPending}>
+          <Button variant="primary" type="submit" form={formId} disabledReason={disabledReason} busy={put.isPending}>
             Save
           </Button>
         </>
@@ -128,7 +137,7 @@ export const ChannelDialog = ({
         form={form}
         id={formId}
         className="flex flex-col gap-3"
-        isBlocked={refusal !== null || put.isPending}
+        isBlocked={disabledReason !== null || put.isPending}
         onSubmit={(input) => put.mutate(input)}
       >
         {edited === null && (
@@ -141,30 +150,33 @@ export const ChannelDialog = ({
             externalError={isTaken ? 'A channel with this name already exists.' : null}
           />
         )}
-        <TargetFields kept={keptOrigin(draft.kind)} />
-        <WhenFields />
+        <TargetFields savedOrigin={getSavedOrigin(draft.kind)} />
+        <FilterFields />
       </Form>
-      {put.failure && <FailureNotice failure={put.failure} what="Failed to save the channel" />}
+      {put.failure && <FailureNotice failure={put.failure} errorTitle="Failed to save the channel" />}
     </Dialog>
   );
 };
 
-/** `kept`: where it goes when no URL is given; null: one is needed. */
-const TargetFields = ({ kept }: { readonly kept: string | null }) => {
+/**
+ * The fields for the channel's type and destination. `savedOrigin` is the origin of the stored URL, which is kept if
+ * the field is left empty. If it is null, a URL is required.
+ */
+const TargetFields = ({ savedOrigin }: { readonly savedOrigin: string | null }) => {
   const { control, watch } = useFormContext<Draft>();
   const kind = watch('kind');
-  const fields = kindFields[kind];
+  const fields = FIELDS_BY_KIND[kind];
   return (
     <>
-      <FormSelect control={control} name="kind" label="Type" options={optionsOf(kindLabels)} />
+      <FormSelect control={control} name="kind" label="Type" options={toOptions(CHANNEL_KIND_LABELS)} />
       <FormText
         control={control}
         name="url"
         label="URL"
         mono
-        required={kept === null}
+        required={savedOrigin === null}
         placeholder={fields.example}
-        {...(kept === null ? {} : { hint: `Leave empty to keep the current URL (${kept}).` })}
+        {...(savedOrigin === null ? {} : { hint: `Leave empty to keep the current URL (${savedOrigin}).` })}
         autoComplete="off"
       />
       {fields.secret !== null && (
@@ -174,8 +186,8 @@ const TargetFields = ({ kept }: { readonly kept: string | null }) => {
           label={fields.secret}
           type="password"
           hint={
-            kept === null
-              ? fields.without
+            savedOrigin === null
+              ? fields.secretHint
               : 'Leave empty to keep the current value. If you change the host in the URL, enter the value again.'
           }
           autoComplete="off"
@@ -198,11 +210,11 @@ const TargetFields = ({ kept }: { readonly kept: string | null }) => {
   );
 };
 
-const WhenFields = () => {
+const FilterFields = () => {
   const { control, watch } = useFormContext<Draft>();
   return (
     <>
-      <FormSelect control={control} name="severity" label="Severity" options={optionsOf(severityLabels)} />
+      <FormSelect control={control} name="severity" label="Severity" options={toOptions(SEVERITY_LABELS)} />
       <FormCheckbox control={control} name="hasQuietHours">
         <span className="font-medium">Quiet hours</span>
         <span className="block text-soft">
@@ -220,12 +232,13 @@ const WhenFields = () => {
   );
 };
 
-export const DeleteChannelDialog = ({ name, onClose }: Closing & { readonly name: string }) => {
+/** Confirms deleting an alert channel. */
+export const DeleteChannelDialog = ({ name, onClose }: DialogProps & { readonly name: string }) => {
   const api = useApi();
   const change = useChange({
-    run: (_input: undefined, once) => api.alerts.deleteChannel.mutate({ name }, once),
+    run: (_input: undefined, idempotency) => api.alerts.deleteChannel.mutate({ name }, idempotency),
     onSuccess: onClose,
-    onSettled: useReadAlertsAgain(),
+    onSettled: useInvalidateAlerts(),
   });
   return (
     <ConfirmDialog
@@ -233,10 +246,10 @@ export const DeleteChannelDialog = ({ name, onClose }: Closing & { readonly name
       name={name}
       verb="Delete channel"
       icon={Trash2}
-      refusal={useFrame().refusalFor('admin')}
+      disabledReason={usePageContext().disabledReasonFor('admin')}
       busy={change.isPending}
       failure={change.failure}
-      what="Failed to delete the channel"
+      errorTitle="Failed to delete the channel"
       onConfirm={() => change.mutate(undefined)}
       onClose={onClose}
     >
@@ -248,24 +261,25 @@ export const DeleteChannelDialog = ({ name, onClose }: Closing & { readonly name
   );
 };
 
-const SPANS = { '1h': '1 hour', '1d': '1 day', '7d': '7 days', '30d': '30 days' } as const;
+const MUTE_DURATIONS = { '1h': '1 hour', '1d': '1 day', '7d': '7 days', '30d': '30 days' } as const;
 
-export const MuteDialog = ({ alert: { code, subject, title }, onClose }: Closing & { readonly alert: Alert }) => {
+/** Mutes an alert for a duration that the user selects. */
+export const MuteDialog = ({ alert: { code, subject, title }, onClose }: DialogProps & { readonly alert: Alert }) => {
   const api = useApi();
   const { form, control } = useApiForm({
     schema: MuteInputSchema,
     defaultValues: { span: '1d', reason: '' },
     toInput: ({ span, reason }) => ({
-      code: code as ConditionCode,
+      code: code as HealthCheckCode,
       for: span,
       subject: subject ?? undefined,
       reason: toOptional(reason),
     }),
   });
   const change = useChange({
-    run: (asked: z.input<typeof MuteInputSchema>, once) => api.alerts.mute.mutate(asked, once),
+    run: (input: z.input<typeof MuteInputSchema>, idempotency) => api.alerts.mute.mutate(input, idempotency),
     onSuccess: onClose,
-    onSettled: useReadAlertsAgain(),
+    onSettled: useInvalidateAlerts(),
   });
   return (
     <ConfirmDialog
@@ -273,11 +287,11 @@ export const MuteDialog = ({ alert: { code, subject, title }, onClose }: Closing
       name={null}
       verb="Mute"
       icon={BellOff}
-      look="primary"
-      refusal={useFrame().refusalFor('operator')}
+      variant="primary"
+      disabledReason={usePageContext().disabledReasonFor('operator')}
       busy={change.isPending}
       failure={change.failure}
-      what="Failed to mute the alert"
+      errorTitle="Failed to mute the alert"
       onConfirm={form.handleSubmit((input) => change.mutate(input))}
       onClose={onClose}
     >
@@ -285,7 +299,7 @@ export const MuteDialog = ({ alert: { code, subject, title }, onClose }: Closing
         <span className="font-medium">{title}</span> No notifications are sent for this alert while it is muted. The
         health check is still shown on the Overview page.
       </p>
-      <FormSelect control={control} name="span" label="Duration" options={optionsOf(SPANS)} />
+      <FormSelect control={control} name="span" label="Duration" options={toOptions(MUTE_DURATIONS)} />
       <FormText control={control} name="reason" label="Reason" maxLength={80} />
     </ConfirmDialog>
   );

@@ -1,3 +1,5 @@
+// The queries and labels that the Alerts page and its dialogs share.
+
 import type { ChannelKind } from '@quorate/core/alerts/channel';
 import { useQueryClient } from '@tanstack/react-query';
 import { type Trpc, useTRPC } from '../../lib/api-context';
@@ -5,7 +7,7 @@ import { ABORT_ON_UNMOUNT } from '../../lib/query-options';
 
 const POLL_MS = 5_000;
 
-/** Alerts, channels and mutes; a search narrows the channels. */
+/** Polls the alerts, channels and mutes. `search` filters only the channels. */
 export const alertsQuery = (trpc: Trpc, search = '') =>
   trpc.alerts.list.queryOptions(search === '' ? undefined : { search }, {
     ...ABORT_ON_UNMOUNT,
@@ -13,20 +15,22 @@ export const alertsQuery = (trpc: Trpc, search = '') =>
     refetchIntervalInBackground: false,
   });
 
-/** For after a change. */
-export const useReadAlertsAgain = (): (() => Promise<void>) => {
+/** Returns a function that invalidates the alert queries after a change. */
+export const useInvalidateAlerts = (): (() => Promise<void>) => {
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   return () => queryClient.invalidateQueries(trpc.alerts.pathFilter());
 };
 
-export const kindLabels = {
+/** The display name of each type of channel. */
+export const CHANNEL_KIND_LABELS = {
   webhook: 'Webhook',
   slack: 'Slack-compatible webhook',
   ntfy: 'ntfy',
   mail: 'Email',
 } as const satisfies Record<ChannelKind, string>;
-export const severityLabels = {
+/** The label for each minimum severity of a channel. */
+export const SEVERITY_LABELS = {
   critical: 'Critical only',
   warning: 'Warning and critical',
   info: 'All severities',

@@ -2,70 +2,70 @@
 
 import type { Channel } from '@quorate/core/alerts/channel';
 import type { AlertsOutput, Mute } from '@quorate/core/api/alerts';
-import type { ConditionCode } from '@quorate/core/health/condition';
+import type { HealthCheckCode } from '@quorate/core/health/health-check';
 import { useQuery } from '@tanstack/react-query';
 import { BellOff, BellPlus, CircleCheck } from 'lucide-react';
 import type { ReactNode } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
-import { useFrame } from '../../components/frame';
 import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialog';
 import { ListSearch, NothingFound, useSearch } from '../../components/list-search';
 import { ListState } from '../../components/list-state';
+import { usePageContext } from '../../components/page-context';
 import { TimeText } from '../../components/time-text';
 import { useApi, useTRPC } from '../../lib/api-context';
-import { capitalise, formatList } from '../../lib/format';
-import { useDoing } from '../../lib/use-address-query';
+import { capitalize, formatList } from '../../lib/format';
 import { useChange } from '../../lib/use-change';
+import { useOpenDialog } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
-import { ToneMark } from '../../ui/tone-mark';
-import { alertsQuery, kindLabels, severityLabels, useReadAlertsAgain } from './alert-queries';
+import { StatusLabel } from '../../ui/status-label';
+import { alertsQuery, CHANNEL_KIND_LABELS, SEVERITY_LABELS, useInvalidateAlerts } from './alert-queries';
 
 const channelDialog = createLazyDialog(() => import('./alert-dialogs').then((file) => file.ChannelDialog));
 const deleteDialog = createLazyDialog(() => import('./alert-dialogs').then((file) => file.DeleteChannelDialog));
 const muteDialog = createLazyDialog(() => import('./alert-dialogs').then((file) => file.MuteDialog));
 
 type Alert = AlertsOutput['alerts'][number];
-type Doing =
+type OpenDialog =
   | { readonly action: 'set'; readonly channel: Channel | null }
   | { readonly action: 'delete'; readonly channel: Channel }
   | { readonly action: 'mute'; readonly alert: Alert };
 
-/** The channels, what they were told, and what is muted. */
+/** The Alerts page. Lists the alert channels, the firing and resolved alerts, and the mutes. */
 export const AlertsPage = () => {
-  const { refusalFor } = useFrame();
+  const { disabledReasonFor } = usePageContext();
   const query = useQuery(alertsQuery(useTRPC()));
   const search = useSearch();
-  const fitting = useQuery(alertsQuery(useTRPC(), search));
-  const listed = fitting.data?.channels ?? [];
-  const [doing, setDoing] = useDoing<Doing>({ action: 'set', channel: null });
+  const searchQuery = useQuery(alertsQuery(useTRPC(), search));
+  const matchingChannels = searchQuery.data?.channels ?? [];
+  const [openDialog, setOpenDialog] = useOpenDialog<OpenDialog>({ action: 'set', channel: null });
   usePreloadDialogs(channelDialog, deleteDialog, muteDialog);
   const { alerts = [], channels = [], mutes = [] } = query.data ?? {};
-  const close = () => setDoing(null);
+  const close = () => setOpenDialog(null);
   return (
     <>
       <Panel
         title="Alert channels"
-        note={fitting.data && `${listed.length} ${search === '' ? 'total' : 'found'}`}
+        note={searchQuery.data && `${matchingChannels.length} ${search === '' ? 'total' : 'found'}`}
         actions={
           <Button
             size="small"
-            look="primary"
+            variant="primary"
             icon={BellPlus}
-            disabledReason={refusalFor('admin')}
-            onClick={() => setDoing({ action: 'set', channel: null })}
+            disabledReason={disabledReasonFor('admin')}
+            onClick={() => setOpenDialog({ action: 'set', channel: null })}
           >
             Create channel
           </Button>
         }
         flush
       >
-        <ListSearch what="channels" placeholder="Name, type or recipient" />
+        <ListSearch itemsName="channels" placeholder="Name, type or recipient" />
         <ListState
-          query={fitting}
-          what="The alert channels"
-          isEmpty={listed.length === 0}
+          query={searchQuery}
+          subject="The alert channels"
+          isEmpty={matchingChannels.length === 0}
           empty={
             search !== '' ? (
               <NothingFound search={search} />
@@ -80,8 +80,12 @@ export const AlertsPage = () => {
           }
         >
           <ul aria-label="Alert channels" className="divide-y divide-line">
-            {listed.map((channel) => (
-              <ChannelItem key={channel.name} channel={channel} onAct={(action) => setDoing({ action, channel })} />
+            {matchingChannels.map((channel) => (
+              <ChannelItem
+                key={channel.name}
+                channel={channel}
+                onAction={(action) => setOpenDialog({ action, channel })}
+              />
             ))}
           </ul>
         </ListState>
@@ -97,7 +101,7 @@ export const AlertsPage = () => {
           ) : (
             <ul aria-label="Alerts" className="divide-y divide-line">
               {alerts.map((alert) => (
-                <AlertItem key={alert.id} alert={alert} onMute={() => setDoing({ action: 'mute', alert })} />
+                <AlertItem key={alert.id} alert={alert} onMute={() => setOpenDialog({ action: 'mute', alert })} />
               ))}
             </ul>
           )}
@@ -112,11 +116,15 @@ export const AlertsPage = () => {
           </ul>
         </Panel>
       )}
-      {doing?.action === 'set' && (
-        <channelDialog.Part edited={doing.channel} taken={channels.map(({ name }) => name)} onClose={close} />
+      {openDialog?.action === 'set' && (
+        <channelDialog.Component
+          edited={openDialog.channel}
+          existingNames={channels.map(({ name }) => name)}
+          onClose={close}
+        />
       )}
-      {doing?.action === 'delete' && <deleteDialog.Part name={doing.channel.name} onClose={close} />}
-      {doing?.action === 'mute' && <muteDialog.Part alert={doing.alert} onClose={close} />}
+      {openDialog?.action === 'delete' && <deleteDialog.Component name={openDialog.channel.name} onClose={close} />}
+      {openDialog?.action === 'mute' && <muteDialog.Component alert={openDialog.alert} onClose={close} />}
     </>
   );
 };
@@ -143,26 +151,26 @@ const Item = ({ title, buttons, below, children }: ItemProps) => (
 
 const ChannelItem = ({
   channel,
-  onAct,
+  onAction,
 }: {
   readonly channel: Channel;
-  readonly onAct: (action: 'set' | 'delete') => void;
+  readonly onAction: (action: 'set' | 'delete') => void;
 }) => {
   const api = useApi();
-  const { refusalFor } = useFrame();
+  const { disabledReasonFor } = usePageContext();
   const { name, kind, origin, to, severity, quiet, failure } = channel;
   const test = useChange({
-    run: (_input: undefined, once) => api.alerts.testChannel.mutate({ name }, once),
-    onSettled: useReadAlertsAgain(),
+    run: (_input: undefined, idempotency) => api.alerts.testChannel.mutate({ name }, idempotency),
+    onSettled: useInvalidateAlerts(),
   });
   return (
     <Item
       title={
         <>
           {name}
-          {failure !== null && <ToneMark tone="warning">Failing</ToneMark>}
+          {failure !== null && <StatusLabel tone="warning">Failing</StatusLabel>}
           <span role="status">
-            {test.isSuccess && failure === null && <ToneMark tone="ok">Test notification sent</ToneMark>}
+            {test.isSuccess && failure === null && <StatusLabel tone="ok">Test notification sent</StatusLabel>}
           </span>
         </>
       }
@@ -171,7 +179,7 @@ const ChannelItem = ({
           <Button
             size="small"
             aria-label={`Test ${name}`}
-            disabledReason={refusalFor('operator')}
+            disabledReason={disabledReasonFor('operator')}
             busy={test.isPending}
             onClick={() => test.mutate(undefined)}
           >
@@ -179,19 +187,19 @@ const ChannelItem = ({
           </Button>
           <Button
             size="small"
-            look="quiet"
+            variant="quiet"
             aria-label={`Edit ${name}…`}
-            disabledReason={refusalFor('admin')}
-            onClick={() => onAct('set')}
+            disabledReason={disabledReasonFor('admin')}
+            onClick={() => onAction('set')}
           >
             Edit…
           </Button>
           <Button
             size="small"
-            look="quiet-danger"
+            variant="quiet-danger"
             aria-label={`Delete ${name}…`}
-            disabledReason={refusalFor('admin')}
-            onClick={() => onAct('delete')}
+            disabledReason={disabledReasonFor('admin')}
+            onClick={() => onAction('delete')}
           >
             Delete…
           </Button>
@@ -199,13 +207,13 @@ const ChannelItem = ({
       }
       below={
         test.failure ? (
-          <FailureNotice failure={test.failure} what="Failed to send the test notification" />
+          <FailureNotice failure={test.failure} errorTitle="Failed to send the test notification" />
         ) : (
-          failure !== null && <p className="wrap-anywhere text-warning">{capitalise(failure)}</p>
+          failure !== null && <p className="wrap-anywhere text-warning">{capitalize(failure)}</p>
         )
       }
     >
-      {kindLabels[kind]} to {to.length === 0 ? origin : formatList(to)}. {severityLabels[severity]}
+      {CHANNEL_KIND_LABELS[kind]} to {to.length === 0 ? origin : formatList(to)}. {SEVERITY_LABELS[severity]}
       {quiet !== null &&
         severity !== 'critical' &&
         `, with quiet hours from ${quiet.from} to ${quiet.to} (${quiet.timeZone})`}
@@ -221,24 +229,24 @@ const AlertItem = ({
   readonly alert: Alert;
   readonly onMute: () => void;
 }) => {
-  const { refusalFor } = useFrame();
+  const { disabledReasonFor } = usePageContext();
   return (
     <Item
       title={
         <>
           {title}{' '}
-          <ToneMark tone={until === null ? severity : 'ok'}>
-            {until === null ? capitalise(severity) : 'Resolved'}
-          </ToneMark>
+          <StatusLabel tone={until === null ? severity : 'ok'}>
+            {until === null ? capitalize(severity) : 'Resolved'}
+          </StatusLabel>
         </>
       }
       buttons={
         !isMuted && (
           <Button
             size="small"
-            look="quiet"
+            variant="quiet"
             aria-label={`Mute: ${title}`}
-            disabledReason={refusalFor('operator')}
+            disabledReason={disabledReasonFor('operator')}
             onClick={onMute}
           >
             Mute…
@@ -261,12 +269,15 @@ const AlertItem = ({
 
 const MuteItem = ({ mute: { code, subject, until, reason, by } }: { readonly mute: Mute }) => {
   const api = useApi();
-  const { refusalFor } = useFrame();
+  const { disabledReasonFor } = usePageContext();
   const label = subject === null ? code : `${code} (${subject})`;
   const unmute = useChange({
-    run: (_input: undefined, once) =>
-      api.alerts.unmute.mutate({ code: code as ConditionCode, ...(subject === null ? {} : { subject }) }, once),
-    onSettled: useReadAlertsAgain(),
+    run: (_input: undefined, idempotency) =>
+      api.alerts.unmute.mutate(
+        { code: code as HealthCheckCode, ...(subject === null ? {} : { subject }) },
+        idempotency,
+      ),
+    onSettled: useInvalidateAlerts(),
   });
   return (
     <Item
@@ -274,16 +285,16 @@ const MuteItem = ({ mute: { code, subject, until, reason, by } }: { readonly mut
       buttons={
         <Button
           size="small"
-          look="quiet"
+          variant="quiet"
           aria-label={`Unmute ${label}`}
-          disabledReason={refusalFor('operator')}
+          disabledReason={disabledReasonFor('operator')}
           busy={unmute.isPending}
           onClick={() => unmute.mutate(undefined)}
         >
           Unmute
         </Button>
       }
-      below={unmute.failure && <FailureNotice failure={unmute.failure} what="Failed to unmute the alert" />}
+      below={unmute.failure && <FailureNotice failure={unmute.failure} errorTitle="Failed to unmute the alert" />}
     >
       Muted until <TimeText at={until} />, by {by}
       {reason !== '' && `: ${reason}`}.

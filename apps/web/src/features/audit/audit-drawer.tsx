@@ -7,8 +7,8 @@ import { CopyBlock } from '../../ui/copy-block';
 import { CopyButton } from '../../ui/copy-button';
 import { Drawer } from '../../ui/drawer';
 import { Fact } from '../../ui/fact';
+import { AuditResult } from './audit-result';
 import { diffRecords, type FieldChange, prettyJson } from './diff-records';
-import { ResultMark } from './result-mark';
 
 const actorKinds = {
   session: 'user session',
@@ -17,13 +17,13 @@ const actorKinds = {
   anonymous: 'unauthenticated',
 } as const;
 
-/** Everything that an entry says. */
+/** A drawer with the details of one audit log entry: actor, target, changed fields, request and hashes. */
 export const AuditDrawer = ({ entry, onClose }: { readonly entry: AuditEntry; readonly onClose: () => void }) => (
   <Drawer
     open
     onClose={onClose}
     title={`Entry ${entry.seq}: ${entry.action}`}
-    description={<ResultMark entry={entry} />}
+    description={<AuditResult entry={entry} />}
   >
     <dl className="grid grid-cols-2 gap-x-6 gap-y-4">
       <Fact name="User">
@@ -46,51 +46,51 @@ export const AuditDrawer = ({ entry, onClose }: { readonly entry: AuditEntry; re
         {entry.target === '' ? (
           <span className="text-faint">None</span>
         ) : (
-          <Copyable text={entry.target} what="target" />
+          <Copyable text={entry.target} description="target" />
         )}
       </Fact>
       <Fact name="Request ID" wide>
-        <Copyable text={entry.requestId} what="request ID" />
+        <Copyable text={entry.requestId} description="request ID" />
       </Fact>
       {entry.actor.id !== null && (
         <Fact name="User or token ID" wide>
-          <Copyable text={entry.actor.id} what="user or token ID" />
+          <Copyable text={entry.actor.id} description="user or token ID" />
         </Fact>
       )}
     </dl>
-    <Part title="Changes">
+    <Section title="Changes">
       <Changes changes={diffRecords(entry.before, entry.after)} />
-    </Part>
-    <Part title="Request">
+    </Section>
+    <Section title="Request">
       <CopyBlock label="Input" hint="secrets are never logged" text={prettyJson(entry.input)} />
-    </Part>
-    <Part title="Hash chain">
+    </Section>
+    <Section title="Hash chain">
       <p className="text-soft">
         Each hash covers the entry and the hash of the previous entry. Modifying or deleting an entry breaks the chain,
         which verification detects.
       </p>
       <CopyBlock label="Hash" text={entry.hash} />
       <CopyBlock label="Previous hash" text={entry.prevHash} />
-    </Part>
+    </Section>
   </Drawer>
 );
 
-const Part = ({ title, children }: { readonly title: string; readonly children: ReactNode }) => (
+const Section = ({ title, children }: { readonly title: string; readonly children: ReactNode }) => (
   <section aria-label={title} className="flex flex-col gap-2">
     <h3 className="text-sm font-semibold">{title}</h3>
     {children}
   </section>
 );
 
-const Copyable = ({ text, what }: { readonly text: string; readonly what: string }) => (
+const Copyable = ({ text, description }: { readonly text: string; readonly description: string }) => (
   <span className="inline-flex items-center gap-1">
     <span className="font-mono text-xs wrap-anywhere">{text}</span>
-    <CopyButton text={text} what={what} />
+    <CopyButton text={text} description={description} />
   </span>
 );
 
 const signs = { added: '+', removed: '−', changed: '±', same: '' } as const;
-const kindWords = { added: 'added', removed: 'removed', changed: 'changed', same: 'unchanged' } as const;
+const CHANGE_LABELS = { added: 'added', removed: 'removed', changed: 'changed', same: 'unchanged' } as const;
 
 const Changes = ({ changes }: { readonly changes: readonly FieldChange[] }) => {
   if (changes.length === 0)
@@ -111,7 +111,7 @@ const Changes = ({ changes }: { readonly changes: readonly FieldChange[] }) => {
           </span>
           <dt className="font-mono text-xs leading-5 wrap-anywhere">{change.path === '' ? 'value' : change.path}</dt>
           <dd className="min-w-0 font-mono text-xs leading-5 wrap-anywhere">
-            <span className="sr-only">{kindWords[change.kind]}: </span>
+            <span className="sr-only">{CHANGE_LABELS[change.kind]}: </span>
             {change.kind === 'same' && change.after}
             {change.before !== null && change.kind !== 'same' && (
               <del className="block rounded-sm bg-critical-soft px-1 text-critical no-underline">{change.before}</del>

@@ -1,3 +1,5 @@
+// Converts the audit log's filter from the URL's query string, and to and from the values of date and time inputs.
+
 import type { ListAuditInput } from '@quorate/core/api/audit';
 import type { TimeZone } from '../../lib/time-zone';
 
@@ -9,7 +11,7 @@ export const AUDIT_RESULTS = [
   'unknown',
 ] as const satisfies readonly AuditFilter['result'][];
 
-/** The names in the address; `q` is the text. */
+/** The query changes that clear the filter. `q` is the free-text search. */
 export const NO_AUDIT_FILTER = {
   actor: null,
   action: null,
@@ -20,9 +22,9 @@ export const NO_AUDIT_FILTER = {
   until: null,
 } as const;
 
-/** From the query string; what the server would refuse is left out. */
+/** Parses the filter from the query string. Values that the server would reject are dropped or truncated. */
 export const readAuditFilter = (query: Pick<URLSearchParams, 'get'>): AuditFilter => {
-  const text = (name: string, most: number) => query.get(name)?.slice(0, most) || undefined;
+  const text = (name: string, maxLength: number) => query.get(name)?.slice(0, maxLength) || undefined;
   const time = (name: string) => {
     const at = Date.parse(query.get(name) ?? '');
     return Number.isNaN(at) ? undefined : new Date(at).toISOString();
@@ -38,12 +40,13 @@ export const readAuditFilter = (query: Pick<URLSearchParams, 'get'>): AuditFilte
   };
 };
 
-/** True when nothing is left out. */
-export const isWholeLog = (filter: AuditFilter): boolean => Object.values(filter).every((part) => part === undefined);
+/** Returns true if no filter field is set. */
+export const isEmptyAuditFilter = (filter: AuditFilter): boolean =>
+  Object.values(filter).every((value) => value === undefined);
 
 const FIELD_TIME = /^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}/;
 
-/** ISO → what a field for date and time holds, in the zone of the reader: "2026-03-01T12:00". */
+/** Converts an ISO 8601 time to the value of a `datetime-local` input in the given zone, such as "2026-03-01T12:00". */
 export const toFieldTime = (iso: string | undefined, zone: TimeZone): string => {
   if (iso === undefined) return '';
   const at = new Date(iso);
@@ -51,7 +54,7 @@ export const toFieldTime = (iso: string | undefined, zone: TimeZone): string => 
   return new Date(at.getTime() - shiftMs).toISOString().slice(0, 16);
 };
 
-/** The other way; null for an empty or half-filled field. */
+/** Converts the value of a `datetime-local` input to ISO 8601. Returns null if the value is empty or incomplete. */
 export const fromFieldTime = (text: string, zone: TimeZone): string | null => {
   const at = FIELD_TIME.test(text) ? Date.parse(zone === 'utc' ? `${text}Z` : text) : Number.NaN;
   return Number.isNaN(at) ? null : new Date(at).toISOString();

@@ -4,7 +4,7 @@ import { FilterX } from 'lucide-react';
 import { useId } from 'react';
 import { usePreference } from '../../lib/preference';
 import { type TimeZone, timeZonePreference } from '../../lib/time-zone';
-import type { QueryChanges } from '../../lib/use-address-query';
+import type { QueryChanges } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { FilterField } from '../../ui/filter-field';
 import { SelectField } from '../../ui/select-field';
@@ -12,11 +12,11 @@ import {
   AUDIT_RESULTS,
   type AuditFilter,
   fromFieldTime,
-  isWholeLog,
+  isEmptyAuditFilter,
   NO_AUDIT_FILTER,
   toFieldTime,
 } from './audit-filter';
-import { resultLabel } from './result-mark';
+import { resultLabel } from './audit-result';
 
 type AuditFiltersProps = { readonly filter: AuditFilter; readonly onChange: (changes: QueryChanges) => void };
 
@@ -25,7 +25,7 @@ const resultOptions = [
   ...AUDIT_RESULTS.map((result) => ({ value: result as string, label: resultLabel(result) })),
 ];
 
-/** What narrows the audit log. It stands in the address. */
+/** The filter bar of the audit log. The filter is stored in the URL. */
 export const AuditFilters = ({ filter, onChange }: AuditFiltersProps) => {
   const zone = usePreference(timeZonePreference);
   return (
@@ -83,7 +83,7 @@ export const AuditFilters = ({ filter, onChange }: AuditFiltersProps) => {
       />
       <Button
         icon={FilterX}
-        disabledReason={isWholeLog(filter) ? 'No filters are set.' : null}
+        disabledReason={isEmptyAuditFilter(filter) ? 'No filters are set.' : null}
         onClick={() => onChange(NO_AUDIT_FILTER)}
       >
         Clear
@@ -99,7 +99,7 @@ type TimeFieldProps = {
   readonly onValue: (value: string | null) => void;
 };
 
-/** The browser's own field for date and time, in the zone that the page shows. */
+/** A native date and time input in the preferred time zone. */
 const TimeField = ({ label, zone, value, onValue }: TimeFieldProps) => {
   const id = useId();
   return (
@@ -110,7 +110,8 @@ const TimeField = ({ label, zone, value, onValue }: TimeFieldProps) => {
       <input
         id={id}
         type="datetime-local"
-        // Told when the field is left: each key on the way would be another time. A new value from outside makes a new field.
+        // The input is uncontrolled and reports on blur, because each keystroke would produce a different time. The key
+        // remounts it when the parent changes the value.
         key={`${value ?? ''} ${zone}`}
         defaultValue={toFieldTime(value, zone)}
         onBlur={(event) => {

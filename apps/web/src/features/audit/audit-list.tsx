@@ -2,52 +2,59 @@ import type { AuditEntry, ListAuditOutput } from '@quorate/core/api/audit';
 import type { InfiniteData, UseInfiniteQueryResult } from '@tanstack/react-query';
 import { ClipboardList } from 'lucide-react';
 import { useSearchParams } from 'next/navigation';
+import { SearchHalted, useInfiniteScroll } from '../../components/infinite-scroll';
 import { ListFailure } from '../../components/list-state';
-import { SearchHalted, useReadOn } from '../../components/read-on';
 import { TimeText } from '../../components/time-text';
 import type { QueryError } from '../../lib/api-context';
 import { formatCount } from '../../lib/format';
-import type { QueryChanges } from '../../lib/use-address-query';
+import type { QueryChanges } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
 import { Skeleton } from '../../ui/skeleton';
 import { VirtualList } from '../../ui/virtual-list';
 import { NO_AUDIT_FILTER } from './audit-filter';
-import { ResultMark, resultLabel } from './result-mark';
+import { AuditResult, resultLabel } from './audit-result';
 
 const ROW_HEIGHT = 37;
 
 type AuditListProps = {
   readonly query: UseInfiniteQueryResult<InfiniteData<ListAuditOutput>, QueryError>;
-  /** Nothing is filtered. */
-  readonly isWhole: boolean;
+  /** True if no filter is set. */
+  readonly isUnfiltered: boolean;
   readonly onChange: (changes: QueryChanges) => void;
 };
 
-/** The entries that fit, newest first, and how far back was searched: older ones are asked for as one scrolls. */
-export const AuditList = ({ query, isWhole, onChange }: AuditListProps) => {
+/**
+ * Lists the matching audit log entries, newest first, and shows how many entries were searched. Older entries load as
+ * the user scrolls.
+ */
+export const AuditList = ({ query, isUnfiltered, onChange }: AuditListProps) => {
   const { data, hasNextPage, fetchNextPage } = query;
-  const address = useSearchParams();
+  const params = useSearchParams();
   const listKey = Object.keys(NO_AUDIT_FILTER)
-    .map((name) => address.get(name))
+    .map((name) => params.get(name))
     .join(' ');
-  const readOn = useReadOn(query, { sizes: data?.pages.map((page) => page.entries.length) ?? [], listKey });
+  const scroll = useInfiniteScroll(query, { sizes: data?.pages.map((page) => page.entries.length) ?? [], listKey });
   const entries = data?.pages.flatMap((page) => page.entries) ?? [];
   const searched = data?.pages.reduce((sum, page) => sum + page.searched, 0) ?? 0;
-  const reach = `Searched ${formatCount(searched)} ${searched === 1 ? 'entry' : 'entries'}. ${hasNextPage ? 'Searching older entries…' : 'End of the audit log.'}`;
+  const searchStatus = `Searched ${formatCount(searched)} ${searched === 1 ? 'entry' : 'entries'}. ${hasNextPage ? 'Searching older entries…' : 'End of the audit log.'}`;
   return (
     <>
       <ListFailure
         error={query.error}
-        what="The audit log"
+        subject="The audit log"
         onRetry={() => void (data ? fetchNextPage() : query.refetch())}
       />
       {query.isPending && <Skeleton className="m-4 h-40" />}
       {data && entries.length === 0 && !hasNextPage && (
         <div className="p-4">
-          <Empty icon={ClipboardList} title={isWhole ? 'The audit log is empty' : 'No matching entries'}>
-            <p>{isWhole ? 'The audit log records every change request, including requests that are denied.' : reach}</p>
-            {!isWhole && (
+          <Empty icon={ClipboardList} title={isUnfiltered ? 'The audit log is empty' : 'No matching entries'}>
+            <p>
+              {isUnfiltered
+                ? 'The audit log records every change request, including requests that are denied.'
+                : searchStatus}
+            </p>
+            {!isUnfiltered && (
               <div className="pt-2">
                 <Button onClick={() => onChange(NO_AUDIT_FILTER)}>Clear filters</Button>
               </div>
@@ -59,17 +66,17 @@ export const AuditList = ({ query, isWhole, onChange }: AuditListProps) => {
         <VirtualList
           label="Audit log"
           items={entries}
-          keyOf={({ seq }) => String(seq)}
+          getKey={({ seq }) => String(seq)}
           estimateHeight={ROW_HEIGHT}
           renderItem={(entry) => <AuditLine entry={entry} onOpen={(seq) => onChange({ entry: String(seq) })} />}
-          onEndNear={readOn.readMore}
+          onEndNear={scroll.loadMore}
           footer={
-            readOn.isHalted ? (
+            scroll.isHalted ? (
               <SearchHalted
-                onGoOn={readOn.goOn}
+                onContinue={scroll.continueSearch}
               >{`Searched the latest ${formatCount(searched)} entries.`}</SearchHalted>
             ) : (
-              reach
+              searchStatus
             )
           }
         />
@@ -80,7 +87,7 @@ export const AuditList = ({ query, isWhole, onChange }: AuditListProps) => {
 
 type AuditLineProps = { readonly entry: AuditEntry; readonly onOpen: (seq: number) => void };
 
-/** One entry in a row: when, who, what, to what, with which result. The whole row opens it. */
+/** One row of the audit log. Clicking the row opens the entry's details. */
 const AuditLine = ({ entry, onOpen }: AuditLineProps) => (
   <button
     type="button"
@@ -101,7 +108,7 @@ const AuditLine = ({ entry, onOpen }: AuditLineProps) => (
       <span className="min-w-0 truncate text-soft">{entry.target}</span>
     </span>
     <span className="col-span-2 min-w-0 lg:col-span-1">
-      <ResultMark entry={entry} />
+      <AuditResult entry={entry} />
     </span>
   </button>
 );

@@ -4,42 +4,42 @@ import { useInfiniteQuery } from '@tanstack/react-query';
 import { Download, RefreshCw, ShieldCheck, X } from 'lucide-react';
 import { useEffect, useMemo, useRef, useState } from 'react';
 import { useApi, useTRPC } from '../../lib/api-context';
-import { type ApiFailure, readFailure } from '../../lib/api-failure';
+import { type ApiFailure, toApiFailure } from '../../lib/api-failure';
 import { formatCount } from '../../lib/format';
 import { saveFile } from '../../lib/save-file';
-import { useAddressQuery } from '../../lib/use-address-query';
 import { useChange } from '../../lib/use-change';
+import { useQueryParams } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { Panel } from '../../ui/panel';
 import { AuditDrawer } from './audit-drawer';
-import { type AuditFilter, isWholeLog, readAuditFilter } from './audit-filter';
+import { type AuditFilter, isEmptyAuditFilter, readAuditFilter } from './audit-filter';
 import { AuditFilters } from './audit-filters';
 import { AuditList } from './audit-list';
 import { auditQuery, exportAudit } from './audit-queries';
 import { AuditReports } from './audit-reports';
 
-/** Who changed what, newest first; whether the log is whole; a copy of it. For operators and administrators. */
+/** The audit log, with filters, hash chain verification and export. It requires the operator or admin role. */
 export const AuditPanel = () => {
   const api = useApi();
   const trpc = useTRPC();
-  const [address, change] = useAddressQuery();
-  const search = withoutEntry(address);
+  const [params, updateQuery] = useQueryParams();
+  const search = withoutEntry(params);
   const filter = useMemo(() => readAuditFilter(new URLSearchParams(search)), [search]);
   const query = useInfiniteQuery(auditQuery(trpc, filter));
   const [exportFailure, setExportFailure] = useState<ApiFailure | null>(null);
-  const verify = useChange({ run: (_: undefined, once) => api.audit.verify.mutate(undefined, once) });
+  const verify = useChange({ run: (_: undefined, idempotency) => api.audit.verify.mutate(undefined, idempotency) });
 
   const entries = query.data?.pages.flatMap((page) => page.entries) ?? [];
   const searched = query.data?.pages.reduce((sum, page) => sum + page.searched, 0) ?? 0;
-  const isWhole = isWholeLog(filter);
-  const openSeq = address.get('entry');
-  const open = entries.find(({ seq }) => String(seq) === openSeq);
+  const isUnfiltered = isEmptyAuditFilter(filter);
+  const openSeq = params.get('entry');
+  const openEntry = entries.find(({ seq }) => String(seq) === openSeq);
   return (
     <Panel
       title="Audit log"
       flush
       note={
-        query.data && !isWhole
+        query.data && !isUnfiltered
           ? `${formatCount(entries.length)} matching, ${formatCount(searched)} searched`
           : undefined
       }
@@ -53,7 +53,7 @@ export const AuditPanel = () => {
           >
             Refresh
           </Button>
-          <AuditExport filter={filter} isWhole={isWhole} onFailure={setExportFailure} />
+          <AuditExport filter={filter} isUnfiltered={isUnfiltered} onFailure={setExportFailure} />
           <Button size="small" icon={ShieldCheck} busy={verify.isPending} onClick={() => verify.mutate(undefined)}>
             Verify
           </Button>
@@ -61,28 +61,28 @@ export const AuditPanel = () => {
       }
     >
       <AuditReports verify={verify} exportFailure={exportFailure} />
-      <AuditFilters filter={filter} onChange={change} />
-      <AuditList key={search} query={query} isWhole={isWhole} onChange={change} />
-      {open && <AuditDrawer entry={open} onClose={() => change({ entry: null })} />}
+      <AuditFilters filter={filter} onChange={updateQuery} />
+      <AuditList key={search} query={query} isUnfiltered={isUnfiltered} onChange={updateQuery} />
+      {openEntry && <AuditDrawer entry={openEntry} onClose={() => updateQuery({ entry: null })} />}
     </Panel>
   );
 };
 
-/** Opening an entry leaves the list as it is. */
-const withoutEntry = (address: URLSearchParams): string => {
-  const rest = new URLSearchParams(address);
+/** Returns the query string without `entry`, so that opening an entry does not reset the list. */
+const withoutEntry = (params: URLSearchParams): string => {
+  const rest = new URLSearchParams(params);
   rest.delete('entry');
   return rest.toString();
 };
 
 type AuditExportProps = {
   readonly filter: AuditFilter;
-  readonly isWhole: boolean;
+  readonly isUnfiltered: boolean;
   readonly onFailure: (failure: ApiFailure | null) => void;
 };
 
-/** Saves what fits the filter as a file, one JSON object a line. Says how far it is, and can be stopped. */
-const AuditExport = ({ filter, isWhole, onFailure }: AuditExportProps) => {
+/** A button that downloads the matching entries as NDJSON. It shows the progress and can cancel the export. */
+const AuditExport = ({ filter, isUnfiltered, onFailure }: AuditExportProps) => {
   const api = useApi();
   const [searched, setSearched] = useState<number | null>(null);
   const running = useRef<AbortController | null>(null);
@@ -96,7 +96,7 @@ const AuditExport = ({ filter, isWhole, onFailure }: AuditExportProps) => {
     try {
       save(await exportAudit(api, filter, { signal: stop.signal, onProgress: setSearched }));
     } catch (error) {
-      if (!stop.signal.aborted) onFailure(readFailure(error));
+      if (!stop.signal.aborted) onFailure(toApiFailure(error));
     } finally {
       setSearched(null);
     }
@@ -109,7 +109,7 @@ const AuditExport = ({ filter, isWhole, onFailure }: AuditExportProps) => {
     );
   return (
     <Button size="small" icon={Download} onClick={() => void start()}>
-      {isWhole ? 'Export' : 'Export results'}
+      {isUnfiltered ? 'Export' : 'Export results'}
     </Button>
   );
 };

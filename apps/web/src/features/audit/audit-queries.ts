@@ -1,18 +1,23 @@
+// Reads the audit log for display and for export.
+
 import type { AuditEntry } from '@quorate/core/api/audit';
 import type { ApiClient, Trpc } from '../../lib/api-context';
 import { PAGINATED } from '../../lib/query-options';
 import type { AuditFilter } from './audit-filter';
 
-const PAGE = 100;
-const EXPORT_PAGE = 200;
+const PAGE_SIZE = 100;
+const EXPORT_PAGE_SIZE = 200;
 
-/** The audit log, page by page, newest first. */
+/** Returns the options of the infinite query for the audit log, newest first. */
 export const auditQuery = (trpc: Trpc, filter: AuditFilter) =>
-  trpc.audit.list.infiniteQueryOptions({ limit: PAGE, ...filter }, { ...PAGINATED, gcTime: 0 });
+  trpc.audit.list.infiniteQueryOptions({ limit: PAGE_SIZE, ...filter }, { ...PAGINATED, gcTime: 0 });
 
 /**
- * Every entry that fits, oldest first, one JSON object a line: the form of `quorate audit export`. Page by page, because the browser cannot send the
- * session with a plain download, and because each page may come from whichever replica answers. `onProgress`: how many entries were looked at.
+ * Returns all matching entries as NDJSON, oldest first, in the format of `quorate audit export`. `onProgress` receives
+ * the number of entries searched so far.
+ *
+ * The entries are fetched page by page, because a plain download cannot carry the session's token, and because each
+ * page request can fail over to another replica.
  */
 export const exportAudit = async (
   api: ApiClient,
@@ -23,7 +28,7 @@ export const exportAudit = async (
   let searched = 0;
   let cursor: string | undefined;
   do {
-    const page = await api.audit.list.query({ limit: EXPORT_PAGE, ...filter, cursor }, { signal });
+    const page = await api.audit.list.query({ limit: EXPORT_PAGE_SIZE, ...filter, cursor }, { signal });
     pages.push(page.entries);
     searched += page.searched;
     onProgress(searched);

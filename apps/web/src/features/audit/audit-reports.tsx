@@ -1,20 +1,20 @@
 import type { VerifyAuditOutput } from '@quorate/core/api/audit';
 import { FailureNotice } from '../../components/failure-notice';
-import { useFrame } from '../../components/frame';
+import { usePageContext } from '../../components/page-context';
 import type { ApiFailure } from '../../lib/api-failure';
 import type { Change } from '../../lib/use-change';
 import { Notice } from '../../ui/notice';
-import { verifyWords } from './verify-words';
+import { describeVerification } from './describe-verification';
 
 type AuditReportsProps = {
   readonly verify: Change<undefined, VerifyAuditOutput>;
   readonly exportFailure: ApiFailure | null;
 };
 
-/** What came of verifying and exporting. */
+/** Shows the result of the audit log verification and any export error. */
 export const AuditReports = ({ verify, exportFailure }: AuditReportsProps) => {
-  const { readObstacle } = useFrame();
-  const verdict = verify.data && !verify.isPending ? verifyWords(verify.data) : null;
+  const { readBlockedReason } = usePageContext();
+  const verdict = verify.data && !verify.isPending ? describeVerification(verify.data) : null;
   if (verdict === null && verify.failure === null && exportFailure === null) return null;
   return (
     <div className="flex flex-col gap-3 border-b border-line p-4">
@@ -27,10 +27,10 @@ export const AuditReports = ({ verify, exportFailure }: AuditReportsProps) => {
         </Notice>
       )}
       {verify.failure && (
-        <FailureNotice failure={verify.failure} hint={readObstacle} what="Failed to verify the audit log" />
+        <FailureNotice failure={verify.failure} hint={readBlockedReason} errorTitle="Failed to verify the audit log" />
       )}
       {exportFailure && (
-        <FailureNotice failure={exportFailure} hint={readObstacle} what="Failed to export the audit log" />
+        <FailureNotice failure={exportFailure} hint={readBlockedReason} errorTitle="Failed to export the audit log" />
       )}
     </div>
   );

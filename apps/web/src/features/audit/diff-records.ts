@@ -1,31 +1,38 @@
-/** What a change made of a record, field by field. Pure. */
+// Compares the before and after values of an audit log entry for display.
+
+/** The change of one field of a record. */
 export type FieldChange = {
-  /** "uses.limit"; empty for a record that is no object. */
+  /** The field's path, such as "uses.limit". It is empty if the record is not an object. */
   readonly path: string;
   readonly kind: 'added' | 'removed' | 'changed' | 'same';
   readonly before: string | null;
   readonly after: string | null;
 };
 
-/** From the JSON texts of an audit entry; null stands for "there was none". Changed fields first, each in the order of its record. */
+/**
+ * Compares two JSON texts field by field. Null means that the record did not exist. Changed fields come first, and
+ * otherwise the records' field order is kept.
+ */
 export const diffRecords = (before: string | null, after: string | null): readonly FieldChange[] => {
-  const left = flatten(before);
-  const right = flatten(after);
-  const paths = [...new Set([...left.keys(), ...right.keys()])];
+  const oldFields = flatten(before);
+  const newFields = flatten(after);
+  const paths = [...new Set([...oldFields.keys(), ...newFields.keys()])];
   const changes = paths.map((path): FieldChange => {
-    const was = left.get(path) ?? null;
-    const is = right.get(path) ?? null;
+    const oldValue = oldFields.get(path) ?? null;
+    const newValue = newFields.get(path) ?? null;
     return {
       path,
-      kind: was === is ? 'same' : was === null ? 'added' : is === null ? 'removed' : 'changed',
-      before: was,
-      after: is,
+      kind: classifyChange(oldValue, newValue),
+      before: oldValue,
+      after: newValue,
     };
   });
   return [...changes.filter(({ kind }) => kind !== 'same'), ...changes.filter(({ kind }) => kind === 'same')];
 };
 
-/** Leaves by path, as text; a text stands without quotes. What is not JSON stands as it is. */
+/**
+ * Maps the path of each leaf value to its text. Strings are not quoted, and invalid JSON is treated as a single string.
+ */
 const flatten = (json: string | null): ReadonlyMap<string, string> => {
   const leaves = new Map<string, string>();
   if (json === null) return leaves;
@@ -34,11 +41,17 @@ const flatten = (json: string | null): ReadonlyMap<string, string> => {
     if (!isBranch) leaves.set(path, typeof value === 'string' ? value : JSON.stringify(value));
     else for (const [name, child] of Object.entries(value)) visit(child, path === '' ? name : `${path}.${name}`);
   };
-  visit(parse(json), '');
+  visit(parseOrKeep(json), '');
   return leaves;
 };
 
-const parse = (json: string): unknown => {
+const classifyChange = (before: string | null, after: string | null): FieldChange['kind'] => {
+  if (before === after) return 'same';
+  if (before === null) return 'added';
+  return after === null ? 'removed' : 'changed';
+};
+
+const parseOrKeep = (json: string): unknown => {
   try {
     return JSON.parse(json);
   } catch {
@@ -46,8 +59,8 @@ const parse = (json: string): unknown => {
   }
 };
 
-/** JSON text in lines, for people; what is not JSON stands as it is. */
+/** Formats a JSON text with indentation. Invalid JSON is returned unchanged. */
 export const prettyJson = (json: string): string => {
-  const value = parse(json);
+  const value = parseOrKeep(json);
   return typeof value === 'string' ? value : JSON.stringify(value, null, 2);
 };

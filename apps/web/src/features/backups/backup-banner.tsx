@@ -1,22 +1,24 @@
 'use client';
 
+// The warning banners at the top of the Backups page, with buttons that fix the reported problems.
+
 import type { BackupStatus } from '@quorate/core/api/backups';
-import type { Condition } from '@quorate/core/health/condition';
+import type { HealthCheck } from '@quorate/core/health/health-check';
 import { HardDriveUpload, LifeBuoy, Power } from 'lucide-react';
 import type { ReactNode } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
-import { useFrame } from '../../components/frame';
-import { beginSentence, formatList } from '../../lib/format';
+import { usePageContext } from '../../components/page-context';
+import { capitalizeSentence, formatList } from '../../lib/format';
 import { navigate } from '../../lib/navigate';
-import { useAddressQuery } from '../../lib/use-address-query';
+import { useQueryParams } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
-import type { BackupVerdict } from './judge-backups';
+import type { BackupVerdict } from './evaluate-backups';
 import type { Rules } from './policy-draft';
 import { TakeSnapshotButton } from './take-snapshot-button';
 import { useSetPolicy } from './use-set-policy';
 
-/** What is wrong with the backups as a whole, and what to do; nothing when nothing is. */
+/** Shows the overall problem with backups and what to do about it. Renders nothing if backups are healthy. */
 export const BackupBanner = ({ verdict }: { readonly verdict: BackupVerdict }) => {
   if (verdict.kind === 'fine') return null;
   return (
@@ -27,145 +29,167 @@ export const BackupBanner = ({ verdict }: { readonly verdict: BackupVerdict }) =
         </p>
       ))}
       {verdict.kind === 'off' && (
-        <Mending>
-          <TurnOn />
-        </Mending>
+        <FixActions>
+          <EnableBackupsButton />
+        </FixActions>
       )}
     </Notice>
   );
 };
 
-/** Below the words, so that they keep their room on a narrow screen. */
-const Mending = ({ children }: { readonly children: ReactNode }) => (
+/** Places the buttons below the text, so that the text keeps its width on a narrow screen. */
+const FixActions = ({ children }: { readonly children: ReactNode }) => (
   <div className="flex flex-wrap items-start gap-2 pt-1.5">{children}</div>
 );
 
-/** One click for the whole cluster. */
-const TurnOn = () => {
+/**
+ * Enables scheduled backups for the whole cluster. The button is disabled if every replica's configuration overrides
+ * the setting.
+ */
+const EnableBackupsButton = () => {
   const { policy } = useSetPolicy();
-  const off = policy?.replicas.filter(({ overrides }) => overrides.some(({ key }) => key === 'enabled')) ?? [];
-  const isUpToFiles = policy !== null && off.length > 0 && off.length === policy.replicas.length;
-  const places = [
+  const overridingReplicas =
+    policy?.replicas.filter(({ overrides }) => overrides.some(({ key }) => key === 'enabled')) ?? [];
+  const isOverriddenEverywhere =
+    policy !== null && overridingReplicas.length > 0 && overridingReplicas.length === policy.replicas.length;
+  const sources = [
     ...new Set(
-      off.flatMap(({ overrides }) => overrides.filter(({ key }) => key === 'enabled').map(({ source }) => source)),
+      overridingReplicas.flatMap(({ overrides }) =>
+        overrides.filter(({ key }) => key === 'enabled').map(({ source }) => source),
+      ),
     ),
   ];
   return (
-    <SetRules
-      part={{ enabled: true }}
+    <SetRulesButton
+      ruleChanges={{ enabled: true }}
       icon={Power}
-      refusal={
-        isUpToFiles
-          ? `Backups are disabled in the configuration of every replica (${formatList(places)}). Enable backups in the configuration.`
+      disabledReason={
+        isOverriddenEverywhere
+          ? `Backups are disabled in the configuration of every replica (${formatList(sources)}). Enable backups in the configuration.`
           : null
       }
     >
       Enable backups
-    </SetRules>
+    </SetRulesButton>
   );
 };
 
-type SetRulesProps = {
-  readonly part: Partial<Rules>;
+type SetRulesButtonProps = {
+  readonly ruleChanges: Partial<Rules>;
   readonly icon?: typeof Power;
-  readonly refusal?: string | null;
+  readonly disabledReason?: string | null;
   readonly children: ReactNode;
 };
 
-const SetRules = ({ part, icon, refusal = null, children }: SetRulesProps) => {
-  const { refusalFor } = useFrame();
+/** A button that applies `ruleChanges` to the cluster-wide backup policy. */
+const SetRulesButton = ({ ruleChanges, icon, disabledReason = null, children }: SetRulesButtonProps) => {
+  const { disabledReasonFor } = usePageContext();
   const { policy, change, set } = useSetPolicy();
-  const reason = refusalFor('admin') ?? refusal ?? (policy === null ? 'The backup policy is still loading.' : null);
+  const reason =
+    disabledReasonFor('admin') ?? disabledReason ?? (policy === null ? 'The backup policy is still loading.' : null);
   return (
     <div className="flex flex-col items-start gap-1">
       <Button
-        look="primary"
+        variant="primary"
         {...(icon === undefined ? {} : { icon })}
         disabledReason={reason}
         busy={change.isPending}
-        onClick={() => set(part)}
+        onClick={() => set(ruleChanges)}
       >
         {children}
       </Button>
-      {change.failure && <FailureNotice failure={change.failure} what="Failed to update the backup policy" />}
+      {change.failure && <FailureNotice failure={change.failure} errorTitle="Failed to update the backup policy" />}
     </div>
   );
 };
 
-const FINDINGS = [
+const HEALTH_CHECK_CODES = [
   'BACKUP_RETENTION_SUSPENDED',
   'BACKUP_ON_ONE_DISK',
   'BACKUP_ON_REMOVED_REPLICAS',
   'RECOVERY_KIT_MISSING',
   'RECOVERY_KIT_OUTDATED',
 ] as const;
-type Finding = (typeof FINDINGS)[number];
-const isFinding = (code: string): code is Finding => FINDINGS.some((one) => one === code);
+type BackupCheckCode = (typeof HEALTH_CHECK_CODES)[number];
+const isBackupCheckCode = (code: string): code is BackupCheckCode =>
+  HEALTH_CHECK_CODES.some((candidate) => candidate === code);
 
-/** Why backups would not help although there are some, each with the button that mends it. */
-export const BackupFindings = ({ replicas }: Pick<BackupStatus, 'replicas'>) => {
-  const { status } = useFrame();
-  return status.healthChecks.flatMap((condition) =>
-    isFinding(condition.code)
+/**
+ * Shows a notice for each failing health check that could make the existing backups unusable, with a button that fixes
+ * the problem.
+ */
+export const BackupHealthNotices = ({ replicas }: Pick<BackupStatus, 'replicas'>) => {
+  const { status } = usePageContext();
+  return status.healthChecks.flatMap((healthCheck) =>
+    isBackupCheckCode(healthCheck.code)
       ? [
-          <Notice key={condition.code} tone={condition.severity} title={condition.title}>
-            <Words condition={condition} />
-            <Mending>{mendOf(condition.code, replicas)}</Mending>
+          <Notice key={healthCheck.code} tone={healthCheck.severity} title={healthCheck.title}>
+            <HealthCheckText healthCheck={healthCheck} />
+            <FixActions>{renderFixAction(healthCheck.code, replicas)}</FixActions>
           </Notice>,
         ]
       : [],
   );
 };
 
-const Words = ({ condition }: { readonly condition: Condition }) => (
+const HealthCheckText = ({ healthCheck }: { readonly healthCheck: HealthCheck }) => (
   <>
-    <p className="max-w-prose">{condition.why}</p>
-    <p className="max-w-prose text-soft wrap-anywhere">{beginSentence(condition.evidence)}</p>
+    <p className="max-w-prose">{healthCheck.why}</p>
+    <p className="max-w-prose text-soft wrap-anywhere">{capitalizeSentence(healthCheck.evidence)}</p>
   </>
 );
 
-const mendOf = (code: Finding, replicas: BackupStatus['replicas']): ReactNode => {
+const renderFixAction = (code: BackupCheckCode, replicas: BackupStatus['replicas']): ReactNode => {
   switch (code) {
     case 'BACKUP_RETENTION_SUSPENDED':
-      return <DecideRetention kept={replicas.find(({ enabled }) => enabled)?.retention ?? replicas[0]?.retention} />;
+      return (
+        <RetentionActions retention={replicas.find(({ enabled }) => enabled)?.retention ?? replicas[0]?.retention} />
+      );
     case 'BACKUP_ON_ONE_DISK':
       return replicas.length > 1 ? (
-        <SetRules part={{ copies: true }}>Copy backups to other replicas</SetRules>
+        <SetRulesButton ruleChanges={{ copies: true }}>Copy backups to other replicas</SetRulesButton>
       ) : (
-        <EditPolicy>Change backup location</EditPolicy>
+        <EditPolicyButton>Change backup location</EditPolicyButton>
       );
     case 'BACKUP_ON_REMOVED_REPLICAS':
-      return <TakeSnapshotButton replica={null} look="primary" />;
+      return <TakeSnapshotButton replica={null} variant="primary" />;
     case 'RECOVERY_KIT_MISSING':
     case 'RECOVERY_KIT_OUTDATED':
       return (
-        <Button icon={LifeBuoy} look="primary" onClick={() => navigate('/certificates?kit=new')}>
+        <Button icon={LifeBuoy} variant="primary" onClick={() => navigate('/certificates?kit=new')}>
           Create recovery kit
         </Button>
       );
   }
 };
 
-/** As many as before the restore, at once; or fewer, after it was seen which go. */
-const DecideRetention = ({ kept }: { readonly kept: BackupStatus['replicas'][number]['retention'] | undefined }) => {
-  if (kept === undefined) return null;
-  const part = {
-    retention: kept.newest,
-    keep_hourly: kept.hourly,
-    keep_daily: kept.daily,
-    keep_weekly: kept.weekly,
-    keep_monthly: kept.monthly,
+/**
+ * Offers two ways to resume retention after a restore: keep the retention from before the restore with one click, or
+ * edit it and preview which backups would be deleted.
+ */
+const RetentionActions = ({
+  retention,
+}: {
+  readonly retention: BackupStatus['replicas'][number]['retention'] | undefined;
+}) => {
+  if (retention === undefined) return null;
+  const ruleChanges = {
+    retention: retention.newest,
+    keep_hourly: retention.hourly,
+    keep_daily: retention.daily,
+    keep_weekly: retention.weekly,
+    keep_monthly: retention.monthly,
   };
   return (
     <>
-      <SetRules part={part}>Keep the last {kept.newest}</SetRules>
-      <EditPolicy>Edit retention…</EditPolicy>
+      <SetRulesButton ruleChanges={ruleChanges}>Keep the last {retention.newest}</SetRulesButton>
+      <EditPolicyButton>Edit retention…</EditPolicyButton>
     </>
   );
 };
 
-const EditPolicy = ({ children }: { readonly children: ReactNode }) => {
-  const [, changeAddress] = useAddressQuery();
+const EditPolicyButton = ({ children }: { readonly children: ReactNode }) => {
+  const [, changeAddress] = useQueryParams();
   return (
     <Button icon={HardDriveUpload} onClick={() => changeAddress({ policy: 'edit' })}>
       {children}

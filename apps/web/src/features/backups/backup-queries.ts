@@ -1,3 +1,5 @@
+// TanStack Query options for cluster backups (etcd snapshots) and for the jobs that create and verify them.
+
 import type { Job } from '@quorate/core/api/jobs';
 import { isJobSettled } from '@quorate/core/jobs/phase';
 import { type QueryClient, queryOptions } from '@tanstack/react-query';
@@ -7,22 +9,22 @@ import { derivedQueryKey, PAGINATED } from '../../lib/query-options';
 
 const POLL_STATUS_MS = 5_000;
 const POLL_LIST_MS = 10_000;
-/** Rows that were read page by page are read anew all together. */
+/** A list with several loaded pages is polled less often, because each poll refetches every page. */
 const POLL_LONG_LIST_MS = 60_000;
 const POLL_OPERATIONS_MS = 2_000;
-const PAGE = 200;
+const PAGE_SIZE = 200;
 
-/** What the replicas are set to do and how it goes. */
+/** Polls the backup settings and the backup status of every replica. */
 export const backupStatusQuery = (trpc: Trpc) =>
   trpc.backups.status.queryOptions(undefined, {
     refetchInterval: POLL_STATUS_MS,
     refetchIntervalInBackground: false,
   });
 
-/** Snapshots page by page, newest first. */
+/** Polls the paginated list of backups, newest first. */
 export const snapshotsQuery = (trpc: Trpc, search: string) =>
   trpc.backups.list.infiniteQueryOptions(
-    { limit: PAGE, ...searchInput(search) },
+    { limit: PAGE_SIZE, ...searchInput(search) },
     {
       ...PAGINATED,
       refetchInterval: ({ state }) => ((state.data?.pages.length ?? 0) > 1 ? POLL_LONG_LIST_MS : POLL_LIST_MS),
@@ -30,6 +32,7 @@ export const snapshotsQuery = (trpc: Trpc, search: string) =>
     },
   );
 
+/** Polls the details of one backup. */
 export const snapshotQuery = (trpc: Trpc, name: string) =>
   trpc.backups.get.queryOptions(
     { name },
@@ -44,21 +47,21 @@ const KINDS = ['backup.snapshot', 'backup.verify'] as const;
 /** The query key of `operationsQuery`. */
 export const operationsKey = (trpc: Trpc) => derivedQueryKey(trpc.jobs.list.pathKey(), { kinds: KINDS });
 
-/** The jobs of backups that run now, whoever asked for them. */
+/** Polls the running backup and verification jobs, regardless of who started them. */
 export const operationsQuery = (trpc: Trpc, api: ApiClient) =>
   queryOptions({
     queryKey: operationsKey(trpc),
     queryFn: async ({ signal }): Promise<readonly Job[]> => {
-      const answers = await Promise.all(
+      const responses = await Promise.all(
         KINDS.map((kind) => api.jobs.list.query({ kind, phase: 'running', limit: 50 }, { signal })),
       );
-      return answers.flatMap(({ jobs }) => jobs);
+      return responses.flatMap(({ jobs }) => jobs);
     },
     refetchInterval: POLL_OPERATIONS_MS,
     refetchIntervalInBackground: false,
   });
 
-/** One job that was started from here, until it is over. */
+/** Polls one job that the user started, until the job finishes. */
 export const operationQuery = (trpc: Trpc, id: string) =>
   trpc.jobs.show.queryOptions(
     { id },
@@ -68,8 +71,8 @@ export const operationQuery = (trpc: Trpc, id: string) =>
     },
   );
 
-/** Something was taken, verified or deleted: everything shown about snapshots is read anew. */
-export const readBackupsAgain = (queryClient: QueryClient, trpc: Trpc): void => {
+/** Refetches the backup status, list and details. Call it after a backup is created, verified or deleted. */
+export const invalidateBackups = (queryClient: QueryClient, trpc: Trpc): void => {
   for (const procedure of [trpc.backups.status, trpc.backups.list, trpc.backups.get]) {
     void queryClient.invalidateQueries(procedure.pathFilter());
   }

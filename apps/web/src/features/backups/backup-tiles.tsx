@@ -4,24 +4,32 @@ import type { BackupStatus } from '@quorate/core/api/backups';
 import { CalendarClock, Copy, type LucideIcon, ShieldCheck, Timer } from 'lucide-react';
 import type { ReactNode } from 'react';
 import { useNow } from '../../components/clock';
-import { type Tone, toneLooks } from '../../ui/tone';
-import { type Figure, newestVerifiedFigure, nextRunFigure, offHostFigure, restoreFigure } from './backup-figures';
+import { TONE_STYLES, type Tone } from '../../ui/tone';
+import {
+  type BackupMetric,
+  getNewestVerifiedMetric,
+  getNextRunMetric,
+  getOffHostMetric,
+  getRestoreTimeMetric,
+} from './backup-metrics';
 
 type BackupTilesProps = {
-  /** Null while it is asked for. */ readonly status: BackupStatus | null;
+  /** Null while the status is loading. */ readonly status: BackupStatus | null;
   readonly replicaCount: number;
 };
 
-/** The four questions of an operator: how old, how safe, how fast, and when again. */
+/**
+ * The summary tiles of the Backups page: latest verified backup, latest off-host copy, restore time and next backup.
+ */
 export const BackupTiles = ({ status, replicaCount }: BackupTilesProps) => {
   const nowMs = useNow();
   return (
     <section aria-label="Backup summary" aria-busy={status === null}>
       <dl className="grid grid-cols-2 gap-px overflow-hidden rounded-xl border border-line bg-line shadow-panel lg:grid-cols-4">
-        <Tile icon={ShieldCheck} name="Latest verified" figure={status && newestVerifiedFigure(status)} />
-        <Tile icon={Copy} name="Latest off-host copy" figure={status && offHostFigure(status, { replicaCount })} />
-        <Tile icon={Timer} name="Restore time" figure={status && restoreFigure(status)} />
-        <Tile icon={CalendarClock} name="Next backup" figure={status && nextRunFigure(status, nowMs)} />
+        <Tile icon={ShieldCheck} name="Latest verified" metric={status && getNewestVerifiedMetric(status)} />
+        <Tile icon={Copy} name="Latest off-host copy" metric={status && getOffHostMetric(status, { replicaCount })} />
+        <Tile icon={Timer} name="Restore time" metric={status && getRestoreTimeMetric(status)} />
+        <Tile icon={CalendarClock} name="Next backup" metric={status && getNextRunMetric(status, nowMs)} />
       </dl>
     </section>
   );
@@ -30,11 +38,11 @@ export const BackupTiles = ({ status, replicaCount }: BackupTilesProps) => {
 const Tile = ({
   icon: Icon,
   name,
-  figure,
+  metric,
 }: {
   readonly icon: LucideIcon;
   readonly name: string;
-  readonly figure: Figure | null;
+  readonly metric: BackupMetric | null;
 }) => (
   <div className="flex min-w-0 flex-col gap-1 bg-surface px-4 py-3">
     <dt className="flex items-center gap-1.5 text-xs text-faint">
@@ -42,20 +50,20 @@ const Tile = ({
       {name}
     </dt>
     <dd className="flex min-w-0 flex-col">
-      <FigureValue tone={figure?.tone}>{figure?.value ?? '–'}</FigureValue>
-      <span className="text-xs text-soft">{figure?.note ?? 'Loading…'}</span>
+      <MetricValue tone={metric?.tone}>{metric?.value ?? '–'}</MetricValue>
+      <span className="text-xs text-soft">{metric?.note ?? 'Loading…'}</span>
     </dd>
   </div>
 );
 
-/** A figure with the mark of its tone, where it has one. */
-export const FigureValue = ({ tone, children }: { readonly tone: Tone | undefined; readonly children: ReactNode }) => {
-  const Mark = tone ? toneLooks[tone].icon : null;
+/** Shows a metric's value. If a tone is given, the value has that tone's color and icon. */
+export const MetricValue = ({ tone, children }: { readonly tone: Tone | undefined; readonly children: ReactNode }) => {
+  const ToneIcon = tone ? TONE_STYLES[tone].icon : null;
   return (
     <span
-      className={`flex items-center gap-1.5 text-lg leading-snug font-semibold tabular-nums ${tone ? toneLooks[tone].text : ''}`}
+      className={`flex items-center gap-1.5 text-lg leading-snug font-semibold tabular-nums ${tone ? TONE_STYLES[tone].text : ''}`}
     >
-      {Mark && <Mark aria-hidden className="size-4 shrink-0" />}
+      {ToneIcon && <ToneIcon aria-hidden className="size-4 shrink-0" />}
       <span className="min-w-0 truncate">{children}</span>
     </span>
   );

@@ -4,88 +4,99 @@ import type { BackupStatus, Snapshot } from '@quorate/core/api/backups';
 import { useQuery } from '@tanstack/react-query';
 import { Suspense, useState } from 'react';
 import { ReadFailure } from '../../components/failure-notice';
-import { useFrame } from '../../components/frame';
 import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialog';
+import { usePageContext } from '../../components/page-context';
 import { type QueryError, useTRPC } from '../../lib/api-context';
-import { createLazyPart } from '../../lib/lazy-part';
-import { useAddressQuery } from '../../lib/use-address-query';
+import { createLazyComponent } from '../../lib/lazy-component';
+import { useQueryParams } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
 import { Skeleton } from '../../ui/skeleton';
-import { BackupBanner, BackupFindings } from './backup-banner';
+import { BackupBanner, BackupHealthNotices } from './backup-banner';
 import { backupStatusQuery } from './backup-queries';
 import { BackupTiles } from './backup-tiles';
 import { CoverageCalendar } from './coverage-calendar';
-import { judgeBackups } from './judge-backups';
+import { evaluateBackups } from './evaluate-backups';
 import { OperationsPanel } from './operations-panel';
 import { ContinuousPanel, ReplicasPanel } from './replicas-panel';
 import { readSnapshotFilter } from './snapshot-filter';
 import { SnapshotListPanel } from './snapshot-list-panel';
 import { useSnapshots } from './use-snapshots';
 
-const policyPanel = createLazyPart(() => import('./policy-panel').then((file) => file.PolicyPanel));
+const policyPanel = createLazyComponent(() => import('./policy-panel').then((file) => file.PolicyPanel));
 
-/** Whether one could restore now, and every snapshot. `?job=` in the address follows what was started, `?state=` and `?day=` narrow the list. */
+/**
+ * The main content of the Backups page: backup health, running operations, the backup list and the policy. In the URL,
+ * `?job=` tracks a job that the user started, and `?state=` and `?day=` filter the list.
+ */
 export const BackupsPanel = () => {
-  const [address, changeAddress] = useAddressQuery();
+  const [searchParams, updateSearchParams] = useQueryParams();
   const query = useQuery(backupStatusQuery(useTRPC()));
   const list = useSnapshots();
-  const [news, setNews] = useState<string | null>(null);
+  const [message, setMessage] = useState<string | null>(null);
   const status = query.data?.status ?? null;
   const snapshots = list.snapshots ?? [];
-  const open = (name: string): void => changeAddress({ name });
+  const openSnapshot = (name: string): void => updateSearchParams({ name });
   return (
     <>
-      {news !== null && <News text={news} onDismiss={() => setNews(null)} />}
-      <BackupsHead status={status} error={query.error} />
-      <OperationsPanel followed={address.get('job')} onDismiss={() => changeAddress({ job: null })} onOpen={open} />
+      {message !== null && <SuccessNotice text={message} onDismiss={() => setMessage(null)} />}
+      <BackupsHeader status={status} error={query.error} />
+      <OperationsPanel
+        trackedJobId={searchParams.get('job')}
+        onDismiss={() => updateSearchParams({ job: null })}
+        onOpen={openSnapshot}
+      />
       <div className="grid grid-cols-1 items-start gap-4 xl:grid-cols-[minmax(0,1fr)_24rem]">
-        <SnapshotListPanel filter={readSnapshotFilter(address)} onFilter={changeAddress} onOpen={open} />
+        <SnapshotListPanel
+          filter={readSnapshotFilter(searchParams)}
+          onFilter={updateSearchParams}
+          onOpen={openSnapshot}
+        />
         <div className="flex min-w-0 flex-col gap-4">
           <CoverageCalendar
             snapshots={snapshots}
-            chosen={address.get('day')}
-            onChoose={(day) => changeAddress({ day })}
+            selectedDay={searchParams.get('day')}
+            onSelect={(day) => updateSearchParams({ day })}
           />
           <Suspense fallback={<Skeleton className="h-48" />}>
-            <policyPanel.Part />
+            <policyPanel.Component />
           </Suspense>
           {status?.continuous && <ContinuousPanel copy={status.continuous} />}
           {status && <ReplicasPanel replicas={status.replicas} />}
         </div>
       </div>
-      <BackupsDialogs snapshots={snapshots} onNews={setNews} />
+      <BackupsDialogs snapshots={snapshots} onMessage={setMessage} />
     </>
   );
 };
 
-const News = ({ text, onDismiss }: { readonly text: string; readonly onDismiss: () => void }) => (
+const SuccessNotice = ({ text, onDismiss }: { readonly text: string; readonly onDismiss: () => void }) => (
   <Notice
     tone="ok"
     role="status"
     title={text}
     actions={
-      <Button size="small" look="quiet" onClick={onDismiss}>
+      <Button size="small" variant="quiet" onClick={onDismiss}>
         Dismiss
       </Button>
     }
   />
 );
 
-type BackupsHeadProps = {
-  /** Null before the first answer. */ readonly status: BackupStatus | null;
+type BackupsHeaderProps = {
+  /** Null until the first response arrives. */ readonly status: BackupStatus | null;
   readonly error: QueryError | null;
 };
 
-/** Whether one could restore now: what is wrong and what to do, and the figures. */
-const BackupsHead = ({ status, error }: BackupsHeadProps) => {
-  const { status: cluster } = useFrame();
+/** Shows the warning banners and the summary tiles. */
+const BackupsHeader = ({ status, error }: BackupsHeaderProps) => {
+  const { status: cluster } = usePageContext();
   const replicaCount = cluster.members.length;
   return (
     <>
-      <ReadFailure error={error} what="The backup status" isShown={status !== null} />
-      {status && <BackupBanner verdict={judgeBackups(status)} />}
-      {status && <BackupFindings replicas={status.replicas} />}
+      <ReadFailure error={error} subject="The backup status" hasStaleData={status !== null} />
+      {status && <BackupBanner verdict={evaluateBackups(status)} />}
+      {status && <BackupHealthNotices replicas={status.replicas} />}
       <BackupTiles status={status} replicaCount={replicaCount} />
     </>
   );
@@ -102,44 +113,47 @@ const policyResetDialog = createLazyDialog(() =>
 const snapshotDrawer = createLazyDialog(() => import('./snapshot-drawer').then((file) => file.SnapshotDrawer));
 
 type BackupsDialogsProps = {
-  /** Every snapshot that is known. */ readonly snapshots: readonly Snapshot[];
-  readonly onNews: (news: string) => void;
+  /** All backups that have been loaded. */ readonly snapshots: readonly Snapshot[];
+  readonly onMessage: (message: string) => void;
 };
 
-/** What the address opens over the page: `?name=` a snapshot, `?take=1` the question whether to take one, `?import=1` the dialog that brings one, `?policy=edit` and `=files` those of the policy. */
-const BackupsDialogs = ({ snapshots, onNews }: BackupsDialogsProps) => {
-  const [address, changeAddress] = useAddressQuery();
+/**
+ * Renders the dialogs that URL parameters open: `?name=` for a backup's details, `?take=1` to create a backup,
+ * `?import=1` to import one, `?policy=edit` to edit the policy and `?policy=files` to reset it.
+ */
+const BackupsDialogs = ({ snapshots, onMessage }: BackupsDialogsProps) => {
+  const [searchParams, updateSearchParams] = useQueryParams();
   usePreloadDialogs(snapshotDrawer, takeDialog, importDialog, policyDialog);
-  const name = address.get('name');
-  const policy = address.get('policy');
+  const name = searchParams.get('name');
+  const policy = searchParams.get('policy');
   const policyProps = {
-    onClose: () => changeAddress({ policy: null }),
-    onDone: (news: string) => {
-      onNews(news);
-      changeAddress({ policy: null });
+    onClose: () => updateSearchParams({ policy: null }),
+    onDone: (message: string) => {
+      onMessage(message);
+      updateSearchParams({ policy: null });
     },
   };
   return (
     <>
       {name !== null && (
-        <snapshotDrawer.Part
+        <snapshotDrawer.Component
           key={name}
           name={name}
-          others={snapshots}
-          onFollow={(job) => changeAddress({ job, name: null })}
-          onNews={onNews}
-          onClose={() => changeAddress({ name: null })}
+          allSnapshots={snapshots}
+          onJobStarted={(job) => updateSearchParams({ job, name: null })}
+          onMessage={onMessage}
+          onClose={() => updateSearchParams({ name: null })}
         />
       )}
-      {address.has('take') && <takeDialog.Part />}
-      {policy === 'edit' && <policyDialog.Part {...policyProps} />}
-      {policy === 'files' && <policyResetDialog.Part {...policyProps} />}
-      {address.get('import') !== null && (
-        <importDialog.Part
-          onClose={() => changeAddress({ import: null })}
-          onDone={(made) => {
-            onNews(`${made} was imported and will now be verified.`);
-            changeAddress({ import: null, name: made });
+      {searchParams.has('take') && <takeDialog.Component />}
+      {policy === 'edit' && <policyDialog.Component {...policyProps} />}
+      {policy === 'files' && <policyResetDialog.Component {...policyProps} />}
+      {searchParams.get('import') !== null && (
+        <importDialog.Component
+          onClose={() => updateSearchParams({ import: null })}
+          onDone={(importedName) => {
+            onMessage(`${importedName} was imported and will now be verified.`);
+            updateSearchParams({ import: null, name: importedName });
           }}
         />
       )}

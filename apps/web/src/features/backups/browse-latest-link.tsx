@@ -2,16 +2,19 @@
 
 import { roleAllows } from '@quorate/core/access/role-allows';
 import { useQuery } from '@tanstack/react-query';
-import { useFrame } from '../../components/frame';
+import { usePageContext } from '../../components/page-context';
 import { PageLink } from '../../components/page-link';
 import { useTRPC } from '../../lib/api-context';
 
 const REFRESH_MS = 60_000;
 
-/** A link to the contents of the latest cluster backup. Renders nothing if there is no backup, or if the user's role cannot browse backups. */
+/**
+ * A link to the contents of the latest cluster backup. Renders nothing if there is no backup, or if the user's role
+ * cannot browse backups.
+ */
 export const BrowseLatestLink = () => {
   const trpc = useTRPC();
-  const canBrowse = roleAllows(useFrame().reader.role, 'operator');
+  const canBrowse = roleAllows(usePageContext().currentUser.role, 'operator');
   const query = useQuery(
     trpc.backups.list.queryOptions({ limit: 1 }, { refetchInterval: REFRESH_MS, enabled: canBrowse }),
   );

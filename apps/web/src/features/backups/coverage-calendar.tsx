@@ -4,45 +4,56 @@ import type { Snapshot } from '@quorate/core/api/backups';
 import { type KeyboardEvent, useId, useMemo, useRef, useState } from 'react';
 import { useNow } from '../../components/clock';
 import { Panel } from '../../ui/panel';
-import { type CoverageDay, coverDays, describeCoverage, describeDay, monthLabel, moveInCalendar } from './coverage';
+import {
+  type CoverageDay,
+  computeCoverage,
+  describeCoverage,
+  describeDay,
+  monthLabel,
+  moveInCalendar,
+} from './coverage';
 import { DayMark } from './day-mark';
 
 type CoverageCalendarProps = {
   readonly snapshots: readonly Snapshot[];
-  /** The day that narrows the list; null: none. */
-  readonly chosen: string | null;
-  readonly onChoose: (day: string | null) => void;
+  /** The day (YYYY-MM-DD) by which the backup list is filtered, or null. */
+  readonly selectedDay: string | null;
+  readonly onSelect: (day: string | null) => void;
 };
 
 const WEEKDAYS = ['Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat', 'Sun'] as const;
-/** So that the calendar is not worked out anew with every tick of the clock. */
+/** The current time is rounded to this step, so that the calendar is not recomputed on every clock tick. */
 const STEP_MS = 600_000;
 
-/** Twelve weeks, a square for each day: whether a snapshot of it is kept, and proven. Arrow keys move; pressing a day narrows the list to it. */
-export const CoverageCalendar = ({ snapshots, chosen, onChoose }: CoverageCalendarProps) => {
+/**
+ * A 12-week calendar that shows for each day whether a backup exists and is verified. The arrow keys move the focus,
+ * and clicking a day filters the backup list.
+ */
+export const CoverageCalendar = ({ snapshots, selectedDay, onSelect }: CoverageCalendarProps) => {
   const step = Math.floor(useNow() / STEP_MS);
-  const coverage = useMemo(() => coverDays(snapshots, (step + 1) * STEP_MS - 1), [snapshots, step]);
+  const coverage = useMemo(() => computeCoverage(snapshots, (step + 1) * STEP_MS - 1), [snapshots, step]);
   const summaryId = useId();
   const grid = useRef<HTMLTableElement>(null);
   const days = coverage.weeks.flat();
-  const today = days.findLastIndex(({ state }) => state !== 'future');
-  const [at, setAt] = useState<number | null>(null);
-  const current = at ?? Math.max(0, chosen === null ? today : days.findIndex(({ day }) => day === chosen));
+  const todayIndex = days.findLastIndex(({ state }) => state !== 'future');
+  const [focusedIndex, setFocusedIndex] = useState<number | null>(null);
+  const activeIndex =
+    focusedIndex ?? Math.max(0, selectedDay === null ? todayIndex : days.findIndex(({ day }) => day === selectedDay));
   const onKeyDown = (event: KeyboardEvent): void => {
-    const next = moveInCalendar({ week: Math.floor(current / 7), weekday: current % 7 }, event.key);
+    const next = moveInCalendar({ week: Math.floor(activeIndex / 7), weekday: activeIndex % 7 }, event.key);
     if (next === null) return;
     event.preventDefault();
-    const index = Math.min(today, next.week * 7 + next.weekday);
-    setAt(index);
+    const index = Math.min(todayIndex, next.week * 7 + next.weekday);
+    setFocusedIndex(index);
     grid.current?.querySelector<HTMLElement>(`[data-day="${index}"]`)?.focus();
   };
-  const told = days[current];
+  const activeDay = days[activeIndex];
   return (
     <Panel title="Coverage" note="last 12 weeks (UTC)">
       <p id={summaryId} className="pb-3 text-soft">
         {describeCoverage(coverage)}
       </p>
-      <div ref={showToday} className="-mx-2 overflow-x-auto px-2 py-1">
+      <div ref={scrollToLatest} className="-mx-2 overflow-x-auto px-2 py-1">
         <table
           ref={grid}
           aria-label="Backups by day"
@@ -69,17 +80,17 @@ export const CoverageCalendar = ({ snapshots, chosen, onChoose }: CoverageCalend
                 {coverage.weeks.map((week, index) => {
                   const day = week[weekday];
                   if (day === undefined) return null;
-                  const place = index * 7 + weekday;
+                  const dayIndex = index * 7 + weekday;
                   return (
                     <td key={day.day} className="p-0">
                       <DayButton
                         day={day}
-                        place={place}
-                        isCurrent={place === current}
-                        isChosen={day.day === chosen}
-                        onFocus={() => setAt(place)}
+                        dayIndex={dayIndex}
+                        isCurrent={dayIndex === activeIndex}
+                        isSelected={day.day === selectedDay}
+                        onFocus={() => setFocusedIndex(dayIndex)}
                         onKeyDown={onKeyDown}
-                        onChoose={onChoose}
+                        onSelect={onSelect}
                       />
                     </td>
                   );
@@ -90,46 +101,49 @@ export const CoverageCalendar = ({ snapshots, chosen, onChoose }: CoverageCalend
         </table>
       </div>
       <p role="status" className="min-h-5 pt-2 text-xs text-soft">
-        {told ? describeDay(told) : ''}
+        {activeDay ? describeDay(activeDay) : ''}
       </p>
       <Legend />
     </Panel>
   );
 };
 
-/** Where it is too narrow for twelve weeks the newest are seen first, also when it has just become so narrow. */
-const showToday = (box: HTMLElement | null): (() => void) | undefined => {
-  if (box === null) return undefined;
+/**
+ * A ref callback that scrolls to the most recent weeks if the container is too narrow for the calendar, including after
+ * a resize.
+ */
+const scrollToLatest = (container: HTMLElement | null): (() => void) | undefined => {
+  if (container === null) return undefined;
   const observer = new ResizeObserver(() => {
-    box.scrollLeft = box.scrollWidth;
+    container.scrollLeft = container.scrollWidth;
   });
-  observer.observe(box);
+  observer.observe(container);
   return () => observer.disconnect();
 };
 
 type DayButtonProps = {
   readonly day: CoverageDay;
-  readonly place: number;
+  readonly dayIndex: number;
   readonly isCurrent: boolean;
-  readonly isChosen: boolean;
+  readonly isSelected: boolean;
   readonly onFocus: () => void;
   readonly onKeyDown: (event: KeyboardEvent) => void;
-  readonly onChoose: (day: string | null) => void;
+  readonly onSelect: (day: string | null) => void;
 };
 
-const DayButton = ({ day, place, isCurrent, isChosen, onFocus, onKeyDown, onChoose }: DayButtonProps) => {
+const DayButton = ({ day, dayIndex, isCurrent, isSelected, onFocus, onKeyDown, onSelect }: DayButtonProps) => {
   if (day.state === 'future') return <span aria-hidden className="block size-6" />;
   return (
     <button
       type="button"
-      data-day={place}
+      data-day={dayIndex}
       tabIndex={isCurrent ? 0 : -1}
       aria-label={describeDay(day)}
-      aria-pressed={isChosen}
+      aria-pressed={isSelected}
       title={describeDay(day)}
       onFocus={onFocus}
       onKeyDown={onKeyDown}
-      onClick={() => onChoose(isChosen ? null : day.day)}
+      onClick={() => onSelect(isSelected ? null : day.day)}
       className="grid size-6 place-items-center rounded-sm hover:bg-raised focus-visible:-outline-offset-1 aria-pressed:bg-accent-soft aria-pressed:outline-2 aria-pressed:-outline-offset-1 aria-pressed:outline-accent"
     >
       <DayMark state={day.state} />
@@ -138,18 +152,18 @@ const DayButton = ({ day, place, isCurrent, isChosen, onFocus, onKeyDown, onChoo
 };
 
 const legend = [
-  { state: 'verified', words: 'verified' },
-  { state: 'taken', words: 'not verified' },
-  { state: 'failed', words: 'failed' },
-  { state: 'none', words: 'no backup' },
+  { state: 'verified', label: 'verified' },
+  { state: 'taken', label: 'not verified' },
+  { state: 'failed', label: 'failed' },
+  { state: 'none', label: 'no backup' },
 ] as const;
 
 const Legend = () => (
   <ul aria-label="Legend" className="flex flex-wrap gap-x-4 gap-y-1 pt-2 text-xs text-faint">
-    {legend.map(({ state, words }) => (
+    {legend.map(({ state, label }) => (
       <li key={state} className="flex items-center gap-1.5">
         <DayMark state={state} />
-        {words}
+        {label}
       </li>
     ))}
   </ul>

@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import {
   COVERAGE_WEEKS,
   type Coverage,
+  computeCoverage,
   coverageStart,
-  coverDays,
   describeCoverage,
   describeDay,
   monthLabel,
@@ -12,81 +12,100 @@ import {
 
 /** A Saturday. */
 const NOW = Date.parse('2026-11-21T12:00:00.000Z');
-const taken = (takenAt: string, state: 'verified' | 'not-yet' | 'failed' = 'verified', currentAt = takenAt) => ({
+const createSnapshot = (
+  takenAt: string,
+  state: 'verified' | 'not-yet' | 'failed' = 'verified',
+  currentAt = takenAt,
+) => ({
   takenAt,
   currentAt,
   state,
 });
-const dayIn = ({ weeks }: Coverage, day: string) => weeks.flat().find((one) => one.day === day);
+const findDay = ({ weeks }: Coverage, day: string) => weeks.flat().find((entry) => entry.day === day);
 
-describe('coverDays', () => {
-  it('holds twelve whole weeks that begin on Monday, and marks what is still to come', () => {
-    const { weeks } = coverDays([], NOW);
+describe('computeCoverage', () => {
+  it('returns twelve full weeks that start on Monday and marks future days', () => {
+    const { weeks } = computeCoverage([], NOW);
     expect(weeks).toHaveLength(COVERAGE_WEEKS);
     expect(weeks.every((week) => week.length === 7)).toBe(true);
     expect(weeks[0]?.[0]?.day).toBe('2026-08-31');
     expect(coverageStart(NOW)).toBe(Date.parse('2026-08-31T00:00:00.000Z'));
-    expect(dayIn({ weeks }, '2026-11-21')?.state).toBe('none');
-    expect(dayIn({ weeks }, '2026-11-22')?.state).toBe('future');
+    expect(findDay({ weeks }, '2026-11-21')?.state).toBe('none');
+    expect(findDay({ weeks }, '2026-11-22')?.state).toBe('future');
   });
 
-  it('begins the week on Monday on a Sunday and on a Monday too', () => {
+  it('starts a new week between Sunday and Monday', () => {
     expect(coverageStart(Date.parse('2026-11-22T23:59:59.000Z'))).toBe(Date.parse('2026-08-31T00:00:00.000Z'));
     expect(coverageStart(Date.parse('2026-11-23T00:00:00.000Z'))).toBe(Date.parse('2026-09-07T00:00:00.000Z'));
   });
 
-  it('shows the best of a day, and how many were taken on it', () => {
-    const coverage = coverDays(
+  it('shows the best state of a day and the number of backups created on it', () => {
+    const coverage = computeCoverage(
       [
-        taken('2026-11-20T18:00:00.000Z', 'failed'),
-        taken('2026-11-20T12:00:00.000Z'),
-        taken('2026-11-20T06:00:00.000Z', 'not-yet'),
+        createSnapshot('2026-11-20T18:00:00.000Z', 'failed'),
+        createSnapshot('2026-11-20T12:00:00.000Z'),
+        createSnapshot('2026-11-20T06:00:00.000Z', 'not-yet'),
       ],
       NOW,
     );
-    expect(dayIn(coverage, '2026-11-20')).toEqual({ day: '2026-11-20', state: 'verified', taken: 3 });
-    expect(dayIn(coverDays([taken('2026-11-20T18:00:00.000Z', 'failed')], NOW), '2026-11-20')?.state).toBe('failed');
-    expect(dayIn(coverDays([taken('2026-11-20T18:00:00.000Z', 'not-yet')], NOW), '2026-11-20')?.state).toBe('taken');
+    expect(findDay(coverage, '2026-11-20')).toEqual({ day: '2026-11-20', state: 'verified', taken: 3 });
+    expect(
+      findDay(computeCoverage([createSnapshot('2026-11-20T18:00:00.000Z', 'failed')], NOW), '2026-11-20')?.state,
+    ).toBe('failed');
+    expect(
+      findDay(computeCoverage([createSnapshot('2026-11-20T18:00:00.000Z', 'not-yet')], NOW), '2026-11-20')?.state,
+    ).toBe('taken');
   });
 
-  it('covers the days on which nothing had changed since', () => {
-    const coverage = coverDays([taken('2026-11-17T23:00:00.000Z', 'verified', '2026-11-19T05:00:00.000Z')], NOW);
+  it('covers the following days on which the data did not change', () => {
+    const coverage = computeCoverage(
+      [createSnapshot('2026-11-17T23:00:00.000Z', 'verified', '2026-11-19T05:00:00.000Z')],
+      NOW,
+    );
     expect(
-      ['2026-11-16', '2026-11-17', '2026-11-18', '2026-11-19', '2026-11-20'].map((day) => dayIn(coverage, day)?.state),
+      ['2026-11-16', '2026-11-17', '2026-11-18', '2026-11-19', '2026-11-20'].map(
+        (day) => findDay(coverage, day)?.state,
+      ),
     ).toEqual(['none', 'verified', 'verified', 'verified', 'none']);
     expect(describeDay({ day: '2026-11-18', state: 'verified', taken: 0 })).toBe(
       '2026-11-18: verified, no changes since the previous backup',
     );
   });
 
-  it('does not go through years for a snapshot that began before the calendar, or ends after now', () => {
-    const coverage = coverDays([taken('1999-01-01T00:00:00.000Z', 'verified', '2099-01-01T00:00:00.000Z')], NOW);
-    expect(dayIn(coverage, '2026-08-31')?.state).toBe('verified');
-    expect(dayIn(coverage, '2026-11-22')?.state).toBe('future');
+  it("limits a backup's coverage to the range between the calendar's start and now", () => {
+    const coverage = computeCoverage(
+      [createSnapshot('1999-01-01T00:00:00.000Z', 'verified', '2099-01-01T00:00:00.000Z')],
+      NOW,
+    );
+    expect(findDay(coverage, '2026-08-31')?.state).toBe('verified');
+    expect(findDay(coverage, '2026-11-22')?.state).toBe('future');
   });
 });
 
-describe('the words of the calendar', () => {
-  it('sums up in a sentence, leaving out what there is none of', () => {
-    expect(describeCoverage(coverDays([taken('2026-11-20T12:00:00.000Z')], NOW))).toBe(
+describe('calendar text', () => {
+  it('summarizes the calendar in one sentence and omits empty optional categories', () => {
+    expect(describeCoverage(computeCoverage([createSnapshot('2026-11-20T12:00:00.000Z')], NOW))).toBe(
       'Last 83 days: 1 with a verified backup, 82 without a backup.',
     );
     expect(
       describeCoverage(
-        coverDays([taken('2026-11-20T12:00:00.000Z', 'not-yet'), taken('2026-11-19T12:00:00.000Z', 'failed')], NOW),
+        computeCoverage(
+          [createSnapshot('2026-11-20T12:00:00.000Z', 'not-yet'), createSnapshot('2026-11-19T12:00:00.000Z', 'failed')],
+          NOW,
+        ),
       ),
     ).toBe(
       'Last 83 days: 0 with a verified backup, 1 with an unverified backup, 1 with a backup that failed verification, 81 without a backup.',
     );
   });
 
-  it('tells a day with its state and how many there are', () => {
+  it('describes a day by its state and number of backups', () => {
     expect(describeDay({ day: '2026-11-20', state: 'taken', taken: 1 })).toBe('2026-11-20: not verified, 1 backup');
     expect(describeDay({ day: '2026-11-20', state: 'none', taken: 0 })).toBe('2026-11-20: no backup');
   });
 
-  it('names a month above its first week, and one that is only begun not at all', () => {
-    const { weeks } = coverDays([], NOW);
+  it('labels the first week of each month, except for a month with only one week shown', () => {
+    const { weeks } = computeCoverage([], NOW);
     expect(weeks.map((_, index) => monthLabel(weeks, index))).toEqual([
       '',
       'Sep',
@@ -116,7 +135,7 @@ describe('moveInCalendar', () => {
     ['Home', { week: 3, weekday: 4 }, { week: 0, weekday: 0 }],
     ['End', { week: 3, weekday: 4 }, { week: 11, weekday: 6 }],
     ['Enter', { week: 3, weekday: 4 }, null],
-  ])('%s at %j leads to %j', (key, from, to) => {
+  ])('%s moves from %j to %j', (key, from, to) => {
     expect(moveInCalendar(from, key)).toEqual(to);
   });
 });

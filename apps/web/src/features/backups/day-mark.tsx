@@ -1,6 +1,9 @@
 import type { DayState } from './coverage';
 
-/** The sign of a day: a full square, a half one, one with a cross, an empty one. Its words stand beside it. */
+/**
+ * The icon of a day in the coverage calendar: a check mark (verified), a dot (not verified), a cross (failed) or a
+ * dashed outline (no backup). The icon is decorative, so the caller provides the text.
+ */
 export const DayMark = ({ state }: { readonly state: Exclude<DayState, 'future'> }) => (
   <svg aria-hidden="true" viewBox="0 0 16 16" className="size-4 shrink-0">
     {state === 'verified' && (

@@ -9,45 +9,56 @@ import { ConfirmDialog } from '../../components/confirm-dialog';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { formatList } from '../../lib/format';
 import { useChange } from '../../lib/use-change';
-import { readBackupsAgain } from './backup-queries';
+import { invalidateBackups } from './backup-queries';
 import { describeDeletion } from './describe-deletion';
 
 type DeleteSnapshotDialogProps = {
   readonly snapshot: Snapshot;
-  readonly others: readonly Snapshot[];
-  readonly refusal: string | null;
+  readonly allSnapshots: readonly Snapshot[];
+  readonly disabledReason: string | null;
   readonly onClose: () => void;
-  readonly onDone: (news: string) => void;
+  readonly onDone: (message: string) => void;
 };
 
-/** Asks before a snapshot goes, and says what would be left to restore. */
-export const DeleteSnapshotDialog = ({ snapshot, others, refusal, onClose, onDone }: DeleteSnapshotDialogProps) => {
+/** Asks for confirmation before a backup is deleted, and shows which backups would remain. */
+export const DeleteSnapshotDialog = ({
+  snapshot,
+  allSnapshots,
+  disabledReason,
+  onClose,
+  onDone,
+}: DeleteSnapshotDialogProps) => {
   const { backups } = useApi();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   const nowMs = useNow();
-  // As it was when the dialog opened: the word to be typed must not change under the hand.
-  const [plan] = useState(() => describeDeletion(snapshot, others, nowMs));
+  // The plan is computed only when the dialog opens, so that the confirmation text cannot change while the user types
+  // it.
+  const [plan] = useState(() => describeDeletion(snapshot, allSnapshots, nowMs));
   const change = useChange({
-    run: (input: { readonly name: string; readonly force: boolean }, once) => backups.remove.mutate(input, once),
-    onSuccess: () => readBackupsAgain(queryClient, trpc),
+    run: (input: { readonly name: string; readonly force: boolean }, idempotency) =>
+      backups.remove.mutate(input, idempotency),
+    onSuccess: () => invalidateBackups(queryClient, trpc),
   });
-  const tell = (waiting: readonly string[]): string =>
-    waiting.length === 0
+  const formatSuccessMessage = (offlineReplicas: readonly string[]): string =>
+    offlineReplicas.length === 0
       ? `${snapshot.name} was deleted.`
-      : `${snapshot.name} was deleted. The copies on offline replicas (${formatList(waiting)}) will be deleted when those replicas reconnect.`;
+      : `${snapshot.name} was deleted. The copies on offline replicas (${formatList(offlineReplicas)}) will be deleted when those replicas reconnect.`;
   return (
     <ConfirmDialog
       title="Delete this backup?"
-      name={plan.word}
+      name={plan.confirmationText}
       verb="Delete"
       icon={Trash2}
-      refusal={refusal}
+      disabledReason={disabledReason}
       busy={change.isPending}
       failure={change.failure}
-      what="Failed to delete the backup"
+      errorTitle="Failed to delete the backup"
       onConfirm={() =>
-        change.mutate({ name: snapshot.name, force: plan.force }, { onSuccess: ({ waiting }) => onDone(tell(waiting)) })
+        change.mutate(
+          { name: snapshot.name, force: plan.force },
+          { onSuccess: ({ waiting: offlineReplicas }) => onDone(formatSuccessMessage(offlineReplicas)) },
+        )
       }
       onClose={onClose}
     >

@@ -1,42 +1,45 @@
-/** What a job of the backups does and how it went, in words. Pure. */
+/** Formats backup and verification jobs for the Operations panel of the Backups page. */
 import type { Job } from '@quorate/core/api/jobs';
-import { capitalise } from '../../lib/format';
+import { capitalize } from '../../lib/format';
 
-/** "Verification of quorate-….db": what the job is about. */
-export const nameOperation = ({ kind, payload }: Pick<Job, 'kind' | 'payload'>): string => {
+/** Returns the title of a job, for example "Backup" or "Verification of quorate-….db". */
+export const getOperationTitle = ({ kind, payload }: Pick<Job, 'kind' | 'payload'>): string => {
   const name = typeof payload['name'] === 'string' ? payload['name'] : null;
   if (kind === 'backup.snapshot') return 'Backup';
   if (kind === 'backup.verify') return name === null ? 'Verification' : `Verification of ${name}`;
   return kind;
 };
 
-/** What it is at, in a sentence; where it runs is said when it is known. */
+/** Describes the job's status in a sentence, including the replica if it is known. */
 export const describeOperation = (
   job: Pick<Job, 'kind' | 'phase' | 'history' | 'progress' | 'error' | 'replica' | 'result'>,
 ): string => {
-  const on = job.history.at(-1)?.replica ?? job.replica;
-  const where = on === null ? '' : ` on ${on}`;
+  const replica = job.history.at(-1)?.replica ?? job.replica;
+  const locationSuffix = replica === null ? '' : ` on ${replica}`;
   switch (job.phase) {
     case 'queued':
     case 'scheduled':
-      return `Waiting for an available worker${where}.`;
+      return `Waiting for an available worker${locationSuffix}.`;
     case 'running':
-      return `Running${where}.${job.progress === null || job.progress.message === '' ? '' : ` ${capitalise(job.progress.message)}.`}`;
+      return `Running${locationSuffix}.${job.progress === null || job.progress.message === '' ? '' : ` ${capitalize(job.progress.message)}.`}`;
     case 'retrying':
-      return `Failed${where} and will be retried: ${job.error?.message ?? 'unknown error'}`;
+      return `Failed${locationSuffix} and will be retried: ${job.error?.message ?? 'unknown error'}`;
     case 'succeeded':
-      return findingOf(job) ?? `Completed${where}.`;
+      return getVerificationFailure(job) ?? `Completed${locationSuffix}.`;
     case 'cancelled':
       return 'Canceled.';
     case 'failed':
     case 'quarantined':
-      if (job.error === null) return `Failed${where}.`;
+      if (job.error === null) return `Failed${locationSuffix}.`;
       return job.error.hint ? `${job.error.message.replace(/\.$/, '')}. ${job.error.hint}` : job.error.message;
   }
 };
 
-/** What a verification found wrong; null: nothing, or the job is no verification. A broken snapshot is a result of it, no failure of the job. */
-export const findingOf = ({ kind, result }: Pick<Job, 'kind' | 'result'>): string | null => {
+/**
+ * Returns the message of a failed verification, or null if the backup passed or the job is not a verification. A
+ * verification job that finds a corrupt backup still succeeds and reports the problem in its result.
+ */
+export const getVerificationFailure = ({ kind, result }: Pick<Job, 'kind' | 'result'>): string | null => {
   if (
     kind !== 'backup.verify' ||
     typeof result !== 'object' ||
@@ -48,8 +51,11 @@ export const findingOf = ({ kind, result }: Pick<Job, 'kind' | 'result'>): strin
   return `The backup failed verification: ${typeof result['detail'] === 'string' ? result['detail'] : 'a check failed'}.`;
 };
 
-/** The snapshot a finished job made or looked at, if its result names one. */
-export const snapshotOf = ({ result, payload }: Pick<Job, 'result' | 'payload'>): string | null => {
-  const named = typeof result === 'object' && result !== null && 'name' in result ? result['name'] : payload['name'];
-  return typeof named === 'string' ? named : null;
+/**
+ * Returns the name of the backup that a job created or verified, from its result or its payload. Returns null if there
+ * is no name.
+ */
+export const getSnapshotName = ({ result, payload }: Pick<Job, 'result' | 'payload'>): string | null => {
+  const name = typeof result === 'object' && result !== null && 'name' in result ? result['name'] : payload['name'];
+  return typeof name === 'string' ? name : null;
 };

@@ -1,7 +1,7 @@
 import type { BackupStatus } from '@quorate/core/api/backups';
 import { formatList } from '../../lib/format';
 
-/** "the last 7 backups, plus 7 daily and 4 weekly". */
+/** Describes retention rules, for example "the last 7 backups, plus 7 daily and 4 weekly". */
 export const describeRetention = ({
   newest,
   hourly,
@@ -15,7 +15,7 @@ export const describeRetention = ({
     { count: weekly, unit: 'weekly' },
     { count: monthly, unit: 'monthly' },
   ].filter(({ count }) => count > 0);
-  const plain = newest === 1 ? 'the latest backup' : `the last ${newest} backups`;
-  if (tiers.length === 0) return plain;
-  return `${plain}, plus ${formatList(tiers.map(({ count, unit }) => `${count} ${unit}`))}`;
+  const newestText = newest === 1 ? 'the latest backup' : `the last ${newest} backups`;
+  if (tiers.length === 0) return newestText;
+  return `${newestText}, plus ${formatList(tiers.map(({ count, unit }) => `${count} ${unit}`))}`;
 };

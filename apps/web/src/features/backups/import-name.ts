@@ -1,5 +1,8 @@
-import { snapshotNameAt, snapshotTimeOf } from '@quorate/core/backup/snapshot-name';
+import { formatSnapshotName, parseSnapshotTime } from '@quorate/core/backup/snapshot-name';
 
-/** The name a file gets in the cluster: its own where that is one of ours, else the time it was last written at. */
-export const importNameOf = (file: Pick<File, 'name' | 'lastModified'>): string =>
-  snapshotTimeOf(file.name) === null ? snapshotNameAt(file.lastModified) : file.name;
+/**
+ * Returns the name under which an uploaded file is stored. A valid Quorate backup name is kept. Any other name is
+ * replaced with one derived from the file's modification time.
+ */
+export const getImportName = (file: Pick<File, 'name' | 'lastModified'>): string =>
+  parseSnapshotTime(file.name) === null ? formatSnapshotName(file.lastModified) : file.name;

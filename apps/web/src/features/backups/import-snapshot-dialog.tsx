@@ -4,7 +4,7 @@ import { useQueryClient } from '@tanstack/react-query';
 import { Upload } from 'lucide-react';
 import { useState } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
-import { useFrame } from '../../components/frame';
+import { usePageContext } from '../../components/page-context';
 import { useApi, useServing, useTRPC } from '../../lib/api-context';
 import { formatBytes } from '../../lib/format';
 import { sendFile } from '../../lib/send-file';
@@ -13,36 +13,46 @@ import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
 import { FileField } from '../../ui/file-field';
 import { ProgressBar } from '../../ui/progress-bar';
-import { readBackupsAgain } from './backup-queries';
-import { importNameOf } from './import-name';
+import { invalidateBackups } from './backup-queries';
+import { getImportName } from './import-name';
 
 type ImportSnapshotDialogProps = {
-  readonly onClose: () => void /** Told the name it has in the cluster. */;
+  readonly onClose: () => void;
+  /** Called with the name under which the backup was stored. */
   readonly onDone: (name: string) => void;
 };
 
-/** Brings a snapshot from the reader's disk to the replica that serves the page; it is then verified like any other. */
+/**
+ * Uploads an etcd snapshot from the user's computer to the replica that serves the dashboard. The snapshot is then
+ * verified like any other backup.
+ */
 export const ImportSnapshotDialog = ({ onClose, onDone }: ImportSnapshotDialogProps) => {
   const { backups } = useApi();
-  const { refusalFor } = useFrame();
+  const { disabledReasonFor } = usePageContext();
   const serving = useServing();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   const [file, setFile] = useState<File | null>(null);
   const [percent, setPercent] = useState<number | null>(null);
-  const [stop] = useState(() => new AbortController());
+  const [abortController] = useState(() => new AbortController());
   const change = useChange({
-    run: async (input: { readonly name: string }, once) => {
+    run: async (input: { readonly name: string }, idempotency) => {
       if (file === null) return;
       setPercent(0);
-      const ticket = await backups.upload.mutate(input, once);
-      await sendFile({ origin: serving.url, path: ticket.file, file, signal: stop.signal, onPercent: setPercent });
+      const ticket = await backups.upload.mutate(input, idempotency);
+      await sendFile({
+        origin: serving.url,
+        path: ticket.file,
+        file,
+        signal: abortController.signal,
+        onPercent: setPercent,
+      });
     },
-    onSettled: () => readBackupsAgain(queryClient, trpc),
+    onSettled: () => invalidateBackups(queryClient, trpc),
   });
-  const name = file && importNameOf(file);
+  const name = file && getImportName(file);
   const close = (): void => {
-    stop.abort();
+    abortController.abort();
     onClose();
   };
   return (
@@ -56,9 +66,9 @@ export const ImportSnapshotDialog = ({ onClose, onDone }: ImportSnapshotDialogPr
         <>
           <Button onClick={close}>Cancel</Button>
           <Button
-            look="primary"
+            variant="primary"
             icon={Upload}
-            disabledReason={refusalFor('admin') ?? (name === null ? 'Select a file first.' : null)}
+            disabledReason={disabledReasonFor('admin') ?? (name === null ? 'Select a file first.' : null)}
             busy={change.isPending}
             onClick={() => name !== null && change.mutate({ name }, { onSuccess: () => onDone(name) })}
           >
@@ -70,8 +80,8 @@ export const ImportSnapshotDialog = ({ onClose, onDone }: ImportSnapshotDialogPr
       <FileField
         label="File"
         accept=".db"
-        onFile={(chosen) => {
-          setFile(chosen);
+        onFile={(selectedFile) => {
+          setFile(selectedFile);
           setPercent(null);
           change.reset();
         }}
@@ -83,7 +93,7 @@ export const ImportSnapshotDialog = ({ onClose, onDone }: ImportSnapshotDialogPr
         </p>
       )}
       {change.isPending && <ProgressBar label="Import progress" percent={percent} />}
-      {change.failure && <FailureNotice failure={change.failure} what="Failed to import the backup" />}
+      {change.failure && <FailureNotice failure={change.failure} errorTitle="Failed to import the backup" />}
     </Dialog>
   );
 };

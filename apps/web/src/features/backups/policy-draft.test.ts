@@ -1,55 +1,55 @@
 import { SetBackupPolicyInputSchema } from '@quorate/core/api/backup-policy';
-import { rulesTextOf } from '@quorate/core/backup/rules-text';
+import { toRulesText } from '@quorate/core/backup/rules-text';
 import { BackupRulesSchema } from '@quorate/core/config/backup-schema';
 import { describe, expect, it } from 'vitest';
 import {
+  diffRules,
+  getDestinationChange,
   isSameRules,
-  placeChangeOf,
-  placeDraftOf,
-  policyDraftOf,
-  problemsOfIssues,
-  readPolicyDraft,
-  ruleChanges,
+  parsePolicyDraft,
+  toDestinationDraft,
+  toPolicyDraft,
+  toRuleProblems,
 } from './policy-draft';
 
-const rules = rulesTextOf(BackupRulesSchema.parse({ enabled: true, keep_daily: 14 }));
+const rules = toRulesText(BackupRulesSchema.parse({ enabled: true, keep_daily: 14 }));
 
-describe('the form of the policy', () => {
-  it('gives back what it was made of, and what is typed as the API wants it', () => {
-    const draft = policyDraftOf(rules);
-    expect(readPolicyDraft(draft)).toEqual({ ok: true, rules });
-    const read = readPolicyDraft({ ...draft, retention: ' 3 ', interval: '90m ', copies: false });
-    expect(read).toEqual({ ok: true, rules: { ...rules, retention: 3, interval: '90m', copies: false } });
-    expect(read.ok && SetBackupPolicyInputSchema.safeParse(read.rules).success).toBe(true);
+describe('backup rules in the policy form', () => {
+  it('round-trips the rules and converts typed text to API values', () => {
+    const draft = toPolicyDraft(rules);
+    expect(parsePolicyDraft(draft)).toEqual({ ok: true, rules });
+    const parsed = parsePolicyDraft({ ...draft, retention: ' 3 ', interval: '90m ', copies: false });
+    expect(parsed).toEqual({ ok: true, rules: { ...rules, retention: 3, interval: '90m', copies: false } });
+    expect(parsed.ok && SetBackupPolicyInputSchema.safeParse(parsed.rules).success).toBe(true);
   });
 
-  it.each(['', 'ten', '-1', '1.5'])('says that %j is no number', (text) => {
-    expect(readPolicyDraft({ ...policyDraftOf(rules), keep_weekly: text })).toEqual({
+  it.each(['', 'ten', '-1', '1.5'])('rejects %j as a whole number', (text) => {
+    expect(parsePolicyDraft({ ...toPolicyDraft(rules), keep_weekly: text })).toEqual({
       ok: false,
       problems: { keep_weekly: 'Enter a whole number.' },
     });
   });
 
-  it('puts what the replica refuses beside the rule it is about', () => {
-    const refused = SetBackupPolicyInputSchema.safeParse({ ...rules, retention: 0 });
-    const issues = refused.error?.issues.map(({ path, message }) => ({ path: path.join('.'), message }));
-    expect(problemsOfIssues(issues)).toEqual({ retention: 'The value must be at least 1.' });
+  it("maps the server's validation issues to their fields", () => {
+    const rejected = SetBackupPolicyInputSchema.safeParse({ ...rules, retention: 0 });
+    const issues = rejected.error?.issues.map(({ path, message }) => ({ path: path.join('.'), message }));
+    expect(toRuleProblems(issues)).toEqual({ retention: 'The value must be at least 1.' });
     expect(
-      problemsOfIssues([
+      toRuleProblems([
         { path: 'interval', message: 'a duration is a number and a unit' },
         { path: 'x', message: '' },
       ]),
     ).toEqual({ interval: 'A duration is a number and a unit.' });
-    expect(problemsOfIssues(undefined)).toEqual({});
+    expect(toRuleProblems(undefined)).toEqual({});
   });
 
-  it('tells where it differs from what somebody else has set', () => {
-    const mine = { ...rules, retention: 3, per_replica: true, rate_limit: 52_428_800 };
+  it('lists the rules that differ from the current policy', () => {
+    const edited = { ...rules, retention: 3, per_replica: true, rate_limit: 52_428_800 };
     expect(isSameRules(rules, { ...rules })).toBe(true);
-    expect(ruleChanges(rules, mine)).toEqual([
-      { rule: 'retention', name: 'Keep last', now: '7', mine: '3' },
-      { rule: 'per_replica', name: 'Run on', now: 'one replica', mine: 'every replica' },
-      { rule: 'rate_limit', name: 'Bandwidth limit (bytes/s)', now: 'no limit', mine: '50 MiB' },
+    expect(diffRules(rules, edited)).toEqual([
+      { rule: 'retention', name: 'Keep last', current: '7', edited: '3' },
+      { rule: 'per_replica', name: 'Run on', current: 'one replica', edited: 'every replica' },
+      { rule: 'rate_limit', name: 'Bandwidth limit (bytes/s)', current: 'no limit', edited: '50 MiB' },
     ]);
   });
 });
@@ -62,24 +62,28 @@ const s3 = {
   access_key_id: 'AK',
   path_style: false,
 };
-const now = { dir: '/mnt/backups', s3, pingHost: 'hc.example.com' };
-const nothing = { dir: null, s3: null, pingHost: null };
+const current = { dir: '/mnt/backups', s3, pingHost: 'hc.example.com' };
+const unset = { dir: null, s3: null, pingHost: null };
 
-describe('the place of backups in a form', () => {
-  it('changes nothing that nobody has touched', () => {
-    expect(placeChangeOf(placeDraftOf(now), now)).toEqual({});
-    expect(placeChangeOf(placeDraftOf(nothing), nothing)).toEqual({});
+describe('backup destinations in the policy form', () => {
+  it('sends no changes if no field was edited', () => {
+    expect(getDestinationChange(toDestinationDraft(current), current)).toEqual({});
+    expect(getDestinationChange(toDestinationDraft(unset), unset)).toEqual({});
   });
 
-  it('keeps a secret that is not typed anew, and what the form does not show', () => {
-    expect(placeChangeOf({ ...placeDraftOf(now), bucket: ' other ' }, now)).toEqual({ s3: { ...s3, bucket: 'other' } });
-    expect(placeChangeOf({ ...placeDraftOf(now), secret: 'new' }, now)).toEqual({
+  it('keeps the secret unless a new one is entered, and keeps settings that the form does not show', () => {
+    expect(getDestinationChange({ ...toDestinationDraft(current), bucket: ' other ' }, current)).toEqual({
+      s3: { ...s3, bucket: 'other' },
+    });
+    expect(getDestinationChange({ ...toDestinationDraft(current), secret: 'new' }, current)).toEqual({
       s3: { ...s3, secret_access_key: 'new' },
     });
   });
 
-  it('takes away what is emptied', () => {
-    expect(placeChangeOf({ ...placeDraftOf(now), dir: '', endpoint: '', pingUrl: 'none' }, now)).toEqual({
+  it('removes the settings that were cleared', () => {
+    expect(
+      getDestinationChange({ ...toDestinationDraft(current), dir: '', endpoint: '', pingUrl: 'none' }, current),
+    ).toEqual({
       dir: null,
       s3: null,
       ping_url: null,
@@ -87,10 +91,10 @@ describe('the place of backups in a form', () => {
   });
 });
 
-describe('the continuous copy', () => {
-  it('is switched on with the object store as it is, whose secret stays', () => {
-    const now = { dir: null, s3, pingHost: null };
-    expect(placeChangeOf({ ...placeDraftOf(now), isContinuous: true }, now)).toEqual({
+describe('continuous backup', () => {
+  it('can be enabled without changing the object store or its secret', () => {
+    const current = { dir: null, s3, pingHost: null };
+    expect(getDestinationChange({ ...toDestinationDraft(current), isContinuous: true }, current)).toEqual({
       s3: { ...s3, continuous: true },
     });
   });

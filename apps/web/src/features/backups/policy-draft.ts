@@ -1,14 +1,18 @@
-/** What somebody types to change the policy of backups, and how its rules are told. Pure; what is allowed is judged by the replica, as its configuration is. */
+/**
+ * Converts between the backup policy and the values of its form, and formats rules for display. The server validates
+ * the rules in the same way as a configuration file, so this file checks only that numbers can be parsed.
+ */
 import type { BackupPolicy, SetBackupPolicy } from '@quorate/core/api/backup-policy';
 import { formatBytes } from '../../lib/format';
 
 export type Rules = BackupPolicy['rules'];
 type NumberRule = { [Rule in keyof Rules]: Rules[Rule] extends number ? Rule : never }[keyof Rules];
-/** Numbers as they are typed. */
+/** The rules as form values, with numbers as strings. */
 export type PolicyDraft = Omit<Rules, NumberRule> & Readonly<Record<NumberRule, string>>;
+/** The validation message of each invalid rule. */
 export type RuleProblems = Partial<Record<keyof Rules, string>>;
 
-const NUMBERS = [
+const NUMBER_RULES = [
   'retention',
   'keep_hourly',
   'keep_daily',
@@ -17,6 +21,7 @@ const NUMBERS = [
   'rate_limit',
 ] as const satisfies readonly NumberRule[];
 
+/** The display label of each rule. */
 export const ruleNames: Record<keyof Rules, string> = {
   enabled: 'Scheduled backups',
   interval: 'Interval',
@@ -34,7 +39,8 @@ export const ruleNames: Record<keyof Rules, string> = {
 };
 const RULES = Object.keys(ruleNames) as (keyof Rules)[];
 
-export const policyDraftOf = (rules: Rules): PolicyDraft => ({
+/** Converts stored rules to form values. */
+export const toPolicyDraft = (rules: Rules): PolicyDraft => ({
   ...rules,
   retention: String(rules.retention),
   keep_hourly: String(rules.keep_hourly),
@@ -44,13 +50,13 @@ export const policyDraftOf = (rules: Rules): PolicyDraft => ({
   rate_limit: String(rules.rate_limit),
 });
 
-/** Only what could not even be asked is a problem here. */
-export const readPolicyDraft = (
+/** Converts form values to rules. Reports a problem only for a numeric field that is not a whole number. */
+export const parsePolicyDraft = (
   draft: PolicyDraft,
 ): { readonly ok: true; readonly rules: Rules } | { readonly ok: false; readonly problems: RuleProblems } => {
-  const wrong = NUMBERS.filter((rule) => !/^\d{1,15}$/.test(draft[rule].trim()));
-  if (wrong.length > 0)
-    return { ok: false, problems: Object.fromEntries(wrong.map((rule) => [rule, 'Enter a whole number.'])) };
+  const invalidRules = NUMBER_RULES.filter((rule) => !/^\d{1,15}$/.test(draft[rule].trim()));
+  if (invalidRules.length > 0)
+    return { ok: false, problems: Object.fromEntries(invalidRules.map((rule) => [rule, 'Enter a whole number.'])) };
   const number = (rule: NumberRule): number => Number(draft[rule]);
   return {
     ok: true,
@@ -68,10 +74,12 @@ export const readPolicyDraft = (
   };
 };
 
-/** The rules among the issues of a refusal, with what is said of each. */
-export const problemsOfIssues = (issues: unknown): RuleProblems => {
+/**
+ * Converts the `issues` of a server validation error to a message for each rule. Issues about other fields are ignored.
+ */
+export const toRuleProblems = (issues: unknown): RuleProblems => {
   if (!Array.isArray(issues)) return {};
-  const found = issues.flatMap((issue: { readonly path?: unknown; readonly message?: unknown }) =>
+  const entries = issues.flatMap((issue: { readonly path?: unknown; readonly message?: unknown }) =>
     RULES.some((rule) => rule === issue.path)
       ? [
           [
@@ -83,13 +91,14 @@ export const problemsOfIssues = (issues: unknown): RuleProblems => {
         ]
       : [],
   );
-  return Object.fromEntries(found);
+  return Object.fromEntries(entries);
 };
 
-export const isSameRules = (one: Rules, other: Rules): boolean => RULES.every((rule) => one[rule] === other[rule]);
+/** Returns true if every rule has the same value in both sets. */
+export const isSameRules = (a: Rules, b: Rules): boolean => RULES.every((rule) => a[rule] === b[rule]);
 
-/** A rule's value in words. */
-export const ruleText = (rules: Rules, rule: keyof Rules): string => {
+/** Formats the value of a rule for display. */
+export const formatRuleValue = (rules: Rules, rule: keyof Rules): string => {
   const value = rules[rule];
   if (rule === 'per_replica') return value === true ? 'every replica' : 'one replica';
   if (rule === 'rate_limit') return value === 0 ? 'no limit' : formatBytes(Number(value));
@@ -97,36 +106,42 @@ export const ruleText = (rules: Rules, rule: keyof Rules): string => {
   return String(value);
 };
 
+/** A rule whose edited value differs from the current policy, with both values formatted for display. */
 export type RuleChange = {
   readonly rule: keyof Rules;
   readonly name: string;
-  readonly now: string;
-  readonly mine: string;
+  readonly current: string;
+  readonly edited: string;
 };
 
-/** Where the form differs from what is there now. */
-export const ruleChanges = (now: Rules, mine: Rules): readonly RuleChange[] =>
-  RULES.filter((rule) => now[rule] !== mine[rule]).map((rule) => ({
+/** Lists the rules whose edited value differs from the current policy. */
+export const diffRules = (current: Rules, edited: Rules): readonly RuleChange[] =>
+  RULES.filter((rule) => current[rule] !== edited[rule]).map((rule) => ({
     rule,
     name: ruleNames[rule],
-    now: ruleText(now, rule),
-    mine: ruleText(mine, rule),
+    current: formatRuleValue(current, rule),
+    edited: formatRuleValue(edited, rule),
   }));
 
-type Place = BackupPolicy['place'];
-export type PlaceChange = Pick<SetBackupPolicy, 'dir' | 's3' | 'ping_url'>;
+/** The backup destinations: the local directory, the object store and the host of the heartbeat URL. */
+type Destinations = BackupPolicy['place'];
+export type DestinationChange = Pick<SetBackupPolicy, 'dir' | 's3' | 'ping_url'>;
 
-/** `endpoint` empty: no object store. `secret` and `pingUrl` empty: as they are; they are never shown. */
-export type PlaceDraft = Readonly<
+/**
+ * The destinations as form values. An empty `endpoint` means no object store. The stored `secret` and `pingUrl` are
+ * never displayed, so an empty value leaves them unchanged.
+ */
+export type DestinationDraft = Readonly<
   Record<'dir' | 'endpoint' | 'bucket' | 'region' | 'prefix' | 'accessKeyId' | 'secret' | 'pingUrl', string>
 > & {
   readonly isContinuous: boolean;
 };
 
-/** Typed in the place of a URL that is to go. */
+/** The value that the user enters to remove the heartbeat URL. */
 export const NO_PING = 'none';
 
-export const placeDraftOf = ({ dir, s3 }: Place): PlaceDraft => ({
+/** Converts the stored destinations to form values. */
+export const toDestinationDraft = ({ dir, s3 }: Destinations): DestinationDraft => ({
   dir: dir ?? '',
   endpoint: s3?.endpoint ?? '',
   bucket: s3?.bucket ?? '',
@@ -138,39 +153,40 @@ export const placeDraftOf = ({ dir, s3 }: Place): PlaceDraft => ({
   isContinuous: s3?.continuous === true,
 });
 
-/** Only what differs from what is there: the rest stays, secrets included. */
-export const placeChangeOf = (draft: PlaceDraft, now: Place): PlaceChange => {
-  const typed = Object.fromEntries(
+/** Returns only the destination settings that changed. The server keeps all other settings, including secrets. */
+export const getDestinationChange = (draft: DestinationDraft, current: Destinations): DestinationChange => {
+  const trimmed = Object.fromEntries(
     Object.entries(draft).map(([key, text]) => [key, typeof text === 'string' ? text.trim() : text]),
-  ) as PlaceDraft;
-  const before = placeDraftOf(now);
-  const isSame = (...keys: readonly (keyof PlaceDraft)[]): boolean => keys.every((key) => typed[key] === before[key]);
-  const { endpoint, bucket, region, prefix, accessKeyId: access_key_id, secret } = typed;
+  ) as DestinationDraft;
+  const before = toDestinationDraft(current);
+  const isSame = (...keys: readonly (keyof DestinationDraft)[]): boolean =>
+    keys.every((key) => trimmed[key] === before[key]);
+  const { endpoint, bucket, region, prefix, accessKeyId: access_key_id, secret } = trimmed;
   const s3 = {
     path_style: true,
-    ...now.s3,
+    ...current.s3,
     endpoint,
     bucket,
     region,
     prefix,
     access_key_id,
-    ...(isSame('isContinuous') ? {} : { continuous: typed.isContinuous }),
+    ...(isSame('isContinuous') ? {} : { continuous: trimmed.isContinuous }),
     ...(secret === '' ? {} : { secret_access_key: secret }),
   };
   return {
-    ...(isSame('dir') ? {} : { dir: typed.dir === '' ? null : typed.dir }),
+    ...(isSame('dir') ? {} : { dir: trimmed.dir === '' ? null : trimmed.dir }),
     ...(isSame('endpoint', 'bucket', 'region', 'prefix', 'accessKeyId', 'secret', 'isContinuous')
       ? {}
       : { s3: endpoint === '' ? null : s3 }),
-    ...(typed.pingUrl === '' ? {} : { ping_url: typed.pingUrl === NO_PING ? null : typed.pingUrl }),
+    ...(trimmed.pingUrl === '' ? {} : { ping_url: trimmed.pingUrl === NO_PING ? null : trimmed.pingUrl }),
   };
 };
 
 /** The values of the policy form. */
-export type PolicyValues = PolicyDraft & { readonly place: PlaceDraft };
+export type PolicyValues = PolicyDraft & { readonly place: DestinationDraft };
 
 /** Fills the policy form from a stored policy. */
-export const policyValuesOf = ({ rules, place }: BackupPolicy): PolicyValues => ({
-  ...policyDraftOf(rules),
-  place: placeDraftOf(place),
+export const toPolicyValues = ({ rules, place }: BackupPolicy): PolicyValues => ({
+  ...toPolicyDraft(rules),
+  place: toDestinationDraft(place),
 });

@@ -1,13 +1,15 @@
 'use client';
 
+// The field groups of the backup policy form. They must be rendered inside a form with `PolicyValues`.
+
 import type { BackupPolicy } from '@quorate/core/api/backup-policy';
 import { Controller, useFormContext } from 'react-hook-form';
 import { FormSelect, FormSwitch, FormText } from '../../components/form/fields';
 import { formatBytes } from '../../lib/format';
 import { SelectField } from '../../ui/select-field';
-import { NO_PING, type PlaceDraft, type PolicyValues, type RuleProblems, ruleNames } from './policy-draft';
+import { type DestinationDraft, NO_PING, type PolicyValues, type RuleProblems, ruleNames } from './policy-draft';
 
-const takers = [
+const runOnOptions = [
   { value: 'one', label: 'One replica' },
   { value: 'each', label: 'Every replica' },
 ] as const;
@@ -19,8 +21,8 @@ const encryptions = [
   { value: 'none', label: 'None' },
   { value: 'cluster-key', label: 'Cluster key' },
 ] as const;
-/** Below the legend "Retention". */
-const tiers = {
+/** The labels of the fields in the "Retention" group. */
+const tierLabels = {
   retention: 'Last',
   keep_hourly: 'Hourly',
   keep_daily: 'Daily',
@@ -29,15 +31,15 @@ const tiers = {
 } as const;
 const TIERS = ['retention', 'keep_hourly', 'keep_daily', 'keep_weekly', 'keep_monthly'] as const;
 
-/** Every rule that may hold for the whole cluster. */
+/** The fields for the cluster-wide backup rules. `problems` holds the validation message of each invalid rule. */
 export const PolicyFields = ({ problems }: { readonly problems: RuleProblems }) => {
   const { control, watch } = useFormContext<PolicyValues>();
-  const text = (rule: 'interval' | 'target_age' | 'rate_limit' | (typeof TIERS)[number], hint?: string) => (
+  const renderTextField = (rule: 'interval' | 'target_age' | 'rate_limit' | (typeof TIERS)[number], hint?: string) => (
     <FormText
       control={control}
       name={rule}
       key={rule}
-      label={rule in tiers ? tiers[rule as keyof typeof tiers] : ruleNames[rule]}
+      label={rule in tierLabels ? tierLabels[rule as keyof typeof tierLabels] : ruleNames[rule]}
       {...(hint === undefined ? {} : { hint })}
       inputMode={rule === 'interval' || rule === 'target_age' ? 'text' : 'numeric'}
       autoComplete="off"
@@ -52,12 +54,17 @@ export const PolicyFields = ({ problems }: { readonly problems: RuleProblems }) 
         Enable scheduled backups
       </FormSwitch>
       <div className="grid grid-cols-1 gap-3 sm:grid-cols-2">
-        {text('interval', 'For example, 30m, 6h or 1d.')}
-        {text('target_age', 'A health check fails if the latest verified backup is older than this target age.')}
+        {renderTextField('interval', 'For example, 30m, 6h or 1d.')}
+        {renderTextField(
+          'target_age',
+          'A health check fails if the latest verified backup is older than this target age.',
+        )}
       </div>
       <fieldset className="flex flex-col gap-2">
         <legend className="mb-1 text-sm font-medium">Retention</legend>
-        <div className="grid grid-cols-2 items-start gap-3 sm:grid-cols-5">{TIERS.map((tier) => text(tier))}</div>
+        <div className="grid grid-cols-2 items-start gap-3 sm:grid-cols-5">
+          {TIERS.map((tier) => renderTextField(tier))}
+        </div>
         <p className="text-xs text-faint">
           Quorate keeps the most recent backups, plus the last backup of each hour, day, week and month (UTC), up to the
           numbers above.
@@ -71,13 +78,13 @@ export const PolicyFields = ({ problems }: { readonly problems: RuleProblems }) 
             <SelectField
               size="normal"
               label={ruleNames.per_replica}
-              options={takers}
+              options={runOnOptions}
               value={field.value ? 'each' : 'one'}
               onValue={(value) => field.onChange(value === 'each')}
             />
           )}
         />
-        {text('rate_limit', limit > 0 ? `${formatBytes(limit)}/s` : '0 means unlimited.')}
+        {renderTextField('rate_limit', limit > 0 ? `${formatBytes(limit)}/s` : '0 means unlimited.')}
         <FormSelect control={control} name="compression" label={ruleNames.compression} options={compressions} />
         <FormSelect control={control} name="encryption" label={ruleNames.encryption} options={encryptions} />
       </div>
@@ -88,10 +95,10 @@ export const PolicyFields = ({ problems }: { readonly problems: RuleProblems }) 
   );
 };
 
-/** Where snapshots lie, and who else gets them or hears of them. */
-export const PlaceFields = ({ now }: { readonly now: BackupPolicy['place'] }) => {
+/** The fields for the backup directory, the object store and the heartbeat URL. */
+export const DestinationFields = ({ current }: { readonly current: BackupPolicy['place'] }) => {
   const { control, watch } = useFormContext<PolicyValues>();
-  const text = (key: Exclude<keyof PlaceDraft, 'isContinuous'>, label: string, hint?: string) => (
+  const renderTextField = (key: Exclude<keyof DestinationDraft, 'isContinuous'>, label: string, hint?: string) => (
     <FormText
       control={control}
       name={`place.${key}`}
@@ -104,7 +111,7 @@ export const PlaceFields = ({ now }: { readonly now: BackupPolicy['place'] }) =>
   );
   return (
     <>
-      {text(
+      {renderTextField(
         'dir',
         'Backup directory on each replica',
         'Leave empty to use the "backups" folder in the data directory. Existing backups are moved to the new directory.',
@@ -112,15 +119,19 @@ export const PlaceFields = ({ now }: { readonly now: BackupPolicy['place'] }) =>
       <fieldset className="flex flex-col gap-2">
         <legend className="mb-1 text-sm font-medium">Object store (S3)</legend>
         <div className="grid grid-cols-1 items-start gap-3 sm:grid-cols-2">
-          {text('endpoint', 'Endpoint URL', 'The URL of any S3-compatible service. Leave empty to disable uploads.')}
-          {text('bucket', 'Bucket')}
-          {text('region', 'Region')}
-          {text('prefix', 'Prefix', 'Optional. Must end with a slash.')}
-          {text('accessKeyId', 'Access key ID')}
-          {text(
+          {renderTextField(
+            'endpoint',
+            'Endpoint URL',
+            'The URL of any S3-compatible service. Leave empty to disable uploads.',
+          )}
+          {renderTextField('bucket', 'Bucket')}
+          {renderTextField('region', 'Region')}
+          {renderTextField('prefix', 'Prefix', 'Optional. Must end with a slash.')}
+          {renderTextField('accessKeyId', 'Access key ID')}
+          {renderTextField(
             'secret',
             'Secret access key',
-            now.s3 === null
+            current.s3 === null
               ? 'The key is stored encrypted and cannot be displayed again.'
               : 'Leave empty to keep the current key.',
           )}
@@ -131,28 +142,31 @@ export const PlaceFields = ({ now }: { readonly now: BackupPolicy['place'] }) =>
           </FormSwitch>
         )}
       </fieldset>
-      {text(
+      {renderTextField(
         'pingUrl',
         'Heartbeat URL',
-        now.pingHost === null
+        current.pingHost === null
           ? 'This URL is called after each verified backup. Use it with a monitoring service that alerts you when the calls stop.'
-          : `Currently set to a URL on ${now.pingHost}. Leave empty to keep the URL, or enter “${NO_PING}” to remove it.`,
+          : `Currently set to a URL on ${current.pingHost}. Leave empty to keep the URL, or enter “${NO_PING}” to remove it.`,
       )}
     </>
   );
 };
 
-/** What configurations of replicas say themselves: it goes before the policy there. Nothing where none says anything. */
-export const SaidByFiles = ({ replicas }: Pick<BackupPolicy, 'replicas'>) => {
-  const said = replicas.flatMap(({ replica, overrides: here }) =>
-    here.map(({ key, source }) => ({ replica, key, source })),
+/**
+ * Lists the settings in replica configuration files that override the cluster policy. Renders nothing if there are
+ * none.
+ */
+export const ConfigOverrides = ({ replicas }: Pick<BackupPolicy, 'replicas'>) => {
+  const overrides = replicas.flatMap(({ replica, overrides: replicaOverrides }) =>
+    replicaOverrides.map(({ key, source }) => ({ replica, key, source })),
   );
-  if (said.length === 0) return null;
+  if (overrides.length === 0) return null;
   return (
     <div className="flex flex-col gap-1">
       <p>These settings in replica configuration files override the cluster policy:</p>
       <ul aria-label="Overrides in configuration files" className="flex flex-col gap-0.5 text-xs">
-        {said.map(({ replica, key, source }) => (
+        {overrides.map(({ replica, key, source }) => (
           <li key={`${replica} ${key}`} className="wrap-anywhere">
             {replica}: <code className="font-mono">{key}</code> <span className="text-soft">in {source}</span>
           </li>

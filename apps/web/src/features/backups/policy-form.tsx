@@ -10,35 +10,35 @@ import { useEffect, useEffectEvent, useId, useState } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
 import { Form } from '../../components/form/form';
 import { useApiForm } from '../../components/form/use-api-form';
-import { useFrame } from '../../components/frame';
+import { usePageContext } from '../../components/page-context';
 import { useApi, useTRPC } from '../../lib/api-context';
-import { readFailure } from '../../lib/api-failure';
+import { toApiFailure } from '../../lib/api-failure';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
 import { Notice } from '../../ui/notice';
 import { Cell, Head, RowHead, Table } from '../../ui/table';
-import { PolicyConsequence } from './policy-consequence';
 import {
+  diffRules,
+  getDestinationChange,
   isSameRules,
-  placeChangeOf,
-  policyValuesOf,
-  problemsOfIssues,
+  parsePolicyDraft,
   type Rules,
-  readPolicyDraft,
-  ruleChanges,
+  toPolicyValues,
+  toRuleProblems,
 } from './policy-draft';
-import { PlaceFields, PolicyFields, SaidByFiles } from './policy-fields';
+import { ConfigOverrides, DestinationFields, PolicyFields } from './policy-fields';
+import { PolicyPreview } from './policy-preview';
 import { policyPreviewQuery } from './policy-queries';
 import { useSetPolicy } from './use-set-policy';
 
 type PolicyFormProps = {
-  /** As it is now; it goes on being read while the form is open. */
-  readonly now: BackupPolicy;
+  /** The latest version of the policy. The parent keeps polling it while the form is open. */
+  readonly current: BackupPolicy;
   readonly onClose: () => void;
-  readonly onDone: (news: string) => void;
+  readonly onDone: (message: string) => void;
 };
 
-const PLACE_FIELDS = {
+const DESTINATION_FIELDS = {
   dir: 'place.dir',
   ping_url: 'place.pingUrl',
   s3: 'place.endpoint',
@@ -49,62 +49,65 @@ const PLACE_FIELDS = {
   's3.secret_access_key': 'place.secret',
 } as const;
 
-/** Nothing is saved before it was seen what it does, nor over what somebody else has set meanwhile. */
-export const PolicyForm = ({ now, onClose, onDone }: PolicyFormProps) => {
+/**
+ * The dialog for editing the backup policy. Saving is blocked until the preview of the changes is displayed, and while
+ * there is an unresolved conflict with a concurrent change.
+ */
+export const PolicyForm = ({ current, onClose, onDone }: PolicyFormProps) => {
   const api = useApi();
   const trpc = useTRPC();
-  const { refusalFor, reader } = useFrame();
+  const { disabledReasonFor, currentUser } = usePageContext();
   const formId = useId();
-  const [base, setBase] = useState(now);
+  const [base, setBase] = useState(current);
   const [typed, setTyped] = useState('');
   const { form, values } = useApiForm({
     schema: SetBackupPolicyInputSchema,
-    defaultValues: policyValuesOf(now),
+    defaultValues: toPolicyValues(current),
     toInput: ({ place: placeDraft, ...rulesDraft }) => {
       // The form cannot be submitted while a number is invalid, so the stored rules are never sent in its place.
-      const parsed = readPolicyDraft(rulesDraft);
+      const parsed = parsePolicyDraft(rulesDraft);
       return {
         ...(parsed.ok ? parsed.rules : base.rules),
-        ...placeChangeOf(placeDraft, base.place),
+        ...getDestinationChange(placeDraft, base.place),
         ifMatch: base.etag,
       };
     },
-    fields: PLACE_FIELDS,
+    fields: DESTINATION_FIELDS,
     // A confirmation applies only to the values for which the user gave it.
     onChange: () => setTyped(''),
   });
   const { place, ...draft } = values;
-  const read = readPolicyDraft(draft);
-  const mine = read.ok ? read.rules : base.rules;
-  const placeChange = placeChangeOf(place, base.place);
-  const isDirty = !read.ok || !isSameRules(base.rules, mine) || Object.keys(placeChange).length > 0;
-  const preview = useQuery({ ...policyPreviewQuery(trpc, api, mine), enabled: read.ok });
-  const { change: saving } = useSetPolicy();
-  const take = (): void => {
-    setBase(now);
-    form.reset(policyValuesOf(now));
-    saving.reset();
+  const parsedDraft = parsePolicyDraft(draft);
+  const edited = parsedDraft.ok ? parsedDraft.rules : base.rules;
+  const destinationChange = getDestinationChange(place, base.place);
+  const isDirty = !parsedDraft.ok || !isSameRules(base.rules, edited) || Object.keys(destinationChange).length > 0;
+  const preview = useQuery({ ...policyPreviewQuery(trpc, api, edited), enabled: parsedDraft.ok });
+  const { change: saveMutation } = useSetPolicy();
+  const resetToCurrent = (): void => {
+    setBase(current);
+    form.reset(toPolicyValues(current));
+    saveMutation.reset();
   };
-  const isOutdated = now.etag !== base.etag && !saving.isPending && !saving.isSuccess;
+  const isOutdated = current.etag !== base.etag && !saveMutation.isPending && !saveMutation.isSuccess;
   const isStale = isOutdated && isDirty;
   // As long as the user has changed nothing, the form shows the latest version of the policy.
-  const followPolicy = useEffectEvent(take);
+  const followPolicy = useEffectEvent(resetToCurrent);
   useEffect(() => {
     if (isOutdated && !isDirty) followPolicy();
   }, [isOutdated, isDirty]);
 
-  const refused = preview.error ? problemsOfIssues(toClientError(preview.error).data.issues) : {};
-  const problems = read.ok ? refused : read.problems;
-  const shown = read.ok && !preview.error && preview.data ? preview.data : null;
-  const isDeleting = (shown?.removed.length ?? 0) > 0;
-  const isReader = !roleAllows(reader.role, 'admin');
+  const serverProblems = preview.error ? toRuleProblems(toClientError(preview.error).data.issues) : {};
+  const problems = parsedDraft.ok ? serverProblems : parsedDraft.problems;
+  const previewData = parsedDraft.ok && !preview.error && preview.data ? preview.data : null;
+  const isDeleting = (previewData?.removed.length ?? 0) > 0;
+  const isReadOnly = !roleAllows(currentUser.role, 'admin');
   const reason =
-    refusalFor('admin') ??
-    refusalToSave({
+    disabledReasonFor('admin') ??
+    getSaveDisabledReason({
       isStale,
-      isSame: base.source === 'cluster' && !base.isUnconfirmed && !isDirty,
-      isWrong: Object.keys(problems).length > 0,
-      isKnown: shown !== null && !preview.isPlaceholderData,
+      isUnchanged: base.source === 'cluster' && !base.isUnconfirmed && !isDirty,
+      hasErrors: Object.keys(problems).length > 0,
+      isPreviewReady: previewData !== null && !preview.isPlaceholderData,
       isConfirmed: !isDeleting || typed.trim() === 'delete',
     });
   return (
@@ -116,84 +119,102 @@ export const PolicyForm = ({ now, onClose, onDone }: PolicyFormProps) => {
       description="The policy applies to all replicas immediately. No restart is required."
       footer={
         <>
-          <Button onClick={onClose}>{isReader ? 'Close' : 'Cancel'}</Button>
+          <Button onClick={onClose}>{isReadOnly ? 'Close' : 'Cancel'}</Button>
           <Button
             type="submit"
             form={formId}
-            look="primary"
+            variant="primary"
             icon={Save}
             disabledReason={reason}
-            busy={saving.isPending}
+            busy={saveMutation.isPending}
           >
             Save
           </Button>
         </>
       }
     >
-      {isReader && (
+      {isReadOnly && (
         <Notice tone="info" title="Read-only">
-          {refusalFor('admin')}
+          {disabledReasonFor('admin')}
         </Notice>
       )}
       <Form
         form={form}
         id={formId}
-        isBlocked={reason !== null || saving.isPending}
+        isBlocked={reason !== null || saveMutation.isPending}
         onSubmit={(input) =>
-          saving.mutate(input, { onSuccess: () => onDone('The backup policy was saved and applies to all replicas.') })
+          saveMutation.mutate(input, {
+            onSuccess: () => onDone('The backup policy was saved and applies to all replicas.'),
+          })
         }
       >
-        <fieldset disabled={isReader} className="flex min-w-0 flex-col gap-4">
+        <fieldset disabled={isReadOnly} className="flex min-w-0 flex-col gap-4">
           <PolicyFields problems={problems} />
-          <PlaceFields now={base.place} />
-          <SaidByFiles replicas={now.replicas} />
-          {shown && <PolicyConsequence preview={shown} typed={typed} onTyped={setTyped} />}
+          <DestinationFields current={base.place} />
+          <ConfigOverrides replicas={current.replicas} />
+          {previewData && <PolicyPreview preview={previewData} typed={typed} onTyped={setTyped} />}
         </fieldset>
       </Form>
-      {isStale && <PolicyStale now={now} mine={mine} onTake={take} onKeep={() => setBase(now)} />}
-      {preview.error && Object.keys(refused).length === 0 && (
-        <FailureNotice failure={readFailure(preview.error)} what="Failed to preview the changes" />
+      {isStale && (
+        <PolicyConflictNotice
+          current={current}
+          edited={edited}
+          onDiscard={resetToCurrent}
+          onKeep={() => setBase(current)}
+        />
       )}
-      {saving.failure && saving.failure.code !== 'STALE_EDIT' && (
-        <FailureNotice failure={saving.failure} what="Failed to save the backup policy" />
+      {preview.error && Object.keys(serverProblems).length === 0 && (
+        <FailureNotice failure={toApiFailure(preview.error)} errorTitle="Failed to preview the changes" />
+      )}
+      {saveMutation.failure && saveMutation.failure.code !== 'STALE_EDIT' && (
+        <FailureNotice failure={saveMutation.failure} errorTitle="Failed to save the backup policy" />
       )}
     </Dialog>
   );
 };
 
-type Standing = {
+type SaveState = {
   readonly isStale: boolean;
-  readonly isSame: boolean;
-  readonly isWrong: boolean;
-  /** What it would do is on the screen. */
-  readonly isKnown: boolean;
+  readonly isUnchanged: boolean;
+  readonly hasErrors: boolean;
+  /** True if the preview for the current form values is displayed. */
+  readonly isPreviewReady: boolean;
   readonly isConfirmed: boolean;
 };
 
-/** What the reader has to do first; null: nothing. */
-const refusalToSave = ({ isStale, isSame, isWrong, isKnown, isConfirmed }: Standing): string | null => {
+/** Returns the reason why the policy cannot be saved yet, or null if it can. */
+const getSaveDisabledReason = ({
+  isStale,
+  isUnchanged,
+  hasErrors,
+  isPreviewReady,
+  isConfirmed,
+}: SaveState): string | null => {
   if (isStale) return 'The policy was modified while you were editing. Keep or discard your changes first.';
-  if (isSame) return 'There are no changes.';
-  if (isWrong) return 'Correct the highlighted fields first.';
-  if (!isKnown) return 'The preview is still loading.';
+  if (isUnchanged) return 'There are no changes.';
+  if (hasErrors) return 'Correct the highlighted fields first.';
+  if (!isPreviewReady) return 'The preview is still loading.';
   return isConfirmed ? null : 'Type delete to confirm.';
 };
 
-type PolicyStaleProps = {
-  readonly now: BackupPolicy;
-  readonly mine: Rules;
-  readonly onTake: () => void;
+type PolicyConflictNoticeProps = {
+  readonly current: BackupPolicy;
+  readonly edited: Rules;
+  readonly onDiscard: () => void;
   readonly onKeep: () => void;
 };
 
-/** Somebody changed the policy while the form was open: what is there now beside the form, and the choice between them. */
-const PolicyStale = ({ now, mine, onTake, onKeep }: PolicyStaleProps) => (
+/**
+ * Shown when the policy was modified concurrently. Compares the current policy with the form, and offers to keep or
+ * discard the edits.
+ */
+const PolicyConflictNotice = ({ current, edited, onDiscard, onKeep }: PolicyConflictNoticeProps) => (
   <Notice
     tone="warning"
     role="alert"
     title={
-      now.source === 'cluster'
-        ? `${now.setBy ?? 'Another user'} modified the policy while you were editing`
+      current.source === 'cluster'
+        ? `${current.setBy ?? 'Another user'} modified the policy while you were editing`
         : 'The policy was reset while you were editing'
     }
   >
@@ -209,17 +230,17 @@ const PolicyStale = ({ now, mine, onTake, onKeep }: PolicyStaleProps) => (
           </>
         }
       >
-        {ruleChanges(now.rules, mine).map((row) => (
+        {diffRules(current.rules, edited).map((row) => (
           <tr key={row.rule} aria-label={row.name}>
             <RowHead>{row.name}</RowHead>
-            <Cell>{row.now}</Cell>
-            <Cell>{row.mine}</Cell>
+            <Cell>{row.current}</Cell>
+            <Cell>{row.edited}</Cell>
           </tr>
         ))}
       </Table>
     </div>
     <div className="flex flex-wrap gap-2">
-      <Button size="small" onClick={onTake}>
+      <Button size="small" onClick={onDiscard}>
         Discard my changes
       </Button>
       <Button size="small" onClick={onKeep}>

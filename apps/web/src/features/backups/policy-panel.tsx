@@ -5,24 +5,27 @@ import type { BackupPolicy } from '@quorate/core/api/backup-policy';
 import { useQuery } from '@tanstack/react-query';
 import { Pencil } from 'lucide-react';
 import { FailureNotice } from '../../components/failure-notice';
-import { useFrame } from '../../components/frame';
+import { usePageContext } from '../../components/page-context';
 import { TimeText } from '../../components/time-text';
 import { useTRPC } from '../../lib/api-context';
-import { readFailure } from '../../lib/api-failure';
+import { toApiFailure } from '../../lib/api-failure';
 import { formatList } from '../../lib/format';
-import { useAddressQuery } from '../../lib/use-address-query';
+import { useQueryParams } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { Panel } from '../../ui/panel';
 import { Skeleton } from '../../ui/skeleton';
-import { ToneMark } from '../../ui/tone-mark';
+import { StatusLabel } from '../../ui/status-label';
 import { type Rules, ruleNames } from './policy-draft';
-import { SaidByFiles } from './policy-fields';
+import { ConfigOverrides } from './policy-fields';
 import { backupPolicyQuery } from './policy-queries';
 
-/** What holds for backups, who says so, and what configuration files say themselves. */
+/**
+ * Shows who set the cluster-wide backup policy and which replica configuration files override it, with buttons to edit
+ * or reset the policy.
+ */
 export const PolicyPanel = () => {
-  const { refusalFor, reader } = useFrame();
-  const [, changeAddress] = useAddressQuery();
+  const { disabledReasonFor, currentUser } = usePageContext();
+  const [, updateSearchParams] = useQueryParams();
   const query = useQuery(backupPolicyQuery(useTRPC()));
   const policy = query.data?.policy;
   return (
@@ -33,29 +36,33 @@ export const PolicyPanel = () => {
           {(policy?.source === 'cluster' || query.error) && (
             <Button
               size="small"
-              look="quiet"
-              disabledReason={refusalFor('admin')}
-              onClick={() => changeAddress({ policy: 'files' })}
+              variant="quiet"
+              disabledReason={disabledReasonFor('admin')}
+              onClick={() => updateSearchParams({ policy: 'files' })}
             >
               Reset policy
             </Button>
           )}
-          <Button size="small" icon={Pencil} onClick={() => changeAddress({ policy: 'edit' })}>
-            {roleAllows(reader.role, 'admin') ? 'Edit policy' : 'View policy'}
+          <Button size="small" icon={Pencil} onClick={() => updateSearchParams({ policy: 'edit' })}>
+            {roleAllows(currentUser.role, 'admin') ? 'Edit policy' : 'View policy'}
           </Button>
         </>
       }
     >
-      {policy ? <PolicyWords policy={policy} /> : query.error ? null : <Skeleton className="h-24 w-full" />}
+      {policy ? <PolicySummary policy={policy} /> : query.error ? null : <Skeleton className="h-24 w-full" />}
       {query.error && (
-        <FailureNotice tone="warning" failure={readFailure(query.error)} what="Failed to load the backup policy" />
+        <FailureNotice
+          tone="warning"
+          failure={toApiFailure(query.error)}
+          errorTitle="Failed to load the backup policy"
+        />
       )}
     </Panel>
   );
 };
 
-const PolicyWords = ({ policy }: { readonly policy: BackupPolicy }) => {
-  const late = policy.replicas.filter(({ isFollowing }) => !isFollowing).map(({ replica }) => replica);
+const PolicySummary = ({ policy }: { readonly policy: BackupPolicy }) => {
+  const pendingReplicas = policy.replicas.filter(({ isFollowing }) => !isFollowing).map(({ replica }) => replica);
   return (
     <div className="flex flex-col gap-3">
       <p>
@@ -69,15 +76,18 @@ const PolicyWords = ({ policy }: { readonly policy: BackupPolicy }) => {
       </p>
       {policy.differing.length > 0 && (
         <p>
-          <ToneMark tone="warning">The replicas have different settings</ToneMark> (
-          {formatList(policy.differing.map((rule) => nameOf(rule)))}). Set a cluster-wide policy to apply the same
-          settings to all replicas.
+          <StatusLabel tone="warning">The replicas have different settings</StatusLabel> (
+          {formatList(policy.differing.map((rule) => formatRuleName(rule)))}). Set a cluster-wide policy to apply the
+          same settings to all replicas.
         </p>
       )}
-      {late.length > 0 && <p className="text-soft">The policy has not yet been applied on {formatList(late)}.</p>}
-      <SaidByFiles replicas={policy.replicas} />
+      {pendingReplicas.length > 0 && (
+        <p className="text-soft">The policy has not yet been applied on {formatList(pendingReplicas)}.</p>
+      )}
+      <ConfigOverrides replicas={policy.replicas} />
     </div>
   );
 };
 
-const nameOf = (rule: string): string => (rule in ruleNames ? ruleNames[rule as keyof Rules].toLowerCase() : rule);
+const formatRuleName = (rule: string): string =>
+  rule in ruleNames ? ruleNames[rule as keyof Rules].toLowerCase() : rule;

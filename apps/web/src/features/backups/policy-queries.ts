@@ -1,33 +1,42 @@
+// TanStack Query options for the cluster-wide backup policy and its preview.
+
 import { platformPorts } from '@quorate/client/ports';
 import { keepPreviousData, type QueryClient, queryOptions } from '@tanstack/react-query';
 import type { ApiClient, Trpc } from '../../lib/api-context';
-import { readBackupsAgain } from './backup-queries';
+import { invalidateBackups } from './backup-queries';
 import type { Rules } from './policy-draft';
 
 const POLL_MS = 5_000;
-/** Somebody still types. */
-const TYPING_MS = 250;
+/** The debounce delay of the preview while the user is typing. */
+const DEBOUNCE_MS = 250;
 
+/** Polls the cluster-wide backup policy. */
 export const backupPolicyQuery = (trpc: Trpc) =>
   trpc.backups.policy.get.queryOptions(undefined, {
     refetchInterval: POLL_MS,
     refetchIntervalInBackground: false,
   });
 
-/** What these rules would do, once they stand for a moment; null: what going back to the files would. */
+/**
+ * Previews the effect of `rules` after a debounce delay. If `rules` is null, previews a reset to the replicas'
+ * configuration files.
+ */
 export const policyPreviewQuery = (trpc: Trpc, api: ApiClient, rules: Rules | null) =>
   queryOptions({
     queryKey: trpc.backups.policy.preview.queryKey(rules ?? { files: true }),
     queryFn: async ({ signal }) => {
-      await platformPorts.sleep(rules === null ? 0 : TYPING_MS, signal);
+      await platformPorts.sleep(rules === null ? 0 : DEBOUNCE_MS, signal);
       signal.throwIfAborted();
       return api.backups.policy.preview.query(rules ?? { files: true }, { signal });
     },
     placeholderData: keepPreviousData,
   });
 
-/** It was changed: replicas take it up within a moment, and delete what it does not keep. */
-export const readPolicyAgain = (queryClient: QueryClient, trpc: Trpc): void => {
+/**
+ * Refetches the policy after a change. Also refetches the backups, because the replicas apply the new retention almost
+ * immediately.
+ */
+export const invalidatePolicy = (queryClient: QueryClient, trpc: Trpc): void => {
   void queryClient.invalidateQueries(trpc.backups.policy.pathFilter());
-  readBackupsAgain(queryClient, trpc);
+  invalidateBackups(queryClient, trpc);
 };

@@ -3,27 +3,30 @@
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { FileText } from 'lucide-react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
-import { useFrame } from '../../components/frame';
+import { usePageContext } from '../../components/page-context';
 import { useApi, useTRPC } from '../../lib/api-context';
-import { readFailure } from '../../lib/api-failure';
+import { toApiFailure } from '../../lib/api-failure';
 import { useChange } from '../../lib/use-change';
-import { PolicyConsequence } from './policy-consequence';
-import { backupPolicyQuery, policyPreviewQuery, readPolicyAgain } from './policy-queries';
+import { PolicyPreview } from './policy-preview';
+import { backupPolicyQuery, invalidatePolicy, policyPreviewQuery } from './policy-queries';
 
-type PolicyResetDialogProps = { readonly onClose: () => void; readonly onDone: (news: string) => void };
+type PolicyResetDialogProps = { readonly onClose: () => void; readonly onDone: (message: string) => void };
 
-/** Asks before the policy of the cluster is removed, and says what the files would do. */
+/**
+ * Asks for confirmation before the cluster-wide policy is deleted, and previews the effect of the replicas' own
+ * configuration files.
+ */
 export const PolicyResetDialog = ({ onClose, onDone }: PolicyResetDialogProps) => {
   const api = useApi();
-  const { refusalFor } = useFrame();
+  const { disabledReasonFor } = usePageContext();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   const preview = useQuery(policyPreviewQuery(trpc, api, null));
-  // One that cannot be read can be removed all the same.
+  // The ETag is optional, so that a policy that cannot be read can still be deleted.
   const etag = useQuery(backupPolicyQuery(trpc)).data?.policy.etag;
   const change = useChange({
-    run: (input: { readonly ifMatch?: string }, once) => api.backups.policy.reset.mutate(input, once),
-    onSettled: () => readPolicyAgain(queryClient, trpc),
+    run: (input: { readonly ifMatch?: string }, idempotency) => api.backups.policy.reset.mutate(input, idempotency),
+    onSettled: () => invalidatePolicy(queryClient, trpc),
   });
   return (
     <ConfirmDialog
@@ -31,11 +34,11 @@ export const PolicyResetDialog = ({ onClose, onDone }: PolicyResetDialogProps) =
       name={(preview.data?.removed.length ?? 0) > 0 ? 'delete' : null}
       verb="Reset policy"
       icon={FileText}
-      look={(preview.data?.removed.length ?? 0) > 0 ? 'danger' : 'primary'}
-      refusal={refusalFor('admin') ?? (preview.data ? null : 'The preview is still loading.')}
+      variant={(preview.data?.removed.length ?? 0) > 0 ? 'danger' : 'primary'}
+      disabledReason={disabledReasonFor('admin') ?? (preview.data ? null : 'The preview is still loading.')}
       busy={change.isPending}
-      failure={change.failure ?? (preview.error && readFailure(preview.error))}
-      what={change.failure ? 'Failed to reset the backup policy' : 'Failed to preview the changes'}
+      failure={change.failure ?? (preview.error && toApiFailure(preview.error))}
+      errorTitle={change.failure ? 'Failed to reset the backup policy' : 'Failed to preview the changes'}
       onConfirm={() =>
         change.mutate(etag === undefined ? {} : { ifMatch: etag }, {
           onSuccess: () => onDone('The backup policy was reset. Each replica now uses its own configuration file.'),
@@ -47,7 +50,7 @@ export const PolicyResetDialog = ({ onClose, onDone }: PolicyResetDialogProps) =
         The cluster-wide policy will be deleted. Each replica will immediately use the backup settings in its own
         configuration file.
       </p>
-      {preview.data && <PolicyConsequence preview={preview.data} />}
+      {preview.data && <PolicyPreview preview={preview.data} />}
     </ConfirmDialog>
   );
 };

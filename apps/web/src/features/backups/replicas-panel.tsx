@@ -1,15 +1,17 @@
+// The side panels of the Backups page that show the status of each replica and of continuous backup.
+
 import type { BackupStatus } from '@quorate/core/api/backups';
 import type { ReactNode } from 'react';
 import { TimeText } from '../../components/time-text';
 import { formatBytes, formatSpan } from '../../lib/format';
 import { Panel } from '../../ui/panel';
-import { ToneMark } from '../../ui/tone-mark';
+import { StatusLabel } from '../../ui/status-label';
 import { describeRetention } from './describe-retention';
 import { TakeSnapshotButton } from './take-snapshot-button';
 
 type Replica = BackupStatus['replicas'][number];
 
-/** What holds on each replica, and how it last went. */
+/** Shows each replica's backup settings and the result of its last backup. */
 export const ReplicasPanel = ({ replicas }: { readonly replicas: readonly Replica[] }) => (
   <Panel title="Status by replica" flush>
     <ul aria-label="Status by replica" className="divide-y divide-line">
@@ -20,7 +22,7 @@ export const ReplicasPanel = ({ replicas }: { readonly replicas: readonly Replic
   </Panel>
 );
 
-/** How much the loss of all replicas would cost. */
+/** Shows the status of continuous backup. The lag is the maximum data loss if all replicas were lost now. */
 export const ContinuousPanel = ({
   copy: { lagMs, isBehind, problem, replica, place, base },
 }: {
@@ -28,14 +30,14 @@ export const ContinuousPanel = ({
 }) => (
   <Panel title="Continuous backup">
     <div className="flex flex-col gap-2">
-      <ToneMark tone={isBehind ? 'warning' : problem === null ? 'ok' : 'info'}>
+      <StatusLabel tone={isBehind ? 'warning' : problem === null ? 'ok' : 'info'}>
         {formatSpan(Math.ceil(lagMs / 1_000) * 1_000)} maximum lag
-      </ToneMark>
+      </StatusLabel>
       <dl className="grid grid-cols-[auto_minmax(0,1fr)] gap-x-3 gap-y-1 text-xs wrap-anywhere">
-        {problem !== null && <Line name="Error">{problem}</Line>}
-        <Line name="Uploaded by">{replica}</Line>
-        <Line name="Destination">{place}</Line>
-        {base !== null && <Line name="Base backup">{base}</Line>}
+        {problem !== null && <DetailRow name="Error">{problem}</DetailRow>}
+        <DetailRow name="Uploaded by">{replica}</DetailRow>
+        <DetailRow name="Destination">{place}</DetailRow>
+        {base !== null && <DetailRow name="Base backup">{base}</DetailRow>}
       </dl>
     </div>
   </Panel>
@@ -51,35 +53,35 @@ const ReplicaItem = ({ replica }: { readonly replica: Replica }) => (
       </div>
     </div>
     <dl className="grid grid-cols-[auto_minmax(0,1fr)] gap-x-3 gap-y-1 text-xs">
-      <Line name="Directory">
+      <DetailRow name="Directory">
         <code className="font-mono wrap-anywhere">{replica.dir}</code>
         {replica.freeBytes !== null && <span className="text-soft">, {formatBytes(replica.freeBytes)} free</span>}
-      </Line>
-      {replica.enabled && <Line name="Interval">{formatSpan(replica.intervalMs)}</Line>}
-      <Line name="Retention">{describeRetention(replica.retention)}</Line>
-      <Line name="Last backup">
+      </DetailRow>
+      {replica.enabled && <DetailRow name="Interval">{formatSpan(replica.intervalMs)}</DetailRow>}
+      <DetailRow name="Retention">{describeRetention(replica.retention)}</DetailRow>
+      <DetailRow name="Last backup">
         {replica.lastSuccessAt === null ? 'Never' : <TimeText at={replica.lastSuccessAt} />}
-      </Line>
+      </DetailRow>
       {replica.nextAt !== null && (
-        <Line name="Next backup">
+        <DetailRow name="Next backup">
           <TimeText at={replica.nextAt} />
-        </Line>
+        </DetailRow>
       )}
       {replica.lastFailure && (
-        <Line name="Last error">
+        <DetailRow name="Last error">
           <Failure failure={replica.lastFailure} />
-        </Line>
+        </DetailRow>
       )}
       {replica.offSite && (
-        <Line name="Object store">
+        <DetailRow name="Object store">
           <code className="font-mono wrap-anywhere">{replica.offSite.place}</code>,{' '}
-          <Following going={replica.offSite} never="no uploads yet" last="last upload" />
-        </Line>
+          <FollowUpStatus status={replica.offSite} neverLabel="no uploads yet" lastLabel="last upload" />
+        </DetailRow>
       )}
       {replica.ping && (
-        <Line name="Heartbeat">
-          <Following going={replica.ping} never="Not sent yet" last="Last sent" />
-        </Line>
+        <DetailRow name="Heartbeat">
+          <FollowUpStatus status={replica.ping} neverLabel="Not sent yet" lastLabel="Last sent" />
+        </DetailRow>
       )}
     </dl>
   </li>
@@ -91,21 +93,25 @@ const Failure = ({ failure }: { readonly failure: NonNullable<Replica['lastFailu
   </>
 );
 
-type FollowingProps = { readonly going: NonNullable<Replica['ping']>; readonly never: string; readonly last: string };
+type FollowUpStatusProps = {
+  readonly status: NonNullable<Replica['ping']>;
+  readonly neverLabel: string;
+  readonly lastLabel: string;
+};
 
-/** How it goes with what follows a backup. */
-const Following = ({ going, never, last }: FollowingProps) => (
+/** Shows the last success and failure of a step that runs after a backup: the object store upload or the heartbeat. */
+const FollowUpStatus = ({ status, neverLabel, lastLabel }: FollowUpStatusProps) => (
   <>
-    {going.lastSuccessAt === null ? (
-      never
+    {status.lastSuccessAt === null ? (
+      neverLabel
     ) : (
       <>
-        {last} <TimeText at={going.lastSuccessAt} />
+        {lastLabel} <TimeText at={status.lastSuccessAt} />
       </>
     )}
-    {going.lastFailure && (
+    {status.lastFailure && (
       <span className="block">
-        <ToneMark tone="warning">Failed</ToneMark> <Failure failure={going.lastFailure} />
+        <StatusLabel tone="warning">Failed</StatusLabel> <Failure failure={status.lastFailure} />
       </span>
     )}
   </>
@@ -114,18 +120,18 @@ const Following = ({ going, never, last }: FollowingProps) => (
 const StateMark = ({ replica }: { readonly replica: Replica }) => {
   if (!replica.enabled)
     return (
-      <ToneMark tone="neutral">
+      <StatusLabel tone="neutral">
         <span className="whitespace-normal">Disabled (only stores copies from other replicas)</span>
-      </ToneMark>
+      </StatusLabel>
     );
   return replica.lastFailure ? (
-    <ToneMark tone="critical">Last backup failed</ToneMark>
+    <StatusLabel tone="critical">Last backup failed</StatusLabel>
   ) : (
-    <ToneMark tone="ok">Enabled</ToneMark>
+    <StatusLabel tone="ok">Enabled</StatusLabel>
   );
 };
 
-const Line = ({ name, children }: { readonly name: string; readonly children: ReactNode }) => (
+const DetailRow = ({ name, children }: { readonly name: string; readonly children: ReactNode }) => (
   <>
     <dt className="text-faint">{name}</dt>
     <dd className="wrap-anywhere">{children}</dd>

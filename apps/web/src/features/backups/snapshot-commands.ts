@@ -1,15 +1,20 @@
-/** What else can be done with a snapshot, as commands to be carried to a host. Pure. */
+/** Builds the CLI commands that the backup drawer offers for copying. */
 import type { BackupStatus, Snapshot } from '@quorate/core/api/backups';
 
 export type SnapshotCommand = { readonly label: string; readonly hint: string; readonly text: string };
 
-/** In the order in which somebody would do it: look, compare, restore. The directory is that of a replica that has the file. */
+/**
+ * Returns the commands to browse, compare and restore a backup, in the order in which an operator would run them. File
+ * paths use the directory of a replica that has a copy.
+ */
 export const snapshotCommands = (
   { name, copies, encoding }: Pick<Snapshot, 'name' | 'copies' | 'encoding'>,
   replicas: BackupStatus['replicas'],
 ): readonly SnapshotCommand[] => {
-  const holder = replicas.find(({ replica, dir }) => dir !== '' && copies.some((copy) => copy.replica === replica));
-  const file = `${holder?.dir.replace(/\/$/, '') ?? '/var/backups/quorate'}/${name}`;
+  const replicaWithCopy = replicas.find(
+    ({ replica, dir }) => dir !== '' && copies.some((copy) => copy.replica === replica),
+  );
+  const file = `${replicaWithCopy?.dir.replace(/\/$/, '') ?? '/var/backups/quorate'}/${name}`;
   const decode = {
     label: 'Command to decode the backup for etcdutl',
     hint: 'run on a host that has the backup file and cluster.key',
@@ -33,7 +38,10 @@ export const snapshotCommands = (
     },
     {
       label: 'Commands to create a new cluster from the backup',
-      hint: holder === undefined ? 'run on a host that has the backup file' : `the file is stored on ${holder.replica}`,
+      hint:
+        replicaWithCopy === undefined
+          ? 'run on a host that has the backup file'
+          : `the file is stored on ${replicaWithCopy.replica}`,
       text: `sudo systemctl stop quorated\nsudo quorated restore --from ${file}\nsudo systemctl start quorated`,
     },
     ...(encoding === undefined ? [] : [decode]),

@@ -6,58 +6,58 @@ import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { Download, FolderSearch, GitCompare, ShieldCheck, TimerReset, Trash2 } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
-import { useFrame } from '../../components/frame';
+import { usePageContext } from '../../components/page-context';
 import { PageLink } from '../../components/page-link';
 import { useApi, useServing, useTRPC } from '../../lib/api-context';
 import { navigate } from '../../lib/navigate';
-import { saveAddress } from '../../lib/save-file';
+import { downloadUrl } from '../../lib/save-file';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
 import { CopyBlock } from '../../ui/copy-block';
 import { backupStatusQuery, operationsKey } from './backup-queries';
 import { DeleteSnapshotDialog } from './delete-snapshot-dialog';
-import { downloadRefusal } from './download-refusal';
+import { getDownloadDisabledReason } from './download-disabled-reason';
 import { snapshotCommands } from './snapshot-commands';
 import { SnapshotCopies } from './snapshot-copies';
 import { SnapshotFacts } from './snapshot-facts';
 import { SnapshotKeys } from './snapshot-keys';
-import { reasonOf } from './snapshot-looks';
+import { describeSnapshotState } from './snapshot-labels';
 
 type SnapshotDetailsProps = {
   readonly snapshot: Snapshot;
-  readonly others: readonly Snapshot[];
-  readonly onFollow: (jobId: string) => void;
-  readonly onGone: (news: string) => void;
+  readonly allSnapshots: readonly Snapshot[];
+  readonly onJobStarted: (jobId: string) => void;
+  readonly onDeleted: (message: string) => void;
 };
 
-/** What there is to know of one snapshot. */
-export const SnapshotDetails = ({ snapshot, others, onFollow, onGone }: SnapshotDetailsProps) => {
-  const { refusalFor } = useFrame();
+/** The body of the backup drawer: the backup's status, actions, copies, metadata, record counts and CLI commands. */
+export const SnapshotDetails = ({ snapshot, allSnapshots, onJobStarted, onDeleted }: SnapshotDetailsProps) => {
+  const { disabledReasonFor } = usePageContext();
   const [isDeleting, setIsDeleting] = useState(false);
   return (
     <>
       <div className="flex flex-col gap-3">
-        <p className="wrap-anywhere">{sentenceOf(snapshot)}</p>
+        <p className="wrap-anywhere">{describeVerification(snapshot)}</p>
         <div role="group" aria-label="Actions" className="flex flex-wrap gap-2">
-          <LookInside name={snapshot.name} />
-          <VerifyButton snapshot={snapshot} onFollow={onFollow} />
+          <BrowseButtons name={snapshot.name} />
+          <VerifyButton snapshot={snapshot} onJobStarted={onJobStarted} />
           <RestoreClusterButton name={snapshot.name} isBroken={snapshot.state === 'failed'} />
-          <DownloadSnapshot snapshot={snapshot} refusal={refusalFor('admin')} />
-          <Button icon={Trash2} disabledReason={refusalFor('admin')} onClick={() => setIsDeleting(true)}>
+          <DownloadButton snapshot={snapshot} disabledReason={disabledReasonFor('admin')} />
+          <Button icon={Trash2} disabledReason={disabledReasonFor('admin')} onClick={() => setIsDeleting(true)}>
             Delete…
           </Button>
         </div>
       </div>
-      <Part title="Copies and verification">
+      <Section title="Copies and verification">
         <SnapshotCopies copies={snapshot.copies} />
-      </Part>
+      </Section>
       <SnapshotFacts snapshot={snapshot} />
-      <Part title="Records by type">
+      <Section title="Records by type">
         <SnapshotKeys keys={snapshot.keys} />
-      </Part>
-      <Part title="CLI commands">
+      </Section>
+      <Section title="CLI commands">
         <SnapshotCommandList snapshot={snapshot} />
-      </Part>
+      </Section>
       <p className="flex flex-wrap gap-x-4 text-xs">
         <JobsLink kind="backup.snapshot">View backup jobs</JobsLink>
         <JobsLink kind="backup.verify">View verification jobs</JobsLink>
@@ -65,18 +65,18 @@ export const SnapshotDetails = ({ snapshot, others, onFollow, onGone }: Snapshot
       {isDeleting && (
         <DeleteSnapshotDialog
           snapshot={snapshot}
-          others={others}
-          refusal={refusalFor('admin')}
+          allSnapshots={allSnapshots}
+          disabledReason={disabledReasonFor('admin')}
           onClose={() => setIsDeleting(false)}
-          onDone={onGone}
+          onDone={onDeleted}
         />
       )}
     </>
   );
 };
 
-const sentenceOf = (snapshot: Snapshot): string => {
-  const reason = reasonOf(snapshot);
+const describeVerification = (snapshot: Snapshot): string => {
+  const reason = describeSnapshotState(snapshot);
   if (snapshot.state === 'verified') return `This backup is verified: ${reason}.`;
   if (snapshot.state === 'failed') return `Do not rely on this backup. Verification failed: ${reason}.`;
   return `This backup is not verified yet: ${reason}.`;
@@ -91,20 +91,20 @@ const JobsLink = ({ kind, children }: { readonly kind: string; readonly children
   </PageLink>
 );
 
-const Part = ({ title, children }: { readonly title: string; readonly children: ReactNode }) => (
+const Section = ({ title, children }: { readonly title: string; readonly children: ReactNode }) => (
   <section aria-label={title} className="flex flex-col gap-2">
     <h3 className="text-sm font-semibold">{title}</h3>
     {children}
   </section>
 );
 
-/** Leads to the dialog that plans a restore of the whole cluster (`?restore=`). */
+/** Opens the dialog for restoring the whole cluster (`?restore=`). */
 const RestoreClusterButton = ({ name, isBroken }: { readonly name: string; readonly isBroken: boolean }) => {
-  const { refusalFor, status } = useFrame();
-  const isUnderWay = status.healthChecks.some(({ code }) => code === 'RESTORE_RUNNING');
+  const { disabledReasonFor, status } = usePageContext();
+  const isRestoreRunning = status.healthChecks.some(({ code }) => code === 'RESTORE_RUNNING');
   const reason =
-    refusalFor('admin') ??
-    (isUnderWay ? 'A restore is in progress.' : null) ??
+    disabledReasonFor('admin') ??
+    (isRestoreRunning ? 'A restore is in progress.' : null) ??
     (isBroken ? 'This backup cannot be restored because all of its copies failed verification.' : null);
   return (
     <Button
@@ -117,7 +117,7 @@ const RestoreClusterButton = ({ name, isBroken }: { readonly name: string; reado
   );
 };
 
-/** What else can be done with a snapshot, to be carried to a host. */
+/** Shows the CLI commands for this backup, ready to copy. */
 const SnapshotCommandList = ({ snapshot }: { readonly snapshot: Snapshot }) => {
   const status = useQuery(backupStatusQuery(useTRPC())).data?.status;
   return (
@@ -129,20 +129,20 @@ const SnapshotCommandList = ({ snapshot }: { readonly snapshot: Snapshot }) => {
   );
 };
 
-/** Leads into the snapshot. Looking needs no quorum, so that only the role decides. */
-const LookInside = ({ name }: { readonly name: string }) => {
-  const { reader } = useFrame();
-  const refusal = roleAllows(reader.role, 'operator')
+/** The Browse and Compare buttons. Browsing does not require quorum, so only the user's role can disable them. */
+const BrowseButtons = ({ name }: { readonly name: string }) => {
+  const { currentUser } = usePageContext();
+  const disabledReason = roleAllows(currentUser.role, 'operator')
     ? null
-    : `This action requires the operator role. Your role is ${reader.role}.`;
+    : `This action requires the operator role. Your role is ${currentUser.role}.`;
   return (
     <>
-      <Button icon={FolderSearch} disabledReason={refusal} onClick={() => navigate(`/backups?browse=${name}`)}>
+      <Button icon={FolderSearch} disabledReason={disabledReason} onClick={() => navigate(`/backups?browse=${name}`)}>
         Browse
       </Button>
       <Button
         icon={GitCompare}
-        disabledReason={refusal}
+        disabledReason={disabledReason}
         onClick={() => navigate(`/backups?browse=${name}&view=compare`)}
       >
         Compare
@@ -151,26 +151,26 @@ const LookInside = ({ name }: { readonly name: string }) => {
   );
 };
 
-type VerifyButtonProps = { readonly snapshot: Snapshot; readonly onFollow: (jobId: string) => void };
+type VerifyButtonProps = { readonly snapshot: Snapshot; readonly onJobStarted: (jobId: string) => void };
 
-/** Restores it in a throwaway etcd, as a job to be followed. */
-const VerifyButton = ({ snapshot, onFollow }: VerifyButtonProps) => {
+/** Starts a job that verifies the backup by restoring it into a temporary etcd instance. */
+const VerifyButton = ({ snapshot, onJobStarted }: VerifyButtonProps) => {
   const { backups } = useApi();
-  const { refusalFor } = useFrame();
+  const { disabledReasonFor } = usePageContext();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   const change = useChange({
-    run: (input: { readonly name: string }, once) => backups.verify.mutate(input, once),
+    run: (input: { readonly name: string }, idempotency) => backups.verify.mutate(input, idempotency),
     onSuccess: ({ jobId }) => {
       void queryClient.invalidateQueries({ queryKey: operationsKey(trpc) });
-      onFollow(jobId);
+      onJobStarted(jobId);
     },
   });
   return (
     <>
       <Button
         icon={ShieldCheck}
-        disabledReason={refusalFor('operator')}
+        disabledReason={disabledReasonFor('operator')}
         busy={change.isPending}
         onClick={() => change.mutate({ name: snapshot.name })}
       >
@@ -178,26 +178,35 @@ const VerifyButton = ({ snapshot, onFollow }: VerifyButtonProps) => {
       </Button>
       {change.failure && (
         <div className="order-last basis-full">
-          <FailureNotice failure={change.failure} what="Failed to start the verification" />
+          <FailureNotice failure={change.failure} errorTitle="Failed to start the verification" />
         </div>
       )}
     </>
   );
 };
 
-/** Gets a ticket for the file, and lets the browser save it by itself: nothing of it passes through the page. */
-const DownloadSnapshot = ({ snapshot, refusal }: { readonly snapshot: Snapshot; readonly refusal: string | null }) => {
+/**
+ * Requests a download ticket and lets the browser download the file directly, so that the page never holds the file in
+ * memory.
+ */
+const DownloadButton = ({
+  snapshot,
+  disabledReason,
+}: {
+  readonly snapshot: Snapshot;
+  readonly disabledReason: string | null;
+}) => {
   const { backups } = useApi();
   const serving = useServing();
   const change = useChange({
-    run: (input: { readonly name: string }, once) => backups.download.mutate(input, once),
-    onSuccess: ({ file }) => saveAddress(snapshot.name, serving.url + file),
+    run: (input: { readonly name: string }, idempotency) => backups.download.mutate(input, idempotency),
+    onSuccess: ({ file }) => downloadUrl(snapshot.name, serving.url + file),
   });
   return (
     <>
       <Button
         icon={Download}
-        disabledReason={refusal ?? downloadRefusal(snapshot)}
+        disabledReason={disabledReason ?? getDownloadDisabledReason(snapshot)}
         busy={change.isPending}
         onClick={() => change.mutate({ name: snapshot.name })}
       >
@@ -205,7 +214,7 @@ const DownloadSnapshot = ({ snapshot, refusal }: { readonly snapshot: Snapshot; 
       </Button>
       {change.failure && (
         <div className="order-last basis-full">
-          <FailureNotice failure={change.failure} what="Failed to download the file" />
+          <FailureNotice failure={change.failure} errorTitle="Failed to download the file" />
         </div>
       )}
     </>

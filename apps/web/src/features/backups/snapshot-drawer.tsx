@@ -4,31 +4,31 @@ import type { Snapshot } from '@quorate/core/api/backups';
 import { useQuery } from '@tanstack/react-query';
 import { ReadFailure } from '../../components/failure-notice';
 import { useTRPC } from '../../lib/api-context';
-import { readFailure } from '../../lib/api-failure';
+import { toApiFailure } from '../../lib/api-failure';
 import { CopyButton } from '../../ui/copy-button';
 import { Drawer } from '../../ui/drawer';
 import { Notice } from '../../ui/notice';
 import { Skeleton } from '../../ui/skeleton';
-import { ToneMark } from '../../ui/tone-mark';
+import { StatusLabel } from '../../ui/status-label';
 import { snapshotQuery } from './backup-queries';
 import { SnapshotDetails } from './snapshot-details';
-import { stateLooks } from './snapshot-looks';
+import { stateStyles } from './snapshot-labels';
 
 type SnapshotDrawerProps = {
   readonly name: string;
-  /** Every snapshot that is known. */
-  readonly others: readonly Snapshot[];
-  readonly onFollow: (jobId: string) => void;
-  readonly onNews: (news: string) => void;
+  /** All backups that have been loaded. */
+  readonly allSnapshots: readonly Snapshot[];
+  readonly onJobStarted: (jobId: string) => void;
+  readonly onMessage: (message: string) => void;
   readonly onClose: () => void;
 };
 
-/** Everything about one snapshot: what proves it, what is in it, where it lies, and what can be done with it. */
-export const SnapshotDrawer = ({ name, others, onFollow, onNews, onClose }: SnapshotDrawerProps) => {
+/** A drawer that loads one backup and shows its verification results, contents, copies and actions. */
+export const SnapshotDrawer = ({ name, allSnapshots, onJobStarted, onMessage, onClose }: SnapshotDrawerProps) => {
   const query = useQuery(snapshotQuery(useTRPC(), name));
   const snapshot = query.data?.snapshot;
-  const failure = query.isError ? readFailure(query.error) : null;
-  const isGone = failure?.code === 'NOT_FOUND' || failure?.code === 'INVALID_INPUT';
+  const failure = query.isError ? toApiFailure(query.error) : null;
+  const isNotFound = failure?.code === 'NOT_FOUND' || failure?.code === 'INVALID_INPUT';
   return (
     <Drawer
       open
@@ -36,31 +36,31 @@ export const SnapshotDrawer = ({ name, others, onFollow, onNews, onClose }: Snap
       title="Backup"
       description={
         <span className="flex flex-wrap items-center gap-x-3">
-          {snapshot && !isGone && (
-            <ToneMark tone={stateLooks[snapshot.state].tone}>{stateLooks[snapshot.state].words}</ToneMark>
+          {snapshot && !isNotFound && (
+            <StatusLabel tone={stateStyles[snapshot.state].tone}>{stateStyles[snapshot.state].label}</StatusLabel>
           )}
           <span className="inline-flex items-center gap-1 font-mono text-xs wrap-anywhere">
             {name}
-            <CopyButton text={name} what="backup name" />
+            <CopyButton text={name} description="backup name" />
           </span>
         </span>
       }
     >
       {query.isPending && <Skeleton className="h-64" />}
-      {isGone ? (
+      {isNotFound ? (
         <Notice tone="neutral" role="status" title="Backup not found">
           <p className="text-soft">The backup was deleted, or it was pruned by the retention policy.</p>
         </Notice>
       ) : (
-        <ReadFailure error={query.error} what="The backup" isShown={snapshot !== undefined} />
+        <ReadFailure error={query.error} subject="The backup" hasStaleData={snapshot !== undefined} />
       )}
-      {snapshot && !isGone && (
+      {snapshot && !isNotFound && (
         <SnapshotDetails
           snapshot={snapshot}
-          others={others}
-          onFollow={onFollow}
-          onGone={(news) => {
-            onNews(news);
+          allSnapshots={allSnapshots}
+          onJobStarted={onJobStarted}
+          onDeleted={(message) => {
+            onMessage(message);
             onClose();
           }}
         />

@@ -1,13 +1,13 @@
 import type { Snapshot } from '@quorate/core/api/backups';
-import { encodingWords } from '@quorate/core/backup/encoding-words';
-import { capitalise, formatBytes, formatCount } from '../../lib/format';
+import { formatEncoding } from '@quorate/core/backup/format-encoding';
+import { capitalize, formatBytes, formatCount } from '../../lib/format';
 import { CopyButton } from '../../ui/copy-button';
 import { Fact } from '../../ui/fact';
-import { formatTook } from './format-took';
-import { originWords } from './snapshot-looks';
+import { formatElapsed } from './format-elapsed';
+import { originLabels } from './snapshot-labels';
 import { SnapshotTime } from './snapshot-time';
 
-/** What the manifest says of a snapshot. */
+/** Shows the metadata from a backup's manifest. */
 export const SnapshotFacts = ({ snapshot }: { readonly snapshot: Snapshot }) => (
   <dl className="grid grid-cols-2 gap-x-6 gap-y-3">
     <Fact name="Created">
@@ -18,8 +18,8 @@ export const SnapshotFacts = ({ snapshot }: { readonly snapshot: Snapshot }) => 
     </Fact>
     <Fact name="Size">{formatBytes(snapshot.sizeBytes)}</Fact>
     <Fact name="Revision">{snapshot.revision === null ? 'Unknown' : formatCount(snapshot.revision)}</Fact>
-    <Fact name="Trigger">{capitalise(originWords[snapshot.origin])}</Fact>
-    <Fact name="Duration">{formatTook(snapshot.durationMs)}</Fact>
+    <Fact name="Trigger">{capitalize(originLabels[snapshot.origin])}</Fact>
+    <Fact name="Duration">{formatElapsed(snapshot.durationMs)}</Fact>
     <Fact name="Cluster">
       {snapshot.isOfThisCluster
         ? 'This cluster'
@@ -30,14 +30,14 @@ export const SnapshotFacts = ({ snapshot }: { readonly snapshot: Snapshot }) => 
     <Fact name="Generation">{snapshot.generation ?? 'Unknown'}</Fact>
     {snapshot.encoding && (
       <Fact name="Format" wide>
-        {encodingWords(snapshot.encoding)}{' '}
+        {formatEncoding(snapshot.encoding)}{' '}
         <span className="text-xs text-faint">{formatBytes(snapshot.encoding.plainSizeBytes)} when decoded</span>
       </Fact>
     )}
     <Fact name="SHA-256" wide>
       <span className="inline-flex items-start gap-1">
         <code className="font-mono text-xs wrap-anywhere">{snapshot.sha256}</code>
-        <CopyButton text={snapshot.sha256} what="checksum" />
+        <CopyButton text={snapshot.sha256} description="checksum" />
       </span>
     </Fact>
   </dl>

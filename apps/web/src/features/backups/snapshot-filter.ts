@@ -1,25 +1,33 @@
+// The filter of the backup list, which is stored in the `state` and `day` URL parameters.
+
 import type { Snapshot } from '@quorate/core/api/backups';
-import type { QueryChanges } from '../../lib/use-address-query';
-import { SNAPSHOT_STATES, type SnapshotState } from './snapshot-looks';
+import type { QueryChanges } from '../../lib/use-query-params';
+import { SNAPSHOT_STATES, type SnapshotState } from './snapshot-labels';
 
 export type SnapshotFilter = {
-  readonly state?: SnapshotState /** Taken on this day, in UTC. */;
+  readonly state?: SnapshotState;
+  /** A UTC day (YYYY-MM-DD) that the backup must cover. */
   readonly day?: string;
 };
 
+/** The URL changes that clear the filter and the search. */
 export const NO_FILTER: QueryChanges = { state: null, day: null, search: null };
 
-/** From the query string; what makes no sense is left out. */
+/** Reads the filter from the query string. Invalid values are ignored. */
 export const readSnapshotFilter = (query: Pick<URLSearchParams, 'get'>): SnapshotFilter => {
-  const state = SNAPSHOT_STATES.find((one) => one === query.get('state'));
+  const state = SNAPSHOT_STATES.find((candidate) => candidate === query.get('state'));
   const day = query.get('day') ?? '';
   return { ...(state ? { state } : {}), ...(/^\d{4}-\d{2}-\d{2}$/.test(day) ? { day } : {}) };
 };
 
+/** Returns true if any filter is set. */
 export const isFiltered = (filter: SnapshotFilter): boolean => Object.keys(filter).length > 0;
 
-/** Taken that day, or still as good as one of that day. */
-export const fits = (
+/**
+ * Returns true if the backup matches the filter. A backup matches a day if it was created on that day or was still up
+ * to date on it.
+ */
+export const matchesFilter = (
   snapshot: Pick<Snapshot, 'state' | 'takenAt' | 'currentAt'>,
   { state, day }: SnapshotFilter,
 ): boolean =>

@@ -1,10 +1,12 @@
 import { formatCount } from '../../lib/format';
 import { Cell, Head, RowHead, Table } from '../../ui/table';
 
-/** How many records of each kind it holds, the most first. */
+/** A table of a backup's record counts by type, largest first. `keys` is null until the backup is verified. */
 export const SnapshotKeys = ({ keys }: { readonly keys: Readonly<Record<string, number>> | null }) => {
   if (keys === null) return <p className="text-soft">Records are counted when the backup is verified.</p>;
-  const rows = Object.entries(keys).toSorted(([one, most], [other, count]) => count - most || one.localeCompare(other));
+  const rows = Object.entries(keys).toSorted(
+    ([kindA, countA], [kindB, countB]) => countB - countA || kindA.localeCompare(kindB),
+  );
   if (rows.length === 0) return <p className="text-soft">The backup contains no records.</p>;
   return (
     <div className="rounded-xl border border-line">

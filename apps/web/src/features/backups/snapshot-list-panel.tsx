@@ -5,22 +5,22 @@ import { useQueryClient } from '@tanstack/react-query';
 import { Archive, FilterX, Trash2 } from 'lucide-react';
 import { BulkBar } from '../../components/bulk/bulk-bar';
 import { Selectable, type Selection, useSelection } from '../../components/bulk/selection';
-import { useFrame } from '../../components/frame';
 import { ListSearch, useSearch } from '../../components/list-search';
 import { ListFailure } from '../../components/list-state';
+import { usePageContext } from '../../components/page-context';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { formatPlural } from '../../lib/format';
-import type { QueryChanges } from '../../lib/use-address-query';
+import type { QueryChanges } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
 import { Segmented } from '../../ui/segmented';
 import { Skeleton } from '../../ui/skeleton';
 import { VirtualList } from '../../ui/virtual-list';
-import { readBackupsAgain } from './backup-queries';
-import { fits, isFiltered, NO_FILTER, type SnapshotFilter } from './snapshot-filter';
-import { SnapshotLine } from './snapshot-line';
-import { SNAPSHOT_STATES, stateLooks } from './snapshot-looks';
+import { invalidateBackups } from './backup-queries';
+import { isFiltered, matchesFilter, NO_FILTER, type SnapshotFilter } from './snapshot-filter';
+import { SNAPSHOT_STATES, stateStyles } from './snapshot-labels';
+import { SnapshotRow } from './snapshot-row';
 import { type Snapshots, useSnapshots } from './use-snapshots';
 
 type SnapshotListPanelProps = {
@@ -32,28 +32,31 @@ type SnapshotListPanelProps = {
 const ROW_HEIGHT = 81;
 const segments = [
   { value: '', label: 'All' },
-  ...SNAPSHOT_STATES.map((state) => ({ value: state as string, label: stateLooks[state].words })),
+  ...SNAPSHOT_STATES.map((state) => ({ value: state as string, label: stateStyles[state].label })),
 ];
 
-/** Every snapshot that is known, newest first. */
+/** The searchable list of cluster backups, newest first, with a status filter and bulk deletion. */
 export const SnapshotListPanel = ({ filter, onFilter, onOpen }: SnapshotListPanelProps) => {
   const search = useSearch();
   const list = useSnapshots(search);
-  const fitting = list.snapshots?.filter((snapshot) => fits(snapshot, filter)) ?? [];
-  // Files of one name go together.
-  const selection = useSelection([...new Map(fitting.map((one) => [one.name, one])).values()], ({ name }) => name);
-  const isNarrowed = isFiltered(filter) || search !== '';
+  const matchingSnapshots = list.snapshots?.filter((snapshot) => matchesFilter(snapshot, filter)) ?? [];
+  // Files with the same name are deleted together, so the selection has one entry per name.
+  const selection = useSelection(
+    [...new Map(matchingSnapshots.map((snapshot) => [snapshot.name, snapshot])).values()],
+    ({ name }) => name,
+  );
+  const hasFilter = isFiltered(filter) || search !== '';
   const note = isFiltered(filter)
-    ? `${fitting.length}${list.isComplete ? '' : ' or more'} of ${list.count}${filter.day ? `, created on ${filter.day}` : ''}`
+    ? `${matchingSnapshots.length}${list.isComplete ? '' : ' or more'} of ${list.count}${filter.day ? `, created on ${filter.day}` : ''}`
     : list.count;
   return (
     <Panel
       title="Backups"
       flush
       note={list.count && note}
-      actions={isNarrowed && <ClearButton onClear={() => onFilter(NO_FILTER)} />}
+      actions={hasFilter && <ClearButton onClear={() => onFilter(NO_FILTER)} />}
     >
-      <ListSearch what="backups" placeholder="Name, date, trigger or replica">
+      <ListSearch itemsName="backups" placeholder="Name, date, trigger or replica">
         <div className="max-w-full overflow-x-auto">
           <Segmented
             label="Filter by status"
@@ -63,21 +66,21 @@ export const SnapshotListPanel = ({ filter, onFilter, onOpen }: SnapshotListPane
           />
         </div>
       </ListSearch>
-      <DeleteMany selection={selection} isNarrowed={isNarrowed} />
-      <ListFailure error={list.error} what="The backups" onRetry={list.readAgain} />
+      <DeleteBackupsBar selection={selection} isFiltered={hasFilter} />
+      <ListFailure error={list.error} subject="The backups" onRetry={list.retry} />
       <ListBody
         key={`${filter.state} ${filter.day} ${search}`}
         list={list}
-        fitting={fitting}
+        matchingSnapshots={matchingSnapshots}
         selection={selection}
-        isNarrowed={isNarrowed}
+        isFiltered={hasFilter}
         onOpen={onOpen}
       />
     </Panel>
   );
 };
 
-const DeleteMany = (bar: { readonly selection: Selection<Snapshot>; readonly isNarrowed: boolean }) => {
+const DeleteBackupsBar = (props: { readonly selection: Selection<Snapshot>; readonly isFiltered: boolean }) => {
   const { backups } = useApi();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
@@ -85,9 +88,9 @@ const DeleteMany = (bar: { readonly selection: Selection<Snapshot>; readonly isN
     'All copies of these backups will be permanently deleted. Offline replicas delete their copies when they reconnect. The latest verified backup cannot be deleted here.';
   return (
     <BulkBar
-      {...bar}
+      {...props}
       noun="backup"
-      nameOf={({ name }) => name}
+      getName={({ name }) => name}
       actions={[
         {
           verb: 'Delete',
@@ -95,20 +98,20 @@ const DeleteMany = (bar: { readonly selection: Selection<Snapshot>; readonly isN
           icon: Trash2,
           word: 'delete',
           consequence,
-          run: ({ name }, once) => backups.remove.mutate({ name, force: false }, once),
+          run: ({ name }, idempotency) => backups.remove.mutate({ name, force: false }, idempotency),
         },
       ]}
-      refusal={useFrame().refusalFor('admin')}
-      onSettled={() => readBackupsAgain(queryClient, trpc)}
+      disabledReason={usePageContext().disabledReasonFor('admin')}
+      onSettled={() => invalidateBackups(queryClient, trpc)}
     />
   );
 };
 
 type ListBodyProps = Pick<SnapshotListPanelProps, 'onOpen'> & {
   readonly list: Snapshots;
-  readonly fitting: readonly Snapshot[];
+  readonly matchingSnapshots: readonly Snapshot[];
   readonly selection: Selection<Snapshot>;
-  readonly isNarrowed: boolean;
+  readonly isFiltered: boolean;
 };
 
 const ClearButton = ({ onClear }: { readonly onClear: () => void }) => (
@@ -117,12 +120,12 @@ const ClearButton = ({ onClear }: { readonly onClear: () => void }) => (
   </Button>
 );
 
-const ListBody = ({ list, fitting, selection, isNarrowed, onOpen }: ListBodyProps) => {
+const ListBody = ({ list, matchingSnapshots, selection, isFiltered: hasFilter, onOpen }: ListBodyProps) => {
   if (list.snapshots === null) return list.error ? null : <Skeleton className="m-4 h-40" />;
-  if (fitting.length === 0 && (list.isComplete || list.snapshots.length === 0))
+  if (matchingSnapshots.length === 0 && (list.isComplete || list.snapshots.length === 0))
     return (
       <div className="p-4">
-        {isNarrowed ? (
+        {hasFilter ? (
           <Empty icon={Archive} title="No matching backups" />
         ) : (
           <Empty icon={Archive} title="No backups yet">
@@ -137,18 +140,18 @@ const ListBody = ({ list, fitting, selection, isNarrowed, onOpen }: ListBodyProp
   return (
     <VirtualList
       label="Backups"
-      items={fitting}
-      keyOf={({ name, sha256 }) => `${name} ${sha256}`}
+      items={matchingSnapshots}
+      getKey={({ name, sha256 }) => `${name} ${sha256}`}
       estimateHeight={ROW_HEIGHT}
       renderItem={(snapshot) => (
         <Selectable selection={selection} item={snapshot} name={snapshot.name}>
-          <SnapshotLine snapshot={snapshot} onOpen={onOpen} />
+          <SnapshotRow snapshot={snapshot} onOpen={onOpen} />
         </Selectable>
       )}
-      onEndNear={list.readMore}
+      onEndNear={list.loadMore}
       footer={
         list.isComplete
-          ? `${formatPlural(fitting.length, 'backup')}. Old backups are pruned according to each replica's retention settings.`
+          ? `${formatPlural(matchingSnapshots.length, 'backup')}. Old backups are pruned according to each replica's retention settings.`
           : 'Loading…'
       }
     />

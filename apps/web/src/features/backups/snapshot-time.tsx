@@ -1,21 +1,24 @@
 import { formatTimestamp } from '../../lib/format';
 
-/** A time as the reader's clock and as the name of the file tell it; once where both are the same. */
+/**
+ * Shows a time in the user's time zone and in UTC, which backup file names use. Shows only UTC if the two are the same.
+ */
 export const SnapshotTime = ({
   at,
   inRow = false,
 }: {
-  /** ISO 8601. */ readonly at: string /** Both in one line, the second quieter. */;
+  /** The time in ISO 8601 format. */ readonly at: string;
+  /** Shows both times on one line instead of two. */
   readonly inRow?: boolean;
 }) => {
   const atMs = Date.parse(at);
   const utc = formatTimestamp(atMs, 'utc');
   const local = formatTimestamp(atMs, 'local');
-  const isSame = new Date(atMs).getTimezoneOffset() === 0;
+  const isLocalUtc = new Date(atMs).getTimezoneOffset() === 0;
   return (
     <time dateTime={at} className={`tabular-nums ${inRow ? 'flex flex-wrap gap-x-3' : 'flex flex-col'}`}>
-      <span className="whitespace-nowrap">{isSame ? utc : local}</span>
-      {!isSame && <span className="text-xs whitespace-nowrap text-faint">{utc}</span>}
+      <span className="whitespace-nowrap">{isLocalUtc ? utc : local}</span>
+      {!isLocalUtc && <span className="text-xs whitespace-nowrap text-faint">{utc}</span>}
     </time>
   );
 };

@@ -3,31 +3,33 @@
 import { useQueryClient } from '@tanstack/react-query';
 import { Camera } from 'lucide-react';
 import { FailureNotice } from '../../components/failure-notice';
-import { useFrame } from '../../components/frame';
+import { usePageContext } from '../../components/page-context';
 import { useApi, useTRPC } from '../../lib/api-context';
-import { useAddressQuery } from '../../lib/use-address-query';
 import { useChange } from '../../lib/use-change';
+import { useQueryParams } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { operationsKey } from './backup-queries';
 
 type TakeSnapshotButtonProps = {
-  /** Where it is taken; null: wherever the cluster prefers. */
+  /** The replica that creates the backup, or null to let the cluster choose. */
   readonly replica: string | null;
-  readonly look?: 'primary' | 'secondary';
+  readonly variant?: 'primary' | 'secondary';
   readonly size?: 'small' | 'normal';
 };
 
-/** Takes a snapshot now, as a job; the page then follows it (`?job=`), also after a reload. */
-export const TakeSnapshotButton = ({ replica, look = 'secondary', size = 'normal' }: TakeSnapshotButtonProps) => {
-  const { refusalFor } = useFrame();
+/**
+ * Starts a backup job. The job ID is stored in the URL (`?job=`), so the page keeps tracking the job after a reload.
+ */
+export const TakeSnapshotButton = ({ replica, variant = 'secondary', size = 'normal' }: TakeSnapshotButtonProps) => {
+  const { disabledReasonFor } = usePageContext();
   const change = useTakeSnapshot();
   return (
     <>
       <Button
-        look={look}
+        variant={variant}
         size={size}
         icon={Camera}
-        disabledReason={refusalFor('operator')}
+        disabledReason={disabledReasonFor('operator')}
         busy={change.isPending}
         onClick={() => change.mutate({ replica })}
         aria-label={replica === null ? undefined : `Create backup on ${replica}`}
@@ -36,23 +38,23 @@ export const TakeSnapshotButton = ({ replica, look = 'secondary', size = 'normal
       </Button>
       {change.failure && (
         <div className="basis-full">
-          <FailureNotice failure={change.failure} what="Failed to start the backup" />
+          <FailureNotice failure={change.failure} errorTitle="Failed to start the backup" />
         </div>
       )}
     </>
   );
 };
 
-/** The change itself. */
+/** Returns a mutation that starts a backup job and stores its ID in the URL. */
 export const useTakeSnapshot = () => {
   const { backups } = useApi();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
-  const [, changeAddress] = useAddressQuery();
+  const [, updateSearchParams] = useQueryParams();
   return useChange({
-    run: (input: { readonly replica: string | null }, once) => backups.create.mutate(input, once),
+    run: (input: { readonly replica: string | null }, idempotency) => backups.create.mutate(input, idempotency),
     onSuccess: ({ jobId }) => {
-      changeAddress({ job: jobId, take: null });
+      updateSearchParams({ job: jobId, take: null });
       void queryClient.invalidateQueries({ queryKey: operationsKey(trpc) });
     },
   });

@@ -2,13 +2,13 @@
 
 import { Camera } from 'lucide-react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
-import { useFrame } from '../../components/frame';
-import { useAddressQuery } from '../../lib/use-address-query';
+import { usePageContext } from '../../components/page-context';
+import { useQueryParams } from '../../lib/use-query-params';
 import { useTakeSnapshot } from './take-snapshot-button';
 
-/** For whoever came by a link: an address alone changes nothing. */
+/** Asks for confirmation when the user follows a `?take=1` link, because opening a URL must never change anything. */
 export const TakeSnapshotDialog = () => {
-  const [, changeAddress] = useAddressQuery();
+  const [, updateSearchParams] = useQueryParams();
   const change = useTakeSnapshot();
   return (
     <ConfirmDialog
@@ -16,13 +16,13 @@ export const TakeSnapshotDialog = () => {
       name={null}
       verb="Create backup"
       icon={Camera}
-      look="primary"
-      refusal={useFrame().refusalFor('operator')}
+      variant="primary"
+      disabledReason={usePageContext().disabledReasonFor('operator')}
       busy={change.isPending}
       failure={change.failure}
-      what="Failed to start the backup"
+      errorTitle="Failed to start the backup"
       onConfirm={() => change.mutate({ replica: null })}
-      onClose={() => changeAddress({ take: null })}
+      onClose={() => updateSearchParams({ take: null })}
     >
       <p>
         One replica saves the complete cluster state to a file and then verifies the file. The cluster keeps accepting

@@ -1,26 +1,29 @@
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { useChange } from '../../lib/use-change';
-import type { PlaceChange, Rules } from './policy-draft';
-import { backupPolicyQuery, readPolicyAgain } from './policy-queries';
+import type { DestinationChange, Rules } from './policy-draft';
+import { backupPolicyQuery, invalidatePolicy } from './policy-queries';
 
-/** Sets the policy of backups for the whole cluster: one button for one rule, or all of a form. */
+/**
+ * Returns the cluster-wide backup policy (null while it is loading) and two ways to change it: `change` saves a
+ * complete form, and `set` changes individual rules.
+ */
 export const useSetPolicy = () => {
   const api = useApi();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   const policy = useQuery(backupPolicyQuery(trpc)).data?.policy ?? null;
   const change = useChange({
-    run: (input: Rules & PlaceChange & { readonly ifMatch: string }, once) =>
-      api.backups.policy.set.mutate(input, once),
-    onSettled: () => readPolicyAgain(queryClient, trpc),
+    run: (input: Rules & DestinationChange & { readonly ifMatch: string }, idempotency) =>
+      api.backups.policy.set.mutate(input, idempotency),
+    onSettled: () => invalidatePolicy(queryClient, trpc),
   });
   return {
     policy,
     change,
-    /** Over what is there now. */
-    set: (part: Partial<Rules>): void => {
-      if (policy !== null) change.mutate({ ...policy.rules, ...part, ifMatch: policy.etag });
+    /** Applies `ruleChanges` on top of the current policy. Does nothing while the policy is loading. */
+    set: (ruleChanges: Partial<Rules>): void => {
+      if (policy !== null) change.mutate({ ...policy.rules, ...ruleChanges, ifMatch: policy.etag });
     },
   };
 };

@@ -4,29 +4,32 @@ import type { Snapshot } from '@quorate/core/api/backups';
 import { useInfiniteQuery } from '@tanstack/react-query';
 import { useEffect, useMemo } from 'react';
 import { useNow } from '../../components/clock';
-import { countWords } from '../../components/list-search';
+import { formatListCount } from '../../components/list-search';
 import { type QueryError, useTRPC } from '../../lib/api-context';
 import { snapshotsQuery } from './backup-queries';
 import { coverageStart } from './coverage';
 
 export type Snapshots = {
-  /** Newest first, as far as they were read; null before the first answer. */
+  /** The backups loaded so far, newest first, or null until the first response arrives. */
   readonly snapshots: readonly Snapshot[] | null;
-  /** How many there are, in words. */
+  /** The number of backups, formatted for display. */
   readonly count: string | undefined;
   readonly error: QueryError | null;
   readonly isComplete: boolean;
-  readonly readMore: () => void;
-  readonly readAgain: () => void;
+  readonly loadMore: () => void;
+  readonly retry: () => void;
 };
 
-/** Snapshots as far as anybody looked: at least those of the calendar. */
+/**
+ * Loads the backup list. Pages are fetched automatically until they cover the 12 weeks of the coverage calendar, and on
+ * demand after that.
+ */
 export const useSnapshots = (search = ''): Snapshots => {
   const query = useInfiniteQuery(snapshotsQuery(useTRPC(), search));
   const startMs = coverageStart(useNow());
   const snapshots = useMemo(() => query.data?.pages.flatMap((page) => page.snapshots) ?? null, [query.data]);
   const oldest = snapshots?.at(-1);
-  const isWanting =
+  const needsOlderPage =
     query.hasNextPage &&
     !query.isFetching &&
     !query.isError &&
@@ -34,16 +37,16 @@ export const useSnapshots = (search = ''): Snapshots => {
     Date.parse(oldest.takenAt) >= startMs;
   const { fetchNextPage } = query;
   useEffect(() => {
-    if (isWanting) void fetchNextPage();
-  }, [isWanting, fetchNextPage]);
+    if (needsOlderPage) void fetchNextPage();
+  }, [needsOlderPage, fetchNextPage]);
   return {
     snapshots,
-    count: countWords(query.data, { read: snapshots?.length ?? 0, search }),
+    count: formatListCount(query.data, { read: snapshots?.length ?? 0, search }),
     error: query.error,
     isComplete: query.data !== undefined && !query.hasNextPage,
-    readMore: () => {
+    loadMore: () => {
       if (query.hasNextPage && !query.isFetching && !query.isError) void fetchNextPage();
     },
-    readAgain: () => void (query.data ? fetchNextPage() : query.refetch()),
+    retry: () => void (query.data ? fetchNextPage() : query.refetch()),
   };
 };

@@ -3,65 +3,68 @@
 import { toClientError } from '@quorate/client/client-error';
 import { useState } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
-import { useFrame } from '../../components/frame';
+import { usePageContext } from '../../components/page-context';
 import { useServing } from '../../lib/api-context';
-import { readFailure } from '../../lib/api-failure';
+import { toApiFailure } from '../../lib/api-failure';
 import { Button } from '../../ui/button';
-import { placeToGo } from './elsewhere';
+import { findReachableReplica } from './other-replicas';
 
 type BrowseFailureProps = {
   readonly error: unknown;
-  /** What did not succeed: "The snapshot could not be opened". */
+  /** The title of the error, for example "Failed to open the backup". */
   readonly what: string;
-  /** Replicas with another copy that may open, should this one be broken. */
-  readonly others?: readonly string[];
+  /** The replicas with another copy, which are offered if this copy is corrupt. */
+  readonly otherReplicas?: readonly string[];
   readonly onRetry: () => void;
 };
 
-/** Why a snapshot does not answer, with the way to a replica that has it. */
-export const BrowseFailure = ({ error, what, others = [], onRetry }: BrowseFailureProps) => {
-  const { readObstacle, status } = useFrame();
-  const failure = readFailure(error);
-  const holders =
+/**
+ * Shows why a backup cannot be read, with a Retry button. If another replica has a copy, also offers to switch to that
+ * replica.
+ */
+export const BrowseFailure = ({ error, what, otherReplicas = [], onRetry }: BrowseFailureProps) => {
+  const { readBlockedReason, status } = usePageContext();
+  const failure = toApiFailure(error);
+  const replicasWithCopy =
     failure.code === 'SNAPSHOT_NOT_LOCAL'
       ? toClientError(error).data.replicas
       : failure.code === 'SNAPSHOT_CORRUPT'
-        ? others
+        ? otherReplicas
         : null;
-  const place = placeToGo(holders, status.members);
-  // A comparison that the live store has forgotten is begun again, not continued.
-  const again = failure.code === 'STALE_EDIT' ? 'Restart comparison' : 'Retry';
+  const target = findReachableReplica(replicasWithCopy, status.members);
+  // If etcd has compacted the revision of a comparison, the comparison must restart from the beginning.
+  const retryLabel = failure.code === 'STALE_EDIT' ? 'Restart comparison' : 'Retry';
   return (
     <div className="flex flex-col items-start gap-3">
       <FailureNotice
         failure={failure}
         tone="warning"
-        what={what}
-        hint={hintOf(failure.code, place !== null) ?? readObstacle}
+        errorTitle={what}
+        hint={getHint(failure.code, target !== null) ?? readBlockedReason}
       />
       <div className="flex flex-wrap gap-2">
-        {place && <GoThere replica={place.replica} url={place.publicUrl} onDone={onRetry} />}
-        <Button onClick={onRetry}>{again}</Button>
+        {target && <SwitchReplicaButton replica={target.replica} url={target.publicUrl} onDone={onRetry} />}
+        <Button onClick={onRetry}>{retryLabel}</Button>
       </div>
     </div>
   );
 };
 
-const hintOf = (code: string, canGo: boolean): string | null => {
+const getHint = (code: string, canSwitchReplica: boolean): string | null => {
   if (code === 'SNAPSHOT_NOT_LOCAL')
-    return canGo
+    return canSwitchReplica
       ? 'You can open the backup on that replica. The dashboard stays connected to that replica until you switch back.'
       : 'The dashboard cannot reach any replica that has this backup. Replicas copy backups from each other automatically if "copies" is enabled in the backup policy.';
   if (code === 'SNAPSHOT_CORRUPT')
-    return canGo
+    return canSwitchReplica
       ? 'Another replica has a separate copy, which may be intact.'
       : 'No other replica currently has a copy. See the verification results on the Cluster backups page.';
   if (code === 'STALE_EDIT') return 'etcd keeps the revision history for only one hour.';
   return null;
 };
 
-/** The page goes to another replica only because somebody asks for it. */
-const GoThere = ({
+/** Connects the dashboard to another replica. The switch happens only when the user clicks the button. */
+const SwitchReplicaButton = ({
   replica,
   url,
   onDone,
@@ -72,15 +75,15 @@ const GoThere = ({
 }) => {
   const serving = useServing();
   const [state, setState] = useState<'idle' | 'busy' | 'failed'>('idle');
-  const go = async (): Promise<void> => {
+  const switchReplica = async (): Promise<void> => {
     setState('busy');
-    const isThere = await serving.use(url);
-    setState(isThere ? 'idle' : 'failed');
-    if (isThere) onDone();
+    const isConnected = await serving.use(url);
+    setState(isConnected ? 'idle' : 'failed');
+    if (isConnected) onDone();
   };
   return (
     <>
-      <Button look="primary" busy={state === 'busy'} onClick={() => void go()}>
+      <Button variant="primary" busy={state === 'busy'} onClick={() => void switchReplica()}>
         Open on {replica}
       </Button>
       {state === 'failed' && (

@@ -1,45 +1,57 @@
 'use client';
 
 /**
- * Looks into one snapshot: its records by kind, one by one, and what is different now or in another snapshot. Reads, and changes nothing; what brings
- * records back is given to it. What is looked at stands in the address, so that it can be reloaded and sent.
+ * The backup browser. It lists the records in a cluster backup by type, and compares them with the live data or another
+ * backup. It only reads; the page passes in the dialog that restores records. The state is stored in the URL, so that a
+ * view can be reloaded and shared.
  */
 import { roleAllows } from '@quorate/core/access/role-allows';
 import type { ReactNode } from 'react';
-import { useFrame } from '../../components/frame';
+import { usePageContext } from '../../components/page-context';
 import { PageLink } from '../../components/page-link';
-import { useAddressQuery } from '../../lib/use-address-query';
+import { useQueryParams } from '../../lib/use-query-params';
 import { Notice } from '../../ui/notice';
-import { type BrowseAddress, browseChanges, readBrowseAddress } from './browse-address';
-import { OpenSnapshot } from './open-snapshot';
-import type { RestorePart } from './restore-part';
-import { SnapshotHead } from './snapshot-head';
+import { type BrowseParams, readBrowseParams, toQueryChanges } from './browse-params';
+import type { RestoreDialogComponent } from './restore-dialog-types';
+import { SnapshotContents } from './snapshot-contents';
+import { SnapshotHeader } from './snapshot-header';
 
-type BrowseViewProps = { /** Brings records back; null: this page cannot. */ readonly restore: RestorePart };
+type BrowseViewProps = {
+  /** The dialog that restores records, or null if the page has none. */
+  readonly restoreDialog: RestoreDialogComponent;
+};
 
-export const BrowseView = ({ restore }: BrowseViewProps) => {
-  const { reader } = useFrame();
-  const [query, changeAddress] = useAddressQuery();
-  const at = readBrowseAddress(query);
-  if (!roleAllows(reader.role, 'operator'))
+/**
+ * Renders the browser for the backup named in the URL, or a notice if the name is invalid or the user lacks the
+ * operator role.
+ */
+export const BrowseView = ({ restoreDialog }: BrowseViewProps) => {
+  const { currentUser } = usePageContext();
+  const [query, updateSearchParams] = useQueryParams();
+  const params = readBrowseParams(query);
+  if (!roleAllows(currentUser.role, 'operator'))
     return (
-      <Stop title="Browsing backups requires the operator role">
-        Your role is {reader.role}. A backup contains all records of the cluster. Ask an administrator for the operator
-        role.
-      </Stop>
+      <UnavailableNotice title="Browsing backups requires the operator role">
+        Your role is {currentUser.role}. A backup contains all records of the cluster. Ask an administrator for the
+        operator role.
+      </UnavailableNotice>
     );
-  if (at === null)
-    return <Stop title="Backup not found">A backup name consists of “quorate-”, a UTC timestamp and “.db”.</Stop>;
-  const change = (part: Partial<BrowseAddress>): void => changeAddress(browseChanges(part));
+  if (params === null)
+    return (
+      <UnavailableNotice title="Backup not found">
+        A backup name consists of “quorate-”, a UTC timestamp and “.db”.
+      </UnavailableNotice>
+    );
+  const updateParams = (changes: Partial<BrowseParams>): void => updateSearchParams(toQueryChanges(changes));
   return (
     <>
-      <SnapshotHead at={at} />
-      <OpenSnapshot key={at.snapshot} at={at} restore={restore} onChange={change} />
+      <SnapshotHeader params={params} />
+      <SnapshotContents key={params.snapshot} params={params} restoreDialog={restoreDialog} onChange={updateParams} />
     </>
   );
 };
 
-const Stop = ({ title, children }: { readonly title: string; readonly children: ReactNode }) => (
+const UnavailableNotice = ({ title, children }: { readonly title: string; readonly children: ReactNode }) => (
   <Notice tone="neutral" title={title}>
     <p className="text-soft">{children}</p>
     <PageLink href="/backups" className="self-start underline decoration-field underline-offset-4 hover:text-ink">

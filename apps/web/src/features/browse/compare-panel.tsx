@@ -1,7 +1,7 @@
 'use client';
 
 import type { Snapshot } from '@quorate/core/api/backups';
-import { snapshotTimeOf } from '@quorate/core/backup/snapshot-name';
+import { parseSnapshotTime } from '@quorate/core/backup/snapshot-name';
 import { useQuery } from '@tanstack/react-query';
 import { Equal, RefreshCw } from 'lucide-react';
 import { useTRPC } from '../../lib/api-context';
@@ -16,77 +16,81 @@ import { Panel } from '../../ui/panel';
 import { Segmented } from '../../ui/segmented';
 import { SelectField } from '../../ui/select-field';
 import { VirtualList } from '../../ui/virtual-list';
-import { type BrowseAddress, CHANGES, LIVE } from './browse-address';
 import { BrowseFailure } from './browse-failure';
+import { type BrowseParams, CHANGES, LIVE } from './browse-params';
 import { snapshotNamesQuery } from './browse-queries';
-import { changeLooks, sideWords } from './change-looks';
-import { DifferenceLine } from './difference-line';
+import { changeStyles, formatSideName } from './change-styles';
+import { DifferenceRow } from './difference-row';
 import { DifferenceSumsPanel } from './difference-sums-panel';
-import { OpeningNotice } from './opening-notice';
+import { OpeningProgress } from './opening-progress';
 import { type Differences, useDifferences } from './use-differences';
 
 const ROW_HEIGHT = 37;
 
-type ComparePanelProps = { readonly at: BrowseAddress; readonly onChange: (at: Partial<BrowseAddress>) => void };
+type ComparePanelProps = { readonly params: BrowseParams; readonly onChange: (params: Partial<BrowseParams>) => void };
 
-/** What is different from the live store, or in another snapshot: by kind and record by record. */
-export const ComparePanel = ({ at, onChange }: ComparePanelProps) => {
-  const list = useDifferences(at);
+/**
+ * The Compare view of the backup browser. It lists the records that differ from the live data or another backup, with
+ * totals by type.
+ */
+export const ComparePanel = ({ params, onChange }: ComparePanelProps) => {
+  const list = useDifferences(params);
   const snapshots = useQuery(snapshotNamesQuery(useTRPC())).data ?? [];
   return (
     <div className="grid grid-cols-1 items-start gap-4 xl:grid-cols-[minmax(0,1fr)_26rem]">
       <Panel
         title="Differences"
-        note={<Sides list={list} />}
+        note={<ComparisonTarget list={list} />}
         flush
         actions={
-          at.against === LIVE && (
-            <Button size="small" icon={RefreshCw} busy={list.isFetching} onClick={list.beginAgain}>
+          params.against === LIVE && (
+            <Button size="small" icon={RefreshCw} busy={list.isFetching} onClick={list.restart}>
               Refresh
             </Button>
           )
         }
       >
-        <CompareFilters at={at} snapshots={snapshots} onChange={onChange} />
+        <CompareFilters params={params} snapshots={snapshots} onChange={onChange} />
         {list.error !== null && (
           <div className="p-4">
-            <BrowseFailure error={list.error} what="Failed to compare the backup" onRetry={list.readAgain} />
+            <BrowseFailure error={list.error} what="Failed to compare the backup" onRetry={list.retry} />
           </div>
         )}
         <DifferenceList
-          key={JSON.stringify({ ...at, record: null })}
-          at={at}
+          key={JSON.stringify({ ...params, record: null })}
+          params={params}
           list={list}
           onOpen={(record) => onChange({ record })}
         />
       </Panel>
-      <DifferenceSumsPanel at={at} list={list} />
+      <DifferenceSumsPanel params={params} list={list} />
     </div>
   );
 };
 
-const Sides = ({ list: { sides } }: { readonly list: Differences }) =>
+const ComparisonTarget = ({ list: { sides } }: { readonly list: Differences }) =>
   sides && (
     <span className="tabular-nums">
       between this backup and revision {formatCount(sides.after.revision)} of{' '}
-      <span className="wrap-anywhere">{sideWords(sides.after.name)}</span>
+      <span className="wrap-anywhere">{formatSideName(sides.after.name)}</span>
     </span>
   );
 
 type DifferenceListProps = {
-  readonly at: BrowseAddress;
+  readonly params: BrowseParams;
   readonly list: Differences;
   readonly onOpen: (path: string) => void;
 };
 
-const DifferenceList = ({ at, list, onOpen }: DifferenceListProps) => {
-  if (list.sides === null) return list.error === null && <OpeningNotice what="Comparing records" usualMs={null} />;
-  if (list.isOver && list.differences.length === 0)
+const DifferenceList = ({ params, list, onOpen }: DifferenceListProps) => {
+  if (list.sides === null) return list.error === null && <OpeningProgress title="Comparing records" typicalMs={null} />;
+  if (list.isComplete && list.differences.length === 0)
     return (
       <div className="p-4">
         <Empty icon={Equal} title="No differences">
           <p>
-            {formatPlural(list.searched, 'record')} compared{at.includeInternal ? '' : ', excluding internal records'}.
+            {formatPlural(list.searched, 'record')} compared
+            {params.includeInternal ? '' : ', excluding internal records'}.
           </p>
         </Empty>
       </div>
@@ -95,38 +99,39 @@ const DifferenceList = ({ at, list, onOpen }: DifferenceListProps) => {
     <VirtualList
       label="Differences"
       items={list.differences}
-      keyOf={({ path }) => path}
+      getKey={({ path }) => path}
       estimateHeight={ROW_HEIGHT}
-      renderItem={(difference) => <DifferenceLine difference={difference} onOpen={onOpen} />}
-      onEndNear={list.readMore}
-      footer={footerOf(list)}
+      renderItem={(difference) => <DifferenceRow difference={difference} onOpen={onOpen} />}
+      onEndNear={list.loadMore}
+      footer={formatFooter(list)}
     />
   );
 };
 
-const footerOf = ({ differences, searched, isOver, isFull, error }: Differences): string => {
+const formatFooter = ({ differences, searched, isComplete, isAtLimit, error }: Differences): string => {
   const compared = `${formatPlural(differences.length, 'difference')} in ${formatCount(searched)} records`;
-  if (isOver) return `${compared}.`;
-  return isFull || error !== null ? `${compared}. The comparison is incomplete.` : `${compared} so far. Comparing…`;
+  if (isComplete) return `${compared}.`;
+  return isAtLimit || error !== null ? `${compared}. The comparison is incomplete.` : `${compared} so far. Comparing…`;
 };
 
 type CompareFiltersProps = {
-  readonly at: BrowseAddress;
-  /** Newest first. */
+  readonly params: BrowseParams;
+  /** The available backups, newest first. */
   readonly snapshots: readonly Pick<Snapshot, 'name'>[];
-  readonly onChange: (at: Partial<BrowseAddress>) => void;
+  readonly onChange: (params: Partial<BrowseParams>) => void;
 };
 
 const segments = [
   { value: '', label: 'All' },
-  ...CHANGES.map((change) => ({ value: change as string, label: changeLooks[change].words })),
+  ...CHANGES.map((change) => ({ value: change as string, label: changeStyles[change].label })),
 ];
 
-/** What the snapshot is compared with, and which differences are shown. It stands in the address. */
-const CompareFilters = ({ at, snapshots, onChange }: CompareFiltersProps) => {
+/** The controls for the comparison target and the filters. Their values are stored in the URL. */
+const CompareFilters = ({ params, snapshots, onChange }: CompareFiltersProps) => {
   const zone = usePreference(timeZonePreference);
-  const names = snapshots.map(({ name }) => name).filter((name) => name !== at.snapshot);
-  const known = at.against === LIVE || names.includes(at.against) ? names : [...names, at.against];
+  const names = snapshots.map(({ name }) => name).filter((name) => name !== params.snapshot);
+  const selectableNames =
+    params.against === LIVE || names.includes(params.against) ? names : [...names, params.against];
   return (
     <search aria-label="Comparison options" className="flex flex-col gap-3 border-b border-line px-4 py-3">
       <div className="grid grid-cols-1 items-end gap-3 sm:grid-cols-2">
@@ -134,16 +139,16 @@ const CompareFilters = ({ at, snapshots, onChange }: CompareFiltersProps) => {
           label="Compare with"
           options={[
             { value: LIVE, label: 'Live data' },
-            ...known.map((name) => ({ value: name, label: labelOf(name, zone) })),
+            ...selectableNames.map((name) => ({ value: name, label: formatBackupLabel(name, zone) })),
           ]}
-          value={at.against}
+          value={params.against}
           onValue={(against) => onChange({ against })}
         />
         <FilterField
           label="Path prefix"
           placeholder="access/users/"
           maxLength={4096}
-          value={at.prefix}
+          value={params.prefix}
           onValue={(prefix) => onChange({ prefix })}
         />
       </div>
@@ -151,10 +156,10 @@ const CompareFilters = ({ at, snapshots, onChange }: CompareFiltersProps) => {
         <Segmented
           label="Filter by change"
           segments={segments}
-          value={at.change ?? ''}
+          value={params.change ?? ''}
           onChange={(value) => onChange({ change: CHANGES.find((change) => change === value) ?? null })}
         />
-        <Checkbox checked={at.includeInternal} onChange={(includeInternal) => onChange({ includeInternal })}>
+        <Checkbox checked={params.includeInternal} onChange={(includeInternal) => onChange({ includeInternal })}>
           Include internal records
         </Checkbox>
       </div>
@@ -162,5 +167,5 @@ const CompareFilters = ({ at, snapshots, onChange }: CompareFiltersProps) => {
   );
 };
 
-const labelOf = (name: string, zone: TimeZone): string =>
-  `Backup from ${formatTimestamp(snapshotTimeOf(name) ?? 0, zone)}`;
+const formatBackupLabel = (name: string, zone: TimeZone): string =>
+  `Backup from ${formatTimestamp(parseSnapshotTime(name) ?? 0, zone)}`;

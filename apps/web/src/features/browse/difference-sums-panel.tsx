@@ -5,19 +5,25 @@ import { formatCount, formatPlural } from '../../lib/format';
 import { Button } from '../../ui/button';
 import { Panel } from '../../ui/panel';
 import { Cell, Head, RowHead, Table } from '../../ui/table';
-import { type BrowseAddress, browseHref, CHANGES } from './browse-address';
-import { changeLooks } from './change-looks';
-import { type Differences, MOST_DIFFERENCES } from './use-differences';
+import { type BrowseParams, browseHref, CHANGES } from './browse-params';
+import { changeStyles } from './change-styles';
+import { type Differences, MAX_DIFFERENCES } from './use-differences';
 
-/** How many differences there are of each kind; each kind leads to its own. */
-export const DifferenceSumsPanel = ({ at, list }: { readonly at: BrowseAddress; readonly list: Differences }) => (
+/** Shows the number of differences for each record type. Each type links to a list of its differences. */
+export const DifferenceSumsPanel = ({
+  params,
+  list,
+}: {
+  readonly params: BrowseParams;
+  readonly list: Differences;
+}) => (
   <Panel
     title="By type"
-    note={list.isOver ? formatPlural(list.differences.length, 'difference') : 'partial results'}
+    note={list.isComplete ? formatPlural(list.differences.length, 'difference') : 'partial results'}
     flush
   >
     {list.sums.length === 0 ? (
-      <p className="p-4 text-soft">{list.isOver ? 'No differences.' : 'No differences so far.'}</p>
+      <p className="p-4 text-soft">{list.isComplete ? 'No differences.' : 'No differences so far.'}</p>
     ) : (
       <Table
         label="Differences by type"
@@ -26,7 +32,7 @@ export const DifferenceSumsPanel = ({ at, list }: { readonly at: BrowseAddress; 
             <Head>Type</Head>
             {CHANGES.map((change) => (
               <Head key={change} align="right">
-                {changeLooks[change].words}
+                {changeStyles[change].label}
               </Head>
             ))}
           </>
@@ -36,7 +42,7 @@ export const DifferenceSumsPanel = ({ at, list }: { readonly at: BrowseAddress; 
           <tr key={sums.kind}>
             <RowHead>
               <PageLink
-                href={browseHref({ ...at, prefix: sums.prefix, record: null })}
+                href={browseHref({ ...params, prefix: sums.prefix, record: null })}
                 className="wrap-anywhere underline decoration-field underline-offset-4 hover:decoration-current"
               >
                 {sums.kind}
@@ -51,22 +57,23 @@ export const DifferenceSumsPanel = ({ at, list }: { readonly at: BrowseAddress; 
         ))}
       </Table>
     )}
-    {!list.isOver && list.error === null && <ReadAll list={list} />}
+    {!list.isComplete && list.error === null && <CompareAllControl list={list} />}
   </Panel>
 );
 
-const ReadAll = ({ list }: { readonly list: Differences }) => {
-  if (list.isFull)
+/** Offers to load the remaining pages of the comparison, so that the totals are complete. */
+const CompareAllControl = ({ list }: { readonly list: Differences }) => {
+  if (list.isAtLimit)
     return (
       <p className="border-t border-line p-4 text-xs text-soft">
-        The dashboard shows up to {formatCount(MOST_DIFFERENCES)} differences. Narrow the filter, or export all
+        The dashboard shows up to {formatCount(MAX_DIFFERENCES)} differences. Narrow the filter, or export all
         differences with <code>quorate backup diff … --all</code>.
       </p>
     );
   return (
     <div className="flex flex-wrap items-center gap-3 border-t border-line p-4">
-      <Button size="small" onClick={list.isReadingAll ? list.stop : list.readAll}>
-        {list.isReadingAll ? 'Stop' : 'Compare all'}
+      <Button size="small" onClick={list.isLoadingAll ? list.stop : list.loadAll}>
+        {list.isLoadingAll ? 'Stop' : 'Compare all'}
       </Button>
       <span className="text-xs text-faint tabular-nums">{formatCount(list.searched)} records compared</span>
     </div>

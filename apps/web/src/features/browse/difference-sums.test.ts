@@ -3,8 +3,8 @@ import { sumDifferences } from './difference-sums';
 
 const difference = (path: string, kind: string, change: 'added' | 'removed' | 'changed') => ({ path, kind, change });
 
-describe('differences by kind', () => {
-  it('are counted by what has changed', () => {
+describe('sumDifferences', () => {
+  it('counts the differences of each kind by type of change', () => {
     const sums = sumDifferences([
       difference('access/users/a', 'access/users', 'changed'),
       difference('access/users/b', 'access/users', 'removed'),
@@ -17,7 +17,7 @@ describe('differences by kind', () => {
     ]);
   });
 
-  it('lead to the records of the kind, also to one that is a kind by itself', () => {
+  it('derives the path prefix of each kind, including a kind that is a single record', () => {
     const prefixes = sumDifferences([
       difference('access/setup', 'access/setup', 'removed'),
       difference('other:/registry/a', 'other', 'added'),
@@ -25,7 +25,7 @@ describe('differences by kind', () => {
     expect(prefixes.map(({ prefix }) => prefix)).toEqual(['access/setup', 'other:']);
   });
 
-  it('are none when nothing differs', () => {
+  it('returns an empty list if nothing differs', () => {
     expect(sumDifferences([])).toEqual([]);
   });
 });

@@ -3,19 +3,19 @@
 import { PageLink } from '../../components/page-link';
 import { formatBytes, formatCount } from '../../lib/format';
 import { Panel } from '../../ui/panel';
-import { type BrowseAddress, browseHref } from './browse-address';
+import { type BrowseParams, browseHref } from './browse-params';
 import { type KindFamily, sumKinds } from './kind-tree';
 
-type KindTreePanelProps = { readonly at: BrowseAddress; readonly families: readonly KindFamily[] };
+type KindTreePanelProps = { readonly params: BrowseParams; readonly families: readonly KindFamily[] };
 
-/** Every kind of record with how many there are and how large they are together; each leads to its records. */
-export const KindTreePanel = ({ at, families }: KindTreePanelProps) => {
-  const all = sumKinds(families);
-  const rowOf = (label: string, prefix: string, sums: Sums) => (
+/** The navigation tree of record types, with the count and total size of each. Each type links to its records. */
+export const KindTreePanel = ({ params, families }: KindTreePanelProps) => {
+  const totals = sumKinds(families);
+  const renderRow = (label: string, prefix: string, sums: Sums) => (
     <KindRow
       label={label}
-      href={browseHref({ snapshot: at.snapshot, prefix })}
-      isCurrent={at.prefix === prefix}
+      href={browseHref({ snapshot: params.snapshot, prefix })}
+      isCurrent={params.prefix === prefix}
       sums={sums}
     />
   );
@@ -23,14 +23,14 @@ export const KindTreePanel = ({ at, families }: KindTreePanelProps) => {
     <Panel title="Record types" flush>
       <nav aria-label="Record types" className="max-h-[70dvh] overflow-y-auto rounded-b-xl p-2">
         <ul className="flex flex-col">
-          <li>{rowOf('All records', '', all)}</li>
+          <li>{renderRow('All records', '', totals)}</li>
           {families.map(({ family, prefix, kinds, ...sums }) => (
             <li key={family}>
-              {rowOf(family, prefix, sums)}
+              {renderRow(family, prefix, sums)}
               {kinds.length > 0 && (
                 <ul className="ml-3 flex flex-col border-l border-line pl-1.5">
                   {kinds.map((kind) => (
-                    <li key={kind.kind}>{rowOf(kind.label, kind.prefix, kind)}</li>
+                    <li key={kind.kind}>{renderRow(kind.label, kind.prefix, kind)}</li>
                   ))}
                 </ul>
               )}

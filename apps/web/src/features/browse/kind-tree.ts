@@ -1,10 +1,16 @@
-/** Kinds of records as a tree of two levels: "access" with "access/users", "access/sessions" … below it. Pure. */
+/**
+ * Arranges the record kinds of a backup in a two-level tree. For example, the family "access" contains the kinds
+ * "access/users" and "access/sessions".
+ */
 import type { RecordKind } from '@quorate/core/api/browse';
 
-type Sums = { readonly records: number /** Null: still being measured. */; readonly bytes: number | null };
+type Sums = {
+  readonly records: number /** The total size, or null while it is being calculated. */;
+  readonly bytes: number | null;
+};
 export type KindLeaf = Sums & {
   readonly kind: string;
-  /** "users" below "access". */
+  /** The name without the family, for example "users" for "access/users". */
   readonly label: string;
   readonly prefix: string;
   readonly isInternal: boolean;
@@ -12,50 +18,56 @@ export type KindLeaf = Sums & {
 export type KindFamily = Sums & {
   readonly family: string;
   readonly prefix: string;
-  /** Empty: the family is one kind. */
+  /** Empty if the family consists of one kind with the same name. */
   readonly kinds: readonly KindLeaf[];
 };
 
 const OTHER = 'other';
 
-/** In the order of their names; what is not Quorate's comes last. */
+/** Builds the tree, sorted by name. Keys that do not belong to Quorate (the family "other") come last. */
 export const buildKindTree = (kinds: readonly RecordKind[]): readonly KindFamily[] => {
   const names = [...new Set(kinds.map(({ family }) => family))].toSorted(
-    (one, next) => rank(one) - rank(next) || one.localeCompare(next),
+    (a, b) => rank(a) - rank(b) || a.localeCompare(b),
   );
   return names.map((family) => {
-    const own = kinds
-      .filter((kind) => kind.family === family)
-      .toSorted((one, next) => one.kind.localeCompare(next.kind));
-    const leaves = own.map((kind) => leafOf(kind, kinds));
-    const [only] = leaves;
-    const isOne = leaves.length === 1 && only?.kind === family;
-    return { family, prefix: isOne && only ? only.prefix : `${family}/`, ...sumKinds(own), kinds: isOne ? [] : leaves };
+    const familyKinds = kinds.filter((kind) => kind.family === family).toSorted((a, b) => a.kind.localeCompare(b.kind));
+    const leaves = familyKinds.map((kind) => toLeaf(kind, kinds));
+    const [firstLeaf] = leaves;
+    const isSingleKind = leaves.length === 1 && firstLeaf?.kind === family;
+    return {
+      family,
+      prefix: isSingleKind && firstLeaf ? firstLeaf.prefix : `${family}/`,
+      ...sumKinds(familyKinds),
+      kinds: isSingleKind ? [] : leaves,
+    };
   });
 };
 
-/** All of them together. */
+/** Adds up the record counts and sizes. The size is null if any size is still unknown. */
 export const sumKinds = (kinds: readonly Sums[]): Sums => ({
   records: kinds.reduce((sum, { records }) => sum + records, 0),
   bytes: kinds.some(({ bytes }) => bytes === null) ? null : kinds.reduce((sum, { bytes }) => sum + (bytes ?? 0), 0),
 });
 
-/** How the paths of this kind begin. A kind of one record may be that record itself, with nothing below it. */
-export const prefixOfKind = (
+/**
+ * Returns the path prefix that selects the records of a kind. A kind with one record may be that record's full path, so
+ * its prefix has no trailing slash unless it would also match another kind.
+ */
+export const getKindPrefix = (
   { kind, records }: Pick<RecordKind, 'kind' | 'records'>,
-  known: readonly string[],
+  allKinds: readonly string[],
 ): string => {
   if (kind === OTHER) return `${OTHER}:`;
-  const isAmbiguous = known.some((other) => other !== kind && other.startsWith(kind));
+  const isAmbiguous = allKinds.some((other) => other !== kind && other.startsWith(kind));
   return records > 1 || isAmbiguous ? `${kind}/` : kind;
 };
 
-const leafOf = (kind: RecordKind, all: readonly RecordKind[]): KindLeaf => ({
+const toLeaf = (kind: RecordKind, all: readonly RecordKind[]): KindLeaf => ({
   kind: kind.kind,
   label: kind.kind.startsWith(`${kind.family}/`) ? kind.kind.slice(kind.family.length + 1) : kind.kind,
-  prefix: prefixOfKind(
+  prefix: getKindPrefix(
     kind,
-    all.map((one) => one.kind),
+    all.map((entry) => entry.kind),
   ),
   isInternal: kind.isInternal,
   records: kind.records,

@@ -6,41 +6,44 @@ import type { ReactNode } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
 import { PageLink } from '../../components/page-link';
 import { useTRPC } from '../../lib/api-context';
-import { readFailure } from '../../lib/api-failure';
+import { toApiFailure } from '../../lib/api-failure';
 import { Button } from '../../ui/button';
 import { CopyButton } from '../../ui/copy-button';
 import { Drawer } from '../../ui/drawer';
 import { Notice } from '../../ui/notice';
 import { ProgressBar } from '../../ui/progress-bar';
-import { type BrowseAddress, browseHref } from './browse-address';
 import { BrowseFailure } from './browse-failure';
+import { type BrowseParams, browseHref } from './browse-params';
 import { recordQuery, snapshotNamesQuery } from './browse-queries';
-import { findWords, outcomeWords } from './find-search';
-import { OpeningNotice } from './opening-notice';
+import { OpeningProgress } from './opening-progress';
 import { RecordComparison } from './record-comparison';
 import { RecordFacts } from './record-facts';
+import { describeSearch, outcomeLabels } from './record-search';
 import { RecordValue } from './record-value';
 import { RestoreButton } from './restore-button';
-import type { RestorePart } from './restore-part';
+import type { RestoreDialogComponent } from './restore-dialog-types';
 import { useFindRecord } from './use-find-record';
 
 type RecordDrawerProps = {
-  readonly at: BrowseAddress;
+  readonly params: BrowseParams;
   readonly path: string;
-  readonly restore: RestorePart;
+  readonly restoreDialog: RestoreDialogComponent;
   readonly onClose: () => void;
 };
 
-/** One record: what it says in the snapshot, what it says elsewhere, and which snapshot still has it. */
-export const RecordDrawer = ({ at, path, restore, onClose }: RecordDrawerProps) => {
-  const { snapshot } = at;
+/**
+ * A drawer for one record of a backup. It shows the value and a comparison, and can search other backups for the
+ * record.
+ */
+export const RecordDrawer = ({ params, path, restoreDialog, onClose }: RecordDrawerProps) => {
+  const { snapshot } = params;
   const query = useQuery(recordQuery(useTRPC(), snapshot, path));
-  const isMissing = query.isError && readFailure(query.error).code === 'NOT_FOUND';
+  const isMissing = query.isError && toApiFailure(query.error).code === 'NOT_FOUND';
   const record = query.data?.record;
   const comparison = (
-    <Part title="Comparison">
-      <RecordComparison snapshot={snapshot} path={path} against={at.against} />
-    </Part>
+    <Section title="Comparison">
+      <RecordComparison snapshot={snapshot} path={path} against={params.against} />
+    </Section>
   );
   return (
     <Drawer
@@ -51,11 +54,11 @@ export const RecordDrawer = ({ at, path, restore, onClose }: RecordDrawerProps) 
       description={
         <span className="inline-flex items-center gap-1 font-mono text-xs wrap-anywhere">
           {path}
-          <CopyButton text={path} what="record path" />
+          <CopyButton text={path} description="record path" />
         </span>
       }
     >
-      {query.isPending && <OpeningNotice what="Loading the record" usualMs={null} />}
+      {query.isPending && <OpeningProgress title="Loading the record" typicalMs={null} />}
       {isMissing && (
         <Notice tone="neutral" role="status" title="Record not found in this backup">
           <p className="text-soft">
@@ -68,39 +71,39 @@ export const RecordDrawer = ({ at, path, restore, onClose }: RecordDrawerProps) 
       )}
       {record && (
         <div role="group" aria-label="Actions" className="flex flex-wrap gap-2 empty:hidden">
-          <RestoreButton part={restore} snapshot={snapshot} paths={[path]}>
+          <RestoreButton dialog={restoreDialog} snapshot={snapshot} paths={[path]}>
             Restore record…
           </RestoreButton>
         </div>
       )}
-      {at.view === 'compare' && comparison}
+      {params.view === 'compare' && comparison}
       {record && (
-        <Part title="Value in this backup">
+        <Section title="Value in this backup">
           <RecordValue key={`${snapshot} ${path}`} snapshot={snapshot} record={record} />
-        </Part>
+        </Section>
       )}
-      {at.view === 'records' && comparison}
+      {params.view === 'records' && comparison}
       {record && <RecordFacts record={record} />}
-      <Part title="Other backups">
+      <Section title="Other backups">
         <FindRecord key={path} path={path} />
-      </Part>
+      </Section>
     </Drawer>
   );
 };
 
-const Part = ({ title, children }: { readonly title: string; readonly children: ReactNode }) => (
+const Section = ({ title, children }: { readonly title: string; readonly children: ReactNode }) => (
   <section aria-label={title} className="flex flex-col gap-2">
     <h3 className="text-sm font-semibold">{title}</h3>
     {children}
   </section>
 );
 
-/** Which snapshot is the newest that has a record: for what is gone now. */
+/** Searches for the latest backup that contains a record, which helps to recover a deleted record. */
 const FindRecord = ({ path }: { readonly path: string }) => {
   const newest = useQuery(snapshotNamesQuery(useTRPC())).data?.[0]?.name ?? null;
   const search = useFindRecord(path);
   const isSearching = search.phase === 'searching';
-  const from = search.phase === 'idle' ? newest : search.nextName;
+  const startName = search.phase === 'idle' ? newest : search.nextName;
   return (
     <div className="flex flex-col gap-3">
       <div className="flex flex-wrap items-center gap-3">
@@ -111,8 +114,8 @@ const FindRecord = ({ path }: { readonly path: string }) => {
         ) : (
           <Button
             icon={Search}
-            disabledReason={from === null ? 'There are no more backups to search.' : null}
-            onClick={() => from !== null && search.begin(from)}
+            disabledReason={startName === null ? 'There are no more backups to search.' : null}
+            onClick={() => startName !== null && search.start(startName)}
           >
             {search.phase === 'idle' ? 'Find latest backup with this record' : 'Search older backups'}
           </Button>
@@ -125,9 +128,9 @@ const FindRecord = ({ path }: { readonly path: string }) => {
       </div>
       {isSearching && <ProgressBar label="Searching backups" percent={null} />}
       <p role="status" className="wrap-anywhere empty:hidden">
-        {findWords(search)}
+        {describeSearch(search)}
       </p>
-      {search.failure && <FailureNotice failure={search.failure} what="Failed to search the backups" />}
+      {search.failure && <FailureNotice failure={search.failure} errorTitle="Failed to search the backups" />}
       {search.found && (
         <PageLink
           href={browseHref({ snapshot: search.found.name, record: path })}
@@ -144,7 +147,7 @@ const FindRecord = ({ path }: { readonly path: string }) => {
           {search.searched.map(({ name, outcome }) => (
             <li key={name} className="flex flex-wrap gap-x-3 px-3 py-1.5">
               <span className="font-mono wrap-anywhere">{name}</span>
-              <span className={outcome === 'there' ? 'font-medium' : 'text-soft'}>{outcomeWords[outcome]}</span>
+              <span className={outcome === 'there' ? 'font-medium' : 'text-soft'}>{outcomeLabels[outcome]}</span>
             </li>
           ))}
         </ul>

@@ -2,7 +2,7 @@ import type { RecordHead } from '@quorate/core/api/browse';
 import { formatBytes, formatCount } from '../../lib/format';
 import { Fact } from '../../ui/fact';
 
-/** What is known of a record besides its value. */
+/** Shows a record's metadata: its type, size, etcd revisions and lease. */
 export const RecordFacts = ({ record }: { readonly record: RecordHead }) => (
   <dl className="grid grid-cols-2 gap-x-6 gap-y-3">
     <Fact name="Type">{record.kind}</Fact>

@@ -1,15 +1,15 @@
 import { describe, expect, it } from 'vitest';
-import { recordText } from './record-text';
+import { formatRecordValue } from './record-text';
 
-describe('the value of a record as text', () => {
-  it('is formatted when it is JSON, also when that is a mere string', () => {
-    expect(recordText({ form: 'json', value: { a: [1] } })).toBe('{\n  "a": [\n    1\n  ]\n}');
-    expect(recordText({ form: 'json', value: 'plain' })).toBe('"plain"');
+describe('formatRecordValue', () => {
+  it('pretty-prints JSON values, including plain strings', () => {
+    expect(formatRecordValue({ form: 'json', value: { a: [1] } })).toBe('{\n  "a": [\n    1\n  ]\n}');
+    expect(formatRecordValue({ form: 'json', value: 'plain' })).toBe('"plain"');
   });
 
-  it('is itself when it is text, base64 or hidden', () => {
-    expect(recordText({ form: 'text', value: 'a "b"\nc' })).toBe('a "b"\nc');
-    expect(recordText({ form: 'binary', value: 'AP8=' })).toBe('AP8=');
-    expect(recordText({ form: 'hidden', value: '[redacted]' })).toBe('[redacted]');
+  it('returns text, Base64 and hidden values unchanged', () => {
+    expect(formatRecordValue({ form: 'text', value: 'a "b"\nc' })).toBe('a "b"\nc');
+    expect(formatRecordValue({ form: 'binary', value: 'AP8=' })).toBe('AP8=');
+    expect(formatRecordValue({ form: 'hidden', value: '[redacted]' })).toBe('[redacted]');
   });
 });

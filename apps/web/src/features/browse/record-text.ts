@@ -1,13 +1,13 @@
-/** A value as text, to be read and carried elsewhere. Pure. */
+/** Formats the value of a backup record for display and copying. */
 import type { SnapshotRecord } from '@quorate/core/api/browse';
 
-export const formWords = {
+export const formatLabels = {
   json: 'JSON',
   text: 'Text',
   binary: 'Binary (shown as Base64)',
   hidden: 'Hidden',
 } as const satisfies Record<SnapshotRecord['form'], string>;
 
-/** Text stands for itself; everything else is written as JSON. */
-export const recordText = ({ form, value }: Pick<SnapshotRecord, 'form' | 'value'>): string =>
+/** Returns a text, Base64 or hidden value unchanged, and pretty-prints any other value as JSON. */
+export const formatRecordValue = ({ form, value }: Pick<SnapshotRecord, 'form' | 'value'>): string =>
   form !== 'json' && typeof value === 'string' ? value : JSON.stringify(value, null, 2);

@@ -4,20 +4,23 @@ import type { SnapshotRecord } from '@quorate/core/api/browse';
 import { Eye, EyeOff } from 'lucide-react';
 import { useState } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
-import { useFrame } from '../../components/frame';
+import { usePageContext } from '../../components/page-context';
 import { useApi } from '../../lib/api-context';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
 import { CopyButton } from '../../ui/copy-button';
 import { Notice } from '../../ui/notice';
-import { formWords, recordText } from './record-text';
+import { formatLabels, formatRecordValue } from './record-text';
 
 type RecordValueProps = { readonly snapshot: string; readonly record: SnapshotRecord };
 
-/** What a record says. Secrets are left out until an administrator asks for them; they are gone again with the drawer. */
+/**
+ * Shows a record's value. Secrets are redacted until an administrator reveals them, and are discarded when the drawer
+ * closes.
+ */
 export const RecordValue = ({ snapshot, record }: RecordValueProps) => {
   const [revealed, setRevealed] = useState<SnapshotRecord | null>(null);
-  const shown = revealed ?? record;
+  const displayedRecord = revealed ?? record;
   return (
     <div className="flex flex-col gap-2">
       {record.problem !== null && (
@@ -25,9 +28,9 @@ export const RecordValue = ({ snapshot, record }: RecordValueProps) => {
           <p className="wrap-anywhere">{record.problem}</p>
         </Notice>
       )}
-      <ValueBlock text={recordText(shown)} />
+      <ValueBlock text={formatRecordValue(displayedRecord)} />
       <div className="flex flex-wrap items-center gap-x-3 gap-y-1 text-xs text-faint">
-        <span>{formWords[shown.form]}</span>
+        <span>{formatLabels[displayedRecord.form]}</span>
         {record.isRedacted && revealed === null && <span>Secrets are hidden.</span>}
         {revealed !== null && (
           <Button size="small" icon={EyeOff} onClick={() => setRevealed(null)}>
@@ -36,7 +39,7 @@ export const RecordValue = ({ snapshot, record }: RecordValueProps) => {
         )}
       </div>
       {record.isRedacted && revealed === null && (
-        <Reveal snapshot={snapshot} path={record.path} onRevealed={setRevealed} />
+        <RevealSecretsButton snapshot={snapshot} path={record.path} onRevealed={setRevealed} />
       )}
     </div>
   );
@@ -48,32 +51,33 @@ const ValueBlock = ({ text }: { readonly text: string }) => (
     aria-label="Value"
     className="flex items-start gap-1 rounded-md border border-line bg-raised pr-1.5"
   >
-    {/* biome-ignore lint/a11y/noNoninteractiveTabindex: a region that scrolls must be reachable with the keyboard */}
     <pre
+      // biome-ignore lint/a11y/noNoninteractiveTabindex: a scrollable region must be reachable with the keyboard
       tabIndex={0}
       className="max-h-[60dvh] min-w-0 grow overflow-y-auto py-2 pl-3 font-mono text-xs leading-5 whitespace-pre-wrap wrap-anywhere"
     >
       {text}
     </pre>
     <div className="pt-1.5">
-      <CopyButton text={text} what="value" />
+      <CopyButton text={text} description="value" />
     </div>
   </div>
 );
 
-type RevealProps = {
+type RevealSecretsButtonProps = {
   readonly snapshot: string;
   readonly path: string;
   readonly onRevealed: (record: SnapshotRecord) => void;
 };
 
-const Reveal = ({ snapshot, path, onRevealed }: RevealProps) => {
+const RevealSecretsButton = ({ snapshot, path, onRevealed }: RevealSecretsButtonProps) => {
   const { browse } = useApi();
-  const { refusalFor } = useFrame();
+  const { disabledReasonFor } = usePageContext();
   const change = useChange({
-    run: (input: { readonly name: string; readonly path: string }, once) => browse.reveal.mutate(input, once),
+    run: (input: { readonly name: string; readonly path: string }, idempotency) =>
+      browse.reveal.mutate(input, idempotency),
     onSuccess: ({ record }) => onRevealed(record),
-    // Not kept behind the drawer.
+    // Do not keep the secrets in the mutation cache after the drawer closes.
     gcTime: 0,
   });
   return (
@@ -82,7 +86,7 @@ const Reveal = ({ snapshot, path, onRevealed }: RevealProps) => {
         <Button
           size="small"
           icon={Eye}
-          disabledReason={refusalFor('admin')}
+          disabledReason={disabledReasonFor('admin')}
           busy={change.isPending}
           onClick={() => change.mutate({ name: snapshot, path })}
         >
@@ -90,7 +94,7 @@ const Reveal = ({ snapshot, path, onRevealed }: RevealProps) => {
         </Button>
         <span className="text-xs text-faint">Revealing secrets is recorded in the audit log.</span>
       </div>
-      {change.failure && <FailureNotice failure={change.failure} what="Failed to reveal the secrets" />}
+      {change.failure && <FailureNotice failure={change.failure} errorTitle="Failed to reveal the secrets" />}
     </div>
   );
 };

@@ -11,56 +11,56 @@ import { FilterField } from '../../ui/filter-field';
 import { Panel } from '../../ui/panel';
 import { SelectField } from '../../ui/select-field';
 import { VirtualList } from '../../ui/virtual-list';
-import type { BrowseAddress } from './browse-address';
 import { BrowseFailure } from './browse-failure';
+import type { BrowseParams } from './browse-params';
 import { recordsQuery } from './browse-queries';
 import type { KindFamily } from './kind-tree';
-import { RecordLine } from './record-line';
+import { RecordRow } from './record-row';
 import { RestoreButton } from './restore-button';
-import type { RestorePart } from './restore-part';
+import type { RestoreDialogComponent } from './restore-dialog-types';
 
 const ROW_HEIGHT = 37;
 
 type RecordsPanelProps = {
-  readonly at: BrowseAddress;
+  readonly params: BrowseParams;
   readonly families: readonly KindFamily[];
-  readonly restore: RestorePart;
-  readonly onChange: (at: Partial<BrowseAddress>) => void;
+  readonly restoreDialog: RestoreDialogComponent;
+  readonly onChange: (params: Partial<BrowseParams>) => void;
 };
 
-/** The records below a prefix, in the order of their paths, as far as anybody scrolls. */
-export const RecordsPanel = ({ at, families, restore, onChange }: RecordsPanelProps) => {
-  const list = useRecords(at);
+/** The Records view of the backup browser. It lists the matching records by path and loads more as the user scrolls. */
+export const RecordsPanel = ({ params, families, restoreDialog, onChange }: RecordsPanelProps) => {
+  const list = useRecords(params);
   return (
     <Panel
       title="Records"
-      note={<span className="font-mono wrap-anywhere">{at.prefix}</span>}
+      note={<span className="font-mono wrap-anywhere">{params.prefix}</span>}
       flush
       actions={
-        at.prefix !== '' && (
-          <RestoreButton part={restore} small snapshot={at.snapshot} paths={{ prefix: at.prefix }}>
+        params.prefix !== '' && (
+          <RestoreButton dialog={restoreDialog} small snapshot={params.snapshot} paths={{ prefix: params.prefix }}>
             Restore all with this prefix…
           </RestoreButton>
         )
       }
     >
-      <RecordFilters at={at} families={families} onChange={onChange} />
+      <RecordFilters params={params} families={families} onChange={onChange} />
       {list.error !== null && (
         <div className="p-4">
-          <BrowseFailure error={list.error} what="Failed to load the records" onRetry={list.readAgain} />
+          <BrowseFailure error={list.error} what="Failed to load the records" onRetry={list.retry} />
         </div>
       )}
-      {list.isOver && list.records.length === 0 ? (
-        <Nothing at={at} onChange={onChange} />
+      {list.isComplete && list.records.length === 0 ? (
+        <NoRecords params={params} onChange={onChange} />
       ) : (
         <VirtualList
-          key={`${at.prefix}\n${at.text}`}
+          key={`${params.prefix}\n${params.text}`}
           label="Records"
           items={list.records}
-          keyOf={({ path }) => path}
+          getKey={({ path }) => path}
           estimateHeight={ROW_HEIGHT}
-          renderItem={(record) => <RecordLine record={record} onOpen={(path) => onChange({ record: path })} />}
-          onEndNear={list.readMore}
+          renderItem={(record) => <RecordRow record={record} onOpen={(path) => onChange({ record: path })} />}
+          onEndNear={list.loadMore}
           footer={<Footer list={list} />}
         />
       )}
@@ -70,39 +70,39 @@ export const RecordsPanel = ({ at, families, restore, onChange }: RecordsPanelPr
 
 type Records = ReturnType<typeof useRecords>;
 
-const useRecords = (at: BrowseAddress) => {
-  const query = useInfiniteQuery(recordsQuery(useTRPC(), at));
+const useRecords = (params: BrowseParams) => {
+  const query = useInfiniteQuery(recordsQuery(useTRPC(), params));
   const { hasNextPage, isFetching, isError, error, fetchNextPage, refetch, data } = query;
   const records = useMemo(() => data?.pages.flatMap((page) => page.records) ?? [], [data]);
   return {
     records,
     searched: data?.pages.reduce((sum, page) => sum + page.searched, 0) ?? 0,
     error,
-    isOver: data !== undefined && !hasNextPage,
-    readMore: () => {
+    isComplete: data !== undefined && !hasNextPage,
+    loadMore: () => {
       if (hasNextPage && !isFetching && !isError) void fetchNextPage();
     },
-    readAgain: () => void (data ? fetchNextPage() : refetch()),
+    retry: () => void (data ? fetchNextPage() : refetch()),
   };
 };
 
-const Footer = ({ list: { records, searched, isOver, error } }: { readonly list: Records }) => {
-  if (isOver) return formatPlural(records.length, 'record');
+const Footer = ({ list: { records, searched, isComplete, error } }: { readonly list: Records }) => {
+  if (isComplete) return formatPlural(records.length, 'record');
   if (error !== null) return 'Some records could not be loaded.';
   return `Searched ${formatPlural(searched, 'record')} and found ${formatCount(records.length)} so far. Loading…`;
 };
 
-const Nothing = ({ at, onChange }: Pick<RecordsPanelProps, 'at' | 'onChange'>) => (
+const NoRecords = ({ params, onChange }: Pick<RecordsPanelProps, 'params' | 'onChange'>) => (
   <div className="p-4">
-    <Empty icon={FileSearch} title={at.text === '' ? 'No records with this prefix' : 'No matching records'}>
+    <Empty icon={FileSearch} title={params.text === '' ? 'No records with this prefix' : 'No matching records'}>
       <p>To search other backups for a record, enter its full path.</p>
       <div className="flex flex-wrap gap-2 pt-2">
         <Button icon={FilterX} onClick={() => onChange({ prefix: '', text: '' })}>
           Show all records
         </Button>
-        {(at.text || at.prefix) !== '' && (
-          <Button icon={FileSearch} onClick={() => onChange({ record: at.text || at.prefix })}>
-            Search for “{at.text || at.prefix}” in other backups
+        {(params.text || params.prefix) !== '' && (
+          <Button icon={FileSearch} onClick={() => onChange({ record: params.text || params.prefix })}>
+            Search for “{params.text || params.prefix}” in other backups
           </Button>
         )}
       </div>
@@ -111,20 +111,24 @@ const Nothing = ({ at, onChange }: Pick<RecordsPanelProps, 'at' | 'onChange'>) =
 );
 
 type RecordFiltersProps = {
-  readonly at: Pick<BrowseAddress, 'prefix' | 'text'>;
+  readonly params: Pick<BrowseParams, 'prefix' | 'text'>;
   readonly families: readonly KindFamily[];
-  readonly onChange: (at: Partial<BrowseAddress>) => void;
+  readonly onChange: (params: Partial<BrowseParams>) => void;
 };
 
+/** The option value for a custom prefix that matches no record type. */
 const OTHER_PREFIX = '\n';
 
-/** What narrows the list of records. Where there is no room for the tree beside it, its kinds are a choice here. */
-const RecordFilters = ({ at, families, onChange }: RecordFiltersProps) => {
+/**
+ * The filters of the record list. On screens that are too narrow for the tree of record types, a drop-down list
+ * replaces the tree.
+ */
+const RecordFilters = ({ params, families, onChange }: RecordFiltersProps) => {
   const kinds = families.flatMap((family) => [
     { value: family.prefix, label: family.family },
     ...family.kinds.map(({ prefix, label }) => ({ value: prefix, label: `${family.family} / ${label}` })),
   ]);
-  const isKind = at.prefix === '' || kinds.some(({ value }) => value === at.prefix);
+  const isKind = params.prefix === '' || kinds.some(({ value }) => value === params.prefix);
   return (
     <search
       aria-label="Filter records"
@@ -136,9 +140,9 @@ const RecordFilters = ({ at, families, onChange }: RecordFiltersProps) => {
           options={[
             { value: '', label: 'All records' },
             ...kinds,
-            ...(isKind ? [] : [{ value: OTHER_PREFIX, label: at.prefix }]),
+            ...(isKind ? [] : [{ value: OTHER_PREFIX, label: params.prefix }]),
           ]}
-          value={isKind ? at.prefix : OTHER_PREFIX}
+          value={isKind ? params.prefix : OTHER_PREFIX}
           onValue={(prefix) => prefix !== OTHER_PREFIX && onChange({ prefix })}
         />
       </div>
@@ -146,19 +150,19 @@ const RecordFilters = ({ at, families, onChange }: RecordFiltersProps) => {
         label="Path prefix"
         placeholder="access/users/"
         maxLength={4096}
-        value={at.prefix}
+        value={params.prefix}
         onValue={(prefix) => onChange({ prefix })}
       />
       <FilterField
         label="Path contains"
         placeholder="nightly"
         maxLength={256}
-        value={at.text}
+        value={params.text}
         onValue={(text) => onChange({ text })}
       />
       <Button
         icon={FilterX}
-        disabledReason={at.prefix === '' && at.text === '' ? 'No filters are set.' : null}
+        disabledReason={params.prefix === '' && params.text === '' ? 'No filters are set.' : null}
         onClick={() => onChange({ prefix: '', text: '' })}
       >
         Clear

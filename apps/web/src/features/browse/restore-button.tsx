@@ -2,33 +2,36 @@
 
 import { Undo2 } from 'lucide-react';
 import { useState } from 'react';
-import { useFrame } from '../../components/frame';
+import { usePageContext } from '../../components/page-context';
 import { Button } from '../../ui/button';
-import type { RestorePart, RestoreWish } from './restore-part';
-import { restoreRefusal } from './restore-refusal';
+import type { RestoreDialogComponent, RestoreRequest } from './restore-dialog-types';
+import { getRestoreDisabledReason } from './restore-disabled-reason';
 
-type RestoreButtonProps = RestoreWish & {
-  readonly part: RestorePart;
+type RestoreButtonProps = RestoreRequest & {
+  readonly dialog: RestoreDialogComponent;
   readonly small?: boolean;
   readonly children: string;
 };
 
-/** Opens the dialog that brings records back, where the page has one: what it would do may be seen by whoever may look. */
-export const RestoreButton = ({ part: Part, small = false, children, ...wish }: RestoreButtonProps) => {
-  const { refusalFor } = useFrame();
+/**
+ * Opens the dialog that restores records, or renders nothing if the page provides no dialog. The operator role is
+ * enough, because the dialog first shows only a preview.
+ */
+export const RestoreButton = ({ dialog: RestoreDialog, small = false, children, ...request }: RestoreButtonProps) => {
+  const { disabledReasonFor } = usePageContext();
   const [isOpen, setIsOpen] = useState(false);
-  if (Part === null) return null;
+  if (RestoreDialog === null) return null;
   return (
     <>
       <Button
         icon={Undo2}
         size={small ? 'small' : 'normal'}
-        disabledReason={restoreRefusal(wish.paths) ?? refusalFor('operator')}
+        disabledReason={getRestoreDisabledReason(request.paths) ?? disabledReasonFor('operator')}
         onClick={() => setIsOpen(true)}
       >
         {children}
       </Button>
-      {isOpen && <Part {...wish} onClose={() => setIsOpen(false)} />}
+      {isOpen && <RestoreDialog {...request} onClose={() => setIsOpen(false)} />}
     </>
   );
 };

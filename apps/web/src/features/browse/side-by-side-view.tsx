@@ -1,26 +1,30 @@
 'use client';
 
 import { useMemo, useState } from 'react';
-import { NARROW, useMediaQuery } from '../../lib/use-media-query';
+import { NARROW_SCREEN, useMediaQuery } from '../../lib/use-media-query';
 import { Button } from '../../ui/button';
-import { foldSame, type SideLine } from './side-by-side';
+import { foldUnchanged, type SideLine } from './side-by-side';
 
-/** Equal lines that stay around a difference. */
-const AROUND = 3;
+/** The number of unchanged lines to show around each difference. */
+const CONTEXT_LINES = 3;
 
 type Names = { readonly before: string; readonly after: string };
 type SideBySideViewProps = { readonly lines: readonly SideLine[]; readonly names: Names };
 
-/** Two versions of a record: beside each other where there is room, below each other where there is not. What differs is marked, and said. */
+/**
+ * Shows a diff of two versions of a record, in two columns or, on a narrow screen, in one. Long runs of unchanged lines
+ * are collapsed.
+ */
 export const SideBySideView = ({ lines, names }: SideBySideViewProps) => {
-  const blocks = useMemo(() => foldSame(lines, AROUND), [lines]);
-  const [open, setOpen] = useState<ReadonlySet<number>>(new Set());
-  const isNarrow = useMediaQuery(NARROW);
+  const blocks = useMemo(() => foldUnchanged(lines, CONTEXT_LINES), [lines]);
+  const [expandedBlocks, setExpandedBlocks] = useState<ReadonlySet<number>>(new Set());
+  const isNarrow = useMediaQuery(NARROW_SCREEN);
   const columns = isNarrow ? 1 : 2;
+  const Line = isNarrow ? StackedLine : PairLine;
   return (
     <section
       aria-label="Side-by-side comparison, scrollable"
-      // biome-ignore lint/a11y/noNoninteractiveTabindex: a region that scrolls must be reachable with the keyboard
+      // biome-ignore lint/a11y/noNoninteractiveTabindex: a scrollable region must be reachable with the keyboard
       tabIndex={0}
       className="relative max-h-[70dvh] overflow-auto rounded-lg border border-line focus-visible:-outline-offset-2"
     >
@@ -44,20 +48,22 @@ export const SideBySideView = ({ lines, names }: SideBySideViewProps) => {
           </tr>
         </thead>
         <tbody>
-          {blocks.map(({ kind, from, lines: own }) =>
-            kind === 'folded' && !open.has(from) ? (
+          {blocks.map(({ kind, from, lines: blockLines }) =>
+            kind === 'folded' && !expandedBlocks.has(from) ? (
               <tr key={from} className="border-y border-line bg-raised">
                 <td colSpan={columns} className="px-3 py-0.5 font-sans">
-                  <Button size="small" look="quiet" onClick={() => setOpen(new Set([...open, from]))}>
-                    Show {own.length} unchanged lines
+                  <Button
+                    size="small"
+                    variant="quiet"
+                    onClick={() => setExpandedBlocks(new Set([...expandedBlocks, from]))}
+                  >
+                    Show {blockLines.length} unchanged lines
                   </Button>
                 </td>
               </tr>
             ) : (
-              // biome-ignore lint/suspicious/noArrayIndexKey: a line has no name but its place
-              own.map((line, at) =>
-                isNarrow ? <StackedLine key={from + at} line={line} /> : <PairLine key={from + at} line={line} />,
-              )
+              // biome-ignore lint/suspicious/noArrayIndexKey: a line is identified only by its position
+              blockLines.map((line, index) => <Line key={from + index} line={line} />)
             ),
           )}
         </tbody>
@@ -68,10 +74,10 @@ export const SideBySideView = ({ lines, names }: SideBySideViewProps) => {
 
 const PairLine = ({ line }: { readonly line: SideLine }) => (
   <tr className="align-top">
-    <td className={`border-r border-line ${cell} ${lookOf(line, 'before')}`}>
+    <td className={`border-r border-line ${cellClasses} ${getCellColors(line, 'before')}`}>
       <Text line={line} side="before" />
     </td>
-    <td className={`${cell} ${lookOf(line, 'after')}`}>
+    <td className={`${cellClasses} ${getCellColors(line, 'after')}`}>
       <Text line={line} side="after" />
     </td>
   </tr>
@@ -81,14 +87,14 @@ const StackedLine = ({ line }: { readonly line: SideLine }) => (
   <tr>
     <td className="p-0">
       {line.mark === 'same' ? (
-        <span className={`block ${cell}`}>
+        <span className={`block ${cellClasses}`}>
           <Text line={line} side="after" />
         </span>
       ) : (
         (['before', 'after'] as const)
           .filter((side) => line[side] !== null)
           .map((side) => (
-            <span key={side} className={`block ${cell} ${lookOf(line, side)}`}>
+            <span key={side} className={`block ${cellClasses} ${getCellColors(line, side)}`}>
               <Text line={line} side={side} />
             </span>
           ))
@@ -97,21 +103,24 @@ const StackedLine = ({ line }: { readonly line: SideLine }) => (
   </tr>
 );
 
-const cell = 'px-3 py-px whitespace-pre-wrap wrap-anywhere';
+const cellClasses = 'px-3 py-px whitespace-pre-wrap wrap-anywhere';
 
 type Side = 'before' | 'after';
 
-const lookOf = (line: SideLine, side: Side): string => {
+const getCellColors = (line: SideLine, side: Side): string => {
   if (line.mark === 'same') return '';
   if (line[side] === null) return 'bg-raised';
   return side === 'before' ? 'bg-critical-soft text-critical' : 'bg-ok-soft text-ok';
 };
 
-/** A sign and a word with what differs: never the colour alone. */
+/**
+ * The text of one side of a line. A difference also has a sign and screen reader text, so that color is not its only
+ * indicator.
+ */
 const Text = ({ line, side }: { readonly line: SideLine; readonly side: Side }) => {
   const text = line[side];
   if (text === null) return null;
-  // As far in as the lines with a sign.
+  // Indent to align with the lines that start with a sign.
   if (line.mark === 'same') return `  ${text}`;
   const Mark = side === 'before' ? 'del' : 'ins';
   return (

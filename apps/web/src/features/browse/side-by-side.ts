@@ -1,15 +1,18 @@
-/** Two versions of a value as lines beside each other. Fields stand beside fields of the same name, items of lists beside those of the same place. Pure. */
+/** Computes a side-by-side diff of two JSON values. Object fields are aligned by name, and array items by index. */
 
 export type SideMark = 'same' | 'changed' | 'added' | 'removed';
 export type SideLine = {
-  /** Null: nothing stands there on this side. */
+  /** The text on each side, or null if that side has no line here. */
   readonly before: string | null;
   readonly after: string | null;
   readonly mark: SideMark;
-  /** It differs in what is not shown. */
+  /** True if the values differ but are redacted. */
   readonly isHidden: boolean;
 };
-/** What stands between two differences, and is folded away until somebody asks. */
+/**
+ * A run of lines that starts at index `from`. A `folded` block holds unchanged lines and is collapsed until the user
+ * expands it.
+ */
 export type SideBlock = {
   readonly kind: 'lines' | 'folded';
   readonly from: number;
@@ -17,57 +20,79 @@ export type SideBlock = {
 };
 
 type Pair = { readonly before: unknown; readonly after: unknown };
-/** `label` begins the first line: `"name": `. `field`: the way from the top, "job.retry". */
-type Place = { readonly label: string; readonly depth: number; readonly field: string };
+/**
+ * The position of a value. `label` is the text before its first line, such as `"name": `, and `field` is its path from
+ * the root, such as "job.retry".
+ */
+type Position = { readonly label: string; readonly depth: number; readonly field: string };
 
-/** `hidden`: fields that differ although the same is shown of both, because they are secret. Undefined: the side has no such record. */
+/**
+ * Computes the diff lines. An undefined side of `pair` means that the record does not exist there.
+ *
+ * @param hidden - The paths of secret fields that differ even though their redacted values are equal.
+ */
 export const sideBySide = (pair: Pair, hidden: ReadonlySet<string>): readonly SideLine[] =>
   compareAt({ label: '', depth: 0, field: '' }, pair, hidden);
 
-/** Runs of equal lines are folded, but for a few around each difference. */
-export const foldSame = (lines: readonly SideLine[], around: number): readonly SideBlock[] => {
-  const isKept = lines.map((_, at) =>
-    lines.slice(Math.max(0, at - around), at + around + 1).some(({ mark }) => mark !== 'same'),
+/**
+ * Groups the lines into blocks and folds the unchanged lines, except for `contextLines` lines around each difference.
+ */
+export const foldUnchanged = (lines: readonly SideLine[], contextLines: number): readonly SideBlock[] => {
+  const isKept = lines.map((_, index) =>
+    lines.slice(Math.max(0, index - contextLines), index + contextLines + 1).some(({ mark }) => mark !== 'same'),
   );
   const blocks: { kind: SideBlock['kind']; from: number; lines: SideLine[] }[] = [];
-  for (const [at, line] of lines.entries()) {
-    const kind = isKept[at] === true ? 'lines' : 'folded';
+  for (const [index, line] of lines.entries()) {
+    const kind = isKept[index] === true ? 'lines' : 'folded';
     const last = blocks.at(-1);
     if (last?.kind === kind) last.lines.push(line);
-    else blocks.push({ kind, from: at, lines: [line] });
+    else blocks.push({ kind, from: index, lines: [line] });
   }
-  // A fold of one line would be as long as the line.
+  // Folding a single line would save no space.
   return blocks.map((block) => (block.lines.length === 1 ? { ...block, kind: 'lines' } : block));
 };
 
-const compareAt = (place: Place, { before, after }: Pair, hidden: ReadonlySet<string>): readonly SideLine[] => {
-  const { label, depth, field } = place;
+const compareAt = (position: Position, { before, after }: Pair, hidden: ReadonlySet<string>): readonly SideLine[] => {
+  const { label, depth, field } = position;
   if (before === undefined)
-    return linesOf(place, after).map((line) => ({ before: null, after: line, mark: 'added', isHidden: false }));
+    return formatJsonLines(position, after).map((line) => ({
+      before: null,
+      after: line,
+      mark: 'added',
+      isHidden: false,
+    }));
   if (after === undefined)
-    return linesOf(place, before).map((line) => ({ before: line, after: null, mark: 'removed', isHidden: false }));
-  if (hidden.has(field)) return beside(linesOf(place, before), linesOf(place, after), true);
-  const fields = fieldsOf(before, after);
-  if (fields === null) return beside(linesOf(place, before), linesOf(place, after), false);
+    return formatJsonLines(position, before).map((line) => ({
+      before: line,
+      after: null,
+      mark: 'removed',
+      isHidden: false,
+    }));
+  if (hidden.has(field)) return alignLines(formatJsonLines(position, before), formatJsonLines(position, after), true);
+  const fields = pairChildren(before, after);
+  if (fields === null) return alignLines(formatJsonLines(position, before), formatJsonLines(position, after), false);
   const [open, close] = Array.isArray(before) ? ['[', ']'] : ['{', '}'];
-  const inner = fields.flatMap(({ name, label: own, pair }) =>
-    compareAt({ label: own, depth: depth + 1, field: field === '' ? name : `${field}.${name}` }, pair, hidden),
+  const inner = fields.flatMap(({ name, label: childLabel, pair }) =>
+    compareAt({ label: childLabel, depth: depth + 1, field: field === '' ? name : `${field}.${name}` }, pair, hidden),
   );
-  return [same(indent(depth) + label + open), ...inner, same(indent(depth) + close)];
+  return [unchangedLine(indent(depth) + label + open), ...inner, unchangedLine(indent(depth) + close)];
 };
 
-/** Null: they are not both objects, nor both lists, or there is nothing in either. */
-const fieldsOf = (
+/**
+ * Pairs the children of two objects or two arrays. Returns null if the values have different types, are scalars or are
+ * both empty.
+ */
+const pairChildren = (
   before: unknown,
   after: unknown,
 ): readonly { readonly name: string; readonly label: string; readonly pair: Pair }[] | null => {
   if (Array.isArray(before) && Array.isArray(after)) {
     const length = Math.max(before.length, after.length);
     if (length === 0) return null;
-    return Array.from({ length }, (_, at) => ({
-      name: String(at),
+    return Array.from({ length }, (_, index) => ({
+      name: String(index),
       label: '',
-      pair: { before: before[at], after: after[at] },
+      pair: { before: before[index], after: after[index] },
     }));
   }
   if (!isObject(before) || !isObject(after)) return null;
@@ -80,31 +105,33 @@ const fieldsOf = (
   }));
 };
 
-const beside = (before: readonly string[], after: readonly string[], isHidden: boolean): readonly SideLine[] => {
-  if (!isHidden && before.join('\n') === after.join('\n')) return before.map(same);
-  return Array.from({ length: Math.max(before.length, after.length) }, (_, at) => ({
-    before: before[at] ?? null,
-    after: after[at] ?? null,
+const alignLines = (before: readonly string[], after: readonly string[], isHidden: boolean): readonly SideLine[] => {
+  if (!isHidden && before.join('\n') === after.join('\n')) return before.map(unchangedLine);
+  return Array.from({ length: Math.max(before.length, after.length) }, (_, index) => ({
+    before: before[index] ?? null,
+    after: after[index] ?? null,
     mark: 'changed',
     isHidden,
   }));
 };
 
-const same = (text: string): SideLine => ({ before: text, after: text, mark: 'same', isHidden: false });
+const unchangedLine = (text: string): SideLine => ({ before: text, after: text, mark: 'same', isHidden: false });
 
-/** As JSON, without the commas at the ends: a line that follows must not make this one differ. */
-const linesOf = ({ label, depth, field }: Place, value: unknown): readonly string[] => {
+/**
+ * Formats a value as JSON lines without trailing commas, so that adding a field does not also change the previous line.
+ */
+const formatJsonLines = ({ label, depth, field }: Position, value: unknown): readonly string[] => {
   const start = indent(depth) + label;
-  const inside = { depth: depth + 1, field };
+  const childPosition = { depth: depth + 1, field };
   if (Array.isArray(value) && value.length > 0)
     return [
       `${start}[`,
-      ...value.flatMap((item: unknown) => linesOf({ ...inside, label: '' }, item)),
+      ...value.flatMap((item: unknown) => formatJsonLines({ ...childPosition, label: '' }, item)),
       `${indent(depth)}]`,
     ];
   if (isObject(value) && Object.keys(value).length > 0) {
     const fields = Object.entries(value).flatMap(([name, item]) =>
-      linesOf({ ...inside, label: `${JSON.stringify(name)}: ` }, item),
+      formatJsonLines({ ...childPosition, label: `${JSON.stringify(name)}: ` }, item),
     );
     return [`${start}{`, ...fields, `${indent(depth)}}`];
   }

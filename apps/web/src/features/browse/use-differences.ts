@@ -3,33 +3,36 @@
 import { useInfiniteQuery, useQueryClient } from '@tanstack/react-query';
 import { useEffect, useMemo, useState } from 'react';
 import { useTRPC } from '../../lib/api-context';
-import { readFailure } from '../../lib/api-failure';
-import type { BrowseAddress } from './browse-address';
+import { toApiFailure } from '../../lib/api-failure';
+import type { BrowseParams } from './browse-params';
 import { diffQuery } from './browse-queries';
 import { sumDifferences } from './difference-sums';
 
-/** More than this nobody reads here: the command writes all of them to a file. */
-export const MOST_DIFFERENCES = 20_000;
+/** The maximum number of differences that the dashboard loads. The CLI can export all of them. */
+export const MAX_DIFFERENCES = 20_000;
 
 export type Differences = ReturnType<typeof useDifferences>;
 
-/** What is different, page by page, as far as anybody scrolls; or to the end, when somebody asks for the sums. */
-export const useDifferences = (at: BrowseAddress) => {
+/**
+ * Loads the differences of a backup comparison page by page as the user scrolls. `loadAll` fetches the remaining pages,
+ * so that the totals are complete.
+ */
+export const useDifferences = (params: BrowseParams) => {
   const trpc = useTRPC();
   const queryClient = useQueryClient();
-  const options = diffQuery(trpc, at);
+  const options = diffQuery(trpc, params);
   const query = useInfiniteQuery(options);
   const { hasNextPage, isFetching, isError, error, fetchNextPage, data } = query;
-  // Of another comparison it is another wish.
-  const own = JSON.stringify(options.queryKey);
-  const [wholeOf, setWholeOf] = useState<string | null>(null);
+  // "Compare all" is tied to this key, so that it does not carry over to a different comparison.
+  const comparisonKey = JSON.stringify(options.queryKey);
+  const [loadAllKey, setLoadAllKey] = useState<string | null>(null);
   const differences = useMemo(() => data?.pages.flatMap((page) => page.differences) ?? [], [data]);
   const sums = useMemo(() => sumDifferences(differences), [differences]);
-  const isFull = differences.length >= MOST_DIFFERENCES;
-  const isReadingAll = wholeOf === own && hasNextPage && !isError && !isFull;
+  const isAtLimit = differences.length >= MAX_DIFFERENCES;
+  const isLoadingAll = loadAllKey === comparisonKey && hasNextPage && !isError && !isAtLimit;
   useEffect(() => {
-    if (isReadingAll && !isFetching) void fetchNextPage();
-  }, [isReadingAll, isFetching, fetchNextPage]);
+    if (isLoadingAll && !isFetching) void fetchNextPage();
+  }, [isLoadingAll, isFetching, fetchNextPage]);
   return {
     differences,
     sums,
@@ -37,19 +40,19 @@ export const useDifferences = (at: BrowseAddress) => {
     searched: data?.pages.reduce((sum, page) => sum + page.searched, 0) ?? 0,
     error,
     isFetching,
-    isFull,
-    isReadingAll,
-    isOver: data !== undefined && !hasNextPage,
-    readMore: () => {
-      if (hasNextPage && !isFetching && !isError && !isFull) void fetchNextPage();
+    isAtLimit,
+    isLoadingAll,
+    isComplete: data !== undefined && !hasNextPage,
+    loadMore: () => {
+      if (hasNextPage && !isFetching && !isError && !isAtLimit) void fetchNextPage();
     },
-    readAll: () => setWholeOf(own),
-    stop: () => setWholeOf(null),
-    /** From the first page, and of the live store as it is now. */
-    beginAgain: () => void queryClient.resetQueries({ queryKey: options.queryKey, exact: true }),
-    /** Goes on where it broke off; what the store has forgotten is begun again. */
-    readAgain: () => {
-      if (data && error && readFailure(error).code !== 'STALE_EDIT') void fetchNextPage();
+    loadAll: () => setLoadAllKey(comparisonKey),
+    stop: () => setLoadAllKey(null),
+    /** Restarts from the first page, using the current revision of the live data. */
+    restart: () => void queryClient.resetQueries({ queryKey: options.queryKey, exact: true }),
+    /** Resumes after an error. If etcd has compacted the comparison's revision, restarts instead. */
+    retry: () => {
+      if (data && error && toApiFailure(error).code !== 'STALE_EDIT') void fetchNextPage();
       else void queryClient.resetQueries({ queryKey: options.queryKey, exact: true });
     },
   };

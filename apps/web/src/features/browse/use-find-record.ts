@@ -2,41 +2,44 @@
 
 import { useCallback, useEffect, useRef, useState } from 'react';
 import { useApi } from '../../lib/api-context';
-import { readFailure } from '../../lib/api-failure';
-import { type FindSearch, noSearch, withAnswer, withFailure, withStart, withStop } from './find-search';
+import { toApiFailure } from '../../lib/api-failure';
+import { idleSearch, type RecordSearch, withFailure, withResponse, withStart, withStop } from './record-search';
 
-export type FindRecord = FindSearch & { readonly begin: (fromName: string) => void; readonly stop: () => void };
+export type FindRecord = RecordSearch & { readonly start: (fromName: string) => void; readonly stop: () => void };
 
-/** Asks one snapshot after the other, so that each answer can be seen, and the search be stopped. It ends with the part that shows it. */
+/**
+ * Searches backups for a record, newest first. Each backup is a separate request, so that the user sees the progress
+ * and can stop the search. Unmounting aborts the search.
+ */
 export const useFindRecord = (path: string): FindRecord => {
   const api = useApi();
-  const [search, setSearch] = useState(noSearch);
-  const running = useRef<AbortController | null>(null);
-  useEffect(() => () => running.current?.abort(), []);
+  const [search, setSearch] = useState(idleSearch);
+  const activeController = useRef<AbortController | null>(null);
+  useEffect(() => () => activeController.current?.abort(), []);
 
-  const begin = useCallback(
+  const start = useCallback(
     (fromName: string): void => {
-      running.current?.abort();
-      const own = new AbortController();
-      running.current = own;
-      setSearch((before) => withStart(before, fromName));
+      activeController.current?.abort();
+      const controller = new AbortController();
+      activeController.current = controller;
+      setSearch((previous) => withStart(previous, fromName));
       const run = async (): Promise<void> => {
-        for (let name: string | null = fromName; name !== null && !own.signal.aborted; ) {
-          const answer = await api.browse.lastSeen.query({ name, path, limit: 1 }, { signal: own.signal });
-          if (own.signal.aborted) return;
-          setSearch((before) => withAnswer(before, answer));
-          name = answer.found === null ? answer.nextName : null;
+        for (let name: string | null = fromName; name !== null && !controller.signal.aborted; ) {
+          const response = await api.browse.lastSeen.query({ name, path, limit: 1 }, { signal: controller.signal });
+          if (controller.signal.aborted) return;
+          setSearch((previous) => withResponse(previous, response));
+          name = response.found === null ? response.nextName : null;
         }
       };
       run().catch((error: unknown) => {
-        if (!own.signal.aborted) setSearch((before) => withFailure(before, readFailure(error)));
+        if (!controller.signal.aborted) setSearch((previous) => withFailure(previous, toApiFailure(error)));
       });
     },
     [api, path],
   );
   const stop = useCallback((): void => {
-    running.current?.abort();
+    activeController.current?.abort();
     setSearch(withStop);
   }, []);
-  return { ...search, begin, stop };
+  return { ...search, start, stop };
 };

@@ -1,27 +1,27 @@
 import type { Certificate } from '@quorate/core/api/certificates';
 import { TimeText } from '../../components/time-text';
-import { capitalise, formatList } from '../../lib/format';
+import { capitalize, formatList } from '../../lib/format';
 import { CopyBlock } from '../../ui/copy-block';
 import { Fact } from '../../ui/fact';
 import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
-import { ToneMark } from '../../ui/tone-mark';
-import { countDown, endWords, expiryTone } from './plan-expiry';
+import { StatusLabel } from '../../ui/status-label';
+import { formatRemainingTime, getExpiryAdvice, getExpiryTone } from './describe-expiry';
 
 type CaPanelProps = {
   readonly cas: readonly { readonly ca: Certificate; readonly heldBy: readonly string[] }[];
-  /** As the cluster knows it. */
+  /** The fingerprint of the CA according to the cluster status. */
   readonly fingerprint: string;
-  /** One CA replaces the other right now: two are as it should be. */
-  readonly isReplaced: boolean;
+  /** Whether a CA rotation is in progress, in which case two CAs are expected. */
+  readonly isRotating: boolean;
   readonly nowMs: number;
 };
 
-/** The root of all trust between replicas, and the pin of clients. */
-export const CaPanel = ({ cas, fingerprint, isReplaced, nowMs }: CaPanelProps) => (
+/** Shows the cluster CA, which the replicas trust and clients pin, and warns if the replicas have different CAs. */
+export const CaPanel = ({ cas, fingerprint, isRotating, nowMs }: CaPanelProps) => (
   <Panel title="Cluster CA">
     <div className="flex flex-col gap-4">
-      {cas.length > 1 && !isReplaced && (
+      {cas.length > 1 && !isRotating && (
         <Notice tone="critical" title="The replicas have different cluster CAs">
           <p>
             Replicas with different CAs do not trust each other. Copy ca/cluster-ca.crt and its private key from a voter
@@ -31,19 +31,21 @@ export const CaPanel = ({ cas, fingerprint, isReplaced, nowMs }: CaPanelProps) =
       )}
       {cas.length === 0 && <p className="text-soft">No replica has reported the cluster CA.</p>}
       {cas.map(({ ca, heldBy }) => {
-        const leftMs = Date.parse(ca.notAfter) - nowMs;
+        const remainingMs = Date.parse(ca.notAfter) - nowMs;
         return (
           <div key={ca.fingerprint} className="grid grid-cols-1 gap-4 xl:grid-cols-[minmax(0,1fr)_minmax(0,1.4fr)]">
             <div className="flex flex-col gap-3">
               <p className="flex flex-wrap items-baseline gap-x-3">
                 <span className="text-2xl font-semibold tracking-tight tabular-nums">
-                  {leftMs > 0 ? `Expires in ${countDown(leftMs)}` : capitalise(countDown(leftMs))}
+                  {remainingMs > 0
+                    ? `Expires in ${formatRemainingTime(remainingMs)}`
+                    : capitalize(formatRemainingTime(remainingMs))}
                 </span>
-                <ToneMark tone={expiryTone(ca, leftMs)} pill>
-                  {leftMs <= 0 ? 'Expired' : expiryTone(ca, leftMs) === 'ok' ? 'Valid' : 'Expiring soon'}
-                </ToneMark>
+                <StatusLabel tone={getExpiryTone(ca, remainingMs)} pill>
+                  {remainingMs <= 0 ? 'Expired' : getExpiryTone(ca, remainingMs) === 'ok' ? 'Valid' : 'Expiring soon'}
+                </StatusLabel>
               </p>
-              <p className="max-w-prose text-soft">{endWords(ca, leftMs)}</p>
+              <p className="max-w-prose text-soft">{getExpiryAdvice(ca, remainingMs)}</p>
             </div>
             <div className="flex min-w-0 flex-col gap-3">
               <CopyBlock

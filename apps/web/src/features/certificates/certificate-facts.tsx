@@ -1,15 +1,17 @@
+// Small components that each show one property of a certificate on the Certificates page.
+
 import type { Certificate } from '@quorate/core/api/certificates';
 import { TimeText } from '../../components/time-text';
 import { CopyButton } from '../../ui/copy-button';
-import { ToneMark } from '../../ui/tone-mark';
-import { countDown, expiryTone } from './plan-expiry';
+import { StatusLabel } from '../../ui/status-label';
+import { formatRemainingTime, getExpiryTone } from './describe-expiry';
 
-/** How long it still lives. */
+/** Shows the time until a certificate expires, and the expiration date. */
 export const Countdown = ({ certificate, nowMs }: { readonly certificate: Certificate; readonly nowMs: number }) => {
-  const leftMs = Date.parse(certificate.notAfter) - nowMs;
+  const remainingMs = Date.parse(certificate.notAfter) - nowMs;
   return (
     <span className="flex flex-col">
-      <ToneMark tone={expiryTone(certificate, leftMs)}>{countDown(leftMs)}</ToneMark>
+      <StatusLabel tone={getExpiryTone(certificate, remainingMs)}>{formatRemainingTime(remainingMs)}</StatusLabel>
       <span className="text-xs text-faint">
         <TimeText at={certificate.notAfter} />
       </span>
@@ -17,23 +19,26 @@ export const Countdown = ({ certificate, nowMs }: { readonly certificate: Certif
   );
 };
 
-/** Its beginning, to compare at a glance, and the whole to copy. */
+/**
+ * Shows the start of a certificate's fingerprint, with a button that copies the full value. `certificateName` is used
+ * in the button's label.
+ */
 export const FingerprintText = ({
   certificate,
-  what,
+  certificateName,
 }: {
   readonly certificate: Certificate;
-  readonly what: string;
+  readonly certificateName: string;
 }) => (
   <span className="inline-flex items-center gap-1 whitespace-nowrap">
     <span className="font-mono text-xs" title={certificate.fingerprint}>
       {certificate.fingerprint.replace('sha256:', '').slice(0, 12)}…
     </span>
-    <CopyButton text={certificate.fingerprint} what={`fingerprint of ${what}`} />
+    <CopyButton text={certificate.fingerprint} description={`fingerprint of ${certificateName}`} />
   </span>
 );
 
-/** Names and addresses it is good for. */
+/** Lists the host names and IP addresses for which a certificate is valid. */
 export const Hosts = ({ hosts }: { readonly hosts: readonly string[] }) =>
   hosts.length === 0 ? (
     <span className="text-faint">None</span>

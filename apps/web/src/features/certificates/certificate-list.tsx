@@ -1,21 +1,21 @@
 'use client';
 
-import { NARROW, useMediaQuery } from '../../lib/use-media-query';
+import { NARROW_SCREEN, useMediaQuery } from '../../lib/use-media-query';
 import { Fact } from '../../ui/fact';
 import { Cell, Head, RowHead, Table } from '../../ui/table';
 import { Countdown, FingerprintText, Hosts } from './certificate-facts';
-import { endWords, type OwnedCertificate, renewalWords, useWords } from './plan-expiry';
+import { CERTIFICATE_USAGES, describeRenewalMode, getExpiryAdvice, type ReplicaCertificate } from './describe-expiry';
 
-type CertificateListProps = { readonly certificates: readonly OwnedCertificate[]; readonly nowMs: number };
+type CertificateListProps = { readonly certificates: readonly ReplicaCertificate[]; readonly nowMs: number };
 
-/** All but the CA, what ends first on top: a table, or cards where there is no room for one. */
+/** Lists the replicas' certificates in the given order, as a table or, on narrow screens, as cards. */
 export const CertificateList = (props: CertificateListProps) =>
-  useMediaQuery(NARROW) ? <Cards {...props} /> : <Rows {...props} />;
+  useMediaQuery(NARROW_SCREEN) ? <CertificateCards {...props} /> : <CertificateTable {...props} />;
 
-const keyOf = ({ replica, use, fingerprint }: OwnedCertificate): string => `${replica} ${use} ${fingerprint}`;
-const leftMs = ({ notAfter }: OwnedCertificate, nowMs: number): number => Date.parse(notAfter) - nowMs;
+const getKey = ({ replica, use, fingerprint }: ReplicaCertificate): string => `${replica} ${use} ${fingerprint}`;
+const getRemainingMs = ({ notAfter }: ReplicaCertificate, nowMs: number): number => Date.parse(notAfter) - nowMs;
 
-const Rows = ({ certificates, nowMs }: CertificateListProps) => (
+const CertificateTable = ({ certificates, nowMs }: CertificateListProps) => (
   <Table
     label="Certificates"
     head={
@@ -29,31 +29,33 @@ const Rows = ({ certificates, nowMs }: CertificateListProps) => (
     }
   >
     {certificates.map((certificate) => {
-      const words = useWords[certificate.use];
+      const usage = CERTIFICATE_USAGES[certificate.use];
       return (
         <tr
-          key={keyOf(certificate)}
-          aria-label={`${words.name} of ${certificate.replica}`}
+          key={getKey(certificate)}
+          aria-label={`${usage.name} of ${certificate.replica}`}
           className="hover:bg-raised/50"
         >
           <RowHead>
-            <span className="font-medium">{certificate.replica}</span> {words.name}
-            <span className="block min-w-40 text-xs text-soft">{words.purpose}</span>
+            <span className="font-medium">{certificate.replica}</span> {usage.name}
+            <span className="block min-w-40 text-xs text-soft">{usage.purpose}</span>
           </RowHead>
           <Cell>
             <Countdown certificate={certificate} nowMs={nowMs} />
           </Cell>
           <Cell>
             <span className="block min-w-40">
-              {renewalWords(certificate)}
-              <span className="block text-xs text-soft">{endWords(certificate, leftMs(certificate, nowMs))}</span>
+              {describeRenewalMode(certificate)}
+              <span className="block text-xs text-soft">
+                {getExpiryAdvice(certificate, getRemainingMs(certificate, nowMs))}
+              </span>
             </span>
           </Cell>
           <Cell>
             <Hosts hosts={certificate.hosts} />
           </Cell>
           <Cell>
-            <FingerprintText certificate={certificate} what={`${words.name} of ${certificate.replica}`} />
+            <FingerprintText certificate={certificate} certificateName={`${usage.name} of ${certificate.replica}`} />
           </Cell>
         </tr>
       );
@@ -61,26 +63,26 @@ const Rows = ({ certificates, nowMs }: CertificateListProps) => (
   </Table>
 );
 
-const Cards = ({ certificates, nowMs }: CertificateListProps) => (
+const CertificateCards = ({ certificates, nowMs }: CertificateListProps) => (
   <ul aria-label="Certificates" className="flex flex-col divide-y divide-line">
     {certificates.map((certificate) => {
-      const words = useWords[certificate.use];
-      const name = `${words.name} of ${certificate.replica}`;
+      const usage = CERTIFICATE_USAGES[certificate.use];
+      const name = `${usage.name} of ${certificate.replica}`;
       return (
-        <li key={keyOf(certificate)} aria-label={name} className="flex flex-col gap-3 p-4">
+        <li key={getKey(certificate)} aria-label={name} className="flex flex-col gap-3 p-4">
           <div className="flex items-start justify-between gap-3">
             <p>
-              <span className="font-medium">{certificate.replica}</span> {words.name}
+              <span className="font-medium">{certificate.replica}</span> {usage.name}
             </p>
             <Countdown certificate={certificate} nowMs={nowMs} />
           </div>
           <dl className="grid grid-cols-2 gap-x-4 gap-y-3">
             <Fact name="Purpose" wide>
-              {words.purpose}
+              {usage.purpose}
             </Fact>
-            <Fact name="Renewal">{renewalWords(certificate)}</Fact>
+            <Fact name="Renewal">{describeRenewalMode(certificate)}</Fact>
             <Fact name="Fingerprint">
-              <FingerprintText certificate={certificate} what={name} />
+              <FingerprintText certificate={certificate} certificateName={name} />
             </Fact>
             <Fact name="Hostnames and IPs" wide>
               <Hosts hosts={certificate.hosts} />

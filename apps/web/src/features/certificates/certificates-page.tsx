@@ -5,9 +5,9 @@ import { RefreshCw } from 'lucide-react';
 import { Suspense } from 'react';
 import { useNow } from '../../components/clock';
 import { FailureNotice } from '../../components/failure-notice';
-import { useFrame } from '../../components/frame';
+import { usePageContext } from '../../components/page-context';
 import { useTRPC } from '../../lib/api-context';
-import { readFailure } from '../../lib/api-failure';
+import { toApiFailure } from '../../lib/api-failure';
 import { formatList, formatPlural } from '../../lib/format';
 import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
@@ -16,20 +16,23 @@ import { Skeleton } from '../../ui/skeleton';
 import { CaPanel } from './ca-panel';
 import { CertificateList } from './certificate-list';
 import { certificatesQuery } from './certificates-query';
+import { getExpiryTone, listDistinctCas, sortByExpiry, splitByHorizon } from './describe-expiry';
 import { ExpiryAxis } from './expiry-axis';
-import { recoveryKitPanel, rotationPanel } from './panel-parts';
-import { distinctCas, expiryTone, sortByExpiry, splitByHorizon } from './plan-expiry';
+import { lazyRecoveryKitPanel, lazyRotationPanel } from './lazy-panels';
 
-/** Every certificate of every replica with the time it has left, the CA first. */
+/**
+ * The Certificates page. Shows the cluster CA, the recovery kit, the CA and key rotations, and the time until each
+ * replica's certificates expire.
+ */
 export const CertificatesPage = () => {
-  const { status } = useFrame();
+  const { status } = usePageContext();
   const query = useQuery(certificatesQuery(useTRPC()));
   const nowMs = useNow();
   const failure = query.isError && (
     <FailureNotice
       tone="warning"
-      failure={readFailure(query.error)}
-      what={query.data ? 'Failed to refresh the certificates' : 'Failed to load the certificates'}
+      failure={toApiFailure(query.error)}
+      errorTitle={query.data ? 'Failed to refresh the certificates' : 'Failed to load the certificates'}
     />
   );
   if (!query.data)
@@ -42,11 +45,13 @@ export const CertificatesPage = () => {
     );
   const { replicas } = query.data;
   const certificates = sortByExpiry(replicas);
-  const silent = replicas
+  const unresponsiveReplicas = replicas
     .filter((replica) => replica.certificates === null)
     .map(({ name, memberId }) => (name === '' ? memberId : name));
   const horizon = splitByHorizon(certificates, nowMs);
-  const worrying = certificates.filter((one) => expiryTone(one, Date.parse(one.notAfter) - nowMs) !== 'ok');
+  const expiringSoon = certificates.filter(
+    (certificate) => getExpiryTone(certificate, Date.parse(certificate.notAfter) - nowMs) !== 'ok',
+  );
   return (
     <>
       {failure}
@@ -58,34 +63,38 @@ export const CertificatesPage = () => {
             code === 'CA_KEY_MISSING' ||
             code === 'CA_ROTATION_RUNNING',
         )
-        .map((condition) => (
-          <Notice key={`${condition.code} ${condition.evidence}`} tone={condition.severity} title={condition.title}>
-            <p>{condition.why}</p>
-            <p className="text-soft">{condition.evidence}</p>
-            <p>{condition.remedy}</p>
+        .map((healthCheck) => (
+          <Notice
+            key={`${healthCheck.code} ${healthCheck.evidence}`}
+            tone={healthCheck.severity}
+            title={healthCheck.title}
+          >
+            <p>{healthCheck.why}</p>
+            <p className="text-soft">{healthCheck.evidence}</p>
+            <p>{healthCheck.remedy}</p>
           </Notice>
         ))}
-      {silent.length > 0 && (
-        <Notice tone="warning" role="status" title={`${formatList(silent)} did not respond`}>
+      {unresponsiveReplicas.length > 0 && (
+        <Notice tone="warning" role="status" title={`${formatList(unresponsiveReplicas)} did not respond`}>
           <p>The list below includes only the replicas that responded. The dashboard retries every minute.</p>
         </Notice>
       )}
       <CaPanel
-        cas={distinctCas(replicas)}
+        cas={listDistinctCas(replicas)}
         fingerprint={status.caFingerprint}
-        isReplaced={status.healthChecks.some(({ code }) => code === 'CA_ROTATION_RUNNING')}
+        isRotating={status.healthChecks.some(({ code }) => code === 'CA_ROTATION_RUNNING')}
         nowMs={nowMs}
       />
       <Suspense fallback={<Skeleton className="h-40" />}>
-        <recoveryKitPanel.Part />
-        <rotationPanel.Part />
+        <lazyRecoveryKitPanel.Component />
+        <lazyRotationPanel.Component />
       </Suspense>
       <Panel
         title="Replica certificates"
         note={
-          worrying.length === 0
+          expiringSoon.length === 0
             ? `${formatPlural(certificates.length, 'certificate')}, none expiring soon`
-            : `${formatPlural(worrying.length, 'certificate')} expired or expiring soon`
+            : `${formatPlural(expiringSoon.length, 'certificate')} expired or expiring soon`
         }
         flush
         actions={

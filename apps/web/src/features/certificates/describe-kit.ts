@@ -1,47 +1,53 @@
+// The status text for the recovery kit panel, and the passphrase validation for the dialog that creates a kit.
+
 import type { RecoveryKitState } from '@quorate/core/api/recovery-kit';
 import type { Tone } from '../../ui/tone';
 
-export type KitWords = { readonly tone: Tone; readonly mark: string; readonly sentence: string };
+/** The status badge and the explanation for a recovery kit. */
+export type KitDescription = { readonly tone: Tone; readonly label: string; readonly message: string };
 
-const wordsOf = {
+const PROBLEM_DESCRIPTIONS = {
   never: {
     tone: 'warning',
-    mark: 'Not created',
-    sentence:
+    label: 'Not created',
+    message:
       'If all replicas are lost, you need the CA key and the cluster key from a recovery kit to restore a backup.',
   },
   'older-ca': {
     tone: 'critical',
-    mark: 'Outdated CA',
-    sentence:
+    label: 'Outdated CA',
+    message:
       'The cluster CA was rotated after the last recovery kit was created. Create a new kit for current backups, and keep the old kit for older backups.',
   },
   'older-key': {
     tone: 'critical',
-    mark: 'Outdated cluster key',
-    sentence:
+    label: 'Outdated cluster key',
+    message:
       'The cluster key was rotated after the last recovery kit was created. Create a new kit for current backups, and keep the old kit for older backups.',
   },
-} as const satisfies Record<NonNullable<RecoveryKitState['problem']>, KitWords>;
+} as const satisfies Record<NonNullable<RecoveryKitState['problem']>, KitDescription>;
 
-/** What the newest kit is good for. */
-export const describeKit = ({ problem }: Pick<RecoveryKitState, 'problem'>): KitWords =>
+/** Describes whether the most recent recovery kit matches the current CA and cluster key. */
+export const describeKit = ({ problem }: Pick<RecoveryKitState, 'problem'>): KitDescription =>
   problem === null
     ? {
         tone: 'ok',
-        mark: 'Up to date',
-        sentence: 'With the recovery kit and a cluster backup, you can restore the cluster with the same CA.',
+        label: 'Up to date',
+        message: 'With the recovery kit and a cluster backup, you can restore the cluster with the same CA.',
       }
-    : wordsOf[problem];
+    : PROBLEM_DESCRIPTIONS[problem];
 
-/** Why these two are no passphrase yet; null: nothing that can be seen here. The replica knows the common ones. */
-export const passphraseProblem = (
+/**
+ * Returns an error message, or null, for the passphrase field and for its confirmation. Empty fields have no error. The
+ * server additionally rejects common passphrases.
+ */
+export const validatePassphrase = (
   passphrase: string,
-  again: string,
-): { readonly first: string | null; readonly second: string | null } => ({
-  first:
+  confirmation: string,
+): { readonly passphraseError: string | null; readonly confirmationError: string | null } => ({
+  passphraseError:
     passphrase !== '' && [...passphrase].length < 12
       ? 'Use at least 12 characters. Five random words make a strong passphrase.'
       : null,
-  second: again !== '' && passphrase !== again ? 'The passphrases do not match.' : null,
+  confirmationError: confirmation !== '' && passphrase !== confirmation ? 'The passphrases do not match.' : null,
 });

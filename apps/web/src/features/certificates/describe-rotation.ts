@@ -1,9 +1,13 @@
+// Converts the status of a CA rotation or a cluster key rotation to the steps and badges of the rotation panel. In a
+// rotation status, `now` describes the current activity and is null when the rotation has finished.
+
 import type { CaRotationStatus } from '@quorate/core/api/ca-rotation';
 import type { KeyRotationStatus } from '@quorate/core/api/key-rotation';
 import type { Tone } from '../../ui/tone';
 
+/** A step of a rotation, which is completed (`done`), in progress (`now`) or upcoming (`next`). */
 export type RotationStep = { readonly text: string; readonly state: 'done' | 'now' | 'next' };
-type Mark = { readonly tone: Tone; readonly mark: string };
+type Badge = { readonly tone: Tone; readonly label: string };
 
 const CA_STEPS = [
   { phase: 'trust-both', text: 'Trust both CAs (each replica restarts once)' },
@@ -16,31 +20,40 @@ const KEY_STEPS = [
   { phase: 'reseal', text: 'Re-encrypt stored secrets' },
 ] as const;
 
-const stepsOf = (
+const toSteps = (
   steps: readonly { readonly phase: string; readonly text: string }[],
   phase: string,
 ): readonly RotationStep[] => {
-  const at = steps.findIndex((step) => step.phase === phase);
-  return steps.map(({ text }, index) => ({
-    text,
-    state: at === -1 || index < at ? 'done' : index === at ? 'now' : 'next',
-  }));
+  const currentIndex = steps.findIndex((step) => step.phase === phase);
+  return steps.map(({ text }, index) => {
+    if (currentIndex === -1 || index < currentIndex) return { text, state: 'done' };
+    return { text, state: index === currentIndex ? 'now' : 'next' };
+  });
 };
 
-/** Empty when it is over or taken back: there is nothing to wait for. */
-export const caSteps = ({ phase, now }: Pick<CaRotationStatus, 'phase' | 'now'>): readonly RotationStep[] =>
-  now === null || phase === 'take-back' ? [] : stepsOf(CA_STEPS, phase);
-export const keySteps = ({ phase, now }: Pick<KeyRotationStatus, 'phase' | 'now'>): readonly RotationStep[] =>
-  now === null ? [] : stepsOf(KEY_STEPS, phase);
+/** Lists the steps of a CA rotation. The list is empty if the rotation has finished or is rolling back. */
+export const listCaRotationSteps = ({
+  phase,
+  now,
+}: Pick<CaRotationStatus, 'phase' | 'now'>): readonly RotationStep[] =>
+  now === null || phase === 'take-back' ? [] : toSteps(CA_STEPS, phase);
+/** Lists the steps of a cluster key rotation. The list is empty if the rotation has finished. */
+export const listKeyRotationSteps = ({
+  phase,
+  now,
+}: Pick<KeyRotationStatus, 'phase' | 'now'>): readonly RotationStep[] =>
+  now === null ? [] : toSteps(KEY_STEPS, phase);
 
-export const caMark = (rotation: Pick<CaRotationStatus, 'phase'> | null): Mark => {
-  if (rotation === null) return { tone: 'neutral', mark: 'Never rotated' };
-  if (rotation.phase === 'done') return { tone: 'ok', mark: 'Rotated' };
-  if (rotation.phase === 'aborted') return { tone: 'neutral', mark: 'Rolled back' };
-  return { tone: 'warning', mark: rotation.phase === 'take-back' ? 'Rolling back' : 'In progress' };
+/** Returns the status badge of the most recent CA rotation. Null means that the CA was never rotated. */
+export const getCaRotationBadge = (rotation: Pick<CaRotationStatus, 'phase'> | null): Badge => {
+  if (rotation === null) return { tone: 'neutral', label: 'Never rotated' };
+  if (rotation.phase === 'done') return { tone: 'ok', label: 'Rotated' };
+  if (rotation.phase === 'aborted') return { tone: 'neutral', label: 'Rolled back' };
+  return { tone: 'warning', label: rotation.phase === 'take-back' ? 'Rolling back' : 'In progress' };
 };
 
-export const keyMark = (rotation: Pick<KeyRotationStatus, 'phase'> | null): Mark => {
-  if (rotation === null) return { tone: 'neutral', mark: 'Never rotated' };
-  return rotation.phase === 'done' ? { tone: 'ok', mark: 'Rotated' } : { tone: 'warning', mark: 'In progress' };
+/** Returns the status badge of the most recent cluster key rotation. Null means that the key was never rotated. */
+export const getKeyRotationBadge = (rotation: Pick<KeyRotationStatus, 'phase'> | null): Badge => {
+  if (rotation === null) return { tone: 'neutral', label: 'Never rotated' };
+  return rotation.phase === 'done' ? { tone: 'ok', label: 'Rotated' } : { tone: 'warning', label: 'In progress' };
 };

@@ -8,24 +8,27 @@ import { FailureNotice } from '../../components/failure-notice';
 import { FormText } from '../../components/form/fields';
 import { Form } from '../../components/form/form';
 import { useApiForm } from '../../components/form/use-api-form';
-import { useFrame } from '../../components/frame';
+import { usePageContext } from '../../components/page-context';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { saveFile } from '../../lib/save-file';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
 import { CopyBlock } from '../../ui/copy-block';
 import { Dialog } from '../../ui/dialog';
-import { passphraseProblem } from './describe-kit';
+import { validatePassphrase } from './describe-kit';
 
 type RecoveryKitDialogProps = {
-  /** Of the reader's account. */ readonly hasPassword: boolean;
+  /** Whether the user's account has a password. */ readonly hasPassword: boolean;
   readonly onClose: () => void;
 };
 
-/** Passphrase and own password, then the browser saves the file; it is shown nowhere and kept nowhere. */
+/**
+ * Asks for a kit passphrase and the user's password, creates a recovery kit and downloads it as a file. The kit's
+ * content is never displayed.
+ */
 export const RecoveryKitDialog = ({ hasPassword, onClose }: RecoveryKitDialogProps) => {
   const api = useApi();
-  const { refusalFor } = useFrame();
+  const { disabledReasonFor } = usePageContext();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   const formId = useId();
@@ -34,17 +37,17 @@ export const RecoveryKitDialog = ({ hasPassword, onClose }: RecoveryKitDialogPro
     defaultValues: { passphrase: '', again: '', password: '' },
     toInput: (draft) => ({ passphrase: draft.passphrase, ...(hasPassword ? { password: draft.password } : {}) }),
   });
-  const { passphrase, again } = values;
+  const { passphrase, again: confirmation } = values;
   const change = useChange({
-    run: (input: { readonly passphrase: string; readonly password?: string }, once) =>
-      api.recoveryKit.create.mutate(input, once),
+    run: (input: { readonly passphrase: string; readonly password?: string }, idempotency) =>
+      api.recoveryKit.create.mutate(input, idempotency),
     onSuccess: ({ fileName, kit }) => {
-      save(fileName, `${JSON.stringify(kit, null, 2)}\n`);
+      saveJsonFile(fileName, `${JSON.stringify(kit, null, 2)}\n`);
       return queryClient.invalidateQueries(trpc.recoveryKit.state.queryFilter());
     },
   });
-  const problem = passphraseProblem(passphrase, again);
-  const isReady = passphrase !== '' && passphrase === again && problem.first === null;
+  const errors = validatePassphrase(passphrase, confirmation);
+  const isReady = passphrase !== '' && passphrase === confirmation && errors.passphraseError === null;
   if (change.data)
     return (
       <Dialog
@@ -54,7 +57,7 @@ export const RecoveryKitDialog = ({ hasPassword, onClose }: RecoveryKitDialogPro
         title="Recovery kit created"
         description="Your browser is downloading the kit. Store the file and the passphrase separately, and not on a replica. Anyone who has both can take full control of the cluster."
         footer={
-          <Button look="primary" onClick={onClose}>
+          <Button variant="primary" onClick={onClose}>
             Done
           </Button>
         }
@@ -84,11 +87,12 @@ export const RecoveryKitDialog = ({ hasPassword, onClose }: RecoveryKitDialogPro
           <Button
             type="submit"
             form={formId}
-            look="primary"
+            variant="primary"
             icon={Download}
             busy={change.isPending}
             disabledReason={
-              refusalFor('admin') ?? (isReady ? null : 'Enter and confirm a passphrase of at least 12 characters.')
+              disabledReasonFor('admin') ??
+              (isReady ? null : 'Enter and confirm a passphrase of at least 12 characters.')
             }
           >
             Create and download
@@ -96,7 +100,7 @@ export const RecoveryKitDialog = ({ hasPassword, onClose }: RecoveryKitDialogPro
         </>
       }
     >
-      {change.failure && <FailureNotice failure={change.failure} what="Failed to create the recovery kit" />}
+      {change.failure && <FailureNotice failure={change.failure} errorTitle="Failed to create the recovery kit" />}
       <Form
         form={form}
         id={formId}
@@ -113,7 +117,7 @@ export const RecoveryKitDialog = ({ hasPassword, onClose }: RecoveryKitDialogPro
           autoComplete="off"
           required
           hint="Choose a passphrase that you do not use anywhere else."
-          externalError={problem.first}
+          externalError={errors.passphraseError}
         />
         <FormText
           control={control}
@@ -123,7 +127,7 @@ export const RecoveryKitDialog = ({ hasPassword, onClose }: RecoveryKitDialogPro
           inputName="kit-passphrase-again"
           autoComplete="off"
           required
-          externalError={problem.second}
+          externalError={errors.confirmationError}
         />
         {hasPassword ? (
           <FormText
@@ -146,4 +150,5 @@ export const RecoveryKitDialog = ({ hasPassword, onClose }: RecoveryKitDialogPro
   );
 };
 
-const save = (name: string, text: string): void => saveFile(name, new Blob([text], { type: 'application/json' }));
+const saveJsonFile = (name: string, text: string): void =>
+  saveFile(name, new Blob([text], { type: 'application/json' }));

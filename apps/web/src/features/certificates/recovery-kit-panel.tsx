@@ -3,34 +3,35 @@
 import { useQuery } from '@tanstack/react-query';
 import { LifeBuoy } from 'lucide-react';
 import { FailureNotice } from '../../components/failure-notice';
-import { useFrame } from '../../components/frame';
 import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialog';
+import { usePageContext } from '../../components/page-context';
 import { TimeText } from '../../components/time-text';
 import { useTRPC } from '../../lib/api-context';
-import { readFailure } from '../../lib/api-failure';
+import { toApiFailure } from '../../lib/api-failure';
 import { useSessionState } from '../../lib/session/session-context';
-import { useAddressQuery } from '../../lib/use-address-query';
+import { useQueryParams } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { Fact } from '../../ui/fact';
 import { Panel } from '../../ui/panel';
 import { Skeleton } from '../../ui/skeleton';
-import { ToneMark } from '../../ui/tone-mark';
+import { StatusLabel } from '../../ui/status-label';
 import { describeKit } from './describe-kit';
 import { recoveryKitQuery } from './recovery-kit-query';
 
 const kitDialog = createLazyDialog(() => import('./recovery-kit-dialog').then((file) => file.RecoveryKitDialog));
 
-/** Whether there is a kit that would bring the whole cluster back, and the way to make one (`?kit=new`). */
+/** Shows whether an up-to-date recovery kit exists. The URL parameter `kit=new` opens the dialog that creates one. */
 export const RecoveryKitPanel = () => {
-  const { refusalFor } = useFrame();
+  const { disabledReasonFor } = usePageContext();
   const query = useQuery(recoveryKitQuery(useTRPC()));
   const session = useSessionState();
   const user = session.phase === 'signed-in' ? session.user : null;
-  const [address, changeAddress] = useAddressQuery();
+  const [searchParams, updateSearchParams] = useQueryParams();
   usePreloadDialogs(kitDialog);
-  const words = query.data && describeKit(query.data);
-  const last = query.data?.last ?? null;
-  const strangerRefusal = user === null ? 'Sign in with a user account. API tokens cannot create recovery kits.' : null;
+  const description = query.data && describeKit(query.data);
+  const lastKit = query.data?.last ?? null;
+  const accountRequiredReason =
+    user === null ? 'Sign in with a user account. API tokens cannot create recovery kits.' : null;
   return (
     <Panel
       id="recovery-kit"
@@ -40,9 +41,9 @@ export const RecoveryKitPanel = () => {
         <Button
           size="small"
           icon={LifeBuoy}
-          look={words && words.tone !== 'ok' ? 'primary' : 'secondary'}
-          disabledReason={refusalFor('admin') ?? strangerRefusal}
-          onClick={() => changeAddress({ kit: 'new' })}
+          variant={description && description.tone !== 'ok' ? 'primary' : 'secondary'}
+          disabledReason={disabledReasonFor('admin') ?? accountRequiredReason}
+          onClick={() => updateSearchParams({ kit: 'new' })}
         >
           Create recovery kit
         </Button>
@@ -52,40 +53,40 @@ export const RecoveryKitPanel = () => {
         {query.isError && (
           <FailureNotice
             tone="warning"
-            failure={readFailure(query.error)}
-            what="Failed to load the recovery kit status"
+            failure={toApiFailure(query.error)}
+            errorTitle="Failed to load the recovery kit status"
           />
         )}
         {query.isPending && <Skeleton className="h-12" />}
-        {words && (
+        {description && (
           <p className="flex flex-wrap items-baseline gap-x-3 gap-y-1">
-            <ToneMark tone={words.tone} pill>
-              {words.mark}
-            </ToneMark>
-            <span className="max-w-prose text-soft">{words.sentence}</span>
+            <StatusLabel tone={description.tone} pill>
+              {description.label}
+            </StatusLabel>
+            <span className="max-w-prose text-soft">{description.message}</span>
           </p>
         )}
-        {last && (
+        {lastKit && (
           <dl className="grid grid-cols-2 gap-x-6 gap-y-3 md:grid-cols-4">
             <Fact name="Last created">
-              <TimeText at={last.createdAt} />
+              <TimeText at={lastKit.createdAt} />
             </Fact>
             <Fact name="Created by">
-              <span className="wrap-anywhere">{last.createdBy}</span>
+              <span className="wrap-anywhere">{lastKit.createdBy}</span>
             </Fact>
             <Fact name="Cluster CA">
-              <span className="font-mono text-xs" title={last.caFingerprint}>
-                {last.caFingerprint.replace('sha256:', '').slice(0, 12)}…
+              <span className="font-mono text-xs" title={lastKit.caFingerprint}>
+                {lastKit.caFingerprint.replace('sha256:', '').slice(0, 12)}…
               </span>
             </Fact>
             <Fact name="Cluster key">
-              <span className="font-mono text-xs">{last.clusterKeyId}</span>
+              <span className="font-mono text-xs">{lastKit.clusterKeyId}</span>
             </Fact>
           </dl>
         )}
       </div>
-      {address.get('kit') !== null && user && (
-        <kitDialog.Part hasPassword={user.hasPassword} onClose={() => changeAddress({ kit: null })} />
+      {searchParams.get('kit') !== null && user && (
+        <kitDialog.Component hasPassword={user.hasPassword} onClose={() => updateSearchParams({ kit: null })} />
       )}
     </Panel>
   );

@@ -4,31 +4,32 @@ import { useQueryClient } from '@tanstack/react-query';
 import { RefreshCw } from 'lucide-react';
 import { useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
-import { useFrame } from '../../components/frame';
+import { usePageContext } from '../../components/page-context';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { useChange } from '../../lib/use-change';
 import { Checkbox } from '../../ui/checkbox';
 
 type RotationDialogProps = {
-  readonly what: 'ca' | 'cluster-key';
-  /** Of the CA as it is now. */
+  readonly target: 'ca' | 'cluster-key';
+  /** The fingerprint of the current CA, which the API requires as a confirmation. */
   readonly fingerprint: string;
+  /** The number of replicas in the cluster. */
   readonly replicas: number;
   readonly onClose: () => void;
 };
 
-/** Says what will happen, and begins. */
-export const RotationDialog = ({ what, fingerprint, replicas, onClose }: RotationDialogProps) => {
+/** Explains the effects of rotating the cluster CA or the cluster key, and starts the rotation after confirmation. */
+export const RotationDialog = ({ target, fingerprint, replicas, onClose }: RotationDialogProps) => {
   const api = useApi();
-  const { refusalFor } = useFrame();
+  const { disabledReasonFor } = usePageContext();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
-  const isCa = what === 'ca';
-  const [hold, setHold] = useState(false);
+  const isCa = target === 'ca';
+  const [shouldPause, setShouldPause] = useState(false);
   const change = useChange({
-    run: async (_: undefined, once) => {
-      if (isCa) await api.ca.start.mutate({ confirm: fingerprint, hold }, once);
-      else await api.clusterKey.start.mutate(undefined, once);
+    run: async (_: undefined, idempotency) => {
+      if (isCa) await api.ca.start.mutate({ confirm: fingerprint, hold: shouldPause }, idempotency);
+      else await api.clusterKey.start.mutate(undefined, idempotency);
     },
     onSuccess: async () => {
       await queryClient.invalidateQueries((isCa ? trpc.ca : trpc.clusterKey).rotation.pathFilter());
@@ -41,17 +42,17 @@ export const RotationDialog = ({ what, fingerprint, replicas, onClose }: Rotatio
       name="rotate"
       verb={isCa ? 'Rotate CA' : 'Rotate cluster key'}
       icon={RefreshCw}
-      look="primary"
-      refusal={refusalFor('admin')}
+      variant="primary"
+      disabledReason={disabledReasonFor('admin')}
       busy={change.isPending}
       failure={change.failure}
-      what={isCa ? 'Failed to start the CA rotation' : 'Failed to start the cluster key rotation'}
+      errorTitle={isCa ? 'Failed to start the CA rotation' : 'Failed to start the cluster key rotation'}
       onConfirm={() => change.mutate(undefined)}
       onClose={onClose}
     >
-      {isCa ? <CaWords replicas={replicas} /> : <KeyWords />}
+      {isCa ? <CaRotationEffects replicas={replicas} /> : <KeyRotationEffects />}
       {isCa && (
-        <Checkbox checked={hold} onChange={setHold}>
+        <Checkbox checked={shouldPause} onChange={setShouldPause}>
           <span className="font-medium">Pause after the first step</span>
           <span className="block text-soft">
             This gives you time to add the new CA to clients that pin the old CA, before the replicas present new
@@ -63,7 +64,7 @@ export const RotationDialog = ({ what, fingerprint, replicas, onClose }: Rotatio
   );
 };
 
-const CaWords = ({ replicas }: Pick<RotationDialogProps, 'replicas'>) => (
+const CaRotationEffects = ({ replicas }: Pick<RotationDialogProps, 'replicas'>) => (
   <ul className="flex list-disc flex-col gap-1 pl-5">
     <li>
       {replicas >= 3
@@ -79,7 +80,7 @@ const CaWords = ({ replicas }: Pick<RotationDialogProps, 'replicas'>) => (
   </ul>
 );
 
-const KeyWords = () => (
+const KeyRotationEffects = () => (
   <ul className="flex list-disc flex-col gap-1 pl-5">
     <li>The rotation does not restart any replicas, and users stay signed in.</li>
     <li>The voters keep the old key to decrypt older backups.</li>

@@ -5,55 +5,61 @@ import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { Play, RefreshCw, Undo2 } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
-import { useFrame } from '../../components/frame';
 import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialog';
+import { usePageContext } from '../../components/page-context';
 import { TimeText } from '../../components/time-text';
 import { useApi, useTRPC } from '../../lib/api-context';
-import { readFailure } from '../../lib/api-failure';
-import { capitalise } from '../../lib/format';
+import { toApiFailure } from '../../lib/api-failure';
+import { capitalize } from '../../lib/format';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
 import { Panel } from '../../ui/panel';
 import { Skeleton } from '../../ui/skeleton';
+import { StatusLabel } from '../../ui/status-label';
 import { Cell, Head, RowHead, Table } from '../../ui/table';
-import { ToneMark } from '../../ui/tone-mark';
-import { caMark, caSteps, keyMark, keySteps, type RotationStep } from './describe-rotation';
+import {
+  getCaRotationBadge,
+  getKeyRotationBadge,
+  listCaRotationSteps,
+  listKeyRotationSteps,
+  type RotationStep,
+} from './describe-rotation';
 import { caRotationQuery, keyRotationQuery } from './rotation-queries';
 
-const dialog = createLazyDialog(() => import('./rotation-dialog').then((file) => file.RotationDialog));
+const rotationDialog = createLazyDialog(() => import('./rotation-dialog').then((file) => file.RotationDialog));
 
-/** Replacing the CA and the cluster key: how far it is, and the way to begin. */
+/** Shows the progress of the CA rotation and the cluster key rotation, with buttons to start them. */
 export const RotationPanel = () => {
-  const { status, refusalFor } = useFrame();
+  const { status, disabledReasonFor } = usePageContext();
   const trpc = useTRPC();
   const ca = useQuery(caRotationQuery(trpc));
   const key = useQuery(keyRotationQuery(trpc));
-  const [asked, setAsked] = useState<'ca' | 'cluster-key' | null>(null);
-  usePreloadDialogs(dialog);
-  const failed = ca.error ?? key.error;
-  const refusal = refusalFor('admin');
+  const [dialogTarget, setDialogTarget] = useState<'ca' | 'cluster-key' | null>(null);
+  usePreloadDialogs(rotationDialog);
+  const error = ca.error ?? key.error;
+  const disabledReason = disabledReasonFor('admin');
   return (
     <Panel id="rotation" title="CA and cluster key rotation" note="runs while the cluster is online">
       <div className="flex flex-col gap-5">
-        {failed && (
-          <FailureNotice tone="warning" failure={readFailure(failed)} what="Failed to load the rotation status" />
+        {error && (
+          <FailureNotice tone="warning" failure={toApiFailure(error)} errorTitle="Failed to load the rotation status" />
         )}
         {(ca.isPending || key.isPending) && <Skeleton className="h-20" />}
         {ca.data && (
-          <Subject
+          <RotationSection
             name="cluster CA"
-            mark={caMark(ca.data.rotation)}
+            badge={getCaRotationBadge(ca.data.rotation)}
             rotation={ca.data.rotation}
-            steps={ca.data.rotation ? caSteps(ca.data.rotation) : []}
+            steps={ca.data.rotation ? listCaRotationSteps(ca.data.rotation) : []}
             action={
               ca.data.rotation?.canAbort ? (
-                <CaRotationActions rotation={ca.data.rotation} refusal={refusal} />
+                <CaRotationActions rotation={ca.data.rotation} disabledReason={disabledReason} />
               ) : (
                 <Button
                   size="small"
                   icon={RefreshCw}
-                  disabledReason={refusal ?? busyReason(ca.data.rotation)}
-                  onClick={() => setAsked('ca')}
+                  disabledReason={disabledReason ?? getBusyReason(ca.data.rotation)}
+                  onClick={() => setDialogTarget('ca')}
                 >
                   Rotate CA
                 </Button>
@@ -66,21 +72,21 @@ export const RotationPanel = () => {
                 certificates: <code className="font-mono text-xs">quorate ca bundle</code>
               </p>
             )}
-            {ca.data.rotation?.now && <Replicas replicas={ca.data.rotation.replicas} />}
-          </Subject>
+            {ca.data.rotation?.now && <ReplicaProgressTable replicas={ca.data.rotation.replicas} />}
+          </RotationSection>
         )}
         {key.data && (
-          <Subject
+          <RotationSection
             name="cluster key"
-            mark={keyMark(key.data.rotation)}
+            badge={getKeyRotationBadge(key.data.rotation)}
             rotation={key.data.rotation}
-            steps={key.data.rotation ? keySteps(key.data.rotation) : []}
+            steps={key.data.rotation ? listKeyRotationSteps(key.data.rotation) : []}
             action={
               <Button
                 size="small"
                 icon={RefreshCw}
-                disabledReason={refusal ?? busyReason(key.data.rotation)}
-                onClick={() => setAsked('cluster-key')}
+                disabledReason={disabledReason ?? getBusyReason(key.data.rotation)}
+                onClick={() => setDialogTarget('cluster-key')}
               >
                 Rotate cluster key
               </Button>
@@ -88,38 +94,42 @@ export const RotationPanel = () => {
           />
         )}
       </div>
-      {asked !== null && (
-        <dialog.Part
-          what={asked}
+      {dialogTarget !== null && (
+        <rotationDialog.Component
+          target={dialogTarget}
           fingerprint={status.caFingerprint}
           replicas={status.members.length}
-          onClose={() => setAsked(null)}
+          onClose={() => setDialogTarget(null)}
         />
       )}
     </Panel>
   );
 };
 
-const busyReason = (rotation: { readonly now: string | null } | null): string | null =>
+const getBusyReason = (rotation: { readonly now: string | null } | null): string | null =>
   rotation?.now ? 'A rotation is already in progress.' : null;
 
-type SubjectProps = {
+type RotationSectionProps = {
   readonly name: string;
-  readonly mark: ReturnType<typeof caMark>;
+  readonly badge: ReturnType<typeof getCaRotationBadge>;
   readonly rotation: { readonly now: string | null; readonly startedAt: string; readonly startedBy: string } | null;
   readonly steps: readonly RotationStep[];
   readonly action: ReactNode;
   readonly children?: ReactNode;
 };
 
-const Subject = ({ name, mark, rotation, steps, action, children }: SubjectProps) => (
+/**
+ * The status of one kind of rotation. `rotation.now` describes the current activity and is null when the rotation has
+ * finished.
+ */
+const RotationSection = ({ name, badge, rotation, steps, action, children }: RotationSectionProps) => (
   <section className="flex flex-col gap-2" aria-label={`Rotation of the ${name}`}>
     <div className="flex flex-wrap items-center justify-between gap-x-4 gap-y-2">
       <p className="flex flex-wrap items-baseline gap-x-3 gap-y-1">
         <span className="inline-block font-medium first-letter:uppercase">{name}</span>
-        <ToneMark tone={mark.tone} pill>
-          {mark.mark}
-        </ToneMark>
+        <StatusLabel tone={badge.tone} pill>
+          {badge.label}
+        </StatusLabel>
         {rotation && (
           <span className="text-xs text-faint wrap-anywhere">
             started <TimeText at={rotation.startedAt} /> by {rotation.startedBy}
@@ -149,7 +159,7 @@ const Subject = ({ name, mark, rotation, steps, action, children }: SubjectProps
   </section>
 );
 
-const Replicas = ({ replicas }: Pick<CaRotationStatus, 'replicas'>) => (
+const ReplicaProgressTable = ({ replicas }: Pick<CaRotationStatus, 'replicas'>) => (
   <Table
     label="CA rotation status by replica"
     head={
@@ -164,12 +174,12 @@ const Replicas = ({ replicas }: Pick<CaRotationStatus, 'replicas'>) => (
     {replicas.map(({ memberId, name, isReachable, trusts, issuer, isStepComplete }) => (
       <tr key={memberId}>
         <RowHead>{name || memberId}</RowHead>
-        <Cell>{trusts === null ? 'Unknown' : trusts === 'both' ? 'Old and new CA' : `${capitalise(trusts)} CA`}</Cell>
-        <Cell>{issuer === null ? 'Unknown' : `${capitalise(issuer)} CA`}</Cell>
+        <Cell>{trusts === null ? 'Unknown' : trusts === 'both' ? 'Old and new CA' : `${capitalize(trusts)} CA`}</Cell>
+        <Cell>{issuer === null ? 'Unknown' : `${capitalize(issuer)} CA`}</Cell>
         <Cell>
-          <ToneMark tone={isStepComplete ? 'ok' : isReachable ? 'neutral' : 'warning'}>
+          <StatusLabel tone={isStepComplete ? 'ok' : isReachable ? 'neutral' : 'warning'}>
             {isStepComplete ? 'Completed' : isReachable ? 'Pending' : 'Unreachable'}
-          </ToneMark>
+          </StatusLabel>
         </Cell>
       </tr>
     ))}
@@ -178,27 +188,27 @@ const Replicas = ({ replicas }: Pick<CaRotationStatus, 'replicas'>) => (
 
 type CaRotationActionsProps = {
   readonly rotation: Pick<CaRotationStatus, 'canAbort' | 'isHeld'>;
-  readonly refusal: string | null;
+  readonly disabledReason: string | null;
 };
 
-/** What can be done with a replacing of the CA that is under way: let it go on where it is held, and take it back. */
-const CaRotationActions = ({ rotation: { canAbort, isHeld }, refusal }: CaRotationActionsProps) => {
+/** The buttons that resume a paused CA rotation and that roll back a CA rotation in progress. */
+const CaRotationActions = ({ rotation: { canAbort, isHeld }, disabledReason }: CaRotationActionsProps) => {
   const { ca } = useApi();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   const onSettled = () => queryClient.invalidateQueries(trpc.ca.rotation.queryFilter());
-  const abort = useChange({ run: (_: undefined, once) => ca.abort.mutate(undefined, once), onSettled });
-  const resume = useChange({ run: (_: undefined, once) => ca.resume.mutate(undefined, once), onSettled });
+  const abort = useChange({ run: (_: undefined, idempotency) => ca.abort.mutate(undefined, idempotency), onSettled });
+  const resume = useChange({ run: (_: undefined, idempotency) => ca.resume.mutate(undefined, idempotency), onSettled });
   return (
     <div className="flex flex-col gap-2">
       <div className="flex flex-wrap gap-2">
         {isHeld && (
           <Button
             size="small"
-            look="primary"
+            variant="primary"
             icon={Play}
             busy={resume.isPending}
-            disabledReason={refusal}
+            disabledReason={disabledReason}
             onClick={() => resume.mutate(undefined)}
           >
             Resume
@@ -209,15 +219,15 @@ const CaRotationActions = ({ rotation: { canAbort, isHeld }, refusal }: CaRotati
             size="small"
             icon={Undo2}
             busy={abort.isPending}
-            disabledReason={refusal}
+            disabledReason={disabledReason}
             onClick={() => abort.mutate(undefined)}
           >
             Roll back
           </Button>
         )}
       </div>
-      {abort.failure && <FailureNotice failure={abort.failure} what="Failed to roll back the CA rotation" />}
-      {resume.failure && <FailureNotice failure={resume.failure} what="Failed to resume the CA rotation" />}
+      {abort.failure && <FailureNotice failure={abort.failure} errorTitle="Failed to roll back the CA rotation" />}
+      {resume.failure && <FailureNotice failure={resume.failure} errorTitle="Failed to resume the CA rotation" />}
     </div>
   );
 };

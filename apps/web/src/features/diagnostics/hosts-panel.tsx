@@ -1,12 +1,12 @@
 'use client';
 
-import type { HostsOutput, Vitals } from '@quorate/core/api/diagnostics';
+import type { HostStats, HostsOutput } from '@quorate/core/api/diagnostics';
 import { bundleFileName } from '@quorate/core/health/bundle-name';
 import { useMutation, useQuery } from '@tanstack/react-query';
 import { Download } from 'lucide-react';
 import { ReadFailure } from '../../components/failure-notice';
-import { useFrame } from '../../components/frame';
 import { ListState } from '../../components/list-state';
+import { usePageContext } from '../../components/page-context';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { formatBytes, formatPlural, formatRoundTrip, formatSpan } from '../../lib/format';
 import { ABORT_ON_UNMOUNT } from '../../lib/query-options';
@@ -18,8 +18,8 @@ import { Cell, Head, RowHead, Table } from '../../ui/table';
 const POLL_MS = 3_000;
 const COLUMNS = ['CPU', 'Free memory', 'Free disk space', 'quorated', 'etcd', 'Clock offset', 'Latency'];
 
-/** The figures of every host, and all that a report needs in one file. */
-export const HostsPanel = () => {
+/** Shows the host stats of every replica, with a button that downloads a debug bundle. */
+export const ReplicaHostsPanel = () => {
   const { diagnostics } = useApi();
   const trpc = useTRPC();
   const query = useQuery(
@@ -31,12 +31,12 @@ export const HostsPanel = () => {
   );
   const bundle = useMutation({
     mutationFn: () => diagnostics.bundle.query(),
-    onSuccess: (all) =>
-      saveFile(bundleFileName(all), new Blob([JSON.stringify(all, null, 1)], { type: 'application/json' })),
+    onSuccess: (contents) =>
+      saveFile(bundleFileName(contents), new Blob([JSON.stringify(contents, null, 1)], { type: 'application/json' })),
     gcTime: 0,
   });
-  // It changes nothing, so it is to be had also when nothing can be changed.
-  const refusal = useFrame().reader.role === 'admin' ? null : 'This action requires the admin role.';
+  // The download changes nothing, so it stays available while the cluster is read-only.
+  const disabledReason = usePageContext().currentUser.role === 'admin' ? null : 'This action requires the admin role.';
   const hosts = query.data?.hosts ?? [];
   return (
     <Panel
@@ -45,7 +45,7 @@ export const HostsPanel = () => {
         <Button
           size="small"
           icon={Download}
-          disabledReason={refusal}
+          disabledReason={disabledReason}
           busy={bundle.isPending}
           onClick={() => bundle.mutate()}
         >
@@ -56,10 +56,10 @@ export const HostsPanel = () => {
     >
       {bundle.error !== null && (
         <div className="p-4">
-          <ReadFailure error={bundle.error} what="The debug bundle" />
+          <ReadFailure error={bundle.error} subject="The debug bundle" />
         </div>
       )}
-      <ListState query={query} what="The host metrics" isEmpty={hosts.length === 0}>
+      <ListState query={query} subject="The host metrics" isEmpty={hosts.length === 0}>
         <Table label="Replica hosts" head={['Replica', ...COLUMNS].map((title) => <Head key={title}>{title}</Head>)}>
           {hosts.map((host) => (
             <HostRow key={host.replica} host={host} />
@@ -70,64 +70,67 @@ export const HostsPanel = () => {
   );
 };
 
-const Two = ({ first, second }: { readonly first: string; readonly second: string }) => (
+const TwoLines = ({ first, second }: { readonly first: string; readonly second: string }) => (
   <span className="flex flex-col whitespace-nowrap tabular-nums">
     {first}
     <span className="text-xs font-normal text-faint">{second}</span>
   </span>
 );
 
-const HostRow = ({ host: { replica, vitals, problem } }: { readonly host: HostsOutput['hosts'][number] }) => (
+const HostRow = ({ host: { replica, vitals: stats, problem } }: { readonly host: HostsOutput['hosts'][number] }) => (
   <tr>
     <RowHead>
-      <span className="font-semibold" title={vitals?.system}>
-        <Two
+      <span className="font-semibold" title={stats?.system}>
+        <TwoLines
           first={replica}
-          second={vitals === null ? '' : `${vitals.hostName}, up ${formatSpan(vitals.uptimeSeconds * 1_000)}`}
+          second={stats === null ? '' : `${stats.hostName}, up ${formatSpan(stats.uptimeSeconds * 1_000)}`}
         />
       </span>
     </RowHead>
-    {vitals === null ? (
+    {stats === null ? (
       <td colSpan={COLUMNS.length} className="px-3 py-2 text-warning 2xl:px-4">
         {problem}
       </td>
     ) : (
-      <VitalCells vitals={vitals} />
+      <HostStatCells vitals={stats} />
     )}
   </tr>
 );
 
-const ProcessCell = ({ used }: { readonly used: Vitals['etcd'] }) => (
+const ProcessCell = ({ used: usage }: { readonly used: HostStats['etcd'] }) => (
   <Cell>
-    {used === null ? (
+    {usage === null ? (
       <span className="text-faint">No data</span>
     ) : (
-      <Two first={`${used.cpuPercent}% CPU`} second={formatBytes(used.residentBytes)} />
+      <TwoLines first={`${usage.cpuPercent}% CPU`} second={formatBytes(usage.residentBytes)} />
     )}
   </Cell>
 );
 
-const VitalCells = ({
+const HostStatCells = ({
   vitals: { cpu, memory, disks, daemon, etcd, clockOffsetMs, roundTrips },
 }: {
-  readonly vitals: Vitals;
+  readonly vitals: HostStats;
 }) => (
   <>
     <Cell>
-      <Two first={`${cpu.busyPercent}% of ${formatPlural(cpu.count, 'CPU')}`} second={`load ${cpu.load.toFixed(2)}`} />
+      <TwoLines
+        first={`${cpu.busyPercent}% of ${formatPlural(cpu.count, 'CPU')}`}
+        second={`load ${cpu.load.toFixed(2)}`}
+      />
     </Cell>
     <Cell>
-      <Two first={formatBytes(memory.availableBytes)} second={`of ${formatBytes(memory.totalBytes)}`} />
+      <TwoLines first={formatBytes(memory.availableBytes)} second={`of ${formatBytes(memory.totalBytes)}`} />
     </Cell>
     <Cell>
       {disks.map(({ path, use, freeBytes, totalBytes }) => (
-        <Two key={path} first={formatBytes(freeBytes)} second={`of ${formatBytes(totalBytes)} (${use})`} />
+        <TwoLines key={path} first={formatBytes(freeBytes)} second={`of ${formatBytes(totalBytes)} (${use})`} />
       ))}
     </Cell>
     <ProcessCell used={daemon} />
     <ProcessCell used={etcd} />
     <Cell>
-      <Two
+      <TwoLines
         first={clockOffsetMs === 0 ? 'In sync' : formatRoundTrip(Math.abs(clockOffsetMs))}
         second={clockOffsetMs === 0 ? '' : clockOffsetMs > 0 ? 'ahead' : 'behind'}
       />

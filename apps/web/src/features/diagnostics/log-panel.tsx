@@ -4,11 +4,11 @@ import type { LogLine, LogQuery, ReadLogOutput } from '@quorate/core/api/diagnos
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { Lock, Pause, Play, ScrollText } from 'lucide-react';
 import { useState } from 'react';
-import { useFrame } from '../../components/frame';
 import { ListState } from '../../components/list-state';
+import { usePageContext } from '../../components/page-context';
 import { TimeText } from '../../components/time-text';
 import { useApi, useTRPC } from '../../lib/api-context';
-import { useAddressQuery } from '../../lib/use-address-query';
+import { useQueryParams } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
 import { FilterField } from '../../ui/filter-field';
@@ -16,7 +16,7 @@ import { Panel } from '../../ui/panel';
 import { SelectField } from '../../ui/select-field';
 
 const POLL_MS = 1_000;
-const SHOWN = 300;
+const MAX_LINES = 300;
 const SOURCES = [
   { value: 'daemon', label: 'quorated' },
   { value: 'etcd', label: 'etcd' },
@@ -26,27 +26,30 @@ const LEVELS = [
   { value: 'warn', label: 'Warnings and errors' },
   { value: 'error', label: 'Errors' },
 ] as const;
-const levelLooks = {
+const LEVEL_CLASSES = {
   debug: 'text-faint',
   info: 'text-faint',
   warn: 'font-semibold text-warning',
   error: 'font-semibold text-critical',
 } as const;
 
-type Asked = Pick<LogQuery, 'level' | 'source' | 'text'> & { readonly replica: string };
+type LogFilter = Pick<LogQuery, 'level' | 'source' | 'text'> & { readonly replica: string };
 
-/** Asks for what came since, and keeps what it has: also the last lines of a replica that has died. */
-const useLog = (asked: Asked, { isPaused, isAllowed }: { readonly isPaused: boolean; readonly isAllowed: boolean }) => {
+/** Polls for new log lines and appends them to the cached ones, so the last lines of a failed replica stay visible. */
+const useLog = (
+  filter: LogFilter,
+  { isPaused, isAllowed }: { readonly isPaused: boolean; readonly isAllowed: boolean },
+) => {
   const { diagnostics } = useApi();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
-  const queryKey = trpc.diagnostics.log.queryKey(asked);
+  const queryKey = trpc.diagnostics.log.queryKey(filter);
   return useQuery({
     queryKey,
     queryFn: async ({ signal }): Promise<ReadLogOutput> => {
-      const before = queryClient.getQueryData(queryKey);
+      const cached = queryClient.getQueryData(queryKey);
       const next = await diagnostics.log.query(
-        { ...asked, limit: SHOWN, ...(before && { after: before.cursor }) },
+        { ...filter, limit: MAX_LINES, ...(cached && { after: cached.cursor }) },
         { signal },
       );
       const gap: LogLine = {
@@ -56,7 +59,10 @@ const useLog = (asked: Asked, { isPaused, isAllowed }: { readonly isPaused: bool
         message: 'Some lines may be missing here, because the replica restarted or its log buffer overflowed.',
         facts: '',
       };
-      return { ...next, lines: [...(before?.lines ?? []), ...(next.hasGap ? [gap] : []), ...next.lines].slice(-SHOWN) };
+      return {
+        ...next,
+        lines: [...(cached?.lines ?? []), ...(next.hasGap ? [gap] : []), ...next.lines].slice(-MAX_LINES),
+      };
     },
     enabled: isAllowed,
     retry: false,
@@ -66,20 +72,20 @@ const useLog = (asked: Asked, { isPaused, isAllowed }: { readonly isPaused: bool
   });
 };
 
-/** The end of the log of any replica as it grows, newest first. */
+/** Follows the daemon or etcd log of a selected replica, newest first. */
 export const LogPanel = () => {
-  const { status, reader } = useFrame();
-  const [address, changeAddress] = useAddressQuery();
+  const { status, currentUser } = usePageContext();
+  const [params, updateQuery] = useQueryParams();
   const [isPaused, setPaused] = useState(false);
   const replicas = status.members.flatMap(({ name }) => (name === '' ? [] : [{ value: name, label: name }]));
-  // The one that served at first: the page may go on at another, and that is no reason to show another log.
-  const [first] = useState(status.servedBy.name);
+  // Default to the replica that served the dashboard at first, so that a failover does not switch to another log.
+  const [initialReplica] = useState(status.servedBy.name);
   const replica =
-    replicas.find(({ value }) => value === (address.get('replica') ?? first))?.value ?? status.servedBy.name;
-  const source = SOURCES.find(({ value }) => value === address.get('source'))?.value ?? 'daemon';
-  const level = LEVELS.find(({ value }) => value === address.get('level'))?.value ?? 'debug';
-  const text = address.get('text') ?? '';
-  const isAllowed = reader.role !== 'viewer';
+    replicas.find(({ value }) => value === (params.get('replica') ?? initialReplica))?.value ?? status.servedBy.name;
+  const source = SOURCES.find(({ value }) => value === params.get('source'))?.value ?? 'daemon';
+  const level = LEVELS.find(({ value }) => value === params.get('level'))?.value ?? 'debug';
+  const text = params.get('text') ?? '';
+  const isAllowed = currentUser.role !== 'viewer';
   const query = useLog({ replica, source, level, ...(text === '' ? {} : { text }) }, { isPaused, isAllowed });
   const lines = query.data?.lines.toReversed() ?? [];
   if (!isAllowed)
@@ -104,30 +110,20 @@ export const LogPanel = () => {
           label="Replica"
           options={replicas}
           value={replica}
-          onValue={(value) => changeAddress({ replica: value })}
+          onValue={(value) => updateQuery({ replica: value })}
         />
         <SelectField
           label="Source"
           options={SOURCES}
           value={source}
-          onValue={(value) => changeAddress({ source: value })}
+          onValue={(value) => updateQuery({ source: value })}
         />
-        <SelectField
-          label="Level"
-          options={LEVELS}
-          value={level}
-          onValue={(value) => changeAddress({ level: value })}
-        />
-        <FilterField
-          label="Contains"
-          maxLength={128}
-          value={text}
-          onValue={(value) => changeAddress({ text: value })}
-        />
+        <SelectField label="Level" options={LEVELS} value={level} onValue={(value) => updateQuery({ level: value })} />
+        <FilterField label="Contains" maxLength={128} value={text} onValue={(value) => updateQuery({ text: value })} />
       </div>
       <ListState
         query={query}
-        what="The log"
+        subject="The log"
         isEmpty={lines.length === 0}
         empty={
           <Empty icon={ScrollText} title="No matching log lines">
@@ -151,7 +147,7 @@ export const LogPanel = () => {
 const Line = ({ line: { at, level, message, facts } }: { readonly line: LogLine }) => (
   <li className="flex flex-wrap gap-x-3 px-4 py-1.5 leading-5">
     <span className="whitespace-nowrap text-soft tabular-nums">{at !== '' && <TimeText at={at} />}</span>
-    <span className={`w-10 ${levelLooks[level]}`}>{level}</span>
+    <span className={`w-10 ${LEVEL_CLASSES[level]}`}>{level}</span>
     <span className="min-w-0 flex-1 basis-72 font-mono wrap-anywhere">
       {message} <span className="text-soft">{facts}</span>
     </span>

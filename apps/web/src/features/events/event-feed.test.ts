@@ -1,6 +1,6 @@
 import type { QuorateEvent } from '@quorate/core/events/event';
 import { describe, expect, it } from 'vitest';
-import { holdBack, mergeEvents, withMessage } from './event-feed';
+import { applyMessage, holdBack, mergeEvents } from './event-feed';
 
 const event = (id: string): QuorateEvent => ({
   v: 1,
@@ -14,41 +14,41 @@ const event = (id: string): QuorateEvent => ({
 const events = (...ids: string[]): QuorateEvent[] => ids.map(event);
 const ids = (list: readonly QuorateEvent[]): string => list.map(({ id }) => id).join(' ');
 
-describe('what the stream of events brings', () => {
-  it('stands newest first, each once, in whatever order it is told', () => {
-    const first = withMessage([], { kind: 'reset', events: events('3', '2', '1') });
-    expect(ids(withMessage(first, { kind: 'news', events: events('3', '4', '5') }))).toBe('5 4 3 2 1');
+describe('merging streamed events', () => {
+  it('sorts events newest first and removes duplicates', () => {
+    const first = applyMessage([], { kind: 'reset', events: events('3', '2', '1') });
+    expect(ids(applyMessage(first, { kind: 'news', events: events('3', '4', '5') }))).toBe('5 4 3 2 1');
   });
 
-  it('is the same list when nothing is new', () => {
+  it('returns the same array when a message has no new events', () => {
     const known = events('2', '1');
-    expect(withMessage(known, { kind: 'reset', events: events('2', '1') })).toBe(known);
+    expect(applyMessage(known, { kind: 'reset', events: events('2', '1') })).toBe(known);
   });
 
-  it('fits before the pages, without repeats', () => {
+  it('prepends streamed events to the loaded pages without duplicates', () => {
     expect(ids(mergeEvents(events('6', '5', '4'), events('4', '3', '2')))).toBe('6 5 4 3 2');
   });
 
-  it('leaves what is older than the pages to the next page', () => {
+  it('skips streamed events that are older than the loaded pages', () => {
     expect(ids(mergeEvents(events('5', '1'), events('4', '3')))).toBe('5 4 3');
   });
 
-  it('comes between when the clock of its replica is behind', () => {
+  it('inserts an event from a replica with a lagging clock in ID order', () => {
     expect(ids(mergeEvents(events('35'), events('4', '3')))).toBe('4 35 3');
   });
 });
 
-describe('a list that is held', () => {
-  it('stays as it was and counts what has come since', () => {
+describe('holdBack', () => {
+  it('hides and counts the events that are newer than the held event', () => {
     const { shown, waiting } = holdBack(events('5', '4', '3', '2'), '3');
     expect([ids(shown), waiting]).toEqual(['3 2', 2]);
   });
 
-  it('shows everything when it is not held', () => {
+  it('shows all events when nothing is held', () => {
     expect(holdBack(events('2', '1'), null)).toEqual({ shown: events('2', '1'), waiting: 0 });
   });
 
-  it('that was empty counts all that comes', () => {
+  it('hides all events when the list was empty at the time it was held', () => {
     expect(holdBack(events('2', '1'), '')).toEqual({ shown: [], waiting: 2 });
   });
 });

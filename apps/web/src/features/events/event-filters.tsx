@@ -1,14 +1,16 @@
 'use client';
 
+// The filter controls of the event log, and the parsing of the filter from the URL.
+
 import { EVENT_TYPES } from '@quorate/core/events/event';
 import type { EventFilter } from '@quorate/core/events/event-filter';
 import { FilterX } from 'lucide-react';
-import type { QueryChanges } from '../../lib/use-address-query';
+import type { QueryChanges } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { FilterField } from '../../ui/filter-field';
 import { SelectField } from '../../ui/select-field';
 
-const nouns = [
+const CATEGORY_OPTIONS = [
   { value: 'vm', label: 'VMs' },
   { value: 'node', label: 'Nodes' },
   { value: 'leader', label: 'Leadership' },
@@ -21,19 +23,19 @@ const nouns = [
 ];
 const typeOptions = [
   { value: '', label: 'All types' },
-  ...nouns,
+  ...CATEGORY_OPTIONS,
   ...EVENT_TYPES.map((type) => ({ value: type as string, label: type as string })),
 ];
 
-/** From the query string; what the server would refuse is left out. */
+/** Parses the event filter from the query string. Values that the server would reject are dropped or truncated. */
 export const readEventFilter = (query: Pick<URLSearchParams, 'get'>): EventFilter => {
   const type = query.get('type') ?? '';
-  const part = (name: string) => query.get(name)?.slice(0, 128) || undefined;
+  const readParam = (name: string) => query.get(name)?.slice(0, 128) || undefined;
   return {
     type: typeOptions.some(({ value }) => value === type) && type !== '' ? type : undefined,
-    subject: part('subject'),
-    replica: part('replica'),
-    text: part('q'),
+    subject: readParam('subject'),
+    replica: readParam('replica'),
+    text: readParam('q'),
   };
 };
 
@@ -41,15 +43,15 @@ export const NO_FILTER: QueryChanges = { type: null, subject: null, replica: nul
 
 type EventFiltersProps = {
   readonly filter: EventFilter;
-  /** Names of the replicas that there are. */
+  /** The names of the cluster's replicas. */
   readonly replicas: readonly string[];
   readonly isEmpty: boolean;
   readonly onChange: (changes: QueryChanges) => void;
 };
 
-/** What narrows the log. It stands in the address. */
+/** The filter bar of the event log. The filter is stored in the URL. */
 export const EventFilters = ({ filter, replicas, isEmpty, onChange }: EventFiltersProps) => {
-  const known =
+  const replicaNames =
     filter.replica === undefined || replicas.includes(filter.replica) ? replicas : [...replicas, filter.replica];
   return (
     <search
@@ -80,7 +82,7 @@ export const EventFilters = ({ filter, replicas, isEmpty, onChange }: EventFilte
       />
       <SelectField
         label="Reported by"
-        options={[{ value: '', label: 'Any replica' }, ...known.map((name) => ({ value: name, label: name }))]}
+        options={[{ value: '', label: 'Any replica' }, ...replicaNames.map((name) => ({ value: name, label: name }))]}
         value={filter.replica ?? ''}
         onValue={(replica) => onChange({ replica })}
       />

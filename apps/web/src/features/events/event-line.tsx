@@ -1,13 +1,16 @@
 import type { QuorateEvent } from '@quorate/core/events/event';
-import { eventLooks } from '../../components/event-looks';
+import { EVENT_STYLES } from '../../components/event-styles';
 import { TextWithTimes } from '../../components/text-with-times';
 import { TimeText } from '../../components/time-text';
 
 type EventLineProps = { readonly event: QuorateEvent; readonly onSubject: (subject: string) => void };
 
-/** One event in a row: when, what, where it was told. Its subject narrows the list to itself. */
+/**
+ * One row of the event log, with the time, the description and the reporting replica. Clicking the subject filters the
+ * log by that subject.
+ */
 export const EventLine = ({ event, onSubject }: EventLineProps) => {
-  const { icon: Icon, before, after } = eventLooks[event.type];
+  const { icon: Icon, before, after } = EVENT_STYLES[event.type];
   return (
     <div className="grid grid-cols-[1rem_minmax(0,1fr)] gap-x-3 px-4 py-2 hover:bg-raised/50 md:grid-cols-[10rem_1rem_minmax(0,1fr)_auto]">
       <span className="hidden text-faint md:block">

@@ -2,16 +2,16 @@
 
 import { isEmptyFilter } from '@quorate/core/events/event-filter';
 import { ArrowUp, History, Pause, Play } from 'lucide-react';
-import { useFrame } from '../../components/frame';
+import { SearchHalted, useInfiniteScroll } from '../../components/infinite-scroll';
 import { ListFailure } from '../../components/list-state';
 import { memberLabel, sortMembers } from '../../components/member-label';
-import { SearchHalted, useReadOn } from '../../components/read-on';
+import { usePageContext } from '../../components/page-context';
 import { formatCount, formatPlural } from '../../lib/format';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
 import { Skeleton } from '../../ui/skeleton';
-import { ToneMark } from '../../ui/tone-mark';
+import { StatusLabel } from '../../ui/status-label';
 import { VirtualList } from '../../ui/virtual-list';
 import { EventFilters, NO_FILTER } from './event-filters';
 import { EventLine } from './event-line';
@@ -19,20 +19,20 @@ import { type EventLog, useEventLog } from './use-event-log';
 
 const ROW_HEIGHT = 37;
 
-/** Everything that happened, live, newest first. */
+/** The live event log, newest first, with filters and a pause button. */
 export const EventLogPanel = () => {
-  const { status } = useFrame();
+  const { status } = usePageContext();
   const log = useEventLog();
   const { waiting, isPaused } = log;
   return (
     <Panel
       title="Event log"
       flush
-      note={<StreamMark log={log} />}
+      note={<StreamStatus log={log} />}
       actions={
         <>
           {waiting > 0 && (
-            <Button size="small" look="primary" icon={ArrowUp} onClick={log.showNew}>
+            <Button size="small" variant="primary" icon={ArrowUp} onClick={log.showNew}>
               Show {formatCount(waiting)} new
             </Button>
           )}
@@ -54,11 +54,11 @@ export const EventLogPanel = () => {
   );
 };
 
-const StreamMark = ({ log: { isPaused, stream, waiting } }: { readonly log: EventLog }) => (
+const StreamStatus = ({ log: { isPaused, stream, waiting } }: { readonly log: EventLog }) => (
   <span role="status" aria-label="Event stream" className="flex flex-wrap items-center gap-x-3">
-    <ToneMark tone={isPaused ? 'neutral' : stream.isLive ? 'ok' : 'warning'}>
+    <StatusLabel tone={isPaused ? 'neutral' : stream.isLive ? 'ok' : 'warning'}>
       {isPaused ? 'Paused' : stream.isLive ? 'Live' : 'Reconnecting'}
-    </ToneMark>
+    </StatusLabel>
     {waiting > 0 && <span>{formatPlural(waiting, 'new event')} not shown yet</span>}
   </span>
 );
@@ -66,36 +66,36 @@ const StreamMark = ({ log: { isPaused, stream, waiting } }: { readonly log: Even
 const LogFailure = ({ log: { query, stream } }: { readonly log: EventLog }) => (
   <ListFailure
     error={query.error ?? stream.error}
-    what={query.data ? 'Older events' : 'The events'}
+    subject={query.data ? 'Older events' : 'The events'}
     onRetry={query.isError ? () => void (query.data ? query.fetchNextPage() : query.refetch()) : undefined}
   />
 );
 
 const LogList = ({ log }: { readonly log: EventLog }) => {
   const { query, shown, changeFilter } = log;
-  const readOn = useReadOn(query, {
+  const scroll = useInfiniteScroll(query, {
     sizes: query.data?.pages.map(({ events }) => events.length) ?? [],
     listKey: JSON.stringify(log.filter),
   });
   if (query.isPending) return <Skeleton className="m-4 h-40" />;
   if (shown.length === 0 && !query.hasNextPage)
     return query.isError ? null : (
-      <NothingThere isFiltered={!isEmptyFilter(log.filter)} onShowAll={() => changeFilter(NO_FILTER)} />
+      <EmptyLog isFiltered={!isEmptyFilter(log.filter)} onShowAll={() => changeFilter(NO_FILTER)} />
     );
   return (
     <VirtualList
       key={log.listKey}
       label="Events"
       items={shown}
-      keyOf={({ id }) => id}
+      getKey={({ id }) => id}
       estimateHeight={ROW_HEIGHT}
       renderItem={(event) => <EventLine event={event} onSubject={(subject) => changeFilter({ subject })} />}
-      onEndNear={readOn.readMore}
+      onEndNear={scroll.loadMore}
       onTopChange={log.onTopChange}
       footer={
-        readOn.isHalted ? (
+        scroll.isHalted ? (
           <SearchHalted
-            onGoOn={readOn.goOn}
+            onContinue={scroll.continueSearch}
           >{`Found ${formatPlural(shown.length, 'matching event')} so far. Older events have not been searched yet.`}</SearchHalted>
         ) : query.hasNextPage ? (
           'Loading older events…'
@@ -107,7 +107,7 @@ const LogList = ({ log }: { readonly log: EventLog }) => {
   );
 };
 
-const NothingThere = ({ isFiltered, onShowAll }: { readonly isFiltered: boolean; readonly onShowAll: () => void }) => (
+const EmptyLog = ({ isFiltered, onShowAll }: { readonly isFiltered: boolean; readonly onShowAll: () => void }) => (
   <div className="p-4">
     <Empty icon={History} title={isFiltered ? 'No events match the filters' : 'No events yet'}>
       <p>Events are kept for 30 days.</p>

@@ -2,12 +2,12 @@ import type { EventFilter } from '@quorate/core/events/event-filter';
 import type { Trpc } from '../../lib/api-context';
 import { PAGINATED } from '../../lib/query-options';
 
-const PAGE = 200;
+const PAGE_SIZE = 200;
 
 /** The event log, page by page. The pages never become stale, because new events arrive through the stream. */
 export const eventLogQuery = (trpc: Trpc, filter: EventFilter) =>
   trpc.events.list.infiniteQueryOptions(
-    { limit: PAGE, ...filter },
+    { limit: PAGE_SIZE, ...filter },
     {
       ...PAGINATED,
       staleTime: Number.POSITIVE_INFINITY,

@@ -1,6 +1,9 @@
 import type { Trpc } from '../../lib/api-context';
 
-const SHOWN = 5;
+const RECENT_EVENT_COUNT = 5;
 
-/** The newest events. The live stream marks them out of date whenever the cluster changes. */
-export const recentEventsQuery = (trpc: Trpc) => trpc.events.list.queryOptions({ limit: SHOWN });
+/**
+ * Returns the query options for the most recent events. The live status stream invalidates the query whenever the
+ * cluster changes.
+ */
+export const recentEventsQuery = (trpc: Trpc) => trpc.events.list.queryOptions({ limit: RECENT_EVENT_COUNT });

@@ -3,7 +3,7 @@
 import type { QuorateEvent } from '@quorate/core/events/event';
 import { useQuery } from '@tanstack/react-query';
 import { History } from 'lucide-react';
-import { eventLooks } from '../../components/event-looks';
+import { EVENT_STYLES } from '../../components/event-styles';
 import { ListState } from '../../components/list-state';
 import { PageLink } from '../../components/page-link';
 import { TextWithTimes } from '../../components/text-with-times';
@@ -13,7 +13,7 @@ import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
 import { recentEventsQuery } from './event-query';
 
-/** What has happened lately, the newest first. */
+/** The overview's list of the most recent events. */
 export const EventsPanel = () => {
   const query = useQuery(recentEventsQuery(useTRPC()));
   const events = query.data?.events ?? [];
@@ -32,7 +32,7 @@ export const EventsPanel = () => {
     >
       <ListState
         query={query}
-        what="The events"
+        subject="The events"
         isEmpty={events.length === 0}
         empty={<Empty icon={History} title="No events yet" />}
       >
@@ -47,14 +47,14 @@ export const EventsPanel = () => {
 };
 
 const EventItem = ({ event }: { readonly event: QuorateEvent }) => {
-  const look = eventLooks[event.type];
-  const Icon = look.icon;
+  const style = EVENT_STYLES[event.type];
+  const Icon = style.icon;
   return (
     <li className="flex items-start gap-3 px-4 py-2">
       <Icon aria-hidden className="mt-0.5 size-4 shrink-0 text-faint" />
       <div className="min-w-0 grow">
         <p className="wrap-anywhere">
-          {look.before} <span className="font-medium">{event.subject}</span> {look.after}
+          {style.before} <span className="font-medium">{event.subject}</span> {style.after}
         </p>
         {event.detail !== '' && (
           <p className="line-clamp-1 text-xs wrap-anywhere text-soft">

@@ -10,7 +10,7 @@ import {
 } from '@tanstack/react-query';
 import { useCallback, useMemo, useRef, useState } from 'react';
 import { type QueryError, useTRPC } from '../../lib/api-context';
-import { type QueryChanges, useAddressQuery } from '../../lib/use-address-query';
+import { type QueryChanges, useQueryParams } from '../../lib/use-query-params';
 import { holdBack, mergeEvents } from './event-feed';
 import { readEventFilter } from './event-filters';
 import { eventLogQuery } from './event-log-query';
@@ -22,34 +22,37 @@ export type EventLog = {
   readonly query: UseInfiniteQueryResult<InfiniteData<{ readonly events: readonly QuorateEvent[] }>, QueryError>;
   readonly stream: EventStream;
   readonly shown: readonly QuorateEvent[];
-  /** How many have come since the list is held. */
+  /** The number of new events that are hidden because the list is paused or scrolled. */
   readonly waiting: number;
   readonly isPaused: boolean;
   readonly pause: () => void;
-  /** Holds nothing back any more, and goes to the top. */
+  /** Shows the hidden events and scrolls to the top. */
   readonly showNew: () => void;
   readonly onTopChange: (isAtTop: boolean) => void;
-  /** Another one begins another list, at its top. */
+  /** The React key of the list. A new key remounts the list, which resets its scroll position. */
   readonly listKey: string;
 };
 
-/** The log of events: pages and stream as one list, narrowed by the address; new ones wait while it is paused or read further down. */
+/**
+ * Combines the paginated event log with the live stream and applies the filter from the URL. New events are held back
+ * while the list is paused or scrolled down.
+ */
 export const useEventLog = (): EventLog => {
-  const [address, changeFilter] = useAddressQuery();
+  const [params, changeFilter] = useQueryParams();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   const stream = useEventStream(() => void queryClient.resetQueries(trpc.events.list.infiniteQueryFilter()));
-  const search = address.toString();
+  const search = params.toString();
   const filter = useMemo(() => readEventFilter(new URLSearchParams(search)), [search]);
   const query = useInfiniteQuery(eventLogQuery(trpc, filter));
-  const all = useMemo(() => {
+  const merged = useMemo(() => {
     const listed = query.data?.pages.flatMap(({ events }) => events) ?? [];
     return mergeEvents(stream.events.filter(eventMatcher(filter)), listed);
   }, [query.data, stream.events, filter]);
   const [pausedId, setPausedId] = useState<string | null>(null);
   const [scrolledId, setScrolledId] = useState<string | null>(null);
-  const [turn, setTurn] = useState(0);
-  const { shown, waiting } = holdBack(all, pausedId ?? scrolledId);
+  const [resetCount, setResetCount] = useState(0);
+  const { shown, waiting } = holdBack(merged, pausedId ?? scrolledId);
   const newest = useRef('');
   newest.current = shown[0]?.id ?? '';
   return {
@@ -64,9 +67,9 @@ export const useEventLog = (): EventLog => {
     showNew: () => {
       setPausedId(null);
       setScrolledId(null);
-      setTurn(turn + 1);
+      setResetCount(resetCount + 1);
     },
     onTopChange: useCallback((isAtTop: boolean) => setScrolledId(isAtTop ? null : newest.current), []),
-    listKey: `${search} ${turn}`,
+    listKey: `${search} ${resetCount}`,
   };
 };

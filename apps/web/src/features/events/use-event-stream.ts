@@ -3,46 +3,46 @@
 import type { QuorateEvent } from '@quorate/core/events/event';
 import { useEffect, useReducer, useRef, useState } from 'react';
 import { useApi } from '../../lib/api-context';
-import { withMessage } from './event-feed';
+import { applyMessage } from './event-feed';
 
-/** Before a stream that was refused is opened again. */
+/** The delay before a rejected stream is reopened. */
 const REOPEN_AFTER_MS = 5_000;
 
 export type EventStream = {
-  /** What it has brought, newest first. */
+  /** The events received so far, newest first. */
   readonly events: readonly QuorateEvent[];
   readonly isLive: boolean;
-  /** Why it was refused; null while it runs or looks for another replica by itself. */
+  /** The error that ended the stream, or null while it is running or failing over. */
   readonly error: unknown;
 };
 
 /**
- * The events as they happen. Moves to another replica by itself and goes on there behind the last event it has seen; when it cannot (what was missed is
- * forgotten), `onGap` is called: pages that were read before may then lack some.
+ * Subscribes to new events. After a failover, the stream resumes after the last received event. If the server cannot
+ * resume there, `onGap` is called, because the pages loaded earlier may be missing events.
  */
 export const useEventStream = (onGap: () => void): EventStream => {
   const api = useApi();
   const [events, setEvents] = useState<readonly QuorateEvent[]>([]);
   const [isLive, setIsLive] = useState(false);
   const [error, setError] = useState<unknown>(null);
-  const [attempt, openAgain] = useReducer((count: number) => count + 1, 0);
+  const [attempt, reopen] = useReducer((count: number) => count + 1, 0);
   const lastId = useRef<string | null>(null);
-  const gap = useRef(onGap);
-  gap.current = onGap;
-  // biome-ignore lint/correctness/useExhaustiveDependencies: `attempt` opens it anew
+  const onGapRef = useRef(onGap);
+  onGapRef.current = onGap;
+  // biome-ignore lint/correctness/useExhaustiveDependencies: incrementing `attempt` reopens the stream
   useEffect(() => {
     let timer: ReturnType<typeof setTimeout> | undefined;
-    const end = (): void => {
+    const scheduleReopen = (): void => {
       setIsLive(false);
-      timer = setTimeout(openAgain, REOPEN_AFTER_MS);
+      timer = setTimeout(reopen, REOPEN_AFTER_MS);
     };
     const subscription = api.events.watch.subscribe(
       lastId.current === null ? undefined : { lastEventId: lastId.current },
       {
         onData: ({ id, data }) => {
-          if (data.kind === 'reset' && lastId.current !== null) gap.current();
+          if (data.kind === 'reset' && lastId.current !== null) onGapRef.current();
           lastId.current = id;
-          setEvents((known) => withMessage(known, data));
+          setEvents((known) => applyMessage(known, data));
           setError(null);
           setIsLive(true);
         },
@@ -52,9 +52,9 @@ export const useEventStream = (onGap: () => void): EventStream => {
         },
         onError: (thrown) => {
           setError(thrown);
-          end();
+          scheduleReopen();
         },
-        onComplete: end,
+        onComplete: scheduleReopen,
       },
     );
     return () => {

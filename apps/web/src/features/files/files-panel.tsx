@@ -6,23 +6,23 @@ import { useQuery } from '@tanstack/react-query';
 import { File, Trash2, Upload } from 'lucide-react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FailureNotice } from '../../components/failure-notice';
-import { useFrame } from '../../components/frame';
 import { ListState } from '../../components/list-state';
+import { usePageContext } from '../../components/page-context';
 import { RelativeTime } from '../../components/time-text';
 import { useApi, useServing, useTRPC } from '../../lib/api-context';
 import { formatBytes, formatPlural } from '../../lib/format';
-import { saveAddress } from '../../lib/save-file';
-import { useAddressQuery, useDoing } from '../../lib/use-address-query';
+import { downloadUrl } from '../../lib/save-file';
 import { useChange } from '../../lib/use-change';
+import { useOpenDialog, useQueryParams } from '../../lib/use-query-params';
 import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
 import { CopyButton } from '../../ui/copy-button';
 import { Empty } from '../../ui/empty';
 import { FilterField } from '../../ui/filter-field';
 import { Panel } from '../../ui/panel';
+import { StatusLabel } from '../../ui/status-label';
 import { ActionsCell, ActionsHead, Cell, Head, RowHead, Table } from '../../ui/table';
 import type { Tone } from '../../ui/tone';
-import { ToneMark } from '../../ui/tone-mark';
 import { UploadDialog } from './upload-dialog';
 
 const POLL_MS = 3_000;
@@ -34,20 +34,20 @@ const TONES = {
   'upload not finished': 'neutral',
 } satisfies Record<FileState, Tone>;
 
-/** The files, and who has each. */
+/** Lists the replicated files with their number of copies, and offers upload, download and deletion. */
 export const FilesPanel = () => {
   const api = useApi();
   const trpc = useTRPC();
   const serving = useServing();
-  const refusal = useFrame().refusalFor('operator');
-  const [address, changeAddress] = useAddressQuery();
-  const search = address.get('search') ?? '';
+  const disabledReason = usePageContext().disabledReasonFor('operator');
+  const [params, updateQuery] = useQueryParams();
+  const search = params.get('search') ?? '';
   const query = useQuery(trpc.files.list.queryOptions(undefined, { refetchInterval: POLL_MS }));
-  const [doing, setDoing] = useDoing<StoredFile | 'upload'>('upload');
-  const dialog = { onClose: () => setDoing(null), onChange: () => query.refetch() };
+  const [openDialog, setOpenDialog] = useOpenDialog<StoredFile | 'upload'>('upload');
+  const dialogProps = { onClose: () => setOpenDialog(null), onChange: () => query.refetch() };
   const download = useChange({
     run: (name: string) => api.files.get.query({ name }),
-    onSuccess: ({ file, content }) => saveAddress(file.name, serving.url + content),
+    onSuccess: ({ file, content }) => downloadUrl(file.name, serving.url + content),
   });
   const { data } = query;
   const files =
@@ -60,7 +60,13 @@ export const FilesPanel = () => {
         `${formatPlural(data.files.length, 'file')}, ${formatBytes(data.usedBytes)} of ${formatBytes(data.quotaBytes)} used`
       }
       actions={
-        <Button size="small" look="primary" icon={Upload} disabledReason={refusal} onClick={() => setDoing('upload')}>
+        <Button
+          size="small"
+          variant="primary"
+          icon={Upload}
+          disabledReason={disabledReason}
+          onClick={() => setOpenDialog('upload')}
+        >
           Upload file
         </Button>
       }
@@ -71,13 +77,13 @@ export const FilesPanel = () => {
           label="Name or SHA-256"
           placeholder="debian"
           value={search}
-          onValue={(value) => changeAddress({ search: value })}
+          onValue={(value) => updateQuery({ search: value })}
         />
-        {download.failure && <FailureNotice failure={download.failure} what="Failed to download the file" />}
+        {download.failure && <FailureNotice failure={download.failure} errorTitle="Failed to download the file" />}
       </div>
       <ListState
         query={query}
-        what="The files"
+        subject="The files"
         isEmpty={files.length === 0}
         empty={
           <Empty icon={File} title={search === '' ? 'No files' : `No files match “${search}”`}>
@@ -105,26 +111,30 @@ export const FilesPanel = () => {
             <FileRow
               key={file.name}
               file={file}
-              refusal={refusal}
+              disabledReason={disabledReason}
               onDownload={() => download.mutate(file.name)}
-              onDelete={() => setDoing(file)}
+              onDelete={() => setOpenDialog(file)}
             />
           ))}
         </Table>
       </ListState>
-      {doing === 'upload' ? <UploadDialog {...dialog} /> : doing && <DeleteFileDialog file={doing} {...dialog} />}
+      {openDialog === 'upload' ? (
+        <UploadDialog {...dialogProps} />
+      ) : (
+        openDialog && <DeleteFileDialog file={openDialog} {...dialogProps} />
+      )}
     </Panel>
   );
 };
 
 type RowProps = {
   readonly file: StoredFile;
-  readonly refusal: string | null;
+  readonly disabledReason: string | null;
   readonly onDownload: () => void;
   readonly onDelete: () => void;
 };
 
-const FileRow = ({ file, refusal, onDownload, onDelete }: RowProps) => {
+const FileRow = ({ file, disabledReason, onDownload, onDelete }: RowProps) => {
   const { name, sha256, copies } = file;
   const { state, detail } = describeCopies(file);
   return (
@@ -136,14 +146,14 @@ const FileRow = ({ file, refusal, onDownload, onDelete }: RowProps) => {
         <span className="whitespace-nowrap">{formatBytes(file.sizeBytes)}</span>
       </Cell>
       <Cell>
-        <ToneMark tone={TONES[state]}>
+        <StatusLabel tone={TONES[state]}>
           {copies} of {file.replicas.length}, {state}
-        </ToneMark>
+        </StatusLabel>
         <span className="block text-xs text-soft">{detail}</span>
       </Cell>
       <Cell>
         <span className="-my-1 inline-flex items-center gap-1 font-mono text-xs">
-          {sha256.slice(0, 12)}… <CopyButton text={sha256} what={`the SHA-256 of ${name}`} />
+          {sha256.slice(0, 12)}… <CopyButton text={sha256} description={`the SHA-256 of ${name}`} />
         </span>
       </Cell>
       <Cell>
@@ -154,17 +164,14 @@ const FileRow = ({ file, refusal, onDownload, onDelete }: RowProps) => {
       <ActionsCell>
         <Button
           size="small"
-          look="quiet"
+          variant="quiet"
           aria-label={`Download ${name}`}
           disabledReason={copies === 0 ? 'No reachable replica has a complete copy of this file.' : null}
           onClick={onDownload}
         >
           Download
         </Button>
-        <ActionMenu
-          name={name}
-          actions={[{ label: 'Delete…', disabledReason: refusal, isDanger: true, onSelect: onDelete }]}
-        />
+        <ActionMenu name={name} actions={[{ label: 'Delete…', disabledReason, isDanger: true, onSelect: onDelete }]} />
       </ActionsCell>
     </tr>
   );
@@ -175,7 +182,7 @@ type DeleteProps = { readonly file: StoredFile; readonly onClose: () => void; re
 const DeleteFileDialog = ({ file: { name, sha256 }, onClose, onChange }: DeleteProps) => {
   const api = useApi();
   const remove = useChange({
-    run: (_input: undefined, once) => api.files.delete.mutate({ name, sha256 }, once),
+    run: (_input: undefined, idempotency) => api.files.delete.mutate({ name, sha256 }, idempotency),
     onSuccess: onClose,
     onSettled: onChange,
   });
@@ -185,10 +192,10 @@ const DeleteFileDialog = ({ file: { name, sha256 }, onClose, onChange }: DeleteP
       name={name}
       verb="Delete file"
       icon={Trash2}
-      refusal={useFrame().refusalFor('operator')}
+      disabledReason={usePageContext().disabledReasonFor('operator')}
       busy={remove.isPending}
       failure={remove.failure}
-      what="Failed to delete the file"
+      errorTitle="Failed to delete the file"
       onConfirm={() => remove.mutate(undefined)}
       onClose={onClose}
     >

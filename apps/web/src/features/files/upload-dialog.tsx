@@ -7,14 +7,14 @@ import { FailureNotice } from '../../components/failure-notice';
 import { FormText } from '../../components/form/fields';
 import { Form } from '../../components/form/form';
 import { useApiForm } from '../../components/form/use-api-form';
-import { useFrame } from '../../components/frame';
+import { usePageContext } from '../../components/page-context';
 import { UploadProgress, useUpload } from '../../components/upload';
 import { formatBytes } from '../../lib/format';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
 import { FileField } from '../../ui/file-field';
 
-/** Brings a file from the reader's disk to the cluster; it closes when a majority of the voters has it. */
+/** Uploads a local file to the cluster. The dialog closes when a majority of the voters has stored the file. */
 export const UploadDialog = ({
   onClose,
   onChange,
@@ -30,7 +30,8 @@ export const UploadDialog = ({
     toInput: ({ name }) => ({ name: name.trim() }),
   });
   const { change, progress } = useUpload(file, onChange);
-  const refusal = useFrame().refusalFor('operator') ?? (file === null ? 'Select a file first.' : null);
+  const disabledReason =
+    usePageContext().disabledReasonFor('operator') ?? (file === null ? 'Select a file first.' : null);
   return (
     <Dialog
       open
@@ -42,11 +43,11 @@ export const UploadDialog = ({
         <>
           <Button onClick={onClose}>Cancel</Button>
           <Button
-            look="primary"
+            variant="primary"
             type="submit"
             form={formId}
             icon={Upload}
-            disabledReason={refusal}
+            disabledReason={disabledReason}
             busy={change.isPending}
           >
             Upload
@@ -57,7 +58,7 @@ export const UploadDialog = ({
       <Form
         form={form}
         id={formId}
-        isBlocked={refusal !== null || change.isPending}
+        isBlocked={disabledReason !== null || change.isPending}
         onSubmit={({ name }) => change.mutate(name, { onSuccess: onClose })}
       >
         <fieldset disabled={change.isPending} className="flex min-w-0 flex-col gap-3">
@@ -91,7 +92,7 @@ export const UploadDialog = ({
         </fieldset>
       </Form>
       {change.isPending && <UploadProgress {...progress} />}
-      {change.failure && <FailureNotice failure={change.failure} what="Failed to upload the file" />}
+      {change.failure && <FailureNotice failure={change.failure} errorTitle="Failed to upload the file" />}
     </Dialog>
   );
 };

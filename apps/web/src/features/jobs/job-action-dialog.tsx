@@ -15,46 +15,47 @@ export const actionIcons = { retry: RotateCw, cancel: Ban, delete: Trash2 } as c
 >;
 
 type JobActionDialogProps = {
-  /** As it was when the dialog opened. */
+  /** The job to act on. */
   readonly job: Job;
   readonly action: JobAction;
-  readonly refusal: string | null;
+  readonly disabledReason: string | null;
   readonly onClose: () => void;
-  /** Told what has been done, once it is. */
-  readonly onDone: (news: string, action: JobAction) => void;
+  /** Called with a success message after the action has completed. */
+  readonly onDone: (message: string, action: JobAction) => void;
 };
 
-/** Asks before something is done to a job, and says what will happen. */
-export const JobActionDialog = ({ job, action, refusal, onClose, onDone }: JobActionDialogProps) => {
+/** Explains the consequences of retrying, canceling or deleting a job, and performs the action after confirmation. */
+export const JobActionDialog = ({ job, action, disabledReason, onClose, onDone }: JobActionDialogProps) => {
   const { jobs } = useApi();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   const plan = planAction(job, action);
-  const calls = { retry: jobs.retry, cancel: jobs.cancel, delete: jobs.remove } as const satisfies Record<
+  const procedures = { retry: jobs.retry, cancel: jobs.cancel, delete: jobs.remove } as const satisfies Record<
     JobAction,
     unknown
   >;
   const change = useChange({
-    run: (input: { readonly id: string }, once) => calls[action].mutate(input, once),
-    // Here and not where it is called: a look at the job may find it gone before this answer is there, and take the dialog away.
-    onSuccess: (after) => {
-      patchJob(queryClient, trpc, { id: job.id, job: action === 'delete' ? null : after });
-      onDone(plan.done, action);
+    run: (input: { readonly id: string }, idempotency) => procedures[action].mutate(input, idempotency),
+    // This callback is set on the mutation instead of on the `mutate` call. A poll may find the job deleted and unmount
+    // the dialog before the response arrives.
+    onSuccess: (updatedJob) => {
+      patchJob(queryClient, trpc, { id: job.id, job: action === 'delete' ? null : updatedJob });
+      onDone(plan.successMessage, action);
     },
     onSettled: () => void queryClient.invalidateQueries(trpc.jobs.queues.pathFilter()),
   });
   return (
     <ConfirmDialog
       title={plan.title}
-      name={plan.word}
+      name={plan.confirmationText}
       verb={plan.verb}
-      wayOut={action === 'cancel' ? 'Keep job' : 'Cancel'}
+      cancelLabel={action === 'cancel' ? 'Keep job' : 'Cancel'}
       icon={actionIcons[action]}
-      look={plan.isDanger ? 'danger' : 'primary'}
-      refusal={refusal}
+      variant={plan.isDanger ? 'danger' : 'primary'}
+      disabledReason={disabledReason}
       busy={change.isPending}
       failure={change.failure}
-      what={plan.failed}
+      errorTitle={plan.failureTitle}
       onConfirm={() => change.mutate({ id: job.id })}
       onClose={onClose}
     >

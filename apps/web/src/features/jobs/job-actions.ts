@@ -1,32 +1,33 @@
-/** What a person may ask of a job in each phase, and what will happen then, in words. Pure. */
+/** The actions that a user can perform on a job in each phase, and the text of their confirmation dialogs. */
 
 import type { Job } from '@quorate/core/api/jobs';
 import { canRetryKind } from '@quorate/core/jobs/built-in-kinds';
-import { jobCan } from '@quorate/core/jobs/phase';
+import { PHASES_BY_JOB_ACTION } from '@quorate/core/jobs/phase';
 
 export const JOB_ACTIONS = ['retry', 'cancel', 'delete'] as const;
 export type JobAction = (typeof JOB_ACTIONS)[number];
 
 /** The actions that the API accepts for a job of this phase and kind. */
-export const actionsOf = ({ phase, kind }: Pick<Job, 'phase' | 'kind'>): readonly JobAction[] =>
+export const getJobActions = ({ phase, kind }: Pick<Job, 'phase' | 'kind'>): readonly JobAction[] =>
   JOB_ACTIONS.filter(
-    (action) => jobCan[action].some((allowed) => allowed === phase) && (action !== 'retry' || canRetryKind(kind)),
+    (action) =>
+      PHASES_BY_JOB_ACTION[action].some((allowed) => allowed === phase) && (action !== 'retry' || canRetryKind(kind)),
   );
 
+/** The content of the confirmation dialog for a job action. */
 export type ActionPlan = {
   readonly title: string;
   readonly verb: string;
-  /** What will happen. */
   readonly consequences: readonly string[];
-  /** A word to be typed, for what cannot be taken back; null: a click is enough. */
-  readonly word: string | null;
+  /** The text that the user must type to confirm a risky action, or null if a click is enough. */
+  readonly confirmationText: string | null;
   readonly isDanger: boolean;
-  /** "The job was not cancelled". */
-  readonly failed: string;
-  readonly done: string;
+  /** The title of the error notice, for example "Failed to cancel the job". */
+  readonly failureTitle: string;
+  readonly successMessage: string;
 };
 
-/** What a dialog says before the action is done. */
+/** Returns the content of the confirmation dialog for an action on a job. */
 export const planAction = (
   job: Pick<Job, 'phase' | 'kind' | 'attempts' | 'maxAttempts' | 'history'>,
   action: JobAction,
@@ -39,20 +40,20 @@ export const planAction = (
         'The job, its log and its result will be permanently deleted.',
         'Changes that the job has already made are not rolled back.',
       ],
-      word: 'delete',
+      confirmationText: 'delete',
       isDanger: true,
-      failed: 'Failed to delete the job',
-      done: 'The job was deleted.',
+      failureTitle: 'Failed to delete the job',
+      successMessage: 'The job was deleted.',
     };
   if (action === 'cancel')
     return {
       title: 'Cancel this job?',
       verb: 'Cancel job',
       consequences: [...cancelConsequences(job), 'Jobs that depend on this job will also be canceled.'],
-      word: null,
+      confirmationText: null,
       isDanger: true,
-      failed: 'Failed to cancel the job',
-      done: job.phase === 'running' ? 'The job is being canceled.' : 'The job was canceled.',
+      failureTitle: 'Failed to cancel the job',
+      successMessage: job.phase === 'running' ? 'The job is being canceled.' : 'The job was canceled.',
     };
   const isQuarantined = job.phase === 'quarantined';
   return {
@@ -69,10 +70,10 @@ export const planAction = (
         : 'The job will be queued again with the same payload and will run on the next available worker.',
       'The attempt count is reset. Changes made by earlier attempts are not rolled back.',
     ],
-    word: isQuarantined ? 'retry' : null,
+    confirmationText: isQuarantined ? 'retry' : null,
     isDanger: isQuarantined,
-    failed: 'Failed to retry the job',
-    done: 'The job was queued again.',
+    failureTitle: 'Failed to retry the job',
+    successMessage: 'The job was queued again.',
   };
 };
 

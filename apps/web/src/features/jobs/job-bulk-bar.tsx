@@ -6,14 +6,14 @@ import { Ban, RotateCw, Trash2 } from 'lucide-react';
 import type { BulkAction } from '../../components/bulk/bulk-action';
 import { BulkBar } from '../../components/bulk/bulk-bar';
 import type { Selection } from '../../components/bulk/selection';
-import { useFrame } from '../../components/frame';
 import { describePayload } from '../../components/jobs/describe-payload';
+import { usePageContext } from '../../components/page-context';
 import { type ApiClient, useApi, useTRPC } from '../../lib/api-context';
-import { actionsOf } from './job-actions';
+import { getJobActions } from './job-actions';
 import { isFiltered } from './job-filter';
 import type { JobList } from './use-job-list';
 
-/** Cancels, retries or deletes many jobs: of those that are meant, each whose phase allows it. */
+/** Cancels, retries or deletes the selected jobs. Each action applies only to the jobs whose phase allows it. */
 export const JobBulkBar = ({ list, selection }: { readonly list: JobList; readonly selection: Selection<Job> }) => {
   const queryClient = useQueryClient();
   const trpc = useTRPC();
@@ -21,10 +21,10 @@ export const JobBulkBar = ({ list, selection }: { readonly list: JobList; readon
     <BulkBar
       selection={selection}
       noun="job"
-      nameOf={({ kind, payload, id }) => `${kind} ${describePayload(kind, payload)} (${id})`}
+      getName={({ kind, payload, id }) => `${kind} ${describePayload(kind, payload)} (${id})`}
       actions={bulkActions(useApi())}
-      isNarrowed={isFiltered(list.filter)}
-      refusal={useFrame().refusalFor('operator')}
+      isFiltered={isFiltered(list.filter)}
+      disabledReason={usePageContext().disabledReasonFor('operator')}
       onSettled={() => {
         list.refresh();
         void queryClient.invalidateQueries(trpc.jobs.queues.pathFilter());
@@ -41,8 +41,8 @@ const bulkActions = ({ jobs }: ApiClient): readonly BulkAction<Job>[] => [
     word: null,
     consequence:
       'Waiting jobs will not run unless you retry them, and running jobs will be stopped. Jobs that depend on them will also be canceled.',
-    appliesTo: (job) => actionsOf(job).includes('cancel'),
-    run: ({ id }, once) => jobs.cancel.mutate({ id }, once),
+    appliesTo: (job) => getJobActions(job).includes('cancel'),
+    run: ({ id }, idempotency) => jobs.cancel.mutate({ id }, idempotency),
   },
   {
     verb: 'Retry',
@@ -52,9 +52,9 @@ const bulkActions = ({ jobs }: ApiClient): readonly BulkAction<Job>[] => [
     isHarmless: true,
     consequence:
       'The jobs will be queued again with the same payload. Changes made by earlier attempts are not rolled back.',
-    // What may have killed its process is let out one by one.
-    appliesTo: (job) => job.phase !== 'quarantined' && actionsOf(job).includes('retry'),
-    run: ({ id }, once) => jobs.retry.mutate({ id }, once),
+    // A quarantined job may have crashed its worker process, so it must be retried individually.
+    appliesTo: (job) => job.phase !== 'quarantined' && getJobActions(job).includes('retry'),
+    run: ({ id }, idempotency) => jobs.retry.mutate({ id }, idempotency),
   },
   {
     verb: 'Delete',
@@ -63,7 +63,7 @@ const bulkActions = ({ jobs }: ApiClient): readonly BulkAction<Job>[] => [
     word: 'delete',
     consequence:
       'The jobs, their logs and their results will be permanently deleted. Changes that the jobs made are not rolled back.',
-    appliesTo: (job) => actionsOf(job).includes('delete'),
-    run: ({ id }, once) => jobs.remove.mutate({ id }, once),
+    appliesTo: (job) => getJobActions(job).includes('delete'),
+    run: ({ id }, idempotency) => jobs.remove.mutate({ id }, idempotency),
   },
 ];

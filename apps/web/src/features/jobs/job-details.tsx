@@ -1,7 +1,7 @@
 'use client';
 
 import type { Job } from '@quorate/core/api/jobs';
-import { isJobOver, isJobSettled } from '@quorate/core/jobs/phase';
+import { isJobFinished, isJobSettled } from '@quorate/core/jobs/phase';
 import { useQueryClient } from '@tanstack/react-query';
 import { type ReactNode, useState } from 'react';
 import { useNow } from '../../components/clock';
@@ -12,32 +12,38 @@ import { useTRPC } from '../../lib/api-context';
 import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
 import { ProgressBar } from '../../ui/progress-bar';
-import { type Tone, toneLooks } from '../../ui/tone';
-import { describeNext, formatJobDuration, type JobAttempt, outcomeLooks, tookMs } from './describe-job';
+import { TONE_STYLES, type Tone } from '../../ui/tone';
+import {
+  describeJobStatus,
+  formatJobDuration,
+  getAttemptDurationMs,
+  type JobAttempt,
+  outcomeStyles,
+} from './describe-job';
 import { actionIcons, JobActionDialog } from './job-action-dialog';
-import { actionsOf, type JobAction } from './job-actions';
+import { getJobActions, type JobAction } from './job-actions';
 import { JobFacts } from './job-facts';
 import { JobLog } from './job-log';
 
 type JobDetailsProps = {
   readonly job: Job;
   readonly isQueuePaused: boolean;
-  readonly refusal: string | null;
-  readonly onNews: (news: string) => void;
-  readonly onGone: () => void;
+  readonly disabledReason: string | null;
+  readonly onMessage: (message: string) => void;
+  readonly onDeleted: () => void;
 };
 
-/** What there is to know of one job, and what can be done with it. */
-export const JobDetails = ({ job, isQueuePaused, refusal, onNews, onGone }: JobDetailsProps) => {
+/** The body of the job drawer: the job's status, actions, attempts, log, metadata, result and payload. */
+export const JobDetails = ({ job, isQueuePaused, disabledReason, onMessage, onDeleted }: JobDetailsProps) => {
   const queryClient = useQueryClient();
   const trpc = useTRPC();
-  const [doing, setDoing] = useState<JobAction | null>(null);
-  const [done, setDone] = useState<string | null>(null);
+  const [pendingAction, setPendingAction] = useState<JobAction | null>(null);
+  const [statusMessage, setStatusMessage] = useState<string | null>(null);
   return (
     <>
       <div className="flex flex-col gap-3">
         <p>
-          <TextWithTimes text={describeNext(job, { isQueuePaused })} />
+          <TextWithTimes text={describeJobStatus(job, { isQueuePaused })} />
         </p>
         {job.phase === 'running' && job.progress && (
           <div className="flex flex-col gap-1">
@@ -48,9 +54,9 @@ export const JobDetails = ({ job, isQueuePaused, refusal, onNews, onGone }: JobD
             </p>
           </div>
         )}
-        <JobButtons job={job} refusal={refusal} onAct={setDoing} />
+        <JobButtons job={job} disabledReason={disabledReason} onAction={setPendingAction} />
         <p role="status" className="text-xs text-ok empty:hidden">
-          {done ?? ''}
+          {statusMessage ?? ''}
         </p>
       </div>
       {job.error && job.phase !== 'succeeded' && job.history.at(-1)?.error?.message !== job.error.message && (
@@ -63,45 +69,45 @@ export const JobDetails = ({ job, isQueuePaused, refusal, onNews, onGone }: JobD
         </Notice>
       )}
       {job.error?.hint && job.phase !== 'succeeded' && (
-        <Part title="Suggested fix">
+        <Section title="Suggested fix">
           <p className="wrap-anywhere whitespace-pre-wrap">{job.error.hint}</p>
-        </Part>
+        </Section>
       )}
-      <Part title="Attempts">
+      <Section title="Attempts">
         <JobAttempts job={job} />
-      </Part>
-      <Part title="Log">
+      </Section>
+      <Section title="Log">
         <JobLog
           id={job.id}
-          epoch={isJobSettled(job.phase) ? 'rests' : 'lives'}
-          isOver={isJobOver(job.phase)}
-          onOver={() => void queryClient.invalidateQueries(trpc.jobs.show.queryFilter({ id: job.id }))}
+          restartKey={isJobSettled(job.phase) ? 'rests' : 'lives'}
+          isFinished={isJobFinished(job.phase)}
+          onFinished={() => void queryClient.invalidateQueries(trpc.jobs.show.queryFilter({ id: job.id }))}
         />
-      </Part>
+      </Section>
       <JobFacts job={job} />
       {job.phase === 'succeeded' && (
-        <Part title="Result">
+        <Section title="Result">
           {job.result === null ? (
             <p className="text-soft">The job returned no result.</p>
           ) : (
             <JsonBlock label="Result" value={job.result} />
           )}
-        </Part>
+        </Section>
       )}
-      <Part title="Payload">
+      <Section title="Payload">
         <JsonBlock label="Payload" value={job.payload} />
-      </Part>
-      {doing && (
+      </Section>
+      {pendingAction && (
         <JobActionDialog
           job={job}
-          action={doing}
-          refusal={refusal}
-          onClose={() => setDoing(null)}
-          onDone={(news, action) => {
-            setDoing(null);
-            if (action !== 'delete') return setDone(news);
-            onNews(news);
-            onGone();
+          action={pendingAction}
+          disabledReason={disabledReason}
+          onClose={() => setPendingAction(null)}
+          onDone={(message, action) => {
+            setPendingAction(null);
+            if (action !== 'delete') return setStatusMessage(message);
+            onMessage(message);
+            onDeleted();
           }}
         />
       )}
@@ -113,31 +119,31 @@ const verbs = { retry: 'Retry', cancel: 'Cancel', delete: 'Delete' } as const sa
 
 type JobButtonsProps = {
   readonly job: Job;
-  readonly refusal: string | null;
-  readonly onAct: (action: JobAction) => void;
+  readonly disabledReason: string | null;
+  readonly onAction: (action: JobAction) => void;
 };
 
-const JobButtons = ({ job, refusal, onAct }: JobButtonsProps) => (
+const JobButtons = ({ job, disabledReason, onAction }: JobButtonsProps) => (
   <div role="group" aria-label="Actions" className="flex flex-wrap gap-2">
-    {actionsOf(job).map((action) => (
-      <Button key={action} icon={actionIcons[action]} disabledReason={refusal} onClick={() => onAct(action)}>
+    {getJobActions(job).map((action) => (
+      <Button key={action} icon={actionIcons[action]} disabledReason={disabledReason} onClick={() => onAction(action)}>
         {verbs[action]}…
       </Button>
     ))}
   </div>
 );
 
-const Part = ({ title, children }: { readonly title: string; readonly children: ReactNode }) => (
+const Section = ({ title, children }: { readonly title: string; readonly children: ReactNode }) => (
   <section aria-label={title} className="flex flex-col gap-2">
     <h3 className="text-sm font-semibold">{title}</h3>
     {children}
   </section>
 );
 
-/** How each attempt went, the newest first: which replica, how long, why it failed. */
+/** Lists the job's attempts, newest first, each with its replica, duration and error. */
 const JobAttempts = ({ job }: { readonly job: Job }) => {
   if (job.history.length === 0) return <p className="text-soft">The job has not run yet.</p>;
-  const earlier = (job.history[0]?.number ?? 1) - 1;
+  const omittedCount = (job.history[0]?.number ?? 1) - 1;
   return (
     <>
       <ol aria-label="Attempts" className="flex flex-col">
@@ -145,9 +151,9 @@ const JobAttempts = ({ job }: { readonly job: Job }) => {
           <AttemptItem key={`${attempt.number} ${attempt.startedAt}`} attempt={attempt} />
         ))}
       </ol>
-      {earlier > 0 && (
+      {omittedCount > 0 && (
         <p className="text-xs text-faint">
-          {earlier === 1 ? '1 earlier attempt is' : `${earlier} earlier attempts are`} no longer stored.
+          {omittedCount === 1 ? '1 earlier attempt is' : `${omittedCount} earlier attempts are`} no longer stored.
         </p>
       )}
     </>
@@ -156,8 +162,8 @@ const JobAttempts = ({ job }: { readonly job: Job }) => {
 
 const AttemptItem = ({ attempt }: { readonly attempt: JobAttempt }) => {
   const nowMs = useNow();
-  const look: { readonly tone: Tone; readonly words: string } = outcomeLooks[attempt.outcome];
-  const { icon: Icon, text } = toneLooks[look.tone];
+  const outcomeStyle: { readonly tone: Tone; readonly label: string } = outcomeStyles[attempt.outcome];
+  const { icon: Icon, text } = TONE_STYLES[outcomeStyle.tone];
   return (
     <li className="group relative flex gap-3 pb-4 last:pb-0">
       <span aria-hidden className="absolute top-6 bottom-0 left-2 w-px bg-line group-last:hidden" />
@@ -165,7 +171,8 @@ const AttemptItem = ({ attempt }: { readonly attempt: JobAttempt }) => {
       <div className="flex min-w-0 grow flex-col gap-1">
         <div className="flex flex-wrap items-baseline justify-between gap-x-3">
           <p>
-            <span className="font-medium">Attempt {attempt.number}</span> <span className={text}>{look.words}</span>
+            <span className="font-medium">Attempt {attempt.number}</span>{' '}
+            <span className={text}>{outcomeStyle.label}</span>
           </p>
           <p className="text-xs text-faint">
             <TimeText at={attempt.startedAt} />
@@ -173,10 +180,12 @@ const AttemptItem = ({ attempt }: { readonly attempt: JobAttempt }) => {
         </div>
         <p className="text-xs text-soft tabular-nums">
           on {attempt.replica}, {attempt.endedAt === null ? 'running for' : 'took'}{' '}
-          {formatJobDuration(tookMs(attempt, nowMs))}
+          {formatJobDuration(getAttemptDurationMs(attempt, nowMs))}
         </p>
         {attempt.error && (
-          <div className={`rounded-md border px-2.5 py-1.5 ${toneLooks[look.tone].fill} ${toneLooks[look.tone].edge}`}>
+          <div
+            className={`rounded-md border px-2.5 py-1.5 ${TONE_STYLES[outcomeStyle.tone].fill} ${TONE_STYLES[outcomeStyle.tone].edge}`}
+          >
             <p className="text-xs wrap-anywhere whitespace-pre-wrap">{attempt.error.message}</p>
             <p className="font-mono text-xs text-soft">{attempt.error.code}</p>
           </div>

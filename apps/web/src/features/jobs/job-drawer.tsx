@@ -3,9 +3,9 @@
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { useEffect } from 'react';
 import { ReadFailure } from '../../components/failure-notice';
-import { JobPhaseMark } from '../../components/jobs/job-phase';
+import { JobPhaseLabel } from '../../components/jobs/job-phase';
 import { useTRPC } from '../../lib/api-context';
-import { readFailure } from '../../lib/api-failure';
+import { toApiFailure } from '../../lib/api-failure';
 import { CopyButton } from '../../ui/copy-button';
 import { Drawer } from '../../ui/drawer';
 import { Notice } from '../../ui/notice';
@@ -16,17 +16,19 @@ import { jobQuery, patchJob } from './job-queries';
 type JobDrawerProps = {
   readonly id: string;
   readonly pausedQueues: readonly string[];
-  readonly refusal: string | null;
-  readonly onNews: (news: string) => void;
+  readonly disabledReason: string | null;
+  readonly onMessage: (message: string) => void;
   readonly onClose: () => void;
 };
 
-/** Everything about one job, live: what it is at, what it says, how its attempts went, and what can be done with it. */
-export const JobDrawer = ({ id, pausedQueues, refusal, onNews, onClose }: JobDrawerProps) => {
+/**
+ * A drawer that polls one job and shows its details and actions. It also copies each update into the cached job lists.
+ */
+export const JobDrawer = ({ id, pausedQueues, disabledReason, onMessage, onClose }: JobDrawerProps) => {
   const trpc = useTRPC();
   const query = useQuery(jobQuery(trpc, id));
   const job = query.data;
-  const failure = query.isError ? readFailure(query.error) : null;
+  const failure = query.isError ? toApiFailure(query.error) : null;
   const queryClient = useQueryClient();
   useEffect(() => {
     if (job) patchJob(queryClient, trpc, { id: job.id, job });
@@ -38,10 +40,10 @@ export const JobDrawer = ({ id, pausedQueues, refusal, onNews, onClose }: JobDra
       title={job?.kind ?? 'Job'}
       description={
         <span className="flex flex-wrap items-center gap-x-3">
-          {job && <JobPhaseMark phase={job.phase} />}
+          {job && <JobPhaseLabel phase={job.phase} />}
           <span className="inline-flex items-center gap-1 font-mono text-xs wrap-anywhere">
             {id}
-            <CopyButton text={id} what="job ID" />
+            <CopyButton text={id} description="job ID" />
           </span>
         </span>
       }
@@ -52,15 +54,15 @@ export const JobDrawer = ({ id, pausedQueues, refusal, onNews, onClose }: JobDra
           <p className="text-soft">The job was deleted, has expired, or belongs to another cluster.</p>
         </Notice>
       ) : (
-        <ReadFailure error={query.error} what="The job" isShown={job !== undefined} />
+        <ReadFailure error={query.error} subject="The job" hasStaleData={job !== undefined} />
       )}
       {job && failure?.code !== 'NOT_FOUND' && (
         <JobDetails
           job={job}
           isQueuePaused={pausedQueues.includes(job.queue)}
-          refusal={refusal}
-          onNews={onNews}
-          onGone={onClose}
+          disabledReason={disabledReason}
+          onMessage={onMessage}
+          onDeleted={onClose}
         />
       )}
     </Drawer>

@@ -2,9 +2,9 @@ import type { Job } from '@quorate/core/api/jobs';
 import { PageLink } from '../../components/page-link';
 import { TimeText } from '../../components/time-text';
 import { Fact } from '../../ui/fact';
-import { JobAfter } from './job-after';
+import { JobDependencies } from './job-dependencies';
 
-/** Where a job waits, who made it and when, what it waits for. */
+/** Shows a job's metadata: its queue, priority, creator, times and dependencies. */
 export const JobFacts = ({ job }: { readonly job: Job }) => (
   <dl className="grid grid-cols-2 gap-x-6 gap-y-3">
     <Fact name="Queue">
@@ -42,7 +42,7 @@ export const JobFacts = ({ job }: { readonly job: Job }) => (
     )}
     {job.after.length > 0 && (
       <Fact name="Depends on" wide>
-        <JobAfter ids={job.after} />
+        <JobDependencies ids={job.after} />
       </Fact>
     )}
   </dl>

@@ -4,7 +4,7 @@ import { isFiltered, readJobFilter } from './job-filter';
 const read = (search: string) => readJobFilter(new URLSearchParams(search));
 
 describe('readJobFilter', () => {
-  it('reads what the address says', () => {
+  it('reads the filter from the query string', () => {
     expect(read('phase=failed&queue=mail&kind=http.request&id=x')).toEqual({
       phase: 'failed',
       queue: 'mail',
@@ -13,14 +13,14 @@ describe('readJobFilter', () => {
   });
 
   it.each(['phase=lost', 'queue=-x', 'queue=UPPER', 'kind=.', 'kind=Http', 'phase=', ''])(
-    'leaves out what the server would refuse: %s',
+    'ignores a value that the server would reject: %s',
     (search) => {
       expect(read(search)).toEqual({});
       expect(isFiltered(read(search))).toBe(false);
     },
   );
 
-  it('knows that something is filtered', () => {
+  it('reports that a filter is set', () => {
     expect(isFiltered(read('kind=a'))).toBe(true);
   });
 });

@@ -1,20 +1,24 @@
+// The filter of the job list, which is stored in URL parameters.
+
 import type { JobPhase } from '@quorate/core/jobs/phase';
 import { JOB_PHASE_ORDER } from '../../components/jobs/job-phase';
-import type { QueryChanges } from '../../lib/use-address-query';
+import type { QueryChanges } from '../../lib/use-query-params';
 
 export type JobFilter = {
   readonly phase?: JobPhase;
   readonly queue?: string;
   readonly kind?: string;
   readonly search?: string;
+  /** Selects only jobs for which no worker is available. */
   readonly stranded?: true;
 };
 
+/** The URL changes that clear every filter. */
 export const NO_FILTER: QueryChanges = { phase: null, queue: null, kind: null, search: null, stranded: null };
 
-/** From the query string; what the server would refuse is left out. */
+/** Reads the filter from the query string. Values that the server would reject are ignored. */
 export const readJobFilter = (query: Pick<URLSearchParams, 'get'>): JobFilter => {
-  const phase = JOB_PHASE_ORDER.find((one) => one === query.get('phase'));
+  const phase = JOB_PHASE_ORDER.find((candidate) => candidate === query.get('phase'));
   const queue = query.get('queue') ?? '';
   const kind = query.get('kind') ?? '';
   const search = (query.get('search') ?? '').trim().slice(0, 128);
@@ -27,4 +31,5 @@ export const readJobFilter = (query: Pick<URLSearchParams, 'get'>): JobFilter =>
   };
 };
 
+/** Returns true if any filter is set. */
 export const isFiltered = (filter: JobFilter): boolean => Object.keys(filter).length > 0;

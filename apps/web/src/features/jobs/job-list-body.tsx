@@ -3,22 +3,22 @@
 import type { Job } from '@quorate/core/api/jobs';
 import { Inbox } from 'lucide-react';
 import { Selectable, type Selection } from '../../components/bulk/selection';
-import { SearchHalted } from '../../components/read-on';
+import { SearchHalted } from '../../components/infinite-scroll';
 import { formatCount } from '../../lib/format';
-import { homeAddress } from '../../lib/navigate';
+import { getHomeUrl } from '../../lib/navigate';
 import { Button } from '../../ui/button';
 import { CopyBlock } from '../../ui/copy-block';
 import { Empty } from '../../ui/empty';
 import { Skeleton } from '../../ui/skeleton';
 import { VirtualList } from '../../ui/virtual-list';
 import { isFiltered, NO_FILTER } from './job-filter';
-import { JobLine } from './job-line';
-import { totalOf } from './queue-sums';
+import { JobRow } from './job-row';
+import { countAllJobs } from './queue-sums';
 import type { JobList } from './use-job-list';
 
 const ROW_HEIGHT = 37;
 
-/** The rows that are in view, or what stands in their place. */
+/** The virtualized rows of the job list, or a placeholder while the list is loading or empty. */
 export const JobListBody = ({
   list,
   selection,
@@ -32,51 +32,52 @@ export const JobListBody = ({
   if (query.isPending) return <Skeleton className="m-4 h-40" />;
   if (jobs.length === 0 && !query.hasNextPage) {
     if (query.isError) return null;
-    if (!isFiltered(filter) && (counts === null || totalOf(counts) === 0)) return <FirstJob origin={homeAddress()} />;
-    return <NothingFits isFiltered={isFiltered(filter)} onShowAll={() => list.changeFilter(NO_FILTER)} />;
+    if (!isFiltered(filter) && (counts === null || countAllJobs(counts) === 0))
+      return <FirstJob origin={getHomeUrl()} />;
+    return <NoMatchingJobs isFiltered={isFiltered(filter)} onShowAll={() => list.changeFilter(NO_FILTER)} />;
   }
   return (
     <VirtualList
       key={list.listKey}
       label="Jobs"
       items={jobs}
-      keyOf={({ id }) => id}
+      getKey={({ id }) => id}
       estimateHeight={ROW_HEIGHT}
       renderItem={(job) => (
         <Selectable selection={selection} item={job} name={`job ${job.id}`}>
-          <JobLine job={job} onOpen={onOpen} />
+          <JobRow job={job} onOpen={onOpen} />
         </Selectable>
       )}
-      onEndNear={list.readOn.readMore}
+      onEndNear={list.infiniteScroll.loadMore}
       onTopChange={list.onTopChange}
       footer={
-        list.readOn.isHalted ? (
+        list.infiniteScroll.isHalted ? (
           <SearchHalted
-            onGoOn={list.readOn.goOn}
+            onContinue={list.infiniteScroll.continueSearch}
           >{`Jobs found so far: ${formatCount(jobs.length)}. Not all jobs have been searched.`}</SearchHalted>
         ) : query.hasNextPage ? (
           `Jobs loaded so far: ${formatCount(jobs.length)}. Loading more…`
         ) : (
-          footerOf(jobs.length)
+          formatFooter(jobs.length)
         )
       }
     />
   );
 };
 
-const footerOf = (count: number): string =>
+const formatFooter = (count: number): string =>
   `${count === 1 ? '1 job' : `${formatCount(count)} jobs`}. Successful jobs are kept for 7 days and failed jobs for 30 days.`;
 
-const NothingFits = ({
-  isFiltered: isNarrowed,
+const NoMatchingJobs = ({
+  isFiltered: hasFilter,
   onShowAll,
 }: {
   readonly isFiltered: boolean;
   readonly onShowAll: () => void;
 }) => (
   <div className="p-4">
-    <Empty icon={Inbox} title={isNarrowed ? 'No matching jobs' : 'No jobs'}>
-      {isNarrowed && (
+    <Empty icon={Inbox} title={hasFilter ? 'No matching jobs' : 'No jobs'}>
+      {hasFilter && (
         <div className="pt-2">
           <Button onClick={onShowAll}>Clear filters</Button>
         </div>
@@ -85,8 +86,15 @@ const NothingFits = ({
   </div>
 );
 
-/** Nothing was ever enqueued: what a job is, and how to make the first one, from here and from elsewhere. */
-const FirstJob = ({ origin }: { /** Of the replica that serves the page. */ readonly origin: string }) => (
+/**
+ * The empty state of a cluster without jobs. It explains what a job is and shows how to create one with the CLI or the
+ * REST API.
+ */
+const FirstJob = ({
+  origin,
+}: {
+  /** The origin of the replica that serves the dashboard. */ readonly origin: string;
+}) => (
   <div className="flex flex-col gap-4 p-4">
     <Empty icon={Inbox} title="No jobs yet">
       <p className="max-w-prose">

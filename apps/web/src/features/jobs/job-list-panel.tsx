@@ -3,15 +3,15 @@
 import type { Queue } from '@quorate/core/api/jobs';
 import { ArrowUp, FilterX, Pause, Play } from 'lucide-react';
 import { useSelection } from '../../components/bulk/selection';
-import { JOB_PHASE_ORDER, jobPhaseLooks } from '../../components/jobs/job-phase';
+import { JOB_PHASE_ORDER, JOB_PHASE_STYLES } from '../../components/jobs/job-phase';
 import { SearchField } from '../../components/list-search';
 import { ListFailure } from '../../components/list-state';
-import type { QueryChanges } from '../../lib/use-address-query';
+import type { QueryChanges } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { FilterField } from '../../ui/filter-field';
 import { Panel } from '../../ui/panel';
 import { SelectField } from '../../ui/select-field';
-import { ToneMark } from '../../ui/tone-mark';
+import { StatusLabel } from '../../ui/status-label';
 import { JobBulkBar } from './job-bulk-bar';
 import { isFiltered, type JobFilter, NO_FILTER } from './job-filter';
 import { JobListBody } from './job-list-body';
@@ -24,7 +24,10 @@ type JobListPanelProps = {
   readonly onOpen: (id: string) => void;
 };
 
-/** The jobs, live at the top and still further down. */
+/**
+ * The job list with its filters and bulk actions. The list updates live while it is scrolled to the top, and freezes
+ * when the user scrolls down.
+ */
 export const JobListPanel = ({ list, queues, onOpen }: JobListPanelProps) => {
   const selection = useSelection(list.jobs, ({ id }) => id);
   return (
@@ -35,18 +38,22 @@ export const JobListPanel = ({ list, queues, onOpen }: JobListPanelProps) => {
         <span className="flex flex-wrap items-center gap-x-3">
           {list.query.isPending
             ? null
-            : describeCount({ ...list, read: list.jobs.length, hasMore: list.query.hasNextPage })}
-          <HoldMark list={list} />
+            : describeCount({ ...list, loadedCount: list.jobs.length, hasMore: list.query.hasNextPage })}
+          <LiveStatus list={list} />
         </span>
       }
       actions={
         <>
-          {list.isBehind && (
-            <Button size="small" look="primary" icon={ArrowUp} onClick={list.showNew}>
+          {list.hasUpdates && (
+            <Button size="small" variant="primary" icon={ArrowUp} onClick={list.showLatest}>
               Show latest
             </Button>
           )}
-          <Button size="small" icon={list.isPaused ? Play : Pause} onClick={list.isPaused ? list.showNew : list.pause}>
+          <Button
+            size="small"
+            icon={list.isPaused ? Play : Pause}
+            onClick={list.isPaused ? list.showLatest : list.pause}
+          >
             {list.isPaused ? 'Resume' : 'Pause'}
           </Button>
         </>
@@ -56,25 +63,26 @@ export const JobListPanel = ({ list, queues, onOpen }: JobListPanelProps) => {
       <JobBulkBar list={list} selection={selection} />
       <ListFailure
         error={list.query.error}
-        what={list.jobs.length > 0 ? 'More jobs' : 'The jobs'}
-        onRetry={list.readAgain}
+        subject={list.jobs.length > 0 ? 'More jobs' : 'The jobs'}
+        onRetry={list.retry}
       />
       <JobListBody list={list} selection={selection} onOpen={onOpen} />
     </Panel>
   );
 };
 
-const HoldMark = ({ list: { isPaused, isHeld, isBehind } }: { readonly list: JobList }) => (
+const LiveStatus = ({ list: { isPaused, isFrozen, hasUpdates } }: { readonly list: JobList }) => (
   <span role="status" aria-label="Job list status" className="flex flex-wrap items-center gap-x-3">
-    <ToneMark tone={isHeld ? 'neutral' : 'ok'}>
-      {isPaused ? 'Paused' : isHeld ? 'Paused while you browse' : 'Live'}
-    </ToneMark>
-    {isBehind && <span>updates available</span>}
+    <StatusLabel tone={isFrozen ? 'neutral' : 'ok'}>
+      {isPaused ? 'Paused' : isFrozen ? 'Paused while you browse' : 'Live'}
+    </StatusLabel>
+    {hasUpdates && <span>updates available</span>}
   </span>
 );
 
 type JobFiltersProps = {
-  readonly filter: JobFilter /** Names. */;
+  readonly filter: JobFilter;
+  /** The names of the queues. */
   readonly queues: readonly string[];
   readonly onChange: (changes: QueryChanges) => void;
 };
@@ -82,13 +90,13 @@ type JobFiltersProps = {
 const STRANDED = 'stranded';
 const phaseOptions = [
   { value: '', label: 'All statuses' },
-  ...JOB_PHASE_ORDER.map((phase) => ({ value: phase as string, label: jobPhaseLooks[phase].words })),
+  ...JOB_PHASE_ORDER.map((phase) => ({ value: phase as string, label: JOB_PHASE_STYLES[phase].label })),
   { value: STRANDED, label: 'No worker' },
 ];
 
-/** What narrows the list. It stands in the address. */
+/** The filter controls of the job list. Their values are stored in the URL. */
 const JobFilters = ({ filter, queues, onChange }: JobFiltersProps) => {
-  const known = filter.queue === undefined || queues.includes(filter.queue) ? queues : [...queues, filter.queue];
+  const queueNames = filter.queue === undefined || queues.includes(filter.queue) ? queues : [...queues, filter.queue];
   return (
     <search
       aria-label="Filter jobs"
@@ -102,7 +110,7 @@ const JobFilters = ({ filter, queues, onChange }: JobFiltersProps) => {
       />
       <SelectField
         label="Queue"
-        options={[{ value: '', label: 'All queues' }, ...known.map((name) => ({ value: name, label: name }))]}
+        options={[{ value: '', label: 'All queues' }, ...queueNames.map((name) => ({ value: name, label: name }))]}
         value={filter.queue ?? ''}
         onValue={(queue) => onChange({ queue })}
       />

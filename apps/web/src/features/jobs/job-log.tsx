@@ -4,81 +4,88 @@ import type { JobLogLine } from '@quorate/core/api/job-log';
 import { ArrowDownToLine, Pause } from 'lucide-react';
 import { useEffect, useRef, useState } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
-import { useFrame } from '../../components/frame';
+import { usePageContext } from '../../components/page-context';
 import { formatClock, formatCount, formatPlural } from '../../lib/format';
 import { usePreference } from '../../lib/preference';
 import { timeZonePreference } from '../../lib/time-zone';
 import { Button } from '../../ui/button';
 import { CopyButton } from '../../ui/copy-button';
 import { Skeleton } from '../../ui/skeleton';
-import { ToneMark } from '../../ui/tone-mark';
-import { logText } from './log-lines';
+import { StatusLabel } from '../../ui/status-label';
+import { formatLogText } from './log-lines';
 import { useJobLog } from './use-job-log';
 
 type JobLogProps = {
   readonly id: string;
-  readonly epoch: string;
-  readonly isOver: boolean;
-  readonly onOver: () => void;
+  readonly restartKey: string;
+  readonly isFinished: boolean;
+  readonly onFinished: () => void;
 };
 
-/** What a job says, as it says it. Following scrolls along; pausing holds new lines back. */
-export const JobLog = ({ id, epoch, isOver, onOver }: JobLogProps) => {
-  const { readObstacle } = useFrame();
-  const { view, isRead, failure } = useJobLog(id, { epoch, onOver });
-  const [heldSeq, setHeldSeq] = useState<number | null>(null);
-  const shown = heldSeq === null ? view.lines : view.lines.filter(({ seq }) => seq <= heldSeq);
-  const waiting = view.lines.length - shown.length;
-  const newest = view.lines.at(-1)?.seq ?? 0;
+/** Streams a job's log and scrolls to new lines. While the log is paused, new lines are received but not displayed. */
+export const JobLog = ({ id, restartKey, isFinished, onFinished }: JobLogProps) => {
+  const { readBlockedReason } = usePageContext();
+  const { view, isLoaded, failure } = useJobLog(id, { restartKey, onFinished });
+  const [pausedAtSeq, setPausedAtSeq] = useState<number | null>(null);
+  const visibleLines = pausedAtSeq === null ? view.lines : view.lines.filter(({ seq }) => seq <= pausedAtSeq);
+  const pendingCount = view.lines.length - visibleLines.length;
+  const lastSeq = view.lines.at(-1)?.seq ?? 0;
   return (
     <div className="flex flex-col gap-2">
       <div className="flex flex-wrap items-center gap-x-3 gap-y-1">
         <span role="status" aria-label="Log status" className="text-xs">
-          <ToneMark tone={isOver || heldSeq !== null ? 'neutral' : 'ok'}>
-            {isOver ? 'Complete' : heldSeq === null ? 'Live' : 'Paused'}
-          </ToneMark>
-          {waiting > 0 && <span className="pl-2 text-soft">{formatPlural(waiting, 'new line')} available</span>}
+          <StatusLabel tone={isFinished || pausedAtSeq !== null ? 'neutral' : 'ok'}>
+            {isFinished ? 'Complete' : pausedAtSeq === null ? 'Live' : 'Paused'}
+          </StatusLabel>
+          {pendingCount > 0 && (
+            <span className="pl-2 text-soft">{formatPlural(pendingCount, 'new line')} available</span>
+          )}
         </span>
         <div className="ml-auto flex items-center gap-1">
-          {(!isOver || heldSeq !== null) && (
+          {(!isFinished || pausedAtSeq !== null) && (
             <Button
               size="small"
-              icon={heldSeq === null ? Pause : ArrowDownToLine}
-              onClick={() => setHeldSeq(heldSeq === null ? newest : null)}
+              icon={pausedAtSeq === null ? Pause : ArrowDownToLine}
+              onClick={() => setPausedAtSeq(pausedAtSeq === null ? lastSeq : null)}
             >
-              {heldSeq === null ? 'Pause' : 'Follow'}
+              {pausedAtSeq === null ? 'Pause' : 'Follow'}
             </Button>
           )}
-          {view.lines.length > 0 && <CopyButton text={logText(view.lines)} what="log" />}
+          {view.lines.length > 0 && <CopyButton text={formatLogText(view.lines)} description="log" />}
         </div>
       </div>
       {failure && (
-        <FailureNotice tone="warning" hint={readObstacle} failure={failure} what="Failed to load the job log" />
+        <FailureNotice
+          tone="warning"
+          hint={readBlockedReason}
+          failure={failure}
+          errorTitle="Failed to load the job log"
+        />
       )}
-      {!isRead && failure === null && <Skeleton className="h-24" />}
-      {isRead && <LogBox lines={shown} dropped={view.dropped} isOver={isOver} />}
+      {!isLoaded && failure === null && <Skeleton className="h-24" />}
+      {isLoaded && <LogBox lines={visibleLines} dropped={view.dropped} isFinished={isFinished} />}
     </div>
   );
 };
 
-type LogBoxProps = { readonly lines: readonly JobLogLine[]; readonly dropped: number; readonly isOver: boolean };
+type LogBoxProps = { readonly lines: readonly JobLogLine[]; readonly dropped: number; readonly isFinished: boolean };
 
-const LogBox = ({ lines, dropped, isOver }: LogBoxProps) => {
+const LogBox = ({ lines, dropped, isFinished }: LogBoxProps) => {
   const zone = usePreference(timeZonePreference);
-  const box = useRef<HTMLElement>(null);
+  const container = useRef<HTMLElement>(null);
   const isAtEnd = useRef(true);
-  // Stays at the end only for a reader who is there.
-  // biome-ignore lint/correctness/useExhaustiveDependencies: with every new line
+  // Scroll to the new lines only if the user was already at the bottom.
+  // biome-ignore lint/correctness/useExhaustiveDependencies: the effect must run for every new line
   useEffect(() => {
-    if (isAtEnd.current && box.current) box.current.scrollTop = box.current.scrollHeight;
+    if (isAtEnd.current && container.current) container.current.scrollTop = container.current.scrollHeight;
   }, [lines]);
   if (lines.length === 0)
-    return <p className="text-soft">{isOver ? 'The job produced no log output.' : 'No log output yet.'}</p>;
+    return <p className="text-soft">{isFinished ? 'The job produced no log output.' : 'No log output yet.'}</p>;
   return (
     <section
-      ref={box}
+      ref={container}
       aria-label="Log output"
-      // biome-ignore lint/a11y/noNoninteractiveTabindex: a region that scrolls must be reachable with the keyboard
+      // biome-ignore lint/a11y/noNoninteractiveTabindex: a scrollable region must be reachable with the keyboard
       tabIndex={0}
       onScroll={({ currentTarget: { scrollTop, clientHeight, scrollHeight } }) => {
         isAtEnd.current = scrollTop + clientHeight >= scrollHeight - 8;

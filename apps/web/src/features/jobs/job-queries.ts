@@ -1,23 +1,25 @@
+// TanStack Query options and cache helpers for jobs and queues.
+
 import type { Job } from '@quorate/core/api/jobs';
 import type { JobPhase } from '@quorate/core/jobs/phase';
-import { isJobOver } from '@quorate/core/jobs/phase';
+import { isJobFinished } from '@quorate/core/jobs/phase';
 import type { InfiniteData, QueryClient } from '@tanstack/react-query';
 import type { Trpc } from '../../lib/api-context';
 import { ABORT_ON_UNMOUNT, PAGINATED } from '../../lib/query-options';
 import type { JobFilter } from './job-filter';
 
-/** How often counts, and what still lives, are asked for while the page can be seen. */
+/** The polling interval for queue counts and unfinished jobs while the page is visible. */
 const POLL_MS = 2_000;
-/** A job that is over can still be queued again by somebody. */
-const POLL_OVER_MS = 10_000;
-const PAGE = 100;
-/** Failed jobs that are looked through for those of the last day. */
-export const FAILED_LOOKED_AT = 50;
+/** A finished job is still polled, less often, because another user can retry it. */
+const POLL_FINISHED_MS = 10_000;
+const PAGE_SIZE = 100;
+/** The number of failed jobs that are fetched to count the failures of the last 24 hours. */
+export const FAILED_JOBS_LIMIT = 50;
 const POLL_FAILED_MS = 30_000;
 
-const jobListInput = (filter: JobFilter) => ({ limit: PAGE, ...filter });
+const jobListInput = (filter: JobFilter) => ({ limit: PAGE_SIZE, ...filter });
 
-/** Every queue with its counts per phase. */
+/** Polls all queues with their job counts by phase. */
 export const queuesQuery = (trpc: Trpc, search = '') =>
   trpc.jobs.queues.queryOptions(search === '' ? undefined : { search }, {
     ...ABORT_ON_UNMOUNT,
@@ -25,7 +27,10 @@ export const queuesQuery = (trpc: Trpc, search = '') =>
     refetchIntervalInBackground: false,
   });
 
-/** Jobs page by page. What changes is brought by `useJobList`, which reads the first page anew and leaves the others. */
+/**
+ * Lists jobs page by page. The query does not poll, because `useJobList` refetches the first page when something
+ * changes.
+ */
 export const jobListQuery = (trpc: Trpc, filter: JobFilter) =>
   trpc.jobs.list.infiniteQueryOptions(jobListInput(filter), {
     ...PAGINATED,
@@ -33,21 +38,21 @@ export const jobListQuery = (trpc: Trpc, filter: JobFilter) =>
     gcTime: 0,
   });
 
-/** One job with its attempts; asked for again while it lives. */
+/** Polls one job with its attempts. */
 export const jobQuery = (trpc: Trpc, id: string) =>
   trpc.jobs.show.queryOptions(
     { id },
     {
       refetchInterval: ({ state }) =>
-        state.status === 'error' ? POLL_OVER_MS : state.data && isJobOver(state.data.phase) ? POLL_OVER_MS : POLL_MS,
+        state.status === 'error' || (state.data && isJobFinished(state.data.phase)) ? POLL_FINISHED_MS : POLL_MS,
       refetchIntervalInBackground: false,
     },
   );
 
-/** The newest failed jobs, for the overview. */
+/** Polls the newest failed jobs for the overview page. */
 export const newestFailedQuery = (trpc: Trpc, { enabled }: { readonly enabled: boolean }) =>
   trpc.jobs.list.queryOptions(
-    { phase: 'failed' satisfies JobPhase, limit: FAILED_LOOKED_AT },
+    { phase: 'failed' satisfies JobPhase, limit: FAILED_JOBS_LIMIT },
     {
       refetchInterval: POLL_FAILED_MS,
       refetchIntervalInBackground: false,
@@ -57,23 +62,30 @@ export const newestFailedQuery = (trpc: Trpc, { enabled }: { readonly enabled: b
 
 type Pages = InfiniteData<{ readonly jobs: readonly Job[]; readonly nextCursor: string | null }>;
 
-/** Shows a job as it is now wherever it is listed, in its place; null: it is gone. */
+/**
+ * Updates a job in place in all cached lists and in its own query. If `job` is null, removes the job from the lists.
+ */
 export const patchJob = (
   queryClient: QueryClient,
   trpc: Trpc,
   { id, job }: { readonly id: string; readonly job: Job | null },
 ): void => {
   queryClient.setQueriesData<Pages>(trpc.jobs.list.infiniteQueryFilter(), (data) => {
-    if (!data?.pages.some(({ jobs }) => jobs.some((one) => one.id === id))) return data;
-    const patched = (jobs: readonly Job[]) =>
-      job === null ? jobs.filter((one) => one.id !== id) : jobs.map((one) => (one.id === id ? job : one));
-    return { ...data, pages: data.pages.map((page) => ({ ...page, jobs: patched(page.jobs) })) };
+    if (!data?.pages.some(({ jobs }) => jobs.some((listedJob) => listedJob.id === id))) return data;
+    const patchJobs = (jobs: readonly Job[]) =>
+      job === null
+        ? jobs.filter((listedJob) => listedJob.id !== id)
+        : jobs.map((listedJob) => (listedJob.id === id ? job : listedJob));
+    return { ...data, pages: data.pages.map((page) => ({ ...page, jobs: patchJobs(page.jobs) })) };
   });
   const jobKey = trpc.jobs.show.queryKey({ id });
   if (job !== null && queryClient.getQueryData(jobKey) !== job) queryClient.setQueryData(jobKey, job);
 };
 
-/** Keeps the first page alone: the others are read anew when somebody scrolls there. */
+/**
+ * Drops all cached pages except the first, so that a refetch loads only one page. The other pages are loaded again on
+ * scroll.
+ */
 export const keepFirstPage = (queryClient: QueryClient, trpc: Trpc, filter: JobFilter): void => {
   queryClient.setQueryData(
     trpc.jobs.list.infiniteQueryKey(jobListInput(filter)),

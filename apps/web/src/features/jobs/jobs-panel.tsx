@@ -3,15 +3,15 @@
 import type { JobPhase } from '@quorate/core/jobs/phase';
 import { useQuery } from '@tanstack/react-query';
 import { type ReactNode, useState } from 'react';
-import { useFrame } from '../../components/frame';
-import { JOB_PHASE_ORDER, jobPhaseLooks } from '../../components/jobs/job-phase';
+import { JOB_PHASE_ORDER, JOB_PHASE_STYLES } from '../../components/jobs/job-phase';
 import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialog';
+import { usePageContext } from '../../components/page-context';
 import { useTRPC } from '../../lib/api-context';
 import { formatCount } from '../../lib/format';
-import { useAddressQuery } from '../../lib/use-address-query';
+import { useQueryParams } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
-import { type Tone, toneLooks } from '../../ui/tone';
+import { TONE_STYLES, type Tone } from '../../ui/tone';
 import { JobDrawer } from './job-drawer';
 import { JobListPanel } from './job-list-panel';
 import { queuesQuery } from './job-queries';
@@ -20,24 +20,27 @@ import { useJobList } from './use-job-list';
 
 const newJobDialog = createLazyDialog(() => import('./new-job-dialog').then((file) => file.NewJobDialog));
 
-/** Counts, charts and the list. `?id=` in the address opens a job, `?new=1` the dialog that makes one. */
-export const JobsPanel = ({ charts }: { /** How many were done over time. */ readonly charts: ReactNode }) => {
-  const { refusalFor } = useFrame();
-  const [address, changeAddress] = useAddressQuery();
+/**
+ * The main content of the Jobs page: counts by phase, the job list and charts. In the URL, `?id=` opens a job and
+ * `?new=1` opens the dialog that creates one.
+ */
+export const JobsPanel = ({ charts }: { /** The job throughput charts. */ readonly charts: ReactNode }) => {
+  const { disabledReasonFor } = usePageContext();
+  const [searchParams, updateSearchParams] = useQueryParams();
   const list = useJobList();
   const queues = useQuery(queuesQuery(useTRPC())).data?.queues ?? [];
-  const [news, setNews] = useState<string | null>(null);
+  const [message, setMessage] = useState<string | null>(null);
   usePreloadDialogs(newJobDialog);
-  const openId = address.get('id');
+  const openId = searchParams.get('id');
   return (
     <>
-      {news !== null && (
+      {message !== null && (
         <Notice
           tone="ok"
           role="status"
-          title={news}
+          title={message}
           actions={
-            <Button size="small" look="quiet" onClick={() => setNews(null)}>
+            <Button size="small" variant="quiet" onClick={() => setMessage(null)}>
               Dismiss
             </Button>
           }
@@ -46,11 +49,13 @@ export const JobsPanel = ({ charts }: { /** How many were done over time. */ rea
       <PhaseTiles
         counts={list.counts}
         phase={list.filter.phase}
-        onPhase={(phase) => changeAddress({ phase, stranded: null })}
+        onSelect={(phase) => updateSearchParams({ phase, stranded: null })}
       />
-      {/* The charts come when there is something to draw: never above the list, which would jump. */}
+      {/*
+       * The charts appear only when there is data. They are never placed above the list, because the list would jump.
+       */}
       <div className="grid grid-cols-1 items-start gap-4 wide:has-[>section:nth-child(2)]:grid-cols-[minmax(0,1fr)_30rem]">
-        <JobListPanel list={list} queues={queues} onOpen={(id) => changeAddress({ id })} />
+        <JobListPanel list={list} queues={queues} onOpen={(id) => updateSearchParams({ id })} />
         {charts}
       </div>
       {openId !== null && (
@@ -58,18 +63,18 @@ export const JobsPanel = ({ charts }: { /** How many were done over time. */ rea
           key={openId}
           id={openId}
           pausedQueues={queues.filter(({ isPaused }) => isPaused).map(({ name }) => name)}
-          refusal={refusalFor('operator')}
-          onNews={setNews}
-          onClose={() => changeAddress({ id: null })}
+          disabledReason={disabledReasonFor('operator')}
+          onMessage={setMessage}
+          onClose={() => updateSearchParams({ id: null })}
         />
       )}
-      {address.get('new') !== null && (
-        <newJobDialog.Part
-          refusal={refusalFor('operator')}
-          onClose={() => changeAddress({ new: null })}
-          onMade={(id) => {
-            setNews(null);
-            changeAddress({ new: null, id });
+      {searchParams.get('new') !== null && (
+        <newJobDialog.Component
+          disabledReason={disabledReasonFor('operator')}
+          onClose={() => updateSearchParams({ new: null })}
+          onCreated={(id) => {
+            setMessage(null);
+            updateSearchParams({ new: null, id });
           }}
         />
       )}
@@ -78,24 +83,24 @@ export const JobsPanel = ({ charts }: { /** How many were done over time. */ rea
 };
 
 type PhaseTilesProps = {
-  /** Null while they are being asked for. */
+  /** Null while the counts are loading. */
   readonly counts: PhaseCounts | null;
   readonly phase: JobPhase | undefined;
-  /** Told which phase was pressed; null: the one that was chosen already. */
-  readonly onPhase: (phase: JobPhase | null) => void;
+  /** Called with the clicked phase, or with null if that phase was already selected. */
+  readonly onSelect: (phase: JobPhase | null) => void;
 };
 
-/** How many jobs there are in each phase, live; pressing one narrows the list to it. */
-const PhaseTiles = ({ counts, phase, onPhase }: PhaseTilesProps) => (
+/** Shows the live number of jobs in each phase. Clicking a tile filters the list by that phase. */
+const PhaseTiles = ({ counts, phase, onSelect }: PhaseTilesProps) => (
   <section aria-label="Jobs by status">
     <ul className="grid grid-cols-2 gap-px overflow-hidden rounded-xl border border-line bg-line shadow-panel sm:grid-cols-4 xl:grid-cols-8">
-      {JOB_PHASE_ORDER.map((own) => (
-        <li key={own} className="min-w-0 bg-surface">
+      {JOB_PHASE_ORDER.map((tilePhase) => (
+        <li key={tilePhase} className="min-w-0 bg-surface">
           <PhaseTile
-            phase={own}
-            count={counts?.[own] ?? null}
-            isChosen={own === phase}
-            onPress={() => onPhase(own === phase ? null : own)}
+            phase={tilePhase}
+            count={counts?.[tilePhase] ?? null}
+            isSelected={tilePhase === phase}
+            onPress={() => onSelect(tilePhase === phase ? null : tilePhase)}
           />
         </li>
       ))}
@@ -106,38 +111,38 @@ const PhaseTiles = ({ counts, phase, onPhase }: PhaseTilesProps) => (
 type PhaseTileProps = {
   readonly phase: JobPhase;
   readonly count: number | null;
-  readonly isChosen: boolean;
+  readonly isSelected: boolean;
   readonly onPress: () => void;
 };
 
-const PhaseTile = ({ phase, count, isChosen, onPress }: PhaseTileProps) => {
-  const look: {
+const PhaseTile = ({ phase, count, isSelected, onPress }: PhaseTileProps) => {
+  const phaseStyle: {
     readonly tone: Tone;
-    readonly words: string;
+    readonly label: string;
     readonly meaning: string;
-    readonly icon?: (typeof toneLooks)[Tone]['icon'];
-  } = jobPhaseLooks[phase];
-  const Icon = look.icon ?? toneLooks[look.tone].icon;
-  // Where there is nothing, nothing asks to be looked at.
-  const colour = count ? toneLooks[look.tone].text : 'text-faint';
+    readonly icon?: (typeof TONE_STYLES)[Tone]['icon'];
+  } = JOB_PHASE_STYLES[phase];
+  const Icon = phaseStyle.icon ?? TONE_STYLES[phaseStyle.tone].icon;
+  // A count of zero needs no attention, so it is not colored.
+  const color = count ? TONE_STYLES[phaseStyle.tone].text : 'text-faint';
   return (
     <button
       type="button"
-      aria-pressed={isChosen}
+      aria-pressed={isSelected}
       onClick={onPress}
       className="relative flex size-full min-w-0 flex-col gap-1 px-4 py-3 text-left hover:bg-raised focus-visible:-outline-offset-2 aria-pressed:bg-accent-soft"
     >
       <span className="flex items-center gap-1.5 text-xs text-soft">
-        <Icon aria-hidden className={`size-3.5 shrink-0 ${colour}`} />
-        {look.words}
+        <Icon aria-hidden className={`size-3.5 shrink-0 ${color}`} />
+        {phaseStyle.label}
       </span>
       <span
-        className={`text-lg leading-snug font-semibold tabular-nums ${count && look.tone !== 'neutral' && look.tone !== 'ok' ? colour : count ? '' : 'text-faint'}`}
+        className={`text-lg leading-snug font-semibold tabular-nums ${count && phaseStyle.tone !== 'neutral' && phaseStyle.tone !== 'ok' ? color : count ? '' : 'text-faint'}`}
       >
         {count === null ? '–' : formatCount(count)}
       </span>
-      <span className="truncate text-xs text-soft">{isChosen ? 'filter active' : look.meaning}</span>
-      {isChosen && <span aria-hidden className="absolute inset-x-0 bottom-0 h-0.5 bg-accent" />}
+      <span className="truncate text-xs text-soft">{isSelected ? 'filter active' : phaseStyle.meaning}</span>
+      {isSelected && <span aria-hidden className="absolute inset-x-0 bottom-0 h-0.5 bg-accent" />}
     </button>
   );
 };

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { emptyLog, LINES_KEPT, logText, withLines } from './log-lines';
+import { appendLogMessage, emptyLog, formatLogText, MAX_LOG_LINES } from './log-lines';
 
 const line = (seq: number) => ({
   seq,
@@ -14,28 +14,31 @@ const message = (from: number, to: number, isOver = false) => ({
   isOver,
 });
 
-describe('withLines', () => {
-  it('adds what is new, each line once', () => {
-    const view = withLines(withLines(emptyLog, message(1, 3)), message(2, 4));
+describe('appendLogMessage', () => {
+  it('appends new lines and skips duplicates', () => {
+    const view = appendLogMessage(appendLogMessage(emptyLog, message(1, 3)), message(2, 4));
     expect(view.lines.map(({ seq }) => seq)).toEqual([1, 2, 3, 4]);
-    expect(logText(view.lines)).toBe('line 1\nline 2\nline 3\nline 4');
+    expect(formatLogText(view.lines)).toBe('line 1\nline 2\nline 3\nline 4');
   });
 
-  it('keeps the same lines when a message brings none, so that nothing is drawn anew', () => {
-    const view = withLines(emptyLog, message(1, 2));
-    expect(withLines(view, { lines: [], dropped: 0, isOver: true }).lines).toBe(view.lines);
+  it('keeps the same array if a message has no lines, to avoid a re-render', () => {
+    const view = appendLogMessage(emptyLog, message(1, 2));
+    expect(appendLogMessage(view, { lines: [], dropped: 0, isOver: true }).lines).toBe(view.lines);
   });
 
-  it('keeps the newest, and says how many are missing', () => {
-    const view = withLines(withLines(emptyLog, message(1, LINES_KEPT)), message(LINES_KEPT + 1, LINES_KEPT + 5));
-    expect(view.lines).toHaveLength(LINES_KEPT);
+  it('keeps the newest lines and counts the dropped lines', () => {
+    const view = appendLogMessage(
+      appendLogMessage(emptyLog, message(1, MAX_LOG_LINES)),
+      message(MAX_LOG_LINES + 1, MAX_LOG_LINES + 5),
+    );
+    expect(view.lines).toHaveLength(MAX_LOG_LINES);
     expect(view.lines[0]?.seq).toBe(6);
     expect(view.dropped).toBe(5);
   });
 
-  it('knows that the job is over, and that it is not after a retry', () => {
-    const over = withLines(emptyLog, message(1, 1, true));
-    expect(over.isOver).toBe(true);
-    expect(withLines(over, message(2, 2)).isOver).toBe(false);
+  it('marks the log as finished, and as unfinished again after a retry', () => {
+    const finished = appendLogMessage(emptyLog, message(1, 1, true));
+    expect(finished.isOver).toBe(true);
+    expect(appendLogMessage(finished, message(2, 2)).isOver).toBe(false);
   });
 });

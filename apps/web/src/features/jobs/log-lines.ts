@@ -1,24 +1,28 @@
-/** The lines of a job's log as they come, each once and in order, within bounds. Pure. */
+/** Accumulates the streamed lines of a job's log in order, without duplicates and up to a fixed limit. */
 import type { JobLogLine, JobLogMessage } from '@quorate/core/api/job-log';
 
-/** Lines that are kept in the page, the newest. */
-export const LINES_KEPT = 2_000;
+/** The maximum number of lines to keep in memory. Older lines are dropped. */
+export const MAX_LOG_LINES = 2_000;
 
 export type LogView = {
   readonly lines: readonly JobLogLine[];
-  /** Lines that are not kept any more, by the cluster or by the page. */
+  /** The number of lines that the cluster or the dashboard has dropped. */
   readonly dropped: number;
+  /** True if the job has finished, so that no more lines are expected. */
   readonly isOver: boolean;
 };
 
 export const emptyLog: LogView = { lines: [], dropped: 0, isOver: false };
 
-/** The log with one more message. A line that is known already is left out: after a change of replica some may come twice. */
-export const withLines = (view: LogView, message: JobLogMessage): LogView => {
-  const last = view.lines.at(-1)?.seq ?? 0;
-  const added = message.lines.filter(({ seq }) => seq > last);
+/**
+ * Appends the lines of a stream message. Known lines are skipped, because a line can be sent twice after a failover to
+ * another replica.
+ */
+export const appendLogMessage = (view: LogView, message: JobLogMessage): LogView => {
+  const lastSeq = view.lines.at(-1)?.seq ?? 0;
+  const added = message.lines.filter(({ seq }) => seq > lastSeq);
   const all = added.length === 0 ? view.lines : [...view.lines, ...added];
-  const excess = Math.max(0, all.length - LINES_KEPT);
+  const excess = Math.max(0, all.length - MAX_LOG_LINES);
   return {
     lines: excess === 0 ? all : all.slice(excess),
     dropped: Math.max(view.dropped, message.dropped) + excess,
@@ -26,5 +30,5 @@ export const withLines = (view: LogView, message: JobLogMessage): LogView => {
   };
 };
 
-/** The log as a text, for the clipboard. */
-export const logText = (lines: readonly JobLogLine[]): string => lines.map(({ text }) => text).join('\n');
+/** Joins the lines into plain text for the clipboard. */
+export const formatLogText = (lines: readonly JobLogLine[]): string => lines.map(({ text }) => text).join('\n');

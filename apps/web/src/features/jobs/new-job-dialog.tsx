@@ -6,31 +6,31 @@ import { useId } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
 import { Form } from '../../components/form/form';
 import { useApiForm } from '../../components/form/use-api-form';
-import { useFrame } from '../../components/frame';
-import { JOB_FORM, type JobWish, newJobDraft } from '../../components/jobs/job-draft';
+import { JOB_FORM, type JobRequest, newJobDraft } from '../../components/jobs/job-draft';
 import { JobDraftFields } from '../../components/jobs/job-draft-fields';
 import { memberLabel, sortMembers } from '../../components/member-label';
+import { usePageContext } from '../../components/page-context';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
 
 type NewJobDialogProps = {
-  readonly refusal: string | null;
+  readonly disabledReason: string | null;
   readonly onClose: () => void;
-  /** Told the id once the job is written to a majority. */
-  readonly onMade: (id: string) => void;
+  /** Called with the job's ID after the job has been replicated to a majority of the voters. */
+  readonly onCreated: (id: string) => void;
 };
 
-/** Makes a job. The server judges the input of the kind, and what it refuses is shown here with its reason. */
-export const NewJobDialog = ({ refusal, onClose, onMade }: NewJobDialogProps) => {
+/** A dialog that creates a job. The server validates the payload for the job's kind, and the dialog shows any error. */
+export const NewJobDialog = ({ disabledReason, onClose, onCreated }: NewJobDialogProps) => {
   const { jobs } = useApi();
-  const { status } = useFrame();
+  const { status } = usePageContext();
   const formId = useId();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   const creation = useChange({
-    run: (input: JobWish, once) => jobs.enqueue.mutate(input, once),
+    run: (input: JobRequest, idempotency) => jobs.enqueue.mutate(input, idempotency),
     onSuccess: ({ job }) => queryClient.setQueryData(trpc.jobs.show.queryKey({ id: job.id }), job),
     onSettled: () => void queryClient.invalidateQueries(trpc.jobs.queues.pathFilter()),
   });
@@ -52,9 +52,9 @@ export const NewJobDialog = ({ refusal, onClose, onMade }: NewJobDialogProps) =>
           <Button
             type="submit"
             form={formId}
-            look="primary"
+            variant="primary"
             icon={Send}
-            disabledReason={refusal}
+            disabledReason={disabledReason}
             busy={creation.isPending}
           >
             Create
@@ -66,8 +66,8 @@ export const NewJobDialog = ({ refusal, onClose, onMade }: NewJobDialogProps) =>
         form={form}
         id={formId}
         className="flex flex-col gap-4"
-        isBlocked={refusal !== null || creation.isPending}
-        onSubmit={(input) => creation.mutate(input, { onSuccess: ({ job }) => onMade(job.id) })}
+        isBlocked={disabledReason !== null || creation.isPending}
+        onSubmit={(input) => creation.mutate(input, { onSuccess: ({ job }) => onCreated(job.id) })}
       >
         <JobDraftFields
           replicas={sortMembers(status.members)
@@ -76,7 +76,7 @@ export const NewJobDialog = ({ refusal, onClose, onMade }: NewJobDialogProps) =>
           withDelay
         />
       </Form>
-      {creation.failure && <FailureNotice failure={creation.failure} what="Failed to create the job" />}
+      {creation.failure && <FailureNotice failure={creation.failure} errorTitle="Failed to create the job" />}
     </Dialog>
   );
 };

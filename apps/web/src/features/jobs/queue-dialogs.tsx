@@ -19,30 +19,33 @@ import type { QueueAction } from './queue-item';
 
 type QueueDialogProps = {
   readonly action: QueueAction;
-  /** As it was when the dialog opened. */
+  /** The queue as it was when the dialog opened. */
   readonly queue: Queue;
-  readonly refusal: string | null;
+  readonly disabledReason: string | null;
   readonly onClose: () => void;
-  readonly onDone: (news: string) => void;
+  readonly onDone: (message: string) => void;
 };
 
-/** Asks before a queue is held or opened, and edits its limits. */
+/**
+ * Renders the dialog for a queue action: a confirmation for pause, resume and drain, or the form for the concurrency
+ * limits.
+ */
 export const QueueDialog = (props: QueueDialogProps) =>
-  props.action === 'limits' ? <LimitsDialog {...props} /> : <HoldDialog {...props} action={props.action} />;
+  props.action === 'limits' ? <LimitsDialog {...props} /> : <QueueStateDialog {...props} action={props.action} />;
 
-/** How long the dialog waits for what runs; then it says how much is left. */
+/** How long a drain waits for running jobs before the dialog reports how many are still running. */
 const DRAIN_WAIT = '10s';
 
-const plans = {
+const actionLabels = {
   pause: { icon: Pause, verb: 'Pause', done: 'was paused' },
   resume: { icon: Play, verb: 'Resume', done: 'was resumed' },
   drain: { icon: Waves, verb: 'Drain', done: 'was drained' },
 } as const;
 
-const HoldDialog = ({
+const QueueStateDialog = ({
   action,
   queue,
-  refusal,
+  disabledReason,
   onClose,
   onDone,
 }: QueueDialogProps & { readonly action: Exclude<QueueAction, 'limits'> }) => {
@@ -50,25 +53,25 @@ const HoldDialog = ({
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   const change = useChange({
-    run: async (input: { readonly name: string }, once) => {
-      if (action !== 'drain') return { ...(await queues[action].mutate(input, once)), running: 0 };
-      const { queue: after, running } = await queues.drain.mutate({ ...input, wait: DRAIN_WAIT }, once);
-      return { ...after, running };
+    run: async (input: { readonly name: string }, idempotency) => {
+      if (action !== 'drain') return { ...(await queues[action].mutate(input, idempotency)), running: 0 };
+      const { queue: drainedQueue, running } = await queues.drain.mutate({ ...input, wait: DRAIN_WAIT }, idempotency);
+      return { ...drainedQueue, running };
     },
     onSettled: () => void queryClient.invalidateQueries(trpc.jobs.queues.pathFilter()),
   });
-  const { icon, verb, done } = plans[action];
+  const { icon, verb, done } = actionLabels[action];
   return (
     <ConfirmDialog
       title={`${verb} queue ${queue.name}?`}
       name={null}
       verb={`${verb} queue`}
       icon={icon}
-      look="primary"
-      refusal={refusal}
+      variant="primary"
+      disabledReason={disabledReason}
       busy={change.isPending}
       failure={change.failure}
-      what={`Failed to ${action} queue ${queue.name}`}
+      errorTitle={`Failed to ${action} queue ${queue.name}`}
       onConfirm={() =>
         change.mutate(
           { name: queue.name },
@@ -85,7 +88,7 @@ const HoldDialog = ({
       onClose={onClose}
     >
       <ul aria-label="Consequences" className="flex list-disc flex-col gap-1 pl-5 text-soft">
-        {consequencesOf(action, queue).map((text) => (
+        {getConsequences(action, queue).map((text) => (
           <li key={text}>{text}</li>
         ))}
       </ul>
@@ -93,10 +96,10 @@ const HoldDialog = ({
   );
 };
 
-const consequencesOf = (action: Exclude<QueueAction, 'limits'>, { counts }: Queue): readonly string[] => {
+const getConsequences = (action: Exclude<QueueAction, 'limits'>, { counts }: Queue): readonly string[] => {
   const running = counts.running ?? 0;
   const queued = counts.queued ?? 0;
-  const runs =
+  const runningText =
     running === 0
       ? 'No jobs in this queue are running.'
       : `${formatCount(running)} ${running === 1 ? 'job in this queue is' : 'jobs in this queue are'} running.`;
@@ -106,17 +109,17 @@ const consequencesOf = (action: Exclude<QueueAction, 'limits'>, { counts }: Queu
         ? 'No jobs are waiting in this queue.'
         : `${formatCount(queued)} waiting ${queued === 1 ? 'job' : 'jobs'} will be available to workers immediately.`,
     ];
-  const taken = 'New jobs are still accepted and wait in the queue.';
+  const acceptedText = 'New jobs are still accepted and wait in the queue.';
   if (action === 'pause')
     return [
       'Workers will not start jobs from this queue until it is resumed.',
-      `${runs} Running jobs are allowed to finish.`,
-      taken,
+      `${runningText} Running jobs are allowed to finish.`,
+      acceptedText,
     ];
   return [
     'Workers will not start jobs from this queue. Quorate waits up to 10 seconds for running jobs to finish, then reports how many are still running.',
-    runs,
-    `${taken} The queue stays paused until you resume it.`,
+    runningText,
+    `${acceptedText} The queue stays paused until you resume it.`,
   ];
 };
 
@@ -125,7 +128,7 @@ const LIMIT_MESSAGE = 'Enter a whole number from 1 to 100000, or leave the field
 /** An empty field removes the limit. */
 const toLimit = (text: string): number | null => (text.trim() === '' ? null : Number(text));
 
-const LimitsDialog = ({ queue, refusal, onClose, onDone }: QueueDialogProps) => {
+const LimitsDialog = ({ queue, disabledReason, onClose, onDone }: QueueDialogProps) => {
   const { queues } = useApi();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
@@ -141,8 +144,10 @@ const LimitsDialog = ({ queue, refusal, onClose, onDone }: QueueDialogProps) => 
     mode: 'onChange',
   });
   const change = useChange({
-    run: (input: { readonly name: string; readonly cluster: number | null; readonly replica: number | null }, once) =>
-      queues.change.mutate(input, once),
+    run: (
+      input: { readonly name: string; readonly cluster: number | null; readonly replica: number | null },
+      idempotency,
+    ) => queues.change.mutate(input, idempotency),
     onSettled: () => void queryClient.invalidateQueries(trpc.jobs.queues.pathFilter()),
   });
   const field = { mono: true, inputMode: 'numeric', autoComplete: 'off', placeholder: 'Unlimited' } as const;
@@ -158,9 +163,9 @@ const LimitsDialog = ({ queue, refusal, onClose, onDone }: QueueDialogProps) => 
           <Button
             type="submit"
             form={formId}
-            look="primary"
+            variant="primary"
             icon={Save}
-            disabledReason={refusal}
+            disabledReason={disabledReason}
             busy={change.isPending}
           >
             Save
@@ -172,7 +177,7 @@ const LimitsDialog = ({ queue, refusal, onClose, onDone }: QueueDialogProps) => 
         form={form}
         id={formId}
         className="grid grid-cols-1 items-start gap-4 sm:grid-cols-2"
-        isBlocked={refusal !== null || change.isPending}
+        isBlocked={disabledReason !== null || change.isPending}
         onSubmit={(input) =>
           change.mutate(input, {
             onSuccess: () => onDone(`The concurrency limits of queue ${queue.name} were updated.`),
@@ -194,7 +199,9 @@ const LimitsDialog = ({ queue, refusal, onClose, onDone }: QueueDialogProps) => 
           hint="Leave empty for no limit."
         />
       </Form>
-      {change.failure && <FailureNotice failure={change.failure} what="Failed to update the concurrency limits" />}
+      {change.failure && (
+        <FailureNotice failure={change.failure} errorTitle="Failed to update the concurrency limits" />
+      )}
     </Dialog>
   );
 };

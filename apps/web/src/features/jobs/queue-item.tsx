@@ -1,23 +1,23 @@
 import type { Queue } from '@quorate/core/api/jobs';
 import { Gauge, Pause, Play, Waves } from 'lucide-react';
-import { jobPhaseLooks } from '../../components/jobs/job-phase';
+import { JOB_PHASE_STYLES } from '../../components/jobs/job-phase';
 import { PageLink } from '../../components/page-link';
 import { formatCount } from '../../lib/format';
 import { Button } from '../../ui/button';
-import { type Tone, toneLooks } from '../../ui/tone';
-import { ToneMark } from '../../ui/tone-mark';
-import { type PhaseCounts, shareBar, sumCounts, totalOf } from './queue-sums';
+import { StatusLabel } from '../../ui/status-label';
+import { TONE_STYLES, type Tone } from '../../ui/tone';
+import { countAllJobs, getBarSegments, type PhaseCounts, sumCounts } from './queue-sums';
 
 export type QueueAction = 'pause' | 'resume' | 'drain' | 'limits';
 
 type QueueItemProps = {
   readonly queue: Queue;
-  readonly refusal: string | null;
-  readonly onAct: (action: QueueAction) => void;
+  readonly disabledReason: string | null;
+  readonly onAction: (action: QueueAction) => void;
 };
 
-/** One queue: its counts as words and as a bar, its limits, and what can be done with it. */
-export const QueueItem = ({ queue, refusal, onAct }: QueueItemProps) => {
+/** A row of the queue list, with the queue's state, concurrency limits, job counts and actions. */
+export const QueueItem = ({ queue, disabledReason, onAction }: QueueItemProps) => {
   const counts = sumCounts([queue]);
   const { name, isPaused, concurrency } = queue;
   return (
@@ -33,28 +33,30 @@ export const QueueItem = ({ queue, refusal, onAct }: QueueItemProps) => {
           {name}
         </PageLink>
         {isPaused ? (
-          <ToneMark tone="warning" icon={Pause}>
+          <StatusLabel tone="warning" icon={Pause}>
             Paused
-          </ToneMark>
+          </StatusLabel>
         ) : (
-          <ToneMark tone="ok" icon={Play}>
+          <StatusLabel tone="ok" icon={Play}>
             Active
-          </ToneMark>
+          </StatusLabel>
         )}
-        <p className="text-xs text-soft">{limitWords(concurrency)}</p>
-        {queue.idleKinds.length > 0 && <ToneMark tone="warning">No worker for {queue.idleKinds.join(', ')}</ToneMark>}
+        <p className="text-xs text-soft">{describeConcurrencyLimits(concurrency)}</p>
+        {queue.idleKinds.length > 0 && (
+          <StatusLabel tone="warning">No worker for {queue.idleKinds.join(', ')}</StatusLabel>
+        )}
       </div>
       <div className="flex min-w-0 flex-col gap-2">
-        <ShareBar counts={counts} />
-        <CountWords name={name} counts={counts} />
+        <PhaseBar counts={counts} />
+        <PhaseCountLinks name={name} counts={counts} />
       </div>
       <div className="flex flex-wrap items-start gap-1">
         <Button
           size="small"
           icon={isPaused ? Play : Pause}
           aria-label={`${isPaused ? 'Resume' : 'Pause'} ${name}…`}
-          disabledReason={refusal}
-          onClick={() => onAct(isPaused ? 'resume' : 'pause')}
+          disabledReason={disabledReason}
+          onClick={() => onAction(isPaused ? 'resume' : 'pause')}
         >
           {isPaused ? 'Resume…' : 'Pause…'}
         </Button>
@@ -62,8 +64,8 @@ export const QueueItem = ({ queue, refusal, onAct }: QueueItemProps) => {
           size="small"
           icon={Waves}
           aria-label={`Drain ${name}…`}
-          disabledReason={refusal}
-          onClick={() => onAct('drain')}
+          disabledReason={disabledReason}
+          onClick={() => onAction('drain')}
         >
           Drain…
         </Button>
@@ -71,8 +73,8 @@ export const QueueItem = ({ queue, refusal, onAct }: QueueItemProps) => {
           size="small"
           icon={Gauge}
           aria-label={`Set limits of ${name}…`}
-          disabledReason={refusal}
-          onClick={() => onAct('limits')}
+          disabledReason={disabledReason}
+          onClick={() => onAction('limits')}
         >
           Set limits…
         </Button>
@@ -81,7 +83,8 @@ export const QueueItem = ({ queue, refusal, onAct }: QueueItemProps) => {
   );
 };
 
-export const limitWords = ({ cluster, replica }: Queue['concurrency']): string => {
+/** Describes a queue's concurrency limits. A null limit means unlimited. */
+export const describeConcurrencyLimits = ({ cluster, replica }: Queue['concurrency']): string => {
   if (cluster === null && replica === null) return 'No concurrency limit';
   const parts = [
     ...(cluster === null ? [] : [`${formatCount(cluster)} cluster-wide`]),
@@ -98,40 +101,46 @@ const fills = {
   neutral: 'fill-field',
 } as const satisfies Record<Tone, string>;
 
-/** The same as the words below it, so hidden from screen readers. */
-const ShareBar = ({ counts }: { readonly counts: PhaseCounts }) => (
+/**
+ * A stacked bar of the job counts. It is hidden from screen readers, because the text below it has the same
+ * information.
+ */
+const PhaseBar = ({ counts }: { readonly counts: PhaseCounts }) => (
   <svg aria-hidden="true" className="block h-2 w-full overflow-hidden rounded-full">
     <rect width="100%" height="100%" className="fill-line" />
-    {shareBar(counts).map(({ phase, from, width }) => (
+    {getBarSegments(counts).map(({ phase, from, width }) => (
       <rect
         key={phase}
         x={`${from}%`}
         width={`${width}%`}
         height="100%"
-        className={`${fills[jobPhaseLooks[phase].tone]} stroke-surface`}
+        className={`${fills[JOB_PHASE_STYLES[phase].tone]} stroke-surface`}
         strokeWidth="1"
       />
     ))}
   </svg>
 );
 
-const CountWords = ({ name, counts }: { readonly name: string; readonly counts: PhaseCounts }) => {
-  if (totalOf(counts) === 0) return <p className="text-xs text-soft">The queue is empty.</p>;
+const PhaseCountLinks = ({ name, counts }: { readonly name: string; readonly counts: PhaseCounts }) => {
+  if (countAllJobs(counts) === 0) return <p className="text-xs text-soft">The queue is empty.</p>;
   return (
     <ul className="flex flex-wrap gap-x-4 text-xs">
-      {shareBar(counts).map(({ phase }) => {
-        const look: { readonly tone: Tone; readonly words: string; readonly icon?: (typeof toneLooks)[Tone]['icon'] } =
-          jobPhaseLooks[phase];
-        const Icon = look.icon ?? toneLooks[look.tone].icon;
+      {getBarSegments(counts).map(({ phase }) => {
+        const phaseStyle: {
+          readonly tone: Tone;
+          readonly label: string;
+          readonly icon?: (typeof TONE_STYLES)[Tone]['icon'];
+        } = JOB_PHASE_STYLES[phase];
+        const Icon = phaseStyle.icon ?? TONE_STYLES[phaseStyle.tone].icon;
         return (
           <li key={phase}>
             <PageLink
               href={`/jobs?queue=${encodeURIComponent(name)}&phase=${phase}`}
               className="inline-flex min-h-6 items-center gap-1.5 underline-offset-4 hover:underline"
             >
-              <Icon aria-hidden className={`size-3.5 shrink-0 ${toneLooks[look.tone].text}`} />
+              <Icon aria-hidden className={`size-3.5 shrink-0 ${TONE_STYLES[phaseStyle.tone].text}`} />
               <span className="font-semibold tabular-nums">{formatCount(counts[phase])}</span>{' '}
-              <span className="text-soft">{look.words.toLowerCase()}</span>
+              <span className="text-soft">{phaseStyle.label.toLowerCase()}</span>
             </PageLink>
           </li>
         );

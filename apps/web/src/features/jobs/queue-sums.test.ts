@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { aliveOf, countsSignature, shareBar, sumCounts, totalOf } from './queue-sums';
+import { countActiveJobs, countAllJobs, countsSignature, getBarSegments, sumCounts } from './queue-sums';
 
-const none = {
+const zeroCounts = {
   running: 0,
   queued: 0,
   retrying: 0,
@@ -12,33 +12,35 @@ const none = {
   cancelled: 0,
 };
 const queues = [
-  { name: 'default', counts: { ...none, running: 1, succeeded: 6 } },
-  { name: 'mail', counts: { ...none, queued: 2, succeeded: 1 } },
+  { name: 'default', counts: { ...zeroCounts, running: 1, succeeded: 6 } },
+  { name: 'mail', counts: { ...zeroCounts, queued: 2, succeeded: 1 } },
 ];
 
-describe('counts of queues', () => {
-  it('adds up all queues, or tells one', () => {
-    expect(sumCounts(queues)).toEqual({ ...none, running: 1, queued: 2, succeeded: 7 });
-    expect(sumCounts(queues, 'mail')).toEqual({ ...none, queued: 2, succeeded: 1 });
-    expect(sumCounts(queues, 'no such')).toEqual(none);
+describe('queue counts', () => {
+  it('adds up all queues or selects one queue', () => {
+    expect(sumCounts(queues)).toEqual({ ...zeroCounts, running: 1, queued: 2, succeeded: 7 });
+    expect(sumCounts(queues, 'mail')).toEqual({ ...zeroCounts, queued: 2, succeeded: 1 });
+    expect(sumCounts(queues, 'no such')).toEqual(zeroCounts);
   });
 
-  it('tells those that live from all', () => {
-    expect(aliveOf(sumCounts(queues))).toBe(3);
-    expect(totalOf(sumCounts(queues))).toBe(10);
+  it('counts active jobs and all jobs', () => {
+    expect(countActiveJobs(sumCounts(queues))).toBe(3);
+    expect(countAllJobs(sumCounts(queues))).toBe(10);
   });
 
-  it('changes its signature exactly when a count changes', () => {
-    expect(countsSignature(sumCounts(queues))).toBe(countsSignature({ ...none, running: 1, queued: 2, succeeded: 7 }));
-    expect(countsSignature(sumCounts(queues))).not.toBe(countsSignature(none));
+  it('changes the signature only if a count changes', () => {
+    expect(countsSignature(sumCounts(queues))).toBe(
+      countsSignature({ ...zeroCounts, running: 1, queued: 2, succeeded: 7 }),
+    );
+    expect(countsSignature(sumCounts(queues))).not.toBe(countsSignature(zeroCounts));
   });
 
-  it('lays the shares side by side, without what is empty', () => {
-    expect(shareBar(sumCounts(queues))).toEqual([
+  it('lays out adjacent bar segments and omits empty phases', () => {
+    expect(getBarSegments(sumCounts(queues))).toEqual([
       { phase: 'running', from: 0, width: 10 },
       { phase: 'queued', from: 10, width: 20 },
       { phase: 'succeeded', from: 30, width: 70 },
     ]);
-    expect(shareBar(none)).toEqual([]);
+    expect(getBarSegments(zeroCounts)).toEqual([]);
   });
 });

@@ -1,4 +1,4 @@
-/** Counts of queues added up. Pure. */
+/** Aggregates the job counts of queues for the Jobs, Queues and overview pages. */
 import type { Queue } from '@quorate/core/api/jobs';
 import type { JobPhase } from '@quorate/core/jobs/phase';
 import { JOB_PHASE_ORDER } from '../../components/jobs/job-phase';
@@ -7,28 +7,30 @@ import type { JobFilter } from './job-filter';
 
 export type PhaseCounts = Readonly<Record<JobPhase, number>>;
 
-/** How many jobs there are in each phase, in one queue or in all of them. */
+/** Returns the number of jobs in each phase, for the queue named `queue` or for all queues. */
 export const sumCounts = (queues: readonly Pick<Queue, 'name' | 'counts'>[], queue?: string): PhaseCounts => {
-  const asked = queues.filter(({ name }) => queue === undefined || name === queue);
+  const selectedQueues = queues.filter(({ name }) => queue === undefined || name === queue);
   return Object.fromEntries(
-    JOB_PHASE_ORDER.map((phase) => [phase, asked.reduce((sum, { counts }) => sum + (counts[phase] ?? 0), 0)]),
+    JOB_PHASE_ORDER.map((phase) => [phase, selectedQueues.reduce((sum, { counts }) => sum + (counts[phase] ?? 0), 0)]),
   ) as PhaseCounts;
 };
 
-/** Jobs that are not over. */
-export const aliveOf = (counts: PhaseCounts): number =>
+/** Returns the number of jobs that are running or waiting to run. */
+export const countActiveJobs = (counts: PhaseCounts): number =>
   counts.running + counts.queued + counts.retrying + counts.scheduled;
 
-export const totalOf = (counts: PhaseCounts): number => JOB_PHASE_ORDER.reduce((sum, phase) => sum + counts[phase], 0);
+/** Returns the number of jobs in all phases. */
+export const countAllJobs = (counts: PhaseCounts): number =>
+  JOB_PHASE_ORDER.reduce((sum, phase) => sum + counts[phase], 0);
 
-/** The text changes exactly when a count does. */
+/** Returns a string that changes if and only if a count changes. */
 export const countsSignature = (counts: PhaseCounts): string => JOB_PHASE_ORDER.map((phase) => counts[phase]).join(' ');
 
-/** Each phase that has jobs as a share of the whole, from left to right in percent: a bar. */
-export const shareBar = (
+/** Returns one segment of a stacked bar for each phase that has jobs. `from` and `width` are percentages. */
+export const getBarSegments = (
   counts: PhaseCounts,
 ): readonly { readonly phase: JobPhase; readonly from: number; readonly width: number }[] => {
-  const total = totalOf(counts);
+  const total = countAllJobs(counts);
   let from = 0;
   return JOB_PHASE_ORDER.filter((phase) => counts[phase] > 0).map((phase) => {
     const width = (counts[phase] / total) * 100;
@@ -37,15 +39,24 @@ export const shareBar = (
   });
 };
 
-type Listed = {
+type ListState = {
   readonly filter: JobFilter;
   readonly counts: PhaseCounts | null;
-  readonly read: number;
+  readonly loadedCount: number;
   readonly hasMore: boolean;
 };
 
-/** How many jobs fit the filter. Phases and queues are counted by the cluster; of the rest only what was found can be told. */
-export const describeCount = ({ filter: { phase, queue, ...rest }, counts, read, hasMore }: Listed): string => {
-  if (counts === null || Object.keys(rest).length > 0) return `${formatCount(read)} found${hasMore ? ' so far' : ''}`;
-  return `${formatCount(phase === undefined ? totalOf(counts) : counts[phase])} total`;
+/**
+ * Formats the number of jobs that match the filter. The cluster counts jobs only by phase and queue, so for other
+ * filters the text gives the number of jobs found so far.
+ */
+export const describeCount = ({
+  filter: { phase, queue, ...otherFilters },
+  counts,
+  loadedCount,
+  hasMore,
+}: ListState): string => {
+  if (counts === null || Object.keys(otherFilters).length > 0)
+    return `${formatCount(loadedCount)} found${hasMore ? ' so far' : ''}`;
+  return `${formatCount(phase === undefined ? countAllJobs(counts) : counts[phase])} total`;
 };

@@ -1,14 +1,14 @@
 'use client';
 
 import type { Queue } from '@quorate/core/api/jobs';
-import { inNaturalOrder } from '@quorate/core/cluster/natural-order';
+import { compareNatural } from '@quorate/core/cluster/natural-order';
 import { useQuery } from '@tanstack/react-query';
 import { Layers } from 'lucide-react';
 import { useState } from 'react';
-import { useFrame } from '../../components/frame';
 import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialog';
 import { ListSearch, NothingFound, useSearch } from '../../components/list-search';
 import { ListState } from '../../components/list-state';
+import { usePageContext } from '../../components/page-context';
 import { useTRPC } from '../../lib/api-context';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
@@ -19,39 +19,39 @@ import { type QueueAction, QueueItem } from './queue-item';
 
 const queueDialog = createLazyDialog(() => import('./queue-dialogs').then((file) => file.QueueDialog));
 
-/** Every queue: what waits and runs in it, how much may run at once, and how to hold it. */
+/** Lists all queues with their job counts and limits, and lets an operator pause, resume, drain or limit a queue. */
 export const QueuesPanel = () => {
-  const { refusalFor } = useFrame();
+  const { disabledReasonFor } = usePageContext();
   const search = useSearch();
   const query = useQuery(queuesQuery(useTRPC(), search));
-  const [doing, setDoing] = useState<{ readonly action: QueueAction; readonly queue: Queue } | null>(null);
-  const [news, setNews] = useState<string | null>(null);
+  const [dialog, setDialog] = useState<{ readonly action: QueueAction; readonly queue: Queue } | null>(null);
+  const [message, setMessage] = useState<string | null>(null);
   usePreloadDialogs(queueDialog);
-  const queues = [...(query.data?.queues ?? [])].sort((one, other) => inNaturalOrder(one.name, other.name));
-  const refusal = refusalFor('operator');
-  const open = (action: QueueAction, queue: Queue): void => {
-    setNews(null);
-    setDoing({ action, queue });
+  const queues = [...(query.data?.queues ?? [])].sort((a, b) => compareNatural(a.name, b.name));
+  const disabledReason = disabledReasonFor('operator');
+  const openDialog = (action: QueueAction, queue: Queue): void => {
+    setMessage(null);
+    setDialog({ action, queue });
   };
   return (
     <>
-      {news !== null && (
+      {message !== null && (
         <Notice
           tone="ok"
           role="status"
-          title={news}
+          title={message}
           actions={
-            <Button size="small" look="quiet" onClick={() => setNews(null)}>
+            <Button size="small" variant="quiet" onClick={() => setMessage(null)}>
               Dismiss
             </Button>
           }
         />
       )}
-      <Panel title="Queues" note={query.data ? noteOf(queues, search) : undefined} flush>
-        <ListSearch what="queues" placeholder="Name or “paused”" />
+      <Panel title="Queues" note={query.data ? formatQueueCount(queues, search) : undefined} flush>
+        <ListSearch itemsName="queues" placeholder="Name or “paused”" />
         <ListState
           query={query}
-          what="The queues"
+          subject="The queues"
           isEmpty={queues.length === 0}
           empty={
             search !== '' ? (
@@ -69,21 +69,26 @@ export const QueuesPanel = () => {
         >
           <ul aria-label="Queues" className="divide-y divide-line">
             {queues.map((queue) => (
-              <QueueItem key={queue.name} queue={queue} refusal={refusal} onAct={(action) => open(action, queue)} />
+              <QueueItem
+                key={queue.name}
+                queue={queue}
+                disabledReason={disabledReason}
+                onAction={(action) => openDialog(action, queue)}
+              />
             ))}
           </ul>
         </ListState>
       </Panel>
-      {doing && (
-        <queueDialog.Part
-          key={`${doing.action} ${doing.queue.name}`}
-          action={doing.action}
-          queue={doing.queue}
-          refusal={refusal}
-          onClose={() => setDoing(null)}
+      {dialog && (
+        <queueDialog.Component
+          key={`${dialog.action} ${dialog.queue.name}`}
+          action={dialog.action}
+          queue={dialog.queue}
+          disabledReason={disabledReason}
+          onClose={() => setDialog(null)}
           onDone={(text) => {
-            setDoing(null);
-            setNews(text);
+            setDialog(null);
+            setMessage(text);
           }}
         />
       )}
@@ -91,7 +96,7 @@ export const QueuesPanel = () => {
   );
 };
 
-const noteOf = (queues: readonly Queue[], search: string): string => {
+const formatQueueCount = (queues: readonly Queue[], search: string): string => {
   const paused = queues.filter(({ isPaused }) => isPaused).length;
   return `${queues.length} ${search === '' ? 'total' : 'found'}${paused === 0 ? '' : `, ${paused} paused`}`;
 };

@@ -3,13 +3,13 @@
 import type { Job } from '@quorate/core/api/jobs';
 import { useInfiniteQuery, useQuery, useQueryClient } from '@tanstack/react-query';
 import { useCallback, useEffect, useMemo, useRef, useState } from 'react';
-import { type ReadOn, useReadOn } from '../../components/read-on';
+import { type InfiniteScroll, useInfiniteScroll } from '../../components/infinite-scroll';
 import { type QueryError, useTRPC } from '../../lib/api-context';
-import { readFailure } from '../../lib/api-failure';
-import { type QueryChanges, useAddressQuery } from '../../lib/use-address-query';
+import { toApiFailure } from '../../lib/api-failure';
+import { type QueryChanges, useQueryParams } from '../../lib/use-query-params';
 import { type JobFilter, NO_FILTER, readJobFilter } from './job-filter';
 import { jobListQuery, keepFirstPage, queuesQuery } from './job-queries';
-import { aliveOf, countsSignature, type PhaseCounts, sumCounts } from './queue-sums';
+import { countActiveJobs, countsSignature, type PhaseCounts, sumCounts } from './queue-sums';
 
 export type JobList = {
   readonly filter: JobFilter;
@@ -21,38 +21,40 @@ export type JobList = {
     readonly hasNextPage: boolean;
   };
   readonly jobs: readonly Job[];
-  /** Of all queues, or of the one that is chosen; null before the first answer. */
+  /** The job counts of the selected queue or of all queues, or null until the first response arrives. */
   readonly counts: PhaseCounts | null;
-  /** The list stands still: the reader paused it, or reads further down. */
-  readonly isHeld: boolean;
+  /** True if the list is not updating, because the user has paused it, scrolled down or entered a search. */
+  readonly isFrozen: boolean;
   readonly isPaused: boolean;
-  /** Something changed since the list was read. */
-  readonly isBehind: boolean;
+  /** True if the list is frozen and the counts have changed since it was loaded. */
+  readonly hasUpdates: boolean;
   readonly pause: () => void;
-  /** Goes to the top, and on. */
-  readonly showNew: () => void;
-  readonly readOn: ReadOn;
-  /** Reads the list anew, also while it is held. */
+  /** Scrolls to the top and resumes live updates. */
+  readonly showLatest: () => void;
+  readonly infiniteScroll: InfiniteScroll;
+  /** Refetches the list, even while it is frozen. */
   readonly refresh: () => void;
-  readonly readAgain: () => void;
+  readonly retry: () => void;
   readonly onTopChange: (isAtTop: boolean) => void;
-  /** Another one begins another list, at its top. */
+  /** The React key of the list. A new key remounts the list, which resets it to the top. */
   readonly listKey: string;
 };
 
 /**
- * The jobs page by page, narrowed by the address. At its top the list is live: whenever the counts moved, or something runs, the first page is read
- * anew. Further down it stands still, so that nothing jumps under the reader.
+ * Loads the job list page by page, with the filter from the URL.
+ *
+ * While the list is scrolled to the top, the first page is refetched whenever the counts change or any job is active.
+ * When the user scrolls down, the list freezes so that rows do not move.
  */
 export const useJobList = (): JobList => {
   const trpc = useTRPC();
   const queryClient = useQueryClient();
-  const [address, changeFilter] = useAddressQuery();
-  const search = Object.keys(NO_FILTER)
-    .map((name) => address.get(name) ?? '')
+  const [searchParams, changeFilter] = useQueryParams();
+  const filterKey = Object.keys(NO_FILTER)
+    .map((name) => searchParams.get(name) ?? '')
     .join(' ');
-  // biome-ignore lint/correctness/useExhaustiveDependencies: the address also holds what does not narrow the list
-  const filter = useMemo(() => readJobFilter(address), [search]);
+  // biome-ignore lint/correctness/useExhaustiveDependencies: the URL also has parameters that are not filters
+  const filter = useMemo(() => readJobFilter(searchParams), [filterKey]);
   const query = useInfiniteQuery(jobListQuery(trpc, filter));
   const queues = useQuery(queuesQuery(trpc));
   const counts = useMemo(
@@ -63,56 +65,59 @@ export const useJobList = (): JobList => {
 
   const [isPaused, setIsPaused] = useState(false);
   const [isScrolled, setIsScrolled] = useState(false);
-  const [turn, setTurn] = useState(0);
-  // A search may have gone far back for what it shows.
-  const isHeld = isPaused || isScrolled || filter.search !== undefined;
-  const readAt = useRef(signature);
+  const [resetCount, setResetCount] = useState(0);
+  // A search also freezes the list, because it may have scanned many pages to find its results.
+  const isFrozen = isPaused || isScrolled || filter.search !== undefined;
+  const loadedSignature = useRef(signature);
   const { refetch, isFetching } = query;
-  // biome-ignore lint/correctness/useExhaustiveDependencies: another filter is read anew, and so is the first
+  // biome-ignore lint/correctness/useExhaustiveDependencies: runs only for a new filter and for the first counts
   useEffect(() => {
-    if (filter.search !== undefined) readAt.current = signature;
+    if (filter.search !== undefined) loadedSignature.current = signature;
   }, [filter, counts === null]);
   const refresh = useCallback(() => {
-    readAt.current = signature;
+    loadedSignature.current = signature;
     keepFirstPage(queryClient, trpc, filter);
     void refetch();
   }, [queryClient, trpc, filter, refetch, signature]);
-  const isMoving = counts !== null && aliveOf(counts) > 0;
-  // With each answer about the counts.
-  // biome-ignore lint/correctness/useExhaustiveDependencies: `dataUpdatedAt` is the beat
+  const hasActiveJobs = counts !== null && countActiveJobs(counts) > 0;
+  // Check whether to refresh each time the queue counts are polled.
+  // biome-ignore lint/correctness/useExhaustiveDependencies: `dataUpdatedAt` triggers the check after each poll
   useEffect(() => {
-    if (isHeld || isFetching || (!isMoving && signature === readAt.current)) return;
+    if (isFrozen || isFetching || (!hasActiveJobs && signature === loadedSignature.current)) return;
     refresh();
-  }, [queues.dataUpdatedAt, isHeld]);
+  }, [queues.dataUpdatedAt, isFrozen]);
 
-  const jobs = useMemo(() => onlyOnce(query.data?.pages.flatMap((page) => page.jobs) ?? []), [query.data]);
-  const isCursorExpired = query.error !== null && readFailure(query.error).code === 'CURSOR_EXPIRED';
+  const jobs = useMemo(() => deduplicateJobs(query.data?.pages.flatMap((page) => page.jobs) ?? []), [query.data]);
+  const isCursorExpired = query.error !== null && toApiFailure(query.error).code === 'CURSOR_EXPIRED';
   return {
     filter,
     changeFilter,
     query,
     jobs,
     counts,
-    isHeld,
+    isFrozen,
     isPaused,
-    isBehind: isHeld && signature !== readAt.current,
+    hasUpdates: isFrozen && signature !== loadedSignature.current,
     pause: () => setIsPaused(true),
-    showNew: () => {
+    showLatest: () => {
       setIsPaused(false);
       setIsScrolled(false);
-      setTurn(turn + 1);
+      setResetCount(resetCount + 1);
       refresh();
     },
-    readOn: useReadOn(query, { sizes: query.data?.pages.map((page) => page.jobs.length) ?? [], listKey: search }),
+    infiniteScroll: useInfiniteScroll(query, {
+      sizes: query.data?.pages.map((page) => page.jobs.length) ?? [],
+      listKey: filterKey,
+    }),
     refresh,
-    readAgain: () => void (query.data && !isCursorExpired ? query.fetchNextPage() : query.refetch()),
+    retry: () => void (query.data && !isCursorExpired ? query.fetchNextPage() : query.refetch()),
     onTopChange: useCallback((isAtTop: boolean) => setIsScrolled(!isAtTop), []),
-    listKey: `${search} ${turn}`,
+    listKey: `${filterKey} ${resetCount}`,
   };
 };
 
 /** A 0.3.2 replica lists a job twice if the job changes its phase between two pages. */
-const onlyOnce = (jobs: readonly Job[]): readonly Job[] => {
+const deduplicateJobs = (jobs: readonly Job[]): readonly Job[] => {
   const seen = new Set<string>();
   return jobs.filter(({ id }) => !seen.has(id) && seen.add(id));
 };

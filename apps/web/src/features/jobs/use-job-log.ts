@@ -2,36 +2,36 @@
 
 import { useEffect, useReducer, useRef, useState } from 'react';
 import { useApi } from '../../lib/api-context';
-import { type ApiFailure, readFailure } from '../../lib/api-failure';
-import { emptyLog, type LogView, withLines } from './log-lines';
+import { type ApiFailure, toApiFailure } from '../../lib/api-failure';
+import { appendLogMessage, emptyLog, type LogView } from './log-lines';
 
-/** Before a stream that was refused is opened again. */
+/** The delay before a failed stream is reopened. */
 const REOPEN_AFTER_MS = 5_000;
 
 export type JobLog = {
   readonly view: LogView;
-  /** The first message has come. */
-  readonly isRead: boolean;
+  /** True after the first message has arrived. */
+  readonly isLoaded: boolean;
   readonly failure: ApiFailure | null;
 };
 
 /**
- * The log of a job as it is written. Moves to another replica by itself and goes on behind the last line; ends when the job is over, and begins again
- * when `epoch` changes: somebody has retried it.
+ * Streams a job's log. After a failover to another replica, the stream resumes after the last received line. The stream
+ * closes when the job finishes, and reopens when `restartKey` changes, for example because the job was retried.
  */
 export const useJobLog = (
   id: string,
-  { epoch, onOver }: { readonly epoch: string; readonly onOver: () => void },
+  { restartKey, onFinished }: { readonly restartKey: string; readonly onFinished: () => void },
 ): JobLog => {
   const { jobs } = useApi();
   const [view, setView] = useState(emptyLog);
-  const [isRead, setIsRead] = useState(false);
+  const [isLoaded, setIsLoaded] = useState(false);
   const [failure, setFailure] = useState<ApiFailure | null>(null);
-  const [attempt, openAgain] = useReducer((count: number) => count + 1, 0);
+  const [attempt, reopen] = useReducer((count: number) => count + 1, 0);
   const lastSeq = useRef(0);
-  const over = useRef(onOver);
-  over.current = onOver;
-  // biome-ignore lint/correctness/useExhaustiveDependencies: `attempt` and `epoch` open it anew
+  const onFinishedRef = useRef(onFinished);
+  onFinishedRef.current = onFinished;
+  // biome-ignore lint/correctness/useExhaustiveDependencies: `attempt` and `restartKey` reopen the stream
   useEffect(() => {
     let timer: ReturnType<typeof setTimeout> | undefined;
     const subscription = jobs.watchLog.subscribe(
@@ -39,17 +39,17 @@ export const useJobLog = (
       {
         onData: ({ data }) => {
           lastSeq.current = Math.max(lastSeq.current, data.lines.at(-1)?.seq ?? 0);
-          setView((known) => withLines(known, data));
-          setIsRead(true);
+          setView((previous) => appendLogMessage(previous, data));
+          setIsLoaded(true);
           setFailure(null);
           if (data.isOver) {
             subscription.unsubscribe();
-            over.current();
+            onFinishedRef.current();
           }
         },
         onError: (error) => {
-          setFailure(readFailure(error));
-          timer = setTimeout(openAgain, REOPEN_AFTER_MS);
+          setFailure(toApiFailure(error));
+          timer = setTimeout(reopen, REOPEN_AFTER_MS);
         },
       },
     );
@@ -57,6 +57,6 @@ export const useJobLog = (
       clearTimeout(timer);
       subscription.unsubscribe();
     };
-  }, [jobs, id, attempt, epoch]);
-  return { view, isRead, failure };
+  }, [jobs, id, attempt, restartKey]);
+  return { view, isLoaded, failure };
 };

@@ -1,7 +1,10 @@
 import type { ReactNode } from 'react';
 import { Panel } from '../../ui/panel';
 
-/** For a cluster of one: why it should grow and how, in three steps. */
+/**
+ * Explains why and how to add replicas, for a cluster that has only one. `action` is the button that starts the
+ * process.
+ */
 export const FirstStepsPanel = ({ action }: { readonly action: ReactNode }) => (
   <Panel title="Add replicas for high availability">
     <div className="flex flex-col gap-5">

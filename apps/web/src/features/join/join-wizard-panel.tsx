@@ -3,15 +3,15 @@
 import { ArrowDownToLine, Mail } from 'lucide-react';
 import type { ReactNode } from 'react';
 import { Panel } from '../../ui/panel';
-import type { JoinWay } from './join-address';
+import type { JoinMethod } from './join-wizard-url';
 
 type JoinWizardPanelProps = {
-  readonly way: JoinWay;
-  readonly onWay: (way: JoinWay) => void;
+  readonly method: JoinMethod;
+  readonly onMethodChange: (method: JoinMethod) => void;
   readonly children: ReactNode;
 };
 
-const ways = [
+const JOIN_METHODS = [
   {
     value: 'invite',
     icon: Mail,
@@ -26,13 +26,15 @@ const ways = [
   },
 ] as const;
 
-/** The two ways to a new replica, and the steps of the chosen one. */
-export const JoinWizardPanel = ({ way, onWay, children }: JoinWizardPanelProps) => (
+/**
+ * Lets the user choose between the two methods of adding a replica. `children` are the steps of the selected method.
+ */
+export const JoinWizardPanel = ({ method, onMethodChange, children }: JoinWizardPanelProps) => (
   <Panel title="Add replica">
     <div className="flex flex-col gap-6">
       <fieldset className="grid grid-cols-1 gap-3 sm:grid-cols-2">
         <legend className="sr-only">Join method</legend>
-        {ways.map(({ value, icon: Icon, title, text }) => (
+        {JOIN_METHODS.map(({ value, icon: Icon, title, text }) => (
           <label
             key={value}
             className="relative flex items-start gap-3 rounded-lg border border-line p-3.5 hover:bg-raised has-checked:border-accent-line has-checked:bg-accent-soft has-focus-visible:outline-2 has-focus-visible:outline-offset-2 has-focus-visible:outline-accent"
@@ -41,8 +43,8 @@ export const JoinWizardPanel = ({ way, onWay, children }: JoinWizardPanelProps) 
               type="radio"
               name="join-way"
               value={value}
-              checked={way === value}
-              onChange={() => onWay(value)}
+              checked={method === value}
+              onChange={() => onMethodChange(value)}
               className="mt-0.5 size-4 shrink-0 accent-accent outline-none"
             />
             <span className="flex flex-col gap-0.5">

@@ -5,7 +5,7 @@ import { RelativeTime } from '../../components/time-text';
 import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
 
-/** Joins that are under way: the one that is being admitted first, then those that wait for it. */
+/** Lists the joins in progress. The join that is being admitted comes first, followed by the queued joins. */
 export const JoinsPanel = ({ joins }: { readonly joins: readonly JoinProgress[] }) => {
   const sorted = [...joins].sort((a, b) => (a.queuePosition ?? 0) - (b.queuePosition ?? 0));
   if (sorted.length === 0) {

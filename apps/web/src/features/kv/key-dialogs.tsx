@@ -1,5 +1,7 @@
 'use client';
 
+// The dialogs that create, edit and delete keys in the key-value store.
+
 import type { KvEntry, PutKvInput } from '@quorate/core/api/kv';
 import { PutKvInputSchema } from '@quorate/core/api/kv';
 import { Trash2 } from 'lucide-react';
@@ -9,17 +11,20 @@ import { FailureNotice } from '../../components/failure-notice';
 import { FormText, FormTextArea } from '../../components/form/fields';
 import { Form } from '../../components/form/form';
 import { useApiForm } from '../../components/form/use-api-form';
-import { useFrame } from '../../components/frame';
+import { usePageContext } from '../../components/page-context';
 import { useApi } from '../../lib/api-context';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
-import { useReadKeysAgain } from './kv-queries';
+import { useRefreshKeys } from './kv-queries';
 
-type Closing = { readonly onClose: () => void };
+type CloseProps = { readonly onClose: () => void };
 
-/** Makes a key or changes one, never over what somebody else has written since it was shown. */
-export const KeyDialog = ({ edited, onClose }: Closing & { readonly edited: KvEntry | null }) => {
+/**
+ * Creates a key, or edits the key `edited`. The write is conditional on the displayed version, so it never overwrites a
+ * concurrent change.
+ */
+export const KeyDialog = ({ edited, onClose }: CloseProps & { readonly edited: KvEntry | null }) => {
   const api = useApi();
   const formId = useId();
   const { form, control } = useApiForm({
@@ -28,11 +33,11 @@ export const KeyDialog = ({ edited, onClose }: Closing & { readonly edited: KvEn
     toInput: ({ key, value }) => ({ key: key.trim(), value, ifVersion: edited?.version ?? 0 }),
   });
   const put = useChange({
-    run: (input: PutKvInput, once) => api.kv.put.mutate(input, once),
+    run: (input: PutKvInput, idempotency) => api.kv.put.mutate(input, idempotency),
     onSuccess: onClose,
-    onSettled: useReadKeysAgain(),
+    onSettled: useRefreshKeys(),
   });
-  const refusal = useFrame().refusalFor('operator');
+  const disabledReason = usePageContext().disabledReasonFor('operator');
   return (
     <Dialog
       open
@@ -46,7 +51,7 @@ export const KeyDialog = ({ edited, onClose }: Closing & { readonly edited: KvEn
       footer={
         <>
           <Button onClick={onClose}>Cancel</Button>
-          <Button look="primary" type="submit" form={formId} disabledReason={refusal} busy={put.isPending}>
+          <Button variant="primary" type="submit" form={formId} disabledReason={disabledReason} busy={put.isPending}>
             Save
           </Button>
         </>
@@ -56,7 +61,7 @@ export const KeyDialog = ({ edited, onClose }: Closing & { readonly edited: KvEn
         form={form}
         id={formId}
         className="flex flex-col gap-3"
-        isBlocked={refusal !== null || put.isPending}
+        isBlocked={disabledReason !== null || put.isPending}
         onSubmit={(input) => put.mutate(input)}
       >
         {edited === null && (
@@ -78,17 +83,18 @@ export const KeyDialog = ({ edited, onClose }: Closing & { readonly edited: KvEn
           hint="Do not store secrets here. Any user with the viewer role can read values."
         />
       </Form>
-      {put.failure && <FailureNotice failure={put.failure} what="Failed to save the key" />}
+      {put.failure && <FailureNotice failure={put.failure} errorTitle="Failed to save the key" />}
     </Dialog>
   );
 };
 
-export const DeleteKeyDialog = ({ entry: { key, version }, onClose }: Closing & { readonly entry: KvEntry }) => {
+/** Confirms the deletion of a key. The deletion fails if the key has changed since it was displayed. */
+export const DeleteKeyDialog = ({ entry: { key, version }, onClose }: CloseProps & { readonly entry: KvEntry }) => {
   const api = useApi();
   const remove = useChange({
-    run: (_input: undefined, once) => api.kv.delete.mutate({ key, ifVersion: version }, once),
+    run: (_input: undefined, idempotency) => api.kv.delete.mutate({ key, ifVersion: version }, idempotency),
     onSuccess: onClose,
-    onSettled: useReadKeysAgain(),
+    onSettled: useRefreshKeys(),
   });
   return (
     <ConfirmDialog
@@ -96,10 +102,10 @@ export const DeleteKeyDialog = ({ entry: { key, version }, onClose }: Closing & 
       name={key}
       verb="Delete key"
       icon={Trash2}
-      refusal={useFrame().refusalFor('operator')}
+      disabledReason={usePageContext().disabledReasonFor('operator')}
       busy={remove.isPending}
       failure={remove.failure}
-      what="Failed to delete the key"
+      errorTitle="Failed to delete the key"
       onConfirm={() => remove.mutate(undefined)}
       onClose={onClose}
     >

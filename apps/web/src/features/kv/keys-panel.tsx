@@ -3,13 +3,13 @@
 import type { KvEntry } from '@quorate/core/api/kv';
 import { useInfiniteQuery } from '@tanstack/react-query';
 import { Braces, Plus } from 'lucide-react';
-import { useFrame } from '../../components/frame';
 import { NothingFound, SearchField, useSearch } from '../../components/list-search';
 import { ListState } from '../../components/list-state';
+import { usePageContext } from '../../components/page-context';
 import { RelativeTime } from '../../components/time-text';
 import { useTRPC } from '../../lib/api-context';
 import { formatBytes, formatPlural, formatSpan } from '../../lib/format';
-import { useAddressQuery, useDoing } from '../../lib/use-address-query';
+import { useOpenDialog, useQueryParams } from '../../lib/use-query-params';
 import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
@@ -20,36 +20,39 @@ import { ActionsCell, ActionsHead, Cell, Head, RowHead, Table } from '../../ui/t
 import { DeleteKeyDialog, KeyDialog } from './key-dialogs';
 import { keyPagesQuery } from './kv-queries';
 
-type Doing =
+type OpenDialog =
   | { readonly action: 'set'; readonly entry: KvEntry | null }
   | { readonly action: 'delete'; readonly entry: KvEntry };
 
-/** The keys, narrowed by their beginning. Without a quorum as the serving replica has them, and it says so. */
+/**
+ * Lists the keys of the key-value store, filtered by prefix or search text. Without quorum, it shows the serving
+ * replica's local copy with a warning.
+ */
 export const KeysPanel = () => {
-  const { refusalFor, status } = useFrame();
-  const [address, changeAddress] = useAddressQuery();
-  const prefix = address.get('prefix') ?? '';
+  const { disabledReasonFor, status } = usePageContext();
+  const [params, updateQuery] = useQueryParams();
+  const prefix = params.get('prefix') ?? '';
   const search = useSearch();
   const query = useInfiniteQuery(keyPagesQuery(useTRPC(), { prefix, search, isLocal: !status.quorum.hasQuorum }));
-  const [doing, setDoing] = useDoing<Doing>({ action: 'set', entry: null });
-  const close = () => setDoing(null);
-  const first = query.data?.pages[0];
+  const [dialog, setDialog] = useOpenDialog<OpenDialog>({ action: 'set', entry: null });
+  const close = () => setDialog(null);
+  const firstPage = query.data?.pages[0];
   const entries = query.data?.pages.flatMap((page) => page.entries) ?? [];
-  const refusal = refusalFor('operator');
+  const disabledReason = disabledReasonFor('operator');
   return (
     <Panel
       title="Keys"
       note={
-        first &&
-        `${formatPlural(first.count, 'key')}, ${formatBytes(first.usedBytes)} of ${formatBytes(first.quotaBytes)} used`
+        firstPage &&
+        `${formatPlural(firstPage.count, 'key')}, ${formatBytes(firstPage.usedBytes)} of ${formatBytes(firstPage.quotaBytes)} used`
       }
       actions={
         <Button
           size="small"
-          look="primary"
+          variant="primary"
           icon={Plus}
-          disabledReason={refusal}
-          onClick={() => setDoing({ action: 'set', entry: null })}
+          disabledReason={disabledReason}
+          onClick={() => setDialog({ action: 'set', entry: null })}
         >
           Create key
         </Button>
@@ -57,11 +60,11 @@ export const KeysPanel = () => {
       flush
     >
       <div className="flex flex-col gap-3 border-b border-line px-4 py-3">
-        {first?.maxAgeMs !== undefined && (
+        {firstPage?.maxAgeMs !== undefined && (
           <Notice tone="warning" title={`No quorum: showing the local copy on ${status.servedBy.name}`}>
-            {first.maxAgeMs === null
+            {firstPage.maxAgeMs === null
               ? 'The values may be out of date. Their age is unknown.'
-              : `The values may be up to ${formatSpan(first.maxAgeMs)} out of date.`}
+              : `The values may be up to ${formatSpan(firstPage.maxAgeMs)} out of date.`}
           </Notice>
         )}
         <search aria-label="Search keys" className="grid grid-cols-2 gap-3">
@@ -69,16 +72,16 @@ export const KeysPanel = () => {
             label="Key prefix"
             placeholder="db/"
             value={prefix}
-            onValue={(value) => changeAddress({ prefix: value })}
+            onValue={(value) => updateQuery({ prefix: value })}
           />
           <SearchField placeholder="Key or value" />
         </search>
       </div>
       <ListState
         query={query}
-        what="The keys"
+        subject="The keys"
         isEmpty={entries.length === 0}
-        more="Show more keys"
+        loadMoreLabel="Show more keys"
         empty={
           search !== '' ? (
             <NothingFound search={search} />
@@ -105,23 +108,28 @@ export const KeysPanel = () => {
           }
         >
           {entries.map((entry) => (
-            <KeyRow key={entry.key} entry={entry} refusal={refusal} onAct={(action) => setDoing({ action, entry })} />
+            <KeyRow
+              key={entry.key}
+              entry={entry}
+              disabledReason={disabledReason}
+              onAction={(action) => setDialog({ action, entry })}
+            />
           ))}
         </Table>
       </ListState>
-      {doing?.action === 'set' && <KeyDialog edited={doing.entry} onClose={close} />}
-      {doing?.action === 'delete' && <DeleteKeyDialog entry={doing.entry} onClose={close} />}
+      {dialog?.action === 'set' && <KeyDialog edited={dialog.entry} onClose={close} />}
+      {dialog?.action === 'delete' && <DeleteKeyDialog entry={dialog.entry} onClose={close} />}
     </Panel>
   );
 };
 
 type RowProps = {
   readonly entry: KvEntry;
-  readonly refusal: string | null;
-  readonly onAct: (action: Doing['action']) => void;
+  readonly disabledReason: string | null;
+  readonly onAction: (action: OpenDialog['action']) => void;
 };
 
-const KeyRow = ({ entry: { key, value, version, updatedAt, updatedBy }, refusal, onAct }: RowProps) => (
+const KeyRow = ({ entry: { key, value, version, updatedAt, updatedBy }, disabledReason, onAction }: RowProps) => (
   <tr>
     <RowHead>
       <span className="block min-w-32 font-mono text-xs leading-5 font-semibold wrap-anywhere">{key}</span>
@@ -138,12 +146,12 @@ const KeyRow = ({ entry: { key, value, version, updatedAt, updatedBy }, refusal,
       </span>
     </Cell>
     <ActionsCell>
-      <Button size="small" look="quiet" aria-label={`Edit ${key}…`} onClick={() => onAct('set')}>
+      <Button size="small" variant="quiet" aria-label={`Edit ${key}…`} onClick={() => onAction('set')}>
         Edit…
       </Button>
       <ActionMenu
         name={key}
-        actions={[{ label: 'Delete…', disabledReason: refusal, isDanger: true, onSelect: () => onAct('delete') }]}
+        actions={[{ label: 'Delete…', disabledReason, isDanger: true, onSelect: () => onAction('delete') }]}
       />
     </ActionsCell>
   </tr>

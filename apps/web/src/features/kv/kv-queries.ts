@@ -1,3 +1,5 @@
+// Queries for the key-value store page.
+
 import { keepPreviousData, useQueryClient } from '@tanstack/react-query';
 import { searchInput } from '../../components/list-search';
 import { type Trpc, useTRPC } from '../../lib/api-context';
@@ -5,7 +7,10 @@ import { PAGINATED } from '../../lib/query-options';
 
 const POLL_MS = 3_000;
 
-/** Keys that begin so, page after page. `isLocal`: as the serving replica has them. */
+/**
+ * Returns the options of the infinite query for the keys with a prefix. `isLocal` reads the serving replica's local
+ * copy, which needs no quorum.
+ */
 export const keyPagesQuery = (
   trpc: Trpc,
   { prefix, search, isLocal }: { readonly prefix: string; readonly search: string; readonly isLocal: boolean },
@@ -15,14 +20,14 @@ export const keyPagesQuery = (
     {
       ...PAGINATED,
       placeholderData: keepPreviousData,
-      // A search reads all keys.
+      // Do not poll during a search, because a search scans all keys.
       refetchInterval: search === '' ? POLL_MS : false,
       refetchIntervalInBackground: false,
     },
   );
 
-/** For after a change. */
-export const useReadKeysAgain = (): (() => Promise<void>) => {
+/** Returns a function that refetches the keys after a change. */
+export const useRefreshKeys = (): (() => Promise<void>) => {
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   return () => queryClient.invalidateQueries(trpc.kv.pathFilter());

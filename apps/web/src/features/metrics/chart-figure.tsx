@@ -5,31 +5,35 @@ import { formatClock, formatDate } from '../../lib/format';
 import { usePreference } from '../../lib/preference';
 import { timeZonePreference } from '../../lib/time-zone';
 import { Cell, Head, RowHead, Table } from '../../ui/table';
-import { type Chart, newestOf, summarise, tabulate } from './chart-series';
+import { type Chart, getLatestMeasurement, summarizeChart, tabulate } from './chart-series';
 import { LineChart } from './line-chart';
-import { lineLook } from './line-looks';
+import { getLineStyle } from './line-styles';
 
 const TABLE_ROWS = 30;
 
 type ChartFigureProps = {
   readonly chart: Chart;
+  /** The range of the time axis, in Unix seconds. */
   readonly range: readonly [number, number];
-  /** For charts of any time in the past: told what somebody has dragged over. Their times are written with the day. */
+  /**
+   * Called with the time range that the user has dragged across. A zoomable chart can show any past range, so its times
+   * include the date.
+   */
   readonly onZoom?: (range: readonly [number, number]) => void;
-  /** More about the present value, below the lines. */
+  /** Additional content about the current value, shown below the chart. */
   readonly children?: ReactNode;
 };
 
-/** A chart with everything that it says: values under the crosshair, a summary in words, and the same as a table. */
+/** Shows a line chart with a legend of the values under the crosshair, a text summary, and the same data as a table. */
 export const ChartFigure = ({ chart, range, onZoom, children }: ChartFigureProps) => {
   const zone = usePreference(timeZonePreference);
   const [index, setIndex] = useState<number | null>(null);
   const headingId = useId();
-  const when = (seconds: number): string =>
+  const formatTime = (seconds: number): string =>
     onZoom
       ? `${formatDate(seconds * 1000, zone)} ${formatClock(seconds * 1000, zone).slice(0, 5)}`
       : formatClock(seconds * 1000, zone);
-  const at = index === null ? undefined : chart.times[index];
+  const hoveredTime = index === null ? undefined : chart.times[index];
   return (
     <figure aria-labelledby={headingId} className="flex min-w-0 flex-col gap-2 bg-surface p-4">
       <div className="flex flex-wrap items-baseline justify-between gap-x-4">
@@ -37,15 +41,16 @@ export const ChartFigure = ({ chart, range, onZoom, children }: ChartFigureProps
           {chart.title}
         </h3>
         <span aria-hidden className="text-xs text-faint tabular-nums">
-          {at === undefined ? 'latest values' : `${when(at)}${zone === 'utc' ? ' UTC' : ''}`}
+          {hoveredTime === undefined ? 'latest values' : `${formatTime(hoveredTime)}${zone === 'utc' ? ' UTC' : ''}`}
         </span>
       </div>
       <ul className="flex flex-wrap gap-x-5 gap-y-1">
-        {chart.lines.map((line, place) => {
-          const value = at === undefined || index === null ? newestOf(line) : (line.values[index] ?? null);
+        {chart.lines.map((line, lineIndex) => {
+          const value =
+            hoveredTime === undefined || index === null ? getLatestMeasurement(line) : (line.values[index] ?? null);
           return (
             <li key={line.key} className="flex items-center gap-1.5 text-xs">
-              <LineSample place={place} />
+              <LineSample place={lineIndex} />
               <span className="text-soft">{line.label}</span>
               <span className="font-semibold tabular-nums">{value === null ? 'no data' : chart.format(value)}</span>
             </li>
@@ -55,18 +60,18 @@ export const ChartFigure = ({ chart, range, onZoom, children }: ChartFigureProps
       <LineChart chart={chart} range={range} zone={zone} onPoint={setIndex} onZoom={onZoom} />
       {children}
       <figcaption className="text-xs text-soft">
-        <span className="block">{summarise(chart, when)}</span>
+        <span className="block">{summarizeChart(chart, formatTime)}</span>
         <span className="block text-faint">{chart.meaning}</span>
       </figcaption>
-      <ChartTable chart={chart} when={when} zoneName={zone === 'utc' ? 'UTC' : 'local'} />
+      <ChartTable chart={chart} formatTime={formatTime} zoneName={zone === 'utc' ? 'UTC' : 'local'} />
     </figure>
   );
 };
 
-const LineSample = ({ place }: { readonly place: number }) => {
-  const look = lineLook(place);
+const LineSample = ({ place: lineIndex }: { readonly place: number }) => {
+  const style = getLineStyle(lineIndex);
   return (
-    <svg aria-hidden="true" width="22" height="8" className={look.className}>
+    <svg aria-hidden="true" width="22" height="8" className={style.className}>
       <line
         x1="1"
         y1="4"
@@ -74,16 +79,20 @@ const LineSample = ({ place }: { readonly place: number }) => {
         y2="4"
         stroke="currentColor"
         strokeWidth="2"
-        strokeDasharray={look.dash.length === 0 ? undefined : look.dash.join(' ')}
+        strokeDasharray={style.dash.length === 0 ? undefined : style.dash.join(' ')}
       />
     </svg>
   );
 };
 
-type ChartTableProps = { readonly chart: Chart; readonly when: (seconds: number) => string; readonly zoneName: string };
+type ChartTableProps = {
+  readonly chart: Chart;
+  readonly formatTime: (seconds: number) => string;
+  readonly zoneName: string;
+};
 
-/** Built only while it is open: it changes with every poll. */
-const ChartTable = ({ chart, when, zoneName }: ChartTableProps) => {
+/** Renders the table only while it is expanded, because the data changes with every poll. */
+const ChartTable = ({ chart, formatTime, zoneName }: ChartTableProps) => {
   const [isOpen, setIsOpen] = useState(false);
   return (
     <details onToggle={(event) => setIsOpen(event.currentTarget.open)}>
@@ -107,13 +116,13 @@ const ChartTable = ({ chart, when, zoneName }: ChartTableProps) => {
           >
             {tabulate(chart, TABLE_ROWS).map((row) => (
               <tr key={row.fromSeconds}>
-                <RowHead>{when(row.fromSeconds)}</RowHead>
-                {chart.lines.map((line, place) => (
+                <RowHead>{formatTime(row.fromSeconds)}</RowHead>
+                {chart.lines.map((line, lineIndex) => (
                   <Cell key={line.key} align="right">
-                    {row.values[place] == null ? (
+                    {row.values[lineIndex] == null ? (
                       <span className="text-faint">No data</span>
                     ) : (
-                      chart.format(row.values[place])
+                      chart.format(row.values[lineIndex])
                     )}
                   </Cell>
                 ))}

@@ -1,8 +1,8 @@
 import type { MetricsOutput, MetricsPoint } from '@quorate/core/api/metrics';
 import { describe, expect, it } from 'vitest';
-import { buildCharts, lonelyIndexes, summarise, tabulate } from './chart-series';
+import { buildCharts, findIsolatedIndexes, summarizeChart, tabulate } from './chart-series';
 
-const point = (second: number, part: Partial<MetricsPoint> = {}): MetricsPoint => ({
+const point = (second: number, overrides: Partial<MetricsPoint> = {}): MetricsPoint => ({
   at: new Date(second * 1000).toISOString(),
   writes: null,
   confirmedReadMs: 1,
@@ -12,7 +12,7 @@ const point = (second: number, part: Partial<MetricsPoint> = {}): MetricsPoint =
   dbInUseBytes: null,
   leaderId: null,
   jobs: null,
-  ...part,
+  ...overrides,
 });
 const history = (points: MetricsPoint[]): MetricsOutput => ({
   replica: 'r1',
@@ -20,10 +20,10 @@ const history = (points: MetricsPoint[]): MetricsOutput => ({
   quotaBytes: 1024,
   points,
 });
-const when = (seconds: number) => `${seconds} s`;
+const formatTime = (seconds: number) => `${seconds} s`;
 
 describe('buildCharts', () => {
-  it('leaves a gap where nothing was measured, never a zero', () => {
+  it('leaves a gap instead of a zero where nothing was measured', () => {
     const { write } = buildCharts(history([point(0, { writes: { count: 1, p50Ms: 2, p99Ms: 3 } }), point(5)]), []);
     expect(write.lines.map((line) => line.values)).toEqual([
       [2, null],
@@ -31,13 +31,13 @@ describe('buildCharts', () => {
     ]);
   });
 
-  it('puts an empty row where the replica measured nothing for longer than a step', () => {
+  it('inserts a gap where the replica recorded nothing for longer than one step', () => {
     const { read } = buildCharts(history([point(0), point(5), point(60)]), []);
     expect(read.times).toEqual([0, 5, 10, 60]);
     expect(read.lines[0]?.values).toEqual([1, 1, null, 1]);
   });
 
-  it('has one line of lag per member, with a gap while it was not heard', () => {
+  it('builds one lag line per member, with a gap where the member has no data', () => {
     const { lag } = buildCharts(history([point(0, { lag: { a: 4 } }), point(5, { lag: { a: 2, b: 9 } })]), [
       { id: 'a', label: 'r1' },
       { id: 'b', label: 'r2' },
@@ -49,8 +49,8 @@ describe('buildCharts', () => {
   });
 });
 
-describe('summarise', () => {
-  it('tells what is, what was worst and how much is missing', () => {
+describe('summarizeChart', () => {
+  it('reports the current value, the worst value and the number of gaps', () => {
     const { read } = buildCharts(
       history([
         point(0, { confirmedReadMs: 40 }),
@@ -59,17 +59,19 @@ describe('summarise', () => {
       ]),
       [],
     );
-    expect(summarise(read, when)).toBe('Read latency: current 2.0 ms, maximum 40 ms at 0 s. The data has 1 gap.');
+    expect(summarizeChart(read, formatTime)).toBe(
+      'Read latency: current 2.0 ms, maximum 40 ms at 0 s. The data has 1 gap.',
+    );
   });
-  it('says when there is nothing yet, or nothing last', () => {
-    expect(summarise(buildCharts(history([]), []).write, when)).toBe('No data yet.');
+  it('reports when there is no data or no recent data', () => {
+    expect(summarizeChart(buildCharts(history([]), []).write, formatTime)).toBe('No data yet.');
     const { read } = buildCharts(history([point(0), point(5, { confirmedReadMs: null })]), []);
-    expect(summarise(read, when)).toContain('no recent data, maximum 1.0 ms at 0 s');
+    expect(summarizeChart(read, formatTime)).toContain('no recent data, maximum 1.0 ms at 0 s');
   });
 });
 
 describe('tabulate', () => {
-  it('gives the newest first, and the worst of several intervals', () => {
+  it('returns rows newest first, with the worst value of the intervals in each row', () => {
     const points = [1, 9, null, 4, 2].map((ms, index) => point(index * 5, { confirmedReadMs: ms }));
     expect(tabulate(buildCharts(history(points), []).read, 3)).toEqual([
       { fromSeconds: 15, values: [4] },
@@ -79,6 +81,7 @@ describe('tabulate', () => {
   });
 });
 
-describe('lonelyIndexes', () => {
-  it('finds values between gaps', () => expect(lonelyIndexes([1, null, 2, 3, null, 4])).toEqual([0, 5]));
+describe('findIsolatedIndexes', () => {
+  it('finds values that have a gap on both sides', () =>
+    expect(findIsolatedIndexes([1, null, 2, 3, null, 4])).toEqual([0, 5]));
 });

@@ -3,7 +3,7 @@
 import { useQuery } from '@tanstack/react-query';
 import { useMemo, useState } from 'react';
 import { useNow } from '../../components/clock';
-import { useFrame } from '../../components/frame';
+import { usePageContext } from '../../components/page-context';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { Panel } from '../../ui/panel';
 import { Segmented } from '../../ui/segmented';
@@ -11,16 +11,19 @@ import { ChartFigure } from './chart-figure';
 import { buildJobCharts } from './job-series';
 import { metricsHistoryQuery, SPAN_MS, type Span } from './metrics-query';
 
-/** The time axis is never shorter. */
-const LEAST_SECONDS = 300;
+/** The minimum length of the time axis. */
+const MIN_RANGE_SECONDS = 300;
 const SPANS = [
   { value: '30m', label: '30 min' },
   { value: '24h', label: '24 h' },
 ] as const;
 
-/** How many jobs the serving replica did over time, and how fast they were picked up. Nothing as long as there were none. */
+/**
+ * Charts the job throughput and queue wait time of the replica that serves the dashboard. Renders nothing if the
+ * replica had no jobs in the time range.
+ */
 export const JobCharts = () => {
-  const { status } = useFrame();
+  const { status } = usePageContext();
   const [span, setSpan] = useState<Span>('30m');
   const history = useQuery(metricsHistoryQuery(useTRPC(), useApi(), { span, servedBy: status.servedBy.memberId })).data;
   const charts = useMemo(() => history && buildJobCharts(history), [history]);
@@ -28,7 +31,10 @@ export const JobCharts = () => {
   if (!charts || !history) return null;
   const times = charts[0]?.times ?? [];
   const end = Math.max(times.at(-1) ?? nowSeconds, nowSeconds - SPAN_MS[span] / 1000);
-  const range = [Math.max(Math.min(times[0] ?? end, end - LEAST_SECONDS), end - SPAN_MS[span] / 1000), end] as const;
+  const range = [
+    Math.max(Math.min(times[0] ?? end, end - MIN_RANGE_SECONDS), end - SPAN_MS[span] / 1000),
+    end,
+  ] as const;
   return (
     <Panel
       title="Metrics"

@@ -16,12 +16,12 @@ const point = (seconds: number, jobs: MetricsPoint['jobs']): MetricsPoint => ({
 const idle = { enqueued: 0, succeeded: 0, failed: 0, pickupP50Ms: null, pickupP99Ms: null, running: 0 };
 
 describe('buildJobCharts', () => {
-  it('draws nothing for a replica that had no jobs, or does not tell', () => {
+  it('returns null if the replica had no jobs or reported no job metrics', () => {
     expect(buildJobCharts({ stepSeconds: 5, points: [point(0, idle), point(5, null)] })).toBeNull();
     expect(buildJobCharts({ stepSeconds: 5, points: [] })).toBeNull();
   });
 
-  it('tells jobs a second, and leaves gaps where nothing was measured', () => {
+  it('computes jobs per second, and leaves gaps where nothing was measured', () => {
     const points = [
       point(0, idle),
       point(5, { ...idle, enqueued: 10, succeeded: 5, pickupP50Ms: 1.5, pickupP99Ms: 4 }),
@@ -49,7 +49,7 @@ describe('formatRate', () => {
     [1.25, '1.3/s'],
     [12.3, '12/s'],
     [4800, '4800/s'],
-  ])('writes %d as %s', (rate, text) => {
+  ])('formats %d as %s', (rate, text) => {
     expect(formatRate(rate)).toBe(text);
   });
 });

@@ -1,9 +1,9 @@
-/** What the charts of the page Jobs show: how many jobs the serving replica did, and how fast it picked them up. Pure. */
+/** Builds the charts of the Jobs page from the metrics history of one replica. */
 import type { MetricsOutput, MetricsPoint } from '@quorate/core/api/metrics';
 import { formatRoundTrip } from '../../lib/format';
-import { type Chart, type ChartLine, withGaps } from './chart-series';
+import { type Chart, type ChartLine, insertGaps } from './chart-series';
 
-/** Null: there was no job in the whole span, so there is nothing to draw. */
+/** Builds the throughput and queue wait time charts. Returns null if there were no jobs in the whole time range. */
 export const buildJobCharts = (history: Pick<MetricsOutput, 'points' | 'stepSeconds'>): readonly Chart[] | null => {
   if (
     !history.points.some(
@@ -11,7 +11,7 @@ export const buildJobCharts = (history: Pick<MetricsOutput, 'points' | 'stepSeco
     )
   )
     return null;
-  const rows = withGaps(history);
+  const rows = insertGaps(history);
   const times = rows.map(({ time }) => time);
   const line = (
     key: string,
@@ -35,7 +35,7 @@ export const buildJobCharts = (history: Pick<MetricsOutput, 'points' | 'stepSeco
         line('failed', 'Failed', ({ failed }) => perSecond(failed)),
       ],
       format: formatRate,
-      leastTop: 1,
+      minAxisMax: 1,
     },
     {
       id: 'pickup',
@@ -47,11 +47,11 @@ export const buildJobCharts = (history: Pick<MetricsOutput, 'points' | 'stepSeco
         line('p99', 'p99', ({ pickupP99Ms }) => pickupP99Ms),
       ],
       format: formatRoundTrip,
-      leastTop: 1,
+      minAxisMax: 1,
     },
   ];
 };
 
-/** 0 → "0/s", 0.24 → "0.24/s", 12.3 → "12/s". */
+/** Formats a rate per second, such as "0/s", "0.24/s" or "12/s". */
 export const formatRate = (rate: number): string =>
   `${rate >= 10 ? Math.round(rate) : Number(rate.toFixed(rate < 1 ? 2 : 1))}/s`;

@@ -8,8 +8,8 @@ import { useTheme } from '../../lib/theme';
 import type { TimeZone } from '../../lib/time-zone';
 import { useElementSize } from '../../lib/use-element-size';
 import { useMediaQuery } from '../../lib/use-media-query';
-import { type Chart, lonelyIndexes } from './chart-series';
-import { lineLook } from './line-looks';
+import { type Chart, findIsolatedIndexes } from './chart-series';
+import { getLineStyle } from './line-styles';
 
 const HEIGHT = 168;
 /** Charts with the same key show their crosshairs at the same time. */
@@ -17,67 +17,77 @@ const SYNC_KEY = 'quorate-metrics';
 
 type LineChartProps = {
   readonly chart: Chart;
-  /** Seconds since 1970: what the time axis spans. */
+  /** The range of the time axis, in Unix seconds. */
   readonly range: readonly [number, number];
   readonly zone: TimeZone;
-  /** Told which point lies under the crosshair; null when none does. */
+  /** Called with the index of the point under the crosshair, or null if there is none. */
   readonly onPoint: (index: number | null) => void;
-  /** Told the times that somebody has dragged over; absent: dragging does nothing. */
+  /** Called with the time range that the user has dragged across. Without this callback, dragging is disabled. */
   readonly onZoom?: ((range: readonly [number, number]) => void) | undefined;
 };
 
-/** The drawing of a chart. Its words, figures and table stand around it: the canvas itself is hidden from screen readers. */
+/**
+ * Draws a chart with uPlot. The canvas is hidden from screen readers, because `ChartFigure` provides the same data as
+ * text and as a table.
+ */
 export const LineChart = ({ chart, range, zone, onPoint, onZoom }: LineChartProps) => {
   const [ref, size] = useElementSize();
-  const host = useRef<HTMLDivElement>(null);
+  const container = useRef<HTMLDivElement>(null);
   const plot = useRef<uPlot | null>(null);
-  // What the callbacks of the plot read; they outlive a render.
+  // The plot's callbacks outlive a render, so they read the current props from this ref.
   const latest = useRef({ range, onPoint, onZoom });
   latest.current = { range, onPoint, onZoom };
   const theme = useTheme();
   const isDark = useMediaQuery('(prefers-color-scheme: dark)');
-  const shape = `${chart.lines.map((line) => line.key).join(' ')} ${zone} ${theme} ${isDark}`;
+  const plotKey = `${chart.lines.map((line) => line.key).join(' ')} ${zone} ${theme} ${isDark}`;
   const width = size?.width ?? 0;
 
-  // biome-ignore lint/correctness/useExhaustiveDependencies: a new plot only for another shape; data and width are set on the one there is
+  // biome-ignore lint/correctness/useExhaustiveDependencies: other effects update the data and width
   useEffect(() => {
-    if (!host.current || width === 0) return;
-    const made = new uPlot(optionsOf({ chart, zone, width, latest, host: host.current }), dataOf(chart), host.current);
-    plot.current = made;
+    if (!container.current || width === 0) return;
+    const newPlot = new uPlot(
+      buildPlotOptions({ chart, zone, width, latest, container: container.current }),
+      toPlotData(chart),
+      container.current,
+    );
+    plot.current = newPlot;
     return () => {
       plot.current = null;
-      made.destroy();
+      newPlot.destroy();
     };
-  }, [shape, width === 0]);
-  useEffect(() => plot.current?.setData(dataOf(chart)), [chart]);
+  }, [plotKey, width === 0]);
+  useEffect(() => plot.current?.setData(toPlotData(chart)), [chart]);
   useEffect(() => {
     if (width > 0) plot.current?.setSize({ width, height: HEIGHT });
   }, [width]);
 
   return (
     <div ref={ref} aria-hidden className="h-[168px] min-w-0 overflow-hidden [&_.u-select]:bg-accent/20!">
-      <div ref={host} />
+      <div ref={container} />
     </div>
   );
 };
 
-const dataOf = (chart: Chart): uPlot.AlignedData => [[...chart.times], ...chart.lines.map((line) => [...line.values])];
+const toPlotData = (chart: Chart): uPlot.AlignedData => [
+  [...chart.times],
+  ...chart.lines.map((line) => [...line.values]),
+];
 
 type OptionsInput = {
   readonly chart: Chart;
   readonly zone: TimeZone;
   readonly width: number;
-  readonly host: HTMLElement;
+  readonly container: HTMLElement;
   readonly latest: { readonly current: Pick<LineChartProps, 'range' | 'onPoint' | 'onZoom'> };
 };
 
-const optionsOf = ({ chart, zone, width, host, latest }: OptionsInput): uPlot.Options => {
+const buildPlotOptions = ({ chart, zone, width, container, latest }: OptionsInput): uPlot.Options => {
   const axis = {
-    stroke: colourOf(host, 'text-faint'),
+    stroke: resolveColor(container, 'text-faint'),
     font: '11px system-ui, sans-serif',
     ticks: { show: false },
   } as const;
-  const grid = { stroke: colourOf(host, 'text-line'), width: 1 };
+  const grid = { stroke: resolveColor(container, 'text-line'), width: 1 };
   return {
     width,
     height: HEIGHT,
@@ -93,7 +103,7 @@ const optionsOf = ({ chart, zone, width, host, latest }: OptionsInput): uPlot.Op
       zone === 'utc' ? uPlot.tzDate(new Date(seconds * 1000), 'Etc/UTC') : new Date(seconds * 1000),
     scales: {
       x: { time: true, range: () => [latest.current.range[0], latest.current.range[1]] },
-      y: { range: (_, __, max) => [0, niceMax(max, chart.leastTop)] },
+      y: { range: (_, __, max) => [0, getAxisMax(max, chart.minAxisMax)] },
     },
     axes: [
       {
@@ -101,7 +111,7 @@ const optionsOf = ({ chart, zone, width, host, latest }: OptionsInput): uPlot.Op
         grid: { show: false },
         space: 80,
         size: 26,
-        values: (_, times) => times.map((time) => tickOf(time * 1000, zone)),
+        values: (_, times) => times.map((time) => formatTimeTick(time * 1000, zone)),
       },
       {
         ...axis,
@@ -115,53 +125,56 @@ const optionsOf = ({ chart, zone, width, host, latest }: OptionsInput): uPlot.Op
     series: [
       {},
       ...chart.lines.map((line, index): uPlot.Series => {
-        const look = lineLook(index);
-        const stroke = colourOf(host, look.className);
+        const style = getLineStyle(index);
+        const stroke = resolveColor(container, style.className);
         return {
           label: line.label,
           stroke,
           width: 1.75,
-          dash: [...look.dash],
+          dash: [...style.dash],
           spanGaps: false,
           points: {
             show: true,
             size: 4,
             fill: stroke,
-            filter: (plot, place) => lonelyIndexes([...(plot.data[place] ?? [])]),
+            filter: (plot, seriesIndex) => findIsolatedIndexes([...(plot.data[seriesIndex] ?? [])]),
           },
         };
       }),
     ],
     hooks: {
       setCursor: [(plot) => latest.current.onPoint(plot.cursor.idx ?? null)],
-      setSelect: [(plot) => zoom(plot, latest.current.onZoom)],
+      setSelect: [(plot) => handleZoom(plot, latest.current.onZoom)],
     },
   };
 };
 
-/** Fewer pixels than this were a click. */
-const LEAST_DRAG = 6;
+/** A drag of fewer pixels counts as a click. */
+const MIN_DRAG_PIXELS = 6;
 
-const zoom = (plot: uPlot, onZoom: LineChartProps['onZoom']): void => {
+const handleZoom = (plot: uPlot, onZoom: LineChartProps['onZoom']): void => {
   const { left, width } = plot.select;
   plot.setSelect({ left: 0, top: 0, width: 0, height: 0 }, false);
-  if (width >= LEAST_DRAG) onZoom?.([plot.posToVal(left, 'x'), plot.posToVal(left + width, 'x')]);
+  if (width >= MIN_DRAG_PIXELS) onZoom?.([plot.posToVal(left, 'x'), plot.posToVal(left + width, 'x')]);
 };
 
-/** The time of day; at midnight the day. */
-const tickOf = (atMs: number, zone: TimeZone): string => {
+/** Formats a tick on the time axis as the time of day, or as the date at midnight. */
+const formatTimeTick = (atMs: number, zone: TimeZone): string => {
   const time = formatClock(atMs, zone).slice(0, 5);
   return time === '00:00' ? formatDate(atMs, zone).slice(5) : time;
 };
 
-/** Headroom above the highest value, and never an axis without height. */
-const niceMax = (max: number | null, least: number): number => Math.max(least, (max ?? 0) * 1.15);
+/** Returns the top of the value axis, which leaves 15% of headroom and is at least `minimum`. */
+const getAxisMax = (max: number | null, minimum: number): number => Math.max(minimum, (max ?? 0) * 1.15);
 
-/** A colour of the palette as it is in the present theme. Asked of an element, because a canvas does not know the names. */
-const colourOf = (host: HTMLElement, className: string): string => {
+/**
+ * Resolves a CSS color class in the current theme. A canvas cannot use classes, so the color is read from a temporary
+ * element.
+ */
+const resolveColor = (container: HTMLElement, className: string): string => {
   const probe = document.createElement('span');
   probe.className = className;
-  host.append(probe);
+  container.append(probe);
   const { color } = getComputedStyle(probe);
   probe.remove();
   return color;

@@ -8,7 +8,7 @@ import { useNow } from '../../components/clock';
 import { FailureNotice } from '../../components/failure-notice';
 import { memberLabel, sortMembers } from '../../components/member-label';
 import { useApi, useTRPC } from '../../lib/api-context';
-import { readFailure } from '../../lib/api-failure';
+import { toApiFailure } from '../../lib/api-failure';
 import { formatBytes } from '../../lib/format';
 import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
@@ -19,22 +19,24 @@ import { ChartFigure } from './chart-figure';
 import { buildCharts, CHART_IDS } from './chart-series';
 import { metricsHistoryQuery, SPAN_MS, type Span } from './metrics-query';
 
-/** From here on the size of the database is worth a warning tone: the daemon's own finding speaks at the same share. */
-const QUOTA_WARNING = 0.8;
-/** The time axis is never shorter. */
-const LEAST_SECONDS = 300;
+/**
+ * The share of the database quota at which the bar shows a warning. The daemon's health check uses the same threshold.
+ */
+const QUOTA_WARNING_RATIO = 0.8;
+/** The minimum length of the time axis. */
+const MIN_RANGE_SECONDS = 300;
 const SPANS = [
   { value: '30m', label: '30 min' },
   { value: '24h', label: '24 h' },
 ] as const;
 
-/** The figures of the serving replica over time, as charts. */
+/** Charts the recent latency, commit lag and database size, as measured by the replica that serves the dashboard. */
 export const MetricsPanel = ({ status }: { readonly status: ClusterStatus }) => {
   const [span, setSpan] = useState<Span>('30m');
   const servedBy = status.servedBy.memberId;
   const query = useQuery(metricsHistoryQuery(useTRPC(), useApi(), { span, servedBy }));
   const history = query.data;
-  // The same text for the same members, whatever else changes in the status.
+  // This string changes only when the members change, so other status updates do not rebuild the charts.
   const memberKey = JSON.stringify(
     sortMembers(status.members).map((member) => ({ id: member.id, label: memberLabel(member) })),
   );
@@ -45,8 +47,8 @@ export const MetricsPanel = ({ status }: { readonly status: ClusterStatus }) => 
   const nowSeconds = useNow() / 1000;
   const newest = charts?.write.times.at(-1) ?? nowSeconds;
   const end = Math.max(newest, nowSeconds - SPAN_MS[span] / 1000);
-  // A replica that has just started: what there is fills the drawing, not the time before it.
-  const first = Math.min(charts?.write.times[0] ?? end, end - LEAST_SECONDS);
+  // If the replica started recently, the axis begins at its first point instead of showing an empty range.
+  const first = Math.min(charts?.write.times[0] ?? end, end - MIN_RANGE_SECONDS);
   const range = [Math.max(first, end - SPAN_MS[span] / 1000), end] as const;
   return (
     <Panel
@@ -59,8 +61,8 @@ export const MetricsPanel = ({ status }: { readonly status: ClusterStatus }) => 
         <div className="p-4">
           <FailureNotice
             tone="warning"
-            failure={readFailure(query.error)}
-            what={history ? 'Failed to refresh the metrics' : 'Failed to load the metrics'}
+            failure={toApiFailure(query.error)}
+            errorTitle={history ? 'Failed to refresh the metrics' : 'Failed to load the metrics'}
           />
         </div>
       )}
@@ -101,7 +103,7 @@ const QuotaBar = ({ usedBytes, quotaBytes }: { readonly usedBytes: number | null
       <ProgressBar
         label="Database quota usage"
         percent={Math.min(100, share * 100)}
-        tone={share >= QUOTA_WARNING ? 'warning' : 'accent'}
+        tone={share >= QUOTA_WARNING_RATIO ? 'warning' : 'accent'}
       />
       <p className="text-xs text-soft tabular-nums">
         {formatBytes(usedBytes)} of {formatBytes(quotaBytes)} quota (

@@ -3,12 +3,17 @@ import { keepPreviousData, queryOptions } from '@tanstack/react-query';
 import type { ApiClient, Trpc } from '../../lib/api-context';
 import { derivedQueryKey } from '../../lib/query-options';
 
+/** The time ranges for which a replica keeps its in-memory metrics history. */
 export type Span = '30m' | '24h';
+/** The length of each time range. */
 export const SPAN_MS = { '30m': 30 * 60_000, '24h': 24 * 3_600_000 } as const satisfies Record<Span, number>;
-/** As often as there is a new point to see. */
+/** The poll intervals match how often a new point is recorded. */
 const POLL_MS = { '30m': 5_000, '24h': 60_000 } as const satisfies Record<Span, number>;
 
-/** The figures of the replica that serves the page, over time; asked for again and again while the page can be seen. Another replica has its own. */
+/**
+ * Polls the metrics history of the replica that serves the dashboard, while the page is visible. `servedBy` is part of
+ * the query key, because each replica has its own history.
+ */
 export const metricsHistoryQuery = (
   trpc: Trpc,
   api: ApiClient,

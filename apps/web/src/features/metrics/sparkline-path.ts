@@ -1,5 +1,8 @@
-/** An SVG path through the values, from left to right, broken where one is missing; a value between gaps is a dot. 0 lies at the bottom. */
-export const sparklinePath = (
+/**
+ * Builds an SVG path through the values, from left to right, with 0 at the bottom. A null value breaks the line, and a
+ * value between two gaps is drawn as a dot.
+ */
+export const buildSparklinePath = (
   values: readonly (number | null)[],
   { width, height }: { readonly width: number; readonly height: number },
 ): string => {

@@ -1,31 +1,39 @@
-/** The figures of all replicas as charts, a line each, and the span that an address names. Pure. */
+/** Builds the charts of the Metrics history panel, with one line per replica, and computes the panel's time range. */
 import type { TrendsOutput } from '@quorate/core/api/diagnostics';
-import { TREND_DAYS, TREND_FIGURES } from '@quorate/core/health/trend-figures';
+import { TREND_DAYS, TREND_METRICS } from '@quorate/core/health/trend-metrics';
 import { formatBytes, formatRoundTrip } from '../../lib/format';
-import { BINARY_STEPS, type Chart, WHOLE_STEPS } from './chart-series';
+import { BINARY_STEPS, type Chart, INTEGER_STEPS } from './chart-series';
 
-/** `untilMs` null: until now, and going on. */
+/**
+ * A time range of `minutes` that ends at `untilMs` (Unix milliseconds). If `untilMs` is null, the range follows the
+ * current time.
+ */
 export type TrendSpan = { readonly minutes: number; readonly untilMs: number | null };
 
-export const USUAL_MINUTES = 1_440;
-export const MOST_MINUTES = TREND_DAYS * 1_440;
-const LEAST_MINUTES = 10;
+/** The default time range, one day. */
+export const DEFAULT_MINUTES = 1_440;
+/** The longest time range, which equals the retention period. */
+export const MAX_MINUTES = TREND_DAYS * 1_440;
+const MIN_MINUTES = 10;
 
 const UNITS = {
-  percent: { format: (value: number) => `${Math.round(value)}%`, leastTop: 10, steps: WHOLE_STEPS },
-  bytes: { format: (value: number) => formatBytes(Math.round(value)), leastTop: 4096, steps: BINARY_STEPS },
-  count: { format: (value: number) => String(Math.round(value * 10) / 10), leastTop: 4, steps: WHOLE_STEPS },
-  ms: { format: formatRoundTrip, leastTop: 1 },
+  percent: { format: (value: number) => `${Math.round(value)}%`, minAxisMax: 10, steps: INTEGER_STEPS },
+  bytes: { format: (value: number) => formatBytes(Math.round(value)), minAxisMax: 4096, steps: BINARY_STEPS },
+  count: { format: (value: number) => String(Math.round(value * 10) / 10), minAxisMax: 4, steps: INTEGER_STEPS },
+  ms: { format: formatRoundTrip, minAxisMax: 1 },
 };
-const OF_MANY = { mean: 'average', least: 'minimum', most: 'maximum' } as const;
+const AGGREGATION_LABELS = { mean: 'average', least: 'minimum', most: 'maximum' } as const;
 
-/** A replica that does not answer keeps its line, empty, so that the others keep their looks. */
+/**
+ * Builds one chart per metric. A replica that did not respond keeps an empty line, so that the other lines keep their
+ * styles.
+ */
 export const buildTrendCharts = ({ from, stepSeconds, count, replicas }: TrendsOutput, isPast: boolean): Chart[] => {
   const times = Array.from({ length: count }, (_, step) => Date.parse(from) / 1000 + step * stepSeconds);
-  return TREND_FIGURES.map(({ id, title, unit, ofMany, meaning }) => ({
+  return TREND_METRICS.map(({ id, title, unit, aggregation, meaning }) => ({
     ...{ id, title, times, isPast, ...UNITS[unit] },
-    meaning: `${meaning}. Each point is the ${OF_MANY[ofMany]} of its interval.`,
-    isLowWorse: ofMany === 'least',
+    meaning: `${meaning}. Each point is the ${AGGREGATION_LABELS[aggregation]} of its interval.`,
+    isLowWorse: aggregation === 'least',
     lines: replicas.map(({ replica, metrics }) => ({
       key: replica,
       label: replica,
@@ -34,19 +42,24 @@ export const buildTrendCharts = ({ from, stepSeconds, count, replicas }: TrendsO
   }));
 };
 
-/** Whatever an address says, a span that can be asked for. */
-export const spanOf = (minutes: string | null, until: string | null): TrendSpan => {
+/**
+ * Parses the `minutes` and `until` URL parameters. Invalid values are replaced or clamped, so the result is always a
+ * valid range.
+ */
+export const parseSpan = (minutes: string | null, until: string | null): TrendSpan => {
   const untilMs = Date.parse(until ?? '');
   return {
-    minutes: bounded(Number(minutes) || USUAL_MINUTES),
+    minutes: clampMinutes(Number(minutes) || DEFAULT_MINUTES),
     untilMs: untilMs > 0 && untilMs < Date.UTC(9999) ? untilMs : null,
   };
 };
 
-/** The span between two times, in whole minutes. One that reaches the present goes on with it. */
+/**
+ * Returns the range between two times, rounded to whole minutes. A range that reaches `nowMs` follows the current time.
+ */
 export const spanBetween = (fromMs: number, untilMs: number, nowMs: number): TrendSpan => {
   const endMs = Math.ceil(untilMs / 60_000) * 60_000;
-  return { minutes: bounded((endMs - fromMs) / 60_000), untilMs: endMs >= nowMs ? null : endMs };
+  return { minutes: clampMinutes((endMs - fromMs) / 60_000), untilMs: endMs >= nowMs ? null : endMs };
 };
 
-const bounded = (minutes: number): number => Math.min(MOST_MINUTES, Math.max(LEAST_MINUTES, Math.ceil(minutes)));
+const clampMinutes = (minutes: number): number => Math.min(MAX_MINUTES, Math.max(MIN_MINUTES, Math.ceil(minutes)));

@@ -1,6 +1,6 @@
 'use client';
 
-import { TREND_DAYS } from '@quorate/core/health/trend-figures';
+import { TREND_DAYS } from '@quorate/core/health/trend-metrics';
 import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { ChartNoAxesCombined, ZoomOut } from 'lucide-react';
 import { type FormEvent, useMemo, useState } from 'react';
@@ -10,7 +10,7 @@ import { formatClock, formatDate, formatList } from '../../lib/format';
 import { usePreference } from '../../lib/preference';
 import { ABORT_ON_UNMOUNT } from '../../lib/query-options';
 import { timeZonePreference } from '../../lib/time-zone';
-import { useAddressQuery } from '../../lib/use-address-query';
+import { useQueryParams } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
 import { Notice } from '../../ui/notice';
@@ -18,7 +18,7 @@ import { Panel } from '../../ui/panel';
 import { Segmented } from '../../ui/segmented';
 import { TextField } from '../../ui/text-field';
 import { ChartFigure } from './chart-figure';
-import { buildTrendCharts, MOST_MINUTES, spanBetween, spanOf, type TrendSpan, USUAL_MINUTES } from './trend-series';
+import { buildTrendCharts, DEFAULT_MINUTES, MAX_MINUTES, parseSpan, spanBetween, type TrendSpan } from './trend-series';
 
 const POLL_MS = 30_000;
 const SPANS = [
@@ -28,14 +28,17 @@ const SPANS = [
   { value: '43200', label: '30 d' },
 ];
 
-/** The figures of all replicas and their hosts, over any span of the last weeks. */
+/**
+ * Charts the stored metrics of all replicas and their hosts, over any time range within the retention period. The range
+ * is kept in the URL.
+ */
 export const TrendsPanel = () => {
   const trpc = useTRPC();
-  const [address, changeAddress] = useAddressQuery();
-  const span = spanOf(address.get('minutes'), address.get('until'));
-  const show = ({ minutes, untilMs }: TrendSpan) =>
-    changeAddress({
-      minutes: minutes === USUAL_MINUTES ? null : String(minutes),
+  const [searchParams, updateSearchParams] = useQueryParams();
+  const span = parseSpan(searchParams.get('minutes'), searchParams.get('until'));
+  const setSpan = ({ minutes, untilMs }: TrendSpan) =>
+    updateSearchParams({
+      minutes: minutes === DEFAULT_MINUTES ? null : String(minutes),
       until: untilMs === null ? null : new Date(untilMs).toISOString(),
     });
   const input = {
@@ -55,7 +58,7 @@ export const TrendsPanel = () => {
   const charts = useMemo(() => (trends ? buildTrendCharts(trends, isPast) : []), [trends, isPast]);
   const first = trends ? Date.parse(trends.from) / 1000 : 0;
   const range = [first, first + (trends ? (trends.count - 1) * trends.stepSeconds : 0)] as const;
-  const away = trends?.replicas.filter(({ problem }) => problem !== null) ?? [];
+  const unavailableReplicas = trends?.replicas.filter(({ problem }) => problem !== null) ?? [];
   const isEmpty = !charts.some(({ lines }) => lines.some(({ values }) => values.some((value) => value !== null)));
   return (
     <Panel
@@ -66,16 +69,19 @@ export const TrendsPanel = () => {
           label="Time range"
           segments={SPANS}
           value={isPast ? '' : String(span.minutes)}
-          onChange={(minutes) => show({ minutes: Number(minutes), untilMs: null })}
+          onChange={(minutes) => setSpan({ minutes: Number(minutes), untilMs: null })}
         />
       }
       flush
     >
-      <SpanForm span={span} onSpan={show} />
-      {away.length > 0 && (
+      <SpanForm span={span} onSpan={setSpan} />
+      {unavailableReplicas.length > 0 && (
         <div className="border-b border-line p-4">
-          <Notice tone="warning" title={`No metrics from ${formatList(away.map(({ replica }) => replica))}`}>
-            {away.map(({ replica, problem }) => (
+          <Notice
+            tone="warning"
+            title={`No metrics from ${formatList(unavailableReplicas.map(({ replica }) => replica))}`}
+          >
+            {unavailableReplicas.map(({ replica, problem }) => (
               <p key={replica}>{problem}</p>
             ))}
             <p className="text-soft">
@@ -86,7 +92,7 @@ export const TrendsPanel = () => {
       )}
       <ListState
         query={query}
-        what="The metrics"
+        subject="The metrics"
         isEmpty={isEmpty}
         empty={
           <Empty icon={ChartNoAxesCombined} title="No data in this time range">
@@ -100,7 +106,7 @@ export const TrendsPanel = () => {
               key={chart.id}
               chart={chart}
               range={range}
-              onZoom={([from, until]) => show(spanBetween(from * 1000, until * 1000, Date.now()))}
+              onZoom={([from, until]) => setSpan(spanBetween(from * 1000, until * 1000, Date.now()))}
             />
           ))}
         </div>
@@ -109,28 +115,31 @@ export const TrendsPanel = () => {
   );
 };
 
-/** Any span, also without a mouse. What was typed holds for the span that it was typed at. */
+/** Lets the user enter a time range with the keyboard. Typed values are discarded when the displayed range changes. */
 const SpanForm = ({ span, onSpan }: { readonly span: TrendSpan; readonly onSpan: (span: TrendSpan) => void }) => {
   const zone = usePreference(timeZonePreference);
-  const shown = `${span.minutes} ${span.untilMs} ${zone}`;
-  const [typed, setTyped] = useState<{ readonly at: string; readonly from: string; readonly until: string } | null>(
-    null,
-  );
+  const spanKey = `${span.minutes} ${span.untilMs} ${zone}`;
+  const [typed, setTyped] = useState<{
+    readonly spanKey: string;
+    readonly from: string;
+    readonly until: string;
+  } | null>(null);
   const endMs = span.untilMs ?? Date.now();
   const spanMs = span.minutes * 60_000;
-  const textOf = (atMs: number) => `${formatDate(atMs, zone)}T${formatClock(atMs, zone).slice(0, 5)}`;
-  const msOf = (text: string) => Date.parse(zone === 'utc' ? `${text}Z` : text);
-  const draft = typed?.at === shown ? typed : { at: shown, from: textOf(endMs - spanMs), until: textOf(endMs) };
-  const wantedMs = msOf(draft.until) - msOf(draft.from);
+  const formatInput = (atMs: number) => `${formatDate(atMs, zone)}T${formatClock(atMs, zone).slice(0, 5)}`;
+  const parseInput = (text: string) => Date.parse(zone === 'utc' ? `${text}Z` : text);
+  const draft =
+    typed?.spanKey === spanKey ? typed : { spanKey, from: formatInput(endMs - spanMs), until: formatInput(endMs) };
+  const requestedMs = parseInput(draft.until) - parseInput(draft.from);
   const problem =
-    wantedMs > 0 && wantedMs <= MOST_MINUTES * 60_000
+    requestedMs > 0 && requestedMs <= MAX_MINUTES * 60_000
       ? null
       : `The start time must be before the end time, and the range cannot exceed ${TREND_DAYS} days.`;
   const submit = (event: FormEvent) => {
     event.preventDefault();
     if (problem !== null) return;
     setTyped(null);
-    onSpan(spanBetween(msOf(draft.from), msOf(draft.until), Date.now() - 60_000));
+    onSpan(spanBetween(parseInput(draft.from), parseInput(draft.until), Date.now() - 60_000));
   };
   const suffix = zone === 'utc' ? ' (UTC)' : '';
   return (
@@ -152,7 +161,7 @@ const SpanForm = ({ span, onSpan }: { readonly span: TrendSpan; readonly onSpan:
       </Button>
       <Button
         icon={ZoomOut}
-        disabledReason={span.minutes < MOST_MINUTES ? null : 'The chart already covers the full retention period.'}
+        disabledReason={span.minutes < MAX_MINUTES ? null : 'The chart already covers the full retention period.'}
         onClick={() => onSpan(spanBetween(endMs - 2 * spanMs, endMs + spanMs, Date.now()))}
       >
         Zoom out

@@ -1,27 +1,33 @@
 'use client';
 
-import type { Condition } from '@quorate/core/health/condition';
+// Stores which health checks the user has dismissed in this browser.
+
+import type { HealthCheck } from '@quorate/core/health/health-check';
 import { useEffect } from 'react';
-import { createRememberedText, usePreference } from '../../lib/preference';
+import { createTextPreference, usePreference } from '../../lib/preference';
 
-const remembered = createRememberedText('quorate.dismissed');
+const dismissedPreference = createTextPreference('quorate.dismissed');
 
-/** What is critical stays in view. A finding that says something else is another one. */
-export const canDismiss = ({ severity }: Condition): boolean => severity !== 'critical';
-const markOf = ({ code, subject, title }: Condition): string => [code, subject ?? '', title].join(' ');
-const write = (marks: readonly string[]): void => remembered.write(marks.join('\n'));
+/** Returns true if the health check may be dismissed. Critical checks always stay visible. */
+export const canDismiss = ({ severity }: HealthCheck): boolean => severity !== 'critical';
+/** Identifies a health check. The title is included, so a check reappears when its title changes. */
+const toCheckKey = ({ code, subject, title }: HealthCheck): string => [code, subject ?? '', title].join(' ');
+const write = (keys: readonly string[]): void => dismissedPreference.write(keys.join('\n'));
 
-/** Findings that somebody has put out of sight in this browser, until they are over: one that comes back is shown again. */
-export const useDismissed = (conditions: readonly Condition[]) => {
-  const marks = usePreference(remembered).split('\n').filter(Boolean);
-  const standing = marks.filter((mark) => conditions.some((condition) => markOf(condition) === mark));
-  const hasEnded = standing.length < marks.length;
+/**
+ * Tracks the dismissed health checks. A dismissal is forgotten when the check passes, so a recurring problem is shown
+ * again.
+ */
+export const useDismissed = (healthChecks: readonly HealthCheck[]) => {
+  const keys = usePreference(dismissedPreference).split('\n').filter(Boolean);
+  const activeKeys = keys.filter((key) => healthChecks.some((check) => toCheckKey(check) === key));
+  const hasResolvedChecks = activeKeys.length < keys.length;
   useEffect(() => {
-    if (hasEnded) write(standing);
+    if (hasResolvedChecks) write(activeKeys);
   });
   return {
-    has: (condition: Condition): boolean => canDismiss(condition) && standing.includes(markOf(condition)),
-    add: (condition: Condition): void => write([...standing, markOf(condition)]),
+    has: (check: HealthCheck): boolean => canDismiss(check) && activeKeys.includes(toCheckKey(check)),
+    add: (check: HealthCheck): void => write([...activeKeys, toCheckKey(check)]),
     clear: (): void => write([]),
   };
 };

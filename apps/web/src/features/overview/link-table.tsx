@@ -1,14 +1,14 @@
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { memberLabel } from '../../components/member-label';
 import { formatRoundTrip } from '../../lib/format';
+import { StatusLabel } from '../../ui/status-label';
 import { Cell, Head, RowHead, Table } from '../../ui/table';
-import { ToneMark } from '../../ui/tone-mark';
-import { linkWords } from './draw-status';
+import { LINK_STATE_STYLES } from './draw-status';
 
-/** The Raft links of the drawing, one row each. */
+/** Lists the Raft links of the topology diagram as a table. */
 export const LinkTable = ({ status }: { readonly status: ClusterStatus }) => {
-  const nameOf = (id: string): string => {
-    const member = status.members.find((one) => one.id === id);
+  const getName = (id: string): string => {
+    const member = status.members.find((candidate) => candidate.id === id);
     return member ? memberLabel(member) : id;
   };
   return (
@@ -25,10 +25,10 @@ export const LinkTable = ({ status }: { readonly status: ClusterStatus }) => {
       {status.links.map((link) => (
         <tr key={`${link.fromId}-${link.toId}`}>
           <RowHead>
-            {nameOf(link.fromId)} and {nameOf(link.toId)}
+            {getName(link.fromId)} and {getName(link.toId)}
           </RowHead>
           <Cell>
-            <ToneMark tone={linkWords[link.state].tone}>{linkWords[link.state].words}</ToneMark>
+            <StatusLabel tone={LINK_STATE_STYLES[link.state].tone}>{LINK_STATE_STYLES[link.state].label}</StatusLabel>
           </Cell>
           <Cell align="right">
             {link.rttMs === null ? <span className="text-faint">not measured</span> : formatRoundTrip(link.rttMs)}

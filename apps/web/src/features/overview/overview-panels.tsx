@@ -1,16 +1,17 @@
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import type { ReactNode } from 'react';
-import { ConditionsPanel } from './conditions-panel';
+import { HealthChecksPanel } from './health-checks-panel';
 import { TolerancePanel } from './tolerance-panel';
 import { TopologyPanel } from './topology-panel';
 
 type OverviewPanelsProps = {
   readonly status: ClusterStatus;
-  readonly isStale: boolean /** The summary of VMs and nodes. */;
+  readonly isStale: boolean;
+  /** The summary of VMs and nodes. */
   readonly compute: ReactNode;
 };
 
-/** What the cluster survives, how it is wired, and what is wrong with it. */
+/** The top panels of the Overview page: failure tolerance, topology, compute summary and health checks. */
 export const OverviewPanels = ({ status, isStale, compute }: OverviewPanelsProps) => (
   <>
     <div className="grid grid-cols-1 gap-4 lg:grid-cols-12">
@@ -22,6 +23,6 @@ export const OverviewPanels = ({ status, isStale, compute }: OverviewPanelsProps
       </div>
     </div>
     {compute}
-    <ConditionsPanel conditions={status.healthChecks} />
+    <HealthChecksPanel healthChecks={status.healthChecks} />
   </>
 );

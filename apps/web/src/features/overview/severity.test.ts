@@ -1,17 +1,17 @@
 import { describe, expect, it } from 'vitest';
-import { clusterOf, memberOf } from '../../lib/testing/cluster';
-import { describeCutTolerance, judgeTolerance } from './severity';
+import { createTestCluster, createTestMember } from '../../lib/testing/cluster';
+import { describePartitionedTolerance, evaluateTolerance } from './severity';
 
-const judge = (voters: number, down: number) =>
-  judgeTolerance(
-    clusterOf(
+const evaluate = (voters: number, down: number) =>
+  evaluateTolerance(
+    createTestCluster(
       Array.from({ length: voters }, (_, index) =>
-        memberOf(`r${index}`, { phase: index < down ? 'unreachable' : 'ready' }),
+        createTestMember(`r${index}`, { phase: index < down ? 'unreachable' : 'ready' }),
       ),
     ).quorum,
   );
 
-describe('judgeTolerance', () => {
+describe('evaluateTolerance', () => {
   it.each([
     [1, 0, 'warning', 'No redundancy'],
     [2, 0, 'warning', 'At risk'],
@@ -21,24 +21,28 @@ describe('judgeTolerance', () => {
     [5, 1, 'warning', 'Degraded'],
     [5, 2, 'warning', 'At risk'],
     [5, 3, 'critical', 'No quorum'],
-  ])('of %i voters with %i down is %s: %s', (voters, down, tone, words) =>
-    expect(judge(voters, down)).toEqual({ tone, words }),
+  ])('rates %i voters with %i down as %s: %s', (voters, down, tone, label) =>
+    expect(evaluate(voters, down)).toEqual({ tone, label }),
   );
 });
 
-describe('describeCutTolerance', () => {
-  const members = ['a', 'b', 'c'].map((id) => memberOf(id, { id, isLeader: id === 'a' }));
+describe('describePartitionedTolerance', () => {
+  const members = ['a', 'b', 'c'].map((id) => createTestMember(id, { id, isLeader: id === 'a' }));
   const cut = (toId: string) => ({ fromId: 'a', toId, state: 'cut' as const, rttMs: null });
-  it('says what the votes alone do not: a cut link costs tolerance although all voters are up', () => {
-    expect(describeCutTolerance(clusterOf(members, { links: [cut('b')] }))).toBe('does not survive another failure');
+  it('reports the reduced tolerance when a link is down although all voters are up', () => {
+    expect(describePartitionedTolerance(createTestCluster(members, { links: [cut('b')] }))).toBe(
+      'does not survive another failure',
+    );
   });
-  it('is silent while no link is cut, and where it costs nothing more', () => {
-    expect(describeCutTolerance(clusterOf(members))).toBeNull();
+  it('returns null when no link is down or the tolerance is unaffected', () => {
+    expect(describePartitionedTolerance(createTestCluster(members))).toBeNull();
     const five = ['a', 'b', 'c', 'd', 'e'].map((id) =>
-      memberOf(id, { id, role: id === 'e' ? 'learner' : 'voter', phase: id === 'e' ? 'catching-up' : 'ready' }),
+      createTestMember(id, { id, role: id === 'e' ? 'learner' : 'voter', phase: id === 'e' ? 'catching-up' : 'ready' }),
     );
     expect(
-      describeCutTolerance(clusterOf(five, { links: [cut('e')], quorum: clusterOf(five.slice(0, 4)).quorum })),
+      describePartitionedTolerance(
+        createTestCluster(five, { links: [cut('e')], quorum: createTestCluster(five.slice(0, 4)).quorum }),
+      ),
     ).toBeNull();
   });
 });

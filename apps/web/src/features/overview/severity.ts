@@ -1,33 +1,40 @@
+// Rates the cluster's failure tolerance and the severity of health checks for display.
+
 import type { ClusterStatus, QuorumReport } from '@quorate/core/api/cluster';
-import { presentCuts, reportCuts } from '@quorate/core/cluster/cuts';
+import { findCutLinks, reportPartitionedQuorum } from '@quorate/core/cluster/partitions';
 import { toQuorumMember } from '@quorate/core/cluster/quorum';
-import type { Severity } from '@quorate/core/health/condition';
+import type { Severity } from '@quorate/core/health/health-check';
 import type { Tone } from '../../ui/tone';
 
-export type Verdict = { readonly tone: Tone; readonly words: string };
+export type Verdict = { readonly tone: Tone; readonly label: string };
 
-/** How the tolerance of the cluster is to be taken, in one or two words. */
-export const judgeTolerance = (quorum: QuorumReport): Verdict => {
-  if (!quorum.hasQuorum) return { tone: 'critical', words: 'No quorum' };
-  if (quorum.voters === 1) return { tone: 'warning', words: 'No redundancy' };
-  if (quorum.toleranceNow === 0) return { tone: 'warning', words: 'At risk' };
-  if (quorum.toleranceNow < quorum.toleranceNominal) return { tone: 'warning', words: 'Degraded' };
-  return { tone: 'ok', words: 'Healthy' };
+/** Rates the cluster's failure tolerance with a tone and a short label. */
+export const evaluateTolerance = (quorum: QuorumReport): Verdict => {
+  if (!quorum.hasQuorum) return { tone: 'critical', label: 'No quorum' };
+  if (quorum.voters === 1) return { tone: 'warning', label: 'No redundancy' };
+  if (quorum.toleranceNow === 0) return { tone: 'warning', label: 'At risk' };
+  if (quorum.toleranceNow < quorum.toleranceNominal) return { tone: 'warning', label: 'Degraded' };
+  return { tone: 'ok', label: 'Healthy' };
 };
 
-/** How the severity of a finding is told. */
+/** The tone and label of each health check severity. */
 export const severityVerdicts = {
-  critical: { tone: 'critical', words: 'Critical' },
-  warning: { tone: 'warning', words: 'Warning' },
-  info: { tone: 'info', words: 'Info' },
+  critical: { tone: 'critical', label: 'Critical' },
+  warning: { tone: 'warning', label: 'Warning' },
+  info: { tone: 'info', label: 'Info' },
 } as const satisfies Record<Severity, Verdict>;
 
-/** What is survived with the links that are cut now, where that is less than the votes alone say; null where it is not. */
-export const describeCutTolerance = (status: Pick<ClusterStatus, 'members' | 'links' | 'quorum'>): string | null => {
+/**
+ * Describes the failure tolerance with the links that are currently down taken into account. Returns null unless it is
+ * worse than the number of reachable voters suggests.
+ */
+export const describePartitionedTolerance = (
+  status: Pick<ClusterStatus, 'members' | 'links' | 'quorum'>,
+): string | null => {
   const members = status.members.map(toQuorumMember);
-  const cut = presentCuts(members, status.links);
+  const cut = findCutLinks(members, status.links);
   if (cut.length === 0) return null;
-  const report = reportCuts({ members, down: [], cut });
+  const report = reportPartitionedQuorum({ members, down: [], cut });
   return report.hasQuorum === status.quorum.hasQuorum && report.toleranceNow >= status.quorum.toleranceNow
     ? null
     : report.summary;

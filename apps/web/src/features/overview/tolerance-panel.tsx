@@ -5,43 +5,43 @@ import { Unlink } from 'lucide-react';
 import { useEffect, useState } from 'react';
 import { PageLink } from '../../components/page-link';
 import { TimeText } from '../../components/time-text';
-import { capitalise, formatPlural, formatShortId } from '../../lib/format';
+import { capitalize, formatPlural, formatShortId } from '../../lib/format';
 import { CopyButton } from '../../ui/copy-button';
-import { ToneMark } from '../../ui/tone-mark';
-import { describeCutTolerance, judgeTolerance } from './severity';
+import { StatusLabel } from '../../ui/status-label';
+import { describePartitionedTolerance, evaluateTolerance } from './severity';
 import { VoteBar } from './vote-bar';
 
-/** The first thing to read: what this cluster survives, in words, then in figures. */
+/** The overview's main panel, which shows how many failures the cluster can tolerate, with the voter counts. */
 export const TolerancePanel = ({ status, isStale }: { readonly status: ClusterStatus; readonly isStale: boolean }) => {
   const { quorum } = status;
-  const cutWords = useLasting(describeCutTolerance(status));
+  const partitionSummary = useStableMessage(describePartitionedTolerance(status));
   const verdict =
-    cutWords === null || !quorum.hasQuorum
-      ? judgeTolerance(quorum)
-      : ({ tone: 'warning', words: 'Links down' } as const);
+    partitionSummary === null || !quorum.hasQuorum
+      ? evaluateTolerance(quorum)
+      : ({ tone: 'warning', label: 'Links down' } as const);
   return (
     <section
       aria-label="Failure tolerance"
       className="flex flex-col gap-5 rounded-xl border border-line bg-surface p-5 shadow-panel"
     >
       <div className="flex flex-col items-start gap-2.5">
-        <ToneMark tone={isStale ? 'neutral' : verdict.tone} pill>
-          {verdict.words}
+        <StatusLabel tone={isStale ? 'neutral' : verdict.tone} pill>
+          {verdict.label}
           {isStale && (
             <span>
               as of <TimeText at={status.observedAt} />
             </span>
           )}
-        </ToneMark>
+        </StatusLabel>
         <h1 className="text-2xl leading-tight font-semibold tracking-tight text-balance sm:text-[1.75rem]">
-          {capitalise(quorum.summary)}
+          {capitalize(quorum.summary)}
         </h1>
         <p className="max-w-prose text-soft">{explainTolerance(quorum)}</p>
-        {cutWords !== null && (
+        {partitionSummary !== null && (
           <p className="flex max-w-prose items-start gap-1.5 font-medium text-critical">
             <Unlink aria-hidden className="mt-0.5 size-4 shrink-0" />
             <span>
-              Some Raft links are down. Current failure tolerance: {cutWords}.{' '}
+              Some Raft links are down. Current failure tolerance: {partitionSummary}.{' '}
               <PageLink href="/simulator" className="underline underline-offset-4">
                 Open the failure simulator
               </PageLink>
@@ -55,17 +55,22 @@ export const TolerancePanel = ({ status, isStale }: { readonly status: ClusterSt
   );
 };
 
-/** Members that restart one after the other, as in an upgrade, find each other again within seconds: no link is cut then. */
-const RELINKED_WITHIN_MS = 5_000;
+/**
+ * How long a link must be down before it is reported. Members that restart one at a time, as in an upgrade, reconnect
+ * within seconds.
+ */
+const LINK_DOWN_DELAY_MS = 5_000;
 
-/** The words once they have held for a while; null sooner. */
-const useLasting = (words: string | null): string | null => {
-  const [lasting, setLasting] = useState<string | null>(null);
+/**
+ * Returns the message once it has been unchanged for `LINK_DOWN_DELAY_MS`. Returns null as soon as the message is null.
+ */
+const useStableMessage = (message: string | null): string | null => {
+  const [stable, setStable] = useState<string | null>(null);
   useEffect(() => {
-    const timer = setTimeout(() => setLasting(words), words === null ? 0 : RELINKED_WITHIN_MS);
+    const timer = setTimeout(() => setStable(message), message === null ? 0 : LINK_DOWN_DELAY_MS);
     return () => clearTimeout(timer);
-  }, [words]);
-  return words === null ? null : lasting;
+  }, [message]);
+  return message === null ? null : stable;
 };
 
 const explainTolerance = (quorum: QuorumReport): string => {
@@ -91,7 +96,7 @@ const ClusterFacts = ({ status }: { readonly status: ClusterStatus }) => (
       <dt className="text-faint">CA fingerprint</dt>
       <dd className="-my-1 flex items-center gap-0.5 font-mono">
         <span title={status.caFingerprint}>{formatShortId(status.caFingerprint.replace(/^sha256:/, ''))}</span>
-        <CopyButton text={status.caFingerprint} what="CA fingerprint" />
+        <CopyButton text={status.caFingerprint} description="CA fingerprint" />
       </dd>
     </div>
   </dl>

@@ -3,18 +3,18 @@
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { Suspense } from 'react';
 import { TopologyDrawing } from '../../components/topology/topology-drawing';
-import { createLazyPart, useTurn } from '../../lib/lazy-part';
+import { createLazyComponent, useDeferredRender } from '../../lib/lazy-component';
 import { navigate } from '../../lib/navigate';
 import { Panel } from '../../ui/panel';
-import { ToneMark } from '../../ui/tone-mark';
+import { StatusLabel } from '../../ui/status-label';
 import { describeDrawing, describeLinks, drawStatus } from './draw-status';
 
-const linkTable = createLazyPart(() => import('./link-table').then((file) => file.LinkTable));
+const linkTable = createLazyComponent(() => import('./link-table').then((file) => file.LinkTable));
 
-/** More would lie on top of each other; etcd itself advises against more than seven voters. */
-const MOST_DRAWN = 9;
+/** More replicas would overlap in the diagram. etcd recommends at most seven voters. */
+const MAX_DIAGRAM_REPLICAS = 9;
 
-/** Replicas and the Raft links between them, drawn, and as a table for those who read. */
+/** Shows the replicas and their Raft links as a diagram, with a table as the text alternative. */
 export const TopologyPanel = ({ status }: { readonly status: ClusterStatus }) => {
   const links = describeLinks(status);
   return (
@@ -23,15 +23,16 @@ export const TopologyPanel = ({ status }: { readonly status: ClusterStatus }) =>
       note={status.links.length === 0 ? undefined : 'Raft links and round-trip times'}
       actions={
         status.links.length === 0 ? undefined : (
-          <ToneMark tone={links.tone} pill>
-            Links: {links.words}
-          </ToneMark>
+          <StatusLabel tone={links.tone} pill>
+            Links: {links.label}
+          </StatusLabel>
         )
       }
     >
-      {status.members.length > MOST_DRAWN ? (
+      {status.members.length > MAX_DIAGRAM_REPLICAS ? (
         <p className="text-soft">
-          The diagram is limited to {MOST_DRAWN} replicas. The Replicas page lists all {status.members.length}.
+          The diagram is limited to {MAX_DIAGRAM_REPLICAS} replicas. The Replicas page lists all {status.members.length}
+          .
         </p>
       ) : (
         <TopologyDrawing
@@ -46,14 +47,14 @@ export const TopologyPanel = ({ status }: { readonly status: ClusterStatus }) =>
 };
 
 const LinkDetails = ({ status }: { readonly status: ClusterStatus }) => {
-  const isShown = useTurn(linkTable);
+  const isShown = useDeferredRender(linkTable);
   return (
     <details className="group mt-3 -mb-1">
       <summary className="w-fit rounded-sm text-xs text-soft underline-offset-4 select-none hover:underline">
         Show links as a table
       </summary>
       <div className="mt-2 rounded-lg border border-line">
-        <Suspense>{isShown && <linkTable.Part status={status} />}</Suspense>
+        <Suspense>{isShown && <linkTable.Component status={status} />}</Suspense>
       </div>
     </details>
   );

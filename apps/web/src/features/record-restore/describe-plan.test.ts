@@ -1,11 +1,19 @@
 import type { PlannedRecord, RecordRestorePlan } from '@quorate/core/api/record-restore';
 import { describe, expect, it } from 'vitest';
-import { earlierWords, inputOf, planWords, recordWords, restoredWords, wishWords, writesOf } from './describe-plan';
+import {
+  countWrites,
+  describePastRestore,
+  describePlan,
+  describePlannedRecord,
+  describeRestoredCount,
+  describeSelection,
+  toRestoreInput,
+} from './describe-plan';
 
 const SNAPSHOT = 'quorate-20260606T031500Z.db';
 const plan = (
   counts: Partial<RecordRestorePlan['counts']>,
-  part: Partial<RecordRestorePlan> = {},
+  overrides: Partial<RecordRestorePlan> = {},
 ): RecordRestorePlan => ({
   snapshot: { name: SNAPSHOT, revision: '9' },
   live: { name: 'live', revision: '12' },
@@ -13,9 +21,9 @@ const plan = (
   records: [],
   refusedKinds: [],
   onlyLive: 0,
-  ...part,
+  ...overrides,
 });
-const record = (part: Partial<PlannedRecord>): PlannedRecord => ({
+const record = (overrides: Partial<PlannedRecord>): PlannedRecord => ({
   path: 'schedules/a',
   kind: 'schedules',
   action: 'create',
@@ -23,47 +31,50 @@ const record = (part: Partial<PlannedRecord>): PlannedRecord => ({
   fields: [],
   snapshotRevision: '3',
   liveRevision: null,
-  ...part,
+  ...overrides,
 });
 
-describe('a plan to put records back', () => {
-  it('asks for paths or for a prefix', () => {
-    expect(inputOf({ snapshot: SNAPSHOT, paths: ['schedules/a'] })).toEqual({ name: SNAPSHOT, paths: ['schedules/a'] });
-    expect(inputOf({ snapshot: SNAPSHOT, paths: { prefix: 'schedules/' } })).toEqual({
+describe('record restore descriptions', () => {
+  it('selects records by paths or by prefix', () => {
+    expect(toRestoreInput({ snapshot: SNAPSHOT, paths: ['schedules/a'] })).toEqual({
+      name: SNAPSHOT,
+      paths: ['schedules/a'],
+    });
+    expect(toRestoreInput({ snapshot: SNAPSHOT, paths: { prefix: 'schedules/' } })).toEqual({
       name: SNAPSHOT,
       prefix: 'schedules/',
     });
-    expect([['a'], ['a', 'b'], { prefix: 'a/' }].map((paths) => wishWords({ snapshot: SNAPSHOT, paths }))).toEqual([
-      'a',
-      '2 records',
-      'all records with the prefix a/',
-    ]);
+    expect(
+      [['a'], ['a', 'b'], { prefix: 'a/' }].map((paths) => describeSelection({ snapshot: SNAPSHOT, paths })),
+    ).toEqual(['a', '2 records', 'all records with the prefix a/']);
   });
 
-  it('says what happens to what', () => {
-    expect(planWords(plan({ create: 1, change: 2, equal: 1 }))).toBe(
+  it('summarizes a plan', () => {
+    expect(describePlan(plan({ create: 1, change: 2, equal: 1 }))).toBe(
       '1 record will be created, 2 records will be updated and 1 record is unchanged.',
     );
     const kinds = { refusedKinds: [{ kind: 'access/sessions', records: 3, reason: 'x' }], onlyLive: 2 };
-    expect(planWords(plan({ refused: 1 }, kinds))).toBe(
+    expect(describePlan(plan({ refused: 1 }, kinds))).toBe(
       '4 records cannot be restored and 2 newer records will be kept.',
     );
-    expect(planWords(plan({}))).toBe('The backup contains no matching records.');
-    expect(writesOf(plan({ create: 1, change: 2, equal: 5 }))).toBe(3);
+    expect(describePlan(plan({}))).toBe('The backup contains no matching records.');
+    expect(countWrites(plan({ create: 1, change: 2, equal: 5 }))).toBe(3);
   });
 
-  it('tells of each record what changes, or why it stays', () => {
-    expect(recordWords(record({}))).toBeNull();
-    expect(recordWords(record({ action: 'change', fields: ['timing.cron', 'isPaused'] }))).toBe(
+  it("lists a record's changed fields, or the reason why it cannot be restored", () => {
+    expect(describePlannedRecord(record({}))).toBeNull();
+    expect(describePlannedRecord(record({ action: 'change', fields: ['timing.cron', 'isPaused'] }))).toBe(
       'timing.cron and isPaused',
     );
-    expect(recordWords(record({ action: 'refused', reason: 'is not in the snapshot' }))).toBe('is not in the snapshot');
+    expect(describePlannedRecord(record({ action: 'refused', reason: 'is not in the snapshot' }))).toBe(
+      'is not in the snapshot',
+    );
   });
 
-  it('tells how far it came', () => {
-    expect(restoredWords({ written: 1, planned: 1 })).toBe('1 record restored');
-    expect(restoredWords({ written: 3, planned: 9 })).toBe('3 of 9 records restored');
-    expect(earlierWords({ selection: 'schedules/*', by: 'ada', written: 2, planned: 2 })).toBe(
+  it('reports how many records were restored', () => {
+    expect(describeRestoredCount({ written: 1, planned: 1 })).toBe('1 record restored');
+    expect(describeRestoredCount({ written: 3, planned: 9 })).toBe('3 of 9 records restored');
+    expect(describePastRestore({ selection: 'schedules/*', by: 'ada', written: 2, planned: 2 })).toBe(
       'schedules/*: 2 records restored by ada',
     );
   });

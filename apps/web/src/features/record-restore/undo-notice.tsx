@@ -3,29 +3,29 @@
 import type { RecordRestore } from '@quorate/core/api/record-restore';
 import { Undo2 } from 'lucide-react';
 import { FailureNotice } from '../../components/failure-notice';
-import { useFrame } from '../../components/frame';
+import { usePageContext } from '../../components/page-context';
 import { TimeText } from '../../components/time-text';
 import { useApi } from '../../lib/api-context';
 import { formatList, formatPlural } from '../../lib/format';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
-import { restoredWords } from './describe-plan';
+import { describeRestoredCount } from './describe-plan';
 
 type UndoNoticeProps = {
   readonly restore: Pick<RecordRestore, 'id' | 'written' | 'planned' | 'undoUntil'>;
-  /** Of one that is over; absent: it was done just now. */
+  /** The title for a past restore. It is omitted for a restore that has just finished. */
   readonly title?: string;
   readonly onUndone: () => void;
 };
 
-/** What was written, with the way back; and what became of that. */
+/** Shows the result of a record restore with an Undo button, and then the result of the undo. */
 export const UndoNotice = ({ restore, title, onUndone }: UndoNoticeProps) => {
   const { recordRestore } = useApi();
-  const { refusalFor } = useFrame();
+  const { disabledReasonFor } = usePageContext();
   const undo = useChange({
-    run: (input: { readonly id: string; readonly skipChanged: boolean }, once) =>
-      recordRestore.undo.mutate(input, once),
+    run: (input: { readonly id: string; readonly skipChanged: boolean }, idempotency) =>
+      recordRestore.undo.mutate(input, idempotency),
     onSuccess: onUndone,
   });
   const start = (skipChanged: boolean): void => undo.mutate({ id: restore.id, skipChanged });
@@ -47,13 +47,13 @@ export const UndoNotice = ({ restore, title, onUndone }: UndoNoticeProps) => {
       <Notice
         tone={title === undefined ? 'ok' : 'neutral'}
         {...(title === undefined ? { role: 'status' } : {})}
-        title={title ?? restoredWords(restore)}
+        title={title ?? describeRestoredCount(restore)}
         actions={
           <Button
             size="small"
             icon={Undo2}
             busy={undo.isPending}
-            disabledReason={refusalFor('admin')}
+            disabledReason={disabledReasonFor('admin')}
             onClick={() => start(false)}
           >
             Undo
@@ -70,7 +70,7 @@ export const UndoNotice = ({ restore, title, onUndone }: UndoNoticeProps) => {
       {undo.failure && (
         <FailureNotice
           failure={undo.failure}
-          what="Failed to undo the restore"
+          errorTitle="Failed to undo the restore"
           hint={undo.failure.code === 'STALE_EDIT' ? '' : null}
         />
       )}

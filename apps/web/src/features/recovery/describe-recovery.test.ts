@@ -1,6 +1,6 @@
 import type { RecoveryPlanOutput, RecoveryStatus, Survivor } from '@quorate/core/api/recovery';
 import { describe, expect, it } from 'vitest';
-import { applyObstacle, describeSurvivor, secondsToWait, stageOf } from './describe-recovery';
+import { describeSurvivor, getRecoveryDisabledReason, getRecoveryStage, secondsToWait } from './describe-recovery';
 
 const recovery: NonNullable<RecoveryStatus['recovery']> = {
   kind: 'recover',
@@ -17,7 +17,7 @@ const recovery: NonNullable<RecoveryStatus['recovery']> = {
   isPast: false,
   steps: [],
 };
-const status = (part: Partial<RecoveryStatus> = {}): RecoveryStatus => ({
+const status = (overrides: Partial<RecoveryStatus> = {}): RecoveryStatus => ({
   name: 'n1',
   generation: 1,
   lostForMs: 45_000,
@@ -26,9 +26,9 @@ const status = (part: Partial<RecoveryStatus> = {}): RecoveryStatus => ({
   recovery: null,
   undoRefusal: 'there is no recovery to take back',
   undoConfirmation: null,
-  ...part,
+  ...overrides,
 });
-const survivor = (part: Partial<Survivor> = {}): Survivor => ({
+const survivor = (overrides: Partial<Survivor> = {}): Survivor => ({
   id: '2a',
   name: 'n2',
   isSelf: false,
@@ -37,7 +37,7 @@ const survivor = (part: Partial<Survivor> = {}): Survivor => ({
   answersAt: [],
   generation: null,
   refusal: null,
-  ...part,
+  ...overrides,
 });
 const report: NonNullable<Survivor['report']> = {
   v: 1,
@@ -69,102 +69,119 @@ const plan: RecoveryPlanOutput = {
   confirmation: 'n1-g2',
 };
 
-describe('where the wizard is', () => {
+describe('getRecoveryStage and secondsToWait', () => {
   it.each([
-    ['there is a quorum and nothing was recovered', { lostForMs: null }, 'calm'],
+    ['the cluster has quorum and was never recovered', { lostForMs: null }, 'calm'],
     ['the quorum is lost', {}, 'lost'],
-    ['a recovery was given up', { recovery: { ...recovery, outcome: 'failed' } }, 'lost'],
-    ['it was asked for', { recovery: { ...recovery, outcome: 'open', phase: null } }, 'under-way'],
-    ['this replica goes on alone', { lostForMs: null, generation: 2, recovery, undoRefusal: null }, 'recovered'],
-    ['it has just restarted and does not serve yet', { generation: 2, recovery }, 'recovered'],
-    ['the cluster has grown since', { lostForMs: null, generation: 2, recovery }, 'calm'],
-    ['the quorum is lost again after it had grown', { generation: 2, recovery: { ...recovery, isPast: true } }, 'lost'],
+    ['a recovery failed', { recovery: { ...recovery, outcome: 'failed' } }, 'lost'],
+    ['a recovery was requested', { recovery: { ...recovery, outcome: 'open', phase: null } }, 'under-way'],
     [
-      'the others were removed again since',
+      'this replica runs as the only voter',
+      { lostForMs: null, generation: 2, recovery, undoRefusal: null },
+      'recovered',
+    ],
+    ['the recovered replica has restarted and is not serving yet', { generation: 2, recovery }, 'recovered'],
+    ['replicas have joined since the recovery', { lostForMs: null, generation: 2, recovery }, 'calm'],
+    ['quorum is lost again after replicas joined', { generation: 2, recovery: { ...recovery, isPast: true } }, 'lost'],
+    [
+      'the replicas that joined were removed again',
       { lostForMs: null, generation: 2, recovery: { ...recovery, isPast: true }, undoRefusal: null },
       'recovered',
     ],
     ['the quorum of a later generation is lost', { generation: 3, recovery }, 'lost'],
-    ['it was taken back', { recovery: { ...recovery, kind: 'undo', phase: 'undone' } }, 'taken-back'],
+    ['the recovery was undone', { recovery: { ...recovery, kind: 'undo', phase: 'undone' } }, 'taken-back'],
     [
       'the quorum is lost again after the old voters were back',
       { recovery: { ...recovery, kind: 'undo', phase: 'undone', isPast: true } },
       'lost',
     ],
     [
-      'the old voters are back after that',
+      'the original voters are back after an undo',
       { lostForMs: null, recovery: { ...recovery, kind: 'undo', phase: 'undone' } },
       'calm',
     ],
-  ] as const)('%s', (_title, part, stage) => {
-    expect(stageOf(status(part))).toBe(stage);
+  ] as const)('%s', (_title, overrides, stage) => {
+    expect(getRecoveryStage(status(overrides))).toBe(stage);
   });
 
-  it('waits for the rest of the time that the quorum must have been lost', () => {
+  it('returns the remaining time for which quorum must stay lost', () => {
     expect(secondsToWait({ lostForMs: 4_200, neededMs: 20_000 })).toBe(16);
     expect(secondsToWait({ lostForMs: 20_000, neededMs: 20_000 })).toBeNull();
     expect(secondsToWait({ lostForMs: null, neededMs: 20_000 })).toBeNull();
   });
 });
 
-describe('what is said of a member', () => {
+describe('describeSurvivor', () => {
   it.each([
     ['this replica', { isSelf: true, name: 'n1' }, 'This replica', null],
-    ['this replica behind another one', { isSelf: true, name: 'n9' }, 'This replica', 'n1 has a more recent Raft log.'],
-    ['one that is gone', {}, 'Unreachable', null],
     [
-      'one that runs',
+      'this replica when another has a newer log',
+      { isSelf: true, name: 'n9' },
+      'This replica',
+      'n1 has a more recent Raft log.',
+    ],
+    ['an unreachable member', {}, 'Unreachable', null],
+    [
+      'a running member',
       { report, answersAt: ['https://n2:8443'] },
       'Running',
       'This replica will be stopped and must rejoin after the recovery.',
     ],
     [
-      'one that sees a quorum',
+      'a member that reports quorum',
       { report, answersAt: ['https://n2:8443'], refusal: 'there is a quorum' },
       'Reachable',
       'there is a quorum',
     ],
     [
-      'one of which only a port answers',
+      'a member that responds only on its peer port',
       { answersAt: ['https://n2:2380'] },
       'Reachable',
       'Stop this replica before you start the recovery.',
     ],
     [
-      'one of a later generation',
+      'a member of a later generation',
       { generation: 2, answersAt: ['https://n2:8443'] },
       'Generation 2',
       'The cluster has already been recovered without this replica.',
     ],
-  ] as const)('%s', (_title, part, words, detail) => {
+  ] as const)('%s', (_title, overrides, label, detail) => {
     expect(
-      describeSurvivor(survivor({ ...part, answersAt: [...('answersAt' in part ? part.answersAt : [])] }), plan),
-    ).toMatchObject({ words, detail });
+      describeSurvivor(
+        survivor({ ...overrides, answersAt: [...('answersAt' in overrides ? overrides.answersAt : [])] }),
+        plan,
+      ),
+    ).toMatchObject({ label, detail });
   });
 });
 
-describe('the button', () => {
+describe('getRecoveryDisabledReason', () => {
   const blocker = { text: 'n2 has a more recent Raft log', fix: 'Run the recovery on n2 instead.', canAccept: true };
   it.each([
-    ['waits for the quorum', status({ lostForMs: 19_500 }), {}, /recovery in 1 s/],
-    ['says what else is under way', status({ refusal: 'a restore is under way' }), {}, /cannot start: a restore/],
-    ['names what is in the way', status(), { plan: { ...plan, blockers: [blocker] } }, /more recent Raft log/],
+    ['waits in case quorum returns', status({ lostForMs: 19_500 }), {}, /recovery in 1 s/],
+    ['reports a conflicting operation', status({ refusal: 'a restore is under way' }), {}, /cannot start: a restore/],
+    ['reports a blocker', status(), { plan: { ...plan, blockers: [blocker] } }, /more recent Raft log/],
     [
-      'names what cannot be accepted',
+      'reports a blocker that cannot be overridden',
       status(),
       { acceptLoss: true, plan: { ...plan, blockers: [{ ...blocker, canAccept: false }] } },
       /more recent Raft log/,
     ],
-    ['wants the word', status(), { typed: 'n1' }, /Type n1-g2/],
-  ] as const)('%s', (_title, now, part, reason) => {
-    const wish = { plan, acceptLoss: false, typed: 'n1-g2', ...part };
-    expect(applyObstacle(now, { ...wish, plan: { ...plan, blockers: [...wish.plan.blockers] } })).toMatch(reason);
+    ['requires the confirmation text', status(), { typed: 'n1' }, /Type n1-g2/],
+  ] as const)('%s', (_title, currentStatus, overrides, reason) => {
+    const formState = { plan, acceptLoss: false, typed: 'n1-g2', ...overrides };
+    expect(
+      getRecoveryDisabledReason(currentStatus, {
+        ...formState,
+        plan: { ...plan, blockers: [...formState.plan.blockers] },
+      }),
+    ).toMatch(reason);
   });
 
-  it('can be pressed once the word is typed and what may be lost is accepted', () => {
-    expect(applyObstacle(status(), { plan, acceptLoss: false, typed: ' n1-g2 ' })).toBeNull();
+  it('returns null once the confirmation is typed and any data loss is accepted', () => {
+    expect(getRecoveryDisabledReason(status(), { plan, acceptLoss: false, typed: ' n1-g2 ' })).toBeNull();
     expect(
-      applyObstacle(status(), { plan: { ...plan, blockers: [blocker] }, acceptLoss: true, typed: 'n1-g2' }),
+      getRecoveryDisabledReason(status(), { plan: { ...plan, blockers: [blocker] }, acceptLoss: true, typed: 'n1-g2' }),
     ).toBeNull();
   });
 });

@@ -1,72 +1,84 @@
-/** What the wizard decides from what the replica tells: where it is, and the words for each member. Pure. */
+/**
+ * Derives the state of the quorum recovery wizard from the replica's recovery status: the current stage, the label of
+ * each member, and whether the recovery can start.
+ */
 import type { RecoveryPlanOutput, RecoveryStatus, Survivor } from '@quorate/core/api/recovery';
 import type { Tone } from '../../ui/tone';
 
 /**
- * `calm`: there is a quorum. `lost`: there is none, and nothing was asked of this loss. `under-way`. `recovered`: this replica is what goes on, and can be
- * taken back or has not grown yet. `taken-back`: the old data are in place again. What was recovered from an earlier loss counts for nothing in the next.
+ * The stage of the wizard. A recovery from an earlier quorum loss does not affect the stage during a new loss.
+ *
+ * `calm`: The cluster has quorum.
+ * `lost`: Quorum is lost, and no recovery is running or has completed for this loss.
+ * `under-way`: A recovery or its undo is running.
+ * `recovered`: The cluster was recovered from this replica, and no other replica has joined yet.
+ * `taken-back`: The recovery was undone, and the original data is in place again.
  */
 export type RecoveryStage = 'calm' | 'lost' | 'under-way' | 'recovered' | 'taken-back';
 
-export const stageOf = ({ recovery, lostForMs, generation, undoRefusal }: RecoveryStatus): RecoveryStage => {
+/** Returns the wizard's stage for a recovery status. */
+export const getRecoveryStage = ({ recovery, lostForMs, generation, undoRefusal }: RecoveryStatus): RecoveryStage => {
   if (recovery?.outcome === 'open') return 'under-way';
   const isDone = recovery?.outcome === 'done';
-  const isOfThisLoss = lostForMs !== null && recovery?.isPast === false;
+  const isForCurrentLoss = lostForMs !== null && recovery?.isPast === false;
   if (
     isDone &&
     recovery.kind === 'recover' &&
     recovery.toGeneration === generation &&
-    (undoRefusal === null || isOfThisLoss)
+    (undoRefusal === null || isForCurrentLoss)
   )
     return 'recovered';
-  if (isDone && recovery.kind === 'undo' && isOfThisLoss) return 'taken-back';
+  if (isDone && recovery.kind === 'undo' && isForCurrentLoss) return 'taken-back';
   return lostForMs === null ? 'calm' : 'lost';
 };
 
-/** Seconds until one may begin; null: that is not what it waits for. */
+/**
+ * Returns the number of seconds until a recovery may start. Returns null if quorum is not lost or has been lost for
+ * long enough.
+ */
 export const secondsToWait = ({
   lostForMs,
   neededMs,
 }: Pick<RecoveryStatus, 'lostForMs' | 'neededMs'>): number | null =>
   lostForMs === null || lostForMs >= neededMs ? null : Math.ceil((neededMs - lostForMs) / 1_000);
 
-export type SurvivorLook = { readonly tone: Tone; readonly words: string; readonly detail: string | null };
+export type SurvivorDescription = { readonly tone: Tone; readonly label: string; readonly detail: string | null };
 
-/** What is known of a member that may be left. */
+/** Returns the status label of a member that may have survived, and what that status means for the recovery. */
 export const describeSurvivor = (
   survivor: Survivor,
   plan: Pick<RecoveryPlanOutput, 'fromGeneration' | 'freshest'>,
-): SurvivorLook => {
-  const { isSelf, report, answersAt, generation, refusal, name } = survivor;
+): SurvivorDescription => {
+  const { isSelf, report, answersAt, generation, refusal: rejectionReason, name } = survivor;
   if (isSelf)
     return {
       tone: 'info',
-      words: 'This replica',
+      label: 'This replica',
       detail: name === plan.freshest ? null : `${plan.freshest} has a more recent Raft log.`,
     };
   if (generation !== null && generation > plan.fromGeneration)
     return {
       tone: 'critical',
-      words: `Generation ${generation}`,
+      label: `Generation ${generation}`,
       detail: 'The cluster has already been recovered without this replica.',
     };
-  if (report !== null && refusal === null)
+  if (report !== null && rejectionReason === null)
     return {
       tone: 'warning',
-      words: 'Running',
+      label: 'Running',
       detail: 'This replica will be stopped and must rejoin after the recovery.',
     };
   if (answersAt.length > 0)
     return {
       tone: 'critical',
-      words: 'Reachable',
-      detail: refusal ?? 'Stop this replica before you start the recovery.',
+      label: 'Reachable',
+      detail: rejectionReason ?? 'Stop this replica before you start the recovery.',
     };
-  return { tone: 'neutral', words: 'Unreachable', detail: null };
+  return { tone: 'neutral', label: 'Unreachable', detail: null };
 };
 
-/** Why the button cannot be pressed; null: it can. */
-export const applyObstacle = (
+/** Returns the reason why the recovery cannot be started, or null if it can. */
+export const getRecoveryDisabledReason = (
   status: Pick<RecoveryStatus, 'refusal' | 'lostForMs' | 'neededMs'>,
   {
     plan,
@@ -74,8 +86,9 @@ export const applyObstacle = (
     typed,
   }: { readonly plan: RecoveryPlanOutput; readonly acceptLoss: boolean; readonly typed: string },
 ): string | null => {
-  const wait = secondsToWait(status);
-  if (wait !== null) return `Quorum may still return automatically. You can start the recovery in ${wait} s.`;
+  const waitSeconds = secondsToWait(status);
+  if (waitSeconds !== null)
+    return `Quorum may still return automatically. You can start the recovery in ${waitSeconds} s.`;
   if (status.refusal !== null) return `The recovery cannot start: ${status.refusal}.`;
   const blocker = plan.blockers.find(({ canAccept }) => !(canAccept && acceptLoss));
   if (blocker !== undefined) return `The recovery is blocked: ${blocker.text}.`;

@@ -7,35 +7,38 @@ import { FailureNotice } from '../../components/failure-notice';
 import { FormCheckbox, FormText } from '../../components/form/fields';
 import { Form } from '../../components/form/form';
 import { useApiForm } from '../../components/form/use-api-form';
-import type { Reader } from '../../components/frame';
+import type { CurrentUser } from '../../components/page-context';
 import { Button } from '../../ui/button';
-import { applyObstacle } from './describe-recovery';
+import { getRecoveryDisabledReason } from './describe-recovery';
 import { useApplyRecovery } from './recovery-queries';
 
 type RecoveryConfirmProps = {
   readonly status: RecoveryStatus;
   readonly plan: RecoveryPlanOutput;
-  readonly reader: Reader;
+  readonly currentUser: CurrentUser;
 };
 
-/** What will happen, the word to type, and the button that says why it cannot be pressed. */
-export const RecoveryConfirm = ({ status, plan, reader }: RecoveryConfirmProps) => {
+/**
+ * The confirmation step of the quorum recovery wizard. It lists the consequences, asks for the confirmation text and
+ * starts the recovery.
+ */
+export const RecoveryConfirm = ({ status, plan, currentUser }: RecoveryConfirmProps) => {
   const { form, control, values } = useApiForm({
     schema: ApplyRecoveryInputSchema,
     defaultValues: { confirm: '', acceptLoss: false },
     toInput: ({ confirm, acceptLoss }) => ({ confirm: confirm.trim(), acceptLoss }),
   });
   const change = useApplyRecovery();
-  const roleObstacle =
-    reader.role === 'admin' ? null : `This action requires the admin role. Your role is ${reader.role}.`;
-  const obstacle =
-    roleObstacle ?? applyObstacle(status, { plan, acceptLoss: values.acceptLoss, typed: values.confirm });
+  const roleError =
+    currentUser.role === 'admin' ? null : `This action requires the admin role. Your role is ${currentUser.role}.`;
+  const disabledReason =
+    roleError ?? getRecoveryDisabledReason(status, { plan, acceptLoss: values.acceptLoss, typed: values.confirm });
   const canAccept = plan.blockers.length > 0 && plan.blockers.every((blocker) => blocker.canAccept);
   return (
     <Form
       form={form}
       className="flex flex-col gap-4"
-      isBlocked={obstacle !== null || change.isPending}
+      isBlocked={disabledReason !== null || change.isPending}
       onSubmit={(input) => change.mutate(input)}
     >
       <ul aria-label="Consequences" className="flex max-w-prose list-disc flex-col gap-1 pl-5">
@@ -79,10 +82,10 @@ export const RecoveryConfirm = ({ status, plan, reader }: RecoveryConfirmProps) 
         />
       </div>
       {change.failure && (
-        <FailureNotice failure={change.failure} what={`Failed to recover the cluster from ${plan.memberName}`} />
+        <FailureNotice failure={change.failure} errorTitle={`Failed to recover the cluster from ${plan.memberName}`} />
       )}
       <div>
-        <Button type="submit" look="danger" icon={LifeBuoy} disabledReason={obstacle} busy={change.isPending}>
+        <Button type="submit" variant="danger" icon={LifeBuoy} disabledReason={disabledReason} busy={change.isPending}>
           Recover from {plan.memberName}
         </Button>
       </div>

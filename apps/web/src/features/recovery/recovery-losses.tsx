@@ -1,9 +1,14 @@
+// The "Review possible data loss" step of the quorum recovery wizard.
+
 import type { RecoveryPlanOutput } from '@quorate/core/api/recovery';
 import { TextWithTimes } from '../../components/text-with-times';
-import { beginSentence, formatList } from '../../lib/format';
+import { capitalizeSentence, formatList } from '../../lib/format';
 import { Notice } from '../../ui/notice';
 
-/** What the rules of raft say about the writes that were acknowledged, and what has to be out of the way first. */
+/**
+ * Shows which acknowledged writes the recovery could lose according to the Raft rules, which replicas will be stopped,
+ * and any blocking issues.
+ */
 export const RecoveryLosses = ({ plan }: { readonly plan: RecoveryPlanOutput }) => (
   <>
     {plan.losses.length === 0 ? (
@@ -14,7 +19,7 @@ export const RecoveryLosses = ({ plan }: { readonly plan: RecoveryPlanOutput }) 
       <Notice tone="warning" title="Possible data loss">
         {plan.losses.map((loss) => (
           <p key={loss} className="wrap-anywhere">
-            <TextWithTimes text={beginSentence(loss)} />
+            <TextWithTimes text={capitalizeSentence(loss)} />
           </p>
         ))}
         <p className="text-soft">All writes in the Raft log of {plan.memberName} are preserved.</p>
@@ -33,7 +38,7 @@ export const RecoveryLosses = ({ plan }: { readonly plan: RecoveryPlanOutput }) 
         <ul aria-label="Blocking issues" className="flex list-disc flex-col gap-1 pl-5">
           {plan.blockers.map(({ text, fix }) => (
             <li key={text} className="wrap-anywhere">
-              {beginSentence(text)}. <span className="text-soft">{fix}</span>
+              {capitalizeSentence(text)}. <span className="text-soft">{fix}</span>
             </li>
           ))}
         </ul>
@@ -42,7 +47,7 @@ export const RecoveryLosses = ({ plan }: { readonly plan: RecoveryPlanOutput }) 
   </>
 );
 
-/** The same once it is decided. */
+/** Shows the possible data loss that was accepted when the recovery was confirmed. */
 export const ConfirmedLosses = ({ losses }: { readonly losses: readonly string[] }) =>
   losses.length === 0 ? (
     <p className="text-soft">No acknowledged writes were lost.</p>
@@ -50,7 +55,7 @@ export const ConfirmedLosses = ({ losses }: { readonly losses: readonly string[]
     <Notice tone="warning" title="Accepted risk of data loss">
       {losses.map((loss) => (
         <p key={loss} className="wrap-anywhere">
-          <TextWithTimes text={beginSentence(loss)} />
+          <TextWithTimes text={capitalizeSentence(loss)} />
         </p>
       ))}
     </Notice>

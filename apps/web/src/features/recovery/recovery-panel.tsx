@@ -2,32 +2,39 @@
 
 import { useQuery } from '@tanstack/react-query';
 import { FailureNotice } from '../../components/failure-notice';
-import type { Reader } from '../../components/frame';
+import type { CurrentUser } from '../../components/page-context';
 import { PageLink } from '../../components/page-link';
 import { useTRPC } from '../../lib/api-context';
-import { readFailure } from '../../lib/api-failure';
+import { toApiFailure } from '../../lib/api-failure';
 import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
 import { Skeleton } from '../../ui/skeleton';
-import { stageOf } from './describe-recovery';
+import { getRecoveryStage } from './describe-recovery';
 import { recoveryStatusQuery } from './recovery-queries';
 import { RecoveryWizard } from './recovery-wizard';
 
-/** Where this replica is: nothing to do, the steps of a recovery, or what was taken back. */
-export const RecoveryPanel = ({ reader }: { readonly reader: Reader }) => {
+/**
+ * The content of the Disaster recovery page. It shows the quorum recovery wizard, or a note that no recovery is needed
+ * if the cluster has quorum.
+ */
+export const RecoveryPanel = ({ currentUser }: { readonly currentUser: CurrentUser }) => {
   const query = useQuery(recoveryStatusQuery(useTRPC()));
   const status = query.data;
   if (!status) {
     if (!query.isError) return <Skeleton className="h-64 w-full" />;
     return (
-      <FailureNotice failure={readFailure(query.error)} what="Failed to load the recovery status" tone="warning" />
+      <FailureNotice
+        failure={toApiFailure(query.error)}
+        errorTitle="Failed to load the recovery status"
+        tone="warning"
+      />
     );
   }
-  const stage = stageOf(status);
-  if (stage === 'calm') return <Calm />;
+  const stage = getRecoveryStage(status);
+  if (stage === 'calm') return <HasQuorumPanel />;
   return (
     <>
-      {stage === 'taken-back' && <TakenBack name={status.name} />}
+      {stage === 'taken-back' && <RecoveryUndoneNotice name={status.name} />}
       {status.recovery?.outcome === 'failed' && !status.recovery.isPast && (
         <Notice tone="warning" role="status" title="The last recovery attempt failed">
           <p className="wrap-anywhere">{status.recovery.problem}</p>
@@ -37,16 +44,16 @@ export const RecoveryPanel = ({ reader }: { readonly reader: Reader }) => {
       <RecoveryWizard
         status={status}
         stage={stage === 'taken-back' ? 'lost' : stage}
-        isAway={query.isError}
-        reader={reader}
+        isUnreachable={query.isError}
+        currentUser={currentUser}
       />
     </>
   );
 };
 
-const linkLook = 'font-medium text-accent underline underline-offset-4';
+const linkClasses = 'font-medium text-accent underline underline-offset-4';
 
-const Calm = () => (
+const HasQuorumPanel = () => (
   <Panel title="The cluster has quorum">
     <div className="flex max-w-prose flex-col gap-2 text-soft">
       <p>
@@ -55,11 +62,11 @@ const Calm = () => (
       </p>
       <p>
         To prepare, you can{' '}
-        <PageLink href="/simulator" className={linkLook}>
+        <PageLink href="/simulator" className={linkClasses}>
           simulate failures
         </PageLink>{' '}
         and{' '}
-        <PageLink href="/backups" className={linkLook}>
+        <PageLink href="/backups" className={linkClasses}>
           check that your backups are verified
         </PageLink>
         . To return to an earlier state, restore a cluster backup.
@@ -68,7 +75,7 @@ const Calm = () => (
   </Panel>
 );
 
-const TakenBack = ({ name }: { readonly name: string }) => (
+const RecoveryUndoneNotice = ({ name }: { readonly name: string }) => (
   <Notice tone="info" role="status" title="The recovery was undone">
     <p>
       {name} is using its original data again. Start the other replicas now. The cluster resumes normal operation when a

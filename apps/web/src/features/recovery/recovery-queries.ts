@@ -1,60 +1,72 @@
 'use client';
 
+// Queries and mutations for quorum recovery, which restarts the cluster from the replica that serves the dashboard.
+
 import { queryOptions, useQueryClient } from '@tanstack/react-query';
 import { type ApiClient, type Trpc, useApi, useTRPC } from '../../lib/api-context';
 import { derivedQueryKey } from '../../lib/query-options';
 import { useChange } from '../../lib/use-change';
-import { stageOf } from './describe-recovery';
+import { getRecoveryStage } from './describe-recovery';
 
-/** No stream brings these while there is no quorum; the replica that answers is this one alone. */
-const STATUS_MS = 1_000;
-/** It reads the log of every survivor. */
-const PLAN_MS = 5_000;
+/**
+ * The status is polled, because subscriptions do not deliver it without quorum. The response describes only the serving
+ * replica.
+ */
+const POLL_STATUS_MS = 1_000;
+/** The plan is polled less often, because creating it reads the Raft log of every surviving replica. */
+const POLL_PLAN_MS = 5_000;
 
-/** Whether the replica that answers may go on alone, and how far it is with it. */
+/** Polls whether the serving replica can start a recovery, and the progress of a running recovery. */
 export const recoveryStatusQuery = (trpc: Trpc) =>
   trpc.recovery.status.queryOptions(undefined, {
     refetchInterval: ({ state }) =>
-      state.data !== undefined && ['calm', 'taken-back'].includes(stageOf(state.data)) ? PLAN_MS : STATUS_MS,
+      state.data !== undefined && ['calm', 'taken-back'].includes(getRecoveryStage(state.data))
+        ? POLL_PLAN_MS
+        : POLL_STATUS_MS,
     refetchIntervalInBackground: true,
   });
 
-/** Who is left, what may be lost, what is in the way: anew until it is decided. */
+/**
+ * Polls the recovery plan: the surviving replicas, the possible data loss and any blockers. `since` is the request time
+ * of the latest recovery. It is part of the query key, so that a plan from before that recovery is not reused.
+ */
 export const recoveryPlanQuery = (
   trpc: Trpc,
   api: ApiClient,
   {
-    isWanted,
+    enabled,
     since,
   }: {
-    readonly isWanted: boolean /** The newest recovery: what was planned before it holds no more. */;
+    readonly enabled: boolean;
     readonly since: string;
   },
 ) =>
   queryOptions({
     queryKey: derivedQueryKey(trpc.recovery.plan.pathKey(), { since }),
     queryFn: ({ signal }) => api.recovery.plan.query(undefined, { signal }),
-    enabled: isWanted,
-    refetchInterval: PLAN_MS,
+    enabled,
+    refetchInterval: POLL_PLAN_MS,
   });
 
+/** Returns a mutation that starts a quorum recovery. */
 export const useApplyRecovery = () => {
   const { recovery } = useApi();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   return useChange({
-    run: (input: { readonly confirm: string; readonly acceptLoss: boolean }, once) =>
-      recovery.start.mutate(input, once),
+    run: (input: { readonly confirm: string; readonly acceptLoss: boolean }, idempotency) =>
+      recovery.start.mutate(input, idempotency),
     onSettled: () => queryClient.invalidateQueries(trpc.recovery.status.queryFilter()),
   });
 };
 
+/** Returns a mutation that undoes the last quorum recovery. */
 export const useUndoRecovery = () => {
   const { recovery } = useApi();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   return useChange({
-    run: (input: { readonly confirm: string }, once) => recovery.undo.mutate(input, once),
+    run: (input: { readonly confirm: string }, idempotency) => recovery.undo.mutate(input, idempotency),
     onSettled: () => queryClient.invalidateQueries(trpc.recovery.status.queryFilter()),
   });
 };

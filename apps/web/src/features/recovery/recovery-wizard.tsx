@@ -3,49 +3,54 @@
 import type { RecoveryPlanOutput, RecoveryStatus } from '@quorate/core/api/recovery';
 import { useQuery } from '@tanstack/react-query';
 import { FailureNotice } from '../../components/failure-notice';
-import type { Reader } from '../../components/frame';
+import type { CurrentUser } from '../../components/page-context';
 import { WizardStep } from '../../components/wizard-step';
 import { useApi, useTRPC } from '../../lib/api-context';
-import { type ApiFailure, readFailure } from '../../lib/api-failure';
+import { type ApiFailure, toApiFailure } from '../../lib/api-failure';
 import { Panel } from '../../ui/panel';
 import { Skeleton } from '../../ui/skeleton';
 import type { RecoveryStage } from './describe-recovery';
 import { RecoveryConfirm } from './recovery-confirm';
 import { ConfirmedLosses, RecoveryLosses } from './recovery-losses';
-import { RecoveryNext } from './recovery-next';
 import { RecoveryProgress } from './recovery-progress';
 import { recoveryPlanQuery } from './recovery-queries';
+import { RecoveryResult } from './recovery-result';
 import { SurvivorList } from './survivor-list';
 
 type RecoveryWizardProps = {
   readonly status: RecoveryStatus;
   readonly stage: Exclude<RecoveryStage, 'calm' | 'taken-back'>;
-  /** The replica does not answer at the moment. */
-  readonly isAway: boolean;
-  readonly reader: Reader;
+  /** True if the replica is not responding at the moment. */
+  readonly isUnreachable: boolean;
+  readonly currentUser: CurrentUser;
 };
 
-/** Who is left, what may be lost, the word, what happens, and what comes next. */
-export const RecoveryWizard = ({ status, stage, isAway, reader }: RecoveryWizardProps) => {
-  const isChoosing = stage === 'lost';
+/**
+ * The five steps of a quorum recovery: check the survivors, review the data loss, confirm, monitor the progress and add
+ * replicas.
+ */
+export const RecoveryWizard = ({ status, stage, isUnreachable, currentUser }: RecoveryWizardProps) => {
+  const isAwaitingConfirmation = stage === 'lost';
   const query = useQuery(
-    recoveryPlanQuery(useTRPC(), useApi(), { isWanted: isChoosing, since: status.recovery?.askedAt ?? '' }),
+    recoveryPlanQuery(useTRPC(), useApi(), { enabled: isAwaitingConfirmation, since: status.recovery?.askedAt ?? '' }),
   );
-  const plan = isChoosing ? query.data : undefined;
-  const early = isChoosing ? 'active' : 'done';
+  const plan = isAwaitingConfirmation ? query.data : undefined;
+  const planningStepState = isAwaitingConfirmation ? 'active' : 'done';
   return (
     <Panel title={`Recover the cluster from ${status.name}`}>
       <ol aria-label="Recovery" className="flex flex-col gap-6">
-        <WizardStep number={1} title="Check the surviving replicas" state={early}>
-          {isChoosing && <WhoIsLeft plan={plan} failure={query.isError ? readFailure(query.error) : null} />}
+        <WizardStep number={1} title="Check the surviving replicas" state={planningStepState}>
+          {isAwaitingConfirmation && (
+            <SurvivorsStep plan={plan} failure={query.isError ? toApiFailure(query.error) : null} />
+          )}
         </WizardStep>
-        <WizardStep number={2} title="Review possible data loss" state={early}>
+        <WizardStep number={2} title="Review possible data loss" state={planningStepState}>
           {plan && <RecoveryLosses plan={plan} />}
-          {!isChoosing && status.recovery && <ConfirmedLosses losses={status.recovery.losses} />}
+          {!isAwaitingConfirmation && status.recovery && <ConfirmedLosses losses={status.recovery.losses} />}
         </WizardStep>
-        <WizardStep number={3} title="Confirm" state={early}>
-          {plan && <RecoveryConfirm status={status} plan={plan} reader={reader} />}
-          {!isChoosing && status.recovery && (
+        <WizardStep number={3} title="Confirm" state={planningStepState}>
+          {plan && <RecoveryConfirm status={status} plan={plan} currentUser={currentUser} />}
+          {!isAwaitingConfirmation && status.recovery && (
             <p className="text-soft">
               Confirmed by {status.recovery.by}. The cluster generation changes from {status.recovery.fromGeneration} to{' '}
               {status.recovery.toGeneration}.
@@ -55,27 +60,28 @@ export const RecoveryWizard = ({ status, stage, isAway, reader }: RecoveryWizard
         <WizardStep
           number={4}
           title="Monitor the recovery"
-          state={isChoosing ? 'waiting' : stage === 'under-way' ? 'active' : 'done'}
+          state={isAwaitingConfirmation ? 'waiting' : stage === 'under-way' ? 'active' : 'done'}
         >
-          {!isChoosing && status.recovery && (
-            <RecoveryProgress recovery={status.recovery} name={status.name} isAway={isAway} />
+          {!isAwaitingConfirmation && status.recovery && (
+            <RecoveryProgress recovery={status.recovery} name={status.name} isUnreachable={isUnreachable} />
           )}
         </WizardStep>
         <WizardStep number={5} title="Add replicas" state={stage === 'recovered' ? 'active' : 'waiting'}>
-          {stage === 'recovered' && <RecoveryNext status={status} reader={reader} />}
+          {stage === 'recovered' && <RecoveryResult status={status} currentUser={currentUser} />}
         </WizardStep>
       </ol>
     </Panel>
   );
 };
 
-type WhoIsLeftProps = {
-  readonly plan: RecoveryPlanOutput | undefined /** Why it could not be read; null when it could. */;
+type SurvivorsStepProps = {
+  readonly plan: RecoveryPlanOutput | undefined;
+  /** The error from loading the plan, or null. */
   readonly failure: ApiFailure | null;
 };
 
-/** The first step: before anything is given up, who might still be there. */
-const WhoIsLeft = ({ plan, failure }: WhoIsLeftProps) => (
+/** The first step, which lists the replicas that may still be available before the user gives up on them. */
+const SurvivorsStep = ({ plan, failure }: SurvivorsStepProps) => (
   <>
     <p className="max-w-prose text-soft">
       If a replica is only powered off or partitioned, start or reconnect it instead. Quorum then returns automatically,
@@ -83,7 +89,11 @@ const WhoIsLeft = ({ plan, failure }: WhoIsLeftProps) => (
     </p>
     {!plan && !failure && <Skeleton className="h-28 w-full" />}
     {failure && (
-      <FailureNotice failure={failure} what="Failed to load the status of the surviving replicas" tone="warning" />
+      <FailureNotice
+        failure={failure}
+        errorTitle="Failed to load the status of the surviving replicas"
+        tone="warning"
+      />
     )}
     {plan && <SurvivorList plan={plan} />}
   </>

@@ -3,10 +3,10 @@ import { memberLabel } from '../../components/member-label';
 import { TimeText } from '../../components/time-text';
 import { formatCount } from '../../lib/format';
 import { Fact } from '../../ui/fact';
-import { ToneMark } from '../../ui/tone-mark';
+import { StatusLabel } from '../../ui/status-label';
 import { describeSurvivor } from './describe-recovery';
 
-/** Every member: whether it answers, and how far its log goes. */
+/** Lists every member for the quorum recovery wizard, with its reachability and the position of its Raft log. */
 export const SurvivorList = ({ plan }: { readonly plan: RecoveryPlanOutput }) => (
   <ul
     aria-label="Replica status"
@@ -20,8 +20,8 @@ export const SurvivorList = ({ plan }: { readonly plan: RecoveryPlanOutput }) =>
 
 const SurvivorItem = ({ survivor, plan }: { readonly survivor: Survivor; readonly plan: RecoveryPlanOutput }) => {
   const { report, answersAt, role } = survivor;
-  const look = describeSurvivor(survivor, plan);
-  const behind = plan.survivors.find(({ memberId }) => memberId === survivor.id)?.entriesBehind ?? null;
+  const description = describeSurvivor(survivor, plan);
+  const entriesBehind = plan.survivors.find(({ memberId }) => memberId === survivor.id)?.entriesBehind ?? null;
   return (
     <li aria-label={memberLabel(survivor)} className="flex min-w-0 flex-col gap-2.5 bg-surface px-4 py-3">
       <div className="flex items-start justify-between gap-3">
@@ -29,12 +29,12 @@ const SurvivorItem = ({ survivor, plan }: { readonly survivor: Survivor; readonl
           {memberLabel(survivor)}
           {role !== 'voter' && <span className="font-normal text-soft"> ({role})</span>}
         </span>
-        <ToneMark tone={look.tone} pill>
-          {look.words}
-        </ToneMark>
+        <StatusLabel tone={description.tone} pill>
+          {description.label}
+        </StatusLabel>
       </div>
-      {look.detail !== null && <p className="text-soft wrap-anywhere">{look.detail}</p>}
-      {answersAt.length > 0 && look.tone === 'critical' && (
+      {description.detail !== null && <p className="text-soft wrap-anywhere">{description.detail}</p>}
+      {answersAt.length > 0 && description.tone === 'critical' && (
         <p className="font-mono text-xs text-soft wrap-anywhere">{answersAt.join(' ')}</p>
       )}
       {report === null ? (
@@ -44,7 +44,9 @@ const SurvivorItem = ({ survivor, plan }: { readonly survivor: Survivor; readonl
           <Fact name="Last log term and index">
             {report.lastTerm}, {formatCount(report.lastIndex)}
           </Fact>
-          <Fact name="Log entries behind">{behind === null || behind === '0' ? '0' : formatCount(behind)}</Fact>
+          <Fact name="Log entries behind">
+            {entriesBehind === null || entriesBehind === '0' ? '0' : formatCount(entriesBehind)}
+          </Fact>
           <Fact name="Last write">
             <TimeText at={new Date(report.lastWriteAtMs).toISOString()} />
           </Fact>

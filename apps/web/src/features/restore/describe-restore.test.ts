@@ -1,92 +1,98 @@
 import { describe, expect, it } from 'vitest';
 import {
-  changingKinds,
-  describeCounted,
   describeReplica,
-  isOver,
-  nameCheck,
-  sortFindings,
-  stageOf,
-  titleOf,
-  tookOf,
+  describeRestoredCounts,
+  formatRestoreDuration,
+  getChangedKinds,
+  getCheckLabel,
+  getRestoreStage,
+  getRestoreTitle,
+  isRestoreFinished,
+  sortChecks,
 } from './describe-restore';
-import { planOf, restoreOf, SNAPSHOT } from './testing/restores';
+import { createRestorePlan, createRestoreStatus, SNAPSHOT } from './testing/restores';
 
-describe('stageOf', () => {
+describe('getRestoreStage', () => {
   it.each([
-    ['prepare', restoreOf('preparing', ['preparing', null])],
-    ['prepare', restoreOf('prepared', ['prepared', 'silent'])],
-    ['change', restoreOf('prepared', ['committed', 'prepared'])],
-    ['change', restoreOf('committed', ['prepared', 'prepared'])],
-    ['change', restoreOf('switched', ['silent', 'silent'])],
-    ['change', restoreOf('done', ['done', 'silent'])],
-    ['change', restoreOf('returning', ['aborted', 'aborted'])],
-    ['done', restoreOf('done', ['done', 'done'])],
-    ['done', restoreOf('done', [])],
-    ['given-up', restoreOf('aborted', ['prepared', 'silent'])],
-  ] as const)('is %s', (stage, status) => {
-    expect(stageOf(status)).toBe(stage);
-    expect(isOver(status)).toBe(stage === 'done' || stage === 'given-up');
+    ['prepare', createRestoreStatus('preparing', ['preparing', null])],
+    ['prepare', createRestoreStatus('prepared', ['prepared', 'silent'])],
+    ['change', createRestoreStatus('prepared', ['committed', 'prepared'])],
+    ['change', createRestoreStatus('committed', ['prepared', 'prepared'])],
+    ['change', createRestoreStatus('switched', ['silent', 'silent'])],
+    ['change', createRestoreStatus('done', ['done', 'silent'])],
+    ['change', createRestoreStatus('returning', ['aborted', 'aborted'])],
+    ['done', createRestoreStatus('done', ['done', 'done'])],
+    ['done', createRestoreStatus('done', [])],
+    ['given-up', createRestoreStatus('aborted', ['prepared', 'silent'])],
+  ] as const)('returns %s', (stage, status) => {
+    expect(getRestoreStage(status)).toBe(stage);
+    expect(isRestoreFinished(status)).toBe(stage === 'done' || stage === 'given-up');
   });
 });
 
 describe('describeReplica', () => {
-  it('takes silence for a restart only while all change over', () => {
-    expect(describeReplica({ isReachable: false, phase: null }, 'change').words).toBe('Restarting');
+  it('treats an unreachable replica as restarting only while the replicas switch data', () => {
+    expect(describeReplica({ isReachable: false, phase: null }, 'change').label).toBe('Restarting');
     expect(describeReplica({ isReachable: false, phase: null }, 'prepare')).toEqual({
       tone: 'warning',
-      words: 'Unreachable',
+      label: 'Unreachable',
     });
-    expect(describeReplica({ isReachable: false, phase: null }, 'given-up').words).toBe('Unreachable');
+    expect(describeReplica({ isReachable: false, phase: null }, 'given-up').label).toBe('Unreachable');
   });
-  it('says how far it is', () => {
-    expect(describeReplica({ isReachable: true, phase: null }, 'prepare').words).toBe('Pending');
-    expect(describeReplica({ isReachable: true, phase: 'done' }, 'change')).toEqual({ tone: 'ok', words: 'Running' });
-    expect(describeReplica({ isReachable: true, phase: 'aborted' }, 'given-up').words).toBe('Unchanged');
+  it('labels the phase of a reachable replica', () => {
+    expect(describeReplica({ isReachable: true, phase: null }, 'prepare').label).toBe('Pending');
+    expect(describeReplica({ isReachable: true, phase: 'done' }, 'change')).toEqual({ tone: 'ok', label: 'Running' });
+    expect(describeReplica({ isReachable: true, phase: 'aborted' }, 'given-up').label).toBe('Unchanged');
   });
 });
 
-describe('titleOf', () => {
-  it('tells a restore at each stage', () => {
-    expect(titleOf(restoreOf('preparing', []))).toBe(`Restoring the cluster from ${SNAPSHOT}`);
-    expect(titleOf(restoreOf('done', []))).toBe(`The cluster was restored from ${SNAPSHOT}`);
-    expect(titleOf(restoreOf('aborted', []))).toBe('The restore was aborted, and no data was changed');
+describe('getRestoreTitle', () => {
+  it('describes a restore at each stage', () => {
+    expect(getRestoreTitle(createRestoreStatus('preparing', []))).toBe(`Restoring the cluster from ${SNAPSHOT}`);
+    expect(getRestoreTitle(createRestoreStatus('done', []))).toBe(`The cluster was restored from ${SNAPSHOT}`);
+    expect(getRestoreTitle(createRestoreStatus('aborted', []))).toBe(
+      'The restore was aborted, and no data was changed',
+    );
   });
-  it('tells an undo at each stage', () => {
+  it('describes an undo at each stage', () => {
     const undo = { kind: 'undo', name: null } as const;
-    expect(titleOf(restoreOf('committed', [], undo))).toBe('Undoing the restore');
-    expect(titleOf(restoreOf('done', [], undo))).toBe('The restore was undone');
-    expect(titleOf(restoreOf('aborted', [], undo))).toBe('The undo was aborted, and no data was changed');
+    expect(getRestoreTitle(createRestoreStatus('committed', [], undo))).toBe('Undoing the restore');
+    expect(getRestoreTitle(createRestoreStatus('done', [], undo))).toBe('The restore was undone');
+    expect(getRestoreTitle(createRestoreStatus('aborted', [], undo))).toBe(
+      'The undo was aborted, and no data was changed',
+    );
   });
 });
 
-describe('what came of it', () => {
-  it('says how long it took, as far as it is known', () => {
-    expect(tookOf(restoreOf('done', []))).toBe('8 s');
-    expect(tookOf(restoreOf('preparing', [], { steps: [] }))).toBe('0 s');
+describe('restore result', () => {
+  it('reports the duration up to the last known step', () => {
+    expect(formatRestoreDuration(createRestoreStatus('done', []))).toBe('8 s');
+    expect(formatRestoreDuration(createRestoreStatus('preparing', [], { steps: [] }))).toBe('0 s');
   });
-  it('says what was counted', () => {
+  it('reports whether the record counts match the backup', () => {
     const counts = { kinds: 1, records: 3, differences: [] };
-    expect(describeCounted({ counts: null })).toBeNull();
-    expect(describeCounted({ counts })).toBe('Restored 3 records of 1 type. All record counts match the backup.');
-    const odd = { ...counts, differences: [{ kind: 'jobs', inSnapshot: 4, restored: 3 }] };
-    expect(describeCounted({ counts: odd })).toBe(
+    expect(describeRestoredCounts({ counts: null })).toBeNull();
+    expect(describeRestoredCounts({ counts })).toBe(
+      'Restored 3 records of 1 type. All record counts match the backup.',
+    );
+    const mismatched = { ...counts, differences: [{ kind: 'jobs', inSnapshot: 4, restored: 3 }] };
+    expect(describeRestoredCounts({ counts: mismatched })).toBe(
       'Restored 3 records of 1 type. The record count differs from the backup for 1 type.',
     );
   });
 });
 
-describe('what a plan says', () => {
-  it('shows the kinds that change, and those of which nobody can say', () => {
+describe('restore plan', () => {
+  it('lists the kinds that change or whose changes are unknown', () => {
     const same = { kind: 'ca', inSnapshot: 1, now: 1, lost: 0, returning: 0 };
     const edited = { kind: 'access', inSnapshot: 4, now: 4, lost: 1, returning: 0 };
     const unknown = { kind: 'jobs', inSnapshot: 4, now: 4, lost: null, returning: null };
-    expect(changingKinds(planOf({ changes: [same, edited, unknown] })).map(({ kind }) => kind)).toEqual([
+    expect(getChangedKinds(createRestorePlan({ changes: [same, edited, unknown] })).map(({ kind }) => kind)).toEqual([
       'access',
       'jobs',
     ]);
   });
-  it('puts first what needs attention', () => {
+  it('sorts failed checks and warnings first', () => {
     const check = (outcome: 'passed' | 'warning' | 'failed') => ({
       check: outcome,
       replica: null,
@@ -94,15 +100,15 @@ describe('what a plan says', () => {
       detail: '',
       fix: null,
     });
-    expect(sortFindings([check('passed'), check('warning'), check('failed')]).map(({ outcome }) => outcome)).toEqual([
+    expect(sortChecks([check('passed'), check('warning'), check('failed')]).map(({ outcome }) => outcome)).toEqual([
       'failed',
       'warning',
       'passed',
     ]);
   });
-  it('names a replica, or what was looked at', () => {
-    expect(nameCheck({ check: 'replica', replica: 'r2' })).toBe('r2');
-    expect(nameCheck({ check: 'ca', replica: null })).toBe('Cluster CA');
-    expect(nameCheck({ check: 'later', replica: null })).toBe('later');
+  it('labels a check with its replica or its subject', () => {
+    expect(getCheckLabel({ check: 'replica', replica: 'r2' })).toBe('r2');
+    expect(getCheckLabel({ check: 'ca', replica: null })).toBe('Cluster CA');
+    expect(getCheckLabel({ check: 'later', replica: null })).toBe('later');
   });
 });

@@ -1,59 +1,68 @@
-/** A restore of the whole cluster in words. Pure. */
+/** Derives the stage and the display text of a full cluster restore from its status and its plan. */
 import type { RestorePlan, RestoreStatus } from '@quorate/core/api/restore';
 import type { RestorePhase } from '@quorate/core/restore/operation';
 import { formatPlural, formatSpan } from '../../lib/format';
 import type { Tone } from '../../ui/tone';
 
 type Replica = RestoreStatus['replicas'][number];
-/** `prepare`: nothing has changed; `change`: it is decided, replicas restart; the others are over. */
+/**
+ * The stage of a restore. In `prepare`, no data has changed yet. In `change`, the restore is committed and the replicas
+ * restart. `done` and `given-up` (aborted) are final.
+ */
 export type RestoreStage = 'prepare' | 'change' | 'done' | 'given-up';
 
-const FORWARD: ReadonlySet<RestorePhase> = new Set([
+/** The replica phases that show that the restore has been committed. */
+const COMMITTED_PHASES: ReadonlySet<RestorePhase> = new Set([
   'committed',
   'switched',
   'failed',
   'done',
 ] satisfies RestorePhase[]);
 
-export const stageOf = ({ phase, replicas }: Pick<RestoreStatus, 'phase' | 'replicas'>): RestoreStage => {
+/** Returns the stage of a restore. A restore is done only when every replica reports that it is done. */
+export const getRestoreStage = ({ phase, replicas }: Pick<RestoreStatus, 'phase' | 'replicas'>): RestoreStage => {
   if (phase === 'aborted') return 'given-up';
   if (phase === 'done') return replicas.every((replica) => replica.phase === 'done') ? 'done' : 'change';
-  const isDecided = replicas.some((replica) => replica.phase !== null && FORWARD.has(replica.phase));
-  return (phase === 'preparing' || phase === 'prepared') && !isDecided ? 'prepare' : 'change';
+  const isCommitted = replicas.some((replica) => replica.phase !== null && COMMITTED_PHASES.has(replica.phase));
+  return (phase === 'preparing' || phase === 'prepared') && !isCommitted ? 'prepare' : 'change';
 };
 
-/** No further look is needed: it is done on every replica, or was given up. */
-export const isOver = (status: Pick<RestoreStatus, 'phase' | 'replicas'>): boolean =>
-  ['done', 'given-up'].includes(stageOf(status));
+/** Returns true if the restore is done on every replica or was aborted. */
+export const isRestoreFinished = (status: Pick<RestoreStatus, 'phase' | 'replicas'>): boolean =>
+  ['done', 'given-up'].includes(getRestoreStage(status));
 
-const phases = {
-  preparing: { tone: 'info', words: 'Preparing' },
-  prepared: { tone: 'info', words: 'Prepared' },
-  committed: { tone: 'info', words: 'Switching data' },
-  switched: { tone: 'info', words: 'Starting' },
-  failed: { tone: 'warning', words: 'Failed to start' },
-  done: { tone: 'ok', words: 'Running' },
-  returning: { tone: 'warning', words: 'Rolling back' },
-  aborted: { tone: 'neutral', words: 'Unchanged' },
-} as const satisfies Record<RestorePhase, { readonly tone: Tone; readonly words: string }>;
+const phaseStyles = {
+  preparing: { tone: 'info', label: 'Preparing' },
+  prepared: { tone: 'info', label: 'Prepared' },
+  committed: { tone: 'info', label: 'Switching data' },
+  switched: { tone: 'info', label: 'Starting' },
+  failed: { tone: 'warning', label: 'Failed to start' },
+  done: { tone: 'ok', label: 'Running' },
+  returning: { tone: 'warning', label: 'Rolling back' },
+  aborted: { tone: 'neutral', label: 'Unchanged' },
+} as const satisfies Record<RestorePhase, { readonly tone: Tone; readonly label: string }>;
 
-/** How far one replica is. One that does not answer while all change over restarts; at any other time it is missing. */
+/**
+ * Returns the status label of one replica. An unreachable replica is shown as restarting while the replicas switch
+ * data, because a restart is expected then.
+ */
 export const describeReplica = (
   { isReachable, phase }: Pick<Replica, 'isReachable' | 'phase'>,
   stage: RestoreStage,
-): { tone: Tone; words: string } => {
+): { tone: Tone; label: string } => {
   if (!isReachable)
-    return stage === 'change' ? { tone: 'info', words: 'Restarting' } : { tone: 'warning', words: 'Unreachable' };
-  return phase === null ? { tone: 'neutral', words: 'Pending' } : phases[phase];
+    return stage === 'change' ? { tone: 'info', label: 'Restarting' } : { tone: 'warning', label: 'Unreachable' };
+  return phase === null ? { tone: 'neutral', label: 'Pending' } : phaseStyles[phase];
 };
 
-export const titleOf = ({
+/** Returns the headline of a restore or an undo at its current stage. */
+export const getRestoreTitle = ({
   kind,
   name,
   phase,
   replicas,
 }: Pick<RestoreStatus, 'kind' | 'name' | 'phase' | 'replicas'>): string => {
-  const stage = stageOf({ phase, replicas });
+  const stage = getRestoreStage({ phase, replicas });
   if (kind === 'undo') {
     if (stage === 'done') return 'The restore was undone';
     return stage === 'given-up' ? 'The undo was aborted, and no data was changed' : 'Undoing the restore';
@@ -64,27 +73,30 @@ export const titleOf = ({
     : `Restoring the cluster from ${name ?? 'a backup'}`;
 };
 
-/** From the order to the last step that is known, such as "8 s". */
-export const tookOf = ({ startedAt, steps }: Pick<RestoreStatus, 'startedAt' | 'steps'>): string => {
+/** Formats the time from the start to the last known step, for example "8 s". */
+export const formatRestoreDuration = ({ startedAt, steps }: Pick<RestoreStatus, 'startedAt' | 'steps'>): string => {
   const last = steps.at(-1)?.at ?? startedAt;
   return formatSpan(Math.max(0, Date.parse(last) - Date.parse(startedAt)));
 };
 
-/** What came back, in a sentence; null: it was not counted. */
-export const describeCounted = ({ counts }: Pick<RestoreStatus, 'counts'>): string | null => {
+/**
+ * Describes how many records were restored and whether the counts match the backup. Returns null if the records were
+ * not counted.
+ */
+export const describeRestoredCounts = ({ counts }: Pick<RestoreStatus, 'counts'>): string | null => {
   if (counts === null) return null;
-  const all = `${formatPlural(counts.records, 'record')} of ${formatPlural(counts.kinds, 'type')}`;
-  if (counts.differences.length === 0) return `Restored ${all}. All record counts match the backup.`;
-  return `Restored ${all}. The record count differs from the backup for ${formatPlural(counts.differences.length, 'type')}.`;
+  const totals = `${formatPlural(counts.records, 'record')} of ${formatPlural(counts.kinds, 'type')}`;
+  if (counts.differences.length === 0) return `Restored ${totals}. All record counts match the backup.`;
+  return `Restored ${totals}. The record count differs from the backup for ${formatPlural(counts.differences.length, 'type')}.`;
 };
 
-/** Kinds of which something is lost or comes back, or of which nobody can say. */
-export const changingKinds = ({ changes }: Pick<RestorePlan, 'changes'>): RestorePlan['changes'] =>
+/** Returns the record kinds that would lose or regain records, or whose changes are unknown. */
+export const getChangedKinds = ({ changes }: Pick<RestorePlan, 'changes'>): RestorePlan['changes'] =>
   changes.filter(({ inSnapshot, now, lost, returning }) => inSnapshot !== now || lost !== 0 || returning !== 0);
 
-/** What needs attention first; otherwise as they were looked at. */
-export const sortFindings = (checks: RestorePlan['checks']): RestorePlan['checks'] =>
-  checks.toSorted((one, other) => RANK[one.outcome] - RANK[other.outcome]);
+/** Sorts failed checks first and warnings next. Checks with the same outcome keep their order. */
+export const sortChecks = (checks: RestorePlan['checks']): RestorePlan['checks'] =>
+  checks.toSorted((a, b) => RANK[a.outcome] - RANK[b.outcome]);
 
 const RANK = { failed: 0, warning: 1, passed: 2 } as const satisfies Record<
   RestorePlan['checks'][number]['outcome'],
@@ -99,6 +111,6 @@ const checkNames: Readonly<Record<string, string>> = {
   joins: 'Joins',
 };
 
-/** A replica by its name, anything else by what was looked at. */
-export const nameCheck = ({ check, replica }: Pick<RestorePlan['checks'][number], 'check' | 'replica'>): string =>
+/** Returns the label of a check: the replica's name for a per-replica check, or the check's subject. */
+export const getCheckLabel = ({ check, replica }: Pick<RestorePlan['checks'][number], 'check' | 'replica'>): string =>
   replica ?? checkNames[check] ?? check;

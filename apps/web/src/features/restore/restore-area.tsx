@@ -5,70 +5,82 @@ import { useCallback, useEffect, useState } from 'react';
 import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialog';
 import { TimeText } from '../../components/time-text';
 import { useTRPC } from '../../lib/api-context';
-import { capitalise } from '../../lib/format';
-import { restoreMemory } from '../../lib/restore-memory';
-import { useAddressQuery } from '../../lib/use-address-query';
+import { capitalize } from '../../lib/format';
+import { restoreMarkerStorage } from '../../lib/restore-marker';
+import { useQueryParams } from '../../lib/use-query-params';
 import { Notice } from '../../ui/notice';
-import { isOver } from './describe-restore';
+import { isRestoreFinished } from './describe-restore';
 import { restoreStatusQuery } from './restore-queries';
 
 const dialog = createLazyDialog(() => import('./restore-dialog').then((file) => file.RestoreDialog));
 const panel = createLazyDialog(() => import('./restore-panel').then((file) => file.RestorePanel));
 
-/** `before`: the newest restore at the click. */
-type Asked = { readonly name: string; readonly before: string | null };
-
-/** The end of a session may be heard of after the end of the restore that ended it. */
-const KEEP_MS = 10_000;
+/**
+ * A restore that the user has requested. `previousRestoreId` identifies the latest restore at that time, so that the
+ * new restore can be recognized.
+ */
+type RestoreRequest = { readonly name: string; readonly previousRestoreId: string | null };
 
 /**
- * The restore that runs, or the last one; and over the page, when the address says `?restore=`, the dialog that begins one. The address says so until the
- * click: who reloads the page then, or signs in again, is shown what came of it, and asked for no second one.
+ * How long the restore marker is kept after the restore finishes. The sign-out that the restore caused may be noticed
+ * only later, and the sign-in page needs the marker to explain it.
+ */
+const MARKER_RETENTION_MS = 10_000;
+
+/**
+ * Shows the running or most recent cluster restore, and the dialog that starts a restore if the URL has `?restore=`.
+ *
+ * The parameter is removed when the user confirms. A user who then reloads the page or signs in again sees the result
+ * and is not prompted to restore again.
  */
 export const RestoreArea = () => {
-  const [address, changeAddress] = useAddressQuery();
-  const [asked, setAsked] = useState<Asked | null>(null);
+  const [searchParams, updateSearchParams] = useQueryParams();
+  const [request, setRequest] = useState<RestoreRequest | null>(null);
   usePreloadDialogs(dialog, panel);
   const query = useQuery(restoreStatusQuery(useTRPC()));
   const restore = query.data?.restore ?? null;
-  const refused = query.data?.refused ?? null;
-  const isRunning = restore !== null && !isOver(restore);
-  const mark = isRunning ? restore.id : null;
+  const rejection = query.data?.refused ?? null;
+  const isRunning = restore !== null && !isRestoreFinished(restore);
+  const runningRestoreId = isRunning ? restore.id : null;
   const name = restore?.name ?? null;
-  const isKnown = query.data !== undefined;
+  const isLoaded = query.data !== undefined;
   useEffect(() => {
-    if (!isKnown) return;
-    if (mark !== null) return restoreMemory.write({ id: mark, name });
-    const timer = setTimeout(() => restoreMemory.write(null), KEEP_MS);
+    if (!isLoaded) return;
+    if (runningRestoreId !== null) return restoreMarkerStorage.write({ id: runningRestoreId, name });
+    const timer = setTimeout(() => restoreMarkerStorage.write(null), MARKER_RETENTION_MS);
     return () => clearTimeout(timer);
-  }, [isKnown, mark, name]);
-  const inAddress = address.get('restore');
+  }, [isLoaded, runningRestoreId, name]);
+  const nameInUrl = searchParams.get('restore');
   const close = useCallback((): void => {
-    setAsked(null);
-    changeAddress({ restore: null });
-  }, [changeAddress]);
-  const hasBegun = isRunning || (asked !== null && restore !== null && restore.id !== asked.before);
+    setRequest(null);
+    updateSearchParams({ restore: null });
+  }, [updateSearchParams]);
+  const hasStarted = isRunning || (request !== null && restore !== null && restore.id !== request.previousRestoreId);
   useEffect(() => {
-    if (hasBegun && (asked !== null || inAddress !== null)) close();
-  }, [hasBegun, asked, inAddress, close]);
-  const wanted = hasBegun ? null : (inAddress ?? asked?.name ?? null);
-  const onAsked = (): void => {
-    if (wanted !== null) setAsked({ name: wanted, before: restore?.id ?? null });
-    changeAddress({ restore: null });
+    if (hasStarted && (request !== null || nameInUrl !== null)) close();
+  }, [hasStarted, request, nameInUrl, close]);
+  const dialogBackupName = hasStarted ? null : (nameInUrl ?? request?.name ?? null);
+  const onRequested = (): void => {
+    if (dialogBackupName !== null) setRequest({ name: dialogBackupName, previousRestoreId: restore?.id ?? null });
+    updateSearchParams({ restore: null });
   };
   return (
     <>
-      {refused !== null && (
+      {rejection !== null && (
         <Notice tone="warning" title="The restore was rejected, and no data was changed">
           <p className="wrap-anywhere">
-            {refused.by} requested{' '}
-            {refused.name === null ? 'an undo of the previous restore' : `a restore from ${refused.name}`} at{' '}
-            <TimeText at={refused.at} />. {capitalise(refused.reason)}.
+            {rejection.by} requested{' '}
+            {rejection.name === null ? 'an undo of the previous restore' : `a restore from ${rejection.name}`} at{' '}
+            <TimeText at={rejection.at} />. {capitalize(rejection.reason)}.
           </p>
         </Notice>
       )}
-      {restore !== null && <panel.Part restore={restore} isSilent={query.isError || query.failureCount > 0} />}
-      {wanted !== null && <dialog.Part key={wanted} name={wanted} onClose={close} onAsked={onAsked} />}
+      {restore !== null && (
+        <panel.Component restore={restore} isUnreachable={query.isError || query.failureCount > 0} />
+      )}
+      {dialogBackupName !== null && (
+        <dialog.Component key={dialogBackupName} name={dialogBackupName} onClose={close} onRequested={onRequested} />
+      )}
     </>
   );
 };

@@ -5,47 +5,48 @@ import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { RotateCw, TimerReset } from 'lucide-react';
 import { useState } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
-import { useFrame } from '../../components/frame';
+import { usePageContext } from '../../components/page-context';
 import { WizardStep } from '../../components/wizard-step';
 import { useApi, useTRPC } from '../../lib/api-context';
-import { readFailure } from '../../lib/api-failure';
-import { restoreMemory } from '../../lib/restore-memory';
+import { toApiFailure } from '../../lib/api-failure';
+import { restoreMarkerStorage } from '../../lib/restore-marker';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
 import { Skeleton } from '../../ui/skeleton';
 import { TextField } from '../../ui/text-field';
 import { RestorePlanView } from './restore-plan-view';
-import { readRestoreAgain, restorePlanQuery } from './restore-queries';
+import { invalidateRestoreStatus, restorePlanQuery } from './restore-queries';
 
 type RestoreDialogProps = {
-  /** Of the snapshot. */
+  /** The name of the backup to restore. */
   readonly name: string;
   readonly onClose: () => void;
-  /** It was asked for: from now on the state of the cluster tells what comes of it. */
-  readonly onAsked: () => void;
+  /** Called when the user confirms. From then on, the polled restore status shows the outcome. */
+  readonly onRequested: () => void;
 };
 
-/** Shows what restoring the whole cluster would do, wants the name of the snapshot typed, and begins. */
-export const RestoreDialog = ({ name, onClose, onAsked }: RestoreDialogProps) => {
+/** Shows the plan for restoring the whole cluster, asks the user to type the backup's name and starts the restore. */
+export const RestoreDialog = ({ name, onClose, onRequested }: RestoreDialogProps) => {
   const api = useApi();
-  const { refusalFor } = useFrame();
+  const { disabledReasonFor } = usePageContext();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   const [typed, setTyped] = useState('');
-  const planned = useQuery(restorePlanQuery(trpc, name));
-  const plan = planned.isFetching || planned.isError ? null : (planned.data ?? null);
+  const planQuery = useQuery(restorePlanQuery(trpc, name));
+  const plan = planQuery.isFetching || planQuery.isError ? null : (planQuery.data ?? null);
   const change = useChange({
-    run: (input: { readonly name: string; readonly confirm: string }, once) => api.restore.start.mutate(input, once),
+    run: (input: { readonly name: string; readonly confirm: string }, idempotency) =>
+      api.restore.start.mutate(input, idempotency),
     onSuccess: ({ id }) => {
-      restoreMemory.write({ id, name });
-      readRestoreAgain(queryClient, trpc);
+      restoreMarkerStorage.write({ id, name });
+      invalidateRestoreStatus(queryClient, trpc);
       onClose();
     },
   });
-  const reason = refusalFor('admin') ?? whyNot(plan, typed.trim() === name, name);
-  const begin = (): void => {
-    onAsked();
+  const reason = disabledReasonFor('admin') ?? getStartDisabledReason(plan, typed.trim() === name, name);
+  const startRestore = (): void => {
+    onRequested();
     change.mutate({ name, confirm: name });
   };
   return (
@@ -58,10 +59,16 @@ export const RestoreDialog = ({ name, onClose, onAsked }: RestoreDialogProps) =>
       footer={
         <>
           <Button onClick={onClose}>Cancel</Button>
-          <Button icon={RotateCw} busy={planned.isFetching} onClick={() => void planned.refetch()}>
+          <Button icon={RotateCw} busy={planQuery.isFetching} onClick={() => void planQuery.refetch()}>
             Check again
           </Button>
-          <Button look="danger" icon={TimerReset} disabledReason={reason} busy={change.isPending} onClick={begin}>
+          <Button
+            variant="danger"
+            icon={TimerReset}
+            disabledReason={reason}
+            busy={change.isPending}
+            onClick={startRestore}
+          >
             Restore
           </Button>
         </>
@@ -69,14 +76,14 @@ export const RestoreDialog = ({ name, onClose, onAsked }: RestoreDialogProps) =>
     >
       <ol aria-label="Steps" className="flex flex-col gap-6">
         <WizardStep number={1} title="Review the restore plan" state={plan?.isAllowed ? 'done' : 'active'}>
-          {planned.error ? (
+          {planQuery.error ? (
             <FailureNotice
               tone="warning"
-              failure={readFailure(planned.error)}
-              what="Failed to create the restore plan"
+              failure={toApiFailure(planQuery.error)}
+              errorTitle="Failed to create the restore plan"
             />
           ) : plan === null ? (
-            <Planning />
+            <PlanSkeleton />
           ) : (
             <RestorePlanView plan={plan} />
           )}
@@ -86,7 +93,7 @@ export const RestoreDialog = ({ name, onClose, onAsked }: RestoreDialogProps) =>
             <form
               onSubmit={(event) => {
                 event.preventDefault();
-                if (reason === null && !change.isPending) begin();
+                if (reason === null && !change.isPending) startRestore();
               }}
             >
               <TextField
@@ -107,20 +114,20 @@ export const RestoreDialog = ({ name, onClose, onAsked }: RestoreDialogProps) =>
           {change.isPending && !change.failure && (
             <p role="status">Starting the restore. This dialog closes automatically when the restore begins.</p>
           )}
-          {change.failure && <FailureNotice failure={change.failure} what="Failed to start the restore" />}
+          {change.failure && <FailureNotice failure={change.failure} errorTitle="Failed to start the restore" />}
         </WizardStep>
       </ol>
     </Dialog>
   );
 };
 
-const whyNot = (plan: RestorePlan | null, isTyped: boolean, name: string): string | null => {
+const getStartDisabledReason = (plan: RestorePlan | null, isConfirmed: boolean, name: string): string | null => {
   if (plan === null) return 'The restore plan is not available yet.';
   if (!plan.isAllowed) return 'Apply the fix shown with each failed check, then check again.';
-  return isTyped ? null : `Type ${name} to confirm.`;
+  return isConfirmed ? null : `Type ${name} to confirm.`;
 };
 
-const Planning = () => (
+const PlanSkeleton = () => (
   <>
     <p role="status" className="text-soft">
       Checking all replicas and comparing the backup with the live data…

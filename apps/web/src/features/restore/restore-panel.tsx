@@ -5,39 +5,45 @@ import { useQueryClient } from '@tanstack/react-query';
 import { Ban, Undo2 } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
-import { useFrame } from '../../components/frame';
+import { usePageContext } from '../../components/page-context';
 import { RelativeTime, TimeText } from '../../components/time-text';
 import { WizardStep } from '../../components/wizard-step';
 import { useApi, useTRPC } from '../../lib/api-context';
-import { capitalise } from '../../lib/format';
-import { restoreMemory } from '../../lib/restore-memory';
+import { capitalize } from '../../lib/format';
+import { restoreMarkerStorage } from '../../lib/restore-marker';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
-import { ToneMark } from '../../ui/tone-mark';
-import { describeReplica, type RestoreStage, stageOf, titleOf, tookOf } from './describe-restore';
-import { readRestoreAgain } from './restore-queries';
+import { StatusLabel } from '../../ui/status-label';
+import {
+  describeReplica,
+  formatRestoreDuration,
+  getRestoreStage,
+  getRestoreTitle,
+  type RestoreStage,
+} from './describe-restore';
+import { invalidateRestoreStatus } from './restore-queries';
 import { RestoreReport } from './restore-report';
 
 type RestorePanelProps = {
   readonly restore: RestoreStatus;
-  /** No replica answers at the moment: what is shown is what was last known. */
-  readonly isSilent: boolean;
+  /** True if no replica is responding, so that `restore` is the last known status. */
+  readonly isUnreachable: boolean;
 };
 
-const marks = {
-  prepare: { tone: 'info', words: 'Preparing' },
-  change: { tone: 'info', words: 'Switching data' },
-  done: { tone: 'ok', words: 'Completed' },
-  'given-up': { tone: 'warning', words: 'Aborted' },
+const stageStyles = {
+  prepare: { tone: 'info', label: 'Preparing' },
+  change: { tone: 'info', label: 'Switching data' },
+  done: { tone: 'ok', label: 'Completed' },
+  'given-up': { tone: 'warning', label: 'Aborted' },
 } as const;
 
-/** A restore while it runs, step by step on every replica, and what came of it. */
-export const RestorePanel = ({ restore, isSilent }: RestorePanelProps) => {
-  const stage = stageOf(restore);
-  const isOver = stage === 'done' || stage === 'given-up';
-  const { tone, words } = marks[stage];
+/** Shows the progress of a cluster restore on every replica, and its result when it has finished. */
+export const RestorePanel = ({ restore, isUnreachable }: RestorePanelProps) => {
+  const stage = getRestoreStage(restore);
+  const isFinished = stage === 'done' || stage === 'given-up';
+  const { tone, label } = stageStyles[stage];
   return (
     <Panel
       title="Cluster restore"
@@ -47,18 +53,19 @@ export const RestorePanel = ({ restore, isSilent }: RestorePanelProps) => {
       <div className="flex flex-col gap-4">
         <div role="status" className="flex flex-col gap-1">
           <p className="flex flex-wrap items-center gap-x-3 gap-y-1">
-            <ToneMark tone={tone} pill>
-              {words}
-            </ToneMark>
-            <span className="font-medium wrap-anywhere">{titleOf(restore)}</span>
+            <StatusLabel tone={tone} pill>
+              {label}
+            </StatusLabel>
+            <span className="font-medium wrap-anywhere">{getRestoreTitle(restore)}</span>
           </p>
           <p className="text-xs text-soft wrap-anywhere">
             Requested by {restore.by} on {restore.coordinator} at <TimeText at={restore.startedAt} />
-            {isOver && `. Duration: ${tookOf(restore)}`}. Cluster generation: {restore.fromGeneration}
+            {isFinished && `. Duration: ${formatRestoreDuration(restore)}`}. Cluster generation:{' '}
+            {restore.fromGeneration}
             {stage === 'given-up' ? ' (unchanged).' : ` → ${restore.toGeneration}.`} Restore ID: {restore.id}.
           </p>
         </div>
-        {isSilent && !isOver && (
+        {isUnreachable && !isFinished && (
           <Notice tone="info" role="status" title="No replica is responding">
             <p>
               All replicas are restarting. The dashboard will reconnect automatically. You may have to sign in again,
@@ -66,23 +73,28 @@ export const RestorePanel = ({ restore, isSilent }: RestorePanelProps) => {
             </p>
           </Notice>
         )}
-        {isOver ? <RestoreReport restore={restore} stage={stage} /> : <Steps restore={restore} stage={stage} />}
+        {isFinished ? <RestoreReport restore={restore} stage={stage} /> : <Steps restore={restore} stage={stage} />}
         <History restore={restore} />
       </div>
     </Panel>
   );
 };
 
-type AtStage = { readonly restore: RestoreStatus; readonly stage: RestoreStage };
+type RestoreStageProps = { readonly restore: RestoreStatus; readonly stage: RestoreStage };
 
-const Actions = ({ restore, stage }: AtStage) => {
-  const { refusalFor } = useFrame();
-  const [open, setOpen] = useState<'undo' | 'abort' | null>(null);
-  const close = (): void => setOpen(null);
+const Actions = ({ restore, stage }: RestoreStageProps) => {
+  const { disabledReasonFor } = usePageContext();
+  const [openDialog, setOpenDialog] = useState<'undo' | 'abort' | null>(null);
+  const close = (): void => setOpenDialog(null);
   return (
     <>
       {stage === 'prepare' && (
-        <Button size="small" icon={Ban} disabledReason={refusalFor('admin')} onClick={() => setOpen('abort')}>
+        <Button
+          size="small"
+          icon={Ban}
+          disabledReason={disabledReasonFor('admin')}
+          onClick={() => setOpenDialog('abort')}
+        >
           Abort…
         </Button>
       )}
@@ -91,21 +103,21 @@ const Actions = ({ restore, stage }: AtStage) => {
           size="small"
           icon={Undo2}
           disabledReason={
-            refusalFor('admin') ??
+            disabledReasonFor('admin') ??
             (restore.canUndo ? null : `${restore.reportedBy} no longer has the data from before the restore.`)
           }
-          onClick={() => setOpen('undo')}
+          onClick={() => setOpenDialog('undo')}
         >
           Undo…
         </Button>
       )}
-      {open === 'undo' && <UndoDialog restore={restore} onClose={close} />}
-      {open === 'abort' && <AbortDialog restore={restore} onClose={close} />}
+      {openDialog === 'undo' && <UndoDialog restore={restore} onClose={close} />}
+      {openDialog === 'abort' && <AbortDialog restore={restore} onClose={close} />}
     </>
   );
 };
 
-const Steps = ({ restore, stage }: AtStage) => (
+const Steps = ({ restore, stage }: RestoreStageProps) => (
   <ol aria-label="Restore steps" className="flex flex-col gap-4">
     <WizardStep number={1} title="Prepare the data" state={stage === 'prepare' ? 'active' : 'done'}>
       {stage === 'prepare' && (
@@ -136,10 +148,10 @@ const Steps = ({ restore, stage }: AtStage) => (
   </ol>
 );
 
-const Replicas = ({ restore, stage }: AtStage): ReactNode => (
+const Replicas = ({ restore, stage }: RestoreStageProps): ReactNode => (
   <ul aria-label="Replicas" className="flex flex-col divide-y divide-line rounded-xl border border-line">
     {restore.replicas.map((replica) => {
-      const { tone, words } = describeReplica(replica, stage);
+      const { tone, label } = describeReplica(replica, stage);
       return (
         <li
           key={replica.name}
@@ -147,52 +159,52 @@ const Replicas = ({ restore, stage }: AtStage): ReactNode => (
           className="flex flex-wrap items-center justify-between gap-x-4 px-3 py-2"
         >
           <span className="font-medium wrap-anywhere">{replica.name}</span>
-          <ToneMark tone={tone}>{words}</ToneMark>
+          <StatusLabel tone={tone}>{label}</StatusLabel>
         </li>
       );
     })}
   </ul>
 );
 
-const History = ({ restore }: Pick<AtStage, 'restore'>) => (
+const History = ({ restore }: Pick<RestoreStageProps, 'restore'>) => (
   <details className="text-sm">
     <summary className="cursor-pointer text-soft">Restore log of {restore.reportedBy}</summary>
     <ol aria-label={`Restore log of ${restore.reportedBy}`} className="flex flex-col gap-1 pt-2">
       {restore.steps.map(({ at, text }, index) => (
-        // biome-ignore lint/suspicious/noArrayIndexKey: the same text may stand there twice, and lines are only ever added
+        // biome-ignore lint/suspicious/noArrayIndexKey: the same text can appear twice, and lines are only appended
         <li key={index} className="flex gap-3">
           <span className="text-faint">
             <TimeText at={at} />
           </span>
-          <span className="min-w-0 wrap-anywhere">{capitalise(text)}</span>
+          <span className="min-w-0 wrap-anywhere">{capitalize(text)}</span>
         </li>
       ))}
     </ol>
   </details>
 );
 
-/** Asks before a restore is given up that is not decided yet. */
+/** Asks for confirmation and then aborts a restore that has not been committed yet. */
 const AbortDialog = ({ restore, onClose }: { readonly restore: RestoreStatus; readonly onClose: () => void }) => {
   const api = useApi();
-  const { refusalFor } = useFrame();
+  const { disabledReasonFor } = usePageContext();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   const change = useChange({
-    run: (input: { readonly id: string }, once) => api.restore.abort.mutate(input, once),
-    onSuccess: (answer) => queryClient.setQueryData(trpc.restore.status.queryKey(), answer),
+    run: (input: { readonly id: string }, idempotency) => api.restore.abort.mutate(input, idempotency),
+    onSuccess: (response) => queryClient.setQueryData(trpc.restore.status.queryKey(), response),
   });
   return (
     <ConfirmDialog
       title="Abort the restore?"
       name={null}
       verb="Abort restore"
-      wayOut="Continue restore"
+      cancelLabel="Continue restore"
       icon={Ban}
-      look="primary"
-      refusal={refusalFor('admin')}
+      variant="primary"
+      disabledReason={disabledReasonFor('admin')}
       busy={change.isPending}
       failure={change.failure}
-      what="Failed to abort the restore"
+      errorTitle="Failed to abort the restore"
       onConfirm={() => change.mutate({ id: restore.id }, { onSuccess: onClose })}
       onClose={onClose}
     >
@@ -203,17 +215,18 @@ const AbortDialog = ({ restore, onClose }: { readonly restore: RestoreStatus; re
   );
 };
 
-/** Asks before what was replaced is put back on all replicas. */
+/** Asks for confirmation and then returns all replicas to the data that the restore replaced. */
 const UndoDialog = ({ restore, onClose }: { readonly restore: RestoreStatus; readonly onClose: () => void }) => {
   const api = useApi();
-  const { refusalFor } = useFrame();
+  const { disabledReasonFor } = usePageContext();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   const change = useChange({
-    run: (input: { readonly id: string; readonly confirm: string }, once) => api.restore.undo.mutate(input, once),
+    run: (input: { readonly id: string; readonly confirm: string }, idempotency) =>
+      api.restore.undo.mutate(input, idempotency),
     onSuccess: ({ id }) => {
-      restoreMemory.write({ id, name: null });
-      readRestoreAgain(queryClient, trpc);
+      restoreMarkerStorage.write({ id, name: null });
+      invalidateRestoreStatus(queryClient, trpc);
     },
   });
   return (
@@ -222,10 +235,10 @@ const UndoDialog = ({ restore, onClose }: { readonly restore: RestoreStatus; rea
       name={restore.id}
       verb="Undo"
       icon={Undo2}
-      refusal={refusalFor('admin')}
+      disabledReason={disabledReasonFor('admin')}
       busy={change.isPending}
       failure={change.failure}
-      what="Failed to undo the restore"
+      errorTitle="Failed to undo the restore"
       onConfirm={() => change.mutate({ id: restore.id, confirm: restore.id }, { onSuccess: onClose })}
       onClose={onClose}
     >

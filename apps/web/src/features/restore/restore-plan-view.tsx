@@ -1,13 +1,13 @@
 import type { RestorePlan } from '@quorate/core/api/restore';
 import { TextWithTimes } from '../../components/text-with-times';
 import { TimeText } from '../../components/time-text';
-import { capitalise, formatBytes, formatCount, formatList, formatPlural } from '../../lib/format';
+import { capitalize, formatBytes, formatCount, formatList, formatPlural } from '../../lib/format';
 import { Notice } from '../../ui/notice';
 import { Cell, Head, RowHead, Table } from '../../ui/table';
-import { type Tone, toneLooks } from '../../ui/tone';
-import { changingKinds, nameCheck, sortFindings } from './describe-restore';
+import { TONE_STYLES, type Tone } from '../../ui/tone';
+import { getChangedKinds, getCheckLabel, sortChecks } from './describe-restore';
 
-/** What a restore would do: the checks, what would be lost, and what will be true afterwards. */
+/** Shows the plan of a cluster restore: the preflight checks, the records that would be lost and the consequences. */
 export const RestorePlanView = ({ plan }: { readonly plan: RestorePlan }) => (
   <>
     {!plan.isAllowed && (
@@ -30,29 +30,32 @@ export const RestorePlanView = ({ plan }: { readonly plan: RestorePlan }) => (
   </>
 );
 
-const looks = {
-  passed: { tone: 'ok', word: 'Passed' },
-  warning: { tone: 'warning', word: 'Warning' },
-  failed: { tone: 'critical', word: 'Failed' },
-} as const satisfies Record<RestorePlan['checks'][number]['outcome'], { readonly tone: Tone; readonly word: string }>;
+const outcomeStyles = {
+  passed: { tone: 'ok', label: 'Passed' },
+  warning: { tone: 'warning', label: 'Warning' },
+  failed: { tone: 'critical', label: 'Failed' },
+} as const satisfies Record<RestorePlan['checks'][number]['outcome'], { readonly tone: Tone; readonly label: string }>;
 
-/** What was found of the snapshot and of each replica, what needs attention first, each with what mends it. */
+/**
+ * Lists the checks of the backup and of each replica, with failed checks first. A failed check includes its suggested
+ * fix.
+ */
 const RestoreChecks = ({ checks }: Pick<RestorePlan, 'checks'>) => (
   <ul aria-label="Checks" className="flex flex-col divide-y divide-line border-y border-line">
-    {sortFindings(checks).map((check) => {
-      const { tone, word } = looks[check.outcome];
-      const { icon: Icon, text } = toneLooks[tone];
-      const name = nameCheck(check);
+    {sortChecks(checks).map((check) => {
+      const { tone, label } = outcomeStyles[check.outcome];
+      const { icon: Icon, text } = TONE_STYLES[tone];
+      const name = getCheckLabel(check);
       return (
         <li key={`${check.check} ${name} ${check.detail}`} className="flex items-start gap-2.5 py-2">
           <Icon aria-hidden className={`mt-0.5 size-4 shrink-0 ${text}`} />
           <div className="flex min-w-0 grow flex-col">
             <span className={`font-medium ${check.outcome === 'passed' ? '' : text}`}>
-              <span className="sr-only">{word}: </span>
+              <span className="sr-only">{label}: </span>
               {name}
             </span>
             <span className="text-xs wrap-anywhere text-soft">
-              <TextWithTimes text={`${capitalise(check.detail)}.`} />
+              <TextWithTimes text={`${capitalize(check.detail)}.`} />
             </span>
             {check.outcome === 'failed' && check.fix !== null && (
               <span className="text-sm wrap-anywhere">
@@ -67,17 +70,17 @@ const RestoreChecks = ({ checks }: Pick<RestorePlan, 'checks'>) => (
   </ul>
 );
 
-/** What would be lost and what would come back, by kind of record. */
+/** Shows how many records of each type would be lost or recovered. */
 const RestoreChanges = ({ plan }: { readonly plan: RestorePlan }) => {
-  const changing = changingKinds(plan);
-  const same = plan.changes.length - changing.length;
+  const changedKinds = getChangedKinds(plan);
+  const unchangedCount = plan.changes.length - changedKinds.length;
   if (plan.changes.length === 0)
     return (
       <p className="text-soft">
         The records in this backup have not been counted. Verify the backup to see which records would be lost.
       </p>
     );
-  if (changing.length === 0)
+  if (changedKinds.length === 0)
     return <p className="text-soft">The restore would not add, change or delete any records.</p>;
   return (
     <div className="flex flex-col gap-1">
@@ -94,11 +97,11 @@ const RestoreChanges = ({ plan }: { readonly plan: RestorePlan }) => {
             </>
           }
         >
-          {changing.map(({ kind, lost, returning, now, inSnapshot }) => (
+          {changedKinds.map(({ kind, lost, returning, now, inSnapshot }) => (
             <tr key={kind}>
               <RowHead>{kind}</RowHead>
-              <Cell align="right">{figure(lost)}</Cell>
-              <Cell align="right">{figure(returning)}</Cell>
+              <Cell align="right">{formatOptionalCount(lost)}</Cell>
+              <Cell align="right">{formatOptionalCount(returning)}</Cell>
               <Cell align="right">{formatCount(now)}</Cell>
               <Cell align="right">{formatCount(inSnapshot)}</Cell>
             </tr>
@@ -108,10 +111,11 @@ const RestoreChanges = ({ plan }: { readonly plan: RestorePlan }) => {
       <p className="text-xs text-faint">
         Records that were created or modified after the backup count as lost. Records that were deleted after the backup
         count as recovered.
-        {same > 0 && ` ${formatPlural(same, 'other record type')} ${same === 1 ? 'is' : 'are'} unchanged.`}
+        {unchangedCount > 0 &&
+          ` ${formatPlural(unchangedCount, 'other record type')} ${unchangedCount === 1 ? 'is' : 'are'} unchanged.`}
       </p>
     </div>
   );
 };
 
-const figure = (count: number | null): string => (count === null ? 'Unknown' : formatCount(count));
+const formatOptionalCount = (count: number | null): string => (count === null ? 'Unknown' : formatCount(count));

@@ -1,31 +1,35 @@
+// TanStack Query options for the status and the plan of a full cluster restore.
+
 import type { QueryClient } from '@tanstack/react-query';
 import type { Trpc } from '../../lib/api-context';
 import { ABORT_ON_UNMOUNT } from '../../lib/query-options';
-import { isOver } from './describe-restore';
+import { isRestoreFinished } from './describe-restore';
 
-/** While replicas change over, each step is news. */
+/** A running restore is polled often, because its steps follow each other quickly. */
 const POLL_RUNNING_MS = 500;
 const POLL_MS = 5_000;
 
-/** The newest restore as whichever replica answers knows it, and one that came to nothing since. */
+/** Polls the latest restore as known to the responding replica, and any request that was rejected after it. */
 export const restoreStatusQuery = (trpc: Trpc) =>
   trpc.restore.status.queryOptions(undefined, {
-    refetchInterval: ({ state }) => (state.data?.restore && !isOver(state.data.restore) ? POLL_RUNNING_MS : POLL_MS),
-    // It must be followed to its end also in a tab that nobody looks at.
+    refetchInterval: ({ state }) =>
+      state.data?.restore && !isRestoreFinished(state.data.restore) ? POLL_RUNNING_MS : POLL_MS,
+    // A restore must be tracked to its end, even in a background tab.
     refetchIntervalInBackground: true,
   });
 
-/** Every check and what would be lost. */
+/** Creates the plan for restoring the backup `name`, with all checks and the records that would be lost. */
 export const restorePlanQuery = (trpc: Trpc, name: string) =>
   trpc.restore.plan.queryOptions(
     { name },
     {
       ...ABORT_ON_UNMOUNT,
-      // What it says is true of one moment: it is asked again by hand.
+      // The plan is a point-in-time result that only the user refreshes.
       staleTime: Number.POSITIVE_INFINITY,
       gcTime: 0,
     },
   );
 
-export const readRestoreAgain = (queryClient: QueryClient, trpc: Trpc): void =>
+/** Refetches the restore status. */
+export const invalidateRestoreStatus = (queryClient: QueryClient, trpc: Trpc): void =>
   void queryClient.invalidateQueries(trpc.restore.status.queryFilter());

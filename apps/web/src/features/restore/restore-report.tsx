@@ -1,10 +1,12 @@
 import type { RestoreStatus } from '@quorate/core/api/restore';
-import { capitalise, formatCount } from '../../lib/format';
+import { capitalize, formatCount } from '../../lib/format';
 import { Notice } from '../../ui/notice';
 import { Cell, Head, RowHead, Table } from '../../ui/table';
-import { describeCounted, type RestoreStage } from './describe-restore';
+import { describeRestoredCounts, type RestoreStage } from './describe-restore';
 
-/** What came of it, and what is true now. */
+/**
+ * Shows the result of a finished or aborted cluster restore, including any record counts that differ from the backup.
+ */
 export const RestoreReport = ({
   restore,
   stage,
@@ -15,20 +17,21 @@ export const RestoreReport = ({
   if (stage === 'given-up')
     return (
       <Notice tone="warning" title="No data was changed">
-        <p className="wrap-anywhere">{capitalise(restore.reason ?? 'the restore was aborted')}.</p>
+        <p className="wrap-anywhere">{capitalize(restore.reason ?? 'the restore was aborted')}.</p>
         <p className="text-soft">
           Fix the cause and start the restore again. The restore plan lists any remaining problems.
         </p>
       </Notice>
     );
-  const counted = describeCounted(restore);
+  const countsSummary = describeRestoredCounts(restore);
   const differences = restore.counts?.differences ?? [];
   return (
     <div className="flex flex-col gap-3">
       <ul aria-label="Report" className="flex list-disc flex-col gap-1 pl-5">
         {restore.kind === 'restore' && (
           <li>
-            {counted ?? 'The restored records were not checked, because the backup does not include record counts.'}
+            {countsSummary ??
+              'The restored records were not checked, because the backup does not include record counts.'}
           </li>
         )}
         <li>

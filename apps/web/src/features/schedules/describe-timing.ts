@@ -1,19 +1,25 @@
-/** When a schedule runs, in words, for the expressions that people write most; others are shown as they are. Pure. */
+/**
+ * Describes a schedule's timing in English. Only common cron expressions are translated, and others are shown
+ * unchanged.
+ */
 import type { Schedule } from '@quorate/core/api/schedules';
 import { formatList } from '../../lib/format';
 
 const DAYS = ['Sunday', 'Monday', 'Tuesday', 'Wednesday', 'Thursday', 'Friday', 'Saturday', 'Sunday'] as const;
 const DAY_NAMES: readonly string[] = ['sun', 'mon', 'tue', 'wed', 'thu', 'fri', 'sat'];
 
-/** "Every day at 03:00, Europe/Berlin", "Every 5 minutes", or the expression. */
+/**
+ * Describes a timing, for example "Every day at 03:00, Europe/Berlin" or "Every 5 minutes". Falls back to the cron
+ * expression and its time zone.
+ */
 export const describeTiming = (timing: Schedule['timing']): string => {
-  if ('everyMs' in timing) return `Every ${tellMs(timing.everyMs)}`;
-  const words = describeCron(timing.cron);
-  if (words === null) return `${timing.cron}, ${timing.zone}`;
-  return / at \d\d:\d\d$/.test(words) ? `${words}, ${timing.zone}` : words;
+  if ('everyMs' in timing) return `Every ${formatInterval(timing.everyMs)}`;
+  const description = describeCron(timing.cron);
+  if (description === null) return `${timing.cron}, ${timing.zone}`;
+  return / at \d\d:\d\d$/.test(description) ? `${description}, ${timing.zone}` : description;
 };
 
-/** Null for what is not one of the usual forms. */
+/** Describes a five-field cron expression, or returns null if it does not match a common pattern. */
 export const describeCron = (cron: string): string | null => {
   const [minute = '', hour = '', day = '', month = '', weekday = '', rest] = cron.trim().split(/\s+/);
   if (rest !== undefined || weekday === '' || month !== '*') return null;
@@ -25,18 +31,18 @@ export const describeCron = (cron: string): string | null => {
     return isNumber(minute) ? `Every hour at minute ${Number(minute)}` : null;
   }
   if (!isNumber(minute) || !isNumber(hour)) return null;
-  const at = `at ${hour.padStart(2, '0')}:${minute.padStart(2, '0')}`;
-  if (everyDay) return `Every day ${at}`;
-  if (day === '*') return tellWeekdays(weekday, at);
-  return weekday === '*' && isNumber(day) ? `On day ${Number(day)} of every month ${at}` : null;
+  const timeText = `at ${hour.padStart(2, '0')}:${minute.padStart(2, '0')}`;
+  if (everyDay) return `Every day ${timeText}`;
+  if (day === '*') return describeWeekdays(weekday, timeText);
+  return weekday === '*' && isNumber(day) ? `On day ${Number(day)} of every month ${timeText}` : null;
 };
 
-const tellWeekdays = (field: string, at: string): string | null => {
-  if (field === '1-5' || field.toLowerCase() === 'mon-fri') return `Monday to Friday ${at}`;
+const describeWeekdays = (field: string, timeText: string): string | null => {
+  if (field === '1-5' || field.toLowerCase() === 'mon-fri') return `Monday to Friday ${timeText}`;
   const days = field
     .split(',')
-    .map((one) => (isNumber(one) ? DAYS[Number(one)] : DAYS[DAY_NAMES.indexOf(one.toLowerCase())]));
-  return days.every((day) => day !== undefined) ? `Every ${formatList(days as string[])} ${at}` : null;
+    .map((value) => (isNumber(value) ? DAYS[Number(value)] : DAYS[DAY_NAMES.indexOf(value.toLowerCase())]));
+  return days.every((day) => day !== undefined) ? `Every ${formatList(days as string[])} ${timeText}` : null;
 };
 
 const isNumber = (field: string): boolean => /^\d{1,2}$/.test(field);
@@ -48,8 +54,8 @@ const UNITS = [
   [1_000, 'second'],
 ] as const;
 
-const tellMs = (ms: number): string => {
-  const [size, unit] = UNITS.find(([of]) => ms % of === 0) ?? [1, 'millisecond'];
+const formatInterval = (ms: number): string => {
+  const [size, unit] = UNITS.find(([unitMs]) => ms % unitMs === 0) ?? [1, 'millisecond'];
   const count = ms / size;
   return count === 1 ? unit : `${count} ${unit}s`;
 };

@@ -10,14 +10,14 @@ import type { ScheduleAction } from './schedule-item';
 
 type ScheduleActionDialogProps = {
   readonly action: Exclude<ScheduleAction, 'edit'>;
-  /** As it was when the dialog opened. */
+  /** The schedule as it was when the dialog opened. */
   readonly schedule: Schedule;
-  readonly refusal: string | null;
+  readonly disabledReason: string | null;
   readonly onClose: () => void;
-  readonly onDone: (news: string) => void;
+  readonly onDone: (message: string) => void;
 };
 
-const plans = {
+const actionDetails = {
   run: {
     icon: Send,
     verb: 'Run now',
@@ -49,37 +49,44 @@ const plans = {
   },
 } as const;
 
-/** Asks before a schedule is run, held, opened or removed. */
-export const ScheduleActionDialog = ({ action, schedule, refusal, onClose, onDone }: ScheduleActionDialogProps) => {
+/** Asks for confirmation and then runs, pauses, resumes or deletes a schedule. */
+export const ScheduleActionDialog = ({
+  action,
+  schedule,
+  disabledReason,
+  onClose,
+  onDone,
+}: ScheduleActionDialogProps) => {
   const { schedules } = useApi();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   const { name } = schedule;
   const change = useChange({
-    run: (input: { readonly name: string }, once): Promise<unknown> => schedules[action].mutate(input, once),
+    run: (input: { readonly name: string }, idempotency): Promise<unknown> =>
+      schedules[action].mutate(input, idempotency),
     onSettled: () => void queryClient.invalidateQueries(trpc.schedules.pathFilter()),
   });
-  const plan = plans[action];
+  const details = actionDetails[action];
   return (
     <ConfirmDialog
-      title={action === 'run' ? `Run schedule ${name} now?` : `${plan.verb} schedule ${name}?`}
+      title={action === 'run' ? `Run schedule ${name} now?` : `${details.verb} schedule ${name}?`}
       name={action === 'remove' ? name : null}
-      verb={`${plan.verb}`}
-      icon={plan.icon}
-      look={action === 'remove' ? 'danger' : 'primary'}
-      refusal={refusal}
+      verb={`${details.verb}`}
+      icon={details.icon}
+      variant={action === 'remove' ? 'danger' : 'primary'}
+      disabledReason={disabledReason}
       busy={change.isPending}
       failure={change.failure}
-      what={
+      errorTitle={
         action === 'run'
           ? 'Failed to run the schedule'
           : `Failed to ${action === 'remove' ? 'delete' : action} the schedule`
       }
-      onConfirm={() => change.mutate({ name }, { onSuccess: () => onDone(`Schedule ${name} ${plan.done}`) })}
+      onConfirm={() => change.mutate({ name }, { onSuccess: () => onDone(`Schedule ${name} ${details.done}`) })}
       onClose={onClose}
     >
       <ul aria-label="Consequences" className="flex list-disc flex-col gap-1 pl-5 text-soft">
-        {plan.consequences.map((text) => (
+        {details.consequences.map((text) => (
           <li key={text}>{text}</li>
         ))}
       </ul>

@@ -9,22 +9,22 @@ import { FailureNotice } from '../../components/failure-notice';
 import { FormSelect, FormSwitch, FormText } from '../../components/form/fields';
 import { Form } from '../../components/form/form';
 import { useApiForm } from '../../components/form/use-api-form';
-import { useFrame } from '../../components/frame';
 import { JobDraftFields } from '../../components/jobs/job-draft-fields';
 import { memberLabel, sortMembers } from '../../components/member-label';
+import { usePageContext } from '../../components/page-context';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
-import { draftOf, newScheduleDraft, type ScheduleWish, scheduleFormRules } from './schedule-draft';
+import { newScheduleDraft, type ScheduleRequest, scheduleFormRules, toScheduleDraft } from './schedule-draft';
 import { TimingFields } from './timing-fields';
 
 type ScheduleDialogProps = {
-  /** The schedule to change, as it was when the dialog opened; null: a new one. */
+  /** The schedule to edit, as it was when the dialog opened, or null to create a schedule. */
   readonly edited: Schedule | null;
-  readonly refusal: string | null;
+  readonly disabledReason: string | null;
   readonly onClose: () => void;
-  readonly onDone: (news: string) => void;
+  readonly onDone: (message: string) => void;
 };
 
 const missedOptions = [
@@ -37,26 +37,28 @@ const overlapOptions = [
   { value: 'skip', label: 'Skip the new run' },
 ] as const;
 
-/** Makes or changes a schedule, and shows when it will run before it is saved. */
-export const ScheduleDialog = ({ edited, refusal, onClose, onDone }: ScheduleDialogProps) => {
+/** Creates or edits a schedule, and previews its next run times. */
+export const ScheduleDialog = ({ edited, disabledReason, onClose, onDone }: ScheduleDialogProps) => {
   const { schedules } = useApi();
-  const { status } = useFrame();
+  const { status } = usePageContext();
   const nowMs = useNow();
   const formId = useId();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
-  const saving = useChange({
-    run: (input: ScheduleWish, once) => schedules.put.mutate(input, once),
+  const saveMutation = useChange({
+    run: (input: ScheduleRequest, idempotency) => schedules.put.mutate(input, idempotency),
     onSettled: () => void queryClient.invalidateQueries(trpc.schedules.pathFilter()),
   });
   const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
   const { form, control } = useApiForm({
     ...scheduleFormRules(nowMs, edited),
-    defaultValues: edited ? draftOf(edited, zone) : newScheduleDraft(zone),
-    onChange: () => saving.isError && saving.reset(),
+    defaultValues: edited ? toScheduleDraft(edited, zone) : newScheduleDraft(zone),
+    onChange: () => saveMutation.isError && saveMutation.reset(),
   });
-  const save = (input: ScheduleWish): void =>
-    saving.mutate(input, { onSuccess: () => onDone(`Schedule ${input.name} was ${edited ? 'updated' : 'created'}.`) });
+  const save = (input: ScheduleRequest): void =>
+    saveMutation.mutate(input, {
+      onSuccess: () => onDone(`Schedule ${input.name} was ${edited ? 'updated' : 'created'}.`),
+    });
   return (
     <Dialog
       open
@@ -70,10 +72,10 @@ export const ScheduleDialog = ({ edited, refusal, onClose, onDone }: ScheduleDia
           <Button
             type="submit"
             form={formId}
-            look="primary"
+            variant="primary"
             icon={edited ? Save : CalendarPlus}
-            disabledReason={refusal}
-            busy={saving.isPending}
+            disabledReason={disabledReason}
+            busy={saveMutation.isPending}
           >
             {edited ? 'Save' : 'Create'}
           </Button>
@@ -84,7 +86,7 @@ export const ScheduleDialog = ({ edited, refusal, onClose, onDone }: ScheduleDia
         form={form}
         id={formId}
         className="flex flex-col gap-4"
-        isBlocked={refusal !== null || saving.isPending}
+        isBlocked={disabledReason !== null || saveMutation.isPending}
         onSubmit={save}
       >
         {!edited && (
@@ -120,7 +122,9 @@ export const ScheduleDialog = ({ edited, refusal, onClose, onDone }: ScheduleDia
           Paused (creates no jobs until resumed)
         </FormSwitch>
       </Form>
-      {saving.failure && <FailureNotice failure={saving.failure} what="Failed to save the schedule" />}
+      {saveMutation.failure && (
+        <FailureNotice failure={saveMutation.failure} errorTitle="Failed to save the schedule" />
+      )}
     </Dialog>
   );
 };

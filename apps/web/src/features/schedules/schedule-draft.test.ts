@@ -1,12 +1,18 @@
 import { PutScheduleInputSchema, type Schedule } from '@quorate/core/api/schedules';
 import { describe, expect, it } from 'vitest';
 import { readForm } from '../../components/form/form-rules';
-import { draftOf, newScheduleDraft, previewTicks, type ScheduleDraft, scheduleFormRules } from './schedule-draft';
+import {
+  newScheduleDraft,
+  previewTicks,
+  type ScheduleDraft,
+  scheduleFormRules,
+  toScheduleDraft,
+} from './schedule-draft';
 
 const NOW = Date.parse('2026-11-21T12:00:00.000Z');
 const draft: ScheduleDraft = { ...newScheduleDraft('UTC'), name: 'nightly' };
-const read = (part: Partial<ScheduleDraft>, edited: Schedule | null = null) =>
-  readForm(scheduleFormRules(NOW, edited), { ...draft, ...part });
+const parseForm = (overrides: Partial<ScheduleDraft>, edited: Schedule | null = null) =>
+  readForm(scheduleFormRules(NOW, edited), { ...draft, ...overrides });
 const stored: Schedule = {
   name: 'nightly',
   timing: { everyMs: 90_000 },
@@ -31,17 +37,17 @@ const stored: Schedule = {
   etag: '77',
 };
 
-describe('the schedule form', () => {
-  it('makes of a new draft what the API takes', () => {
-    const wish = read({});
-    expect(wish.ok && PutScheduleInputSchema.strict().safeParse(wish.input).success).toBe(true);
-    expect(wish.ok && wish.input.timing).toEqual({ cron: '0 3 * * *', zone: 'UTC' });
-    expect(wish.ok && 'ifMatch' in wish.input).toBe(false);
+describe('schedule form', () => {
+  it('converts a new draft to valid API input', () => {
+    const result = parseForm({});
+    expect(result.ok && PutScheduleInputSchema.strict().safeParse(result.input).success).toBe(true);
+    expect(result.ok && result.input.timing).toEqual({ cron: '0 3 * * *', zone: 'UTC' });
+    expect(result.ok && 'ifMatch' in result.input).toBe(false);
   });
 
-  it('keeps of a changed schedule what the form does not show', () => {
-    const wish = read(draftOf(stored, 'UTC'), stored);
-    expect(wish).toEqual({
+  it('keeps the settings of an edited schedule that the form does not show', () => {
+    const result = parseForm(toScheduleDraft(stored, 'UTC'), stored);
+    expect(result).toEqual({
       ok: true,
       input: {
         name: 'nightly',
@@ -61,7 +67,7 @@ describe('the schedule form', () => {
         ifMatch: '77',
       },
     });
-    expect(wish.ok && PutScheduleInputSchema.strict().safeParse(wish.input).success).toBe(true);
+    expect(result.ok && PutScheduleInputSchema.strict().safeParse(result.input).success).toBe(true);
   });
 
   it.each([
@@ -70,25 +76,25 @@ describe('the schedule form', () => {
     [{ zone: 'Mars/Olympus' }, ['cron']],
     [{ way: 'every' as const, every: '10ms' }, ['every']],
     [{ way: 'every' as const, every: 'often' }, ['every']],
-  ])('names what is wrong with %o', (part, fields) => {
-    const wish = read(part);
-    expect(wish.ok ? [] : Object.keys(wish.errors).toSorted()).toEqual(fields);
+  ])('reports the invalid field for %o', (overrides, fields) => {
+    const result = parseForm(overrides);
+    expect(result.ok ? [] : Object.keys(result.errors).toSorted()).toEqual(fields);
   });
 
-  it('hands on what is wrong with the job', () => {
-    const wish = read({ job: { ...draft.job, payload: '[' } });
-    expect(wish.ok ? {} : Object.keys(wish.errors)).toEqual(['job.payload']);
+  it('reports errors in the job fields', () => {
+    const result = parseForm({ job: { ...draft.job, payload: '[' } });
+    expect(result.ok ? {} : Object.keys(result.errors)).toEqual(['job.payload']);
   });
 });
 
 describe('previewTicks', () => {
-  it('tells the next five times of an expression in its zone', () => {
+  it('returns the next five times of a cron expression in its time zone', () => {
     const { at } = previewTicks({ ...draft, cron: '0 3 * * *', zone: 'Europe/Berlin' }, NOW);
     expect(at).toHaveLength(5);
     expect(at[0]).toBe(Date.parse('2026-11-22T02:00:00.000Z'));
   });
 
-  it('counts an interval from now, and says when nothing ever comes', () => {
+  it('counts an interval from now, and reports an expression that never matches', () => {
     expect(previewTicks({ ...draft, way: 'every', every: '1h' }, NOW).at[0]).toBe(NOW + 3_600_000);
     expect(previewTicks({ ...draft, cron: '0 0 30 2 *' }, NOW).problem).toBe(
       'This cron expression does not match any date.',

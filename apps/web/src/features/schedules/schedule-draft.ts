@@ -1,27 +1,28 @@
-/** What somebody types to make or change a schedule, when it would run, and what the API is asked for. Pure. */
+/** The values of the schedule form, the preview of its run times, and its conversion to API input. */
 
 import type { Schedule } from '@quorate/core/api/schedules';
 import { PutScheduleInputSchema } from '@quorate/core/api/schedules';
 import { formatDuration, parseDurationMs } from '@quorate/core/config/duration';
-import { nextTicks, type Timing, ticksOf } from '@quorate/core/schedules/ticks';
+import { createTicks, nextTicks, type Timing } from '@quorate/core/schedules/ticks';
 import type { FormRules } from '../../components/form/form-rules';
 import {
+  formatJson,
   JOB_FORM,
   type JobDraft,
-  type JobWish,
+  type JobRequest,
   KIND_EXAMPLES,
   newJobDraft,
   OTHER_KIND,
-  pretty,
   toJobInput,
 } from '../../components/jobs/job-draft';
 
 export type ScheduleDraft = {
   readonly name: string;
+  /** The type of timing: a cron expression or a fixed interval. */
   readonly way: 'cron' | 'every';
   readonly cron: string;
   readonly zone: string;
-  /** "15m". */
+  /** The interval, for example "15m". */
   readonly every: string;
   readonly missed: Schedule['missed'];
   readonly overlap: Schedule['overlap'];
@@ -29,10 +30,11 @@ export type ScheduleDraft = {
   readonly job: JobDraft;
 };
 
-export type ScheduleWish = {
+/** The input of `schedules.put`. */
+export type ScheduleRequest = {
   readonly name: string;
   readonly timing: { cron: string; zone: string } | { every: string };
-  readonly job: JobWish & {
+  readonly job: JobRequest & {
     readonly timeout?: string;
     readonly retry?: { attempts: number; first: string; factor: number; cap: string };
   };
@@ -42,7 +44,7 @@ export type ScheduleWish = {
   readonly ifMatch?: string;
 };
 
-/** `zone` is the one of the reader. */
+/** Returns the default form values. `zone` is the user's time zone. */
 export const newScheduleDraft = (zone: string): ScheduleDraft => ({
   name: '',
   way: 'cron',
@@ -55,8 +57,11 @@ export const newScheduleDraft = (zone: string): ScheduleDraft => ({
   job: newJobDraft,
 });
 
-/** A schedule that there is, to be changed. */
-export const draftOf = ({ name, timing, job, missed, overlap, isPaused }: Schedule, zone: string): ScheduleDraft => ({
+/** Converts an existing schedule to form values. */
+export const toScheduleDraft = (
+  { name, timing, job, missed, overlap, isPaused }: Schedule,
+  zone: string,
+): ScheduleDraft => ({
   ...newScheduleDraft(zone),
   name,
   ...('cron' in timing
@@ -68,7 +73,7 @@ export const draftOf = ({ name, timing, job, missed, overlap, isPaused }: Schedu
   job: {
     choice: job.kind in KIND_EXAMPLES ? job.kind : OTHER_KIND,
     otherKind: job.kind in KIND_EXAMPLES ? '' : job.kind,
-    payload: pretty(job.payload),
+    payload: formatJson(job.payload),
     queue: job.queue,
     priority: String(job.priority),
     delay: '',
@@ -76,16 +81,19 @@ export const draftOf = ({ name, timing, job, missed, overlap, isPaused }: Schedu
   },
 });
 
-/** The next times by the same arithmetic as the cluster's, or why there are none. */
+/**
+ * Returns the next run times in Unix milliseconds, or the reason why there are none. It uses the same calculation as
+ * the cluster.
+ */
 export const previewTicks = (
   draft: ScheduleDraft,
   nowMs: number,
 ): { readonly at: readonly number[]; readonly problem: string | null } => {
-  const timing = readTiming(draft);
+  const timing = parseTiming(draft);
   if (timing === null)
     return { at: [], problem: 'Enter a duration of at least one second, such as 30s, 15m, 6h or 7d.' };
   try {
-    const at = nextTicks(ticksOf(timing, nowMs), nowMs, SHOWN);
+    const at = nextTicks(createTicks(timing, nowMs), nowMs, PREVIEW_COUNT);
     return { at, problem: at.length === 0 ? 'This cron expression does not match any date.' : null };
   } catch (error) {
     return { at: [], problem: error instanceof Error ? error.message : 'The cron expression is invalid.' };
@@ -100,12 +108,12 @@ export const previewTicks = (
 export const scheduleFormRules = (
   nowMs: number,
   edited: Schedule | null,
-): FormRules<ScheduleDraft, ScheduleWish, typeof PutScheduleInputSchema> => ({
+): FormRules<ScheduleDraft, ScheduleRequest, typeof PutScheduleInputSchema> => ({
   schema: PutScheduleInputSchema,
   toInput: ({ name, way, cron, zone, every, job, missed, overlap, isPaused }) => ({
     name: name.trim(),
     timing: way === 'cron' ? { cron: cron.trim(), zone: zone.trim() } : { every: every.trim() },
-    job: { ...toJobInput({ ...job, delay: '' }), ...keptOf(edited) },
+    job: { ...toJobInput({ ...job, delay: '' }), ...getHiddenJobSettings(edited) },
     missed,
     overlap,
     isPaused,
@@ -119,15 +127,16 @@ export const scheduleFormRules = (
   check: (draft) => ({ ...JOB_FORM.check(draft), [draft.way]: previewTicks(draft, nowMs).problem }),
 });
 
-const SHOWN = 5;
+const PREVIEW_COUNT = 5;
 
-const readTiming = ({ way, cron, zone, every }: ScheduleDraft): Timing | null => {
+const parseTiming = ({ way, cron, zone, every }: ScheduleDraft): Timing | null => {
   if (way === 'cron') return { cron: cron.trim(), zone: zone.trim() };
   const everyMs = parseDurationMs(every.trim());
   return everyMs === null || everyMs < 1_000 ? null : { everyMs };
 };
 
-const keptOf = (edited: Schedule | null): Pick<ScheduleWish['job'], 'timeout' | 'retry'> => {
+/** Returns the job settings of an existing schedule that the form does not show. */
+const getHiddenJobSettings = (edited: Schedule | null): Pick<ScheduleRequest['job'], 'timeout' | 'retry'> => {
   if (edited === null) return {};
   const { timeoutMs, retry } = edited.job;
   return {

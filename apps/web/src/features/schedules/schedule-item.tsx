@@ -7,22 +7,22 @@ import { PageLink } from '../../components/page-link';
 import { RelativeTime, TimeText } from '../../components/time-text';
 import { formatPlural } from '../../lib/format';
 import { Button } from '../../ui/button';
-import { ToneMark } from '../../ui/tone-mark';
-import { BothZones } from './both-zones';
+import { StatusLabel } from '../../ui/status-label';
 import { describeTiming } from './describe-timing';
+import { LocalAndUtcTime } from './local-and-utc-time';
 
 export type ScheduleAction = 'edit' | 'run' | 'pause' | 'resume' | 'remove';
 
 type ScheduleItemProps = {
   readonly schedule: Schedule;
-  readonly refusal: string | null;
-  readonly onAct: (action: ScheduleAction) => void;
+  readonly disabledReason: string | null;
+  readonly onAction: (action: ScheduleAction) => void;
 };
 
-/** One schedule: when it runs and ran, what it makes, and what can be done with it. */
-export const ScheduleItem = ({ schedule, refusal, onAct }: ScheduleItemProps) => {
+/** A row of the schedule list, with the timing, the job to create, the next and last runs, and the actions. */
+export const ScheduleItem = ({ schedule, disabledReason, onAction }: ScheduleItemProps) => {
   const { name, isPaused, job, timing } = schedule;
-  const about = describePayload(job.kind, job.payload);
+  const payloadSummary = describePayload(job.kind, job.payload);
   return (
     <li
       aria-label={name}
@@ -31,9 +31,9 @@ export const ScheduleItem = ({ schedule, refusal, onAct }: ScheduleItemProps) =>
       <div className="flex min-w-0 flex-col gap-1">
         <div className="flex flex-wrap items-baseline gap-x-3">
           <h3 className="min-w-0 font-semibold wrap-anywhere">{name}</h3>
-          <ToneMark tone={isPaused ? 'warning' : 'ok'} icon={isPaused ? Pause : Repeat}>
+          <StatusLabel tone={isPaused ? 'warning' : 'ok'} icon={isPaused ? Pause : Repeat}>
             {isPaused ? 'Paused' : 'Active'}
-          </ToneMark>
+          </StatusLabel>
         </div>
         <p>
           {describeTiming(timing)}
@@ -41,7 +41,7 @@ export const ScheduleItem = ({ schedule, refusal, onAct }: ScheduleItemProps) =>
         </p>
         <p className="flex min-w-0 flex-wrap gap-x-2 text-xs text-soft">
           <span className="font-medium">{job.kind}</span>
-          <span className="min-w-0 font-mono wrap-anywhere">{about}</span>
+          <span className="min-w-0 font-mono wrap-anywhere">{payloadSummary}</span>
           <span>in queue {job.queue}</span>
         </p>
         {schedule.problem && (
@@ -70,7 +70,7 @@ export const ScheduleItem = ({ schedule, refusal, onAct }: ScheduleItemProps) =>
         </p>
       </div>
       <div className="flex flex-wrap items-start gap-1">
-        <ScheduleButtons schedule={schedule} refusal={refusal} onAct={onAct} />
+        <ScheduleButtons schedule={schedule} disabledReason={disabledReason} onAction={onAction} />
       </div>
     </li>
   );
@@ -91,7 +91,7 @@ const NextRuns = ({ schedule: { isPaused, next } }: { readonly schedule: Schedul
           Next run <RelativeTime at={first} />
         </span>
         <span className="text-xs">
-          <BothZones atMs={Date.parse(first)} />
+          <LocalAndUtcTime atMs={Date.parse(first)} />
         </span>
       </div>
       {others.length > 0 && (
@@ -102,7 +102,7 @@ const NextRuns = ({ schedule: { isPaused, next } }: { readonly schedule: Schedul
           <ol className="mt-1 flex flex-col gap-0.5 text-xs">
             {others.map((at) => (
               <li key={at}>
-                <BothZones atMs={Date.parse(at)} />
+                <LocalAndUtcTime atMs={Date.parse(at)} />
               </li>
             ))}
           </ol>
@@ -112,14 +112,14 @@ const NextRuns = ({ schedule: { isPaused, next } }: { readonly schedule: Schedul
   );
 };
 
-const ScheduleButtons = ({ schedule: { name, isPaused }, refusal, onAct }: ScheduleItemProps) => (
+const ScheduleButtons = ({ schedule: { name, isPaused }, disabledReason, onAction }: ScheduleItemProps) => (
   <>
     <Button
       size="small"
       icon={Send}
       aria-label={`Run ${name} now…`}
-      disabledReason={refusal}
-      onClick={() => onAct('run')}
+      disabledReason={disabledReason}
+      onClick={() => onAction('run')}
     >
       Run now…
     </Button>
@@ -127,8 +127,8 @@ const ScheduleButtons = ({ schedule: { name, isPaused }, refusal, onAct }: Sched
       size="small"
       icon={isPaused ? Play : Pause}
       aria-label={`${isPaused ? 'Resume' : 'Pause'} ${name}…`}
-      disabledReason={refusal}
-      onClick={() => onAct(isPaused ? 'resume' : 'pause')}
+      disabledReason={disabledReason}
+      onClick={() => onAction(isPaused ? 'resume' : 'pause')}
     >
       {isPaused ? 'Resume…' : 'Pause…'}
     </Button>
@@ -136,18 +136,18 @@ const ScheduleButtons = ({ schedule: { name, isPaused }, refusal, onAct }: Sched
       size="small"
       icon={Pencil}
       aria-label={`Edit ${name}…`}
-      disabledReason={refusal}
-      onClick={() => onAct('edit')}
+      disabledReason={disabledReason}
+      onClick={() => onAction('edit')}
     >
       Edit…
     </Button>
     <Button
       size="small"
-      look="quiet-danger"
+      variant="quiet-danger"
       icon={Trash2}
       aria-label={`Delete ${name}…`}
-      disabledReason={refusal}
-      onClick={() => onAct('remove')}
+      disabledReason={disabledReason}
+      onClick={() => onAction('remove')}
     >
       Delete…
     </Button>

@@ -3,15 +3,15 @@ import type { Trpc } from '../../lib/api-context';
 import { PAGINATED } from '../../lib/query-options';
 
 const POLL_MS = 5_000;
-const PAGE = 200;
+const PAGE_SIZE = 200;
 
-/** Every schedule with its next times. */
+/** Lists the schedules with their next run times, page by page. */
 export const schedulesQuery = (trpc: Trpc, search: string) =>
   trpc.schedules.list.infiniteQueryOptions(
-    { limit: PAGE, ...searchInput(search) },
+    { limit: PAGE_SIZE, ...searchInput(search) },
     {
       ...PAGINATED,
-      // A search reads all of them.
+      // Search results are not polled, because a search reads every schedule.
       refetchInterval: search === '' ? POLL_MS : false,
       refetchIntervalInBackground: false,
     },

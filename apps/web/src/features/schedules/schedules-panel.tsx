@@ -4,13 +4,13 @@ import type { Schedule } from '@quorate/core/api/schedules';
 import { useInfiniteQuery } from '@tanstack/react-query';
 import { CalendarClock, CalendarPlus } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
-import { useFrame } from '../../components/frame';
 import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialog';
-import { countWords, ListSearch, NothingFound, useSearch } from '../../components/list-search';
+import { formatListCount, ListSearch, NothingFound, useSearch } from '../../components/list-search';
 import { ListState } from '../../components/list-state';
+import { usePageContext } from '../../components/page-context';
 import { useTRPC } from '../../lib/api-context';
 import { formatList, formatPlural } from '../../lib/format';
-import { useDoing } from '../../lib/use-address-query';
+import { useOpenDialog } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
 import { Notice } from '../../ui/notice';
@@ -23,67 +23,67 @@ const actionDialog = createLazyDialog(() =>
   import('./schedule-action-dialog').then((file) => file.ScheduleActionDialog),
 );
 
-type Doing = { readonly action: 'create' } | { readonly action: ScheduleAction; readonly schedule: Schedule };
+type DialogState = { readonly action: 'create' } | { readonly action: ScheduleAction; readonly schedule: Schedule };
 
-/** Jobs that come again: when, and what each run makes. */
+/** Lists the schedules that create recurring jobs, and lets an operator create, edit, run, pause or delete them. */
 export const SchedulesPanel = () => {
-  const { refusalFor } = useFrame();
+  const { disabledReasonFor } = usePageContext();
   const search = useSearch();
   const query = useInfiniteQuery(schedulesQuery(useTRPC(), search));
-  const [doing, setDoing] = useDoing<Doing>({ action: 'create' });
-  const [news, setNews] = useState<ReactNode>(null);
+  const [dialog, setDialog] = useOpenDialog<DialogState>({ action: 'create' });
+  const [message, setMessage] = useState<ReactNode>(null);
   usePreloadDialogs(scheduleDialog, actionDialog);
   const schedules = query.data?.pages.flatMap((page) => page.schedules) ?? [];
   const unreadable = query.data?.pages.flatMap((page) => page.unreadable) ?? [];
-  const refusal = refusalFor('operator');
-  const open = (next: Doing): void => {
-    setNews(null);
-    setDoing(next);
+  const disabledReason = disabledReasonFor('operator');
+  const openDialog = (next: DialogState): void => {
+    setMessage(null);
+    setDialog(next);
   };
-  const ending = {
-    onClose: () => setDoing(null),
+  const dialogCallbacks = {
+    onClose: () => setDialog(null),
     onDone: (text: ReactNode) => {
-      setDoing(null);
-      setNews(text);
+      setDialog(null);
+      setMessage(text);
     },
   };
   return (
     <>
-      {news !== null && (
+      {message !== null && (
         <Notice
           tone="ok"
           role="status"
-          title={news}
+          title={message}
           actions={
-            <Button size="small" look="quiet" onClick={() => setNews(null)}>
+            <Button size="small" variant="quiet" onClick={() => setMessage(null)}>
               Dismiss
             </Button>
           }
         />
       )}
-      {unreadable.length > 0 && <Unreadable unreadable={unreadable} />}
+      {unreadable.length > 0 && <UnreadableSchedulesNotice unreadable={unreadable} />}
       <Panel
         title="Schedules"
-        note={countWords(query.data, { read: schedules.length, search })}
+        note={formatListCount(query.data, { read: schedules.length, search })}
         actions={
           <Button
             size="small"
-            look="primary"
+            variant="primary"
             icon={CalendarPlus}
-            disabledReason={refusal}
-            onClick={() => open({ action: 'create' })}
+            disabledReason={disabledReason}
+            onClick={() => openDialog({ action: 'create' })}
           >
             Create schedule
           </Button>
         }
         flush
       >
-        <ListSearch what="schedules" placeholder="Name, kind, queue or payload" />
+        <ListSearch itemsName="schedules" placeholder="Name, kind, queue or payload" />
         <ListState
           query={query}
-          what="The schedules"
+          subject="The schedules"
           isEmpty={schedules.length === 0}
-          more="Show more schedules"
+          loadMoreLabel="Show more schedules"
           empty={
             search !== '' ? (
               <NothingFound search={search} />
@@ -102,30 +102,34 @@ export const SchedulesPanel = () => {
               <ScheduleItem
                 key={schedule.name}
                 schedule={schedule}
-                refusal={refusal}
-                onAct={(action) => open({ action, schedule })}
+                disabledReason={disabledReason}
+                onAction={(action) => openDialog({ action, schedule })}
               />
             ))}
           </ul>
         </ListState>
       </Panel>
-      {doing && (doing.action === 'create' || doing.action === 'edit') && (
-        <scheduleDialog.Part edited={doing.action === 'edit' ? doing.schedule : null} refusal={refusal} {...ending} />
+      {dialog && (dialog.action === 'create' || dialog.action === 'edit') && (
+        <scheduleDialog.Component
+          edited={dialog.action === 'edit' ? dialog.schedule : null}
+          disabledReason={disabledReason}
+          {...dialogCallbacks}
+        />
       )}
-      {doing && doing.action !== 'create' && doing.action !== 'edit' && (
-        <actionDialog.Part
-          key={`${doing.action} ${doing.schedule.name}`}
-          action={doing.action}
-          schedule={doing.schedule}
-          refusal={refusal}
-          {...ending}
+      {dialog && dialog.action !== 'create' && dialog.action !== 'edit' && (
+        <actionDialog.Component
+          key={`${dialog.action} ${dialog.schedule.name}`}
+          action={dialog.action}
+          schedule={dialog.schedule}
+          disabledReason={disabledReason}
+          {...dialogCallbacks}
         />
       )}
     </>
   );
 };
 
-const Unreadable = ({ unreadable }: { readonly unreadable: readonly string[] }) => (
+const UnreadableSchedulesNotice = ({ unreadable }: { readonly unreadable: readonly string[] }) => (
   <Notice tone="warning" title={`${formatPlural(unreadable.length, 'schedule')} cannot be read`}>
     <p>
       {formatList(unreadable)}: the stored record is corrupt or was written by an incompatible version, so no jobs are

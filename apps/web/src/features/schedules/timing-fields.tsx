@@ -6,17 +6,20 @@ import { useNow } from '../../components/clock';
 import { FormSegmented, FormText } from '../../components/form/fields';
 import { formatRelative } from '../../lib/format';
 import { Button } from '../../ui/button';
-import { BothZones } from './both-zones';
 import { describeCron } from './describe-timing';
+import { LocalAndUtcTime } from './local-and-utc-time';
 import { previewTicks, type ScheduleDraft } from './schedule-draft';
 
-const WAYS = [
+const TIMING_TYPES = [
   { value: 'cron', label: 'Cron' },
   { value: 'every', label: 'Fixed interval' },
 ] as const;
 const EXAMPLES = ['0 3 * * *', '*/5 * * * *', '0 * * * *', '0 9 * * 1-5', '0 6 1 * *'] as const;
 
-/** When: an expression in a time zone or an interval, with what it comes to. */
+/**
+ * The timing fields of the schedule form: a cron expression with a time zone or a fixed interval, and a preview of the
+ * next runs.
+ */
 export const TimingFields = () => {
   const { control, setValue, watch } = useFormContext<ScheduleDraft>();
   const draft = watch();
@@ -25,7 +28,7 @@ export const TimingFields = () => {
   return (
     <div role="group" aria-label="Timing" className="flex flex-col gap-3">
       <div>
-        <FormSegmented control={control} name="way" label="Timing" segments={WAYS} />
+        <FormSegmented control={control} name="way" label="Timing" segments={TIMING_TYPES} />
       </div>
       {draft.way === 'cron' ? (
         <>
@@ -51,7 +54,7 @@ export const TimingFields = () => {
           </div>
           <div role="group" aria-label="Examples" className="flex flex-wrap gap-1">
             {EXAMPLES.map((cron) => (
-              <Button key={cron} size="small" look="quiet" onClick={() => setValue('cron', cron)}>
+              <Button key={cron} size="small" variant="quiet" onClick={() => setValue('cron', cron)}>
                 {describeCron(cron)}
               </Button>
             ))}
@@ -83,7 +86,7 @@ const Preview = ({ at }: { readonly at: readonly number[] }) => {
         <ol aria-label="Next runs" className="flex flex-col gap-0.5 text-xs">
           {at.map((ms) => (
             <li key={ms} className="flex flex-wrap justify-between gap-x-3">
-              <BothZones atMs={ms} />
+              <LocalAndUtcTime atMs={ms} />
               <span className="text-soft">{formatRelative(ms, nowMs)}</span>
             </li>
           ))}

@@ -6,19 +6,19 @@ import { useSessionState } from '../../lib/session/session-context';
 import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
-import { ToneMark } from '../../ui/tone-mark';
+import { StatusLabel } from '../../ui/status-label';
 import { IdentityPanel } from './identity-panel';
-import { keepAnswer, readOidcReturn } from './oidc-address';
+import { readOidcCallbackUrl, saveCallbackUrl } from './oidc-callback';
 import { OwnSessionsPanel } from './own-sessions-panel';
 import { PasskeysPanel } from './passkeys-panel';
 import { PasswordPanel } from './password-panel';
-import { type SecondFactorAim, SecondFactorDialog } from './second-factor-dialog';
+import { type TwoFactorAction, TwoFactorDialog } from './two-factor-dialog';
 
-/** What protects the reader's own account. `refusal`: why nothing can be changed now; null when it can. */
-export const AccountPage = ({ refusal }: { readonly refusal: string | null }) => {
+/** The Account page, where users manage their own password, 2FA, passkeys, single sign-on link and sessions. */
+export const AccountPage = ({ disabledReason }: { readonly disabledReason: string | null }) => {
   const state = useSessionState();
-  const [isReturn] = useState(() => readOidcReturn() !== null);
-  if (isReturn) return <IdentityReturn />;
+  const [isCallback] = useState(() => readOidcCallbackUrl() !== null);
+  if (isCallback) return <IdentityLinkCallback />;
   if (state.phase !== 'signed-in') return null;
   if (state.user === null) {
     return (
@@ -30,18 +30,24 @@ export const AccountPage = ({ refusal }: { readonly refusal: string | null }) =>
       </Notice>
     );
   }
-  return <AccountPanels user={state.user} refusal={refusal} />;
+  return <AccountPanels user={state.user} disabledReason={disabledReason} />;
 };
 
-const AccountPanels = ({ user, refusal }: { readonly user: SessionUser; readonly refusal: string | null }) => (
+const AccountPanels = ({
+  user,
+  disabledReason,
+}: {
+  readonly user: SessionUser;
+  readonly disabledReason: string | null;
+}) => (
   <div className="grid grid-cols-1 items-start gap-4 xl:grid-cols-2">
     {user.hasPassword ? (
       <>
-        <PasswordPanel user={user} refusal={refusal} />
+        <PasswordPanel user={user} disabledReason={disabledReason} />
         <div className="flex min-w-0 flex-col gap-4">
-          <SecondFactorPanel user={user} refusal={refusal} />
-          <PasskeysPanel user={user} refusal={refusal} />
-          <IdentityPanel user={user} refusal={refusal} />
+          <TwoFactorPanel user={user} disabledReason={disabledReason} />
+          <PasskeysPanel user={user} disabledReason={disabledReason} />
+          <IdentityPanel user={user} disabledReason={disabledReason} />
         </div>
       </>
     ) : (
@@ -50,30 +56,42 @@ const AccountPanels = ({ user, refusal }: { readonly user: SessionUser; readonly
       </Notice>
     )}
     <div className="min-w-0 xl:col-span-2">
-      <OwnSessionsPanel refusal={refusal} />
+      <OwnSessionsPanel disabledReason={disabledReason} />
     </div>
   </div>
 );
 
-/** The identity provider has sent somebody back who is signed in already: its answer leaves the address, and the page begins anew with it. */
-const IdentityReturn = () => {
+/**
+ * Handles an OIDC callback for a user who is already signed in and is linking an identity. Saves the callback URL and
+ * replaces it with `/account`, where `IdentityPanel` completes the link.
+ */
+const IdentityLinkCallback = () => {
   useEffect(() => {
-    keepAnswer();
-    // Without a state, as in `replaceQuery`.
+    saveCallbackUrl();
+    // The history state must be null, as in `replaceQuery`.
     history.replaceState(null, '', '/account');
   }, []);
   return null;
 };
 
-type SecondFactorPanelProps = { readonly user: SessionUser; readonly refusal: string | null };
+type TwoFactorPanelProps = { readonly user: SessionUser; readonly disabledReason: string | null };
 
-/** Six digits of an authenticator app beside the password. */
-const SecondFactorPanel = ({ user, refusal }: SecondFactorPanelProps) => {
-  const [aim, setAim] = useState<SecondFactorAim | null>(null);
+/**
+ * Shows the status of two-factor authentication (TOTP), with buttons to enable it, disable it or regenerate the
+ * recovery codes.
+ */
+const TwoFactorPanel = ({ user, disabledReason }: TwoFactorPanelProps) => {
+  const [action, setAction] = useState<TwoFactorAction | null>(null);
   return (
     <Panel
       title="Two-factor authentication"
-      note={user.hasTwoFactor ? <ToneMark tone="ok">Enabled</ToneMark> : <ToneMark tone="neutral">Disabled</ToneMark>}
+      note={
+        user.hasTwoFactor ? (
+          <StatusLabel tone="ok">Enabled</StatusLabel>
+        ) : (
+          <StatusLabel tone="neutral">Disabled</StatusLabel>
+        )
+      }
     >
       <div className="flex flex-col items-start gap-4">
         <p className="max-w-prose text-soft">
@@ -84,21 +102,21 @@ const SecondFactorPanel = ({ user, refusal }: SecondFactorPanelProps) => {
         <div className="flex flex-wrap gap-2">
           {user.hasTwoFactor ? (
             <>
-              <Button disabledReason={refusal} onClick={() => setAim('codes')}>
+              <Button disabledReason={disabledReason} onClick={() => setAction('codes')}>
                 Regenerate recovery codes…
               </Button>
-              <Button look="quiet-danger" disabledReason={refusal} onClick={() => setAim('remove')}>
+              <Button variant="quiet-danger" disabledReason={disabledReason} onClick={() => setAction('remove')}>
                 Disable…
               </Button>
             </>
           ) : (
-            <Button look="primary" disabledReason={refusal} onClick={() => setAim('begin')}>
+            <Button variant="primary" disabledReason={disabledReason} onClick={() => setAction('begin')}>
               Enable…
             </Button>
           )}
         </div>
       </div>
-      {aim && <SecondFactorDialog aim={aim} userName={user.userName} onClose={() => setAim(null)} />}
+      {action && <TwoFactorDialog action={action} userName={user.userName} onClose={() => setAction(null)} />}
     </Panel>
   );
 };

@@ -8,7 +8,7 @@ type GateScreenProps = {
   readonly children: ReactNode;
 };
 
-/** What stands in front of the dashboard: one card in the middle of the window. */
+/** The centered full-page layout of the screens that appear before the dashboard, such as sign-in and setup. */
 export const GateScreen = ({ title, description, footnote, children }: GateScreenProps) => (
   <main id="main" className="grid min-h-dvh place-items-center p-4">
     <div className="flex w-full max-w-md flex-col gap-6">

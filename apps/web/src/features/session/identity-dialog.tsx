@@ -11,18 +11,21 @@ import { useSession } from '../../lib/session/session-context';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
-import { keepTicket } from './oidc-address';
+import { saveTicket } from './oidc-callback';
 
-export type IdentityAim = 'link' | 'unlink';
+export type IdentityAction = 'link' | 'unlink';
 type IdentityDialogProps = {
-  readonly aim: IdentityAim;
+  readonly action: IdentityAction;
   readonly user: SessionUser;
   readonly provider: string;
   readonly onClose: () => void;
 };
 
-/** The password; then the way to the provider, or the end of the link. */
-export const IdentityDialog = ({ aim, user, provider, onClose }: IdentityDialogProps) => {
+/**
+ * Asks for the user's password, and then either redirects to the OIDC provider to link the account or removes the
+ * existing link.
+ */
+export const IdentityDialog = ({ action, user, provider, onClose }: IdentityDialogProps) => {
   const session = useSession();
   const { account } = session.api;
   const formId = useId();
@@ -31,40 +34,40 @@ export const IdentityDialog = ({ aim, user, provider, onClose }: IdentityDialogP
     defaultValues: { password: '' },
     toInput: (values) => values,
   });
-  const begin = useChange({
-    run: (input: { password: string }, once) => account.beginIdentityLink.mutate(input, once),
+  const startLink = useChange({
+    run: (input: { password: string }, idempotency) => account.beginIdentityLink.mutate(input, idempotency),
     onSuccess: ({ url, ticket }) => {
-      keepTicket(ticket);
+      saveTicket(ticket);
       location.assign(url);
     },
   });
-  const remove = useChange({
-    run: async (input: { password: string }, once) => {
-      await account.removeIdentityLink.mutate(input, once);
+  const removeLink = useChange({
+    run: async (input: { password: string }, idempotency) => {
+      await account.removeIdentityLink.mutate(input, idempotency);
       // The change has succeeded even if this refresh fails. The next refresh then updates the session.
       await session.api.session.refresh.mutate().then(session.accept, () => undefined);
     },
     onSuccess: onClose,
   });
-  const change = aim === 'link' ? begin : remove;
-  // The page goes away once the link has begun.
-  const isBusy = change.isPending || begin.isSuccess;
+  const change = action === 'link' ? startLink : removeLink;
+  // The dialog stays busy after the link has started, because the browser is navigating to the provider.
+  const isBusy = change.isPending || startLink.isSuccess;
   return (
     <Dialog
       open
-      alert={aim === 'unlink'}
+      alert={action === 'unlink'}
       onClose={onClose}
-      title={aim === 'link' ? `Link your account to ${provider}` : `Unlink ${provider}?`}
+      title={action === 'link' ? `Link your account to ${provider}` : `Unlink ${provider}?`}
       description={
-        aim === 'link'
+        action === 'link'
           ? `You will be redirected to ${provider} to sign in, and then back to this page.`
           : 'You will no longer be able to use single sign-on for this account.'
       }
       footer={
         <>
           <Button onClick={onClose}>Cancel</Button>
-          <Button type="submit" form={formId} look={aim === 'link' ? 'primary' : 'danger'} busy={isBusy}>
-            {aim === 'link' ? 'Continue' : 'Unlink'}
+          <Button type="submit" form={formId} variant={action === 'link' ? 'primary' : 'danger'} busy={isBusy}>
+            {action === 'link' ? 'Continue' : 'Unlink'}
           </Button>
         </>
       }
@@ -72,7 +75,7 @@ export const IdentityDialog = ({ aim, user, provider, onClose }: IdentityDialogP
       {change.failure && (
         <FailureNotice
           failure={change.failure}
-          what={aim === 'link' ? 'Failed to link the account' : 'Failed to unlink the account'}
+          errorTitle={action === 'link' ? 'Failed to link the account' : 'Failed to unlink the account'}
         />
       )}
       <Form
@@ -93,7 +96,7 @@ export const IdentityDialog = ({ aim, user, provider, onClose }: IdentityDialogP
           required
           autoFocus
         />
-        {aim === 'link' && user.hasTwoFactor && (
+        {action === 'link' && user.hasTwoFactor && (
           <p className="text-soft">
             Quorate's two-factor authentication applies only to password sign-in. Signing in through {provider} does not
             require the code.

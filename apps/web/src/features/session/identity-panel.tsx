@@ -10,28 +10,37 @@ import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
-import { ToneMark } from '../../ui/tone-mark';
-import { type IdentityAim, IdentityDialog } from './identity-dialog';
-import { takeAnswer } from './oidc-address';
+import { StatusLabel } from '../../ui/status-label';
+import { type IdentityAction, IdentityDialog } from './identity-dialog';
+import { takeSavedCallback } from './oidc-callback';
 
-type IdentityPanelProps = { readonly user: SessionUser; readonly refusal: string | null };
+type IdentityPanelProps = { readonly user: SessionUser; readonly disabledReason: string | null };
 
-/** A second way in, beside the password: an identity at the provider. Nothing where there is no provider and no link. */
-export const IdentityPanel = ({ user, refusal }: IdentityPanelProps) => {
+/**
+ * Lets a user who has a password link or unlink an identity at the OIDC provider. Renders nothing if no provider is
+ * configured and the account is not linked.
+ */
+export const IdentityPanel = ({ user, disabledReason }: IdentityPanelProps) => {
   const trpc = useTRPC();
   const options = useQuery(trpc.session.start.queryOptions());
-  const [aim, setAim] = useState<IdentityAim | null>(null);
-  const link = useLinkAnswer();
+  const [action, setAction] = useState<IdentityAction | null>(null);
+  const link = useCompleteIdentityLink();
   const label = options.data?.oidc?.label ?? null;
   if (label === null && !user.hasIdentity) return null;
   const provider = label ?? 'the identity provider';
   return (
     <Panel
       title="Single sign-on"
-      note={user.hasIdentity ? <ToneMark tone="ok">Linked</ToneMark> : <ToneMark tone="neutral">Not linked</ToneMark>}
+      note={
+        user.hasIdentity ? (
+          <StatusLabel tone="ok">Linked</StatusLabel>
+        ) : (
+          <StatusLabel tone="neutral">Not linked</StatusLabel>
+        )
+      }
     >
       <div className="flex flex-col items-start gap-4">
-        {link.failure && <FailureNotice failure={link.failure} what="Failed to link your account" />}
+        {link.failure && <FailureNotice failure={link.failure} errorTitle="Failed to link your account" />}
         {link.isSuccess && user.hasIdentity && (
           <Notice tone="ok" role="status" title={`Your account is linked to ${provider}`} />
         )}
@@ -41,34 +50,34 @@ export const IdentityPanel = ({ user, refusal }: IdentityPanelProps) => {
             : `Link your account to ${provider} to use single sign-on in addition to your password.`}
         </p>
         {user.hasIdentity ? (
-          <Button disabledReason={refusal} onClick={() => setAim('unlink')}>
+          <Button disabledReason={disabledReason} onClick={() => setAction('unlink')}>
             Unlink…
           </Button>
         ) : (
-          <Button disabledReason={refusal} busy={link.isPending} onClick={() => setAim('link')}>
+          <Button disabledReason={disabledReason} busy={link.isPending} onClick={() => setAction('link')}>
             Link…
           </Button>
         )}
       </div>
-      {aim && <IdentityDialog aim={aim} user={user} provider={provider} onClose={() => setAim(null)} />}
+      {action && <IdentityDialog action={action} user={user} provider={provider} onClose={() => setAction(null)} />}
     </Panel>
   );
 };
 
-/** Ends the link that this tab began, when it has just come back from the provider. */
-const useLinkAnswer = () => {
+/** Completes the identity link that this tab started, if the browser has just returned from the provider. */
+const useCompleteIdentityLink = () => {
   const session = useSession();
   const link = useChange({
-    run: async (input: { callbackUrl: string; ticket: string }, once) => {
-      await session.api.account.confirmIdentityLink.mutate(input, once);
+    run: async (input: { callbackUrl: string; ticket: string }, idempotency) => {
+      await session.api.account.confirmIdentityLink.mutate(input, idempotency);
       // The change has succeeded even if this refresh fails. The next refresh then updates the session.
       await session.api.session.refresh.mutate().then(session.accept, () => undefined);
     },
   });
   const { mutate } = link;
   useEffect(() => {
-    const answer = takeAnswer();
-    if (answer !== null) mutate(answer);
+    const callback = takeSavedCallback();
+    if (callback !== null) mutate(callback);
   }, [mutate]);
   return link;
 };

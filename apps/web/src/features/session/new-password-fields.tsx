@@ -1,10 +1,13 @@
 'use client';
 
+// The fields and validation for choosing a new password. The setup form and the password change forms share them.
+
 import { checkPassword } from '@quorate/core/access/password';
 import { useFormContext } from 'react-hook-form';
 import { FormText } from '../../components/form/fields';
-import { capitalise } from '../../lib/format';
+import { capitalize } from '../../lib/format';
 
+/** The form values: `next` is the new password, and `again` is its confirmation. */
 export type NewPassword = { readonly next: string; readonly again: string };
 
 /** Checks a new password with the same rules as the daemon. Use it as the `check` of a form. */
@@ -14,7 +17,7 @@ export const checkNewPassword = (
 ): Record<keyof NewPassword, string | null> => {
   const verdict = checkPassword(next, { userName });
   return {
-    next: verdict.ok ? null : capitalise(`the password ${verdict.reason}.`),
+    next: verdict.ok ? null : capitalize(`the password ${verdict.reason}.`),
     again: next === again ? null : 'The passwords do not match.',
   };
 };

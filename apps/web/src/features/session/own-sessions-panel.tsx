@@ -12,7 +12,7 @@ import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
 import { Panel } from '../../ui/panel';
 
-const methodWords = {
+const methodLabels = {
   password: 'password',
   'password+second-factor': 'password and 2FA',
   passkey: 'passkey',
@@ -20,18 +20,18 @@ const methodWords = {
   setup: 'setup secret',
 } as const satisfies Record<Session['method'], string>;
 
-/** Where the reader is signed in; each can be ended from here. */
-export const OwnSessionsPanel = ({ refusal }: { readonly refusal: string | null }) => {
+/** Lists the current user's sessions on the Account page. The user can revoke one session or sign out everywhere. */
+export const OwnSessionsPanel = ({ disabledReason }: { readonly disabledReason: string | null }) => {
   const session = useSession();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   const query = useQuery(trpc.access.sessions.list.queryOptions({ all: false }));
-  const [ending, setEnding] = useState<string | null>(null);
+  const [revokingId, setRevokingId] = useState<string | null>(null);
   const revoke = useChange({
-    run: (input: { id: string }, once) => session.api.access.sessions.revoke.mutate(input, once),
+    run: (input: { id: string }, idempotency) => session.api.access.sessions.revoke.mutate(input, idempotency),
     onSettled: () => queryClient.invalidateQueries(trpc.access.sessions.pathFilter()),
   });
-  const endAll = useChange({ run: () => session.end(true) });
+  const signOutEverywhere = useChange({ run: () => session.end(true) });
   return (
     <Panel
       title="Your sessions"
@@ -39,50 +39,50 @@ export const OwnSessionsPanel = ({ refusal }: { readonly refusal: string | null 
       actions={
         <Button
           size="small"
-          look="quiet-danger"
-          disabledReason={refusal}
-          busy={endAll.isPending}
-          onClick={() => endAll.mutate()}
+          variant="quiet-danger"
+          disabledReason={disabledReason}
+          busy={signOutEverywhere.isPending}
+          onClick={() => signOutEverywhere.mutate()}
         >
           Sign out everywhere
         </Button>
       }
       flush
     >
-      <ListState query={query} what="Your sessions" isEmpty={query.data === undefined}>
+      <ListState query={query} subject="Your sessions" isEmpty={query.data === undefined}>
         {revoke.failure && (
           <div className="p-4">
-            <FailureNotice failure={revoke.failure} what="Failed to revoke the session" />
+            <FailureNotice failure={revoke.failure} errorTitle="Failed to revoke the session" />
           </div>
         )}
         <ul aria-label="Your sessions" className="divide-y divide-line">
-          {query.data?.sessions.map((one) => (
-            <li key={one.id} className="flex flex-wrap items-center gap-x-4 gap-y-1 px-4 py-2.5">
+          {query.data?.sessions.map((userSession) => (
+            <li key={userSession.id} className="flex flex-wrap items-center gap-x-4 gap-y-1 px-4 py-2.5">
               <div className="flex min-w-0 grow flex-col">
                 <span className="font-medium wrap-anywhere">
-                  {one.agent} <span className="font-normal text-soft">from {one.from}</span>
+                  {userSession.agent} <span className="font-normal text-soft">from {userSession.from}</span>
                 </span>
                 <span className="flex flex-wrap gap-x-3 text-xs text-soft">
                   <span className="inline-flex gap-1">
-                    Signed in <RelativeTime at={one.createdAt} />
+                    Signed in <RelativeTime at={userSession.createdAt} />
                   </span>
                   <span className="inline-flex gap-1">
-                    Last active <RelativeTime at={one.lastUsedAt} />
+                    Last active <RelativeTime at={userSession.lastUsedAt} />
                   </span>
-                  <span>Method: {methodWords[one.method]}</span>
+                  <span>Method: {methodLabels[userSession.method]}</span>
                 </span>
               </div>
-              {one.isCurrent ? (
+              {userSession.isCurrent ? (
                 <span className="text-xs font-medium text-accent">Current session</span>
               ) : (
                 <Button
                   size="small"
-                  look="quiet-danger"
-                  disabledReason={refusal}
-                  busy={revoke.isPending && ending === one.id}
+                  variant="quiet-danger"
+                  disabledReason={disabledReason}
+                  busy={revoke.isPending && revokingId === userSession.id}
                   onClick={() => {
-                    setEnding(one.id);
-                    revoke.mutate({ id: one.id });
+                    setRevokingId(userSession.id);
+                    revoke.mutate({ id: userSession.id });
                   }}
                 >
                   Revoke

@@ -1,6 +1,6 @@
 'use client';
 
-import { isBelow } from '@quorate/core/access/passkey-site';
+import { isWithinDomain } from '@quorate/core/access/passkey-site';
 import type { Passkey } from '@quorate/core/api/passkeys';
 import { AddPasskeyInputSchema, RemovePasskeyInputSchema } from '@quorate/core/api/passkeys';
 import { useQuery, useQueryClient } from '@tanstack/react-query';
@@ -20,28 +20,37 @@ import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
 import { Panel } from '../../ui/panel';
-import { makePasskey, whyNotHere } from './authenticator';
+import { createPasskey, getPasskeyUnavailableReason } from './authenticator';
 
-type Aim =
+type DialogState =
   | { readonly kind: 'name'; readonly passkey: Passkey | null }
   | { readonly kind: 'remove'; readonly passkey: Passkey };
 
-/** The reader's passkeys: listed, renamed and removed anywhere, added where a browser allows it. */
-export const PasskeysPanel = ({ user, refusal }: { readonly user: SessionUser; readonly refusal: string | null }) => {
+/**
+ * Lists the current user's passkeys. Renaming and deleting work everywhere, but adding a passkey requires a supported
+ * browser and origin.
+ */
+export const PasskeysPanel = ({
+  user,
+  disabledReason,
+}: {
+  readonly user: SessionUser;
+  readonly disabledReason: string | null;
+}) => {
   const trpc = useTRPC();
   const query = useQuery(trpc.account.passkeys.list.queryOptions());
-  const [aim, setAim] = useState<Aim | null>(null);
+  const [dialog, setDialog] = useState<DialogState | null>(null);
   const passkeys = query.data?.passkeys ?? [];
-  const notHere = whyNotHere();
-  const onClose = () => setAim(null);
+  const unavailableReason = getPasskeyUnavailableReason();
+  const onClose = () => setDialog(null);
   return (
     <Panel
       title="Passkeys"
       actions={
         <Button
           size="small"
-          disabledReason={refusal ?? notHere}
-          onClick={() => setAim({ kind: 'name', passkey: null })}
+          disabledReason={disabledReason ?? unavailableReason}
+          onClick={() => setDialog({ kind: 'name', passkey: null })}
         >
           Add passkey…
         </Button>
@@ -53,14 +62,15 @@ export const PasskeysPanel = ({ user, refusal }: { readonly user: SessionUser; r
           A passkey lets you sign in without a password. If two-factor authentication is enabled, you can also use a
           passkey instead of the six-digit code.
         </p>
-        <p className={notHere === null ? undefined : 'text-warning'}>
-          {notHere ?? 'A passkey is bound to a hostname and requires a TLS certificate that your browser trusts.'}{' '}
+        <p className={unavailableReason === null ? undefined : 'text-warning'}>
+          {unavailableReason ??
+            'A passkey is bound to a hostname and requires a TLS certificate that your browser trusts.'}{' '}
           <DocumentLink to="guides/authentication#passkeys">View passkey requirements</DocumentLink>
         </p>
       </div>
       <ListState
         query={query}
-        what="The passkeys"
+        subject="The passkeys"
         isEmpty={passkeys.length === 0}
         empty={<p className="-mt-4 text-faint">You have no passkeys.</p>}
       >
@@ -70,18 +80,18 @@ export const PasskeysPanel = ({ user, refusal }: { readonly user: SessionUser; r
               <PasskeyFacts passkey={passkey} />
               <Button
                 size="small"
-                disabledReason={refusal}
+                disabledReason={disabledReason}
                 aria-label={`Rename ${passkey.name}`}
-                onClick={() => setAim({ kind: 'name', passkey })}
+                onClick={() => setDialog({ kind: 'name', passkey })}
               >
                 Rename…
               </Button>
               <Button
                 size="small"
-                look="quiet-danger"
-                disabledReason={refusal}
+                variant="quiet-danger"
+                disabledReason={disabledReason}
                 aria-label={`Delete ${passkey.name}`}
-                onClick={() => setAim({ kind: 'remove', passkey })}
+                onClick={() => setDialog({ kind: 'remove', passkey })}
               >
                 Delete…
               </Button>
@@ -89,8 +99,10 @@ export const PasskeysPanel = ({ user, refusal }: { readonly user: SessionUser; r
           ))}
         </ul>
       </ListState>
-      {aim?.kind === 'name' && <NameDialog passkey={aim.passkey} user={user} onClose={onClose} />}
-      {aim?.kind === 'remove' && <RemoveDialog passkey={aim.passkey} refusal={refusal} onClose={onClose} />}
+      {dialog?.kind === 'name' && <NameDialog passkey={dialog.passkey} user={user} onClose={onClose} />}
+      {dialog?.kind === 'remove' && (
+        <RemoveDialog passkey={dialog.passkey} disabledReason={disabledReason} onClose={onClose} />
+      )}
     </Panel>
   );
 };
@@ -100,7 +112,7 @@ const PasskeyFacts = ({ passkey: { name, rpId, isVerifying, lastUsedAt } }: { re
     <p className="font-medium">{name}</p>
     <p className="text-xs text-soft">
       Registered for {rpId}
-      {isBelow(location.hostname, rpId) ? '' : ' (not valid for this hostname)'}
+      {isWithinDomain(location.hostname, rpId) ? '' : ' (not valid for this hostname)'}
       {isVerifying ? '' : '. This passkey has no PIN, so it can be used only for two-factor authentication'}.{' '}
       {lastUsedAt === null ? (
         'Never used.'
@@ -113,13 +125,13 @@ const PasskeyFacts = ({ passkey: { name, rpId, isVerifying, lastUsedAt } }: { re
   </div>
 );
 
-const useRefresh = () => {
+const useInvalidatePasskeys = () => {
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   return () => queryClient.invalidateQueries(trpc.account.passkeys.pathFilter());
 };
 
-/** `passkey` null: a new one, which takes the password too. */
+/** Renames a passkey. If `passkey` is null, registers a new passkey instead, which also requires the password. */
 const NameDialog = ({
   passkey,
   user,
@@ -138,19 +150,24 @@ const NameDialog = ({
     check: (draft) => ({ password: passkey === null && draft.password === '' ? 'Enter your password.' : null }),
   });
   const { password } = values;
-  const asking = useRef(new AbortController());
+  const abortController = useRef(new AbortController());
   const change = useChange({
-    run: async (input: { name: string }, once) => {
-      if (passkey !== null) return passkeys.rename.mutate({ id: passkey.id, ...input }, once);
-      // Each try makes another key pair, so none is the repeat of the one before.
-      const credential = await makePasskey(await passkeys.begin.mutate({ password }), user, asking.current.signal);
+    run: async (input: { name: string }, idempotency) => {
+      if (passkey !== null) return passkeys.rename.mutate({ id: passkey.id, ...input }, idempotency);
+      // Each attempt creates a new key pair and is never a retry of the previous request, so no idempotency key is
+      // reused.
+      const credential = await createPasskey(
+        await passkeys.begin.mutate({ password }),
+        user,
+        abortController.current.signal,
+      );
       return passkeys.add.mutate({ ...input, credential });
     },
     onSuccess: onClose,
-    onSettled: useRefresh(),
+    onSettled: useInvalidatePasskeys(),
   });
   const cancel = () => {
-    asking.current.abort();
+    abortController.current.abort();
     onClose();
   };
   return (
@@ -161,7 +178,7 @@ const NameDialog = ({
       footer={
         <>
           <Button onClick={cancel}>Cancel</Button>
-          <Button type="submit" form={formId} look="primary" busy={change.isPending}>
+          <Button type="submit" form={formId} variant="primary" busy={change.isPending}>
             {passkey === null ? 'Continue' : 'Rename'}
           </Button>
         </>
@@ -170,7 +187,7 @@ const NameDialog = ({
       {change.failure && (
         <FailureNotice
           failure={change.failure}
-          what={passkey === null ? 'Failed to add the passkey' : 'Failed to rename the passkey'}
+          errorTitle={passkey === null ? 'Failed to add the passkey' : 'Failed to rename the passkey'}
         />
       )}
       <Form
@@ -209,13 +226,14 @@ const NameDialog = ({
   );
 };
 
+/** Asks for the user's password and then deletes a passkey. */
 const RemoveDialog = ({
   passkey,
-  refusal,
+  disabledReason,
   onClose,
 }: {
   readonly passkey: Passkey;
-  readonly refusal: string | null;
+  readonly disabledReason: string | null;
   readonly onClose: () => void;
 }) => {
   const { passkeys } = useApi().account;
@@ -225,21 +243,21 @@ const RemoveDialog = ({
     toInput: ({ password }) => ({ id: passkey.id, password }),
   });
   const remove = useChange({
-    run: (input: { id: string; password: string }, once) => passkeys.remove.mutate(input, once),
+    run: (input: { id: string; password: string }, idempotency) => passkeys.remove.mutate(input, idempotency),
     onSuccess: onClose,
-    onSettled: useRefresh(),
+    onSettled: useInvalidatePasskeys(),
   });
-  const reason = refusal ?? (values.password === '' ? 'Enter your password.' : null);
+  const reason = disabledReason ?? (values.password === '' ? 'Enter your password.' : null);
   return (
     <ConfirmDialog
       title={`Delete the passkey ${passkey.name}?`}
       name={null}
       verb="Delete passkey"
       icon={Trash2}
-      refusal={reason}
+      disabledReason={reason}
       busy={remove.isPending}
       failure={remove.failure}
-      what="Failed to delete the passkey"
+      errorTitle="Failed to delete the passkey"
       onConfirm={form.handleSubmit((input) => remove.mutate(input))}
       onClose={onClose}
     >

@@ -3,9 +3,9 @@
 import { useState } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
 import { FormText } from '../../components/form/fields';
-import { readFailure } from '../../lib/api-failure';
+import { toApiFailure } from '../../lib/api-failure';
 import { useSession } from '../../lib/session/session-context';
-import { createChangeKey } from '../../lib/use-change';
+import { createIdempotencyKeyTracker } from '../../lib/use-change';
 import { useSubmit } from '../../lib/use-submit';
 import { Button } from '../../ui/button';
 import { GateForm } from './gate-form';
@@ -13,23 +13,29 @@ import { GateScreen } from './gate-screen';
 import { NewPasswordFields } from './new-password-fields';
 import { usePasswordForm } from './use-password-form';
 
-/** After a reset: nothing else until the password is the user's own. */
+/**
+ * Forces a user with a temporary password to choose a new one. `SessionGate` shows this screen instead of the
+ * dashboard.
+ */
 export const PasswordChange = ({ userName }: { readonly userName: string }) => {
   const session = useSession();
   const { form, control } = usePasswordForm(userName);
   const [isChanged, setIsChanged] = useState(false);
   const request = useSubmit();
-  const [key] = useState(createChangeKey);
-  const leaving = useSubmit();
-  const change = (input: { current: string; next: string }): void => {
+  const [idempotencyKey] = useState(createIdempotencyKeyTracker);
+  const signOut = useSubmit();
+  const changePassword = (input: { current: string; next: string }): void => {
     setIsChanged(false);
     request.submit(async () => {
       try {
-        // A second click after a lost answer asks with the same key: the present password may be the new one by then.
-        await session.api.account.changePassword.mutate(input, { context: { idempotencyKey: key.of(input) } });
-        key.ended(null);
+        // A second click after a lost response reuses the idempotency key, because the password may already have been
+        // changed.
+        await session.api.account.changePassword.mutate(input, {
+          context: { idempotencyKey: idempotencyKey.getKey(input) },
+        });
+        idempotencyKey.recordResult(null);
       } catch (error) {
-        key.ended(readFailure(error));
+        idempotencyKey.recordResult(toApiFailure(error));
         throw error;
       }
       setIsChanged(true);
@@ -44,14 +50,14 @@ export const PasswordChange = ({ userName }: { readonly userName: string }) => {
       {request.failure && (
         <FailureNotice
           failure={request.failure}
-          what={
+          errorTitle={
             isChanged
               ? 'The password was changed. Sign out, then sign in with the new password'
               : 'Failed to change the password'
           }
         />
       )}
-      <GateForm form={form} onSubmit={change}>
+      <GateForm form={form} onSubmit={changePassword}>
         <FormText
           control={control}
           name="current"
@@ -63,10 +69,10 @@ export const PasswordChange = ({ userName }: { readonly userName: string }) => {
           autoFocus
         />
         <NewPasswordFields />
-        <Button type="submit" look="primary" busy={request.isBusy}>
+        <Button type="submit" variant="primary" busy={request.isBusy}>
           Change password
         </Button>
-        <Button look="quiet" busy={leaving.isBusy} onClick={() => leaving.submit(() => session.end(false))}>
+        <Button variant="quiet" busy={signOut.isBusy} onClick={() => signOut.submit(() => session.end(false))}>
           Sign out
         </Button>
       </GateForm>

@@ -12,14 +12,15 @@ import { Panel } from '../../ui/panel';
 import { NewPasswordFields } from './new-password-fields';
 import { usePasswordForm } from './use-password-form';
 
-type PasswordPanelProps = { readonly user: SessionUser; readonly refusal: string | null };
+type PasswordPanelProps = { readonly user: SessionUser; readonly disabledReason: string | null };
 
-/** Another password for the reader; all other sessions of theirs end. */
-export const PasswordPanel = ({ user, refusal }: PasswordPanelProps) => {
+/** Changes the current user's password, which also revokes the user's other sessions. */
+export const PasswordPanel = ({ user, disabledReason }: PasswordPanelProps) => {
   const session = useSession();
   const { form, control } = usePasswordForm(user.userName);
   const change = useChange({
-    run: (input: { current: string; next: string }, once) => session.api.account.changePassword.mutate(input, once),
+    run: (input: { current: string; next: string }, idempotency) =>
+      session.api.account.changePassword.mutate(input, idempotency),
     onSuccess: () => form.reset(),
   });
   return (
@@ -27,7 +28,7 @@ export const PasswordPanel = ({ user, refusal }: PasswordPanelProps) => {
       <Form
         form={form}
         className="flex max-w-md flex-col gap-4"
-        isBlocked={refusal !== null || change.isPending}
+        isBlocked={disabledReason !== null || change.isPending}
         onSubmit={(input) => change.mutate(input)}
       >
         <input type="text" name="username" autoComplete="username" value={user.userName} readOnly hidden />
@@ -45,12 +46,12 @@ export const PasswordPanel = ({ user, refusal }: PasswordPanelProps) => {
           Changing your password revokes all of your other sessions and deletes your passkeys.
         </p>
         <div>
-          <Button type="submit" look="primary" disabledReason={refusal} busy={change.isPending}>
+          <Button type="submit" variant="primary" disabledReason={disabledReason} busy={change.isPending}>
             Change password
           </Button>
         </div>
         {change.isSuccess && <Notice tone="ok" role="status" title="Your password was changed" />}
-        {change.failure && <FailureNotice failure={change.failure} what="Failed to change the password" />}
+        {change.failure && <FailureNotice failure={change.failure} errorTitle="Failed to change the password" />}
       </Form>
     </Panel>
   );

@@ -1,20 +1,20 @@
-import type { RestoreMark } from '../../lib/restore-memory';
+import type { RestoreMarker } from '../../lib/restore-marker';
 import { Notice } from '../../ui/notice';
 
-/** Why one has to sign in again in the middle of a restore, and with what. */
-export const RestoreNotice = ({ mark }: { readonly mark: RestoreMark }) => (
+/** Explains on the sign-in screen that a restore signed the user out, and which credentials are valid now. */
+export const RestoreNotice = ({ marker }: { readonly marker: RestoreMarker }) => (
   <Notice
     tone="info"
     role="status"
     title={
-      mark.name === null
+      marker.name === null
         ? 'You were signed out because a restore is being undone'
         : 'You were signed out because the cluster is being restored'
     }
   >
     <p className="wrap-anywhere">
       The operation continues in the background. Sign in with the credentials that were valid{' '}
-      {mark.name === null ? 'before the restore' : `when the backup ${mark.name} was created`}. Sign-in completes as
+      {marker.name === null ? 'before the restore' : `when the backup ${marker.name} was created`}. Sign-in completes as
       soon as the replicas have restarted, and the dashboard then shows the result.
     </p>
   </Notice>

@@ -2,25 +2,31 @@
 
 import { type ReactNode, Suspense } from 'react';
 import { ApiProvider } from '../../lib/api-context';
-import { createLazyPart, usePreload } from '../../lib/lazy-part';
+import { createLazyComponent, usePreload } from '../../lib/lazy-component';
 import { SessionProvider, useSession, useSessionState } from '../../lib/session/session-context';
-import { NoReplica } from './no-replica';
+import { ClusterUnavailableScreen } from './cluster-unavailable-screen';
 
-/** Not part of the first load of those who are signed in; there before they need it, also when the replica is gone by then. */
-const signInPage = createLazyPart(() => import('./sign-in-page').then((file) => file.SignInPage));
-const passwordChange = createLazyPart(() => import('./password-change').then((file) => file.PasswordChange));
-const Waiting = <main id="main" aria-busy="true" aria-label="Loading" />;
+/**
+ * The sign-in page is not part of the initial bundle for signed-in users. It is preloaded so that it is available even
+ * if the replica is down when the session ends.
+ */
+const signInPage = createLazyComponent(() => import('./sign-in-page').then((file) => file.SignInPage));
+const passwordChange = createLazyComponent(() => import('./password-change').then((file) => file.PasswordChange));
+const loadingScreen = <main id="main" aria-busy="true" aria-label="Loading" />;
 
-/** Shows its children to whoever is signed in, with a client that speaks for them; what it takes to sign in to everyone else. */
+/**
+ * Renders its children with an authenticated API client if the user is signed in. Otherwise renders the sign-in page,
+ * the forced password change or the "cluster unavailable" screen.
+ */
 export const SessionGate = ({ children }: { readonly children: ReactNode }) => (
-  <SessionProvider fallback={Waiting}>
-    <Suspense fallback={Waiting}>
+  <SessionProvider fallback={loadingScreen}>
+    <Suspense fallback={loadingScreen}>
       <Gate>{children}</Gate>
     </Suspense>
   </SessionProvider>
 );
 
-/** Fetches what signing in takes, once the first page stands. */
+/** Preloads the sign-in page after the first page has rendered. */
 const PreloadSignIn = () => {
   usePreload(signInPage);
   return null;
@@ -30,11 +36,15 @@ const Gate = ({ children }: { readonly children: ReactNode }) => {
   const session = useSession();
   const state = useSessionState();
   if (state.phase === 'resuming')
-    return state.failure ? <NoReplica failure={state.failure} serving={session.client.serving} /> : Waiting;
-  if (state.phase === 'signed-out') return <signInPage.Part refusal={state.refusal} />;
-  if (state.user?.mustChangePassword) return <passwordChange.Part userName={state.user.userName} />;
+    return state.failure ? (
+      <ClusterUnavailableScreen failure={state.failure} serving={session.client.serving} />
+    ) : (
+      loadingScreen
+    );
+  if (state.phase === 'signed-out') return <signInPage.Component sessionFailure={state.failure} />;
+  if (state.user?.mustChangePassword) return <passwordChange.Component userName={state.user.userName} />;
   return (
-    <ApiProvider key={state.id} client={session.client} onFailure={session.heed} status={state.status}>
+    <ApiProvider key={state.id} client={session.client} onFailure={session.handleFailure} status={state.status}>
       {children}
       <PreloadSignIn />
     </ApiProvider>

@@ -7,15 +7,17 @@ import { DocumentLink } from '../../components/document-link';
 import { FailureNotice } from '../../components/failure-notice';
 import { FormText } from '../../components/form/fields';
 import { useApiForm } from '../../components/form/use-api-form';
-import { takeFragment } from '../../lib/session/address-fragment';
 import { useSession } from '../../lib/session/session-context';
+import { takeFragment } from '../../lib/session/url-fragment';
 import { useSubmit } from '../../lib/use-submit';
 import { Button } from '../../ui/button';
 import { GateForm } from './gate-form';
 import { GateScreen } from './gate-screen';
 import { checkNewPassword, NewPasswordFields } from './new-password-fields';
 
-/** A new cluster: whoever holds the set-up secret makes the first administrator and is signed in. */
+/**
+ * The first screen of a new cluster. It takes the setup secret, creates the first administrator and signs that user in.
+ */
 export const SetupForm = () => {
   const session = useSession();
   const { form, control } = useApiForm({
@@ -34,7 +36,8 @@ export const SetupForm = () => {
   });
   const { setValue } = form;
   const request = useSubmit();
-  // The printed link carries the secret behind the #, which never leaves the browser.
+  // The setup link that the daemon prints has the secret in the URL fragment, which the browser never sends to a
+  // server.
   useEffect(() => {
     const secret = takeFragment('setup');
     if (secret) setValue('secret', secret);
@@ -54,7 +57,7 @@ export const SetupForm = () => {
         </p>
       }
     >
-      {request.failure && <FailureNotice failure={request.failure} what="Failed to create the administrator" />}
+      {request.failure && <FailureNotice failure={request.failure} errorTitle="Failed to create the administrator" />}
       <GateForm
         form={form}
         onSubmit={(input) => request.submit(async () => session.accept(await session.api.session.setup.mutate(input)))}
@@ -83,7 +86,7 @@ export const SetupForm = () => {
           required
         />
         <NewPasswordFields />
-        <Button type="submit" look="primary" busy={request.isBusy}>
+        <Button type="submit" variant="primary" busy={request.isBusy}>
           Create administrator
         </Button>
       </GateForm>

@@ -1,2 +1,5 @@
-/** A code as people copy it: without the spaces that apps print between its digits. Recovery codes keep their dashes. */
+/**
+ * Normalizes a 2FA code by removing the spaces that authenticator apps show between digits. Recovery codes keep their
+ * dashes.
+ */
 export const toSignInCode = (text: string): string => text.replace(/\s+/g, '');

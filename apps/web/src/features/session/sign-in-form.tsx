@@ -10,51 +10,57 @@ import { DocumentLink } from '../../components/document-link';
 import { FailureNotice } from '../../components/failure-notice';
 import { FormText } from '../../components/form/fields';
 import { useApiForm } from '../../components/form/use-api-form';
-import { type ApiFailure, isOutcomeUnknown, readFailure } from '../../lib/api-failure';
+import { type ApiFailure, isOutcomeUnknown, toApiFailure } from '../../lib/api-failure';
 import { pagePath } from '../../lib/navigate';
-import { restoreMemory } from '../../lib/restore-memory';
+import { restoreMarkerStorage } from '../../lib/restore-marker';
 import type { Session } from '../../lib/session/session';
 import { useSession, useSessionState } from '../../lib/session/session-context';
 import { useSubmit } from '../../lib/use-submit';
 import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
-import { provePasskey, whyNotHere } from './authenticator';
+import { getPasskeyAssertion, getPasskeyUnavailableReason } from './authenticator';
 import { GateForm } from './gate-form';
 import { GateScreen } from './gate-screen';
-import { keepTicket } from './oidc-address';
+import { saveTicket } from './oidc-callback';
 import { RestoreNotice } from './restore-notice';
 import { toSignInCode } from './sign-in-code';
 
-const RESTORE_PATIENCE_MS = 60_000;
-const AGAIN_AFTER_MS = 1_000;
+const RESTORE_TIMEOUT_MS = 60_000;
+const RETRY_DELAY_MS = 1_000;
 
-/** While the replicas change over to restored data nobody can sign in yet; that passes within seconds, and is no failure. */
-const throughRestore = async <T,>(ask: () => Promise<T>): Promise<T> => {
-  for (const beganMs = Date.now(); ; ) {
+/**
+ * Retries a sign-in request during a cluster restore. Sign-in is expected to fail for a few seconds while the replicas
+ * switch to the restored data.
+ */
+const retryDuringRestore = async <T,>(sendRequest: () => Promise<T>): Promise<T> => {
+  for (const startedAtMs = Date.now(); ; ) {
     try {
-      return await ask();
+      return await sendRequest();
     } catch (error) {
-      const failure = readFailure(error);
-      const mayPass = failure.code === 'STARTING' || isOutcomeUnknown(failure);
-      if (!mayPass || Date.now() - beganMs > RESTORE_PATIENCE_MS) throw error;
-      await new Promise((resolve) => setTimeout(resolve, AGAIN_AFTER_MS));
+      const failure = toApiFailure(error);
+      const isTransient = failure.code === 'STARTING' || isOutcomeUnknown(failure);
+      if (!isTransient || Date.now() - startedAtMs > RESTORE_TIMEOUT_MS) throw error;
+      await new Promise((resolve) => setTimeout(resolve, RETRY_DELAY_MS));
     }
   }
 };
 
 type SignInFormProps = {
   readonly options: SignInOptions;
-  /** Why the last session ended; null when nobody was signed in. */
-  readonly refusal: ApiFailure | null;
+  /** The error that ended the previous session, or null if there is none. */
+  readonly sessionFailure: ApiFailure | null;
   readonly onUseToken: () => void;
 };
 
-/** Name and password, then the second factor where there is one. */
-export const SignInForm = ({ options, refusal, onUseToken }: SignInFormProps) => {
+/**
+ * The sign-in form. It asks for a username and password, and then for a 2FA code if the account requires one. It also
+ * offers passkeys and single sign-on.
+ */
+export const SignInForm = ({ options, sessionFailure, onUseToken }: SignInFormProps) => {
   const session = useSession();
   const [step, setStep] = useState<'password' | 'code'>('password');
   const [passkeys, setPasskeys] = useState<readonly string[]>([]);
-  const [mark] = useState(restoreMemory.read);
+  const [restoreMarker] = useState(restoreMarkerStorage.read);
   const { form, control, values } = useApiForm({
     schema: SignInInputSchema,
     defaultValues: { userName: '', password: '', code: '' },
@@ -71,15 +77,15 @@ export const SignInForm = ({ options, refusal, onUseToken }: SignInFormProps) =>
   const signIn = (input: z.input<typeof SignInInputSchema>): void =>
     request.submit(async () => {
       try {
-        const ask = () => session.api.session.signIn.mutate(input);
-        session.accept(await (mark === null ? ask() : throughRestore(ask)));
+        const sendRequest = () => session.api.session.signIn.mutate(input);
+        session.accept(await (restoreMarker === null ? sendRequest() : retryDuringRestore(sendRequest)));
       } catch (error) {
-        if (step === 'code' || readFailure(error).code !== 'TWO_FACTOR_REQUIRED') throw error;
+        if (step === 'code' || toApiFailure(error).code !== 'TWO_FACTOR_REQUIRED') throw error;
         setPasskeys([toClientError(error).data['passkeys'] ?? []].flat().map(String));
         setStep('code');
       }
     });
-  const byPasskey = (): void =>
+  const handlePasskeySignIn = (): void =>
     request.submit(() =>
       signInByPasskey(session, step === 'code' ? { userName: userName.trim(), password, passkeys } : null),
     );
@@ -88,7 +94,7 @@ export const SignInForm = ({ options, refusal, onUseToken }: SignInFormProps) =>
       const { url, ticket } = await session.api.session.oidcStart.mutate({
         returnTo: pagePath(location.pathname) + location.search,
       });
-      keepTicket(ticket);
+      saveTicket(ticket);
       location.assign(url);
     });
 
@@ -100,15 +106,15 @@ export const SignInForm = ({ options, refusal, onUseToken }: SignInFormProps) =>
           ? `Two-factor authentication is required for ${userName.trim()}.`
           : 'Enter your credentials to manage this cluster.'
       }
-      footnote={<OtherWays onUseToken={onUseToken} />}
+      footnote={<SignInAlternatives onUseToken={onUseToken} />}
     >
       {request.failure && <SignInFailure failure={request.failure} />}
       {!request.failure && <ProviderSignOut />}
-      {!request.failure && mark && <RestoreNotice mark={mark} />}
-      {!request.failure && !mark && refusal && (
-        <FailureNotice tone="warning" failure={refusal} what="You have been signed out" />
+      {!request.failure && restoreMarker && <RestoreNotice marker={restoreMarker} />}
+      {!request.failure && !restoreMarker && sessionFailure && (
+        <FailureNotice tone="warning" failure={sessionFailure} errorTitle="You have been signed out" />
       )}
-      {oidc.failure && <FailureNotice failure={oidc.failure} what="Single sign-on failed" />}
+      {oidc.failure && <FailureNotice failure={oidc.failure} errorTitle="Single sign-on failed" />}
       <GateForm form={form} onSubmit={signIn}>
         {step === 'password' ? (
           <>
@@ -148,16 +154,16 @@ export const SignInForm = ({ options, refusal, onUseToken }: SignInFormProps) =>
             mono
           />
         )}
-        <Button type="submit" look="primary" busy={request.isBusy}>
+        <Button type="submit" variant="primary" busy={request.isBusy}>
           {step === 'code' ? 'Confirm' : 'Sign in'}
         </Button>
         {(step === 'password' || passkeys.length > 0) && (
-          <Button disabledReason={whyNotHere()} onClick={byPasskey}>
+          <Button disabledReason={getPasskeyUnavailableReason()} onClick={handlePasskeySignIn}>
             Use a passkey
           </Button>
         )}
         {step === 'code' && (
-          <Button look="quiet" onClick={() => setStep('password')}>
+          <Button variant="quiet" onClick={() => setStep('password')}>
             Back
           </Button>
         )}
@@ -171,20 +177,23 @@ export const SignInForm = ({ options, refusal, onUseToken }: SignInFormProps) =>
   );
 };
 
-/** `first`: the password that it is the second factor to, and the passkeys of that user; null: it stands alone. */
+/**
+ * Signs in with a passkey. If the passkey is the second factor, `firstFactor` holds the credentials and the user's
+ * passkey IDs. If `firstFactor` is null, the passkey alone signs the user in.
+ */
 const signInByPasskey = async (
   { api, accept }: Session,
-  first: { userName: string; password: string; passkeys: readonly string[] } | null,
+  firstFactor: { userName: string; password: string; passkeys: readonly string[] } | null,
 ): Promise<void> => {
-  const assertion = await provePasskey(await api.session.passkeyStart.mutate(), first?.passkeys ?? []);
+  const assertion = await getPasskeyAssertion(await api.session.passkeyStart.mutate(), firstFactor?.passkeys ?? []);
   accept(
-    await (first === null
+    await (firstFactor === null
       ? api.session.passkeyFinish.mutate({ assertion })
-      : api.session.signIn.mutate({ userName: first.userName, password: first.password, assertion })),
+      : api.session.signIn.mutate({ userName: firstFactor.userName, password: firstFactor.password, assertion })),
   );
 };
 
-const OtherWays = ({ onUseToken }: Pick<SignInFormProps, 'onUseToken'>) => (
+const SignInAlternatives = ({ onUseToken }: Pick<SignInFormProps, 'onUseToken'>) => (
   <p>
     <button type="button" onClick={onUseToken} className="font-medium text-accent underline underline-offset-4">
       Use an API token
@@ -198,7 +207,7 @@ const OtherWays = ({ onUseToken }: Pick<SignInFormProps, 'onUseToken'>) => (
 const SignInFailure = ({ failure }: { readonly failure: ApiFailure }) => (
   <FailureNotice
     failure={failure}
-    what={failure.code === 'SIGN_IN_LOCKED' ? 'Sign-in is temporarily locked' : 'Failed to sign in'}
+    errorTitle={failure.code === 'SIGN_IN_LOCKED' ? 'Sign-in is temporarily locked' : 'Failed to sign in'}
     hint={
       failure.code === 'NO_QUORUM'
         ? 'Signing in with a password requires quorum. Start the replicas that are down, or use an API token. If the replicas are permanently lost, run "sudo quorate recover status" on this host.'
@@ -207,9 +216,12 @@ const SignInFailure = ({ failure }: { readonly failure: ApiFailure }) => (
   />
 );
 
-/** After signing out here: the session at the identity provider goes on, and would let the next person in. In a tab of its own, since nothing leads back. */
+/**
+ * Warns after sign-out that the session at the identity provider is still active and would let the next person sign in.
+ * The link opens a new tab, because the provider does not redirect back.
+ */
 const ProviderSignOut = () => {
-  const provider = useProvider();
+  const provider = useSignOutProvider();
   if (provider === null) return null;
   return (
     <Notice tone="info" role="status" title="You are signed out of Quorate">
@@ -232,14 +244,17 @@ const ProviderSignOut = () => {
   );
 };
 
-/** Where the session that has just ended here goes on; null where it does not, and until the cluster says so. */
-const useProvider = (): EndSessionOutput['provider'] => {
+/**
+ * Returns the identity provider at which the signed-out user may still have a session. Returns null if there is none,
+ * or until the sign-out response arrives.
+ */
+const useSignOutProvider = (): EndSessionOutput['provider'] => {
   const state = useSessionState();
-  const ended = state.phase === 'signed-out' ? state.ended : undefined;
+  const signOutRequest = state.phase === 'signed-out' ? state.ended : undefined;
   const [provider, setProvider] = useState<EndSessionOutput['provider']>(null);
   useEffect(() => {
-    // Why it could not be ended is told to whoever asked for it.
-    ended?.then((answer) => setProvider(answer.provider)).catch(() => undefined);
-  }, [ended]);
+    // The code that requested the sign-out reports any failure.
+    signOutRequest?.then((response) => setProvider(response.provider)).catch(() => undefined);
+  }, [signOutRequest]);
   return provider;
 };

@@ -6,68 +6,75 @@ import { z } from 'zod';
 import { FailureNotice } from '../../components/failure-notice';
 import { FormText } from '../../components/form/fields';
 import { useApiForm } from '../../components/form/use-api-form';
-import { type ApiFailure, readFailure } from '../../lib/api-failure';
+import { type ApiFailure, toApiFailure } from '../../lib/api-failure';
 import { navigate } from '../../lib/navigate';
 import { useSession } from '../../lib/session/session-context';
 import { useSubmit } from '../../lib/use-submit';
 import { Button } from '../../ui/button';
+import { ClusterUnavailableScreen } from './cluster-unavailable-screen';
 import { GateForm } from './gate-form';
 import { GateScreen } from './gate-screen';
-import { NoReplica } from './no-replica';
-import { readOidcReturn, takeTicket } from './oidc-address';
+import { readOidcCallbackUrl, takeTicket } from './oidc-callback';
 import { SetupForm } from './setup-form';
 import { SignInForm } from './sign-in-form';
 
-/** While no replica says how one may sign in. */
-const ASK_EVERY_MS = 1_000;
+/** The delay between attempts to load the sign-in options while no replica responds. */
+const RETRY_DELAY_MS = 1_000;
 
-/** What it takes to get in: the first administrator, a password, the identity provider, or an API token. */
-export const SignInPage = ({ refusal }: { readonly refusal: ApiFailure | null }) => {
+/**
+ * Selects the screen for a signed-out visitor: the OIDC callback, the API token form, the setup form of a new cluster
+ * or the sign-in form.
+ */
+export const SignInPage = ({ sessionFailure }: { readonly sessionFailure: ApiFailure | null }) => {
   const session = useSession();
   const { options, failure } = useSignInOptions();
-  const [way, setWay] = useState<'person' | 'token'>('person');
-  const [callbackUrl, setCallbackUrl] = useState(readOidcReturn);
-  if (callbackUrl !== null) return <OidcReturn callbackUrl={callbackUrl} onGivenUp={() => setCallbackUrl(null)} />;
-  if (way === 'token') return <TokenForm onBack={() => setWay('person')} />;
+  const [mode, setMode] = useState<'person' | 'token'>('person');
+  const [callbackUrl, setCallbackUrl] = useState(readOidcCallbackUrl);
+  if (callbackUrl !== null) return <OidcCallback callbackUrl={callbackUrl} onCancel={() => setCallbackUrl(null)} />;
+  if (mode === 'token') return <TokenForm onBack={() => setMode('person')} />;
   if (options === null)
     return failure ? (
-      <NoReplica failure={failure} serving={session.client.serving} />
+      <ClusterUnavailableScreen failure={failure} serving={session.client.serving} />
     ) : (
       <main id="main" aria-busy="true" aria-label="Loading" />
     );
   if (options.needsSetup) return <SetupForm />;
-  return <SignInForm options={options} refusal={refusal} onUseToken={() => setWay('token')} />;
+  return <SignInForm options={options} sessionFailure={sessionFailure} onUseToken={() => setMode('token')} />;
 };
 
+/** Loads the available sign-in methods, and retries until a replica responds. */
 const useSignInOptions = (): { options: SignInOptions | null; failure: ApiFailure | null } => {
   const { api } = useSession();
   const [options, setOptions] = useState<SignInOptions | null>(null);
   const [failure, setFailure] = useState<ApiFailure | null>(null);
   useEffect(() => {
     let timer: ReturnType<typeof setTimeout> | undefined;
-    const stop = new AbortController();
-    const askOptions = async (): Promise<void> => {
+    const abortController = new AbortController();
+    const loadOptions = async (): Promise<void> => {
       try {
-        setOptions(await api.session.start.query(undefined, { signal: stop.signal }));
+        setOptions(await api.session.start.query(undefined, { signal: abortController.signal }));
       } catch (error) {
-        if (stop.signal.aborted) return;
-        setFailure(readFailure(error));
-        timer = setTimeout(() => void askOptions(), ASK_EVERY_MS);
+        if (abortController.signal.aborted) return;
+        setFailure(toApiFailure(error));
+        timer = setTimeout(() => void loadOptions(), RETRY_DELAY_MS);
       }
     };
-    void askOptions();
+    void loadOptions();
     return () => {
-      stop.abort();
+      abortController.abort();
       clearTimeout(timer);
     };
   }, [api]);
   return { options, failure };
 };
 
-type OidcReturnProps = { readonly callbackUrl: string; readonly onGivenUp: () => void };
+type OidcCallbackProps = { readonly callbackUrl: string; readonly onCancel: () => void };
 
-/** Finishes a sign-in that the identity provider has answered. Its answer is good once, so it is sent once. */
-const OidcReturn = ({ callbackUrl, onGivenUp }: OidcReturnProps) => {
+/**
+ * Completes single sign-on after the identity provider redirects back. The authorization code is single-use, so the
+ * request is sent only once.
+ */
+const OidcCallback = ({ callbackUrl, onCancel }: OidcCallbackProps) => {
   const session = useSession();
   const { failure, submit } = useSubmit();
   const isSent = useRef(false);
@@ -75,26 +82,26 @@ const OidcReturn = ({ callbackUrl, onGivenUp }: OidcReturnProps) => {
     if (isSent.current) return;
     isSent.current = true;
     submit(async () => {
-      const { returnTo, ...answer } = await session.api.session.oidcFinish.mutate({
+      const { returnTo, ...response } = await session.api.session.oidcFinish.mutate({
         callbackUrl,
         ticket: takeTicket() || 'none',
       });
-      // Only a path of this page: the daemon has checked it, and so do we.
+      // Allow only same-origin paths, to prevent an open redirect. The daemon performs the same check.
       navigate(/^\/(?!\/)/.test(returnTo) ? returnTo : '/');
-      session.accept(answer);
+      session.accept(response);
     });
   }, [callbackUrl, session, submit]);
-  const giveUp = (): void => {
+  const cancel = (): void => {
     navigate('/');
-    onGivenUp();
+    onCancel();
   };
   return (
     <GateScreen title="Signing in" description="Completing single sign-on with your identity provider.">
       {failure && (
         <>
-          <FailureNotice failure={failure} what="Failed to sign in" />
+          <FailureNotice failure={failure} errorTitle="Failed to sign in" />
           <div>
-            <Button onClick={giveUp}>Try again</Button>
+            <Button onClick={cancel}>Try again</Button>
           </div>
         </>
       )}
@@ -104,7 +111,7 @@ const OidcReturn = ({ callbackUrl, onGivenUp }: OidcReturnProps) => {
 
 const TokenFormSchema = z.object({ token: z.string().regex(/^qrt_[a-z]+_\S{40,}$/) });
 
-/** Looks at the cluster with the rights of an API token: it stays in this tab, and is tried before it is kept. */
+/** Signs in with an API token. The token is verified first and is then stored only in this browser tab. */
 const TokenForm = ({ onBack }: { readonly onBack: () => void }) => {
   const session = useSession();
   const { form, control } = useApiForm({
@@ -122,7 +129,7 @@ const TokenForm = ({ onBack }: { readonly onBack: () => void }) => {
       {request.failure && (
         <FailureNotice
           failure={request.failure}
-          what={
+          errorTitle={
             request.failure.code === 'UNAUTHENTICATED' ? 'The API token was rejected' : 'Failed to verify the API token'
           }
         />
@@ -142,10 +149,10 @@ const TokenForm = ({ onBack }: { readonly onBack: () => void }) => {
           autoFocus
           placeholder="qrt_api_…"
         />
-        <Button type="submit" look="primary" busy={request.isBusy}>
+        <Button type="submit" variant="primary" busy={request.isBusy}>
           Sign in
         </Button>
-        <Button look="quiet" onClick={onBack}>
+        <Button variant="quiet" onClick={onBack}>
           Back
         </Button>
       </GateForm>

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { groupSettings, yamlOf } from './group-settings';
+import { formatAsYaml, groupSettings } from './group-settings';
 
 const settings = [
   { key: 'data_dir', value: '/var/lib/quorate', isDefault: true, description: 'Everything this replica keeps.' },
@@ -12,12 +12,12 @@ const settings = [
   },
   { key: 'etcd.binary', value: null, isDefault: true, description: 'The etcd executable.' },
 ];
-const told = (text: string) =>
-  groupSettings(settings, text).map(({ title, settings: own }) => [title, own.map(({ key }) => key)]);
+const searchKeys = (text: string) =>
+  groupSettings(settings, text).map(({ title, settings: groupMembers }) => [title, groupMembers.map(({ key }) => key)]);
 
-describe('settings', () => {
-  it('are grouped by section, with changed values first', () => {
-    expect(told('')).toEqual([
+describe('settings helpers', () => {
+  it('groups settings by section, with changed values first', () => {
+    expect(searchKeys('')).toEqual([
       ['Changed from the default', ['etcd.name']],
       ['General', ['data_dir']],
       ['etcd', ['etcd.binary']],
@@ -25,16 +25,16 @@ describe('settings', () => {
     ]);
   });
 
-  it('are found by key, value and description, in whatever case', () => {
-    expect(told('LISTEN ON')).toEqual([['Public listener', ['listeners.public.address']]]);
-    expect(told('r1')).toEqual([['Changed from the default', ['etcd.name']]]);
-    expect(told('nothing like it')).toEqual([]);
+  it('searches keys, values and descriptions, ignoring case', () => {
+    expect(searchKeys('LISTEN ON')).toEqual([['Public listener', ['listeners.public.address']]]);
+    expect(searchKeys('r1')).toEqual([['Changed from the default', ['etcd.name']]]);
+    expect(searchKeys('nothing like it')).toEqual([]);
   });
 
-  it('are shown as they stand in the file', () => {
-    expect(yamlOf('listeners.public.address', '127.0.0.1:8080')).toBe(
+  it('formats a setting as nested YAML', () => {
+    expect(formatAsYaml('listeners.public.address', '127.0.0.1:8080')).toBe(
       'listeners:\n  public:\n    address: 127.0.0.1:8080',
     );
-    expect(yamlOf('data_dir', '/srv')).toBe('data_dir: /srv');
+    expect(formatAsYaml('data_dir', '/srv')).toBe('data_dir: /srv');
   });
 });

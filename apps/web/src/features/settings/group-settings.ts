@@ -1,12 +1,14 @@
+// Groups, searches and formats a replica's settings for the Settings page.
+
 import type { Setting } from '@quorate/core/api/settings';
 
 export type SettingGroup = { readonly key: string; readonly title: string; readonly settings: readonly Setting[] };
 
 /** The key of the group that holds every setting whose value was changed from the default. */
-export const CHANGED = '(changed)';
+export const CHANGED_GROUP_KEY = '(changed)';
 
 const titles: Readonly<Record<string, string>> = {
-  [CHANGED]: 'Changed from the default',
+  [CHANGED_GROUP_KEY]: 'Changed from the default',
   '': 'General',
   etcd: 'etcd',
   cluster_join: 'Joining a cluster',
@@ -30,32 +32,32 @@ const titles: Readonly<Record<string, string>> = {
 };
 
 /**
- * Groups the settings that match a search. Changed settings come first, in one group. The other settings are grouped by the part of their key before the
- * last dot, in the order of the schema.
+ * Groups the settings that match a search. Changed settings come first, in one group. The other settings are grouped by
+ * the part of their key before the last dot, in schema order.
  *
  * @param text - Matched against key, value, description and section title, ignoring case.
  */
 export const groupSettings = (settings: readonly Setting[], text: string): readonly SettingGroup[] => {
-  const wanted = text.toLowerCase();
-  const groups = new Map<string, Setting[]>([[CHANGED, []]]);
+  const needle = text.toLowerCase();
+  const groups = new Map<string, Setting[]>([[CHANGED_GROUP_KEY, []]]);
   for (const setting of settings) {
     const section = setting.key.split('.').slice(0, -1).join('.');
     if (
       !`${setting.key} ${setting.value ?? ''} ${setting.description} ${titles[section] ?? ''}`
         .toLowerCase()
-        .includes(wanted)
+        .includes(needle)
     )
       continue;
     if (!groups.has(section)) groups.set(section, []);
-    groups.get(setting.isDefault ? section : CHANGED)?.push(setting);
+    groups.get(setting.isDefault ? section : CHANGED_GROUP_KEY)?.push(setting);
   }
   return [...groups]
-    .filter(([, own]) => own.length > 0)
-    .map(([key, own]) => ({ key, title: titles[key] ?? key, settings: own }));
+    .filter(([, members]) => members.length > 0)
+    .map(([key, members]) => ({ key, title: titles[key] ?? key, settings: members }));
 };
 
-/** As it stands in the file: "etcd.name" is "etcd:" with "  name: …" below. */
-export const yamlOf = (key: string, value: string): string =>
+/** Formats a setting as nested YAML, with one level for each dot-separated part of the key. */
+export const formatAsYaml = (key: string, value: string): string =>
   key
     .split('.')
     .map((part, depth, parts) => `${'  '.repeat(depth)}${part}:${depth === parts.length - 1 ? ` ${value}` : ''}`)

@@ -3,7 +3,7 @@ import { CopyBlock } from '../../ui/copy-block';
 import { Fact } from '../../ui/fact';
 import { Panel } from '../../ui/panel';
 
-/** What tells this cluster from every other one. */
+/** Shows the values that identify the cluster: its ID, CA fingerprint, generation and Raft term. */
 export const IdentityPanel = ({ status }: { readonly status: ClusterStatus }) => (
   <Panel title="Cluster identity">
     <div className="flex flex-col gap-3">

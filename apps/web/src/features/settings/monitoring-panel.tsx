@@ -1,19 +1,19 @@
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { ExternalLink } from 'lucide-react';
 import { PageLink } from '../../components/page-link';
-import { linkTo } from '../../lib/navigate';
+import { toHref } from '../../lib/navigate';
 import { CopyBlock } from '../../ui/copy-block';
 import { Panel } from '../../ui/panel';
 import { prometheusSnippet } from './prometheus-snippet';
 
-/** For programs: the description of the API, and the figures for Prometheus. */
+/** Links to the OpenAPI description and shows a Prometheus scrape configuration for the cluster. */
 export const MonitoringPanel = ({ status }: { readonly status: ClusterStatus }) => (
   <Panel title="API and monitoring">
     <div className="flex flex-col gap-4">
       <p>
         Everything in the dashboard is also available through the REST API:{' '}
         <a
-          href={linkTo('/openapi.json')}
+          href={toHref('/openapi.json')}
           target="_blank"
           rel="noreferrer"
           className="inline-flex items-center gap-1 font-medium text-accent underline underline-offset-4"

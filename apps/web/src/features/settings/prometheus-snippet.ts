@@ -1,4 +1,4 @@
-/** A scrape configuration for these replicas; those whose address is not known are left out. */
+/** Returns a Prometheus scrape configuration for the replicas. Replicas with an unknown URL (null) are omitted. */
 export const prometheusSnippet = (publicUrls: readonly (string | null)[]): string => {
   const urls = publicUrls.flatMap((url) => (url === null ? [] : [new URL(url)]));
   const isTls = urls.every(({ protocol }) => protocol === 'https:');

@@ -9,31 +9,31 @@ import { CopyButton } from '../../ui/copy-button';
 import { Fact } from '../../ui/fact';
 import { Panel } from '../../ui/panel';
 
-type ReplicaPanelProps = { readonly shown: SettingsOutput; readonly status: ClusterStatus };
+type ReplicaPanelProps = { readonly config: SettingsOutput; readonly status: ClusterStatus };
 
-/** The replica whose settings are shown, and the way to those of the others. */
-export const ReplicaPanel = ({ shown, status }: ReplicaPanelProps) => {
-  const others = sortMembers(status.members).filter((member) => member.name !== shown.replica);
+/** Shows the versions, timers and paths of the serving replica, with links to the settings of the other replicas. */
+export const ReplicaPanel = ({ config, status }: ReplicaPanelProps) => {
+  const others = sortMembers(status.members).filter((member) => member.name !== config.replica);
   return (
-    <Panel title={`Replica ${shown.replica}`} note="serving this dashboard">
+    <Panel title={`Replica ${config.replica}`} note="serving this dashboard">
       <dl className="grid grid-cols-2 gap-x-6 gap-y-4">
-        <Fact name="Quorate">{shown.versions.quorate}</Fact>
-        <Fact name="etcd">{shown.versions.etcd}</Fact>
-        <Fact name="Node.js">{shown.versions.node}</Fact>
+        <Fact name="Quorate">{config.versions.quorate}</Fact>
+        <Fact name="etcd">{config.versions.etcd}</Fact>
+        <Fact name="Node.js">{config.versions.node}</Fact>
         <Fact name="Started">
-          <RelativeTime at={shown.startedAt} />
+          <RelativeTime at={config.startedAt} />
         </Fact>
-        <Fact name="Heartbeat interval">{shown.timers.heartbeatMs} ms</Fact>
-        <Fact name="Election timeout">{shown.timers.electionMs} ms</Fact>
+        <Fact name="Heartbeat interval">{config.timers.heartbeatMs} ms</Fact>
+        <Fact name="Election timeout">{config.timers.electionMs} ms</Fact>
         <Fact name="Configuration file" wide>
-          {shown.configFile === null ? (
+          {config.configFile === null ? (
             <span className="text-soft">None. All settings use their default values.</span>
           ) : (
-            <Path text={shown.configFile} what="path of the configuration file" />
+            <Path text={config.configFile} description="path of the configuration file" />
           )}
         </Fact>
         <Fact name="Data directory" wide>
-          <Path text={shown.dataDir} what="path of the data directory" />
+          <Path text={config.dataDir} description="path of the data directory" />
         </Fact>
         <Fact name="Settings of other replicas" wide>
           {others.length === 0 ? (
@@ -63,9 +63,9 @@ export const ReplicaPanel = ({ shown, status }: ReplicaPanelProps) => {
   );
 };
 
-const Path = ({ text, what }: { readonly text: string; readonly what: string }) => (
+const Path = ({ text, description }: { readonly text: string; readonly description: string }) => (
   <span className="inline-flex items-center gap-1">
     <span className="font-mono text-xs wrap-anywhere">{text}</span>
-    <CopyButton text={text} what={what} />
+    <CopyButton text={text} description={description} />
   </span>
 );

@@ -3,22 +3,25 @@
 import type { Setting, SettingsOutput } from '@quorate/core/api/settings';
 import { ChevronRight, SearchX } from 'lucide-react';
 import { formatPlural } from '../../lib/format';
-import { useAddressQuery } from '../../lib/use-address-query';
+import { useQueryParams } from '../../lib/use-query-params';
 import { CopyBlock } from '../../ui/copy-block';
 import { Empty } from '../../ui/empty';
 import { FilterField } from '../../ui/filter-field';
 import { Panel } from '../../ui/panel';
-import { CHANGED, groupSettings, type SettingGroup, yamlOf } from './group-settings';
+import { CHANGED_GROUP_KEY, formatAsYaml, groupSettings, type SettingGroup } from './group-settings';
 
-/** The replica's configuration: changed values first, and the default values in collapsed sections. A search expands every section that has a match. */
-export const SettingsList = ({ shown }: { readonly shown: SettingsOutput }) => {
-  const [address, changeAddress] = useAddressQuery();
-  const text = address.get('search') ?? '';
-  const groups = groupSettings(shown.settings, text);
+/**
+ * Lists the replica's configuration: changed values first, and the default values in collapsed sections. A search
+ * expands every section that has a match.
+ */
+export const SettingsList = ({ config }: { readonly config: SettingsOutput }) => {
+  const [query, updateQuery] = useQueryParams();
+  const text = query.get('search') ?? '';
+  const groups = groupSettings(config.settings, text);
   return (
     <Panel
-      title={`Configuration of ${shown.replica}`}
-      note={`${formatPlural(shown.settings.length, 'setting')}, read-only`}
+      title={`Configuration of ${config.replica}`}
+      note={`${formatPlural(config.settings.length, 'setting')}, read-only`}
       flush
     >
       <search aria-label="Search the configuration" className="border-b border-line px-4 py-3">
@@ -27,7 +30,7 @@ export const SettingsList = ({ shown }: { readonly shown: SettingsOutput }) => {
             label="Search settings"
             placeholder="Key, value or description"
             value={text}
-            onValue={(search) => changeAddress({ search })}
+            onValue={(search) => updateQuery({ search })}
           />
         </div>
       </search>
@@ -37,9 +40,13 @@ export const SettingsList = ({ shown }: { readonly shown: SettingsOutput }) => {
         </div>
       )}
       {groups.map((group) => (
-        <GroupSection key={`${group.key} ${text}`} group={group} isOpen={text !== '' || group.key === CHANGED} />
+        <GroupSection
+          key={`${group.key} ${text}`}
+          group={group}
+          isOpen={text !== '' || group.key === CHANGED_GROUP_KEY}
+        />
       ))}
-      <HowToChange shown={shown} />
+      <HowToChange config={config} />
     </Panel>
   );
 };
@@ -73,12 +80,12 @@ const SettingRow = ({ setting }: { readonly setting: Setting }) => (
   </div>
 );
 
-/** Settings are changed by whoever has root on the host, never over the network. */
-const HowToChange = ({ shown }: { readonly shown: SettingsOutput }) => {
-  const file = shown.configFile ?? '/etc/quorate/quorate.yaml';
+/** Explains how to change a setting. Settings can be changed only by root on the host, and never over the network. */
+const HowToChange = ({ config }: { readonly config: SettingsOutput }) => {
+  const file = config.configFile ?? '/etc/quorate/quorate.yaml';
   const example =
-    shown.settings.find(({ isDefault, value }) => !isDefault && value !== null && value !== '(hidden)') ??
-    shown.settings[0];
+    config.settings.find(({ isDefault, value }) => !isDefault && value !== null && value !== '(hidden)') ??
+    config.settings[0];
   return (
     <section aria-label="How to change a setting" className="flex flex-col gap-3 p-4">
       <h3 className="text-sm font-semibold">How to change a setting</h3>
@@ -90,7 +97,7 @@ const HowToChange = ({ shown }: { readonly shown: SettingsOutput }) => {
       <div className="grid grid-cols-1 gap-3">
         <CopyBlock
           label="1. Edit the file (example)"
-          text={yamlOf(example?.key ?? 'etcd.name', example?.value ?? '…')}
+          text={formatAsYaml(example?.key ?? 'etcd.name', example?.value ?? '…')}
         />
         <CopyBlock label="2. Validate the file" text={`quorated config check --config ${file}`} />
         <CopyBlock label="3. Restart the replica" text="systemctl restart quorated" />

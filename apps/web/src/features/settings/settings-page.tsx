@@ -3,9 +3,9 @@
 import { useQuery } from '@tanstack/react-query';
 import { useNow } from '../../components/clock';
 import { FailureNotice } from '../../components/failure-notice';
-import { useFrame } from '../../components/frame';
+import { usePageContext } from '../../components/page-context';
 import { useApi, useTRPC } from '../../lib/api-context';
-import { readFailure } from '../../lib/api-failure';
+import { toApiFailure } from '../../lib/api-failure';
 import { formatTimestamp } from '../../lib/format';
 import { usePreference } from '../../lib/preference';
 import { type Theme, themePreference, useTheme } from '../../lib/theme';
@@ -19,21 +19,28 @@ import { ReplicaPanel } from './replica-panel';
 import { SettingsList } from './settings-list';
 import { settingsQuery } from './settings-query';
 
-/** The serving replica, the cluster, and this browser. */
+/**
+ * The content of the Settings page: the serving replica's configuration, the cluster's identity and the display
+ * preferences.
+ */
 export const SettingsPage = () => {
-  const { status } = useFrame();
+  const { status } = usePageContext();
   const query = useQuery(settingsQuery(useTRPC(), useApi(), status.servedBy.memberId));
   return (
     <div className="grid grid-cols-1 items-start gap-4 xl:grid-cols-[minmax(0,1fr)_26rem]">
       <div className="flex min-w-0 flex-col gap-4">
         {query.isError && (
-          <FailureNotice tone="warning" failure={readFailure(query.error)} what="The settings could not be loaded" />
+          <FailureNotice
+            tone="warning"
+            failure={toApiFailure(query.error)}
+            errorTitle="The settings could not be loaded"
+          />
         )}
         {query.isPending && <Skeleton className="h-96" />}
-        {query.data && <SettingsList shown={query.data} />}
+        {query.data && <SettingsList config={query.data} />}
       </div>
       <div className="flex min-w-0 flex-col gap-4">
-        {query.data && <ReplicaPanel shown={query.data} status={status} />}
+        {query.data && <ReplicaPanel config={query.data} status={status} />}
         <IdentityPanel status={status} />
         <PreferencesPanel />
         <MonitoringPanel status={status} />
@@ -52,7 +59,7 @@ const themes = [
   { value: 'dark', label: 'Dark' },
 ] as const satisfies readonly Segment<Theme>[];
 
-/** How this browser shows the dashboard. Kept here alone. */
+/** The theme and time zone preferences, which are stored only in this browser. */
 const PreferencesPanel = () => {
   const zone = usePreference(timeZonePreference);
   const theme = useTheme();

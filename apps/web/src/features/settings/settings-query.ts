@@ -2,7 +2,10 @@ import { queryOptions } from '@tanstack/react-query';
 import type { ApiClient, Trpc } from '../../lib/api-context';
 import { derivedQueryKey } from '../../lib/query-options';
 
-/** Of the replica that serves; another one, another answer. Settings change only with a restart. */
+/**
+ * Returns the query options for the serving replica's settings, which change only on a restart. The key includes the
+ * member ID `servedBy`, because each replica has its own settings.
+ */
 export const settingsQuery = (trpc: Trpc, api: ApiClient, servedBy: string) =>
   queryOptions({
     queryKey: derivedQueryKey(trpc.settings.show.pathKey(), { servedBy }),

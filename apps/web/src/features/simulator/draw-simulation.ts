@@ -1,58 +1,63 @@
+// Converts a simulation result to the nodes and links of the topology drawing on the simulator page.
+
 import type { ReplicaOutlook } from '@quorate/core/api/cluster';
-import type { LinkPair } from '@quorate/core/cluster/cuts';
+import type { LinkPair } from '@quorate/core/cluster/partitions';
 import type { DrawnLink } from '../../components/topology/topology-link';
 import type { DrawnNode } from '../../components/topology/topology-node';
 import type { Tone } from '../../ui/tone';
-import { isGhost, isSamePair, type Scenario, type Simulated } from './scenario';
+import { isAddedMember, isSamePair, type Scenario, type SimulationResult } from './scenario';
 
-/** How each outlook of a replica is told. */
-export const outlookLooks = {
-  leads: { tone: 'ok', words: 'Leader' },
-  follows: { tone: 'ok', words: 'Follower' },
-  copies: { tone: 'info', words: 'Replicating' },
-  undecided: { tone: 'warning', words: 'Uncertain' },
-  alone: { tone: 'warning', words: 'Read-only' },
-  down: { tone: 'critical', words: 'Down' },
-} as const satisfies Record<ReplicaOutlook['outlook'], { readonly tone: Tone; readonly words: string }>;
+/** The label and color for each simulated state (`outlook`) of a replica. */
+export const OUTLOOK_DISPLAY = {
+  leads: { tone: 'ok', label: 'Leader' },
+  follows: { tone: 'ok', label: 'Follower' },
+  copies: { tone: 'info', label: 'Replicating' },
+  undecided: { tone: 'warning', label: 'Uncertain' },
+  alone: { tone: 'warning', label: 'Read-only' },
+  down: { tone: 'critical', label: 'Down' },
+} as const satisfies Record<ReplicaOutlook['outlook'], { readonly tone: Tone; readonly label: string }>;
 
-/** Every pair of members, and whether it is cut now, cut here, or up. */
-export const linksOf = ({ members, cutNow }: Pick<Simulated, 'members' | 'cutNow'>, scenario: Scenario) =>
+/**
+ * Lists the link between every pair of members. `isCutNow` means that the link is really down, and `isCutInScenario`
+ * that the scenario takes it down.
+ */
+export const listLinks = ({ members, cutNow }: Pick<SimulationResult, 'members' | 'cutNow'>, scenario: Scenario) =>
   members.flatMap((from, index) =>
     members.slice(index + 1).map((to) => {
       const pair: LinkPair = [from.id, to.id];
       const has = (pairs: readonly LinkPair[]): boolean => pairs.some((other) => isSamePair(other, pair));
-      return { from, to, pair, isCutNow: has(cutNow), isCutHere: has(scenario.cut) };
+      return { from, to, pair, isCutNow: has(cutNow), isCutInScenario: has(scenario.cut) };
     }),
   );
 
-/** The simulated cluster as it is drawn. */
+/** Builds the nodes and links that show the simulated cluster. */
 export const drawSimulation = (
-  simulated: Simulated,
+  simulated: SimulationResult,
   scenario: Scenario,
 ): { readonly nodes: DrawnNode[]; readonly links: DrawnLink[] } => {
-  const { then } = simulated;
-  const nodes = then.replicas.map((replica): DrawnNode => {
-    const mayLead = then.leaderId === null && then.candidateIds.includes(replica.id);
+  const { projected } = simulated;
+  const nodes = projected.replicas.map((replica): DrawnNode => {
+    const isCandidate = projected.leaderId === null && projected.candidateIds.includes(replica.id);
     return {
       id: replica.id,
       label: replica.name,
-      caption: mayLead ? 'Candidate' : outlookLooks[replica.outlook].words,
-      look: lookOf(replica.outlook),
+      caption: isCandidate ? 'Candidate' : OUTLOOK_DISPLAY[replica.outlook].label,
+      variant: toNodeStyle(replica.outlook),
       percent: replica.outlook === 'copies' ? 100 : null,
-      isGhost: isGhost(replica.id),
+      isGhost: isAddedMember(replica.id),
       isMuted: replica.outlook === 'alone' || replica.outlook === 'undecided',
     };
   });
   const isDown = (id: string): boolean =>
-    then.replicas.some((replica) => replica.id === id && replica.outlook === 'down');
-  const links = linksOf(simulated, scenario).map(({ pair: [fromId, toId], isCutNow, isCutHere }): DrawnLink => {
-    const state = isDown(fromId) || isDown(toId) ? 'off' : isCutNow || isCutHere ? 'cut' : 'up';
+    projected.replicas.some((replica) => replica.id === id && replica.outlook === 'down');
+  const links = listLinks(simulated, scenario).map(({ pair: [fromId, toId], isCutNow, isCutInScenario }): DrawnLink => {
+    const state = isDown(fromId) || isDown(toId) ? 'off' : isCutNow || isCutInScenario ? 'cut' : 'up';
     return { fromId, toId, state, label: null };
   });
   return { nodes, links };
 };
 
-const lookOf = (outlook: ReplicaOutlook['outlook']): DrawnNode['look'] => {
+const toNodeStyle = (outlook: ReplicaOutlook['outlook']): DrawnNode['variant'] => {
   if (outlook === 'leads') return 'leader';
   if (outlook === 'down') return 'down';
   return outlook === 'copies' ? 'learner' : 'voter';

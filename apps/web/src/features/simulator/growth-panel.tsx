@@ -1,8 +1,8 @@
 import type { ClusterStatus } from '@quorate/core/api/cluster';
-import { capitalise, formatPlural } from '../../lib/format';
+import { capitalize, formatPlural } from '../../lib/format';
 import { Button } from '../../ui/button';
 import { Panel } from '../../ui/panel';
-import { type ChangeScenario, MOST_VOTERS, NOTHING, type Scenario, simulateScenario } from './scenario';
+import { type ChangeScenario, EMPTY_SCENARIO, MAX_VOTERS, type Scenario, simulateScenario } from './scenario';
 
 type GrowthPanelProps = {
   readonly status: ClusterStatus;
@@ -10,10 +10,12 @@ type GrowthPanelProps = {
   readonly onChange: ChangeScenario;
 };
 
-/** What one, two … more replicas would survive, each beside the present. */
+/**
+ * Shows the failure tolerance with the current voters and with up to four more, and lets the user simulate each size.
+ */
 export const GrowthPanel = ({ status, scenario, onChange }: GrowthPanelProps) => {
   const { voters } = status.quorum;
-  const counts = Array.from({ length: Math.max(0, Math.min(4, MOST_VOTERS - voters)) + 1 }, (_, added) => added);
+  const counts = Array.from({ length: Math.max(0, Math.min(4, MAX_VOTERS - voters)) + 1 }, (_, added) => added);
   return (
     <Panel title="Simulate adding replicas" flush>
       {counts.length === 1 && (
@@ -24,12 +26,12 @@ export const GrowthPanel = ({ status, scenario, onChange }: GrowthPanelProps) =>
       {counts.length > 1 && (
         <ul aria-label="Cluster sizes" className="divide-y divide-line">
           {counts.map((added) => {
-            const { report } = simulateScenario(status, { ...NOTHING, added }).then;
-            const isShown = scenario.added === added;
+            const { report } = simulateScenario(status, { ...EMPTY_SCENARIO, added }).projected;
+            const isSelected = scenario.added === added;
             return (
               <li
                 key={added}
-                className={`flex items-center justify-between gap-3 px-4 py-2.5 ${isShown ? 'bg-accent-soft' : ''}`}
+                className={`flex items-center justify-between gap-3 px-4 py-2.5 ${isSelected ? 'bg-accent-soft' : ''}`}
               >
                 <div className="min-w-0">
                   <p className="font-medium">
@@ -37,17 +39,17 @@ export const GrowthPanel = ({ status, scenario, onChange }: GrowthPanelProps) =>
                     {added === 0 && <span className="font-normal text-faint"> (current)</span>}
                   </p>
                   <p className="text-xs text-soft">
-                    {capitalise(report.summary)}
+                    {capitalize(report.summary)}
                     {report.voters % 2 === 0 && `, the same as ${formatPlural(report.voters - 1, 'voter')}`}
                   </p>
                 </div>
                 <Button
                   size="small"
                   aria-label={`Simulate ${formatPlural(voters + added, 'voter')}`}
-                  aria-pressed={isShown}
-                  onClick={() => onChange((now) => ({ ...now, added }))}
+                  aria-pressed={isSelected}
+                  onClick={() => onChange((current) => ({ ...current, added }))}
                 >
-                  {isShown ? 'Selected' : 'Simulate'}
+                  {isSelected ? 'Selected' : 'Simulate'}
                 </Button>
               </li>
             );

@@ -1,19 +1,19 @@
 import { Panel } from '../../ui/panel';
-import { ToneMark } from '../../ui/tone-mark';
-import { outlookLooks } from './draw-simulation';
-import { isGhost, type Simulated } from './scenario';
+import { StatusLabel } from '../../ui/status-label';
+import { OUTLOOK_DISPLAY } from './draw-simulation';
+import { isAddedMember, type SimulationResult } from './scenario';
 
-/** What each replica could still do, and what a program that is connected to it would see. */
-export const OutlookTable = ({ simulated: { then } }: { readonly simulated: Simulated }) => (
+/** Shows, for each replica in the simulation, what the replica can still do and what its clients would experience. */
+export const OutlookTable = ({ simulated: { projected } }: { readonly simulated: SimulationResult }) => (
   <Panel
     title="Effect on each replica"
-    note={then.groups.length > 1 ? `${then.groups.length} network partitions` : undefined}
+    note={projected.groups.length > 1 ? `${projected.groups.length} network partitions` : undefined}
     flush
   >
     <ul aria-label="Simulated replicas" className="divide-y divide-line">
-      {then.replicas.map((replica) => {
-        const look = outlookLooks[replica.outlook];
-        const group = then.groups.findIndex(({ memberIds }) => memberIds.includes(replica.id));
+      {projected.replicas.map((replica) => {
+        const display = OUTLOOK_DISPLAY[replica.outlook];
+        const group = projected.groups.findIndex(({ memberIds }) => memberIds.includes(replica.id));
         return (
           <li
             key={replica.id}
@@ -23,12 +23,12 @@ export const OutlookTable = ({ simulated: { then } }: { readonly simulated: Simu
             <div className="flex flex-wrap items-center justify-between gap-x-3 md:flex-col md:items-start md:justify-start">
               <span className="font-semibold">
                 {replica.name}
-                {isGhost(replica.id) && <span className="font-normal text-faint"> (added)</span>}
-                {then.groups.length > 1 && group >= 0 && (
+                {isAddedMember(replica.id) && <span className="font-normal text-faint"> (added)</span>}
+                {projected.groups.length > 1 && group >= 0 && (
                   <span className="font-normal text-faint"> partition {group + 1}</span>
                 )}
               </span>
-              <ToneMark tone={look.tone}>{look.words}</ToneMark>
+              <StatusLabel tone={display.tone}>{display.label}</StatusLabel>
             </div>
             <p>
               <span className="block text-xs text-faint">Replica behavior</span>

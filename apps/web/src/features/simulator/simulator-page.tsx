@@ -11,11 +11,11 @@ import { Panel } from '../../ui/panel';
 import { drawSimulation } from './draw-simulation';
 import { GrowthPanel } from './growth-panel';
 import { OutlookTable } from './outlook-table';
-import { presetsOf } from './presets';
+import { listPresets } from './presets';
 import {
   type ChangeScenario,
+  EMPTY_SCENARIO,
   formatScenario,
-  NOTHING,
   parseScenario,
   simulateScenario,
   toggleDown,
@@ -24,34 +24,37 @@ import {
 import { SimulatorSwitches } from './simulator-switches';
 import { SimulatorVerdict } from './simulator-verdict';
 
-/** Turns replicas and links down in thought. The address holds what is turned down, so that it can be shown to somebody else. */
+/**
+ * The failure simulator, which shows what would happen if replicas or network links failed, without changing the
+ * cluster. The scenario is stored in the URL so that it can be shared.
+ */
 export const SimulatorPage = ({ status }: { readonly status: ClusterStatus }) => {
   const query = useSearchParams();
   const scenario = parseScenario(query);
   const simulated = simulateScenario(status, scenario);
   const isDownNow = (id: string): boolean => simulated.members.some((member) => member.id === id && !member.up);
-  const text = formatScenario(scenario);
-  const presets = presetsOf(status);
+  const queryString = formatScenario(scenario);
+  const presets = listPresets(status);
   return (
     <>
-      <SimulatorVerdict simulated={simulated} isChanged={text !== ''} />
+      <SimulatorVerdict simulated={simulated} isChanged={queryString !== ''} />
       <div role="group" aria-label="Preset scenarios" className="flex flex-wrap items-center gap-2">
         {presets.map((preset) => (
           <Button
             key={preset.label}
             size="small"
             title={preset.note}
-            onClick={() => change(() => ({ ...preset.scenario, added: 0 }))}
+            onClick={() => updateScenario(() => ({ ...preset.scenario, added: 0 }))}
           >
             {preset.label}
           </Button>
         ))}
         <Button
           size="small"
-          look="quiet"
+          variant="quiet"
           icon={RotateCcw}
-          disabledReason={text === '' ? 'There are no changes.' : null}
-          onClick={() => change(() => NOTHING)}
+          disabledReason={queryString === '' ? 'There are no changes.' : null}
+          onClick={() => updateScenario(() => EMPTY_SCENARIO)}
         >
           Reset
         </Button>
@@ -64,8 +67,8 @@ export const SimulatorPage = ({ status }: { readonly status: ClusterStatus }) =>
             actions={
               typeof location === 'undefined' ? undefined : (
                 <CopyButton
-                  text={`${location.origin}${location.pathname}${text === '' ? '' : `?${text}`}`}
-                  what="link to this simulation"
+                  text={`${location.origin}${location.pathname}${queryString === '' ? '' : `?${queryString}`}`}
+                  description="link to this simulation"
                 />
               )
             }
@@ -73,10 +76,10 @@ export const SimulatorPage = ({ status }: { readonly status: ClusterStatus }) =>
             <TopologyDrawing
               {...drawSimulation(simulated, scenario)}
               label={null}
-              onNode={(id) => !isDownNow(id) && change((now) => toggleDown(now, id))}
+              onNode={(id) => !isDownNow(id) && updateScenario((current) => toggleDown(current, id))}
               onLink={(from, to) =>
                 !simulated.cutNow.some((pair) => pair.includes(from) && pair.includes(to)) &&
-                change((now) => toggleLink(now, [from, to]))
+                updateScenario((current) => toggleLink(current, [from, to]))
               }
             />
           </Panel>
@@ -84,15 +87,18 @@ export const SimulatorPage = ({ status }: { readonly status: ClusterStatus }) =>
         </div>
         <div className="flex min-w-0 flex-col gap-4 md:grid md:grid-cols-2 md:items-start xl:flex xl:items-stretch">
           <Panel title="Simulated failures">
-            <SimulatorSwitches simulated={simulated} scenario={scenario} onChange={change} />
+            <SimulatorSwitches simulated={simulated} scenario={scenario} onChange={updateScenario} />
           </Panel>
-          <GrowthPanel status={status} scenario={scenario} onChange={change} />
+          <GrowthPanel status={status} scenario={scenario} onChange={updateScenario} />
         </div>
       </div>
     </>
   );
 };
 
-/** Of what the address says at that moment: it is ahead of the page when two things are pressed one right after the other. */
-const change: ChangeScenario = (edit) =>
+/**
+ * Updates the scenario in the URL. It reads `location` directly, because after two quick clicks the URL is newer than
+ * the rendered page.
+ */
+const updateScenario: ChangeScenario = (edit) =>
   replaceQuery(formatScenario(edit(parseScenario(new URLSearchParams(location.search)))));

@@ -1,16 +1,19 @@
 import { Switch } from '../../ui/switch';
-import { linksOf } from './draw-simulation';
-import { type ChangeScenario, type Scenario, type Simulated, toggleDown, toggleLink } from './scenario';
+import { listLinks } from './draw-simulation';
+import { type ChangeScenario, type Scenario, type SimulationResult, toggleDown, toggleLink } from './scenario';
 
 type SimulatorSwitchesProps = {
-  readonly simulated: Simulated;
+  readonly simulated: SimulationResult;
   readonly scenario: Scenario;
   readonly onChange: ChangeScenario;
 };
 
-/** Everything that can be turned down, as switches: what the drawing does, for the keyboard and for screen readers. */
+/**
+ * A switch for each replica and link. The switches do the same as clicking the drawing, and work with a keyboard or a
+ * screen reader.
+ */
 export const SimulatorSwitches = ({ simulated, scenario, onChange }: SimulatorSwitchesProps) => {
-  const links = linksOf(simulated, scenario);
+  const links = listLinks(simulated, scenario);
   return (
     <div className="flex flex-col gap-5">
       <fieldset>
@@ -21,7 +24,7 @@ export const SimulatorSwitches = ({ simulated, scenario, onChange }: SimulatorSw
               key={member.id}
               checked={member.up && !scenario.down.includes(member.id)}
               disabledReason={member.up ? null : 'currently down'}
-              onChange={() => onChange((now) => toggleDown(now, member.id))}
+              onChange={() => onChange((current) => toggleDown(current, member.id))}
             >
               {member.name}
               {member.role !== 'voter' && <span className="text-xs text-faint"> {member.role}</span>}
@@ -33,12 +36,12 @@ export const SimulatorSwitches = ({ simulated, scenario, onChange }: SimulatorSw
         <fieldset>
           <legend className="mb-1 px-2 text-xs font-medium text-faint">Network links</legend>
           <div className="grid max-h-80 grid-cols-1 gap-x-2 overflow-y-auto sm:grid-cols-2 xl:grid-cols-1">
-            {links.map(({ from, to, pair, isCutNow, isCutHere }) => (
+            {links.map(({ from, to, pair, isCutNow, isCutInScenario }) => (
               <Switch
                 key={pair.join('-')}
-                checked={!isCutNow && !isCutHere}
+                checked={!isCutNow && !isCutInScenario}
                 disabledReason={isCutNow ? 'currently down' : null}
-                onChange={() => onChange((now) => toggleLink(now, pair))}
+                onChange={() => onChange((current) => toggleLink(current, pair))}
               >
                 {from.name} – {to.name}
               </Switch>

@@ -1,24 +1,25 @@
 import type { QuorumReport } from '@quorate/core/api/cluster';
-import { describeSimulation } from '@quorate/core/cluster/simulate-words';
+import { describeSimulation } from '@quorate/core/cluster/simulate-messages';
 import { ArrowRight } from 'lucide-react';
-import { capitalise } from '../../lib/format';
+import { capitalize } from '../../lib/format';
+import { StatusLabel } from '../../ui/status-label';
 import type { Tone } from '../../ui/tone';
-import { ToneMark } from '../../ui/tone-mark';
-import type { Simulated } from './scenario';
+import type { SimulationResult } from './scenario';
 
-/** What would be left, in one look: now and then, and the story in a sentence or two. */
+/** Summarizes a simulation: the current and the simulated quorum side by side, and a list of the effects. */
 export const SimulatorVerdict = ({
   simulated,
   isChanged,
 }: {
-  readonly simulated: Simulated;
+  readonly simulated: SimulationResult;
   readonly isChanged: boolean;
 }) => {
-  const { now, then } = simulated;
-  // The lines about single replicas stand in the table.
-  const story = isChanged
-    ? describeSimulation(then).filter(
-        (line) => !then.replicas.some((replica) => line === `${replica.name}: ${replica.ability}`),
+  const { current, projected } = simulated;
+  const availability = projected.report.hasQuorum ? 'Writes available' : 'Writes unavailable';
+  // Omit the lines about individual replicas, because `OutlookTable` shows them.
+  const effects = isChanged
+    ? describeSimulation(projected).filter(
+        (line) => !projected.replicas.some((replica) => line === `${replica.name}: ${replica.ability}`),
       )
     : [];
   return (
@@ -29,24 +30,24 @@ export const SimulatorVerdict = ({
       <div className="grid grid-cols-1 items-center gap-3 sm:grid-cols-[minmax(0,2fr)_auto_minmax(0,3fr)]">
         <div className="flex flex-col gap-0.5">
           <span className="text-xs text-faint">Current</span>
-          <span className="font-medium">{capitalise(now.report.summary)}</span>
-          <Figures report={now.report} />
+          <span className="font-medium">{capitalize(current.report.summary)}</span>
+          <QuorumNumbers report={current.report} />
         </div>
         <ArrowRight aria-hidden className="size-4 text-faint max-sm:rotate-90" />
         <div role="status" aria-label="Simulated state" className="flex flex-col items-start gap-1">
-          <ToneMark tone={toneOf(then.report)} pill>
-            {!isChanged ? 'No failures selected' : then.report.hasQuorum ? 'Writes available' : 'Writes unavailable'}
-          </ToneMark>
-          <span className="text-xl leading-tight font-semibold">{capitalise(then.report.summary)}</span>
-          <Figures report={then.report} />
+          <StatusLabel tone={getQuorumTone(projected.report)} pill>
+            {isChanged ? availability : 'No failures selected'}
+          </StatusLabel>
+          <span className="text-xl leading-tight font-semibold">{capitalize(projected.report.summary)}</span>
+          <QuorumNumbers report={projected.report} />
         </div>
       </div>
-      {story.length > 0 && (
+      {effects.length > 0 && (
         <ul
           aria-label="Effects"
           className="flex list-disc flex-col gap-1 border-t border-line pt-3 pl-4 text-soft marker:text-faint"
         >
-          {story.map((line) => (
+          {effects.map((line) => (
             <li key={line}>{line}</li>
           ))}
         </ul>
@@ -55,14 +56,14 @@ export const SimulatorVerdict = ({
   );
 };
 
-const Figures = ({ report }: { readonly report: QuorumReport }) => (
+const QuorumNumbers = ({ report }: { readonly report: QuorumReport }) => (
   <span className="text-xs text-soft tabular-nums">
     {report.reachable} of {report.voters} voters reachable, {report.needed} required. Failure tolerance:{' '}
     {report.toleranceNow}
   </span>
 );
 
-const toneOf = (report: QuorumReport): Tone => {
+const getQuorumTone = (report: QuorumReport): Tone => {
   if (!report.hasQuorum) return 'critical';
   return report.toleranceNow === 0 ? 'warning' : 'ok';
 };

@@ -9,79 +9,77 @@ import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FailureNotice } from '../../components/failure-notice';
 import { FormCheckbox, FormTextArea } from '../../components/form/fields';
 import { useApi, useTRPC } from '../../lib/api-context';
-import { readFailure } from '../../lib/api-failure';
+import { toApiFailure } from '../../lib/api-failure';
 import { useChange } from '../../lib/use-change';
 import { FileField } from '../../ui/file-field';
 import { Skeleton } from '../../ui/skeleton';
-import { toneLooks } from '../../ui/tone';
-import { gateLooks, readBase64, readPaths, roundWords } from './describe-upgrade';
+import { TONE_STYLES } from '../../ui/tone';
+import { CHECK_DISPLAY, formatRound, parsePaths, readBase64 } from './describe-upgrade';
 import { upgradePlanQuery } from './upgrade-queries';
 
-type UpgradeDialogProps = { readonly refusal: string | null; readonly onClose: () => void };
+type UpgradeDialogProps = { readonly disabledReason: string | null; readonly onClose: () => void };
 
-/** Shows what would happen and what stands against it, and begins. */
-export const UpgradeDialog = ({ refusal, onClose }: UpgradeDialogProps) => {
+/**
+ * Shows the plan and the checks for a rolling upgrade, optionally uploads a Quorate package, and starts the upgrade.
+ */
+export const UpgradeDialog = ({ disabledReason, onClose }: UpgradeDialogProps) => {
   const api = useApi();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   // The server validates these values when it computes the plan.
   const { control, watch } = useForm({ defaultValues: { paths: '', downgrade: false, snapshot: true } });
   const { paths, downgrade, snapshot } = watch();
-  // Each wish asks every host: not for every letter that is typed.
-  const wish = { etcd: readPaths(useDeferredValue(paths)), downgrade, snapshot };
-  const plan = useQuery(upgradePlanQuery(trpc, wish));
+  // Each plan request queries every host, so defer the paths instead of sending a request for every keystroke.
+  const options = { etcd: parsePaths(useDeferredValue(paths)), downgrade, snapshot };
+  const plan = useQuery(upgradePlanQuery(trpc, options));
   const change = useChange({
-    run: (confirm: string, once) => api.upgrade.start.mutate({ ...wish, confirm }, once),
+    run: (confirm: string, idempotency) => api.upgrade.start.mutate({ ...options, confirm }, idempotency),
     onSuccess: async () => {
       await queryClient.invalidateQueries(trpc.upgrade.pathFilter());
       onClose();
     },
   });
-  const given = useChange({
-    run: async ({ file }: { readonly file: File /** Tells one file from another. */; readonly mark: string }, once) =>
-      (await api.upgrade.uploadPackage.mutate({ archive: await readBase64(file) }, once)).program,
+  /** Uploads a package. `fileKey` makes the inputs for different files distinguishable. */
+  const upload = useChange({
+    run: async ({ file }: { readonly file: File; readonly fileKey: string }, idempotency) =>
+      (await api.upgrade.uploadPackage.mutate({ archive: await readBase64(file) }, idempotency)).program,
     onSuccess: () => queryClient.invalidateQueries(trpc.upgrade.plan.pathFilter()),
   });
   const confirm = plan.data?.confirm ?? null;
+  const planProblem = confirm === null ? 'Either there is nothing to upgrade, or a check has failed.' : null;
+  const packageHint = upload.data
+    ? describeUploadedPackage(upload.data.version, plan.data)
+    : 'Optional. Upload a release archive (.tar.gz) or quorate_…_all.deb. By default, the release installed on the hosts is used.';
   return (
     <ConfirmDialog
       title="Upgrade all replicas"
       name="upgrade"
       verb="Start upgrade"
       icon={ArrowUpCircle}
-      look="primary"
-      refusal={
-        refusal ??
-        (plan.isPending
-          ? 'Checking the installed versions on each host.'
-          : confirm === null
-            ? 'Either there is nothing to upgrade, or a check has failed.'
-            : null)
+      variant="primary"
+      disabledReason={
+        disabledReason ?? (plan.isPending ? 'Checking the installed versions on each host.' : planProblem)
       }
-      busy={change.isPending || given.isPending}
+      busy={change.isPending || upload.isPending}
       failure={change.failure}
-      what="Failed to start the upgrade"
+      errorTitle="Failed to start the upgrade"
       onConfirm={() => confirm !== null && change.mutate(confirm)}
       onClose={onClose}
     >
-      {plan.error && <FailureNotice failure={readFailure(plan.error)} what="Failed to check the installed versions" />}
+      {plan.error && (
+        <FailureNotice failure={toApiFailure(plan.error)} errorTitle="Failed to check the installed versions" />
+      )}
       {plan.isPending && <Skeleton className="h-32" />}
       {plan.data && <Plan plan={plan.data} />}
       <FileField
         label="Quorate package"
         accept=".gz,.deb"
-        hint={
-          given.isPending
-            ? 'Uploading and verifying the package…'
-            : given.data
-              ? givenWords(given.data.version, plan.data)
-              : 'Optional. Upload a release archive (.tar.gz) or quorate_…_all.deb. By default, the release installed on the hosts is used.'
-        }
+        hint={upload.isPending ? 'Uploading and verifying the package…' : packageHint}
         onFile={(file) =>
-          file !== null && given.mutate({ file, mark: `${file.name} ${file.size} ${file.lastModified}` })
+          file !== null && upload.mutate({ file, fileKey: `${file.name} ${file.size} ${file.lastModified}` })
         }
       />
-      {given.failure && <FailureNotice failure={given.failure} what="Failed to upload the package" />}
+      {upload.failure && <FailureNotice failure={upload.failure} errorTitle="Failed to upload the package" />}
       <FormTextArea
         control={control}
         name="paths"
@@ -100,7 +98,7 @@ export const UpgradeDialog = ({ refusal, onClose }: UpgradeDialogProps) => {
   );
 };
 
-const givenWords = (version: string, plan: UpgradePlan | undefined): string =>
+const describeUploadedPackage = (version: string, plan: UpgradePlan | undefined): string =>
   plan?.replicas.every(({ programs }) => programs?.quorate.running === version)
     ? `All replicas already run Quorate ${version}. To install a different build of this version, run "quorated install FILE" on each host.`
     : `Quorate ${version} was uploaded to all replicas.`;
@@ -113,7 +111,7 @@ const Plan = ({ plan: { replicas, rounds, missing, notes, gates } }: { readonly 
       <ol aria-label="Upgrade steps" className="flex list-decimal flex-col gap-1 pl-5">
         {rounds.map((round) => (
           <li key={`${round.program} ${round.version}`}>
-            <span className="font-medium">{roundWords(round)}</span>
+            <span className="font-medium">{formatRound(round)}</span>
             <span className="text-soft">: {replicas.map(({ name }) => name).join(', then ')}</span>
           </li>
         ))}
@@ -121,13 +119,13 @@ const Plan = ({ plan: { replicas, rounds, missing, notes, gates } }: { readonly 
     )}
     <ul aria-label="Checks" className="flex flex-col gap-1">
       {gates.map(({ gate, outcome, detail }) => {
-        const { tone, word } = gateLooks[outcome];
-        const { icon: Icon, text } = toneLooks[tone];
+        const { tone, label } = CHECK_DISPLAY[outcome];
+        const { icon: Icon, text } = TONE_STYLES[tone];
         return (
           <li key={gate} className="flex items-start gap-2">
             <Icon aria-hidden className={`mt-0.5 size-4 shrink-0 ${text}`} />
             <span className="wrap-anywhere">
-              <span className="sr-only">{word}: </span>
+              <span className="sr-only">{label}: </span>
               {detail}
             </span>
           </li>

@@ -7,29 +7,32 @@ import { Suspense, useState } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
 import { TimeText } from '../../components/time-text';
 import { useApi, useTRPC } from '../../lib/api-context';
-import { readFailure } from '../../lib/api-failure';
-import { createLazyPart } from '../../lib/lazy-part';
+import { toApiFailure } from '../../lib/api-failure';
+import { createLazyComponent } from '../../lib/lazy-component';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
 import { Panel } from '../../ui/panel';
+import { StatusLabel } from '../../ui/status-label';
 import { Cell, Head, RowHead, Table } from '../../ui/table';
-import { ToneMark } from '../../ui/tone-mark';
-import { roundWords, upgradeMark } from './describe-upgrade';
+import { formatRound, getUpgradeBadge } from './describe-upgrade';
 import { upgradeQuery } from './upgrade-queries';
 
-const dialog = createLazyPart(() => import('./upgrade-dialog').then((file) => file.UpgradeDialog));
+const upgradeDialog = createLazyComponent(() => import('./upgrade-dialog').then((file) => file.UpgradeDialog));
 
-/** etcd and Quorate on every replica: how far an upgrade is, and the way to begin one. */
+/**
+ * Shows the progress of the most recent rolling upgrade of etcd and Quorate, with buttons to plan, pause and resume an
+ * upgrade.
+ */
 export const UpgradePanel = ({
-  refusal,
+  disabledReason,
 }: {
-  /** Why this reader may not; null when they may. */ readonly refusal: string | null;
+  /** The reason why the user cannot control upgrades now, or null. */ readonly disabledReason: string | null;
 }) => {
   const { data, error } = useQuery(upgradeQuery(useTRPC()));
   const [isOpen, setOpen] = useState(false);
   const upgrade = data?.upgrade ?? null;
-  const isBusy = upgrade?.state === 'running';
-  const { tone, mark } = upgradeMark(upgrade);
+  const isRunning = upgrade?.state === 'running';
+  const { tone, label } = getUpgradeBadge(upgrade);
   return (
     <Panel
       id="upgrade"
@@ -37,11 +40,13 @@ export const UpgradePanel = ({
       note="rolling upgrade of etcd and Quorate"
       actions={
         <>
-          {upgrade !== null && upgrade.state !== 'done' && <HoldButton upgrade={upgrade} refusal={refusal} />}
+          {upgrade !== null && upgrade.state !== 'done' && (
+            <PauseResumeButton upgrade={upgrade} disabledReason={disabledReason} />
+          )}
           <Button
             size="small"
             icon={ArrowUpCircle}
-            disabledReason={refusal ?? (isBusy ? 'An upgrade is in progress.' : null)}
+            disabledReason={disabledReason ?? (isRunning ? 'An upgrade is in progress.' : null)}
             onClick={() => setOpen(true)}
           >
             Plan upgrade
@@ -51,27 +56,33 @@ export const UpgradePanel = ({
     >
       <div className="flex flex-col gap-4">
         {error && (
-          <FailureNotice tone="warning" failure={readFailure(error)} what="Failed to load the upgrade status" />
+          <FailureNotice tone="warning" failure={toApiFailure(error)} errorTitle="Failed to load the upgrade status" />
         )}
         <p className="flex flex-wrap items-baseline gap-x-3 gap-y-1">
           <span className="font-medium">Last upgrade</span>
-          <ToneMark tone={tone} pill>
-            {mark}
-          </ToneMark>
+          <StatusLabel tone={tone} pill>
+            {label}
+          </StatusLabel>
           {upgrade && (
             <span className="text-xs text-faint wrap-anywhere">
               started <TimeText at={upgrade.startedAt} /> by {upgrade.startedBy}
             </span>
           )}
         </p>
-        {upgrade && upgrade.state !== 'done' && <Progress upgrade={upgrade} />}
+        {upgrade && upgrade.state !== 'done' && <UpgradeProgress upgrade={upgrade} />}
       </div>
-      <Suspense>{isOpen && <dialog.Part refusal={refusal} onClose={() => setOpen(false)} />}</Suspense>
+      <Suspense>
+        {isOpen && <upgradeDialog.Component disabledReason={disabledReason} onClose={() => setOpen(false)} />}
+      </Suspense>
     </Panel>
   );
 };
 
-const Progress = ({ upgrade: { rounds, now, replicas } }: { readonly upgrade: UpgradeStatus }) => (
+const UpgradeProgress = ({
+  upgrade: { rounds, now: currentActivity, replicas },
+}: {
+  readonly upgrade: UpgradeStatus;
+}) => (
   <>
     <ol className="flex flex-col gap-1" aria-label="Upgrade progress">
       {rounds.map((round) => (
@@ -80,11 +91,11 @@ const Progress = ({ upgrade: { rounds, now, replicas } }: { readonly upgrade: Up
           className={round.state === 'next' ? 'text-faint' : round.state === 'done' ? 'text-soft' : 'font-medium'}
           aria-current={round.state === 'now' ? 'step' : undefined}
         >
-          {roundWords(round)}
+          {formatRound(round)}
           {round.state === 'done' && ': completed'}
-          {round.state === 'now' && now && (
+          {round.state === 'now' && currentActivity && (
             <span role="status" className="font-normal text-soft wrap-anywhere">
-              : {now}
+              : {currentActivity}
             </span>
           )}
         </li>
@@ -101,15 +112,15 @@ const Progress = ({ upgrade: { rounds, now, replicas } }: { readonly upgrade: Up
         </>
       }
     >
-      {replicas.map(({ memberId, name, isReachable, quorate, etcd, isThere }) => (
+      {replicas.map(({ memberId, name, isReachable, quorate, etcd, isThere: isUpgraded }) => (
         <tr key={memberId}>
           <RowHead>{name || memberId}</RowHead>
           <Cell>{quorate ?? 'Unknown'}</Cell>
           <Cell>{etcd ?? 'Unknown'}</Cell>
           <Cell>
-            <ToneMark tone={isThere ? 'ok' : isReachable ? 'neutral' : 'warning'}>
-              {isThere ? 'Completed' : isReachable ? 'Pending' : 'Unreachable'}
-            </ToneMark>
+            <StatusLabel tone={isUpgraded ? 'ok' : isReachable ? 'neutral' : 'warning'}>
+              {isUpgraded ? 'Completed' : isReachable ? 'Pending' : 'Unreachable'}
+            </StatusLabel>
           </Cell>
         </tr>
       ))}
@@ -117,13 +128,20 @@ const Progress = ({ upgrade: { rounds, now, replicas } }: { readonly upgrade: Up
   </>
 );
 
-const HoldButton = ({ upgrade, refusal }: { readonly upgrade: UpgradeStatus; readonly refusal: string | null }) => {
+const PauseResumeButton = ({
+  upgrade,
+  disabledReason,
+}: {
+  readonly upgrade: UpgradeStatus;
+  readonly disabledReason: string | null;
+}) => {
   const api = useApi();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   const isRunning = upgrade.state === 'running';
   const change = useChange({
-    run: (_: undefined, once) => (isRunning ? api.upgrade.pause : api.upgrade.resume).mutate(undefined, once),
+    run: (_: undefined, idempotency) =>
+      (isRunning ? api.upgrade.pause : api.upgrade.resume).mutate(undefined, idempotency),
     onSettled: () => queryClient.invalidateQueries(trpc.upgrade.pathFilter()),
   });
   return (
@@ -131,14 +149,14 @@ const HoldButton = ({ upgrade, refusal }: { readonly upgrade: UpgradeStatus; rea
       {change.failure && (
         <FailureNotice
           failure={change.failure}
-          what={isRunning ? 'Failed to pause the upgrade' : 'Failed to resume the upgrade'}
+          errorTitle={isRunning ? 'Failed to pause the upgrade' : 'Failed to resume the upgrade'}
         />
       )}
       <Button
         size="small"
         icon={isRunning ? Pause : Play}
         busy={change.isPending}
-        disabledReason={refusal}
+        disabledReason={disabledReason}
         onClick={() => change.mutate(undefined)}
       >
         {isRunning ? 'Pause' : 'Resume'}

@@ -1,29 +1,29 @@
 'use client';
 
 import type { Worker } from '@quorate/core/api/workers';
-import { inNaturalOrder } from '@quorate/core/cluster/natural-order';
+import { compareNatural } from '@quorate/core/cluster/natural-order';
 import { BUILT_IN_FAMILIES } from '@quorate/core/jobs/job-class';
 import { useInfiniteQuery } from '@tanstack/react-query';
 import { Cpu, Plug, Server } from 'lucide-react';
-import { countWords, ListSearch, NothingFound, searchInput, useSearch } from '../../components/list-search';
+import { formatListCount, ListSearch, NothingFound, searchInput, useSearch } from '../../components/list-search';
 import { ListState } from '../../components/list-state';
 import { TimeText } from '../../components/time-text';
 import { type Trpc, useTRPC } from '../../lib/api-context';
 import { formatCount } from '../../lib/format';
-import { homeAddress } from '../../lib/navigate';
+import { getHomeUrl } from '../../lib/navigate';
 import { PAGINATED } from '../../lib/query-options';
 import { CopyBlock } from '../../ui/copy-block';
 import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
+import { StatusLabel } from '../../ui/status-label';
 import { Cell, Head, RowHead, Table } from '../../ui/table';
-import { ToneMark } from '../../ui/tone-mark';
 
 const POLL_MS = 2_000;
-const PAGE = 200;
+const PAGE_SIZE = 200;
 
 const workersQuery = (trpc: Trpc, search: string) =>
   trpc.workers.list.infiniteQueryOptions(
-    { limit: PAGE, ...searchInput(search) },
+    { limit: PAGE_SIZE, ...searchInput(search) },
     {
       ...PAGINATED,
       refetchInterval: POLL_MS,
@@ -31,23 +31,23 @@ const workersQuery = (trpc: Trpc, search: string) =>
     },
   );
 
-/** Who works: the replicas themselves, and programs of yours. */
+/** Lists the job workers: the built-in workers on the replicas, and external workers. */
 export const WorkersPanel = () => {
   const search = useSearch();
   const query = useInfiniteQuery(workersQuery(useTRPC(), search));
   const workers = (query.data?.pages.flatMap((page) => page.workers) ?? []).sort(byTypeAndName);
   const external = workers.filter(({ type }) => type === 'external');
-  const isWhole = query.data !== undefined && search === '' && !query.hasNextPage;
-  const note = isWhole
+  const isComplete = query.data !== undefined && search === '' && !query.hasNextPage;
+  const note = isComplete
     ? `${workers.length - external.length} built-in, ${external.length} external`
-    : countWords(query.data, { read: workers.length, search });
+    : formatListCount(query.data, { read: workers.length, search });
   return (
     <>
       <Panel title="Workers" note={note} flush>
-        <ListSearch what="workers" placeholder="Name, ID or job kind" />
+        <ListSearch itemsName="workers" placeholder="Name, ID or job kind" />
         <ListState
           query={query}
-          what="The workers"
+          subject="The workers"
           isEmpty={workers.length === 0}
           empty={
             search !== '' ? (
@@ -61,12 +61,12 @@ export const WorkersPanel = () => {
               </Empty>
             )
           }
-          more="Show more workers"
+          loadMoreLabel="Show more workers"
         >
           <WorkerTable workers={workers} />
         </ListState>
       </Panel>
-      {isWhole && external.length === 0 && <OwnWorker />}
+      {isComplete && external.length === 0 && <ExternalWorkerHelp />}
     </>
   );
 };
@@ -92,11 +92,11 @@ const WorkerTable = ({ workers }: { readonly workers: readonly Worker[] }) => (
           <span className="font-mono text-xs wrap-anywhere text-faint">{worker.id}</span>
         </RowHead>
         <Cell>
-          <ToneMark tone="neutral" icon={worker.type === 'replica' ? Server : Plug}>
+          <StatusLabel tone="neutral" icon={worker.type === 'replica' ? Server : Plug}>
             {worker.type === 'replica' ? 'Built-in' : 'External'}
-          </ToneMark>
+          </StatusLabel>
         </Cell>
-        <Cell>{takesWords(worker)}</Cell>
+        <Cell>{renderJobKinds(worker)}</Cell>
         <Cell align="right">{formatCount(worker.running)}</Cell>
         <Cell>
           <TimeText at={worker.startedAt} />
@@ -109,7 +109,8 @@ const WorkerTable = ({ workers }: { readonly workers: readonly Worker[] }) => (
   </Table>
 );
 
-const takesWords = ({ type, kinds, commands }: Worker) => {
+/** Renders the job kinds that a worker accepts. */
+const renderJobKinds = ({ type, kinds, commands }: Worker) => {
   if (type === 'replica')
     return (
       <>
@@ -132,7 +133,7 @@ const takesWords = ({ type, kinds, commands }: Worker) => {
   );
 };
 
-const OwnWorker = () => (
+const ExternalWorkerHelp = () => (
   <Panel title="Run an external worker">
     <div className="flex flex-col gap-3">
       <p className="max-w-prose text-soft">
@@ -142,11 +143,11 @@ const OwnWorker = () => (
       </p>
       <CopyBlock
         label="Registration request"
-        text={`curl -X POST ${homeAddress()}/v1/workers \\\n  -H 'authorization: Bearer qrt_…' \\\n  -H 'content-type: application/json' \\\n  -d '{"name":"mailer-1"}'`}
+        text={`curl -X POST ${getHomeUrl()}/v1/workers \\\n  -H 'authorization: Bearer qrt_…' \\\n  -H 'content-type: application/json' \\\n  -d '{"name":"mailer-1"}'`}
       />
     </div>
   </Panel>
 );
 
-const byTypeAndName = (one: Worker, other: Worker): number =>
-  Number(one.type === 'external') - Number(other.type === 'external') || inNaturalOrder(one.name, other.name);
+const byTypeAndName = (a: Worker, b: Worker): number =>
+  Number(a.type === 'external') - Number(b.type === 'external') || compareNatural(a.name, b.name);

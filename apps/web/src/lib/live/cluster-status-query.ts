@@ -3,10 +3,13 @@ import { withCurrentResponseNames } from '@quorate/core/versions/legacy-names';
 import type { Trpc } from '../api-context';
 import { type Connection, isStreaming } from './connection';
 
-/** How often the status is asked for while the live stream is down. */
+/** The polling interval while the live stream is down. */
 const POLL_MS = 5_000;
 
-/** The status of the cluster as the serving replica sees it. The stream keeps it current; without the stream it is asked for again and again. */
+/**
+ * Returns the query options for the cluster status, as seen by the serving replica. The live stream keeps the cached
+ * value current. While the stream is down, the query polls.
+ */
 export const clusterStatusQuery = (trpc: Trpc, connection: Connection) =>
   trpc.cluster.status.queryOptions(undefined, {
     select: withCurrentNames,

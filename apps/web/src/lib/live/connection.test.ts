@@ -1,24 +1,26 @@
 import { describe, expect, it } from 'vitest';
 import { type ConnectionEvent, initialConnection, isStreaming, nextConnection } from './connection';
 
-const after = (...events: ConnectionEvent[]) => events.reduce(nextConnection, initialConnection);
+const stateAfter = (...events: ConnectionEvent[]) => events.reduce(nextConnection, initialConnection);
 
 describe('nextConnection', () => {
-  it('is live from the first status on, and stays the same object', () => {
-    const live = after('received');
+  it('becomes live on the first status and returns the same object for later ones', () => {
+    const live = stateAfter('received');
     expect(live.phase).toBe('live');
     expect(nextConnection(live, 'received')).toBe(live);
   });
-  it('reconnects at first and gives the stream up for lost after three failures in a row', () => {
-    expect(after('received', 'broken')).toEqual({ phase: 'reconnecting', failures: 1 });
-    expect(after('received', 'broken', 'broken')).toEqual({ phase: 'reconnecting', failures: 2 });
-    expect(after('received', 'broken', 'broken', 'broken').phase).toBe('lost');
+  it('reconnects after a failure and reports the stream as lost after three consecutive failures', () => {
+    expect(stateAfter('received', 'broken')).toEqual({ phase: 'reconnecting', failures: 1 });
+    expect(stateAfter('received', 'broken', 'broken')).toEqual({ phase: 'reconnecting', failures: 2 });
+    expect(stateAfter('received', 'broken', 'broken', 'broken').phase).toBe('lost');
   });
-  it('begins to count anew once a status has arrived', () =>
-    expect(after('broken', 'broken', 'received', 'broken')).toEqual({ phase: 'reconnecting', failures: 1 }));
-  it('needs no polling while it connects or lives, and polls otherwise', () => {
-    expect([after(), after('received'), after('broken'), after('broken', 'broken', 'broken')].map(isStreaming)).toEqual(
-      [true, true, false, false],
-    );
+  it('resets the failure count when a status arrives', () =>
+    expect(stateAfter('broken', 'broken', 'received', 'broken')).toEqual({ phase: 'reconnecting', failures: 1 }));
+  it('needs polling only when it is neither connecting nor live', () => {
+    expect(
+      [stateAfter(), stateAfter('received'), stateAfter('broken'), stateAfter('broken', 'broken', 'broken')].map(
+        isStreaming,
+      ),
+    ).toEqual([true, true, false, false]);
   });
 });

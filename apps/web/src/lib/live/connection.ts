@@ -1,26 +1,26 @@
-/** The state of the live stream, as a pure machine: what happened in, what to show out. */
+/** The state of the live status stream. `nextConnection` is its pure transition function. */
 export type Connection =
-  /** The first attempt is under way. */
+  /** The first connection attempt is in progress. */
   | { readonly phase: 'connecting' }
   | { readonly phase: 'live' }
-  /** It broke, or could not be opened, so many times in a row. */
+  /** `failures` counts how many consecutive times the stream broke or could not be opened. */
   | { readonly phase: 'reconnecting'; readonly failures: number }
   | { readonly phase: 'lost'; readonly failures: number };
 
 export type ConnectionEvent = 'received' | 'broken';
 
-/** From this many failures in a row on the stream counts as lost, not as reconnecting. */
-const LOST_AFTER = 3;
+/** The number of consecutive failures at which the stream is reported as lost instead of reconnecting. */
+const LOST_AFTER_FAILURES = 3;
 
 export const initialConnection: Connection = { phase: 'connecting' };
 
-/** The state after an event; the same object when nothing changes. */
+/** Returns the state after an event, or the same object if nothing changes. */
 export const nextConnection = (connection: Connection, event: ConnectionEvent): Connection => {
   if (event === 'received') return connection.phase === 'live' ? connection : { phase: 'live' };
   const failures = 'failures' in connection ? connection.failures + 1 : 1;
-  return { phase: failures >= LOST_AFTER ? 'lost' : 'reconnecting', failures };
+  return { phase: failures >= LOST_AFTER_FAILURES ? 'lost' : 'reconnecting', failures };
 };
 
-/** True while nothing needs to be polled: the stream brings every change, or is about to. */
+/** Returns true if no polling is needed, because the stream is delivering changes or is about to. */
 export const isStreaming = (connection: Connection): boolean =>
   connection.phase === 'live' || connection.phase === 'connecting';

@@ -1,33 +1,39 @@
+// Determines from the cluster status whether the displayed data is stale, and whether reads and writes are currently
+// possible.
+
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { type Connection, isStreaming } from './connection';
 
-/** Older than two missed polls and a bit: what is shown is then marked as not current. */
+/** The age at which the status is marked as stale: slightly more than two polling intervals. */
 const STALE_AFTER_MS = 12_000;
 
-type Shown = {
+type StalenessInput = {
   readonly status: ClusterStatus;
   readonly connection: Connection;
-  /** Clock of the replica. */
+  /** The current time on the replica's clock, in Unix milliseconds. */
   readonly nowMs: number;
 };
 
-/** True when the status shown may no longer be what is. While the stream lives, silence means that nothing has changed. */
-export const isStaleStatus = ({ status, connection, nowMs }: Shown): boolean =>
+/**
+ * Returns true if the displayed status may be out of date. While the stream is live, the absence of updates means that
+ * nothing has changed.
+ */
+export const isStaleStatus = ({ status, connection, nowMs }: StalenessInput): boolean =>
   !isStreaming(connection) && nowMs - Date.parse(status.observedAt) > STALE_AFTER_MS;
 
 /**
- * True while the whole cluster is restored, or that is taken back: that nobody answers, and nothing can be written, belongs to it. One that does not come to
- * its end is no reason any more.
+ * Returns true while a cluster restore or its rollback is in progress. Unreachable replicas and rejected writes are
+ * expected during that time. Returns false for a restore that is stuck.
  */
 export const isRestoring = ({ healthChecks }: Pick<ClusterStatus, 'healthChecks'>): boolean =>
   healthChecks.some(({ code, severity }) => code === 'RESTORE_RUNNING' && severity === 'info');
 
-/** When lists that etcd must confirm can be read again; null while nothing stands in the way. */
-export const readObstacle = (status: ClusterStatus): string | null =>
+/** Returns a message that explains when lists that need quorum can be read again, or null if they can be read now. */
+export const getReadBlockedReason = (status: ClusterStatus): string | null =>
   status.quorum.hasQuorum ? null : 'This data will be available again when quorum is restored.';
 
-/** Why the serving replica would refuse every write now; null when it would not. */
-export const writeRefusal = (status: ClusterStatus): string | null => {
+/** Returns the reason why the serving replica would reject all writes, or null if it accepts writes. */
+export const getWriteBlockedReason = (status: ClusterStatus): string | null => {
   if (!status.quorum.hasQuorum && isRestoring(status))
     return 'A cluster restore is in progress. The cluster is read-only for a few seconds.';
   if (!status.quorum.hasQuorum) return 'The cluster has lost quorum and is read-only until more voters are reachable.';

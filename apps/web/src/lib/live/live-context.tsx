@@ -6,7 +6,7 @@ import { type LiveCluster, useLiveCluster } from './use-live-cluster';
 
 const LiveContext = createContext<LiveCluster | null>(null);
 
-/** Follows the cluster for all pages: the stream goes on while the reader goes from page to page. */
+/** Provides the live cluster status to all pages. The stream stays open while the user navigates between pages. */
 export const LiveProvider = ({
   onFailure,
   children,
@@ -15,7 +15,7 @@ export const LiveProvider = ({
   readonly children: ReactNode;
 }) => <LiveContext value={useLiveCluster(onFailure)}>{children}</LiveContext>;
 
-/** The cluster as it is followed. Pages use `AppFrame` instead. */
+/** Returns the live cluster status and connection state. Pages use `AppFrame` instead. */
 export const useLive = (): LiveCluster => {
   const live = useContext(LiveContext);
   if (!live) throw new Error('useLive must be used inside a LiveProvider');

@@ -1,8 +1,9 @@
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 
 /**
- * Changes exactly when something happened that tokens, events and removal previews may show too: membership, leadership, phases, joins. Figures that
- * move all the time (indexes, sizes, contact times) are left out.
+ * Returns a string that changes when membership, leadership, phases, joins, events or health checks change. Such
+ * changes can also affect the queries for join tokens, events and removal previews. Constantly changing values
+ * (indexes, sizes, contact times) are excluded.
  */
 export const fingerprintStatus = (status: ClusterStatus): string =>
   JSON.stringify([
@@ -11,5 +12,5 @@ export const fingerprintStatus = (status: ClusterStatus): string =>
     status.quorum.hasQuorum,
     status.members.map((member) => [member.id, member.name, member.role, member.phase]),
     status.joins.map((join) => [join.joinId, join.phase, join.queuePosition]),
-    status.healthChecks.map((condition) => [condition.code, condition.subject]),
+    status.healthChecks.map((healthCheck) => [healthCheck.code, healthCheck.subject]),
   ]);

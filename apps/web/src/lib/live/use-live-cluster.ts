@@ -4,30 +4,37 @@ import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { useEffect, useReducer } from 'react';
 import { useApi, useServing, useTRPC } from '../api-context';
-import { type ApiFailure, readFailure } from '../api-failure';
+import { type ApiFailure, toApiFailure } from '../api-failure';
 import { clusterStatusQuery } from './cluster-status-query';
 import { type Connection, initialConnection, nextConnection } from './connection';
 import { fingerprintStatus } from './status-fingerprint';
 
-/** Before another replica is looked for the first time: a moment in which the page says what is wrong with this one. */
+/** The delay before the first search for another replica. It lets the page show what is wrong with the current one. */
 const SEEK_AFTER_MS = 500;
-/** How often another replica is looked for that has a quorum while the serving one has none: it may be the one that is cut off. */
+/**
+ * The interval between searches for a replica with quorum while the serving replica has none. The serving replica may
+ * be on the minority side of a network partition.
+ */
 const SEEK_EVERY_MS = 3_000;
-/** Before a stream that was refused is opened again. */
+/** The delay before a rejected stream is reopened. */
 const REOPEN_AFTER_MS = 5_000;
 
+/** The latest cluster status and the state of the connection that delivers it. */
 export type LiveCluster = {
-  /** The last status that arrived; undefined before the first. */
+  /** The latest status, or undefined before the first one arrives. */
   readonly status: ClusterStatus | undefined;
-  /** Browser time at which it arrived, milliseconds. */
+  /** The time at which the status arrived, in Unix milliseconds on the browser's clock. */
   readonly receivedAtMs: number;
-  /** Why the last request failed; null when it did not, or when the stream has brought a status since. */
+  /** The error of the last request, or null if it succeeded or the stream has delivered a status since. */
   readonly failure: ApiFailure | null;
   readonly connection: Connection;
   readonly retry: () => void;
 };
 
-/** The cluster, live: by the stream, or by polling while there is none. Mount it once. */
+/**
+ * Keeps the cluster status current through the live stream, or by polling while the stream is down. Mount this hook
+ * only once.
+ */
 export const useLiveCluster = (onFailure: (failure: ApiFailure) => void): LiveCluster => {
   const api = useApi();
   const queryClient = useQueryClient();
@@ -35,14 +42,15 @@ export const useLiveCluster = (onFailure: (failure: ApiFailure) => void): LiveCl
   const [connection, dispatch] = useReducer(nextConnection, initialConnection);
   const query = useQuery(clusterStatusQuery(trpc, connection));
 
-  const [attempt, openAgain] = useReducer((count: number) => count + 1, 0);
-  // biome-ignore lint/correctness/useExhaustiveDependencies: `attempt` opens it anew
+  const [attempt, reopen] = useReducer((count: number) => count + 1, 0);
+  // biome-ignore lint/correctness/useExhaustiveDependencies: incrementing `attempt` reopens the stream
   useEffect(() => {
     let timer: ReturnType<typeof setTimeout> | undefined;
-    // It moves to another replica by itself; only what is refused for good ends it, such as a role without access or a proxy in between.
-    const end = (): void => {
+    // The subscription fails over to another replica automatically. It ends only on a permanent error, such as a role
+    // without access or a rejection by a proxy.
+    const scheduleReopen = (): void => {
       dispatch('broken');
-      timer = setTimeout(openAgain, REOPEN_AFTER_MS);
+      timer = setTimeout(reopen, REOPEN_AFTER_MS);
     };
     const subscription = api.cluster.watch.subscribe(undefined, {
       onData: ({ data }) => {
@@ -53,10 +61,10 @@ export const useLiveCluster = (onFailure: (failure: ApiFailure) => void): LiveCl
         if (state === 'connecting' && error) dispatch('broken');
       },
       onError: (error) => {
-        onFailure(readFailure(error));
-        end();
+        onFailure(toApiFailure(error));
+        scheduleReopen();
       },
-      onComplete: end,
+      onComplete: scheduleReopen,
     });
     return () => {
       clearTimeout(timer);
@@ -64,9 +72,9 @@ export const useLiveCluster = (onFailure: (failure: ApiFailure) => void): LiveCl
     };
   }, [api, trpc, queryClient, attempt, onFailure]);
 
-  useSeekQuorum(query.data);
+  useFailoverOnQuorumLoss(query.data);
 
-  // A broken stream does not say why: the status request does, at once.
+  // A broken stream reports no cause, so request the status immediately to get the actual error.
   const isBroken = 'failures' in connection;
   useEffect(() => {
     if (isBroken) void queryClient.invalidateQueries(trpc.cluster.status.queryFilter());
@@ -89,27 +97,27 @@ export const useLiveCluster = (onFailure: (failure: ApiFailure) => void): LiveCl
   return {
     status: query.data,
     receivedAtMs: query.dataUpdatedAt,
-    failure: query.isError ? readFailure(query.error) : null,
+    failure: query.isError ? toApiFailure(query.error) : null,
     connection,
     retry: () => void query.refetch(),
   };
 };
 
-/** Moves to a replica that has a quorum as long as the serving one has none. */
-const useSeekQuorum = (status: ClusterStatus | undefined): void => {
+/** Repeatedly tries to switch to a replica with quorum while the serving replica has none. */
+const useFailoverOnQuorumLoss = (status: ClusterStatus | undefined): void => {
   const { seekReady } = useServing();
-  const isWithout = status?.quorum.hasQuorum === false;
+  const hasLostQuorum = status?.quorum.hasQuorum === false;
   useEffect(() => {
-    if (!isWithout) return;
-    let isOver = false;
+    if (!hasLostQuorum) return;
+    let isStopped = false;
     const seek = async (): Promise<void> => {
       await seekReady('no quorum');
-      if (!isOver) timer = setTimeout(() => void seek(), SEEK_EVERY_MS);
+      if (!isStopped) timer = setTimeout(() => void seek(), SEEK_EVERY_MS);
     };
     let timer = setTimeout(() => void seek(), SEEK_AFTER_MS);
     return () => {
-      isOver = true;
+      isStopped = true;
       clearTimeout(timer);
     };
-  }, [isWithout, seekReady]);
+  }, [hasLostQuorum, seekReady]);
 };

@@ -1,27 +1,29 @@
 'use client';
 
+// Starts the session when the page loads and provides it to React components.
+
 import type { Role } from '@quorate/core/access/role';
 import { createContext, type ReactNode, useContext, useEffect, useState, useSyncExternalStore } from 'react';
-import { homeAddress } from '../navigate';
-import { takeFragment } from './address-fragment';
+import { getHomeUrl } from '../navigate';
 import { createSession, FRAGMENT, type Session, type SessionState } from './session';
-import { createSessionMemory } from './session-memory';
+import { createSessionStore } from './session-store';
+import { takeFragment } from './url-fragment';
 
 const SessionContext = createContext<Session | null>(null);
 
-type Begun = { readonly session: Session; readonly stop: () => void };
+type StartedSession = { readonly session: Session; readonly stop: () => void };
 
-const begin = (): Begun => {
+const startSession = (): StartedSession => {
   const stop = new AbortController();
-  const memory = createSessionMemory(
+  const storage = createSessionStore(
     () => sessionStorage,
     () => localStorage,
   );
   const token = takeFragment(FRAGMENT.token);
-  if (token !== null) memory.setToken(token);
-  const handedOver = takeFragment(FRAGMENT.code);
-  if (handedOver !== null) memory.setToken(null);
-  const session = createSession(memory, { home: homeAddress(), handedOver });
+  if (token !== null) storage.setToken(token);
+  const transferCode = takeFragment(FRAGMENT.code);
+  if (transferCode !== null) storage.setToken(null);
+  const session = createSession(storage, { home: getHomeUrl(), transferCode });
   void session.resume(stop.signal);
   return {
     session,
@@ -32,17 +34,23 @@ const begin = (): Begun => {
   };
 };
 
-let begunEarly: Begun | null = null;
+let earlySession: StartedSession | null = null;
 
 /**
- * Asks the replica who is signed in while React still wakes the exported HTML; the provider goes on with it. Only in a browser. Not with a fragment,
- * which may hold a secret: waking, Next puts the address back as it found it.
+ * Starts resuming the session while React is still hydrating. `SessionProvider` then adopts that session. Call this
+ * only in a browser.
+ *
+ * It does nothing if the URL has a fragment, which may hold a secret: Next.js restores the original URL during
+ * hydration, which would undo the removal of the secret.
  */
-export const beginSessionEarly = (): void => {
-  if (location.hash === '') begunEarly ??= begin();
+export const startSessionEarly = (): void => {
+  if (location.hash === '') earlySession ??= startSession();
 };
 
-/** The session of this page, resumed as soon as the browser runs it. In the exported HTML there is none: `fallback` is shown. */
+/**
+ * Provides the session and starts resuming it on mount. The statically exported HTML has no session and shows
+ * `fallback`.
+ */
 export const SessionProvider = ({
   fallback,
   children,
@@ -52,28 +60,29 @@ export const SessionProvider = ({
 }) => {
   const [session, setSession] = useState<Session | null>(null);
   useEffect(() => {
-    const begun = begunEarly ?? begin();
-    begunEarly = null;
-    setSession(begun.session);
-    return begun.stop;
+    const started = earlySession ?? startSession();
+    earlySession = null;
+    setSession(started.session);
+    return started.stop;
   }, []);
   return session ? <SessionContext value={session}>{children}</SessionContext> : fallback;
 };
 
-/** The session, to sign in and out. */
+/** Returns the session object, which components use to sign in and out. */
 export const useSession = (): Session => {
   const session = useContext(SessionContext);
   if (!session) throw new Error('useSession must be used inside a SessionProvider');
   return session;
 };
 
+/** Returns the current session state and re-renders when it changes. */
 export const useSessionState = (): SessionState => {
   const session = useSession();
   return useSyncExternalStore(session.subscribe, session.state, session.state);
 };
 
-/** Who is signed in. Only below the gate, where somebody is. */
-export const useReader = (): { readonly name: string; readonly role: Role } => {
+/** Returns the name and role of the signed-in user. Use it only in components that are rendered after sign-in. */
+export const useCurrentUser = (): { readonly name: string; readonly role: Role } => {
   const state = useSessionState();
   return state.phase === 'signed-in' ? state : { name: '', role: 'viewer' };
 };

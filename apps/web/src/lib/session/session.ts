@@ -1,39 +1,41 @@
 /**
- * Who is signed in, for as long as the page lives: resumes after a reload, renews the access token, notices the end.
+ * Tracks who is signed in. The session resumes after a reload, renews the access token and detects expiry. It moves
+ * from `resuming` to `signed-in` or `signed-out`, and between those two.
  *
- *   resuming → signed-out | signed-in        signed-in → signed-out
- *
- * The access token is in memory only. A reload at the own origin goes on by the HttpOnly cookie; where that origin is dead, by the hand-over code. With that
- * code in its address the page of another replica goes on as well.
- * An API token pasted by hand stays in the tab.
+ * The access token is kept only in memory. After a reload, the session resumes with the HttpOnly cookie or, if the
+ * page's origin is down, with the single-use transfer code. The page of another replica can also resume the session
+ * when it receives that code in its URL. A pasted API token is stored for the current tab.
  */
 
-import { type AccessTokenKeeper, createAccessTokenKeeper } from '@quorate/client/access-token';
-import { addressOf } from '@quorate/client/endpoints';
+import { type AccessTokenManager, createAccessTokenManager } from '@quorate/client/access-token';
+import { normalizeEndpointUrl } from '@quorate/client/endpoints';
 import { platformPorts } from '@quorate/client/ports';
 import { createQuorateClient } from '@quorate/client/quorate-client';
 import type { Role } from '@quorate/core/access/role';
 import type { ClusterStatus } from '@quorate/core/api/cluster';
-import type { EndSessionOutput, SessionAnswer } from '@quorate/core/api/session';
+import type { EndSessionOutput, SessionResponse } from '@quorate/core/api/session';
 import type { AppRouter } from '@quorate/daemon/router';
 import type { Api, ApiClient } from '../api-context';
-import { type ApiFailure, endsSession, readFailure } from '../api-failure';
+import { type ApiFailure, endsSession, toApiFailure } from '../api-failure';
 import { pagePath } from '../navigate';
 import { createObservable } from '../observable';
-import { takeEarlyAnswers } from './early-answers';
-import type { SessionMemory } from './session-memory';
+import { takePrefetchedResponses } from './prefetched-responses';
+import type { SessionStore } from './session-store';
 
-export type SessionUser = SessionAnswer['user'];
+export type SessionUser = SessionResponse['user'];
 export type SessionState =
-  /** `failure`: why it takes longer than a moment. */
+  /** `failure` is the transient error that is delaying the resumption, if any. */
   | { readonly phase: 'resuming'; readonly failure: ApiFailure | null }
-  /** `refusal`: why the last session ended; null when nobody was signed in, or by choice. `ended`: what the cluster says to that. */
+  /**
+   * `failure` is the error that ended the last session, or null if there was none or the user signed out. `ended` is
+   * the cluster's response to the sign-out.
+   */
   | {
       readonly phase: 'signed-out';
-      readonly refusal: ApiFailure | null;
+      readonly failure: ApiFailure | null;
       readonly ended?: Promise<EndSessionOutput> | undefined;
     }
-  /** `user` is null for an API token. `id` is another for each session. `status`: the cluster, where it was known by then. */
+  /** `user` is null for an API token. `id` is unique per session. `status` is the prefetched cluster status, if any. */
   | {
       readonly phase: 'signed-in';
       readonly id: string;
@@ -48,76 +50,88 @@ export type Session = {
   readonly api: ApiClient;
   readonly state: () => SessionState;
   readonly subscribe: (listener: () => void) => () => void;
-  /** Goes on with what an earlier page left. Call it once. */
+  /** Resumes the session of an earlier page load. Call this once. */
   readonly resume: (signal: AbortSignal) => Promise<void>;
-  readonly accept: (answer: SessionAnswer) => void;
-  /** Tries an API token, and keeps it for this tab; throws what it was refused with. */
+  /** Starts a session from the response to a sign-in. */
+  readonly accept: (response: SessionResponse) => void;
+  /** Verifies an API token and stores it for this tab. Throws the API's error if the token is rejected. */
   readonly acceptToken: (token: string) => Promise<void>;
-  /** Ends the session here and in the cluster; `everywhere`: all sessions of the user. Throws what the cluster says, and is over here all the same. */
+  /**
+   * Signs out locally and in the cluster. If `everywhere` is true, all sessions of the user are revoked. If the request
+   * fails, this throws, but the user is still signed out locally.
+   */
   readonly end: (everywhere: boolean) => Promise<void>;
-  /** Tells of a failed call: some say that the session is over, or that the password must be changed. */
-  readonly heed: (failure: ApiFailure) => void;
-  /** The present page at another replica, with what it takes to go on there: good once, so it is made when somebody goes. */
-  readonly addressAt: (publicUrl: string) => string;
+  /** Handles a failed API call. Some errors mean that the session has expired or that the password must be changed. */
+  readonly handleFailure: (failure: ApiFailure) => void;
+  /**
+   * Returns the URL of the current page on another replica, including the secret that continues the session there. The
+   * transfer code is single use, so call this only when the user navigates.
+   */
+  readonly getTransferUrl: (publicUrl: string) => string;
   readonly stop: () => void;
 };
 
-/** Names in the fragment of an address. */
+/** The names of the parameters in the URL fragment. */
 export const FRAGMENT = { token: 'token', code: 'hand-over' } as const;
 
-/** While nobody answers at the beginning. */
-const RESUME_EVERY_MS = 1_000;
+/** The delay between attempts to resume the session while no replica responds. */
+const RESUME_RETRY_DELAY_MS = 1_000;
 type SignedIn = Extract<SessionState, { phase: 'signed-in' }>;
 
-/** `handedOver`: the code that the page of another replica sent along; it goes before the cookie, which may be somebody else's. */
+/**
+ * Creates the session in the `resuming` phase.
+ *
+ * `home` is the URL of the replica that served the page. `transferCode` is the code that another replica's page passed
+ * in the URL. It takes precedence over the cookie, which may belong to a different user.
+ */
 export const createSession = (
-  memory: SessionMemory,
-  { home, handedOver }: { readonly home: string; readonly handedOver: string | null },
+  store: SessionStore,
+  { home, transferCode }: { readonly home: string; readonly transferCode: string | null },
 ): Session => {
-  const { get: state, set: become, subscribe } = createObservable<SessionState>({ phase: 'resuming', failure: null });
+  const { get: state, set: setState, subscribe } = createObservable<SessionState>({ phase: 'resuming', failure: null });
   let apiToken: string | null = null;
-  const leave = (refusal: ApiFailure | null, ended?: Promise<EndSessionOutput>): void => {
+  const setSignedOut = (failure: ApiFailure | null, ended?: Promise<EndSessionOutput>): void => {
     apiToken = null;
-    memory.setCode(null);
-    memory.setToken(null);
-    memory.setHadSession(false);
-    if (state().phase !== 'signed-out') become({ phase: 'signed-out', refusal, ended });
+    store.setCode(null);
+    store.setToken(null);
+    store.setHadSession(false);
+    if (state().phase !== 'signed-out') setState({ phase: 'signed-out', failure, ended });
   };
-  const forget = (refusal: ApiFailure | null): void => {
-    keeper.stop();
-    leave(refusal);
+  const clearSession = (failure: ApiFailure | null): void => {
+    tokenManager.stop();
+    setSignedOut(failure);
   };
-  const remember = (answer: SessionAnswer, status: ClusterStatus | null = null): void => {
-    memory.setCode(answer.transferCode);
-    memory.setHadSession(true);
-    become({ ...signedIn(answer), status });
+  const storeSession = (response: SessionResponse, status: ClusterStatus | null = null): void => {
+    store.setCode(response.transferCode);
+    store.setHadSession(true);
+    setState({ ...toSignedInState(response), status });
   };
 
-  const keeper: AccessTokenKeeper<SessionAnswer> = createAccessTokenKeeper<SessionAnswer>({
-    refresh: (signal) => refreshAnywhere(client, home, signal),
-    onRenewed: remember,
-    onEnded: (error) => forget(readFailure(error)),
+  const tokenManager: AccessTokenManager<SessionResponse> = createAccessTokenManager<SessionResponse>({
+    refresh: (signal) => refreshSession(client, home, signal),
+    onRenewed: storeSession,
+    onEnded: (error) => clearSession(toApiFailure(error)),
     ports: platformPorts,
   });
   const client: Api = createQuorateClient<AppRouter>({
     endpoints: [home],
-    known: memory.replicas(),
-    credentials: { get: () => apiToken ?? keeper.get(), renew: keeper.renew },
+    known: store.replicas(),
+    credentials: { get: () => apiToken ?? tokenManager.get(), renew: tokenManager.renew },
   });
   const { api } = client;
-  const stopRemembering = client.serving.subscribe(() =>
-    memory.setReplicas(client.serving.state().endpoints.map(({ url }) => url)),
+  const stopStoringReplicas = client.serving.subscribe(() =>
+    store.setReplicas(client.serving.state().endpoints.map(({ url }) => url)),
   );
 
-  const accept = (answer: SessionAnswer): void => {
-    keeper.set(answer);
-    remember(answer);
+  const accept = (response: SessionResponse): void => {
+    tokenManager.set(response);
+    storeSession(response);
   };
   const acceptToken = async (token: string): Promise<void> => {
     apiToken = token;
     try {
-      become(await describeToken(api, token));
-      memory.setToken(token);
+      setState(await describeToken(api, token));
+      store.setToken(token);
     } catch (error) {
       apiToken = null;
       throw error;
@@ -132,38 +146,51 @@ export const createSession = (
     state,
     subscribe,
     resume: (signal: AbortSignal) =>
-      resume({ memory, handedOver, api, state, become, keep: keeper.set, remember, acceptToken, forget }, signal),
+      resume(
+        {
+          store,
+          transferCode,
+          api,
+          state,
+          setState,
+          setTokens: tokenManager.set,
+          storeSession,
+          acceptToken,
+          clearSession,
+        },
+        signal,
+      ),
     end: async (everywhere: boolean) => {
-      const present = state();
-      if (present.phase !== 'signed-in' || present.user === null) return forget(null);
-      const token = keeper.get();
-      // With the token until it is done, wherever it is tried.
+      const current = state();
+      if (current.phase !== 'signed-in' || current.user === null) return clearSession(null);
+      const token = tokenManager.get();
+      // Keep the access token until the request has finished, because it may be retried on another replica.
       const ended = api.session.end.mutate({ everywhere }, { context: { isRenewal: true } });
-      leave(null, ended);
+      setSignedOut(null, ended);
       try {
         await ended;
       } finally {
-        if (keeper.get() === token) keeper.stop();
+        if (tokenManager.get() === token) tokenManager.stop();
       }
     },
-    heed: (failure: ApiFailure) => {
-      if (endsSession(failure)) forget(failure);
-      const present = state();
-      if (failure.code === 'PASSWORD_CHANGE_REQUIRED' && present.phase === 'signed-in')
-        become(mustChangePassword(present));
+    handleFailure: (failure: ApiFailure) => {
+      if (endsSession(failure)) clearSession(failure);
+      const current = state();
+      if (failure.code === 'PASSWORD_CHANGE_REQUIRED' && current.phase === 'signed-in')
+        setState(withPasswordChangeRequired(current));
     },
-    addressAt: (publicUrl: string) => {
-      const [name, secret] = apiToken === null ? [FRAGMENT.code, memory.code()] : [FRAGMENT.token, apiToken];
-      return `${addressOf(publicUrl)}${pagePath(location.pathname)}${location.search}${secret === null ? '' : `#${name}=${encodeURIComponent(secret)}`}`;
+    getTransferUrl: (publicUrl: string) => {
+      const [name, secret] = apiToken === null ? [FRAGMENT.code, store.code()] : [FRAGMENT.token, apiToken];
+      return `${normalizeEndpointUrl(publicUrl)}${pagePath(location.pathname)}${location.search}${secret === null ? '' : `#${name}=${encodeURIComponent(secret)}`}`;
     },
     stop: () => {
-      stopRemembering();
-      keeper.stop();
+      stopStoringReplicas();
+      tokenManager.stop();
     },
   });
 };
 
-const signedIn = ({ user, sessionId }: SessionAnswer): SignedIn => ({
+const toSignedInState = ({ user, sessionId }: SessionResponse): SignedIn => ({
   phase: 'signed-in',
   id: sessionId,
   name: user.displayName || user.userName,
@@ -171,96 +198,106 @@ const signedIn = ({ user, sessionId }: SessionAnswer): SignedIn => ({
   user,
 });
 
-type Resumed = Pick<Session, 'api' | 'state' | 'acceptToken'> & {
-  readonly memory: SessionMemory;
-  readonly handedOver: string | null;
-  readonly keep: (answer: SessionAnswer) => void;
-  readonly remember: (answer: SessionAnswer, status: ClusterStatus | null) => void;
-  readonly become: (next: SessionState) => void;
-  readonly forget: (refusal: ApiFailure | null) => void;
+type ResumeContext = Pick<Session, 'api' | 'state' | 'acceptToken'> & {
+  readonly store: SessionStore;
+  readonly transferCode: string | null;
+  readonly setTokens: (response: SessionResponse) => void;
+  readonly storeSession: (response: SessionResponse, status: ClusterStatus | null) => void;
+  readonly setState: (next: SessionState) => void;
+  readonly clearSession: (failure: ApiFailure | null) => void;
 };
 
-/** Until it is known who is signed in, be it nobody. */
-const resume = async (own: Resumed, signal: AbortSignal): Promise<void> => {
-  while (!signal.aborted && own.state().phase === 'resuming') {
-    const failure = await tryToResume(own, signal);
+/** Retries until the session is either signed in or signed out. */
+const resume = async (context: ResumeContext, signal: AbortSignal): Promise<void> => {
+  while (!signal.aborted && context.state().phase === 'resuming') {
+    const failure = await tryToResume(context, signal);
     if (signal.aborted || failure === null) return;
-    if (!isPassing(failure)) return own.forget(failure);
-    own.become({ phase: 'resuming', failure });
-    await platformPorts.sleep(RESUME_EVERY_MS, signal);
+    if (!isTransient(failure)) return context.clearSession(failure);
+    context.setState({ phase: 'resuming', failure });
+    await platformPorts.sleep(RESUME_RETRY_DELAY_MS, signal);
   }
 };
 
-/** Null once it is known; else why that could not be found out. */
+/**
+ * Makes one attempt to resume the session. Returns null if the attempt determined the session state, and the error
+ * otherwise.
+ */
 const tryToResume = async (
-  { memory, handedOver, api, keep, remember, acceptToken, forget }: Resumed,
+  { store, transferCode, api, setTokens, storeSession, acceptToken, clearSession }: ResumeContext,
   signal: AbortSignal,
 ): Promise<ApiFailure | null> => {
   try {
-    const token = memory.token();
+    const token = store.token();
     if (token !== null) await acceptToken(token);
-    else if (handedOver !== null) {
-      const answer = await redeem(api, handedOver, signal);
+    else if (transferCode !== null) {
+      const response = await redeemTransferCode(api, transferCode, signal);
       signal.throwIfAborted();
-      keep(answer);
-      remember(answer, null);
-    } else if (memory.hadSession()) {
-      const early = await takeEarlyAnswers();
-      const answer = early?.session ?? (await findSession(api, memory.code(), signal));
+      setTokens(response);
+      storeSession(response, null);
+    } else if (store.hadSession()) {
+      const prefetched = await takePrefetchedResponses();
+      const response = prefetched?.session ?? (await restoreSession(api, store.code(), signal));
       signal.throwIfAborted();
-      keep(answer);
-      remember(answer, early?.status ?? null);
-    } else forget(null);
+      setTokens(response);
+      storeSession(response, prefetched?.status ?? null);
+    } else clearSession(null);
     return null;
   } catch (error) {
-    return readFailure(error);
+    return toApiFailure(error);
   }
 };
 
-const mustChangePassword = (state: SignedIn): SignedIn => ({
+const withPasswordChangeRequired = (state: SignedIn): SignedIn => ({
   ...state,
   user: state.user && { ...state.user, mustChangePassword: true },
 });
 
-/** Good once: when it was used already, by a page that was loaded again, the cookie that came of it does. */
-const redeem = async (api: ApiClient, code: string, signal: AbortSignal): Promise<SessionAnswer> => {
+/**
+ * Exchanges a transfer code for a session. The code is single use. If it was already used before a reload, this falls
+ * back to the cookie that the first use set.
+ */
+const redeemTransferCode = async (api: ApiClient, code: string, signal: AbortSignal): Promise<SessionResponse> => {
   const options = { signal, context: { isRenewal: true } };
   try {
     return await api.session.transfer.mutate({ code }, options);
   } catch (error) {
-    if (isPassing(readFailure(error))) throw error;
+    if (isTransient(toApiFailure(error))) throw error;
     return api.session.refresh.mutate(undefined, options);
   }
 };
 
-/** By cookie where this origin lives, by the code elsewhere. Throws what the last of them was refused with. */
-const findSession = async (api: ApiClient, code: string | null, signal: AbortSignal): Promise<SessionAnswer> => {
+/**
+ * Restores the session with the cookie or, if that is rejected, with the transfer code. Throws the error of the last
+ * attempt.
+ */
+const restoreSession = async (api: ApiClient, code: string | null, signal: AbortSignal): Promise<SessionResponse> => {
   const options = { signal, context: { isRenewal: true } };
   try {
     return await api.session.refresh.mutate(undefined, options);
   } catch (error) {
-    if (code === null || isPassing(readFailure(error))) throw error;
+    if (code === null || isTransient(toApiFailure(error))) throw error;
     return api.session.transfer.mutate({ code }, options);
   }
 };
 
 /**
- * By the access token; where that ran out before it was renewed, as after a long sleep, by the cookie, which the browser sends to the page's own origin
- * alone. Throws what the token was refused with.
+ * Refreshes the session with the access token. If the token has expired, for example after the computer was suspended,
+ * this falls back to the cookie, which the browser sends only to the page's origin. Throws the first error if that
+ * origin is unavailable.
  */
-const refreshAnywhere = async ({ api, serving }: Api, home: string, signal: AbortSignal): Promise<SessionAnswer> => {
+const refreshSession = async ({ api, serving }: Api, home: string, signal: AbortSignal): Promise<SessionResponse> => {
   const options = { signal, context: { isRenewal: true } };
   try {
     return await api.session.refresh.mutate(undefined, options);
   } catch (error) {
-    const isOver = readFailure(error).code !== 'UNAUTHENTICATED' || serving.state().url === home;
-    if (isOver || !(await serving.isReady(home))) throw error;
-    const { api: atHome } = createQuorateClient<AppRouter>({
+    const isFinal = toApiFailure(error).code !== 'UNAUTHENTICATED' || serving.state().url === home;
+    if (isFinal || !(await serving.isReady(home))) throw error;
+    const { api: homeApi } = createQuorateClient<AppRouter>({
       endpoints: [home],
       learns: false,
       credentials: { get: () => null },
     });
-    return atHome.session.refresh.mutate(undefined, options);
+    return homeApi.session.refresh.mutate(undefined, options);
   }
 };
 
@@ -269,6 +306,6 @@ const describeToken = async (api: ApiClient, token: string): Promise<SignedIn> =
   return { phase: 'signed-in', id: token, name, role, user: null };
 };
 
-/** Worth another try: nobody answers, or nobody can say yet. */
-const isPassing = ({ code }: ApiFailure): boolean =>
+/** Returns true if the error is worth retrying, because no replica responded or the cluster is not ready yet. */
+const isTransient = ({ code }: ApiFailure): boolean =>
   ['DAEMON_UNREACHABLE', 'STARTING', 'STOPPING', 'NO_LEADER', 'TIMEOUT'].includes(code);

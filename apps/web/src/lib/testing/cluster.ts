@@ -1,10 +1,10 @@
-/** Hand-made clusters for the tests of pure functions. */
+/** Cluster status fixtures for unit tests. */
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import type { Member } from '@quorate/core/cluster/member';
 import { reportQuorum } from '@quorate/core/cluster/quorum';
 
-/** A voter in contact; override what the case is about. */
-export const memberOf = (name: string, part: Partial<Member> = {}): Member => ({
+/** Creates a reachable voter. `overrides` sets the fields that the test is about. */
+export const createTestMember = (name: string, overrides: Partial<Member> = {}): Member => ({
   id: Array.from(name, (letter) => letter.charCodeAt(0).toString(16)).join(''),
   name,
   peerUrls: [`https://${name}.example:2380`],
@@ -24,11 +24,14 @@ export const memberOf = (name: string, part: Partial<Member> = {}): Member => ({
   lastContactAt: null,
   rttMs: 0.5,
   join: null,
-  ...part,
+  ...overrides,
 });
 
-/** The status of these members; the first serves it. */
-export const clusterOf = (members: readonly Member[], part: Partial<ClusterStatus> = {}): ClusterStatus => ({
+/** Creates the status of a cluster with these members, as served by the first member. */
+export const createTestCluster = (
+  members: readonly Member[],
+  overrides: Partial<ClusterStatus> = {},
+): ClusterStatus => ({
   clusterId: 'c0ffee',
   caFingerprint: `sha256:${'ab'.repeat(32)}`,
   generation: 1,
@@ -44,5 +47,5 @@ export const clusterOf = (members: readonly Member[], part: Partial<ClusterStatu
   lastEventId: null,
   replicaUrls: [],
   observedAt: '2026-01-02T03:04:05.000Z',
-  ...part,
+  ...overrides,
 });

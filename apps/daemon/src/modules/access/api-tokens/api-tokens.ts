@@ -1,4 +1,7 @@
-/** API tokens: made, listed, revoked. The plaintext is shown once; the store keeps its SHA-256. What a token makes ends with it. */
+/**
+ * Creates, lists and revokes API tokens. The plaintext is returned only at creation, and etcd stores its SHA-256
+ * digest. A token that was created with another token becomes invalid together with that parent.
+ */
 import { ROLES, scopeAllows } from '@quorate/core/access/role';
 import { formatStoredSecret } from '@quorate/core/access/secret';
 import { API_TOKEN_TTL_MS, type ApiToken, type CreateApiTokenInput } from '@quorate/core/api/access';
@@ -7,60 +10,74 @@ import { formatTokenId, TOKEN_ID_BYTES } from '@quorate/core/join/token';
 import type { Clock } from '@quorate/kit/clock';
 import type { Actor, ActorChange } from '../../../platform/rpc/actor';
 import type { AccessView } from '../authentication/access-view';
-import { MAKERS_LIMIT, makersOf, sha256, tokenState } from '../authentication/authenticate';
-import type { LastUsed } from '../authentication/last-used';
+import { getAncestorTokens, getTokenState, MAX_TOKEN_ANCESTORS, sha256 } from '../authentication/authenticate';
+import type { LastUsedTracker } from '../authentication/last-used';
 import { newestFirst } from '../authentication/ordered-table';
-import { createListing, describeApiToken, type PageEnd, type PageWish, pageOf } from '../users/describe';
-import type { ApiTokenRow, ApiTokensStore } from './store';
+import { createListing, describeApiToken, type PageInfo, type PageRequest, paginate } from '../users/describe';
+import type { ApiTokenRecord, ApiTokensStore } from './store';
 
 type ApiTokensDeps = {
   readonly view: AccessView;
   readonly store: ApiTokensStore;
-  readonly lastUsed: LastUsed;
+  readonly lastUsed: LastUsedTracker;
   readonly clock: Pick<Clock, 'now'>;
 };
 
-export const createApiTokens = (deps: ApiTokensDeps) => {
+/** Creates the service behind the API token procedures. */
+export const createApiTokensService = (deps: ApiTokensDeps) => {
   const { view, store } = deps;
-  const describe = (row: ApiTokenRow): ApiToken =>
-    describeApiToken({ view, lastUsed: deps.lastUsed, nowMs: deps.clock.now() }, row);
-  const listed = createListing<ApiTokenRow>(deps, (nowMs) => {
+  const toApiToken = (record: ApiTokenRecord): ApiToken =>
+    describeApiToken({ view, lastUsed: deps.lastUsed, nowMs: deps.clock.now() }, record);
+  const searchTokens = createListing<ApiTokenRecord>(deps, (nowMs) => {
     const rows = view
       .inOrder()
       .apiTokens()
       .map(({ value }) => value);
     const untilMs = rows.reduce(
-      (first, { expiresAtMs: atMs }) => (atMs !== null && atMs > nowMs && atMs < first ? atMs : first),
+      (earliestMs, { expiresAtMs: atMs }) => (atMs !== null && atMs > nowMs && atMs < earliestMs ? atMs : earliestMs),
       Number.POSITIVE_INFINITY,
     );
     return {
       rows,
       untilMs,
-      textsOf: (row) => [row.name, row.id, row.createdBy, row.role, tokenState(view, row, nowMs)],
+      getSearchTexts: (record) => [
+        record.name,
+        record.id,
+        record.createdBy,
+        record.role,
+        getTokenState(view, record, nowMs),
+      ],
     };
   });
   return {
-    /** Of everybody for administrators, else the own ones; newest first. */
-    list: (page: PageWish, actor: Actor): { tokens: ApiToken[] } & PageEnd => {
-      const found =
-        actor.role === 'admin' ? listed(page.search) : listed(page.search).filter((row) => maySee(view, row, actor));
-      const { rows: shown, ...end } = pageOf(found, page, newestFirst);
-      return { tokens: shown.map(describe), ...end };
+    /** Lists tokens, newest first. Administrators see all tokens, and other callers see their own. */
+    list: (page: PageRequest, actor: Actor): { tokens: ApiToken[] } & PageInfo => {
+      const visible =
+        actor.role === 'admin'
+          ? searchTokens(page.search)
+          : searchTokens(page.search).filter((record) => canSeeToken(view, record, actor));
+      const { rows: pageRecords, ...pageInfo } = paginate(visible, page, newestFirst);
+      return { tokens: pageRecords.map(toApiToken), ...pageInfo };
     },
 
-    /** Throws FORBIDDEN for more than the creator may. It ends with the token that made it, at the latest. A repeated request finds its own token and shows it again. */
+    /**
+     * Creates a token, which expires no later than its parent token. A retry with the same idempotency key returns the
+     * same token and plaintext.
+     *
+     * @throws AppError `FORBIDDEN` if the token would have a higher role or more scopes than the caller.
+     */
     create: async (
       input: CreateApiTokenInput,
       change: ActorChange,
     ): Promise<{ token: ApiToken; plaintext: string }> => {
-      const { actor, once, signal } = change;
-      requireWithin(input, actor);
-      const parent = parentOf(view, actor);
-      const id = formatTokenId(once.seed('api-token id').subarray(0, TOKEN_ID_BYTES));
-      const plaintext = formatStoredSecret('api', { id, secret: once.seed('api-token secret') });
+      const { actor, idempotency, signal } = change;
+      requireWithinCallerPermissions(input, actor);
+      const parent = getParentToken(view, actor);
+      const id = formatTokenId(idempotency.seed('api-token id').subarray(0, TOKEN_ID_BYTES));
+      const plaintext = formatStoredSecret('api', { id, secret: idempotency.seed('api-token secret') });
       const nowMs = deps.clock.now();
       const ttlMs = input.ttl === undefined ? API_TOKEN_TTL_MS.default : input.ttl;
-      const row: ApiTokenRow = {
+      const record: ApiTokenRecord = {
         v: 1,
         id,
         name: input.name,
@@ -69,71 +86,81 @@ export const createApiTokens = (deps: ApiTokensDeps) => {
         sha256: sha256(plaintext).toString('hex'),
         createdAtMs: nowMs,
         createdBy: actor.name,
-        ownerId: ownerOf(view, actor),
+        ownerId: getOwnerId(view, actor),
         parentId: parent?.id ?? null,
-        expiresAtMs: earlier(ttlMs === null ? null : nowMs + ttlMs, parent?.expiresAtMs ?? null),
+        expiresAtMs: earlierExpiry(ttlMs === null ? null : nowMs + ttlMs, parent?.expiresAtMs ?? null),
         revokedAtMs: null,
         lastUsedAtMs: null,
         lastUsedFrom: null,
       };
-      const made = await store.create(row, { signal });
-      if (made.ok) {
-        await view.settle(made.revision, signal);
-        return { token: describe(row), plaintext };
+      const result = await store.create(record, { signal });
+      if (result.ok) {
+        await view.waitForRevision(result.revision, signal);
+        return { token: toApiToken(record), plaintext };
       }
-      const found = (await store.get(id, signal))?.value;
-      if (found?.sha256 !== row.sha256)
+      const existing = (await store.get(id, signal))?.value;
+      if (existing?.sha256 !== record.sha256)
         throw new AppError('CONFLICT', { message: 'an API token with this ID already exists' });
-      return { token: describe(found), plaintext };
+      return { token: toApiToken(existing), plaintext };
     },
 
-    /** Throws NOT_FOUND, also for the token of somebody else. Revoking twice is no error. */
+    /**
+     * Revokes a token. Revoking an already revoked token succeeds.
+     *
+     * @throws AppError `NOT_FOUND` if the token does not exist or the caller may not see it.
+     */
     revoke: async (id: string, { actor, signal }: ActorChange): Promise<ApiToken> => {
       for (;;) {
         const stored = await store.get(id, signal);
-        if (!stored || !maySee(view, stored.value, actor))
+        if (!stored || !canSeeToken(view, stored.value, actor))
           throw new AppError('NOT_FOUND', { message: `API token ${id} does not exist`, data: { id } });
-        if (stored.value.revokedAtMs !== null) return describe(stored.value);
-        const row = { ...stored.value, revokedAtMs: deps.clock.now() };
-        const result = await store.revoke(stored, row, { signal });
+        if (stored.value.revokedAtMs !== null) return toApiToken(stored.value);
+        const record = { ...stored.value, revokedAtMs: deps.clock.now() };
+        const result = await store.revoke(stored, record, { signal });
         if (!result.ok) continue;
-        await view.settle(result.revision, signal);
-        return describe(row);
+        await view.waitForRevision(result.revision, signal);
+        return toApiToken(record);
       }
     },
   };
 };
 
-/** The user whose fate the tokens of this caller share; null: made on the host itself. */
-const ownerOf = (view: AccessView, actor: Actor): string | null => {
+/** Returns the ID of the user who owns the caller's tokens, or null if they originate from the admin socket. */
+const getOwnerId = (view: AccessView, actor: Actor): string | null => {
   if (actor.kind === 'admin-socket' || actor.id === null) return null;
   return actor.kind === 'session' ? actor.id : (view.apiTokens().get(actor.id)?.value.ownerId ?? null);
 };
 
-/** Throws FORBIDDEN where too many tokens stand behind it already. */
-const parentOf = (view: AccessView, actor: Actor): ApiTokenRow | null => {
+/**
+ * Returns the caller's own token, or null if the caller did not authenticate with an API token.
+ *
+ * @throws AppError `FORBIDDEN` if the token or one of its ancestors is missing, or if it has the maximum number of
+ *   ancestors.
+ */
+const getParentToken = (view: AccessView, actor: Actor): ApiTokenRecord | null => {
   if (actor.kind !== 'api-token' || actor.id === null) return null;
   const parent = view.apiTokens().get(actor.id)?.value ?? null;
-  if (parent !== null && (makersOf(view, parent)?.length ?? MAKERS_LIMIT) < MAKERS_LIMIT) return parent;
+  if (parent !== null && (getAncestorTokens(view, parent)?.length ?? MAX_TOKEN_ANCESTORS) < MAX_TOKEN_ANCESTORS)
+    return parent;
   throw new AppError('FORBIDDEN', {
-    message: `API token ${actor.name} cannot create tokens, because it is no longer valid or already has the maximum of ${MAKERS_LIMIT} parent tokens`,
+    message: `API token ${actor.name} cannot create tokens, because it is no longer valid or already has the maximum of ${MAX_TOKEN_ANCESTORS} parent tokens`,
   });
 };
 
-const earlier = (one: number | null, other: number | null): number | null =>
-  one === null || other === null ? (one ?? other) : Math.min(one, other);
+const earlierExpiry = (first: number | null, second: number | null): number | null =>
+  first === null || second === null ? (first ?? second) : Math.min(first, second);
 
-const maySee = (view: AccessView, row: ApiTokenRow, actor: Actor): boolean =>
-  actor.role === 'admin' || (row.ownerId !== null && row.ownerId === ownerOf(view, actor));
+const canSeeToken = (view: AccessView, record: ApiTokenRecord, actor: Actor): boolean =>
+  actor.role === 'admin' || (record.ownerId !== null && record.ownerId === getOwnerId(view, actor));
 
-const requireWithin = (input: CreateApiTokenInput, actor: Actor): void => {
+const requireWithinCallerPermissions = (input: CreateApiTokenInput, actor: Actor): void => {
   if (ROLES.indexOf(input.role) > ROLES.indexOf(actor.role))
     throw new AppError('FORBIDDEN', {
       message: `an API token cannot have a higher role than its creator (${actor.role})`,
     });
-  const tooWide = input.scopes?.filter((scope) => !scopeAllows(actor.scopes, scope)) ?? [];
-  if (tooWide.length > 0)
+  const excessScopes = input.scopes?.filter((scope) => !scopeAllows(actor.scopes, scope)) ?? [];
+  if (excessScopes.length > 0)
     throw new AppError('FORBIDDEN', {
-      message: `cannot grant scopes that the creating token does not have: ${tooWide.join(', ')}`,
+      message: `cannot grant scopes that the creating token does not have: ${excessScopes.join(', ')}`,
     });
 };

@@ -1,4 +1,7 @@
-/** API tokens: the own ones for everybody, all of them for administrators; nobody hands out more than they hold. The service draws these lines. */
+/**
+ * The API procedures for API tokens. The service enforces that users manage only their own tokens, that administrators
+ * manage all tokens, and that no token gets more permissions than its creator has.
+ */
 import {
   CreateApiTokenInputSchema,
   CreateApiTokenOutputSchema,
@@ -8,12 +11,12 @@ import {
   RevokeApiTokenOutputSchema,
 } from '@quorate/core/api/access';
 import { t } from '../../../platform/rpc/init';
-import { changeOf, viewerProcedure } from '../../../platform/rpc/procedures';
-import type { AccessRoom } from '../access';
+import { toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
+import type { AccessService } from '../access';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
-    readonly apiTokens: AccessRoom['apiTokens'];
+    readonly apiTokens: AccessService['apiTokens'];
   }
 }
 
@@ -44,13 +47,13 @@ const create = viewerProcedure
   .input(CreateApiTokenInputSchema.strict())
   .output(CreateApiTokenOutputSchema)
   .mutation(async ({ ctx, input, signal }) => {
-    const change = changeOf(ctx, signal);
-    // A session ends; what it leaves behind for ever is the wish of the very person.
+    const change = toMutationContext(ctx, signal);
+    // A token without an expiry outlives the session, so the user must reauthenticate to create one.
     if (input.ttl === null && ctx.actor.kind === 'session')
       await ctx.services.account.confirm({ password: input.password }, change);
-    const made = await ctx.services.apiTokens.create(input, change);
-    ctx.audit.change({ target: made.token.id, after: made.token });
-    return made;
+    const created = await ctx.services.apiTokens.create(input, change);
+    ctx.audit.change({ target: created.token.id, after: created.token });
+    return created;
   });
 
 const revoke = viewerProcedure
@@ -60,7 +63,7 @@ const revoke = viewerProcedure
   .input(RevokeApiTokenInputSchema.strict())
   .output(RevokeApiTokenOutputSchema)
   .mutation(async ({ ctx, input, signal }) => {
-    const token = await ctx.services.apiTokens.revoke(input.id, changeOf(ctx, signal));
+    const token = await ctx.services.apiTokens.revoke(input.id, toMutationContext(ctx, signal));
     ctx.audit.change({ target: token.id, after: token });
     return { token };
   });

@@ -1,3 +1,5 @@
+// The etcd records of API tokens.
+
 import { RoleSchema, ScopeSchema } from '@quorate/core/access/role';
 import { legacyScope } from '@quorate/core/versions/legacy-names';
 import type { EtcdClient } from '@quorate/etcd/api';
@@ -7,8 +9,8 @@ import { keys } from '../../../platform/store/keys';
 import { createCodec, type RecordsEtcd, type Stored } from '../../../platform/store/records';
 import { type CommitOptions, type CommitResult, commit, grantLease } from '../../../platform/store/txn';
 
-/** An API token at rest: its digest, never the plaintext. Times in wall-clock milliseconds. */
-export const ApiTokenRowSchema = z.object({
+/** A stored API token. It contains the token's digest, never the plaintext. Times are in Unix milliseconds. */
+export const ApiTokenRecordSchema = z.object({
   v: z.literal(1),
   id: z.string(),
   name: z.string(),
@@ -17,54 +19,74 @@ export const ApiTokenRowSchema = z.object({
   sha256: z.string().regex(/^[0-9a-f]{64}$/),
   createdAtMs: z.number().int(),
   createdBy: z.string(),
-  /** The user whose fate it shares; null for one that was made on the host itself. */
+  /**
+   * The user who owns the token, or null if it originates from the admin socket. The token is invalid while its owner
+   * is disabled or deleted.
+   */
   ownerId: z.string().nullable(),
-  /** The token that made it, whose fate it shares as well; null or absent: none did. */
+  /** The token that created this token, if any. This token becomes invalid together with its parent. */
   parentId: z.string().nullable().optional(),
   expiresAtMs: z.number().int().nullable(),
   revokedAtMs: z.number().int().nullable(),
   lastUsedAtMs: z.number().int().nullable(),
   lastUsedFrom: z.string().nullable(),
 });
-export type ApiTokenRow = z.infer<typeof ApiTokenRowSchema>;
-export const apiTokenCodec = createCodec(ApiTokenRowSchema, (row) => ({
-  ...row,
-  scopes: row.scopes?.map(legacyScope) ?? null,
+export type ApiTokenRecord = z.infer<typeof ApiTokenRecordSchema>;
+/** Encodes and decodes API tokens. Scopes are written with their legacy names, which older versions expect. */
+export const apiTokenCodec = createCodec(ApiTokenRecordSchema, (record) => ({
+  ...record,
+  scopes: record.scopes?.map(legacyScope) ?? null,
 }));
 
-/** How long a token stays listed after its end, so that its last use can be looked up. */
-const KEEP_SECONDS = 7 * 24 * 3600;
+/** How long an expired or revoked token stays listed, so that its last use can be looked up. */
+const RETENTION_SECONDS = 7 * 24 * 3600;
 
+/** Creates the store for API tokens. Every write is a compare-and-swap on the record's revision. */
 export const createApiTokensStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant'>) => {
-  const put = (row: ApiTokenRow, expected: bigint, write: CommitOptions & { lease: bigint }): Promise<CommitResult> => {
-    const key = keys.apiToken(row.id);
-    const value = apiTokenCodec.encode(row);
-    const lease = write.lease === 0n ? {} : { lease: write.lease };
+  const put = (
+    record: ApiTokenRecord,
+    expectedRevision: bigint,
+    options: CommitOptions & { lease: bigint },
+  ): Promise<CommitResult> => {
+    const key = keys.apiToken(record.id);
+    const value = apiTokenCodec.encode(record);
+    const lease = options.lease === 0n ? {} : { lease: options.lease };
     return commit(
       { etcd },
-      { compares: [{ kind: 'mod-revision', key, equals: expected }], then: [{ kind: 'put', key, value, ...lease }] },
-      write,
+      {
+        compares: [{ kind: 'mod-revision', key, equals: expectedRevision }],
+        then: [{ kind: 'put', key, value, ...lease }],
+      },
+      options,
     );
   };
   return {
-    get: async (id: string, signal: AbortSignal): Promise<Stored<ApiTokenRow> | null> => {
+    get: async (id: string, signal: AbortSignal): Promise<Stored<ApiTokenRecord> | null> => {
       const kv = await confirmedRead(etcd, () => etcd.get(keys.apiToken(id), { signal }));
       return kv ? apiTokenCodec.decode(kv) : null;
     },
-    /** The record removes itself 7 days after the token expired; one that never expires stays. */
-    create: async (row: ApiTokenRow, write: CommitOptions): Promise<CommitResult> => {
+    /** Creates the record with a lease that deletes it 7 days after the token expires, if the token expires. */
+    create: async (record: ApiTokenRecord, options: CommitOptions): Promise<CommitResult> => {
       const lease =
-        row.expiresAtMs === null
+        record.expiresAtMs === null
           ? 0n
-          : await grantLease({ etcd }, Math.ceil((row.expiresAtMs - row.createdAtMs) / 1_000) + KEEP_SECONDS, write);
-      return put(row, 0n, { ...write, lease });
+          : await grantLease(
+              { etcd },
+              Math.ceil((record.expiresAtMs - record.createdAtMs) / 1_000) + RETENTION_SECONDS,
+              options,
+            );
+      return put(record, 0n, { ...options, lease });
     },
-    /** As `create` leaves it, but for its last use. */
-    replace: (stored: Stored<ApiTokenRow>, row: ApiTokenRow, write: CommitOptions): Promise<CommitResult> =>
-      put(row, stored.modRevision, { ...write, lease: stored.lease }),
-    /** The record stays for 7 more days. */
-    revoke: async (stored: Stored<ApiTokenRow>, row: ApiTokenRow, write: CommitOptions): Promise<CommitResult> =>
-      put(row, stored.modRevision, { ...write, lease: await grantLease({ etcd }, KEEP_SECONDS, write) }),
+    /** Updates the record and keeps its lease. Used to save the last use. */
+    replace: (stored: Stored<ApiTokenRecord>, record: ApiTokenRecord, options: CommitOptions): Promise<CommitResult> =>
+      put(record, stored.modRevision, { ...options, lease: stored.lease }),
+    /** Updates the record with a new lease that deletes it after 7 days. */
+    revoke: async (
+      stored: Stored<ApiTokenRecord>,
+      record: ApiTokenRecord,
+      options: CommitOptions,
+    ): Promise<CommitResult> =>
+      put(record, stored.modRevision, { ...options, lease: await grantLease({ etcd }, RETENTION_SECONDS, options) }),
   };
 };
 export type ApiTokensStore = ReturnType<typeof createApiTokensStore>;

@@ -1,7 +1,9 @@
 /**
- * What the view knew last, on disk: so that a replica whose etcd waits for a quorum still knows its callers. Digests only: nothing in it opens anything.
+ * Saves the access view to `access-cache.json`, so that a restarted replica can authenticate callers while its etcd
+ * member waits for a quorum. The file contains only digests, never secrets.
  *
- * Its first line is all of it. Where that is much, each further line is what has changed since, until those are as long as the first.
+ * The first line is a full snapshot. In a large file, changes are appended as further lines. The file is rewritten when
+ * the appended lines are as long as the snapshot.
  */
 import { constants, open } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -10,18 +12,19 @@ import { systemClock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import { type Loop, runLoop } from '@quorate/kit/loop';
 import { z } from 'zod';
-import { ApiTokenRowSchema } from '../api-tokens/store';
-import { SessionRowSchema } from '../sessions/store';
-import { UserRowSchema } from '../users/store';
-import type { AccessMemory, AccessView } from './access-view';
+import { ApiTokenRecordSchema } from '../api-tokens/store';
+import { SessionRecordSchema } from '../sessions/store';
+import { UserRecordSchema } from '../users/store';
+import type { AccessSnapshot, AccessView } from './access-view';
 
 const CacheSchema = z.object({
   v: z.literal(1),
-  /** A host that joins another cluster must not know the people of its former one. */
+  /** Prevents a host that joins another cluster from accepting the users of its previous cluster. */
   clusterId: z.string(),
   revision: z.string().regex(/^[0-9]{1,20}$/),
   hasAdmin: z.boolean(),
-  users: z.array(UserRowSchema),
+  users: z.array(UserRecordSchema),
+  /** The credential summary of each user, as pairs of user ID and summary. */
   marks: z.array(
     z.tuple([
       z.string(),
@@ -34,75 +37,87 @@ const CacheSchema = z.object({
       }),
     ]),
   ),
-  sessions: z.array(SessionRowSchema),
-  apiTokens: z.array(ApiTokenRowSchema),
+  sessions: z.array(SessionRecordSchema),
+  apiTokens: z.array(ApiTokenRecordSchema),
   changed: z.array(z.string()).optional(),
 });
 
-/** Between two writes of the file. */
-const PAUSE_MS = 1_000;
-const IDLE_MS = 3_600_000;
-/** Characters up to which the file is written and read whole in no time. */
-const SMALL = 128 * 1024;
+/** The minimum delay between two writes of the file. */
+const MIN_WRITE_INTERVAL_MS = 1_000;
+const IDLE_INTERVAL_MS = 3_600_000;
+/** The size, in characters, up to which reading or rewriting the entire file takes negligible time. */
+const MAX_SMALL_FILE_LENGTH = 128 * 1024;
 
 type CacheDeps = {
-  readonly view: Pick<AccessView, 'memory' | 'news' | 'remember' | 'version' | 'revision'>;
+  readonly view: Pick<AccessView, 'takeSnapshot' | 'takeChanges' | 'restoreFromCache' | 'version' | 'revision'>;
   readonly dataDir: string;
   readonly clusterId: string;
   readonly logger: Logger;
 };
 
+/** Creates the disk cache of the access view. */
 export const createAccessCache = ({ view, dataDir, clusterId, logger }: CacheDeps) => {
   const file = join(dataDir, 'access-cache.json');
-  let written = -1;
-  /** Characters that may still be added to the file. */
-  let room = 0;
-  const lineOf = ({ revision, ...rest }: AccessMemory): string =>
+  let writtenVersion = -1;
+  /** The number of characters that may still be appended before the file must be rewritten. */
+  let appendBudget = 0;
+  const formatLine = ({ revision, ...rest }: AccessSnapshot): string =>
     JSON.stringify({ v: 1, clusterId, revision: revision.toString(), ...rest });
   const write = async (signal: AbortSignal): Promise<void> => {
     const version = view.version.get();
-    if (version === written || view.revision() === 0n) return;
-    const news = view.news();
-    const before = room;
-    // After a failure nobody knows how the file ends.
-    room = 0;
-    if (news !== null && before > 0) room = before - (await append(file, `\n${lineOf(news)}`));
+    if (version === writtenVersion || view.revision() === 0n) return;
+    const changes = view.takeChanges();
+    const previousBudget = appendBudget;
+    // If the write fails, the end of the file is unknown, so the next write must rewrite the file.
+    appendBudget = 0;
+    if (changes !== null && previousBudget > 0)
+      appendBudget = previousBudget - (await append(file, `\n${formatLine(changes)}`));
     else {
-      const whole = lineOf(view.memory());
-      await writeFileAtomic(file, whole, { mode: 0o600 });
-      room = whole.length > SMALL ? whole.length : 0;
+      const snapshotLine = formatLine(view.takeSnapshot());
+      await writeFileAtomic(file, snapshotLine, { mode: 0o600 });
+      appendBudget = snapshotLine.length > MAX_SMALL_FILE_LENGTH ? snapshotLine.length : 0;
     }
-    written = version;
-    await systemClock.sleep(PAUSE_MS, signal).catch(() => undefined);
+    writtenVersion = version;
+    await systemClock.sleep(MIN_WRITE_INTERVAL_MS, signal).catch(() => undefined);
   };
-  const remember = (text: string): void => {
+  const restore = (text: string): void => {
     const lines = text.split('\n').map(parseJson);
-    // A crash in the middle of the last one is a crash before it.
+    // A crash can leave the last line incomplete. Treat that line as not written.
     if (lines.length > 1 && lines.at(-1) === null) lines.pop();
     const { data } = z.array(CacheSchema).safeParse(lines);
     if (data === undefined)
       logger.warn({ file }, 'failed to read the user and session cache; waiting for etcd instead');
     else if (data.every((line) => line.clusterId === clusterId))
-      view.remember(data.map((line) => ({ ...line, revision: BigInt(line.revision) })));
+      view.restoreFromCache(data.map((line) => ({ ...line, revision: BigInt(line.revision) })));
   };
   return {
-    /** Fills the view from the file; one that is missing or damaged is as good as none. A large one is not waited for: it is read when `whenLarge` resolves. */
-    load: async (whenLarge: () => Promise<unknown> = async () => undefined): Promise<void> => {
+    /**
+     * Loads the view from the file, and ignores a missing or corrupt file. A large file is parsed in the background,
+     * after `beforeLargeParse` resolves.
+     */
+    load: async (beforeLargeParse: () => Promise<unknown> = async () => undefined): Promise<void> => {
       const text = await readFileIfExists(file);
       if (text === null) return;
-      if (text.length <= SMALL) return remember(text);
-      void whenLarge().then(
-        () => view.revision() === 0n && remember(text),
+      if (text.length <= MAX_SMALL_FILE_LENGTH) return restore(text);
+      void beforeLargeParse().then(
+        () => view.revision() === 0n && restore(text),
         () => undefined,
       );
     },
-    /** Keeps the file up to date; ends with the signal. */
+    /** Updates the file whenever the view changes, until `signal` aborts. */
     start: (signal: AbortSignal): Loop =>
-      runLoop({ name: 'access cache', everyMs: IDLE_MS, signal, logger, wake: view.version.watch(signal), run: write }),
+      runLoop({
+        name: 'access cache',
+        everyMs: IDLE_INTERVAL_MS,
+        signal,
+        logger,
+        wake: view.version.watch(signal),
+        run: write,
+      }),
   };
 };
 
-/** To a file that is there, durably. Resolves to the characters. */
+/** Appends to an existing file and syncs it to disk. Returns the number of characters appended. */
 const append = async (file: string, text: string): Promise<number> => {
   const handle = await open(file, constants.O_WRONLY | constants.O_APPEND);
   try {

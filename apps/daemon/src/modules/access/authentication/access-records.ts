@@ -1,56 +1,69 @@
+// Reads, watches and decodes the etcd records from which the in-memory access view is built.
+
 import type { EtcdClient, KeyValue } from '@quorate/etcd/api';
 import { keys } from '../../../platform/store/keys';
 import type { Stored } from '../../../platform/store/records';
-import { type ApiTokenRow, apiTokenCodec } from '../api-tokens/store';
-import { type SessionRow, sessionCodec } from '../sessions/store';
-import { type AccountPauseRow, accountPauseCodec } from '../sessions/throttle-store';
+import { type ApiTokenRecord, apiTokenCodec } from '../api-tokens/store';
+import { type SessionRecord, sessionCodec } from '../sessions/store';
+import { type AccountLockoutRecord, accountLockoutCodec } from '../sessions/throttle-store';
 import {
-  type AdminsRow,
+  type AdminsRecord,
   adminsCodec,
-  type CredentialsRow,
+  type CredentialsRecord,
   credentialsCodec,
-  type UserRow,
+  type UserRecord,
   userCodec,
 } from '../users/store';
 
-/** What a replica follows of the records of access; `id` is the last part of the key. */
+/**
+ * A record that the view tracks. `id` is the last segment of the key, and `stored` is null if the record was deleted. A
+ * `pause` record holds the failed sign-in count and the lockout of an account.
+ */
 export type AccessRecord =
-  | { readonly kind: 'user'; readonly id: string; readonly stored: Stored<UserRow> | null }
-  | { readonly kind: 'credentials'; readonly id: string; readonly stored: Stored<CredentialsRow> | null }
-  | { readonly kind: 'session'; readonly id: string; readonly stored: Stored<SessionRow> | null }
-  | { readonly kind: 'api-token'; readonly id: string; readonly stored: Stored<ApiTokenRow> | null }
-  | { readonly kind: 'pause'; readonly id: string; readonly stored: Stored<AccountPauseRow> | null }
-  | { readonly kind: 'admins'; readonly id: ''; readonly stored: Stored<AdminsRow> | null };
+  | { readonly kind: 'user'; readonly id: string; readonly stored: Stored<UserRecord> | null }
+  | { readonly kind: 'credentials'; readonly id: string; readonly stored: Stored<CredentialsRecord> | null }
+  | { readonly kind: 'session'; readonly id: string; readonly stored: Stored<SessionRecord> | null }
+  | { readonly kind: 'api-token'; readonly id: string; readonly stored: Stored<ApiTokenRecord> | null }
+  | { readonly kind: 'pause'; readonly id: string; readonly stored: Stored<AccountLockoutRecord> | null }
+  | { readonly kind: 'admins'; readonly id: ''; readonly stored: Stored<AdminsRecord> | null };
 
+/** A batch of records up to `revision`. `unreadable` lists the keys whose values could not be decoded. */
 export type AccessChanges = {
   readonly revision: bigint;
   readonly records: readonly AccessRecord[];
   readonly unreadable: readonly string[];
 };
 
-/** Records of some hundred bytes. etcd counts all that are left for each page. */
-const PAGE = 4_000;
+/**
+ * The number of records per range request. Records have only a few hundred bytes, and etcd counts all remaining keys
+ * for every page, so large pages are cheaper.
+ */
+const PAGE_SIZE = 4_000;
 
-/** Everything below the prefix of access: as a whole, and what changes from then on. */
+/** Creates the reader for all records under the access key prefix. */
 export const createAccessRecords = (etcd: Pick<EtcdClient, 'range' | 'watch'>) => ({
-  /** All records of one moment, as this member has them: needs no quorum, works on a learner. */
+  /** Reads all records at one revision. The read is serializable, so it needs no quorum and works on a learner. */
   readAll: async (signal: AbortSignal): Promise<AccessChanges> => {
     const kvs: KeyValue[] = [];
     let revision = 0n;
     for (let from: string | null = keys.access; from !== null; ) {
       const page = await etcd.range(
-        { prefix: keys.access, limit: PAGE, from, serializable: true, ...(revision === 0n ? {} : { revision }) },
+        { prefix: keys.access, limit: PAGE_SIZE, from, serializable: true, ...(revision === 0n ? {} : { revision }) },
         { signal },
       );
       if (revision === 0n) revision = page.revision;
       kvs.push(...page.kvs);
       const last = page.kvs.at(-1);
-      // "\0" makes the smallest key behind the last one.
+      // Appending "\0" yields the smallest key after the last one.
       from = page.more && last ? `${last.key}\0` : null;
     }
     return { revision, ...decodeAll(kvs.map((kv) => ({ kind: 'put', kv }))) };
   },
-  /** Batches from `fromRevision` on, gap-free. Throws as `EtcdClient.watch` does; LEARNER_READ_ONLY on a learner. */
+  /**
+   * Yields all changes from `fromRevision` on, without gaps.
+   *
+   * @throws AppError `LEARNER_READ_ONLY` on a learner, and the other errors of `EtcdClient.watch`.
+   */
   watch: async function* (fromRevision: bigint, signal: AbortSignal): AsyncGenerator<AccessChanges, void, void> {
     for await (const { events } of etcd.watch({ prefix: keys.access, fromRevision, signal }))
       yield { revision: events.at(-1)?.kv.modRevision ?? 0n, ...decodeAll(events) };
@@ -74,7 +87,11 @@ const decodeAll = (changes: readonly Change[]): Pick<AccessChanges, 'records' | 
   return { records, unreadable };
 };
 
-/** Null for keys that nobody follows. Throws RECORD_UNREADABLE. */
+/**
+ * Decodes a change, or returns null for a key that the view does not track.
+ *
+ * @throws AppError `RECORD_UNREADABLE` if the value cannot be decoded.
+ */
 const decode = ({ kind, kv }: Change): AccessRecord | null => {
   const isPut = kind === 'put';
   const id = kv.key.slice(kv.key.lastIndexOf('/') + 1);
@@ -89,8 +106,8 @@ const decode = ({ kind, kv }: Change): AccessRecord | null => {
       return { kind: 'session', id, stored: isPut ? sessionCodec.decode(kv) : null };
     case keys.apiToken(id):
       return { kind: 'api-token', id, stored: isPut ? apiTokenCodec.decode(kv) : null };
-    case keys.accountPause(id):
-      return { kind: 'pause', id, stored: isPut ? accountPauseCodec.decode(kv) : null };
+    case keys.accountLockout(id):
+      return { kind: 'pause', id, stored: isPut ? accountLockoutCodec.decode(kv) : null };
     default:
       return null;
   }

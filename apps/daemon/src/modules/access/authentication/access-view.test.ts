@@ -3,13 +3,13 @@ import { systemClock } from '@quorate/kit/clock';
 import { createFeed } from '@quorate/kit/feed';
 import { silentLogger } from '@quorate/kit/logger';
 import { afterEach, describe, expect, it } from 'vitest';
-import { until } from '../testing/two-replicas';
-import type { UserRow } from '../users/store';
+import { waitUntil } from '../testing/test-replicas';
+import type { UserRecord } from '../users/store';
 import type { AccessChanges, AccessRecord } from './access-records';
 import { createAccessView } from './access-view';
 
 const user = (id: string, revision: bigint): AccessRecord => {
-  const value: UserRow = {
+  const value: UserRecord = {
     v: 1,
     id,
     userName: id,
@@ -34,89 +34,89 @@ afterEach(() => {
   stopped = new AbortController();
 });
 
-/** A store whose whole and whose watches the test says, in order. */
-const follow = (
-  wholes: readonly AccessChanges[],
-  watch: (turn: number, from: bigint, signal: AbortSignal) => AsyncGenerator<AccessChanges, void, void>,
+/** Starts a view on a fake store. Each full read returns the next of `snapshots`, and `watch` supplies the changes. */
+const startView = (
+  snapshots: readonly AccessChanges[],
+  watch: (readIndex: number, from: bigint, signal: AbortSignal) => AsyncGenerator<AccessChanges, void, void>,
 ) => {
-  let turn = -1;
+  let readIndex = -1;
   const records = {
     readAll: async () => {
-      turn += 1;
-      return wholes[Math.min(turn, wholes.length - 1)] ?? changes(1n);
+      readIndex += 1;
+      return snapshots[Math.min(readIndex, snapshots.length - 1)] ?? changes(1n);
     },
-    watch: (from: bigint, signal: AbortSignal) => watch(turn, from, signal),
+    watch: (from: bigint, signal: AbortSignal) => watch(readIndex, from, signal),
   };
   const view = createAccessView({ records, clock: systemClock, logger: silentLogger });
   view.start(stopped.signal);
-  return { view, turns: () => turn + 1 };
+  return { view, readCount: () => readIndex + 1 };
 };
-const ended = async (signal: AbortSignal): Promise<void> => {
+const waitForAbort = async (signal: AbortSignal): Promise<void> => {
   for await (const _ of createFeed(0).watch(signal));
 };
 
-describe('the view', () => {
-  it('reads all once and follows from the next revision on', async () => {
+describe('createAccessView', () => {
+  it('reads all records once and then watches from the next revision', async () => {
     const from: bigint[] = [];
-    const { view, turns } = follow([changes(7n, [user('a', 5n)])], async function* (_, fromRevision, signal) {
+    const { view, readCount } = startView([changes(7n, [user('a', 5n)])], async function* (_, fromRevision, signal) {
       from.push(fromRevision);
       yield changes(9n, [user('b', 9n)]);
       yield changes(10n, [{ kind: 'user', id: 'a', stored: null }]);
-      await ended(signal);
+      await waitForAbort(signal);
     });
-    await until(() => view.revision() === 10n);
+    await waitUntil(() => view.revision() === 10n);
     expect([...view.users().keys()]).toEqual(['b']);
-    expect({ from, turns: turns() }).toEqual({ from: [8n], turns: 1 });
+    expect({ from, readCount: readCount() }).toEqual({ from: [8n], readCount: 1 });
   });
 
-  it('reads all again when the history that it would follow is compacted', async () => {
+  it('reads all records again if the watch revision was compacted', async () => {
     const compacted = new AppError('TIMEOUT', { message: 'compacted', data: { etcd: 'compacted' } });
-    const { view } = follow(
+    const { view } = startView(
       [changes(7n, [user('gone', 5n)]), changes(50n, [user('here', 40n)])],
-      async function* (turn, _, signal) {
-        if (turn === 0) throw compacted;
+      async function* (readIndex, _, signal) {
+        if (readIndex === 0) throw compacted;
         yield* [];
-        await ended(signal);
+        await waitForAbort(signal);
       },
     );
-    await until(() => view.revision() === 50n);
+    await waitUntil(() => view.revision() === 50n);
     expect([...view.users().keys()]).toEqual(['here']);
   });
 
-  it('reads again every second where nothing can be watched', async () => {
-    const learner = new AppError('LEARNER_READ_ONLY', { message: 'a learner' });
-    // biome-ignore lint/correctness/useYield: a learner refuses before the first batch.
-    const { view, turns } = follow([changes(7n), changes(8n, [user('a', 8n)])], async function* () {
-      throw learner;
+  it('polls every second on a learner, which cannot watch', async () => {
+    const learnerError = new AppError('LEARNER_READ_ONLY', { message: 'a learner' });
+    // biome-ignore lint/correctness/useYield: a learner rejects the watch before the first batch.
+    const { view, readCount } = startView([changes(7n), changes(8n, [user('a', 8n)])], async function* () {
+      throw learnerError;
     });
-    await until(() => view.users().has('a'));
-    expect(turns()).toBeLessThan(5);
+    await waitUntil(() => view.users().has('a'));
+    expect(readCount()).toBeLessThan(5);
   });
 
-  it('gives an own write a second to arrive and no longer', async () => {
-    const { view } = follow([changes(7n)], async function* (_, __, signal) {
+  it('waits at most one second for a revision', async () => {
+    const { view } = startView([changes(7n)], async function* (_, __, signal) {
       yield* [];
-      await ended(signal);
+      await waitForAbort(signal);
     });
-    await until(() => view.isKnown());
+    await waitUntil(() => view.isKnown());
     const before = performance.now();
-    await view.settle(7n, stopped.signal);
+    await view.waitForRevision(7n, stopped.signal);
     expect(performance.now() - before).toBeLessThan(500);
-    await view.settle(8n, stopped.signal);
+    await view.waitForRevision(8n, stopped.signal);
     expect(performance.now() - before).toBeLessThan(3_000);
   });
 
-  it('takes what the cache remembers only until it knows better', async () => {
-    const memory = { revision: 3n, users: [], marks: [], sessions: [], apiTokens: [], hasAdmin: true };
-    const { view } = follow([changes(7n)], async function* (_, __, signal) {
+  it('uses the cached snapshot only until etcd has been read', async () => {
+    const snapshot = { revision: 3n, users: [], marks: [], sessions: [], apiTokens: [], hasAdmin: true };
+    const { view } = startView([changes(7n)], async function* (_, __, signal) {
       yield* [];
-      await ended(signal);
+      await waitForAbort(signal);
     });
-    view.remember([memory]);
+    view.restoreFromCache([snapshot]);
     expect(view.hasAdmin()).toBe(true);
-    await until(() => view.revision() === 7n);
+    await waitUntil(() => view.revision() === 7n);
     expect(view.hasAdmin()).toBe(false);
-    view.remember([memory]);
+    view.restoreFromCache([snapshot]);
     expect(view.hasAdmin()).toBe(false);
   });
 });

@@ -1,9 +1,10 @@
 /**
- * What this replica knows of users, sessions and API tokens: all of it, in memory. Answers need no call to etcd, and a change made anywhere
- * is here as soon as the own etcd has it. Owns nothing in etcd and decides nothing; who may do what is decided by those who ask.
+ * The access view is this replica's in-memory copy of all users, sessions and API tokens. It lets the replica
+ * authenticate requests without calling etcd. The view never writes to etcd and makes no authorization decisions.
  *
- * A voter reads everything once and watches from that revision on. A learner has no watch: it reads again every second. While etcd does not
- * answer the view stays as it was, and at a start it is what `access-cache.json` remembers.
+ * A voter reads all records once and then watches for changes. A learner cannot watch, so it rereads all records every
+ * second. While etcd is unavailable, the view keeps its last state. At startup, the view is loaded from
+ * `access-cache.json`.
  */
 import { isAppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
@@ -11,36 +12,39 @@ import { createFeed, type Feed } from '@quorate/kit/feed';
 import type { Logger } from '@quorate/kit/logger';
 import { type Loop, runLoop } from '@quorate/kit/loop';
 import type { Stored } from '../../../platform/store/records';
-import type { ApiTokenRow } from '../api-tokens/store';
-import type { SessionRow } from '../sessions/store';
-import type { AccountPauseRow } from '../sessions/throttle-store';
-import type { CredentialsRow, UserRow } from '../users/store';
+import type { ApiTokenRecord } from '../api-tokens/store';
+import type { SessionRecord } from '../sessions/store';
+import type { AccountLockoutRecord } from '../sessions/throttle-store';
+import type { CredentialsRecord, UserRecord } from '../users/store';
 import type { AccessChanges, AccessRecord, AccessRecords } from './access-records';
 import { byUserName, createOrderedTable, newestFirst } from './ordered-table';
 
-/** What is known of credentials: nothing that proves or opens anything. */
-export type Marks = {
+/** The facts about a user's credentials that are not secret. The field names are part of the cache file format. */
+export type CredentialSummary = {
   readonly epoch: number;
   readonly hasPassword: boolean;
   readonly hasSecondFactor: boolean;
   readonly mustChangePassword: boolean;
   readonly lastSignInAtMs: number | null;
 };
-/** What the cache remembers. */
-export type AccessMemory = {
+/** One line of the cache file: a full snapshot or a set of changes. `marks` holds the credential summaries. */
+export type AccessSnapshot = {
   readonly revision: bigint;
-  readonly users: readonly UserRow[];
-  readonly marks: readonly (readonly [id: string, marks: Marks])[];
-  readonly sessions: readonly SessionRow[];
-  readonly apiTokens: readonly ApiTokenRow[];
+  readonly users: readonly UserRecord[];
+  readonly marks: readonly (readonly [id: string, marks: CredentialSummary])[];
+  readonly sessions: readonly SessionRecord[];
+  readonly apiTokens: readonly ApiTokenRecord[];
   readonly hasAdmin: boolean;
-  /** Of news: the ids that they are about. What they do not hold of these is gone. */
+  /** Only in a set of changes: the IDs that changed. An ID without a record in this line was deleted. */
   readonly changed?: readonly string[] | undefined;
 };
 
 const POLL_MS = 1_000;
-/** An own write is here within milliseconds; a voter whose watch is broken must not hold up its callers. */
-const SETTLE_MS = 1_000;
+/**
+ * A local write normally reaches the view within milliseconds. The limit prevents a broken watch from blocking
+ * requests.
+ */
+const REVISION_TIMEOUT_MS = 1_000;
 
 type ViewDeps = {
   readonly records: AccessRecords;
@@ -49,26 +53,27 @@ type ViewDeps = {
 };
 
 const emptyTables = () => ({
-  users: createOrderedTable<UserRow>(byUserName),
-  marks: new Map<string, Marks>(),
-  sessions: createOrderedTable<SessionRow>(newestFirst),
-  apiTokens: createOrderedTable<ApiTokenRow>(newestFirst),
-  pauses: new Map<string, Stored<AccountPauseRow>>(),
+  users: createOrderedTable<UserRecord>(byUserName),
+  marks: new Map<string, CredentialSummary>(),
+  sessions: createOrderedTable<SessionRecord>(newestFirst),
+  apiTokens: createOrderedTable<ApiTokenRecord>(newestFirst),
+  lockouts: new Map<string, Stored<AccountLockoutRecord>>(),
   hasAdmin: false,
 });
 type Tables = ReturnType<typeof emptyTables>;
 
+/** Creates an empty access view. Call `start` to load it from etcd. */
 export const createAccessView = (deps: ViewDeps) => {
   let tables = emptyTables();
   let isKnown = false;
-  /** Ids of what the cache has not been told of; null: anything may have changed. */
+  /** The IDs that changed since the cache was last written, or null if anything may have changed. */
   let changed: Set<string> | null = null;
-  /** Up to which revision of the store this view is complete; 0 while it comes from the cache. */
+  /** The etcd revision up to which the view is complete, or 0 while the view comes from the cache file. */
   const revision: Feed<bigint> = createFeed(0n);
-  /** Counts changes of what the cache keeps. */
+  /** A counter that increases whenever the cached part of the view changes. */
   const version: Feed<number> = createFeed(0);
 
-  const replace = (all: AccessChanges): void => {
+  const replaceAll = (all: AccessChanges): void => {
     const fresh = emptyTables();
     for (const record of all.records) apply(fresh, record);
     tables = fresh;
@@ -78,11 +83,11 @@ export const createAccessView = (deps: ViewDeps) => {
     revision.set(all.revision);
     warnUnreadable(all.unreadable);
   };
-  const advance = (changes: AccessChanges): void => {
+  const applyChanges = (changes: AccessChanges): void => {
     for (const record of changes.records) apply(tables, record);
-    const kept = changes.records.filter(({ kind }) => kind !== 'pause');
-    for (const { id } of kept) changed?.add(id);
-    if (kept.length > 0) version.set(version.get() + 1);
+    const cachedRecords = changes.records.filter(({ kind }) => kind !== 'pause');
+    for (const { id } of cachedRecords) changed?.add(id);
+    if (cachedRecords.length > 0) version.set(version.get() + 1);
     if (changes.revision > revision.get()) revision.set(changes.revision);
     warnUnreadable(changes.unreadable);
   };
@@ -90,40 +95,40 @@ export const createAccessView = (deps: ViewDeps) => {
     if (unreadable.length > 0) deps.logger.warn({ keys: unreadable }, 'ignoring unreadable access control records');
   };
 
-  /** One turn: reads all, then follows until the watch ends. Throws what etcd refuses with; then it is time to read again. */
-  const follow = async (signal: AbortSignal): Promise<void> => {
+  /** Reads all records and then applies changes until the watch ends. The loop calls it again after an etcd error. */
+  const loadAndWatch = async (signal: AbortSignal): Promise<void> => {
     const all = await deps.records.readAll(signal);
-    replace(all);
+    replaceAll(all);
     try {
-      for await (const changes of deps.records.watch(all.revision + 1n, signal)) advance(changes);
+      for await (const changes of deps.records.watch(all.revision + 1n, signal)) applyChanges(changes);
     } catch (error) {
       if (!isAppError(error, 'LEARNER_READ_ONLY')) throw error;
     }
   };
 
   return {
-    /** False until anything is known, be it from the cache. */
+    /** Returns true once the view was loaded from etcd or from the cache file. */
     isKnown: (): boolean => isKnown,
     revision: (): bigint => revision.get(),
     version,
-    users: (): ReadonlyMap<string, Stored<UserRow>> => tables.users.byId,
-    userByName: (name: string): Stored<UserRow> | null => {
-      const found = tables.users.from(byUserName.keyOf({ userName: name }));
+    users: (): ReadonlyMap<string, Stored<UserRecord>> => tables.users.byId,
+    userByName: (name: string): Stored<UserRecord> | null => {
+      const found = tables.users.from(byUserName.getKey({ userName: name }));
       return found?.value.userName === name ? found : null;
     },
-    /** As their lists have them, until the next change. */
+    /** Returns accessors for the records in list order. Their results are valid until the next change. */
     inOrder: () => ({
       users: tables.users.inOrder,
       sessions: tables.sessions.inOrder,
       apiTokens: tables.apiTokens.inOrder,
     }),
-    marks: (userId: string): Marks | null => tables.marks.get(userId) ?? null,
-    sessions: (): ReadonlyMap<string, Stored<SessionRow>> => tables.sessions.byId,
-    apiTokens: (): ReadonlyMap<string, Stored<ApiTokenRow>> => tables.apiTokens.byId,
-    pauses: (): ReadonlyMap<string, Stored<AccountPauseRow>> => tables.pauses,
-    /** True once the first administrator exists. */
+    credentialSummary: (userId: string): CredentialSummary | null => tables.marks.get(userId) ?? null,
+    sessions: (): ReadonlyMap<string, Stored<SessionRecord>> => tables.sessions.byId,
+    apiTokens: (): ReadonlyMap<string, Stored<ApiTokenRecord>> => tables.apiTokens.byId,
+    lockouts: (): ReadonlyMap<string, Stored<AccountLockoutRecord>> => tables.lockouts,
+    /** Returns true once the first administrator exists. */
     hasAdmin: (): boolean => tables.hasAdmin,
-    /** Starts following; ends with the signal. */
+    /** Keeps the view in sync with etcd until `signal` aborts. */
     start: (signal: AbortSignal): Loop =>
       runLoop({
         name: 'access control watch',
@@ -132,66 +137,70 @@ export const createAccessView = (deps: ViewDeps) => {
         signal,
         clock: deps.clock,
         logger: deps.logger,
-        run: follow,
+        run: loadAndWatch,
       }),
-    /** Resolves when this view has seen the revision of an own write, or after a second: it never fails. */
-    settle: async (own: bigint, signal: AbortSignal): Promise<void> => {
-      const patience = AbortSignal.any([signal, AbortSignal.timeout(SETTLE_MS)]);
-      for await (const seen of revision.watch(patience)) if (seen >= own) return;
+    /**
+     * Resolves when the view has reached `target`, or after one second. Call it after a write to read that write. Never
+     * rejects.
+     */
+    waitForRevision: async (target: bigint, signal: AbortSignal): Promise<void> => {
+      const timeout = AbortSignal.any([signal, AbortSignal.timeout(REVISION_TIMEOUT_MS)]);
+      for await (const seen of revision.watch(timeout)) if (seen >= target) return;
     },
-    /** The last run's knowledge and its news, until etcd answers. */
-    remember: (memories: readonly AccessMemory[]): void => {
+    /** Loads the lines of the cache file. Does nothing if the view is already loaded. */
+    restoreFromCache: (snapshots: readonly AccessSnapshot[]): void => {
       if (isKnown) return;
-      tables = tablesOf(memories);
+      tables = buildTables(snapshots);
       isKnown = true;
       version.set(version.get() + 1);
     },
-    /** All that the cache keeps. */
-    memory: (): AccessMemory => {
+    /** Returns a full snapshot for the cache file, and starts tracking changes from this point. */
+    takeSnapshot: (): AccessSnapshot => {
       changed = new Set();
-      return memoryOf(tables, { revision: revision.get(), ids: null });
+      return toSnapshot(tables, { revision: revision.get(), ids: null });
     },
-    /** Of that, all with an id that has changed since it was last asked for; null: nobody can tell. */
-    news: (): AccessMemory | null => {
+    /** Returns the changes since the last snapshot or call, or null if a full snapshot is required. */
+    takeChanges: (): AccessSnapshot | null => {
       const ids = changed && [...changed];
       changed?.clear();
-      return ids && { ...memoryOf(tables, { revision: revision.get(), ids }), changed: ids };
+      return ids && { ...toSnapshot(tables, { revision: revision.get(), ids }), changed: ids };
     },
   };
 };
 export type AccessView = ReturnType<typeof createAccessView>;
 
-const memoryOf = (
+/** Builds a snapshot of the records with the given IDs, or of all records if `ids` is null. */
+const toSnapshot = (
   tables: Tables,
   { revision, ids }: { readonly revision: bigint; readonly ids: readonly string[] | null },
-): AccessMemory => {
-  const among = <T>(table: ReadonlyMap<string, T>): (readonly [string, T])[] =>
+): AccessSnapshot => {
+  const selectEntries = <T>(table: ReadonlyMap<string, T>): (readonly [string, T])[] =>
     ids === null ? [...table] : ids.filter((id) => table.has(id)).map((id) => [id, table.get(id) as T]);
-  const rows = <T>({ byId }: { readonly byId: ReadonlyMap<string, Stored<T>> }): T[] =>
-    among(byId).map((entry) => entry[1].value);
+  const selectRecords = <T>({ byId }: { readonly byId: ReadonlyMap<string, Stored<T>> }): T[] =>
+    selectEntries(byId).map((entry) => entry[1].value);
   const { users, marks, sessions, apiTokens, hasAdmin } = tables;
   return {
     revision,
-    users: rows(users),
-    marks: among(marks),
-    sessions: rows(sessions),
-    apiTokens: rows(apiTokens),
+    users: selectRecords(users),
+    marks: selectEntries(marks),
+    sessions: selectRecords(sessions),
+    apiTokens: selectRecords(apiTokens),
     hasAdmin,
   };
 };
 
-const tablesOf = (memories: readonly AccessMemory[]): Tables => {
+const buildTables = (snapshots: readonly AccessSnapshot[]): Tables => {
   const tables = emptyTables();
   const stored = <T>(value: T): Stored<T> => ({ value, modRevision: 0n, createRevision: 0n, lease: 0n });
-  for (const { changed = [], users, marks, sessions, apiTokens, hasAdmin } of memories) {
+  for (const { changed = [], users, marks, sessions, apiTokens, hasAdmin } of snapshots) {
     for (const id of changed) {
       for (const table of [tables.users, tables.sessions, tables.apiTokens]) table.put(id, null);
       tables.marks.delete(id);
     }
-    for (const row of users) tables.users.put(row.id, stored(row));
-    for (const [id, one] of marks) tables.marks.set(id, one);
-    for (const row of sessions) tables.sessions.put(row.id, stored(row));
-    for (const row of apiTokens) tables.apiTokens.put(row.id, stored(row));
+    for (const record of users) tables.users.put(record.id, stored(record));
+    for (const [id, summary] of marks) tables.marks.set(id, summary);
+    for (const record of sessions) tables.sessions.put(record.id, stored(record));
+    for (const record of apiTokens) tables.apiTokens.put(record.id, stored(record));
     tables.hasAdmin = hasAdmin;
   }
   return tables;
@@ -203,7 +212,7 @@ const apply = (tables: Tables, record: AccessRecord): void => {
       tables.users.put(record.id, record.stored);
       return;
     case 'credentials':
-      put(tables.marks, record.id, record.stored && toMarks(record.stored.value));
+      put(tables.marks, record.id, record.stored && toCredentialSummary(record.stored.value));
       return;
     case 'session':
       tables.sessions.put(record.id, record.stored);
@@ -212,7 +221,7 @@ const apply = (tables: Tables, record: AccessRecord): void => {
       tables.apiTokens.put(record.id, record.stored);
       return;
     case 'pause':
-      put(tables.pauses, record.id, record.stored);
+      put(tables.lockouts, record.id, record.stored);
       return;
     case 'admins':
       tables.hasAdmin = record.stored !== null;
@@ -224,10 +233,10 @@ const put = <T>(table: Map<string, T>, id: string, value: T | null): void => {
   else table.set(id, value);
 };
 
-const toMarks = (row: CredentialsRow): Marks => ({
-  epoch: row.epoch,
-  hasPassword: row.password !== null,
-  hasSecondFactor: row.secondFactor !== null,
-  mustChangePassword: row.mustChangePassword,
-  lastSignInAtMs: row.lastSignInAtMs,
+const toCredentialSummary = (record: CredentialsRecord): CredentialSummary => ({
+  epoch: record.epoch,
+  hasPassword: record.password !== null,
+  hasSecondFactor: record.secondFactor !== null,
+  mustChangePassword: record.mustChangePassword,
+  lastSignInAtMs: record.lastSignInAtMs,
 });

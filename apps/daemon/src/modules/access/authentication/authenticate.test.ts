@@ -1,13 +1,13 @@
 import { randomBytes } from 'node:crypto';
-import { openClusterKey } from '@quorate/pki/seal';
+import { clusterKeyFromBytes } from '@quorate/pki/secret-cipher';
 import { describe, expect, it } from 'vitest';
 import { signSecret } from '../sessions/signed-secrets';
-import type { SessionRow } from '../sessions/store';
-import { createAuthenticate } from './authenticate';
+import type { SessionRecord } from '../sessions/store';
+import { createAuthenticator } from './authenticate';
 
 const NOW = 1_750_000_000_000;
-const LIFE = 600_000;
-const clusterKey = openClusterKey(randomBytes(32));
+const TOKEN_LIFETIME_MS = 600_000;
+const clusterKey = clusterKeyFromBytes(randomBytes(32));
 const key = () => clusterKey;
 const user = {
   value: {
@@ -26,58 +26,60 @@ const user = {
   lease: 0n,
 };
 
-/** A replica that knows of no session, up to this revision, and serves its data since this time. */
-const ask = (
+/** Returns a function that presents an access token to a replica whose view is at `revision` and has no sessions. */
+const prepareRequest = (
   token: { readonly issuedAtMs: number; readonly revision: bigint },
   { revision, dataSinceMs }: { revision: bigint; dataSinceMs?: number },
 ) => {
-  const authenticate = createAuthenticate({
-    sessions: { spend: async () => true },
+  const authenticate = createAuthenticator({
+    sessions: { markUsed: async () => true },
     view: {
       isKnown: () => true,
       revision: () => revision,
       version: { get: () => 0, set: () => undefined, watch: () => (async function* () {})() },
       users: () => new Map([['uabc', user]]),
-      marks: () => null,
+      credentialSummary: () => null,
       sessions: () =>
-        new Map<string, { value: SessionRow; modRevision: bigint; createRevision: bigint; lease: bigint }>(),
+        new Map<string, { value: SessionRecord; modRevision: bigint; createRevision: bigint; lease: bigint }>(),
       apiTokens: () => new Map(),
     },
     key,
     clock: { now: () => NOW },
-    lastUsed: { touchSession: () => undefined, touchToken: () => undefined, ofSession: () => 0 },
-    accessTokenMs: LIFE,
+    lastUsed: { touchSession: () => undefined, touchToken: () => undefined, getSessionLastUse: () => 0 },
+    accessTokenMs: TOKEN_LIFETIME_MS,
     dataSinceMs,
   });
   const secret = signSecret(key, 'access', {
     sessionId: 's1',
     userId: 'uabc',
-    expiresAtMs: token.issuedAtMs + LIFE,
+    expiresAtMs: token.issuedAtMs + TOKEN_LIFETIME_MS,
     revision: token.revision,
   });
   return () => authenticate.byBearer(secret, { from: '192.0.2.7', agent: '' });
 };
 
-describe('an access token of a session that this replica has not heard of', () => {
-  it('is good while the session may be news', () => {
-    expect(ask({ issuedAtMs: NOW - 1_000, revision: 9n }, { revision: 8n })()).toMatchObject({
+describe('authenticating an access token whose session is not in the view', () => {
+  it("accepts the token if the view is behind the token's revision", () => {
+    expect(prepareRequest({ issuedAtMs: NOW - 1_000, revision: 9n }, { revision: 8n })()).toMatchObject({
       name: 'ada',
       sessionId: 's1',
     });
-    expect(ask({ issuedAtMs: NOW - 1_000, revision: 9n }, { revision: 8n, dataSinceMs: NOW - 2_000 })()).toMatchObject({
+    expect(
+      prepareRequest({ issuedAtMs: NOW - 1_000, revision: 9n }, { revision: 8n, dataSinceMs: NOW - 2_000 })(),
+    ).toMatchObject({
       name: 'ada',
     });
   });
 
-  it('is over when this replica would have heard of it', () => {
-    expect(ask({ issuedAtMs: NOW - 1_000, revision: 8n }, { revision: 8n })).toThrow(
+  it("rejects the token if the view has reached the token's revision", () => {
+    expect(prepareRequest({ issuedAtMs: NOW - 1_000, revision: 8n }, { revision: 8n })).toThrow(
       expect.objectContaining({ code: 'SESSION_EXPIRED' }),
     );
   });
 
-  it('is over when it is of other data, whatever their revisions: a restore was made, or taken back, since', () => {
-    const ofRestored = { issuedAtMs: NOW - 60_000, revision: 1_000_000_041n };
-    expect(ask(ofRestored, { revision: 60n, dataSinceMs: NOW - 30_000 })).toThrow(
+  it('rejects a token that was issued before the last restore, regardless of its revision', () => {
+    const tokenFromOtherData = { issuedAtMs: NOW - 60_000, revision: 1_000_000_041n };
+    expect(prepareRequest(tokenFromOtherData, { revision: 60n, dataSinceMs: NOW - 30_000 })).toThrow(
       expect.objectContaining({ code: 'SESSION_EXPIRED' }),
     );
   });

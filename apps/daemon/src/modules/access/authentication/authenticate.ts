@@ -1,4 +1,7 @@
-/** Who a caller is, from memory alone: see `access-view.ts`. Every comparison of a secret takes constant time. */
+/**
+ * Identifies the caller of a request from an access token, an API token, a session cookie or a WebSocket ticket.
+ * Lookups use only the in-memory view (see `access-view.ts`), and secrets are compared in constant time.
+ */
 
 import { hash, timingSafeEqual } from 'node:crypto';
 import { ROLES, type Role } from '@quorate/core/access/role';
@@ -7,114 +10,132 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
 import { type Actor, LOCAL_ADMINISTRATOR, type Origin } from '../../../platform/rpc/actor';
-import type { ApiTokenRow } from '../api-tokens/store';
-import { type AccessKeyPort, openSecret } from '../sessions/signed-secrets';
-import type { SessionRow, SessionsStore } from '../sessions/store';
-import { openTicket, signTicket, TICKET_MS, type Ticket, ticketId } from '../sessions/tickets';
+import type { ApiTokenRecord } from '../api-tokens/store';
+import { type AccessKeyGetter, verifySecret } from '../sessions/signed-secrets';
+import type { SessionRecord, SessionsStore } from '../sessions/store';
+import { signTicket, TICKET_MS, type Ticket, ticketId, verifyTicket } from '../sessions/tickets';
 import type { AccessView } from './access-view';
-import type { LastUsed } from './last-used';
+import type { LastUsedTracker } from './last-used';
 
-/** A session ends when it was not used for this long. */
-export const IDLE_MS = 12 * 3_600_000;
-/** Life of an access token and of a hand-over code. */
+/** A session expires when it has not been used for this long. */
+export const SESSION_IDLE_TIMEOUT_MS = 12 * 3_600_000;
+/** The lifetime of an access token and of a session transfer code. */
 export const ACCESS_TOKEN_MS = 10 * 60_000;
 
 /** How long a used ticket is remembered. This is much longer than a ticket is valid, because clocks can differ. */
 const USED_TICKET_SECONDS = 10 * 60;
 
-export type AuthenticateDeps = {
-  readonly view: Pick<AccessView, 'isKnown' | 'revision' | 'version' | 'users' | 'marks' | 'sessions' | 'apiTokens'>;
-  readonly key: AccessKeyPort;
+export type AuthenticatorDeps = {
+  readonly view: Pick<
+    AccessView,
+    'isKnown' | 'revision' | 'version' | 'users' | 'credentialSummary' | 'sessions' | 'apiTokens'
+  >;
+  readonly key: AccessKeyGetter;
   readonly clock: Pick<Clock, 'now'>;
-  readonly sessions: Pick<SessionsStore, 'spend'>;
-  readonly lastUsed: Pick<LastUsed, 'touchSession' | 'touchToken' | 'ofSession'>;
-  /** Since when this replica serves the present data: another set was put in their place then. 0: ever since. */
+  readonly sessions: Pick<SessionsStore, 'markUsed'>;
+  readonly lastUsed: Pick<LastUsedTracker, 'touchSession' | 'touchToken' | 'getSessionLastUse'>;
+  /** The time at which a restore replaced this replica's data, in Unix milliseconds. Defaults to 0 (never). */
   readonly dataSinceMs?: number | undefined;
-  /** Life of an access token; default ACCESS_TOKEN_MS. */
+  /** The lifetime of an access token. Defaults to `ACCESS_TOKEN_MS`. */
   readonly accessTokenMs?: number | undefined;
 };
 
-export const createAuthenticate = (deps: AuthenticateDeps) => {
+/**
+ * Creates the authenticator that the API layer calls for every request. `byBearer` and `byCookie` return null for
+ * unknown credentials. `byBearer` throws `SESSION_EXPIRED` for a correctly signed access token that has expired or
+ * whose session is no longer valid.
+ */
+export const createAuthenticator = (deps: AuthenticatorDeps) => {
   const { view, clock, lastUsed, accessTokenMs = ACCESS_TOKEN_MS, dataSinceMs = 0 } = deps;
 
-  const bySession = (session: SessionRow, origin: Origin): Actor | null => {
-    if (!isLive(deps, session)) return null;
-    const actor = sessionActor(deps, session, origin);
+  const bySession = (session: SessionRecord, origin: Origin): Actor | null => {
+    if (!isSessionActive(deps, session)) return null;
+    const actor = toSessionActor(deps, session, origin);
     if (actor) lastUsed.touchSession(session.id);
     return actor;
   };
 
   const byAccessToken = (secret: string, origin: Origin): Actor | null => {
-    const payload = openSecret(deps.key, 'access', secret);
+    const payload = verifySecret(deps.key, 'access', secret);
     if (payload === null) return null;
-    if (payload.expiresAtMs <= clock.now()) throw ended('the access token has expired', 'access-token-expired');
+    if (payload.expiresAtMs <= clock.now())
+      throw sessionExpiredError('the access token has expired', 'access-token-expired');
     const session = view.sessions().get(payload.sessionId)?.value;
-    // Written by another replica a moment ago: this one has not heard of the session yet, nor can it have heard of its end. Tokens from before a restore
-    // or its undo carry revisions of other data, which say nothing.
-    const isOfTheseData = payload.expiresAtMs - accessTokenMs >= dataSinceMs;
-    if (!session && isOfTheseData && payload.revision > view.revision())
-      return sessionActor(deps, { id: payload.sessionId, userId: payload.userId }, origin);
+    // If the token's revision is ahead of the view, another replica has just created the session. This replica has seen
+    // neither the session nor a revocation, so it trusts the signature. This does not apply to tokens from before a
+    // restore or its undo, because their revisions refer to different data.
+    const isIssuedSinceRestore = payload.expiresAtMs - accessTokenMs >= dataSinceMs;
+    if (!session && isIssuedSinceRestore && payload.revision > view.revision())
+      return toSessionActor(deps, { id: payload.sessionId, userId: payload.userId }, origin);
     const actor = session ? bySession(session, origin) : null;
-    if (actor === null) throw ended('the session has expired or was signed out', 'session-ended');
+    if (actor === null) throw sessionExpiredError('the session has expired or was signed out', 'session-ended');
     return actor;
   };
 
   const byApiToken = (secret: string, origin: Origin): Actor | null => {
     const parsed = parseStoredSecret('api', secret);
-    const row = parsed && view.apiTokens().get(parsed.id)?.value;
-    return parsed && row && isDigestOf(row.sha256, parsed.plaintext) ? tokenActor(row, origin) : null;
+    const record = parsed && view.apiTokens().get(parsed.id)?.value;
+    return parsed && record && isDigestOf(record.sha256, parsed.plaintext) ? toTokenActor(record, origin) : null;
   };
 
-  const tokenActor = (row: ApiTokenRow, origin: Origin): Actor | null => {
-    const role = tokenRole(view, row);
-    if (role === null || tokenState(view, row, clock.now()) !== 'active') return null;
-    lastUsed.touchToken(row.id, origin.from);
+  const toTokenActor = (record: ApiTokenRecord, origin: Origin): Actor | null => {
+    const role = getEffectiveRole(view, record);
+    if (role === null || getTokenState(view, record, clock.now()) !== 'active') return null;
+    lastUsed.touchToken(record.id, origin.from);
     return {
       kind: 'api-token',
-      name: row.name,
+      name: record.name,
       from: origin.from,
       role,
-      scopes: row.scopes,
-      id: row.id,
+      scopes: record.scopes,
+      id: record.id,
       sessionId: null,
       mustChangePassword: false,
     };
   };
 
-  const behind = ({ kind, id, sessionId, expiresAtMs, revision }: Ticket, origin: Origin): Actor | null => {
+  const findTicketHolder = ({ kind, id, sessionId, expiresAtMs, revision }: Ticket, origin: Origin): Actor | null => {
     if (kind === 'admin-socket') return LOCAL_ADMINISTRATOR;
     const token = kind === 'api-token' ? view.apiTokens().get(id ?? '')?.value : undefined;
-    if (token) return tokenActor(token, origin);
+    if (token) return toTokenActor(token, origin);
     const session = view.sessions().get(sessionId ?? '')?.value;
-    if (session) return isLive(deps, session) ? sessionActor(deps, session, origin) : null;
-    // As with access tokens: this replica may not have heard of the session yet.
+    if (session) return isSessionActive(deps, session) ? toSessionActor(deps, session, origin) : null;
+    // As with access tokens, the session may not have reached this replica's view yet.
     const isAhead = expiresAtMs - TICKET_MS >= dataSinceMs && expiresAtMs > clock.now() && revision > view.revision();
     return isAhead && sessionId !== null && id !== null
-      ? sessionActor(deps, { id: sessionId, userId: id }, origin)
+      ? toSessionActor(deps, { id: sessionId, userId: id }, origin)
       : null;
   };
 
   return {
-    /** Throws LEARNER_READ_ONLY. */
-    giveTicket: (actor: Actor, purpose: string): { readonly ticket: string; readonly expiresAt: string } => {
+    /**
+     * Issues a single-use WebSocket ticket for `purpose` on behalf of the caller.
+     *
+     * @throws AppError `LEARNER_READ_ONLY` if this replica does not have the cluster key.
+     */
+    issueTicket: (actor: Actor, purpose: string): { readonly ticket: string; readonly expiresAt: string } => {
       const expiresAtMs = clock.now() + TICKET_MS;
       return {
         ticket: signTicket(deps.key, purpose, { ...actor, expiresAtMs, revision: view.revision() }),
         expiresAt: new Date(expiresAtMs).toISOString(),
       };
     },
-    /** Null: it is none, or too old. Else what tells, at any time, who asked for it: null once that session or token has ended. */
+    /**
+     * Verifies a ticket, and returns null if it is invalid or expired. Otherwise returns a function that looks up the
+     * ticket's holder at any later time. That function returns null once the holder's session or API token is no longer
+     * valid.
+     */
     byTicket: (text: string, purpose: string, origin: Origin): (() => Actor | null) | null => {
-      const ticket = openTicket(deps.key, purpose, text);
-      return ticket === null || ticket.expiresAtMs <= clock.now() ? null : () => behind(ticket, origin);
+      const ticket = verifyTicket(deps.key, purpose, text);
+      return ticket === null || ticket.expiresAtMs <= clock.now() ? null : () => findTicketHolder(ticket, origin);
     },
     /**
      * Marks a ticket that `byTicket` accepted as used. Resolves to true for exactly one call in the whole cluster.
      *
      * @throws AppError as a write to etcd does.
      */
-    spendTicket: (text: string, signal: AbortSignal): Promise<boolean> =>
-      deps.sessions.spend({ id: ticketId(text), by: randomHex(16), ttlSeconds: USED_TICKET_SECONDS }, { signal }),
+    markTicketUsed: (text: string, signal: AbortSignal): Promise<boolean> =>
+      deps.sessions.markUsed({ id: ticketId(text), by: randomHex(16), ttlSeconds: USED_TICKET_SECONDS }, { signal }),
     isKnown: view.isKnown,
     accessTokenMs,
     changes: (signal: AbortSignal): AsyncIterable<unknown> => view.version.watch(signal),
@@ -128,28 +149,31 @@ export const createAuthenticate = (deps: AuthenticateDeps) => {
   };
 };
 
-/** True while the session may go on: not expired, not idle, not ended with all others of its user. */
-export const isLive = (
-  { view, clock, lastUsed }: Pick<AuthenticateDeps, 'clock'> & LiveDeps,
-  session: SessionRow,
+/** Returns true if the session has not expired, is not idle, and has the current epoch of its user's credentials. */
+export const isSessionActive = (
+  { view, clock, lastUsed }: Pick<AuthenticatorDeps, 'clock'> & SessionActivityDeps,
+  session: SessionRecord,
 ): boolean => {
   const nowMs = clock.now();
   return (
-    session.epoch === view.marks(session.userId)?.epoch &&
+    session.epoch === view.credentialSummary(session.userId)?.epoch &&
     nowMs < session.expiresAtMs &&
-    nowMs - lastUsed.ofSession(session) < IDLE_MS
+    nowMs - lastUsed.getSessionLastUse(session) < SESSION_IDLE_TIMEOUT_MS
   );
 };
-type LiveDeps = { readonly view: Pick<AccessView, 'marks'>; readonly lastUsed: Pick<LastUsed, 'ofSession'> };
+type SessionActivityDeps = {
+  readonly view: Pick<AccessView, 'credentialSummary'>;
+  readonly lastUsed: Pick<LastUsedTracker, 'getSessionLastUse'>;
+};
 
-const sessionActor = (
-  { view }: AuthenticateDeps,
+const toSessionActor = (
+  { view }: AuthenticatorDeps,
   session: { id: string; userId: string },
   origin: Origin,
 ): Actor | null => {
   const user = view.users().get(session.userId)?.value;
   if (!user || user.isDisabled) return null;
-  const mustChangePassword = view.marks(user.id)?.mustChangePassword ?? false;
+  const mustChangePassword = view.credentialSummary(user.id)?.mustChangePassword ?? false;
   return {
     kind: 'session',
     name: user.userName,
@@ -162,59 +186,69 @@ const sessionActor = (
   };
 };
 
-/** What the token may do now: never more than its owner. Null when the owner is gone or disabled: the token shares that fate. */
-const tokenRole = (view: Pick<AccessView, 'users'>, row: ApiTokenRow): Role | null => {
-  if (row.ownerId === null) return row.role;
-  const owner = view.users().get(row.ownerId)?.value;
+/** Returns the lower of the token's role and its owner's current role, or null if the owner is deleted or disabled. */
+const getEffectiveRole = (view: Pick<AccessView, 'users'>, record: ApiTokenRecord): Role | null => {
+  if (record.ownerId === null) return record.role;
+  const owner = view.users().get(record.ownerId)?.value;
   if (!owner || owner.isDisabled) return null;
-  return ROLES.indexOf(owner.role) < ROLES.indexOf(row.role) ? owner.role : row.role;
+  return ROLES.indexOf(owner.role) < ROLES.indexOf(record.role) ? owner.role : record.role;
 };
 
-/** A token whose owner is gone or disabled is as good as revoked, and so is one whose maker is: the token that made it, and who made that. */
-export const tokenState = (
+/**
+ * Returns the state of an API token, taking all of its ancestor tokens into account. A token whose owner is deleted or
+ * disabled counts as revoked.
+ */
+export const getTokenState = (
   view: Pick<AccessView, 'users' | 'apiTokens'>,
-  row: ApiTokenRow,
+  record: ApiTokenRecord,
   nowMs: number,
 ): 'active' | 'expired' | 'revoked' => {
-  const makers = makersOf(view, row);
-  if (makers === null || [row, ...makers].some((one) => one.revokedAtMs !== null || tokenRole(view, one) === null))
+  const ancestors = getAncestorTokens(view, record);
+  if (
+    ancestors === null ||
+    [record, ...ancestors].some((token) => token.revokedAtMs !== null || getEffectiveRole(view, token) === null)
+  )
     return 'revoked';
-  return [row, ...makers].some(({ expiresAtMs }) => expiresAtMs !== null && expiresAtMs <= nowMs)
+  return [record, ...ancestors].some(({ expiresAtMs }) => expiresAtMs !== null && expiresAtMs <= nowMs)
     ? 'expired'
     : 'active';
 };
 
-/** So many tokens may stand behind one: whoever asks is known by looking at all of them. */
-export const MAKERS_LIMIT = 8;
+/** The maximum number of ancestors of an API token. The limit exists because every request checks all ancestors. */
+export const MAX_TOKEN_ANCESTORS = 8;
 
-/** The token that made it, the one that made that, and so on. Null: one of them is gone, or there are more than anybody may have made. */
-export const makersOf = (
+/**
+ * Returns the token that created this token, the token that created that one, and so on. Returns null if an ancestor no
+ * longer exists or if there are too many.
+ */
+export const getAncestorTokens = (
   { apiTokens }: Pick<AccessView, 'apiTokens'>,
-  row: ApiTokenRow,
-): readonly ApiTokenRow[] | null => {
-  const makers: ApiTokenRow[] = [];
-  for (let id = row.parentId ?? null; id !== null; ) {
-    const maker = apiTokens().get(id)?.value;
-    if (maker === undefined || makers.length === MAKERS_LIMIT) return null;
-    makers.push(maker);
-    id = maker.parentId ?? null;
+  record: ApiTokenRecord,
+): readonly ApiTokenRecord[] | null => {
+  const ancestors: ApiTokenRecord[] = [];
+  for (let id = record.parentId ?? null; id !== null; ) {
+    const ancestor = apiTokens().get(id)?.value;
+    if (ancestor === undefined || ancestors.length === MAX_TOKEN_ANCESTORS) return null;
+    ancestors.push(ancestor);
+    id = ancestor.parentId ?? null;
   }
-  return makers;
+  return ancestors;
 };
 
 const DIGEST_BYTES = 32;
-/** Written anew for each comparison: every call makes one. */
-const EXPECTED = Buffer.allocUnsafeSlow(DIGEST_BYTES);
-const FOUND = Buffer.allocUnsafeSlow(DIGEST_BYTES);
+/** Buffers that are reused for every comparison, because every request compares a digest. */
+const EXPECTED_DIGEST = Buffer.allocUnsafeSlow(DIGEST_BYTES);
+const ACTUAL_DIGEST = Buffer.allocUnsafeSlow(DIGEST_BYTES);
 
+/** Returns the SHA-256 digest of a UTF-8 string. */
 export const sha256 = (text: string): Buffer => Buffer.from(hash('sha256', text), 'hex');
 
-/** `hex`: the SHA-256 of the only text for which this is true. */
+/** Returns true if `hex` is the SHA-256 digest of `text`. The comparison takes constant time. */
 export const isDigestOf = (hex: string, text: string): boolean => {
-  if (hex.length !== 2 * DIGEST_BYTES || EXPECTED.write(hex, 'hex') !== DIGEST_BYTES) return false;
-  FOUND.write(hash('sha256', text, 'binary'), 'binary');
-  return timingSafeEqual(FOUND, EXPECTED);
+  if (hex.length !== 2 * DIGEST_BYTES || EXPECTED_DIGEST.write(hex, 'hex') !== DIGEST_BYTES) return false;
+  ACTUAL_DIGEST.write(hash('sha256', text, 'binary'), 'binary');
+  return timingSafeEqual(ACTUAL_DIGEST, EXPECTED_DIGEST);
 };
 
-const ended = (message: string, reason: string): AppError =>
+const sessionExpiredError = (message: string, reason: string): AppError =>
   new AppError('SESSION_EXPIRED', { message, data: { reason } });

@@ -1,6 +1,7 @@
 /**
- * When sessions and API tokens were used last: kept in memory at once, written to etcd lazily. A write for each request would make every
- * reader a writer; so a session is written at most every five minutes, a token every minute.
+ * Tracks when sessions and API tokens were last used. Times are updated in memory immediately and saved to etcd lazily,
+ * so that read requests do not cause writes. A session is saved at most every five minutes, and an API token at most
+ * every minute.
  */
 import { isAppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
@@ -10,9 +11,9 @@ import type { ApiTokensStore } from '../api-tokens/store';
 import type { SessionsStore } from '../sessions/store';
 import type { AccessView } from './access-view';
 
-const FLUSH_EVERY_MS = 60_000;
-const SESSION_EVERY_MS = 5 * 60_000;
-const TOKEN_EVERY_MS = 60_000;
+const FLUSH_INTERVAL_MS = 60_000;
+const SESSION_SAVE_INTERVAL_MS = 5 * 60_000;
+const TOKEN_SAVE_INTERVAL_MS = 60_000;
 
 type LastUsedDeps = {
   readonly view: Pick<AccessView, 'sessions' | 'apiTokens'>;
@@ -20,11 +21,12 @@ type LastUsedDeps = {
   readonly apiTokens: Pick<ApiTokensStore, 'replace'>;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** False on a learner, which writes nothing. */
+  /** Returns false on a learner, which cannot write. */
   readonly mayWrite: () => boolean;
 };
 
-export const createLastUsed = (deps: LastUsedDeps) => {
+/** Creates the tracker of last-used times. Call `start` to save them periodically. */
+export const createLastUsedTracker = (deps: LastUsedDeps) => {
   const { view, clock } = deps;
   const sessions = new Map<string, number>();
   const tokens = new Map<string, { atMs: number; from: string }>();
@@ -33,7 +35,7 @@ export const createLastUsed = (deps: LastUsedDeps) => {
     for (const [id, atMs] of sessions) {
       const stored = view.sessions().get(id);
       if (!stored) sessions.delete(id);
-      else if (atMs - stored.value.lastUsedAtMs >= SESSION_EVERY_MS)
+      else if (atMs - stored.value.lastUsedAtMs >= SESSION_SAVE_INTERVAL_MS)
         await deps.sessions.replace(stored, { ...stored.value, lastUsedAtMs: atMs }, { signal });
     }
   };
@@ -41,15 +43,18 @@ export const createLastUsed = (deps: LastUsedDeps) => {
     for (const [id, { atMs, from }] of tokens) {
       const stored = view.apiTokens().get(id);
       if (!stored) tokens.delete(id);
-      else if (atMs - (stored.value.lastUsedAtMs ?? 0) >= TOKEN_EVERY_MS)
+      else if (atMs - (stored.value.lastUsedAtMs ?? 0) >= TOKEN_SAVE_INTERVAL_MS)
         await deps.apiTokens.replace(
           stored,
-          { ...stored.value, lastUsedAtMs: atMs - (atMs % TOKEN_EVERY_MS), lastUsedFrom: from },
+          { ...stored.value, lastUsedAtMs: atMs - (atMs % TOKEN_SAVE_INTERVAL_MS), lastUsedFrom: from },
           { signal },
         );
     }
   };
-  /** Whoever was faster wrote the same fact; without a quorum it waits for the next turn. */
+  /**
+   * Saves the pending times. A conflict is ignored, because another replica has then saved a recent use. Without a
+   * quorum, the next run tries again.
+   */
   const flush = async (signal: AbortSignal): Promise<void> => {
     if (!deps.mayWrite()) return;
     try {
@@ -66,24 +71,24 @@ export const createLastUsed = (deps: LastUsedDeps) => {
   return {
     touchSession: (id: string): void => void sessions.set(id, clock.now()),
     touchToken: (id: string, from: string): void => void tokens.set(id, { atMs: clock.now(), from }),
-    /** As far as this replica knows; milliseconds. */
-    ofSession: (row: { readonly id: string; readonly lastUsedAtMs: number }): number =>
-      Math.max(row.lastUsedAtMs, sessions.get(row.id) ?? 0),
-    ofToken: (row: {
+    /** Returns the last use of a session that this replica knows of, in Unix milliseconds. */
+    getSessionLastUse: (record: { readonly id: string; readonly lastUsedAtMs: number }): number =>
+      Math.max(record.lastUsedAtMs, sessions.get(record.id) ?? 0),
+    getTokenLastUse: (record: {
       readonly id: string;
       readonly lastUsedAtMs: number | null;
       readonly lastUsedFrom: string | null;
     }) => {
-      const here = tokens.get(row.id);
-      if (here === undefined || here.atMs <= (row.lastUsedAtMs ?? 0))
-        return { atMs: row.lastUsedAtMs, from: row.lastUsedFrom };
-      return { atMs: here.atMs - (here.atMs % TOKEN_EVERY_MS), from: here.from };
+      const localUse = tokens.get(record.id);
+      if (localUse === undefined || localUse.atMs <= (record.lastUsedAtMs ?? 0))
+        return { atMs: record.lastUsedAtMs, from: record.lastUsedFrom };
+      return { atMs: localUse.atMs - (localUse.atMs % TOKEN_SAVE_INTERVAL_MS), from: localUse.from };
     },
     flush,
     start: (signal: AbortSignal): Loop =>
       runLoop({
         name: 'credential usage tracking',
-        everyMs: FLUSH_EVERY_MS,
+        everyMs: FLUSH_INTERVAL_MS,
         signal,
         clock,
         logger: deps.logger,
@@ -91,4 +96,4 @@ export const createLastUsed = (deps: LastUsedDeps) => {
       }),
   };
 };
-export type LastUsed = ReturnType<typeof createLastUsed>;
+export type LastUsedTracker = ReturnType<typeof createLastUsedTracker>;

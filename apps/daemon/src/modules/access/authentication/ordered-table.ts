@@ -1,46 +1,52 @@
-import { firstWhere } from '@quorate/core/api/search';
+// An in-memory table that keeps records sorted, so that the API can paginate users, sessions and API tokens without
+// sorting them for every request.
+
+import { partitionPoint } from '@quorate/core/api/search';
 import type { Stored } from '../../../platform/store/records';
 
-/** How a list is ordered: by a text of each row; the last one of a page is the cursor of the next. */
-export type PageOrder<T> = { readonly keyOf: (row: T) => string; readonly cursorForm: RegExp };
+/**
+ * The order of a paginated list. `getKey` returns the sort key of a record, and the key of a page's last record is the
+ * cursor for the next page. `cursorPattern` matches valid cursors.
+ */
+export type PageOrder<T> = { readonly getKey: (record: T) => string; readonly cursorPattern: RegExp };
 
-/** The newest first. */
+/** Orders records by creation time, newest first, and then by ID. */
 export const newestFirst: PageOrder<{ readonly createdAtMs: number; readonly id: string }> = {
-  keyOf: (row) => `${(9_999_999_999_999 - row.createdAtMs).toString().padStart(13, '0')}.${row.id}`,
-  cursorForm: /^\d{13}\.[0-9a-z]{1,64}$/,
+  getKey: (record) => `${(9_999_999_999_999 - record.createdAtMs).toString().padStart(13, '0')}.${record.id}`,
+  cursorPattern: /^\d{13}\.[0-9a-z]{1,64}$/,
 };
 
 export const byUserName: PageOrder<{ readonly userName: string }> = {
-  keyOf: ({ userName }) => `name.${userName}`,
-  cursorForm: /^name\.[a-z0-9][a-z0-9._@-]{0,63}$/,
+  getKey: ({ userName }) => `name.${userName}`,
+  cursorPattern: /^name\.[a-z0-9][a-z0-9._@-]{0,63}$/,
 };
 
-/** Records by their ids, and in the order of their list: sorted when that is first asked for, and kept so through each change. */
-export const createOrderedTable = <T>({ keyOf }: PageOrder<T>) => {
+/** Creates a table of records by ID. The sorted list is built on first use and then updated with every change. */
+export const createOrderedTable = <T>({ getKey }: PageOrder<T>) => {
   const byId = new Map<string, Stored<T>>();
   let sorted: Stored<T>[] | null = null;
-  const placeIn = (rows: readonly Stored<T>[], key: string): number =>
-    firstWhere(rows, ({ value }) => keyOf(value) >= key);
+  const lowerBound = (records: readonly Stored<T>[], key: string): number =>
+    partitionPoint(records, ({ value }) => getKey(value) >= key);
   const inOrder = (): readonly Stored<T>[] => {
     sorted ??= [...byId.values()]
-      .map((row) => ({ row, key: keyOf(row.value) }))
-      .sort((one, other) => (one.key < other.key ? -1 : 1))
-      .map(({ row }) => row);
+      .map((record) => ({ record, key: getKey(record.value) }))
+      .sort((a, b) => (a.key < b.key ? -1 : 1))
+      .map(({ record }) => record);
     return sorted;
   };
   return {
     byId: byId as ReadonlyMap<string, Stored<T>>,
-    /** It changes with the table. */
+    /** Returns the records in order. The array is modified in place when the table changes. */
     inOrder,
-    /** The first whose key in the order is not before this one. */
-    from: (key: string): Stored<T> | undefined => inOrder()[placeIn(inOrder(), key)],
-    /** Null: it is gone. */
-    put: (id: string, row: Stored<T> | null): void => {
+    /** Returns the first record whose sort key is greater than or equal to `key`. */
+    from: (key: string): Stored<T> | undefined => inOrder()[lowerBound(inOrder(), key)],
+    /** Inserts or replaces a record, or deletes it if `record` is null. */
+    put: (id: string, record: Stored<T> | null): void => {
       const before = byId.get(id);
       if (before !== undefined) sorted?.splice(sorted.indexOf(before), 1);
-      if (row === null) return void byId.delete(id);
-      byId.set(id, row);
-      sorted?.splice(placeIn(sorted, keyOf(row.value)), 0, row);
+      if (record === null) return void byId.delete(id);
+      byId.set(id, record);
+      sorted?.splice(lowerBound(sorted, getKey(record.value)), 0, record);
     },
   };
 };

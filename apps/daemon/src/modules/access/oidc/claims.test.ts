@@ -1,52 +1,52 @@
 import { UserNameSchema } from '@quorate/core/access/user-name';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { claimAt, displayNameOf, roleOf, userNameOf } from './claims';
+import { deriveDisplayName, deriveUserName, getClaim, resolveRole } from './claims';
 
-describe('the role of a person', () => {
-  const map = { role_claim: 'groups', role_map: { staff: 'viewer', ops: 'operator', root: 'admin' } as const };
+describe('mapping claims to a role', () => {
+  const config = { role_claim: 'groups', role_map: { staff: 'viewer', ops: 'operator', root: 'admin' } as const };
   it.each<[string, object, string | null]>([
-    ['the only group that is mapped', { groups: ['staff', 'others'] }, 'viewer'],
-    ['the highest of several, in whatever order', { groups: ['root', 'staff', 'ops'] }, 'admin'],
-    ['a claim that is one text', { groups: 'ops' }, 'operator'],
-    ['nothing, when no group is mapped', { groups: ['others'] }, null],
-    ['nothing, without the claim', {}, null],
-    ['nothing, for a text that only contains a group', { groups: 'staff root' }, null],
-    ['nothing, for what is no text', { groups: [{ root: true }, 1, null] }, null],
-  ])('is that of %s', (_what, claims, role) => expect(roleOf({ ...claims }, map)).toBe(role));
+    ['a single mapped group', { groups: ['staff', 'others'] }, 'viewer'],
+    ['several mapped groups by choosing the highest role', { groups: ['root', 'staff', 'ops'] }, 'admin'],
+    ['a claim that is a single string', { groups: 'ops' }, 'operator'],
+    ['only unmapped groups', { groups: ['others'] }, null],
+    ['a missing claim', {}, null],
+    ['a group name that is only a substring', { groups: 'staff root' }, null],
+    ['values that are not strings', { groups: [{ root: true }, 1, null] }, null],
+  ])('handles %s', (_description, claims, role) => expect(resolveRole({ ...claims }, config)).toBe(role));
 
-  it('is the default one where no group is mapped', () => {
-    expect(roleOf({ groups: ['others'] }, { ...map, default_role: 'viewer' })).toBe('viewer');
-    expect(roleOf({ groups: ['root'] }, { ...map, default_role: 'viewer' })).toBe('admin');
+  it('uses the default role only if no group is mapped', () => {
+    expect(resolveRole({ groups: ['others'] }, { ...config, default_role: 'viewer' })).toBe('viewer');
+    expect(resolveRole({ groups: ['root'] }, { ...config, default_role: 'viewer' })).toBe('admin');
   });
 
-  it('is found below dots, and under a name with dots first', () => {
-    expect(claimAt({ realm_access: { roles: ['a'] } }, 'realm_access.roles')).toEqual(['a']);
-    expect(claimAt({ 'https://x.y/roles': 'a', 'https://x': { 'y/roles': 'b' } }, 'https://x.y/roles')).toBe('a');
-    expect(claimAt({}, 'constructor.name')).toBeUndefined();
+  it('resolves a dotted claim name as a literal key first, and then as a path', () => {
+    expect(getClaim({ realm_access: { roles: ['a'] } }, 'realm_access.roles')).toEqual(['a']);
+    expect(getClaim({ 'https://x.y/roles': 'a', 'https://x': { 'y/roles': 'b' } }, 'https://x.y/roles')).toBe('a');
+    expect(getClaim({}, 'constructor.name')).toBeUndefined();
   });
 });
 
-describe('the name of a person', () => {
+describe('deriving names from claims', () => {
   it.each<[object, string]>([
     [{ preferred_username: 'Ada.Lovelace' }, 'ada.lovelace'],
     [{ email: 'ada@example.com' }, 'ada@example.com'],
     [{ preferred_username: '  ', name: 'Zoë O’Brien' }, 'zoe-o-brien'],
     [{ preferred_username: '李四', email: 'li@example.com' }, 'li@example.com'],
     [{}, 'user'],
-  ])('of %j is %s', (claims, name) => expect(userNameOf({ ...claims })).toBe(name));
+  ])('derives from %j the username %s', (claims, name) => expect(deriveUserName({ ...claims })).toBe(name));
 
-  it('is always a user name, with room for what is put behind it', () => {
+  it('always derives a valid username that leaves space for a suffix', () => {
     fc.assert(
       fc.property(fc.string({ unit: 'binary' }), (text) => {
-        expect(UserNameSchema.safeParse(`${userNameOf({ preferred_username: text })}-1234567`).success).toBe(true);
+        expect(UserNameSchema.safeParse(`${deriveUserName({ preferred_username: text })}-1234567`).success).toBe(true);
       }),
     );
   });
 
-  it('is shown as the provider tells it, unless it disguises what stands around it', () => {
-    expect(displayNameOf({ name: ' Ada Lovelace ' })).toBe('Ada Lovelace');
+  it('uses the name claim as the display name only if it is valid', () => {
+    expect(deriveDisplayName({ name: ' Ada Lovelace ' })).toBe('Ada Lovelace');
     for (const name of ['', 'a\u202eb', 'a\nb', 'x'.repeat(81), 7, undefined])
-      expect(displayNameOf({ name })).toBeNull();
+      expect(deriveDisplayName({ name })).toBeNull();
   });
 });

@@ -1,53 +1,58 @@
-/** What the claims of the identity provider mean here: a role, a name to sign in by, a name to call somebody by. Pure. */
+/** Derives a role, a username and a display name from the claims of an OIDC identity provider. */
 import { ROLES, type Role } from '@quorate/core/access/role';
 import { DisplayNameSchema } from '@quorate/core/access/user-name';
 import type { OidcConfig } from '@quorate/core/config/oidc-schema';
 
 export type Claims = Readonly<Record<string, unknown>>;
 
-/** A claim by its name as it is, else by the path that its dots make; undefined when there is none. */
-export const claimAt = (claims: Claims, name: string): unknown => {
+/** Looks up a claim by its literal name first, and then as a dot-separated path. Returns undefined if it is missing. */
+export const getClaim = (claims: Claims, name: string): unknown => {
   if (Object.hasOwn(claims, name)) return claims[name];
-  let at: unknown = claims;
-  for (const part of name.split('.')) {
-    if (typeof at !== 'object' || at === null || !Object.hasOwn(at, part)) return undefined;
-    at = (at as Claims)[part];
+  let current: unknown = claims;
+  for (const segment of name.split('.')) {
+    if (typeof current !== 'object' || current === null || !Object.hasOwn(current, segment)) return undefined;
+    current = (current as Claims)[segment];
   }
-  return at;
+  return current;
 };
 
-/** The highest role that the claim is mapped to, else the default role; null: nobody said that this person may come in. */
-export const roleOf = (
+/**
+ * Returns the highest role that `role_map` assigns to the role claim, or else the default role. Returns null if neither
+ * applies, in which case the user may not sign in.
+ */
+export const resolveRole = (
   claims: Claims,
   config: Pick<OidcConfig, 'role_claim' | 'role_map' | 'default_role'>,
 ): Role | null => {
-  const claim = claimAt(claims, config.role_claim);
+  const claim = getClaim(claims, config.role_claim);
   const values = new Set(Array.isArray(claim) ? claim : [claim]);
   const mapped = Object.entries(config.role_map ?? {}).flatMap(([value, role]) => (values.has(value) ? [role] : []));
   return ROLES.findLast((role) => mapped.includes(role)) ?? config.default_role ?? null;
 };
 
-/** Room for what is put behind a name that somebody has already. */
-const NAME_LENGTH = 56;
+/** The maximum length of a derived username. It leaves space for the suffix that is added if the name is taken. */
+const MAX_NAME_LENGTH = 56;
 
-/** A user name made of what the provider calls the person. Never decides who somebody is: only the subject does. */
-export const userNameOf = (claims: Claims): string => {
+/**
+ * Derives a valid username from the claims. The username never identifies the user at sign-in. Only the subject does.
+ */
+export const deriveUserName = (claims: Claims): string => {
   for (const name of ['preferred_username', 'email', 'nickname', 'name']) {
     const text = claims[name];
     if (typeof text !== 'string') continue;
-    const plain = text
+    const sanitized = text
       .normalize('NFKD')
       .replaceAll(/\p{M}/gu, '')
       .toLowerCase()
       .replaceAll(/[^a-z0-9._@-]+/g, '-')
       .replace(/^[^a-z0-9]+/, '')
-      .slice(0, NAME_LENGTH)
+      .slice(0, MAX_NAME_LENGTH)
       .replace(/[^a-z0-9]+$/, '');
-    if (plain !== '') return plain;
+    if (sanitized !== '') return sanitized;
   }
   return 'user';
 };
 
-/** Null when the provider tells none that can be shown. */
-export const displayNameOf = (claims: Claims): string | null =>
+/** Returns the `name` claim, or null if it is missing or not a valid display name. */
+export const deriveDisplayName = (claims: Claims): string | null =>
   DisplayNameSchema.safeParse(claims['name']).data ?? null;

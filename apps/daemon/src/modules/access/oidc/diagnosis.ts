@@ -1,20 +1,22 @@
 /**
- * Logs why a sign-in was rejected, so that an administrator can fix the cause from the log alone. The caller is not
- * signed in and gets only a general message. Tokens, authorization codes, tickets and the client secret are never logged.
+ * Logs why an OIDC sign-in was rejected, so that an administrator can fix the cause from the log alone. The caller is
+ * not signed in and gets only a general message. Tokens, authorization codes, tickets and the client secret are never
+ * logged.
  */
 import type { OidcConfig } from '@quorate/core/config/oidc-schema';
 import type { Logger } from '@quorate/kit/logger';
-import { type Claims, claimAt, userNameOf } from './claims';
+import { type Claims, deriveUserName, getClaim } from './claims';
 
-type Facts = Readonly<Record<string, unknown>>;
+type LogFields = Readonly<Record<string, unknown>>;
 
+/** The explanation of a rejected sign-in, as it appears in the log. */
 export type Diagnosis = {
   readonly reason: string;
   /** What the provider or the browser sent. */
-  readonly received?: Facts;
+  readonly received?: LogFields;
   /** What the configuration or the protocol requires. */
-  readonly expected?: Facts;
-  /** What to change. */
+  readonly expected?: LogFields;
+  /** What the administrator should change. */
   readonly hint: string;
 };
 
@@ -22,21 +24,21 @@ const MAX_TEXT_LENGTH = 300;
 const MAX_LIST_LENGTH = 100;
 const MAX_DEPTH = 3;
 
-/** Writes one warning. Received values are shortened, because others control them. */
+/** Logs a rejected sign-in as one warning. Received values are truncated, because they are untrusted input. */
 export const logRejection = (logger: Pick<Logger, 'warn'>, diagnosis: Diagnosis): void =>
-  logger.warn({ ...diagnosis, received: shorten(diagnosis.received, 0) }, 'sign-in at the identity provider failed');
+  logger.warn({ ...diagnosis, received: truncate(diagnosis.received, 0) }, 'sign-in at the identity provider failed');
 
 /** Explains why the claims of a user map to no role. Of the other claims, only the names are logged. */
 export const diagnoseMissingRole = (
   claims: Claims,
   config: Pick<OidcConfig, 'role_claim' | 'role_map' | 'scopes'>,
 ): Diagnosis => {
-  const value = claimAt(claims, config.role_claim);
+  const value = getClaim(claims, config.role_claim);
   const mapped = Object.keys(config.role_map ?? {});
-  const facts = {
+  const fields = {
     received: {
       subject: claims['sub'],
-      user: userNameOf(claims),
+      user: deriveUserName(claims),
       values: value ?? null,
       claimNames: Object.keys(claims),
     },
@@ -44,32 +46,32 @@ export const diagnoseMissingRole = (
   };
   if (value !== undefined)
     return {
-      ...facts,
+      ...fields,
       reason: `no value of the claim "${config.role_claim}" is listed in access.oidc.role_map`,
       hint: 'Add a received value to access.oidc.role_map (case and slashes must match), add the user to a listed group, or set access.oidc.default_role.',
     };
   // Distributed claims: OpenID Connect Core 1.0, 5.6.2. Microsoft Entra ID uses them for users with many groups.
-  if (claimAt(claims, `_claim_names.${config.role_claim}`) !== undefined)
+  if (getClaim(claims, `_claim_names.${config.role_claim}`) !== undefined)
     return {
-      ...facts,
+      ...fields,
       reason: `the provider sent a reference to the claim "${config.role_claim}" instead of its values`,
       hint: 'Configure the provider to send only the groups that are assigned to this client, or to send roles.',
     };
   return {
-    ...facts,
+    ...fields,
     reason: `the claim "${config.role_claim}" is missing from the ID token and the userinfo response`,
     hint: 'Set access.oidc.role_claim to one of the received claims, or add the scope that provides the claim to access.oidc.scopes.',
   };
 };
 
-const shorten = (value: unknown, depth: number): unknown => {
+const truncate = (value: unknown, depth: number): unknown => {
   if (typeof value === 'string') return value.length > MAX_TEXT_LENGTH ? `${value.slice(0, MAX_TEXT_LENGTH)}…` : value;
   if (typeof value !== 'object' || value === null) return value;
   if (depth >= MAX_DEPTH) return '…';
   if (!Array.isArray(value)) {
     const entries = Object.entries(value).slice(0, MAX_LIST_LENGTH);
-    return Object.fromEntries(entries.map(([key, item]) => [shorten(key, depth), shorten(item, depth + 1)]));
+    return Object.fromEntries(entries.map(([key, item]) => [truncate(key, depth), truncate(item, depth + 1)]));
   }
-  const items = value.slice(0, MAX_LIST_LENGTH).map((item) => shorten(item, depth + 1));
+  const items = value.slice(0, MAX_LIST_LENGTH).map((item) => truncate(item, depth + 1));
   return value.length > MAX_LIST_LENGTH ? [...items, `… and ${value.length - MAX_LIST_LENGTH} more`] : items;
 };

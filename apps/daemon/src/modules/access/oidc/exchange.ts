@@ -1,9 +1,10 @@
 /**
- * The way to the identity provider and back: begun at one replica with a ticket, ended at any, once. Who came back is told; what follows from it is for
- * the sign-in and the link to say. See DESIGN.md for the order of the steps.
+ * The OIDC authorization code flow, which both sign-in and account linking use. One replica starts the flow and gives
+ * the browser an encrypted ticket. Any replica can complete the flow, but only once. The result is a verified identity,
+ * and the caller decides what to do with it. DESIGN.md explains the order of the steps.
  */
 
-import { addressOf } from '@quorate/client/endpoints';
+import { normalizeEndpointUrl } from '@quorate/client/endpoints';
 import type { Role } from '@quorate/core/access/role';
 import type { OidcConfig } from '@quorate/core/config/oidc-schema';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -11,99 +12,119 @@ import type { Clock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
 import type { Logger } from '@quorate/kit/logger';
 import type { ProxySettings } from '@quorate/kit/proxy-settings';
-import type { AccessKeyPort } from '../sessions/signed-secrets';
+import type { AccessKeyGetter } from '../sessions/signed-secrets';
 import type { SessionsStore } from '../sessions/store';
-import { roleOf } from './claims';
+import { resolveRole } from './claims';
 import { diagnoseMissingRole, logRejection } from './diagnosis';
-import { createProvider, type Person } from './provider';
-import { openTicket, sealTicket, TICKET_MS, type Ticket } from './ticket';
+import { createProviderClient, type OidcIdentity } from './provider';
+import { decryptTicket, encryptTicket, type OidcTicket, TICKET_MS } from './ticket';
 
 type ExchangeDeps = {
-  /** Undefined: there is no provider. */
+  /** The identity provider's configuration, or undefined if single sign-on is disabled. */
   readonly config: OidcConfig | undefined;
-  /** Public addresses of all replicas: the only ones that the provider may send a browser back to. */
+  /** The public URLs of all replicas. The provider may redirect the browser only to these. */
   readonly publicUrls: () => readonly string[];
   readonly proxySettings: ProxySettings;
-  readonly sessions: Pick<SessionsStore, 'spend'>;
-  readonly key: AccessKeyPort;
+  readonly sessions: Pick<SessionsStore, 'markUsed'>;
+  readonly key: AccessKeyGetter;
   readonly clock: Clock;
   readonly logger: Logger;
 };
-/** What the browser brings back. */
-export type Finish = { readonly callbackUrl: string; readonly ticket: string };
-/** An answer that belongs to its ticket; nothing is used up yet. */
-export type Answer = { readonly ticket: Ticket; readonly search: string };
-/** Somebody whom the provider vouches for, and the role that its claims give. */
-export type Known = { readonly person: Person; readonly role: Role };
+/** What the browser sends to complete the flow: the URL to which the provider redirected it, and its ticket. */
+export type CallbackInput = { readonly callbackUrl: string; readonly ticket: string };
+/** A provider response (its query string) that matches its ticket and has not been redeemed yet. */
+export type ProviderResponse = { readonly ticket: OidcTicket; readonly search: string };
+/** An identity that the provider has authenticated, and the role from its claims. */
+export type AuthorizedIdentity = { readonly identity: OidcIdentity; readonly role: Role };
 
-/** A ticket is remembered as used for longer than it is good, clocks that differ included. */
-const SPENT_SECONDS = (2 * TICKET_MS) / 1_000;
+/** How long a used ticket is remembered. This is twice its lifetime, to allow for clock skew. */
+const USED_TICKET_SECONDS = (2 * TICKET_MS) / 1_000;
 /** Anyone can start a sign-in without being throttled, so rejected starts are logged at this interval at most. */
 const START_LOG_INTERVAL_MS = 5_000;
-const PATH = '/sign-in';
+const SIGN_IN_PATH = '/sign-in';
 
-export const createExchange = (deps: ExchangeDeps) => {
+/** Creates the authorization code flow for the configured identity provider. */
+export const createOidcExchange = (deps: ExchangeDeps) => {
   const { config } = deps;
   const provider =
     config === undefined
       ? null
-      : createProvider({ config, clock: deps.clock, logger: deps.logger, proxySettings: deps.proxySettings });
-  const requireOwnAddress = createAddressCheck(deps);
-  const name = `${config?.issuer} ${config?.client_id}`;
+      : createProviderClient({ config, clock: deps.clock, logger: deps.logger, proxySettings: deps.proxySettings });
+  const requireReplicaUrl = createAddressCheck(deps);
+  const providerId = `${config?.issuer} ${config?.client_id}`;
   return {
-    /** What people call the provider; null: there is none. */
+    /** The display name of the provider, or null if none is configured. */
     label: config?.label ?? null,
 
-    /** Writes nothing. `linksFor`: see the ticket. Throws OIDC_UNAVAILABLE, INVALID_INPUT, LEARNER_READ_ONLY. */
+    /**
+     * Returns the provider's authorization URL and the encrypted ticket, without writing to etcd. `linksFor` is the ID
+     * of the session whose account is being linked, or null for a sign-in.
+     *
+     * @throws AppError `OIDC_UNAVAILABLE`, `INVALID_INPUT` for a foreign callback URL or return path, or
+     *   `LEARNER_READ_ONLY`.
+     */
     start: async (
       input: { returnTo: string; callbackUrl: string; linksFor: string | null },
       signal: AbortSignal,
     ): Promise<{ url: string; ticket: string }> => {
-      if (provider === null) throw noProvider();
-      const ticket: Ticket = {
+      if (provider === null) throw noProviderError();
+      const ticket: OidcTicket = {
         state: randomHex(16),
         nonce: randomHex(16),
         verifier: randomHex(32),
-        redirectUri: requireOwnAddress(input.callbackUrl),
-        returnTo: requireOwnPath(input.returnTo),
+        redirectUri: requireReplicaUrl(input.callbackUrl),
+        returnTo: requireDashboardPath(input.returnTo),
         linksFor: input.linksFor,
         expiresAtMs: deps.clock.now() + TICKET_MS,
       };
-      const sealed = sealTicket(deps.key, name, ticket);
-      return { url: await provider.authorizationUrl(ticket, signal), ticket: sealed };
+      const encryptedTicket = encryptTicket(deps.key, providerId, ticket);
+      return { url: await provider.authorizationUrl(ticket, signal), ticket: encryptedTicket };
     },
 
-    /** Throws OIDC_REFUSED, OIDC_UNAVAILABLE, LEARNER_READ_ONLY. */
-    open: (input: Finish): Answer => {
-      if (provider === null) throw noProvider();
-      const ticket = openTicket(deps, { provider: name, ticket: input.ticket, nowMs: deps.clock.now() });
-      return { ticket, search: answerIn(deps, input.callbackUrl, ticket) };
+    /**
+     * Decrypts the ticket and checks that the provider's response belongs to it.
+     *
+     * @throws AppError `OIDC_REFUSED`, `OIDC_UNAVAILABLE` or `LEARNER_READ_ONLY`.
+     */
+    verifyResponse: (input: CallbackInput): ProviderResponse => {
+      if (provider === null) throw noProviderError();
+      const ticket = decryptTicket(deps, { provider: providerId, ticket: input.ticket, nowMs: deps.clock.now() });
+      return { ticket, search: extractResponseQuery(deps, input.callbackUrl, ticket) };
     },
 
-    /** Uses the answer up. Throws OIDC_REFUSED, also for somebody whom no group lets in, OIDC_UNAVAILABLE, NO_QUORUM. */
-    redeem: async ({ ticket, search }: Answer, signal: AbortSignal): Promise<Known> => {
-      if (provider === null || config === undefined) throw noProvider();
-      await spend(deps, ticket, signal);
-      const person = await provider.redeem(ticket, search, signal);
-      const role = roleOf(person.claims, config);
-      if (role !== null) return { person, role };
-      logRejection(deps.logger, diagnoseMissingRole(person.claims, config));
+    /**
+     * Marks the ticket as used and exchanges the authorization code for the user's identity.
+     *
+     * @throws AppError `OIDC_REFUSED` (also if the claims map to no role), `OIDC_UNAVAILABLE` or `NO_QUORUM`.
+     */
+    redeem: async ({ ticket, search }: ProviderResponse, signal: AbortSignal): Promise<AuthorizedIdentity> => {
+      if (provider === null || config === undefined) throw noProviderError();
+      await markTicketUsed(deps, ticket, signal);
+      const identity = await provider.redeem(ticket, search, signal);
+      const role = resolveRole(identity.claims, config);
+      if (role !== null) return { identity, role };
+      logRejection(deps.logger, diagnoseMissingRole(identity.claims, config));
       throw new AppError('OIDC_REFUSED', {
         message: 'you signed in at the identity provider, but none of your groups has a role in this cluster',
         hint: 'Ask an administrator for access. The log of this replica lists the groups that the identity provider sent and the groups that were expected.',
       });
     },
 
-    /** Where a browser ends its session at the provider; null where the provider has no such address, or does not tell in time. */
+    /** Returns the provider's sign-out URL, or null if the provider has none or does not respond in time. */
     signOutUrl: async (idToken: string | null, signal: AbortSignal): Promise<string | null> =>
       provider?.signOutUrl(idToken, signal) ?? null,
   };
 };
-export type Exchange = ReturnType<typeof createExchange>;
+export type OidcExchange = ReturnType<typeof createOidcExchange>;
 
-/** Before anything is asked of the provider: a second use, wherever and whenever, finds it used. */
-const spend = async ({ sessions, logger }: ExchangeDeps, { state }: Ticket, signal: AbortSignal): Promise<void> => {
-  if (await sessions.spend({ id: `oidc-${state}`, by: randomHex(16), ttlSeconds: SPENT_SECONDS }, { signal })) return;
+/** Marks the ticket as used before the provider is contacted, so that a second use fails on every replica. */
+const markTicketUsed = async (
+  { sessions, logger }: ExchangeDeps,
+  { state }: OidcTicket,
+  signal: AbortSignal,
+): Promise<void> => {
+  if (await sessions.markUsed({ id: `oidc-${state}`, by: randomHex(16), ttlSeconds: USED_TICKET_SECONDS }, { signal }))
+    return;
   logRejection(logger, {
     reason: 'the response from the identity provider was already used',
     hint: 'The page was reloaded or the response was replayed. Sign in again.',
@@ -111,8 +132,16 @@ const spend = async ({ sessions, logger }: ExchangeDeps, { state }: Ticket, sign
   throw new AppError('OIDC_REFUSED', { message: 'this sign-in response from the identity provider was already used' });
 };
 
-/** The query that the provider sent along. Throws OIDC_REFUSED for an answer to another sign-in, or at another address. */
-const answerIn = ({ logger }: ExchangeDeps, callbackUrl: string, { redirectUri, state }: Ticket): string => {
+/**
+ * Returns the query string of the provider's response.
+ *
+ * @throws AppError `OIDC_REFUSED` if the state or the origin does not match the ticket.
+ */
+const extractResponseQuery = (
+  { logger }: ExchangeDeps,
+  callbackUrl: string,
+  { redirectUri, state }: OidcTicket,
+): string => {
   const url = URL.canParse(callbackUrl) ? new URL(callbackUrl) : null;
   const origin = new URL(redirectUri).origin;
   const stateMatches = url?.searchParams.getAll('state').join(' ') === state;
@@ -128,12 +157,12 @@ const answerIn = ({ logger }: ExchangeDeps, callbackUrl: string, { redirectUri, 
   });
 };
 
-/** The check returns the redirect URI if it belongs to a replica, and throws INVALID_INPUT otherwise. */
+/** Creates a function that returns a redirect URI if it belongs to a replica, and throws `INVALID_INPUT` otherwise. */
 const createAddressCheck = ({ publicUrls, clock, logger }: ExchangeDeps) => {
   let nextLogAtMs = Number.NEGATIVE_INFINITY;
   return (callbackUrl: string): string => {
     const url = URL.canParse(callbackUrl) ? new URL(callbackUrl) : null;
-    const allowed = publicUrls().map((known) => `${addressOf(known)}${PATH}`);
+    const allowed = publicUrls().map((publicUrl) => `${normalizeEndpointUrl(publicUrl)}${SIGN_IN_PATH}`);
     if (url !== null && allowed.includes(url.href)) return url.href;
     if (clock.monotonic() >= nextLogAtMs) {
       nextLogAtMs = clock.monotonic() + START_LOG_INTERVAL_MS;
@@ -150,13 +179,19 @@ const createAddressCheck = ({ publicUrls, clock, logger }: ExchangeDeps) => {
   };
 };
 
-/** A path of our page, and nothing that a browser reads as another host. Throws INVALID_INPUT. */
-const requireOwnPath = (path: string): string => {
+/**
+ * Validates and normalizes the dashboard path to return to, which prevents open redirects.
+ *
+ * @throws AppError `INVALID_INPUT` if a browser could interpret the path as a URL on another host.
+ */
+const requireDashboardPath = (path: string): string => {
   const base = 'http://page.invalid';
   const url = /^\/(?![/\\])/.test(path) && URL.canParse(path, base) ? new URL(path, base) : null;
-  const own = `${url?.pathname}${url?.search}${url?.hash}`;
-  if (url?.origin === base && /^\/(?!\/)/.test(own)) return own.startsWith(PATH) ? '/' : own;
+  const normalized = `${url?.pathname}${url?.search}${url?.hash}`;
+  if (url?.origin === base && /^\/(?!\/)/.test(normalized))
+    return normalized.startsWith(SIGN_IN_PATH) ? '/' : normalized;
   throw new AppError('INVALID_INPUT', { message: 'returnTo must be a path within the dashboard' });
 };
 
-const noProvider = (): AppError => new AppError('OIDC_UNAVAILABLE', { message: 'no identity provider is configured' });
+const noProviderError = (): AppError =>
+  new AppError('OIDC_UNAVAILABLE', { message: 'no identity provider is configured' });

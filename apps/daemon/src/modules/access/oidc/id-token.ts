@@ -1,22 +1,35 @@
-/** The ID token that a session began with, kept to tell the provider who signs out there. It opens nothing here, and names people: so it is sealed. */
+/**
+ * Encrypts the ID token with which an OIDC session started. The token is kept as the `id_token_hint` for signing out at
+ * the provider. It grants no access to Quorate, but it contains personal data.
+ */
 import { isAppError } from '@quorate/core/errors/app-error';
-import { type AccessKeyPort, requireKey } from '../sessions/signed-secrets';
-import type { SessionRow } from '../sessions/store';
+import { type AccessKeyGetter, requireKey } from '../sessions/signed-secrets';
+import type { SessionRecord } from '../sessions/store';
 
-/** Throws LEARNER_READ_ONLY. */
-export const sealIdToken = (key: AccessKeyPort, sessionId: string, idToken: string): string =>
-  requireKey(key).sealer.seal(idToken, contextOf(sessionId));
+/**
+ * Encrypts an ID token for storage in the given session.
+ *
+ * @throws AppError `LEARNER_READ_ONLY` if this replica does not have the cluster key.
+ */
+export const encryptIdToken = (key: AccessKeyGetter, sessionId: string, idToken: string): string =>
+  requireKey(key).cipher.encrypt(idToken, encryptionContext(sessionId));
 
-/** Null where there is none, or none that can be opened any more: the provider then asks who it is. */
-export const openIdToken = (key: AccessKeyPort, { id, idToken }: Pick<SessionRow, 'id' | 'idToken'>): string | null => {
-  const held = key();
-  if (idToken === undefined || held === null) return null;
+/**
+ * Decrypts the ID token of a session. Returns null if there is none or it cannot be decrypted, in which case the
+ * sign-out URL has no hint.
+ */
+export const decryptIdToken = (
+  key: AccessKeyGetter,
+  { id, idToken }: Pick<SessionRecord, 'id' | 'idToken'>,
+): string | null => {
+  const clusterKey = key();
+  if (idToken === undefined || clusterKey === null) return null;
   try {
-    return held.sealer.open(idToken, contextOf(id)).toString('utf8');
+    return clusterKey.cipher.decrypt(idToken, encryptionContext(id)).toString('utf8');
   } catch (error) {
     if (isAppError(error, 'DECRYPTION_FAILED')) return null;
     throw error;
   }
 };
 
-const contextOf = (sessionId: string): string => `id-token/${sessionId}`;
+const encryptionContext = (sessionId: string): string => `id-token/${sessionId}`;

@@ -1,23 +1,25 @@
+// Tests account linking and sign-out with two in-process replicas, a real etcd server and a real OIDC provider.
+
 import { OidcConfigSchema } from '@quorate/core/config/oidc-schema';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { Actor } from '../../../platform/rpc/actor';
 import {
-  callerAt,
-  change,
-  codeOf,
+  authenticateOn,
+  CLIENT_ORIGIN,
   createTestReplicas,
-  HERE,
-  HOST,
-  NEVER,
+  errorCodeOf,
+  LOCAL_ADMIN,
+  NEVER_ABORTED,
   PASSWORD,
+  requestBy,
   type TestReplica,
   type TestReplicas,
-} from '../testing/two-replicas';
+} from '../testing/test-replicas';
 import { CLIENT, startTestProvider, type TestProvider } from './testing/test-provider';
 
-const PUBLIC = ['http://127.0.39.31:8080', 'http://127.0.39.32:8080'];
-const CALLBACK = `${PUBLIC[0]}/sign-in`;
+const PUBLIC_URLS = ['http://127.0.39.31:8080', 'http://127.0.39.32:8080'];
+const CALLBACK = `${PUBLIC_URLS[0]}/sign-in`;
 
 let server: TestEtcd;
 let replicas: TestReplicas;
@@ -26,28 +28,29 @@ beforeAll(async () => {
   server = await startTestEtcd({ address: '127.0.39.14' });
   replicas = createTestReplicas(server.client);
   provider = await startTestProvider({ host: '127.0.39.15', redirectUris: [CALLBACK] });
-  provider.people.set('lovelace', { groups: ['staff'], preferred_username: 'lovelace' });
-  provider.people.set('bob', { groups: ['staff'], preferred_username: 'bob' });
-  provider.people.set('eve', { groups: ['visitors'], preferred_username: 'eve' });
+  provider.claimsByLogin.set('lovelace', { groups: ['staff'], preferred_username: 'lovelace' });
+  provider.claimsByLogin.set('bob', { groups: ['staff'], preferred_username: 'bob' });
+  provider.claimsByLogin.set('eve', { groups: ['visitors'], preferred_username: 'eve' });
 });
 afterAll(async () => {
   await provider?.stop();
   await server?.stop();
 });
 
-let one: TestReplica;
-let two: TestReplica;
+let replica1: TestReplica;
+let replica2: TestReplica;
 let ada: Actor;
 beforeEach(async () => {
-  one = await start('n1');
-  two = await start('n2');
-  ada = callerAt(one, (await replicas.setUp(one)).answer.accessToken);
+  replica1 = await start('n1');
+  replica2 = await start('n2');
+  ada = authenticateOn(replica1, (await replicas.setUp(replica1)).response.accessToken);
 });
 afterEach(() => replicas.clear());
 
 const start = (name: string, issuer = provider.issuer): Promise<TestReplica> =>
   replicas.start(name, {
-    replicas: () => PUBLIC.map((publicUrl, at) => ({ name: `n${at + 1}`, publicUrl, isSelf: name === `n${at + 1}` })),
+    replicas: () =>
+      PUBLIC_URLS.map((publicUrl, index) => ({ name: `n${index + 1}`, publicUrl, isSelf: name === `n${index + 1}` })),
     oidc: OidcConfigSchema.parse({
       ...CLIENT,
       issuer,
@@ -56,161 +59,214 @@ const start = (name: string, issuer = provider.issuer): Promise<TestReplica> =>
       role_map: { staff: 'operator' },
     }),
   });
-const begin = (who = ada, password = PASSWORD) =>
-  one.room.account.beginIdentityLink({ password, callbackUrl: CALLBACK }, change(who));
-/** The whole way: begun at one replica, ended at the other. */
-const link = async (login: string, who = ada) => {
-  const { url, ticket } = await begin(who);
-  return two.room.account.confirmIdentityLink({ callbackUrl: await provider.visit(url, login), ticket }, change(who));
+const startLink = (actor = ada, password = PASSWORD) =>
+  replica1.service.account.beginIdentityLink({ password, callbackUrl: CALLBACK }, requestBy(actor));
+/** Links an identity, starting on the first replica and finishing on the second. */
+const link = async (login: string, actor = ada) => {
+  const { url, ticket } = await startLink(actor);
+  return replica2.service.account.confirmIdentityLink(
+    { callbackUrl: await provider.visit(url, login), ticket },
+    requestBy(actor),
+  );
 };
-const signInAtProvider = async (login: string, at = one) => {
-  const { url, ticket } = await at.room.session.oidcStart({ returnTo: '/', callbackUrl: CALLBACK }, NEVER);
-  return at.room.session.oidcFinish({ callbackUrl: await provider.visit(url, login), ticket }, HERE, NEVER);
+const signInAtProvider = async (login: string, replica = replica1) => {
+  const { url, ticket } = await replica.service.session.oidcStart(
+    { returnTo: '/', callbackUrl: CALLBACK },
+    NEVER_ABORTED,
+  );
+  return replica.service.session.oidcFinish(
+    { callbackUrl: await provider.visit(url, login), ticket },
+    CLIENT_ORIGIN,
+    NEVER_ABORTED,
+  );
 };
-const signIn = () => one.room.session.signIn({ userName: 'ada', password: PASSWORD }, HERE, NEVER);
+const signIn = () =>
+  replica1.service.session.signIn({ userName: 'ada', password: PASSWORD }, CLIENT_ORIGIN, NEVER_ABORTED);
 
-describe('an account that is linked to an identity', () => {
-  it('opens with either, keeps its role, and is shown as linked', async () => {
-    const { change: written } = await link('lovelace');
-    expect(written).toMatchObject({
+describe('an account that is linked to an OIDC identity', () => {
+  it('can sign in with either method, keeps its role and is shown as linked', async () => {
+    const { change: auditChange } = await link('lovelace');
+    expect(auditChange).toMatchObject({
       target: 'ada',
       before: { oidcSubject: null },
       after: { oidcSubject: `${provider.issuer} lovelace` },
     });
     const signedIn = await signInAtProvider('lovelace');
-    expect(signedIn.answer.user).toMatchObject({
+    expect(signedIn.response.user).toMatchObject({
       id: ada.id,
       userName: 'ada',
       role: 'admin',
       hasPassword: true,
       hasIdentity: true,
     });
-    expect((await signIn()).answer.user.id).toBe(ada.id);
-    expect(one.room.users.get(ada.id ?? '')).toMatchObject({
+    expect((await signIn()).response.user.id).toBe(ada.id);
+    expect(replica1.service.users.get(ada.id ?? '')).toMatchObject({
       oidcSubject: `${provider.issuer} lovelace`,
       hasPassword: true,
     });
   });
 
-  it('has no other session left than the one that made the link, and none again when it is undone', async () => {
-    const elsewhere = callerAt(one, (await signIn()).answer.accessToken);
+  it('has its other sessions revoked when it is linked and when it is unlinked', async () => {
+    const otherSession = authenticateOn(replica1, (await signIn()).response.accessToken);
     expect((await link('lovelace')).revoked).toBe(1);
-    expect(await codeOf(() => one.room.session.refresh(elsewhere, NEVER))).toBe('SESSION_EXPIRED');
-    const byProvider = callerAt(one, (await signInAtProvider('lovelace')).answer.accessToken);
-    expect((await one.room.account.removeIdentityLink({ password: PASSWORD }, change(ada))).revoked).toBe(1);
-    expect(await codeOf(() => one.room.session.refresh(byProvider, NEVER))).toBe('SESSION_EXPIRED');
-    expect((await one.room.session.refresh(ada, NEVER)).answer.user.hasIdentity).toBe(false);
-    // The identity leads to nobody now: whoever comes with it is somebody new.
-    expect((await signInAtProvider('lovelace')).answer.user.userName).toBe('lovelace');
+    expect(await errorCodeOf(() => replica1.service.session.refresh(otherSession, NEVER_ABORTED))).toBe(
+      'SESSION_EXPIRED',
+    );
+    const byProvider = authenticateOn(replica1, (await signInAtProvider('lovelace')).response.accessToken);
+    expect((await replica1.service.account.removeIdentityLink({ password: PASSWORD }, requestBy(ada))).revoked).toBe(1);
+    expect(await errorCodeOf(() => replica1.service.session.refresh(byProvider, NEVER_ABORTED))).toBe(
+      'SESSION_EXPIRED',
+    );
+    expect((await replica1.service.session.refresh(ada, NEVER_ABORTED)).response.user.hasIdentity).toBe(false);
+    // The identity is no longer linked, so signing in with it creates a new user.
+    expect((await signInAtProvider('lovelace')).response.user.userName).toBe('lovelace');
   });
 
-  it('is linked to nothing any more once an administrator resets its password', async () => {
+  it('is unlinked when an administrator resets its password', async () => {
     await link('lovelace');
-    const { user } = await two.room.users.resetPassword({ id: ada.id ?? '', disableTwoFactor: false }, change(HOST));
+    const { user } = await replica2.service.users.resetPassword(
+      { id: ada.id ?? '', disableTwoFactor: false },
+      requestBy(LOCAL_ADMIN),
+    );
     expect(user.oidcSubject).toBeNull();
-    expect((await signInAtProvider('lovelace')).answer.user.id).not.toBe(ada.id);
+    expect((await signInAtProvider('lovelace')).response.user.id).not.toBe(ada.id);
   });
 
-  it('gets the same answer when the request that linked it is repeated', async () => {
-    const { url, ticket } = await begin();
+  it('accepts a retry of the request that linked it', async () => {
+    const { url, ticket } = await startLink();
     const input = { callbackUrl: await provider.visit(url, 'lovelace'), ticket };
-    await one.room.account.confirmIdentityLink(input, change(ada, { key: 'k' }));
-    expect(await two.room.account.confirmIdentityLink(input, change(ada, { key: 'k', isRepeat: true }))).toEqual({
+    await replica1.service.account.confirmIdentityLink(input, requestBy(ada, { key: 'k' }));
+    expect(
+      await replica2.service.account.confirmIdentityLink(input, requestBy(ada, { key: 'k', isRetry: true })),
+    ).toEqual({
       revoked: 0,
       change: null,
     });
   });
 });
 
-describe('a link is refused', () => {
-  it('without the password, or for an account that has one', async () => {
-    expect(await codeOf(() => begin(ada, 'not the password'))).toBe('SIGN_IN_REFUSED');
-    expect(await codeOf(() => begin(HOST))).toBe('FORBIDDEN');
+describe('rejected linking and unlinking', () => {
+  it('rejects a wrong password, a caller without an account, and an account that is already linked', async () => {
+    expect(await errorCodeOf(() => startLink(ada, 'not the password'))).toBe('SIGN_IN_REFUSED');
+    expect(await errorCodeOf(() => startLink(LOCAL_ADMIN))).toBe('FORBIDDEN');
     await link('lovelace');
-    expect(await codeOf(() => begin())).toBe('CONFLICT');
-    expect(await codeOf(() => one.room.account.removeIdentityLink({ password: 'not the password' }, change(ada)))).toBe(
-      'SIGN_IN_REFUSED',
+    expect(await errorCodeOf(() => startLink())).toBe('CONFLICT');
+    expect(
+      await errorCodeOf(() =>
+        replica1.service.account.removeIdentityLink({ password: 'not the password' }, requestBy(ada)),
+      ),
+    ).toBe('SIGN_IN_REFUSED');
+  });
+
+  it('rejects a linking ticket in another session and in a sign-in', async () => {
+    const { url, ticket } = await startLink();
+    const input = { callbackUrl: await provider.visit(url, 'lovelace'), ticket };
+    const other = authenticateOn(replica1, (await signIn()).response.accessToken);
+    expect(await errorCodeOf(() => replica1.service.account.confirmIdentityLink(input, requestBy(other)))).toBe(
+      'OIDC_REFUSED',
+    );
+    expect(await errorCodeOf(() => replica1.service.session.oidcFinish(input, CLIENT_ORIGIN, NEVER_ABORTED))).toBe(
+      'OIDC_REFUSED',
+    );
+    // Neither attempt consumed the ticket.
+    expect((await replica1.service.account.confirmIdentityLink(input, requestBy(ada))).change).not.toBeNull();
+  });
+
+  it('rejects a sign-in ticket', async () => {
+    const { url, ticket } = await replica1.service.session.oidcStart(
+      { returnTo: '/', callbackUrl: CALLBACK },
+      NEVER_ABORTED,
+    );
+    const input = { callbackUrl: await provider.visit(url, 'lovelace'), ticket };
+    expect(await errorCodeOf(() => replica1.service.account.confirmIdentityLink(input, requestBy(ada)))).toBe(
+      'OIDC_REFUSED',
     );
   });
 
-  it('in another session than the one that began it, and as a sign-in', async () => {
-    const { url, ticket } = await begin();
-    const input = { callbackUrl: await provider.visit(url, 'lovelace'), ticket };
-    const other = callerAt(one, (await signIn()).answer.accessToken);
-    expect(await codeOf(() => one.room.account.confirmIdentityLink(input, change(other)))).toBe('OIDC_REFUSED');
-    expect(await codeOf(() => one.room.session.oidcFinish(input, HERE, NEVER))).toBe('OIDC_REFUSED');
-    // Neither used it up.
-    expect((await one.room.account.confirmIdentityLink(input, change(ada))).change).not.toBeNull();
-  });
-
-  it('with the ticket of a sign-in', async () => {
-    const { url, ticket } = await one.room.session.oidcStart({ returnTo: '/', callbackUrl: CALLBACK }, NEVER);
-    const input = { callbackUrl: await provider.visit(url, 'lovelace'), ticket };
-    expect(await codeOf(() => one.room.account.confirmIdentityLink(input, change(ada)))).toBe('OIDC_REFUSED');
-  });
-
-  it('to an identity that another user has, and to one that may not come in', async () => {
+  it('rejects an identity that belongs to another user or has no role', async () => {
     await signInAtProvider('bob');
-    expect(await codeOf(() => link('bob'))).toBe('IDENTITY_TAKEN');
-    expect(await codeOf(() => link('eve'))).toBe('OIDC_REFUSED');
+    expect(await errorCodeOf(() => link('bob'))).toBe('IDENTITY_TAKEN');
+    expect(await errorCodeOf(() => link('eve'))).toBe('OIDC_REFUSED');
   });
 
-  it('to one of two users who link the same identity at the same moment', async () => {
-    const { user, password } = await one.room.users.create({ userName: 'grace', role: 'viewer' }, change(HOST));
-    const signedIn = await one.room.session.signIn({ userName: 'grace', password: password ?? '' }, HERE, NEVER);
-    const grace = callerAt(one, signedIn.answer.accessToken);
-    // Whoever gave that password knows it.
-    expect(await codeOf(() => begin(grace, password ?? ''))).toBe('PASSWORD_CHANGE_REQUIRED');
-    await one.room.account.changePassword({ current: password ?? '', next: 'seven red kites' }, change(grace));
-    const begun = [
-      { who: ada, at: one, ...(await begin()) },
-      { who: grace, at: two, ...(await begin(grace, 'seven red kites')) },
+  it('rejects one of two users who link the same identity concurrently', async () => {
+    const { user, password } = await replica1.service.users.create(
+      { userName: 'grace', role: 'viewer' },
+      requestBy(LOCAL_ADMIN),
+    );
+    const signedIn = await replica1.service.session.signIn(
+      { userName: 'grace', password: password ?? '' },
+      CLIENT_ORIGIN,
+      NEVER_ABORTED,
+    );
+    const grace = authenticateOn(replica1, signedIn.response.accessToken);
+    // The temporary password is also known to the administrator who set it.
+    expect(await errorCodeOf(() => startLink(grace, password ?? ''))).toBe('PASSWORD_CHANGE_REQUIRED');
+    await replica1.service.account.changePassword(
+      { current: password ?? '', next: 'seven red kites' },
+      requestBy(grace),
+    );
+    const startedLinks = [
+      { actor: ada, replica: replica1, ...(await startLink()) },
+      { actor: grace, replica: replica2, ...(await startLink(grace, 'seven red kites')) },
     ];
-    const tries = begun.map(async ({ who, at, url, ticket }) => {
+    const attempts = startedLinks.map(async ({ actor, replica, url, ticket }) => {
       const callbackUrl = await provider.visit(url, 'lovelace');
-      return codeOf(() => at.room.account.confirmIdentityLink({ callbackUrl, ticket }, change(who)));
+      return errorCodeOf(() => replica.service.account.confirmIdentityLink({ callbackUrl, ticket }, requestBy(actor)));
     });
-    expect((await Promise.all(tries)).sort()).toEqual(['IDENTITY_TAKEN', null]);
-    const linked = [ada.id ?? '', user.id].filter((id) => one.room.users.get(id).oidcSubject !== null);
+    expect((await Promise.all(attempts)).sort()).toEqual(['IDENTITY_TAKEN', null]);
+    const linked = [ada.id ?? '', user.id].filter((id) => replica1.service.users.get(id).oidcSubject !== null);
     expect(linked).toHaveLength(1);
   });
 
-  it('to be removed where it is the only way in', async () => {
-    const bob = callerAt(one, (await signInAtProvider('bob')).answer.accessToken);
-    expect(await codeOf(() => one.room.account.removeIdentityLink({ password: 'anything' }, change(bob)))).toBe(
-      'CONFLICT',
-    );
+  it('rejects unlinking an account that has no password', async () => {
+    const bob = authenticateOn(replica1, (await signInAtProvider('bob')).response.accessToken);
+    expect(
+      await errorCodeOf(() => replica1.service.account.removeIdentityLink({ password: 'anything' }, requestBy(bob))),
+    ).toBe('CONFLICT');
   });
 });
 
-describe('signing out', () => {
-  it('tells where the session at the provider ends too, for one that began there alone', async () => {
-    const bob = callerAt(one, (await signInAtProvider('bob')).answer.accessToken);
-    const { revoked, provider: there } = await two.room.session.end(bob, false, NEVER);
-    expect([revoked, there?.label]).toEqual([1, 'Example ID']);
-    const page = await fetch(there?.url ?? '');
+describe('sign-out', () => {
+  it("returns the provider's sign-out URL only for a session that started with OIDC", async () => {
+    const bob = authenticateOn(replica1, (await signInAtProvider('bob')).response.accessToken);
+    const { revoked, provider: providerSignOut } = await replica2.service.session.end(bob, false, NEVER_ABORTED);
+    expect([revoked, providerSignOut?.label]).toEqual([1, 'Example ID']);
+    const page = await fetch(providerSignOut?.url ?? '');
     expect([page.status, await page.text()]).toEqual([200, expect.stringContaining('/session/end/confirm')]);
-    expect(new URL(there?.url ?? '').searchParams.get('id_token_hint')).toBe(provider.idTokens.at(-1));
-    expect(await one.room.session.end(ada, false, NEVER)).toEqual({ revoked: 1, provider: null });
+    expect(new URL(providerSignOut?.url ?? '').searchParams.get('id_token_hint')).toBe(provider.idTokens.at(-1));
+    expect(await replica1.service.session.end(ada, false, NEVER_ABORTED)).toEqual({ revoked: 1, provider: null });
   });
 
-  it('offers nothing where the provider has no such address, and succeeds where it is gone', async () => {
-    const plain = await startTestProvider({ host: '127.0.39.16', redirectUris: [CALLBACK], endsSessions: false });
-    const at = await start('n3', plain.issuer);
-    const enter = async () => {
-      const { url, ticket } = await at.room.session.oidcStart({ returnTo: '/', callbackUrl: CALLBACK }, NEVER);
-      plain.people.set('bob', { groups: ['staff'] });
-      return callerAt(
-        at,
-        (await at.room.session.oidcFinish({ callbackUrl: await plain.visit(url, 'bob'), ticket }, HERE, NEVER)).answer
-          .accessToken,
+  it('succeeds without a URL if the provider has no sign-out endpoint or is down', async () => {
+    const providerWithoutSignOut = await startTestProvider({
+      host: '127.0.39.16',
+      redirectUris: [CALLBACK],
+      supportsSignOut: false,
+    });
+    const replica = await start('n3', providerWithoutSignOut.issuer);
+    const signInAsBob = async () => {
+      const { url, ticket } = await replica.service.session.oidcStart(
+        { returnTo: '/', callbackUrl: CALLBACK },
+        NEVER_ABORTED,
+      );
+      providerWithoutSignOut.claimsByLogin.set('bob', { groups: ['staff'] });
+      return authenticateOn(
+        replica,
+        (
+          await replica.service.session.oidcFinish(
+            { callbackUrl: await providerWithoutSignOut.visit(url, 'bob'), ticket },
+            CLIENT_ORIGIN,
+            NEVER_ABORTED,
+          )
+        ).response.accessToken,
       );
     };
-    const first = await enter();
-    const second = await enter();
-    expect(await at.room.session.end(first, false, NEVER)).toEqual({ revoked: 1, provider: null });
-    await plain.stop();
-    const fresh = await start('n4', plain.issuer);
-    expect(await fresh.room.session.end(second, false, NEVER)).toEqual({ revoked: 1, provider: null });
+    const first = await signInAsBob();
+    const second = await signInAsBob();
+    expect(await replica.service.session.end(first, false, NEVER_ABORTED)).toEqual({ revoked: 1, provider: null });
+    await providerWithoutSignOut.stop();
+    const fresh = await start('n4', providerWithoutSignOut.issuer);
+    expect(await fresh.service.session.end(second, false, NEVER_ABORTED)).toEqual({ revoked: 1, provider: null });
   });
 });

@@ -1,6 +1,7 @@
 /**
- * A user with a password gets a second way in: whoever the identity provider vouches for. Begun with the password, ended in the same session by the
- * browser tab that holds the ticket, and undone with the password again. Each ends all other sessions of the user, as a new password does.
+ * Links an OIDC identity to a user who has a password, so that the user can sign in with either. Linking and unlinking
+ * both require the password and revoke the user's other sessions. Linking must be completed in the same session, by the
+ * browser tab that holds the ticket.
  */
 
 import { AppError } from '@quorate/core/errors/app-error';
@@ -8,55 +9,66 @@ import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import type { ActorChange } from '../../../platform/rpc/actor';
 import type { AccessView } from '../authentication/access-view';
-import { saveWithNewEpoch } from '../sessions/end-sessions';
+import { saveWithNewEpoch } from '../sessions/revoke-sessions';
 import type { SessionsStore } from '../sessions/store';
-import { ownOf, type ProofDeps, proveIdentity } from '../users/account';
-import type { StoredUser, UserRow, UsersStore } from '../users/store';
+import { loadCallerAccount, type PasswordCheckDeps, verifyPassword } from '../users/account';
+import type { StoredUser, UserRecord, UsersStore } from '../users/store';
 import { logRejection } from './diagnosis';
-import type { Exchange, Finish } from './exchange';
+import type { CallbackInput, OidcExchange } from './exchange';
 
-type LinkDeps = ProofDeps & {
+type LinkDeps = PasswordCheckDeps & {
   readonly view: AccessView;
   readonly users: UsersStore;
   readonly store: SessionsStore;
   readonly clock: Pick<Clock, 'now'>;
   readonly logger: Pick<Logger, 'warn'>;
-  readonly exchange: Pick<Exchange, 'start' | 'open' | 'redeem'>;
+  readonly exchange: Pick<OidcExchange, 'start' | 'verifyResponse' | 'redeem'>;
 };
-/** `change`: for the audit log; null when nothing had to be done. */
-export type LinkChanged = {
+/** The number of revoked sessions, and the change for the audit log (null if nothing changed). */
+export type LinkResult = {
   readonly revoked: number;
-  readonly change: { readonly target: string; readonly before: UserRow; readonly after: UserRow } | null;
+  readonly change: { readonly target: string; readonly before: UserRecord; readonly after: UserRecord } | null;
 };
 
-const PAGE = '/account';
+const ACCOUNT_PAGE_PATH = '/account';
 
+/** Creates the account methods for linking and unlinking an OIDC identity. */
 export const createIdentityLink = (deps: LinkDeps) => ({
-  /** Writes nothing. Throws SIGN_IN_REFUSED, PASSWORD_CHANGE_REQUIRED, CONFLICT for a user that is linked already, and what a sign-in at the provider throws. */
+  /**
+   * Verifies the password and returns the provider's authorization URL and a ticket. Does not change the user.
+   *
+   * @throws AppError `SIGN_IN_REFUSED` for a wrong password, `PASSWORD_CHANGE_REQUIRED` for a temporary password,
+   *   `CONFLICT` if the account is already linked, and the errors of starting an OIDC sign-in.
+   */
   beginIdentityLink: async (
     input: { password: string; callbackUrl: string },
     change: ActorChange,
   ): Promise<{ url: string; ticket: string }> => {
-    const stored = await ownOf(deps, change);
+    const stored = await loadCallerAccount(deps, change);
     requireUnlinked(stored);
-    await proveIdentity(deps, { stored, password: input.password }, change);
-    // Somebody else knows it still, and would keep a way in.
+    await verifyPassword(deps, { stored, password: input.password }, change);
+    // An administrator also knows a temporary password, and could use it to link an identity and keep access.
     if (stored.credentials.value.mustChangePassword)
       throw new AppError('PASSWORD_CHANGE_REQUIRED', {
         message: 'change the temporary password set by an administrator before you link the account',
       });
     return deps.exchange.start(
-      { returnTo: PAGE, callbackUrl: input.callbackUrl, linksFor: change.actor.sessionId },
+      { returnTo: ACCOUNT_PAGE_PATH, callbackUrl: input.callbackUrl, linksFor: change.actor.sessionId },
       change.signal,
     );
   },
 
-  /** Throws OIDC_REFUSED, also in another session than the one that began, IDENTITY_TAKEN, CONFLICT, OIDC_UNAVAILABLE. */
-  confirmIdentityLink: async (input: Finish, change: ActorChange): Promise<LinkChanged> => {
-    const { actor, once, signal } = change;
-    const present = await ownOf(deps, change);
-    const answer = deps.exchange.open(input);
-    if (answer.ticket.linksFor === null || answer.ticket.linksFor !== actor.sessionId) {
+  /**
+   * Completes the link with the provider's response.
+   *
+   * @throws AppError `OIDC_REFUSED` (also if another session started the link), `IDENTITY_TAKEN`, `CONFLICT` or
+   *   `OIDC_UNAVAILABLE`.
+   */
+  confirmIdentityLink: async (input: CallbackInput, change: ActorChange): Promise<LinkResult> => {
+    const { actor, idempotency, signal } = change;
+    const currentUser = await loadCallerAccount(deps, change);
+    const response = deps.exchange.verifyResponse(input);
+    if (response.ticket.linksFor === null || response.ticket.linksFor !== actor.sessionId) {
       logRejection(deps.logger, {
         reason: 'account linking was started in a different session',
         received: { user: actor.name },
@@ -67,67 +79,77 @@ export const createIdentityLink = (deps: LinkDeps) => ({
         hint: 'Link the account again on the Account page.',
       });
     }
-    // An earlier try of the same request did it: the ticket was given to a user without a link.
-    if (once.isRepeat && present.user.value.oidcSubject !== null) return { revoked: 0, change: null };
-    const { person } = await deps.exchange.redeem(answer, signal);
+    // Tickets are issued only to unlinked users, so an earlier attempt of this request must have created the link.
+    if (idempotency.isRetry && currentUser.user.value.oidcSubject !== null) return { revoked: 0, change: null };
+    const { identity } = await deps.exchange.redeem(response, signal);
     for (;;) {
-      const stored = await ownOf(deps, change);
+      const stored = await loadCallerAccount(deps, change);
       requireUnlinked(stored);
-      const owner = await deps.users.byOidcSubject(person.subject, signal);
+      const owner = await deps.users.byOidcSubject(identity.subject, signal);
       if (owner !== null) {
         const linkedTo = owner.user.value.userName;
-        const received = { subject: person.subject, user: actor.name, linkedTo };
+        const received = { subject: identity.subject, user: actor.name, linkedTo };
         logRejection(deps.logger, {
           reason: 'the identity belongs to another user',
           received,
           hint: `Delete the user ${linkedTo}, or sign in as that user.`,
         });
-        throw identityTaken(linkedTo);
+        throw identityTakenError(linkedTo);
       }
-      const done = await save(
+      const result = await saveLink(
         deps,
-        { stored, row: { ...stored.user.value, oidcSubject: person.subject, linkedAtMs: deps.clock.now() } },
+        { stored, record: { ...stored.user.value, oidcSubject: identity.subject, linkedAtMs: deps.clock.now() } },
         change,
       );
-      if (done !== null) return done;
+      if (result !== null) return result;
     }
   },
 
-  /** No link is no error. Throws SIGN_IN_REFUSED, CONFLICT for a user without a password. */
-  removeIdentityLink: async (input: { password: string }, change: ActorChange): Promise<LinkChanged> => {
-    for (let isProven = false; ; isProven = true) {
-      const stored = await ownOf(deps, change);
+  /**
+   * Removes the link. Succeeds if the account is not linked.
+   *
+   * @throws AppError `SIGN_IN_REFUSED` for a wrong password, or `CONFLICT` if the user has no password.
+   */
+  removeIdentityLink: async (input: { password: string }, change: ActorChange): Promise<LinkResult> => {
+    for (let isPasswordVerified = false; ; isPasswordVerified = true) {
+      const stored = await loadCallerAccount(deps, change);
       if (stored.credentials.value.password === null)
         throw new AppError('CONFLICT', {
           message: 'cannot unlink the identity provider, because this account has no password',
           hint: 'Ask an administrator to reset your password, then unlink the identity provider.',
         });
-      if (!isProven) await proveIdentity(deps, { stored, password: input.password }, change);
+      if (!isPasswordVerified) await verifyPassword(deps, { stored, password: input.password }, change);
       if (stored.user.value.oidcSubject === null) return { revoked: 0, change: null };
-      const done = await save(deps, { stored, row: unlinked(stored.user.value) }, change);
-      if (done !== null) return done;
+      const result = await saveLink(deps, { stored, record: withoutIdentityLink(stored.user.value) }, change);
+      if (result !== null) return result;
     }
   },
 });
 
-/** The user without its subject at the identity provider. */
-export const unlinked = ({ linkedAtMs: _, ...row }: UserRow): UserRow => ({ ...row, oidcSubject: null });
+/** Returns a copy of the user record without its link to the identity provider. */
+export const withoutIdentityLink = ({ linkedAtMs: _, ...record }: UserRecord): UserRecord => ({
+  ...record,
+  oidcSubject: null,
+});
 
-/** Null: the user, the credentials or the subject were changed by somebody else meanwhile. */
-const save = async (
+/**
+ * Saves the user and revokes the other sessions. Returns null if the user, the credentials or the subject's index key
+ * changed concurrently.
+ */
+const saveLink = async (
   deps: LinkDeps,
-  { stored, row }: { stored: StoredUser; row: UserRow },
+  { stored, record }: { stored: StoredUser; record: UserRecord },
   { actor, signal }: ActorChange,
-): Promise<LinkChanged | null> => {
+): Promise<LinkResult | null> => {
   const { user, credentials } = stored;
-  const saving = {
+  const update = {
     stored: credentials,
     credentials: credentials.value,
     keep: actor.sessionId,
-    user: { stored: user, row },
+    user: { stored: user, record },
   };
-  const done = await saveWithNewEpoch(deps, saving, signal);
-  return done && { ...done, change: { target: row.userName, before: user.value, after: row } };
+  const result = await saveWithNewEpoch(deps, update, signal);
+  return result && { ...result, change: { target: record.userName, before: user.value, after: record } };
 };
 
 const requireUnlinked = ({ user }: StoredUser): void => {
@@ -137,7 +159,7 @@ const requireUnlinked = ({ user }: StoredUser): void => {
     });
 };
 
-const identityTaken = (userName: string): AppError =>
+const identityTakenError = (userName: string): AppError =>
   new AppError('IDENTITY_TAKEN', {
     message: `this single sign-on identity is already linked to user ${userName}`,
     data: { userName },

@@ -1,47 +1,62 @@
-/** Signing in at the identity provider: what becomes of whoever came back from there. */
+/**
+ * Signs users in with OIDC. After the authorization code flow has verified an identity, this file finds or creates the
+ * user and starts a session.
+ */
 
 import type { OidcConfig } from '@quorate/core/config/oidc-schema';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { Logger } from '@quorate/kit/logger';
 import type { Origin } from '../../../platform/rpc/actor';
-import type { SessionMaker, SignedIn } from '../sessions/session-maker';
-import { type AccessKeyPort, requireKey } from '../sessions/signed-secrets';
+import type { SessionIssuer, SignInResult } from '../sessions/session-issuer';
+import { type AccessKeyGetter, requireKey } from '../sessions/signed-secrets';
 import type { Throttle } from '../sessions/throttle';
-import { type AdmitDeps, type Admitted, admitPerson } from './admit-person';
 import { logRejection } from './diagnosis';
-import type { Exchange, Finish, Known } from './exchange';
+import type { AuthorizedIdentity, CallbackInput, OidcExchange } from './exchange';
+import { type ProvisionDeps, type ProvisionResult, provisionUser } from './provision-user';
 
-type OidcSignInDeps = Omit<AdmitDeps, 'label'> & {
-  /** Undefined: there is no provider. */
+type OidcSignInDeps = Omit<ProvisionDeps, 'label'> & {
+  /** The identity provider's configuration, or undefined if single sign-on is disabled. */
   readonly config: OidcConfig | undefined;
-  readonly exchange: Pick<Exchange, 'label' | 'start' | 'open' | 'redeem'>;
-  readonly maker: Pick<SessionMaker, 'begin'>;
-  readonly throttle: Pick<Throttle, 'charge'>;
-  readonly key: AccessKeyPort;
+  readonly exchange: Pick<OidcExchange, 'label' | 'start' | 'verifyResponse' | 'redeem'>;
+  readonly sessionIssuer: Pick<SessionIssuer, 'startSession'>;
+  readonly throttle: Pick<Throttle, 'countAttempt'>;
+  readonly key: AccessKeyGetter;
   readonly logger: Logger;
 };
-export type OidcSignedIn = SignedIn & {
+/** The new session, and the dashboard path to which the browser returns. */
+export type OidcSignInResult = SignInResult & {
   readonly returnTo: string;
-  /** What the sign-in made of the user; null: nothing new. */
+  /** The creation or role change of the user, for the audit log, or null if the user did not change. */
   readonly change: { readonly target: string; readonly before?: unknown; readonly after: unknown } | null;
 };
 
 const MAX_CONFLICTS = 8;
 
+/** Creates the session methods that start and finish an OIDC sign-in. */
 export const createOidcSignIn = (deps: OidcSignInDeps) => ({
-  /** Writes nothing. Throws OIDC_UNAVAILABLE, INVALID_INPUT, LEARNER_READ_ONLY. */
+  /**
+   * Returns the provider's authorization URL and a ticket for the browser, without writing to etcd.
+   *
+   * @throws AppError `OIDC_UNAVAILABLE`, `INVALID_INPUT` or `LEARNER_READ_ONLY`.
+   */
   oidcStart: (
     input: { returnTo: string; callbackUrl: string },
     signal: AbortSignal,
   ): Promise<{ url: string; ticket: string }> => deps.exchange.start({ ...input, linksFor: null }, signal),
 
-  /** Throws OIDC_REFUSED, OIDC_UNAVAILABLE, SETUP_NEEDED, RATE_LIMITED, LEARNER_READ_ONLY, NO_QUORUM. */
-  oidcFinish: async (input: Finish, origin: Origin, signal: AbortSignal): Promise<OidcSignedIn> => {
+  /**
+   * Completes the sign-in with the provider's response. Only `OIDC_REFUSED` counts as a failed attempt of the caller's
+   * IP address.
+   *
+   * @throws AppError `OIDC_REFUSED`, `OIDC_UNAVAILABLE`, `SETUP_NEEDED`, `RATE_LIMITED`, `LEARNER_READ_ONLY` or
+   *   `NO_QUORUM`.
+   */
+  oidcFinish: async (input: CallbackInput, origin: Origin, signal: AbortSignal): Promise<OidcSignInResult> => {
     requireKey(deps.key);
-    const charge = await deps.throttle.charge({ account: null, from: origin.from, isTrusted: false }, signal);
+    const attempt = await deps.throttle.countAttempt({ account: null, from: origin.from, isTrusted: false }, signal);
     try {
-      const answer = deps.exchange.open(input);
-      if (answer.ticket.linksFor !== null) {
+      const response = deps.exchange.verifyResponse(input);
+      if (response.ticket.linksFor !== null) {
         logRejection(deps.logger, {
           reason: 'the session that started account linking is no longer valid',
           hint: 'Sign in with the password and link the account again.',
@@ -51,40 +66,44 @@ export const createOidcSignIn = (deps: OidcSignInDeps) => ({
           hint: 'Sign in, then link the account again on the Account page.',
         });
       }
-      const signedIn = await begin(deps, { known: await deps.exchange.redeem(answer, signal), origin }, signal);
-      await charge
+      const signedIn = await startOidcSession(
+        deps,
+        { authorized: await deps.exchange.redeem(response, signal), origin },
+        signal,
+      );
+      await attempt
         .clear(signal)
         .catch((error: unknown) =>
           deps.logger.warn({ err: error }, 'failed to reset the sign-in attempt counter after a successful sign-in'),
         );
-      return { ...signedIn, returnTo: answer.ticket.returnTo };
+      return { ...signedIn, returnTo: response.ticket.returnTo };
     } catch (error) {
-      if (!isAppError(error, 'OIDC_REFUSED')) await charge.refund(signal).catch(() => undefined);
+      if (!isAppError(error, 'OIDC_REFUSED')) await attempt.refund(signal).catch(() => undefined);
       throw error;
     }
   },
 });
 
-type Begun = Omit<OidcSignedIn, 'returnTo'>;
+type StartedSession = Omit<OidcSignInResult, 'returnTo'>;
 
-const begin = async (
+const startOidcSession = async (
   deps: OidcSignInDeps,
-  { known, origin }: { known: Known; origin: Origin },
+  { authorized, origin }: { authorized: AuthorizedIdentity; origin: Origin },
   signal: AbortSignal,
-): Promise<Begun> => {
-  const admission = { ...known, followsClaims: deps.config?.role_map !== undefined };
-  const how = { method: 'oidc', idToken: known.person.idToken, origin } as const;
+): Promise<StartedSession> => {
+  const request = { ...authorized, syncsRole: deps.config?.role_map !== undefined };
+  const sessionOptions = { method: 'oidc', idToken: authorized.identity.idToken, origin } as const;
   for (let conflicts = 0; conflicts < MAX_CONFLICTS; conflicts += 1) {
-    const admitted = await admitPerson({ ...deps, label: deps.exchange.label ?? '' }, admission, signal);
-    const signedIn = await deps.maker.begin(
-      admitted.stored,
-      { ...how, credentials: admitted.stored.credentials.value },
+    const provisioned = await provisionUser({ ...deps, label: deps.exchange.label ?? '' }, request, signal);
+    const signedIn = await deps.sessionIssuer.startSession(
+      provisioned.stored,
+      { ...sessionOptions, credentials: provisioned.stored.credentials.value },
       signal,
     );
-    if (signedIn !== null) return { ...signedIn, change: changeOf(admitted) };
+    if (signedIn !== null) return { ...signedIn, change: toAuditChange(provisioned) };
   }
   throw new AppError('CONFLICT', { message: 'the account is being modified by another request; try again' });
 };
 
-const changeOf = ({ change }: Admitted): Begun['change'] =>
+const toAuditChange = ({ change }: ProvisionResult): StartedSession['change'] =>
   change && { target: change.after.userName, before: change.before ?? undefined, after: change.after };

@@ -5,13 +5,13 @@
 import type { OidcConfig } from '@quorate/core/config/oidc-schema';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
-import { type Claims, claimAt } from './claims';
+import { type Claims, getClaim } from './claims';
 import type { Diagnosis } from './diagnosis';
-import { providerFailure } from './provider-failure';
+import { classifyProviderError } from './provider-failure';
 
 type Context = {
   readonly config: Pick<OidcConfig, 'client_id' | 'issuer' | 'scopes'>;
-  /** Null during discovery. */
+  /** The redirect URI of the sign-in, or null during discovery. */
   readonly redirectUri: string | null;
   /** Values that a provider might repeat in its error description: the authorization code and the client secret. */
   readonly secrets: readonly string[];
@@ -37,7 +37,7 @@ const ChallengesSchema = z.array(z.object({ parameters: OAuthErrorSchema }));
 
 const CLIENT_HINT =
   'Check access.oidc.client_id and the client secret, and that the client may use the authorization code flow.';
-/** By the error codes of RFC 6749, 4.1.2.1 and 5.2. */
+/** Hints for the OAuth error codes of RFC 6749, sections 4.1.2.1 and 5.2. */
 const OAUTH_HINTS: Readonly<Record<string, string>> = {
   access_denied: 'The user canceled the sign-in, or the provider does not allow this user to use this client.',
   invalid_client: CLIENT_HINT,
@@ -62,7 +62,7 @@ const PROVIDER_HINT = 'Check the settings of this client at the provider, and th
 
 /** Describes an error that openid-client threw, for `logRejection`. */
 export const diagnoseProviderError = (error: unknown, context: Context): Diagnosis => {
-  const { reason } = providerFailure(error);
+  const { reason } = classifyProviderError(error);
   if (!(error instanceof Error)) return { reason, hint: PROVIDER_HINT };
   if (error instanceof TypeError) {
     const hint = isAppError(error.cause)
@@ -81,7 +81,9 @@ export const diagnoseProviderError = (error: unknown, context: Context): Diagnos
   };
 };
 
-/** An error that the provider reported in the redirect, in a response body or in a WWW-Authenticate header. */
+/**
+ * Describes an error that the provider reported in the redirect, in a response body or in a WWW-Authenticate header.
+ */
 const describeOAuthError = (error: Error, { config, redirectUri, secrets }: Context): Details | null => {
   const challenges = ChallengesSchema.safeParse(error.cause).data;
   const reported = challenges?.[0]?.parameters ?? OAuthErrorSchema.safeParse(error).data;
@@ -98,7 +100,7 @@ const describeOAuthError = (error: Error, { config, redirectUri, secrets }: Cont
   };
 };
 
-/** A response with the wrong status or content type, such as an error page. */
+/** Describes a response with the wrong status or content type, such as an error page. */
 const describeResponse = ({ cause }: Error): Details | null => {
   if (!(cause instanceof Response)) return null;
   const { url, status, headers } = cause;
@@ -125,7 +127,7 @@ const describeCheck = (check: z.output<typeof CheckSchema>, { config }: Context)
   const name = claim ?? attribute;
   if (name !== undefined)
     return {
-      received: { [name]: claimAt(claims ?? body ?? {}, name) ?? null },
+      received: { [name]: getClaim(claims ?? body ?? {}, name) ?? null },
       expected: { [name]: expected ?? config.client_id },
       hint: CLAIM_HINTS[name] ?? PROVIDER_HINT,
     };

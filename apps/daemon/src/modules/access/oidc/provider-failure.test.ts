@@ -1,11 +1,11 @@
 import { AuthorizationResponseError, ClientError } from 'openid-client';
 import { describe, expect, it } from 'vitest';
-import { providerFailure, toOidcError } from './provider-failure';
+import { classifyProviderError, toOidcError } from './provider-failure';
 
 const clientError = (code: string): ClientError =>
   Object.assign(new ClientError('with a token', { cause: { id_token: 'hunter2' } }), { code });
 
-describe('what went wrong at the provider', () => {
+describe('classifyProviderError', () => {
   it.each<[string, unknown, string, RegExp]>([
     [
       'no connection',
@@ -13,7 +13,7 @@ describe('what went wrong at the provider', () => {
       'OIDC_UNAVAILABLE',
       /^https:\/\/id\.example\/token: refused$/,
     ],
-    ['no answer in time', clientError('OAUTH_TIMEOUT'), 'OIDC_UNAVAILABLE', /OAUTH_TIMEOUT/],
+    ['a timeout', clientError('OAUTH_TIMEOUT'), 'OIDC_UNAVAILABLE', /OAUTH_TIMEOUT/],
     [
       'a wrong secret',
       { error: 'invalid_client' },
@@ -28,18 +28,18 @@ describe('what went wrong at the provider', () => {
     ],
     ['a wrong code', { error: 'invalid_grant' }, 'OIDC_REFUSED', /invalid_grant/],
     ['anything else', { some: 'thing' }, 'OIDC_UNAVAILABLE', /unexpected response/],
-  ])('is sorted: %s', (_what, error, code, reason) => {
-    expect(providerFailure(error).code).toBe(code);
-    expect(providerFailure(error).reason).toMatch(reason);
+  ])('classifies %s', (_description, error, code, reason) => {
+    expect(classifyProviderError(error).code).toBe(code);
+    expect(classifyProviderError(error).reason).toMatch(reason);
   });
 
-  it('is told without what strangers and the library put into it', () => {
-    const stranger = new AuthorizationResponseError('', {
+  it('omits untrusted text and tokens from the API error', () => {
+    const untrustedError = new AuthorizationResponseError('', {
       cause: new URLSearchParams({ error: '<script>hunter2', error_description: 'hunter2' }),
     });
-    for (const error of [stranger, clientError('OAUTH_INVALID_RESPONSE')]) {
-      const told = toOidcError(providerFailure(error));
-      expect(JSON.stringify([told.message, told.data, told.cause])).not.toContain('hunter2');
+    for (const error of [untrustedError, clientError('OAUTH_INVALID_RESPONSE')]) {
+      const apiError = toOidcError(classifyProviderError(error));
+      expect(JSON.stringify([apiError.message, apiError.data, apiError.cause])).not.toContain('hunter2');
     }
   });
 });

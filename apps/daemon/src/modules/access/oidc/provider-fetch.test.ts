@@ -1,3 +1,5 @@
+// Tests the fetch function for the identity provider against local HTTP and HTTPS servers.
+
 import { createServer, type RequestListener } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
@@ -8,30 +10,30 @@ import { afterEach, expect, it } from 'vitest';
 import { createProviderFetch } from './provider-fetch';
 
 const HOST = '127.0.39.14';
-const undo: (() => void)[] = [];
+const cleanups: (() => void)[] = [];
 afterEach(() => {
-  for (const step of undo.splice(0)) step();
+  for (const cleanup of cleanups.splice(0)) cleanup();
 });
 
 const listen = async (handler: RequestListener, tls?: { cert: string; key: string }): Promise<string> => {
   const server = tls ? createTlsServer(tls, handler) : createServer(handler);
   await new Promise<void>((resolve) => server.listen(0, HOST, resolve));
-  undo.push(() => {
+  cleanups.push(() => {
     server.close();
     server.closeAllConnections();
   });
   return `${tls ? 'https' : 'http'}://${HOST}:${(server.address() as AddressInfo).port}`;
 };
-const get = (url: string, part: { ca?: string; signal?: AbortSignal } = {}) =>
-  createProviderFetch({ ca: part.ca ?? null, proxySettings: DIRECT })(url, {
+const get = (url: string, options: { ca?: string; signal?: AbortSignal } = {}) =>
+  createProviderFetch({ ca: options.ca ?? null, proxySettings: DIRECT })(url, {
     method: 'GET',
     headers: {},
     body: undefined,
     redirect: 'manual',
-    signal: part.signal,
+    signal: options.signal,
   });
 
-it('trusts the authorities that were given, and no other ones', async () => {
+it('trusts a private CA only if it is configured', async () => {
   const ca = await createClusterCa({ now: Date.now });
   const { certPem, keyPem } = await createLeaf(ca, {
     kind: 'server',
@@ -47,7 +49,7 @@ it('trusts the authorities that were given, and no other ones', async () => {
   );
 });
 
-it('sends a form as it is, and gives status and headers back', async () => {
+it('sends a form body and returns the status and headers without following a redirect', async () => {
   const url = await listen((request, response) => {
     let body = '';
     request.on('data', (chunk) => {
@@ -60,18 +62,18 @@ it('sends a form as it is, and gives status and headers back', async () => {
     );
   });
   const form = new URLSearchParams({ grant_type: 'authorization_code', code: 'a b' });
-  const answer = await createProviderFetch({ ca: null, proxySettings: DIRECT })(url, {
+  const response = await createProviderFetch({ ca: null, proxySettings: DIRECT })(url, {
     method: 'POST',
     headers: {},
     body: form,
     redirect: 'manual',
   });
-  expect(answer.status).toBe(302);
-  expect(answer.headers.get('location')).toBe('/elsewhere');
-  expect(await answer.text()).toBe('POST grant_type=authorization_code&code=a+b');
+  expect(response.status).toBe(302);
+  expect(response.headers.get('location')).toBe('/elsewhere');
+  expect(await response.text()).toBe('POST grant_type=authorization_code&code=a+b');
 });
 
-it('reads no answer that is too large, waits no longer than it is told, and sends nothing in clear text to others', async () => {
+it('rejects oversized responses, times out, and rejects plain HTTP to a remote host', async () => {
   const large = await listen((_request, response) => response.end('x'.repeat(2 * 1024 * 1024)));
   await expect(get(large)).rejects.toThrow(TypeError);
   const silent = await listen(() => undefined);

@@ -1,6 +1,6 @@
 /**
- * The identity provider as this replica knows it: its discovery document, kept and read anew from time to time; the address to send a browser
- * to; the exchange of what the browser brings back for claims that are proven. Every check of the protocol is the library's.
+ * The client for the OIDC identity provider. It caches the discovery document, builds authorization and sign-out URLs,
+ * and exchanges authorization codes for verified claims. openid-client performs all protocol checks.
  */
 
 import { readFile } from 'node:fs/promises';
@@ -11,18 +11,21 @@ import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import type { ProxySettings } from '@quorate/kit/proxy-settings';
 import type { Configuration } from 'openid-client';
-import { type Claims, claimAt } from './claims';
+import { type Claims, getClaim } from './claims';
 import { logRejection } from './diagnosis';
 import { diagnoseProviderError } from './provider-diagnosis';
-import { providerFailure, toOidcError } from './provider-failure';
+import { classifyProviderError, toOidcError } from './provider-failure';
 import { createProviderFetch, PROVIDER_TIMEOUT_MS } from './provider-fetch';
-import type { Ticket } from './ticket';
+import type { OidcTicket } from './ticket';
 
-/** Discovery document, client secret and authorities are read again after this; keys of signatures whenever an unknown one appears. */
+/**
+ * How long the discovery document, the client secret and the CA file are cached. Signing keys are fetched again
+ * whenever a token uses an unknown key.
+ */
 const REFRESH_MS = 10 * 60_000;
-/** What was known goes on being used for this long while the provider does not tell. */
+/** How long a cached discovery result remains in use while discovery fails. */
 const STALE_MS = 24 * 3_600_000;
-/** Between attempts to refresh what is known. */
+/** The delay before a failed refresh is retried. */
 const RETRY_MS = 30_000;
 
 type ProviderDeps = {
@@ -31,31 +34,36 @@ type ProviderDeps = {
   readonly clock: Pick<Clock, 'monotonic'>;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
 };
-/** Somebody the provider vouches for. `subject`: issuer and subject, in one text. */
-export type Person = {
+/** An identity that the provider has authenticated. `subject` has the form "<issuer> <subject>". */
+export type OidcIdentity = {
   readonly subject: string;
   readonly claims: Claims;
-  /** As it was signed: tells the provider who it is that signs out. */
+  /** The raw ID token, which is used as a hint when the user signs out at the provider. */
   readonly idToken: string | null;
 };
 
-export const createProvider = (deps: ProviderDeps) => {
+/** Creates the provider client. It does not contact the provider until it is first used. */
+export const createProviderClient = (deps: ProviderDeps) => {
   const { config } = deps;
-  const known = createKnown(deps);
-  const fail = (
+  const discovery = createDiscoveryCache(deps);
+  const reportFailure = (
     error: unknown,
     context: { readonly redirectUri: string; readonly secrets: readonly string[] },
   ): AppError => {
-    const failure = providerFailure(error);
-    // Perhaps its secret, its keys or its addresses are others now: asked for again next time.
-    if (failure.code === 'OIDC_UNAVAILABLE') known.forget();
+    const failure = classifyProviderError(error);
+    // The client secret, the keys or the endpoints may have changed, so the next request repeats the discovery.
+    if (failure.code === 'OIDC_UNAVAILABLE') discovery.invalidate();
     logRejection(deps.logger, diagnoseProviderError(error, { config, ...context }));
     return toOidcError(failure);
   };
   return {
-    /** Where the browser goes. Throws OIDC_UNAVAILABLE. */
-    authorizationUrl: async (ticket: Ticket, signal: AbortSignal): Promise<string> => {
-      const { client, configuration } = await known.get(signal);
+    /**
+     * Returns the URL at which the browser signs in at the provider.
+     *
+     * @throws AppError `OIDC_UNAVAILABLE` if discovery fails.
+     */
+    authorizationUrl: async (ticket: OidcTicket, signal: AbortSignal): Promise<string> => {
+      const { client, configuration } = await discovery.get(signal);
       const { state, nonce, redirectUri } = ticket;
       const challenge = await client.calculatePKCECodeChallenge(ticket.verifier);
       return client.buildAuthorizationUrl(configuration, {
@@ -65,13 +73,17 @@ export const createProvider = (deps: ProviderDeps) => {
         nonce,
         code_challenge: challenge,
         code_challenge_method: 'S256',
-        // Whoever links says so anew, and as whom: the browser may remember somebody else.
+        // Linking forces a new login, because the browser may be signed in at the provider as a different user.
         ...(ticket.linksFor === null ? {} : { prompt: 'login' }),
       }).href;
     },
-    /** Who came back with this answer. Throws OIDC_REFUSED, OIDC_UNAVAILABLE. */
-    redeem: async (ticket: Ticket, search: string, signal: AbortSignal): Promise<Person> => {
-      const { client, configuration, secret } = await known.get(signal);
+    /**
+     * Exchanges the authorization code in the query string `search` for a verified identity.
+     *
+     * @throws AppError `OIDC_REFUSED` or `OIDC_UNAVAILABLE`.
+     */
+    redeem: async (ticket: OidcTicket, search: string, signal: AbortSignal): Promise<OidcIdentity> => {
+      const { client, configuration, secret } = await discovery.get(signal);
       const secrets = [secret ?? '', ticket.verifier, ...new URLSearchParams(search).getAll('code')];
       try {
         const checks = {
@@ -91,26 +103,29 @@ export const createProvider = (deps: ProviderDeps) => {
             message: 'the response from the identity provider contains no ID token',
           });
         const { iss, sub } = idToken;
-        const needsMore =
-          claimAt(idToken, config.role_claim) === undefined || idToken['preferred_username'] === undefined;
-        const hasMore = configuration.serverMetadata().userinfo_endpoint !== undefined;
-        const more =
-          needsMore && hasMore
+        const needsUserInfo =
+          getClaim(idToken, config.role_claim) === undefined || idToken['preferred_username'] === undefined;
+        const hasUserInfoEndpoint = configuration.serverMetadata().userinfo_endpoint !== undefined;
+        const userInfo =
+          needsUserInfo && hasUserInfoEndpoint
             ? await raceAbort(client.fetchUserInfo(configuration, tokens.access_token, sub), signal)
             : {};
-        // What is signed counts more.
-        return { subject: `${iss} ${sub}`, claims: { ...more, ...idToken }, idToken: tokens.id_token ?? null };
+        // Claims in the signed ID token take precedence over the userinfo response.
+        return { subject: `${iss} ${sub}`, claims: { ...userInfo, ...idToken }, idToken: tokens.id_token ?? null };
       } catch (error) {
         signal.throwIfAborted();
         throw error instanceof AppError
           ? error
-          : fail(error, { redirectUri: ticket.redirectUri, secrets: secrets.filter((value) => value !== '') });
+          : reportFailure(error, { redirectUri: ticket.redirectUri, secrets: secrets.filter((value) => value !== '') });
       }
     },
-    /** Null where the provider advertises no such address, or cannot be asked. The way back is left out: each provider would have to allow it first. */
+    /**
+     * Returns the provider's sign-out URL, or null if the provider has none or is unavailable. The URL has no
+     * post-logout redirect, because that would have to be registered at the provider first.
+     */
     signOutUrl: async (idToken: string | null, signal: AbortSignal): Promise<string | null> => {
       try {
-        const { client, configuration } = await known.get(signal);
+        const { client, configuration } = await discovery.get(signal);
         if (configuration.serverMetadata().end_session_endpoint === undefined) return null;
         return client.buildEndSessionUrl(configuration, idToken === null ? {} : { id_token_hint: idToken }).href;
       } catch {
@@ -121,50 +136,50 @@ export const createProvider = (deps: ProviderDeps) => {
 };
 
 type Library = typeof import('openid-client');
-type Known = {
+type Discovery = {
   readonly client: Library;
   readonly configuration: Configuration;
   readonly secret: string | null;
   readonly atMs: number;
 };
 
-/** What discovery told last; one discovery at a time, whoever asks. */
-const createKnown = ({ config, clock, logger, proxySettings }: ProviderDeps) => {
-  let held: Known | null = null;
+/** Caches the discovery result. Concurrent callers share one discovery request. */
+const createDiscoveryCache = ({ config, clock, logger, proxySettings }: ProviderDeps) => {
+  let cached: Discovery | null = null;
   let retryAtMs = 0;
-  let running: Promise<Known> | null = null;
-  const refresh = (): Promise<Known> => {
-    running ??= discover({ config, proxySettings }, clock.monotonic())
-      .then((found) => {
-        held = found;
-        return found;
+  let pending: Promise<Discovery> | null = null;
+  const refresh = (): Promise<Discovery> => {
+    pending ??= discover({ config, proxySettings }, clock.monotonic())
+      .then((result) => {
+        cached = result;
+        return result;
       })
       .finally(() => {
-        running = null;
+        pending = null;
       });
-    return running;
+    return pending;
   };
   return {
-    forget: (): void => {
-      held = null;
+    invalidate: (): void => {
+      cached = null;
     },
-    get: async (signal: AbortSignal): Promise<Known> => {
+    get: async (signal: AbortSignal): Promise<Discovery> => {
       const nowMs = clock.monotonic();
-      const ageMs = held === null ? Number.POSITIVE_INFINITY : nowMs - held.atMs;
-      if (held !== null && (ageMs < REFRESH_MS || (ageMs < STALE_MS && nowMs < retryAtMs))) return held;
+      const ageMs = cached === null ? Number.POSITIVE_INFINITY : nowMs - cached.atMs;
+      if (cached !== null && (ageMs < REFRESH_MS || (ageMs < STALE_MS && nowMs < retryAtMs))) return cached;
       try {
         return await raceAbort(refresh(), signal);
       } catch (error) {
         signal.throwIfAborted();
-        const { reason } = providerFailure(error);
+        const { reason } = classifyProviderError(error);
         const diagnosis = diagnoseProviderError(error, { config, redirectUri: null, secrets: [] });
-        if (held === null || ageMs >= STALE_MS) {
+        if (cached === null || ageMs >= STALE_MS) {
           logRejection(logger, diagnosis);
           throw toOidcError({ code: 'OIDC_UNAVAILABLE', reason });
         }
         logger.warn({ reason: diagnosis.reason }, 'OIDC discovery failed; using the previous discovery document');
         retryAtMs = nowMs + RETRY_MS;
-        return held;
+        return cached;
       }
     },
   };
@@ -173,11 +188,11 @@ const createKnown = ({ config, clock, logger, proxySettings }: ProviderDeps) => 
 const discover = async (
   { config, proxySettings }: Pick<ProviderDeps, 'config' | 'proxySettings'>,
   nowMs: number,
-): Promise<Known> => {
-  // 50 ms and some megabytes: only where a provider is configured, and only once it is used.
+): Promise<Discovery> => {
+  // Loading openid-client costs 50 ms and several megabytes, so it is imported on first use.
   const [client, ca, secret] = await Promise.all([
     import('openid-client'),
-    readGiven(config.ca_file, 'ca_file'),
+    readConfiguredFile(config.ca_file, 'ca_file'),
     readSecret(config),
   ]);
   const configuration = await client.discovery(new URL(config.issuer), config.client_id, undefined, client.None(), {
@@ -186,27 +201,27 @@ const discover = async (
     execute: config.allow_insecure_issuer ? [client.allowInsecureRequests] : [],
   });
   const metadata = configuration.serverMetadata();
-  // RFC 8414: what is not told is client_secret_basic.
+  // According to RFC 8414, the default method is client_secret_basic.
   const methods = metadata.token_endpoint_auth_methods_supported ?? ['client_secret_basic'];
   const authenticate = methods.includes('client_secret_basic') ? client.ClientSecretBasic : client.ClientSecretPost;
-  const complete = new client.Configuration(
+  const clientConfiguration = new client.Configuration(
     metadata,
     config.client_id,
     undefined,
     secret === null ? client.None() : authenticate(secret),
   );
-  complete[client.customFetch] = createProviderFetch({ ca, proxySettings });
-  complete.timeout = PROVIDER_TIMEOUT_MS / 1_000;
-  if (config.allow_insecure_issuer) client.allowInsecureRequests(complete);
-  // Signatures are verified also where TLS vouches for the token already.
-  client.enableNonRepudiationChecks(complete);
-  return { client, configuration: complete, secret, atMs: nowMs };
+  clientConfiguration[client.customFetch] = createProviderFetch({ ca, proxySettings });
+  clientConfiguration.timeout = PROVIDER_TIMEOUT_MS / 1_000;
+  if (config.allow_insecure_issuer) client.allowInsecureRequests(clientConfiguration);
+  // Verify the ID token's signature even though the token arrives over TLS.
+  client.enableNonRepudiationChecks(clientConfiguration);
+  return { client, configuration: clientConfiguration, secret, atMs: nowMs };
 };
 
 const readSecret = async (config: OidcConfig): Promise<string | null> =>
-  config.client_secret ?? (await readGiven(config.client_secret_path, 'client_secret_path'));
+  config.client_secret ?? (await readConfiguredFile(config.client_secret_path, 'client_secret_path'));
 
-const readGiven = async (path: string | undefined, key: string): Promise<string | null> => {
+const readConfiguredFile = async (path: string | undefined, key: string): Promise<string | null> => {
   if (path === undefined) return null;
   try {
     return (await readFile(path, 'utf8')).trim();

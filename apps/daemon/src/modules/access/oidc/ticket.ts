@@ -1,51 +1,60 @@
 /**
- * What a sign-in at the identity provider, or a link to it, needs to be finished, on whichever replica: sealed with the cluster key and kept by the browser
- * that began it. No replica remembers anything until the ticket is used.
+ * An OIDC ticket holds the state that is needed to complete a sign-in or an account link. It is encrypted with the
+ * cluster key and kept by the browser that started the flow, so any replica can complete the flow. Replicas store
+ * nothing until the ticket is used.
  */
 
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { Logger } from '@quorate/kit/logger';
 import { z } from 'zod';
-import { type AccessKeyPort, requireKey } from '../sessions/signed-secrets';
+import { type AccessKeyGetter, requireKey } from '../sessions/signed-secrets';
 import { logRejection } from './diagnosis';
 
-/** People type a password and look for a telephone. */
+/** The lifetime of a ticket. It gives the user time to enter a password and a second factor at the provider. */
 export const TICKET_MS = 10 * 60_000;
 
-const TicketSchema = z.object({
-  /** Travels through the provider and comes back; also names the ticket once it is used. */
+const OidcTicketSchema = z.object({
+  /** The OAuth `state` parameter. It also identifies the ticket in the record of used tickets. */
   state: z.string(),
-  /** Comes back within the ID token. */
+  /** The nonce that the provider must return in the ID token. */
   nonce: z.string(),
-  /** PKCE: proves to the provider that whoever began redeems. */
+  /** The PKCE code verifier, which proves that the client that redeems the code also started the flow. */
   verifier: z.string(),
-  /** The address that the provider sends the browser to, as it was named when the sign-in began. */
+  /** The redirect URI that was sent in the authorization request. */
   redirectUri: z.string(),
   returnTo: z.string(),
-  /** Id of the session whose user gets linked to whoever comes back; null: somebody signs in. */
+  /** The ID of the session whose user is being linked to the identity, or null for a sign-in. */
   linksFor: z.string().nullable().default(null),
   expiresAtMs: z.number().int(),
 });
-export type Ticket = z.infer<typeof TicketSchema>;
+export type OidcTicket = z.infer<typeof OidcTicketSchema>;
 
-/** Throws LEARNER_READ_ONLY. `provider`: issuer and client; another one cannot open it. */
-export const sealTicket = (key: AccessKeyPort, provider: string, ticket: Ticket): string =>
-  requireKey(key).sealer.seal(JSON.stringify(ticket), contextOf(provider));
+/**
+ * Encrypts a ticket. `provider` is the issuer and the client ID, which must be the same for decryption.
+ *
+ * @throws AppError `LEARNER_READ_ONLY` if this replica does not have the cluster key.
+ */
+export const encryptTicket = (key: AccessKeyGetter, provider: string, ticket: OidcTicket): string =>
+  requireKey(key).cipher.encrypt(JSON.stringify(ticket), encryptionContext(provider));
 
-/** The content of a ticket that this cluster gave out and that is still good. Throws OIDC_REFUSED, LEARNER_READ_ONLY. */
-export const openTicket = (
-  { key, logger }: { readonly key: AccessKeyPort; readonly logger: Pick<Logger, 'warn'> },
-  given: { provider: string; ticket: string; nowMs: number },
-): Ticket => {
-  const { sealer } = requireKey(key);
+/**
+ * Decrypts a ticket and checks its expiry.
+ *
+ * @throws AppError `OIDC_REFUSED` if the ticket is invalid or expired, or `LEARNER_READ_ONLY`.
+ */
+export const decryptTicket = (
+  { key, logger }: { readonly key: AccessKeyGetter; readonly logger: Pick<Logger, 'warn'> },
+  input: { provider: string; ticket: string; nowMs: number },
+): OidcTicket => {
+  const { cipher: sealer } = requireKey(key);
   try {
-    const ticket = TicketSchema.parse(
-      JSON.parse(sealer.open(given.ticket, contextOf(given.provider)).toString('utf8')),
+    const ticket = OidcTicketSchema.parse(
+      JSON.parse(sealer.decrypt(input.ticket, encryptionContext(input.provider)).toString('utf8')),
     );
-    if (ticket.expiresAtMs > given.nowMs) return ticket;
+    if (ticket.expiresAtMs > input.nowMs) return ticket;
     logRejection(logger, {
       reason: 'the sign-in expired',
-      received: { ageSeconds: Math.round((given.nowMs - ticket.expiresAtMs + TICKET_MS) / 1_000) },
+      received: { ageSeconds: Math.round((input.nowMs - ticket.expiresAtMs + TICKET_MS) / 1_000) },
       expected: { maxAgeSeconds: TICKET_MS / 1_000 },
       hint: 'Sign in again.',
     });
@@ -54,8 +63,8 @@ export const openTicket = (
     logRejection(logger, {
       reason: 'the browser sent no valid ticket for this provider and client',
       // The dashboard sends "none" when its session storage has no ticket.
-      received: { hasTicket: given.ticket !== 'none' },
-      expected: { issuerAndClientId: given.provider },
+      received: { hasTicket: input.ticket !== 'none' },
+      expected: { issuerAndClientId: input.provider },
       hint: 'A sign-in must start and finish in the same browser tab, and access.oidc must be the same on all replicas.',
     });
     throw new AppError('OIDC_REFUSED', { message: 'this sign-in was not started in this browser tab', cause });
@@ -63,4 +72,4 @@ export const openTicket = (
   throw new AppError('OIDC_REFUSED', { message: 'the sign-in expired because it took longer than 10 minutes' });
 };
 
-const contextOf = (provider: string): string => `oidc-ticket/${provider}`;
+const encryptionContext = (provider: string): string => `oidc-ticket/${provider}`;

@@ -1,4 +1,6 @@
-import type { PasskeyProof } from '@quorate/core/api/passkeys';
+// Tests passkeys with a software authenticator and two in-process replicas that share one real etcd server.
+
+import type { PasskeyAssertion } from '@quorate/core/api/passkeys';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { URI } from 'otpauth';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
@@ -6,24 +8,24 @@ import type { Actor } from '../../../platform/rpc/actor';
 import { ADDRESS_LIMIT } from '../sessions/throttle';
 import { createSoftAuthenticator } from '../testing/soft-authenticator';
 import {
-  callerAt,
-  change,
-  codeOf,
+  authenticateOn,
+  CLIENT_ORIGIN,
   createTestReplicas,
-  HERE,
-  HOST,
-  NEVER,
+  errorCodeOf,
+  LOCAL_ADMIN,
+  NEVER_ABORTED,
   PASSWORD,
+  requestBy,
   type TestReplica,
   type TestReplicas,
-} from '../testing/two-replicas';
-import { PASSKEYS_MAX } from './own-passkeys';
+} from '../testing/test-replicas';
+import { MAX_PASSKEYS } from './account-passkeys';
 
-const ONE = 'https://n1.example.net:8080';
-const TWO = 'https://n2.example.net:8080';
-const BALANCER = 'https://all.example.net';
-type Told = { origin?: string; isVerified?: boolean; counter?: number };
-type Key = ReturnType<typeof createSoftAuthenticator>;
+const REPLICA1_URL = 'https://n1.example.net:8080';
+const REPLICA2_URL = 'https://n2.example.net:8080';
+const BALANCER_URL = 'https://all.example.net';
+type ResponseOptions = { origin?: string; isVerified?: boolean; counter?: number };
+type Authenticator = ReturnType<typeof createSoftAuthenticator>;
 
 let server: TestEtcd;
 let replicas: TestReplicas;
@@ -33,181 +35,215 @@ beforeAll(async () => {
 });
 afterAll(() => server?.stop());
 
-let one: TestReplica;
-let two: TestReplica;
+let replica1: TestReplica;
+let replica2: TestReplica;
 let ada: Actor;
 beforeEach(async () => {
-  const given = {
+  const options = {
     passkeyDomain: 'example.net',
-    replicas: () => [ONE, TWO].map((publicUrl) => ({ name: publicUrl, publicUrl, isSelf: false })),
+    replicas: () => [REPLICA1_URL, REPLICA2_URL].map((publicUrl) => ({ name: publicUrl, publicUrl, isSelf: false })),
   };
-  one = await replicas.start('n1', given);
-  two = await replicas.start('n2', given);
-  ada = callerAt(one, (await replicas.setUp(one)).answer.accessToken);
+  replica1 = await replicas.start('n1', options);
+  replica2 = await replicas.start('n2', options);
+  ada = authenticateOn(replica1, (await replicas.setUp(replica1)).response.accessToken);
 });
 afterEach(() => replicas.clear());
 
-const begin = (pageOrigin = ONE, password = PASSWORD) =>
-  one.room.account.beginPasskey({ password, pageOrigin }, change(ada));
-/** Begun at one replica and finished at the other, as is all that follows. */
-const add = async ({ origin = ONE, ...told }: Told = {}): Promise<Key> => {
+const startRegistration = (pageOrigin = REPLICA1_URL, password = PASSWORD) =>
+  replica1.service.account.beginPasskey({ password, pageOrigin }, requestBy(ada));
+/** Registers a passkey. Like the sign-in helpers below, it starts on the first replica and finishes on the second. */
+const registerPasskey = async ({ origin = REPLICA1_URL, ...options }: ResponseOptions = {}): Promise<Authenticator> => {
   const key = createSoftAuthenticator();
-  await two.room.account.addPasskey(
-    { name: 'laptop', credential: key.make(await begin(origin), { origin, ...told }) },
-    change(ada),
+  await replica2.service.account.addPasskey(
+    { name: 'laptop', credential: key.register(await startRegistration(origin), { origin, ...options }) },
+    requestBy(ada),
   );
   return key;
 };
-const prove = (key: Key, { origin = ONE, ...told }: Told = {}) =>
-  key.prove(one.room.session.passkeyStart(origin), { origin, ...told });
-const finish = (proof: PasskeyProof, at = two) => at.room.session.passkeyFinish(proof, HERE, NEVER);
-const list = async () => (await one.room.account.listPasskeys(change(ada))).passkeys;
+const createAssertion = (key: Authenticator, { origin = REPLICA1_URL, ...options }: ResponseOptions = {}) =>
+  key.authenticate(replica1.service.session.passkeyStart(origin), { origin, ...options });
+const finishSignIn = (proof: PasskeyAssertion, replica = replica2) =>
+  replica.service.session.passkeyFinish(proof, CLIENT_ORIGIN, NEVER_ABORTED);
+const list = async () => (await replica1.service.account.listPasskeys(requestBy(ada))).passkeys;
 
-describe('a passkey', () => {
-  it('signs in alone, at the name of any replica and where it was made', async () => {
-    const key = await add({ origin: BALANCER });
-    for (const origin of [ONE, TWO, BALANCER])
-      expect((await finish(prove(key, { origin }))).answer.user.userName).toBe('ada');
+describe('signing in with a passkey', () => {
+  it('works without a password at the URL of any replica and at the registration origin', async () => {
+    const key = await registerPasskey({ origin: BALANCER_URL });
+    for (const origin of [REPLICA1_URL, REPLICA2_URL, BALANCER_URL])
+      expect((await finishSignIn(createAssertion(key, { origin }))).response.user.userName).toBe('ada');
     expect(await list()).toMatchObject([{ name: 'laptop', rpId: 'example.net', lastUsedAt: expect.any(String) }]);
-    expect(two.room.sessions.list({ limit: 1, all: true }, ada).sessions[0]?.method).toBe('passkey');
+    expect(replica2.service.sessions.list({ limit: 1, all: true }, ada).sessions[0]?.method).toBe('passkey');
   });
 
-  it('opens nothing for another site below the same domain, however that names itself', async () => {
-    const key = await add();
+  it('rejects another site in the same domain, regardless of the origin that the site claims', async () => {
+    const key = await registerPasskey();
     const origin = 'https://wiki.example.net';
-    await expect(finish(prove(key, { origin }))).rejects.toThrow(/neither the URL of a replica/);
-    await expect(finish(key.prove(one.room.session.passkeyStart(ONE), { origin }))).rejects.toThrow(
-      /not registered for any account/,
-    );
+    await expect(finishSignIn(createAssertion(key, { origin }))).rejects.toThrow(/neither the URL of a replica/);
+    await expect(
+      finishSignIn(key.authenticate(replica1.service.session.passkeyStart(REPLICA1_URL), { origin })),
+    ).rejects.toThrow(/not registered for any account/);
   });
 
-  it('answers a challenge once, also at two replicas at the same moment, and not after five minutes', async () => {
-    const key = await add();
-    const proof = prove(key);
-    const late = prove(key);
-    expect((await Promise.all([one, two, two].map((at) => codeOf(() => finish(proof, at))))).sort()).toEqual([
-      'SIGN_IN_REFUSED',
-      'SIGN_IN_REFUSED',
-      null,
-    ]);
+  it('accepts a challenge only once across replicas, and only within five minutes', async () => {
+    const key = await registerPasskey();
+    const proof = createAssertion(key);
+    const late = createAssertion(key);
+    expect(
+      (
+        await Promise.all(
+          [replica1, replica2, replica2].map((replica) => errorCodeOf(() => finishSignIn(proof, replica))),
+        )
+      ).sort(),
+    ).toEqual(['SIGN_IN_REFUSED', 'SIGN_IN_REFUSED', null]);
     replicas.clock.move(301_000);
-    await expect(finish(late)).rejects.toThrow(/5 minutes/);
+    await expect(finishSignIn(late)).rejects.toThrow(/5 minutes/);
   });
 
-  it('is refused with the signature of another key, for another user, and with a ticket for adding one', async () => {
-    const key = await add();
-    const other = await add();
-    const proof = prove(key);
+  it('rejects a wrong signature, a wrong user handle and a registration ticket', async () => {
+    const key = await registerPasskey();
+    const other = await registerPasskey();
+    const proof = createAssertion(key);
     const forged = [
-      { signature: other.prove({ ...one.room.session.passkeyStart(ONE) }, { origin: ONE }).signature },
+      {
+        signature: other.authenticate(
+          { ...replica1.service.session.passkeyStart(REPLICA1_URL) },
+          { origin: REPLICA1_URL },
+        ).signature,
+      },
       { userHandle: 'dS8uLg' },
       { userHandle: undefined },
     ];
-    for (const part of forged)
-      await expect(finish({ ...proof, ...part })).rejects.toThrow(/not registered for any account/);
-    await expect(finish(key.prove(await begin(), { origin: ONE }))).rejects.toThrow(/challenge is invalid/);
-    expect(await codeOf(() => finish(proof))).toBeNull();
-  });
-
-  it('is refused when it counts backwards', async () => {
-    const key = await add({ counter: 1 });
-    await finish(prove(key, { counter: 5 }));
-    for (const counter of [5, 4, 0])
-      await expect(finish(prove(key, { counter }))).rejects.toThrow(/may have been cloned/);
-    expect(await codeOf(() => finish(prove(key, { counter: 6 })))).toBeNull();
-  });
-
-  it('does not do alone unless it asks who holds it, and did so when it was made', async () => {
-    await expect(finish(prove(await add(), { isVerified: false }))).rejects.toThrow(/does not verify the user/);
-    await expect(finish(prove(await add({ isVerified: false })))).rejects.toThrow(/does not verify the user/);
-  });
-
-  it('does in the place of the code behind the right password, once', async () => {
-    const key = await add({ isVerified: false });
-    const { uri } = await one.room.account.beginSecondFactor({ password: PASSWORD }, change(ada));
-    await one.room.account.confirmSecondFactor(
-      { code: URI.parse(uri).generate({ timestamp: replicas.clock.now() }) },
-      change(ada),
+    for (const overrides of forged)
+      await expect(finishSignIn({ ...proof, ...overrides })).rejects.toThrow(/not registered for any account/);
+    await expect(finishSignIn(key.authenticate(await startRegistration(), { origin: REPLICA1_URL }))).rejects.toThrow(
+      /challenge is invalid/,
     );
-    const proof = prove(key, { isVerified: false });
-    const signIn = (part: object) =>
-      two.room.session.signIn({ userName: 'ada', password: PASSWORD, ...part }, HERE, NEVER);
+    expect(await errorCodeOf(() => finishSignIn(proof))).toBeNull();
+  });
+
+  it('rejects a signature counter that did not increase', async () => {
+    const key = await registerPasskey({ counter: 1 });
+    await finishSignIn(createAssertion(key, { counter: 5 }));
+    for (const counter of [5, 4, 0])
+      await expect(finishSignIn(createAssertion(key, { counter }))).rejects.toThrow(/may have been cloned/);
+    expect(await errorCodeOf(() => finishSignIn(createAssertion(key, { counter: 6 })))).toBeNull();
+  });
+
+  it('requires user verification both at registration and at sign-in', async () => {
+    await expect(finishSignIn(createAssertion(await registerPasskey(), { isVerified: false }))).rejects.toThrow(
+      /does not verify the user/,
+    );
+    await expect(finishSignIn(createAssertion(await registerPasskey({ isVerified: false })))).rejects.toThrow(
+      /does not verify the user/,
+    );
+  });
+
+  it('accepts a passkey response once as the second factor after a correct password', async () => {
+    const key = await registerPasskey({ isVerified: false });
+    const { uri } = await replica1.service.account.beginSecondFactor({ password: PASSWORD }, requestBy(ada));
+    await replica1.service.account.confirmSecondFactor(
+      { code: URI.parse(uri).generate({ timestamp: replicas.clock.now() }) },
+      requestBy(ada),
+    );
+    const proof = createAssertion(key, { isVerified: false });
+    const signIn = (overrides: object) =>
+      replica2.service.session.signIn(
+        { userName: 'ada', password: PASSWORD, ...overrides },
+        CLIENT_ORIGIN,
+        NEVER_ABORTED,
+      );
     await expect(signIn({})).rejects.toMatchObject({
       code: 'TWO_FACTOR_REQUIRED',
       data: { passkeys: [proof.credentialId] },
     });
-    expect(await codeOf(() => signIn({ assertion: proof, password: 'wrong, and long enough' }))).toBe(
+    expect(await errorCodeOf(() => signIn({ assertion: proof, password: 'wrong, and long enough' }))).toBe(
       'SIGN_IN_REFUSED',
     );
-    expect(await codeOf(() => signIn({ assertion: prove(createSoftAuthenticator()) }))).toBe('TWO_FACTOR_INVALID');
-    expect(await codeOf(() => signIn({ assertion: proof }))).toBeNull();
-    expect(await codeOf(() => signIn({ assertion: proof }))).toBe('TWO_FACTOR_INVALID');
+    expect(await errorCodeOf(() => signIn({ assertion: createAssertion(createSoftAuthenticator()) }))).toBe(
+      'TWO_FACTOR_INVALID',
+    );
+    expect(await errorCodeOf(() => signIn({ assertion: proof }))).toBeNull();
+    expect(await errorCodeOf(() => signIn({ assertion: proof }))).toBe('TWO_FACTOR_INVALID');
   });
 
-  it('costs the address an attempt when it is wrong', async () => {
-    const key = await add();
-    for (let tries = 0; tries < ADDRESS_LIMIT; tries += 1)
-      expect(await codeOf(() => finish(prove(createSoftAuthenticator())))).toBe('SIGN_IN_REFUSED');
-    expect(await codeOf(() => finish(prove(key), one))).toBe('RATE_LIMITED');
+  it('counts failures toward the rate limit of the IP address', async () => {
+    const key = await registerPasskey();
+    for (let attempts = 0; attempts < ADDRESS_LIMIT; attempts += 1)
+      expect(await errorCodeOf(() => finishSignIn(createAssertion(createSoftAuthenticator())))).toBe('SIGN_IN_REFUSED');
+    expect(await errorCodeOf(() => finishSignIn(createAssertion(key), replica1))).toBe('RATE_LIMITED');
   });
 
-  it('opens nothing once its user has changed the password', async () => {
-    const planted = await add();
-    await one.room.account.changePassword({ current: PASSWORD, next: `${PASSWORD}, and more` }, change(ada));
-    expect(await codeOf(() => finish(prove(planted)))).toBe('SIGN_IN_REFUSED');
+  it('rejects a passkey after the user has changed the password', async () => {
+    const planted = await registerPasskey();
+    await replica1.service.account.changePassword({ current: PASSWORD, next: `${PASSWORD}, and more` }, requestBy(ada));
+    expect(await errorCodeOf(() => finishSignIn(createAssertion(planted)))).toBe('SIGN_IN_REFUSED');
   });
 
-  it('opens nothing once it is removed, its user is disabled, or the password is reset', async () => {
-    const removed = await add();
-    const kept = await add();
+  it('rejects a passkey after it is deleted, the user is disabled or the password is reset', async () => {
+    const removed = await registerPasskey();
+    const remaining = await registerPasskey();
     const [{ id = '' } = {}] = await list();
-    expect(await codeOf(() => one.room.account.removePasskey({ id, password: 'not the password' }, change(ada)))).toBe(
-      'SIGN_IN_REFUSED',
-    );
+    expect(
+      await errorCodeOf(() =>
+        replica1.service.account.removePasskey({ id, password: 'not the password' }, requestBy(ada)),
+      ),
+    ).toBe('SIGN_IN_REFUSED');
     expect(await list()).toHaveLength(2);
-    await one.room.account.removePasskey({ id, password: PASSWORD }, change(ada));
-    expect(await codeOf(() => one.room.account.renamePasskey({ id, name: 'gone' }, change(ada)))).toBe('NOT_FOUND');
-    expect(await codeOf(() => finish(prove(removed)))).toBe('SIGN_IN_REFUSED');
-    await one.room.users.create({ userName: 'grace', role: 'admin' }, change(HOST));
-    const user = { id: ada.id ?? '' };
-    await one.room.users.update({ ...user, isDisabled: true }, change(HOST));
-    expect(await codeOf(() => finish(prove(kept)))).toBe('SIGN_IN_REFUSED');
-    await one.room.users.update({ ...user, isDisabled: false }, change(HOST));
-    expect(await codeOf(() => finish(prove(kept)))).toBeNull();
-    const credential = createSoftAuthenticator().make(await begin(), { origin: ONE });
-    const { password } = await one.room.users.resetPassword({ ...user, disableTwoFactor: false }, change(HOST));
-    expect(await codeOf(() => finish(prove(kept)))).toBe('SIGN_IN_REFUSED');
-    expect(await codeOf(() => two.room.account.addPasskey({ name: 'late', credential }, change(ada)))).toBe(
-      'INVALID_INPUT',
+    await replica1.service.account.removePasskey({ id, password: PASSWORD }, requestBy(ada));
+    expect(await errorCodeOf(() => replica1.service.account.renamePasskey({ id, name: 'gone' }, requestBy(ada)))).toBe(
+      'NOT_FOUND',
     );
-    expect(await codeOf(() => begin(ONE, password))).toBe('PASSWORD_CHANGE_REQUIRED');
+    expect(await errorCodeOf(() => finishSignIn(createAssertion(removed)))).toBe('SIGN_IN_REFUSED');
+    await replica1.service.users.create({ userName: 'grace', role: 'admin' }, requestBy(LOCAL_ADMIN));
+    const user = { id: ada.id ?? '' };
+    await replica1.service.users.update({ ...user, isDisabled: true }, requestBy(LOCAL_ADMIN));
+    expect(await errorCodeOf(() => finishSignIn(createAssertion(remaining)))).toBe('SIGN_IN_REFUSED');
+    await replica1.service.users.update({ ...user, isDisabled: false }, requestBy(LOCAL_ADMIN));
+    expect(await errorCodeOf(() => finishSignIn(createAssertion(remaining)))).toBeNull();
+    const credential = createSoftAuthenticator().register(await startRegistration(), { origin: REPLICA1_URL });
+    const { password } = await replica1.service.users.resetPassword(
+      { ...user, disableTwoFactor: false },
+      requestBy(LOCAL_ADMIN),
+    );
+    expect(await errorCodeOf(() => finishSignIn(createAssertion(remaining)))).toBe('SIGN_IN_REFUSED');
+    expect(
+      await errorCodeOf(() => replica2.service.account.addPasskey({ name: 'late', credential }, requestBy(ada))),
+    ).toBe('INVALID_INPUT');
+    expect(await errorCodeOf(() => startRegistration(REPLICA1_URL, password))).toBe('PASSWORD_CHANGE_REQUIRED');
     expect(await list()).toEqual([]);
   });
 });
 
-describe('adding a passkey', () => {
-  it('takes the password, a name for the page, and a person', async () => {
-    expect(await codeOf(() => begin(ONE, 'wrong, and long enough'))).toBe('SIGN_IN_REFUSED');
-    await expect(begin('https://10.0.0.10:8080')).rejects.toThrow(/IP address/);
-    expect(await codeOf(() => one.room.account.listPasskeys(change(HOST)))).toBe('FORBIDDEN');
+describe('registering a passkey', () => {
+  it('requires the password, a DNS name as the origin, and a signed-in user', async () => {
+    expect(await errorCodeOf(() => startRegistration(REPLICA1_URL, 'wrong, and long enough'))).toBe('SIGN_IN_REFUSED');
+    await expect(startRegistration('https://10.0.0.10:8080')).rejects.toThrow(/IP address/);
+    expect(await errorCodeOf(() => replica1.service.account.listPasskeys(requestBy(LOCAL_ADMIN)))).toBe('FORBIDDEN');
   });
 
-  it('is finished by the session that began, with one key; its repeat adds no second', async () => {
-    const begun = await begin();
-    const input = { name: 'laptop', credential: createSoftAuthenticator().make(begun, { origin: ONE }) };
-    const attempt = (given: typeof input, by = change(ada)) => codeOf(() => two.room.account.addPasskey(given, by));
-    expect(await attempt(input, change({ ...ada, sessionId: 'another' }))).toBe('INVALID_INPUT');
+  it('must finish in the same session, and registers only one passkey per challenge', async () => {
+    const registration = await startRegistration();
+    const input = {
+      name: 'laptop',
+      credential: createSoftAuthenticator().register(registration, { origin: REPLICA1_URL }),
+    };
+    const attempt = (options: typeof input, request = requestBy(ada)) =>
+      errorCodeOf(() => replica2.service.account.addPasskey(options, request));
+    expect(await attempt(input, requestBy({ ...ada, sessionId: 'another' }))).toBe('INVALID_INPUT');
     expect(await attempt({ ...input, credential: { ...input.credential, attestation: 'AAAA' } })).toBe('INVALID_INPUT');
-    expect(await attempt(input, change(ada, { key: 'k' }))).toBeNull();
-    expect(await attempt(input, change(ada, { key: 'k', isRepeat: true }))).toBeNull();
-    expect(await attempt({ name: 'second', credential: createSoftAuthenticator().make(begun, { origin: ONE }) })).toBe(
-      'INVALID_INPUT',
-    );
+    expect(await attempt(input, requestBy(ada, { key: 'k' }))).toBeNull();
+    expect(await attempt(input, requestBy(ada, { key: 'k', isRetry: true }))).toBeNull();
+    expect(
+      await attempt({
+        name: 'second',
+        credential: createSoftAuthenticator().register(registration, { origin: REPLICA1_URL }),
+      }),
+    ).toBe('INVALID_INPUT');
     expect(await list()).toHaveLength(1);
   });
 
-  it('has an end', async () => {
-    for (let count = 0; count < PASSKEYS_MAX; count += 1) await add();
-    expect(await codeOf(add)).toBe('CONFLICT');
+  it('limits the number of passkeys per user', async () => {
+    for (let count = 0; count < MAX_PASSKEYS; count += 1) await registerPasskey();
+    expect(await errorCodeOf(registerPasskey)).toBe('CONFLICT');
   });
 });

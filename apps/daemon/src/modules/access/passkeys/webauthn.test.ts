@@ -9,7 +9,7 @@ const encodeAttestation = (format: string, statement: Record<string, CborValue>)
   return Buffer.from(isoCBOR.encode(new Map<string, CborValue>(Object.entries(fields)))).toString('base64url');
 };
 
-it('accepts no attestation and self attestation', () => {
+it('accepts the "none" format and self attestation', () => {
   expect(isAttestationWithoutCertificates(encodeAttestation('none', {}))).toBe(true);
   expect(isAttestationWithoutCertificates(encodeAttestation('packed', { alg: -7 }))).toBe(true);
 });

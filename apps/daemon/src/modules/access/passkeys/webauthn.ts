@@ -1,23 +1,33 @@
-/** The checks of the protocol, which are those of SimpleWebAuthn. Loaded when the first passkey is shown, not before. */
-import type { AddPasskeyInput, PasskeyProof } from '@quorate/core/api/passkeys';
+/**
+ * Verifies WebAuthn responses with SimpleWebAuthn. This file is imported dynamically, so that the library is loaded
+ * only when a passkey is first used.
+ */
+import type { AddPasskeyInput, PasskeyAssertion } from '@quorate/core/api/passkeys';
 import { verifyAuthenticationResponse, verifyRegistrationResponse } from '@simplewebauthn/server';
 import { decodeAttestationObject } from '@simplewebauthn/server/helpers';
 
 type Expected = { readonly challenge: string; readonly origin: string; readonly rpId: string };
 
-/** Null: it is no answer to this challenge. Nobody is asked who built the authenticator. */
-export const verifyMade = async (made: AddPasskeyInput['credential'], expected: Expected, algorithms: number[]) => {
-  if (!isAttestationWithoutCertificates(made.attestation)) return null;
-  const answer = await verifyRegistrationResponse({
-    ...expecting(expected),
+/**
+ * Verifies a registration response and returns the new public key, or null if the response is invalid. The manufacturer
+ * of the authenticator is not verified.
+ */
+export const verifyRegistration = async (
+  registration: AddPasskeyInput['credential'],
+  expected: Expected,
+  algorithms: number[],
+) => {
+  if (!isAttestationWithoutCertificates(registration.attestation)) return null;
+  const result = await verifyRegistrationResponse({
+    ...toExpectedOptions(expected),
     supportedAlgorithmIDs: algorithms,
     response: {
-      ...envelope(made.credentialId),
-      response: { clientDataJSON: made.clientData, attestationObject: made.attestation },
+      ...toCredentialFields(registration.credentialId),
+      response: { clientDataJSON: registration.clientData, attestationObject: registration.attestation },
     },
   }).catch(() => null);
-  if (answer?.verified !== true || answer.registrationInfo.credential.id !== made.credentialId) return null;
-  const { credential, userVerified } = answer.registrationInfo;
+  if (result?.verified !== true || result.registrationInfo.credential.id !== registration.credentialId) return null;
+  const { credential, userVerified } = result.registrationInfo;
   return {
     publicKey: Buffer.from(credential.publicKey).toString('base64url'),
     counter: credential.counter,
@@ -25,22 +35,23 @@ export const verifyMade = async (made: AddPasskeyInput['credential'], expected: 
   };
 };
 
-/** Null: this key has not signed this challenge. The counter is for the caller to judge, once it is known to be signed. */
-export const verifyProof = async (proof: PasskeyProof, expected: Expected, publicKey: string) => {
+/** Verifies an assertion, and returns null if it is invalid. The caller must check the returned signature counter. */
+export const verifyAssertion = async (proof: PasskeyAssertion, expected: Expected, publicKey: string) => {
   const { credentialId: id, clientData: clientDataJSON, authenticatorData, signature } = proof;
-  const answer = await verifyAuthenticationResponse({
-    ...expecting(expected),
+  const result = await verifyAuthenticationResponse({
+    ...toExpectedOptions(expected),
     credential: { id, publicKey: new Uint8Array(Buffer.from(publicKey, 'base64url')), counter: 0 },
-    response: { ...envelope(id), response: { clientDataJSON, authenticatorData, signature } },
+    response: { ...toCredentialFields(id), response: { clientDataJSON, authenticatorData, signature } },
   }).catch(() => null);
-  return answer?.verified === true
-    ? { counter: answer.authenticationInfo.newCounter, isVerified: answer.authenticationInfo.userVerified }
+  return result?.verified === true
+    ? { counter: result.authenticationInfo.newCounter, isVerified: result.authenticationInfo.userVerified }
     : null;
 };
 
 /**
- * Accepts the two forms that a browser sends when no attestation is requested: "none" and self attestation (WebAuthn
- * Level 2, section 5.1.3). Verifying a certificate chain could download revocation lists from URLs that the caller chose.
+ * Accepts the two formats that a browser sends when no attestation is requested: "none" and self attestation (WebAuthn
+ * Level 2, section 5.1.3). Other formats are rejected, because verifying a certificate chain could download revocation
+ * lists from URLs that the caller chose.
  */
 export const isAttestationWithoutCertificates = (attestationBase64Url: string): boolean => {
   try {
@@ -52,11 +63,11 @@ export const isAttestationWithoutCertificates = (attestationBase64Url: string): 
   }
 };
 
-const expecting = ({ challenge, origin, rpId }: Expected) => ({
+const toExpectedOptions = ({ challenge, origin, rpId }: Expected) => ({
   expectedChallenge: challenge,
   expectedOrigin: origin,
   expectedRPID: rpId,
   requireUserVerification: false,
 });
 
-const envelope = (id: string) => ({ id, rawId: id, type: 'public-key' as const, clientExtensionResults: {} });
+const toCredentialFields = (id: string) => ({ id, rawId: id, type: 'public-key' as const, clientExtensionResults: {} });

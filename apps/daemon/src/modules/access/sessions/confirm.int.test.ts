@@ -1,17 +1,19 @@
+// Tests reauthentication before sensitive operations, with an in-process replica and a real etcd server.
+
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { Actor } from '../../../platform/rpc/actor';
 import {
-  callerAt,
-  change,
-  codeOf,
+  authenticateOn,
   createTestReplicas,
-  HOST,
-  NEVER,
+  errorCodeOf,
+  LOCAL_ADMIN,
+  NEVER_ABORTED,
   PASSWORD,
+  requestBy,
   type TestReplica,
   type TestReplicas,
-} from '../testing/two-replicas';
+} from '../testing/test-replicas';
 import { createUsersStore } from '../users/store';
 
 let server: TestEtcd;
@@ -22,45 +24,47 @@ beforeAll(async () => {
 });
 afterAll(() => server?.stop());
 
-let one: TestReplica;
+let replica: TestReplica;
 let ada: Actor;
 beforeEach(async () => {
-  one = await replicas.start('n1');
-  ada = callerAt(one, (await replicas.setUp(one)).answer.accessToken);
+  replica = await replicas.start('n1');
+  ada = authenticateOn(replica, (await replicas.setUp(replica)).response.accessToken);
 });
 afterEach(() => replicas.clear());
 
 const confirm = (actor: Actor, password?: string) =>
-  codeOf(() => one.room.account.confirm({ password }, change(actor)));
-const WRONG = 'wrong, and long enough';
+  errorCodeOf(() => replica.service.account.confirm({ password }, requestBy(actor)));
+const WRONG_PASSWORD = 'wrong, and long enough';
 
-describe('proving that the very person asks', () => {
-  it('takes the password of a signed-in user; nothing and a wrong one are refused', async () => {
+describe('account.confirm', () => {
+  it("accepts the user's password and rejects a missing or wrong password", async () => {
     expect(await confirm(ada, PASSWORD)).toBeNull();
     expect(await confirm(ada)).toBe('INVALID_INPUT');
-    expect(await confirm(ada, WRONG)).toBe('SIGN_IN_REFUSED');
+    expect(await confirm(ada, WRONG_PASSWORD)).toBe('SIGN_IN_REFUSED');
   });
 
-  it('charges wrong ones like sign-ins, so that a stolen session cannot guess', async () => {
+  it('throttles wrong passwords like sign-ins, so that a stolen session cannot be used to guess', async () => {
     const codes = [];
-    for (let at = 0; at < 6; at += 1) codes.push(await confirm(ada, WRONG));
+    for (let attempt = 0; attempt < 6; attempt += 1) codes.push(await confirm(ada, WRONG_PASSWORD));
     expect(codes).toEqual([...Array.from({ length: 5 }, () => 'SIGN_IN_REFUSED'), 'SIGN_IN_LOCKED']);
     expect(await confirm(ada, PASSWORD)).toBe('SIGN_IN_LOCKED');
   });
 
-  it('asks nothing of root on the admin socket, and never believes an API token', async () => {
-    expect(await confirm(HOST)).toBeNull();
-    expect(await confirm({ ...HOST, kind: 'api-token', id: 'k3v9x2m4qd', name: 'ci' }, PASSWORD)).toBe('FORBIDDEN');
+  it('always accepts the admin socket and never accepts an API token', async () => {
+    expect(await confirm(LOCAL_ADMIN)).toBeNull();
+    expect(await confirm({ ...LOCAL_ADMIN, kind: 'api-token', id: 'k3v9x2m4qd', name: 'ci' }, PASSWORD)).toBe(
+      'FORBIDDEN',
+    );
   });
 
-  it('takes a sign-in of the last ten minutes where there is no password', async () => {
+  it('requires a sign-in within the last 10 minutes from a user without a password', async () => {
     const users = createUsersStore(server.client);
-    const stored = await users.get(ada.id ?? '', NEVER);
-    if (stored === null) throw new Error('ada is not there');
+    const stored = await users.get(ada.id ?? '', NEVER_ABORTED);
+    if (stored === null) throw new Error('the user ada does not exist');
     await users.saveCredentials(
       stored.credentials,
       { credentials: { ...stored.credentials.value, password: null } },
-      { signal: NEVER },
+      { signal: NEVER_ABORTED },
     );
     expect(await confirm(ada)).toBeNull();
     replicas.clock.move(11 * 60_000);

@@ -1,50 +1,61 @@
-/** Going on with a session: with a new access token, at another origin, and knowing who one is. */
+/**
+ * Operations on an existing session: refreshing the access token, transferring the session to the origin of another
+ * replica, and describing the caller.
+ */
 import type { WhoAmI } from '@quorate/core/api/session';
 import type { Clock } from '@quorate/kit/clock';
 import type { Actor, Origin } from '../../../platform/rpc/actor';
 import type { AccessView } from '../authentication/access-view';
-import { ACCESS_TOKEN_MS, isLive, sha256 } from '../authentication/authenticate';
-import type { LastUsed } from '../authentication/last-used';
+import { ACCESS_TOKEN_MS, isSessionActive, sha256 } from '../authentication/authenticate';
+import type { LastUsedTracker } from '../authentication/last-used';
 import { describeSessionUser } from '../users/describe';
-import { noSession, type SessionMaker, type SignedIn } from './session-maker';
-import { type AccessKeyPort, openSecret } from './signed-secrets';
+import { type SessionIssuer, type SignInResult, sessionEndedError } from './session-issuer';
+import { type AccessKeyGetter, verifySecret } from './signed-secrets';
 import type { SessionsStore } from './store';
 
 type ContinueDeps = {
   readonly view: AccessView;
   readonly sessions: SessionsStore;
-  readonly maker: SessionMaker;
-  readonly lastUsed: LastUsed;
-  readonly key: AccessKeyPort;
+  readonly sessionIssuer: SessionIssuer;
+  readonly lastUsed: LastUsedTracker;
+  readonly key: AccessKeyGetter;
   readonly clock: Pick<Clock, 'now'>;
-  readonly replicas: () => SignedIn['answer']['replicas'];
+  readonly replicas: () => SignInResult['response']['replicas'];
 };
 
-/** A hand-over code is remembered as used for longer than it is good, clocks that differ included. */
-const SPENT_SECONDS = (2 * ACCESS_TOKEN_MS) / 1_000;
+/** How long a used transfer code is remembered. This is twice its lifetime, to allow for clock skew. */
+const USED_CODE_SECONDS = (2 * ACCESS_TOKEN_MS) / 1_000;
 
+/** Creates the session methods `refresh`, `redeemTransferCode` and `whoAmI`. */
 export const createContinueSession = (deps: ContinueDeps) => ({
-  /** Writes nothing unless the cluster key changed: works without a quorum. Throws SESSION_EXPIRED, LEARNER_READ_ONLY. */
-  refresh: async (actor: Actor, signal: AbortSignal): Promise<SignedIn> => {
-    if (actor.sessionId === null) throw noSession();
+  /**
+   * Issues a new access token. It works without a quorum, because it writes only if the cluster key has changed.
+   *
+   * @throws AppError `SESSION_EXPIRED` or `LEARNER_READ_ONLY`.
+   */
+  refresh: async (actor: Actor, signal: AbortSignal): Promise<SignInResult> => {
+    if (actor.sessionId === null) throw sessionEndedError();
     return resume(deps, actor.sessionId, signal);
   },
 
   /**
-   * Throws SESSION_EXPIRED for a code that is wrong, old, used, or of a session that ended: nobody learns which. Whoever used it may repeat the request
-   * with the same idempotency key, because the answer was lost.
+   * Continues a session with its single-use transfer code. A retry with the same idempotency key succeeds, in case the
+   * first response was lost.
+   *
+   * @throws AppError `SESSION_EXPIRED` if the code is invalid, expired or used, or if the session is no longer valid.
+   *   The error does not reveal which.
    */
-  redeemHandOver: async (
+  redeemTransferCode: async (
     code: string,
     { key = null }: Origin & { readonly key?: string | null },
     signal: AbortSignal,
-  ): Promise<SignedIn> => {
-    const payload = openSecret(deps.key, 'handover', code);
-    if (payload === null || payload.expiresAtMs <= deps.clock.now()) throw noSession();
+  ): Promise<SignInResult> => {
+    const payload = verifySecret(deps.key, 'handover', code);
+    if (payload === null || payload.expiresAtMs <= deps.clock.now()) throw sessionEndedError();
     const signedIn = await resume(deps, payload.sessionId, signal);
-    const by = sha256(key ?? signedIn.answer.accessToken).toString('hex');
-    if (!(await deps.sessions.spend({ id: payload.nonce, by, ttlSeconds: SPENT_SECONDS }, { signal })))
-      throw noSession();
+    const by = sha256(key ?? signedIn.response.accessToken).toString('hex');
+    if (!(await deps.sessions.markUsed({ id: payload.nonce, by, ttlSeconds: USED_CODE_SECONDS }, { signal })))
+      throw sessionEndedError();
     return signedIn;
   },
 
@@ -55,26 +66,30 @@ export const createContinueSession = (deps: ContinueDeps) => ({
       name: actor.name,
       role: actor.role,
       scopes: actor.scopes === null ? null : [...actor.scopes],
-      user: user ? describeSessionUser(user, deps.view.marks(user.id)) : null,
+      user: user ? describeSessionUser(user, deps.view.credentialSummary(user.id)) : null,
       sessionId: actor.sessionId,
       replicas: deps.replicas(),
     };
   },
 });
 
-/** Goes on with a session, also one that this replica has not heard of yet. */
-const resume = async (deps: ContinueDeps, sessionId: string, signal: AbortSignal): Promise<SignedIn> => {
+/** Issues new credentials for a session. Reads the session from etcd if it is not in the view yet. */
+const resume = async (deps: ContinueDeps, sessionId: string, signal: AbortSignal): Promise<SignInResult> => {
   const stored = deps.view.sessions().get(sessionId) ?? (await deps.sessions.get(sessionId, signal));
   const owner = stored && deps.view.users().get(stored.value.userId)?.value;
-  if (!stored || !owner || owner.isDisabled || !isLive(deps, stored.value)) throw noSession();
-  const digest = sha256(deps.maker.cookieOf(sessionId)).toString('hex');
+  if (!stored || !owner || owner.isDisabled || !isSessionActive(deps, stored.value)) throw sessionEndedError();
+  const digest = sha256(deps.sessionIssuer.deriveCookie(sessionId)).toString('hex');
   let revision = stored.createRevision;
   if (digest !== stored.value.sha256) {
-    // The cluster key is another one than when the session began: its cookie is a new one.
+    // The cluster key has changed since the session started, so the session gets a new cookie.
     const result = await deps.sessions.replace(stored, { ...stored.value, sha256: digest }, { signal });
-    if (result.ok) await deps.view.settle(result.revision, signal);
+    if (result.ok) await deps.view.waitForRevision(result.revision, signal);
     if (result.ok) revision = result.revision;
   }
   deps.lastUsed.touchSession(sessionId);
-  return deps.maker.answer(stored.value, { user: owner, marks: deps.view.marks(owner.id), revision });
+  return deps.sessionIssuer.issueCredentials(stored.value, {
+    user: owner,
+    credentialSummary: deps.view.credentialSummary(owner.id),
+    revision,
+  });
 };

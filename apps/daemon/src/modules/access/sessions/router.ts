@@ -1,4 +1,7 @@
-/** Sessions: the own ones for everybody, all of them for administrators; the service draws that line. */
+/**
+ * The API procedures for listing and revoking sessions. The service enforces that users see only their own sessions and
+ * that administrators see all sessions.
+ */
 import {
   ListSessionsInputSchema,
   ListSessionsOutputSchema,
@@ -6,12 +9,12 @@ import {
   RevokeSessionInputSchema,
 } from '@quorate/core/api/access';
 import { t } from '../../../platform/rpc/init';
-import { changeOf, selfProcedure } from '../../../platform/rpc/procedures';
-import type { AccessRoom } from '../access';
+import { selfProcedure, toMutationContext } from '../../../platform/rpc/procedures';
+import type { AccessService } from '../access';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
-    readonly sessions: AccessRoom['sessions'];
+    readonly sessions: AccessService['sessions'];
   }
 }
 
@@ -41,6 +44,6 @@ const revoke = selfProcedure
   })
   .input(RevokeSessionInputSchema.strict())
   .output(RevokedSessionsSchema)
-  .mutation(({ ctx, input, signal }) => ctx.services.sessions.revoke(input.id, changeOf(ctx, signal)));
+  .mutation(({ ctx, input, signal }) => ctx.services.sessions.revoke(input.id, toMutationContext(ctx, signal)));
 
 export const sessionsRouter = t.router({ list, revoke });

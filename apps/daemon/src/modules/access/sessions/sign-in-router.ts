@@ -1,14 +1,17 @@
-/** Signing in, staying signed in on any replica, signing out. Answers carry an access token; the cookie is set for the own origin only. */
+/**
+ * The API procedures for signing in, continuing a session on any replica, and signing out. Responses contain an access
+ * token, and set the session cookie for this replica's origin only.
+ */
 
-import { PasskeyChallengeSchema, PasskeyProofSchema } from '@quorate/core/api/passkeys';
+import { PasskeyAssertionSchema, PasskeyChallengeSchema } from '@quorate/core/api/passkeys';
 import {
   EndSessionInputSchema,
   EndSessionOutputSchema,
   OidcFinishInputSchema,
   OidcStartInputSchema,
   OidcStartOutputSchema,
-  RedeemHandOverInputSchema,
-  SessionAnswerSchema,
+  RedeemTransferCodeInputSchema,
+  SessionResponseSchema,
   SetupInputSchema,
   SignInInputSchema,
   SignInOptionsSchema,
@@ -17,27 +20,30 @@ import {
 import { z } from 'zod';
 import type { Origin } from '../../../platform/rpc/actor';
 import { type ApiContext, t } from '../../../platform/rpc/init';
-import { openProcedure, selfProcedure } from '../../../platform/rpc/procedures';
-import type { AccessRoom } from '../access';
-import { callbackOf } from '../oidc/callback';
-import type { SignedIn } from './session-maker';
+import { publicProcedure, selfProcedure } from '../../../platform/rpc/procedures';
+import type { AccessService } from '../access';
+import { getCallbackUrl } from '../oidc/callback';
+import type { SignInResult } from './session-issuer';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
-    readonly authenticate: AccessRoom['authenticate'];
-    readonly session: AccessRoom['session'];
+    readonly authenticate: AccessService['authenticate'];
+    readonly session: AccessService['session'];
   }
 }
 
-const originOf = ({ from, agent }: ApiContext): Origin => ({ from, agent });
+const getOrigin = ({ from, agent }: ApiContext): Origin => ({ from, agent });
 
-/** The answer of a session that begins or goes on; its cookie goes out beside it. */
-const answerOf = (ctx: ApiContext, { answer, cookie, maxAgeSeconds }: SignedIn): SignedIn['answer'] => {
+/** Sets the session cookie and returns the response body. */
+const respondWithSession = (
+  ctx: ApiContext,
+  { response, cookie, maxAgeSeconds }: SignInResult,
+): SignInResult['response'] => {
   ctx.cookie.set(cookie, maxAgeSeconds);
-  return answer;
+  return response;
 };
 
-const start = openProcedure
+const start = publicProcedure
   .meta({
     rest: {
       method: 'GET',
@@ -50,7 +56,7 @@ const start = openProcedure
   .output(SignInOptionsSchema)
   .query(({ ctx }) => ctx.services.session.options());
 
-const setup = openProcedure
+const setup = publicProcedure
   .meta({
     rest: {
       method: 'POST',
@@ -62,23 +68,23 @@ const setup = openProcedure
     record: 'audit-only',
   })
   .input(SetupInputSchema.strict())
-  .output(SessionAnswerSchema)
+  .output(SessionResponseSchema)
   .mutation(async ({ ctx, input, signal }) =>
-    answerOf(ctx, await ctx.services.session.setup(input, originOf(ctx), signal ?? ctx.closing)),
+    respondWithSession(ctx, await ctx.services.session.setup(input, getOrigin(ctx), signal ?? ctx.closing)),
   );
 
-const signIn = openProcedure
+const signIn = publicProcedure
   .meta({
     rest: { method: 'POST', path: '/v1/session', status: 201, summary: 'Sign in with a password', tag: 'session' },
     record: 'audit-only',
   })
   .input(SignInInputSchema.strict())
-  .output(SessionAnswerSchema)
+  .output(SessionResponseSchema)
   .mutation(async ({ ctx, input, signal }) =>
-    answerOf(ctx, await ctx.services.session.signIn(input, originOf(ctx), signal ?? ctx.closing)),
+    respondWithSession(ctx, await ctx.services.session.signIn(input, getOrigin(ctx), signal ?? ctx.closing)),
   );
 
-/** The page asks every few minutes: it changes nothing that anybody would want to read of. */
+/** The dashboard refreshes every few minutes. A refresh changes nothing of interest, so it is not recorded. */
 const refresh = selfProcedure
   .meta({
     rest: {
@@ -91,12 +97,12 @@ const refresh = selfProcedure
     acceptsCookie: true,
     record: 'never',
   })
-  .output(SessionAnswerSchema)
+  .output(SessionResponseSchema)
   .mutation(async ({ ctx, signal }) =>
-    answerOf(ctx, await ctx.services.session.refresh(ctx.actor, signal ?? ctx.closing)),
+    respondWithSession(ctx, await ctx.services.session.refresh(ctx.actor, signal ?? ctx.closing)),
   );
 
-const transfer = openProcedure
+const transfer = publicProcedure
   .meta({
     rest: {
       method: 'POST',
@@ -107,11 +113,14 @@ const transfer = openProcedure
     },
     record: 'audit-only',
   })
-  .input(RedeemHandOverInputSchema.strict())
-  .output(SessionAnswerSchema)
+  .input(RedeemTransferCodeInputSchema.strict())
+  .output(SessionResponseSchema)
   .mutation(async ({ ctx, input, signal }) => {
-    const origin = { ...originOf(ctx), key: ctx.idempotencyKey };
-    return answerOf(ctx, await ctx.services.session.redeemHandOver(input.code, origin, signal ?? ctx.closing));
+    const origin = { ...getOrigin(ctx), key: ctx.idempotencyKey };
+    return respondWithSession(
+      ctx,
+      await ctx.services.session.redeemTransferCode(input.code, origin, signal ?? ctx.closing),
+    );
   });
 
 const end = selfProcedure
@@ -129,9 +138,9 @@ const end = selfProcedure
   .input(EndSessionInputSchema.strict())
   .output(EndSessionOutputSchema)
   .mutation(async ({ ctx, input, signal }) => {
-    const ended = await ctx.services.session.end(ctx.actor, input.everywhere, signal ?? ctx.closing);
+    const result = await ctx.services.session.end(ctx.actor, input.everywhere, signal ?? ctx.closing);
     ctx.cookie.clear();
-    return ended;
+    return result;
   });
 
 const whoAmI = selfProcedure
@@ -147,7 +156,7 @@ const whoAmI = selfProcedure
   .output(WhoAmISchema)
   .query(({ ctx }) => ctx.services.session.whoAmI(ctx.actor));
 
-const oidcStart = openProcedure
+const oidcStart = publicProcedure
   .meta({
     rest: {
       method: 'POST',
@@ -161,10 +170,13 @@ const oidcStart = openProcedure
   .input(OidcStartInputSchema.strict())
   .output(OidcStartOutputSchema)
   .mutation(({ ctx, input, signal }) =>
-    ctx.services.session.oidcStart({ returnTo: input.returnTo, callbackUrl: callbackOf(ctx) }, signal ?? ctx.closing),
+    ctx.services.session.oidcStart(
+      { returnTo: input.returnTo, callbackUrl: getCallbackUrl(ctx) },
+      signal ?? ctx.closing,
+    ),
   );
 
-const oidcFinish = openProcedure
+const oidcFinish = publicProcedure
   .meta({
     rest: {
       method: 'POST',
@@ -176,14 +188,14 @@ const oidcFinish = openProcedure
     record: 'audit-only',
   })
   .input(OidcFinishInputSchema.strict())
-  .output(z.object({ ...SessionAnswerSchema.shape, returnTo: z.string() }))
+  .output(z.object({ ...SessionResponseSchema.shape, returnTo: z.string() }))
   .mutation(async ({ ctx, input, signal }) => {
-    const signedIn = await ctx.services.session.oidcFinish(input, originOf(ctx), signal ?? ctx.closing);
+    const signedIn = await ctx.services.session.oidcFinish(input, getOrigin(ctx), signal ?? ctx.closing);
     if (signedIn.change !== null) ctx.audit.change(signedIn.change);
-    return { ...answerOf(ctx, signedIn), returnTo: signedIn.returnTo };
+    return { ...respondWithSession(ctx, signedIn), returnTo: signedIn.returnTo };
   });
 
-const passkeyStart = openProcedure
+const passkeyStart = publicProcedure
   .meta({
     rest: {
       method: 'POST',
@@ -197,7 +209,7 @@ const passkeyStart = openProcedure
   .output(PasskeyChallengeSchema)
   .mutation(({ ctx }) => ctx.services.session.passkeyStart(ctx.pageOrigin));
 
-const passkeyFinish = openProcedure
+const passkeyFinish = publicProcedure
   .meta({
     rest: {
       method: 'POST',
@@ -208,10 +220,13 @@ const passkeyFinish = openProcedure
     },
     record: 'audit-only',
   })
-  .input(z.strictObject({ assertion: PasskeyProofSchema }))
-  .output(SessionAnswerSchema)
+  .input(z.strictObject({ assertion: PasskeyAssertionSchema }))
+  .output(SessionResponseSchema)
   .mutation(async ({ ctx, input, signal }) =>
-    answerOf(ctx, await ctx.services.session.passkeyFinish(input.assertion, originOf(ctx), signal ?? ctx.closing)),
+    respondWithSession(
+      ctx,
+      await ctx.services.session.passkeyFinish(input.assertion, getOrigin(ctx), signal ?? ctx.closing),
+    ),
   );
 
 export const sessionRouter = t.router({

@@ -1,3 +1,6 @@
+// Tests password sign-in, throttling and two-factor authentication with two in-process replicas that share one real
+// etcd server.
+
 import { randomBytes } from 'node:crypto';
 import { AppError } from '@quorate/core/errors/app-error';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
@@ -6,18 +9,18 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from
 import type { Actor } from '../../../platform/rpc/actor';
 import { createLossyEtcd } from '../../../platform/store/testing/lossy-etcd';
 import {
-  callerAt,
-  change,
-  codeOf,
+  authenticateOn,
+  CLIENT_ORIGIN,
   createTestReplicas,
-  HERE,
-  HOST,
-  NEVER,
+  errorCodeOf,
+  LOCAL_ADMIN,
+  NEVER_ABORTED,
   PASSWORD,
+  requestBy,
   type TestReplica,
   type TestReplicas,
-  until,
-} from '../testing/two-replicas';
+  waitUntil,
+} from '../testing/test-replicas';
 import { createPasswordHasher } from '../users/password-hash';
 
 let server: TestEtcd;
@@ -28,45 +31,59 @@ beforeAll(async () => {
 });
 afterAll(() => server?.stop());
 
-let one: TestReplica;
-let two: TestReplica;
+let replica1: TestReplica;
+let replica2: TestReplica;
 let ada: Actor;
 let adaCookie: string;
 beforeEach(async () => {
-  one = await replicas.start('n1');
-  two = await replicas.start('n2');
-  const { answer, cookie } = await replicas.setUp(one);
-  ada = callerAt(one, answer.accessToken);
+  replica1 = await replicas.start('n1');
+  replica2 = await replicas.start('n2');
+  const { response, cookie } = await replicas.setUp(replica1);
+  ada = authenticateOn(replica1, response.accessToken);
   adaCookie = cookie;
-  await until(() => two.room.authenticate.byCookie(cookie, HERE));
+  await waitUntil(() => replica2.service.authenticate.byCookie(cookie, CLIENT_ORIGIN));
 });
 afterEach(() => replicas.clear());
 
 let addresses = 0;
-/** Somewhere nobody was before. */
-const elsewhere = () => {
+/** Returns an origin with an IP address that no test has used yet. */
+const newOrigin = () => {
   addresses += 1;
   return { from: `203.0.113.${addresses}`, agent: 'x' };
 };
-type Try = {
-  at?: TestReplica;
+type SignInOptions = {
+  replica?: TestReplica;
   userName?: string;
   password?: string;
   code?: string;
   origin?: { from: string; agent: string };
 };
-const signIn = ({ at = one, userName = 'ada', password = PASSWORD, code, origin = elsewhere() }: Try = {}) =>
-  at.room.session.signIn({ userName, password, ...(code === undefined ? {} : { code }) }, origin, NEVER);
-const tryIt = (part: Try = {}) => codeOf(() => signIn(part));
-const WRONG = { password: 'wrong, and long enough' };
+const signIn = ({
+  replica = replica1,
+  userName = 'ada',
+  password = PASSWORD,
+  code,
+  origin = newOrigin(),
+}: SignInOptions = {}) =>
+  replica.service.session.signIn(
+    { userName, password, ...(code === undefined ? {} : { code }) },
+    origin,
+    NEVER_ABORTED,
+  );
+const trySignIn = (overrides: SignInOptions = {}) => errorCodeOf(() => signIn(overrides));
+const WRONG_PASSWORD = { password: 'wrong, and long enough' };
 
-describe('signing in', () => {
-  it('answers alike for an unknown name, a wrong password and a disabled user', async () => {
-    const bob = await one.room.users.create({ userName: 'bob', role: 'viewer' }, change(ada));
-    await one.room.users.update({ id: bob.user.id, isDisabled: true }, change(ada));
+describe('password sign-in', () => {
+  it('returns the same error for an unknown user, a wrong password and a disabled user', async () => {
+    const bob = await replica1.service.users.create({ userName: 'bob', role: 'viewer' }, requestBy(ada));
+    await replica1.service.users.update({ id: bob.user.id, isDisabled: true }, requestBy(ada));
     const errors = [];
-    for (const part of [{ userName: 'nobody', ...WRONG }, WRONG, { userName: 'bob', password: bob.password ?? '' }])
-      errors.push(await signIn(part).catch((error: unknown) => error));
+    for (const overrides of [
+      { userName: 'nobody', ...WRONG_PASSWORD },
+      WRONG_PASSWORD,
+      { userName: 'bob', password: bob.password ?? '' },
+    ])
+      errors.push(await signIn(overrides).catch((error: unknown) => error));
     expect(errors).toMatchObject(
       Array.from({ length: 3 }, () => ({
         code: 'SIGN_IN_REFUSED',
@@ -76,7 +93,7 @@ describe('signing in', () => {
     );
   });
 
-  it('hashes as often for an unknown name as for a known one', async () => {
+  it('verifies a hash for unknown users as well as for known users', async () => {
     const counted: string[] = [];
     const real = createPasswordHasher({ cost: { ln: 4, r: 8, p: 1 } });
     const verify = (password: string, stored: string | null) => {
@@ -85,81 +102,84 @@ describe('signing in', () => {
     };
     const hasher = { ...real, verify };
     const counting = await replicas.start('n3', { hasher });
-    await tryIt({ at: counting, userName: 'nobody', ...WRONG });
-    await tryIt({ at: counting, ...WRONG });
+    await trySignIn({ replica: counting, userName: 'nobody', ...WRONG_PASSWORD });
+    await trySignIn({ replica: counting, ...WRONG_PASSWORD });
     expect(counted).toEqual(['nobody', 'somebody']);
   });
 
-  it('takes a password whichever way its accents were typed', async () => {
+  it('accepts a password with composed or decomposed accents', async () => {
     const password = 'caf\u00e9 de la gare';
-    await one.room.account.changePassword({ current: PASSWORD, next: password }, change(ada));
-    expect(await tryIt({ password: 'cafe\u0301 de la gare' })).toBeNull();
+    await replica1.service.account.changePassword({ current: PASSWORD, next: password }, requestBy(ada));
+    expect(await trySignIn({ password: 'cafe\u0301 de la gare' })).toBeNull();
   });
 
-  it('makes the stored password stronger when more work is asked for than at the time', async () => {
+  it('rehashes the password if the configured cost has increased', async () => {
     const strict = await replicas.start('n3', { hasher: createPasswordHasher({ cost: { ln: 5, r: 8, p: 1 } }) });
-    expect(await tryIt({ at: strict })).toBeNull();
+    expect(await trySignIn({ replica: strict })).toBeNull();
     const stored = (await server.client.range({ prefix: '/quorate/v1/access/credentials/' })).kvs.map(({ value }) =>
       new TextDecoder().decode(value),
     );
     expect(stored.join()).toContain('$scrypt$ln=5,');
-    expect(await tryIt()).toBeNull();
+    expect(await trySignIn()).toBeNull();
   });
 
-  it('of one user at the same moment succeeds for all', async () => {
-    const codes = await Promise.all([one, two, one, two].map((at) => tryIt({ at })));
+  it('accepts concurrent sign-ins of the same user', async () => {
+    const codes = await Promise.all([replica1, replica2, replica1, replica2].map((replica) => trySignIn({ replica })));
     expect(codes).toEqual([null, null, null, null]);
   });
 
-  it('is refused and leaves no session when the answer of the write is lost for good', async () => {
+  it('fails without creating a session if all writes to etcd are lost', async () => {
     const lost = createLossyEtcd(
       server.client,
       Array.from({ length: 60 }, () => 'lose' as const),
     );
-    const cut = await replicas.start('n3', {
+    const partitioned = await replicas.start('n3', {
       etcd: { ...lost.etcd, range: server.client.range, watch: server.client.watch },
     });
-    expect(['TIMEOUT', 'NO_QUORUM', 'ETCD_UNAVAILABLE']).toContain(await tryIt({ at: cut }));
-    expect(one.room.sessions.list({ limit: 9, all: true }, HOST).sessions).toHaveLength(1);
+    expect(['TIMEOUT', 'NO_QUORUM', 'ETCD_UNAVAILABLE']).toContain(await trySignIn({ replica: partitioned }));
+    expect(replica1.service.sessions.list({ limit: 9, all: true }, LOCAL_ADMIN).sessions).toHaveLength(1);
   });
 });
 
-describe('wrong passwords', () => {
-  const fail = async (times: number, part: Try = {}) => {
+describe('sign-in throttling', () => {
+  const fail = async (times: number, overrides: SignInOptions = {}) => {
     const codes = [];
-    for (let at = 0; at < times; at += 1) codes.push(await tryIt({ at: at % 2 === 0 ? one : two, ...WRONG, ...part }));
+    for (let index = 0; index < times; index += 1)
+      codes.push(await trySignIn({ replica: index % 2 === 0 ? replica1 : replica2, ...WRONG_PASSWORD, ...overrides }));
     return codes;
   };
 
-  it('make the account wait from the fifth on, at every replica, also for the right password', async () => {
+  it('locks the account on every replica after five failures, even for the correct password', async () => {
     expect(await fail(5)).toEqual(Array.from({ length: 5 }, () => 'SIGN_IN_REFUSED'));
-    const error = await signIn({ at: two }).catch((caught: unknown) => caught);
+    const error = await signIn({ replica: replica2 }).catch((caught: unknown) => caught);
     expect(error).toMatchObject({
       code: 'SIGN_IN_LOCKED',
       message: expect.stringContaining('in 1 s'),
       data: { retryAfterSeconds: 1 },
     });
-    await until(() => two.room.users.get(ada.id ?? '').state === 'locked');
+    await waitUntil(() => replica2.service.users.get(ada.id ?? '').state === 'locked');
     replicas.clock.move(1_100);
-    expect(await tryIt({ at: two })).toBeNull();
+    expect(await trySignIn({ replica: replica2 })).toBeNull();
   });
 
-  it('make it wait ever longer, and never for more than a quarter of an hour', async () => {
-    const longer = [];
+  it('doubles the lockout with each failure, up to 15 minutes', async () => {
+    const lockoutSeconds = [];
     await fail(4);
-    for (let at = 0; at < 12; at += 1) {
+    for (let index = 0; index < 12; index += 1) {
       await fail(1);
       const error = await signIn().catch((caught: { data?: { retryAfterSeconds?: number } }) => caught);
       const seconds = 'data' in error ? (error.data?.retryAfterSeconds ?? 0) : 0;
-      longer.push(seconds);
+      lockoutSeconds.push(seconds);
       replicas.clock.move(seconds * 1_000);
     }
-    expect(longer).toEqual([1, 2, 4, 8, 16, 32, 64, 128, 256, 512, 900, 900]);
+    expect(lockoutSeconds).toEqual([1, 2, 4, 8, 16, 32, 64, 128, 256, 512, 900, 900]);
   });
 
-  it('are counted one by one, however many come at once at however many replicas', async () => {
+  it('counts concurrent failures on different replicas individually', async () => {
     const codes = await Promise.all(
-      Array.from({ length: 12 }, (_, at) => tryIt({ at: at % 2 === 0 ? one : two, ...WRONG })),
+      Array.from({ length: 12 }, (_, index) =>
+        trySignIn({ replica: index % 2 === 0 ? replica1 : replica2, ...WRONG_PASSWORD }),
+      ),
     );
     expect(codes.filter((code) => code === 'SIGN_IN_REFUSED').length).toBeLessThanOrEqual(5);
     expect(
@@ -167,115 +187,126 @@ describe('wrong passwords', () => {
     ).toBe(true);
   });
 
-  it('for a name that nobody has make that name wait alike', async () => {
+  it('locks an unknown username in the same way', async () => {
     expect(await fail(6, { userName: 'nobody' })).toEqual([
       ...Array.from({ length: 5 }, () => 'SIGN_IN_REFUSED'),
       'SIGN_IN_LOCKED',
     ]);
   });
 
-  it('of strangers do not keep out who has a session where the sign-in comes from', async () => {
+  it('counts failures separately for an IP address at which the user has a session', async () => {
     await fail(5);
-    expect(await tryIt({ at: two })).toBe('SIGN_IN_LOCKED');
-    expect(await tryIt({ at: two, origin: HERE })).toBeNull();
-    await fail(5, { origin: HERE });
-    expect(await tryIt({ origin: HERE })).toBe('SIGN_IN_LOCKED');
+    expect(await trySignIn({ replica: replica2 })).toBe('SIGN_IN_LOCKED');
+    expect(await trySignIn({ replica: replica2, origin: CLIENT_ORIGIN })).toBeNull();
+    await fail(5, { origin: CLIENT_ORIGIN });
+    expect(await trySignIn({ origin: CLIENT_ORIGIN })).toBe('SIGN_IN_LOCKED');
   });
 
-  it('from one address are limited, whatever names they are for', async () => {
-    const origin = elsewhere();
+  it('rate-limits an IP address across usernames', async () => {
+    const origin = newOrigin();
     const codes = [];
-    for (let at = 0; at < 21; at += 1)
-      codes.push(await tryIt({ at: at % 2 === 0 ? one : two, userName: `user${at}`, ...WRONG, origin }));
+    for (let index = 0; index < 21; index += 1)
+      codes.push(
+        await trySignIn({
+          replica: index % 2 === 0 ? replica1 : replica2,
+          userName: `user${index}`,
+          ...WRONG_PASSWORD,
+          origin,
+        }),
+      );
     expect(codes.slice(0, 20)).toEqual(Array.from({ length: 20 }, () => 'SIGN_IN_REFUSED'));
     expect(codes[20]).toBe('RATE_LIMITED');
-    expect(await tryIt({ origin })).toBe('RATE_LIMITED');
-    expect(await tryIt()).toBeNull();
+    expect(await trySignIn({ origin })).toBe('RATE_LIMITED');
+    expect(await trySignIn()).toBeNull();
     replicas.clock.move(60_000);
-    expect(await tryIt({ origin })).toBeNull();
+    expect(await trySignIn({ origin })).toBeNull();
   });
 
-  it('from one IPv6 network are limited together', async () => {
-    for (let at = 0; at < 20; at += 1)
-      await tryIt({ userName: `user${at}`, ...WRONG, origin: { from: `2001:db8:1:2::${at}`, agent: '' } });
-    expect(await tryIt({ origin: { from: '2001:db8:1:2:ffff::1', agent: '' } })).toBe('RATE_LIMITED');
-    expect(await tryIt({ origin: { from: '2001:db8:1:3::1', agent: '' } })).toBeNull();
+  it('rate-limits an IPv6 /64 network as one address', async () => {
+    for (let index = 0; index < 20; index += 1)
+      await trySignIn({
+        userName: `user${index}`,
+        ...WRONG_PASSWORD,
+        origin: { from: `2001:db8:1:2::${index}`, agent: '' },
+      });
+    expect(await trySignIn({ origin: { from: '2001:db8:1:2:ffff::1', agent: '' } })).toBe('RATE_LIMITED');
+    expect(await trySignIn({ origin: { from: '2001:db8:1:3::1', agent: '' } })).toBeNull();
   });
 
-  it('are forgiven by an administrator', async () => {
+  it('lets an administrator unlock an account', async () => {
     await fail(6);
-    expect(await one.room.users.unlock(ada.id ?? '', change(HOST))).toMatchObject({
+    expect(await replica1.service.users.unlock(ada.id ?? '', requestBy(LOCAL_ADMIN))).toMatchObject({
       state: 'active',
       lockedUntil: null,
     });
-    expect(await tryIt({ at: two })).toBeNull();
+    expect(await trySignIn({ replica: replica2 })).toBeNull();
   });
 
-  it('are not what a replica makes of being too busy', async () => {
+  it('does not count an attempt that fails because the replica is overloaded', async () => {
     const busy = new AppError('RATE_LIMITED', { message: 'too many people are signing in' });
-    const full = await replicas.start('n3', {
+    const overloaded = await replicas.start('n3', {
       hasher: { ...createPasswordHasher({ cost: { ln: 4, r: 8, p: 1 } }), verify: () => Promise.reject(busy) },
     });
-    for (let at = 0; at < 6; at += 1) expect(await tryIt({ at: full })).toBe('RATE_LIMITED');
-    expect(await tryIt()).toBeNull();
+    for (let index = 0; index < 6; index += 1) expect(await trySignIn({ replica: overloaded })).toBe('RATE_LIMITED');
+    expect(await trySignIn()).toBeNull();
   });
 
-  it('are not counted for sign-ins that succeed: a busy address is none that guesses', async () => {
-    const origin = elsewhere();
-    for (let at = 0; at < 25; at += 1) expect(await tryIt({ origin })).toBeNull();
+  it('does not count successful sign-ins toward the limit of an IP address', async () => {
+    const origin = newOrigin();
+    for (let index = 0; index < 25; index += 1) expect(await trySignIn({ origin })).toBeNull();
   });
 });
 
-describe('the second factor', () => {
+describe('two-factor authentication', () => {
   const STEP_MS = 30_000;
   let totp: TOTP;
   let recoveryCodes: string[];
   const codeNow = (steps = 0) => totp.generate({ timestamp: replicas.clock.now() + steps * STEP_MS });
   beforeEach(async () => {
-    const { uri, secret } = await one.room.account.beginSecondFactor({ password: PASSWORD }, change(ada));
+    const { uri, secret } = await replica1.service.account.beginSecondFactor({ password: PASSWORD }, requestBy(ada));
     expect(uri).toContain('otpauth://totp/Quorate:ada?');
     totp = new TOTP({ secret: Secret.fromBase32(secret.replaceAll(' ', '')) });
-    ({ recoveryCodes } = await one.room.account.confirmSecondFactor({ code: codeNow() }, change(ada)));
+    ({ recoveryCodes } = await replica1.service.account.confirmSecondFactor({ code: codeNow() }, requestBy(ada)));
     replicas.clock.move(2 * STEP_MS);
   });
 
-  it('is asked for, and its code lets in, once, also at another replica', async () => {
-    expect(await tryIt()).toBe('TWO_FACTOR_REQUIRED');
+  it('requires a code, and accepts each code only once across replicas', async () => {
+    expect(await trySignIn()).toBe('TWO_FACTOR_REQUIRED');
     const code = codeNow();
-    const codes = await Promise.all([tryIt({ code }), tryIt({ at: two, code })]);
+    const codes = await Promise.all([trySignIn({ code }), trySignIn({ replica: replica2, code })]);
     expect(codes.toSorted()).toEqual(['TWO_FACTOR_INVALID', null].toSorted());
-    expect(await tryIt({ at: two, code })).toBe('TWO_FACTOR_INVALID');
+    expect(await trySignIn({ replica: replica2, code })).toBe('TWO_FACTOR_INVALID');
   });
 
-  it('allows a telephone to be one step off, not two, and none that lies before one used', async () => {
-    expect(await tryIt({ code: codeNow(-2) })).toBe('TWO_FACTOR_INVALID');
-    expect(await tryIt({ code: codeNow(2) })).toBe('TWO_FACTOR_INVALID');
-    expect(await tryIt({ code: codeNow(1) })).toBeNull();
-    expect(await tryIt({ code: codeNow() })).toBe('TWO_FACTOR_INVALID');
-    expect(await tryIt({ code: codeNow(-1) })).toBe('TWO_FACTOR_INVALID');
+  it('tolerates one time step of clock skew, and rejects codes older than the last used one', async () => {
+    expect(await trySignIn({ code: codeNow(-2) })).toBe('TWO_FACTOR_INVALID');
+    expect(await trySignIn({ code: codeNow(2) })).toBe('TWO_FACTOR_INVALID');
+    expect(await trySignIn({ code: codeNow(1) })).toBeNull();
+    expect(await trySignIn({ code: codeNow() })).toBe('TWO_FACTOR_INVALID');
+    expect(await trySignIn({ code: codeNow(-1) })).toBe('TWO_FACTOR_INVALID');
   });
 
-  it('is not asked for after a wrong password, whatever the code', async () => {
-    expect(await tryIt({ ...WRONG, code: codeNow() })).toBe('SIGN_IN_REFUSED');
+  it('rejects a wrong password even with a correct code', async () => {
+    expect(await trySignIn({ ...WRONG_PASSWORD, code: codeNow() })).toBe('SIGN_IN_REFUSED');
   });
 
-  it('cannot be guessed: wrong codes count, and asking for it does not start afresh', async () => {
-    for (let at = 0; at < 5; at += 1) {
-      expect(await tryIt({ code: '000000' })).toBe('TWO_FACTOR_INVALID');
-      if (at < 4) expect(await tryIt()).toBe('TWO_FACTOR_REQUIRED');
+  it('counts wrong codes, and does not reset the count when the password is correct', async () => {
+    for (let index = 0; index < 5; index += 1) {
+      expect(await trySignIn({ code: '000000' })).toBe('TWO_FACTOR_INVALID');
+      if (index < 4) expect(await trySignIn()).toBe('TWO_FACTOR_REQUIRED');
     }
-    expect(await tryIt({ at: two, code: codeNow() })).toBe('SIGN_IN_LOCKED');
+    expect(await trySignIn({ replica: replica2, code: codeNow() })).toBe('SIGN_IN_LOCKED');
   });
 
-  it('can be passed with each recovery code once, however it is written', async () => {
+  it('accepts each recovery code once, ignoring case and separators', async () => {
     expect(new Set(recoveryCodes).size).toBe(10);
     const [first = '', second = ''] = recoveryCodes;
-    expect(await tryIt({ code: first.toUpperCase().replaceAll('-', ' ') })).toBeNull();
-    expect(await tryIt({ at: two, code: first })).toBe('TWO_FACTOR_INVALID');
-    expect(await tryIt({ at: two, code: second })).toBeNull();
+    expect(await trySignIn({ code: first.toUpperCase().replaceAll('-', ' ') })).toBeNull();
+    expect(await trySignIn({ replica: replica2, code: first })).toBe('TWO_FACTOR_INVALID');
+    expect(await trySignIn({ replica: replica2, code: second })).toBeNull();
   });
 
-  it('is stored sealed, its recovery codes as digests', async () => {
+  it('stores the TOTP secret encrypted and the recovery codes as digests', async () => {
     const stored = (await server.client.range({ prefix: '/quorate/v1/access/credentials/' })).kvs
       .map(({ value }) => new TextDecoder().decode(value))
       .join();
@@ -283,84 +314,106 @@ describe('the second factor', () => {
     for (const code of recoveryCodes) expect(stored).not.toContain(code);
   });
 
-  it('shows the same recovery codes when its confirmation is repeated', async () => {
-    const bobs = await one.room.users.create({ userName: 'bob', role: 'viewer' }, change(ada));
-    const bob = callerAt(one, (await signIn({ userName: 'bob', password: bobs.password ?? '' })).answer.accessToken);
-    const begun = await one.room.account.beginSecondFactor(
-      { password: bobs.password ?? '' },
-      change(bob, { key: 'b' }),
+  it('returns the same recovery codes when the confirmation is retried', async () => {
+    const createdBob = await replica1.service.users.create({ userName: 'bob', role: 'viewer' }, requestBy(ada));
+    const bob = authenticateOn(
+      replica1,
+      (await signIn({ userName: 'bob', password: createdBob.password ?? '' })).response.accessToken,
     );
-    const again = await one.room.account.beginSecondFactor(
-      { password: bobs.password ?? '' },
-      change(bob, { key: 'b', isRepeat: true }),
+    const enrollment = await replica1.service.account.beginSecondFactor(
+      { password: createdBob.password ?? '' },
+      requestBy(bob, { key: 'b' }),
     );
-    expect(again).toEqual(begun);
-    const code = new TOTP({ secret: Secret.fromBase32(begun.secret.replaceAll(' ', '')) }).generate({
+    const retried = await replica1.service.account.beginSecondFactor(
+      { password: createdBob.password ?? '' },
+      requestBy(bob, { key: 'b', isRetry: true }),
+    );
+    expect(retried).toEqual(enrollment);
+    const code = new TOTP({ secret: Secret.fromBase32(enrollment.secret.replaceAll(' ', '')) }).generate({
       timestamp: replicas.clock.now(),
     });
-    const first = await one.room.account.confirmSecondFactor({ code }, change(bob, { key: 'c' }));
-    expect(await two.room.account.confirmSecondFactor({ code }, change(bob, { key: 'c', isRepeat: true }))).toEqual(
-      first,
-    );
+    const first = await replica1.service.account.confirmSecondFactor({ code }, requestBy(bob, { key: 'c' }));
+    expect(
+      await replica2.service.account.confirmSecondFactor({ code }, requestBy(bob, { key: 'c', isRetry: true })),
+    ).toEqual(first);
   });
 
-  it('gives new recovery codes, which void the old, and is removed, each for the password', async () => {
-    expect(await codeOf(() => one.room.account.newRecoveryCodes(WRONG, change(ada)))).toBe('SIGN_IN_REFUSED');
-    const fresh = await one.room.account.newRecoveryCodes({ password: PASSWORD }, change(ada));
-    expect(await tryIt({ code: recoveryCodes[0] ?? '' })).toBe('TWO_FACTOR_INVALID');
-    expect(await tryIt({ code: fresh.recoveryCodes[0] ?? '' })).toBeNull();
-    expect(await codeOf(() => one.room.account.beginSecondFactor({ password: PASSWORD }, change(ada)))).toBe(
-      'CONFLICT',
+  it('requires the password to replace the recovery codes, and can be disabled', async () => {
+    expect(await errorCodeOf(() => replica1.service.account.newRecoveryCodes(WRONG_PASSWORD, requestBy(ada)))).toBe(
+      'SIGN_IN_REFUSED',
     );
-    await one.room.account.disableTwoFactor({ password: PASSWORD }, change(ada));
-    expect(await tryIt()).toBeNull();
+    const fresh = await replica1.service.account.newRecoveryCodes({ password: PASSWORD }, requestBy(ada));
+    expect(await trySignIn({ code: recoveryCodes[0] ?? '' })).toBe('TWO_FACTOR_INVALID');
+    expect(await trySignIn({ code: fresh.recoveryCodes[0] ?? '' })).toBeNull();
+    expect(
+      await errorCodeOf(() => replica1.service.account.beginSecondFactor({ password: PASSWORD }, requestBy(ada))),
+    ).toBe('CONFLICT');
+    await replica1.service.account.disableTwoFactor({ password: PASSWORD }, requestBy(ada));
+    expect(await trySignIn()).toBeNull();
   });
 
-  it('is not begun by a code of another secret, nor confirmed when nothing was begun', async () => {
-    await one.room.account.disableTwoFactor({ password: PASSWORD }, change(ada));
-    expect(await codeOf(() => one.room.account.confirmSecondFactor({ code: codeNow() }, change(ada)))).toBe('CONFLICT');
-    await one.room.account.beginSecondFactor({ password: PASSWORD }, change(ada));
-    expect(await codeOf(() => one.room.account.confirmSecondFactor({ code: codeNow() }, change(ada)))).toBe(
-      'TWO_FACTOR_INVALID',
-    );
-    expect(await tryIt()).toBeNull();
+  it('rejects a confirmation without a pending setup or with a code for another secret', async () => {
+    await replica1.service.account.disableTwoFactor({ password: PASSWORD }, requestBy(ada));
+    expect(
+      await errorCodeOf(() => replica1.service.account.confirmSecondFactor({ code: codeNow() }, requestBy(ada))),
+    ).toBe('CONFLICT');
+    await replica1.service.account.beginSecondFactor({ password: PASSWORD }, requestBy(ada));
+    expect(
+      await errorCodeOf(() => replica1.service.account.confirmSecondFactor({ code: codeNow() }, requestBy(ada))),
+    ).toBe('TWO_FACTOR_INVALID');
+    expect(await trySignIn()).toBeNull();
   });
 });
 
-describe('a change of the password', () => {
-  it('asks for the present one, ends all other sessions and keeps this one', async () => {
-    const other = await signIn({ at: two });
+describe('changing the password', () => {
+  it('requires the current password and revokes all other sessions', async () => {
+    const other = await signIn({ replica: replica2 });
     expect(
-      await codeOf(() =>
-        one.room.account.changePassword({ current: 'not this one, no', next: 'some other herons' }, change(ada)),
+      await errorCodeOf(() =>
+        replica1.service.account.changePassword(
+          { current: 'not this one, no', next: 'some other herons' },
+          requestBy(ada),
+        ),
       ),
     ).toBe('SIGN_IN_REFUSED');
     expect(
-      await codeOf(() => one.room.account.changePassword({ current: PASSWORD, next: PASSWORD }, change(ada))),
+      await errorCodeOf(() =>
+        replica1.service.account.changePassword({ current: PASSWORD, next: PASSWORD }, requestBy(ada)),
+      ),
     ).toBe('PASSWORD_REFUSED');
-    expect(await codeOf(() => one.room.account.changePassword({ current: PASSWORD, next: 'short' }, change(ada)))).toBe(
-      'PASSWORD_REFUSED',
-    );
-    await until(() => one.room.authenticate.byCookie(other.cookie, HERE));
+    expect(
+      await errorCodeOf(() =>
+        replica1.service.account.changePassword({ current: PASSWORD, next: 'short' }, requestBy(ada)),
+      ),
+    ).toBe('PASSWORD_REFUSED');
+    await waitUntil(() => replica1.service.authenticate.byCookie(other.cookie, CLIENT_ORIGIN));
     const next = 'some other herons';
-    expect(await one.room.account.changePassword({ current: PASSWORD, next }, change(ada, { key: 'p' }))).toEqual({
+    expect(
+      await replica1.service.account.changePassword({ current: PASSWORD, next }, requestBy(ada, { key: 'p' })),
+    ).toEqual({
       revoked: 1,
     });
     expect(
-      await one.room.account.changePassword({ current: PASSWORD, next }, change(ada, { key: 'p', isRepeat: true })),
+      await replica1.service.account.changePassword(
+        { current: PASSWORD, next },
+        requestBy(ada, { key: 'p', isRetry: true }),
+      ),
     ).toEqual({ revoked: 0 });
-    await until(() => two.room.authenticate.byCookie(other.cookie, HERE) === null);
-    expect(two.room.authenticate.byCookie(adaCookie, HERE)).toMatchObject({ name: 'ada' });
-    expect(await tryIt({ password: next })).toBeNull();
-    expect(await tryIt()).toBe('SIGN_IN_REFUSED');
+    await waitUntil(() => replica2.service.authenticate.byCookie(other.cookie, CLIENT_ORIGIN) === null);
+    expect(replica2.service.authenticate.byCookie(adaCookie, CLIENT_ORIGIN)).toMatchObject({ name: 'ada' });
+    expect(await trySignIn({ password: next })).toBeNull();
+    expect(await trySignIn()).toBe('SIGN_IN_REFUSED');
   });
 
-  it('is for people alone', async () => {
-    const { plaintext } = await one.room.apiTokens.create({ name: 'ci', role: 'admin' }, change(ada));
-    for (const actor of [HOST, callerAt(one, plaintext)])
+  it('rejects the admin socket and API tokens', async () => {
+    const { plaintext } = await replica1.service.apiTokens.create({ name: 'ci', role: 'admin' }, requestBy(ada));
+    for (const actor of [LOCAL_ADMIN, authenticateOn(replica1, plaintext)])
       expect(
-        await codeOf(() =>
-          one.room.account.changePassword({ current: PASSWORD, next: randomBytes(20).toString('hex') }, change(actor)),
+        await errorCodeOf(() =>
+          replica1.service.account.changePassword(
+            { current: PASSWORD, next: randomBytes(20).toString('hex') },
+            requestBy(actor),
+          ),
         ),
       ).toBe('FORBIDDEN');
   });

@@ -1,6 +1,6 @@
-/** Signing in with a password, or with a passkey. See DESIGN.md for the order of the steps and why it is so. */
-import { normalisePassword } from '@quorate/core/access/password';
-import type { PasskeyChallenge, PasskeyProof } from '@quorate/core/api/passkeys';
+/** Signs users in with a password or a passkey. DESIGN.md explains the order of the steps. */
+import { normalizePassword } from '@quorate/core/access/password';
+import type { PasskeyAssertion, PasskeyChallenge } from '@quorate/core/api/passkeys';
 import type { SignInInput } from '@quorate/core/api/session';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
@@ -8,94 +8,113 @@ import { randomHex } from '@quorate/kit/ids';
 import type { Logger } from '@quorate/kit/logger';
 import type { Origin } from '../../../platform/rpc/actor';
 import type { AccessView } from '../authentication/access-view';
-import { isLive } from '../authentication/authenticate';
-import type { LastUsed } from '../authentication/last-used';
-import { makeChallenge } from '../passkeys/challenges';
-import { type PasskeyDeps, SIGN_IN, usePasskey } from '../passkeys/use-passkey';
+import { isSessionActive } from '../authentication/authenticate';
+import type { LastUsedTracker } from '../authentication/last-used';
+import { createChallenge } from '../passkeys/challenges';
+import { type PasskeyDeps, SIGN_IN_PURPOSE, verifyPasskey } from '../passkeys/verify-passkey';
 import type { PasswordHasher } from '../users/password-hash';
-import type { CredentialsRow, StoredUser, UsersStore } from '../users/store';
-import { useCode } from './second-factor-check';
-import type { SessionMaker, SignedIn } from './session-maker';
-import { type AccessKeyPort, requireKey } from './signed-secrets';
+import type { CredentialsRecord, StoredUser, UsersStore } from '../users/store';
+import type { SessionIssuer, SignInResult } from './session-issuer';
+import { type AccessKeyGetter, requireKey } from './signed-secrets';
 import type { Attempt, Throttle } from './throttle';
+import { consumeCode } from './two-factor-codes';
 
 type SignInDeps = PasskeyDeps & {
   readonly view: AccessView;
   readonly users: UsersStore;
-  readonly maker: SessionMaker;
+  readonly sessionIssuer: SessionIssuer;
   readonly hasher: PasswordHasher;
   readonly throttle: Throttle;
-  readonly lastUsed: LastUsed;
-  readonly key: AccessKeyPort;
+  readonly lastUsed: LastUsedTracker;
+  readonly key: AccessKeyGetter;
   readonly clock: Pick<Clock, 'now'>;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
 };
 
-/** Of competing sign-ins of one user. */
+/** The maximum number of attempts when concurrent sign-ins modify the same user's credentials. */
 const MAX_CONFLICTS = 8;
 
+/** Creates the session methods for password and passkey sign-in. */
 export const createSignIn = (deps: SignInDeps) => ({
   /**
-   * Throws SIGN_IN_REFUSED (unknown name, wrong password, disabled: one text, the same work), SIGN_IN_LOCKED, RATE_LIMITED,
-   * TWO_FACTOR_REQUIRED, TWO_FACTOR_INVALID, LEARNER_READ_ONLY, NO_QUORUM.
+   * Signs in with a password and, if 2FA is enabled, a code or a passkey.
+   *
+   * @throws AppError `SIGN_IN_REFUSED` for an unknown user, a wrong password or a disabled user, with the same message
+   *   and after the same amount of work. Also `SIGN_IN_LOCKED`, `RATE_LIMITED`, `TWO_FACTOR_REQUIRED`,
+   *   `TWO_FACTOR_INVALID`, `LEARNER_READ_ONLY` and `NO_QUORUM`.
    */
-  signIn: async (input: SignInInput, origin: Origin, signal: AbortSignal): Promise<SignedIn> => {
+  signIn: async (input: SignInInput, origin: Origin, signal: AbortSignal): Promise<SignInResult> => {
     const attempt = {
       account: input.userName,
       from: origin.from,
-      isTrusted: isAtHome(deps, input.userName, origin.from),
+      isTrusted: hasSessionFrom(deps, input.userName, origin.from),
     };
-    return charged(deps, { attempt, signal }, () => verify(deps, { input, origin }, signal));
+    return withThrottle(deps, { attempt, signal }, () => signInWithPassword(deps, { input, origin }, signal));
   },
 
-  /** Tells nothing of anybody, and writes nothing. Throws INVALID_INPUT where passkeys cannot work, LEARNER_READ_ONLY. */
-  passkeyStart: (pageOrigin: string | undefined): PasskeyChallenge => makeChallenge(deps, SIGN_IN, pageOrigin),
+  /**
+   * Returns a sign-in challenge. It reveals nothing about users and does not write to etcd.
+   *
+   * @throws AppError `INVALID_INPUT` if passkeys do not work at the origin, or `LEARNER_READ_ONLY`.
+   */
+  passkeyStart: (pageOrigin: string | undefined): PasskeyChallenge =>
+    createChallenge(deps, SIGN_IN_PURPOSE, pageOrigin),
 
-  /** Only the address is charged: a signature cannot be guessed, and guesses at a password shall not keep its owner out. Throws SIGN_IN_REFUSED, RATE_LIMITED. */
-  passkeyFinish: (proof: PasskeyProof, origin: Origin, signal: AbortSignal): Promise<SignedIn> =>
-    charged(deps, { attempt: { account: null, from: origin.from, isTrusted: false }, signal }, async () => {
+  /**
+   * Signs in with a passkey alone. Only the IP address is throttled, because a signature cannot be guessed, and
+   * password guesses by others must not lock out the passkey's owner.
+   *
+   * @throws AppError `SIGN_IN_REFUSED` or `RATE_LIMITED`.
+   */
+  passkeyFinish: (proof: PasskeyAssertion, origin: Origin, signal: AbortSignal): Promise<SignInResult> =>
+    withThrottle(deps, { attempt: { account: null, from: origin.from, isTrusted: false }, signal }, async () => {
       const userId = Buffer.from(proof.userHandle ?? '', 'base64url').toString('utf8');
-      const use = { proof, isAlone: true, by: randomHex(16), signal };
+      const passkeyUse = { proof, isPasswordless: true, by: randomHex(16), signal };
       for (let conflicts = 0; conflicts < MAX_CONFLICTS; conflicts += 1) {
         const stored = await deps.users.get(/^[a-z0-9]{1,64}$/.test(userId) ? userId : 'none', signal);
-        const credentials = await usePasskey(
+        const credentials = await verifyPasskey(
           deps,
           stored === null || stored.user.value.isDisabled ? null : stored.credentials.value,
-          use,
+          passkeyUse,
         );
-        const signedIn = stored && (await deps.maker.begin(stored, { credentials, method: 'passkey', origin }, signal));
+        const signedIn =
+          stored && (await deps.sessionIssuer.startSession(stored, { credentials, method: 'passkey', origin }, signal));
         if (signedIn !== null) return signedIn;
       }
-      throw changedByOthers();
+      throw conflictError();
     }),
 });
 
-const charged = async (
+/** Counts the attempt before running `signIn`. Success resets the counter, and a wrong guess stays counted. */
+const withThrottle = async (
   deps: SignInDeps,
   { attempt, signal }: { attempt: Attempt; signal: AbortSignal },
-  prove: () => Promise<SignedIn>,
-): Promise<SignedIn> => {
+  signIn: () => Promise<SignInResult>,
+): Promise<SignInResult> => {
   requireKey(deps.key);
-  const charge = await deps.throttle.charge(attempt, signal);
+  const countedAttempt = await deps.throttle.countAttempt(attempt, signal);
   try {
-    const signedIn = await prove();
-    await charge
+    const signedIn = await signIn();
+    await countedAttempt
       .clear(signal)
       .catch((error: unknown) =>
         deps.logger.warn({ err: error }, 'failed to reset the sign-in attempt counter after a successful sign-in'),
       );
     return signedIn;
   } catch (error) {
-    // Whatever else went wrong was no guess. The charge of a right password without a code is taken back, not cleared: whoever knows the
-    // password must not get a fresh start for guessing codes.
+    // Other errors are not wrong guesses, so the attempt is refunded. This includes a correct password without a code.
+    // The counter is not reset in that case, because an attacker who knows the password could otherwise guess codes
+    // without limit.
     if (!isAppError(error, 'SIGN_IN_REFUSED') && !isAppError(error, 'TWO_FACTOR_INVALID'))
-      await charge.refund(signal).catch(() => undefined);
+      await countedAttempt.refund(signal).catch(() => undefined);
     throw error;
   }
 };
 
-/** True when the user has a live session from that very address: see throttle.ts. */
-export const isAtHome = (
+/**
+ * Returns true if the user has an active session from this IP address. The throttle counts such attempts separately.
+ */
+export const hasSessionFrom = (
   deps: Pick<SignInDeps, 'view' | 'clock' | 'lastUsed'>,
   userName: string,
   from: string,
@@ -103,41 +122,46 @@ export const isAtHome = (
   const id = deps.view.userByName(userName)?.value.id;
   if (id === undefined) return false;
   return [...deps.view.sessions().values()].some(
-    ({ value }) => value.userId === id && value.from === from && isLive(deps, value),
+    ({ value }) => value.userId === id && value.from === from && isSessionActive(deps, value),
   );
 };
 
-/** The new session of whoever proves to be this user. */
-const verify = async (
+/** Verifies the password and the second factor, and starts a session. */
+const signInWithPassword = async (
   deps: SignInDeps,
   { input, origin }: { input: SignInInput; origin: Origin },
   signal: AbortSignal,
-): Promise<SignedIn> => {
-  const password = normalisePassword(input.password);
-  const byPasskey = input.assertion && { proof: input.assertion, isAlone: false, by: randomHex(16), signal };
-  let verified: string | null = null;
+): Promise<SignInResult> => {
+  const password = normalizePassword(input.password);
+  const passkeyUse = input.assertion && { proof: input.assertion, isPasswordless: false, by: randomHex(16), signal };
+  let verifiedHash: string | null = null;
   for (let conflicts = 0; conflicts < MAX_CONFLICTS; conflicts += 1) {
     const stored = await deps.users.byName(input.userName, signal);
     const hash = stored?.credentials.value.password ?? null;
-    // Read anew after a conflict: only a changed password is verified again.
-    if ((hash === null || hash !== verified) && !(await deps.hasher.verify(password, hash))) throw refused();
-    if (stored === null || stored.user.value.isDisabled) throw refused();
-    verified = hash;
+    // After a conflict, the expensive verification is repeated only if the password hash has changed.
+    if ((hash === null || hash !== verifiedHash) && !(await deps.hasher.verify(password, hash)))
+      throw invalidCredentialsError();
+    if (stored === null || stored.user.value.isDisabled) throw invalidCredentialsError();
+    verifiedHash = hash;
     const { value: before } = stored.credentials;
-    const passed =
-      byPasskey && before.secondFactor !== null
-        ? await usePasskey(deps, before, byPasskey)
-        : passSecondFactor(deps, stored, input.code);
-    const credentials = await rehash(deps, passed, password);
+    const afterSecondFactor =
+      passkeyUse && before.secondFactor !== null
+        ? await verifyPasskey(deps, before, passkeyUse)
+        : verifySecondFactor(deps, stored, input.code);
+    const credentials = await rehashIfWeak(deps, afterSecondFactor, password);
     const method = credentials.secondFactor === null ? 'password' : 'password+second-factor';
-    const signedIn = await deps.maker.begin(stored, { credentials, method, origin }, signal);
+    const signedIn = await deps.sessionIssuer.startSession(stored, { credentials, method, origin }, signal);
     if (signedIn !== null) return signedIn;
   }
-  throw changedByOthers();
+  throw conflictError();
 };
 
-/** The credentials without the code that was used. Throws TWO_FACTOR_REQUIRED, TWO_FACTOR_INVALID. */
-const passSecondFactor = (deps: SignInDeps, stored: StoredUser, code: string | undefined): CredentialsRow => {
+/**
+ * Verifies the 2FA code if the user needs one, and returns the credentials with the code marked as used.
+ *
+ * @throws AppError `TWO_FACTOR_REQUIRED` or `TWO_FACTOR_INVALID`.
+ */
+const verifySecondFactor = (deps: SignInDeps, stored: StoredUser, code: string | undefined): CredentialsRecord => {
   const credentials = stored.credentials.value;
   if (credentials.secondFactor === null) return credentials;
   const passkeys = (credentials.passkeys ?? []).map(({ credentialId }) => credentialId);
@@ -146,7 +170,7 @@ const passSecondFactor = (deps: SignInDeps, stored: StoredUser, code: string | u
       message: 'a two-factor authentication code is required',
       data: { passkeys },
     });
-  const secondFactor = useCode(requireKey(deps.key), credentials.secondFactor, {
+  const secondFactor = consumeCode(requireKey(deps.key), credentials.secondFactor, {
     code,
     userId: credentials.id,
     nowMs: deps.clock.now(),
@@ -156,15 +180,16 @@ const passSecondFactor = (deps: SignInDeps, stored: StoredUser, code: string | u
   return { ...credentials, secondFactor };
 };
 
-const rehash = async (
+const rehashIfWeak = async (
   { hasher }: SignInDeps,
-  credentials: CredentialsRow,
+  credentials: CredentialsRecord,
   password: string,
-): Promise<CredentialsRow> =>
+): Promise<CredentialsRecord> =>
   credentials.password !== null && hasher.isWeak(credentials.password)
     ? { ...credentials, password: await hasher.hash(password) }
     : credentials;
 
-const refused = (): AppError => new AppError('SIGN_IN_REFUSED', { message: 'the username or password is incorrect' });
-const changedByOthers = (): AppError =>
+const invalidCredentialsError = (): AppError =>
+  new AppError('SIGN_IN_REFUSED', { message: 'the username or password is incorrect' });
+const conflictError = (): AppError =>
   new AppError('CONFLICT', { message: 'the account is being modified by another request; try again' });

@@ -1,6 +1,7 @@
 /**
- * Access tokens and hand-over codes: short-lived texts that name a session, signed with a key that every voter derives from the cluster key.
- * They prove that a replica of this cluster wrote them; whether the session still lives is for the reader to look up.
+ * Signs and verifies access tokens and session transfer codes. Both are short-lived and identify a session. They are
+ * signed with a key that every voter derives from the cluster key. A valid signature proves only that a replica issued
+ * the secret, so the caller must still check that the session is active.
  */
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { formatSignedSecret, parseSignedSecret, type SignedSecretKind } from '@quorate/core/access/secret';
@@ -8,28 +9,29 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { randomHex } from '@quorate/kit/ids';
 import { z } from 'zod';
 
-/** The part of the cluster key that this room uses. */
+/** The part of the cluster key's interface that the access module uses. */
 export type AccessKey = {
   readonly deriveKey: (label: string) => Buffer;
-  /** Keys of before: what they signed is good until it ends. */
+  /** The keys from before a key rotation. Secrets that they signed stay valid until they expire. */
   readonly former?: readonly Pick<AccessKey, 'deriveKey'>[];
-  readonly sealer: {
-    readonly seal: (plaintext: string, context: string) => string;
-    readonly open: (sealed: string, context: string) => Buffer;
+  readonly cipher: {
+    readonly encrypt: (plaintext: string, context: string) => string;
+    readonly decrypt: (sealed: string, context: string) => Buffer;
   };
 };
-export type AccessKeyPort = () => AccessKey | null;
+/** Returns the cluster key, or null if this replica does not have it. */
+export type AccessKeyGetter = () => AccessKey | null;
 
-/** Short names, since it travels with every request. */
+/** The signed payload. The field names are short, because an access token is sent with every request. */
 const PayloadSchema = z.object({
-  /** Session and user. */
+  /** The session ID. `u` is the user ID. */
   s: z.string(),
   u: z.string(),
-  /** Expiry, wall-clock seconds. */
+  /** The expiry time, in Unix seconds. */
   e: z.number().int(),
-  /** Revision of the store at which the session existed: a replica that is behind it may not know the session yet. */
+  /** An etcd revision at which the session existed. A replica that is behind it may not know the session yet. */
   r: z.string().regex(/^[0-9]{1,20}$/),
-  /** Makes every text its own. */
+  /** A nonce that makes every secret unique. */
   n: z.string(),
 });
 export type SignedPayload = {
@@ -40,22 +42,30 @@ export type SignedPayload = {
   readonly nonce: string;
 };
 
-const LABELS = { access: 'access-token', handover: 'hand-over-code' } as const satisfies Record<
+const KEY_LABELS = { access: 'access-token', handover: 'hand-over-code' } as const satisfies Record<
   SignedSecretKind,
   string
 >;
 
-/** Throws LEARNER_READ_ONLY on a replica that does not hold the cluster key (yet): another one does. */
-export const requireKey = (key: AccessKeyPort): AccessKey => {
-  const held = key();
-  if (held === null)
+/**
+ * Returns the cluster key.
+ *
+ * @throws AppError `LEARNER_READ_ONLY` if this replica does not have the key yet. Clients then try another replica.
+ */
+export const requireKey = (key: AccessKeyGetter): AccessKey => {
+  const clusterKey = key();
+  if (clusterKey === null)
     throw new AppError('LEARNER_READ_ONLY', { message: 'this replica does not have the cluster key yet' });
-  return held;
+  return clusterKey;
 };
 
-/** Throws LEARNER_READ_ONLY. */
+/**
+ * Creates an access token or a transfer code, signed with HMAC-SHA256.
+ *
+ * @throws AppError `LEARNER_READ_ONLY` if this replica does not have the cluster key.
+ */
 export const signSecret = (
-  key: AccessKeyPort,
+  key: AccessKeyGetter,
   kind: SignedSecretKind,
   content: Omit<SignedPayload, 'nonce'>,
 ): string => {
@@ -68,23 +78,27 @@ export const signSecret = (
     n: randomHex(12),
   };
   const payload = Buffer.from(JSON.stringify(body)).toString('base64url');
-  return formatSignedSecret({ kind, payload, mac: macOf(requireKey(key), kind, payload).toString('base64url') });
+  return formatSignedSecret({ kind, payload, mac: computeMac(requireKey(key), kind, payload).toString('base64url') });
 };
 
-/** The content of a text of this kind that this cluster signed, expired or not; null when it did not. Throws LEARNER_READ_ONLY. */
-export const openSecret = (key: AccessKeyPort, kind: SignedSecretKind, text: string): SignedPayload | null => {
+/**
+ * Verifies the signature and returns the payload, or null if the secret is invalid. Does not check the expiry.
+ *
+ * @throws AppError `LEARNER_READ_ONLY` if this replica does not have the cluster key.
+ */
+export const verifySecret = (key: AccessKeyGetter, kind: SignedSecretKind, text: string): SignedPayload | null => {
   const parsed = parseSignedSecret(text);
   if (parsed === null || parsed.kind !== kind) return null;
   const mac = Buffer.from(parsed.mac, 'base64url');
-  const held = requireKey(key);
-  const isOurs = [held, ...(held.former ?? [])].some((one) => {
-    const expected = macOf(one, kind, parsed.payload);
+  const clusterKey = requireKey(key);
+  const isValid = [clusterKey, ...(clusterKey.former ?? [])].some((candidateKey) => {
+    const expected = computeMac(candidateKey, kind, parsed.payload);
     return mac.length === expected.length && timingSafeEqual(mac, expected);
   });
-  if (!isOurs) return null;
+  if (!isValid) return null;
   const { s, u, e, r, n } = PayloadSchema.parse(JSON.parse(Buffer.from(parsed.payload, 'base64url').toString('utf8')));
   return { sessionId: s, userId: u, expiresAtMs: e * 1_000, revision: BigInt(r), nonce: n };
 };
 
-const macOf = (key: Pick<AccessKey, 'deriveKey'>, kind: SignedSecretKind, payload: string): Buffer =>
-  createHmac('sha256', key.deriveKey(LABELS[kind])).update(payload).digest();
+const computeMac = (key: Pick<AccessKey, 'deriveKey'>, kind: SignedSecretKind, payload: string): Buffer =>
+  createHmac('sha256', key.deriveKey(KEY_LABELS[kind])).update(payload).digest();

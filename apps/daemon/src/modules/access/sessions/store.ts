@@ -1,3 +1,5 @@
+// The etcd records of sessions, and the markers for single-use secrets that have been used.
+
 import type { EtcdClient } from '@quorate/etcd/api';
 import { z } from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
@@ -5,66 +7,69 @@ import { keys } from '../../../platform/store/keys';
 import { createCodec, type RecordsEtcd, type Stored } from '../../../platform/store/records';
 import { type CommitOptions, type CommitResult, commit, grantLease } from '../../../platform/store/txn';
 
-/** A session at rest: the digest of its cookie, never the cookie. Times in wall-clock milliseconds. */
-export const SessionRowSchema = z.object({
+/** A stored session. It contains the cookie's digest, never the cookie. Times are in Unix milliseconds. */
+export const SessionRecordSchema = z.object({
   v: z.literal(1),
   id: z.string(),
   userId: z.string(),
   sha256: z.string().regex(/^[0-9a-f]{64}$/),
-  /** Good while it equals that of the user's credentials. */
+  /** The session is valid only while this equals the epoch of the user's credentials. */
   epoch: z.number().int(),
   createdAtMs: z.number().int(),
-  /** Behind the truth by some minutes: see modules/access/authentication/last-used.ts. */
+  /** This value can be several minutes out of date. See `authentication/last-used.ts`. */
   lastUsedAtMs: z.number().int(),
   expiresAtMs: z.number().int(),
   from: z.string(),
   agent: z.string(),
   method: z.enum(['password', 'password+second-factor', 'passkey', 'oidc', 'setup']),
-  /** What the identity provider said when the session began there, sealed: it tells the provider who signs out. Absent for all others. */
+  /** The encrypted ID token of an OIDC session, which is used as a hint for signing out at the provider. */
   idToken: z.string().optional(),
 });
-export type SessionRow = z.infer<typeof SessionRowSchema>;
-export const sessionCodec = createCodec(SessionRowSchema);
+export type SessionRecord = z.infer<typeof SessionRecordSchema>;
+export const sessionCodec = createCodec(SessionRecordSchema);
 
-const SpentRowSchema = z.object({ v: z.literal(1), by: z.string() });
-const spentCodec = createCodec(SpentRowSchema);
+const UsedMarkerSchema = z.object({ v: z.literal(1), by: z.string() });
+const usedMarkerCodec = createCodec(UsedMarkerSchema);
 
+/** Creates the store for sessions. New sessions are written by the users store, together with the credentials. */
 export const createSessionsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant'>) => ({
-  get: async (id: string, signal: AbortSignal): Promise<Stored<SessionRow> | null> => {
+  get: async (id: string, signal: AbortSignal): Promise<Stored<SessionRecord> | null> => {
     const kv = await confirmedRead(etcd, () => etcd.get(keys.session(id), { signal }));
     return kv ? sessionCodec.decode(kv) : null;
   },
-  /** A lease that ends with the session. */
-  grantLease: (row: SessionRow, write: CommitOptions): Promise<bigint> =>
-    grantLease({ etcd }, Math.max(1, Math.ceil((row.expiresAtMs - row.createdAtMs) / 1_000)), write),
-  replace: (stored: Stored<SessionRow>, row: SessionRow, write: CommitOptions): Promise<CommitResult> => {
-    const key = keys.session(row.id);
-    const value = sessionCodec.encode(row);
+  /** Grants a lease that expires together with the session. */
+  grantLease: (record: SessionRecord, options: CommitOptions): Promise<bigint> =>
+    grantLease({ etcd }, Math.max(1, Math.ceil((record.expiresAtMs - record.createdAtMs) / 1_000)), options),
+  replace: (stored: Stored<SessionRecord>, record: SessionRecord, options: CommitOptions): Promise<CommitResult> => {
+    const key = keys.session(record.id);
+    const value = sessionCodec.encode(record);
     return commit(
       { etcd },
       {
         compares: [{ kind: 'mod-revision', key, equals: stored.modRevision }],
         then: [{ kind: 'put', key, value, lease: stored.lease }],
       },
-      write,
+      options,
     );
   },
-  /** Resolves to the ids that were still there; whoever was faster counts them. */
+  /**
+   * Deletes sessions. `removed` lists only the IDs that this call deleted, so concurrent calls never count one twice.
+   */
   remove: async (
     ids: readonly string[],
-    write: CommitOptions,
+    options: CommitOptions,
   ): Promise<{ removed: readonly string[]; revision: bigint }> => {
     let revision = 0n;
     const removed: string[] = [];
     for (const id of ids) {
       const key = keys.session(id);
-      const kv = await confirmedRead(etcd, () => etcd.get(key, write.signal ? { signal: write.signal } : {}));
+      const kv = await confirmedRead(etcd, () => etcd.get(key, options.signal ? { signal: options.signal } : {}));
       if (!kv) continue;
-      // Compared with its creation alone: a change of the last use in between must not keep a session alive.
+      // Compare the create revision, so that a concurrent update of the last-used time cannot prevent the deletion.
       const result = await commit(
         { etcd },
         { compares: [{ kind: 'create-revision', key, equals: kv.createRevision }], then: [{ kind: 'delete', key }] },
-        write,
+        options,
       );
       if (!result.ok) continue;
       removed.push(id);
@@ -72,19 +77,22 @@ export const createSessionsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseG
     }
     return { removed, revision };
   },
-  /** Marks a secret as used; false when somebody else did so before. `by` says who: unlike any other, and the same when the same one asks again. */
-  spend: async (use: { id: string; by: string; ttlSeconds: number }, write: CommitOptions): Promise<boolean> => {
-    const lease = await grantLease({ etcd }, use.ttlSeconds, write);
+  /**
+   * Marks a single-use secret as used. Returns false if another request has already used it. `by` must be unique to the
+   * request and stay the same when the request is retried.
+   */
+  markUsed: async (use: { id: string; by: string; ttlSeconds: number }, options: CommitOptions): Promise<boolean> => {
+    const lease = await grantLease({ etcd }, use.ttlSeconds, options);
     const key = keys.spent(use.id);
-    const value = spentCodec.encode({ v: 1, by: use.by });
+    const value = usedMarkerCodec.encode({ v: 1, by: use.by });
     const result = await commit(
       { etcd },
       { compares: [{ kind: 'create-revision', key, equals: 0n }], then: [{ kind: 'put', key, value, lease }] },
-      write,
+      options,
     );
     if (result.ok) return true;
-    const kv = await confirmedRead(etcd, () => etcd.get(key, write.signal ? { signal: write.signal } : {}));
-    return kv !== null && spentCodec.decode(kv).value.by === use.by;
+    const kv = await confirmedRead(etcd, () => etcd.get(key, options.signal ? { signal: options.signal } : {}));
+    return kv !== null && usedMarkerCodec.decode(kv).value.by === use.by;
   },
 });
 export type SessionsStore = ReturnType<typeof createSessionsStore>;

@@ -1,3 +1,5 @@
+// The etcd records that count failed sign-in attempts per account and per IP address, for all replicas together.
+
 import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
 import { z } from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
@@ -5,87 +7,90 @@ import { keys } from '../../../platform/store/keys';
 import { createCodec, type RecordsEtcd, type Stored } from '../../../platform/store/records';
 import { type CommitOptions, commit, grantLease } from '../../../platform/store/txn';
 
-/** Wrong attempts at one account. Times in wall-clock milliseconds. */
-export const AccountPauseRowSchema = z.object({
+/** The consecutive failed attempts and the lockout of one account. Times are in Unix milliseconds. */
+export const AccountLockoutRecordSchema = z.object({
   v: z.literal(1),
   failures: z.number().int(),
   blockedUntilMs: z.number().int(),
   atMs: z.number().int(),
-  /** Unlike that of any other attempt, so that each write is told apart from its competitors. */
+  /** The random ID of the last attempt, which distinguishes its write from concurrent writes. */
   attempt: z.string(),
 });
-export type AccountPauseRow = z.infer<typeof AccountPauseRowSchema>;
-/** Wrong attempts from one address since `sinceMs`. */
-const AddressCountRowSchema = z.object({
+export type AccountLockoutRecord = z.infer<typeof AccountLockoutRecordSchema>;
+/** The number of failed attempts from one IP address since `sinceMs`. */
+const AddressCountRecordSchema = z.object({
   v: z.literal(1),
   count: z.number().int(),
   sinceMs: z.number().int(),
   attempt: z.string(),
 });
-export type AddressCountRow = z.infer<typeof AddressCountRowSchema>;
-export const accountPauseCodec = createCodec(AccountPauseRowSchema);
-const addressCountCodec = createCodec(AddressCountRowSchema);
+export type AddressCountRecord = z.infer<typeof AddressCountRecordSchema>;
+export const accountLockoutCodec = createCodec(AccountLockoutRecordSchema);
+const addressCountCodec = createCodec(AddressCountRecordSchema);
 
-/** Forgotten when nobody tried for this long. */
-const FORGET_SECONDS = 3_600;
+/** A counter expires after this long without attempts. */
+const COUNTER_TTL_SECONDS = 3_600;
 
 export type ThrottleState = {
-  readonly account: Stored<AccountPauseRow> | null;
-  readonly address: Stored<AddressCountRow> | null;
+  readonly account: Stored<AccountLockoutRecord> | null;
+  readonly address: Stored<AddressCountRecord> | null;
 };
 export type ThrottleKeys = { readonly accountId: string | null; readonly addressId: string };
 
-/** What wrong sign-ins leave behind, shared by all replicas. */
+/** Creates the store for the counters of failed sign-in attempts. */
 export const createThrottleStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant'>) => ({
-  read: async (of: ThrottleKeys, signal: AbortSignal): Promise<ThrottleState> => {
-    const wanted = [
-      keys.addressCount(of.addressId),
-      ...(of.accountId === null ? [] : [keys.accountPause(of.accountId)]),
+  read: async (ids: ThrottleKeys, signal: AbortSignal): Promise<ThrottleState> => {
+    const keysToRead = [
+      keys.addressCount(ids.addressId),
+      ...(ids.accountId === null ? [] : [keys.accountLockout(ids.accountId)]),
     ];
     const { gets } = await confirmedRead(etcd, () =>
-      etcd.txn({ compares: [], then: wanted.map((key) => ({ kind: 'get', key })) }, { signal }),
+      etcd.txn({ compares: [], then: keysToRead.map((key) => ({ kind: 'get', key })) }, { signal }),
     );
-    return { address: decode(addressCountCodec, gets[0]), account: decode(accountPauseCodec, gets[1]) };
+    return { address: decode(addressCountCodec, gets[0]), account: decode(accountLockoutCodec, gets[1]) };
   },
-  /** Both at once, when nobody was faster; null removes. */
+  /**
+   * Writes both counters in one transaction, and deletes a counter that is null. Returns false if either has changed
+   * since `before` was read.
+   */
   write: async (
-    of: ThrottleKeys,
-    change: { before: ThrottleState; account: AccountPauseRow | null; address: AddressCountRow | null },
-    write: CommitOptions,
+    ids: ThrottleKeys,
+    change: { before: ThrottleState; account: AccountLockoutRecord | null; address: AddressCountRecord | null },
+    options: CommitOptions,
   ): Promise<boolean> => {
-    const lease = change.account || change.address ? await grantLease({ etcd }, FORGET_SECONDS, write) : 0n;
-    const rows: { key: string; before: Stored<unknown> | null; value: Uint8Array | null }[] = [
+    const lease = change.account || change.address ? await grantLease({ etcd }, COUNTER_TTL_SECONDS, options) : 0n;
+    const writes: { key: string; before: Stored<unknown> | null; value: Uint8Array | null }[] = [
       {
-        key: keys.addressCount(of.addressId),
+        key: keys.addressCount(ids.addressId),
         before: change.before.address,
         value: change.address && addressCountCodec.encode(change.address),
       },
     ];
-    if (of.accountId !== null)
-      rows.push({
-        key: keys.accountPause(of.accountId),
+    if (ids.accountId !== null)
+      writes.push({
+        key: keys.accountLockout(ids.accountId),
         before: change.before.account,
-        value: change.account && accountPauseCodec.encode(change.account),
+        value: change.account && accountLockoutCodec.encode(change.account),
       });
-    const compares = rows.map(
+    const compares = writes.map(
       ({ key, before }): Compare => ({ kind: 'mod-revision', key, equals: before?.modRevision ?? 0n }),
     );
-    const then = rows.map(
+    const then = writes.map(
       ({ key, value }): Op => (value ? { kind: 'put', key, value, lease } : { kind: 'delete', key }),
     );
-    return (await commit({ etcd }, { compares, then }, write)).ok;
+    return (await commit({ etcd }, { compares, then }, options)).ok;
   },
-  /** Removes pauses, whatever they are now. Safe to repeat. */
-  clear: async (accountIds: readonly string[], write: CommitOptions): Promise<void> => {
+  /** Deletes the given account lockout records, regardless of their state. The operation is idempotent. */
+  clear: async (accountIds: readonly string[], options: CommitOptions): Promise<void> => {
     for (const id of accountIds) {
-      const key = keys.accountPause(id);
+      const key = keys.accountLockout(id);
       for (;;) {
-        const kv = await confirmedRead(etcd, () => etcd.get(key, write.signal ? { signal: write.signal } : {}));
+        const kv = await confirmedRead(etcd, () => etcd.get(key, options.signal ? { signal: options.signal } : {}));
         if (!kv) break;
         const { ok } = await commit(
           { etcd },
           { compares: [{ kind: 'mod-revision', key, equals: kv.modRevision }], then: [{ kind: 'delete', key }] },
-          write,
+          options,
         );
         if (ok) break;
       }
@@ -94,7 +99,7 @@ export const createThrottleStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseG
 });
 export type ThrottleStore = ReturnType<typeof createThrottleStore>;
 
-/** A record that cannot be read counts as none: it must not lock everybody out. */
+/** Treats an unreadable record as missing, so that it cannot block all sign-ins. */
 const decode = <T>(
   codec: { decode: (kv: KeyValue) => Stored<T> },
   kv: KeyValue | null | undefined,

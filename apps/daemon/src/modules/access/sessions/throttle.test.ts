@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { isPauseOf, LONGEST_PAUSE_MS, pauseAfter, pauseIdOf } from './throttle';
+import { getLockoutId, getLockoutMs, isLockoutIdOf, MAX_LOCKOUT_MS } from './throttle';
 
-describe('the pause after wrong attempts', () => {
+describe('account lockout', () => {
   it.each([
     [0, 0],
     [4, 0],
@@ -9,15 +9,15 @@ describe('the pause after wrong attempts', () => {
     [6, 2_000],
     [10, 32_000],
     [14, 512_000],
-    [15, LONGEST_PAUSE_MS],
-    [10_000, LONGEST_PAUSE_MS],
-  ])('%d in a row: %d ms', (failures, ms) => {
-    expect(pauseAfter(failures)).toBe(ms);
+    [15, MAX_LOCKOUT_MS],
+    [10_000, MAX_LOCKOUT_MS],
+  ])('locks after %d consecutive failures for %d ms', (failures, ms) => {
+    expect(getLockoutMs(failures)).toBe(ms);
   });
 
-  it('is kept under a text that does not tell the name', () => {
-    expect(pauseIdOf('ada')).toMatch(/^[0-9a-f]{32}$/);
-    expect(isPauseOf(`${pauseIdOf('ada')}.0123`, 'ada')).toBe(true);
-    expect(isPauseOf(pauseIdOf('adam'), 'ada')).toBe(false);
+  it('uses a record ID that does not reveal the username', () => {
+    expect(getLockoutId('ada')).toMatch(/^[0-9a-f]{32}$/);
+    expect(isLockoutIdOf(`${getLockoutId('ada')}.0123`, 'ada')).toBe(true);
+    expect(isLockoutIdOf(getLockoutId('adam'), 'ada')).toBe(false);
   });
 });

@@ -1,49 +1,59 @@
 /**
- * Wrong passwords and codes cost time, on all replicas together. Each attempt is charged before anything is verified, by a compare-and-set:
- * however many guesses are sent at once to however many replicas, they are counted one after the other. Success takes the charge back.
+ * Throttles password and code guessing across all replicas. Each attempt is counted as a failure with a
+ * compare-and-swap before anything is verified, so concurrent guesses are counted individually. A successful sign-in
+ * then resets the count.
  *
- * Four wrong attempts are free; from the fifth on the account waits 1 s, 2 s, 4 s … up to 15 minutes. Unknown names wait alike. Nobody can
- * close an account for good: pauses end, and whoever tries from an address where the user has a live session is counted apart from the rest
- * of the world, so that strangers' guesses do not keep an administrator out who is signed in somewhere at home.
+ * The first four failures cause no delay. From the fifth on, the account is locked for 1 s, 2 s, 4 s and so on, up to
+ * 15 minutes. Unknown usernames are treated in the same way. An attacker cannot lock an account permanently: lockouts
+ * expire, and attempts from an IP address at which the user has an active session are counted separately.
  */
 
 import { createHash } from 'node:crypto';
 import { AppError } from '@quorate/core/errors/app-error';
-import { clientNetworkOf } from '@quorate/kit/client-network';
+import { toClientNetworkKey } from '@quorate/kit/client-network';
 import type { Clock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
 import type { Logger } from '@quorate/kit/logger';
-import type { AccountPauseRow, AddressCountRow, ThrottleKeys, ThrottleState, ThrottleStore } from './throttle-store';
+import type {
+  AccountLockoutRecord,
+  AddressCountRecord,
+  ThrottleKeys,
+  ThrottleState,
+  ThrottleStore,
+} from './throttle-store';
 
 export type Attempt = {
-  /** The name that was given; null where no account is meant (set-up). */
+  /** The username that was entered, or null to throttle only the IP address (setup, OIDC and passkey sign-in). */
   readonly account: string | null;
   readonly from: string;
-  /** The user has a live session from this address. */
+  /** Whether the user has an active session from this IP address. */
   readonly isTrusted: boolean;
 };
-export type Charge = {
-  /** Right: the account starts afresh. */
+/** An attempt that has been counted as a failure. The caller reports any other outcome. */
+export type CountedAttempt = {
+  /** Reports success, which resets the account's failure count and takes this attempt off the address's count. */
   readonly clear: (signal: AbortSignal) => Promise<void>;
-  /** Neither right nor wrong: as if this attempt had not been. */
+  /** Removes this attempt from both counts, because it was neither a success nor a wrong guess. */
   readonly refund: (signal: AbortSignal) => Promise<void>;
 };
 
 export const FREE_FAILURES = 4;
-const FIRST_PAUSE_MS = 1_000;
-export const LONGEST_PAUSE_MS = 15 * 60_000;
+const FIRST_LOCKOUT_MS = 1_000;
+export const MAX_LOCKOUT_MS = 15 * 60_000;
+/** The maximum number of failed attempts per minute from one IP address or IPv6 /64 network. */
 export const ADDRESS_LIMIT = 20;
 const ADDRESS_WINDOW_MS = 60_000;
-/** Of competitors for one record; more at one moment are a flood. */
+/** The maximum number of compare-and-swap attempts. More contention than this is treated as a flood. */
 const MAX_CONFLICTS = 16;
 
-/** How long the account waits after so many wrong attempts in a row. */
-export const pauseAfter = (failures: number): number =>
-  failures <= FREE_FAILURES ? 0 : Math.min(LONGEST_PAUSE_MS, FIRST_PAUSE_MS * 2 ** (failures - FREE_FAILURES - 1));
+/** Returns the lockout duration in milliseconds after the given number of consecutive failures. */
+export const getLockoutMs = (failures: number): number =>
+  failures <= FREE_FAILURES ? 0 : Math.min(MAX_LOCKOUT_MS, FIRST_LOCKOUT_MS * 2 ** (failures - FREE_FAILURES - 1));
 
-/** The record of an account, for everybody and for one trusted address; names are hashed, since they may be anything. */
-export const pauseIdOf = (account: string): string => hash(account);
-export const isPauseOf = (pauseId: string, account: string): boolean => pauseId.split('.')[0] === hash(account);
+/** Returns the ID of an account's main lockout record. The username is hashed, because it can be arbitrary text. */
+export const getLockoutId = (account: string): string => hash(account);
+/** Returns true for the ID of the account's main lockout record or of its record for a trusted IP address. */
+export const isLockoutIdOf = (lockoutId: string, account: string): boolean => lockoutId.split('.')[0] === hash(account);
 
 type ThrottleDeps = {
   readonly store: ThrottleStore;
@@ -51,16 +61,17 @@ type ThrottleDeps = {
   readonly logger: Pick<Logger, 'warn'>;
 };
 
+/** Creates the sign-in throttle. */
 export const createThrottle = ({ store, clock, logger }: ThrottleDeps) => {
-  /** Reads, decides and writes until nobody was faster. */
-  const change = async (
-    of: ThrottleKeys,
-    decide: (state: ThrottleState) => Outcome,
+  /** Reads, updates and writes the counters, and retries on a conflict. */
+  const updateCounters = async (
+    ids: ThrottleKeys,
+    decide: (state: ThrottleState) => Counters,
     signal: AbortSignal,
   ): Promise<void> => {
     for (let conflicts = 0; conflicts < MAX_CONFLICTS; conflicts += 1) {
-      const before = await store.read(of, signal);
-      if (await store.write(of, { before, ...decide(before) }, { signal })) return;
+      const before = await store.read(ids, signal);
+      if (await store.write(ids, { before, ...decide(before) }, { signal })) return;
     }
     throw new AppError('RATE_LIMITED', {
       message: 'too many concurrent sign-in attempts',
@@ -68,92 +79,102 @@ export const createThrottle = ({ store, clock, logger }: ThrottleDeps) => {
     });
   };
   return {
-    /** Charges one attempt. Throws SIGN_IN_LOCKED or RATE_LIMITED with data.retryAfterSeconds. */
-    charge: async (attempt: Attempt, signal: AbortSignal): Promise<Charge> => {
-      const of = keysOf(attempt);
-      const mine = randomHex(8);
-      let earlier: AccountPauseRow | null = null;
-      await change(
-        of,
+    /**
+     * Counts an attempt as failed until the caller reports otherwise.
+     *
+     * @throws AppError `SIGN_IN_LOCKED` or `RATE_LIMITED`, with `data.retryAfterSeconds`.
+     */
+    countAttempt: async (attempt: Attempt, signal: AbortSignal): Promise<CountedAttempt> => {
+      const ids = getThrottleKeys(attempt);
+      const attemptId = randomHex(8);
+      let previous: AccountLockoutRecord | null = null;
+      await updateCounters(
+        ids,
         (state) => {
           const nowMs = clock.now();
-          earlier = state.account?.value ?? null;
-          refuseAddress(state.address?.value ?? null, nowMs);
-          refuseAccount(earlier, nowMs);
+          previous = state.account?.value ?? null;
+          requireAddressBelowLimit(state.address?.value ?? null, nowMs);
+          requireAccountUnlocked(previous, nowMs);
           return {
-            address: countAddress(state.address?.value ?? null, nowMs, mine),
-            account: of.accountId === null ? null : countFailure(earlier, nowMs, mine),
+            address: countAddress(state.address?.value ?? null, nowMs, attemptId),
+            account: ids.accountId === null ? null : countFailure(previous, nowMs, attemptId),
           };
         },
         signal,
       );
-      // Without the name: people type their password there by mistake.
-      if (pauseAfter(failuresOf(earlier) + 1) > 0)
-        logger.warn({ from: attempt.from, failures: failuresOf(earlier) + 1 }, 'repeated failed sign-in attempts');
-      const undo = (account: (now: AccountPauseRow | null) => AccountPauseRow | null) => (at: AbortSignal) =>
-        change(
-          of,
-          (state) => ({
-            address: uncount(state.address?.value ?? null),
-            account: of.accountId === null ? null : account(state.account?.value ?? null),
-          }),
-          at,
+      // The username is not logged, because users sometimes type their password into that field.
+      if (getLockoutMs(getFailureCount(previous) + 1) > 0)
+        logger.warn(
+          { from: attempt.from, failures: getFailureCount(previous) + 1 },
+          'repeated failed sign-in attempts',
         );
+      const undo =
+        (account: (current: AccountLockoutRecord | null) => AccountLockoutRecord | null) => (undoSignal: AbortSignal) =>
+          updateCounters(
+            ids,
+            (state) => ({
+              address: decrementAddress(state.address?.value ?? null),
+              account: ids.accountId === null ? null : account(state.account?.value ?? null),
+            }),
+            undoSignal,
+          );
       return {
         clear: undo(() => null),
-        refund: undo((now) =>
-          now?.attempt === mine ? earlier : now && { ...now, failures: Math.max(0, now.failures - 1) },
+        refund: undo((current) =>
+          current?.attempt === attemptId
+            ? previous
+            : current && { ...current, failures: Math.max(0, current.failures - 1) },
         ),
       };
     },
-    /** Opens the account for everybody, now. `pauseIds`: of all its records. */
-    unlock: (pauseIds: readonly string[], signal: AbortSignal): Promise<void> => store.clear(pauseIds, { signal }),
+    /** Unlocks an account. `lockoutIds` must list all of the account's lockout records. */
+    unlock: (lockoutIds: readonly string[], signal: AbortSignal): Promise<void> => store.clear(lockoutIds, { signal }),
   };
 };
 export type Throttle = ReturnType<typeof createThrottle>;
-type Outcome = { readonly account: AccountPauseRow | null; readonly address: AddressCountRow | null };
+type Counters = { readonly account: AccountLockoutRecord | null; readonly address: AddressCountRecord | null };
 
-const keysOf = ({ account, from, isTrusted }: Attempt): ThrottleKeys => {
-  const address = hash(clientNetworkOf(from));
+const getThrottleKeys = ({ account, from, isTrusted }: Attempt): ThrottleKeys => {
+  const address = hash(toClientNetworkKey(from));
   return {
     addressId: address,
     accountId: account === null ? null : isTrusted ? `${hash(account)}.${address}` : hash(account),
   };
 };
 
-const failuresOf = (row: AccountPauseRow | null): number => row?.failures ?? 0;
+const getFailureCount = (record: AccountLockoutRecord | null): number => record?.failures ?? 0;
 
-const refuseAccount = (row: AccountPauseRow | null, nowMs: number): void => {
-  const leftMs = Math.min((row?.blockedUntilMs ?? 0) - nowMs, LONGEST_PAUSE_MS);
-  if (leftMs <= 0) return;
-  const retryAfterSeconds = Math.ceil(leftMs / 1_000);
+const requireAccountUnlocked = (record: AccountLockoutRecord | null, nowMs: number): void => {
+  const remainingMs = Math.min((record?.blockedUntilMs ?? 0) - nowMs, MAX_LOCKOUT_MS);
+  if (remainingMs <= 0) return;
+  const retryAfterSeconds = Math.ceil(remainingMs / 1_000);
   throw new AppError('SIGN_IN_LOCKED', {
     message: `too many failed sign-in attempts; try again in ${retryAfterSeconds} s`,
     data: { retryAfterSeconds },
   });
 };
 
-const refuseAddress = (row: AddressCountRow | null, nowMs: number): void => {
-  if (row === null || row.count < ADDRESS_LIMIT || nowMs - row.sinceMs >= ADDRESS_WINDOW_MS) return;
-  const leftMs = Math.min(ADDRESS_WINDOW_MS, row.sinceMs + ADDRESS_WINDOW_MS - nowMs);
-  const retryAfterSeconds = Math.ceil(leftMs / 1_000);
+const requireAddressBelowLimit = (record: AddressCountRecord | null, nowMs: number): void => {
+  if (record === null || record.count < ADDRESS_LIMIT || nowMs - record.sinceMs >= ADDRESS_WINDOW_MS) return;
+  const remainingMs = Math.min(ADDRESS_WINDOW_MS, record.sinceMs + ADDRESS_WINDOW_MS - nowMs);
+  const retryAfterSeconds = Math.ceil(remainingMs / 1_000);
   throw new AppError('RATE_LIMITED', {
     message: `too many failed sign-in attempts from this IP address; try again in ${retryAfterSeconds} s`,
     data: { retryAfterSeconds },
   });
 };
 
-const countFailure = (row: AccountPauseRow | null, nowMs: number, attempt: string): AccountPauseRow => {
-  const failures = failuresOf(row) + 1;
-  return { v: 1, failures, blockedUntilMs: nowMs + pauseAfter(failures), atMs: nowMs, attempt };
+const countFailure = (record: AccountLockoutRecord | null, nowMs: number, attempt: string): AccountLockoutRecord => {
+  const failures = getFailureCount(record) + 1;
+  return { v: 1, failures, blockedUntilMs: nowMs + getLockoutMs(failures), atMs: nowMs, attempt };
 };
 
-const countAddress = (row: AddressCountRow | null, nowMs: number, attempt: string): AddressCountRow =>
-  row === null || nowMs - row.sinceMs >= ADDRESS_WINDOW_MS
+const countAddress = (record: AddressCountRecord | null, nowMs: number, attempt: string): AddressCountRecord =>
+  record === null || nowMs - record.sinceMs >= ADDRESS_WINDOW_MS
     ? { v: 1, count: 1, sinceMs: nowMs, attempt }
-    : { ...row, count: row.count + 1, attempt };
+    : { ...record, count: record.count + 1, attempt };
 
-const uncount = (row: AddressCountRow | null): AddressCountRow | null =>
-  row === null || row.count <= 1 ? null : { ...row, count: row.count - 1 };
+const decrementAddress = (record: AddressCountRecord | null): AddressCountRecord | null =>
+  record === null || record.count <= 1 ? null : { ...record, count: record.count - 1 };
 
 const hash = (text: string): string => createHash('sha256').update(text).digest('hex').slice(0, 32);

@@ -1,9 +1,9 @@
 import { randomBytes } from 'node:crypto';
 import { createFeed } from '@quorate/kit/feed';
-import { openClusterKey } from '@quorate/pki/seal';
+import { clusterKeyFromBytes } from '@quorate/pki/secret-cipher';
 import { describe, expect, it } from 'vitest';
 import { type Actor, LOCAL_ADMINISTRATOR } from '../../../platform/rpc/actor';
-import { ACCESS_TOKEN_MS, type AuthenticateDeps, createAuthenticate } from '../authentication/authenticate';
+import { ACCESS_TOKEN_MS, type AuthenticatorDeps, createAuthenticator } from '../authentication/authenticate';
 import { TICKET_MS, ticketId } from './tickets';
 
 const ORIGIN = { from: '192.0.2.7', agent: '' };
@@ -11,8 +11,8 @@ const PURPOSE = 'console web serial';
 const SESSION: Actor = { ...LOCAL_ADMINISTRATOR, kind: 'session', id: 'u1', sessionId: 's1' };
 const TOKEN: Actor = { ...LOCAL_ADMINISTRATOR, kind: 'api-token', id: 't1' };
 
-/** A replica that knows one user with one session and one token. */
-const replica = (clusterKey = openClusterKey(randomBytes(32))) => {
+/** Creates a fake replica whose view contains one user with one session and one API token. */
+const createFakeReplica = (clusterKey = clusterKeyFromBytes(randomBytes(32))) => {
   const now = { ms: 1_750_000_000_000, revision: 5n };
   const user = { id: 'u1', userName: 'ada', role: 'operator', isDisabled: false };
   const token = {
@@ -32,17 +32,17 @@ const replica = (clusterKey = openClusterKey(randomBytes(32))) => {
     revision: () => now.revision,
     version: createFeed(0),
     users: () => new Map([['u1', { value: user }]]),
-    marks: () => ({ epoch: 1 }),
+    credentialSummary: () => ({ epoch: 1 }),
     sessions: () => sessions,
     apiTokens: () => new Map([['t1', { value: token }]]),
-  } as unknown as AuthenticateDeps['view'];
-  const lastUsed = { touchSession: () => undefined, touchToken: () => undefined, ofSession: () => now.ms };
-  const { giveTicket, byTicket } = createAuthenticate({
+  } as unknown as AuthenticatorDeps['view'];
+  const lastUsed = { touchSession: () => undefined, touchToken: () => undefined, getSessionLastUse: () => now.ms };
+  const { issueTicket, byTicket } = createAuthenticator({
     view,
     key: () => clusterKey,
     clock: { now: () => now.ms },
     lastUsed,
-    sessions: { spend: async () => true },
+    sessions: { markUsed: async () => true },
   });
   return {
     now,
@@ -50,57 +50,57 @@ const replica = (clusterKey = openClusterKey(randomBytes(32))) => {
     token,
     sessions,
     clusterKey,
-    give: (actor: Actor) => giveTicket(actor, PURPOSE).ticket,
-    show: (ticket: string, purpose = PURPOSE) => byTicket(ticket, purpose, ORIGIN),
+    issue: (actor: Actor) => issueTicket(actor, PURPOSE).ticket,
+    present: (ticket: string, purpose = PURPOSE) => byTicket(ticket, purpose, ORIGIN),
   };
 };
 
-describe('a ticket', () => {
-  it('is good at every replica of its cluster, for its purpose, for half a minute', () => {
-    const one = replica();
-    const other = replica(one.clusterKey);
-    const ticket = one.give(SESSION);
-    expect(other.show(ticket)?.()).toMatchObject({ name: 'ada', role: 'operator' });
-    expect(other.show(ticket, 'console web screen')).toBeNull();
-    expect(replica().show(ticket)).toBeNull();
-    expect(other.show(`${one.give(LOCAL_ADMINISTRATOR).split('.')[0]}.${ticket.split('.')[1]}`)).toBeNull();
+describe('WebSocket tickets', () => {
+  it('accepts a ticket on every replica of the cluster, only for its purpose and only for 30 seconds', () => {
+    const issuer = createFakeReplica();
+    const other = createFakeReplica(issuer.clusterKey);
+    const ticket = issuer.issue(SESSION);
+    expect(other.present(ticket)?.()).toMatchObject({ name: 'ada', role: 'operator' });
+    expect(other.present(ticket, 'console web screen')).toBeNull();
+    expect(createFakeReplica().present(ticket)).toBeNull();
+    expect(other.present(`${issuer.issue(LOCAL_ADMINISTRATOR).split('.')[0]}.${ticket.split('.')[1]}`)).toBeNull();
     other.now.ms += TICKET_MS;
-    expect(other.show(ticket)).toBeNull();
+    expect(other.present(ticket)).toBeNull();
   });
 
-  it('has an ID of its own, which does not depend on the spelling of its signature', () => {
-    const { give } = replica();
-    const ticket = give(SESSION);
-    expect(ticketId(give(SESSION))).not.toBe(ticketId(ticket));
+  it('gives each ticket a unique ID that does not depend on the signature', () => {
+    const { issue } = createFakeReplica();
+    const ticket = issue(SESSION);
+    expect(ticketId(issue(SESSION))).not.toBe(ticketId(ticket));
     expect(ticketId(`${ticket.split('.')[0]}.other`)).toBe(ticketId(ticket));
   });
 
-  it('follows its session beyond the life of an access token, through a change of role, to its end', () => {
-    const { give, show, now, user, sessions } = replica();
-    const holder = show(give(SESSION));
+  it('tracks the role and the revocation of the session beyond the lifetime of an access token', () => {
+    const { issue, present, now, user, sessions } = createFakeReplica();
+    const getHolder = present(issue(SESSION));
     now.ms += 2 * ACCESS_TOKEN_MS;
     user.role = 'viewer';
-    expect(holder?.()?.role).toBe('viewer');
+    expect(getHolder?.()?.role).toBe('viewer');
     sessions.clear();
-    expect(holder?.()).toBeNull();
+    expect(getHolder?.()).toBeNull();
   });
 
-  it('ends with the token that asked for it', () => {
-    const { give, show, token } = replica();
-    const holder = show(give(TOKEN));
-    expect(holder?.()?.name).toBe('ci');
+  it('reports no holder after the API token is revoked', () => {
+    const { issue, present, token } = createFakeReplica();
+    const getHolder = present(issue(TOKEN));
+    expect(getHolder?.()?.name).toBe('ci');
     token.revokedAtMs = 1;
-    expect(holder?.()).toBeNull();
+    expect(getHolder?.()).toBeNull();
   });
 
-  it('is believed by a replica that has not heard of its session yet, until that has caught up', () => {
-    const one = replica();
-    const behind = replica(one.clusterKey);
-    behind.sessions.clear();
-    behind.now.revision = 4n;
-    const holder = behind.show(one.give(SESSION));
-    expect(holder?.()?.name).toBe('ada');
-    behind.now.revision = 5n;
-    expect(holder?.()).toBeNull();
+  it("trusts the ticket of an unknown session only while the replica's view is behind", () => {
+    const issuer = createFakeReplica();
+    const lagging = createFakeReplica(issuer.clusterKey);
+    lagging.sessions.clear();
+    lagging.now.revision = 4n;
+    const getHolder = lagging.present(issuer.issue(SESSION));
+    expect(getHolder?.()?.name).toBe('ada');
+    lagging.now.revision = 5n;
+    expect(getHolder?.()).toBeNull();
   });
 });

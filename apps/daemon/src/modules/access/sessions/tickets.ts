@@ -1,6 +1,7 @@
 /**
- * Tickets stand in for credentials where a browser can show none: at a WebSocket. One is good for one purpose, once, within half a minute, at any replica. It names
- * the session or token that asked for it, so that what was opened with it can end with that.
+ * Tickets authenticate WebSocket connections, on which a browser cannot send an Authorization header. A ticket is valid
+ * on any replica, once, for one purpose and for 30 seconds. It identifies the session or API token that requested it,
+ * so that the connection can be closed when that credential is revoked.
  */
 import { createHash, createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import { z } from 'zod';
@@ -9,12 +10,17 @@ import { type AccessKey, requireKey } from './signed-secrets';
 
 export const TICKET_MS = 30_000;
 
+/** The content of a ticket. `revision` is the revision of the issuing replica's view. */
 export type Ticket = Pick<Actor, 'kind' | 'id' | 'sessionId'> & {
   readonly expiresAtMs: number;
   readonly revision: bigint;
 };
 
-/** Throws LEARNER_READ_ONLY. */
+/**
+ * Creates a ticket that is signed for `purpose`.
+ *
+ * @throws AppError `LEARNER_READ_ONLY` if this replica does not have the cluster key.
+ */
 export const signTicket = (
   key: () => AccessKey | null,
   purpose: string,
@@ -25,17 +31,22 @@ export const signTicket = (
   const payload = Buffer.from(
     JSON.stringify({ kind, id, sessionId, expiresAtMs, revision: String(revision), nonce }),
   ).toString('base64url');
-  return `${payload}.${macOf(requireKey(key), purpose, payload).toString('base64url')}`;
+  return `${payload}.${computeMac(requireKey(key), purpose, payload).toString('base64url')}`;
 };
 
-/** What this cluster signed for this purpose, expired or not; null when it did not. Throws LEARNER_READ_ONLY. */
-export const openTicket = (key: () => AccessKey | null, purpose: string, text: string): Ticket | null => {
+/**
+ * Verifies the signature for `purpose` and returns the ticket's content, or null if it is invalid. Does not check the
+ * expiry.
+ *
+ * @throws AppError `LEARNER_READ_ONLY` if this replica does not have the cluster key.
+ */
+export const verifyTicket = (key: () => AccessKey | null, purpose: string, text: string): Ticket | null => {
   const [, payload, mac = ''] = /^([\w-]{1,400})\.([\w-]{43})$/.exec(text) ?? [];
   if (payload === undefined) return null;
-  const held = requireKey(key);
+  const clusterKey = requireKey(key);
   if (
-    ![held, ...(held.former ?? [])].some((one) =>
-      timingSafeEqual(Buffer.from(mac, 'base64url'), macOf(one, purpose, payload)),
+    ![clusterKey, ...(clusterKey.former ?? [])].some((candidateKey) =>
+      timingSafeEqual(Buffer.from(mac, 'base64url'), computeMac(candidateKey, purpose, payload)),
     )
   )
     return null;
@@ -58,5 +69,5 @@ export const ticketId = (text: string): string => {
   return `ticket-${createHash('sha256').update(payload).digest('hex')}`;
 };
 
-const macOf = (key: Pick<AccessKey, 'deriveKey'>, purpose: string, payload: string): Buffer =>
+const computeMac = (key: Pick<AccessKey, 'deriveKey'>, purpose: string, payload: string): Buffer =>
   createHmac('sha256', key.deriveKey('ticket')).update(`${payload}.${purpose}`).digest();

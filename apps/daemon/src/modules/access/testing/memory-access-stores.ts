@@ -1,37 +1,45 @@
-/** The stores of the access room in memory, for tests with people who sign in and no etcd: the same conflicts, the same changes to follow. */
+/**
+ * In-memory versions of the access stores, for tests that need sign-in but no etcd. They simulate revision conflicts
+ * and watches.
+ */
 import { createFeed } from '@quorate/kit/feed';
 import type { Stored } from '../../../platform/store/records';
 import type { CommitResult } from '../../../platform/store/txn';
 import type { AccessRecord, AccessRecords } from '../authentication/access-records';
-import type { AddressCountRow } from '../sessions/throttle-store';
+import type { AddressCountRecord } from '../sessions/throttle-store';
 import type { AccessStores } from '../stores';
-import type { AdminsChange, UserRow, UsersStore } from '../users/store';
+import type { AdminsChange, UserRecord, UsersStore } from '../users/store';
 
 type Kind = AccessRecord['kind'];
-type RowOf<K extends Kind> = NonNullable<Extract<AccessRecord, { kind: K }>['stored']>['value'];
+type RecordOfKind<K extends Kind> = NonNullable<Extract<AccessRecord, { kind: K }>['stored']>['value'];
 type Change = {
-  readonly [K in Kind]: { readonly kind: K; readonly id: string; readonly value: RowOf<K> | null };
+  readonly [K in Kind]: { readonly kind: K; readonly id: string; readonly value: RecordOfKind<K> | null };
 }[Kind];
-type Read = { readonly modRevision: bigint } | null;
+type ReadRecord = { readonly modRevision: bigint } | null;
 
-const STALE: CommitResult = { ok: false, reads: [] };
+const CONFLICT: CommitResult = { ok: false, reads: [] };
 
-export const createMemoryAccessStores = (): AccessStores & { readonly seedUser: (user: UserRow) => void } => {
+/** Creates empty in-memory stores. `seedUser` adds a user record without credentials. */
+export const createMemoryAccessStores = (): AccessStores & { readonly seedUser: (user: UserRecord) => void } => {
   const table = createTable();
-  const addresses = new Map<string, Stored<AddressCountRow>>();
-  const spent = new Map<string, string>();
+  const addresses = new Map<string, Stored<AddressCountRecord>>();
+  const usedBy = new Map<string, string>();
   let setup: Awaited<ReturnType<AccessStores['setup']['get']>> = null;
-  const replace = <K extends 'session' | 'api-token'>(kind: K, read: Read, value: RowOf<K>): CommitResult =>
-    table.isPresent(kind, value.id, read) ? table.write({ kind, id: value.id, value } as Change) : STALE;
-  const { create, ...users } = createUsers(table);
+  const replace = <K extends 'session' | 'api-token'>(
+    kind: K,
+    read: ReadRecord,
+    value: RecordOfKind<K>,
+  ): CommitResult =>
+    table.isUnchanged(kind, value.id, read) ? table.write({ kind, id: value.id, value } as Change) : CONFLICT;
+  const { create, ...users } = createMemoryUsersStore(table);
   return {
     seedUser: (user) => void table.write({ kind: 'user', id: user.id, value: user }),
     records: table.records,
     users: {
       ...users,
-      create: async (made, write) => {
-        const result = await create(made, write);
-        if (result.ok && made.setup !== undefined) setup = null;
+      create: async (input, options) => {
+        const result = await create(input, options);
+        if (result.ok && input.setup !== undefined) setup = null;
         return result;
       },
     },
@@ -44,9 +52,9 @@ export const createMemoryAccessStores = (): AccessStores & { readonly seedUser: 
         table.write(...removed.map((id) => ({ kind: 'session' as const, id, value: null })));
         return { removed, revision: table.revision() };
       },
-      spend: async ({ id, by }) => {
-        if (!spent.has(id)) spent.set(id, by);
-        return spent.get(id) === by;
+      markUsed: async ({ id, by }) => {
+        if (!usedBy.has(id)) usedBy.set(id, by);
+        return usedBy.get(id) === by;
       },
     },
     apiTokens: {
@@ -83,38 +91,38 @@ export const createMemoryAccessStores = (): AccessStores & { readonly seedUser: 
 type Table = {
   readonly revision: () => bigint;
   readonly records: AccessRecords;
-  readonly find: <K extends Kind>(kind: K, id: string) => Stored<RowOf<K>> | null;
-  /** Whether it is still as it was read; null: absent. */
-  readonly isPresent: (kind: Kind, id: string, read: Read) => boolean;
-  /** A value as the next write leaves it. */
+  readonly find: <K extends Kind>(kind: K, id: string) => Stored<RecordOfKind<K>> | null;
+  /** Returns true if the record has not changed since it was read. A `read` of null means that it did not exist. */
+  readonly isUnchanged: (kind: Kind, id: string, read: ReadRecord) => boolean;
+  /** Wraps a value with the revision that the next write will have. */
   readonly stored: <T>(value: T) => Stored<T>;
-  /** All at one revision. */
+  /** Applies all changes at one new revision. */
   readonly write: (...changes: readonly Change[]) => CommitResult;
 };
 
 const createTable = (): Table => {
   const latest = createFeed(1n);
-  /** What is gone stays as null, for those who follow. */
-  const rows = new Map<string, { readonly record: AccessRecord; readonly revision: bigint }>();
+  /** Deleted records stay in the map with a null value, so that watchers see the deletion. */
+  const entries = new Map<string, { readonly record: AccessRecord; readonly revision: bigint }>();
   const find: Table['find'] = (kind, id) =>
-    (rows.get(`${kind}/${id}`)?.record.stored ?? null) as Stored<RowOf<typeof kind>> | null;
+    (entries.get(`${kind}/${id}`)?.record.stored ?? null) as Stored<RecordOfKind<typeof kind>> | null;
   const stored: Table['stored'] = (value) => ({
     value,
     modRevision: latest.get() + 1n,
     createRevision: latest.get() + 1n,
     lease: 0n,
   });
-  const since = (revision: bigint) =>
-    [...rows.values()].filter((row) => row.revision >= revision).map(({ record }) => record);
+  const changesSince = (revision: bigint) =>
+    [...entries.values()].filter((row) => row.revision >= revision).map(({ record }) => record);
   return {
     revision: latest.get,
     find,
     stored,
-    isPresent: (kind, id, read) => (find(kind, id)?.modRevision ?? 0n) === (read?.modRevision ?? 0n),
+    isUnchanged: (kind, id, read) => (find(kind, id)?.modRevision ?? 0n) === (read?.modRevision ?? 0n),
     write: (...changes) => {
       const revision = latest.get() + 1n;
       for (const { kind, id, value } of changes)
-        rows.set(`${kind}/${id}`, {
+        entries.set(`${kind}/${id}`, {
           record: { kind, id, stored: value === null ? null : stored(value) } as AccessRecord,
           revision,
         });
@@ -122,11 +130,11 @@ const createTable = (): Table => {
       return { ok: true, revision };
     },
     records: {
-      readAll: async () => ({ revision: latest.get(), records: since(0n), unreadable: [] }),
+      readAll: async () => ({ revision: latest.get(), records: changesSince(0n), unreadable: [] }),
       watch: async function* (fromRevision, signal) {
         let from = fromRevision;
         for await (const revision of latest.watch(signal)) {
-          if (revision >= from) yield { revision, records: since(from), unreadable: [] };
+          if (revision >= from) yield { revision, records: changesSince(from), unreadable: [] };
           from = revision + 1n;
         }
       },
@@ -134,56 +142,56 @@ const createTable = (): Table => {
   };
 };
 
-const createUsers = (table: Table): UsersStore => {
+const createMemoryUsersStore = (table: Table): UsersStore => {
   const get = async (id: string) => {
     const user = table.find('user', id);
     const credentials = table.find('credentials', id);
     return user && credentials ? { user, credentials } : null;
   };
-  const idWhere = async (matches: (row: UserRow) => boolean): Promise<string> => {
+  const findUserId = async (matches: (row: UserRecord) => boolean): Promise<string> => {
     const { records } = await table.records.readAll(new AbortController().signal);
     return (
       records.find((record) => record.kind === 'user' && record.stored !== null && matches(record.stored.value))?.id ??
       ''
     );
   };
-  const adminsOf = (change: AdminsChange | undefined): readonly Change[] =>
+  const toAdminsChanges = (change: AdminsChange | undefined): readonly Change[] =>
     change ? [{ kind: 'admins', id: '', value: { v: 1, ids: [...change.ids] } }] : [];
-  const areAdminsPresent = (change: AdminsChange | undefined): boolean =>
-    !change || table.isPresent('admins', '', change.stored);
+  const areAdminsUnchanged = (change: AdminsChange | undefined): boolean =>
+    !change || table.isUnchanged('admins', '', change.stored);
   return {
     get,
-    byName: async (name) => get(await idWhere(({ userName }) => userName === name)),
-    byOidcSubject: async (subject) => get(await idWhere(({ oidcSubject }) => oidcSubject === subject)),
+    byName: async (name) => get(await findUserId(({ userName }) => userName === name)),
+    byOidcSubject: async (subject) => get(await findUserId(({ oidcSubject }) => oidcSubject === subject)),
     admins: async () => table.find('admins', ''),
     create: async ({ user, credentials, admins }) => {
-      if ((await idWhere(({ userName }) => userName === user.userName)) !== '' || !areAdminsPresent(admins))
-        return STALE;
+      if ((await findUserId(({ userName }) => userName === user.userName)) !== '' || !areAdminsUnchanged(admins))
+        return CONFLICT;
       return table.write(
         { kind: 'user', id: user.id, value: user },
         { kind: 'credentials', id: user.id, value: credentials },
-        ...adminsOf(admins),
+        ...toAdminsChanges(admins),
       );
     },
     save: async (read, { user, admins }) =>
-      table.isPresent('user', user.id, read) && areAdminsPresent(admins)
-        ? table.write({ kind: 'user', id: user.id, value: user }, ...adminsOf(admins))
-        : STALE,
+      table.isUnchanged('user', user.id, read) && areAdminsUnchanged(admins)
+        ? table.write({ kind: 'user', id: user.id, value: user }, ...toAdminsChanges(admins))
+        : CONFLICT,
     saveCredentials: async (read, { credentials, session, user }) =>
-      table.isPresent('credentials', credentials.id, read)
+      table.isUnchanged('credentials', credentials.id, read)
         ? table.write(
             { kind: 'credentials', id: credentials.id, value: credentials },
-            ...(session ? [{ kind: 'session' as const, id: session.row.id, value: session.row }] : []),
-            ...(user ? [{ kind: 'user' as const, id: user.row.id, value: user.row }] : []),
+            ...(session ? [{ kind: 'session' as const, id: session.record.id, value: session.record }] : []),
+            ...(user ? [{ kind: 'user' as const, id: user.record.id, value: user.record }] : []),
           )
-        : STALE,
+        : CONFLICT,
     remove: async (read, { admins }) => {
       const { id } = read.value;
-      if (!table.isPresent('user', id, read) || !areAdminsPresent(admins)) return STALE;
+      if (!table.isUnchanged('user', id, read) || !areAdminsUnchanged(admins)) return CONFLICT;
       return table.write(
         { kind: 'user', id, value: null },
         { kind: 'credentials', id, value: null },
-        ...adminsOf(admins),
+        ...toAdminsChanges(admins),
       );
     },
   };

@@ -1,38 +1,57 @@
-/** An authenticator with one key on P-256, as WebAuthn Level 2 §6.1 and §6.5 lay its answers out; it lies where it is told to. */
+/**
+ * A software WebAuthn authenticator for tests, with one P-256 key. Its responses follow WebAuthn Level 2, sections 6.1
+ * and 6.5. Tests choose the origin, the user verification flag and the counter, so they can forge responses.
+ */
 import { createHash, generateKeyPairSync, randomBytes, sign } from 'node:crypto';
-import type { AddPasskeyInput, BeginPasskeyOutput, PasskeyChallenge, PasskeyProof } from '@quorate/core/api/passkeys';
+import type {
+  AddPasskeyInput,
+  PasskeyAssertion,
+  PasskeyChallenge,
+  StartPasskeyRegistrationOutput,
+} from '@quorate/core/api/passkeys';
 
-type Told = { readonly origin: string; readonly isVerified?: boolean; readonly counter?: number };
+type ResponseOptions = { readonly origin: string; readonly isVerified?: boolean; readonly counter?: number };
 
 const FLAGS = { present: 1, verified: 4, withKey: 64 };
 const sha256 = (data: string | Buffer): Buffer => createHash('sha256').update(data).digest();
-const text = (bytes: Buffer): string => bytes.toString('base64url');
-const hex = (digits: string): Buffer => Buffer.from(digits, 'hex');
+const toBase64Url = (bytes: Buffer): string => bytes.toString('base64url');
+const fromHex = (digits: string): Buffer => Buffer.from(digits, 'hex');
 
+/**
+ * Creates an authenticator with a new key pair. `register` answers a registration challenge, and `authenticate` answers
+ * a sign-in challenge.
+ */
 export const createSoftAuthenticator = () => {
   const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   const id = randomBytes(16);
   let userHandle = '';
-  const head = (rpId: string, { isVerified = true, counter = 0 }: Told, flags: number): Buffer =>
+  const authenticatorDataHeader = (
+    rpId: string,
+    { isVerified = true, counter = 0 }: ResponseOptions,
+    flags: number,
+  ): Buffer =>
     Buffer.concat([
       sha256(rpId),
       Buffer.of(flags | FLAGS.present | (isVerified ? FLAGS.verified : 0), 0, 0, 0, counter),
     ]);
-  const clientData = (type: string, challenge: string, { origin }: Told): Buffer =>
+  const clientData = (type: string, challenge: string, { origin }: ResponseOptions): Buffer =>
     Buffer.from(JSON.stringify({ type, challenge, origin }));
   return {
-    make: (begun: BeginPasskeyOutput, told: Told): AddPasskeyInput['credential'] => {
-      userHandle = begun.userHandle;
+    register: (
+      registration: StartPasskeyRegistrationOutput,
+      options: ResponseOptions,
+    ): AddPasskeyInput['credential'] => {
+      userHandle = registration.userHandle;
       const { x = '', y = '' } = publicKey.export({ format: 'jwk' });
       // CBOR: {1: 2, 3: -7, -1: 1, -2: x, -3: y}
       const cose = [
-        hex('a5010203262001215820'),
+        fromHex('a5010203262001215820'),
         Buffer.from(x, 'base64url'),
-        hex('225820'),
+        fromHex('225820'),
         Buffer.from(y, 'base64url'),
       ];
       const data = Buffer.concat([
-        head(begun.rpId, told, FLAGS.withKey),
+        authenticatorDataHeader(registration.rpId, options, FLAGS.withKey),
         Buffer.alloc(16),
         Buffer.of(0, id.length),
         id,
@@ -45,21 +64,21 @@ export const createSoftAuthenticator = () => {
         data,
       ]);
       return {
-        ticket: begun.ticket,
-        credentialId: text(id),
-        clientData: text(clientData('webauthn.create', begun.challenge, told)),
-        attestation: text(attestation),
+        ticket: registration.ticket,
+        credentialId: toBase64Url(id),
+        clientData: toBase64Url(clientData('webauthn.create', registration.challenge, options)),
+        attestation: toBase64Url(attestation),
       };
     },
-    prove: ({ ticket, challenge, rpId }: PasskeyChallenge, told: Told): PasskeyProof => {
-      const data = head(rpId, told, 0);
-      const client = clientData('webauthn.get', challenge, told);
-      const signature = text(sign('sha256', Buffer.concat([data, sha256(client)]), privateKey));
+    authenticate: ({ ticket, challenge, rpId }: PasskeyChallenge, options: ResponseOptions): PasskeyAssertion => {
+      const data = authenticatorDataHeader(rpId, options, 0);
+      const client = clientData('webauthn.get', challenge, options);
+      const signature = toBase64Url(sign('sha256', Buffer.concat([data, sha256(client)]), privateKey));
       return {
         ticket,
-        credentialId: text(id),
-        clientData: text(client),
-        authenticatorData: text(data),
+        credentialId: toBase64Url(id),
+        clientData: toBase64Url(client),
+        authenticatorData: toBase64Url(data),
         signature,
         userHandle,
       };

@@ -1,33 +1,36 @@
-/** The caller's own account: password, second factor, passkeys, link to the identity provider. What is repeated with its idempotency key, because the answer was lost,
- * gets the first answer; it is kept sealed, as every answer that holds a secret. */
+/**
+ * The API procedures for the caller's own account: password, two-factor authentication, passkeys and the link to the
+ * identity provider. A retry with the same idempotency key returns the original response, which is stored encrypted
+ * like every response that contains a secret.
+ */
 import {
-  BeginSecondFactorInputSchema,
-  BeginSecondFactorOutputSchema,
   ChangePasswordInputSchema,
-  ConfirmSecondFactorInputSchema,
+  ConfirmTwoFactorInputSchema,
   IdentityLinkInputSchema,
   RecoveryCodesOutputSchema,
-  RemoveSecondFactorInputSchema,
+  RemoveTwoFactorInputSchema,
   RevokedSessionsSchema,
+  StartTwoFactorInputSchema,
+  StartTwoFactorOutputSchema,
 } from '@quorate/core/api/access';
 import {
   AddPasskeyInputSchema,
-  BeginPasskeyOutputSchema,
   ListPasskeysOutputSchema,
   PasskeyOutputSchema,
   RemovePasskeyInputSchema,
   RenamePasskeyInputSchema,
+  StartPasskeyRegistrationOutputSchema,
 } from '@quorate/core/api/passkeys';
 import { OidcFinishInputSchema, OidcStartOutputSchema } from '@quorate/core/api/session';
 import { z } from 'zod';
 import { t } from '../../../platform/rpc/init';
-import { changeOf, selfProcedure } from '../../../platform/rpc/procedures';
-import type { AccessRoom } from '../access';
-import { callbackOf } from '../oidc/callback';
+import { selfProcedure, toMutationContext } from '../../../platform/rpc/procedures';
+import type { AccessService } from '../access';
+import { getCallbackUrl } from '../oidc/callback';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
-    readonly account: AccessRoom['account'];
+    readonly account: AccessService['account'];
   }
 }
 
@@ -43,7 +46,7 @@ const changePassword = selfProcedure
   })
   .input(ChangePasswordInputSchema.strict())
   .output(RevokedSessionsSchema)
-  .mutation(({ ctx, input, signal }) => ctx.services.account.changePassword(input, changeOf(ctx, signal)));
+  .mutation(({ ctx, input, signal }) => ctx.services.account.changePassword(input, toMutationContext(ctx, signal)));
 
 const enableTwoFactor = selfProcedure
   .meta({
@@ -55,9 +58,9 @@ const enableTwoFactor = selfProcedure
       tag: 'account',
     },
   })
-  .input(BeginSecondFactorInputSchema.strict())
-  .output(BeginSecondFactorOutputSchema)
-  .mutation(({ ctx, input, signal }) => ctx.services.account.beginSecondFactor(input, changeOf(ctx, signal)));
+  .input(StartTwoFactorInputSchema.strict())
+  .output(StartTwoFactorOutputSchema)
+  .mutation(({ ctx, input, signal }) => ctx.services.account.beginSecondFactor(input, toMutationContext(ctx, signal)));
 
 const confirmTwoFactor = selfProcedure
   .meta({
@@ -69,9 +72,11 @@ const confirmTwoFactor = selfProcedure
       tag: 'account',
     },
   })
-  .input(ConfirmSecondFactorInputSchema.strict())
+  .input(ConfirmTwoFactorInputSchema.strict())
   .output(RecoveryCodesOutputSchema)
-  .mutation(({ ctx, input, signal }) => ctx.services.account.confirmSecondFactor(input, changeOf(ctx, signal)));
+  .mutation(({ ctx, input, signal }) =>
+    ctx.services.account.confirmSecondFactor(input, toMutationContext(ctx, signal)),
+  );
 
 const disableTwoFactor = selfProcedure
   .meta({
@@ -83,10 +88,10 @@ const disableTwoFactor = selfProcedure
       tag: 'account',
     },
   })
-  .input(RemoveSecondFactorInputSchema.strict())
+  .input(RemoveTwoFactorInputSchema.strict())
   .output(z.object({}))
   .mutation(async ({ ctx, input, signal }) => {
-    await ctx.services.account.disableTwoFactor(input, changeOf(ctx, signal));
+    await ctx.services.account.disableTwoFactor(input, toMutationContext(ctx, signal));
     return {};
   });
 
@@ -100,9 +105,9 @@ const newRecoveryCodes = selfProcedure
       tag: 'account',
     },
   })
-  .input(RemoveSecondFactorInputSchema.strict())
+  .input(RemoveTwoFactorInputSchema.strict())
   .output(RecoveryCodesOutputSchema)
-  .mutation(({ ctx, input, signal }) => ctx.services.account.newRecoveryCodes(input, changeOf(ctx, signal)));
+  .mutation(({ ctx, input, signal }) => ctx.services.account.newRecoveryCodes(input, toMutationContext(ctx, signal)));
 
 const beginIdentityLink = selfProcedure
   .meta({
@@ -117,7 +122,10 @@ const beginIdentityLink = selfProcedure
   .input(IdentityLinkInputSchema.strict())
   .output(OidcStartOutputSchema)
   .mutation(({ ctx, input, signal }) =>
-    ctx.services.account.beginIdentityLink({ ...input, callbackUrl: callbackOf(ctx) }, changeOf(ctx, signal)),
+    ctx.services.account.beginIdentityLink(
+      { ...input, callbackUrl: getCallbackUrl(ctx) },
+      toMutationContext(ctx, signal),
+    ),
   );
 
 const confirmIdentityLink = selfProcedure
@@ -133,7 +141,7 @@ const confirmIdentityLink = selfProcedure
   .input(OidcFinishInputSchema.strict())
   .output(RevokedSessionsSchema)
   .mutation(async ({ ctx, input, signal }) => {
-    const { revoked, change } = await ctx.services.account.confirmIdentityLink(input, changeOf(ctx, signal));
+    const { revoked, change } = await ctx.services.account.confirmIdentityLink(input, toMutationContext(ctx, signal));
     if (change !== null) ctx.audit.change(change);
     return { revoked };
   });
@@ -151,16 +159,16 @@ const removeIdentityLink = selfProcedure
   .input(IdentityLinkInputSchema.strict())
   .output(RevokedSessionsSchema)
   .mutation(async ({ ctx, input, signal }) => {
-    const { revoked, change } = await ctx.services.account.removeIdentityLink(input, changeOf(ctx, signal));
+    const { revoked, change } = await ctx.services.account.removeIdentityLink(input, toMutationContext(ctx, signal));
     if (change !== null) ctx.audit.change(change);
     return { revoked };
   });
 
-const PASSKEYS = '/v1/account/passkeys';
+const PASSKEYS_PATH = '/v1/account/passkeys';
 
 const passkeys = t.router({
   list: selfProcedure
-    .meta({ rest: { method: 'GET', path: PASSKEYS, status: 200, summary: 'List your passkeys', tag: 'account' } })
+    .meta({ rest: { method: 'GET', path: PASSKEYS_PATH, status: 200, summary: 'List your passkeys', tag: 'account' } })
     .output(ListPasskeysOutputSchema)
     .query(({ ctx, signal }) => ctx.services.account.listPasskeys({ actor: ctx.actor, signal: signal ?? ctx.closing })),
 
@@ -168,23 +176,23 @@ const passkeys = t.router({
     .meta({
       rest: {
         method: 'POST',
-        path: `${PASSKEYS}/begin`,
+        path: `${PASSKEYS_PATH}/begin`,
         status: 200,
         summary: 'Start registering a passkey for the origin of the request',
         tag: 'account',
       },
     })
-    .input(BeginSecondFactorInputSchema.strict())
-    .output(BeginPasskeyOutputSchema)
+    .input(StartTwoFactorInputSchema.strict())
+    .output(StartPasskeyRegistrationOutputSchema)
     .mutation(({ ctx, input, signal }) =>
-      ctx.services.account.beginPasskey({ ...input, pageOrigin: ctx.pageOrigin }, changeOf(ctx, signal)),
+      ctx.services.account.beginPasskey({ ...input, pageOrigin: ctx.pageOrigin }, toMutationContext(ctx, signal)),
     ),
 
   add: selfProcedure
     .meta({
       rest: {
         method: 'POST',
-        path: PASSKEYS,
+        path: PASSKEYS_PATH,
         status: 201,
         summary: 'Register a passkey that the browser created',
         tag: 'account',
@@ -193,7 +201,7 @@ const passkeys = t.router({
     .input(AddPasskeyInputSchema.strict())
     .output(PasskeyOutputSchema)
     .mutation(async ({ ctx, input, signal }) => {
-      const passkey = await ctx.services.account.addPasskey(input, changeOf(ctx, signal));
+      const passkey = await ctx.services.account.addPasskey(input, toMutationContext(ctx, signal));
       ctx.audit.change({ after: passkey });
       return { passkey };
     }),
@@ -202,7 +210,7 @@ const passkeys = t.router({
     .meta({
       rest: {
         method: 'PATCH',
-        path: `${PASSKEYS}/{id}`,
+        path: `${PASSKEYS_PATH}/{id}`,
         status: 200,
         summary: 'Rename one of your passkeys',
         tag: 'account',
@@ -211,14 +219,14 @@ const passkeys = t.router({
     .input(RenamePasskeyInputSchema.strict())
     .output(PasskeyOutputSchema)
     .mutation(async ({ ctx, input, signal }) => ({
-      passkey: await ctx.services.account.renamePasskey(input, changeOf(ctx, signal)),
+      passkey: await ctx.services.account.renamePasskey(input, toMutationContext(ctx, signal)),
     })),
 
   remove: selfProcedure
     .meta({
       rest: {
         method: 'POST',
-        path: `${PASSKEYS}/{id}/remove`,
+        path: `${PASSKEYS_PATH}/{id}/remove`,
         status: 200,
         summary: 'Delete one of your passkeys',
         tag: 'account',
@@ -227,7 +235,7 @@ const passkeys = t.router({
     .input(RemovePasskeyInputSchema.strict())
     .output(z.object({}))
     .mutation(async ({ ctx, input, signal }) => {
-      const before = await ctx.services.account.removePasskey(input, changeOf(ctx, signal));
+      const before = await ctx.services.account.removePasskey(input, toMutationContext(ctx, signal));
       if (before !== null) ctx.audit.change({ target: before.name, before });
       return {};
     }),

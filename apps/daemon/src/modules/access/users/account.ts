@@ -1,5 +1,8 @@
-/** What people change of their own account: the password and the second factor. Each step asks for the password again, and wrong ones are charged like a sign-in. */
-import { normalisePassword } from '@quorate/core/access/password';
+/**
+ * Lets users change their own password and two-factor authentication. These changes require the current password, and
+ * wrong passwords are throttled like failed sign-ins.
+ */
+import { normalizePassword } from '@quorate/core/access/password';
 import { formatGroups } from '@quorate/core/access/secret';
 import { AppError } from '@quorate/core/errors/app-error';
 import { encodeBase32 } from '@quorate/core/join/base32';
@@ -8,45 +11,54 @@ import type { Clock } from '@quorate/kit/clock';
 import { Secret, TOTP } from 'otpauth';
 import type { ActorChange } from '../../../platform/rpc/actor';
 import type { AccessView } from '../authentication/access-view';
-import { saveWithNewEpoch } from '../sessions/end-sessions';
-import { checkTotp, recoveryDigest, sealContext } from '../sessions/second-factor-check';
-import { type AccessKeyPort, requireKey } from '../sessions/signed-secrets';
+import { saveWithNewEpoch } from '../sessions/revoke-sessions';
+import { type AccessKeyGetter, requireKey } from '../sessions/signed-secrets';
 import type { SessionsStore } from '../sessions/store';
 import type { Throttle } from '../sessions/throttle';
-import { requireGoodPassword } from './new-user';
+import { checkTotp, hashRecoveryCode, totpEncryptionContext } from '../sessions/two-factor-codes';
+import { requireStrongPassword } from './new-user';
 import type { PasswordHasher } from './password-hash';
-import type { CredentialsRow, StoredUser, UsersStore } from './store';
+import type { CredentialsRecord, StoredUser, UsersStore } from './store';
 
 type AccountDeps = {
   readonly view: AccessView;
   readonly users: UsersStore;
   readonly store: SessionsStore;
   readonly hasher: PasswordHasher;
-  readonly throttle: Pick<Throttle, 'charge'>;
-  /** True when the user has a live session from that address. */
-  readonly isAtHome: (userName: string, from: string) => boolean;
-  readonly key: AccessKeyPort;
+  readonly throttle: Pick<Throttle, 'countAttempt'>;
+  /** Returns true if the user has an active session from that IP address. */
+  readonly hasSessionFrom: (userName: string, from: string) => boolean;
+  readonly key: AccessKeyGetter;
   readonly clock: Pick<Clock, 'now'>;
 };
-export type ProofDeps = Pick<AccountDeps, 'hasher' | 'throttle' | 'isAtHome'>;
+export type PasswordCheckDeps = Pick<AccountDeps, 'hasher' | 'throttle' | 'hasSessionFrom'>;
 
-const SECRET_BYTES = 20;
-const RECOVERY_CODES = 10;
-/** 80 bits, so that their digests withstand guessing. */
-const RECOVERY_BYTES = 10;
-/** Between beginning and confirming. */
+const TOTP_SECRET_BYTES = 20;
+const RECOVERY_CODE_COUNT = 10;
+/** A recovery code has 80 random bits, so that it cannot be guessed from its digest. */
+const RECOVERY_CODE_BYTES = 10;
+/** The time within which the user must confirm a new TOTP secret. */
 const CONFIRM_WITHIN_MS = 15 * 60_000;
-/** An account without a password proves itself by having signed in so lately. */
+/** A user without a password counts as reauthenticated for this long after signing in. */
 const RECENT_SIGN_IN_MS = 10 * 60_000;
 
+/** Creates the account methods for reauthentication, password changes and two-factor authentication. */
 export const createAccount = (deps: AccountDeps) => ({
+  ...createPasswordMethods(deps),
+  ...createTwoFactorMethods(deps),
+});
+
+const createPasswordMethods = (deps: AccountDeps) => ({
   /**
-   * That the very person asks, for what a stolen session must not get: by the password, without one by a sign-in of the last ten minutes. Root on the
-   * admin socket needs no proof. Throws FORBIDDEN for API tokens and too old a sign-in, INVALID_INPUT without the password, SIGN_IN_REFUSED, SIGN_IN_LOCKED.
+   * Reauthenticates the user before an operation that must not be possible with a stolen session. A user without a
+   * password must have signed in within the last 10 minutes. Callers on the admin socket are exempt.
+   *
+   * @throws AppError `FORBIDDEN` for an API token or an older sign-in, `INVALID_INPUT` if the password is missing,
+   *   `SIGN_IN_REFUSED` if it is wrong, or `SIGN_IN_LOCKED`.
    */
   confirm: async (input: { password?: string | undefined }, change: ActorChange): Promise<void> => {
     if (change.actor.kind === 'admin-socket') return;
-    const stored = await ownOf(deps, change);
+    const stored = await loadCallerAccount(deps, change);
     const { userName } = stored.user.value;
     if (stored.credentials.value.password === null) return requireRecentSignIn(deps, change);
     if (input.password === undefined)
@@ -54,23 +66,33 @@ export const createAccount = (deps: AccountDeps) => ({
         message: `this operation requires the password of user ${userName}`,
         data: { field: 'password' },
       });
-    await proveIdentity(deps, { stored, password: input.password }, change);
+    await verifyPassword(deps, { stored, password: input.password }, change);
   },
 
-  /** Ends all other sessions, and removes all passkeys: whoever knew the password may have added one. Throws SIGN_IN_REFUSED for a wrong present password, PASSWORD_REFUSED for a bad new one, SIGN_IN_LOCKED. */
+  /**
+   * Changes the password and revokes all other sessions. Also deletes all passkeys, because anyone who knew the old
+   * password could have registered one.
+   *
+   * @throws AppError `SIGN_IN_REFUSED` for a wrong current password, `PASSWORD_REFUSED` for an unacceptable new
+   *   password, or `SIGN_IN_LOCKED`.
+   */
   changePassword: async (
     input: { current: string; next: string },
     change: ActorChange,
   ): Promise<{ revoked: number }> => {
-    const { signal, once, actor } = change;
+    const { signal, idempotency, actor } = change;
     for (;;) {
-      const stored = await ownOf(deps, change);
-      const next = requireGoodPassword(input.next, stored.user.value.userName);
+      const stored = await loadCallerAccount(deps, change);
+      const next = requireStrongPassword(input.next, stored.user.value.userName);
       const { password } = stored.credentials.value;
-      if (once.isRepeat && !stored.credentials.value.mustChangePassword && (await deps.hasher.verify(next, password)))
+      if (
+        idempotency.isRetry &&
+        !stored.credentials.value.mustChangePassword &&
+        (await deps.hasher.verify(next, password))
+      )
         return { revoked: 0 };
-      await proveIdentity(deps, { stored, password: input.current }, change);
-      if (next === normalisePassword(input.current))
+      await verifyPassword(deps, { stored, password: input.current }, change);
+      if (next === normalizePassword(input.current))
         throw new AppError('PASSWORD_REFUSED', {
           message: 'the new password must be different from the current password',
         });
@@ -81,26 +103,32 @@ export const createAccount = (deps: AccountDeps) => ({
         resetTag: null,
         passkeys: [],
       };
-      const done = await saveWithNewEpoch(
+      const result = await saveWithNewEpoch(
         deps,
         { stored: stored.credentials, credentials, keep: actor.sessionId },
         signal,
       );
-      if (done !== null) return done;
+      if (result !== null) return result;
     }
   },
+});
 
-  /** Nothing holds until it is confirmed. Throws SIGN_IN_REFUSED, CONFLICT when there is a second factor already. */
+const createTwoFactorMethods = (deps: AccountDeps) => ({
+  /**
+   * Generates a TOTP secret, which has no effect until it is confirmed.
+   *
+   * @throws AppError `SIGN_IN_REFUSED` for a wrong password, or `CONFLICT` if 2FA is already enabled.
+   */
   beginSecondFactor: async (
     input: { password: string },
     change: ActorChange,
   ): Promise<{ uri: string; secret: string }> => {
     // terminology-ignore: this label is an input of the secret derivation.
-    const base32 = encodeBase32(change.once.seed('second factor').subarray(0, SECRET_BYTES)).toUpperCase();
-    const stored = await ownOf(deps, change);
-    await proveIdentity(deps, { stored, password: input.password }, change);
+    const base32 = encodeBase32(change.idempotency.seed('second factor').subarray(0, TOTP_SECRET_BYTES)).toUpperCase();
+    const stored = await loadCallerAccount(deps, change);
+    await verifyPassword(deps, { stored, password: input.password }, change);
     const { id, userName } = stored.user.value;
-    await changeOwn(deps, change, (credentials) => {
+    await updateCallerCredentials(deps, change, (credentials) => {
       if (credentials.secondFactor !== null)
         throw new AppError('CONFLICT', {
           message: 'two-factor authentication is already enabled',
@@ -108,19 +136,26 @@ export const createAccount = (deps: AccountDeps) => ({
         });
       return {
         ...credentials,
-        pending: { sealed: requireKey(deps.key).sealer.seal(base32, sealContext(id)), atMs: deps.clock.now() },
+        pending: {
+          sealed: requireKey(deps.key).cipher.encrypt(base32, totpEncryptionContext(id)),
+          atMs: deps.clock.now(),
+        },
       };
     });
     const uri = new TOTP({ issuer: 'Quorate', label: userName, secret: Secret.fromBase32(base32) }).toString();
     return { uri, secret: chunkText(base32, 4).join(' ') };
   },
 
-  /** Throws TWO_FACTOR_INVALID for a wrong code, CONFLICT when nothing was begun. */
+  /**
+   * Enables 2FA with a code for the pending secret, and returns the recovery codes.
+   *
+   * @throws AppError `TWO_FACTOR_INVALID` for a wrong code, or `CONFLICT` if no setup is pending.
+   */
   confirmSecondFactor: async (input: { code: string }, change: ActorChange): Promise<{ recoveryCodes: string[] }> => {
-    const recoveryCodes = makeRecoveryCodes(change);
-    const recovery = recoveryCodes.map(recoveryDigest);
-    await changeOwn(deps, change, (credentials) => {
-      if (isTheSame(credentials, recovery)) return null;
+    const recoveryCodes = deriveRecoveryCodes(change);
+    const recovery = recoveryCodes.map(hashRecoveryCode);
+    await updateCallerCredentials(deps, change, (credentials) => {
+      if (hasRecoveryDigests(credentials, recovery)) return null;
       const { pending, id } = credentials;
       const nowMs = deps.clock.now();
       if (pending === null && credentials.secondFactor !== null)
@@ -132,7 +167,7 @@ export const createAccount = (deps: AccountDeps) => ({
         throw new AppError('CONFLICT', {
           message: 'the setup of two-factor authentication was not started or has expired; start the setup again',
         });
-      const base32 = requireKey(deps.key).sealer.open(pending.sealed, sealContext(id)).toString('utf8');
+      const base32 = requireKey(deps.key).cipher.decrypt(pending.sealed, totpEncryptionContext(id)).toString('utf8');
       const step = checkTotp(base32, input.code, { nowMs, lastStep: 0 });
       if (step === null)
         throw new AppError('TWO_FACTOR_INVALID', {
@@ -147,25 +182,33 @@ export const createAccount = (deps: AccountDeps) => ({
     return { recoveryCodes };
   },
 
-  /** No second factor is no error. Throws SIGN_IN_REFUSED. */
+  /**
+   * Disables 2FA. Succeeds if it is not enabled.
+   *
+   * @throws AppError `SIGN_IN_REFUSED` for a wrong password.
+   */
   disableTwoFactor: async (input: { password: string }, change: ActorChange): Promise<void> => {
-    await proveIdentity(deps, { stored: await ownOf(deps, change), password: input.password }, change);
-    await changeOwn(deps, change, (credentials) =>
+    await verifyPassword(deps, { stored: await loadCallerAccount(deps, change), password: input.password }, change);
+    await updateCallerCredentials(deps, change, (credentials) =>
       credentials.secondFactor === null && credentials.pending === null
         ? null
         : { ...credentials, secondFactor: null, pending: null },
     );
   },
 
-  /** The old ones are void. Throws SIGN_IN_REFUSED, CONFLICT without a second factor. */
+  /**
+   * Replaces all recovery codes.
+   *
+   * @throws AppError `SIGN_IN_REFUSED` for a wrong password, or `CONFLICT` if 2FA is not enabled.
+   */
   newRecoveryCodes: async (input: { password: string }, change: ActorChange): Promise<{ recoveryCodes: string[] }> => {
-    await proveIdentity(deps, { stored: await ownOf(deps, change), password: input.password }, change);
-    const recoveryCodes = makeRecoveryCodes(change);
-    const recovery = recoveryCodes.map(recoveryDigest);
-    await changeOwn(deps, change, (credentials) => {
+    await verifyPassword(deps, { stored: await loadCallerAccount(deps, change), password: input.password }, change);
+    const recoveryCodes = deriveRecoveryCodes(change);
+    const recovery = recoveryCodes.map(hashRecoveryCode);
+    await updateCallerCredentials(deps, change, (credentials) => {
       if (credentials.secondFactor === null)
         throw new AppError('CONFLICT', { message: 'two-factor authentication is not enabled' });
-      return isTheSame(credentials, recovery)
+      return hasRecoveryDigests(credentials, recovery)
         ? null
         : { ...credentials, secondFactor: { ...credentials.secondFactor, recovery } };
     });
@@ -173,18 +216,22 @@ export const createAccount = (deps: AccountDeps) => ({
   },
 });
 
-const makeRecoveryCodes = ({ once }: ActorChange): string[] =>
-  Array.from({ length: RECOVERY_CODES }, (_, at) =>
-    formatGroups(once.seed(`recovery code ${at}`).subarray(0, RECOVERY_BYTES), 4),
+const deriveRecoveryCodes = ({ idempotency }: ActorChange): string[] =>
+  Array.from({ length: RECOVERY_CODE_COUNT }, (_, index) =>
+    formatGroups(idempotency.seed(`recovery code ${index}`).subarray(0, RECOVERY_CODE_BYTES), 4),
   );
 
-/** These very codes are in place already: an earlier try of the same request did it. */
-const isTheSame = (credentials: CredentialsRow, recovery: readonly string[]): boolean =>
+/** Returns true if these digests are already stored, which means that an earlier attempt of the request succeeded. */
+const hasRecoveryDigests = (credentials: CredentialsRecord, recovery: readonly string[]): boolean =>
   credentials.secondFactor !== null &&
-  recovery.every((digest, at) => credentials.secondFactor?.recovery[at] === digest);
+  recovery.every((digest, index) => credentials.secondFactor?.recovery[index] === digest);
 
-/** Throws FORBIDDEN for callers that are no people. */
-export const ownOf = async (
+/**
+ * Reads the caller's user and credentials from etcd.
+ *
+ * @throws AppError `FORBIDDEN` unless the caller is a signed-in user.
+ */
+export const loadCallerAccount = async (
   deps: Pick<AccountDeps, 'users'>,
   { actor, signal }: Pick<ActorChange, 'actor' | 'signal'>,
 ): Promise<StoredUser> => {
@@ -193,24 +240,29 @@ export const ownOf = async (
   return stored;
 };
 
-/** Throws SIGN_IN_REFUSED, SIGN_IN_LOCKED, RATE_LIMITED. */
-export const proveIdentity = async (
-  deps: ProofDeps,
-  proof: { stored: StoredUser; password: string },
+/**
+ * Verifies the password of a signed-in user, subject to the sign-in throttle.
+ *
+ * @throws AppError `SIGN_IN_REFUSED`, `SIGN_IN_LOCKED` or `RATE_LIMITED`.
+ */
+export const verifyPassword = async (
+  deps: PasswordCheckDeps,
+  input: { stored: StoredUser; password: string },
   { actor, signal }: ActorChange,
 ): Promise<void> => {
-  const { userName } = proof.stored.user.value;
-  // A stolen session that is used from many addresses must not get free guesses at each of them.
-  const charge = await deps.throttle.charge(
-    { account: userName, from: actor.from, isTrusted: deps.isAtHome(userName, actor.from) },
+  const { userName } = input.stored.user.value;
+  // Only an address with an active session is trusted. Otherwise, an attacker with a stolen session would get new free
+  // guesses from every address.
+  const attempt = await deps.throttle.countAttempt(
+    { account: userName, from: actor.from, isTrusted: deps.hasSessionFrom(userName, actor.from) },
     signal,
   );
-  if (!(await deps.hasher.verify(normalisePassword(proof.password), proof.stored.credentials.value.password)))
+  if (!(await deps.hasher.verify(normalizePassword(input.password), input.stored.credentials.value.password)))
     throw new AppError('SIGN_IN_REFUSED', {
       message: 'the password is incorrect',
       hint: 'Enter the current password of this account.',
     });
-  await charge.clear(signal);
+  await attempt.clear(signal);
 };
 
 const requireRecentSignIn = async ({ store, clock }: AccountDeps, { actor, signal }: ActorChange): Promise<void> => {
@@ -222,19 +274,19 @@ const requireRecentSignIn = async ({ store, clock }: AccountDeps, { actor, signa
   });
 };
 
-/** Changes the own credentials until nobody was faster; null: there is nothing to change. */
-export const changeOwn = async (
+/** Applies `update` to the caller's credentials, and retries on a conflict. `update` returns null to change nothing. */
+export const updateCallerCredentials = async (
   deps: Pick<AccountDeps, 'users' | 'view'>,
   change: ActorChange,
-  decide: (credentials: CredentialsRow) => CredentialsRow | null,
+  update: (credentials: CredentialsRecord) => CredentialsRecord | null,
 ): Promise<void> => {
   for (;;) {
-    const stored = await ownOf(deps, change);
-    const credentials = decide(stored.credentials.value);
+    const stored = await loadCallerAccount(deps, change);
+    const credentials = update(stored.credentials.value);
     if (credentials === null) return;
     const result = await deps.users.saveCredentials(stored.credentials, { credentials }, { signal: change.signal });
     if (!result.ok) continue;
-    await deps.view.settle(result.revision, change.signal);
+    await deps.view.waitForRevision(result.revision, change.signal);
     return;
   }
 };

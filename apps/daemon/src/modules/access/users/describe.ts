@@ -1,25 +1,28 @@
-/** What the API shows of the records of this room. */
+/**
+ * Converts stored users, sessions and API tokens into their API representations, and paginates and searches lists of
+ * them.
+ */
 import type { ApiToken, Session, User } from '@quorate/core/api/access';
-import { firstWhere, searchable } from '@quorate/core/api/search';
-import type { SessionAnswer } from '@quorate/core/api/session';
+import { createSearchIndex, partitionPoint } from '@quorate/core/api/search';
+import type { SessionResponse } from '@quorate/core/api/session';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
-import type { ApiTokenRow } from '../api-tokens/store';
-import type { AccessView, Marks } from '../authentication/access-view';
-import { IDLE_MS, tokenState } from '../authentication/authenticate';
-import type { LastUsed } from '../authentication/last-used';
+import type { ApiTokenRecord } from '../api-tokens/store';
+import type { AccessView, CredentialSummary } from '../authentication/access-view';
+import { getTokenState, SESSION_IDLE_TIMEOUT_MS } from '../authentication/authenticate';
+import type { LastUsedTracker } from '../authentication/last-used';
 import type { PageOrder } from '../authentication/ordered-table';
-import type { SessionRow } from '../sessions/store';
-import { pauseIdOf } from '../sessions/throttle';
-import type { UserRow } from './store';
+import type { SessionRecord } from '../sessions/store';
+import { getLockoutId } from '../sessions/throttle';
+import type { UserRecord } from './store';
 
-type Known = {
-  readonly view: Pick<AccessView, 'pauses' | 'users' | 'marks' | 'apiTokens'>;
-  readonly lastUsed: Pick<LastUsed, 'ofSession' | 'ofToken'>;
+type DescribeContext = {
+  readonly view: Pick<AccessView, 'lockouts' | 'users' | 'credentialSummary' | 'apiTokens'>;
+  readonly lastUsed: Pick<LastUsedTracker, 'getSessionLastUse' | 'getTokenLastUse'>;
   readonly nowMs: number;
 };
 
-const NO_MARKS: Marks = {
+const EMPTY_CREDENTIAL_SUMMARY: CredentialSummary = {
   epoch: 0,
   hasPassword: false,
   hasSecondFactor: false,
@@ -27,137 +30,155 @@ const NO_MARKS: Marks = {
   lastSignInAtMs: null,
 };
 
+/** Converts a user record into its API representation. The `etag` is the record's revision. */
 export const describeUser = (
-  { view, nowMs }: Omit<Known, 'lastUsed'>,
-  user: { value: UserRow; modRevision: bigint },
+  { view, nowMs }: Omit<DescribeContext, 'lastUsed'>,
+  user: { value: UserRecord; modRevision: bigint },
 ): User => {
-  const { value: row } = user;
-  const marks = view.marks(row.id) ?? NO_MARKS;
-  const blockedUntilMs = view.pauses().get(pauseIdOf(row.userName))?.value.blockedUntilMs ?? 0;
+  const { value: record } = user;
+  const credentialSummary = view.credentialSummary(record.id) ?? EMPTY_CREDENTIAL_SUMMARY;
+  const blockedUntilMs = view.lockouts().get(getLockoutId(record.userName))?.value.blockedUntilMs ?? 0;
   const isLocked = blockedUntilMs > nowMs;
   return {
-    id: row.id,
-    userName: row.userName,
-    displayName: row.displayName,
-    role: row.role,
-    state: row.isDisabled ? 'disabled' : isLocked ? 'locked' : 'active',
+    id: record.id,
+    userName: record.userName,
+    displayName: record.displayName,
+    role: record.role,
+    state: record.isDisabled ? 'disabled' : isLocked ? 'locked' : 'active',
     lockedUntil: isLocked ? toIso(blockedUntilMs) : null,
-    hasPassword: marks.hasPassword,
-    hasTwoFactor: marks.hasSecondFactor,
-    mustChangePassword: marks.mustChangePassword,
-    oidcSubject: row.oidcSubject,
-    createdAt: toIso(row.createdAtMs),
-    createdBy: row.createdBy,
-    lastSignInAt: marks.lastSignInAtMs === null ? null : toIso(marks.lastSignInAtMs),
+    hasPassword: credentialSummary.hasPassword,
+    hasTwoFactor: credentialSummary.hasSecondFactor,
+    mustChangePassword: credentialSummary.mustChangePassword,
+    oidcSubject: record.oidcSubject,
+    createdAt: toIso(record.createdAtMs),
+    createdBy: record.createdBy,
+    lastSignInAt: credentialSummary.lastSignInAtMs === null ? null : toIso(credentialSummary.lastSignInAtMs),
     etag: user.modRevision.toString(),
   };
 };
 
-export const describeSessionUser = (row: UserRow, marks: Marks | null): SessionAnswer['user'] => ({
-  id: row.id,
-  userName: row.userName,
-  displayName: row.displayName,
-  role: row.role,
-  hasTwoFactor: marks?.hasSecondFactor ?? false,
-  mustChangePassword: marks?.mustChangePassword ?? false,
-  hasPassword: marks?.hasPassword ?? false,
-  hasIdentity: row.oidcSubject !== null,
+/** Converts a user record into the summary that session responses contain. */
+export const describeSessionUser = (
+  record: UserRecord,
+  credentialSummary: CredentialSummary | null,
+): SessionResponse['user'] => ({
+  id: record.id,
+  userName: record.userName,
+  displayName: record.displayName,
+  role: record.role,
+  hasTwoFactor: credentialSummary?.hasSecondFactor ?? false,
+  mustChangePassword: credentialSummary?.mustChangePassword ?? false,
+  hasPassword: credentialSummary?.hasPassword ?? false,
+  hasIdentity: record.oidcSubject !== null,
 });
 
+/** Converts a session record into its API representation. */
 export const describeSession = (
-  { view, lastUsed }: Omit<Known, 'nowMs'>,
-  row: SessionRow,
-  current: string | null,
+  { view, lastUsed }: Omit<DescribeContext, 'nowMs'>,
+  record: SessionRecord,
+  currentSessionId: string | null,
 ): Session => {
-  const lastUsedAtMs = lastUsed.ofSession(row);
+  const lastUsedAtMs = lastUsed.getSessionLastUse(record);
   return {
-    id: row.id,
-    userId: row.userId,
-    userName: view.users().get(row.userId)?.value.userName ?? row.userId,
-    isCurrent: row.id === current,
-    createdAt: toIso(row.createdAtMs),
+    id: record.id,
+    userId: record.userId,
+    userName: view.users().get(record.userId)?.value.userName ?? record.userId,
+    isCurrent: record.id === currentSessionId,
+    createdAt: toIso(record.createdAtMs),
     lastUsedAt: toIso(lastUsedAtMs),
-    idleExpiresAt: toIso(Math.min(lastUsedAtMs + IDLE_MS, row.expiresAtMs)),
-    expiresAt: toIso(row.expiresAtMs),
-    from: row.from,
-    agent: row.agent,
-    method: row.method,
+    idleExpiresAt: toIso(Math.min(lastUsedAtMs + SESSION_IDLE_TIMEOUT_MS, record.expiresAtMs)),
+    expiresAt: toIso(record.expiresAtMs),
+    from: record.from,
+    agent: record.agent,
+    method: record.method,
   };
 };
 
-export const describeApiToken = ({ view, lastUsed, nowMs }: Known, row: ApiTokenRow): ApiToken => {
-  const used = lastUsed.ofToken(row);
+/** Converts an API token record into its API representation, which contains no secret. */
+export const describeApiToken = ({ view, lastUsed, nowMs }: DescribeContext, record: ApiTokenRecord): ApiToken => {
+  const lastUse = lastUsed.getTokenLastUse(record);
   return {
-    id: row.id,
-    name: row.name,
-    role: row.role,
-    scopes: row.scopes,
-    state: tokenState(view, row, nowMs),
-    createdAt: toIso(row.createdAtMs),
-    createdBy: row.createdBy,
-    parentId: row.parentId ?? null,
-    expiresAt: row.expiresAtMs === null ? null : toIso(row.expiresAtMs),
-    lastUsedAt: used.atMs === null ? null : toIso(used.atMs),
-    lastUsedFrom: used.from,
+    id: record.id,
+    name: record.name,
+    role: record.role,
+    scopes: record.scopes,
+    state: getTokenState(view, record, nowMs),
+    createdAt: toIso(record.createdAtMs),
+    createdBy: record.createdBy,
+    parentId: record.parentId ?? null,
+    expiresAt: record.expiresAtMs === null ? null : toIso(record.expiresAtMs),
+    lastUsedAt: lastUse.atMs === null ? null : toIso(lastUse.atMs),
+    lastUsedFrom: lastUse.from,
   };
 };
 
-/** What is asked of a list, and what stands beside the rows of its answer. */
-export type PageWish = {
+/** The pagination and search parameters of a list request. */
+export type PageRequest = {
   readonly limit: number;
   readonly cursor?: string | undefined;
   readonly search?: string | undefined;
 };
-export type PageEnd = { nextCursor: string | null; total?: number };
+/** The pagination fields of a list response. `nextCursor` is null on the last page. */
+export type PageInfo = { nextCursor: string | null; total?: number };
 
-/** One page of rows that are sorted, after the cursor, which has the form of such a key. Throws INVALID_INPUT for one that has not. */
-export const pageOf = <T>(
+/**
+ * Returns the page of the sorted `rows` that follows the cursor.
+ *
+ * @throws AppError `INVALID_INPUT` if the cursor is malformed.
+ */
+export const paginate = <T>(
   rows: readonly T[],
   page: { limit: number; cursor?: string | undefined },
-  { keyOf, cursorForm }: PageOrder<T>,
+  { getKey, cursorPattern }: PageOrder<T>,
 ): { rows: T[]; nextCursor: string | null; total: number } => {
   const { cursor } = page;
-  if (cursor !== undefined && !cursorForm.test(cursor))
+  if (cursor !== undefined && !cursorPattern.test(cursor))
     throw new AppError('INVALID_INPUT', {
       message: 'cursor: must be the nextCursor value from a previous page of this list',
       hint: 'Omit the cursor to start at the first page.',
     });
-  const begin = cursor === undefined ? 0 : firstWhere(rows, (row) => keyOf(row) > cursor);
-  const shown = rows.slice(begin, begin + page.limit);
-  const last = shown.at(-1);
+  const startIndex = cursor === undefined ? 0 : partitionPoint(rows, (record) => getKey(record) > cursor);
+  const pageRows = rows.slice(startIndex, startIndex + page.limit);
+  const last = pageRows.at(-1);
   return {
-    rows: shown,
-    nextCursor: last !== undefined && begin + shown.length < rows.length ? keyOf(last) : null,
+    rows: pageRows,
+    nextCursor: last !== undefined && startIndex + pageRows.length < rows.length ? getKey(last) : null,
     total: rows.length,
   };
 };
 
-/** `untilMs`: when time alone changes which rows there are, or what they are found by. */
-type Listed<T> = {
+/**
+ * * The content of a searchable list. `getSearchTexts` returns the searchable strings of a row. `untilMs` is the time at
+ * which the list becomes outdated without any record changing, for example because a session expires.
+ */
+type ListContent<T> = {
   readonly rows: readonly T[];
-  readonly textsOf: Parameters<typeof searchable<T>>[1];
+  readonly getSearchTexts: Parameters<typeof createSearchIndex<T>>[1];
   readonly untilMs?: number;
 };
 
-/** A list of all that is made anew only when a record has changed or its time is over. Returns what searches it. */
+/**
+ * Returns a search function over a cached list. The list is rebuilt only when the view changes, `untilMs` is reached,
+ * or the clock goes backward.
+ */
 export const createListing = <T>(
   deps: { readonly view: Pick<AccessView, 'version'>; readonly clock: Pick<Clock, 'now'> },
-  make: (nowMs: number) => Listed<T>,
+  buildContent: (nowMs: number) => ListContent<T>,
 ) => {
-  let last: {
+  let cached: {
     readonly version: number;
     readonly sinceMs: number;
     readonly untilMs: number;
-    readonly search: ReturnType<typeof searchable<T>>;
+    readonly search: ReturnType<typeof createSearchIndex<T>>;
   } | null = null;
   return (search: string | undefined): readonly T[] => {
     const version = deps.view.version.get();
     const nowMs = deps.clock.now();
-    if (last?.version !== version || nowMs < last.sinceMs || nowMs >= last.untilMs) {
-      const { rows, textsOf, untilMs = Number.POSITIVE_INFINITY } = make(nowMs);
-      last = { version, sinceMs: nowMs, untilMs, search: searchable(rows, textsOf) };
+    if (cached?.version !== version || nowMs < cached.sinceMs || nowMs >= cached.untilMs) {
+      const { rows, getSearchTexts, untilMs = Number.POSITIVE_INFINITY } = buildContent(nowMs);
+      cached = { version, sinceMs: nowMs, untilMs, search: createSearchIndex(rows, getSearchTexts) };
     }
-    return last.search(search);
+    return cached.search(search);
   };
 };
 

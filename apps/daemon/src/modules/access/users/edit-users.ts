@@ -1,4 +1,7 @@
-/** Making, changing and removing users: each one transaction, in which the list of administrators stands up for the last of them. */
+/**
+ * Creates, updates and deletes users. Each change is one transaction that also updates the list of administrators if
+ * necessary, which guarantees that the last administrator cannot be removed.
+ */
 import type { Role } from '@quorate/core/access/role';
 import type { CreateUserInput, UpdateUserInput, User } from '@quorate/core/api/access';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -7,12 +10,12 @@ import type { Actor, ActorChange } from '../../../platform/rpc/actor';
 import type { Stored } from '../../../platform/store/records';
 import type { ApiTokensStore } from '../api-tokens/store';
 import type { AccessView } from '../authentication/access-view';
-import { endSessions, tidyUp } from '../sessions/end-sessions';
+import { revokeAllSessions, tryCleanup } from '../sessions/revoke-sessions';
 import type { SessionsStore } from '../sessions/store';
 import { describeUser } from './describe';
-import { madePassword, newCredentials, newUserId, requireGoodPassword } from './new-user';
+import { deriveTemporaryPassword, newCredentials, newUserId, requireStrongPassword } from './new-user';
 import type { PasswordHasher } from './password-hash';
-import type { AdminsChange, UserRow, UsersStore } from './store';
+import type { AdminsChange, UserRecord, UsersStore } from './store';
 
 export type EditDeps = {
   readonly view: AccessView;
@@ -23,20 +26,26 @@ export type EditDeps = {
   readonly clock: Pick<Clock, 'now'>;
 };
 
-/** The user as this replica knows it, or as it was just read or written where that is newer. Throws NOT_FOUND. */
-export const showUser = (
+/**
+ * Returns the API representation of a user from the view, or from `latest` if that record is newer.
+ *
+ * @throws AppError `NOT_FOUND` if the user does not exist.
+ */
+export const getUser = (
   { view, clock }: Pick<EditDeps, 'view' | 'clock'>,
   id: string,
-  own?: Stored<UserRow>,
+  latest?: Stored<UserRecord>,
 ): User => {
-  const known = view.users().get(id);
-  const user = own && (known?.modRevision ?? 0n) < own.modRevision ? own : known;
-  if (!user) throw unknownUser(id);
+  const cached = view.users().get(id);
+  const user = latest && (cached?.modRevision ?? 0n) < latest.modRevision ? latest : cached;
+  if (!user) throw userNotFoundError(id);
   return describeUser({ view, nowMs: clock.now() }, user);
 };
 
 /**
- * Users have no scopes: a token that is narrowed to some nouns would make itself everything by a user of its own. Throws FORBIDDEN for more than a viewer.
+ * Prevents a scoped API token from escaping its scopes through a user account, which has no scopes.
+ *
+ * @throws AppError `FORBIDDEN` if the caller has scopes and `role` is higher than viewer.
  */
 export const requireUnscoped = (actor: Pick<Actor, 'name' | 'scopes'>, role: Role): void => {
   if (actor.scopes === null || role === 'viewer') return;
@@ -47,22 +56,27 @@ export const requireUnscoped = (actor: Pick<Actor, 'name' | 'scopes'>, role: Rol
   });
 };
 
-/** Throws USER_NAME_TAKEN, PASSWORD_REFUSED, SETUP_NEEDED. A repeated request finds the user it made. */
+/**
+ * Creates a user who must change the password at the first sign-in. `password` in the result is the generated password,
+ * or null if the caller supplied one. A retry returns the same user.
+ *
+ * @throws AppError `USER_NAME_TAKEN`, `PASSWORD_REFUSED`, `SETUP_NEEDED` or `FORBIDDEN`.
+ */
 export const createUser = async (
   deps: EditDeps,
   input: CreateUserInput,
   change: ActorChange,
 ): Promise<{ user: User; password: string | null }> => {
-  const { signal, once } = change;
+  const { signal, idempotency } = change;
   requireUnscoped(change.actor, input.role);
-  const id = newUserId(once.seed('user id'));
-  const password = input.password === undefined ? null : requireGoodPassword(input.password, input.userName);
-  const made = password === null ? madePassword(once.seed('user password')) : null;
+  const id = newUserId(idempotency.seed('user id'));
+  const password = input.password === undefined ? null : requireStrongPassword(input.password, input.userName);
+  const generatedPassword = password === null ? deriveTemporaryPassword(idempotency.seed('user password')) : null;
   const credentials = newCredentials(id, {
-    password: await deps.hasher.hash(password ?? made ?? ''),
+    password: await deps.hasher.hash(password ?? generatedPassword ?? ''),
     mustChange: true,
   });
-  const user: UserRow = {
+  const user: UserRecord = {
     v: 1,
     id,
     userName: input.userName,
@@ -74,15 +88,15 @@ export const createUser = async (
     createdBy: change.actor.name,
   };
   for (;;) {
-    const admins = await admitAdmin(deps, { before: null, after: user }, signal);
+    const admins = await planAdminsChange(deps, { before: null, after: user }, signal);
     const result = await deps.users.create({ user, credentials, ...admins }, { signal });
     if (result.ok) {
-      await deps.view.settle(result.revision, signal);
-      return { user: showUser(deps, id, storedAs(user, result.revision)), password: made };
+      await deps.view.waitForRevision(result.revision, signal);
+      return { user: getUser(deps, id, toStored(user, result.revision)), password: generatedPassword };
     }
-    const found = await deps.users.byName(input.userName, signal);
-    if (found?.user.value.id === id) return { user: showUser(deps, id, found.user), password: made };
-    if (found)
+    const existing = await deps.users.byName(input.userName, signal);
+    if (existing?.user.value.id === id) return { user: getUser(deps, id, existing.user), password: generatedPassword };
+    if (existing)
       throw new AppError('USER_NAME_TAKEN', {
         message: `user ${input.userName} already exists`,
         hint: `Choose a different name. To reset the password of the existing user, run "quorate user reset-password ${input.userName}".`,
@@ -90,31 +104,39 @@ export const createUser = async (
   }
 };
 
-/** Throws NOT_FOUND, STALE_EDIT, LAST_ADMIN. Disabling ends all sessions of the user. */
+/**
+ * Updates a user. Disabling a user revokes all of the user's sessions.
+ *
+ * @throws AppError `NOT_FOUND`, `STALE_EDIT` if `ifMatch` is outdated, `LAST_ADMIN` or `FORBIDDEN`.
+ */
 export const updateUser = async (
   deps: EditDeps,
   input: UpdateUserInput,
-  { actor, once, signal }: ActorChange,
+  { actor, idempotency, signal }: ActorChange,
 ): Promise<User> => {
   for (;;) {
     const stored = (await deps.users.get(input.id, signal))?.user;
-    if (!stored) throw unknownUser(input.id);
-    const user = edited(stored.value, input);
+    if (!stored) throw userNotFoundError(input.id);
+    const user = applyUpdate(stored.value, input);
     if (user.role !== stored.value.role) requireUnscoped(actor, user.role);
-    // An earlier try of the same request did it; its revision is not the one that was named.
-    if (once.isRepeat && isSame(stored.value, user)) return showUser(deps, input.id, stored);
+    // An earlier attempt of this request made the change, so `ifMatch` no longer matches and must not be checked.
+    if (idempotency.isRetry && hasSameEditableFields(stored.value, user)) return getUser(deps, input.id, stored);
     requireMatch(stored, input.ifMatch);
-    if (isSame(stored.value, user)) return showUser(deps, input.id, stored);
-    const admins = await admitAdmin(deps, { before: stored.value, after: user }, signal);
+    if (hasSameEditableFields(stored.value, user)) return getUser(deps, input.id, stored);
+    const admins = await planAdminsChange(deps, { before: stored.value, after: user }, signal);
     const result = await deps.users.save(stored, { user, ...admins }, { signal });
     if (!result.ok) continue;
-    await deps.view.settle(result.revision, signal);
-    if (user.isDisabled && !stored.value.isDisabled) await endSessions(deps, { userId: user.id }, signal);
-    return showUser(deps, input.id, storedAs(user, result.revision));
+    await deps.view.waitForRevision(result.revision, signal);
+    if (user.isDisabled && !stored.value.isDisabled) await revokeAllSessions(deps, { userId: user.id }, signal);
+    return getUser(deps, input.id, toStored(user, result.revision));
   }
 };
 
-/** The user as it was. Its sessions end and its API tokens are void from this moment on. Throws NOT_FOUND, STALE_EDIT, LAST_ADMIN. */
+/**
+ * Deletes a user, which invalidates the user's sessions and API tokens. Returns the deleted user.
+ *
+ * @throws AppError `NOT_FOUND`, `STALE_EDIT` if `ifMatch` is outdated, or `LAST_ADMIN`.
+ */
 export const removeUser = async (
   deps: EditDeps,
   input: { id: string; ifMatch?: string | undefined },
@@ -122,20 +144,20 @@ export const removeUser = async (
 ): Promise<User> => {
   for (;;) {
     const stored = (await deps.users.get(input.id, signal))?.user;
-    if (!stored) throw unknownUser(input.id);
+    if (!stored) throw userNotFoundError(input.id);
     requireMatch(stored, input.ifMatch);
-    const before = showUser(deps, input.id, stored);
-    const admins = await admitAdmin(deps, { before: stored.value, after: null }, signal);
+    const before = getUser(deps, input.id, stored);
+    const admins = await planAdminsChange(deps, { before: stored.value, after: null }, signal);
     const result = await deps.users.remove(stored, admins, { signal });
     if (!result.ok) continue;
-    await deps.view.settle(result.revision, signal);
-    await tidyUp(() => removeRemains(deps, input.id, signal));
+    await deps.view.waitForRevision(result.revision, signal);
+    await tryCleanup(() => cleanUpDeletedUser(deps, input.id, signal));
     return before;
   }
 };
 
-/** Void already, since their user is gone: sessions go, tokens stay listed for a while. */
-const removeRemains = async (
+/** Deletes the sessions of a deleted user and marks the API tokens as revoked. Both are already invalid. */
+const cleanUpDeletedUser = async (
   { view, store, apiTokens, clock }: EditDeps,
   userId: string,
   signal: AbortSignal,
@@ -149,10 +171,14 @@ const removeRemains = async (
       await apiTokens.revoke(stored, { ...stored.value, revokedAtMs: clock.now() }, { signal });
 };
 
-/** What the list of administrators becomes with this change; nothing when it stays. Throws LAST_ADMIN, SETUP_NEEDED. */
-export const admitAdmin = async (
+/**
+ * Computes the update to the list of administrators that a user change requires, if any.
+ *
+ * @throws AppError `LAST_ADMIN` if the list would become empty, or `SETUP_NEEDED` if there is no list yet.
+ */
+export const planAdminsChange = async (
   deps: Pick<EditDeps, 'users'>,
-  { before, after }: { before: UserRow | null; after: UserRow | null },
+  { before, after }: { before: UserRecord | null; after: UserRecord | null },
   signal: AbortSignal,
 ): Promise<{ admins?: AdminsChange }> => {
   const id = before?.id ?? after?.id ?? '';
@@ -162,7 +188,7 @@ export const admitAdmin = async (
     throw new AppError('SETUP_NEEDED', {
       message: 'the initial setup is not complete; complete it to create the first administrator',
     });
-  const others = stored.value.ids.filter((each) => each !== id);
+  const others = stored.value.ids.filter((adminId) => adminId !== id);
   const ids = isAdmin(after) ? [...others, id] : others;
   if (ids.length === 0)
     throw new AppError('LAST_ADMIN', {
@@ -171,19 +197,20 @@ export const admitAdmin = async (
   return { admins: { stored, ids } };
 };
 
-const isAdmin = (row: UserRow | null): boolean => row !== null && row.role === 'admin' && !row.isDisabled;
+const isAdmin = (record: UserRecord | null): boolean =>
+  record !== null && record.role === 'admin' && !record.isDisabled;
 
-const edited = (row: UserRow, input: UpdateUserInput): UserRow => ({
-  ...row,
-  displayName: input.displayName ?? row.displayName,
-  role: input.role ?? row.role,
-  isDisabled: input.isDisabled ?? row.isDisabled,
+const applyUpdate = (record: UserRecord, input: UpdateUserInput): UserRecord => ({
+  ...record,
+  displayName: input.displayName ?? record.displayName,
+  role: input.role ?? record.role,
+  isDisabled: input.isDisabled ?? record.isDisabled,
 });
 
-const isSame = (a: UserRow, b: UserRow): boolean =>
+const hasSameEditableFields = (a: UserRecord, b: UserRecord): boolean =>
   a.displayName === b.displayName && a.role === b.role && a.isDisabled === b.isDisabled;
 
-const requireMatch = (stored: Stored<UserRow>, ifMatch: string | undefined): void => {
+const requireMatch = (stored: Stored<UserRecord>, ifMatch: string | undefined): void => {
   if (ifMatch === undefined || ifMatch === stored.modRevision.toString()) return;
   throw new AppError('STALE_EDIT', {
     message: `user ${stored.value.userName} was modified by another request`,
@@ -191,12 +218,13 @@ const requireMatch = (stored: Stored<UserRow>, ifMatch: string | undefined): voi
   });
 };
 
-const storedAs = (value: UserRow, revision: bigint): Stored<UserRow> => ({
+const toStored = (value: UserRecord, revision: bigint): Stored<UserRecord> => ({
   value,
   modRevision: revision,
   createRevision: revision,
   lease: 0n,
 });
 
-export const unknownUser = (id: string): AppError =>
+/** Creates the `NOT_FOUND` error for a user ID. */
+export const userNotFoundError = (id: string): AppError =>
   new AppError('NOT_FOUND', { message: `user ${id} does not exist`, data: { id } });

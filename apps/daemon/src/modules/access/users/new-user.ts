@@ -1,31 +1,36 @@
-/** What the makers of users share. */
+/** Helpers that all ways of creating a user share: the initial setup, the users API and the first OIDC sign-in. */
 import { checkPassword } from '@quorate/core/access/password';
 import { formatGroups } from '@quorate/core/access/secret';
 import { AppError } from '@quorate/core/errors/app-error';
 import { encodeBase32 } from '@quorate/core/join/base32';
-import type { CredentialsRow } from './store';
+import type { CredentialsRecord } from './store';
 
-/** 16 base32 characters of a seed of 32 bytes. */
+/** Derives a user ID from a random seed: "u" followed by 16 base32 characters. */
 export const newUserId = (seed: Uint8Array): string => `u${encodeBase32(seed.subarray(0, 10))}`;
 
-/** A password for somebody else to change at once: 100 random bits of a seed, in groups. */
-export const madePassword = (seed: Uint8Array): string => formatGroups(seed.subarray(0, 13), 5).slice(0, 23);
+/** Derives a temporary password with 100 random bits from a seed, as four groups of five base32 characters. */
+export const deriveTemporaryPassword = (seed: Uint8Array): string => formatGroups(seed.subarray(0, 13), 5).slice(0, 23);
 
-/** The normalised password. Throws PASSWORD_REFUSED with the reason. */
-export const requireGoodPassword = (text: string, userName: string): string => {
+/**
+ * Checks a password against the policy and returns it normalized.
+ *
+ * @throws AppError `PASSWORD_REFUSED` with the reason.
+ */
+export const requireStrongPassword = (text: string, userName: string): string => {
   const verdict = checkPassword(text, { userName });
   if (!verdict.ok) throw new AppError('PASSWORD_REFUSED', { message: `the password ${verdict.reason}` });
   return verdict.password;
 };
 
+/** Creates the credentials record of a new user. `password` is the hash, or null for an OIDC-only user. */
 export const newCredentials = (
   id: string,
-  given: { readonly password: string | null; readonly mustChange: boolean },
-): CredentialsRow => ({
+  options: { readonly password: string | null; readonly mustChange: boolean },
+): CredentialsRecord => ({
   v: 1,
   id,
-  password: given.password,
-  mustChangePassword: given.mustChange,
+  password: options.password,
+  mustChangePassword: options.mustChange,
   epoch: 1,
   lastSignInAtMs: null,
   secondFactor: null,

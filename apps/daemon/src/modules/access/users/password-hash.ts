@@ -1,16 +1,20 @@
 /**
- * Passwords at rest: scrypt with N=2^15, r=8, p=3 (one of the settings OWASP's Password Storage Cheat Sheet calls equivalent; 32 MiB and
- * about a quarter of a second), 16 bytes of salt. The text carries its parameters, so that they can be raised: see `isWeak`.
+ * Hashes passwords with scrypt (N=2^15, r=8, p=3) and a 16-byte salt. These parameters are one of the equivalent
+ * settings in the OWASP Password Storage Cheat Sheet, and cost 32 MiB and about 250 ms per hash. Each hash includes its
+ * parameters, so that the cost can be raised later (see `isWeak`).
  */
 import { randomBytes, type ScryptOptions, scrypt, timingSafeEqual } from 'node:crypto';
 import { AppError } from '@quorate/core/errors/app-error';
 
 export type PasswordHasher = {
-  /** The normalised password (core/access/password) as text for the record. Throws RATE_LIMITED when too many wait. */
+  /** Hashes a normalized password into a PHC string. Throws `RATE_LIMITED` if too many requests are queued. */
   readonly hash: (password: string, salt?: Uint8Array) => Promise<string>;
-  /** False for a wrong password and for null (no such user, no password): both take the same work. Throws RATE_LIMITED. */
+  /**
+   * Verifies a password. A `stored` hash of null (unknown user or no password) yields false after the same amount of
+   * work. Throws `RATE_LIMITED` if too many requests are queued.
+   */
   readonly verify: (password: string, stored: string | null) => Promise<boolean>;
-  /** True when the text was made with less work than is asked for now. */
+  /** Returns true if the hash was created with a lower cost than the current one. */
   readonly isWeak: (stored: string) => boolean;
 };
 
@@ -19,30 +23,33 @@ type Cost = { readonly ln: number; readonly r: number; readonly p: number };
 const COST: Cost = { ln: 15, r: 8, p: 3 };
 const SALT_BYTES = 16;
 const HASH_BYTES = 32;
-/** Each takes a core and 32 MiB: more at once would only starve everything else. */
-const AT_ONCE = 2;
-/** Some eight seconds of work: whoever comes later is told to come back. */
+/** Each hash occupies one CPU core and 32 MiB, so more concurrency would starve other work. */
+const MAX_CONCURRENT_HASHES = 2;
+/** A full queue is about eight seconds of work. Further requests are told to retry later. */
 const MAX_WAITING = 64;
-const PHC = /^\$scrypt\$ln=(\d{1,2}),r=(\d{1,2}),p=(\d{1,2})\$([A-Za-z0-9+/]{22,44})\$([A-Za-z0-9+/]{43,88})$/;
+const PHC_PATTERN = /^\$scrypt\$ln=(\d{1,2}),r=(\d{1,2}),p=(\d{1,2})\$([A-Za-z0-9+/]{22,44})\$([A-Za-z0-9+/]{43,88})$/;
 
+/** Creates a password hasher. `cost` overrides the scrypt parameters, where `ln` is log2(N). */
 export const createPasswordHasher = (options: { readonly cost?: Cost } = {}): PasswordHasher => {
   const cost = options.cost ?? COST;
-  const inTurn = createQueue(AT_ONCE, MAX_WAITING);
-  /** Of nobody's password: verifying against it is the work for unknown names. */
-  const nobody = format(cost, randomBytes(SALT_BYTES), randomBytes(HASH_BYTES));
+  const runLimited = createLimiter(MAX_CONCURRENT_HASHES, MAX_WAITING);
+  /**
+   * A random hash that is verified for unknown users, so that the response time does not reveal whether a user exists.
+   */
+  const dummyHash = format(cost, randomBytes(SALT_BYTES), randomBytes(HASH_BYTES));
   const verify = async (password: string, stored: string): Promise<boolean> => {
     const parsed = parse(stored);
     if (parsed === null) return false;
     return timingSafeEqual(
-      await inTurn(() => derive(password, parsed.salt, { ...parsed.cost, bytes: parsed.hash.length })),
+      await runLimited(() => derive(password, parsed.salt, { ...parsed.cost, bytes: parsed.hash.length })),
       parsed.hash,
     );
   };
   return Object.freeze({
     hash: async (password: string, salt: Uint8Array = randomBytes(SALT_BYTES)) =>
-      format(cost, salt, await inTurn(() => derive(password, salt, { ...cost, bytes: HASH_BYTES }))),
+      format(cost, salt, await runLimited(() => derive(password, salt, { ...cost, bytes: HASH_BYTES }))),
     verify: async (password: string, stored: string | null) => {
-      const matches = await verify(password, stored ?? nobody);
+      const matches = await verify(password, stored ?? dummyHash);
       return matches && stored !== null;
     },
     isWeak: (stored: string) => {
@@ -58,13 +65,13 @@ const derive = (password: string, salt: Uint8Array, { ln, r, p, bytes }: Cost & 
     scrypt(password, salt, bytes, options, (error, key) => (error ? reject(error) : resolve(key)));
   });
 
-const toText = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64').replace(/=+$/, '');
+const toUnpaddedBase64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64').replace(/=+$/, '');
 
 const format = ({ ln, r, p }: Cost, salt: Uint8Array, hash: Uint8Array): string =>
-  `$scrypt$ln=${ln},r=${r},p=${p}$${toText(salt)}$${toText(hash)}`;
+  `$scrypt$ln=${ln},r=${r},p=${p}$${toUnpaddedBase64(salt)}$${toUnpaddedBase64(hash)}`;
 
 const parse = (text: string): { cost: Cost; salt: Buffer; hash: Buffer } | null => {
-  const [, ln, r, p, salt, hash] = PHC.exec(text) ?? [];
+  const [, ln, r, p, salt, hash] = PHC_PATTERN.exec(text) ?? [];
   if (salt === undefined || hash === undefined) return null;
   return {
     cost: { ln: Number(ln), r: Number(r), p: Number(p) },
@@ -73,22 +80,22 @@ const parse = (text: string): { cost: Cost; salt: Buffer; hash: Buffer } | null 
   };
 };
 
-/** At most so many at once, the others in turn. */
-const createQueue = (atOnce: number, maxWaiting: number) => {
+/** Creates a limiter that runs at most `concurrency` tasks at a time and queues up to `maxWaiting` others. */
+const createLimiter = (concurrency: number, maxWaiting: number) => {
   let running = 0;
   const waiting: (() => void)[] = [];
-  return async <T>(work: () => Promise<T>): Promise<T> => {
-    if (running >= atOnce) {
+  return async <T>(task: () => Promise<T>): Promise<T> => {
+    if (running >= concurrency) {
       if (waiting.length >= maxWaiting)
         throw new AppError('RATE_LIMITED', {
           message: 'too many sign-in requests are in progress',
           data: { retryAfterSeconds: 5 },
         });
-      // Whoever ends hands the place over, so `running` stays as it is.
+      // A finishing task passes its slot directly to this one, so `running` does not change.
       await new Promise<void>((resolve) => waiting.push(resolve));
     } else running += 1;
     try {
-      return await work();
+      return await task();
     } finally {
       const next = waiting.shift();
       if (next) next();

@@ -1,4 +1,4 @@
-/** Users, for administrators. */
+/** The API procedures for user administration. All of them require the admin role. */
 import {
   CreateUserInputSchema,
   CreateUserOutputSchema,
@@ -11,12 +11,12 @@ import {
   UserOutputSchema,
 } from '@quorate/core/api/access';
 import { t } from '../../../platform/rpc/init';
-import { adminProcedure, changeOf } from '../../../platform/rpc/procedures';
-import type { AccessRoom } from '../access';
+import { adminProcedure, toMutationContext } from '../../../platform/rpc/procedures';
+import type { AccessService } from '../access';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
-    readonly users: AccessRoom['users'];
+    readonly users: AccessService['users'];
   }
 }
 
@@ -45,9 +45,9 @@ const create = adminProcedure
   .input(CreateUserInputSchema.strict())
   .output(CreateUserOutputSchema)
   .mutation(async ({ ctx, input, signal }) => {
-    const made = await ctx.services.users.create(input, changeOf(ctx, signal));
-    ctx.audit.change({ target: made.user.userName, after: made.user });
-    return made;
+    const created = await ctx.services.users.create(input, toMutationContext(ctx, signal));
+    ctx.audit.change({ target: created.user.userName, after: created.user });
+    return created;
   });
 
 const update = adminProcedure
@@ -65,7 +65,7 @@ const update = adminProcedure
   .mutation(async ({ ctx, input, signal }) => {
     const before = ctx.services.users.get(input.id);
     ctx.audit.change({ target: before.userName, before });
-    const user = await ctx.services.users.update(input, changeOf(ctx, signal));
+    const user = await ctx.services.users.update(input, toMutationContext(ctx, signal));
     ctx.audit.change({ after: user });
     return { user };
   });
@@ -83,7 +83,7 @@ const remove = adminProcedure
   .input(RemoveUserInputSchema.strict())
   .output(UserOutputSchema)
   .mutation(async ({ ctx, input, signal }) => {
-    const user = await ctx.services.users.remove(input, changeOf(ctx, signal));
+    const user = await ctx.services.users.remove(input, toMutationContext(ctx, signal));
     ctx.audit.change({ target: user.userName, before: user });
     return { user };
   });
@@ -101,7 +101,7 @@ const resetPassword = adminProcedure
   .input(ResetPasswordInputSchema.strict())
   .output(CreateUserOutputSchema)
   .mutation(async ({ ctx, input, signal }) => {
-    const reset = await ctx.services.users.resetPassword(input, changeOf(ctx, signal));
+    const reset = await ctx.services.users.resetPassword(input, toMutationContext(ctx, signal));
     ctx.audit.change({ target: reset.user.userName, after: reset.user });
     return reset;
   });
@@ -119,7 +119,7 @@ const unlock = adminProcedure
   .input(UserIdInputSchema.strict())
   .output(UserOutputSchema)
   .mutation(async ({ ctx, input, signal }) => {
-    const user = await ctx.services.users.unlock(input.id, changeOf(ctx, signal));
+    const user = await ctx.services.users.unlock(input.id, toMutationContext(ctx, signal));
     ctx.audit.change({ target: user.userName, after: user });
     return { user };
   });

@@ -3,20 +3,24 @@ import { keys } from '../../../platform/store/keys';
 import { createRecords, type ReadOptions, type RecordsEtcd } from '../../../platform/store/records';
 import type { CommitOptions } from '../../../platform/store/txn';
 
-export const SetupRowSchema = z.object({
+/** The stored digest of the setup secret. `createdBy` is the replica that has the secret file. */
+export const SetupRecordSchema = z.object({
   v: z.literal(1),
   sha256: z.string().regex(/^[0-9a-f]{64}$/),
   createdAtMs: z.number().int(),
   createdBy: z.string(),
 });
-export type SetupRow = z.infer<typeof SetupRowSchema>;
+export type SetupRecord = z.infer<typeof SetupRecordSchema>;
 
-/** The digest of the one-time set-up secret, until the first administrator exists (users-store removes it in that very transaction). */
+/**
+ * Creates the store for the digest of the one-time setup secret. The users store deletes the digest in the transaction
+ * that creates the first administrator.
+ */
 export const createSetupStore = (etcd: RecordsEtcd) => {
-  const rows = createRecords(etcd, { schema: SetupRowSchema, prefix: keys.setup, keyOf: () => keys.setup });
+  const records = createRecords(etcd, { schema: SetupRecordSchema, prefix: keys.setup, getKey: () => keys.setup });
   return {
-    get: (read: ReadOptions = {}) => rows.get('', read),
-    create: (row: SetupRow, write: CommitOptions = {}): Promise<boolean> => rows.create('', row, write),
+    get: (options: ReadOptions = {}) => records.get('', options),
+    create: (record: SetupRecord, options: CommitOptions = {}): Promise<boolean> => records.create('', record, options),
   };
 };
 export type SetupStore = ReturnType<typeof createSetupStore>;

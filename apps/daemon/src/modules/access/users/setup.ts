@@ -1,6 +1,9 @@
-/** The first administrator: by the set-up secret or from the host itself. Of any number of callers exactly one succeeds. */
+/**
+ * Creates the first administrator, either with the setup secret or through the admin socket. If several callers try
+ * concurrently, exactly one succeeds.
+ */
 import { randomBytes } from 'node:crypto';
-import { normalisePassword } from '@quorate/core/access/password';
+import { normalizePassword } from '@quorate/core/access/password';
 import { parseSetupSecret } from '@quorate/core/access/secret';
 import type { SetupInput } from '@quorate/core/api/session';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -8,51 +11,65 @@ import type { Clock } from '@quorate/kit/clock';
 import type { Origin } from '../../../platform/rpc/actor';
 import type { AccessView } from '../authentication/access-view';
 import { isDigestOf } from '../authentication/authenticate';
-import type { SessionMaker, SignedIn } from '../sessions/session-maker';
-import { type AccessKeyPort, requireKey } from '../sessions/signed-secrets';
+import type { SessionIssuer, SignInResult } from '../sessions/session-issuer';
+import { type AccessKeyGetter, requireKey } from '../sessions/signed-secrets';
 import type { Throttle } from '../sessions/throttle';
-import { newCredentials, newUserId, requireGoodPassword } from './new-user';
+import { newCredentials, newUserId, requireStrongPassword } from './new-user';
 import type { PasswordHasher } from './password-hash';
 import type { SetupStore } from './setup-store';
-import type { UserRow, UsersStore } from './store';
+import type { UserRecord, UsersStore } from './store';
 
 type SetupDeps = {
-  readonly view: Pick<AccessView, 'settle'>;
+  readonly view: Pick<AccessView, 'waitForRevision'>;
   readonly users: UsersStore;
   readonly setup: Pick<SetupStore, 'get'>;
-  readonly maker: Pick<SessionMaker, 'begin'>;
+  readonly sessionIssuer: Pick<SessionIssuer, 'startSession'>;
   readonly hasher: PasswordHasher;
-  readonly throttle: Pick<Throttle, 'charge'>;
-  readonly key: AccessKeyPort;
+  readonly throttle: Pick<Throttle, 'countAttempt'>;
+  readonly key: AccessKeyGetter;
   readonly clock: Pick<Clock, 'now'>;
 };
 
+/** Creates the two methods that complete the initial setup. */
 export const createSetup = (deps: SetupDeps) => ({
-  /** Throws SETUP_DONE, SETUP_SECRET_INVALID, PASSWORD_REFUSED, RATE_LIMITED, LEARNER_READ_ONLY, NO_QUORUM. */
-  setup: async (input: SetupInput, origin: Origin, signal: AbortSignal): Promise<SignedIn> => {
+  /**
+   * Creates the first administrator with the setup secret and signs that user in.
+   *
+   * @throws AppError `SETUP_DONE`, `SETUP_SECRET_INVALID`, `PASSWORD_REFUSED`, `RATE_LIMITED`, `LEARNER_READ_ONLY` or
+   *   `NO_QUORUM`.
+   */
+  setup: async (input: SetupInput, origin: Origin, signal: AbortSignal): Promise<SignInResult> => {
     requireKey(deps.key);
-    if ((await deps.users.admins(signal)) !== null) throw setupDone();
-    const charge = await deps.throttle.charge({ account: null, from: origin.from, isTrusted: false }, signal);
-    const row = await deps.setup.get({ signal });
+    if ((await deps.users.admins(signal)) !== null) throw setupDoneError();
+    const attempt = await deps.throttle.countAttempt({ account: null, from: origin.from, isTrusted: false }, signal);
+    const secretRecord = await deps.setup.get({ signal });
     const secret = parseSetupSecret(input.secret);
-    // Read in this order: a secret that is gone by now was used by somebody faster.
-    if (!row && (await deps.users.admins(signal)) !== null) throw setupDone();
-    if (!row || secret === null || !isDigestOf(row.value.sha256, secret))
+    // If the secret is missing, a concurrent request may just have used it, so check for an administrator again.
+    if (!secretRecord && (await deps.users.admins(signal)) !== null) throw setupDoneError();
+    if (!secretRecord || secret === null || !isDigestOf(secretRecord.value.sha256, secret))
       throw new AppError('SETUP_SECRET_INVALID', { message: 'the setup secret is incorrect' });
-    await charge.clear(signal);
-    const password = requireGoodPassword(input.password, input.userName);
-    const user = firstAdmin(newUserId(randomBytes(32)), { ...input, createdBy: 'set-up', nowMs: deps.clock.now() });
+    await attempt.clear(signal);
+    const password = requireStrongPassword(input.password, input.userName);
+    const user = buildFirstAdmin(newUserId(randomBytes(32)), {
+      ...input,
+      createdBy: 'set-up',
+      nowMs: deps.clock.now(),
+    });
     const credentials = newCredentials(user.id, { password: await deps.hasher.hash(password), mustChange: false });
-    const made = await deps.users.create(
-      { user, credentials, admins: { stored: null, ids: [user.id] }, setup: row },
+    const result = await deps.users.create(
+      { user, credentials, admins: { stored: null, ids: [user.id] }, setup: secretRecord },
       { signal },
     );
-    if (!made.ok) throw setupDone();
-    await deps.view.settle(made.revision, signal);
+    if (!result.ok) throw setupDoneError();
+    await deps.view.waitForRevision(result.revision, signal);
     const stored = await deps.users.get(user.id, signal);
     const signedIn =
       stored &&
-      (await deps.maker.begin(stored, { credentials: stored.credentials.value, method: 'setup', origin }, signal));
+      (await deps.sessionIssuer.startSession(
+        stored,
+        { credentials: stored.credentials.value, method: 'setup', origin },
+        signal,
+      ));
     if (!signedIn)
       throw new AppError('CONFLICT', {
         message: 'the administrator account was created but then modified by another request; sign in to continue',
@@ -61,56 +78,59 @@ export const createSetup = (deps: SetupDeps) => ({
   },
 
   /**
-   * From the host itself, without the secret. Repeated with the same seed it finds its own work and succeeds again. Throws SETUP_DONE,
-   * PASSWORD_REFUSED, NO_QUORUM.
+   * Creates the first administrator without the secret, for a caller on the admin socket, and returns the user ID. A
+   * retry with the same seed succeeds again.
+   *
+   * @throws AppError `SETUP_DONE`, `PASSWORD_REFUSED` or `NO_QUORUM`.
    */
   init: async (
     input: { userName: string; displayName?: string | undefined; password: string; mustChange: boolean; seed: Buffer },
     signal: AbortSignal,
   ): Promise<string> => {
-    const password = normalisePassword(input.password);
-    if (!input.mustChange) requireGoodPassword(input.password, input.userName);
+    const password = normalizePassword(input.password);
+    if (!input.mustChange) requireStrongPassword(input.password, input.userName);
     const id = newUserId(input.seed);
-    const user = firstAdmin(id, { ...input, createdBy: 'local administrator', nowMs: deps.clock.now() });
+    const user = buildFirstAdmin(id, { ...input, createdBy: 'local administrator', nowMs: deps.clock.now() });
     const admins = await deps.users.admins(signal);
     if (admins === null) {
-      const row = await deps.setup.get({ signal });
+      const secretRecord = await deps.setup.get({ signal });
       const credentials = newCredentials(id, {
         password: await deps.hasher.hash(password),
         mustChange: input.mustChange,
       });
-      const made = await deps.users.create(
-        { user, credentials, admins: { stored: null, ids: [id] }, setup: row },
+      const result = await deps.users.create(
+        { user, credentials, admins: { stored: null, ids: [id] }, setup: secretRecord },
         { signal },
       );
-      if (made.ok) {
-        await deps.view.settle(made.revision, signal);
+      if (result.ok) {
+        await deps.view.waitForRevision(result.revision, signal);
         return id;
       }
     }
-    if ((await deps.users.get(id, signal)) === null) throw setupDone();
+    if ((await deps.users.get(id, signal)) === null) throw setupDoneError();
     return id;
   },
 });
 
-const firstAdmin = (
+const buildFirstAdmin = (
   id: string,
-  of: {
+  fields: {
     readonly userName: string;
     readonly displayName?: string | undefined;
     readonly createdBy: string;
     readonly nowMs: number;
   },
-): UserRow => ({
+): UserRecord => ({
   v: 1,
   id,
-  userName: of.userName,
-  displayName: of.displayName ?? of.userName,
+  userName: fields.userName,
+  displayName: fields.displayName ?? fields.userName,
   role: 'admin',
   isDisabled: false,
   oidcSubject: null,
-  createdAtMs: of.nowMs,
-  createdBy: of.createdBy,
+  createdAtMs: fields.nowMs,
+  createdBy: fields.createdBy,
 });
 
-const setupDone = (): AppError => new AppError('SETUP_DONE', { message: 'this cluster already has an administrator' });
+const setupDoneError = (): AppError =>
+  new AppError('SETUP_DONE', { message: 'this cluster already has an administrator' });

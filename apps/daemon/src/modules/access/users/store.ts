@@ -1,3 +1,6 @@
+// The etcd records of users: the user, the credentials, the index keys for the username and the OIDC subject, and the
+// list of administrators.
+
 import { createHash } from 'node:crypto';
 import { RoleSchema } from '@quorate/core/access/role';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -7,91 +10,109 @@ import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys } from '../../../platform/store/keys';
 import { createCodec, type RecordsEtcd, type Stored } from '../../../platform/store/records';
 import { type CommitOptions, type CommitResult, commit } from '../../../platform/store/txn';
-import { type SessionRow, sessionCodec } from '../sessions/store';
+import { type SessionRecord, sessionCodec } from '../sessions/store';
 
-/** Who somebody is; what proves it lies in the credentials, so that a sign-in does not disturb whoever edits the user. Times in wall-clock milliseconds. */
-export const UserRowSchema = z.object({
+/**
+ * A stored user. Credentials are a separate record, so that a sign-in does not conflict with an edit of the user. Times
+ * are in Unix milliseconds.
+ */
+export const UserRecordSchema = z.object({
   v: z.literal(1),
   id: z.string(),
   userName: z.string(),
   displayName: z.string(),
   role: RoleSchema,
   isDisabled: z.boolean(),
-  /** "<issuer> <subject>" at the identity provider; null for a user with a password alone. */
+  /** The OIDC identity as "<issuer> <subject>", or null if the user has none. */
   oidcSubject: z.string().nullable(),
-  /** When a user with a password linked that subject; absent for somebody whom the provider brought here. */
+  /**
+   * The time at which an existing user linked the OIDC identity. Absent for a user who was created by an OIDC sign-in.
+   */
   linkedAtMs: z.number().int().optional(),
   createdAtMs: z.number().int(),
   createdBy: z.string(),
 });
-export type UserRow = z.infer<typeof UserRowSchema>;
+export type UserRecord = z.infer<typeof UserRecordSchema>;
 
 const SecondFactorSchema = z.object({
-  /** The shared secret, sealed with the cluster key. */
+  /** The TOTP secret, encrypted with the cluster key. */
   sealed: z.string(),
   confirmedAtMs: z.number().int(),
-  /** The last step of 30 s whose code was used: none up to it is good again. */
+  /** The last 30-second time step whose code was used. Codes up to this step are rejected. */
   lastStep: z.number().int(),
-  /** SHA-256 of the recovery codes that are left, hex. */
+  /** The hex SHA-256 digests of the unused recovery codes. */
   recovery: z.array(z.string()),
 });
 
-/** Nothing of it is secret. Bytes as base64url. */
-const PasskeyRowSchema = z.object({
+/** A registered passkey. It contains no secrets. Binary values are base64url. */
+const PasskeyRecordSchema = z.object({
   credentialId: z.string(),
-  /** COSE. */
+  /** The public key in COSE format. */
   publicKey: z.string(),
-  /** Of its last use; 0 for those that do not count. */
+  /** The signature counter at the last use, or 0 if the authenticator has no counter. */
   counter: z.number().int(),
   rpId: z.string(),
-  /** Of the page where it was made. */
+  /** The origin of the page on which the passkey was registered. */
   origin: z.string(),
+  /** Whether the authenticator verified the user with a PIN or biometrics at registration. */
   isVerifying: z.boolean(),
   name: z.string(),
   createdAtMs: z.number().int(),
   lastUsedAtMs: z.number().int().nullable(),
 });
-export type PasskeyRow = z.infer<typeof PasskeyRowSchema>;
+export type PasskeyRecord = z.infer<typeof PasskeyRecordSchema>;
 
-export const CredentialsRowSchema = z.object({
+/** The stored credentials of a user: the password hash, the 2FA state and the passkeys. */
+export const CredentialsRecordSchema = z.object({
   v: z.literal(1),
   id: z.string(),
-  /** scrypt in PHC form; null: no password. */
+  /** The scrypt hash as a PHC string, or null if the user has no password. */
   password: z.string().nullable(),
   mustChangePassword: z.boolean(),
-  /** Sessions carry the epoch they began in; a higher one ends all of them at once. */
+  /** A session is valid only while it has this epoch, so incrementing the epoch revokes all sessions. */
   epoch: z.number().int(),
   lastSignInAtMs: z.number().int().nullable(),
   secondFactor: SecondFactorSchema.nullable(),
-  /** A second factor that was begun and not confirmed yet. */
+  /** An encrypted TOTP secret that the user has not confirmed yet. */
   pending: z.object({ sealed: z.string(), atMs: z.number().int() }).nullable(),
-  /** Which reset gave the present password, so that a repeated request finds it done; null after any other change. */
+  /**
+   * Identifies the reset request that set the current password, so that a retry is recognized. Null if the password was
+   * set in another way.
+   */
   resetTag: z.string().nullable(),
-  passkeys: z.array(PasskeyRowSchema).optional(),
+  passkeys: z.array(PasskeyRecordSchema).optional(),
 });
-export type CredentialsRow = z.infer<typeof CredentialsRowSchema>;
+export type CredentialsRecord = z.infer<typeof CredentialsRecordSchema>;
 
-export const AdminsRowSchema = z.object({ v: z.literal(1), ids: z.array(z.string()).min(1) });
-export type AdminsRow = z.infer<typeof AdminsRowSchema>;
-const IdRowSchema = z.object({ v: z.literal(1), id: z.string() });
+/** The IDs of all enabled administrators. The list is never empty. */
+export const AdminsRecordSchema = z.object({ v: z.literal(1), ids: z.array(z.string()).min(1) });
+export type AdminsRecord = z.infer<typeof AdminsRecordSchema>;
+const IndexRecordSchema = z.object({ v: z.literal(1), id: z.string() });
 
-export const userCodec = createCodec(UserRowSchema);
-export const credentialsCodec = createCodec(CredentialsRowSchema);
-export const adminsCodec = createCodec(AdminsRowSchema);
-/** Of the keys that lead to a user. */
-export const idCodec = createCodec(IdRowSchema);
+export const userCodec = createCodec(UserRecordSchema);
+export const credentialsCodec = createCodec(CredentialsRecordSchema);
+export const adminsCodec = createCodec(AdminsRecordSchema);
+/** The codec of the index keys, which map a username or an OIDC subject to a user ID. */
+export const idCodec = createCodec(IndexRecordSchema);
 
-export type StoredUser = { readonly user: Stored<UserRow>; readonly credentials: Stored<CredentialsRow> };
-/** The list of administrators as it was read (null: there is none yet) and as it shall be. */
-export type AdminsChange = { readonly stored: Stored<AdminsRow> | null; readonly ids: readonly string[] };
-/** A user as it was read, and as it shall be. */
-export type UserChange = { readonly stored: Stored<UserRow>; readonly row: UserRow };
+export type StoredUser = { readonly user: Stored<UserRecord>; readonly credentials: Stored<CredentialsRecord> };
+/** An update to the list of administrators: the record that was read (null if none exists) and the new IDs. */
+export type AdminsChange = { readonly stored: Stored<AdminsRecord> | null; readonly ids: readonly string[] };
+/** An update to a user: the record that was read (`stored`) and its new value (`record`). */
+export type UserChange = { readonly stored: Stored<UserRecord>; readonly record: UserRecord };
 
-/** Users with their credentials. Each change is one transaction; the list of administrators changes with the user it is about. */
-export const createUsersStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'get'>) => {
-  const getAll = async (wanted: readonly string[], signal: AbortSignal): Promise<readonly (KeyValue | null)[]> => {
+/**
+ * Creates the store for users and their credentials. Each change is one transaction, which includes any related change
+ * to the list of administrators.
+ */
+export const createUsersStore = (etcd: UsersEtcd) => ({ ...createUserReads(etcd), ...createUserWrites(etcd) });
+
+type UsersEtcd = RecordsEtcd & Pick<EtcdClient, 'get'>;
+
+const createUserReads = (etcd: UsersEtcd) => {
+  const getAll = async (keysToRead: readonly string[], signal: AbortSignal): Promise<readonly (KeyValue | null)[]> => {
     const result = await confirmedRead(etcd, () =>
-      etcd.txn({ compares: [], then: wanted.map((key) => ({ kind: 'get', key })) }, { signal }),
+      etcd.txn({ compares: [], then: keysToRead.map((key) => ({ kind: 'get', key })) }, { signal }),
     );
     return result.gets;
   };
@@ -101,59 +122,67 @@ export const createUsersStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'get'>) =>
       ? { user: userCodec.decode(user), credentials: credentialsCodec.decode(credentials) }
       : null;
   };
-  const byPointer = async (key: string, signal: AbortSignal): Promise<StoredUser | null> => {
+  const getByIndexKey = async (key: string, signal: AbortSignal): Promise<StoredUser | null> => {
     const kv = await confirmedRead(etcd, () => etcd.get(key, { signal }));
-    // Also without a pointer the user is asked for: an unknown name takes as long as a known one.
+    // Read the user even if the index key is missing, so that an unknown name takes as long as a known one.
     return get(kv ? idCodec.decode(kv).value.id : 'none', signal);
   };
   return {
     get,
-    byName: (name: string, signal: AbortSignal) => byPointer(keys.userName(name), signal),
-    byOidcSubject: (subject: string, signal: AbortSignal) => byPointer(oidcKey(subject), signal),
-    admins: async (signal: AbortSignal): Promise<Stored<AdminsRow> | null> => {
+    byName: (name: string, signal: AbortSignal) => getByIndexKey(keys.userName(name), signal),
+    byOidcSubject: (subject: string, signal: AbortSignal) => getByIndexKey(oidcKey(subject), signal),
+    admins: async (signal: AbortSignal): Promise<Stored<AdminsRecord> | null> => {
       const kv = await confirmedRead(etcd, () => etcd.get(keys.admins, { signal }));
       return kv ? adminsCodec.decode(kv) : null;
     },
-    /** `setup`: the set-up secret that this consumes, as it was read. */
+  };
+};
+
+const createUserWrites = (etcd: UsersEtcd) => {
+  return {
+    /**
+     * Creates a user, unless the ID, the username or the OIDC subject is taken. `setup` is the setup secret's record as
+     * it was read, which the transaction deletes.
+     */
     create: (
-      made: {
-        user: UserRow;
-        credentials: CredentialsRow;
+      input: {
+        user: UserRecord;
+        credentials: CredentialsRecord;
         admins?: AdminsChange;
         setup?: { modRevision: bigint } | null;
       },
-      write: CommitOptions,
+      options: CommitOptions,
     ): Promise<CommitResult> => {
-      const { user, credentials } = made;
-      const pointers = pointersOf(user);
-      const admins = changeAdmins(made.admins);
+      const { user, credentials } = input;
+      const indexKeys = getIndexKeys(user);
+      const admins = changeAdmins(input.admins);
       const setup =
-        made.setup === undefined
+        input.setup === undefined
           ? null
-          : { compare: modRevision(keys.setup, made.setup?.modRevision ?? 0n), op: remove(keys.setup) };
+          : { compare: modRevision(keys.setup, input.setup?.modRevision ?? 0n), op: remove(keys.setup) };
       return commit(
         { etcd },
         {
           compares: [
-            ...[keys.user(user.id), ...pointers].map(absent),
+            ...[keys.user(user.id), ...indexKeys].map(absent),
             ...admins.compares,
             ...(setup ? [setup.compare] : []),
           ],
           then: [
             put(keys.user(user.id), userCodec.encode(user)),
             put(keys.credentials(user.id), credentialsCodec.encode(credentials)),
-            ...pointers.map((key) => put(key, idCodec.encode({ v: 1, id: user.id }))),
+            ...indexKeys.map((key) => put(key, idCodec.encode({ v: 1, id: user.id }))),
             ...admins.then,
             ...(setup ? [setup.op] : []),
           ],
         },
-        write,
+        options,
       );
     },
     save: (
-      stored: Stored<UserRow>,
-      change: { user: UserRow; admins?: AdminsChange },
-      write: CommitOptions,
+      stored: Stored<UserRecord>,
+      change: { user: UserRecord; admins?: AdminsChange },
+      options: CommitOptions,
     ): Promise<CommitResult> => {
       const key = keys.user(change.user.id);
       const admins = changeAdmins(change.admins);
@@ -163,25 +192,32 @@ export const createUsersStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'get'>) =>
           compares: [modRevision(key, stored.modRevision), ...admins.compares],
           then: [put(key, userCodec.encode(change.user)), ...admins.then],
         },
-        write,
+        options,
       );
     },
     /**
-     * `session`: begins or goes on in the same moment; `expected` is the revision that it was read at, absent for a new one. `user`: who somebody is
-     * at the identity provider changes with it; fails also when that subject leads to a user already.
+     * Saves credentials, optionally with a session and a user change in the same transaction. `session.expected` is the
+     * revision at which an existing session was read, and is absent for a new session. `user` changes the OIDC link,
+     * and makes the transaction fail if the subject belongs to another user.
      */
     saveCredentials: (
-      stored: Stored<CredentialsRow>,
+      stored: Stored<CredentialsRecord>,
       change: {
-        credentials: CredentialsRow;
-        session?: { row: SessionRow; lease: bigint; expected?: bigint };
+        credentials: CredentialsRecord;
+        session?: { record: SessionRecord; lease: bigint; expected?: bigint };
         user?: UserChange;
       },
-      write: CommitOptions,
+      options: CommitOptions,
     ): Promise<CommitResult> => {
       const key = keys.credentials(change.credentials.id);
       const session = change.session
-        ? [put(keys.session(change.session.row.id), sessionCodec.encode(change.session.row), change.session.lease)]
+        ? [
+            put(
+              keys.session(change.session.record.id),
+              sessionCodec.encode(change.session.record),
+              change.session.lease,
+            ),
+          ]
         : [];
       const user = changeUser(change.user);
       return commit(
@@ -190,43 +226,43 @@ export const createUsersStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'get'>) =>
           compares: [
             modRevision(key, stored.modRevision),
             ...(change.session
-              ? [modRevision(keys.session(change.session.row.id), change.session.expected ?? 0n)]
+              ? [modRevision(keys.session(change.session.record.id), change.session.expected ?? 0n)]
               : []),
             ...user.compares,
           ],
           then: [put(key, credentialsCodec.encode(change.credentials)), ...session, ...user.then],
         },
-        write,
+        options,
       );
     },
     remove: (
-      stored: Stored<UserRow>,
+      stored: Stored<UserRecord>,
       change: { admins?: AdminsChange },
-      write: CommitOptions,
+      options: CommitOptions,
     ): Promise<CommitResult> => {
       const { id } = stored.value;
       const admins = changeAdmins(change.admins);
-      const gone = [keys.user(id), keys.credentials(id), ...pointersOf(stored.value)];
+      const removedKeys = [keys.user(id), keys.credentials(id), ...getIndexKeys(stored.value)];
       return commit(
         { etcd },
         {
           compares: [modRevision(keys.user(id), stored.modRevision), ...admins.compares],
-          then: [...gone.map(remove), ...admins.then],
+          then: [...removedKeys.map(remove), ...admins.then],
         },
-        write,
+        options,
       );
     },
   };
 };
 export type UsersStore = ReturnType<typeof createUsersStore>;
 
-/** The keys that lead to a user and that nobody else may have. */
-export const pointersOf = ({ userName, oidcSubject }: UserRow): string[] => [
+/** Returns the unique index keys of a user: one for the username and one for the OIDC subject, if any. */
+export const getIndexKeys = ({ userName, oidcSubject }: UserRecord): string[] => [
   keys.userName(userName),
   ...(oidcSubject === null ? [] : [oidcKey(oidcSubject)]),
 ];
 
-/** A subject may be any text of any length. */
+/** Returns the index key of a subject. The subject is hashed, because it can be any text of any length. */
 const oidcKey = (subject: string): string => keys.oidcSubject(createHash('sha256').update(subject).digest('hex'));
 
 const changeAdmins = (change: AdminsChange | undefined): { compares: Compare[]; then: Op[] } => {
@@ -241,26 +277,26 @@ const changeAdmins = (change: AdminsChange | undefined): { compares: Compare[]; 
   };
 };
 
-/** With the keys that lead to the user: new ones must lead to nobody yet. */
+/** Builds the operations that update a user and its index keys. New index keys must not exist yet. */
 const changeUser = (change: UserChange | undefined): { compares: Compare[]; then: Op[] } => {
   if (!change) return { compares: [], then: [] };
-  const { stored, row } = change;
-  const before = pointersOf(stored.value);
-  const after = pointersOf(row);
-  const made = after.filter((key) => !before.includes(key));
-  const gone = before.filter((key) => !after.includes(key));
+  const { stored, record } = change;
+  const before = getIndexKeys(stored.value);
+  const after = getIndexKeys(record);
+  const addedKeys = after.filter((key) => !before.includes(key));
+  const removedKeys = before.filter((key) => !after.includes(key));
   return {
-    compares: [modRevision(keys.user(row.id), stored.modRevision), ...made.map(absent)],
+    compares: [modRevision(keys.user(record.id), stored.modRevision), ...addedKeys.map(absent)],
     then: [
-      put(keys.user(row.id), userCodec.encode(row)),
-      ...made.map((key) => put(key, idCodec.encode({ v: 1, id: row.id }))),
-      ...gone.map(remove),
+      put(keys.user(record.id), userCodec.encode(record)),
+      ...addedKeys.map((key) => put(key, idCodec.encode({ v: 1, id: record.id }))),
+      ...removedKeys.map(remove),
     ],
   };
 };
 
 const absent = (key: string): Compare => ({ kind: 'create-revision', key, equals: 0n });
-/** 0: the key does not exist. */
+/** Compares the mod revision of a key. A revision of 0 means that the key does not exist. */
 const modRevision = (key: string, equals: bigint): Compare => ({ kind: 'mod-revision', key, equals });
 const put = (key: string, value: Uint8Array, lease?: bigint): Op => ({
   kind: 'put',

@@ -1,20 +1,22 @@
+// Tests user administration with two in-process replicas that share one real etcd server.
+
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { Actor } from '../../../platform/rpc/actor';
 import { keys } from '../../../platform/store/keys';
 import {
-  callerAt,
-  change,
-  codeOf,
+  authenticateOn,
+  CLIENT_ORIGIN,
   createTestReplicas,
-  HERE,
-  HOST,
-  NEVER,
+  errorCodeOf,
+  LOCAL_ADMIN,
+  NEVER_ABORTED,
   PASSWORD,
+  requestBy,
   type TestReplica,
   type TestReplicas,
-  until,
-} from '../testing/two-replicas';
+  waitUntil,
+} from '../testing/test-replicas';
 
 let server: TestEtcd;
 let replicas: TestReplicas;
@@ -24,24 +26,24 @@ beforeAll(async () => {
 });
 afterAll(() => server?.stop());
 
-let one: TestReplica;
-let two: TestReplica;
+let replica1: TestReplica;
+let replica2: TestReplica;
 let ada: Actor;
 beforeEach(async () => {
-  one = await replicas.start('n1');
-  two = await replicas.start('n2');
-  ada = callerAt(one, (await replicas.setUp(one)).answer.accessToken);
+  replica1 = await replicas.start('n1');
+  replica2 = await replicas.start('n2');
+  ada = authenticateOn(replica1, (await replicas.setUp(replica1)).response.accessToken);
 });
 afterEach(() => replicas.clear());
 
-const make = (userName: string, role: 'viewer' | 'operator' | 'admin' = 'viewer') =>
-  one.room.users.create({ userName, role }, change(ada));
-const signIn = (at: TestReplica, userName: string, password: string) =>
-  at.room.session.signIn({ userName, password }, HERE, NEVER);
+const createUser = (userName: string, role: 'viewer' | 'operator' | 'admin' = 'viewer') =>
+  replica1.service.users.create({ userName, role }, requestBy(ada));
+const signIn = (replica: TestReplica, userName: string, password: string) =>
+  replica.service.session.signIn({ userName, password }, CLIENT_ORIGIN, NEVER_ABORTED);
 
-describe('a user', () => {
-  it('is made with a password that must be changed, and before that is told apart', async () => {
-    const { user, password } = await make('bob', 'operator');
+describe('user administration', () => {
+  it("creates a user with a temporary password, and flags the user's session until it is changed", async () => {
+    const { user, password } = await createUser('bob', 'operator');
     expect(user).toMatchObject({
       userName: 'bob',
       displayName: 'bob',
@@ -51,167 +53,186 @@ describe('a user', () => {
       createdBy: 'ada',
       hasPassword: true,
     });
-    const { answer } = await signIn(two, 'bob', password ?? '');
-    const bob = callerAt(two, answer.accessToken);
+    const { response } = await signIn(replica2, 'bob', password ?? '');
+    const bob = authenticateOn(replica2, response.accessToken);
     expect(bob.mustChangePassword).toBe(true);
-    await two.room.account.changePassword({ current: password ?? '', next: PASSWORD }, change(bob));
-    expect(callerAt(two, answer.accessToken).mustChangePassword).toBe(false);
+    await replica2.service.account.changePassword({ current: password ?? '', next: PASSWORD }, requestBy(bob));
+    expect(authenticateOn(replica2, response.accessToken).mustChangePassword).toBe(false);
   });
 
-  it('with a chosen password is answered without it', async () => {
-    const { password } = await one.room.users.create(
+  it('validates a supplied password and does not return it', async () => {
+    const { password } = await replica1.service.users.create(
       { userName: 'bob', role: 'viewer', password: PASSWORD },
-      change(ada),
+      requestBy(ada),
     );
     expect(password).toBeNull();
     expect(
-      await codeOf(() =>
-        one.room.users.create({ userName: 'eve', role: 'viewer', password: 'eve eve eve eve' }, change(ada)),
+      await errorCodeOf(() =>
+        replica1.service.users.create({ userName: 'eve', role: 'viewer', password: 'eve eve eve eve' }, requestBy(ada)),
       ),
     ).toBe('PASSWORD_REFUSED');
   });
 
-  it('has a name of its own, also when two are made at once; a repeated request makes none anew', async () => {
+  it('keeps usernames unique under concurrency, and returns the same user for a retry', async () => {
     const input = { userName: 'bob', role: 'viewer' as const };
-    const codes = await Promise.all([one, two].map(({ room }) => codeOf(() => room.users.create(input, change(ada)))));
+    const codes = await Promise.all(
+      [replica1, replica2].map(({ service }) => errorCodeOf(() => service.users.create(input, requestBy(ada)))),
+    );
     expect(codes.toSorted()).toEqual(['USER_NAME_TAKEN', null].toSorted());
     const eve = { userName: 'eve', role: 'admin' as const };
-    const first = await one.room.users.create(eve, change(ada, { key: 'k' }));
-    expect(await two.room.users.create(eve, change(ada, { key: 'k', isRepeat: true }))).toEqual(first);
-    expect((await one.room.users.list({ limit: 9 })).users.map(({ userName }) => userName)).toEqual([
+    const first = await replica1.service.users.create(eve, requestBy(ada, { key: 'k' }));
+    expect(await replica2.service.users.create(eve, requestBy(ada, { key: 'k', isRetry: true }))).toEqual(first);
+    expect((await replica1.service.users.list({ limit: 9 })).users.map(({ userName }) => userName)).toEqual([
       'ada',
       'bob',
       'eve',
     ]);
   });
 
-  it('is shown in pages, by name', async () => {
-    for (const name of ['cy', 'bo', 'di']) await make(name);
-    const first = await one.room.users.list({ limit: 3 });
+  it('paginates users by name', async () => {
+    for (const name of ['cy', 'bo', 'di']) await createUser(name);
+    const first = await replica1.service.users.list({ limit: 3 });
     expect(first.users.map(({ userName }) => userName)).toEqual(['ada', 'bo', 'cy']);
-    const second = await one.room.users.list({ limit: 3, cursor: first.nextCursor ?? '' });
+    const second = await replica1.service.users.list({ limit: 3, cursor: first.nextCursor ?? '' });
     expect(second.users.map(({ userName }) => userName)).toEqual(['di']);
     expect(second.nextCursor).toBeNull();
   });
 
-  it('is listed behind a cursor of this list alone: any other text is refused, for sessions and API tokens too', async () => {
+  it('rejects cursors of the wrong format for users, sessions and API tokens', async () => {
     for (const cursor of ['bo', 'name.', 'name.<b>', '9999999999999.x']) {
-      expect(await codeOf(() => one.room.users.list({ limit: 3, cursor }))).toBe('INVALID_INPUT');
+      expect(await errorCodeOf(() => replica1.service.users.list({ limit: 3, cursor }))).toBe('INVALID_INPUT');
     }
     for (const cursor of ['garbage', 'name.bo', '1.x']) {
-      expect(await codeOf(async () => one.room.sessions.list({ limit: 3, cursor, all: true }, ada))).toBe(
+      expect(await errorCodeOf(async () => replica1.service.sessions.list({ limit: 3, cursor, all: true }, ada))).toBe(
         'INVALID_INPUT',
       );
-      expect(await codeOf(async () => one.room.apiTokens.list({ limit: 3, cursor }, ada))).toBe('INVALID_INPUT');
+      expect(await errorCodeOf(async () => replica1.service.apiTokens.list({ limit: 3, cursor }, ada))).toBe(
+        'INVALID_INPUT',
+      );
     }
-    expect((await one.room.users.list({ limit: 3, cursor: 'name.zz' })).users).toEqual([]);
+    expect((await replica1.service.users.list({ limit: 3, cursor: 'name.zz' })).users).toEqual([]);
   });
 
-  it('is changed by whoever saw its present state, not by a stale form', async () => {
-    const { user } = await make('bob');
-    const changed = await one.room.users.update({ id: user.id, displayName: 'Bob', ifMatch: user.etag }, change(ada));
+  it('rejects an update or deletion with an outdated etag', async () => {
+    const { user } = await createUser('bob');
+    const changed = await replica1.service.users.update(
+      { id: user.id, displayName: 'Bob', ifMatch: user.etag },
+      requestBy(ada),
+    );
     expect(changed).toMatchObject({ displayName: 'Bob' });
     expect(changed.etag).not.toBe(user.etag);
     expect(
-      await codeOf(() => two.room.users.update({ id: user.id, role: 'admin', ifMatch: user.etag }, change(ada))),
+      await errorCodeOf(() =>
+        replica2.service.users.update({ id: user.id, role: 'admin', ifMatch: user.etag }, requestBy(ada)),
+      ),
     ).toBe('STALE_EDIT');
-    expect(await codeOf(() => two.room.users.remove({ id: user.id, ifMatch: user.etag }, change(ada)))).toBe(
-      'STALE_EDIT',
-    );
-    await until(() => two.room.users.get(user.id).etag === changed.etag);
     expect(
-      await two.room.users.update(
+      await errorCodeOf(() => replica2.service.users.remove({ id: user.id, ifMatch: user.etag }, requestBy(ada))),
+    ).toBe('STALE_EDIT');
+    await waitUntil(() => replica2.service.users.get(user.id).etag === changed.etag);
+    expect(
+      await replica2.service.users.update(
         { id: user.id, displayName: 'Bob', ifMatch: user.etag },
-        change(ada, { isRepeat: true }),
+        requestBy(ada, { isRetry: true }),
       ),
     ).toEqual(changed);
   });
 
-  it('does not look changed because somebody signed in', async () => {
-    const { user, password } = await make('bob');
-    await signIn(one, 'bob', password ?? '');
-    expect(one.room.users.get(user.id)).toMatchObject({ etag: user.etag, lastSignInAt: expect.any(String) });
+  it('does not change the etag when the user signs in', async () => {
+    const { user, password } = await createUser('bob');
+    await signIn(replica1, 'bob', password ?? '');
+    expect(replica1.service.users.get(user.id)).toMatchObject({ etag: user.etag, lastSignInAt: expect.any(String) });
   });
 
-  it('that is disabled is out everywhere, and in again once enabled, with a new sign-in', async () => {
-    const { user, password } = await make('bob');
-    const { cookie } = await signIn(two, 'bob', password ?? '');
-    await one.room.users.update({ id: user.id, isDisabled: true }, change(ada));
-    await until(() => two.room.authenticate.byCookie(cookie, HERE) === null);
-    await one.room.users.update({ id: user.id, isDisabled: false }, change(ada));
-    expect(two.room.authenticate.byCookie(cookie, HERE)).toBeNull();
-    expect(await codeOf(() => signIn(two, 'bob', password ?? ''))).toBeNull();
+  it('revokes the sessions of a disabled user, who must sign in again after being enabled', async () => {
+    const { user, password } = await createUser('bob');
+    const { cookie } = await signIn(replica2, 'bob', password ?? '');
+    await replica1.service.users.update({ id: user.id, isDisabled: true }, requestBy(ada));
+    await waitUntil(() => replica2.service.authenticate.byCookie(cookie, CLIENT_ORIGIN) === null);
+    await replica1.service.users.update({ id: user.id, isDisabled: false }, requestBy(ada));
+    expect(replica2.service.authenticate.byCookie(cookie, CLIENT_ORIGIN)).toBeNull();
+    expect(await errorCodeOf(() => signIn(replica2, 'bob', password ?? ''))).toBeNull();
   });
 
-  it('that is removed is out everywhere, and the name is free', async () => {
-    const { user, password } = await make('bob', 'admin');
-    const { cookie, answer } = await signIn(two, 'bob', password ?? '');
-    const made = await two.room.apiTokens.create(
+  it('invalidates the sessions and API tokens of a deleted user, and frees the username', async () => {
+    const { user, password } = await createUser('bob', 'admin');
+    const { cookie, response } = await signIn(replica2, 'bob', password ?? '');
+    const created = await replica2.service.apiTokens.create(
       { name: 'bob’s', role: 'viewer', ttl: null },
-      change(callerAt(two, answer.accessToken)),
+      requestBy(authenticateOn(replica2, response.accessToken)),
     );
-    await until(() => one.room.authenticate.byBearer(made.plaintext, HERE));
-    expect(await one.room.users.remove({ id: user.id }, change(ada))).toMatchObject({ userName: 'bob' });
-    await until(() => two.room.authenticate.byCookie(cookie, HERE) === null);
-    expect(two.room.authenticate.byBearer(made.plaintext, HERE)).toBeNull();
-    expect(two.room.apiTokens.list({ limit: 9 }, HOST).tokens).toMatchObject([{ id: made.token.id, state: 'revoked' }]);
+    await waitUntil(() => replica1.service.authenticate.byBearer(created.plaintext, CLIENT_ORIGIN));
+    expect(await replica1.service.users.remove({ id: user.id }, requestBy(ada))).toMatchObject({ userName: 'bob' });
+    await waitUntil(() => replica2.service.authenticate.byCookie(cookie, CLIENT_ORIGIN) === null);
+    expect(replica2.service.authenticate.byBearer(created.plaintext, CLIENT_ORIGIN)).toBeNull();
+    expect(replica2.service.apiTokens.list({ limit: 9 }, LOCAL_ADMIN).tokens).toMatchObject([
+      { id: created.token.id, state: 'revoked' },
+    ]);
     expect((await server.client.range({ prefix: keys.session('') })).kvs).toHaveLength(1);
-    expect(await codeOf(() => two.room.users.get(user.id))).toBe('NOT_FOUND');
-    expect(await codeOf(() => one.room.users.update({ id: user.id, role: 'viewer' }, change(ada)))).toBe('NOT_FOUND');
-    expect((await make('bob')).user.id).not.toBe(user.id);
+    expect(await errorCodeOf(() => replica2.service.users.get(user.id))).toBe('NOT_FOUND');
+    expect(
+      await errorCodeOf(() => replica1.service.users.update({ id: user.id, role: 'viewer' }, requestBy(ada))),
+    ).toBe('NOT_FOUND');
+    expect((await createUser('bob')).user.id).not.toBe(user.id);
   });
 
-  it('gets a new password from an administrator, shown once, and all sessions end', async () => {
-    const { user, password } = await make('bob');
-    const { cookie } = await signIn(two, 'bob', password ?? '');
-    const reset = await one.room.users.resetPassword(
+  it('resets a password idempotently and revokes all sessions', async () => {
+    const { user, password } = await createUser('bob');
+    const { cookie } = await signIn(replica2, 'bob', password ?? '');
+    const reset = await replica1.service.users.resetPassword(
       { id: user.id, disableTwoFactor: true },
-      change(HOST, { key: 'r' }),
+      requestBy(LOCAL_ADMIN, { key: 'r' }),
     );
     expect(
-      await two.room.users.resetPassword(
+      await replica2.service.users.resetPassword(
         { id: user.id, disableTwoFactor: true },
-        change(HOST, { key: 'r', isRepeat: true }),
+        requestBy(LOCAL_ADMIN, { key: 'r', isRetry: true }),
       ),
     ).toMatchObject({
       password: reset.password,
     });
-    await until(() => two.room.authenticate.byCookie(cookie, HERE) === null);
-    expect(await codeOf(() => signIn(one, 'bob', password ?? ''))).toBe('SIGN_IN_REFUSED');
-    expect((await signIn(one, 'bob', reset.password)).answer.user.mustChangePassword).toBe(true);
+    await waitUntil(() => replica2.service.authenticate.byCookie(cookie, CLIENT_ORIGIN) === null);
+    expect(await errorCodeOf(() => signIn(replica1, 'bob', password ?? ''))).toBe('SIGN_IN_REFUSED');
+    expect((await signIn(replica1, 'bob', reset.password)).response.user.mustChangePassword).toBe(true);
   });
 });
 
 describe('the last administrator', () => {
-  it('can be neither demoted, disabled nor removed', async () => {
+  it('cannot be demoted, disabled or deleted', async () => {
     const id = ada.id ?? '';
-    for (const work of [
-      () => one.room.users.update({ id, role: 'operator' }, change(ada)),
-      () => one.room.users.update({ id, isDisabled: true }, change(HOST)),
-      () => one.room.users.remove({ id }, change(HOST)),
+    for (const operation of [
+      () => replica1.service.users.update({ id, role: 'operator' }, requestBy(ada)),
+      () => replica1.service.users.update({ id, isDisabled: true }, requestBy(LOCAL_ADMIN)),
+      () => replica1.service.users.remove({ id }, requestBy(LOCAL_ADMIN)),
     ])
-      expect(await codeOf(work)).toBe('LAST_ADMIN');
-    expect(one.room.users.get(id)).toMatchObject({ role: 'admin', state: 'active' });
+      expect(await errorCodeOf(operation)).toBe('LAST_ADMIN');
+    expect(replica1.service.users.get(id)).toMatchObject({ role: 'admin', state: 'active' });
   });
 
-  it('stays one of two who demote each other, or leave, at the same moment', async () => {
+  it('is protected when two administrators are demoted or disabled concurrently', async () => {
     for (let round = 0; round < 5; round += 1) {
-      const { user: other } = await make(`bob${round}`, 'admin');
+      const { user: other } = await createUser(`bob${round}`, 'admin');
       const codes = await Promise.all([
-        codeOf(() => one.room.users.update({ id: other.id, role: 'viewer' }, change(ada))),
-        codeOf(() => two.room.users.update({ id: ada.id ?? '', isDisabled: true }, change(HOST))),
+        errorCodeOf(() => replica1.service.users.update({ id: other.id, role: 'viewer' }, requestBy(ada))),
+        errorCodeOf(() =>
+          replica2.service.users.update({ id: ada.id ?? '', isDisabled: true }, requestBy(LOCAL_ADMIN)),
+        ),
       ]);
       expect(codes.toSorted()).toEqual(['LAST_ADMIN', null].toSorted());
-      await two.room.users.update({ id: ada.id ?? '', isDisabled: false }, change(HOST));
-      await two.room.users.update({ id: other.id, role: 'viewer' }, change(HOST));
+      await replica2.service.users.update({ id: ada.id ?? '', isDisabled: false }, requestBy(LOCAL_ADMIN));
+      await replica2.service.users.update({ id: other.id, role: 'viewer' }, requestBy(LOCAL_ADMIN));
     }
   });
 
-  it('that is disabled does not count', async () => {
-    const { user } = await make('bob', 'admin');
-    await one.room.users.update({ id: user.id, isDisabled: true }, change(ada));
-    expect(await codeOf(() => one.room.users.remove({ id: ada.id ?? '' }, change(HOST)))).toBe('LAST_ADMIN');
-    await one.room.users.update({ id: user.id, isDisabled: false }, change(ada));
-    expect(await codeOf(() => one.room.users.remove({ id: ada.id ?? '' }, change(HOST)))).toBeNull();
+  it('is determined without counting disabled administrators', async () => {
+    const { user } = await createUser('bob', 'admin');
+    await replica1.service.users.update({ id: user.id, isDisabled: true }, requestBy(ada));
+    expect(await errorCodeOf(() => replica1.service.users.remove({ id: ada.id ?? '' }, requestBy(LOCAL_ADMIN)))).toBe(
+      'LAST_ADMIN',
+    );
+    await replica1.service.users.update({ id: user.id, isDisabled: false }, requestBy(ada));
+    expect(
+      await errorCodeOf(() => replica1.service.users.remove({ id: ada.id ?? '' }, requestBy(LOCAL_ADMIN))),
+    ).toBeNull();
   });
 });

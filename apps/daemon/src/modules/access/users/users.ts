@@ -1,23 +1,26 @@
-/** Users as administrators see them and help them. Making and changing them: edit-users.ts. */
-import { normalisePassword } from '@quorate/core/access/password';
+/**
+ * The user administration service: listing users, resetting passwords and unlocking accounts. `edit-users.ts`
+ * implements creating, updating and deleting users.
+ */
+import { normalizePassword } from '@quorate/core/access/password';
 import type { CreateUserInput, InitInput, UpdateUserInput, User } from '@quorate/core/api/access';
 import type { ActorChange } from '../../../platform/rpc/actor';
 import type { AccessView } from '../authentication/access-view';
 import { byUserName } from '../authentication/ordered-table';
-import { unlinked } from '../oidc/link-identity';
-import { saveWithNewEpoch } from '../sessions/end-sessions';
-import { isPauseOf, pauseIdOf, type Throttle } from '../sessions/throttle';
-import { createListing, describeUser, type PageEnd, type PageWish, pageOf } from './describe';
+import { withoutIdentityLink } from '../oidc/link-identity';
+import { saveWithNewEpoch } from '../sessions/revoke-sessions';
+import { getLockoutId, isLockoutIdOf, type Throttle } from '../sessions/throttle';
+import { createListing, describeUser, type PageInfo, type PageRequest, paginate } from './describe';
 import {
   createUser,
   type EditDeps,
+  getUser,
   removeUser,
   requireUnscoped,
-  showUser,
-  unknownUser,
   updateUser,
+  userNotFoundError,
 } from './edit-users';
-import { madePassword } from './new-user';
+import { deriveTemporaryPassword } from './new-user';
 import type { createSetup } from './setup';
 
 type UsersDeps = EditDeps & {
@@ -25,90 +28,113 @@ type UsersDeps = EditDeps & {
   readonly setup: Pick<ReturnType<typeof createSetup>, 'init'>;
 };
 
-export const createUsers = (deps: UsersDeps) => {
+/** Creates the service behind the user administration procedures. */
+export const createUsersService = (deps: UsersDeps) => {
   const { view } = deps;
-  const listed = createListing(deps, () => ({
+  const searchUsers = createListing(deps, () => ({
     rows: view.inOrder().users(),
-    textsOf: ({ value }) => [value.userName, value.displayName, value.role, value.id],
+    getSearchTexts: ({ value }) => [value.userName, value.displayName, value.role, value.id],
   }));
   return {
-    /** By user name. */
-    list: async (page: PageWish): Promise<{ users: User[] } & PageEnd> => {
-      const { rows, ...end } = pageOf(listed(page.search), page, {
+    /** Lists users, ordered by username. */
+    list: async (page: PageRequest): Promise<{ users: User[] } & PageInfo> => {
+      const { rows, ...pageInfo } = paginate(searchUsers(page.search), page, {
         ...byUserName,
-        keyOf: ({ value }) => byUserName.keyOf(value),
+        getKey: ({ value }) => byUserName.getKey(value),
       });
-      return { users: rows.map((user) => describeUser({ view, nowMs: deps.clock.now() }, user)), ...end };
+      return { users: rows.map((user) => describeUser({ view, nowMs: deps.clock.now() }, user)), ...pageInfo };
     },
-    /** Throws NOT_FOUND. */
-    get: (id: string): User => showUser(deps, id),
+    /**
+     * Returns a user from the view.
+     *
+     * @throws AppError `NOT_FOUND` if the user does not exist.
+     */
+    get: (id: string): User => getUser(deps, id),
     create: (input: CreateUserInput, change: ActorChange) => createUser(deps, input, change),
     update: (input: UpdateUserInput, change: ActorChange) => updateUser(deps, input, change),
     remove: (input: { id: string; ifMatch?: string | undefined }, change: ActorChange) =>
       removeUser(deps, input, change),
 
-    /** Also opens a paused account, removes passkeys and ends a link to the identity provider. Throws NOT_FOUND. A repeated request shows the password it gave. */
+    /**
+     * Sets a temporary password and revokes all sessions. Also unlocks the account, deletes its passkeys and removes a
+     * link to the identity provider. A retry returns the same password.
+     *
+     * @throws AppError `NOT_FOUND`, or `FORBIDDEN` for a scoped API token if the user is not a viewer.
+     */
     resetPassword: async (
       input: { id: string; disableTwoFactor: boolean },
-      { actor, once, signal }: ActorChange,
+      { actor, idempotency, signal }: ActorChange,
     ): Promise<{ user: User; password: string }> => {
-      const password = madePassword(once.seed('reset password'));
-      const resetTag = once.seed('reset tag').subarray(0, 8).toString('hex');
-      const hash = await deps.hasher.hash(normalisePassword(password));
+      const password = deriveTemporaryPassword(idempotency.seed('reset password'));
+      const resetTag = idempotency.seed('reset tag').subarray(0, 8).toString('hex');
+      const hash = await deps.hasher.hash(normalizePassword(password));
       for (;;) {
         const stored = await deps.users.get(input.id, signal);
-        if (!stored) throw unknownUser(input.id);
+        if (!stored) throw userNotFoundError(input.id);
         requireUnscoped(actor, stored.user.value.role);
         const before = stored.credentials.value;
-        if (before.resetTag === resetTag) return { user: showUser(deps, input.id, stored.user), password };
-        const second = input.disableTwoFactor ? { secondFactor: null, pending: null } : {};
+        if (before.resetTag === resetTag) return { user: getUser(deps, input.id, stored.user), password };
+        const twoFactorReset = input.disableTwoFactor ? { secondFactor: null, pending: null } : {};
         const credentials = {
           ...before,
-          ...second,
+          ...twoFactorReset,
           password: hash,
           mustChangePassword: true,
           resetTag,
           passkeys: undefined,
         };
-        // Whoever had the old password may have added a passkey, or linked an identity of their own, with it.
-        const row = stored.user.value;
-        const user = row.linkedAtMs === undefined ? undefined : { stored: stored.user, row: unlinked(row) };
+        // Anyone who knew the old password could have used it to register a passkey or to link an identity.
+        const record = stored.user.value;
+        const user =
+          record.linkedAtMs === undefined ? undefined : { stored: stored.user, record: withoutIdentityLink(record) };
         if (
           (await saveWithNewEpoch(deps, { stored: stored.credentials, credentials, keep: null, user }, signal)) === null
         )
           continue;
-        await deps.throttle.unlock(pausesOf(view, stored.user.value.userName), signal);
-        return { user: showUser(deps, input.id, stored.user), password };
+        await deps.throttle.unlock(listLockoutIds(view, stored.user.value.userName), signal);
+        return { user: getUser(deps, input.id, stored.user), password };
       }
     },
 
-    /** Throws NOT_FOUND. Unlocking an open account is no error. */
+    /**
+     * Clears the lockout after failed sign-ins. Succeeds if the account is not locked.
+     *
+     * @throws AppError `NOT_FOUND` if the user does not exist.
+     */
     unlock: async (id: string, { signal }: ActorChange): Promise<User> => {
       const stored = await deps.users.get(id, signal);
-      if (!stored) throw unknownUser(id);
-      await deps.throttle.unlock(pausesOf(view, stored.user.value.userName), signal);
+      if (!stored) throw userNotFoundError(id);
+      await deps.throttle.unlock(listLockoutIds(view, stored.user.value.userName), signal);
       return {
-        ...showUser(deps, id, stored.user),
+        ...getUser(deps, id, stored.user),
         ...(stored.user.value.isDisabled ? {} : { state: 'active' as const }),
         lockedUntil: null,
       };
     },
 
-    /** Throws SETUP_DONE, PASSWORD_REFUSED. */
-    init: async (input: InitInput, { once, signal }: ActorChange): Promise<{ user: User; password: string | null }> => {
-      const made = input.password === undefined ? madePassword(once.seed('user password')) : null;
-      const password = input.password ?? made ?? '';
+    /**
+     * Creates the first administrator. Generates and returns a temporary password if the input has none.
+     *
+     * @throws AppError `SETUP_DONE` or `PASSWORD_REFUSED`.
+     */
+    init: async (
+      input: InitInput,
+      { idempotency, signal }: ActorChange,
+    ): Promise<{ user: User; password: string | null }> => {
+      const generatedPassword =
+        input.password === undefined ? deriveTemporaryPassword(idempotency.seed('user password')) : null;
+      const password = input.password ?? generatedPassword ?? '';
       const { userName, displayName } = input;
       const id = await deps.setup.init(
-        { userName, displayName, password, mustChange: made !== null, seed: once.seed('user id') },
+        { userName, displayName, password, mustChange: generatedPassword !== null, seed: idempotency.seed('user id') },
         signal,
       );
       const stored = await deps.users.get(id, signal);
-      return { user: showUser(deps, id, stored?.user), password: made };
+      return { user: getUser(deps, id, stored?.user), password: generatedPassword };
     },
   };
 };
 
-const pausesOf = (view: AccessView, userName: string): string[] => [
-  ...new Set([pauseIdOf(userName), ...[...view.pauses().keys()].filter((id) => isPauseOf(id, userName))]),
+const listLockoutIds = (view: AccessView, userName: string): string[] => [
+  ...new Set([getLockoutId(userName), ...[...view.lockouts().keys()].filter((id) => isLockoutIdOf(id, userName))]),
 ];

@@ -1,6 +1,7 @@
 /**
- * Looks into snapshots: records by kind and one by one, what differs from the live store or another snapshot, and which snapshot still has a record.
- * Reads, and never writes; a snapshot that lies on another replica is named, not fetched.
+ * Read-only access to the contents of cluster backups. The service lists and shows records, compares a backup with the
+ * live store or another backup, and finds the latest backup that contains a record. A backup that exists only on other
+ * replicas is not downloaded: the error names those replicas.
  */
 import type {
   CompareRecordInput,
@@ -17,82 +18,89 @@ import type {
   ShowRecordOutput,
 } from '@quorate/core/api/browse';
 import { compareFields } from '@quorate/core/browse/compare-fields';
-import { familyOf, isInternal, kindOf } from '@quorate/core/browse/kinds';
+import { getRecordFamily, getRecordKind, isInternalKind } from '@quorate/core/browse/kinds';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { KeyValue } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import { countKinds } from '../../../platform/store/key-families';
 import type { RecordCheck } from '../../../platform/store/record-decoders';
-import { pathOf, walkRecords } from '../../../platform/store/walk-records';
-import { describeRecord, headOf, hiddenChange, readValue } from './describe-record';
-import { parseDiffCursor, writeDiffCursor } from './diff-cursor';
+import { keyToPath, walkRecords } from '../../../platform/store/walk-records';
+import { describeRecord, readValue, redactChange, toRecordHead } from './describe-record';
+import { formatDiffCursor, parseDiffCursor } from './diff-cursor';
 import { diffSides } from './diff-sides';
-import type { SnapshotFile } from './opened-snapshots';
 import {
+  describeSide,
   LIVE,
-  openedSide,
   type ReadableSide,
   readRecord,
+  requireSide,
   type SidesDeps,
-  shownSide,
   withSide,
   withSides,
 } from './sides';
+import type { SnapshotFile } from './snapshot-pool';
 
 export type BrowseDeps = SidesDeps & {
   readonly clock: Clock;
-  readonly formProblemOf: RecordCheck;
-  /** Names of all snapshots that any replica has, newest first. */
+  readonly validateRecord: RecordCheck;
+  /** Returns the names of the backups on all replicas, newest first. */
   readonly names: (signal: AbortSignal) => Promise<readonly string[]>;
-  /** What is known of a file without opening it: its records by kind; null: nothing. */
-  readonly counted: (
+  /** Returns the record counts by kind that are known without opening the file, or null if there are none. */
+  readonly readCachedCounts: (
     file: string,
   ) => Promise<{ readonly revision: string; readonly kinds: Readonly<Record<string, number>> } | null>;
 };
 
-/** How long a list of kinds waits for their sizes, which a small snapshot has by then. */
-const SIZES_MS = 300;
+/** How long a request for the kinds waits for their sizes. This is long enough to measure a small backup. */
+const SIZES_WAIT_MS = 300;
 
-export type Browse = ReturnType<typeof createBrowse>;
+export type BrowseService = ReturnType<typeof createBrowseService>;
 
-export const createBrowse = (deps: BrowseDeps) => {
-  /** By the etcd of an open snapshot: they go together. */
-  const measured = new WeakMap<object, Promise<ReadonlyMap<string, KindSizes> | null>>();
-  const sizesOf = (side: ReadableSide) => {
-    const known = measured.get(side.etcd) ?? measureKinds(side, new AbortController().signal).catch(() => null);
-    measured.set(side.etcd, known);
-    return known;
+/** Creates the service for browsing and comparing cluster backups. */
+export const createBrowseService = (deps: BrowseDeps) => {
+  /** The sizes are cached by the etcd client of an open backup, so they are released when the backup is closed. */
+  const sizeCache = new WeakMap<object, Promise<ReadonlyMap<string, KindSizes> | null>>();
+  const getSizes = (side: ReadableSide) => {
+    const measurement = sizeCache.get(side.etcd) ?? measureKinds(side, new AbortController().signal).catch(() => null);
+    sizeCache.set(side.etcd, measurement);
+    return measurement;
   };
-  const within = { clock: deps.clock };
-  const openSoon = createOpenSoon(deps);
-  /** The first look need not wait until the snapshot is open, where its records were counted before. */
-  const atOnce = async (name: string, signal: AbortSignal): Promise<ListRecordKindsOutput | null> => {
+  const timing = { clock: deps.clock };
+  const openInBackground = createBackgroundOpener(deps);
+  /**
+   * Answers from the cached counts and opens the backup in the background. Returns null if the backup is already open,
+   * is not local, or has no cached counts.
+   */
+  const listKindsFromCache = async (name: string, signal: AbortSignal): Promise<ListRecordKindsOutput | null> => {
     const { file } = await deps.find(name, signal);
-    const counted = file === null || deps.opened.isOpen(file) ? null : await deps.counted(file);
-    if (counted === null || file === null) return null;
-    openSoon({ name, file });
+    const cached = file === null || deps.snapshotPool.isOpen(file) ? null : await deps.readCachedCounts(file);
+    if (cached === null || file === null) return null;
+    openInBackground({ name, file });
     return {
-      snapshot: { name, revision: counted.revision },
-      kinds: Object.entries(counted.kinds).map(([kind, records]) => shownKind(kind, { records, bytes: null })),
+      snapshot: { name, revision: cached.revision },
+      kinds: Object.entries(cached.kinds).map(([kind, records]) => toRecordKind(kind, { records, bytes: null })),
     };
   };
 
   return {
     kinds: async (name: string, signal: AbortSignal): Promise<ListRecordKindsOutput> =>
-      (await atOnce(name, signal)) ??
+      (await listKindsFromCache(name, signal)) ??
       withSide(deps, { name, signal }, async (side) => {
-        const sizes = await Promise.race([sizesOf(side), deps.clock.sleep(SIZES_MS, signal).then(() => null)]);
+        const sizes = await Promise.race([getSizes(side), deps.clock.sleep(SIZES_WAIT_MS, signal).then(() => null)]);
         const counts = await countKinds(side.etcd, side.revision, signal);
         const kinds = [...counts].map(([kind, records]) =>
-          shownKind(kind, { records, bytes: sizes?.get(kind)?.bytes ?? null }),
+          toRecordKind(kind, { records, bytes: sizes?.get(kind)?.bytes ?? null }),
         );
-        return { snapshot: shownSide(side), kinds };
+        return { snapshot: describeSide(side), kinds };
       }),
 
-    list: ({ name, ...wish }: ListRecordsInput, signal: AbortSignal): Promise<ListRecordsOutput> =>
-      withSide(deps, { name, signal }, (side) => listRecords(side, wish, { ...within, signal })),
+    list: ({ name, ...options }: ListRecordsInput, signal: AbortSignal): Promise<ListRecordsOutput> =>
+      withSide(deps, { name, signal }, (side) => listRecords(side, options, { ...timing, signal })),
 
-    /** Throws NOT_FOUND when it is not there. */
+    /**
+     * Returns one record.
+     * @throws AppError `NOT_FOUND` if the record does not exist.
+     */
     show: (
       { name, path }: { name: string; path: string },
       options: { secrets: boolean; signal: AbortSignal },
@@ -104,88 +112,96 @@ export const createBrowse = (deps: BrowseDeps) => {
             message: `record ${path} does not exist in ${name}`,
             data: { name, path },
           });
-        return { snapshot: shownSide(side), record: describeRecord(kv, options, deps.formProblemOf) };
+        return { snapshot: describeSide(side), record: describeRecord(kv, options, deps.validateRecord) };
       }),
 
     diff: async (
-      { name, against, cursor, ...wish }: DiffSnapshotInput,
+      { name, against, cursor, ...options }: DiffSnapshotInput,
       signal: AbortSignal,
     ): Promise<DiffSnapshotOutput> => {
-      const askedAt = deps.clock.monotonic();
+      const requestedAtMs = deps.clock.monotonic();
       const { after, liveRevision } = parseDiffCursor(cursor, against === LIVE);
-      return withSides(deps, { names: [name, against], liveRevision, signal }, async ([before, other]) => {
-        const sides = bothOf(before, other);
-        const { last, ...found } = await diffSides(sides, { ...wish, after }, { ...within, askedAt, signal }).catch(
-          explainCompacted,
-        );
+      return withSides(deps, { names: [name, against], liveRevision, signal }, async ([beforeSide, afterSide]) => {
+        const sides = requireBothSides(beforeSide, afterSide);
+        const { last, ...page } = await diffSides(
+          sides,
+          { ...options, after },
+          { ...timing, requestedAtMs, signal },
+        ).catch(rethrowAsExpired);
         const nextCursor =
           last === null
             ? null
-            : writeDiffCursor({ after: last, liveRevision: against === LIVE ? sides[1].revision : null });
-        return { before: shownSide(sides[0]), after: shownSide(sides[1]), ...found, nextCursor };
+            : formatDiffCursor({ after: last, liveRevision: against === LIVE ? sides[1].revision : null });
+        return { before: describeSide(sides[0]), after: describeSide(sides[1]), ...page, nextCursor };
       });
     },
 
-    /** Throws NOT_FOUND when neither has it. */
+    /**
+     * Compares the fields of one record.
+     * @throws AppError `NOT_FOUND` if neither side has the record.
+     */
     compare: ({ name, against, path }: CompareRecordInput, signal: AbortSignal): Promise<CompareRecordOutput> =>
       withSides(deps, { names: [name, against], signal }, async ([before, after]) => {
-        const sides = bothOf(before, after);
-        const [one, other] = await Promise.all([
+        const sides = requireBothSides(before, after);
+        const [beforeRecord, afterRecord] = await Promise.all([
           readRecord(sides[0], path, signal),
           readRecord(sides[1], path, signal),
         ]);
-        if (one === null && other === null)
+        if (beforeRecord === null && afterRecord === null)
           throw new AppError('NOT_FOUND', {
             message: `record ${path} does not exist in ${name} or ${against}`,
             data: { path },
           });
         return {
-          before: shownSide(sides[0]),
-          after: shownSide(sides[1]),
-          ...compareRecords(one, other, deps.formProblemOf),
+          before: describeSide(sides[0]),
+          after: describeSide(sides[1]),
+          ...compareRecords(beforeRecord, afterRecord, deps.validateRecord),
         };
       }),
 
-    lastSeen: (input: LastSeenInput, signal: AbortSignal): Promise<LastSeenOutput> => lastSeen(deps, input, signal),
+    lastSeen: (input: LastSeenInput, signal: AbortSignal): Promise<LastSeenOutput> => findLastSeen(deps, input, signal),
   };
 };
 
-/** Opens what was looked at, for what is asked next. Why that failed is told to whoever looks again. */
-const createOpenSoon = (deps: SidesDeps) => {
+/**
+ * Creates a function that opens a backup in the background for later requests. If opening fails, the next call for that
+ * backup throws the error.
+ */
+const createBackgroundOpener = (deps: SidesDeps) => {
   const failures = new Map<string, unknown>();
-  const underWay = new Set<string>();
+  const opening = new Set<string>();
   return ({ name, file }: SnapshotFile): void => {
     const failure = failures.get(file);
     failures.delete(file);
     if (failure !== undefined) throw failure;
-    if (underWay.has(file)) return;
-    underWay.add(file);
+    if (opening.has(file)) return;
+    opening.add(file);
     withSide(deps, { name, signal: new AbortController().signal }, async () => undefined)
       .catch((error: unknown) => failures.set(file, error))
-      .finally(() => underWay.delete(file));
+      .finally(() => opening.delete(file));
   };
 };
 
-const bothOf = (
+const requireBothSides = (
   before: ReadableSide | undefined,
   after: ReadableSide | undefined,
-): readonly [ReadableSide, ReadableSide] => [openedSide(before), openedSide(after)];
+): readonly [ReadableSide, ReadableSide] => [requireSide(before), requireSide(after)];
 
-/** Secrets that differ are told by name, as redacted on both sides. */
+/** Compares two versions of a record. A secret that differs is listed by name, with both values redacted. */
 const compareRecords = (
   before: KeyValue | null,
   after: KeyValue | null,
   formProblemOf: RecordCheck,
 ): Pick<CompareRecordOutput, 'records' | 'fields'> => {
-  const shown = (kv: KeyValue | null) => kv && describeRecord(kv, { secrets: false }, formProblemOf);
-  const records = { before: shown(before), after: shown(after) };
+  const describe = (kv: KeyValue | null) => kv && describeRecord(kv, { secrets: false }, formProblemOf);
+  const records = { before: describe(before), after: describe(after) };
   const raw = (kv: KeyValue | null) => (kv === null ? undefined : readValue(kv.value).value);
   const path = records.before?.path ?? records.after?.path ?? '';
-  return { records, fields: compareFields(raw(before), raw(after)).map((change) => hiddenChange(path, change)) };
+  return { records, fields: compareFields(raw(before), raw(after)).map((change) => redactChange(path, change)) };
 };
 
-/** The live store forgets its history after an hour. */
-const explainCompacted = (error: unknown): never => {
+/** Converts etcd's compaction error to `STALE_EDIT`. The live store keeps its history for one hour. */
+const rethrowAsExpired = (error: unknown): never => {
   if (isAppError(error) && error.data.etcd === 'compacted')
     throw new AppError('STALE_EDIT', {
       message: 'this comparison has expired, because etcd has compacted the revision at which it started',
@@ -197,12 +213,12 @@ const explainCompacted = (error: unknown): never => {
 
 type KindSizes = { readonly records: number; readonly bytes: number };
 
-/** Reads everything once and adds it up by kind; a page of records is all that it holds. */
+/** Adds up the number and size of the records by kind. Only one page of records is in memory at a time. */
 const measureKinds = async (side: ReadableSide, signal: AbortSignal): Promise<ReadonlyMap<string, KindSizes>> => {
   const kinds = new Map<string, { records: number; bytes: number }>();
   for await (const page of walkRecords(side.etcd, { prefix: '', revision: side.revision }, signal)) {
     for (const { key, value } of page) {
-      const kind = kindOf(pathOf(key));
+      const kind = getRecordKind(keyToPath(key));
       const sizes = kinds.get(kind) ?? { records: 0, bytes: 0 };
       kinds.set(kind, sizes);
       sizes.records += 1;
@@ -212,84 +228,87 @@ const measureKinds = async (side: ReadableSide, signal: AbortSignal): Promise<Re
   return kinds;
 };
 
-/** Kinds as they are listed. */
-const shownKind = (kind: string, sizes: { readonly records: number; readonly bytes: number | null }): RecordKind => ({
+/** Builds the API's description of a kind. */
+const toRecordKind = (
+  kind: string,
+  sizes: { readonly records: number; readonly bytes: number | null },
+): RecordKind => ({
   kind,
-  family: familyOf(kind === 'other' ? 'other:' : kind),
+  family: getRecordFamily(kind === 'other' ? 'other:' : kind),
   ...sizes,
-  isInternal: isInternal(kind),
+  isInternal: isInternalKind(kind),
 });
 
-/** A search that finds little answers with what it has, and where to go on, before its caller loses patience. */
-const SEARCH_MS = 2_000;
+/** The time limit of a search. After it, the search returns the results so far and a cursor. */
+const SEARCH_TIME_LIMIT_MS = 2_000;
 
-/** Records below a prefix in the order of their keys. The cursor is the path of the record that was looked at last. */
+/** Lists the records under a prefix in key order. The cursor is the path of the last record that was examined. */
 const listRecords = async (
   side: ReadableSide,
   { prefix, text, limit, cursor }: Omit<ListRecordsInput, 'name'>,
   { clock, signal }: { readonly clock: Pick<Clock, 'monotonic'>; readonly signal: AbortSignal },
 ): Promise<ListRecordsOutput> => {
-  const until = clock.monotonic() + SEARCH_MS;
+  const deadline = clock.monotonic() + SEARCH_TIME_LIMIT_MS;
   const records: RecordHead[] = [];
   let searched = 0;
-  const end = (nextCursor: string | null): ListRecordsOutput => ({
-    snapshot: shownSide(side),
+  const toOutput = (nextCursor: string | null): ListRecordsOutput => ({
+    snapshot: describeSide(side),
     records,
     searched,
     nextCursor,
   });
   for await (const page of walkRecords(side.etcd, { prefix, after: cursor, revision: side.revision }, signal)) {
     for (const kv of page) {
-      const path = pathOf(kv.key);
+      const path = keyToPath(kv.key);
       searched += 1;
-      if (text === undefined || path.includes(text)) records.push(headOf(kv));
-      if (records.length >= limit) return end(path);
+      if (text === undefined || path.includes(text)) records.push(toRecordHead(kv));
+      if (records.length >= limit) return toOutput(path);
     }
     const last = page.at(-1);
-    if (last !== undefined && clock.monotonic() > until) return end(pathOf(last.key));
+    if (last !== undefined && clock.monotonic() > deadline) return toOutput(keyToPath(last.key));
   }
-  return end(null);
+  return toOutput(null);
 };
 
 type Outcome = LastSeenOutput['searched'][number]['outcome'];
 
 /**
- * From the named snapshot back to older ones, one by one: a record may have come and gone more than once, so that halving the list would find some
- * other one. Stops at the first that has it.
+ * Finds the latest backup that contains a record, starting at the named backup. The search is linear, because a record
+ * may have been created and deleted several times, so a binary search could return the wrong backup.
  */
-const lastSeen = async (
+const findLastSeen = async (
   deps: SidesDeps & { readonly names: (signal: AbortSignal) => Promise<readonly string[]> },
   { name, path, limit }: LastSeenInput,
   signal: AbortSignal,
 ): Promise<LastSeenOutput> => {
-  const older = (await deps.names(signal)).filter((one) => one <= name);
+  const older = (await deps.names(signal)).filter((candidate) => candidate <= name);
   const searched: LastSeenOutput['searched'] = [];
-  let opened = 0;
-  for (const [at, one] of older.entries()) {
-    const nextName = older[at + 1] ?? null;
-    const look = await lookInto(deps, { name: one, path }, signal);
-    searched.push({ name: one, outcome: look.outcome });
-    if (look.record !== null) return { found: { name: one, record: look.record }, searched, nextName };
-    if (look.outcome !== 'elsewhere') opened += 1;
-    if (opened >= limit) return { found: null, searched, nextName };
+  let openedCount = 0;
+  for (const [index, candidate] of older.entries()) {
+    const nextName = older[index + 1] ?? null;
+    const result = await searchSnapshot(deps, { name: candidate, path }, signal);
+    searched.push({ name: candidate, outcome: result.outcome });
+    if (result.record !== null) return { found: { name: candidate, record: result.record }, searched, nextName };
+    if (result.outcome !== 'elsewhere') openedCount += 1;
+    if (openedCount >= limit) return { found: null, searched, nextName };
   }
   return { found: null, searched, nextName: null };
 };
 
-const lookInto = async (
+const searchSnapshot = async (
   deps: SidesDeps,
   { name, path }: { readonly name: string; readonly path: string },
   signal: AbortSignal,
 ) => {
-  const none = (outcome: Outcome) => ({ outcome, record: null });
+  const notFound = (outcome: Outcome) => ({ outcome, record: null });
   try {
     return await withSides(deps, { names: [name], signal }, async ([side]) => {
       const kv = side === undefined ? null : await readRecord(side, path, signal);
-      return kv === null ? none('not-there') : { outcome: 'there' as const, record: headOf(kv) };
+      return kv === null ? notFound('not-there') : { outcome: 'there' as const, record: toRecordHead(kv) };
     });
   } catch (error) {
-    if (isAppError(error, 'SNAPSHOT_NOT_LOCAL') || isAppError(error, 'NOT_FOUND')) return none('elsewhere');
-    if (isAppError(error, 'SNAPSHOT_CORRUPT')) return none('broken');
+    if (isAppError(error, 'SNAPSHOT_NOT_LOCAL') || isAppError(error, 'NOT_FOUND')) return notFound('elsewhere');
+    if (isAppError(error, 'SNAPSHOT_CORRUPT')) return notFound('broken');
     throw error;
   }
 };

@@ -1,19 +1,21 @@
+// Converts etcd records to the form that the backup browser shows, and redacts their secrets.
+
 import type { RecordHead, SnapshotRecord } from '@quorate/core/api/browse';
-import { isTooDeep, tooDeep } from '@quorate/core/api/depth';
+import { createTooDeepError, isTooDeep } from '@quorate/core/api/depth';
 import { type Json, JsonSchema } from '@quorate/core/api/json';
 import type { FieldChange } from '@quorate/core/browse/compare-fields';
-import { kindOf } from '@quorate/core/browse/kinds';
+import { getRecordKind } from '@quorate/core/browse/kinds';
 import { isHiddenKind, REDACTED, redactRecord } from '@quorate/core/browse/redact';
 import type { KeyValue } from '@quorate/etcd/api';
 import type { RecordCheck } from '../../../platform/store/record-decoders';
-import { pathOf } from '../../../platform/store/walk-records';
+import { keyToPath } from '../../../platform/store/walk-records';
 
-/** What is told of a record without its value. */
-export const headOf = (kv: KeyValue): RecordHead => {
-  const path = pathOf(kv.key);
+/** Returns a record's metadata without its value. */
+export const toRecordHead = (kv: KeyValue): RecordHead => {
+  const path = keyToPath(kv.key);
   return {
     path,
-    kind: kindOf(path),
+    kind: getRecordKind(path),
     sizeBytes: kv.value.length,
     createRevision: String(kv.createRevision),
     modRevision: String(kv.modRevision),
@@ -21,39 +23,42 @@ export const headOf = (kv: KeyValue): RecordHead => {
   };
 };
 
-/** The record as it is shown; with `secrets` nothing is left out. */
+/** Returns a record with its decoded value. Secrets are redacted unless `secrets` is true. */
 export const describeRecord = (
   kv: KeyValue,
   { secrets }: { readonly secrets: boolean },
-  formProblemOf: RecordCheck,
+  validateRecord: RecordCheck,
 ): SnapshotRecord => {
-  const head = headOf(kv);
-  const problem = formProblemOf(kv);
+  const head = toRecordHead(kv);
+  const problem = validateRecord(kv);
   const { form, value } = readValue(kv.value);
   if (secrets) return { ...head, form, value, problem, isRedacted: false };
-  // Without its fields nobody can tell what of it is secret.
+  // Hide the entire value, because without known fields it is impossible to tell which parts are secret.
   if (isHiddenKind(head.path) || (form !== 'json' && problem !== null))
     return { ...head, form: 'hidden', value: REDACTED, problem, isRedacted: true };
-  const shown = asJson(redactRecord(head.path, value));
-  return { ...head, form, value: shown, problem, isRedacted: JSON.stringify(shown) !== JSON.stringify(value) };
+  const redacted = asJson(redactRecord(head.path, value));
+  return { ...head, form, value: redacted, problem, isRedacted: JSON.stringify(redacted) !== JSON.stringify(value) };
 };
 
-/** A field that differs, as it is shown: of a secret, that it differs. */
-export const hiddenChange = (
+/** Redacts both values of a changed field, so that a secret is only reported as changed. */
+export const redactChange = (
   path: string,
   { field, before, after }: FieldChange,
 ): { field: string; before?: Json; after?: Json } => {
-  // A whole record that is no JSON, or none that is read.
-  const shown = (value: unknown) =>
+  // A string in place of the whole record means that the record is not readable JSON, so it is hidden entirely.
+  const redact = (value: unknown) =>
     field === '' && typeof value === 'string' ? REDACTED : asJson(redactRecord(path, value, field));
   return {
     field,
-    ...(before === undefined ? {} : { before: shown(before) }),
-    ...(after === undefined ? {} : { after: shown(after) }),
+    ...(before === undefined ? {} : { before: redact(before) }),
+    ...(after === undefined ? {} : { after: redact(after) }),
   };
 };
 
-/** The value in its simplest form; without secrets nothing is left out of it, so it is never shown as it is. */
+/**
+ * Decodes a value as JSON, as UTF-8 text, or else as base64. The result is not redacted, so the caller must redact it
+ * before showing it.
+ */
 export const readValue = (bytes: Uint8Array): { readonly form: 'json' | 'text' | 'binary'; readonly value: Json } => {
   try {
     const text = new TextDecoder('utf-8', { fatal: true }).decode(bytes);
@@ -65,7 +70,7 @@ export const readValue = (bytes: Uint8Array): { readonly form: 'json' | 'text' |
 };
 
 const asJson = (value: unknown): Json => {
-  if (isTooDeep(value)) throw tooDeep();
+  if (isTooDeep(value)) throw createTooDeepError();
   return JsonSchema.parse(value);
 };
 

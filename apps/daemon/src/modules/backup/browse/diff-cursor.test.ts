@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import { parseDiffCursor, writeDiffCursor } from './diff-cursor';
+import { formatDiffCursor, parseDiffCursor } from './diff-cursor';
 
-describe('the cursor of a comparison', () => {
-  it('names the record and, of the live store, the revision', () => {
-    for (const place of [
+describe('the diff cursor', () => {
+  it('round-trips the path and the live revision', () => {
+    for (const position of [
       { after: 'access/users/u.1', liveRevision: 12n },
       { after: 'other:/a.b\n', liveRevision: null },
     ])
-      expect(parseDiffCursor(writeDiffCursor(place), place.liveRevision !== null)).toEqual(place);
+      expect(parseDiffCursor(formatDiffCursor(position), position.liveRevision !== null)).toEqual(position);
     expect(parseDiffCursor(undefined, true)).toEqual({ after: undefined, liveRevision: null });
   });
 
@@ -18,7 +18,7 @@ describe('the cursor of a comparison', () => {
     ['12.x', false],
     ['12.', true],
     ['-1.x', true],
-  ])('is refused when it belongs to another comparison: %s', (cursor, isLive) => {
+  ])('rejects a cursor that is malformed or belongs to another kind of comparison: %s', (cursor, isLive) => {
     expect(() => parseDiffCursor(cursor, isLive)).toThrow(expect.objectContaining({ code: 'INVALID_INPUT' }));
   });
 });

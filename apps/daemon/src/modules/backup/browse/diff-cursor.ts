@@ -1,10 +1,13 @@
-/** Where a comparison goes on: behind a record, and against the live store as it was when it began. */
+/**
+ * The pagination cursor of a backup comparison. It holds the last path that was compared and, for a comparison with the
+ * live store, the revision of the first page.
+ */
 import { AppError } from '@quorate/core/errors/app-error';
 
-export type DiffPlace = { readonly after: string | undefined; readonly liveRevision: bigint | null };
+export type DiffPosition = { readonly after: string | undefined; readonly liveRevision: bigint | null };
 
-/** "<revision>.<path>", without revision between snapshots: ".<path>". */
-export const writeDiffCursor = ({
+/** Formats the cursor as `<revision>.<path>`, or as `.<path>` for a comparison of two backups. */
+export const formatDiffCursor = ({
   after,
   liveRevision,
 }: {
@@ -12,8 +15,12 @@ export const writeDiffCursor = ({
   readonly liveRevision: bigint | null;
 }): string => `${liveRevision ?? ''}.${after}`;
 
-/** Throws INVALID_INPUT. */
-export const parseDiffCursor = (cursor: string | undefined, isLive: boolean): DiffPlace => {
+/**
+ * Parses a cursor. An undefined cursor means the first page.
+ *
+ * @throws AppError `INVALID_INPUT` if the cursor is malformed or does not match `isLive`.
+ */
+export const parseDiffCursor = (cursor: string | undefined, isLive: boolean): DiffPosition => {
   if (cursor === undefined) return { after: undefined, liveRevision: null };
   const [, revision, after] = /^([0-9]{0,19})\.([\s\S]+)$/.exec(cursor) ?? [];
   if (after === undefined || (revision !== '') !== isLive)

@@ -1,3 +1,5 @@
+// The API procedures for browsing the records in a cluster backup and comparing them with the current state.
+
 import {
   CompareRecordInputSchema,
   CompareRecordOutputSchema,
@@ -14,15 +16,18 @@ import {
 } from '@quorate/core/api/browse';
 import { t } from '../../../platform/rpc/init';
 import { adminProcedure, operatorProcedure } from '../../../platform/rpc/procedures';
-import type { Browse } from './browse';
+import type { BrowseService } from './browse';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
-    readonly browse: Browse;
+    readonly browse: BrowseService;
   }
 }
 
-/** From the snapshot to what it is compared with: "added" is what the snapshot does not have. All pages compare with the same revision of the live store. */
+/**
+ * The direction is from the backup to the other side, so `added` means that the backup lacks the record. All pages use
+ * the same revision of the live store.
+ */
 const diffSnapshot = operatorProcedure
   .meta({
     rest: {
@@ -65,7 +70,10 @@ const findLastSeen = operatorProcedure
   .output(LastSeenOutputSchema)
   .query(({ ctx, input, signal }) => ctx.services.browse.lastSeen(input, signal ?? ctx.closing));
 
-/** The first call opens the snapshot, which takes seconds for a large one; it stays open for five minutes behind the last. */
+/**
+ * The first call opens the backup, which takes seconds for a large one. The backup stays open for five minutes after
+ * the last call.
+ */
 const listRecordKinds = operatorProcedure
   .meta({
     rest: {
@@ -80,7 +88,7 @@ const listRecordKinds = operatorProcedure
   .output(ListRecordKindsOutputSchema)
   .query(({ ctx, input, signal }) => ctx.services.browse.kinds(input.name, signal ?? ctx.closing));
 
-/** In the order of their paths. */
+/** Records are sorted by path. */
 const listRecords = operatorProcedure
   .meta({
     rest: {
@@ -111,7 +119,7 @@ const showRecord = operatorProcedure
     ctx.services.browse.show(input, { secrets: false, signal: signal ?? ctx.closing }),
   );
 
-/** Changes nothing, and is a mutation all the same: who has seen a secret stands in the audit log. */
+/** This procedure changes nothing. It is a mutation so that the audit log records who has seen a secret. */
 const revealRecord = adminProcedure
   .meta({
     rest: {

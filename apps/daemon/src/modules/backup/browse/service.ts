@@ -1,49 +1,56 @@
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Here } from '../../../platform/context';
+import type { ServiceContext } from '../../../platform/context';
 import type { WithBackupStores } from '../stores';
-import { type BrowseDeps, createBrowse } from './browse';
-import { createOpenedSnapshots } from './opened-snapshots';
+import { type BrowseDeps, createBrowseService } from './browse';
 import { type FindSnapshot, type ReadableSide, withSide } from './sides';
+import { createSnapshotPool } from './snapshot-pool';
 
-/** A comparison needs two; each is an etcd with a copy of the data. */
-const OPEN_MAX = 2;
-const IDLE_MS = 5 * 60_000;
+/** A comparison needs two open backups. Each one costs an etcd process and a copy of the data. */
+const MAX_OPEN_SNAPSHOTS = 2;
+const IDLE_TIMEOUT_MS = 5 * 60_000;
 
-type BrowseHere = Pick<Here, 'clock' | 'closer' | 'etcd' | 'logger' | 'self' | 'snapshots'> &
+type BrowseContext = Pick<ServiceContext, 'clock' | 'closer' | 'etcd' | 'logger' | 'self' | 'snapshots'> &
   WithBackupStores & {
-    /** Where the snapshots of this replica lie now. */
+    /** Returns this replica's current backup directory. */
     readonly snapshotDir: () => string;
-    /** Kinds of records in a file, as its verification found them; null: it was not verified. */
-    readonly counted: BrowseDeps['counted'];
-    readonly formProblemOf: BrowseDeps['formProblemOf'];
+    /** Returns the record counts that the file's verification found, or null if it has not been verified. */
+    readonly readCachedCounts: BrowseDeps['readCachedCounts'];
+    readonly validateRecord: BrowseDeps['validateRecord'];
   };
 
-/** Opens the room: looks into files of this replica, which are opened here; those of others are named. */
-export const openBrowseRoom = (here: BrowseHere) => {
-  const { clock, closer, counted, snapshots } = here;
-  const store = here.stores.backups;
-  // Checked anew, however often it was verified: records are put back from it, and disks forget.
-  const opened = createOpenedSnapshots(
-    { open: snapshots.open, clock, logger: here.logger.child({ component: 'backup-browser' }) },
-    { idleMs: IDLE_MS, max: OPEN_MAX },
+/**
+ * Creates the backup browser for this replica. Only local backup files are opened. For other backups, the error names
+ * the replicas that have a copy.
+ */
+export const createBackupBrowser = (context: BrowseContext) => {
+  const { clock, closer, readCachedCounts, snapshots } = context;
+  const store = context.stores.backups;
+  // A file is checked every time it is opened, even if it was verified before, because records are restored from it and
+  // disks can corrupt data.
+  const snapshotPool = createSnapshotPool(
+    { open: snapshots.open, clock, logger: context.logger.child({ component: 'backup-browser' }) },
+    { idleMs: IDLE_TIMEOUT_MS, max: MAX_OPEN_SNAPSHOTS },
   );
-  closer.push('backup browser', opened.close);
-  const own = here.self().name;
+  closer.push('backup browser', snapshotPool.close);
+  const selfName = context.self().name;
   const find: FindSnapshot = async (name, signal) => {
-    const file = join(here.snapshotDir(), name);
-    // Also without quorum: then nobody can say who else has one.
-    if ((await stat(file).catch(() => null))?.isFile() === true) return { file, elsewhere: [] };
-    const copies = (await store.list(signal)).filter((copy) => copy.name === name && copy.replica !== own);
-    return { file: null, elsewhere: copies.map(({ replica }) => replica) };
+    const file = join(context.snapshotDir(), name);
+    // Check the disk first. This works without quorum, when the copies on other replicas cannot be looked up.
+    if ((await stat(file).catch(() => null))?.isFile() === true) return { file, otherReplicas: [] };
+    const copies = (await store.list(signal)).filter((copy) => copy.name === name && copy.replica !== selfName);
+    return { file: null, otherReplicas: copies.map(({ replica }) => replica) };
   };
-  const sides = { opened, find, live: here.etcd };
+  const sides = { snapshotPool, find, live: context.etcd };
   const names = async (signal: AbortSignal) =>
     [...new Set((await store.list(signal)).map(({ name }) => name))].toSorted().reverse();
   return {
-    browse: createBrowse({ ...sides, clock, counted, names, formProblemOf: here.formProblemOf }),
-    /** For whoever else looks into the same snapshots. Throws NOT_FOUND. */
-    withSnapshot: <T>(name: string, act: (side: ReadableSide) => Promise<T>, signal: AbortSignal): Promise<T> =>
-      withSide(sides, { name, signal }, act),
+    browse: createBrowseService({ ...sides, clock, readCachedCounts, names, validateRecord: context.validateRecord }),
+    /**
+     * Lets other services use the same pool of open backups.
+     * @throws AppError `NOT_FOUND`, `SNAPSHOT_NOT_LOCAL` or `SNAPSHOT_CORRUPT`.
+     */
+    withSnapshot: <T>(name: string, callback: (side: ReadableSide) => Promise<T>, signal: AbortSignal): Promise<T> =>
+      withSide(sides, { name, signal }, callback),
   };
 };

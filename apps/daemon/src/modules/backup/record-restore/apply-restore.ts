@@ -1,60 +1,71 @@
-/** Writes what a plan says, part by part. A record that somebody changed since the plan ends it: before the first part nothing is written at all. */
+/**
+ * Writes the records of a restore plan in parts, with one transaction for each part. The restore stops if a user has
+ * changed a record since the plan was made. If that is detected before the first part, nothing is written.
+ */
 import type { RecordRestore } from '@quorate/core/api/record-restore';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import type { Failpoint } from '@quorate/kit/failpoint';
 import { toRecordRestore } from './describe-restore';
-import { packParts, partRecordOf } from './parts';
+import { packParts, toUndoRecord } from './parts';
 import type { RestoreUnit } from './plan-restore';
 import { type RefreshDeps, refreshUnits } from './refresh';
-import type { RecordRestoreRow, RecordRestoresStore, StoredRestore } from './store';
+import type { RecordRestoresStore, RestoreProgressRecord, StoredRestore } from './store';
 
 export type ApplyDeps = { readonly store: RecordRestoresStore; readonly failpoint: Failpoint };
-/** `stored` null: it begins; else an earlier try of the same request has done a part of it. */
-export type Applying = {
+/**
+ * The state of one attempt to apply a plan. `stored` is null for a new restore, and otherwise holds the progress of an
+ * earlier attempt of the same request.
+ */
+export type ApplyOptions = {
   readonly stored: StoredRestore | null;
-  readonly row: RecordRestoreRow;
+  readonly progress: RestoreProgressRecord;
   readonly context: RefreshDeps['context'];
   readonly signal: AbortSignal;
 };
 
-/** Tries to write a part while the daemon itself moves its records on. */
-const TRIES = 5;
+/** The number of attempts to write a part. The daemon's own updates to the records can cause conflicts. */
+const MAX_ATTEMPTS = 5;
 
-/** The restore as it is when all units are written. Throws STALE_EDIT, LAST_ADMIN, what the store refuses with; `data` says how far it came. */
+/**
+ * Writes all units and returns the finished restore.
+ *
+ * @throws AppError `STALE_EDIT`, `LAST_ADMIN`, or any error of the store. After a partial restore, the error's `data`
+ *   contains the progress.
+ */
 export const applyUnits = async (
   deps: ApplyDeps,
   units: readonly RestoreUnit[],
-  applying: Applying,
+  options: ApplyOptions,
 ): Promise<RecordRestore> => {
   const { store, failpoint } = deps;
-  const { context, signal } = applying;
-  const left = await withoutWritten(store, units, applying);
-  if (applying.stored === null) {
-    const { changed } = await refreshUnits({ store, context }, left, signal);
-    if (changed.length > 0) throw changedSince(changed);
-    await store.makeRoom(signal);
+  const { context, signal } = options;
+  const remaining = await filterUnwritten(store, units, options);
+  if (options.stored === null) {
+    const { changed } = await refreshUnits({ store, context }, remaining, signal);
+    if (changed.length > 0) throw stalePlanError(changed);
+    await store.pruneOldest(signal);
   }
-  const lease = applying.stored?.lease ?? (await store.lease(signal));
-  let stored = applying.stored;
-  let row = applying.row;
-  for (const part of packParts(left)) {
-    const written = await writePart(deps, { units: part, stored, row, lease, context, signal }).catch(
+  const lease = options.stored?.lease ?? (await store.lease(signal));
+  let stored = options.stored;
+  let progress = options.progress;
+  for (const part of packParts(remaining)) {
+    const written = await writePart(deps, { units: part, stored, progress, lease, context, signal }).catch(
       (error: unknown) => {
-        throw row.written === 0 ? error : cutOff(toAppError(error), row);
+        throw progress.written === 0 ? error : withProgress(toAppError(error), progress);
       },
     );
     stored = written;
-    row = written.value;
+    progress = written.value;
     failpoint('record-restore:part');
   }
-  return toRecordRestore(row);
+  return toRecordRestore(progress);
 };
 
-/** What an earlier try of the same request has not done yet. */
-const withoutWritten = async (
+/** Returns the units that an earlier attempt of the same request has not written. */
+const filterUnwritten = async (
   store: RecordRestoresStore,
   units: readonly RestoreUnit[],
-  { stored, signal }: Applying,
+  { stored, signal }: ApplyOptions,
 ): Promise<readonly RestoreUnit[]> => {
   if (stored === null) return units;
   const done = new Set<string>();
@@ -63,7 +74,7 @@ const withoutWritten = async (
   return units.filter(({ path }) => !done.has(path));
 };
 
-type Part = Omit<Applying, 'stored'> & {
+type WritePartOptions = Omit<ApplyOptions, 'stored'> & {
   readonly units: readonly RestoreUnit[];
   readonly stored: StoredRestore | null;
   readonly lease: bigint;
@@ -71,16 +82,21 @@ type Part = Omit<Applying, 'stored'> & {
 
 const writePart = async (
   { store }: ApplyDeps,
-  { units, stored, row, lease, context, signal }: Part,
+  { units, stored, progress, lease, context, signal }: WritePartOptions,
 ): Promise<StoredRestore> => {
-  for (let tries = 0; tries < TRIES; tries += 1) {
+  for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt += 1) {
     const fresh = await refreshUnits({ store, context }, units, signal);
-    if (fresh.changed.length > 0) throw changedSince(fresh.changed);
-    const next = { ...row, written: row.written + units.length, left: row.left + units.length, parts: row.parts + 1 };
-    const writes = fresh.units.flatMap(({ judged }) => judged.writes);
-    const shifts = fresh.units.flatMap(({ judged }) => judged.admin ?? []);
+    if (fresh.changed.length > 0) throw stalePlanError(fresh.changed);
+    const next = {
+      ...progress,
+      written: progress.written + units.length,
+      left: progress.left + units.length,
+      parts: progress.parts + 1,
+    };
+    const writes = fresh.units.flatMap(({ evaluation }) => evaluation.writes);
+    const adminChanges = fresh.units.flatMap(({ evaluation }) => evaluation.admin ?? []);
     const result = await store.write(
-      { stored, row: next, lease, part: fresh.units.map(partRecordOf), writes, shifts },
+      { stored, progress: next, lease, part: fresh.units.map(toUndoRecord), writes, adminChanges },
       signal,
     );
     if (result.ok)
@@ -96,19 +112,20 @@ const writePart = async (
   });
 };
 
-const NAMED = 20;
+const MAX_LISTED_PATHS = 20;
 
-export const changedSince = (paths: readonly string[]): AppError => {
+/** Creates the `STALE_EDIT` error for records that were changed after the plan was made. */
+export const stalePlanError = (paths: readonly string[]): AppError => {
   const others = paths.length > 1 ? ` and ${paths.length - 1} more` : '';
   return new AppError('STALE_EDIT', {
     message: `${paths[0] ?? 'a record'}${others} changed after the restore was planned; newer changes are not overwritten`,
     hint: 'Create a new restore plan to see the current values.',
-    data: { paths: paths.slice(0, NAMED), changed: paths.length },
+    data: { paths: paths.slice(0, MAX_LISTED_PATHS), changed: paths.length },
   });
 };
 
-/** The same error, with what was done before it. */
-const cutOff = (cause: AppError, { id, written, planned }: RecordRestoreRow): AppError =>
+/** Adds the progress of a partial restore to an error. */
+const withProgress = (cause: AppError, { id, written, planned }: RestoreProgressRecord): AppError =>
   new AppError(cause.code, {
     message: `the restore stopped after ${written} of ${planned} records, and the remaining records are unchanged: ${cause.message}`,
     hint: `Create a new restore plan to continue, or undo the partial restore: quorate backup undo-records ${id}`,

@@ -1,8 +1,11 @@
+// Formats a restore of individual records for the API and the audit log.
+
 import type { RecordRestore } from '@quorate/core/api/record-restore';
 import { redactRecord } from '@quorate/core/browse/redact';
 import type { RestoreUnit, Selection } from './plan-restore';
-import { type RecordRestoreRow, UNDO_SECONDS } from './store';
+import { type RestoreProgressRecord, UNDO_SECONDS } from './store';
 
+/** Converts a stored restore to its API form. `undoUntil` is null if nothing is left to undo. */
 export const toRecordRestore = ({
   id,
   snapshot,
@@ -13,7 +16,7 @@ export const toRecordRestore = ({
   written,
   undone,
   left,
-}: RecordRestoreRow): RecordRestore => ({
+}: RestoreProgressRecord): RecordRestore => ({
   id,
   snapshot,
   selection,
@@ -25,31 +28,42 @@ export const toRecordRestore = ({
   undoUntil: left === 0 ? null : new Date(atMs + UNDO_SECONDS * 1_000).toISOString(),
 });
 
-/** As it is listed: one path, "schedules/*", "12 records". */
-export const selectionText = ({ paths = [], prefix }: Selection): string => {
+/** Formats a selection for display, as a single path, "schedules/*" or "12 records". */
+export const formatSelection = ({ paths = [], prefix }: Selection): string => {
   if (prefix !== undefined) return `${prefix}*`;
   return paths.length === 1 ? (paths[0] ?? '') : `${paths.length} records`;
 };
 
-const NAMED = 20;
+const MAX_LISTED_PATHS = 20;
 
-/** Before and after for the audit log, without secrets: the values of one record, the paths of many. */
-export const auditedUnits = (units: readonly RestoreUnit[]): { readonly before: unknown; readonly after: unknown } => {
+/**
+ * Returns the audit log's `before` and `after` values: the redacted values for a single record, or counts and paths for
+ * several.
+ */
+export const toAuditChange = (units: readonly RestoreUnit[]): { readonly before: unknown; readonly after: unknown } => {
   const [only] = units;
   if (units.length === 1 && only !== undefined) {
-    const [write] = only.judged.writes;
-    return { before: shown(only.path, only.live?.value ?? null), after: shown(only.path, write?.value ?? null) };
+    const [write] = only.evaluation.writes;
+    return {
+      before: toRedactedValue(only.path, only.live?.value ?? null),
+      after: toRedactedValue(only.path, write?.value ?? null),
+    };
   }
-  const of = (action: string) => units.filter(({ judged }) => judged.action === action).map(({ path }) => path);
-  const made = of('create');
-  const changed = of('change');
+  const pathsWithAction = (action: string) =>
+    units.filter(({ evaluation }) => evaluation.action === action).map(({ path }) => path);
+  const created = pathsWithAction('create');
+  const changed = pathsWithAction('change');
   return {
-    before: { there: changed.length, absent: made.length },
-    after: { made: made.length, changed: changed.length, records: [...made, ...changed].slice(0, NAMED) },
+    before: { there: changed.length, absent: created.length },
+    after: {
+      made: created.length,
+      changed: changed.length,
+      records: [...created, ...changed].slice(0, MAX_LISTED_PATHS),
+    },
   };
 };
 
-const shown = (path: string, value: Uint8Array | null): unknown => {
+const toRedactedValue = (path: string, value: Uint8Array | null): unknown => {
   try {
     return value === null ? null : redactRecord(path, JSON.parse(Buffer.from(value).toString()));
   } catch {

@@ -1,55 +1,69 @@
-/** What goes into one transaction, and what of it is left behind for an undo. Pure. */
+/**
+ * Pure functions that split a record restore into parts (one etcd transaction each) and build the data for undoing each
+ * record.
+ */
 import { AppError } from '@quorate/core/errors/app-error';
 import type { KeyValue } from '@quorate/etcd/api';
-import { pathOf } from '../../../platform/store/walk-records';
-import type { KeyWrite } from './judged-record';
+import { keyToPath } from '../../../platform/store/walk-records';
+import type { KeyWrite } from './evaluation';
 import type { RestoreUnit } from './plan-restore';
-import { saidIn } from './restorable-records';
-import type { PartRecord } from './store';
+import { getEditFingerprint } from './restorable-records';
+import type { UndoRecord } from './store';
 
-/** etcd takes 128 operations and 1.5 MiB; besides the records there are the restore, the part and the administrators. */
-const PART_WRITES = 100;
-const PART_BYTES = 384 * 1024;
+/**
+ * The limits of one part. They are below etcd's default limits of 128 operations and 1.5 MiB, because the transaction
+ * also writes the progress, the undo data and the list of administrators.
+ */
+const MAX_PART_WRITES = 100;
+const MAX_PART_BYTES = 384 * 1024;
 
-type Packed = Pick<RestoreUnit, 'judged'>;
+type EvaluatedUnit = Pick<RestoreUnit, 'evaluation'>;
 
-/** In order, as many as fit into one transaction; one that makes or unmakes an administrator stands alone. */
-export const packParts = <U extends Packed>(units: readonly U[]): readonly (readonly U[])[] => {
+/**
+ * Splits the units into parts that each fit in one transaction, keeping their order. A unit that adds or removes an
+ * administrator gets its own part.
+ */
+export const packParts = <U extends EvaluatedUnit>(units: readonly U[]): readonly (readonly U[])[] => {
   const parts: U[][] = [];
   let writes = 0;
   let bytes = 0;
-  let isClosed = true;
+  let needsNewPart = true;
   for (const unit of units) {
-    const { judged } = unit;
-    const size = sizeOf(judged.writes);
-    if (isClosed || judged.admin !== null || writes + judged.writes.length > PART_WRITES || bytes + size > PART_BYTES) {
+    const { evaluation } = unit;
+    const size = totalBytes(evaluation.writes);
+    if (
+      needsNewPart ||
+      evaluation.admin !== null ||
+      writes + evaluation.writes.length > MAX_PART_WRITES ||
+      bytes + size > MAX_PART_BYTES
+    ) {
       parts.push([]);
       writes = 0;
       bytes = 0;
     }
     parts.at(-1)?.push(unit);
-    writes += judged.writes.length;
+    writes += evaluation.writes.length;
     bytes += size;
-    isClosed = judged.admin !== null;
+    needsNewPart = evaluation.admin !== null;
   }
   return parts;
 };
 
-const sizeOf = (writes: readonly KeyWrite[]): number =>
+const totalBytes = (writes: readonly KeyWrite[]): number =>
   writes.reduce((sum, { value, before }) => sum + (value?.length ?? 0) + (before?.length ?? 0), 0);
 
-/** What an undo needs to know of a record that is written. */
-export const partRecordOf = ({ judged: { writes, admin } }: Packed): PartRecord => ({
+/** Builds the data that is needed to undo the write of one record. */
+export const toUndoRecord = ({ evaluation: { writes, admin } }: EvaluatedUnit): UndoRecord => ({
   keys: writes.map(({ key, before }) => ({
-    path: pathOf(key),
+    path: keyToPath(key),
     before: before === null ? null : Buffer.from(before).toString('base64'),
   })),
-  said: saidIn(asWritten(writes[0])),
+  said: getEditFingerprint(toWrittenKeyValue(writes[0])),
   admin,
 });
 
-/** A record as it lies in the store, but for its revisions. */
-export const recordAs = (key: string, value: Uint8Array): KeyValue => ({
+/** Wraps a key and a value as a `KeyValue` without revisions, so that a codec can decode it. */
+export const toKeyValue = (key: string, value: Uint8Array): KeyValue => ({
   key,
   value,
   createRevision: 0n,
@@ -57,8 +71,8 @@ export const recordAs = (key: string, value: Uint8Array): KeyValue => ({
   lease: 0n,
 });
 
-const asWritten = (write: KeyWrite | undefined): KeyValue => {
+const toWrittenKeyValue = (write: KeyWrite | undefined): KeyValue => {
   if (write === undefined || write.value === null)
     throw new AppError('INTERNAL', { message: 'a record to be restored has no value' });
-  return recordAs(write.key, write.value);
+  return toKeyValue(write.key, write.value);
 };

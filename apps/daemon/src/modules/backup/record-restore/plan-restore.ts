@@ -1,44 +1,51 @@
-/** What putting records back would do, judged as of one revision of the snapshot and one of the live store. Writes nothing. */
+/**
+ * Plans a restore of individual records by comparing the backup with the live store, each at a fixed revision. Nothing
+ * is written.
+ */
 import type { PlannedRecord, RecordRestorePlan } from '@quorate/core/api/record-restore';
-import { kindOf } from '@quorate/core/browse/kinds';
+import { getRecordKind } from '@quorate/core/browse/kinds';
 import { mergeSorted } from '@quorate/core/browse/merge';
-import { isKindBelow, refusalOfKind, restorablePrefixes } from '@quorate/core/browse/restorable';
+import { getUnrestorableReason, isKindUnderPrefix, restorablePrefixes } from '@quorate/core/browse/restorable';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { EtcdClient, KeyValue } from '@quorate/etcd/api';
 import { countKinds } from '../../../platform/store/key-families';
-import { keyOfPath, pathOf, walkRecords } from '../../../platform/store/walk-records';
-import type { JudgeContext, Judged, JudgedWrite } from './judged-record';
-import { judgeRecord } from './restorable-records';
+import { keyToPath, pathToKey, walkRecords } from '../../../platform/store/walk-records';
+import type { EvaluationContext, RecordEvaluation, WriteEvaluation } from './evaluation';
+import { evaluateRecord } from './restorable-records';
 
-/** Where records are read, and as of when. */
+/** A source of records (a backup or the live store), and the revision at which it is read. */
 export type ReadSide = { readonly name: string; readonly etcd: Pick<EtcdClient, 'range'>; readonly revision: bigint };
 export type Sides = { readonly snapshot: ReadSide; readonly live: ReadSide };
 export type Selection = { readonly paths?: readonly string[] | undefined; readonly prefix?: string | undefined };
 
-/** A record that is written: what it is made from, and what it becomes. */
+/** One record to write, with its value in the backup, its live value and the resulting writes. */
 export type RestoreUnit = {
   readonly path: string;
   readonly snapshot: KeyValue;
   readonly live: KeyValue | null;
-  readonly judged: JudgedWrite;
+  readonly evaluation: WriteEvaluation;
 };
-/** The plan, and what there is to write for it. */
+/** The plan for the user, and the units that applying it writes. */
 export type PlannedRestore = { readonly plan: RecordRestorePlan; readonly units: readonly RestoreUnit[] };
 
-export type PlanOptions = Pick<JudgeContext, 'nowMs' | 'mark'> & {
-  /** Records of a kind that there may be in all. */
+export type PlanOptions = Pick<EvaluationContext, 'nowMs' | 'mark'> & {
+  /** The maximum number of records of each kind that the cluster may have. */
   readonly limits: Readonly<Record<string, number>>;
   readonly signal: AbortSignal;
 };
 
-/** Of one plan: beyond it, the whole state has a restore of its own. */
-export const UNITS_MAX = 2_000;
-const UNITS_BYTES = 32 * 1024 * 1024;
-/** Refused records that are named one by one. */
-const REFUSED_MAX = 200;
+/** The maximum number of records in one plan. For more, use a restore of the whole cluster. */
+export const MAX_UNITS = 2_000;
+const MAX_UNIT_BYTES = 32 * 1024 * 1024;
+/** The maximum number of rejected records that the plan lists individually. */
+const MAX_LISTED_REJECTIONS = 200;
 
-/** Throws INVALID_INPUT when it is too much for one plan. */
-export const planRestore = async (
+/**
+ * Evaluates every selected record and returns the plan.
+ *
+ * @throws AppError `INVALID_INPUT` if the selection has too many records or bytes.
+ */
+export const planRecordRestore = async (
   sides: Sides,
   selection: Selection,
   options: PlanOptions,
@@ -46,64 +53,66 @@ export const planRestore = async (
   const { snapshot, live } = sides;
   const { prefix } = selection;
   const reader = (side: ReadSide) => (key: string) => readKey(side, key, options.signal);
-  const context: JudgeContext = {
+  const context: EvaluationContext = {
     nowMs: options.nowMs,
     mark: options.mark,
     inSnapshot: reader(snapshot),
     inLive: reader(live),
   };
   const tally = createTally(prefix === undefined);
-  const room = createRoom(live, options);
+  const limitCheck = createLimitCheck(live, options);
   let onlyLive = 0;
-  for await (const found of prefix === undefined
-    ? namedPairs(sides, selection.paths ?? [], options.signal)
-    : pairsBelow(sides, prefix, options.signal)) {
-    if (found.snapshot === null && found.isNamed)
-      tally.add(found, { action: 'refused', reason: 'is not in the backup' });
-    else if (found.snapshot === null) onlyLive += 1;
+  for await (const pair of prefix === undefined
+    ? readPairsByPath(sides, selection.paths ?? [], options.signal)
+    : readPairsByPrefix(sides, prefix, options.signal)) {
+    if (pair.snapshot === null && pair.isNamed) tally.add(pair, { action: 'refused', reason: 'is not in the backup' });
+    else if (pair.snapshot === null) onlyLive += 1;
     else
       tally.add(
-        found,
-        await room.judge(found.path, await judgeRecord({ snapshot: found.snapshot, live: found.live }, context)),
+        pair,
+        await limitCheck.check(pair.path, await evaluateRecord({ snapshot: pair.snapshot, live: pair.live }, context)),
       );
   }
-  const refusedKinds = prefix === undefined ? [] : await refusedBelow(snapshot, prefix, options.signal);
-  const shown = ({ name, revision }: ReadSide) => ({ name, revision: String(revision) });
+  const refusedKinds = prefix === undefined ? [] : await listRejectedKinds(snapshot, prefix, options.signal);
+  const describeSide = ({ name, revision }: ReadSide) => ({ name, revision: String(revision) });
   return {
-    plan: { snapshot: shown(snapshot), live: shown(live), ...tally.shown(), refusedKinds, onlyLive },
+    plan: { snapshot: describeSide(snapshot), live: describeSide(live), ...tally.summary(), refusedKinds, onlyLive },
     units: tally.units,
   };
 };
 
-type Found = {
+type SelectedPair = {
   readonly path: string;
   readonly snapshot: KeyValue | null;
   readonly live: KeyValue | null;
   readonly isNamed: boolean;
 };
 
-async function* namedPairs(
+async function* readPairsByPath(
   { snapshot, live }: Sides,
   paths: readonly string[],
   signal: AbortSignal,
-): AsyncGenerator<Found, void, void> {
+): AsyncGenerator<SelectedPair, void, void> {
   for (const path of new Set(paths)) {
-    const key = keyOfPath(path);
-    const [one, other] = await Promise.all([readKey(snapshot, key, signal), readKey(live, key, signal)]);
-    yield { path, snapshot: one, live: other, isNamed: true };
+    const key = pathToKey(path);
+    const [snapshotRecord, liveRecord] = await Promise.all([
+      readKey(snapshot, key, signal),
+      readKey(live, key, signal),
+    ]);
+    yield { path, snapshot: snapshotRecord, live: liveRecord, isNamed: true };
   }
 }
 
-async function* pairsBelow(
+async function* readPairsByPrefix(
   { snapshot, live }: Sides,
   prefix: string,
   signal: AbortSignal,
-): AsyncGenerator<Found, void, void> {
-  for (const part of restorablePrefixes(prefix)) {
-    const walk = ({ etcd, revision }: ReadSide) => walkRecords(etcd, { prefix: part, revision }, signal);
+): AsyncGenerator<SelectedPair, void, void> {
+  for (const subPrefix of restorablePrefixes(prefix)) {
+    const walk = ({ etcd, revision }: ReadSide) => walkRecords(etcd, { prefix: subPrefix, revision }, signal);
     for await (const pairs of mergeSorted(walk(snapshot), walk(live)))
       for (const { key, before, after } of pairs)
-        yield { path: pathOf(key), snapshot: before, live: after, isNamed: false };
+        yield { path: keyToPath(key), snapshot: before, live: after, isNamed: false };
   }
 }
 
@@ -112,83 +121,93 @@ const readKey = async ({ etcd, revision }: ReadSide, key: string, signal: AbortS
   return kvs[0]?.key === key ? kvs[0] : null;
 };
 
-const createTally = (areAllShown: boolean) => {
+/**
+ * Collects the counts, the listed records and the units of a plan. Unless `listsAll` is set, equal records are not
+ * listed.
+ */
+const createTally = (listsAll: boolean) => {
   const counts = { create: 0, change: 0, equal: 0, refused: 0 };
   const records: PlannedRecord[] = [];
   const units: RestoreUnit[] = [];
   let bytes = 0;
-  const keep = ({ path, snapshot, live }: Found, judged: JudgedWrite): void => {
-    if (snapshot !== null) units.push({ path, snapshot, live, judged });
-    bytes += judged.writes.reduce((sum, { value, before }) => sum + (value?.length ?? 0) + (before?.length ?? 0), 0);
-    if (units.length > UNITS_MAX || bytes > UNITS_BYTES)
+  const addUnit = ({ path, snapshot, live }: SelectedPair, evaluation: WriteEvaluation): void => {
+    if (snapshot !== null) units.push({ path, snapshot, live, evaluation });
+    bytes += evaluation.writes.reduce(
+      (sum, { value, before }) => sum + (value?.length ?? 0) + (before?.length ?? 0),
+      0,
+    );
+    if (units.length > MAX_UNITS || bytes > MAX_UNIT_BYTES)
       throw new AppError('INVALID_INPUT', {
-        message: `the selection exceeds the limit of ${UNITS_MAX} records or ${UNITS_BYTES / 1024 / 1024} MiB for one restore`,
+        message: `the selection exceeds the limit of ${MAX_UNITS} records or ${MAX_UNIT_BYTES / 1024 / 1024} MiB for one restore`,
         hint: 'Use a more specific prefix, and restore the records in several steps.',
       });
   };
   return {
     units,
-    shown: () => ({ counts, records }),
-    add: (found: Found, judged: Judged): void => {
-      counts[judged.action] += 1;
-      if (judged.action === 'create' || judged.action === 'change') keep(found, judged);
-      const isShown =
-        areAllShown || (judged.action !== 'equal' && (judged.action !== 'refused' || counts.refused <= REFUSED_MAX));
-      if (isShown) records.push(plannedRecord(found, judged));
+    summary: () => ({ counts, records }),
+    add: (pair: SelectedPair, evaluation: RecordEvaluation): void => {
+      counts[evaluation.action] += 1;
+      if (evaluation.action === 'create' || evaluation.action === 'change') addUnit(pair, evaluation);
+      const isListed =
+        listsAll ||
+        (evaluation.action !== 'equal' && (evaluation.action !== 'refused' || counts.refused <= MAX_LISTED_REJECTIONS));
+      if (isListed) records.push(toPlannedRecord(pair, evaluation));
     },
   };
 };
 
-const plannedRecord = ({ path, snapshot, live }: Found, judged: Judged): PlannedRecord => ({
+const toPlannedRecord = ({ path, snapshot, live }: SelectedPair, evaluation: RecordEvaluation): PlannedRecord => ({
   path,
-  kind: kindOf(path),
-  action: judged.action,
-  reason: judged.action === 'refused' ? judged.reason : null,
-  fields: 'fields' in judged ? [...judged.fields] : [],
+  kind: getRecordKind(path),
+  action: evaluation.action,
+  reason: evaluation.action === 'refused' ? evaluation.reason : null,
+  fields: 'fields' in evaluation ? [...evaluation.fields] : [],
   snapshotRevision: snapshot && String(snapshot.modRevision),
   liveRevision: live && String(live.modRevision),
 });
 
-/** Refuses what would be one too many of its kind. */
-const createRoom = (live: ReadSide, { limits, signal }: PlanOptions) => {
-  const room = new Map<string, number>();
-  const roomFor = async (kind: string, max: number): Promise<number> => {
+/** Creates a check that rejects a new record if it would exceed the limit for its kind. */
+const createLimitCheck = (live: ReadSide, { limits, signal }: PlanOptions) => {
+  const capacityByKind = new Map<string, number>();
+  const readCapacity = async (kind: string, max: number): Promise<number> => {
     const { count } = await live.etcd.range(
-      { prefix: keyOfPath(`${kind}/`), limit: 1, keysOnly: true, revision: live.revision, serializable: true },
+      { prefix: pathToKey(`${kind}/`), limit: 1, keysOnly: true, revision: live.revision, serializable: true },
       { signal },
     );
     return max - Number(count);
   };
   return {
-    judge: async (path: string, judged: Judged): Promise<Judged> => {
-      const kind = kindOf(path);
+    check: async (path: string, evaluation: RecordEvaluation): Promise<RecordEvaluation> => {
+      const kind = getRecordKind(path);
       const max = limits[kind];
-      if (judged.action !== 'create' || max === undefined) return judged;
-      const left = room.get(kind) ?? (await roomFor(kind, max));
-      room.set(kind, left - 1);
-      return left > 0 ? judged : { action: 'refused', reason: `would exceed the limit of ${max} records of this type` };
+      if (evaluation.action !== 'create' || max === undefined) return evaluation;
+      const remaining = capacityByKind.get(kind) ?? (await readCapacity(kind, max));
+      capacityByKind.set(kind, remaining - 1);
+      return remaining > 0
+        ? evaluation
+        : { action: 'refused', reason: `would exceed the limit of ${max} records of this type` };
     },
   };
 };
 
-/** Kinds that are never put back, as far as the prefix reaches them. */
-const refusedBelow = async (
+/** Lists the kinds under the prefix that can never be restored, with their record counts. */
+const listRejectedKinds = async (
   { etcd, revision }: ReadSide,
   prefix: string,
   signal: AbortSignal,
 ): Promise<RecordRestorePlan['refusedKinds']> => {
-  const below: RecordRestorePlan['refusedKinds'] = [];
-  for (const [kind, all] of await countKinds(etcd, revision, signal)) {
-    const reason = refusalOfKind(kind);
-    if (reason === null || !isKindBelow(kind, prefix)) continue;
-    const isPart = kind === 'other' || !`${kind}/`.startsWith(prefix);
-    const records = isPart ? await countBelow({ etcd, revision }, prefix, signal) : all;
-    if (records > 0) below.push({ kind, records, reason });
+  const rejected: RecordRestorePlan['refusedKinds'] = [];
+  for (const [kind, total] of await countKinds(etcd, revision, signal)) {
+    const reason = getUnrestorableReason(kind);
+    if (reason === null || !isKindUnderPrefix(kind, prefix)) continue;
+    const isPartial = kind === 'other' || !`${kind}/`.startsWith(prefix);
+    const records = isPartial ? await countWithPrefix({ etcd, revision }, prefix, signal) : total;
+    if (records > 0) rejected.push({ kind, records, reason });
   }
-  return below;
+  return rejected;
 };
 
-const countBelow = async (
+const countWithPrefix = async (
   { etcd, revision }: Pick<ReadSide, 'etcd' | 'revision'>,
   prefix: string,
   signal: AbortSignal,
@@ -196,7 +215,7 @@ const countBelow = async (
   Number(
     (
       await etcd.range(
-        { prefix: keyOfPath(prefix), limit: 1, keysOnly: true, revision, serializable: true },
+        { prefix: pathToKey(prefix), limit: 1, keysOnly: true, revision, serializable: true },
         { signal },
       )
     ).count,

@@ -1,3 +1,6 @@
+// Tests restoring individual records against a real etcd. One backup of the `BEFORE` records is created at the start.
+// The tests then change the live data in order and restore from that backup.
+
 import { createHash } from 'node:crypto';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -13,16 +16,16 @@ import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
-import type { AuditedChange } from '../../../platform/store/txn';
+import type { AuditedMutationContext } from '../../../platform/store/txn';
 import { adminsCodec, createUsersStore, credentialsCodec, userCodec } from '../../access/users/store';
 import { createSchedulesStore, scheduleCodec } from '../../jobs/schedules/store';
 import { queueIdOfName } from '../../jobs/store/queues-store';
 import { queueCodec } from '../../jobs/store/records';
-import { createOpenedSnapshots, type OpenedSnapshots } from '../browse/opened-snapshots';
 import { withSide } from '../browse/sides';
-import { createRecordRestore, type RecordRestoreDeps } from './record-restore';
+import { createSnapshotPool, type SnapshotPool } from '../browse/snapshot-pool';
+import { createRecordRestoreService, type RecordRestoreDeps } from './record-restore';
 import { createRecordRestoresStore } from './store';
-import { credentialsRow, queueRow, scheduleRow, userRow } from './testing/restorable-fixtures';
+import { makeCredentials, makeQueue, makeSchedule, makeUser } from './testing/restorable-fixtures';
 
 const { signal } = new AbortController();
 const NAME = 'quorate-20260101T000000Z.db';
@@ -30,47 +33,47 @@ const MANY = 1_000;
 
 let etcd: TestEtcd;
 let directory: string;
-let opened: OpenedSnapshots;
+let snapshotPool: SnapshotPool;
 let events: { type: string; subject: string; detail: string }[];
 let deps: RecordRestoreDeps;
 
-const putAll = async (rows: readonly (readonly [string, Uint8Array | string])[]) => {
-  for (let at = 0; at < rows.length; at += 100) {
-    const then = rows
-      .slice(at, at + 100)
+const putAll = async (entries: readonly (readonly [string, Uint8Array | string])[]) => {
+  for (let index = 0; index < entries.length; index += 100) {
+    const then = entries
+      .slice(index, index + 100)
       .map(([key, value]): Op => ({ kind: 'put', key, value: typeof value === 'string' ? Buffer.from(value) : value }));
     await etcd.client.txn({ compares: [], then });
   }
 };
 const put = (key: string, value: Uint8Array | string) => putAll([[key, value]]);
-const schedule = (name: string, part: Parameters<typeof scheduleRow>[1] = {}) =>
-  [keys.schedule(name), scheduleCodec.encode(scheduleRow(name, part))] as const;
-const user = (id: string, part: Parameters<typeof userRow>[1] = {}) =>
-  [keys.user(id), userCodec.encode(userRow(id, part))] as const;
+const schedule = (name: string, overrides: Parameters<typeof makeSchedule>[1] = {}) =>
+  [keys.schedule(name), scheduleCodec.encode(makeSchedule(name, overrides))] as const;
+const user = (id: string, overrides: Parameters<typeof makeUser>[1] = {}) =>
+  [keys.user(id), userCodec.encode(makeUser(id, overrides))] as const;
 const clear = (prefix: string) =>
   etcd.client.txn({ compares: [], then: [{ kind: 'delete', key: prefix, through: `${prefix}\u{10ffff}` }] });
 const read = async (prefix: string): Promise<ReadonlyMap<string, string>> =>
   new Map((await etcd.client.range({ prefix })).kvs.map(({ key, value }) => [key, Buffer.from(value).toString()]));
 
-/** A change as the edge makes it; the same `key` is the same request. */
-const changeOf = (key: string, part: Partial<AuditedChange<JobCaller>> = {}) => {
+/** Creates a mutation context as the API layer does. Contexts with the same `key` represent the same request. */
+const createMutation = (key: string, overrides: Partial<AuditedMutationContext<JobCaller>> = {}) => {
   const notes: { target?: string; before?: unknown; after?: unknown }[] = [];
-  const change: AuditedChange<JobCaller> = {
+  const change: AuditedMutationContext<JobCaller> = {
     actor: { name: 'ada', role: 'admin', scopes: null },
-    once: { seed: (label) => createHash('sha256').update(`${key} ${label}`).digest(), isRepeat: false },
+    idempotency: { seed: (label) => createHash('sha256').update(`${key} ${label}`).digest(), isRetry: false },
     audit: { change: (note) => void notes.push(note) },
     signal,
-    ...part,
+    ...overrides,
   };
   return { change, noted: () => Object.assign({}, ...notes) as { target?: string; before?: unknown; after?: unknown } };
 };
-const room = (part: Partial<RecordRestoreDeps> = {}) => createRecordRestore({ ...deps, ...part });
-const applied = async (
+const service = (overrides: Partial<RecordRestoreDeps> = {}) => createRecordRestoreService({ ...deps, ...overrides });
+const applyPlan = async (
   plan: RecordRestorePlan,
-  wish: { paths?: string[]; prefix?: string },
+  selection: { paths?: string[]; prefix?: string },
   key: string,
-  part: Partial<RecordRestoreDeps> = {},
-) => room(part).apply({ name: NAME, ...wish, revision: plan.live.revision }, changeOf(key).change);
+  overrides: Partial<RecordRestoreDeps> = {},
+) => service(overrides).apply({ name: NAME, ...selection, revision: plan.live.revision }, createMutation(key).change);
 const depsFor = (client: EtcdClient): Partial<RecordRestoreDeps> => ({
   live: client,
   store: createRecordRestoresStore(client),
@@ -80,18 +83,18 @@ const BEFORE = [
   schedule('nightly'),
   schedule('weekly'),
   schedule('same'),
-  [keys.jobs.queue(queueIdOfName('mail')), queueCodec.encode(queueRow('mail', { clusterLimit: 2 }))],
+  [keys.jobs.queue(queueIdOfName('mail')), queueCodec.encode(makeQueue('mail', { clusterLimit: 2 }))],
   user('ada', { role: 'admin' }),
   user('bob', { role: 'admin', displayName: 'Bob' }),
-  [keys.credentials('ada'), credentialsCodec.encode(credentialsRow('ada'))],
-  [keys.credentials('bob'), credentialsCodec.encode(credentialsRow('bob'))],
+  [keys.credentials('ada'), credentialsCodec.encode(makeCredentials('ada'))],
+  [keys.credentials('bob'), credentialsCodec.encode(makeCredentials('bob'))],
   [keys.userName('name-ada'), '{"v":1,"id":"ada"}'],
   [keys.userName('name-bob'), '{"v":1,"id":"bob"}'],
   [keys.admins, adminsCodec.encode({ v: 1, ids: ['ada', 'bob'] })],
   [keys.session('s1'), '{"v":1}'],
   [keys.event('e1'), '{"v":1}'],
   ['/registry/pods/a', '{}'],
-  ...Array.from({ length: MANY }, (_, at) => user(`m${String(at).padStart(4, '0')}`)),
+  ...Array.from({ length: MANY }, (_, index) => user(`m${String(index).padStart(4, '0')}`)),
 ] as const;
 
 beforeAll(async () => {
@@ -107,14 +110,15 @@ beforeAll(async () => {
     keys: { open: () => Promise.reject(new Error('nothing is encrypted here')) },
     logger: silentLogger,
   });
-  opened = createOpenedSnapshots(
+  snapshotPool = createSnapshotPool(
     { open: opener.open, clock: systemClock, logger: silentLogger },
     { idleMs: 300_000, max: 2 },
   );
-  const find = async (name: string) => ({ file: join(directory, name), elsewhere: [] });
+  const find = async (name: string) => ({ file: join(directory, name), otherReplicas: [] });
   events = [];
   deps = {
-    withSnapshot: (name, act, within) => withSide({ opened, find, live: etcd.client }, { name, signal: within }, act),
+    withSnapshot: (name, callback, callSignal) =>
+      withSide({ snapshotPool, find, live: etcd.client }, { name, signal: callSignal }, callback),
     live: etcd.client,
     store: createRecordRestoresStore(etcd.client),
     clock: systemClock,
@@ -124,40 +128,40 @@ beforeAll(async () => {
   };
 }, 60_000);
 afterAll(async () => {
-  await opened?.close();
+  await snapshotPool?.close();
   await etcd?.stop();
   await rm(directory, { recursive: true, force: true });
 });
 
 describe('schedules', () => {
-  it("are restored, and their restore is undone, only with the scope of the schedule's old and new job kind", async () => {
+  it('require the scopes of both the old and the new job kind for a restore and its undo', async () => {
     const changeWith = (scopes: JobCaller['scopes']) =>
-      changeOf(`scopes ${scopes}`, { actor: { name: 'ci', role: 'admin', scopes } }).change;
-    const job = { ...scheduleRow('same').job, kind: 'vm.backup' };
+      createMutation(`scopes ${scopes}`, { actor: { name: 'ci', role: 'admin', scopes } }).change;
+    const job = { ...makeSchedule('same').job, kind: 'vm.backup' };
     await putAll([schedule('same', { job, edit: 'e9' })]);
     const paths = ['schedules/same'];
-    const input = { name: NAME, paths, revision: (await room().plan({ name: NAME, paths }, signal)).live.revision };
-    await expect(room().apply(input, changeWith(['backups', 'jobs']))).rejects.toMatchObject({
+    const input = { name: NAME, paths, revision: (await service().plan({ name: NAME, paths }, signal)).live.revision };
+    await expect(service().apply(input, changeWith(['backups', 'jobs']))).rejects.toMatchObject({
       data: { neededScope: 'vms' },
     });
-    await expect(room().apply(input, changeWith(['backups', 'vms']))).rejects.toMatchObject({
+    await expect(service().apply(input, changeWith(['backups', 'vms']))).rejects.toMatchObject({
       data: { neededScope: 'jobs' },
     });
-    const { restore } = await room({ recordEvent: () => undefined }).apply(
+    const { restore } = await service({ recordEvent: () => undefined }).apply(
       input,
       changeWith(['backups', 'jobs', 'vms']),
     );
-    const undo = room().undo({ id: restore?.id ?? '', skipChanged: true }, changeWith(['backups', 'jobs']));
+    const undo = service().undo({ id: restore?.id ?? '', skipChanged: true }, changeWith(['backups', 'jobs']));
     await expect(undo).rejects.toMatchObject({ data: { neededScope: 'vms' } });
     await putAll([schedule('same')]);
     await clear(keys.recordRestores);
   });
 
-  it('are planned, put back as planned, and undone', async () => {
+  it('are planned, restored as planned, and undone', async () => {
     await clear(keys.schedule('weekly'));
     await putAll([schedule('nightly', { isPaused: true, edit: 'e2' }), schedule('new')]);
     const before = await read(keys.schedules);
-    const plan = await room().plan({ name: NAME, prefix: 'schedules/' }, signal);
+    const plan = await service().plan({ name: NAME, prefix: 'schedules/' }, signal);
     expect(plan.counts).toEqual({ create: 1, change: 1, equal: 1, refused: 0 });
     expect(plan.records.map(({ action, path, fields }) => [action, path, ...fields])).toEqual([
       ['change', 'schedules/nightly', 'isPaused'],
@@ -166,13 +170,13 @@ describe('schedules', () => {
     expect([plan.onlyLive, plan.refusedKinds]).toEqual([1, []]);
     expect(await read(keys.schedules)).toEqual(before);
 
-    const { restore, counts } = await applied(plan, { prefix: 'schedules/' }, 'k1');
+    const { restore, counts } = await applyPlan(plan, { prefix: 'schedules/' }, 'k1');
     expect([restore?.planned, restore?.written, counts]).toEqual([2, 2, { equal: 1, refused: 0 }]);
     const store = createSchedulesStore(etcd.client);
     expect((await store.find('nightly', signal))?.stored?.value).toMatchObject({ isPaused: false });
     expect((await store.find('weekly', signal))?.stored?.value).toMatchObject({ createdBy: 'ada', last: null });
     expect(await store.find('new', signal)).not.toBeNull();
-    expect((await room().plan({ name: NAME, prefix: 'schedules/' }, signal)).counts).toEqual({
+    expect((await service().plan({ name: NAME, prefix: 'schedules/' }, signal)).counts).toEqual({
       create: 0,
       change: 0,
       equal: 3,
@@ -183,7 +187,7 @@ describe('schedules', () => {
       subject: NAME,
       detail: expect.stringContaining('schedules/* by ada: 2 of 2'),
     });
-    expect((await room().list(signal)).restores[0]).toMatchObject({
+    expect((await service().list(signal)).restores[0]).toMatchObject({
       id: restore?.id,
       selection: 'schedules/*',
       by: 'ada',
@@ -191,63 +195,65 @@ describe('schedules', () => {
       undone: 0,
     });
 
-    // A tick of the schedule is no change of a person: it stands in the way of nothing.
+    // A tick of the schedule is not a user's edit, so it does not block the undo.
     const ticked = (await store.find('weekly', signal))?.stored;
     if (ticked === undefined || ticked === null) throw new Error('weekly is not there');
     await store.put({ ...ticked.value, doneMs: ticked.value.doneMs + 1 }, ticked.modRevision, { signal });
-    const undone = await room().undo({ id: restore?.id ?? '', skipChanged: false }, changeOf('k2').change);
+    const undone = await service().undo({ id: restore?.id ?? '', skipChanged: false }, createMutation('k2').change);
     expect(undone).toMatchObject({ skipped: [], restore: { written: 2, undone: 2, undoUntil: null } });
     expect(await store.find('weekly', signal)).toBeNull();
     expect((await store.find('nightly', signal))?.stored?.value).toMatchObject({ isPaused: true });
     expect(events.at(-1)).toMatchObject({ type: 'records.restore-undone' });
     expect((await read(keys.recordUndos(restore?.id ?? ''))).size).toBe(0);
-    expect(await room().undo({ id: restore?.id ?? '', skipChanged: false }, changeOf('k3').change)).toMatchObject({
+    expect(
+      await service().undo({ id: restore?.id ?? '', skipChanged: false }, createMutation('k3').change),
+    ).toMatchObject({
       restore: { undone: 2 },
     });
   });
 
-  it('that somebody changed since the plan are not overwritten, and nothing else is written either', async () => {
+  it('are not restored at all if a user edited one of them after the plan was made', async () => {
     await clear(keys.schedules);
-    const plan = await room().plan({ name: NAME, prefix: 'schedules/' }, signal);
+    const plan = await service().plan({ name: NAME, prefix: 'schedules/' }, signal);
     await putAll([schedule('nightly', { edit: 'manual' })]);
     const before = await read(keys.schedules);
-    await expect(applied(plan, { prefix: 'schedules/' }, 'k4')).rejects.toMatchObject({
+    await expect(applyPlan(plan, { prefix: 'schedules/' }, 'k4')).rejects.toMatchObject({
       code: 'STALE_EDIT',
       data: { paths: ['schedules/nightly'] },
     });
     expect(await read(keys.schedules)).toEqual(before);
-    // One record alone, the same.
-    await expect(applied(plan, { paths: ['schedules/nightly'] }, 'k5')).rejects.toMatchObject({ code: 'STALE_EDIT' });
-    expect((await applied(plan, { paths: ['schedules/weekly'] }, 'k6')).restore).toMatchObject({
+    // The same applies to a restore of that record alone.
+    await expect(applyPlan(plan, { paths: ['schedules/nightly'] }, 'k5')).rejects.toMatchObject({ code: 'STALE_EDIT' });
+    expect((await applyPlan(plan, { paths: ['schedules/weekly'] }, 'k6')).restore).toMatchObject({
       written: 1,
       selection: 'schedules/weekly',
     });
   });
 
-  it('that only ticked since the plan are put back as they stand now', async () => {
+  it('are restored with their current run state if they only ticked after the plan was made', async () => {
     await clear(keys.schedules);
     await putAll([schedule('nightly', { isPaused: true, edit: 'p', doneMs: 5 })]);
-    const plan = await room().plan({ name: NAME, paths: ['schedules/nightly'] }, signal);
+    const plan = await service().plan({ name: NAME, paths: ['schedules/nightly'] }, signal);
     await putAll([schedule('nightly', { isPaused: true, edit: 'p', doneMs: 6, missedTicks: 8 })]);
-    await applied(plan, { paths: ['schedules/nightly'] }, 'k7');
+    await applyPlan(plan, { paths: ['schedules/nightly'] }, 'k7');
     expect(JSON.parse([...(await read(keys.schedule('nightly'))).values()][0] ?? '')).toMatchObject({
       isPaused: false,
       missedTicks: 8,
     });
   });
 
-  it('that somebody changed since they were put back stay as they are when it is undone', async () => {
+  it('are not reverted by an undo if a user edited them after the restore', async () => {
     await clear(keys.schedules);
-    const plan = await room().plan({ name: NAME, prefix: 'schedules/' }, signal);
-    const { restore } = await applied(plan, { prefix: 'schedules/' }, 'k8');
+    const plan = await service().plan({ name: NAME, prefix: 'schedules/' }, signal);
+    const { restore } = await applyPlan(plan, { prefix: 'schedules/' }, 'k8');
     const id = restore?.id ?? '';
     await putAll([schedule('weekly', { edit: 'manual' })]);
-    await expect(room().undo({ id, skipChanged: false }, changeOf('k9').change)).rejects.toMatchObject({
+    await expect(service().undo({ id, skipChanged: false }, createMutation('k9').change)).rejects.toMatchObject({
       code: 'STALE_EDIT',
       data: { paths: ['schedules/weekly'] },
     });
     expect((await read(keys.schedules)).size).toBe(3);
-    const undone = await room().undo({ id, skipChanged: true }, changeOf('k10').change);
+    const undone = await service().undo({ id, skipChanged: true }, createMutation('k10').change);
     expect(undone).toMatchObject({
       skipped: ['schedules/weekly'],
       restore: { written: 3, undone: 2, undoUntil: null },
@@ -255,9 +261,9 @@ describe('schedules', () => {
     expect([...(await read(keys.schedules)).keys()]).toEqual([keys.schedule('weekly')]);
   });
 
-  it('are not more than there may be', async () => {
+  it('are rejected beyond the limit on the number of schedules', async () => {
     await clear(keys.schedules);
-    const plan = await room({ limits: { schedules: 2 } }).plan({ name: NAME, prefix: 'schedules/' }, signal);
+    const plan = await service({ limits: { schedules: 2 } }).plan({ name: NAME, prefix: 'schedules/' }, signal);
     expect(plan.counts).toMatchObject({ create: 2, refused: 1 });
     expect(plan.records.at(-1)).toMatchObject({
       path: 'schedules/weekly',
@@ -270,21 +276,21 @@ describe('schedules', () => {
 describe('users', () => {
   const store = () => createUsersStore(etcd.client);
 
-  it('come back with all that belongs to them, also as administrators, and go again', async () => {
+  it('are restored with their credentials and administrator status, and are deleted by the undo', async () => {
     const bob = await store().get('bob', signal);
     if (bob === null) throw new Error('bob is not there');
     const admins = await store().admins(signal);
     await store().remove(bob.user, { admins: { stored: admins, ids: ['ada'] } }, { signal });
-    const plan = await room().plan({ name: NAME, paths: ['access/users/bob'] }, signal);
+    const plan = await service().plan({ name: NAME, paths: ['access/users/bob'] }, signal);
     expect(plan.records).toMatchObject([{ action: 'create', path: 'access/users/bob', liveRevision: null }]);
-    const { change, noted } = changeOf('u1');
-    const { restore } = await room().apply(
+    const { change, noted } = createMutation('u1');
+    const { restore } = await service().apply(
       { name: NAME, paths: ['access/users/bob'], revision: plan.live.revision },
       change,
     );
-    const back = await store().byName('name-bob', signal);
-    expect(back?.user.value).toMatchObject({ displayName: 'Bob', role: 'admin' });
-    expect(back?.credentials.value).toMatchObject({
+    const restored = await store().byName('name-bob', signal);
+    expect(restored?.user.value).toMatchObject({ displayName: 'Bob', role: 'admin' });
+    expect(restored?.credentials.value).toMatchObject({
       mustChangePassword: true,
       epoch: 4,
       secondFactor: { recovery: [] },
@@ -293,52 +299,52 @@ describe('users', () => {
     expect(noted()).toMatchObject({ target: `${NAME} access/users/bob`, before: null, after: { displayName: 'Bob' } });
     expect(JSON.stringify(noted())).not.toContain('scrypt');
 
-    await room().undo({ id: restore?.id ?? '', skipChanged: false }, changeOf('u2').change);
+    await service().undo({ id: restore?.id ?? '', skipChanged: false }, createMutation('u2').change);
     expect([await store().byName('name-bob', signal), await store().get('bob', signal)]).toEqual([null, null]);
     expect((await store().admins(signal))?.value.ids).toEqual(['ada']);
   });
 
-  it('never leave the cluster without an administrator', async () => {
+  it('cannot be reverted if that would remove the last administrator', async () => {
     await putAll([
       user('ada', { role: 'viewer' }),
       user('cid', { role: 'admin' }),
       [keys.admins, adminsCodec.encode({ v: 1, ids: ['cid'] })],
     ]);
-    const back = await room().plan({ name: NAME, paths: ['access/users/ada'] }, signal);
-    const { restore } = await applied(back, { paths: ['access/users/ada'] }, 'u3');
+    const restored = await service().plan({ name: NAME, paths: ['access/users/ada'] }, signal);
+    const { restore } = await applyPlan(restored, { paths: ['access/users/ada'] }, 'u3');
     expect((await store().admins(signal))?.value.ids).toEqual(['cid', 'ada']);
     await put(keys.admins, adminsCodec.encode({ v: 1, ids: ['ada'] }));
     await expect(
-      room().undo({ id: restore?.id ?? '', skipChanged: false }, changeOf('u4').change),
+      service().undo({ id: restore?.id ?? '', skipChanged: false }, createMutation('u4').change),
     ).rejects.toMatchObject({ code: 'LAST_ADMIN' });
     expect((await store().get('ada', signal))?.user.value.role).toBe('admin');
   });
 });
 
 describe('queues', () => {
-  it('get their limits back; one that was made stays when it is undone, without them: jobs may lie in it', async () => {
+  it('get their limits restored, and a recreated queue only loses its limits on undo because it may hold jobs', async () => {
     const key = keys.jobs.queue(queueIdOfName('mail'));
     const limits = async () => JSON.parse([...(await read(key)).values()][0] ?? '{}');
     const paths = [`jobs/queues/${queueIdOfName('mail')}`];
-    await put(key, queueCodec.encode(queueRow('mail', { isPaused: true, mark: 'm' })));
-    const plan = await room().plan({ name: NAME, paths }, signal);
+    await put(key, queueCodec.encode(makeQueue('mail', { isPaused: true, mark: 'm' })));
+    const plan = await service().plan({ name: NAME, paths }, signal);
     expect(plan.records).toMatchObject([{ action: 'change', fields: ['isPaused', 'clusterLimit'] }]);
-    const changed = await applied(plan, { paths }, 'q1');
+    const changed = await applyPlan(plan, { paths }, 'q1');
     expect(await limits()).toMatchObject({ isPaused: false, clusterLimit: 2 });
-    await room().undo({ id: changed.restore?.id ?? '', skipChanged: false }, changeOf('q2').change);
+    await service().undo({ id: changed.restore?.id ?? '', skipChanged: false }, createMutation('q2').change);
     expect(await limits()).toMatchObject({ isPaused: true, clusterLimit: null });
 
     await clear(key);
-    const made = await applied(await room().plan({ name: NAME, paths }, signal), { paths }, 'q3');
+    const created = await applyPlan(await service().plan({ name: NAME, paths }, signal), { paths }, 'q3');
     expect(await limits()).toMatchObject({ clusterLimit: 2 });
-    await room().undo({ id: made.restore?.id ?? '', skipChanged: false }, changeOf('q4').change);
+    await service().undo({ id: created.restore?.id ?? '', skipChanged: false }, createMutation('q4').change);
     expect(await limits()).toMatchObject({ name: 'mail', isPaused: false, clusterLimit: null });
-    await put(key, queueCodec.encode(queueRow('mail', { clusterLimit: 2 })));
+    await put(key, queueCodec.encode(makeQueue('mail', { clusterLimit: 2 })));
   });
 });
 
-describe('what belongs to the cluster', () => {
-  it('is refused, one by one and below a prefix, and never written', async () => {
+describe('selections with nothing to restore', () => {
+  it('rejects internal records, whether they are selected by path or by prefix', async () => {
     const paths = [
       'access/sessions/s1',
       'events/e1',
@@ -347,39 +353,41 @@ describe('what belongs to the cluster', () => {
       'other:/registry/pods/a',
       'schedules/never',
     ];
-    const plan = await room().plan({ name: NAME, paths }, signal);
+    const plan = await service().plan({ name: NAME, paths }, signal);
     expect(plan.records.map(({ action }) => action)).toEqual(paths.map(() => 'refused'));
     expect(plan.records.at(-1)?.reason).toBe('is not in the backup');
-    await expect(applied(plan, { paths }, 'r1')).rejects.toMatchObject({
+    await expect(applyPlan(plan, { paths }, 'r1')).rejects.toMatchObject({
       code: 'INVALID_INPUT',
       message: expect.stringContaining('access/sessions/s1'),
     });
 
-    const below = await room().plan({ name: NAME, prefix: 'access/' }, signal);
-    expect(below.refusedKinds.map(({ kind, records }) => [kind, records])).toEqual([
+    const prefixPlan = await service().plan({ name: NAME, prefix: 'access/' }, signal);
+    expect(prefixPlan.refusedKinds.map(({ kind, records }) => [kind, records])).toEqual([
       ['access/admins', 1],
       ['access/credentials', 2],
       ['access/sessions', 1],
       ['access/user-names', 2],
     ]);
-    expect((await room().plan({ name: NAME, prefix: 'other:/registry/' }, signal)).refusedKinds).toMatchObject([
+    expect((await service().plan({ name: NAME, prefix: 'other:/registry/' }, signal)).refusedKinds).toMatchObject([
       { kind: 'other', records: 1 },
     ]);
-    expect((await room().plan({ name: NAME, prefix: 'events/e' }, signal)).refusedKinds).toMatchObject([
+    expect((await service().plan({ name: NAME, prefix: 'events/e' }, signal)).refusedKinds).toMatchObject([
       { kind: 'events', records: 1 },
     ]);
-    await expect(applied(below, { prefix: 'events/' }, 'r2')).rejects.toMatchObject({ code: 'INVALID_INPUT' });
+    await expect(applyPlan(prefixPlan, { prefix: 'events/' }, 'r2')).rejects.toMatchObject({ code: 'INVALID_INPUT' });
   });
 
-  it('is told when there is nothing to do, and when the plan is of another time', async () => {
+  it('writes nothing for equal records, and rejects an invalid revision or an unknown restore ID', async () => {
     const paths = ['jobs/queues/'.concat(queueIdOfName('mail'))];
-    const plan = await room().plan({ name: NAME, paths }, signal);
+    const plan = await service().plan({ name: NAME, paths }, signal);
     expect(plan.records).toMatchObject([{ action: 'equal' }]);
-    expect(await applied(plan, { paths }, 'r3')).toEqual({ restore: null, counts: { equal: 1, refused: 0 } });
+    expect(await applyPlan(plan, { paths }, 'r3')).toEqual({ restore: null, counts: { equal: 1, refused: 0 } });
     await expect(
-      room().apply({ name: NAME, paths, revision: '999999999' }, changeOf('r4').change),
+      service().apply({ name: NAME, paths, revision: '999999999' }, createMutation('r4').change),
     ).rejects.toMatchObject({ code: 'STALE_EDIT' });
-    await expect(room().undo({ id: 'f'.repeat(32), skipChanged: false }, changeOf('r5').change)).rejects.toMatchObject({
+    await expect(
+      service().undo({ id: 'f'.repeat(32), skipChanged: false }, createMutation('r5').change),
+    ).rejects.toMatchObject({
       code: 'NOT_FOUND',
     });
   });
@@ -387,82 +395,87 @@ describe('what belongs to the cluster', () => {
 
 describe('a thousand records', () => {
   const prefix = 'access/users/m';
-  const lost = async () => {
+  const changeAllUsers = async () => {
     const then: Op[] = [{ kind: 'delete', key: keys.user('m'), through: `${keys.user('m')}\u{10ffff}` }];
     await etcd.client.txn({ compares: [], then });
     await putAll(
-      Array.from({ length: MANY }, (_, at) => user(`m${String(at).padStart(4, '0')}`, { displayName: 'changed' })),
+      Array.from({ length: MANY }, (_, index) =>
+        user(`m${String(index).padStart(4, '0')}`, { displayName: 'changed' }),
+      ),
     );
   };
   const changed = async () =>
     [...(await read(keys.user('m'))).values()].filter((text) => text.includes('"changed"')).length;
 
-  it('are put back and undone, all of them', async () => {
-    await lost();
+  it('are all restored and undone', async () => {
+    await changeAllUsers();
     const before = await read(keys.user('m'));
-    const plan = await room().plan({ name: NAME, prefix }, signal);
+    const plan = await service().plan({ name: NAME, prefix }, signal);
     expect([plan.counts.change, plan.records.length]).toEqual([MANY, MANY]);
-    const { restore } = await applied(plan, { prefix }, 'm1');
+    const { restore } = await applyPlan(plan, { prefix }, 'm1');
     expect([restore?.written, await changed()]).toEqual([MANY, 0]);
-    await room().undo({ id: restore?.id ?? '', skipChanged: false }, changeOf('m2').change);
+    await service().undo({ id: restore?.id ?? '', skipChanged: false }, createMutation('m2').change);
     expect(await read(keys.user('m'))).toEqual(before);
   }, 60_000);
 
-  it('are put back to a known point when the caller is cut off, and the same request goes on from there', async () => {
-    await lost();
-    const plan = await room().plan({ name: NAME, prefix }, signal);
-    const cut = new AbortController();
+  it('are partly restored if the request is canceled, and a retry continues from there', async () => {
+    await changeAllUsers();
+    const plan = await service().plan({ name: NAME, prefix }, signal);
+    const cancel = new AbortController();
     let parts = 0;
     const failpoint = () => {
       parts += 1;
-      if (parts === 3) cut.abort();
+      if (parts === 3) cancel.abort();
     };
-    const stopped = room({ failpoint }).apply(
+    const stopped = service({ failpoint }).apply(
       { name: NAME, prefix, revision: plan.live.revision },
-      { ...changeOf('m3').change, signal: cut.signal },
+      { ...createMutation('m3').change, signal: cancel.signal },
     );
     await expect(stopped).rejects.toMatchObject({ data: { written: 300, planned: MANY } });
     expect(await changed()).toBe(700);
-    const [head] = (await room().list(signal)).restores;
-    expect(head).toMatchObject({ written: 300, planned: MANY, undone: 0 });
+    const [latest] = (await service().list(signal)).restores;
+    expect(latest).toMatchObject({ written: 300, planned: MANY, undone: 0 });
     expect(events.at(-1)?.detail).toContain('300 of 1000');
 
-    const again = { ...changeOf('m3').change, once: { ...changeOf('m3').change.once, isRepeat: true } };
-    expect(await room().apply({ name: NAME, prefix, revision: plan.live.revision }, again)).toMatchObject({
-      restore: { id: head?.id, written: MANY },
+    const retry = {
+      ...createMutation('m3').change,
+      idempotency: { ...createMutation('m3').change.idempotency, isRetry: true },
+    };
+    expect(await service().apply({ name: NAME, prefix, revision: plan.live.revision }, retry)).toMatchObject({
+      restore: { id: latest?.id, written: MANY },
     });
     expect(await changed()).toBe(0);
-    await room().undo({ id: head?.id ?? '', skipChanged: false }, changeOf('m4').change);
+    await service().undo({ id: latest?.id ?? '', skipChanged: false }, createMutation('m4').change);
     expect(await changed()).toBe(MANY);
   }, 60_000);
 
-  it('are put back part by part when etcd dies in the middle: what is written is exactly what can be undone', async () => {
-    await lost();
-    const plan = await room().plan({ name: NAME, prefix }, signal);
+  it('are partly restored if etcd dies, and the undo reverts exactly the written records', async () => {
+    await changeAllUsers();
+    const plan = await service().plan({ name: NAME, prefix }, signal);
     const client = etcd.connect();
     let parts = 0;
     const failpoint = () => {
       parts += 1;
       if (parts === 4) etcd.kill();
     };
-    await expect(applied(plan, { prefix }, 'm5', { ...depsFor(client), failpoint })).rejects.toMatchObject({
+    await expect(applyPlan(plan, { prefix }, 'm5', { ...depsFor(client), failpoint })).rejects.toMatchObject({
       data: { written: 400, planned: MANY },
     });
     client.close();
     await etcd.restart();
     await expect.poll(() => changed(), { timeout: 30_000 }).toBe(600);
-    const [head] = (await room().list(signal)).restores;
-    expect(head).toMatchObject({ written: 400, planned: MANY });
-    await room().undo({ id: head?.id ?? '', skipChanged: false }, changeOf('m6').change);
+    const [latest] = (await service().list(signal)).restores;
+    expect(latest).toMatchObject({ written: 400, planned: MANY });
+    await service().undo({ id: latest?.id ?? '', skipChanged: false }, createMutation('m6').change);
     expect(await changed()).toBe(MANY);
   }, 90_000);
 });
 
-it('remembers the newest twenty', async () => {
-  for (let at = 0; at < 22; at += 1) {
+it('keeps only the 20 latest restores', async () => {
+  for (let index = 0; index < 22; index += 1) {
     await clear(keys.schedule('weekly'));
-    const plan = await room().plan({ name: NAME, paths: ['schedules/weekly'] }, signal);
-    await applied(plan, { paths: ['schedules/weekly'] }, `n${at}`);
+    const plan = await service().plan({ name: NAME, paths: ['schedules/weekly'] }, signal);
+    await applyPlan(plan, { paths: ['schedules/weekly'] }, `n${index}`);
   }
-  expect((await room().list(signal)).restores).toHaveLength(20);
+  expect((await service().list(signal)).restores).toHaveLength(20);
 });

@@ -1,7 +1,10 @@
 /**
- * Puts single records of a snapshot, or all below a prefix, back into the live store: a plan, its execution, and the way back for a day. Only kinds that
- * are named in core may be put back, only over what is still as it was when the plan was made, and what is there now and not in the snapshot stays.
- * The whole state is never its business: that is the room `restore`.
+ * Restores individual records, or all records under a prefix, from a cluster backup into the live store. A restore is
+ * planned first, then applied, and can be undone for one day.
+ *
+ * Only the kinds in `@quorate/core/browse/restorable` can be restored. A record is overwritten only if no user has
+ * changed it since the plan, and records that are not in the backup are kept. For a restore of the whole cluster, see
+ * `../restore`.
  */
 
 import type {
@@ -21,31 +24,35 @@ import type { EtcdClient } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import type { Failpoint } from '@quorate/kit/failpoint';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
-import type { AuditedChange } from '../../../platform/store/txn';
-import { keyOfPath } from '../../../platform/store/walk-records';
+import type { AuditedMutationContext } from '../../../platform/store/txn';
+import { pathToKey } from '../../../platform/store/walk-records';
 import { applyUnits } from './apply-restore';
-import { auditedUnits, selectionText, toRecordRestore } from './describe-restore';
-import type { JudgeContext } from './judged-record';
-import { type PlannedRestore, planRestore, type ReadSide, type Selection, type Sides } from './plan-restore';
+import { formatSelection, toAuditChange, toRecordRestore } from './describe-restore';
+import type { EvaluationContext } from './evaluation';
+import { type PlannedRestore, planRecordRestore, type ReadSide, type Selection, type Sides } from './plan-restore';
 import { requireJobPermissions } from './restorable-records';
-import type { RecordRestoreRow, RecordRestoresStore } from './store';
+import type { RecordRestoresStore, RestoreProgressRecord } from './store';
 import { undoParts } from './undo-restore';
 
 export type RecordRestoreDeps = {
-  /** Lends a snapshot that is open. Throws NOT_FOUND, SNAPSHOT_NOT_LOCAL, SNAPSHOT_CORRUPT. */
+  /**
+   * Opens the named backup for the duration of the callback.
+   * @throws AppError `NOT_FOUND`, `SNAPSHOT_NOT_LOCAL` or `SNAPSHOT_CORRUPT`.
+   */
   readonly withSnapshot: <T>(name: string, act: (side: ReadSide) => Promise<T>, signal: AbortSignal) => Promise<T>;
   readonly live: Pick<EtcdClient, 'range' | 'status'>;
   readonly store: RecordRestoresStore;
   readonly clock: Pick<Clock, 'now'>;
   readonly recordEvent: RecordEvent;
   readonly failpoint: Failpoint;
-  /** Records of a kind that there may be. */
+  /** The maximum number of records of each kind that the cluster may have. */
   readonly limits: Readonly<Record<string, number>>;
 };
 
-export type RecordRestores = ReturnType<typeof createRecordRestore>;
+export type RecordRestoreService = ReturnType<typeof createRecordRestoreService>;
 
-export const createRecordRestore = (deps: RecordRestoreDeps) => ({
+/** Creates the service that plans, applies, undoes and lists record restores. */
+export const createRecordRestoreService = (deps: RecordRestoreDeps) => ({
   plan: async ({ name, ...selection }: PlanRecordRestoreInput, signal: AbortSignal): Promise<RecordRestorePlan> =>
     (
       await planAt(
@@ -55,22 +62,28 @@ export const createRecordRestore = (deps: RecordRestoreDeps) => ({
       )
     ).plan,
 
-  /** Throws FORBIDDEN, and STALE_EDIT when something changed since the plan, or when the store has forgotten what it was like then. */
+  /**
+   * Applies the plan that was made at `revision`. A retry continues a partial restore.
+   *
+   * @throws AppError `FORBIDDEN`, or `STALE_EDIT` if a record has changed since the plan or etcd has compacted the
+   *   plan's revision.
+   */
   apply: async (
     { name, revision, ...selection }: ApplyRecordRestoreInput,
-    change: AuditedChange<JobCaller>,
+    mutation: AuditedMutationContext<JobCaller>,
   ): Promise<ApplyRecordRestoreOutput> => {
-    const { once, audit, signal } = change;
-    const context = contextOf(deps, change);
-    const target = selectionText(selection);
+    const { idempotency, audit, signal } = mutation;
+    const context = createEvaluationContext(deps, mutation);
+    const target = formatSelection(selection);
     audit.change({ target: `${name} ${target}` });
-    const id = once.seed('record restore').toString('hex').slice(0, 32);
+    const id = idempotency.seed('record restore').toString('hex').slice(0, 32);
     const { plan, units } = await planAt(deps, { name, selection, revision: BigInt(revision), context }, signal);
-    for (const write of units.flatMap(({ judged }) => judged.writes)) requireJobPermissions(change.actor, write);
+    for (const write of units.flatMap(({ evaluation }) => evaluation.writes))
+      requireJobPermissions(mutation.actor, write);
     const counts = { equal: plan.counts.equal, refused: plan.counts.refused };
     const stored = await deps.store.find(id, signal);
     if (units.length === 0 && stored === null) {
-      requireSomething(plan);
+      assertRestorableSelection(plan);
       return { restore: null, counts };
     }
     if (stored !== null && stored.value.undone > 0)
@@ -78,39 +91,43 @@ export const createRecordRestore = (deps: RecordRestoreDeps) => ({
         message: 'a previous attempt of this restore request has already been undone',
         hint: 'Create a new restore plan.',
       });
-    audit.change(auditedUnits(units));
-    const row = stored?.value ?? {
-      ...newRow({ id, snapshot: name, selection: target, by: change.actor.name }),
+    audit.change(toAuditChange(units));
+    const progress = stored?.value ?? {
+      ...createProgress({ id, snapshot: name, selection: target, by: mutation.actor.name }),
       atMs: context.nowMs,
       planned: units.length,
     };
-    const tell = (words: string) =>
+    const recordRestoreEvent = (text: string) =>
       deps.recordEvent({
         type: 'records.restored',
         subject: name,
-        detail: `Restore of ${target} by ${change.actor.name}: ${words}`,
+        detail: `Restore of ${target} by ${mutation.actor.name}: ${text}`,
       });
     try {
-      const restore = await applyUnits(deps, units, { stored, row, context, signal });
+      const restore = await applyUnits(deps, units, { stored, progress, context, signal });
       if (restore.written !== stored?.value.written)
-        tell(`${restore.written} of ${pluralize(restore.planned, 'record')} restored`);
+        recordRestoreEvent(`${restore.written} of ${pluralize(restore.planned, 'record')} restored`);
       return { restore, counts };
     } catch (error) {
       const { written } = toAppError(error).data;
       if (typeof written === 'number')
-        tell(
-          `stopped with the error ${toAppError(error).code} after ${written} of ${pluralize(row.planned, 'record')}`,
+        recordRestoreEvent(
+          `stopped with the error ${toAppError(error).code} after ${written} of ${pluralize(progress.planned, 'record')}`,
         );
       throw error;
     }
   },
 
-  /** Throws NOT_FOUND, FORBIDDEN, STALE_EDIT. One that is undone already stays so. */
+  /**
+   * Undoes a restore. Does nothing if it has already been undone.
+   *
+   * @throws AppError `NOT_FOUND`, `FORBIDDEN` or `STALE_EDIT`.
+   */
   undo: async (
     { id, skipChanged }: UndoRecordRestoreInput,
-    change: AuditedChange<JobCaller>,
+    mutation: AuditedMutationContext<JobCaller>,
   ): Promise<UndoRecordRestoreOutput> => {
-    const { audit, actor, signal } = change;
+    const { audit, actor, signal } = mutation;
     const stored = await deps.store.find(id, signal);
     if (stored === null)
       throw new AppError('NOT_FOUND', {
@@ -120,21 +137,21 @@ export const createRecordRestore = (deps: RecordRestoreDeps) => ({
     const { snapshot, selection, undone } = stored.value;
     audit.change({ target: `${snapshot} ${selection}`, before: { written: stored.value.written, undone } });
     if (stored.value.left === 0) return { restore: toRecordRestore(stored.value), skipped: [] };
-    const { row, skipped } = await undoParts(deps.store, {
+    const { progress, skipped } = await undoParts(deps.store, {
       stored,
       skipChanged,
       caller: actor,
-      context: contextOf(deps, change),
+      context: createEvaluationContext(deps, mutation),
       signal,
     });
-    audit.change({ after: { written: row.written, undone: row.undone, skipped: skipped.length } });
-    const left = skipped.length === 0 ? '' : `, ${skipped.length} skipped`;
+    audit.change({ after: { written: progress.written, undone: progress.undone, skipped: skipped.length } });
+    const skippedText = skipped.length === 0 ? '' : `, ${skipped.length} skipped`;
     deps.recordEvent({
       type: 'records.restore-undone',
       subject: snapshot,
-      detail: `Restore of ${selection} undone by ${actor.name}: ${pluralize(row.undone - undone, 'record')} reverted${left}`,
+      detail: `Restore of ${selection} undone by ${actor.name}: ${pluralize(progress.undone - undone, 'record')} reverted${skippedText}`,
     });
-    return { restore: toRecordRestore(row), skipped: [...skipped] };
+    return { restore: toRecordRestore(progress), skipped: [...skipped] };
   },
 
   list: async (signal: AbortSignal): Promise<ListRecordRestoresOutput> => ({
@@ -142,34 +159,42 @@ export const createRecordRestore = (deps: RecordRestoreDeps) => ({
   }),
 });
 
-type Asked = {
+type PlanRequest = {
   readonly name: string;
   readonly selection: Selection;
-  /** Null: as it is now. */
+  /** The revision of the live store, or null for the current revision. */
   readonly revision: bigint | null;
-  readonly context: Pick<JudgeContext, 'nowMs' | 'mark'>;
+  readonly context: Pick<EvaluationContext, 'nowMs' | 'mark'>;
 };
 
-/** The same question with the same revision has the same answer, whatever was written since. */
+/**
+ * Builds the plan at a revision of the live store. The same selection and revision always produce the same plan,
+ * regardless of later writes.
+ */
 const planAt = (
   { withSnapshot, live, limits }: RecordRestoreDeps,
-  asked: Asked,
+  request: PlanRequest,
   signal: AbortSignal,
 ): Promise<PlannedRestore> =>
   withSnapshot(
-    asked.name,
+    request.name,
     async (snapshot) => {
-      // Confirmed, so that this member has seen whatever the caller has.
-      const now = await confirmedRead(live, () =>
-        live.range({ prefix: keyOfPath('ca'), limit: 1, keysOnly: true }, { signal }),
+      // A read with quorum ensures that this member has every revision that the caller has seen.
+      const currentRead = await confirmedRead(live, () =>
+        live.range({ prefix: pathToKey('ca'), limit: 1, keysOnly: true }, { signal }),
       );
-      const sides: Sides = { snapshot, live: { name: 'live', etcd: live, revision: asked.revision ?? now.revision } };
-      return planRestore(sides, asked.selection, { ...asked.context, limits, signal }).catch(explainRevision);
+      const sides: Sides = {
+        snapshot,
+        live: { name: 'live', etcd: live, revision: request.revision ?? currentRead.revision },
+      };
+      return planRecordRestore(sides, request.selection, { ...request.context, limits, signal }).catch(
+        rethrowAsStalePlan,
+      );
     },
     signal,
   );
 
-const explainRevision = (error: unknown): never => {
+const rethrowAsStalePlan = (error: unknown): never => {
   const reason = isAppError(error) ? error.data.etcd : null;
   if (reason === 'compacted' || reason === 'future-revision')
     throw new AppError('STALE_EDIT', {
@@ -181,21 +206,35 @@ const explainRevision = (error: unknown): never => {
   throw error;
 };
 
-const contextOf = ({ clock }: RecordRestoreDeps, { once }: AuditedChange): Pick<JudgeContext, 'nowMs' | 'mark'> => ({
+const createEvaluationContext = (
+  { clock }: RecordRestoreDeps,
+  { idempotency }: AuditedMutationContext,
+): Pick<EvaluationContext, 'nowMs' | 'mark'> => ({
   nowMs: clock.now(),
-  mark: (path) => once.seed(`record ${path}`).readBigUInt64BE(0),
+  mark: (path) => idempotency.seed(`record ${path}`).readBigUInt64BE(0),
 });
 
-type New = Pick<RecordRestoreRow, 'id' | 'snapshot' | 'selection' | 'by'>;
-const newRow = (of: New) => ({ v: 1 as const, ...of, written: 0, undone: 0, left: 0, parts: 0 });
+type NewRestoreFields = Pick<RestoreProgressRecord, 'id' | 'snapshot' | 'selection' | 'by'>;
+const createProgress = (fields: NewRestoreFields) => ({
+  v: 1 as const,
+  ...fields,
+  written: 0,
+  undone: 0,
+  left: 0,
+  parts: 0,
+});
 
-/** Nothing to do is fine, nothing allowed is not. Throws INVALID_INPUT. */
-const requireSomething = ({ counts, records, refusedKinds }: RecordRestorePlan): void => {
+/**
+ * Checks a plan that has nothing to write. Such a plan is valid only if some record already matches the backup.
+ *
+ * @throws AppError `INVALID_INPUT` otherwise.
+ */
+const assertRestorableSelection = ({ counts, records, refusedKinds }: RecordRestorePlan): void => {
   if (counts.equal > 0) return;
   const record = records.find(({ action }) => action === 'refused');
   const [kind] = refusedKinds;
-  const why = record === undefined ? kind && `${kind.kind} ${kind.reason}` : `${record.path} ${record.reason}`;
+  const reason = record === undefined ? kind && `${kind.kind} ${kind.reason}` : `${record.path} ${record.reason}`;
   throw new AppError('INVALID_INPUT', {
-    message: `none of the selected records can be restored: ${why ?? 'the backup contains no matching record'}`,
+    message: `none of the selected records can be restored: ${reason ?? 'the backup contains no matching record'}`,
   });
 };

@@ -1,61 +1,68 @@
 /**
- * The live records right before they are written. The daemon itself moves some of them on (a schedule with each tick): such a record is judged anew, with
- * the revision it has now. One that a person changed is a conflict.
+ * Checks the live records again just before they are restored. The daemon updates some records itself, such as a
+ * schedule on every tick. Such a record is evaluated again at its current revision. A record that a user has changed is
+ * a conflict.
  */
 import type { KeyValue } from '@quorate/etcd/api';
-import { keyOfPath } from '../../../platform/store/walk-records';
-import type { JudgeContext } from './judged-record';
+import { pathToKey } from '../../../platform/store/walk-records';
+import type { EvaluationContext } from './evaluation';
 import type { RestoreUnit } from './plan-restore';
-import { judgeRecord, saidIn } from './restorable-records';
+import { evaluateRecord, getEditFingerprint } from './restorable-records';
 import type { RecordRestoresStore } from './store';
 
-export type Refreshed = {
-  /** As they are to be written now. */
+export type RefreshResult = {
+  /** The units to write, with current revisions. */
   readonly units: readonly RestoreUnit[];
-  /** Paths of those that somebody changed since they were judged. */
+  /** The paths of the records that a user has changed since they were evaluated. */
   readonly changed: readonly string[];
 };
 
 export type RefreshDeps = {
   readonly store: Pick<RecordRestoresStore, 'read'>;
-  readonly context: Pick<JudgeContext, 'nowMs' | 'mark'>;
+  readonly context: Pick<EvaluationContext, 'nowMs' | 'mark'>;
 };
 
+/** Reads the live records of the units, and separates the units that can still be written from the conflicts. */
 export const refreshUnits = async (
   { store, context }: RefreshDeps,
   units: readonly RestoreUnit[],
   signal: AbortSignal,
-): Promise<Refreshed> => {
-  const keys = units.flatMap(({ judged }) => judged.writes.map(({ key }) => key));
-  const now = await store.read(keys, signal);
+): Promise<RefreshResult> => {
+  const keys = units.flatMap(({ evaluation }) => evaluation.writes.map(({ key }) => key));
+  const liveRecords = await store.read(keys, signal);
   const fresh: RestoreUnit[] = [];
   const changed: string[] = [];
   for (const unit of units) {
-    const again = await refresh(unit, now, context);
-    if (again === null) changed.push(unit.path);
-    else fresh.push(again);
+    const updated = await refresh(unit, liveRecords, context);
+    if (updated === null) changed.push(unit.path);
+    else fresh.push(updated);
   }
   return { units: fresh, changed };
 };
 
-/** Null: somebody changed it. */
+/** Returns the unit for the record's current revision, or null if a user has changed the record. */
 const refresh = async (
   unit: RestoreUnit,
-  now: ReadonlyMap<string, KeyValue>,
+  liveRecords: ReadonlyMap<string, KeyValue>,
   context: RefreshDeps['context'],
 ): Promise<RestoreUnit | null> => {
-  const { snapshot, live, judged } = unit;
-  const moved = judged.writes.filter(({ key, expected }) => (now.get(key)?.modRevision ?? 0n) !== expected);
-  if (moved.length === 0) return unit;
-  const current = now.get(keyOfPath(unit.path));
+  const { snapshot, live, evaluation } = unit;
+  const outdatedWrites = evaluation.writes.filter(
+    ({ key, expected }) => (liveRecords.get(key)?.modRevision ?? 0n) !== expected,
+  );
+  if (outdatedWrites.length === 0) return unit;
+  const current = liveRecords.get(pathToKey(unit.path));
   if (
-    moved.some(({ key }) => key !== keyOfPath(unit.path)) ||
+    outdatedWrites.some(({ key }) => key !== pathToKey(unit.path)) ||
     live === null ||
     current === undefined ||
-    saidIn(current) !== saidIn(live)
+    getEditFingerprint(current) !== getEditFingerprint(live)
   )
     return null;
-  const none = async () => null;
-  const again = await judgeRecord({ snapshot, live: current }, { ...context, inSnapshot: none, inLive: none });
-  return again.action === 'change' ? { ...unit, live: current, judged: again } : null;
+  const readNothing = async () => null;
+  const updated = await evaluateRecord(
+    { snapshot, live: current },
+    { ...context, inSnapshot: readNothing, inLive: readNothing },
+  );
+  return updated.action === 'change' ? { ...unit, live: current, evaluation: updated } : null;
 };

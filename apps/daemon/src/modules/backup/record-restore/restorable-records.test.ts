@@ -5,9 +5,9 @@ import { credentialsCodec, userCodec } from '../../access/users/store';
 import { scheduleCodec } from '../../jobs/schedules/store';
 import { queueIdOfClass, queueIdOfName } from '../../jobs/store/queues-store';
 import { queueCodec } from '../../jobs/store/records';
-import type { JudgeContext, Judged } from './judged-record';
-import { judgeRecord, saidIn, undoneRecord } from './restorable-records';
-import { credentialsRow, queueRow, scheduleRow, userRow } from './testing/restorable-fixtures';
+import type { EvaluationContext, RecordEvaluation } from './evaluation';
+import { evaluateRecord, getEditFingerprint, getValueAfterUndo } from './restorable-records';
+import { makeCredentials, makeQueue, makeSchedule, makeUser } from './testing/restorable-fixtures';
 
 const NOW = 9_000_000;
 const kv = (key: string, value: Uint8Array | string, modRevision = 7n): KeyValue => ({
@@ -17,32 +17,33 @@ const kv = (key: string, value: Uint8Array | string, modRevision = 7n): KeyValue
   modRevision,
   lease: 0n,
 });
-const contextOf = (snapshot: readonly KeyValue[] = [], live: readonly KeyValue[] = []): JudgeContext => ({
+const createContext = (snapshot: readonly KeyValue[] = [], live: readonly KeyValue[] = []): EvaluationContext => ({
   nowMs: NOW,
   mark: () => 77n,
-  inSnapshot: async (key) => snapshot.find((one) => one.key === key) ?? null,
-  inLive: async (key) => live.find((one) => one.key === key) ?? null,
+  inSnapshot: async (key) => snapshot.find((record) => record.key === key) ?? null,
+  inLive: async (key) => live.find((record) => record.key === key) ?? null,
 });
-const written = (judged: Judged) => {
-  if (judged.action !== 'create' && judged.action !== 'change') throw new Error(`${judged.action} writes nothing`);
-  return judged;
+const expectWrite = (evaluation: RecordEvaluation) => {
+  if (evaluation.action !== 'create' && evaluation.action !== 'change')
+    throw new Error(`${evaluation.action} writes nothing`);
+  return evaluation;
 };
 const json = (value: Uint8Array | null | undefined): unknown => JSON.parse(Buffer.from(value ?? []).toString());
 
-const schedule = (...row: Parameters<typeof scheduleRow>) =>
-  kv(keys.schedule(row[0]), scheduleCodec.encode(scheduleRow(...row)));
-const queue = (...row: Parameters<typeof queueRow>) =>
-  kv(keys.jobs.queue(queueIdOfName(row[0])), queueCodec.encode(queueRow(...row)));
-const user = (...row: Parameters<typeof userRow>) => kv(keys.user(row[0]), userCodec.encode(userRow(...row)));
-const credentials = (...row: Parameters<typeof credentialsRow>) =>
-  kv(keys.credentials(row[0]), credentialsCodec.encode(credentialsRow(...row)));
-const judge = (snapshot: KeyValue, live: KeyValue | null, context = contextOf()) =>
-  judgeRecord({ snapshot, live }, context);
+const schedule = (...args: Parameters<typeof makeSchedule>) =>
+  kv(keys.schedule(args[0]), scheduleCodec.encode(makeSchedule(...args)));
+const queue = (...args: Parameters<typeof makeQueue>) =>
+  kv(keys.jobs.queue(queueIdOfName(args[0])), queueCodec.encode(makeQueue(...args)));
+const user = (...args: Parameters<typeof makeUser>) => kv(keys.user(args[0]), userCodec.encode(makeUser(...args)));
+const credentials = (...args: Parameters<typeof makeCredentials>) =>
+  kv(keys.credentials(args[0]), credentialsCodec.encode(makeCredentials(...args)));
+const evaluate = (snapshot: KeyValue, live: KeyValue | null, context = createContext()) =>
+  evaluateRecord({ snapshot, live }, context);
 
-describe('a schedule that is put back', () => {
-  it('begins with its next tick when it was gone: what was missed meanwhile is not made up for', async () => {
-    const { action, writes, admin } = written(
-      await judge(schedule('a', { last: { tickMs: 1, jobId: 'j' }, missedTicks: 4 }), null),
+describe('restoring a schedule', () => {
+  it('recreates a deleted schedule without catching up on missed ticks', async () => {
+    const { action, writes, admin } = expectWrite(
+      await evaluate(schedule('a', { last: { tickMs: 1, jobId: 'j' }, missedTicks: 4 }), null),
     );
     expect([action, admin, writes.length]).toEqual(['create', null, 1]);
     expect(writes[0]).toMatchObject({ key: keys.schedule('a'), expected: 0n, before: null });
@@ -56,67 +57,69 @@ describe('a schedule that is put back', () => {
     });
   });
 
-  it('goes on where it stands while its ticks stay the same', async () => {
-    const now = schedule('a', {
+  it('keeps the run state unless the timing changes or the schedule was paused', async () => {
+    const live = schedule('a', {
       isPaused: false,
       job: { kind: 'x', payload: {}, queue: 'q', priority: 1 },
       doneMs: 5_000,
       createdBy: 'bob',
       missedTicks: 2,
     });
-    const { fields, writes } = written(await judge(schedule('a'), now));
+    const { fields, writes } = expectWrite(await evaluate(schedule('a'), live));
     expect(fields).toEqual(['job.kind', 'job.payload.url', 'job.queue', 'job.priority']);
-    expect(writes[0]).toMatchObject({ expected: 7n, before: now.value });
+    expect(writes[0]).toMatchObject({ expected: 7n, before: live.value });
     expect(json(writes[0]?.value)).toMatchObject({
       doneMs: 5_000,
       createdBy: 'bob',
       missedTicks: 2,
       job: { kind: 'http.request' },
     });
-    const other = written(await judge(schedule('a'), schedule('a', { timing: { everyMs: 60_000 }, doneMs: 5_000 })));
-    expect([other.fields, json(other.writes[0]?.value)]).toMatchObject([['timing.everyMs'], { doneMs: NOW }]);
-    const paused = written(await judge(schedule('a'), schedule('a', { isPaused: true, doneMs: 5_000 })));
+    const retimed = expectWrite(
+      await evaluate(schedule('a'), schedule('a', { timing: { everyMs: 60_000 }, doneMs: 5_000 })),
+    );
+    expect([retimed.fields, json(retimed.writes[0]?.value)]).toMatchObject([['timing.everyMs'], { doneMs: NOW }]);
+    const paused = expectWrite(await evaluate(schedule('a'), schedule('a', { isPaused: true, doneMs: 5_000 })));
     expect(json(paused.writes[0]?.value)).toMatchObject({ isPaused: false, doneMs: NOW });
   });
 
-  it('is equal while people said the same, however many ticks were done', async () => {
+  it('treats a schedule with the same settings as equal, regardless of its run state', async () => {
     expect(
-      await judge(
+      await evaluate(
         schedule('a'),
         schedule('a', { doneMs: 99, edit: 'e9', last: { tickMs: 1, jobId: 'j' }, missedTicks: 5 }),
       ),
     ).toEqual({ action: 'equal' });
   });
 
-  it('is refused when the record cannot be read, or is that of another name', async () => {
-    expect(await judge(kv(keys.schedule('a'), '{"v":9}'), null)).toMatchObject({
+  it('rejects a record that is unreadable or whose name does not match its key', async () => {
+    expect(await evaluate(kv(keys.schedule('a'), '{"v":9}'), null)).toMatchObject({
       action: 'refused',
       reason: expect.stringContaining('form'),
     });
-    expect(await judge(kv(keys.schedule('b'), scheduleCodec.encode(scheduleRow('a'))), null)).toEqual({
+    expect(await evaluate(kv(keys.schedule('b'), scheduleCodec.encode(makeSchedule('a'))), null)).toEqual({
       action: 'refused',
       reason: 'contains a name that does not match its key',
     });
   });
 
-  it('takes the place of a live record that cannot be read', async () => {
-    const { action, fields, writes } = written(await judge(schedule('a'), kv(keys.schedule('a'), 'torn', 12n)));
+  it('replaces an unreadable live record', async () => {
+    const { action, fields, writes } = expectWrite(await evaluate(schedule('a'), kv(keys.schedule('a'), 'torn', 12n)));
     expect([action, fields]).toEqual(['change', ['record']]);
     expect(writes[0]).toMatchObject({ expected: 12n, before: Buffer.from('torn') });
   });
 
-  it('has the same said as long as only the daemon writes it', () => {
-    expect(saidIn(schedule('a'))).toBe(saidIn(schedule('a', { doneMs: 9, missedTicks: 1 })));
-    expect(saidIn(schedule('a'))).not.toBe(saidIn(schedule('a', { edit: 'e2' })));
-    expect(saidIn(kv(keys.schedule('a'), 'torn', 12n))).toBe('revision 12');
-    expect(saidIn(kv(keys.event('a'), '{}', 13n))).toBe('revision 13');
+  it('keeps the same edit fingerprint while only the daemon writes the record', () => {
+    expect(getEditFingerprint(schedule('a'))).toBe(getEditFingerprint(schedule('a', { doneMs: 9, missedTicks: 1 })));
+    expect(getEditFingerprint(schedule('a'))).not.toBe(getEditFingerprint(schedule('a', { edit: 'e2' })));
+    expect(getEditFingerprint(kv(keys.schedule('a'), 'torn', 12n))).toBe('revision 12');
+    expect(getEditFingerprint(kv(keys.event('a'), '{}', 13n))).toBe('revision 13');
   });
 });
 
-describe('a queue that is put back', () => {
-  it('gets its rules, and nothing else', async () => {
-    const { action, fields, writes } = written(
-      await judge(queue('mail', { clusterLimit: 3 }), queue('mail', { isPaused: true, mark: 'm' })),
+describe('restoring a queue', () => {
+  it('restores only the pause state and the limits', async () => {
+    const { action, fields, writes } = expectWrite(
+      await evaluate(queue('mail', { clusterLimit: 3 }), queue('mail', { isPaused: true, mark: 'm' })),
     );
     expect([action, fields]).toEqual(['change', ['isPaused', 'clusterLimit']]);
     expect(json(writes[0]?.value)).toEqual({
@@ -127,25 +130,25 @@ describe('a queue that is put back', () => {
       clusterLimit: 3,
       mark: '4d',
     });
-    expect(await judge(queue('mail', { mark: 'a' }), queue('mail', { mark: 'b' }))).toEqual({ action: 'equal' });
-    expect(written(await judge(queue('mail'), null)).action).toBe('create');
+    expect(await evaluate(queue('mail', { mark: 'a' }), queue('mail', { mark: 'b' }))).toEqual({ action: 'equal' });
+    expect(expectWrite(await evaluate(queue('mail'), null)).action).toBe('create');
   });
 
-  it('is refused when it is the record of a class, or of another name', async () => {
+  it('rejects the record of a job class, and a record whose name does not match its key', async () => {
     const key = keys.jobs.queue(queueIdOfClass({ queue: 'mail', kind: 'x', replica: null }));
-    expect(await judge(kv(key, queueCodec.encode(queueRow('mail', { kind: 'x' }))), null)).toMatchObject({
+    expect(await evaluate(kv(key, queueCodec.encode(makeQueue('mail', { kind: 'x' }))), null)).toMatchObject({
       action: 'refused',
     });
-    expect(await judge(kv(keys.jobs.queue('q1'), queueCodec.encode(queueRow('mail'))), null)).toMatchObject({
+    expect(await evaluate(kv(keys.jobs.queue('q1'), queueCodec.encode(makeQueue('mail'))), null)).toMatchObject({
       action: 'refused',
     });
   });
 });
 
-describe('what was made and is undone', () => {
-  it('goes, but for a queue: nothing is said about it any more', () => {
-    expect([undoneRecord(schedule('a'), 1n), undoneRecord(user('u1'), 1n)]).toEqual([null, null]);
-    expect(json(undoneRecord(queue('mail', { isPaused: true, clusterLimit: 3 }), 255n))).toEqual({
+describe('undoing the creation of a record', () => {
+  it('deletes a schedule or a user, but only resets the settings of a queue', () => {
+    expect([getValueAfterUndo(schedule('a'), 1n), getValueAfterUndo(user('u1'), 1n)]).toEqual([null, null]);
+    expect(json(getValueAfterUndo(queue('mail', { isPaused: true, clusterLimit: 3 }), 255n))).toEqual({
       v: 1,
       name: 'mail',
       isPaused: false,
@@ -156,21 +159,21 @@ describe('what was made and is undone', () => {
   });
 });
 
-describe('a user who is put back', () => {
-  it('comes back as a whole when gone: must choose another password, and no session, recovery code or reset of then is good', async () => {
+describe('restoring a user', () => {
+  it('recreates a deleted user, requires a new password, and invalidates old sessions, recovery codes and resets', async () => {
     const snapshot = [user('u1', { oidcSubject: 'https://id sub', role: 'operator' }), credentials('u1')];
-    const judged = written(
-      await judge(user('u1', { oidcSubject: 'https://id sub', role: 'operator' }), null, contextOf(snapshot)),
+    const evaluation = expectWrite(
+      await evaluate(user('u1', { oidcSubject: 'https://id sub', role: 'operator' }), null, createContext(snapshot)),
     );
-    expect([judged.action, judged.admin, judged.fields]).toEqual(['create', null, []]);
-    expect(judged.writes.map(({ key }) => key)).toEqual([
+    expect([evaluation.action, evaluation.admin, evaluation.fields]).toEqual(['create', null, []]);
+    expect(evaluation.writes.map(({ key }) => key)).toEqual([
       keys.user('u1'),
       keys.credentials('u1'),
       keys.userName('name-u1'),
       expect.stringMatching(/oidc-subjects\/[0-9a-f]{64}$/),
     ]);
-    expect(judged.writes.every(({ expected, before }) => expected === 0n && before === null)).toBe(true);
-    expect(json(judged.writes[1]?.value)).toMatchObject({
+    expect(evaluation.writes.every(({ expected, before }) => expected === 0n && before === null)).toBe(true);
+    expect(json(evaluation.writes[1]?.value)).toMatchObject({
       mustChangePassword: true,
       epoch: 4,
       secondFactor: { sealed: 'qs1.x', recovery: [] },
@@ -179,60 +182,60 @@ describe('a user who is put back', () => {
     });
   });
 
-  it('has no password to change where it had none', async () => {
-    const judged = written(
-      await judge(user('u1'), null, contextOf([credentials('u1', { password: null, secondFactor: null })])),
+  it('does not require a password change for a user without a password', async () => {
+    const evaluation = expectWrite(
+      await evaluate(user('u1'), null, createContext([credentials('u1', { password: null, secondFactor: null })])),
     );
-    expect(json(judged.writes[1]?.value)).toMatchObject({
+    expect(json(evaluation.writes[1]?.value)).toMatchObject({
       password: null,
       mustChangePassword: false,
       secondFactor: null,
     });
   });
 
-  it('is refused when the name is taken, or what proves who it is is missing', async () => {
-    const taken = contextOf([credentials('u1')], [kv(keys.userName('name-u1'), '{"v":1,"id":"u2"}')]);
-    expect(await judge(user('u1'), null, taken)).toMatchObject({
+  it('rejects a user whose name is taken, whose credentials are unusable, or whose ID does not match the key', async () => {
+    const taken = createContext([credentials('u1')], [kv(keys.userName('name-u1'), '{"v":1,"id":"u2"}')]);
+    expect(await evaluate(user('u1'), null, taken)).toMatchObject({
       action: 'refused',
       reason: expect.stringContaining('name-u1'),
     });
-    expect(await judge(user('u1'), null)).toEqual({ action: 'refused', reason: 'has no credentials in the backup' });
-    expect(await judge(user('u1'), null, contextOf([kv(keys.credentials('u1'), 'torn')]))).toMatchObject({
+    expect(await evaluate(user('u1'), null)).toEqual({ action: 'refused', reason: 'has no credentials in the backup' });
+    expect(await evaluate(user('u1'), null, createContext([kv(keys.credentials('u1'), 'torn')]))).toMatchObject({
       action: 'refused',
     });
-    expect(await judge(kv(keys.user('u2'), userCodec.encode(userRow('u1'))), null)).toMatchObject({
+    expect(await evaluate(kv(keys.user('u2'), userCodec.encode(makeUser('u1'))), null)).toMatchObject({
       action: 'refused',
     });
   });
 
-  it('gets name and role back when still there; whether and how to sign in stays', async () => {
-    const judged = written(await judge(user('u1', { role: 'admin' }), user('u1', { displayName: 'Other' })));
-    expect([judged.action, judged.fields, judged.admin]).toEqual([
+  it('restores only the display name and the role of an existing user', async () => {
+    const evaluation = expectWrite(await evaluate(user('u1', { role: 'admin' }), user('u1', { displayName: 'Other' })));
+    expect([evaluation.action, evaluation.fields, evaluation.admin]).toEqual([
       'change',
       ['displayName', 'role'],
       { id: 'u1', isAdmin: true },
     ]);
-    expect(judged.writes.map(({ key }) => key)).toEqual([keys.user('u1')]);
-    const disabled = written(await judge(user('u1', { role: 'admin' }), user('u1', { isDisabled: true })));
+    expect(evaluation.writes.map(({ key }) => key)).toEqual([keys.user('u1')]);
+    const disabled = expectWrite(await evaluate(user('u1', { role: 'admin' }), user('u1', { isDisabled: true })));
     expect([disabled.fields, disabled.admin, json(disabled.writes[0]?.value)]).toMatchObject([
       ['role'],
       null,
       { isDisabled: true, role: 'admin' },
     ]);
-    expect(await judge(user('u1'), user('u1', { isDisabled: true }))).toEqual({ action: 'equal' });
-    expect(await judge(user('u1', { isDisabled: true }), user('u1'))).toEqual({ action: 'equal' });
-    const less = written(await judge(user('u1'), user('u1', { role: 'admin' })));
-    expect([less.fields, less.admin]).toEqual([['role'], { id: 'u1', isAdmin: false }]);
-    expect(await judge(user('u1'), user('u1', { createdBy: 'x' }))).toEqual({ action: 'equal' });
-    expect(await judge(user('u1'), user('u1', { userName: 'other' }))).toMatchObject({
+    expect(await evaluate(user('u1'), user('u1', { isDisabled: true }))).toEqual({ action: 'equal' });
+    expect(await evaluate(user('u1', { isDisabled: true }), user('u1'))).toEqual({ action: 'equal' });
+    const demoted = expectWrite(await evaluate(user('u1'), user('u1', { role: 'admin' })));
+    expect([demoted.fields, demoted.admin]).toEqual([['role'], { id: 'u1', isAdmin: false }]);
+    expect(await evaluate(user('u1'), user('u1', { createdBy: 'x' }))).toEqual({ action: 'equal' });
+    expect(await evaluate(user('u1'), user('u1', { userName: 'other' }))).toMatchObject({
       action: 'refused',
       reason: expect.stringContaining('other'),
     });
-    expect(await judge(user('u1'), kv(keys.user('u1'), 'torn'))).toMatchObject({ action: 'refused' });
+    expect(await evaluate(user('u1'), kv(keys.user('u1'), 'torn'))).toMatchObject({ action: 'refused' });
   });
 });
 
-describe('every other record', () => {
+describe('other kinds of records', () => {
   it.each([
     keys.ca,
     keys.session('s'),
@@ -242,8 +245,8 @@ describe('every other record', () => {
     keys.event('e'),
     keys.auditEntry(1),
     '/registry/pods/a',
-  ])('is refused: %s', async (key) => {
-    expect(await judge(kv(key, '{"v":1}'), null)).toMatchObject({
+  ])('rejects %s', async (key) => {
+    expect(await evaluate(kv(key, '{"v":1}'), null)).toMatchObject({
       action: 'refused',
       reason: expect.stringMatching(/./),
     });

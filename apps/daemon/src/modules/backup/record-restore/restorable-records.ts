@@ -1,62 +1,64 @@
 /**
- * What of a record in a snapshot is put back, and as what. Only what people said comes back: how far a schedule was done with its ticks, or what proves
- * who somebody is, stays as it is now, or begins anew. Each kind has one judge; a kind without one is refused.
+ * Decides, for each kind of record, which fields are restored from a backup. Only the settings that users edit are
+ * restored. Runtime state, such as a schedule's progress or a user's credentials, keeps its current value or is reset.
+ * A kind without an evaluator is rejected.
  */
 
 import { compareFields } from '@quorate/core/browse/compare-fields';
-import { kindOf, type RestorableKind } from '@quorate/core/browse/kinds';
-import { isRestorableKind, refusalOfKind } from '@quorate/core/browse/restorable';
+import { getRecordKind, type RestorableKind } from '@quorate/core/browse/kinds';
+import { getUnrestorableReason, isRestorableKind } from '@quorate/core/browse/restorable';
 import { AppError } from '@quorate/core/errors/app-error';
 import { effectiveQueue } from '@quorate/core/jobs/built-in-kinds';
 import { type JobCaller, requireChangeKind, requireControlQueue } from '@quorate/core/jobs/job-access';
 import type { KeyValue } from '@quorate/etcd/api';
 import { keys } from '../../../platform/store/keys';
-import { readable } from '../../../platform/store/records';
-import { pathOf } from '../../../platform/store/walk-records';
-import { type ScheduleRow, scheduleCodec } from '../../jobs/schedules/store';
+import { tryDecode } from '../../../platform/store/records';
+import { keyToPath } from '../../../platform/store/walk-records';
+import { type ScheduleRecord, scheduleCodec } from '../../jobs/schedules/store';
 import { queueIdOfName } from '../../jobs/store/queues-store';
 import { queueCodec } from '../../jobs/store/records';
-import type { JudgeContext, Judged, KeyWrite, RecordPair } from './judged-record';
-import { judgeUser } from './restorable-users';
+import type { EvaluationContext, KeyWrite, RecordEvaluation, RecordPair } from './evaluation';
+import { evaluateUser } from './restorable-users';
 
-export const judgeRecord = async (pair: RecordPair, context: JudgeContext): Promise<Judged> => {
-  const kind = kindOf(pathOf(pair.snapshot.key));
-  if (!isRestorableKind(kind)) return refused(refusalOfKind(kind) ?? '');
+/** Determines whether restoring the record creates it, changes it, has no effect, or is rejected. */
+export const evaluateRecord = async (pair: RecordPair, context: EvaluationContext): Promise<RecordEvaluation> => {
+  const kind = getRecordKind(keyToPath(pair.snapshot.key));
+  if (!isRestorableKind(kind)) return rejected(getUnrestorableReason(kind) ?? '');
   try {
-    return await JUDGES[kind](pair, context);
+    return await EVALUATORS[kind](pair, context);
   } catch (error) {
-    if (error instanceof AppError && error.code === 'RECORD_UNREADABLE') return refused(error.message);
+    if (error instanceof AppError && error.code === 'RECORD_UNREADABLE') return rejected(error.message);
     throw error;
   }
 };
 
 /**
- * What people said, and nothing that the daemon writes by itself: as long as it stays the same nobody has changed the record, however often its revision
- * moved. Of what cannot be read, its revision.
+ * Returns a value that changes when a user edits the record, but not when the daemon updates it. For an unreadable
+ * record or a kind that cannot be restored, the value is based on the revision.
  */
-export const saidIn = (kv: KeyValue): string => {
-  const kind = kindOf(pathOf(kv.key));
+export const getEditFingerprint = (kv: KeyValue): string => {
+  const kind = getRecordKind(keyToPath(kv.key));
   try {
-    if (isRestorableKind(kind)) return SAID[kind](kv);
+    if (isRestorableKind(kind)) return EDIT_FINGERPRINTS[kind](kv);
   } catch {
-    // Then as of every other kind.
+    // The record is unreadable, so fall back to its revision.
   }
   return `revision ${kv.modRevision}`;
 };
 
-const SAID: Readonly<Record<RestorableKind, (kv: KeyValue) => string>> = {
-  // Another one with every change of a person.
+const EDIT_FINGERPRINTS: Readonly<Record<RestorableKind, (kv: KeyValue) => string>> = {
+  // `edit` gets a new value with every edit by a user.
   schedules: (kv) => scheduleCodec.decode(kv).value.edit,
   'jobs/queues': ({ value }) => Buffer.from(value).toString(),
   'access/users': ({ value }) => Buffer.from(value).toString(),
 };
 
 /**
- * What stays of a record that was made and is undone; null: nothing. A queue stays, with nothing said about it: jobs may lie in it since, and nobody would
- * make its record again for them.
+ * Returns the value that remains when the creation of a record is undone, or null if the record is deleted. A queue is
+ * kept with default settings, because it may contain jobs by now and nothing would recreate its record.
  */
-export const undoneRecord = (kv: KeyValue, mark: bigint): Uint8Array | null => {
-  if (kindOf(pathOf(kv.key)) !== 'jobs/queues') return null;
+export const getValueAfterUndo = (kv: KeyValue, mark: bigint): Uint8Array | null => {
+  if (getRecordKind(keyToPath(kv.key)) !== 'jobs/queues') return null;
   const { name } = queueCodec.decode(kv).value;
   return queueCodec.encode({
     v: 1,
@@ -75,23 +77,23 @@ export const undoneRecord = (kv: KeyValue, mark: bigint): Uint8Array | null => {
  * @throws AppError `FORBIDDEN`.
  */
 export const requireJobPermissions = (caller: JobCaller, { key, value, before }: KeyWrite): void => {
-  const recordKind = kindOf(pathOf(key));
+  const recordKind = getRecordKind(keyToPath(key));
   for (const bytes of [value, before]) {
     if (bytes === null) continue;
     const kv = { key, value: bytes, createRevision: 0n, modRevision: 0n, lease: 0n };
-    const job = recordKind === 'schedules' ? readable(scheduleCodec, kv)?.job : undefined;
+    const job = recordKind === 'schedules' ? tryDecode(scheduleCodec, kv)?.job : undefined;
     if (job !== undefined) requireChangeKind(caller, job.kind);
-    const queue = recordKind === 'jobs/queues' ? readable(queueCodec, kv)?.name : job && effectiveQueue(job);
+    const queue = recordKind === 'jobs/queues' ? tryDecode(queueCodec, kv)?.name : job && effectiveQueue(job);
     if (queue !== undefined) requireControlQueue(caller, queue);
   }
 };
 
-const refused = (reason: string): Judged => ({ action: 'refused', reason });
+const rejected = (reason: string): RecordEvaluation => ({ action: 'refused', reason });
 
-type Judge = (pair: RecordPair, context: JudgeContext) => Judged | Promise<Judged>;
+type Evaluator = (pair: RecordPair, context: EvaluationContext) => RecordEvaluation | Promise<RecordEvaluation>;
 
-/** What people say about a schedule. */
-const saidOf = ({ timing, job, missed, overlap, isPaused }: ScheduleRow) => ({
+/** Returns the fields of a schedule that users edit. */
+const pickScheduleSettings = ({ timing, job, missed, overlap, isPaused }: ScheduleRecord) => ({
   timing,
   job,
   missed,
@@ -99,63 +101,78 @@ const saidOf = ({ timing, job, missed, overlap, isPaused }: ScheduleRow) => ({
   isPaused,
 });
 
-/** Ticks between then and now are not made up for: a schedule that comes back goes on from now. */
-const judgeSchedule: Judge = ({ snapshot, live }, { nowMs, mark }) => {
-  const { value: wanted } = scheduleCodec.decode(snapshot);
-  if (keys.schedule(wanted.name) !== snapshot.key) return refused('contains a name that does not match its key');
-  const old = live && readable(scheduleCodec, live);
-  const fields = changedFields(live, old && saidOf(old), saidOf(wanted));
+/** Evaluates a schedule. A restored schedule does not catch up on the ticks since the backup. */
+const evaluateSchedule: Evaluator = ({ snapshot, live }, { nowMs, mark }) => {
+  const { value: fromBackup } = scheduleCodec.decode(snapshot);
+  if (keys.schedule(fromBackup.name) !== snapshot.key) return rejected('contains a name that does not match its key');
+  const current = live && tryDecode(scheduleCodec, live);
+  const fields = changedFields(live, current && pickScheduleSettings(current), pickScheduleSettings(fromBackup));
   if (fields === null) return { action: 'equal' };
-  const goesOn = old !== null && !old.isPaused && compareFields(old.timing, wanted.timing).length === 0;
-  const row: ScheduleRow = {
-    ...wanted,
-    createdAtMs: old?.createdAtMs ?? wanted.createdAtMs,
-    createdBy: old?.createdBy ?? wanted.createdBy,
-    edit: mark(pathOf(snapshot.key)).toString(),
-    doneMs: goesOn ? old.doneMs : nowMs,
-    last: old?.last ?? null,
-    missedTicks: old?.missedTicks ?? 0,
+  const keepsProgress =
+    current !== null && !current.isPaused && compareFields(current.timing, fromBackup.timing).length === 0;
+  const restored: ScheduleRecord = {
+    ...fromBackup,
+    createdAtMs: current?.createdAtMs ?? fromBackup.createdAtMs,
+    createdBy: current?.createdBy ?? fromBackup.createdBy,
+    edit: mark(keyToPath(snapshot.key)).toString(),
+    doneMs: keepsProgress ? current.doneMs : nowMs,
+    last: current?.last ?? null,
+    missedTicks: current?.missedTicks ?? 0,
     problem: null,
   };
-  return written({ snapshot, live }, { fields, value: scheduleCodec.encode(row) });
+  return toWriteEvaluation({ snapshot, live }, { fields, value: scheduleCodec.encode(restored) });
 };
 
-/** Pause and limits. The records of classes hold nothing that people said. */
-const judgeQueue: Judge = ({ snapshot, live }, { mark }) => {
-  const { value: wanted } = queueCodec.decode(snapshot);
-  if (wanted.kind !== undefined || wanted.replica !== undefined)
-    return refused('is created automatically with the first job of its kind');
-  if (keys.jobs.queue(queueIdOfName(wanted.name)) !== snapshot.key)
-    return refused('contains a name that does not match its key');
-  const rules = { isPaused: wanted.isPaused, replicaLimit: wanted.replicaLimit, clusterLimit: wanted.clusterLimit };
-  const old = live && readable(queueCodec, live);
+/**
+ * Evaluates a queue's pause state and limits. The record of a job class is rejected, because it has no user settings.
+ */
+const evaluateQueue: Evaluator = ({ snapshot, live }, { mark }) => {
+  const { value: fromBackup } = queueCodec.decode(snapshot);
+  if (fromBackup.kind !== undefined || fromBackup.replica !== undefined)
+    return rejected('is created automatically with the first job of its kind');
+  if (keys.jobs.queue(queueIdOfName(fromBackup.name)) !== snapshot.key)
+    return rejected('contains a name that does not match its key');
+  const settings = {
+    isPaused: fromBackup.isPaused,
+    replicaLimit: fromBackup.replicaLimit,
+    clusterLimit: fromBackup.clusterLimit,
+  };
+  const current = live && tryDecode(queueCodec, live);
   const fields = changedFields(
     live,
-    old && { isPaused: old.isPaused, replicaLimit: old.replicaLimit, clusterLimit: old.clusterLimit },
-    rules,
+    current && { isPaused: current.isPaused, replicaLimit: current.replicaLimit, clusterLimit: current.clusterLimit },
+    settings,
   );
   if (fields === null) return { action: 'equal' };
-  const value = queueCodec.encode({ v: 1, name: wanted.name, ...rules, mark: mark(pathOf(snapshot.key)).toString(16) });
-  return written({ snapshot, live }, { fields, value });
+  const value = queueCodec.encode({
+    v: 1,
+    name: fromBackup.name,
+    ...settings,
+    mark: mark(keyToPath(snapshot.key)).toString(16),
+  });
+  return toWriteEvaluation({ snapshot, live }, { fields, value });
 };
 
-const JUDGES: Readonly<Record<RestorableKind, Judge>> = {
-  schedules: judgeSchedule,
-  'jobs/queues': judgeQueue,
-  'access/users': judgeUser,
+const EVALUATORS: Readonly<Record<RestorableKind, Evaluator>> = {
+  schedules: evaluateSchedule,
+  'jobs/queues': evaluateQueue,
+  'access/users': evaluateUser,
 };
 
-/** Null: nothing changes. A live record that cannot be read is replaced as a whole. */
-const changedFields = (live: KeyValue | null, old: unknown, wanted: unknown): readonly string[] | null => {
+/**
+ * Returns the names of the fields that differ, an empty list for a new record, or null if nothing changes. An
+ * unreadable live record is replaced entirely.
+ */
+const changedFields = (live: KeyValue | null, current: unknown, fromBackup: unknown): readonly string[] | null => {
   if (live === null) return [];
-  const fields = compareFields(old, wanted).map(({ field }) => (field === '' ? 'record' : field));
+  const fields = compareFields(current, fromBackup).map(({ field }) => (field === '' ? 'record' : field));
   return fields.length === 0 ? null : fields;
 };
 
-const written = (
+const toWriteEvaluation = (
   { snapshot, live }: RecordPair,
   { fields, value }: { readonly fields: readonly string[]; readonly value: Uint8Array },
-): Judged => ({
+): RecordEvaluation => ({
   action: live === null ? 'create' : 'change',
   fields,
   writes: [{ key: snapshot.key, expected: live?.modRevision ?? 0n, value, before: live?.value ?? null }],

@@ -1,77 +1,94 @@
 /**
- * Users from a snapshot. One that is gone comes back as a whole, with what proves who it is; of one that is there, name and role. Whether and how somebody
- * may sign in is never set back: what was changed since was changed for a reason.
+ * Decides how a user is restored from a backup. A deleted user is recreated with credentials. For an existing user,
+ * only the display name and the role are restored. Sign-in settings are never reverted, because they were changed for a
+ * reason.
  */
 import { compareFields } from '@quorate/core/browse/compare-fields';
 import type { KeyValue } from '@quorate/etcd/api';
 import { keys } from '../../../platform/store/keys';
 import {
-  type CredentialsRow,
+  type CredentialsRecord,
   credentialsCodec,
+  getIndexKeys,
   idCodec,
-  pointersOf,
-  type UserRow,
+  type UserRecord,
   userCodec,
 } from '../../access/users/store';
-import type { JudgeContext, Judged, KeyWrite, RecordPair } from './judged-record';
+import type { EvaluationContext, KeyWrite, RecordEvaluation, RecordPair } from './evaluation';
 
-export const judgeUser = async ({ snapshot, live }: RecordPair, context: JudgeContext): Promise<Judged> => {
-  const { value: wanted } = userCodec.decode(snapshot);
-  if (keys.user(wanted.id) !== snapshot.key)
+/** Determines whether restoring the user creates it, changes it, has no effect, or is rejected. */
+export const evaluateUser = async (
+  { snapshot, live }: RecordPair,
+  context: EvaluationContext,
+): Promise<RecordEvaluation> => {
+  const { value: fromBackup } = userCodec.decode(snapshot);
+  if (keys.user(fromBackup.id) !== snapshot.key)
     return { action: 'refused', reason: 'contains a user ID that does not match its key' };
-  return live === null ? comeBack(wanted, context) : change(wanted, live);
+  return live === null ? evaluateDeletedUser(fromBackup, context) : evaluateExistingUser(fromBackup, live);
 };
 
-/** Whether it is disabled stays: whoever left since must not be let in again with the rest, and disabling ends sessions, which a record cannot. */
-const saidOf = ({ displayName, role }: UserRow) => ({ displayName, role });
+/**
+ * Returns the fields that are restored. `isDisabled` is excluded: a user who has left must not be enabled by a bulk
+ * restore, and disabling a user must end their sessions, which writing a record does not do.
+ */
+const pickUserSettings = ({ displayName, role }: UserRecord) => ({ displayName, role });
 
-const change = (wanted: UserRow, live: KeyValue): Judged => {
-  const { value: old } = userCodec.decode(live);
-  if (old.userName !== wanted.userName || old.oidcSubject !== wanted.oidcSubject)
-    return { action: 'refused', reason: `now has a different username or SSO identity (${old.userName})` };
-  const fields = compareFields(saidOf(old), saidOf(wanted)).map(({ field }) => field);
+const evaluateExistingUser = (fromBackup: UserRecord, live: KeyValue): RecordEvaluation => {
+  const { value: current } = userCodec.decode(live);
+  if (current.userName !== fromBackup.userName || current.oidcSubject !== fromBackup.oidcSubject)
+    return { action: 'refused', reason: `now has a different username or SSO identity (${current.userName})` };
+  const fields = compareFields(pickUserSettings(current), pickUserSettings(fromBackup)).map(({ field }) => field);
   if (fields.length === 0) return { action: 'equal' };
-  const row: UserRow = { ...old, ...saidOf(wanted) };
+  const restored: UserRecord = { ...current, ...pickUserSettings(fromBackup) };
   return {
     action: 'change',
     fields,
-    writes: [{ key: live.key, expected: live.modRevision, value: userCodec.encode(row), before: live.value }],
-    admin: isAdmin(old) === isAdmin(row) ? null : { id: row.id, isAdmin: isAdmin(row) },
+    writes: [{ key: live.key, expected: live.modRevision, value: userCodec.encode(restored), before: live.value }],
+    admin: isAdmin(current) === isAdmin(restored) ? null : { id: restored.id, isAdmin: isAdmin(restored) },
   };
 };
 
-const comeBack = async (wanted: UserRow, { inSnapshot, inLive }: JudgeContext): Promise<Judged> => {
-  const credentials = await inSnapshot(keys.credentials(wanted.id));
+const evaluateDeletedUser = async (
+  fromBackup: UserRecord,
+  { inSnapshot, inLive }: EvaluationContext,
+): Promise<RecordEvaluation> => {
+  const credentials = await inSnapshot(keys.credentials(fromBackup.id));
   if (credentials === null) return { action: 'refused', reason: 'has no credentials in the backup' };
-  const pointers = pointersOf(wanted);
-  for (const key of [keys.credentials(wanted.id), ...pointers])
+  const indexKeys = getIndexKeys(fromBackup);
+  for (const key of [keys.credentials(fromBackup.id), ...indexKeys])
     if ((await inLive(key)) !== null)
       return {
         action: 'refused',
-        reason: `has a username (${wanted.userName}) or SSO identity that now belongs to another user`,
+        reason: `has a username (${fromBackup.userName}) or SSO identity that now belongs to another user`,
       };
-  const made = (key: string, value: Uint8Array): KeyWrite => ({ key, expected: 0n, value, before: null });
+  const createKey = (key: string, value: Uint8Array): KeyWrite => ({ key, expected: 0n, value, before: null });
   return {
     action: 'create',
     fields: [],
     writes: [
-      made(keys.user(wanted.id), userCodec.encode(wanted)),
-      made(keys.credentials(wanted.id), credentialsCodec.encode(fresh(credentialsCodec.decode(credentials).value))),
-      ...pointers.map((key) => made(key, idCodec.encode({ v: 1, id: wanted.id }))),
+      createKey(keys.user(fromBackup.id), userCodec.encode(fromBackup)),
+      createKey(
+        keys.credentials(fromBackup.id),
+        credentialsCodec.encode(resetCredentials(credentialsCodec.decode(credentials).value)),
+      ),
+      ...indexKeys.map((key) => createKey(key, idCodec.encode({ v: 1, id: fromBackup.id }))),
     ],
-    admin: isAdmin(wanted) ? { id: wanted.id, isAdmin: true } : null,
+    admin: isAdmin(fromBackup) ? { id: fromBackup.id, isAdmin: true } : null,
   };
 };
 
-/** The old password lets its owner in once, to choose another; no session of then, no recovery code that may have been used since, no passkey that may have been lost. */
-const fresh = (row: CredentialsRow): CredentialsRow => ({
-  ...row,
-  mustChangePassword: row.password !== null,
-  epoch: row.epoch + 1,
-  secondFactor: row.secondFactor && { ...row.secondFactor, recovery: [] },
+/**
+ * Prepares credentials from a backup for reuse. The old password works only for choosing a new one. Old sessions,
+ * recovery codes (which may have been used) and passkeys (which may have been lost) become invalid.
+ */
+const resetCredentials = (restored: CredentialsRecord): CredentialsRecord => ({
+  ...restored,
+  mustChangePassword: restored.password !== null,
+  epoch: restored.epoch + 1,
+  secondFactor: restored.secondFactor && { ...restored.secondFactor, recovery: [] },
   pending: null,
   resetTag: null,
   passkeys: undefined,
 });
 
-const isAdmin = ({ role, isDisabled }: UserRow): boolean => role === 'admin' && !isDisabled;
+const isAdmin = ({ role, isDisabled }: UserRecord): boolean => role === 'admin' && !isDisabled;

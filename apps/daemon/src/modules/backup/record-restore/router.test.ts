@@ -1,9 +1,11 @@
+// Tests the REST routes for restoring individual records, with a real HTTP server and a fake service.
+
 import type { RecordRestore, RecordRestorePlan } from '@quorate/core/api/record-restore';
 import { AppError } from '@quorate/core/errors/app-error';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { fakeServices } from '../../../api/testing/fake-services';
 import { asAdmin, type ServedPublic, servePublic } from '../../../api/testing/serve-public';
-import type { RecordRestores } from './record-restore';
+import type { RecordRestoreService } from './record-restore';
 
 const NAME = 'quorate-20260606T031500Z.db';
 const ID = 'a'.repeat(32);
@@ -37,16 +39,16 @@ const restore: RecordRestore = {
   undoUntil: '2026-06-07T03:15:00.000Z',
 };
 
-let asked: unknown[];
+let calls: unknown[];
 let seeds: string[];
-const port: RecordRestores = {
+const fakeService: RecordRestoreService = {
   plan: async (input) => {
-    asked.push(input);
+    calls.push(input);
     return plan;
   },
-  apply: async (input, { actor, once }) => {
-    asked.push({ ...input, by: actor.name });
-    seeds.push(once.seed('x').toString('hex'));
+  apply: async (input, { actor, idempotency }) => {
+    calls.push({ ...input, by: actor.name });
+    seeds.push(idempotency.seed('x').toString('hex'));
     if (input.revision === '1')
       throw new AppError('STALE_EDIT', {
         message: 'schedules/a changed',
@@ -55,34 +57,34 @@ const port: RecordRestores = {
     return { restore, counts: { equal: 0, refused: 0 } };
   },
   undo: async (input) => {
-    asked.push(input);
+    calls.push(input);
     return { restore: { ...restore, undone: 1, undoUntil: null }, skipped: [] };
   },
   list: async () => ({ restores: [restore] }),
 };
 
-let served: ServedPublic;
+let server: ServedPublic;
 beforeAll(async () => {
-  served = await servePublic({ fake: fakeServices({ recordRestore: port }) });
+  server = await servePublic({ fake: fakeServices({ recordRestore: fakeService }) });
 });
-afterAll(() => served?.close());
+afterAll(() => server?.close());
 beforeEach(() => {
-  asked = [];
+  calls = [];
   seeds = [];
 });
 const post = (path: string, body: unknown) =>
-  fetch(`${served.url}/v1/${path}`, {
+  fetch(`${server.url}/v1/${path}`, {
     method: 'POST',
     headers: { ...asAdmin, 'content-type': 'application/json' },
     body: JSON.stringify(body),
   });
 
-describe('putting records back over REST', () => {
-  it('plans by paths or by prefix, never by both or neither', async () => {
+describe('the record restore REST API', () => {
+  it('requires either paths or a prefix for a plan, but not both', async () => {
     const planned = await post(`backups/${NAME}/records/restore-plan`, { paths: ['schedules/a'] });
     expect([planned.status, await planned.json()]).toEqual([200, plan]);
     expect((await post(`backups/${NAME}/records/restore-plan`, { prefix: 'schedules/' })).status).toBe(200);
-    expect(asked).toEqual([
+    expect(calls).toEqual([
       { name: NAME, paths: ['schedules/a'] },
       { name: NAME, prefix: 'schedules/' },
     ]);
@@ -91,15 +93,15 @@ describe('putting records back over REST', () => {
     expect((await post('backups/yesterday/records/restore-plan', { paths: ['a'] })).status).toBe(400);
   });
 
-  it('applies at the revision of the plan, and says who asked', async () => {
+  it("passes the plan's revision and the requester to the service", async () => {
     const done = await post(`backups/${NAME}/records/restore`, { paths: ['schedules/a'], revision: '12' });
     expect([done.status, await done.json()]).toEqual([200, { restore, counts: { equal: 0, refused: 0 } }]);
-    expect(asked).toMatchObject([{ name: NAME, paths: ['schedules/a'], revision: '12', by: expect.any(String) }]);
+    expect(calls).toMatchObject([{ name: NAME, paths: ['schedules/a'], revision: '12', by: expect.any(String) }]);
     expect(seeds[0]).toMatch(/^[0-9a-f]{64}$/);
     expect((await post(`backups/${NAME}/records/restore`, { paths: ['schedules/a'] })).status).toBe(400);
   });
 
-  it('says how far it came when it was stopped', async () => {
+  it('returns the progress of a partial restore in the error', async () => {
     const stopped = await post(`backups/${NAME}/records/restore`, { prefix: 'schedules/', revision: '1' });
     expect([stopped.status, await stopped.json()]).toMatchObject([
       412,
@@ -107,15 +109,15 @@ describe('putting records back over REST', () => {
     ]);
   });
 
-  it('lists and undoes', async () => {
-    const listed = await fetch(`${served.url}/v1/record-restores`, { headers: asAdmin });
+  it('lists restores and undoes a restore', async () => {
+    const listed = await fetch(`${server.url}/v1/record-restores`, { headers: asAdmin });
     expect(await listed.json()).toEqual({ restores: [restore] });
     expect(await (await post(`record-restores/${ID}/undo`, {})).json()).toMatchObject({
       restore: { undone: 1 },
       skipped: [],
     });
     await post(`record-restores/${ID}/undo`, { skipChanged: true });
-    expect(asked).toEqual([
+    expect(calls).toEqual([
       { id: ID, skipChanged: false },
       { id: ID, skipChanged: true },
     ]);

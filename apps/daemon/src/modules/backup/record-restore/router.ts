@@ -1,4 +1,4 @@
-/** Single records of a snapshot, put back into the live store. */
+/** The API procedures for restoring individual records from a cluster backup into the live store. */
 import {
   ApplyRecordRestoreInputSchema,
   ApplyRecordRestoreOutputSchema,
@@ -9,16 +9,16 @@ import {
   UndoRecordRestoreOutputSchema,
 } from '@quorate/core/api/record-restore';
 import { t } from '../../../platform/rpc/init';
-import { adminProcedure, changeOf, operatorProcedure } from '../../../platform/rpc/procedures';
-import type { RecordRestores } from './record-restore';
+import { adminProcedure, operatorProcedure, toMutationContext } from '../../../platform/rpc/procedures';
+import type { RecordRestoreService } from './record-restore';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
-    readonly recordRestore: RecordRestores;
+    readonly recordRestore: RecordRestoreService;
   }
 }
 
-/** Changes nothing; a mutation only because its list of paths does not fit into an address. */
+/** This procedure changes nothing. It is a mutation only because the list of paths may not fit in a URL. */
 const plan = operatorProcedure
   .meta({
     rest: {
@@ -35,7 +35,7 @@ const plan = operatorProcedure
   .output(RecordRestorePlanSchema)
   .mutation(({ ctx, input, signal }) => ctx.services.recordRestore.plan(input, signal ?? ctx.closing));
 
-/** The answer comes when all is written; what stops it says how far it came. */
+/** Responds when all records have been written. An error contains the progress of a partial restore. */
 const start = adminProcedure
   .meta({
     rest: {
@@ -48,7 +48,7 @@ const start = adminProcedure
   })
   .input(ApplyRecordRestoreInputSchema)
   .output(ApplyRecordRestoreOutputSchema)
-  .mutation(({ ctx, input, signal }) => ctx.services.recordRestore.apply(input, changeOf(ctx, signal)));
+  .mutation(({ ctx, input, signal }) => ctx.services.recordRestore.apply(input, toMutationContext(ctx, signal)));
 
 const undo = adminProcedure
   .meta({
@@ -62,7 +62,7 @@ const undo = adminProcedure
   })
   .input(UndoRecordRestoreInputSchema)
   .output(UndoRecordRestoreOutputSchema)
-  .mutation(({ ctx, input, signal }) => ctx.services.recordRestore.undo(input, changeOf(ctx, signal)));
+  .mutation(({ ctx, input, signal }) => ctx.services.recordRestore.undo(input, toMutationContext(ctx, signal)));
 
 const list = operatorProcedure
   .meta({

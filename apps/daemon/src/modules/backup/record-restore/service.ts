@@ -1,17 +1,20 @@
-import type { Here } from '../../../platform/context';
-import { createRecordRestore, type RecordRestoreDeps, type RecordRestores } from './record-restore';
+import type { ServiceContext } from '../../../platform/context';
+import { createRecordRestoreService, type RecordRestoreDeps, type RecordRestoreService } from './record-restore';
 import { createRecordRestoresStore } from './store';
 
-/** Opens the room. `withSnapshot` lends snapshots that somebody else has open. */
-export const openRecordRestoreRoom = (
-  here: Pick<Here, 'clock' | 'etcd' | 'events' | 'failpoint'>,
-  given: Pick<RecordRestoreDeps, 'limits' | 'withSnapshot'>,
-): RecordRestores =>
-  createRecordRestore({
-    ...given,
-    live: here.etcd,
-    store: createRecordRestoresStore(here.etcd),
-    clock: here.clock,
-    recordEvent: here.events.record,
-    failpoint: here.failpoint,
+/**
+ * Creates the service that restores individual records from a backup, connected to this replica's etcd. `withSnapshot`
+ * gives access to the backups that the browse service opens.
+ */
+export const createReplicaRecordRestoreService = (
+  context: Pick<ServiceContext, 'clock' | 'etcd' | 'events' | 'failpoint'>,
+  options: Pick<RecordRestoreDeps, 'limits' | 'withSnapshot'>,
+): RecordRestoreService =>
+  createRecordRestoreService({
+    ...options,
+    live: context.etcd,
+    store: createRecordRestoresStore(context.etcd),
+    clock: context.clock,
+    recordEvent: context.events.record,
+    failpoint: context.failpoint,
   });

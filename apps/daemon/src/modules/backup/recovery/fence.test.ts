@@ -1,15 +1,18 @@
+// Tests the check that stops a replica of an outdated generation ("fencing"). The other replicas are faked, and the
+// fence file is written to a temporary directory.
+
 import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { GenerationAnswer, GenerationMark } from '@quorate/core/recovery/generation';
+import type { GenerationMark, GenerationResponse } from '@quorate/core/recovery/generation';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { type FenceDeps, type Others, refuseOldGeneration } from './fence';
+import { checkGeneration, type FenceDeps, type GenerationCheckResult } from './fence';
 
 const CLUSTER = '0123456789abcdef';
 const NEVER = new AbortController().signal;
-const ONE = 'https://n1:8443';
-const TWO = 'https://n2:8443';
+const N1_URL = 'https://n1:8443';
+const N2_URL = 'https://n2:8443';
 
 let dataDir: string;
 beforeEach(async () => {
@@ -17,18 +20,20 @@ beforeEach(async () => {
 });
 afterEach(() => rm(dataDir, { recursive: true, force: true }));
 
-/** Generations by URL; what is not named does not answer. */
-const refuse = (
-  answers: Record<string, number | Partial<GenerationAnswer>>,
-  part: Partial<FenceDeps> = {},
-): Promise<Others> =>
-  refuseOldGeneration(
+/**
+ * Runs the check. `responses` maps a replica's URL to its generation or its full response. Other URLs are unreachable.
+ */
+const check = (
+  responses: Record<string, number | Partial<GenerationResponse>>,
+  overrides: Partial<FenceDeps> = {},
+): Promise<GenerationCheckResult> =>
+  checkGeneration(
     {
       client: {
         call: async ({ url, schema }) => {
-          const answer = answers[url];
-          if (answer === undefined) throw new AppError('DAEMON_UNREACHABLE', { message: 'nobody there' });
-          return schema.parse(typeof answer === 'number' ? { clusterId: CLUSTER, generation: answer } : answer);
+          const response = responses[url];
+          if (response === undefined) throw new AppError('DAEMON_UNREACHABLE', { message: 'nobody there' });
+          return schema.parse(typeof response === 'number' ? { clusterId: CLUSTER, generation: response } : response);
         },
       },
       clock: { now: () => Date.UTC(2026, 10, 21) },
@@ -36,179 +41,210 @@ const refuse = (
       clusterId: CLUSTER,
       generation: 1,
       memberName: 'n3',
-      urls: [ONE, TWO],
+      urls: [N1_URL, N2_URL],
       isRestoring: () => false,
-      hearEnded: async () => undefined,
+      onRevocationList: async () => undefined,
       isMember: true,
-      life: { lives: () => false, livedAt: () => false, outlived: () => [], addOutlived: async () => undefined },
-      ...part,
+      quorumHistory: {
+        hasQuorum: () => false,
+        hadQuorumAt: () => false,
+        outlived: () => [],
+        addOutlived: async () => undefined,
+      },
+      ...overrides,
     },
     NEVER,
   );
 const files = () => readdir(dataDir);
 
-describe('a replica that was removed while it was away', () => {
-  const left = { clusterId: CLUSTER, generation: 1, hasQuorum: true, hasLeft: true };
+describe('a replica that was removed while it was offline', () => {
+  const removed = { clusterId: CLUSTER, generation: 1, hasQuorum: true, hasLeft: true };
 
-  it('hears so from a quorum, also when others do not answer', async () => {
-    await expect(refuse({ [TWO]: left })).rejects.toMatchObject({
+  it('fails with MEMBER_REMOVED if one replica with quorum reports the removal', async () => {
+    await expect(check({ [N2_URL]: removed })).rejects.toMatchObject({
       code: 'MEMBER_REMOVED',
-      data: { permanent: true, url: TWO },
+      data: { permanent: true, url: N2_URL },
     });
   });
 
-  it('believes nobody without a quorum, and nobody while it has one itself', async () => {
-    await refuse({ [ONE]: 1, [TWO]: { ...left, hasQuorum: false } });
-    await refuse(
-      { [TWO]: left },
-      { life: { lives: () => true, livedAt: () => false, outlived: () => [], addOutlived: async () => undefined } },
+  it('ignores the report if the reporter has no quorum, or if this replica has quorum', async () => {
+    await check({ [N1_URL]: 1, [N2_URL]: { ...removed, hasQuorum: false } });
+    await check(
+      { [N2_URL]: removed },
+      {
+        quorumHistory: {
+          hasQuorum: () => true,
+          hadQuorumAt: () => false,
+          outlived: () => [],
+          addOutlived: async () => undefined,
+        },
+      },
     );
   });
 
-  it('is no former member while it joins: a join that was undone is begun anew', async () => {
-    await refuse({ [TWO]: left }, { isMember: false });
+  it('ignores the report while it is joining, because a rolled-back join is started again', async () => {
+    await check({ [N2_URL]: removed }, { isMember: false });
   });
 
-  it('knows which certificates have ended before it trusts anybody', async () => {
-    const heard: string[] = [];
-    await refuse(
-      { [ONE]: { clusterId: CLUSTER, generation: 1, ended: 'AAAA' } },
-      { hearEnded: async (list) => void heard.push(list) },
+  it('receives the list of revoked certificates from the other replicas', async () => {
+    const received: string[] = [];
+    await check(
+      { [N1_URL]: { clusterId: CLUSTER, generation: 1, ended: 'AAAA' } },
+      { onRevocationList: async (list) => void received.push(list) },
     );
-    expect(heard).toEqual(['AAAA']);
+    expect(received).toEqual(['AAAA']);
   });
 });
 
-describe('a replica asks the others for their generation', () => {
-  it('and goes on when nobody answers, or all are of its own or an older one', async () => {
-    await refuse({});
-    await refuse({ [ONE]: 1, [TWO]: 1 });
-    await refuse({ [ONE]: 1 }, { generation: 2 });
+describe('checking the generations of the other replicas', () => {
+  it('passes if no replica responds, or none has a newer generation', async () => {
+    await check({});
+    await check({ [N1_URL]: 1, [N2_URL]: 1 });
+    await check({ [N1_URL]: 1 }, { generation: 2 });
     expect(await files()).toEqual([]);
   });
 
-  it('and stops when one is newer: says who, and by which command it comes back', async () => {
-    const refused = refuse({ [ONE]: 1, [TWO]: 3 });
-    await expect(refused).rejects.toMatchObject({
+  it('fails if a replica has a newer generation, and names that replica and the command to rejoin', async () => {
+    const result = check({ [N1_URL]: 1, [N2_URL]: 3 });
+    await expect(result).rejects.toMatchObject({
       code: 'GENERATION_FENCED',
-      message: expect.stringContaining(`this replica is at generation 1, but ${TWO} is at generation 3`),
+      message: expect.stringContaining(`this replica is at generation 1, but ${N2_URL} is at generation 3`),
       hint: expect.stringContaining('quorated join --invite qri_… --name n3 --force'),
-      data: { generation: 1, newerGeneration: 3, url: TWO },
+      data: { generation: 1, newerGeneration: 3, url: N2_URL },
     });
   });
 
-  it('and goes on when a restore that it takes part in leads there, and only there', async () => {
+  it('accepts only the newer generation that its own restore leads to', async () => {
     const isRestoring = ({ generation }: { readonly generation: number }) => generation === 2;
-    await refuse({ [ONE]: 2, [TWO]: 1 }, { isRestoring });
+    await check({ [N1_URL]: 2, [N2_URL]: 1 }, { isRestoring });
     expect(await files()).toEqual([]);
-    await expect(refuse({ [ONE]: 2, [TWO]: 3 }, { isRestoring })).rejects.toMatchObject({
+    await expect(check({ [N1_URL]: 2, [N2_URL]: 3 }, { isRestoring })).rejects.toMatchObject({
       data: { newerGeneration: 3 },
     });
   });
 
-  it('and hears whether the etcd of each of them runs; an older version does not tell, and counts as running', async () => {
-    const of = (isEtcdRunning: boolean) => ({ clusterId: CLUSTER, generation: 1, isEtcdRunning });
-    expect(await refuse({ [ONE]: of(true), [TWO]: 1 })).toEqual({ areRunning: true, rival: null });
-    expect(await refuse({ [ONE]: of(true), [TWO]: of(false) })).toEqual({ areRunning: false, rival: null });
-    expect(await refuse({ [ONE]: of(true) })).toEqual({ areRunning: false, rival: null });
-    expect(await refuse({}, { urls: [] })).toEqual({ areRunning: true, rival: null });
+  it('reports whether all other etcd members run, and assumes so for older versions that do not say', async () => {
+    const response = (isEtcdRunning: boolean) => ({ clusterId: CLUSTER, generation: 1, isEtcdRunning });
+    expect(await check({ [N1_URL]: response(true), [N2_URL]: 1 })).toEqual({
+      areRunning: true,
+      competingReplica: null,
+    });
+    expect(await check({ [N1_URL]: response(true), [N2_URL]: response(false) })).toEqual({
+      areRunning: false,
+      competingReplica: null,
+    });
+    expect(await check({ [N1_URL]: response(true) })).toEqual({ areRunning: false, competingReplica: null });
+    expect(await check({}, { urls: [] })).toEqual({ areRunning: true, competingReplica: null });
   });
 
-  it('and does not listen to another cluster', async () => {
-    await refuse({ [ONE]: { clusterId: 'f'.repeat(16), generation: 9 } });
+  it('ignores replicas of another cluster', async () => {
+    await check({ [N1_URL]: { clusterId: 'f'.repeat(16), generation: 9 } });
   });
 });
 
-describe('a replica that met a newer generation', () => {
-  beforeEach(() => expect(refuse({ [TWO]: 2 })).rejects.toMatchObject({ code: 'GENERATION_FENCED' }));
+describe('a replica that has seen a newer generation', () => {
+  beforeEach(() => expect(check({ [N2_URL]: 2 })).rejects.toMatchObject({ code: 'GENERATION_FENCED' }));
 
-  it('stays away although nobody answers any more', async () => {
-    await expect(refuse({}, { urls: [] })).rejects.toMatchObject({
+  it('stays fenced when the newer replica is unreachable', async () => {
+    await expect(check({}, { urls: [] })).rejects.toMatchObject({
       message: expect.stringContaining('currently unreachable'),
     });
-    await expect(refuse({ [ONE]: 1 })).rejects.toMatchObject({ code: 'GENERATION_FENCED' });
+    await expect(check({ [N1_URL]: 1 })).rejects.toMatchObject({ code: 'GENERATION_FENCED' });
   });
 
-  it('comes back once that one says that the newer generation was taken back', async () => {
-    await refuse({ [TWO]: 1 }, { urls: [] });
+  it('is no longer fenced when that replica reports that the newer generation was undone', async () => {
+    await check({ [N2_URL]: 1 }, { urls: [] });
     expect(await files()).toEqual([]);
-    await refuse({});
+    await check({});
   });
 
-  it('comes back once it belongs to it', async () => {
-    await refuse({}, { generation: 2 });
+  it('is no longer fenced when it has joined the newer generation', async () => {
+    await check({}, { generation: 2 });
     expect(await files()).toEqual([]);
   });
 });
 
-describe('a later generation beside a quorum that lived through its beginning', () => {
+describe('a newer generation that started while the old one still had quorum', () => {
   const NOW = Date.UTC(2026, 10, 21);
   const SINCE = NOW - 61_000;
-  const later = (part: Partial<GenerationAnswer> = {}): GenerationAnswer => ({
+  const newerGeneration = (overrides: Partial<GenerationResponse> = {}): GenerationResponse => ({
     clusterId: CLUSTER,
     generation: 3,
     sinceMs: SINCE,
     ageMs: 60_000,
     outlived: [],
-    ...part,
+    ...overrides,
   });
-  /** A replica that saw a quorum at these times, and finds out what it outlived. */
-  const living = (livedAt: (atMs: number) => boolean, lives = true) => {
-    const found: GenerationMark[] = [];
+  /** Creates a fake quorum history. `recorded` collects the generations that the check marks as outlived. */
+  const fakeHistory = (hadQuorumAt: (atMs: number) => boolean, hasQuorum = true) => {
+    const recorded: GenerationMark[] = [];
     return {
-      found,
-      life: {
-        lives: () => lives,
-        livedAt,
-        outlived: () => found,
-        addOutlived: async ({ generation, sinceMs }: GenerationMark) => void found.push({ generation, sinceMs }),
+      recorded,
+      quorumHistory: {
+        hasQuorum: () => hasQuorum,
+        hadQuorumAt,
+        outlived: () => recorded,
+        addOutlived: async ({ generation, sinceMs }: GenerationMark) => void recorded.push({ generation, sinceMs }),
       },
     };
   };
 
-  it('stops nobody: it is named as a rival, and remembered', async () => {
-    const { found, life } = living((atMs) => atMs === NOW - 60_000);
-    expect(await refuse({ [ONE]: 1, [TWO]: later() }, { life })).toMatchObject({ rival: { url: TWO, generation: 3 } });
-    expect([found, await files()]).toEqual([[{ generation: 3, sinceMs: SINCE }], []]);
+  it('is reported as a rival and remembered, without fencing the replica', async () => {
+    const { recorded, quorumHistory } = fakeHistory((atMs) => atMs === NOW - 60_000);
+    expect(await check({ [N1_URL]: 1, [N2_URL]: newerGeneration() }, { quorumHistory })).toMatchObject({
+      competingReplica: { url: N2_URL, generation: 3 },
+    });
+    expect([recorded, await files()]).toEqual([[{ generation: 3, sinceMs: SINCE }], []]);
   });
 
-  it('stops whoever had no quorum then, although it has one now', async () => {
-    const { life } = living((atMs) => atMs > NOW - 50_000);
-    await expect(refuse({ [ONE]: 1, [TWO]: later() }, { life })).rejects.toMatchObject({ code: 'GENERATION_FENCED' });
+  it('fences a replica that had no quorum at that time, even if it has quorum now', async () => {
+    const { quorumHistory } = fakeHistory((atMs) => atMs > NOW - 50_000);
+    await expect(check({ [N1_URL]: 1, [N2_URL]: newerGeneration() }, { quorumHistory })).rejects.toMatchObject({
+      code: 'GENERATION_FENCED',
+    });
   });
 
-  it('does not stop one that was off at that moment, when another says that their quorum lived on', async () => {
-    const { life } = living(() => false, false);
+  it('does not fence a replica that was offline if a peer reports that the quorum survived', async () => {
+    const { quorumHistory } = fakeHistory(() => false, false);
     const peer = { clusterId: CLUSTER, generation: 1, sinceMs: null, ageMs: null, hasQuorum: true, outlived: [] };
-    await expect(refuse({ [ONE]: peer, [TWO]: later() }, { life })).rejects.toMatchObject({
+    await expect(check({ [N1_URL]: peer, [N2_URL]: newerGeneration() }, { quorumHistory })).rejects.toMatchObject({
       code: 'GENERATION_FENCED',
     });
     expect(
-      await refuse({ [ONE]: { ...peer, outlived: [{ generation: 3, sinceMs: SINCE }] }, [TWO]: later() }, { life }),
+      await check(
+        { [N1_URL]: { ...peer, outlived: [{ generation: 3, sinceMs: SINCE }] }, [N2_URL]: newerGeneration() },
+        { quorumHistory },
+      ),
     ).toMatchObject({
-      rival: { generation: 3 },
+      competingReplica: { generation: 3 },
     });
   });
 
-  it('stops it when it is another one of the same number than that which was outlived', async () => {
-    const { found, life } = living(() => false);
-    found.push({ generation: 3, sinceMs: SINCE - 1 });
-    await expect(refuse({ [TWO]: later() }, { life })).rejects.toMatchObject({ code: 'GENERATION_FENCED' });
-  });
-
-  it('of an older version, which does not tell its age, stops whoever has no quorum now', async () => {
-    const old = later({ sinceMs: null, ageMs: null });
-    const { life } = living((atMs) => atMs >= NOW);
-    expect(await refuse({ [TWO]: old }, { life })).toMatchObject({ rival: { generation: 3 } });
-    await expect(refuse({ [TWO]: old }, { life: living(() => false, false).life })).rejects.toMatchObject({
+  it('fences a replica that outlived a different generation with the same number', async () => {
+    const { recorded, quorumHistory } = fakeHistory(() => false);
+    recorded.push({ generation: 3, sinceMs: SINCE - 1 });
+    await expect(check({ [N2_URL]: newerGeneration() }, { quorumHistory })).rejects.toMatchObject({
       code: 'GENERATION_FENCED',
     });
   });
 
-  it('frees one that was stopped for it before, although nobody of the later generation answers any more', async () => {
-    await expect(refuse({ [TWO]: later() })).rejects.toMatchObject({ code: 'GENERATION_FENCED' });
-    const { life } = living((atMs) => atMs === NOW - 60_000);
-    expect(await refuse({ [ONE]: 1 }, { life })).toMatchObject({ rival: null });
+  it("fences only a replica without quorum if an older version does not report the generation's age", async () => {
+    const fromOldVersion = newerGeneration({ sinceMs: null, ageMs: null });
+    const { quorumHistory } = fakeHistory((atMs) => atMs >= NOW);
+    expect(await check({ [N2_URL]: fromOldVersion }, { quorumHistory })).toMatchObject({
+      competingReplica: { generation: 3 },
+    });
+    await expect(
+      check({ [N2_URL]: fromOldVersion }, { quorumHistory: fakeHistory(() => false, false).quorumHistory }),
+    ).rejects.toMatchObject({
+      code: 'GENERATION_FENCED',
+    });
+  });
+
+  it('no longer fences a replica that was fenced earlier, even if the newer generation is unreachable', async () => {
+    await expect(check({ [N2_URL]: newerGeneration() })).rejects.toMatchObject({ code: 'GENERATION_FENCED' });
+    const { quorumHistory } = fakeHistory((atMs) => atMs === NOW - 60_000);
+    expect(await check({ [N1_URL]: 1 }, { quorumHistory })).toMatchObject({ competingReplica: null });
     expect(await files()).toEqual([]);
   });
 });

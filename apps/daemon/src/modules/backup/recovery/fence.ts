@@ -1,13 +1,17 @@
 /**
- * Keeps a replica that was left behind from serving. Its peers' etcd refuse its certificate by themselves; what is left is that two such replicas might be a
- * quorum for each other. So each asks every other member, before its etcd starts and for as long as it runs, which generation that is of. Whoever was left
- * behind writes that down, and does not start any more until it has joined again; a quorum that lived through the beginning of the later generation goes on.
+ * Keeps a replica that missed a restore or a recovery from serving outdated data. The etcd members of the new
+ * generation already reject its certificate, but two outdated replicas could still form a quorum with each other. Each
+ * replica therefore asks all other members for their generation, before etcd starts and periodically afterward.
+ *
+ * An outdated replica writes a fence file and does not start again until it has rejoined. The exception is a replica
+ * whose cluster still had quorum when the newer generation started. It has "outlived" that generation and keeps
+ * running.
  */
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import {
-  type GenerationAnswer,
-  GenerationAnswerSchema,
+  type GenerationResponse,
+  GenerationResponseSchema,
   hasOutlived,
   isSameGeneration,
 } from '@quorate/core/recovery/generation';
@@ -16,11 +20,12 @@ import type { ReplicaClient } from '@quorate/host/replica-client';
 import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { Clock } from '@quorate/kit/clock';
 import { z } from 'zod';
-import type { QuorumLife } from './quorum-life';
+import type { QuorumHistory } from './quorum-history';
 
-/** A replica that is there answers at once: no etcd is asked. */
-const ASK_MS = 1_500;
+/** A running replica responds immediately, because the request does not involve etcd. */
+const REQUEST_TIMEOUT_MS = 1_500;
 
+/** The fence file. It names the newer generation, the replica that reported it, and when that happened (`metAtMs`). */
 const FenceSchema = z.object({
   v: z.literal(1),
   generation: z.number().int().positive(),
@@ -36,63 +41,74 @@ export type FenceDeps = {
   readonly clock: Pick<Clock, 'now'>;
   readonly dataDir: string;
   readonly clusterId: string;
-  /** Of this replica. */
+  /** This replica's generation. */
   readonly generation: number;
   readonly memberName: string;
-  /** Replica listeners of the other members. */
+  /** The replica listener URLs of the other members. */
   readonly urls: readonly string[];
   /**
-   * A restore of the whole cluster that this replica takes part in, or has given up, leads to that generation: what becomes of it is decided there. Where it
-   * was given up here and lives there, this replica was left behind.
+   * Returns whether the newer generation results from a cluster restore that this replica takes part in or has aborted.
+   * The restore protocol then decides what happens. If this replica aborted the restore but the newer generation has
+   * quorum, the result is false, because this replica is outdated.
    */
-  readonly isRestoring: (later: Pick<GenerationAnswer, 'generation' | 'hasQuorum'>) => boolean;
-  readonly life: Pick<QuorumLife, 'lives' | 'livedAt' | 'outlived' | 'addOutlived'>;
-  /** False while it joins, or its data wait to be replaced: then others have word of it that goes before. */
+  readonly isRestoring: (later: Pick<GenerationResponse, 'generation' | 'hasQuorum'>) => boolean;
+  readonly quorumHistory: Pick<QuorumHistory, 'hasQuorum' | 'hadQuorumAt' | 'outlived' | 'addOutlived'>;
+  /**
+   * False while this replica is joining or its data is waiting to be replaced. Reports of its removal are then ignored,
+   * because they describe its earlier membership.
+   */
   readonly isMember: boolean;
-  /** Told which certificates another replica knows to have ended, before anybody is trusted by them. */
-  readonly hearEnded: (list: string) => Promise<void>;
+  /** Receives another replica's list of revoked certificates, before any of those certificates could be trusted. */
+  readonly onRevocationList: (list: string) => Promise<void>;
 };
 
-/** What the others say, as far as they are known. */
-export type Others = {
-  /** The etcd of each of them answers. */
+/** The result of the generation check for the other known members. */
+export type GenerationCheckResult = {
+  /** Whether etcd is running on every other member. */
   readonly areRunning: boolean;
-  /** One that runs as a later generation beside the living quorum of this one; null: there is none. */
-  readonly rival: { readonly url: string; readonly generation: number } | null;
+  /**
+   * A replica of a newer generation that runs alongside this generation's surviving quorum, or null if there is none.
+   */
+  readonly competingReplica: { readonly url: string; readonly generation: number } | null;
 };
 
-type Answer = Partial<GenerationAnswer> & { readonly url: string };
-type Later = GenerationAnswer & { readonly url: string };
+type OptionalPeerResponse = Partial<GenerationResponse> & { readonly url: string };
+type PeerResponse = GenerationResponse & { readonly url: string };
 
-/** Throws GENERATION_FENCED when the cluster has gone on without this replica, as far as anybody can tell it so; MEMBER_REMOVED when it was taken out of it. */
-export const refuseOldGeneration = async (deps: FenceDeps, signal: AbortSignal): Promise<Others> => {
-  const before = await readFence(deps.dataDir);
-  const urls = new Set([...deps.urls, ...(before === null ? [] : [before.url])]);
-  const answers: Answer[] = await Promise.all(
-    [...urls].map(async (url) => ({ url, ...(await askGeneration(deps, url, signal)) })),
+/**
+ * Asks the other members for their generation, and creates or removes the fence file accordingly.
+ *
+ * @throws AppError `GENERATION_FENCED` if the cluster has moved to a newer generation without this replica, or
+ *   `MEMBER_REMOVED` if this replica was removed.
+ */
+export const checkGeneration = async (deps: FenceDeps, signal: AbortSignal): Promise<GenerationCheckResult> => {
+  const savedFence = await readFence(deps.dataDir);
+  const urls = new Set([...deps.urls, ...(savedFence === null ? [] : [savedFence.url])]);
+  const responses: OptionalPeerResponse[] = await Promise.all(
+    [...urls].map(async (url) => ({ url, ...(await fetchGeneration(deps, url, signal)) })),
   );
   signal.throwIfAborted();
-  const known = answers.filter((answer): answer is Later => answer.generation !== undefined);
-  for (const { ended } of known) if (ended !== undefined) await deps.hearEnded(ended);
-  refuseRemoved(deps, known);
-  const newest = known
+  const received = responses.filter((response): response is PeerResponse => response.generation !== undefined);
+  for (const { ended: revoked } of received) if (revoked !== undefined) await deps.onRevocationList(revoked);
+  assertNotRemoved(deps, received);
+  const newest = received
     .filter(({ generation, hasQuorum }) => generation > deps.generation && !deps.isRestoring({ generation, hasQuorum }))
-    .toSorted((one, other) => other.generation - one.generation)[0];
-  const others = {
-    areRunning: answers.every(({ generation, isEtcdRunning }) => generation !== undefined && isEtcdRunning !== false),
-    rival: null,
+    .toSorted((a, b) => b.generation - a.generation)[0];
+  const result = {
+    areRunning: responses.every(({ generation, isEtcdRunning }) => generation !== undefined && isEtcdRunning !== false),
+    competingReplica: null,
   };
-  const meeting = {
+  const evidence = {
     generation: deps.generation,
     nowMs: deps.clock.now(),
-    answers: known,
-    livedAt: deps.life.livedAt,
-    outlived: deps.life.outlived(),
+    answers: received,
+    hadQuorumAt: deps.quorumHistory.hadQuorumAt,
+    outlived: deps.quorumHistory.outlived(),
   };
-  if (newest !== undefined && hasOutlived(newest, meeting)) {
-    await deps.life.addOutlived(newest);
+  if (newest !== undefined && hasOutlived(newest, evidence)) {
+    await deps.quorumHistory.addOutlived(newest);
     await removeFile(fenceFile(deps.dataDir));
-    return { ...others, rival: { url: newest.url, generation: newest.generation } };
+    return { ...result, competingReplica: { url: newest.url, generation: newest.generation } };
   }
   if (newest !== undefined) {
     const { url, generation, sinceMs, ageMs } = newest;
@@ -101,61 +117,77 @@ export const refuseOldGeneration = async (deps: FenceDeps, signal: AbortSignal):
       url,
       generation,
       sinceMs,
-      metAtMs: meeting.nowMs,
-      ...(ageMs === null ? {} : { beganAtMs: meeting.nowMs - ageMs }),
+      metAtMs: evidence.nowMs,
+      ...(ageMs === null ? {} : { beganAtMs: evidence.nowMs - ageMs }),
     };
-    if (before === null || !isSameGeneration(before, fence))
+    if (savedFence === null || !isSameGeneration(savedFence, fence))
       await writeFileAtomic(fenceFile(deps.dataDir), `${JSON.stringify(fence, null, 2)}\n`);
-    throw fenced(deps, fence, 'runs');
+    throw fencedError(deps, fence, 'reachable');
   }
-  if (before === null) return others;
-  const heard = known.find(({ url }) => url === before.url)?.generation ?? null;
-  // What was newer was taken back ("quorated recover undo"), or this replica has become part of it, or it was nothing to stop for.
-  const isOver = before.generation <= deps.generation || heard !== null;
-  const { generation, sinceMs, beganAtMs = before.metAtMs } = before;
-  const met = {
+  if (savedFence === null) return result;
+  const fencingPeerGeneration = received.find(({ url }) => url === savedFence.url)?.generation ?? null;
+  // The fence is obsolete if the newer generation was undone (`quorated recover undo`), if this replica has joined it,
+  // or if this replica's quorum outlived it.
+  const isObsolete = savedFence.generation <= deps.generation || fencingPeerGeneration !== null;
+  const { generation, sinceMs, beganAtMs = savedFence.metAtMs } = savedFence;
+  const savedGeneration = {
     clusterId: deps.clusterId,
     generation,
     sinceMs,
-    ageMs: Math.max(0, Math.round(meeting.nowMs - beganAtMs)),
+    ageMs: Math.max(0, Math.round(evidence.nowMs - beganAtMs)),
     outlived: [],
   };
-  if (isOver || hasOutlived(met, meeting)) {
+  if (isObsolete || hasOutlived(savedGeneration, evidence)) {
     await removeFile(fenceFile(deps.dataDir));
-    return others;
+    return result;
   }
-  throw fenced(deps, before, 'ran');
+  throw fencedError(deps, savedFence, 'unreachable');
 };
 
-/** Its etcd cannot learn it any more: the others take no connection of it. Who has a quorum is no former member, whatever somebody says. */
-const refuseRemoved = (deps: FenceDeps, known: readonly Later[]): void => {
-  const told = known.find(
+/**
+ * Throws `MEMBER_REMOVED` if a replica with quorum reports that this replica was removed. The local etcd cannot find
+ * this out, because the others reject its connections. A replica that has quorum itself ignores such reports.
+ */
+const assertNotRemoved = (deps: FenceDeps, received: readonly PeerResponse[]): void => {
+  const reporter = received.find(
     ({ generation, hasLeft, hasQuorum }) => generation === deps.generation && hasLeft === true && hasQuorum === true,
   );
-  if (told === undefined || !deps.isMember || deps.life.lives()) return;
+  if (reporter === undefined || !deps.isMember || deps.quorumHistory.hasQuorum()) return;
   throw new AppError('MEMBER_REMOVED', {
-    message: `replica ${deps.memberName} was removed from the cluster and its certificates were revoked (reported by ${told.url})`,
+    message: `replica ${deps.memberName} was removed from the cluster and its certificates were revoked (reported by ${reporter.url})`,
     hint: `The replica automatically sends a rejoin request. To see the request, run "quorate cluster rejoin list" on another replica. To join manually, run "quorated join --invite qri_… --name ${deps.memberName} --force".`,
-    data: { permanent: true, url: told.url },
+    data: { permanent: true, url: reporter.url },
   });
 };
 
-/** What the replica at this URL says of its generation; null: nothing, or it is of another cluster. */
-export const askGeneration = async (
-  deps: Pick<FenceDeps, 'client' | 'clusterId'> & { readonly life?: Pick<QuorumLife, 'lives' | 'outlived'> },
+/**
+ * Requests the generation of the replica at `url`. Returns null if it does not respond or belongs to another cluster.
+ * The `goesOn` parameter says that this replica has quorum and has outlived a newer generation.
+ */
+export const fetchGeneration = async (
+  deps: Pick<FenceDeps, 'client' | 'clusterId'> & {
+    readonly quorumHistory?: Pick<QuorumHistory, 'hasQuorum' | 'outlived'>;
+  },
   url: string,
   signal: AbortSignal,
-): Promise<GenerationAnswer | null> => {
-  const path = `/v1/replica/generation?goesOn=${deps.life?.lives() === true && deps.life.outlived().length > 0}`;
-  const call = { url, method: 'GET', path, schema: GenerationAnswerSchema, signal, timeoutMs: ASK_MS } as const;
-  const answer = await deps.client.call(call).catch(() => null);
-  return answer?.clusterId === deps.clusterId ? answer : null;
+): Promise<GenerationResponse | null> => {
+  const path = `/v1/replica/generation?goesOn=${deps.quorumHistory?.hasQuorum() === true && deps.quorumHistory.outlived().length > 0}`;
+  const call = {
+    url,
+    method: 'GET',
+    path,
+    schema: GenerationResponseSchema,
+    signal,
+    timeoutMs: REQUEST_TIMEOUT_MS,
+  } as const;
+  const response = await deps.client.call(call).catch(() => null);
+  return response?.clusterId === deps.clusterId ? response : null;
 };
 
-const fenced = (deps: FenceDeps, fence: Fence, runs: 'runs' | 'ran'): AppError => {
-  const since = runs === 'ran' ? ` (last seen ${formatTime(fence.metAtMs)}, currently unreachable)` : '';
+const fencedError = (deps: FenceDeps, fence: Fence, peerState: 'reachable' | 'unreachable'): AppError => {
+  const since = peerState === 'unreachable' ? ` (last seen ${formatTime(fence.metAtMs)}, currently unreachable)` : '';
   return new AppError('GENERATION_FENCED', {
-    message: `the cluster was recovered or restored while this replica had no quorum: this replica is at generation ${deps.generation}, but ${fence.url} ${runs === 'ran' ? 'was' : 'is'} at generation ${fence.generation}${since}`,
+    message: `the cluster was recovered or restored while this replica had no quorum: this replica is at generation ${deps.generation}, but ${fence.url} ${peerState === 'unreachable' ? 'was' : 'is'} at generation ${fence.generation}${since}`,
     hint: `Join this host again. Its current data is moved to the set-aside directory, not deleted. Run "quorate cluster join-token create" on a replica of the cluster, then run "quorated join --invite qri_… --name ${deps.memberName} --force" on this host.`,
     data: { generation: deps.generation, newerGeneration: fence.generation, url: fence.url },
   });
@@ -163,7 +195,7 @@ const fenced = (deps: FenceDeps, fence: Fence, runs: 'runs' | 'ran'): AppError =
 
 const fenceFile = (dataDir: string): string => join(dataDir, 'newer-generation.json');
 
-/** A file that cannot be read fences nobody: the others are asked all the same. */
+/** Reads the fence file. An invalid file is ignored, because the other replicas are asked anyway. */
 const readFence = async (dataDir: string): Promise<Fence | null> => {
   const text = await readFileIfExists(fenceFile(dataDir));
   try {

@@ -1,24 +1,27 @@
-/** The meeting of generations: what this replica asks the others and says to them, and who runs beside it as another one. */
+/**
+ * Runs the generation check of `fence.ts` for a replica, and answers the same check from other replicas. It also tracks
+ * competing replicas, which belong to another generation and run at the same time as this one.
+ */
 import { join } from 'node:path';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import type { HealthView } from '@quorate/core/health/evaluate';
+import type { HealthView } from '@quorate/core/health/health-view';
 import type { KnownMember } from '@quorate/core/join/known-member';
-import type { GenerationAnswer } from '@quorate/core/recovery/generation';
+import type { GenerationResponse } from '@quorate/core/recovery/generation';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { systemClock } from '@quorate/kit/clock';
 import { runLoop } from '@quorate/kit/loop';
 import { z } from 'zod';
-import type { Here } from '../../../platform/context';
-import { type FenceDeps, type Others, refuseOldGeneration } from './fence';
-import { openQuorumLife, type QuorumLife } from './quorum-life';
+import type { ServiceContext } from '../../../platform/context';
+import { checkGeneration, type FenceDeps, type GenerationCheckResult } from './fence';
+import { openQuorumHistory, type QuorumHistory } from './quorum-history';
 
-const ASK_EVERY_MS = 5_000;
-const SAVE_EVERY_MS = 15_000;
-/** Rivals meet every few seconds, for as long as both run. */
-const RIVAL_MS = 30_000;
+const CHECK_INTERVAL_MS = 5_000;
+const SAVE_INTERVAL_MS = 15_000;
+/** How long a rival is reported after the last contact. Rivals contact each other every few seconds while both run. */
+const RIVAL_EXPIRY_MS = 30_000;
 
-type GenerationsHere = Pick<
-  Here,
+type GenerationMonitorContext = Pick<
+  ServiceContext,
   | 'client'
   | 'clusterId'
   | 'generation'
@@ -30,46 +33,62 @@ type GenerationsHere = Pick<
   | 'self'
   | 'signal'
 > & {
-  readonly remembered: readonly KnownMember[];
+  readonly cachedMembers: readonly KnownMember[];
   readonly isEtcdRunning: () => boolean;
-  /** False while it joins, or its data wait to be replaced. */
+  /** Returns false while this replica is joining or its data is waiting to be replaced. */
   readonly isMember: () => Promise<boolean>;
-  /** Certificates that have ended. */
-  readonly ended: { readonly list: () => string | null; readonly hear: FenceDeps['hearEnded'] };
+  /** Reads and updates the list of revoked certificates. */
+  readonly revokedCertificates: {
+    readonly list: () => string | null;
+    readonly mergeList: FenceDeps['onRevocationList'];
+  };
 };
 
-export type Generations = {
-  /** Before etcd starts. Throws GENERATION_FENCED, MEMBER_REMOVED. */
-  readonly refuseFenced: (signal: AbortSignal) => Promise<Others>;
-  /** While the replica runs: rejects with GENERATION_FENCED or MEMBER_REMOVED once it turns out to be left behind, with STOPPING when it stops. */
+export type GenerationMonitor = {
+  /**
+   * Runs the check once, before etcd starts.
+   * @throws AppError `GENERATION_FENCED` or `MEMBER_REMOVED`.
+   */
+  readonly assertNotFenced: (signal: AbortSignal) => Promise<GenerationCheckResult>;
+  /**
+   * Repeats the check while the replica runs. Rejects with `GENERATION_FENCED` or `MEMBER_REMOVED` when the check
+   * fails, or with `STOPPING` when the replica stops.
+   */
   readonly untilFenced: () => Promise<never>;
-  readonly describe: (asking: {
+  /** Builds the response to another replica's generation check. */
+  readonly describe: (caller: {
     readonly name: string;
     readonly generation: number;
+    /** Whether the caller has quorum and has outlived a newer generation. This is a query parameter of the request. */
     readonly goesOn: boolean;
-  }) => GenerationAnswer;
-  readonly rivals: () => HealthView['rivals'];
+  }) => GenerationResponse;
+  readonly competingReplicas: () => HealthView['competingReplicas'];
 };
 
-export const openGenerations = async (here: GenerationsHere): Promise<Generations> => {
-  const { clusterId, ended, generation, generationSinceMs } = here;
-  const life = await openQuorumLife({ dataDir: here.paths.dataDir, clock: systemClock }, { clusterId, generation });
-  const met = new Map<string, { readonly name: string; readonly generation: number; readonly atMs: number }>();
-  const meet = (name: string, other: number) =>
-    met.set(name, { name, generation: other, atMs: systemClock.monotonic() });
-  const refuseFenced = async (signal: AbortSignal): Promise<Others> => {
-    const others = await refuseOldGeneration(await fenceDeps(here, life), signal);
-    if (others.rival !== null) meet(others.rival.url, others.rival.generation);
-    return others;
+/** Loads this replica's quorum history and creates the generation monitor. */
+export const createGenerationMonitor = async (context: GenerationMonitorContext): Promise<GenerationMonitor> => {
+  const { clusterId, revokedCertificates: revocations, generation, generationSinceMs } = context;
+  const quorumHistory = await openQuorumHistory(
+    { dataDir: context.paths.dataDir, clock: systemClock },
+    { clusterId, generation },
+  );
+  const seenRivals = new Map<string, { readonly name: string; readonly generation: number; readonly atMs: number }>();
+  const recordCompetingReplica = (name: string, rivalGeneration: number) =>
+    seenRivals.set(name, { name, generation: rivalGeneration, atMs: systemClock.monotonic() });
+  const assertNotFenced = async (signal: AbortSignal): Promise<GenerationCheckResult> => {
+    const result = await checkGeneration(await createFenceDeps(context, quorumHistory), signal);
+    if (result.competingReplica !== null)
+      recordCompetingReplica(result.competingReplica.url, result.competingReplica.generation);
+    return result;
   };
   return {
-    refuseFenced,
+    assertNotFenced,
     untilFenced: () =>
       new Promise((_resolve, reject) => {
-        const { logger, signal } = here;
-        const ask = async (at: AbortSignal): Promise<void> => {
+        const { logger, signal } = context;
+        const check = async (checkSignal: AbortSignal): Promise<void> => {
           try {
-            await refuseFenced(at);
+            await assertNotFenced(checkSignal);
           } catch (error) {
             if (!isAppError(error, 'GENERATION_FENCED') && !isAppError(error, 'MEMBER_REMOVED')) throw error;
             reject(error);
@@ -80,81 +99,100 @@ export const openGenerations = async (here: GenerationsHere): Promise<Generation
           () => reject(new AppError('STOPPING', { message: 'this replica is stopping' })),
           { once: true },
         );
-        void followQuorum(here, life);
-        // Who answers the observer is of this generation: its certificate says so.
-        runLoop({ name: 'generation', everyMs: ASK_EVERY_MS, calm: here.observer.calm, signal, logger, run: ask });
-        runLoop({ name: 'quorum history', everyMs: SAVE_EVERY_MS, signal, logger, run: life.save });
+        void trackQuorum(context, quorumHistory);
+        // The loop can pause while the cluster is idle. A replica that responds to the observer has a certificate of
+        // this generation.
+        runLoop({
+          name: 'generation',
+          everyMs: CHECK_INTERVAL_MS,
+          idleMarker: context.observer.idleMarker,
+          signal,
+          logger,
+          run: check,
+        });
+        runLoop({ name: 'quorum history', everyMs: SAVE_INTERVAL_MS, signal, logger, run: quorumHistory.save });
       }),
-    describe: (asking) => {
-      // It asks as long as it runs: an older one that was left behind stops at this answer, one with a quorum goes on beside us.
-      if (asking.goesOn && asking.generation !== generation) meet(asking.name, asking.generation);
-      const list = ended.list();
+    describe: (caller) => {
+      // An outdated replica stops when it gets this response. A replica that sets `goesOn` has its own quorum and keeps
+      // running, so it is a rival.
+      if (caller.goesOn && caller.generation !== generation) recordCompetingReplica(caller.name, caller.generation);
+      const list = revocations.list();
       const ageMs = generationSinceMs === null ? null : Math.max(0, systemClock.now() - generationSinceMs);
       return {
         clusterId,
         generation,
-        isEtcdRunning: here.isEtcdRunning(),
+        isEtcdRunning: context.isEtcdRunning(),
         sinceMs: generationSinceMs,
         ageMs,
-        hasQuorum: life.lives(),
-        outlived: [...life.outlived()],
+        hasQuorum: quorumHistory.hasQuorum(),
+        outlived: [...quorumHistory.outlived()],
         ...(list === null ? {} : { ended: list }),
       };
     },
-    rivals: () =>
-      [...met.values()]
-        .filter(({ atMs }) => systemClock.monotonic() - atMs < RIVAL_MS)
+    competingReplicas: () =>
+      [...seenRivals.values()]
+        .filter(({ atMs }) => systemClock.monotonic() - atMs < RIVAL_EXPIRY_MS)
         .map((rival) => ({ name: rival.name, generation: rival.generation })),
   };
 };
 
-const followQuorum = async ({ observer, signal }: GenerationsHere, life: QuorumLife): Promise<void> => {
+/** Records the quorum state in the history whenever the cluster status changes, and saves the history at shutdown. */
+const trackQuorum = async (
+  { observer, signal }: GenerationMonitorContext,
+  quorumHistory: QuorumHistory,
+): Promise<void> => {
   for await (const { quorum, leaderId } of observer.feed.watch(signal))
-    life.note(quorum.hasQuorum && leaderId !== null);
-  await life.save();
+    quorumHistory.note(quorum.hasQuorum && leaderId !== null);
+  await quorumHistory.save();
 };
 
-const fenceDeps = async (here: GenerationsHere, life: QuorumLife): Promise<FenceDeps> => {
-  const { dataDir } = here.paths;
-  const restoring = await generationOfRestore(dataDir);
-  // Who is a member now; before that is known, who was one.
-  const isKnown = here.observer.feed.get().members.length > 0;
+const createFenceDeps = async (context: GenerationMonitorContext, quorumHistory: QuorumHistory): Promise<FenceDeps> => {
+  const { dataDir } = context.paths;
+  const restoring = await readUnfinishedRestore(dataDir);
+  // Use the current members. Until they are known, use the members that were saved on disk.
+  const areMembersKnown = context.observer.feed.get().members.length > 0;
   return {
-    client: here.client(),
+    client: context.client(),
     clock: systemClock,
     dataDir,
-    clusterId: here.clusterId,
-    generation: here.generation,
-    memberName: here.self().name,
-    urls: here.otherReplicaUrls(
-      isKnown ? [] : here.remembered.flatMap(({ replicaUrl }) => (replicaUrl === null ? [] : [replicaUrl])),
+    clusterId: context.clusterId,
+    generation: context.generation,
+    memberName: context.self().name,
+    urls: context.otherReplicaUrls(
+      areMembersKnown
+        ? []
+        : context.cachedMembers.flatMap(({ replicaUrl }) => (replicaUrl === null ? [] : [replicaUrl])),
     ),
-    isRestoring: (later) =>
-      later.generation === restoring?.generation && !(restoring.isGivenUp && later.hasQuorum === true),
-    // A standby takes no part in a restore: that it saw a quorum when one began means nothing once that has gone.
-    life:
-      here.observer.feed.get().servedBy.role === 'standby' && !life.lives()
-        ? { ...life, livedAt: () => false, outlived: () => [] }
-        : life,
-    hearEnded: here.ended.hear,
-    isMember: await here.isMember(),
+    isRestoring: (newer) =>
+      newer.generation === restoring?.generation && !(restoring.isAborted && newer.hasQuorum === true),
+    // A standby does not take part in a restore. After it has lost the quorum, having seen a quorum when the restore
+    // started must not exempt it from fencing.
+    quorumHistory:
+      context.observer.feed.get().servedBy.role === 'standby' && !quorumHistory.hasQuorum()
+        ? { ...quorumHistory, hadQuorumAt: () => false, outlived: () => [] }
+        : quorumHistory,
+    onRevocationList: context.revokedCertificates.mergeList,
+    isMember: await context.isMember(),
   };
 };
 
-/** The part of a restore's own record that tells its generation; what else is in it is of no matter here. */
+/** The fields of the restore journal that this file needs. */
 const RestoreSchema = z.object({ phase: z.string(), operation: z.object({ toGeneration: z.number() }) });
 
-/** Where a restore of the whole cluster leads that is not done on this replica: under way, or given up. Null: there is none. */
-const generationOfRestore = async (
+/**
+ * Returns the target generation of a cluster restore that is in progress or was aborted on this replica, or null if
+ * there is none.
+ */
+const readUnfinishedRestore = async (
   dataDir: string,
-): Promise<{ readonly generation: number; readonly isGivenUp: boolean } | null> => {
+): Promise<{ readonly generation: number; readonly isAborted: boolean } | null> => {
   const text = await readFileIfExists(join(dataDir, 'restore.json'));
   if (text === null) return null;
   try {
     const { phase, operation } = RestoreSchema.parse(JSON.parse(text));
-    return phase === 'done' ? null : { generation: operation.toGeneration, isGivenUp: phase === 'aborted' };
+    return phase === 'done' ? null : { generation: operation.toGeneration, isAborted: phase === 'aborted' };
   } catch {
-    // Whoever owns the file refuses to start with it.
+    // The restore module handles an invalid journal by refusing to start.
     return null;
   }
 };

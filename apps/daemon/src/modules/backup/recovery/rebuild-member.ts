@@ -1,12 +1,13 @@
 /**
- * Makes the data of a cluster of one out of those of a survivor, beside them, and proves it before anything is put in place.
+ * Builds the data of a single-member etcd cluster from the data of a surviving voter, and verifies it before anything
+ * is replaced.
  *
- * 1. A copy: from here on the survivor's own data are only read.
- * 2. The copy's log is marked as committed to its end (`etcd/wal.ts` tells why).
- * 3. etcd replays it alone: every entry of the log is in the database afterwards.
- * 4. etcdutl makes a new member of that database: with another cluster id, so that members of the old cluster are strangers, and with revisions far
- *    beyond any that a lost member may have given out, so that no client ever sees one twice.
- * 5. etcd serves it once more, and revision and keys are compared with what was replayed.
+ * 1. Copy the survivor's data, so that the original is never modified.
+ * 2. Mark the copy's entire Raft log as committed (`@quorate/etcd/wal` explains why).
+ * 3. Run etcd alone on the copy, which applies every log entry to the database.
+ * 4. Create a new member from that database with etcdutl. A new cluster ID locks out the old members. The revision is
+ *    increased far beyond any that a lost member may have issued, so that no client sees a revision twice.
+ * 5. Run etcd on the new member, and compare its revision and key count with those from step 3.
  */
 import { constants } from 'node:fs';
 import { cp, mkdir, open, readdir, rm, statfs } from 'node:fs/promises';
@@ -20,9 +21,9 @@ import { commitWalTail } from '@quorate/etcd/wal';
 import { syncDirectory } from '@quorate/kit/atomic-file';
 import type { Failpoint } from '@quorate/kit/failpoint';
 import { silentLogger } from '@quorate/kit/logger';
-import type { Proof } from './recovery-state';
+import type { DataSummary } from './recovery-state';
 
-/** A new member's log files are preallocated. */
+/** The space that etcd preallocates for a new member's write-ahead log. */
 const NEW_WAL_BYTES = 160 * 1024 * 1024;
 
 export type RebuildDeps = {
@@ -36,41 +37,47 @@ export type RebuildDeps = {
 
 export type RebuildInput = {
   readonly etcdDir: string;
-  /** Emptied first. */
+  /** A scratch directory, which is emptied first. */
   readonly workDir: string;
   readonly name: string;
   readonly peerUrl: string;
   readonly clusterToken: string;
-  /** The highest revision that this host is known to have served from other data than these. */
+  /** The highest revision that this host is known to have served from other data, such as a restore that was undone. */
   readonly reached: bigint;
 };
 
-/** Where `rebuildMember` leaves what becomes `<etcd data dir>/member`. */
+/** Returns where `rebuildMember` writes the directory that becomes `<etcd data dir>/member`. */
 export const rebuiltMemberDir = (workDir: string): string => join(workDir, 'rebuilt', 'member');
 
-/** Throws NO_SPACE, DATA_DIR_CORRUPT, ETCD_START_FAILED, RECOVERY_REFUSED (what was made is not what was replayed). */
+/**
+ * Builds and verifies the new member in `workDir`.
+ *
+ * @returns The revision and key count of the replayed data (`proof`), and the new member's first revision.
+ * @throws AppError `NO_SPACE`, `DATA_DIR_CORRUPT`, `ETCD_START_FAILED`, or `RECOVERY_REFUSED` if the new member does
+ *   not match the replayed data.
+ */
 export const rebuildMember = async (
   deps: RebuildDeps,
   input: RebuildInput,
-): Promise<{ proof: Proof; firstRevision: string }> => {
+): Promise<{ proof: DataSummary; firstRevision: string }> => {
   const copy = join(input.workDir, 'copy');
   const rebuilt = join(input.workDir, 'rebuilt');
-  // What a killed run left: its etcd goes before its files do.
+  // A killed run may have left an etcd process behind. Stop it before deleting its files.
   for (const directory of [copy, rebuilt]) await reapOrphan(directory);
   await rm(input.workDir, { recursive: true, force: true });
   await mkdir(input.workDir, { recursive: true, mode: 0o700 });
-  const bytes = await bytesBelow(join(input.etcdDir, 'member'));
-  await refuseWithoutRoom(input.workDir, bytes);
+  const bytes = await directorySize(join(input.etcdDir, 'member'));
+  await assertFreeSpace(input.workDir, bytes);
   await mkdir(copy, { mode: 0o700 });
   await cp(join(input.etcdDir, 'member'), join(copy, 'member'), {
     recursive: true,
     mode: constants.COPYFILE_FICLONE,
     preserveTimestamps: true,
   });
-  deps.report(`copied ${mebibytes(bytes)} MiB of etcd data`);
+  deps.report(`copied ${toMiB(bytes)} MiB of etcd data`);
   deps.failpoint('recover:copied');
   const { lastIndex } = await commitWalTail(copy);
-  const replayed = await serve(deps, { ...input, dataDir: copy, forceNewCluster: true });
+  const replayed = await runEtcdAndMeasure(deps, { ...input, dataDir: copy, forceNewCluster: true });
   deps.report(
     `replayed the write-ahead log up to index ${lastIndex}: revision ${replayed.revision}, ${replayed.keys} keys`,
   );
@@ -86,19 +93,26 @@ export const rebuildMember = async (
   };
   await restoreSnapshot({ binary: deps.etcdutl, path: deps.searchPath }, target, deps.signal);
   deps.failpoint('recover:restored');
-  compare(await serve(deps, { ...input, dataDir: rebuilt, forceNewCluster: false }), replayed, firstRevision);
+  assertMatchesReplay(
+    await runEtcdAndMeasure(deps, { ...input, dataDir: rebuilt, forceNewCluster: false }),
+    replayed,
+    firstRevision,
+  );
   await syncTree(rebuilt);
   await rm(copy, { recursive: true, force: true });
   deps.report('verified that the rebuilt etcd member starts and has the same keys');
   return { proof: replayed, firstRevision };
 };
 
-/** What etcd serves of these data, alone. It ends in good order: everything it applied is in the database file then. */
-const serve = async (
+/**
+ * Runs a private etcd on the data and returns its revision and key count. etcd is shut down gracefully, so the database
+ * file then contains everything that it applied.
+ */
+const runEtcdAndMeasure = async (
   deps: RebuildDeps,
-  on: RebuildInput & { readonly dataDir: string; readonly forceNewCluster: boolean },
-): Promise<Proof> => {
-  const { dataDir, workDir: directory, name, forceNewCluster } = on;
+  options: RebuildInput & { readonly dataDir: string; readonly forceNewCluster: boolean },
+): Promise<DataSummary> => {
+  const { dataDir, workDir: directory, name, forceNewCluster } = options;
   const etcd = await startPrivateEtcd(
     { binary: deps.etcd, path: deps.searchPath, dataDir, directory, name, logger: silentLogger, forceNewCluster },
     deps.signal,
@@ -107,31 +121,34 @@ const serve = async (
     const { count } = await etcd.client.range({ prefix: '', limit: 1, keysOnly: true });
     return { revision: (await etcd.client.status()).revision.toString(), keys: count.toString() };
   } finally {
-    await etcd.stop({ isKept: true });
+    await etcd.stop({ graceful: true });
   }
 };
 
-/** Every key has to be there, and the revision has to be the bumped one, exactly: a write in between would mean that the copy was not alone. */
-const compare = (found: Proof, replayed: Proof, expected: string): void => {
-  if (found.keys === replayed.keys && found.revision === expected) return;
+/**
+ * Checks that the key count matches and that the revision is exactly the expected one. Any additional write would mean
+ * that something else had access to the copy.
+ */
+const assertMatchesReplay = (actual: DataSummary, replayed: DataSummary, expectedRevision: string): void => {
+  if (actual.keys === replayed.keys && actual.revision === expectedRevision) return;
   throw new AppError('RECOVERY_REFUSED', {
-    message: `the rebuilt etcd member has ${found.keys} keys at revision ${found.revision}, but ${replayed.keys} keys at revision ${expected} were expected`,
+    message: `the rebuilt etcd member has ${actual.keys} keys at revision ${actual.revision}, but ${replayed.keys} keys at revision ${expectedRevision} were expected`,
     hint: 'The data on this host is unchanged. Retry the recovery. If the error persists, restore a cluster backup instead.',
   });
 };
 
-const refuseWithoutRoom = async (directory: string, bytes: number): Promise<void> => {
+const assertFreeSpace = async (directory: string, bytes: number): Promise<void> => {
   const { bavail, bsize } = await statfs(directory);
-  // The copy, and the database once more.
+  // The recovery needs space for the copy and for a second database.
   const needed = 2 * bytes + NEW_WAL_BYTES;
   if (bavail * bsize >= needed) return;
   throw new AppError('NO_SPACE', {
-    message: `recovery requires ${mebibytes(needed)} MiB of free disk space, but ${directory} has only ${mebibytes(bavail * bsize)} MiB`,
+    message: `recovery requires ${toMiB(needed)} MiB of free disk space, but ${directory} has only ${toMiB(bavail * bsize)} MiB`,
     hint: 'Free up space on this volume, then retry. Nothing was changed.',
   });
 };
 
-const bytesBelow = async (directory: string): Promise<number> => {
+const directorySize = async (directory: string): Promise<number> => {
   let bytes = 0;
   for (const entry of await readdir(directory, { recursive: true, withFileTypes: true })) {
     if (!entry.isFile()) continue;
@@ -141,11 +158,14 @@ const bytesBelow = async (directory: string): Promise<number> => {
   return bytes;
 };
 
-/** etcd syncs what it writes; what etcdutl wrote, and the directories, are made durable here before the state says that they are. */
+/**
+ * Syncs all files and directories in the tree. etcd syncs its own writes, but etcdutl's files and the directories must
+ * also be durable before the recovery state says so.
+ */
 const syncTree = async (directory: string): Promise<void> => {
   for (const entry of await readdir(directory, { recursive: true, withFileTypes: true }))
     await syncDirectory(join(entry.parentPath, entry.name));
   await syncDirectory(directory);
 };
 
-const mebibytes = (bytes: number): number => Math.ceil(bytes / 1024 / 1024);
+const toMiB = (bytes: number): number => Math.ceil(bytes / 1024 / 1024);

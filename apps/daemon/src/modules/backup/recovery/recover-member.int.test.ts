@@ -1,3 +1,6 @@
+// Tests quorum recovery and its undo with real etcd and etcdutl. Each test starts from a copy of one survivor's data,
+// and a failpoint that throws simulates a crash.
+
 import { cp, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -5,17 +8,17 @@ import { startPrivateEtcd } from '@quorate/etcd/private-etcd';
 import { findEtcdTool, testPath } from '@quorate/etcd/testing/etcd-binary';
 import { freeze, thaw } from '@quorate/etcd/testing/freeze';
 import { startTestCluster, type TestCluster } from '@quorate/etcd/testing/test-cluster';
-import { readWal, type WalFacts } from '@quorate/etcd/wal';
+import { readWal, type WalSummary } from '@quorate/etcd/wal';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { type RecoverDeps, recoverMember, undoRecovery } from './recover-member';
-import { readRecoveryState, refuseUnfinishedRecovery } from './recovery-state';
+import { assertNoUnfinishedRecovery, readRecoveryState } from './recovery-state';
 import { reportSurvivor } from './survivor';
 
 const NEVER = new AbortController().signal;
 const put = (key: string) => ({ compares: [], then: [{ kind: 'put' as const, key, value: Buffer.from('x') }] });
-const WISH = {
+const PARAMS = {
   memberName: 'm0',
   peerUrl: 'https://127.0.87.31:2380',
   clusterToken: 'test-recovered',
@@ -26,20 +29,20 @@ const WISH = {
 
 let root: string;
 let survivorDir: string;
-let facts: WalFacts;
+let walSummary: WalSummary;
 
-/** The log of a leader whose last write no follower saw, and which nobody was told to be committed. */
+/** Creates the survivor's data: a leader whose last write is in its log, but was never replicated or committed. */
 beforeAll(async () => {
   root = await mkdtemp(join(tmpdir(), 'quorate-recover-'));
   const cluster: TestCluster = await startTestCluster(['127.0.87.31', '127.0.87.32', '127.0.87.33']);
   try {
-    const [any] = cluster.members;
-    if (!any) throw new Error('three members were started');
-    for (let i = 0; i < 30; i += 1) await any.client.txn(put(`known/${i}`));
-    const { leaderId } = await any.client.status();
+    const [firstMember] = cluster.members;
+    if (!firstMember) throw new Error('expected the cluster to have members');
+    for (let i = 0; i < 30; i += 1) await firstMember.client.txn(put(`known/${i}`));
+    const { leaderId } = await firstMember.client.status();
     const ids = await Promise.all(cluster.members.map(async (member) => (await member.client.status()).memberId));
     const leader = cluster.members[ids.indexOf(leaderId)];
-    if (!leader) throw new Error('one of them leads');
+    if (!leader) throw new Error('expected the cluster to have a leader');
     const followers = cluster.members.filter((member) => member !== leader);
     for (const { process } of followers) await freeze(process().pid);
     await leader.client.txn(put('tail'), { timeoutMs: 1_000 }).catch(() => undefined);
@@ -47,7 +50,7 @@ beforeAll(async () => {
     for (const { process } of followers) thaw(process().pid);
     survivorDir = join(root, 'survivor');
     await cp(leader.flags.dataDir, survivorDir, { recursive: true });
-    facts = await readWal(survivorDir);
+    walSummary = await readWal(survivorDir);
   } finally {
     await cluster.stop();
   }
@@ -55,25 +58,25 @@ beforeAll(async () => {
 afterAll(() => rm(root, { recursive: true, force: true }));
 
 let dataDir: string;
-let says: string[];
+let progressLines: string[];
 class Killed extends Error {}
-const deps = (dieAt: string | null = null, part: Partial<RecoverDeps> = {}): RecoverDeps => ({
+const deps = (crashAt: string | null = null, overrides: Partial<RecoverDeps> = {}): RecoverDeps => ({
   etcd: findEtcdTool('etcd'),
   etcdutl: findEtcdTool('etcdutl'),
   searchPath: testPath(),
   failpoint: (name) => {
-    if (name === dieAt) throw new Killed(name);
+    if (name === crashAt) throw new Killed(name);
   },
-  report: (line) => void says.push(line),
+  report: (line) => void progressLines.push(line),
   signal: NEVER,
   clock: systemClock,
   paths: { dataDir, etcdDir: join(dataDir, 'etcd'), pkiDir: join(dataDir, 'pki') },
   writeIdentity: (generation) => writeFile(join(dataDir, 'identity.json'), JSON.stringify({ generation })),
-  ...part,
+  ...overrides,
 });
 beforeEach(async () => {
   dataDir = await mkdtemp(join(root, 'data-'));
-  says = [];
+  progressLines = [];
   await cp(survivorDir, join(dataDir, 'etcd'), { recursive: true });
   await mkdir(join(dataDir, 'pki'));
   await writeFile(join(dataDir, 'pki', 'peer.crt'), 'old');
@@ -82,8 +85,8 @@ beforeEach(async () => {
 
 const generation = async (): Promise<unknown> =>
   JSON.parse(await readFile(join(dataDir, 'identity.json'), 'utf8')).generation;
-/** What the data in place serve. */
-const serve = async () => {
+/** Starts etcd on the active data directory and returns what it contains. */
+const readActiveData = async () => {
   const options = {
     binary: findEtcdTool('etcd'),
     path: testPath(),
@@ -106,80 +109,80 @@ const serve = async () => {
   }
 };
 
-describe('a survivor that goes on alone', () => {
-  it('keeps all it had, the end of its log included, as the one member of another cluster with revisions far beyond', async () => {
-    expect(facts.lastIndex).toBeGreaterThan(facts.commitIndex);
-    const state = await recoverMember(deps(), WISH);
+describe('recoverMember and undoRecovery', () => {
+  it('keeps all data, including uncommitted entries, in a new single-member cluster with a much higher revision', async () => {
+    expect(walSummary.lastIndex).toBeGreaterThan(walSummary.commitIndex);
+    const state = await recoverMember(deps(), PARAMS);
     expect(state).toMatchObject({ phase: 'done', proof: { keys: '31' }, losses: ['perhaps'] });
     expect(await generation()).toBe(2);
-    const served = await serve();
-    expect(served).toMatchObject({ known: 30, tail: true, members: [{ name: 'm0', peerUrls: [WISH.peerUrl] }] });
-    expect(served.clusterId).not.toBe(facts.clusterId);
+    const served = await readActiveData();
+    expect(served).toMatchObject({ known: 30, tail: true, members: [{ name: 'm0', peerUrls: [PARAMS.peerUrl] }] });
+    expect(served.clusterId).not.toBe(walSummary.clusterId);
     expect(served.revision).toBe(BigInt(state.proof?.revision ?? 0) + 1_000_000_000n);
     expect(await readdir(join(dataDir, 'set-aside', state.folder ?? ''))).toEqual(
       expect.arrayContaining(['identity.json', 'member', 'pki']),
     );
     expect(await readdir(join(dataDir, 'recovery'))).toEqual(['state.json']);
-    expect(says.join('\n')).toMatch(/replayed the write-ahead log up to index \d+: revision \d+, 31 keys/);
+    expect(progressLines.join('\n')).toMatch(/replayed the write-ahead log up to index \d+: revision \d+, 31 keys/);
   });
 
-  it('and died after every step: does not start, and goes on with the same command', async () => {
+  it('blocks startup after a crash at any step, and finishes when it is run again', async () => {
     for (const step of ['copied', 'restored', 'proven', 'clearing', 'cleared', 'installed']) {
-      await expect(recoverMember(deps(`recover:${step}`), WISH), step).rejects.toThrow(Killed);
-      await expect(refuseUnfinishedRecovery(dataDir), step).rejects.toMatchObject({ code: 'RECOVERY_UNFINISHED' });
+      await expect(recoverMember(deps(`recover:${step}`), PARAMS), step).rejects.toThrow(Killed);
+      await expect(assertNoUnfinishedRecovery(dataDir), step).rejects.toMatchObject({ code: 'RECOVERY_UNFINISHED' });
     }
-    expect((await recoverMember(deps(), { ...WISH, losses: ['not asked again'] })).losses).toEqual(['perhaps']);
-    await refuseUnfinishedRecovery(dataDir);
+    expect((await recoverMember(deps(), { ...PARAMS, losses: ['not asked again'] })).losses).toEqual(['perhaps']);
+    await assertNoUnfinishedRecovery(dataDir);
     expect(await generation()).toBe(2);
-    expect(await serve()).toMatchObject({ known: 30, tail: true });
+    expect(await readActiveData()).toMatchObject({ known: 30, tail: true });
   });
 
   it.each(['begun', 'proven', 'clearing', 'installed'])(
-    'and died after "%s": can be taken back, and is as it was',
+    'can be undone after a crash at "%s"',
     { tags: ['extended'] },
     async (step) => {
-      await expect(recoverMember(deps(`recover:${step}`), WISH)).rejects.toThrow(Killed);
+      await expect(recoverMember(deps(`recover:${step}`), PARAMS)).rejects.toThrow(Killed);
       await undoRecovery(deps());
-      await refuseUnfinishedRecovery(dataDir);
+      await assertNoUnfinishedRecovery(dataDir);
       expect(await generation()).toBe(1);
       expect(await readFile(join(dataDir, 'pki', 'peer.crt'), 'utf8')).toBe('old');
       expect(await readWal(join(dataDir, 'etcd'))).toMatchObject({
-        memberId: facts.memberId,
-        lastIndex: facts.lastIndex,
-        commitIndex: facts.commitIndex,
+        memberId: walSummary.memberId,
+        lastIndex: walSummary.lastIndex,
+        commitIndex: walSummary.commitIndex,
       });
     },
   );
 
-  it('whose undo dies after every step: does not start, and is taken back by the same command', {
+  it('blocks startup after a crash at any step of the undo, and finishes the undo when it is run again', {
     tags: ['extended'],
   }, async () => {
-    await recoverMember(deps(), WISH);
+    await recoverMember(deps(), PARAMS);
     for (const step of ['undoing', 'returning', 'returned']) {
       await expect(undoRecovery(deps(`recover:${step}`)), step).rejects.toThrow(Killed);
-      await expect(refuseUnfinishedRecovery(dataDir)).rejects.toMatchObject({
+      await expect(assertNoUnfinishedRecovery(dataDir)).rejects.toMatchObject({
         message: expect.stringContaining('undo'),
       });
-      await expect(recoverMember(deps(), WISH)).rejects.toMatchObject({ code: 'RECOVERY_UNFINISHED' });
+      await expect(recoverMember(deps(), PARAMS)).rejects.toMatchObject({ code: 'RECOVERY_UNFINISHED' });
     }
     const undone = await undoRecovery(deps());
     expect(await generation()).toBe(1);
-    expect((await readWal(join(dataDir, 'etcd'))).memberId).toBe(facts.memberId);
+    expect((await readWal(join(dataDir, 'etcd'))).memberId).toBe(walSummary.memberId);
     expect(await readdir(join(dataDir, 'set-aside', undone.undoneFolder ?? ''))).toContain('member');
     expect(await readRecoveryState(dataDir)).toMatchObject({ phase: 'undone', toGeneration: 2 });
     await expect(undoRecovery(deps())).rejects.toMatchObject({ code: 'NOT_FOUND' });
   });
 
-  it('gives out no revision of a restore or a recovery that was taken back', async () => {
-    await recoverMember(deps(null, { reached: 1_000_000_020n }), WISH);
-    expect((await serve()).revision).toBe(2_000_000_020n);
+  it('does not reuse the revisions of a restore or a recovery that was undone', async () => {
+    await recoverMember(deps(null, { reached: 1_000_000_020n }), PARAMS);
+    expect((await readActiveData()).revision).toBe(2_000_000_020n);
     await undoRecovery(deps());
-    await recoverMember(deps(), { ...WISH, toGeneration: 3 });
-    expect((await serve()).revision).toBe(3_000_000_020n);
+    await recoverMember(deps(), { ...PARAMS, toGeneration: 3 });
+    expect((await readActiveData()).revision).toBe(3_000_000_020n);
   });
 
-  it('whose old data are gone cannot be taken back, and stays as it is', { tags: ['extended'] }, async () => {
-    const { folder } = await recoverMember(deps(), WISH);
+  it('rejects an undo and changes nothing if the old data is missing', { tags: ['extended'] }, async () => {
+    const { folder } = await recoverMember(deps(), PARAMS);
     await rm(join(dataDir, 'set-aside', folder ?? ''), { recursive: true });
     await expect(undoRecovery(deps())).rejects.toMatchObject({
       code: 'NOT_FOUND',
@@ -188,48 +191,48 @@ describe('a survivor that goes on alone', () => {
     expect(await generation()).toBe(2);
   });
 
-  it('whose database etcdutl refuses keeps its data where they are', { tags: ['extended'] }, async () => {
-    await expect(recoverMember(deps(null, { etcdutl: '/bin/false' }), WISH)).rejects.toMatchObject({
+  it('leaves the data in place if etcdutl rejects the database', { tags: ['extended'] }, async () => {
+    await expect(recoverMember(deps(null, { etcdutl: '/bin/false' }), PARAMS)).rejects.toMatchObject({
       code: 'SNAPSHOT_CORRUPT',
     });
     expect(await readWal(join(dataDir, 'etcd'))).toMatchObject({
-      memberId: facts.memberId,
-      commitIndex: facts.commitIndex,
+      memberId: walSummary.memberId,
+      commitIndex: walSummary.commitIndex,
     });
     await undoRecovery(deps());
     expect(await generation()).toBe(1);
   });
 });
 
-describe('the report of a survivor', () => {
+describe('reportSurvivor', () => {
   const sources = () => ({
-    wal: facts,
+    wal: walSummary,
     hasCaKey: true,
     members: [{ id: 'a', name: 'm0', role: 'voter' as const }],
     nowMs: 5,
   });
 
-  it('tells what its log says, as the others print it', () => {
+  it('reports the member ID and the log indexes as strings', () => {
     const identity = { clusterId: '0123456789abcdef', memberName: 'm0', generation: 1 };
     expect(reportSurvivor({ ...sources(), identity })).toMatchObject({
-      memberId: facts.memberId.toString(16),
-      lastIndex: `${facts.lastIndex}`,
-      commitIndex: `${facts.commitIndex}`,
+      memberId: walSummary.memberId.toString(16),
+      lastIndex: `${walSummary.lastIndex}`,
+      commitIndex: `${walSummary.commitIndex}`,
       takenAtMs: 5,
     });
   });
 
-  it('needs to know whose data these are', () => {
+  it('throws DATA_DIR_CORRUPT if the host has no identity', () => {
     expect(() => reportSurvivor({ ...sources(), identity: null })).toThrow(
       expect.objectContaining({ code: 'DATA_DIR_CORRUPT' }),
     );
   });
 });
 
-describe('the state of a recovery', () => {
-  it('that cannot be read is DATA_DIR_CORRUPT, never "no recovery"', async () => {
+describe('the recovery state file', () => {
+  it('throws DATA_DIR_CORRUPT if it is unreadable instead of being treated as absent', async () => {
     await mkdir(join(dataDir, 'recovery'));
     await writeFile(join(dataDir, 'recovery', 'state.json'), '{"v":1');
-    await expect(refuseUnfinishedRecovery(dataDir)).rejects.toMatchObject({ code: 'DATA_DIR_CORRUPT' });
+    await expect(assertNoUnfinishedRecovery(dataDir)).rejects.toMatchObject({ code: 'DATA_DIR_CORRUPT' });
   });
 });

@@ -1,30 +1,33 @@
 /**
- * Makes this host the one member of a new generation, and takes that back. Owns the order of steps and `recovery/state.json`; whether it may be done is
- * decided before (`core/recovery/recovery-plan.ts`). Whoever calls holds the lock of the data directory.
+ * Performs a quorum recovery, which makes this host the only member of a new generation, and undoes it. This file
+ * defines the order of the steps and maintains `recovery/state.json`. The caller must have checked that the recovery is
+ * allowed (`@quorate/core/recovery/recovery-plan`) and must hold the lock on the data directory.
  *
- * Each step may be repeated: killed anywhere, the same call finishes. The survivor's data are only read until those that replace them have served once.
+ * Every step is idempotent, so repeating a call finishes it after a crash at any point. The survivor's data is not
+ * modified until etcd has started successfully with its replacement.
  */
 import { cp, mkdir, rename, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
-import { highest } from '@quorate/core/restore/revision-bump';
+import { maxRevision } from '@quorate/core/restore/revision-bump';
 import { reapOrphan } from '@quorate/etcd/orphan';
 import { syncDirectory } from '@quorate/kit/atomic-file';
 import type { Clock } from '@quorate/kit/clock';
-import { holdsSetAside, nameSetAside, putBack, setAside } from '@quorate/kit/set-aside';
+import { hasSetAsideData, restoreSetAside, setAside, setAsideFolderName } from '@quorate/kit/set-aside';
 import { type RebuildDeps, rebuildMember, rebuiltMemberDir } from './rebuild-member';
-import { type RecoveryState, readRecoveryState, recoveryDirOf, writeRecoveryState } from './recovery-state';
+import { type RecoveryState, readRecoveryState, recoveryDirPath, writeRecoveryState } from './recovery-state';
 
 export type RecoverDeps = RebuildDeps & {
   readonly clock: Pick<Clock, 'now'>;
   readonly paths: { readonly dataDir: string; readonly etcdDir: string; readonly pkiDir: string };
-  /** The highest revision that this host is known to have served from data that were taken back. */
+  /** The highest revision that this host is known to have served from data that was later rolled back. */
   readonly reached?: bigint;
-  /** Writes identity.json of the new generation. */
+  /** Writes `identity.json` for the new generation. */
   readonly writeIdentity: (generation: number) => Promise<void>;
 };
 
-export type RecoverWish = {
+/** The parameters of a recovery. `losses` describes the possible data loss that the user accepted. */
+export type RecoveryParams = {
   readonly memberName: string;
   readonly peerUrl: string;
   readonly clusterToken: string;
@@ -33,91 +36,108 @@ export type RecoverWish = {
   readonly losses: readonly string[];
 };
 
-/** Begins a recovery, or goes on with the one that was begun. Resolves to its end. */
-export const recoverMember = async (deps: RecoverDeps, wish: RecoverWish): Promise<RecoveryState> => {
-  let state = await proveRecovery(deps, wish);
-  if (state.phase === 'proven' || state.phase === 'clearing') state = await clear(deps, state);
+/** Starts a recovery or resumes an unfinished one, and returns its final state. */
+export const recoverMember = async (deps: RecoverDeps, params: RecoveryParams): Promise<RecoveryState> => {
+  let state = await prepareRecovery(deps, params);
+  if (state.phase === 'proven' || state.phase === 'clearing') state = await setOldDataAside(deps, state);
   if (state.phase === 'cleared') state = await install(deps, state);
   return state;
 };
 
-/** The part that takes long and moves nothing: the new member lies ready and has served once. */
-export const proveRecovery = async (deps: RecoverDeps, wish: RecoverWish): Promise<RecoveryState> => {
-  const state = await begin(deps, wish);
-  return state.phase === 'begun' ? rebuild(deps, { state, clusterToken: wish.clusterToken }) : state;
+/**
+ * Runs the slow part of a recovery, which moves no data. Afterward, the new member is ready and verified (phase
+ * `proven`).
+ */
+export const prepareRecovery = async (deps: RecoverDeps, params: RecoveryParams): Promise<RecoveryState> => {
+  const state = await loadOrCreateState(deps, params);
+  return state.phase === 'begun' ? rebuild(deps, { state, clusterToken: params.clusterToken }) : state;
 };
 
-/** Puts the data of the old generation back; those of the new one are set aside. Throws NOT_FOUND when there is nothing to undo. */
+/**
+ * Switches back to the data of the old generation, and sets the data of the new generation aside.
+ *
+ * @throws AppError `NOT_FOUND` if there is nothing to undo.
+ */
 export const undoRecovery = async (deps: RecoverDeps): Promise<RecoveryState> => {
   const { dataDir, etcdDir } = deps.paths;
-  const found = await readRecoveryState(dataDir);
-  if (found === null || found.phase === 'undone')
+  const existing = await readRecoveryState(dataDir);
+  if (existing === null || existing.phase === 'undone')
     throw new AppError('NOT_FOUND', {
       message: 'no recovery has been performed on this host',
       hint: 'There is nothing to undo.',
     });
   await reapOrphan(etcdDir);
-  const returning = await beginUndo(deps, found);
-  if (returning.folder !== null) await putBack(itemsOf(deps), returning.folder);
+  const returning = await beginUndo(deps, existing);
+  if (returning.folder !== null) await restoreSetAside(listGenerationFiles(deps), returning.folder);
   deps.failpoint('recover:returned');
   const undone = await writeRecoveryState(dataDir, { ...returning, phase: 'undone', folder: null, proof: null });
-  await rm(workDirOf(deps), { recursive: true, force: true });
+  await rm(workDirPath(deps), { recursive: true, force: true });
   return undone;
 };
 
-/** Up to `returning`: from there on the folder of the old data empties. A member that has never served is not kept. */
-const beginUndo = async (deps: RecoverDeps, found: RecoveryState): Promise<RecoveryState> => {
+/**
+ * Advances the undo to the phase `returning`, in which the old data is moved back. The new member is set aside only if
+ * the recovery had completed.
+ */
+const beginUndo = async (deps: RecoverDeps, existing: RecoveryState): Promise<RecoveryState> => {
   const { dataDir } = deps.paths;
-  if (found.phase === 'returning') return found;
-  if (found.folder !== null && found.phase !== 'clearing' && !(await holdsSetAside(dataDir, found.folder)))
+  if (existing.phase === 'returning') return existing;
+  if (existing.folder !== null && existing.phase !== 'clearing' && !(await hasSetAsideData(dataDir, existing.folder)))
     throw new AppError('NOT_FOUND', {
-      message: `cannot restore the data from before the recovery, because set-aside/${found.folder} no longer exists`,
+      message: `cannot restore the data from before the recovery, because set-aside/${existing.folder} no longer exists`,
       hint: 'There is nothing to undo.',
     });
-  let state = found;
+  let state = existing;
   if (state.phase === 'done') {
     state = await writeRecoveryState(dataDir, {
       ...state,
       phase: 'undoing',
-      undoneFolder: folderFor(deps, state.toGeneration),
+      undoneFolder: newSetAsideFolder(deps, state.toGeneration),
     });
     deps.failpoint('recover:undoing');
   }
-  if (state.undoneFolder !== null) await setAside(itemsOf(deps), state.undoneFolder);
+  if (state.undoneFolder !== null) await setAside(listGenerationFiles(deps), state.undoneFolder);
   const returning = await writeRecoveryState(dataDir, { ...state, phase: 'returning' });
   deps.failpoint('recover:returning');
   return returning;
 };
 
-/** Sorts by time; the generation tells two of the same second apart. */
-const folderFor = (deps: RecoverDeps, generation: number): string => `${nameSetAside(deps.clock.now())}-g${generation}`;
+/**
+ * Returns the name of a set-aside folder. Names sort by time, and the generation distinguishes folders from the same
+ * second.
+ */
+const newSetAsideFolder = (deps: RecoverDeps, generation: number): string =>
+  `${setAsideFolderName(deps.clock.now())}-g${generation}`;
 
-const workDirOf = (deps: RecoverDeps): string => join(recoveryDirOf(deps.paths.dataDir), 'work');
-const memberDirOf = (deps: RecoverDeps): string => join(deps.paths.etcdDir, 'member');
+const workDirPath = (deps: RecoverDeps): string => join(recoveryDirPath(deps.paths.dataDir), 'work');
+const memberDirPath = (deps: RecoverDeps): string => join(deps.paths.etcdDir, 'member');
 
-/** What differs between the generations, who else belongs to them included. CA and cluster key stay: they are the cluster's. */
-const itemsOf = (deps: RecoverDeps): { dataDir: string; items: string[] } => ({
+/**
+ * Lists the paths that are specific to a generation, including the member list. The CA and the cluster key stay,
+ * because they belong to the cluster.
+ */
+const listGenerationFiles = (deps: RecoverDeps): { dataDir: string; items: string[] } => ({
   dataDir: deps.paths.dataDir,
   items: [
     ...['identity.json', 'members.json'].map((file) => join(deps.paths.dataDir, file)),
-    memberDirOf(deps),
+    memberDirPath(deps),
     deps.paths.pkiDir,
   ],
 });
 
-const begin = async (deps: RecoverDeps, wish: RecoverWish): Promise<RecoveryState> => {
+const loadOrCreateState = async (deps: RecoverDeps, params: RecoveryParams): Promise<RecoveryState> => {
   const { dataDir, etcdDir } = deps.paths;
-  const found = await readRecoveryState(dataDir);
-  if (found?.phase === 'undoing' || found?.phase === 'returning')
+  const existing = await readRecoveryState(dataDir);
+  if (existing?.phase === 'undoing' || existing?.phase === 'returning')
     throw new AppError('RECOVERY_UNFINISHED', {
       message: 'a previous recovery on this host has been only partly undone',
       hint: 'Run "quorated recover undo" again to finish undoing the recovery.',
     });
-  if (found !== null && found.phase !== 'done' && found.phase !== 'undone') return found;
-  await refuseOtherVolume(dataDir, etcdDir);
+  if (existing !== null && existing.phase !== 'done' && existing.phase !== 'undone') return existing;
+  await assertSameFileSystem(dataDir, etcdDir);
   await reapOrphan(etcdDir);
-  await mkdir(recoveryDirOf(dataDir), { recursive: true, mode: 0o700 });
-  const { memberName, peerUrl, fromGeneration, toGeneration } = wish;
+  await mkdir(recoveryDirPath(dataDir), { recursive: true, mode: 0o700 });
+  const { memberName, peerUrl, fromGeneration, toGeneration } = params;
   const state = await writeRecoveryState(dataDir, {
     v: 1,
     phase: 'begun',
@@ -126,9 +146,9 @@ const begin = async (deps: RecoverDeps, wish: RecoverWish): Promise<RecoveryStat
     peerUrl,
     fromGeneration,
     toGeneration,
-    losses: [...wish.losses],
+    losses: [...params.losses],
     proof: null,
-    firstRevision: found?.firstRevision,
+    firstRevision: existing?.firstRevision,
     folder: null,
     undoneFolder: null,
   });
@@ -136,10 +156,10 @@ const begin = async (deps: RecoverDeps, wish: RecoverWish): Promise<RecoveryStat
   return state;
 };
 
-/** Setting aside is a rename. */
-const refuseOtherVolume = async (dataDir: string, etcdDir: string): Promise<void> => {
-  const [one, other] = await Promise.all([stat(dataDir), stat(join(etcdDir, 'member'))]);
-  if (one.dev === other.dev) return;
+/** Checks that both directories are on the same file system, because data is set aside with a rename. */
+const assertSameFileSystem = async (dataDir: string, etcdDir: string): Promise<void> => {
+  const [dataDirStats, memberStats] = await Promise.all([stat(dataDir), stat(join(etcdDir, 'member'))]);
+  if (dataDirStats.dev === memberStats.dev) return;
   throw new AppError('RECOVERY_REFUSED', {
     message: `the data in ${etcdDir} cannot be moved to ${dataDir}, which is on a different file system`,
     hint: 'Move etcd.data_dir to the same file system as data_dir, and move it back after the recovery.',
@@ -151,46 +171,49 @@ const rebuild = async (
   { state, clusterToken }: { state: RecoveryState; clusterToken: string },
 ): Promise<RecoveryState> => {
   const { memberName: name, peerUrl } = state;
-  const reached = highest([deps.reached ?? 0n, BigInt(state.firstRevision ?? 0)]);
-  const made = await rebuildMember(deps, {
+  const reached = maxRevision([deps.reached ?? 0n, BigInt(state.firstRevision ?? 0)]);
+  const result = await rebuildMember(deps, {
     etcdDir: deps.paths.etcdDir,
-    workDir: workDirOf(deps),
+    workDir: workDirPath(deps),
     name,
     peerUrl,
     clusterToken,
     reached,
   });
-  const proven = await writeRecoveryState(deps.paths.dataDir, { ...state, phase: 'proven', ...made });
+  const proven = await writeRecoveryState(deps.paths.dataDir, { ...state, phase: 'proven', ...result });
   deps.failpoint('recover:proven');
   return proven;
 };
 
-/** The folder is named before the first file moves, and the phase changes after the last one did: new data never follow the old ones. */
-const clear = async (deps: RecoverDeps, state: RecoveryState): Promise<RecoveryState> => {
+/**
+ * Moves the old data to a set-aside folder. The folder's name is saved before the first move, and the phase changes
+ * after the last one, so that a retry never moves new data into that folder.
+ */
+const setOldDataAside = async (deps: RecoverDeps, state: RecoveryState): Promise<RecoveryState> => {
   const { dataDir } = deps.paths;
-  const folder = state.folder ?? folderFor(deps, state.fromGeneration);
-  const named = await writeRecoveryState(dataDir, { ...state, phase: 'clearing', folder });
+  const folder = state.folder ?? newSetAsideFolder(deps, state.fromGeneration);
+  const clearing = await writeRecoveryState(dataDir, { ...state, phase: 'clearing', folder });
   deps.failpoint('recover:clearing');
-  await setAside(itemsOf(deps), folder);
+  await setAside(listGenerationFiles(deps), folder);
   deps.report(`moved the previous data to ${join(dataDir, 'set-aside', folder)}`);
-  const cleared = await writeRecoveryState(dataDir, { ...named, phase: 'cleared' });
+  const cleared = await writeRecoveryState(dataDir, { ...clearing, phase: 'cleared' });
   deps.failpoint('recover:cleared');
   return cleared;
 };
 
 const install = async (deps: RecoverDeps, state: RecoveryState): Promise<RecoveryState> => {
-  const member = memberDirOf(deps);
-  const rebuilt = rebuiltMemberDir(workDirOf(deps));
+  const member = memberDirPath(deps);
+  const rebuilt = rebuiltMemberDir(workDirPath(deps));
   if (await exists(rebuilt)) await moveDirectory(rebuilt, member);
   deps.failpoint('recover:installed');
   await deps.writeIdentity(state.toGeneration);
   const done = await writeRecoveryState(deps.paths.dataDir, { ...state, phase: 'done' });
   deps.failpoint('recover:done');
-  await rm(workDirOf(deps), { recursive: true, force: true });
+  await rm(workDirPath(deps), { recursive: true, force: true });
   return done;
 };
 
-/** A rename; across file systems a whole copy first, so that what stands at `to` is always complete. */
+/** Renames a directory. Across file systems, it copies to a temporary name first, so that `to` is never incomplete. */
 const moveDirectory = async (from: string, to: string): Promise<void> => {
   await mkdir(dirname(to), { recursive: true, mode: 0o700 });
   await rename(from, to).catch(async (error: unknown) => {

@@ -1,13 +1,16 @@
-/** How far a recovery of this host is: `<data_dir>/recovery/state.json`. In any phase but `done` and `undone` the replica does not start. */
+/**
+ * The progress of a quorum recovery on this host, stored in `<data_dir>/recovery/state.json`. The replica starts only
+ * in the phases `done` and `undone`.
+ */
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { RECOVERY_PHASES } from '@quorate/core/recovery/phases';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { z } from 'zod';
 
-/** What etcd served from the replayed copy, and again from the data that were made of it. */
-const ProofSchema = z.object({ revision: z.string(), keys: z.string() });
-export type Proof = z.output<typeof ProofSchema>;
+/** The revision and key count of the replayed copy, against which the rebuilt member was verified. */
+const DataSummarySchema = z.object({ revision: z.string(), keys: z.string() });
+export type DataSummary = z.output<typeof DataSummarySchema>;
 
 const RecoveryStateSchema = z.object({
   v: z.literal(1),
@@ -17,25 +20,33 @@ const RecoveryStateSchema = z.object({
   peerUrl: z.string(),
   fromGeneration: z.number().int().positive(),
   toGeneration: z.number().int().positive(),
-  /** What may have been lost, as it was confirmed. */
+  /** The possible data loss that the user accepted. */
   losses: z.array(z.string()),
-  proof: ProofSchema.nullable(),
-  /** Where the revisions began that the newest recovery of this host made. It outlasts an undo: they were given out. */
+  proof: DataSummarySchema.nullable(),
+  /**
+   * The first revision of this host's latest recovery. It is kept after an undo, because clients may have seen those
+   * revisions.
+   */
   firstRevision: z
     .string()
     .regex(/^\d{1,19}$/)
     .optional(),
-  /** Folder below set-aside/ that holds the data of the old generation. */
+  /** The folder in `set-aside/` that holds the data of the old generation. */
   folder: z.string().nullable(),
-  /** The same for what an undo set aside. */
+  /** The folder in `set-aside/` to which an undo moved the data of the new generation. */
   undoneFolder: z.string().nullable(),
 });
 export type RecoveryState = z.output<typeof RecoveryStateSchema>;
 
-export const recoveryDirOf = (dataDir: string): string => join(dataDir, 'recovery');
-const stateFile = (dataDir: string): string => join(recoveryDirOf(dataDir), 'state.json');
+/** Returns the directory that holds the state and the working files of a recovery. */
+export const recoveryDirPath = (dataDir: string): string => join(dataDir, 'recovery');
+const stateFile = (dataDir: string): string => join(recoveryDirPath(dataDir), 'state.json');
 
-/** Null: there was no recovery here. Throws DATA_DIR_CORRUPT. */
+/**
+ * Reads the state file. Returns null if this host has never been recovered.
+ *
+ * @throws AppError `DATA_DIR_CORRUPT` if the file cannot be parsed.
+ */
 export const readRecoveryState = async (dataDir: string): Promise<RecoveryState | null> => {
   const file = stateFile(dataDir);
   const text = await readFileIfExists(file);
@@ -51,13 +62,18 @@ export const readRecoveryState = async (dataDir: string): Promise<RecoveryState 
   }
 };
 
+/** Writes the state file atomically and returns the state. */
 export const writeRecoveryState = async (dataDir: string, state: RecoveryState): Promise<RecoveryState> => {
   await writeFileAtomic(stateFile(dataDir), `${JSON.stringify(state, null, 2)}\n`);
   return state;
 };
 
-/** A replica whose data are half moved must not start. Throws RECOVERY_UNFINISHED. */
-export const refuseUnfinishedRecovery = async (dataDir: string): Promise<void> => {
+/**
+ * Keeps a replica with partly moved data from starting.
+ *
+ * @throws AppError `RECOVERY_UNFINISHED` if a recovery or an undo has not finished.
+ */
+export const assertNoUnfinishedRecovery = async (dataDir: string): Promise<void> => {
   const state = await readRecoveryState(dataDir);
   if (state === null || state.phase === 'done' || state.phase === 'undone') return;
   const isUndo = state.phase === 'undoing' || state.phase === 'returning';

@@ -1,6 +1,6 @@
 /**
- * The procedures of going on with this one replica when the quorum is lost. `start` cannot be recorded while nothing can be written: the generation that
- * comes of it gets the audit entry.
+ * The API procedures for recovering from quorum loss with this replica as the only member. `start` is not audited
+ * immediately, because nothing can be written without quorum. Its audit entry is written in the new generation.
  */
 import {
   ApplyRecoveryInputSchema,
@@ -12,12 +12,12 @@ import {
 import type { Actor } from '../../../platform/rpc/actor';
 import { t } from '../../../platform/rpc/init';
 import { adminProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
-import type { Asker } from './asked';
-import type { RecoveryRoom } from './recovery-room';
+import type { RecoveryRequester } from './journal';
+import type { RecoveryService } from './recovery-service';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
-    readonly recovery: Pick<RecoveryRoom, 'apply' | 'plan' | 'report' | 'status' | 'undo'>;
+    readonly recovery: Pick<RecoveryService, 'apply' | 'plan' | 'report' | 'status' | 'undo'>;
   }
 }
 
@@ -75,7 +75,7 @@ const start = adminProcedure
   .input(ApplyRecoveryInputSchema.strict())
   .output(RecoveryStatusSchema)
   .mutation(({ ctx, input, signal }) =>
-    ctx.services.recovery.apply(input, askerOf(ctx.actor, ctx.requestId), signal ?? ctx.closing),
+    ctx.services.recovery.apply(input, toRequester(ctx.actor, ctx.requestId), signal ?? ctx.closing),
   );
 
 const undo = adminProcedure
@@ -92,9 +92,9 @@ const undo = adminProcedure
   })
   .input(UndoRecoveryInputSchema.strict())
   .output(RecoveryStatusSchema)
-  .mutation(({ ctx, input }) => ctx.services.recovery.undo(input, askerOf(ctx.actor, ctx.requestId)));
+  .mutation(({ ctx, input }) => ctx.services.recovery.undo(input, toRequester(ctx.actor, ctx.requestId)));
 
-const askerOf = ({ kind, name, id, role, from }: Actor, requestId: string): Asker => ({
+const toRequester = ({ kind, name, id, role, from }: Actor, requestId: string): RecoveryRequester => ({
   kind,
   name,
   id,

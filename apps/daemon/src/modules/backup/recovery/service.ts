@@ -1,4 +1,7 @@
-/** Opens the room of recoveries that are asked of a running replica; and what a start does about one before anything looks at its data, and once it serves. */
+/**
+ * Connects the quorum recovery service to a running replica, and reports a completed recovery to the audit log and the
+ * health checks.
+ */
 import { setMaxListeners } from 'node:events';
 import type { KnownMember } from '@quorate/core/join/known-member';
 import type { OtherMember } from '@quorate/core/recovery/recovery-plan';
@@ -6,74 +9,80 @@ import type { SurvivorReport } from '@quorate/core/recovery/survivor-report';
 import { PeerRecoverySchema } from '@quorate/core/recovery/wire';
 import type { ReplicaClient } from '@quorate/host/replica-client';
 import { systemClock } from '@quorate/kit/clock';
-import type { Here } from '../../../platform/context';
+import type { ServiceContext } from '../../../platform/context';
 import type { WithClusterStores } from '../../cluster/stores';
-import type { AskedJournal } from './asked';
-import type { Gathered, Other } from './gather';
-import { createLostClock, type LostClock } from './lost-clock';
-import { latestOutlived } from './quorum-life';
+import { type AuditRecoveryDeps, auditRecovery } from './audit-recovery';
+import type { RecoveryJournal } from './journal';
+import type { ClusterSurvey, PeerState } from './plan';
+import { readLatestOutlivedGeneration } from './quorum-history';
+import { createQuorumLossTimer, type QuorumLossTimer } from './quorum-loss-timer';
 import type { RecoverDeps } from './recover-member';
-import { createRecoveryRoom, type RecoveryRoom } from './recovery-room';
+import { createRecoveryService, type RecoveryService } from './recovery-service';
 import { readRecoveryState } from './recovery-state';
-import { type TellDeps, tellRecovery } from './tell';
 
-/** Several elections, and the restart of a host that is quick: what is back sooner needs no recovery. */
-const LOST_MS = 20_000;
-/** It reads its log from the disk, which may be slow just now. */
-const PEER_MS = 5_000;
-/** A read that a majority confirms takes milliseconds. */
-const READ_MS = 2_000;
-/** Stopping etcd lies within it. */
-const ORDER_MS = 20_000;
-/** Until the answer, and its entry in the audit log, are on their way. */
-const RESTART_AFTER_MS = 500;
+/**
+ * The default wait before a recovery is allowed. It covers several elections or a quick reboot, after which no recovery
+ * is needed.
+ */
+const DEFAULT_QUORUM_LOSS_MS = 20_000;
+/** The timeout for another replica's report. That replica reads its Raft log from a disk that may be slow. */
+const PEER_TIMEOUT_MS = 5_000;
+/** The timeout of the read that tests for quorum. With quorum, the read takes milliseconds. */
+const READ_TIMEOUT_MS = 2_000;
+/** The timeout of an order to another replica, which includes stopping its etcd. */
+const ORDER_TIMEOUT_MS = 20_000;
+/** The delay that lets the response and its audit entry be sent before the replica restarts. */
+const RESTART_DELAY_MS = 500;
 
-type RecoveryHere = Pick<
-  Here,
+type RecoveryContext = Pick<
+  ServiceContext,
   'ca' | 'client' | 'config' | 'events' | 'generation' | 'logger' | 'observer' | 'paths' | 'restart' | 'self' | 'signal'
 > &
-  WithClusterStores & { readonly asked: AskedJournal };
+  WithClusterStores & { readonly recoveryJournal: RecoveryJournal };
 
-type Given = {
+type RecoveryOptions = {
   readonly peerUrl: string;
-  /** For so long there must have been no quorum; default 20 s. */
+  /** How long the quorum must have been lost before a recovery is allowed. The default is 20 seconds. */
   readonly neededMs: number | undefined;
   readonly stopEtcd: () => Promise<void>;
-  /** What else is under way here that forbids it; null: nothing. */
-  readonly obstacle: () => string | null;
-  readonly reportOwn: () => Promise<SurvivorReport>;
-  /** What another member shows of itself: its ports, and its generation. */
-  readonly lookAt: (
+  /** Returns what else prevents a recovery on this replica, or null if nothing does. */
+  readonly findBlocker: () => string | null;
+  readonly getLocalReport: () => Promise<SurvivorReport>;
+  /** Probes another member's ports and asks for its generation. */
+  readonly probeMember: (
     member: KnownMember,
-    looking: { readonly client: Pick<ReplicaClient, 'call'>; readonly clusterId: string; readonly signal: AbortSignal },
+    options: { readonly client: Pick<ReplicaClient, 'call'>; readonly clusterId: string; readonly signal: AbortSignal },
   ) => Promise<OtherMember>;
-  /** What rebuilds the member of this host; `report` hears each step. Throws ETCD_NOT_FOUND when etcd or etcdutl is missing. */
-  readonly hands: (report: (line: string) => void) => Promise<RecoverDeps>;
+  /**
+   * Creates the dependencies for rebuilding this host's member. `report` receives a message for each step.
+   * @throws AppError `ETCD_NOT_FOUND` if etcd or etcdutl is missing.
+   */
+  readonly createRecoverDeps: (report: (line: string) => void) => Promise<RecoverDeps>;
 };
 
-/** Follows from its start for how long there has been no quorum. */
-export const openRecoveryRoom = (here: RecoveryHere, given: Given): RecoveryRoom => {
-  const { asked, client, observer, signal: life } = here;
-  const lost = createLostClock(systemClock);
-  void followQuorum(here, lost);
-  return createRecoveryRoom({
+/** Creates the quorum recovery service and starts measuring how long the quorum has been lost. */
+export const startRecoveryService = (context: RecoveryContext, options: RecoveryOptions): RecoveryService => {
+  const { recoveryJournal, client, observer, signal: stopSignal } = context;
+  const lossTimer = createQuorumLossTimer(systemClock);
+  void trackQuorumLoss(context, lossTimer);
+  return createRecoveryService({
     clock: systemClock,
-    logger: here.logger.child({ component: 'recovery' }),
-    signal: life,
-    selfName: here.self().name,
-    generation: here.generation,
-    dataDir: here.paths.dataDir,
-    peerUrl: given.peerUrl,
-    clusterToken: here.config.etcd.cluster_token,
-    journal: asked,
-    lost,
-    neededMs: given.neededMs ?? LOST_MS,
-    obstacle: () => given.obstacle() ?? onlyVoter(here),
+    logger: context.logger.child({ component: 'recovery' }),
+    signal: stopSignal,
+    selfName: context.self().name,
+    generation: context.generation,
+    dataDir: context.paths.dataDir,
+    peerUrl: options.peerUrl,
+    clusterToken: context.config.etcd.cluster_token,
+    journal: recoveryJournal,
+    lossTimer,
+    neededMs: options.neededMs ?? DEFAULT_QUORUM_LOSS_MS,
+    findBlocker: () => options.findBlocker() ?? checkNotOnlyVoter(context),
     voters: () => observer.feed.get().quorum.voters,
-    reportOwn: given.reportOwn,
-    gather: (signal) => gather(here, given, signal),
-    confirmsReads: (signal) =>
-      here.stores.ca.get({ signal: AbortSignal.any([signal, AbortSignal.timeout(READ_MS)]) }).then(
+    getLocalReport: options.getLocalReport,
+    surveyCluster: (signal) => surveyCluster(context, options, signal),
+    canReadWithQuorum: (signal) =>
+      context.stores.ca.get({ signal: AbortSignal.any([signal, AbortSignal.timeout(READ_TIMEOUT_MS)]) }).then(
         () => true,
         () => false,
       ),
@@ -85,87 +94,118 @@ export const openRecoveryRoom = (here: RecoveryHere, given: Given): RecoveryRoom
         body: order,
         schema: PeerRecoverySchema,
         signal,
-        timeoutMs: ORDER_MS,
+        timeoutMs: ORDER_TIMEOUT_MS,
       }),
-    hands: () => given.hands((line) => void asked.note(line).catch(() => undefined)),
-    stopEtcd: given.stopEtcd,
-    restartSoon: () => here.restart('recovered', RESTART_AFTER_MS),
+    createRecoverDeps: () =>
+      options.createRecoverDeps((line) => void recoveryJournal.note(line).catch(() => undefined)),
+    stopEtcd: options.stopEtcd,
+    restartSoon: () => context.restart('recovered', RESTART_DELAY_MS),
   });
 };
 
-const followQuorum = async ({ observer, asked, logger, signal }: RecoveryHere, lost: LostClock): Promise<void> => {
+const trackQuorumLoss = async (
+  { observer, recoveryJournal, logger, signal }: RecoveryContext,
+  lossTimer: QuorumLossTimer,
+): Promise<void> => {
   for await (const { quorum, leaderId } of observer.feed.watch(signal)) {
     const isLost = !quorum.hasQuorum || leaderId === null;
-    lost.note(isLost);
-    // What cannot be written now is written with the next picture.
+    lossTimer.note(isLost);
+    // A failed write is retried at the next status update.
     if (!isLost && quorum.voters > 1)
-      await asked
-        .outlived()
+      await recoveryJournal
+        .markPast()
         .catch((error: unknown) => logger.warn({ err: error }, 'failed to mark the last recovery as complete'));
   }
 };
 
-const onlyVoter = ({ observer }: RecoveryHere): string | null =>
+const checkNotOnlyVoter = ({ observer }: RecoveryContext): string | null =>
   observer.feed.get().quorum.voters === 1
     ? 'recovery does not apply, because this replica is the only voter; check why its etcd is not running'
     : null;
 
-const gather = async (here: RecoveryHere, { reportOwn, lookAt }: Given, wanted: AbortSignal): Promise<Gathered> => {
-  const { memberId } = here.self();
-  const { dataDir } = here.paths;
-  // Every address of every member is tried at once, and each try listens on it.
-  const signal = AbortSignal.any([wanted]);
+/** Collects the reports of this replica and of all other members. */
+const surveyCluster = async (
+  context: RecoveryContext,
+  { getLocalReport, probeMember }: RecoveryOptions,
+  callerSignal: AbortSignal,
+): Promise<ClusterSurvey> => {
+  const { memberId } = context.self();
+  const { dataDir } = context.paths;
+  // All addresses of all members are probed at once, and each probe adds a listener to the signal.
+  const signal = AbortSignal.any([callerSignal]);
   setMaxListeners(0, signal);
-  const ask = async (member: KnownMember): Promise<Other> => {
+  const queryPeer = async (member: KnownMember): Promise<PeerState> => {
     const { id, name, role, replicaUrl: url } = member;
-    const client = here.client();
-    const asked = {
+    const client = context.client();
+    const request = {
       method: 'GET',
       path: '/v1/replica/recovery',
       schema: PeerRecoverySchema,
       signal,
-      timeoutMs: PEER_MS,
+      timeoutMs: PEER_TIMEOUT_MS,
     } as const;
-    const [seen, told] = await Promise.all([
-      lookAt(member, { client, clusterId: here.ca().clusterId, signal }),
-      url === null ? null : client.call({ url, ...asked }).catch(() => null),
+    const [probe, response] = await Promise.all([
+      probeMember(member, { client, clusterId: context.ca().clusterId, signal }),
+      url === null ? null : client.call({ url, ...request }).catch(() => null),
     ]);
-    const { answersAt, generation } = seen;
+    const { answersAt, generation } = probe;
     return {
       id,
       name,
       role,
       replicaUrl: url,
-      report: told?.report ?? null,
-      refusal: told?.refusal ?? null,
+      report: response?.report ?? null,
+      refusal: response?.refusal ?? null,
       answersAt: [...answersAt],
       generation,
     };
   };
-  const others = here.observer.members().filter(({ id }) => id !== memberId);
-  const [own, state, told] = await Promise.all([reportOwn(), readRecoveryState(dataDir), Promise.all(others.map(ask))]);
-  return { own, others: told, usedGeneration: Math.max(state?.toGeneration ?? 0, await latestOutlived(dataDir)) };
+  const others = context.observer.members().filter(({ id }) => id !== memberId);
+  const [local, state, peers] = await Promise.all([
+    getLocalReport(),
+    readRecoveryState(dataDir),
+    Promise.all(others.map(queryPeer)),
+  ]);
+  return {
+    local,
+    others: peers,
+    usedGeneration: Math.max(state?.toGeneration ?? 0, await readLatestOutlivedGeneration(dataDir)),
+  };
 };
 
-/** Once this replica serves what came of it. What cannot be told now is told by the next start. */
-export const tellOfRecovery = async (here: RecoveryHere, appendAudit: TellDeps['appendAudit']): Promise<void> => {
-  await tellRecovery({
-    journal: here.asked,
-    selfName: here.self().name,
+/**
+ * Writes the audit entry and the event for a completed recovery or undo, after the replica has started serving. A
+ * failure is logged, and the next startup retries.
+ */
+export const auditRecoveryAtStartup = async (
+  context: RecoveryContext,
+  appendAudit: AuditRecoveryDeps['appendAudit'],
+): Promise<void> => {
+  await auditRecovery({
+    journal: context.recoveryJournal,
+    selfName: context.self().name,
     appendAudit,
-    recordEvent: here.events.record,
+    recordEvent: context.events.record,
   }).catch((error: unknown) =>
-    here.logger.warn({ err: error }, 'failed to record the recovery in the event and audit logs'),
+    context.logger.warn({ err: error }, 'failed to record the recovery in the event and audit logs'),
   );
 };
 
-/** For the findings: this cluster has gone on since then with one survivor; null: it has not. */
-export const recoveredSince = (
-  asked: AskedJournal,
+/**
+ * Returns the time and the previous generation of the recovery that created `generation`, or null if no recovery
+ * created it. The health checks use the result.
+ */
+export const findRecoveryOfGeneration = (
+  journal: RecoveryJournal,
   generation: number,
 ): { readonly atMs: number; readonly fromGeneration: number } | null => {
-  const found = asked.current();
-  if (found === null || found.kind !== 'recover' || found.outcome !== 'done' || found.wish.toGeneration !== generation)
+  const latest = journal.current();
+  if (
+    latest === null ||
+    latest.kind !== 'recover' ||
+    latest.outcome !== 'done' ||
+    latest.wish.toGeneration !== generation
+  )
     return null;
-  return { atMs: found.askedAtMs, fromGeneration: found.wish.fromGeneration };
+  return { atMs: latest.askedAtMs, fromGeneration: latest.wish.fromGeneration };
 };

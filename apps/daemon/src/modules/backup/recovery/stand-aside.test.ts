@@ -1,14 +1,16 @@
+// Tests how n2 "stands aside", that is, stops its etcd while another replica recovers the cluster.
+
 import { AppError } from '@quorate/core/errors/app-error';
 import { describe, expect, it } from 'vitest';
 import { createStandAside, type StandAsideDeps } from './stand-aside';
-import { makeReport } from './testing/made-up-survivors';
+import { makeReport } from './testing/fake-survivors';
 
 const NEVER = new AbortController().signal;
 
-const survivor = (part: Partial<StandAsideDeps> = {}) => {
-  const did: string[] = [];
+const createSurvivor = (overrides: Partial<StandAsideDeps> = {}) => {
+  const calls: string[] = [];
   let wake: () => void = () => undefined;
-  const aside = createStandAside({
+  const standAside = createStandAside({
     clock: {
       sleep: () =>
         new Promise((resolve) => {
@@ -17,78 +19,82 @@ const survivor = (part: Partial<StandAsideDeps> = {}) => {
     },
     logger: { warn: () => undefined },
     signal: NEVER,
-    reportOwn: async () => makeReport('n2'),
-    refusal: () => null,
-    confirmsReads: async () => false,
-    stopEtcd: async () => void did.push('stopped'),
-    restartSoon: () => void did.push('restarted'),
-    ...part,
+    getLocalReport: async () => makeReport('n2'),
+    findStopBlocker: () => null,
+    canReadWithQuorum: async () => false,
+    stopEtcd: async () => void calls.push('stopped'),
+    restartSoon: () => void calls.push('restarted'),
+    ...overrides,
   });
-  const ask = (memberName = 'n1', order = {}) =>
-    aside.obey(
+  const orderStop = (memberName = 'n1', order = {}) =>
+    standAside.handleOrder(
       { order: 'stand-aside', report: makeReport(memberName), acceptLoss: false, ...order },
       { memberName },
       NEVER,
     );
-  return { aside, ask, did, forget: () => wake() };
+  return { standAside, orderStop, calls, expireTimeout: () => wake() };
 };
 
-describe('a survivor that another one goes on without', () => {
-  it('stops its etcd once, and says how far its log goes', async () => {
-    const { aside, ask, did } = survivor();
-    expect(await aside.view()).toMatchObject({ refusal: null, report: { memberName: 'n2' } });
-    expect(await ask()).toMatchObject({ report: { lastIndex: '100' } });
-    await ask();
-    expect(did).toEqual(['stopped']);
-    expect(aside.standsFor()).toBe('n1');
+describe('a replica that is ordered to stand aside', () => {
+  it('stops its etcd once and reports its last log index', async () => {
+    const { standAside, orderStop, calls } = createSurvivor();
+    expect(await standAside.view()).toMatchObject({ refusal: null, report: { memberName: 'n2' } });
+    expect(await orderStop()).toMatchObject({ report: { lastIndex: '100' } });
+    await orderStop();
+    expect(calls).toEqual(['stopped']);
+    expect(standAside.recoveringReplica()).toBe('n1');
   });
 
-  it('does not while it sees a quorum, or while a majority confirms a read', async () => {
-    const seeing = survivor({ refusal: () => 'the cluster has quorum, so no recovery is needed' });
-    await expect(seeing.ask()).rejects.toMatchObject({
+  it('refuses if it sees a quorum or a majority confirms a read', async () => {
+    const withQuorum = createSurvivor({ findStopBlocker: () => 'the cluster has quorum, so no recovery is needed' });
+    await expect(withQuorum.orderStop()).rejects.toMatchObject({
       code: 'RECOVERY_REFUSED',
       message: expect.stringContaining('the cluster has quorum'),
     });
-    expect(await seeing.aside.view()).toMatchObject({ refusal: expect.stringContaining('the cluster has quorum') });
-    const reading = survivor({ confirmsReads: async () => true });
-    await expect(reading.ask()).rejects.toMatchObject({ message: expect.stringContaining('confirmed a read') });
-    expect([...seeing.did, ...reading.did]).toEqual([]);
+    expect(await withQuorum.standAside.view()).toMatchObject({
+      refusal: expect.stringContaining('the cluster has quorum'),
+    });
+    const withConfirmedRead = createSurvivor({ canReadWithQuorum: async () => true });
+    await expect(withConfirmedRead.orderStop()).rejects.toMatchObject({
+      message: expect.stringContaining('confirmed a read'),
+    });
+    expect([...withQuorum.calls, ...withConfirmedRead.calls]).toEqual([]);
   });
 
-  it('does not for one with an older log, unless that loss was accepted', async () => {
-    const newer = survivor({ reportOwn: async () => makeReport('n2', { lastIndex: '101' }) });
-    await expect(newer.ask()).rejects.toMatchObject({
+  it('refuses if the recovering replica has an older log, unless the loss was accepted', async () => {
+    const newer = createSurvivor({ getLocalReport: async () => makeReport('n2', { lastIndex: '101' }) });
+    await expect(newer.orderStop()).rejects.toMatchObject({
       message: expect.stringContaining(
         'its Raft log is newer (index 101) than the log on the recovering replica (index 100)',
       ),
     });
-    await newer.ask('n1', { acceptLoss: true });
-    expect(newer.did).toEqual(['stopped']);
+    await newer.orderStop('n1', { acceptLoss: true });
+    expect(newer.calls).toEqual(['stopped']);
   });
 
-  it('does not for another generation or cluster', async () => {
-    const { ask, did } = survivor();
+  it('refuses an order from another generation or cluster', async () => {
+    const { orderStop, calls } = createSurvivor();
     for (const report of [makeReport('n1', { generation: 2 }), makeReport('n1', { clusterId: 'f'.repeat(16) })])
-      await expect(ask('n1', { report })).rejects.toBeInstanceOf(AppError);
-    expect(did).toEqual([]);
+      await expect(orderStop('n1', { report })).rejects.toBeInstanceOf(AppError);
+    expect(calls).toEqual([]);
   });
 
-  it('stands aside for one alone, and starts again when that one lets it go', async () => {
-    const { aside, ask, did } = survivor();
-    await ask('n1');
-    await expect(ask('n3')).rejects.toMatchObject({
+  it('stands aside for only one replica, and restarts when that replica releases it', async () => {
+    const { standAside, orderStop, calls } = createSurvivor();
+    await orderStop('n1');
+    await expect(orderStop('n3')).rejects.toMatchObject({
       message: expect.stringContaining('already stopped its etcd for a recovery on n1'),
     });
-    await aside.obey({ order: 'release' }, { memberName: 'n3' }, NEVER);
-    expect(did).toEqual(['stopped']);
-    await aside.obey({ order: 'release' }, { memberName: 'n1' }, NEVER);
-    expect(did).toEqual(['stopped', 'restarted']);
+    await standAside.handleOrder({ order: 'release' }, { memberName: 'n3' }, NEVER);
+    expect(calls).toEqual(['stopped']);
+    await standAside.handleOrder({ order: 'release' }, { memberName: 'n1' }, NEVER);
+    expect(calls).toEqual(['stopped', 'restarted']);
   });
 
-  it('starts again when it was forgotten', async () => {
-    const { ask, did, forget } = survivor();
-    await ask();
-    forget();
-    await expect.poll(() => did, { timeout: 20_000 }).toEqual(['stopped', 'restarted']);
+  it('restarts if it is not released before the timeout', async () => {
+    const { orderStop, calls, expireTimeout } = createSurvivor();
+    await orderStop();
+    expireTimeout();
+    await expect.poll(() => calls, { timeout: 20_000 }).toEqual(['stopped', 'restarted']);
   });
 });

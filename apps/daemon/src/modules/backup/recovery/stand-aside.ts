@@ -1,7 +1,9 @@
 /**
- * The side of a survivor that another one goes on without: it stops its etcd, so that no majority of the old voters can come together while the other
- * changes generation. Nothing is written down: as soon as the other serves, this replica meets the newer generation and stops; released, or forgotten
- * for too long, it starts its etcd again.
+ * Handles the order to "stand aside", which a replica sends to the other survivors before it recovers the cluster. This
+ * replica then stops its etcd, so that the old voters cannot form a majority while the generation changes.
+ *
+ * Nothing is saved to disk. When the recovered replica starts serving, this replica detects the newer generation and
+ * stops. If it is released or the timeout expires, it starts its etcd again.
  */
 import { AppError } from '@quorate/core/errors/app-error';
 import { compareLogs, type SurvivorReport } from '@quorate/core/recovery/survivor-report';
@@ -9,73 +11,78 @@ import type { PeerRecovery, RecoveryOrder } from '@quorate/core/recovery/wire';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 
-/** A rebuild of some gigabytes takes minutes. */
-const FORGOTTEN_MS = 30 * 60_000;
+/** How long etcd stays stopped without a release. Rebuilding a few gigabytes takes minutes. */
+const STAND_ASIDE_TIMEOUT_MS = 30 * 60_000;
 
 export type StandAsideDeps = {
   readonly clock: Pick<Clock, 'sleep'>;
   readonly logger: Pick<Logger, 'warn'>;
   readonly signal: AbortSignal;
-  readonly reportOwn: () => Promise<SurvivorReport>;
-  /** Why this replica would not stop now; null: it would. */
-  readonly refusal: () => string | null;
-  readonly confirmsReads: (signal: AbortSignal) => Promise<boolean>;
+  readonly getLocalReport: () => Promise<SurvivorReport>;
+  /** Returns why this replica would refuse to stop its etcd, or null if it would agree. */
+  readonly findStopBlocker: () => string | null;
+  readonly canReadWithQuorum: (signal: AbortSignal) => Promise<boolean>;
   readonly stopEtcd: () => Promise<void>;
   readonly restartSoon: () => void;
 };
 
 export type StandAside = {
-  /** For whom; null: for nobody. */
-  readonly standsFor: () => string | null;
+  /** Returns the replica for which this replica has stopped its etcd, or null if there is none. */
+  readonly recoveringReplica: () => string | null;
+  /** Returns this replica's report, and why it would refuse to stop. */
   readonly view: () => Promise<PeerRecovery>;
-  readonly obey: (
+  readonly handleOrder: (
     order: RecoveryOrder,
     from: { readonly memberName: string },
     signal: AbortSignal,
   ) => Promise<PeerRecovery>;
 };
 
+/** Creates the handler for the `stand-aside` and `release` orders. It rejects an order with `RECOVERY_REFUSED`. */
 export const createStandAside = (deps: StandAsideDeps): StandAside => {
-  let standsFor: string | null = null;
+  let recoveringReplica: string | null = null;
 
-  const refusalFor = (name: string): string | null =>
-    standsFor === null || standsFor === name
-      ? deps.refusal()
-      : `the replica has already stopped its etcd for a recovery on ${standsFor}`;
+  const findRejectionReason = (name: string): string | null =>
+    recoveringReplica === null || recoveringReplica === name
+      ? deps.findStopBlocker()
+      : `the replica has already stopped its etcd for a recovery on ${recoveringReplica}`;
 
-  const step = async (
+  const stopForRecovery = async (
     { report, acceptLoss }: Extract<RecoveryOrder, { order: 'stand-aside' }>,
     name: string,
     signal: AbortSignal,
   ): Promise<void> => {
-    if (standsFor === name) return;
-    const refused = (message: string) => new AppError('RECOVERY_REFUSED', { message });
-    const refusal =
-      refusalFor(name) ??
-      ((await deps.confirmsReads(signal))
+    if (recoveringReplica === name) return;
+    const rejectionError = (message: string) => new AppError('RECOVERY_REFUSED', { message });
+    const reason =
+      findRejectionReason(name) ??
+      ((await deps.canReadWithQuorum(signal))
         ? 'the cluster has quorum: a majority of voters just confirmed a read'
         : null);
-    if (refusal !== null) throw refused(refusal);
-    const own = await deps.reportOwn();
-    if (own.clusterId !== report.clusterId || own.generation !== report.generation)
-      throw refused('the recovery request is from a different cluster or cluster generation');
-    if (!acceptLoss && compareLogs(own, report) > 0)
-      throw refused(
-        `its Raft log is newer (index ${own.lastIndex}) than the log on the recovering replica (index ${report.lastIndex})`,
+    if (reason !== null) throw rejectionError(reason);
+    const local = await deps.getLocalReport();
+    if (local.clusterId !== report.clusterId || local.generation !== report.generation)
+      throw rejectionError('the recovery request is from a different cluster or cluster generation');
+    if (!acceptLoss && compareLogs(local, report) > 0)
+      throw rejectionError(
+        `its Raft log is newer (index ${local.lastIndex}) than the log on the recovering replica (index ${report.lastIndex})`,
       );
-    standsFor = name;
+    recoveringReplica = name;
     deps.logger.warn({ recoveringReplica: name }, 'stopping etcd because another replica is recovering the cluster');
     await deps.stopEtcd();
-    void deps.clock.sleep(FORGOTTEN_MS, deps.signal).then(deps.restartSoon, () => undefined);
+    void deps.clock.sleep(STAND_ASIDE_TIMEOUT_MS, deps.signal).then(deps.restartSoon, () => undefined);
   };
 
   return {
-    standsFor: () => standsFor,
-    view: async () => ({ report: await deps.reportOwn(), refusal: standsFor === null ? deps.refusal() : null }),
-    obey: async (order, { memberName }, signal) => {
-      if (order.order === 'stand-aside') await step(order, memberName, signal);
-      else if (standsFor === memberName) deps.restartSoon();
-      return { report: await deps.reportOwn(), refusal: null };
+    recoveringReplica: () => recoveringReplica,
+    view: async () => ({
+      report: await deps.getLocalReport(),
+      refusal: recoveringReplica === null ? deps.findStopBlocker() : null,
+    }),
+    handleOrder: async (order, { memberName }, signal) => {
+      if (order.order === 'stand-aside') await stopForRecovery(order, memberName, signal);
+      else if (recoveringReplica === memberName) deps.restartSoon();
+      return { report: await deps.getLocalReport(), refusal: null };
     },
   };
 };

@@ -1,17 +1,24 @@
-/** What this host holds, for the comparison of survivors. Reads the disk only; works while the daemon runs and while it does not. */
+/**
+ * Builds the report with which surviving voters are compared before a quorum recovery. All inputs come from disk, so
+ * the report is available whether or not the daemon runs.
+ */
 import { AppError } from '@quorate/core/errors/app-error';
 import type { SurvivorReport } from '@quorate/core/recovery/survivor-report';
-import type { WalFacts } from '@quorate/etcd/wal';
+import type { WalSummary } from '@quorate/etcd/wal';
 
 export type SurvivorSources = {
   readonly identity: { readonly clusterId: string; readonly memberName: string; readonly generation: number } | null;
-  readonly wal: Omit<WalFacts, 'end'>;
+  readonly wal: Omit<WalSummary, 'end'>;
   readonly hasCaKey: boolean;
   readonly members: readonly SurvivorReport['members'][number][];
   readonly nowMs: number;
 };
 
-/** Throws DATA_DIR_CORRUPT for data without an identity. */
+/**
+ * Summarizes this host's identity and Raft log.
+ *
+ * @throws AppError `DATA_DIR_CORRUPT` if the host has etcd data but no identity.
+ */
 export const reportSurvivor = ({ identity, wal, hasCaKey, members, nowMs }: SurvivorSources): SurvivorReport => {
   if (identity === null)
     throw new AppError('DATA_DIR_CORRUPT', {

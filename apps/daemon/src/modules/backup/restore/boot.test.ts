@@ -1,9 +1,12 @@
+// Tests how a replica resumes an interrupted restore at startup. Small text files stand in for etcd's data directories,
+// and a failpoint that throws simulates a crash.
+
 import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { RestoreOperation, RestorePhase } from '@quorate/core/restore/operation';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { settleAtBoot } from './boot';
+import { resumeRestoreAtBoot } from './boot';
 import { type Journal, openJournal } from './journal';
 
 const ID = '00112233445566aa';
@@ -13,17 +16,17 @@ let etcdDir: string;
 beforeEach(async () => {
   dataDir = await mkdtemp(join(tmpdir(), 'quorate-restore-'));
   etcdDir = join(dataDir, 'etcd');
-  await put('member', 'live');
+  await writeDataDir('member', 'live');
 });
 afterEach(() => rm(dataDir, { recursive: true, force: true }));
 
-const put = async (name: string, text: string): Promise<void> => {
+const writeDataDir = async (name: string, text: string): Promise<void> => {
   await mkdir(join(etcdDir, name), { recursive: true });
   await writeFile(join(etcdDir, name, 'db'), text);
 };
-const serves = () => readFile(join(etcdDir, 'member', 'db'), 'utf8');
+const readActiveData = () => readFile(join(etcdDir, 'member', 'db'), 'utf8');
 
-const operation = (part: Partial<RestoreOperation> = {}): RestoreOperation => ({
+const operation = (overrides: Partial<RestoreOperation> = {}): RestoreOperation => ({
   id: ID,
   kind: 'restore',
   undoes: null,
@@ -40,35 +43,35 @@ const operation = (part: Partial<RestoreOperation> = {}): RestoreOperation => ({
   clusterToken: 'token',
   fromGeneration: 1,
   toGeneration: 2,
-  ...part,
+  ...overrides,
 });
 
-class Died extends Error {}
-const open = (diesAt: string | null = null): Promise<Journal> =>
+class SimulatedCrash extends Error {}
+const open = (crashAt: string | null = null): Promise<Journal> =>
   openJournal({
     dataDir,
     clock: { now: () => 1 },
     failpoint: (name) => {
-      if (name === diesAt) throw new Died(name);
+      if (name === crashAt) throw new SimulatedCrash(name);
     },
   });
 
-const begin = async (phase: RestorePhase, part: Partial<RestoreOperation> = {}): Promise<void> => {
+const writeJournalInPhase = async (phase: RestorePhase, overrides: Partial<RestoreOperation> = {}): Promise<void> => {
   const journal = await open();
-  await journal.begin(operation(part));
-  await journal.advance(part.id ?? ID, phase, { text: phase });
+  await journal.begin(operation(overrides));
+  await journal.advance(overrides.id ?? ID, phase, { text: phase });
 };
 
-/** One start of the replica, which dies at this point. */
-const boot = async (selfName: string, diesAt: string | null = null) => {
+/** Simulates one startup of the replica. If `crashAt` names a failpoint, the startup crashes there. */
+const boot = async (selfName: string, crashAt: string | null = null) => {
   let generation: number | null = null;
-  const journal = await open(diesAt);
-  await settleAtBoot({
+  const journal = await open(crashAt);
+  await resumeRestoreAtBoot({
     journal,
     etcdDir,
     selfName,
     failpoint: (name) => {
-      if (name === diesAt) throw new Died(name);
+      if (name === crashAt) throw new SimulatedCrash(name);
     },
     setGeneration: async (next) => {
       generation = next;
@@ -78,58 +81,58 @@ const boot = async (selfName: string, diesAt: string | null = null) => {
   return { phase: journal.current()?.phase, generation };
 };
 
-describe('a start within a restore', () => {
-  it('that was decided puts the data in place, wherever an earlier start died', async () => {
+describe('resumeRestoreAtBoot', () => {
+  it('switches to the restored data after a commit, regardless of where an earlier startup crashed', async () => {
     for (const point of ['restore:aside', 'restore:moved', 'restore:identity', null]) {
       await rm(etcdDir, { recursive: true, force: true });
-      await put('member', 'live');
-      await put(`restored-${ID}/member`, 'restored');
-      await begin('committed');
-      if (point !== null) await expect(boot('n1', point)).rejects.toThrow(Died);
+      await writeDataDir('member', 'live');
+      await writeDataDir(`restored-${ID}/member`, 'restored');
+      await writeJournalInPhase('committed');
+      if (point !== null) await expect(boot('n1', point)).rejects.toThrow(SimulatedCrash);
       expect(await boot('n1')).toEqual({ phase: 'switched', generation: 2 });
-      expect(await serves()).toBe('restored');
+      expect(await readActiveData()).toBe('restored');
       expect(await readFile(join(etcdDir, `member.before-${ID}`, 'db'), 'utf8')).toBe('live');
     }
   });
 
-  it('that cannot have been decided, because this replica was not prepared, is given up', async () => {
+  it('aborts the restore if this replica had not finished preparing', async () => {
     for (const name of ['n0', 'n1']) {
-      await put(`restored-${ID}/member`, 'restored');
-      await begin('preparing');
+      await writeDataDir(`restored-${ID}/member`, 'restored');
+      await writeJournalInPhase('preparing');
       expect(await boot(name)).toEqual({ phase: 'aborted', generation: null });
-      expect([await serves(), await readdir(etcdDir)]).toEqual(['live', ['member']]);
+      expect([await readActiveData(), await readdir(etcdDir)]).toEqual(['live', ['member']]);
     }
   });
 
-  it('leaves a prepared replica as it is, also the one that was to decide: it has to ask', async () => {
+  it('changes nothing on a prepared replica, including the coordinator, because the outcome is unknown', async () => {
     for (const name of ['n0', 'n1']) {
-      await put(`restored-${ID}/member`, 'restored');
-      await begin('prepared');
+      await writeDataDir(`restored-${ID}/member`, 'restored');
+      await writeJournalInPhase('prepared');
       expect(await boot(name)).toEqual({ phase: 'prepared', generation: null });
-      expect(await serves()).toBe('live');
+      expect(await readActiveData()).toBe('live');
     }
   });
 
-  it('takes back what the others gave up, and forgets nothing of either', async () => {
-    await put(`restored-${ID}/member`, 'restored');
-    await begin('committed');
+  it('rolls back a restore that the other replicas aborted, and keeps both data directories', async () => {
+    await writeDataDir(`restored-${ID}/member`, 'restored');
+    await writeJournalInPhase('committed');
     await boot('n1');
-    await begin('returning');
+    await writeJournalInPhase('returning');
     expect(await boot('n1')).toEqual({ phase: 'aborted', generation: 1 });
-    expect(await serves()).toBe('live');
+    expect(await readActiveData()).toBe('live');
     expect(await readFile(join(etcdDir, `restored-${ID}`, 'member', 'db'), 'utf8')).toBe('restored');
   });
 
-  it('puts the data from before back for an undo', async () => {
-    await put(`member.before-${ID}`, 'before');
-    await begin('committed', { id: UNDO, kind: 'undo', undoes: ID, fromGeneration: 2, toGeneration: 3 });
+  it('switches to the previous data for an undo', async () => {
+    await writeDataDir(`member.before-${ID}`, 'before');
+    await writeJournalInPhase('committed', { id: UNDO, kind: 'undo', undoes: ID, fromGeneration: 2, toGeneration: 3 });
     expect(await boot('n2')).toEqual({ phase: 'switched', generation: 3 });
-    expect(await serves()).toBe('before');
+    expect(await readActiveData()).toBe('before');
     expect(await readFile(join(etcdDir, `member.before-${UNDO}`, 'db'), 'utf8')).toBe('live');
   });
 
-  it('refuses to guess where neither set of data is, or the record cannot be read', async () => {
-    await begin('committed');
+  it('throws DATA_DIR_CORRUPT if both data directories are missing or the journal is unreadable', async () => {
+    await writeJournalInPhase('committed');
     await rm(join(etcdDir, 'member'), { recursive: true });
     await expect(boot('n1')).rejects.toMatchObject({ code: 'DATA_DIR_CORRUPT' });
     await writeFile(join(dataDir, 'restore.json'), '{');

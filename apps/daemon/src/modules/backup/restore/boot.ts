@@ -1,4 +1,7 @@
-/** What the start of a replica does about a restore that was interrupted, or that it was restarted for: before anything looks at etcd's data. */
+/**
+ * Resumes a cluster restore when the replica starts, either after a crash or after the restart that the restore itself
+ * triggers. This code runs before anything reads etcd's data directory.
+ */
 import type { RestoreRecord } from '@quorate/core/restore/operation';
 import type { Failpoint } from '@quorate/kit/failpoint';
 import type { Journal } from './journal';
@@ -9,20 +12,28 @@ export type BootDeps = {
   readonly etcdDir: string;
   readonly selfName: string;
   readonly failpoint: Failpoint;
-  /** Writes this generation into the identity of this replica. */
+  /**
+   * Writes the generation and its start time (Unix milliseconds, or null if unknown) to this replica's identity file.
+   */
   readonly setGeneration: (generation: number, sinceMs: number | null) => Promise<void>;
   readonly report: (line: string) => void;
 };
 
 /**
- * Goes forward where it was decided, back where it cannot have been, since nothing is decided before every replica is prepared. A replica that is
- * prepared starts with the data it has, also the one that was to decide: `follow.ts` then asks the others and etcd.
+ * Acts on the phase in the restore journal. A committed restore switches to the restored data, and a restore in the
+ * phase `returning` switches back. A restore that was still preparing is aborted: it cannot have been committed,
+ * because a commit requires every replica to be prepared.
+ *
+ * A prepared replica, including the coordinator, starts with its existing data. `follow.ts` then gets the outcome from
+ * the other replicas or from etcd.
+ *
+ * @throws AppError `DATA_DIR_CORRUPT` if neither the previous nor the restored data exists.
  */
-export const settleAtBoot = async (deps: BootDeps): Promise<void> => {
+export const resumeRestoreAtBoot = async (deps: BootDeps): Promise<void> => {
   const record = deps.journal.current();
   if (record === null) return;
-  if (record.phase === 'committed') return goForward(deps, record);
-  if (record.phase === 'returning') return goBack(deps, record);
+  if (record.phase === 'committed') return switchToRestoredData(deps, record);
+  if (record.phase === 'returning') return rollBack(deps, record);
   if (record.phase === 'failed')
     return deps.journal.advance(record.operation.id, 'switched', {
       text: 'trying again to start etcd with the restored data',
@@ -37,7 +48,7 @@ export const settleAtBoot = async (deps: BootDeps): Promise<void> => {
   deps.report(`restore ${id} was interrupted before this replica was prepared; continuing with the existing data`);
 };
 
-const goForward = async (deps: BootDeps, { operation }: RestoreRecord): Promise<void> => {
+const switchToRestoredData = async (deps: BootDeps, { operation }: RestoreRecord): Promise<void> => {
   await swapForward(deps.etcdDir, operation, deps.failpoint);
   await deps.setGeneration(operation.toGeneration, operation.beganAtMs);
   deps.failpoint('restore:identity');
@@ -47,7 +58,7 @@ const goForward = async (deps: BootDeps, { operation }: RestoreRecord): Promise<
   deps.report(`${operation.kind} ${operation.id}: switched to the restored data`);
 };
 
-const goBack = async (deps: BootDeps, { operation }: RestoreRecord): Promise<void> => {
+const rollBack = async (deps: BootDeps, { operation }: RestoreRecord): Promise<void> => {
   await swapBack(deps.etcdDir, operation);
   await deps.setGeneration(operation.fromGeneration, null);
   await deps.journal.advance(operation.id, 'aborted', { text: 'rolled back to the previous data' });

@@ -1,3 +1,5 @@
+// Tests the restore coordinator with a real journal file, and with fakes for etcd and the other replicas.
+
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -6,7 +8,7 @@ import type { RestorePhase } from '@quorate/core/restore/operation';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { coordinate } from './coordinate';
+import { coordinateRestore } from './coordinate';
 import { openJournal } from './journal';
 import type { Participant } from './participant';
 import { RESTORE_ID, restoreOperation } from './testing/records';
@@ -18,16 +20,16 @@ beforeEach(async () => {
 });
 afterEach(() => rm(dataDir, { recursive: true, force: true }));
 
-type Given = {
+type Scenario = {
   readonly decide: () => Promise<boolean>;
   readonly others?: Record<string, RestorePhase>;
-  /** So many orders get no answer. */
-  readonly lost?: number;
+  /** The number of orders that time out before the replicas start to respond. */
+  readonly timeouts?: number;
 };
 
-/** n0 runs the operation; the others answer with these phases when they are asked to prepare. */
-const run = async ({ decide, others = {}, lost = 0 }: Given) => {
-  let unheard = lost;
+/** Runs the coordinator as n0. The other replicas respond with the phases in `others`, or with `prepared`. */
+const run = async ({ decide, others = {}, timeouts = 0 }: Scenario) => {
+  let timeoutsLeft = timeouts;
   const journal = await openJournal({ dataDir, clock: systemClock, failpoint: () => undefined });
   await journal.begin(restoreOperation());
   await journal.advance(RESTORE_ID, 'prepared', { text: 'prepared' });
@@ -37,27 +39,27 @@ const run = async ({ decide, others = {}, lost = 0 }: Given) => {
     prepare: async () => undefined,
     commit: async () => undefined,
     abort: (id, reason) => journal.advance(id, 'aborted', { text: 'given up', reason }),
-    turnBack: async () => undefined,
+    rollBack: async () => undefined,
     progress,
-    settled: async () => undefined,
+    waitUntilPrepared: async () => undefined,
   };
-  const reached: string[] = [];
-  await coordinate(
+  const failpoints: string[] = [];
+  await coordinateRestore(
     {
       journal,
       participant,
       selfName: 'n0',
       clock: systemClock,
       logger: silentLogger,
-      failpoint: (name) => reached.push(name),
+      failpoint: (name) => failpoints.push(name),
       register: { decide },
-      takeSafety: async () => 'safety.db',
-      ask: async () => progress(),
+      createSafetyBackup: async () => 'safety.db',
+      fetchProgress: async () => progress(),
       order: async (url, { order }) => {
         const name = url.slice('https://'.length, -':8443'.length);
         orders.push(`${name} ${order}`);
-        unheard -= 1;
-        if (unheard >= 0) throw new AppError('TIMEOUT', { message: 'no answer' });
+        timeoutsLeft -= 1;
+        if (timeoutsLeft >= 0) throw new AppError('TIMEOUT', { message: 'no answer' });
         return {
           name,
           id: RESTORE_ID,
@@ -69,30 +71,30 @@ const run = async ({ decide, others = {}, lost = 0 }: Given) => {
     restoreOperation(),
     SIGNAL,
   );
-  return { record: journal.current(), orders: orders.toSorted(), reached };
+  return { record: journal.current(), orders: orders.toSorted(), failpoints };
 };
 
-describe('whoever was asked for a restore', () => {
-  it('decides in etcd once all are prepared, then tells them', async () => {
-    const { record, orders, reached } = await run({ decide: async () => true });
+describe('coordinateRestore', () => {
+  it('commits in etcd when all replicas are prepared, then notifies them', async () => {
+    const { record, orders, failpoints } = await run({ decide: async () => true });
     expect(record?.phase).toBe('committed');
     expect(orders).toEqual(['n1 commit', 'n1 prepare', 'n2 commit', 'n2 prepare']);
-    expect(reached).toEqual(['restore:decided']);
+    expect(failpoints).toEqual(['restore:decided']);
   });
 
-  it('repeats an order that got no answer', async () => {
-    const { record, orders } = await run({ decide: async () => true, lost: 2 });
+  it('retries an order that got no response', async () => {
+    const { record, orders } = await run({ decide: async () => true, timeouts: 2 });
     expect(record?.phase).toBe('committed');
     expect(orders.filter((order) => order.endsWith('prepare'))).toHaveLength(4);
   });
 
-  it('goes back when it was given up meanwhile', async () => {
+  it('aborts if the restore was aborted in etcd during preparation', async () => {
     const { record, orders } = await run({ decide: async () => false });
     expect(record).toMatchObject({ phase: 'aborted', reason: 'the restore was aborted during preparation' });
     expect(orders).toContain('n1 abort');
   });
 
-  it('does nothing more while etcd does not say whether its decision stands', async () => {
+  it('stays prepared while etcd cannot confirm the commit', async () => {
     const { record, orders } = await run({
       decide: () => Promise.reject(new AppError('NO_QUORUM', { message: 'no quorum' })),
     });
@@ -100,14 +102,14 @@ describe('whoever was asked for a restore', () => {
     expect(orders).toEqual(['n1 prepare', 'n2 prepare']);
   });
 
-  it('decides nothing when one could not prepare', async () => {
-    let asked = 0;
+  it('aborts without trying to commit if a replica fails to prepare', async () => {
+    let decideCalls = 0;
     const decide = async () => {
-      asked += 1;
+      decideCalls += 1;
       return true;
     };
     const { record, orders } = await run({ decide, others: { n2: 'aborted' } });
     expect(record).toMatchObject({ phase: 'aborted', reason: 'n2: no space' });
-    expect([asked, orders.filter((order) => order.endsWith('abort'))]).toEqual([0, ['n1 abort', 'n2 abort']]);
+    expect([decideCalls, orders.filter((order) => order.endsWith('abort'))]).toEqual([0, ['n1 abort', 'n2 abort']]);
   });
 });

@@ -1,3 +1,5 @@
+// Tests the steps that complete a restore, with a real journal file and a fake etcd store.
+
 import { mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -5,10 +7,10 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { RestoreOperation } from '@quorate/core/restore/operation';
 import { silentLogger } from '@quorate/kit/logger';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { type FinishDeps, finishRestore, settleRestored } from './finish';
+import type { RestoreCompletion } from './completion';
+import { type FinishDeps, finalizeRestoredData, finishRestore } from './finish';
 import { openJournal } from './journal';
-import type { RestoreEnd } from './news';
-import type { Restored } from './store';
+import type { OutcomeRecord } from './store';
 import { RESTORE_ID, restoreOperation } from './testing/records';
 
 const SIGNAL = new AbortController().signal;
@@ -20,74 +22,83 @@ beforeEach(async () => {
 });
 afterEach(() => rm(dataDir, { recursive: true, force: true }));
 
-type Given = {
+type Scenario = {
   readonly count?: FinishDeps['store']['count'];
-  /** By kind, those that are as old as the snapshot. */
-  readonly old?: Record<string, number>;
-  /** What another replica wrote before. */
-  readonly standing?: Restored;
+  /** By kind, the number of records that already existed at the backup's revision. */
+  readonly countsAtBackup?: Record<string, number>;
+  /** The outcome record that another replica has already written. */
+  readonly existing?: OutcomeRecord;
 };
 
-const served = async (
-  part: Partial<RestoreOperation>,
-  { count = async () => ({ jobs: 3, access: 2 }), old = {}, standing }: Given = {},
+const setUpSwitchedReplica = async (
+  overrides: Partial<RestoreOperation>,
+  { count = async () => ({ jobs: 3, access: 2 }), countsAtBackup = {}, existing }: Scenario = {},
 ) => {
   const journal = await openJournal({ dataDir, clock, failpoint: () => undefined });
-  await journal.begin(restoreOperation({ source, ...part }));
+  await journal.begin(restoreOperation({ source, ...overrides }));
   await journal.advance(RESTORE_ID, 'switched', { text: 'switched' });
-  const ends: RestoreEnd[] = [];
+  const completions: RestoreCompletion[] = [];
   const reported: string[] = [];
   const register: FinishDeps['register'] = {
-    close: async (end) => {
-      ends.push(end);
-      return standing ?? end.row;
+    close: async (completion) => {
+      completions.push(completion);
+      return existing ?? completion.outcomeRecord;
     },
   };
   const deps: FinishDeps = {
     journal,
-    store: { count, countUpTo: async (kind) => old[kind] ?? 0, carry: async () => ({ entries: 2, events: 3 }) },
+    store: {
+      count,
+      countUpTo: async (kind) => countsAtBackup[kind] ?? 0,
+      preserveHistory: async () => ({ entries: 2, events: 3 }),
+    },
     register,
-    untilTurn: async () => false,
+    waitForLeaderToFinalize: async () => false,
     etcdDir: dataDir,
     selfName: 'n1',
     clock,
     logger: silentLogger,
     report: (line) => reported.push(line),
   };
-  return { deps, journal, ends, reported };
+  return { deps, journal, completions, reported };
 };
 
-describe('the first start with restored data', () => {
-  it('counts what came back before it is told, and keeps what was found', async () => {
-    const { deps, journal, ends } = await served({});
-    await settleRestored(deps, SIGNAL);
+describe('the first startup with restored data', () => {
+  it('counts the restored records and saves the counts in etcd and in the journal', async () => {
+    const { deps, journal, completions } = await setUpSwitchedReplica({});
+    await finalizeRestoredData(deps, SIGNAL);
     const counts = { kinds: 2, records: 5, differences: [] };
-    expect(ends.map(({ row }) => [row.outcome, row.counts])).toEqual([['restored', counts]]);
+    expect(completions.map(({ outcomeRecord }) => [outcomeRecord.outcome, outcomeRecord.counts])).toEqual([
+      ['restored', counts],
+    ]);
     expect(journal.current()).toMatchObject({ isTold: true, counts, phase: 'switched' });
     expect(journal.current()?.steps.at(-1)?.text).toBe('5 records of 2 kinds; all counts match the backup');
   });
 
-  it('leaves out what was written since, where there is more than the snapshot held', async () => {
-    const { deps, journal } = await served(
+  it("does not count records that were created after the backup's revision", async () => {
+    const { deps, journal } = await setUpSwitchedReplica(
       {},
-      { count: async () => ({ jobs: 5, access: 2, restored: 1 }), old: { jobs: 3 } },
+      { count: async () => ({ jobs: 5, access: 2, restored: 1 }), countsAtBackup: { jobs: 3 } },
     );
-    await settleRestored(deps, SIGNAL);
+    await finalizeRestoredData(deps, SIGNAL);
     expect(journal.current()?.counts).toEqual({ kinds: 2, records: 5, differences: [] });
   });
 
-  it('tells what is missing', async () => {
-    const { deps, journal } = await served({}, { count: async () => ({ jobs: 5 }), old: { jobs: 2 } });
-    await settleRestored(deps, SIGNAL);
+  it('reports the kinds that have fewer records than the backup', async () => {
+    const { deps, journal } = await setUpSwitchedReplica(
+      {},
+      { count: async () => ({ jobs: 5 }), countsAtBackup: { jobs: 2 } },
+    );
+    await finalizeRestoredData(deps, SIGNAL);
     expect(journal.current()?.counts?.differences).toEqual([
       { kind: 'access', inSnapshot: 2, restored: 0 },
       { kind: 'jobs', inSnapshot: 3, restored: 2 },
     ]);
   });
 
-  it('takes over what another replica counted before it', async () => {
+  it('uses the counts that another replica has already recorded', async () => {
     const counts = { kinds: 1, records: 1, differences: [{ kind: 'jobs', inSnapshot: 3, restored: 2 }] };
-    const standing: Restored = {
+    const existing: OutcomeRecord = {
       v: 1,
       id: RESTORE_ID,
       outcome: 'restored',
@@ -100,41 +111,50 @@ describe('the first start with restored data', () => {
       atMs: 2,
       counts,
     };
-    const { deps, journal } = await served({}, { standing });
-    await settleRestored(deps, SIGNAL);
+    const { deps, journal } = await setUpSwitchedReplica({}, { existing });
+    await finalizeRestoredData(deps, SIGNAL);
     expect(journal.current()?.counts).toEqual(counts);
   });
 
-  it('serves all the same when it cannot be counted, or nobody knows what the snapshot held', async () => {
-    const failing = await served({}, { count: () => Promise.reject(new AppError('TIMEOUT', { message: 'slow' })) });
-    await settleRestored(failing.deps, SIGNAL);
+  it('continues if the records cannot be counted', async () => {
+    const failing = await setUpSwitchedReplica(
+      {},
+      { count: () => Promise.reject(new AppError('TIMEOUT', { message: 'slow' })) },
+    );
+    await finalizeRestoredData(failing.deps, SIGNAL);
     expect(failing.journal.current()).toMatchObject({ isTold: true, counts: null });
   });
 
-  it('counts nothing for an undo: the data are those from before', async () => {
-    const { deps, ends, journal } = await served({ kind: 'undo', undoes: 'ffeeddccbbaa9988', source: null });
-    await settleRestored(deps, SIGNAL);
-    expect(ends.map(({ row }) => [row.outcome, row.counts])).toEqual([['undone', null]]);
+  it('does not count records for an undo', async () => {
+    const { deps, completions, journal } = await setUpSwitchedReplica({
+      kind: 'undo',
+      undoes: 'ffeeddccbbaa9988',
+      source: null,
+    });
+    await finalizeRestoredData(deps, SIGNAL);
+    expect(completions.map(({ outcomeRecord }) => [outcomeRecord.outcome, outcomeRecord.counts])).toEqual([
+      ['undone', null],
+    ]);
     expect(journal.current()?.isTold).toBe(true);
   });
 
-  it('keeps what happened in between, out of the data that were set aside', async () => {
-    const { deps, journal } = await served({});
+  it('preserves events and audit entries from the set-aside data', async () => {
+    const { deps, journal } = await setUpSwitchedReplica({});
     await mkdir(join(dataDir, `member.before-${RESTORE_ID}`, 'snap'), { recursive: true });
     await writeFile(join(dataDir, `member.before-${RESTORE_ID}`, 'snap', 'db'), '');
-    await settleRestored(deps, SIGNAL);
+    await finalizeRestoredData(deps, SIGNAL);
     expect(journal.current()?.steps.map(({ text }) => text)).toContain(
       'preserved 2 audit log entries and 3 events recorded after the backup',
     );
   });
 
-  it('is served also when that cannot be read, and says where it lies', async () => {
-    const { deps, journal, ends } = await served({});
+  it('continues if the set-aside data is unreadable, and notes its path', async () => {
+    const { deps, journal, completions } = await setUpSwitchedReplica({});
     await mkdir(join(dataDir, `member.before-${RESTORE_ID}`, 'snap'), { recursive: true });
     await writeFile(join(dataDir, `member.before-${RESTORE_ID}`, 'snap', 'db'), '');
-    const carry = () => Promise.reject(new AppError('DATA_DIR_CORRUPT', { message: 'torn' }));
-    await settleRestored({ ...deps, store: { ...deps.store, carry } }, SIGNAL);
-    expect(ends).toHaveLength(1);
+    const preserveHistory = () => Promise.reject(new AppError('DATA_DIR_CORRUPT', { message: 'torn' }));
+    await finalizeRestoredData({ ...deps, store: { ...deps.store, preserveHistory } }, SIGNAL);
+    expect(completions).toHaveLength(1);
     expect(
       journal
         .current()
@@ -143,8 +163,8 @@ describe('the first start with restored data', () => {
     ).toMatch(/failed to preserve .* \(torn\); they remain in .*snap\/db/);
   });
 
-  it('is over once it serves: what earlier ones left goes, what can be taken back stays', async () => {
-    const { deps, journal, reported } = await served({});
+  it('completes the restore, deletes the directories of earlier restores, and keeps the data for an undo', async () => {
+    const { deps, journal, reported } = await setUpSwitchedReplica({});
     for (const name of [
       'member',
       `member.before-${RESTORE_ID}`,
@@ -161,11 +181,11 @@ describe('the first start with restored data', () => {
     expect(reported).toEqual([`restore ${RESTORE_ID} completed`]);
   });
 
-  it('has nothing to do at any other start', async () => {
-    const { deps, journal, ends } = await served({});
+  it('does nothing if the restore has already completed', async () => {
+    const { deps, journal, completions } = await setUpSwitchedReplica({});
     await journal.advance(RESTORE_ID, 'done', { text: 'done' });
-    await settleRestored(deps, SIGNAL);
+    await finalizeRestoredData(deps, SIGNAL);
     await finishRestore(deps);
-    expect(ends).toEqual([]);
+    expect(completions).toEqual([]);
   });
 });

@@ -1,6 +1,6 @@
 /**
- * The first time that a replica serves what was put in place: what happened since is carried over, what must not come back is dropped, its end is told, and
- * the operation is over here.
+ * Completes a restore when a replica first starts with the restored data. It preserves recent events and audit entries,
+ * deletes records that must not be restored, records the outcome, and marks the restore as done in the journal.
  */
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -12,20 +12,22 @@ import { readNewestFirst } from '@quorate/etcd/database-file';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import { OTHER_FAMILY } from '../../../platform/store/key-families';
-import { isTrace } from './carry-traces';
+import { buildRestoreCompletion } from './completion';
 import type { Journal } from './journal';
-import { endOf } from './news';
+import type { OutcomeRegister } from './outcome-register';
 import { isRetryableRestoreError } from './participant';
-import type { Register } from './register';
+import { isHistoryKey } from './preserve-history';
 import type { RestoreStore } from './store';
-import { asideOf, discardEarlier } from './swap';
+import { discardEarlier, setAsideDirPath } from './swap';
 
 export type FinishDeps = {
   readonly journal: Journal;
-  readonly store: Pick<RestoreStore, 'count' | 'countUpTo' | 'carry'>;
-  readonly register: Pick<Register, 'close'>;
-  /** Waits while another replica does it, for a moment. True: that one has told the end. */
-  readonly untilTurn: (id: string, signal: AbortSignal) => Promise<boolean>;
+  readonly store: Pick<RestoreStore, 'count' | 'countUpTo' | 'preserveHistory'>;
+  readonly register: Pick<OutcomeRegister, 'close'>;
+  /**
+   * Waits briefly for the etcd leader to finalize the restore. Returns true if the outcome has already been recorded.
+   */
+  readonly waitForLeaderToFinalize: (id: string, signal: AbortSignal) => Promise<boolean>;
   readonly etcdDir: string;
   readonly selfName: string;
   readonly clock: Pick<Clock, 'now'>;
@@ -33,43 +35,48 @@ export type FinishDeps = {
   readonly report: (line: string) => void;
 };
 
-/** Before this replica writes anything of its own. Cleans, counts and tells once for all replicas; later ones find that it was done. */
-export const settleRestored = async (deps: FinishDeps, signal: AbortSignal): Promise<void> => {
+/**
+ * Finalizes the restored data. Must run before this replica writes anything else to etcd. The first replica counts the
+ * records, cleans up and records the outcome for the whole cluster. Later replicas find that this work is done.
+ */
+export const finalizeRestoredData = async (deps: FinishDeps, signal: AbortSignal): Promise<void> => {
   const record = deps.journal.current();
   if (record?.phase !== 'switched') return;
   const { id, kind } = record.operation;
   const outcome = kind === 'undo' ? 'undone' : 'restored';
-  const isDone = await deps.untilTurn(id, signal);
-  const counts = kind === 'restore' && !isDone ? await countRestored(deps, record, signal) : null;
-  // Once the data are in use, what only this replica had heard of is added to them while it serves.
-  if (!isDone) await carry(deps, id, signal);
-  const standing = await deps.register.close(
-    endOf(record, { outcome, replica: deps.selfName, atMs: deps.clock.now(), counts }),
+  const isAlreadyRecorded = await deps.waitForLeaderToFinalize(id, signal);
+  const counts = kind === 'restore' && !isAlreadyRecorded ? await countRestored(deps, record, signal) : null;
+  // If the data is already in use, the history that only this replica has is added below, after it has started serving.
+  if (!isAlreadyRecorded) await preserveSetAsideHistory(deps, id, signal);
+  const current = await deps.register.close(
+    buildRestoreCompletion(record, { outcome, replica: deps.selfName, atMs: deps.clock.now(), counts }),
     signal,
   );
-  const told = standing?.counts ?? null;
-  await deps.journal.told(id, { counts: told });
-  if (isDone) await carry(deps, id, signal);
-  if (told !== null) await deps.journal.note(id, describeCounts(told));
+  const recordedCounts = current?.counts ?? null;
+  await deps.journal.markRecorded(id, { counts: recordedCounts });
+  if (isAlreadyRecorded) await preserveSetAsideHistory(deps, id, signal);
+  if (recordedCounts !== null) await deps.journal.note(id, describeCounts(recordedCounts));
 };
 
 /**
- * Events and audit entries of the time in between lie in the data that were set aside. Those that cannot be read keep nobody from serving: that is told, and
- * they stay there.
+ * Copies the events and audit entries written after the backup from the set-aside data. If that data is unreadable, the
+ * function reports the error and leaves the data on disk, so that the replica can still start.
  */
-const carry = async (
+const preserveSetAsideHistory = async (
   { journal, store, etcdDir, logger }: FinishDeps,
   id: string,
   signal: AbortSignal,
 ): Promise<void> => {
-  const database = join(asideOf(etcdDir, id), 'snap', 'db');
-  const isThere = await stat(database).then(
+  const database = join(setAsideDirPath(etcdDir, id), 'snap', 'db');
+  const exists = await stat(database).then(
     () => true,
     () => false,
   );
-  if (!isThere) return;
+  if (!exists) return;
   try {
-    const { entries, events } = await store.carry(id, () => readNewestFirst(database, isTrace), { signal });
+    const { entries, events } = await store.preserveHistory(id, () => readNewestFirst(database, isHistoryKey), {
+      signal,
+    });
     await journal.note(
       id,
       `preserved ${pluralize(entries, 'audit log entry', 'audit log entries')} and ${pluralize(events, 'event')} recorded after the backup`,
@@ -87,16 +94,19 @@ const carry = async (
   }
 };
 
-/** Before anything is dropped or written. That it cannot be counted is no reason to keep the data from being served. */
+/**
+ * Compares the restored records with the backup's counts, before anything is deleted or written. Returns null if
+ * counting fails, because that must not keep the replica from starting.
+ */
 const countRestored = async (
   { store, logger }: FinishDeps,
   { operation }: RestoreRecord,
   signal: AbortSignal,
 ): Promise<RestoreCounts | null> => {
   try {
-    const counts = await countAsOf(store, operation, signal);
+    const counts = await countAtBackupRevision(store, operation, signal);
     if (counts !== null && counts.differences.length > 0)
-      logger.warn({ id: operation.id, differences: counts.differences }, describeOdd);
+      logger.warn({ id: operation.id, differences: counts.differences }, COUNT_MISMATCH_MESSAGE);
     return counts;
   } catch (error) {
     if (!signal.aborted)
@@ -105,24 +115,33 @@ const countRestored = async (
   }
 };
 
-/** A worker may have written already that it is here: where there is another number than expected, only what is as old as the snapshot counts. */
-const countAsOf = async (
+/**
+ * Counts the records by kind. A job worker may already have registered itself, so a kind whose count differs is counted
+ * again without the records created after the backup's revision.
+ */
+const countAtBackupRevision = async (
   store: FinishDeps['store'],
   { source }: RestoreRecord['operation'],
   signal: AbortSignal,
 ): Promise<RestoreCounts | null> => {
-  const now = await store.count(signal);
-  const compared = compareCounts(source?.keys ?? null, now);
+  const currentCounts = await store.count(signal);
+  const compared = compareCounts(source?.keys ?? null, currentCounts);
   if (compared === null || source?.revision == null) return compared;
-  const old: Record<string, number> = { ...now };
+  const countsAtBackup: Record<string, number> = { ...currentCounts };
   for (const { kind } of compared.differences)
-    if (kind !== OTHER_FAMILY) old[kind] = await store.countUpTo(kind, BigInt(source.revision), signal);
-  return compareCounts(source.keys, Object.fromEntries(Object.entries(old).filter(([, count]) => count > 0)));
+    if (kind !== OTHER_FAMILY) countsAtBackup[kind] = await store.countUpTo(kind, BigInt(source.revision), signal);
+  return compareCounts(
+    source.keys,
+    Object.fromEntries(Object.entries(countsAtBackup).filter(([, count]) => count > 0)),
+  );
 };
 
-const describeOdd = 'the number of restored records does not match the backup';
+const COUNT_MISMATCH_MESSAGE = 'the number of restored records does not match the backup';
 
-/** Once this replica has served with the data: the operation is over here, and what an earlier one left goes. */
+/**
+ * Marks the restore as done after this replica has served the restored data, and deletes the directories of earlier
+ * restores.
+ */
 export const finishRestore = async (deps: Pick<FinishDeps, 'journal' | 'etcdDir' | 'report'>): Promise<void> => {
   const record = deps.journal.current();
   if (record?.phase !== 'switched') return;

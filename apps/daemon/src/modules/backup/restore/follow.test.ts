@@ -1,3 +1,6 @@
+// Tests how a replica finds out the outcome of an unfinished restore. The journal is a real file. The clock, etcd and
+// the other replicas are fakes.
+
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,7 +12,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createFollower } from './follow';
 import { type Journal, openJournal } from './journal';
 import { createParticipant } from './participant';
-import type { Restored } from './store';
+import type { OutcomeRecord } from './store';
 import { RESTORE_ID, restoreOperation } from './testing/records';
 
 const SIGNAL = new AbortController().signal;
@@ -21,23 +24,26 @@ beforeEach(async () => {
 });
 afterEach(() => rm(dataDir, { recursive: true, force: true }));
 
-type Says = RestorePhase | null | 'silent';
-/** What etcd holds; `down`: it does not answer. */
-type Etcd = { outcome: Restored['outcome'] | null; down?: boolean; told: string[] };
-type Given = {
+type PeerPhase = RestorePhase | null | 'silent';
+/**
+ * The state of the fake etcd. If `down` is true, every call fails. `audited` lists the audit entries that were written.
+ */
+type FakeEtcd = { outcome: OutcomeRecord['outcome'] | null; down?: boolean; audited: string[] };
+type Scenario = {
   readonly selfName?: string;
-  readonly says: Record<string, Says>;
-  readonly etcd?: Partial<Etcd>;
-  readonly isCoordinating?: boolean /** Why etcd does not serve. */;
-  readonly trouble?: string;
+  readonly peerPhases: Record<string, PeerPhase>;
+  readonly etcd?: Partial<FakeEtcd>;
+  readonly isCoordinating?: boolean;
+  /** The reason why etcd fails to start. */
+  readonly etcdFailure?: string;
 };
 
-/** A replica with this record, and what it can ask. */
-const replica = async (
+/** Creates a replica whose journal is in the given phase. `peerPhases` sets the responses of the other replicas. */
+const createReplica = async (
   phase: RestorePhase,
-  { selfName = 'n1', says, etcd: held = {}, isCoordinating = false, trouble }: Given,
+  { selfName = 'n1', peerPhases, etcd: etcdOverrides = {}, isCoordinating = false, etcdFailure }: Scenario,
 ) => {
-  const etcd: Etcd = { outcome: null, told: [], ...held };
+  const etcd: FakeEtcd = { outcome: null, audited: [], ...etcdOverrides };
   const journal: Journal = await openJournal({ dataDir, clock, failpoint: () => undefined });
   await journal.begin(restoreOperation());
   if (phase !== 'preparing') await journal.advance(RESTORE_ID, phase, { text: phase });
@@ -52,18 +58,18 @@ const replica = async (
     fetch: () => {
       throw new Error('nothing is fetched here');
     },
-    fileOf: (name) => name,
+    getSnapshotPath: (name) => name,
     inspect: async () => ({ sha256: '' }),
-    makeMember: async () => undefined,
+    createMember: async () => undefined,
     clock,
     restartSoon: () => restarts.push('restart'),
     signal: SIGNAL,
   });
-  const answer = async <T>(value: T): Promise<T> => {
+  const respond = async <T>(value: T): Promise<T> => {
     if (etcd.down === true) throw new AppError('NO_QUORUM', { message: 'no quorum' });
     return value;
   };
-  const turn = createFollower({
+  const poll = createFollower({
     journal,
     participant,
     selfName,
@@ -71,33 +77,33 @@ const replica = async (
     clock,
     hasQuorum: () => true,
     isCoordinating: () => isCoordinating,
-    etcdTrouble: () => trouble ?? null,
+    getEtcdFailure: () => etcdFailure ?? null,
     restartSoon: () => restarts.push('once more'),
-    leftAlone: (reason) => restarts.push(`alone: ${reason}`),
-    ask: async (url, id) => {
+    onLeftBehind: (reason) => restarts.push(`alone: ${reason}`),
+    fetchProgress: async (url, id) => {
       const name = url.slice('https://'.length, -':8443'.length);
-      const phaseThere = says[name] ?? null;
-      if (phaseThere === 'silent') throw new AppError('TIMEOUT', { message: 'silent' });
-      return { name, id, phase: phaseThere, reason: null };
+      const peerPhase = peerPhases[name] ?? null;
+      if (peerPhase === 'silent') throw new AppError('TIMEOUT', { message: 'silent' });
+      return { name, id, phase: peerPhase, reason: null };
     },
     register: {
-      standing: () => answer(null),
-      ask: () => answer(null),
-      outcomeOf: () => answer(etcd.outcome === 'asked' ? null : etcd.outcome),
-      decide: () => answer(true),
-      close: async ({ row, audit }) => {
-        await answer(null);
-        if (etcd.outcome === null || row.outcome === 'returned') {
-          etcd.outcome = row.outcome;
-          etcd.told.push(`${audit.action} ${audit.result}: ${audit.after ?? ''}`);
+      getLatest: () => respond(null),
+      request: () => respond(null),
+      getOutcome: () => respond(etcd.outcome === 'asked' ? null : etcd.outcome),
+      decide: () => respond(true),
+      close: async ({ outcomeRecord, audit }) => {
+        await respond(null);
+        if (etcd.outcome === null || outcomeRecord.outcome === 'returned') {
+          etcd.outcome = outcomeRecord.outcome;
+          etcd.audited.push(`${audit.action} ${audit.result}: ${audit.after ?? ''}`);
         }
-        return { ...row, outcome: etcd.outcome };
+        return { ...outcomeRecord, outcome: etcd.outcome };
       },
     },
   });
   return {
     journal,
-    turn: () => turn(SIGNAL),
+    poll: () => poll(SIGNAL),
     phase: () => journal.current()?.phase,
     record: () => journal.current(),
     etcd,
@@ -105,133 +111,145 @@ const replica = async (
   };
 };
 
-describe('a prepared replica whose coordinator is gone', () => {
-  it('goes forward as soon as etcd says that it was decided', async () => {
-    const own = await replica('prepared', { says: { n0: 'silent', n2: 'prepared' }, etcd: { outcome: 'decided' } });
-    await own.turn();
-    expect([own.phase(), own.restarts]).toEqual(['committed', ['restart']]);
+describe('a prepared replica whose coordinator is unreachable', () => {
+  it('commits as soon as etcd shows that the restore was committed', async () => {
+    const replica = await createReplica('prepared', {
+      peerPhases: { n0: 'silent', n2: 'prepared' },
+      etcd: { outcome: 'decided' },
+    });
+    await replica.poll();
+    expect([replica.phase(), replica.restarts]).toEqual(['committed', ['restart']]);
   });
 
-  it('has patience while nothing is decided, then gives it up for all, and tells of it', async () => {
-    const own = await replica('prepared', { says: { n0: 'silent', n2: 'prepared' } });
-    await own.turn();
+  it('waits 15 seconds for a commit, then aborts the restore in etcd and audits that once', async () => {
+    const replica = await createReplica('prepared', { peerPhases: { n0: 'silent', n2: 'prepared' } });
+    await replica.poll();
     await clock.advance(14_000);
-    await own.turn();
-    expect([own.phase(), own.etcd.outcome]).toEqual(['prepared', null]);
+    await replica.poll();
+    expect([replica.phase(), replica.etcd.outcome]).toEqual(['prepared', null]);
     await clock.advance(2_000);
-    await own.turn();
-    expect([own.phase(), own.etcd.outcome]).toEqual(['aborted', 'aborted']);
-    expect(own.etcd.told).toEqual([expect.stringMatching(/^restore\.start failed: .*n0 is unreachable/)]);
-    await own.turn();
-    expect(own.record()?.isTold).toBe(true);
-    expect(own.etcd.told).toHaveLength(1);
+    await replica.poll();
+    expect([replica.phase(), replica.etcd.outcome]).toEqual(['aborted', 'aborted']);
+    expect(replica.etcd.audited).toEqual([expect.stringMatching(/^restore\.start failed: .*n0 is unreachable/)]);
+    await replica.poll();
+    expect(replica.record()?.isTold).toBe(true);
+    expect(replica.etcd.audited).toHaveLength(1);
   });
 
-  it('begins its patience anew when the coordinator was heard in between', async () => {
-    const says: Record<string, Says> = { n0: 'silent' };
-    const own = await replica('prepared', { says });
-    await own.turn();
+  it('restarts the timeout when the coordinator responds', async () => {
+    const peerPhases: Record<string, PeerPhase> = { n0: 'silent' };
+    const replica = await createReplica('prepared', { peerPhases });
+    await replica.poll();
     await clock.advance(14_000);
-    says['n0'] = 'prepared';
-    await own.turn();
-    says['n0'] = 'silent';
+    peerPhases['n0'] = 'prepared';
+    await replica.poll();
+    peerPhases['n0'] = 'silent';
     await clock.advance(2_000);
-    await own.turn();
-    expect(own.phase()).toBe('prepared');
+    await replica.poll();
+    expect(replica.phase()).toBe('prepared');
   });
 
-  it('changes nothing while etcd does not answer', async () => {
-    const own = await replica('prepared', { says: { n0: 'silent' }, etcd: { down: true } });
-    await own.turn();
+  it('stays prepared while etcd is unavailable', async () => {
+    const replica = await createReplica('prepared', { peerPhases: { n0: 'silent' }, etcd: { down: true } });
+    await replica.poll();
     await clock.advance(60_000);
-    await own.turn();
-    expect(own.phase()).toBe('prepared');
-    own.etcd.down = false;
-    own.etcd.outcome = 'decided';
-    await own.turn();
-    expect(own.phase()).toBe('committed');
+    await replica.poll();
+    expect(replica.phase()).toBe('prepared');
+    replica.etcd.down = false;
+    replica.etcd.outcome = 'decided';
+    await replica.poll();
+    expect(replica.phase()).toBe('committed');
   });
 
-  it('gives up at once what the coordinator has forgotten, unless it was decided', async () => {
-    const forgotten = await replica('prepared', { says: { n0: null } });
-    await forgotten.turn();
+  it('aborts immediately if the coordinator does not know the restore and has not committed it', async () => {
+    const forgotten = await createReplica('prepared', { peerPhases: { n0: null } });
+    await forgotten.poll();
     expect(forgotten.phase()).toBe('aborted');
   });
 
-  it('believes another replica without asking etcd', async () => {
-    const own = await replica('prepared', { says: { n0: 'silent', n2: 'switched' }, etcd: { down: true } });
-    await own.turn();
-    expect(own.phase()).toBe('committed');
+  it('commits without etcd if another replica has already switched', async () => {
+    const replica = await createReplica('prepared', {
+      peerPhases: { n0: 'silent', n2: 'switched' },
+      etcd: { down: true },
+    });
+    await replica.poll();
+    expect(replica.phase()).toBe('committed');
   });
 });
 
 describe('the coordinator after a crash', () => {
-  it('goes forward when its decision stands, although its own record does not say so', async () => {
-    const own = await replica('prepared', {
+  it('commits if etcd has the commit, although the journal does not', async () => {
+    const replica = await createReplica('prepared', {
       selfName: 'n0',
-      says: { n1: 'prepared', n2: 'prepared' },
+      peerPhases: { n1: 'prepared', n2: 'prepared' },
       etcd: { outcome: 'decided' },
     });
-    await own.turn();
-    expect(own.phase()).toBe('committed');
+    await replica.poll();
+    expect(replica.phase()).toBe('committed');
   });
 
-  it('gives up at once what it had not decided', async () => {
-    const own = await replica('prepared', { selfName: 'n0', says: { n1: 'prepared', n2: 'prepared' } });
-    await own.turn();
-    expect([own.phase(), own.etcd.outcome]).toEqual(['aborted', 'aborted']);
+  it('aborts immediately if it had not committed', async () => {
+    const replica = await createReplica('prepared', { selfName: 'n0', peerPhases: { n1: 'prepared', n2: 'prepared' } });
+    await replica.poll();
+    expect([replica.phase(), replica.etcd.outcome]).toEqual(['aborted', 'aborted']);
   });
 
-  it('does not get in the way of its own run', async () => {
-    const own = await replica('prepared', {
+  it('does nothing while this process is still coordinating the restore', async () => {
+    const replica = await createReplica('prepared', {
       selfName: 'n0',
-      says: { n1: 'prepared', n2: 'prepared' },
+      peerPhases: { n1: 'prepared', n2: 'prepared' },
       isCoordinating: true,
     });
-    await own.turn();
-    expect([own.phase(), own.etcd.outcome]).toEqual(['prepared', null]);
+    await replica.poll();
+    expect([replica.phase(), replica.etcd.outcome]).toEqual(['prepared', null]);
   });
 });
 
-describe('what is over', () => {
-  it('is left alone once it was told', async () => {
-    const own = await replica('done', { says: { n0: 'aborted', n2: 'aborted' } });
-    await own.turn();
-    expect(own.phase()).toBe('done');
+describe('a restore that the other replicas aborted', () => {
+  it('stays done if it has completed on this replica', async () => {
+    const replica = await createReplica('done', { peerPhases: { n0: 'aborted', n2: 'aborted' } });
+    await replica.poll();
+    expect(replica.phase()).toBe('done');
   });
 
-  it('goes back when the others gave it up before this one served', async () => {
-    const own = await replica('switched', { says: { n0: 'aborted', n2: 'aborted' } });
-    await own.turn();
-    expect([own.phase(), own.restarts]).toEqual(['returning', ['restart']]);
+  it('is rolled back if this replica has switched but not yet served the data', async () => {
+    const replica = await createReplica('switched', { peerPhases: { n0: 'aborted', n2: 'aborted' } });
+    await replica.poll();
+    expect([replica.phase(), replica.restarts]).toEqual(['returning', ['restart']]);
   });
 });
 
-describe('what etcd cannot serve', () => {
-  it('is told, and taken back by all when no majority is left for it', async () => {
-    const own = await replica('switched', { says: { n0: 'failed', n2: 'switched' }, trouble: 'etcd ended' });
-    await own.turn();
-    expect(own.record()).toMatchObject({ phase: 'failed', reason: 'etcd ended', failures: 1 });
-    await own.turn();
-    expect(own.record()).toMatchObject({
+describe('restored data that etcd cannot start with', () => {
+  it('is marked as failed, then rolled back if no majority can serve it', async () => {
+    const replica = await createReplica('switched', {
+      peerPhases: { n0: 'failed', n2: 'switched' },
+      etcdFailure: 'etcd ended',
+    });
+    await replica.poll();
+    expect(replica.record()).toMatchObject({ phase: 'failed', reason: 'etcd ended', failures: 1 });
+    await replica.poll();
+    expect(replica.record()).toMatchObject({
       phase: 'returning',
       reason: 'n1 failed to start with the restored data, n0 failed to start with the restored data',
     });
   });
 
-  it('is tried again while the others serve it, and then this replica needs their data', async () => {
-    const own = await replica('switched', { says: { n0: 'done', n2: 'done' }, trouble: 'etcd ended' });
-    await own.turn();
-    await own.turn();
-    expect(own.restarts).toEqual(['once more']);
-    for (let count = 0; count < 2; count += 1) await own.journal.fail(RESTORE_ID, 'again');
-    await own.turn();
-    expect(own.restarts.at(-1)).toBe('alone: n0 is already serving the restored data');
+  it('is retried while the other replicas serve it, until this replica gives up and needs their data', async () => {
+    const replica = await createReplica('switched', {
+      peerPhases: { n0: 'done', n2: 'done' },
+      etcdFailure: 'etcd ended',
+    });
+    await replica.poll();
+    await replica.poll();
+    expect(replica.restarts).toEqual(['once more']);
+    for (let count = 0; count < 2; count += 1) await replica.journal.fail(RESTORE_ID, 'again');
+    await replica.poll();
+    expect(replica.restarts.at(-1)).toBe('alone: n0 is already serving the restored data');
   });
 
-  it('is told in the data from before as one that was taken back', async () => {
-    const own = await replica('aborted', { says: {}, etcd: { outcome: 'decided' } });
-    await own.turn();
-    expect([own.etcd.outcome, own.record()?.isTold]).toEqual(['returned', true]);
+  it('is recorded as `returned` in the previous data after the rollback', async () => {
+    const replica = await createReplica('aborted', { peerPhases: {}, etcd: { outcome: 'decided' } });
+    await replica.poll();
+    expect([replica.etcd.outcome, replica.record()?.isTold]).toEqual(['returned', true]);
   });
 });

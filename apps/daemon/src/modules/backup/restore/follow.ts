@@ -1,85 +1,101 @@
 /**
- * Asks the other replicas, then etcd, what became of an operation that is not finished here, until somebody knows: after a crash, after an order that
- * was lost, and while the coordinator is away. Tells of what was given up.
+ * Finds out the outcome of a restore that is unfinished on this replica, for example after a crash, a lost order, or
+ * the loss of the coordinator. It polls the other replicas first and then etcd. It also records aborted restores in
+ * etcd.
  */
 import { errorChain } from '@quorate/core/errors/app-error';
-import { type Decision, decideRestore, type Heard } from '@quorate/core/restore/decide';
+import { decideRestore, type PeerRestoreState, type RestoreDecision } from '@quorate/core/restore/decide';
 import type { RestoreOperation, RestoreRecord } from '@quorate/core/restore/operation';
 import type { RestoreProgress } from '@quorate/core/restore/wire';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
+import { buildRestoreCompletion } from './completion';
 import type { Journal } from './journal';
-import { endOf } from './news';
+import type { OutcomeRegister } from './outcome-register';
 import type { Participant } from './participant';
-import type { Register } from './register';
 import type { RestoreOutcome } from './store';
 
-export type AskProgress = (replicaUrl: string, id: string, signal: AbortSignal) => Promise<RestoreProgress>;
+/** Requests the progress of a restore from another replica. */
+export type FetchProgress = (replicaUrl: string, id: string, signal: AbortSignal) => Promise<RestoreProgress>;
 
-export type FollowDeps = {
+export type PeerPollingDeps = {
   readonly journal: Journal;
-  readonly participant: Pick<Participant, 'commit' | 'abort' | 'turnBack'>;
+  readonly participant: Pick<Participant, 'commit' | 'abort' | 'rollBack'>;
   readonly selfName: string;
-  readonly ask: AskProgress;
+  readonly fetchProgress: FetchProgress;
   readonly logger: Logger;
 };
 
-/** What every other voter says of an operation. Never throws. */
-export const hearOthers = (
-  deps: Pick<FollowDeps, 'ask' | 'selfName'>,
+/** Asks every other voter for its phase in the restore. Never throws: an unreachable voter is reported as `silent`. */
+export const fetchPeerStates = (
+  deps: Pick<PeerPollingDeps, 'fetchProgress' | 'selfName'>,
   { id, voters }: RestoreOperation,
   signal: AbortSignal,
-): Promise<readonly Heard[]> =>
+): Promise<readonly PeerRestoreState[]> =>
   Promise.all(
     voters
       .filter(({ name }) => name !== deps.selfName)
       .map(({ name, replicaUrl }) =>
-        deps.ask(replicaUrl, id, signal).then(
-          ({ phase }): Heard => ({ name, says: phase ?? 'unknown' }),
-          (): Heard => ({ name, says: 'silent' }),
+        deps.fetchProgress(replicaUrl, id, signal).then(
+          ({ phase }): PeerRestoreState => ({ name, state: phase ?? 'unknown' }),
+          (): PeerRestoreState => ({ name, state: 'silent' }),
         ),
       ),
   );
 
-export type FollowMoreDeps = FollowDeps & {
-  readonly register: Register;
+export type FollowerDeps = PeerPollingDeps & {
+  readonly register: OutcomeRegister;
   readonly clock: Pick<Clock, 'now' | 'monotonic'>;
-  /** Whether etcd can be asked at all. */
+  /** Returns whether the cluster has quorum, which every etcd request needs. */
   readonly hasQuorum: () => boolean;
-  /** This run decides it: nobody else has to be asked. */
+  /** Returns whether this process is coordinating the restore, in which case there is nothing to poll for. */
   readonly isCoordinating: (id: string) => boolean;
-  /** Why etcd, which is started again and again, does not serve the data that were put in place; null: it does, or may yet. */
-  readonly etcdTrouble: () => string | null;
-  /** Tries once more to serve what the others serve: this run ends, and another begins. */
+  /**
+   * Returns why etcd repeatedly fails to start with the restored data, or null if etcd is running or may still start.
+   */
+  readonly getEtcdFailure: () => string | null;
+  /** Restarts the replica to try again to start with the data that the other replicas already serve. */
   readonly restartSoon: () => void;
-  /** The others serve what this replica cannot, however often it tries: it needs their data. */
-  readonly leftAlone: (reason: string) => void;
+  /**
+   * Called when this replica has repeatedly failed to start with data that the other replicas serve, so it needs a copy
+   * of their data.
+   */
+  readonly onLeftBehind: (reason: string) => void;
 };
 
-/** So long a coordinator may be silent, before what it began is given up without it. A replica that restarts is back by then. */
-const PATIENCE_MS = 15_000;
+/**
+ * How long the coordinator may be unreachable before another replica aborts the restore. A normal restart takes less
+ * time.
+ */
+const COORDINATOR_TIMEOUT_MS = 15_000;
 
-/** So often etcd is started with the data, before the others are asked for theirs. */
+/** The number of failed etcd starts after which this replica gives up and needs the data of the other replicas. */
 const MAX_FAILURES = 3;
 
-/** One turn after the other: nothing to do unless an operation waits here for the word of others, or its end is not told yet. */
-export const createFollower = (deps: FollowMoreDeps) => {
-  let silentSinceMs: number | null = null;
+/**
+ * Creates the function that runs one polling iteration. An iteration does nothing unless a restore is waiting for its
+ * outcome, or an abort has not been recorded in etcd yet.
+ */
+export const createFollower = (deps: FollowerDeps) => {
+  let unreachableSinceMs: number | null = null;
 
-  /** Nobody who answers knows: etcd does, or is told. */
-  const ask = async (
+  /**
+   * Used when no reachable replica knows the outcome. Reads the outcome from etcd, or tries to record an abort there if
+   * the coordinator is not expected to return.
+   */
+  const resolveFromEtcd = async (
     record: RestoreRecord,
-    decision: { readonly reason: string; readonly mayComeBack: boolean },
+    decision: { readonly reason: string; readonly mayReconnect: boolean },
     signal: AbortSignal,
   ): Promise<void> => {
     if (!deps.hasQuorum()) return;
     const { id } = record.operation;
-    silentSinceMs ??= deps.clock.monotonic();
-    const isPatient = decision.mayComeBack && deps.clock.monotonic() - silentSinceMs < PATIENCE_MS;
-    const asked = isPatient
-      ? deps.register.outcomeOf(id, signal)
-      : giveUp(deps, { ...record, reason: decision.reason }, signal);
-    const stands = await asked.catch((error: unknown) => {
+    unreachableSinceMs ??= deps.clock.monotonic();
+    const shouldWait = decision.mayReconnect && deps.clock.monotonic() - unreachableSinceMs < COORDINATOR_TIMEOUT_MS;
+    const request = shouldWait
+      ? deps.register.getOutcome(id, signal)
+      : tryAbortInEtcd(deps, { ...record, reason: decision.reason }, signal);
+    const outcome = await request.catch((error: unknown) => {
       if (!signal.aborted)
         deps.logger.info(
           { id, chain: errorChain(error) },
@@ -87,65 +103,82 @@ export const createFollower = (deps: FollowMoreDeps) => {
         );
       return null;
     });
-    if (stands === 'decided') await goForward(id, 'the restore was committed');
-    else if (stands === 'aborted' || stands === 'returned') await goBack(id, decision.reason);
+    if (outcome === 'decided') await commit(id, 'the restore was committed');
+    else if (outcome === 'aborted' || outcome === 'returned') await abort(id, decision.reason);
   };
-  const goForward = async (id: string, reason: string): Promise<void> => {
+  const commit = async (id: string, reason: string): Promise<void> => {
     deps.logger.info({ id, reason }, 'proceeding with the restore');
     await deps.participant.commit(id);
   };
-  const goBack = async (id: string, reason: string): Promise<void> => {
+  const abort = async (id: string, reason: string): Promise<void> => {
     deps.logger.info({ id, reason }, 'aborting the restore');
     await deps.participant.abort(id, reason);
   };
 
-  /** What was put in place here, and has not served yet. */
-  const followPlaced = async ({ operation, phase, failures }: RestoreRecord, decision: Decision): Promise<void> => {
+  /** Handles a restore whose data this replica has switched to but has not served yet. */
+  const followSwitched = async (
+    { operation, phase, failures }: RestoreRecord,
+    decision: RestoreDecision,
+  ): Promise<void> => {
     const { id } = operation;
-    const trouble = phase === 'switched' ? deps.etcdTrouble() : null;
-    if (trouble !== null) return deps.journal.fail(id, trouble);
-    if (decision.act === 'abort') return deps.participant.turnBack(id, decision.reason);
+    const failure = phase === 'switched' ? deps.getEtcdFailure() : null;
+    if (failure !== null) return deps.journal.fail(id, failure);
+    if (decision.act === 'abort') return deps.participant.rollBack(id, decision.reason);
     if (decision.act !== 'alone') return;
     if (failures < MAX_FAILURES) deps.restartSoon();
-    else deps.leftAlone(decision.reason);
+    else deps.onLeftBehind(decision.reason);
   };
 
   return async (signal: AbortSignal): Promise<void> => {
     const record = deps.journal.current();
     if (record === null) return;
     const { operation, phase } = record;
-    if (phase === 'aborted' && !record.isTold && deps.hasQuorum()) return tellAborted(deps, record, signal);
-    const isPlaced = phase === 'switched' || phase === 'failed';
-    if (!isPlaced && (phase !== 'prepared' || deps.isCoordinating(operation.id))) return;
-    const heard = await hearOthers(deps, operation, signal);
-    const decision = decideRestore({ name: deps.selfName, phase, coordinator: operation.coordinator }, heard);
-    if (decision.act !== 'ask' || !decision.mayComeBack) silentSinceMs = null;
+    if (phase === 'aborted' && !record.isTold && deps.hasQuorum()) return recordLocalAbort(deps, record, signal);
+    const hasSwitched = phase === 'switched' || phase === 'failed';
+    if (!hasSwitched && (phase !== 'prepared' || deps.isCoordinating(operation.id))) return;
+    const peerStates = await fetchPeerStates(deps, operation, signal);
+    const decision = decideRestore({ name: deps.selfName, phase, coordinator: operation.coordinator }, peerStates);
+    if (decision.act !== 'ask' || !decision.mayReconnect) unreachableSinceMs = null;
     if (signal.aborted) return;
-    if (isPlaced) return followPlaced(record, decision);
-    if (decision.act === 'ask') await ask(record, decision, signal);
-    if (decision.act === 'commit') await goForward(operation.id, decision.reason);
-    if (decision.act === 'abort') await goBack(operation.id, decision.reason);
+    if (hasSwitched) return followSwitched(record, decision);
+    if (decision.act === 'ask') await resolveFromEtcd(record, decision, signal);
+    if (decision.act === 'commit') await commit(operation.id, decision.reason);
+    if (decision.act === 'abort') await abort(operation.id, decision.reason);
   };
 };
 
-type Closing = Pick<FollowMoreDeps, 'register' | 'clock' | 'selfName'>;
+type RecordOutcomeDeps = Pick<FollowerDeps, 'register' | 'clock' | 'selfName'>;
 
-/** Writes that it is given up, unless it was decided before: what stands now. Throws while etcd cannot say. */
-export const giveUp = async (deps: Closing, record: RestoreRecord, signal: AbortSignal): Promise<RestoreOutcome> =>
-  (await closeAs(deps, { record, outcome: 'aborted' }, signal)) ?? 'aborted';
+/**
+ * Records an abort in etcd unless the restore is already committed, and returns the resulting outcome. Throws if etcd
+ * is unavailable.
+ */
+export const tryAbortInEtcd = async (
+  deps: RecordOutcomeDeps,
+  record: RestoreRecord,
+  signal: AbortSignal,
+): Promise<RestoreOutcome> => (await recordOutcome(deps, { record, outcome: 'aborted' }, signal)) ?? 'aborted';
 
-type Closed = { readonly record: RestoreRecord; readonly outcome: 'aborted' | 'returned' };
+type AbortedRestore = { readonly record: RestoreRecord; readonly outcome: 'aborted' | 'returned' };
 
-const closeAs = async (
-  { register, clock, selfName }: Closing,
-  { record, outcome }: Closed,
+const recordOutcome = async (
+  { register, clock, selfName }: RecordOutcomeDeps,
+  { record, outcome }: AbortedRestore,
   signal: AbortSignal,
 ): Promise<RestoreOutcome | null> =>
-  (await register.close(endOf(record, { outcome, replica: selfName, atMs: clock.now(), counts: null }), signal))
-    ?.outcome ?? null;
+  (
+    await register.close(
+      buildRestoreCompletion(record, { outcome, replica: selfName, atMs: clock.now(), counts: null }),
+      signal,
+    )
+  )?.outcome ?? null;
 
-/** What is decided and was taken back here was taken back by all. */
-const tellAborted = async (deps: FollowMoreDeps, record: RestoreRecord, signal: AbortSignal): Promise<void> => {
-  if ((await giveUp(deps, record, signal)) === 'decided') await closeAs(deps, { record, outcome: 'returned' }, signal);
-  await deps.journal.told(record.operation.id, {});
+/**
+ * Records a local abort in etcd. If etcd shows the restore as committed, all replicas have rolled it back, so the
+ * outcome becomes `returned`.
+ */
+const recordLocalAbort = async (deps: FollowerDeps, record: RestoreRecord, signal: AbortSignal): Promise<void> => {
+  if ((await tryAbortInEtcd(deps, record, signal)) === 'decided')
+    await recordOutcome(deps, { record, outcome: 'returned' }, signal);
+  await deps.journal.markRecorded(record.operation.id, {});
 };

@@ -1,12 +1,12 @@
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import {
-  MAX_EARLIER,
-  type RestoreAsker,
+  MAX_EARLIER_OPERATIONS,
   type RestoreOperation,
   type RestorePhase,
   type RestoreRecord,
   RestoreRecordSchema,
+  type RestoreRequester,
 } from '@quorate/core/restore/operation';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { Clock } from '@quorate/kit/clock';
@@ -14,53 +14,67 @@ import type { Failpoint } from '@quorate/kit/failpoint';
 
 const MAX_STEPS = 200;
 
-/** What this replica knows of the newest restore: on disk before anything follows from it. */
+/**
+ * This replica's durable state of the latest cluster restore, stored in `restore.json`. Every change is on disk before
+ * the replica acts on it.
+ */
 export type Journal = {
   readonly current: () => RestoreRecord | null;
-  /** Puts the record of a new operation in the place of a finished one. */
+  /** Starts the record of a new operation, which replaces the record of a finished one. */
   readonly begin: (operation: RestoreOperation) => Promise<void>;
-  /** Throws CONFLICT when the present operation is another one by now. */
+  /**
+   * Sets the phase and appends a step.
+   * @throws AppError `CONFLICT` if `id` is no longer the current operation.
+   */
   readonly advance: (id: string, phase: RestorePhase, step: Step) => Promise<void>;
-  /** etcd does not serve here what was put in place. */
+  /** Records that etcd failed to start with the restored data on this replica. */
   readonly fail: (id: string, reason: string) => Promise<void>;
-  /** One more line of what happened, without another phase. */
+  /** Appends a progress message without changing the phase. */
   readonly note: (id: string, text: string) => Promise<void>;
-  /** The end of it stands in the data that are served now. */
-  readonly told: (id: string, part: Partial<Pick<RestoreRecord, 'counts'>>) => Promise<void>;
+  /**
+   * Sets the `isTold` field, which means that the outcome has been recorded in the etcd data that is now being served.
+   */
+  readonly markRecorded: (id: string, fields: Partial<Pick<RestoreRecord, 'counts'>>) => Promise<void>;
 };
 
 type Step = {
   readonly text: string;
-  readonly reason?: string /** Who gave it up by hand. */;
-  readonly endedBy?: RestoreAsker;
+  readonly reason?: string;
+  /** The user who aborted the restore manually. */
+  readonly endedBy?: RestoreRequester;
 };
 
 type JournalDeps = { readonly dataDir: string; readonly clock: Pick<Clock, 'now'>; readonly failpoint: Failpoint };
 
-/** Throws DATA_DIR_CORRUPT when the file is there and cannot be understood: what it says decides which data are the right ones. */
+/**
+ * Opens the restore journal in the data directory.
+ *
+ * @throws AppError `DATA_DIR_CORRUPT` if the file exists but cannot be parsed. The file cannot be ignored, because it
+ *   determines which data the replica must use.
+ */
 export const openJournal = async ({ dataDir, clock, failpoint }: JournalDeps): Promise<Journal> => {
   const file = join(dataDir, 'restore.json');
   let record = await readRecord(file);
-  let writing: Promise<void> = Promise.resolve();
+  let lastWrite: Promise<void> = Promise.resolve();
 
-  /** One after the other, each from what the one before wrote. */
+  /** Serializes writes, so that each update is computed from the result of the previous one. */
   const write = (next: () => RestoreRecord): Promise<void> => {
-    const done = writing.then(async () => {
+    const done = lastWrite.then(async () => {
       const value = next();
       await writeFileAtomic(file, `${JSON.stringify(value, null, 2)}\n`);
       record = value;
     });
-    writing = done.catch(() => undefined);
+    lastWrite = done.catch(() => undefined);
     return done;
   };
-  const own = (id: string): RestoreRecord => {
+  const requireCurrent = (id: string): RestoreRecord => {
     if (record?.operation.id === id) return record;
     throw new AppError('CONFLICT', {
       message: `restore ${id} is not the current restore on this replica`,
       data: { id },
     });
   };
-  const stepOf = (text: string) => ({ atMs: clock.now(), text });
+  const createStep = (text: string) => ({ atMs: clock.now(), text });
 
   return {
     current: () => record,
@@ -70,29 +84,31 @@ export const openJournal = async ({ dataDir, clock, failpoint }: JournalDeps): P
         operation,
         phase: 'preparing',
         reason: null,
-        steps: [stepOf('preparing')],
+        steps: [createStep('preparing')],
         isTold: false,
         endedBy: null,
         counts: null,
         failures: 0,
-        earlier: [...(record?.earlier ?? []), ...(record === null ? [] : [record.operation.id])].slice(-MAX_EARLIER),
+        earlier: [...(record?.earlier ?? []), ...(record === null ? [] : [record.operation.id])].slice(
+          -MAX_EARLIER_OPERATIONS,
+        ),
       }));
       failpoint('restore:preparing');
     },
     advance: async (id, phase, { text, reason, endedBy }) => {
       await write(() => {
-        const before = own(id);
-        const steps = [...before.steps, stepOf(text)].slice(-MAX_STEPS);
+        const before = requireCurrent(id);
+        const steps = [...before.steps, createStep(text)].slice(-MAX_STEPS);
         return { ...before, phase, reason: reason ?? before.reason, endedBy: endedBy ?? before.endedBy, steps };
       });
       failpoint(`restore:${phase}`);
     },
     fail: async (id, reason) => {
       await write(() => {
-        const before = own(id);
+        const before = requireCurrent(id);
         const steps = [
           ...before.steps,
-          stepOf(`etcd failed to start with the restored data on this replica: ${reason}`),
+          createStep(`etcd failed to start with the restored data on this replica: ${reason}`),
         ].slice(-MAX_STEPS);
         return { ...before, phase: 'failed', reason, failures: before.failures + 1, steps };
       });
@@ -100,10 +116,10 @@ export const openJournal = async ({ dataDir, clock, failpoint }: JournalDeps): P
     },
     note: (id, text) =>
       write(() => {
-        const before = own(id);
-        return { ...before, steps: [...before.steps, stepOf(text)].slice(-MAX_STEPS) };
+        const before = requireCurrent(id);
+        return { ...before, steps: [...before.steps, createStep(text)].slice(-MAX_STEPS) };
       }),
-    told: (id, part) => write(() => ({ ...own(id), ...part, isTold: true })),
+    markRecorded: (id, fields) => write(() => ({ ...requireCurrent(id), ...fields, isTold: true })),
   };
 };
 

@@ -1,3 +1,5 @@
+// Tests which copy of the backup a replica prepares from. A short text stands in for the snapshot file.
+
 import { createHash } from 'node:crypto';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -12,18 +14,20 @@ import { createParticipant } from './participant';
 import { restoreOperation } from './testing/records';
 
 const NAME = 'quorate-20260606T031500Z.db';
-const WHOLE = 'what the coordinator has';
-const sha256 = createHash('sha256').update(WHOLE).digest('hex');
+const CONTENT = 'what the coordinator has';
+const sha256 = createHash('sha256').update(CONTENT).digest('hex');
 let dir: string;
 beforeEach(async () => {
   dir = await mkdtemp(join(tmpdir(), 'quorate-participant-'));
 });
 afterEach(() => rm(dir, { recursive: true, force: true }));
 
-/** Puts a file into the snapshots of this replica, which is said to be the one that is restored. */
-const keepCopy = async (content: string): Promise<void> => {
+/**
+ * Writes a local copy of the backup with the given content, and a manifest that identifies it as the backup to restore.
+ */
+const writeLocalCopy = async (content: string): Promise<void> => {
   const versions = { quorate: '0.2.1', etcd: '3.6.0' };
-  const told = {
+  const metadata = {
     takenAtMs: 1,
     origin: 'scheduled',
     revision: null,
@@ -32,12 +36,14 @@ const keepCopy = async (content: string): Promise<void> => {
     durationMs: 1,
     signature: null,
   } as const;
-  const manifest: Manifest = { v: 1, name: NAME, sizeBytes: WHOLE.length, sha256, versions, ...told };
+  const manifest: Manifest = { v: 1, name: NAME, sizeBytes: CONTENT.length, sha256, versions, ...metadata };
   await writeFile(join(dir, NAME), content);
   await writeFile(join(dir, `${NAME}.json`), JSON.stringify(manifest));
 };
 
-/** Prepares; resolves to what was restored from, and how often the coordinator was asked for it. */
+/**
+ * Prepares the restore. Returns the file contents that were restored, and the number of downloads from the coordinator.
+ */
 const prepare = async () => {
   const journal = await openJournal({ dataDir: dir, clock: createFakeClock(5_000), failpoint: () => undefined });
   const restoredFrom: string[] = [];
@@ -51,35 +57,35 @@ const prepare = async () => {
     logger: silentLogger,
     fetch: async function* () {
       fetched += 1;
-      yield Buffer.from(WHOLE);
+      yield Buffer.from(CONTENT);
     },
-    fileOf: (name) => join(dir, name),
-    inspect: () => Promise.reject(new Error('a whole file is read for nothing')),
-    makeMember: async ({ file }) => {
+    getSnapshotPath: (name) => join(dir, name),
+    inspect: () => Promise.reject(new Error('the file must not be read in full')),
+    createMember: async ({ file }) => {
       restoredFrom.push(await readFile(file, 'utf8'));
-      if (restoredFrom.at(-1) !== WHOLE) throw new AppError('SNAPSHOT_CORRUPT', { message: 'expected another hash' });
+      if (restoredFrom.at(-1) !== CONTENT) throw new AppError('SNAPSHOT_CORRUPT', { message: 'expected another hash' });
     },
     clock: createFakeClock(0),
     restartSoon: () => undefined,
     signal: new AbortController().signal,
   });
   await participant.prepare(
-    restoreOperation({ source: { name: NAME, sha256, sizeBytes: WHOLE.length, revision: '7', keys: null } }),
+    restoreOperation({ source: { name: NAME, sha256, sizeBytes: CONTENT.length, revision: '7', keys: null } }),
   );
-  await participant.settled();
+  await participant.waitUntilPrepared();
   expect(journal.current()?.phase).toBe('prepared');
   return { restoredFrom, fetched };
 };
 
-it('a replica restores from its own copy of the snapshot', async () => {
-  await keepCopy(WHOLE);
-  expect(await prepare()).toEqual({ restoredFrom: [WHOLE], fetched: 0 });
+it('restores from the local copy of the backup', async () => {
+  await writeLocalCopy(CONTENT);
+  expect(await prepare()).toEqual({ restoredFrom: [CONTENT], fetched: 0 });
 });
 
-it('it is sent the one of the coordinator where its own is damaged, or it has none', async () => {
-  await keepCopy(WHOLE.replace('has', 'h4s'));
-  expect(await prepare()).toEqual({ restoredFrom: [expect.stringContaining('h4s'), WHOLE], fetched: 1 });
+it('downloads the backup from the coordinator if the local copy is corrupt or missing', async () => {
+  await writeLocalCopy(CONTENT.replace('has', 'h4s'));
+  expect(await prepare()).toEqual({ restoredFrom: [expect.stringContaining('h4s'), CONTENT], fetched: 1 });
   await rm(join(dir, 'restore.json'));
   await rm(join(dir, NAME));
-  expect(await prepare()).toEqual({ restoredFrom: [WHOLE], fetched: 1 });
+  expect(await prepare()).toEqual({ restoredFrom: [CONTENT], fetched: 1 });
 });

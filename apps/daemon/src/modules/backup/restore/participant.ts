@@ -1,4 +1,7 @@
-/** One replica in a restore, the coordinator included: prepares beside what it serves, commits when it is told to, gives up without a trace. */
+/**
+ * The role that every voter, including the coordinator, has in a cluster restore. A participant prepares the restored
+ * data next to its current data, commits when ordered to, and deletes the prepared data on an abort.
+ */
 import { createHash, type Hash } from 'node:crypto';
 import { createWriteStream } from 'node:fs';
 import { rm, stat } from 'node:fs/promises';
@@ -7,9 +10,9 @@ import { AppError, errorChain, isAppError, toAppError } from '@quorate/core/erro
 import type { ErrorCode } from '@quorate/core/errors/codes';
 import {
   isCommitted,
-  isUnderWay,
-  type RestoreAsker,
+  isRestoreInProgress,
   type RestoreOperation,
+  type RestoreRequester,
   type RestoreSource,
 } from '@quorate/core/restore/operation';
 import { revisionBump } from '@quorate/core/restore/revision-bump';
@@ -20,17 +23,17 @@ import type { Failpoint } from '@quorate/kit/failpoint';
 import type { Logger } from '@quorate/kit/logger';
 import type { Journal } from './journal';
 import { readManifest } from './plan';
-import { discardPrepared, hasAside, receivedOf, restoredOf } from './swap';
+import { discardPrepared, downloadPath, hasPreviousData, stagingDirPath } from './swap';
 
-/** A data directory to be made from a snapshot, and to be proven: the etcd of this replica has served a copy of it once. */
-export type MakeMember = {
+/** The options for creating an etcd data directory from a snapshot. */
+export type CreateMemberOptions = {
   readonly file: string;
   readonly dataDir: string;
   readonly name: string;
   readonly peerUrl: string;
   readonly clusterToken: string;
   readonly initialCluster: string;
-  /** The same on every replica. */
+  /** The amount by which the revision is increased. It is the same on every replica. */
   readonly bumpRevision: bigint;
 };
 
@@ -41,33 +44,36 @@ export type ParticipantDeps = {
   readonly generation: number;
   readonly failpoint: Failpoint;
   readonly logger: Logger;
-  /** The snapshot as the coordinator has it, from its replica listener. */
+  /** Streams the snapshot from the coordinator's replica listener. */
   readonly fetch: (
-    from: { readonly replicaUrl: string; readonly operationId: string },
+    coordinatorVoter: { readonly replicaUrl: string; readonly operationId: string },
     signal: AbortSignal,
   ) => AsyncIterable<Uint8Array>;
-  /** Where this replica has a snapshot of this name itself, if it has one. */
-  readonly fileOf: (name: string) => string;
-  /** Of a file of this host. Reads it, unless it was read before and is the same still. */
+  /** Returns the path that a local copy of the named snapshot has, if there is one. */
+  readonly getSnapshotPath: (name: string) => string;
+  /** Returns the SHA-256 of a local file. The result is cached until the file changes. */
   readonly inspect: (file: string, signal: AbortSignal) => Promise<{ readonly sha256: string }>;
-  /** Compares what the file holds with the hash that ends it. Throws SNAPSHOT_CORRUPT. */
-  readonly makeMember: (member: MakeMember, signal: AbortSignal) => Promise<void>;
+  /**
+   * Creates the data directory and verifies that etcd starts with a copy of it.
+   * @throws AppError `SNAPSHOT_CORRUPT` if the snapshot does not match its trailing hash.
+   */
+  readonly createMember: (member: CreateMemberOptions, signal: AbortSignal) => Promise<void>;
   readonly clock: Pick<Clock, 'sleep'>;
-  /** Ends this run and begins another, once the answer to whoever asked is on its way. */
+  /** Restarts the replica after a short delay, so that the current response is sent first. */
   readonly restartSoon: () => void;
-  /** Of this run. */
+  /** Aborts when the replica stops or restarts. */
   readonly signal: AbortSignal;
 };
 
-/** A host that is busy for a moment ends no restore. */
-const PREPARE_TRIES = 5;
-const PAUSE_MS = 1_000;
-/** Written at once: what comes over the network comes in pieces of 16 KiB. */
-const WRITTEN_BYTES = 2 * 1024 * 1024;
+/** Preparation is retried, so that a briefly overloaded host does not abort the restore. */
+const PREPARE_ATTEMPTS = 5;
+const RETRY_DELAY_MS = 1_000;
+/** The size of the write buffer. It combines the 16 KiB chunks from the network into larger writes. */
+const WRITE_BUFFER_BYTES = 2 * 1024 * 1024;
 
-/** What may pass by itself; everything else is an answer. */
-export const isRetryableRestoreError = (thrown: unknown): boolean => PASSING.has(toAppError(thrown).code);
-const PASSING: ReadonlySet<string> = new Set([
+/** Returns whether the error is transient, so that a retry may succeed. */
+export const isRetryableRestoreError = (thrown: unknown): boolean => RETRYABLE_CODES.has(toAppError(thrown).code);
+const RETRYABLE_CODES: ReadonlySet<string> = new Set([
   'TIMEOUT',
   'DAEMON_UNREACHABLE',
   'STARTING',
@@ -78,17 +84,21 @@ const PASSING: ReadonlySet<string> = new Set([
 
 export type Participant = ReturnType<typeof createParticipant>;
 
+/** Creates this replica's participant, which executes the prepare, commit and abort steps and reports its progress. */
 export const createParticipant = (deps: ParticipantDeps) => {
   const { journal } = deps;
   let preparing: Promise<void> | null = null;
 
-  /** Takes an operation on, durably, and prepares in the background. The same one once more changes nothing. */
+  /**
+   * Writes the operation to the journal, then prepares it in the background. Repeating the call has no effect.
+   * @throws AppError `RESTORE_REFUSED` if this replica cannot take part.
+   */
   const prepare = async (operation: RestoreOperation): Promise<void> => {
-    const found = journal.current();
-    if (found?.operation.id === operation.id) return;
-    refuseUnfit(deps, operation);
+    const current = journal.current();
+    if (current?.operation.id === operation.id) return;
+    assertCanParticipate(deps, operation);
     await journal.begin(operation);
-    preparing = makeReadyAtLast(deps, operation).catch(async (thrown: unknown) => {
+    preparing = prepareWithRetries(deps, operation).catch(async (thrown: unknown) => {
       const error = toAppError(thrown);
       deps.logger.warn(
         { id: operation.id, code: error.code, reason: error.message },
@@ -98,23 +108,26 @@ export const createParticipant = (deps: ParticipantDeps) => {
     });
   };
 
-  /** Goes forward: from here on this replica does it, whatever happens. Throws CONFLICT when it is not prepared. */
+  /**
+   * Commits the operation and restarts the replica to switch data.
+   * @throws AppError `CONFLICT` if the replica is not prepared.
+   */
   const commit = async (id: string): Promise<void> => {
-    const found = journal.current();
-    if (found?.operation.id === id && isCommitted(found.phase)) return;
-    if (found?.operation.id !== id || found.phase !== 'prepared')
+    const current = journal.current();
+    if (current?.operation.id === id && isCommitted(current.phase)) return;
+    if (current?.operation.id !== id || current.phase !== 'prepared')
       throw new AppError('CONFLICT', {
         message: `replica ${deps.selfName} is not prepared for restore ${id}`,
-        data: { id, phase: found?.phase ?? null },
+        data: { id, phase: current?.phase ?? null },
       });
     await journal.advance(id, 'committed', { text: 'committed: this replica will switch to the restored data' });
     deps.restartSoon();
   };
 
-  /** Goes back to how it was. What is committed here is not given up by a mere order. */
-  const abort = async (id: string, reason: string, endedBy?: RestoreAsker): Promise<void> => {
-    const found = journal.current();
-    if (found?.operation.id !== id || (found.phase !== 'preparing' && found.phase !== 'prepared')) return;
+  /** Aborts the operation and deletes the prepared data. Does nothing if this replica has already committed. */
+  const abort = async (id: string, reason: string, endedBy?: RestoreRequester): Promise<void> => {
+    const current = journal.current();
+    if (current?.operation.id !== id || (current.phase !== 'preparing' && current.phase !== 'prepared')) return;
     await journal.advance(id, 'aborted', {
       text: 'aborted without changing any data',
       reason,
@@ -123,8 +136,10 @@ export const createParticipant = (deps: ParticipantDeps) => {
     await discardPrepared(deps.etcdDir, id);
   };
 
-  /** Takes back what is done here already, because a majority gave it up: the next run puts the old data in place. */
-  const turnBack = async (id: string, reason: string): Promise<void> => {
+  /**
+   * Rolls back a committed operation that a majority has aborted. The next startup switches back to the previous data.
+   */
+  const rollBack = async (id: string, reason: string): Promise<void> => {
     await journal.advance(id, 'returning', {
       text: 'rolling back because the other replicas aborted the restore',
       reason,
@@ -133,45 +148,50 @@ export const createParticipant = (deps: ParticipantDeps) => {
   };
 
   const progress = (id: string): RestoreProgress => {
-    const found = journal.current();
-    const record = found?.operation.id === id ? found : null;
+    const current = journal.current();
+    const record = current?.operation.id === id ? current : null;
     return { name: deps.selfName, id, phase: record?.phase ?? null, reason: record?.reason ?? null };
   };
 
-  return { prepare, commit, abort, turnBack, progress, settled: () => preparing ?? Promise.resolve() };
+  return { prepare, commit, abort, rollBack, progress, waitUntilPrepared: () => preparing ?? Promise.resolve() };
 };
 
-const refuseUnfit = ({ journal, selfName, generation }: ParticipantDeps, operation: RestoreOperation): void => {
-  const found = journal.current();
-  const refuse = (message: string, data: Record<string, unknown> = {}) =>
+const assertCanParticipate = (
+  { journal, selfName, generation }: ParticipantDeps,
+  operation: RestoreOperation,
+): void => {
+  const current = journal.current();
+  const rejection = (message: string, data: Record<string, unknown> = {}) =>
     new AppError('RESTORE_REFUSED', { message: `${selfName}: ${message}`, data });
-  if (found !== null && isUnderWay(found))
-    throw refuse(`restore ${found.operation.id} has not finished on this replica`, { underWay: found.operation.id });
+  if (current !== null && isRestoreInProgress(current))
+    throw rejection(`restore ${current.operation.id} has not finished on this replica`, {
+      underWay: current.operation.id,
+    });
   if (operation.fromGeneration !== generation)
-    throw refuse(
+    throw rejection(
       `this replica is at generation ${generation}, but the restore was planned for generation ${operation.fromGeneration}`,
     );
   if (!operation.voters.some(({ name }) => name === selfName))
-    throw refuse('this replica is not one of the voters that take part in the restore');
+    throw rejection('this replica is not one of the voters that take part in the restore');
 };
 
-const makeReadyAtLast = async (deps: ParticipantDeps, operation: RestoreOperation): Promise<void> => {
-  for (let tries = 1; ; tries += 1) {
+const prepareWithRetries = async (deps: ParticipantDeps, operation: RestoreOperation): Promise<void> => {
+  for (let attempt = 1; ; attempt += 1) {
     try {
-      return await makeReady(deps, operation);
+      return await prepareData(deps, operation);
     } catch (error) {
-      if (tries === PREPARE_TRIES || !isRetryableRestoreError(error) || deps.signal.aborted) throw error;
+      if (attempt === PREPARE_ATTEMPTS || !isRetryableRestoreError(error) || deps.signal.aborted) throw error;
       await deps.journal.note(operation.id, `retrying after an error: ${errorChain(error).join(': ')}`);
-      await deps.clock.sleep(PAUSE_MS, deps.signal);
+      await deps.clock.sleep(RETRY_DELAY_MS, deps.signal);
     }
   }
 };
 
-const makeReady = async (deps: ParticipantDeps, operation: RestoreOperation): Promise<void> => {
+const prepareData = async (deps: ParticipantDeps, operation: RestoreOperation): Promise<void> => {
   const { journal, etcdDir, failpoint } = deps;
   const { id, source } = operation;
   if (operation.kind === 'undo') {
-    if (operation.undoes === null || !(await hasAside(etcdDir, operation.undoes)))
+    if (operation.undoes === null || !(await hasPreviousData(etcdDir, operation.undoes)))
       throw new AppError('RESTORE_REFUSED', {
         message: `the data from before restore ${operation.undoes ?? ''} is no longer on this replica`,
       });
@@ -183,83 +203,92 @@ const makeReady = async (deps: ParticipantDeps, operation: RestoreOperation): Pr
   const self = operation.voters.find(({ name }) => name === deps.selfName);
   const initialCluster = operation.voters.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(',');
   const target = {
-    dataDir: restoredOf(etcdDir, id),
+    dataDir: stagingDirPath(etcdDir, id),
     name: deps.selfName,
     peerUrl: self?.peerUrl ?? '',
     initialCluster,
   };
   const bumpRevision = revisionBump({ reached: operation.reachedRevision ?? null, snapshot: source.revision });
-  const makeFrom = async (file: string): Promise<void> => {
+  const restoreFrom = async (file: string): Promise<void> => {
     failpoint('restore:received');
-    await deps.makeMember({ ...target, file, clusterToken: operation.clusterToken, bumpRevision }, deps.signal);
+    await deps.createMember({ ...target, file, clusterToken: operation.clusterToken, bumpRevision }, deps.signal);
   };
-  await makeFromCopy(deps, { operation, source, makeFrom });
-  // Before it ever comes to the disk.
-  await rm(receivedOf(etcdDir, id), { force: true });
+  await restoreFromCopy(deps, { operation, source, restoreFrom });
+  // Delete the download before the directory is synced, so that it may never have to be written to disk.
+  await rm(downloadPath(etcdDir, id), { force: true });
   await syncDirectory(etcdDir);
   await journal.advance(id, 'prepared', {
     text: 'prepared: restored the backup to a staging directory and verified that etcd starts with it',
   });
 };
 
-type Making = {
+type RestoreFromCopyOptions = {
   readonly operation: RestoreOperation;
   readonly source: RestoreSource;
-  readonly makeFrom: (file: string) => Promise<void>;
+  readonly restoreFrom: (file: string) => Promise<void>;
 };
 
-/** Most replicas have a copy of their own. Whoever has none, or a damaged one, is sent that of the coordinator. */
-const makeFromCopy = async (deps: ParticipantDeps, { operation, source, makeFrom }: Making): Promise<void> => {
-  const own = deps.fileOf(source.name);
+/**
+ * Restores from the local copy of the backup, which most replicas have. If the copy is missing or corrupt, the function
+ * downloads the coordinator's copy.
+ */
+const restoreFromCopy = async (
+  deps: ParticipantDeps,
+  { operation, source, restoreFrom }: RestoreFromCopyOptions,
+): Promise<void> => {
+  const localFile = deps.getSnapshotPath(source.name);
   if (operation.coordinator === deps.selfName) {
-    const { sha256 } = await deps.inspect(own, deps.signal);
-    if (sha256 !== source.sha256) throw changed(source, sha256, own);
-    return makeFrom(own);
+    const { sha256 } = await deps.inspect(localFile, deps.signal);
+    if (sha256 !== source.sha256) throw checksumMismatchError(source, sha256, localFile);
+    return restoreFrom(localFile);
   }
-  // What lies beside it tells which file it is; whether it still holds that shows while it is restored.
-  const isThere = (await stat(own).catch(() => null))?.size === source.sizeBytes;
-  if (isThere && (await readManifest(own))?.sha256 === source.sha256) {
-    const error = await makeFrom(own).then(
+  // The manifest identifies the local copy. The restore itself then verifies the content.
+  const hasLocalCopy = (await stat(localFile).catch(() => null))?.size === source.sizeBytes;
+  if (hasLocalCopy && (await readManifest(localFile))?.sha256 === source.sha256) {
+    const error = await restoreFrom(localFile).then(
       () => null,
       (thrown: unknown) => thrown,
     );
     if (error === null) return;
     if (!isAppError(error, 'SNAPSHOT_CORRUPT')) throw error;
     deps.logger.warn(
-      { file: own, chain: errorChain(error) },
+      { file: localFile, chain: errorChain(error) },
       'the local copy of the backup is corrupt; downloading the backup from the coordinating replica',
     );
     await discardPrepared(deps.etcdDir, operation.id);
   }
-  const file = receivedOf(deps.etcdDir, operation.id);
-  const sha256 = await receive(deps, operation, file);
-  if (sha256 !== source.sha256) throw changed(source, sha256, file);
-  await makeFrom(file);
+  const file = downloadPath(deps.etcdDir, operation.id);
+  const sha256 = await download(deps, operation, file);
+  if (sha256 !== source.sha256) throw checksumMismatchError(source, sha256, file);
+  await restoreFrom(file);
 };
 
-const changed = ({ name }: RestoreSource, sha256: string, file: string): AppError =>
+const checksumMismatchError = ({ name }: RestoreSource, sha256: string, file: string): AppError =>
   new AppError('SNAPSHOT_CORRUPT', {
     message: `backup ${name} differs from the file in the restore plan: its SHA-256 is ${sha256}`,
     data: { file },
   });
 
-async function* summed(body: AsyncIterable<Uint8Array>, hash: Hash): AsyncGenerator<Uint8Array> {
-  for await (const piece of body) {
-    hash.update(piece);
-    yield piece;
+async function* hashChunks(body: AsyncIterable<Uint8Array>, hash: Hash): AsyncGenerator<Uint8Array> {
+  for await (const chunk of body) {
+    hash.update(chunk);
+    yield chunk;
   }
 }
 
-/** Not flushed: whoever is interrupted before it is restored gives the operation up. */
-const receive = async (
+/**
+ * Downloads the snapshot from the coordinator and returns its SHA-256. The file is not synced to disk, because a crash
+ * during preparation aborts the operation anyway.
+ */
+const download = async (
   deps: ParticipantDeps,
   { id, coordinator, voters }: RestoreOperation,
   file: string,
 ): Promise<string> => {
-  const from = voters.find(({ name }) => name === coordinator);
-  const body = deps.fetch({ replicaUrl: from?.replicaUrl ?? '', operationId: id }, deps.signal);
+  const coordinatorVoter = voters.find(({ name }) => name === coordinator);
+  const body = deps.fetch({ replicaUrl: coordinatorVoter?.replicaUrl ?? '', operationId: id }, deps.signal);
   const hash = createHash('sha256');
-  await pipeline(summed(body, hash), createWriteStream(file, { mode: 0o600, highWaterMark: WRITTEN_BYTES }), {
+  await pipeline(hashChunks(body, hash), createWriteStream(file, { mode: 0o600, highWaterMark: WRITE_BUFFER_BYTES }), {
     signal: deps.signal,
   });
   return hash.digest('hex');

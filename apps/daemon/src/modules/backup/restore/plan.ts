@@ -1,9 +1,12 @@
-/** What a restore would do, and whether every replica can: a line for each check. Changes nothing. */
+/**
+ * Plans a cluster restore without changing anything. The plan shows what the restore would change, and the results of
+ * the checks on the backup, the cluster and each replica.
+ */
 
 import { basename, dirname, join } from 'node:path';
 import type { RestoreCheck, RestorePlan } from '@quorate/core/api/restore';
 import { type Manifest, ManifestSchema } from '@quorate/core/backup/manifest';
-import { manifestNameOf, snapshotTimeOf } from '@quorate/core/backup/snapshot-name';
+import { manifestFileName, parseSnapshotTime } from '@quorate/core/backup/snapshot-name';
 import { isVerified, type Verification } from '@quorate/core/backup/verification';
 import type { Member } from '@quorate/core/cluster/member';
 import { toAppError } from '@quorate/core/errors/app-error';
@@ -11,73 +14,91 @@ import { planChanges } from '@quorate/core/restore/changes';
 import type { RestoreSource, RestoreVoter } from '@quorate/core/restore/operation';
 import type { RestoreReadiness } from '@quorate/core/restore/wire';
 import { formatTime } from '@quorate/core/text/format';
-import { isTooNew } from '@quorate/etcd/snapshot-version';
+import { isStorageVersionTooNew } from '@quorate/etcd/snapshot-version';
 import type { StoredSnapshot } from '@quorate/etcd/stored-snapshot';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
-import { judgeReplica } from './judge-replica';
+import { checkReplicaReadiness } from './replica-readiness';
 import type { RestoreStore } from './store';
 
 export type PlanDeps = {
   readonly members: () => readonly Member[];
+  /** Returns the number of replicas that are currently joining. */
   readonly joins: () => number;
   readonly hasQuorum: () => boolean;
   readonly selfName: string;
-  readonly fileOf: (name: string) => string;
-  /** Reads the file: its size, its SHA-256, and what is wrong with it. Throws NOT_FOUND. */
+  readonly getSnapshotPath: (name: string) => string;
+  /**
+   * Reads the snapshot file and returns its size, SHA-256, encoding and any problem.
+   * @throws AppError `NOT_FOUND` if the file does not exist.
+   */
   readonly inspect: (
     file: string,
     signal: AbortSignal,
   ) => Promise<Pick<StoredSnapshot, 'sizeBytes' | 'sha256' | 'problem' | 'encoding'>>;
-  /** The minor version of etcd whose data it holds; null: 3.5, or it does not show before it is restored. */
-  readonly formOf: (file: string) => Promise<string | null>;
-  /** Of the copy on this replica; null: not yet. */
-  readonly verificationOf: (name: string, signal: AbortSignal) => Promise<Verification | null>;
-  readonly own: () => Promise<RestoreReadiness>;
-  readonly readinessOf: (replicaUrl: string, signal: AbortSignal) => Promise<RestoreReadiness>;
-  readonly store: Pick<RestoreStore, 'kindsSince' | 'revision'>;
+  /**
+   * Returns the etcd minor version of the snapshot's data. Null means 3.5, or that the version is unknown until the
+   * snapshot is restored.
+   */
+  readonly readStorageVersion: (file: string) => Promise<string | null>;
+  /** Returns the verification result of this replica's copy, or null if the copy has not been verified. */
+  readonly getVerification: (name: string, signal: AbortSignal) => Promise<Verification | null>;
+  readonly getLocalReadiness: () => Promise<RestoreReadiness>;
+  readonly fetchReadiness: (replicaUrl: string, signal: AbortSignal) => Promise<RestoreReadiness>;
+  readonly store: Pick<RestoreStore, 'countChangesSince' | 'revision'>;
 };
 
-export type Planned = {
+/** The plan for the user, with the details that are needed to start the restore. */
+export type PlannedClusterRestore = {
   readonly plan: RestorePlan;
   readonly source: RestoreSource;
   readonly voters: readonly RestoreVoter[];
   readonly generation: number;
 };
 
-/** Throws NOT_FOUND when there is no such snapshot on this replica. */
-export const planRestore = async (deps: PlanDeps, name: string, signal: AbortSignal): Promise<Planned> => {
-  const file = deps.fileOf(name);
-  const [found, manifest, verification, own, form] = await Promise.all([
+/**
+ * Builds the plan for restoring the named backup from this replica's copy.
+ *
+ * @throws AppError `NOT_FOUND` if this replica has no copy.
+ */
+export const planRestore = async (
+  deps: PlanDeps,
+  name: string,
+  signal: AbortSignal,
+): Promise<PlannedClusterRestore> => {
+  const file = deps.getSnapshotPath(name);
+  const [inspection, manifest, verification, local, storageVersion] = await Promise.all([
     deps.inspect(file, signal),
     readManifest(file),
-    deps.verificationOf(name, signal).catch(() => null),
-    deps.own(),
-    deps.formOf(file),
+    deps.getVerification(name, signal).catch(() => null),
+    deps.getLocalReadiness(),
+    deps.readStorageVersion(file),
   ]);
-  const voters = votersOf(deps.members());
+  const voters = listVoters(deps.members());
   const revision = verification?.found?.revision ?? manifest?.revision ?? null;
   const keys = verification?.found?.keys ?? manifest?.keys ?? null;
-  const [live, ...ofMembers] = await Promise.all([
-    deps.store.kindsSince(BigInt(revision ?? 0), signal),
-    ...deps.members().map((member) => checkMember(deps, { member, own, sizeBytes: workBytesOf(found) }, signal)),
+  const [live, ...memberChecks] = await Promise.all([
+    deps.store.countChangesSince(BigInt(revision ?? 0), signal),
+    ...deps
+      .members()
+      .map((member) => checkMember(deps, { member, local, sizeBytes: estimateWorkBytes(inspection) }, signal)),
   ]);
   const checks = [
-    ...checkFile({ found, manifest, verification }),
-    ...checkForm(form, own),
-    checkCa(own, { manifest, verification }),
+    ...checkFile({ inspection, manifest, verification }),
+    ...checkStorageVersion(storageVersion, local),
+    checkCa(local, { manifest, verification }),
     ...checkCluster(deps),
-    ...ofMembers.flat(),
+    ...memberChecks.flat(),
   ];
-  const isComparable = revision !== null && manifest?.cluster?.generation === own.generation;
+  const isComparable = revision !== null && manifest?.cluster?.generation === local.generation;
   const changes = keys === null ? [] : planChanges(keys, live, { isComparable });
   return {
-    source: { name, sha256: found.sha256, sizeBytes: found.sizeBytes, revision, keys },
+    source: { name, sha256: inspection.sha256, sizeBytes: inspection.sizeBytes, revision, keys },
     voters,
-    generation: own.generation,
+    generation: local.generation,
     plan: {
       name,
-      takenAt: new Date(snapshotTimeOf(name) ?? 0).toISOString(),
-      sizeBytes: found.sizeBytes,
+      takenAt: new Date(parseSnapshotTime(name) ?? 0).toISOString(),
+      sizeBytes: inspection.sizeBytes,
       revision,
       replicas: voters.map((voter) => voter.name),
       checks,
@@ -88,8 +109,11 @@ export const planRestore = async (deps: PlanDeps, name: string, signal: AbortSig
   };
 };
 
-/** What every replica has of it while it prepares, twice over: what it was sent, decoded if need be, and what is restored from it. */
-const workBytesOf = ({ sizeBytes, encoding }: Pick<StoredSnapshot, 'sizeBytes' | 'encoding'>): number =>
+/**
+ * Returns the size that the free space check multiplies. For an encoded backup, this is the decoded size plus half of
+ * the file size, because a replica also stores the encoded file while it prepares.
+ */
+const estimateWorkBytes = ({ sizeBytes, encoding }: Pick<StoredSnapshot, 'sizeBytes' | 'encoding'>): number =>
   encoding === null ? sizeBytes : encoding.plainSizeBytes + Math.ceil(sizeBytes / 2);
 
 const CONSEQUENCES = [
@@ -99,9 +123,9 @@ const CONSEQUENCES = [
   'Writes are unavailable for a few seconds while the replicas switch to the restored data.',
 ];
 
-/** The manifest beside a snapshot; null: none that can be read. */
+/** Reads the manifest next to a snapshot file. Returns null if the manifest is missing or invalid. */
 export const readManifest = async (file: string): Promise<Manifest | null> => {
-  const text = await readFileIfExists(join(dirname(file), manifestNameOf(basename(file))));
+  const text = await readFileIfExists(join(dirname(file), manifestFileName(basename(file))));
   try {
     return text === null ? null : ManifestSchema.parse(JSON.parse(text));
   } catch {
@@ -109,15 +133,15 @@ export const readManifest = async (file: string): Promise<Manifest | null> => {
   }
 };
 
-/** Those who have to take part. */
-export const votersOf = (members: readonly Member[]): RestoreVoter[] =>
+/** Returns the voters, all of which must take part in a restore. */
+export const listVoters = (members: readonly Member[]): RestoreVoter[] =>
   members
     .filter(({ role }) => role === 'voter')
     .map(({ name, peerUrls, replicaUrl }) => ({ name, peerUrl: peerUrls[0] ?? '', replicaUrl: replicaUrl ?? '' }));
 
 type Verdict = Omit<RestoreCheck, 'check' | 'replica'>;
-const line = (check: string, verdict: Verdict): RestoreCheck => ({ check, replica: null, ...verdict });
-const wrong = (replica: string, detail: string, fix: string): RestoreCheck => ({
+const clusterCheck = (check: string, verdict: Verdict): RestoreCheck => ({ check, replica: null, ...verdict });
+const failedReplicaCheck = (replica: string, detail: string, fix: string): RestoreCheck => ({
   check: 'replica',
   replica,
   ...failed(detail, fix),
@@ -128,57 +152,74 @@ const failed = (detail: string, fix: string): Verdict => ({ outcome: 'failed', d
 type Evidence = { readonly manifest: Manifest | null; readonly verification: Verification | null };
 
 const checkFile = ({
-  found,
+  inspection,
   manifest,
   verification,
-}: Evidence & { readonly found: { readonly problem: string | null; readonly sha256: string } }): RestoreCheck[] => {
-  if (found.problem !== null) return [line('file', failed(found.problem, ANOTHER))];
-  if (manifest !== null && manifest.sha256 !== found.sha256)
+}: Evidence & {
+  readonly inspection: { readonly problem: string | null; readonly sha256: string };
+}): RestoreCheck[] => {
+  if (inspection.problem !== null) return [clusterCheck('file', failed(inspection.problem, USE_ANOTHER_BACKUP_FIX))];
+  if (manifest !== null && manifest.sha256 !== inspection.sha256)
     return [
-      line('file', failed("the snapshot is intact, but its SHA-256 does not match the backup's manifest", ANOTHER)),
+      clusterCheck(
+        'file',
+        failed("the snapshot is intact, but its SHA-256 does not match the backup's manifest", USE_ANOTHER_BACKUP_FIX),
+      ),
     ];
-  const whole = line('file', passed("the snapshot's embedded SHA-256 checksum is valid"));
-  const notYet =
+  const checksumCheck = clusterCheck('file', passed("the snapshot's embedded SHA-256 checksum is valid"));
+  const notVerifiedDetail =
     'the backup has not been verified yet; every replica will run a test restore before any data is changed';
   if (verification === null)
     return [
-      whole,
-      line('verified', {
+      checksumCheck,
+      clusterCheck('verified', {
         outcome: 'warning',
-        detail: notYet,
+        detail: notVerifiedDetail,
         fix: 'To find out how long the restore will take, verify the backup before you start.',
       }),
     ];
   if (isVerified(verification))
     return [
-      whole,
-      line('verified', passed(`the backup was verified by ${verification.by} on ${formatTime(verification.atMs)}`)),
+      checksumCheck,
+      clusterCheck(
+        'verified',
+        passed(`the backup was verified by ${verification.by} on ${formatTime(verification.atMs)}`),
+      ),
     ];
-  const broken = verification.checks.find(({ outcome }) => outcome === 'failed');
-  return [whole, line('verified', failed(broken?.detail ?? 'the test restore of the backup failed', ANOTHER))];
+  const failedCheck = verification.checks.find(({ outcome }) => outcome === 'failed');
+  return [
+    checksumCheck,
+    clusterCheck(
+      'verified',
+      failed(failedCheck?.detail ?? 'the test restore of the backup failed', USE_ANOTHER_BACKUP_FIX),
+    ),
+  ];
 };
 
-const ANOTHER =
+const USE_ANOTHER_BACKUP_FIX =
   'Use another copy of this backup, or a different backup. "quorate backup list" shows which backups are verified.';
 
-const checkForm = (form: string | null, { versions }: RestoreReadiness): RestoreCheck[] =>
-  isTooNew(form, versions.etcd)
+const checkStorageVersion = (storageVersion: string | null, { versions }: RestoreReadiness): RestoreCheck[] =>
+  isStorageVersionTooNew(storageVersion, versions.etcd)
     ? [
-        line(
+        clusterCheck(
           'etcd',
           failed(
-            `the backup contains etcd ${form} data, which etcd ${versions.etcd} cannot read`,
-            `Install etcd ${form} on every replica first, or use an older backup.`,
+            `the backup contains etcd ${storageVersion} data, which etcd ${versions.etcd} cannot read`,
+            `Install etcd ${storageVersion} on every replica first, or use an older backup.`,
           ),
         ),
       ]
     : [];
 
-/** Replicas refuse to serve data whose CA is not the one on disk: so that is asked first. */
-const checkCa = (own: RestoreReadiness, { manifest, verification }: Evidence): RestoreCheck => {
+/**
+ * Checks that the backup contains this cluster's CA. Replicas refuse to serve data whose CA differs from the CA on
+ * disk, so this is checked in advance.
+ */
+const checkCa = (local: RestoreReadiness, { manifest, verification }: Evidence): RestoreCheck => {
   const fingerprint = verification?.found?.caFingerprint ?? manifest?.cluster?.caFingerprint ?? null;
   if (fingerprint === null && verification !== null && isVerified(verification))
-    return line(
+    return clusterCheck(
       'ca',
       failed(
         'the snapshot contains no cluster CA, so it is not from a Quorate cluster',
@@ -186,17 +227,17 @@ const checkCa = (own: RestoreReadiness, { manifest, verification }: Evidence): R
       ),
     );
   if (fingerprint === null)
-    return line(
+    return clusterCheck(
       'ca',
       failed('the CA of the backup is unknown', 'Verify the backup first with "quorate backup verify".'),
     );
-  if (fingerprint === own.caFingerprint) return line('ca', passed("the backup contains this cluster's CA"));
-  if (own.formerCas.includes(fingerprint))
-    return line(
+  if (fingerprint === local.caFingerprint) return clusterCheck('ca', passed("the backup contains this cluster's CA"));
+  if (local.formerCas.includes(fingerprint))
+    return clusterCheck(
       'ca',
       passed('the backup contains a previous CA of this cluster, which will be replaced by the current CA'),
     );
-  return line(
+  return clusterCheck(
     'ca',
     failed(
       `the backup belongs to another cluster: it contains a different CA (${fingerprint})`,
@@ -207,8 +248,8 @@ const checkCa = (own: RestoreReadiness, { manifest, verification }: Evidence): R
 
 const checkCluster = (deps: PlanDeps): RestoreCheck[] => [
   deps.hasQuorum()
-    ? line('quorum', passed('the cluster has quorum'))
-    : line(
+    ? clusterCheck('quorum', passed('the cluster has quorum'))
+    : clusterCheck(
         'quorum',
         failed(
           'the cluster has no quorum, so the current data cannot be backed up safely',
@@ -216,8 +257,8 @@ const checkCluster = (deps: PlanDeps): RestoreCheck[] => [
         ),
       ),
   deps.joins() === 0
-    ? line('joins', passed('no replica is joining'))
-    : line(
+    ? clusterCheck('joins', passed('no replica is joining'))
+    : clusterCheck(
         'joins',
         failed(
           'a replica is still joining the cluster',
@@ -226,36 +267,46 @@ const checkCluster = (deps: PlanDeps): RestoreCheck[] => [
       ),
 ];
 
-type One = { readonly member: Member; readonly own: RestoreReadiness; readonly sizeBytes: number };
+type MemberCheckInput = { readonly member: Member; readonly local: RestoreReadiness; readonly sizeBytes: number };
 
 const checkMember = async (
   deps: PlanDeps,
-  { member, own, sizeBytes }: One,
+  { member, local, sizeBytes }: MemberCheckInput,
   signal: AbortSignal,
 ): Promise<RestoreCheck[]> => {
   const { name, role, replicaUrl } = member;
-  // It takes no part: it finds the cluster in a later generation, and asks to be let in again.
+  // A standby does not take part. After the restore, it detects the newer generation and requests to rejoin.
   if (role === 'standby')
     return name === deps.selfName
-      ? [wrong(name, 'a standby replica cannot coordinate a restore', 'Send the restore request to a voter.')]
+      ? [
+          failedReplicaCheck(
+            name,
+            'a standby replica cannot coordinate a restore',
+            'Send the restore request to a voter.',
+          ),
+        ]
       : [];
   if (role !== 'voter')
     return [
-      wrong(
+      failedReplicaCheck(
         name,
         'the replica is still a learner',
         'Wait until the learner is promoted to a voter, or remove the learner.',
       ),
     ];
-  if (name === deps.selfName) return judgeReplica(own, { own, sizeBytes });
+  if (name === deps.selfName) return checkReplicaReadiness(local, { coordinator: local, sizeBytes });
   if (replicaUrl === null)
     return [
-      wrong(name, "the replica's address is unknown", `Start ${name}. Every voter must take part in the restore.`),
+      failedReplicaCheck(
+        name,
+        "the replica's address is unknown",
+        `Start ${name}. Every voter must take part in the restore.`,
+      ),
     ];
-  return deps.readinessOf(replicaUrl, signal).then(
-    (readiness) => judgeReplica(readiness, { own, sizeBytes }),
+  return deps.fetchReadiness(replicaUrl, signal).then(
+    (readiness) => checkReplicaReadiness(readiness, { coordinator: local, sizeBytes }),
     (error: unknown) => [
-      wrong(
+      failedReplicaCheck(
         name,
         `the replica is not responding: ${toAppError(error).message}`,
         `Start ${name}, or remove it from the cluster. Every voter must take part in the restore.`,

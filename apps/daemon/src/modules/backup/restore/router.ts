@@ -1,6 +1,7 @@
 /**
- * The procedures of restoring the whole cluster. Answers to idempotency keys lie in the data that a restore replaces, so the room keeps count of clicks by
- * itself, and tells in the audit log how each one ended (`modules/backup/restore`).
+ * The API procedures for restoring the whole cluster. They bypass the usual idempotency and audit records, because
+ * those are stored in the data that a restore replaces. The restore service deduplicates requests itself and writes the
+ * outcome to the audit log.
  */
 import { createHash, randomBytes } from 'node:crypto';
 import {
@@ -12,36 +13,44 @@ import {
   RestoreStatusOutputSchema,
   UndoRestoreInputSchema,
 } from '@quorate/core/api/restore';
-import type { RestoreAsker } from '@quorate/core/restore/operation';
+import type { RestoreRequester } from '@quorate/core/restore/operation';
 import type { Actor } from '../../../platform/rpc/actor';
 import { t } from '../../../platform/rpc/init';
-import { adminProcedure, identityOf, viewerProcedure } from '../../../platform/rpc/procedures';
-import type { Click, RestoreRoom } from './restore-room';
+import { getCallerIdentity } from '../../../platform/rpc/mutation-middleware';
+import { adminProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
+import type { RestoreRequest } from './restore-context';
+import type { RestoreService } from './restore-service';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
-    readonly restore: Pick<RestoreRoom, 'abort' | 'apply' | 'plan' | 'status' | 'undo'>;
+    readonly restore: Pick<RestoreService, 'abort' | 'apply' | 'plan' | 'status' | 'undo'>;
   }
 }
 
-type Asking = { readonly actor: Actor; readonly from: string; readonly requestId: string };
+type CallerContext = { readonly actor: Actor; readonly from: string; readonly requestId: string };
 
-const askerOf = ({ actor: { kind, name, id, role }, from, requestId }: Asking): RestoreAsker => ({
+const toRequester = ({ actor: { kind, name, id, role }, from, requestId }: CallerContext): RestoreRequester => ({
   actor: { kind, name, id, role },
   from,
   requestId,
 });
 
-/** The same request with the same key is the same operation, on whichever replica it arrives. */
-const clickOf = (ctx: Asking & { readonly idempotencyKey: string | null }, asked: object): Click => {
+/**
+ * Derives the operation's ID from the caller, the idempotency key and the input, so that a retry has the same ID on
+ * every replica. Without a key, the ID is random.
+ */
+const toRestoreRequest = (
+  ctx: CallerContext & { readonly idempotencyKey: string | null },
+  input: object,
+): RestoreRequest => {
   const { idempotencyKey: key } = ctx;
   const id =
     key === null
       ? randomBytes(8).toString('hex')
       : createHash('sha256')
-          .update(JSON.stringify([identityOf(ctx), key, asked]))
+          .update(JSON.stringify([getCallerIdentity(ctx), key, input]))
           .digest('hex');
-  return { id: id.slice(0, 16), by: askerOf(ctx) };
+  return { id: id.slice(0, 16), by: toRequester(ctx) };
 };
 
 const plan = viewerProcedure
@@ -72,7 +81,9 @@ const start = adminProcedure
   })
   .input(ApplyRestoreInputSchema.strict())
   .output(RestoreStartedOutputSchema)
-  .mutation(({ ctx, input, signal }) => ctx.services.restore.apply(input, clickOf(ctx, input), signal ?? ctx.closing));
+  .mutation(({ ctx, input, signal }) =>
+    ctx.services.restore.apply(input, toRestoreRequest(ctx, input), signal ?? ctx.closing),
+  );
 
 const undo = adminProcedure
   .meta({
@@ -88,7 +99,7 @@ const undo = adminProcedure
   })
   .input(UndoRestoreInputSchema.strict())
   .output(RestoreStartedOutputSchema)
-  .mutation(({ ctx, input }) => ctx.services.restore.undo(input, clickOf(ctx, input)));
+  .mutation(({ ctx, input }) => ctx.services.restore.undo(input, toRestoreRequest(ctx, input)));
 
 const abort = adminProcedure
   .meta({
@@ -105,7 +116,7 @@ const abort = adminProcedure
   .input(AbortRestoreInputSchema.strict())
   .output(RestoreStatusOutputSchema)
   .mutation(async ({ ctx, input, signal }) => {
-    await ctx.services.restore.abort(input.id, askerOf(ctx), signal ?? ctx.closing);
+    await ctx.services.restore.abort(input.id, toRequester(ctx), signal ?? ctx.closing);
     return ctx.services.restore.status(signal ?? ctx.closing);
   });
 

@@ -1,4 +1,7 @@
-/** Opens the room of restores of the whole cluster; and what a start does about one before etcd runs, and once it serves what was restored. */
+/**
+ * Connects the cluster restore service to the replica. The file also provides the restore steps that run at startup
+ * (before etcd starts and after it serves the restored data) and at shutdown.
+ */
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { RestorePlanSchema, RestoreStartedOutputSchema } from '@quorate/core/api/restore';
@@ -6,48 +9,57 @@ import { isUp } from '@quorate/core/cluster/member';
 import { errorChain } from '@quorate/core/errors/app-error';
 import { RestoreProgressSchema, type RestoreReadiness, RestoreReadinessSchema } from '@quorate/core/restore/wire';
 import { QUORATE_VERSION } from '@quorate/core/version';
-import { createFooterSum } from '@quorate/etcd/footer-sum';
-import { tryData } from '@quorate/etcd/private-etcd';
+import { verifyEtcdStarts } from '@quorate/etcd/private-etcd';
 import type { StreamSnapshot } from '@quorate/etcd/snapshot-api';
-import { formOfSnapshot, makeServable } from '@quorate/etcd/snapshot-version';
-import { inspectStored, restoreStored } from '@quorate/etcd/stored-snapshot';
+import { createSnapshotHasher } from '@quorate/etcd/snapshot-hasher';
+import { readStorageVersion, restoreAndCheckVersion } from '@quorate/etcd/snapshot-version';
+import { inspectStoredSnapshot, restoreStoredSnapshot } from '@quorate/etcd/stored-snapshot';
 import { freeBytes } from '@quorate/host/disk';
 import { findEtcdutl } from '@quorate/host/executable';
 import { systemClock } from '@quorate/kit/clock';
-import { onceForEach } from '@quorate/kit/file-mark';
+import { memoizeByFile } from '@quorate/kit/file-stamp';
 import { runLoop } from '@quorate/kit/loop';
 import { readFormerCas } from '@quorate/pki/ca-trust';
-import type { Here } from '../../../platform/context';
-import type { Upgrades } from '../../cluster/upgrade/service';
+import type { ServiceContext } from '../../../platform/context';
+import type { UpgradeService } from '../../cluster/upgrade/service';
 import type { WithBackupStores } from '../stores';
-import { type BootDeps, settleAtBoot } from './boot';
-import { finishRestore, settleRestored } from './finish';
+import { type BootDeps, resumeRestoreAtBoot } from './boot';
+import { finalizeRestoredData, finishRestore } from './finish';
 import { type Journal, openJournal } from './journal';
-import { createRegister } from './register';
-import { createRestoreRoom, type RestoreRoom, type RoomDeps } from './restore-room';
-import { isOpen } from './store';
+import { createOutcomeRegister } from './outcome-register';
+import type { RestoreServiceDeps } from './restore-context';
+import { createRestoreService, type RestoreService } from './restore-service';
+import { isPendingOutcome } from './store';
 
-const FOLLOW_EVERY_MS = 1_000;
-const ASK_MS = 2_000;
-/** It reads the whole snapshot. */
-const PLAN_MS = 5 * 60_000;
-const WRITE_DOWN_MS = 2_000;
-const LEADER_FIRST_MS = 5_000;
-const TOLD_EVERY_MS = 50;
-/** Between the answer to the order and the restart that follows from it. */
-const RESTART_AFTER_MS = 30;
+const FOLLOW_INTERVAL_MS = 1_000;
+const PEER_TIMEOUT_MS = 2_000;
+/** The timeout for planning on another replica, which reads the entire snapshot. */
+const PLAN_TIMEOUT_MS = 5 * 60_000;
+const FLUSH_TIMEOUT_MS = 2_000;
+const LEADER_WAIT_MS = 5_000;
+const OUTCOME_POLL_INTERVAL_MS = 50;
+/** The delay that lets the response to an order be sent before the replica restarts. */
+const RESTART_DELAY_MS = 30;
 
-type Booting = Pick<Here, 'config' | 'failpoint' | 'paths'> & Pick<BootDeps, 'report' | 'setGeneration'>;
+type BootContext = Pick<ServiceContext, 'config' | 'failpoint' | 'paths'> & Pick<BootDeps, 'report' | 'setGeneration'>;
 
-/** Opens the journal of this replica and does what an interrupted or decided restore asks for. Before anything looks at etcd's data. */
-export const beginWithRestore = async ({ paths, config, failpoint, ...given }: Booting): Promise<Journal> => {
+/**
+ * Opens this replica's restore journal and resumes an interrupted or committed restore. Must run before anything reads
+ * etcd's data.
+ */
+export const openJournalAndResumeRestore = async ({
+  paths,
+  config,
+  failpoint,
+  ...options
+}: BootContext): Promise<Journal> => {
   const journal = await openJournal({ dataDir: paths.dataDir, clock: systemClock, failpoint });
-  await settleAtBoot({ ...given, journal, etcdDir: paths.etcdDataDir, selfName: config.etcd.name, failpoint });
+  await resumeRestoreAtBoot({ ...options, journal, etcdDir: paths.etcdDataDir, selfName: config.etcd.name, failpoint });
   return journal;
 };
 
-type RestoreHere = Pick<
-  Here,
+type RestoreModuleContext = Pick<
+  ServiceContext,
   | 'ca'
   | 'client'
   | 'clock'
@@ -66,54 +78,58 @@ type RestoreHere = Pick<
   | 'snapshots'
 > &
   WithBackupStores & {
-    /** What this replica knows of the newest restore. */
+    /** This replica's state of the latest restore. */
     readonly journal: Journal;
     readonly isReplacingCa: () => boolean;
   };
 
-type Given = Pick<RoomDeps, 'etcdTrouble' | 'takeSafety'> & {
-  /** An upgrade restarts replicas. */
-  readonly isUpgrading: Upgrades['isMoving'];
-  /** The etcd that this host starts. */
+type RestoreOptions = Pick<RestoreServiceDeps, 'getEtcdFailure' | 'createSafetyBackup'> & {
+  /** Returns whether an upgrade is in progress. An upgrade blocks a restore, because it restarts replicas. */
+  readonly isUpgrading: UpgradeService['mayRestartReplicas'];
+  /** The path of this host's etcd binary. */
   readonly binary: string;
   readonly etcdVersion: string;
   readonly recovered: () => Promise<RestoreReadiness['recovered']>;
-  /** Where the snapshots of this replica lie now. */
+  /** Returns this replica's current backup directory. */
   readonly snapshotDir: () => string;
 };
 
-/** Its loop asks what became of an operation; it ends with this run. */
-export const openRestoreRoom = (here: RestoreHere, given: Given): RestoreRoom => {
-  const { client, config, journal, observer, paths, searchPath, snapshots, stores } = here;
-  const logger = here.logger.child({ component: 'restore' });
-  const call = { timeoutMs: ASK_MS };
+/**
+ * Creates the restore service and starts the loop that polls for the outcome of an unfinished restore. The loop ends
+ * when the replica stops.
+ */
+export const startRestoreService = (context: RestoreModuleContext, options: RestoreOptions): RestoreService => {
+  const { client, config, journal, observer, paths, searchPath, snapshots, stores } = context;
+  const logger = context.logger.child({ component: 'restore' });
   const { backups, restores: store } = stores;
-  const room = createRestoreRoom({
+  const service = createRestoreService({
     journal,
     etcdDir: paths.etcdDataDir,
     selfName: config.etcd.name,
-    generation: here.generation,
+    generation: context.generation,
     clusterToken: config.etcd.cluster_token,
-    failpoint: here.failpoint,
+    failpoint: context.failpoint,
     logger,
-    clock: here.clock,
-    signal: here.signal,
-    restartSoon: () => here.restart('restored', RESTART_AFTER_MS),
-    fileOf: (name) => join(given.snapshotDir(), name),
-    // It is looked at for the plan, for the restore, and before it is restored: hundreds of megabytes, which stay what they are.
-    inspect: onceForEach((file, signal: AbortSignal) => inspectStored(file, snapshots.keys, signal)),
-    formOf: formOfSnapshot,
-    verificationOf: async (name, signal) =>
+    clock: context.clock,
+    signal: context.signal,
+    restartSoon: () => context.restart('restored', RESTART_DELAY_MS),
+    getSnapshotPath: (name) => join(options.snapshotDir(), name),
+    // Cache the result. The file can have hundreds of megabytes, and it is inspected for the plan, for the request and
+    // during preparation.
+    inspect: memoizeByFile((file, signal: AbortSignal) => inspectStoredSnapshot(file, snapshots.keys, signal)),
+    readStorageVersion,
+    getVerification: async (name, signal) =>
       (await backups.find(config.etcd.name, name, signal))?.record?.verification ?? null,
     fetch: ({ replicaUrl, operationId }, signal) =>
       client().stream({ url: replicaUrl, path: `/v1/replica/restore/${operationId}/file`, signal }),
-    makeMember: async (member, signal) => {
-      const etcdutl = { binary: await findEtcdutl(given.binary, searchPath), path: searchPath };
-      const make = () => restoreStored({ ...snapshots, etcdutl }, member, signal);
-      // Before anybody says that it is ready: afterwards all would stand still with data that none of them can serve.
-      await makeServable({ ...member, binary: given.binary }, make);
-      await tryData(
-        { binary: given.binary, path: searchPath, dataDir: member.dataDir, name: member.name, logger },
+    createMember: async (member, signal) => {
+      const etcdutl = { binary: await findEtcdutl(options.binary, searchPath), path: searchPath };
+      const restore = () => restoreStoredSnapshot({ ...snapshots, etcdutl }, member, signal);
+      // Verify the data before this replica reports that it is prepared. After the commit, unusable data would stop all
+      // replicas.
+      await restoreAndCheckVersion({ ...member, binary: options.binary }, restore);
+      await verifyEtcdStarts(
+        { binary: options.binary, path: searchPath, dataDir: member.dataDir, name: member.name, logger },
         signal,
       );
     },
@@ -121,180 +137,206 @@ export const openRestoreRoom = (here: RestoreHere, given: Given): RestoreRoom =>
     joins: () => observer.feed.get().joins.length,
     hasQuorum: () => observer.feed.get().quorum.hasQuorum,
     store,
-    register: registerOf(here),
-    host: () => describeHost(here, given),
-    readinessOf: (url, signal) =>
-      client().call({
-        url,
-        method: 'GET',
-        path: '/v1/replica/restore',
-        schema: RestoreReadinessSchema,
-        signal,
-        ...call,
-      }),
-    ask: (url, id, signal) =>
-      client().call({
-        url,
-        method: 'GET',
-        path: `/v1/replica/restore/${id}`,
-        schema: RestoreProgressSchema,
-        signal,
-        ...call,
-      }),
-    order: (url, order, signal) =>
-      client().call({
-        url,
-        method: 'POST',
-        path: '/v1/replica/restore',
-        body: order,
-        schema: RestoreProgressSchema,
-        signal,
-        ...call,
-      }),
-    takeSafety: given.takeSafety,
-    etcdTrouble: given.etcdTrouble,
-    elsewhere: async (name, signal) => {
-      if (await isThere(join(given.snapshotDir(), name))) return null;
-      const having = (await backups.list(signal)).filter((found) => found.name === name).map(({ replica }) => replica);
+    register: createRegisterForReplica(context),
+    host: () => describeHost(context, options),
+    ...createPeerCalls(client),
+    createSafetyBackup: options.createSafetyBackup,
+    getEtcdFailure: options.getEtcdFailure,
+    findReplicaWithBackup: async (name, signal) => {
+      if (await exists(join(options.snapshotDir(), name))) return null;
+      const replicasWithCopy = (await backups.list(signal))
+        .filter((copy) => copy.name === name)
+        .map(({ replica }) => replica);
       const { members } = observer.feed.get();
       return (
         members.find(
-          (member) => !member.isSelf && member.role === 'voter' && isUp(member) && having.includes(member.name),
+          (member) =>
+            !member.isSelf && member.role === 'voter' && isUp(member) && replicasWithCopy.includes(member.name),
         )?.replicaUrl ?? null
       );
     },
-    planAt: (url, name, signal) =>
-      client().call({
-        url,
-        method: 'GET',
-        path: `/v1/replica/restore/plan?name=${encodeURIComponent(name)}`,
-        schema: RestorePlanSchema,
-        signal,
-        timeoutMs: PLAN_MS,
-      }),
-    askAt: (url, body, signal) =>
-      client().call({
-        url,
-        method: 'POST',
-        path: '/v1/replica/restore/asked',
-        body,
-        schema: RestoreStartedOutputSchema,
-        signal,
-        timeoutMs: PLAN_MS,
-      }),
   });
-  runLoop({ name: 'restore', everyMs: FOLLOW_EVERY_MS, signal: here.signal, logger, run: room.follow });
-  return room;
+  runLoop({ name: 'restore', everyMs: FOLLOW_INTERVAL_MS, signal: context.signal, logger, run: service.follow });
+  return service;
 };
 
-const isThere = (file: string): Promise<boolean> =>
+type PeerCalls = Pick<
+  RestoreServiceDeps,
+  'fetchReadiness' | 'fetchProgress' | 'order' | 'fetchPlan' | 'forwardRequest'
+>;
+
+/** Creates the functions that call the restore endpoints of other replicas. */
+const createPeerCalls = (client: ServiceContext['client']): PeerCalls => ({
+  fetchReadiness: (url, signal) =>
+    client().call({
+      url,
+      method: 'GET',
+      path: '/v1/replica/restore',
+      schema: RestoreReadinessSchema,
+      signal,
+      timeoutMs: PEER_TIMEOUT_MS,
+    }),
+  fetchProgress: (url, id, signal) =>
+    client().call({
+      url,
+      method: 'GET',
+      path: `/v1/replica/restore/${id}`,
+      schema: RestoreProgressSchema,
+      signal,
+      timeoutMs: PEER_TIMEOUT_MS,
+    }),
+  order: (url, order, signal) =>
+    client().call({
+      url,
+      method: 'POST',
+      path: '/v1/replica/restore',
+      body: order,
+      schema: RestoreProgressSchema,
+      signal,
+      timeoutMs: PEER_TIMEOUT_MS,
+    }),
+  fetchPlan: (url, name, signal) =>
+    client().call({
+      url,
+      method: 'GET',
+      path: `/v1/replica/restore/plan?name=${encodeURIComponent(name)}`,
+      schema: RestorePlanSchema,
+      signal,
+      timeoutMs: PLAN_TIMEOUT_MS,
+    }),
+  forwardRequest: (url, body, signal) =>
+    client().call({
+      url,
+      method: 'POST',
+      path: '/v1/replica/restore/asked',
+      body,
+      schema: RestoreStartedOutputSchema,
+      signal,
+      timeoutMs: PLAN_TIMEOUT_MS,
+    }),
+});
+
+const exists = (file: string): Promise<boolean> =>
   stat(file).then(
     () => true,
     () => false,
   );
 
-/** What this replica says of itself before a restore. */
-const describeHost = async (here: RestoreHere, given: Given) => ({
-  name: here.self().name,
-  generation: here.generation,
-  isLearner: here.observer.feed.get().servedBy.role !== 'voter',
-  caFingerprint: here.ca().fingerprint,
-  formerCas: [...(await readFormerCas(here.paths.caCertFile))],
-  hasCaKey: here.ca().keyPem !== null,
-  clusterKeyId: here.clusterKey()?.keyId ?? null,
-  freeBytes: await freeBytes(here.paths.etcdDataDir),
-  versions: { quorate: QUORATE_VERSION, etcd: given.etcdVersion },
-  recovered: await given.recovered(),
-  problem: await obstacleHere(here, given),
+/** Collects this replica's readiness report for a restore. */
+const describeHost = async (context: RestoreModuleContext, options: RestoreOptions) => ({
+  name: context.self().name,
+  generation: context.generation,
+  isLearner: context.observer.feed.get().servedBy.role !== 'voter',
+  caFingerprint: context.ca().fingerprint,
+  formerCas: [...(await readFormerCas(context.paths.caCertFile))],
+  hasCaKey: context.ca().keyPem !== null,
+  clusterKeyId: context.clusterKey()?.keyId ?? null,
+  freeBytes: await freeBytes(context.paths.etcdDataDir),
+  versions: { quorate: QUORATE_VERSION, etcd: options.etcdVersion },
+  recovered: await options.recovered(),
+  problem: await findRestoreBlocker(context, options),
 });
 
-const obstacleHere = async (here: RestoreHere, { binary, isUpgrading }: Given): Promise<string | null> => {
-  if (here.isReplacingCa())
+/** Returns what prevents a restore on this replica, or null if nothing does. */
+const findRestoreBlocker = async (
+  context: RestoreModuleContext,
+  { binary, isUpgrading }: RestoreOptions,
+): Promise<string | null> => {
+  if (context.isReplacingCa())
     return 'a CA rotation is in progress; wait for it to finish (see "quorate ca rotate status")';
-  if (await isUpgrading(here.signal).catch(() => false))
+  if (await isUpgrading(context.signal).catch(() => false))
     return 'an upgrade is in progress; wait for it to finish, or pause it with "quorate upgrade pause"';
-  return findEtcdutl(binary, here.searchPath).then(
+  return findEtcdutl(binary, context.searchPath).then(
     () => null,
     () => 'etcdutl was not found next to the etcd binary or on PATH',
   );
 };
 
-/** Where it stands what becomes of an operation. */
-const registerOf = ({ clock, events, stores }: Pick<Here, 'clock' | 'events'> & WithBackupStores) =>
-  createRegister({ store: stores.restores, clock, compose: events.compose });
+/** Creates the register that stores the outcome of a restore in etcd. */
+const createRegisterForReplica = ({
+  clock,
+  events,
+  stores,
+}: Pick<ServiceContext, 'clock' | 'events'> & WithBackupStores) =>
+  createOutcomeRegister({ store: stores.restores, clock, compose: events.compose });
 
-type Leaving = Pick<Here, 'etcd' | 'logger'> & {
+type StopEtcdDeps = Pick<ServiceContext, 'etcd' | 'logger'> & {
   readonly streamSnapshot: StreamSnapshot;
-  /** Ends whatever asks etcd again and again. */
-  readonly stopAsking: () => void;
+  /** Stops the loops that poll etcd. */
+  readonly stopEtcdRequests: () => void;
 };
 
 /**
- * All replicas leave their data at once: there is nobody to lead after this one, and what still asks etcd would wait in vain for a majority. So etcd is killed
- * first of all. Before that it writes to its file what it has taken: from there events and audit log are carried over.
+ * Stops etcd before the replica switches data. All replicas do this at the same time, so there is no successor for the
+ * leader, and pending requests would wait for a quorum in vain. etcd is therefore killed instead of being shut down
+ * gracefully. It is first made to flush its database file, from which events and audit entries are copied later.
  */
-export const leavePresentData = async (
-  { etcd, logger, stopAsking, streamSnapshot }: Leaving,
+export const stopEtcdForDataSwitch = async (
+  { etcd, logger, stopEtcdRequests, streamSnapshot }: StopEtcdDeps,
   killEtcd: () => Promise<void>,
 ): Promise<void> => {
-  stopAsking();
-  // Nobody is told any more that something was written.
+  stopEtcdRequests();
+  // Close the client first, so that no further write is acknowledged.
   etcd.close();
-  const writeDown = async (): Promise<void> => {
-    // With that a snapshot begins.
-    for await (const _ of streamSnapshot(AbortSignal.timeout(WRITE_DOWN_MS), createFooterSum())) return;
+  const flushDatabase = async (): Promise<void> => {
+    // etcd flushes its database when a snapshot starts, so the first chunk is enough.
+    for await (const _ of streamSnapshot(AbortSignal.timeout(FLUSH_TIMEOUT_MS), createSnapshotHasher())) return;
   };
-  await writeDown().catch((error: unknown) =>
+  await flushDatabase().catch((error: unknown) =>
     logger.warn({ chain: errorChain(error) }, 'etcd may not have flushed its latest writes to disk'),
   );
   await killEtcd();
 };
 
-/** All come up in the same moment, and would be in each other's way: whoever leads is first, the others find it done. */
-const untilTurn =
-  ({ etcd, stores }: Pick<Here, 'etcd'> & WithBackupStores) =>
+/**
+ * Lets the etcd leader finalize the restore first, because all replicas start at the same time and would conflict. The
+ * returned function resolves to true when the outcome has been recorded, or to false if this replica is the leader or
+ * the wait times out.
+ */
+const createLeaderWait =
+  ({ etcd, stores }: Pick<ServiceContext, 'etcd'> & WithBackupStores) =>
   async (id: string, signal: AbortSignal): Promise<boolean> => {
-    const isTold = async () => {
-      const row = await stores.restores.standing({ signal });
-      return row?.id === id && !isOpen(row.outcome);
+    const isRecorded = async () => {
+      const outcomeRecord = await stores.restores.getLatest({ signal });
+      return outcomeRecord?.id === id && !isPendingOutcome(outcomeRecord.outcome);
     };
-    const until = systemClock.monotonic() + LEADER_FIRST_MS;
-    while (!(await isTold())) {
+    const deadline = systemClock.monotonic() + LEADER_WAIT_MS;
+    while (!(await isRecorded())) {
       const { leaderId, memberId } = await etcd.status({ signal });
-      if (leaderId === memberId || systemClock.monotonic() >= until) return false;
-      await systemClock.sleep(TOLD_EVERY_MS, signal);
+      if (leaderId === memberId || systemClock.monotonic() >= deadline) return false;
+      await systemClock.sleep(OUTCOME_POLL_INTERVAL_MS, signal);
     }
     return true;
   };
 
-type Finishing = Pick<Here, 'etcd'> &
-  Pick<RestoreHere, 'clock' | 'events' | 'journal' | 'logger' | 'paths' | 'self' | 'stores'> & {
+type FinishContext = Pick<ServiceContext, 'etcd'> &
+  Pick<RestoreModuleContext, 'clock' | 'events' | 'journal' | 'logger' | 'paths' | 'self' | 'stores'> & {
     readonly report: (line: string) => void;
   };
 
-const finishDeps = (here: Finishing) => ({
-  journal: here.journal,
-  store: here.stores.restores,
-  register: registerOf(here),
-  untilTurn: untilTurn(here),
-  etcdDir: here.paths.etcdDataDir,
-  selfName: here.self().name,
-  clock: here.clock,
-  logger: here.logger.child({ component: 'restore' }),
-  report: here.report,
+const createFinishDeps = (context: FinishContext) => ({
+  journal: context.journal,
+  store: context.stores.restores,
+  register: createRegisterForReplica(context),
+  waitForLeaderToFinalize: createLeaderWait(context),
+  etcdDir: context.paths.etcdDataDir,
+  selfName: context.self().name,
+  clock: context.clock,
+  logger: context.logger.child({ component: 'restore' }),
+  report: context.report,
 });
 
-/** Whether a restore has just put the data in place that are served now, and nobody has served them before. */
+/** Returns whether the replica has just switched to restored data that no replica has finalized yet. */
 export const isRestoredInPlace = async (
-  { journal, stores }: Pick<RestoreHere, 'journal' | 'stores'>,
+  { journal, stores }: Pick<RestoreModuleContext, 'journal' | 'stores'>,
   signal: AbortSignal,
 ): Promise<boolean> => {
   const restore = journal.current();
-  return restore?.phase === 'switched' && (await stores.restores.standing({ signal }))?.id !== restore.operation.id;
+  return restore?.phase === 'switched' && (await stores.restores.getLatest({ signal }))?.id !== restore.operation.id;
 };
 
-/** As soon as etcd serves what was restored, before this replica writes anything. */
-export const settleRestoredData = (here: Finishing, signal: AbortSignal): Promise<void> =>
-  settleRestored(finishDeps(here), signal);
-/** Once this replica serves. */
-export const endRestore = (here: Finishing): Promise<void> => finishRestore(finishDeps(here));
+/** Finalizes the restored data. Must run as soon as etcd is available, before this replica writes anything else. */
+export const finalizeRestoreAtStartup = (context: FinishContext, signal: AbortSignal): Promise<void> =>
+  finalizeRestoredData(createFinishDeps(context), signal);
+/** Marks a restore as done on this replica. Must run after the replica has started serving. */
+export const markRestoreDone = (context: FinishContext): Promise<void> => finishRestore(createFinishDeps(context));

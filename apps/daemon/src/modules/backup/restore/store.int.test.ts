@@ -1,9 +1,11 @@
+// Tests the restore store against a real etcd.
+
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { type AuditDraft, createAuditStore } from '../../../platform/audit/store';
 import { createEventsStore } from '../../../platform/events/store';
 import { keys } from '../../../platform/store/keys';
-import { createRestoreStore, type Restored, type RestoreNews } from './store';
+import { createRestoreStore, type OutcomeRecord, type RestoreHistoryEntries } from './store';
 
 const ID = '00112233445566aa';
 const SIGNAL = AbortSignal.timeout(120_000);
@@ -17,8 +19,8 @@ beforeEach(async () => {
   await server.clear();
 });
 
-const open = () => createRestoreStore(server.client);
-const row = (part: Partial<Restored> = {}): Restored => ({
+const createStore = () => createRestoreStore(server.client);
+const makeRecord = (overrides: Partial<OutcomeRecord> = {}): OutcomeRecord => ({
   v: 1,
   id: ID,
   outcome: 'restored',
@@ -30,7 +32,7 @@ const row = (part: Partial<Restored> = {}): Restored => ({
   beganAtMs: 1_000,
   atMs: 2_000,
   counts: null,
-  ...part,
+  ...overrides,
 });
 const draft: AuditDraft = {
   at: '2026-06-06T00:00:00.000Z',
@@ -46,8 +48,8 @@ const draft: AuditDraft = {
   code: null,
   requestId: 'r1',
 };
-/** As one replica tells it. */
-const news = (replica = 'n1'): RestoreNews => ({
+/** Returns the audit entry and the event that the given replica would write. */
+const makeHistory = (replica = 'n1'): RestoreHistoryEntries => ({
   audit: { ...draft, replica },
   event: {
     v: 1,
@@ -67,83 +69,88 @@ const has = async (key: string) => (await server.client.get(key)) !== null;
 const entries = async () => (await createAuditStore(server.client).range(1, 10)).entries;
 const events = async () => (await createEventsStore(server.client).page({ limit: 10 })).events;
 
-const asked = (part: Partial<Restored> = {}): Restored => row({ outcome: 'asked', ...part });
+const makeRequest = (overrides: Partial<OutcomeRecord> = {}): OutcomeRecord =>
+  makeRecord({ outcome: 'asked', ...overrides });
 const OTHER = 'ffeeddccbbaa9988';
 
-describe('what becomes of a restore', () => {
-  it('is asked for once, whichever replica hears the click', async () => {
-    const answers = await Promise.all(['n1', 'n2', 'n3'].map((coordinator) => open().ask(asked({ coordinator }))));
-    expect(answers.filter((one) => one === null)).toHaveLength(1);
-    expect(new Set(answers.flatMap((one) => one?.coordinator ?? [])).size).toBe(1);
+describe('deciding the outcome of a restore', () => {
+  it('registers a request once when several replicas receive it', async () => {
+    const responses = await Promise.all(
+      ['n1', 'n2', 'n3'].map((coordinator) => createStore().request(makeRequest({ coordinator }))),
+    );
+    expect(responses.filter((result) => result === null)).toHaveLength(1);
+    expect(new Set(responses.flatMap((result) => result?.coordinator ?? [])).size).toBe(1);
   });
 
-  it('keeps another one from being asked for, until it is over or forgotten', async () => {
-    const store = open();
-    await store.ask(asked());
-    expect(await store.ask(asked({ id: OTHER }))).toMatchObject({ id: ID, outcome: 'asked' });
+  it('rejects another request while one is pending, unless the new request supersedes it', async () => {
+    const store = createStore();
+    await store.request(makeRequest());
+    expect(await store.request(makeRequest({ id: OTHER }))).toMatchObject({ id: ID, outcome: 'asked' });
     await store.decide(ID, 5);
-    expect(await store.ask(asked({ id: OTHER }))).toMatchObject({ id: ID, outcome: 'decided' });
-    expect(await store.ask(asked({ id: OTHER }), { over: ID })).toBeNull();
+    expect(await store.request(makeRequest({ id: OTHER }))).toMatchObject({ id: ID, outcome: 'decided' });
+    expect(await store.request(makeRequest({ id: OTHER }), { supersedes: ID })).toBeNull();
   });
 
-  it('is what was written first: decided', async () => {
-    const store = open();
-    await store.ask(asked());
+  it('keeps a commit that was written before an abort', async () => {
+    const store = createStore();
+    await store.request(makeRequest());
     expect(await store.decide(ID, 5)).toBe('decided');
-    expect(await open().decide(ID, 6)).toBe('decided');
-    expect((await store.close(row({ outcome: 'aborted' }), news()))?.outcome).toBe('decided');
+    expect(await createStore().decide(ID, 6)).toBe('decided');
+    expect((await store.close(makeRecord({ outcome: 'aborted' }), makeHistory()))?.outcome).toBe('decided');
     expect([await entries(), await events()]).toEqual([[], []]);
-    expect((await store.close(row({ outcome: 'returned' }), news()))?.outcome).toBe('returned');
+    expect((await store.close(makeRecord({ outcome: 'returned' }), makeHistory()))?.outcome).toBe('returned');
     expect(await entries()).toHaveLength(1);
   });
 
-  it('is what was written first: given up', async () => {
-    const store = open();
-    await store.ask(asked());
-    expect((await store.close(row({ outcome: 'aborted' }), news()))?.outcome).toBe('aborted');
+  it('keeps an abort that was written before a commit', async () => {
+    const store = createStore();
+    await store.request(makeRequest());
+    expect((await store.close(makeRecord({ outcome: 'aborted' }), makeHistory()))?.outcome).toBe('aborted');
     expect(await store.decide(ID, 5)).toBe('aborted');
-    expect(await store.ask(asked())).toMatchObject({ outcome: 'aborted' });
+    expect(await store.request(makeRequest())).toMatchObject({ outcome: 'aborted' });
     expect(await entries()).toHaveLength(1);
   });
 
-  it('has one answer when all ask at the same moment', async () => {
-    await open().ask(asked());
+  it('gives the same outcome to a concurrent commit and abort', async () => {
+    await createStore().request(makeRequest());
     const [decided, closed] = await Promise.all([
-      open().decide(ID, 5),
-      open().close(row({ outcome: 'aborted' }), news()),
+      createStore().decide(ID, 5),
+      createStore().close(makeRecord({ outcome: 'aborted' }), makeHistory()),
     ]);
     expect(closed?.outcome).toBe(decided);
-    expect((await open().standing())?.outcome).toBe(decided);
+    expect((await createStore().getLatest())?.outcome).toBe(decided);
   });
 
-  it('is never decided for one that others have followed', async () => {
-    const store = open();
-    await store.ask(asked());
-    await store.ask(asked({ id: OTHER }), { over: ID });
+  it('does not commit a request that was superseded', async () => {
+    const store = createStore();
+    await store.request(makeRequest());
+    await store.request(makeRequest({ id: OTHER }), { supersedes: ID });
     expect(await store.decide(ID, 5)).toBe('aborted');
   });
 });
 
-describe('the end of a restore', () => {
-  it('is told once, by whichever replica was first', async () => {
-    const told = await Promise.all(['n1', 'n2', 'n3'].map((name) => open().close(row({ by: name }), news(name))));
-    expect(new Set(told.map((one) => one?.by)).size).toBe(1);
-    const [entry, ...more] = await entries();
-    expect(more).toEqual([]);
-    expect(entry).toMatchObject({ seq: 1, action: 'restore.start', actor: draft.actor, replica: told[0]?.by });
+describe('recording the end of a restore', () => {
+  it('writes one audit entry and one event when several replicas try', async () => {
+    const results = await Promise.all(
+      ['n1', 'n2', 'n3'].map((name) => createStore().close(makeRecord({ by: name }), makeHistory(name))),
+    );
+    expect(new Set(results.map((result) => result?.by)).size).toBe(1);
+    const [entry, ...otherEntries] = await entries();
+    expect(otherEntries).toEqual([]);
+    expect(entry).toMatchObject({ seq: 1, action: 'restore.start', actor: draft.actor, replica: results[0]?.by });
     expect((await events()).map(({ type, event_src_id }) => [type, event_src_id])).toEqual([
-      ['cluster.restored', told[0]?.by],
+      ['cluster.restored', results[0]?.by],
     ]);
   });
 
-  it('gives what was counted to those who come later', async () => {
+  it('returns the recorded counts to later replicas', async () => {
     const counts = { kinds: 1, records: 2, differences: [] };
-    await open().close(row({ counts }), news());
-    expect((await open().close(row(), news('n2')))?.counts).toEqual(counts);
+    await createStore().close(makeRecord({ counts }), makeHistory());
+    expect((await createStore().close(makeRecord(), makeHistory('n2')))?.counts).toEqual(counts);
   });
 
-  it('takes away what must not live again in restored data, and nothing else', async () => {
-    const gone = [
+  it('deletes only the records that must not be restored', async () => {
+    const deletedKeys = [
       keys.session('s1'),
       keys.join('j1'),
       keys.replica('a1'),
@@ -151,45 +158,45 @@ describe('the end of a restore', () => {
       keys.admission,
       keys.defragmenting,
     ];
-    await put(...gone, keys.user('u1'), keys.joinToken('t1'));
-    await open().close(row(), news());
-    expect(await Promise.all(gone.map(has))).toEqual(gone.map(() => false));
+    await put(...deletedKeys, keys.user('u1'), keys.joinToken('t1'));
+    await createStore().close(makeRecord(), makeHistory());
+    expect(await Promise.all(deletedKeys.map(has))).toEqual(deletedKeys.map(() => false));
     expect([await has(keys.user('u1')), await has(keys.joinToken('t1'))]).toEqual([true, true]);
   });
 
-  it('takes away only sessions where an undo put back what these replicas served', async () => {
+  it('deletes sessions but keeps replica records after an undo', async () => {
     await put(keys.session('s1'), keys.replica('a1'));
-    await open().ask(asked({ id: OTHER }));
-    await open().decide(OTHER, 5);
-    await open().close(row({ outcome: 'undone' }), news());
+    await createStore().request(makeRequest({ id: OTHER }));
+    await createStore().decide(OTHER, 5);
+    await createStore().close(makeRecord({ outcome: 'undone' }), makeHistory());
     expect([await has(keys.session('s1')), await has(keys.replica('a1'))]).toEqual([false, true]);
-    expect(await open().standing()).toMatchObject({ id: ID, outcome: 'undone' });
+    expect(await createStore().getLatest()).toMatchObject({ id: ID, outcome: 'undone' });
   });
 
-  it('takes nothing away where nothing has changed', async () => {
+  it('deletes nothing after an abort', async () => {
     await put(keys.session('s1'));
-    await open().close(row({ outcome: 'aborted' }), news());
+    await createStore().close(makeRecord({ outcome: 'aborted' }), makeHistory());
     expect(await has(keys.session('s1'))).toBe(true);
   });
 
-  it('of one that was given up is not told after that of a later one', async () => {
-    const store = open();
-    await store.close(row({ id: 'ffeeddccbbaa9988', beganAtMs: 5_000 }), news());
-    expect(await store.close(row({ outcome: 'aborted' }), news('n2'))).toBeNull();
+  it('does not record an abort after a later restore has been recorded', async () => {
+    const store = createStore();
+    await store.close(makeRecord({ id: 'ffeeddccbbaa9988', beganAtMs: 5_000 }), makeHistory());
+    expect(await store.close(makeRecord({ outcome: 'aborted' }), makeHistory('n2'))).toBeNull();
     expect(await entries()).toHaveLength(1);
   });
 });
 
-it('counts those of a kind that are as old as a revision, and none of a kind with a longer name', async () => {
+it('counts the records that existed at a revision, and ignores kinds that merely share the prefix', async () => {
   await put(keys.ca, keys.user('u1'), keys.user('u2'), `${keys.root}access-else`);
   const { revision } = await server.client.range({ prefix: keys.root, limit: 1 });
   await put(keys.user('u2'), keys.user('u3'));
-  expect(await open().countUpTo('access', revision, SIGNAL)).toBe(2);
-  expect(await open().countUpTo('access', revision + 10n, SIGNAL)).toBe(3);
-  expect(await open().countUpTo('ca', revision, SIGNAL)).toBe(1);
+  expect(await createStore().countUpTo('access', revision, SIGNAL)).toBe(2);
+  expect(await createStore().countUpTo('access', revision + 10n, SIGNAL)).toBe(3);
+  expect(await createStore().countUpTo('ca', revision, SIGNAL)).toBe(1);
 });
 
-it('counts what is there by kind, before anything is written', async () => {
+it('counts the current records by kind', async () => {
   await put(keys.user('u1'), keys.user('u2'), keys.joinToken('t1'));
-  expect(await open().count(SIGNAL)).toEqual({ access: 2, 'join-tokens': 1 });
+  expect(await createStore().count(SIGNAL)).toEqual({ access: 2, 'join-tokens': 1 });
 });

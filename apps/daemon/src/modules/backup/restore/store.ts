@@ -1,61 +1,76 @@
-/** What a restore does to the restored data before they are served, and what the present data would lose. */
+/**
+ * The etcd operations of a cluster restore: the outcome record, the cleanup of the restored data, and the record counts
+ * that the plan and the final check use.
+ */
 import type { QuorateEvent } from '@quorate/core/events/event';
 import { RestoreCountsSchema } from '@quorate/core/restore/counts';
-import { RestoreAskerSchema } from '@quorate/core/restore/operation';
+import { RestoreRequesterSchema } from '@quorate/core/restore/operation';
 import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
 import { z } from 'zod';
 import { type AuditDraft, createAuditStore } from '../../../platform/audit/store';
 import { createEventsStore } from '../../../platform/events/store';
-import { countFamilies, familyOf } from '../../../platform/store/key-families';
+import { withBoundedRanges } from '../../../platform/store/bounded-ranges';
+import { countFamilies, getKeyFamily } from '../../../platform/store/key-families';
 import { keys } from '../../../platform/store/keys';
-import { readingNear } from '../../../platform/store/near-reads';
 import { createCodec, type RecordsEtcd } from '../../../platform/store/records';
 import { type CommitOptions, commit } from '../../../platform/store/txn';
-import { takeOut } from '../../cluster/supervisor/after-restore';
-import { type Carried, type Carrying, carryTraces } from './carry-traces';
+import { buildDeleteOps } from '../../cluster/supervisor/after-restore';
+import { type HistorySource, type PreservedCounts, preserveHistory } from './preserve-history';
 
-export const RestoredSchema = z.object({
+/**
+ * The record in etcd that holds the state of the latest restore or undo. `asker` identifies the requester for the audit
+ * log.
+ */
+export const OutcomeRecordSchema = z.object({
   v: z.literal(1),
-  /** Of the operation. */
+  /** The operation's ID. */
   id: z.string(),
   /**
-   * `asked`, `decided`, `aborted` and `returned` stand in the data that the operation would replace. Of `decided` and `aborted` the first to be written is
-   * what becomes of it; `returned`: it was decided, and no majority could serve the other data. `restored` and `undone` stand in those that were put in place.
+   * The state of the operation. These values are stored in the data that the operation would replace:
+   *
+   * - `asked`: the operation was requested.
+   * - `decided` (committed) or `aborted`: whichever is written first is binding.
+   * - `returned`: the operation was committed, but rolled back because no majority could serve the new data.
+   *
+   * `restored` and `undone` are stored in the new data and mean that the operation completed.
    */
   outcome: z.enum(['asked', 'decided', 'aborted', 'returned', 'restored', 'undone']).default('restored'),
-  /** Empty: an earlier operation is taken back. */
+  /** The backup's name, or an empty string for an undo. */
   snapshot: z.string(),
-  /** The replica that was asked; empty: an earlier version did not say. */
+  /** The coordinating replica, or an empty string in a record from an earlier version. */
   coordinator: z.string().default(''),
   by: z.string(),
-  asker: RestoreAskerSchema.nullable().default(null),
-  /** Why it was given up. */
+  asker: RestoreRequesterSchema.nullable().default(null),
+  /** The reason for an abort or a rollback. */
   reason: z.string().nullable().default(null),
-  /** When the operation began. */
+  /** The time at which the operation started, in Unix milliseconds. */
   beganAtMs: z.number().default(0),
   atMs: z.number(),
   counts: RestoreCountsSchema.nullable().default(null),
 });
-export type Restored = z.output<typeof RestoredSchema>;
-export type RestoreOutcome = Restored['outcome'];
+export type OutcomeRecord = z.output<typeof OutcomeRecordSchema>;
+export type RestoreOutcome = OutcomeRecord['outcome'];
 
-/** How the end of an operation is told in the data that are served afterwards. */
-export type RestoreNews = { readonly audit: AuditDraft; readonly event: QuorateEvent };
+/** The audit entry and the event that report the end of an operation. */
+export type RestoreHistoryEntries = { readonly audit: AuditDraft; readonly event: QuorateEvent };
 
-/** Of one kind: records now, and of these what was made and what was changed after a revision. */
-export type KindSince = { readonly total: number; readonly created: number; readonly changed: number };
+/** The current number of records of one kind, and how many of them were created or changed after a revision. */
+export type KindChangeCounts = { readonly total: number; readonly created: number; readonly changed: number };
 
-const PAGE = 2_000;
-const codec = createCodec(RestoredSchema);
+const PAGE_SIZE = 2_000;
+const codec = createCodec(OutcomeRecordSchema);
 
-/** What must not come back with old data. Data that an undo puts back are of the very replicas that serve them: little goes. */
-const DROPPED: Readonly<Partial<Record<RestoreOutcome, readonly Op[]>>> = {
-  restored: takeOut('goes', 'ends'),
-  undone: takeOut('ends'),
+/**
+ * The operations that delete records that must not return with old data. An undo deletes fewer records, because its
+ * data belongs to the current replicas.
+ */
+const CLEANUP_OPS: Readonly<Partial<Record<RestoreOutcome, readonly Op[]>>> = {
+  restored: buildDeleteOps('goes', 'ends'),
+  undone: buildDeleteOps('ends'),
 };
 
-/** What may still come of an operation. */
-const NEXT: Readonly<Record<RestoreOutcome, readonly RestoreOutcome[]>> = {
+/** The allowed state transitions. */
+const TRANSITIONS: Readonly<Record<RestoreOutcome, readonly RestoreOutcome[]>> = {
   asked: ['decided', 'aborted', 'restored', 'undone'],
   decided: ['returned', 'restored', 'undone'],
   aborted: [],
@@ -66,138 +81,178 @@ const NEXT: Readonly<Record<RestoreOutcome, readonly RestoreOutcome[]>> = {
 
 type Etcd = RecordsEtcd & Pick<EtcdClient, 'range' | 'leaseGrant' | 'watch'>;
 
+/** Creates the store for the etcd operations of a cluster restore. */
 export const createRestoreStore = (etcd: Etcd) => {
   const audit = createAuditStore(etcd);
   const events = createEventsStore(etcd);
-  const find = async (write: CommitOptions): Promise<Found> => {
-    const kv = await etcd.get(keys.restored, write.signal ? { signal: write.signal } : {});
-    return { row: kv === null ? null : read(kv.value), modRevision: kv?.modRevision ?? 0n };
+  const find = async (options: CommitOptions): Promise<VersionedRecord> => {
+    const kv = await etcd.get(keys.restored, options.signal ? { signal: options.signal } : {});
+    return { outcomeRecord: kv === null ? null : read(kv.value), modRevision: kv?.modRevision ?? 0n };
   };
-  const unchanged = ({ modRevision }: Found): Compare => ({
+  const unchanged = ({ modRevision }: VersionedRecord): Compare => ({
     kind: 'mod-revision',
     key: keys.restored,
     equals: modRevision,
   });
   return {
-    /** The newest operation that these data know of. Throws when etcd cannot confirm it. */
-    standing: async (write: CommitOptions = {}): Promise<Restored | null> => (await find(write)).row,
+    /** Returns the record of the latest operation, or null if there is none. Throws if etcd cannot confirm the read. */
+    getLatest: async (options: CommitOptions = {}): Promise<OutcomeRecord | null> =>
+      (await find(options)).outcomeRecord,
     /**
-     * Writes that an operation is asked for, unless it is known already, or another one is asked for or decided that is not the one that is `over`: that one
-     * is answered. Null: it was written.
+     * Records a new request and returns null. If the same operation is already recorded, or another pending operation
+     * other than `supersedes`, the method returns that record instead.
      */
-    ask: async (
-      row: Restored,
-      { over = null, ...write }: CommitOptions & { readonly over?: string | null } = {},
-    ): Promise<Restored | null> => {
+    request: async (
+      outcomeRecord: OutcomeRecord,
+      { supersedes = null, ...options }: CommitOptions & { readonly supersedes?: string | null } = {},
+    ): Promise<OutcomeRecord | null> => {
       for (;;) {
-        const found = await find(write);
-        const standing = found.row;
-        if (standing !== null && (standing.id === row.id || (standing.id !== over && isOpen(standing.outcome))))
-          return standing;
-        const put: Op = { kind: 'put', key: keys.restored, value: codec.encode(row) };
-        if ((await commit({ etcd }, { compares: [unchanged(found)], then: [put] }, write)).ok) return null;
+        const found = await find(options);
+        const current = found.outcomeRecord;
+        if (
+          current !== null &&
+          (current.id === outcomeRecord.id || (current.id !== supersedes && isPendingOutcome(current.outcome)))
+        )
+          return current;
+        const put: Op = { kind: 'put', key: keys.restored, value: codec.encode(outcomeRecord) };
+        if ((await commit({ etcd }, { compares: [unchanged(found)], then: [put] }, options)).ok) return null;
       }
     },
-    /** Decides that an operation takes place, if it is still asked for. What stands now. Throws as a write does: it may have been decided then. */
-    decide: async (id: string, atMs: number, write: CommitOptions = {}): Promise<RestoreOutcome> => {
+    /**
+     * Commits the operation if it is still in the state `asked`, and returns the resulting outcome. If the call throws,
+     * the commit may still have been written.
+     */
+    decide: async (id: string, atMs: number, options: CommitOptions = {}): Promise<RestoreOutcome> => {
       for (;;) {
-        const found = await find(write);
-        if (found.row?.id !== id) return 'aborted';
-        if (found.row.outcome !== 'asked') return found.row.outcome;
+        const found = await find(options);
+        if (found.outcomeRecord?.id !== id) return 'aborted';
+        if (found.outcomeRecord.outcome !== 'asked') return found.outcomeRecord.outcome;
         const put: Op = {
           kind: 'put',
           key: keys.restored,
-          value: codec.encode({ ...found.row, outcome: 'decided', atMs }),
+          value: codec.encode({ ...found.outcomeRecord, outcome: 'decided', atMs }),
         };
-        if ((await commit({ etcd }, { compares: [unchanged(found)], then: [put] }, write)).ok) return 'decided';
+        if ((await commit({ etcd }, { compares: [unchanged(found)], then: [put] }, options)).ok) return 'decided';
       }
     },
     /**
-     * Writes the end of an operation, once, whichever replica is first: with its entry in the audit log, its event, and without what must not live
-     * again, in one transaction. What stands now; null: a later operation has been told of already. What is decided is not given up any more.
+     * Records the end of an operation once, on whichever replica is first. A single transaction writes the outcome, the
+     * audit entry and the event, and deletes the records that must not be restored. A committed operation cannot become
+     * `aborted`.
+     *
+     * @returns The resulting record, or null if this is an abort and a later operation has already been recorded.
      */
-    close: async (row: Restored, news: RestoreNews, write: CommitOptions = {}): Promise<Restored | null> => {
-      const isGivenUp = row.outcome === 'aborted' || row.outcome === 'returned';
+    close: async (
+      outcomeRecord: OutcomeRecord,
+      history: RestoreHistoryEntries,
+      options: CommitOptions = {},
+    ): Promise<OutcomeRecord | null> => {
+      const isAborted = outcomeRecord.outcome === 'aborted' || outcomeRecord.outcome === 'returned';
       for (;;) {
-        const found = await find(write);
-        const standing = found.row;
-        if (standing?.id === row.id && !NEXT[standing.outcome].includes(row.outcome)) return standing;
-        if (standing !== null && standing.id !== row.id && standing.beganAtMs > row.beganAtMs && isGivenUp) return null;
+        const found = await find(options);
+        const current = found.outcomeRecord;
+        if (current?.id === outcomeRecord.id && !TRANSITIONS[current.outcome].includes(outcomeRecord.outcome))
+          return current;
+        if (
+          current !== null &&
+          current.id !== outcomeRecord.id &&
+          current.beganAtMs > outcomeRecord.beganAtMs &&
+          isAborted
+        )
+          return null;
         const then: Op[] = [
-          { kind: 'put', key: keys.restored, value: codec.encode(row) },
-          await events.toPut(news.event, write),
-          ...(DROPPED[row.outcome] ?? []),
+          { kind: 'put', key: keys.restored, value: codec.encode(outcomeRecord) },
+          await events.toPut(history.event, options),
+          ...(CLEANUP_OPS[outcomeRecord.outcome] ?? []),
         ];
         const holds = ([kv = null]: readonly (KeyValue | null)[]): boolean =>
           (kv?.modRevision ?? 0n) === found.modRevision;
         const written = await audit.append(
-          news.audit,
+          history.audit,
           { compares: [unchanged(found)], then, reads: [keys.restored], holds },
-          write,
+          options,
         );
-        if (written.ok) return row;
+        if (written.ok) return outcomeRecord;
       }
     },
-    /** Carries events and audit log over from the data that were served before this operation; to be done before it is closed. Throws as `carryTraces` does. */
-    carry: (id: string, read: Carrying['read'], write: CommitOptions = {}): Promise<Carried> => {
-      const unused = async (at: CommitOptions): Promise<Compare | null> => {
-        const found = await find(at);
-        return found.row?.id === id && !isOpen(found.row.outcome) ? null : unchanged(found);
+    /**
+     * Copies events and audit entries from the previous data. Call this method before `close`. See `preserveHistory`
+     * for the errors.
+     */
+    preserveHistory: (
+      id: string,
+      read: HistorySource['read'],
+      options: CommitOptions = {},
+    ): Promise<PreservedCounts> => {
+      const getUnusedGuard = async (guardOptions: CommitOptions): Promise<Compare | null> => {
+        const found = await find(guardOptions);
+        return found.outcomeRecord?.id === id && !isPendingOutcome(found.outcomeRecord.outcome)
+          ? null
+          : unchanged(found);
       };
-      return carryTraces(etcd, { read, unused }, write);
+      return preserveHistory(etcd, { read, getUnusedGuard }, options);
     },
-    /** The newest that this member has. */
-    revision: async (signal: AbortSignal): Promise<bigint> => (await etcd.status({ signal })).revision,
-    /** By kind, as this member has it now, without reading the records. */
-    count: async (signal: AbortSignal): Promise<Readonly<Record<string, number>>> =>
-      (await countFamilies(etcd, { signal })).keys,
-    /** Of one kind, those that were there at a revision; what was made since is left out. Reads their keys. */
-    countUpTo: async (kind: string, revision: bigint, signal: AbortSignal): Promise<number> => {
-      const near = readingNear(etcd);
-      let count = 0;
-      for (let from: string | undefined; ; ) {
-        const prefix = `${keys.root}${kind}`;
-        const page = await near.range(
-          { prefix, limit: PAGE, keysOnly: true, serializable: true, ...(from === undefined ? {} : { from }) },
-          { signal },
-        );
-        count += page.kvs.filter(
-          ({ key, createRevision }) => familyOf(key) === kind && createRevision <= revision,
-        ).length;
-        const last = page.kvs.at(-1);
-        if (!page.more || last === undefined) return count;
-        from = `${last.key}\0`;
-      }
-    },
-    /** By kind, as this member has it now. Reads every key below the root, no values. */
-    kindsSince: (revision: bigint, signal: AbortSignal) => kindsSince(readingNear(etcd), revision, signal),
+    ...createCounters(etcd),
   };
 };
 export type RestoreStore = ReturnType<typeof createRestoreStore>;
 
-const kindsSince = async (
+/** Creates the read-only methods of the store, which report the revision and count records. */
+const createCounters = (etcd: Etcd) => ({
+  /** Returns the latest revision of the local etcd member. */
+  revision: async (signal: AbortSignal): Promise<bigint> => (await etcd.status({ signal })).revision,
+  /** Counts the local member's records by kind, without reading them. */
+  count: async (signal: AbortSignal): Promise<Readonly<Record<string, number>>> =>
+    (await countFamilies(etcd, { signal })).keys,
+  /** Counts the records of one kind that were created at or before `revision`. Reads their keys. */
+  countUpTo: async (kind: string, revision: bigint, signal: AbortSignal): Promise<number> => {
+    const boundedEtcd = withBoundedRanges(etcd);
+    let count = 0;
+    for (let from: string | undefined; ; ) {
+      const prefix = `${keys.root}${kind}`;
+      const page = await boundedEtcd.range(
+        { prefix, limit: PAGE_SIZE, keysOnly: true, serializable: true, ...(from === undefined ? {} : { from }) },
+        { signal },
+      );
+      count += page.kvs.filter(
+        ({ key, createRevision }) => getKeyFamily(key) === kind && createRevision <= revision,
+      ).length;
+      const last = page.kvs.at(-1);
+      if (!page.more || last === undefined) return count;
+      from = `${last.key}\0`;
+    }
+  },
+  /**
+   * Counts the local member's records by kind, and those created or changed after `revision`. Reads all keys, but no
+   * values.
+   */
+  countChangesSince: (revision: bigint, signal: AbortSignal) =>
+    countChangesSince(withBoundedRanges(etcd), revision, signal),
+});
+
+const countChangesSince = async (
   etcd: Pick<EtcdClient, 'range'>,
   revision: bigint,
   signal: AbortSignal,
-): Promise<Readonly<Record<string, KindSince>>> => {
+): Promise<Readonly<Record<string, KindChangeCounts>>> => {
   const kinds: Record<string, { total: number; created: number; changed: number }> = {};
   let from: string | undefined;
-  let at: bigint | undefined;
+  let readRevision: bigint | undefined;
   for (;;) {
     const page = await etcd.range(
       {
         prefix: '',
-        limit: PAGE,
+        limit: PAGE_SIZE,
         keysOnly: true,
         serializable: true,
         ...(from === undefined ? {} : { from }),
-        ...(at === undefined ? {} : { revision: at }),
+        ...(readRevision === undefined ? {} : { revision: readRevision }),
       },
       { signal },
     );
-    at ??= page.revision;
+    readRevision ??= page.revision;
     for (const { key, createRevision, modRevision } of page.kvs) {
-      const family = familyOf(key);
+      const family = getKeyFamily(key);
       const kind = kinds[family] ?? { total: 0, created: 0, changed: 0 };
       kinds[family] = kind;
       kind.total += 1;
@@ -210,15 +265,15 @@ const kindsSince = async (
   }
 };
 
-/** Something may still come of it. */
-export const isOpen = (outcome: RestoreOutcome): boolean => NEXT[outcome].length > 0;
+/** Returns whether the operation is still pending, that is, whether its state can still change. */
+export const isPendingOutcome = (outcome: RestoreOutcome): boolean => TRANSITIONS[outcome].length > 0;
 
-type Found = { readonly row: Restored | null; readonly modRevision: bigint };
+type VersionedRecord = { readonly outcomeRecord: OutcomeRecord | null; readonly modRevision: bigint };
 
-/** Null: of no form that is known. */
-const read = (value: Uint8Array): Restored | null => {
+/** Decodes the outcome record. Returns null if the value does not match the schema. */
+const read = (value: Uint8Array): OutcomeRecord | null => {
   try {
-    return RestoredSchema.parse(JSON.parse(new TextDecoder().decode(value)));
+    return OutcomeRecordSchema.parse(JSON.parse(new TextDecoder().decode(value)));
   } catch {
     return null;
   }

@@ -5,7 +5,7 @@
 import { rm, stat } from 'node:fs/promises';
 import { join, sep } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
-import { mountPointOf } from '@quorate/host/disk';
+import { findMountPoint } from '@quorate/host/disk';
 
 /** An administrator creates this file in the backup directory to confirm that the former disk will not return. */
 const ACCEPT_FILE = '.accept-this-disk';
@@ -29,7 +29,7 @@ export const checkBackupDisk = async (
   { dir, dataDir }: { readonly dir: string; readonly dataDir: string },
   known: KnownDisk | null,
 ): Promise<KnownDisk> => {
-  const mountPoint = await mountPointOf(dir);
+  const mountPoint = await findMountPoint(dir);
   if (known !== null && hasLostMount(known, mountPoint, isInside(dir, dataDir)) && !(await consumeAcceptFile(dir))) {
     const disk = known.mountPoint ?? dir;
     throw new AppError('BACKUP_DIR_UNUSABLE', {
@@ -40,8 +40,8 @@ export const checkBackupDisk = async (
       data: { dir },
     });
   }
-  // The memory of the mount point is stored in the data directory, so the data disk is mounted whenever this check runs.
-  const needsCheck = mountPoint !== sep && mountPoint !== (await mountPointOf(dataDir));
+  // The mount point is recorded in the data directory, so the data disk is mounted whenever this check runs.
+  const needsCheck = mountPoint !== sep && mountPoint !== (await findMountPoint(dataDir));
   return { isOnOwnDisk: mountPoint !== sep, mountPoint: needsCheck ? mountPoint : null };
 };
 

@@ -1,77 +1,81 @@
 import type { Snapshot } from '@quorate/core/api/backups';
 import type { EnqueueJob } from '@quorate/core/api/jobs';
-import type { BackupState } from '@quorate/core/backup/catalogue';
-import { snapshotNameAt } from '@quorate/core/backup/snapshot-name';
+import type { BackupState } from '@quorate/core/backup/catalog';
+import { formatSnapshotName } from '@quorate/core/backup/snapshot-name';
 import { describe, expect, it } from 'vitest';
-import type { Change } from '../../../platform/store/txn';
+import type { MutationContext } from '../../../platform/store/txn';
 import { type BackupsDeps, createBackups } from './backups';
-import { chooseCopy, chooseFetcher, chooseTaker } from './choose-replica';
+import { chooseFetchReplica, chooseSnapshotReplica, chooseVerifyReplica } from './choose-replica';
 import type { FoundSnapshot } from './store';
-import { makeCatalogueRecord } from './testing/backup-fixtures';
+import { makeCatalogRecord } from './testing/backup-fixtures';
 
 const signal = new AbortController().signal;
-const changing: Change = {
+const change: MutationContext = {
   actor: { name: 'ada' },
-  once: { seed: (label) => Buffer.from(label), isRepeat: false },
+  idempotency: { seed: (label) => Buffer.from(label), isRetry: false },
   signal,
 };
-const name = (at: number): string => snapshotNameAt(Date.UTC(2026, 5, 6) + at * 1_000);
+const name = (at: number): string => formatSnapshotName(Date.UTC(2026, 5, 6) + at * 1_000);
 
 const state = (
   replica: string,
-  part: { readonly dir?: string; readonly enabled?: boolean; readonly freeBytes?: number } = {},
+  overrides: { readonly dir?: string; readonly enabled?: boolean; readonly freeBytes?: number } = {},
 ): BackupState => ({
   v: 1,
   replica,
   policy: {
-    enabled: part.enabled ?? true,
+    enabled: overrides.enabled ?? true,
     intervalMs: 1,
-    dir: part.dir ?? '/b',
+    dir: overrides.dir ?? '/b',
     retention: { newest: 1, hourly: 0, daily: 0, weekly: 0, monthly: 0 },
     each: false,
     copies: true,
     targetAgeMs: 1,
   },
-  freeBytes: part.freeBytes ?? null,
+  freeBytes: overrides.freeBytes ?? null,
   lastSuccessAtMs: null,
   lastFailure: null,
   failuresInRow: 0,
   nextAtMs: null,
 });
-const there = (...names: string[]) => names.map((one, at) => ({ name: one, isReachable: true, isLeader: at === 0 }));
+const reachableReplicas = (...names: string[]) =>
+  names.map((one, at) => ({ name: one, isReachable: true, isLeader: at === 0 }));
 
-describe('the replica that takes a snapshot', () => {
-  const choose = (states: readonly BackupState[], wished: string | null = null, replicas = there('n1', 'n2', 'n3')) =>
-    chooseTaker(states, { replicas, wished });
+describe('chooseSnapshotReplica', () => {
+  const choose = (
+    states: readonly BackupState[],
+    requested: string | null = null,
+    replicas = reachableReplicas('n1', 'n2', 'n3'),
+  ) => chooseSnapshotReplica(states, { replicas, requested });
 
-  it('is a follower sooner than the leader, one with backups on sooner than one with copies only, and the one with most room', () => {
+  it('prefers a follower, then a replica with backups enabled, then the most free space', () => {
     expect(choose([state('n1'), state('n2', { enabled: false })])).toBe('n2');
     expect(choose([state('n2', { enabled: false }), state('n3')])).toBe('n3');
     expect(choose([state('n2', { freeBytes: 5 }), state('n3', { freeBytes: 9 })])).toBe('n3');
     expect(choose([state('n1')])).toBe('n1');
   });
 
-  it('is the one that was asked for, if it has a directory', () => {
+  it('uses the requested replica if it has a backup directory', () => {
     expect(choose([state('n1'), state('n2')], 'n1')).toBe('n1');
     expect(() => choose([state('n1'), state('n2', { dir: '' })], 'n2')).toThrow(
       'n2 has not yet reported that it is ready to create backups; replicas that can create backups: n1',
     );
   });
 
-  it('is none where none has a directory, or none of those is there', () => {
+  it('throws if no reachable replica has a backup directory', () => {
     expect(() => choose([state('n1', { dir: '' })])).toThrow('no replica has reported yet');
-    expect(() => choose([state('n3')], null, there('n1'))).toThrow(
+    expect(() => choose([state('n3')], null, reachableReplicas('n1'))).toThrow(
       'is reachable; replicas that can create backups: n3',
     );
   });
 });
 
-describe('the copy that is verified', () => {
+describe('choosing a replica for an existing snapshot', () => {
   const copies = (
-    ...given: readonly (readonly [string, boolean, Snapshot['state']])[]
+    ...entries: readonly (readonly [string, boolean, Snapshot['state']])[]
   ): Pick<Snapshot, 'name' | 'copies'> => ({
     name: name(1),
-    copies: given.map(([replica, isReachable, verified]) => ({
+    copies: entries.map(([replica, isReachable, verified]) => ({
       replica,
       copiedFrom: null,
       isReachable,
@@ -79,65 +83,74 @@ describe('the copy that is verified', () => {
     })),
   });
 
-  it('is one that is there and not verified yet, or the one that was asked for', () => {
+  it('verifies on the requested replica, or else prefers a reachable, unverified copy', () => {
     const all = copies(['n1', true, 'verified'], ['n2', false, 'not-yet'], ['n3', true, 'not-yet']);
-    expect([chooseCopy(all as Snapshot, null), chooseCopy(all as Snapshot, 'n2')]).toEqual(['n3', 'n2']);
-    expect(chooseCopy(copies(['n1', false, 'failed'], ['n2', true, 'verified']) as Snapshot, null)).toBe('n2');
-    expect(() => chooseCopy(all as Snapshot, 'n9')).toThrow('n9 has no copy');
+    expect([chooseVerifyReplica(all as Snapshot, null), chooseVerifyReplica(all as Snapshot, 'n2')]).toEqual([
+      'n3',
+      'n2',
+    ]);
+    expect(chooseVerifyReplica(copies(['n1', false, 'failed'], ['n2', true, 'verified']) as Snapshot, null)).toBe('n2');
+    expect(() => chooseVerifyReplica(all as Snapshot, 'n9')).toThrow('n9 has no copy');
   });
 
-  it('is never the one in an object store: that is brought back first', () => {
+  it('never verifies a copy in an object store', () => {
     const both = copies(['s3:b', true, 'not-yet'], ['n1', true, 'verified']);
-    expect(chooseCopy(both as Snapshot, null)).toBe('n1');
-    expect(() => chooseCopy(both as Snapshot, 's3:b')).toThrow('s3:b has no copy');
-    expect(() => chooseCopy(copies(['s3:b', true, 'verified']) as Snapshot, null)).toThrow('it is stored only in s3:b');
+    expect(chooseVerifyReplica(both as Snapshot, null)).toBe('n1');
+    expect(() => chooseVerifyReplica(both as Snapshot, 's3:b')).toThrow('s3:b has no copy');
+    expect(() => chooseVerifyReplica(copies(['s3:b', true, 'verified']) as Snapshot, null)).toThrow(
+      'it is stored only in s3:b',
+    );
   });
 
-  describe('that is brought back from an object store', () => {
-    const known = (replica: string, failuresInRow = 0): BackupState => ({
+  describe('chooseFetchReplica', () => {
+    const stateWithBucket = (replica: string, failuresInRow = 0): BackupState => ({
       ...state(replica),
       offSite: { place: 's3:b', lastSuccessAtMs: null, lastFailure: null, failuresInRow },
     });
-    const choose = (states: readonly BackupState[], wished: string | null = null) =>
-      chooseFetcher(copies(['n1', true, 'verified'], ['s3:b', true, 'verified']), {
+    const choose = (states: readonly BackupState[], requested: string | null = null) =>
+      chooseFetchReplica(copies(['n1', true, 'verified'], ['s3:b', true, 'verified']), {
         states,
-        replicas: there('n1', 'n2', 'n3'),
-        wished,
+        replicas: reachableReplicas('n1', 'n2', 'n3'),
+        requested,
       });
 
-    it('goes to a replica that is there and reaches it, or to the one that was asked for', () => {
-      expect(choose([known('n2', 1), known('n3'), state('n1'), known('n4')])).toBe('n3');
-      expect(choose([known('n2', 1), known('n3')], 'n2')).toBe('n2');
+    it('chooses the requested replica, or else a reachable replica with working bucket access', () => {
+      expect(choose([stateWithBucket('n2', 1), stateWithBucket('n3'), state('n1'), stateWithBucket('n4')])).toBe('n3');
+      expect(choose([stateWithBucket('n2', 1), stateWithBucket('n3')], 'n2')).toBe('n2');
     });
 
-    it('goes nowhere when none has access, and when there is no such copy', () => {
-      expect(() => choose([state('n1'), known('n4')])).toThrow('no reachable replica has access to s3:b');
-      expect(() => choose([known('n2')], 'n1')).toThrow('n1 has no access to s3:b; replicas with access: n2');
+    it('throws if no replica has access or the snapshot is not in the object store', () => {
+      expect(() => choose([state('n1'), stateWithBucket('n4')])).toThrow('no reachable replica has access to s3:b');
+      expect(() => choose([stateWithBucket('n2')], 'n1')).toThrow('n1 has no access to s3:b; replicas with access: n2');
       expect(() =>
-        chooseFetcher(copies(['n1', true, 'verified']), { states: [known('n1')], replicas: there('n1'), wished: null }),
+        chooseFetchReplica(copies(['n1', true, 'verified']), {
+          states: [stateWithBucket('n1')],
+          replicas: reachableReplicas('n1'),
+          requested: null,
+        }),
       ).toThrow('is not in the object store');
     });
   });
 });
 
-const setUp = (found: readonly FoundSnapshot[], replicas = there('n1', 'n2')) => {
+const setUp = (found: readonly FoundSnapshot[], replicas = reachableReplicas('n1', 'n2')) => {
   let records = [...found];
   let nowMs = 0;
   const jobs: { readonly job: EnqueueJob; readonly key: string }[] = [];
-  const wishes: string[] = [];
+  const deletionRequests: string[] = [];
   const deps: BackupsDeps = {
     store: {
       list: async () => records,
-      known: async () => records,
+      readCached: async () => records,
       states: async () => [state('n2')],
-      wishDeletion: async ({ replica, name: gone }) => {
-        wishes.push(replica);
-        // Those that are there carry it out at once.
+      requestDeletion: async ({ replica, name: deletedName }) => {
+        deletionRequests.push(replica);
+        // Reachable replicas execute the deletion immediately.
         if (replicas.some((one) => one.name === replica && one.isReachable))
-          records = records.filter((one) => one.replica !== replica || one.name !== gone);
+          records = records.filter((one) => one.replica !== replica || one.name !== deletedName);
       },
-      forget: async ({ replica, name: gone }) => {
-        records = records.filter((one) => one.replica !== replica || one.name !== gone);
+      removeRecord: async ({ replica, name: deletedName }) => {
+        records = records.filter((one) => one.replica !== replica || one.name !== deletedName);
       },
     },
     clock: {
@@ -148,22 +161,22 @@ const setUp = (found: readonly FoundSnapshot[], replicas = there('n1', 'n2')) =>
     },
     view: () => ({ clusterId: 'c1', generation: 1 }),
     replicas: () => replicas,
-    enqueue: async (wanted, { idempotencyKey }) => {
-      jobs.push({ job: wanted, key: idempotencyKey });
+    enqueue: async (enqueued, { idempotencyKey }) => {
+      jobs.push({ job: enqueued, key: idempotencyKey });
       return { job: { id: 'jobone01' } };
     },
   };
-  return { backups: createBackups(deps), jobs, wishes };
+  return { backups: createBackups(deps), jobs, wishes: deletionRequests };
 };
 const found = (replica: string, at: number, sha = 'ab'): FoundSnapshot => ({
   replica,
   name: name(at),
   modRevision: 1n,
-  record: makeCatalogueRecord({ name: name(at), sha256: sha.repeat(32) }),
+  record: makeCatalogRecord({ name: name(at), sha256: sha.repeat(32) }),
 });
 
-describe('backups', () => {
-  it('are listed page by page, never cut between two files of one name', async () => {
+describe('createBackups', () => {
+  it('paginates without splitting two files that have the same name', async () => {
     const { backups } = setUp([
       found('n1', 1),
       found('n1', 2),
@@ -177,44 +190,44 @@ describe('backups', () => {
     expect([rest.snapshots.map((one) => one.name), rest.nextCursor]).toEqual([[name(1)], null]);
   });
 
-  it('are taken and verified by jobs that only the chosen replica runs, once for a repeated request', async () => {
+  it('enqueues snapshot and verification jobs for the chosen replica, with idempotency keys', async () => {
     const { backups, jobs } = setUp([found('n1', 1)]);
-    await backups.create({ replica: null }, changing);
-    await backups.verify({ name: name(1), replica: null }, changing);
+    await backups.create({ replica: null }, change);
+    await backups.verify({ name: name(1), replica: null }, change);
     expect(
-      jobs.map(({ job: wanted, key }) => [
-        wanted.kind,
-        wanted.payload,
-        wanted.replica,
+      jobs.map(({ job: enqueued, key }) => [
+        enqueued.kind,
+        enqueued.payload,
+        enqueued.replica,
         Buffer.from(key, 'hex').toString(),
       ]),
     ).toEqual([
       ['backup.snapshot', { origin: 'on-demand' }, 'n2', 'backup.snapshot'],
       ['backup.verify', { name: name(1) }, 'n1', 'backup.verify'],
     ]);
-    await expect(backups.verify({ name: name(9), replica: null }, changing)).rejects.toMatchObject({
+    await expect(backups.verify({ name: name(9), replica: null }, change)).rejects.toMatchObject({
       code: 'NOT_FOUND',
     });
   });
 
-  it('are deleted on all replicas; those that are away are waited for no longer than the others', async () => {
-    const replicas = [...there('n1'), { name: 'n2', isReachable: false, isLeader: false }];
-    const { backups, wishes } = setUp([found('n1', 1), found('n2', 1)], replicas);
-    expect(await backups.remove({ name: name(1), replica: null, force: false }, changing)).toEqual({
+  it('deletes on all replicas without waiting for unreachable ones', async () => {
+    const replicas = [...reachableReplicas('n1'), { name: 'n2', isReachable: false, isLeader: false }];
+    const { backups, wishes: deletionRequests } = setUp([found('n1', 1), found('n2', 1)], replicas);
+    expect(await backups.remove({ name: name(1), replica: null, force: false }, change)).toEqual({
       deleted: ['n1'],
       waiting: ['n2'],
     });
-    expect(wishes).toEqual(['n1', 'n2']);
-    await expect(backups.remove({ name: name(1), replica: 'n3', force: false }, changing)).rejects.toThrow(
+    expect(deletionRequests).toEqual(['n1', 'n2']);
+    await expect(backups.remove({ name: name(1), replica: 'n3', force: false }, change)).rejects.toThrow(
       'n3 has no copy',
     );
-    // Nobody waits for a host that is a member no more.
+    // The record of a removed replica is deleted directly, without a deletion request.
     const gone = setUp([found('old', 2)], replicas);
-    expect([await gone.backups.remove({ name: name(2), replica: null, force: false }, changing), gone.wishes]).toEqual([
+    expect([await gone.backups.remove({ name: name(2), replica: null, force: false }, change), gone.wishes]).toEqual([
       { deleted: ['old'], waiting: [] },
       [],
     ]);
-    await expect(backups.remove({ name: name(7), replica: null, force: false }, changing)).rejects.toMatchObject({
+    await expect(backups.remove({ name: name(7), replica: null, force: false }, change)).rejects.toMatchObject({
       code: 'NOT_FOUND',
     });
   });

@@ -1,11 +1,12 @@
-/** Which replica takes a snapshot, or verifies one. Pure. */
+/** Pure functions that choose the replica on which a snapshot, verification or fetch job runs. */
 import type { Snapshot } from '@quorate/core/api/backups';
-import type { BackupState } from '@quorate/core/backup/catalogue';
-import { lineFor } from '@quorate/core/backup/off-site';
-import { isOffSite } from '@quorate/core/backup/off-site-place';
+import type { BackupState } from '@quorate/core/backup/catalog';
+import { rankUploaders } from '@quorate/core/backup/off-site';
+import { isOffSite } from '@quorate/core/backup/off-site-location';
 import { AppError } from '@quorate/core/errors/app-error';
 
-export type ReplicaNow = {
+/** A replica's current reachability and role. */
+export type BackupReplica = {
   readonly name: string;
   readonly isReachable: boolean;
   readonly isLeader: boolean;
@@ -13,97 +14,111 @@ export type ReplicaNow = {
 };
 
 /**
- * The replica that was asked for; else one that has a directory and is there, a follower sooner than the leader, one with backups enabled sooner
- * than one without, the one with most space. Throws BACKUP_DIR_UNUSABLE.
+ * Chooses the replica that creates a snapshot: the requested one, or else the best reachable one. Prefers voters, then
+ * followers, then replicas with backups enabled, then the most free space.
+ * @throws AppError `BACKUP_DIR_UNUSABLE` if no suitable replica has reported a backup directory.
  */
-export const chooseTaker = (
+export const chooseSnapshotReplica = (
   states: readonly BackupState[],
-  { replicas, wished }: { readonly replicas: readonly ReplicaNow[]; readonly wished: string | null },
+  { replicas, requested }: { readonly replicas: readonly BackupReplica[]; readonly requested: string | null },
 ): string => {
-  const able = states.filter(({ policy }) => policy.dir !== '');
-  if (wished !== null) {
-    if (able.some(({ replica }) => replica === wished)) return wished;
-    throw notReady(`replica ${wished} has not yet reported that it is ready to create backups${ableWords(able)}`);
+  const candidates = states.filter(({ policy }) => policy.dir !== '');
+  if (requested !== null) {
+    if (candidates.some(({ replica }) => replica === requested)) return requested;
+    throw notReadyError(
+      `replica ${requested} has not yet reported that it is ready to create backups${formatCandidates(candidates)}`,
+    );
   }
-  const now = new Map(replicas.map((one) => [one.name, one]));
+  const replicasByName = new Map(replicas.map((one) => [one.name, one]));
   const rank = ({ replica, policy }: BackupState): readonly number[] => [
-    Number(now.get(replica)?.isStandby === true),
-    Number(now.get(replica)?.isLeader === true),
+    Number(replicasByName.get(replica)?.isStandby === true),
+    Number(replicasByName.get(replica)?.isLeader === true),
     Number(!policy.enabled),
   ];
-  const best = able
-    .filter(({ replica }) => now.get(replica)?.isReachable === true)
+  const best = candidates
+    .filter(({ replica }) => replicasByName.get(replica)?.isReachable === true)
     .toSorted((one, other) => compareRanks(rank(one), rank(other)) || (other.freeBytes ?? 0) - (one.freeBytes ?? 0))[0];
   if (best !== undefined) return best.replica;
-  throw notReady(
-    able.length === 0
+  throw notReadyError(
+    candidates.length === 0
       ? 'no replica has reported yet that it is ready to create backups'
-      : `none of the replicas that can create backups is reachable${ableWords(able)}`,
+      : `none of the replicas that can create backups is reachable${formatCandidates(candidates)}`,
   );
 };
 
-/** A replica that has a copy: the one that was asked for; else one that is there, whose copy is not verified yet if there is one. Throws NOT_FOUND. */
-export const chooseCopy = ({ name, copies: all }: Snapshot, wished: string | null): string => {
+/**
+ * Chooses the replica whose copy is verified: the requested one, or else a reachable one with preferably an unverified
+ * copy.
+ * @throws AppError `NOT_FOUND` if the requested replica, or every replica, has no copy.
+ */
+export const chooseVerifyReplica = ({ name, copies: all }: Snapshot, requested: string | null): string => {
   const copies = all.filter(({ replica }) => !isOffSite(replica));
-  if (copies.length === 0) throw onlyOffSite(name, all);
-  const having = copies.map(({ replica }) => replica).join(', ');
-  if (wished !== null) {
-    if (copies.some(({ replica }) => replica === wished)) return wished;
+  if (copies.length === 0) throw offSiteOnlyError(name, all);
+  const holders = copies.map(({ replica }) => replica).join(', ');
+  if (requested !== null) {
+    if (copies.some(({ replica }) => replica === requested)) return requested;
     throw new AppError('NOT_FOUND', {
-      message: `replica ${wished} has no copy of backup ${name}; copies exist on: ${having}`,
+      message: `replica ${requested} has no copy of backup ${name}; copies exist on: ${holders}`,
       data: { name },
     });
   }
-  const there = copies.filter(({ isReachable }) => isReachable);
-  const best = there.find(({ verification }) => verification.state === 'not-yet') ?? there[0] ?? copies[0];
-  return best?.replica ?? having;
+  const reachable = copies.filter(({ isReachable }) => isReachable);
+  const best = reachable.find(({ verification }) => verification.state === 'not-yet') ?? reachable[0] ?? copies[0];
+  return best?.replica ?? holders;
 };
 
-/** The replica that brings it back: the one that was asked for, else the first that is there and knows the place where it lies. Throws NOT_FOUND, CONFLICT. */
-export const chooseFetcher = (
+/**
+ * Chooses the replica that downloads a snapshot: the requested one, or else the best-ranked one with bucket access.
+ * @throws AppError `NOT_FOUND` if no object store has the snapshot, or `CONFLICT` if no suitable replica has access.
+ */
+export const chooseFetchReplica = (
   { name, copies }: Pick<Snapshot, 'name' | 'copies'>,
   {
     states,
     replicas,
-    wished,
+    requested,
   }: {
     readonly states: readonly BackupState[];
-    readonly replicas: readonly ReplicaNow[];
-    readonly wished: string | null;
+    readonly replicas: readonly BackupReplica[];
+    readonly requested: string | null;
   },
 ): string => {
-  const place = copies.find(({ replica }) => isOffSite(replica))?.replica;
-  if (place === undefined)
+  const location = copies.find(({ replica }) => isOffSite(replica))?.replica;
+  if (location === undefined)
     throw new AppError('NOT_FOUND', {
       message: `backup ${name} is not in the object store; copies exist only on: ${copies.map(({ replica }) => replica).join(', ')}`,
       data: { name },
     });
-  const line = lineFor(place, states, (replica) => replicas.some((one) => one.name === replica && one.isReachable));
-  const chosen = wished === null ? line[0] : line.find(({ replica }) => replica === wished);
+  const ranked = rankUploaders(location, states, (replica) =>
+    replicas.some((one) => one.name === replica && one.isReachable),
+  );
+  const chosen = requested === null ? ranked[0] : ranked.find(({ replica }) => replica === requested);
   if (chosen !== undefined) return chosen.replica;
-  const able = line.map(({ replica }) => replica).join(', ');
+  const names = ranked.map(({ replica }) => replica).join(', ');
   throw new AppError('CONFLICT', {
-    message: `${wished === null ? 'no reachable replica has access' : `replica ${wished} has no access`} to ${place}${able === '' ? '' : `; replicas with access: ${able}`}`,
+    message: `${requested === null ? 'no reachable replica has access' : `replica ${requested} has no access`} to ${location}${names === '' ? '' : `; replicas with access: ${names}`}`,
     hint: 'Configure the object store for the whole cluster with "quorate backup policy set --s3-endpoint …" or on the Cluster backups page.',
     data: { name },
   });
 };
 
-/** What to do with a snapshot that no replica has any more. */
-export const onlyOffSite = (name: string, copies: readonly { readonly replica: string }[]): AppError =>
+/** Creates the `NOT_FOUND` error for a snapshot that exists only in an object store. */
+export const offSiteOnlyError = (name: string, copies: readonly { readonly replica: string }[]): AppError =>
   new AppError('NOT_FOUND', {
     message: `backup ${name} is not on any replica; it is stored only in ${copies.map(({ replica }) => replica).join(', ')}`,
     hint: `Download the backup to a replica first: quorate backup fetch ${name} --wait`,
     data: { name },
   });
 
-const compareRanks = (one: readonly number[], other: readonly number[]): number =>
-  one.reduce((decided, rank, at) => (decided === 0 ? rank - (other[at] ?? 0) : decided), 0);
+const compareRanks = (a: readonly number[], b: readonly number[]): number =>
+  a.reduce((decided, rank, index) => (decided === 0 ? rank - (b[index] ?? 0) : decided), 0);
 
-const ableWords = (able: readonly BackupState[]): string =>
-  able.length === 0 ? '' : `; replicas that can create backups: ${able.map(({ replica }) => replica).join(', ')}`;
+const formatCandidates = (candidates: readonly BackupState[]): string =>
+  candidates.length === 0
+    ? ''
+    : `; replicas that can create backups: ${candidates.map(({ replica }) => replica).join(', ')}`;
 
-const notReady = (message: string): AppError =>
+const notReadyError = (message: string): AppError =>
   new AppError('BACKUP_DIR_UNUSABLE', {
     message,
     hint: 'A replica is ready to create backups shortly after it starts. Retry, or check "quorate backup status".',

@@ -1,67 +1,75 @@
-/** For the continuous copy: whose turn it is, how far it is, the history of all keys revision by revision, and how that is put onto the data of a snapshot. */
-import { type ContinuousRow, ContinuousRowSchema } from '@quorate/core/backup/continuous';
+/**
+ * The etcd access of continuous backup: the uploader lock, the progress record and the revision history. Also writes
+ * recorded changes into a restored snapshot during a replay.
+ */
+import { type ContinuousRecord, ContinuousRecordSchema } from '@quorate/core/backup/continuous';
 import type { EtcdClient, Op } from '@quorate/etcd/api';
 import { systemClock } from '@quorate/kit/clock';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
-import { type Held, holdKey } from '../../../platform/store/held-key';
 import { keys } from '../../../platform/store/keys';
-import { createCodec, readable } from '../../../platform/store/records';
+import { type EtcdLock, tryLock } from '../../../platform/store/lock';
+import { createCodec, tryDecode } from '../../../platform/store/records';
 import { commit } from '../../../platform/store/txn';
 
-/** `value` null: it was deleted. `lease` 0n: none. */
+/** A change to one key. `value` is null for a deletion, and `lease` is 0n if the key has no lease. */
 export type KeyChange = { readonly key: string; readonly value: Uint8Array | null; readonly lease: bigint };
 export type Revision = { readonly revision: bigint; readonly changes: readonly KeyChange[] };
 
-const codec = createCodec(ContinuousRowSchema);
-/** Another replica goes on so long after this one died. */
-const TURN_SECONDS = 2;
-const ASK_MS = 1_000;
+const codec = createCodec(ContinuousRecordSchema);
+/** The TTL of the lock. Another replica takes over this long after the lock holder crashes. */
+const LOCK_TTL_SECONDS = 2;
+const READ_TIMEOUT_MS = 1_000;
 
+/** Creates the store that the continuous backup uploader uses. */
 export const createContinuousStore = (etcd: EtcdClient) => {
   const get = (signal: AbortSignal) => confirmedRead(etcd, () => etcd.get(keys.continuous, { signal }));
   return {
-    /** Null: there is none, or none that can be read. */
-    find: async (signal: AbortSignal): Promise<ContinuousRow | null> => {
+    /** Returns the progress record, or null if it is missing or unreadable. */
+    find: async (signal: AbortSignal): Promise<ContinuousRecord | null> => {
       const kv = await get(signal);
-      return kv && readable(codec, kv);
+      return kv && tryDecode(codec, kv);
     },
-    /** Over whatever stands there: what an earlier turn tells late is true all the same. */
-    tell: async (row: ContinuousRow, signal: AbortSignal): Promise<void> => {
+    /**
+     * Overwrites the progress record. A late write by a previous lock holder is harmless, because it is still accurate.
+     */
+    saveProgress: async (record: ContinuousRecord, signal: AbortSignal): Promise<void> => {
       const compares = [
         { kind: 'mod-revision' as const, key: keys.continuous, equals: (await get(signal))?.modRevision ?? 0n },
       ];
       await commit(
         { etcd },
-        { compares, then: [{ kind: 'put', key: keys.continuous, value: codec.encode(row) }] },
+        { compares, then: [{ kind: 'put', key: keys.continuous, value: codec.encode(record) }] },
         { signal },
       );
     },
-    /** Waits until it is this replica's. Throws the signal's reason, and as `commit` does. */
-    turn: async (by: string, signal: AbortSignal): Promise<Held> => {
+    /** Waits until this replica holds the lock. Throws the signal's reason, or the errors of `commit`. */
+    acquireLock: async (by: string, signal: AbortSignal): Promise<EtcdLock> => {
       for (;;) {
         const { kvs, revision } = await confirmedRead(etcd, () =>
-          etcd.range({ prefix: keys.continuousTurn, limit: 1 }, { signal }),
+          etcd.range({ prefix: keys.continuousLock, limit: 1 }, { signal }),
         );
         if (kvs.length > 0)
-          for await (const _ of etcd.watch({ prefix: keys.continuousTurn, fromRevision: revision + 1n, signal })) break;
+          for await (const _ of etcd.watch({ prefix: keys.continuousLock, fromRevision: revision + 1n, signal })) break;
         signal.throwIfAborted();
-        const held = await holdKey(etcd, { key: keys.continuousTurn, ttlSeconds: TURN_SECONDS, by }, signal);
-        if (held !== null) return held;
+        const lock = await tryLock(etcd, { key: keys.continuousLock, ttlSeconds: LOCK_TTL_SECONDS, by }, signal);
+        if (lock !== null) return lock;
       }
     },
-    /** Ends the turn of whoever has it. Throws as a write does. */
-    endTurn: async (signal: AbortSignal): Promise<void> => {
-      const kv = await etcd.get(keys.continuousTurn, { signal });
+    /** Revokes the lock's lease, whichever replica holds it. */
+    revokeLock: async (signal: AbortSignal): Promise<void> => {
+      const kv = await etcd.get(keys.continuousLock, { signal });
       if (kv !== null) await etcd.leaseRevoke(kv.lease, { signal });
     },
-    /** The newest revision; without a quorum the newest that this member has, which may not be all. */
-    newest: async (signal: AbortSignal): Promise<{ readonly revision: bigint; readonly isConfirmed: boolean }> => {
+    /** Returns the latest revision. Without a quorum, returns the local member's revision with `isConfirmed: false`. */
+    latestRevision: async (
+      signal: AbortSignal,
+    ): Promise<{ readonly revision: bigint; readonly isConfirmed: boolean }> => {
       const read = (serializable: boolean) =>
-        etcd.range({ prefix: keys.ca, limit: 1, keysOnly: true, serializable }, { signal, timeoutMs: ASK_MS });
+        etcd.range({ prefix: keys.ca, limit: 1, keysOnly: true, serializable }, { signal, timeoutMs: READ_TIMEOUT_MS });
       const confirmed = await read(false).catch(() => null);
       return { revision: (confirmed ?? (await read(true))).revision, isConfirmed: confirmed !== null };
     },
-    /** Whole revisions behind that one, as many at a time as etcd sends. Throws as `watch` does. */
+    /** Yields the complete revisions after `after`, in the batches that etcd sends. Watch errors are passed on. */
     history: async function* (after: bigint, signal: AbortSignal): AsyncGenerator<readonly Revision[]> {
       for await (const { events } of etcd.watch({ prefix: '', fromRevision: after + 1n, signal })) {
         const revisions: { revision: bigint; changes: KeyChange[] }[] = [];
@@ -72,50 +80,56 @@ export const createContinuousStore = (etcd: EtcdClient) => {
         yield revisions;
       }
     },
-    /** Seconds; 0: it has ended. */
-    leaseLeft: async (lease: bigint, signal: AbortSignal): Promise<number> =>
-      (await etcd.leaseLeft(lease, { signal, timeoutMs: ASK_MS })) ?? 0,
+    /** Returns the remaining TTL of a lease in seconds, or 0 if the lease has expired. */
+    leaseTimeToLive: async (lease: bigint, signal: AbortSignal): Promise<number> =>
+      (await etcd.leaseTimeToLive(lease, { signal, timeoutMs: READ_TIMEOUT_MS })) ?? 0,
   };
 };
 export type ContinuousStore = ReturnType<typeof createContinuousStore>;
 
-/** What the copy writes of itself is no reason to bring more of it. */
-export const isOfCopyItself = ({ key }: KeyChange): boolean => key === keys.continuous;
+/** Returns whether a change is an update of the progress record, which by itself does not trigger an upload. */
+export const isProgressUpdate = ({ key }: KeyChange): boolean => key === keys.continuous;
 
-/** Of one transaction of an etcd with its default limits. */
+/** The size of one transaction, within etcd's default limits. */
 const BATCH = { ops: 128, bytes: 512 * 1024 };
-/** A lease must outlive the write that names it. */
+/** The minimum TTL of a recreated lease, which must outlive the write that uses it. */
 const LEASE_MIN_SECONDS = 60;
-const WRITE_MS = 60_000;
+const WRITE_TIMEOUT_MS = 60_000;
 
 /**
- * Puts changes onto data that one etcd serves and nobody else uses yet. A lease keeps its id, which records name; one that these data do not have is granted
- * for what it had left. Throws as a write does.
+ * Applies changes to restored data in a private etcd that has no other clients. Leases keep their IDs, because records
+ * refer to them. A missing lease is granted with its remaining TTL. etcd write errors are passed on.
  */
 export const applyChanges = async (
-  etcd: Pick<EtcdClient, 'txn' | 'leaseGrant' | 'leaseLeft' | 'leaseKeepAliveOnce'>,
+  etcd: Pick<EtcdClient, 'txn' | 'leaseGrant' | 'leaseTimeToLive' | 'leaseKeepAliveOnce'>,
   { changes, secondsLeft }: { readonly changes: readonly KeyChange[]; readonly secondsLeft: (lease: bigint) => number },
   signal: AbortSignal,
 ): Promise<void> => {
-  const call = { signal, timeoutMs: WRITE_MS };
-  // A restore of the whole cluster that was decided then must not be carried out by the cluster that begins now.
-  const newest = new Map(changes.flatMap((change) => (change.key === keys.restored ? [] : [[change.key, change]])));
+  const callOptions = { signal, timeoutMs: WRITE_TIMEOUT_MS };
+  // Keep only the last change to each key. Skip the restore marker, so that the new cluster does not execute a restore
+  // that the old cluster had decided on.
+  const latestByKey = new Map(
+    changes.flatMap((change) => (change.key === keys.restored ? [] : [[change.key, change]])),
+  );
   const write = async (batch: readonly KeyChange[]): Promise<void> => {
-    for (const lease of new Set(batch.flatMap((one) => (one.value === null || one.lease === 0n ? [] : [one.lease])))) {
-      const left = await etcd.leaseLeft(lease, call);
-      if (left === null) await etcd.leaseGrant(Math.max(LEASE_MIN_SECONDS, secondsLeft(lease)), { ...call, id: lease });
-      else if (left < LEASE_MIN_SECONDS) await etcd.leaseKeepAliveOnce(lease, call);
+    for (const lease of new Set(
+      batch.flatMap((change) => (change.value === null || change.lease === 0n ? [] : [change.lease])),
+    )) {
+      const ttlSeconds = await etcd.leaseTimeToLive(lease, callOptions);
+      if (ttlSeconds === null)
+        await etcd.leaseGrant(Math.max(LEASE_MIN_SECONDS, secondsLeft(lease)), { ...callOptions, id: lease });
+      else if (ttlSeconds < LEASE_MIN_SECONDS) await etcd.leaseKeepAliveOnce(lease, callOptions);
     }
     const then = batch.map(
       ({ key, value, lease }): Op => (value === null ? { kind: 'delete', key } : { kind: 'put', key, value, lease }),
     );
-    if (then.length > 0) await etcd.txn({ compares: [], then }, call);
+    if (then.length > 0) await etcd.txn({ compares: [], then }, callOptions);
   };
   let batch: KeyChange[] = [];
   let bytes: number = 0;
-  // A short lease of the snapshot may end between the look at it and the write.
-  const flush = () => write(batch).catch(() => systemClock.sleep(ASK_MS, signal).then(() => write(batch)));
-  for (const change of newest.values()) {
+  // Retry once, because a short lease from the snapshot can expire between the check and the write.
+  const flush = () => write(batch).catch(() => systemClock.sleep(READ_TIMEOUT_MS, signal).then(() => write(batch)));
+  for (const change of latestByKey.values()) {
     const size = change.key.length + (change.value?.length ?? 0);
     if (batch.length === BATCH.ops || bytes + size > BATCH.bytes) {
       await flush();

@@ -1,8 +1,11 @@
+// Tests continuous backup with two real etcd servers and a test S3 server. Changes in `source` are uploaded as segments
+// and then replayed into `target`.
+
 import { randomBytes } from 'node:crypto';
 import { Readable } from 'node:stream';
 import type { Snapshot } from '@quorate/core/api/backups';
 import { segmentName } from '@quorate/core/backup/continuous';
-import { snapshotNameAt } from '@quorate/core/backup/snapshot-name';
+import { formatSnapshotName } from '@quorate/core/backup/snapshot-name';
 import type { Op } from '@quorate/etcd/api';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { type ObjectStore, openObjectStore } from '@quorate/host/object-store';
@@ -10,20 +13,20 @@ import { startTestStore, type TestStore } from '@quorate/host/testing/test-store
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { DIRECT } from '@quorate/kit/proxy-settings';
-import { openPass } from '@quorate/kit/testing/open-pass';
-import { openClusterKey } from '@quorate/pki/seal';
+import { createTestPass } from '@quorate/kit/testing/test-pass';
+import { clusterKeyFromBytes } from '@quorate/pki/secret-cipher';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
-import { copyContinuously } from './continuous';
+import { runContinuousBackup } from './continuous';
 import { createContinuousStore } from './continuous-store';
 import { listSegments, replaySegments } from './segments';
 import { makeManifest } from './testing/backup-fixtures';
 
-const signal = openPass(new AbortController().signal);
-const AT = { place: 's3:b@store', folder: 'c1/', changes: 'c1.changes/' };
-const SOON = { timeout: 15_000, interval: 30 };
-const key = openClusterKey(randomBytes(32));
-/** Its seconds are tenths. */
+const signal = createTestPass(new AbortController().signal);
+const LOCATION = { place: 's3:b@store', folder: 'c1/', changes: 'c1.changes/' };
+const POLL_OPTIONS = { timeout: 15_000, interval: 30 };
+const key = clusterKeyFromBytes(randomBytes(32));
+/** A clock that sleeps for only a tenth of the requested time. */
 const clock = { ...systemClock, sleep: (ms: number, at: AbortSignal) => systemClock.sleep(ms / 10, at) };
 
 let source: TestEtcd;
@@ -59,7 +62,7 @@ afterEach(async () => {
   await Promise.all([s3.stop(), source.clear(), target.clear()]);
 });
 
-const row = () => createContinuousStore(source.client).find(signal);
+const readProgress = () => createContinuousStore(source.client).find(signal);
 const write = async (...then: Op[]) => (await source.client.txn({ compares: [], then })).revision;
 const put = (name: string, value: string | Buffer = name, lease = 0n): Op => ({
   kind: 'put',
@@ -67,29 +70,36 @@ const put = (name: string, value: string | Buffer = name, lease = 0n): Op => ({
   value: Buffer.from(value),
   lease,
 });
-const brought = (revision: bigint) =>
+const waitForUpload = (revision: bigint) =>
   expect
-    .poll(async () => (await listSegments(objects, AT.changes, signal)).some(({ last }) => last >= revision), SOON)
+    .poll(
+      async () => (await listSegments(objects, LOCATION.changes, signal)).some(({ last }) => last >= revision),
+      POLL_OPTIONS,
+    )
     .toBe(true);
-const held = async ({ client }: TestEtcd) =>
+const readTestKeys = async ({ client }: TestEtcd) =>
   (await client.range({ prefix: '/t/' })).kvs.map(
     (kv) => [kv.key, Buffer.from(kv.value).toString('base64'), kv.lease] as const,
   );
 const replay = async (after: string) =>
   replaySegments(
-    { objects, key, folder: AT.changes, generation: 1 },
+    { objects, key, folder: LOCATION.changes, generation: 1 },
     { etcd: target.client, after: BigInt(after) },
     signal,
   );
 
-/** As far as the copy looks at one: it lies there with its manifest. */
+/** Fakes a base snapshot: an empty object with a manifest, which is all that the uploader reads. */
 const takeSnapshot = async (): Promise<void> => {
-  const name = snapshotNameAt(Date.now() + snapshots.length * 1_000);
+  const name = formatSnapshotName(Date.now() + snapshots.length * 1_000);
   const revision = String((await source.client.status()).revision);
   const cluster = { clusterId: 'c1', generation: 1, caFingerprint: 'ff', replica: 'n0', memberId: 'a1' };
-  await objects.putText(`${AT.folder}${name}.json`, JSON.stringify(makeManifest({ name, revision, cluster })), signal);
-  await objects.putText(AT.folder + name, '', signal);
-  const copies = [{ replica: AT.place, isReachable: true }];
+  await objects.putText(
+    `${LOCATION.folder}${name}.json`,
+    JSON.stringify(makeManifest({ name, revision, cluster })),
+    signal,
+  );
+  await objects.putText(LOCATION.folder + name, '', signal);
+  const copies = [{ replica: LOCATION.place, isReachable: true }];
   snapshots.unshift({
     name,
     revision,
@@ -101,67 +111,67 @@ const takeSnapshot = async (): Promise<void> => {
 };
 
 const start = (replica: string) => {
-  const over = new AbortController();
-  const given = {
+  const controller = new AbortController();
+  const baseDeps = {
     open,
     takeSnapshot,
     clock,
     replica,
     generation: 1,
     logger: silentLogger,
-    gate: { pass: openPass },
+    gate: { pass: createTestPass },
     clusterKey: () => key,
   };
-  const around = {
-    place: async () => AT,
+  const fakeDeps = {
+    place: async () => LOCATION,
     claim: async () => undefined,
     snapshots: async () => snapshots,
-    onNews: () => undefined,
+    onStatusChange: () => undefined,
     elections: () => Readable.from([]),
   };
-  const end = copyContinuously(
-    { ...given, ...around, store: createContinuousStore(source.client) },
-    openPass(over.signal),
+  const end = runContinuousBackup(
+    { ...baseDeps, ...fakeDeps, store: createContinuousStore(source.client) },
+    createTestPass(controller.signal),
   ).catch((error: unknown) => error);
   const stop = () => {
-    over.abort();
+    controller.abort();
     return end;
   };
   stops.push(stop);
   return { end, stop };
 };
-/** Resolves to the revision that it leads on from. */
-const based = async (count = 1): Promise<string> => {
+/** Waits until there are `count` snapshots and the newest is the base. Returns its revision. */
+const waitForBase = async (count = 1): Promise<string> => {
   await expect
-    .poll(async () => snapshots.length === count && (await row())?.base === snapshots[0]?.name, SOON)
+    .poll(async () => snapshots.length === count && (await readProgress())?.base === snapshots[0]?.name, POLL_OPTIONS)
     .toBe(true);
   return snapshots[0]?.revision ?? '';
 };
 
-describe('the continuous copy', () => {
-  it('gives back every value, deletion and lease, also of more than fits a segment, brought by one replica and then by another', async () => {
+describe('continuous backup', () => {
+  it('restores all values, deletions and leases across several segments and a change of uploader', async () => {
     const first = start('n0');
-    const after = await based();
+    const after = await waitForBase();
     start('n1');
     const long = await source.client.leaseGrant(5_000);
-    const ended = await source.client.leaseGrant(5_000);
-    await write(put('kept', 'a', long), put('ended', 'b', ended), put('gone'), put('empty', ''));
+    const revoked = await source.client.leaseGrant(5_000);
+    await write(put('kept', 'a', long), put('ended', 'b', revoked), put('gone'), put('empty', ''));
     for (let at = 0; at < 3; at += 1) await write(put(`large${at}`, randomBytes(1_100_000)));
-    await brought(await write(...Array.from({ length: 300 }, (_, at) => put(`many/${at}`))));
-    expect((await row())?.replica).toBe('n0');
+    await waitForUpload(await write(...Array.from({ length: 300 }, (_, at) => put(`many/${at}`))));
+    expect((await readProgress())?.replica).toBe('n0');
     await first.stop();
-    await source.client.leaseRevoke(ended);
-    await brought(await write({ kind: 'delete', key: '/t/gone' }, put('many/7', 'changed')));
+    await source.client.leaseRevoke(revoked);
+    await waitForUpload(await write({ kind: 'delete', key: '/t/gone' }, put('many/7', 'changed')));
     expect(await replay(after)).toMatchObject({ stopped: null, completeAt: expect.any(String) });
-    expect(await held(target)).toEqual(await held(source));
-    expect(await target.client.leaseLeft(long)).toBeGreaterThan(4_000);
+    expect(await readTestKeys(target)).toEqual(await readTestKeys(source));
+    expect(await target.client.leaseTimeToLive(long)).toBeGreaterThan(4_000);
     expect(snapshots).toHaveLength(1);
   });
 
   it.each([
     ['missing', (name: string) => objects.remove(name, signal), /no segment contains revision/],
     [
-      'damaged',
+      'corrupt',
       async (name: string) =>
         objects.putText(
           name,
@@ -170,27 +180,30 @@ describe('the continuous copy', () => {
         ),
       /is corrupt/,
     ],
-  ])('is replayed up to a segment that is %s, and no further', async (_how, spoil, why) => {
+  ])('stops the replay at a segment that is %s', async (_name, breakSegment, expectedReason) => {
     start('n0');
-    const after = await based();
+    const after = await waitForBase();
     const revisions: bigint[] = [];
-    for (const name of ['a', 'b', 'c']) await brought(revisions[revisions.push(await write(put(name))) - 1] ?? 0n);
-    const second = (await listSegments(objects, AT.changes, signal)).find(({ last }) => last >= (revisions[1] ?? 0n));
-    await spoil(AT.changes + (second ? segmentName(second) : ''));
+    for (const name of ['a', 'b', 'c'])
+      await waitForUpload(revisions[revisions.push(await write(put(name))) - 1] ?? 0n);
+    const second = (await listSegments(objects, LOCATION.changes, signal)).find(
+      ({ last }) => last >= (revisions[1] ?? 0n),
+    );
+    await breakSegment(LOCATION.changes + (second ? segmentName(second) : ''));
     expect(await replay(after)).toMatchObject({
       upToRevision: String((second?.first ?? 0n) - 1n),
-      stopped: expect.stringMatching(why),
+      stopped: expect.stringMatching(expectedReason),
     });
-    expect((await held(target)).map(([name]) => name)).toEqual(['/t/a']);
+    expect((await readTestKeys(target)).map(([name]) => name)).toEqual(['/t/a']);
   });
 
-  it('is replayed up to the replacing of a key, for a recovery kit of before', async () => {
+  it('stops the replay before a key rotation if the recovery kit is older', async () => {
     start('n0');
-    const after = await based();
+    const after = await waitForBase();
     const before = await write(put('before'));
     await write({ kind: 'put', key: keys.clusterKey, value: Buffer.from('{}') });
-    await brought(await write(put('after')));
-    const from = { objects, key, folder: AT.changes, generation: 1, keepsKeys: true };
+    await waitForUpload(await write(put('after')));
+    const from = { objects, key, folder: LOCATION.changes, generation: 1, keepsKeys: true };
     const replayed = await replaySegments(from, { etcd: target.client, after: BigInt(after) }, signal);
     expect(replayed).toMatchObject({
       upToRevision: String(before),
@@ -199,40 +212,45 @@ describe('the continuous copy', () => {
     expect(await target.client.get(keys.clusterKey)).toBeNull();
   });
 
-  it('says why it fails and gives up its turn; the next one leaves nothing out', async () => {
+  it('records an upload failure and releases the lock, and the next uploader leaves no gap', async () => {
     const first = start('n0');
-    const after = await based();
-    s3.refuse({ status: 403, code: 'AccessDenied' });
+    const after = await waitForBase();
+    s3.failWrites({ status: 403, code: 'AccessDenied' });
     const revision = await write(put('meanwhile'));
     expect(await first.end).toMatchObject({ code: 'OBJECT_STORE_DENIED' });
-    expect((await row())?.problem).toEqual(expect.any(String));
-    s3.refuse(null);
+    expect((await readProgress())?.problem).toEqual(expect.any(String));
+    s3.failWrites(null);
     start('n1');
-    await brought(revision);
-    await expect.poll(row, SOON).toMatchObject({ replica: 'n1', problem: null });
+    await waitForUpload(revision);
+    await expect.poll(readProgress, POLL_OPTIONS).toMatchObject({ replica: 'n1', problem: null });
     await replay(after);
-    expect(await held(target)).toEqual(await held(source));
+    expect(await readTestKeys(target)).toEqual(await readTestKeys(source));
   });
 
-  it('begins with another snapshot where history is gone, and removes what the two newest do not need', async () => {
-    const afters: bigint[] = [];
+  it('creates a new base snapshot after a compaction, and deletes the segments that the two newest do not need', async () => {
+    const baseRevisions: bigint[] = [];
     for (const count of [1, 2, 3]) {
-      const turn = start('n0');
-      afters.push(BigInt(await based(count)));
-      await brought(await write(put(`brought${count}`)));
+      const uploader = start('n0');
+      baseRevisions.push(BigInt(await waitForBase(count)));
+      await waitForUpload(await write(put(`brought${count}`)));
       if (count === 3) break;
-      await turn.stop();
+      await uploader.stop();
       await write(put('lost'));
       await source.client.compact(await write(put('lost')));
     }
     await expect
       .poll(
-        async () => (await listSegments(objects, AT.changes, signal)).filter(({ last }) => last <= (afters[1] ?? 0n)),
-        SOON,
+        async () =>
+          (await listSegments(objects, LOCATION.changes, signal)).filter(
+            ({ last }) => last <= (baseRevisions[1] ?? 0n),
+          ),
+        POLL_OPTIONS,
       )
       .toEqual([]);
-    expect(await replay(String(afters[1]))).toMatchObject({ stopped: expect.stringContaining('no segment contains') });
-    expect(await replay(String(afters[2]))).toMatchObject({ stopped: null });
-    expect((await held(target)).map(([name]) => name)).toEqual(['/t/brought2', '/t/brought3']);
+    expect(await replay(String(baseRevisions[1]))).toMatchObject({
+      stopped: expect.stringContaining('no segment contains'),
+    });
+    expect(await replay(String(baseRevisions[2]))).toMatchObject({ stopped: null });
+    expect((await readTestKeys(target)).map(([name]) => name)).toEqual(['/t/brought2', '/t/brought3']);
   });
 });

@@ -1,141 +1,161 @@
 /**
- * One turn at the continuous copy: brings every revision to the object store, each second, until it fails or the turn is lost. The turn only saves double work:
- * two that bring the same revisions bring the same. Where history is gone before it was brought, it begins anew behind the present revision, with another snapshot.
+ * Runs continuous backup: the replica that holds the lock uploads all new revisions to the object store every second,
+ * until it fails or loses the lock. The lock only avoids duplicate work, because two uploaders write identical data. If
+ * history is compacted before it is uploaded, the backup restarts from the current revision with a new base snapshot.
  */
 import { setMaxListeners } from 'node:events';
 import type { Snapshot } from '@quorate/core/api/backups';
-import { type ContinuousRow, createSuperfluousTest, segmentName, TELL_EVERY_MS } from '@quorate/core/backup/continuous';
+import {
+  type ContinuousRecord,
+  createObsoleteSegmentFilter,
+  PROGRESS_REPORT_INTERVAL_MS,
+  segmentName,
+} from '@quorate/core/backup/continuous';
 import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error';
 import { isEtcdFailure } from '@quorate/etcd/errors';
 import type { ObjectStore } from '@quorate/host/object-store';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import type { Clock } from '@quorate/kit/clock';
+import type { ExternalGate, ExternalPass } from '@quorate/kit/external-gate';
 import { randomHex } from '@quorate/kit/ids';
 import type { Logger } from '@quorate/kit/logger';
-import type { OutwardGate, OutwardPass } from '@quorate/kit/outward-gate';
-import type { ClusterKey } from '@quorate/pki/seal';
-import type { BucketPlace } from './bucket';
-import { type ContinuousStore, isOfCopyItself, type Revision } from './continuous-store';
-import { listLyingSnapshots, listSegments, sealSegment } from './segments';
+import type { ClusterKey } from '@quorate/pki/secret-cipher';
+import type { BucketLocation } from './bucket';
+import { type ContinuousStore, isProgressUpdate, type Revision } from './continuous-store';
+import { encodeSegment, listBucketSnapshots, listSegments } from './segments';
 
 export type ContinuousDeps = {
   readonly store: ContinuousStore;
-  readonly gate: Pick<OutwardGate, 'pass'>;
+  readonly gate: Pick<ExternalGate, 'pass'>;
   readonly replica: string;
   readonly generation: number;
   readonly clock: Pick<Clock, 'now' | 'monotonic' | 'sleep'>;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
   readonly clusterKey: () => ClusterKey | null;
   readonly open: () => Promise<ObjectStore>;
-  /** `changes`: the folder of the segments. Null: somebody else writes there. */
-  readonly place: (signal: AbortSignal) => Promise<(BucketPlace & { readonly changes: string }) | null>;
-  /** Throws where somebody else writes there. */
-  readonly claim: (objects: ObjectStore, own: BucketPlace, pass: OutwardPass) => Promise<void>;
-  /** All that the cluster knows of, newest first. */
+  /**
+   * Returns the upload location, where `changes` is the segment folder. Returns null if another cluster writes there.
+   */
+  readonly place: (signal: AbortSignal) => Promise<(BucketLocation & { readonly changes: string }) | null>;
+  /** Renews this cluster's ownership of the location. Throws if another cluster writes there. */
+  readonly claim: (objects: ObjectStore, own: BucketLocation, pass: ExternalPass) => Promise<void>;
+  /** Returns all snapshots in the catalog, newest first. */
   readonly snapshots: (signal: AbortSignal) => Promise<readonly Snapshot[]>;
-  /** It is verified and brought there like any other. */
+  /** Creates a base snapshot, which is then verified and uploaded like any other snapshot. */
   readonly takeSnapshot: (signal: AbortSignal) => Promise<unknown>;
-  /** An item each time that this replica has become the leader. */
+  /** Yields each time this replica becomes the etcd leader. */
   readonly elections: (signal: AbortSignal) => AsyncIterable<unknown>;
-  /** How it stands has changed. */
-  readonly onNews: () => void;
+  /** Called when the status of continuous backup changes. */
+  readonly onStatusChange: () => void;
 };
 
-const EVERY_MS = 1_000;
-const KEEP_MS = 500;
-/** For one object, and for etcd's next word when it has more. */
-const PATIENCE_MS = 15_000;
-/** Revisions are never cut: one may be larger. */
+const UPLOAD_INTERVAL_MS = 1_000;
+const LOCK_RENEW_INTERVAL_MS = 500;
+/** The timeout for one upload, and for the next watch response while revisions are outstanding. */
+const REQUEST_TIMEOUT_MS = 15_000;
+/** The target size of a segment. Revisions are never split, so a segment can be larger. */
 const SEGMENT_BYTES = 2 * 1024 * 1024;
-/** With nothing but its own record: well before etcd forgets that history, so that another replica can go on. */
-const QUIET_MS = 5 * 60_000;
-/** Where no snapshots are taken otherwise, so that a replay does not grow without end. */
-const LONG = { ms: 24 * 3_600_000, revisions: 100_000n };
-/** After a snapshot that has not become a base, as when it failed its verification. */
-const TAKE_AGAIN_MS = 5 * 60_000;
-/** For a lease that nobody could tell of: better kept too long. */
+/**
+ * If only the progress record changes, upload at this interval anyway. It is much shorter than etcd's history, so that
+ * another replica can always continue from the last segment.
+ */
+const IDLE_UPLOAD_INTERVAL_MS = 5 * 60_000;
+/** A new base snapshot is created when the current one exceeds both limits, so that the replay time stays bounded. */
+const MAX_BASE_AGE = { ms: 24 * 3_600_000, revisions: 100_000n };
+/** The delay before another attempt if a snapshot did not become a base, for example because verification failed. */
+const BASE_RETRY_DELAY_MS = 5 * 60_000;
+/** The TTL that is recorded if etcd does not report a lease's TTL. Keeping the keys too long is the safer error. */
 const UNKNOWN_LEASE_SECONDS = 30 * 86_400;
-const LEASES_KEPT = 10_000;
+const MAX_CACHED_LEASES = 10_000;
 
-type Turn = ContinuousDeps & {
+type UploadSession = ContinuousDeps & {
   readonly objects: ObjectStore;
-  readonly at: BucketPlace & { readonly changes: string };
-  readonly pass: OutwardPass;
-  /** As it is now; it is told every few seconds. */
-  readonly row: ContinuousRow;
+  readonly at: BucketLocation & { readonly changes: string };
+  readonly pass: ExternalPass;
+  /** The current progress, which the tasks of the session update in place. It is saved every few seconds. */
+  readonly progress: ContinuousRecord;
 };
 
-/** Waits for the turn and has it. Throws why it ended; the record says so too. */
-export const copyContinuously = async (deps: ContinuousDeps, given: OutwardPass): Promise<void> => {
+/**
+ * Waits for the lock and uploads until the lock is lost or the location changes. If the upload fails, saves the error
+ * in the progress record and rethrows it.
+ */
+export const runContinuousBackup = async (deps: ContinuousDeps, parentPass: ExternalPass): Promise<void> => {
   const { store, clock } = deps;
-  if (deps.clusterKey() === null || (await deps.place(given)) === null) return;
-  const held = await waitForTurn(deps, given);
-  const over = new AbortController();
-  const pass = AbortSignal.any([given, over.signal]) as OutwardPass;
+  if (deps.clusterKey() === null || (await deps.place(parentPass)) === null) return;
+  const lock = await waitForLock(deps, parentPass);
+  const controller = new AbortController();
+  const pass = AbortSignal.any([parentPass, controller.signal]) as ExternalPass;
   setMaxListeners(0, pass);
-  const keep = async (): Promise<void> => {
-    // Without a quorum nobody takes it over, and what this member has is still worth bringing.
-    while (await held.keep(pass).catch(() => true)) await clock.sleep(KEEP_MS, pass);
+  const renewLock = async (): Promise<void> => {
+    // Ignore renewal errors. Without a quorum no other replica can take the lock, and local revisions are still useful.
+    while (await lock.keep(pass).catch(() => true)) await clock.sleep(LOCK_RENEW_INTERVAL_MS, pass);
   };
-  const running = [keep()];
+  const running = [renewLock()];
   running[0]?.catch(() => undefined);
-  let row: ContinuousRow | null = null;
+  let progress: ContinuousRecord | null = null;
   let objects: ObjectStore | null = null;
   try {
     const at = await deps.place(pass);
     if (at === null) return;
-    row = await goOnFrom(deps, at.place, pass);
+    progress = await loadProgress(deps, at.place, pass);
     objects = await deps.open();
-    const turn: Turn = { ...deps, objects, at, pass, row };
-    await deps.claim(objects, at, deps.gate.pass(withTimeout(pass, PATIENCE_MS)));
-    running.push(ship(turn), tell(turn), prune(turn));
+    const session: UploadSession = { ...deps, objects, at, pass, progress };
+    await deps.claim(objects, at, deps.gate.pass(withTimeout(pass, REQUEST_TIMEOUT_MS)));
+    running.push(uploadForever(session), reportProgress(session), pruneSegments(session));
     await Promise.race(running);
   } catch (error) {
-    if (row !== null && !given.aborted)
+    if (progress !== null && !parentPass.aborted)
       await store
-        .tell({ ...row, atMs: clock.now(), problem: errorChain(error).join(': ') }, given)
+        .saveProgress({ ...progress, atMs: clock.now(), problem: errorChain(error).join(': ') }, parentPass)
         .catch(() => undefined);
-    deps.onNews();
+    deps.onStatusChange();
     throw error;
   } finally {
-    over.abort(new AppError('CANCELLED', { message: 'this replica is no longer responsible for continuous backup' }));
-    await held.release();
+    controller.abort(
+      new AppError('CANCELLED', { message: 'this replica is no longer responsible for continuous backup' }),
+    );
+    await lock.release();
     await Promise.allSettled(running);
     objects?.close();
   }
 };
 
-/** An election gives every lease its time anew, also that of a leader that died with the turn: the new leader does not wait for it. */
-const waitForTurn = async ({ store, replica, elections }: ContinuousDeps, signal: AbortSignal) => {
-  const over = new AbortController();
-  const shorten = async (): Promise<void> => {
-    for await (const _ of elections(over.signal)) await store.endTurn(over.signal).catch(() => undefined);
+/**
+ * Acquires the lock. A leader election renews all leases, including the lock of a crashed leader, so a new leader
+ * revokes the lock instead of waiting for it to expire.
+ */
+const waitForLock = async ({ store, replica, elections }: ContinuousDeps, signal: AbortSignal) => {
+  const controller = new AbortController();
+  const revokeOnElection = async (): Promise<void> => {
+    for await (const _ of elections(controller.signal))
+      await store.revokeLock(controller.signal).catch(() => undefined);
   };
-  const shortening = shorten();
+  const revoking = revokeOnElection();
   try {
-    return await store.turn(`${replica} ${randomHex(4)}`, signal);
+    return await store.acquireLock(`${replica} ${randomHex(4)}`, signal);
   } finally {
-    over.abort();
-    await shortening;
+    controller.abort();
+    await revoking;
   }
 };
 
-const goOnFrom = async (
+const loadProgress = async (
   { store, replica, generation, clock }: ContinuousDeps,
   place: string,
   signal: AbortSignal,
-): Promise<ContinuousRow> => {
+): Promise<ContinuousRecord> => {
   const found = await store.find(signal);
   if (found?.place === place && found.generation === generation) return { ...found, replica, lagMs: 0 };
-  const now = String((await store.newest(signal)).revision);
+  const revision = String((await store.latestRevision(signal)).revision);
   const atMs = clock.now();
   return {
     v: 1,
     replica,
     place,
     generation,
-    after: now,
-    upTo: now,
+    after: revision,
+    upTo: revision,
     base: null,
     completeAtMs: null,
     sinceMs: atMs,
@@ -145,187 +165,207 @@ const goOnFrom = async (
   };
 };
 
-const ship = async (turn: Turn): Promise<never> => {
-  const { row, store, logger, pass } = turn;
+const uploadForever = async (session: UploadSession): Promise<never> => {
+  const { progress, store, logger, pass } = session;
   for (;;) {
-    await follow(turn).catch((error: unknown) => {
+    await uploadUntilGap(session).catch((error: unknown) => {
       if (!isEtcdFailure(error, 'compacted')) throw error;
     });
-    const now = String((await store.newest(pass)).revision);
+    const revision = String((await store.latestRevision(pass)).revision);
     logger.warn(
-      { upTo: row.upTo, now },
+      { upTo: progress.upTo, now: revision },
       'etcd history was compacted before it was backed up; restarting continuous backup from a new base backup',
     );
-    Object.assign(row, { after: now, upTo: now, base: null });
+    Object.assign(progress, { after: revision, upTo: revision, base: null });
   }
 };
 
-/** Returns at a gap. */
-const follow = async (turn: Turn): Promise<void> => {
-  const { row, store, clock, pass } = turn;
-  const over = new AbortController();
-  const history = store.history(BigInt(row.upTo), AbortSignal.any([pass, over.signal]));
-  const leaseEnds = new Map<bigint, number>();
-  let waiting: Revision[] = [];
+/** Uploads new revisions every second. Returns when it finds a gap in the history. */
+const uploadUntilGap = async (session: UploadSession): Promise<void> => {
+  const { progress, store, clock, pass } = session;
+  const controller = new AbortController();
+  const history = store.history(BigInt(progress.upTo), AbortSignal.any([pass, controller.signal]));
+  const leaseExpiries = new Map<bigint, number>();
+  let pending: Revision[] = [];
   let bytes: number = 0;
-  let seen: bigint = BigInt(row.upTo);
-  let broughtAt: number = clock.monotonic();
-  const bring = async (completeAtMs: number | null): Promise<void> => {
-    await bringSegment(turn, { revisions: waiting, completeAtMs, leaseEnds });
-    waiting = [];
+  let seen: bigint = BigInt(progress.upTo);
+  let uploadedAt: number = clock.monotonic();
+  const flush = async (completeAtMs: number | null): Promise<void> => {
+    await uploadSegment(session, { revisions: pending, completeAtMs, leaseExpiries });
+    pending = [];
     bytes = 0;
-    broughtAt = clock.monotonic();
+    uploadedAt = clock.monotonic();
   };
-  /** False: a revision lacks. */
-  const readOn = async (): Promise<boolean> => {
-    const next = await raceAbort(history.next(), AbortSignal.timeout(PATIENCE_MS));
+  /** Reads the next batch of revisions. Returns false if a revision is missing. */
+  const readNextBatch = async (): Promise<boolean> => {
+    const next = await raceAbort(history.next(), AbortSignal.timeout(REQUEST_TIMEOUT_MS));
     pass.throwIfAborted();
-    for (const one of next.done ? [] : next.value) {
-      if (one.revision !== seen + 1n) return false;
-      seen = one.revision;
-      waiting.push(one);
-      for (const { key, value } of one.changes) bytes += key.length + (value?.length ?? 0);
-      if (bytes >= SEGMENT_BYTES) await bring(null);
+    for (const entry of next.done ? [] : next.value) {
+      if (entry.revision !== seen + 1n) return false;
+      seen = entry.revision;
+      pending.push(entry);
+      for (const { key, value } of entry.changes) bytes += key.length + (value?.length ?? 0);
+      if (bytes >= SEGMENT_BYTES) await flush(null);
     }
     return true;
   };
   try {
     for (;;) {
-      const askedAtMs = clock.now();
-      const began = clock.monotonic();
-      const { revision: newest, isConfirmed } = await store.newest(pass);
-      while (seen < newest) if (!(await readOn())) return;
+      const checkedAtMs = clock.now();
+      const startedAt = clock.monotonic();
+      const { revision: newest, isConfirmed } = await store.latestRevision(pass);
+      while (seen < newest) if (!(await readNextBatch())) return;
       const isDue =
-        clock.monotonic() - broughtAt > QUIET_MS || waiting.some(({ changes }) => !changes.every(isOfCopyItself));
-      if (isDue) await bring(isConfirmed ? askedAtMs : null);
-      if (isConfirmed) row.problem = null;
-      if (isConfirmed && row.base !== null)
-        Object.assign(row, {
-          completeAtMs: askedAtMs,
-          lagMs: Math.max(row.lagMs, clock.now() - (row.completeAtMs ?? askedAtMs)),
+        clock.monotonic() - uploadedAt > IDLE_UPLOAD_INTERVAL_MS ||
+        pending.some(({ changes }) => !changes.every(isProgressUpdate));
+      if (isDue) await flush(isConfirmed ? checkedAtMs : null);
+      if (isConfirmed) progress.problem = null;
+      if (isConfirmed && progress.base !== null)
+        Object.assign(progress, {
+          completeAtMs: checkedAtMs,
+          lagMs: Math.max(progress.lagMs, clock.now() - (progress.completeAtMs ?? checkedAtMs)),
         });
-      await clock.sleep(Math.max(0, began + EVERY_MS - clock.monotonic()), pass);
+      await clock.sleep(Math.max(0, startedAt + UPLOAD_INTERVAL_MS - clock.monotonic()), pass);
     }
   } finally {
-    over.abort();
+    controller.abort();
   }
 };
 
-type Bringing = {
+type SegmentContent = {
   readonly revisions: readonly Revision[];
   readonly completeAtMs: number | null;
-  readonly leaseEnds: Map<bigint, number>;
+  readonly leaseExpiries: Map<bigint, number>;
 };
 
-const bringSegment = async (turn: Turn, { revisions, completeAtMs, leaseEnds }: Bringing): Promise<void> => {
-  const { objects, store, clock, pass, generation } = turn;
+const uploadSegment = async (
+  session: UploadSession,
+  { revisions, completeAtMs, leaseExpiries }: SegmentContent,
+): Promise<void> => {
+  const { objects, store, clock, pass, generation } = session;
   const first = revisions[0]?.revision;
   const last = revisions.at(-1)?.revision;
-  const key = turn.clusterKey();
+  const key = session.clusterKey();
   if (first === undefined || last === undefined) return;
   if (key === null)
     throw new AppError('CLUSTER_KEY_MISSING', {
       message: 'this replica does not have the cluster key, which is required to encrypt continuous backup segments',
     });
-  if (leaseEnds.size > LEASES_KEPT) leaseEnds.clear();
+  if (leaseExpiries.size > MAX_CACHED_LEASES) leaseExpiries.clear();
   const leases: Record<string, number> = {};
-  let isAnswered = true;
+  let isEtcdResponding = true;
   for (const lease of new Set(
     revisions.flatMap(({ changes }) =>
-      changes.flatMap((one) => (one.value === null || one.lease === 0n ? [] : [one.lease])),
+      changes.flatMap((change) => (change.value === null || change.lease === 0n ? [] : [change.lease])),
     ),
   )) {
-    if (isAnswered && !leaseEnds.has(lease)) {
-      const left = await store.leaseLeft(lease, pass).catch(() => null);
-      if (left === null) isAnswered = false;
-      else leaseEnds.set(lease, clock.monotonic() + left * 1_000);
+    if (isEtcdResponding && !leaseExpiries.has(lease)) {
+      const left = await store.leaseTimeToLive(lease, pass).catch(() => null);
+      if (left === null) isEtcdResponding = false;
+      else leaseExpiries.set(lease, clock.monotonic() + left * 1_000);
     }
-    const end = leaseEnds.get(lease);
+    const end = leaseExpiries.get(lease);
     leases[String(lease)] =
       end === undefined ? UNKNOWN_LEASE_SECONDS : Math.max(0, Math.ceil((end - clock.monotonic()) / 1_000));
   }
   const segment = { generation, first, last };
-  const text = await sealSegment(key, segment, { revisions, completeAtMs, leases });
-  await objects.putText(turn.at.changes + segmentName(segment), text, turn.gate.pass(withTimeout(pass, PATIENCE_MS)));
-  turn.row.upTo = String(last);
+  const text = await encodeSegment(key, segment, { revisions, completeAtMs, leases });
+  await objects.putText(
+    session.at.changes + segmentName(segment),
+    text,
+    session.gate.pass(withTimeout(pass, REQUEST_TIMEOUT_MS)),
+  );
+  session.progress.upTo = String(last);
 };
 
-/** Sees to a base, and writes the record. Returns when the place is another one. */
-const tell = async (turn: Turn): Promise<void> => {
-  const { row, store, clock, pass } = turn;
-  let toldAt = Number.NEGATIVE_INFINITY;
-  let told = '';
-  let news = '';
-  let taken = { after: '', at: 0 };
-  const once = async (): Promise<boolean> => {
-    if ((await turn.place(pass))?.place !== row.place) return false;
-    const after = row.after;
-    const usable = (await turn.snapshots(pass)).filter(
-      (one) =>
-        one.isOfThisCluster &&
-        one.generation === row.generation &&
-        one.state !== 'failed' &&
-        BigInt(one.revision ?? -1) >= BigInt(after),
+/** Saves the progress record periodically and ensures that a base snapshot exists. Returns if the location changes. */
+const reportProgress = async (session: UploadSession): Promise<void> => {
+  const { progress, store, clock, pass } = session;
+  let reportedAt = Number.NEGATIVE_INFINITY;
+  let reportedState = '';
+  let notifiedStatus = '';
+  let lastBaseAttempt = { after: '', at: 0 };
+  const reportOnce = async (): Promise<boolean> => {
+    if ((await session.place(pass))?.place !== progress.place) return false;
+    const after = progress.after;
+    const usable = (await session.snapshots(pass)).filter(
+      (snapshot) =>
+        snapshot.isOfThisCluster &&
+        snapshot.generation === progress.generation &&
+        snapshot.state !== 'failed' &&
+        BigInt(snapshot.revision ?? -1) >= BigInt(after),
     );
-    if (after !== row.after) return true;
-    row.base = usable.find(({ copies }) => copies.some(({ replica }) => replica === row.place))?.name ?? null;
-    // What is not complete since the record before counts too: an object may hang.
-    const telling = {
-      ...row,
+    if (after !== progress.after) return true;
+    progress.base = usable.find(({ copies }) => copies.some(({ replica }) => replica === progress.place))?.name ?? null;
+    // Include the time since the last complete upload, because an upload may be hanging.
+    const report = {
+      ...progress,
       atMs: clock.now(),
-      lagMs: Math.max(row.lagMs, clock.now() - (row.completeAtMs ?? clock.now())),
+      lagMs: Math.max(progress.lagMs, clock.now() - (progress.completeAtMs ?? clock.now())),
     };
-    row.lagMs = 0;
-    toldAt = clock.monotonic();
-    await store.tell(telling, pass);
-    if (news !== `${telling.base} ${telling.problem}`) turn.onNews();
-    news = `${telling.base} ${telling.problem}`;
+    progress.lagMs = 0;
+    reportedAt = clock.monotonic();
+    await store.saveProgress(report, pass);
+    if (notifiedStatus !== `${report.base} ${report.problem}`) session.onStatusChange();
+    notifiedStatus = `${report.base} ${report.problem}`;
     const newest = usable.find(({ copies }) => copies.some(({ isReachable }) => isReachable));
-    const isLong =
+    const isBaseTooOld =
       newest &&
-      clock.now() - Date.parse(newest.takenAt) > LONG.ms &&
-      BigInt(row.upTo) - BigInt(newest.revision ?? 0) > LONG.revisions;
-    if ((newest !== undefined && !isLong) || (taken.after === after && clock.monotonic() - taken.at < TAKE_AGAIN_MS))
+      clock.now() - Date.parse(newest.takenAt) > MAX_BASE_AGE.ms &&
+      BigInt(progress.upTo) - BigInt(newest.revision ?? 0) > MAX_BASE_AGE.revisions;
+    if (
+      (newest !== undefined && !isBaseTooOld) ||
+      (lastBaseAttempt.after === after && clock.monotonic() - lastBaseAttempt.at < BASE_RETRY_DELAY_MS)
+    )
       return true;
-    taken = { after, at: clock.monotonic() };
-    // Beside the copy: one that fails, or takes long, does not hold that up.
-    void turn.takeSnapshot(pass).catch((error: unknown) => {
-      if (isOfElection(error)) taken = { after: '', at: 0 };
+    lastBaseAttempt = { after, at: clock.monotonic() };
+    // Create the snapshot in the background, so that a slow or failed snapshot does not block this loop.
+    void session.takeSnapshot(pass).catch((error: unknown) => {
+      if (isElectionError(error)) lastBaseAttempt = { after: '', at: 0 };
       else if (!pass.aborted)
-        turn.logger.warn({ err: error }, 'failed to create a new base backup for continuous backup');
+        session.logger.warn({ err: error }, 'failed to create a new base backup for continuous backup');
     });
     return true;
   };
-  for (; ; await clock.sleep(EVERY_MS, pass)) {
-    const now = `${row.after} ${row.problem} ${row.completeAtMs === null}`;
-    if (row.base !== null && now === told && clock.monotonic() - toldAt < TELL_EVERY_MS) continue;
-    told = now;
-    // An election ends no turn.
-    if (!(await once().catch((error: unknown) => isOfElection(error) || Promise.reject(error)))) return;
+  for (; ; await clock.sleep(UPLOAD_INTERVAL_MS, pass)) {
+    const currentState = `${progress.after} ${progress.problem} ${progress.completeAtMs === null}`;
+    if (
+      progress.base !== null &&
+      currentState === reportedState &&
+      clock.monotonic() - reportedAt < PROGRESS_REPORT_INTERVAL_MS
+    )
+      continue;
+    reportedState = currentState;
+    // Errors during a leader election are transient and do not end the session.
+    if (!(await reportOnce().catch((error: unknown) => isElectionError(error) || Promise.reject(error)))) return;
   }
 };
 
-const isOfElection = (error: unknown): boolean =>
+const isElectionError = (error: unknown): boolean =>
   isAppError(error, 'NO_LEADER') || isAppError(error, 'NO_QUORUM') || isAppError(error, 'TIMEOUT');
 
-/** Whenever there is another base. By what lies in the bucket, not by records; what fails is left for the next time. */
-const prune = async (turn: Turn): Promise<never> => {
-  const { objects, at, row, clock, logger, pass } = turn;
-  for (let base: string | null = null; ; await clock.sleep(EVERY_MS, pass)) {
-    if (row.base === null || row.base === base) continue;
-    base = row.base;
+/**
+ * Deletes obsolete segments whenever the base snapshot changes. The decision uses the bucket's contents instead of the
+ * catalog. After a failure, the segments remain until the base changes again.
+ */
+const pruneSegments = async (session: UploadSession): Promise<never> => {
+  const { objects, at, progress, clock, logger, pass } = session;
+  for (let base: string | null = null; ; await clock.sleep(UPLOAD_INTERVAL_MS, pass)) {
+    if (progress.base === null || progress.base === base) continue;
+    base = progress.base;
     try {
-      const lying = (await listLyingSnapshots(objects, at.folder, pass)).filter(({ folder }) => folder === at.folder);
-      const known = lying.flatMap(({ manifest: one }) =>
-        one?.cluster && one.revision ? [{ generation: one.cluster.generation, revision: BigInt(one.revision) }] : [],
+      const stored = (await listBucketSnapshots(objects, at.folder, pass)).filter(({ folder }) => folder === at.folder);
+      const known = stored.flatMap(({ manifest }) =>
+        manifest?.cluster && manifest.revision
+          ? [{ generation: manifest.cluster.generation, revision: BigInt(manifest.revision) }]
+          : [],
       );
-      if (known.length < lying.length) continue;
-      const superfluous = (await listSegments(objects, at.changes, pass)).filter(
-        createSuperfluousTest(known, row.generation),
+      if (known.length < stored.length) continue;
+      const obsolete = (await listSegments(objects, at.changes, pass)).filter(
+        createObsoleteSegmentFilter(known, progress.generation),
       );
-      for (const segment of superfluous) await objects.remove(at.changes + segmentName(segment), pass);
-      if (superfluous.length > 0)
-        logger.info({ segments: superfluous.length }, 'deleted old continuous backup segments');
+      for (const segment of obsolete) await objects.remove(at.changes + segmentName(segment), pass);
+      if (obsolete.length > 0) logger.info({ segments: obsolete.length }, 'deleted old continuous backup segments');
     } catch (error) {
       pass.throwIfAborted();
       logger.warn({ chain: errorChain(error) }, 'failed to delete old continuous backup segments');

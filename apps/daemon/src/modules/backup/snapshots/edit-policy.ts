@@ -1,6 +1,6 @@
 /**
- * What people ask of the policy of backups: look at it, see what another one would do, set it for the whole cluster, go back to the files. Its secrets are
- * sealed with the cluster key before they are written, and leave this room no more.
+ * Implements the API operations on the cluster-wide backup policy: get, preview, set and reset. Secrets in the policy
+ * are encrypted with the cluster key before they are stored, and the API never returns them.
  */
 import type {
   BackupPolicy,
@@ -9,47 +9,53 @@ import type {
   ResetBackupPolicy,
   SetBackupPolicy,
 } from '@quorate/core/api/backup-policy';
-import type { BackupState } from '@quorate/core/backup/catalogue';
-import type { CatalogueView } from '@quorate/core/backup/merge-copies';
-import { planningPolicyOf } from '@quorate/core/backup/planning-policy';
+import type { BackupState } from '@quorate/core/backup/catalog';
+import type { CatalogView } from '@quorate/core/backup/merge-copies';
+import { toPlanningPolicy } from '@quorate/core/backup/planning-policy';
 import { previewPolicy } from '@quorate/core/backup/preview-policy';
-import { differingRules, rulesTextOf } from '@quorate/core/backup/rules-text';
-import { type BackupConfig, type BackupPlace, BackupRulesSchema } from '@quorate/core/config/backup-schema';
+import { findDifferingRules, toRulesText } from '@quorate/core/backup/rules-text';
+import { type BackupConfig, type BackupDestination, BackupRulesSchema } from '@quorate/core/config/backup-schema';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
-import { type ClusterKey, isSealed } from '@quorate/pki/seal';
-import type { Change } from '../../../platform/store/txn';
-import { statesNow } from './backups';
-import type { ReplicaNow } from './choose-replica';
-import type { SaidHere } from './policy-here';
+import { type ClusterKey, isEncryptedSecret } from '@quorate/pki/secret-cipher';
+import type { MutationContext } from '../../../platform/store/txn';
+import { readBackupStates } from './backups';
+import type { BackupReplica } from './choose-replica';
+import type { ExplicitKeys } from './effective-policy';
 import type { BackupPolicyStore, FoundBackupPolicy } from './policy-store';
 import type { BackupsStore } from './store';
 
-/** `before` null: none was set, or none that could be read. */
+/** The result of a policy change. `before` is null if no policy was set or the policy was unreadable. */
 export type PolicyChanged = { readonly before: object | null; readonly after: BackupPolicy };
 
 type PolicyDeps = {
   readonly policies: Pick<BackupPolicyStore, 'find' | 'put' | 'remove'>;
   readonly store: Pick<BackupsStore, 'list' | 'states'>;
   readonly clock: Pick<Clock, 'now'>;
-  readonly view: () => Omit<CatalogueView, 'isReachable'>;
-  readonly replicas: () => readonly ReplicaNow[];
-  /** The replica that answers: what its configuration says, and the directory that it uses. */
+  readonly view: () => Omit<CatalogView, 'isReachable'>;
+  readonly replicas: () => readonly BackupReplica[];
+  /** The replica that handles the request: its configuration, its explicitly set keys (`said`) and its directory. */
   readonly self: {
     readonly replica: string;
     readonly file: BackupConfig;
-    readonly said: SaidHere;
+    readonly said: ExplicitKeys;
     readonly dir: () => string;
   };
-  /** Why the replicas cannot use this directory, as far as it can be told here; null: they can. */
-  readonly refusalOfDir: (dir: string) => string | null;
+  /**
+   * Returns the reason why a directory cannot be used, as far as this replica can tell, or null if it is acceptable.
+   */
+  readonly validateDir: (dir: string) => string | null;
   readonly clusterKey: () => ClusterKey | null;
 };
 
 export type PolicyEditor = ReturnType<typeof createPolicyEditor>;
 
+/** Creates the policy operations that the API router calls. */
 export const createPolicyEditor = (deps: PolicyDeps) => ({
-  /** Throws RECORD_UNREADABLE. */
+  /**
+   * Returns the policy and its status on each replica.
+   * @throws AppError `RECORD_UNREADABLE` if it cannot be decoded.
+   */
   get: async (signal: AbortSignal): Promise<BackupPolicy> => {
     const found = await deps.policies.find(signal);
     if (found?.row === null)
@@ -61,92 +67,109 @@ export const createPolicyEditor = (deps: PolicyDeps) => ({
   },
   preview: (input: PreviewBackupPolicy, signal: AbortSignal): Promise<BackupPolicyPreview> =>
     preview(deps, input, signal),
-  /** Throws STALE_EDIT, INVALID_INPUT, CLUSTER_KEY_MISSING where there is a secret and nothing to seal it with. */
-  set: (input: SetBackupPolicy, changing: Change): Promise<PolicyChanged> => setPolicy(deps, input, changing),
-  /** Removes the record; when there is none nothing changes. Throws STALE_EDIT. */
-  reset: (input: ResetBackupPolicy, changing: Change): Promise<PolicyChanged> => resetPolicy(deps, input, changing),
+  /**
+   * Stores the policy.
+   * @throws AppError `STALE_EDIT` if `ifMatch` is outdated, `INVALID_INPUT`, or `CLUSTER_KEY_MISSING` if a secret
+   *   cannot be encrypted.
+   */
+  set: (input: SetBackupPolicy, change: MutationContext): Promise<PolicyChanged> => setPolicy(deps, input, change),
+  /**
+   * Deletes the policy, if there is one.
+   * @throws AppError `STALE_EDIT` if `ifMatch` is outdated.
+   */
+  reset: (input: ResetBackupPolicy, change: MutationContext): Promise<PolicyChanged> =>
+    resetPolicy(deps, input, change),
 });
 
-const NONE = '0';
+const NO_POLICY_ETAG = '0';
 
 const setPolicy = async (
   deps: PolicyDeps,
   { ifMatch, dir, s3, ping_url, ...rules }: SetBackupPolicy,
-  { actor, once, signal }: Change,
+  { actor, idempotency, signal }: MutationContext,
 ): Promise<PolicyChanged> => {
-  // By chance among 2^64, the same for a repeated request.
-  const edit = once.seed('set backup policy').readBigUInt64BE(0).toString();
+  // The edit ID is a random 64-bit number that stays the same when the request is retried.
+  const edit = idempotency.seed('set backup policy').readBigUInt64BE(0).toString();
   for (;;) {
     const found = await deps.policies.find(signal);
     const before = found?.row ?? null;
-    if (before?.edit === edit && once.isRepeat)
+    if (before?.edit === edit && idempotency.isRetry)
       return { before: null, after: await describePolicy(deps, found, signal) };
     requireMatch(ifMatch, found);
-    const place = placeAfter(deps, before?.place ?? {}, { dir, s3, ping_url });
-    const row = {
+    const place = applyDestinationChanges(deps, before?.place ?? {}, { dir, s3, ping_url });
+    const record = {
       ...before,
       v: 1,
       isBelowFiles: true,
       place,
-      rules: rulesTextOf(rules),
+      rules: toRulesText(rules),
       setBy: actor.name,
       setAtMs: deps.clock.now(),
       edit,
     } as const;
-    const result = await deps.policies.put(row, found?.modRevision ?? 0n, { signal });
+    const result = await deps.policies.put(record, found?.modRevision ?? 0n, { signal });
     if (result.ok)
       return {
-        before: shownOf(deps, before),
-        after: await describePolicy(deps, { modRevision: result.revision, row }, signal),
+        before: toAuditValue(deps, before),
+        after: await describePolicy(deps, { modRevision: result.revision, row: record }, signal),
       };
   }
 };
 
-type PlaceWish = Pick<SetBackupPolicy, 'dir' | 's3' | 'ping_url'>;
+type DestinationChanges = Pick<SetBackupPolicy, 'dir' | 's3' | 'ping_url'>;
 
-/** What is not wished stays, secrets included; null takes it away. */
-const placeAfter = (deps: PolicyDeps, before: BackupPlace, { dir, s3, ping_url: pingUrl }: PlaceWish): BackupPlace => {
+/**
+ * Applies changes to the destination settings. Omitted settings, including secrets, are kept. Null removes a setting.
+ */
+const applyDestinationChanges = (
+  deps: PolicyDeps,
+  before: BackupDestination,
+  { dir, s3, ping_url: pingUrl }: DestinationChanges,
+): BackupDestination => {
   const after = { ...before };
   if (dir === null) delete after.dir;
   if (s3 === null) delete after.s3;
   if (pingUrl === null) delete after.ping_url;
-  const refusal = dir == null ? null : deps.refusalOfDir(dir);
-  if (refusal !== null)
+  const rejection = dir == null ? null : deps.validateDir(dir);
+  if (rejection !== null)
     throw new AppError('INVALID_INPUT', {
-      message: `dir ${refusal}`,
-      data: { issues: [{ path: 'dir', message: refusal }] },
+      message: `dir ${rejection}`,
+      data: { issues: [{ path: 'dir', message: rejection }] },
     });
   if (dir != null) after.dir = dir;
-  if (pingUrl != null) after.ping_url = seal(deps, pingUrl, 'ping');
+  if (pingUrl != null) after.ping_url = encryptSecret(deps, pingUrl, 'ping');
   if (s3 == null) return after;
   const { secret_access_key: secret, ...rest } = s3;
-  const sealed = secret === undefined ? before.s3?.secret_access_key : seal(deps, secret, 's3');
-  if (sealed === undefined) {
+  const encrypted = secret === undefined ? before.s3?.secret_access_key : encryptSecret(deps, secret, 's3');
+  if (encrypted === undefined) {
     const message = 'is required, because no secret access key is stored yet';
     throw new AppError('INVALID_INPUT', {
       message: `s3.secret_access_key ${message}`,
       data: { issues: [{ path: 's3.secret_access_key', message }] },
     });
   }
-  return { ...after, s3: { ...rest, secret_access_key: sealed } };
+  return { ...after, s3: { ...rest, secret_access_key: encrypted } };
 };
 
-const contextOf = (use: 's3' | 'ping'): string => `backup policy ${use}`;
+const encryptionContext = (use: 's3' | 'ping'): string => `backup policy ${use}`;
 
-const seal = ({ clusterKey }: PolicyDeps, secret: string, use: 's3' | 'ping'): string => {
+const encryptSecret = ({ clusterKey }: PolicyDeps, secret: string, use: 's3' | 'ping'): string => {
   const key = clusterKey();
-  if (key !== null) return key.sealer.seal(secret, contextOf(use));
+  if (key !== null) return key.cipher.encrypt(secret, encryptionContext(use));
   throw new AppError('CLUSTER_KEY_MISSING', {
     message:
       'the backup policy was not changed, because this replica does not have the cluster key to encrypt its secrets',
   });
 };
 
-/** What was sealed here; a text that is not sealed is as somebody wrote it into a configuration. Throws CLUSTER_KEY_MISSING, DECRYPTION_FAILED. */
-export const openSecret = (clusterKey: () => ClusterKey | null, text: string, use: 's3' | 'ping'): string => {
-  if (!isSealed(text)) return text;
+/**
+ * Decrypts a policy secret. Plaintext, as found in a configuration file, is returned unchanged.
+ * @throws AppError `CLUSTER_KEY_MISSING` or `DECRYPTION_FAILED` if the secret cannot be decrypted.
+ */
+export const decryptPolicySecret = (clusterKey: () => ClusterKey | null, text: string, use: 's3' | 'ping'): string => {
+  if (!isEncryptedSecret(text)) return text;
   const key = clusterKey();
-  if (key !== null) return key.sealer.open(text, contextOf(use)).toString('utf8');
+  if (key !== null) return key.cipher.decrypt(text, encryptionContext(use)).toString('utf8');
   throw new AppError('CLUSTER_KEY_MISSING', {
     message: 'cannot decrypt a backup setting, because this replica does not have the cluster key',
   });
@@ -155,88 +178,93 @@ export const openSecret = (clusterKey: () => ClusterKey | null, text: string, us
 const resetPolicy = async (
   deps: PolicyDeps,
   { ifMatch }: ResetBackupPolicy,
-  { once, signal }: Change,
+  { idempotency, signal }: MutationContext,
 ): Promise<PolicyChanged> => {
   for (;;) {
     const found = await deps.policies.find(signal);
-    if (found === null && (once.isRepeat || ifMatch === undefined))
+    if (found === null && (idempotency.isRetry || ifMatch === undefined))
       return { before: null, after: await describePolicy(deps, null, signal) };
     requireMatch(ifMatch, found);
     if (found === null || (await deps.policies.remove(found.modRevision, { signal })).ok)
-      return { before: shownOf(deps, found?.row ?? null), after: await describePolicy(deps, null, signal) };
+      return { before: toAuditValue(deps, found?.row ?? null), after: await describePolicy(deps, null, signal) };
   }
 };
 
 const requireMatch = (ifMatch: string | undefined, found: FoundBackupPolicy | null): void => {
-  const etag = found === null ? NONE : (found.row?.edit ?? null);
+  const etag = found === null ? NO_POLICY_ETAG : (found.row?.edit ?? null);
   if (ifMatch === undefined || ifMatch === etag) return;
   throw new AppError('STALE_EDIT', { message: 'the backup policy was modified by another request', data: { etag } });
 };
 
-const placeShown = ({ clusterKey }: PolicyDeps, { dir, s3, ping_url: pingUrl }: BackupPlace): BackupPolicy['place'] => {
+const redactDestination = (
+  { clusterKey }: PolicyDeps,
+  { dir, s3, ping_url: pingUrl }: BackupDestination,
+): BackupPolicy['place'] => {
   const { secret_access_key: _secret, secret_access_key_path: _path, ...bucket } = s3 ?? {};
   return {
     dir: dir ?? null,
     s3: s3 === undefined ? null : (bucket as NonNullable<BackupPolicy['place']['s3']>),
-    pingHost: pingUrl === undefined ? null : hostOf(clusterKey, pingUrl),
+    pingHost: pingUrl === undefined ? null : getPingHost(clusterKey, pingUrl),
   };
 };
 
-/** Where it cannot be opened there is one all the same. */
-const hostOf = (clusterKey: () => ClusterKey | null, sealed: string): string => {
+/** Returns the host of the ping URL, or a placeholder if the URL cannot be decrypted. */
+const getPingHost = (clusterKey: () => ClusterKey | null, encrypted: string): string => {
   try {
-    return new URL(openSecret(clusterKey, sealed, 'ping')).host;
+    return new URL(decryptPolicySecret(clusterKey, encrypted, 'ping')).host;
   } catch {
     return 'unknown on this replica';
   }
 };
 
-/** For the audit log. */
-const shownOf = (deps: PolicyDeps, row: FoundBackupPolicy['row']): object | null =>
-  row === null ? null : { ...row.rules, ...placeShown(deps, row.place ?? {}) };
+/** Returns the policy without its secrets, for the audit log. */
+const toAuditValue = (deps: PolicyDeps, record: FoundBackupPolicy['row']): object | null =>
+  record === null ? null : { ...record.rules, ...redactDestination(deps, record.place ?? {}) };
 
 const describePolicy = async (
   deps: PolicyDeps,
   found: FoundBackupPolicy | null,
   signal: AbortSignal,
 ): Promise<BackupPolicy> => {
-  const { replica: self, file, said } = deps.self;
-  const states = await statesNow(deps, signal);
-  const row = found?.row ?? null;
-  const own = rulesTextOf(file);
+  const { replica: self, file, said: explicitKeys } = deps.self;
+  const states = await readBackupStates(deps, signal);
+  const record = found?.row ?? null;
+  const localRules = toRulesText(file);
   const files = [
-    own,
+    localRules,
     ...states.flatMap(({ replica, policy, fileRules }) =>
       replica === self || policy.dir === '' || fileRules === undefined ? [] : [fileRules],
     ),
   ];
-  const stateOf = (replica: string) => states.find((state) => state.replica === replica);
-  const dirOf = (replica: string): string =>
-    replica === self ? deps.self.dir() : (stateOf(replica)?.policy.dir ?? '');
-  const edit = row?.edit ?? null;
+  const findState = (replica: string) => states.find((state) => state.replica === replica);
+  const getDir = (replica: string): string =>
+    replica === self ? deps.self.dir() : (findState(replica)?.policy.dir ?? '');
+  const edit = record?.edit ?? null;
   return {
-    source: row === null ? 'files' : 'cluster',
-    place: placeShown(deps, row?.place ?? {}),
-    rules: row?.rules ?? files.find(({ enabled }) => enabled) ?? own,
-    differing: row === null ? [...differingRules(files)] : [],
-    setAt: row === null ? null : new Date(row.setAtMs).toISOString(),
-    setBy: row?.setBy ?? null,
+    source: record === null ? 'files' : 'cluster',
+    place: redactDestination(deps, record?.place ?? {}),
+    rules: record?.rules ?? files.find(({ enabled }) => enabled) ?? localRules,
+    differing: record === null ? [...findDifferingRules(files)] : [],
+    setAt: record === null ? null : new Date(record.setAtMs).toISOString(),
+    setBy: record?.setBy ?? null,
     replicas: deps.replicas().map(({ name, isReachable }) => {
-      const dir = dirOf(name);
-      const followed = stateOf(name)?.followedEdit ?? null;
-      const here = Object.entries((name === self ? said : stateOf(name)?.said) ?? {}).map(([key, source]) => ({
-        key,
-        source,
-      }));
+      const dir = getDir(name);
+      const followed = findState(name)?.followedEdit ?? null;
+      const overrides = Object.entries((name === self ? explicitKeys : findState(name)?.said) ?? {}).map(
+        ([key, source]) => ({
+          key,
+          source,
+        }),
+      );
       return {
         replica: name,
         dir: dir === '' ? null : dir,
-        overrides: here,
+        overrides,
         isFollowing: dir === '' || (isReachable && followed === edit),
       };
     }),
     isUnconfirmed: states.some(({ wantedRetention }) => wantedRetention != null),
-    etag: edit ?? NONE,
+    etag: edit ?? NO_POLICY_ETAG,
   };
 };
 
@@ -245,17 +273,17 @@ const preview = async (
   { files, ...rules }: PreviewBackupPolicy,
   signal: AbortSignal,
 ): Promise<BackupPolicyPreview> => {
-  const told = await deps.store.states(signal);
+  const storedStates = await deps.store.states(signal);
   const list = await deps.store.list(signal);
   const replicas = deps.replicas();
-  const under = ({ policy, fileRules }: BackupState): BackupState['policy'] => {
-    if (!files) return planningPolicyOf(rules, policy.dir);
-    return fileRules === undefined ? policy : planningPolicyOf(BackupRulesSchema.parse(fileRules), policy.dir);
+  const proposedPolicy = ({ policy, fileRules }: BackupState): BackupState['policy'] => {
+    if (!files) return toPlanningPolicy(rules, policy.dir);
+    return fileRules === undefined ? policy : toPlanningPolicy(BackupRulesSchema.parse(fileRules), policy.dir);
   };
   const { removed, next } = previewPolicy({
     nowMs: deps.clock.now(),
     replicas,
-    states: told.map((state) => ({ ...state, policy: under(state) })),
+    states: storedStates.map((state) => ({ ...state, policy: proposedPolicy(state) })),
     entries: list.flatMap(({ replica, record }) => (record === null ? [] : [{ replica, record }])),
     view: {
       ...deps.view(),

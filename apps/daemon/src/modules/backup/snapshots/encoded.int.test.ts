@@ -3,36 +3,36 @@ import { copyFile, mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
-import type { EncodingWish } from '@quorate/core/backup/encoding';
+import type { EncodingOptions } from '@quorate/core/backup/encoding';
 import type { Manifest } from '@quorate/core/backup/manifest';
-import { manifestNameOf } from '@quorate/core/backup/snapshot-name';
+import { manifestFileName } from '@quorate/core/backup/snapshot-name';
 import { isVerified, type Verification } from '@quorate/core/backup/verification';
 import { decodeSnapshotFile } from '@quorate/etcd/decode-snapshot';
 import { createSnapshotOpener } from '@quorate/etcd/open-snapshot';
 import { findEtcdTool, testPath } from '@quorate/etcd/testing/etcd-binary';
+import { sha256 } from '@quorate/etcd/testing/snapshot-fixtures';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
-import { sha256 } from '@quorate/etcd/testing/stored';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { createClusterKey, type StoredClusterKey } from '@quorate/pki/cluster-key';
 import { createSnapshotKeys } from '@quorate/pki/snapshot-keys';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { formProblemOf } from '../../../main/records';
+import { validateRecord } from '../../../main/records';
 import { createCaStore } from '../../cluster/certificates/ca-store';
-import { snapshotsNow } from './backups';
+import { listClusterSnapshots } from './backups';
 import { pullCopies } from './pull-copies';
 import { isSignedBy } from './snapshot-dir';
 import { createBackupsStore } from './store';
 import { takeSnapshot } from './take-snapshot';
-import { makeCatalogueRecord } from './testing/backup-fixtures';
-import { takingFrom, upstreamStatus } from './testing/taking';
+import { makeCatalogRecord } from './testing/backup-fixtures';
+import { createTestTakeDeps, readEtcdutlStatus } from './testing/snapshot-helpers';
 import { openForPeer } from './transfers';
 import { verifySnapshot } from './verify-snapshot';
 
 const signal = new AbortController().signal;
-const now = createClusterKey();
-const before = createClusterKey();
-const WAYS: readonly EncodingWish[] = [
+const currentKey = createClusterKey();
+const formerKey = createClusterKey();
+const ENCODINGS: readonly EncodingOptions[] = [
   { compression: 'none', encryption: 'none' },
   { compression: 'gzip', encryption: 'none' },
   { compression: 'none', encryption: 'cluster-key' },
@@ -42,26 +42,26 @@ const RECORDS = 200;
 let etcd: TestEtcd;
 let root: string;
 
-const stored = (current: StoredClusterKey | null = now, former: StoredClusterKey[] = []) => ({
+const stored = (current: StoredClusterKey | null = currentKey, former: StoredClusterKey[] = []) => ({
   keys: createSnapshotKeys(async () => ({ current, former })),
   freeBytes: async () => 1e12,
 });
-const opener = (by = stored()) =>
+const opener = (access = stored()) =>
   createSnapshotOpener({
     directory: join(root, 'opened'),
     tools: async () => ({ etcd: findEtcdTool('etcd'), etcdutl: findEtcdTool('etcdutl') }),
     path: testPath(),
-    ...by,
+    ...access,
     logger: silentLogger,
   });
-const verify = (file: string, by = stored()): Promise<Verification> =>
+const verify = (file: string, access = stored()): Promise<Verification> =>
   verifySnapshot(
     {
-      formProblemOf,
-      open: opener(by).openWhole,
-      keys: by.keys,
+      validateRecord,
+      open: opener(access).openVerified,
+      keys: access.keys,
       clock: systemClock,
-      clusterKey: now.key,
+      clusterKey: currentKey.key,
       clusterId: 'c1',
       by: 'n1',
     },
@@ -70,18 +70,18 @@ const verify = (file: string, by = stored()): Promise<Verification> =>
       signal,
     },
   );
-const taking = (encoding: EncodingWish, key: StoredClusterKey | null = now) => ({
-  ...takingFrom(etcd),
+const makeTakeDeps = (encoding: EncodingOptions, key: StoredClusterKey | null = currentKey) => ({
+  ...createTestTakeDeps(etcd),
   clusterKey: () => key?.key ?? null,
   encoding,
 });
-const dirOf = async (name: string): Promise<string> => {
+const makeDir = async (name: string): Promise<string> => {
   const dir = join(root, name);
   await mkdir(dir, { recursive: true });
   return dir;
 };
-const take = (dir: string, encoding: EncodingWish, key: StoredClusterKey | null = now): Promise<Manifest> =>
-  takeSnapshot(taking(encoding, key), { dir, origin: 'on-demand', bytesPerSecond: 0, signal });
+const take = (dir: string, encoding: EncodingOptions, key: StoredClusterKey | null = currentKey): Promise<Manifest> =>
+  takeSnapshot(makeTakeDeps(encoding, key), { dir, origin: 'on-demand', bytesPerSecond: 0, signal });
 const failed = ({ checks }: Verification) =>
   checks.filter(({ outcome }) => outcome === 'failed').map(({ check }) => check);
 
@@ -99,17 +99,19 @@ afterAll(async () => {
   await rm(root, { recursive: true, force: true });
 });
 
-describe.each(WAYS)('a snapshot with compression $compression and encryption $encryption', (encoding) => {
+describe.each(ENCODINGS)('a snapshot with compression $compression and encryption $encryption', (encoding) => {
   const isPlain = encoding.compression === 'none' && encoding.encryption === 'none';
 
-  it('is taken, told of, verified, opened, copied, and decoded to what etcd wrote', { timeout: 120_000 }, async () => {
-    const dir = await dirOf(`${encoding.compression}-${encoding.encryption}`);
+  it('can be created, verified, opened, copied and decoded to a plain etcd snapshot', {
+    timeout: 120_000,
+  }, async () => {
+    const dir = await makeDir(`${encoding.compression}-${encoding.encryption}`);
     const manifest = await take(dir, encoding);
     const file = join(dir, manifest.name);
     const bytes = await readFile(file);
-    expect((await readdir(dir)).sort()).toEqual([manifest.name, manifestNameOf(manifest.name)]);
+    expect((await readdir(dir)).sort()).toEqual([manifest.name, manifestFileName(manifest.name)]);
     expect((await stat(file)).mode & 0o777).toBe(0o600);
-    expect([manifest.sizeBytes, manifest.sha256, isSignedBy(manifest, now.key)]).toEqual([
+    expect([manifest.sizeBytes, manifest.sha256, isSignedBy(manifest, currentKey.key)]).toEqual([
       bytes.length,
       sha256(bytes).toString('hex'),
       true,
@@ -130,15 +132,15 @@ describe.each(WAYS)('a snapshot with compression $compression and encryption $en
       expect(manifest.encoding).toBeUndefined();
       await copyFile(file, plain);
     } else {
-      const { sha256: held, sizeBytes } = await decodeSnapshotFile(stored(), { file, to: plain }, signal);
+      const { sha256: plainSha256, sizeBytes } = await decodeSnapshotFile(stored(), { file, to: plain }, signal);
       expect(manifest.encoding).toEqual({
         ...encoding,
-        keyId: encoding.encryption === 'none' ? null : now.key.keyId,
+        keyId: encoding.encryption === 'none' ? null : currentKey.key.keyId,
         plainSizeBytes: sizeBytes,
-        plainSha256: held,
+        plainSha256,
       });
     }
-    expect(upstreamStatus(plain).totalKey).toBeGreaterThanOrEqual(RECORDS);
+    expect(readEtcdutlStatus(plain).totalKey).toBeGreaterThanOrEqual(RECORDS);
     if (encoding.compression === 'gzip') expect(bytes.length).toBeLessThan((await stat(plain)).size / 5);
     if (encoding.compression === 'gzip' && encoding.encryption === 'none')
       expect(gunzipSync(bytes).equals(await readFile(plain))).toBe(true);
@@ -147,22 +149,22 @@ describe.each(WAYS)('a snapshot with compression $compression and encryption $en
   });
 });
 
-/** Another replica pulls the very file, and it is good there. */
+/** Asserts that another replica can copy the snapshot byte for byte and verify it. */
 const expectCopied = async (dir: string, manifest: Manifest): Promise<void> => {
-  const there = await dirOf(`${dir.slice(root.length + 1)}-there`);
+  const targetDir = await makeDir(`${dir.slice(root.length + 1)}-there`);
   const store = createBackupsStore(etcd.client);
-  await store.change({ replica: 'n1', name: manifest.name }, () => makeCatalogueRecord(manifest), { signal });
+  await store.change({ replica: 'n1', name: manifest.name }, () => makeCatalogRecord(manifest), { signal });
   const view = () => ({ clusterId: 'c1', generation: 2 });
   const replicas = () => ['n1', 'n2'].map((name) => ({ name, isReachable: true, isLeader: false }));
   const verified: string[] = [];
   const deps = {
     store,
-    snapshots: (by: AbortSignal) => snapshotsNow({ store, view, replicas }, by),
+    snapshots: (by: AbortSignal) => listClusterSnapshots({ store, view, replicas }, by),
     fetch: async function* (_from: string, name: string) {
       yield* (await openForPeer(dir, name)).stream;
     },
     verify: async (name: string) => verified.push(name),
-    dir: there,
+    dir: targetDir,
     replica: 'n2',
     retention: { newest: 7, hourly: 0, daily: 0, weekly: 0, monthly: 0 },
     bytesPerSecond: 0,
@@ -171,68 +173,69 @@ const expectCopied = async (dir: string, manifest: Manifest): Promise<void> => {
   };
   await pullCopies({ ...deps, requireMounted: async () => undefined }, signal);
   expect(verified).toEqual([manifest.name]);
-  expect((await readFile(join(there, manifest.name))).equals(await readFile(join(dir, manifest.name)))).toBe(true);
-  expect(JSON.parse(await readFile(join(there, manifestNameOf(manifest.name)), 'utf8'))).toEqual(manifest);
-  expect(isVerified(await verify(join(there, manifest.name)))).toBe(true);
+  expect((await readFile(join(targetDir, manifest.name))).equals(await readFile(join(dir, manifest.name)))).toBe(true);
+  expect(JSON.parse(await readFile(join(targetDir, manifestFileName(manifest.name)), 'utf8'))).toEqual(manifest);
+  expect(isVerified(await verify(join(targetDir, manifest.name)))).toBe(true);
   for (const replica of ['n1', 'n2']) await store.change({ replica, name: manifest.name }, () => null, { signal });
 };
 
-describe('an encoded snapshot that is not as it was taken', () => {
-  it('is red for one bit changed anywhere in it, and for each truncation', { timeout: 120_000 }, async () => {
-    const dir = await dirOf('flipped');
-    for (const encoding of WAYS.slice(1)) {
+describe('an encoded snapshot that is corrupt or has no usable key', () => {
+  it('fails verification after a bit flip or a truncation', { timeout: 120_000 }, async () => {
+    const dir = await makeDir('flipped');
+    for (const encoding of ENCODINGS.slice(1)) {
       const { name } = await take(dir, encoding);
       const file = join(dir, name);
-      const whole = await readFile(file);
-      const manifest = await readFile(join(dir, manifestNameOf(name)));
-      const line = encoding.encryption === 'none' ? 10 : whole.indexOf('\n');
-      // First bytes, the line or the head of gzip, its end, the middle, the last chunk, the last byte.
-      for (const at of [
+      const original = await readFile(file);
+      const manifest = await readFile(join(dir, manifestFileName(name)));
+      const headerEnd = encoding.encryption === 'none' ? 10 : original.indexOf('\n');
+      // Flip bits at the start, around the end of the header, in the middle, in the last chunk and in the last byte.
+      for (const offset of [
         0,
         3,
-        line - 5,
-        line,
-        line + 1,
-        Math.floor(whole.length / 2),
-        whole.length - 20,
-        whole.length - 1,
+        headerEnd - 5,
+        headerEnd,
+        headerEnd + 1,
+        Math.floor(original.length / 2),
+        original.length - 20,
+        original.length - 1,
       ]) {
-        const changed = Buffer.from(whole);
-        changed[at] = (changed[at] ?? 0) ^ 4;
+        const changed = Buffer.from(original);
+        changed[offset] = (changed[offset] ?? 0) ^ 4;
         await writeFile(file, changed);
-        await writeFile(join(dir, manifestNameOf(name)), manifest);
+        await writeFile(join(dir, manifestFileName(name)), manifest);
         const verification = await verify(file);
-        expect(isVerified(verification), `${JSON.stringify(encoding)} byte ${at}`).toBe(false);
+        expect(isVerified(verification), `${JSON.stringify(encoding)} byte ${offset}`).toBe(false);
         expect(failed(verification)).toContain('sha256');
-        // Without its manifest, as somebody else would find it: what it holds is proven by itself. Of gzip some bytes say nothing of the content.
-        await rm(join(dir, manifestNameOf(name)), { force: true });
-        if (encoding.encryption !== 'none') expect(isVerified(await verify(file)), `alone, byte ${at}`).toBe(false);
+        // An encrypted file must also fail without its manifest. Plain gzip may pass, because it ignores some header
+        // bytes.
+        await rm(join(dir, manifestFileName(name)), { force: true });
+        if (encoding.encryption !== 'none') expect(isVerified(await verify(file)), `alone, byte ${offset}`).toBe(false);
       }
-      for (const length of [whole.length - 1, Math.floor(whole.length / 2), line]) {
-        await writeFile(file, whole.subarray(0, length));
+      for (const length of [original.length - 1, Math.floor(original.length / 2), headerEnd]) {
+        await writeFile(file, original.subarray(0, length));
         expect(isVerified(await verify(file)), `${length} bytes`).toBe(false);
       }
     }
   });
 
-  it('is red under a key that this cluster does not have, and says which; where no key is at hand it is no verdict', async () => {
-    const dir = await dirOf('keys');
-    const { name, encoding } = await take(dir, { compression: 'gzip', encryption: 'cluster-key' }, before);
+  it('fails verification and names the key if that key is unknown, and throws if there is no cluster key', async () => {
+    const dir = await makeDir('keys');
+    const { name, encoding } = await take(dir, { compression: 'gzip', encryption: 'cluster-key' }, formerKey);
     const file = join(dir, name);
-    expect(encoding?.keyId).toBe(before.key.keyId);
+    expect(encoding?.keyId).toBe(formerKey.key.keyId);
     const verification = await verify(file);
-    // Whose signature it has cannot be told without that key.
+    // The signature cannot be checked without that key.
     expect(failed(verification)).toEqual(['decode']);
-    expect(verification.checks[0]?.detail).toContain(`encrypted with cluster key ${before.key.keyId}`);
-    await expect(opener().openWhole(file, signal)).rejects.toMatchObject({ code: 'SNAPSHOT_KEY_UNKNOWN' });
+    expect(verification.checks[0]?.detail).toContain(`encrypted with cluster key ${formerKey.key.keyId}`);
+    await expect(opener().openVerified(file, signal)).rejects.toMatchObject({ code: 'SNAPSHOT_KEY_UNKNOWN' });
     await expect(verify(file, stored(null))).rejects.toMatchObject({ code: 'CLUSTER_KEY_MISSING' });
-    // As a former key it opens what it has sealed.
-    expect(failed(await verify(file, stored(now, [before])))).toEqual(['signature']);
+    // The same key decrypts the file when it is installed as a former key.
+    expect(failed(await verify(file, stored(currentKey, [formerKey])))).toEqual(['signature']);
     expect(await readdir(join(root, 'opened'))).toEqual([]);
   });
 
-  it('is not taken at all where it shall be encrypted and there is no key', async () => {
-    const dir = await dirOf('none');
+  it('is not created if encryption is enabled and there is no cluster key', async () => {
+    const dir = await makeDir('none');
     await expect(take(dir, { compression: 'none', encryption: 'cluster-key' }, null)).rejects.toMatchObject({
       code: 'CLUSTER_KEY_MISSING',
     });

@@ -1,23 +1,30 @@
-/** Brings a copy back from an object store: compared with what was recorded, and then verified here like any other. */
+/**
+ * Downloads a snapshot from the object store for the `backup.fetch` job. The file is checked against the recorded
+ * checksum and then verified like any other copy.
+ */
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { FETCHED_MS } from '@quorate/core/backup/held';
+import { FETCHED_RETENTION_MS } from '@quorate/core/backup/protected-snapshots';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ObjectStore } from '@quorate/host/object-store';
 import type { Clock } from '@quorate/kit/clock';
-import type { BucketPlace } from './bucket';
-import { type PullDeps, pullOne } from './pull-copies';
+import type { BucketLocation } from './bucket';
+import { type PullDeps, pullSnapshot } from './pull-copies';
 
 export type FetchDeps = Omit<PullDeps, 'fetch' | 'snapshots' | 'clock' | 'store'> & {
   readonly store: PullDeps['store'];
   readonly clock: PullDeps['clock'] & Pick<Clock, 'now'>;
-  /** Where a copy may lie, the best place first. */
-  readonly places: readonly BucketPlace[];
+  /** The locations that may have the snapshot, in order of preference. */
+  readonly places: readonly BucketLocation[];
   readonly open: () => Promise<ObjectStore>;
 };
-export type Fetched = { readonly name: string; readonly bytes: number; readonly isNew: boolean };
+export type FetchResult = { readonly name: string; readonly bytes: number; readonly isNew: boolean };
 
-/** Throws NOT_FOUND where no copy is on record, SNAPSHOT_CORRUPT, DISK_FULL, BACKUP_DIR_UNUSABLE, and what the store refuses. */
+/**
+ * Downloads a snapshot unless it is already present, and protects the new copy from retention for a day.
+ * @throws AppError `NOT_FOUND` if the catalog lists no copy, `SNAPSHOT_CORRUPT`, `DISK_FULL`, `BACKUP_DIR_UNUSABLE`,
+ *   `CONFLICT` if the snapshot is deleted meanwhile, or an object store error.
+ */
 export const fetchCopy = async (
   deps: FetchDeps,
   name: string,
@@ -28,7 +35,7 @@ export const fetchCopy = async (
     readonly onProgress: (at: { readonly bytes: number; readonly ofBytes: number }) => void;
     readonly signal: AbortSignal;
   },
-): Promise<Fetched> => {
+): Promise<FetchResult> => {
   const { store, places, replica, dir } = deps;
   const found = await findCopy(deps, name, signal);
   if (found === null)
@@ -38,31 +45,35 @@ export const fetchCopy = async (
       data: { isFinal: true },
     });
   const { place, folder, sizeBytes, sha256 } = found;
-  const isHere = async (): Promise<boolean> => (await stat(join(dir, name)).catch(() => null)) !== null;
-  if (await isHere()) return { name, bytes: sizeBytes, isNew: false };
+  const existsLocally = async (): Promise<boolean> => (await stat(join(dir, name)).catch(() => null)) !== null;
+  if (await existsLocally()) return { name, bytes: sizeBytes, isNew: false };
   const objects = await deps.open();
-  const counted = async function* (_from: string, wanted: string, at: AbortSignal): AsyncGenerator<Uint8Array> {
+  const downloadWithProgress = async function* (
+    _from: string,
+    fileName: string,
+    at: AbortSignal,
+  ): AsyncGenerator<Uint8Array> {
     let bytes = 0;
-    for await (const chunk of objects.get(folder + wanted, at)) {
+    for await (const chunk of objects.get(folder + fileName, at)) {
       bytes += chunk.length;
       onProgress({ bytes, ofBytes: sizeBytes });
       yield chunk;
     }
   };
   try {
-    await pullOne(
-      { ...deps, snapshots: async () => [], fetch: counted },
+    await pullSnapshot(
+      { ...deps, snapshots: async () => [], fetch: downloadWithProgress },
       { name, sha256, sizeBytes, from: place },
       signal,
     );
   } finally {
     objects.close();
   }
-  const keptUntilMs = deps.clock.now() + FETCHED_MS;
+  const keptUntilMs = deps.clock.now() + FETCHED_RETENTION_MS;
   await store.change({ replica, name }, (before) => (before === null ? undefined : { ...before, keptUntilMs }), {
     signal,
   });
-  if (!(await isHere()))
+  if (!(await existsLocally()))
     throw new AppError('CONFLICT', {
       message: `backup ${name} was deleted from this replica during the download`,
       hint: 'Fetch the backup again.',
@@ -71,9 +82,9 @@ export const fetchCopy = async (
 };
 
 const findCopy = async ({ store, places }: FetchDeps, name: string, signal: AbortSignal) => {
-  for (const at of places) {
-    const manifest = (await store.find(at.place, name, signal))?.record?.manifest;
-    if (manifest !== undefined) return { ...at, sizeBytes: manifest.sizeBytes, sha256: manifest.sha256 };
+  for (const location of places) {
+    const manifest = (await store.find(location.place, name, signal))?.record?.manifest;
+    if (manifest !== undefined) return { ...location, sizeBytes: manifest.sizeBytes, sha256: manifest.sha256 };
   }
   return null;
 };

@@ -1,77 +1,88 @@
-/** What follows a backup: copies in an object store, and signs of life. */
+/**
+ * Starts the tasks that follow a backup: uploads to the object store, continuous backup and success pings. Also
+ * provides the object store access that the fetch job and VM backups use.
+ */
 import { readFile } from 'node:fs/promises';
-import { type ContinuousStatus, changesFolderOf, continuousStatusOf } from '@quorate/core/backup/continuous';
-import { NEVER_FOLLOWED } from '@quorate/core/backup/follow-up';
-import { earlierPlaceOf, folderIn, placeOfBucket } from '@quorate/core/backup/off-site-place';
-import { planningPolicyOf } from '@quorate/core/backup/planning-policy';
+import { type ContinuousStatus, getSegmentFolder, toContinuousStatus } from '@quorate/core/backup/continuous';
+import { INITIAL_FOLLOW_UP_STATE } from '@quorate/core/backup/follow-up';
+import {
+  formatBucketLocation,
+  formatLegacyBucketLocation,
+  getLineageFolder,
+} from '@quorate/core/backup/off-site-location';
+import { toPlanningPolicy } from '@quorate/core/backup/planning-policy';
 import type { BackupConfig } from '@quorate/core/config/backup-schema';
 import type { S3Config } from '@quorate/core/config/off-site-schema';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type ObjectStore, openObjectStore } from '@quorate/host/object-store';
 import { systemClock } from '@quorate/kit/clock';
+import type { ExternalPass } from '@quorate/kit/external-gate';
 import { runLoop } from '@quorate/kit/loop';
 import { sendOutgoing } from '@quorate/kit/outgoing-request';
-import type { OutwardPass } from '@quorate/kit/outward-gate';
-import { createSnapshotsLook } from './backups';
+import { createSnapshotReader } from './backups';
 import { renewOwnership } from './bucket-owner';
-import { type ContinuousDeps, copyContinuously } from './continuous';
+import { getBackupReplicas, getLineage, type SnapshotContext } from './context';
+import { type ContinuousDeps, runContinuousBackup } from './continuous';
 import { createContinuousStore } from './continuous-store';
-import { openSecret } from './edit-policy';
-import { type Fetched, fetchCopy } from './fetch-copy';
-import { type BackupHere, lineageNow, replicasNow } from './here';
-import { createOffSiteTurn, type OffSiteDeps, type OffSitePlaces } from './off-site';
-import type { OwnState } from './own-state';
-import type { PlaceNow } from './place';
-import { createSuccessTeller } from './tell-success';
+import type { BackupDestination } from './destination';
+import { decryptPolicySecret } from './edit-policy';
+import { type FetchResult, fetchCopy } from './fetch-copy';
+import type { LocalBackupState } from './local-state';
+import { createOffSitePass, type OffSiteDeps, type OffSiteLocations } from './off-site';
+import { createSuccessPinger } from './success-ping';
 
-const WISHES_AGAIN_MS = 30_000;
+const DELETION_WATCH_RETRY_MS = 30_000;
 const BACKOFF_MS = { baseMs: 5_000, maxMs: 300_000 };
 
-/** Long enough for another replica to be first. */
-const CONTINUOUS_AGAIN_MS = { baseMs: 2_000, maxMs: 15_000 };
+/** The retry delay, which is long enough for another replica to acquire the lock first. */
+const CONTINUOUS_RETRY_MS = { baseMs: 2_000, maxMs: 15_000 };
 
-type Following = Pick<ContinuousDeps, 'takeSnapshot' | 'onNews'> & {
-  readonly state: OwnState;
-  readonly place: PlaceNow;
+type FollowUpOptions = Pick<ContinuousDeps, 'takeSnapshot' | 'onStatusChange'> & {
+  readonly state: LocalBackupState;
+  readonly place: BackupDestination;
 };
 
-/** What the state of a replica tells of: only what is set. */
-export const followingOf = ({ s3, ping_url: pingUrl }: Pick<BackupConfig, 's3' | 'ping_url'>) => ({
-  ...(s3 === undefined ? {} : { offSite: { ...NEVER_FOLLOWED, place: placeOfBucket(s3) } }),
-  ...(pingUrl === undefined ? {} : { ping: { ...NEVER_FOLLOWED, toldAtMs: null } }),
+/** Returns the initial follow-up states for the steps that are configured. */
+export const initialFollowUpStates = ({ s3, ping_url: pingUrl }: Pick<BackupConfig, 's3' | 'ping_url'>) => ({
+  ...(s3 === undefined ? {} : { offSite: { ...INITIAL_FOLLOW_UP_STATE, place: formatBucketLocation(s3) } }),
+  ...(pingUrl === undefined ? {} : { ping: { ...INITIAL_FOLLOW_UP_STATE, toldAtMs: null } }),
 });
 
-export const startFollowUps = (here: BackupHere, { state, place, ...given }: Following): void => {
-  const { backupPolicy: policy, clock, clusterKey } = here;
-  const store = here.stores.backups;
-  const { backup, ready, signal } = place;
-  const replicas = () => replicasNow(here);
-  const logger = here.logger.child({ component: 'backup' });
-  const follow = (name: string, turn: (at: OutwardPass) => Promise<void>) =>
+/** Starts the loops for the configured follow-up steps. The loops stop when the destination's signal aborts. */
+export const startFollowUps = (
+  context: SnapshotContext,
+  { state, place: destination, ...callbacks }: FollowUpOptions,
+): void => {
+  const { backupPolicy: policy, clock, clusterKey } = context;
+  const store = context.stores.backups;
+  const { backup, ready, signal } = destination;
+  const replicas = () => getBackupReplicas(context);
+  const logger = context.logger.child({ component: 'backup' });
+  const startLoop = (name: string, runOnce: (loopSignal: ExternalPass) => Promise<void>) =>
     runLoop({
       name,
-      everyMs: policy.lookEveryMs,
+      everyMs: policy.checkIntervalMs,
       signal,
       logger,
       backoff: BACKOFF_MS,
-      run: async (at) => {
-        await here.untilServing(at);
+      run: async (loopSignal) => {
+        await context.untilServing(loopSignal);
         await ready;
-        await here.gate.during(at, turn);
+        await context.gate.during(loopSignal, runOnce);
       },
     });
   const { ping_url: pingUrl } = backup;
   if (pingUrl !== undefined) {
-    const onFailed = () => here.backupsNow.stuck('ping');
-    const url = () => openSecret(clusterKey, pingUrl, 'ping');
-    follow(
+    const onFailed = () => context.backupMonitor.countFollowUpFailure('ping');
+    const url = () => decryptPolicySecret(clusterKey, pingUrl, 'ping');
+    startLoop(
       'backup success ping',
-      createSuccessTeller({
+      createSuccessPinger({
         store,
         state,
         clock,
         send: sendOutgoing,
-        proxySettings: here.proxySettings,
+        proxySettings: context.proxySettings,
         url,
         onFailed,
       }),
@@ -79,179 +90,217 @@ export const startFollowUps = (here: BackupHere, { state, place, ...given }: Fol
   }
   const { s3 } = backup;
   if (s3 === undefined) return;
-  const owner = { marks: here.stores.outward, runsSinceMs: systemClock.now(), onRival: here.outward.meet };
-  if (s3.continuous === true) startContinuous(here, { s3, owner, signal, ...given });
-  const turn = createOffSiteTurn({
-    ...bucketOf(here, s3),
-    places: (at) => placesOf(here, s3, at),
+  const owner = {
+    marks: context.stores.suspension,
+    runsSinceMs: systemClock.now(),
+    onCompetingCluster: context.suspension.reportCompetingCluster,
+  };
+  if (s3.continuous === true) startContinuous(context, { s3, owner, signal, ...callbacks });
+  const runOnce = createOffSitePass({
+    ...createBucketDeps(context, s3),
+    places: (loopSignal) => getBucketLocations(context, s3, loopSignal),
     owner,
     bytesPerSecond: () => policy.now().rate_limit,
     store,
     state,
-    snapshots: createSnapshotsLook({ store, view: () => lineageNow(here), replicas }),
+    snapshots: createSnapshotReader({ store, view: () => getLineage(context), replicas }),
     replicas,
-    onFailed: () => here.backupsNow.stuck('off-site'),
+    onFailed: () => context.backupMonitor.countFollowUpFailure('off-site'),
   });
-  const loop = follow('backup upload', turn);
+  const loop = startLoop('backup upload', runOnce);
   runLoop({
     name: 'backup deletion in the object store',
-    everyMs: WISHES_AGAIN_MS,
+    everyMs: DELETION_WATCH_RETRY_MS,
     signal,
     logger,
-    run: async (at) => {
-      for await (const changed of store.changes(at))
-        if (changed.includes(here.self().name) || changed.includes(state.now().offSite?.place ?? '')) loop.wake();
+    run: async (loopSignal) => {
+      for await (const changed of store.changes(loopSignal))
+        if (changed.includes(context.self().name) || changed.includes(state.now().offSite?.place ?? '')) loop.wake();
     },
   });
 };
 
-type Continuing = Pick<Following, 'takeSnapshot' | 'onNews'> & {
+type ContinuousOptions = Pick<FollowUpOptions, 'takeSnapshot' | 'onStatusChange'> & {
   readonly s3: S3Config;
   readonly owner: OffSiteDeps['owner'];
   readonly signal: AbortSignal;
 };
 
-const startContinuous = (here: BackupHere, { s3, owner, signal, ...given }: Continuing): void => {
-  const { clock, clusterKey, gate, generation } = here;
-  const { open, replica, logger } = bucketOf(here, s3);
+const startContinuous = (context: SnapshotContext, { s3, owner, signal, ...callbacks }: ContinuousOptions): void => {
+  const { clock, clusterKey, gate, generation } = context;
+  const { open, replica, logger } = createBucketDeps(context, s3);
   const deps: ContinuousDeps = {
-    ...given,
+    ...callbacks,
     ...{ open, replica, logger, clock, clusterKey, gate, generation },
-    store: createContinuousStore(here.etcd),
-    place: async (at) => {
-      const { own, isContested } = await placesOf(here, s3, at);
+    store: createContinuousStore(context.etcd),
+    place: async (loopSignal) => {
+      const { current, isContested } = await getBucketLocations(context, s3, loopSignal);
       return isContested
         ? null
         : {
-            ...own,
-            changes: changesFolderOf(own.folder, folderIn(s3, { clusterId: here.ca().clusterId, lineage: '' })),
+            ...current,
+            changes: getSegmentFolder(
+              current.folder,
+              getLineageFolder(s3, { clusterId: context.ca().clusterId, lineage: '' }),
+            ),
           };
     },
-    elections: async function* (at) {
-      let led = true;
-      for await (const { members } of here.observer.feed.watch(at)) {
-        const leads = members.some(({ isSelf, isLeader }) => isSelf && isLeader);
-        if (leads && !led) yield;
-        led = leads;
+    elections: async function* (loopSignal) {
+      let wasLeader = true;
+      for await (const { members } of context.observer.feed.watch(loopSignal)) {
+        const isLeading = members.some(({ isSelf, isLeader }) => isSelf && isLeader);
+        if (isLeading && !wasLeader) yield;
+        wasLeader = isLeading;
       }
     },
-    claim: (objects, own, pass) => renewOwnership({ ...owner, objects, own, replica, clock }, pass),
-    snapshots: createSnapshotsLook({
-      store: here.stores.backups,
-      view: () => lineageNow(here),
-      replicas: () => replicasNow(here),
+    claim: (objects, current, pass) => renewOwnership({ ...owner, objects, current, replica, clock }, pass),
+    snapshots: createSnapshotReader({
+      store: context.stores.backups,
+      view: () => getLineage(context),
+      replicas: () => getBackupReplicas(context),
     }),
   };
   runLoop({
     name: 'continuous backup',
-    everyMs: CONTINUOUS_AGAIN_MS.baseMs,
-    backoff: CONTINUOUS_AGAIN_MS,
+    everyMs: CONTINUOUS_RETRY_MS.baseMs,
+    backoff: CONTINUOUS_RETRY_MS,
     signal,
     logger,
-    run: async (at) => {
-      await here.untilServing(at);
-      // A standby would hear of changes by the long way.
-      if (here.observer.feed.get().servedBy.role === 'voter')
-        await gate.during(at, (pass) => copyContinuously(deps, pass));
+    run: async (loopSignal) => {
+      await context.untilServing(loopSignal);
+      // Only voters upload, because a standby would receive the changes later.
+      if (context.observer.feed.get().servedBy.role === 'voter')
+        await gate.during(loopSignal, (pass) => runContinuousBackup(deps, pass));
     },
   });
 };
 
-/** Absent: it is off on this replica, or has not begun. Throws as a read does. */
-export const continuousNow = async (
-  { backupPolicy, clock, etcd }: BackupHere,
+/** Reads the continuous backup status. The field is absent if the feature is disabled or has not started yet. */
+export const readContinuousStatus = async (
+  { backupPolicy, clock, etcd }: SnapshotContext,
   signal: AbortSignal,
 ): Promise<{ continuous?: ContinuousStatus }> => {
-  const row = backupPolicy.now().s3?.continuous === true ? await createContinuousStore(etcd).find(signal) : null;
-  return row === null ? {} : { continuous: continuousStatusOf(row, clock.now()) };
+  const record = backupPolicy.now().s3?.continuous === true ? await createContinuousStore(etcd).find(signal) : null;
+  return record === null ? {} : { continuous: toContinuousStatus(record, clock.now()) };
 };
 
-/** Brings a copy back from the object store, and has it verified. Throws CONFLICT where this replica knows none, and what `fetchCopy` throws. */
-export const createFetch =
-  (here: BackupHere, verify: (name: string, signal: AbortSignal) => Promise<unknown>) =>
-  async (name: string, run: Parameters<typeof fetchCopy>[2]): Promise<Fetched> => {
-    const { s3, retention: newest } = here.backupPolicy.now();
+/**
+ * Creates the handler of the `backup.fetch` job. The handler throws `CONFLICT` if no object store is configured, and
+ * passes on the errors of `fetchCopy`.
+ */
+export const createFetchHandler =
+  (context: SnapshotContext, verify: (name: string, signal: AbortSignal) => Promise<unknown>) =>
+  async (name: string, run: Parameters<typeof fetchCopy>[2]): Promise<FetchResult> => {
+    const { s3, retention: newest } = context.backupPolicy.now();
     if (s3 === undefined)
       throw new AppError('CONFLICT', {
-        message: `no object store is configured for the cluster or on replica ${here.self().name}`,
+        message: `no object store is configured for the cluster or on replica ${context.self().name}`,
         data: { isFinal: true },
       });
     const retention = { newest, hourly: 0, daily: 0, weekly: 0, monthly: 0 };
-    const { own, former } = await placesOf(here, s3, run.signal);
+    const { current, former } = await getBucketLocations(context, s3, run.signal);
     return fetchCopy(
-      { ...bucketOf(here, s3), places: [own, ...former], store: here.stores.backups, retention, verify },
+      {
+        ...createBucketDeps(context, s3),
+        places: [current, ...former],
+        store: context.stores.backups,
+        retention,
+        verify,
+      },
       name,
       run,
     );
   };
 
-/** What backups of machines share with snapshots: their rules, and their bucket, with folders beside theirs. */
-export const sharedWithMachines = (here: BackupHere) => {
+/**
+ * Returns the settings that VM backups share with cluster backups: the retention, the rate limit and the bucket. VM
+ * backups use folders next to those of the cluster backups.
+ */
+export const createVmBackupSettings = (context: SnapshotContext) => {
   const runsSinceMs = systemClock.now();
-  const policy = (signal: AbortSignal) => here.backupPolicy.known(signal).then(here.backupPolicy.now);
+  const policy = (signal: AbortSignal) => context.backupPolicy.waitUntilLoaded(signal).then(context.backupPolicy.now);
   return {
     rules: async (signal: AbortSignal) => {
-      const now = await policy(signal);
-      return { retention: planningPolicyOf(now, now.dir).retention, bytesPerSecond: now.rate_limit };
+      const config = await policy(signal);
+      return { retention: toPlanningPolicy(config, config.dir).retention, bytesPerSecond: config.rate_limit };
     },
-    /** Null: there is none. */
+    /** Returns the folders and access functions of the bucket, or null if no object store is configured. */
     bucket: async (signal: AbortSignal) => {
       const { s3 } = await policy(signal);
       if (s3 === undefined) return null;
-      const { own, former, isContested } = await placesOf(here, s3, signal);
-      const root = folderIn(s3, { clusterId: here.ca().clusterId, lineage: '' });
-      const beside = ({ place, folder }: typeof own) => ({
+      const { current, former, isContested } = await getBucketLocations(context, s3, signal);
+      const root = getLineageFolder(s3, { clusterId: context.ca().clusterId, lineage: '' });
+      const toVmLocation = ({ place, folder }: typeof current) => ({
         place,
         folder: `${root.slice(0, -1)}.machines/${folder.slice(root.length)}`,
       });
       const owner = {
-        marks: here.stores.outward,
-        onRival: here.outward.meet,
-        replica: here.self().name,
-        clock: here.clock,
+        marks: context.stores.suspension,
+        onCompetingCluster: context.suspension.reportCompetingCluster,
+        replica: context.self().name,
+        clock: context.clock,
         runsSinceMs,
-        own,
+        current,
       };
-      const claim = async (objects: ObjectStore, pass: OutwardPass): Promise<void> => {
+      const claim = async (objects: ObjectStore, pass: ExternalPass): Promise<void> => {
         if (isContested)
           throw new AppError('CONFLICT', {
-            message: `another cluster is writing backups to ${own.place}`,
+            message: `another cluster is writing backups to ${current.place}`,
             hint: 'Run "quorate status" to see the failing health checks.',
           });
         await renewOwnership({ ...owner, objects }, pass);
       };
-      return { own: beside(own), former: former.map(beside), open: () => openStore(here, s3), claim };
+      return {
+        current: toVmLocation(current),
+        former: former.map(toVmLocation),
+        open: () => connectToBucket(context, s3),
+        claim,
+      };
     },
   };
 };
 
-const bucketOf = (here: BackupHere, s3: S3Config) => ({
-  open: () => openStore(here, s3),
-  dir: here.backupPolicy.now().dir,
-  requireMounted: here.backupPolicy.requireMounted,
-  replica: here.self().name,
-  bytesPerSecond: here.backupPolicy.now().rate_limit,
-  clock: here.clock,
-  logger: here.logger.child({ component: 'backup' }),
+const createBucketDeps = (context: SnapshotContext, s3: S3Config) => ({
+  open: () => connectToBucket(context, s3),
+  dir: context.backupPolicy.now().dir,
+  requireMounted: context.backupPolicy.requireMounted,
+  replica: context.self().name,
+  bytesPerSecond: context.backupPolicy.now().rate_limit,
+  clock: context.clock,
+  logger: context.logger.child({ component: 'backup' }),
 });
 
-/** Several clusters may share a bucket, and several lineages of one cluster: none touches what another one has there. */
-const placesOf = async ({ ca, outward }: BackupHere, s3: S3Config, signal: AbortSignal): Promise<OffSitePlaces> => {
-  const { lineage: present, former, contested } = await outward.lineage(signal);
+/** Returns this cluster's locations. Each cluster and lineage has its own folder, so that they can share a bucket. */
+const getBucketLocations = async (
+  { ca, suspension }: SnapshotContext,
+  s3: S3Config,
+  signal: AbortSignal,
+): Promise<OffSiteLocations> => {
+  const { lineage: currentLineage, former, contested } = await suspension.lineage(signal);
   const { clusterId } = ca();
-  const of = (lineage: string) => ({ place: placeOfBucket(s3, lineage), folder: folderIn(s3, { clusterId, lineage }) });
-  const own = of(present);
-  return { own, former: former.map(of), earlier: earlierPlaceOf(s3), isContested: contested?.place === own.place };
+  const toLocation = (lineage: string) => ({
+    place: formatBucketLocation(s3, lineage),
+    folder: getLineageFolder(s3, { clusterId, lineage }),
+  });
+  const current = toLocation(currentLineage);
+  return {
+    current,
+    former: former.map(toLocation),
+    earlier: formatLegacyBucketLocation(s3),
+    isContested: contested?.place === current.place,
+  };
 };
 
-/** Keys are read anew each time: they may have been changed. */
-export const openStore = async (
-  { clusterKey, proxySettings }: Pick<BackupHere, 'clusterKey' | 'proxySettings'>,
+/** Connects to the object store. The credentials are read on every call, because they may have been rotated. */
+export const connectToBucket = async (
+  { clusterKey, proxySettings }: Pick<SnapshotContext, 'clusterKey' | 'proxySettings'>,
   s3: S3Config,
 ): Promise<ObjectStore> => {
-  const { secret_access_key: given, secret_access_key_path: path = '' } = s3;
+  const { secret_access_key: inlineSecret, secret_access_key_path: path = '' } = s3;
   const secret =
-    given === undefined ? (await readKey('secret_access_key_path', path)).trim() : openSecret(clusterKey, given, 's3');
+    inlineSecret === undefined
+      ? (await readConfiguredFile('secret_access_key_path', path)).trim()
+      : decryptPolicySecret(clusterKey, inlineSecret, 's3');
   return openObjectStore({
     endpoint: s3.endpoint,
     bucket: s3.bucket,
@@ -260,11 +309,11 @@ export const openStore = async (
     secretAccessKey: secret,
     pathStyle: s3.path_style,
     proxySettings,
-    caPem: s3.ca_file === undefined ? null : await readKey('ca_file', s3.ca_file),
+    caPem: s3.ca_file === undefined ? null : await readConfiguredFile('ca_file', s3.ca_file),
   });
 };
 
-const readKey = (key: keyof S3Config, path: string): Promise<string> =>
+const readConfiguredFile = (key: keyof S3Config, path: string): Promise<string> =>
   readFile(path, 'utf8').catch((cause: unknown) => {
     throw new AppError('OBJECT_STORE_DENIED', {
       message: `cannot read ${path}`,

@@ -1,29 +1,35 @@
-/** Takes the snapshots of this replica along when their directory changes. Each has its name in one of the two at any moment; what fails stays where it was. */
+/**
+ * Moves this replica's snapshots when the backup directory changes. Each snapshot exists in at least one of the two
+ * directories at all times, and a snapshot that cannot be moved stays in the old directory.
+ */
 import { createReadStream } from 'node:fs';
 import { rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { manifestNameOf, verificationNameOf } from '@quorate/core/backup/snapshot-name';
+import { manifestFileName, verificationFileName } from '@quorate/core/backup/snapshot-name';
 import { errorChain } from '@quorate/core/errors/app-error';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { Logger } from '@quorate/kit/logger';
-import { listSnapshots, readSnapshot, removeSnapshot, roomIn, temporaryNameOf } from './snapshot-dir';
-import { placeSnapshot, writeSnapshotFile } from './write-snapshot';
+import { listSnapshots, readSnapshot, removeSnapshot, requireAvailableBytes, temporaryFileName } from './snapshot-dir';
+import { commitSnapshotFile, writeSnapshotFile } from './write-snapshot';
 
-type Moving = {
+type MoveOptions = {
   readonly from: string;
   readonly to: string;
   readonly replica: string;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
 };
 
-/** Newest first. Throws DISK_FULL, BACKUP_DIR_UNUSABLE, and the signal's reason: then the rest is moved by the next call. */
-export const moveSnapshots = async ({ from, to, replica, logger }: Moving, signal: AbortSignal): Promise<void> => {
+/**
+ * Moves all snapshots, newest first. If it throws, the next call moves the remaining snapshots.
+ * @throws AppError `DISK_FULL` or `BACKUP_DIR_UNUSABLE`, or the signal's reason.
+ */
+export const moveSnapshots = async ({ from, to, replica, logger }: MoveOptions, signal: AbortSignal): Promise<void> => {
   const names = await listSnapshots(from);
   for (const name of names.toReversed()) {
     signal.throwIfAborted();
-    await roomIn(to, (await stat(join(from, name))).size);
+    await requireAvailableBytes(to, (await stat(join(from, name))).size);
     try {
-      if (await moveOne({ from, to, name, temporary: join(to, temporaryNameOf(name, replica)) }))
+      if (await copySnapshot({ from, to, name, temporary: join(to, temporaryFileName(name, replica)) }))
         await removeSnapshot(from, name);
     } catch (error) {
       logger.warn({ name, from, to, chain: errorChain(error) }, 'failed to move a backup to the new backup directory');
@@ -32,19 +38,19 @@ export const moveSnapshots = async ({ from, to, replica, logger }: Moving, signa
   if (names.length > 0) logger.info({ from, to, snapshots: names.length }, 'moved backups to the new backup directory');
 };
 
-type One = { readonly from: string; readonly to: string; readonly name: string; readonly temporary: string };
+type FileMove = { readonly from: string; readonly to: string; readonly name: string; readonly temporary: string };
 
-/** False: another file has this name there. */
-const moveOne = async ({ from, to, name, temporary }: One): Promise<boolean> => {
+/** Copies one snapshot with its metadata. Returns false if the target directory already has a file with that name. */
+const copySnapshot = async ({ from, to, name, temporary }: FileMove): Promise<boolean> => {
   try {
     await writeSnapshotFile(temporary, createReadStream(join(from, name)), async () => undefined);
     if ((await readSnapshot(to, name)) !== null) return false;
-    // Before the file has its name: one without its manifest would be taken for a foreign one.
-    for (const beside of [manifestNameOf(name), verificationNameOf(name)]) {
-      const text = await readFileIfExists(join(from, beside));
-      if (text !== null) await writeFileAtomic(join(to, beside), text);
+    // Copy the metadata first. Otherwise, the catalog sync would treat the snapshot as an imported file.
+    for (const sidecar of [manifestFileName(name), verificationFileName(name)]) {
+      const text = await readFileIfExists(join(from, sidecar));
+      if (text !== null) await writeFileAtomic(join(to, sidecar), text);
     }
-    return await placeSnapshot(temporary, { dir: to, name });
+    return await commitSnapshotFile(temporary, { dir: to, name });
   } finally {
     await rm(temporary, { force: true });
   }

@@ -1,180 +1,204 @@
-/** Copies in an object store: one look at what is to be brought there and what is to go. A backup that is not there yet is a backup all the same. */
+/**
+ * Implements one pass of the upload loop, which uploads new snapshots to the object store and deletes old ones. A
+ * failed upload is recorded in the replica's backup state and does not fail the backup.
+ */
 import type { Snapshot } from '@quorate/core/api/backups';
 import type { OffSiteState } from '@quorate/core/backup/follow-up';
-import { NEVER_FOLLOWED, wentWell, wentWrong } from '@quorate/core/backup/follow-up';
-import { lineFor, planOffSitePrune, planUploads, sharedRetention, type Upload } from '@quorate/core/backup/off-site';
+import { INITIAL_FOLLOW_UP_STATE, recordFollowUpFailure, recordFollowUpSuccess } from '@quorate/core/backup/follow-up';
+import {
+  planOffSitePrune,
+  planUploads,
+  rankUploaders,
+  sharedRetention,
+  type Upload,
+} from '@quorate/core/backup/off-site';
 import { errorChain, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { ObjectStore } from '@quorate/host/object-store';
-import type { OutwardPass } from '@quorate/kit/outward-gate';
-import { type BucketDeps, type BucketPlace, bringCopy, lookIntoBucket, removeCopies } from './bucket';
+import type { ExternalPass } from '@quorate/kit/external-gate';
+import { type BucketDeps, type BucketLocation, removeCopies, syncBucket, uploadSnapshotCopy } from './bucket';
 import { type OwnerDeps, renewOwnership } from './bucket-owner';
-import type { ReplicaNow } from './choose-replica';
-import type { OwnState } from './own-state';
+import type { BackupReplica } from './choose-replica';
+import type { LocalBackupState } from './local-state';
 import type { BackupsStore } from './store';
 
-/** Where the copies of this cluster lie: its own, and those that it has from before. */
-export type OffSitePlaces = {
-  readonly own: BucketPlace;
-  readonly former: readonly BucketPlace[];
-  /** As earlier versions listed its own. */
+/** The object store locations of the current lineage (`current`) and of earlier lineages (`former`). */
+export type OffSiteLocations = {
+  readonly current: BucketLocation;
+  readonly former: readonly BucketLocation[];
+  /** The name that older versions used for the `current` location. */
   readonly earlier: string;
-  /** Somebody else writes there: nothing more is done there. */
+  /** True if another cluster writes to the `current` location. This cluster then makes no changes there. */
   readonly isContested: boolean;
 };
 
-export type OffSiteDeps = Omit<BucketDeps, 'objects' | 'store' | 'own' | 'former' | 'bytesPerSecond'> & {
+export type OffSiteDeps = Omit<BucketDeps, 'objects' | 'store' | 'current' | 'former' | 'bytesPerSecond'> & {
   readonly bytesPerSecond: () => number;
-  readonly places: (signal: AbortSignal) => Promise<OffSitePlaces>;
-  readonly owner: Pick<OwnerDeps, 'marks' | 'runsSinceMs' | 'onRival'>;
+  readonly places: (signal: AbortSignal) => Promise<OffSiteLocations>;
+  readonly owner: Pick<OwnerDeps, 'marks' | 'runsSinceMs' | 'onCompetingCluster'>;
   readonly store: BucketDeps['store'] & Pick<BackupsStore, 'states' | 'deletions'>;
-  readonly state: OwnState;
-  /** All that the cluster knows of, newest first. */
+  readonly state: LocalBackupState;
+  /** Returns all snapshots in the catalog, newest first. */
   readonly snapshots: (signal: AbortSignal) => Promise<readonly Snapshot[]>;
-  readonly replicas: () => readonly ReplicaNow[];
-  /** Connects; keys are read anew each time. */
+  readonly replicas: () => readonly BackupReplica[];
+  /** Connects to the object store, with freshly read credentials. */
   readonly open: () => Promise<ObjectStore>;
-  /** One more attempt that failed. */
+  /** Called after each failed pass. */
   readonly onFailed: () => void;
 };
 
-/** What others do there is found out so often; each time costs a request, which may cost money. */
-const LOOK_EVERY_MS = 600_000;
-/** Before that nothing is pruned there: whoever else keeps its copies in this place has looked there by then, and said so. */
-const UNOPPOSED_MS = LOOK_EVERY_MS + 60_000;
+/** How often the bucket is listed to detect external changes. Listing is infrequent because requests may be billed. */
+const SYNC_INTERVAL_MS = 600_000;
+/** Pruning starts only after this long, by which time another cluster that uses the location has been detected. */
+const PRUNE_GRACE_PERIOD_MS = SYNC_INTERVAL_MS + 60_000;
 
-type Todo = {
+type OffSitePlan = {
   readonly uploads: readonly Upload[];
-  /** What somebody wants gone, of earlier lineages too. */
-  readonly wished: readonly { readonly at: BucketPlace; readonly name: string }[];
-  readonly superfluous: readonly string[];
-  readonly isLookDue: boolean;
+  /** The copies that users asked to delete, including those of earlier lineages. */
+  readonly requestedDeletions: readonly { readonly at: BucketLocation; readonly name: string }[];
+  readonly prunable: readonly string[];
+  readonly isSyncDue: boolean;
 };
 
-/** One turn. Throws what the object store refuses: the state holds it then. */
-export const createOffSiteTurn = (deps: OffSiteDeps) => {
+/** Creates the function that runs one pass. The function saves object store errors in the state and rethrows them. */
+export const createOffSitePass = (deps: OffSiteDeps) => {
   const { state, clock } = deps;
-  let lookedAtMs: number | null = null;
-  /** Since when this run leaves its marks there, and finds them again. */
+  let syncedAtMs: number | null = null;
+  /** The location that this process has owned without a conflict, and since when (monotonic time). */
   let owned: { readonly place: string; readonly sinceMs: number } | null = null;
 
-  return async (signal: OutwardPass): Promise<void> => {
+  return async (signal: ExternalPass): Promise<void> => {
     const places = await deps.places(signal);
-    const { place } = places.own;
-    const now = (): OffSiteState => ({ ...(state.now().offSite ?? NEVER_FOLLOWED), place });
+    const { place } = places.current;
+    const currentState = (): OffSiteState => ({ ...(state.now().offSite ?? INITIAL_FOLLOW_UP_STATE), place });
     await state.load(signal);
-    if (state.now().offSite?.place !== place) state.follow({ offSite: now() });
-    // Whoever is not told of stands in no line.
-    await state.tell(signal);
+    if (state.now().offSite?.place !== place) state.updateFollowUp({ offSite: currentState() });
+    // Publish the state first, because replicas without a published state are not ranked as uploaders.
+    await state.publish(signal);
     if (places.isContested) return;
-    const isOld = lookedAtMs === null || clock.monotonic() - lookedAtMs >= LOOK_EVERY_MS;
-    const isOurs = owned?.place === place && clock.monotonic() - owned.sinceMs >= UNOPPOSED_MS;
-    const todo = await plan(deps, { places, isOld, isOurs, isFailing: now().failuresInRow > 0 }, signal);
-    if (todo.uploads.length + todo.wished.length + todo.superfluous.length === 0 && !todo.isLookDue) return;
+    const isSyncStale = syncedAtMs === null || clock.monotonic() - syncedAtMs >= SYNC_INTERVAL_MS;
+    const mayPrune = owned?.place === place && clock.monotonic() - owned.sinceMs >= PRUNE_GRACE_PERIOD_MS;
+    const plan = await planPass(
+      deps,
+      { places, isSyncStale, mayPrune, isFailing: currentState().failuresInRow > 0 },
+      signal,
+    );
+    if (plan.uploads.length + plan.requestedDeletions.length + plan.prunable.length === 0 && !plan.isSyncDue) return;
     try {
-      const brought = await work(deps, { ...todo, places }, signal);
-      if (todo.isLookDue) lookedAtMs = clock.monotonic();
+      const uploadCount = await executePlan(deps, { ...plan, places }, signal);
+      if (plan.isSyncDue) syncedAtMs = clock.monotonic();
       if (owned?.place !== place) owned = { place, sinceMs: clock.monotonic() };
-      if (brought > 0 || now().lastFailure !== null) state.follow({ offSite: { ...wentWell(clock.now()), place } });
+      if (uploadCount > 0 || currentState().lastFailure !== null)
+        state.updateFollowUp({ offSite: { ...recordFollowUpSuccess(clock.now()), place } });
     } catch (error) {
       signal.throwIfAborted();
       deps.onFailed();
-      state.follow({ offSite: { ...wentWrong(now(), toAppError(error), clock.now()), place } });
+      state.updateFollowUp({
+        offSite: { ...recordFollowUpFailure(currentState(), toAppError(error), clock.now()), place },
+      });
       throw error;
     } finally {
-      await state.tell(signal);
+      await state.publish(signal);
     }
   };
 };
 
-type Standing = {
-  readonly places: OffSitePlaces;
-  readonly isOld: boolean;
-  readonly isOurs: boolean;
+type PlanInput = {
+  readonly places: OffSiteLocations;
+  readonly isSyncStale: boolean;
+  readonly mayPrune: boolean;
   readonly isFailing: boolean;
 };
 
-const plan = async (
+const planPass = async (
   deps: OffSiteDeps,
-  { places, isOld, isOurs, isFailing }: Standing,
+  { places, isSyncStale, mayPrune, isFailing }: PlanInput,
   signal: AbortSignal,
-): Promise<Todo> => {
+): Promise<OffSitePlan> => {
   const { store, replica } = deps;
-  const { place } = places.own;
+  const { place } = places.current;
   const nowMs = deps.clock.now();
   const states = await store.states(signal);
   const deletions = await store.deletions(signal);
   const snapshots = await deps.snapshots(signal);
-  const there = new Set(deps.replicas().flatMap(({ name, isReachable }) => (isReachable ? [name] : [])));
-  const line = lineFor(place, states, (one) => one === replica || there.has(one));
+  const reachable = new Set(deps.replicas().flatMap(({ name, isReachable }) => (isReachable ? [name] : [])));
+  const uploaders = rankUploaders(place, states, (name) => name === replica || reachable.has(name));
   const retention = sharedRetention(place, states);
-  const isKeeper = line[0]?.replica === replica;
+  const isMaintainer = uploaders[0]?.replica === replica;
   return {
     uploads: planUploads(snapshots, {
       self: replica,
       place,
-      line,
+      uploaders,
       retention,
       unwanted: new Set(deletions.map(({ name }) => name)),
       nowMs,
     }),
-    wished: isKeeper
-      ? [places.own, ...places.former].flatMap((at) =>
-          deletions.flatMap((wish) => (wish.replica === at.place ? [{ at, name: wish.name }] : [])),
+    requestedDeletions: isMaintainer
+      ? [places.current, ...places.former].flatMap((at) =>
+          deletions.flatMap((request) => (request.replica === at.place ? [{ at, name: request.name }] : [])),
         )
       : [],
-    // What this lineage has brought, and nothing else.
-    superfluous: isKeeper && isOurs ? planOffSitePrune(snapshots, { place, retention, nowMs }) : [],
-    // What failed is tried again, also when there is nothing to do: so that it is known when it works again.
-    isLookDue: isFailing || (isKeeper && isOld),
+    // Retention applies only to the snapshots of the current lineage.
+    prunable: isMaintainer && mayPrune ? planOffSitePrune(snapshots, { place, retention, nowMs }) : [],
+    // After a failure, access the bucket even if there is no work, to detect when it works again.
+    isSyncDue: isFailing || (isMaintainer && isSyncStale),
   };
 };
 
-/** Resolves to how many copies were brought. One that is broken does not keep the others. */
-const work = async (
+/** Executes a plan and returns the number of uploads. A corrupt snapshot does not block the other uploads. */
+const executePlan = async (
   deps: OffSiteDeps,
-  todo: Todo & { readonly places: OffSitePlaces },
-  signal: OutwardPass,
+  plan: OffSitePlan & { readonly places: OffSiteLocations },
+  signal: ExternalPass,
 ): Promise<number> => {
-  const { uploads, wished, superfluous, isLookDue, places } = todo;
-  const { own, former } = places;
+  const { uploads, requestedDeletions, prunable, isSyncDue, places } = plan;
+  const { current, former } = places;
   const objects = await deps.open();
   try {
-    const bucket: BucketDeps = { ...deps, objects, own, former, bytesPerSecond: deps.bytesPerSecond() };
-    await renewOwnership({ ...deps.owner, objects, own, replica: deps.replica, clock: deps.clock }, signal);
-    await removeCopies(bucket, wished, signal);
-    if (isLookDue) await lookIntoBucket(bucket, signal);
-    if (isLookDue) await forgetEarlier(deps, places.earlier, signal);
-    const known = new Set(isLookDue ? (await deps.store.listOf(own.place, signal)).map(({ name }) => name) : []);
-    let brought = 0;
-    const broken: unknown[] = [];
+    const bucket: BucketDeps = { ...deps, objects, current, former, bytesPerSecond: deps.bytesPerSecond() };
+    await renewOwnership({ ...deps.owner, objects, current, replica: deps.replica, clock: deps.clock }, signal);
+    await removeCopies(bucket, requestedDeletions, signal);
+    if (isSyncDue) await syncBucket(bucket, signal);
+    if (isSyncDue) await deleteLegacyRecords(deps, places.earlier, signal);
+    const alreadyUploaded = new Set(
+      isSyncDue ? (await deps.store.listByReplica(current.place, signal)).map(({ name }) => name) : [],
+    );
+    let uploadCount = 0;
+    const corruptErrors: unknown[] = [];
     for (const upload of uploads) {
-      if (known.has(upload.name)) continue;
+      if (alreadyUploaded.has(upload.name)) continue;
       try {
-        if (await bringCopy(bucket, upload, signal)) brought += 1;
+        if (await uploadSnapshotCopy(bucket, upload, signal)) uploadCount += 1;
       } catch (error) {
         if (!isAppError(error, 'SNAPSHOT_CORRUPT')) throw error;
         deps.logger.warn(
           { name: upload.name, chain: errorChain(error) },
           'failed to upload a backup to the object store',
         );
-        broken.push(error);
+        corruptErrors.push(error);
       }
     }
     await removeCopies(
       bucket,
-      superfluous.map((name) => ({ at: own, name })),
+      prunable.map((name) => ({ at: current, name })),
       signal,
     );
-    if (broken.length > 0) throw broken[0];
-    return brought;
+    if (corruptErrors.length > 0) throw corruptErrors[0];
+    return uploadCount;
   } finally {
     objects.close();
   }
 };
 
-/** What was listed under the name that the place had before is found under the present one; once no replica goes by the former. */
-const forgetEarlier = async ({ store }: OffSiteDeps, earlier: string, signal: AbortSignal): Promise<void> => {
-  if ((await store.states(signal)).some(({ offSite }) => offSite?.place === earlier)) return;
-  for (const { name } of await store.listOf(earlier, signal))
-    await store.forget({ replica: earlier, name }, { signal });
+/**
+ * Deletes the records under the legacy location name once no replica uses it. The sync lists them under the new name.
+ */
+const deleteLegacyRecords = async (
+  { store }: OffSiteDeps,
+  legacyLocation: string,
+  signal: AbortSignal,
+): Promise<void> => {
+  if ((await store.states(signal)).some(({ offSite }) => offSite?.place === legacyLocation)) return;
+  for (const { name } of await store.listByReplica(legacyLocation, signal))
+    await store.removeRecord({ replica: legacyLocation, name }, { signal });
 };

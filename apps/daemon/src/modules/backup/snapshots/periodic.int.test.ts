@@ -1,12 +1,14 @@
+// Tests the backup schedule and pruning with fake replicas that back up a real etcd into a temporary directory.
+
 import { mkdir, mkdtemp, readdir, rename, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { manifestNameOf, snapshotNameAt, snapshotTimeOf } from '@quorate/core/backup/snapshot-name';
+import { formatSnapshotName, manifestFileName, parseSnapshotTime } from '@quorate/core/backup/snapshot-name';
 import type { Verification } from '@quorate/core/backup/verification';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
-import { createTakingReplica, HOUR_MS } from './testing/taking-replica';
+import { createFakeBackupReplica, HOUR_MS } from './testing/fake-backup-replica';
 
 let etcd: TestEtcd;
 let dir: string;
@@ -17,8 +19,8 @@ const put = (key: string) =>
     then: [{ kind: 'put', key, value: new TextEncoder().encode(`${performance.now()}`) }],
   });
 const snapshots = async (): Promise<string[]> =>
-  (await readdir(dir)).filter((name) => snapshotTimeOf(name) !== null).sort();
-const good: Verification = {
+  (await readdir(dir)).filter((name) => parseSnapshotTime(name) !== null).sort();
+const passedVerification: Verification = {
   v: 1,
   atMs: 0,
   by: 'n1',
@@ -32,20 +34,20 @@ beforeAll(async () => {
 });
 afterAll(() => etcd.stop());
 beforeEach(async () => {
-  const made = await mkdtemp(join(tmpdir(), 'quorate-backup-'));
-  dir = made;
+  const tempDir = await mkdtemp(join(tmpdir(), 'quorate-backup-'));
+  dir = tempDir;
   await put(keys.ca);
   return async () => {
-    await rm(made, { recursive: true, force: true });
+    await rm(tempDir, { recursive: true, force: true });
     const { kvs } = await etcd.client.range({ prefix: keys.backups });
     for (const { key } of kvs) await etcd.client.txn({ compares: [], then: [{ kind: 'delete', key }] });
   };
 });
 
-describe('periodic backups', () => {
-  it('take the first at once and the next after the interval, enter each in the catalogue and have it verified', async () => {
-    const replica = createTakingReplica(etcd, dir);
-    await replica.turn(signal);
+describe('scheduled backups', () => {
+  it('run immediately and then after each interval, and are cataloged and queued for verification', async () => {
+    const replica = createFakeBackupReplica(etcd, dir);
+    await replica.runPass(signal);
     const [first = ''] = await snapshots();
     expect(await replica.store.find('n1', first, signal)).toMatchObject({
       record: { manifest: { name: first, origin: 'scheduled' }, verification: null },
@@ -53,37 +55,37 @@ describe('periodic backups', () => {
     expect(await replica.store.state('n1', signal)).toMatchObject({
       failuresInRow: 0,
       lastFailure: null,
-      lastSuccessAtMs: snapshotTimeOf(first),
+      lastSuccessAtMs: parseSnapshotTime(first),
     });
 
     await put(keys.ca);
-    replica.pass(6 * HOUR_MS - 1);
-    await replica.turn(signal);
+    replica.advanceClock(6 * HOUR_MS - 1);
+    await replica.runPass(signal);
     expect(await snapshots()).toEqual([first]);
-    expect((await replica.store.state('n1', signal))?.nextAtMs).toBe((snapshotTimeOf(first) ?? 0) + 6 * HOUR_MS);
+    expect((await replica.store.state('n1', signal))?.nextAtMs).toBe((parseSnapshotTime(first) ?? 0) + 6 * HOUR_MS);
 
-    replica.pass(1);
-    await replica.turn(signal);
+    replica.advanceClock(1);
+    await replica.runPass(signal);
     const [, second = ''] = await snapshots();
     expect(replica.verified).toEqual([first, second]);
     expect(replica.events).toEqual([first, second].map((subject) => ({ type: 'backup.created', subject })));
   });
 
-  it('go on where they were after a restart', async () => {
-    await createTakingReplica(etcd, dir).turn(signal);
+  it('keep their schedule across a restart', async () => {
+    await createFakeBackupReplica(etcd, dir).runPass(signal);
     const [first = ''] = await snapshots();
     await put(keys.ca);
-    const again = createTakingReplica(etcd, dir, { startMs: (snapshotTimeOf(first) ?? 0) + HOUR_MS });
-    await again.turn(signal);
+    const restarted = createFakeBackupReplica(etcd, dir, { startMs: (parseSnapshotTime(first) ?? 0) + HOUR_MS });
+    await restarted.runPass(signal);
     expect(await snapshots()).toEqual([first]);
-    again.pass(5 * HOUR_MS);
-    await again.turn(signal);
+    restarted.advanceClock(5 * HOUR_MS);
+    await restarted.runPass(signal);
     expect(await snapshots()).toHaveLength(2);
   });
 
-  it('stamp the newest instead of taking one when nothing but bookkeeping has changed', async () => {
-    const replica = createTakingReplica(etcd, dir);
-    await replica.turn(signal);
+  it('mark the latest snapshot as current if only bookkeeping keys changed', async () => {
+    const replica = createFakeBackupReplica(etcd, dir);
+    await replica.runPass(signal);
     const [first = ''] = await snapshots();
     for (const key of [
       `${keys.root}events/1`,
@@ -92,65 +94,65 @@ describe('periodic backups', () => {
       keys.jobs.worker('n1-abc'),
     ])
       await put(key);
-    replica.pass(6 * HOUR_MS);
-    await replica.turn(signal);
+    replica.advanceClock(6 * HOUR_MS);
+    await replica.runPass(signal);
     expect(await snapshots()).toEqual([first]);
     expect((await replica.store.find('n1', first, signal))?.record?.currentAtMs).toBe(
-      (snapshotTimeOf(first) ?? 0) + 6 * HOUR_MS,
+      (parseSnapshotTime(first) ?? 0) + 6 * HOUR_MS,
     );
 
     await put(keys.user('somebody'));
-    replica.pass(6 * HOUR_MS);
-    await replica.turn(signal);
+    replica.advanceClock(6 * HOUR_MS);
+    await replica.runPass(signal);
     expect(await snapshots()).toHaveLength(2);
   });
 
-  it('never stamp one that did not stand the test, or whose file is gone', async () => {
-    const replica = createTakingReplica(etcd, dir);
-    await replica.turn(signal);
+  it('never mark a snapshot as current if it failed verification or its file is missing', async () => {
+    const replica = createFakeBackupReplica(etcd, dir);
+    await replica.runPass(signal);
     const [first = ''] = await snapshots();
-    const broken: Verification = {
-      ...good,
+    const failedVerification: Verification = {
+      ...passedVerification,
       checks: [{ check: 'footer', outcome: 'failed', detail: 'a byte has changed' }],
     };
     await replica.store.change(
       { replica: 'n1', name: first },
-      (record) => record && { ...record, verification: broken },
+      (record) => record && { ...record, verification: failedVerification },
       { signal },
     );
-    replica.pass(6 * HOUR_MS);
-    await replica.turn(signal);
+    replica.advanceClock(6 * HOUR_MS);
+    await replica.runPass(signal);
     const [, second = ''] = await snapshots();
     expect(second).not.toBe('');
     await rm(join(dir, second));
-    replica.pass(6 * HOUR_MS);
-    await replica.turn(signal);
+    replica.advanceClock(6 * HOUR_MS);
+    await replica.runPass(signal);
     expect((await snapshots()).at(-1)).not.toBe(first);
   });
 
-  it('leave it to the replica that is first in the line, until that is late', async () => {
-    const second = createTakingReplica(etcd, dir, { name: 'n2' });
+  it('are left to the best-ranked replica until that replica is late', async () => {
+    const second = createFakeBackupReplica(etcd, dir, { name: 'n2' });
     second.others.push({ name: 'n1', isReachable: true, isLeader: false });
-    const first = createTakingReplica(etcd, dir);
-    await first.state.tell(signal);
-    await second.turn(signal);
+    const first = createFakeBackupReplica(etcd, dir);
+    await first.state.publish(signal);
+    await second.runPass(signal);
     expect(await snapshots()).toEqual([]);
     expect((await second.store.state('n2', signal))?.nextAtMs).toBeNull();
-    second.pass(600_000);
-    await second.turn(signal);
+    second.advanceClock(600_000);
+    await second.runPass(signal);
     expect(await snapshots()).toHaveLength(1);
   });
 });
 
-describe('replicas that start together and find nothing', () => {
-  it('take one for the cluster, not one each', async () => {
+describe('replicas that start together with an empty catalog', () => {
+  it('create one backup for the whole cluster', async () => {
     const replicas = [];
     for (const name of ['n1', 'n2', 'n3']) {
       await mkdir(join(dir, name));
-      replicas.push(createTakingReplica(etcd, join(dir, name), { name }));
+      replicas.push(createFakeBackupReplica(etcd, join(dir, name), { name }));
     }
-    await Promise.all(replicas.map((replica) => replica.turn(signal)));
-    await Promise.all(replicas.map((replica) => replica.turn(signal)));
+    await Promise.all(replicas.map((replica) => replica.runPass(signal)));
+    await Promise.all(replicas.map((replica) => replica.runPass(signal)));
     const taken = await Promise.all(
       ['n1', 'n2', 'n3'].map(async (name) => (await readdir(join(dir, name))).filter((one) => one.endsWith('.db'))),
     );
@@ -160,50 +162,50 @@ describe('replicas that start together and find nothing', () => {
 
 describe('after a restore', () => {
   const restoredAt = Date.UTC(2026, 5, 6, 3, 15);
-  const fewest = { retention: { newest: 1, hourly: 0, daily: 0, weekly: 0, monthly: 0 } };
+  const keepOne = { retention: { newest: 1, hourly: 0, daily: 0, weekly: 0, monthly: 0 } };
 
-  it('one backup is taken, once the restore has settled; those of before stay for a week', async () => {
-    const before = createTakingReplica(etcd, dir, { startMs: restoredAt - 24 * HOUR_MS, generation: 1 });
+  it('creates one backup after a delay, and keeps earlier snapshots for a week', async () => {
+    const before = createFakeBackupReplica(etcd, dir, { startMs: restoredAt - 24 * HOUR_MS, generation: 1 });
     for (let at = 0; at < 3; at += 1) {
       await before.taker.take({ origin: 'on-demand', signal });
-      before.pass(HOUR_MS);
+      before.advanceClock(HOUR_MS);
     }
     const old = await snapshots();
-    const after = createTakingReplica(etcd, dir, {
+    const after = createFakeBackupReplica(etcd, dir, {
       startMs: restoredAt,
       generationSinceMs: restoredAt,
-      policy: fewest,
+      policy: keepOne,
     });
-    await after.turn(signal);
+    await after.runPass(signal);
     expect(await snapshots()).toEqual(old);
-    after.pass(300_000);
-    await after.turn(signal);
-    await after.turn(signal);
+    after.advanceClock(300_000);
+    await after.runPass(signal);
+    await after.runPass(signal);
     expect(await snapshots()).toHaveLength(old.length + 1);
-    after.pass(7 * 24 * HOUR_MS);
+    after.advanceClock(7 * 24 * HOUR_MS);
     await after.taker.prune(signal);
     expect(await snapshots()).toHaveLength(1);
   });
 });
 
-describe('a backup that fails', () => {
-  it('is told once, kept as the state, and tried again after a minute', async () => {
-    const replica = createTakingReplica(etcd, dir);
+describe('a failed backup', () => {
+  it('causes one event, is recorded in the state and is retried after a minute', async () => {
+    const replica = createFakeBackupReplica(etcd, dir);
     await rename(dir, `${dir}-away`);
-    await expect(replica.turn(signal)).rejects.toMatchObject({ code: 'BACKUP_DIR_UNUSABLE' });
+    await expect(replica.runPass(signal)).rejects.toMatchObject({ code: 'BACKUP_DIR_UNUSABLE' });
     expect(await replica.store.state('n1', signal)).toMatchObject({
       failuresInRow: 1,
       lastFailure: { code: 'BACKUP_DIR_UNUSABLE' },
       freeBytes: null,
     });
-    await replica.turn(signal);
-    replica.pass(60_000);
-    await expect(replica.turn(signal)).rejects.toMatchObject({ code: 'BACKUP_DIR_UNUSABLE' });
+    await replica.runPass(signal);
+    replica.advanceClock(60_000);
+    await expect(replica.runPass(signal)).rejects.toMatchObject({ code: 'BACKUP_DIR_UNUSABLE' });
     expect(replica.events).toEqual([{ type: 'backup.failed', subject: 'n1' }]);
 
     await rename(`${dir}-away`, dir);
-    replica.pass(120_000);
-    await replica.turn(signal);
+    replica.advanceClock(120_000);
+    await replica.runPass(signal);
     expect(await replica.store.state('n1', signal)).toMatchObject({ failuresInRow: 0, lastFailure: null });
     expect(await snapshots()).toHaveLength(1);
   });
@@ -211,14 +213,14 @@ describe('a backup that fails', () => {
 
 describe('pruning', () => {
   const old = async (hoursAgo: number): Promise<string> => {
-    const name = snapshotNameAt(Date.UTC(2026, 5, 6, 3) - hoursAgo * HOUR_MS);
+    const name = formatSnapshotName(Date.UTC(2026, 5, 6, 3) - hoursAgo * HOUR_MS);
     await writeFile(join(dir, name), 'x');
-    await writeFile(join(dir, manifestNameOf(name)), '{}');
+    await writeFile(join(dir, manifestFileName(name)), '{}');
     return name;
   };
-  const plain = { retention: { newest: 2, hourly: 0, daily: 0, weekly: 0, monthly: 0 } };
+  const keepTwo = { retention: { newest: 2, hourly: 0, daily: 0, weekly: 0, monthly: 0 } };
 
-  it('keeps the newest, with what is told of them, and never touches a foreign file', async () => {
+  it('keeps the newest snapshots with their manifests, and never deletes unrelated files', async () => {
     const names = [await old(3), await old(2), await old(1)];
     const foreign = [
       'notes.txt',
@@ -229,38 +231,38 @@ describe('pruning', () => {
     ];
     for (const name of foreign) await writeFile(join(dir, name), '');
     await mkdir(join(dir, 'sub'));
-    const replica = createTakingReplica(etcd, dir, { policy: plain });
+    const replica = createFakeBackupReplica(etcd, dir, { policy: keepTwo });
     const { name } = await replica.taker.take({ origin: 'on-demand', signal });
     const kept = [names[2] ?? '', name];
-    expect((await readdir(dir)).sort()).toEqual([...foreign, 'sub', ...kept, ...kept.map(manifestNameOf)].sort());
+    expect((await readdir(dir)).sort()).toEqual([...foreign, 'sub', ...kept, ...kept.map(manifestFileName)].sort());
   });
 
-  it('holds the newest that is verified, whatever its age', async () => {
-    const replica = createTakingReplica(etcd, dir, { policy: plain });
+  it('keeps the newest verified snapshot regardless of its age', async () => {
+    const replica = createFakeBackupReplica(etcd, dir, { policy: keepTwo });
     const { name: first } = await replica.taker.take({ origin: 'on-demand', signal });
     await replica.store.change(
       { replica: 'n1', name: first },
-      (record) => record && { ...record, verification: good },
+      (record) => record && { ...record, verification: passedVerification },
       { signal },
     );
     for (let i = 0; i < 3; i += 1) {
-      replica.pass(HOUR_MS);
+      replica.advanceClock(HOUR_MS);
       await replica.taker.take({ origin: 'on-demand', signal });
     }
     expect((await snapshots())[0]).toBe(first);
     expect(await snapshots()).toHaveLength(3);
-    expect((await replica.store.listOf('n1', signal)).map(({ name }) => name)).toEqual(await snapshots());
+    expect((await replica.store.listByReplica('n1', signal)).map(({ name }) => name)).toEqual(await snapshots());
   });
 
-  it('that fails is shown and does not fail the backup', async () => {
-    const replica = createTakingReplica(etcd, dir, { policy: plain });
-    const stuck = await old(9);
-    await rm(join(dir, stuck));
-    // A directory of that name cannot be removed as a file.
-    await mkdir(join(dir, stuck));
+  it('reports a failure without failing the backup', async () => {
+    const replica = createFakeBackupReplica(etcd, dir, { policy: keepTwo });
+    const undeletable = await old(9);
+    await rm(join(dir, undeletable));
+    // A directory with that name cannot be deleted as a file.
+    await mkdir(join(dir, undeletable));
     for (let i = 0; i < 2; i += 1) {
       await replica.taker.take({ origin: 'on-demand', signal });
-      replica.pass(HOUR_MS);
+      replica.advanceClock(HOUR_MS);
     }
     expect(await replica.store.state('n1', signal)).toMatchObject({
       failuresInRow: 0,

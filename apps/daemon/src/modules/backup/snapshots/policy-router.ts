@@ -1,4 +1,7 @@
-/** The policy of backups. Whoever changes it decides which snapshots are deleted: so it takes the role that deleting takes. */
+/**
+ * The API procedures for the backup policy. A policy decides which snapshots are deleted, so changing it requires the
+ * admin role, like deleting a snapshot.
+ */
 import {
   BackupPolicyOutputSchema,
   BackupPolicyPreviewSchema,
@@ -7,7 +10,7 @@ import {
   SetBackupPolicyInputSchema,
 } from '@quorate/core/api/backup-policy';
 import { t } from '../../../platform/rpc/init';
-import { adminProcedure, changeOf, viewerProcedure } from '../../../platform/rpc/procedures';
+import { adminProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
 import type { AuditNotes } from '../../../platform/store/txn';
 import type { PolicyChanged, PolicyEditor } from './edit-policy';
 
@@ -57,10 +60,10 @@ const set = adminProcedure
   .input(SetBackupPolicyInputSchema.strict())
   .output(BackupPolicyOutputSchema)
   .mutation(async ({ ctx, input, signal }) => {
-    return noted(ctx, await ctx.services.backupPolicy.set(input, changeOf(ctx, signal)));
+    return auditAndRespond(ctx, await ctx.services.backupPolicy.set(input, toMutationContext(ctx, signal)));
   });
 
-/** Without a policy nothing changes. */
+/** Does nothing if no policy is set. */
 const reset = adminProcedure
   .meta({
     rest: {
@@ -74,16 +77,16 @@ const reset = adminProcedure
   .input(ResetBackupPolicyInputSchema.strict())
   .output(BackupPolicyOutputSchema)
   .mutation(async ({ ctx, input, signal }) =>
-    noted(ctx, await ctx.services.backupPolicy.reset(input, changeOf(ctx, signal))),
+    auditAndRespond(ctx, await ctx.services.backupPolicy.reset(input, toMutationContext(ctx, signal))),
   );
 
-const FILES = 'defined by the configuration files';
+const AUDIT_VALUE_WITHOUT_POLICY = 'defined by the configuration files';
 
-const noted = ({ audit }: { readonly audit: AuditNotes }, { before, after }: PolicyChanged) => {
+const auditAndRespond = ({ audit }: { readonly audit: AuditNotes }, { before, after }: PolicyChanged) => {
   audit.change({
     target: 'policy',
-    before: before ?? FILES,
-    after: after.source === 'cluster' ? { ...after.rules, ...after.place } : FILES,
+    before: before ?? AUDIT_VALUE_WITHOUT_POLICY,
+    after: after.source === 'cluster' ? { ...after.rules, ...after.place } : AUDIT_VALUE_WITHOUT_POLICY,
   });
   return { policy: after };
 };

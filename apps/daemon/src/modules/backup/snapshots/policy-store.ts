@@ -1,6 +1,6 @@
-/** The one policy of backups that holds for the whole cluster. Absent: each replica goes by its configuration file. */
+/** Stores the cluster-wide backup policy in etcd. Without a policy, each replica uses its configuration file. */
 
-import { type BackupPolicyRow, BackupPolicyRowSchema } from '@quorate/core/backup/catalogue';
+import { type BackupPolicyRecord, BackupPolicyRecordSchema } from '@quorate/core/backup/catalog';
 import { type BackupRules, BackupRulesSchema } from '@quorate/core/config/backup-schema';
 import { AppError } from '@quorate/core/errors/app-error';
 import { withCurrentRuleNamesIn, withLegacyRuleNames } from '@quorate/core/versions/legacy-names';
@@ -10,47 +10,49 @@ import { keys } from '../../../platform/store/keys';
 import { createCodec } from '../../../platform/store/records';
 import { type CommitOptions, type CommitResult, commit } from '../../../platform/store/txn';
 
-/** `row` null: it cannot be read. */
-export type FoundBackupPolicy = { readonly modRevision: bigint; readonly row: BackupPolicyRow | null };
+/** The stored policy with its revision. `row` is the decoded record, or null if the record is unreadable. */
+export type FoundBackupPolicy = { readonly modRevision: bigint; readonly row: BackupPolicyRecord | null };
 
 const KEY = keys.backupPolicy;
 const codec = createCodec(
-  BackupPolicyRowSchema,
-  (row) => ({ ...row, rules: withLegacyRuleNames(row.rules) }),
+  BackupPolicyRecordSchema,
+  (record) => ({ ...record, rules: withLegacyRuleNames(record.rules) }),
   withCurrentRuleNamesIn('rules'),
 );
 
-/** With durations in milliseconds. */
-export const rulesOf = ({ rules }: Pick<BackupPolicyRow, 'rules'>): BackupRules => BackupRulesSchema.parse(rules);
+/** Parses the rules of a stored policy, which converts durations to milliseconds. */
+export const parsePolicyRules = ({ rules }: Pick<BackupPolicyRecord, 'rules'>): BackupRules =>
+  BackupRulesSchema.parse(rules);
 
+/** Creates the store for the single policy record. */
 export const createBackupPolicyStore = (etcd: Pick<EtcdClient, 'txn' | 'status' | 'range' | 'get' | 'watch'>) => ({
-  /** Null: there is none. */
+  /** Returns the policy, or null if none is set. */
   find: async (signal: AbortSignal): Promise<FoundBackupPolicy | null> => {
     const kv = await confirmedRead(etcd, () => etcd.get(KEY, { signal }));
-    return kv === null ? null : foundOf(kv);
+    return kv === null ? null : decodePolicy(kv);
   },
-  /** `expected` 0: there must be none. `{ ok: false }`: somebody else was faster. */
-  put: (row: BackupPolicyRow, expected: bigint, write: CommitOptions): Promise<CommitResult> =>
+  /** Writes the policy if its revision is `expected` (0n for no policy). Returns `{ ok: false }` on a conflict. */
+  put: (record: BackupPolicyRecord, expected: bigint, options: CommitOptions): Promise<CommitResult> =>
     commit(
       { etcd },
-      { compares: [unchanged(expected)], then: [{ kind: 'put', key: KEY, value: codec.encode(row) }] },
-      write,
+      { compares: [unchanged(expected)], then: [{ kind: 'put', key: KEY, value: codec.encode(record) }] },
+      options,
     ),
-  remove: (expected: bigint, write: CommitOptions): Promise<CommitResult> =>
-    commit({ etcd }, { compares: [unchanged(expected)], then: [{ kind: 'delete', key: KEY }] }, write),
-  /** As it is, then after every change. Throws as `watch` does: follow anew. */
+  remove: (expected: bigint, options: CommitOptions): Promise<CommitResult> =>
+    commit({ etcd }, { compares: [unchanged(expected)], then: [{ kind: 'delete', key: KEY }] }, options),
+  /** Yields the current policy and then every change. If the watch throws, the caller must call this again. */
   follow: async function* (signal: AbortSignal): AsyncGenerator<FoundBackupPolicy | null> {
     const first = await confirmedRead(etcd, () => etcd.range({ prefix: KEY, limit: 1 }, { signal }));
-    yield first.kvs[0] === undefined ? null : foundOf(first.kvs[0]);
+    yield first.kvs[0] === undefined ? null : decodePolicy(first.kvs[0]);
     for await (const { events } of etcd.watch({ prefix: KEY, fromRevision: first.revision + 1n, signal }))
-      for (const { kind, kv } of events) yield kind === 'put' ? foundOf(kv) : null;
+      for (const { kind, kv } of events) yield kind === 'put' ? decodePolicy(kv) : null;
   },
 });
 export type BackupPolicyStore = ReturnType<typeof createBackupPolicyStore>;
 
 const unchanged = (expected: bigint): Compare => ({ kind: 'mod-revision', key: KEY, equals: expected });
 
-const foundOf = (kv: KeyValue): FoundBackupPolicy => {
+const decodePolicy = (kv: KeyValue): FoundBackupPolicy => {
   try {
     return { modRevision: kv.modRevision, row: codec.decode(kv).value };
   } catch (error) {

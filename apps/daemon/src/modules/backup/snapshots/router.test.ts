@@ -1,3 +1,5 @@
+// Tests the REST routes for backups and snapshot files against a real HTTP server with a fake backup service.
+
 import { Readable } from 'node:stream';
 import type { Snapshot } from '@quorate/core/api/backups';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -47,13 +49,13 @@ const manifest = {
   signature: null,
 } as const;
 
-const asked: unknown[] = [];
+const calls: unknown[] = [];
 const requireTicket = (ticket: string): void => {
   if (ticket !== 'good') throw new AppError('FORBIDDEN', { message: 'this address is no longer good' });
 };
-const port: ApiServices['backups'] = {
+const fakeBackups: ApiServices['backups'] = {
   list: async (input) => {
-    asked.push(input);
+    calls.push(input);
     return { snapshots: [snapshot], nextCursor: NAME };
   },
   show: async () => snapshot,
@@ -65,19 +67,19 @@ const port: ApiServices['backups'] = {
     restoreMs: 3,
   }),
   create: async (input) => {
-    asked.push(input);
+    calls.push(input);
     return { jobId: 'abcdefgh' };
   },
   verify: async (input) => {
-    asked.push(input);
+    calls.push(input);
     return { jobId: 'abcdefgi' };
   },
   fetch: async (input) => {
-    asked.push(input);
+    calls.push(input);
     return { jobId: 'abcdefgj' };
   },
   remove: async (input) => {
-    asked.push(input);
+    calls.push(input);
     if (!input.force) throw new AppError('CONFLICT', { message: 'the newest verified one' });
     return { deleted: ['n1'], waiting: ['n2'] };
   },
@@ -102,18 +104,18 @@ const port: ApiServices['backups'] = {
     requireTicket(ticket);
     let text = '';
     for await (const chunk of content) text += Buffer.from(chunk).toString();
-    asked.push({ name, sizeBytes, text });
+    calls.push({ name, sizeBytes, text });
     return { name, sizeBytes: text.length, sha256: 'ab'.repeat(32), replica: 'n1' };
   },
 };
 
 let served: ServedPublic;
 beforeAll(async () => {
-  served = await servePublic({ fake: fakeServices({ backups: port }) });
+  served = await servePublic({ fake: fakeServices({ backups: fakeBackups }) });
 });
 afterAll(() => served?.close());
 beforeEach(() => {
-  asked.length = 0;
+  calls.length = 0;
 });
 
 const call = (method: string, path: string, body?: object, headers: Record<string, string> = asAdmin) =>
@@ -123,13 +125,13 @@ const call = (method: string, path: string, body?: object, headers: Record<strin
     ...(body === undefined ? {} : { body: JSON.stringify(body) }),
   });
 
-describe('backups over REST', () => {
-  it('are listed, shown and summed up', async () => {
+describe('backups REST API', () => {
+  it('lists backups, shows one backup and returns the status', async () => {
     expect(await (await call('GET', `?limit=3&cursor=${NAME}`)).json()).toMatchObject({
       snapshots: [{ name: NAME }],
       nextCursor: NAME,
     });
-    expect(asked).toEqual([{ limit: 3, cursor: NAME }]);
+    expect(calls).toEqual([{ limit: 3, cursor: NAME }]);
     expect(await (await call('GET', `/${NAME}`)).json()).toMatchObject({ snapshot: { state: 'not-yet' } });
     expect(await (await call('GET', '/status')).json()).toMatchObject({
       status: { newestVerifiedAgeMs: 5, targetAgeMs: 9 },
@@ -137,9 +139,9 @@ describe('backups over REST', () => {
     expect((await call('GET', '/not-a-snapshot.db')).status).toBe(400);
   });
 
-  it('are taken and verified as jobs that can be followed', async () => {
-    const taken = await call('POST', '', {}, asOperator);
-    expect([taken.status, taken.headers.get('location'), await taken.json()]).toEqual([
+  it('starts snapshot and verification jobs and links to them', async () => {
+    const created = await call('POST', '', {}, asOperator);
+    expect([created.status, created.headers.get('location'), await created.json()]).toEqual([
       202,
       '/v1/jobs/abcdefgh',
       { jobId: 'abcdefgh', links: { self: '/v1/jobs/abcdefgh' } },
@@ -147,45 +149,45 @@ describe('backups over REST', () => {
     expect((await call('POST', `/${NAME}/verify`, { replica: 'n2' }, asOperator)).headers.get('location')).toBe(
       '/v1/jobs/abcdefgi',
     );
-    expect(asked).toEqual([{ replica: null }, { name: NAME, replica: 'n2' }]);
+    expect(calls).toEqual([{ replica: null }, { name: NAME, replica: 'n2' }]);
   });
 
-  it('are brought back from an object store, as jobs, by operators', async () => {
-    const begun = await call('POST', `/${NAME}/fetch`, {}, asOperator);
-    expect([begun.status, begun.headers.get('location')]).toEqual([202, '/v1/jobs/abcdefgj']);
-    expect(asked).toEqual([{ name: NAME, replica: null }]);
+  it('lets an operator start a fetch job', async () => {
+    const started = await call('POST', `/${NAME}/fetch`, {}, asOperator);
+    expect([started.status, started.headers.get('location')]).toEqual([202, '/v1/jobs/abcdefgj']);
+    expect(calls).toEqual([{ name: NAME, replica: null }]);
     expect((await call('POST', `/${NAME}/fetch`, { replica: 7 }, asOperator)).status).toBe(400);
   });
 
-  it('are deleted by administrators, the newest verified one only by force', async () => {
+  it('allows only admins to delete, and requires force for the newest verified backup', async () => {
     expect((await call('DELETE', `/${NAME}`, undefined, asOperator)).status).toBe(403);
     expect((await call('DELETE', `/${NAME}`)).status).toBe(409);
     expect(await (await call('DELETE', `/${NAME}`, { force: true, replica: 'n2' })).json()).toEqual({
       deleted: ['n1'],
       waiting: ['n2'],
     });
-    expect(asked.at(-1)).toEqual({ name: NAME, replica: 'n2', force: true });
+    expect(calls.at(-1)).toEqual({ name: NAME, replica: 'n2', force: true });
   });
 });
 
-describe('the file of a snapshot', () => {
-  it('is downloaded whole with its length, by an administrator or with a ticket', async () => {
+describe('snapshot file routes', () => {
+  it('send the complete file with its length to an admin or a ticket holder', async () => {
     for (const [path, headers] of [
       [`/${NAME}/file`, asAdmin],
       [`/${NAME}/file?ticket=good`, {}],
     ] as const) {
-      const answer = await call('GET', path, undefined, headers);
-      expect([answer.status, answer.headers.get('content-length'), answer.headers.get('etag')]).toEqual([
+      const response = await call('GET', path, undefined, headers);
+      expect([response.status, response.headers.get('content-length'), response.headers.get('etag')]).toEqual([
         200,
         String(CONTENT.length),
         `"${'ab'.repeat(32)}"`,
       ]);
-      expect(answer.headers.get('content-disposition')).toBe(`attachment; filename="${NAME}"`);
-      expect(await answer.text()).toBe(CONTENT);
+      expect(response.headers.get('content-disposition')).toBe(`attachment; filename="${NAME}"`);
+      expect(await response.text()).toBe(CONTENT);
     }
   });
 
-  it('is refused to strangers, to operators, and with a ticket that is not good', async () => {
+  it('reject unauthenticated clients, operators and invalid tickets', async () => {
     expect((await call('GET', `/${NAME}/file`, undefined, {})).status).toBe(401);
     expect((await call('GET', `/${NAME}/file`, undefined, asOperator)).status).toBe(403);
     expect((await call('GET', `/${NAME}/file?ticket=bad`, undefined, {})).status).toBe(403);
@@ -201,21 +203,21 @@ describe('the file of a snapshot', () => {
     ['bytes=-5', 200, CONTENT, null],
     ['bytes=8-4', 200, CONTENT, null],
     ['bytes=0-1,4-5', 200, CONTENT, null],
-  ])('answers Range %s with %i', async (range, status, text, contentRange) => {
-    const answer = await call('GET', `/${NAME}/file`, undefined, { ...asAdmin, range });
-    expect([answer.status, await answer.text()]).toEqual([status, text]);
-    if (contentRange !== null) expect(answer.headers.get('content-range')).toBe(contentRange);
+  ])('respond to Range %s with status %i', async (range, status, text, contentRange) => {
+    const response = await call('GET', `/${NAME}/file`, undefined, { ...asAdmin, range });
+    expect([response.status, await response.text()]).toEqual([status, text]);
+    if (contentRange !== null) expect(response.headers.get('content-range')).toBe(contentRange);
   });
 
-  it('comes with its manifest', async () => {
-    const answer = await call('GET', `/${NAME}/manifest`);
-    expect([answer.headers.get('content-disposition'), await answer.json()]).toEqual([
+  it('send the manifest', async () => {
+    const response = await call('GET', `/${NAME}/manifest`);
+    expect([response.headers.get('content-disposition'), await response.json()]).toEqual([
       `attachment; filename="${NAME}.json"`,
       manifest,
     ]);
   });
 
-  it('is uploaded as it is, larger than any other body may be', async () => {
+  it('accept a binary upload that exceeds the normal body size limit', async () => {
     const text = 'x'.repeat(300_000);
     const put = (type: string) =>
       fetch(`${served.url}/v1/backups/${NAME}/file`, {
@@ -223,12 +225,12 @@ describe('the file of a snapshot', () => {
         headers: { ...asAdmin, 'content-type': type },
         body: text,
       });
-    const answer = await put('application/octet-stream');
-    expect([answer.status, await answer.json()]).toEqual([
+    const response = await put('application/octet-stream');
+    expect([response.status, await response.json()]).toEqual([
       201,
       { name: NAME, sizeBytes: 300_000, sha256: 'ab'.repeat(32), replica: 'n1' },
     ]);
-    expect(asked).toEqual([{ name: NAME, sizeBytes: 300_000, text }]);
+    expect(calls).toEqual([{ name: NAME, sizeBytes: 300_000, text }]);
     expect((await put('text/plain')).status).toBe(415);
   });
 });

@@ -1,3 +1,5 @@
+// The API procedures for cluster backups. They validate the input, call the snapshot service and write audit entries.
+
 import {
   BackupStatusOutputSchema,
   DeleteSnapshotInputSchema,
@@ -15,13 +17,18 @@ import {
   VerifySnapshotInputSchema,
 } from '@quorate/core/api/backups';
 import { t } from '../../../platform/rpc/init';
-import { adminProcedure, changeOf, operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
+import {
+  adminProcedure,
+  operatorProcedure,
+  toMutationContext,
+  viewerProcedure,
+} from '../../../platform/rpc/procedures';
 import { backupPolicyRouter } from './policy-router';
-import type { BackupsForPeople } from './service';
+import type { BackupsApi } from './service';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
-    readonly backups: BackupsForPeople;
+    readonly backups: BackupsApi;
   }
 }
 
@@ -38,12 +45,12 @@ const takeSnapshot = operatorProcedure
   .input(TakeSnapshotInputSchema.strict())
   .output(SnapshotJobOutputSchema)
   .mutation(async ({ ctx, input, signal }) => {
-    const { jobId } = await ctx.services.backups.create(input, changeOf(ctx, signal));
+    const { jobId } = await ctx.services.backups.create(input, toMutationContext(ctx, signal));
     ctx.audit.change({ target: input.replica ?? '', after: { job: jobId } });
-    return linked(jobId);
+    return toJobResponse(jobId);
   });
 
-/** Restores it in a throwaway etcd and compares. */
+/** The job restores the snapshot into a temporary etcd and compares it with its manifest. */
 const verifySnapshot = operatorProcedure
   .meta({
     rest: {
@@ -57,12 +64,12 @@ const verifySnapshot = operatorProcedure
   .input(VerifySnapshotInputSchema.strict())
   .output(SnapshotJobOutputSchema)
   .mutation(async ({ ctx, input, signal }) => {
-    const { jobId } = await ctx.services.backups.verify(input, changeOf(ctx, signal));
+    const { jobId } = await ctx.services.backups.verify(input, toMutationContext(ctx, signal));
     ctx.audit.change({ target: input.name, after: { job: jobId } });
-    return linked(jobId);
+    return toJobResponse(jobId);
   });
 
-/** There it is verified, as a job that follows. */
+/** After the download, a second job verifies the copy. */
 const fetchSnapshot = operatorProcedure
   .meta({
     rest: {
@@ -76,12 +83,12 @@ const fetchSnapshot = operatorProcedure
   .input(FetchSnapshotInputSchema.strict())
   .output(SnapshotJobOutputSchema)
   .mutation(async ({ ctx, input, signal }) => {
-    const { jobId } = await ctx.services.backups.fetch(input, changeOf(ctx, signal));
+    const { jobId } = await ctx.services.backups.fetch(input, toMutationContext(ctx, signal));
     ctx.audit.change({ target: input.name, after: { job: jobId } });
-    return linked(jobId);
+    return toJobResponse(jobId);
   });
 
-/** Replicas that are away delete theirs when they are back. */
+/** Unreachable replicas delete their copies when they return. */
 const removeSnapshot = adminProcedure
   .meta({
     rest: {
@@ -95,14 +102,14 @@ const removeSnapshot = adminProcedure
   .input(DeleteSnapshotInputSchema.strict())
   .output(DeleteSnapshotOutputSchema)
   .mutation(async ({ ctx, input, signal }) => {
-    const gone = await ctx.services.backups.remove(input, changeOf(ctx, signal));
-    ctx.audit.change({ target: input.name, before: { copies: [...gone.deleted, ...gone.waiting] } });
-    return gone;
+    const result = await ctx.services.backups.remove(input, toMutationContext(ctx, signal));
+    ctx.audit.change({ target: input.name, before: { copies: [...result.deleted, ...result.waiting] } });
+    return result;
   });
 
-const linked = (jobId: string) => ({ jobId, links: { self: `/v1/jobs/${jobId}` } });
+const toJobResponse = (jobId: string) => ({ jobId, links: { self: `/v1/jobs/${jobId}` } });
 
-/** Newest first; copies of one file are one entry. */
+/** All copies of one file are listed as one entry. */
 const listSnapshots = viewerProcedure
   .meta({
     rest: {
@@ -147,9 +154,12 @@ const showSnapshot = viewerProcedure
     snapshot: await ctx.services.backups.show(input.name, signal ?? ctx.closing),
   }));
 
-// Leave to fetch or send whole files: given by a call that is checked and recorded like any other, used at the routes of `api/rest/snapshot-files.ts`.
+// The next two procedures issue tickets for transferring files, so that transfers are authorized and audited like other
+// calls. Clients redeem the tickets at the REST routes for snapshot files.
 
-/** All secrets of the cluster are in a snapshot, sealed or hashed: so this is recorded, and for administrators alone. */
+/**
+ * A snapshot contains all cluster secrets, encrypted or hashed, so downloads are audited and require the admin role.
+ */
 const downloadSnapshot = adminProcedure
   .meta({
     rest: {
@@ -180,6 +190,7 @@ const uploadSnapshot = adminProcedure
   .output(SnapshotUploadSchema)
   .mutation(({ ctx, input }) => ctx.services.backups.upload(input.name));
 
+/** The `backups` API router. */
 export const backupsRouter = t.router({
   list: listSnapshots,
   status: showBackupStatus,

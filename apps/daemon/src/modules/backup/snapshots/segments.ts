@@ -1,59 +1,60 @@
 /**
- * Segments of the continuous copy as they lie in the object store: JSON, compressed, sealed with the cluster key under their own name, so that a changed bit and
- * a renamed object are both found out. What a revision holds is the same on every replica: segments that overlap do no harm.
+ * Encodes, lists and replays the segments of continuous backup. A segment is gzipped JSON, encrypted with the cluster
+ * key and bound to its object name, so that both modified and renamed objects are detected. Overlapping segments are
+ * harmless, because a revision is identical on every replica.
  */
 import { promisify } from 'node:util';
 import { gunzip, gzip } from 'node:zlib';
 import { parseSegmentName, type Segment, segmentName } from '@quorate/core/backup/continuous';
 import { type Manifest, ManifestSchema } from '@quorate/core/backup/manifest';
-import { snapshotTimeOf } from '@quorate/core/backup/snapshot-name';
+import { parseSnapshotTime } from '@quorate/core/backup/snapshot-name';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { pluralize } from '@quorate/core/text/format';
 import type { EtcdClient } from '@quorate/etcd/api';
 import type { ObjectStore } from '@quorate/host/object-store';
 import { lazy } from '@quorate/kit/lazy';
-import type { ClusterKey } from '@quorate/pki/seal';
+import type { ClusterKey } from '@quorate/pki/secret-cipher';
 import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
-import { parsed } from './bucket';
+import { parseJsonOrNull } from './bucket';
 import { applyChanges, type Revision } from './continuous-store';
 
 const contentSchema = lazy(() =>
   z.object({
     v: z.literal(1),
-    /** What was acknowledged before then is in this one or in those before it; null: not known. */
+    /** All writes acknowledged before this time are in this segment or an earlier one. Null if unknown. */
     completeAtMs: z.number().nullable(),
-    /** Seconds that each had left. */
+    /** The remaining TTL in seconds, by lease ID. */
     leases: z.record(z.string(), z.number()),
-    /** One after the other from the first on: key, value in base64 or null, lease. */
+    /** Consecutive revisions, starting at the segment's first. Each change is [key, base64 value or null, lease ID]. */
     revisions: z.array(z.array(z.tuple([z.string(), z.string().nullable(), z.string()]))),
   }),
 );
 type Content = z.output<ReturnType<typeof contentSchema>>;
-type Sealing = Pick<ClusterKey, 'sealer'>;
+type EncryptionKey = Pick<ClusterKey, 'cipher'>;
 
 // terminology-ignore: stored segments are encrypted with this context.
-const contextOf = (segment: Segment): string => `continuous copy ${segmentName(segment)}`;
+const encryptionContext = (segment: Segment): string => `continuous copy ${segmentName(segment)}`;
 
-/** The text of its object. */
-export const sealSegment = async (
-  { sealer }: Sealing,
+/** Serializes, compresses and encrypts a segment. Returns the text to store in the object. */
+export const encodeSegment = async (
+  { cipher: sealer }: EncryptionKey,
   segment: Segment,
   { revisions, ...rest }: Pick<Content, 'completeAtMs' | 'leases'> & { readonly revisions: readonly Revision[] },
 ): Promise<string> => {
-  const text = (value: Uint8Array | null) =>
+  const toBase64 = (value: Uint8Array | null) =>
     value && Buffer.from(value.buffer, value.byteOffset, value.length).toString('base64');
   const content: Content = {
     v: 1,
     ...rest,
     revisions: revisions.map(({ changes }) =>
-      changes.map(({ key, value, lease }) => [key, text(value), String(lease)]),
+      changes.map(({ key, value, lease }) => [key, toBase64(value), String(lease)]),
     ),
   };
-  return sealer.seal(await promisify(gzip)(JSON.stringify(content), { level: 1 }), contextOf(segment));
+  return sealer.encrypt(await promisify(gzip)(JSON.stringify(content), { level: 1 }), encryptionContext(segment));
 };
 
-/** In that folder itself, by generation and first revision. */
+/** Lists the segments directly in `folder`, sorted by generation and first revision. */
 export const listSegments = async (
   objects: Pick<ObjectStore, 'list'>,
   folder: string,
@@ -61,144 +62,147 @@ export const listSegments = async (
 ): Promise<Segment[]> =>
   (await objects.list(folder, signal))
     .flatMap(({ key }) => parseSegmentName(key.slice(folder.length)) ?? [])
-    .sort((one, other) => one.generation - other.generation || Number(one.first - other.first));
+    .sort((a, b) => a.generation - b.generation || Number(a.first - b.first));
 
-/** `manifest` null: none can be read. */
-export type LyingSnapshot = { readonly folder: string; readonly name: string; readonly manifest: Manifest | null };
+/** A snapshot in the bucket. `manifest` is null if the manifest is missing or unreadable. */
+export type BucketSnapshot = { readonly folder: string; readonly name: string; readonly manifest: Manifest | null };
 
-/** In that folder and below it, as the bucket itself has them. */
-export const listLyingSnapshots = async (
+/** Lists the snapshots in a folder and its subfolders by reading the bucket instead of the catalog. */
+export const listBucketSnapshots = async (
   objects: Pick<ObjectStore, 'list' | 'getText'>,
-  below: string,
+  prefix: string,
   signal: AbortSignal,
-): Promise<LyingSnapshot[]> => {
-  const found: LyingSnapshot[] = [];
-  for (const { key } of await objects.list(below, signal)) {
-    const at = key.lastIndexOf('/') + 1;
-    if (snapshotTimeOf(key.slice(at)) === null) continue;
+): Promise<BucketSnapshot[]> => {
+  const found: BucketSnapshot[] = [];
+  for (const { key } of await objects.list(prefix, signal)) {
+    const nameStart = key.lastIndexOf('/') + 1;
+    if (parseSnapshotTime(key.slice(nameStart)) === null) continue;
     found.push({
-      folder: key.slice(0, at),
-      name: key.slice(at),
-      manifest: parsed(ManifestSchema, await objects.getText(`${key}.json`, signal)),
+      folder: key.slice(0, nameStart),
+      name: key.slice(nameStart),
+      manifest: parseJsonOrNull(ManifestSchema, await objects.getText(`${key}.json`, signal)),
     });
   }
   return found;
 };
 
-export type Replayed = {
+export type ReplayResult = {
   readonly segments: number;
-  /** Of the cluster that was lost. */
+  /** The last replayed revision, in the numbering of the original cluster. */
   readonly upToRevision: string;
-  /** What was acknowledged before then is there; null: no later than the snapshot is known. */
+  /** All writes acknowledged before this time were restored. Null if no time later than the snapshot is known. */
   readonly completeAt: string | null;
-  /** Why later segments could not be used; null: there are none. */
+  /** The reason why later segments were skipped, or null if all segments were used. */
   readonly stopped: string | null;
 };
-type Replaying = {
+type ReplaySource = {
   readonly objects: Pick<ObjectStore, 'get' | 'list'>;
-  readonly key: Sealing;
+  readonly key: EncryptionKey;
   readonly folder: string;
   readonly generation: number;
-  /** It ends before the CA or the cluster key is another one: the recovery kit is of before. */
+  /** If true, the replay stops before a rotation of the CA or the cluster key, because the recovery kit predates it. */
   readonly keepsKeys?: boolean;
 };
 
-/** Of history, which the cluster kept for an hour only, this much is left at a time. */
+/** The replay compacts the history after this many bytes. The original cluster also kept only an hour of history. */
 const COMPACT_EVERY_BYTES = 64 * 1024 * 1024;
-const COMPACT_MS = 300_000;
+const COMPACT_TIMEOUT_MS = 300_000;
 
-/** Fetched before their turn: there may be one for each second. */
-const AHEAD = 8;
+/** The number of segments to prefetch. There can be one segment for every second of history. */
+const PREFETCH_COUNT = 8;
 
-/** Puts onto the data of a snapshot what followed it, up to the first revision that is missing or damaged. Throws what the object store refuses. */
+/**
+ * Replays the segments that follow a snapshot onto its restored data, up to the first missing or corrupt revision.
+ * Object store errors are passed on.
+ */
 export const replaySegments = async (
-  from: Replaying,
-  onto: { readonly etcd: EtcdClient; readonly after: bigint },
+  source: ReplaySource,
+  target: { readonly etcd: EtcdClient; readonly after: bigint },
   signal: AbortSignal,
-): Promise<Replayed> => {
-  const all = (await listSegments(from.objects, from.folder, signal)).filter(
-    ({ generation, last }) => generation === from.generation && last > onto.after,
+): Promise<ReplayResult> => {
+  const all = (await listSegments(source.objects, source.folder, signal)).filter(
+    ({ generation, last }) => generation === source.generation && last > target.after,
   );
-  const coming = new Map<Segment, Promise<Content | string>>();
-  let at = onto.after;
+  const downloads = new Map<Segment, Promise<Content | string>>();
+  let appliedRevision = target.after;
   let segments = 0;
   let completeAtMs: number | null = null;
-  let damage: string | null = null;
-  const fetch = (next: Segment): void => {
-    if (!coming.has(next)) coming.set(next, readSegment(from, next, signal));
-    coming.get(next)?.catch(() => undefined);
+  let problem: string | null = null;
+  const prefetch = (next: Segment): void => {
+    if (!downloads.has(next)) downloads.set(next, readSegment(source, next, signal));
+    downloads.get(next)?.catch(() => undefined);
   };
-  const apply = createApplier(onto.etcd, signal);
+  const apply = createApplier(target.etcd, signal);
   for (const [index, segment] of all.entries()) {
-    if (segment.first > at + 1n) break;
-    all.slice(index, index + AHEAD).forEach(fetch);
-    const content = await coming.get(segment);
-    coming.delete(segment);
-    if (content === undefined || segment.last <= at) continue;
-    // Another one may hold the same revisions.
-    if (typeof content === 'string') damage = content;
+    if (segment.first > appliedRevision + 1n) break;
+    all.slice(index, index + PREFETCH_COUNT).forEach(prefetch);
+    const content = await downloads.get(segment);
+    downloads.delete(segment);
+    if (content === undefined || segment.last <= appliedRevision) continue;
+    // Skip an unreadable segment, because an overlapping segment may contain the same revisions.
+    if (typeof content === 'string') problem = content;
     if (typeof content === 'string') continue;
-    const revisions = content.revisions.slice(Number(at + 1n - segment.first));
-    const taken = from.keepsKeys ? untilRotation(revisions) : revisions;
-    await apply(taken.flat(), content);
-    at += BigInt(taken.length);
+    const revisions = content.revisions.slice(Number(appliedRevision + 1n - segment.first));
+    const usable = source.keepsKeys ? untilRotation(revisions) : revisions;
+    await apply(usable.flat(), content);
+    appliedRevision += BigInt(usable.length);
     segments += 1;
-    damage =
-      taken.length < revisions.length
+    problem =
+      usable.length < revisions.length
         ? "the cluster's keys were rotated, so later changes require a newer recovery kit"
         : null;
-    if (damage !== null) break;
+    if (problem !== null) break;
     completeAtMs = content.completeAtMs ?? completeAtMs;
   }
-  const unused = all.filter(({ last }) => last > at).length;
+  const unused = all.filter(({ last }) => last > appliedRevision).length;
   const stopped =
     unused === 0
       ? null
-      : `${damage ?? `no segment contains revision ${at + 1n}`}; skipped ${pluralize(unused, 'segment')}`;
+      : `${problem ?? `no segment contains revision ${appliedRevision + 1n}`}; skipped ${pluralize(unused, 'segment')}`;
   return {
     segments,
-    upToRevision: String(at),
+    upToRevision: String(appliedRevision),
     completeAt: completeAtMs === null ? null : new Date(completeAtMs).toISOString(),
     stopped,
   };
 };
 
 const untilRotation = (revisions: Content['revisions']): Content['revisions'] => {
-  const at = revisions.findIndex((one) => one.some(([key]) => key === keys.ca || key === keys.clusterKey));
-  return at < 0 ? revisions : revisions.slice(0, at);
+  const index = revisions.findIndex((changes) => changes.some(([key]) => key === keys.ca || key === keys.clusterKey));
+  return index < 0 ? revisions : revisions.slice(0, index);
 };
 
 const createApplier = (etcd: EtcdClient, signal: AbortSignal) => {
   let bytes = 0;
   return async (changes: Content['revisions'][number], { leases }: Content): Promise<void> => {
-    const read = changes.map(([key, value, lease]) => ({
+    const decoded = changes.map(([key, value, lease]) => ({
       key,
       value: value === null ? null : Buffer.from(value, 'base64'),
       lease: BigInt(lease),
     }));
-    await applyChanges(etcd, { changes: read, secondsLeft: (lease) => leases[String(lease)] ?? 0 }, signal);
-    bytes += read.reduce((sum, { key, value }) => sum + key.length + (value?.length ?? 0), 0);
+    await applyChanges(etcd, { changes: decoded, secondsLeft: (lease) => leases[String(lease)] ?? 0 }, signal);
+    bytes += decoded.reduce((sum, { key, value }) => sum + key.length + (value?.length ?? 0), 0);
     if (bytes < COMPACT_EVERY_BYTES) return;
     bytes = 0;
-    await etcd.compact((await etcd.status({ signal })).revision, { signal, timeoutMs: COMPACT_MS });
+    await etcd.compact((await etcd.status({ signal })).revision, { signal, timeoutMs: COMPACT_TIMEOUT_MS });
   };
 };
 
-/** A text says what is wrong with it. */
+/** Downloads and decodes a segment. Returns a description of the problem if the segment is missing or unreadable. */
 const readSegment = async (
-  { objects, key, folder }: Replaying,
+  { objects, key, folder }: ReplaySource,
   segment: Segment,
   signal: AbortSignal,
 ): Promise<Content | string> => {
   const name = segmentName(segment);
   try {
-    const pieces: Uint8Array[] = [];
-    for await (const piece of objects.get(folder + name, signal)) pieces.push(piece);
+    const chunks: Uint8Array[] = [];
+    for await (const chunk of objects.get(folder + name, signal)) chunks.push(chunk);
     const plain = await promisify(gunzip)(
-      key.sealer.open(Buffer.concat(pieces).toString('latin1'), contextOf(segment)),
+      key.cipher.decrypt(Buffer.concat(chunks).toString('latin1'), encryptionContext(segment)),
     );
     return (
-      parsed(contentSchema(), plain.toString('utf8')) ??
+      parseJsonOrNull(contentSchema(), plain.toString('utf8')) ??
       `segment ${name} has a format that this version of Quorate cannot read`
     );
   } catch (error) {

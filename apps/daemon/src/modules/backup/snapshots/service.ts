@@ -1,70 +1,80 @@
 /**
- * Opens the room: backups on demand, as jobs, and periodic ones while this replica serves; what follows them; and what is known of them all, on every replica.
+ * Assembles the snapshot service that runs on every replica: the backup job kinds, scheduled backups, the follow-up
+ * steps, the catalog and status loops, and the operations behind the API.
  */
 import { randomBytes } from 'node:crypto';
 import type { BackupStatus } from '@quorate/core/api/backups';
 import type { Manifest } from '@quorate/core/backup/manifest';
-import { backupPlacesOf } from '@quorate/core/backup/merge-copies';
-import { rulesTextOf } from '@quorate/core/backup/rules-text';
+import { summarizeBackupRedundancy } from '@quorate/core/backup/merge-copies';
+import { toRulesText } from '@quorate/core/backup/rules-text';
 import type { Verification } from '@quorate/core/backup/verification';
 import { checkSnapshotDir } from '@quorate/core/config/rules-backup';
 import { AppError } from '@quorate/core/errors/app-error';
-import { judgeKit } from '@quorate/core/recovery/kit';
-import { inspectStored } from '@quorate/etcd/stored-snapshot';
+import { findKitProblem } from '@quorate/core/recovery/kit';
+import { inspectStoredSnapshot } from '@quorate/etcd/stored-snapshot';
 import { isSameFileSystem } from '@quorate/host/disk';
 import { systemClock } from '@quorate/kit/clock';
 import { type Loop, runLoop } from '@quorate/kit/loop';
 import { createTransferTickets } from '@quorate/kit/transfer-tickets';
 import type { EnqueueOne, JobQueue } from '../../jobs/queue/service';
-import { createBackups, createSnapshotsLook, createStatusOf, statesNow } from './backups';
-import { forgetGone } from './catalogue';
+import { createBackups, createSnapshotReader, createStatusCalculator, readBackupStates } from './backups';
+import { fetchFromReplica, startCatalogLoops } from './catalog-loops';
+import { buildVerifyJob, getBackupReplicas, getLineage, removeOpenedSnapshots, type SnapshotContext } from './context';
+import { type BackupDestination, runForEachDestination } from './destination';
 import { createPolicyEditor } from './edit-policy';
-import { continuousNow, createFetch, followingOf, sharedWithMachines, startFollowUps } from './follow-ups';
-import { type BackupHere, lineageNow, removeOpened, replicasNow, verifyJob } from './here';
+import {
+  createFetchHandler,
+  createVmBackupSettings,
+  initialFollowUpStates,
+  readContinuousStatus,
+  startFollowUps,
+} from './follow-ups';
 import { backupFetchKind } from './jobs/backup-fetch';
 import { backupSnapshotKind } from './jobs/backup-snapshot';
 import { backupVerifyKind } from './jobs/backup-verify';
-import { fetchFromReplica, keepCatalogue } from './keep-catalogue';
-import { createOwnState, type OwnState } from './own-state';
-import { createPeriodicTurn, createStillness } from './periodic';
-import { inEachPlace, type PlaceNow } from './place';
+import { createLocalBackupState, type LocalBackupState } from './local-state';
+import { createIdleDetector, createScheduledBackupPass } from './periodic';
 import { type BackupPolicyStore, createBackupPolicyStore } from './policy-store';
-import { createBackupTaker, type TakeWish, takingHere } from './take-snapshot';
+import { cleanUpRemovedReplicas } from './sync-catalog';
+import { type BackupRequest, createBackupTaker, createTakeDeps } from './take-snapshot';
 import { createTransfers } from './transfers';
-import { verifyHeld } from './verify-snapshot';
+import { verifyLocalSnapshot } from './verify-snapshot';
 
-/** How often it is looked how the backups of the cluster are; and how soon at the earliest after a failure. */
-const LOOK_MS = { min: 1_000, max: 30_000 };
-/** A backup that is under way is left unfinished when this replica stops; only its file has to go. */
-const STOP_MS = 5_000;
-/** After the watch has ended. */
-const POLICY_AGAIN_MS = 1_000;
-const RESTORED_SOON_MS = 500;
+/** `max` is the interval of the status checks. Both values also bound the backoff of the schedule loop. */
+const CHECK_INTERVAL_MS = { min: 1_000, max: 30_000 };
+/** The shutdown timeout. A running backup is aborted, so only its temporary file has to be deleted. */
+const STOP_TIMEOUT_MS = 5_000;
+/** The delay before the policy watch is restarted. */
+const POLICY_WATCH_RETRY_MS = 1_000;
+const RESTORE_POLL_MS = 500;
 
 /** Creates the snapshot service and starts its periodic work. */
-export const openBackupRoom = (here: BackupHere, queue: Pick<JobQueue, 'enqueueFor' | 'enqueueOwn'>) => {
-  const { backupPolicy: policy, clock } = here;
-  const replica = here.self().name;
-  const logger = here.logger.child({ component: 'backup' });
-  const store = here.stores.backups;
-  const policies = createBackupPolicyStore(here.etcd);
+export const startSnapshotService = (
+  context: SnapshotContext,
+  queue: Pick<JobQueue, 'enqueueFor' | 'enqueueInternal'>,
+) => {
+  const { backupPolicy: policy, clock } = context;
+  const replica = context.self().name;
+  const logger = context.logger.child({ component: 'backup' });
+  const store = context.stores.backups;
+  const policies = createBackupPolicyStore(context.etcd);
   // While the backup disk is unmounted, the directory would seem to be on the data disk.
   const isOnDataDisk = (dir: string) =>
-    policy.requireMounted(dir).then(() => isSameFileSystem(dir, here.paths.etcdDataDir));
-  const state = createOwnState(
-    { store, clock, logger, onTold: () => status?.wake(), isOnDataDisk },
+    policy.requireMounted(dir).then(() => isSameFileSystem(dir, context.paths.etcdDataDir));
+  const state = createLocalBackupState(
+    { store, clock, logger, onPublished: () => statusLoop?.wake(), isOnDataDisk },
     {
       replica,
       ...policy.planning(),
-      fileRules: rulesTextOf(policy.file),
+      fileRules: toRulesText(policy.file),
       said: policy.said,
-      ...followingOf(policy.now()),
+      ...initialFollowUpStates(policy.now()),
     },
   );
-  let status: Loop | null = null;
-  let periodic: Loop | null = null;
+  let statusLoop: Loop | null = null;
+  let scheduleLoop: Loop | null = null;
   const verify = async (name: string, signal: AbortSignal): Promise<void> => {
-    await queue.enqueueOwn(verifyJob(name, replica), {
+    await queue.enqueueInternal(buildVerifyJob(name, replica), {
       by: 'quorate',
       identity: 'backup',
       idempotencyKey: null,
@@ -72,237 +82,252 @@ export const openBackupRoom = (here: BackupHere, queue: Pick<JobQueue, 'enqueueF
     });
   };
   const taker = createBackupTaker({
-    taking: takingHere(here),
-    cluster: () => lineageNow(here),
+    snapshotDeps: createTakeDeps(context),
+    cluster: () => getLineage(context),
     store,
     state,
     logger,
-    recordEvent: here.events.record,
+    recordEvent: context.events.record,
     verify,
-    writing: policy.writing,
-    mayKeepFewer: policy.isByDefault,
-    isHeldAsCopy: () => !here.gate.isOpen(),
-    notes: here.backupsNow,
+    getWriteOptions: policy.getWriteOptions,
+    mayKeepFewer: policy.usesDefaultRetention,
+    isSuspendedClone: () => !context.gate.isOpen(),
+    metrics: context.backupMonitor,
   });
-  const take = async ({ askedAtMs, ...wish }: TakeWish & { readonly askedAtMs: number }): Promise<Manifest> => {
-    // A snapshot holds the job that takes it: restored, that would be done once more.
-    if (askedAtMs < lineageNow(here).generationSinceMs)
+  const take = async ({
+    requestedAtMs,
+    ...request
+  }: BackupRequest & { readonly requestedAtMs: number }): Promise<Manifest> => {
+    // A snapshot contains the job that created it. Without this check, that job would run again after a restore.
+    if (requestedAtMs < getLineage(context).generationSinceMs)
       throw new AppError('CONFLICT', {
         message: 'this backup job is obsolete, because it was requested before the cluster was restored',
         data: { isFinal: true },
       });
-    await policy.known(wish.signal);
-    return taker.take(wish);
+    await policy.waitUntilLoaded(request.signal);
+    return taker.take(request);
   };
   const jobKinds = [
-    backupVerifyKind({ verify: createVerify(here) }),
+    backupVerifyKind({ verify: createVerifyHandler(context) }),
     backupSnapshotKind({ take }),
-    backupFetchKind({ fetch: createFetch(here, verify) }),
+    backupFetchKind({ fetch: createFetchHandler(context, verify) }),
   ];
-  const forMachines = sharedWithMachines(here);
-  status = followBackups(here, state);
-  followPolicy(here, { policies, state });
-  const stop = inEachPlace(here, state, (place) => {
-    state.followsFrom(followingOf(place.backup));
-    keepCatalogue(here, { place, verify });
+  const vmBackupSettings = createVmBackupSettings(context);
+  statusLoop = startStatusLoops(context, state);
+  watchPolicy(context, { policies, state });
+  const stop = runForEachDestination(context, state, (destination) => {
+    state.configureFollowUps(initialFollowUpStates(destination.backup));
+    startCatalogLoops(context, { place: destination, verify });
     const takeSnapshot = (signal: AbortSignal) =>
-      place.ready.then(() => take({ origin: 'scheduled', askedAtMs: clock.now(), signal }));
-    startFollowUps(here, { state, place, takeSnapshot, onNews: () => status?.wake() });
-    periodic = startPeriodic(here, place, { state, taker });
+      destination.ready.then(() => take({ origin: 'scheduled', requestedAtMs: clock.now(), signal }));
+    startFollowUps(context, { state, place: destination, takeSnapshot, onStatusChange: () => statusLoop?.wake() });
+    scheduleLoop = startPeriodic(context, destination, { state, taker });
   });
-  const end = async () => {
+  const shutDown = async () => {
     stop();
-    await periodic?.done;
+    await scheduleLoop?.done;
   };
-  here.closer.push('backup', end, { deadlineMs: STOP_MS });
+  context.closer.push('backup', shutDown, { deadlineMs: STOP_TIMEOUT_MS });
   return {
     jobKinds,
-    forMachines,
-    backups: createForPeople(here, queue.enqueueFor),
-    backupPolicy: createEditorHere(here, policies),
+    vmBackupSettings,
+    backups: createBackupsApi(context, queue.enqueueFor),
+    backupPolicy: createPolicyApi(context, policies),
   };
 };
-export type SnapshotService = ReturnType<typeof openBackupRoom>;
-export type BackupsForPeople = ReturnType<typeof createForPeople>;
+export type SnapshotService = ReturnType<typeof startSnapshotService>;
+export type BackupsApi = ReturnType<typeof createBackupsApi>;
 
-const createForPeople = (here: BackupHere, enqueue: EnqueueOne) => {
-  const { clock } = here;
-  const store = here.stores.backups;
-  const replica = here.self().name;
-  const ownSecret = randomBytes(32);
+const createBackupsApi = (context: SnapshotContext, enqueue: EnqueueOne) => {
+  const { clock } = context;
+  const store = context.stores.backups;
+  const replica = context.self().name;
+  const localSecret = randomBytes(32);
   const backups = createBackups({
     store,
-    view: () => lineageNow(here),
-    replicas: () => replicasNow(here),
+    view: () => getLineage(context),
+    replicas: () => getBackupReplicas(context),
     clock,
-    enqueue: (job, asking) => enqueue(job, { identity: asking.by, ...asking }),
+    enqueue: (job, options) => enqueue(job, { identity: options.by, ...options }),
   });
   const transfers = createTransfers({
     store,
-    // Of the cluster: behind a balancer the file is asked for at another replica than its ticket. A learner has no such key yet.
+    // Use a cluster-wide secret, because a load balancer may send the ticket to another replica. A learner does not
+    // have the cluster key yet and uses a local secret.
     tickets: createTransferTickets({
       clock,
-      secret: () => here.clusterKey()?.deriveKey('transfer-ticket') ?? ownSecret,
+      secret: () => context.clusterKey()?.deriveKey('transfer-ticket') ?? localSecret,
     }),
     get dir() {
-      return here.backupPolicy.now().dir;
+      return context.backupPolicy.now().dir;
     },
-    requireMounted: here.backupPolicy.requireMounted,
+    requireMounted: context.backupPolicy.requireMounted,
     replica,
-    inspect: (file, signal) => inspectStored(file, here.snapshots.keys, signal),
-    replicas: () => replicasNow(here),
-    fetch: fetchFromReplica(here),
+    inspect: (file, signal) => inspectStoredSnapshot(file, context.snapshots.keys, signal),
+    replicas: () => getBackupReplicas(context),
+    fetch: fetchFromReplica(context),
     onImported: (name, signal) =>
-      enqueue(verifyJob(name, replica), { by: 'quorate', identity: 'backup', idempotencyKey: null, signal }),
-    logger: here.logger.child({ component: 'backup' }),
+      enqueue(buildVerifyJob(name, replica), { by: 'quorate', identity: 'backup', idempotencyKey: null, signal }),
+    logger: context.logger.child({ component: 'backup' }),
   });
   const status = async (signal: AbortSignal): Promise<BackupStatus> => ({
     ...(await backups.status(signal)),
-    ...(await continuousNow(here, signal)),
+    ...(await readContinuousStatus(context, signal)),
   });
   return { ...backups, ...transfers, status };
 };
 
-const createEditorHere = (here: BackupHere, policies: BackupPolicyStore) => {
-  const { file, said, now } = here.backupPolicy;
+const createPolicyApi = (context: SnapshotContext, policies: BackupPolicyStore) => {
+  const { file, said: explicitKeys, now } = context.backupPolicy;
   return createPolicyEditor({
     policies,
-    store: here.stores.backups,
-    clock: here.clock,
-    view: () => lineageNow(here),
-    replicas: () => replicasNow(here),
-    self: { replica: here.self().name, file, said, dir: () => now().dir },
-    refusalOfDir: (dir) => checkSnapshotDir(dir, here.config)[0]?.rule ?? null,
-    clusterKey: here.clusterKey,
+    store: context.stores.backups,
+    clock: context.clock,
+    view: () => getLineage(context),
+    replicas: () => getBackupReplicas(context),
+    self: { replica: context.self().name, file, said: explicitKeys, dir: () => now().dir },
+    validateDir: (dir) => checkSnapshotDir(dir, context.config)[0]?.rule ?? null,
+    clusterKey: context.clusterKey,
   });
 };
 
-/** Verifies a snapshot of this replica; removes on the way what a killed run had open. What others find they tell as an event; here it is a condition soon after. */
-const createVerify = (here: BackupHere) => {
-  const logger = here.logger.child({ component: 'backup' });
-  const cleaned = removeOpened({ paths: here.paths, logger });
-  const replica = here.self().name;
-  const look = runLoop({
+/**
+ * Creates the handler of the `backup.verify` job, and cleans up snapshots that a crashed process left open. The handler
+ * refreshes the corrupt snapshot cache, so that the local health check reflects the result promptly.
+ */
+const createVerifyHandler = (context: SnapshotContext) => {
+  const logger = context.logger.child({ component: 'backup' });
+  const cleaned = removeOpenedSnapshots({ paths: context.paths, logger });
+  const replica = context.self().name;
+  const corruptCheckLoop = runLoop({
     name: 'corrupt backup check',
-    everyMs: LOOK_MS.max,
-    signal: here.signal,
+    everyMs: CHECK_INTERVAL_MS.max,
+    signal: context.signal,
     logger,
-    run: here.brokenSnapshots.look,
+    run: context.corruptSnapshots.refresh,
   });
-  const { openInBackground: open, keys } = here.snapshots;
+  const { openInBackground: open, keys } = context.snapshots;
   const deps = {
     get dir() {
-      return here.backupPolicy.now().dir;
+      return context.backupPolicy.now().dir;
     },
-    requireMounted: here.backupPolicy.requireMounted,
+    requireMounted: context.backupPolicy.requireMounted,
     replica,
-    store: here.stores.backups,
-    recordEvent: here.events.record,
+    store: context.stores.backups,
+    recordEvent: context.events.record,
     logger,
     verify: () => ({
       open,
       keys,
-      clock: here.clock,
-      clusterKey: here.clusterKey(),
-      clusterId: here.ca().clusterId,
+      clock: context.clock,
+      clusterKey: context.clusterKey(),
+      clusterId: context.ca().clusterId,
       by: replica,
-      formProblemOf: here.formProblemOf,
+      validateRecord: context.validateRecord,
     }),
   };
-  return async (name: string, run: Parameters<typeof verifyHeld>[2]): Promise<Verification> => {
+  return async (name: string, run: Parameters<typeof verifyLocalSnapshot>[2]): Promise<Verification> => {
     await cleaned;
-    while (here.isRestoring()) await systemClock.sleep(RESTORED_SOON_MS, run.signal);
-    const verification = await verifyHeld(deps, name, run);
-    look.wake();
+    while (context.isRestoring()) await systemClock.sleep(RESTORE_POLL_MS, run.signal);
+    const verification = await verifyLocalSnapshot(deps, name, run);
+    corruptCheckLoop.wake();
     return verification;
   };
 };
 
-type Taking = Pick<Parameters<typeof createPeriodicTurn>[0], 'state' | 'taker'>;
+type ScheduleDeps = Pick<Parameters<typeof createScheduledBackupPass>[0], 'state' | 'taker'>;
 
-const startPeriodic = (here: BackupHere, { ready, signal }: PlaceNow, taking: Taking): Loop => {
-  const { backupPolicy: policy } = here;
-  const replicas = () => replicasNow(here);
-  const turn = createPeriodicTurn({
-    ...taking,
-    store: here.stores.backups,
-    stillness: createStillness(here.etcd, () => replicas().map(({ name }) => name)),
-    clock: here.clock,
-    logger: here.logger.child({ component: 'backup' }),
+const startPeriodic = (context: SnapshotContext, { ready, signal }: BackupDestination, deps: ScheduleDeps): Loop => {
+  const { backupPolicy: policy } = context;
+  const replicas = () => getBackupReplicas(context);
+  const runPass = createScheduledBackupPass({
+    ...deps,
+    store: context.stores.backups,
+    idleDetector: createIdleDetector(context.etcd, () => replicas().map(({ name }) => name)),
+    clock: context.clock,
+    logger: context.logger.child({ component: 'backup' }),
     replicas,
-    cluster: () => lineageNow(here),
+    cluster: () => getLineage(context),
   });
   return runLoop({
     name: 'backup',
-    everyMs: policy.lookEveryMs,
+    everyMs: policy.checkIntervalMs,
     signal,
     wake: policy.changes(signal),
-    // What fails is logged where it happens, with its reason; when it is tried again stands in the state.
+    // Failures are logged where they occur, and the backup state determines the retry time.
     logger: { warn: () => undefined, info: () => undefined },
-    backoff: { baseMs: LOOK_MS.min, maxMs: LOOK_MS.max },
-    run: async (at) => {
+    backoff: { baseMs: CHECK_INTERVAL_MS.min, maxMs: CHECK_INTERVAL_MS.max },
+    run: async (loopSignal) => {
       await ready;
-      await here.untilServing(at);
-      // Whoever wants a snapshot now has to know that this replica can take one.
-      await taking.state.tell(at);
-      await turn(at);
+      await context.untilServing(loopSignal);
+      // Publish the state first, because on-demand backups run only on replicas that have reported a directory.
+      await deps.state.publish(loopSignal);
+      await runPass(loopSignal);
     },
   });
 };
 
-/** Follows the policy of the cluster, on every replica: what changes there holds here at once. */
-const followPolicy = (
-  here: BackupHere,
-  { policies, state }: { readonly policies: BackupPolicyStore; readonly state: OwnState },
+/** Watches the cluster policy and applies each change to this replica immediately. */
+const watchPolicy = (
+  context: SnapshotContext,
+  { policies, state }: { readonly policies: BackupPolicyStore; readonly state: LocalBackupState },
 ): void => {
-  const { backupPolicy: policy } = here;
+  const { backupPolicy: policy } = context;
   runLoop({
     name: 'backup policy',
-    everyMs: POLICY_AGAIN_MS,
-    signal: here.signal,
-    logger: here.logger.child({ component: 'backup' }),
+    everyMs: POLICY_WATCH_RETRY_MS,
+    signal: context.signal,
+    logger: context.logger.child({ component: 'backup' }),
     run: async (signal) => {
       for await (const found of policies.follow(signal)) {
-        policy.heard(found);
-        state.ruled(policy.planning());
+        policy.applyClusterPolicy(found);
+        state.setPolicy(policy.planning());
         await policy.remember();
       }
     },
   });
 };
 
-/** On every replica: whoever looks at it shall see how the backups of the cluster are. */
-const followBackups = (here: BackupHere, state: OwnState): Loop => {
-  const deps = { store: here.stores.backups, view: () => lineageNow(here), replicas: () => replicasNow(here) };
-  const look = createSnapshotsLook(deps, deps.store.known);
-  const statusOf = createStatusOf();
-  const common = { everyMs: LOOK_MS.max, signal: here.signal, logger: here.logger.child({ component: 'backup' }) };
+/** Refreshes the cached backup status periodically. It runs on every replica, because each one serves health checks. */
+const startStatusLoops = (context: SnapshotContext, state: LocalBackupState): Loop => {
+  const deps = {
+    store: context.stores.backups,
+    view: () => getLineage(context),
+    replicas: () => getBackupReplicas(context),
+  };
+  const readSnapshots = createSnapshotReader(deps, deps.store.readCached);
+  const computeStatus = createStatusCalculator();
+  const common = {
+    everyMs: CHECK_INTERVAL_MS.max,
+    signal: context.signal,
+    logger: context.logger.child({ component: 'backup' }),
+  };
   runLoop({
     ...common,
     name: 'backup records',
-    run: (signal) => here.untilServing(signal).then(() => deps.store.follow(signal)),
+    run: (signal) => context.untilServing(signal).then(() => deps.store.follow(signal)),
   });
   return runLoop({
     ...common,
     name: 'backup status',
     run: async (signal) => {
-      await here.untilServing(signal);
-      const states = await statesNow(deps, signal);
-      const snapshots = await look(signal);
-      here.backupsNow.tracked(state.now());
-      here.backupsNow.looked({
+      await context.untilServing(signal);
+      const states = await readBackupStates(deps, signal);
+      const snapshots = await readSnapshots(signal);
+      context.backupMonitor.updateLocalState(state.now());
+      context.backupMonitor.updateClusterStatus({
         states,
-        status: statusOf(states, snapshots, here.clock.now()),
-        places: backupPlacesOf(states, snapshots),
-        ...(await continuousNow(here, signal)),
-        kit: judgeKit(await here.stores.recoveryKits.get({ signal }), {
-          caFingerprint: here.ca().fingerprint,
-          clusterKeyId: here.clusterKey()?.keyId ?? null,
+        status: computeStatus(states, snapshots, context.clock.now()),
+        places: summarizeBackupRedundancy(states, snapshots),
+        ...(await readContinuousStatus(context, signal)),
+        kit: findKitProblem(await context.stores.recoveryKits.get({ signal }), {
+          caFingerprint: context.ca().fingerprint,
+          clusterKeyId: context.clusterKey()?.keyId ?? null,
         }),
       });
-      here.observer.redraw();
-      if (here.observer.feed.get().members.some(({ isSelf, isLeader }) => isSelf && isLeader))
-        await forgetGone(deps, snapshots, signal);
+      context.observer.rebuildStatus();
+      if (context.observer.feed.get().members.some(({ isSelf, isLeader }) => isSelf && isLeader))
+        await cleanUpRemovedReplicas(deps, snapshots, signal);
     },
   });
 };

@@ -1,4 +1,4 @@
-import { createClusterKey, withCurrent, withKey } from '@quorate/pki/cluster-key';
+import { createClusterKey, withAddedKey, withCurrentKey } from '@quorate/pki/cluster-key';
 import { describe, expect, it } from 'vitest';
 import { isSignedBy, signManifest } from './snapshot-dir';
 import { makeManifest } from './testing/backup-fixtures';
@@ -7,8 +7,8 @@ const manifest = makeManifest({ name: 'quorate-20260606T031500Z.db' });
 const old = createClusterKey();
 const next = createClusterKey();
 
-describe('the signature of a manifest', () => {
-  it('holds for the key that made it, and for no changed manifest', () => {
+describe('manifest signatures', () => {
+  it('are valid only for the signing key and an unmodified manifest', () => {
     const signed = signManifest(manifest, old.key);
     expect(isSignedBy(signed, old.key)).toBe(true);
     expect(isSignedBy({ ...signed, sizeBytes: signed.sizeBytes + 1 }, old.key)).toBe(false);
@@ -16,8 +16,8 @@ describe('the signature of a manifest', () => {
     expect(isSignedBy(signManifest(manifest, null), old.key)).toBe(false);
   });
 
-  it('still holds after the cluster key was replaced', () => {
-    const replaced = withCurrent(withKey(old, next), next.key.keyId)?.key;
+  it('stay valid after a cluster key rotation', () => {
+    const replaced = withCurrentKey(withAddedKey(old, next), next.key.keyId)?.key;
     expect(replaced?.keyId).toBe(next.key.keyId);
     if (replaced === undefined) return;
     expect(isSignedBy(signManifest(manifest, old.key), replaced)).toBe(true);

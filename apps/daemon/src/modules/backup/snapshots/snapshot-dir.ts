@@ -1,33 +1,36 @@
 /**
- * The directory of backups of one replica: what in it is ours (nothing else is ever touched), what is said about each snapshot beside it, whether there is
- * room, and what is wrong with it.
+ * Accesses a replica's backup directory: lists, reads and deletes snapshots and their metadata files, signs manifests,
+ * checks free space, and translates file system errors. Files that Quorate did not create are never changed.
  */
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import { mkdir, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join, relative, resolve, sep } from 'node:path';
 import { type Manifest, ManifestSchema, signedText } from '@quorate/core/backup/manifest';
-import { manifestNameOf, snapshotTimeOf, verificationNameOf } from '@quorate/core/backup/snapshot-name';
+import { manifestFileName, parseSnapshotTime, verificationFileName } from '@quorate/core/backup/snapshot-name';
 import { isVerified, type Verification, VerificationSchema, withoutKinds } from '@quorate/core/backup/verification';
 import { AppError } from '@quorate/core/errors/app-error';
-import { lowBytesOf } from '@quorate/core/health/disk';
+import { getLowSpaceThreshold } from '@quorate/core/health/disk';
 import { formatBytes } from '@quorate/core/text/format';
-import { freeBytes, lookAtDisk, nearestDirectory } from '@quorate/host/disk';
+import { freeBytes, inspectDisk, nearestDirectory } from '@quorate/host/disk';
 import { readFileIfExists, syncDirectory } from '@quorate/kit/atomic-file';
-import type { ClusterKey } from '@quorate/pki/seal';
+import type { ClusterKey } from '@quorate/pki/secret-cipher';
 import type { z } from 'zod';
 
-const TEMPORARY = '.tmp';
-/** An unfinished manifest (kit/atomic-file) whose writer nobody knows. */
+const TEMPORARY_SUFFIX = '.tmp';
+/** The age after which a temporary manifest file is deleted. Its name does not identify the replica that wrote it. */
 const STALE_MS = 10 * 60_000;
 
-/** Where a replica writes a snapshot that is not whole yet. Told apart by replica: several may share a directory. */
-export const temporaryNameOf = (name: string, replica: string): string => `${name}.${replica}${TEMPORARY}`;
+/** Returns the name of an incomplete snapshot. It contains the replica name, because replicas may share a directory. */
+export const temporaryFileName = (name: string, replica: string): string => `${name}.${replica}${TEMPORARY_SUFFIX}`;
 
-/** Makes the directory (mode 0700) if need be and writes in it once. Throws BACKUP_DIR_UNUSABLE, DISK_FULL. */
+/**
+ * Creates the directory (mode 0700) if necessary, and checks that it is writable.
+ * @throws AppError `BACKUP_DIR_UNUSABLE` or `DISK_FULL`.
+ */
 export const prepareSnapshotDir = async (dir: string): Promise<void> => {
   try {
-    await makeMissing(dir);
-    const probe = join(dir, `.quorate-probe-${process.pid}-${randomBytes(6).toString('hex')}${TEMPORARY}`);
+    await createMissingDirs(dir);
+    const probe = join(dir, `.quorate-probe-${process.pid}-${randomBytes(6).toString('hex')}${TEMPORARY_SUFFIX}`);
     try {
       await writeFile(probe, 'x', { mode: 0o600, flag: 'wx' });
     } finally {
@@ -38,8 +41,8 @@ export const prepareSnapshotDir = async (dir: string): Promise<void> => {
   }
 };
 
-/** One part after the other: where a file system takes no directories (/proc), Node's own way of making them all never ends. */
-const makeMissing = async (dir: string): Promise<void> => {
+/** Creates one level at a time, because Node's recursive `mkdir` never returns on file systems such as /proc. */
+const createMissingDirs = async (dir: string): Promise<void> => {
   const present = await nearestDirectory(dir);
   const missing = relative(present, resolve(dir)).split(sep);
   for (let count = 1; count <= missing.length; count += 1) {
@@ -50,30 +53,39 @@ const makeMissing = async (dir: string): Promise<void> => {
   }
 };
 
-/** Names of the snapshots in it, oldest first. Throws BACKUP_DIR_UNUSABLE. */
+/**
+ * Returns the snapshot names in a directory, oldest first.
+ * @throws AppError `BACKUP_DIR_UNUSABLE`.
+ */
 export const listSnapshots = async (dir: string): Promise<string[]> =>
-  (await entriesOf(dir)).filter((name) => name.endsWith('.db') && snapshotTimeOf(name) !== null).sort();
+  (await listEntries(dir)).filter((name) => name.endsWith('.db') && parseSnapshotTime(name) !== null).sort();
 
-/** Removes what this replica left unfinished when it was killed. Only when nothing of it is at work there. Resolves to the names. */
+/**
+ * Deletes the temporary files that a crash left behind, and returns their names. Call this only while this replica is
+ * not writing to the directory.
+ */
 export const removeLeftovers = async (
   dir: string,
   { replica, nowMs }: { readonly replica: string; readonly nowMs: number },
 ): Promise<string[]> => {
-  const suffix = `.${replica}${TEMPORARY}`;
+  const suffix = `.${replica}${TEMPORARY_SUFFIX}`;
   const removed: string[] = [];
-  for (const entry of await entriesOf(dir)) {
-    const isOwn = entry.endsWith(suffix) && snapshotTimeOf(entry.slice(0, -suffix.length)) !== null;
-    if (!isOwn && !(isUnfinishedManifest(entry) && (await ageOf(join(dir, entry), nowMs)) > STALE_MS)) continue;
+  for (const entry of await listEntries(dir)) {
+    const isOwn = entry.endsWith(suffix) && parseSnapshotTime(entry.slice(0, -suffix.length)) !== null;
+    if (!isOwn && !(isUnfinishedManifest(entry) && (await getFileAgeMs(join(dir, entry), nowMs)) > STALE_MS)) continue;
     await rm(join(dir, entry), { force: true });
     removed.push(entry);
   }
   return removed;
 };
 
-/** What is told of it first: a snapshot without one is found again and removed the next time, words without their snapshot are not. */
+/**
+ * Deletes a snapshot and its metadata files. The metadata goes first: after a crash, a snapshot without metadata is
+ * found and deleted later, but metadata without a snapshot is not.
+ */
 export const removeSnapshot = async (dir: string, name: string): Promise<void> => {
   try {
-    for (const file of [verificationNameOf(name), manifestNameOf(name), name])
+    for (const file of [verificationFileName(name), manifestFileName(name), name])
       await rm(join(dir, file), { force: true });
     await syncDirectory(dir);
   } catch (error) {
@@ -81,10 +93,10 @@ export const removeSnapshot = async (dir: string, name: string): Promise<void> =
   }
 };
 
-/** Free bytes on the disk of the directory; null when it cannot be asked. */
-export const freeBytesIn = (dir: string): Promise<number | null> => freeBytes(dir).catch(() => null);
+/** Returns the free bytes on the directory's disk, or null if they cannot be determined. */
+export const tryGetFreeBytes = (dir: string): Promise<number | null> => freeBytes(dir).catch(() => null);
 
-const entriesOf = async (dir: string): Promise<string[]> => {
+const listEntries = async (dir: string): Promise<string[]> => {
   try {
     return await readdir(dir);
   } catch (error) {
@@ -94,10 +106,10 @@ const entriesOf = async (dir: string): Promise<string[]> => {
 
 const isUnfinishedManifest = (entry: string): boolean => {
   const [, name = ''] = /^\.(.+\.db)\.json\.\d+\.[0-9a-f]{12}\.tmp$/.exec(entry) ?? [];
-  return snapshotTimeOf(name) !== null;
+  return parseSnapshotTime(name) !== null;
 };
 
-const ageOf = async (path: string, nowMs: number): Promise<number> => {
+const getFileAgeMs = async (path: string, nowMs: number): Promise<number> => {
   const found = await stat(path).catch(() => null);
   return found === null ? 0 : nowMs - found.mtimeMs;
 };
@@ -106,42 +118,45 @@ export type SnapshotOnDisk = {
   readonly name: string;
   readonly sizeBytes: number;
   readonly modifiedAtMs: number;
-  /** Null: there is none, or none that can be read. */
+  /** Null if the file is missing or unreadable. The same applies to `verification`. */
   readonly manifest: Manifest | null;
   readonly verification: Verification | null;
 };
 
-/** So many of the newest, oldest first. Throws BACKUP_DIR_UNUSABLE. */
-export const readSnapshots = async (dir: string, newest: number): Promise<SnapshotOnDisk[]> => {
+/**
+ * Reads the `limit` newest snapshots, oldest first.
+ * @throws AppError `BACKUP_DIR_UNUSABLE`.
+ */
+export const readSnapshots = async (dir: string, limit: number): Promise<SnapshotOnDisk[]> => {
   const found: SnapshotOnDisk[] = [];
-  for (const name of (await listSnapshots(dir)).slice(-newest)) {
-    const one = await readSnapshot(dir, name);
-    if (one !== null) found.push(one);
+  for (const name of (await listSnapshots(dir)).slice(-limit)) {
+    const snapshot = await readSnapshot(dir, name);
+    if (snapshot !== null) found.push(snapshot);
   }
   return found;
 };
 
-/** Null: there is no such file. */
+/** Reads a snapshot's file information and metadata. Returns null if the file does not exist. */
 export const readSnapshot = async (dir: string, name: string): Promise<SnapshotOnDisk | null> => {
   const found = await stat(join(dir, name)).catch(nullIfMissing);
   if (found === null || !found.isFile()) return null;
-  const manifest = await readSidecar(join(dir, manifestNameOf(name)), ManifestSchema);
-  const verification = await readSidecar(join(dir, verificationNameOf(name)), VerificationSchema);
+  const manifest = await readSidecar(join(dir, manifestFileName(name)), ManifestSchema);
+  const verification = await readSidecar(join(dir, verificationFileName(name)), VerificationSchema);
   return {
     name,
     sizeBytes: found.size,
     modifiedAtMs: found.mtimeMs,
-    // One that speaks of another file says nothing about this one.
+    // Ignore a manifest that describes another file.
     manifest: manifest?.name === name ? manifest : null,
     verification: verification && withoutKinds(verification),
   };
 };
 
-/** What lies in a snapshot by kind, as it was counted when this very file was verified; null: it was not, or its verification failed. */
-export const countedKinds = async (
+/** Returns the record counts by kind that the verification of this file stored, or null unless the file is verified. */
+export const readVerifiedKindCounts = async (
   file: string,
 ): Promise<{ readonly revision: string; readonly kinds: Readonly<Record<string, number>> } | null> => {
-  const verification = await readSidecar(verificationNameOf(file), VerificationSchema);
+  const verification = await readSidecar(verificationFileName(file), VerificationSchema);
   const { revision, kinds } = verification?.found ?? {};
   return verification && isVerified(verification) && revision !== undefined && kinds !== undefined
     ? { revision, kinds }
@@ -158,7 +173,7 @@ const readSidecar = async <S extends z.ZodType>(path: string, schema: S): Promis
   }
 };
 
-/** What may not be read is told where the file itself is read. */
+/** Also treats inaccessible files as missing. Code that reads the snapshot's contents reports those errors. */
 const nullIfMissing = (error: unknown): null => {
   if (
     error instanceof Error &&
@@ -169,14 +184,14 @@ const nullIfMissing = (error: unknown): null => {
   throw error;
 };
 
-type ManifestBeside =
+type ManifestReadResult =
   | { readonly kind: 'none' }
   | { readonly kind: 'unreadable' }
   | { readonly kind: 'found'; readonly manifest: Manifest };
 
-/** What is said about a snapshot in the file beside it. */
-export const readManifestBeside = async (file: string): Promise<ManifestBeside> => {
-  const text = await readFileIfExists(manifestNameOf(file));
+/** Reads the manifest next to a snapshot file, and distinguishes a missing manifest from an unreadable one. */
+export const readManifestFile = async (file: string): Promise<ManifestReadResult> => {
+  const text = await readFileIfExists(manifestFileName(file));
   if (text === null) return { kind: 'none' };
   const parsed = ManifestSchema.safeParse(parseJson(text));
   return parsed.success ? { kind: 'found', manifest: parsed.data } : { kind: 'unreadable' };
@@ -190,53 +205,64 @@ const parseJson = (text: string): unknown => {
   }
 };
 
-const LABEL = 'backup manifest v1';
+const SIGNING_KEY_LABEL = 'backup manifest v1';
 
-const signatureOf = (manifest: Manifest, key: Pick<ClusterKey, 'deriveKey'>): Buffer =>
-  createHmac('sha256', key.deriveKey(LABEL)).update(signedText(manifest)).digest();
+const computeSignature = (manifest: Manifest, key: Pick<ClusterKey, 'deriveKey'>): Buffer =>
+  createHmac('sha256', key.deriveKey(SIGNING_KEY_LABEL)).update(signedText(manifest)).digest();
 
-/** The manifest with the signature of this cluster; without one where the key is not at hand. */
+/** Returns the manifest with this cluster's signature, or unsigned if `key` is null. */
 export const signManifest = (manifest: Manifest, key: Pick<ClusterKey, 'deriveKey'> | null): Manifest => ({
   ...manifest,
-  signature: key === null ? null : signatureOf(manifest, key).toString('hex'),
+  signature: key === null ? null : computeSignature(manifest, key).toString('hex'),
 });
 
-/** Whether this cluster has signed exactly this manifest, with the key of now or one of before. */
+/** Returns whether the manifest has a valid signature from the current cluster key or a former one. */
 export const isSignedBy = (manifest: Manifest, key: Pick<ClusterKey, 'deriveKey' | 'former'>): boolean => {
-  const given = Buffer.from(manifest.signature ?? '', 'hex');
-  return [key, ...(key.former ?? [])].some((one) => {
-    const right = signatureOf(manifest, one);
-    return given.length === right.length && timingSafeEqual(given, right);
+  const actual = Buffer.from(manifest.signature ?? '', 'hex');
+  return [key, ...(key.former ?? [])].some((candidate) => {
+    const expected = computeSignature(manifest, candidate);
+    return actual.length === expected.length && timingSafeEqual(actual, expected);
   });
 };
 
-/** Left free beside a file that comes: etcd's log may lie on the same disk. */
+/** The space to leave free, because etcd's write-ahead log may be on the same disk. */
 const RESERVE_BYTES = 64 * 1024 * 1024;
-const GROWTH = 1.1;
+const GROWTH_FACTOR = 1.1;
 
-/** How many bytes may come. Throws DISK_FULL when those that were announced (null: nobody knows) do not fit, BACKUP_DIR_UNUSABLE. */
-export const roomIn = async (dir: string, sizeBytes: number | null): Promise<number> => {
+/**
+ * Returns the number of bytes that may be written. `sizeBytes` is the expected file size, or null if unknown.
+ * @throws AppError `DISK_FULL` if the file does not fit, or `BACKUP_DIR_UNUSABLE`.
+ */
+export const requireAvailableBytes = async (dir: string, sizeBytes: number | null): Promise<number> => {
   const free = await freeBytes(dir).catch((error: unknown) => {
     throw toDirFailure(error, dir);
   });
-  const room = free - RESERVE_BYTES;
-  if (room >= (sizeBytes ?? 1)) return room;
-  const message = `not enough disk space in ${dir}: ${formatBytes(Math.max(0, room))} available (excluding reserved space)${sizeBytes == null ? '' : `, ${formatBytes(sizeBytes)} required`}`;
+  const available = free - RESERVE_BYTES;
+  if (available >= (sizeBytes ?? 1)) return available;
+  const message = `not enough disk space in ${dir}: ${formatBytes(Math.max(0, available))} available (excluding reserved space)${sizeBytes == null ? '' : `, ${formatBytes(sizeBytes)} required`}`;
   throw new AppError('DISK_FULL', { message, data: { dir, freeBytes: free } });
 };
 
-type Place = {
-  readonly dir: string /** On the disk of the data so much is left that nobody has to look after it. */;
+type SnapshotTarget = {
+  readonly dir: string;
+  /** True if the directory is on the data disk, where enough must stay free to avoid a low disk space warning. */
   readonly isBesideData?: boolean;
 };
 
-/** Throws DISK_FULL when a snapshot of a database of this size does not fit, BACKUP_DIR_UNUSABLE. */
-export const requireRoom = async ({ dir, isBesideData = false }: Place, databaseBytes: number): Promise<void> => {
-  const { freeBytes: free, totalBytes } = await lookAtDisk(dir).catch((error: unknown) => {
+/**
+ * Checks that a snapshot of a database of the given size fits.
+ * @throws AppError `DISK_FULL` or `BACKUP_DIR_UNUSABLE`.
+ */
+export const requireSpaceForSnapshot = async (
+  { dir, isBesideData = false }: SnapshotTarget,
+  databaseBytes: number,
+): Promise<void> => {
+  const { freeBytes: free, totalBytes } = await inspectDisk(dir).catch((error: unknown) => {
     throw toDirFailure(error, dir);
   });
-  // A snapshot is as large as the whole database, free pages included.
-  const needed = Math.ceil(databaseBytes * GROWTH) + (isBesideData ? lowBytesOf(totalBytes) : RESERVE_BYTES);
+  // A snapshot is as large as the entire database, including free pages.
+  const needed =
+    Math.ceil(databaseBytes * GROWTH_FACTOR) + (isBesideData ? getLowSpaceThreshold(totalBytes) : RESERVE_BYTES);
   if (free >= needed) return;
   throw new AppError('DISK_FULL', {
     message: `not enough disk space for a backup in ${dir}: ${mebibytes(needed)} required, ${mebibytes(free)} free`,
@@ -246,8 +272,8 @@ export const requireRoom = async ({ dir, isBesideData = false }: Place, database
 
 const mebibytes = (bytes: number): string => `${Math.ceil(bytes / 1_048_576)} MiB`;
 
-/** What the file system refuses, in words; anything else is a defect of ours, or etcd's. */
-const UNUSABLE: Readonly<Record<string, string>> = {
+/** Messages for the file system errors that make a directory unusable. Other errors come from etcd or from a bug. */
+const UNUSABLE_REASONS: Readonly<Record<string, string>> = {
   ENOENT: 'the directory does not exist',
   ENOTDIR: 'a component of the path is not a directory',
   EACCES: 'permission denied',
@@ -257,14 +283,14 @@ const UNUSABLE: Readonly<Record<string, string>> = {
   ESTALE: 'the file system is no longer available (stale file handle)',
   ENAMETOOLONG: 'the path is too long',
 };
-const FULL = new Set(['ENOSPC', 'EDQUOT', 'EFBIG']);
+const DISK_FULL_CODES = new Set(['ENOSPC', 'EDQUOT', 'EFBIG']);
 
-/** DISK_FULL or BACKUP_DIR_UNUSABLE with the reason of the system, for what went wrong in the directory of backups; other errors as they are. */
+/** Converts a file system error to `DISK_FULL` or `BACKUP_DIR_UNUSABLE`. Returns other errors unchanged. */
 export const toDirFailure = (error: unknown, dir: string): unknown => {
   const code = error instanceof Error && 'code' in error && typeof error.code === 'string' ? error.code : '';
-  if (FULL.has(code))
+  if (DISK_FULL_CODES.has(code))
     return new AppError('DISK_FULL', { message: `the disk that contains ${dir} is full`, cause: error, data: { dir } });
-  const reason = UNUSABLE[code];
+  const reason = UNUSABLE_REASONS[code];
   if (reason === undefined || error instanceof AppError) return error;
   return new AppError('BACKUP_DIR_UNUSABLE', {
     message: `cannot write backups to ${dir}: ${reason}`,

@@ -1,11 +1,13 @@
-import type { BackupState, CatalogueRecord } from '@quorate/core/backup/catalogue';
-import { snapshotNameAt } from '@quorate/core/backup/snapshot-name';
+// Tests the backups store against a real etcd.
+
+import type { BackupState, CatalogRecord } from '@quorate/core/backup/catalog';
+import { formatSnapshotName } from '@quorate/core/backup/snapshot-name';
 import { bytes } from '@quorate/etcd/testing/bytes';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
 import { createBackupsStore } from './store';
-import { makeCatalogueRecord } from './testing/backup-fixtures';
+import { makeCatalogRecord } from './testing/backup-fixtures';
 
 let server: TestEtcd;
 beforeAll(async () => {
@@ -17,9 +19,9 @@ beforeEach(async () => {
 });
 
 const signal = AbortSignal.timeout(60_000);
-const NAME = snapshotNameAt(Date.UTC(2026, 5, 6, 3, 15));
-const at = { replica: 'n1', name: NAME };
-const record = (part: Partial<CatalogueRecord> = {}) => makeCatalogueRecord({ name: NAME }, part);
+const NAME = formatSnapshotName(Date.UTC(2026, 5, 6, 3, 15));
+const copy = { replica: 'n1', name: NAME };
+const record = (overrides: Partial<CatalogRecord> = {}) => makeCatalogRecord({ name: NAME }, overrides);
 const store = () => createBackupsStore(server.client);
 const state = (replica: string, failuresInRow: number): BackupState => ({
   v: 1,
@@ -40,12 +42,12 @@ const state = (replica: string, failuresInRow: number): BackupState => ({
   nextAtMs: null,
 });
 
-describe('records of snapshots', () => {
-  it('are written, changed and deleted, and listed for one replica or for all', async () => {
+describe('catalog records', () => {
+  it('can be created, updated, deleted and listed for one replica or all replicas', async () => {
     const backups = store();
-    await backups.change(at, () => record(), { signal });
-    await backups.change({ ...at, replica: 'n10' }, () => record({ copiedFrom: 'n1' }), { signal });
-    await backups.change(at, (before) => before && { ...before, currentAtMs: 7 }, { signal });
+    await backups.change(copy, () => record(), { signal });
+    await backups.change({ ...copy, replica: 'n10' }, () => record({ copiedFrom: 'n1' }), { signal });
+    await backups.change(copy, (before) => before && { ...before, currentAtMs: 7 }, { signal });
     expect(
       (await backups.list(signal)).map(({ replica, name, record: found }) => [
         replica,
@@ -57,35 +59,37 @@ describe('records of snapshots', () => {
       ['n1', NAME, 7, null],
       ['n10', NAME, record().currentAtMs, 'n1'],
     ]);
-    expect((await backups.listOf('n1', signal)).map(({ replica }) => replica)).toEqual(['n1']);
-    expect(await backups.change(at, () => null, { signal })).toBeNull();
+    expect((await backups.listByReplica('n1', signal)).map(({ replica }) => replica)).toEqual(['n1']);
+    expect(await backups.change(copy, () => null, { signal })).toBeNull();
     expect(await backups.find('n1', NAME, signal)).toBeNull();
   });
 
-  it('that several change at once hold the change of each', async () => {
+  it('keep every one of several concurrent updates', async () => {
     const backups = store();
-    await backups.change(at, () => record({ currentAtMs: 0 }), { signal });
+    await backups.change(copy, () => record({ currentAtMs: 0 }), { signal });
     await Promise.all(
-      // Each adds something else: no two of them ever want to write the same.
+      // Each update adds a different bit, so no two updates write the same value.
       Array.from({ length: 8 }, (_, bit) =>
-        backups.change(at, (before) => before && { ...before, currentAtMs: before.currentAtMs + 2 ** bit }, { signal }),
+        backups.change(copy, (before) => before && { ...before, currentAtMs: before.currentAtMs + 2 ** bit }, {
+          signal,
+        }),
       ),
     );
     expect((await backups.find('n1', NAME, signal))?.record?.currentAtMs).toBe(255);
   });
 
-  it('stay untouched by a change that finds nothing to do', async () => {
+  it('are not written if the edit changes nothing', async () => {
     const backups = store();
-    await backups.change(at, () => record(), { signal });
+    await backups.change(copy, () => record(), { signal });
     const before = await backups.find('n1', NAME, signal);
-    expect(await backups.change(at, () => undefined, { signal })).toEqual(record());
-    expect(await backups.change({ ...at, replica: 'n2' }, (none) => none, { signal })).toBeNull();
+    expect(await backups.change(copy, () => undefined, { signal })).toEqual(record());
+    expect(await backups.change({ ...copy, replica: 'n2' }, (none) => none, { signal })).toBeNull();
     expect((await backups.find('n1', NAME, signal))?.modRevision).toBe(before?.modRevision);
   });
 
-  it('that cannot be read, or lie under the name of another file, are found without what they hold, and can be written anew', async () => {
+  it('are listed as null and can be overwritten if they are unreadable or describe another file', async () => {
     const backups = store();
-    const other = snapshotNameAt(0);
+    const other = formatSnapshotName(0);
     await server.client.txn({
       compares: [],
       then: [
@@ -97,30 +101,30 @@ describe('records of snapshots', () => {
       [other, null],
       [NAME, null],
     ]);
-    await backups.change(at, (before) => (before === null ? record() : before), { signal });
+    await backups.change(copy, (before) => (before === null ? record() : before), { signal });
     expect((await backups.find('n1', NAME, signal))?.record).toEqual(record());
   });
 
-  it('are all listed, in order, when there are more than one page', async () => {
+  it('are listed completely and in order across several pages', async () => {
     const backups = store();
-    const names = Array.from({ length: 450 }, (_, index) => snapshotNameAt(index * 1_000));
+    const names = Array.from({ length: 450 }, (_, index) => formatSnapshotName(index * 1_000));
     for (let from = 0; from < names.length; from += 50)
       await Promise.all(
         names
           .slice(from, from + 50)
-          .map((name) => backups.change({ replica: 'n1', name }, () => makeCatalogueRecord({ name }), { signal })),
+          .map((name) => backups.change({ replica: 'n1', name }, () => makeCatalogRecord({ name }), { signal })),
       );
     expect((await backups.list(signal)).map(({ name }) => name)).toEqual(names);
   });
 });
 
-describe('how backups go', () => {
-  it('is told by each replica, and changed by its parts at once', async () => {
+describe('backup states', () => {
+  it('are stored per replica and keep concurrent updates', async () => {
     const backups = store();
     expect(await backups.state('n1', signal)).toBeNull();
-    const raise = () =>
+    const increment = () =>
       backups.changeState('n1', (before) => state('n1', (before?.failuresInRow ?? 0) + 1), { signal });
-    await Promise.all([raise(), raise(), raise()]);
+    await Promise.all([increment(), increment(), increment()]);
     await backups.changeState('n2', () => state('n2', 0), { signal });
     await backups.changeState('n2', () => undefined, { signal });
     expect((await backups.states(signal)).map(({ replica, failuresInRow }) => [replica, failuresInRow])).toEqual([
@@ -130,36 +134,36 @@ describe('how backups go', () => {
   });
 });
 
-describe('a wish that a file goes', () => {
-  it('stands until the file is gone, and goes with its record', async () => {
+describe('deletion requests', () => {
+  it('keep the first request, and are deleted together with the catalog record', async () => {
     const backups = store();
-    await backups.change(at, () => record(), { signal });
-    await backups.wishDeletion(at, { v: 1, by: 'ada', atMs: 5 }, { signal });
-    await backups.wishDeletion(at, { v: 1, by: 'bob', atMs: 6 }, { signal });
-    expect(await backups.deletions(signal)).toEqual([{ ...at, deletion: { v: 1, by: 'ada', atMs: 5 } }]);
-    await backups.forget(at, { signal });
-    await backups.forget(at, { signal });
+    await backups.change(copy, () => record(), { signal });
+    await backups.requestDeletion(copy, { v: 1, by: 'ada', atMs: 5 }, { signal });
+    await backups.requestDeletion(copy, { v: 1, by: 'bob', atMs: 6 }, { signal });
+    expect(await backups.deletions(signal)).toEqual([{ ...copy, deletion: { v: 1, by: 'ada', atMs: 5 } }]);
+    await backups.removeRecord(copy, { signal });
+    await backups.removeRecord(copy, { signal });
     expect([await backups.deletions(signal), await backups.list(signal)]).toEqual([[], []]);
   });
 
-  it('is heard of, as are changed records, but not how backups go', async () => {
+  it('appear in the change feed like catalog records, while backup states do not', async () => {
     const backups = store();
     const stop = new AbortController();
-    const heard: string[] = [];
+    const changedReplicas: string[] = [];
     const following = (async () => {
       for await (const replicas of backups.changes(stop.signal)) {
-        heard.push(...replicas);
-        if (heard.includes('n3')) stop.abort();
+        changedReplicas.push(...replicas);
+        if (changedReplicas.includes('n3')) stop.abort();
       }
     })().catch(() => undefined);
-    // A watch begins when etcd has heard of it: said again until it is heard.
+    // The watch starts asynchronously, so repeat the writes until it reports them.
     while (!stop.signal.aborted) {
       await backups.changeState('n1', () => state('n1', 0), { signal });
-      await backups.wishDeletion({ ...at, replica: 'n2' }, { v: 1, by: 'ada', atMs: 5 }, { signal });
-      await backups.forget({ ...at, replica: 'n2' }, { signal });
-      await backups.change({ ...at, replica: 'n3' }, (before) => (before === null ? record() : null), { signal });
+      await backups.requestDeletion({ ...copy, replica: 'n2' }, { v: 1, by: 'ada', atMs: 5 }, { signal });
+      await backups.removeRecord({ ...copy, replica: 'n2' }, { signal });
+      await backups.change({ ...copy, replica: 'n3' }, (before) => (before === null ? record() : null), { signal });
     }
     await following;
-    expect(heard).not.toContain('n1');
+    expect(changedReplicas).not.toContain('n1');
   });
 });

@@ -1,35 +1,35 @@
 /**
- * What the cluster knows of snapshots: a record for each file on each replica, how backups go on each replica, and files that a replica shall delete
- * when it comes back. Records of a replica are written by that replica alone, but by several of its parts: each change compares what it has read.
+ * Stores the snapshot catalog, the replicas' backup states and the pending deletion requests in etcd. Several tasks of
+ * a replica can update the same record, so every update is a compare-and-swap.
  */
 
 import {
   type BackupState,
   BackupStateSchema,
-  type CatalogueRecord,
-  CatalogueRecordSchema,
-} from '@quorate/core/backup/catalogue';
+  type CatalogRecord,
+  CatalogRecordSchema,
+} from '@quorate/core/backup/catalog';
 import { withCurrentRuleNamesIn, withLegacyRuleNames } from '@quorate/core/versions/legacy-names';
 import type { Compare, EtcdClient, KeyValue } from '@quorate/etcd/api';
 import { z } from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
-import { type Held, type HoldingEtcd, holdKey } from '../../../platform/store/held-key';
 import { keys } from '../../../platform/store/keys';
+import { type EtcdLock, type LockEtcd, tryLock } from '../../../platform/store/lock';
 import { createMirror } from '../../../platform/store/mirror';
-import { createCodec, readAll, readable } from '../../../platform/store/records';
+import { createCodec, readAll, tryDecode } from '../../../platform/store/records';
 import { type CommitOptions, commit } from '../../../platform/store/txn';
 
 export const DeletionSchema = z.object({ v: z.literal(1), by: z.string(), atMs: z.number() });
-/** Who wished that a file goes, and when. */
+/** A request to delete a snapshot copy: who made it, and when. */
 export type SnapshotDeletion = z.output<typeof DeletionSchema>;
 
-type BackupsEtcd = HoldingEtcd & Pick<EtcdClient, 'range' | 'watch'>;
-/** `record` null: it cannot be read. */
+type BackupsEtcd = LockEtcd & Pick<EtcdClient, 'range' | 'watch'>;
+/** A catalog entry with its etcd revision. `record` is null if the stored value is unreadable. */
 export type FoundSnapshot = {
   readonly replica: string;
   readonly name: string;
   readonly modRevision: bigint;
-  readonly record: CatalogueRecord | null;
+  readonly record: CatalogRecord | null;
 };
 export type FoundDeletion = {
   readonly replica: string;
@@ -37,7 +37,7 @@ export type FoundDeletion = {
   readonly deletion: SnapshotDeletion | null;
 };
 
-const records = createCodec(CatalogueRecordSchema);
+const recordCodec = createCodec(CatalogRecordSchema);
 const states = createCodec(
   BackupStateSchema,
   (state) => ({
@@ -49,39 +49,83 @@ const states = createCodec(
 );
 const deletions = createCodec(DeletionSchema);
 
-/** Records read at once; a manifest with its verification is some 3 KB. */
-const PAGE = 200;
+/** The number of records per read. A manifest with its verification result is about 3 KB. */
+const PAGE_SIZE = 200;
 
-/** The records of all replicas, of which there may be thousands: kept in memory. */
+/** Creates the list operations. They use an in-memory mirror, because there can be thousands of records. */
 const createLists = (etcd: BackupsEtcd) => {
-  const mirror = createMirror(etcd, { prefix: keys.snapshots, pageSize: PAGE, keep: foundSnapshot });
+  const mirror = createMirror(etcd, { prefix: keys.snapshots, pageSize: PAGE_SIZE, keep: decodeSnapshot });
   const lists = {
-    /** Every record there is, by replica and then by name, oldest first. The same array while none has changed. */
+    /** Returns all records, sorted by replica and then oldest first. Returns the same array until a record changes. */
     list: mirror.read,
-    listOf: async (replica: string, signal: AbortSignal): Promise<FoundSnapshot[]> =>
-      (await mirror.read(signal)).filter((one) => one.replica === replica),
-    /** As `list`, for what is shown or pulled, never for what is deleted: a change of another replica may be missing for as long as a watch takes. */
-    known: mirror.known,
-    /** Makes `known` cheap, until the signal aborts. Throws as `watch` does. */
+    listByReplica: async (replica: string, signal: AbortSignal): Promise<FoundSnapshot[]> =>
+      (await mirror.read(signal)).filter((entry) => entry.replica === replica),
+    /** Like `list`, but may lag behind other replicas' changes. Use it for display and copying, never for deletion. */
+    readCached: mirror.readCached,
+    /** Runs the watch that makes `readCached` cheap, until the signal aborts. Watch errors are passed on. */
     follow: (signal: AbortSignal): Promise<void> => mirror.follow(etcd.watch, signal),
   };
-  const commitRecord = async (txn: Parameters<typeof commit>[1], write: CommitOptions): Promise<boolean> => {
-    const result = await commit({ etcd }, txn, write);
-    if (result.ok) mirror.wrote(result.revision);
+  const commitRecord = async (txn: Parameters<typeof commit>[1], options: CommitOptions): Promise<boolean> => {
+    const result = await commit({ etcd }, txn, options);
+    if (result.ok) mirror.recordWrite(result.revision);
     return result.ok;
   };
   return { lists, commitRecord };
 };
 
+/** Creates the operations on the backup states of the replicas. */
+const createStateStore = (etcd: BackupsEtcd) => {
+  const readState = async (replica: string, signal: AbortSignal) => {
+    const kv = await confirmedRead(etcd, () => etcd.get(keys.backupState(replica), { signal }));
+    return kv === null ? null : { state: tryDecode(states, kv), modRevision: kv.modRevision };
+  };
+
+  return {
+    /** Returns the backup states of all replicas, skipping unreadable records. */
+    states: async (signal: AbortSignal): Promise<BackupState[]> =>
+      (await readAll(etcd, { prefix: keys.backupStates, pageSize: PAGE_SIZE, signal })).flatMap(
+        (kv) => tryDecode(states, kv) ?? [],
+      ),
+    /** Returns a replica's backup state, or null if the record is missing or unreadable. */
+    state: async (replica: string, signal: AbortSignal): Promise<BackupState | null> =>
+      (await readState(replica, signal))?.state ?? null,
+    /** Like `change`, for a replica's backup state. `edit` returns undefined to leave the state unchanged. */
+    changeState: async (
+      replica: string,
+      edit: (state: BackupState | null) => BackupState | undefined,
+      options: CommitOptions & { readonly signal: AbortSignal },
+    ): Promise<BackupState | null> => {
+      const key = keys.backupState(replica);
+      for (;;) {
+        const found = await readState(replica, options.signal);
+        const after = edit(found?.state ?? null);
+        if (after === undefined) return found?.state ?? null;
+        const op = { kind: 'put', key, value: states.encode(after) } as const;
+        if ((await commit({ etcd }, { compares: [unchanged(key, found?.modRevision ?? 0n)], then: [op] }, options)).ok)
+          return after;
+      }
+    },
+
+    /** Deletes the backup state of a removed replica. */
+    forgetReplica: async (replica: string, options: CommitOptions): Promise<void> => {
+      const key = keys.backupState(replica);
+      const found = await readState(replica, options.signal ?? new AbortController().signal);
+      if (found === null) return;
+      await commit(
+        { etcd },
+        { compares: [unchanged(key, found.modRevision)], then: [{ kind: 'delete', key }] },
+        options,
+      );
+    },
+  };
+};
+
+/** Creates the store for the catalog, the backup states and the deletion requests. */
 export const createBackupsStore = (etcd: BackupsEtcd) => {
   const { lists, commitRecord } = createLists(etcd);
   const find = async (replica: string, name: string, signal: AbortSignal): Promise<FoundSnapshot | null> => {
     const kv = await confirmedRead(etcd, () => etcd.get(keys.snapshot(replica, name), { signal }));
-    return kv === null ? null : foundSnapshot(kv);
-  };
-  const stateOf = async (replica: string, signal: AbortSignal) => {
-    const kv = await confirmedRead(etcd, () => etcd.get(keys.backupState(replica), { signal }));
-    return kv === null ? null : { state: readable(states, kv), modRevision: kv.modRevision };
+    return kv === null ? null : decodeSnapshot(kv);
   };
 
   return {
@@ -89,105 +133,78 @@ export const createBackupsStore = (etcd: BackupsEtcd) => {
     ...lists,
 
     /**
-     * Writes what `edit` makes of the record as it is (null: there is none, or none that can be read); null from it deletes the record, `undefined`
-     * leaves it as it is. Begins again when somebody else was faster. Resolves to what stands afterwards. Throws as `commit` does.
+     * Updates a catalog record, retrying on conflicts, and returns the resulting record.
+     *
+     * `edit` receives the current record, or null if it is missing or unreadable. It returns the new record, null to
+     * delete the record, or undefined to leave it unchanged. Throws the errors of `commit`.
      */
     change: async (
-      at: { readonly replica: string; readonly name: string },
-      edit: (record: CatalogueRecord | null) => CatalogueRecord | null | undefined,
-      write: CommitOptions & { readonly signal: AbortSignal },
-    ): Promise<CatalogueRecord | null> => {
-      const key = keys.snapshot(at.replica, at.name);
+      copy: { readonly replica: string; readonly name: string },
+      edit: (record: CatalogRecord | null) => CatalogRecord | null | undefined,
+      options: CommitOptions & { readonly signal: AbortSignal },
+    ): Promise<CatalogRecord | null> => {
+      const key = keys.snapshot(copy.replica, copy.name);
       for (;;) {
-        const found = await find(at.replica, at.name, write.signal);
+        const found = await find(copy.replica, copy.name, options.signal);
         const before = found?.record ?? null;
         const after = edit(before);
         if (after === undefined || (after === null && found === null)) return before;
         const op =
           after === null
             ? ({ kind: 'delete', key } as const)
-            : ({ kind: 'put', key, value: records.encode(after) } as const);
-        if (await commitRecord({ compares: [unchanged(key, found?.modRevision ?? 0n)], then: [op] }, write))
+            : ({ kind: 'put', key, value: recordCodec.encode(after) } as const);
+        if (await commitRecord({ compares: [unchanged(key, found?.modRevision ?? 0n)], then: [op] }, options))
           return after;
       }
     },
 
-    /** How backups go, of every replica that has told; those that cannot be read are left out. */
-    states: async (signal: AbortSignal): Promise<BackupState[]> =>
-      (await readAll(etcd, { prefix: keys.backupStates, pageSize: PAGE, signal })).flatMap(
-        (kv) => readable(states, kv) ?? [],
-      ),
-    /** Null: it has told nothing, or nothing that can be read. */
-    state: async (replica: string, signal: AbortSignal): Promise<BackupState | null> =>
-      (await stateOf(replica, signal))?.state ?? null,
-    /** As `change`, for the state of one replica; `undefined` leaves it as it is. */
-    changeState: async (
-      replica: string,
-      edit: (state: BackupState | null) => BackupState | undefined,
-      write: CommitOptions & { readonly signal: AbortSignal },
-    ): Promise<BackupState | null> => {
-      const key = keys.backupState(replica);
-      for (;;) {
-        const found = await stateOf(replica, write.signal);
-        const after = edit(found?.state ?? null);
-        if (after === undefined) return found?.state ?? null;
-        const op = { kind: 'put', key, value: states.encode(after) } as const;
-        if ((await commit({ etcd }, { compares: [unchanged(key, found?.modRevision ?? 0n)], then: [op] }, write)).ok)
-          return after;
-      }
-    },
+    ...createStateStore(etcd),
 
-    /** The turn to take the one snapshot for the cluster. Null: another replica has it. Throws as `commit` does. */
-    turn: (of: { readonly ttlSeconds: number; readonly by: string }, signal: AbortSignal): Promise<Held | null> =>
-      holdKey(etcd, { key: keys.backupTurn, ...of }, signal),
+    /** Tries to acquire the cluster-wide backup lock. Returns null if another replica holds it. */
+    tryLockBackup: (
+      lockOptions: { readonly ttlSeconds: number; readonly by: string },
+      signal: AbortSignal,
+    ): Promise<EtcdLock | null> => tryLock(etcd, { key: keys.backupLock, ...lockOptions }, signal),
 
-    /** Wishes that a file goes; a wish that is there already stands. */
-    wishDeletion: async (
-      at: { readonly replica: string; readonly name: string },
+    /** Stores a deletion request, unless the copy already has one. */
+    requestDeletion: async (
+      copy: { readonly replica: string; readonly name: string },
       deletion: SnapshotDeletion,
-      write: CommitOptions,
+      options: CommitOptions,
     ): Promise<void> => {
-      const key = keys.snapshotDeletion(at.replica, at.name);
+      const key = keys.snapshotDeletion(copy.replica, copy.name);
       await commit(
         { etcd },
         { compares: [unchanged(key, 0n)], then: [{ kind: 'put', key, value: deletions.encode(deletion) }] },
-        write,
+        options,
       );
     },
     deletions: async (signal: AbortSignal): Promise<FoundDeletion[]> =>
-      (await readAll(etcd, { prefix: keys.snapshotDeletions, pageSize: PAGE, signal })).map((kv) => ({
-        ...placeOf(kv, keys.snapshotDeletions),
-        deletion: readable(deletions, kv),
+      (await readAll(etcd, { prefix: keys.snapshotDeletions, pageSize: PAGE_SIZE, signal })).map((kv) => ({
+        ...parseCopyKey(kv, keys.snapshotDeletions),
+        deletion: tryDecode(deletions, kv),
       })),
-    /** The file is gone: its record and the wish go together. */
-    forget: async (
-      at: { readonly replica: string; readonly name: string },
-      write: CommitOptions & { readonly signal: AbortSignal },
+    /** Deletes the catalog record and the deletion request of a copy in one transaction, after its file is gone. */
+    removeRecord: async (
+      copy: { readonly replica: string; readonly name: string },
+      options: CommitOptions & { readonly signal: AbortSignal },
     ): Promise<void> => {
-      const wish = keys.snapshotDeletion(at.replica, at.name);
-      const key = keys.snapshot(at.replica, at.name);
+      const requestKey = keys.snapshotDeletion(copy.replica, copy.name);
+      const key = keys.snapshot(copy.replica, copy.name);
       for (;;) {
-        const found = await find(at.replica, at.name, write.signal);
-        const then = [{ kind: 'delete', key } as const, { kind: 'delete', key: wish } as const];
-        if (await commitRecord({ compares: [unchanged(key, found?.modRevision ?? 0n)], then }, write)) return;
+        const found = await find(copy.replica, copy.name, options.signal);
+        const then = [{ kind: 'delete', key } as const, { kind: 'delete', key: requestKey } as const];
+        if (await commitRecord({ compares: [unchanged(key, found?.modRevision ?? 0n)], then }, options)) return;
       }
     },
 
-    /** What a replica that is no member any more had told: its state and its wishes. */
-    forgetReplica: async (replica: string, write: CommitOptions): Promise<void> => {
-      const key = keys.backupState(replica);
-      const found = await stateOf(replica, write.signal ?? new AbortController().signal);
-      if (found === null) return;
-      await commit({ etcd }, { compares: [unchanged(key, found.modRevision)], then: [{ kind: 'delete', key }] }, write);
-    },
-
-    /** Tells, with the names of replicas, that records or wishes have changed since the call; ends with the signal. Throws as `watch` does. */
+    /** Yields the locations whose catalog records or deletion requests change, until the signal aborts. */
     changes: async function* (signal: AbortSignal): AsyncGenerator<readonly string[]> {
       for await (const { events } of etcd.watch({ prefix: keys.backups, signal })) {
         const replicas = events.flatMap(({ kv }) =>
           [keys.snapshots, keys.snapshotDeletions]
             .filter((prefix) => kv.key.startsWith(prefix))
-            .map((prefix) => placeOf(kv, prefix).replica),
+            .map((prefix) => parseCopyKey(kv, prefix).replica),
         );
         if (replicas.length > 0) yield [...new Set(replicas)];
       }
@@ -198,15 +215,15 @@ export type BackupsStore = ReturnType<typeof createBackupsStore>;
 
 const unchanged = (key: string, expected: bigint): Compare => ({ kind: 'mod-revision', key, equals: expected });
 
-/** Neither names of replicas nor of files have a slash. */
-const placeOf = ({ key }: KeyValue, prefix: string): { readonly replica: string; readonly name: string } => {
+/** Splits a key into the replica and the file name. Neither can contain a slash. */
+const parseCopyKey = ({ key }: KeyValue, prefix: string): { readonly replica: string; readonly name: string } => {
   const [replica = '', name = ''] = key.slice(prefix.length).split('/');
   return { replica, name };
 };
 
-const foundSnapshot = (kv: KeyValue): FoundSnapshot => {
-  const place = placeOf(kv, keys.snapshots);
-  const record = readable(records, kv);
-  // Under another name it would be another file.
-  return { ...place, modRevision: kv.modRevision, record: record?.manifest.name === place.name ? record : null };
+const decodeSnapshot = (kv: KeyValue): FoundSnapshot => {
+  const copy = parseCopyKey(kv, keys.snapshots);
+  const record = tryDecode(recordCodec, kv);
+  // A manifest with a different name describes another file, so treat the record as unreadable.
+  return { ...copy, modRevision: kv.modRevision, record: record?.manifest.name === copy.name ? record : null };
 };

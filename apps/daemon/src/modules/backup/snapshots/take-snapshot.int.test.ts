@@ -1,3 +1,5 @@
+// Tests `takeSnapshot` against a real etcd and a temporary backup directory.
+
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -5,22 +7,22 @@ import { chmod, mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ManifestSchema } from '@quorate/core/backup/manifest';
-import { manifestNameOf, snapshotNameAt } from '@quorate/core/backup/snapshot-name';
+import { formatSnapshotName, manifestFileName } from '@quorate/core/backup/snapshot-name';
 import { AppError } from '@quorate/core/errors/app-error';
-import { createFooterSum, type RunningSum } from '@quorate/etcd/footer-sum';
+import { createSnapshotHasher, type SnapshotHasher } from '@quorate/etcd/snapshot-hasher';
 import { etcdctl } from '@quorate/etcd/testing/etcdctl';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { isSignedBy } from './snapshot-dir';
 import { takeSnapshot } from './take-snapshot';
-import { streamOf, TEST_KEY, takingFrom, upstreamStatus } from './testing/taking';
+import { createTestSnapshotStream, createTestTakeDeps, readEtcdutlStatus, TEST_KEY } from './testing/snapshot-helpers';
 import { publishSnapshot } from './write-snapshot';
 
 const RECORDS = 400;
 let etcd: TestEtcd;
 let dir: string;
-const never = new AbortController().signal;
-const plain = () => ({ dir, origin: 'on-demand' as const, bytesPerSecond: 0, signal: never });
+const neverAborted = new AbortController().signal;
+const defaultOptions = () => ({ dir, origin: 'on-demand' as const, bytesPerSecond: 0, signal: neverAborted });
 
 beforeAll(async () => {
   etcd = await startTestEtcd({ address: '127.0.81.3' });
@@ -31,28 +33,28 @@ beforeAll(async () => {
 });
 afterAll(() => etcd.stop());
 beforeEach(async () => {
-  const made = await mkdtemp(join(tmpdir(), 'quorate-backup-'));
-  dir = made;
-  return () => rm(made, { recursive: true, force: true });
+  const tempDir = await mkdtemp(join(tmpdir(), 'quorate-backup-'));
+  dir = tempDir;
+  return () => rm(tempDir, { recursive: true, force: true });
 });
 
-describe('a snapshot that was taken', () => {
-  it("holds exactly what etcd's own tool saves", async () => {
-    const manifest = await takeSnapshot(takingFrom(etcd), plain());
+describe('a successful snapshot', () => {
+  it('has the same contents as a snapshot saved by etcdctl', async () => {
+    const manifest = await takeSnapshot(createTestTakeDeps(etcd), defaultOptions());
     const upstream = join(dir, 'upstream.db');
     etcdctl(etcd.flags, 'snapshot', 'save', upstream);
-    expect(upstreamStatus(join(dir, manifest.name))).toEqual(upstreamStatus(upstream));
+    expect(readEtcdutlStatus(join(dir, manifest.name))).toEqual(readEtcdutlStatus(upstream));
     expect((await stat(join(dir, manifest.name))).size).toBe((await stat(upstream)).size);
   });
 
-  it('lies there whole, for its owner alone, with a signed manifest that tells of it', async () => {
+  it('is complete, has mode 0600 and has a matching signed manifest', async () => {
     const seen: number[] = [];
-    const manifest = await takeSnapshot(takingFrom(etcd), {
-      ...plain(),
+    const manifest = await takeSnapshot(createTestTakeDeps(etcd), {
+      ...defaultOptions(),
       onProgress: ({ bytes, ofBytes }) => seen.push(bytes / ofBytes),
     });
     const bytes = await readFile(join(dir, manifest.name));
-    expect((await readdir(dir)).sort()).toEqual([manifest.name, manifestNameOf(manifest.name)]);
+    expect((await readdir(dir)).sort()).toEqual([manifest.name, manifestFileName(manifest.name)]);
     expect((await stat(join(dir, manifest.name))).mode & 0o777).toBe(0o600);
     expect(manifest).toMatchObject({
       sizeBytes: bytes.length,
@@ -63,34 +65,38 @@ describe('a snapshot that was taken', () => {
     });
     expect(bytes.subarray(-32)).toEqual(createHash('sha256').update(bytes.subarray(0, -32)).digest());
     expect(seen.at(-1)).toBe(1);
-    expect(seen).toEqual(seen.toSorted((one, other) => one - other));
+    expect(seen).toEqual(seen.toSorted((a, b) => a - b));
 
-    const read = ManifestSchema.parse(JSON.parse(await readFile(join(dir, manifestNameOf(manifest.name)), 'utf8')));
+    const read = ManifestSchema.parse(JSON.parse(await readFile(join(dir, manifestFileName(manifest.name)), 'utf8')));
     expect(read).toEqual(manifest);
     expect(isSignedBy(read, TEST_KEY)).toBe(true);
     expect(isSignedBy({ ...read, revision: '1' }, TEST_KEY)).toBe(false);
   });
 
-  it('takes the next second that is free, and never the place of a file that is there', async () => {
+  it('uses the next free second for its name instead of replacing a file', async () => {
     const nowMs = Date.UTC(2026, 5, 6, 3, 15);
-    const taking = { ...takingFrom(etcd), clock: { ...takingFrom(etcd).clock, now: () => nowMs } };
-    const { name, sha256 } = await takeSnapshot(taking, plain());
-    expect(name).toBe(snapshotNameAt(nowMs, sha256));
-    const occupied = join(dir, snapshotNameAt(nowMs + 1_000, sha256));
+    const taking = { ...createTestTakeDeps(etcd), clock: { ...createTestTakeDeps(etcd).clock, now: () => nowMs } };
+    const { name, sha256 } = await takeSnapshot(taking, defaultOptions());
+    expect(name).toBe(formatSnapshotName(nowMs, sha256));
+    const occupied = join(dir, formatSnapshotName(nowMs + 1_000, sha256));
     await writeFile(occupied, 'somebody else');
     const temporary = join(dir, 'temporary');
     await writeFile(temporary, 'another backup');
-    expect(await publishSnapshot(temporary, { dir, atMs: nowMs, sha256 })).toBe(snapshotNameAt(nowMs + 2_000, sha256));
+    expect(await publishSnapshot(temporary, { dir, atMs: nowMs, sha256 })).toBe(
+      formatSnapshotName(nowMs + 2_000, sha256),
+    );
     expect(await readFile(occupied, 'utf8')).toBe('somebody else');
   });
 
-  it('has no signature where the cluster key is not at hand', async () => {
-    expect((await takeSnapshot({ ...takingFrom(etcd), clusterKey: () => null }, plain())).signature).toBeNull();
+  it('is unsigned if the cluster key is unavailable', async () => {
+    expect(
+      (await takeSnapshot({ ...createTestTakeDeps(etcd), clusterKey: () => null }, defaultOptions())).signature,
+    ).toBeNull();
   });
 });
 
-describe('a snapshot that cannot be taken', () => {
-  const failing = async (taking: Promise<unknown>): Promise<AppError> => {
+describe('a failed snapshot', () => {
+  const expectAppError = async (taking: Promise<unknown>): Promise<AppError> => {
     const error = await taking.then(
       () => null,
       (thrown: unknown) => thrown,
@@ -99,72 +105,84 @@ describe('a snapshot that cannot be taken', () => {
     return error as AppError;
   };
 
-  it('leaves nothing when it is cancelled in the middle', async () => {
+  it('leaves no files when it is canceled', async () => {
     const stopping = new AbortController();
     const onProgress = ({ bytes }: { bytes: number }) =>
       bytes > 1_000_000 && stopping.abort(new AppError('CANCELLED', { message: 'enough' }));
     expect(
-      (await failing(takeSnapshot(takingFrom(etcd), { ...plain(), onProgress, signal: stopping.signal }))).code,
+      (
+        await expectAppError(
+          takeSnapshot(createTestTakeDeps(etcd), { ...defaultOptions(), onProgress, signal: stopping.signal }),
+        )
+      ).code,
     ).toBe('CANCELLED');
     expect(await readdir(dir)).toEqual([]);
   });
 
-  it('leaves nothing when etcd goes away in the middle, or the stream lost a byte', async () => {
-    const deps = takingFrom(etcd);
-    const cut = async function* (signal: AbortSignal, sum: RunningSum) {
+  it('leaves no files when etcd fails or the stream loses a byte', async () => {
+    const deps = createTestTakeDeps(etcd);
+    const lossyStream = async function* (signal: AbortSignal, sum: SnapshotHasher) {
       let count = 0;
-      for await (const chunk of streamOf(etcd)(signal, createFooterSum())) {
+      for await (const chunk of createTestSnapshotStream(etcd)(signal, createSnapshotHasher())) {
         const sent = count++ === 3 ? chunk.subarray(1) : chunk;
         sum.add(sent);
         yield sent;
       }
     };
-    const gone = async function* (signal: AbortSignal, sum: RunningSum) {
-      for await (const chunk of streamOf(etcd)(signal, sum)) {
+    const failingStream = async function* (signal: AbortSignal, sum: SnapshotHasher) {
+      for await (const chunk of createTestSnapshotStream(etcd)(signal, sum)) {
         yield chunk;
         throw new AppError('ETCD_UNAVAILABLE', { message: 'gone' });
       }
     };
-    expect((await failing(takeSnapshot({ ...deps, stream: cut }, plain()))).code).toBe('SNAPSHOT_CORRUPT');
-    expect((await failing(takeSnapshot({ ...deps, stream: gone }, plain()))).code).toBe('ETCD_UNAVAILABLE');
+    expect((await expectAppError(takeSnapshot({ ...deps, stream: lossyStream }, defaultOptions()))).code).toBe(
+      'SNAPSHOT_CORRUPT',
+    );
+    expect((await expectAppError(takeSnapshot({ ...deps, stream: failingStream }, defaultOptions()))).code).toBe(
+      'ETCD_UNAVAILABLE',
+    );
     expect(await readdir(dir)).toEqual([]);
   });
 
-  it('says so when the directory is gone or is a file, and never makes it', async () => {
+  it('reports a missing or invalid directory and does not create it', async () => {
     const missing = join(dir, 'unmounted');
-    const error = await failing(takeSnapshot(takingFrom(etcd), { ...plain(), dir: missing }));
+    const error = await expectAppError(takeSnapshot(createTestTakeDeps(etcd), { ...defaultOptions(), dir: missing }));
     expect(error).toMatchObject({
       code: 'BACKUP_DIR_UNUSABLE',
       message: `cannot write backups to ${missing}: the directory does not exist`,
     });
     expect(await readdir(dir)).toEqual([]);
     await writeFile(join(dir, 'file'), '');
-    expect((await failing(takeSnapshot(takingFrom(etcd), { ...plain(), dir: join(dir, 'file', 'x') }))).code).toBe(
-      'BACKUP_DIR_UNUSABLE',
-    );
+    expect(
+      (
+        await expectAppError(
+          takeSnapshot(createTestTakeDeps(etcd), { ...defaultOptions(), dir: join(dir, 'file', 'x') }),
+        )
+      ).code,
+    ).toBe('BACKUP_DIR_UNUSABLE');
   });
 
-  it('says so when the directory goes away in the middle', async () => {
+  it('reports a directory that is deleted during the write', async () => {
     const inner = join(dir, 'inner');
     await mkdir(inner);
-    const deps = takingFrom(etcd);
-    const stream = async function* (signal: AbortSignal, sum: RunningSum) {
-      for await (const chunk of streamOf(etcd)(signal, sum)) {
+    const deps = createTestTakeDeps(etcd);
+    const stream = async function* (signal: AbortSignal, sum: SnapshotHasher) {
+      for await (const chunk of createTestSnapshotStream(etcd)(signal, sum)) {
         await rm(inner, { recursive: true, force: true });
         yield chunk;
       }
     };
-    expect((await failing(takeSnapshot({ ...deps, stream }, { ...plain(), dir: inner }))).code).toBe(
+    expect((await expectAppError(takeSnapshot({ ...deps, stream }, { ...defaultOptions(), dir: inner }))).code).toBe(
       'BACKUP_DIR_UNUSABLE',
     );
   });
 
-  it.skipIf(process.getuid?.() !== 0)('says so when the user may not write there', async () => {
-    const deps = takingFrom(etcd);
+  it.skipIf(process.getuid?.() !== 0)('reports a directory without write permission', async () => {
+    const deps = createTestTakeDeps(etcd);
     await chmod(dir, 0o755);
     process.seteuid?.(65_534);
     try {
-      const error = await failing(takeSnapshot(deps, plain()));
+      const error = await expectAppError(takeSnapshot(deps, defaultOptions()));
       expect(error).toMatchObject({
         code: 'BACKUP_DIR_UNUSABLE',
         message: expect.stringContaining('permission denied'),
@@ -190,8 +208,8 @@ const canMount = (): boolean => {
   }
 };
 
-// Needs root, for a small disk of its own.
-describe.skipIf(!canMount())('a small disk', () => {
+// These tests need root to mount a small tmpfs.
+describe.skipIf(!canMount())('on a small disk', () => {
   const MIB = 1_048_576;
   beforeEach(() => {
     const disk = dir;
@@ -199,42 +217,42 @@ describe.skipIf(!canMount())('a small disk', () => {
     return () => void execFileSync('umount', [disk]);
   });
 
-  it('without room for the snapshot and the reserve is left as it is', async () => {
+  it('writes nothing if the snapshot and the reserved space do not fit', async () => {
     await writeFile(join(dir, 'filler'), new Uint8Array(20 * MIB));
-    await expect(takeSnapshot(takingFrom(etcd), plain())).rejects.toMatchObject({
+    await expect(takeSnapshot(createTestTakeDeps(etcd), defaultOptions())).rejects.toMatchObject({
       code: 'DISK_FULL',
       message: expect.stringContaining('not enough disk space for a backup'),
     });
     expect(await readdir(dir)).toEqual(['filler']);
   });
 
-  it('that fills up in the middle is left as it is, and serves again when there is room', async () => {
-    const deps = takingFrom(etcd);
-    const stream = async function* (signal: AbortSignal, sum: RunningSum) {
+  it('cleans up if the disk fills during the write, and succeeds once space is freed', async () => {
+    const deps = createTestTakeDeps(etcd);
+    const stream = async function* (signal: AbortSignal, sum: SnapshotHasher) {
       await writeFile(join(dir, 'filler'), new Uint8Array(78 * MIB));
-      yield* streamOf(etcd)(signal, sum);
+      yield* createTestSnapshotStream(etcd)(signal, sum);
     };
-    await expect(takeSnapshot({ ...deps, stream }, plain())).rejects.toMatchObject({
+    await expect(takeSnapshot({ ...deps, stream }, defaultOptions())).rejects.toMatchObject({
       code: 'DISK_FULL',
       message: `the disk that contains ${dir} is full`,
     });
     expect(await readdir(dir)).toEqual(['filler']);
     await rm(join(dir, 'filler'));
-    const { name } = await takeSnapshot(deps, plain());
-    expect(upstreamStatus(join(dir, name)).totalKey).toBeGreaterThan(0);
+    const { name } = await takeSnapshot(deps, defaultOptions());
+    expect(readEtcdutlStatus(join(dir, name)).totalKey).toBeGreaterThan(0);
   });
 });
 
-describe('the bandwidth', () => {
-  it('is kept within its limit by waiting between the pieces', async () => {
-    const deps = takingFrom(etcd);
+describe('the rate limit', () => {
+  it('is enforced by sleeping between chunks', async () => {
+    const deps = createTestTakeDeps(etcd);
     let waitedMs = 0;
-    // Time that only waiting moves.
+    // A fake clock that advances only while sleeping.
     const sleep = async (ms: number) => {
       waitedMs += ms;
     };
     const clock = { ...deps.clock, monotonic: () => waitedMs, sleep };
-    const manifest = await takeSnapshot({ ...deps, clock }, { ...plain(), bytesPerSecond: 1_000_000 });
+    const manifest = await takeSnapshot({ ...deps, clock }, { ...defaultOptions(), bytesPerSecond: 1_000_000 });
     expect(waitedMs / 1_000).toBeCloseTo(manifest.sizeBytes / 1_000_000, 3);
   });
 });

@@ -1,16 +1,16 @@
 /**
- * A backup from beginning to end: taken (room first, then the file, then what is known of it beside it), entered in the catalogue, told, handed to be
- * verified, the old ones pruned. One at a time on this replica.
+ * Creates a cluster backup: checks the free space, writes the snapshot and its manifest, adds it to the catalog,
+ * enqueues its verification and prunes old snapshots. A replica creates one backup at a time.
  */
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { BackupState, CatalogueRecord } from '@quorate/core/backup/catalogue';
-import type { EncodingWish } from '@quorate/core/backup/encoding';
+import type { BackupState, CatalogRecord } from '@quorate/core/backup/catalog';
+import type { EncodingOptions } from '@quorate/core/backup/encoding';
 import { adviseOnFullDisk } from '@quorate/core/backup/full-disk-advice';
-import { heldOn, type Lineage } from '@quorate/core/backup/held';
 import type { Manifest } from '@quorate/core/backup/manifest';
+import { findProtectedSnapshots, type Lineage } from '@quorate/core/backup/protected-snapshots';
 import { planPrune, type Retention } from '@quorate/core/backup/retention';
-import { manifestNameOf, snapshotNameAt } from '@quorate/core/backup/snapshot-name';
+import { formatSnapshotName, manifestFileName } from '@quorate/core/backup/snapshot-name';
 import { AppError, errorChain, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { RecordEvent } from '@quorate/core/events/event';
 import { formatBytes, formatElapsed } from '@quorate/core/text/format';
@@ -20,157 +20,175 @@ import type { StreamSnapshot } from '@quorate/etcd/snapshot-api';
 import { writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
-import { createOneAtATime } from '@quorate/kit/one-at-a-time';
-import type { ClusterKey } from '@quorate/pki/seal';
+import { createMutex } from '@quorate/kit/mutex';
+import type { ClusterKey } from '@quorate/pki/secret-cipher';
 import { countFamilies, type FamilyCounts } from '../../../platform/store/key-families';
-import type { BackupsNow } from './backups-now';
-import type { BackupHere } from './here';
-import type { OwnState } from './own-state';
-import type { MountGuard } from './policy-here';
+import type { BackupMonitor } from './backup-monitor';
+import type { SnapshotContext } from './context';
+import type { MountGuard } from './effective-policy';
+import type { LocalBackupState } from './local-state';
 import {
   listSnapshots,
   readSnapshots,
   removeSnapshot,
-  requireRoom,
+  requireSpaceForSnapshot,
   signManifest,
-  temporaryNameOf,
+  temporaryFileName,
   toDirFailure,
 } from './snapshot-dir';
 import type { BackupsStore } from './store';
-import { fileKeyFor, publishSnapshot, type StoredFile, writeStored } from './write-snapshot';
+import { createSnapshotFileKey, publishSnapshot, type StoredFile, writeSnapshotFromEtcd } from './write-snapshot';
 
 type TakerDeps = {
-  readonly taking: TakeDeps;
-  /** Of this cluster, now. */
+  readonly snapshotDeps: TakeDeps;
+  /** Returns the cluster's ID and current generation. */
   readonly cluster: () => Lineage;
-  readonly store: Pick<BackupsStore, 'listOf' | 'change' | 'forget'>;
-  readonly state: OwnState;
+  readonly store: Pick<BackupsStore, 'listByReplica' | 'change' | 'removeRecord'>;
+  readonly state: LocalBackupState;
   readonly logger: Logger;
   readonly recordEvent: RecordEvent;
-  /** Has this replica's copy verified; the same name twice is one job. */
+  /** Enqueues the verification of this replica's copy. Duplicate requests result in one job. */
   readonly verify: (name: string, signal: AbortSignal) => Promise<unknown>;
-  /** As it holds when one is taken. */
-  readonly writing: () => Pick<TakeDeps, 'encoding'> & Pick<TakeOptions, 'bytesPerSecond'>;
-  /** Whether nobody has said how many are to be kept. Absent: somebody has. */
+  /** Returns the current encoding and rate limit. */
+  readonly getWriteOptions: () => Pick<TakeDeps, 'encoding'> & Pick<TakeOptions, 'bytesPerSecond'>;
+  /**
+   * Returns whether old snapshots may be deleted to free space, which requires the default retention. Defaults to no.
+   */
   readonly mayKeepFewer?: () => boolean;
-  /** While this cluster is held as a copy others may keep theirs in the very same directory: of what lies there only those go that were taken since. */
-  readonly isHeldAsCopy: () => boolean;
-  /** Counts for metrics. */
-  readonly notes: Pick<BackupsNow, 'taken' | 'failed'>;
+  /**
+   * Returns whether the cluster is suspended as a clone. The original cluster may then use the same directory, so only
+   * snapshots that the clone created are deleted.
+   */
+  readonly isSuspendedClone: () => boolean;
+  /** Receives the results for the metrics. */
+  readonly metrics: Pick<BackupMonitor, 'taken' | 'failed'>;
 };
-export type TakeWish = Pick<TakeOptions, 'origin' | 'onProgress' | 'signal'>;
+export type BackupRequest = Pick<TakeOptions, 'origin' | 'onProgress' | 'signal'>;
 
+/** Creates the object that creates and prunes this replica's snapshots, one operation at a time. */
 export const createBackupTaker = (deps: TakerDeps) => {
   const { state, logger } = deps;
-  const inTurn = createOneAtATime();
+  const runExclusively = createMutex();
   const { replica } = state.now();
 
-  const take = async (wish: TakeWish): Promise<Manifest> => {
-    const { signal } = wish;
+  const take = async (request: BackupRequest): Promise<Manifest> => {
+    const { signal } = request;
     let manifest: Manifest;
     try {
-      manifest = await takeWhereRoomIs(wish);
+      manifest = await takeFreeingSpace(request);
     } catch (error) {
-      if (!signal.aborted) await noteFailure(deps, error, signal);
+      if (!signal.aborted) await reportFailure(deps, error, signal);
       throw error;
     }
-    // From here on there is a backup, whatever else fails.
+    // The backup now exists. Later failures do not fail it.
     state.succeeded();
-    deps.notes.taken(manifest);
+    deps.metrics.taken(manifest);
     const { name, sizeBytes: bytes, durationMs: ms } = manifest;
-    logger.info({ name, bytes, ms, origin: wish.origin }, 'backup created');
+    logger.info({ name, bytes, ms, origin: request.origin }, 'backup created');
     deps.recordEvent({
       type: 'backup.created',
       subject: name,
       detail: `Created on ${replica} in ${formatElapsed(ms)} (${formatBytes(bytes)})`,
     });
-    const isOfCopy = deps.isHeldAsCopy() ? { isOfCopy: true } : {};
-    const enter = (before: CatalogueRecord | null) => ({ ...(before ?? recordOf(manifest)), ...isOfCopy });
-    await later('add the backup to the catalog', () => deps.store.change({ replica, name }, enter, { signal }));
-    await later('schedule verification of the backup', () => deps.verify(name, signal));
+    const isOfCopy = deps.isSuspendedClone() ? { isOfCopy: true } : {};
+    const upsertRecord = (before: CatalogRecord | null) => ({ ...(before ?? toCatalogRecord(manifest)), ...isOfCopy });
+    await runFollowUpStep('add the backup to the catalog', () =>
+      deps.store.change({ replica, name }, upsertRecord, { signal }),
+    );
+    await runFollowUpStep('schedule verification of the backup', () => deps.verify(name, signal));
     await prune(signal, name);
-    await state.tell(signal);
+    await state.publish(signal);
     return manifest;
   };
 
-  /** Where nobody has said how many are kept, old ones make room for a new one. */
-  const takeWhereRoomIs = async (wish: TakeWish): Promise<Manifest> => {
-    const { bytesPerSecond, ...stored } = deps.writing();
+  /** Creates the snapshot. With the default retention, deletes old snapshots until the new one fits. */
+  const takeFreeingSpace = async (request: BackupRequest): Promise<Manifest> => {
+    const { bytesPerSecond, ...stored } = deps.getWriteOptions();
     const { policy, isOnDataDisk } = state.now();
-    const options = { ...wish, dir: policy.dir, bytesPerSecond, isBesideData: isOnDataDisk === true };
+    const options = { ...request, dir: policy.dir, bytesPerSecond, isBesideData: isOnDataDisk === true };
     for (;;) {
       try {
-        return await takeSnapshot({ ...deps.taking, ...stored }, options);
+        return await takeSnapshot({ ...deps.snapshotDeps, ...stored }, options);
       } catch (error) {
         if (!isAppError(error, 'DISK_FULL')) throw error;
-        if (deps.mayKeepFewer?.() !== true || !(await removeOldest(wish.signal)))
+        if (deps.mayKeepFewer?.() !== true || !(await removeOldest(request.signal)))
           throw await withRetentionAdvice(error, state.now());
       }
     }
   };
 
-  /** False: each that there is has to stay. */
+  /** Deletes the oldest unprotected snapshot, except the newest one. Returns false if there is none to delete. */
   const removeOldest = async (signal: AbortSignal): Promise<boolean> => {
     const { dir } = state.now().policy;
-    const held = await heldNow(signal);
-    const oldest = (await listOwn(dir, signal)).slice(0, -1).find((name) => !held.has(name));
+    const held = await findProtected(signal);
+    const oldest = (await listOwnSnapshots(deps, dir, signal)).slice(0, -1).find((name) => !held.has(name));
     if (oldest === undefined) return false;
     await removeSnapshot(dir, oldest);
-    await deps.store.forget({ replica, name: oldest }, { signal });
+    await deps.store.removeRecord({ replica, name: oldest }, { signal });
     logger.warn({ name: oldest, dir }, 'deleted an old backup to free disk space for a new backup');
     return true;
   };
 
-  const listOwn = async (dir: string, signal: AbortSignal): Promise<readonly string[]> => {
-    const names = await listSnapshots(dir);
-    if (!deps.isHeldAsCopy()) return names;
-    const { generation } = deps.cluster();
-    // Its data may be those of a cluster that once was a copy itself: what that one took is no more its own.
-    const isOwn = (record: CatalogueRecord | null): boolean =>
-      record?.isOfCopy === true && record.manifest.cluster?.generation === generation;
-    const taken = (await deps.store.listOf(replica, signal)).filter(({ record }) => isOwn(record));
-    return names.filter((name) => taken.some((one) => one.name === name));
-  };
+  const findProtected = async (signal: AbortSignal): Promise<ReadonlySet<string>> =>
+    findProtectedSnapshots(await deps.store.listByReplica(replica, signal), {
+      ...deps.cluster(),
+      nowMs: deps.snapshotDeps.clock.now(),
+    });
 
-  const heldNow = async (signal: AbortSignal): Promise<ReadonlySet<string>> =>
-    heldOn(await deps.store.listOf(replica, signal), { ...deps.cluster(), nowMs: deps.taking.clock.now() });
-
-  /** `taken` a moment ago: it stays, also where its name sorts before another one of the same second. */
-  const prune = async (signal: AbortSignal, taken?: string): Promise<void> => {
+  /** Always keeps `justCreated`, even if its name sorts before another snapshot from the same second. */
+  const prune = async (signal: AbortSignal, justCreated?: string): Promise<void> => {
     try {
-      const nowMs = deps.taking.clock.now();
-      const held = new Set([...(await heldNow(signal)), ...(taken === undefined ? [] : [taken])]);
+      const nowMs = deps.snapshotDeps.clock.now();
+      const held = new Set([...(await findProtected(signal)), ...(justCreated === undefined ? [] : [justCreated])]);
       const { dir, retention } = state.now().policy;
-      await deps.taking.requireMounted(dir);
-      const removed = await pruneSnapshots({ dir, names: await listOwn(dir, signal), retention, held, nowMs }, (name) =>
-        deps.store.forget({ replica, name }, { signal }),
+      await deps.snapshotDeps.requireMounted(dir);
+      const removed = await pruneSnapshots(
+        { dir, names: await listOwnSnapshots(deps, dir, signal), retention, held, nowMs },
+        (name) => deps.store.removeRecord({ replica, name }, { signal }),
       );
       if (removed.length > 0) logger.info({ removed }, 'deleted old backups');
     } catch (error) {
       if (signal.aborted) return;
-      if (state.troubled(toAppError(error))) logger.warn({ chain: errorChain(error) }, 'failed to delete old backups');
+      if (state.recordProblem(toAppError(error)))
+        logger.warn({ chain: errorChain(error) }, 'failed to delete old backups');
     }
   };
 
-  const later = async (what: string, run: () => Promise<unknown>): Promise<void> => {
+  const runFollowUpStep = async (step: string, run: () => Promise<unknown>): Promise<void> => {
     try {
       await run();
     } catch (error) {
-      logger.warn({ step: what, chain: errorChain(error) }, 'the backup was created, but a follow-up step failed');
+      logger.warn({ step, chain: errorChain(error) }, 'the backup was created, but a follow-up step failed');
     }
   };
 
   return {
-    /** Throws as `takeSnapshot` does; what fails after the file is whole is logged and shown. */
-    take: (wish: TakeWish): Promise<Manifest> => inTurn(() => take(wish), wish.signal),
-    /** Removes what the policy does not keep. Never throws. */
-    prune: (signal: AbortSignal): Promise<void> => inTurn(() => prune(signal), signal),
+    /** Creates a backup. Throws the errors of `takeSnapshot`. Failures after the file is complete are only reported. */
+    take: (request: BackupRequest): Promise<Manifest> => runExclusively(() => take(request), request.signal),
+    /** Deletes the snapshots that retention does not keep. Never throws. */
+    prune: (signal: AbortSignal): Promise<void> => runExclusively(() => prune(signal), signal),
   };
 };
 export type BackupTaker = ReturnType<typeof createBackupTaker>;
 
+/** Lists the snapshots that this replica may delete. A suspended clone may delete only the ones that it created. */
+const listOwnSnapshots = async (deps: TakerDeps, dir: string, signal: AbortSignal): Promise<readonly string[]> => {
+  const names = await listSnapshots(dir);
+  if (!deps.isSuspendedClone()) return names;
+  const { replica } = deps.state.now();
+  const { generation } = deps.cluster();
+  // Also compare the generation, because the data may come from a cluster that was itself a clone.
+  const isOwn = (record: CatalogRecord | null): boolean =>
+    record?.isOfCopy === true && record.manifest.cluster?.generation === generation;
+  const created = (await deps.store.listByReplica(replica, signal)).filter(({ record }) => isOwn(record));
+  return names.filter((name) => created.some((entry) => entry.name === name));
+};
+
 /** Replaces the general hint of a DISK_FULL error with the setting and the value that would make backups fit. */
-const withRetentionAdvice = async (error: AppError, { policy, said = {} }: BackupState): Promise<AppError> => {
+const withRetentionAdvice = async (
+  error: AppError,
+  { policy, said: explicitKeys = {} }: BackupState,
+): Promise<AppError> => {
   const stored = await readSnapshots(policy.dir, Number.MAX_SAFE_INTEGER).catch(() => []);
   const { neededBytes, freeBytes } = error.data;
   const missingBytes = typeof neededBytes === 'number' && typeof freeBytes === 'number' ? neededBytes - freeBytes : 1;
@@ -178,32 +196,32 @@ const withRetentionAdvice = async (error: AppError, { policy, said = {} }: Backu
     sizesBytes: stored.map(({ sizeBytes }) => sizeBytes),
     missingBytes,
     retention: policy.retention,
-    setIn: said,
+    setIn: explicitKeys,
   });
   return new AppError('DISK_FULL', { message: error.message, hint, cause: error.cause, data: error.data });
 };
 
-const noteFailure = async (
-  { state, logger, recordEvent, notes }: TakerDeps,
+const reportFailure = async (
+  { state, logger, recordEvent, metrics }: TakerDeps,
   error: unknown,
   signal: AbortSignal,
 ): Promise<void> => {
   const failure = toAppError(error);
   state.failed(failure);
-  notes.failed();
+  metrics.failed();
   const { replica, failuresInRow } = state.now();
   logger.error({ code: failure.code, chain: errorChain(error), failuresInRow }, 'backup failed');
-  // One that fails again is no news.
+  // Record an event only for the first of several consecutive failures.
   if (failuresInRow === 1)
     recordEvent({
       type: 'backup.failed',
       subject: replica,
       detail: `The backup failed with ${failure.code}: ${failure.message}`,
     });
-  await state.tell(signal);
+  await state.publish(signal);
 };
 
-const recordOf = (manifest: Manifest): CatalogueRecord => ({
+const toCatalogRecord = (manifest: Manifest): CatalogRecord => ({
   v: 1,
   manifest,
   verification: null,
@@ -211,18 +229,17 @@ const recordOf = (manifest: Manifest): CatalogueRecord => ({
   currentAtMs: manifest.takenAtMs,
 });
 
-/** Removes the snapshots that the policy no longer keeps. Never the last one, never one that is held, never a foreign file. */
 type PruneOptions = {
   readonly dir: string;
-  /** Those that may go at all. */
+  /** The candidates for deletion. */
   readonly names: readonly string[];
   readonly retention: Retention;
-  /** Stay whatever their age: the newest that is verified. */
+  /** The protected snapshots, which are kept regardless of their age. */
   readonly held: ReadonlySet<string>;
   readonly nowMs: number;
 };
 
-/** Oldest first; resolves to the names that are gone, `onRemoved` hears of each at once. Throws BACKUP_DIR_UNUSABLE. */
+/** Deletes what retention does not keep, oldest first, and returns the names. Calls `onRemoved` after each deletion. */
 const pruneSnapshots = async (
   { dir, names, retention, held, nowMs }: PruneOptions,
   onRemoved: (name: string) => Promise<void>,
@@ -238,30 +255,30 @@ const pruneSnapshots = async (
 export type TakeDeps = MountGuard & {
   readonly stream: StreamSnapshot;
   readonly clusterKey: () => ClusterKey | null;
-  /** How it is stored; absent: as etcd writes it. */
-  readonly encoding?: EncodingWish;
+  /** The compression and encryption to apply. If absent, the snapshot is stored as etcd sends it. */
+  readonly encoding?: EncodingOptions;
   readonly etcd: Pick<EtcdClient, 'status' | 'range'>;
   readonly clock: Clock;
-  /** Whose snapshot it is. */
+  /** Returns the cluster and replica to record in the manifest. */
   readonly of: () => Omit<NonNullable<Manifest['cluster']>, 'memberId'>;
   readonly quorateVersion: string;
 };
 
-export type Taking = Pick<
-  BackupHere,
+export type TakeContext = Pick<
+  SnapshotContext,
   'backupPolicy' | 'ca' | 'clock' | 'clusterKey' | 'etcd' | 'generation' | 'observer' | 'self' | 'streamSnapshot'
 >;
 
-/** What taking one needs to know, however it is stored. */
-export const takingHere = (here: Taking): Omit<TakeDeps, 'encoding'> => ({
-  requireMounted: here.backupPolicy.requireMounted,
-  etcd: here.etcd,
-  stream: here.streamSnapshot,
-  clock: here.clock,
-  clusterKey: here.clusterKey,
+/** Builds the dependencies of `takeSnapshot` from the service context, except for the encoding. */
+export const createTakeDeps = (context: TakeContext): Omit<TakeDeps, 'encoding'> => ({
+  requireMounted: context.backupPolicy.requireMounted,
+  etcd: context.etcd,
+  stream: context.streamSnapshot,
+  clock: context.clock,
+  clusterKey: context.clusterKey,
   of: () => {
-    const { clusterId, fingerprint: caFingerprint } = here.ca();
-    return { clusterId, generation: here.generation, caFingerprint, replica: here.self().name };
+    const { clusterId, fingerprint: caFingerprint } = context.ca();
+    return { clusterId, generation: context.generation, caFingerprint, replica: context.self().name };
   },
   quorateVersion: QUORATE_VERSION,
 });
@@ -269,21 +286,22 @@ export const takingHere = (here: Taking): Omit<TakeDeps, 'encoding'> => ({
 type TakeOptions = {
   readonly dir: string;
   readonly origin: Manifest['origin'];
-  /** 0: as fast as it goes. */
+  /** The rate limit. 0 means unlimited. */
   readonly bytesPerSecond: number;
-  /** Somebody waits for it: whoever writes meanwhile is not spared. */
+  /** True if a user is waiting. The snapshot is then written at full speed, even if that slows down other writers. */
   readonly isUrgent?: boolean;
-  /** The directory lies on the disk of the data: so much is left there that nobody has to look after it. */
+  /** True if the directory is on the data disk, where enough must stay free to avoid a low disk space warning. */
   readonly isBesideData?: boolean;
-  /** Of what etcd says its database has; it may grow meanwhile. */
-  readonly onProgress?: (at: { readonly bytes: number; readonly ofBytes: number }) => void;
+  /** Reports the progress. `ofBytes` starts as the database size that etcd reports, and can grow. */
+  readonly onProgress?: (progress: { readonly bytes: number; readonly ofBytes: number }) => void;
   readonly signal: AbortSignal;
 };
 
 /**
- * Resolves to the manifest of a whole file under its name, which is durable then. Needs no quorum. Throws DISK_FULL, BACKUP_DIR_UNUSABLE, SNAPSHOT_CORRUPT,
- * CLUSTER_KEY_MISSING (what shall be encrypted is never written otherwise), ETCD_UNAVAILABLE, and the signal's reason; then nothing stays but perhaps,
- * when the manifest cannot be written, the whole snapshot without it.
+ * Writes a snapshot and its manifest durably, and returns the manifest. Works without a quorum. A failure leaves no
+ * file behind, except for a complete snapshot whose manifest could not be written.
+ * @throws AppError `DISK_FULL`, `BACKUP_DIR_UNUSABLE`, `SNAPSHOT_CORRUPT`, `ETCD_UNAVAILABLE`, or `CLUSTER_KEY_MISSING`
+ *   (there is no fallback to plaintext); or the signal's reason.
  */
 export const takeSnapshot = async (deps: TakeDeps, options: TakeOptions): Promise<Manifest> => {
   const { dir, signal } = options;
@@ -291,17 +309,17 @@ export const takeSnapshot = async (deps: TakeDeps, options: TakeOptions): Promis
   const takenAtMs = deps.clock.now();
   const status = await deps.etcd.status({ signal });
   const ofBytes = Number(status.dbSizeBytes);
-  // Before anything is written.
-  const key = fileKeyFor(deps.encoding, deps.clusterKey);
+  // Get the key first, so that nothing is written if it is missing.
+  const key = createSnapshotFileKey(deps.encoding, deps.clusterKey);
   await deps.requireMounted(dir);
-  await requireRoom(options, ofBytes);
-  // At a revision that is surely in the snapshot, and while that is written: dozens of small reads.
+  await requireSpaceForSnapshot(options, ofBytes);
+  // Count the records while the file is written, at a revision that the snapshot is guaranteed to contain.
   const counting = countFamilies(deps.etcd, { revision: status.revision, signal });
   counting.catch(() => undefined);
-  const temporary = join(dir, temporaryNameOf(snapshotNameAt(takenAtMs), deps.of().replica));
+  const temporary = join(dir, temporaryFileName(formatSnapshotName(takenAtMs), deps.of().replica));
   try {
     const { compression = 'none' } = deps.encoding ?? {};
-    const wish = {
+    const writeOptions = {
       temporary,
       compression,
       key,
@@ -309,39 +327,50 @@ export const takeSnapshot = async (deps: TakeDeps, options: TakeOptions): Promis
       bytesPerSecond: options.bytesPerSecond,
       isUrgent: options.isUrgent,
     };
-    const file = await writeStored(deps, wish, { onBytes: progressOf(options, ofBytes), signal });
+    const file = await writeSnapshotFromEtcd(deps, writeOptions, {
+      onBytes: createProgressReporter(options, ofBytes),
+      signal,
+    });
     const counted = await counting;
     const name = await publishSnapshot(temporary, { dir, atMs: takenAtMs, sha256: file.sha256 });
     const durationMs = Math.round(deps.clock.monotonic() - startedAt);
-    const manifest = describe(deps, { ...file, name, origin: options.origin, takenAtMs, durationMs, status, counted });
-    await writeFileAtomic(join(dir, manifestNameOf(name)), `${JSON.stringify(manifest, null, 2)}\n`);
+    const manifest = buildManifest(deps, {
+      ...file,
+      name,
+      origin: options.origin,
+      takenAtMs,
+      durationMs,
+      status,
+      counted,
+    });
+    await writeFileAtomic(join(dir, manifestFileName(name)), `${JSON.stringify(manifest, null, 2)}\n`);
     return manifest;
   } catch (error) {
-    // When the directory is gone, so is the file.
+    // Ignore errors, because the file is already gone if the directory is.
     await rm(temporary, { force: true }).catch(() => undefined);
     throw toDirFailure(error, dir);
   }
 };
 
-const progressOf = ({ onProgress }: TakeOptions, ofBytes: number): ((more: number) => void) => {
+const createProgressReporter = ({ onProgress }: TakeOptions, ofBytes: number): ((addedBytes: number) => void) => {
   let bytes = 0;
-  return (more) => {
-    bytes += more;
+  return (addedBytes) => {
+    bytes += addedBytes;
     onProgress?.({ bytes, ofBytes: Math.max(bytes, ofBytes) });
   };
 };
 
-type Taken = StoredFile &
+type SnapshotDetails = StoredFile &
   Pick<Manifest, 'name' | 'origin' | 'takenAtMs' | 'durationMs'> & {
     readonly status: EtcdStatus;
     readonly counted: FamilyCounts;
   };
 
-const describe = (deps: TakeDeps, { status, counted, ...taken }: Taken): Manifest =>
+const buildManifest = (deps: TakeDeps, { status, counted, ...details }: SnapshotDetails): Manifest =>
   signManifest(
     {
       v: 1,
-      ...taken,
+      ...details,
       revision: String(counted.revision),
       keys: { ...counted.keys },
       cluster: { ...deps.of(), memberId: status.memberId.toString(16) },

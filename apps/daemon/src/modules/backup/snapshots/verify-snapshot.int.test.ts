@@ -1,3 +1,5 @@
+// Tests `verifySnapshot` on snapshots of a real etcd, which are restored with the real etcdutl.
+
 import { mkdtemp, readdir, readFile, rename, rm, truncate, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -6,17 +8,17 @@ import { isVerified, type Verification } from '@quorate/core/backup/verification
 import { createSnapshotOpener } from '@quorate/etcd/open-snapshot';
 import { findEtcdTool, testPath } from '@quorate/etcd/testing/etcd-binary';
 import { etcdctl } from '@quorate/etcd/testing/etcdctl';
+import { fakeDecodeDeps } from '@quorate/etcd/testing/snapshot-fixtures';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
-import { storedDeps } from '@quorate/etcd/testing/stored';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { createClusterKey } from '@quorate/pki/cluster-key';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { formProblemOf } from '../../../main/records';
+import { validateRecord } from '../../../main/records';
 import { createCaStore } from '../../cluster/certificates/ca-store';
 import { signManifest } from './snapshot-dir';
 import { takeSnapshot } from './take-snapshot';
-import { streamOf } from './testing/taking';
+import { createTestSnapshotStream } from './testing/snapshot-helpers';
 import { type CheckResult, type VerifyDeps, verifySnapshot } from './verify-snapshot';
 
 const signal = new AbortController().signal;
@@ -25,32 +27,32 @@ const CLUSTER = { clusterId: '00000000000000aa', generation: 1, caFingerprint: '
 let etcd: TestEtcd;
 let directory: string;
 let manifest: Manifest;
-let whole: Buffer;
+let originalBytes: Buffer;
 let file: string;
 
 const opened = () => join(directory, 'opened');
-const deps = (part: Partial<VerifyDeps> = {}): VerifyDeps => {
+const deps = (overrides: Partial<VerifyDeps> = {}): VerifyDeps => {
   const tools = async () => ({ etcd: findEtcdTool('etcd'), etcdutl: findEtcdTool('etcdutl') });
-  const { openWhole } = createSnapshotOpener({
+  const { openVerified: openWhole } = createSnapshotOpener({
     directory: opened(),
     tools,
     path: testPath(),
-    ...storedDeps,
+    ...fakeDecodeDeps,
     logger: silentLogger,
   });
   return {
-    formProblemOf,
+    validateRecord,
     open: openWhole,
-    keys: storedDeps.keys,
+    keys: fakeDecodeDeps.keys,
     clock: systemClock,
     clusterKey,
     clusterId: CLUSTER.clusterId,
     by: 'a',
-    ...part,
+    ...overrides,
   };
 };
-const verify = (path = file, part: Partial<VerifyDeps> = {}): Promise<Verification> =>
-  verifySnapshot(deps(part), path, { signal });
+const verify = (path = file, overrides: Partial<VerifyDeps> = {}): Promise<Verification> =>
+  verifySnapshot(deps(overrides), path, { signal });
 const outcomes = ({ checks }: Verification) => Object.fromEntries(checks.map(({ check, outcome }) => [check, outcome]));
 const failed = ({ checks }: Verification) =>
   checks.filter(({ outcome }) => outcome === 'failed').map(({ check }) => check);
@@ -64,7 +66,7 @@ const take = () =>
     {
       requireMounted: async () => undefined,
       etcd: etcd.client,
-      stream: streamOf(etcd),
+      stream: createTestSnapshotStream(etcd),
       clock: systemClock,
       clusterKey: () => clusterKey,
       of: () => CLUSTER,
@@ -86,10 +88,10 @@ beforeAll(async () => {
   for (let i = 0; i < 20; i += 1) await put(`/theirs/${i}`, i);
   manifest = await take();
   file = join(directory, manifest.name);
-  whole = await readFile(file);
+  originalBytes = await readFile(file);
 });
 beforeEach(async () => {
-  await writeFile(file, whole);
+  await writeFile(file, originalBytes);
   await writeFile(`${file}.json`, JSON.stringify(manifest));
 });
 afterAll(async () => {
@@ -97,8 +99,8 @@ afterAll(async () => {
   await rm(directory, { recursive: true, force: true });
 });
 
-describe('a snapshot that is as it was taken', () => {
-  it('passes every check, in order, and tells what is in it', async () => {
+describe('an intact snapshot', () => {
+  it('passes all checks in order and reports its contents', async () => {
     const results: CheckResult[] = [];
     const progress: number[] = [];
     const verification = await verifySnapshot(deps(), file, {
@@ -124,7 +126,7 @@ describe('a snapshot that is as it was taken', () => {
     expect(await readdir(opened())).toEqual([]);
   });
 
-  it('passes also when more was written while it was taken', async () => {
+  it('passes if records were written while it was created', async () => {
     const earlier = signManifest(
       { ...manifest, revision: String(BigInt(manifest.revision ?? 0) - 5n), keys: { ca: 1, jobs: 300, other: 15 } },
       clusterKey,
@@ -134,31 +136,34 @@ describe('a snapshot that is as it was taken', () => {
   });
 });
 
-describe('a file that was changed', () => {
-  it.each([0, 100, 4_096, 9_000, 20_000])('is red for the byte at %i: its footer', async (at) => {
-    const changed = Buffer.from(whole);
-    changed[at] = (changed[at] ?? 0) ^ 0x10;
-    await writeFile(file, changed);
-    const verification = await verify();
-    expect(failed(verification)).toEqual(['footer', 'sha256']);
-    expect([isVerified(verification), verification.found, verification.restoreMs]).toEqual([false, null, null]);
-  });
+describe('a modified file', () => {
+  it.each([0, 100, 4_096, 9_000, 20_000])(
+    'fails the footer and checksum checks if byte %i is changed',
+    async (offset) => {
+      const changed = Buffer.from(originalBytes);
+      changed[offset] = (changed[offset] ?? 0) ^ 0x10;
+      await writeFile(file, changed);
+      const verification = await verify();
+      expect(failed(verification)).toEqual(['footer', 'sha256']);
+      expect([isVerified(verification), verification.found, verification.restoreMs]).toEqual([false, null, null]);
+    },
+  );
 
-  it('is red for each part of its footer, and for the last byte', async () => {
-    for (const back of [1, 16, 32]) {
-      const changed = Buffer.from(whole);
-      changed[whole.length - back] = (changed[whole.length - back] ?? 0) ^ 1;
+  it('fails the footer check if a byte of the footer is changed', async () => {
+    for (const offsetFromEnd of [1, 16, 32]) {
+      const changed = Buffer.from(originalBytes);
+      changed[originalBytes.length - offsetFromEnd] = (changed[originalBytes.length - offsetFromEnd] ?? 0) ^ 1;
       await writeFile(file, changed);
       expect(failed(await verify())).toContain('footer');
     }
   });
 
-  it.each([1, 32, 512, 10_000])('is red when its last %i bytes are gone', async (bytes) => {
-    await truncate(file, whole.length - bytes);
+  it.each([1, 32, 512, 10_000])('fails the footer check if its last %i bytes are missing', async (bytes) => {
+    await truncate(file, originalBytes.length - bytes);
     expect(failed(await verify())).toContain('footer');
   });
 
-  it('is red when it is another whole snapshot: its digest', async () => {
+  it('fails the checksum check if it is a different valid snapshot', async () => {
     const name = join(directory, 'other.db');
     etcdctl(etcd.flags, 'put', '/theirs/more', '1');
     etcdctl(etcd.flags, 'snapshot', 'save', name);
@@ -167,7 +172,7 @@ describe('a file that was changed', () => {
   });
 });
 
-describe('a manifest that was changed', () => {
+describe('a modified manifest', () => {
   const withManifest = async (
     change: Partial<Manifest>,
     key: typeof clusterKey | null = clusterKey,
@@ -179,12 +184,12 @@ describe('a manifest that was changed', () => {
     return verify();
   };
 
-  it('is red for its signature', async () => {
+  it('fails the signature check', async () => {
     expect(failed(await withManifest({ origin: 'safety' }, null))).toEqual(['signature']);
     expect(failed(await withManifest({}, createClusterKey().key))).toEqual(['signature']);
   });
 
-  it('is red for what it says of the data', async () => {
+  it('fails the checks for the revision, record counts or CA that it misstates', async () => {
     expect(failed(await withManifest({ revision: '999999' }))).toContain('revision');
     expect(failed(await withManifest({ keys: { ca: 1, jobs: 301, other: 20 } }))).toEqual(['keys']);
     expect(failed(await withManifest({ cluster: { ...CLUSTER, memberId: '1', caFingerprint: 'sha256:no' } }))).toEqual([
@@ -192,12 +197,12 @@ describe('a manifest that was changed', () => {
     ]);
   });
 
-  it('is red when it cannot be read', async () => {
+  it('fails the manifest check if it is unreadable', async () => {
     await writeFile(`${file}.json`, '{');
     expect(failed(await verify())).toEqual(['manifest']);
   });
 
-  it('is not compared where its key is not at hand, or that of another cluster', async () => {
+  it('skips the signature check without a cluster key or in another cluster', async () => {
     expect(outcomes(await verify(file, { clusterKey: null }))).toMatchObject({
       signature: 'skipped',
       records: 'passed',
@@ -208,8 +213,8 @@ describe('a manifest that was changed', () => {
   });
 });
 
-describe('what is in it', () => {
-  it('is red for records that cannot be read, and names some', async () => {
+describe('the restored data', () => {
+  it('fails the records check and names the unreadable records', async () => {
     await put('/quorate/v1/access/users/x', { v: 1, nonsense: true });
     const bad = await take();
     const verification = await verify(join(directory, bad.name));
@@ -218,7 +223,7 @@ describe('what is in it', () => {
     etcdctl(etcd.flags, 'del', '/quorate/v1/access/users/x');
   });
 
-  it('counts what hangs on a lease that ends right after it was restored', async () => {
+  it('includes keys whose lease expires right after the restore', async () => {
     const lease = await etcd.client.leaseGrant(2);
     await etcd.client.txn({
       compares: [],
@@ -230,8 +235,8 @@ describe('what is in it', () => {
   });
 });
 
-describe('a snapshot that Quorate has not taken', () => {
-  it('is restored and read all the same', async () => {
+describe('a snapshot that Quorate did not create', () => {
+  it('is restored and read, and the manifest checks are skipped', async () => {
     const name = join(directory, 'foreign.db');
     etcdctl(etcd.flags, 'snapshot', 'save', name);
     const verification = await verify(name);
@@ -250,18 +255,18 @@ describe('a snapshot that Quorate has not taken', () => {
   });
 });
 
-describe('what hinders the checking', () => {
-  it('is no verdict about the snapshot', async () => {
+describe('a verification that cannot run', () => {
+  it('throws instead of reporting the snapshot as corrupt', async () => {
     const tools = async () => ({ etcd: findEtcdTool('etcd'), etcdutl: findEtcdTool('etcdutl') });
     const full = createSnapshotOpener({
       directory: opened(),
       tools,
       path: testPath(),
-      ...storedDeps,
+      ...fakeDecodeDeps,
       freeBytes: async () => 1,
       logger: silentLogger,
     });
-    await expect(verify(file, { open: full.openWhole })).rejects.toMatchObject({ code: 'NO_SPACE' });
+    await expect(verify(file, { open: full.openVerified })).rejects.toMatchObject({ code: 'NO_SPACE' });
     await expect(verify(join(directory, 'none.db'))).rejects.toMatchObject({ code: 'NOT_FOUND' });
   });
 });

@@ -1,56 +1,68 @@
 /**
- * Proves a snapshot: looks at the file, restores it into a throwaway etcd, and compares what is in there with what the manifest says. Every check tells
- * what it found; only what hinders the checking itself (no room, no etcdutl, stopped) is thrown, for that says nothing about the snapshot.
+ * Verifies a snapshot: checks the file, restores it into a temporary etcd, and compares the data with the manifest. A
+ * corrupt snapshot results in failed checks. Errors are thrown only if the verification itself cannot run.
  */
 import { join } from 'node:path';
-import { encodingWords } from '@quorate/core/backup/encoding-words';
 import type { Manifest } from '@quorate/core/backup/manifest';
-import { verificationNameOf } from '@quorate/core/backup/snapshot-name';
+import { verificationFileName } from '@quorate/core/backup/snapshot-name';
 import { isVerified, type Verification, withoutKinds } from '@quorate/core/backup/verification';
 import { isAppError } from '@quorate/core/errors/app-error';
 import type { RecordEvent } from '@quorate/core/events/event';
-import { formatBytes, formatElapsed, pluralize } from '@quorate/core/text/format';
+import { formatElapsed, pluralize } from '@quorate/core/text/format';
 import { isEtcdFailure } from '@quorate/etcd/errors';
 import type { OpenedSnapshot, OpenSnapshot } from '@quorate/etcd/snapshot-api';
-import type { OpenFileKey } from '@quorate/etcd/snapshot-codec';
-import { inspectStored, type StoredSnapshot } from '@quorate/etcd/stored-snapshot';
+import type { FileKeyDecryptor } from '@quorate/etcd/snapshot-codec';
+import { inspectStoredSnapshot } from '@quorate/etcd/stored-snapshot';
 import { writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import { readAhead } from '@quorate/kit/read-ahead';
-import type { ClusterKey } from '@quorate/pki/seal';
+import type { ClusterKey } from '@quorate/pki/secret-cipher';
 import { countFamilies, countKinds, OTHER_FAMILY } from '../../../platform/store/key-families';
 import type { RecordCheck } from '../../../platform/store/record-decoders';
 import { walkRecords } from '../../../platform/store/walk-records';
-import { readCaRow } from '../../cluster/certificates/ca-store';
-import { readRestored } from '../../cluster/supervisor/after-restore';
-import type { MountGuard } from './policy-here';
-import { isSignedBy, readManifestBeside } from './snapshot-dir';
+import { readCaRecord } from '../../cluster/certificates/ca-store';
+import { readRestoredFacts } from '../../cluster/supervisor/after-restore';
+import type { MountGuard } from './effective-policy';
+import {
+  type CheckOutcome,
+  checkDecoding,
+  checkFooter,
+  compareCa,
+  compareKeys,
+  compareRevision,
+  compareSha256,
+} from './snapshot-checks';
+import { isSignedBy, readManifestFile } from './snapshot-dir';
 import type { BackupsStore } from './store';
 
 type Check = Verification['checks'][number];
 export type CheckResult = Check & { readonly tookMs: number };
 
 export type VerifyDeps = {
-  /** For a file whose footer is good. */
+  /** Restores a snapshot into a temporary etcd. The result is used only if the file's footer is valid. */
   readonly open: OpenSnapshot;
   readonly clock: Pick<Clock, 'now' | 'monotonic'>;
-  /** For a file that is encrypted. */
-  readonly keys: OpenFileKey;
-  /** Null: signatures cannot be compared here. */
+  /** Provides the key of an encrypted file. */
+  readonly keys: FileKeyDecryptor;
+  /** The key that verifies manifest signatures. If null, the signature check is skipped. */
   readonly clusterKey: Pick<ClusterKey, 'deriveKey' | 'former' | 'keyId'> | null;
-  /** Of this cluster; null: not known. */
+  /** This cluster's ID, or null if it is unknown. */
   readonly clusterId: string | null;
-  /** The replica, or whoever does it. */
+  /** The name of the replica or tool that runs the verification. */
   readonly by: string;
-  readonly formProblemOf: RecordCheck;
+  readonly validateRecord: RecordCheck;
 };
 type VerifyHooks = {
   readonly onCheck?: (result: CheckResult) => void;
   readonly onProgress?: (at: { readonly percent: number; readonly words: string }) => void;
 };
 
-/** Throws NOT_FOUND, CLUSTER_KEY_MISSING, NO_SPACE, ETCD_NOT_FOUND, ETCD_START_FAILED, FILE_PERMISSION_DENIED, TIMEOUT, or the signal's reason. */
+/**
+ * Runs all checks on a snapshot file and returns their results.
+ * @throws AppError `NOT_FOUND`, `CLUSTER_KEY_MISSING`, `NO_SPACE`, `ETCD_NOT_FOUND`, `ETCD_START_FAILED`,
+ *   `FILE_PERMISSION_DENIED` or `TIMEOUT`; or the signal's reason.
+ */
 export const verifySnapshot = async (
   deps: VerifyDeps,
   file: string,
@@ -58,9 +70,9 @@ export const verifySnapshot = async (
 ): Promise<Verification> => {
   const run = startRun(deps, options);
   options.onProgress?.({ percent: 0, words: 'reading and test-restoring the backup' });
-  // Both at once: either takes one processor, and nearly every file is whole.
-  const opening = startOpening(deps, file, options.signal);
-  const end = (found: Verification['found'], restoreMs: number | null): Verification => {
+  // Start the restore while the file is checked. Each task uses one CPU core, and almost all files are intact.
+  const restore = startRestore(deps, file, options.signal);
+  const finish = (found: Verification['found'], restoreMs: number | null): Verification => {
     const checks = run.results.map(({ check, outcome, detail }) => ({ check, outcome, detail }));
     return { v: 1, atMs: deps.clock.now(), by: deps.by, checks, found, restoreMs };
   };
@@ -68,24 +80,25 @@ export const verifySnapshot = async (
     const { manifest, signature } = await checkFile(run, deps, { file, signal: options.signal });
     const isSigned = signature.outcome !== 'failed';
     if (isSigned) run.add('signature', signature);
-    // What is not whole, or is another file, need not be restored.
-    if (run.hasFailed()) return end(null, null);
+    // There is no need to finish restoring a file that is corrupt or does not match its manifest.
+    if (run.hasFailed()) return finish(null, null);
     options.onProgress?.({ percent: 40, words: 'test-restoring the backup' });
-    const opened = await run.measure('restore', () => openOrTell(opening.opened));
-    // The data say which key it was signed with: another one proves nothing against it.
-    if (!isSigned) run.add('signature', (opened && (await otherKeyFinding(deps, opened, options.signal))) ?? signature);
-    if (opened === null || run.hasFailed()) return end(null, null);
-    return end(
-      await checkData(run, { opened, manifest, options, formProblemOf: deps.formProblemOf }),
+    const opened = await run.measure('restore', () => checkRestore(restore.opened));
+    // The restored data names its cluster key. If this host lacks that key, a signature mismatch is not a failure.
+    if (!isSigned)
+      run.add('signature', (opened && (await checkForUnknownKey(deps, opened, options.signal))) ?? signature);
+    if (opened === null || run.hasFailed()) return finish(null, null);
+    return finish(
+      await checkData(run, { opened, manifest, options, validateRecord: deps.validateRecord }),
       Math.round(opened.restoreMs),
     );
   } finally {
-    await opening.close();
+    await restore.close();
   }
 };
 
-/** Opens the file; `close` ends that, or what came of it. */
-const startOpening = ({ open }: VerifyDeps, file: string, signal: AbortSignal) => {
+/** Starts restoring the file. `close` cancels the restore or closes the opened snapshot. */
+const startRestore = ({ open }: VerifyDeps, file: string, signal: AbortSignal) => {
   const closing = new AbortController();
   const opened = open(file, AbortSignal.any([signal, closing.signal]));
   opened.catch(() => undefined);
@@ -105,75 +118,78 @@ type Run = ReturnType<typeof startRun>;
 
 const startRun = ({ clock }: VerifyDeps, { onCheck }: VerifyHooks) => {
   const results: CheckResult[] = [];
-  const add = (check: Check['check'], finding: Finding, tookMs: number): void => {
-    const result = { check, ...finding, tookMs };
+  const add = (check: Check['check'], verdict: CheckOutcome, tookMs: number): void => {
+    const result = { check, ...verdict, tookMs };
     results.push(result);
     onCheck?.(result);
   };
   return {
     results,
-    add: (check: Check['check'], finding: Finding, tookMs = 0) => add(check, finding, tookMs),
-    /** Does what the check needs, and times it. */
+    add: (check: Check['check'], verdict: CheckOutcome, tookMs = 0) => add(check, verdict, tookMs),
+    /** Runs a check and records its result and duration. */
     measure: async <T>(
       check: Check['check'],
-      look: () => Promise<{ readonly finding: Finding; readonly value: T }>,
+      evaluate: () => Promise<{ readonly verdict: CheckOutcome; readonly value: T }>,
     ): Promise<T> => {
       const startedAt = clock.monotonic();
-      const { finding, value } = await look();
-      add(check, finding, clock.monotonic() - startedAt);
+      const { verdict, value } = await evaluate();
+      add(check, verdict, clock.monotonic() - startedAt);
       return value;
     },
     hasFailed: () => results.some(({ outcome }) => outcome === 'failed'),
   };
 };
 
-type Checked = { readonly manifest: Manifest | null /** To be told yet. */; readonly signature: Finding };
+type FileCheckResult = { readonly manifest: Manifest | null; readonly signature: CheckOutcome };
 
-/** Decoding, footer, digest and manifest. Resolves to the manifest that the rest is compared with, and what its signature says. */
+/**
+ * Runs the decode, footer, checksum and manifest checks. Returns the manifest and the signature result, which the
+ * caller records later.
+ */
 const checkFile = async (
   run: Run,
   deps: VerifyDeps,
   { file, signal }: { readonly file: string; readonly signal: AbortSignal },
-): Promise<Checked> => {
-  const beside = await readManifestBeside(file);
-  const manifest = beside.kind === 'found' ? beside.manifest : null;
+): Promise<FileCheckResult> => {
+  const manifestFile = await readManifestFile(file);
+  const manifest = manifestFile.kind === 'found' ? manifestFile.manifest : null;
   const startedAt = deps.clock.monotonic();
-  const whole = await inspectStored(file, deps.keys, signal);
+  const stored = await inspectStoredSnapshot(file, deps.keys, signal);
   const tookMs = deps.clock.monotonic() - startedAt;
-  const decoded = decodeFinding(whole);
+  const decoded = checkDecoding(stored);
   if (decoded !== null) run.add('decode', decoded, tookMs);
-  // What cannot be decoded has no footer to look at.
-  if (whole.undecodable === null) run.add('footer', footerFinding(whole), decoded === null ? tookMs : 0);
-  run.add('sha256', compareSha256(whole, manifest));
-  run.add('manifest', manifestFindings[beside.kind]);
-  return { manifest, signature: signatureFinding(deps, manifest) };
+  // The footer cannot be checked if the file cannot be decoded.
+  if (stored.undecodable === null) run.add('footer', checkFooter(stored), decoded === null ? tookMs : 0);
+  run.add('sha256', compareSha256(stored, manifest));
+  run.add('manifest', manifestOutcomes[manifestFile.kind]);
+  return { manifest, signature: checkSignature(deps, manifest) };
 };
 
-/** Null: it was to be signed with a key that is at hand. */
-const otherKeyFinding = async (
+/** Returns a skipped result if the snapshot belongs to a cluster key that this host lacks, or else null. */
+const checkForUnknownKey = async (
   { clusterKey }: VerifyDeps,
   { client }: OpenedSnapshot,
   signal: AbortSignal,
-): Promise<Finding | null> => {
-  const { clusterKeyId } = await readRestored(client, signal).catch(() => ({ clusterKeyId: null }));
-  const held = clusterKey === null ? [] : [clusterKey, ...(clusterKey.former ?? [])].map(({ keyId }) => keyId);
-  if (clusterKeyId === null || held.includes(clusterKeyId)) return null;
+): Promise<CheckOutcome | null> => {
+  const { clusterKeyId } = await readRestoredFacts(client, signal).catch(() => ({ clusterKeyId: null }));
+  const localKeyIds = clusterKey === null ? [] : [clusterKey, ...(clusterKey.former ?? [])].map(({ keyId }) => keyId);
+  if (clusterKeyId === null || localKeyIds.includes(clusterKeyId)) return null;
   return {
     outcome: 'skipped',
-    detail: `the signature cannot be verified: the manifest was signed with cluster key ${clusterKeyId}, but this host has ${held.join(', ')}`,
+    detail: `the signature cannot be verified: the manifest was signed with cluster key ${clusterKeyId}, but this host has ${localKeyIds.join(', ')}`,
   };
 };
 
-const manifestFindings = {
+const manifestOutcomes = {
   found: { outcome: 'passed', detail: 'the manifest is present and readable' },
   none: {
     outcome: 'skipped',
     detail: 'no manifest was found: the snapshot was not created by Quorate, or was copied without its manifest',
   },
   unreadable: { outcome: 'failed', detail: 'the manifest is present but cannot be read' },
-} as const satisfies Record<string, Finding>;
+} as const satisfies Record<string, CheckOutcome>;
 
-const signatureFinding = ({ clusterKey, clusterId }: VerifyDeps, manifest: Manifest | null): Finding => {
+const checkSignature = ({ clusterKey, clusterId }: VerifyDeps, manifest: Manifest | null): CheckOutcome => {
   if (manifest === null) return { outcome: 'skipped', detail: 'the snapshot has no manifest' };
   if (manifest.cluster === null) return { outcome: 'skipped', detail: 'the snapshot was not created by Quorate' };
   if (clusterId !== null && clusterId !== manifest.cluster.clusterId)
@@ -193,13 +209,13 @@ const signatureFinding = ({ clusterKey, clusterId }: VerifyDeps, manifest: Manif
     : { outcome: 'failed', detail: 'the manifest was not signed by this cluster, or was modified after signing' };
 };
 
-const openOrTell = async (
+const checkRestore = async (
   opened: Promise<OpenedSnapshot>,
-): Promise<{ finding: Finding; value: OpenedSnapshot | null }> => {
+): Promise<{ verdict: CheckOutcome; value: OpenedSnapshot | null }> => {
   try {
     const value = await opened;
     return {
-      finding: {
+      verdict: {
         outcome: 'passed',
         detail: `the snapshot was restored into a temporary etcd in ${formatElapsed(value.restoreMs)}`,
       },
@@ -207,53 +223,58 @@ const openOrTell = async (
     };
   } catch (error) {
     if (!isAppError(error, 'SNAPSHOT_CORRUPT')) throw error;
-    return { finding: { outcome: 'failed', detail: error.message }, value: null };
+    return { verdict: { outcome: 'failed', detail: error.message }, value: null };
   }
 };
 
-type Data = {
-  readonly formProblemOf: RecordCheck;
+type DataCheckInput = {
+  readonly validateRecord: RecordCheck;
   readonly opened: OpenedSnapshot;
   readonly manifest: Manifest | null;
   readonly options: VerifyHooks & { readonly signal: AbortSignal };
 };
 
-/** What is in it: revision, records by kind, CA, and every record of ours. */
+/** Checks the restored data: the revision, the record counts, the CA and the format of every Quorate record. */
 const checkData = async (
   run: Run,
-  { opened, manifest, options, formProblemOf }: Data,
+  { opened, manifest, options, validateRecord: formProblemOf }: DataCheckInput,
 ): Promise<NonNullable<Verification['found']>> => {
   const { client } = opened;
   const { signal, onProgress } = options;
-  // At once: leases in the data may end soon, and what hangs on them goes then. As of this revision it stays.
+  // Pin the revision immediately, because restored leases may expire soon and delete their keys.
   const status = await client.status({ signal });
   const { revision } = status;
   run.add('revision', compareRevision(revision, manifest));
   const counted = await run.measure('keys', async () => {
     const now = await countFamilies(client, { revision, signal });
-    const at = manifest?.revision == null ? null : BigInt(manifest.revision);
-    // What was counted at a revision that is not in it cannot be counted again.
+    const manifestRevision = manifest?.revision == null ? null : BigInt(manifest.revision);
+    // The records cannot be recounted if the snapshot does not contain the manifest's revision.
     const then =
-      at === null || at > revision ? null : await countFamilies(client, { revision: at, signal }).catch(compacted);
-    return { finding: compareKeys({ now: now.keys, then: then?.keys ?? null }, manifest), value: now.keys };
+      manifestRevision === null || manifestRevision > revision
+        ? null
+        : await countFamilies(client, { revision: manifestRevision, signal }).catch(nullIfCompacted);
+    return { verdict: compareKeys({ now: now.keys, then: then?.keys ?? null }, manifest), value: now.keys };
   });
   const caFingerprint = await run.measure('ca', async () => {
-    const row = await readCaRow(client, signal).catch((error: unknown) => {
+    const record = await readCaRecord(client, signal).catch((error: unknown) => {
       if (isAppError(error, 'RECORD_UNREADABLE')) return 'unreadable' as const;
       throw error;
     });
-    return { finding: compareCa(row, manifest), value: row === null || row === 'unreadable' ? null : row.fingerprint };
+    return {
+      verdict: compareCa(record, manifest),
+      value: record === null || record === 'unreadable' ? null : record.fingerprint,
+    };
   });
   const total = Object.values(counted).reduce((sum, count) => sum + count, 0) - (counted[OTHER_FAMILY] ?? 0);
   await run.measure('records', async () => {
-    const finding = await readRecords(client, {
-      formProblemOf,
+    const verdict = await readRecords(client, {
+      validateRecord: formProblemOf,
       revision,
       signal,
       onRead: (read) =>
         onProgress?.({ percent: 60 + (40 * read) / Math.max(total, 1), words: `reading records: ${read} of ${total}` }),
     });
-    return { finding, value: null };
+    return { verdict, value: null };
   });
   const kinds = Object.fromEntries(await countKinds(client, revision, signal));
   return {
@@ -265,159 +286,45 @@ const checkData = async (
   };
 };
 
-/** The revision at which the manifest counted is gone from the history: nothing can be compared with it. */
-const compacted = (error: unknown): null => {
+/** Returns null if the manifest's revision was compacted, so that the comparison is skipped. Rethrows other errors. */
+const nullIfCompacted = (error: unknown): null => {
   if (isEtcdFailure(error, 'compacted')) return null;
   throw error;
 };
 
-type Finding = Omit<Verification['checks'][number], 'check'>;
-type Counts = Readonly<Record<string, number>>;
+/** The number of records to check before yielding to the event loop. */
+const RECORDS_PER_YIELD = 200;
+const MAX_REPORTED_KEYS = 3;
 
-const NO_MANIFEST: Finding = { outcome: 'skipped', detail: 'there is no manifest to compare with' };
-
-/** Null: it lies there as etcd wrote it. */
-export const decodeFinding = ({ encoding, undecodable, sizeBytes }: StoredSnapshot): Finding | null => {
-  if (undecodable !== null) return { outcome: 'failed', detail: undecodable.message };
-  if (encoding === null) return null;
-  return {
-    outcome: 'passed',
-    detail: `${encodingWords(encoding)}: ${formatBytes(sizeBytes)} stored, ${formatBytes(encoding.plainSizeBytes)} decoded`,
-  };
-};
-
-export const footerFinding = ({ problem, sizeBytes, encoding }: StoredSnapshot): Finding =>
-  problem === null
-    ? {
-        outcome: 'passed',
-        detail: `the snapshot's embedded SHA-256 checksum is valid (${formatBytes(encoding?.plainSizeBytes ?? sizeBytes)})`,
-      }
-    : { outcome: 'failed', detail: problem };
-
-export const compareSha256 = (
-  file: Pick<StoredSnapshot, 'sha256' | 'sizeBytes' | 'encoding'>,
-  manifest: Manifest | null,
-): Finding => {
-  if (manifest === null)
-    return { outcome: 'skipped', detail: `the file's SHA-256 is ${file.sha256}; there is no manifest to compare with` };
-  const held = manifest.encoding?.plainSha256;
-  if (
-    file.sha256 === manifest.sha256 &&
-    file.encoding !== null &&
-    held !== undefined &&
-    held !== file.encoding.plainSha256
-  )
-    return {
-      outcome: 'failed',
-      detail: `the decoded snapshot has SHA-256 ${file.encoding.plainSha256}, but the manifest specifies ${held}`,
-    };
-  if (file.sha256 === manifest.sha256) return { outcome: 'passed', detail: "the file's SHA-256 matches the manifest" };
-  const sizes =
-    file.sizeBytes === manifest.sizeBytes
-      ? ''
-      : `; the file size is ${file.sizeBytes} bytes instead of ${manifest.sizeBytes}`;
-  return {
-    outcome: 'failed',
-    detail: `the file has SHA-256 ${file.sha256}, but the manifest specifies ${manifest.sha256}${sizes}`,
-  };
-};
-
-/** Writes may have come between the asking and the first byte: it may be later, never earlier. */
-export const compareRevision = (found: bigint, manifest: Manifest | null): Finding => {
-  if (manifest === null || manifest.revision === null)
-    return { ...NO_MANIFEST, detail: `the snapshot is at revision ${found}; the expected revision is unknown` };
-  if (found >= BigInt(manifest.revision)) return { outcome: 'passed', detail: `the snapshot is at revision ${found}` };
-  return {
-    outcome: 'failed',
-    detail: `the snapshot ends at revision ${found}, but the cluster was at revision ${manifest.revision} when the backup was created`,
-  };
-};
-
-/** `then`: as of the revision of the manifest; null: that is not in the history. */
-export const compareKeys = (
-  { now, then }: { readonly now: Counts; readonly then: Counts | null },
-  manifest: Manifest | null,
-): Finding => {
-  const total = Object.values(now).reduce((sum, count) => sum + count, 0);
-  if (manifest === null || manifest.keys === null)
-    return {
-      ...NO_MANIFEST,
-      detail: `the snapshot contains ${pluralize(total, 'record')}; the expected count is unknown`,
-    };
-  if (then === null)
-    return {
-      outcome: 'skipped',
-      detail: `the snapshot contains ${pluralize(total, 'record')}; the count cannot be compared, because the manifest's revision was compacted`,
-    };
-  const differing = [...new Set([...Object.keys(then), ...Object.keys(manifest.keys)])]
-    .toSorted()
-    .filter((family) => (then[family] ?? 0) !== (manifest.keys?.[family] ?? 0));
-  if (differing.length === 0)
-    return {
-      outcome: 'passed',
-      detail: `${pluralize(total, 'record')} of ${pluralize(Object.keys(now).length, 'type')}`,
-    };
-  const words = differing.map((family) => `${family} ${then[family] ?? 0} instead of ${manifest.keys?.[family] ?? 0}`);
-  return { outcome: 'failed', detail: `the record counts do not match the manifest: ${words.join(', ')}` };
-};
-
-export const compareCa = (
-  row: { readonly fingerprint: string } | 'unreadable' | null,
-  manifest: Manifest | null,
-): Finding => {
-  if (row === 'unreadable')
-    return { outcome: 'failed', detail: 'the cluster CA record in the snapshot cannot be read' };
-  const expected = manifest?.cluster?.caFingerprint ?? null;
-  if (expected === null)
-    return {
-      outcome: 'skipped',
-      detail:
-        row === null
-          ? 'the snapshot contains no cluster CA, so it is not from a Quorate cluster'
-          : `the snapshot contains CA ${row.fingerprint}; the expected CA is unknown`,
-    };
-  if (row === null)
-    return {
-      outcome: 'failed',
-      detail: `the snapshot contains no cluster CA record, but the manifest specifies CA ${expected}`,
-    };
-  if (row.fingerprint === expected) return { outcome: 'passed', detail: row.fingerprint };
-  return {
-    outcome: 'failed',
-    detail: `the snapshot contains CA ${row.fingerprint}, but the manifest specifies ${expected}`,
-  };
-};
-
-/** So many are looked at before others get a turn. */
-const SLICE = 200;
-const NAMED = 3;
-
-type Reading = {
-  readonly formProblemOf: RecordCheck;
+type ReadRecordsOptions = {
+  readonly validateRecord: RecordCheck;
   readonly revision: bigint;
   readonly signal: AbortSignal;
   readonly onRead: (count: number) => void;
 };
 
-/** Whether this version can read every record. Only those of Quorate: of others no form is known, and etcd has read each of them when it started on the data. */
+/**
+ * Checks that this version can decode every Quorate record. Other keys have no known schema, and etcd has already read
+ * them at startup.
+ */
 const readRecords = async (
   etcd: OpenedSnapshot['client'],
-  { formProblemOf, revision, signal, onRead }: Reading,
-): Promise<Finding> => {
+  { validateRecord: formProblemOf, revision, signal, onRead }: ReadRecordsOptions,
+): Promise<CheckOutcome> => {
   let read = 0;
-  let broken = 0;
-  const named: string[] = [];
+  let invalidCount = 0;
+  const reportedKeys: string[] = [];
   for await (const page of readAhead(walkRecords(etcd, { prefix: '', revision, withoutOthers: true }, signal))) {
-    for (const [at, kv] of page.entries()) {
-      if (at % SLICE === SLICE - 1) await new Promise(setImmediate);
+    for (const [index, kv] of page.entries()) {
+      if (index % RECORDS_PER_YIELD === RECORDS_PER_YIELD - 1) await new Promise(setImmediate);
       if (formProblemOf(kv) === null) continue;
-      broken += 1;
-      if (named.length < NAMED) named.push(kv.key);
+      invalidCount += 1;
+      if (reportedKeys.length < MAX_REPORTED_KEYS) reportedKeys.push(kv.key);
     }
     read += page.length;
     onRead(read);
   }
-  if (broken === 0)
+  if (invalidCount === 0)
     return {
       outcome: 'passed',
       detail:
@@ -425,14 +332,14 @@ const readRecords = async (
     };
   return {
     outcome: 'failed',
-    detail: `invalid format in ${broken} of ${pluralize(read, 'record')}: ${named.join(', ')}${broken > named.length ? ' …' : ''}`,
+    detail: `invalid format in ${invalidCount} of ${pluralize(read, 'record')}: ${reportedKeys.join(', ')}${invalidCount > reportedKeys.length ? ' …' : ''}`,
   };
 };
 
-type VerifyHeldDeps = MountGuard & {
+type VerifyLocalDeps = MountGuard & {
   readonly dir: string;
   readonly replica: string;
-  /** Asked each time: the cluster key may come later. */
+  /** Called for every verification, because the cluster key may become available later. */
   readonly verify: () => VerifyDeps;
   readonly store: Pick<BackupsStore, 'change'>;
   readonly recordEvent: RecordEvent;
@@ -440,23 +347,23 @@ type VerifyHeldDeps = MountGuard & {
 };
 
 /**
- * Verifies a snapshot that lies in the directory of this replica, and keeps what came of it: beside the file, in the catalogue, and as an event when it failed.
- * Throws as `verifySnapshot` does, and what writing the file or the record throws; a snapshot that is bad is a value.
+ * Verifies a snapshot in this replica's backup directory, and saves the result next to the file and in the catalog. A
+ * failed verification is returned and recorded as an event. Throws the errors of `verifySnapshot` and write errors.
  */
-export const verifyHeld = async (
-  deps: VerifyHeldDeps,
+export const verifyLocalSnapshot = async (
+  deps: VerifyLocalDeps,
   name: string,
   options: VerifyHooks & { readonly signal: AbortSignal },
 ): Promise<Verification> => {
   await deps.requireMounted(deps.dir);
   const file = join(deps.dir, name);
   const verification = await verifySnapshot(deps.verify(), file, options);
-  await writeFileAtomic(join(deps.dir, verificationNameOf(name)), `${JSON.stringify(verification, null, 2)}\n`);
-  const short = withoutKinds(verification);
-  // A file that has no record yet gets one, with this verification, when the directory is looked at.
+  await writeFileAtomic(join(deps.dir, verificationFileName(name)), `${JSON.stringify(verification, null, 2)}\n`);
+  const summary = withoutKinds(verification);
+  // If the file has no record yet, the catalog sync creates one that includes this result.
   await deps.store.change(
     { replica: deps.replica, name },
-    (record) => (record === null ? undefined : { ...record, verification: short }),
+    (record) => (record === null ? undefined : { ...record, verification: summary }),
     {
       signal: options.signal,
     },

@@ -3,63 +3,63 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
-import type { RunningSum } from '@quorate/etcd/footer-sum';
+import type { SnapshotHasher } from '@quorate/etcd/snapshot-hasher';
 import { systemClock } from '@quorate/kit/clock';
 import { createFileKey } from '@quorate/pki/snapshot-keys';
 import { beforeEach, expect, it } from 'vitest';
-import { TEST_KEY } from './testing/taking';
-import { writeStored } from './write-snapshot';
+import { TEST_KEY } from './testing/snapshot-helpers';
+import { writeSnapshotFromEtcd } from './write-snapshot';
 
 let dir: string;
 beforeEach(async () => {
-  const made = await mkdtemp(join(tmpdir(), 'quorate-stored-'));
-  dir = made;
-  return () => rm(made, { recursive: true, force: true });
+  const tempDir = await mkdtemp(join(tmpdir(), 'quorate-stored-'));
+  dir = tempDir;
+  return () => rm(tempDir, { recursive: true, force: true });
 });
 
-/** As etcd sends it: its last bytes are the hash of what precedes them; each piece is filled again for the next. */
-const streamOf = (content: Buffer) => {
-  const whole = Buffer.concat([content, createHash('sha256').update(content).digest()]);
-  const piece = Buffer.alloc(60_000);
-  return async function* (_signal: AbortSignal, sum: RunningSum) {
-    for (let at = 0; at < whole.length; at += piece.length) {
-      const part = piece.subarray(0, whole.copy(piece, 0, at, at + piece.length));
+/** Fakes etcd's snapshot stream: appends the SHA-256 footer and reuses one buffer for all chunks. */
+const fakeSnapshotStream = (content: Buffer) => {
+  const snapshot = Buffer.concat([content, createHash('sha256').update(content).digest()]);
+  const buffer = Buffer.alloc(60_000);
+  return async function* (_signal: AbortSignal, sum: SnapshotHasher) {
+    for (let offset = 0; offset < snapshot.length; offset += buffer.length) {
+      const part = buffer.subarray(0, snapshot.copy(buffer, 0, offset, offset + buffer.length));
       sum.add(part);
       yield part;
     }
   };
 };
-const write = async (content: Buffer, isSealed = false) => {
+const write = async (content: Buffer, isEncrypted = false) => {
   const temporary = join(dir, 'snapshot');
-  const wish = {
+  const request = {
     temporary,
     compression: 'gzip',
-    key: isSealed ? createFileKey(TEST_KEY) : null,
+    key: isEncrypted ? createFileKey(TEST_KEY) : null,
     databaseBytes: content.length,
     bytesPerSecond: 0,
   } as const;
-  const stored = await writeStored({ stream: streamOf(content), clock: systemClock }, wish, {
+  const stored = await writeSnapshotFromEtcd({ stream: fakeSnapshotStream(content), clock: systemClock }, request, {
     onBytes: () => undefined,
     signal: new AbortController().signal,
   });
   return { stored, bytes: await readFile(temporary) };
 };
 
-it('a snapshot that does not shrink is stored as etcd wrote it, although gzip is asked for', async () => {
+it('stores an incompressible snapshot as a plain file even if gzip is requested', async () => {
   const content = randomBytes(1_500_000);
   const { stored, bytes } = await write(content);
   expect(bytes.subarray(0, -32).equals(content)).toBe(true);
   expect(stored).toEqual({ sizeBytes: bytes.length, sha256: createHash('sha256').update(bytes).digest('hex') });
 });
 
-it('one that does not shrink and is encrypted is not compressed before', async () => {
+it('encrypts an incompressible snapshot without compressing it', async () => {
   expect((await write(randomBytes(1_500_000), true)).stored.encoding).toMatchObject({
     compression: 'none',
     encryption: 'cluster-key',
   });
 });
 
-it('one that shrinks is compressed, also where it is shorter than what is tried', async () => {
+it('compresses a compressible snapshot, even if it is smaller than the sample', async () => {
   for (const size of [100_000, 1_500_000]) {
     const content = Buffer.alloc(size, 'the same again ');
     const { stored, bytes } = await write(content);

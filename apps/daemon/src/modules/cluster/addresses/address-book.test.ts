@@ -1,43 +1,43 @@
 import { expect, it } from 'vitest';
 import { createAddressBook } from './address-book';
 
-const told = (host: string) => ({
+const announcement = (host: string) => ({
   id: 'b',
   name: 'n-b',
   peerUrl: `https://${host}:2380`,
   replicaUrl: `https://${host}:8443`,
   publicUrl: null,
 });
-/** What etcd lists: the peer URL in its member list, the listener in the replica's own row. */
-const row = (peer: string, replica = peer) => ({
+/** The addresses that etcd stores: the peer URL in the member list, and the listener URL in the replica's record. */
+const storedAddresses = (peer: string, replica = peer) => ({
   peerUrls: [`https://${peer}:2380`],
   replicaUrl: `https://${replica}:8443`,
   publicUrl: null,
 });
-const at = (host: string) => ({ replicaUrl: `https://${host}:8443` });
+const listenersAt = (host: string) => ({ replicaUrl: `https://${host}:8443` });
 
-it('believes a replica before lists that are older', () => {
+it('prefers the addresses that a replica announced over older stored addresses', () => {
   const book = createAddressBook();
-  expect(book.listenersOf('b', row('old'))).toMatchObject(at('old'));
-  book.learn(told('new'));
-  for (const listed of [row('old'), row('new', 'old'), row('new')])
-    expect(book.listenersOf('b', listed)).toMatchObject(at('new'));
+  expect(book.resolveListeners('b', storedAddresses('old'))).toMatchObject(listenersAt('old'));
+  book.learn(announcement('new'));
+  for (const listed of [storedAddresses('old'), storedAddresses('new', 'old'), storedAddresses('new')])
+    expect(book.resolveListeners('b', listed)).toMatchObject(listenersAt('new'));
 });
 
-it.each([row('newest', 'new'), row('new', 'newest'), row('newest')])(
-  'believes a list that has changed since it said the same: %j',
+it.each([storedAddresses('newest', 'new'), storedAddresses('new', 'newest'), storedAddresses('newest')])(
+  'prefers stored addresses that changed after they matched the announcement: %j',
   (newer) => {
     const book = createAddressBook();
-    book.learn(told('new'));
-    book.listenersOf('b', row('old'));
-    book.listenersOf('b', row('new'));
-    expect(book.listenersOf('b', newer)).toEqual(newer);
+    book.learn(announcement('new'));
+    book.resolveListeners('b', storedAddresses('old'));
+    book.resolveListeners('b', storedAddresses('new'));
+    expect(book.resolveListeners('b', newer)).toEqual(newer);
     expect(book.find('b')).toBeUndefined();
   },
 );
 
-it('learns nothing of a replica that waits for an address', () => {
+it('ignores an announcement from a replica that has no IP address', () => {
   const book = createAddressBook();
-  book.learn({ ...told('old'), peerUrl: null });
+  book.learn({ ...announcement('old'), peerUrl: null });
   expect(book.find('b')).toBeUndefined();
 });

@@ -1,43 +1,56 @@
-import type { Whereabouts } from '@quorate/core/cluster/whereabouts';
+import type { ReplicaAddresses } from '@quorate/core/cluster/replica-addresses';
 import type { KnownMember } from '@quorate/core/join/known-member';
 
 type Listeners = Pick<KnownMember, 'replicaUrl' | 'publicUrl'>;
-type Row = Listeners & Pick<KnownMember, 'peerUrls'>;
-/** What the lists said when this was told, or when they had come to say the same: whatever they say after that is newer. */
+type StoredAddresses = Listeners & Pick<KnownMember, 'peerUrls'>;
+/**
+ * A replica's announcement, with the peer URLs and the replica URL that etcd stored when the announcement was first
+ * looked up, or when etcd last matched it. If etcd later stores other values, those are newer than the announcement.
+ */
 type Entry = {
-  readonly told: Whereabouts & { readonly peerUrl: string };
-  peersThen?: string;
-  replicaThen?: string | null;
+  readonly announced: ReplicaAddresses & { readonly peerUrl: string };
+  baselinePeerUrls?: string;
+  baselineReplicaUrl?: string | null;
 };
 
-/** Where other replicas said they are, by member id. It outranks what etcd lists for as long as that is older. */
+/**
+ * An in-memory cache of the addresses that other replicas have announced, by member ID. An announcement takes
+ * precedence over the addresses in etcd until those change.
+ */
 export type AddressBook = {
-  readonly learn: (told: Whereabouts) => void;
-  readonly find: (id: string) => Entry['told'] | undefined;
-  /** The listeners of a member, given what etcd lists of it. To be asked again with each list. */
-  readonly listenersOf: (id: string, row: Row) => Listeners;
+  readonly learn: (announced: ReplicaAddresses) => void;
+  readonly find: (id: string) => Entry['announced'] | undefined;
+  /**
+   * Returns a member's current listener URLs, given the addresses that etcd stores for it, and discards an outdated
+   * announcement. Call this each time the member list is read.
+   */
+  readonly resolveListeners: (id: string, stored: StoredAddresses) => Listeners;
 };
 
+/** Creates an empty address book. */
 export const createAddressBook = (): AddressBook => {
   const entries = new Map<string, Entry>();
   return {
     learn: ({ peerUrl, ...rest }) => {
-      // Whoever waits for an address says where it was.
+      // A replica without an IP address announces only its previous address.
       if (peerUrl === null) return;
-      const told = { ...rest, peerUrl };
-      if (JSON.stringify(entries.get(told.id)?.told) !== JSON.stringify(told)) entries.set(told.id, { told });
+      const announced = { ...rest, peerUrl };
+      if (JSON.stringify(entries.get(announced.id)?.announced) !== JSON.stringify(announced))
+        entries.set(announced.id, { announced });
     },
-    find: (id) => entries.get(id)?.told,
-    listenersOf: (id, row) => {
+    find: (id) => entries.get(id)?.announced,
+    resolveListeners: (id, stored) => {
       const entry = entries.get(id);
-      if (entry === undefined) return row;
-      const { told } = entry;
-      const peers = row.peerUrls.join();
-      if (entry.peersThen === undefined || row.peerUrls.includes(told.peerUrl)) entry.peersThen = peers;
-      if (entry.replicaThen === undefined || row.replicaUrl === told.replicaUrl) entry.replicaThen = row.replicaUrl;
-      if (peers === entry.peersThen && row.replicaUrl === entry.replicaThen) return told;
+      if (entry === undefined) return stored;
+      const { announced } = entry;
+      const peers = stored.peerUrls.join();
+      if (entry.baselinePeerUrls === undefined || stored.peerUrls.includes(announced.peerUrl))
+        entry.baselinePeerUrls = peers;
+      if (entry.baselineReplicaUrl === undefined || stored.replicaUrl === announced.replicaUrl)
+        entry.baselineReplicaUrl = stored.replicaUrl;
+      if (peers === entry.baselinePeerUrls && stored.replicaUrl === entry.baselineReplicaUrl) return announced;
       entries.delete(id);
-      return row;
+      return stored;
     },
   };
 };

@@ -1,88 +1,106 @@
 /**
- * Replicas tell each other where they are now, over the replica listener and with their certificates: it works while etcd waits for a quorum, and is what brings
- * the quorum back after addresses changed. What they say of themselves is believed; what they say of others is a place to ask.
+ * Exchanges current addresses with the other replicas over the replica listener, authenticated by client certificates.
+ * The exchange works without a quorum, so it can restore the quorum after IP addresses have changed. A replica's
+ * statement about its own address is trusted. Its statements about other replicas are only hints of where to ask.
  */
 
 import { moveToSubnet } from '@quorate/core/cluster/move-to-subnet';
-import { type Whereabouts, type WhereaboutsAnswer, WhereaboutsAnswerSchema } from '@quorate/core/cluster/whereabouts';
+import {
+  type AddressExchangeResponse,
+  AddressExchangeResponseSchema,
+  type ReplicaAddresses,
+} from '@quorate/core/cluster/replica-addresses';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { KnownMember } from '@quorate/core/join/known-member';
 import type { ReplicaClient } from '@quorate/host/replica-client';
-import type { PeerIdentity } from '@quorate/pki/api';
+import type { PeerIdentity } from '@quorate/pki/types';
 import type { AddressBook } from './address-book';
 
 export type ExchangeDeps = {
   readonly client: () => Pick<ReplicaClient, 'call'>;
-  readonly self: () => Whereabouts;
+  readonly self: () => ReplicaAddresses;
   readonly members: () => readonly KnownMember[];
-  readonly book: AddressBook;
-  /** Replica listeners that others have named. */
+  readonly addressBook: AddressBook;
+  /** Replica listener URLs that other replicas have reported. */
   readonly hints: Set<string>;
-  /** Present address of this host and the length of its network's; null: it has none. */
+  /** Returns this host's current IP address and prefix length, or null if the host has no address. */
   readonly subnet: () => { readonly address: string; readonly prefix: number } | null;
 };
 
-/** A replica that is there answers at once: no etcd is asked unless it has a quorum. */
-const ASK_MS = 3_000;
+/** A running replica responds immediately, because it calls etcd only if it has a quorum. */
+const REQUEST_TIMEOUT_MS = 3_000;
 
-/** Tells all others where this replica is, and hears where they are. True: the member list says so by now. */
-export const tellWhereabouts = async (deps: ExchangeDeps, signal: AbortSignal): Promise<boolean> => {
-  const answers = await Promise.all(placesToAsk(deps).map((url) => askAt(deps, url, signal)));
+/**
+ * Announces this replica's addresses to all other replicas, and records theirs.
+ * @returns True if a replica confirmed that the etcd member list now contains the announced peer URL.
+ */
+export const announceAddresses = async (deps: ExchangeDeps, signal: AbortSignal): Promise<boolean> => {
+  const responses = await Promise.all(listCandidateUrls(deps).map((url) => exchangeAddresses(deps, url, signal)));
   signal.throwIfAborted();
-  return answers.some((answer) => answer?.isListed === true);
+  return responses.some((response) => response?.isListed === true);
 };
 
-/** Null: nobody of this cluster answers there. */
-export const askAt = async (
+/** Exchanges addresses with the replica at `url`. Returns null if no other replica of this cluster responds there. */
+export const exchangeAddresses = async (
   deps: ExchangeDeps,
   url: string,
   signal: AbortSignal,
-): Promise<WhereaboutsAnswer | null> => {
-  const call = {
+): Promise<AddressExchangeResponse | null> => {
+  const request = {
     url,
     method: 'POST',
     path: '/v1/replica/whereabouts',
     body: deps.self(),
-    schema: WhereaboutsAnswerSchema,
+    schema: AddressExchangeResponseSchema,
     signal,
-    timeoutMs: ASK_MS,
+    timeoutMs: REQUEST_TIMEOUT_MS,
   } as const;
-  const answer = await deps
+  const response = await deps
     .client()
-    .call(call)
+    .call(request)
     .catch(() => null);
-  if (answer === null || answer.self.id === deps.self().id) return null;
-  deps.book.learn(answer.self);
-  for (const other of answer.replicaUrls) deps.hints.add(other);
-  return answer;
+  if (response === null || response.self.id === deps.self().id) return null;
+  deps.addressBook.learn(response.self);
+  for (const other of response.replicaUrls) deps.hints.add(other);
+  return response;
 };
 
-/** What another replica tells. Throws FORBIDDEN when the certificate is not that of the member it tells of. */
-export const hearWhereabouts = (
-  deps: Pick<ExchangeDeps, 'members' | 'book'>,
-  told: Whereabouts,
+/**
+ * Records another replica's announcement, and returns it with the member ID from the local member list.
+ * @throws AppError `FORBIDDEN` if the client certificate does not belong to the announced member.
+ */
+export const recordAnnouncement = (
+  deps: Pick<ExchangeDeps, 'members' | 'addressBook'>,
+  announced: ReplicaAddresses,
   peer: PeerIdentity,
-): Whereabouts => {
-  const member = deps.members().find(({ id, name }) => id === told.id || name === peer.memberName);
-  if (member === undefined || told.name !== peer.memberName || (member.name !== '' && member.name !== peer.memberName))
-    throw new AppError('FORBIDDEN', { message: `${peer.memberName} is not member ${told.id} of this cluster` });
-  const known = { ...told, id: member.id };
-  deps.book.learn(known);
+): ReplicaAddresses => {
+  const member = deps.members().find(({ id, name }) => id === announced.id || name === peer.memberName);
+  if (
+    member === undefined ||
+    announced.name !== peer.memberName ||
+    (member.name !== '' && member.name !== peer.memberName)
+  )
+    throw new AppError('FORBIDDEN', { message: `${peer.memberName} is not member ${announced.id} of this cluster` });
+  const known = { ...announced, id: member.id };
+  deps.addressBook.learn(known);
   return known;
 };
 
-/** Where each of the others was last, where it would be if all had moved to the network of this host, where its name leads, and what was named. */
-const placesToAsk = ({ self, members, book, hints, subnet }: ExchangeDeps): string[] => {
-  const neighbour = subnet();
-  const places = members()
+/**
+ * Returns the URLs at which the other replicas might be: each replica's last known URL, the corresponding address in
+ * this host's current subnet, the replica's name as a host name, and the hints.
+ */
+const listCandidateUrls = ({ self, members, addressBook, hints, subnet }: ExchangeDeps): string[] => {
+  const localSubnet = subnet();
+  const urls = members()
     .filter(({ id }) => id !== self().id)
     .flatMap(({ id, name, replicaUrl }) => {
-      const last = book.find(id)?.replicaUrl ?? replicaUrl;
+      const last = addressBook.find(id)?.replicaUrl ?? replicaUrl;
       if (last === null) return [];
-      const moved = neighbour && moveToSubnet(new URL(last).hostname.replace(/^\[|\]$/g, ''), neighbour);
+      const moved = localSubnet && moveToSubnet(new URL(last).hostname.replace(/^\[|\]$/g, ''), localSubnet);
       return [last, ...[moved, name].flatMap((host) => (host === null || host === '' ? [] : [withHost(last, host)]))];
     });
-  return [...new Set([...places, ...hints])].filter((url) => url !== self().replicaUrl);
+  return [...new Set([...urls, ...hints])].filter((url) => url !== self().replicaUrl);
 };
 
 const withHost = (url: string, host: string): string => {

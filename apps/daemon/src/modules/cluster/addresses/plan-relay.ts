@@ -4,29 +4,34 @@ import { type Endpoint, parsePeerUrl } from '@quorate/host/addresses';
 import type { AddressBook } from './address-book';
 
 export type RelayPlan = {
-  /** Where etcd looks for members, as `host:port`, and where they are. */
+  /** Maps each `host:port` that etcd may connect to to the member's actual endpoint. */
   readonly routes: ReadonlyMap<string, Endpoint>;
-  /** Hosts that etcd reaches by itself. */
+  /** The hosts that etcd can reach without the relay. */
   readonly direct: readonly string[];
 };
 
-/** What a relay would do for an etcd whose member list is out of date. `routes` without one that leads elsewhere: it needs none. Pure. */
+/**
+ * Computes the routes of a TCP relay for an etcd whose member list is out of date, from the addresses that the other
+ * members have announced. If every route leads to its own address, no relay is needed.
+ */
 export const planRelay = (
   others: readonly Pick<KnownMember, 'id' | 'peerUrls'>[],
   book: Pick<AddressBook, 'find'>,
 ): RelayPlan => {
   const routes = new Map<string, Endpoint>();
-  const present = others.map(({ id, peerUrls }) => ({
+  const peers = others.map(({ id, peerUrls }) => ({
     listed: peerUrls.map(parsePeerUrl),
-    told: book.find(id)?.peerUrl ?? null,
+    announced: book.find(id)?.peerUrl ?? null,
   }));
-  // Where one member is goes before where another one was: once the list is right, it is asked for there.
-  for (const { listed, told } of present)
-    for (const at of listed) routes.set(formatAddress(at), told === null ? at : parsePeerUrl(told));
+  // Route each listed address to its member's current address. Announced addresses are added afterwards, because etcd
+  // connects to them once the member list has been corrected.
+  for (const { listed, announced } of peers)
+    for (const endpoint of listed)
+      routes.set(formatAddress(endpoint), announced === null ? endpoint : parsePeerUrl(announced));
   const moved = [...routes].filter(([from, to]) => from !== formatAddress(to));
-  for (const { told } of present) {
-    const at = told === null ? null : parsePeerUrl(told);
-    if (at !== null && !routes.has(formatAddress(at))) routes.set(formatAddress(at), at);
+  for (const { announced } of peers) {
+    const endpoint = announced === null ? null : parsePeerUrl(announced);
+    if (endpoint !== null && !routes.has(formatAddress(endpoint))) routes.set(formatAddress(endpoint), endpoint);
   }
   const isMoved = (host: string) => moved.some(([from]) => parsePeerUrl(`https://${from}`).host === host);
   return {
@@ -35,9 +40,16 @@ export const planRelay = (
   };
 };
 
-/** Whether a member is elsewhere than the list says, and an etcd with this relay would not find it. */
-export const needsRelay = ({ routes }: RelayPlan, present: { readonly direct: readonly string[] } | null): boolean =>
+/**
+ * Returns whether a member has changed its address and etcd cannot reach it with the current relay settings (null if
+ * etcd runs without a relay).
+ */
+export const needsRelay = (
+  { routes }: RelayPlan,
+  currentRelay: { readonly direct: readonly string[] } | null,
+): boolean =>
   [...routes].some(
     ([from, to]) =>
-      from !== formatAddress(to) && (present === null || present.direct.includes(parsePeerUrl(`https://${from}`).host)),
+      from !== formatAddress(to) &&
+      (currentRelay === null || currentRelay.direct.includes(parsePeerUrl(`https://${from}`).host)),
   );

@@ -1,222 +1,268 @@
 /**
- * Keeps the cluster informed of where this replica is, from the moment its listeners are open: also while its etcd waits for a quorum, for that may be what the
- * quorum waits for. Nothing here ends a replica: what is refused is a condition, and tried again.
+ * Keeps the cluster informed of this replica's address. The service runs as soon as the listeners are open, even while
+ * etcd has no quorum, because a changed address may be why there is no quorum. A rejected address never stops the
+ * replica: it is reported as a health check and retried. See DESIGN.md.
  */
-import type { FoundReplica, GivenPlace, Whereabouts, WhereaboutsAnswer } from '@quorate/core/cluster/whereabouts';
+import type {
+  AddressExchangeResponse,
+  AddressHint,
+  FoundReplica,
+  ReplicaAddresses,
+} from '@quorate/core/cluster/replica-addresses';
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
-import type { HealthView } from '@quorate/core/health/evaluate';
+import type { HealthView } from '@quorate/core/health/health-view';
 import { type HostAddress, parsePeerUrl } from '@quorate/host/addresses';
-import { createDeadConnections } from '@quorate/host/dead-connections';
+import { createDeadConnectionDetector } from '@quorate/host/dead-connections';
 import { systemClock } from '@quorate/kit/clock';
 import { runLoop } from '@quorate/kit/loop';
-import type { PeerIdentity } from '@quorate/pki/api';
-import type { Here } from '../../../platform/context';
-import { askAt, type ExchangeDeps, hearWhereabouts, tellWhereabouts } from './exchange';
-import { createPeerGuide, type Guided } from './peer-guide';
-import { replicaUrlAt } from './replica-url-at';
-import { settlePeerUrl } from './settle-peer-url';
+import type { PeerIdentity } from '@quorate/pki/types';
+import type { ServiceContext } from '../../../platform/context';
+import { announceAddresses, type ExchangeDeps, exchangeAddresses, recordAnnouncement } from './exchange';
+import { createPeerReconnector, type PeerReconnectorContext } from './peer-reconnector';
+import { toReplicaUrl } from './replica-url';
+import { updatePeerUrl } from './update-peer-url';
 
-const LOOK_EVERY_MS = 2_000;
-/** Elections take a second or two; after this the addresses may be why there is no leader. */
+const POLL_INTERVAL_MS = 2_000;
+/**
+ * An election takes a second or two. If there is no leader for longer than this, changed addresses may be the cause.
+ */
 const LEADERLESS_MS = 4_000;
-/** More than etcd takes to start on a busy host. */
-const START_MS = 8_000;
-const WRITE_MS = 5_000;
+/** More time than etcd needs to start on a busy host. */
+const ETCD_START_GRACE_MS = 8_000;
+const WRITE_TIMEOUT_MS = 5_000;
 
-type AddressesHere = Guided &
-  Pick<Here, 'client' | 'etcd' | 'logger' | 'otherReplicaUrls' | 'signal'> & {
-    /** Where this host is, as it is now. */
-    readonly place: {
+type AddressesContext = PeerReconnectorContext &
+  Pick<ServiceContext, 'client' | 'etcd' | 'logger' | 'otherReplicaUrls' | 'signal'> & {
+    /** The current network address of this host. */
+    readonly addressTracker: {
       readonly urls: () => { readonly peer: string };
-      /** False while it has no address: nobody is told then. */
-      readonly isThere: () => boolean;
+      /** Returns false while the host has no IP address. The replica announces no peer URL during that time. */
+      readonly hasAddress: () => boolean;
       readonly address: () => HostAddress | null;
-      readonly note: () => string | null;
-      /** True: the URLs have changed. */
-      readonly look: () => Promise<boolean>;
+      readonly describeChoice: () => string | null;
+      /** Reads the host's addresses again. Resolves to true if the replica's URLs have changed. */
+      readonly refresh: () => Promise<boolean>;
     };
-    /** After the addresses that the certificates name have changed. */
-    readonly renewLeaves: () => Promise<void>;
-    /** Writes what this replica tells of itself into its row. */
-    readonly writeRow: (signal: AbortSignal) => Promise<void>;
-    /** Members have changed. */
+    /** Reissues this replica's certificates after the addresses that they must contain have changed. */
+    readonly renewCertificates: () => Promise<void>;
+    /** Writes this replica's record, which contains its URLs, to etcd. */
+    readonly writeReplicaRecord: (signal: AbortSignal) => Promise<void>;
+    /** Called after the member list may have changed. */
     readonly onChange: () => void;
-    /** What is wrong with the address; null: the cluster knows where this replica is. */
-    readonly tell: (address: HealthView['address']) => void;
+    /** Reports an address problem to the health checks, or null if the cluster knows this replica's address. */
+    readonly reportHealth: (address: HealthView['address']) => void;
   };
 
-export type AddressesRoom = {
-  /** Another replica tells where it is, and hears where this one is. Needs no quorum. Throws CONFLICT, FORBIDDEN. */
-  readonly hear: (told: Whereabouts, peer: PeerIdentity, signal: AbortSignal) => Promise<WhereaboutsAnswer>;
-  /** Looks for replicas where somebody says that they are now; what answers is remembered, and told. */
-  readonly find: (places: readonly GivenPlace[], signal: AbortSignal) => Promise<FoundReplica[]>;
+export type AddressesService = {
+  /**
+   * Handles another replica's address announcement and responds with this replica's addresses. Works without a quorum.
+   * @throws AppError `CONFLICT` if that replica still responds at another address, or `FORBIDDEN` if the client
+   *   certificate does not match.
+   */
+  readonly handleAnnouncement: (
+    announced: ReplicaAddresses,
+    peer: PeerIdentity,
+    signal: AbortSignal,
+  ) => Promise<AddressExchangeResponse>;
+  /** Contacts replicas at the addresses that a user supplied, and exchanges addresses with those that respond. */
+  readonly find: (hints: readonly AddressHint[], signal: AbortSignal) => Promise<FoundReplica[]>;
 };
 
-export const openAddresses = (here: AddressesHere): AddressesRoom => {
-  const { observer, place, addressBook: book } = here;
-  const logger = here.logger.child({ component: 'addresses' });
-  const self = (): Whereabouts => {
-    const { memberId: id, name, replicaUrl, publicUrl } = here.self();
-    return { id, name, peerUrl: place.isThere() ? place.urls().peer : null, replicaUrl, publicUrl };
+/** Starts the loop that watches this host's address and publishes changes, and returns the request handlers. */
+export const startAddressesService = (context: AddressesContext): AddressesService => {
+  const { observer, addressTracker, addressBook } = context;
+  const logger = context.logger.child({ component: 'addresses' });
+  const self = (): ReplicaAddresses => {
+    const { memberId: id, name, replicaUrl, publicUrl } = context.self();
+    return {
+      id,
+      name,
+      peerUrl: addressTracker.hasAddress() ? addressTracker.urls().peer : null,
+      replicaUrl,
+      publicUrl,
+    };
   };
   const exchange: ExchangeDeps = {
-    client: here.client,
+    client: context.client,
     self,
     members: observer.members,
-    book,
+    addressBook,
     hints: new Set(),
-    subnet: place.address,
+    subnet: addressTracker.address,
   };
-  const ownRow = () => observer.members().find(({ id }) => id === here.self().memberId);
+  const findLocalMember = () => observer.members().find(({ id }) => id === context.self().memberId);
   const hasLeader = () => (observer.etcdStatus()?.leaderId ?? 0n) !== 0n;
   const mayWrite = () => hasLeader() && observer.etcdStatus()?.isLearner === false;
 
-  /** Null: the list says so. Else why it does not. */
-  const list = async (id: string, peerUrl: string, signal: AbortSignal): Promise<string | null> => {
-    const isThere = (other: string) =>
-      (observer.heard(other)?.isFresh ?? false) && (book.find(other)?.peerUrl ?? peerUrl) === peerUrl;
+  const writePeerUrl = createPeerUrlWriter(context, logger);
+
+  let leaderlessSinceMs: number | null = null;
+  const contextWithGrace: AddressesContext = {
+    ...context,
+    restartLocalEtcd: (reason, relay) => {
+      // Give etcd time to start and find a leader before it is restarted again.
+      leaderlessSinceMs = systemClock.monotonic() + ETCD_START_GRACE_MS;
+      context.restartLocalEtcd(reason, relay);
+    },
+  };
+  const reconnector = createPeerReconnector(contextWithGrace);
+  const pollHost = createHostPoller({ ...contextWithGrace, mayLoseConnections: () => observer.members().length > 1 });
+  let isRecordStale = false;
+
+  /**
+   * Publishes this replica's address. Resolves to the reason if the cluster rejects the address, and to null otherwise.
+   */
+  const publishAddress = async (isLeaderless: boolean, signal: AbortSignal): Promise<string | null> => {
+    const isListed = findLocalMember()?.peerUrls.includes(addressTracker.urls().peer) ?? false;
+    if (leaderlessSinceMs === null) reconnector.markConnected();
+    if (!mayWrite()) {
+      if (!isListed || isLeaderless) await announceAddresses(exchange, signal);
+      if (isLeaderless) await reconnector.reconnect();
+      return null;
+    }
+    const rejection = isListed ? null : await writePeerUrl(context.self().memberId, addressTracker.urls().peer, signal);
+    if (isRecordStale) await context.writeReplicaRecord(signal);
+    isRecordStale = false;
+    return rejection;
+  };
+
+  const tick = async (signal: AbortSignal): Promise<void> => {
+    if (await pollHost()) {
+      isRecordStale = true;
+      await context.renewCertificates();
+    }
+    leaderlessSinceMs = hasLeader() ? null : (leaderlessSinceMs ?? systemClock.monotonic());
+    const isLeaderless = leaderlessSinceMs !== null && systemClock.monotonic() - leaderlessSinceMs > LEADERLESS_MS;
+    const hasAddress = addressTracker.hasAddress();
+    const rejection = hasAddress && observer.members().length > 0 ? await publishAddress(isLeaderless, signal) : null;
+    context.reportHealth(
+      toAddressHealth({
+        url: addressTracker.urls().peer,
+        hasAddress,
+        listed: findLocalMember()?.peerUrls ?? [],
+        isLeaderless,
+        rejection,
+      }),
+    );
+  };
+  runLoop({
+    name: 'addresses',
+    everyMs: POLL_INTERVAL_MS,
+    signal: context.signal,
+    logger,
+    run: tick,
+    backoff: { baseMs: 1_000, maxMs: 5_000 },
+  });
+
+  return {
+    handleAnnouncement: async (announced, peer, signal) => {
+      const before = observer.getPeerReport(announced.id);
+      // The replica still responds at another address, so one of the two hosts is a clone.
+      if (before?.isFresh && before.status.replicaUrl !== announced.replicaUrl)
+        throw new AppError('CONFLICT', {
+          message: `replica ${announced.name} announced the address ${announced.replicaUrl}, but a replica with that name is still responding at ${before.status.replicaUrl}`,
+        });
+      const known = recordAnnouncement(exchange, announced, peer);
+      const isListed =
+        known.peerUrl !== null && mayWrite() && (await writePeerUrl(known.id, known.peerUrl, signal)) === null;
+      return { self: self(), replicaUrls: [...context.otherReplicaUrls([])].slice(0, 64), isListed };
+    },
+    find: (hints, signal) =>
+      Promise.all(
+        hints.map(async ({ name, address }) => {
+          const formerUrl = observer.members().find((member) => member.name === name)?.replicaUrl ?? null;
+          const url = toReplicaUrl(address, formerUrl);
+          return { name, url, foundName: (await exchangeAddresses(exchange, url, signal))?.self.name ?? null };
+        }),
+      ),
+  };
+};
+
+/** Returns a function that writes a peer URL to the member list, and resolves to null or to the failure reason. */
+const createPeerUrlWriter =
+  (context: AddressesContext, logger: AddressesContext['logger']) =>
+  async (id: string, peerUrl: string, signal: AbortSignal): Promise<string | null> => {
+    const { observer, addressBook } = context;
+    const respondsAt = (other: string) =>
+      (observer.getPeerReport(other)?.isFresh ?? false) && (addressBook.find(other)?.peerUrl ?? peerUrl) === peerUrl;
     try {
-      const why = await settlePeerUrl(
-        { etcd: here.etcd, isThere, logger },
+      const reason = await updatePeerUrl(
+        { etcd: context.etcd, respondsAt, logger },
         { id, peerUrl },
-        AbortSignal.any([signal, AbortSignal.timeout(WRITE_MS)]),
+        AbortSignal.any([signal, AbortSignal.timeout(WRITE_TIMEOUT_MS)]),
       );
-      here.onChange();
-      return why;
+      context.onChange();
+      return reason;
     } catch (error) {
       signal.throwIfAborted();
       return errorChain(error).join(': ');
     }
   };
 
-  let leaderlessSinceMs: number | null = null;
-  const renewing: AddressesHere = {
-    ...here,
-    renewEtcd: (why, relay) => {
-      // It is given its time to find a leader before it is started anew again.
-      leaderlessSinceMs = systemClock.monotonic() + START_MS;
-      here.renewEtcd(why, relay);
-    },
-  };
-  const guide = createPeerGuide(renewing);
-  const lookAtHost = watchHost({ ...renewing, mayLoseConnections: () => observer.members().length > 1 });
-  let isRowStale = false;
-
-  /** Resolves to why the cluster refuses the address of this replica, null where it does not. */
-  const settle = async (isLeaderless: boolean, signal: AbortSignal): Promise<string | null> => {
-    const isListed = ownRow()?.peerUrls.includes(place.urls().peer) ?? false;
-    if (leaderlessSinceMs === null) guide.noteFound();
-    if (!mayWrite()) {
-      if (!isListed || isLeaderless) await tellWhereabouts(exchange, signal);
-      if (isLeaderless) await guide.leadToOthers();
-      return null;
-    }
-    const refusal = isListed ? null : await list(here.self().memberId, place.urls().peer, signal);
-    if (isRowStale) await here.writeRow(signal);
-    isRowStale = false;
-    return refusal;
-  };
-
-  const turn = async (signal: AbortSignal): Promise<void> => {
-    if (await lookAtHost()) {
-      isRowStale = true;
-      await here.renewLeaves();
-    }
-    leaderlessSinceMs = hasLeader() ? null : (leaderlessSinceMs ?? systemClock.monotonic());
-    const isLeaderless = leaderlessSinceMs !== null && systemClock.monotonic() - leaderlessSinceMs > LEADERLESS_MS;
-    const isThere = place.isThere();
-    const refusal = isThere && observer.members().length > 0 ? await settle(isLeaderless, signal) : null;
-    here.tell(healthOf({ url: place.urls().peer, isThere, listed: ownRow()?.peerUrls ?? [], isLeaderless, refusal }));
-  };
-  runLoop({
-    name: 'addresses',
-    everyMs: LOOK_EVERY_MS,
-    signal: here.signal,
-    logger,
-    run: turn,
-    backoff: { baseMs: 1_000, maxMs: 5_000 },
-  });
-
-  return {
-    hear: async (told, peer, signal) => {
-      const before = observer.heard(told.id);
-      // It answers at another address as well: one of the two is a copy of the other.
-      if (before?.isFresh && before.status.replicaUrl !== told.replicaUrl)
-        throw new AppError('CONFLICT', {
-          message: `replica ${told.name} announced the address ${told.replicaUrl}, but a replica with that name is still responding at ${before.status.replicaUrl}`,
-        });
-      const known = hearWhereabouts(exchange, told, peer);
-      const isListed = known.peerUrl !== null && mayWrite() && (await list(known.id, known.peerUrl, signal)) === null;
-      return { self: self(), replicaUrls: [...here.otherReplicaUrls([])].slice(0, 64), isListed };
-    },
-    find: (places, signal) =>
-      Promise.all(
-        places.map(async ({ name, address }) => {
-          const url = replicaUrlAt(
-            address,
-            observer.members().find((member) => member.name === name)?.replicaUrl ?? null,
-          );
-          return { name, url, foundName: (await askAt(exchange, url, signal))?.self.name ?? null };
-        }),
-      ),
-  };
-};
-
-type Facts = {
+type AddressState = {
   readonly url: string;
-  readonly isThere: boolean;
+  readonly hasAddress: boolean;
   readonly listed: readonly string[];
   readonly isLeaderless: boolean;
-  readonly refusal: string | null;
+  readonly rejection: string | null;
 };
 
-const healthOf = ({ url, isThere, listed, isLeaderless, refusal }: Facts): HealthView['address'] => {
-  if (!isThere) return { state: 'missing', formerUrl: listed[0] ?? null };
-  if (refusal !== null) return { state: 'refused', url, why: refusal };
+const toAddressHealth = ({ url, hasAddress, listed, isLeaderless, rejection }: AddressState): HealthView['address'] => {
+  if (!hasAddress) return { state: 'missing', formerUrl: listed[0] ?? null };
+  if (rejection !== null) return { state: 'refused', url, why: rejection };
   return isLeaderless && listed.length > 0 && !listed.includes(url)
     ? { state: 'moved', from: listed.join(', '), to: url }
     : null;
 };
 
-/** By then whoever sent something in vain waits long before it tries again. */
-const SILENT_AFTER_MS = 5_000;
+/** After an outage of this length, the TCP retransmission backoff has grown so long that reconnecting is faster. */
+const LONG_OUTAGE_MS = 5_000;
 
-type Watched = Pick<AddressesHere, 'place' | 'report' | 'renewEtcd'> & {
-  /** There are other members. */
+type HostPollerDeps = Pick<AddressesContext, 'addressTracker' | 'report' | 'restartLocalEtcd'> & {
+  /** Returns true if the cluster has other members. */
   readonly mayLoseConnections: () => boolean;
 };
 
 /**
- * Each call looks at the addresses of this host, says what is new, and resolves to whether this replica has another address. Connections of an address that
- * went are dead, which etcd notices after minutes: so it is started anew.
+ * Returns a function that polls this host's addresses, reports changes, and resolves to whether the replica's address
+ * has changed. Connections from a removed address are dead, but etcd takes minutes to notice, so the function restarts
+ * etcd.
  */
-const watchHost = ({ place, report, renewEtcd, mayLoseConnections }: Watched): (() => Promise<boolean>) => {
-  let known = place.urls().peer;
-  let note = place.note();
+const createHostPoller = ({
+  addressTracker,
+  report,
+  restartLocalEtcd,
+  mayLoseConnections,
+}: HostPollerDeps): (() => Promise<boolean>) => {
+  let lastPeerUrl = addressTracker.urls().peer;
+  let note = addressTracker.describeChoice();
   if (note !== null) report(note);
   let goneSinceMs: number | null = null;
   let wasDead = false;
-  const hasDeadConnection = createDeadConnections();
+  const hasDeadConnection = createDeadConnectionDetector();
 
-  /** With an address, this replica speaks through it again; what it sent before is repeated ever more seldom. */
-  const isBackAfterLong = (): boolean => {
+  /**
+   * Returns true when the address has returned after a long outage, during which TCP has backed off its
+   * retransmissions.
+   */
+  const isBackAfterLongOutage = (): boolean => {
     const nowMs = systemClock.monotonic();
     const since = goneSinceMs;
-    goneSinceMs = place.isThere() ? null : (since ?? nowMs);
-    return place.isThere() && since !== null && nowMs - since > SILENT_AFTER_MS;
+    goneSinceMs = addressTracker.hasAddress() ? null : (since ?? nowMs);
+    return addressTracker.hasAddress() && since !== null && nowMs - since > LONG_OUTAGE_MS;
   };
 
   return async () => {
-    const hasChanged = await place.look();
-    const peerUrl = place.urls().peer;
-    if (hasChanged) report(`the address of this replica changed from ${known} to ${peerUrl}`);
-    known = peerUrl;
-    const now = place.note();
-    if (now !== null && now !== note) report(now);
-    note = now;
-    // Twice in a row: an address may be taken away and given back in one go.
-    const isDead = place.isThere() && (await hasDeadConnection(parsePeerUrl(peerUrl).port));
-    if ((isBackAfterLong() || (isDead && wasDead)) && mayLoseConnections()) renewEtcd('address-changed');
+    const hasChanged = await addressTracker.refresh();
+    const peerUrl = addressTracker.urls().peer;
+    if (hasChanged) report(`the address of this replica changed from ${lastPeerUrl} to ${peerUrl}`);
+    lastPeerUrl = peerUrl;
+    const currentNote = addressTracker.describeChoice();
+    if (currentNote !== null && currentNote !== note) report(currentNote);
+    note = currentNote;
+    // Require two consecutive detections, because an address may be removed and immediately added again.
+    const isDead = addressTracker.hasAddress() && (await hasDeadConnection(parsePeerUrl(peerUrl).port));
+    if ((isBackAfterLongOutage() || (isDead && wasDead)) && mayLoseConnections()) restartLocalEtcd('address-changed');
     wasDead = isDead && !wasDead;
     return hasChanged;
   };

@@ -1,32 +1,39 @@
 import { randomBytes } from 'node:crypto';
 import { PutChannelInputSchema } from '@quorate/core/api/alerts';
-import { createSealer } from '@quorate/pki/seal';
+import { createSecretCipher } from '@quorate/pki/secret-cipher';
 import { describe, expect, it } from 'vitest';
-import { makeChannel, targetOf } from './channels';
+import { buildChannelRecord, decryptTarget } from './channels';
 
-const sealer = createSealer(randomBytes(32));
-const make = (input: object, before?: ReturnType<typeof makeChannel>) =>
-  makeChannel(PutChannelInputSchema.parse({ name: 'one', ...input }), { before, sealer, by: 'ada', newSecret: 'made' });
+const cipher = createSecretCipher(randomBytes(32));
+const build = (input: object, before?: ReturnType<typeof buildChannelRecord>) =>
+  buildChannelRecord(PutChannelInputSchema.parse({ name: 'one', ...input }), {
+    before,
+    cipher,
+    by: 'ada',
+    newSecret: 'made',
+  });
 const MAIL = { kind: 'mail', from: 'quorate@n1', to: ['root@localhost'] };
 
-describe('a channel', () => {
-  it('shows nothing of its URL but the host', () => {
-    const row = make({ kind: 'webhook', url: 'https://ada:word@hooks.example.net/T0/xyzzy?key=k' });
-    expect(JSON.stringify(row)).not.toMatch(/word|xyzzy|made/);
-    expect([row.origin, targetOf(row, sealer).secret]).toEqual(['https://hooks.example.net', 'made']);
+describe('buildChannelRecord', () => {
+  it('stores only the origin of the URL in plain text', () => {
+    const record = build({ kind: 'webhook', url: 'https://ada:word@hooks.example.net/T0/xyzzy?key=k' });
+    expect(JSON.stringify(record)).not.toMatch(/word|xyzzy|made/);
+    expect([record.origin, decryptTarget(record, cipher).secret]).toEqual(['https://hooks.example.net', 'made']);
   });
 
-  it('that is put again as it is stays as it is', () => {
+  it('returns an identical record if the input has not changed', () => {
     const input = { kind: 'ntfy', url: 'https://ntfy.example.net/a', secret: 'token' };
-    const row = make(input);
-    expect([make(input, row), make({ kind: 'ntfy' }, row)]).toEqual([row, row]);
+    const record = build(input);
+    expect([build(input, record), build({ kind: 'ntfy' }, record)]).toEqual([record, record]);
   });
 
-  it('keeps its secret on the same host, and never takes it to another', () => {
-    const row = make({ kind: 'ntfy', url: 'https://ntfy.example.net/a', secret: 'token' });
-    const secretAt = (url: string) => targetOf(make({ kind: 'ntfy', url }, row), sealer).secret;
+  it('keeps the secret for the same origin and drops it for another origin', () => {
+    const record = build({ kind: 'ntfy', url: 'https://ntfy.example.net/a', secret: 'token' });
+    const secretAfterUrlChange = (url: string) => decryptTarget(build({ kind: 'ntfy', url }, record), cipher).secret;
     expect(
-      ['https://ntfy.example.net/b', 'http://ntfy.example.net/a', 'https://other.example.net/a'].map(secretAt),
+      ['https://ntfy.example.net/b', 'http://ntfy.example.net/a', 'https://other.example.net/a'].map(
+        secretAfterUrlChange,
+      ),
     ).toEqual(['token', null, null]);
   });
 
@@ -39,7 +46,7 @@ describe('a channel', () => {
     ['password of SMTP user ada is required', { ...MAIL, url: 'smtp://ada@mail.example.net' }],
     ['instead of including it in the URL', { ...MAIL, url: 'smtp://ada:word@mail.example.net' }],
     ['requires a username', { ...MAIL, url: 'smtp://mail.example.net', secret: 'word' }],
-  ])('is refused: %s', (why, input) => {
-    expect(() => make(input)).toThrow(why);
+  ])('rejects invalid input with "%s"', (message, input) => {
+    expect(() => build(input)).toThrow(message);
   });
 });

@@ -1,41 +1,58 @@
-/** What a channel that is asked for becomes. Pure but for the seal. */
-import { type ChannelRow, type Target, TargetSchema } from '@quorate/core/alerts/channel';
+/**
+ * Validates the input for an alert channel and converts it to a stored record, in which the URL and the secret are
+ * encrypted.
+ */
+import { type ChannelRecord, type ChannelTarget, ChannelTargetSchema } from '@quorate/core/alerts/channel';
 import type { PutChannelInput } from '@quorate/core/api/alerts';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { Sealer } from '@quorate/pki/seal';
+import type { SecretCipher } from '@quorate/pki/secret-cipher';
 
-/** What URL and secret of a channel are sealed for. */
+/** Returns the encryption context for the URL and the secret of a channel. */
 export const channelContext = (name: string): string => `alert channel/${name}`;
 
-/** Throws DECRYPTION_FAILED. */
-export const targetOf = ({ name, sealed }: ChannelRow, sealer: Sealer): Target =>
-  TargetSchema.parse(JSON.parse(sealer.open(sealed, channelContext(name)).toString('utf8')));
+/**
+ * Decrypts the URL and the secret of a channel.
+ *
+ * @throws AppError `DECRYPTION_FAILED` if the cipher does not have the right key.
+ */
+export const decryptTarget = ({ name, sealed }: ChannelRecord, cipher: SecretCipher): ChannelTarget =>
+  ChannelTargetSchema.parse(JSON.parse(cipher.decrypt(sealed, channelContext(name)).toString('utf8')));
 
-type Making = {
-  readonly before: ChannelRow | undefined;
-  readonly sealer: Sealer;
+type BuildChannelOptions = {
+  readonly before: ChannelRecord | undefined;
+  readonly cipher: SecretCipher;
   readonly by: string;
   readonly newSecret: string;
 };
 
-/** `newSecret`: for a webhook that is given none. Throws INVALID_INPUT. */
-export const makeChannel = (input: PutChannelInput, { before, sealer, by, newSecret }: Making): ChannelRow => {
+/**
+ * Builds the record for a new or updated channel. A webhook without a secret gets `newSecret`.
+ *
+ * @throws AppError `INVALID_INPUT` if the input does not fit the channel's kind.
+ */
+export const buildChannelRecord = (
+  input: PutChannelInput,
+  { before, cipher, by, newSecret }: BuildChannelOptions,
+): ChannelRecord => {
   const { name, kind, severity, quiet } = input;
-  const former = before?.kind === kind ? readable(() => targetOf(before, sealer)) : null;
+  const previousTarget = before?.kind === kind ? tryOrNull(() => decryptTarget(before, cipher)) : null;
   const address =
-    input.url ?? former?.url ?? refuse('url: a URL is required when you create an alert channel or change its kind');
+    input.url ??
+    previousTarget?.url ??
+    throwInvalidInput('url: a URL is required when you create an alert channel or change its kind');
   const url = new URL(address);
   const origin = `${url.protocol}//${url.host}`;
-  requireFitting(input, url);
-  // A secret is never sent to another host than the one that it was given for.
-  const given = input.secret ?? (origin === before?.origin ? former?.secret : null) ?? null;
-  if (kind === 'mail' && url.username !== '' && given === null)
-    refuse(`secret: the password of SMTP user ${url.username} is required`);
-  const target: Target = { url: address, secret: given ?? (kind === 'webhook' ? newSecret : null) };
-  const isSame = before !== undefined && former?.url === target.url && former.secret === target.secret;
-  const kept = isSame
+  validateChannelInput(input, url);
+  // Keep the previous secret only if the origin is unchanged, so that a secret is never sent to another host.
+  const secret = input.secret ?? (origin === before?.origin ? previousTarget?.secret : null) ?? null;
+  if (kind === 'mail' && url.username !== '' && secret === null)
+    throwInvalidInput(`secret: the password of SMTP user ${url.username} is required`);
+  const target: ChannelTarget = { url: address, secret: secret ?? (kind === 'webhook' ? newSecret : null) };
+  const isTargetUnchanged =
+    before !== undefined && previousTarget?.url === target.url && previousTarget.secret === target.secret;
+  const encryptedFields = isTargetUnchanged
     ? { sealed: before.sealed, failure: before.failure }
-    : { sealed: sealer.seal(JSON.stringify(target), channelContext(name)), failure: null };
+    : { sealed: cipher.encrypt(JSON.stringify(target), channelContext(name)), failure: null };
   return {
     ...before,
     v: 1,
@@ -47,36 +64,38 @@ export const makeChannel = (input: PutChannelInput, { before, sealer, by, newSec
     severity,
     quiet,
     updatedBy: by,
-    ...kept,
+    ...encryptedFields,
   };
 };
 
-const requireFitting = ({ kind, from, to, secret }: PutChannelInput, url: URL): void => {
+const validateChannelInput = ({ kind, from, to, secret }: PutChannelInput, url: URL): void => {
   const isMail = kind === 'mail';
   if (url.protocol.startsWith('smtp') !== isMail)
-    refuse(
+    throwInvalidInput(
       `url: the URL of ${kind} alert channels must start with ${isMail ? 'smtp:// or smtps://' : 'https:// or http://'}`,
     );
   if (isMail && (from === undefined || to.length === 0))
-    refuse('from, to: an email alert channel requires a sender and at least one recipient');
+    throwInvalidInput('from, to: an email alert channel requires a sender and at least one recipient');
   if (!isMail && (from !== undefined || to.length > 0))
-    refuse('from, to: these fields apply only to email alert channels');
+    throwInvalidInput('from, to: these fields apply only to email alert channels');
   if (isMail && url.password !== '')
-    refuse('url: pass the SMTP password as the secret instead of including it in the URL');
-  if (isMail && readable(() => decodeURIComponent(url.username)) === null)
-    refuse('url: encode a % in the username as %25');
+    throwInvalidInput('url: pass the SMTP password as the secret instead of including it in the URL');
+  if (isMail && tryOrNull(() => decodeURIComponent(url.username)) === null)
+    throwInvalidInput('url: encode a % in the username as %25');
   if (isMail && secret !== undefined && url.username === '')
-    refuse('url: a password requires a username in the URL, as in smtp://USER@HOST:587');
+    throwInvalidInput('url: a password requires a username in the URL, as in smtp://USER@HOST:587');
   if (kind === 'slack' && secret !== undefined)
-    refuse('secret: a Slack alert channel does not use a secret, because its webhook URL contains the credentials');
+    throwInvalidInput(
+      'secret: a Slack alert channel does not use a secret, because its webhook URL contains the credentials',
+    );
 };
 
-const refuse = (message: string): never => {
+const throwInvalidInput = (message: string): never => {
   throw new AppError('INVALID_INPUT', { message });
 };
 
-/** What was sealed with a key that is lost is set anew. */
-const readable = <T>(read: () => T): T | null => {
+/** Returns null instead of throwing. This lets a user replace a channel that was encrypted with a lost key. */
+const tryOrNull = <T>(read: () => T): T | null => {
   try {
     return read();
   } catch {

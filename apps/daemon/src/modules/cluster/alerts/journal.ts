@@ -1,39 +1,45 @@
-/** The incidents as this replica knows them: what is stored, and over it the steps that it has noted and could not write yet. */
+/**
+ * Tracks the incidents as this replica knows them: the state stored in etcd, plus the pending steps that it has not
+ * written yet, for example because the cluster has no leader.
+ */
 import {
-  afterBeingCutOff,
   applyStep,
-  findingKey,
+  filterStepsAfterPartition,
   type Incident,
-  type Step,
+  type IncidentStep,
   type StepEvent,
+  toAlertKey,
 } from '@quorate/core/alerts/incident';
 import type { QuorateEvent } from '@quorate/core/events/event';
 import { withTimeout } from '@quorate/kit/abort';
 import { createEventId } from '@quorate/kit/ids';
-import type { Here } from '../../../platform/context';
+import type { ServiceContext } from '../../../platform/context';
 import type { AlertsStore, StoredAlerts } from './store';
 
-export type JournalHere = Pick<Here, 'observer' | 'self' | 'stores'>;
+export type JournalContext = Pick<ServiceContext, 'observer' | 'self' | 'stores'>;
 
-/** A write that meets the loss of the quorum must not keep that from being told. */
-const WRITE_MS = 2_000;
-/** A replica that flaps beside a lost quorum for days: the rest is not noted. */
-const MOST_STEPS = 2_000;
+/** The write timeout is short, so that a write that hangs on lost quorum does not delay the alert about that loss. */
+const WRITE_TIMEOUT_MS = 2_000;
+/** Further steps are dropped. The limit matters if a replica flaps for days while the cluster has no quorum. */
+const MAX_PENDING_STEPS = 2_000;
 
-export const createJournal = ({ observer, self, stores }: JournalHere, store: AlertsStore) => {
+/** Creates the incident journal of this replica. */
+export const createJournal = ({ observer, self, stores }: JournalContext, store: AlertsStore) => {
   let stored: StoredAlerts | null = null;
-  let steps: readonly Step[] = [];
-  /** What was true when there last was a leader, and since when steps are noted without one. */
-  let before: { readonly term: bigint; readonly ownLosses: number } | null = null;
-  let isNotedAlone = false;
+  let steps: readonly IncidentStep[] = [];
+  /**
+   * The Raft term and the number of incidents about this replica being unreachable, as of the last flush with a leader.
+   */
+  let lastFlush: { readonly term: bigint; readonly selfOutages: number } | null = null;
+  let hasStepsWithoutLeader = false;
 
-  const ownLosses = (): number =>
-    stored?.incidents.get(findingKey({ code: 'MEMBER_UNREACHABLE', subject: self().name }))?.episode ?? 0;
-  const keep = (read: StoredAlerts): StoredAlerts => {
-    if (stored === null || read.revision >= stored.revision) stored = read;
+  const countSelfOutages = (): number =>
+    stored?.incidents.get(toAlertKey({ code: 'MEMBER_UNREACHABLE', subject: self().name }))?.episode ?? 0;
+  const updateStored = (state: StoredAlerts): StoredAlerts => {
+    if (stored === null || state.revision >= stored.revision) stored = state;
     return stored;
   };
-  const eventOf = ({ atMs, ...event }: StepEvent): QuorateEvent => ({
+  const toEvent = ({ atMs, ...event }: StepEvent): QuorateEvent => ({
     v: 1,
     id: createEventId(atMs),
     event_src_id: self().name,
@@ -41,20 +47,24 @@ export const createJournal = ({ observer, self, stores }: JournalHere, store: Al
     ...event,
   });
 
-  /** A leader steps down when it loses its majority; and who has said that this replica was lost could write. Under maintenance nobody says so. */
-  const wasCutOff = (term: bigint): boolean =>
-    term === before?.term ||
-    ownLosses() !== before?.ownLosses ||
+  /**
+   * Returns whether this replica was the one that was partitioned. An unchanged term means that the leader kept its
+   * majority, because it would otherwise have stepped down. A new incident about this replica means that the others
+   * could still write. A replica in maintenance mode gets no such incident, so it assumes that it was partitioned.
+   */
+  const wasPartitioned = (term: bigint): boolean =>
+    term === lastFlush?.term ||
+    countSelfOutages() !== lastFlush?.selfOutages ||
     observer.feed.get().members.some(({ isSelf, maintenance }) => isSelf && maintenance !== null);
 
-  const write = (step: Step, signal: AbortSignal): Promise<void> => {
-    const options = { signal: withTimeout(signal, WRITE_MS) };
+  const write = (step: IncidentStep, signal: AbortSignal): Promise<void> => {
+    const options = { signal: withTimeout(signal, WRITE_TIMEOUT_MS) };
     const decide = async (incident: Incident | undefined) => {
       const value = applyStep(incident, step);
       return (
         value && {
           value,
-          besides: step.event === undefined ? [] : [await stores.events.toPut(eventOf(step.event), options)],
+          extraOps: step.event === undefined ? [] : [await stores.events.toPut(toEvent(step.event), options)],
         }
       );
     };
@@ -62,9 +72,9 @@ export const createJournal = ({ observer, self, stores }: JournalHere, store: Al
   };
 
   return {
-    /** Null until it was read. */
+    /** Returns the stored alert state, or null until it has been read. */
     stored: () => stored,
-    keep,
+    updateStored,
     incidents: (): ReadonlyMap<string, Incident> => {
       const incidents = new Map(stored?.incidents);
       for (const step of steps) {
@@ -73,26 +83,32 @@ export const createJournal = ({ observer, self, stores }: JournalHere, store: Al
       }
       return incidents;
     },
-    /** Whether it may still turn out that another replica was first with what happened to this finding. */
-    isUnsure: (key: string): boolean => steps.some((step) => step.key === key && step.kind !== 'tell'),
-    isBehind: (): boolean => steps.length > 0,
-    note: (more: readonly Step[], hasLeader: boolean): void => {
-      isNotedAlone ||= !hasLeader && more.length > 0;
-      steps = [...steps, ...more].slice(0, MOST_STEPS);
+    /**
+     * Returns whether a pending step changes this incident. If so, another replica may turn out to have written that
+     * change first.
+     */
+    hasPendingChange: (key: string): boolean => steps.some((step) => step.key === key && step.kind !== 'tell'),
+    hasPendingSteps: (): boolean => steps.length > 0,
+    enqueue: (newSteps: readonly IncidentStep[], hasLeader: boolean): void => {
+      hasStepsWithoutLeader ||= !hasLeader && newSteps.length > 0;
+      steps = [...steps, ...newSteps].slice(0, MAX_PENDING_STEPS);
     },
-    /** Writes the steps in their order, each with its event. For when the own etcd knows a leader of this term. Throws what etcd does; the rest stays noted. */
+    /**
+     * Writes the pending steps in order, each with its event. Call it when the local etcd has a leader in `term`. If a
+     * write fails, the function throws and the remaining steps stay pending.
+     */
     flush: async (term: bigint, signal: AbortSignal): Promise<void> => {
-      if (isNotedAlone) {
-        keep(await store.read({ signal: withTimeout(signal, WRITE_MS) }));
-        if (before !== null && wasCutOff(term)) steps = afterBeingCutOff(steps);
-        isNotedAlone = false;
+      if (hasStepsWithoutLeader) {
+        updateStored(await store.read({ signal: withTimeout(signal, WRITE_TIMEOUT_MS) }));
+        if (lastFlush !== null && wasPartitioned(term)) steps = filterStepsAfterPartition(steps);
+        hasStepsWithoutLeader = false;
       }
       for (let step = steps[0]; step !== undefined; step = steps[0]) {
         await write(step, signal);
-        keep(await store.read({ signal, serializable: true }));
+        updateStored(await store.read({ signal, serializable: true }));
         steps = steps.slice(1);
       }
-      before = { term, ownLosses: ownLosses() };
+      lastFlush = { term, selfOutages: countSelfOutages() };
     },
   };
 };

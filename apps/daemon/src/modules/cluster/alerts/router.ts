@@ -1,3 +1,5 @@
+// Defines the API procedures for alerts, alert channels and mutes.
+
 import {
   AlertsOutputSchema,
   ChannelInputSchema,
@@ -8,14 +10,19 @@ import {
   PutChannelOutputSchema,
   UnmuteInputSchema,
 } from '@quorate/core/api/alerts';
-import { SearchInputSchema, searched } from '@quorate/core/api/search';
+import { filterBySearch, SearchInputSchema } from '@quorate/core/api/search';
 import { t } from '../../../platform/rpc/init';
-import { adminProcedure, changeOf, operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
-import type { AlertsRoom } from './service';
+import {
+  adminProcedure,
+  operatorProcedure,
+  toMutationContext,
+  viewerProcedure,
+} from '../../../platform/rpc/procedures';
+import type { AlertsService } from './service';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
-    readonly alerts: Omit<AlertsRoom, 'watch'>;
+    readonly alerts: Omit<AlertsService, 'watch'>;
   }
 }
 
@@ -38,7 +45,7 @@ export const alertsRouter = t.router({
       return {
         ...all,
         channels: [
-          ...searched(all.channels, input?.search, ({ name, kind, origin, to, severity }) => [
+          ...filterBySearch(all.channels, input?.search, ({ name, kind, origin, to, severity }) => [
             name,
             kind,
             origin,
@@ -60,7 +67,7 @@ export const alertsRouter = t.router({
     })
     .input(PutChannelInputSchema.strict())
     .output(PutChannelOutputSchema)
-    .mutation(({ ctx, input, signal }) => ctx.services.alerts.putChannel(input, changeOf(ctx, signal))),
+    .mutation(({ ctx, input, signal }) => ctx.services.alerts.putChannel(input, toMutationContext(ctx, signal))),
 
   testChannel: operatorProcedure
     .meta({
@@ -73,7 +80,7 @@ export const alertsRouter = t.router({
     })
     .input(ChannelInputSchema.strict())
     .output(ChannelOutputSchema)
-    .mutation(({ ctx, input, signal }) => ctx.services.alerts.testChannel(input, changeOf(ctx, signal))),
+    .mutation(({ ctx, input, signal }) => ctx.services.alerts.testChannel(input, toMutationContext(ctx, signal))),
 
   deleteChannel: adminProcedure
     .meta({
@@ -82,7 +89,7 @@ export const alertsRouter = t.router({
     .input(ChannelInputSchema.strict())
     .output(ChannelInputSchema)
     .mutation(async ({ ctx, input, signal }) => {
-      await ctx.services.alerts.deleteChannel(input, changeOf(ctx, signal));
+      await ctx.services.alerts.deleteChannel(input, toMutationContext(ctx, signal));
       return input;
     }),
 
@@ -97,7 +104,7 @@ export const alertsRouter = t.router({
     })
     .input(MuteInputSchema.strict())
     .output(MutesOutputSchema)
-    .mutation(({ ctx, input, signal }) => ctx.services.alerts.mute(input, changeOf(ctx, signal))),
+    .mutation(({ ctx, input, signal }) => ctx.services.alerts.mute(input, toMutationContext(ctx, signal))),
 
   unmute: operatorProcedure
     .meta({
@@ -110,5 +117,5 @@ export const alertsRouter = t.router({
     })
     .input(UnmuteInputSchema.strict())
     .output(MutesOutputSchema)
-    .mutation(({ ctx, input, signal }) => ctx.services.alerts.unmute(input, changeOf(ctx, signal))),
+    .mutation(({ ctx, input, signal }) => ctx.services.alerts.unmute(input, toMutationContext(ctx, signal))),
 });

@@ -1,47 +1,59 @@
-/** One message to one channel, in the form of its kind. Never: tries again, follows a redirect, lets a URL or a secret into an error. */
+/**
+ * Sends one alert to one channel, in the format of the channel's kind (webhook, Slack, ntfy or email). It never
+ * retries, never follows redirects, and never includes the full URL or the secret in an error.
+ */
 
-import type { Channel, Target } from '@quorate/core/alerts/channel';
+import type { Channel, ChannelTarget } from '@quorate/core/alerts/channel';
 import type { AlertMessage } from '@quorate/core/api/alerts';
 import { isLoopbackHost } from '@quorate/core/config/address';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { formatTime } from '@quorate/core/text/format';
 import { raceAbort } from '@quorate/kit/abort';
 import { describeCertificateFailure } from '@quorate/kit/certificate-failure';
+import { type ExternalPass, withPassTimeout } from '@quorate/kit/external-gate';
 import { describeDestination, sendOutgoing, signatureHeader } from '@quorate/kit/outgoing-request';
-import { bounded, type OutwardPass } from '@quorate/kit/outward-gate';
 import { isProxyFailure } from '@quorate/kit/proxy-request';
 import type { ProxySettings } from '@quorate/kit/proxy-settings';
 
-const SEND_MS = 10_000;
+const SEND_TIMEOUT_MS = 10_000;
 
-export type Sending = {
+/** An alert with the channel and the decrypted target to send it to. */
+export type AlertDelivery = {
   readonly channel: Channel;
-  readonly target: Target;
+  readonly target: ChannelTarget;
   readonly message: AlertMessage;
   readonly nowMs: number;
   readonly proxySettings: ProxySettings;
 };
 
-/** Throws HOST_UNREACHABLE, HOST_REFUSED, and the reason of the pass. */
-export const sendAlert = async (sending: Sending, pass: OutwardPass): Promise<void> => {
-  const url = new URL(sending.target.url);
-  const isMail = sending.channel.kind === 'mail';
-  const destination = isMail ? url.host : describeDestination(url, sending.proxySettings);
+/**
+ * Sends the alert. Rejects with the abort reason if `pass` is aborted.
+ *
+ * @throws AppError `HOST_UNREACHABLE` if the connection fails or times out.
+ * @throws AppError `HOST_REFUSED` if the receiver responds with an error status.
+ */
+export const sendAlert = async (delivery: AlertDelivery, pass: ExternalPass): Promise<void> => {
+  const url = new URL(delivery.target.url);
+  const isMail = delivery.channel.kind === 'mail';
+  const destination = isMail ? url.host : describeDestination(url, delivery.proxySettings);
   try {
-    await (isMail ? sendMail : post)(sending, bounded(pass, SEND_MS));
+    await (isMail ? sendMail : sendHttp)(delivery, withPassTimeout(pass, SEND_TIMEOUT_MS));
   } catch (error) {
     pass.throwIfAborted();
     if (isAppError(error, 'HOST_REFUSED') || isProxyFailure(error)) throw error;
-    const reason = describeCertificateFailure(error) ?? reasonOf(error);
-    const hint = (isMail ? mailHintOf(error, sending) : null) ?? HINT;
+    const reason = describeCertificateFailure(error) ?? describeRootCause(error);
+    const hint = (isMail ? getMailHint(error, delivery) : null) ?? DEFAULT_HINT;
     throw new AppError('HOST_UNREACHABLE', { message: `cannot reach ${destination}: ${reason}`, hint, cause: error });
   }
 };
 
-const HINT = 'Check the URL of the alert channel, and make sure that every replica can reach it.';
+const DEFAULT_HINT = 'Check the URL of the alert channel, and make sure that every replica can reach it.';
 
-/** Says which setting of a mail channel to check, by the error code of nodemailer. The message has the server's response. */
-const mailHintOf = (error: unknown, { channel, target }: Sending): string | null => {
+/**
+ * Returns a hint about which email setting to check, based on nodemailer's error code. The error message already
+ * contains the server's response.
+ */
+const getMailHint = (error: unknown, { channel, target }: AlertDelivery): string | null => {
   if (!(error instanceof Error && 'code' in error)) return null;
   const { username, protocol } = new URL(target.url);
   if (error.code === 'EAUTH')
@@ -55,26 +67,26 @@ const mailHintOf = (error: unknown, { channel, target }: Sending): string | null
   return `Check the host and port of the alert channel. ${mode}. Mail never uses a proxy.`;
 };
 
-/** The words of the innermost cause: those of the socket, of TLS, of the mail server. */
-const reasonOf = (error: unknown): string => {
+/** Returns the message of the innermost cause, which comes from the socket, TLS or the mail server. */
+const describeRootCause = (error: unknown): string => {
   if (!(error instanceof Error)) return 'no response';
-  if (error.name === 'TimeoutError') return `no response within ${SEND_MS / 1_000} s`;
+  if (error.name === 'TimeoutError') return `no response within ${SEND_TIMEOUT_MS / 1_000} s`;
   return error.cause === undefined
     ? error.message.replaceAll(/\s+/g, ' ').slice(0, 200) || 'no response'
-    : reasonOf(error.cause);
+    : describeRootCause(error.cause);
 };
 
-const headlineOf = ({ state, severity, title }: AlertMessage): string =>
+const formatHeadline = ({ state, severity, title }: AlertMessage): string =>
   `[${state === 'raised' ? severity : state}] ${title}`;
 
-const textOf = (message: AlertMessage): string => {
+const formatBody = (message: AlertMessage): string => {
   const { state, why, evidence, remedy, since, until, cluster, sentBy, id } = message;
-  const told =
+  const details =
     state === 'resolved'
       ? [`This alert is resolved. It was firing from ${formatTime(since)} to ${formatTime(until ?? since)}.`]
       : [why, `Details: ${evidence}`, `Suggested action: ${remedy}`, `Firing since: ${formatTime(since)}`];
   return [
-    ...told,
+    ...details,
     `Status of cluster ${cluster.id}, as reported by ${sentBy}: ${cluster.quorum}`,
     ...(cluster.url === null ? [] : [cluster.url]),
     `Alert ID: ${id}`,
@@ -82,15 +94,20 @@ const textOf = (message: AlertMessage): string => {
 };
 
 type Request = { readonly url: URL; readonly headers: Readonly<Record<string, string>>; readonly body: string };
-const JSON_BODY = { 'content-type': 'application/json' };
-/** docs.ntfy.sh/publish, "Message priority". */
+const JSON_HEADERS = { 'content-type': 'application/json' };
+/** See docs.ntfy.sh/publish, "Message priority". */
 const NTFY_PRIORITY = { critical: 'urgent', warning: 'high', info: 'default' } as const;
 
-const requestOf = ({ channel: { kind }, target: { url: address, secret }, message, nowMs }: Sending): Request => {
+const buildRequest = ({
+  channel: { kind },
+  target: { url: address, secret },
+  message,
+  nowMs,
+}: AlertDelivery): Request => {
   const url = new URL(address);
   if (kind === 'ntfy') {
-    // In the query, where any character may stand.
-    url.searchParams.set('title', headlineOf(message));
+    // The title is passed in the query string, which unlike a header can contain any character.
+    url.searchParams.set('title', formatHeadline(message));
     url.searchParams.set('priority', message.state === 'raised' ? NTFY_PRIORITY[message.severity] : 'default');
     return {
       url,
@@ -98,30 +115,34 @@ const requestOf = ({ channel: { kind }, target: { url: address, secret }, messag
         'content-type': 'text/plain; charset=utf-8',
         ...(secret === null ? {} : { authorization: `Bearer ${secret}` }),
       },
-      body: textOf(message),
+      body: formatBody(message),
     };
   }
   if (kind === 'slack') {
-    // api.slack.com/reference/surfaces/formatting, "Escaping text": no name can make a link or call everybody.
-    const text = `*${headlineOf(message)}*\n${textOf(message)}`
+    // Escape the text so that a name cannot create a link or mention a whole channel. See
+    // api.slack.com/reference/surfaces/formatting, "Escaping text".
+    const text = `*${formatHeadline(message)}*\n${formatBody(message)}`
       .replaceAll('&', '&amp;')
       .replaceAll('<', '&lt;')
       .replaceAll('>', '&gt;');
-    return { url, headers: JSON_BODY, body: JSON.stringify({ text }) };
+    return { url, headers: JSON_HEADERS, body: JSON.stringify({ text }) };
   }
   const body = JSON.stringify(message);
-  return { url, headers: { ...JSON_BODY, ...signatureHeader(secret, nowMs, body) }, body };
+  return { url, headers: { ...JSON_HEADERS, ...signatureHeader(secret, nowMs, body) }, body };
 };
 
-/** Only administrators name channels, and nothing of an answer is passed on but its status: so receivers on this host are allowed. */
-const post = async (sending: Sending, signal: OutwardPass): Promise<void> => {
-  const { url, headers, body } = requestOf(sending);
-  const own = { ...headers, 'user-agent': 'quorate', 'quorate-alert': sending.message.id };
-  const { proxySettings } = sending;
+/**
+ * Posts the alert over HTTP. Local receivers are allowed, because only administrators configure channels and only the
+ * response status is exposed.
+ */
+const sendHttp = async (delivery: AlertDelivery, signal: ExternalPass): Promise<void> => {
+  const { url, headers, body } = buildRequest(delivery);
+  const allHeaders = { ...headers, 'user-agent': 'quorate', 'quorate-alert': delivery.message.id };
+  const { proxySettings } = delivery;
   const { status, retryAfterMs } = await sendOutgoing({
     url: url.href,
     method: 'POST',
-    headers: own,
+    headers: allHeaders,
     body,
     allowLocal: true,
     proxySettings,
@@ -130,37 +151,42 @@ const post = async (sending: Sending, signal: OutwardPass): Promise<void> => {
   });
   if (status < 300) return;
   const message = `${describeDestination(url, proxySettings)} responded with HTTP status ${status}`;
-  throw new AppError('HOST_REFUSED', { message, hint: HINT, data: { retryAfterMs } });
+  throw new AppError('HOST_REFUSED', { message, hint: DEFAULT_HINT, data: { retryAfterMs } });
 };
 
-/** Of the URL only host, port and user count: the library would take any option of its own from a query. */
-const sendMail = async ({ channel, target, message }: Sending, signal: OutwardPass): Promise<void> => {
+/**
+ * Sends the alert by email. Only the scheme, host, port and user are taken from the URL, because nodemailer would
+ * accept arbitrary options from a query string.
+ */
+const sendMail = async ({ channel, target, message }: AlertDelivery, signal: ExternalPass): Promise<void> => {
   const { createTransport } = await import('nodemailer');
   const url = new URL(target.url);
   const host = url.hostname.replace(/^\[|\]$/g, '');
   const secure = url.protocol === 'smtps:';
-  const isHere = isLoopbackHost(host);
+  const isLoopback = isLoopbackHost(host);
   const user = decodeURIComponent(url.username);
   const transport = createTransport({
     host,
     port: Number(url.port || (secure ? 465 : 25)),
     secure,
-    // A password never crosses a network in the clear. The server of this very host mostly has a certificate that nobody signed.
-    requireTLS: user !== '' && !isHere,
-    ignoreTLS: isHere,
+    // A password is never sent over the network unencrypted. TLS is skipped for a local server, which usually has a
+    // self-signed certificate.
+    requireTLS: user !== '' && !isLoopback,
+    ignoreTLS: isLoopback,
     ...(user === '' ? {} : { auth: { user, pass: target.secret ?? '' } }),
-    connectionTimeout: SEND_MS,
-    greetingTimeout: SEND_MS,
-    socketTimeout: SEND_MS,
+    connectionTimeout: SEND_TIMEOUT_MS,
+    greetingTimeout: SEND_TIMEOUT_MS,
+    socketTimeout: SEND_TIMEOUT_MS,
   });
-  const idOf = (state: string): string => `<${message.id}.${state}@quorate.invalid>`;
-  const thread = message.state === 'resolved' ? { inReplyTo: idOf('raised'), references: idOf('raised') } : {};
+  const formatMessageId = (state: string): string => `<${message.id}.${state}@quorate.invalid>`;
+  const thread =
+    message.state === 'resolved' ? { inReplyTo: formatMessageId('raised'), references: formatMessageId('raised') } : {};
   const mail = {
     from: channel.from ?? '',
     to: channel.to,
-    subject: headlineOf(message),
-    text: textOf(message),
-    messageId: idOf(message.state),
+    subject: formatHeadline(message),
+    text: formatBody(message),
+    messageId: formatMessageId(message.state),
     ...thread,
   };
   await raceAbort(transport.sendMail({ ...mail, headers: { 'Auto-Submitted': 'auto-generated' } }), signal).finally(

@@ -1,11 +1,11 @@
 /**
- * Opens the room: events for outages, and alerts for findings. See DESIGN.md.
- *
- * Owns: channels, mutes, incidents. Never: decides what is wrong (that is the picture of the cluster), shows a URL or a secret, sends while the cluster is held as a copy.
+ * The alerts service, which manages alert channels, mutes and incidents. It turns failing health checks from the
+ * cluster status into events and notifications. It never exposes a channel's URL or secret, and sends nothing while the
+ * cluster is suspended. See DESIGN.md in this directory.
  */
 import { createHash } from 'node:crypto';
-import { type ChannelRow, ChannelSchema, isMuted, type MuteRow } from '@quorate/core/alerts/channel';
-import { findingKey, type Incident } from '@quorate/core/alerts/incident';
+import { type ChannelRecord, ChannelSchema, isMuted, type MuteRecord } from '@quorate/core/alerts/channel';
+import { type Incident, toAlertKey } from '@quorate/core/alerts/incident';
 import {
   type Alert,
   type AlertMessage,
@@ -20,68 +20,76 @@ import {
 } from '@quorate/core/api/alerts';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { randomHex } from '@quorate/kit/ids';
-import type { Here } from '../../../platform/context';
-import type { AuditedChange } from '../../../platform/store/txn';
-import { makeChannel, targetOf } from './channels';
+import type { ServiceContext } from '../../../platform/context';
+import type { AuditedMutationContext } from '../../../platform/store/txn';
+import { type AlertLoopContext, startAlertLoop } from './alert-loop';
+import { buildChannelRecord, decryptTarget } from './channels';
 import { sendAlert } from './send';
 import { type AlertsStore, createAlertsStore } from './store';
-import { type WatchHere, watchFindings } from './watch';
 
-type AlertsHere = WatchHere & Pick<Here, 'clusterId' | 'clusterKey' | 'etcd' | 'generation' | 'proxySettings'>;
-type Named = { readonly name: string };
+type AlertsContext = AlertLoopContext &
+  Pick<ServiceContext, 'clusterId' | 'clusterKey' | 'etcd' | 'generation' | 'proxySettings'>;
+type ChannelName = { readonly name: string };
 
-/** Of those that have passed. */
-const SHOWN = 50;
-/** A mute holds by its time; its record stays a little longer, whatever the clocks say. */
-const MUTE_SPARE_SECONDS = 3_600;
+/** The maximum number of resolved alerts that are listed. */
+const MAX_RESOLVED_ALERTS = 50;
+/** A mute ends at its `untilMs`. Its record is kept this much longer, to allow for clock differences. */
+const MUTE_GRACE_SECONDS = 3_600;
 
-export const openAlertsRoom = (here: AlertsHere) => {
-  const { clock } = here;
-  const store = createAlertsStore(here.etcd);
-  const tell = createTell(here, store);
-  const mutesNow = async (signal: AbortSignal) => ({
-    mutes: shownMutes((await store.read({ signal })).mutes, clock.now()),
+/** Creates the alerts service. No alerts are sent until `watch` is called. */
+export const createAlertsService = (context: AlertsContext) => {
+  const { clock } = context;
+  const store = createAlertsStore(context.etcd);
+  const notify = createNotifier(context, store);
+  const readActiveMutes = async (signal: AbortSignal) => ({
+    mutes: toActiveMutes((await store.read({ signal })).mutes, clock.now()),
   });
   return {
-    /** Starts following the findings. */
+    /** Starts the loop that tracks health checks and sends alerts. */
     watch: (): void =>
-      watchFindings(here, {
+      startAlertLoop(context, {
         store,
-        tell: (channel, { incident, state }, signal) => tell(channel, { ...alertOf(here, incident), state }, signal),
+        notify: (channel, { incident, state }, signal) =>
+          notify(channel, { ...toAlert(context, incident), state }, signal),
       }),
 
-    /** As this member has it: works without a quorum. */
+    /** Lists the alerts, channels and mutes from the local etcd member, so it also works without quorum. */
     list: async (signal: AbortSignal): Promise<AlertsOutput> => {
       const { channels, mutes, incidents } = await store.read({ signal, serializable: true });
       const newestFirst = [...incidents.values()].sort((a, b) => (b.untilMs ?? b.sinceMs) - (a.untilMs ?? a.sinceMs));
-      const shown = [
+      const listed = [
         ...newestFirst.filter(({ untilMs }) => untilMs === null),
-        ...newestFirst.filter(({ untilMs }) => untilMs !== null).slice(0, SHOWN),
+        ...newestFirst.filter(({ untilMs }) => untilMs !== null).slice(0, MAX_RESOLVED_ALERTS),
       ];
       return {
-        alerts: shown.map((one) => ({
-          ...alertOf(here, one),
-          isMuted: isMuted(one, mutes, clock.now()),
-          notifiedChannels: Object.keys(one.told),
+        alerts: listed.map((entry) => ({
+          ...toAlert(context, entry),
+          isMuted: isMuted(entry, mutes, clock.now()),
+          notifiedChannels: Object.keys(entry.told),
         })),
-        channels: channels.map(shownChannel),
-        mutes: shownMutes(mutes, clock.now()),
+        channels: channels.map(toApiChannel),
+        mutes: toActiveMutes(mutes, clock.now()),
       };
     },
 
-    ...editChannels(here, store),
+    ...createChannelOperations(context, store),
 
-    /** From this replica, whatever severity and quiet times say. Throws NOT_FOUND, CLONE_SUSPENDED, HOST_UNREACHABLE, HOST_REFUSED. */
-    testChannel: async ({ name }: Named, { actor, signal }: AuditedChange) => {
-      const channel = (await store.read({ signal })).channels.find((one) => one.name === name) ?? noChannel(name);
-      const words = {
+    /**
+     * Sends a test alert from this replica, regardless of the channel's severity and quiet hours.
+     *
+     * @throws AppError `NOT_FOUND`, `CLONE_SUSPENDED`, `HOST_UNREACHABLE` or `HOST_REFUSED` if it cannot be sent.
+     */
+    testChannel: async ({ name }: ChannelName, { actor, signal }: AuditedMutationContext) => {
+      const channel =
+        (await store.read({ signal })).channels.find((entry) => entry.name === name) ?? throwChannelNotFound(name);
+      const testText = {
         title: 'Test alert',
         why: `This test confirms that alerts are delivered to the alert channel ${name}.`,
         evidence: `Test requested by ${actor.name}`,
         remedy: 'No action is required.',
       };
       const since = new Date(clock.now()).toISOString();
-      await tell(
+      await notify(
         channel,
         {
           id: randomHex(10),
@@ -89,18 +97,25 @@ export const openAlertsRoom = (here: AlertsHere) => {
           code: 'TEST',
           severity: 'info',
           subject: null,
-          ...words,
+          ...testText,
           since,
           until: null,
         },
         signal,
       );
-      return { channel: shownChannel({ ...channel, failure: null }) };
+      return { channel: toApiChannel({ ...channel, failure: null }) };
     },
 
-    /** In the place of one for the same finding. Throws CONFLICT when there are too many. */
-    mute: async ({ code, subject, for: forMs, reason = '' }: MuteInput, { actor, audit, signal }: AuditedChange) => {
-      const mute: MuteRow = {
+    /**
+     * Mutes a health check, and replaces any existing mute for the same code and subject.
+     *
+     * @throws AppError `CONFLICT` if there are too many mutes.
+     */
+    mute: async (
+      { code, subject, for: forMs, reason = '' }: MuteInput,
+      { actor, audit, signal }: AuditedMutationContext,
+    ) => {
+      const mute: MuteRecord = {
         v: 1,
         code,
         subject: subject ?? null,
@@ -109,33 +124,37 @@ export const openAlertsRoom = (here: AlertsHere) => {
         by: actor.name,
       };
       const others = (await store.read({ signal })).mutes.filter(
-        (one) => findingKey(one) !== findingKey(mute) && one.untilMs > clock.now(),
+        (entry) => toAlertKey(entry) !== toAlertKey(mute) && entry.untilMs > clock.now(),
       );
       if (others.length >= MUTES_MAX)
         throw new AppError('CONFLICT', {
           message: `the limit of ${MUTES_MAX} muted alerts has been reached`,
           hint: 'Unmute an alert, or mute all alerts of a health check by omitting the subject.',
         });
-      await store.mute(mute, Math.ceil(forMs / 1_000) + MUTE_SPARE_SECONDS, { signal });
-      audit.change({ target: auditTargetOf(mute) });
-      return mutesNow(signal);
+      await store.mute(mute, Math.ceil(forMs / 1_000) + MUTE_GRACE_SECONDS, { signal });
+      audit.change({ target: formatAuditTarget(mute) });
+      return readActiveMutes(signal);
     },
-    /** That it is not muted is no error. */
-    unmute: async ({ code, subject }: UnmuteInput, { audit, signal }: AuditedChange) => {
-      const finding = { code, subject: subject ?? null };
-      await store.unmute(finding, { signal });
-      audit.change({ target: auditTargetOf(finding) });
-      return mutesNow(signal);
+    /** Removes a mute. It also succeeds if the mute does not exist. */
+    unmute: async ({ code, subject }: UnmuteInput, { audit, signal }: AuditedMutationContext) => {
+      const check = { code, subject: subject ?? null };
+      await store.unmute(check, { signal });
+      audit.change({ target: formatAuditTarget(check) });
+      return readActiveMutes(signal);
     },
   };
 };
-export type AlertsRoom = ReturnType<typeof openAlertsRoom>;
+export type AlertsService = ReturnType<typeof createAlertsService>;
 
-const editChannels = (here: AlertsHere, store: AlertsStore) => ({
-  /** Makes it, or replaces it. Throws INVALID_INPUT, CONFLICT, CLUSTER_KEY_MISSING. */
+const createChannelOperations = (context: AlertsContext, store: AlertsStore) => ({
+  /**
+   * Creates or replaces a channel.
+   *
+   * @throws AppError `INVALID_INPUT`, `CONFLICT` or `CLUSTER_KEY_MISSING` if it cannot be stored.
+   */
   putChannel: async (
     input: PutChannelInput,
-    { actor, audit, once, signal }: AuditedChange,
+    { actor, audit, idempotency, signal }: AuditedMutationContext,
   ): Promise<PutChannelOutput> => {
     const others = (await store.read({ signal })).channels.filter(({ name }) => name !== input.name);
     if (others.length >= CHANNELS_MAX)
@@ -143,50 +162,67 @@ const editChannels = (here: AlertsHere, store: AlertsStore) => ({
         message: `the limit of ${CHANNELS_MAX} alert channels has been reached`,
         hint: 'Delete an unused alert channel before you create another.',
       });
-    const making = { sealer: sealerOf(here), by: actor.name, newSecret: once.seed('webhook').toString('base64url') };
-    const made: ChannelRow[] = [];
-    const decide = (before: ChannelRow | undefined) => {
-      const row = makeChannel(input, { ...making, before });
-      made.push(row);
-      audit.change({ target: input.name, before: before && shownChannel(before), after: shownChannel(row) });
-      return { value: row };
+    const buildOptions = {
+      cipher: requireCipher(context),
+      by: actor.name,
+      newSecret: idempotency.seed('webhook').toString('base64url'),
+    };
+    const builtRecords: ChannelRecord[] = [];
+    const decide = (before: ChannelRecord | undefined) => {
+      const record = buildChannelRecord(input, { ...buildOptions, before });
+      builtRecords.push(record);
+      audit.change({ target: input.name, before: before && toApiChannel(before), after: toApiChannel(record) });
+      return { value: record };
     };
     await store.changeChannel(input.name, decide, { signal });
-    const row = made.at(-1) ?? noChannel(input.name);
-    // Also in a repeat that finds the channel made: the secret follows from its key.
+    const record = builtRecords.at(-1) ?? throwChannelNotFound(input.name);
+    // A retry also returns the generated secret, because the secret is derived from the idempotency key.
     return {
-      channel: shownChannel(row),
-      secret: targetOf(row, making.sealer).secret === making.newSecret ? making.newSecret : null,
+      channel: toApiChannel(record),
+      secret:
+        decryptTarget(record, buildOptions.cipher).secret === buildOptions.newSecret ? buildOptions.newSecret : null,
     };
   },
-  /** Throws NOT_FOUND. */
-  deleteChannel: async ({ name }: Named, { audit, once, signal }: AuditedChange): Promise<void> => {
-    const decide = (before: ChannelRow | undefined) => {
-      if (before === undefined) return once.isRepeat ? null : noChannel(name);
-      audit.change({ target: name, before: shownChannel(before) });
+  /**
+   * Deletes a channel.
+   *
+   * @throws AppError `NOT_FOUND` if the channel does not exist and the request is not a retry.
+   */
+  deleteChannel: async (
+    { name }: ChannelName,
+    { audit, idempotency, signal }: AuditedMutationContext,
+  ): Promise<void> => {
+    const decide = (before: ChannelRecord | undefined) => {
+      if (before === undefined) return idempotency.isRetry ? null : throwChannelNotFound(name);
+      audit.change({ target: name, before: toApiChannel(before) });
       return { value: null };
     };
     await store.changeChannel(name, decide, { signal });
   },
 });
 
-const createTell =
-  (here: AlertsHere, store: AlertsStore) =>
-  async (channel: ChannelRow, alert: Omit<AlertMessage, 'cluster' | 'sentBy'>, signal: AbortSignal): Promise<void> => {
-    const { name: sentBy, publicUrl: url } = here.self();
+/** Returns a function that sends an alert to a channel and stores the delivery result in the channel's record. */
+const createNotifier =
+  (context: AlertsContext, store: AlertsStore) =>
+  async (
+    channel: ChannelRecord,
+    alert: Omit<AlertMessage, 'cluster' | 'sentBy'>,
+    signal: AbortSignal,
+  ): Promise<void> => {
+    const { name: sentBy, publicUrl: url } = context.self();
     const message = {
       ...alert,
-      cluster: { id: here.clusterId, quorum: here.observer.feed.get().quorum.summary, url },
+      cluster: { id: context.clusterId, quorum: context.observer.feed.get().quorum.summary, url },
       sentBy,
     };
-    const pass = here.gate.pass(signal);
-    // Without a quorum that is not written; the next message says it again.
-    const note = async (failure: string | null): Promise<void> => {
-      if (failure === channel.failure || here.observer.feed.get().leaderId === null) return;
+    const pass = context.gate.pass(signal);
+    // Without quorum, the delivery result is not stored. The next delivery updates it.
+    const recordResult = async (failure: string | null): Promise<void> => {
+      if (failure === channel.failure || context.observer.feed.get().leaderId === null) return;
       await store
         .changeChannel(
           channel.name,
-          (now) => (now?.sealed === channel.sealed ? { value: { ...now, failure } } : null),
+          (current) => (current?.sealed === channel.sealed ? { value: { ...current, failure } } : null),
           { signal },
         )
         .catch(() => undefined);
@@ -195,24 +231,24 @@ const createTell =
       await sendAlert(
         {
           channel,
-          target: targetOf(channel, sealerOf(here)),
+          target: decryptTarget(channel, requireCipher(context)),
           message,
-          nowMs: here.clock.now(),
-          proxySettings: here.proxySettings,
+          nowMs: context.clock.now(),
+          proxySettings: context.proxySettings,
         },
         pass,
       );
     } catch (error) {
-      await note(`sending from ${sentBy} failed: ${toAppError(error).message}`);
+      await recordResult(`sending from ${sentBy} failed: ${toAppError(error).message}`);
       throw error;
     }
-    await note(null);
+    await recordResult(null);
   };
 
-const alertOf = ({ clusterId, generation }: AlertsHere, incident: Incident): Alert => {
+const toAlert = ({ clusterId, generation }: AlertsContext, incident: Incident): Alert => {
   const { code, severity, subject, title, why, evidence, remedy, sinceMs, untilMs, episode } = incident;
   const id = createHash('sha256')
-    .update(`${clusterId} ${generation} ${findingKey(incident)} ${episode}`)
+    .update(`${clusterId} ${generation} ${toAlertKey(incident)} ${episode}`)
     .digest('hex')
     .slice(0, 20);
   return {
@@ -229,26 +265,26 @@ const alertOf = ({ clusterId, generation }: AlertsHere, incident: Incident): Ale
   };
 };
 
-const shownChannel = (row: ChannelRow) => ChannelSchema.parse(row);
+const toApiChannel = (record: ChannelRecord) => ChannelSchema.parse(record);
 
-const shownMutes = (mutes: readonly MuteRow[], nowMs: number): Mute[] =>
+const toActiveMutes = (mutes: readonly MuteRecord[], nowMs: number): Mute[] =>
   mutes.flatMap(({ code, subject, untilMs, reason, by }) =>
     untilMs > nowMs ? [{ code, subject, until: new Date(untilMs).toISOString(), reason, by }] : [],
   );
 
-const sealerOf = ({ clusterKey }: AlertsHere) => {
+const requireCipher = ({ clusterKey }: AlertsContext) => {
   const key = clusterKey();
   if (key === null)
     throw new AppError('CLUSTER_KEY_MISSING', { message: 'this replica does not have the cluster key yet' });
-  return key.sealer;
+  return key.cipher;
 };
 
-const noChannel = (name: string): never => {
+const throwChannelNotFound = (name: string): never => {
   throw new AppError('NOT_FOUND', {
     message: `alert channel ${name} does not exist`,
     hint: 'Run "quorate alert channel list" to list the alert channels.',
   });
 };
 
-const auditTargetOf = ({ code, subject }: Pick<Incident, 'code' | 'subject'>): string =>
+const formatAuditTarget = ({ code, subject }: Pick<Incident, 'code' | 'subject'>): string =>
   subject === null ? code : `${code}/${encodeURIComponent(subject)}`;

@@ -1,60 +1,68 @@
-import { type ChannelRow, ChannelRowSchema, type MuteRow, MuteRowSchema } from '@quorate/core/alerts/channel';
-import { findingKey, type Incident, IncidentSchema } from '@quorate/core/alerts/incident';
+// Stores alert channels, mutes and incidents in etcd.
+
+import {
+  type ChannelRecord,
+  ChannelRecordSchema,
+  type MuteRecord,
+  MuteRecordSchema,
+} from '@quorate/core/alerts/channel';
+import { type Incident, IncidentSchema, toAlertKey } from '@quorate/core/alerts/incident';
 import { legacyHealthCode } from '@quorate/core/versions/legacy-names';
 import type { EtcdClient, Op } from '@quorate/etcd/api';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
-import { keys, keysIn } from '../../../platform/store/keys';
-import { type Codec, createCodec, type RecordsEtcd, readable } from '../../../platform/store/records';
+import { keys, keysForKind } from '../../../platform/store/keys';
+import { type Codec, createCodec, type RecordsEtcd, tryDecode } from '../../../platform/store/records';
 import { type CommitOptions, commit, grantLease } from '../../../platform/store/txn';
 
-export const CHANNELS = keysIn('alerts/channels');
-const MUTES = keysIn('alerts/mutes');
-const INCIDENTS = keysIn('alerts/incidents');
-export const channelCodec = createCodec(ChannelRowSchema);
-const withLegacyCode = (row: { readonly code: string }) => ({ ...row, code: legacyHealthCode(row.code) });
-const muteCodec = createCodec(MuteRowSchema, withLegacyCode);
+/** The etcd keys of alert channels. */
+export const CHANNELS = keysForKind('alerts/channels');
+const MUTES = keysForKind('alerts/mutes');
+const INCIDENTS = keysForKind('alerts/incidents');
+/** The codec for alert channel records. Key rotation also uses it, to re-encrypt them. */
+export const channelCodec = createCodec(ChannelRecordSchema);
+const withLegacyCode = (record: { readonly code: string }) => ({ ...record, code: legacyHealthCode(record.code) });
+const muteCodec = createCodec(MuteRecordSchema, withLegacyCode);
 const incidentCodec = createCodec(IncidentSchema, withLegacyCode);
 
-/** Everything about alerts at one revision; what cannot be read is left out, and replaced by the next write. */
+/** All alert records at one revision. An unreadable record is omitted, and the next write replaces it. */
 export type StoredAlerts = {
   readonly revision: bigint;
-  readonly channels: readonly ChannelRow[];
-  readonly mutes: readonly MuteRow[];
+  readonly channels: readonly ChannelRecord[];
+  readonly mutes: readonly MuteRecord[];
   readonly incidents: ReadonlyMap<string, Incident>;
 };
 
-/** `value` null: the record goes. */
-type Changed<T> = { readonly value: T | null; readonly besides?: readonly Op[]; readonly lease?: bigint };
-/** Null: nothing is to change. Asked again when somebody else was faster. */
-type Decide<T> = (before: T | undefined) => Promise<Changed<T> | null> | Changed<T> | null;
-type Write = CommitOptions & { readonly signal: AbortSignal };
+/** A change to one record. A null `value` deletes the record, and `extraOps` are added to the same transaction. */
+type RecordChange<T> = { readonly value: T | null; readonly extraOps?: readonly Op[]; readonly lease?: bigint };
+/**
+ * Computes the change from the current record, or returns null for no change. It is called again after a write
+ * conflict.
+ */
+type Decide<T> = (before: T | undefined) => Promise<RecordChange<T> | null> | RecordChange<T> | null;
+type WriteOptions = CommitOptions & { readonly signal: AbortSignal };
 
-/** Channels, mutes and incidents: few enough to be read at once. */
+/** Creates the store for channels, mutes and incidents. There are few enough of them to read in one request. */
 export const createAlertsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant' | 'watch'>) => {
   const change = async <T>(
     { key, codec }: { readonly key: string; readonly codec: Codec<T> },
     decide: Decide<T>,
-    write: Write,
+    write: WriteOptions,
   ): Promise<void> => {
     for (;;) {
       const kv = await confirmedRead(etcd, () => etcd.get(key, { signal: write.signal }));
-      const changed = await decide(kv === null ? undefined : (readable(codec, kv) ?? undefined));
+      const changed = await decide(kv === null ? undefined : (tryDecode(codec, kv) ?? undefined));
       if (changed === null) return;
-      const { value, besides = [], lease = 0n } = changed;
+      const { value, extraOps = [], lease = 0n } = changed;
       const then: Op[] = [
-        ...besides,
+        ...extraOps,
         value === null ? { kind: 'delete', key } : { kind: 'put', key, value: codec.encode(value), lease },
       ];
-      if (
-        (
-          await commit(
-            { etcd },
-            { compares: [{ kind: 'mod-revision', key, equals: kv?.modRevision ?? 0n }], then },
-            write,
-          )
-        ).ok
-      )
-        return;
+      const { ok } = await commit(
+        { etcd },
+        { compares: [{ kind: 'mod-revision', key, equals: kv?.modRevision ?? 0n }], then },
+        write,
+      );
+      if (ok) return;
     }
   };
   return {
@@ -63,26 +71,28 @@ export const createAlertsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGra
       const { kvs, revision } = await confirmedRead(etcd, () =>
         etcd.range({ prefix: keys.alerts, serializable }, { signal }),
       );
-      const below = <T>({ prefix }: { readonly prefix: string }, codec: Codec<T>) =>
-        kvs.flatMap((kv) => (kv.key.startsWith(prefix) ? (readable(codec, kv) ?? []) : []));
-      const incidents = new Map(below(INCIDENTS, incidentCodec).map((incident) => [findingKey(incident), incident]));
-      return { revision, channels: below(CHANNELS, channelCodec), mutes: below(MUTES, muteCodec), incidents };
+      const decodeKind = <T>({ prefix }: { readonly prefix: string }, codec: Codec<T>) =>
+        kvs.flatMap((kv) => (kv.key.startsWith(prefix) ? (tryDecode(codec, kv) ?? []) : []));
+      const incidents = new Map(
+        decodeKind(INCIDENTS, incidentCodec).map((incident) => [toAlertKey(incident), incident]),
+      );
+      return { revision, channels: decodeKind(CHANNELS, channelCodec), mutes: decodeKind(MUTES, muteCodec), incidents };
     },
-    /** An item for each change behind this revision, until the signal aborts. */
+    /** Yields an item for each change after this revision, until the signal is aborted. */
     changes: (revision: bigint, signal: AbortSignal): AsyncIterable<unknown> =>
       etcd.watch({ prefix: keys.alerts, fromRevision: revision + 1n, signal }),
-    changeChannel: (name: string, decide: Decide<ChannelRow>, write: Write) =>
-      change({ key: CHANNELS.keyOf(name), codec: channelCodec }, decide, write),
-    changeIncident: (key: string, decide: Decide<Incident>, write: Write) =>
-      change({ key: INCIDENTS.keyOf(key), codec: incidentCodec }, decide, write),
-    /** The record goes by itself after `keepSeconds`. */
-    mute: async (mute: MuteRow, keepSeconds: number, write: Write): Promise<void> => {
+    changeChannel: (name: string, decide: Decide<ChannelRecord>, write: WriteOptions) =>
+      change({ key: CHANNELS.getKey(name), codec: channelCodec }, decide, write),
+    changeIncident: (key: string, decide: Decide<Incident>, write: WriteOptions) =>
+      change({ key: INCIDENTS.getKey(key), codec: incidentCodec }, decide, write),
+    /** Writes a mute on a lease that expires after `keepSeconds`. */
+    mute: async (mute: MuteRecord, keepSeconds: number, write: WriteOptions): Promise<void> => {
       const lease = await grantLease({ etcd }, keepSeconds, write);
-      await change({ key: MUTES.keyOf(findingKey(mute)), codec: muteCodec }, () => ({ value: mute, lease }), write);
+      await change({ key: MUTES.getKey(toAlertKey(mute)), codec: muteCodec }, () => ({ value: mute, lease }), write);
     },
-    unmute: (finding: Pick<MuteRow, 'code' | 'subject'>, write: Write) =>
+    unmute: (check: Pick<MuteRecord, 'code' | 'subject'>, write: WriteOptions) =>
       change(
-        { key: MUTES.keyOf(findingKey(finding)), codec: muteCodec },
+        { key: MUTES.getKey(toAlertKey(check)), codec: muteCodec },
         (before) => (before === undefined ? null : { value: null }),
         write,
       ),

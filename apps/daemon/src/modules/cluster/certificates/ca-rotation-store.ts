@@ -1,3 +1,5 @@
+// Stores the state of the latest CA rotation and each replica's progress report in etcd.
+
 import {
   type CaRotation,
   type CaRotationReport,
@@ -5,7 +7,7 @@ import {
   CaRotationSchema,
 } from '@quorate/core/cluster/ca-rotation';
 import type { Compare, EtcdClient, Op } from '@quorate/etcd/api';
-import { keys, keysIn } from '../../../platform/store/keys';
+import { keys, keysForKind } from '../../../platform/store/keys';
 import {
   createCodec,
   createRecords,
@@ -14,38 +16,41 @@ import {
   type Stored,
 } from '../../../platform/store/records';
 import { type CommitOptions, commit } from '../../../platform/store/txn';
-import { CaRowSchema } from './ca-store';
+import { CaRecordSchema } from './ca-store';
 
-const caRow = createCodec(CaRowSchema);
-const REPORTS = keysIn('ca-rotation-reports');
+const caCodec = createCodec(CaRecordSchema);
+const REPORTS = keysForKind('ca-rotation-reports');
 
-/** An item for each change of the rotation and of what is reported of it, until the signal aborts. */
+/** Yields an item whenever the rotation record or a report changes, until the signal is aborted. */
 export const watchCaRotation = (etcd: Pick<EtcdClient, 'watch'>, signal: AbortSignal): AsyncIterable<unknown> =>
   etcd.watch({ prefix: keys.caRotation, signal });
 
-/** The newest replacing of the CA, and what each replica reports of it. */
+/** Creates the store for the latest CA rotation and the replicas' reports. */
 export const createCaRotationStore = (etcd: RecordsEtcd) => {
   const rotations = createRecords(etcd, {
     schema: CaRotationSchema,
     prefix: keys.caRotation,
-    keyOf: () => keys.caRotation,
+    getKey: () => keys.caRotation,
   });
   const reports = createRecords(etcd, { schema: CaRotationReportSchema, ...REPORTS });
   return {
     get: (read: ReadOptions = {}): Promise<Stored<CaRotation> | null> => rotations.get('', read),
     reports: async (read: ReadOptions = {}): Promise<CaRotationReport[]> =>
       (await reports.list(read)).records.map(({ value }) => value),
-    /** In place of the one that is over, and of its reports. False: somebody else was faster, or a replica is being admitted. */
+    /**
+     * Writes a new rotation, replacing the finished one and deleting its reports. Returns false if the record was
+     * changed concurrently or a replica is being admitted.
+     */
     begin: async (
       rotation: CaRotation,
-      before: Stored<CaRotation> | null,
+      previous: Stored<CaRotation> | null,
       write: CommitOptions = {},
     ): Promise<boolean> => {
       const { ok } = await commit(
         { etcd },
         {
           compares: [
-            { kind: 'mod-revision', key: keys.caRotation, equals: before?.modRevision ?? 0n },
+            { kind: 'mod-revision', key: keys.caRotation, equals: previous?.modRevision ?? 0n },
             { kind: 'create-revision', key: keys.admission, equals: 0n },
           ],
           then: [
@@ -57,29 +62,32 @@ export const createCaRotationStore = (etcd: RecordsEtcd) => {
       );
       return ok;
     },
-    /** The next state of it; with the first one in which all certificates are of the new CA, the row of the CA names that one. False: it has changed. */
-    change: async (next: CaRotation, before: Stored<CaRotation>, write: CommitOptions = {}): Promise<boolean> => {
-      const compares: Compare[] = [{ kind: 'mod-revision', key: keys.caRotation, equals: before.modRevision }];
+    /**
+     * Updates the rotation. On entering `drop-old`, when all certificates come from the new CA, the same transaction
+     * also switches the CA record to the new CA. Returns false if a record was changed concurrently.
+     */
+    change: async (next: CaRotation, previous: Stored<CaRotation>, write: CommitOptions = {}): Promise<boolean> => {
+      const compares: Compare[] = [{ kind: 'mod-revision', key: keys.caRotation, equals: previous.modRevision }];
       const then: Op[] = [{ kind: 'put', key: keys.caRotation, value: rotations.codec.encode(next) }];
-      if (next.phase === 'drop-old' && before.value.phase !== 'drop-old') {
+      if (next.phase === 'drop-old' && previous.value.phase !== 'drop-old') {
         const kv = await etcd.get(keys.ca, write.signal ? { signal: write.signal } : {});
         if (kv === null) return false;
-        const row = caRow.decode(kv).value;
-        const former = [...new Set([...(row.former ?? []), next.from.fingerprint])];
-        then.push({ kind: 'put', key: keys.ca, value: caRow.encode({ ...row, ...next.to, former }) });
+        const caRecord = caCodec.decode(kv).value;
+        const former = [...new Set([...(caRecord.former ?? []), next.from.fingerprint])];
+        then.push({ kind: 'put', key: keys.ca, value: caCodec.encode({ ...caRecord, ...next.to, former }) });
         compares.push({ kind: 'mod-revision', key: keys.ca, equals: kv.modRevision });
       }
       return (await commit({ etcd }, { compares, then }, write)).ok;
     },
-    /** Each replica is the only writer of its own; nothing is written when nothing is new. */
+    /** Writes a replica's report if it has changed. Each replica is the only writer of its own report. */
     report: async (report: CaRotationReport, write: CommitOptions = {}): Promise<void> => {
-      const found = await etcd.get(REPORTS.keyOf(report.memberId), write.signal ? { signal: write.signal } : {});
-      if (found === null) {
+      const existing = await etcd.get(REPORTS.getKey(report.memberId), write.signal ? { signal: write.signal } : {});
+      if (existing === null) {
         await reports.create(report.memberId, report, write);
         return;
       }
-      if (Buffer.from(found.value).equals(Buffer.from(reports.codec.encode(report)))) return;
-      await reports.replace(report.memberId, { value: report, expected: found.modRevision }, write);
+      if (Buffer.from(existing.value).equals(Buffer.from(reports.codec.encode(report)))) return;
+      await reports.replace(report.memberId, { value: report, expected: existing.modRevision }, write);
     },
   };
 };

@@ -1,40 +1,42 @@
+// Tests CA rotation with three fake replicas that share one real etcd. The tests step each replica's loop manually.
+
 import { readdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
-import type { ClusterCa } from '@quorate/pki/api';
 import { createClusterCa } from '@quorate/pki/ca';
 import { readClusterCa } from '@quorate/pki/ca-files';
 import { readFormerCas } from '@quorate/pki/ca-trust';
+import type { ClusterCa } from '@quorate/pki/types';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
 import { createRotatingCluster, type RotatingCluster } from './testing/rotating-cluster';
 
 const NEVER = new AbortController().signal;
 const ID = '00000000000000a1';
-/** Far more turns than any way through takes. */
-const TURNS = 60;
+/** Far more iterations than any rotation needs. */
+const MAX_ITERATIONS = 60;
 
 let server: TestEtcd;
 let cas: readonly ClusterCa[];
 beforeAll(async () => {
   server = await startTestEtcd({ address: '127.0.106.11' });
   const first = await createClusterCa({ now: Date.now });
-  const made = { now: Date.now, clusterId: first.clusterId };
-  cas = [first, await createClusterCa(made), await createClusterCa(made)];
+  const caOptions = { now: Date.now, clusterId: first.clusterId };
+  cas = [first, await createClusterCa(caOptions), await createClusterCa(caOptions)];
 }, 120_000);
 afterAll(() => server?.stop());
 
 let cluster: RotatingCluster;
-/** Who is killed, and where; once. */
-let deadly: { replica: string; point: string } | null = null;
+/** The replica to kill and the failpoint at which to kill it. It is reset after one kill. */
+let killAt: { replica: string; point: string } | null = null;
 beforeEach(async () => {
-  deadly = null;
+  killAt = null;
   await server.clear();
   cluster = await createRotatingCluster(server.client, ['a', 'b', 'c'], {
     cas,
     failpoint: (replica, point) => {
-      if (deadly?.replica !== replica || deadly.point !== point) return;
-      deadly = null;
+      if (killAt?.replica !== replica || killAt.point !== point) return;
+      killAt = null;
       throw new Error('killed');
     },
   });
@@ -42,74 +44,81 @@ beforeEach(async () => {
 afterEach(() => cluster?.remove());
 
 const start = (id = ID) =>
-  cluster.room.start({ by: 'ada', confirm: cluster.replicas[0]?.ca().fingerprint ?? '', id }, NEVER);
+  cluster.coordinator.start({ by: 'ada', confirm: cluster.replicas[0]?.ca().fingerprint ?? '', id }, NEVER);
 const phase = async () => (await cluster.store.get())?.value.phase;
 
-/** Nobody that runs shows a certificate that another that runs does not trust. */
+/** Asserts that every running replica trusts the certificate issuer of every other running replica. */
 const expectAllTrusted = () => {
   const up = cluster.replicas.filter(({ isUp }) => isUp());
-  for (const one of up)
-    for (const other of up) expect(other.trusts(), `${other.name} trusts ${one.name}`).toContain(one.issuer());
+  for (const presenter of up)
+    for (const verifier of up)
+      expect(verifier.trusts(), `${verifier.name} trusts ${presenter.name}`).toContain(presenter.issuer());
 };
 
-/** Lets everybody take turns until the rotation is in that phase; each step is looked at. */
-const runUntil = async (wanted: string, each: () => Promise<void> = async () => undefined) => {
-  for (let turn = 0; turn < TURNS; turn += 1) {
+/** Steps all replicas and the leader until the rotation reaches the phase, and checks trust after each step. */
+const runUntil = async (targetPhase: string, afterIteration: () => Promise<void> = async () => undefined) => {
+  for (let iteration = 0; iteration < MAX_ITERATIONS; iteration += 1) {
     for (const replica of cluster.replicas) {
-      await replica.turn();
+      await replica.step();
       expectAllTrusted();
     }
-    await each();
-    if ((await phase()) === wanted) return;
-    await cluster.room.lead(NEVER);
+    await afterIteration();
+    if ((await phase()) === targetPhase) return;
+    await cluster.coordinator.lead(NEVER);
   }
-  throw new Error(`not ${wanted} after ${TURNS} turns: ${JSON.stringify(await cluster.room.status(NEVER))}`);
+  throw new Error(
+    `not ${targetPhase} after ${MAX_ITERATIONS} iterations: ${JSON.stringify(await cluster.coordinator.status(NEVER))}`,
+  );
 };
-const caFiles = (index: number) => readdir(dirname(cluster.replicas[index]?.files.certFile ?? ''));
+const listCaFiles = (index: number) => readdir(dirname(cluster.replicas[index]?.files.certFile ?? ''));
 
-describe('replacing the CA', () => {
-  it('ends with the new CA alone everywhere, two restarts each, and nobody distrusted on the way', async () => {
-    const old = cluster.replicas[0]?.ca();
+describe('rotating the CA', () => {
+  it('installs the new CA everywhere with two restarts per replica, without breaking trust', async () => {
+    const oldCa = cluster.replicas[0]?.ca();
     const { to } = await start();
     await runUntil('done');
     for (const [index, replica] of cluster.replicas.entries()) {
-      await replica.turn();
+      await replica.step();
       expect(replica.trusts()).toEqual([to.fingerprint]);
       expect(await readClusterCa(replica.files)).toMatchObject({
         fingerprint: to.fingerprint,
-        clusterId: old?.clusterId,
+        clusterId: oldCa?.clusterId,
         keyPem: expect.stringContaining('KEY'),
       });
       expect(replica.restarts()).toBe(2);
-      expect(await readFormerCas(replica.files.certFile)).toEqual([old?.fingerprint]);
-      expect((await caFiles(index)).sort()).toEqual(['cluster-ca.crt', 'cluster-ca.key', 'former-cas']);
+      expect(await readFormerCas(replica.files.certFile)).toEqual([oldCa?.fingerprint]);
+      expect((await listCaFiles(index)).sort()).toEqual(['cluster-ca.crt', 'cluster-ca.key', 'former-cas']);
     }
-    expect(await cluster.caRow.get()).toMatchObject({ fingerprint: to.fingerprint, former: [old?.fingerprint] });
+    expect(await cluster.caStore.get()).toMatchObject({ fingerprint: to.fingerprint, former: [oldCa?.fingerprint] });
     expect(cluster.events).toEqual(['ca.rotation-started', 'ca.rotated']);
   });
 
-  it('never writes the key of a CA to etcd', async () => {
+  it('never writes a CA private key to etcd', async () => {
     await start();
     await runUntil('done');
     const { kvs } = await server.client.range({ prefix: keys.root, limit: 100 });
     for (const { value } of kvs) expect(new TextDecoder().decode(value)).not.toContain('PRIVATE KEY');
   });
 
-  it('waits where all trust both when it is to be held, hands out both meanwhile, and goes on when somebody says so', {
+  it('pauses in trust-both on request, publishes both CAs, and continues when resumed', {
     tags: ['extended'],
   }, async () => {
-    const { from, to } = await cluster.room.start(
+    const { from, to } = await cluster.coordinator.start(
       { by: 'ada', confirm: cluster.replicas[0]?.ca().fingerprint ?? '', id: ID, hold: true },
       NEVER,
     );
-    for (let turn = 0; turn < TURNS; turn += 1) {
-      for (const replica of cluster.replicas) await replica.turn();
-      await cluster.room.lead(NEVER);
+    for (let iteration = 0; iteration < MAX_ITERATIONS; iteration += 1) {
+      for (const replica of cluster.replicas) await replica.step();
+      await cluster.coordinator.lead(NEVER);
     }
-    expect(await cluster.room.status(NEVER)).toMatchObject({ phase: 'trust-both', isHeld: true, canAbort: true });
+    expect(await cluster.coordinator.status(NEVER)).toMatchObject({
+      phase: 'trust-both',
+      isHeld: true,
+      canAbort: true,
+    });
     expect(cluster.replicas.map((replica) => replica.trusts().length)).toEqual([2, 2, 2]);
-    expect(await cluster.room.trusted(NEVER)).toEqual([from, to]);
-    await cluster.room.resume(NEVER);
+    expect(await cluster.coordinator.trusted(NEVER)).toEqual([from, to]);
+    await cluster.coordinator.resume(NEVER);
     await runUntil('done');
     expect(cluster.replicas.map((replica) => replica.issuer())).toEqual([
       to.fingerprint,
@@ -118,7 +127,7 @@ describe('replacing the CA', () => {
     ]);
   });
 
-  it('can be done again', { tags: ['extended'] }, async () => {
+  it('supports a second rotation', { tags: ['extended'] }, async () => {
     await start();
     await runUntil('done');
     const { to } = await start('00000000000000a2');
@@ -134,38 +143,42 @@ describe('replacing the CA', () => {
     ['c', 'ca-rotation:issue'],
     ['a', 'ca-rotation:replaced'],
     ['c', 'ca-rotation:drop-old'],
-  ])('goes on when %s is killed at %s, and waits for it meanwhile', { tags: ['extended'] }, async (replica, point) => {
-    const { to } = await start();
-    deadly = { replica, point };
-    let waited = 0;
-    await runUntil('done', async () => {
-      const dead = cluster.replicas.find(({ isUp }) => !isUp());
-      if (dead === undefined) return;
-      waited += 1;
-      if (waited < 5) {
-        expect((await cluster.room.status(NEVER))?.now).toContain(dead.name);
-        return;
-      }
-      await dead.start();
-      expectAllTrusted();
-    });
-    expect(waited).toBeGreaterThanOrEqual(5);
-    expect(cluster.replicas.map(({ trusts }) => trusts())).toEqual([
-      [to.fingerprint],
-      [to.fingerprint],
-      [to.fingerprint],
-    ]);
-  });
+  ])(
+    'waits for replica %s after it is killed at %s, and then completes',
+    { tags: ['extended'] },
+    async (replica, point) => {
+      const { to } = await start();
+      killAt = { replica, point };
+      let waited = 0;
+      await runUntil('done', async () => {
+        const dead = cluster.replicas.find(({ isUp }) => !isUp());
+        if (dead === undefined) return;
+        waited += 1;
+        if (waited < 5) {
+          expect((await cluster.coordinator.status(NEVER))?.now).toContain(dead.name);
+          return;
+        }
+        await dead.start();
+        expectAllTrusted();
+      });
+      expect(waited).toBeGreaterThanOrEqual(5);
+      expect(cluster.replicas.map(({ trusts }) => trusts())).toEqual([
+        [to.fingerprint],
+        [to.fingerprint],
+        [to.fingerprint],
+      ]);
+    },
+  );
 
-  it('waits before the old CA is dropped for a replica that is away, and says so', { tags: ['extended'] }, async () => {
+  it('does not drop the old CA while a replica is down, and reports that replica', { tags: ['extended'] }, async () => {
     await start();
     await runUntil('issue');
     cluster.replicas[2]?.kill();
-    for (let turn = 0; turn < 10; turn += 1) {
-      for (const replica of cluster.replicas) await replica.turn();
-      await cluster.room.lead(NEVER);
+    for (let iteration = 0; iteration < 10; iteration += 1) {
+      for (const replica of cluster.replicas) await replica.step();
+      await cluster.coordinator.lead(NEVER);
     }
-    expect(await cluster.room.status(NEVER)).toMatchObject({
+    expect(await cluster.coordinator.status(NEVER)).toMatchObject({
       phase: 'issue',
       now: 'c is unreachable',
       canAbort: false,
@@ -175,49 +188,49 @@ describe('replacing the CA', () => {
   });
 });
 
-describe('taking it back', { tags: ['extended'] }, () => {
-  it('leaves the old CA alone everywhere, also where both were trusted already', async () => {
-    const old = cluster.replicas[0]?.ca().fingerprint;
+describe('aborting a rotation', { tags: ['extended'] }, () => {
+  it('leaves only the old CA on every replica, including those that already trusted both', async () => {
+    const oldCa = cluster.replicas[0]?.ca().fingerprint;
     await start();
-    // Until one has restarted with both.
+    // Run until one replica has restarted and trusts both CAs.
     while (!cluster.replicas.some(({ trusts }) => trusts().length === 2)) {
-      for (const replica of cluster.replicas) await replica.turn();
-      await cluster.room.lead(NEVER);
+      for (const replica of cluster.replicas) await replica.step();
+      await cluster.coordinator.lead(NEVER);
     }
-    expect(await cluster.room.status(NEVER)).toMatchObject({ phase: 'trust-both', canAbort: true });
-    await cluster.room.abort('ada', NEVER);
+    expect(await cluster.coordinator.status(NEVER)).toMatchObject({ phase: 'trust-both', canAbort: true });
+    await cluster.coordinator.abort('ada', NEVER);
     await runUntil('aborted');
     for (const [index, replica] of cluster.replicas.entries()) {
-      await replica.turn();
-      expect([replica.trusts(), replica.issuer()]).toEqual([[old], old]);
-      expect((await caFiles(index)).sort()).toEqual(['cluster-ca.crt', 'cluster-ca.key']);
+      await replica.step();
+      expect([replica.trusts(), replica.issuer()]).toEqual([[oldCa], oldCa]);
+      expect((await listCaFiles(index)).sort()).toEqual(['cluster-ca.crt', 'cluster-ca.key']);
     }
-    expect((await cluster.caRow.get())?.fingerprint).toBe(old);
+    expect((await cluster.caStore.get())?.fingerprint).toBe(oldCa);
     expect(cluster.events).toEqual(['ca.rotation-started', 'ca.rotation-aborted']);
   });
 
-  it('is refused once certificates of the new CA are in use, and when nothing is under way', async () => {
-    await expect(cluster.room.abort('ada', NEVER)).rejects.toMatchObject({ code: 'NOT_FOUND' });
+  it('fails if no rotation is in progress or certificates from the new CA are in use', async () => {
+    await expect(cluster.coordinator.abort('ada', NEVER)).rejects.toMatchObject({ code: 'NOT_FOUND' });
     await start();
     await runUntil('issue');
-    await expect(cluster.room.abort('ada', NEVER)).rejects.toMatchObject({
+    await expect(cluster.coordinator.abort('ada', NEVER)).rejects.toMatchObject({
       code: 'CONFLICT',
       hint: expect.stringContaining('continues automatically'),
     });
   });
 });
 
-describe('beginning', () => {
-  it('wants the fingerprint of the CA that goes', async () => {
+describe('starting a rotation', () => {
+  it('requires the fingerprint of the current CA as confirmation', async () => {
     await expect(
-      cluster.room.start({ by: 'ada', confirm: `sha256:${'0'.repeat(64)}`, id: ID }, NEVER),
+      cluster.coordinator.start({ by: 'ada', confirm: `sha256:${'0'.repeat(64)}`, id: ID }, NEVER),
     ).rejects.toMatchObject({
       code: 'CONFIRMATION_REQUIRED',
     });
-    expect(await cluster.room.status(NEVER)).toBeNull();
+    expect(await cluster.coordinator.status(NEVER)).toBeNull();
   });
 
-  it('is refused while a replica is away, while one joins, and while one is under way', async () => {
+  it('fails while a replica is down, a replica is joining or another rotation is in progress', async () => {
     cluster.replicas[1]?.kill();
     await expect(start()).rejects.toMatchObject({ code: 'CONFLICT', message: expect.stringContaining('check b') });
     await cluster.replicas[1]?.start();
@@ -231,30 +244,30 @@ describe('beginning', () => {
     });
   });
 
-  it('is refused by the very write when a replica is admitted in between', async () => {
+  it('fails in the transaction if a replica is admitted concurrently', async () => {
     await server.client.txn({
       compares: [],
       then: [{ kind: 'put', key: keys.admission, value: new TextEncoder().encode('x') }],
     });
     await expect(start()).rejects.toMatchObject({ code: 'CONFLICT' });
     expect(await cluster.store.get()).toBeNull();
-    // What was made for it goes with the next turn.
-    await cluster.replicas[0]?.turn();
-    expect((await caFiles(0)).sort()).toEqual(['cluster-ca.crt', 'cluster-ca.key']);
+    // The next iteration deletes the CA files that were created for the failed start.
+    await cluster.replicas[0]?.step();
+    expect((await listCaFiles(0)).sort()).toEqual(['cluster-ca.crt', 'cluster-ca.key']);
   });
 
-  it('keeps joiners out until it is done', async () => {
-    await cluster.room.requireNone(NEVER);
+  it('rejects joins until the rotation is done', async () => {
+    await cluster.coordinator.requireNoRotation(NEVER);
     await start();
-    await expect(cluster.room.requireNone(NEVER)).rejects.toMatchObject({
+    await expect(cluster.coordinator.requireNoRotation(NEVER)).rejects.toMatchObject({
       code: 'CONFLICT',
       hint: expect.stringContaining('create a new join token'),
     });
     await runUntil('done');
-    await cluster.room.requireNone(NEVER);
+    await cluster.coordinator.requireNoRotation(NEVER);
   });
 
-  it('said twice with one id is one beginning', async () => {
+  it('is idempotent for the same rotation ID', async () => {
     const first = await start();
     expect(await start()).toEqual(first);
   });

@@ -1,8 +1,9 @@
 /**
- * Replaces the CA of a cluster that serves, for good. See DESIGN.md beside this file.
+ * Coordinates the rotation of the cluster CA without downtime: starts, advances, resumes and aborts a rotation, and
+ * reports its status. See DESIGN.md in this directory.
  *
- * Owns: beginning, leading from phase to phase, taking back, telling. What happens on each replica's disk is `own-ca-rotation.ts`; what comes next
- * is decided in core (`cluster/ca-rotation.ts`). Never: restarts anybody else, or gives a key to whom is no voter.
+ * `ca-rotation-replica.ts` updates the files on each replica, and `planCaRotation` in core decides the next step. The
+ * coordinator never restarts another replica and never sends a key to a replica that is not a voter or standby.
  */
 import type { CaRotationStatus } from '@quorate/core/api/ca-rotation';
 import {
@@ -19,14 +20,15 @@ import type { RecordEvent } from '@quorate/core/events/event';
 import { formatTime } from '@quorate/core/text/format';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
-import type { ClusterCa } from '@quorate/pki/api';
 import { writeClusterCa } from '@quorate/pki/ca-files';
 import { nextCaFiles } from '@quorate/pki/ca-trust';
+import type { ClusterCa } from '@quorate/pki/types';
 import type { Stored } from '../../../platform/store/records';
 import type { CaRotationStore } from './ca-rotation-store';
 
-export type LeadMember = RotatingMember & {
-  /** Or a standby: it holds the keys. */
+/** A cluster member as the rotation coordinator sees it. */
+export type CaRotationMember = RotatingMember & {
+  /** Whether the member is a voter or a standby, both of which hold the keys. */
   readonly isVoter: boolean;
   readonly isSelf: boolean;
 };
@@ -35,54 +37,66 @@ export type CaRotationDeps = {
   readonly store: CaRotationStore;
   readonly certFile: string;
   readonly ca: () => ClusterCa;
-  readonly members: () => readonly LeadMember[];
-  /** Joins that are under way. */
+  readonly members: () => readonly CaRotationMember[];
+  /** Returns the number of joins in progress. */
   readonly joins: () => number;
   readonly isRestoring: () => boolean;
-  /** An upgrade restarts replicas. */
+  /** Returns whether an upgrade is restarting replicas. */
   readonly isUpgrading: (signal: AbortSignal) => Promise<boolean>;
-  /** A new CA for this cluster. */
+  /** Generates a new CA for this cluster. */
   readonly createCa: (clusterId: string) => Promise<ClusterCa>;
   readonly clock: Pick<Clock, 'now'>;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
   readonly recordEvent: RecordEvent;
 };
 
-export type Starting = {
+/** The options for starting a CA rotation. `confirm` must be the fingerprint of the current CA. */
+export type StartCaRotationOptions = {
   readonly by: string;
   readonly confirm: string;
   readonly id: string;
-  /** Stops where all trust both CAs, until `resume`. */
+  /** Whether to pause when all replicas trust both CAs, until `resume` is called. */
   readonly hold?: boolean;
 };
 
+/** Creates the coordinator of CA rotations. */
 export const createCaRotation = (deps: CaRotationDeps) => {
-  let beginning: string | null = null;
+  let startingFingerprint: string | null = null;
 
   const read = async (
     signal: AbortSignal,
-  ): Promise<{ found: Stored<CaRotation> | null; reports: readonly CaRotationReport[] }> => {
-    const found = await deps.store.get({ signal });
-    return { found, reports: found === null ? [] : await deps.store.reports({ signal }) };
+  ): Promise<{ stored: Stored<CaRotation> | null; reports: readonly CaRotationReport[] }> => {
+    const stored = await deps.store.get({ signal });
+    return { stored, reports: stored === null ? [] : await deps.store.reports({ signal }) };
   };
   const status = async (signal: AbortSignal): Promise<CaRotationStatus | null> => {
-    const { found, reports } = await read(signal);
-    return found === null ? null : describe({ rotation: found.value, reports, members: deps.members() });
+    const { stored, reports } = await read(signal);
+    return stored === null ? null : toCaRotationStatus({ rotation: stored.value, reports, members: deps.members() });
   };
 
   return {
-    /** For `followCaRotation`. */
-    beginning: () => beginning,
+    /**
+     * Returns the fingerprint of the CA for which a rotation is being started, or null. It keeps `reconcileCaRotation`
+     * from deleting that CA's files.
+     */
+    startingFingerprint: () => startingFingerprint,
     status,
 
-    /** Makes the new CA and begins. Throws CONFLICT, CA_KEY_MISSING, CONFIRMATION_REQUIRED; nothing has changed then. */
-    start: async ({ by, confirm, id, hold = false }: Starting, signal: AbortSignal): Promise<CaRotation> => {
+    /**
+     * Creates the new CA and starts the rotation. A retry with the same ID returns the existing rotation.
+     *
+     * @throws AppError `CONFLICT`, `CA_KEY_MISSING` or `CONFIRMATION_REQUIRED` if the rotation cannot start.
+     */
+    start: async (
+      { by, confirm, id, hold = false }: StartCaRotationOptions,
+      signal: AbortSignal,
+    ): Promise<CaRotation> => {
       const { ca } = deps;
-      const before = await deps.store.get({ signal });
-      if (before?.value.id === id) return before.value;
-      requireStartable(deps, before?.value ?? null, { confirm, isUpgrading: await deps.isUpgrading(signal) });
+      const previous = await deps.store.get({ signal });
+      if (previous?.value.id === id) return previous.value;
+      requireStartable(deps, previous?.value ?? null, { confirm, isUpgrading: await deps.isUpgrading(signal) });
       const next = await deps.createCa(ca().clusterId);
-      beginning = next.fingerprint;
+      startingFingerprint = next.fingerprint;
       try {
         await writeClusterCa(nextCaFiles(deps.certFile), next);
         const nowMs = deps.clock.now();
@@ -98,7 +112,7 @@ export const createCaRotation = (deps: CaRotationDeps) => {
           phaseAtMs: nowMs,
           ...(hold ? { isHeld: true } : {}),
         };
-        if (!(await deps.store.begin(rotation, before, { signal })))
+        if (!(await deps.store.begin(rotation, previous, { signal })))
           throw new AppError('CONFLICT', {
             message:
               'cannot start the CA rotation, because a replica started joining or another rotation is in progress',
@@ -110,61 +124,50 @@ export const createCaRotation = (deps: CaRotationDeps) => {
         });
         return rotation;
       } finally {
-        // From here on the record tells; until this member has heard of it, whoever tidies up asks the others.
-        beginning = null;
+        // From here on, the rotation record protects the new CA's files. The cleanup uses a linearizable read, so it
+        // sees the record even if the local member has not applied it yet.
+        startingFingerprint = null;
       }
     },
 
-    /** Lets one go on that is held, also before it got there. Throws NOT_FOUND when none is under way. */
+    /**
+     * Resumes a paused rotation, or cancels a pause that it has not reached yet.
+     *
+     * @throws AppError `NOT_FOUND` if no rotation is in progress.
+     */
     resume: (signal: AbortSignal): Promise<CaRotation> => resume(deps, signal),
 
-    /** Whom clients have to trust: both CAs as long as certificates of either may be shown to them. */
+    /** Returns the CAs that clients must trust. There are two as long as a client may see a certificate from either. */
     trusted: async (signal: AbortSignal): Promise<readonly CaRotation['to'][]> =>
-      trustedNow(deps.ca(), (await deps.store.get({ serializable: true, signal }))?.value),
+      listTrustedCas(deps.ca(), (await deps.store.get({ serializable: true, signal }))?.value),
 
-    /** Throws NOT_FOUND when none is under way, CONFLICT when it cannot be taken back any more. */
-    abort: async (by: string, signal: AbortSignal): Promise<CaRotation> => {
-      const found = await deps.store.get({ signal });
-      if (found === null || !isRotating(found.value))
-        throw new AppError('NOT_FOUND', { message: 'no CA rotation is in progress' });
-      const rotation = found.value;
-      if (rotation.phase === 'take-back') return rotation;
-      if (rotation.phase !== 'trust-both')
-        throw new AppError('CONFLICT', {
-          message: 'the CA rotation cannot be aborted, because certificates from the new CA are already in use',
-          hint: 'The rotation continues automatically when all replicas are up. If a replica is permanently gone, remove it with "quorate cluster member remove".',
-        });
-      const next: CaRotation = { ...rotation, phase: 'take-back', turn: null, phaseAtMs: deps.clock.now() };
-      if (!(await deps.store.change(next, found, { signal })))
-        throw new AppError('CONFLICT', {
-          message: 'the CA rotation advanced while the request was being processed; check its status and retry',
-        });
-      deps.recordEvent({ type: 'ca.rotation-aborted', subject: rotation.id, detail: `Aborted by ${by}` });
-      return next;
-    },
+    /**
+     * Aborts the rotation.
+     *
+     * @throws AppError `NOT_FOUND` if no rotation is in progress.
+     * @throws AppError `CONFLICT` if it is too late to abort.
+     */
+    abort: (by: string, signal: AbortSignal): Promise<CaRotation> => abort(deps, by, signal),
 
-    /** Throws CONFLICT while one is under way: a joiner is given one CA to trust, and that one is about to go. */
-    requireNone: async (signal: AbortSignal): Promise<void> => {
-      const found = await deps.store.get({ signal });
-      if (found === null || !isRotating(found.value)) return;
-      throw new AppError('CONFLICT', {
-        message: 'new hosts cannot join while a CA rotation is in progress',
-        hint: 'Wait until "quorate ca rotate status" shows that the rotation is done, then create a new join token. Existing invitations refer to the old CA.',
-      });
-    },
+    /**
+     * Checks that a host may join. A joining host trusts only one CA, which a rotation would replace.
+     *
+     * @throws AppError `CONFLICT` if a rotation is in progress.
+     */
+    requireNoRotation: (signal: AbortSignal): Promise<void> => requireNoRotation(deps, signal),
 
-    /** One turn of whoever leads: at most one change. */
+    /** Runs one iteration on the leader, which advances the rotation by at most one step. */
     lead: async (signal: AbortSignal): Promise<void> => {
-      const { found, reports } = await read(signal);
-      if (found === null || !isRotating(found.value)) return;
-      const rotation = found.value;
+      const { stored, reports } = await read(signal);
+      if (stored === null || !isRotating(stored.value)) return;
+      const rotation = stored.value;
       const step = planCaRotation({ rotation, reports, members: deps.members() });
       if (step.kind === 'wait' || step.kind === 'held' || step.kind === 'over') return;
       const next: CaRotation =
         step.kind === 'turn'
           ? { ...rotation, turn: step.to }
           : { ...rotation, phase: step.phase, turn: null, phaseAtMs: deps.clock.now() };
-      if (!(await deps.store.change(next, found, { signal }))) return;
+      if (!(await deps.store.change(next, stored, { signal }))) return;
       deps.logger.info(
         { id: rotation.id, phase: next.phase, restarting: next.turn },
         'CA rotation advanced to the next step',
@@ -181,16 +184,45 @@ export const createCaRotation = (deps: CaRotationDeps) => {
 
 const resume = async ({ store, clock }: CaRotationDeps, signal: AbortSignal): Promise<CaRotation> => {
   for (;;) {
-    const found = await store.get({ signal });
-    if (found === null || !isRotating(found.value))
+    const stored = await store.get({ signal });
+    if (stored === null || !isRotating(stored.value))
       throw new AppError('NOT_FOUND', { message: 'no CA rotation is in progress' });
-    if (found.value.isHeld !== true) return found.value;
-    const next: CaRotation = { ...found.value, isHeld: false, phaseAtMs: clock.now() };
-    if (await store.change(next, found, { signal })) return next;
+    if (stored.value.isHeld !== true) return stored.value;
+    const next: CaRotation = { ...stored.value, isHeld: false, phaseAtMs: clock.now() };
+    if (await store.change(next, stored, { signal })) return next;
   }
 };
 
-const trustedNow = (
+const abort = async (deps: CaRotationDeps, by: string, signal: AbortSignal): Promise<CaRotation> => {
+  const stored = await deps.store.get({ signal });
+  if (stored === null || !isRotating(stored.value))
+    throw new AppError('NOT_FOUND', { message: 'no CA rotation is in progress' });
+  const rotation = stored.value;
+  if (rotation.phase === 'take-back') return rotation;
+  if (rotation.phase !== 'trust-both')
+    throw new AppError('CONFLICT', {
+      message: 'the CA rotation cannot be aborted, because certificates from the new CA are already in use',
+      hint: 'The rotation continues automatically when all replicas are up. If a replica is permanently gone, remove it with "quorate cluster member remove".',
+    });
+  const next: CaRotation = { ...rotation, phase: 'take-back', turn: null, phaseAtMs: deps.clock.now() };
+  if (!(await deps.store.change(next, stored, { signal })))
+    throw new AppError('CONFLICT', {
+      message: 'the CA rotation advanced while the request was being processed; check its status and retry',
+    });
+  deps.recordEvent({ type: 'ca.rotation-aborted', subject: rotation.id, detail: `Aborted by ${by}` });
+  return next;
+};
+
+const requireNoRotation = async (deps: CaRotationDeps, signal: AbortSignal): Promise<void> => {
+  const stored = await deps.store.get({ signal });
+  if (stored === null || !isRotating(stored.value)) return;
+  throw new AppError('CONFLICT', {
+    message: 'new hosts cannot join while a CA rotation is in progress',
+    hint: 'Wait until "quorate ca rotate status" shows that the rotation is done, then create a new join token. Existing invitations refer to the old CA.',
+  });
+};
+
+const listTrustedCas = (
   { certPem, fingerprint }: ClusterCa,
   rotation: CaRotation | undefined,
 ): readonly CaRotation['to'][] =>
@@ -200,7 +232,7 @@ const trustedNow = (
 
 const requireStartable = (
   { ca, members, joins, isRestoring }: CaRotationDeps,
-  present: CaRotation | null,
+  current: CaRotation | null,
   { confirm, isUpgrading }: { readonly confirm: string; readonly isUpgrading: boolean },
 ): void => {
   if (confirm !== ca().fingerprint)
@@ -210,9 +242,9 @@ const requireStartable = (
     });
   if (ca().keyPem === null)
     throw new AppError('CA_KEY_MISSING', { message: 'this replica does not have the CA private key' });
-  if (isRotating(present))
+  if (isRotating(current))
     throw new AppError('CONFLICT', {
-      message: `a CA rotation is already in progress (started ${formatTime(present?.startedAtMs ?? 0)})`,
+      message: `a CA rotation is already in progress (started ${formatTime(current?.startedAtMs ?? 0)})`,
     });
   if (isRestoring()) throw new AppError('CONFLICT', { message: 'cannot rotate the CA while a restore is in progress' });
   if (isUpgrading)
@@ -221,18 +253,19 @@ const requireStartable = (
         'cannot rotate the CA while an upgrade is in progress, because two replicas could restart at the same time',
       hint: 'Wait for the upgrade to finish (see "quorate upgrade status") or pause it with "quorate upgrade pause", then retry.',
     });
-  const wrong = members().filter(({ isVoter, isReady }) => !isVoter || !isReady);
-  if (joins() > 0 || wrong.length > 0 || members().length === 0)
+  const blockingMembers = members().filter(({ isVoter, isReady }) => !isVoter || !isReady);
+  if (joins() > 0 || blockingMembers.length > 0 || members().length === 0)
     throw new AppError('CONFLICT', {
-      message: `the CA can be rotated only when all members are reachable voters and no replica is joining${wrong.length > 0 ? `; check ${wrong.map(({ name, id }) => name || id).join(', ')}` : ''}`,
+      message: `the CA can be rotated only when all members are reachable voters and no replica is joining${blockingMembers.length > 0 ? `; check ${blockingMembers.map(({ name, id }) => name || id).join(', ')}` : ''}`,
       hint: 'Start all replicas, wait for joins to finish, and retry.',
     });
 };
 
-/** The rotation in the words of the API. */
-const describe = ({ rotation, reports, members }: CaRotationView): CaRotationStatus => {
+/** Converts a rotation to its API representation. */
+const toCaRotationStatus = ({ rotation, reports, members }: CaRotationView): CaRotationStatus => {
   const step = planCaRotation({ rotation, reports, members });
-  const side = (fingerprint: string) => (fingerprint === rotation.to.fingerprint ? ('new' as const) : ('old' as const));
+  const classifyCa = (fingerprint: string) =>
+    fingerprint === rotation.to.fingerprint ? ('new' as const) : ('old' as const);
   return {
     id: rotation.id,
     phase: rotation.phase,
@@ -241,25 +274,27 @@ const describe = ({ rotation, reports, members }: CaRotationView): CaRotationSta
     startedAt: new Date(rotation.startedAtMs).toISOString(),
     startedBy: rotation.startedBy,
     phaseSince: new Date(rotation.phaseAtMs).toISOString(),
-    now: nowOf(step),
+    now: describeStep(step),
     canAbort: rotation.phase === 'trust-both',
     isHeld: rotation.phase === 'trust-both' && rotation.isHeld === true,
     replicas: members.map(({ id, name, isReady }) => {
       const report = reports.find(({ memberId, rotationId }) => memberId === id && rotationId === rotation.id) ?? null;
-      const [only, ...more] = (report?.trusts ?? []).map(side);
+      const [only, ...more] = (report?.trusts ?? []).map(classifyCa);
       return {
         memberId: id,
         name,
         isReachable: isReady,
         trusts: only === undefined ? null : more.length > 0 ? ('both' as const) : only,
-        issuer: report === null ? null : side(report.issuer),
+        issuer: report === null ? null : classifyCa(report.issuer),
         isStepComplete: caProgress(report, rotation) === 'there',
       };
     }),
   };
 };
 
-const nowOf = (step: ReturnType<typeof planCaRotation>): string | null => {
+const describeStep = (step: ReturnType<typeof planCaRotation>): string | null => {
   if (step.kind === 'over') return null;
-  return step.kind === 'advance' ? `all replicas have completed this phase; the next phase is ${step.phase}` : step.why;
+  return step.kind === 'advance'
+    ? `all replicas have completed this phase; the next phase is ${step.phase}`
+    : step.reason;
 };

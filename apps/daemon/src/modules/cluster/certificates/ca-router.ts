@@ -1,3 +1,5 @@
+// Defines the API procedures for the cluster CA, its rotation and the certificate list.
+
 import {
   CaRotationOutputSchema,
   CaSuccessorInputSchema,
@@ -7,17 +9,18 @@ import {
 } from '@quorate/core/api/ca-rotation';
 import { ListCertificatesOutputSchema } from '@quorate/core/api/certificates';
 import { t } from '../../../platform/rpc/init';
-import { adminProcedure, changeOf, openProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
-import type { CertsRoom } from './service';
+import { adminProcedure, publicProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
+import type { CertificatesService } from './service';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
-    readonly ca: Pick<CertsRoom['ca'], 'abort' | 'resume' | 'rotation' | 'start' | 'successorOf' | 'trusted'>;
-    readonly certificates: Pick<CertsRoom, 'list'>;
+    readonly ca: Pick<
+      CertificatesService['ca'],
+      'abort' | 'resume' | 'rotation' | 'start' | 'findSuccessor' | 'trusted'
+    >;
+    readonly certificates: Pick<CertificatesService, 'list'>;
   }
 }
-
-// The procedures of replacing the CA.
 
 const trusted = viewerProcedure
   .meta({
@@ -32,8 +35,8 @@ const trusted = viewerProcedure
   .output(TrustedCasSchema)
   .query(({ ctx, signal }) => ctx.services.ca.trusted(signal ?? ctx.closing));
 
-/** Says of a CA that nobody shows any more what took its place: public things, for whoever could not even sign in. */
-const successor = openProcedure
+/** This procedure is public, because a client that pins a former CA cannot sign in. It returns only public data. */
+const successor = publicProcedure
   .meta({
     rest: {
       method: 'GET',
@@ -45,7 +48,7 @@ const successor = openProcedure
   })
   .input(CaSuccessorInputSchema)
   .output(CaSuccessorOutputSchema)
-  .query(async ({ ctx, input }) => ({ successor: await ctx.services.ca.successorOf(input.of) }));
+  .query(async ({ ctx, input }) => ({ successor: await ctx.services.ca.findSuccessor(input.of) }));
 
 const rotation = viewerProcedure
   .meta({
@@ -72,7 +75,7 @@ const start = adminProcedure
   })
   .input(StartCaRotationInputSchema.strict())
   .output(CaRotationOutputSchema)
-  .mutation(({ ctx, input, signal }) => ctx.services.ca.start(input, changeOf(ctx, signal)));
+  .mutation(({ ctx, input, signal }) => ctx.services.ca.start(input, toMutationContext(ctx, signal)));
 
 const resume = adminProcedure
   .meta({
@@ -85,7 +88,7 @@ const resume = adminProcedure
     },
   })
   .output(CaRotationOutputSchema)
-  .mutation(({ ctx, signal }) => ctx.services.ca.resume(changeOf(ctx, signal)));
+  .mutation(({ ctx, signal }) => ctx.services.ca.resume(toMutationContext(ctx, signal)));
 
 const abort = adminProcedure
   .meta({
@@ -98,7 +101,7 @@ const abort = adminProcedure
     },
   })
   .output(CaRotationOutputSchema)
-  .mutation(({ ctx, signal }) => ctx.services.ca.abort(changeOf(ctx, signal)));
+  .mutation(({ ctx, signal }) => ctx.services.ca.abort(toMutationContext(ctx, signal)));
 
 export const caRouter = t.router({ trusted, successor, rotation, start, resume, abort });
 

@@ -1,41 +1,54 @@
+// Stores the cluster's CA certificate in etcd. Replicas compare their CA on disk with this record at startup.
+
 import type { EtcdClient } from '@quorate/etcd/api';
 import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { createCodec, createRecords, type ReadOptions, type RecordsEtcd } from '../../../platform/store/records';
 import type { CommitOptions } from '../../../platform/store/txn';
 
-export const CaRowSchema = z.object({
+/** The CA record. It never contains the private key. */
+export const CaRecordSchema = z.object({
   v: z.literal(1),
   certPem: z.string(),
   fingerprint: z.string(),
   clusterId: z.string(),
-  /** Fingerprints of the CAs before it. */
+  /** The fingerprints of the cluster's former CAs. */
   former: z.array(z.string()).optional(),
 });
-export type CaRow = z.infer<typeof CaRowSchema>;
+export type CaRecord = z.infer<typeof CaRecordSchema>;
 
-/** The CA row: what this cluster believes its CA to be. Written by the first member, and replaced with the CA. */
+/** Creates the store for the CA record. The first member writes the record, and a CA rotation replaces it. */
 export const createCaStore = (etcd: RecordsEtcd) => {
-  const rows = createRecords(etcd, { schema: CaRowSchema, prefix: keys.ca, keyOf: () => keys.ca });
+  const records = createRecords(etcd, { schema: CaRecordSchema, prefix: keys.ca, getKey: () => keys.ca });
   return {
-    get: async (read: ReadOptions = {}): Promise<CaRow | null> => (await rows.get('', read))?.value ?? null,
-    /** The smallest read that a majority confirms; resolves to the term of the leader under which it did, or a later one. */
+    get: async (read: ReadOptions = {}): Promise<CaRecord | null> => (await records.get('', read))?.value ?? null,
+    /**
+     * Performs the smallest possible linearizable read, to confirm that the cluster has quorum. Resolves to the Raft
+     * term in which the read was confirmed, or a later term.
+     */
     confirm: async (signal: AbortSignal): Promise<bigint> =>
       (await etcd.range({ prefix: keys.ca, limit: 1, keysOnly: true }, { signal })).raftTerm,
-    /** False when there is one already. */
-    create: (row: CaRow, write: CommitOptions = {}): Promise<boolean> => rows.create('', row, write),
-    /** Data of the time before a CA was replaced name the CA of then: the present one takes its place. False when somebody else was faster. */
-    supersede: async (row: CaRow, write: CommitOptions = {}): Promise<boolean> => {
-      const found = await rows.get('', { signal: write.signal });
-      if (found === null || found.value.fingerprint === row.fingerprint) return false;
-      return rows.replace('', { value: row, expected: found.modRevision }, write);
+    /** Creates the record. Returns false if it already exists. */
+    create: (record: CaRecord, write: CommitOptions = {}): Promise<boolean> => records.create('', record, write),
+    /**
+     * Replaces a former CA with the current one, in data that predates a rotation. Returns false if another replica did
+     * so first.
+     */
+    supersede: async (record: CaRecord, write: CommitOptions = {}): Promise<boolean> => {
+      const existing = await records.get('', { signal: write.signal });
+      if (existing === null || existing.value.fingerprint === record.fingerprint) return false;
+      return records.replace('', { value: record, expected: existing.modRevision }, write);
     },
   };
 };
 export type CaStore = ReturnType<typeof createCaStore>;
 
-/** The row in data that were opened to be looked at; null: there is none. Throws RECORD_UNREADABLE. */
-export const readCaRow = async (etcd: Pick<EtcdClient, 'get'>, signal: AbortSignal): Promise<CaRow | null> => {
+/**
+ * Reads the CA record from an etcd that was started to inspect a backup. Returns null if there is no record.
+ *
+ * @throws AppError `RECORD_UNREADABLE` if the record cannot be decoded.
+ */
+export const readCaRecord = async (etcd: Pick<EtcdClient, 'get'>, signal: AbortSignal): Promise<CaRecord | null> => {
   const kv = await etcd.get(keys.ca, { signal, serializable: true });
-  return kv === null ? null : createCodec(CaRowSchema).decode(kv).value;
+  return kv === null ? null : createCodec(CaRecordSchema).decode(kv).value;
 };

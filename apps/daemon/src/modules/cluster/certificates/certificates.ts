@@ -1,29 +1,33 @@
-import { type Certificate, type ListCertificatesOutput, OwnCertificatesSchema } from '@quorate/core/api/certificates';
+// Lists the certificates of all replicas for the API, and records an event when this replica's certificates are
+// renewed.
+
+import { type Certificate, type ListCertificatesOutput, LocalCertificatesSchema } from '@quorate/core/api/certificates';
 import { formatTime } from '@quorate/core/text/format';
 import type { ReplicaClient } from '@quorate/host/replica-client';
 import type { Clock } from '@quorate/kit/clock';
 import { describeCertificates } from '@quorate/pki/describe-certificates';
-import type { Here } from '../../../platform/context';
+import type { ServiceContext } from '../../../platform/context';
 
-/** A replica that takes longer is shown as one that did not answer. */
-const ASK_MS = 1_500;
+/** A replica that takes longer is listed as not responding. */
+const REQUEST_TIMEOUT_MS = 1_500;
 
 export type CertificatesDeps = {
   readonly clock: Clock;
-  readonly own: () => Promise<readonly Certificate[]>;
+  readonly listLocal: () => Promise<readonly Certificate[]>;
   readonly selfId: () => string;
   readonly members: () => readonly { readonly id: string; readonly name: string; readonly replicaUrl: string | null }[];
   readonly client: () => ReplicaClient;
 };
 
-/** The certificates of every replica, asked for now. */
+/** Requests the current certificates from every replica. `certificates` is null for a replica that does not respond. */
 export const listCertificates = async (
   deps: CertificatesDeps,
   signal: AbortSignal,
 ): Promise<ListCertificatesOutput> => {
   const replicas = await Promise.all(
     deps.members().map(async ({ id, name, replicaUrl }) => {
-      const certificates = id === deps.selfId() ? await deps.own() : await ask(deps, replicaUrl, signal);
+      const certificates =
+        id === deps.selfId() ? await deps.listLocal() : await fetchCertificates(deps, replicaUrl, signal);
       return { memberId: id, name, certificates: certificates === null ? null : [...certificates] };
     }),
   );
@@ -31,7 +35,7 @@ export const listCertificates = async (
   return { replicas, now: new Date(deps.clock.now()).toISOString() };
 };
 
-const ask = async (
+const fetchCertificates = async (
   deps: CertificatesDeps,
   replicaUrl: string | null,
   signal: AbortSignal,
@@ -41,26 +45,26 @@ const ask = async (
     url: replicaUrl,
     method: 'GET' as const,
     path: '/v1/replica/certificates',
-    schema: OwnCertificatesSchema,
+    schema: LocalCertificatesSchema,
     signal,
-    timeoutMs: ASK_MS,
+    timeoutMs: REQUEST_TIMEOUT_MS,
   };
   return deps
     .client()
     .call(call)
     .then(
-      (answer) => answer.certificates,
+      (response) => response.certificates,
       () => null,
     );
 };
 
-/** After certificates were renewed: an event, where they are of an issuing CA. */
-export const tellOfIssuer = async ({
+/** Records a `certificates.rotated` event after a renewal, if the certificates come from an issuing CA. */
+export const recordRenewalEvent = async ({
   events,
   paths,
   pkiDir,
   self,
-}: Pick<Here, 'events' | 'paths' | 'self'> & { readonly pkiDir: string }): Promise<void> => {
+}: Pick<ServiceContext, 'events' | 'paths' | 'self'> & { readonly pkiDir: string }): Promise<void> => {
   const issuer = (await describeCertificates({ pkiDir, caCertFile: paths.caCertFile, publicCertFile: null })).find(
     ({ use }) => use === 'issuing-ca',
   );

@@ -1,12 +1,12 @@
-/** The procedures of replacing the cluster key. */
+/** Defines the API procedures for rotating the cluster key. */
 import { KeyRotationOutputSchema } from '@quorate/core/api/key-rotation';
 import { t } from '../../../platform/rpc/init';
-import { adminProcedure, changeOf, viewerProcedure } from '../../../platform/rpc/procedures';
-import type { CertsRoom } from './service';
+import { adminProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
+import type { CertificatesService } from './service';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
-    readonly clusterKey: Pick<CertsRoom['clusterKey'], 'rotation' | 'start'>;
+    readonly clusterKey: Pick<CertificatesService['clusterKey'], 'rotation' | 'start'>;
   }
 }
 
@@ -34,6 +34,6 @@ const start = adminProcedure
     },
   })
   .output(KeyRotationOutputSchema)
-  .mutation(({ ctx, signal }) => ctx.services.clusterKey.start(changeOf(ctx, signal)));
+  .mutation(({ ctx, signal }) => ctx.services.clusterKey.start(toMutationContext(ctx, signal)));
 
 export const clusterKeyRouter = t.router({ rotation, start });

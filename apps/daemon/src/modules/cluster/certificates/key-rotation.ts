@@ -1,11 +1,12 @@
 /**
- * Replaces the cluster key. See DESIGN.md beside this file. Owns: beginning, this voter's own part, leading from phase to phase, sealing the store
- * anew. Never: stores a key in etcd, or throws an old one away.
+ * Rotates the cluster key: starts a rotation, updates this voter's key file, advances the phases on the leader, and
+ * re-encrypts the stored secrets. It never stores a key in etcd and never discards an old key. See DESIGN.md in this
+ * directory.
  */
 import type { KeyRotationStatus } from '@quorate/core/api/key-rotation';
 import {
+  hasCompletedKeyPhase,
   isKeyRotating,
-  isKeyThere,
   type KeyRotation,
   type KeyRotationReport,
   planKeyRotation,
@@ -17,123 +18,112 @@ import type { Failpoint } from '@quorate/kit/failpoint';
 import type { Logger } from '@quorate/kit/logger';
 import {
   createClusterKey,
-  idsOf,
+  listKeyIds,
   parseClusterKey,
   readClusterKey,
   type StoredClusterKey,
   saveClusterKey,
-  separateKeys,
-  withCurrent,
-  withKey,
+  splitKeys,
+  withAddedKey,
+  withCurrentKey,
 } from '@quorate/pki/cluster-key';
 import type { Stored } from '../../../platform/store/records';
-import type { KeyRotationStore, Reseal } from './key-rotation-store';
+import type { KeyRotationStore, Reencryptors } from './key-rotation-store';
 
 export type KeyRotationDeps = {
   readonly store: KeyRotationStore;
   readonly file: string;
   readonly self: () => { readonly memberId: string; readonly name: string };
   readonly members: () => readonly { readonly id: string; readonly name: string; readonly isVoter: boolean }[];
-  /** From now on this run uses these keys. */
+  /** Makes the running replica use these keys. */
   readonly use: (keys: StoredClusterKey) => void;
-  /** The line of the key with this id from another voter; null when none gives it now. */
+  /**
+   * Fetches the key with this ID from another voter, as a line of the key file. Resolves to null if no voter provides
+   * it.
+   */
   readonly fetchKey: (keyId: string, signal: AbortSignal) => Promise<string | null>;
-  /** What the sealed secret of a user, of the payload of a kind of job, or of a channel of alerts was sealed for. */
-  readonly contexts: Readonly<Record<keyof Reseal, (of: string) => string>>;
+  /**
+   * The encryption context for each kind of secret, as a function of the user ID, the job kind or the alert channel
+   * name.
+   */
+  readonly contexts: Readonly<Record<keyof Reencryptors, (owner: string) => string>>;
   readonly clock: Pick<Clock, 'now'>;
   readonly logger: Pick<Logger, 'info'>;
   readonly failpoint: Failpoint;
   readonly recordEvent: RecordEvent;
 };
 
+/** Creates the cluster key rotation logic for one voter. */
 export const createKeyRotation = (deps: KeyRotationDeps) => {
   const { store, file } = deps;
 
-  const held = async (): Promise<StoredClusterKey> => {
-    const found = await readClusterKey(file);
-    if (found === null)
-      throw new AppError('CLUSTER_KEY_MISSING', { message: 'this replica does not have the cluster key yet' });
-    return found;
-  };
   const save = async (keys: StoredClusterKey): Promise<StoredClusterKey> => {
     await saveClusterKey(file, keys);
     deps.use(keys);
     return keys;
   };
   const status = async (signal: AbortSignal): Promise<KeyRotationStatus | null> => {
-    const found = await store.get({ signal });
-    return found === null
+    const stored = await store.get({ signal });
+    return stored === null
       ? null
-      : describe(found.value, { reports: await store.reports({ signal }), members: deps.members() });
-  };
-
-  const finish = async (found: Stored<KeyRotation>, signal: AbortSignal): Promise<void> => {
-    const rotation = found.value;
-    const { key } = await held();
-    const seal = (sealed: string, context: string): string =>
-      sealed.split('.')[1] === rotation.to ? sealed : key.sealer.seal(key.sealer.open(sealed, context), context);
-    const { contexts } = deps;
-    const all = {
-      secondFactor: (sealed: string, userId: string) => seal(sealed, contexts.secondFactor(userId)),
-      payload: (sealed: string, kind: string) => seal(sealed, contexts.payload(kind)),
-      channel: (sealed: string, name: string) => seal(sealed, contexts.channel(name)),
-    };
-    // Until a look finds nothing more to do: what somebody changed meanwhile is met by the next one.
-    if ((await store.resealAll(all, signal)) > 0) return;
-    if (!(await store.change({ ...rotation, phase: 'done' }, found, { signal }))) return;
-    deps.recordEvent({
-      type: 'cluster-key.rotated',
-      subject: rotation.to,
-      detail: `Replaced cluster key ${rotation.from}, as requested by ${rotation.startedBy}`,
-    });
+      : toKeyRotationStatus(stored.value, { reports: await store.reports({ signal }), members: deps.members() });
   };
 
   return {
     status,
 
-    /** Throws CONFLICT while one is under way or not every member is a voter, CLUSTER_KEY_MISSING. */
+    /**
+     * Creates the new key and starts the rotation. A retry with the same ID returns the existing rotation.
+     *
+     * @throws AppError `CONFLICT` if a rotation is in progress or a replica is joining.
+     * @throws AppError `CLUSTER_KEY_MISSING` if this replica does not have the cluster key.
+     */
     start: async (
       { by, id }: { readonly by: string; readonly id: string },
       signal: AbortSignal,
     ): Promise<KeyRotation> => {
-      const before = await store.get({ signal });
-      if (before?.value.id === id) return before.value;
-      if (isKeyRotating(before?.value ?? null))
+      const previous = await store.get({ signal });
+      if (previous?.value.id === id) return previous.value;
+      if (isKeyRotating(previous?.value ?? null))
         throw new AppError('CONFLICT', { message: 'a cluster key rotation is already in progress' });
       if (deps.members().some(({ isVoter }) => !isVoter))
         throw new AppError('CONFLICT', {
           message:
             'cannot rotate the cluster key while a replica is joining; retry after the replica has become a voter',
         });
-      const present = await held();
+      const currentKeys = await requireLocalKeys(file);
       const next = createClusterKey();
-      // On disk before anybody hears of it: it is nobody's yet, and does no harm if that is where it ends.
-      await save(withKey(present, next));
+      // Save the key before announcing it. If the start fails, the unused key does no harm.
+      await save(withAddedKey(currentKeys, next));
       const rotation: KeyRotation = {
         v: 1,
         id,
         phase: 'hand-out',
-        from: present.key.keyId,
+        from: currentKeys.key.keyId,
         to: next.key.keyId,
         startedAtMs: deps.clock.now(),
         startedBy: by,
       };
-      if (await store.begin(rotation, before, { signal })) return rotation;
-      await save(present);
+      if (await store.begin(rotation, previous, { signal })) return rotation;
+      await save(currentKeys);
       throw new AppError('CONFLICT', { message: 'a cluster key rotation is already in progress' });
     },
 
-    /** One turn of every voter. Resolves to whether one is under way. */
+    /**
+     * Runs one iteration on a voter: fetches or activates the new key, and reports progress. Resolves to whether a
+     * rotation is in progress.
+     */
     follow: async (signal: AbortSignal): Promise<boolean> => {
       const rotation = (await store.get({ serializable: true, signal }))?.value ?? null;
       if (rotation === null || !isKeyRotating(rotation)) return false;
-      let keys = await held();
-      if (!idsOf(keys).includes(rotation.to)) {
+      let keys = await requireLocalKeys(file);
+      if (!listKeyIds(keys).includes(rotation.to)) {
         const line = await deps.fetchKey(rotation.to, signal);
-        if (line !== null) keys = await save(withKey(keys, parseClusterKey(line, 'the response from another voter')));
+        if (line !== null)
+          keys = await save(withAddedKey(keys, parseClusterKey(line, 'the response from another voter')));
       }
       if (rotation.phase !== 'hand-out' && keys.key.keyId !== rotation.to) {
-        const next = withCurrent(keys, rotation.to);
+        const next = withCurrentKey(keys, rotation.to);
         if (next !== null) keys = await save(next);
         deps.logger.info({ keyId: keys.key.keyId }, 'activated the cluster key');
       }
@@ -141,7 +131,7 @@ export const createKeyRotation = (deps: KeyRotationDeps) => {
         v: 1 as const,
         rotationId: rotation.id,
         ...deps.self(),
-        holdsNew: idsOf(keys).includes(rotation.to),
+        holdsNew: listKeyIds(keys).includes(rotation.to),
         uses: keys.key.keyId,
       };
       await store.report(report, { signal });
@@ -149,32 +139,67 @@ export const createKeyRotation = (deps: KeyRotationDeps) => {
       return true;
     },
 
-    /** One turn of whoever leads. */
+    /** Runs one iteration on the leader, which advances the rotation if all voters are ready. */
     lead: async (signal: AbortSignal): Promise<void> => {
-      const found = await store.get({ signal });
-      if (found === null || !isKeyRotating(found.value)) return;
-      const rotation = found.value;
+      const stored = await store.get({ signal });
+      if (stored === null || !isKeyRotating(stored.value)) return;
+      const rotation = stored.value;
       const step = planKeyRotation({ rotation, members: deps.members(), reports: await store.reports({ signal }) });
       if (step.kind === 'wait' || step.kind === 'over') return;
       if (step.kind === 'advance')
-        return void (await store.change({ ...rotation, phase: step.phase }, found, { signal }));
-      await finish(found, signal);
+        return void (await store.change({ ...rotation, phase: step.phase }, stored, { signal }));
+      await reencryptAndFinish(deps, stored, signal);
     },
 
-    /** For another voter: the line of the key with this id; null when it is not here. */
-    lineOf: async (keyId: string): Promise<string | null> => {
+    /** Returns the key file line for this key ID, for another voter, or null if this replica does not have the key. */
+    getKeyLine: async (keyId: string): Promise<string | null> => {
       const keys = await readClusterKey(file);
-      return keys === null ? null : (separateKeys(keys).find(({ key }) => key.keyId === keyId)?.text ?? null);
+      return keys === null ? null : (splitKeys(keys).find(({ key }) => key.keyId === keyId)?.text ?? null);
     },
   };
 };
-export type KeyRotationRoom = ReturnType<typeof createKeyRotation>;
+export type KeyRotator = ReturnType<typeof createKeyRotation>;
 
-const describe = (
+const requireLocalKeys = async (file: string): Promise<StoredClusterKey> => {
+  const stored = await readClusterKey(file);
+  if (stored === null)
+    throw new AppError('CLUSTER_KEY_MISSING', { message: 'this replica does not have the cluster key yet' });
+  return stored;
+};
+
+/** Re-encrypts the stored secrets with the new key, and completes the rotation when none are left. */
+const reencryptAndFinish = async (
+  deps: KeyRotationDeps,
+  stored: Stored<KeyRotation>,
+  signal: AbortSignal,
+): Promise<void> => {
+  const { store, file, contexts } = deps;
+  const rotation = stored.value;
+  const { key } = await requireLocalKeys(file);
+  const reencrypt = (ciphertext: string, context: string): string =>
+    ciphertext.split('.')[1] === rotation.to
+      ? ciphertext
+      : key.cipher.encrypt(key.cipher.decrypt(ciphertext, context), context);
+  const reencryptors = {
+    secondFactor: (ciphertext: string, userId: string) => reencrypt(ciphertext, contexts.secondFactor(userId)),
+    payload: (ciphertext: string, kind: string) => reencrypt(ciphertext, contexts.payload(kind)),
+    channel: (ciphertext: string, name: string) => reencrypt(ciphertext, contexts.channel(name)),
+  };
+  // Finish only after a pass finds nothing to re-encrypt, so that concurrently modified records are processed too.
+  if ((await store.reencryptAll(reencryptors, signal)) > 0) return;
+  if (!(await store.change({ ...rotation, phase: 'done' }, stored, { signal }))) return;
+  deps.recordEvent({
+    type: 'cluster-key.rotated',
+    subject: rotation.to,
+    detail: `Replaced cluster key ${rotation.from}, as requested by ${rotation.startedBy}`,
+  });
+};
+
+const toKeyRotationStatus = (
   rotation: KeyRotation,
-  now: { reports: readonly KeyRotationReport[]; members: ReturnType<KeyRotationDeps['members']> },
+  view: { reports: readonly KeyRotationReport[]; members: ReturnType<KeyRotationDeps['members']> },
 ): KeyRotationStatus => {
-  const step = planKeyRotation({ rotation, ...now });
+  const step = planKeyRotation({ rotation, ...view });
   return {
     id: rotation.id,
     phase: rotation.phase,
@@ -182,9 +207,9 @@ const describe = (
     to: rotation.to,
     startedAt: new Date(rotation.startedAtMs).toISOString(),
     startedBy: rotation.startedBy,
-    now: step.kind === 'wait' ? step.why : step.kind === 'over' ? null : 'in progress',
-    replicas: now.members.map((member) => {
-      const report = now.reports.find(
+    now: step.kind === 'wait' ? step.reason : step.kind === 'over' ? null : 'in progress',
+    replicas: view.members.map((member) => {
+      const report = view.reports.find(
         ({ memberId, rotationId }) => memberId === member.id && rotationId === rotation.id,
       );
       return {
@@ -192,7 +217,7 @@ const describe = (
         name: member.name,
         holdsNew: report?.holdsNew ?? false,
         usesNew: report?.uses === rotation.to,
-        isStepComplete: isKeyThere(report, rotation),
+        isStepComplete: hasCompletedKeyPhase(report, rotation),
       };
     }),
   };

@@ -1,66 +1,77 @@
+// Holds the replica's current CA, cluster key and certificates in memory, and reloads them after a renewal or rotation.
+
 import { readFileSync } from 'node:fs';
 import { createReplicaClient, type ReplicaClient } from '@quorate/host/replica-client';
-import type { ClusterCa } from '@quorate/pki/api';
 import type { CaTrust } from '@quorate/pki/ca-trust';
 import type { StoredClusterKey } from '@quorate/pki/cluster-key';
 import { leafExpiry, leafFiles } from '@quorate/pki/leaf-files';
 import { pinnedTlsOptions } from '@quorate/pki/pinned-tls';
-import type { ClusterKey } from '@quorate/pki/seal';
+import type { ClusterKey } from '@quorate/pki/secret-cipher';
+import type { ClusterCa } from '@quorate/pki/types';
 
-/** The CA, the cluster key and the certificates that this replica holds now, and the client that shows them to other replicas. */
+/** The replica's current credentials, and the client that presents them to other replicas. */
 export type Keyring = {
   readonly ca: () => ClusterCa;
-  /** Whom this run trusts, as it began. */
+  /** The CAs that this run trusts. They are fixed at startup. */
   readonly trust: CaTrust;
   readonly pkiDir: string;
-  /** For sealing and deriving. Null on a learner, and on a voter that has not received it yet: ask each time, never keep it. */
+  /**
+   * Returns the key for encryption and key derivation, or null on a learner and on a voter that has not received it
+   * yet. Call it for each use and do not cache the result.
+   */
   readonly clusterKey: () => ClusterKey | null;
-  /** The line that another voter is given; null until the key was compared with the row in etcd. */
+  /**
+   * Returns the key text to send to another voter, or null until the key has been verified against the record in etcd.
+   */
   readonly clusterKeyText: () => string | null;
-  /** After it was made or received, written to disk, and compared with the row in etcd. */
+  /** Sets the cluster key. Call it after the key has been written to disk and verified against the record in etcd. */
   readonly setClusterKey: (next: StoredClusterKey) => void;
   readonly client: () => ReplicaClient;
   readonly certificates: () => readonly { readonly file: string; readonly notAfter: Date }[];
-  /** After certificates or CA key changed on disk. */
+  /** Reloads the client and the expiry dates after the certificates or the CA key changed on disk. */
   readonly reloadPki: (next: ClusterCa) => Promise<void>;
 };
 
-type Prepared = {
+type InitialCredentials = {
   readonly ca: ClusterCa;
   readonly trust: CaTrust;
   readonly clusterKey: StoredClusterKey | null;
   readonly pkiDir: string;
 };
 
-export const createKeyring = (prepared: Prepared): Keyring => {
-  let { ca, clusterKey } = prepared;
-  let isSettled = false;
-  const { trust, pkiDir } = prepared;
-  const open = () => openReplicaClient(pkiDir, { certPem: trust.pem });
-  let client = open();
+/** Creates the keyring from the credentials that were loaded at startup. */
+export const createKeyring = (initial: InitialCredentials): Keyring => {
+  let { ca, clusterKey } = initial;
+  let isKeyVerified = false;
+  const { trust, pkiDir } = initial;
+  const createClient = () => openReplicaClient(pkiDir, { certPem: trust.pem });
+  let client = createClient();
   let certificates: { file: string; notAfter: Date }[] = [];
   return {
     ca: () => ca,
     trust,
     pkiDir,
     clusterKey: () => clusterKey?.key ?? null,
-    clusterKeyText: () => (isSettled ? (clusterKey?.text ?? null) : null),
+    clusterKeyText: () => (isKeyVerified ? (clusterKey?.text ?? null) : null),
     setClusterKey: (next) => {
       clusterKey = next;
-      isSettled = true;
+      isKeyVerified = true;
     },
     client: () => client,
     certificates: () => certificates,
     reloadPki: async (next) => {
       ca = next;
-      // Certificates are renewed each month: no look at another replica, and no copy, is to fail for it.
+      // Let pending requests finish, so that the monthly certificate renewal does not fail a poll or a transfer.
       client.close('gently');
-      client = open();
+      client = createClient();
       certificates = await leafExpiry(pkiDir);
     },
   };
 };
 
+/**
+ * Creates a mutual TLS client for other replicas that presents this replica's certificate and trusts only the given CA.
+ */
 export const openReplicaClient = (pkiDir: string, ca: Pick<ClusterCa, 'certPem'>): ReplicaClient => {
   const { replica } = leafFiles(pkiDir);
   return createReplicaClient({

@@ -1,57 +1,66 @@
-/** What the public listener shows to browsers: a certificate of the cluster CA, the operator's own, or nothing. */
+/**
+ * Selects the certificate of the public listener: one from the cluster CA, one that the operator provides, or none for
+ * plain HTTP.
+ */
 import { readFileSync } from 'node:fs';
 import { AppError } from '@quorate/core/errors/app-error';
 import { systemClock } from '@quorate/kit/clock';
-import type { KeyAndCert } from '@quorate/pki/api';
 import { leafFiles } from '@quorate/pki/leaf-files';
-import type { Here } from '../../../platform/context';
-import { createTlsFiles } from './follow-tls-files';
+import type { KeyAndCert } from '@quorate/pki/types';
+import type { ServiceContext } from '../../../platform/context';
+import { createTlsFileWatcher } from './tls-file-watcher';
 
+/** The TLS configuration of the public listener. */
 export type PublicTls = {
-  /** Null: plain HTTP. */
+  /** Returns the current certificate and key. It is null if the listener uses plain HTTP. */
   readonly certificate: (() => KeyAndCert) | null;
-  /** Those that Quorate does not renew. */
+  /** Returns the operator-provided certificates, which Quorate does not renew. */
   readonly certificates: () => readonly {
     readonly file: string;
     readonly notAfter: Date;
     readonly isRenewed: boolean;
   }[];
-  /** Why the operator's files cannot be used; null when they can, or there are none. */
+  /** Returns why the operator's files cannot be used, or null if they are valid or not configured. */
   readonly problem: () => string | null;
-  /** Follows the files; `onChange` after each new pair. Ends with the signal. */
+  /** Watches the operator's files and calls `onChange` after each new pair, until the signal is aborted. */
   readonly follow: (signal: AbortSignal, onChange: () => void) => void;
 };
 
 /**
- * Files that cannot be used do not keep a voter from starting: the certificate of the cluster CA stands in for them, and a condition says so.
+ * Loads the TLS configuration of the public listener. Invalid files do not prevent startup. The listener then uses the
+ * certificate from the cluster CA, and a health check reports the problem.
  */
-export const openPublicTls = async (
-  { config, logger }: Pick<Here, 'config' | 'logger'>,
+export const loadPublicTls = async (
+  { config, logger }: Pick<ServiceContext, 'config' | 'logger'>,
   pkiDir: string,
 ): Promise<PublicTls> => {
   const { tls, cert_file: certFile, key_file: keyFile } = config.listeners.public;
-  const own = { certificates: () => [], problem: () => null, follow: () => undefined };
-  if (tls === 'off') return { ...own, certificate: null };
+  const withoutOperatorFiles = { certificates: () => [], problem: () => null, follow: () => undefined };
+  if (tls === 'off') return { ...withoutOperatorFiles, certificate: null };
   if (tls === 'auto' || certFile === undefined || keyFile === undefined)
-    return { ...own, certificate: () => readServerCertificate(pkiDir) };
-  const files = createTlsFiles({
+    return { ...withoutOperatorFiles, certificate: () => readServerCertificate(pkiDir) };
+  const watcher = createTlsFileWatcher({
     files: { certFile, keyFile },
     logger: logger.child({ component: 'tls-files' }),
     clock: systemClock,
   });
-  await files.look();
+  await watcher.reload();
   return {
-    certificate: () => files.pair() ?? readServerCertificate(pkiDir),
+    certificate: () => watcher.pair() ?? readServerCertificate(pkiDir),
     certificates: () => {
-      const pair = files.pair();
+      const pair = watcher.pair();
       return pair === null ? [] : [{ file: certFile, notAfter: pair.notAfter, isRenewed: false }];
     },
-    problem: files.problem,
-    follow: (signal, onChange) => void files.follow(signal, onChange),
+    problem: watcher.problem,
+    follow: (signal, onChange) => void watcher.follow(signal, onChange),
   };
 };
 
-/** The certificate of the cluster CA. Throws CERT_INVALID. */
+/**
+ * Reads this replica's server certificate, which the cluster CA issued, and its key.
+ *
+ * @throws AppError `CERT_INVALID` if the files cannot be read.
+ */
 export const readServerCertificate = (pkiDir: string): KeyAndCert => {
   const { server } = leafFiles(pkiDir);
   try {

@@ -1,4 +1,7 @@
-/** The recovery kit. Its answer is never kept: sealed or not, what opens the whole cluster does not lie in etcd, and so in no snapshot. */
+/**
+ * Defines the API procedures for recovery kits. The response with a kit is never stored for retries, because even an
+ * encrypted kit must not end up in etcd or in a snapshot.
+ */
 import {
   CreateRecoveryKitInputSchema,
   CreateRecoveryKitOutputSchema,
@@ -6,12 +9,12 @@ import {
 } from '@quorate/core/api/recovery-kit';
 import { kitFileName } from '@quorate/core/recovery/kit';
 import { t } from '../../../platform/rpc/init';
-import { adminProcedure, changeOf, viewerProcedure } from '../../../platform/rpc/procedures';
-import type { RecoveryKits } from './recovery-kit';
+import { adminProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
+import type { RecoveryKitService } from './recovery-kit';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
-    readonly recoveryKit: RecoveryKits;
+    readonly recoveryKit: RecoveryKitService;
   }
 }
 
@@ -30,9 +33,13 @@ const create = adminProcedure
   .input(CreateRecoveryKitInputSchema.strict())
   .output(CreateRecoveryKitOutputSchema)
   .mutation(async ({ ctx, input, signal }) => {
-    const change = changeOf(ctx, signal);
-    await ctx.services.account.confirm({ password: input.password }, change);
-    const kit = await ctx.services.recoveryKit.create({ passphrase: input.passphrase }, ctx.actor.name, change.signal);
+    const mutation = toMutationContext(ctx, signal);
+    await ctx.services.account.confirm({ password: input.password }, mutation);
+    const kit = await ctx.services.recoveryKit.create(
+      { passphrase: input.passphrase },
+      ctx.actor.name,
+      mutation.signal,
+    );
     const fileName = kitFileName(kit);
     const { caFingerprint, generation, createdAt } = kit;
     ctx.audit.change({ target: fileName, after: { caFingerprint, generation, createdAt } });

@@ -1,9 +1,12 @@
+// Stores metadata about the latest recovery kit in etcd, so that the cluster can report a missing or outdated kit.
+
 import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { createRecords, type ReadOptions, type RecordsEtcd } from '../../../platform/store/records';
 import type { CommitOptions } from '../../../platform/store/txn';
 
-export const RecoveryKitRowSchema = z.object({
+/** The creation time and creator of the latest recovery kit, and the IDs of the keys that it contains. */
+export const RecoveryKitRecordSchema = z.object({
   v: z.literal(1),
   createdAtMs: z.number().int(),
   createdBy: z.string(),
@@ -11,26 +14,27 @@ export const RecoveryKitRowSchema = z.object({
   clusterKeyId: z.string(),
   generation: z.number().int(),
 });
-export type RecoveryKitRow = z.infer<typeof RecoveryKitRowSchema>;
+export type RecoveryKitRecord = z.infer<typeof RecoveryKitRecordSchema>;
 
-/** When the newest recovery kit was made, by whom, and of which keys: nothing of the kit itself. */
+/** Creates the store for the metadata of the latest recovery kit. The kit itself is never stored. */
 export const createRecoveryKitStore = (etcd: RecordsEtcd) => {
-  const rows = createRecords(etcd, {
-    schema: RecoveryKitRowSchema,
+  const records = createRecords(etcd, {
+    schema: RecoveryKitRecordSchema,
     prefix: keys.recoveryKit,
-    keyOf: () => keys.recoveryKit,
+    getKey: () => keys.recoveryKit,
   });
   return {
-    get: async (read: ReadOptions = {}): Promise<RecoveryKitRow | null> => (await rows.get('', read))?.value ?? null,
-    /** Replaces an older one; a newer one, made meanwhile on another replica, stays. */
-    put: async (row: RecoveryKitRow, write: CommitOptions = {}): Promise<void> => {
+    get: async (read: ReadOptions = {}): Promise<RecoveryKitRecord | null> =>
+      (await records.get('', read))?.value ?? null,
+    /** Writes the record, unless another replica has already recorded a newer kit. */
+    put: async (record: RecoveryKitRecord, write: CommitOptions = {}): Promise<void> => {
       for (;;) {
-        const found = await rows.get('', { signal: write.signal });
-        if (found !== null && found.value.createdAtMs > row.createdAtMs) return;
+        const existing = await records.get('', { signal: write.signal });
+        if (existing !== null && existing.value.createdAtMs > record.createdAtMs) return;
         const isDone =
-          found === null
-            ? await rows.create('', row, write)
-            : await rows.replace('', { value: row, expected: found.modRevision }, write);
+          existing === null
+            ? await records.create('', record, write)
+            : await records.replace('', { value: record, expected: existing.modRevision }, write);
         if (isDone) return;
       }
     },

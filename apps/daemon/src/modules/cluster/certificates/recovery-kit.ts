@@ -1,60 +1,67 @@
 /**
- * Recovery kits: the secrets of the cluster that no snapshot holds, sealed with a passphrase for somebody's safe. Made only on a voter, from what lies
- * on its disk. Keeps nothing but when the newest one was made, and of which keys.
+ * Creates recovery kits, which contain the cluster secrets that no snapshot holds, encrypted with a passphrase for
+ * offline storage. A kit is created on a voter from the files on its disk. Only the kit's metadata is stored.
  */
 import { readFile } from 'node:fs/promises';
 import { checkPassword } from '@quorate/core/access/password';
 import type { RecoveryKitState } from '@quorate/core/api/recovery-kit';
 import { AppError } from '@quorate/core/errors/app-error';
-import { judgeKit, type RecoveryKit, type RecoveryKitContent } from '@quorate/core/recovery/kit';
+import { findKitProblem, type RecoveryKit, type RecoveryKitContent } from '@quorate/core/recovery/kit';
 import type { Clock } from '@quorate/kit/clock';
-import type { ClusterCa } from '@quorate/pki/api';
 import { type CaFiles, readClusterCa } from '@quorate/pki/ca-files';
 import { readFormerCas } from '@quorate/pki/ca-trust';
 import { readClusterKey } from '@quorate/pki/cluster-key';
-import { sealKit } from '@quorate/pki/recovery-kit';
-import type { RecoveryKitRow, RecoveryKitStore } from './recovery-kit-store';
+import { encryptKit } from '@quorate/pki/recovery-kit';
+import type { ClusterCa } from '@quorate/pki/types';
+import type { RecoveryKitRecord, RecoveryKitStore } from './recovery-kit-store';
 
 export type RecoveryKitDeps = {
   readonly store: RecoveryKitStore;
   readonly clock: Pick<Clock, 'now'>;
   readonly files: { readonly ca: CaFiles; readonly clusterKeyFile: string };
-  /** What this replica uses now; the key null while it holds none. */
+  /**
+   * Returns the IDs of the keys that this replica currently uses. `clusterKeyId` is null while it has no cluster key.
+   */
   readonly keys: () => { readonly caFingerprint: string; readonly clusterKeyId: string | null };
   readonly cluster: () => Pick<RecoveryKitContent, 'generation' | 'clusterToken' | 'replicas'>;
-  readonly seal?: typeof sealKit;
+  readonly encrypt?: typeof encryptKit;
 };
 
-/** Each takes 128 MiB for half a second. */
-const LIMIT = { kits: 6, withinMs: 10 * 60_000 } as const;
+/** Kits are rate-limited, because encrypting one uses 128 MiB of memory for about half a second. */
+const RATE_LIMIT = { kits: 6, withinMs: 10 * 60_000 } as const;
 
-export type RecoveryKits = ReturnType<typeof createRecoveryKits>;
+export type RecoveryKitService = ReturnType<typeof createRecoveryKitService>;
 
-export const createRecoveryKits = (deps: RecoveryKitDeps) => {
-  const { store, clock, seal = sealKit } = deps;
-  let isSealing = false;
-  let made: number[] = [];
-  const enter = (): void => {
-    made = made.filter((atMs) => clock.now() - atMs < LIMIT.withinMs);
-    const [oldest] = made;
-    const waitMs = isSealing
-      ? 1_000
-      : made.length < LIMIT.kits || oldest === undefined
-        ? 0
-        : oldest + LIMIT.withinMs - clock.now();
+/** Creates the service that creates recovery kits and reports whether the latest kit is current. */
+export const createRecoveryKitService = (deps: RecoveryKitDeps) => {
+  const { store, clock, encrypt = encryptKit } = deps;
+  let isEncrypting = false;
+  let recentKitTimes: number[] = [];
+  const acquireSlot = (): void => {
+    recentKitTimes = recentKitTimes.filter((atMs) => clock.now() - atMs < RATE_LIMIT.withinMs);
+    const [oldest] = recentKitTimes;
+    const windowWaitMs =
+      recentKitTimes.length < RATE_LIMIT.kits || oldest === undefined ? 0 : oldest + RATE_LIMIT.withinMs - clock.now();
+    const waitMs = isEncrypting ? 1_000 : windowWaitMs;
     if (waitMs > 0)
       throw new AppError('RATE_LIMITED', {
         message: 'too many recovery kits were requested in a short time',
         data: { retryAfterSeconds: Math.ceil(waitMs / 1_000) },
       });
-    isSealing = true;
-    made.push(clock.now());
+    isEncrypting = true;
+    recentKitTimes.push(clock.now());
   };
   return {
-    /** Throws PASSWORD_REFUSED for a weak passphrase, RATE_LIMITED, CA_KEY_MISSING or CLUSTER_KEY_MISSING where this replica does not hold them. */
+    /**
+     * Creates an encrypted kit and records its metadata.
+     *
+     * @throws AppError `PASSWORD_REFUSED` if the passphrase is weak.
+     * @throws AppError `RATE_LIMITED` if too many kits were requested.
+     * @throws AppError `CA_KEY_MISSING` or `CLUSTER_KEY_MISSING` if this replica does not have the key.
+     */
     create: async (
       { passphrase }: { readonly passphrase: string },
-      by: string,
+      createdBy: string,
       signal: AbortSignal,
     ): Promise<RecoveryKit> => {
       const verdict = checkPassword(passphrase, { userName: '' });
@@ -63,40 +70,40 @@ export const createRecoveryKits = (deps: RecoveryKitDeps) => {
           message: `the passphrase ${verdict.reason}`,
           hint: 'Use a passphrase of five or more randomly chosen words.',
         });
-      const { ca, clusterKeyId, content } = await collect(deps);
-      enter();
+      const { ca, clusterKeyId, content } = await readKitSources(deps);
+      acquireSlot();
       try {
         const createdAtMs = clock.now();
-        const kit = await seal(
+        const kit = await encrypt(
           content,
-          { caFingerprint: ca.fingerprint, createdAt: new Date(createdAtMs).toISOString(), createdBy: by },
+          { caFingerprint: ca.fingerprint, createdAt: new Date(createdAtMs).toISOString(), createdBy },
           { passphrase },
         );
         const { generation } = content;
         await store.put(
-          { v: 1, createdAtMs, createdBy: by, caFingerprint: ca.fingerprint, clusterKeyId, generation },
+          { v: 1, createdAtMs, createdBy, caFingerprint: ca.fingerprint, clusterKeyId, generation },
           { signal },
         );
         return kit;
       } finally {
-        isSealing = false;
+        isEncrypting = false;
       }
     },
 
     state: async (signal: AbortSignal): Promise<RecoveryKitState> => {
       const last = await store.get({ signal });
-      return { last: last === null ? null : describe(last), problem: judgeKit(last, deps.keys()) };
+      return { last: last === null ? null : toKitSummary(last), problem: findKitProblem(last, deps.keys()) };
     },
   };
 };
 
-const describe = ({
+const toKitSummary = ({
   createdAtMs,
   createdBy,
   caFingerprint,
   clusterKeyId,
   generation,
-}: RecoveryKitRow): NonNullable<RecoveryKitState['last']> => ({
+}: RecoveryKitRecord): NonNullable<RecoveryKitState['last']> => ({
   createdAt: new Date(createdAtMs).toISOString(),
   createdBy,
   caFingerprint,
@@ -104,10 +111,12 @@ const describe = ({
   generation,
 });
 
-type Collected = { readonly ca: ClusterCa; readonly clusterKeyId: string; readonly content: RecoveryKitContent };
+type KitSources = { readonly ca: ClusterCa; readonly clusterKeyId: string; readonly content: RecoveryKitContent };
 
-/** From the disk, not from memory: what is restored from must be what the next start would read. */
-const collect = async ({ files, cluster }: RecoveryKitDeps): Promise<Collected> => {
+/**
+ * Reads the contents of a kit from disk and not from memory, so that the kit matches what the next start would read.
+ */
+const readKitSources = async ({ files, cluster }: RecoveryKitDeps): Promise<KitSources> => {
   const ca = await readClusterCa(files.ca);
   const clusterKey = await readClusterKey(files.clusterKeyFile);
   if (ca === null || ca.keyPem === null)

@@ -1,52 +1,61 @@
+// Assembles the certificates service from its parts: certificate listing, CA rotation, cluster key rotation and
+// recovery kits.
+
 import { describeCertificates } from '@quorate/pki/describe-certificates';
-import type { Here } from '../../../platform/context';
+import type { ServiceContext } from '../../../platform/context';
 import type { WithClusterStores } from '../stores';
-import type { Upgrades } from '../upgrade/service';
+import type { UpgradeService } from '../upgrade/service';
+import { type CaRotationContext, createCaRotationService } from './ca-rotation-service';
 import { listCertificates } from './certificates';
 import type { KeyRotationDeps } from './key-rotation';
-import { type CaHere, openCaRotation } from './open-ca-rotation';
-import { type KeyHere, openKeyRotation } from './open-key-rotation';
-import { createRecoveryKits } from './recovery-kit';
+import { createKeyRotationService, type KeyRotationContext } from './key-rotation-service';
+import { createRecoveryKitService } from './recovery-kit';
 
-type CertsHere = CaHere &
-  KeyHere &
-  Pick<Here, 'clusterKey' | 'config' | 'generation'> &
+type CertificatesContext = CaRotationContext &
+  KeyRotationContext &
+  Pick<ServiceContext, 'clusterKey' | 'config' | 'generation'> &
   WithClusterStores & { readonly pkiDir: string };
 
-type Given = Pick<KeyRotationDeps, 'contexts'> & {
-  /** A restore of the whole cluster is under way. */
+type CertificatesServiceDeps = Pick<KeyRotationDeps, 'contexts'> & {
+  /** Returns whether a cluster restore is in progress. */
   readonly isRestoring: () => boolean;
-  /** An upgrade restarts replicas. */
-  readonly isUpgrading: Upgrades['isMoving'];
+  /** Returns whether an upgrade is restarting replicas. */
+  readonly isUpgrading: UpgradeService['mayRestartReplicas'];
 };
 
-/** Opens the room: certificates, the replacing of CA and cluster key, recovery kits. `follow` starts what happens by itself. */
-export const openCertsRoom = (here: CertsHere, { contexts, ...underWay }: Given) => {
-  const { ca, clock, config, paths, observer } = here;
+/** Creates the certificates service. The rotation loops do not run until `follow` is called. */
+export const createCertificatesService = (
+  context: CertificatesContext,
+  { contexts, ...activityChecks }: CertificatesServiceDeps,
+) => {
+  const { ca, clock, config, paths, observer } = context;
   const members = () => observer.feed.get().members;
-  const clusterKey = openKeyRotation(here, { contexts });
-  const caRotation = openCaRotation(here, { ...underWay, keyLine: clusterKey.lineOf });
-  /** On the disk of this replica. */
-  const own = () =>
+  const clusterKey = createKeyRotationService(context, { contexts });
+  const caRotation = createCaRotationService(context, { ...activityChecks, getKeyLine: clusterKey.getKeyLine });
+  /** Lists the certificates on this replica's disk. */
+  const listLocal = () =>
     describeCertificates({
-      pkiDir: here.pkiDir,
+      pkiDir: context.pkiDir,
       caCertFile: paths.caCertFile,
       publicCertFile: config.listeners.public.cert_file ?? null,
     });
   return {
     ca: caRotation,
     clusterKey,
-    own,
-    /** Of every replica, asked for now. */
+    listLocal,
+    /** Requests the current certificates from every replica. */
     list: (signal: AbortSignal) =>
-      listCertificates({ clock, own, selfId: () => here.self().memberId, members, client: here.client }, signal),
-    kits: createRecoveryKits({
-      store: here.stores.recoveryKits,
+      listCertificates(
+        { clock, listLocal, selfId: () => context.self().memberId, members, client: context.client },
+        signal,
+      ),
+    kits: createRecoveryKitService({
+      store: context.stores.recoveryKits,
       clock,
       files: { ca: { certFile: paths.caCertFile, keyFile: paths.caKeyFile }, clusterKeyFile: paths.clusterKeyFile },
-      keys: () => ({ caFingerprint: ca().fingerprint, clusterKeyId: here.clusterKey()?.keyId ?? null }),
+      keys: () => ({ caFingerprint: ca().fingerprint, clusterKeyId: context.clusterKey()?.keyId ?? null }),
       cluster: () => ({
-        generation: here.generation,
+        generation: context.generation,
         clusterToken: config.etcd.cluster_token,
         replicas: members().map(({ name, peerUrls, replicaUrl, publicUrl }) => ({
           name,
@@ -56,10 +65,10 @@ export const openCertsRoom = (here: CertsHere, { contexts, ...underWay }: Given)
         })),
       }),
     }),
-    follow: (renewLeaves: () => Promise<void>): void => {
-      caRotation.follow(renewLeaves);
+    follow: (renewCertificates: () => Promise<void>): void => {
+      caRotation.follow(renewCertificates);
       clusterKey.follow();
     },
   };
 };
-export type CertsRoom = ReturnType<typeof openCertsRoom>;
+export type CertificatesService = ReturnType<typeof createCertificatesService>;

@@ -2,9 +2,9 @@ import type { Member } from '@quorate/core/cluster/member';
 import { silentLogger } from '@quorate/kit/logger';
 import { describe, expect, it } from 'vitest';
 import { type CheckDeps, checkHashes } from './check';
-import type { CorruptRow } from './store';
+import type { CorruptMemberRecord } from './store';
 
-const member = (name: string, id: string, part: Partial<Member> = {}): Member => ({
+const member = (name: string, id: string, overrides: Partial<Member> = {}): Member => ({
   id,
   name,
   peerUrls: [],
@@ -24,32 +24,43 @@ const member = (name: string, id: string, part: Partial<Member> = {}): Member =>
   lastContactAt: null,
   rttMs: null,
   join: null,
-  ...part,
+  ...overrides,
 });
 const THREE = [member('n1', '1'), member('n2', '2'), member('n3', '3')];
 
-type World = {
+type FakeCluster = {
   members: readonly Member[];
   leaderId: bigint;
-  present: readonly string[];
-  hashOf: (name: string, round: number) => number;
+  memberIds: readonly string[];
+  getHash: (name: string, round: number) => number;
 };
 
-/** A leader that compares; `hashOf` is asked by name and by how often that member was asked before. */
-const setUp = (part: Partial<World> = {}) => {
-  const world: World = { members: THREE, leaderId: 1n, present: ['1', '2', '3'], hashOf: () => 7, ...part };
-  const rows: CorruptRow[] = [];
+/**
+ * Sets up a leader with fake dependencies. `getHash` receives a member's name and the number of earlier requests to
+ * that member.
+ */
+const setUp = (overrides: Partial<FakeCluster> = {}) => {
+  const cluster: FakeCluster = {
+    members: THREE,
+    leaderId: 1n,
+    memberIds: ['1', '2', '3'],
+    getHash: () => 7,
+    ...overrides,
+  };
+  const records: CorruptMemberRecord[] = [];
   const events: string[] = [];
-  const asked = new Map<string, number>();
+  const requestCounts = new Map<string, number>();
   let revision = 100n;
   const deps: CheckDeps = {
     etcd: {
       status: async () => {
         revision += 1n;
-        return { leaderId: world.leaderId, memberId: 1n, revision } as Awaited<ReturnType<CheckDeps['etcd']['status']>>;
+        return { leaderId: cluster.leaderId, memberId: 1n, revision } as Awaited<
+          ReturnType<CheckDeps['etcd']['status']>
+        >;
       },
       memberList: async () =>
-        world.present.map((id) => ({
+        cluster.memberIds.map((id) => ({
           id: BigInt(`0x${id}`),
           name: id,
           peerUrls: [],
@@ -58,41 +69,42 @@ const setUp = (part: Partial<World> = {}) => {
         })),
     },
     store: {
-      list: async () => [...rows],
-      mark: async (row) => {
-        if (rows.some(({ memberId }) => memberId === row.memberId)) return false;
-        rows.push(row);
+      list: async () => [...records],
+      mark: async (record) => {
+        if (records.some(({ memberId }) => memberId === record.memberId)) return false;
+        records.push(record);
         return true;
       },
-      clear: async (memberId) => void rows.splice(0, rows.length, ...rows.filter((row) => row.memberId !== memberId)),
+      clear: async (memberId) =>
+        void records.splice(0, records.length, ...records.filter((record) => record.memberId !== memberId)),
     },
     clock: { now: () => 5, sleep: async () => undefined },
     logger: silentLogger,
     replica: 'n1',
     recordEvent: ({ type, subject }) => void events.push(`${type} ${subject}`),
-    members: () => world.members,
-    hashOf: async ({ name }) => {
-      const before = asked.get(name) ?? 0;
-      asked.set(name, before + 1);
-      return { hash: world.hashOf(name, before), compactRevision: 3n };
+    members: () => cluster.members,
+    getHash: async ({ name }) => {
+      const before = requestCounts.get(name) ?? 0;
+      requestCounts.set(name, before + 1);
+      return { hash: cluster.getHash(name, before), compactRevision: 3n };
     },
   };
-  return { world, rows, events, asked, check: () => checkHashes(deps, AbortSignal.timeout(5_000)) };
+  return { cluster, records, events, requestCounts, check: () => checkHashes(deps, AbortSignal.timeout(5_000)) };
 };
 
-describe('the comparison of all voters', () => {
-  it('ends after one round where all agree', async () => {
-    const { check, asked, rows } = setUp();
+describe('checkHashes', () => {
+  it('stops after one round if all hashes match', async () => {
+    const { check, requestCounts, records } = setUp();
     expect(await check()).toEqual({ kind: 'same', compared: 3 });
-    expect([...asked.values()]).toEqual([1, 1, 1]);
-    expect(rows).toEqual([]);
+    expect([...requestCounts.values()]).toEqual([1, 1, 1]);
+    expect(records).toEqual([]);
   });
 
-  it('names who is alone in three rounds, with what shows it, and tells it once', async () => {
-    const { check, rows, events, asked } = setUp({ hashOf: (name) => (name === 'n2' ? 8 : 7) });
+  it('marks a member that differs in three rounds as corrupt, and records one event', async () => {
+    const { check, records, events, requestCounts } = setUp({ getHash: (name) => (name === 'n2' ? 8 : 7) });
     expect(await check()).toMatchObject({ kind: 'minority', wrong: [{ name: 'n2' }] });
-    expect([...asked.values()]).toEqual([3, 3, 3]);
-    expect(rows).toEqual([
+    expect([...requestCounts.values()]).toEqual([3, 3, 3]);
+    expect(records).toEqual([
       expect.objectContaining({
         memberId: '2',
         name: 'n2',
@@ -103,41 +115,44 @@ describe('the comparison of all voters', () => {
       }),
     ]);
     await check();
-    expect(rows).toHaveLength(1);
+    expect(records).toHaveLength(1);
     expect(events).toEqual(['member.corrupt n2']);
   });
 
-  it('names the leader itself where it is the one', async () => {
-    const { check, rows } = setUp({ hashOf: (name) => (name === 'n1' ? 8 : 7) });
+  it("marks the leader if the leader's hash differs", async () => {
+    const { check, records } = setUp({ getHash: (name) => (name === 'n1' ? 8 : 7) });
     await check();
-    expect(rows.map(({ name }) => name)).toEqual(['n1']);
+    expect(records.map(({ name }) => name)).toEqual(['n1']);
   });
 
-  it.each<[string, Partial<World>]>([
+  it.each<[string, Partial<FakeCluster>]>([
     [
-      'a difference that a second look does not show',
-      { hashOf: (name, round) => (name === 'n2' && round === 0 ? 8 : 7) },
+      'a mismatch that disappears in the second round',
+      { getHash: (name, round) => (name === 'n2' && round === 0 ? 8 : 7) },
     ],
-    ['a difference of another member each time', { hashOf: (name, round) => (name === `n${1 + (round % 3)}` ? 8 : 7) }],
-    ['no two that agree', { hashOf: (name) => Number(name.slice(1)) }],
     [
-      'two that differ, and a third that lags behind',
+      'a mismatch on a different member in each round',
+      { getHash: (name, round) => (name === `n${1 + (round % 3)}` ? 8 : 7) },
+    ],
+    ['three different hashes', { getHash: (name) => Number(name.slice(1)) }],
+    [
+      'two different hashes and a lagging third member',
       {
-        hashOf: (name) => Number(name.slice(1)),
+        getHash: (name) => Number(name.slice(1)),
         members: [...THREE.slice(0, 2), member('n3', '3', { lagEntries: 5_000 })],
       },
     ],
-  ])('names nobody for %s', async (_title, part) => {
-    const { check, rows, events } = setUp(part);
+  ])('marks no member for %s', async (_title, overrides) => {
+    const { check, records, events } = setUp(overrides);
     await check();
-    expect([rows, events]).toEqual([[], []]);
+    expect([records, events]).toEqual([[], []]);
   });
 
-  it.each<[string, Partial<World>]>([
+  it.each<[string, Partial<FakeCluster>]>([
     ['on a follower', { leaderId: 2n }],
-    ['where it is alone', { members: THREE.slice(0, 1) }],
+    ['in a single-member cluster', { members: THREE.slice(0, 1) }],
     [
-      'where nobody else answers',
+      'if no other member is reachable',
       {
         members: [
           member('n1', '1'),
@@ -146,21 +161,21 @@ describe('the comparison of all voters', () => {
         ],
       },
     ],
-  ])('asks nobody %s', async (_title, part) => {
-    const { check, asked } = setUp(part);
+  ])('requests no hashes %s', async (_title, overrides) => {
+    const { check, requestCounts } = setUp(overrides);
     expect(await check()).toBeNull();
-    expect(asked.size).toBe(0);
+    expect(requestCounts.size).toBe(0);
   });
 
-  it('forgets who was removed, and does not ask who is named', async () => {
-    const { check, rows, world, asked } = setUp({ hashOf: (name) => (name === 'n2' ? 8 : 7) });
+  it('skips a marked member, and clears the mark after the member is removed', async () => {
+    const { check, records, cluster, requestCounts } = setUp({ getHash: (name) => (name === 'n2' ? 8 : 7) });
     await check();
-    asked.clear();
+    requestCounts.clear();
     await check();
-    expect([...asked.keys()]).toEqual(['n1', 'n3']);
-    world.present = ['1', '3'];
-    world.members = [member('n1', '1'), member('n3', '3')];
+    expect([...requestCounts.keys()]).toEqual(['n1', 'n3']);
+    cluster.memberIds = ['1', '3'];
+    cluster.members = [member('n1', '1'), member('n3', '3')];
     await check();
-    expect(rows).toEqual([]);
+    expect(records).toEqual([]);
   });
 });

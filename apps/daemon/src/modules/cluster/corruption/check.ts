@@ -1,15 +1,15 @@
 /**
- * Compares what the members hold. etcd serves a value that was changed on disk without a word, and its own periodic check stops every write of the
- * cluster when it finds it. Here the leader asks each voter for the hash of its records at one revision; only who is alone against a majority, in
- * several rounds, is named.
+ * Detects members with corrupt data by comparing hashes. etcd silently serves a value that was altered on disk, and its
+ * built-in periodic check blocks all writes in the cluster when it finds a mismatch. Instead, the leader requests each
+ * voter's hash at one revision, and marks a member as corrupt only if it differs from the majority in several rounds.
  *
- * Owns: the comparison and the row that names a member. Never: stops anything (`fence.ts` on the member itself does) or repairs.
+ * This file only writes the mark. The marked replica stops its own etcd (`fence.ts`), and `rebuild.ts` repairs it.
  */
 import {
+  compareHashes,
   confirmVerdicts,
+  formatHash,
   type HashVerdict,
-  hashText,
-  judgeHashes,
   type MemberHash,
 } from '@quorate/core/cluster/hash-vote';
 import type { Member } from '@quorate/core/cluster/member';
@@ -27,76 +27,83 @@ export type CheckDeps = {
   readonly replica: string;
   readonly recordEvent: RecordEvent;
   readonly members: () => readonly Member[];
-  /** Of a voter, this one included. */
-  readonly hashOf: (
+  /** Requests the hash of a voter's data at a revision. The voter can be the local member. */
+  readonly getHash: (
     member: Member,
     revision: bigint,
     signal: AbortSignal,
   ) => Promise<Pick<KvHash, 'hash' | 'compactRevision'>>;
 };
 
-/** A compaction between two answers makes them differ once, and not again. */
-const ROUNDS = 3;
-const PAUSE_MS = 700;
-/** A member that is further behind has not got the revision; one that catches up reads and writes enough already. */
-const MAX_LAG = 1_000;
-/** What is written a moment ago is still on its way to a follower. */
-const TRIES = 5;
-const TRY_PAUSE_MS = 200;
+/** A compaction between two responses can cause a mismatch in one round, so a mismatch must repeat to count. */
+const MAX_ROUNDS = 3;
+const ROUND_DELAY_MS = 700;
+/** A member that lags further does not have the revision yet, and is already busy catching up. */
+const MAX_LAG_ENTRIES = 1_000;
+/** Requests are retried because the latest revision may not have reached a follower yet. */
+const MAX_ATTEMPTS = 5;
+const RETRY_DELAY_MS = 200;
 
-/** One turn. Resolves to what was found; null where this replica does not lead, or there is nobody to compare with. */
+/**
+ * Compares the voters' hashes once and marks corrupt members.
+ * @returns The verdict, or null if this replica is not the leader or fewer than two voters can be compared.
+ */
 export const checkHashes = async (deps: CheckDeps, signal: AbortSignal): Promise<HashVerdict | null> => {
   const { leaderId, memberId } = await deps.etcd.status({ signal });
   if (leaderId !== memberId) return null;
-  const known = await forgetGone(deps, signal);
+  const markedIds = await pruneMarks(deps, signal);
   const voters = deps.members().filter(({ role }) => role === 'voter');
-  const asked = voters.filter(
-    ({ id, phase, lagEntries }) => phase === 'ready' && (lagEntries ?? 0) <= MAX_LAG && !known.includes(id),
+  const candidates = voters.filter(
+    ({ id, phase, lagEntries }) => phase === 'ready' && (lagEntries ?? 0) <= MAX_LAG_ENTRIES && !markedIds.includes(id),
   );
-  if (asked.length < 2) return null;
+  if (candidates.length < 2) return null;
   const rounds: HashVerdict[] = [];
   let revision = 0n;
   do {
-    if (rounds.length > 0) await deps.clock.sleep(PAUSE_MS, signal);
+    if (rounds.length > 0) await deps.clock.sleep(ROUND_DELAY_MS, signal);
     ({ revision } = await deps.etcd.status({ signal }));
-    rounds.push(judgeHashes(voters.length, await hashesOf(deps, { asked, revision }, signal)));
-  } while (rounds.at(-1)?.kind !== 'same' && rounds.length < ROUNDS);
+    rounds.push(compareHashes(voters.length, await collectHashes(deps, { candidates, revision }, signal)));
+  } while (rounds.at(-1)?.kind !== 'same' && rounds.length < MAX_ROUNDS);
   const verdict = confirmVerdicts(rounds);
   if (verdict.kind === 'split')
     deps.logger.error(
-      { revision: revision.toString(), hashes: textsOf(verdict.hashes) },
+      { revision: revision.toString(), hashes: formatHashes(verdict.hashes) },
       'etcd members have inconsistent data, and no majority agrees on one hash',
     );
   if (verdict.kind === 'minority')
-    for (const wrong of verdict.wrong) await name(deps, { wrong, right: verdict.right, revision }, signal);
+    for (const wrong of verdict.wrong) await markCorrupt(deps, { wrong, right: verdict.right, revision }, signal);
   return verdict;
 };
 
-const hashesOf = async (
+const collectHashes = async (
   deps: CheckDeps,
-  { asked, revision }: { asked: readonly Member[]; revision: bigint },
+  { candidates, revision }: { candidates: readonly Member[]; revision: bigint },
   signal: AbortSignal,
 ): Promise<MemberHash[]> => {
-  const answers: MemberHash[] = [];
-  // One after the other: a member applies nothing while it hashes, a gigabyte takes it a second, and whoever writes goes through another one meanwhile.
-  for (const member of asked)
-    answers.push(...[await hashOf(deps, { member, revision }, signal)].filter((answer) => answer !== null));
-  return answers;
+  const hashes: MemberHash[] = [];
+  // Hash one member at a time. A member applies no writes while it hashes (about a second per gigabyte), and clients
+  // can write through another member in the meantime.
+  for (const member of candidates)
+    hashes.push(...[await fetchHash(deps, { member, revision }, signal)].filter((result) => result !== null));
+  return hashes;
 };
 
-/** Null: it did not answer, or has not got so far. */
-const hashOf = async (
+/**
+ * Requests one member's hash, with retries. Returns null if the member does not respond or has not reached the
+ * revision.
+ */
+const fetchHash = async (
   deps: CheckDeps,
   { member, revision }: { member: Member; revision: bigint },
   signal: AbortSignal,
 ): Promise<MemberHash | null> => {
   for (let attempt = 1; ; attempt += 1) {
     try {
-      const { hash, compactRevision } = await deps.hashOf(member, revision, signal);
+      const { hash, compactRevision } = await deps.getHash(member, revision, signal);
       return { id: member.id, name: member.name, hash, compactRevision: compactRevision.toString() };
     } catch (error) {
       signal.throwIfAborted();
-      if (attempt < TRIES) await deps.clock.sleep(TRY_PAUSE_MS, signal);
+      if (attempt < MAX_ATTEMPTS) await deps.clock.sleep(RETRY_DELAY_MS, signal);
       else {
         deps.logger.info({ err: error, name: member.name }, "failed to compute the hash of an etcd member's data");
         return null;
@@ -105,34 +112,38 @@ const hashOf = async (
   }
 };
 
-type Finding = { readonly wrong: MemberHash; readonly right: readonly MemberHash[]; readonly revision: bigint };
+type Mismatch = { readonly wrong: MemberHash; readonly right: readonly MemberHash[]; readonly revision: bigint };
 
-const name = async (deps: CheckDeps, { wrong, right, revision }: Finding, signal: AbortSignal): Promise<void> => {
-  const row = {
+const markCorrupt = async (
+  deps: CheckDeps,
+  { wrong, right, revision }: Mismatch,
+  signal: AbortSignal,
+): Promise<void> => {
+  const record = {
     v: 1 as const,
     memberId: wrong.id,
     name: wrong.name,
     revision: revision.toString(),
-    hash: hashText(wrong.hash),
-    majorityHash: hashText(right[0]?.hash ?? 0),
-    majority: right.map((one) => one.name),
+    hash: formatHash(wrong.hash),
+    majorityHash: formatHash(right[0]?.hash ?? 0),
+    majority: right.map((member) => member.name),
     foundAtMs: deps.clock.now(),
     foundBy: deps.replica,
   };
-  if (!(await deps.store.mark(row, { signal }))) return;
-  deps.logger.error(row, "an etcd member's data is inconsistent with the majority");
-  const detail = `The member's data hash at revision ${row.revision} is ${row.hash}, but the hash on ${row.majority.join(', ')} is ${row.majorityHash}`;
+  if (!(await deps.store.mark(record, { signal }))) return;
+  deps.logger.error(record, "an etcd member's data is inconsistent with the majority");
+  const detail = `The member's data hash at revision ${record.revision} is ${record.hash}, but the hash on ${record.majority.join(', ')} is ${record.majorityHash}`;
   deps.recordEvent({ type: 'member.corrupt', subject: wrong.name, detail });
 };
 
-/** Ids of members that are named already; the rows of those that were removed go. */
-const forgetGone = async ({ etcd, store }: CheckDeps, signal: AbortSignal): Promise<readonly string[]> => {
-  const rows = await store.list({ signal });
-  if (rows.length === 0) return [];
-  const present = (await etcd.memberList({ signal })).map(({ id }) => id.toString(16));
-  for (const { memberId } of rows) if (!present.includes(memberId)) await store.clear(memberId, { signal });
-  return rows.map(({ memberId }) => memberId).filter((id) => present.includes(id));
+/** Deletes the marks of members that have been removed, and returns the IDs of the members that are still marked. */
+const pruneMarks = async ({ etcd, store }: CheckDeps, signal: AbortSignal): Promise<readonly string[]> => {
+  const records = await store.list({ signal });
+  if (records.length === 0) return [];
+  const memberIds = (await etcd.memberList({ signal })).map(({ id }) => id.toString(16));
+  for (const { memberId } of records) if (!memberIds.includes(memberId)) await store.clear(memberId, { signal });
+  return records.map(({ memberId }) => memberId).filter((id) => memberIds.includes(id));
 };
 
-const textsOf = (hashes: readonly MemberHash[]) =>
-  Object.fromEntries(hashes.map(({ name: of, hash }) => [of, hashText(hash)]));
+const formatHashes = (hashes: readonly MemberHash[]) =>
+  Object.fromEntries(hashes.map(({ name: memberName, hash }) => [memberName, formatHash(hash)]));

@@ -22,7 +22,7 @@ const found = {
   foundBy: 'n0',
 };
 
-it('stands until it is removed', async () => {
+it('persists a fence until it is removed', async () => {
   expect(await readFence(directory)).toBeNull();
   await writeFence(directory, found, 9);
   expect(await readFence(directory)).toEqual({ v: 1, found, fencedAtMs: 9 });
@@ -31,7 +31,7 @@ it('stands until it is removed', async () => {
   expect(await readFence(directory)).toBeNull();
 });
 
-it('stands although its file cannot be understood', async () => {
+it('treats an unparsable file as a fence', async () => {
   await writeFile(join(directory, 'fenced.json'), '{');
   expect(await readFence(directory)).toMatchObject({ found: { memberId: '0' } });
 });

@@ -1,30 +1,31 @@
 /**
- * Rebuilds a member that a majority disowned: the cluster removes it, and its own daemon, which is up with its etcd stopped, sets its data aside and
- * joins again as a learner. By hand, or by policy (`membership.rebuild_corrupt`).
+ * Rebuilds a corrupt member. The cluster removes the member. Its daemon, which keeps running with etcd stopped, then
+ * moves its data aside and rejoins as a learner. A rebuild is started by a user, or automatically if
+ * `membership.rebuild_corrupt` is `automatic`.
  */
 import { randomBytes } from 'node:crypto';
 import type { RebuildMemberOutput } from '@quorate/core/api/cluster';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type RebuildRequest, type RebuildResponse, RebuildResponseSchema } from '@quorate/core/join/wire';
 import { runLoop } from '@quorate/kit/loop';
-import type { PeerIdentity } from '@quorate/pki/api';
-import type { Here } from '../../../platform/context';
-import type { AuditedChange } from '../../../platform/store/txn';
-import type { JoinRoom } from '../join/service';
+import type { PeerIdentity } from '@quorate/pki/types';
+import type { ServiceContext } from '../../../platform/context';
+import type { AuditedMutationContext } from '../../../platform/store/txn';
+import type { JoinService } from '../join/service';
 import type { JoinTokens } from '../join/tokens';
-import type { MembershipRoom } from '../membership/service';
-import type { KnownCorrupt } from './known-corrupt';
+import type { MembershipService } from '../membership/service';
+import type { CorruptMembers } from './corrupt-members';
 import type { CorruptStore } from './store';
 
-/** The answer to the request that asked has left by then. */
+/** Gives the response time to be sent before the replica restarts. */
 const RESTART_AFTER_MS = 300;
-const ASK_MS = 10_000;
-const LOOK_EVERY_MS = 5_000;
-/** The host restarts, and may have to wait for another join. */
+const REQUEST_TIMEOUT_MS = 10_000;
+const POLL_INTERVAL_MS = 5_000;
+/** The token must outlast the replica's restart and a possible wait for another join. */
 const TOKEN_TTL_MS = 30 * 60_000;
 
-export type CorruptionHere = Pick<
-  Here,
+export type CorruptionContext = Pick<
+  ServiceContext,
   | 'client'
   | 'clock'
   | 'config'
@@ -37,22 +38,28 @@ export type CorruptionHere = Pick<
   | 'restart'
   | 'self'
   | 'signal'
-> & { readonly corrupt: KnownCorrupt };
+> & { readonly corrupt: CorruptMembers };
 
-export type RebuildGiven = {
+export type RebuildDeps = {
   readonly createToken: JoinTokens['create'];
-  readonly removeMember: MembershipRoom['removeMember'];
-  /** This replica joins anew from its next start on. */
-  readonly joinAnew: JoinRoom['joinAnew'];
+  readonly removeMember: MembershipService['removeMember'];
+  /** Makes this replica rejoin the cluster at its next start. */
+  readonly scheduleRejoin: JoinService['scheduleRejoin'];
 };
 
-/** The fenced replica's side: from here on every start of it goes on with the join. */
-export const createPeerRebuild =
-  ({ corrupt, observer, restart, self }: CorruptionHere, { joinAnew }: Pick<RebuildGiven, 'joinAnew'>) =>
+/**
+ * Creates the handler that a fenced replica runs when another replica asks it to rebuild. A request without a ticket
+ * only checks that a rebuild is possible. After a request with a ticket, every start of the replica continues the join.
+ */
+export const createRebuildHandler =
+  (
+    { corrupt, observer, restart, self }: CorruptionContext,
+    { scheduleRejoin: joinAnew }: Pick<RebuildDeps, 'scheduleRejoin'>,
+  ) =>
   async ({ ticket }: RebuildRequest, peer: PeerIdentity): Promise<RebuildResponse> => {
     const { name } = self();
-    const asking = observer.members().find((member) => member.name === peer.memberName);
-    if (asking === undefined || asking.role === 'learner')
+    const caller = observer.members().find((member) => member.name === peer.memberName);
+    if (caller === undefined || caller.role === 'learner')
       throw new AppError('FORBIDDEN', { message: `${peer.memberName} is not a voter of this cluster` });
     if (corrupt.fence() === null)
       throw new AppError('CONFLICT', {
@@ -65,32 +72,40 @@ export const createPeerRebuild =
     return { name };
   };
 
-type Rebuilding = Omit<RebuildGiven, 'joinAnew'> & { readonly store: Pick<CorruptStore, 'list'> };
+type RebuilderDeps = Omit<RebuildDeps, 'scheduleRejoin'> & { readonly store: Pick<CorruptStore, 'list'> };
 
-/** The cluster's side, on any replica. */
-export const createRebuild = (here: CorruptionHere, { createToken, removeMember, store }: Rebuilding) => {
-  const { observer, signal: life } = here;
-  const logger = here.logger.child({ component: 'corruption-check' });
-  const ask = (url: string, ticket: RebuildRequest['ticket'], signal: AbortSignal) =>
-    here
-      .client()
-      .call({
-        url,
-        method: 'POST',
-        path: '/v1/replica/rebuild',
-        body: { ticket },
-        schema: RebuildResponseSchema,
-        signal,
-        timeoutMs: ASK_MS,
-      });
+/** Creates the coordinating side of a rebuild, which can run on any healthy replica. */
+export const createRebuilder = (context: CorruptionContext, { createToken, removeMember, store }: RebuilderDeps) => {
+  const { observer, signal: lifetime } = context;
+  const logger = context.logger.child({ component: 'corruption-check' });
+  const requestRebuild = (url: string, ticket: RebuildRequest['ticket'], signal: AbortSignal) =>
+    context.client().call({
+      url,
+      method: 'POST',
+      path: '/v1/replica/rebuild',
+      body: { ticket },
+      schema: RebuildResponseSchema,
+      signal,
+      timeoutMs: REQUEST_TIMEOUT_MS,
+    });
 
-  /** Throws MEMBER_NOT_FOUND, and CONFLICT for one that nobody disowned. */
-  const rebuild = async ({ id }: { readonly id: string }, change: AuditedChange): Promise<RebuildMemberOutput> => {
-    const { actor, signal } = change;
-    const member = observer.feed.get().members.find((one) => one.id === id);
+  /**
+   * Removes a corrupt member and tells its replica to rejoin.
+   * @throws AppError `MEMBER_NOT_FOUND`, or `CONFLICT` if the member is not marked as corrupt or is this replica.
+   */
+  const rebuild = async (
+    { id }: { readonly id: string },
+    mutation: AuditedMutationContext,
+  ): Promise<RebuildMemberOutput> => {
+    const { actor, signal } = mutation;
+    const member = observer.feed.get().members.find((candidate) => candidate.id === id);
     if (member === undefined)
       throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the ID ${id}`, data: { id } });
-    if (!here.corrupt.rows().some(({ memberId }) => memberId === id) || member.isSelf || member.replicaUrl === null)
+    if (
+      !context.corrupt.records().some(({ memberId }) => memberId === id) ||
+      member.isSelf ||
+      member.replicaUrl === null
+    )
       throw new AppError('CONFLICT', {
         message: member.isSelf
           ? 'a replica cannot rebuild itself'
@@ -99,43 +114,50 @@ export const createRebuild = (here: CorruptionHere, { createToken, removeMember,
           ? 'Send the request to another replica.'
           : 'Only corrupt members can be rebuilt. To replace a healthy member, remove it from the cluster and then add it again.',
       });
-    // Before anything changes: it is there, and its etcd is stopped.
-    const { name } = await ask(member.replicaUrl, null, signal);
-    const made = await createToken(
+    // Before changing anything, check that the replica responds and is fenced.
+    const { name } = await requestRebuild(member.replicaUrl, null, signal);
+    const created = await createToken(
       { kind: 'cluster', name: `rebuild of ${name}`.slice(0, 63), ttl: TOKEN_TTL_MS },
-      change,
+      mutation,
     );
-    const cpUrls = here.replicaUrls().filter((url) => url !== member.replicaUrl);
+    const cpUrls = context.replicaUrls().filter((url) => url !== member.replicaUrl);
     await removeMember({ id, force: true }, actor, signal);
-    await ask(
+    await requestRebuild(
       member.replicaUrl,
-      { token: made.plaintext, tokenId: made.token.id, cpUrls, caFingerprint: made.caFingerprint },
+      { token: created.plaintext, tokenId: created.token.id, cpUrls, caFingerprint: created.caFingerprint },
       signal,
     );
     logger.warn(
       { name, removed: id, by: actor.name },
       'removed a corrupt member; it will move its data to the set-aside directory and rejoin',
     );
-    return { name, removedId: id, tokenId: made.token.id };
+    return { name, removedId: id, tokenId: created.token.id };
   };
 
-  const turn = async (signal: AbortSignal): Promise<void> => {
+  const rebuildMarkedMembers = async (signal: AbortSignal): Promise<void> => {
     const { members } = observer.feed.get();
     if (!members.some(({ isSelf, isLeader }) => isSelf && isLeader)) return;
     for (const { memberId } of await store.list({ serializable: true, signal })) {
       if (!members.some(({ id, isSelf }) => id === memberId && !isSelf)) continue;
-      const once = { seed: () => randomBytes(32), isRepeat: false };
+      const idempotency = { seed: () => randomBytes(32), isRetry: false };
       await rebuild(
         { id: memberId },
-        { actor: { name: 'membership.rebuild_corrupt' }, once, audit: { change: () => undefined }, signal },
+        { actor: { name: 'membership.rebuild_corrupt' }, idempotency, audit: { change: () => undefined }, signal },
       );
     }
   };
   return {
     rebuild,
-    follow: (): void => {
-      if (here.config.membership.rebuild_corrupt === 'automatic')
-        runLoop({ name: 'rebuild', everyMs: LOOK_EVERY_MS, calm: observer.calm, signal: life, logger, run: turn });
+    startAutoRebuild: (): void => {
+      if (context.config.membership.rebuild_corrupt === 'automatic')
+        runLoop({
+          name: 'rebuild',
+          everyMs: POLL_INTERVAL_MS,
+          idleMarker: observer.idleMarker,
+          signal: lifetime,
+          logger,
+          run: rebuildMarkedMembers,
+        });
     },
   };
 };

@@ -2,99 +2,112 @@ import { type HashRequest, type HashResponse, HashResponseSchema } from '@quorat
 import { runLoop } from '@quorate/kit/loop';
 import { type CheckDeps, checkHashes } from './check';
 import { type Fence, readFence, writeFence } from './fence';
-import { type CorruptionHere, createPeerRebuild, createRebuild, type RebuildGiven } from './rebuild';
+import { type CorruptionContext, createRebuilder, createRebuildHandler, type RebuildDeps } from './rebuild';
 import { createCorruptStore } from './store';
 
-const LOOK_EVERY_MS = 2_000;
-const LOOK_MS = 1_000;
-/** One full read of a database. */
-const HASH_MS = 60_000;
+const POLL_INTERVAL_MS = 2_000;
+const READ_TIMEOUT_MS = 1_000;
+/** Computing a hash reads the entire database. */
+const HASH_TIMEOUT_MS = 60_000;
 
-/** Opens the room: the leader compares, each replica looks whether it was named, and one that was stops its etcd for good, until it is rebuilt. */
-export const openCorruptionRoom = (here: CorruptionHere, given: RebuildGiven) => {
-  const store = createCorruptStore(here.etcd);
-  const { rebuild, follow } = createRebuild(here, { ...given, store });
+/**
+ * Creates the corruption service. The leader compares the members' hashes, and every replica polls whether it has been
+ * marked as corrupt. A marked replica keeps its etcd stopped until it is rebuilt.
+ */
+export const createCorruptionService = (context: CorruptionContext, deps: RebuildDeps) => {
+  const store = createCorruptStore(context.etcd);
+  const { rebuild, startAutoRebuild } = createRebuilder(context, { ...deps, store });
   return {
-    /** By hand; see `rebuild.ts`. */
+    /** Rebuilds a corrupt member at a user's request. See `rebuild.ts`. */
     rebuild,
-    /** Does it by itself, where the configuration says so. Ends with this run. */
-    rebuildByPolicy: follow,
-    /** Starts comparing, and looking for oneself; ends with this run. `stopEtcd`: it is not started again on these data. */
-    watch: (stopEtcd: (fence: Fence) => Promise<void>): void => watch(here, { store, stopEtcd }),
+    /** Starts rebuilding corrupt members automatically, if the configuration enables that. */
+    startAutoRebuild,
+    /**
+     * Starts the hash comparison and the polling for this replica's own mark. `stopEtcd` is called after the replica
+     * has fenced itself, and must keep etcd stopped.
+     */
+    watch: (stopEtcd: (fence: Fence) => Promise<void>): void => startChecks(context, { store, stopEtcd }),
     peers: {
-      /** Hashes the records of this member. */
+      /** Returns the hash of the local member's data at a revision. */
       hash: async ({ revision }: HashRequest, signal: AbortSignal): Promise<HashResponse> => {
-        const { hash, compactRevision } = await here.etcd.hashKv(BigInt(revision), { signal, timeoutMs: HASH_MS });
+        const { hash, compactRevision } = await context.etcd.hashKv(BigInt(revision), {
+          signal,
+          timeoutMs: HASH_TIMEOUT_MS,
+        });
         return { hash, compactRevision: compactRevision.toString() };
       },
-      /** Sets the data of this replica aside and joins again; only while it is fenced. Throws FORBIDDEN, CONFLICT. */
-      rebuild: createPeerRebuild(here, given),
+      /**
+       * Moves this replica's data aside and rejoins.
+       * @throws AppError `FORBIDDEN` if the caller is a learner or unknown, or `CONFLICT` if this replica is not
+       *   fenced.
+       */
+      rebuild: createRebuildHandler(context, deps),
     },
   };
 };
-export type CorruptionRoom = ReturnType<typeof openCorruptionRoom>;
+export type CorruptionService = ReturnType<typeof createCorruptionService>;
 
-type Watching = {
+type ChecksDeps = {
   readonly store: ReturnType<typeof createCorruptStore>;
   readonly stopEtcd: (fence: Fence) => Promise<void>;
 };
 
-const watch = (here: CorruptionHere, { store, stopEtcd }: Watching): void => {
-  const logger = here.logger.child({ component: 'corruption-check' });
-  const { dataDir } = here.paths;
-  let lookedAt: bigint | null = null;
-  const look = async (signal: AbortSignal): Promise<void> => {
-    // Whoever is named is named by an entry of the log.
-    const index = here.observer.etcdStatus()?.raftAppliedIndex ?? null;
-    if (here.corrupt.fence() !== null || (index !== null && index === lookedAt)) return;
-    const rows = await store.list({
+const startChecks = (context: CorruptionContext, { store, stopEtcd }: ChecksDeps): void => {
+  const logger = context.logger.child({ component: 'corruption-check' });
+  const { dataDir } = context.paths;
+  let lastCheckedIndex: bigint | null = null;
+  const pollMarks = async (signal: AbortSignal): Promise<void> => {
+    // A new mark is a Raft log entry, so there is nothing new while the applied index is unchanged.
+    const index = context.observer.etcdStatus()?.raftAppliedIndex ?? null;
+    if (context.corrupt.fence() !== null || (index !== null && index === lastCheckedIndex)) return;
+    const records = await store.list({
       serializable: true,
-      signal: AbortSignal.any([signal, AbortSignal.timeout(LOOK_MS)]),
+      signal: AbortSignal.any([signal, AbortSignal.timeout(READ_TIMEOUT_MS)]),
     });
-    here.corrupt.learn(rows);
-    lookedAt = index;
-    const own = rows.find(({ memberId }) => memberId === here.self().memberId);
-    if (own === undefined || (await readFence(dataDir)) !== null) return;
-    logger.error(own, "stopping etcd because this member's data is inconsistent with the majority");
-    await stopEtcd(await writeFence(dataDir, own, here.clock.now()));
+    context.corrupt.update(records);
+    lastCheckedIndex = index;
+    const localMark = records.find(({ memberId }) => memberId === context.self().memberId);
+    if (localMark === undefined || (await readFence(dataDir)) !== null) return;
+    logger.error(localMark, "stopping etcd because this member's data is inconsistent with the majority");
+    await stopEtcd(await writeFence(dataDir, localMark, context.clock.now()));
   };
-  runLoop({ name: 'fence', everyMs: LOOK_EVERY_MS, signal: here.signal, logger, run: look });
+  runLoop({ name: 'fence', everyMs: POLL_INTERVAL_MS, signal: context.signal, logger, run: pollMarks });
   const deps: CheckDeps = {
-    etcd: here.etcd,
+    etcd: context.etcd,
     store,
-    clock: here.clock,
+    clock: context.clock,
     logger,
-    replica: here.self().name,
-    recordEvent: here.events.record,
-    members: () => here.observer.feed.get().members,
-    hashOf: (member, revision, signal) =>
+    replica: context.self().name,
+    recordEvent: context.events.record,
+    members: () => context.observer.feed.get().members,
+    getHash: (member, revision, signal) =>
       member.isSelf
-        ? here.etcd.hashKv(revision, { signal, timeoutMs: HASH_MS })
-        : askHash(here, { url: member.replicaUrl ?? '', revision }, signal),
+        ? context.etcd.hashKv(revision, { signal, timeoutMs: HASH_TIMEOUT_MS })
+        : requestHash(context, { url: member.replicaUrl ?? '', revision }, signal),
   };
   runLoop({
     name: 'hashes',
-    everyMs: here.config.maintenance.hash_interval,
-    signal: here.signal,
+    everyMs: context.config.maintenance.hash_interval,
+    signal: context.signal,
     logger,
     run: (signal) => checkHashes(deps, signal),
   });
 };
 
-const askHash = async (
-  { client }: CorruptionHere,
+const requestHash = async (
+  { client }: CorruptionContext,
   { url, revision }: { url: string; revision: bigint },
   signal: AbortSignal,
 ) => {
   const body = { revision: revision.toString() };
-  const answer = await client().call({
+  const response = await client().call({
     url,
     method: 'POST',
     path: '/v1/replica/hash',
     body,
     schema: HashResponseSchema,
     signal,
-    timeoutMs: HASH_MS,
+    timeoutMs: HASH_TIMEOUT_MS,
   });
-  return { hash: answer.hash, compactRevision: BigInt(answer.compactRevision) };
+  return { hash: response.hash, compactRevision: BigInt(response.compactRevision) };
 };

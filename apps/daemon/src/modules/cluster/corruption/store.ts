@@ -1,41 +1,44 @@
-/** Members that a majority found to hold other data: one row each, until the member is removed. */
+/**
+ * Stores one record (a "mark") for each member whose data differs from the majority's, until that member is removed.
+ */
 import { MemberIdSchema } from '@quorate/core/cluster/member';
 import { z } from 'zod';
-import { keysIn } from '../../../platform/store/keys';
+import { keysForKind } from '../../../platform/store/keys';
 import { createRecords, type ReadOptions, type RecordsEtcd } from '../../../platform/store/records';
 import { type CommitOptions, commit } from '../../../platform/store/txn';
 
-export const CorruptRowSchema = z.object({
+export const CorruptMemberRecordSchema = z.object({
   v: z.literal(1),
   memberId: MemberIdSchema,
   name: z.string(),
-  /** The revision at which all were compared, decimal. */
+  /** The revision at which the hashes were compared, as a decimal string. */
   revision: z.string(),
-  /** Eight hexadecimal digits each: of this member, and of those that agree. */
+  /** This member's hash. Like `majorityHash`, it has eight hexadecimal digits. */
   hash: z.string(),
   majorityHash: z.string(),
   majority: z.array(z.string()),
   foundAtMs: z.number().int(),
   foundBy: z.string(),
 });
-export type CorruptRow = z.infer<typeof CorruptRowSchema>;
+export type CorruptMemberRecord = z.infer<typeof CorruptMemberRecordSchema>;
 
-const MARKS = keysIn('maintenance/corrupt');
+const MARK_KEYS = keysForKind('maintenance/corrupt');
 
+/** Creates the store of corrupt-member marks. */
 export const createCorruptStore = (etcd: RecordsEtcd) => {
-  const rows = createRecords(etcd, { schema: CorruptRowSchema, ...MARKS });
+  const records = createRecords(etcd, { schema: CorruptMemberRecordSchema, ...MARK_KEYS });
   return {
-    list: async (read: ReadOptions = {}): Promise<readonly CorruptRow[]> =>
-      (await rows.list(read)).records.map(({ value }) => value),
-    /** False when it is known already. */
-    mark: async (row: CorruptRow, write: CommitOptions = {}): Promise<boolean> => {
-      if ((await rows.get(row.memberId, write.signal ? { signal: write.signal } : {})) !== null) return false;
-      return rows.create(row.memberId, row, write);
+    list: async (read: ReadOptions = {}): Promise<readonly CorruptMemberRecord[]> =>
+      (await records.list(read)).records.map(({ value }) => value),
+    /** Marks a member as corrupt. Returns false if the member is already marked. */
+    mark: async (record: CorruptMemberRecord, write: CommitOptions = {}): Promise<boolean> => {
+      if ((await records.get(record.memberId, write.signal ? { signal: write.signal } : {})) !== null) return false;
+      return records.create(record.memberId, record, write);
     },
-    /** The member is gone, or was found to be sound. */
+    /** Deletes a member's mark, if it has one. */
     clear: async (memberId: string, write: CommitOptions = {}): Promise<void> => {
-      const found = await rows.get(memberId, write.signal ? { signal: write.signal } : {});
-      const key = MARKS.keyOf(memberId);
+      const found = await records.get(memberId, write.signal ? { signal: write.signal } : {});
+      const key = MARK_KEYS.getKey(memberId);
       if (found)
         await commit(
           { etcd },

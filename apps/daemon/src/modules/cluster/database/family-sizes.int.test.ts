@@ -5,15 +5,15 @@ import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-e
 import { createFakeClock } from '@quorate/kit/testing/fake-clock';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
-import { createFamilySizes, groupOf } from './family-sizes';
+import { createFamilySizes, getKeyFamily } from './family-sizes';
 
 let etcd: TestEtcd;
 beforeAll(async () => {
   etcd = await startTestEtcd({ address: '127.0.88.3' });
   const put = (key: string, size: number) =>
     etcd.client.txn({ compares: [], then: [{ kind: 'put', key, value: bytes('x'.repeat(size)) }] });
-  for (let at = 0; at < 120; at += 1) await put(keys.jobs.logChunk('abcdefgh', at), 1_000);
-  for (let at = 0; at < 12; at += 1) await put(keys.event(`e${at}`), 500_000);
+  for (let index = 0; index < 120; index += 1) await put(keys.jobs.logChunk('abcdefgh', index), 1_000);
+  for (let index = 0; index < 12; index += 1) await put(keys.event(`e${index}`), 500_000);
   await put(keys.ca, 10);
   await put('foreign/one', 100);
 }, 30_000);
@@ -23,7 +23,7 @@ afterAll(async () => {
 
 const NEVER = new AbortController().signal;
 
-/** Each read takes so long on its clock. */
+/** Creates a counter on the real etcd. Each read advances the fake clock by `readMs`. */
 const setUp = (readMs: number) => {
   const clock = createFakeClock();
   let reads = 0;
@@ -33,12 +33,12 @@ const setUp = (readMs: number) => {
     return etcd.client.range(options, call);
   };
   const sizes = createFamilySizes({ etcd: { range }, clock, signal: NEVER });
-  return { clock, reads: () => reads, ask: (version = 0) => sizes(version, NEVER) };
+  return { clock, reads: () => reads, getSizes: (version = 0) => sizes(version, NEVER) };
 };
 
-describe('the records by the beginning of their keys', () => {
-  it('are counted with keys and bytes over many pages, the largest first', async () => {
-    const { families, isComplete } = await setUp(0).ask();
+describe('createFamilySizes', () => {
+  it('counts keys and bytes across pages, and lists the largest family first', async () => {
+    const { families, isComplete } = await setUp(0).getSizes();
     expect(isComplete).toBe(true);
     expect(families.map(({ name, keys: count }) => [name, count])).toEqual([
       ['events', 12],
@@ -48,41 +48,44 @@ describe('the records by the beginning of their keys', () => {
     ]);
     expect(families[0]?.bytes).toBe(
       12 * 500_000 +
-        Array.from({ length: 12 }, (_, at) => keys.event(`e${at}`).length).reduce((sum, length) => sum + length, 0),
+        Array.from({ length: 12 }, (_, index) => keys.event(`e${index}`).length).reduce(
+          (sum, length) => sum + length,
+          0,
+        ),
     );
   });
 
-  it('are told in part when there is no more time, and whole when the counting has ended behind the caller', async () => {
-    const { ask } = setUp(5_000);
-    const { families, isComplete } = await ask();
+  it('returns a partial result on timeout, and the complete result after the scan finishes in the background', async () => {
+    const { getSizes } = setUp(5_000);
+    const { families, isComplete } = await getSizes();
     expect(isComplete).toBe(false);
     expect(families.reduce((sum, { keys: count }) => sum + count, 0)).toBe(50);
-    await expect.poll(async () => (await ask()).isComplete, { timeout: 10_000 }).toBe(true);
+    await expect.poll(async () => (await getSizes()).isComplete, { timeout: 10_000 }).toBe(true);
   });
 
-  it('are counted anew for each caller where that is quick', async () => {
-    const { ask, reads } = setUp(0);
-    await ask();
-    const once = reads();
-    await ask();
-    expect(reads()).toBe(2 * once);
+  it('scans again for each call if the scan is fast', async () => {
+    const { getSizes, reads } = setUp(0);
+    await getSizes();
+    const readsPerScan = reads();
+    await getSizes();
+    expect(reads()).toBe(2 * readsPerScan);
   });
 
-  it('cost no read where counting takes long, until the count is old or of another version', async () => {
-    const { ask, reads, clock } = setUp(20);
-    const { ageMs } = await ask();
-    const once = reads();
+  it('caches a slow scan until the result is old or the version changes', async () => {
+    const { getSizes, reads, clock } = setUp(20);
+    const { ageMs } = await getSizes();
+    const readsPerScan = reads();
     await clock.advance(1_000);
-    expect([await ask(), reads()]).toMatchObject([{ isComplete: true, ageMs: ageMs + 1_000 }, once]);
-    await ask(1);
-    expect(reads()).toBe(2 * once);
+    expect([await getSizes(), reads()]).toMatchObject([{ isComplete: true, ageMs: ageMs + 1_000 }, readsPerScan]);
+    await getSizes(1);
+    expect(reads()).toBe(2 * readsPerScan);
     await clock.advance(3_600_000);
-    expect((await ask(1)).ageMs).toBeGreaterThan(3_600_000);
-    await expect.poll(async () => (await ask(1)).ageMs, { timeout: 10_000 }).toBe(ageMs);
+    expect((await getSizes(1)).ageMs).toBeGreaterThan(3_600_000);
+    await expect.poll(async () => (await getSizes(1)).ageMs, { timeout: 10_000 }).toBe(ageMs);
   });
 });
 
-describe('groupOf', () => {
+describe('getKeyFamily', () => {
   it.each([
     [keys.jobs.waiting('a'), 'jobs/waiting'],
     [keys.ca, 'ca'],
@@ -91,7 +94,7 @@ describe('groupOf', () => {
     ['/registry/pods/x', '/registry/'],
     ['plain', '/plain/'],
     ['', '//'],
-  ])('of %s is %s', (key, name) => {
-    expect(groupOf(key)).toBe(name);
+  ])('maps %s to %s', (key, name) => {
+    expect(getKeyFamily(key)).toBe(name);
   });
 });

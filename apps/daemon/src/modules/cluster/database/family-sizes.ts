@@ -1,92 +1,106 @@
 /**
- * What fills the database: records by the beginning of their keys, with their bytes. Reads every record, page by page, from this member alone, so
- * that it works while nothing can be written. Where that takes long it goes on behind the caller, who is told what was counted last.
+ * Measures what fills the etcd database, by key family (keys with a common prefix). The scan reads every record from
+ * the local member only, so it works while the cluster rejects writes. A slow scan continues in the background, and
+ * callers receive the previous result.
  */
 import type { KeyFamily } from '@quorate/core/api/database';
-import { inNaturalOrder } from '@quorate/core/cluster/natural-order';
+import { compareNatural } from '@quorate/core/cluster/natural-order';
 import type { EtcdClient } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import { keys } from '../../../platform/store/keys';
 import { walkRecords } from '../../../platform/store/walk-records';
 
-/** The largest first. `ageMs`: since the counting began. */
+/** The result of a scan, with the largest family first. `ageMs` is the time since the scan started. */
 export type FamilySizes = {
   readonly families: readonly KeyFamily[];
   readonly isComplete: boolean;
   readonly ageMs: number;
 };
-type Found = Map<string, { keys: number; bytes: number }>;
-type Counting = { readonly found: Found; readonly sinceMs: number; readonly done: Promise<void> };
-/** `signal` ends a counting. */
+type Totals = Map<string, { keys: number; bytes: number }>;
+type Scan = { readonly totals: Totals; readonly sinceMs: number; readonly done: Promise<void> };
+/** `signal` aborts a running scan. */
 type SizesDeps = {
   readonly etcd: Pick<EtcdClient, 'range'>;
   readonly clock: Pick<Clock, 'monotonic' | 'sleep'>;
   readonly signal: AbortSignal;
 };
 
-/** What was counted as quickly is counted anew for each caller. */
-const QUICK_MS = 500;
-/** Anything else is good for so many times as long as it took: who keeps asking costs a fiftieth of a processor. */
-const GOOD_FOR = 50;
-/** So long a caller waits where there is nothing to tell yet; then it is told of a part. */
-const PATIENCE_MS = 8_000;
+/** A scan that takes no longer than this is not cached. */
+const FAST_SCAN_MS = 500;
+/** A slower scan is cached for this multiple of its duration, so constant polling uses at most 2% of a CPU. */
+const CACHE_TIME_FACTOR = 50;
+/** The time that a caller waits if no result is cached. After that, the caller receives a partial result. */
+const WAIT_TIMEOUT_MS = 8_000;
 
-/** `version`: another one than at the last counting makes that worthless, as when space was given back. Throws as a read does. */
+/**
+ * Returns a function that reports the size of each key family, and that passes on read errors. A `version` that differs
+ * from that of the last scan invalidates the cache, for example after space was freed.
+ */
 export const createFamilySizes = ({
   etcd,
   clock,
   signal,
-}: SizesDeps): ((version: unknown, asking: AbortSignal) => Promise<FamilySizes>) => {
-  let last: (Counting & { readonly tookMs: number; readonly version: unknown }) | null = null;
-  let counting: Counting | null = null;
-  const begin = (version: unknown): Counting => {
-    const found: Found = new Map();
+}: SizesDeps): ((version: unknown, callerSignal: AbortSignal) => Promise<FamilySizes>) => {
+  let lastScan: (Scan & { readonly tookMs: number; readonly version: unknown }) | null = null;
+  let activeScan: Scan | null = null;
+  const startScan = (version: unknown): Scan => {
+    const totals: Totals = new Map();
     const sinceMs = clock.monotonic();
-    const done = countInto(found, etcd, signal)
+    const done = countInto(totals, etcd, signal)
       .then(() => {
-        last = { found, sinceMs, done, version, tookMs: clock.monotonic() - sinceMs };
+        lastScan = { totals, sinceMs, done, version, tookMs: clock.monotonic() - sinceMs };
       })
       .finally(() => {
-        counting = null;
+        activeScan = null;
       });
-    // Whoever waits for it hears of a failure; the next caller begins anew.
+    // Callers that wait for the scan receive the error, and the next caller starts a new scan.
     done.catch(() => undefined);
-    return { found, sinceMs, done };
+    return { totals, sinceMs, done };
   };
-  const told = ({ found, sinceMs }: Counting, isComplete: boolean) => ({
-    families: sorted(found),
+  const toResult = ({ totals, sinceMs }: Scan, isComplete: boolean) => ({
+    families: sortBySize(totals),
     isComplete,
     ageMs: Math.round(clock.monotonic() - sinceMs),
   });
-  return async (version, asking) => {
-    if (last !== null && last.tookMs > QUICK_MS && last.version === version) {
-      if (clock.monotonic() - last.sinceMs > GOOD_FOR * last.tookMs) counting ??= begin(version);
-      return told(last, true);
+  return async (version, callerSignal) => {
+    if (lastScan !== null && lastScan.tookMs > FAST_SCAN_MS && lastScan.version === version) {
+      if (clock.monotonic() - lastScan.sinceMs > CACHE_TIME_FACTOR * lastScan.tookMs) activeScan ??= startScan(version);
+      return toResult(lastScan, true);
     }
-    counting ??= begin(version);
-    const mine = counting;
-    const waiting = new AbortController();
-    const patience = clock.sleep(PATIENCE_MS, AbortSignal.any([asking, waiting.signal])).then(() => false);
-    return told(mine, await Promise.race([mine.done.then(() => true), patience]).finally(() => waiting.abort()));
+    activeScan ??= startScan(version);
+    const scan = activeScan;
+    const timerController = new AbortController();
+    const timeout = clock
+      .sleep(WAIT_TIMEOUT_MS, AbortSignal.any([callerSignal, timerController.signal]))
+      .then(() => false);
+    return toResult(
+      scan,
+      await Promise.race([scan.done.then(() => true), timeout]).finally(() => timerController.abort()),
+    );
   };
 };
 
-const countInto = async (found: Found, etcd: SizesDeps['etcd'], signal: AbortSignal): Promise<void> => {
-  // Each page as it is then: a compaction meanwhile ends nothing.
+const countInto = async (totals: Totals, etcd: SizesDeps['etcd'], signal: AbortSignal): Promise<void> => {
+  // Read each page at the latest revision, so that a concurrent compaction does not fail the scan.
   for await (const page of walkRecords(etcd, { prefix: '', revision: 0n }, signal)) {
     for (const { key, value } of page) {
-      const name = groupOf(key);
-      const group = found.get(name) ?? { keys: 0, bytes: 0 };
-      found.set(name, { keys: group.keys + 1, bytes: group.bytes + Buffer.byteLength(key) + value.length });
+      const name = getKeyFamily(key);
+      const group = totals.get(name) ?? { keys: 0, bytes: 0 };
+      totals.set(name, { keys: group.keys + 1, bytes: group.bytes + Buffer.byteLength(key) + value.length });
     }
   }
 };
 
-const sorted = (found: ReadonlyMap<string, { keys: number; bytes: number }>): KeyFamily[] =>
-  [...found].map(([name, of]) => ({ name, ...of })).sort((a, b) => b.bytes - a.bytes || inNaturalOrder(a.name, b.name));
+const sortBySize = (totals: ReadonlyMap<string, { keys: number; bytes: number }>): KeyFamily[] =>
+  [...totals]
+    .map(([name, sizes]) => ({ name, ...sizes }))
+    .sort((a, b) => b.bytes - a.bytes || compareNatural(a.name, b.name));
 
-/** `jobs/log` where there is more below it, `events` where there are only records; what is not ours keeps its first part: `/theirs/`. */
-export const groupOf = (key: string): string => {
+/**
+ * Returns a key's family: the first two path segments if more follow (`jobs/log`), and otherwise the first (`events`).
+ * A key outside of Quorate's prefix yields its first segment between slashes (`/registry/`).
+ */
+export const getKeyFamily = (key: string): string => {
   if (!key.startsWith(keys.root)) return `/${key.split('/').find((part) => part !== '') ?? ''}/`;
   const [first = '', second = '', ...rest] = key.slice(keys.root.length).split('/');
   return rest.length > 0 ? `${first}/${second}` : first;

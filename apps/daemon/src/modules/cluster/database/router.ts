@@ -1,12 +1,15 @@
-/** The database of the cluster: what fills it, and getting its space back. */
+/** The API procedures that show the usage of the etcd database and defragment it. */
 import { DatabaseUsageSchema, DefragmentStatusSchema, toDefragmentStatus } from '@quorate/core/api/database';
 import { t } from '../../../platform/rpc/init';
 import { operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
-import type { MaintenanceRoom } from './service';
+import type { MaintenanceService } from './service';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
-    readonly database: Pick<MaintenanceRoom, 'reclaim' | 'reclaimState' | 'untilRoom' | 'usage'>;
+    readonly database: Pick<
+      MaintenanceService,
+      'startDefragmentation' | 'defragmentationState' | 'waitForSpace' | 'usage'
+    >;
   }
 }
 
@@ -23,7 +26,10 @@ const usage = viewerProcedure
   .output(DatabaseUsageSchema)
   .query(({ ctx, signal }) => ctx.services.database.usage(signal ?? ctx.closing));
 
-/** Nothing can be written while the database is full, the audit log included: the entry is written when it is over, by the replica that does it. */
+/**
+ * A full database also rejects audit entries, so the replica that defragments writes the audit entry after it has
+ * finished.
+ */
 const defragment = operatorProcedure
   .meta({
     rest: {
@@ -38,7 +44,9 @@ const defragment = operatorProcedure
   })
   .output(DefragmentStatusSchema)
   .mutation(({ ctx }) =>
-    toDefragmentStatus(ctx.services.database.reclaim({ actor: ctx.actor, from: ctx.from, requestId: ctx.requestId })),
+    toDefragmentStatus(
+      ctx.services.database.startDefragmentation({ actor: ctx.actor, from: ctx.from, requestId: ctx.requestId }),
+    ),
   );
 
 const defragmentStatus = viewerProcedure
@@ -52,6 +60,6 @@ const defragmentStatus = viewerProcedure
     },
   })
   .output(DefragmentStatusSchema)
-  .query(({ ctx }) => toDefragmentStatus(ctx.services.database.reclaimState()));
+  .query(({ ctx }) => toDefragmentStatus(ctx.services.database.defragmentationState()));
 
 export const databaseRouter = t.router({ usage, defragment, defragmentStatus });

@@ -1,11 +1,14 @@
-/** Opens the room: what fills the database, getting its space back on demand, before it is full, and when it is. */
+/**
+ * The database maintenance service reports what fills the etcd database and frees space: on request, when the database
+ * is nearly full, and when it is full.
+ */
 
-import type { DatabaseUsage, Defragmented, ReclaimState } from '@quorate/core/api/database';
+import type { DatabaseUsage, DefragmentResult, PeerDefragmentState } from '@quorate/core/api/database';
 import type { Member } from '@quorate/core/cluster/member';
-import type { EtcdEnding } from '@quorate/core/endings/endings';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { type ErrorCode, isErrorCode } from '@quorate/core/errors/codes';
-import { quotaAtStart } from '@quorate/core/health/database-room';
+import type { EtcdStopReason } from '@quorate/core/exit-reasons/exit-reasons';
+import { getStartupQuota } from '@quorate/core/health/database-space';
 import { type DefragmentRequest, type DefragmentResponse, DefragmentResponseSchema } from '@quorate/core/join/wire';
 import { formatBytes } from '@quorate/core/text/format';
 import type { CallOptions } from '@quorate/etcd/api';
@@ -13,70 +16,84 @@ import { requireVoter } from '@quorate/etcd/require-voter';
 import { systemClock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
 import { runLoop } from '@quorate/kit/loop';
-import type { PeerIdentity } from '@quorate/pki/api';
+import type { PeerIdentity } from '@quorate/pki/types';
 import type { AuditDraft } from '../../../platform/audit/store';
-import type { Here } from '../../../platform/context';
+import type { ServiceContext } from '../../../platform/context';
 import type { CommitOptions } from '../../../platform/store/txn';
 import type { EnqueueOne } from '../../jobs/queue/service';
 import type { WithClusterStores } from '../stores';
-import { createAutoReclaim } from './auto-reclaim';
+import { createAutoDefragment } from './auto-defragment';
+import { createDefragmentationRunner, type DefragmentationRunner } from './defragmentation-runner';
 import { createFamilySizes, type FamilySizes } from './family-sizes';
-import { createOwnDefragment } from './own-defragment';
-import { createReclaim, type Reclaim } from './reclaim';
-import { createReclaimWhenFull } from './reclaim-when-full';
+import { createFullDatabaseRecovery } from './full-database-recovery';
+import { createLocalDefragmenter } from './local-defragment';
 
-const LOOK_EVERY_MS = 60_000;
-/** The entry waits for an election if need be. */
-const AUDIT_MS = 10_000;
-/** The other side answers within 15 s, done or not. */
-const ASK_MS = 40_000;
-const ASK_PAUSE_MS = 500;
-const ASK_TRIES = 5;
-const TURN_SECONDS = 600;
-const SERVES_EVERY_MS = 100;
-const SERVES_MS = 500;
+const AUTO_DEFRAGMENT_INTERVAL_MS = 60_000;
+/** Long enough for the audit entry to wait out an election. */
+const AUDIT_TIMEOUT_MS = 10_000;
+/** The other replica responds within 15 seconds, even if it has not finished. */
+const REQUEST_TIMEOUT_MS = 40_000;
+const POLL_DELAY_MS = 500;
+const MAX_CONNECTION_FAILURES = 5;
+const LOCK_TTL_SECONDS = 600;
+const READY_POLL_INTERVAL_MS = 100;
+const READY_TIMEOUT_MS = 500;
 
-type MaintenanceHere = Pick<
-  Here,
+type MaintenanceContext = Pick<
+  ServiceContext,
   'client' | 'clock' | 'config' | 'etcd' | 'events' | 'logger' | 'observer' | 'self' | 'signal'
 > &
   WithClusterStores & {
-    /** As the database grows; null: not known, or it does not grow. */
+    /**
+     * Returns the estimated time until the database is full, or null if that is unknown or the database is not growing.
+     */
     readonly fullInMs: () => number | null;
   };
 
-type Given = {
-  /** Ends etcd and begins it anew. */
-  readonly renewEtcd: (why: EtcdEnding) => void;
-  /** The process of etcd that runs now. */
+type MaintenanceDeps = {
+  /** Restarts the local etcd. */
+  readonly restartLocalEtcd: (reason: EtcdStopReason) => void;
+  /** Returns the running etcd process. The value is only compared, to detect a restart. */
   readonly etcdProcess: () => unknown;
-  /** Writes one entry of the audit log. */
+  /** Appends an entry to the audit log. */
   readonly appendAudit: (
     record: Omit<AuditDraft, 'at' | 'code' | 'replica'> & { readonly code: ErrorCode | null },
     write: CommitOptions,
   ) => Promise<unknown>;
 };
 
-/** Who asks; its audit entry is written when it is over, because before nothing may be writable. */
-export type ReclaimAsked = { readonly actor: AuditDraft['actor']; readonly from: string; readonly requestId: string };
+/**
+ * The origin of a defragmentation request. The audit entry is written afterwards, because the database may be full at
+ * first.
+ */
+export type DefragmentRequester = {
+  readonly actor: AuditDraft['actor'];
+  readonly from: string;
+  readonly requestId: string;
+};
 
-export const openMaintenanceRoom = (here: MaintenanceHere, given: Given) => {
-  const { clock, config, etcd, observer, self, signal } = here;
+/** Creates the database maintenance service. */
+export const createMaintenanceService = (context: MaintenanceContext, deps: MaintenanceDeps) => {
+  const { clock, config, etcd, observer, self, signal } = context;
   const { quota_backend_bytes: quotaBytes } = config.etcd;
-  const logger = here.logger.child({ component: 'database-maintenance' });
+  const logger = context.logger.child({ component: 'database-maintenance' });
   const members = () => observer.feed.get().members;
-  const own = createOwnDefragment({
-    etcd: { ...etcd, defragment: (call) => defragmentOwn(here, given, call) },
+  const localDefragmenter = createLocalDefragmenter({
+    etcd: { ...etcd, defragment: (call) => defragmentLocalMember(context, deps, call) },
     clock,
-    makeRoom: (bytes) => makeRoom(here, given, bytes),
+    raiseQuotaIfFull: (bytes) => raiseQuotaIfFull(context, deps, bytes),
   });
-  const defragment = (member: Member, at: AbortSignal): Promise<Defragmented> => {
+  const defragment = (member: Member, callSignal: AbortSignal): Promise<DefragmentResult> => {
     const run = randomHex(8);
-    return untilDone(() => (member.isSelf ? own.ask(run, at) : askPeer(here, { member, run }, at)), at);
+    return pollUntilDone(
+      () => (member.isSelf ? localDefragmenter.poll(run, callSignal) : pollPeer(context, { member, run }, callSignal)),
+      callSignal,
+    );
   };
   const by = `reclaim ${self().name}`;
-  const takeTurn = (at: AbortSignal) => here.stores.maintenance.begin({ ttlSeconds: TURN_SECONDS, by }, at);
-  const reclaim = createReclaim({
+  const acquireLock = (callSignal: AbortSignal) =>
+    context.stores.maintenance.acquireLock({ ttlSeconds: LOCK_TTL_SECONDS, by }, callSignal);
+  const runner = createDefragmentationRunner({
     etcd,
     clock,
     logger,
@@ -84,121 +101,156 @@ export const openMaintenanceRoom = (here: MaintenanceHere, given: Given) => {
     quotaBytes,
     members,
     defragment,
-    takeTurn,
+    acquireLock,
     signal,
   });
-  const whenFull = createReclaimWhenFull({ etcd, events: here.events, logger, observer, self, signal }, reclaim);
+  const fullRecovery = createFullDatabaseRecovery(
+    { etcd, events: context.events, logger, observer, self, signal },
+    runner,
+  );
   return {
-    /** For other replicas: null while there is nothing to tell. */
-    told: reclaim.told,
-    /** Reads every record of this member, within bounds of time. */
-    usage: createUsage(here),
-    /** Begins, or tells of what is under way; works while the database is full. */
-    reclaim: (asked: ReclaimAsked): ReclaimState => {
-      const elsewhere = newestState(here, reclaim);
-      if (elsewhere.phase === 'running' && elsewhere.replica !== self().name) return elsewhere;
-      return reclaim.start((end) => writeDown(here, { asked, end, appendAudit: given.appendAudit }));
+    /** Returns the defragmentation state to report to other replicas, or null if no run has been started here. */
+    reportedState: runner.reportedState,
+    /**
+     * Reports the database usage by key family. This scans the local member, and returns a partial result on timeout.
+     */
+    usage: createUsageReader(context),
+    /**
+     * Starts a cluster-wide defragmentation, or returns the state of the one in progress. Works while the database is
+     * full.
+     */
+    startDefragmentation: (requester: DefragmentRequester): PeerDefragmentState => {
+      const latest = getLatestState(context, runner);
+      if (latest.phase === 'running' && latest.replica !== self().name) return latest;
+      return runner.start((finalState) =>
+        recordResult(context, { requester, finalState, appendAudit: deps.appendAudit }),
+      );
     },
-    /** The newest, on whichever replica. */
-    reclaimState: (): ReclaimState => newestState(here, reclaim),
-    /** For whoever was refused a change because the database is full: true once another try makes sense. */
-    untilRoom: async (at: AbortSignal): Promise<boolean> =>
-      config.maintenance.auto_defragment && (await whenFull.untilRoom(at)),
-    /** Reclaims by itself from now on, where the configuration says so. Ends with this run. */
-    follow: (enqueue: EnqueueOne): void => {
+    /** Returns the state of the latest defragmentation on any replica. */
+    defragmentationState: (): PeerDefragmentState => getLatestState(context, runner),
+    /**
+     * Called after a write was rejected because the database is full. Resolves to true when the write can be retried.
+     */
+    waitForSpace: async (callSignal: AbortSignal): Promise<boolean> =>
+      config.maintenance.auto_defragment && (await fullRecovery.waitForSpace(callSignal)),
+    /** Starts automatic defragmentation, if the configuration enables it. */
+    startAutoDefragment: (enqueue: EnqueueOne): void => {
       if (!config.maintenance.auto_defragment) return;
       const enqueueOnce = async (
-        ...[job, idempotencyKey, at]: Parameters<Parameters<typeof createAutoReclaim>[0]['enqueue']>
+        ...[job, idempotencyKey, callSignal]: Parameters<Parameters<typeof createAutoDefragment>[0]['enqueue']>
       ): Promise<string> =>
-        (await enqueue(job, { by: 'quorate', identity: 'auto-reclaim', idempotencyKey, signal: at })).job.id;
-      whenFull.follow();
-      const run = createAutoReclaim({ clock, logger, members, quotaBytes, enqueue: enqueueOnce });
-      runLoop({ name: 'automatic defragmentation', everyMs: LOOK_EVERY_MS, signal, logger, run });
+        (await enqueue(job, { by: 'quorate', identity: 'auto-reclaim', idempotencyKey, signal: callSignal })).job.id;
+      fullRecovery.start();
+      const run = createAutoDefragment({ clock, logger, members, quotaBytes, enqueue: enqueueOnce });
+      runLoop({ name: 'automatic defragmentation', everyMs: AUTO_DEFRAGMENT_INTERVAL_MS, signal, logger, run });
     },
-    /** Defragments this member for another voter. Throws FORBIDDEN to whom is none. */
+    /**
+     * Defragments the local member at the request of another replica.
+     * @throws AppError `FORBIDDEN` if the caller is not a voter.
+     */
     defragment: async (
       { run }: DefragmentRequest,
       peer: PeerIdentity,
-      at: AbortSignal,
+      callSignal: AbortSignal,
     ): Promise<DefragmentResponse> => {
-      await requireVoter(etcd, peer.memberName, at);
-      return { done: await own.ask(run, at) };
+      await requireVoter(etcd, peer.memberName, callSignal);
+      return { done: await localDefragmenter.poll(run, callSignal) };
     },
   };
 };
-export type MaintenanceRoom = ReturnType<typeof openMaintenanceRoom>;
+export type MaintenanceService = ReturnType<typeof createMaintenanceService>;
 
-/** What is in use is as large as the quota, and nothing is taken: etcd begins anew, with the room that it gets at a start (`quotaAtStart`). */
-const makeRoom = async (here: MaintenanceHere, given: Given, databaseBytes: number): Promise<void> => {
-  const { config, etcd, signal } = here;
+/**
+ * Restarts etcd if the database is still full after defragmentation, because etcd gets a larger quota at startup in
+ * that case (`getStartupQuota`).
+ */
+const raiseQuotaIfFull = async (
+  context: MaintenanceContext,
+  deps: MaintenanceDeps,
+  databaseBytes: number,
+): Promise<void> => {
+  const { config, etcd, signal } = context;
   const { quota_backend_bytes: quotaBytes } = config.etcd;
   if (
-    quotaAtStart(quotaBytes, databaseBytes) === quotaBytes ||
+    getStartupQuota(quotaBytes, databaseBytes) === quotaBytes ||
     !(await etcd.alarms({ signal })).some(({ kind }) => kind === 'NOSPACE')
   )
     return;
-  await renewed(here, given, 'database-full');
+  await restartEtcdAndWait(context, deps, 'database-full');
 };
 
-/** The etcd of a standby refuses that while it serves, and does it when it starts. */
-const defragmentOwn = (here: MaintenanceHere, given: Given, call: CallOptions | undefined): Promise<void> =>
-  here.observer.feed.get().servedBy.role === 'standby'
-    ? renewed(here, given, 'standby-defragments')
-    : here.etcd.defragment(call);
+/**
+ * Defragments the local member. A standby's etcd rejects the request while it runs, but defragments at startup, so it
+ * is restarted instead.
+ */
+const defragmentLocalMember = (
+  context: MaintenanceContext,
+  deps: MaintenanceDeps,
+  call: CallOptions | undefined,
+): Promise<void> =>
+  context.observer.feed.get().servedBy.role === 'standby'
+    ? restartEtcdAndWait(context, deps, 'standby-defragments')
+    : context.etcd.defragment(call);
 
-const renewed = async (
-  { etcd, signal }: MaintenanceHere,
-  { etcdProcess, renewEtcd }: Given,
-  why: EtcdEnding,
+const restartEtcdAndWait = async (
+  { etcd, signal }: MaintenanceContext,
+  { etcdProcess, restartLocalEtcd }: MaintenanceDeps,
+  reason: EtcdStopReason,
 ): Promise<void> => {
   const before = etcdProcess();
-  renewEtcd(why);
-  const serves = async () =>
-    etcdProcess() !== before && (await etcd.status({ signal, timeoutMs: SERVES_MS }).catch(() => null)) !== null;
-  while (!(await serves())) await systemClock.sleep(SERVES_EVERY_MS, signal);
+  restartLocalEtcd(reason);
+  const isReady = async () =>
+    etcdProcess() !== before && (await etcd.status({ signal, timeoutMs: READY_TIMEOUT_MS }).catch(() => null)) !== null;
+  while (!(await isReady())) await systemClock.sleep(READY_POLL_INTERVAL_MS, signal);
 };
 
-const askPeer = async (
-  { client }: MaintenanceHere,
+const pollPeer = async (
+  { client }: MaintenanceContext,
   { member, run }: { member: Member; run: string },
   signal: AbortSignal,
-): Promise<Defragmented | null> => {
-  const answer = await client().call({
+): Promise<DefragmentResult | null> => {
+  const response = await client().call({
     url: member.replicaUrl ?? '',
     method: 'POST',
     path: '/v1/replica/defragment',
     body: { run },
     schema: DefragmentResponseSchema,
     signal,
-    timeoutMs: ASK_MS,
+    timeoutMs: REQUEST_TIMEOUT_MS,
   });
-  return answer.done;
+  return response.done;
 };
 
-/** Asks again while it goes on; a connection that broke in between is no end. */
-const untilDone = async (ask: () => Promise<Defragmented | null>, signal: AbortSignal): Promise<Defragmented> => {
+/** Polls until the defragmentation has finished. A few connection failures are tolerated. */
+const pollUntilDone = async (
+  poll: () => Promise<DefragmentResult | null>,
+  signal: AbortSignal,
+): Promise<DefragmentResult> => {
   for (let failed = 0; ; ) {
     try {
-      const done = await ask();
+      const done = await poll();
       if (done !== null) return done;
     } catch (error) {
       failed += 1;
-      if (!isAppError(error, 'DAEMON_UNREACHABLE') || failed >= ASK_TRIES) throw error;
+      if (!isAppError(error, 'DAEMON_UNREACHABLE') || failed >= MAX_CONNECTION_FAILURES) throw error;
     }
-    await systemClock.sleep(ASK_PAUSE_MS, signal);
+    await systemClock.sleep(POLL_DELAY_MS, signal);
   }
 };
 
-const createUsage = (here: MaintenanceHere): ((signal: AbortSignal) => Promise<DatabaseUsage>) => {
-  const sizes = createFamilySizes({ etcd: here.etcd, clock: systemClock, signal: here.signal });
-  // Whoever looks because the database has filled up, or after making room, is not told of the time before.
-  const tenths = (): number =>
-    Math.floor((10 * Number(here.observer.etcdStatus()?.dbInUseBytes ?? 0n)) / here.config.etcd.quota_backend_bytes);
-  return async (signal) => usageOf(here, await sizes(tenths(), signal));
+const createUsageReader = (context: MaintenanceContext): ((signal: AbortSignal) => Promise<DatabaseUsage>) => {
+  const sizes = createFamilySizes({ etcd: context.etcd, clock: systemClock, signal: context.signal });
+  // The used share of the quota, in tenths, is the cache version. A large change in usage thus invalidates the cached
+  // scan.
+  const usedTenths = (): number =>
+    Math.floor(
+      (10 * Number(context.observer.etcdStatus()?.dbInUseBytes ?? 0n)) / context.config.etcd.quota_backend_bytes,
+    );
+  return async (signal) => toDatabaseUsage(context, await sizes(usedTenths(), signal));
 };
 
-const usageOf = (
-  { config, fullInMs, observer, self }: MaintenanceHere,
+const toDatabaseUsage = (
+  { config, fullInMs, observer, self }: MaintenanceContext,
   { families, isComplete, ageMs }: FamilySizes,
 ): DatabaseUsage => {
   const { members, healthChecks } = observer.feed.get();
@@ -216,29 +268,34 @@ const usageOf = (
   };
 };
 
-/** Of this replica and of all that are heard, the one that began last. */
-const newestState = ({ observer }: MaintenanceHere, reclaim: Reclaim): ReclaimState => {
-  const heard = observer.members().flatMap(({ id }) => observer.heard(id)?.status.reclaim ?? []);
-  return heard.reduce(
-    (newest, one) => ((one.startedAt ?? '') > (newest.startedAt ?? '') ? one : newest),
-    reclaim.state(),
+/**
+ * Returns the most recently started defragmentation, among this replica's and those that other replicas have reported.
+ */
+const getLatestState = ({ observer }: MaintenanceContext, runner: DefragmentationRunner): PeerDefragmentState => {
+  const reported = observer.members().flatMap(({ id }) => observer.getPeerReport(id)?.status.reclaim ?? []);
+  return reported.reduce(
+    (newest, state) => ((state.startedAt ?? '') > (newest.startedAt ?? '') ? state : newest),
+    runner.state(),
   );
 };
 
-type Ended = Pick<Given, 'appendAudit'> & { readonly asked: ReclaimAsked; readonly end: ReclaimState };
+type FinishedRun = Pick<MaintenanceDeps, 'appendAudit'> & {
+  readonly requester: DefragmentRequester;
+  readonly finalState: PeerDefragmentState;
+};
 
-/** Event and audit entry, now that something can be written again; where it still cannot, the log of this replica has it. */
-const writeDown = async (
-  { events, self, signal }: MaintenanceHere,
-  { asked, end, appendAudit }: Ended,
+/** Records the event and the audit entry of a finished run. If etcd still rejects writes, the runner logs the error. */
+const recordResult = async (
+  { events, self, signal }: MaintenanceContext,
+  { requester, finalState, appendAudit }: FinishedRun,
 ): Promise<void> => {
-  const { actor, from, requestId } = asked;
+  const { actor, from, requestId } = requester;
   const { kind, name, id, role } = actor;
-  if (end.phase === 'done')
+  if (finalState.phase === 'done')
     events.record({
       type: 'database.defragmented',
       subject: self().name,
-      detail: `Requested by ${name}. ${summaryOf(end) === '' ? 'No member was defragmented.' : `Database size on ${summaryOf(end)}`}`,
+      detail: `Requested by ${name}. ${formatSummary(finalState) === '' ? 'No member was defragmented.' : `Database size on ${formatSummary(finalState)}`}`,
     });
   const record = {
     actor: { kind, name, id, role },
@@ -249,17 +306,22 @@ const writeDown = async (
     requestId,
     before: null,
   };
-  const result = end.phase === 'done' ? ('done' as const) : ('failed' as const);
+  const result = finalState.phase === 'done' ? ('done' as const) : ('failed' as const);
   await appendAudit(
-    { ...record, after: JSON.stringify({ summary: summaryOf(end) }), result, code: codeOf(end) },
-    { signal, totalMs: AUDIT_MS },
+    {
+      ...record,
+      after: JSON.stringify({ summary: formatSummary(finalState) }),
+      result,
+      code: getErrorCode(finalState),
+    },
+    { signal, totalMs: AUDIT_TIMEOUT_MS },
   );
 };
 
-const codeOf = ({ error }: ReclaimState): ErrorCode | null =>
+const getErrorCode = ({ error }: PeerDefragmentState): ErrorCode | null =>
   error !== null && isErrorCode(error.code) ? error.code : null;
 
-const summaryOf = ({ steps }: ReclaimState): string =>
+const formatSummary = ({ steps }: PeerDefragmentState): string =>
   steps
     .flatMap(({ what, member, bytesBefore, bytesAfter }) =>
       what === 'defragment' && bytesBefore !== null && bytesAfter !== null

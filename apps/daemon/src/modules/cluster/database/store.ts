@@ -1,28 +1,37 @@
-/** Who defragments a member now, and who waits to: one member at a time in the whole cluster. All of it hangs on leases, so that nobody who died stands in the way. */
+/**
+ * Coordinates defragmentation, so that only one member in the cluster defragments at a time. The lock and the requests
+ * of waiting members are attached to leases, so a crashed replica blocks no other replica.
+ */
 import type { EtcdClient } from '@quorate/etcd/api';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
-import { type HoldingEtcd, holdKey } from '../../../platform/store/held-key';
 import { keys } from '../../../platform/store/keys';
+import { type LockEtcd, tryLock } from '../../../platform/store/lock';
 
-export type MaintenanceEtcd = HoldingEtcd & Pick<EtcdClient, 'range'>;
+export type MaintenanceEtcd = LockEtcd & Pick<EtcdClient, 'range'>;
 
-/** `busy`: some member is being defragmented; `wishes`: members that wait for it. Ids in hex. */
-export type DefragmentState = { readonly busy: boolean; readonly wishes: readonly string[] };
+/** `busy` is true while a member is being defragmented. `waitingMemberIds` are hexadecimal member IDs. */
+export type DefragmentState = { readonly busy: boolean; readonly waitingMemberIds: readonly string[] };
 
-type Of = { readonly ttlSeconds: number /** Tells one try from another. */; readonly by: string };
+type LockOptions = {
+  readonly ttlSeconds: number;
+  /** Identifies the attempt that holds the key. */
+  readonly by: string;
+};
 
+/** Creates the store of the defragmentation lock and the waiting members. */
 export const createMaintenanceStore = (etcd: MaintenanceEtcd) => ({
   state: async (signal: AbortSignal): Promise<DefragmentState> => {
     const lock = await confirmedRead(etcd, () => etcd.get(keys.defragmenting, { signal }));
     const { kvs } = await confirmedRead(etcd, () =>
-      etcd.range({ prefix: keys.defragmentWishes, keysOnly: true }, { signal }),
+      etcd.range({ prefix: keys.defragmentRequests, keysOnly: true }, { signal }),
     );
-    return { busy: lock !== null, wishes: kvs.map(({ key }) => key.slice(keys.defragmentWishes.length)) };
+    return { busy: lock !== null, waitingMemberIds: kvs.map(({ key }) => key.slice(keys.defragmentRequests.length)) };
   },
-  /** Null: this member is waited for already. */
-  wish: (memberId: string, of: Of, signal: AbortSignal) =>
-    holdKey(etcd, { key: keys.defragmentWish(memberId), ...of }, signal),
-  /** Null: another member has it. */
-  begin: (of: Of, signal: AbortSignal) => holdKey(etcd, { key: keys.defragmenting, ...of }, signal),
+  /** Registers a member as waiting for the lock. Resolves to null if the member is already registered. */
+  registerWaiter: (memberId: string, options: LockOptions, signal: AbortSignal) =>
+    tryLock(etcd, { key: keys.defragmentRequest(memberId), ...options }, signal),
+  /** Acquires the defragmentation lock. Resolves to null if the lock is held. */
+  acquireLock: (options: LockOptions, signal: AbortSignal) =>
+    tryLock(etcd, { key: keys.defragmenting, ...options }, signal),
 });
 export type MaintenanceStore = ReturnType<typeof createMaintenanceStore>;

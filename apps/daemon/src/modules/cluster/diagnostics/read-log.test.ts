@@ -4,16 +4,16 @@ import { createLogger } from '@quorate/kit/logger';
 import { describe, expect, it } from 'vitest';
 import { readLog } from './read-log';
 
-const begin = (keptChars?: number) => {
-  const tail = createLogTail(keptChars);
+const createTestLog = (maxChars?: number) => {
+  const tail = createLogTail(maxChars);
   return { tail, logger: createLogger({ level: 'info', stream: { write: () => undefined }, forJournal: true, tail }) };
 };
 const read = (tail: LogTail, query: object = {}) => readLog(tail, LogQuerySchema.parse(query));
 const messages = (tail: LogTail, query?: object) => read(tail, query).lines.map(({ message }) => message);
 
-describe('the end of a log', () => {
-  it('is narrowed by level and text, to the newest lines, and goes on behind its cursor', () => {
-    const { tail, logger } = begin();
+describe('readLog', () => {
+  it('filters by level, text and limit, and continues after a cursor', () => {
+    const { tail, logger } = createTestLog();
     logger.info({ component: 'jobs', held: 11 }, 'one');
     logger.warn({ chain: ['no room'] }, 'two');
     logger.error('three');
@@ -33,8 +33,8 @@ describe('the end of a log', () => {
     expect(read(tail, { after: cursor })).toMatchObject({ lines: [{ message: 'four' }], hasGap: false });
   });
 
-  it('keeps warnings through a flood, and says where lines are missing', () => {
-    const { tail, logger } = begin(1_000);
+  it('keeps warnings during a flood of info lines, and reports gaps', () => {
+    const { tail, logger } = createTestLog(1_000);
     const { cursor: after } = read(tail);
     logger.warn('before the flood');
     for (let count = 0; count < 100; count += 1) logger.info('flood');
@@ -43,18 +43,18 @@ describe('the end of a log', () => {
     expect([
       read(tail, { after }).hasGap,
       read(tail, { after, level: 'warn' }).hasGap,
-      read(begin().tail, { after }).hasGap,
+      read(createTestLog().tail, { after }).hasGap,
     ]).toEqual([true, false, true]);
   });
 
-  it('shows no token that stands in a text, and does not find it either', () => {
-    const { tail, logger } = begin();
+  it('redacts tokens and excludes them from the search', () => {
+    const { tail, logger } = createTestLog();
     logger.warn({ chain: ['qrt_api_abcdefgh.plugh was refused'] }, 'refused');
     expect(read(tail).lines[0]?.facts).toBe('chain=["[redacted] was refused"]');
     expect(messages(tail, { text: 'plugh' })).toEqual([]);
   });
 
-  it('of etcd has the same form, its last words too', () => {
+  it("parses etcd's log lines, including panic output", () => {
     const tail = createLogTail();
     tail.add(
       '{"level":"info","ts":"2026-06-06T05:15:00.123456+0200","caller":"raft.go:1","msg":"became leader","term":2}',

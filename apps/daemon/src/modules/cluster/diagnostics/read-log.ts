@@ -1,53 +1,61 @@
-/** What of a log is shown to somebody who is not on its host: the lines that were asked for, in one form for the daemon's and for etcd's. */
-import { type LogLine, type LogQuery, type ReadLogOutput, SHOWN_LEVELS } from '@quorate/core/api/diagnostics';
-import type { KeptLine, LogTail } from '@quorate/kit/log-tail';
-import { withoutSecretForms } from '@quorate/kit/redact';
+/**
+ * Converts the in-memory log of the daemon or of etcd into API responses, with one line format for both and with
+ * secrets redacted.
+ */
+import { type LogLine, type LogQuery, type ReadLogOutput, VISIBLE_LOG_LEVELS } from '@quorate/core/api/diagnostics';
+import type { BufferedLine, LogTail } from '@quorate/kit/log-tail';
+import { redactSecretsInText } from '@quorate/kit/redact';
 
-const MESSAGE_MAX = 500;
-const FACTS_MAX = 4_000;
-/** What has a place of its own, or tells a reader nothing. */
-const NO_FACTS: ReadonlySet<string> = new Set(['level', 'msg', 'time', 'ts', 'pid', 'caller', 'stacktrace']);
+const MESSAGE_MAX_LENGTH = 500;
+const FACTS_MAX_LENGTH = 4_000;
+/** Log fields that are left out of `facts`, because they are shown separately or do not help a reader. */
+const OMITTED_FIELDS: ReadonlySet<string> = new Set(['level', 'msg', 'time', 'ts', 'pid', 'caller', 'stacktrace']);
 
-/** `tail` null: nothing has run yet. A cursor of another tail begins anew, and says so. */
+/**
+ * Returns the newest lines that match a query. `tail` is null if the process has not run yet. A cursor from another
+ * process's log restarts at the beginning and sets `hasGap`.
+ */
 export const readLog = (tail: LogTail | null, { level, text, limit, after }: LogQuery): ReadLogOutput => {
   if (tail === null) return { lines: [], cursor: '', hasGap: false };
-  const [ofTail, number] = (after ?? '').split('-');
-  const seen = ofTail === tail.id ? Number(number) || 0 : 0;
-  const least = SHOWN_LEVELS.indexOf(level);
-  const kept = tail.lines();
-  const wanted = kept
-    .filter((line) => line.number > seen)
-    .map((line) => describeLine(line, tail.id))
-    .filter((line) => SHOWN_LEVELS.indexOf(line.level) >= least)
-    // In what is shown: a search must not tell what was hidden.
+  const [cursorTailId, cursorLineNumber] = (after ?? '').split('-');
+  const lastSeenLine = cursorTailId === tail.id ? Number(cursorLineNumber) || 0 : 0;
+  const minLevel = VISIBLE_LOG_LEVELS.indexOf(level);
+  const buffered = tail.lines();
+  const matching = buffered
+    .filter((line) => line.number > lastSeenLine)
+    .map((line) => toLogLine(line, tail.id))
+    .filter((line) => VISIBLE_LOG_LEVELS.indexOf(line.level) >= minLevel)
+    // Search the redacted text, so that a search cannot reveal a secret.
     .filter(
       ({ message, facts }) => text === undefined || `${message} ${facts}`.toLowerCase().includes(text.toLowerCase()),
     );
-  const isBehind =
-    ofTail !== tail.id || tail.lost(least >= SHOWN_LEVELS.indexOf('warn')) > seen || wanted.length > limit;
+  const hasMissedLines =
+    cursorTailId !== tail.id ||
+    tail.lastEvicted(minLevel >= VISIBLE_LOG_LEVELS.indexOf('warn')) > lastSeenLine ||
+    matching.length > limit;
   return {
-    lines: wanted.slice(-limit),
-    cursor: `${tail.id}-${Math.max(kept.at(-1)?.number ?? 0, tail.lost(false))}`,
-    hasGap: Boolean(after) && isBehind,
+    lines: matching.slice(-limit),
+    cursor: `${tail.id}-${Math.max(buffered.at(-1)?.number ?? 0, tail.lastEvicted(false))}`,
+    hasGap: Boolean(after) && hasMissedLines,
   };
 };
 
-const describeLine = ({ number, text }: KeptLine, tailId: string): LogLine => {
+const toLogLine = ({ number, text }: BufferedLine, tailId: string): LogLine => {
   const fields = parseLine(text);
   const facts = Object.entries(fields).flatMap(([name, value]) =>
-    NO_FACTS.has(name) ? [] : [`${name}=${wordOf(value)}`],
+    OMITTED_FIELDS.has(name) ? [] : [`${name}=${formatValue(value)}`],
   );
   const atMs = Date.parse(String(fields['time'] ?? fields['ts']));
   return {
     id: `${tailId}-${number}`,
     at: Number.isNaN(atMs) ? '' : new Date(atMs).toISOString(),
-    level: SHOWN_LEVELS.find((one) => one === fields['level']) ?? 'error',
-    message: cut(withoutSecretForms(String(fields['msg'] ?? '')), MESSAGE_MAX),
-    facts: cut(withoutSecretForms(facts.join(' ')), FACTS_MAX),
+    level: VISIBLE_LOG_LEVELS.find((level) => level === fields['level']) ?? 'error',
+    message: truncate(redactSecretsInText(String(fields['msg'] ?? '')), MESSAGE_MAX_LENGTH),
+    facts: truncate(redactSecretsInText(facts.join(' ')), FACTS_MAX_LENGTH),
   };
 };
 
-/** What is no JSON are the last words of a process. */
+/** Parses a JSON log line. Other text, such as the output of a crash, becomes the message. */
 const parseLine = (text: string): Readonly<Record<string, unknown>> => {
   try {
     const parsed: unknown = JSON.parse(text);
@@ -57,6 +65,7 @@ const parseLine = (text: string): Readonly<Record<string, unknown>> => {
   }
 };
 
-const wordOf = (value: unknown): string =>
+const formatValue = (value: unknown): string =>
   typeof value === 'string' && /^\S+$/.test(value) ? value : JSON.stringify(value);
-const cut = (text: string, most: number): string => (text.length > most ? `${text.slice(0, most - 1)}…` : text);
+const truncate = (text: string, maxLength: number): string =>
+  text.length > maxLength ? `${text.slice(0, maxLength - 1)}…` : text;

@@ -1,3 +1,5 @@
+// The API procedures for host statistics, metrics history, logs and the debug bundle.
+
 import { setMaxListeners } from 'node:events';
 import { scopeAllows } from '@quorate/core/access/role';
 import {
@@ -11,21 +13,21 @@ import {
   TrendsOutputSchema,
 } from '@quorate/core/api/diagnostics';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
-import { withoutSecretForms } from '@quorate/kit/redact';
+import { redactSecretsInText } from '@quorate/kit/redact';
 import { t } from '../../../platform/rpc/init';
 import { adminProcedure, operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
 import type { ApiServices } from '../../../platform/rpc/services';
-import type { DiagnosticsRoom } from './service';
+import type { DiagnosticsService } from './service';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
-    readonly diagnostics: Pick<DiagnosticsRoom, 'hosts' | 'log' | 'trends'>;
+    readonly diagnostics: Pick<DiagnosticsService, 'hosts' | 'log' | 'trends'>;
   }
 }
 
 const rest = { method: 'GET', status: 200, tag: 'diagnostics' } as const;
 
-/** Of what is in a bundle, beside that of the call itself. */
+/** The token scopes that the contents of a debug bundle require, in addition to the scope of the procedure itself. */
 const BUNDLE_SCOPES = ['settings', 'certificates', 'events', 'jobs', 'backups'] as const;
 
 export const diagnosticsRouter = t.router({
@@ -74,19 +76,22 @@ export const diagnosticsRouter = t.router({
     })
     .output(DebugBundleSchema)
     .query(({ ctx, signal }) => {
-      const lacking = BUNDLE_SCOPES.filter((scope) => !scopeAllows(ctx.actor.scopes, scope));
-      if (lacking.length > 0)
+      const missingScopes = BUNDLE_SCOPES.filter((scope) => !scopeAllows(ctx.actor.scopes, scope));
+      if (missingScopes.length > 0)
         throw new AppError('FORBIDDEN', {
-          message: `the API token ${ctx.actor.name} is missing required scopes: ${lacking.join(', ')}`,
+          message: `the API token ${ctx.actor.name} is missing required scopes: ${missingScopes.join(', ')}`,
         });
-      return gatherBundle(ctx.services, signal ?? ctx.closing);
+      return collectBundle(ctx.services, signal ?? ctx.closing);
     }),
 });
 
-/** Only what the API shows anyway, and nothing that people have stored: no values, payloads, users. What cannot be had is named, and keeps nothing else out. */
-const gatherBundle = async (services: ApiServices, signal: AbortSignal): Promise<DebugBundle> => {
+/**
+ * Collects a debug bundle. It contains only information that the API already exposes, and no user data such as stored
+ * values, job payloads or accounts. A part that fails is listed in `missing` and does not affect the other parts.
+ */
+const collectBundle = async (services: ApiServices, signal: AbortSignal): Promise<DebugBundle> => {
   const { alerts, backups, certificates, cluster, diagnostics, events, jobs, metrics, settings, upgrade } = services;
-  // All parts at once, each with a listener.
+  // All parts are collected concurrently, and each adds a listener to the signal.
   setMaxListeners(0, signal);
   const status = cluster.status();
   const logs = status.members.flatMap(({ name: replica }) =>
@@ -112,26 +117,30 @@ const gatherBundle = async (services: ApiServices, signal: AbortSignal): Promise
     trends: () => diagnostics.trends({ span: 7 * 86_400_000, points: 168 }, signal),
     ...Object.fromEntries(logs),
   };
-  const gather = async ([name, read]: [string, () => unknown]) => {
+  const collectPart = async ([name, read]: [string, () => unknown]) => {
     try {
       return {
         name,
         part: JSON.parse(
           JSON.stringify((await read()) ?? null, (_, value) =>
-            typeof value === 'string' ? withoutSecretForms(value) : value,
+            typeof value === 'string' ? redactSecretsInText(value) : value,
           ),
         ) as unknown,
       };
     } catch (error) {
       signal.throwIfAborted();
-      return { name, why: toAppError(error).message };
+      return { name, failure: toAppError(error).message };
     }
   };
-  const found = await Promise.all(Object.entries(sources).map(gather));
+  const results = await Promise.all(Object.entries(sources).map(collectPart));
   return {
     takenAt: status.observedAt,
     takenBy: status.servedBy.name,
-    parts: Object.fromEntries(found.flatMap(({ name, part, why }) => (why === undefined ? [[name, part]] : []))),
-    missing: Object.fromEntries(found.flatMap(({ name, why }) => (why === undefined ? [] : [[name, why]]))),
+    parts: Object.fromEntries(
+      results.flatMap(({ name, part, failure }) => (failure === undefined ? [[name, part]] : [])),
+    ),
+    missing: Object.fromEntries(
+      results.flatMap(({ name, failure }) => (failure === undefined ? [] : [[name, failure]])),
+    ),
   };
 };

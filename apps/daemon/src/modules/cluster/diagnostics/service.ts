@@ -1,10 +1,12 @@
 /**
- * Opens the room: a look into each host of the cluster through any replica. It needs neither a quorum nor an etcd that runs there.
- *
- * Owns: what a host tells of itself, its figures over weeks, and asking the others. Never: judges anything (findings are health's).
+ * The diagnostics service provides the host statistics, metrics history and logs of every replica through any replica.
+ * It needs neither a quorum nor a running etcd on the target host. It only reports data, and leaves the evaluation to
+ * the health checks.
  */
 import { join } from 'node:path';
 import {
+  type HostStats,
+  HostStatsSchema,
   type HostsOutput,
   type LogQuery,
   type ReadLogOutput,
@@ -12,38 +14,40 @@ import {
   type TrendsInput,
   type TrendsOutput,
   TrendValuesSchema,
-  type Vitals,
-  VitalsSchema,
 } from '@quorate/core/api/diagnostics';
 import type { MetricsPoint } from '@quorate/core/api/metrics';
 import type { Member } from '@quorate/core/cluster/member';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { Disk } from '@quorate/core/health/disk';
 import type { EtcdProcess } from '@quorate/etcd/api';
-import { createVitalsMeter, readHostUse } from '@quorate/host/vitals';
+import { createHostStatsMeter, readHostUsage } from '@quorate/host/host-stats';
 import { systemClock } from '@quorate/kit/clock';
 import type { LogTail } from '@quorate/kit/log-tail';
 import type { z } from 'zod';
-import type { Here } from '../../../platform/context';
+import type { ServiceContext } from '../../../platform/context';
 import { readLog } from './read-log';
 import { createTrends, planGrid } from './trends';
 
-type DiagnosticsHere = Pick<Here, 'client' | 'clock' | 'closer' | 'logger' | 'observer' | 'paths' | 'self'> & {
+type DiagnosticsContext = Pick<
+  ServiceContext,
+  'client' | 'clock' | 'closer' | 'logger' | 'observer' | 'paths' | 'self'
+> & {
   readonly disks: { readonly now: () => readonly Disk[] };
   readonly recorder: { readonly onPoint: (listener: (point: MetricsPoint) => void) => void };
 };
-type Given = { readonly logTail: LogTail | null; readonly etcdProcess: () => EtcdProcess | null };
+type DiagnosticsDeps = { readonly logTail: LogTail | null; readonly etcdProcess: () => EtcdProcess | null };
 
-/** A host that is in trouble is slow, and is the one that is wanted. */
-const ASK_MS = 2_500;
+/** The timeout is generous, because the host of interest is often the slow one. */
+const REQUEST_TIMEOUT_MS = 2_500;
 
-export const openDiagnosticsRoom = (here: DiagnosticsHere, { logTail, etcdProcess }: Given) => {
-  const { client, clock, disks, observer } = here;
-  const trends = openTrends(here);
+/** Creates the diagnostics service and starts recording the metrics history. */
+export const createDiagnosticsService = (context: DiagnosticsContext, { logTail, etcdProcess }: DiagnosticsDeps) => {
+  const { client, clock, disks, observer } = context;
+  const trends = startRecordingTrends(context);
   const members = () => observer.feed.get().members;
-  const measure = createVitalsMeter(systemClock, () => etcdProcess()?.pid ?? null);
+  const measure = createHostStatsMeter(systemClock, () => etcdProcess()?.pid ?? null);
 
-  const ownVitals = async (signal: AbortSignal): Promise<Vitals> => ({
+  const localHostStats = async (signal: AbortSignal): Promise<HostStats> => ({
     ...(await measure(signal)),
     disks: [...disks.now()],
     roundTrips: members().flatMap(({ isSelf, name, phase, rttMs }) =>
@@ -51,17 +55,17 @@ export const openDiagnosticsRoom = (here: DiagnosticsHere, { logTail, etcdProces
     ),
     clockOffsetMs: Math.round(systemClock.now() - clock.now()),
   });
-  const ownLog = (query: LogQuery): ReadLogOutput =>
+  const localLog = (query: LogQuery): ReadLogOutput =>
     readLog(query.source === 'etcd' ? (etcdProcess()?.tail ?? null) : logTail, query);
 
-  const ask = async <S extends z.ZodType>(
+  const callReplica = async <S extends z.ZodType>(
     { name, replicaUrl }: Member,
     call: { path: string; body: unknown; schema: S; signal: AbortSignal },
   ) => {
     try {
       if (replicaUrl === null)
         throw new AppError('DAEMON_UNREACHABLE', { message: "the replica's address is unknown" });
-      return await client().call({ ...call, url: replicaUrl, method: 'POST', timeoutMs: ASK_MS });
+      return await client().call({ ...call, url: replicaUrl, method: 'POST', timeoutMs: REQUEST_TIMEOUT_MS });
     } catch (error) {
       call.signal.throwIfAborted();
       const hint = 'Run "journalctl -u quorated" on the host of that replica.';
@@ -71,7 +75,7 @@ export const openDiagnosticsRoom = (here: DiagnosticsHere, { logTail, etcdProces
           hint,
           cause: error,
         });
-      // Not the code of a replica that was asked itself: clients would leave the one that tells them.
+      // Do not pass on the original error code. A client would blame this replica and fail over to another one.
       throw new AppError('HOST_UNREACHABLE', {
         message: `replica ${name} is not responding: ${toAppError(error).message}`,
         hint,
@@ -80,42 +84,51 @@ export const openDiagnosticsRoom = (here: DiagnosticsHere, { logTail, etcdProces
     }
   };
 
-  /** Of every member its answer, or why there is none. */
-  const askAll = <T>(look: (member: Member) => Promise<T>, signal: AbortSignal) =>
+  /** Calls `query` for every member, and returns each member's response or error message. */
+  const queryAllMembers = <T>(query: (member: Member) => Promise<T>, signal: AbortSignal) =>
     Promise.all(
       members().map(async (member) => {
         const replica = member.name || member.id;
         try {
-          return { replica, answer: await look(member), problem: null };
+          return { replica, response: await query(member), problem: null };
         } catch (error) {
           signal.throwIfAborted();
-          return { replica, answer: null, problem: toAppError(error).message };
+          return { replica, response: null, problem: toAppError(error).message };
         }
       }),
     );
 
   return {
-    /** For other replicas. */
-    ownVitals,
-    ownLog,
-    ownTrends: trends.read,
+    /** Returns the statistics of this host. The three `local` functions serve requests from other replicas. */
+    localHostStats,
+    localLog,
+    localTrends: trends.read,
     hosts: async (signal: AbortSignal): Promise<HostsOutput> => {
-      const call = { path: '/v1/replica/vitals', body: {}, schema: VitalsSchema, signal };
-      const all = await askAll((member) => (member.isSelf ? ownVitals(signal) : ask(member, call)), signal);
-      return { hosts: all.map(({ replica, answer, problem }) => ({ replica, vitals: answer, problem })) };
+      const call = { path: '/v1/replica/vitals', body: {}, schema: HostStatsSchema, signal };
+      const results = await queryAllMembers(
+        (member) => (member.isSelf ? localHostStats(signal) : callReplica(member, call)),
+        signal,
+      );
+      return { hosts: results.map(({ replica, response, problem }) => ({ replica, vitals: response, problem })) };
     },
     trends: async (input: TrendsInput, signal: AbortSignal): Promise<TrendsOutput> => {
       const grid = planGrid(input, clock.now());
       const call = { path: '/v1/replica/trends', body: grid, schema: TrendValuesSchema, signal };
-      const all = await askAll((member) => (member.isSelf ? trends.read(grid, signal) : ask(member, call)), signal);
+      const results = await queryAllMembers(
+        (member) => (member.isSelf ? trends.read(grid, signal) : callReplica(member, call)),
+        signal,
+      );
       return {
         from: new Date(grid.firstMinute * 60_000).toISOString(),
         stepSeconds: grid.stepMinutes * 60,
         count: grid.count,
-        replicas: all.map(({ replica, answer, problem }) => ({ replica, metrics: answer, problem })),
+        replicas: results.map(({ replica, response, problem }) => ({ replica, metrics: response, problem })),
       };
     },
-    /** Throws MEMBER_NOT_FOUND, HOST_UNREACHABLE, UNSUPPORTED. */
+    /**
+     * Returns log lines of the named replica.
+     * @throws AppError `MEMBER_NOT_FOUND`, `HOST_UNREACHABLE`, or `UNSUPPORTED` if the replica's version is too old.
+     */
     log: async (
       { replica, ...query }: LogQuery & { readonly replica: string },
       signal: AbortSignal,
@@ -124,23 +137,23 @@ export const openDiagnosticsRoom = (here: DiagnosticsHere, { logTail, etcdProces
       if (member === undefined)
         throw new AppError('MEMBER_NOT_FOUND', { message: `no member is named ${replica}`, data: { wanted: replica } });
       return member.isSelf
-        ? ownLog(query)
-        : ask(member, { path: '/v1/replica/log', body: query, schema: ReadLogOutputSchema, signal });
+        ? localLog(query)
+        : callReplica(member, { path: '/v1/replica/log', body: query, schema: ReadLogOutputSchema, signal });
     },
   };
 };
-export type DiagnosticsRoom = ReturnType<typeof openDiagnosticsRoom>;
+export type DiagnosticsService = ReturnType<typeof createDiagnosticsService>;
 
-const openTrends = ({ clock, closer, disks, logger, paths, recorder, self }: DiagnosticsHere) => {
+const startRecordingTrends = ({ clock, closer, disks, logger, paths, recorder, self }: DiagnosticsContext) => {
   const trends = createTrends({
     file: join(paths.dataDir, 'trends'),
     clock,
     logger: logger.child({ component: 'diagnostics' }),
     memberId: () => self().memberId,
-    hostUse: readHostUse,
+    readHostUsage,
     diskFreeBytes: () => disks.now().find(({ use }) => use === 'data')?.freeBytes ?? null,
   });
   closer.push('trends', trends.close);
-  recorder.onPoint(trends.note);
+  recorder.onPoint(trends.record);
   return trends;
 };

@@ -6,28 +6,28 @@ import type { MetricsPoint } from '@quorate/core/api/metrics';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { createTrends, planGrid } from './trends';
 
-const RING = 60 * 1_440;
-/** Two minutes before the ring begins anew. */
-const FIRST = 346 * RING - 2;
+const RING_ROWS = 60 * 1_440;
+/** Two minutes before the ring buffer wraps around. */
+const FIRST_MINUTE = 346 * RING_ROWS - 2;
 const { signal } = new AbortController();
 
-const pointOf = (confirmedReadMs: number | null): MetricsPoint => ({
+const createPoint = (confirmedReadMs: number | null): MetricsPoint => ({
   ...{ at: '', fsyncMs: null, dbSizeBytes: 4_096, dbInUseBytes: null, leaderId: null, jobs: null },
   writes: { count: 10, p50Ms: 1, p99Ms: 2 },
   lag: { a1: 3, b2: 900 },
   confirmedReadMs,
 });
 
-const arrange = (name = 'trends') => {
+const setUp = (name = 'trends') => {
   const dir = mkdtempSync(join(tmpdir(), 'trends-'));
   onTestFinished(() => rmSync(dir, { recursive: true }));
   const file = join(dir, name);
   const logger = { info: vi.fn(), warn: vi.fn() };
   let nowMs = 0;
-  let looks = 0;
+  let sampleCount = 0;
   const hostUse = () => ({
-    allMs: 1_000 * ++looks,
-    idleMs: 750 * looks,
+    allMs: 1_000 * ++sampleCount,
+    idleMs: 750 * sampleCount,
     availableBytes: 2 ** 33,
     residentBytes: 2 ** 26,
   });
@@ -37,30 +37,30 @@ const arrange = (name = 'trends') => {
       clock: { now: () => nowMs },
       logger,
       memberId: () => 'a1',
-      hostUse,
+      readHostUsage: hostUse,
       diskFreeBytes: () => 2 ** 40,
     });
-  const note = (trends: ReturnType<typeof start>, minute: number, readMs: number | null) => {
+  const recordPoint = (trends: ReturnType<typeof start>, minute: number, readMs: number | null) => {
     nowMs = minute * 60_000;
-    trends.note(pointOf(readMs));
+    trends.record(createPoint(readMs));
   };
-  /** A run of one minute. */
-  const live = async (minute: number, readMs: number) => {
+  /** Simulates a daemon that runs during one minute and then stops. */
+  const runForOneMinute = async (minute: number, readMs: number) => {
     const trends = start();
-    note(trends, minute, readMs);
+    recordPoint(trends, minute, readMs);
     await trends.close();
   };
-  const reads = async (firstMinute: number, stepMinutes: number, count: number) =>
+  const readLatencies = async (firstMinute: number, stepMinutes: number, count: number) =>
     (await start().read({ firstMinute, stepMinutes, count }, signal))['confirmedReadMs'];
-  return { file, logger, start, note, live, reads };
+  return { file, logger, start, recordPoint, runForOneMinute, readLatencies };
 };
 
-describe('figures over weeks', () => {
-  it('tell the minute that runs before anything is written, and write it when the next begins', async () => {
-    const { start, note, reads } = arrange();
+describe('createTrends', () => {
+  it('returns the current minute from memory, and writes it when the next minute starts', async () => {
+    const { start, recordPoint, readLatencies } = setUp();
     const trends = start();
-    for (const readMs of [2, null, 7, 3]) note(trends, FIRST, readMs);
-    expect(await trends.read({ firstMinute: FIRST, stepMinutes: 1, count: 1 }, signal)).toEqual({
+    for (const readMs of [2, null, 7, 3]) recordPoint(trends, FIRST_MINUTE, readMs);
+    expect(await trends.read({ firstMinute: FIRST_MINUTE, stepMinutes: 1, count: 1 }, signal)).toEqual({
       ...{
         cpuPercent: [25],
         memoryFreeBytes: [2 ** 33],
@@ -70,58 +70,58 @@ describe('figures over weeks', () => {
       },
       ...{ writeP99Ms: [2], confirmedReadMs: [7], fsyncMs: [null], lagEntries: [3], dbSizeBytes: [4_096] },
     });
-    note(trends, FIRST + 1, 1);
-    await expect.poll(() => reads(FIRST, 1, 2)).toEqual([7, null]);
+    recordPoint(trends, FIRST_MINUTE + 1, 1);
+    await expect.poll(() => readLatencies(FIRST_MINUTE, 1, 2)).toEqual([7, null]);
   });
 
-  it('outlive their process, with a gap where it did not run, and keep the worst minute of a step', async () => {
-    const { live, reads } = arrange();
-    await live(FIRST, 4);
-    await live(FIRST + 1, 9);
-    await live(FIRST + 3, 5);
-    await live(FIRST + 30 * 1_440, 6);
-    expect(await reads(FIRST, 1, 5)).toEqual([4, 9, null, 5, null]);
-    expect(await reads(FIRST, 15 * 1_440, 3)).toEqual([9, null, 6]);
+  it('persists across restarts, leaves gaps for downtime, and reports the worst minute of each step', async () => {
+    const { runForOneMinute, readLatencies } = setUp();
+    await runForOneMinute(FIRST_MINUTE, 4);
+    await runForOneMinute(FIRST_MINUTE + 1, 9);
+    await runForOneMinute(FIRST_MINUTE + 3, 5);
+    await runForOneMinute(FIRST_MINUTE + 30 * 1_440, 6);
+    expect(await readLatencies(FIRST_MINUTE, 1, 5)).toEqual([4, 9, null, 5, null]);
+    expect(await readLatencies(FIRST_MINUTE, 15 * 1_440, 3)).toEqual([9, null, 6]);
   });
 
-  it('give way to those of sixty days later, and never pass for them', async () => {
-    const { file, live, reads } = arrange();
-    await live(FIRST, 4);
-    await live(FIRST + 1, 9);
-    await live(FIRST + RING, 8);
-    expect([await reads(FIRST, 1, 2), await reads(FIRST + RING, 1, 2)]).toEqual([
+  it('overwrites a row after 60 days, and never returns an old row for a new minute', async () => {
+    const { file, runForOneMinute, readLatencies } = setUp();
+    await runForOneMinute(FIRST_MINUTE, 4);
+    await runForOneMinute(FIRST_MINUTE + 1, 9);
+    await runForOneMinute(FIRST_MINUTE + RING_ROWS, 8);
+    expect([await readLatencies(FIRST_MINUTE, 1, 2), await readLatencies(FIRST_MINUTE + RING_ROWS, 1, 2)]).toEqual([
       [null, 9],
       [8, null],
     ]);
-    expect([statSync(file).size, statSync(file).mode & 0o777]).toEqual([RING * 64, 0o600]);
+    expect([statSync(file).size, statSync(file).mode & 0o777]).toEqual([RING_ROWS * 64, 0o600]);
   });
 
-  it('are read as far as a file that was cut has them', async () => {
-    const { file, live, reads } = arrange();
-    await live(FIRST, 4);
-    await live(FIRST + 1, 9);
-    truncateSync(file, RING * 64 - 62);
-    expect(await reads(FIRST, 1, 2)).toEqual([4, null]);
+  it('reads the remaining rows of a truncated file', async () => {
+    const { file, runForOneMinute, readLatencies } = setUp();
+    await runForOneMinute(FIRST_MINUTE, 4);
+    await runForOneMinute(FIRST_MINUTE + 1, 9);
+    truncateSync(file, RING_ROWS * 64 - 62);
+    expect(await readLatencies(FIRST_MINUTE, 1, 2)).toEqual([4, null]);
   });
 
-  it('say once that they cannot be kept', async () => {
-    const { logger, start, note } = arrange('no-such-directory/trends');
+  it('logs repeated write failures only once', async () => {
+    const { logger, start, recordPoint } = setUp('no-such-directory/trends');
     const trends = start();
-    note(trends, FIRST, 1);
+    recordPoint(trends, FIRST_MINUTE, 1);
     await trends.close();
     await trends.close();
     expect(logger.warn).toHaveBeenCalledOnce();
   });
 });
 
-describe('the steps of a span', () => {
+describe('planGrid', () => {
   const nowMs = Date.parse('2026-11-21T14:03:22Z');
   const plan = (input: object) => {
     const { firstMinute, ...rest } = TrendGridSchema.parse(planGrid(TrendsInputSchema.parse(input), nowMs));
     return { from: new Date(firstMinute * 60_000).toISOString().slice(0, 16), ...rest };
   };
 
-  it('end with the one that runs, or where they are told to', () => {
+  it('ends the grid at the current step, or at `until`', () => {
     expect(plan({ span: '30d' })).toEqual({ from: '2026-10-22T16:00', stepMinutes: 120, count: 360 });
     expect(plan({ span: '1h', until: '2026-11-20T13:00+01:00' })).toEqual({
       from: '2026-11-20T11:00',
@@ -137,7 +137,7 @@ describe('the steps of a span', () => {
     { until: '2026-11-20T13:00' },
     { until: '2026-13-40T13:00Z' },
     { points: 721 },
-  ])('refuse %j', (input) => {
+  ])('rejects the input %j', (input) => {
     expect(TrendsInputSchema.safeParse(input).success).toBe(false);
   });
 });

@@ -1,29 +1,33 @@
-/** Makes one row a minute of the points that are measured anyway, and of one look at the host. It has no timer, and holds nothing but the minute that runs. */
+/**
+ * Aggregates the metrics recorder's points and one host sample per minute into the rows of the metrics history. It has
+ * no timer of its own, and keeps only the current and the previous minute in memory.
+ */
 import type { TrendGrid, TrendsInput, TrendValues } from '@quorate/core/api/diagnostics';
 import { METRICS_STEPS, type MetricsPoint } from '@quorate/core/api/metrics';
-import { condense } from '@quorate/core/health/trend-figures';
-import type { HostUse } from '@quorate/host/vitals';
+import { aggregateSamples } from '@quorate/core/health/trend-metrics';
+import type { HostUsage } from '@quorate/host/host-stats';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import { readTrends, type TrendRow, writeTrendRow } from './trend-file';
 
 type TrendsDeps = {
   readonly file: string;
-  /** Of the cluster: the rows of all replicas lie on one axis. */
+  /** The cluster clock, so that the rows of all replicas share one time axis. */
   readonly clock: Pick<Clock, 'now'>;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
   readonly memberId: () => string;
-  readonly hostUse: () => HostUse;
+  readonly readHostUsage: () => HostUsage;
   readonly diskFreeBytes: () => number | null;
 };
-type Minute = { readonly minute: number; readonly since: HostUse; readonly points: MetricsPoint[] };
+type MinuteSamples = { readonly minute: number; readonly since: HostUsage; readonly points: MetricsPoint[] };
 
 const MINUTE_MS = 60_000;
 
+/** Creates the recorder and reader of this replica's metrics history. */
 export const createTrends = (deps: TrendsDeps) => {
-  let running: Minute | null = null;
-  let ended: TrendRow | null = null;
-  /** Nobody waits for it but the end of the run; while a disk hangs, rows are left out. */
+  let currentMinute: MinuteSamples | null = null;
+  let previousRow: TrendRow | null = null;
+  /** The write in progress. Recording never waits for it, so rows are dropped while the disk hangs. */
   let writing: Promise<void> | null = null;
   let isFailing = false;
 
@@ -40,30 +44,36 @@ export const createTrends = (deps: TrendsDeps) => {
   };
 
   return {
-    note: (point: MetricsPoint): void => {
+    record: (point: MetricsPoint): void => {
       const minute = Math.floor(deps.clock.now() / MINUTE_MS);
-      if (running?.minute !== minute) {
-        const now = deps.hostUse();
-        if (running !== null) {
-          ended = rowOf(deps, running, now);
-          writing ??= write(ended);
+      if (currentMinute?.minute !== minute) {
+        const now = deps.readHostUsage();
+        if (currentMinute !== null) {
+          previousRow = toTrendRow(deps, currentMinute, now);
+          writing ??= write(previousRow);
         }
-        running = { minute, since: now, points: [] };
+        currentMinute = { minute, since: now, points: [] };
       }
-      running.points.push(point);
+      currentMinute.points.push(point);
     },
-    /** Keeps the minute that runs. */
+    /** Writes the current, incomplete minute, unless another write is in progress. */
     close: async (): Promise<void> => {
-      if (writing === null && running !== null) await write(rowOf(deps, running, deps.hostUse()));
+      if (writing === null && currentMinute !== null)
+        await write(toTrendRow(deps, currentMinute, deps.readHostUsage()));
     },
     read: (grid: TrendGrid, signal: AbortSignal): Promise<TrendValues> => {
-      const unwritten = [ended, running && rowOf(deps, running, deps.hostUse())].filter((row) => row !== null);
+      const unwritten = [previousRow, currentMinute && toTrendRow(deps, currentMinute, deps.readHostUsage())].filter(
+        (row) => row !== null,
+      );
       return readTrends(deps.file, { ...grid, unwritten }, signal);
     },
   };
 };
 
-/** Steps that cover the span and begin at multiples of their length, so that a chart that is asked for again keeps its shape. */
+/**
+ * Computes the steps that cover a time span. Steps start at multiples of their length, so a chart keeps its shape when
+ * it is reloaded.
+ */
 export const planGrid = ({ span, until, points }: TrendsInput, nowMs: number): TrendGrid => {
   const lastMinute = Math.floor(Math.min(nowMs, until === undefined ? nowMs : Date.parse(until) - 1) / MINUTE_MS);
   const minutes = Math.ceil(span / MINUTE_MS);
@@ -76,9 +86,10 @@ export const planGrid = ({ span, until, points }: TrendsInput, nowMs: number): T
   };
 };
 
-const rowOf = (deps: TrendsDeps, { minute, since, points }: Minute, now: HostUse): TrendRow => {
-  const mean = (of: (point: MetricsPoint) => number | null) => condense(points.map(of), 'mean');
-  const most = (of: (point: MetricsPoint) => number | null | undefined) => condense(points.map(of), 'most');
+const toTrendRow = (deps: TrendsDeps, { minute, since, points }: MinuteSamples, now: HostUsage): TrendRow => {
+  const mean = (select: (point: MetricsPoint) => number | null) => aggregateSamples(points.map(select), 'mean');
+  const max = (select: (point: MetricsPoint) => number | null | undefined) =>
+    aggregateSamples(points.map(select), 'most');
   const allMs = now.allMs - since.allMs;
   const values = {
     cpuPercent: allMs > 0 ? Math.min(100, Math.max(0, 100 - (100 * (now.idleMs - since.idleMs)) / allMs)) : null,
@@ -86,11 +97,11 @@ const rowOf = (deps: TrendsDeps, { minute, since, points }: Minute, now: HostUse
     diskFreeBytes: deps.diskFreeBytes(),
     daemonBytes: now.residentBytes,
     writesPerSecond: mean(({ writes }) => (writes?.count ?? 0) / METRICS_STEPS.fine.stepSeconds),
-    writeP99Ms: most(({ writes }) => writes?.p99Ms),
-    confirmedReadMs: most(({ confirmedReadMs }) => confirmedReadMs),
+    writeP99Ms: max(({ writes }) => writes?.p99Ms),
+    confirmedReadMs: max(({ confirmedReadMs }) => confirmedReadMs),
     fsyncMs: mean(({ fsyncMs }) => fsyncMs),
-    lagEntries: most(({ lag }) => lag[deps.memberId()]),
-    dbSizeBytes: most(({ dbSizeBytes }) => dbSizeBytes),
+    lagEntries: max(({ lag }) => lag[deps.memberId()]),
+    dbSizeBytes: max(({ dbSizeBytes }) => dbSizeBytes),
   };
   return { minute, values };
 };

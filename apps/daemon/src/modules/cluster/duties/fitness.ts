@@ -1,83 +1,93 @@
-/** How this replica is right now, and how the other voters say that they are: asked at the moment that it matters, never remembered. */
+/**
+ * Measures the "fitness" of a replica: whether it is serving, how much of the Raft log it has applied, and its latency.
+ * Fitness is requested from the replicas at the moment of a decision, and is never cached.
+ */
 import type { Member } from '@quorate/core/cluster/member';
 import { type Fitness, FitnessSchema } from '@quorate/core/cluster/safety';
 import type { EtcdMetrics } from '@quorate/etcd/parse-metrics';
 import { withTimeout } from '@quorate/kit/abort';
-import type { Here } from '../../../platform/context';
+import type { ServiceContext } from '../../../platform/context';
 
-export type FitnessHere = Pick<Here, 'client' | 'clock' | 'etcd' | 'isServing'> & {
+export type FitnessContext = Pick<ServiceContext, 'client' | 'clock' | 'etcd' | 'isServing'> & {
   readonly readMetrics: (signal: AbortSignal) => Promise<EtcdMetrics>;
 };
 
-/** A starved etcd is to be measured, not given up. */
-const OWN_MS = 3_000;
-/** By then it is known that it is slow. */
-const FIGURES_MS = 400;
-/** Who takes longer is of no use in a fail-over. */
-const ASK_MS = 1_000;
+/** The timeout is long, so that a CPU-starved etcd yields a measurement instead of an error. */
+const STATUS_TIMEOUT_MS = 3_000;
+/** An etcd that takes longer than this to return its metrics is already known to be slow. */
+const METRICS_TIMEOUT_MS = 400;
+/** A replica that takes longer than this to respond is of no use in a failover. */
+const REQUEST_TIMEOUT_MS = 1_000;
 
-export const createFitness = (
-  { client, clock, etcd, isServing, readMetrics }: FitnessHere,
+/** Creates the meter that measures this replica and queries the others. */
+export const createFitnessMeter = (
+  { client, clock, etcd, isServing, readMetrics }: FitnessContext,
   isStopping: () => boolean,
 ) => {
-  let before: EtcdMetrics['fsync'] = { count: 0, sumSeconds: 0 };
+  let lastFsync: EtcdMetrics['fsync'] = { count: 0, sumSeconds: 0 };
   let fsyncMs = 0;
-  let leaving = 0;
+  let leavingCount = 0;
 
-  /** Of the writes since it was asked last; as it was, while the one that is under way has not ended. */
-  const noteFsync = ({ fsync }: EtcdMetrics): void => {
-    const since = fsync.count < before.count ? { count: 0, sumSeconds: 0 } : before;
+  /**
+   * Updates the mean fsync duration from the writes since the last call. Keeps the previous value if no fsync has
+   * completed since.
+   */
+  const updateFsyncLatency = ({ fsync }: EtcdMetrics): void => {
+    const since = fsync.count < lastFsync.count ? { count: 0, sumSeconds: 0 } : lastFsync;
     if (fsync.count > since.count)
       fsyncMs = Math.max(0, (1_000 * (fsync.sumSeconds - since.sumSeconds)) / (fsync.count - since.count));
-    before = fsync;
+    lastFsync = fsync;
   };
 
-  /** Throws what etcd does. */
-  const own = async (signal: AbortSignal): Promise<Fitness> => {
+  /** Measures the local replica. Errors from etcd are passed on. */
+  const measureLocal = async (signal: AbortSignal): Promise<Fitness> => {
     const startedAt = clock.monotonic();
-    // A member that gets a share of a processor answers at once while it has it: the page of its figures takes more than one share.
-    const figures = readMetrics(withTimeout(signal, FIGURES_MS)).then(noteFsync, () => undefined);
-    const [status] = await Promise.all([etcd.status({ signal, timeoutMs: OWN_MS }), figures]);
+    // A CPU-throttled etcd answers a cheap request immediately during its time slice. Rendering the metrics takes more
+    // than one slice, so it reveals the throttling.
+    const metricsRead = readMetrics(withTimeout(signal, METRICS_TIMEOUT_MS)).then(updateFsyncLatency, () => undefined);
+    const [status] = await Promise.all([etcd.status({ signal, timeoutMs: STATUS_TIMEOUT_MS }), metricsRead]);
     return {
       memberId: status.memberId.toString(16),
-      isServing: isServing() && !isStopping() && leaving === 0,
+      isServing: isServing() && !isStopping() && leavingCount === 0,
       raftAppliedIndex: status.raftAppliedIndex.toString(),
       fsyncMs,
       answerMs: clock.monotonic() - startedAt,
     };
   };
 
-  const ask = ({ isSelf, replicaUrl }: Member, signal: AbortSignal): Promise<Fitness> =>
+  const fetchFitness = ({ isSelf, replicaUrl }: Member, signal: AbortSignal): Promise<Fitness> =>
     isSelf
-      ? own(signal)
+      ? measureLocal(signal)
       : client().call({
           url: replicaUrl ?? '',
           method: 'GET',
           path: '/v1/replica/fitness',
           schema: FitnessSchema,
           signal,
-          timeoutMs: ASK_MS,
+          timeoutMs: REQUEST_TIMEOUT_MS,
         });
 
   return {
-    own,
-    /** By id; without those that do not answer. */
-    of: async (members: readonly Member[], signal: AbortSignal): Promise<ReadonlyMap<string, Fitness>> => {
-      const answers = await Promise.allSettled(members.map((member) => ask(member, signal)));
+    measureLocal,
+    /** Returns the fitness of the members by ID. Members that do not respond are left out. */
+    measureMembers: async (members: readonly Member[], signal: AbortSignal): Promise<ReadonlyMap<string, Fitness>> => {
+      const results = await Promise.allSettled(members.map((member) => fetchFitness(member, signal)));
       signal.throwIfAborted();
       return new Map(
-        answers.flatMap((answer) =>
-          answer.status === 'fulfilled' ? [[answer.value.memberId, answer.value] as const] : [],
+        results.flatMap((result) =>
+          result.status === 'fulfilled' ? [[result.value.memberId, result.value] as const] : [],
         ),
       );
     },
-    /** From now on nobody counts on this replica, until what is returned is called. */
-    leave: (): (() => void) => {
-      leaving += 1;
+    /**
+     * Reports this replica as not serving until the returned function is called, so that no safety check counts on it.
+     */
+    markLeaving: (): (() => void) => {
+      leavingCount += 1;
       return () => {
-        leaving -= 1;
+        leavingCount -= 1;
       };
     },
   };
 };
-export type FitnessMeter = ReturnType<typeof createFitness>;
+export type FitnessMeter = ReturnType<typeof createFitnessMeter>;

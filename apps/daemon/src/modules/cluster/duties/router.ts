@@ -1,8 +1,10 @@
-/** The procedures about what members are to do: lead or not, rest, restart. They belong to the noun `cluster`. */
+/**
+ * The API procedures for leadership preferences, maintenance mode, safety checks and replica restarts. They are served
+ * as part of the `cluster` router.
+ */
 import {
-  BeginMaintenanceInputSchema,
-  DemotedSchema,
   DemoteMemberInputSchema,
+  DemoteMemberOutputSchema,
   FailoverSafeInputSchema,
   MemberOutputSchema,
   NamedMemberInputSchema,
@@ -10,14 +12,15 @@ import {
   RestartMemberInputSchema,
   SafetySchema,
   SetMemberInputSchema,
-} from '@quorate/core/api/duties';
-import { changeOf, operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
-import type { DutiesRoom } from './service';
+  StartMaintenanceInputSchema,
+} from '@quorate/core/api/member-operations';
+import { operatorProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
+import type { DutiesService } from './service';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
     readonly duties: Pick<
-      DutiesRoom,
+      DutiesService,
       'beginMaintenance' | 'endMaintenance' | 'failoverSafe' | 'rebootSafe' | 'restartMember' | 'setMember'
     >;
   }
@@ -37,7 +40,7 @@ export const dutiesProcedures = {
     })
     .input(SetMemberInputSchema.strict())
     .output(MemberOutputSchema)
-    .mutation(({ ctx, input, signal }) => ctx.services.duties.setMember(input, changeOf(ctx, signal))),
+    .mutation(({ ctx, input, signal }) => ctx.services.duties.setMember(input, toMutationContext(ctx, signal))),
 
   demoteMember: operatorProcedure
     .meta({
@@ -50,19 +53,19 @@ export const dutiesProcedures = {
       },
     })
     .input(DemoteMemberInputSchema.strict())
-    .output(DemotedSchema)
+    .output(DemoteMemberOutputSchema)
     .mutation(async ({ ctx, input, signal }) => {
       const { members, quorum } = ctx.services.cluster.members();
       const member = members.find(({ id }) => id === input.id);
-      // An earlier try of the same request removed it: the wish is fulfilled.
-      if (member === undefined && ctx.once.isRepeat) return { name: '', before: quorum, after: quorum };
+      // An earlier attempt of the same request has already removed the member, so the request has succeeded.
+      if (member === undefined && ctx.idempotency.isRetry) return { name: '', before: quorum, after: quorum };
       ctx.audit.change({
         target: member?.name ?? input.id,
         before: { role: member?.role },
         after: { role: 'standby' },
       });
-      // Its etcd is gone once it has removed itself: the others write down what it did.
-      if (member?.isSelf === true) ctx.audit.endsStore();
+      // A replica loses its etcd when it removes itself, so another replica must write the audit entry.
+      if (member?.isSelf === true) ctx.audit.removesSelf();
       return ctx.services.cluster.demoteMember(input, ctx.actor, signal ?? ctx.closing);
     }),
 
@@ -75,9 +78,9 @@ export const dutiesProcedures = {
         summary: 'Put a replica in maintenance mode, in which it does not act as leader, run jobs or trigger alerts',
       },
     })
-    .input(BeginMaintenanceInputSchema.strict())
+    .input(StartMaintenanceInputSchema.strict())
     .output(MemberOutputSchema)
-    .mutation(({ ctx, input, signal }) => ctx.services.duties.beginMaintenance(input, changeOf(ctx, signal))),
+    .mutation(({ ctx, input, signal }) => ctx.services.duties.beginMaintenance(input, toMutationContext(ctx, signal))),
 
   endMaintenance: operatorProcedure
     .meta({
@@ -90,7 +93,7 @@ export const dutiesProcedures = {
     })
     .input(NamedMemberInputSchema.strict())
     .output(MemberOutputSchema)
-    .mutation(({ ctx, input, signal }) => ctx.services.duties.endMaintenance(input, changeOf(ctx, signal))),
+    .mutation(({ ctx, input, signal }) => ctx.services.duties.endMaintenance(input, toMutationContext(ctx, signal))),
 
   restartMember: operatorProcedure
     .meta({
@@ -104,7 +107,7 @@ export const dutiesProcedures = {
     })
     .input(RestartMemberInputSchema.strict())
     .output(SafetySchema)
-    .mutation(({ ctx, input, signal }) => ctx.services.duties.restartMember(input, changeOf(ctx, signal))),
+    .mutation(({ ctx, input, signal }) => ctx.services.duties.restartMember(input, toMutationContext(ctx, signal))),
 
   rebootSafe: viewerProcedure
     .meta({

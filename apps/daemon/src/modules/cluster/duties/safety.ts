@@ -1,32 +1,46 @@
-/** Whether a replica may go down now, and the restart that asks it first. */
-import { type RestartMemberInput, type RestartRequest, type Safety, SafetySchema } from '@quorate/core/api/duties';
+/** Checks whether a replica can be stopped without losing quorum, and restarts a replica after that check. */
+import {
+  type RestartMemberInput,
+  type RestartRequest,
+  type Safety,
+  SafetySchema,
+} from '@quorate/core/api/member-operations';
 import type { Member } from '@quorate/core/cluster/member';
-import { judgeSafety } from '@quorate/core/cluster/safety';
+import { evaluateShutdownSafety } from '@quorate/core/cluster/safety';
 import { AppError } from '@quorate/core/errors/app-error';
 import { requireVoter } from '@quorate/etcd/require-voter';
 import { withTimeout } from '@quorate/kit/abort';
-import type { Here } from '../../../platform/context';
-import type { AuditedChange } from '../../../platform/store/txn';
+import type { ServiceContext } from '../../../platform/context';
+import type { AuditedMutationContext } from '../../../platform/store/txn';
 import type { WithClusterStores } from '../stores';
 import type { FitnessMeter } from './fitness';
 
-export type SafetyHere = Pick<Here, 'client' | 'clock' | 'etcd' | 'logger' | 'observer' | 'restart' | 'self'> &
+export type SafetyContext = Pick<
+  ServiceContext,
+  'client' | 'clock' | 'etcd' | 'logger' | 'observer' | 'restart' | 'self'
+> &
   WithClusterStores;
-export type SafetyGiven = {
+export type SafetyDeps = {
   readonly fitness: FitnessMeter;
-  /** Throws why this replica would not come back. */
+  /** Throws if this replica would fail to start again. */
   readonly mayRestart: () => Promise<void>;
 };
 
-const CONFIRM_MS = 1_000;
-/** Under constant writes every follower is some milliseconds behind at any moment: so long is waited for it even by who does not want to wait. */
+const READ_TIMEOUT_MS = 1_000;
+/**
+ * The minimum wait for followers to catch up. Under constant writes, every follower is always a few milliseconds
+ * behind.
+ */
 const GRACE_MS = 300;
-const LOOK_EVERY_MS = 100;
-const RESTART_CALL_MS = 6_000;
-/** The answer, and the audit entry that goes before it, have left by then. */
+const POLL_INTERVAL_MS = 100;
+const RESTART_REQUEST_TIMEOUT_MS = 6_000;
+/** Gives the audit entry and the response time to be sent before the replica restarts. */
 const RESTART_AFTER_MS = 300;
 
-/** Throws MEMBER_NOT_FOUND. */
+/**
+ * Returns the member with this ID.
+ * @throws AppError `MEMBER_NOT_FOUND` if there is none.
+ */
 export const findMember = (members: readonly Member[], id: string): Member => {
   const found = members.find((member) => member.id === id);
   if (found === undefined)
@@ -34,13 +48,17 @@ export const findMember = (members: readonly Member[], id: string): Member => {
   return found;
 };
 
-export const createSafety = (here: SafetyHere, { fitness, mayRestart }: SafetyGiven) => {
-  const { clock, etcd, observer } = here;
+/** Creates the safety checks and the restart operations. */
+export const createSafetyChecks = (context: SafetyContext, { fitness, mayRestart }: SafetyDeps) => {
+  const { clock, etcd, observer } = context;
 
-  /** After a confirmed read this member has all that was acknowledged before it. Null: nothing is confirmed. */
-  const confirm = async (signal: AbortSignal) => {
+  /**
+   * Performs a linearizable read and returns etcd's status, whose applied index then covers all acknowledged writes.
+   * Returns null if the read fails.
+   */
+  const readConfirmedStatus = async (signal: AbortSignal) => {
     try {
-      await here.stores.ca.get({ signal: withTimeout(signal, CONFIRM_MS) });
+      await context.stores.ca.get({ signal: withTimeout(signal, READ_TIMEOUT_MS) });
       return await etcd.status({ signal });
     } catch {
       signal.throwIfAborted();
@@ -48,8 +66,11 @@ export const createSafety = (here: SafetyHere, { fitness, mayRestart }: SafetyGi
     }
   };
 
-  /** `id` null: the leader. */
-  const judge = async (
+  /**
+   * Evaluates whether a member can be stopped, and repeats the check until it can or `waitMs` has passed. A null `id`
+   * means the leader.
+   */
+  const checkSafety = async (
     { id, waitMs }: { readonly id: string | null; readonly waitMs: number },
     signal: AbortSignal,
   ): Promise<Safety> => {
@@ -58,68 +79,81 @@ export const createSafety = (here: SafetyHere, { fitness, mayRestart }: SafetyGi
     for (;;) {
       const { members, healthChecks: conditions } = observer.feed.get();
       const named = id === null ? null : findMember(members, id);
-      const now = await confirm(signal);
-      // The mark stays where it was at first: one that moved on with every look would never be reached.
-      confirmed = now === null ? null : (confirmed ?? now);
-      const going = named ?? members.find((member) => member.id === now?.leaderId.toString(16)) ?? null;
+      const status = await readConfirmedStatus(signal);
+      // Keep the first confirmed index as the target. Followers would never reach a target that advances with every
+      // poll.
+      confirmed = status === null ? null : (confirmed ?? status);
+      const target = named ?? members.find((member) => member.id === status?.leaderId.toString(16)) ?? null;
       const voters = members.filter(({ role }) => role === 'voter');
-      const safety = judgeSafety(
+      const safety = evaluateShutdownSafety(
         {
           members,
           conditions,
           committedIndex: confirmed?.raftAppliedIndex ?? null,
-          fitness: await fitness.of(voters, signal),
+          fitness: await fitness.measureMembers(voters, signal),
         },
-        going,
+        target,
       );
       if (safety.isSafe || clock.monotonic() >= deadline) return safety;
-      await clock.sleep(LOOK_EVERY_MS, signal);
+      await clock.sleep(POLL_INTERVAL_MS, signal);
     }
   };
 
-  /** It says that it leaves before it asks the others: of two that are asked in the same moment, neither counts on the other. */
-  const restartHere = async ({ force, by }: RestartRequest, signal: AbortSignal): Promise<Safety> => {
+  /**
+   * Restarts this replica if that is safe. The replica marks itself as leaving before it queries the others, so that
+   * two replicas that are restarted at the same time cannot both count on each other.
+   */
+  const restartLocal = async ({ force, by }: RestartRequest, signal: AbortSignal): Promise<Safety> => {
     await mayRestart();
-    const stay = fitness.leave();
+    const cancelLeaving = fitness.markLeaving();
     try {
-      const safety = await judge({ id: here.self().memberId, waitMs: 0 }, signal);
+      const safety = await checkSafety({ id: context.self().memberId, waitMs: 0 }, signal);
       const { reasons } = safety;
       if (!safety.isSafe && !force)
         throw new AppError('NOT_SAFE', {
-          message: `It is not safe to restart ${here.self().name}. ${reasons.join(' ')}`,
+          message: `It is not safe to restart ${context.self().name}. ${reasons.join(' ')}`,
           data: { reasons },
         });
-      here.logger.info({ by, force }, 'restart requested');
-      here.restart('restart-requested', RESTART_AFTER_MS);
+      context.logger.info({ by, force }, 'restart requested');
+      context.restart('restart-requested', RESTART_AFTER_MS);
       return safety;
     } catch (error) {
-      stay();
+      cancelLeaving();
       throw error;
     }
   };
 
   return {
-    /** Whether another voter would take over if the leader went now. */
+    /** Checks whether another voter would take over if the leader stopped now. */
     failoverSafe: ({ wait = 0 }: { readonly wait?: number | undefined }, signal: AbortSignal): Promise<Safety> =>
-      judge({ id: null, waitMs: wait }, signal),
-    /** Whether the cluster would go on if this member went now. Throws MEMBER_NOT_FOUND. */
+      checkSafety({ id: null, waitMs: wait }, signal),
+    /**
+     * Checks whether the cluster would keep working if this member stopped now.
+     * @throws AppError `MEMBER_NOT_FOUND`.
+     */
     rebootSafe: (
       { id, wait = 0 }: { readonly id: string; readonly wait?: number | undefined },
       signal: AbortSignal,
-    ): Promise<Safety> => judge({ id, waitMs: wait }, signal),
-    /** For another replica that was asked to restart this one. Throws FORBIDDEN unless it is a voter, NOT_SAFE, CERT_INVALID. */
-    restartFor: async (
+    ): Promise<Safety> => checkSafety({ id, waitMs: wait }, signal),
+    /**
+     * Handles a restart request that another replica has forwarded.
+     * @throws AppError `FORBIDDEN` if the caller is not a voter, `NOT_SAFE`, or `CERT_INVALID`.
+     */
+    handleRestartRequest: async (
       request: RestartRequest,
       peer: { readonly memberName: string },
       signal: AbortSignal,
     ): Promise<Safety> => {
-      await requireVoter(here.etcd, peer.memberName, signal);
-      return restartHere(request, signal);
+      await requireVoter(context.etcd, peer.memberName, signal);
+      return restartLocal(request, signal);
     },
-    /** Resolves when it is about to stop. Throws MEMBER_NOT_FOUND, MEMBER_NOT_READY, NOT_SAFE, CERT_INVALID, DAEMON_UNREACHABLE. */
+    /**
+     * Restarts a replica, and resolves just before it stops.
+     * @throws AppError `MEMBER_NOT_FOUND`, `MEMBER_NOT_READY`, `NOT_SAFE`, `CERT_INVALID` or `DAEMON_UNREACHABLE`.
+     */
     restartMember: async (
       { id, force }: RestartMemberInput,
-      { actor, audit, signal }: AuditedChange,
+      { actor, audit, signal }: AuditedMutationContext,
     ): Promise<Safety> => {
       const { name, isSelf, replicaUrl, role } = findMember(observer.feed.get().members, id);
       audit.change({ target: name });
@@ -128,18 +162,16 @@ export const createSafety = (here: SafetyHere, { fitness, mayRestart }: SafetyGi
           message: `${name || id} cannot be restarted, because it is not a running voter`,
         });
       const body = { force, by: actor.name };
-      if (isSelf) return restartHere(body, signal);
-      return here
-        .client()
-        .call({
-          url: replicaUrl,
-          method: 'POST',
-          path: '/v1/replica/restart',
-          body,
-          schema: SafetySchema,
-          signal,
-          timeoutMs: RESTART_CALL_MS,
-        });
+      if (isSelf) return restartLocal(body, signal);
+      return context.client().call({
+        url: replicaUrl,
+        method: 'POST',
+        path: '/v1/replica/restart',
+        body,
+        schema: SafetySchema,
+        signal,
+        timeoutMs: RESTART_REQUEST_TIMEOUT_MS,
+      });
     },
   };
 };

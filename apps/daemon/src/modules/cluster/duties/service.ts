@@ -1,59 +1,65 @@
 /**
- * Opens the room: who is to lead, who is under maintenance, whether a replica may go down, and its restart. See DESIGN.md.
+ * The duties service manages leadership preferences and maintenance mode, which are stored in one etcd record, and
+ * offers safety checks and restarts. See DESIGN.md.
  *
- * Owns: the record of duties. Never: moves leadership itself (that is membership's), stops jobs (the queue looks at the mark), changes who votes.
+ * Other code acts on the record: the membership service transfers leadership and changes voters, and the job queue
+ * stops running jobs on a replica in maintenance mode.
  */
 import { isDeepStrictEqual } from 'node:util';
-import type { BeginMaintenanceInput, MemberOutput, SetMemberInput } from '@quorate/core/api/duties';
-import { type Duties, dutiesOf, withLeadership, withMaintenance } from '@quorate/core/cluster/duties';
+import type { MemberOutput, SetMemberInput, StartMaintenanceInput } from '@quorate/core/api/member-operations';
+import { type Duties, getMemberDuties, withLeadership, withMaintenance } from '@quorate/core/cluster/duties';
 import type { Leadership, Member } from '@quorate/core/cluster/member';
-import { describeReplacing, withStandby } from '@quorate/core/cluster/standby';
+import { describeReplacementPolicy, withStandby } from '@quorate/core/cluster/standby';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { EventType } from '@quorate/core/events/event';
 import { formatTime } from '@quorate/core/text/format';
-import type { Here } from '../../../platform/context';
-import type { AuditedChange } from '../../../platform/store/txn';
-import { createFitness, type FitnessHere } from './fitness';
-import { createSafety, findMember, type SafetyGiven, type SafetyHere } from './safety';
-import { type SteerGiven, type SteerHere, startSteering } from './steer';
+import type { ServiceContext } from '../../../platform/context';
+import type { AuditedMutationContext } from '../../../platform/store/txn';
+import { createFitnessMeter, type FitnessContext } from './fitness';
+import { type LeadershipLoopContext, type LeadershipLoopDeps, startLeadershipLoop } from './leadership-loop';
+import { createSafetyChecks, findMember, type SafetyContext, type SafetyDeps } from './safety';
 
-type DutiesHere = FitnessHere & SafetyHere & SteerHere & Pick<Here, 'events'>;
+type DutiesContext = FitnessContext & SafetyContext & LeadershipLoopContext & Pick<ServiceContext, 'events'>;
 
-type Given = Pick<SteerGiven, 'handOver'> &
-  Pick<SafetyGiven, 'mayRestart'> & {
+type DutiesDeps = Pick<LeadershipLoopDeps, 'handOver'> &
+  Pick<SafetyDeps, 'mayRestart'> & {
     readonly isStopping: () => boolean;
-    /** The picture of the cluster is taken anew. */
+    /** Refreshes the cluster status. */
     readonly onChange: () => void;
   };
 
-const LEADERSHIP_WORDS = {
+const LEADERSHIP_DESCRIPTIONS = {
   any: 'can be elected leader',
   preferred: 'is the preferred leader',
   never: 'is a witness',
 } as const satisfies Record<Leadership, string>;
 
-export const openDutiesRoom = (here: DutiesHere, { handOver, isStopping, mayRestart, onChange }: Given) => {
-  const { clock, events, observer, stores } = here;
+/** Creates the duties service. */
+export const createDutiesService = (
+  context: DutiesContext,
+  { handOver, isStopping, mayRestart, onChange }: DutiesDeps,
+) => {
+  const { clock, events, observer, stores } = context;
   const members = () => observer.feed.get().members;
-  const fitness = createFitness(here, isStopping);
-  const safety = createSafety(here, { fitness, mayRestart });
+  const fitness = createFitnessMeter(context, isStopping);
+  const safety = createSafetyChecks(context, { fitness, mayRestart });
 
-  type Told = { readonly duties: Duties; readonly type: EventType; readonly detail: string };
-  const change = async (
+  type DescribedChange = { readonly duties: Duties; readonly type: EventType; readonly detail: string };
+  const applyChange = async (
     member: Member,
-    decide: (duties: Duties) => Told | null,
-    { audit, signal }: AuditedChange,
+    decide: (duties: Duties) => DescribedChange | null,
+    { audit, signal }: AuditedMutationContext,
   ): Promise<MemberOutput> => {
     const duties = await stores.duties.change(async (before) => {
-      const told = decide(before);
+      const update = decide(before);
       return (
-        told && {
-          duties: told.duties,
-          besides: [await events.toPut({ type: told.type, subject: member.name, detail: told.detail }, signal)],
+        update && {
+          duties: update.duties,
+          extraOps: [await events.toPut({ type: update.type, subject: member.name, detail: update.detail }, signal)],
         }
       );
     }, signal);
-    const after = dutiesOf(duties, member.name, clock.now());
+    const after = getMemberDuties(duties, member.name, clock.now());
     audit.change({
       target: member.name,
       before: {
@@ -70,58 +76,73 @@ export const openDutiesRoom = (here: DutiesHere, { handOver, isStopping, mayRest
 
   return {
     ...safety,
-    /** For other replicas. */
-    fitness: fitness.own,
-    /** Starts what the leader does by itself. */
-    steer: (): void => startSteering(here, { fitness, handOver }),
-    /** Throws MEMBER_NOT_FOUND, MEMBER_NOT_READY, CONFLICT. */
-    setMember: async (input: SetMemberInput, asked: AuditedChange): Promise<MemberOutput> => {
-      const member = requireAble(members(), input.id);
-      const decide = (before: Duties): Told | null => {
-        const { duties, words } = withWish(before, input, { member, members: members() });
-        const isSame = isDeepStrictEqual(dutiesOf(before, member.name, 0), dutiesOf(duties, member.name, 0));
+    /** Measures this replica's fitness for another replica. */
+    fitness: fitness.measureLocal,
+    /** Starts the loop in which the leader transfers leadership automatically. */
+    startLeadershipLoop: (): void => startLeadershipLoop(context, { fitness, handOver }),
+    /**
+     * Sets a voter's leadership preference or a standby's replacement delay.
+     * @throws AppError `MEMBER_NOT_FOUND`, `MEMBER_NOT_READY`, `INVALID_INPUT` or `CONFLICT`.
+     */
+    setMember: async (input: SetMemberInput, mutation: AuditedMutationContext): Promise<MemberOutput> => {
+      const member = requireNonLearner(members(), input.id);
+      const decide = (before: Duties): DescribedChange | null => {
+        const { duties, description } = applyMemberSettings(before, input, { member, members: members() });
+        const isSame = isDeepStrictEqual(
+          getMemberDuties(before, member.name, 0),
+          getMemberDuties(duties, member.name, 0),
+        );
         return isSame
           ? null
-          : { duties, type: 'member.changed', detail: `Changed by ${asked.actor.name}: the replica ${words}` };
+          : { duties, type: 'member.changed', detail: `Changed by ${mutation.actor.name}: the replica ${description}` };
       };
-      return change(member, decide, asked);
+      return applyChange(member, decide, mutation);
     },
-    /** In the place of a mark that it has. Throws MEMBER_NOT_FOUND, MEMBER_NOT_READY, CONFLICT. */
+    /**
+     * Puts a replica in maintenance mode, replacing any current maintenance period.
+     * @throws AppError `MEMBER_NOT_FOUND`, `MEMBER_NOT_READY` or `CONFLICT`.
+     */
     beginMaintenance: async (
-      { id, for: forMs, reason = '' }: BeginMaintenanceInput,
-      asked: AuditedChange,
+      { id, for: forMs, reason = '' }: StartMaintenanceInput,
+      mutation: AuditedMutationContext,
     ): Promise<MemberOutput> => {
-      const member = requireAble(members(), id);
-      const mark = { untilMs: Math.round(clock.now() + forMs), reason, by: asked.actor.name };
-      const detail = `Started by ${mark.by}, until ${formatTime(mark.untilMs)}${reason === '' ? '' : `. Reason: ${reason}`}`;
-      return change(
+      const member = requireNonLearner(members(), id);
+      const period = { untilMs: Math.round(clock.now() + forMs), reason, by: mutation.actor.name };
+      const detail = `Started by ${period.by}, until ${formatTime(period.untilMs)}${reason === '' ? '' : `. Reason: ${reason}`}`;
+      return applyChange(
         member,
         (before) => ({
-          duties: withMaintenance(before, member.name, mark),
+          duties: withMaintenance(before, member.name, period),
           type: 'member.maintenance-started',
           detail,
         }),
-        asked,
+        mutation,
       );
     },
-    /** That it has no mark is no error. Throws MEMBER_NOT_FOUND. */
-    endMaintenance: async ({ id }: { readonly id: string }, asked: AuditedChange): Promise<MemberOutput> => {
+    /**
+     * Takes a replica out of maintenance mode, or does nothing if it is not in that mode.
+     * @throws AppError `MEMBER_NOT_FOUND`.
+     */
+    endMaintenance: async (
+      { id }: { readonly id: string },
+      mutation: AuditedMutationContext,
+    ): Promise<MemberOutput> => {
       const member = findMember(members(), id);
-      const decide = (before: Duties): Told | null =>
+      const decide = (before: Duties): DescribedChange | null =>
         before.maintenance.some(({ name }) => name === member.name)
           ? {
               duties: withMaintenance(before, member.name, null),
               type: 'member.maintenance-ended',
-              detail: `Ended by ${asked.actor.name}`,
+              detail: `Ended by ${mutation.actor.name}`,
             }
           : null;
-      return change(member, decide, asked);
+      return applyChange(member, decide, mutation);
     },
   };
 };
-export type DutiesRoom = ReturnType<typeof openDutiesRoom>;
+export type DutiesService = ReturnType<typeof createDutiesService>;
 
-const requireAble = (members: readonly Member[], id: string): Member => {
+const requireNonLearner = (members: readonly Member[], id: string): Member => {
   const member = findMember(members, id);
   if (member.role === 'learner')
     throw new AppError('MEMBER_NOT_READY', {
@@ -130,19 +151,25 @@ const requireAble = (members: readonly Member[], id: string): Member => {
   return member;
 };
 
-/** Throws INVALID_INPUT for what is not said of such a member, CONFLICT. */
-const withWish = (
+/**
+ * Applies a member's new settings to the duties, and describes the change.
+ * @throws AppError `INVALID_INPUT` if the setting does not apply to the member's role, or `CONFLICT`.
+ */
+const applyMemberSettings = (
   duties: Duties,
   { leadership, replacesAfter }: SetMemberInput,
   { member, members }: { member: Member; members: readonly Member[] },
 ) => {
   const { name, role } = member;
   if (role === 'voter' && leadership !== undefined && replacesAfter === undefined)
-    return { duties: withLeadership(duties, { name, leadership, members }), words: LEADERSHIP_WORDS[leadership] };
+    return {
+      duties: withLeadership(duties, { name, leadership, members }),
+      description: LEADERSHIP_DESCRIPTIONS[leadership],
+    };
   if (role === 'standby' && replacesAfter !== undefined && leadership === undefined)
     return {
       duties: withStandby(duties, name, { replacesAfterMs: replacesAfter }),
-      words: describeReplacing(replacesAfter),
+      description: describeReplacementPolicy(replacesAfter),
     };
   throw new AppError('INVALID_INPUT', {
     message: `${name} is a ${role}, so you can set only ${role === 'voter' ? 'its leader preference ("leadership")' : 'the delay before it replaces a failed voter ("replacesAfter")'}`,

@@ -6,10 +6,13 @@ import { keys } from '../../../platform/store/keys';
 import { createCodec, type RecordsEtcd } from '../../../platform/store/records';
 import { commit } from '../../../platform/store/txn';
 
-/** The duties as they are to be, and what is written with them. */
-type Changed = { readonly duties: Duties; readonly besides?: readonly Op[] };
+/** The new duties, and further operations to commit in the same transaction. */
+type DutiesUpdate = { readonly duties: Duties; readonly extraOps?: readonly Op[] };
 
-/** Who is to lead and who is under maintenance: one record. One that cannot be read counts as none, and is replaced by the next change. */
+/**
+ * Creates the store of the single record that holds leadership preferences and maintenance periods. An unreadable
+ * record counts as empty, and the next change overwrites it.
+ */
 export const createDutiesStore = (etcd: RecordsEtcd) => {
   const codec = createCodec(DutiesSchema);
   const read = async (call: { readonly signal: AbortSignal; readonly serializable?: boolean }) => {
@@ -26,17 +29,20 @@ export const createDutiesStore = (etcd: RecordsEtcd) => {
     }
   };
   return {
-    /** As this member has them: works without a quorum. */
-    known: (signal: AbortSignal) => read({ signal, serializable: true }),
-    /** Asks `decide` again when somebody else was faster; null from it: nothing is to change. Resolves to what stands afterwards. */
-    change: async (decide: (duties: Duties) => Promise<Changed | null>, signal: AbortSignal): Promise<Duties> => {
+    /** Reads the duties from the local member, which works without a quorum. */
+    readLocal: (signal: AbortSignal) => read({ signal, serializable: true }),
+    /**
+     * Updates the duties with a compare-and-swap, and calls `decide` again after a conflict. `decide` returns null to
+     * change nothing. Resolves to the resulting duties.
+     */
+    change: async (decide: (duties: Duties) => Promise<DutiesUpdate | null>, signal: AbortSignal): Promise<Duties> => {
       for (;;) {
         const { duties, revision } = await read({ signal });
-        const changed = await decide(duties);
-        if (changed === null) return duties;
+        const update = await decide(duties);
+        if (update === null) return duties;
         const then: Op[] = [
-          ...(changed.besides ?? []),
-          { kind: 'put', key: keys.duties, value: codec.encode(changed.duties) },
+          ...(update.extraOps ?? []),
+          { kind: 'put', key: keys.duties, value: codec.encode(update.duties) },
         ];
         if (
           (
@@ -47,7 +53,7 @@ export const createDutiesStore = (etcd: RecordsEtcd) => {
             )
           ).ok
         )
-          return changed.duties;
+          return update.duties;
       }
     },
   };

@@ -5,7 +5,7 @@ import { type ReplicaStatus, ReplicaStatusSchema } from '@quorate/core/join/wire
 import type { EtcdClient, EtcdStatus } from '@quorate/etcd/api';
 import type { ReplicaClient } from '@quorate/host/replica-client';
 import type { ClusterClock } from '@quorate/kit/cluster-clock';
-import type { ClusterFacts, Heard } from './facts';
+import type { ClusterFacts, PeerReport } from './facts';
 import type { CachedMember } from './member-cache';
 import { createProbe, isInconclusive, type Probe, TIMELY_MS } from './probe';
 
@@ -15,78 +15,84 @@ type ContactsDeps = {
   readonly clock: ClusterClock;
 };
 
-/** A longer gap between two rounds means that this process was not running, which says nothing about the others. */
+/**
+ * The cap on the time counted between two rounds. A longer gap means that this process was not running, which says
+ * nothing about the other members.
+ */
 const LONGEST_ROUND_MS = 2_000;
 /** After this long without a leader, the status says that the cluster cannot write, even if the voters answer polls. */
 const LEADERLESS_LIMIT_MS = 10_000;
 
+/** Creates the poller that the observer uses to track the state of the local etcd and of the other replicas. */
 export const createContacts = (deps: ContactsDeps) => {
   const { clock } = deps;
-  const heard = new Map<string, Heard>();
-  const troubles = new Map<string, { reason: string; remedy: string }>();
-  const peers = new Map<string, Probe>();
-  const own = createProbe(clock, { startsDown: true });
-  let ownStatus: EtcdStatus | null = null;
-  let judgedAtMs = clock.monotonic();
+  const peerReports = new Map<string, PeerReport>();
+  const peerErrors = new Map<string, { reason: string; remedy: string }>();
+  const peerProbes = new Map<string, Probe>();
+  const localProbe = createProbe(clock, { startsDown: true });
+  let localStatus: EtcdStatus | null = null;
+  let evaluatedAtMs = clock.monotonic();
   let leaderlessMs = 0;
-  const etcdStatus = (): EtcdStatus | null => (own.isDown() ? null : ownStatus);
+  const etcdStatus = (): EtcdStatus | null => (localProbe.isDown() ? null : localStatus);
 
   return {
-    heard: heard as ReadonlyMap<string, Heard>,
-    troubles: troubles as ClusterFacts['troubles'],
+    peerReports: peerReports as ReadonlyMap<string, PeerReport>,
+    peerErrors: peerErrors as ClusterFacts['peerErrors'],
     isResponding: (memberId: string): boolean =>
-      heard.has(memberId) && (heard.get(memberId)?.isFresh === true || peers.get(memberId)?.isDown() === false),
+      peerReports.has(memberId) &&
+      (peerReports.get(memberId)?.isFresh === true || peerProbes.get(memberId)?.isDown() === false),
     etcdStatus,
     pollEtcd: (signal: AbortSignal): Promise<boolean> =>
-      own.poll(
+      localProbe.poll(
         {
           send: (timeoutMs) => deps.etcd.status({ signal, timeoutMs }),
           onResponse: (status) => {
-            ownStatus = status;
+            localStatus = status;
           },
           onFailure: () => undefined,
         },
         signal,
       ),
     pollPeer: async (member: CachedMember, signal: AbortSignal): Promise<void> => {
-      const probe = peers.get(member.id) ?? createProbe(clock, { startsDown: false });
-      peers.set(member.id, probe);
-      if (await pollPeer({ ...deps, heard, troubles }, { member, probe }, signal)) return;
-      const before = heard.get(member.id);
-      if (before) heard.set(member.id, { ...before, isFresh: false });
+      const probe = peerProbes.get(member.id) ?? createProbe(clock, { startsDown: false });
+      peerProbes.set(member.id, probe);
+      if (await pollPeer({ ...deps, peerReports, peerErrors }, { member, probe }, signal)) return;
+      const previous = peerReports.get(member.id);
+      if (previous) peerReports.set(member.id, { ...previous, isFresh: false });
     },
     /** Ends a round of polls: decides which members are slow or down, and forgets those that were removed. */
-    judge: (members: readonly CachedMember[]): void => {
-      for (const known of [heard, troubles, peers])
-        for (const id of known.keys()) if (!members.some((member) => member.id === id)) known.delete(id);
-      const elapsedMs = Math.min(LONGEST_ROUND_MS, clock.monotonic() - judgedAtMs);
-      judgedAtMs = clock.monotonic();
-      const round = { elapsedMs, localMs: own.slowestMs() };
+    evaluate: (members: readonly CachedMember[]): void => {
+      for (const map of [peerReports, peerErrors, peerProbes])
+        for (const id of map.keys()) if (!members.some((member) => member.id === id)) map.delete(id);
+      const elapsedMs = Math.min(LONGEST_ROUND_MS, clock.monotonic() - evaluatedAtMs);
+      evaluatedAtMs = clock.monotonic();
+      const round = { elapsedMs, localMs: localProbe.slowestMs() };
       const voters = members.filter(({ role }) => role === 'voter');
-      // No other member can take over from the only voter, so nothing is gained by giving it up early.
-      own.judge({ ...round, isLikelyUp: voters.length === 1 });
+      // No other member can take over from the only voter, so there is no benefit in declaring it down early.
+      localProbe.evaluate({ ...round, isLikelyUp: voters.length === 1 });
       const status = etcdStatus();
       // A learner keeps naming the last leader after that leader is gone, so only a voter's view counts.
       const leaderId =
-        status === null || status.isLearner || status.leaderId === 0n || own.isSlow()
+        status === null || status.isLearner || status.leaderId === 0n || localProbe.isSlow()
           ? null
           : status.leaderId.toString(16);
-      // A leader proves that its own etcd runs, and that a majority does. If fewer voters respond, some of the silent ones are only slow.
-      const silentVoters = voters.filter(({ id }) => peers.get(id)?.isSilent()).length;
+      // The existence of a leader implies that the leader's etcd and a majority of voters are running. If fewer voters
+      // respond, some of the silent ones must be slow and not down.
+      const silentVoters = voters.filter(({ id }) => peerProbes.get(id)?.isSilent()).length;
       const isContradicted = leaderId !== null && voters.length - silentVoters < votesNeeded(voters.length);
-      for (const [id, probe] of peers) probe.judge({ ...round, isLikelyUp: id === leaderId || isContradicted });
+      for (const [id, probe] of peerProbes) probe.evaluate({ ...round, isLikelyUp: id === leaderId || isContradicted });
       leaderlessMs = status?.leaderId === 0n ? leaderlessMs + elapsedMs : 0;
     },
     facts: (
       selfId: string,
-    ): Pick<ClusterFacts, 'etcd' | 'heard' | 'troubles' | 'slow' | 'recentlySlow' | 'isLeaderOverdue'> => {
-      const probes = [...peers, ...(own.isDown() ? [] : [[selfId, own] as const])];
-      const idsWhere = (holds: (probe: Probe) => boolean) =>
-        new Set(probes.flatMap(([id, probe]) => (holds(probe) ? [id] : [])));
+    ): Pick<ClusterFacts, 'etcd' | 'peerReports' | 'peerErrors' | 'slow' | 'recentlySlow' | 'isLeaderOverdue'> => {
+      const probes = [...peerProbes, ...(localProbe.isDown() ? [] : [[selfId, localProbe] as const])];
+      const idsWhere = (predicate: (probe: Probe) => boolean) =>
+        new Set(probes.flatMap(([id, probe]) => (predicate(probe) ? [id] : [])));
       return {
         etcd: etcdStatus(),
-        heard,
-        troubles,
+        peerReports,
+        peerErrors,
         slow: idsWhere((probe) => probe.isSlow()),
         recentlySlow: idsWhere((probe) => probe.wasRecentlySlow()),
         isLeaderOverdue: leaderlessMs >= LEADERLESS_LIMIT_MS,
@@ -95,14 +101,14 @@ export const createContacts = (deps: ContactsDeps) => {
   };
 };
 
-type Polling = Pick<ContactsDeps, 'client' | 'clock'> & {
-  readonly heard: Map<string, Heard>;
-  readonly troubles: Map<string, { reason: string; remedy: string }>;
+type PollDeps = Pick<ContactsDeps, 'client' | 'clock'> & {
+  readonly peerReports: Map<string, PeerReport>;
+  readonly peerErrors: Map<string, { reason: string; remedy: string }>;
 };
 
 /** Records what another replica reports about itself, or why it does not. Resolves to whether it responded. */
 const pollPeer = (
-  { client, clock, heard, troubles }: Polling,
+  { client, clock, peerReports, peerErrors }: PollDeps,
   { member, probe }: { member: CachedMember; probe: Probe },
   signal: AbortSignal,
 ) =>
@@ -122,40 +128,49 @@ const pollPeer = (
         return status;
       },
       onResponse: (status, { startedAtMs, tookMs }) => {
-        // A slow response is too imprecise a reading of the other clock: it could shift the time of the cluster.
+        // A slow response gives an imprecise reading of the peer's clock, which could shift the cluster time.
         if (tookMs <= TIMELY_MS)
-          clock.hear(member.id, {
+          clock.recordReading(member.id, {
             time: status.time,
             clusterTime: status.clusterTime,
-            askedAtMs: startedAtMs,
+            requestedAtMs: startedAtMs,
             rttMs: tookMs,
           });
-        heard.set(member.id, { status, atMs: clock.now(), rttMs: Math.round(tookMs * 10) / 10, isFresh: true });
-        troubles.delete(member.id);
+        peerReports.set(member.id, { status, atMs: clock.now(), rttMs: Math.round(tookMs * 10) / 10, isFresh: true });
+        peerErrors.delete(member.id);
       },
       onFailure: async (error) => {
-        troubles.delete(member.id);
-        // It answers, and says why its etcd does not serve.
+        peerErrors.delete(member.id);
+        // The replica responded with the reason why its etcd is not serving.
         if (isAppError(error) && error.data.refusedBy !== undefined)
-          troubles.set(member.id, { reason: error.message, remedy: error.hint });
-        if (!isAbsent(error) && !isInconclusive(error)) await hearClock({ client, clock }, member, signal);
+          peerErrors.set(member.id, { reason: error.message, remedy: error.hint });
+        if (!isAbsent(error) && !isInconclusive(error)) await readPeerClock({ client, clock }, member, signal);
       },
     },
     signal,
   );
 
-/** Nobody is there; else somebody is, and may refuse us, or be refused by us, because one of our clocks is far off. */
+/**
+ * Returns whether nothing responded at the address. After other failures the peer is running, but a large clock offset
+ * may have made one side reject the other.
+ */
 const isAbsent = (error: unknown): boolean => isAppError(error, 'DAEMON_UNREACHABLE') && error.data.reason !== 'tls';
 
-const hearClock = async (
+/** Reads the clock of a replica that is running but whose status request failed. */
+const readPeerClock = async (
   { client, clock }: Pick<ContactsDeps, 'client' | 'clock'>,
   { id, replicaUrl }: CachedMember,
   signal: AbortSignal,
 ): Promise<void> => {
-  const askedAtMs = clock.monotonic();
-  const saidMs = await client().clockOf(replicaUrl ?? '', signal);
-  // It says whole seconds, rounded down.
-  const rttMs = clock.monotonic() - askedAtMs + 1_000;
-  if (saidMs !== null)
-    clock.hear(id, { askedAtMs, rttMs, time: new Date(saidMs + 1_000).toISOString(), clusterTime: null });
+  const requestedAtMs = clock.monotonic();
+  const reportedMs = await client().readClock(replicaUrl ?? '', signal);
+  // The reported time is rounded down to whole seconds.
+  const rttMs = clock.monotonic() - requestedAtMs + 1_000;
+  if (reportedMs !== null)
+    clock.recordReading(id, {
+      requestedAtMs,
+      rttMs,
+      time: new Date(reportedMs + 1_000).toISOString(),
+      clusterTime: null,
+    });
 };

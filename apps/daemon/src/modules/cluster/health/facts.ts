@@ -1,29 +1,31 @@
+// Defines the input from which `buildClusterStatus` computes the cluster status.
+
 import type { Role } from '@quorate/core/access/role';
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import type { ClockOffset } from '@quorate/core/cluster/clocks';
 import type { Duties } from '@quorate/core/cluster/duties';
 import type { PeerLink } from '@quorate/core/cluster/links';
 import type { Disk } from '@quorate/core/health/disk';
-import type { HealthView } from '@quorate/core/health/evaluate';
+import type { HealthView } from '@quorate/core/health/health-view';
 import type { JoinRecord } from '@quorate/core/join/join-record';
 import type { ReplicaStatus } from '@quorate/core/join/wire';
 import type { EtcdStatus } from '@quorate/etcd/api';
 import type { CachedMember } from './member-cache';
 
-/** What a replica heard of another one. */
-export type Heard = {
+/** The last status that another replica reported to this replica. */
+export type PeerReport = {
   readonly status: ReplicaStatus;
-  /** Wall-clock milliseconds of the last answer. */
+  /** The time of the last response, in Unix milliseconds. */
   readonly atMs: number;
   readonly rttMs: number;
-  /** True while the replica answered the last poll. A slow replica often has not. */
+  /** Whether the replica responded to the last poll. This is often false for a slow replica. */
   readonly isFresh: boolean;
 };
 
-/** Everything that the picture of the cluster is drawn from, gathered in one turn of the observer. */
+/** All inputs of the cluster status, as collected in one poll of the observer. */
 export type ClusterFacts = {
   readonly nowMs: number;
-  /** The clocks of the replicas against the time of the cluster. */
+  /** The offset of each replica's clock from the cluster time. */
   readonly clocks: readonly ClockOffset[];
   readonly self: {
     readonly memberId: string;
@@ -35,66 +37,69 @@ export type ClusterFacts = {
   readonly clusterId: string;
   readonly caFingerprint: string;
   readonly generation: number;
-  /** Null while this replica's etcd does not answer. */
+  /** The status of the local etcd, or null while it does not respond. */
   readonly etcd: EtcdStatus | null;
   readonly members: readonly CachedMember[];
   readonly duties: Duties;
-  /** By hex member id. */
-  readonly heard: ReadonlyMap<string, Heard>;
-  /** Ids of the members, this one included, that are up but have not responded in time for three seconds. */
+  /** The last report of each other replica, by hexadecimal member ID. */
+  readonly peerReports: ReadonlyMap<string, PeerReport>;
+  /** The IDs of the members, including this one, that are up but have not responded in time for three seconds. */
   readonly slow: ReadonlySet<string>;
-  /** Ids of the members that are up and were slow within the last seconds. */
+  /** The IDs of the members that are up and were slow recently. */
   readonly recentlySlow: ReadonlySet<string>;
-  /** The local etcd has been without a leader for longer than an election takes. */
+  /** Whether the local etcd has been without a leader for longer than an election takes. */
   readonly isLeaderOverdue: boolean;
-  /** Live joins in the order in which they are admitted, and those undone within the last hour. */
+  /** The active joins in admission order, and the joins that were rolled back within the last hour. */
   readonly joins: readonly JoinRecord[];
-  /** Applied indexes over time, by join id, for percent and ETA. */
+  /**
+   * Samples of each joining replica's applied index, by join ID. They are used to compute the percentage and the ETA.
+   */
   readonly history: ReadonlyMap<string, readonly { readonly atMs: number; readonly appliedIndex: bigint }[]>;
   readonly evictAfterMs: number;
   readonly maxLagEntries: number;
   readonly quotaBytes: number;
-  /** The least role that may let hosts in. */
+  /** The lowest role that may admit new hosts. */
   readonly admissionRole: Role;
-  /** Milliseconds until the database of this replica is full, as it grows; null: not known, or it does not grow. */
+  /** The estimated time until the local database is full, or null if it is unknown or the database is not growing. */
   readonly fullInMs: number | null;
-  /** Members that a majority found to hold other data. */
+  /** The members whose data differs from that of the majority. */
   readonly corrupt: HealthView['corrupt'];
-  readonly brokenSnapshots: HealthView['brokenSnapshots'];
+  readonly corruptSnapshots: HealthView['corruptSnapshots'];
   readonly rejoins: HealthView['rejoins'];
   readonly boundWork: HealthView['boundWork'];
   readonly failingChannels: HealthView['failingChannels'];
-  readonly lackingFiles?: HealthView['lackingFiles'];
+  readonly missingFiles?: HealthView['missingFiles'];
   readonly sharedUserNodes?: HealthView['sharedUserNodes'];
-  readonly silentNodes?: HealthView['silentNodes'];
-  /** Null: this replica is configured with no address of the cluster. */
+  readonly unresponsiveNodes?: HealthView['unresponsiveNodes'];
+  /** The state of the virtual IP, or null if this replica has no virtual IP configured. */
   readonly virtual: (NonNullable<ClusterStatus['virtualIp']> & { readonly problem: string | null }) | null;
   readonly recovered: HealthView['recovered'];
-  readonly rivals: HealthView['rivals'];
+  readonly competingReplicas: HealthView['competingReplicas'];
   readonly etcdRestarting: HealthView['etcdRestarting'];
-  readonly troubles: HealthView['troubles'];
-  /** Of this replica. */
+  /** The reason why a responding replica's etcd is not serving, by member ID. */
+  readonly peerErrors: HealthView['peerErrors'];
+  /** The disks of this replica. */
   readonly disks: readonly Disk[];
-  readonly etcdUnfit: HealthView['etcdUnfit'];
-  /** What the database of this replica says; null: not read yet. */
+  readonly incompatibleEtcd: HealthView['incompatibleEtcd'];
+  /** Information read from the local etcd database, or null if it has not been read yet. */
   readonly etcdData: ReplicaStatus['etcdData'];
   readonly modeIgnored: boolean;
   readonly ca: HealthView['ca'];
   readonly address: HealthView['address'];
   readonly certificates: readonly { readonly file: string; readonly notAfter: Date; readonly isRenewed: boolean }[];
-  /** Why the operator's own TLS files cannot be used; null when they can, or there are none. */
+  /** The reason why the operator's TLS files cannot be used, or null if they are usable or not configured. */
   readonly tlsFilesProblem: string | null;
   readonly permissionProblems?: HealthView['permissionProblems'];
   readonly nodeVersion?: HealthView['nodeVersion'];
   readonly hasCaKey: boolean;
   readonly hasClusterKey: boolean;
-  /** Newest event this replica has heard of. */
+  /** The ID of the newest event that this replica has seen. */
   readonly lastEventId: string | null;
   readonly latestEventAtMs?: HealthView['latestEventAtMs'];
-  /** Raft connections of this member. */
+  /** The Raft connections of this member. */
   readonly links: readonly PeerLink[];
   readonly backups: HealthView['backups'];
-  readonly outward: HealthView['outward'];
+  readonly suspension: HealthView['suspension'];
   readonly caRotation: HealthView['caRotation'];
   readonly upgrade: HealthView['upgrade'];
   readonly restore: HealthView['restore'];

@@ -1,9 +1,10 @@
 /**
- * Looks at the cluster once a second, every two while nothing moves and nobody looks, and when woken. Keeps one picture of it: the feed that page, CLI, API and
- * health routes read.
+ * Polls the local etcd and the other replicas, and publishes the cluster status that the dashboard, the CLI, the API
+ * and the health endpoints read. It polls every second, every two seconds while the cluster is idle and nobody views
+ * the status, and on demand.
  *
- * Owns: asking this replica's etcd and the other replicas, remembering who was heard when. Never: decides or changes anything. Works
- * without quorum, on a learner, and while this replica's own etcd does not answer; it then says how old its knowledge is.
+ * The observer never changes the cluster. It also works without quorum, on a learner, and while the local etcd is down,
+ * and the status then shows how old the information is.
  */
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { type Duties, NO_DUTIES } from '@quorate/core/cluster/duties';
@@ -16,26 +17,29 @@ import type { ClusterClock } from '@quorate/kit/cluster-clock';
 import { createFeed, type Feed } from '@quorate/kit/feed';
 import type { DutiesStore } from '../duties/store';
 import type { JoinsStore } from '../join/store';
-import { formerSites, type ReplicaRow, type ReplicasStore } from '../membership/replicas-store';
-import { drawCluster, UNREACHABLE_MS } from './cluster-view';
+import { listFormerPublicUrls, type ReplicaRecord, type ReplicasStore } from '../membership/replicas-store';
+import { buildClusterStatus, UNREACHABLE_MS } from './cluster-status';
 import { createContacts } from './contacts';
-import type { ClusterFacts, Heard } from './facts';
+import type { ClusterFacts, PeerReport } from './facts';
 import { type CachedMember, createMemberSaver } from './member-cache';
 
 export type ObserverDeps = {
   readonly etcd: Pick<EtcdClient, 'status' | 'memberList'>;
   readonly joins: Pick<JoinsStore, 'list'>;
   readonly replicas: Pick<ReplicasStore, 'list'>;
-  readonly duties: Pick<DutiesStore, 'known'>;
-  /** Its member is a learner, and it reads as a voter does all the same. */
+  readonly duties: Pick<DutiesStore, 'readLocal'>;
+  /** Whether this replica is a standby. A standby's member is a learner, but it can read from its etcd like a voter. */
   readonly isStandby?: () => boolean;
   readonly client: () => ReplicaClient;
   readonly clock: ClusterClock;
   readonly dataDir: string;
-  /** Listeners of another member, given what etcd lists of it. */
-  readonly told: (id: string, row: CachedMember) => Pick<CachedMember, 'replicaUrl' | 'publicUrl'>;
-  /** What does not change during a run, and what other rooms know. */
-  readonly surroundings: () => Pick<
+  /** Returns the current listener URLs of another member, given its stored record. */
+  readonly resolveListeners: (
+    id: string,
+    replicaRecord: CachedMember,
+  ) => Pick<CachedMember, 'replicaUrl' | 'publicUrl'>;
+  /** Returns the facts that do not change during a run and the facts that other services provide. */
+  readonly externalFacts: () => Pick<
     ClusterFacts,
     | 'self'
     | 'clusterId'
@@ -47,18 +51,18 @@ export type ObserverDeps = {
     | 'admissionRole'
     | 'fullInMs'
     | 'corrupt'
-    | 'brokenSnapshots'
+    | 'corruptSnapshots'
     | 'rejoins'
     | 'boundWork'
     | 'failingChannels'
-    | 'lackingFiles'
+    | 'missingFiles'
     | 'sharedUserNodes'
-    | 'silentNodes'
+    | 'unresponsiveNodes'
     | 'virtual'
     | 'recovered'
-    | 'rivals'
+    | 'competingReplicas'
     | 'etcdRestarting'
-    | 'etcdUnfit'
+    | 'incompatibleEtcd'
     | 'etcdData'
     | 'modeIgnored'
     | 'ca'
@@ -73,7 +77,7 @@ export type ObserverDeps = {
     | 'lastEventId'
     | 'latestEventAtMs'
     | 'backups'
-    | 'outward'
+    | 'suspension'
     | 'caRotation'
     | 'upgrade'
     | 'restore'
@@ -83,87 +87,88 @@ export type ObserverDeps = {
 
 export type Observer = {
   readonly feed: Feed<ClusterStatus>;
-  /** One look; the loop around it is main's. */
-  readonly look: (signal: AbortSignal) => Promise<void>;
-  /** Milliseconds until the next one is due. */
-  readonly restMs: () => number;
-  /** Somebody is shown the picture: it is kept closely for a while. */
-  readonly shown: () => void;
-  /** For loops: the last entry of the log while nothing is written and every replica answers; else null. */
-  readonly calm: () => bigint | null;
-  /** The same, while nobody is shown the picture either: for loops that look at what no log tells of. */
-  readonly unwatched: () => bigint | null;
-  /** Draws the picture anew from what is known, without asking anybody: something of `surroundings` has changed. */
-  readonly redraw: () => void;
-  readonly heard: (memberId: string) => Heard | null;
+  /** Polls the cluster once. The caller runs the loop. */
+  readonly poll: (signal: AbortSignal) => Promise<void>;
+  /** Returns the delay until the next poll is due, in milliseconds. */
+  readonly nextPollDelayMs: () => number;
+  /** Notes that a client is viewing the status, which keeps the short poll interval for a while. */
+  readonly markViewed: () => void;
+  /**
+   * Returns the applied Raft index while nothing is written and all replicas respond, or null otherwise. Loops use it
+   * to skip work while the cluster is idle.
+   */
+  readonly idleMarker: () => bigint | null;
+  /**
+   * Like `idleMarker`, but also returns null while a client views the status. It is for loops that check state that is
+   * not in the Raft log.
+   */
+  readonly unwatchedIdleMarker: () => bigint | null;
+  /** Rebuilds the status without polling. Call it when one of the external facts has changed. */
+  readonly rebuildStatus: () => void;
+  /** Returns the last report of another replica, or null if it has never responded. */
+  readonly getPeerReport: (memberId: string) => PeerReport | null;
   /** Whether another replica answered the last poll or is only slow. */
   readonly isResponding: (memberId: string) => boolean;
   /** The newest status of the local etcd, which is some seconds old while etcd is slow. Null while etcd is down. */
   readonly etcdStatus: () => EtcdStatus | null;
   readonly members: () => readonly CachedMember[];
   readonly duties: () => Duties;
-  /** Public addresses that replicas had, whose pages may live on. */
+  /** Returns former public URLs of replicas, from which dashboard pages may still be open. */
   readonly formerUrls: () => readonly string[];
-  /** For learners, which cannot read it themselves. */
+  /** Returns the members and joins for learners, which cannot read them from their own etcd. */
   readonly view: () => PeerView;
 };
 
-const LOOK_MS = { closely: 1_000, quiet: 2_000 };
-/** Who was shown the picture looks on for so long. */
-const SHOWN_MS = 10_000;
-const PEER_VIEW_MS = 900;
-/** Undone joins stay in the picture as a finding for an hour. */
-const UNDONE_SHOWN_MS = 3_600_000;
+const POLL_INTERVAL_MS = { active: 1_000, idle: 2_000 };
+/** A client that requested the status counts as viewing it for this long. */
+const VIEWED_FOR_MS = 10_000;
+const PEER_VIEW_TIMEOUT_MS = 900;
+/** A rolled-back join is reported as a health check for an hour. */
+const ROLLED_BACK_VISIBLE_MS = 3_600_000;
 
-export const createObserver = (deps: ObserverDeps, remembered: readonly CachedMember[]): Observer => {
+/** Creates the observer. `cachedMembers` is the member list from disk, which is used until etcd responds. */
+export const createObserver = (deps: ObserverDeps, cachedMembers: readonly CachedMember[]): Observer => {
   const contacts = createContacts(deps);
-  const { heard, troubles } = contacts;
+  const { peerReports, peerErrors } = contacts;
   const history = new Map<string, ProgressSample[]>();
-  /** As etcd has them; `members` are where they say that they are now. */
-  let listed = remembered;
-  let members = remembered;
+  /** The members with their stored URLs. `members` has the URLs that they currently advertise. */
+  let storedMembers = cachedMembers;
+  let members = cachedMembers;
   let joins: readonly JoinRecord[] = [];
   let duties = NO_DUTIES;
   let unreadableKeys: readonly string[] = [];
   let formerUrls: readonly string[] = [];
-  /** The status of the local etcd as the previous look used it. */
+  /** The status of the local etcd that the previous poll used. */
   let etcd: EtcdStatus | null = null;
-  let isQuiet = false;
-  let shownAtMs = Number.NEGATIVE_INFINITY;
+  let isIdle = false;
+  let viewedAtMs = Number.NEGATIVE_INFINITY;
 
-  const calm = () =>
-    isQuiet && troubles.size === 0 && [...heard.values()].every(({ isFresh }) => isFresh)
+  const idleMarker = () =>
+    isIdle && peerErrors.size === 0 && [...peerReports.values()].every(({ isFresh }) => isFresh)
       ? (etcd?.raftAppliedIndex ?? null)
       : null;
-  const isShown = (): boolean => deps.clock.monotonic() - shownAtMs <= SHOWN_MS;
+  const isViewed = (): boolean => deps.clock.monotonic() - viewedAtMs <= VIEWED_FOR_MS;
 
-  const draw = (): ClusterStatus => {
-    const surroundings = deps.surroundings();
+  const buildStatus = (): ClusterStatus => {
+    const externalFacts = deps.externalFacts();
     const known = { members, joins, duties, history, unreadableKeys, nowMs: deps.clock.now() };
-    return drawCluster({
+    return buildClusterStatus({
       clocks: deps.clock.offsets(),
-      ...surroundings,
-      ...contacts.facts(surroundings.self.memberId),
+      ...externalFacts,
+      ...contacts.facts(externalFacts.self.memberId),
       ...known,
     });
   };
-  const feed = createFeed(draw());
+  const feed = createFeed(buildStatus());
 
-  const stored = createStored(deps);
-  const readLists = async (before: EtcdStatus | null, signal: AbortSignal): Promise<void> => {
-    // An etcd that has not answered since the previous look would only hold this one up.
-    if (etcd === null || etcd === before) return setMembers(listed);
+  const readStored = createStoredStateReader(deps);
+  const readLists = async (previousStatus: EtcdStatus | null, signal: AbortSignal): Promise<void> => {
+    // If etcd has not responded since the previous poll, reading from it would only delay this poll.
+    if (etcd === null || etcd === previousStatus) return setMembers(storedMembers);
     if (etcd.isLearner && !deps.isStandby?.()) return readListsFromPeer(signal);
-    const [list, rows, records, given] = await stored(etcd, signal);
-    duties = given.duties;
-    joins = shownJoins(
-      records.records.map(({ value, createRevision }) => ({ value, order: createRevision })),
-      deps.clock.now(),
-    );
-    unreadableKeys = [...records.unreadable, ...given.unreadable];
-    formerUrls = formerSites(rows, { memberIds: list.map(({ id }) => id.toString(16)), atMs: deps.clock.now() });
-    const known = { self: deps.surroundings().self, rows, joins: records.records.map(({ value }) => value) };
-    await setMembers(list.map((member) => describeMember(member, known)));
+    const state = interpretStoredState(deps, await readStored(etcd, signal));
+    ({ duties, joins, unreadableKeys, formerUrls } = state);
+    await setMembers(state.members);
   };
 
   const readListsFromPeer = async (signal: AbortSignal): Promise<void> => {
@@ -173,19 +178,19 @@ export const createObserver = (deps: ObserverDeps, remembered: readonly CachedMe
     await setMembers(view.members);
   };
 
-  const saveMembers = createMemberSaver(deps.dataDir, remembered);
+  const saveMembers = createMemberSaver(deps.dataDir, cachedMembers);
   const setMembers = async (known: readonly CachedMember[]): Promise<void> => {
-    listed = known;
-    members = known.map((member) => ({ ...member, ...listenersOf(deps, member) }));
+    storedMembers = known;
+    members = known.map((member) => ({ ...member, ...getListenerUrls(deps, member) }));
     await saveMembers(members);
   };
 
   return {
     feed,
-    calm,
-    unwatched: () => (isShown() ? null : calm()),
-    redraw: () => feed.set(draw()),
-    heard: (memberId) => heard.get(memberId) ?? null,
+    idleMarker,
+    unwatchedIdleMarker: () => (isViewed() ? null : idleMarker()),
+    rebuildStatus: () => feed.set(buildStatus()),
+    getPeerReport: (memberId) => peerReports.get(memberId) ?? null,
     isResponding: contacts.isResponding,
     etcdStatus: contacts.etcdStatus,
     members: () => members,
@@ -195,46 +200,45 @@ export const createObserver = (deps: ObserverDeps, remembered: readonly CachedMe
       members: members.map((member) => ({ ...member, peerUrls: [...member.peerUrls] })),
       joins: [...joins],
     }),
-    restMs: () => {
-      const everyMs = isQuiet && !isShown() ? LOOK_MS.quiet : LOOK_MS.closely;
-      // Whoever fell silent is missed in time, whatever the rhythm.
-      const missedIn = [...heard.values()].flatMap((one) =>
-        one.isFresh ? [] : [one.atMs + UNREACHABLE_MS - deps.clock.now()],
-      );
-      return Math.min(everyMs, ...missedIn.filter((ms) => ms > 0).map((ms) => Math.max(ms, 50)));
+    nextPollDelayMs: () => {
+      const intervalMs = isIdle && !isViewed() ? POLL_INTERVAL_MS.idle : POLL_INTERVAL_MS.active;
+      return shortenForSilentMembers(intervalMs, [...peerReports.values()], deps.clock.now());
     },
-    shown: () => {
-      shownAtMs = deps.clock.monotonic();
+    markViewed: () => {
+      viewedAtMs = deps.clock.monotonic();
     },
-    look: async (signal) => {
-      const before = etcd;
+    poll: async (signal) => {
+      const previousStatus = etcd;
       await contacts.pollEtcd(signal);
       etcd = contacts.etcdStatus();
-      await readLists(before, signal).catch(() => undefined);
-      const selfId = deps.surroundings().self.memberId;
+      await readLists(previousStatus, signal).catch(() => undefined);
+      const selfId = deps.externalFacts().self.memberId;
       await Promise.all(
         members
           .filter(({ id, replicaUrl }) => id !== selfId && replicaUrl !== null)
           .map((member) => contacts.pollPeer(member, signal)),
       );
       signal.throwIfAborted();
-      contacts.judge(members);
-      deps.clock.judge(selfId, members);
-      remember(history, { joins, heard, nowMs: deps.clock.now() });
-      const next = draw();
-      isQuiet = etcd !== null && etcd !== before && isSameLog(etcd, before) && isSettled(next);
-      if (isWorthShowing(feed.get(), next)) feed.set(next);
+      contacts.evaluate(members);
+      deps.clock.recompute(selfId, members);
+      recordJoinProgress(history, { joins, peerReports, nowMs: deps.clock.now() });
+      const next = buildStatus();
+      isIdle = etcd !== null && etcd !== previousStatus && isSameLog(etcd, previousStatus) && isStable(next);
+      if (shouldPublish(feed.get(), next)) feed.set(next);
     },
   };
 };
 
-/** A learner's etcd answers neither member lists nor linearizable reads: it borrows the lists of the first voter that answers. */
+/**
+ * Fetches the members and joins from the first replica that responds. A learner needs this, because its etcd serves
+ * neither member lists nor linearizable reads.
+ */
 const fetchPeerView = async (
   deps: ObserverDeps,
   members: readonly CachedMember[],
   signal: AbortSignal,
 ): Promise<PeerView | null> => {
-  const selfId = deps.surroundings().self.memberId;
+  const selfId = deps.externalFacts().self.memberId;
   for (const peer of members.filter((member) => member.id !== selfId && member.replicaUrl !== null)) {
     const view = await deps
       .client()
@@ -244,7 +248,7 @@ const fetchPeerView = async (
         path: '/v1/replica/view',
         schema: PeerViewSchema,
         signal,
-        timeoutMs: PEER_VIEW_MS,
+        timeoutMs: PEER_VIEW_TIMEOUT_MS,
       })
       .catch(() => null);
     if (view) return view;
@@ -253,10 +257,10 @@ const fetchPeerView = async (
 };
 
 /**
- * What this member has of members, their rows, duties and joins. It changes with an entry of its log, and not without: so it is read when the log has gone on, and a
- * quiet cluster is not asked again and again.
+ * Creates a cached reader for the member list, the replica records, the joins and the duties. They can change only with
+ * a Raft log entry, so they are read again only when the applied index has changed.
  */
-const createStored = ({
+const createStoredStateReader = ({
   duties,
   etcd,
   joins,
@@ -267,81 +271,125 @@ const createStored = ({
       etcd.memberList({ linearizable: false, signal }),
       replicas.list({ serializable: true, signal }),
       joins.list({ serializable: true, signal }),
-      duties.known(signal),
+      duties.readLocal(signal),
     ]);
-  let last: { readonly index: bigint; readonly found: Awaited<ReturnType<typeof read>> } | null = null;
+  let last: { readonly index: bigint; readonly state: Awaited<ReturnType<typeof read>> } | null = null;
   return async ({ raftAppliedIndex: index }: EtcdStatus, signal: AbortSignal): ReturnType<typeof read> => {
-    if (last?.index !== index) last = { index, found: await read(signal) };
-    return last.found;
+    if (last?.index !== index) last = { index, state: await read(signal) };
+    return last.state;
   };
 };
 
-const isSettled = ({ leaderId, joins, members }: ClusterStatus): boolean =>
+type StoredState = Awaited<ReturnType<ReturnType<typeof createStoredStateReader>>>;
+
+/** Converts the records from etcd into the members, joins and other lists that the cluster status needs. */
+const interpretStoredState = (
+  deps: ObserverDeps,
+  [memberList, replicaRecords, joinRecords, storedDuties]: StoredState,
+) => {
+  const nowMs = deps.clock.now();
+  const orderedJoins = joinRecords.records.map(({ value, createRevision }) => ({ value, order: createRevision }));
+  const memberIds = memberList.map(({ id }) => id.toString(16));
+  const sources = { self: deps.externalFacts().self, replicaRecords, joins: orderedJoins.map(({ value }) => value) };
+  return {
+    duties: storedDuties.duties,
+    joins: selectVisibleJoins(orderedJoins, nowMs),
+    unreadableKeys: [...joinRecords.unreadable, ...storedDuties.unreadable],
+    formerUrls: listFormerPublicUrls(replicaRecords, { memberIds, atMs: nowMs }),
+    members: memberList.map((member) => describeMember(member, sources)),
+  };
+};
+
+const isStable = ({ leaderId, joins, members }: ClusterStatus): boolean =>
   leaderId !== null && joins.length === 0 && members.every(({ phase }) => phase === 'ready');
 
-const isSameLog = (one: EtcdStatus, other: EtcdStatus | null): boolean =>
-  one.raftAppliedIndex === other?.raftAppliedIndex &&
-  one.raftTerm === other.raftTerm &&
-  one.leaderId === other.leaderId;
+/** Shortens the poll interval so that a member that stopped responding is marked as unreachable on time. */
+const shortenForSilentMembers = (intervalMs: number, reports: readonly PeerReport[], nowMs: number): number => {
+  const unreachableInMs = reports.flatMap((report) => (report.isFresh ? [] : [report.atMs + UNREACHABLE_MS - nowMs]));
+  return Math.min(intervalMs, ...unreachableInMs.filter((ms) => ms > 0).map((ms) => Math.max(ms, 50)));
+};
 
-type KnownRows = {
+const isSameLog = (current: EtcdStatus, previous: EtcdStatus | null): boolean =>
+  current.raftAppliedIndex === previous?.raftAppliedIndex &&
+  current.raftTerm === previous.raftTerm &&
+  current.leaderId === previous.leaderId;
+
+type MemberSources = {
   readonly self: ClusterFacts['self'];
-  readonly rows: readonly ReplicaRow[];
+  readonly replicaRecords: readonly ReplicaRecord[];
   readonly joins: readonly JoinRecord[];
 };
 
-/** A member of etcd, and where its replica is reached. */
-const describeMember = (member: EtcdMember, { self, rows, joins }: KnownRows): CachedMember => {
+/** Combines an etcd member with the URLs of its replica. */
+const describeMember = (member: EtcdMember, { self, replicaRecords, joins }: MemberSources): CachedMember => {
   const id = member.id.toString(16);
-  const row = rows.find((candidate) => candidate.memberId === id);
+  const replicaRecord = replicaRecords.find((candidate) => candidate.memberId === id);
   const join = joins.find(({ memberId }) => memberId === id)?.joiner;
-  const own = self.memberId === id ? self : null;
+  const local = self.memberId === id ? self : null;
   return {
     id,
     name: member.name || join?.name || '',
     peerUrls: [...member.peerUrls],
     role: member.isStandby ? 'standby' : member.isLearner ? 'learner' : 'voter',
-    replicaUrl: own?.replicaUrl ?? row?.replicaUrl ?? join?.replicaUrl ?? null,
-    publicUrl: own?.publicUrl ?? row?.publicUrl ?? join?.publicUrl ?? null,
+    replicaUrl: local?.replicaUrl ?? replicaRecord?.replicaUrl ?? join?.replicaUrl ?? null,
+    publicUrl: local?.publicUrl ?? replicaRecord?.publicUrl ?? join?.publicUrl ?? null,
   };
 };
 
-/** What others have told of their listeners goes before what they wrote down earlier. */
-const listenersOf = ({ surroundings, told }: Pick<ObserverDeps, 'surroundings' | 'told'>, member: CachedMember) => {
-  const { replicaUrl, publicUrl } = member.id === surroundings().self.memberId ? member : told(member.id, member);
+/**
+ * Returns the listener URLs of a member. URLs that another member has announced take precedence over its stored record.
+ */
+const getListenerUrls = (
+  { externalFacts, resolveListeners }: Pick<ObserverDeps, 'externalFacts' | 'resolveListeners'>,
+  member: CachedMember,
+) => {
+  const { replicaUrl, publicUrl } =
+    member.id === externalFacts().self.memberId ? member : resolveListeners(member.id, member);
   return { replicaUrl, publicUrl };
 };
 
-type Ordered = { readonly value: JoinRecord; readonly order: bigint };
+type OrderedJoin = { readonly value: JoinRecord; readonly order: bigint };
 
-const shownJoins = (records: readonly Ordered[], nowMs: number): JoinRecord[] =>
+const selectVisibleJoins = (records: readonly OrderedJoin[], nowMs: number): JoinRecord[] =>
   [...records]
     .sort((a, b) => (a.order < b.order ? -1 : 1))
     .map(({ value }) => value)
     .filter(
-      (join) => isJoinLive(join.phase) || (join.phase === 'undone' && nowMs - join.updatedAtMs < UNDONE_SHOWN_MS),
+      (join) =>
+        isJoinLive(join.phase) || (join.phase === 'undone' && nowMs - join.updatedAtMs < ROLLED_BACK_VISIBLE_MS),
     );
 
-type Sighting = {
+type ProgressInput = {
   readonly joins: readonly JoinRecord[];
-  readonly heard: ReadonlyMap<string, Heard>;
+  readonly peerReports: ReadonlyMap<string, PeerReport>;
   readonly nowMs: number;
 };
 
-const remember = (history: Map<string, ProgressSample[]>, { joins, heard, nowMs }: Sighting): void => {
+/**
+ * Adds the current applied index of each joining replica to its progress history, and drops the history of finished
+ * joins.
+ */
+const recordJoinProgress = (
+  history: Map<string, ProgressSample[]>,
+  { joins, peerReports, nowMs }: ProgressInput,
+): void => {
   for (const id of history.keys()) if (!joins.some((join) => join.id === id)) history.delete(id);
   for (const join of joins) {
-    const told = join.memberId === null ? undefined : heard.get(join.memberId)?.status.raftAppliedIndex;
-    const index = told ?? join.appliedIndex;
+    const reportedIndex = join.memberId === null ? undefined : peerReports.get(join.memberId)?.status.raftAppliedIndex;
+    const index = reportedIndex ?? join.appliedIndex;
     if (index === null || index === undefined) continue;
     history.set(join.id, addSample(history.get(join.id) ?? [], { atMs: nowMs, appliedIndex: BigInt(index) }));
   }
 };
 
-/** Everything but the time of the look itself. */
-const isWorthShowing = (before: ClusterStatus, after: ClusterStatus): boolean =>
-  strip(before) !== strip(after) || Date.parse(after.observedAt) - Date.parse(before.observedAt) >= 5_000;
-const strip = (status: ClusterStatus): string =>
+/**
+ * Returns whether to publish a new status: either something other than timestamps and latencies has changed, or five
+ * seconds have passed.
+ */
+const shouldPublish = (previousStatus: ClusterStatus, after: ClusterStatus): boolean =>
+  serializeWithoutTimings(previousStatus) !== serializeWithoutTimings(after) ||
+  Date.parse(after.observedAt) - Date.parse(previousStatus.observedAt) >= 5_000;
+const serializeWithoutTimings = (status: ClusterStatus): string =>
   JSON.stringify({
     ...status,
     observedAt: '',

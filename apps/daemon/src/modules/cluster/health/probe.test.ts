@@ -8,31 +8,31 @@ const unreachable = (reason: string) => new AppError('DAEMON_UNREACHABLE', { mes
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
-/** A member that responds after so many milliseconds, or refuses the connection. */
-type Behaviour = number | 'refused';
+/** The behavior of a fake member: its response time in milliseconds, or a refused connection. */
+type Behavior = number | 'refused';
 const FROZEN = Number.POSITIVE_INFINITY;
 
-const openProbe = () => {
+const createTestProbe = () => {
   const probe = createProbe({ monotonic: () => Date.now() }, { startsDown: false });
   let requests = 0;
-  const send = (behaviour: Behaviour, timeoutMs: number) =>
+  const send = (behavior: Behavior, timeoutMs: number) =>
     new Promise<void>((resolve, reject) => {
       requests += 1;
-      if (behaviour === 'refused') reject(unreachable('refused'));
-      else if (behaviour < timeoutMs) setTimeout(resolve, behaviour);
+      if (behavior === 'refused') reject(unreachable('refused'));
+      else if (behavior < timeoutMs) setTimeout(resolve, behavior);
       else setTimeout(() => reject(unreachable('timeout')), timeoutMs);
     });
   /** Polls once a second, and returns the verdict of each round. */
-  const run = async (behaviour: Behaviour, seconds: number, isLikelyUp = false): Promise<string[]> => {
+  const run = async (behavior: Behavior, seconds: number, isLikelyUp = false): Promise<string[]> => {
     const verdicts: string[] = [];
     for (let round = 0; round < seconds; round += 1) {
       const polled = probe.poll(
-        { send: (timeoutMs) => send(behaviour, timeoutMs), onResponse: () => undefined, onFailure: () => undefined },
+        { send: (timeoutMs) => send(behavior, timeoutMs), onResponse: () => undefined, onFailure: () => undefined },
         NEVER,
       );
       await vi.advanceTimersByTimeAsync(1_000);
       await polled;
-      probe.judge({ elapsedMs: 1_000, localMs: 0, isLikelyUp });
+      probe.evaluate({ elapsedMs: 1_000, localMs: 0, isLikelyUp });
       verdicts.push(probe.isDown() ? 'down' : probe.isSlow() ? 'slow' : 'ready');
     }
     return verdicts;
@@ -40,9 +40,9 @@ const openProbe = () => {
   return { probe, run, requests: () => requests };
 };
 
-describe('the verdict on a member', () => {
-  it('is slow, and never down, while it responds late; it gets one request at a time', async () => {
-    const { probe, run, requests } = openProbe();
+describe('createProbe', () => {
+  it('reports a member that responds late as slow but never as down, and sends one request at a time', async () => {
+    const { probe, run, requests } = createTestProbe();
     await run(5, 1);
     const verdicts = await run(3_500, 40);
     expect(new Set(verdicts.slice(3))).toEqual(new Set(['slow']));
@@ -53,28 +53,28 @@ describe('the verdict on a member', () => {
     expect(probe.wasRecentlySlow()).toBe(false);
   });
 
-  it('is down at once when it refuses the connection, however slow it was', async () => {
-    const { run } = openProbe();
+  it('reports a member as down immediately if it refuses the connection, even if it was slow before', async () => {
+    const { run } = createTestProbe();
     await run(3_500, 8);
     expect((await run('refused', 1))[0]).toBe('down');
   });
 
-  it('is down after five seconds of silence, and ready again at its first response', async () => {
-    const { run } = openProbe();
+  it('reports a member as down after five seconds of silence, and as ready after its next response', async () => {
+    const { run } = createTestProbe();
     await run(5, 1);
     expect(await run(FROZEN, 6)).toEqual(['ready', 'ready', 'slow', 'slow', 'slow', 'down']);
     expect(await run(5, 1)).toEqual(['ready']);
   });
 
   it('allows a longer silence after slow responses', async () => {
-    const { run } = openProbe();
+    const { run } = createTestProbe();
     await run(3_500, 4);
     expect(await run(11_500, 12)).not.toContain('down');
     expect((await run(FROZEN, 31)).at(-1)).toBe('down');
   });
 
-  it('allows a longer silence, but not an endless one, while Raft shows that its etcd runs', async () => {
-    const { run } = openProbe();
+  it("allows a longer but limited silence while Raft shows that the member's etcd is running", async () => {
+    const { run } = createTestProbe();
     await run(5, 1);
     expect((await run(FROZEN, 31, true)).indexOf('down')).toBe(30);
   });

@@ -1,22 +1,25 @@
 /**
  * Polls one member (this replica's etcd, or another replica) and distinguishes a slow member from one that is down.
  *
- * A request is not cancelled when the observer stops waiting for it, so a late response still proves that the member is up. A
- * member is down when a request fails conclusively (for example, the connection is refused), or when it stays silent for
- * several times its recent response time. Scaling the limit with observed response times is the idea of the accrual failure
- * detector (Hayashibara et al., 2004), here with the recent maximum instead of a distribution.
+ * A request is not canceled when the observer stops waiting for it, so a late response still shows that the member is
+ * up. A member is down when a request fails conclusively (for example, the connection is refused), or when it stays
+ * silent for several times its recent response time. Scaling the limit with observed response times is the idea of the
+ * accrual failure detector (Hayashibara et al., 2004), here with the recent maximum instead of a distribution.
  */
 import { isAppError } from '@quorate/core/errors/app-error';
 import { isEtcdFailure } from '@quorate/etcd/errors';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import type { Clock } from '@quorate/kit/clock';
-import { UNREACHABLE_MS } from './cluster-view';
+import { UNREACHABLE_MS } from './cluster-status';
 
 /** The observer waits this long for a response. A later response is a slow one. */
 export const TIMELY_MS = 900;
 /** Bounds of the silence after which a member is down. */
 const SILENCE_LIMIT_MS = { min: 5_000, max: 30_000 };
-/** Between those bounds, the limit is this multiple of the slowest recent response. Response times under load vary widely. */
+/**
+ * Between those bounds, the limit is this multiple of the slowest recent response, because response times vary widely
+ * under load.
+ */
 const SILENCE_PER_RESPONSE = 10;
 /** The first response after an outage counts as this slow at most, so that a second outage is still noticed soon. */
 const AFTER_OUTAGE_MS = 1_500;
@@ -33,13 +36,16 @@ type ProbeRequest<T> = {
   readonly onFailure: (error: unknown) => unknown;
 };
 
-/** Whether a failure leaves open that the member is up: a timeout, or a connection that broke. */
+/** Returns whether the member may still be up after this failure, as with a timeout or a connection reset. */
 export const isInconclusive = (error: unknown): boolean =>
   isAppError(error, 'TIMEOUT') ||
   isEtcdFailure(error, 'unavailable') ||
   (isAppError(error, 'DAEMON_UNREACHABLE') && (error.data.reason === 'timeout' || error.data.reason === 'reset'));
 
-/** `startsDown`: whether the member counts as down until its first response. */
+/**
+ * Creates the failure detector for one member. If `startsDown` is true, the member counts as down until its first
+ * response.
+ */
 export const createProbe = (clock: Pick<Clock, 'monotonic'>, { startsDown }: { readonly startsDown: boolean }) => {
   const responseTimes = createResponseTimes(clock);
   let pending: Promise<void> | null = null;
@@ -76,9 +82,13 @@ export const createProbe = (clock: Pick<Clock, 'monotonic'>, { startsDown }: { r
   };
 
   return {
-    /** Sends the request unless one is pending, and waits for TIMELY_MS at most. Resolves to whether a response arrived. */
+    /**
+     * Sends the request unless one is pending, and waits for at most `TIMELY_MS`. Resolves to whether a response
+     * arrived.
+     */
     poll: async <T>(request: ProbeRequest<T>, signal: AbortSignal): Promise<boolean> => {
-      // A pending request to a member that is down may be stuck on a dead connection, so a short one is sent beside it.
+      // A pending request to a member that is down may be stuck on a dead connection, so an extra request with a short
+      // timeout is sent.
       const extra = pending !== null && isDown ? send(request, TIMELY_MS) : null;
       pending ??= send(request, Math.max(MIN_REQUEST_TIMEOUT_MS, silenceLimitMs(responseTimes.slowestMs()))).finally(
         () => {
@@ -94,16 +104,17 @@ export const createProbe = (clock: Pick<Clock, 'monotonic'>, { startsDown }: { r
     /**
      * Updates the verdict after a poll.
      *
-     * @param round - `elapsedMs` is the time since the previous verdict during which this process was running. `localMs` is the
-     * slowest recent response of the local etcd. `isLikelyUp` is true when Raft suggests that the member's etcd is running.
+     * @param round - `elapsedMs` is the time since the previous verdict during which this process was running.
+     *   `localMs` is the slowest recent response of the local etcd. `isLikelyUp` is true when Raft suggests that the
+     *   member's etcd is running.
      */
-    judge: (round: { readonly elapsedMs: number; readonly localMs: number; readonly isLikelyUp: boolean }): void => {
+    evaluate: (round: { readonly elapsedMs: number; readonly localMs: number; readonly isLikelyUp: boolean }): void => {
       const nowMs = clock.monotonic();
       const limitMs = round.isLikelyUp
         ? SILENCE_LIMIT_MS.max
         : silenceLimitMs(Math.max(responseTimes.slowestMs(), round.localMs));
       if (silentMs !== null) {
-        // The first round of a silence counts only the wait for the response, and not the pause before the request.
+        // The first round of a silence counts only the wait for the response, and not the delay before the request.
         silentMs += silentMs === 0 ? TIMELY_MS : round.elapsedMs;
         if (silentMs >= limitMs) isDown = true;
       }

@@ -1,8 +1,12 @@
-/** The cluster's part of the preflight: compares, dials back, and judges with core's rules. Changes nothing. */
+/**
+ * Runs the cluster's half of the join preflight checks when a joining host sends a prepare request. The checks compare
+ * the host's settings with the cluster's and connect back to the host's ports. They change nothing.
+ */
 
 import { passCheck } from '@quorate/core/join/check-result';
 import {
   type Dial,
+  type ExistingMember,
   evaluateClockOfRequest,
   evaluateClusterToken,
   evaluateDial,
@@ -12,38 +16,40 @@ import {
   evaluateTimers,
   evaluateVersions,
   evaluateVoters,
-  type TakenMember,
 } from '@quorate/core/join/checks';
 import type { JoinRecord } from '@quorate/core/join/join-record';
 import { isJoinLive } from '@quorate/core/join/saga';
 import type { PrepareRequest, Timers, Versions } from '@quorate/core/join/wire';
 import type { EtcdMember } from '@quorate/etcd/api';
 import { parseEndpointUrl, parsePeerUrl } from '@quorate/host/addresses';
-import { dialBack } from '@quorate/host/dial';
+import { dialBack } from '@quorate/host/dial-back';
 import type { Clock } from '@quorate/kit/clock';
 import type { RunClusterChecks } from './cluster-side';
-import { isRival } from './queue';
+import { isCompetingReservation } from './queue';
 
 export type ClusterChecksDeps = {
   readonly clock: Pick<Clock, 'now'>;
   readonly clusterToken: string;
   readonly timers: Timers;
   readonly versions: () => Versions;
-  /** True for this replica itself and for those it has heard of just now; by hex member id. */
+  /** Returns true for this replica and for members that responded recently. `memberId` is hexadecimal. */
   readonly isInContact: (memberId: string) => boolean;
   readonly liveJoins: (signal: AbortSignal) => Promise<readonly JoinRecord[]>;
 };
 
 const DIAL_TIMEOUT_MS = 2_000;
 
+/** Creates the function that runs the cluster's preflight checks for one prepare request. */
 export const createClusterChecks =
   (deps: ClusterChecksDeps): RunClusterChecks =>
   async (request, facts, signal) => {
     const { joiner } = request;
     const joins = (await deps.liveJoins(signal)).filter((join) =>
-      join.admittedAtMs === null ? isRival(join, joiner) : isJoinLive(join.phase) && join.id !== joiner.joinId,
+      join.admittedAtMs === null
+        ? isCompetingReservation(join, joiner)
+        : isJoinLive(join.phase) && join.id !== joiner.joinId,
     );
-    const taken = takenNames(facts.members, joins, await ownMemberId(deps, request, signal));
+    const existingMembers = listExistingMembers(facts.members, joins, await findJoinerMemberId(deps, request, signal));
     const voters = facts.members.filter((member) => !member.isLearner);
     const [peer, replica] = await Promise.all([
       dial({ ...parsePeerUrl(joiner.peerUrl), nonce: request.dialBack.peerNonce, url: joiner.peerUrl }, signal),
@@ -55,8 +61,8 @@ export const createClusterChecks =
     return [
       passCheck({ id: 'token', side: 'cluster', detail: 'the join token is valid, and this check does not use it up' }),
       evaluateClusterToken({ joiner: joiner.clusterToken, cluster: deps.clusterToken }),
-      evaluateName({ name: joiner.name, members: taken }),
-      evaluatePeerUrl({ peerUrl: joiner.peerUrl, members: taken }),
+      evaluateName({ name: joiner.name, members: existingMembers }),
+      evaluatePeerUrl({ peerUrl: joiner.peerUrl, members: existingMembers }),
       evaluateVoters({
         voters: voters.length,
         down: voters.filter((voter) => !deps.isInContact(voter.id.toString(16))).map((voter) => voter.name),
@@ -73,12 +79,15 @@ export const createClusterChecks =
     ];
   };
 
-/** Names and URLs of members, and of those that are about to be members; the joiner's own learner does not count. */
-const takenNames = (
+/**
+ * Lists the names and peer URLs of the members and of hosts that are about to become members. The joining host's own
+ * learner is excluded.
+ */
+const listExistingMembers = (
   members: readonly EtcdMember[],
   joins: readonly JoinRecord[],
-  ownId: string | null,
-): TakenMember[] => [
+  joinerMemberId: string | null,
+): ExistingMember[] => [
   ...members
     .map((member) => ({
       id: member.id.toString(16),
@@ -86,7 +95,7 @@ const takenNames = (
       role: member.isLearner ? ('learner' as const) : ('voter' as const),
       peerUrls: member.peerUrls,
     }))
-    .filter((member) => member.id !== ownId),
+    .filter((member) => member.id !== joinerMemberId),
   ...joins
     .filter((join) => join.memberId === null)
     .map((join) => ({
@@ -97,7 +106,8 @@ const takenNames = (
     })),
 ];
 
-const ownMemberId = async (
+/** Returns the ID of the learner that an earlier attempt of this join added, or null if there is none. */
+const findJoinerMemberId = async (
   deps: ClusterChecksDeps,
   request: PrepareRequest,
   signal: AbortSignal,

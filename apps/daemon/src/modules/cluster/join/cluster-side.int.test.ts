@@ -1,17 +1,20 @@
+// Tests the cluster's side of a join against a real single-member etcd. The preflight checks are stubbed, and the
+// learners are added to etcd but never started.
+
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
-import type { PeerIdentity } from '@quorate/pki/api';
+import type { PeerIdentity } from '@quorate/pki/types';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import {
   type AdmittingReplica,
   Crash,
   commitRequest,
-  FROM,
-  NEVER,
+  makeMutationContext,
+  NEVER_ABORTED,
   prepareRequest,
+  SOURCE_ADDRESS,
   startAdmittingReplica,
-  tokenChange,
 } from './testing/admitting-replica';
-import { joinIdOf, makeJoin, makeJoiner, NOON_MS } from './testing/join-fixtures';
+import { makeJoin, makeJoiner, makeJoinId, NOON_MS } from './testing/join-fixtures';
 
 let replica: AdmittingReplica;
 beforeAll(async () => {
@@ -20,23 +23,24 @@ beforeAll(async () => {
 afterAll(() => replica?.server.stop());
 beforeEach(() => replica.reset());
 
-const codeOf = async (attempt: Promise<unknown>): Promise<string> =>
+/** Resolves to `done`, to `crashed` for a simulated crash, or to the error code. */
+const outcomeOf = async (attempt: Promise<unknown>): Promise<string> =>
   attempt.then(
     () => 'done',
     (error: unknown) => (error instanceof Crash ? 'crashed' : toAppError(error).code),
   );
-/** Three hosts, with addresses and ids of their own in each test: etcd remembers who was removed. */
+/** Three joining hosts. Each test uses new addresses and IDs, because etcd remembers removed members. */
 let first = makeJoiner(1);
 let second = makeJoiner(2);
 let third = makeJoiner(3);
-let hosts = 100;
+let hostNumber = 100;
 beforeEach(() => {
-  hosts += 3;
-  first = makeJoiner(hosts, { name: 'n1' });
-  second = makeJoiner(hosts + 1, { name: 'n2' });
-  third = makeJoiner(hosts + 2, { name: 'n3' });
+  hostNumber += 3;
+  first = makeJoiner(hostNumber, { name: 'n1' });
+  second = makeJoiner(hostNumber + 1, { name: 'n2' });
+  third = makeJoiner(hostNumber + 2, { name: 'n3' });
 });
-const peerOf = (joiner = first): PeerIdentity => ({
+const peerIdentityOf = (joiner = first): PeerIdentity => ({
   kind: 'replica',
   clusterId: 'c'.repeat(16),
   generation: 1,
@@ -44,9 +48,9 @@ const peerOf = (joiner = first): PeerIdentity => ({
   publicKeySha256: joiner.publicKeySha256,
 });
 
-describe('preparing a join', () => {
-  it('reserves a place, and spends and adds nothing', async () => {
-    const { id, plaintext } = await replica.mint();
+describe('prepare', () => {
+  it('reserves a token use without consuming it or adding a learner', async () => {
+    const { id, plaintext } = await replica.createToken();
     await replica.prepare(first, plaintext);
     const stored = await replica.record(first);
     expect(stored.value).toMatchObject({
@@ -54,17 +58,17 @@ describe('preparing a join', () => {
       admittedAtMs: null,
       memberId: null,
       tokenId: id,
-      from: FROM,
+      from: SOURCE_ADDRESS,
     });
     expect(stored.lease).not.toBe(0n);
     expect((await replica.token(id)).uses).toEqual([]);
     expect(await replica.learners()).toEqual([]);
     expect(replica.events).toEqual([]);
-    expect(replica.passed).toEqual(['admit:checked']);
+    expect(replica.reachedFailpoints).toEqual(['admit:checked']);
   });
 
-  it('may be repeated: it stays one reservation of the same age', async () => {
-    const { plaintext } = await replica.mint();
+  it('keeps a single reservation with its original age when retried', async () => {
+    const { plaintext } = await replica.createToken();
     await replica.prepare(first, plaintext);
     const before = await replica.record(first);
     await replica.prepare(first, plaintext);
@@ -74,19 +78,19 @@ describe('preparing a join', () => {
     expect((await replica.joins.list()).records).toHaveLength(1);
   });
 
-  it('is refused for a join id that another key has', async () => {
-    const { plaintext } = await replica.mint(2);
+  it('rejects a join ID that belongs to another key', async () => {
+    const { plaintext } = await replica.createToken(2);
     await replica.prepare(first, plaintext);
-    expect(await codeOf(replica.prepare({ ...second, joinId: first.joinId }, plaintext))).toBe('FORBIDDEN');
+    expect(await outcomeOf(replica.prepare({ ...second, joinId: first.joinId }, plaintext))).toBe('FORBIDDEN');
   });
 
-  it('is refused for a wrong token before anything is looked at', async () => {
-    expect(await codeOf(replica.prepare(first, 'qrt_join_nonsense'))).toBe('JOIN_TOKEN_INVALID');
+  it('rejects an invalid token without writing a record', async () => {
+    expect(await outcomeOf(replica.prepare(first, 'qrt_join_nonsense'))).toBe('JOIN_TOKEN_INVALID');
     expect((await replica.joins.list()).records).toEqual([]);
   });
 
-  it('is told that all uses are taken, and by whom', async () => {
-    const { plaintext } = await replica.mint();
+  it('reports who holds the uses of an exhausted token', async () => {
+    const { plaintext } = await replica.createToken();
     await replica.prepare(first, plaintext);
     await expect(replica.prepare(second, plaintext)).rejects.toMatchObject({
       code: 'JOIN_TOKEN_EXHAUSTED',
@@ -95,31 +99,31 @@ describe('preparing a join', () => {
     });
   });
 
-  it('holds no place while its checks fail: a mistake of one host keeps nobody else out', async () => {
-    const { plaintext } = await replica.mint();
+  it('does not block other hosts with a reservation whose checks failed', async () => {
+    const { plaintext } = await replica.createToken();
     replica.failChecks(true);
     await replica.prepare(first, plaintext);
-    // The record keeps what was found, so that the page can say why a host does not come.
+    // The record keeps the check results, so that the dashboard can show why the host has not joined.
     expect((await replica.record(first)).value).toMatchObject({
       phase: 'reserved',
       checks: expect.arrayContaining([expect.objectContaining({ verdict: 'fail' })]),
     });
     replica.failChecks(false);
-    expect(await codeOf(replica.prepare(second, plaintext))).toBe('done');
+    expect(await outcomeOf(replica.prepare(second, plaintext))).toBe('done');
   });
 
-  it('is not held up by the same host, which came before under another id or name', async () => {
-    const { plaintext } = await replica.mint();
+  it('ignores an earlier reservation of the same host under another ID or name', async () => {
+    const { plaintext } = await replica.createToken();
     await replica.prepare(first, plaintext);
-    const again = { ...first, joinId: joinIdOf(11), name: 'better-name' };
-    expect(await codeOf(replica.prepare(again, plaintext))).toBe('done');
-    expect(await codeOf(replica.admit(again, plaintext))).toBe('done');
+    const retryingJoiner = { ...first, joinId: makeJoinId(11), name: 'better-name' };
+    expect(await outcomeOf(replica.prepare(retryingJoiner, plaintext))).toBe('done');
+    expect(await outcomeOf(replica.admit(retryingJoiner, plaintext))).toBe('done');
   });
 });
 
-describe('admitting a join', () => {
-  it('spends the token once and adds the learner', async () => {
-    const { id, plaintext } = await replica.mint();
+describe('admit', () => {
+  it('consumes one token use and adds the learner', async () => {
+    const { id, plaintext } = await replica.createToken();
     await replica.prepare(first, plaintext);
     const { record, members } = await replica.admit(first, plaintext);
     expect(record).toMatchObject({ phase: 'learner-added', admittedAtMs: NOON_MS });
@@ -129,31 +133,33 @@ describe('admitting a join', () => {
     });
     expect((await replica.record(first)).lease).toBe(0n);
     expect((await replica.token(id)).uses).toEqual([
-      { joinId: first.joinId, memberName: 'n1', atMs: NOON_MS, from: FROM },
+      { joinId: first.joinId, memberName: 'n1', atMs: NOON_MS, from: SOURCE_ADDRESS },
     ]);
     expect(await replica.learners()).toEqual([first.peerUrl]);
-    expect(replica.passed).toEqual(['admit:checked', 'admit:admitted', 'admit:learner-added']);
+    expect(replica.reachedFailpoints).toEqual(['admit:checked', 'admit:admitted', 'admit:learner-added']);
     expect(replica.events).toContainEqual({
       type: 'join.admitted',
       subject: 'n1',
-      detail: `Admitted from ${FROM} with join token ${id}`,
+      detail: `Admitted from ${SOURCE_ADDRESS} with join token ${id}`,
     });
   });
 
-  it('may be repeated: the same member, the same one use', async () => {
-    const { id, plaintext } = await replica.mint();
+  it('returns the same member and consumes no further use when retried', async () => {
+    const { id, plaintext } = await replica.createToken();
     await replica.prepare(first, plaintext);
-    const once = await replica.admit(first, plaintext);
-    const twice = await replica.admit(first, plaintext);
-    expect(twice.record).toEqual(once.record);
-    expect(new Set(twice.members.map((member) => member.id))).toEqual(new Set(once.members.map((member) => member.id)));
+    const firstResult = await replica.admit(first, plaintext);
+    const secondResult = await replica.admit(first, plaintext);
+    expect(secondResult.record).toEqual(firstResult.record);
+    expect(new Set(secondResult.members.map((member) => member.id))).toEqual(
+      new Set(firstResult.members.map((member) => member.id)),
+    );
     expect((await replica.token(id)).uses).toHaveLength(1);
   });
 
-  it('of one join by ten calls at the same moment is one admission', async () => {
-    const { id, plaintext } = await replica.mint();
+  it('admits a join only once for ten concurrent calls', async () => {
+    const { id, plaintext } = await replica.createToken();
     await replica.prepare(first, plaintext);
-    const codes = await Promise.all(Array.from({ length: 10 }, () => codeOf(replica.admit(first, plaintext))));
+    const codes = await Promise.all(Array.from({ length: 10 }, () => outcomeOf(replica.admit(first, plaintext))));
     for (const code of codes)
       expect(['done', 'CONFLICT', 'JOIN_QUEUED', 'JOIN_PEER_URL_TAKEN', 'MEMBERSHIP_NOT_STABLE']).toContain(code);
     await replica.admit(first, plaintext);
@@ -161,60 +167,60 @@ describe('admitting a join', () => {
     expect(await replica.learners()).toEqual([first.peerUrl]);
   });
 
-  it('is refused when the checks did not pass, or the reservation died', async () => {
-    const { id, plaintext } = await replica.mint();
-    expect(await codeOf(replica.admit(first, plaintext))).toBe('JOIN_NOT_ACTIVE');
+  it('rejects a join that has no reservation or whose checks failed', async () => {
+    const { id, plaintext } = await replica.createToken();
+    expect(await outcomeOf(replica.admit(first, plaintext))).toBe('JOIN_NOT_ACTIVE');
     replica.failChecks(true);
     await replica.prepare(first, plaintext);
-    expect(await codeOf(replica.admit(first, plaintext))).toBe('JOIN_NOT_ACTIVE');
+    expect(await outcomeOf(replica.admit(first, plaintext))).toBe('JOIN_NOT_ACTIVE');
     expect((await replica.token(id)).uses).toEqual([]);
   });
 
-  it('is refused for another key, which cannot take over a reservation', async () => {
-    const { id, plaintext } = await replica.mint();
+  it('does not let another key take over a reservation', async () => {
+    const { id, plaintext } = await replica.createToken();
     await replica.prepare(first, plaintext);
-    expect(await codeOf(replica.admit({ ...second, joinId: first.joinId }, plaintext))).toBe('FORBIDDEN');
+    expect(await outcomeOf(replica.admit({ ...second, joinId: first.joinId }, plaintext))).toBe('FORBIDDEN');
     expect((await replica.token(id)).uses).toEqual([]);
   });
 
-  it('is refused when the token was revoked after the checks; a join that spent it goes on', async () => {
-    const { id, plaintext } = await replica.mint(2);
+  it('rejects a token that was revoked after the checks, unless the join has already used it', async () => {
+    const { id, plaintext } = await replica.createToken(2);
     await replica.prepare(first, plaintext);
     await replica.admit(first, plaintext);
     await replica.prepare(second, plaintext);
-    await replica.tokenService.revoke(id, tokenChange());
-    expect(await codeOf(replica.admit(second, plaintext))).toBe('JOIN_TOKEN_INVALID');
-    expect(await codeOf(replica.admit(first, plaintext))).toBe('done');
+    await replica.tokenService.revoke(id, makeMutationContext());
+    expect(await outcomeOf(replica.admit(second, plaintext))).toBe('JOIN_TOKEN_INVALID');
+    expect(await outcomeOf(replica.admit(first, plaintext))).toBe('done');
   });
 
-  it('spends nothing when the name is taken meanwhile', async () => {
-    const { id, plaintext } = await replica.mint();
-    const namesake = makeJoiner(4, { name: 'test' });
-    await replica.prepare(namesake, plaintext);
-    expect(await codeOf(replica.admit(namesake, plaintext))).toBe('JOIN_NAME_TAKEN');
+  it('does not consume the token if the name was taken after the checks', async () => {
+    const { id, plaintext } = await replica.createToken();
+    const sameNameJoiner = makeJoiner(4, { name: 'test' });
+    await replica.prepare(sameNameJoiner, plaintext);
+    expect(await outcomeOf(replica.admit(sameNameJoiner, plaintext))).toBe('JOIN_NAME_TAKEN');
     expect((await replica.token(id)).uses).toEqual([]);
   });
 
-  it('spends nothing when the peer URL is taken meanwhile', async () => {
-    const { id, plaintext } = await replica.mint();
-    const neighbour = makeJoiner(4, { peerUrl: replica.server.flags.peerUrl });
-    await replica.prepare(neighbour, plaintext);
-    expect(await codeOf(replica.admit(neighbour, plaintext))).toBe('JOIN_PEER_URL_TAKEN');
+  it('does not consume the token if the peer URL was taken after the checks', async () => {
+    const { id, plaintext } = await replica.createToken();
+    const samePeerUrlJoiner = makeJoiner(4, { peerUrl: replica.server.flags.peerUrl });
+    await replica.prepare(samePeerUrlJoiner, plaintext);
+    expect(await outcomeOf(replica.admit(samePeerUrlJoiner, plaintext))).toBe('JOIN_PEER_URL_TAKEN');
     expect((await replica.token(id)).uses).toEqual([]);
     expect(await replica.joins.admitted()).toBeNull();
   });
 
-  it('lets exactly one of two hosts in that reserved the last use in the same moment', async () => {
-    const { id, plaintext } = await replica.mint();
+  it('admits exactly one of two hosts that reserved the last token use concurrently', async () => {
+    const { id, plaintext } = await replica.createToken();
     for (const joiner of [first, second])
       await replica.joins.reserve(makeJoin(0, { id: joiner.joinId, joiner, tokenId: id }), null);
-    expect(await codeOf(replica.admit(second, plaintext))).toBe('JOIN_TOKEN_EXHAUSTED');
-    expect(await codeOf(replica.admit(first, plaintext))).toBe('done');
+    expect(await outcomeOf(replica.admit(second, plaintext))).toBe('JOIN_TOKEN_EXHAUSTED');
+    expect(await outcomeOf(replica.admit(first, plaintext))).toBe('done');
     expect((await replica.token(id)).uses.map((use) => use.memberName)).toEqual(['n1']);
   });
 
-  it('ends a join whose learner an operator removed, and gives its use back', async () => {
-    const { id, plaintext } = await replica.mint();
+  it('rolls back a join whose learner was removed, and returns its token use', async () => {
+    const { id, plaintext } = await replica.createToken();
     await replica.prepare(first, plaintext);
     const { record } = await replica.admit(first, plaintext);
     await replica.etcd.memberRemove(BigInt(`0x${record.memberId}`));
@@ -227,9 +233,9 @@ describe('admitting a join', () => {
   });
 });
 
-describe('the queue', () => {
-  it('lets joins in by age, one at a time, and tells each its place', async () => {
-    const { plaintext } = await replica.mint(3);
+describe('join queue', () => {
+  it('admits joins one at a time, oldest first, and reports their queue positions', async () => {
+    const { plaintext } = await replica.createToken(3);
     for (const joiner of [first, second, third]) await replica.prepare(joiner, plaintext);
     await expect(replica.admit(third, plaintext)).rejects.toMatchObject({ code: 'JOIN_QUEUED', data: { position: 3 } });
     await expect(replica.admit(second, plaintext)).rejects.toMatchObject({
@@ -243,29 +249,29 @@ describe('the queue', () => {
     });
     await replica.undo(first.joinId, 'makes room');
     await expect(replica.admit(third, plaintext)).rejects.toMatchObject({ code: 'JOIN_QUEUED', data: { position: 2 } });
-    expect(await codeOf(replica.admit(second, plaintext))).toBe('done');
+    expect(await outcomeOf(replica.admit(second, plaintext))).toBe('done');
   });
 
-  it('keeps the place of whoever asks for its turn', async () => {
-    const { plaintext } = await replica.mint(2);
+  it('renews the reservation of a host that keeps polling', async () => {
+    const { plaintext } = await replica.createToken(2);
     for (const joiner of [first, second]) await replica.prepare(joiner, plaintext);
     const before = await replica.record(second);
     await replica.clock.advance(1_000);
-    expect(await codeOf(replica.admit(second, plaintext))).toBe('JOIN_QUEUED');
+    expect(await outcomeOf(replica.admit(second, plaintext))).toBe('JOIN_QUEUED');
     await replica.etcd.leaseRevoke(before.lease);
     expect((await replica.record(second)).createRevision).toBe(before.createRevision);
   });
 
-  it('forgets a host that fell silent, once its reservation died', async () => {
-    const { plaintext } = await replica.mint(2);
+  it('skips a host whose reservation has expired', async () => {
+    const { plaintext } = await replica.createToken(2);
     for (const joiner of [first, second]) await replica.prepare(joiner, plaintext);
-    expect(await codeOf(replica.admit(second, plaintext))).toBe('JOIN_QUEUED');
+    expect(await outcomeOf(replica.admit(second, plaintext))).toBe('JOIN_QUEUED');
     await replica.etcd.leaseRevoke((await replica.record(first)).lease);
-    expect(await codeOf(replica.admit(second, plaintext))).toBe('done');
+    expect(await outcomeOf(replica.admit(second, plaintext))).toBe('done');
   });
 
-  it('is not blocked by an admission whose join is over or gone', async () => {
-    const { plaintext } = await replica.mint(2);
+  it('is not blocked by a stale admission key of a finished join', async () => {
+    const { plaintext } = await replica.createToken(2);
     await replica.prepare(first, plaintext);
     const { record } = await replica.admit(first, plaintext);
     const stored = await replica.record(first);
@@ -273,16 +279,16 @@ describe('the queue', () => {
     await replica.etcd.memberRemove(BigInt(`0x${record.memberId}`));
     expect((await replica.joins.admitted())?.joinId).toBe(first.joinId);
     await replica.prepare(second, plaintext);
-    expect(await codeOf(replica.admit(second, plaintext))).toBe('done');
+    expect(await outcomeOf(replica.admit(second, plaintext))).toBe('done');
   });
 });
 
-describe('an admission that is interrupted', () => {
-  it('after the token was spent goes on without spending it again', async () => {
-    const { id, plaintext } = await replica.mint();
+describe('interrupted admission', () => {
+  it('resumes without consuming the token again', async () => {
+    const { id, plaintext } = await replica.createToken();
     await replica.prepare(first, plaintext);
     replica.crashAt('admit:admitted');
-    expect(await codeOf(replica.admit(first, plaintext))).toBe('crashed');
+    expect(await outcomeOf(replica.admit(first, plaintext))).toBe('crashed');
     expect(await replica.learners()).toEqual([]);
     expect((await replica.token(id)).uses).toHaveLength(1);
     await replica.prepare(first, plaintext);
@@ -292,10 +298,10 @@ describe('an admission that is interrupted', () => {
     expect(await replica.learners()).toEqual([first.peerUrl]);
   });
 
-  it('after the learner was added, before anybody knew its id, finds that learner', async () => {
-    const { id, plaintext } = await replica.mint();
+  it('finds the learner that was added before its ID was recorded', async () => {
+    const { id, plaintext } = await replica.createToken();
     await replica.prepare(first, plaintext);
-    const lossy = replica.sideWith({
+    const lossySide = replica.createSideWith({
       etcd: {
         ...replica.etcd,
         memberAddLearner: async (url, call) => {
@@ -304,7 +310,9 @@ describe('an admission that is interrupted', () => {
         },
       },
     });
-    expect(await codeOf(lossy.admit(commitRequest(first, plaintext), FROM, NEVER))).toBe('TIMEOUT');
+    expect(await outcomeOf(lossySide.admit(commitRequest(first, plaintext), SOURCE_ADDRESS, NEVER_ABORTED))).toBe(
+      'TIMEOUT',
+    );
     const [added] = (await replica.etcd.memberList()).filter((member) => member.isLearner);
     expect((await replica.record(first)).value).toMatchObject({ phase: 'checked', memberId: null });
     const { record } = await replica.admit(first, plaintext);
@@ -313,41 +321,43 @@ describe('an admission that is interrupted', () => {
     expect((await replica.token(id)).uses).toHaveLength(1);
   });
 
-  it('after the learner was added and written down answers the same again', async () => {
-    const { plaintext } = await replica.mint();
+  it('returns the same member if the learner was already added and recorded', async () => {
+    const { plaintext } = await replica.createToken();
     await replica.prepare(first, plaintext);
     replica.crashAt('admit:learner-added');
-    expect(await codeOf(replica.admit(first, plaintext))).toBe('crashed');
+    expect(await outcomeOf(replica.admit(first, plaintext))).toBe('crashed');
     const { memberId } = (await replica.record(first)).value;
     expect((await replica.admit(first, plaintext)).record.memberId).toBe(memberId);
   });
 
-  it('never takes a learner for its own that runs already: it has data, and its host another life', async () => {
-    const { id, plaintext } = await replica.mint();
+  it('does not reuse a learner at the same peer URL that is already running and has data', async () => {
+    const { id, plaintext } = await replica.createToken();
     await replica.prepare(first, plaintext);
     await replica.etcd.memberAddLearner(first.peerUrl);
-    const started = replica.sideWith({
+    const sideWithRunningLearner = replica.createSideWith({
       etcd: {
         ...replica.etcd,
         memberList: async (call) =>
           (await replica.etcd.memberList(call)).map((member) => ({ ...member, name: member.name || 'running' })),
       },
     });
-    expect(await codeOf(started.admit(commitRequest(first, plaintext), FROM, NEVER))).toBe('JOIN_PEER_URL_TAKEN');
+    expect(
+      await outcomeOf(sideWithRunningLearner.admit(commitRequest(first, plaintext), SOURCE_ADDRESS, NEVER_ABORTED)),
+    ).toBe('JOIN_PEER_URL_TAKEN');
     expect((await replica.token(id)).uses).toEqual([]);
   });
 });
 
-describe('undoing a join', () => {
-  const admitted = async () => {
-    const { id, plaintext } = await replica.mint();
+describe('rolling back a join', () => {
+  const admitFirstJoiner = async () => {
+    const { id, plaintext } = await replica.createToken();
     await replica.prepare(first, plaintext);
     await replica.admit(first, plaintext);
     return { id, plaintext };
   };
 
-  it('removes the learner, gives the use back and lets the next one in', async () => {
-    const { id } = await admitted();
+  it('removes the learner, returns the token use and releases the admission key', async () => {
+    const { id } = await admitFirstJoiner();
     expect(await replica.undo(first.joinId, 'the disk is full')).toBe('undone');
     expect(await replica.learners()).toEqual([]);
     expect((await replica.token(id)).uses).toEqual([]);
@@ -360,31 +370,31 @@ describe('undoing a join', () => {
     });
   });
 
-  it('may be repeated, and is told once', async () => {
-    await admitted();
+  it('is idempotent and records only one event', async () => {
+    await admitFirstJoiner();
     expect(await replica.undo(first.joinId, 'one')).toBe('undone');
     expect(await replica.undo(first.joinId, 'two')).toBe('undone');
-    expect(await replica.undo(joinIdOf(99), 'never was')).toBe('undone');
+    expect(await replica.undo(makeJoinId(99), 'never was')).toBe('undone');
     expect((await replica.record(first)).value.undoneReason).toBe('one');
     expect(replica.events.filter(({ type }) => type === 'join.rolled-back')).toHaveLength(1);
   });
 
-  it('is told to its joiner when it comes back, so that it begins anew under another id', async () => {
-    const { plaintext } = await admitted();
+  it('is reported to the joining host, which can then start again with a new join ID', async () => {
+    const { plaintext } = await admitFirstJoiner();
     await replica.undo(first.joinId, 'no progress for 300 s');
     await expect(replica.prepare(first, plaintext)).rejects.toMatchObject({
       code: 'JOIN_NOT_ACTIVE',
       data: { undoneReason: 'no progress for 300 s' },
     });
-    const again = { ...first, joinId: joinIdOf(12) };
-    await replica.prepare(again, plaintext);
-    // Within the second of its removal etcd does not take the same address again.
-    expect(['done', 'MEMBERSHIP_NOT_STABLE']).toContain(await codeOf(replica.admit(again, plaintext)));
-    await expect.poll(() => codeOf(replica.admit(again, plaintext))).toBe('done');
+    const retryingJoiner = { ...first, joinId: makeJoinId(12) };
+    await replica.prepare(retryingJoiner, plaintext);
+    // etcd does not accept the same peer URL again within the second in which the member was removed.
+    expect(['done', 'MEMBERSHIP_NOT_STABLE']).toContain(await outcomeOf(replica.admit(retryingJoiner, plaintext)));
+    await expect.poll(() => outcomeOf(replica.admit(retryingJoiner, plaintext))).toBe('done');
   });
 
-  it('that was interrupted after the learner went is finished by the next one', async () => {
-    const { id } = await admitted();
+  it('completes a rollback that was interrupted after the learner was removed', async () => {
+    const { id } = await admitFirstJoiner();
     const finish = () => Promise.reject(new Crash('died before the record'));
     await expect(replica.undo(first.joinId, 'once', { joins: { ...replica.joins, finish } })).rejects.toThrow(Crash);
     expect(await replica.learners()).toEqual([]);
@@ -393,28 +403,28 @@ describe('undoing a join', () => {
     expect((await replica.token(id)).uses).toEqual([]);
   });
 
-  it('removes the learner of an admission that was interrupted before its id was known', async () => {
-    const { plaintext } = await replica.mint();
+  it('removes the learner of an admission that was interrupted before the member ID was recorded', async () => {
+    const { plaintext } = await replica.createToken();
     await replica.prepare(first, plaintext);
     replica.crashAt('admit:admitted');
-    await codeOf(replica.admit(first, plaintext));
+    await outcomeOf(replica.admit(first, plaintext));
     await replica.etcd.memberAddLearner(first.peerUrl);
     await replica.undo(first.joinId, 'nobody came back');
     expect(await replica.learners()).toEqual([]);
   });
 
-  it('of a mere reservation leaves the learner of another join at the same address alone', async () => {
-    const { plaintext } = await replica.mint(2);
+  it('does not remove the learner of another join with the same peer URL when it rolls back a reservation', async () => {
+    const { plaintext } = await replica.createToken(2);
     await replica.prepare(first, plaintext);
-    const again = { ...first, joinId: joinIdOf(13) };
-    await replica.prepare(again, plaintext);
-    await replica.admit(again, plaintext);
+    const retryingJoiner = { ...first, joinId: makeJoinId(13) };
+    await replica.prepare(retryingJoiner, plaintext);
+    await replica.admit(retryingJoiner, plaintext);
     expect(await replica.undo(first.joinId, 'an older try')).toBe('undone');
     expect(await replica.learners()).toEqual([first.peerUrl]);
   });
 
-  it('never removes a voter: that is a removal of a member, and has rules of its own', async () => {
-    const { id } = await replica.mint();
+  it('never removes a voter', async () => {
+    const { id } = await replica.createToken();
     const { memberId } = await replica.etcd.status();
     const join = makeJoin(5, {
       tokenId: id,
@@ -427,44 +437,49 @@ describe('undoing a join', () => {
     expect(await replica.etcd.memberList()).toHaveLength(1);
   });
 
-  it('leaves a promoted join as it is', async () => {
-    await admitted();
+  it('leaves a promoted join unchanged', async () => {
+    await admitFirstJoiner();
     const stored = await replica.record(first);
     await replica.joins.replace(stored, { ...stored.value, phase: 'promoted' });
     expect(await replica.undo(first.joinId, 'too late')).toBe('promoted');
     expect(await replica.learners()).toEqual([first.peerUrl]);
   });
 
-  it('is for its own joiner alone: by its certificate, or by the token it used', async () => {
-    const { plaintext } = await admitted();
-    const other = await replica.mint();
+  it('requires the certificate of the joining host or the token that the host used', async () => {
+    const { plaintext } = await admitFirstJoiner();
+    const other = await replica.createToken();
     const undo = (proof: { peer: PeerIdentity } | { token: string }) =>
-      codeOf(replica.side.undo({ joinId: first.joinId, reason: 'gave up', proof }, NEVER));
-    expect(await undo({ peer: peerOf(second) })).toBe('FORBIDDEN');
+      outcomeOf(replica.side.undo({ joinId: first.joinId, reason: 'gave up', proof }, NEVER_ABORTED));
+    expect(await undo({ peer: peerIdentityOf(second) })).toBe('FORBIDDEN');
     expect(await undo({ token: other.plaintext })).toBe('FORBIDDEN');
     expect(await undo({ token: 'qrt_join_nonsense' })).toBe('JOIN_TOKEN_INVALID');
     expect(await replica.learners()).toHaveLength(1);
     expect(await undo({ token: plaintext })).toBe('done');
-    expect(await undo({ peer: peerOf() })).toBe('done');
+    expect(await undo({ peer: peerIdentityOf() })).toBe('done');
     expect(await replica.learners()).toEqual([]);
   });
 });
 
-describe('the reports of a joiner', () => {
+describe('progress reports', () => {
   const report = (appliedIndex: string | null, phase: 'started' | 'catching-up' = 'catching-up', leaderIndex = 500n) =>
     replica.side.progress(
-      { joinId: first.joinId, request: { phase, appliedIndex, dbSizeBytes: null }, peer: peerOf(), leaderIndex },
-      NEVER,
+      {
+        joinId: first.joinId,
+        request: { phase, appliedIndex, dbSizeBytes: null },
+        peer: peerIdentityOf(),
+        leaderIndex,
+      },
+      NEVER_ABORTED,
     );
   beforeEach(async () => {
-    const { plaintext } = await replica.mint();
+    const { plaintext } = await replica.createToken();
     await replica.prepare(first, plaintext);
     await replica.admit(first, plaintext);
-    replica.passed.length = 0;
+    replica.reachedFailpoints.length = 0;
   });
 
-  it('move the join on, never back, and wake the membership loop each time', async () => {
-    const before = replica.wakes();
+  it('advance the phase, never move it back, and wake the membership loop', async () => {
+    const before = replica.wakeCount();
     expect((await report(null, 'started')).phase).toBe('started');
     expect((await report('100')).phase).toBe('catching-up');
     expect((await report(null, 'started')).phase).toBe('catching-up');
@@ -473,11 +488,11 @@ describe('the reports of a joiner', () => {
       appliedIndex: '100',
       leaderIndexAtStart: '500',
     });
-    expect(replica.passed).toEqual(['admit:started', 'admit:catching-up']);
-    expect(replica.wakes() - before).toBe(3);
+    expect(replica.reachedFailpoints).toEqual(['admit:started', 'admit:catching-up']);
+    expect(replica.wakeCount() - before).toBe(3);
   });
 
-  it('are written every two seconds at most: the figures are for people', async () => {
+  it('are written to etcd at most every two seconds', async () => {
     await report('100');
     const written = (await replica.record(first)).modRevision;
     await replica.clock.advance(1_000);
@@ -488,7 +503,7 @@ describe('the reports of a joiner', () => {
     expect((await replica.record(first)).value.appliedIndex).toBe('300');
   });
 
-  it('count as progress only while the index grows', async () => {
+  it('count as progress only when the applied index increases', async () => {
     const start = await report('100');
     await replica.clock.advance(5_000);
     expect((await report('100')).progressedAtMs).toBe(start.progressedAtMs);
@@ -496,47 +511,55 @@ describe('the reports of a joiner', () => {
     expect((await report('101')).progressedAtMs).toBe(start.progressedAtMs + 5_000);
   });
 
-  it('are compared as the large numbers that they are', async () => {
+  it('compare indexes as 64-bit numbers, not as strings', async () => {
     await report('9');
     expect((await report('10')).appliedIndex).toBe('10');
     expect((await report('18446744073709551615')).appliedIndex).toBe('18446744073709551615');
   });
 
-  it('of another key are FORBIDDEN, of an unknown join JOIN_NOT_ACTIVE', async () => {
+  it('fail with FORBIDDEN for another key and JOIN_NOT_ACTIVE for an unknown join', async () => {
     const request = { phase: 'started', appliedIndex: null, dbSizeBytes: null } as const;
     expect(
-      await codeOf(
-        replica.side.progress({ joinId: first.joinId, request, peer: peerOf(second), leaderIndex: null }, NEVER),
+      await outcomeOf(
+        replica.side.progress(
+          { joinId: first.joinId, request, peer: peerIdentityOf(second), leaderIndex: null },
+          NEVER_ABORTED,
+        ),
       ),
     ).toBe('FORBIDDEN');
     expect(
-      await codeOf(replica.side.progress({ joinId: joinIdOf(98), request, peer: peerOf(), leaderIndex: null }, NEVER)),
+      await outcomeOf(
+        replica.side.progress(
+          { joinId: makeJoinId(98), request, peer: peerIdentityOf(), leaderIndex: null },
+          NEVER_ABORTED,
+        ),
+      ),
     ).toBe('JOIN_NOT_ACTIVE');
   });
 
-  it('after the end are answered with the end', async () => {
+  it('return the final phase of a finished join', async () => {
     await replica.undo(first.joinId, 'evicted');
     expect(await report('100')).toMatchObject({ phase: 'undone', undoneReason: 'evicted' });
   });
 });
 
-describe('the same join on two replicas at once', () => {
-  it('is prepared by one of them, and the other says so', async () => {
-    const { plaintext } = await replica.mint();
+describe('concurrent prepare requests for the same join', () => {
+  it('succeed on one replica and fail with CONFLICT on the other', async () => {
+    const { plaintext } = await replica.createToken();
     let release: () => void = () => undefined;
     const gate = new Promise<void>((resolve) => {
       release = resolve;
     });
-    const slow = replica.sideWith({
+    const slowSide = replica.createSideWith({
       runChecks: async () => {
         await gate;
         return [];
       },
     });
-    const late = codeOf(slow.prepare(prepareRequest(first, plaintext), FROM, NEVER));
+    const lateOutcome = outcomeOf(slowSide.prepare(prepareRequest(first, plaintext), SOURCE_ADDRESS, NEVER_ABORTED));
     await replica.prepare(first, plaintext);
     release();
-    expect(await late).toBe('CONFLICT');
+    expect(await lateOutcome).toBe('CONFLICT');
     expect((await replica.joins.list()).records).toHaveLength(1);
   });
 });

@@ -1,14 +1,19 @@
 /**
- * The cluster's side of a join: what the admitting replica does for a joiner. See DESIGN.md for the saga and why each step is safe.
+ * Implements the cluster's side of a join: a replica reserves a token use for a joining host, admits the host as an
+ * etcd learner and records its progress. DESIGN.md describes the protocol and why each step is safe.
  *
- * Owns: the join records and the token uses. Never: spends a token before every check passed, adds a learner without a record that says
- * so, holds a private key of a joiner. Every step may be repeated with the same join id; every replica can answer every step.
+ * A token is never consumed before all checks have passed, a learner is never added without a join record, and the
+ * cluster never sees the joining host's private key. Every step can be retried with the same join ID on any replica.
  */
 import type { Member } from '@quorate/core/cluster/member';
-import { whyNoStandby, whyNoStandbyWith } from '@quorate/core/cluster/standby';
+import { findStandbyBlocker, findStandbyVersionBlocker } from '@quorate/core/cluster/standby';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { RecordEvent } from '@quorate/core/events/event';
-import { type JoinScene, makesRoom, takesSeveralLearners } from '@quorate/core/join/company';
+import {
+  allowsConcurrentJoin,
+  type ConcurrentJoinView,
+  supportsMultipleLearners,
+} from '@quorate/core/join/concurrent-joins';
 import type { JoinRecord } from '@quorate/core/join/join-record';
 import { type JoinPhase, phasesPassed } from '@quorate/core/join/saga';
 import type { CommitRequest, Joiner, PrepareRequest, PrepareResponse, ProgressRequest } from '@quorate/core/join/wire';
@@ -16,12 +21,14 @@ import type { EtcdClient, EtcdMember } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import type { Failpoint } from '@quorate/kit/failpoint';
 import type { Logger } from '@quorate/kit/logger';
-import type { PeerIdentity } from '@quorate/pki/api';
+import type { PeerIdentity } from '@quorate/pki/types';
 import type { Stored } from '../../../platform/store/records';
-import { aheadOf, positionInQueue, requireFreeUse } from './queue';
+import { findJoinsAhead, positionInQueue, requireFreeUse } from './queue';
+import { applyProgressReport, buildReservation, shouldPersist } from './record-updates';
 import type { JoinsStore } from './store';
-import { proveToken } from './tokens';
-import type { JoinTokenRow, JoinTokensStore } from './tokens-store';
+import { verifyJoinToken } from './tokens';
+import type { JoinTokenRecord, JoinTokensStore } from './tokens-store';
+import { belongsToJoin, CHANGE_TIMEOUT_MS, isUnstartedLearner, undoJoin } from './undo-join';
 
 export type ClusterSideDeps = {
   readonly etcd: Pick<EtcdClient, 'memberList' | 'memberAddLearner' | 'memberRemove'>;
@@ -31,63 +38,64 @@ export type ClusterSideDeps = {
   readonly logger: Logger;
   readonly recordEvent: RecordEvent;
   readonly failpoint: Failpoint;
-  /** Says that a learner may have caught up, or that a join is done. */
+  /** Wakes the membership loop, because a learner may have caught up or a join has finished. */
   readonly wakeMembership: () => void;
-  /** As they were last seen, with their versions. */
+  /** Returns the members as last observed, with their versions. */
   readonly members?: () => readonly Member[];
 };
 
-/** What `undoJoin` needs: the membership loop calls it too. */
-export type UndoDeps = Pick<ClusterSideDeps, 'etcd' | 'joins' | 'tokens' | 'clock' | 'recordEvent'>;
-
+/** A progress report from a joining host, with its authenticated identity and the leader's current log index. */
 export type JoinReport = {
   readonly joinId: string;
   readonly request: ProgressRequest;
   readonly peer: PeerIdentity;
   readonly leaderIndex: bigint | null;
 };
-export type UndoWish = {
+/** A request to roll back a join. `proof` is the joining host's certificate identity or its join token. */
+export type UndoJoinRequest = {
   readonly joinId: string;
   readonly reason: string;
   readonly proof: { readonly peer: PeerIdentity } | { readonly token: string };
 };
 
-/** Where the checks of `prepare` come from (`cluster-checks.ts`); they read and dial, they change nothing. */
+/** Runs the cluster's preflight checks (see `cluster-checks.ts`). The checks change nothing. */
 export type RunClusterChecks = (
   request: PrepareRequest,
-  facts: { members: readonly EtcdMember[]; queuePosition: number },
+  options: { members: readonly EtcdMember[]; queuePosition: number },
   signal: AbortSignal,
 ) => Promise<PrepareResponse['checks']>;
 
-/** Reports the store with the joiner's progress at most this often: the figures are for people, the log is for facts. */
-const PROGRESS_WRITE_MS = 2_000;
+/** The minimum interval between renewals of a reservation. A queued host polls several times per second. */
+const RENEW_INTERVAL_MS = 1_000;
 
-/** Whoever waits asks several times a second; its reservation is written anew at most this often. */
-const RENEW_MS = 1_000;
+/**
+ * The maximum number of certificate serials per join. Each commit response has three, and a lost response is retried.
+ */
+const MAX_CERTIFICATE_SERIALS = 60;
 
-/** Of one join. Each answer to a commit brings three, and an answer that was lost is asked for again. */
-const KNOWN_CERTIFICATES = 60;
-
-/** raft drops a change of membership that is proposed while another one is being applied: an answer that does not come soon never comes. */
-const CHANGE_TIMEOUT_MS = 2_000;
-
+/** Creates the operations that a replica performs for joining hosts. */
 export const createClusterSide = (deps: ClusterSideDeps & { readonly runChecks: RunClusterChecks }) => ({
-  /** Reserves a place on the token for this joiner's key and runs the checks. Spends nothing. Throws JOIN_TOKEN_INVALID, JOIN_TOKEN_EXHAUSTED, JOIN_NOT_ACTIVE, FORBIDDEN. */
+  /**
+   * Reserves a token use for the joining host's key and runs the preflight checks. Does not consume the token.
+   *
+   * @param from - The source address of the request.
+   * @throws AppError `JOIN_TOKEN_INVALID`, `JOIN_TOKEN_EXHAUSTED`, `JOIN_NOT_ACTIVE` or `FORBIDDEN`.
+   */
   prepare: async (request: PrepareRequest, from: string, signal: AbortSignal): Promise<PrepareResponse['checks']> => {
-    const token = await proveToken(
+    const token = await verifyJoinToken(
       { store: deps.tokens, clock: deps.clock },
       { plaintext: request.token, joinId: request.joiner.joinId },
       signal,
     );
-    const stored = await ownRecord(deps, request.joiner, signal);
+    const stored = await loadJoinRecord(deps, request.joiner, signal);
     await requireFreeUse(deps, { token: token.value, joiner: request.joiner }, signal);
-    if (!stored?.value.admittedAtMs) requireFitForStandbys(deps, token.value, request.joiner);
+    if (!stored?.value.admittedAtMs) requireStandbySupport(deps, token.value, request.joiner);
     const members = await deps.etcd.memberList({ signal });
     const queuePosition = await positionInQueue(deps, request.joiner, signal);
     const checks = await deps.runChecks(request, { members, queuePosition }, signal);
     if (stored?.value.admittedAtMs) return checks;
     const passed = checks.every((check) => check.verdict !== 'fail');
-    const record = reservation(request.joiner, {
+    const record = buildReservation(request.joiner, {
       tokenId: token.value.id,
       from,
       nowMs: deps.clock.now(),
@@ -102,44 +110,54 @@ export const createClusterSide = (deps: ClusterSideDeps & { readonly runChecks: 
   },
 
   /**
-   * Admits the joiner: spends the token, adds the learner. Resolves to the record with its member id and to the present members.
-   * Throws JOIN_QUEUED while it is not its turn, JOIN_NOT_ACTIVE when the reservation ran out, JOIN_NAME_TAKEN, JOIN_PEER_URL_TAKEN,
-   * MEMBERSHIP_NOT_STABLE; nothing is spent then.
+   * Admits the joining host: consumes a token use and adds the learner.
+   *
+   * @returns The join record, which now has a member ID, and the current members.
+   * @throws AppError `JOIN_QUEUED` while other joins are ahead, `JOIN_NOT_ACTIVE` if the reservation has expired,
+   *   `JOIN_NAME_TAKEN`, `JOIN_PEER_URL_TAKEN` or `MEMBERSHIP_NOT_STABLE`.
    */
   admit: async (
     request: CommitRequest,
     from: string,
     signal: AbortSignal,
   ): Promise<{ record: JoinRecord; members: readonly EtcdMember[] }> => {
-    const token = await proveToken(
+    const token = await verifyJoinToken(
       { store: deps.tokens, clock: deps.clock },
       { plaintext: request.token, joinId: request.joiner.joinId },
       signal,
     );
-    let stored = await ownRecord(deps, request.joiner, signal);
+    let stored = await loadJoinRecord(deps, request.joiner, signal);
     if (!stored || stored.value.phase === 'reserved')
       throw new AppError('JOIN_NOT_ACTIVE', {
         message: 'the reservation for this join has expired, or its preflight checks failed',
       });
     if (stored.value.admittedAtMs === null)
-      stored = await spend(deps, { stored, token, joiner: request.joiner, from }, signal);
+      stored = await consumeToken(deps, { stored, token, joiner: request.joiner, from }, signal);
     return addLearner(deps, stored, signal);
   },
 
-  /** Writes down what a joiner is given, before it has it: it ends with the join. Throws JOIN_NOT_ACTIVE when that was undone meanwhile. */
-  noteCertificates: async (joinId: string, serials: readonly string[], signal: AbortSignal): Promise<void> => {
+  /**
+   * Records the serials of certificates before they are sent to the joining host, so that a rollback can revoke them.
+   *
+   * @throws AppError `JOIN_NOT_ACTIVE` if the join was rolled back in the meantime.
+   */
+  recordCertificates: async (joinId: string, serials: readonly string[], signal: AbortSignal): Promise<void> => {
     for (;;) {
       const stored = await deps.joins.get(joinId, { signal });
       if (!stored || stored.value.phase === 'undone')
         throw new AppError('JOIN_NOT_ACTIVE', {
           message: 'this join was rolled back while the request was being processed',
         });
-      const certificates = [...serials, ...(stored.value.certificates ?? [])].slice(0, KNOWN_CERTIFICATES);
+      const certificates = [...serials, ...(stored.value.certificates ?? [])].slice(0, MAX_CERTIFICATE_SERIALS);
       if (await deps.joins.replace(stored, { ...stored.value, certificates }, { signal })) return;
     }
   },
 
-  /** Takes the joiner's report. Throws JOIN_NOT_ACTIVE for an unknown join and FORBIDDEN for another key's. */
+  /**
+   * Processes a progress report from the joining host and returns the updated record.
+   *
+   * @throws AppError `JOIN_NOT_ACTIVE` if the join is unknown, or `FORBIDDEN` if it belongs to another key.
+   */
   progress: async ({ joinId, request, peer, leaderIndex }: JoinReport, signal: AbortSignal): Promise<JoinRecord> => {
     const stored = await deps.joins.get(joinId, { signal });
     if (!stored) throw new AppError('JOIN_NOT_ACTIVE', { message: 'the cluster has no record of this join' });
@@ -147,19 +165,21 @@ export const createClusterSide = (deps: ClusterSideDeps & { readonly runChecks: 
     if (record.joiner.publicKeySha256 !== peer.publicKeySha256)
       throw new AppError('FORBIDDEN', { message: 'this join was started with a different host key' });
     if (record.phase === 'promoted' || record.phase === 'undone') return record;
-    const next = withReport(record, request, { nowMs: deps.clock.now(), leaderIndex });
-    if (isWorthWriting(record, next)) await deps.joins.replace(stored, next, { signal });
+    const next = applyProgressReport(record, request, { nowMs: deps.clock.now(), leaderIndex });
+    if (shouldPersist(record, next)) await deps.joins.replace(stored, next, { signal });
     for (const passed of phasesPassed(record.phase, next.phase)) deps.failpoint(`admit:${passed}`);
     deps.wakeMembership();
     return next;
   },
 
-  /** Undoes a join by the wish of its joiner. Undoing twice is no error; a promoted join is a member and stays. */
-  undo: async ({ joinId, reason, proof }: UndoWish, signal: AbortSignal): Promise<JoinPhase> => {
+  /**
+   * Rolls back a join at the request of the joining host. The call is idempotent and does not affect a promoted join.
+   */
+  undo: async ({ joinId, reason, proof }: UndoJoinRequest, signal: AbortSignal): Promise<JoinPhase> => {
     const stored = await deps.joins.get(joinId, { signal });
     if (!stored) return 'undone';
     if ('token' in proof) {
-      const token = await proveToken(
+      const token = await verifyJoinToken(
         { store: deps.tokens, clock: deps.clock },
         { plaintext: proof.token, joinId },
         signal,
@@ -174,54 +194,10 @@ export const createClusterSide = (deps: ClusterSideDeps & { readonly runChecks: 
 });
 
 /**
- * Removes the learner, gives the token use back, marks the record: in this order, so that after a crash in between the record still
- * stands and the membership loop finishes the work. Repeatable; also called by the membership loop for evictions.
+ * Returns the record of this join, or null if there is none. Throws if the join belongs to another key or was rolled
+ * back.
  */
-export const undoJoin = async (
-  deps: UndoDeps,
-  { joinId, reason }: { joinId: string; reason: string },
-  signal: AbortSignal,
-): Promise<JoinPhase> => {
-  for (;;) {
-    const stored = await deps.joins.get(joinId, { signal });
-    if (!stored) return 'undone';
-    const record = stored.value;
-    if (record.phase === 'promoted' || record.phase === 'undone') return record.phase;
-    const member = (await deps.etcd.memberList({ signal })).find((candidate) => isMemberOf(record, candidate));
-    if (member && !member.isLearner)
-      throw new AppError('CONFLICT', {
-        message: `the join cannot be rolled back, because ${record.joiner.name} is already a voter; remove the member instead`,
-      });
-    if (member) await deps.etcd.memberRemove(member.id, { signal, timeoutMs: CHANGE_TIMEOUT_MS });
-    const token = await deps.tokens.get(record.tokenId, { signal });
-    const row = token && { ...token.value, uses: token.value.uses.filter((use) => use.joinId !== joinId) };
-    const undone: JoinRecord = { ...record, phase: 'undone', undoneReason: reason, updatedAtMs: deps.clock.now() };
-    const finished = await deps.joins.finish(
-      { join: stored, record: undone, token: token && row ? { stored: token, row } : undefined },
-      { signal },
-    );
-    if (!finished) continue;
-    // Before that nothing had happened: it was a look, or a refusal.
-    if (record.admittedAtMs !== null)
-      deps.recordEvent({
-        type: 'join.rolled-back',
-        subject: record.joiner.name,
-        detail: `The join was rolled back: ${reason}`,
-      });
-    return 'undone';
-  }
-};
-
-/** An interrupted admission added a learner whose id it did not write down: then it is known by its URL, and that it never started. */
-const isMemberOf = (record: JoinRecord, member: EtcdMember): boolean =>
-  record.memberId === null
-    ? record.admittedAtMs !== null && isUnstartedLearner(member) && member.peerUrls.includes(record.joiner.peerUrl)
-    : member.id.toString(16) === record.memberId;
-
-const isUnstartedLearner = (member: EtcdMember): boolean => member.isLearner && member.name === '';
-
-/** The record of this join, if any, after proving that it belongs to this key and still lives. */
-const ownRecord = async (
+const loadJoinRecord = async (
   deps: ClusterSideDeps,
   joiner: Joiner,
   signal: AbortSignal,
@@ -238,21 +214,26 @@ const ownRecord = async (
   return stored;
 };
 
-type SpendInput = {
+type ConsumeTokenInput = {
   readonly stored: Stored<JoinRecord>;
-  readonly token: Stored<JoinTokenRow>;
+  readonly token: Stored<JoinTokenRecord>;
   readonly joiner: Joiner;
   readonly from: string;
 };
 
-const spend = async (deps: ClusterSideDeps, input: SpendInput, signal: AbortSignal): Promise<Stored<JoinRecord>> => {
+/** Marks the join as admitted and consumes a token use in one transaction. Returns the updated record. */
+const consumeToken = async (
+  deps: ClusterSideDeps,
+  input: ConsumeTokenInput,
+  signal: AbortSignal,
+): Promise<Stored<JoinRecord>> => {
   const { stored, token, joiner, from } = input;
   const nowMs = deps.clock.now();
   await requireFreeUse(deps, { token: token.value, joiner }, signal);
-  requireFitForStandbys(deps, token.value, joiner);
+  requireStandbySupport(deps, token.value, joiner);
   const members = await deps.etcd.memberList({ signal });
   requireUnique(members, joiner);
-  const admissionAt = await requireTurn(deps, { stored, joiner, members }, signal);
+  const admissionAt = await requireFrontOfQueue(deps, { stored, joiner, members }, signal);
   const record: JoinRecord = {
     ...stored.value,
     joiner,
@@ -263,8 +244,8 @@ const spend = async (deps: ClusterSideDeps, input: SpendInput, signal: AbortSign
     ...(token.value.standby ? { standby: true } : {}),
   };
   const use = { joinId: joiner.joinId, memberName: joiner.name, atMs: nowMs, from };
-  const tokenRow = { ...token.value, uses: [...token.value.uses, use] };
-  const admitted = await deps.joins.admit({ join: stored, record, token, tokenRow, admissionAt }, { signal });
+  const updatedToken = { ...token.value, uses: [...token.value.uses, use] };
+  const admitted = await deps.joins.admit({ join: stored, record, token, updatedToken, admissionAt }, { signal });
   if (!admitted)
     throw new AppError('JOIN_QUEUED', {
       message: 'another replica was admitted first; this join is queued',
@@ -276,20 +257,28 @@ const spend = async (deps: ClusterSideDeps, input: SpendInput, signal: AbortSign
     subject: joiner.name,
     detail: `Admitted from ${from} with join token ${token.value.id}`,
   });
-  const fresh = await deps.joins.get(joiner.joinId, { signal });
-  if (!fresh)
+  const reloaded = await deps.joins.get(joiner.joinId, { signal });
+  if (!reloaded)
     throw new AppError('JOIN_NOT_ACTIVE', {
       message: 'this join was rolled back while the request was being processed',
     });
-  return fresh;
+  return reloaded;
 };
 
-/** Where there is a standby, or is to be one, all have to put up with more than one learner: the joiner too. */
-const requireFitForStandbys = (deps: ClusterSideDeps, { standby }: JoinTokenRow, { name, versions }: Joiner): void => {
+/**
+ * Throws if a standby exists or is joining, and the joining host's etcd does not support multiple learners. For a new
+ * standby, all existing members must support multiple learners too.
+ */
+const requireStandbySupport = (
+  deps: ClusterSideDeps,
+  { standby }: JoinTokenRecord,
+  { name, versions }: Joiner,
+): void => {
   const members = deps.members?.() ?? [];
   if (!standby && !members.some(({ role }) => role === 'standby')) return;
-  const why = whyNoStandbyWith([{ name, etcdVersion: versions.etcd }]) ?? (standby ? whyNoStandby(members) : null);
-  if (why !== null) throw new AppError('JOIN_VERSION_INCOMPATIBLE', { message: why });
+  const blocker =
+    findStandbyVersionBlocker([{ name, etcdVersion: versions.etcd }]) ?? (standby ? findStandbyBlocker(members) : null);
+  if (blocker !== null) throw new AppError('JOIN_VERSION_INCOMPATIBLE', { message: blocker });
 };
 
 const requireUnique = (members: readonly EtcdMember[], joiner: Joiner): void => {
@@ -301,24 +290,33 @@ const requireUnique = (members: readonly EtcdMember[], joiner: Joiner): void => 
     });
 };
 
-type Asking = { readonly stored: Stored<JoinRecord>; readonly joiner: Joiner; readonly members: readonly EtcdMember[] };
+type AdmissionCandidate = {
+  readonly stored: Stored<JoinRecord>;
+  readonly joiner: Joiner;
+  readonly members: readonly EtcdMember[];
+};
 
-/** Resolves to the revision of the admission key as it was judged, 0 without one. Throws JOIN_QUEUED unless it is this join's turn; keeps its reservation alive meanwhile. */
-const requireTurn = async (
+/**
+ * Throws `JOIN_QUEUED` unless this join may be admitted now, and renews the reservation while the join is queued.
+ *
+ * @returns The revision of the admission key on which the decision is based, or 0 if the key does not exist.
+ */
+const requireFrontOfQueue = async (
   deps: ClusterSideDeps,
-  { stored, joiner, members }: Asking,
+  { stored, joiner, members }: AdmissionCandidate,
   signal: AbortSignal,
 ): Promise<bigint> => {
-  // Before the records: whoever is admitted after this has changed the key, and whoever was before is among them.
-  const holder = await deps.joins.admitted({ signal });
+  // Read the key before the records. An earlier admission then shows in the records, and a later one changes the key.
+  const admission = await deps.joins.admitted({ signal });
   const { records } = await deps.joins.list({ signal });
-  const scene = sceneOf(deps, members, records);
-  const ahead = aheadOf(records, joiner);
-  const comesWithThem = ahead.every((join) => makesRoom(join, scene.nowMs)) && takesSeveralLearners(scene, joiner);
-  if (ahead.length === 0 || comesWithThem) return holder?.modRevision ?? 0n;
-  // Written back with a fresh lease: a joiner that asks for its turn is alive.
-  if (Math.abs(scene.nowMs - stored.value.updatedAtMs) >= RENEW_MS)
-    await deps.joins.reserve({ ...stored.value, updatedAtMs: scene.nowMs }, stored, { signal });
+  const view = toConcurrentJoinView(deps, members, records);
+  const ahead = findJoinsAhead(records, joiner);
+  const canJoinConcurrently =
+    ahead.every((join) => allowsConcurrentJoin(join, view.nowMs)) && supportsMultipleLearners(view, joiner);
+  if (ahead.length === 0 || canJoinConcurrently) return admission?.modRevision ?? 0n;
+  // The host is still polling, so rewrite its reservation with a new lease.
+  if (Math.abs(view.nowMs - stored.value.updatedAtMs) >= RENEW_INTERVAL_MS)
+    await deps.joins.reserve({ ...stored.value, updatedAtMs: view.nowMs }, stored, { signal });
   const position = ahead.length + 1;
   throw new AppError('JOIN_QUEUED', {
     message: `waiting for another replica to finish joining (position ${position} in the queue)`,
@@ -326,11 +324,11 @@ const requireTurn = async (
   });
 };
 
-const sceneOf = (
+const toConcurrentJoinView = (
   deps: ClusterSideDeps,
   members: readonly EtcdMember[],
   records: readonly Stored<JoinRecord>[],
-): JoinScene => ({
+): ConcurrentJoinView => ({
   nowMs: deps.clock.now(),
   memberIds: members.map(({ id }) => id.toString(16)),
   seen: deps.members?.() ?? [],
@@ -338,24 +336,26 @@ const sceneOf = (
 });
 
 /**
- * Throws JOIN_QUEUED while there is a learner, unless its etcd runs and all members take several. One that is yet to start was given a list of members, and
- * would not start with another.
+ * Throws `JOIN_QUEUED` while another learner exists, unless that learner's etcd is running and all members support
+ * multiple learners. A learner that has not started yet was given a member list, and cannot start if the list changes.
  */
-const requireRoom = async (
+const requireLearnerSlot = async (
   deps: ClusterSideDeps,
-  { joiner, members }: Omit<Asking, 'stored'>,
+  { joiner, members }: Omit<AdmissionCandidate, 'stored'>,
   signal: AbortSignal,
 ): Promise<void> => {
   const learners = members.filter(({ isLearner, isStandby }) => isLearner && !isStandby);
   if (learners.length === 0) return;
-  const scene = sceneOf(deps, members, (await deps.joins.list({ signal })).records);
-  const runs = (learner: EtcdMember) =>
-    scene.joins.some((join) => join.phase === 'catching-up' && isMemberOf(join, learner));
-  if (!learners.every(runs) || !takesSeveralLearners(scene, joiner))
+  const view = toConcurrentJoinView(deps, members, (await deps.joins.list({ signal })).records);
+  const isRunning = (learner: EtcdMember) =>
+    view.joins.some((join) => join.phase === 'catching-up' && belongsToJoin(join, learner));
+  if (!learners.every(isRunning) || !supportsMultipleLearners(view, joiner))
     throw new AppError('JOIN_QUEUED', { message: 'waiting for another learner to finish joining the cluster' });
 };
 
-/** Adds the learner, or finds the one that an interrupted try added. The record says "admitted" before etcd hears of it. */
+/**
+ * Adds the learner, or finds the learner that an interrupted attempt added. The record is already marked as admitted.
+ */
 const addLearner = async (
   deps: ClusterSideDeps,
   stored: Stored<JoinRecord>,
@@ -363,11 +363,11 @@ const addLearner = async (
 ): Promise<{ record: JoinRecord; members: readonly EtcdMember[] }> => {
   const record = stored.value;
   const members = await deps.etcd.memberList({ signal });
-  const present = members.find((member) => isMemberOf(record, member));
-  if (record.memberId !== null && present) return { record, members };
-  if (record.memberId !== null) throw await takeBackRemoved(deps, record, signal);
-  if (!present) await requireRoom(deps, { joiner: record.joiner, members }, signal);
-  const member = present ?? (await addMember(deps, record.joiner.peerUrl, signal));
+  const existing = members.find((member) => belongsToJoin(record, member));
+  if (record.memberId !== null && existing) return { record, members };
+  if (record.memberId !== null) throw await undoJoinOfRemovedLearner(deps, record, signal);
+  if (!existing) await requireLearnerSlot(deps, { joiner: record.joiner, members }, signal);
+  const member = existing ?? (await addMember(deps, record.joiner.peerUrl, signal));
   const added: JoinRecord = {
     ...record,
     phase: 'learner-added',
@@ -379,10 +379,13 @@ const addLearner = async (
     throw new AppError('CONFLICT', { message: 'another request is already admitting this join' });
   deps.failpoint('admit:learner-added');
   deps.logger.info({ joinId: record.id, name: record.joiner.name, memberId: added.memberId }, 'learner added');
-  return { record: added, members: present ? members : [...members, member] };
+  return { record: added, members: existing ? members : [...members, member] };
 };
 
-/** etcd makes the id of a member from its URL and the second: in the second of its removal the new one would be the removed one. */
+/**
+ * Adds an etcd learner. etcd derives a member ID from the peer URL and the current second, so a member that is added
+ * again in the same second gets the ID of the removed member and is rejected.
+ */
 const addMember = async (deps: ClusterSideDeps, peerUrl: string, signal: AbortSignal): Promise<EtcdMember> => {
   try {
     return await deps.etcd.memberAddLearner(peerUrl, { signal, timeoutMs: CHANGE_TIMEOUT_MS });
@@ -395,8 +398,12 @@ const addMember = async (deps: ClusterSideDeps, peerUrl: string, signal: AbortSi
   }
 };
 
-/** Somebody removed the learner: the join is over, and its use is given back now rather than when the membership loop finds it. */
-const takeBackRemoved = async (deps: ClusterSideDeps, record: JoinRecord, signal: AbortSignal): Promise<AppError> => {
+/** Rolls back a join whose learner was removed, without waiting for the membership loop. Returns the error to throw. */
+const undoJoinOfRemovedLearner = async (
+  deps: ClusterSideDeps,
+  record: JoinRecord,
+  signal: AbortSignal,
+): Promise<AppError> => {
   const undoneReason = `learner ${record.memberId} was removed`;
   await undoJoin(deps, { joinId: record.id, reason: undoneReason }, signal);
   return new AppError('JOIN_NOT_ACTIVE', {
@@ -404,51 +411,3 @@ const takeBackRemoved = async (deps: ClusterSideDeps, record: JoinRecord, signal
     data: { undoneReason },
   });
 };
-
-type ReservationFacts = {
-  tokenId: string;
-  from: string;
-  nowMs: number;
-  phase: 'reserved' | 'checked';
-  stored: Stored<JoinRecord> | null;
-  checks: PrepareResponse['checks'];
-};
-
-const reservation = (joiner: Joiner, facts: ReservationFacts): JoinRecord => ({
-  v: 1,
-  id: joiner.joinId,
-  phase: facts.phase,
-  joiner,
-  tokenId: facts.tokenId,
-  from: facts.from,
-  startedAtMs: facts.stored?.value.startedAtMs ?? facts.nowMs,
-  updatedAtMs: facts.nowMs,
-  admittedAtMs: null,
-  memberId: null,
-  appliedIndex: null,
-  leaderIndexAtStart: null,
-  progressedAtMs: facts.nowMs,
-  undoneReason: null,
-  checks: facts.checks,
-});
-
-const withReport = (
-  record: JoinRecord,
-  report: ProgressRequest,
-  facts: { nowMs: number; leaderIndex: bigint | null },
-): JoinRecord => {
-  const grew = report.appliedIndex !== null && BigInt(report.appliedIndex) > BigInt(record.appliedIndex ?? '0');
-  const isNewPhase = record.phase === 'learner-added' || (record.phase === 'started' && report.phase === 'catching-up');
-  return {
-    ...record,
-    phase: isNewPhase ? report.phase : record.phase,
-    appliedIndex: grew ? report.appliedIndex : record.appliedIndex,
-    leaderIndexAtStart: record.leaderIndexAtStart ?? facts.leaderIndex?.toString() ?? null,
-    updatedAtMs: facts.nowMs,
-    progressedAtMs: grew || isNewPhase ? facts.nowMs : record.progressedAtMs,
-  };
-};
-
-const isWorthWriting = (before: JoinRecord, after: JoinRecord): boolean =>
-  before.phase !== after.phase ||
-  (after.appliedIndex !== before.appliedIndex && after.updatedAtMs - before.updatedAtMs >= PROGRESS_WRITE_MS);

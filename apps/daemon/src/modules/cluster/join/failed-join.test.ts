@@ -6,14 +6,14 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { silentLogger } from '@quorate/kit/logger';
 import { afterEach, expect, it } from 'vitest';
 import { resolvePaths } from '../../../config/paths';
-import { createFailedJoin } from './failed-join';
+import { createJoinFailureHandler } from './failed-join';
 import { newJoinerState, readJoinerState, writeJoinerState } from './joiner-state';
 
 let dataDir: string;
 afterEach(() => rm(dataDir, { recursive: true, force: true }));
 
-/** The data that this host had before it joined, by their paths in the data directory. */
-const OLD = [
+/** The files that this host had before the join, relative to the data directory. */
+const OLD_FILES = [
   'ca/cluster-ca.crt',
   'ca/cluster-ca.key',
   'ca/cluster.key',
@@ -22,42 +22,45 @@ const OLD = [
   'etcd/member/wal/0.wal',
   'setup-secret',
 ];
-const FOLDER = '20260101T000000Z';
+const SET_ASIDE_FOLDER = '20260101T000000Z';
 
-it('moves the old data back once when the failure here and the word of the cluster meet', async () => {
+it('restores the old data only once when a local failure and a rollback by the cluster coincide', async () => {
   dataDir = await mkdtemp(join(tmpdir(), 'quorate-failed-'));
   const config = ConfigSchema.parse({ data_dir: dataDir, etcd: { name: 'n1' } });
   const paths = resolvePaths(config);
-  for (const file of OLD) {
-    const top = file.startsWith('etcd/') ? file.slice('etcd/'.length) : file.replace(/^ca\//, '');
-    const aside = join(dataDir, 'set-aside', FOLDER, top);
-    await mkdir(dirname(aside), { recursive: true });
-    await writeFile(aside, `old ${file}`);
+  for (const file of OLD_FILES) {
+    const relativePath = file.startsWith('etcd/') ? file.slice('etcd/'.length) : file.replace(/^ca\//, '');
+    const setAsidePath = join(dataDir, 'set-aside', SET_ASIDE_FOLDER, relativePath);
+    await mkdir(dirname(setAsidePath), { recursive: true });
+    await writeFile(setAsidePath, `old ${file}`);
   }
-  await writeJoinerState(dataDir, { ...newJoinerState('n1', true), phase: 'started', setAside: FOLDER });
-  const told: string[] = [];
-  const there = new AppError('JOIN_ROLLED_BACK', { message: 'the joining host aborted the join' });
-  let heard: Promise<void> | null = null;
-  const failed = createFailedJoin({
+  await writeJoinerState(dataDir, { ...newJoinerState('n1', true), phase: 'started', setAside: SET_ASIDE_FOLDER });
+  const calls: string[] = [];
+  const clusterError = new AppError('JOIN_ROLLED_BACK', { message: 'the joining host aborted the join' });
+  let rollback: Promise<void> | null = null;
+  const handler = createJoinFailureHandler({
     config,
     paths: { ...paths, etcdDir: paths.etcdDataDir, pkiDir: join(dataDir, 'pki') },
     request: () => ({ urls: [], caFingerprint: '', token: { text: '' } }),
     identity: async () => null,
-    holdsLog: async () => false,
+    hasWriteAheadLog: async () => false,
     logger: silentLogger,
     report: () => undefined,
-    onJoinFailed: async ({ code }) => void told.push(code),
-    restart: () => void told.push('restart'),
-    // Who follows the join hears at once that it is over.
+    onJoinFailed: async ({ code }) => void calls.push(code),
+    restart: () => void calls.push('restart'),
+    // Simulate the progress loop learning of the cluster's rollback while the local abort is running.
     stopEtcd: async () => {
       await Promise.resolve();
-      heard ??= failed.takeBack({ error: there, isFromEarlierRun: false });
+      rollback ??= handler.rollBack({ error: clusterError, isFromEarlierRun: false });
     },
   });
-  const here = new AppError('ETCD_START_FAILED', { message: 'the port is taken', data: { reason: 'address-in-use' } });
-  await failed.giveUp(here);
-  await heard;
-  for (const file of OLD) expect(await readFile(join(dataDir, file), 'utf8')).toBe(`old ${file}`);
+  const localError = new AppError('ETCD_START_FAILED', {
+    message: 'the port is taken',
+    data: { reason: 'address-in-use' },
+  });
+  await handler.abort(localError);
+  await rollback;
+  for (const file of OLD_FILES) expect(await readFile(join(dataDir, file), 'utf8')).toBe(`old ${file}`);
   expect(await readJoinerState(dataDir)).toBeNull();
-  expect(told).toEqual(['ETCD_START_FAILED', 'restart']);
+  expect(calls).toEqual(['ETCD_START_FAILED', 'restart']);
 });

@@ -1,107 +1,118 @@
 /**
- * What becomes of this host when its join fails: the cluster is told, and a host that had data of its own goes on with it. Until etcd ran
- * as a learner this host decides; from then on the cluster does (`takeBack`).
+ * Handles a failed join on the joining host: notifies the cluster and restores the host's previous data, if it had any.
+ * The host decides to abort (`abort`) until its etcd has run as a learner. After that, only the cluster can roll the
+ * join back (`rollBack`).
  */
 import { type AppError, errorChain } from '@quorate/core/errors/app-error';
 import { systemClock } from '@quorate/kit/clock';
-import type { Here } from '../../../platform/context';
+import type { ServiceContext } from '../../../platform/context';
 import type { InstallPaths } from './install';
-import { hasOldData, releaseReservation, undoLocally } from './join-host';
 import { newJoinerState, readJoinerState, writeJoinerState } from './joiner-state';
+import { hasOldData, releaseReservation, undoLocally } from './run-join';
 
-type FailedJoinDeps = Pick<Here, 'config' | 'logger' | 'restart'> & {
+type JoinFailureDeps = Pick<ServiceContext, 'config' | 'logger' | 'restart'> & {
   readonly paths: InstallPaths;
-  /** The join was asked of this host over its API: nobody here repeats a command. */
+  /** True if the join was requested through this host's API, so that no operator is present to retry a command. */
   readonly isPushed?: boolean;
-  /** Whom the join was asked of, and with what. */
+  /** Returns the cluster addresses and credentials of the join. */
   readonly request: () => Parameters<typeof releaseReservation>[1]['request'];
-  /** Who this host is by now; null: nobody yet. */
+  /** Returns the current identity of this host, or null if it has none yet. */
   readonly identity: () => Promise<{ readonly joinId: string | null } | null>;
-  /** Whether etcd has written a log here. */
-  readonly holdsLog: () => Promise<boolean>;
+  /** Returns whether etcd has written a write-ahead log on this host. */
+  readonly hasWriteAheadLog: () => Promise<boolean>;
   readonly report: (line: string) => void;
-  /** Told when this host goes on with the data that it had before. */
+  /** Called when this host continues with its previous data. */
   readonly onJoinFailed: (error: AppError) => Promise<void>;
-  /** Ends etcd before its files move; also when none was started. */
+  /** Stops etcd before its files are moved. Must also succeed if etcd was never started. */
   readonly stopEtcd: () => Promise<void>;
 };
-type Undone = { readonly error: AppError; readonly isFromEarlierRun: boolean };
+type ClusterRollback = { readonly error: AppError; readonly isFromEarlierRun: boolean };
 
-/** One for each run. Whichever of the two comes first moves the files; the other waits for it, and changes nothing. */
-export type FailedJoin = {
+/**
+ * Handles the failure of a join during one run of the daemon. Only the first of the two operations moves files. The
+ * other one waits for it and changes nothing.
+ */
+export type JoinFailureHandler = {
   /**
-   * A failure that repeating cannot change, before etcd ran as a learner. What the cluster holds of the join is given back; a host that has
-   * data of its own goes on with it (`restart`). A host without any keeps its sidecar, so that the same command continues; so does every
-   * host whose join may still go on by itself. Never throws: the failure itself is the news.
+   * Handles a failure that occurred before etcd ran as a learner. If a retry cannot help, the host asks the cluster to
+   * roll the join back, and a host with previous data restores that data and restarts. A host without previous data
+   * keeps its join state file, so that the same command resumes the join. So does a host whose failure is retryable.
+   * Never throws, because the caller reports the original error.
    */
-  readonly giveUp: (error: AppError) => Promise<void>;
+  readonly abort: (error: AppError) => Promise<void>;
   /**
-   * The cluster undid the join: this host is what it was before. A join that an earlier run began and that was undone while nobody was
-   * there to see it is begun anew, with all its checks; one that is undone under this run's eyes ends, because its reason stands. That is
-   * once per start: a join begun anew belongs to the run that follows.
+   * Handles a rollback by the cluster by restoring this host's previous state. If an earlier run of the daemon started
+   * the join, the join starts again with all checks. If this run started the join, it fails, because the reason for the
+   * rollback still applies. A join therefore restarts at most once per daemon start.
    */
-  readonly takeBack: (found: Undone) => Promise<void>;
+  readonly rollBack: (rollback: ClusterRollback) => Promise<void>;
 };
 
-export const createFailedJoin = (deps: FailedJoinDeps): FailedJoin => {
-  let ending: Promise<void> | null = null;
-  // The cluster's answer to a join that is given up is that it was undone, which whoever still follows it hears at once.
-  const once = (work: () => Promise<void>): Promise<void> => {
-    // Not at once: what the work does first may come back here.
-    ending ??= Promise.resolve().then(work);
-    return ending;
+/** Creates the handler for a failed join. The daemon creates one handler per run. */
+export const createJoinFailureHandler = (deps: JoinFailureDeps): JoinFailureHandler => {
+  let cleanup: Promise<void> | null = null;
+  // An abort makes the cluster report the join as rolled back, which immediately triggers `rollBack` as well.
+  const runOnce = (work: () => Promise<void>): Promise<void> => {
+    // Defer the work until `cleanup` is assigned, because its first step may call this function again.
+    cleanup ??= Promise.resolve().then(work);
+    return cleanup;
   };
   return {
-    giveUp: async (error) => {
+    abort: async (error) => {
       try {
-        const decision = ending === null ? await decide(deps, error) : 'keep-join';
-        if (ending !== null || decision !== 'keep-join')
-          await once(() => giveUp(deps, error, decision === 'abort-and-restore-data'));
-      } catch (second) {
+        const decision = cleanup === null ? await decide(deps, error) : 'keep-join';
+        if (cleanup !== null || decision !== 'keep-join')
+          await runOnce(() => abortJoin(deps, error, decision === 'abort-and-restore-data'));
+      } catch (rollbackError) {
         deps.logger.error(
-          { chain: errorChain(second) },
+          { chain: errorChain(rollbackError) },
           'failed to roll back the join completely; the rollback continues at the next start',
         );
       }
     },
-    takeBack: (found) => once(() => takeBack(deps, found)),
+    rollBack: (rollback) => runOnce(() => rollBackJoin(deps, rollback)),
   };
 };
 
 type Decision = 'keep-join' | 'abort' | 'abort-and-restore-data';
 
 /** Decides whether a join that failed with this error is aborted, and whether the host's previous data is restored. */
-const decide = async ({ paths, isPushed, holdsLog, identity }: FailedJoinDeps, error: AppError): Promise<Decision> => {
+const decide = async (
+  { paths, isPushed, hasWriteAheadLog, identity }: JoinFailureDeps,
+  error: AppError,
+): Promise<Decision> => {
   const state = await readJoinerState(paths.dataDir);
-  const isOver = !isRetryableJoinError(error) || (isPushed === true && state?.phase === 'requested');
-  if (state === null || !isOver) return 'keep-join';
-  // Once its etcd wrote a log, the cluster's word decides what becomes of the join.
-  if ((state.phase === 'installed' || state.phase === 'started') && (await holdsLog())) return 'keep-join';
+  const isFinal = !isRetryableJoinError(error) || (isPushed === true && state?.phase === 'requested');
+  if (state === null || !isFinal) return 'keep-join';
+  // Once etcd has written a log, only the cluster can roll the join back.
+  if ((state.phase === 'installed' || state.phase === 'started') && (await hasWriteAheadLog())) return 'keep-join';
   if (await hasOldData(paths, state, await identity())) return 'abort-and-restore-data';
   return state.phase === 'requested' ? 'abort' : 'keep-join';
 };
 
-const giveUp = async (
-  { paths, request, report, restart, stopEtcd, onJoinFailed }: FailedJoinDeps,
+const abortJoin = async (
+  { paths, request, report, restart, stopEtcd, onJoinFailed }: JoinFailureDeps,
   error: AppError,
-  goesBack: boolean,
+  shouldRestoreData: boolean,
 ): Promise<void> => {
   await stopEtcd();
-  const told = await releaseReservation(
+  const result = await releaseReservation(
     { clock: systemClock },
     { dataDir: paths.dataDir, request: request(), reason: `the joining host aborted the join: ${error.message}` },
   );
-  if (told === 'voter') return;
-  if (told === 'untold')
+  if (result === 'voter') return;
+  if (result === 'untold')
     report('could not notify the cluster that the join was aborted; the cluster will roll the join back automatically');
-  if (!goesBack) return;
+  if (!shouldRestoreData) return;
   await undoLocally(paths);
   report('join aborted: the previous local data was restored');
   await onJoinFailed(error);
   restart('join-failed');
 };
 
-/** Reasons of an etcd that did not start which lie on this host; whatever else it says may be the cluster's, and pass. */
+/**
+ * The reasons for an etcd start failure that are local to this host. Other reasons may be temporary cluster problems.
+ */
 const LOCAL_REASONS: readonly unknown[] = [
   'address-in-use',
   'address-not-here',
@@ -112,7 +123,7 @@ const LOCAL_REASONS: readonly unknown[] = [
   'timers',
 ];
 
-/** True when the same join may succeed at the next start. */
+/** Returns whether the same join may succeed at the next start. */
 const isRetryableJoinError = (error: AppError): boolean => {
   switch (error.code) {
     case 'JOIN_UNREACHABLE':
@@ -127,20 +138,20 @@ const isRetryableJoinError = (error: AppError): boolean => {
   }
 };
 
-/** Whether etcd failed to start for a reason that lies on this host. */
+/** Returns whether etcd failed to start for a reason that is local to this host. */
 export const isLocalFailure = (error: AppError): boolean =>
   error.code === 'ETCD_START_FAILED' && LOCAL_REASONS.includes(error.data.reason);
 
-const takeBack = async (
-  { config, paths, report, restart, stopEtcd, onJoinFailed }: FailedJoinDeps,
-  found: Undone,
+const rollBackJoin = async (
+  { config, paths, report, restart, stopEtcd, onJoinFailed }: JoinFailureDeps,
+  rollback: ClusterRollback,
 ): Promise<void> => {
   await stopEtcd();
   const state = await readJoinerState(paths.dataDir);
   const restored = await undoLocally(paths);
-  if (state !== null && found.isFromEarlierRun && config.etcd.mode === 'join' && config.cluster_join !== undefined) {
+  if (state !== null && rollback.isFromEarlierRun && config.etcd.mode === 'join' && config.cluster_join !== undefined) {
     await writeJoinerState(paths.dataDir, newJoinerState(config.etcd.name, state.replaceLocalData));
-    report(`${found.error.message}; restarting the join`);
+    report(`${rollback.error.message}; restarting the join`);
     restart('join-failed');
     return;
   }
@@ -148,6 +159,6 @@ const takeBack = async (
     restored ? 'join rolled back: the previous local data was restored' : 'join rolled back: this host is unchanged',
   );
   if (!restored) return;
-  await onJoinFailed(found.error);
+  await onJoinFailed(rollback.error);
   restart('join-failed');
 };

@@ -1,3 +1,6 @@
+// Tests how a joining host reports progress and fetches keys. The host's etcd is a real learner or voter, and the
+// cluster's replicas are two HTTPS servers with scripted responses.
+
 import { setMaxListeners } from 'node:events';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ProgressResponse } from '@quorate/core/join/wire';
@@ -7,108 +10,110 @@ import type { ReplicaClient } from '@quorate/host/replica-client';
 import { createClusterKey } from '@quorate/pki/cluster-key';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { type FollowDeps, fetchCaKey, fetchClusterKey, followJoin } from './follow';
-import { createHastyClock, type HastyClock } from './testing/hasty-clock';
-import { joinIdOf } from './testing/join-fixtures';
+import { createInstantClock, type InstantClock } from './testing/instant-clock';
+import { makeJoinId } from './testing/join-fixtures';
 import { createScriptedCluster, type ScriptedReplica } from './testing/scripted-cluster';
 
 const NEVER = new AbortController().signal;
 setMaxListeners(0, NEVER);
-const JOIN = joinIdOf(7);
-const PROGRESS = `POST /v1/cluster/join/${JOIN}/progress`;
-const CA_KEY = 'POST /v1/replica/ca-key';
+const JOIN_ID = makeJoinId(7);
+const PROGRESS_ROUTE = `POST /v1/cluster/join/${JOIN_ID}/progress`;
+const CA_KEY_ROUTE = 'POST /v1/replica/ca-key';
 
 let etcd: TestCluster;
 let voter: EtcdClient;
 let learner: EtcdClient;
-let one: ScriptedReplica;
-let two: ScriptedReplica;
+let replicaA: ScriptedReplica;
+let replicaB: ScriptedReplica;
 let client: ReplicaClient;
 beforeAll(async () => {
   const [cluster] = await Promise.all([
     createScriptedCluster(),
     startTestCluster(['127.0.24.41'], ['127.0.24.42']).then((started) => (etcd = started)),
   ]);
-  [one, two, client] = await Promise.all([
+  [replicaA, replicaB, client] = await Promise.all([
     cluster.replica('127.0.24.43'),
     cluster.replica('127.0.24.44'),
     cluster.client('n1'),
   ]);
-  const newcomer = await etcd.newcomer('n1', '127.0.24.42');
-  voter = etcd.members[0]?.client ?? newcomer.client;
-  await voter.memberAddLearner(newcomer.flags.peerUrl);
-  await newcomer.start();
-  learner = newcomer.client;
+  const joiningMember = await etcd.createJoiner('n1', '127.0.24.42');
+  voter = etcd.members[0]?.client ?? joiningMember.client;
+  await voter.memberAddLearner(joiningMember.flags.peerUrl);
+  await joiningMember.start();
+  learner = joiningMember.client;
 });
 afterAll(async () => {
   client?.close();
-  await one?.close();
-  await two?.close();
+  await replicaA?.close();
+  await replicaB?.close();
   await etcd?.stop();
 });
 
-let clock: HastyClock;
+let clock: InstantClock;
 let lines: string[];
-let points: string[];
+let failpoints: string[];
 beforeEach(() => {
-  one.reset();
-  two.reset();
-  clock = createHastyClock();
+  replicaA.reset();
+  replicaB.reset();
+  clock = createInstantClock();
   lines = [];
-  points = [];
+  failpoints = [];
 });
 
 /** An etcd that has not opened its client port yet. */
-const silent: Pick<EtcdClient, 'status'> = {
+const unavailableEtcd: Pick<EtcdClient, 'status'> = {
   status: () => Promise.reject(new AppError('ETCD_UNAVAILABLE', { message: 'not yet' })),
 };
-const deps = (part: Partial<FollowDeps> = {}): FollowDeps => ({
+const deps = (overrides: Partial<FollowDeps> = {}): FollowDeps => ({
   client: () => client,
-  urls: () => [one.url, two.url],
-  etcd: silent,
+  urls: () => [replicaA.url, replicaB.url],
+  etcd: unavailableEtcd,
   process: () => null,
   clock,
-  failpoint: (point) => void points.push(point),
+  failpoint: (point) => void failpoints.push(point),
   report: (line) => void lines.push(line),
-  ...part,
+  ...overrides,
 });
-const progress = (phase: ProgressResponse['phase'], part: Partial<ProgressResponse> = {}): ProgressResponse => ({
+const progress = (phase: ProgressResponse['phase'], overrides: Partial<ProgressResponse> = {}): ProgressResponse => ({
   phase,
   leaderIndex: '100',
   percent: null,
   etaSeconds: null,
   stallReason: null,
   undoneReason: null,
-  ...part,
+  ...overrides,
 });
-const gone = (code: 'JOIN_NOT_ACTIVE' | 'FORBIDDEN') => () => new AppError(code, { message: 'not yours' });
+const rejectWith = (code: 'JOIN_NOT_ACTIVE' | 'FORBIDDEN') => () => new AppError(code, { message: 'not yours' });
 
-describe('following a join', () => {
-  it('ends without a word when the own etcd knows that it is a voter', async () => {
-    await followJoin(deps({ etcd: voter }), JOIN, NEVER);
-    expect(one.asked).toEqual([]);
+describe('followJoin', () => {
+  it('returns without sending a report if the local etcd is already a voter', async () => {
+    await followJoin(deps({ etcd: voter }), JOIN_ID, NEVER);
+    expect(replicaA.requests).toEqual([]);
   });
 
-  it('reports how far the own etcd has come, by its own certificate, until it is promoted', async () => {
-    one.script((_asked, count) => progress(count < 3 ? 'catching-up' : 'promoted'));
-    await followJoin(deps({ etcd: learner }), JOIN, NEVER);
+  it('reports the applied index, authenticated by its certificate, until it is promoted', async () => {
+    replicaA.script((_request, count) => progress(count < 3 ? 'catching-up' : 'promoted'));
+    await followJoin(deps({ etcd: learner }), JOIN_ID, NEVER);
     const { raftAppliedIndex } = await learner.status();
-    expect(one.asked.map(({ what, by }) => [what, by])).toEqual([1, 2, 3].map(() => [PROGRESS, 'n1']));
-    expect(one.asked[0]?.body).toEqual({
+    expect(replicaA.requests.map(({ route, clientName }) => [route, clientName])).toEqual(
+      [1, 2, 3].map(() => [PROGRESS_ROUTE, 'n1']),
+    );
+    expect(replicaA.requests[0]?.body).toEqual({
       phase: 'catching-up',
       appliedIndex: raftAppliedIndex.toString(),
       dbSizeBytes: expect.any(Number),
     });
   });
 
-  it('reports a start as long as nothing is known, then what the log of etcd proves', async () => {
+  it('reports the started phase until an applied index appears in the etcd log output', async () => {
     let seen: bigint | null = null;
-    one.script((_asked, count) => {
+    replicaA.script((_request, count) => {
       if (count === 2) seen = 2n ** 60n;
       return progress(count < 3 ? 'started' : 'promoted');
     });
     const process = (): EtcdProcess => ({ appliedIndexSeen: () => seen }) as EtcdProcess;
-    await followJoin(deps({ process }), JOIN, NEVER);
-    expect(one.asked.map(({ body }) => body)).toEqual([
+    await followJoin(deps({ process }), JOIN_ID, NEVER);
+    expect(replicaA.requests.map(({ body }) => body)).toEqual([
       { phase: 'started', appliedIndex: null, dbSizeBytes: null },
       { phase: 'started', appliedIndex: null, dbSizeBytes: null },
       { phase: 'catching-up', appliedIndex: (2n ** 60n).toString(), dbSizeBytes: null },
@@ -116,15 +121,15 @@ describe('following a join', () => {
   });
 
   it.each(['catching-up', 'promoted'] as const)(
-    'has passed every phase before when the first answer is %s',
+    'triggers the failpoints of all earlier phases if the first response is %s',
     async (first) => {
-      one.script((_asked, count) => progress(count === 1 ? first : 'promoted'));
-      await followJoin(deps(), JOIN, NEVER);
-      expect(points).toEqual(['joiner:started', 'joiner:catching-up', 'joiner:promoted']);
+      replicaA.script((_request, count) => progress(count === 1 ? first : 'promoted'));
+      await followJoin(deps(), JOIN_ID, NEVER);
+      expect(failpoints).toEqual(['joiner:started', 'joiner:catching-up', 'joiner:promoted']);
     },
   );
 
-  it('tells every phase to the failpoints once and every whole percent to the operator once', async () => {
+  it('triggers each failpoint once and reports each whole percentage once', async () => {
     const script = [
       progress('started'),
       progress('catching-up', { percent: 10.2, etaSeconds: 12.2 }),
@@ -132,106 +137,105 @@ describe('following a join', () => {
       progress('catching-up', { percent: 99.5 }),
       progress('promoted', { percent: 100 }),
     ];
-    one.script((_asked, count) => script[count - 1] ?? progress('promoted'));
-    await followJoin(deps(), JOIN, NEVER);
-    expect(points).toEqual(['joiner:started', 'joiner:catching-up', 'joiner:promoted']);
+    replicaA.script((_request, count) => script[count - 1] ?? progress('promoted'));
+    await followJoin(deps(), JOIN_ID, NEVER);
+    expect(failpoints).toEqual(['joiner:started', 'joiner:catching-up', 'joiner:promoted']);
     expect(lines).toEqual(['catching up: 10%, about 13 s left', 'catching up: 99%', 'catching up: 100%']);
   });
 
-  it('ends as JOIN_ROLLED_BACK with the reason of the cluster', async () => {
-    one.script(() => progress('undone', { undoneReason: 'no progress for 300 s' }));
-    await expect(followJoin(deps(), JOIN, NEVER)).rejects.toMatchObject({
+  it('throws JOIN_ROLLED_BACK with the reason from the cluster', async () => {
+    replicaA.script(() => progress('undone', { undoneReason: 'no progress for 300 s' }));
+    await expect(followJoin(deps(), JOIN_ID, NEVER)).rejects.toMatchObject({
       code: 'JOIN_ROLLED_BACK',
       message: expect.stringContaining('no progress for 300 s'),
     });
   });
 
-  it.each(['JOIN_NOT_ACTIVE', 'FORBIDDEN'] as const)(
-    'takes %s for the end of the join: it is not known any more, or another key has it',
-    async (code) => {
-      one.script(gone(code));
-      await expect(followJoin(deps(), JOIN, NEVER)).rejects.toMatchObject({ code: 'JOIN_ROLLED_BACK' });
-    },
-  );
+  it.each(['JOIN_NOT_ACTIVE', 'FORBIDDEN'] as const)('treats %s as a rollback', async (code) => {
+    replicaA.script(rejectWith(code));
+    await expect(followJoin(deps(), JOIN_ID, NEVER)).rejects.toMatchObject({ code: 'JOIN_ROLLED_BACK' });
+  });
 
-  it('asks the next replica while one is down, restarts or has no quorum', async () => {
-    const troubles = [
+  it('tries the next replica while one is down, restarting or without quorum', async () => {
+    const failures = [
       'cut',
       new AppError('STARTING', { message: 'a' }),
       new AppError('NO_QUORUM', { message: 'b' }),
       new AppError('UNAUTHENTICATED', { message: 'c' }),
     ] as const;
-    one.script((_asked, count) => troubles[count - 1] ?? 'cut');
-    two.script((_asked, count) => progress(count < 4 ? 'catching-up' : 'promoted'));
-    await followJoin(deps(), JOIN, NEVER);
-    expect([one.asked.length, two.asked.length]).toEqual([4, 4]);
+    replicaA.script((_request, count) => failures[count - 1] ?? 'cut');
+    replicaB.script((_request, count) => progress(count < 4 ? 'catching-up' : 'promoted'));
+    await followJoin(deps(), JOIN_ID, NEVER);
+    expect([replicaA.requests.length, replicaB.requests.length]).toEqual([4, 4]);
   });
 
-  it('goes on while nobody answers at all, and rejects with the reason of its signal', async () => {
+  it('keeps retrying while no replica responds, and rejects with the abort reason', async () => {
     const abort = new AbortController();
     const reason = new AppError('STOPPING', { message: 'stop' });
-    one.script((_asked, count) => {
+    replicaA.script((_request, count) => {
       if (count === 3) abort.abort(reason);
       return 'cut';
     });
-    two.script(() => 'cut');
-    await expect(followJoin(deps(), JOIN, abort.signal)).rejects.toBe(reason);
-    expect(one.asked).toHaveLength(3);
+    replicaB.script(() => 'cut');
+    await expect(followJoin(deps(), JOIN_ID, abort.signal)).rejects.toBe(reason);
+    expect(replicaA.requests).toHaveLength(3);
   });
 });
 
-describe('the CA key', () => {
-  it('is asked for until somebody gives it: the promotion may not have reached everybody', async () => {
-    one.script((_asked, count) =>
+describe('fetchCaKey', () => {
+  it('retries until a replica has seen the promotion and returns the key', async () => {
+    replicaA.script((_request, count) =>
       count < 3 ? new AppError('CONFLICT', { message: 'n1 is not a voter yet' }) : { keyPem: 'the key' },
     );
-    two.script(() => new AppError('CA_KEY_MISSING', { message: 'I do not hold it myself' }));
+    replicaB.script(() => new AppError('CA_KEY_MISSING', { message: 'I do not hold it myself' }));
     expect(await fetchCaKey(deps(), NEVER)).toEqual({ keyPem: 'the key', clusterKey: null });
-    expect(one.asked.map(({ what, by }) => [what, by])).toEqual([1, 2, 3].map(() => [CA_KEY, 'n1']));
-    expect(two.asked).toHaveLength(3);
+    expect(replicaA.requests.map(({ route, clientName }) => [route, clientName])).toEqual(
+      [1, 2, 3].map(() => [CA_KEY_ROUTE, 'n1']),
+    );
+    expect(replicaB.requests).toHaveLength(3);
   });
 
-  it('is not waited for by a member that was removed meanwhile', async () => {
-    one.script(gone('FORBIDDEN'));
+  it('throws JOIN_ROLLED_BACK if the member was removed in the meantime', async () => {
+    replicaA.script(rejectWith('FORBIDDEN'));
     await expect(fetchCaKey(deps(), NEVER)).rejects.toMatchObject({ code: 'JOIN_ROLLED_BACK' });
   });
 
-  it('comes with the cluster key from whoever holds both, also when another one answers first', async () => {
-    one.script(() => ({ keyPem: 'the key', clusterKey: null }));
-    two.script(() => ({ keyPem: 'the key', clusterKey: 'the cluster key' }));
+  it('prefers a replica that also has the cluster key', async () => {
+    replicaA.script(() => ({ keyPem: 'the key', clusterKey: null }));
+    replicaB.script(() => ({ keyPem: 'the key', clusterKey: 'the cluster key' }));
     expect(await fetchCaKey(deps(), NEVER)).toEqual({ keyPem: 'the key', clusterKey: 'the cluster key' });
   });
 
-  it('is taken only in the form that was agreed', async () => {
-    one.script(() => ({ key: 'misnamed' }));
-    two.script(() => ({ keyPem: 'the key' }));
+  it('ignores a response that does not match the schema', async () => {
+    replicaA.script(() => ({ key: 'misnamed' }));
+    replicaB.script(() => ({ keyPem: 'the key' }));
     expect(await fetchCaKey(deps(), NEVER)).toMatchObject({ keyPem: 'the key' });
   });
 });
 
-describe('the cluster key', () => {
-  const right = createClusterKey();
-  const wrong = createClusterKey();
-  const fetch = () => fetchClusterKey(deps(), right.key.keyId, NEVER);
+describe('fetchClusterKey', () => {
+  const expectedKey = createClusterKey();
+  const otherKey = createClusterKey();
+  const fetch = () => fetchClusterKey(deps(), expectedKey.key.keyId, NEVER);
 
-  it('is the one that was asked for, whoever gives another', async () => {
-    one.script(() => ({ keyPem: 'the key', clusterKey: wrong.text }));
-    two.script(() => ({ keyPem: 'the key', clusterKey: right.text }));
-    expect((await fetch())?.text).toBe(right.text);
+  it('skips a key with a different ID', async () => {
+    replicaA.script(() => ({ keyPem: 'the key', clusterKey: otherKey.text }));
+    replicaB.script(() => ({ keyPem: 'the key', clusterKey: expectedKey.text }));
+    expect((await fetch())?.text).toBe(expectedKey.text);
   });
 
-  it('is not waited for: each voter is asked once', async () => {
-    one.script(() => 'cut');
-    two.script(() => ({ keyPem: 'the key' }));
+  it('asks each replica once and then returns null', async () => {
+    replicaA.script(() => 'cut');
+    replicaB.script(() => ({ keyPem: 'the key' }));
     expect(await fetch()).toBeNull();
-    expect([one.asked.length, two.asked.length]).toEqual([1, 1]);
+    expect([replicaA.requests.length, replicaB.requests.length]).toEqual([1, 1]);
   });
 
-  it('is not taken when it arrives damaged', async () => {
-    one.script(() => ({ keyPem: 'the key', clusterKey: right.text.slice(0, -1) }));
+  it('rejects a corrupt key', async () => {
+    replicaA.script(() => ({ keyPem: 'the key', clusterKey: expectedKey.text.slice(0, -1) }));
     await expect(fetch()).rejects.toMatchObject({
       code: 'CLUSTER_KEY_INVALID',
-      message: expect.stringContaining(one.url),
+      message: expect.stringContaining(replicaA.url),
     });
   });
 });

@@ -1,6 +1,7 @@
 /**
- * The joiner's side once its etcd runs: reports how far it has come, learns when it is a voter, fetches CA key and cluster key,
- * cleans up. Talks to any replica that answers, authenticated by its own certificate.
+ * Runs on the joining host after its etcd has started: reports catch-up progress until the cluster promotes the
+ * learner, and then fetches the CA key and the cluster key. Requests go to any replica that responds, and are
+ * authenticated with the host's new certificate.
  */
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { type JoinPhase, phasesPassed } from '@quorate/core/join/saga';
@@ -20,7 +21,7 @@ import { parseClusterKey, type StoredClusterKey } from '@quorate/pki/cluster-key
 
 export type FollowDeps = {
   readonly client: () => ReplicaClient;
-  /** Replica listeners of the cluster, without this one. */
+  /** Returns the replica listener URLs of the other replicas. */
   readonly urls: () => readonly string[];
   readonly etcd: Pick<EtcdClient, 'status'>;
   readonly process: () => EtcdProcess | null;
@@ -29,105 +30,117 @@ export type FollowDeps = {
   readonly report: (line: string) => void;
 };
 
-/** Quick enough that a caught-up learner is promoted at once; a report costs the cluster no write most of the time. */
-const REPORT_EVERY_MS = 150;
-/** Once its etcd answers a vote is mostly a matter of milliseconds: the first pauses from then on are shorter. */
-const FIRST_PAUSE_MS = 20;
+/** Short enough that a learner is promoted as soon as it has caught up. Most reports cause no etcd write. */
+const REPORT_INTERVAL_MS = 150;
+/** The initial delay once the local etcd responds. From then on, the promotion usually takes only milliseconds. */
+const INITIAL_DELAY_MS = 20;
 const CALL_TIMEOUT_MS = 3_000;
 const STATUS_TIMEOUT_MS = 300;
 
 /**
- * Reports until this replica is a voter or a standby, and resolves to which. Throws JOIN_ROLLED_BACK when the cluster undid the join (evicted, removed by an operator), with the
- * reason. Rejects with `signal.reason`.
+ * Reports progress until this replica is a voter or a standby, and returns its role. Rejects with `signal.reason` if
+ * the signal aborts.
+ *
+ * @throws AppError `JOIN_ROLLED_BACK` if the cluster rolled the join back, for example by evicting the learner.
  */
 export const followJoin = async (
   deps: FollowDeps,
   joinId: string,
   signal: AbortSignal,
 ): Promise<'voter' | 'standby'> => {
-  const { reach, show } = createProgressReport(deps);
-  const pauses = createBackoff({ baseMs: FIRST_PAUSE_MS, maxMs: REPORT_EVERY_MS, factor: 1.5, jitter: 0 });
+  const { enterPhase, showProgress } = createProgressReporter(deps);
+  const backoff = createBackoff({ baseMs: INITIAL_DELAY_MS, maxMs: REPORT_INTERVAL_MS, factor: 1.5, jitter: 0 });
   for (;;) {
-    const own = await deps.etcd.status({ signal, timeoutMs: STATUS_TIMEOUT_MS }).catch(() => null);
-    // Promoted while nobody could tell: its own etcd knows.
-    if (own !== null && !own.isLearner && own.leaderId !== 0n) {
-      reach('promoted');
+    const localStatus = await deps.etcd.status({ signal, timeoutMs: STATUS_TIMEOUT_MS }).catch(() => null);
+    // The local etcd knows that it was promoted, even if no replica could report that.
+    if (localStatus !== null && !localStatus.isLearner && localStatus.leaderId !== 0n) {
+      enterPhase('promoted');
       return 'voter';
     }
-    const appliedIndex = own?.raftAppliedIndex ?? deps.process()?.appliedIndexSeen() ?? null;
+    const appliedIndex = localStatus?.raftAppliedIndex ?? deps.process()?.appliedIndexSeen() ?? null;
     const report: ProgressRequest = {
       phase: appliedIndex === null ? 'started' : 'catching-up',
       appliedIndex: appliedIndex?.toString() ?? null,
-      dbSizeBytes: own === null ? null : Number(own.dbSizeBytes),
+      dbSizeBytes: localStatus === null ? null : Number(localStatus.dbSizeBytes),
     };
-    const answer = await askAny(
+    const response = await callAnyReplica(
       deps,
       { path: `/v1/cluster/join/${joinId}/progress`, body: report, schema: ProgressResponseSchema },
       signal,
     );
-    if (answer?.phase === 'undone')
+    if (response?.phase === 'undone')
       throw new AppError('JOIN_ROLLED_BACK', {
-        message: `the cluster rolled back this join: ${answer.undoneReason ?? 'no reason recorded'}`,
+        message: `the cluster rolled back this join: ${response.undoneReason ?? 'no reason recorded'}`,
       });
-    if (answer !== null) show(answer);
-    if (answer?.phase === 'promoted') return answer.standby ? 'standby' : 'voter';
-    await deps.clock.sleep(own === null ? REPORT_EVERY_MS : pauses.next(), signal);
+    if (response !== null) showProgress(response);
+    if (response?.phase === 'promoted') return response.standby ? 'standby' : 'voter';
+    await deps.clock.sleep(localStatus === null ? REPORT_INTERVAL_MS : backoff.next(), signal);
   }
 };
 
-/** Tells each new phase to the failpoints and each new percent to whoever watches. */
-const createProgressReport = (deps: Pick<FollowDeps, 'failpoint' | 'report'>) => {
+/** Creates a reporter that triggers a failpoint for each new phase and prints each new whole percentage. */
+const createProgressReporter = (deps: Pick<FollowDeps, 'failpoint' | 'report'>) => {
   let phase: JoinPhase = 'learner-added';
   let percent = -1;
-  const reach = (next: JoinPhase): void => {
+  const enterPhase = (next: JoinPhase): void => {
     for (const passed of phasesPassed(phase, next)) deps.failpoint(`joiner:${passed}`);
     phase = next;
   };
-  const show = (answer: ProgressResponse): void => {
-    reach(answer.phase);
-    if (answer.percent === null || Math.floor(answer.percent) === percent) return;
-    percent = Math.floor(answer.percent);
-    deps.report(`catching up: ${percent}%${answer.etaSeconds ? `, about ${Math.ceil(answer.etaSeconds)} s left` : ''}`);
+  const showProgress = (response: ProgressResponse): void => {
+    enterPhase(response.phase);
+    if (response.percent === null || Math.floor(response.percent) === percent) return;
+    percent = Math.floor(response.percent);
+    deps.report(
+      `catching up: ${percent}%${response.etaSeconds ? `, about ${Math.ceil(response.etaSeconds)} s left` : ''}`,
+    );
   };
-  return { reach, show };
+  return { enterPhase, showProgress };
 };
 
 /**
- * The CA key, once this replica is a voter, and the cluster key with it. Asks until somebody gives the CA key; whoever gives both is preferred.
- * The cluster key is null when nobody who answers holds it: a cluster of an older version.
+ * Fetches the CA key and the cluster key after the promotion. Retries until a replica returns the CA key, and prefers a
+ * replica that returns both keys. `clusterKey` is null if no responding replica has it, as in older versions.
  */
 export const fetchCaKey = async (deps: FollowDeps, signal: AbortSignal): Promise<CaKeyResponse> => {
   for (;;) {
-    let first: CaKeyResponse | null = null;
+    let fallback: CaKeyResponse | null = null;
     for (const url of deps.urls()) {
-      const answer = await askForKeys(deps, url, signal);
-      if (answer !== null && answer.clusterKey !== null) return answer;
-      first ??= answer;
+      const response = await requestKeys(deps, url, signal);
+      if (response !== null && response.clusterKey !== null) return response;
+      fallback ??= response;
     }
-    if (first !== null) return first;
-    await deps.clock.sleep(REPORT_EVERY_MS, signal);
+    if (fallback !== null) return fallback;
+    await deps.clock.sleep(REPORT_INTERVAL_MS, signal);
   }
 };
 
-/** The cluster key of this id, from the first voter that gives it; null when none does. Asks each once. */
+/** Fetches the cluster key with the given ID. Asks each replica once, and returns null if none returns that key. */
 export const fetchClusterKey = async (
   deps: FollowDeps,
   keyId: string,
   signal: AbortSignal,
 ): Promise<StoredClusterKey | null> => {
   for (const url of deps.urls()) {
-    const text = (await askForKeys(deps, url, signal))?.clusterKey ?? null;
-    const found = text === null ? null : parseClusterKey(text, `the response from ${url}`);
-    if (found?.key.keyId === keyId) return found;
+    const text = (await requestKeys(deps, url, signal))?.clusterKey ?? null;
+    const clusterKey = text === null ? null : parseClusterKey(text, `the response from ${url}`);
+    if (clusterKey?.key.keyId === keyId) return clusterKey;
   }
   return null;
 };
 
-const askForKeys = (deps: FollowDeps, url: string, signal: AbortSignal): Promise<CaKeyResponse | null> =>
-  askAny({ ...deps, urls: () => [url] }, { path: '/v1/replica/ca-key', body: {}, schema: CaKeyResponseSchema }, signal);
+const requestKeys = (deps: FollowDeps, url: string, signal: AbortSignal): Promise<CaKeyResponse | null> =>
+  callAnyReplica(
+    { ...deps, urls: () => [url] },
+    { path: '/v1/replica/ca-key', body: {}, schema: CaKeyResponseSchema },
+    signal,
+  );
 
-/** The first answer; null when nobody has one. A join that no replica knows any more is an undone one. */
-const askAny = async <S extends Parameters<ReplicaClient['call']>[0]['schema']>(
+/**
+ * Returns the first successful response of any replica, or null if all requests fail.
+ *
+ * @throws AppError `JOIN_ROLLED_BACK` if a replica no longer knows the join or rejects this host.
+ */
+const callAnyReplica = async <S extends Parameters<ReplicaClient['call']>[0]['schema']>(
   deps: FollowDeps,
   request: { path: string; body: unknown; schema: S },
   signal: AbortSignal,

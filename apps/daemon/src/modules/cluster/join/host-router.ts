@@ -1,16 +1,16 @@
-import { HostJoinInputSchema, HostJoinOutputSchema, HostJoinStateSchema } from '@quorate/core/api/push-join';
+import { HostJoinInputSchema, HostJoinOutputSchema, HostJoinStateSchema } from '@quorate/core/api/adopt';
 import { t } from '../../../platform/rpc/init';
 import { adminProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
-import type { HostJoin } from './host-join';
+import type { PushedJoinHandler } from './pushed-join-handler';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
-    /** This replica as a host that another cluster asks to join it. */
-    readonly host: HostJoin;
+    /** Handles requests for this host to join another cluster. */
+    readonly host: PushedJoinHandler;
   }
 }
 
-/** What became of the last join that was asked of this host over the API. */
+/** Returns the status of the latest join that was requested through this host's API. */
 const hostJoinState = viewerProcedure
   .meta({
     rest: {
@@ -24,7 +24,7 @@ const hostJoinState = viewerProcedure
   .output(HostJoinStateSchema)
   .query(({ ctx }) => ctx.services.host.state());
 
-/** Asks this very host to join another cluster; it restarts into the join once the answer is on its way. */
+/** Makes this host join another cluster. The replica restarts to perform the join after it has responded. */
 const joinHost = adminProcedure
   .meta({
     rest: {
@@ -40,6 +40,6 @@ const joinHost = adminProcedure
   .output(HostJoinOutputSchema)
   .mutation(({ ctx, input, signal }) => ctx.services.host.join(input, signal ?? ctx.closing));
 
-// The procedures of this very host, as one that another cluster may pull in.
+// The API procedures that another cluster calls to adopt this host.
 
 export const hostRouter = t.router({ join: joinHost, joinState: hostJoinState });

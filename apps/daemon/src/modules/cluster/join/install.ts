@@ -1,14 +1,17 @@
-/** Puts the cluster's answer in place of whatever this host held: old data aside, then CA, certificates and identity. Repeatable. */
+/**
+ * Installs the cluster's join response on the joining host: sets the old data aside, then writes the CA, the
+ * certificates and the identity. Both the installation and its rollback can be resumed after a crash.
+ */
 import { mkdir, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { writeFileAtomic, writeFilesAtomic } from '@quorate/kit/atomic-file';
 import type { Failpoint } from '@quorate/kit/failpoint';
-import { nameSetAside, putBack, setAside } from '@quorate/kit/set-aside';
+import { restoreSetAside, setAside, setAsideFolderName } from '@quorate/kit/set-aside';
 import { leafFiles } from '@quorate/pki/leaf-files';
 import { type JoinerState, loadJoinKey, writeJoinerState } from './joiner-state';
 
-/** Where a replica's identity lives. */
+/** The locations of the files that make up a replica's identity and data. */
 export type InstallPaths = {
   readonly dataDir: string;
   readonly etcdDir: string;
@@ -23,59 +26,63 @@ export type InstallDeps = {
   readonly nowMs: number;
   readonly failpoint: Failpoint;
   readonly report: (line: string) => void;
-  /** Writes identity.json; the last step. */
+  /** Writes `identity.json`, which is the last file of the installation. */
   readonly writeIdentity: (state: JoinerState) => Promise<void>;
 };
 
-/** What etcd itself makes in its data directory; that one may be a volume of its own, which cannot be renamed. */
-export const memberDirOf = ({ etcdDir }: Pick<InstallPaths, 'etcdDir'>): string => join(etcdDir, 'member');
+/**
+ * Returns the directory that etcd creates inside its data directory. This directory is the one that is set aside,
+ * because the data directory itself may be a mount point, which cannot be renamed.
+ */
+export const etcdMemberDir = ({ etcdDir }: Pick<InstallPaths, 'etcdDir'>): string => join(etcdDir, 'member');
 
-/** What makes this host the member that it is. */
-const itemsOf = (paths: InstallPaths): { dataDir: string; items: string[] } => ({
+/** Lists the files and directories that tie this host to a cluster. */
+const listMemberFiles = (paths: InstallPaths): { dataDir: string; items: string[] } => ({
   dataDir: paths.dataDir,
   items: [
     ...new Set([
       join(paths.dataDir, 'identity.json'),
-      memberDirOf(paths),
+      etcdMemberDir(paths),
       paths.pkiDir,
       paths.clusterKeyFile,
       paths.caKeyFile,
       paths.caCertFile,
       join(paths.dataDir, 'members.json'),
-      // Callers that the old cluster knew are strangers to the new one.
+      // Cached credentials of the old cluster are not valid in the new one.
       join(paths.dataDir, 'access-cache.json'),
       join(paths.dataDir, 'setup-secret'),
-      // What it knows of generations is of its old life.
+      // Information about generations applies only to the old cluster.
       join(paths.dataDir, 'newer-generation.json'),
       join(paths.dataDir, 'recovery'),
     ]),
   ],
 });
 
-/** Installs an admitted join. Resolves to the state with phase `installed`. */
-export const installAnswer = async (deps: InstallDeps, state: JoinerState): Promise<JoinerState> => {
-  const { answer } = state;
-  if (answer === null)
+/** Installs an admitted join, or resumes an interrupted installation. Returns the updated join state. */
+export const installJoinResponse = async (deps: InstallDeps, state: JoinerState): Promise<JoinerState> => {
+  const { answer: response } = state;
+  if (response === null)
     throw new AppError('INTERNAL', {
       message: 'cannot install the cluster certificates, because the cluster has not responded to the join request yet',
     });
   if (state.phase === 'installed' || state.phase === 'started') return state;
-  const cleared = state.phase === 'cleared' ? state : await clear(deps, state);
-  await writeFileAtomic(await inDirectory(deps.paths.caCertFile), answer.caCertPem);
-  const keyPem = await loadJoinKey(deps.paths.dataDir, answer.caCertPem);
+  const cleared = state.phase === 'cleared' ? state : await setOldDataAside(deps, state);
+  await writeFileAtomic(await ensureParentDirectory(deps.paths.caCertFile), response.caCertPem);
+  const keyPem = await loadJoinKey(deps.paths.dataDir, response.caCertPem);
   const files = leafFiles(deps.paths.pkiDir);
   const leaves = {
-    peer: answer.certificates.peerPem,
-    replica: answer.certificates.replicaPem,
-    server: answer.certificates.serverPem,
+    peer: response.certificates.peerPem,
+    replica: response.certificates.replicaPem,
+    server: response.certificates.serverPem,
   };
-  await inDirectory(files.peer.certFile);
+  await ensureParentDirectory(files.peer.certFile);
   await writeFilesAtomic(
     (['peer', 'replica', 'server'] as const).flatMap((kind) => [
-      // Behind the leaf the CA, so that whoever knows only its fingerprint can see it; etcd needs no more than the issuer.
+      // Append the CA to the leaf, so that a client that knows only the fingerprint can verify it. etcd already has the
+      // CA.
       [
         files[kind].certFile,
-        kind === 'peer' ? leaves[kind] : `${leaves[kind].trimEnd()}\n${answer.caCertPem}`,
+        kind === 'peer' ? leaves[kind] : `${leaves[kind].trimEnd()}\n${response.caCertPem}`,
       ] as const,
       [files[kind].keyFile, keyPem] as const,
     ]),
@@ -86,37 +93,42 @@ export const installAnswer = async (deps: InstallDeps, state: JoinerState): Prom
   return installed;
 };
 
-/** The folder is named before the first file moves, and the phase changes after the last one did: new files never follow the old ones. */
-const clear = async (deps: InstallDeps, state: JoinerState): Promise<JoinerState> => {
-  const folder = state.setAside ?? nameSetAside(deps.nowMs);
-  const named = await writeJoinerState(deps.paths.dataDir, { ...state, setAside: folder });
-  const moved = await setAside(itemsOf(deps.paths), folder);
+/**
+ * Sets the old data aside. The folder name is saved before the first file moves, and the phase changes only after the
+ * last file has moved, so a retry never sets new files aside with the old ones.
+ */
+const setOldDataAside = async (deps: InstallDeps, state: JoinerState): Promise<JoinerState> => {
+  const folder = state.setAside ?? setAsideFolderName(deps.nowMs);
+  const stateWithFolder = await writeJoinerState(deps.paths.dataDir, { ...state, setAside: folder });
+  const moved = await setAside(listMemberFiles(deps.paths), folder);
   if (moved.length > 0)
     deps.report(`moved the previous local data to ${join(deps.paths.dataDir, 'set-aside', folder)}`);
-  const cleared = await writeJoinerState(deps.paths.dataDir, { ...named, phase: 'cleared' });
+  const cleared = await writeJoinerState(deps.paths.dataDir, { ...stateWithFolder, phase: 'cleared' });
   deps.failpoint('joiner:cleared');
   return cleared;
 };
 
 /**
- * Takes a join back: the new member's files go, the old data returns. Resolves to whether there was any. Repeatable: the sidecar is told
- * before the first file goes and before the first one returns, so that an interrupted call never removes what it put back already.
+ * Removes the new member's files and restores the old data. The phase is saved before each of the two steps, so a retry
+ * never removes files that were already restored.
+ *
+ * @returns Whether any old data was restored.
  */
 export const uninstall = async (paths: InstallPaths, state: JoinerState): Promise<boolean> => {
-  const old = itemsOf(paths);
+  const memberFiles = listMemberFiles(paths);
   if (hasNewFiles(state)) {
     await writeJoinerState(paths.dataDir, { ...state, phase: 'undoing' });
-    for (const item of old.items) await rm(item, { recursive: true, force: true });
+    for (const item of memberFiles.items) await rm(item, { recursive: true, force: true });
   }
   const { setAside: folder } = await writeJoinerState(paths.dataDir, { ...state, phase: 'restoring' });
-  return folder === null ? false : (await putBack(old, folder)).length > 0;
+  return folder === null ? false : (await restoreSetAside(memberFiles, folder)).length > 0;
 };
 
-/** From `cleared` on, what stands in place is the new member's. */
+/** Returns whether the files in place belong to the new member, which is the case from the `cleared` phase on. */
 const hasNewFiles = ({ phase }: JoinerState): boolean =>
   phase === 'cleared' || phase === 'installed' || phase === 'started' || phase === 'undoing';
 
-const inDirectory = async (file: string): Promise<string> => {
+const ensureParentDirectory = async (file: string): Promise<string> => {
   await mkdir(dirname(file), { recursive: true, mode: 0o700 });
   return file;
 };

@@ -1,10 +1,10 @@
 import { mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { ClusterCa } from '@quorate/pki/api';
 import { createClusterCa } from '@quorate/pki/ca';
 import { publicKeySha256 } from '@quorate/pki/chain';
-import { keyTypeOf } from '@quorate/pki/keys';
+import { getKeyType } from '@quorate/pki/keys';
 import { createRsaCa } from '@quorate/pki/testing/rsa-ca';
+import type { ClusterCa } from '@quorate/pki/types';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import {
   joinDir,
@@ -26,28 +26,28 @@ beforeEach(async () => {
 });
 afterEach(() => removeDataDir(dataDir));
 
-describe('the sidecar of a join', () => {
-  it('is not there when no join is under way', async () => {
+describe('join state file', () => {
+  it('is null if no join is in progress', async () => {
     expect(await readJoinerState(dataDir)).toBeNull();
     expect(await readJoinerState(join(dataDir, 'nowhere'))).toBeNull();
   });
 
-  it('comes back as it was written', async () => {
+  it('is read back as it was written', async () => {
     const state = newJoinerState('n1', true);
     expect(await writeJoinerState(dataDir, state)).toEqual(state);
     expect(await readJoinerState(dataDir)).toEqual(state);
-    const named = { ...state, setAside: '20260101T000000Z' };
-    await writeJoinerState(dataDir, named);
-    expect(await readJoinerState(dataDir)).toEqual(named);
+    const withFolder = { ...state, setAside: '20260101T000000Z' };
+    await writeJoinerState(dataDir, withFolder);
+    expect(await readJoinerState(dataDir)).toEqual(withFolder);
   });
 
-  it('begins with an id that no other join has', () => {
+  it('starts with a unique join ID', () => {
     const ids = Array.from({ length: 100 }, () => newJoinerState('n1', false).joinId);
     expect(new Set(ids).size).toBe(100);
     expect(ids[0]).toMatch(/^[0-9a-f]{32}$/);
   });
 
-  it('is for root alone', async () => {
+  it('is accessible only to its owner', async () => {
     await writeJoinerState(dataDir, newJoinerState('n1', true));
     await loadJoinKey(dataDir, ca.certPem);
     expect((await stat(joinDir(dataDir))).mode & 0o777).toBe(0o700);
@@ -57,9 +57,9 @@ describe('the sidecar of a join', () => {
 
   it.each([
     ['is empty', ''],
-    ['is cut off', '{"v":1,"joinId":"'],
-    ['is of another version', '{"v":2}'],
-  ])('that %s is DATA_DIR_CORRUPT with what to remove, never silently a new join', async (_title, text) => {
+    ['is truncated', '{"v":1,"joinId":"'],
+    ['has an unknown version', '{"v":2}'],
+  ])('fails with DATA_DIR_CORRUPT and a hint if it %s', async (_title, text) => {
     await mkdir(joinDir(dataDir), { recursive: true });
     await writeFile(join(joinDir(dataDir), 'state.json'), text);
     await expect(readJoinerState(dataDir)).rejects.toMatchObject({
@@ -68,7 +68,7 @@ describe('the sidecar of a join', () => {
     });
   });
 
-  it('goes as a whole, key included; going twice is no error', async () => {
+  it('is removed together with the key, and removal is idempotent', async () => {
     await writeJoinerState(dataDir, newJoinerState('n1', true));
     await loadJoinKey(dataDir, ca.certPem);
     await removeJoinerState(dataDir);
@@ -77,14 +77,14 @@ describe('the sidecar of a join', () => {
   });
 });
 
-describe('the key of a join', () => {
-  it('is of the type of the CA that will sign for it: a replica of before reads no other', async () => {
-    expect(keyTypeOf(await loadJoinKey(dataDir, ca.certPem))).toBe('ec');
+describe('loadJoinKey', () => {
+  it('generates a key of the same type as the CA key, because older replicas support only that type', async () => {
+    expect(getKeyType(await loadJoinKey(dataDir, ca.certPem))).toBe('ec');
     await removeJoinerState(dataDir);
-    expect(keyTypeOf(await loadJoinKey(dataDir, (await createRsaCa()).certPem))).toBe('rsa');
+    expect(getKeyType(await loadJoinKey(dataDir, (await createRsaCa()).certPem))).toBe('rsa');
   });
 
-  it('is made once, and the same after every restart', async () => {
+  it('generates the key once and reuses it', async () => {
     const first = await loadJoinKey(dataDir, ca.certPem);
     expect(await loadJoinKey(dataDir, ca.certPem)).toBe(first);
     expect(await readFile(join(joinDir(dataDir), 'join.key'), 'utf8')).toBe(first);

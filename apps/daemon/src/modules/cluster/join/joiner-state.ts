@@ -1,6 +1,6 @@
 /**
- * The joiner's sidecar: what a crash at any line leaves behind, so that the same command goes on. Lies in <data_dir>/join, beside nothing
- * that etcd owns. The joiner's one private key is made here and never leaves this host.
+ * Stores the state of a join on the joining host, so that the join can resume after a crash. The files are in
+ * `<data_dir>/join`, separate from etcd's data. The host's private key is generated here and never leaves the host.
  */
 import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -15,13 +15,14 @@ import { leafKeyType } from '@quorate/pki/leaf';
 import { z } from 'zod';
 
 /**
- * - `requested`: asked for; nothing on disk has changed
- * - `admitted`: the cluster's answer is here; local data is still in place
- * - `cleared`: local data is set aside
- * - `installed`: the new identity and certificates are in place
- * - `started`: etcd ran as a learner; from here on its write-ahead log decides
- * - `undoing`: the join is being taken back; what it installed is being removed
- * - `restoring`: nothing of it is left; what was set aside is being put back
+ * The phases of a join on the joining host:
+ * - `requested`: the join was requested, and the host's data is unchanged.
+ * - `admitted`: the cluster's response is saved, and the old data is still in place.
+ * - `cleared`: the old data is set aside.
+ * - `installed`: the new identity and certificates are in place.
+ * - `started`: etcd has run as a learner, and its write-ahead log determines how the next start continues.
+ * - `undoing`: a rollback is removing the installed files.
+ * - `restoring`: a rollback is restoring the data that was set aside.
  */
 const JoinerPhaseSchema = z.enum(['requested', 'admitted', 'cleared', 'installed', 'started', 'undoing', 'restoring']);
 
@@ -30,19 +31,25 @@ const JoinerStateSchema = z.object({
   joinId: JoinIdSchema,
   phase: JoinerPhaseSchema,
   name: MemberNameSchema,
-  /** True when the operator asked to replace the data of this host (`quorated join`). */
+  /** True if the operator asked to replace the data of this host (`quorated join`). */
   replaceLocalData: z.boolean(),
-  /** Name of the folder below set-aside/ that takes the old data; fixed before the first file moves. */
+  /** The folder in `set-aside/` that receives the old data. The name is saved before the first file is moved. */
   setAside: z.string().nullable(),
+  /** The cluster's response to the commit request, or null before the admission. */
   answer: CommitResponseSchema.nullable(),
 });
 export type JoinerState = z.infer<typeof JoinerStateSchema>;
 
+/** Returns the directory that holds the join state file and the join key. */
 export const joinDir = (dataDir: string): string => join(dataDir, 'join');
 const stateFile = (dataDir: string): string => join(joinDir(dataDir), 'state.json');
 const keyFile = (dataDir: string): string => join(joinDir(dataDir), 'join.key');
 
-/** The sidecar; null when no join is under way. Throws DATA_DIR_CORRUPT when it cannot be understood. */
+/**
+ * Reads the join state file. Returns null if no join is in progress.
+ *
+ * @throws AppError `DATA_DIR_CORRUPT` if the file cannot be parsed.
+ */
 export const readJoinerState = async (dataDir: string): Promise<JoinerState | null> => {
   const text = await readFileIfExists(stateFile(dataDir));
   if (text === null) return null;
@@ -57,13 +64,14 @@ export const readJoinerState = async (dataDir: string): Promise<JoinerState | nu
   }
 };
 
+/** Writes the join state file atomically and returns the state. */
 export const writeJoinerState = async (dataDir: string, state: JoinerState): Promise<JoinerState> => {
   await mkdir(joinDir(dataDir), { recursive: true, mode: 0o700 });
   await writeFileAtomic(stateFile(dataDir), `${JSON.stringify(state, null, 2)}\n`);
   return state;
 };
 
-/** A join that was just asked for, with an id of its own. */
+/** Returns the initial state of a join, with a new random join ID. */
 export const newJoinerState = (name: string, replaceLocalData: boolean): JoinerState => ({
   v: 1,
   joinId: randomHex(16),
@@ -74,16 +82,16 @@ export const newJoinerState = (name: string, replaceLocalData: boolean): JoinerS
   answer: null,
 });
 
-/** The join is over: sidecar and key copy go (the key lives on in the certificates' directory). */
+/** Removes the join state and the copy of the key. After a successful join, the key remains in the PKI directory. */
 export const removeJoinerState = async (dataDir: string): Promise<void> => {
   await rm(joinDir(dataDir), { recursive: true, force: true });
   await syncDirectory(dataDir);
 };
 
-/** The joiner's key, made once per join, of the type that the cluster's CA calls for. PKCS#8 PEM. */
+/** Returns the joining host's private key as PKCS#8 PEM. The first call of a join generates a key of the CA's type. */
 export const loadJoinKey = async (dataDir: string, caCertPem: string): Promise<string> => {
-  const kept = await readFileIfExists(keyFile(dataDir));
-  if (kept !== null) return kept;
+  const existingKey = await readFileIfExists(keyFile(dataDir));
+  if (existingKey !== null) return existingKey;
   const { keyPem } = await generateKey(leafKeyType(caCertPem));
   await mkdir(joinDir(dataDir), { recursive: true, mode: 0o700 });
   await writeFileAtomic(keyFile(dataDir), keyPem);

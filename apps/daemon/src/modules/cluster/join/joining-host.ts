@@ -1,8 +1,8 @@
 import type { Timers, Versions } from '@quorate/core/join/wire';
 import type { InstallPaths } from './install';
 
-/** What this host is and wants to be. */
-export type JoinHost = {
+/** The local settings of a host that joins a cluster: its paths, member name, addresses, versions and etcd timers. */
+export type JoiningHost = {
   readonly paths: InstallPaths;
   readonly name: string;
   readonly urls: {
@@ -11,7 +11,7 @@ export type JoinHost = {
     readonly replica: string;
     readonly public: string | null;
   };
-  /** Where the replica listener will listen. */
+  /** The address on which the replica listener will listen. */
   readonly replicaAddress: { readonly host: string; readonly port: number };
   readonly clusterToken: string;
   readonly versions: Versions;

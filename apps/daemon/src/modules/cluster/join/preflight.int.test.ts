@@ -1,3 +1,6 @@
+// Tests both halves of the join preflight checks with real sockets and disks. The joining host's half runs against an
+// HTTPS server with scripted responses.
+
 import { setMaxListeners } from 'node:events';
 import { mkdir, mkdtemp, readdir, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -8,15 +11,15 @@ import type { CheckId, JoinCheck } from '@quorate/core/join/saga';
 import { type PrepareRequest, PrepareRequestSchema, type PrepareResponse } from '@quorate/core/join/wire';
 import type { EtcdMember } from '@quorate/etcd/api';
 import { freePorts } from '@quorate/etcd/testing/free-port';
-import { dialBack, listenNonce } from '@quorate/host/dial';
+import { dialBack, listenNonce } from '@quorate/host/dial-back';
 import { systemClock } from '@quorate/kit/clock';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { type ClusterChecksDeps, createClusterChecks } from './cluster-checks';
-import type { JoinHost } from './joining-host';
+import type { JoiningHost } from './joining-host';
 import { runPreflight } from './preflight';
-import { openSession } from './redeem';
-import { pathsIn } from './testing/installing-host';
-import { joinIdOf, makeJoin, makeJoiner } from './testing/join-fixtures';
+import { openSession } from './request-admission';
+import { makeInstallPaths } from './testing/installing-host';
+import { makeJoin, makeJoiner, makeJoinId } from './testing/join-fixtures';
 import { createScriptedCluster, type ScriptedCluster, type ScriptedReplica } from './testing/scripted-cluster';
 
 const NEVER = new AbortController().signal;
@@ -26,26 +29,26 @@ const TIMERS = { heartbeatMs: 100, electionMs: 1_000 };
 const VERSIONS = { quorate: '0.1.0', etcd: '3.5.16' };
 
 let cluster: ScriptedCluster;
-let one: ScriptedReplica;
+let replica: ScriptedReplica;
 let dataDir: string;
 let peerPort = 0;
-/** Where etcd keeps its data, if not in the data directory. */
+/** The etcd data directory, if a test places it outside the daemon's data directory. */
 let etcdDir: string | null = null;
 let replicaPort = 0;
 beforeAll(async () => {
   cluster = await createScriptedCluster();
-  one = await cluster.replica('127.0.24.52');
+  replica = await cluster.replica('127.0.24.52');
   dataDir = await mkdtemp(join(tmpdir(), 'quorate-preflight-'));
   [peerPort = 0, replicaPort = 0] = await freePorts(HOST, 2);
 });
 afterAll(async () => {
-  await one?.close();
+  await replica?.close();
   await rm(dataDir, { recursive: true, force: true });
 });
-beforeEach(() => one.reset());
+beforeEach(() => replica.reset());
 
-const host = (): JoinHost => ({
-  paths: { ...pathsIn(join(dataDir, 'data')), ...(etcdDir === null ? {} : { etcdDir }) },
+const host = (): JoiningHost => ({
+  paths: { ...makeInstallPaths(join(dataDir, 'data')), ...(etcdDir === null ? {} : { etcdDir }) },
   name: 'n1',
   urls: {
     peer: `https://${HOST}:${peerPort}`,
@@ -59,7 +62,7 @@ const host = (): JoinHost => ({
   timers: TIMERS,
 });
 const joiner = () => makeJoiner(1, { peerUrl: host().urls.peer, replicaUrl: host().urls.replica });
-const response = (part: Partial<PrepareResponse> = {}): PrepareResponse => ({
+const response = (overrides: Partial<PrepareResponse> = {}): PrepareResponse => ({
   checks: [passCheck({ id: 'token', side: 'cluster', detail: 'valid' })],
   clusterId: cluster.ca.clusterId,
   servedBy: 'n0',
@@ -67,22 +70,22 @@ const response = (part: Partial<PrepareResponse> = {}): PrepareResponse => ({
   timers: TIMERS,
   versions: VERSIONS,
   dbSizeBytes: 20_480,
-  replicaUrls: [one.url],
-  peerUrls: [one.url],
-  ...part,
+  replicaUrls: [replica.url],
+  peerUrls: [replica.url],
+  ...overrides,
 });
-const verdict = (checks: readonly JoinCheck[], id: CheckId, side: JoinCheck['side'] = 'joiner') =>
+const findCheck = (checks: readonly JoinCheck[], id: CheckId, side: JoinCheck['side'] = 'joiner') =>
   checks.find((check) => check.id === id && check.side === side);
-const preflight = async (part: { isDaemonRunning?: boolean } = {}) => {
+const preflight = async (overrides: { isDaemonRunning?: boolean } = {}) => {
   const session = await openSession(
     { clock: systemClock },
-    { urls: [one.url], caFingerprint: cluster.ca.fingerprint, patienceMs: 0 },
+    { urls: [replica.url], caFingerprint: cluster.ca.fingerprint, timeoutMs: 0 },
     NEVER,
   );
   try {
     return await runPreflight(
       { clock: systemClock },
-      { session, ticket: { token: 'qrt_join_token' }, joiner: joiner(), host: host(), ...part },
+      { session, ticket: { token: 'qrt_join_token' }, joiner: joiner(), host: host(), ...overrides },
       NEVER,
     );
   } finally {
@@ -90,9 +93,9 @@ const preflight = async (part: { isDaemonRunning?: boolean } = {}) => {
   }
 };
 
-describe("the joiner's part of the preflight", () => {
-  it('measures, dials, and puts the checks of both sides together', async () => {
-    one.script(() => response());
+describe('preflight checks on the joining host', () => {
+  it('runs the local checks and combines them with the results from the cluster', async () => {
+    replica.script(() => response());
     const { checks } = await preflight();
     expect(checks.filter((check) => check.verdict === 'fail')).toEqual([]);
     expect(checks.map(({ id, side }) => `${id} ${side}`)).toEqual([
@@ -108,9 +111,9 @@ describe("the joiner's part of the preflight", () => {
     ]);
   });
 
-  it('listens on both ports with a nonce each while the cluster looks, and no longer', async () => {
+  it('listens on both ports with separate nonces, only during the prepare request', async () => {
     const dials: boolean[] = [];
-    one.script(async ({ body }) => {
+    replica.script(async ({ body }) => {
       const request: PrepareRequest = PrepareRequestSchema.parse(body);
       dials.push((await dialBack({ host: HOST, port: peerPort, nonce: request.dialBack.peerNonce })).ok);
       dials.push((await dialBack({ host: HOST, port: replicaPort, nonce: request.dialBack.replicaNonce })).ok);
@@ -122,35 +125,35 @@ describe("the joiner's part of the preflight", () => {
     expect(await dialBack({ host: HOST, port: peerPort, nonce: null })).toMatchObject({ ok: false, reason: 'refused' });
   });
 
-  it('leaves nothing in the data directory', async () => {
-    one.script(() => response());
+  it('leaves no files in the data directory', async () => {
+    replica.script(() => response());
     await preflight();
     expect(await readdir(host().paths.dataDir)).toEqual([]);
   });
 
-  it('fails for a port that another program holds, and passes when it is the own daemon', async () => {
-    const taken = await listenNonce({ host: HOST, port: peerPort, nonce: 'somebody else' });
+  it('fails if another process holds a port, but passes if the local daemon holds it', async () => {
+    const occupyingListener = await listenNonce({ host: HOST, port: peerPort, nonce: 'somebody else' });
     try {
       const nonces: (string | null)[] = [];
-      one.script(({ body }) => {
+      replica.script(({ body }) => {
         nonces.push(PrepareRequestSchema.parse(body).dialBack.peerNonce);
         return response();
       });
-      const stranger = verdict((await preflight()).checks, 'listen-peer');
-      expect(stranger).toMatchObject({
+      const otherProcessCheck = findCheck((await preflight()).checks, 'listen-peer');
+      expect(otherProcessCheck).toMatchObject({
         verdict: 'fail',
         code: 'JOIN_CHECK_FAILED',
         fix: expect.stringContaining(String(peerPort)),
       });
-      expect(verdict((await preflight({ isDaemonRunning: true })).checks, 'listen-peer')?.verdict).toBe('pass');
+      expect(findCheck((await preflight({ isDaemonRunning: true })).checks, 'listen-peer')?.verdict).toBe('pass');
       expect(nonces).toEqual([null, null]);
     } finally {
-      if (!taken.inUse) await taken.close();
+      if (!occupyingListener.inUse) await occupyingListener.close();
     }
   });
 
-  it('finds a clock that is off, a voter that cannot be reached, and a disk that is too small', async () => {
-    one.script(() =>
+  it('detects clock skew, an unreachable voter and insufficient disk space', async () => {
+    replica.script(() =>
       response({
         serverTime: new Date(Date.now() - 3_600_000).toISOString(),
         peerUrls: ['https://127.0.24.53:9'],
@@ -158,70 +161,70 @@ describe("the joiner's part of the preflight", () => {
       }),
     );
     const { checks } = await preflight();
-    expect(verdict(checks, 'clock')).toMatchObject({ verdict: 'fail', code: 'JOIN_CLOCK_SKEW' });
-    expect(verdict(checks, 'dial-peer')).toMatchObject({
+    expect(findCheck(checks, 'clock')).toMatchObject({ verdict: 'fail', code: 'JOIN_CLOCK_SKEW' });
+    expect(findCheck(checks, 'dial-peer')).toMatchObject({
       verdict: 'fail',
       detail: expect.stringContaining('127.0.24.53:9'),
     });
-    expect(verdict(checks, 'free-space')?.verdict).toBe('fail');
+    expect(findCheck(checks, 'free-space')?.verdict).toBe('fail');
   });
 
-  it("measures the disk that etcd's data will lie on, and looks for room in both when they are two", async (context) => {
-    one.script(() => response());
-    const { etcdDir: usual } = host().paths;
-    const together = (await preflight()).checks;
-    expect(verdict(together, 'fsync')?.detail).toContain(usual);
-    expect(verdict(together, 'free-space')?.detail).not.toContain(' in ');
-    const elsewhere = await mkdtemp('/dev/shm/quorate-preflight-').catch(() => null);
-    if (elsewhere === null || (await stat(elsewhere)).dev === (await stat(dataDir)).dev)
+  it('measures fsync on the etcd disk, and checks free space on both file systems if they differ', async (context) => {
+    replica.script(() => response());
+    const { etcdDir: defaultEtcdDir } = host().paths;
+    const sameDiskChecks = (await preflight()).checks;
+    expect(findCheck(sameDiskChecks, 'fsync')?.detail).toContain(defaultEtcdDir);
+    expect(findCheck(sameDiskChecks, 'free-space')?.detail).not.toContain(' in ');
+    const otherFsDir = await mkdtemp('/dev/shm/quorate-preflight-').catch(() => null);
+    if (otherFsDir === null || (await stat(otherFsDir)).dev === (await stat(dataDir)).dev)
       return context.skip('needs a second file system');
     try {
-      etcdDir = join(elsewhere, 'not', 'yet');
-      const apart = (await preflight()).checks;
-      expect(verdict(apart, 'fsync')?.detail).toContain(etcdDir);
-      expect(verdict(apart, 'free-space')?.detail).toContain(` in ${elsewhere},`);
-      expect(verdict(apart, 'free-space')?.detail).toContain(` in ${host().paths.dataDir};`);
-      expect(await readdir(elsewhere)).toEqual([]);
+      etcdDir = join(otherFsDir, 'not', 'yet');
+      const separateDiskChecks = (await preflight()).checks;
+      expect(findCheck(separateDiskChecks, 'fsync')?.detail).toContain(etcdDir);
+      expect(findCheck(separateDiskChecks, 'free-space')?.detail).toContain(` in ${otherFsDir},`);
+      expect(findCheck(separateDiskChecks, 'free-space')?.detail).toContain(` in ${host().paths.dataDir};`);
+      expect(await readdir(otherFsDir)).toEqual([]);
       etcdDir = '/proc/quorate';
       await expect(preflight()).rejects.toMatchObject({ code: 'DATA_DIR_CORRUPT', data: { dir: '/proc' } });
     } finally {
       etcdDir = null;
-      await rm(elsewhere, { recursive: true, force: true });
+      await rm(otherFsDir, { recursive: true, force: true });
     }
   });
 
-  it('finds old data that cannot be set aside, before anything is spent', async (context) => {
-    one.script(() => response());
+  it('detects old data that cannot be set aside', async (context) => {
+    replica.script(() => response());
     await mkdir(join(host().paths.etcdDir, 'member'), { recursive: true });
-    expect(verdict((await preflight()).checks, 'local-data')).toMatchObject({
+    expect(findCheck((await preflight()).checks, 'local-data')).toMatchObject({
       verdict: 'pass',
       detail: expect.stringContaining('set-aside'),
     });
     await rm(host().paths.etcdDir, { recursive: true });
-    const elsewhere = await mkdtemp('/dev/shm/quorate-preflight-').catch(() => null);
-    if (elsewhere === null || (await stat(elsewhere)).dev === (await stat(dataDir)).dev)
+    const otherFsDir = await mkdtemp('/dev/shm/quorate-preflight-').catch(() => null);
+    if (otherFsDir === null || (await stat(otherFsDir)).dev === (await stat(dataDir)).dev)
       return context.skip('needs a second file system');
     try {
-      await mkdir(join(elsewhere, 'member'));
-      etcdDir = elsewhere;
-      expect(verdict((await preflight()).checks, 'local-data')).toMatchObject({
+      await mkdir(join(otherFsDir, 'member'));
+      etcdDir = otherFsDir;
+      expect(findCheck((await preflight()).checks, 'local-data')).toMatchObject({
         verdict: 'fail',
-        fix: expect.stringContaining(elsewhere),
+        fix: expect.stringContaining(otherFsDir),
       });
     } finally {
       etcdDir = null;
-      await rm(elsewhere, { recursive: true, force: true });
+      await rm(otherFsDir, { recursive: true, force: true });
     }
   });
 
-  it('throws what the cluster refuses outright with, and closes its ports all the same', async () => {
-    one.script(() => new AppError('JOIN_TOKEN_INVALID', { message: 'no' }));
+  it('throws the error of the cluster and still closes its ports', async () => {
+    replica.script(() => new AppError('JOIN_TOKEN_INVALID', { message: 'no' }));
     await expect(preflight()).rejects.toMatchObject({ code: 'JOIN_TOKEN_INVALID' });
     expect((await dialBack({ host: HOST, port: peerPort, nonce: null })).ok).toBe(false);
   });
 });
 
-describe("the cluster's part of the preflight", () => {
+describe('preflight checks on the cluster', () => {
   const voter: EtcdMember = {
     id: 0xabcn,
     name: 'n0',
@@ -230,7 +233,7 @@ describe("the cluster's part of the preflight", () => {
     isLearner: false,
   };
   const check = async (
-    part: {
+    overrides: {
       request?: Partial<PrepareRequest>;
       deps?: Partial<ClusterChecksDeps>;
       members?: readonly EtcdMember[];
@@ -243,7 +246,7 @@ describe("the cluster's part of the preflight", () => {
       joiner: joiner(),
       dialBack: { peerNonce: 'p', replicaNonce: 'r' },
       sentAt: new Date().toISOString(),
-      ...part.request,
+      ...overrides.request,
     };
     const deps: ClusterChecksDeps = {
       clock: systemClock,
@@ -252,30 +255,30 @@ describe("the cluster's part of the preflight", () => {
       versions: () => VERSIONS,
       isInContact: () => true,
       liveJoins: async () => [],
-      ...part.deps,
+      ...overrides.deps,
     };
     return createClusterChecks(deps)(
       request,
-      { members: part.members ?? [voter], queuePosition: part.queuePosition ?? 1 },
+      { members: overrides.members ?? [voter], queuePosition: overrides.queuePosition ?? 1 },
       NEVER,
     );
   };
   const failed = (checks: readonly JoinCheck[]) =>
-    checks.filter((one) => one.verdict === 'fail').map(({ id, code }) => [id, code]);
-  const listening = async <T>(act: () => Promise<T>): Promise<T> => {
+    checks.filter((result) => result.verdict === 'fail').map(({ id, code }) => [id, code]);
+  const withNonceListeners = async <T>(action: () => Promise<T>): Promise<T> => {
     const ports = [
       await listenNonce({ host: HOST, port: peerPort, nonce: 'p' }),
       await listenNonce({ host: HOST, port: replicaPort, nonce: 'r' }),
     ];
     try {
-      return await act();
+      return await action();
     } finally {
       for (const port of ports) if (!port.inUse) await port.close();
     }
   };
 
-  it('passes for a host that is who it says, and fits', async () => {
-    const checks = await listening(() => check());
+  it('passes for a reachable, compatible host', async () => {
+    const checks = await withNonceListeners(() => check());
     expect(failed(checks)).toEqual([]);
     expect(checks.map(({ id }) => id)).toEqual([
       'token',
@@ -292,8 +295,8 @@ describe("the cluster's part of the preflight", () => {
     ]);
   });
 
-  it('fails for what does not fit, each with a code of its own', async () => {
-    const misfit = {
+  it('fails each incompatible setting with its error code', async () => {
+    const incompatibleJoiner = {
       ...joiner(),
       name: 'n0',
       peerUrl: 'https://127.0.24.54:2380',
@@ -301,7 +304,9 @@ describe("the cluster's part of the preflight", () => {
       versions: { quorate: '0.1.0', etcd: '3.4.9' },
       timers: { heartbeatMs: 20, electionMs: 250 },
     };
-    const checks = await check({ request: { joiner: misfit, sentAt: new Date(Date.now() + 3_600_000).toISOString() } });
+    const checks = await check({
+      request: { joiner: incompatibleJoiner, sentAt: new Date(Date.now() + 3_600_000).toISOString() },
+    });
     expect(failed(checks)).toEqual([
       ['cluster-token', 'JOIN_CLUSTER_TOKEN_MISMATCH'],
       ['name', 'JOIN_NAME_TAKEN'],
@@ -314,60 +319,68 @@ describe("the cluster's part of the preflight", () => {
     ]);
   });
 
-  it('fails when another host answers at the address of the joiner', async () => {
-    const checks = await listening(() => check({ request: { dialBack: { peerNonce: 'other', replicaNonce: 'r' } } }));
+  it('fails if a different host responds at the address of the joining host', async () => {
+    const checks = await withNonceListeners(() =>
+      check({ request: { dialBack: { peerNonce: 'other', replicaNonce: 'r' } } }),
+    );
     expect(failed(checks)).toEqual([['dial-back-peer', 'JOIN_CHECK_FAILED']]);
-    expect(verdict(checks, 'dial-back-peer', 'cluster')?.detail).toContain('a different host');
+    expect(findCheck(checks, 'dial-back-peer', 'cluster')?.detail).toContain('a different host');
   });
 
-  it('is content with any answer where the own daemon of the joiner holds the port', async () => {
-    const checks = await listening(() => check({ request: { dialBack: { peerNonce: null, replicaNonce: null } } }));
+  it('accepts any listener if the daemon of the joining host holds the port', async () => {
+    const checks = await withNonceListeners(() =>
+      check({ request: { dialBack: { peerNonce: null, replicaNonce: null } } }),
+    );
     expect(failed(checks)).toEqual([]);
   });
 
-  it('counts names and addresses of those that are about to be members, and never those of the joiner itself', async () => {
-    const own = makeJoin(1, {
+  it('treats the names and addresses of other pending joins as taken, but not those of the same host', async () => {
+    const ownJoin = makeJoin(1, {
       id: joiner().joinId,
       joiner: joiner(),
       admittedAtMs: 1,
       memberId: 'def',
       phase: 'learner-added',
     });
-    const ownEarlier = makeJoin(1, { id: joinIdOf(60), joiner: { ...joiner(), joinId: joinIdOf(60) } });
+    const earlierOwnJoin = makeJoin(1, { id: makeJoinId(60), joiner: { ...joiner(), joinId: makeJoinId(60) } });
     const learner: EtcdMember = { id: 0xdefn, name: '', peerUrls: [joiner().peerUrl], clientUrls: [], isLearner: true };
-    const resumed = await listening(() =>
-      check({ members: [voter, learner], deps: { liveJoins: async () => [own, ownEarlier] } }),
+    const resumed = await withNonceListeners(() =>
+      check({ members: [voter, learner], deps: { liveJoins: async () => [ownJoin, earlierOwnJoin] } }),
     );
     expect(failed(resumed)).toEqual([]);
-    const rival = makeJoin(2, { joiner: makeJoiner(2, { name: joiner().name }) });
-    expect(failed(await listening(() => check({ deps: { liveJoins: async () => [rival] } })))).toEqual([
-      ['name', 'JOIN_NAME_TAKEN'],
-    ]);
-    const over = [
+    const competingJoin = makeJoin(2, { joiner: makeJoiner(2, { name: joiner().name }) });
+    expect(failed(await withNonceListeners(() => check({ deps: { liveJoins: async () => [competingJoin] } })))).toEqual(
+      [['name', 'JOIN_NAME_TAKEN']],
+    );
+    const inactiveJoins = [
       makeJoin(2, { phase: 'undone', joiner: makeJoiner(2, { name: joiner().name }) }),
       makeJoin(3, { phase: 'reserved', joiner: makeJoiner(3, { name: joiner().name }) }),
     ];
-    expect(failed(await listening(() => check({ deps: { liveJoins: async () => over } })))).toEqual([]);
+    expect(failed(await withNonceListeners(() => check({ deps: { liveJoins: async () => inactiveJoins } })))).toEqual(
+      [],
+    );
   });
 
-  it('asks whether the voters are up: a new one raises the votes that are needed', async () => {
-    const contact = (known: readonly string[]) =>
-      listening(() =>
+  it('checks that all voters are up, because a new voter can increase the quorum size', async () => {
+    const checkWithReachable = (reachableIds: readonly string[]) =>
+      withNonceListeners(() =>
         check({
           members: [voter, { ...voter, id: 0xdefn, name: 'n8', peerUrls: [] }],
-          deps: { isInContact: (id) => known.includes(id) },
+          deps: { isInContact: (id) => reachableIds.includes(id) },
         }),
       );
-    expect(verdict(await contact(['abc', 'def']), 'voters', 'cluster')?.verdict).toBe('pass');
-    const down = verdict(await contact(['abc']), 'voters', 'cluster');
+    expect(findCheck(await checkWithReachable(['abc', 'def']), 'voters', 'cluster')?.verdict).toBe('pass');
+    const down = findCheck(await checkWithReachable(['abc']), 'voters', 'cluster');
     expect(down?.verdict).not.toBe('pass');
     expect(down?.detail).toContain('n8');
   });
 
-  it('warns of the queue without keeping anybody from it', async () => {
-    const rival = makeJoin(2);
-    const checks = await listening(() => check({ queuePosition: 3, deps: { liveJoins: async () => [rival] } }));
-    expect(verdict(checks, 'queue', 'cluster')).toMatchObject({
+  it('warns about the join queue without failing', async () => {
+    const competingJoin = makeJoin(2);
+    const checks = await withNonceListeners(() =>
+      check({ queuePosition: 3, deps: { liveJoins: async () => [competingJoin] } }),
+    );
+    expect(findCheck(checks, 'queue', 'cluster')).toMatchObject({
       verdict: 'warn',
       detail: 'n2 is joining, and this host is at position 2 in the join queue',
     });

@@ -1,6 +1,6 @@
 /**
- * The joiner's part of the preflight, and the call that runs the cluster's. Spends nothing, changes nothing but a reservation that dies by
- * itself. Shared by `quorated join` and by the boot.
+ * Runs the joining host's preflight checks and requests the cluster's checks. This does not consume the token, and only
+ * creates a reservation that expires automatically. Both `quorated join` and the daemon's startup use it.
  */
 
 import { mkdir, stat } from 'node:fs/promises';
@@ -21,34 +21,39 @@ import type { JoinCheck } from '@quorate/core/join/saga';
 import { type Joiner, type PrepareResponse, PrepareResponseSchema } from '@quorate/core/join/wire';
 import { isUnsupportedVersion } from '@quorate/core/versions/oldest-supported';
 import { parseEndpointUrl, parsePeerUrl } from '@quorate/host/addresses';
-import { dialBack, listenNonce } from '@quorate/host/dial';
+import { dialBack, listenNonce } from '@quorate/host/dial-back';
 import { freeBytes, isSameFileSystem, measureFsync, nearestDirectory } from '@quorate/host/disk';
 import { measureTcpRtt } from '@quorate/host/rtt';
 import type { Clock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
-import { memberDirOf } from './install';
-import type { JoinHost } from './joining-host';
-import type { ClusterSession, JoinTicket } from './redeem';
+import { etcdMemberDir } from './install';
+import type { JoiningHost } from './joining-host';
+import type { ClusterSession, JoinTicket } from './request-admission';
 
 export type PreflightInput = {
   readonly session: ClusterSession;
   readonly ticket: Pick<JoinTicket, 'token'>;
   readonly joiner: Joiner;
-  readonly host: JoinHost;
-  /** True when this host's own daemon holds the ports: they cannot be listened on, and need not be. */
+  readonly host: JoiningHost;
+  /** True if this host's daemon is running. The ports are then expected to be in use. */
   readonly isDaemonRunning?: boolean;
 };
 
-export type Preflight = { readonly checks: readonly JoinCheck[]; readonly response: PrepareResponse };
+/** The results of the checks of both sides, and the cluster's response to the prepare request. */
+export type PreflightResult = { readonly checks: readonly JoinCheck[]; readonly response: PrepareResponse };
 
 const DIAL_TIMEOUT_MS = 2_000;
 
-/** All checks of both sides. Throws what the cluster refuses outright with (wrong token, …). */
+/**
+ * Runs the checks of both sides. A failed check is returned, not thrown.
+ *
+ * @throws AppError if the cluster rejects the request itself, for example with `JOIN_TOKEN_INVALID`.
+ */
 export const runPreflight = async (
   deps: { readonly clock: Clock },
   input: PreflightInput,
   signal: AbortSignal,
-): Promise<Preflight> => {
+): Promise<PreflightResult> => {
   const { session, host, joiner } = input;
   await mkdir(host.paths.dataDir, { recursive: true, mode: 0o700 });
   const disks = await findDisks(host);
@@ -68,7 +73,7 @@ export const runPreflight = async (
     });
     const tookMs = deps.clock.monotonic() - startedAt;
     const dials = await Promise.all(response.peerUrls.map((url) => dialPeer(url, signal)));
-    const own: JoinCheck[] = [
+    const localChecks: JoinCheck[] = [
       await checkLocalData(host),
       ...ports.checks,
       evaluateClock({
@@ -88,17 +93,19 @@ export const runPreflight = async (
         ? evaluateVersions({ joiner: joiner.versions, cluster: response.versions })
         : check,
     );
-    return { checks: [...clusterChecks, ...own], response };
+    return { checks: [...clusterChecks, ...localChecks], response };
   } finally {
     await ports.close();
   }
 };
 
 /**
- * Where etcd's data will lie decides how fast this host is; space is needed there and, when that is a file system of its own, in the data
- * directory as well. The speed of the latter is nobody's concern: it takes a few small files.
+ * Returns the directory in which to measure fsync latency (`etcd`) and the directories that need free space (`all`).
+ * The latency of the daemon's data directory does not matter, because it holds only a few small files.
  */
-const findDisks = async ({ paths }: JoinHost): Promise<{ readonly etcd: string; readonly all: readonly string[] }> => {
+const findDisks = async ({
+  paths,
+}: JoiningHost): Promise<{ readonly etcd: string; readonly all: readonly string[] }> => {
   const etcd = await nearestDirectory(paths.etcdDir);
   return { etcd, all: (await isSameFileSystem(etcd, paths.dataDir)) ? [etcd] : [etcd, paths.dataDir] };
 };
@@ -106,13 +113,13 @@ const findDisks = async ({ paths }: JoinHost): Promise<{ readonly etcd: string; 
 const measureSpace = (directories: readonly string[]): Promise<DiskSpace[]> =>
   Promise.all(directories.map(async (place) => ({ place, freeBytes: await freeBytes(place) })));
 
-/** Old data are set aside by a rename, which does not cross file systems: found out before anything is spent. */
-const checkLocalData = async ({ paths }: JoinHost): Promise<JoinCheck> => {
+/** Checks that existing etcd data can be set aside. That is done with a rename, which cannot cross file systems. */
+const checkLocalData = async ({ paths }: JoiningHost): Promise<JoinCheck> => {
   const common = { id: 'local-data', side: 'joiner' } as const;
-  const memberDir = memberDirOf(paths);
-  const [home, data] = await Promise.all([stat(paths.dataDir), stat(memberDir).catch(() => null)]);
-  if (data === null) return passCheck({ ...common, detail: 'this host has no existing etcd data' });
-  if (data.dev === home.dev)
+  const memberDir = etcdMemberDir(paths);
+  const [dataDirStat, memberDirStat] = await Promise.all([stat(paths.dataDir), stat(memberDir).catch(() => null)]);
+  if (memberDirStat === null) return passCheck({ ...common, detail: 'this host has no existing etcd data' });
+  if (memberDirStat.dev === dataDirStat.dev)
     return passCheck({
       ...common,
       detail: `the existing data in ${memberDir} will be moved to ${join(paths.dataDir, 'set-aside')}`,
@@ -125,20 +132,20 @@ const checkLocalData = async ({ paths }: JoinHost): Promise<JoinCheck> => {
   });
 };
 
-type Ports = {
+type DialBackListeners = {
   readonly nonces: { peerNonce: string | null; replicaNonce: string | null };
   readonly checks: readonly JoinCheck[];
   readonly close: () => Promise<void>;
 };
 
-/** Opens both ports with a nonce each, so that the cluster can prove that it reaches this very host. */
-const listenForDialBack = async ({ host, isDaemonRunning = false }: PreflightInput): Promise<Ports> => {
+/** Listens on both ports with a separate nonce each, so that the cluster can verify that it reaches this host. */
+const listenForDialBack = async ({ host, isDaemonRunning = false }: PreflightInput): Promise<DialBackListeners> => {
   const peerNonce = randomHex(16);
   const replicaNonce = randomHex(16);
   const peerAddress = parsePeerUrl(host.urls.listenPeer);
   const peer = await listenNonce({ ...peerAddress, nonce: peerNonce });
   const replica = await listenNonce({ ...host.replicaAddress, nonce: replicaNonce });
-  const judge = (id: 'listen-peer' | 'listen-replica', inUse: boolean, port: number): JoinCheck => {
+  const evaluatePort = (id: 'listen-peer' | 'listen-replica', inUse: boolean, port: number): JoinCheck => {
     if (!inUse) return passCheck({ id, side: 'joiner', detail: `port ${port} is free on this host` });
     if (isDaemonRunning)
       return passCheck({ id, side: 'joiner', detail: `port ${port} is in use by quorated on this host, as expected` });
@@ -153,8 +160,8 @@ const listenForDialBack = async ({ host, isDaemonRunning = false }: PreflightInp
   return {
     nonces: { peerNonce: peer.inUse ? null : peerNonce, replicaNonce: replica.inUse ? null : replicaNonce },
     checks: [
-      judge('listen-peer', peer.inUse, peerAddress.port),
-      judge('listen-replica', replica.inUse, host.replicaAddress.port),
+      evaluatePort('listen-peer', peer.inUse, peerAddress.port),
+      evaluatePort('listen-replica', replica.inUse, host.replicaAddress.port),
     ],
     close: async () => {
       for (const listener of [peer, replica]) if (!listener.inUse) await listener.close();
@@ -162,10 +169,13 @@ const listenForDialBack = async ({ host, isDaemonRunning = false }: PreflightInp
   };
 };
 
-/** Milliseconds. This host was busy with keys and files when it first connected, which is no long line: the least of what was measured counts. */
+/**
+ * Returns the round-trip time in milliseconds. The session's first measurement may be inflated, because this host was
+ * busy with keys and files, so the function measures again and returns the lower value.
+ */
 const measureRoundTrip = async ({ url, rttMs }: ClusterSession, signal: AbortSignal): Promise<number> => {
-  const again = await measureTcpRtt({ ...parseEndpointUrl(url, 443), signal }).catch(() => null);
-  return Math.min(rttMs, again?.p50Ms ?? rttMs);
+  const measured = await measureTcpRtt({ ...parseEndpointUrl(url, 443), signal }).catch(() => null);
+  return Math.min(rttMs, measured?.p50Ms ?? rttMs);
 };
 
 const dialPeer = async (url: string, signal: AbortSignal): Promise<Dial> => {

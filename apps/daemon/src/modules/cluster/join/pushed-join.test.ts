@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { type Config, ConfigSchema } from '@quorate/core/config/schema';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import {
-  adoptedBy,
+  currentOverrides,
   describePushedJoin,
-  endPushedJoin,
+  finishPushedJoin,
   type PushedJoin,
   readPushedJoin,
   withPushedJoin,
@@ -24,7 +24,7 @@ beforeEach(async () => {
 });
 afterEach(() => rm(dataDir, { recursive: true, force: true }));
 
-const pushed = (part: Partial<PushedJoin> = {}): PushedJoin => ({
+const makePushedJoin = (overrides: Partial<PushedJoin> = {}): PushedJoin => ({
   v: 1,
   phase: 'pending',
   tokenId: 'aaaabbbbcc',
@@ -39,34 +39,34 @@ const pushed = (part: Partial<PushedJoin> = {}): PushedJoin => ({
   endedAtMs: null,
   error: null,
   lines: [],
-  ...part,
+  ...overrides,
 });
-const config = (etcd: object = {}, part: object = {}): Config =>
-  ConfigSchema.parse({ ...part, etcd: { name: 'fresh', ...etcd } });
-const boot = (facts: { hasSidecar?: boolean; caFingerprint?: string | null; config?: Config }) =>
-  withPushedJoin(facts.config ?? config(), {
+const config = (etcd: object = {}, overrides: object = {}): Config =>
+  ConfigSchema.parse({ ...overrides, etcd: { name: 'fresh', ...etcd } });
+const boot = (options: { hasJoinState?: boolean; caFingerprint?: string | null; config?: Config }) =>
+  withPushedJoin(options.config ?? config(), {
     nowMs: NOON_MS + 5_000,
     dataDir,
-    hasSidecar: facts.hasSidecar ?? false,
-    caFingerprint: facts.caFingerprint ?? OWN_CA,
+    hasJoinState: options.hasJoinState ?? false,
+    caFingerprint: options.caFingerprint ?? OWN_CA,
   });
 
-describe('the configuration of a host that was asked to join', () => {
-  it('is its own while nobody ever asked', async () => {
-    const own = config();
-    expect(await boot({ config: own })).toBe(own);
+describe('withPushedJoin', () => {
+  it('returns the configuration unchanged if no join was pushed', async () => {
+    const localConfig = config();
+    expect(await boot({ config: localConfig })).toBe(localConfig);
   });
 
-  it('asks for that very join while it is under way, whatever the file says', async () => {
-    await writePushedJoin(dataDir, pushed());
+  it('overrides the join settings of the configuration file while the join is pending', async () => {
+    await writePushedJoin(dataDir, makePushedJoin());
     const file = config(
       { mode: 'bootstrap', initial_cluster: 'fresh=https://10.0.0.9:2380' },
       { cluster_join: { cp_url: 'https://old:8443', token: 'qrt_old', timeout: '7s' } },
     );
-    const { etcd, cluster_join: block } = await boot({ hasSidecar: true, config: file });
+    const { etcd, cluster_join: clusterJoin } = await boot({ hasJoinState: true, config: file });
     expect(etcd).toMatchObject({ mode: 'join', name: 'rack-4', cluster_token: 'blue' });
     expect(etcd).not.toHaveProperty('initial_cluster');
-    expect(block).toEqual({
+    expect(clusterJoin).toEqual({
       cp_url: 'https://10.0.0.1:8443,https://10.0.0.2:8443',
       token_path: '/var/lib/quorate/cluster-join-token',
       ca_fingerprint: CLUSTER_CA,
@@ -74,8 +74,8 @@ describe('the configuration of a host that was asked to join', () => {
     });
   });
 
-  it('keeps the name and the cluster token that the join gave it', async () => {
-    await writePushedJoin(dataDir, pushed({ phase: 'joined' }));
+  it('keeps the name and the cluster token of a successful join', async () => {
+    await writePushedJoin(dataDir, makePushedJoin({ phase: 'joined' }));
     const file = config({ peer_url: 'https://10.0.0.9:2380' });
     expect(await boot({ caFingerprint: CLUSTER_CA, config: file })).toEqual({
       ...file,
@@ -83,62 +83,62 @@ describe('the configuration of a host that was asked to join', () => {
     });
   });
 
-  it('decides by itself again once somebody changed the name in it, or asks for a join of its own', async () => {
-    await writePushedJoin(dataDir, pushed({ phase: 'joined' }));
+  it('stops overriding once the configuration has a different name or requests its own join', async () => {
+    await writePushedJoin(dataDir, makePushedJoin({ phase: 'joined' }));
     const files = [config({ name: 'rack-9' }), { ...config(), etcd: { ...config().etcd, mode: 'join' as const } }];
     for (const file of files) expect(await boot({ caFingerprint: CLUSTER_CA, config: file })).toBe(file);
   });
 
-  it('is its own again when the join failed', async () => {
-    await writePushedJoin(dataDir, pushed());
-    expect(await endPushedJoin(dataDir, { phase: 'failed', nowMs: NOON_MS, error: ERROR, lines: ['fail name'] })).toBe(
-      true,
-    );
-    const own = config();
-    expect(await boot({ config: own })).toBe(own);
+  it('returns the configuration unchanged after a failed join', async () => {
+    await writePushedJoin(dataDir, makePushedJoin());
+    expect(
+      await finishPushedJoin(dataDir, { phase: 'failed', nowMs: NOON_MS, error: ERROR, lines: ['fail name'] }),
+    ).toBe(true);
+    const localConfig = config();
+    expect(await boot({ config: localConfig })).toBe(localConfig);
   });
 
-  it('is what an earlier pushed join had left when a later one failed', async () => {
-    const before = adoptedBy(pushed({ phase: 'joined' }));
+  it('restores the overrides of an earlier pushed join if a later one failed', async () => {
+    const before = currentOverrides(makePushedJoin({ phase: 'joined' }));
     await writePushedJoin(
       dataDir,
-      pushed({ phase: 'failed', caFingerprint: OWN_CA, name: 'other', before, error: ERROR }),
+      makePushedJoin({ phase: 'failed', caFingerprint: OWN_CA, name: 'other', before, error: ERROR }),
     );
     expect((await boot({ caFingerprint: CLUSTER_CA })).etcd.name).toBe('rack-4');
   });
 
-  it('is not touched by a file that cannot be understood', async () => {
+  it('ignores a file that cannot be parsed', async () => {
     await writeFile(join(dataDir, 'pushed-join.json'), '{"v":1,"phase":');
-    const own = config();
-    expect(await boot({ config: own, hasSidecar: true })).toBe(own);
+    const localConfig = config();
+    expect(await boot({ config: localConfig, hasJoinState: true })).toBe(localConfig);
   });
 });
 
-describe('a crash between the end of a pushed join and the word of it', () => {
-  it('is made good by the CA on disk: a member of that cluster has joined', async () => {
-    await writePushedJoin(dataDir, pushed());
+describe('a crash before the result of a pushed join was recorded', () => {
+  it('marks the join as successful if the CA on disk belongs to the cluster', async () => {
+    await writePushedJoin(dataDir, makePushedJoin());
     expect((await boot({ caFingerprint: CLUSTER_CA })).etcd).toMatchObject({ mode: 'single', name: 'rack-4' });
     expect(await readPushedJoin(dataDir)).toMatchObject({ phase: 'joined', endedAtMs: NOON_MS + 5_000 });
   });
 
-  it('is made good by the CA on disk: a host with its own has failed', async () => {
-    await writePushedJoin(dataDir, pushed());
+  it('marks the join as failed if the host still has its own CA', async () => {
+    await writePushedJoin(dataDir, makePushedJoin());
     expect((await boot({})).etcd.name).toBe('fresh');
     expect(await readPushedJoin(dataDir)).toMatchObject({ phase: 'failed', error: { code: 'JOIN_ROLLED_BACK' } });
   });
 });
 
-describe('the end of a pushed join', () => {
-  it('is told once: what came first stays', async () => {
-    await writePushedJoin(dataDir, pushed());
-    await endPushedJoin(dataDir, { phase: 'failed', nowMs: NOON_MS, error: ERROR, lines: [] });
-    expect(await endPushedJoin(dataDir, { phase: 'joined', nowMs: NOON_MS })).toBe(false);
+describe('finishPushedJoin', () => {
+  it('keeps the first recorded result', async () => {
+    await writePushedJoin(dataDir, makePushedJoin());
+    await finishPushedJoin(dataDir, { phase: 'failed', nowMs: NOON_MS, error: ERROR, lines: [] });
+    expect(await finishPushedJoin(dataDir, { phase: 'joined', nowMs: NOON_MS })).toBe(false);
     expect(await readPushedJoin(dataDir)).toMatchObject({ phase: 'failed', error: ERROR });
   });
 
-  it('tells why, and what the failed run had reported instead of what the present one does', async () => {
-    await writePushedJoin(dataDir, pushed());
-    await endPushedJoin(dataDir, { phase: 'failed', nowMs: NOON_MS, error: ERROR, lines: ['fail name (cluster)'] });
+  it('stores the error and the output of the failed run, which replaces the output of the current run', async () => {
+    await writePushedJoin(dataDir, makePushedJoin());
+    await finishPushedJoin(dataDir, { phase: 'failed', nowMs: NOON_MS, error: ERROR, lines: ['fail name (cluster)'] });
     expect(describePushedJoin(await readPushedJoin(dataDir), ['ready'])).toEqual({
       phase: 'failed',
       tokenId: 'aaaabbbbcc',
@@ -150,8 +150,8 @@ describe('the end of a pushed join', () => {
     });
   });
 
-  it('never holds the token', async () => {
-    await writePushedJoin(dataDir, pushed());
+  it('never stores the token', async () => {
+    await writePushedJoin(dataDir, makePushedJoin());
     expect(await readFile(join(dataDir, 'pushed-join.json'), 'utf8')).not.toContain('qrt_join');
   });
 });

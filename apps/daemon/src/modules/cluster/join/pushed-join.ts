@@ -1,50 +1,58 @@
 /**
- * A join that was asked of this host over its API: kept in the data directory, and laid over the configuration for as long as it matters.
+ * Stores a pushed join, which is a join that was requested through this host's API, in `pushed-join.json`, and applies
+ * it on top of the configuration at each start.
  *
- * The configuration itself is never touched: it may be read-only, come from the environment, or belong to a tool that writes it again. So
- * a join that fails leaves nothing to put back, and a restart at any point finds the join where it was. See DESIGN.md, "Push".
+ * The configuration file is never modified, because it may be read-only, come from the environment or be managed by a
+ * tool. A failed join therefore leaves nothing to restore, and a restart at any point resumes the join. See "Remote
+ * joins" in DESIGN.md.
  */
 import { join } from 'node:path';
-import { type Failure, FailureSchema, type HostJoinState } from '@quorate/core/api/push-join';
+import { type Failure, FailureSchema, type HostJoinState } from '@quorate/core/api/adopt';
 import { MemberNameSchema } from '@quorate/core/cluster/member';
 import type { Config } from '@quorate/core/config/schema';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { z } from 'zod';
 
-/** What stays of a join that succeeded: the name and cluster token that stand for those of the configuration. */
-const AdoptedSchema = z.object({
+/** The settings of a successful join that continue to override the configuration. */
+const ConfigOverridesSchema = z.object({
   caFingerprint: z.string(),
   name: MemberNameSchema,
-  /** etcd.name as the configuration had it; once that is changed, the configuration decides again. */
+  /** The configured `etcd.name` at the time of the join. Once that setting changes, the overrides no longer apply. */
   formerName: z.string(),
-  /** Null: the configuration's. */
+  /** The etcd cluster token, or null to use the configured one. */
   clusterToken: z.string().nullable(),
 });
-type Adopted = z.infer<typeof AdoptedSchema>;
+type ConfigOverrides = z.infer<typeof ConfigOverridesSchema>;
 
-const PushedJoinSchema = AdoptedSchema.extend({
+const PushedJoinSchema = ConfigOverridesSchema.extend({
   v: z.literal(1),
-  /** `pending`: asked for, or under way · `joined`: a member · `failed`: back to what was before. */
+  /**
+   * `pending`: requested or in progress. `joined`: the host is a member. `failed`: the host is in its previous state.
+   */
   phase: z.enum(['pending', 'joined', 'failed']),
-  /** Public id of the token; the token lies in its own file. */
+  /** The public ID of the join token. The secret is in the file at `tokenPath`. */
   tokenId: z.string(),
   tokenPath: z.string(),
   cpUrls: z.array(z.string()).min(1),
-  /** What an earlier pushed join had left. */
-  before: AdoptedSchema.nullable(),
+  /** The overrides from an earlier pushed join, or null if there were none. */
+  before: ConfigOverridesSchema.nullable(),
   askedAtMs: z.number().int(),
   endedAtMs: z.number().int().nullable(),
   error: FailureSchema.nullable(),
-  /** What the run that failed had reported. */
+  /** The progress lines of the run that failed. */
   lines: z.array(z.string()),
 });
+/** The content of `pushed-join.json`. `cpUrls` are the cluster's replica URLs, and `askedAtMs` is the request time. */
 export type PushedJoin = z.infer<typeof PushedJoinSchema>;
 
-const fileOf = (dataDir: string): string => join(dataDir, 'pushed-join.json');
+const pushedJoinFile = (dataDir: string): string => join(dataDir, 'pushed-join.json');
 
-/** The last join that was asked over the API; null when there is none. A file that cannot be understood is none: the sidecar decides alone. */
+/**
+ * Reads the latest pushed join. Returns null if there is none, or if the file cannot be parsed, in which case the join
+ * state file alone determines what happens.
+ */
 export const readPushedJoin = async (dataDir: string): Promise<PushedJoin | null> => {
-  const text = await readFileIfExists(fileOf(dataDir));
+  const text = await readFileIfExists(pushedJoinFile(dataDir));
   if (text === null) return null;
   try {
     return PushedJoinSchema.parse(JSON.parse(text));
@@ -53,74 +61,76 @@ export const readPushedJoin = async (dataDir: string): Promise<PushedJoin | null
   }
 };
 
+/** Writes `pushed-join.json` atomically and returns the pushed join. */
 export const writePushedJoin = async (dataDir: string, pushed: PushedJoin): Promise<PushedJoin> => {
-  await writeFileAtomic(fileOf(dataDir), `${JSON.stringify(pushed, null, 2)}\n`);
+  await writeFileAtomic(pushedJoinFile(dataDir), `${JSON.stringify(pushed, null, 2)}\n`);
   return pushed;
 };
 
-export type PushEnd = { readonly nowMs: number } & (
+export type PushedJoinResult = { readonly nowMs: number } & (
   | { readonly phase: 'joined' }
   | { readonly phase: 'failed'; readonly error: Failure; readonly lines: readonly string[] }
 );
 
-/** Marks the pending join as over; without one nothing happens. Resolves to whether there was one. Repeatable. */
-export const endPushedJoin = async (dataDir: string, end: PushEnd): Promise<boolean> => {
+/** Records the result of the pending join, and returns false if no join is pending. The function is idempotent. */
+export const finishPushedJoin = async (dataDir: string, result: PushedJoinResult): Promise<boolean> => {
   const pushed = await readPushedJoin(dataDir);
   if (pushed?.phase !== 'pending') return false;
-  const story = end.phase === 'failed' ? { error: end.error, lines: [...end.lines] } : {};
-  await writePushedJoin(dataDir, { ...pushed, phase: end.phase, endedAtMs: end.nowMs, ...story });
+  const failureDetails = result.phase === 'failed' ? { error: result.error, lines: [...result.lines] } : {};
+  await writePushedJoin(dataDir, { ...pushed, phase: result.phase, endedAtMs: result.nowMs, ...failureDetails });
   return true;
 };
 
-/** What a boot finds besides the configuration. */
-export type PushFacts = {
+/** The state of the host at startup that determines how a pushed join applies. */
+export type StartupState = {
   readonly nowMs: number;
   readonly dataDir: string;
-  /** The joiner's sidecar is there. */
-  readonly hasSidecar: boolean;
-  /** Of the cluster CA on disk; null when there is none. */
+  /** Whether the join state file exists. */
+  readonly hasJoinState: boolean;
+  /** The fingerprint of the cluster CA on disk, or null if there is none. */
   readonly caFingerprint: string | null;
 };
 
 /**
- * The configuration of this boot, a pushed join laid over it. A crash between the end of a join and the word of it is made good here: without
- * the sidecar a pending join is over, and the CA on disk tells how.
+ * Returns the configuration for this start, with the pushed join applied. This also repairs a crash between the end of
+ * a join and the recording of its result: a pending join without a join state file has finished, and the CA on disk
+ * shows whether it succeeded.
  */
-export const withPushedJoin = async (config: Config, facts: PushFacts): Promise<Config> => {
-  const { nowMs, dataDir, caFingerprint } = facts;
+export const withPushedJoin = async (config: Config, startup: StartupState): Promise<Config> => {
+  const { nowMs, dataDir, caFingerprint } = startup;
   const pushed = await readPushedJoin(dataDir);
   if (pushed === null) return config;
-  if (pushed.phase === 'pending' && facts.hasSidecar) return joining(config, pushed);
+  if (pushed.phase === 'pending' && startup.hasJoinState) return toJoinConfig(config, pushed);
   const hasJoined = pushed.phase !== 'failed' && caFingerprint === pushed.caFingerprint;
-  await endPushedJoin(
+  await finishPushedJoin(
     dataDir,
-    hasJoined ? { phase: 'joined', nowMs } : { phase: 'failed', nowMs, error: TAKEN_BACK, lines: [] },
+    hasJoined ? { phase: 'joined', nowMs } : { phase: 'failed', nowMs, error: UNRECORDED_ROLLBACK, lines: [] },
   );
-  const adopted = hasJoined ? pushed : pushed.before;
-  return adopted?.caFingerprint === caFingerprint ? joined(config, adopted) : config;
+  const overrides = hasJoined ? pushed : pushed.before;
+  return overrides?.caFingerprint === caFingerprint ? toJoinedConfig(config, overrides) : config;
 };
 
-/** What stands beside the configuration at present, for a join that comes after. */
-export const adoptedBy = (pushed: PushedJoin | null): Adopted | null => {
+/** Returns the overrides that currently apply, which a later join must keep in case it fails. */
+export const currentOverrides = (pushed: PushedJoin | null): ConfigOverrides | null => {
   if (pushed === null || pushed.phase !== 'joined') return pushed?.before ?? null;
   const { caFingerprint, name, formerName, clusterToken } = pushed;
   return { caFingerprint, name, formerName, clusterToken };
 };
 
-const TAKEN_BACK: Failure = {
+const UNRECORDED_ROLLBACK: Failure = {
   code: 'JOIN_ROLLED_BACK',
   message: 'the join was rolled back before this host could record the reason',
   hint: 'Add the host again.',
 };
 
-const joining = (config: Config, pushed: PushedJoin): Config => {
-  const { initial_cluster: _, ...etcd } = named(config, pushed).etcd;
-  const { token: _inline, ...block } = config.cluster_join ?? { timeout: DEFAULT_PATIENCE_MS };
+const toJoinConfig = (config: Config, pushed: PushedJoin): Config => {
+  const { initial_cluster: _, ...etcd } = applyOverrides(config, pushed).etcd;
+  const { token: _inline, ...clusterJoin } = config.cluster_join ?? { timeout: DEFAULT_JOIN_TIMEOUT_MS };
   return {
     ...config,
     etcd: { ...etcd, mode: 'join' },
     cluster_join: {
-      ...block,
+      ...clusterJoin,
       cp_url: pushed.cpUrls.join(','),
       token_path: pushed.tokenPath,
       ca_fingerprint: pushed.caFingerprint,
@@ -128,27 +138,29 @@ const joining = (config: Config, pushed: PushedJoin): Config => {
   };
 };
 
-/** A configuration that was changed since, or that asks for a join of its own, decides alone. */
-const joined = (config: Config, adopted: Adopted): Config =>
-  config.etcd.mode === 'join' || config.etcd.name !== adopted.formerName ? config : named(config, adopted);
+/**
+ * Applies the overrides, unless the configured name has changed since the join or the configuration requests a join.
+ */
+const toJoinedConfig = (config: Config, overrides: ConfigOverrides): Config =>
+  config.etcd.mode === 'join' || config.etcd.name !== overrides.formerName ? config : applyOverrides(config, overrides);
 
-const named = (config: Config, { name, clusterToken }: Adopted): Config => ({
+const applyOverrides = (config: Config, { name, clusterToken }: ConfigOverrides): Config => ({
   ...config,
   etcd: { ...config.etcd, name, ...(clusterToken === null ? {} : { cluster_token: clusterToken }) },
 });
 
-/** How long the cluster may be silent; the default of cluster_join.timeout. */
-const DEFAULT_PATIENCE_MS = 30_000;
+/** The default of `cluster_join.timeout`. */
+const DEFAULT_JOIN_TIMEOUT_MS = 30_000;
 
-/** What the API tells of it. `presentLines`: the log of the present run. */
-export const describePushedJoin = (pushed: PushedJoin | null, presentLines: readonly string[]): HostJoinState => {
+/** Converts a pushed join to its API form. `currentLines` are the progress lines of the current run. */
+export const describePushedJoin = (pushed: PushedJoin | null, currentLines: readonly string[]): HostJoinState => {
   if (pushed === null)
     return { phase: 'none', tokenId: null, name: null, lines: [], error: null, askedAt: null, endedAt: null };
   return {
     phase: pushed.phase,
     tokenId: pushed.tokenId,
     name: pushed.name,
-    lines: [...(pushed.phase === 'failed' ? pushed.lines : presentLines)].slice(-200),
+    lines: [...(pushed.phase === 'failed' ? pushed.lines : currentLines)].slice(-200),
     error: pushed.error,
     askedAt: new Date(pushed.askedAtMs).toISOString(),
     endedAt: pushed.endedAtMs === null ? null : new Date(pushed.endedAtMs).toISOString(),

@@ -1,7 +1,7 @@
 /**
- * Talks to the public listener of a host that is to be pulled in. What it is told is secret and what it answers is foreign: TLS is pinned to
- * the host's own CA before a byte is sent, no redirect is followed, answers are bounded, and nothing of them is passed on but what a
- * schema names.
+ * A client for the public API of a host that this cluster adopts (see `remote-join.ts`). Requests contain secrets and
+ * responses are untrusted. TLS is therefore pinned to the host's CA before any data is sent, redirects are not
+ * followed, response sizes are limited, and only fields in the schemas are passed on.
  */
 
 import {
@@ -10,7 +10,7 @@ import {
   HostJoinOutputSchema,
   type HostJoinState,
   HostJoinStateSchema,
-} from '@quorate/core/api/push-join';
+} from '@quorate/core/api/adopt';
 import { isLoopbackHost } from '@quorate/core/config/address';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { ProblemSchema } from '@quorate/core/errors/problem';
@@ -22,47 +22,58 @@ import { z } from 'zod';
 export type RemoteHostTarget = {
   readonly url: string;
   readonly credential: string;
-  /** Of the host's CA; needed for https. */
+  /** The fingerprint of the host's CA, which is required for HTTPS. */
   readonly caFingerprint: string | undefined;
 };
 
-/** Every method throws HOST_UNREACHABLE, HOST_CREDENTIAL_REFUSED, or HOST_REFUSED with what the host said in data.host. */
+/**
+ * A client for one host. Every method can throw `HOST_UNREACHABLE`, `HOST_CREDENTIAL_REFUSED`, or `HOST_REFUSED` with
+ * the host's error in `data.host`.
+ */
 export type RemoteHost = {
-  /** https://host:port */
+  /** The origin of the host, such as `https://host:port`. */
   readonly url: string;
   readonly join: (input: HostJoinInput, signal: AbortSignal) => Promise<HostJoinOutput>;
   readonly joinState: (signal: AbortSignal) => Promise<HostJoinState>;
 };
 
-/** The host runs the checks of both sides within 30 s. */
+/** The host needs up to 30 seconds to run the checks of both sides. */
 const JOIN_TIMEOUT_MS = 40_000;
 const STATE_TIMEOUT_MS = 5_000;
-const MAX_ANSWER_BYTES = 256 * 1024;
-/** Longest text of the host that is shown. */
-const MAX_TEXT = 1_000;
+const MAX_RESPONSE_BYTES = 256 * 1024;
+/** The maximum length of a message or hint from the host that is passed on. */
+const MAX_TEXT_LENGTH = 1_000;
 
-/** Connects once to prove who it is; sends nothing yet. Throws INVALID_INPUT, HOST_UNREACHABLE, HOST_FINGERPRINT_MISMATCH, JOIN_CLOCK_SKEW. */
+/**
+ * Verifies the host's CA and returns a client. The credential is not sent yet.
+ *
+ * @throws AppError `INVALID_INPUT`, `HOST_UNREACHABLE`, `HOST_FINGERPRINT_MISMATCH` or `JOIN_CLOCK_SKEW`.
+ */
 export const openRemoteHost = async (target: RemoteHostTarget, signal: AbortSignal): Promise<RemoteHost> => {
   const url = parseHostUrl(target.url);
   const tls =
-    url.protocol === 'https:' ? await pin(url, target.caFingerprint, signal) : plain(url, target.caFingerprint);
+    url.protocol === 'https:'
+      ? await pinHostCa(url, target.caFingerprint, signal)
+      : allowPlainHttp(url, target.caFingerprint);
   const call = async <S extends z.ZodType>(
-    ask: { method: 'GET' | 'POST'; schema: S; body?: unknown; timeoutMs: number },
-    at: AbortSignal,
+    request: { method: 'GET' | 'POST'; schema: S; body?: unknown; timeoutMs: number },
+    callSignal: AbortSignal,
   ): Promise<z.output<S>> => {
-    const response = await exchange({ url, tls, credential: target.credential }, ask, at);
-    if (response.status >= 300) throw refusal(url, response);
-    const parsed = ask.schema.safeParse(response.json);
+    const response = await sendRequest({ url, tls, credential: target.credential }, request, callSignal);
+    if (response.status >= 300) throw toHostError(url, response);
+    const parsed = request.schema.safeParse(response.json);
     if (parsed.success) return parsed.data;
-    throw unreachable(url, 'sent a response that this version of Quorate cannot parse', {
+    throw unreachableError(url, 'sent a response that this version of Quorate cannot parse', {
       hint: 'Install the same version of Quorate on that host.',
       cause: parsed.error,
     });
   };
   return {
     url: url.origin,
-    join: (body, at) => call({ method: 'POST', body, schema: HostJoinOutputSchema, timeoutMs: JOIN_TIMEOUT_MS }, at),
-    joinState: (at) => call({ method: 'GET', schema: HostJoinStateSchema, timeoutMs: STATE_TIMEOUT_MS }, at),
+    join: (body, callSignal) =>
+      call({ method: 'POST', body, schema: HostJoinOutputSchema, timeoutMs: JOIN_TIMEOUT_MS }, callSignal),
+    joinState: (callSignal) =>
+      call({ method: 'GET', schema: HostJoinStateSchema, timeoutMs: STATE_TIMEOUT_MS }, callSignal),
   };
 };
 
@@ -82,17 +93,22 @@ const parseHostUrl = (text: string): URL => {
   return url;
 };
 
-const pin = async (url: URL, fingerprint: string | undefined, signal: AbortSignal): Promise<TlsOptions> => {
+const pinHostCa = async (url: URL, fingerprint: string | undefined, signal: AbortSignal): Promise<TlsOptions> => {
   if (fingerprint === undefined)
     throw new AppError('INVALID_INPUT', {
       message: 'the CA fingerprint of the joining host is required',
       hint: 'Run "quorated ca fingerprint" on the joining host. The fingerprint ensures that the credential is sent only to that host.',
     });
   try {
-    const pinned = await fetchPinnedCa({ host: bareHost(url), port: Number(url.port || 443), fingerprint, signal });
+    const pinned = await fetchPinnedCa({
+      host: hostnameWithoutBrackets(url),
+      port: Number(url.port || 443),
+      fingerprint,
+      signal,
+    });
     return pinnedTlsOptions(pinned.caCertPem);
   } catch (error) {
-    if (isAppError(error, 'JOIN_UNREACHABLE')) throw unreachable(url, 'is not responding', { cause: error });
+    if (isAppError(error, 'JOIN_UNREACHABLE')) throw unreachableError(url, 'is not responding', { cause: error });
     if (!isAppError(error, 'JOIN_FINGERPRINT_MISMATCH')) throw error;
     throw new AppError('HOST_FINGERPRINT_MISMATCH', {
       message: `the CA certificate of ${url.origin} does not match the specified fingerprint`,
@@ -102,9 +118,9 @@ const pin = async (url: URL, fingerprint: string | undefined, signal: AbortSigna
   }
 };
 
-/** Without TLS a credential may go no further than this machine. */
-const plain = (url: URL, fingerprint: string | undefined): TlsOptions => {
-  if (!isLoopbackHost(bareHost(url)))
+/** Allows plain HTTP only for loopback addresses, because the credential must not leave this host unencrypted. */
+const allowPlainHttp = (url: URL, fingerprint: string | undefined): TlsOptions => {
+  if (!isLoopbackHost(hostnameWithoutBrackets(url)))
     throw new AppError('INVALID_INPUT', {
       message: 'plain HTTP is allowed only for loopback addresses',
       hint: "Specify the host's HTTPS URL and its CA fingerprint.",
@@ -116,40 +132,40 @@ const plain = (url: URL, fingerprint: string | undefined): TlsOptions => {
   });
 };
 
-const bareHost = (url: URL): string => url.hostname.replace(/^\[|\]$/g, '');
+const hostnameWithoutBrackets = (url: URL): string => url.hostname.replace(/^\[|\]$/g, '');
 
-type Line = { readonly url: URL; readonly tls: TlsOptions; readonly credential: string };
+type Connection = { readonly url: URL; readonly tls: TlsOptions; readonly credential: string };
 
-const exchange = async (
-  line: Line,
-  ask: { method: 'GET' | 'POST'; body?: unknown; timeoutMs: number },
+const sendRequest = async (
+  connection: Connection,
+  request: { method: 'GET' | 'POST'; body?: unknown; timeoutMs: number },
   signal: AbortSignal,
 ): Promise<JsonResponse> => {
-  const { url, tls, credential } = line;
+  const { url, tls, credential } = connection;
   try {
     return await requestJson({
-      method: ask.method,
+      method: request.method,
       url: new URL('/v1/host/join', url).href,
-      ...(ask.body === undefined ? {} : { body: ask.body }),
+      ...(request.body === undefined ? {} : { body: request.body }),
       headers: { authorization: `Bearer ${credential}` },
       tls,
       signal,
-      timeoutMs: ask.timeoutMs,
-      maxBytes: MAX_ANSWER_BYTES,
+      timeoutMs: request.timeoutMs,
+      maxBytes: MAX_RESPONSE_BYTES,
     });
   } catch (error) {
     if (!isAppError(error, 'DAEMON_UNREACHABLE')) throw error;
-    throw unreachable(url, 'is not responding', { cause: error });
+    throw unreachableError(url, 'is not responding', { cause: error });
   }
 };
 
-/** What a host that refuses says of the checks that failed. */
+/** The failed checks in a host's error response. */
 const FailedChecksSchema = z.array(JoinCheckSchema).max(64);
 
-const refusal = (url: URL, response: JsonResponse): AppError => {
+const toHostError = (url: URL, response: JsonResponse): AppError => {
   const problem = ProblemSchema.safeParse(response.json);
   if (!problem.success || !/^[A-Z][A-Z_]{1,63}$/.test(problem.data.code))
-    return unreachable(
+    return unreachableError(
       url,
       `responded with HTTP status ${response.status} and does not appear to be a Quorate replica`,
     );
@@ -157,7 +173,7 @@ const refusal = (url: URL, response: JsonResponse): AppError => {
   if (code === 'UNAUTHENTICATED' || code === 'FORBIDDEN' || code === 'RATE_LIMITED' || code === 'SESSION_EXPIRED')
     return new AppError('HOST_CREDENTIAL_REFUSED', { message: `${url.origin} rejected the credential (${code})` });
   const failed = FailedChecksSchema.safeParse(data.failed);
-  const host = { code, message: detail.slice(0, MAX_TEXT), hint: hint.slice(0, MAX_TEXT) };
+  const host = { code, message: detail.slice(0, MAX_TEXT_LENGTH), hint: hint.slice(0, MAX_TEXT_LENGTH) };
   return new AppError('HOST_REFUSED', {
     message: `${url.origin} returned the error ${code}: ${host.message}`,
     hint: host.hint,
@@ -165,5 +181,5 @@ const refusal = (url: URL, response: JsonResponse): AppError => {
   });
 };
 
-const unreachable = (url: URL, what: string, options: { hint?: string; cause?: unknown } = {}): AppError =>
-  new AppError('HOST_UNREACHABLE', { message: `${url.origin} ${what}`, data: { url: url.origin }, ...options });
+const unreachableError = (url: URL, problem: string, options: { hint?: string; cause?: unknown } = {}): AppError =>
+  new AppError('HOST_UNREACHABLE', { message: `${url.origin} ${problem}`, data: { url: url.origin }, ...options });

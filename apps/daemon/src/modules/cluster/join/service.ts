@@ -1,22 +1,22 @@
 import { createHash } from 'node:crypto';
-import { whyNoStandby } from '@quorate/core/cluster/standby';
+import { findStandbyBlocker } from '@quorate/core/cluster/standby';
 import type { RejoinTicket } from '@quorate/core/join/rejoin';
 import type { JoinPhase } from '@quorate/core/join/saga';
 import { QUORATE_VERSION } from '@quorate/core/version';
-import type { Here } from '../../../platform/context';
+import type { ServiceContext } from '../../../platform/context';
 import type { WithClusterStores } from '../stores';
-import { undoJoin } from './cluster-side';
-import { createHostJoin, type HostJoinDeps } from './host-join';
-import { createPullIn } from './pull-in';
-import { createReplicaPort, type JoinReports, type ReplicaPortDeps } from './replica-port';
-import { takeTicket } from './ticket';
-import { createJoinTokens, proveToken } from './tokens';
+import { createPushedJoinHandler, type PushedJoinHandlerDeps } from './pushed-join-handler';
+import { saveRejoinTicket } from './rejoin-ticket';
+import { createRemoteJoins } from './remote-join';
+import { createReplicaHandlers, type JoinReports, type ReplicaHandlersDeps } from './replica-handlers';
+import { createJoinTokens, verifyJoinToken } from './tokens';
+import { undoJoin } from './undo-join';
 
-/** The answer to the request that asked has left by then. */
-const RESTART_AFTER_MS = 300;
+/** The delay before a restart, which gives the response to the join request time to be sent. */
+const RESTART_DELAY_MS = 300;
 
-type JoinHere = Pick<
-  Here,
+type JoinContext = Pick<
+  ServiceContext,
   | 'ca'
   | 'clock'
   | 'config'
@@ -35,77 +35,93 @@ type JoinHere = Pick<
 > &
   WithClusterStores;
 
-type Given = Pick<ReplicaPortDeps, 'clusterKeyText' | 'timers' | 'view'> & {
-  /** What other rooms have this replica tell of itself in every status. */
-  readonly told: Pick<
-    ReplicaPortDeps,
-    'certificates' | 'disks' | 'etcdData' | 'etcdTrouble' | 'links' | 'programs' | 'reclaim'
+type JoinServiceDeps = Pick<ReplicaHandlersDeps, 'clusterKeyText' | 'timers' | 'view'> & {
+  /** The parts of this replica's status that other modules provide. */
+  readonly statusSources: Pick<
+    ReplicaHandlersDeps,
+    'certificates' | 'disks' | 'etcdData' | 'getEtcdFailure' | 'links' | 'programs' | 'reclaim'
   >;
-  /** Of the etcd that this host starts. */
+  /** The version of the etcd binary that this host starts. */
   readonly etcdVersion: string;
-  /** This host as one that another cluster asks to join it. */
-  readonly host: Pick<HostJoinDeps, 'describeHost' | 'lines' | 'refuseLocalData'>;
-  /** Whether hosts can install Quorate from this replica. */
-  readonly canHandOn: () => boolean;
-  /** A learner may have caught up, or a join is done. */
+  /** The operations that are needed when another cluster asks this host to join. */
+  readonly host: Pick<PushedJoinHandlerDeps, 'describeHost' | 'lines' | 'requireReplaceableData'>;
+  /** Returns whether hosts can install Quorate from this replica. */
+  readonly canServeInstaller: () => boolean;
+  /** Wakes the membership loop, because a learner may have caught up or a join has finished. */
   readonly wakeMembership: () => void;
 };
 
-/** Opens the room: tokens, both sides of a join, pulling hosts in and being pulled. */
-export const openJoinRoom = (here: JoinHere, given: Given) => {
-  const { ca, clock, config, etcd, observer, replicaUrls, self, stores } = here;
-  const { timers } = given;
+/**
+ * Creates the join service of a replica. The service manages join tokens, admits joining hosts, adopts remote hosts,
+ * and handles requests for this host to join another cluster.
+ */
+export const createJoinService = (context: JoinContext, deps: JoinServiceDeps) => {
+  const { ca, clock, config, etcd, observer, replicaUrls, self, stores } = context;
+  const { timers } = deps;
   const { cluster_token: clusterToken } = config.etcd;
-  const logger = here.logger.child({ component: 'join' });
-  const side = {
+  const logger = context.logger.child({ component: 'join' });
+  const clusterSideDeps = {
     etcd,
     joins: stores.joins,
     tokens: stores.tokens,
     clock,
     logger,
-    recordEvent: here.events.record,
-    failpoint: here.failpoint,
-    wakeMembership: given.wakeMembership,
+    recordEvent: context.events.record,
+    failpoint: context.failpoint,
+    wakeMembership: deps.wakeMembership,
     members: () => observer.feed.get().members,
   };
   const joins = async (signal: AbortSignal) => (await stores.joins.list({ signal })).records.map(({ value }) => value);
-  const versions = () => ({ quorate: QUORATE_VERSION, etcd: observer.etcdStatus()?.version ?? given.etcdVersion });
+  const versions = () => ({ quorate: QUORATE_VERSION, etcd: observer.etcdStatus()?.version ?? deps.etcdVersion });
   const isInContact = (memberId: string) => memberId === self().memberId || observer.isResponding(memberId);
   const undo = (join: { readonly joinId: string; readonly reason: string }, signal: AbortSignal): Promise<JoinPhase> =>
-    undoJoin(side, join, signal);
+    undoJoin(clusterSideDeps, join, signal);
   const tokens = createJoinTokens({
     store: stores.tokens,
     clock,
-    eventToPut: here.events.toPut,
-    // Not as it is now: it may be replaced while this runs.
+    eventToPut: context.events.toPut,
+    // A getter, because the CA can be rotated while the replica runs.
     get caFingerprint() {
       return ca().fingerprint;
     },
     clusterToken,
     replicaUrls,
-    whyNoStandby: () => whyNoStandby(observer.feed.get().members),
-    handsOn: () => (given.canHandOn() ? createHash('sha256').update(ca().certPem).digest('hex') : null),
+    findStandbyBlocker: () => findStandbyBlocker(observer.feed.get().members),
+    installerCaSha256: () =>
+      deps.canServeInstaller() ? createHash('sha256').update(ca().certPem).digest('hex') : null,
   });
   const reports: JoinReports = new Map();
-  const { generation, generationSinceMs } = here;
+  const { generation, generationSinceMs } = context;
   return {
     tokens,
-    /** The token that a host shows to become a node. Throws JOIN_TOKEN_INVALID, also for one of a replica. */
-    proveNodeToken: (shown: { readonly plaintext: string; readonly joinId: string }, signal: AbortSignal) =>
-      proveToken({ store: stores.tokens, clock }, { ...shown, kind: 'node' }, signal),
+    /**
+     * Verifies the token that a host presents to become a node. Throws `JOIN_TOKEN_INVALID`, also for a replica token.
+     */
+    verifyNodeToken: (presented: { readonly plaintext: string; readonly joinId: string }, signal: AbortSignal) =>
+      verifyJoinToken({ store: stores.tokens, clock }, { ...presented, kind: 'node' }, signal),
     undo,
-    /** The newest report of a joiner to this replica; null when it reports elsewhere. */
-    reportOf: (joinId: string) => reports.get(joinId) ?? null,
-    /** What joiners and other replicas ask. */
-    peers: createReplicaPort(
-      { ...side, ...given, ...given.told, self, ca, generation, generationSinceMs, versions, replicaUrls },
+    /** Returns the latest progress report of a join, or null if the joining host reports to another replica. */
+    getJoinReport: (joinId: string) => reports.get(joinId) ?? null,
+    /** The handlers for requests from joining hosts and other replicas. */
+    peers: createReplicaHandlers(
+      {
+        ...clusterSideDeps,
+        ...deps,
+        ...deps.statusSources,
+        self,
+        ca,
+        generation,
+        generationSinceMs,
+        versions,
+        replicaUrls,
+      },
       { clock, clusterToken, isInContact, timers, versions, liveJoins: joins },
       reports,
     ),
-    pullIn: createPullIn({
+    adopt: createRemoteJoins({
       clock,
       logger,
-      signal: here.signal,
+      signal: context.signal,
       caFingerprint: () => ca().fingerprint,
       clusterToken,
       names: () => observer.feed.get().members.map(({ name }) => name),
@@ -114,22 +130,22 @@ export const openJoinRoom = (here: JoinHere, given: Given) => {
       joins,
       progress: (joinId) => observer.feed.get().joins.find((join) => join.joinId === joinId) ?? null,
     }),
-    /** This replica as a host that another cluster asks to join it. */
-    host: createHostJoin({
-      ...given.host,
+    /** The handler for requests for this host to join another cluster. */
+    host: createPushedJoinHandler({
+      ...deps.host,
       clock,
       logger,
-      dataDir: here.paths.dataDir,
-      ownName: config.etcd.name,
-      ownCaFingerprint: () => ca().fingerprint,
-      restartSoon: () => here.restart('join-pushed', RESTART_AFTER_MS),
+      dataDir: context.paths.dataDir,
+      localName: config.etcd.name,
+      localCaFingerprint: () => ca().fingerprint,
+      restartSoon: () => context.restart('join-pushed', RESTART_DELAY_MS),
     }),
-    /** This replica joins its own cluster anew from its next start on, with nothing of its data. */
-    joinAnew: (ticket: RejoinTicket): Promise<void> =>
-      takeTicket(
-        { dataDir: here.paths.dataDir, name: self().name, formerName: config.etcd.name, nowMs: clock.now() },
+    /** Makes this replica rejoin its cluster at the next start, without its current data. */
+    scheduleRejoin: (ticket: RejoinTicket): Promise<void> =>
+      saveRejoinTicket(
+        { dataDir: context.paths.dataDir, name: self().name, formerName: config.etcd.name, nowMs: clock.now() },
         ticket,
       ),
   };
 };
-export type JoinRoom = ReturnType<typeof openJoinRoom>;
+export type JoinService = ReturnType<typeof createJoinService>;

@@ -1,3 +1,5 @@
+// Tests the join store's transactions against a real single-member etcd.
+
 import type { JoinRecord } from '@quorate/core/join/join-record';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
@@ -6,8 +8,8 @@ import { keys } from '../../../platform/store/keys';
 import type { Stored } from '../../../platform/store/records';
 import { createLossyEtcd } from '../../../platform/store/testing/lossy-etcd';
 import { createJoinsStore, type JoinsStore, RESERVATION_TTL_SECONDS } from './store';
-import { joinIdOf, makeJoin, makeToken, NOON_MS } from './testing/join-fixtures';
-import { createJoinTokensStore, type JoinTokenRow, type JoinTokensStore } from './tokens-store';
+import { makeJoin, makeJoinId, makeToken, NOON_MS } from './testing/join-fixtures';
+import { createJoinTokensStore, type JoinTokenRecord, type JoinTokensStore } from './tokens-store';
 
 const DAY_S = 24 * 3_600;
 
@@ -15,7 +17,7 @@ let server: TestEtcd;
 let etcd: EtcdClient;
 let tokens: JoinTokensStore;
 let joins: JoinsStore;
-/** A token of its own for each test. */
+/** The ID of the current test's token. Each test creates a new token. */
 let tokenId = '';
 beforeAll(async () => {
   server = await startTestEtcd({ address: '127.0.24.13' });
@@ -35,45 +37,45 @@ beforeEach(async () => {
   await tokens.create(makeToken(tokenId));
 });
 
-const need = <T>(value: T | null | undefined): T => {
-  if (value === null || value === undefined) throw new Error('the test wrote it before');
+const required = <T>(value: T | null | undefined): T => {
+  if (value === null || value === undefined) throw new Error('expected the record to exist');
   return value;
 };
-const storedJoin = async (id: string): Promise<Stored<JoinRecord>> => need(await joins.get(id));
-const storedToken = async (): Promise<Stored<JoinTokenRow>> => need(await tokens.get(tokenId));
-let number = 0;
-/** A reserved join of its own. */
-const reserve = async (part: Partial<JoinRecord> = {}): Promise<Stored<JoinRecord>> => {
-  number += 1;
-  const record = makeJoin(number, { tokenId, ...part });
+const storedJoin = async (id: string): Promise<Stored<JoinRecord>> => required(await joins.get(id));
+const storedToken = async (): Promise<Stored<JoinTokenRecord>> => required(await tokens.get(tokenId));
+let joinNumber = 0;
+/** Creates a new join with a reservation. */
+const reserve = async (overrides: Partial<JoinRecord> = {}): Promise<Stored<JoinRecord>> => {
+  joinNumber += 1;
+  const record = makeJoin(joinNumber, { tokenId, ...overrides });
   expect(await joins.reserve(record, null)).toBe(true);
   return storedJoin(record.id);
 };
-/** What `admit` is asked for. */
-const admission = async (join: Stored<JoinRecord>) => {
+/** Builds the argument of `joins.admit` for a reserved join. */
+const buildAdmission = async (join: Stored<JoinRecord>) => {
   const token = await storedToken();
   const use = { joinId: join.value.id, memberName: join.value.joiner.name, atMs: NOON_MS, from: join.value.from };
   return {
     join,
     record: { ...join.value, admittedAtMs: NOON_MS },
     token,
-    tokenRow: { ...token.value, uses: [...token.value.uses, use] },
+    updatedToken: { ...token.value, uses: [...token.value.uses, use] },
   };
 };
 const admit = async (join: Stored<JoinRecord>): Promise<Stored<JoinRecord>> => {
-  expect(await joins.admit(await admission(join))).toBe(true);
+  expect(await joins.admit(await buildAdmission(join))).toBe(true);
   return storedJoin(join.value.id);
 };
 
-describe('a reservation', () => {
-  it('lives a minute, and is gone with its lease', async () => {
+describe('reserve', () => {
+  it('attaches the record to a one-minute lease', async () => {
     const { value, lease } = await reserve();
     expect((await etcd.leaseKeepAliveOnce(lease)).ttlSeconds).toBe(RESERVATION_TTL_SECONDS);
     await etcd.leaseRevoke(lease);
     expect(await joins.get(value.id)).toBeNull();
   });
 
-  it('that is made again lives another minute, whatever becomes of the first lease, and keeps its age', async () => {
+  it('renews a reservation with a new lease and keeps its create revision', async () => {
     const first = await reserve();
     expect(await joins.reserve({ ...first.value, updatedAtMs: NOON_MS + 1 }, first)).toBe(true);
     await etcd.leaseRevoke(first.lease);
@@ -82,7 +84,7 @@ describe('a reservation', () => {
     expect(second.createRevision).toBe(first.createRevision);
   });
 
-  it('is not made over one that somebody else changed meanwhile', async () => {
+  it('does not overwrite a reservation that changed since it was read', async () => {
     const first = await reserve();
     expect(await joins.reserve(first.value, first)).toBe(true);
     expect(await joins.reserve({ ...first.value, phase: 'reserved' }, first)).toBe(false);
@@ -91,44 +93,44 @@ describe('a reservation', () => {
   });
 });
 
-describe('an admission', () => {
-  it('spends the token, admits the join and takes it off its lease, all at one revision', async () => {
+describe('admit', () => {
+  it('consumes the token, admits the join and detaches its lease in one revision', async () => {
     const join = await reserve();
     const admitted = await admit(join);
     const token = await storedToken();
-    const holder = need(await joins.admitted());
+    const holder = required(await joins.admitted());
     expect(admitted).toMatchObject({ lease: 0n, value: { admittedAtMs: NOON_MS } });
     expect(token.value.uses.map((use) => use.joinId)).toEqual([join.value.id]);
     expect(holder.joinId).toBe(join.value.id);
     expect(new Set([admitted.modRevision, token.modRevision, holder.modRevision]).size).toBe(1);
   });
 
-  it('leaves the lease of the token as it is', async () => {
+  it('keeps the lease of the token', async () => {
     const before = await storedToken();
     await admit(await reserve());
     expect((await storedToken()).lease).toBe(before.lease);
   });
 
-  it('is refused while another join is admitted, and spends nothing then', async () => {
+  it('fails without consuming the token while another join is admitted', async () => {
     const first = await reserve();
     const second = await reserve();
     await admit(first);
-    const change = await admission(second);
-    expect(await joins.admit({ ...change, tokenRow: { ...change.tokenRow, maxUses: 9 } })).toBe(false);
+    const change = await buildAdmission(second);
+    expect(await joins.admit({ ...change, updatedToken: { ...change.updatedToken, maxUses: 9 } })).toBe(false);
     expect((await storedToken()).value.uses.map((use) => use.joinId)).toEqual([first.value.id]);
     expect(await storedJoin(second.value.id)).toMatchObject({ lease: second.lease, value: { admittedAtMs: null } });
   });
 
-  it('is refused when the token was changed since it was read: it may have been revoked', async () => {
-    const change = await admission(await reserve());
+  it('fails if the token changed since it was read, for example by revocation', async () => {
+    const change = await buildAdmission(await reserve());
     await tokens.replace(change.token, { ...change.token.value, revokedAtMs: NOON_MS });
     expect(await joins.admit(change)).toBe(false);
     expect((await storedToken()).value).toMatchObject({ uses: [], revokedAtMs: NOON_MS });
     expect(await joins.admitted()).toBeNull();
   });
 
-  it('is refused when the reservation died or was made again since it was read', async () => {
-    const change = await admission(await reserve());
+  it('fails if the reservation expired or was renewed since it was read', async () => {
+    const change = await buildAdmission(await reserve());
     await joins.reserve(change.join.value, change.join);
     expect(await joins.admit(change)).toBe(false);
     await etcd.leaseRevoke((await storedJoin(change.record.id)).lease);
@@ -136,10 +138,10 @@ describe('an admission', () => {
     expect((await storedToken()).value.uses).toEqual([]);
   });
 
-  it('has one winner of ten joins that are admitted at the same moment, and the token one use', async () => {
+  it('admits one of ten concurrent joins and consumes one token use', async () => {
     const waiting: Stored<JoinRecord>[] = [];
     for (let count = 0; count < 10; count += 1) waiting.push(await reserve());
-    const changes = await Promise.all(waiting.map((join) => admission(join)));
+    const changes = await Promise.all(waiting.map((join) => buildAdmission(join)));
     const results = await Promise.all(changes.map((change) => joins.admit(change)));
     expect(results.filter(Boolean)).toHaveLength(1);
     const winner = waiting[results.indexOf(true)]?.value.id;
@@ -147,67 +149,67 @@ describe('an admission', () => {
     expect((await storedToken()).value.uses.map((use) => use.joinId)).toEqual([winner]);
   });
 
-  it('has one winner also when ten joins have a token each', async () => {
+  it('admits one of ten concurrent joins that have separate tokens', async () => {
     const changes = [];
     for (let count = 0; count < 10; count += 1) {
       tokenId = `own${count}-${Math.random()}`;
       await tokens.create(makeToken(tokenId));
-      changes.push(await admission(await reserve()));
+      changes.push(await buildAdmission(await reserve()));
     }
     const results = await Promise.all(changes.map((change) => joins.admit(change)));
     expect(results.filter(Boolean)).toHaveLength(1);
     const uses = await Promise.all(
-      changes.map(async ({ tokenRow }) => need(await tokens.get(tokenRow.id)).value.uses.length),
+      changes.map(async ({ updatedToken }) => required(await tokens.get(updatedToken.id)).value.uses.length),
     );
     expect(uses.reduce((sum, count) => sum + count, 0)).toBe(1);
   });
 
-  it('whose answer is lost is one admission and one use', async () => {
+  it('consumes only one token use if the etcd response is lost', async () => {
     const lossy = createLossyEtcd(etcd, ['apply-and-lose']);
-    const change = await admission(await reserve());
+    const change = await buildAdmission(await reserve());
     expect(await createJoinsStore(lossy.etcd, tokens).admit(change)).toBe(true);
     expect((await storedToken()).value.uses).toHaveLength(1);
   });
 });
 
-describe('the end of a join', () => {
-  it('frees the admission, gives the use back and keeps the record for a day, at one revision', async () => {
+describe('finish', () => {
+  it('releases the admission key, returns the token use and keeps the record for a day, in one revision', async () => {
     const join = await admit(await reserve());
     const token = await storedToken();
     const record: JoinRecord = { ...join.value, phase: 'undone', undoneReason: 'why not' };
-    expect(await joins.finish({ join, record, token: { stored: token, row: { ...token.value, uses: [] } } })).toBe(
-      true,
-    );
-    const ended = await storedJoin(record.id);
-    const spent = await storedToken();
-    expect(ended.value).toMatchObject({ phase: 'undone', undoneReason: 'why not' });
+    expect(
+      await joins.finish({ join, record, token: { stored: token, updatedToken: { ...token.value, uses: [] } } }),
+    ).toBe(true);
+    const finished = await storedJoin(record.id);
+    const updatedToken = await storedToken();
+    expect(finished.value).toMatchObject({ phase: 'undone', undoneReason: 'why not' });
     expect(await joins.admitted()).toBeNull();
-    expect(spent).toMatchObject({ lease: token.lease, modRevision: ended.modRevision, value: { uses: [] } });
-    expect((await etcd.leaseKeepAliveOnce(ended.lease)).ttlSeconds).toBe(DAY_S);
+    expect(updatedToken).toMatchObject({ lease: token.lease, modRevision: finished.modRevision, value: { uses: [] } });
+    expect((await etcd.leaseKeepAliveOnce(finished.lease)).ttlSeconds).toBe(DAY_S);
   });
 
-  it('keeps the use of a join that was promoted', async () => {
+  it('keeps the token use of a promoted join', async () => {
     const join = await admit(await reserve());
     expect(await joins.finish({ join, record: { ...join.value, phase: 'promoted' } })).toBe(true);
     expect((await storedToken()).value.uses).toHaveLength(1);
     expect(await joins.admitted()).toBeNull();
   });
 
-  it('of a reservation leaves the admission of another join alone', async () => {
+  it('does not release the admission key of another join', async () => {
     const admitted = await admit(await reserve());
     const waiting = await reserve();
     expect(await joins.finish({ join: waiting, record: { ...waiting.value, phase: 'undone' } })).toBe(true);
     expect((await joins.admitted())?.joinId).toBe(admitted.value.id);
   });
 
-  it('is written by one of five voters that see the promotion at the same moment', async () => {
+  it('succeeds for only one of five concurrent callers', async () => {
     const join = await admit(await reserve());
     const record: JoinRecord = { ...join.value, phase: 'promoted' };
     const results = await Promise.all(Array.from({ length: 5 }, () => joins.finish({ join, record })));
     expect(results.filter(Boolean)).toHaveLength(1);
   });
 
-  it('is refused when the token was changed since it was read, and changes nothing then', async () => {
+  it('fails without changes if the token changed since it was read', async () => {
     const join = await admit(await reserve());
     const token = await storedToken();
     await tokens.replace(token, { ...token.value, revokedAtMs: NOON_MS });
@@ -215,7 +217,7 @@ describe('the end of a join', () => {
       await joins.finish({
         join,
         record: { ...join.value, phase: 'undone' },
-        token: { stored: token, row: { ...token.value, uses: [] } },
+        token: { stored: token, updatedToken: { ...token.value, uses: [] } },
       }),
     ).toBe(false);
     expect((await storedJoin(join.value.id)).value.phase).toBe('checked');
@@ -223,7 +225,7 @@ describe('the end of a join', () => {
     expect((await storedToken()).value.uses).toHaveLength(1);
   });
 
-  it('lets the next join in', async () => {
+  it('allows the next join to be admitted', async () => {
     const first = await admit(await reserve());
     const second = await reserve();
     await joins.finish({ join: first, record: { ...first.value, phase: 'promoted' } });
@@ -233,38 +235,42 @@ describe('the end of a join', () => {
   });
 });
 
-describe('the admission key', () => {
+describe('admission key', () => {
   it.each(['older', 'newer'])(
-    'of two joins is there until both are over, the %s one first; the second gets it only as it was looked at',
+    'requires the expected revision for a second join, and exists until both finish (%s join first)',
     async (first) => {
       const older = await admit(await reserve());
       const waiting = await reserve();
-      const { modRevision } = need(await joins.admitted());
-      expect(await joins.admit({ ...(await admission(waiting)), admissionAt: modRevision - 1n })).toBe(false);
-      expect(await joins.admit({ ...(await admission(waiting)), admissionAt: modRevision })).toBe(true);
+      const { modRevision } = required(await joins.admitted());
+      expect(await joins.admit({ ...(await buildAdmission(waiting)), admissionAt: modRevision - 1n })).toBe(false);
+      expect(await joins.admit({ ...(await buildAdmission(waiting)), admissionAt: modRevision })).toBe(true);
       const newer = await storedJoin(waiting.value.id);
-      const [one, other] = first === 'older' ? [older, newer] : [newer, older];
-      expect(await joins.finish({ join: one, record: { ...one.value, phase: 'promoted' } })).toBe(true);
-      expect((await joins.admitted())?.joinId).toBe(other.value.id);
-      expect(await joins.finish({ join: other, record: { ...other.value, phase: 'promoted' } })).toBe(true);
+      const [finishedFirst, finishedSecond] = first === 'older' ? [older, newer] : [newer, older];
+      expect(await joins.finish({ join: finishedFirst, record: { ...finishedFirst.value, phase: 'promoted' } })).toBe(
+        true,
+      );
+      expect((await joins.admitted())?.joinId).toBe(finishedSecond.value.id);
+      expect(await joins.finish({ join: finishedSecond, record: { ...finishedSecond.value, phase: 'promoted' } })).toBe(
+        true,
+      );
       expect(await joins.admitted()).toBeNull();
     },
   );
 });
 
 describe('an admitted join', () => {
-  it('is changed only at the revision that was read, and stays without a lease', async () => {
+  it('is replaced only at the expected revision, and stays without a lease', async () => {
     const join = await admit(await reserve());
     expect(await joins.replace(join, { ...join.value, phase: 'learner-added', memberId: 'abc' })).toBe(true);
     expect(await joins.replace(join, { ...join.value, phase: 'learner-added', memberId: 'def' })).toBe(false);
     expect(await storedJoin(join.value.id)).toMatchObject({ lease: 0n, value: { memberId: 'abc' } });
   });
 
-  it('is listed with those that wait', async () => {
+  it('is listed together with queued joins', async () => {
     const first = await admit(await reserve());
     const second = await reserve();
     const ids = (await joins.list()).records.map(({ value }) => value.id);
     expect(ids).toEqual(expect.arrayContaining([first.value.id, second.value.id]));
-    expect(ids).not.toContain(joinIdOf(999));
+    expect(ids).not.toContain(makeJoinId(999));
   });
 });

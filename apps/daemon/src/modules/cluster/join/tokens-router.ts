@@ -7,12 +7,17 @@ import {
   RevokeJoinTokenInputSchema,
   RevokeJoinTokenOutputSchema,
 } from '@quorate/core/api/join-tokens';
-import { firstWhere, searchable } from '@quorate/core/api/search';
-import { lazyFor } from '@quorate/kit/lazy';
+import { createSearchIndex, partitionPoint } from '@quorate/core/api/search';
+import { lazyPerKey } from '@quorate/kit/lazy';
 import { t } from '../../../platform/rpc/init';
-import { admissionProcedure, changeOf, operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
+import {
+  admissionProcedure,
+  operatorProcedure,
+  toMutationContext,
+  viewerProcedure,
+} from '../../../platform/rpc/procedures';
 import type { JoinTokens } from './tokens';
-import { placeOf } from './tokens';
+import { tokenSortKey } from './tokens';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
@@ -20,7 +25,7 @@ declare module '../../../platform/rpc/services' {
   }
 }
 
-/** Mints a join token; its plaintext is in this one answer and nowhere else. */
+/** Creates a join token. The secret appears only in this response. */
 const createJoinToken = admissionProcedure
   .meta({
     rest: {
@@ -34,9 +39,9 @@ const createJoinToken = admissionProcedure
   })
   .input(CreateJoinTokenInputSchema.strict())
   .output(CreateJoinTokenOutputSchema)
-  .mutation(({ ctx, input, signal }) => ctx.services.tokens.create(input, changeOf(ctx, signal)));
+  .mutation(({ ctx, input, signal }) => ctx.services.tokens.create(input, toMutationContext(ctx, signal)));
 
-/** Join tokens with who used them, when and from where, newest first; never a plaintext. */
+/** Lists join tokens, newest first, with the hosts that used them. Secrets are never included. */
 const listJoinTokens = viewerProcedure
   .meta({
     rest: {
@@ -51,18 +56,18 @@ const listJoinTokens = viewerProcedure
   .output(ListJoinTokensOutputSchema)
   .query(async ({ ctx, input, signal }) => {
     const { cursor, limit, search } = input;
-    const all = searchIn(await ctx.services.tokens.list(signal ?? ctx.closing))(search);
-    const begin = cursor === undefined ? 0 : firstWhere(all, (token) => placeOf(token) < cursor);
-    const tokens = all.slice(begin, begin + limit);
+    const matches = getSearcher(await ctx.services.tokens.list(signal ?? ctx.closing))(search);
+    const start = cursor === undefined ? 0 : partitionPoint(matches, (token) => tokenSortKey(token) < cursor);
+    const tokens = matches.slice(start, start + limit);
     const last = tokens.at(-1);
     return {
       tokens,
-      nextCursor: last !== undefined && begin + limit < all.length ? placeOf(last) : null,
-      total: all.length,
+      nextCursor: last !== undefined && start + limit < matches.length ? tokenSortKey(last) : null,
+      total: matches.length,
     };
   });
 
-const textsOf = ({ name, id, createdBy, state, uses }: JoinToken) => [
+const searchableFields = ({ name, id, createdBy, state, uses }: JoinToken) => [
   name,
   id,
   createdBy,
@@ -70,9 +75,9 @@ const textsOf = ({ name, id, createdBy, state, uses }: JoinToken) => [
   ...uses.flatMap((use) => [use.memberName, use.from]),
 ];
 
-const searchIn = lazyFor((all: readonly JoinToken[]) => searchable(all, textsOf));
+const getSearcher = lazyPerKey((matches: readonly JoinToken[]) => createSearchIndex(matches, searchableFields));
 
-/** Ends a join token; joins it has admitted already go on. */
+/** Revokes a join token. Joins that were already admitted with the token continue. */
 const revokeJoinToken = operatorProcedure
   .meta({
     rest: {
@@ -87,7 +92,8 @@ const revokeJoinToken = operatorProcedure
   .input(RevokeJoinTokenInputSchema.strict())
   .output(RevokeJoinTokenOutputSchema)
   .mutation(async ({ ctx, input, signal }) => ({
-    token: await ctx.services.tokens.revoke(input.id, changeOf(ctx, signal)),
+    token: await ctx.services.tokens.revoke(input.id, toMutationContext(ctx, signal)),
   }));
 
+/** The API procedures that create, list and revoke join tokens. */
 export const joinTokensRouter = t.router({ create: createJoinToken, list: listJoinTokens, revoke: revokeJoinToken });

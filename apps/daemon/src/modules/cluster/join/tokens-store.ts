@@ -1,21 +1,24 @@
 import { JoinTokenKindSchema } from '@quorate/core/api/join-tokens';
 import type { EtcdClient } from '@quorate/etcd/api';
-import { rememberLast } from '@quorate/kit/remember';
+import { memoizeLast } from '@quorate/kit/memoize';
 import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { createMirror } from '../../../platform/store/mirror';
 import {
   createRecords,
   createSharedLease,
-  type JoinableRecordWrite,
+  type DeferrableRecordWrite,
   type ReadOptions,
   type RecordsEtcd,
-  readable,
   type Stored,
+  tryDecode,
 } from '../../../platform/store/records';
 import type { WriteOutcome } from '../../../platform/store/txn';
-/** A join token at rest: its digest, never the plaintext. Times are wall-clock milliseconds of the replica that wrote them. */
-export const JoinTokenRowSchema = z.object({
+/**
+ * A stored join token. The record holds the token's SHA-256 digest, never the secret. Times are Unix milliseconds on
+ * the clock of the replica that wrote them.
+ */
+export const JoinTokenRecordSchema = z.object({
   v: z.literal(1),
   id: z.string(),
   kind: JoinTokenKindSchema,
@@ -29,39 +32,48 @@ export const JoinTokenRowSchema = z.object({
   revokedAtMs: z.number().int().nullable(),
   uses: z.array(z.object({ joinId: z.string(), memberName: z.string(), atMs: z.number().int(), from: z.string() })),
 });
-export type JoinTokenRow = z.infer<typeof JoinTokenRowSchema>;
+export type JoinTokenRecord = z.infer<typeof JoinTokenRecordSchema>;
 
-/** How long a token stays listed after it expired, so that its uses can be looked up; a day is the longest that a token is good for. */
-const KEEP_SECONDS = 8 * 24 * 3600;
+/**
+ * How long a token record is kept. A token is valid for at most a day, so its uses stay visible for a week after that.
+ */
+const RETENTION_SECONDS = 8 * 24 * 3600;
 
+/** Creates the store for join token records in etcd. */
 export const createJoinTokensStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant'>) => {
-  const rows = createRecords(etcd, { schema: JoinTokenRowSchema, prefix: keys.joinTokens, keyOf: keys.joinToken });
-  const shared = createSharedLease(etcd, KEEP_SECONDS);
+  const records = createRecords(etcd, {
+    schema: JoinTokenRecordSchema,
+    prefix: keys.joinTokens,
+    getKey: keys.joinToken,
+  });
+  const sharedLease = createSharedLease(etcd, RETENTION_SECONDS);
   const mirror = createMirror(etcd, {
     prefix: keys.joinTokens,
     pageSize: 1_000,
-    keep: (kv) => readable(rows.codec, kv),
+    keep: (kv) => tryDecode(records.codec, kv),
   });
-  const onlyReadable = rememberLast((all: readonly (JoinTokenRow | null)[]) => all.filter((row) => row !== null));
+  const onlyReadable = memoizeLast((all: readonly (JoinTokenRecord | null)[]) =>
+    all.filter((record) => record !== null),
+  );
   return {
-    codec: rows.codec,
-    get: (id: string, read: ReadOptions = {}): Promise<Stored<JoinTokenRow> | null> => rows.get(id, read),
-    /** All that can be read: the very same array while none has changed. */
-    list: async (signal: AbortSignal): Promise<readonly JoinTokenRow[]> => onlyReadable(await mirror.read(signal)),
-    /** The record removes itself about 8 days later: a week and more after the token expired. */
-    create: async (row: JoinTokenRow, write: JoinableRecordWrite = {}): Promise<WriteOutcome> => {
-      const lease = await shared.now(write);
-      return rows.createOrJoin(row.id, row, { ...write, lease }).catch((error: unknown) => {
-        shared.forget();
+    codec: records.codec,
+    get: (id: string, read: ReadOptions = {}): Promise<Stored<JoinTokenRecord> | null> => records.get(id, read),
+    /** Returns all readable tokens. The result is the same array instance until a token changes. */
+    list: async (signal: AbortSignal): Promise<readonly JoinTokenRecord[]> => onlyReadable(await mirror.read(signal)),
+    /** Creates a token record, which expires after about eight days. */
+    create: async (record: JoinTokenRecord, write: DeferrableRecordWrite = {}): Promise<WriteOutcome> => {
+      const lease = await sharedLease.now(write);
+      return records.createOrDefer(record.id, record, { ...write, lease }).catch((error: unknown) => {
+        sharedLease.invalidate();
         throw error;
       });
     },
     replace: (
-      stored: Stored<JoinTokenRow>,
-      value: JoinTokenRow,
-      write: JoinableRecordWrite = {},
+      stored: Stored<JoinTokenRecord>,
+      value: JoinTokenRecord,
+      write: DeferrableRecordWrite = {},
     ): Promise<WriteOutcome> =>
-      rows.replaceOrJoin(value.id, { value, expected: stored.modRevision, lease: stored.lease }, write),
+      records.replaceOrDefer(value.id, { value, expected: stored.modRevision, lease: stored.lease }, write),
   };
 };
 export type JoinTokensStore = ReturnType<typeof createJoinTokensStore>;

@@ -1,3 +1,5 @@
+// Tests the creation, listing, revocation and verification of join tokens against a real single-member etcd.
+
 import { createHash } from 'node:crypto';
 import { formatStoredSecret } from '@quorate/core/access/secret';
 import { toAppError } from '@quorate/core/errors/app-error';
@@ -10,13 +12,13 @@ import { createEventToPut } from '../../../platform/store/testing/event-to-put';
 import {
   type AdmittingReplica,
   FINGERPRINT,
-  NEVER,
+  makeMutationContext,
+  NEVER_ABORTED,
+  REPLICA_URLS,
   startAdmittingReplica,
-  tokenChange,
-  URLS,
 } from './testing/admitting-replica';
-import { joinIdOf, NOON_MS } from './testing/join-fixtures';
-import { createJoinTokens, proveToken } from './tokens';
+import { makeJoinId, NOON_MS } from './testing/join-fixtures';
+import { createJoinTokens, verifyJoinToken } from './tokens';
 
 let replica: AdmittingReplica;
 beforeAll(async () => {
@@ -25,31 +27,31 @@ beforeAll(async () => {
 afterAll(() => replica?.server.stop());
 beforeEach(() => replica.reset());
 
-const prove = (plaintext: string, joinId = joinIdOf(1), nowMs = NOON_MS) =>
-  proveToken({ store: replica.tokens, clock: createFakeClock(nowMs) }, { plaintext, joinId }, NEVER);
-/** Everything a joiner can see of a refusal. */
-const refusalOf = async (attempt: Promise<unknown>) => {
+const verify = (plaintext: string, joinId = makeJoinId(1), nowMs = NOON_MS) =>
+  verifyJoinToken({ store: replica.tokens, clock: createFakeClock(nowMs) }, { plaintext, joinId }, NEVER_ABORTED);
+/** Returns all fields of a rejection that a joining host can see. */
+const captureError = async (attempt: Promise<unknown>) => {
   const { code, message, hint, data } = await attempt.then(
-    () => Promise.reject(new Error('it was not refused')),
+    () => Promise.reject(new Error('expected the call to fail')),
     toAppError,
   );
   return { code, message, hint, data };
 };
-const spend = async (id: string, joinId: string) => {
+const recordUse = async (id: string, joinId: string) => {
   const stored = await replica.tokens.get(id);
-  if (!stored) throw new Error('it was just minted');
+  if (!stored) throw new Error('expected the token to exist');
   await replica.tokens.replace(stored, {
     ...stored.value,
     uses: [...stored.value.uses, { joinId, memberName: 'n1', atMs: NOON_MS, from: '127.0.24.200' }],
   });
 };
 
-describe('a new join token', () => {
-  it('is shown once, with everything that a new host needs in one string', async () => {
-    const created = await replica.tokenService.create({ kind: 'cluster', name: 'rack 7' }, tokenChange());
+describe('creating a join token', () => {
+  it('returns an invitation with the token, the replica URLs and the CA fingerprint', async () => {
+    const created = await replica.tokenService.create({ kind: 'cluster', name: 'rack 7' }, makeMutationContext());
     expect(parseInvitation(created.invitation)).toMatchObject({
       token: created.plaintext,
-      urls: URLS,
+      urls: REPLICA_URLS,
       caFingerprint: FINGERPRINT,
     });
     expect(created.joinCommand).toContain(created.invitation);
@@ -63,21 +65,24 @@ describe('a new join token', () => {
     expect(Date.parse(created.token.expiresAt) - Date.parse(created.token.createdAt)).toBe(3_600_000);
   });
 
-  it('of the kind node makes no replica', async () => {
-    const { plaintext, joinCommand } = await replica.tokenService.create({ kind: 'node' }, tokenChange());
+  it('creates node tokens that cannot be used to add a replica', async () => {
+    const { plaintext, joinCommand } = await replica.tokenService.create({ kind: 'node' }, makeMutationContext());
     expect(joinCommand).toContain('quorated agent --invite');
-    await expect(prove(plaintext)).rejects.toMatchObject({ code: 'JOIN_TOKEN_INVALID' });
+    await expect(verify(plaintext)).rejects.toMatchObject({ code: 'JOIN_TOKEN_INVALID' });
   });
 
-  it('lies in etcd as a digest alone', async () => {
-    const { token, plaintext } = await replica.tokenService.create({ kind: 'cluster' }, tokenChange());
+  it('stores and lists the token without its secret', async () => {
+    const { token, plaintext } = await replica.tokenService.create({ kind: 'cluster' }, makeMutationContext());
     const value = new TextDecoder().decode((await replica.etcd.get(keys.joinToken(token.id)))?.value);
     expect(value).not.toContain(plaintext.slice(-20));
-    expect(JSON.stringify(await replica.tokenService.list(NEVER))).not.toContain(plaintext.slice(-20));
+    expect(JSON.stringify(await replica.tokenService.list(NEVER_ABORTED))).not.toContain(plaintext.slice(-20));
   });
 
-  it('is an event that names who made it, without the secret', async () => {
-    const { token, plaintext } = await replica.tokenService.create({ kind: 'cluster', maxUses: 3 }, tokenChange());
+  it('records an event with the creator but without the secret', async () => {
+    const { token, plaintext } = await replica.tokenService.create(
+      { kind: 'cluster', maxUses: 3 },
+      makeMutationContext(),
+    );
     expect(await replica.tokenEvents()).toEqual([
       { type: 'token.created', subject: token.id, detail: 'Created by administrator, valid for 3 uses' },
     ]);
@@ -85,50 +90,50 @@ describe('a new join token', () => {
   });
 });
 
-describe('a join token that is asked for again with the same seed', () => {
+describe('retrying token creation with the same idempotency seed', () => {
   const seed = (label: string) => createHash('sha256').update(`seed of one request ${label}`).digest();
-  const again = (isRepeat: boolean) => tokenChange({ once: { seed, isRepeat } });
+  const seededContext = (isRetry: boolean) => makeMutationContext({ idempotency: { seed, isRetry } });
 
-  it('is the same token, made once and told once', async () => {
-    const first = await replica.tokenService.create({ kind: 'cluster', name: 'rack 8' }, again(false));
-    const second = await replica.tokenService.create({ kind: 'cluster', name: 'rack 8' }, again(true));
+  it('returns the same token and records only one event', async () => {
+    const first = await replica.tokenService.create({ kind: 'cluster', name: 'rack 8' }, seededContext(false));
+    const second = await replica.tokenService.create({ kind: 'cluster', name: 'rack 8' }, seededContext(true));
     expect(second).toEqual(first);
-    expect((await replica.tokenService.list(NEVER)).filter(({ name }) => name === 'rack 8')).toHaveLength(1);
+    expect((await replica.tokenService.list(NEVER_ABORTED)).filter(({ name }) => name === 'rack 8')).toHaveLength(1);
     expect((await replica.tokenEvents()).filter(({ subject }) => subject === first.token.id)).toHaveLength(1);
   });
 
-  it('is refused when its id belongs to another one', async () => {
-    const other = (label: string) => (label.endsWith('secret') ? Buffer.alloc(32, 9) : seed(label));
-    await replica.tokenService.create({ kind: 'cluster' }, again(false));
+  it('fails with CONFLICT if the ID belongs to a different token', async () => {
+    const otherSeed = (label: string) => (label.endsWith('secret') ? Buffer.alloc(32, 9) : seed(label));
+    await replica.tokenService.create({ kind: 'cluster' }, seededContext(false));
     const forged = replica.tokenService.create(
       { kind: 'cluster' },
-      tokenChange({ once: { seed: other, isRepeat: true } }),
+      makeMutationContext({ idempotency: { seed: otherSeed, isRetry: true } }),
     );
     await expect(forged).rejects.toMatchObject({ code: 'CONFLICT' });
   });
 });
 
-describe('the list of join tokens', () => {
-  it('tells which are active, expired, revoked and used up, newest first', async () => {
+describe('listing join tokens', () => {
+  it('reports active, expired, revoked and exhausted tokens, newest first', async () => {
     const clock = createFakeClock(NOON_MS);
     const service = createJoinTokens({
-      handsOn: () => null,
+      installerCaSha256: () => null,
       store: replica.tokens,
       clock,
       eventToPut: createEventToPut(replica.etcd),
       caFingerprint: FINGERPRINT,
       clusterToken: 'quorate-cluster',
-      replicaUrls: () => URLS,
+      replicaUrls: () => REPLICA_URLS,
     });
     const ids: string[] = [];
     for (const ttl of [60_000, 3_600_000, 3_600_000, 3_600_000]) {
-      ids.push((await service.create({ kind: 'cluster', ttl }, tokenChange())).token.id);
+      ids.push((await service.create({ kind: 'cluster', ttl }, makeMutationContext())).token.id);
       await clock.advance(1_000);
     }
-    await service.revoke(ids[1] ?? '', tokenChange());
-    await spend(ids[2] ?? '', joinIdOf(1));
+    await service.revoke(ids[1] ?? '', makeMutationContext());
+    await recordUse(ids[2] ?? '', makeJoinId(1));
     await clock.advance(60_000);
-    const listed = await service.list(NEVER);
+    const listed = await service.list(NEVER_ABORTED);
     expect(listed.map(({ id, state }) => [id, state])).toEqual([
       [ids[3], 'active'],
       [ids[2], 'exhausted'],
@@ -136,59 +141,61 @@ describe('the list of join tokens', () => {
       [ids[0], 'expired'],
     ]);
     expect(listed[1]?.uses).toEqual([
-      { joinId: joinIdOf(1), memberName: 'n1', at: new Date(NOON_MS).toISOString(), from: '127.0.24.200' },
+      { joinId: makeJoinId(1), memberName: 'n1', at: new Date(NOON_MS).toISOString(), from: '127.0.24.200' },
     ]);
   });
 });
 
 describe('revoking a join token', () => {
-  it('is told once, however often it is asked for', async () => {
-    const { id } = await replica.mint();
-    const revoked = await Promise.all([1, 2, 3].map(() => replica.tokenService.revoke(id, tokenChange())));
+  it('records only one event for concurrent requests', async () => {
+    const { id } = await replica.createToken();
+    const revoked = await Promise.all([1, 2, 3].map(() => replica.tokenService.revoke(id, makeMutationContext())));
     expect(revoked.map(({ state }) => state)).toEqual(['revoked', 'revoked', 'revoked']);
     expect((await replica.tokenEvents()).filter(({ type }) => type === 'token.revoked')).toHaveLength(1);
   });
 
-  it('of one that does not exist is NOT_FOUND', async () => {
-    await expect(replica.tokenService.revoke('nosuchtoke', tokenChange())).rejects.toMatchObject({ code: 'NOT_FOUND' });
+  it('fails with NOT_FOUND for an unknown token', async () => {
+    await expect(replica.tokenService.revoke('nosuchtoke', makeMutationContext())).rejects.toMatchObject({
+      code: 'NOT_FOUND',
+    });
   });
 });
 
-describe('a presented join token', () => {
-  it('is proven, also with the newline that a file ends with', async () => {
-    const { id, plaintext } = await replica.mint();
-    expect((await prove(`${plaintext}\n`)).value.id).toBe(id);
+describe('verifyJoinToken', () => {
+  it('accepts a token with a trailing newline', async () => {
+    const { id, plaintext } = await replica.createToken();
+    expect((await verify(`${plaintext}\n`)).value.id).toBe(id);
   });
 
-  it('is refused in one and the same way, whatever is wrong with it', async () => {
-    const known = await replica.mint();
-    const revoked = await replica.mint();
-    await replica.tokenService.revoke(revoked.id, tokenChange());
+  it('returns an identical error for every kind of invalid token', async () => {
+    const known = await replica.createToken();
+    const revoked = await replica.createToken();
+    await replica.tokenService.revoke(revoked.id, makeMutationContext());
     const otherSecret = new Uint8Array(TOKEN_SECRET_BYTES).fill(7);
-    const refusals = await Promise.all([
-      refusalOf(prove('')),
-      refusalOf(prove('no token at all')),
-      refusalOf(prove(`${known.plaintext.slice(0, -1)}${known.plaintext.endsWith('a') ? 'b' : 'a'}`)),
-      refusalOf(prove(formatJoinToken({ id: 'aaaaaaaaaa', secret: otherSecret }))),
-      refusalOf(prove(formatJoinToken({ id: known.id, secret: otherSecret }))),
-      refusalOf(prove(formatStoredSecret('api', { id: known.id, secret: otherSecret }))),
-      refusalOf(prove(revoked.plaintext)),
-      refusalOf(prove(known.plaintext, joinIdOf(1), NOON_MS + 3_600_000)),
+    const errors = await Promise.all([
+      captureError(verify('')),
+      captureError(verify('no token at all')),
+      captureError(verify(`${known.plaintext.slice(0, -1)}${known.plaintext.endsWith('a') ? 'b' : 'a'}`)),
+      captureError(verify(formatJoinToken({ id: 'aaaaaaaaaa', secret: otherSecret }))),
+      captureError(verify(formatJoinToken({ id: known.id, secret: otherSecret }))),
+      captureError(verify(formatStoredSecret('api', { id: known.id, secret: otherSecret }))),
+      captureError(verify(revoked.plaintext)),
+      captureError(verify(known.plaintext, makeJoinId(1), NOON_MS + 3_600_000)),
     ]);
-    expect(refusals[0]?.code).toBe('JOIN_TOKEN_INVALID');
-    for (const refusal of refusals) expect(refusal).toEqual(refusals[0]);
+    expect(errors[0]?.code).toBe('JOIN_TOKEN_INVALID');
+    for (const error of errors) expect(error).toEqual(errors[0]);
   });
 
-  it('is good until the very end of its life', async () => {
-    const { plaintext } = await replica.mint();
-    await expect(prove(plaintext, joinIdOf(1), NOON_MS + 3_599_999)).resolves.toBeDefined();
+  it('accepts a token until its last millisecond', async () => {
+    const { plaintext } = await replica.createToken();
+    await expect(verify(plaintext, makeJoinId(1), NOON_MS + 3_599_999)).resolves.toBeDefined();
   });
 
-  it('that this join spent already is good whatever became of it since', async () => {
-    const { id, plaintext } = await replica.mint();
-    await spend(id, joinIdOf(1));
-    await replica.tokenService.revoke(id, tokenChange());
-    await expect(prove(plaintext, joinIdOf(1), NOON_MS + 86_400_000)).resolves.toBeDefined();
-    await expect(prove(plaintext, joinIdOf(2))).rejects.toMatchObject({ code: 'JOIN_TOKEN_INVALID' });
+  it('accepts an expired or revoked token from a join that has already used it', async () => {
+    const { id, plaintext } = await replica.createToken();
+    await recordUse(id, makeJoinId(1));
+    await replica.tokenService.revoke(id, makeMutationContext());
+    await expect(verify(plaintext, makeJoinId(1), NOON_MS + 86_400_000)).resolves.toBeDefined();
+    await expect(verify(plaintext, makeJoinId(2))).rejects.toMatchObject({ code: 'JOIN_TOKEN_INVALID' });
   });
 });

@@ -1,4 +1,7 @@
-/** Join tokens: minted, listed, revoked, and proven by a joiner. The plaintext is shown once; the store holds its SHA-256. */
+/**
+ * Creates, lists, revokes and verifies join tokens. A token's secret is returned only once, and the store holds only
+ * its SHA-256 digest.
+ */
 import { hash, timingSafeEqual } from 'node:crypto';
 import {
   type CreateJoinTokenInput,
@@ -22,47 +25,56 @@ import type { Op } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import { lazy } from '@quorate/kit/lazy';
 import type { Stored } from '../../../platform/store/records';
-import type { AuditedChange } from '../../../platform/store/txn';
-import type { JoinTokenRow, JoinTokensStore } from './tokens-store';
+import type { AuditedMutationContext } from '../../../platform/store/txn';
+import type { JoinTokenRecord, JoinTokensStore } from './tokens-store';
 
 type TokensDeps = {
   readonly store: Pick<JoinTokensStore, 'get' | 'list' | 'create' | 'replace'>;
   readonly clock: Pick<Clock, 'now'>;
-  /** The write of an event, committed with the change that it tells of. */
+  /** Builds the etcd operation that stores an event, so that the event is committed together with the change. */
   readonly eventToPut: (event: Parameters<RecordEvent>[0], signal: AbortSignal) => Promise<Op>;
   readonly caFingerprint: string;
-  /** etcd.cluster_token; invitations carry it, so that the joiner need not know it. */
+  /**
+   * The value of `etcd.cluster_token`. Invitations include it, so that the joining host does not have to configure it.
+   */
   readonly clusterToken: string;
-  /** Replica listeners of the cluster as known now, this one first. */
+  /** Returns the URLs of the known replica listeners, starting with this replica. */
   readonly replicaUrls: () => readonly string[];
-  /** SHA-256, in hex, of the CA as this replica hands it out to hosts that install from it; null: they cannot. */
-  readonly handsOn: () => string | null;
-  /** Why the cluster can have no further standby; null: it can. */
-  readonly whyNoStandby?: () => string | null;
+  /**
+   * Returns the hex SHA-256 of the CA file that hosts download when they install Quorate from this replica, or null if
+   * this replica cannot serve the installer.
+   */
+  readonly installerCaSha256: () => string | null;
+  /** Returns the reason why the cluster cannot add a standby, or null if it can. */
+  readonly findStandbyBlocker?: () => string | null;
 };
 
 const defaultClusterToken = lazy(() => ConfigSchema.parse({}).etcd.cluster_token);
 
+/** Creates the service that creates, lists and revokes join tokens. */
 export const createJoinTokens = (deps: TokensDeps) => ({
   create: async (
     input: CreateJoinTokenInput,
-    { actor, once, audit, signal }: AuditedChange,
+    { actor, idempotency, audit, signal }: AuditedMutationContext,
   ): Promise<CreateJoinTokenOutput> => {
     const isNode = input.kind === 'node';
     if (isNode && input.standby)
       throw new AppError('INVALID_INPUT', {
         message: 'the standby option applies only to join tokens for replicas, not to tokens for nodes',
       });
-    const why = input.standby ? (deps.whyNoStandby?.() ?? null) : null;
-    if (why !== null)
+    const blocker = input.standby ? (deps.findStandbyBlocker?.() ?? null) : null;
+    if (blocker !== null)
       throw new AppError('CONFLICT', {
-        message: why,
+        message: blocker,
         hint: 'Check the versions of the replicas with "quorate cluster member list" and "quorate upgrade plan".',
       });
-    const id = formatTokenId(once.seed('join token id').subarray(0, TOKEN_ID_BYTES));
-    const plaintext = formatJoinToken({ id, secret: once.seed('join token secret').subarray(0, TOKEN_SECRET_BYTES) });
+    const id = formatTokenId(idempotency.seed('join token id').subarray(0, TOKEN_ID_BYTES));
+    const plaintext = formatJoinToken({
+      id,
+      secret: idempotency.seed('join token secret').subarray(0, TOKEN_SECRET_BYTES),
+    });
     const nowMs = deps.clock.now();
-    const fresh: JoinTokenRow = {
+    const newRecord: JoinTokenRecord = {
       v: 1,
       id,
       kind: input.kind,
@@ -76,20 +88,20 @@ export const createJoinTokens = (deps: TokensDeps) => ({
       revokedAtMs: null,
       uses: [],
     };
-    const told = await deps.eventToPut(
+    const eventOp = await deps.eventToPut(
       {
         type: 'token.created',
         subject: id,
-        detail: `Created by ${actor.name}, valid for ${pluralize(fresh.maxUses, 'use')}`,
+        detail: `Created by ${actor.name}, valid for ${pluralize(newRecord.maxUses, 'use')}`,
       },
       signal,
     );
-    const outcome = await deps.store.create(fresh, { signal, besides: [told], together: once.together });
-    const row = outcome === 'conflict' ? await madeBefore(deps.store, fresh, signal) : fresh;
-    audit.change({ target: id, after: describeToken(row, nowMs) });
+    const outcome = await deps.store.create(newRecord, { signal, extraOps: [eventOp], deferTxn: idempotency.deferTxn });
+    const record = outcome === 'conflict' ? await findTokenOfEarlierAttempt(deps.store, newRecord, signal) : newRecord;
+    audit.change({ target: id, after: describeToken(record, nowMs) });
     const urls = [...deps.replicaUrls()];
     const from = urls[0];
-    const caSha256 = deps.handsOn();
+    const caSha256 = deps.installerCaSha256();
     const invitation = formatInvitation({
       token: plaintext,
       urls,
@@ -97,7 +109,7 @@ export const createJoinTokens = (deps: TokensDeps) => ({
       ...(deps.clusterToken === defaultClusterToken() ? {} : { clusterToken: deps.clusterToken }),
     });
     return {
-      token: describeToken(row, nowMs),
+      token: describeToken(record, nowMs),
       plaintext,
       invitation,
       caFingerprint: deps.caFingerprint,
@@ -108,79 +120,97 @@ export const createJoinTokens = (deps: TokensDeps) => ({
     };
   },
 
-  /** Newest first: the very same array while none has changed or expired. */
+  /** Lists all tokens, newest first. The result is the same array instance until a token changes or expires. */
   list: createList(deps),
 
-  /** Throws NOT_FOUND. Revoking a token twice is no error. */
-  revoke: async (id: string, { actor, once, audit, signal }: AuditedChange): Promise<JoinToken> => {
+  /**
+   * Revokes a token. The call is idempotent.
+   *
+   * @throws AppError `NOT_FOUND` if the token does not exist.
+   */
+  revoke: async (id: string, { actor, idempotency, audit, signal }: AuditedMutationContext): Promise<JoinToken> => {
     for (;;) {
       const stored = await deps.store.get(id, { signal });
       if (!stored) throw new AppError('NOT_FOUND', { message: `join token ${id} does not exist`, data: { id } });
       if (stored.value.revokedAtMs !== null) return describeToken(stored.value, deps.clock.now());
-      const row = { ...stored.value, revokedAtMs: deps.clock.now() };
-      const told = await deps.eventToPut(
+      const record = { ...stored.value, revokedAtMs: deps.clock.now() };
+      const eventOp = await deps.eventToPut(
         { type: 'token.revoked', subject: id, detail: `Revoked by ${actor.name}` },
         signal,
       );
-      const outcome = await deps.store.replace(stored, row, { signal, besides: [told], together: once.together });
+      const outcome = await deps.store.replace(stored, record, {
+        signal,
+        extraOps: [eventOp],
+        deferTxn: idempotency.deferTxn,
+      });
       if (outcome === 'conflict') continue;
-      const [before, after] = [stored.value, row].map((one) => describeToken(one, deps.clock.now()));
+      const [before, after] = [stored.value, record].map((version) => describeToken(version, deps.clock.now()));
       audit.change({ target: id, before, after });
-      return describeToken(row, deps.clock.now());
+      return describeToken(record, deps.clock.now());
     }
   },
 });
 
 export type JoinTokens = ReturnType<typeof createJoinTokens>;
 
-/** Sorts by time, then by id: a place in the list that stays when tokens before it go. */
-export const placeOf = ({ createdAt, id }: JoinToken): string => `${createdAt}.${id}`;
+/**
+ * Returns a key that sorts by creation time and then by ID. As a page cursor, it stays valid when tokens are deleted.
+ */
+export const tokenSortKey = ({ createdAt, id }: JoinToken): string => `${createdAt}.${id}`;
 
+/** Creates the `list` function, which caches its result until the records change or the next token expires. */
 const createList = ({ store, clock }: TokensDeps) => {
-  let last: {
-    readonly rows: unknown;
+  let cached: {
+    readonly records: unknown;
     readonly sinceMs: number;
     readonly untilMs: number;
     readonly tokens: readonly JoinToken[];
   } | null = null;
   return async (signal: AbortSignal): Promise<readonly JoinToken[]> => {
-    const rows = await store.list(signal);
+    const records = await store.list(signal);
     const nowMs = clock.now();
-    if (last?.rows !== rows || nowMs < last.sinceMs || nowMs >= last.untilMs) {
-      const untilMs = rows.reduce(
+    if (cached?.records !== records || nowMs < cached.sinceMs || nowMs >= cached.untilMs) {
+      const untilMs = records.reduce(
         (first, { expiresAtMs }) => (expiresAtMs > nowMs ? Math.min(first, expiresAtMs) : first),
         Number.POSITIVE_INFINITY,
       );
-      const tokens = rows
-        .map((row) => describeToken(row, nowMs))
-        .sort((one, other) => (placeOf(one) > placeOf(other) ? -1 : 1));
-      last = { rows, sinceMs: nowMs, untilMs, tokens };
+      const tokens = records
+        .map((record) => describeToken(record, nowMs))
+        .sort((a, b) => (tokenSortKey(a) > tokenSortKey(b) ? -1 : 1));
+      cached = { records, sinceMs: nowMs, untilMs, tokens };
     }
-    return last.tokens;
+    return cached.tokens;
   };
 };
 
-/** The token that an earlier try of the same request made: the same id and the same secret. Throws CONFLICT for any other. */
-const madeBefore = async (
+/**
+ * Returns the token that an earlier attempt of the same request created, which has the same ID and secret.
+ *
+ * @throws AppError `CONFLICT` if the ID belongs to a different token.
+ */
+const findTokenOfEarlierAttempt = async (
   store: Pick<JoinTokensStore, 'get'>,
-  fresh: JoinTokenRow,
+  newRecord: JoinTokenRecord,
   signal: AbortSignal,
-): Promise<JoinTokenRow> => {
-  const found = (await store.get(fresh.id, { signal }))?.value;
-  if (found?.sha256 !== fresh.sha256)
-    throw new AppError('CONFLICT', { message: `join token ${fresh.id} already exists` });
-  return found;
+): Promise<JoinTokenRecord> => {
+  const existing = (await store.get(newRecord.id, { signal }))?.value;
+  if (existing?.sha256 !== newRecord.sha256)
+    throw new AppError('CONFLICT', { message: `join token ${newRecord.id} already exists` });
+  return existing;
 };
 
 /**
- * The token a joiner presents, proven. One public text for unknown, wrong, expired, revoked and wrong kind, so that nobody learns which
- * ids exist: JOIN_TOKEN_INVALID. A join that already spent a use of the token may present it again whatever became of it since.
+ * Verifies a token that a joining host presents, and returns its record. `kind` defaults to `cluster`. A join that has
+ * already consumed a use may present the token again, even if it has since expired or been revoked.
+ *
+ * @throws AppError `JOIN_TOKEN_INVALID`, with the same message for an unknown, wrong, expired or revoked token and for
+ *   the wrong kind, so that callers cannot discover which IDs exist.
  */
-export const proveToken = async (
+export const verifyJoinToken = async (
   deps: { readonly store: Pick<JoinTokensStore, 'get'>; readonly clock: Pick<Clock, 'now'> },
-  presented: { plaintext: string; joinId: string /** Default: cluster. */; kind?: JoinTokenRow['kind'] },
+  presented: { plaintext: string; joinId: string; kind?: JoinTokenRecord['kind'] },
   signal: AbortSignal,
-): Promise<Stored<JoinTokenRow>> => {
+): Promise<Stored<JoinTokenRecord>> => {
   const parsed = parseJoinToken(presented.plaintext);
   const stored = parsed.ok ? await deps.store.get(parsed.id, { signal }) : null;
   const expected = stored ? Buffer.from(stored.value.sha256, 'hex') : Buffer.alloc(32);
@@ -195,18 +225,18 @@ const invalidToken = (): AppError => new AppError('JOIN_TOKEN_INVALID', { messag
 
 const digest = (plaintext: string): Buffer => hash('sha256', plaintext, 'buffer');
 
-/** What the API shows of a token. */
-export const describeToken = (row: JoinTokenRow, nowMs: number): JoinToken => ({
-  id: row.id,
-  kind: row.kind,
-  name: row.name,
-  state: tokenState(row, nowMs),
-  createdAt: new Date(row.createdAtMs).toISOString(),
-  createdBy: row.createdBy,
-  expiresAt: new Date(row.expiresAtMs).toISOString(),
-  maxUses: row.maxUses,
-  ...(row.standby ? { standby: true } : {}),
-  uses: row.uses.map((use) => ({
+/** Converts a token record to its API form. */
+export const describeToken = (record: JoinTokenRecord, nowMs: number): JoinToken => ({
+  id: record.id,
+  kind: record.kind,
+  name: record.name,
+  state: tokenState(record, nowMs),
+  createdAt: new Date(record.createdAtMs).toISOString(),
+  createdBy: record.createdBy,
+  expiresAt: new Date(record.expiresAtMs).toISOString(),
+  maxUses: record.maxUses,
+  ...(record.standby ? { standby: true } : {}),
+  uses: record.uses.map((use) => ({
     joinId: use.joinId,
     memberName: use.memberName,
     at: new Date(use.atMs).toISOString(),
@@ -214,8 +244,8 @@ export const describeToken = (row: JoinTokenRow, nowMs: number): JoinToken => ({
   })),
 });
 
-const tokenState = (row: JoinTokenRow, nowMs: number): JoinToken['state'] => {
-  if (row.revokedAtMs !== null) return 'revoked';
-  if (row.uses.length >= row.maxUses) return 'exhausted';
-  return row.expiresAtMs <= nowMs ? 'expired' : 'active';
+const tokenState = (record: JoinTokenRecord, nowMs: number): JoinToken['state'] => {
+  if (record.revokedAtMs !== null) return 'revoked';
+  if (record.uses.length >= record.maxUses) return 'exhausted';
+  return record.expiresAtMs <= nowMs ? 'expired' : 'active';
 };

@@ -1,43 +1,47 @@
 import { describe, expect, it } from 'vitest';
-import { requireSafeRestart, unaccountedFor } from './former-members';
+import { findUnreportedConnections, requireSafeRestart } from './former-members';
 
-describe('connections to the peer port after a removal', () => {
+describe('findUnreportedConnections', () => {
   const member = { address: '10.0.0.2', port: 40_000 };
 
-  it('belong to a stranger if no member reports them, even at the address of a member', () => {
-    const stranger = { ...member, port: 40_001 };
-    expect(unaccountedFor({ unchecked: [member, stranger], open: [member, stranger], reported: [40_000] })).toEqual([
-      stranger,
-    ]);
+  it('returns a connection that no member reports, even from the address of a member', () => {
+    const unknownPeer = { ...member, port: 40_001 };
+    expect(
+      findUnreportedConnections({ unchecked: [member, unknownPeer], open: [member, unknownPeer], reported: [40_000] }),
+    ).toEqual([unknownPeer]);
   });
 
-  it('are not hidden by using the source port of a member', () => {
-    const stranger = { ...member, address: '10.0.0.9' };
-    expect(unaccountedFor({ unchecked: [stranger], open: [member, stranger], reported: [40_000] })).toEqual([stranger]);
+  it('returns a connection that uses the same source port as a member', () => {
+    const unknownPeer = { ...member, address: '10.0.0.9' };
+    expect(
+      findUnreportedConnections({ unchecked: [unknownPeer], open: [member, unknownPeer], reported: [40_000] }),
+    ).toEqual([unknownPeer]);
   });
 
-  it('are ignored once they are closed, and if they began after the revocation', () => {
-    expect(unaccountedFor({ unchecked: [member], open: [{ ...member, port: 40_002 }], reported: [] })).toEqual([]);
+  it('ignores closed connections and connections that were opened after the revocation', () => {
+    expect(
+      findUnreportedConnections({ unchecked: [member], open: [{ ...member, port: 40_002 }], reported: [] }),
+    ).toEqual([]);
   });
 });
 
-describe('the restart of etcd that closes them', () => {
+describe('requireSafeRestart', () => {
   const restartWith = (voters: number, down: number) => () =>
     requireSafeRestart(
-      Array.from({ length: voters }, (_, at) => ({
-        name: `n${at}`,
-        isSelf: at === 0,
+      Array.from({ length: voters }, (_, index) => ({
+        name: `n${index}`,
+        isSelf: index === 0,
         role: 'voter',
-        phase: at >= voters - down ? 'unreachable' : 'ready',
+        phase: index >= voters - down ? 'unreachable' : 'ready',
       })),
     );
 
-  it('waits while the quorum depends on this replica because another voter is down', () => {
+  it('throws if another voter is down and the quorum depends on this replica', () => {
     expect(restartWith(3, 1)).toThrow('Start or remove n2');
     expect(restartWith(5, 2)).toThrow('Start or remove n3, n4');
   });
 
-  it('goes ahead if the others keep the quorum, or if no voter is missing', () => {
+  it('passes if the other voters keep the quorum, or if no voter is down', () => {
     for (const restart of [restartWith(5, 1), restartWith(3, 0), restartWith(2, 0), restartWith(1, 0)])
       expect(restart).not.toThrow();
   });

@@ -1,52 +1,56 @@
 /**
  * Closes the connections that a removed member still has to etcd's peer port.
  *
- * etcd checks a certificate only when a connection begins, and it cannot be told to close a connection. A removed
- * member's own etcd disconnects by itself, but a host that an attacker controls does not. After certificates are revoked,
- * this replica therefore asks the remaining members which connections are theirs, and restarts its etcd if any other
+ * etcd checks a certificate only when a connection is opened, and has no API to close a connection. A removed member's
+ * own etcd disconnects by itself, but a host that an attacker controls does not. After certificates are revoked, this
+ * replica therefore asks the remaining members which connections are theirs, and restarts its etcd if any other
  * connection stays open. The source address is not used, because a stolen certificate works from any address.
  */
 import { randomBytes } from 'node:crypto';
 import { lookup } from 'node:dns/promises';
 import type { Member } from '@quorate/core/cluster/member';
 import { votesNeeded } from '@quorate/core/cluster/quorum';
-import type { EtcdEnding } from '@quorate/core/endings/endings';
+import type { EtcdStopReason } from '@quorate/core/exit-reasons/exit-reasons';
 import { PEER_CONNECTIONS_PATH, type PeerConnections, PeerConnectionsSchema } from '@quorate/core/join/wire';
 import { type Endpoint, parsePeerUrl } from '@quorate/host/addresses';
-import { connectionsOf, connectionsTo, type OpenConnection } from '@quorate/host/open-connections';
+import { listConnectionsTo, listProcessConnections, type OpenConnection } from '@quorate/host/open-connections';
 import { systemClock } from '@quorate/kit/clock';
 import { runLoop } from '@quorate/kit/loop';
-import type { Here } from '../../../platform/context';
+import type { ServiceContext } from '../../../platform/context';
 import type { WithClusterStores } from '../stores';
 
-type Deps = Pick<Here, 'client' | 'logger' | 'observer' | 'signal'> &
+type Deps = Pick<ServiceContext, 'client' | 'logger' | 'observer' | 'signal'> &
   WithClusterStores & {
-    /** Where etcd listens for its peers. */
+    /** The address on which etcd listens for its peers. */
     readonly peerListener: Endpoint;
-    /** Yields how many certificates were revoked since this replica started, once etcd refuses them. */
+    /**
+     * Yields the number of certificates revoked since this replica started, each time etcd has begun to reject them.
+     */
     readonly revocations: AsyncIterable<number>;
-    /** Transfers leadership if this member leads, restarts etcd, and resolves when etcd serves again. */
-    readonly restartEtcd: (why: EtcdEnding) => Promise<void>;
+    /** Transfers leadership if this member is the leader, restarts etcd, and resolves when etcd serves again. */
+    readonly restartEtcd: (reason: EtcdStopReason) => Promise<void>;
   };
 
-/** etcd closes a peer connection after five seconds without traffic, so a host that is only dead causes no restart. */
-const CLOSES_BY_ITSELF_MS = 7_000;
+/**
+ * etcd closes a peer connection after five seconds without traffic, so a host that is merely down causes no restart.
+ */
+const IDLE_CLOSE_WAIT_MS = 7_000;
 const RETRY_MS = 1_000;
-const ASK_MS = 3_000;
+const REQUEST_TIMEOUT_MS = 3_000;
 const LOCK_SECONDS = 60;
 
-/** Runs until this replica stops. */
-export const cutFormerMembers = async (deps: Deps): Promise<void> => {
+/** Closes the connections of removed members after each certificate revocation. Runs until this replica stops. */
+export const disconnectFormerMembers = async (deps: Deps): Promise<void> => {
   const { logger, signal } = deps;
   for await (const count of deps.revocations) {
     if (count === 0) continue;
     // etcd checks every later connection against the revocation list.
-    const unchecked = await connectionsTo(deps.peerListener);
-    await systemClock.sleep(CLOSES_BY_ITSELF_MS, signal).catch(() => undefined);
+    const unchecked = await listConnectionsTo(deps.peerListener);
+    await systemClock.sleep(IDLE_CLOSE_WAIT_MS, signal).catch(() => undefined);
 
     const done = new AbortController();
     const run = async (): Promise<void> => {
-      if (!(await closeStrangers(deps, unchecked))) return;
+      if (!(await closeUnknownConnections(deps, unchecked))) return;
       logger.info('verified that no removed member is connected to etcd');
       done.abort();
     };
@@ -60,20 +64,23 @@ export const cutFormerMembers = async (deps: Deps): Promise<void> => {
   }
 };
 
-/** Resolves to false if another replica is restarting its etcd. Throws while a restart would cost the quorum. */
-const closeStrangers = async (deps: Deps, unchecked: readonly OpenConnection[]): Promise<boolean> => {
+/**
+ * Restarts etcd if a connection from a non-member is still open. Returns false if another replica holds the restart
+ * lock. Throws if a restart would cause a loss of quorum.
+ */
+const closeUnknownConnections = async (deps: Deps, unchecked: readonly OpenConnection[]): Promise<boolean> => {
   const { logger, observer, signal } = deps;
-  if ((await findStrangers(deps, unchecked)).length === 0) return true;
+  if ((await findUnknownConnections(deps, unchecked)).length === 0) return true;
   requireSafeRestart(observer.feed.get().members);
 
   // Defragmentation takes the same lock, so only one etcd in the cluster is unavailable at a time.
-  const lock = await deps.stores.maintenance.begin(
+  const lock = await deps.stores.maintenance.acquireLock(
     { ttlSeconds: LOCK_SECONDS, by: randomBytes(8).toString('hex') },
     signal,
   );
   if (lock === null) return false;
   try {
-    const connections = await findStrangers(deps, unchecked);
+    const connections = await findUnknownConnections(deps, unchecked);
     if (connections.length === 0) return true;
     requireSafeRestart(observer.feed.get().members);
     logger.warn({ connections }, 'restarting etcd to close connections from hosts that are not members');
@@ -99,19 +106,19 @@ export const requireSafeRestart = (members: readonly Pick<Member, 'isSelf' | 'na
   );
 };
 
-/** The connections among `unchecked` that are still open and that no member reports as its own. */
-const findStrangers = async (
+/** Returns the connections in `unchecked` that are still open and that no member reports as its own. */
+const findUnknownConnections = async (
   { client, observer, peerListener, signal }: Deps,
   unchecked: readonly OpenConnection[],
 ): Promise<readonly OpenConnection[]> => {
-  const ask = async (url: string): Promise<readonly number[]> => {
+  const fetchSourcePorts = async (url: string): Promise<readonly number[]> => {
     const call = {
       url,
       method: 'GET',
       path: PEER_CONNECTIONS_PATH,
       schema: PeerConnectionsSchema,
       signal,
-      timeoutMs: ASK_MS,
+      timeoutMs: REQUEST_TIMEOUT_MS,
     } as const;
     // A member that is down, or older than 0.4.0, accounts for no connection.
     return (
@@ -125,39 +132,43 @@ const findStrangers = async (
   const urls = observer.feed
     .get()
     .members.flatMap(({ isSelf, replicaUrl }) => (isSelf || replicaUrl === null ? [] : [replicaUrl]));
-  const reported = (await Promise.all(urls.map(ask))).flat();
+  const reported = (await Promise.all(urls.map(fetchSourcePorts))).flat();
   signal.throwIfAborted();
-  return unaccountedFor({ unchecked, open: await connectionsTo(peerListener), reported });
+  return findUnreportedConnections({ unchecked, open: await listConnectionsTo(peerListener), reported });
 };
 
-type Accounting = {
+type ConnectionLists = {
   readonly unchecked: readonly OpenConnection[];
   readonly open: readonly OpenConnection[];
   readonly reported: readonly number[];
 };
 
-/** Each reported source port accounts for one open connection, so a stranger cannot hide behind a member's port number. */
-export const unaccountedFor = ({ unchecked, open, reported }: Accounting): readonly OpenConnection[] =>
+/**
+ * Returns the open connections in `unchecked` that no member has reported. Each reported source port accounts for only
+ * one connection, so an attacker cannot hide by using the same port number as a member.
+ */
+export const findUnreportedConnections = ({ unchecked, open, reported }: ConnectionLists): readonly OpenConnection[] =>
   open.filter(({ address, port }) => {
-    const isUnchecked = unchecked.some((one) => one.address === address && one.port === port);
+    const isUnchecked = unchecked.some((other) => other.address === address && other.port === port);
     return (
-      isUnchecked && open.filter((one) => one.port === port).length > reported.filter((one) => one === port).length
+      isUnchecked &&
+      open.filter((other) => other.port === port).length > reported.filter((other) => other === port).length
     );
   });
 
-/** Answers another replica's question: the source ports of the connections from this replica's etcd to the asker's etcd. */
+/** Returns the source ports of the connections from this replica's etcd to the etcd of the requesting replica. */
 export const reportPeerConnections = async (
-  { observer, etcdPid }: Pick<Here, 'observer'> & { readonly etcdPid: number | null },
-  asker: { readonly memberName: string },
+  { observer, etcdPid }: Pick<ServiceContext, 'observer'> & { readonly etcdPid: number | null },
+  requester: { readonly memberName: string },
 ): Promise<PeerConnections> => {
   if (etcdPid === null) return { sourcePorts: [] };
-  const peerUrls = observer.members().find(({ name }) => name === asker.memberName)?.peerUrls ?? [];
+  const peerUrls = observer.members().find(({ name }) => name === requester.memberName)?.peerUrls ?? [];
   const resolve = async ({ host, port }: Endpoint): Promise<OpenConnection[]> =>
     (await lookup(host, { all: true }).catch(() => [])).map(({ address }) => ({ address, port }));
   const targets = (await Promise.all(peerUrls.map((url) => resolve(parsePeerUrl(url))))).flat();
-  const connections = await connectionsOf(etcdPid);
-  const toAsker = connections.filter(({ remote }) =>
+  const connections = await listProcessConnections(etcdPid);
+  const toRequester = connections.filter(({ remote }) =>
     targets.some(({ address, port }) => address === remote.address && port === remote.port),
   );
-  return { sourcePorts: toAsker.map(({ local }) => local.port) };
+  return { sourcePorts: toRequester.map(({ local }) => local.port) };
 };

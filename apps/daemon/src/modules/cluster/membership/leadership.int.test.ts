@@ -8,7 +8,12 @@ import { silentLogger } from '@quorate/kit/logger';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createEventsStore } from '../../../platform/events/store';
 import { commit } from '../../../platform/store/txn';
-import { handOverForPeer, handOverHere, type LeadershipDeps, transferLeadership } from './leadership';
+import {
+  type LeadershipDeps,
+  transferLeadership,
+  transferLeadershipForPeer,
+  transferLocalLeadership,
+} from './leadership';
 import { removeMember } from './removal';
 import { createRemovalsStore } from './removals-store';
 
@@ -17,8 +22,8 @@ const NEVER = new AbortController().signal;
 let cluster: TestCluster;
 let ids: Map<TestMember, string>;
 const events: { type: string; subject: string; detail: string }[] = [];
-/** Replicas that were asked to hand over, by name. */
-const asked: string[] = [];
+/** The URLs of the replicas that were asked to transfer leadership. */
+const requestedUrls: string[] = [];
 beforeAll(async () => {
   cluster = await startTestCluster(['127.0.26.11', '127.0.26.12', '127.0.26.13']);
   ids = new Map(
@@ -30,21 +35,28 @@ beforeAll(async () => {
 afterAll(() => cluster?.stop());
 beforeEach(() => {
   events.length = 0;
-  asked.length = 0;
+  requestedUrls.length = 0;
 });
 
 const idOf = (member: TestMember): string => ids.get(member) ?? '';
-const look = async () => {
-  const found = await Promise.all(
+/** Returns the current leader, the two followers and the Raft term of the real three-member etcd cluster. */
+const readRoles = async () => {
+  const statuses = await Promise.all(
     cluster.members.map(async (member) => ({ member, status: await member.client.status() })),
   );
-  const leader = found.find(({ status }) => status.leaderId === status.memberId);
-  const [one, other] = found.filter((each) => each !== leader);
-  if (!leader || !one || !other) throw new Error('the cluster has a leader and two followers');
-  return { leader: leader.member, one: one.member, other: other.member, term: leader.status.raftTerm };
+  const leader = statuses.find(({ status }) => status.leaderId === status.memberId);
+  const [followerA, followerB] = statuses.filter((entry) => entry !== leader);
+  if (!leader || !followerA || !followerB) throw new Error('expected a leader and two followers');
+  return {
+    leader: leader.member,
+    followerA: followerA.member,
+    followerB: followerB.member,
+    term: leader.status.raftTerm,
+  };
 };
-const shown = async (part: (id: string) => Partial<Member> = () => ({})): Promise<Member[]> => {
-  const { leader } = await look();
+/** Builds the member list as the health observer would report it. A member's lag is its index in the cluster. */
+const observeMembers = async (overrides: (id: string) => Partial<Member> = () => ({})): Promise<Member[]> => {
+  const { leader } = await readRoles();
   return cluster.members.map((member, index) => ({
     id: idOf(member),
     name: member.flags.name,
@@ -65,140 +77,150 @@ const shown = async (part: (id: string) => Partial<Member> = () => ({})): Promis
     lastContactAt: null,
     rttMs: null,
     join: null,
-    ...part(idOf(member)),
+    ...overrides(idOf(member)),
   }));
 };
-/** The replica of a member, with a picture of the cluster; the wire between replicas is a call. */
-const replica = (
+/** Builds the dependencies of one member's replica. Requests between replicas are direct function calls. */
+const makeDeps = (
   member: TestMember,
   members: readonly Member[],
-  part: Partial<LeadershipDeps> = {},
+  overrides: Partial<LeadershipDeps> = {},
 ): LeadershipDeps => ({
   etcd: member.client,
   clock: systemClock,
   logger: silentLogger,
   members: () => members,
   recordEvent: (event) => void events.push(event),
-  askLeader: async (url, request, signal) => {
-    asked.push(url);
+  forwardToLeader: async (url, request, signal) => {
+    requestedUrls.push(url);
     const leader = cluster.members.find(({ flags }) => url === `https://${flags.name}`);
-    if (!leader) throw new AppError('DAEMON_UNREACHABLE', { message: 'nobody listens there' });
-    return handOverForPeer(replica(leader, members), { peer: { memberName: member.flags.name }, request }, signal);
+    if (!leader) throw new AppError('DAEMON_UNREACHABLE', { message: 'no replica has this URL' });
+    return transferLeadershipForPeer(
+      makeDeps(leader, members),
+      { peer: { memberName: member.flags.name }, request },
+      signal,
+    );
   },
   onChange: () => undefined,
-  ...part,
+  ...overrides,
 });
 
-describe('leadership', () => {
-  it('is handed to the best successor through a follower, which then knows the new leader; it costs one term', async () => {
-    const { leader, one, term } = await look();
-    const members = await shown();
+describe('transferLeadership', () => {
+  it('transfers to the best successor through a follower in one term, and the follower knows the new leader', async () => {
+    const { leader, followerA, term } = await readRoles();
+    const members = await observeMembers();
     const best = members
       .filter(({ isLeader }) => !isLeader)
       .sort((a, b) => (a.lagEntries ?? 0) - (b.lagEntries ?? 0))[0];
-    const moved = await transferLeadership(replica(one, members), { to: null, reason: 'by alice' }, NEVER);
-    expect(moved).toEqual({ leaderId: best?.id, name: best?.name, tookMs: expect.any(Number) });
-    const status = await one.client.status();
+    const result = await transferLeadership(makeDeps(followerA, members), { to: null, reason: 'by alice' }, NEVER);
+    expect(result).toEqual({ leaderId: best?.id, name: best?.name, tookMs: expect.any(Number) });
+    const status = await followerA.client.status();
     expect([status.leaderId.toString(16), status.raftTerm]).toEqual([best?.id, term + 1n]);
-    expect(asked).toEqual([`https://${leader.flags.name}`]);
+    expect(requestedUrls).toEqual([`https://${leader.flags.name}`]);
     expect(events).toEqual([
       { type: 'leader.transferred', subject: best?.name, detail: `Transferred from ${leader.flags.name} (by alice)` },
     ]);
   });
 
-  it('is handed to the one that is named, also by the leader itself', async () => {
-    const { leader, other } = await look();
-    const moved = await transferLeadership(
-      replica(leader, await shown()),
-      { to: idOf(other), reason: 'by alice' },
+  it('transfers to the specified member when called on the leader', async () => {
+    const { leader, followerB } = await readRoles();
+    const result = await transferLeadership(
+      makeDeps(leader, await observeMembers()),
+      { to: idOf(followerB), reason: 'by alice' },
       NEVER,
     );
-    expect([moved.leaderId, asked]).toEqual([idOf(other), []]);
-    expect((await look()).leader).toBe(other);
+    expect([result.leaderId, requestedUrls]).toEqual([idOf(followerB), []]);
+    expect((await readRoles()).leader).toBe(followerB);
   });
 
-  it('stays where it is when it is there already, or when the one that should lose it does not lead', async () => {
-    const { leader, one, other, term } = await look();
-    const members = await shown();
-    expect(await transferLeadership(replica(one, members), { to: idOf(leader), reason: '' }, NEVER)).toMatchObject({
+  it('does nothing if the target is already the leader, or if the `from` member is not the leader', async () => {
+    const { leader, followerA, followerB, term } = await readRoles();
+    const members = await observeMembers();
+    expect(
+      await transferLeadership(makeDeps(followerA, members), { to: idOf(leader), reason: '' }, NEVER),
+    ).toMatchObject({
       leaderId: idOf(leader),
       tookMs: 0,
     });
     expect(
-      await transferLeadership(replica(one, members), { to: null, from: idOf(other), reason: '' }, NEVER),
+      await transferLeadership(makeDeps(followerA, members), { to: null, from: idOf(followerB), reason: '' }, NEVER),
     ).toMatchObject({ leaderId: idOf(leader) });
-    expect([(await look()).term, events]).toEqual([term, []]);
+    expect([(await readRoles()).term, events]).toEqual([term, []]);
   });
 
-  it('is not moved a second time when only the answer was lost', async () => {
-    const { one, term } = await look();
-    const members = await shown();
-    const deps = replica(one, members);
-    let lost = 0;
-    const askLeader: LeadershipDeps['askLeader'] = async (...call) => {
-      await deps.askLeader(...call);
-      lost += 1;
+  it('does not transfer a second time if only the response was lost', async () => {
+    const { followerA, term } = await readRoles();
+    const members = await observeMembers();
+    const deps = makeDeps(followerA, members);
+    let lostResponses = 0;
+    const forwardToLeader: LeadershipDeps['forwardToLeader'] = async (...call) => {
+      await deps.forwardToLeader(...call);
+      lostResponses += 1;
       throw new AppError('DAEMON_UNREACHABLE', { message: 'the connection broke' });
     };
-    const moved = await transferLeadership({ ...deps, askLeader }, { to: null, reason: '' }, NEVER);
-    const after = await look();
-    expect([moved.leaderId, lost, after.term]).toEqual([idOf(after.leader), 1, term + 1n]);
+    const result = await transferLeadership({ ...deps, forwardToLeader }, { to: null, reason: '' }, NEVER);
+    const after = await readRoles();
+    expect([result.leaderId, lostResponses, after.term]).toEqual([idOf(after.leader), 1, term + 1n]);
   });
 
-  it('is asked of the new leader when it moved while it was being asked for', async () => {
-    const { leader, one, other } = await look();
-    const members = await shown();
-    const deps = replica(one, members);
-    let first = true;
-    const askLeader: LeadershipDeps['askLeader'] = async (...call) => {
-      if (first) await leader.client.moveLeader(BigInt(`0x${idOf(one)}`));
-      first = false;
-      return deps.askLeader(...call);
+  it('retries with the new leader if leadership changed during the request', async () => {
+    const { leader, followerA, followerB } = await readRoles();
+    const members = await observeMembers();
+    const deps = makeDeps(followerA, members);
+    let isFirstCall = true;
+    const forwardToLeader: LeadershipDeps['forwardToLeader'] = async (...call) => {
+      if (isFirstCall) await leader.client.moveLeader(BigInt(`0x${idOf(followerA)}`));
+      isFirstCall = false;
+      return deps.forwardToLeader(...call);
     };
-    expect((await transferLeadership({ ...deps, askLeader }, { to: idOf(other), reason: '' }, NEVER)).leaderId).toBe(
-      idOf(other),
-    );
-    expect((await look()).leader).toBe(other);
+    expect(
+      (await transferLeadership({ ...deps, forwardToLeader }, { to: idOf(followerB), reason: '' }, NEVER)).leaderId,
+    ).toBe(idOf(followerB));
+    expect((await readRoles()).leader).toBe(followerB);
   });
 
-  it('is refused to who cannot lead, and changes nothing', async () => {
-    const { leader, one, other, term } = await look();
-    const refuse = async (to: string | null, part: (id: string) => Partial<Member>) =>
-      transferLeadership(replica(one, await shown(part)), { to, reason: '' }, NEVER);
-    const isOther = (part: Partial<Member>) => (id: string) => (id === idOf(other) ? part : {});
-    await expect(refuse(idOf(other), isOther({ role: 'learner' }))).rejects.toMatchObject({
+  it('rejects a target that cannot become the leader, and changes nothing', async () => {
+    const { leader, followerA, followerB, term } = await readRoles();
+    const tryTransfer = async (to: string | null, overrides: (id: string) => Partial<Member>) =>
+      transferLeadership(makeDeps(followerA, await observeMembers(overrides)), { to, reason: '' }, NEVER);
+    const overrideFollowerB = (overrides: Partial<Member>) => (id: string) => (id === idOf(followerB) ? overrides : {});
+    await expect(tryTransfer(idOf(followerB), overrideFollowerB({ role: 'learner' }))).rejects.toMatchObject({
       code: 'MEMBER_NOT_READY',
       message: expect.stringContaining('voter'),
     });
-    await expect(refuse(idOf(other), isOther({ phase: 'unreachable' }))).rejects.toMatchObject({
+    await expect(tryTransfer(idOf(followerB), overrideFollowerB({ phase: 'unreachable' }))).rejects.toMatchObject({
       code: 'MEMBER_NOT_READY',
     });
-    await expect(refuse('ff', () => ({}))).rejects.toMatchObject({ code: 'MEMBER_NOT_FOUND' });
-    await expect(refuse(null, (id) => (id === idOf(leader) ? {} : { phase: 'unreachable' }))).rejects.toMatchObject({
+    await expect(tryTransfer('ff', () => ({}))).rejects.toMatchObject({ code: 'MEMBER_NOT_FOUND' });
+    await expect(
+      tryTransfer(null, (id) => (id === idOf(leader) ? {} : { phase: 'unreachable' })),
+    ).rejects.toMatchObject({
       code: 'MEMBER_NOT_READY',
     });
-    await expect(refuse(null, () => ({ replicaUrl: null }))).rejects.toMatchObject({ code: 'DAEMON_UNREACHABLE' });
-    expect([(await look()).term, events]).toEqual([term, []]);
+    await expect(tryTransfer(null, () => ({ replicaUrl: null }))).rejects.toMatchObject({ code: 'DAEMON_UNREACHABLE' });
+    expect([(await readRoles()).term, events]).toEqual([term, []]);
   });
 
-  it('is given only by the leader, and only to a voter of this cluster', async () => {
-    const { leader, one } = await look();
-    const members = await shown();
-    await expect(handOverHere(replica(one, members), { to: null, reason: '' }, NEVER)).rejects.toMatchObject({
+  it('requires the receiving replica to be the leader and the caller to be a voter', async () => {
+    const { leader, followerA } = await readRoles();
+    const members = await observeMembers();
+    await expect(
+      transferLocalLeadership(makeDeps(followerA, members), { to: null, reason: '' }, NEVER),
+    ).rejects.toMatchObject({
       code: 'NO_LEADER',
       data: { leaderId: idOf(leader) },
     });
-    const stranger = { peer: { memberName: 'm9' }, request: { to: null, reason: '' } };
-    await expect(handOverForPeer(replica(leader, members), stranger, NEVER)).rejects.toMatchObject({
+    const nonMemberRequest = { peer: { memberName: 'm9' }, request: { to: null, reason: '' } };
+    await expect(transferLeadershipForPeer(makeDeps(leader, members), nonMemberRequest, NEVER)).rejects.toMatchObject({
       code: 'FORBIDDEN',
     });
   });
 });
 
-describe('the removal of the leader through a follower', () => {
-  it('moves leadership first: one term, no failed write, told once', async () => {
-    const { leader, one, other, term } = await look();
-    const members = await shown();
+describe('removing the leader through a follower', () => {
+  it('transfers leadership first, with one new term, no failed write and one event', async () => {
+    const { leader, followerA, followerB, term } = await readRoles();
+    const members = await observeMembers();
     const writing = new AbortController();
     const failed: unknown[] = [];
     let written = 0;
@@ -207,7 +229,7 @@ describe('the removal of the leader through a follower', () => {
         const key = `w/${written}`;
         const then = [{ kind: 'put', key, value: new Uint8Array([1]) } as const];
         const result = await commit(
-          { etcd: other.client },
+          { etcd: followerB.client },
           { compares: [{ kind: 'create-revision', key, equals: 0n }], then },
         ).catch((error) => error);
         if (result.ok !== true) failed.push(result);
@@ -215,18 +237,18 @@ describe('the removal of the leader through a follower', () => {
       }
     };
     const traffic = write();
-    const store = createEventsStore(one.client);
-    const deps = replica(one, members);
+    const store = createEventsStore(followerA.client);
+    const deps = makeDeps(followerA, members);
     await removeMember(
       {
-        etcd: one.client,
-        removals: createRemovalsStore(one.client, store),
+        etcd: followerA.client,
+        removals: createRemovalsStore(followerA.client, store),
         clock: systemClock,
         logger: silentLogger,
         composeEvent: (event) => ({ v: 1, id: '0123456789abcdef', event_src_id: 'x', at: 'now', ...event }),
         members: () => members,
         undoJoin: async () => 'undone',
-        handOver: (wish, signal) => transferLeadership(deps, { to: null, ...wish }, signal),
+        handOver: (request, signal) => transferLeadership(deps, { to: null, ...request }, signal),
         wasRemoved: async () => false,
         onChange: () => undefined,
       },
@@ -238,10 +260,10 @@ describe('the removal of the leader through a follower', () => {
     writing.abort();
     await traffic;
     expect(failed).toEqual([]);
-    expect((await one.client.memberList()).map(({ name }) => name).sort()).toEqual(
-      [one.flags.name, other.flags.name].sort(),
+    expect((await followerA.client.memberList()).map(({ name }) => name).sort()).toEqual(
+      [followerA.flags.name, followerB.flags.name].sort(),
     );
-    expect((await one.client.status()).raftTerm).toBe(term + 1n);
+    expect((await followerA.client.status()).raftTerm).toBe(term + 1n);
     expect((await store.page({ limit: 10 })).events).toMatchObject([
       { type: 'member.removed', subject: leader.flags.name },
     ]);

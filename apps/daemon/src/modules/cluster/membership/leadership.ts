@@ -1,13 +1,13 @@
 /**
- * Who leads. etcd takes the order to hand leadership over only at the leader; here any replica takes it and passes it on to the daemon of
- * the leader, which chooses the successor with its own knowledge and tells what happened.
+ * Transfers etcd leadership on request. etcd accepts a transfer only on the leader, so any other replica forwards the
+ * request to the leader's daemon, which chooses the successor and records the event.
  *
- * Owns: the hand-over that somebody wants. Never: elects (that is etcd's), hands over because the replica stops (that is the supervisor's).
+ * Elections are left to etcd, and the transfer before a shutdown is the supervisor's responsibility.
  */
 
 import type { TransferLeadershipOutput } from '@quorate/core/api/cluster';
 import type { Member } from '@quorate/core/cluster/member';
-import { chooseSuccessor, whyNotLead } from '@quorate/core/cluster/member-actions';
+import { chooseSuccessor, findLeadershipBlocker } from '@quorate/core/cluster/member-actions';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { ErrorCode } from '@quorate/core/errors/codes';
 import type { RecordEvent } from '@quorate/core/events/event';
@@ -21,25 +21,33 @@ export type LeadershipDeps = {
   readonly etcd: Pick<EtcdClient, 'status' | 'moveLeader' | 'memberList'>;
   readonly clock: Pick<Clock, 'sleep' | 'monotonic'>;
   readonly logger: Logger;
-  /** Members as the health observer sees them now. */
+  /** Returns the members as the health observer currently sees them. */
   readonly members: () => readonly Member[];
   readonly recordEvent: RecordEvent;
-  /** `POST /v1/replica/hand-over` at this replica listener. */
-  readonly askLeader: (replicaUrl: string, request: HandOverRequest, signal: AbortSignal) => Promise<HandOverResponse>;
+  /** Sends `POST /v1/replica/hand-over` to the given replica listener. */
+  readonly forwardToLeader: (
+    replicaUrl: string,
+    request: HandOverRequest,
+    signal: AbortSignal,
+  ) => Promise<HandOverResponse>;
   readonly onChange: () => void;
 };
 
-/** etcd itself takes a few milliseconds; longer means that the successor does not answer. */
+/** A transfer takes etcd a few milliseconds. A longer wait means that the successor is not responding. */
 const MOVE_TIMEOUT_MS = 3_000;
-/** The leader may change while it is being asked. */
-const TRIES = 4;
-const PAUSE_MS = 150;
-/** The news of a new leader reaches this member with the next heartbeat, 100 ms by default. */
-const NEWS_TRIES = 50;
-const NEWS_PAUSE_MS = 20;
+/** The request is retried, because the leader may change while the request is in flight. */
+const MAX_ATTEMPTS = 4;
+const RETRY_DELAY_MS = 150;
+/** This member learns of a new leader with the next heartbeat, which is sent every 100 ms by default. */
+const MAX_LEADER_POLLS = 50;
+const LEADER_POLL_INTERVAL_MS = 20;
 
-/** The leader's part: moves leadership from this member. Throws NO_LEADER when it does not lead, MEMBER_NOT_FOUND, MEMBER_NOT_READY. */
-export const handOverHere = async (
+/**
+ * Transfers leadership away from the local member.
+ *
+ * @throws AppError `NO_LEADER` if the local member is not the leader, `MEMBER_NOT_FOUND` or `MEMBER_NOT_READY`.
+ */
+export const transferLocalLeadership = async (
   deps: LeadershipDeps,
   request: HandOverRequest,
   signal: AbortSignal,
@@ -49,77 +57,88 @@ export const handOverHere = async (
   if (status.leaderId !== status.memberId)
     throw new AppError('NO_LEADER', { message: 'this replica is not the leader', data: { leaderId } });
   const successor = findSuccessor(deps.members(), request.to, leaderId);
-  const answer = { leaderId: successor.id, name: nameOf(deps, successor.id) };
-  if (successor.id === leaderId) return answer;
+  const response = { leaderId: successor.id, name: memberName(deps, successor.id) };
+  if (successor.id === leaderId) return response;
   await moveLeader(deps, successor.id, signal);
-  deps.logger.info({ to: answer.name, reason: request.reason }, 'leadership transferred');
+  deps.logger.info({ to: response.name, reason: request.reason }, 'leadership transferred');
   deps.recordEvent({
     type: 'leader.transferred',
-    subject: answer.name,
-    detail: `Transferred from ${nameOf(deps, leaderId)} (${request.reason})`,
+    subject: response.name,
+    detail: `Transferred from ${memberName(deps, leaderId)} (${request.reason})`,
   });
   deps.onChange();
-  return answer;
+  return response;
 };
 
-/** The same for another replica of this cluster. Throws FORBIDDEN unless the one that asks is a voter. */
-export const handOverForPeer = async (
+/**
+ * Transfers leadership away from the local member at the request of another replica.
+ *
+ * @throws AppError `FORBIDDEN` if the caller is not a voter.
+ */
+export const transferLeadershipForPeer = async (
   deps: LeadershipDeps,
   { peer, request }: { peer: { readonly memberName: string }; request: HandOverRequest },
   signal: AbortSignal,
 ): Promise<HandOverResponse> => {
   await requireVoter(deps.etcd, peer.memberName, signal);
-  return handOverHere(deps, request, signal);
+  return transferLocalLeadership(deps, request, signal);
 };
 
-/** `to` null: whoever is best. `from`: only if this member leads; that another one leads already is what was wanted. */
-export type TransferWish = { readonly to: string | null; readonly from?: string; readonly reason: string };
+/**
+ * A request to transfer leadership. A null `to` selects the best successor. If `from` is set, the transfer happens only
+ * while that member is the leader.
+ */
+export type TransferOptions = { readonly to: string | null; readonly from?: string; readonly reason: string };
 
 /**
- * Moves leadership, from whichever replica; resolves when this replica's own member knows the new leader. A wish that is fulfilled already
- * is no error. Throws NO_LEADER, NO_QUORUM, MEMBER_NOT_FOUND, MEMBER_NOT_READY, LEARNER_READ_ONLY, DAEMON_UNREACHABLE (the leader's daemon).
+ * Transfers leadership from any replica, and waits until the local member knows the new leader. Succeeds without a
+ * transfer if the request is already satisfied.
+ *
+ * @throws AppError `NO_LEADER`, `NO_QUORUM`, `MEMBER_NOT_FOUND`, `MEMBER_NOT_READY`, `LEARNER_READ_ONLY`, or
+ *   `DAEMON_UNREACHABLE` if the leader's daemon cannot be reached.
  */
 export const transferLeadership = async (
   deps: LeadershipDeps,
-  wish: TransferWish,
+  options: TransferOptions,
   signal: AbortSignal,
 ): Promise<TransferLeadershipOutput> => {
   const startedAt = deps.clock.monotonic();
-  let from = wish.from ?? null;
+  let from = options.from ?? null;
   for (let attempt = 1; ; attempt += 1) {
-    const { leaderId, isSelf } = await presentLeader(deps, signal);
-    // Asked for anyone else, a repeated question must not move leadership a second time: the first answer may only have been lost.
-    from ??= wish.to === null ? leaderId : null;
+    const { leaderId, isSelf } = await readCurrentLeader(deps, signal);
+    // Remember the original leader, so that a retry after a lost response does not transfer leadership a second time.
+    from ??= options.to === null ? leaderId : null;
     const isDone =
-      wish.to === null
+      options.to === null
         ? leaderId !== from
-        : leaderId === wish.to || (wish.from !== undefined && leaderId !== wish.from);
-    if (isDone) return { leaderId, name: nameOf(deps, leaderId), tookMs: attempt === 1 ? 0 : elapsed(deps, startedAt) };
+        : leaderId === options.to || (options.from !== undefined && leaderId !== options.from);
+    if (isDone)
+      return { leaderId, name: memberName(deps, leaderId), tookMs: attempt === 1 ? 0 : elapsedMs(deps, startedAt) };
     try {
-      const request = { to: wish.to, reason: wish.reason };
-      const answer = isSelf
-        ? await handOverHere(deps, request, signal)
-        : await deps.askLeader(urlOf(deps, leaderId), request, signal);
-      const tookMs = elapsed(deps, startedAt);
-      await untilKnown(deps, leaderId, signal);
+      const request = { to: options.to, reason: options.reason };
+      const response = isSelf
+        ? await transferLocalLeadership(deps, request, signal)
+        : await deps.forwardToLeader(requireLeaderUrl(deps, leaderId), request, signal);
+      const tookMs = elapsedMs(deps, startedAt);
+      await waitForLeaderChange(deps, leaderId, signal);
       deps.onChange();
-      return { ...answer, tookMs };
+      return { ...response, tookMs };
     } catch (error) {
-      if (attempt === TRIES || !isAppError(error) || !REPEATABLE.has(error.code)) throw error;
+      if (attempt === MAX_ATTEMPTS || !isAppError(error) || !RETRYABLE_CODES.has(error.code)) throw error;
     }
-    await deps.clock.sleep(PAUSE_MS, signal);
+    await deps.clock.sleep(RETRY_DELAY_MS, signal);
   }
 };
 
-const REPEATABLE: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
+const RETRYABLE_CODES: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'NO_LEADER',
   'TIMEOUT',
   'DAEMON_UNREACHABLE',
   'STARTING',
 ]);
 
-/** As this replica's own member knows it. */
-const presentLeader = async (
+/** Returns the leader according to the local member. */
+const readCurrentLeader = async (
   deps: LeadershipDeps,
   signal: AbortSignal,
 ): Promise<{ leaderId: string; isSelf: boolean }> => {
@@ -131,37 +150,43 @@ const presentLeader = async (
   return { leaderId: hex(status.leaderId), isSelf: status.leaderId === status.memberId };
 };
 
-/** Waits until this member has heard of another leader: a change that it sent to the old one would be dropped. Not hearing is no failure. */
-const untilKnown = async (deps: LeadershipDeps, oldLeaderId: string, signal: AbortSignal): Promise<void> => {
-  for (let look = 1; look <= NEWS_TRIES; look += 1) {
+/**
+ * Waits until the local member knows of a different leader, because proposals sent to the old leader would be dropped.
+ * Returns without an error if the wait times out.
+ */
+const waitForLeaderChange = async (deps: LeadershipDeps, oldLeaderId: string, signal: AbortSignal): Promise<void> => {
+  for (let poll = 1; poll <= MAX_LEADER_POLLS; poll += 1) {
     const status = await deps.etcd.status({ signal });
     if (status.leaderId !== 0n && hex(status.leaderId) !== oldLeaderId) return;
-    await deps.clock.sleep(NEWS_PAUSE_MS, signal);
+    await deps.clock.sleep(LEADER_POLL_INTERVAL_MS, signal);
   }
 };
 
 const findSuccessor = (members: readonly Member[], to: string | null, leaderId: string): Member => {
-  // The observer may be a second behind: who leads is known better here.
-  const seen = members.map((member) => ({ ...member, isLeader: member.id === leaderId }));
+  // The observer can be a second out of date, so use the leader that etcd just reported.
+  const candidates = members.map((member) => ({ ...member, isLeader: member.id === leaderId }));
   if (to === null) {
-    const best = chooseSuccessor(seen);
+    const best = chooseSuccessor(candidates);
     if (best) return best;
     throw new AppError('MEMBER_NOT_READY', {
       message: 'cannot transfer leadership, because no other voter is reachable',
       data: { leaderId },
     });
   }
-  const wanted = seen.find((member) => member.id === to);
-  if (!wanted) throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the ID ${to}`, data: { id: to } });
-  const why = wanted.isLeader ? null : whyNotLead(wanted);
-  if (why === null) return wanted;
+  const target = candidates.find((member) => member.id === to);
+  if (!target) throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the ID ${to}`, data: { id: to } });
+  const blocker = target.isLeader ? null : findLeadershipBlocker(target);
+  if (blocker === null) return target;
   throw new AppError('MEMBER_NOT_READY', {
-    message: `${wanted.name || wanted.id} cannot become the leader: ${why}`,
-    data: { id: to, reason: why },
+    message: `${target.name || target.id} cannot become the leader: ${blocker}`,
+    data: { id: to, reason: blocker },
   });
 };
 
-/** Leadership may have moved although the answer says that there is no leader, or did not come in time: then it is looked up. */
+/**
+ * Asks etcd to transfer leadership. A transfer may succeed despite a timeout or `NO_LEADER`, so the function checks the
+ * result after these errors.
+ */
 const moveLeader = async (deps: LeadershipDeps, to: string, signal: AbortSignal): Promise<void> => {
   try {
     await deps.etcd.moveLeader(BigInt(`0x${to}`), { signal, timeoutMs: MOVE_TIMEOUT_MS });
@@ -172,21 +197,21 @@ const moveLeader = async (deps: LeadershipDeps, to: string, signal: AbortSignal)
         cause: error,
       });
     if (!isAppError(error, 'TIMEOUT') && !isAppError(error, 'NO_LEADER')) throw error;
-    if ((await newLeader(deps, signal)) !== to) throw error;
+    if ((await waitForLeader(deps, signal)) !== to) throw error;
   }
 };
 
-/** Who leads, as soon as this member knows anybody; null when it does not for a while. */
-const newLeader = async (deps: LeadershipDeps, signal: AbortSignal): Promise<string | null> => {
-  for (let look = 1; look <= NEWS_TRIES; look += 1) {
+/** Returns the leader's ID as soon as the local member knows of a leader, or null after a timeout. */
+const waitForLeader = async (deps: LeadershipDeps, signal: AbortSignal): Promise<string | null> => {
+  for (let poll = 1; poll <= MAX_LEADER_POLLS; poll += 1) {
     const { leaderId } = await deps.etcd.status({ signal });
     if (leaderId !== 0n) return hex(leaderId);
-    await deps.clock.sleep(NEWS_PAUSE_MS, signal);
+    await deps.clock.sleep(LEADER_POLL_INTERVAL_MS, signal);
   }
   return null;
 };
 
-const urlOf = (deps: LeadershipDeps, leaderId: string): string => {
+const requireLeaderUrl = (deps: LeadershipDeps, leaderId: string): string => {
   const url = deps.members().find((member) => member.id === leaderId)?.replicaUrl;
   if (url) return url;
   throw new AppError('DAEMON_UNREACHABLE', {
@@ -195,7 +220,7 @@ const urlOf = (deps: LeadershipDeps, leaderId: string): string => {
   });
 };
 
-const nameOf = (deps: LeadershipDeps, id: string): string =>
+const memberName = (deps: LeadershipDeps, id: string): string =>
   deps.members().find((member) => member.id === id)?.name || id;
-const elapsed = (deps: LeadershipDeps, startedAt: number): number => Math.round(deps.clock.monotonic() - startedAt);
+const elapsedMs = (deps: LeadershipDeps, startedAt: number): number => Math.round(deps.clock.monotonic() - startedAt);
 const hex = (id: bigint): string => id.toString(16);

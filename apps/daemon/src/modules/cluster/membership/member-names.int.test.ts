@@ -10,10 +10,10 @@ beforeAll(async () => {
 });
 afterAll(() => etcd?.stop());
 
-it('a voter that etcd does not know by name has that of its replica; a learner without one has not started', async () => {
-  const [own] = await etcd.client.memberList();
-  const id = own?.id ?? 0n;
-  const row = {
+it('fills in the name of an unnamed voter from its replica record, but leaves a learner unnamed', async () => {
+  const [localMember] = await etcd.client.memberList();
+  const id = localMember?.id ?? 0n;
+  const record = {
     v: 1 as const,
     memberId: id.toString(16),
     name: 'n1',
@@ -22,13 +22,13 @@ it('a voter that etcd does not know by name has that of its replica; a learner w
     quorateVersion: '1',
     etcdVersion: '3.6.17',
   };
-  await createReplicasStore(etcd.client).save({ ...row, generation: 1, updatedAtMs: 1 });
-  const listed = (isLearner: boolean): EtcdClient => ({
+  await createReplicasStore(etcd.client).save({ ...record, generation: 1, updatedAtMs: 1 });
+  const clientWithUnnamedMember = (isLearner: boolean): EtcdClient => ({
     ...etcd.client,
     memberList: async (call) =>
       (await etcd.client.memberList(call)).map((member) => ({ ...member, name: '', isLearner })),
   });
-  expect(await withMemberNames(etcd.client).memberList()).toEqual([own]);
-  expect(await withMemberNames(listed(false)).memberList()).toMatchObject([{ id, name: 'n1' }]);
-  expect(await withMemberNames(listed(true)).memberList()).toMatchObject([{ id, name: '' }]);
+  expect(await withMemberNames(etcd.client).memberList()).toEqual([localMember]);
+  expect(await withMemberNames(clientWithUnnamedMember(false)).memberList()).toMatchObject([{ id, name: 'n1' }]);
+  expect(await withMemberNames(clientWithUnnamedMember(true)).memberList()).toMatchObject([{ id, name: '' }]);
 });

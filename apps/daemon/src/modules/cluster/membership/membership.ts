@@ -1,8 +1,9 @@
 /**
- * Membership: observe → plan (pure, in core) → apply, at most one change a round. Every voter runs it; etcd serialises what they do.
+ * Runs one round of the membership loop: observes the cluster, plans with the pure `planMembership`, and applies at
+ * most one change. A round promotes or evicts a learner, or finishes or rolls back an abandoned join. Every voter runs
+ * the loop, and etcd serializes their changes.
  *
- * Owns: promotions, evictions, finishing and undoing joins that their joiner left behind, removals and hand-overs by an operator. Never: adds a member
- * (that is the join room's), decides anything about quorum by itself (that is core/cluster/quorum's).
+ * Members are added only by the join service, and quorum decisions are made only in `core/cluster/quorum`.
  */
 import {
   type Change,
@@ -29,26 +30,29 @@ export type MembershipDeps = ObserveDeps & {
   readonly recordEvent: RecordEvent;
   readonly failpoint: Failpoint;
   readonly policy: MembershipPolicy;
-  /** From the join room: removes the learner, gives the token use back. */
+  /** Rolls back a join: removes the learner and returns the token use. The join service provides this function. */
   readonly undoJoin: (join: { joinId: string; reason: string }, signal: AbortSignal) => Promise<JoinPhase>;
-  /** Notes that this learner is kept, and tells of it. */
-  readonly keep?: (standby: { readonly name: string; readonly memberId: string }, signal: AbortSignal) => Promise<void>;
-  /** Says that members changed, so that the picture of the cluster is taken anew. */
+  /** Records this learner as a standby, with an event. */
+  readonly registerStandby?: (
+    standby: { readonly name: string; readonly memberId: string },
+    signal: AbortSignal,
+  ) => Promise<void>;
+  /** Signals that the members have changed, so that the cluster status is refreshed. */
   readonly onChange: () => void;
 };
 
-/** A promotion that etcd refuses ("not in sync") answers at once; a dead endpoint would not (shared facts: ask with a short deadline). */
+/** etcd immediately rejects the promotion of a learner that is not in sync. Only a dead endpoint takes longer. */
 const PROMOTE_TIMEOUT_MS = 3_000;
 
-/** One round. Resolves to what was rejected and why, for the progress of joins. */
+/** Runs one round, and returns the changes that were considered but not made, with the reasons. */
 export const runMembershipRound = async (deps: MembershipDeps, signal: AbortSignal): Promise<readonly Rejection[]> => {
   const { view, settled } = await observeMembership(deps, signal);
   for (const join of settled) await finishPromoted(deps, join, signal);
-  return applyFirst(deps, view, signal);
+  return planAndApply(deps, view, signal);
 };
 
-/** Applies the planned change; when etcd says that a learner is not in sync yet, plans again without it. */
-const applyFirst = async (
+/** Applies the planned change. If etcd reports that the learner is not in sync, plans again without that learner. */
+const planAndApply = async (
   deps: MembershipDeps,
   view: MembershipView,
   signal: AbortSignal,
@@ -57,19 +61,23 @@ const applyFirst = async (
   if (plan.change === null) return plan.rejected;
   const applied = await applyChange(deps, plan.change, signal);
   if (applied || plan.change.kind !== 'promote') return plan.rejected;
-  const refused = plan.change.memberId;
-  const rest = await applyFirst(
+  const rejectedId = plan.change.memberId;
+  const otherRejections = await planAndApply(
     deps,
-    { ...view, learners: view.learners.filter((learner) => learner.memberId !== refused) },
+    { ...view, learners: view.learners.filter((learner) => learner.memberId !== rejectedId) },
     signal,
   );
   return [
-    { kind: 'promote', subject: refused, reason: 'etcd reports that the learner is not in sync with the leader yet' },
-    ...rest,
+    {
+      kind: 'promote',
+      subject: rejectedId,
+      reason: 'etcd reports that the learner is not in sync with the leader yet',
+    },
+    ...otherRejections,
   ];
 };
 
-/** False when etcd refused the promotion because the learner is not in sync. */
+/** Applies one change. Returns false if a promotion was rejected because the learner is not in sync. */
 const applyChange = async (deps: MembershipDeps, change: Change, signal: AbortSignal): Promise<boolean> => {
   switch (change.kind) {
     case 'promote':
@@ -77,7 +85,7 @@ const applyChange = async (deps: MembershipDeps, change: Change, signal: AbortSi
     case 'evict':
       deps.logger.warn({ memberId: change.memberId, reason: change.reason }, 'evicting a learner');
       if (change.joinId !== null) await deps.undoJoin({ joinId: change.joinId, reason: change.reason }, signal);
-      // The record may have been finished by an earlier, interrupted round: the learner itself goes in any case.
+      // Remove the learner in any case, because an earlier, interrupted round may have already finished the record.
       await removeIfPresent(deps, change.memberId, signal);
       deps.recordEvent({
         type: 'learner.evicted',
@@ -95,18 +103,21 @@ const applyChange = async (deps: MembershipDeps, change: Change, signal: AbortSi
   }
 };
 
-/** Promotes, or keeps one that is to stand by, and finishes the join. False when etcd says that the learner is not in sync. */
+/**
+ * Promotes a learner, or records it as a standby if it joined as one, and finishes its join. Returns false if the
+ * learner is not in sync.
+ */
 export const applyPromotion = async (
   deps: MembershipDeps,
   change: Extract<Change, { kind: 'promote' }>,
   signal: AbortSignal,
 ): Promise<boolean> => {
-  const wish = change.joinId === null ? null : await deps.joins.get(change.joinId, { signal });
-  if (wish?.value.standby) {
-    // Only its own report shows that it has the data: etcd is not asked.
-    if (change.lag === null || wish.value.phase === 'undone') return false;
-    await deps.keep?.({ name: wish.value.joiner.name, memberId: change.memberId }, signal);
-    if (isJoinLive(wish.value.phase)) await finishPromoted(deps, wish, signal);
+  const storedJoin = change.joinId === null ? null : await deps.joins.get(change.joinId, { signal });
+  if (storedJoin?.value.standby) {
+    // etcd does not check a standby, so only the standby's own report shows that it has the data.
+    if (change.lag === null || storedJoin.value.phase === 'undone') return false;
+    await deps.registerStandby?.({ name: storedJoin.value.joiner.name, memberId: change.memberId }, signal);
+    if (isJoinLive(storedJoin.value.phase)) await finishPromoted(deps, storedJoin, signal);
     return true;
   }
   const promoted = await deps.etcd.memberPromote(BigInt(`0x${change.memberId}`), {
@@ -128,7 +139,7 @@ const removeIfPresent = async (deps: MembershipDeps, memberId: string, signal: A
     await deps.etcd.memberRemove(BigInt(`0x${memberId}`), { signal });
 };
 
-/** Marks a join as promoted and lets the next one in. Several voters may try; one succeeds. */
+/** Marks a join as promoted, which lets the next join proceed. If several voters try this, only one succeeds. */
 const finishPromoted = async (deps: MembershipDeps, join: Stored<JoinRecord>, signal: AbortSignal): Promise<void> => {
   const record: JoinRecord = { ...join.value, phase: 'promoted', updatedAtMs: deps.clock.now() };
   for (const passed of phasesPassed(join.value.phase, 'catching-up')) deps.failpoint(`admit:${passed}`);

@@ -1,5 +1,7 @@
+// Reads the state that the membership planner needs: etcd's members, the join records and each learner's progress.
+
 import type { MembershipView, PlannedLearner } from '@quorate/core/cluster/membership-plan';
-import { type JoinScene, whyNotYet } from '@quorate/core/join/company';
+import { type ConcurrentJoinView, findPromotionDelay } from '@quorate/core/join/concurrent-joins';
 import type { JoinRecord } from '@quorate/core/join/join-record';
 import { isJoinLive } from '@quorate/core/join/saga';
 import type { EtcdClient, EtcdMember } from '@quorate/etcd/api';
@@ -7,104 +9,118 @@ import type { Clock } from '@quorate/kit/clock';
 import type { Stored } from '../../../platform/store/records';
 import type { JoinsStore } from '../join/store';
 
-/** What the other replicas last said of themselves; null where nothing is known. */
+/** The latest status that another replica reported. `appliedIndex` is null if it is unknown. */
 export type Contact = { readonly appliedIndex: bigint | null; readonly isUp: boolean };
 
 export type ObserveDeps = {
   readonly etcd: Pick<EtcdClient, 'memberList' | 'status'>;
   readonly joins: Pick<JoinsStore, 'list'>;
   readonly clock: Pick<Clock, 'now'>;
-  /** From the health observer, by hex member id. */
-  readonly contactOf: (memberId: string) => Contact | null;
-  /** Newest report of a joiner to this replica, which may be fresher than the record; null when it reports elsewhere. */
-  readonly reportOf: (
+  /** Returns the health observer's data for a hex member ID, or null if there is none. */
+  readonly getContact: (memberId: string) => Contact | null;
+  /**
+   * Returns the latest progress report of a join, which may be more recent than the join record. Returns null if the
+   * joining host reports to another replica.
+   */
+  readonly getJoinReport: (
     joinId: string,
   ) => { readonly appliedIndex: bigint | null; readonly atMs: number; readonly servedAtMs?: number | null } | null;
-  /** As they were last seen, with their versions. */
-  readonly members?: () => JoinScene['seen'];
-  /** When this replica first saw a learner that no join record names. */
+  /** Returns the members as last observed, with their versions. */
+  readonly members?: () => ConcurrentJoinView['seen'];
+  /** Returns the time, in Unix milliseconds, at which this replica first saw a learner that has no join record. */
   readonly firstSeenMs: (memberId: string) => number;
 };
 
 export type Observation = {
   readonly view: MembershipView;
   readonly joins: readonly Stored<JoinRecord>[];
-  /** Live joins whose member is a voter or a standby already: only their record has to be finished. */
+  /** Unfinished joins whose member is already a voter or a standby. Only their records remain to be updated. */
   readonly settled: readonly Stored<JoinRecord>[];
 };
 
-/** Reads the cluster as it is: members, joins, indexes. Changes nothing. Linearizable: throws without quorum. */
+/**
+ * Reads the members, joins and log indexes without changing anything. The reads are linearizable, so the function
+ * throws if there is no quorum.
+ */
 export const observeMembership = async (deps: ObserveDeps, signal: AbortSignal): Promise<Observation> => {
   const [members, status] = await Promise.all([deps.etcd.memberList({ signal }), deps.etcd.status({ signal })]);
-  // Afterwards: a learner whose join is not seen would be promoted, also one that is to stand by.
+  // Read the joins after the members. Otherwise a standby's join could be missed, and its learner would be promoted.
   const { records } = await deps.joins.list({ signal });
-  const idOf = (member: EtcdMember) => member.id.toString(16);
+  const hexId = (member: EtcdMember) => member.id.toString(16);
   const admitted = records.filter(({ value }) => value.admittedAtMs !== null && isJoinLive(value.phase));
-  const memberOf = (record: JoinRecord) => members.find((member) => idOf(member) === record.memberId);
+  const findMember = (record: JoinRecord) => members.find((member) => hexId(member) === record.memberId);
   const nowMs = deps.clock.now();
-  const scene: JoinScene = {
+  const joinView: ConcurrentJoinView = {
     nowMs,
-    memberIds: members.map(idOf),
+    memberIds: members.map(hexId),
     seen: deps.members?.() ?? [],
     joins: records.map(({ value }) => value),
   };
   const view: MembershipView = {
     nowMs,
     hasLeader: status.leaderId !== 0n,
-    leaderAppliedIndex: leaderIndex(deps, status),
+    leaderAppliedIndex: estimateLeaderIndex(deps, status),
     members: members.map((member) => ({
-      id: idOf(member),
+      id: hexId(member),
       name: member.name,
-      role: member.isStandby ? 'standby' : member.isLearner ? 'learner' : 'voter',
-      up: member.id === status.memberId || (deps.contactOf(idOf(member))?.isUp ?? false),
+      role: toRole(member),
+      up: member.id === status.memberId || (deps.getContact(hexId(member))?.isUp ?? false),
     })),
     learners: members
       .filter((member) => member.isLearner && !member.isStandby)
-      .map((member) => describeLearner(deps, member, scene)),
+      .map((member) => describeLearner(deps, member, joinView)),
     orphanedJoins: admitted
-      .filter(({ value }) => !memberOf(value))
+      .filter(({ value }) => !findMember(value))
       .map(({ value }) => ({ joinId: value.id, admittedAtMs: value.admittedAtMs ?? nowMs, memberId: value.memberId })),
   };
   return {
     view,
     joins: records,
-    settled: admitted.filter(({ value }) => memberOf(value)?.isLearner === false || memberOf(value)?.isStandby),
+    settled: admitted.filter(({ value }) => findMember(value)?.isLearner === false || findMember(value)?.isStandby),
   };
 };
 
-/** The leader's applied index: read from the leader where it is this member, else what it last told; this member's own is a lower bound. */
-const leaderIndex = (deps: ObserveDeps, status: Awaited<ReturnType<EtcdClient['status']>>): bigint | null => {
+/**
+ * Estimates the leader's index from the leader's latest report and the local log index, which is a lower bound. Returns
+ * null if there is no leader.
+ */
+const estimateLeaderIndex = (deps: ObserveDeps, status: Awaited<ReturnType<EtcdClient['status']>>): bigint | null => {
   if (status.leaderId === 0n) return null;
-  const told = deps.contactOf(status.leaderId.toString(16))?.appliedIndex ?? null;
-  // The index of the log grows on every voter with the leader's; the larger one is the closer one.
-  return told !== null && told > status.raftIndex ? told : status.raftIndex;
+  const reported = deps.getContact(status.leaderId.toString(16))?.appliedIndex ?? null;
+  // Every voter's log follows the leader's log, so the larger index is the more accurate one.
+  return reported !== null && reported > status.raftIndex ? reported : status.raftIndex;
 };
 
 /**
- * The join that brought a learner. By its id where that is written down; an interrupted admission left only the URL, and older joins of the
- * same host, undone before they had a member, have the same one.
+ * Finds the join that added a learner, by member ID if one was recorded. After an interrupted admission, only the peer
+ * URL is known. Older joins of the same host can have the same URL, so a live join is preferred.
  */
-const recordOf = (values: readonly JoinRecord[], member: EtcdMember): JoinRecord | undefined => {
-  const byUrl = values.filter(
+const findJoinOfLearner = (joins: readonly JoinRecord[], member: EtcdMember): JoinRecord | undefined => {
+  const byUrl = joins.filter(
     (value) => value.memberId === null && value.admittedAtMs !== null && member.peerUrls.includes(value.joiner.peerUrl),
   );
   return (
-    values.find((value) => value.memberId === member.id.toString(16)) ??
+    joins.find((value) => value.memberId === member.id.toString(16)) ??
     byUrl.find((value) => isJoinLive(value.phase)) ??
     byUrl[0]
   );
 };
 
-const describeLearner = (deps: ObserveDeps, member: EtcdMember, scene: JoinScene): PlannedLearner => {
+const toRole = ({ isStandby, isLearner }: EtcdMember): 'standby' | 'learner' | 'voter' => {
+  if (isStandby) return 'standby';
+  return isLearner ? 'learner' : 'voter';
+};
+
+const describeLearner = (deps: ObserveDeps, member: EtcdMember, joinView: ConcurrentJoinView): PlannedLearner => {
   const memberId = member.id.toString(16);
-  const record = recordOf(scene.joins, member);
-  const report = record ? deps.reportOf(record.id) : null;
-  const known = [
+  const record = findJoinOfLearner(joinView.joins, member);
+  const report = record ? deps.getJoinReport(record.id) : null;
+  const indexes = [
     record?.appliedIndex ? BigInt(record.appliedIndex) : null,
-    deps.contactOf(memberId)?.appliedIndex ?? null,
+    deps.getContact(memberId)?.appliedIndex ?? null,
     report?.appliedIndex ?? null,
   ];
-  const appliedIndex = known.reduce<bigint | null>(
+  const appliedIndex = indexes.reduce<bigint | null>(
     (best, index) => (index !== null && (best === null || index > best) ? index : best),
     null,
   );
@@ -114,10 +130,10 @@ const describeLearner = (deps: ObserveDeps, member: EtcdMember, scene: JoinScene
     joinId: record?.id ?? null,
     phase: record?.phase ?? null,
     appliedIndex,
-    // A report may come from the log of the joiner's etcd before its client port opens.
-    appliedIndexIsLowerBound: (deps.contactOf(memberId)?.appliedIndex ?? null) === null,
+    // A report may be based on etcd's log output, before the joining host's client port opens.
+    appliedIndexIsLowerBound: (deps.getContact(memberId)?.appliedIndex ?? null) === null,
     addedAtMs: record?.admittedAtMs ?? deps.firstSeenMs(memberId),
     progressedAtMs: Math.max(record?.progressedAtMs ?? 0, report?.atMs ?? 0),
-    heldBecause: record ? whyNotYet(scene, record, report?.servedAtMs ?? null) : null,
+    delayReason: record ? findPromotionDelay(joinView, record, report?.servedAtMs ?? null) : null,
   };
 };

@@ -1,7 +1,9 @@
+// Tests manual promotion against real etcd members, with a fake clock.
+
 import type { Member } from '@quorate/core/cluster/member';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { promoteMember } from './promote';
-import { type GrowingCluster, NEVER, startGrowingCluster } from './testing/growing-cluster';
+import { type GrowingCluster, NEVER_ABORTED, startGrowingCluster } from './testing/growing-cluster';
 
 let cluster: GrowingCluster;
 beforeAll(async () => {
@@ -9,34 +11,34 @@ beforeAll(async () => {
 });
 afterAll(() => cluster?.stop());
 const promote = (id: string, members: readonly Member[] = []) =>
-  promoteMember({ ...cluster.deps(), members: () => members }, { id }, NEVER);
+  promoteMember({ ...cluster.deps(), members: () => members }, { id }, NEVER_ABORTED);
 
-describe('a promotion that somebody asks for', () => {
-  it('is refused with the gate that the learner does not pass, and changes nothing', async () => {
+describe('promoteMember', () => {
+  it('rejects a learner that is not ready with the reason, and changes nothing', async () => {
     const learner = await cluster.admitLearner(1, 'https://127.0.26.200:1');
     const id = learner.id.toString(16);
-    const refused = { code: 'MEMBER_NOT_READY', data: { id } };
+    const notReady = { code: 'MEMBER_NOT_READY', data: { id } };
     await expect(promote(id)).rejects.toMatchObject({
-      ...refused,
+      ...notReady,
       message: expect.stringContaining('etcd reports that the learner is not in sync'),
     });
     await cluster.clock.advance(60_000);
-    await expect(promote(id)).rejects.toMatchObject({ ...refused, message: expect.stringContaining('unreachable') });
+    await expect(promote(id)).rejects.toMatchObject({ ...notReady, message: expect.stringContaining('unreachable') });
     expect(await cluster.learners()).toHaveLength(1);
     expect(cluster.events).toEqual([]);
-    await cluster.deps().undoJoin({ joinId: (await cluster.record(1)).id, reason: 'enough' }, NEVER);
+    await cluster.deps().undoJoin({ joinId: (await cluster.record(1)).id, reason: 'enough' }, NEVER_ABORTED);
   });
 
-  it('of nobody is MEMBER_NOT_FOUND', async () => {
+  it('fails with MEMBER_NOT_FOUND for an unknown ID', async () => {
     await expect(promote('ff')).rejects.toMatchObject({ code: 'MEMBER_NOT_FOUND' });
   });
 
-  it('gives the vote and ends the join, says what the cluster survives then, and is no error when repeated', async () => {
+  it('promotes the learner, finishes its join, reports the new quorum and is idempotent', async () => {
     cluster.events.length = 0;
-    const newcomer = await cluster.newcomer('n7', '127.0.26.22');
-    const learner = await cluster.admitLearner(7, newcomer.flags.peerUrl);
-    await newcomer.start();
-    await cluster.hear(newcomer);
+    const joiningMember = await cluster.createJoiner('n7', '127.0.26.22');
+    const learner = await cluster.admitLearner(7, joiningMember.flags.peerUrl);
+    await joiningMember.start();
+    await cluster.markReachable(joiningMember);
     const id = learner.id.toString(16);
     await expect
       .poll(async () => promote(id).catch((error) => error), { timeout: 10_000 })

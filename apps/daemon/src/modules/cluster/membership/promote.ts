@@ -8,8 +8,10 @@ import { applyPromotion, type MembershipDeps } from './membership';
 import { observeMembership } from './observe';
 
 /**
- * Promotes a learner now instead of at the next round, through the same gates. A voter stays one and is no error.
- * Throws MEMBER_NOT_FOUND, MEMBER_NOT_READY with the reason in words, and what etcd refuses with.
+ * Promotes a learner immediately, under the same conditions as the membership loop. Succeeds without a change if the
+ * member is already a voter.
+ *
+ * @throws AppError `MEMBER_NOT_FOUND`, `MEMBER_NOT_READY` with the reason, or an error from etcd.
  */
 export const promoteMember = async (
   deps: Omit<MembershipDeps, 'members'> & { readonly members: () => readonly Member[] },
@@ -20,23 +22,23 @@ export const promoteMember = async (
   const member = view.members.find((candidate) => candidate.id === input.id);
   if (!member)
     throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the ID ${input.id}`, data: { id: input.id } });
-  const shown = deps.members().map(toQuorumMember);
-  // The list of etcd is the newer one: who is not shown yet is shown by it.
-  const known = shown.some(({ id }) => id === input.id)
-    ? shown
-    : view.members.map((one) => ({ ...one, isLeader: false }));
-  const { before, after } = previewPromotion(known, input.id);
+  const observed = deps.members().map(toQuorumMember);
+  // The health observer may not know a new member yet. In that case, use etcd's more recent list.
+  const quorumMembers = observed.some(({ id }) => id === input.id)
+    ? observed
+    : view.members.map((etcdMember) => ({ ...etcdMember, isLeader: false }));
+  const { before, after } = previewPromotion(quorumMembers, input.id);
   const name = deps.members().find(({ id }) => id === input.id)?.name || member.name || input.id;
   if (member.role === 'voter') return { promotedId: input.id, name, wasVoter: true, before, after };
-  const gate = planPromotion(view, deps.policy, input.id);
-  if (!gate.ok) throw notReady(input.id, name, gate.reason);
-  if (joins.some(({ value }) => value.id === gate.change.joinId && value.standby))
+  const plan = planPromotion(view, deps.policy, input.id);
+  if (!plan.ok) throw notReady(input.id, name, plan.reason);
+  if (joins.some(({ value }) => value.id === plan.change.joinId && value.standby))
     throw notReady(
       input.id,
       name,
       'the replica is joining as a standby and can be promoted only after the join has finished',
     );
-  if (!(await applyPromotion(deps, gate.change, signal)))
+  if (!(await applyPromotion(deps, plan.change, signal)))
     throw notReady(input.id, name, 'etcd reports that the learner is not in sync with the leader yet');
   return { promotedId: input.id, name, wasVoter: false, before, after };
 };

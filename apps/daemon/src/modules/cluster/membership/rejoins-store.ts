@@ -1,40 +1,47 @@
-/** Replicas that want to come back, and what was decided about them: one row for each name. */
-import { type RejoinRow, RejoinRowSchema } from '@quorate/core/join/rejoin';
+/** Stores the rejoin requests of former replicas and the decisions about them, with one record per replica name. */
+import { type RejoinRecord, RejoinRecordSchema } from '@quorate/core/join/rejoin';
 import type { EtcdClient } from '@quorate/etcd/api';
-import { keysIn } from '../../../platform/store/keys';
+import { keysForKind } from '../../../platform/store/keys';
 import { createRecords, type ReadOptions, type RecordsEtcd } from '../../../platform/store/records';
 import { type CommitOptions, grantLease } from '../../../platform/store/txn';
 
-/** One that waits asks every few seconds, and is written down again each minute: who asks no more waits no more. A yes is used at once, a no stays until somebody says otherwise. */
-const KEPT_SECONDS = { waiting: 300, approved: 900, refused: null } as const satisfies Record<
-  RejoinRow['state'],
+/**
+ * The lifetime of a record in each state. A waiting replica's record is renewed every minute, so it expires when the
+ * replica stops polling. An approval is used immediately. A denial stays until a user changes it.
+ */
+const TTL_SECONDS = { waiting: 300, approved: 900, refused: null } as const satisfies Record<
+  RejoinRecord['state'],
   number | null
 >;
 
+/** Creates the store for rejoin requests in etcd. */
 export const createRejoinsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant'>) => {
-  const rows = createRecords(etcd, { schema: RejoinRowSchema, ...keysIn('rejoins') });
+  const records = createRecords(etcd, { schema: RejoinRecordSchema, ...keysForKind('rejoins') });
   return {
-    list: async (read: ReadOptions = {}): Promise<readonly RejoinRow[]> =>
-      (await rows.list(read)).records.map(({ value }) => value),
-    get: async (name: string, read: ReadOptions = {}): Promise<RejoinRow | null> =>
-      (await rows.get(name, read))?.value ?? null,
-    /** Writes what `decide` makes of the row as it is now, until nobody was faster; null leaves it. Resolves to the row as it is then. */
+    list: async (read: ReadOptions = {}): Promise<readonly RejoinRecord[]> =>
+      (await records.list(read)).records.map(({ value }) => value),
+    get: async (name: string, read: ReadOptions = {}): Promise<RejoinRecord | null> =>
+      (await records.get(name, read))?.value ?? null,
+    /**
+     * Updates a record with compare-and-swap, and calls `decide` again after a conflict. If `decide` returns null, the
+     * record is left unchanged. Returns the resulting record.
+     */
     change: async (
       name: string,
-      decide: (row: RejoinRow | null) => RejoinRow | null,
+      decide: (record: RejoinRecord | null) => RejoinRecord | null,
       write: CommitOptions = {},
-    ): Promise<RejoinRow | null> => {
+    ): Promise<RejoinRecord | null> => {
       for (;;) {
-        const found = await rows.get(name, write.signal ? { signal: write.signal } : {});
-        const value = decide(found?.value ?? null);
-        if (value === null) return found?.value ?? null;
-        const kept = KEPT_SECONDS[value.state];
-        const lease = kept === null ? {} : { lease: await grantLease({ etcd }, kept, write) };
-        const isDone =
-          found === null
-            ? await rows.create(name, value, { ...write, ...lease })
-            : await rows.replace(name, { value, expected: found.modRevision, ...lease }, write);
-        if (isDone) return value;
+        const stored = await records.get(name, write.signal ? { signal: write.signal } : {});
+        const value = decide(stored?.value ?? null);
+        if (value === null) return stored?.value ?? null;
+        const ttlSeconds = TTL_SECONDS[value.state];
+        const lease = ttlSeconds === null ? {} : { lease: await grantLease({ etcd }, ttlSeconds, write) };
+        const isWritten =
+          stored === null
+            ? await records.create(name, value, { ...write, ...lease })
+            : await records.replace(name, { value, expected: stored.modRevision, ...lease }, write);
+        if (isWritten) return value;
       }
     },
   };

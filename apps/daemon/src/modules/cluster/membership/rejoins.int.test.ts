@@ -1,8 +1,10 @@
+// Tests rejoin requests and policies with records in a real etcd. Events and join tickets are faked.
+
 import type { QuorateEvent } from '@quorate/core/events/event';
 import { AUTOMATIC_WITHIN_MS } from '@quorate/core/join/rejoin';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { silentLogger } from '@quorate/kit/logger';
-import type { PeerIdentity } from '@quorate/pki/api';
+import type { PeerIdentity } from '@quorate/pki/types';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createRejoins, type RejoinsDeps } from './rejoins';
 import { createRejoinsStore } from './rejoins-store';
@@ -12,10 +14,10 @@ const ticket = { token: 'qrt_x', tokenId: 'x', cpUrls: ['https://a:8443'], caFin
 const NOW = Date.parse('2026-11-21T03:00:00.000Z');
 
 let server: TestEtcd;
-let member: string;
+let existingMemberName: string;
 beforeAll(async () => {
   server = await startTestEtcd({ address: '127.0.107.33' });
-  member = (await server.client.memberList())[0]?.name ?? '';
+  existingMemberName = (await server.client.memberList())[0]?.name ?? '';
 });
 afterAll(() => server?.stop());
 
@@ -40,7 +42,7 @@ beforeEach(() => {
   ];
 });
 
-const rejoins = (part: Partial<RejoinsDeps> = {}) =>
+const rejoins = (overrides: Partial<RejoinsDeps> = {}) =>
   createRejoins({
     store: createRejoinsStore(server.client),
     etcd: server.client,
@@ -50,27 +52,27 @@ const rejoins = (part: Partial<RejoinsDeps> = {}) =>
     events: async (subject) => events.filter((event) => subject === null || event.subject === subject),
     isInContact: () => false,
     removeMember: async () => undefined,
-    makeTicket: async ({ name: who }) => {
-      tickets.push(who);
+    createTicket: async ({ name: replicaName }) => {
+      tickets.push(replicaName);
       return ticket;
     },
-    ...part,
+    ...overrides,
   });
-const peer = (part: Partial<PeerIdentity> = {}): PeerIdentity => ({
+const peer = (overrides: Partial<PeerIdentity> = {}): PeerIdentity => ({
   kind: 'replica',
   clusterId: '0123456789abcdef',
   generation: 1,
   memberName: name,
   publicKeySha256: 'aa',
-  ...part,
+  ...overrides,
 });
-const ask = (from = rejoins(), who = peer(), reason: 'removed' | 'fenced' = 'removed') =>
-  from.ask({ reason }, who, NEVER);
+const requestRejoin = (service = rejoins(), identity = peer(), reason: 'removed' | 'fenced' = 'removed') =>
+  service.handleRequest({ reason }, identity, NEVER);
 const decide = (state: 'approved' | 'refused') => rejoins().decide(name, { state, by: 'ada' }, NEVER);
 
-describe('a replica that asks to come back', () => {
-  it('waits until somebody approves it on any replica, and then gets a ticket', async () => {
-    expect([await ask(), await ask()]).toEqual([{ verdict: 'waiting' }, { verdict: 'waiting' }]);
+describe('a rejoin request', () => {
+  it('waits until it is approved on any replica, and then returns a ticket', async () => {
+    expect([await requestRejoin(), await requestRejoin()]).toEqual([{ verdict: 'waiting' }, { verdict: 'waiting' }]);
     expect(await rejoins().list(NEVER)).toContainEqual({
       name,
       reason: 'removed',
@@ -80,27 +82,29 @@ describe('a replica that asks to come back', () => {
       by: null,
     });
     expect(await decide('approved')).toMatchObject({ name, state: 'approved', by: 'ada' });
-    expect(await ask()).toEqual({ verdict: 'admitted', ticket });
+    expect(await requestRejoin()).toEqual({ verdict: 'admitted', ticket });
     expect(tickets).toEqual([name]);
   });
 
-  it('is refused when somebody says so, also by a policy that would let it in; until it is approved', async () => {
-    await ask();
+  it('stays denied until it is approved, even under the automatic policy', async () => {
+    await requestRejoin();
     await decide('refused');
-    expect(await ask(rejoins({ policy: 'automatic' }))).toEqual({ verdict: 'refused', why: 'denied by ada' });
+    expect(await requestRejoin(rejoins({ policy: 'automatic' }))).toEqual({ verdict: 'refused', why: 'denied by ada' });
     await decide('approved');
-    expect((await ask()).verdict).toBe('admitted');
+    expect((await requestRejoin()).verdict).toBe('admitted');
   });
 
-  it('gets nothing from what was decided about another host of the same name', async () => {
-    await ask();
+  it('does not use the approval of another host with the same name', async () => {
+    await requestRejoin();
     await decide('approved');
-    expect(await ask(rejoins(), peer({ publicKeySha256: 'bb' }))).toEqual({ verdict: 'waiting' });
-    expect((await rejoins().list(NEVER)).find((one) => one.name === name)?.state).toBe('waiting');
+    expect(await requestRejoin(rejoins(), peer({ publicKeySha256: 'bb' }))).toEqual({ verdict: 'waiting' });
+    expect((await rejoins().list(NEVER)).find((rejoin) => rejoin.name === name)?.state).toBe('waiting');
   });
 
-  it('never takes the place of a member', async () => {
-    expect(await ask(rejoins({ policy: 'automatic' }), peer({ memberName: member }))).toMatchObject({
+  it('is rejected while a member has the same name', async () => {
+    expect(
+      await requestRejoin(rejoins({ policy: 'automatic' }), peer({ memberName: existingMemberName })),
+    ).toMatchObject({
       verdict: 'refused',
       why: expect.stringContaining('must be removed first'),
     });
@@ -108,19 +112,19 @@ describe('a replica that asks to come back', () => {
   });
 });
 
-describe('the policy', () => {
-  it('automatic lets it in within a day of its removal, and has it wait later or when nobody knows', async () => {
+describe('rejoin policy', () => {
+  it('automatic admits a replica within a day of its removal, and waits if the removal is older or unknown', async () => {
     const automatic = rejoins({ policy: 'automatic' });
-    expect((await ask(automatic)).verdict).toBe('admitted');
+    expect((await requestRejoin(automatic)).verdict).toBe('admitted');
     events = events.map((event) => ({ ...event, at: new Date(NOW - AUTOMATIC_WITHIN_MS - 1).toISOString() }));
-    expect((await ask(automatic)).verdict).toBe('waiting');
+    expect((await requestRejoin(automatic)).verdict).toBe('waiting');
     events = [];
-    expect((await ask(automatic, peer({ memberName: `${name}x` }))).verdict).toBe('waiting');
+    expect((await requestRejoin(automatic, peer({ memberName: `${name}x` }))).verdict).toBe('waiting');
   });
 
-  it('automatic counts from the recovery or the restore that left it behind', async () => {
+  it('automatic measures the time from the recovery or restore for a fenced replica', async () => {
     const automatic = rejoins({ policy: 'automatic' });
-    expect((await ask(automatic, peer(), 'fenced')).verdict).toBe('waiting');
+    expect((await requestRejoin(automatic, peer(), 'fenced')).verdict).toBe('waiting');
     events = [
       {
         v: 1,
@@ -132,12 +136,12 @@ describe('the policy', () => {
         detail: '',
       },
     ];
-    expect((await ask(automatic, peer(), 'fenced')).verdict).toBe('admitted');
+    expect((await requestRejoin(automatic, peer(), 'fenced')).verdict).toBe('admitted');
   });
 
-  it('never says no, and writes nothing down', async () => {
-    expect((await ask(rejoins({ policy: 'never' }))).verdict).toBe('refused');
-    expect((await rejoins().list(NEVER)).map((one) => one.name)).not.toContain(name);
+  it('never rejects the request and stores no record', async () => {
+    expect((await requestRejoin(rejoins({ policy: 'never' }))).verdict).toBe('refused');
+    expect((await rejoins().list(NEVER)).map((rejoin) => rejoin.name)).not.toContain(name);
     await expect(decide('approved')).rejects.toMatchObject({ code: 'NOT_FOUND' });
   });
 });

@@ -1,6 +1,7 @@
 /**
- * Lets replicas in again that the cluster removed or went on without: by policy, or when somebody says so. Who asks shows the certificate that it had. It
- * gets a join token, nothing else: the join itself, with its checks and as a learner, is that of any host.
+ * Handles rejoin requests from replicas that were removed, or left behind by a recovery or restore. A request is
+ * approved by policy or by a user, and the replica authenticates with its old certificate. An approved replica receives
+ * only a join token, and then joins like any other host, with all checks and as a learner.
  */
 import type { Rejoin } from '@quorate/core/api/rejoins';
 import type { Standby } from '@quorate/core/cluster/duties';
@@ -8,16 +9,16 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { QuorateEvent } from '@quorate/core/events/event';
 import {
   decideRejoin,
-  type RejoinAnswer,
   type RejoinPolicy,
+  type RejoinRecord,
   type RejoinRequest,
-  type RejoinRow,
+  type RejoinResponse,
   type RejoinTicket,
 } from '@quorate/core/join/rejoin';
-import type { EtcdClient } from '@quorate/etcd/api';
+import type { EtcdClient, EtcdMember } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
-import type { PeerIdentity } from '@quorate/pki/api';
+import type { PeerIdentity } from '@quorate/pki/types';
 import type { RejoinsStore } from './rejoins-store';
 
 export type RejoinsDeps = {
@@ -26,41 +27,45 @@ export type RejoinsDeps = {
   readonly clock: Pick<Clock, 'now'>;
   readonly logger: Pick<Logger, 'info'>;
   readonly policy: RejoinPolicy;
-  /** The newest events, about one subject or all. */
+  /** Returns the newest events about one subject, or about all subjects if `subject` is null. */
   readonly events: (subject: string | null, signal: AbortSignal) => Promise<readonly QuorateEvent[]>;
-  /** What the duties say of one that stands by, or is to; null: nothing. */
-  readonly standbyOf?: (name: string, signal: AbortSignal) => Promise<Standby | null>;
-  readonly makeTicket: (
-    wish: { readonly name: string; readonly standby: boolean },
+  /** Returns the standby entry for a replica that is or will become a standby, or null if there is none. */
+  readonly findStandby?: (name: string, signal: AbortSignal) => Promise<Standby | null>;
+  readonly createTicket: (
+    options: { readonly name: string; readonly standby: boolean },
     signal: AbortSignal,
   ) => Promise<RejoinTicket>;
   readonly isInContact: (memberId: string) => boolean;
   readonly removeMember: (memberId: string, signal: AbortSignal) => Promise<void>;
 };
 
-/** How often it is noted that somebody still asks. */
-const NOTED_EVERY_MS = 60_000;
+/** The minimum interval between renewals of the record of a waiting replica. */
+const RENEW_INTERVAL_MS = 60_000;
 
+/** Creates the service that handles, lists and decides rejoin requests. */
 export const createRejoins = (deps: RejoinsDeps) => {
   const { store, clock, logger } = deps;
   return {
-    /** Asked by the replica itself, again and again while it waits. Throws what etcd refuses with. */
-    ask: async ({ reason, standby }: RejoinRequest, peer: PeerIdentity, signal: AbortSignal): Promise<RejoinAnswer> => {
+    /** Handles a rejoin request. The replica repeats the request while the verdict is `waiting`. */
+    handleRequest: async (
+      { reason, standby }: RejoinRequest,
+      peer: PeerIdentity,
+      signal: AbortSignal,
+    ): Promise<RejoinResponse> => {
       const { memberName: name, generation, publicKeySha256 } = peer;
-      const row = await store.get(name, { signal });
-      const found = (await deps.etcd.memberList({ signal })).find((member) => member.name === name);
-      const memberId = found?.id.toString(16) ?? null;
+      const record = await store.get(name, { signal });
+      const existing = (await deps.etcd.memberList({ signal })).find((member) => member.name === name);
+      const memberId = existing?.id.toString(16) ?? null;
       const leftAtMs =
-        reason === 'damaged' && memberId !== null ? clock.now() : await leftAt(deps, { name, reason }, signal);
-      const member =
-        memberId === null
-          ? 'none'
-          : deps.isInContact(memberId)
-            ? 'in-contact'
-            : found?.isLearner && !found.isStandby
-              ? 'learner'
-              : 'away';
-      const { demotedAtMs, standsBy } = await standingOf(deps, { name, reason, standby, publicKeySha256 }, signal);
+        reason === 'damaged' && memberId !== null
+          ? clock.now()
+          : await findDepartureTime(deps, { name, reason }, signal);
+      const member = classifyMember(deps, existing);
+      const { demotedAtMs, isStandby } = await readStandbyStatus(
+        deps,
+        { name, reason, standby, publicKeySha256 },
+        signal,
+      );
       const decision = decideRejoin({
         policy: deps.policy,
         reason,
@@ -68,12 +73,12 @@ export const createRejoins = (deps: RejoinsDeps) => {
         leftAtMs,
         demotedAtMs,
         member,
-        row,
+        row: record,
         publicKeySha256,
       });
       if (decision.kind === 'refuse') return { verdict: 'refused', why: decision.why };
       if (decision.kind === 'wait') {
-        const asked: RejoinRow = {
+        const waitingRecord: RejoinRecord = {
           v: 1,
           name,
           reason,
@@ -83,14 +88,14 @@ export const createRejoins = (deps: RejoinsDeps) => {
           askedAtMs: clock.now(),
           by: null,
         };
-        // Heard of a moment ago: decided at its next question, and nobody is bothered until then.
+        // The member responded recently. Store no request for users to review, and decide at the next poll.
         if (member !== 'in-contact')
           await store.change(
             name,
-            (found) =>
-              found?.publicKeySha256 === publicKeySha256 && clock.now() - found.askedAtMs < NOTED_EVERY_MS
+            (existing) =>
+              existing?.publicKeySha256 === publicKeySha256 && clock.now() - existing.askedAtMs < RENEW_INTERVAL_MS
                 ? null
-                : asked,
+                : waitingRecord,
             {
               signal,
             },
@@ -98,48 +103,63 @@ export const createRejoins = (deps: RejoinsDeps) => {
         return { verdict: 'waiting' };
       }
       if (memberId !== null) await deps.removeMember(memberId, signal);
-      const ticket = await deps.makeTicket({ name, standby: standsBy }, signal);
-      logger.info({ name, reason, by: row?.by ?? 'membership.rejoin' }, 'approved the rejoin request of a replica');
+      const ticket = await deps.createTicket({ name, standby: isStandby }, signal);
+      logger.info({ name, reason, by: record?.by ?? 'membership.rejoin' }, 'approved the rejoin request of a replica');
       return { verdict: 'admitted', ticket };
     },
 
-    /** Without those that were let in and are back. */
+    /** Lists the rejoin requests, except for approved replicas that have already rejoined. */
     list: async (signal: AbortSignal): Promise<readonly Rejoin[]> => {
-      const rows = await store.list({ signal });
+      const records = await store.list({ signal });
       const members = await deps.etcd.memberList({ signal });
-      const isBack = (name: string) =>
+      const hasRejoined = (name: string) =>
         members.some((member) => member.name === name && deps.isInContact(member.id.toString(16)));
-      return rows.filter(({ name, state }) => state !== 'approved' || !isBack(name)).map(describe);
+      return records.filter(({ name, state }) => state !== 'approved' || !hasRejoined(name)).map(toRejoin);
     },
 
-    /** Throws NOT_FOUND when nobody of that name has asked. */
+    /**
+     * Approves or denies a request.
+     *
+     * @throws AppError `NOT_FOUND` if no replica with this name has made a request.
+     */
     decide: async (
       name: string,
-      wish: { readonly state: 'approved' | 'refused'; readonly by: string },
+      options: { readonly state: 'approved' | 'refused'; readonly by: string },
       signal: AbortSignal,
     ): Promise<Rejoin> => {
-      const row = await store.change(name, (found) => (found === null ? null : { ...found, ...wish }), { signal });
-      if (row === null)
+      const record = await store.change(name, (existing) => (existing === null ? null : { ...existing, ...options }), {
+        signal,
+      });
+      if (record === null)
         throw new AppError('NOT_FOUND', { message: `there is no rejoin request from replica ${name}`, data: { name } });
-      return describe(row);
+      return toRejoin(record);
     },
   };
 };
 export type Rejoins = ReturnType<typeof createRejoins>;
 
-const standingOf = async (
-  { standbyOf }: RejoinsDeps,
-  { name, reason, standby, publicKeySha256 }: RejoinRequest & Pick<RejoinRow, 'name' | 'publicKeySha256'>,
+/** Classifies the etcd member that has the name of the requesting replica, if there is one. */
+const classifyMember = ({ isInContact }: RejoinsDeps, member: EtcdMember | undefined) => {
+  if (member === undefined) return 'none';
+  if (isInContact(member.id.toString(16))) return 'in-contact';
+  return member.isLearner && !member.isStandby ? 'learner' : 'away';
+};
+
+/** Returns whether the replica rejoins as a standby, and the time of its demotion if that is why it was removed. */
+const readStandbyStatus = async (
+  { findStandby }: RejoinsDeps,
+  { name, reason, standby, publicKeySha256 }: RejoinRequest & Pick<RejoinRecord, 'name' | 'publicKeySha256'>,
   signal: AbortSignal,
 ) => {
-  const noted = (await standbyOf?.(name, signal)) ?? null;
+  const standbyEntry = (await findStandby?.(name, signal)) ?? null;
   return {
-    demotedAtMs: reason === 'removed' && noted?.publicKeySha256 === publicKeySha256 ? noted.demotedAtMs : null,
-    standsBy: standby === true || noted !== null,
+    demotedAtMs:
+      reason === 'removed' && standbyEntry?.publicKeySha256 === publicKeySha256 ? standbyEntry.demotedAtMs : null,
+    isStandby: standby === true || standbyEntry !== null,
   };
 };
 
-const describe = ({ name, reason, generation, state, askedAtMs, by }: RejoinRow): Rejoin => ({
+const toRejoin = ({ name, reason, generation, state, askedAtMs, by }: RejoinRecord): Rejoin => ({
   name,
   reason,
   generation,
@@ -148,15 +168,18 @@ const describe = ({ name, reason, generation, state, askedAtMs, by }: RejoinRow)
   by,
 });
 
-/** When the cluster went on without it, as far as its events tell. */
-const leftAt = async (
+/**
+ * Returns the time at which the replica was removed or left behind, in Unix milliseconds, or null if no recent event
+ * records it.
+ */
+const findDepartureTime = async (
   deps: Pick<RejoinsDeps, 'events'>,
-  who: { readonly name: string; readonly reason: RejoinRequest['reason'] },
+  replica: { readonly name: string; readonly reason: RejoinRequest['reason'] },
   signal: AbortSignal,
 ) => {
-  const isFenced = who.reason === 'fenced';
+  const isFenced = replica.reason === 'fenced';
   const types: readonly string[] = isFenced ? ['cluster.recovered', 'cluster.restored'] : ['member.removed'];
-  const events = await deps.events(isFenced ? null : who.name, signal);
-  const found = events.find(({ type }) => types.includes(type));
-  return found === undefined ? null : Date.parse(found.at);
+  const events = await deps.events(isFenced ? null : replica.name, signal);
+  const event = events.find(({ type }) => types.includes(type));
+  return event === undefined ? null : Date.parse(event.at);
 };

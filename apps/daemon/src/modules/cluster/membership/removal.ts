@@ -1,3 +1,6 @@
+// Previews and performs the removal of a member. Each removal is recorded in etcd before it happens, so that another
+// voter can finalize it if this replica crashes or removes itself.
+
 import type { QuorumReport, RemovalPreview } from '@quorate/core/api/cluster';
 import type { Member } from '@quorate/core/cluster/member';
 import { previewRemoval } from '@quorate/core/cluster/preview-change';
@@ -8,32 +11,41 @@ import { isJoinLive, type JoinPhase } from '@quorate/core/join/saga';
 import type { EtcdClient } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
+import { type FinalizeDeps, finalizeRemoval } from './finalize-removals';
 import type { RemovalsStore } from './removals-store';
-import { type SettleDeps, tellRemoval } from './settle-removals';
 
 export type RemovalDeps = {
   readonly etcd: Pick<EtcdClient, 'memberRemove' | 'memberList'>;
   readonly removals: Pick<RemovalsStore, 'begin' | 'finish' | 'drop'>;
   readonly clock: Pick<Clock, 'sleep' | 'now'>;
   readonly logger: Logger;
-  readonly composeEvent: SettleDeps['composeEvent'];
-  /** Members as the health observer sees them now. */
+  readonly composeEvent: FinalizeDeps['composeEvent'];
+  /** Returns the members as the health observer currently sees them. */
   readonly members: () => readonly Member[];
   readonly undoJoin: (join: { joinId: string; reason: string }, signal: AbortSignal) => Promise<JoinPhase>;
-  /** Leadership leaves this member, if it leads; asked of whichever replica. */
-  readonly handOver: (wish: { from: string; reason: string }, signal: AbortSignal) => Promise<unknown>;
-  /** Of a replica whose own etcd stopped instead of answering: whether that is because its member was removed. */
+  /** Transfers leadership away from the member `from` if it is the leader. Works on any replica. */
+  readonly handOver: (request: { from: string; reason: string }, signal: AbortSignal) => Promise<unknown>;
+  /**
+   * Returns whether the local etcd exited because its member was removed. Called if etcd stopped without responding.
+   */
   readonly wasRemoved: (signal: AbortSignal) => Promise<boolean>;
   readonly onChange: () => void;
 };
 
-/** etcd wants every member connected for about 5 s before it allows the next change; longer than that is another reason. */
-const SETTLE_TRIES = 8;
-const SETTLE_PAUSE_MS = 1_000;
-/** raft drops a change that is proposed while another one is being applied: an answer that does not come soon never comes. */
+/**
+ * etcd allows a membership change only after all members have been connected for about 5 seconds. A longer rejection
+ * has another cause.
+ */
+const MAX_ATTEMPTS = 8;
+const RETRY_DELAY_MS = 1_000;
+/** Raft drops a membership change that is proposed while another is being applied, so waiting longer does not help. */
 const CHANGE_TIMEOUT_MS = 2_000;
 
-/** What removing the member would leave, work that only it may do among it; nothing is changed. Throws MEMBER_NOT_FOUND. */
+/**
+ * Describes the effect of removing a member on the quorum and on work that only its replica may run.
+ *
+ * @throws AppError `MEMBER_NOT_FOUND` if no member has this ID.
+ */
 export const previewMemberRemoval = (
   members: readonly Member[],
   id: string,
@@ -49,8 +61,11 @@ export const previewMemberRemoval = (
 };
 
 /**
- * Removes a member. A learner's join is undone with it; a leader hands over first. Throws MEMBER_NOT_FOUND, MEMBER_REMOVE_REFUSED (never),
- * MEMBER_REMOVE_UNSAFE (only with force), and what etcd refuses with.
+ * Removes a member. A learner's join is rolled back, and a leader first transfers leadership. `revokedCertificates` is
+ * null if this replica did not finalize the removal itself.
+ *
+ * @throws AppError `MEMBER_NOT_FOUND`, `MEMBER_REMOVE_REFUSED` (even with `force`), `MEMBER_REMOVE_UNSAFE` (unless
+ *   `force` is set), or an error from etcd.
  */
 export const removeMember = async (
   deps: RemovalDeps,
@@ -77,10 +92,10 @@ export const removeMember = async (
       data,
     });
   const stored = await deps.removals.begin(
-    { v: 1, memberId: input.id, event: eventOf(preview, input.by), begunAtMs: deps.clock.now() },
+    { v: 1, memberId: input.id, event: toRemovalEvent(preview, input.by), begunAtMs: deps.clock.now() },
     { signal },
   );
-  // Whether it leads right now is known better by etcd than by the picture above.
+  // Do this for every voter, because the observed leader may be out of date.
   if (member.role === 'voter')
     await moveLeadershipAway(
       deps,
@@ -90,19 +105,19 @@ export const removeMember = async (
   if (member.join && isJoinLive(member.join.phase))
     await deps.undoJoin({ joinId: member.join.joinId, reason: `removed by ${input.by}` }, signal);
   try {
-    await removeSettled(deps, BigInt(`0x${input.id}`), signal);
+    await removeWithRetry(deps, BigInt(`0x${input.id}`), signal);
   } catch (error) {
-    // A member that is removed stops, at times before it has answered.
+    // A removed member stops, sometimes before it has responded.
     if (member.isSelf && isAppError(error, 'ETCD_UNAVAILABLE') && (await deps.wasRemoved(signal)))
       return { removedId: input.id, before, after, revokedCertificates: null };
-    // Where the answer is not known the row stays: the membership loop of any voter sees what became of the member.
-    if (!isUnknown(error)) await deps.removals.drop(stored, { signal }).catch(() => undefined);
+    // If the outcome is unknown, keep the record. The membership loop of any voter will finalize or discard it.
+    if (!isOutcomeUnknown(error)) await deps.removals.drop(stored, { signal }).catch(() => undefined);
     throw error;
   }
-  // A replica that removed itself has no etcd any more to tell it with: the others do.
+  // A replica that removed itself can no longer write to etcd, so the other voters finalize the removal.
   const revokedCertificates = member.isSelf
     ? null
-    : await tellRemoval(deps, stored, signal).catch((error: unknown) => {
+    : await finalizeRemoval(deps, stored, signal).catch((error: unknown) => {
         deps.logger.warn(
           { err: error, memberId: input.id },
           'failed to record the removal of a member; retrying later',
@@ -113,31 +128,37 @@ export const removeMember = async (
   return { removedId: input.id, before, after, revokedCertificates };
 };
 
-const eventOf = ({ member, after }: RemovalPreview, by: string) => ({
+const toRemovalEvent = ({ member, after }: RemovalPreview, by: string) => ({
   type: member.role === 'learner' ? ('learner.evicted' as const) : ('member.removed' as const),
   subject: member.name || member.id,
   detail: `Removed by ${by}. Cluster status: ${after.summary}`,
 });
 
-/** So that the removal costs no election. A leader that cannot be moved is removed all the same. */
+/** Transfers leadership, so that the removal causes no election. The removal continues if the transfer fails. */
 const moveLeadershipAway = async (
   deps: RemovalDeps,
-  wish: { from: string; reason: string },
+  request: { from: string; reason: string },
   signal: AbortSignal,
 ): Promise<void> => {
   try {
-    await deps.handOver(wish, signal);
+    await deps.handOver(request, signal);
   } catch (error) {
     signal.throwIfAborted();
-    deps.logger.warn({ err: error, memberId: wish.from }, 'failed to transfer leadership before removing the member');
+    deps.logger.warn(
+      { err: error, memberId: request.from },
+      'failed to transfer leadership before removing the member',
+    );
   }
 };
 
-const isUnknown = (error: unknown): boolean =>
+const isOutcomeUnknown = (error: unknown): boolean =>
   isAppError(error, 'TIMEOUT') || isAppError(error, 'ETCD_UNAVAILABLE') || isAppError(error, 'CANCELLED');
 
-/** Removes the member, waiting while etcd settles; a member that is gone already is no error (an undone join took it along). */
-const removeSettled = async (deps: RemovalDeps, id: bigint, signal: AbortSignal): Promise<void> => {
+/**
+ * Removes the member, and retries while etcd is not ready for a change. The member may already be gone, because the
+ * rollback of a join removes its learner.
+ */
+const removeWithRetry = async (deps: RemovalDeps, id: bigint, signal: AbortSignal): Promise<void> => {
   for (let attempt = 1; ; attempt += 1) {
     try {
       const members = await deps.etcd.memberList({ signal });
@@ -145,9 +166,9 @@ const removeSettled = async (deps: RemovalDeps, id: bigint, signal: AbortSignal)
         await deps.etcd.memberRemove(id, { signal, timeoutMs: CHANGE_TIMEOUT_MS });
       return;
     } catch (error) {
-      const isWorthAnother = isAppError(error, 'MEMBERSHIP_NOT_STABLE') || isAppError(error, 'TIMEOUT');
-      if (!isWorthAnother || attempt === SETTLE_TRIES) throw error;
-      await deps.clock.sleep(SETTLE_PAUSE_MS, signal);
+      const isRetryable = isAppError(error, 'MEMBERSHIP_NOT_STABLE') || isAppError(error, 'TIMEOUT');
+      if (!isRetryable || attempt === MAX_ATTEMPTS) throw error;
+      await deps.clock.sleep(RETRY_DELAY_MS, signal);
     }
   }
 };

@@ -4,7 +4,7 @@ import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-e
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createEventsStore } from '../../../platform/events/store';
 import { keys } from '../../../platform/store/keys';
-import { createRemovalsStore, type RemovalRow } from './removals-store';
+import { createRemovalsStore, type RemovalRecord } from './removals-store';
 
 let server: TestEtcd;
 beforeAll(async () => {
@@ -12,13 +12,13 @@ beforeAll(async () => {
 });
 afterAll(() => server?.stop());
 
-const row = (memberId: string): RemovalRow => ({
+const makeRemoval = (memberId: string): RemovalRecord => ({
   v: 1,
   memberId,
   event: { type: 'member.removed', subject: 'n1', detail: 'by alice' },
   begunAtMs: 1,
 });
-const event = (id: string): QuorateEvent => ({
+const makeEvent = (id: string): QuorateEvent => ({
   v: 1,
   id,
   type: 'member.removed',
@@ -32,27 +32,27 @@ const stores = () => {
   return { events, removals: createRemovalsStore(server.client, events) };
 };
 
-describe('a removal that is written down', () => {
-  it('is told by one of many that find the member gone, and where its replica was is forgotten after a while, readable or not', async () => {
+describe('removals store', () => {
+  it('lets one of several concurrent callers finish a removal, and expires even an unreadable replica record', async () => {
     const { events, removals } = stores();
     await server.client.txn({
       compares: [],
       then: [{ kind: 'put', key: keys.replica('a1'), value: bytes('not json') }],
     });
-    const stored = await removals.begin(row('a1'));
+    const stored = await removals.begin(makeRemoval('a1'));
     const ids = Array.from({ length: 8 }, (_, index) => `00000000000${index}`);
-    const told = await Promise.all(ids.map((id) => removals.finish(stored, event(id))));
-    expect(told.filter((ended) => ended !== null)).toHaveLength(1);
+    const results = await Promise.all(ids.map((id) => removals.finish(stored, makeEvent(id))));
+    expect(results.filter((revokedCount) => revokedCount !== null)).toHaveLength(1);
     expect((await events.page({ limit: 10 })).events).toHaveLength(1);
     expect(await removals.list()).toEqual([]);
     expect((await server.client.get(keys.replica('a1')))?.lease).not.toBe(0n);
   });
 
-  it('may be begun again: the last word counts, and nobody tells the earlier one', async () => {
+  it('replaces the record of an earlier attempt, which can then no longer be finished', async () => {
     const { removals } = stores();
-    const earlier = await removals.begin(row('a2'));
-    const later = await removals.begin({ ...row('a2'), begunAtMs: 2 });
-    expect(await removals.finish(earlier, event('000000000010'))).toBeNull();
+    const earlier = await removals.begin(makeRemoval('a2'));
+    const later = await removals.begin({ ...makeRemoval('a2'), begunAtMs: 2 });
+    expect(await removals.finish(earlier, makeEvent('000000000010'))).toBeNull();
     expect((await removals.list()).map(({ value }) => value.begunAtMs)).toEqual([2]);
     await removals.drop(later);
     expect(await removals.list()).toEqual([]);

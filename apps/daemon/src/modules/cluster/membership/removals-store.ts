@@ -7,77 +7,105 @@ import type { EventsStore } from '../../../platform/events/store';
 import { keys } from '../../../platform/store/keys';
 import { createRecords, type ReadOptions, type RecordsEtcd, type Stored } from '../../../platform/store/records';
 import { type CommitOptions, commit, grantLease } from '../../../platform/store/txn';
-import { endCertificates } from '../certificates/ended-certificates-store';
-import { FORMER_URL_MS } from './replicas-store';
+import { buildRevokeMemberOps } from '../certificates/revocations-store';
+import { FORMER_URL_RETENTION_MS } from './replicas-store';
 
-/** A removal that somebody began, with the event that tells of it once the member is gone. */
-const RemovalRowSchema = z.object({
+/** A removal in progress, with the event to record once the member is gone. */
+const RemovalRecordSchema = z.object({
   v: z.literal(1),
   memberId: MemberIdSchema,
   event: EventSchema.pick({ type: true, subject: true, detail: true }),
   begunAtMs: z.number().int(),
 });
-export type RemovalRow = z.infer<typeof RemovalRowSchema>;
+export type RemovalRecord = z.infer<typeof RemovalRecordSchema>;
 
 /**
- * Removals under way. A replica that removes itself loses its etcd in the act and can tell nobody; so what is to be told is written before,
- * and whoever finds the member gone tells it: row and event change places in one transaction, which has one winner.
+ * Creates the store for removals in progress. A replica that removes itself loses its etcd and cannot record the event
+ * afterward. The event is therefore stored in advance, and any voter that finds the member gone replaces the record
+ * with the event in one transaction. Only one voter's transaction succeeds.
  */
 export const createRemovalsStore = (
   etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant'>,
   events: Pick<EventsStore, 'toPut'>,
 ) => {
-  const toStored = (row: RemovalRow) => ({ ...row, event: { ...row.event, type: legacyEventType(row.event.type) } });
-  const rows = createRecords(etcd, { schema: RemovalRowSchema, prefix: keys.removals, keyOf: keys.removal, toStored });
-  const unchanged = (stored: Stored<RemovalRow>): Compare => ({
+  const toStored = (record: RemovalRecord) => ({
+    ...record,
+    event: { ...record.event, type: legacyEventType(record.event.type) },
+  });
+  const records = createRecords(etcd, {
+    schema: RemovalRecordSchema,
+    prefix: keys.removals,
+    getKey: keys.removal,
+    toStored,
+  });
+  const unchanged = (stored: Stored<RemovalRecord>): Compare => ({
     kind: 'mod-revision',
     key: keys.removal(stored.value.memberId),
     equals: stored.modRevision,
   });
-  /** Where its replica was is known for as long as a page that it served may live: that page goes on elsewhere. */
-  const leave = async (memberId: string, write: CommitOptions): Promise<Op[]> => {
+  /**
+   * Returns the operation that makes the member's replica record expire. The record is kept for as long as a dashboard
+   * page that the replica served may stay open, because that page fails over to other replicas.
+   */
+  const expireReplicaRecord = async (memberId: string, write: CommitOptions): Promise<Op[]> => {
     const key = keys.replica(memberId);
-    const row = await etcd.get(key, write.signal ? { signal: write.signal } : {});
-    return row === null
+    const record = await etcd.get(key, write.signal ? { signal: write.signal } : {});
+    return record === null
       ? []
-      : [{ kind: 'put', key, value: row.value, lease: await grantLease({ etcd }, FORMER_URL_MS / 1_000, write) }];
+      : [
+          {
+            kind: 'put',
+            key,
+            value: record.value,
+            lease: await grantLease({ etcd }, FORMER_URL_RETENTION_MS / 1_000, write),
+          },
+        ];
   };
-  const gone = (stored: Stored<RemovalRow>): Op => ({ kind: 'delete', key: keys.removal(stored.value.memberId) });
+  const deleteOp = (stored: Stored<RemovalRecord>): Op => ({
+    kind: 'delete',
+    key: keys.removal(stored.value.memberId),
+  });
   return {
-    list: async (read: ReadOptions = {}): Promise<Stored<RemovalRow>[]> => (await rows.list(read)).records,
+    list: async (read: ReadOptions = {}): Promise<Stored<RemovalRecord>[]> => (await records.list(read)).records,
 
-    /** Writes the row, also over that of an earlier attempt. Resolves to what was written. */
-    begin: async (row: RemovalRow, write: CommitOptions = {}): Promise<Stored<RemovalRow>> => {
+    /** Writes the record, replacing that of an earlier attempt, and returns the stored record. */
+    begin: async (record: RemovalRecord, write: CommitOptions = {}): Promise<Stored<RemovalRecord>> => {
       const read = write.signal ? { signal: write.signal } : {};
       for (;;) {
-        const found = await rows.get(row.memberId, read);
-        const written = found
-          ? await rows.replace(row.memberId, { value: row, expected: found.modRevision }, write)
-          : await rows.create(row.memberId, row, write);
-        const stored = written ? await rows.get(row.memberId, read) : null;
+        const existing = await records.get(record.memberId, read);
+        const written = existing
+          ? await records.replace(record.memberId, { value: record, expected: existing.modRevision }, write)
+          : await records.create(record.memberId, record, write);
+        const stored = written ? await records.get(record.memberId, read) : null;
         if (stored) return stored;
       }
     },
 
     /**
-     * The member is gone: tells it, ends its certificates, and forgets where its replica was, after a while. Resolves to how many certificates ended; null when
-     * somebody else did it.
+     * Finishes the removal of a member that is gone: records the event, revokes the member's certificates and makes its
+     * replica record expire. Returns the number of revoked certificates, or null if another voter finished first.
      */
     finish: async (
-      stored: Stored<RemovalRow>,
+      stored: Stored<RemovalRecord>,
       event: QuorateEvent,
       write: CommitOptions = {},
     ): Promise<number | null> => {
       const { memberId } = stored.value;
-      const ended = await endCertificates(etcd, { memberId, atMs: Date.parse(event.at) }, write);
-      // The event first: it is nobody else's, so an answer that was lost is known by it. That the row is gone could be the work of others.
-      const then = [await events.toPut(event, write), gone(stored), ...ended, ...(await leave(memberId, write))];
-      return (await commit({ etcd }, { compares: [unchanged(stored)], then }, write)).ok ? ended.length : null;
+      const revokeOps = await buildRevokeMemberOps(etcd, { memberId, atMs: Date.parse(event.at) }, write);
+      // The event comes first, because after a lost response only this unique key proves that this transaction was
+      // committed. Another voter could also have deleted the record.
+      const then = [
+        await events.toPut(event, write),
+        deleteOp(stored),
+        ...revokeOps,
+        ...(await expireReplicaRecord(memberId, write)),
+      ];
+      return (await commit({ etcd }, { compares: [unchanged(stored)], then }, write)).ok ? revokeOps.length : null;
     },
 
-    /** The member stayed: nothing is to be told. */
-    drop: async (stored: Stored<RemovalRow>, write: CommitOptions = {}): Promise<void> => {
-      await commit({ etcd }, { compares: [unchanged(stored)], then: [gone(stored)] }, write);
+    /** Discards the record of a removal that did not happen, without an event. */
+    drop: async (stored: Stored<RemovalRecord>, write: CommitOptions = {}): Promise<void> => {
+      await commit({ etcd }, { compares: [unchanged(stored)], then: [deleteOp(stored)] }, write);
     },
   };
 };

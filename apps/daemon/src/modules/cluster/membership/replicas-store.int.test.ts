@@ -2,7 +2,12 @@ import { bytes } from '@quorate/etcd/testing/bytes';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
-import { createReplicasStore, FORMER_URL_MS, formerSites, type ReplicaRow } from './replicas-store';
+import {
+  createReplicasStore,
+  FORMER_URL_RETENTION_MS,
+  listFormerPublicUrls,
+  type ReplicaRecord,
+} from './replicas-store';
 
 let server: TestEtcd;
 beforeAll(async () => {
@@ -10,7 +15,7 @@ beforeAll(async () => {
 });
 afterAll(() => server?.stop());
 
-const row = (memberId: string, publicUrl: string, updatedAtMs: number): ReplicaRow => ({
+const makeRecord = (memberId: string, publicUrl: string, updatedAtMs: number): ReplicaRecord => ({
   ...{
     v: 1,
     memberId,
@@ -24,32 +29,33 @@ const row = (memberId: string, publicUrl: string, updatedAtMs: number): ReplicaR
   },
 });
 
-describe('where pages may have begun', () => {
-  it('is also the address that a replica had, for as long as a session lives', async () => {
+describe('former public URLs of replicas', () => {
+  it('are kept for the lifetime of a session', async () => {
     const store = createReplicasStore(server.client);
-    for (const [url, at] of [
+    for (const [url, updatedAtMs] of [
       ['https://a', 1],
       ['https://a', 2],
       ['https://b', 3],
       ['https://c', 4],
       ['https://b', 5],
     ] as const)
-      await store.save(row('a1', url, at));
-    const sites = async (atMs: number, memberIds = ['a1']) => formerSites(await store.list(), { memberIds, atMs });
-    expect(await sites(6)).toEqual(['https://c', 'https://a']);
-    expect(await sites(4 + FORMER_URL_MS)).toEqual(['https://c']);
-    expect(await sites(6, [])).toEqual(['https://b', 'https://c', 'https://a']);
-    await store.save(row('a1', 'https://b', 6 + FORMER_URL_MS));
-    expect(await sites(6 + FORMER_URL_MS)).toEqual([]);
+      await store.save(makeRecord('a1', url, updatedAtMs));
+    const formerUrlsAt = async (atMs: number, memberIds = ['a1']) =>
+      listFormerPublicUrls(await store.list(), { memberIds, atMs });
+    expect(await formerUrlsAt(6)).toEqual(['https://c', 'https://a']);
+    expect(await formerUrlsAt(4 + FORMER_URL_RETENTION_MS)).toEqual(['https://c']);
+    expect(await formerUrlsAt(6, [])).toEqual(['https://b', 'https://c', 'https://a']);
+    await store.save(makeRecord('a1', 'https://b', 6 + FORMER_URL_RETENTION_MS));
+    expect(await formerUrlsAt(6 + FORMER_URL_RETENTION_MS)).toEqual([]);
   });
 
-  it('is forgotten where it cannot be read, and the row is written all the same', async () => {
+  it('are dropped if the previous record is unreadable, and the new record is still written', async () => {
     const store = createReplicasStore(server.client);
     await server.client.txn({
       compares: [],
       then: [{ kind: 'put', key: keys.replica('a2'), value: bytes('not json') }],
     });
-    await store.save(row('a2', 'https://d', 7));
-    expect((await store.list()).find(({ memberId }) => memberId === 'a2')).toEqual(row('a2', 'https://d', 7));
+    await store.save(makeRecord('a2', 'https://d', 7));
+    expect((await store.list()).find(({ memberId }) => memberId === 'a2')).toEqual(makeRecord('a2', 'https://d', 7));
   });
 });

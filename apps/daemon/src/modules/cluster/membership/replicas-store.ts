@@ -4,14 +4,17 @@ import { keys } from '../../../platform/store/keys';
 import { createRecords, type ReadOptions, type RecordsEtcd } from '../../../platform/store/records';
 import type { CommitOptions } from '../../../platform/store/txn';
 
-/** How long a page that a replica served may live after it: as long as a session. */
-export const FORMER_URL_MS = 7 * 86_400_000;
+/** How long a replica's former public URL is remembered. A dashboard page from that URL can stay open for a session. */
+export const FORMER_URL_RETENTION_MS = 7 * 86_400_000;
 
-/** Three are in use at a time. Each is renewed when two thirds of its year are over, or its replica gets another address. */
-const KNOWN_CERTIFICATES = 60;
+/**
+ * The maximum number of certificate serials per record. A replica uses three certificates at a time, and renews each
+ * after two thirds of its one-year lifetime or after an address change.
+ */
+const MAX_CERTIFICATE_SERIALS = 60;
 
-/** Where a replica is reached; each replica writes its own row when it serves. */
-export const ReplicaRowSchema = z.object({
+/** The addresses and versions of a replica. Each replica writes its own record when it starts to serve. */
+export const ReplicaRecordSchema = z.object({
   v: z.literal(1),
   memberId: MemberIdSchema,
   name: z.string(),
@@ -21,38 +24,45 @@ export const ReplicaRowSchema = z.object({
   etcdVersion: z.string(),
   generation: z.number().int().positive(),
   updatedAtMs: z.number().int(),
-  /** Serials of its certificates, newest first: what ends with the member. Absent: an older version does not tell. */
+  /**
+   * The serials of the replica's certificates, newest first, which are revoked when the member is removed. Older
+   * versions do not write this field.
+   */
   certificates: z.array(z.string()).optional(),
-  /** Of the key with which it asks other replicas; that outlasts its certificates. */
+  /** The hash of the key that authenticates the replica to other replicas. The key stays the same across renewals. */
   publicKeySha256: z.string().optional(),
-  /** Public addresses that it had before. */
+  /** The replica's previous public URLs, each with the time until which it is remembered. */
   formerUrls: z.array(z.object({ url: z.string(), untilMs: z.number().int() })).optional(),
 });
-export type ReplicaRow = z.infer<typeof ReplicaRowSchema>;
+export type ReplicaRecord = z.infer<typeof ReplicaRecordSchema>;
 
+/** Creates the store for replica records, which are keyed by member ID. */
 export const createReplicasStore = (etcd: RecordsEtcd) => {
-  const rows = createRecords(etcd, { schema: ReplicaRowSchema, prefix: keys.replicas, keyOf: keys.replica });
+  const records = createRecords(etcd, { schema: ReplicaRecordSchema, prefix: keys.replicas, getKey: keys.replica });
   return {
-    list: async (read: ReadOptions = {}): Promise<ReplicaRow[]> =>
-      (await rows.list(read)).records.map((row) => row.value),
-    /** Writes the row, whatever it held, readable or not: a replica is the only writer of its own row. */
-    save: async (own: Omit<ReplicaRow, 'formerUrls'>, write: CommitOptions = {}): Promise<void> => {
+    list: async (read: ReadOptions = {}): Promise<ReplicaRecord[]> =>
+      (await records.list(read)).records.map((record) => record.value),
+    /**
+     * Writes a replica's record, even over an unreadable one, because each replica is the only writer of its record.
+     * Earlier certificate serials and public URLs are carried over.
+     */
+    save: async (local: Omit<ReplicaRecord, 'formerUrls'>, write: CommitOptions = {}): Promise<void> => {
       for (;;) {
-        const found = await etcd.get(keys.replica(own.memberId), write.signal ? { signal: write.signal } : {});
-        const before = found === null ? null : readable(() => rows.codec.decode(found).value);
-        const formerUrls = formerUrlsOf(before, own);
-        const certificates = [...new Set([...(own.certificates ?? []), ...(before?.certificates ?? [])])].slice(
+        const existing = await etcd.get(keys.replica(local.memberId), write.signal ? { signal: write.signal } : {});
+        const before = existing === null ? null : nullOnError(() => records.codec.decode(existing).value);
+        const formerUrls = updateFormerUrls(before, local);
+        const certificates = [...new Set([...(local.certificates ?? []), ...(before?.certificates ?? [])])].slice(
           0,
-          KNOWN_CERTIFICATES,
+          MAX_CERTIFICATE_SERIALS,
         );
-        const row = {
-          ...own,
+        const record = {
+          ...local,
           ...(certificates.length === 0 ? {} : { certificates }),
           ...(formerUrls.length === 0 ? {} : { formerUrls }),
         };
-        const saved = found
-          ? await rows.replace(row.memberId, { value: row, expected: found.modRevision }, write)
-          : await rows.create(row.memberId, row, write);
+        const saved = existing
+          ? await records.replace(record.memberId, { value: record, expected: existing.modRevision }, write)
+          : await records.create(record.memberId, record, write);
         if (saved) return;
       }
     },
@@ -60,7 +70,7 @@ export const createReplicasStore = (etcd: RecordsEtcd) => {
 };
 export type ReplicasStore = ReturnType<typeof createReplicasStore>;
 
-const readable = (read: () => ReplicaRow): ReplicaRow | null => {
+const nullOnError = (read: () => ReplicaRecord): ReplicaRecord | null => {
   try {
     return read();
   } catch {
@@ -68,25 +78,29 @@ const readable = (read: () => ReplicaRow): ReplicaRow | null => {
   }
 };
 
-type FormerUrls = NonNullable<ReplicaRow['formerUrls']>;
+type FormerUrls = NonNullable<ReplicaRecord['formerUrls']>;
 
-const formerUrlsOf = (
-  before: ReplicaRow | null,
-  { publicUrl, updatedAtMs }: Pick<ReplicaRow, 'publicUrl' | 'updatedAtMs'>,
+const updateFormerUrls = (
+  before: ReplicaRecord | null,
+  { publicUrl, updatedAtMs }: Pick<ReplicaRecord, 'publicUrl' | 'updatedAtMs'>,
 ): FormerUrls => {
-  const left = before?.publicUrl == null ? [] : [{ url: before.publicUrl, untilMs: updatedAtMs + FORMER_URL_MS }];
-  const known = [...left, ...(before?.formerUrls ?? [])].filter(
+  const previousUrl =
+    before?.publicUrl == null ? [] : [{ url: before.publicUrl, untilMs: updatedAtMs + FORMER_URL_RETENTION_MS }];
+  const unexpired = [...previousUrl, ...(before?.formerUrls ?? [])].filter(
     ({ url, untilMs }) => url !== publicUrl && untilMs > updatedAtMs,
   );
-  return known.filter(({ url }, at) => known.findIndex((one) => one.url === url) === at);
+  return unexpired.filter(({ url }, index) => unexpired.findIndex((other) => other.url === url) === index);
 };
 
-/** Public addresses at which pages may have begun that live on: of replicas that are members no more, and those that members had before. */
-export const formerSites = (
-  rows: readonly ReplicaRow[],
+/**
+ * Lists the public URLs from which dashboard pages may still be open, although no member serves them now: the URLs of
+ * removed replicas and the previous URLs of all replicas.
+ */
+export const listFormerPublicUrls = (
+  records: readonly ReplicaRecord[],
   now: { readonly memberIds: readonly string[]; readonly atMs: number },
 ): readonly string[] =>
-  rows.flatMap(({ memberId, publicUrl, formerUrls = [] }) => [
+  records.flatMap(({ memberId, publicUrl, formerUrls = [] }) => [
     ...(publicUrl === null || now.memberIds.includes(memberId) ? [] : [publicUrl]),
     ...formerUrls.flatMap(({ url, untilMs }) => (untilMs > now.atMs ? [url] : [])),
   ]);

@@ -1,4 +1,9 @@
-/** The procedures of the cluster itself: its members, their leader, what would be left without some of them. */
+/**
+ * Defines the API procedures for the cluster: its status, members and leader, adding and removing replicas, rejoin
+ * requests and failure simulation.
+ */
+
+import { AdoptInputSchema, AdoptStateInputSchema, AdoptStateSchema } from '@quorate/core/api/adopt';
 import {
   type ClusterStatus,
   ClusterStatusSchema,
@@ -17,48 +22,48 @@ import {
   TransferLeadershipInputSchema,
   TransferLeadershipOutputSchema,
 } from '@quorate/core/api/cluster';
-import { PullInInputSchema, PullInStateInputSchema, PullInStateSchema } from '@quorate/core/api/push-join';
 import { DecideRejoinInputSchema, ListRejoinsOutputSchema, RejoinSchema } from '@quorate/core/api/rejoins';
 import { isAppError } from '@quorate/core/errors/app-error';
-import { lazyFor } from '@quorate/kit/lazy';
+import { lazyPerKey } from '@quorate/kit/lazy';
 import { type TrackedEnvelope, tracked } from '@trpc/server';
 import { z } from 'zod';
 import { t } from '../../../platform/rpc/init';
 import {
   adminProcedure,
   admissionProcedure,
-  changeOf,
   operatorProcedure,
+  toMutationContext,
   viewerProcedure,
 } from '../../../platform/rpc/procedures';
 import { streamUntil } from '../../../platform/rpc/stream';
-import type { CorruptionRoom } from '../corruption/service';
+import type { CorruptionService } from '../corruption/service';
 import { dutiesProcedures } from '../duties/router';
-import type { PullIn } from '../join/pull-in';
-import type { OutwardRoom } from '../suspension/outward-room';
+import type { RemoteJoins } from '../join/remote-join';
+import type { SuspensionService } from '../suspension/suspension';
 import type { Rejoins } from './rejoins';
-import type { MembershipRoom } from './service';
+import type { MembershipService } from './service';
 import type { ClusterView } from './view';
 
-export type ClusterPort = ClusterView &
+/** The cluster operations that the API procedures call. */
+export type ClusterApi = ClusterView &
   Pick<
-    MembershipRoom,
+    MembershipService,
     'demoteMember' | 'previewLeadership' | 'previewRemoval' | 'promoteMember' | 'removeMember' | 'transferLeadership'
   > & {
-    readonly rebuildMember: CorruptionRoom['rebuild'];
-    readonly takeOver: OutwardRoom['takeOver'];
+    readonly rebuildMember: CorruptionService['rebuild'];
+    readonly takeOver: SuspensionService['takeOver'];
   };
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
-    readonly cluster: ClusterPort;
-    /** This cluster, asking a fresh host to join it. */
-    readonly pullIn: PullIn;
+    readonly cluster: ClusterApi;
+    /** Asks remote hosts to join this cluster. */
+    readonly adopt: RemoteJoins;
     readonly rejoins: Pick<Rejoins, 'decide' | 'list'>;
   }
 }
 
-/** Members with role, lag, phase and join progress, and what the quorum survives. */
+/** Lists the members with their role, lag, phase and join progress, and the cluster's failure tolerance. */
 const clusterMembers = viewerProcedure
   .meta({
     rest: {
@@ -72,7 +77,7 @@ const clusterMembers = viewerProcedure
   .output(MemberListSchema)
   .query(({ ctx }) => ctx.services.cluster.members());
 
-/** Who leads, who could, and what handing leadership over would mean; changes nothing. */
+/** Returns the leader, the possible successors and the effect of a transfer, without changing anything. */
 const previewLeadership = viewerProcedure
   .meta({
     rest: {
@@ -87,7 +92,7 @@ const previewLeadership = viewerProcedure
   .output(LeadershipPreviewSchema)
   .query(({ ctx, input }) => ctx.services.cluster.previewLeadership(input.to ?? null));
 
-/** What removing a member would do to the quorum; changes nothing. */
+/** Returns the effect of removing a member on the quorum, without changing anything. */
 const previewRemoval = viewerProcedure
   .meta({
     rest: {
@@ -102,7 +107,7 @@ const previewRemoval = viewerProcedure
   .output(RemovalPreviewSchema)
   .query(({ ctx, input }) => ctx.services.cluster.previewRemoval(input.id));
 
-/** Gives a learner its vote now, if it passes the gates; MEMBER_NOT_READY says which one it does not pass. */
+/** Promotes a learner or standby immediately. `MEMBER_NOT_READY` names the condition that is not met. */
 const promoteMember = operatorProcedure
   .meta({
     rest: {
@@ -123,7 +128,7 @@ const promoteMember = operatorProcedure
     return ctx.services.cluster.promoteMember(input, ctx.actor, signal ?? ctx.closing);
   });
 
-/** How far a host is that was pulled in; on any replica. */
+/** Returns the progress of a remote join. Any replica can respond. */
 const addReplicaStatus = viewerProcedure
   .meta({
     rest: {
@@ -134,11 +139,11 @@ const addReplicaStatus = viewerProcedure
       tag: 'cluster',
     },
   })
-  .input(PullInStateInputSchema.strict())
-  .output(PullInStateSchema)
-  .query(({ ctx, input, signal }) => ctx.services.pullIn.state(input.tokenId, signal ?? ctx.closing));
+  .input(AdoptStateInputSchema.strict())
+  .output(AdoptStateSchema)
+  .query(({ ctx, input, signal }) => ctx.services.adopt.state(input.tokenId, signal ?? ctx.closing));
 
-/** Pulls a fresh host into this cluster by its URL; its credential goes to that host alone. */
+/** Adds the host at a URL to this cluster. The host's credential is sent only to that host. */
 const addReplica = admissionProcedure
   .meta({
     rest: {
@@ -149,11 +154,11 @@ const addReplica = admissionProcedure
       tag: 'cluster',
     },
   })
-  .input(PullInInputSchema.strict())
-  .output(PullInStateSchema)
-  .mutation(({ ctx, input, signal }) => ctx.services.pullIn.start(input, changeOf(ctx, signal)));
+  .input(AdoptInputSchema.strict())
+  .output(AdoptStateSchema)
+  .mutation(({ ctx, input, signal }) => ctx.services.adopt.start(input, toMutationContext(ctx, signal)));
 
-/** Removes a member that a majority found to hold other data, and has it join again with nothing of them. */
+/** Removes a member whose data differs from the majority's data, and makes it rejoin with an empty database. */
 const rebuildMember = operatorProcedure
   .meta({
     rest: {
@@ -166,7 +171,7 @@ const rebuildMember = operatorProcedure
   })
   .input(RebuildMemberInputSchema.strict())
   .output(RebuildMemberOutputSchema)
-  .mutation(({ ctx, input, signal }) => ctx.services.cluster.rebuildMember(input, changeOf(ctx, signal)));
+  .mutation(({ ctx, input, signal }) => ctx.services.cluster.rebuildMember(input, toMutationContext(ctx, signal)));
 
 const rejoins = viewerProcedure
   .meta({
@@ -213,7 +218,7 @@ const denyRejoin = operatorProcedure
     ctx.services.rejoins.decide(input.name, { state: 'refused', by: ctx.actor.name }, signal ?? ctx.closing),
   );
 
-/** Removes a member, dangling learners included; refuses what the quorum would not survive unless forced. */
+/** Removes a member, including a learner that never started. An unsafe removal requires `force`. */
 const removeMember = operatorProcedure
   .meta({
     rest: {
@@ -230,19 +235,19 @@ const removeMember = operatorProcedure
     const { members, quorum } = ctx.services.cluster.members();
     const member = members.find(({ id }) => id === input.id);
     ctx.audit.change({ target: input.id, before: member });
-    // Its etcd is gone once it has removed itself: the others write down what it did.
-    if (member?.isSelf === true) ctx.audit.endsStore();
+    // A replica that removes itself loses its etcd, so the other replicas must write the audit entry.
+    if (member?.isSelf === true) ctx.audit.removesSelf();
     try {
       return await ctx.services.cluster.removeMember(input, ctx.actor, signal ?? ctx.closing);
     } catch (error) {
-      // An earlier try of the same request removed it: the wish is fulfilled.
-      if (ctx.once.isRepeat && isAppError(error, 'MEMBER_NOT_FOUND'))
+      // An earlier attempt of the same request already removed the member, so report success.
+      if (ctx.idempotency.isRetry && isAppError(error, 'MEMBER_NOT_FOUND'))
         return { removedId: input.id, before: quorum, after: quorum, revokedCertificates: null };
       throw error;
     }
   });
 
-/** What would be left if these members were down and these links cut; changes nothing. */
+/** Returns the state that the cluster would have if the given members and links failed, without changing anything. */
 const simulate = viewerProcedure
   .meta({
     rest: {
@@ -257,7 +262,7 @@ const simulate = viewerProcedure
   .output(SimulateOutputSchema)
   .query(({ ctx, input }) => ctx.services.cluster.simulate(input));
 
-/** The whole cluster as the answering replica sees it; from memory, also without quorum. */
+/** Returns the cluster status as this replica sees it. The status is served from memory, even without quorum. */
 const clusterStatus = viewerProcedure
   .meta({
     rest: {
@@ -271,7 +276,9 @@ const clusterStatus = viewerProcedure
   .output(ClusterStatusSchema)
   .query(({ ctx }) => ctx.services.cluster.status());
 
-/** The one word that a copy waits for. */
+/**
+ * Resumes a suspended cluster, which is a restored or cloned cluster that waits for an administrator's confirmation.
+ */
 const takeOver = adminProcedure
   .meta({
     rest: {
@@ -291,7 +298,7 @@ const takeOver = adminProcedure
     return { wasSuspended };
   });
 
-/** Hands leadership to a voter, asked of any replica. */
+/** Transfers leadership to a voter. Any replica accepts the request. */
 const transferLeadership = operatorProcedure
   .meta({
     rest: {
@@ -307,20 +314,22 @@ const transferLeadership = operatorProcedure
   .mutation(async ({ ctx, input, signal }) => {
     const { leader } = ctx.services.cluster.previewLeadership(null);
     ctx.audit.change({ before: { leader }, ...(input.to === undefined ? {} : { target: input.to }) });
-    const moved = await ctx.services.cluster.transferLeadership(input, ctx.actor, signal ?? ctx.closing);
-    ctx.audit.change({ target: moved.leaderId, after: { leader: { id: moved.leaderId, name: moved.name } } });
-    return moved;
+    const result = await ctx.services.cluster.transferLeadership(input, ctx.actor, signal ?? ctx.closing);
+    ctx.audit.change({ target: result.leaderId, after: { leader: { id: result.leaderId, name: result.name } } });
+    return result;
   });
 
-/** A client that reconnects says which event it saw last. Nothing is replayed: the first event is always the present state. */
+/**
+ * A reconnecting client sends the ID of its last event. Nothing is replayed, because the first event is the full state.
+ */
 const WatchInputSchema = z.strictObject({ lastEventId: z.string().max(128).nullish() }).optional();
 
-/** One for all who follow. */
-const envelopeOf = lazyFor((status: ClusterStatus) => tracked(status.observedAt, ClusterStatusSchema.parse(status)));
+/** Validates and wraps each status once, and shares the result among all subscribers. */
+const toEnvelope = lazyPerKey((status: ClusterStatus) => tracked(status.observedAt, ClusterStatusSchema.parse(status)));
 
 /**
- * The present status at once, then each changed one. Event ids are the observation times. When the listener closes the stream ends
- * with STOPPING.
+ * Streams the current status and then every change. Event IDs are the observation times. The stream ends with
+ * `STOPPING` when the listener closes.
  */
 const watchCluster = viewerProcedure
   .meta({
@@ -336,9 +345,10 @@ const watchCluster = viewerProcedure
   .input(WatchInputSchema)
   .subscription(async function* ({ ctx, signal }): AsyncGenerator<TrackedEnvelope<ClusterStatus>, void, unknown> {
     const statuses = streamUntil({ closing: ctx.closing, signal }, (until) => ctx.services.cluster.watch(until));
-    for await (const status of statuses) yield envelopeOf(status);
+    for await (const status of statuses) yield toEnvelope(status);
   });
 
+/** The `cluster` procedures of the API. */
 export const clusterRouter = t.router({
   status: clusterStatus,
   watch: watchCluster,

@@ -1,4 +1,7 @@
-/** Opens the room: what operators do with members and their leader, what the loop does with them, and who may come back. */
+/**
+ * Assembles the membership service of a replica: the operations on members and leadership that the API exposes, the
+ * membership loop and the handling of rejoin requests.
+ */
 import { randomBytes } from 'node:crypto';
 import type {
   LeadershipPreview,
@@ -11,42 +14,48 @@ import type { BoundWork } from '@quorate/core/jobs/waits-for';
 import type { RejoinTicket } from '@quorate/core/join/rejoin';
 import { type HandOverRequest, type HandOverResponse, HandOverResponseSchema } from '@quorate/core/join/wire';
 import { systemClock } from '@quorate/kit/clock';
-import type { PeerIdentity } from '@quorate/pki/api';
-import type { Here } from '../../../platform/context';
+import type { PeerIdentity } from '@quorate/pki/types';
+import type { ServiceContext } from '../../../platform/context';
 import type { JoinTokens } from '../join/tokens';
 import type { WithClusterStores } from '../stores';
-import { handOverForPeer, handOverHere, type LeadershipDeps, transferLeadership } from './leadership';
+import { finalizeRemovals } from './finalize-removals';
+import {
+  type LeadershipDeps,
+  transferLeadership,
+  transferLeadershipForPeer,
+  transferLocalLeadership,
+} from './leadership';
 import { type MembershipDeps, runMembershipRound } from './membership';
 import { promoteMember } from './promote';
 import { createRejoins, type Rejoins } from './rejoins';
 import { previewMemberRemoval, removeMember } from './removal';
-import { settleRemovals } from './settle-removals';
-import { createStandbys, keepStandby, type StandbysHere } from './standbys';
+import { createStandbys, registerStandby, type StandbysContext } from './standbys';
 
-/** The successor copies what it lacks and wins the vote within milliseconds; the leader itself gives up after three seconds. */
-const HAND_OVER_MS = 5_000;
+/** Longer than the leader's own 3-second timeout. A transfer normally takes only milliseconds. */
+const TRANSFER_TIMEOUT_MS = 5_000;
 
-type MembershipHere = StandbysHere &
+type MembershipContext = StandbysContext &
   Pick<
-    Here,
+    ServiceContext,
     'client' | 'clock' | 'config' | 'etcd' | 'events' | 'failpoint' | 'logger' | 'observer' | 'replicaUrls' | 'signal'
   > &
   WithClusterStores;
 
-type Given = Pick<MembershipDeps, 'onChange' | 'reportOf' | 'undoJoin'> & {
-  /** Work that only one replica may do, as known now. */
+type MembershipServiceDeps = Pick<MembershipDeps, 'onChange' | 'getJoinReport' | 'undoJoin'> & {
+  /** Returns the work that is currently assigned to specific replicas. */
   readonly boundWork: () => readonly BoundWork[];
   /** Returns why the etcd process of this replica exited. */
   readonly etcdExit: () => 'member-removed' | 'other-reason' | 'not-exited';
   readonly createToken: JoinTokens['create'];
 };
 
-type By = { readonly name: string };
+type Actor = { readonly name: string };
 
-export const openMembershipRoom = (here: MembershipHere, given: Given) => {
-  const { clock, etcd, events, observer, stores } = here;
-  const { onChange, undoJoin } = given;
-  const logger = here.logger.child({ component: 'membership' });
+/** Creates the membership service. */
+export const createMembershipService = (context: MembershipContext, deps: MembershipServiceDeps) => {
+  const { clock, etcd, events, observer, stores } = context;
+  const { onChange, undoJoin } = deps;
+  const logger = context.logger.child({ component: 'membership' });
   const members = () => observer.feed.get().members;
   const leadership: LeadershipDeps = {
     etcd,
@@ -54,21 +63,19 @@ export const openMembershipRoom = (here: MembershipHere, given: Given) => {
     logger,
     members,
     recordEvent: events.record,
-    askLeader: (url, body, signal) =>
-      here
-        .client()
-        .call({
-          url,
-          method: 'POST',
-          path: '/v1/replica/hand-over',
-          body,
-          schema: HandOverResponseSchema,
-          signal,
-          timeoutMs: HAND_OVER_MS,
-        }),
+    forwardToLeader: (url, body, signal) =>
+      context.client().call({
+        url,
+        method: 'POST',
+        path: '/v1/replica/hand-over',
+        body,
+        schema: HandOverResponseSchema,
+        signal,
+        timeoutMs: TRANSFER_TIMEOUT_MS,
+      }),
     onChange,
   };
-  const round = roundDeps(here, given);
+  const round = createRoundDeps(context, deps);
   const removal = {
     etcd,
     removals: stores.removals,
@@ -77,145 +84,157 @@ export const openMembershipRoom = (here: MembershipHere, given: Given) => {
     composeEvent: events.compose,
     members,
     undoJoin,
-    handOver: (wish: { readonly from: string; readonly reason: string }, signal: AbortSignal) =>
-      transferLeadership(leadership, { to: null, ...wish }, signal),
-    wasRemoved: (signal: AbortSignal) => wasRemoved(given.etcdExit, signal),
+    handOver: (request: { readonly from: string; readonly reason: string }, signal: AbortSignal) =>
+      transferLeadership(leadership, { to: null, ...request }, signal),
+    wasRemoved: (signal: AbortSignal) => wasRemoved(deps.etcdExit, signal),
     onChange,
   };
-  /** A learner's join is undone with it; a leader hands over first. Throws as `removeMember` in `removal.ts` does. */
-  const remove = (input: { readonly id: string; readonly force: boolean }, by: By, signal: AbortSignal) =>
-    removeMember(removal, { ...input, by: by.name }, signal);
-  const standbys = createStandbys(here, { remove, onChange });
+  /** Removes a member. See `removeMember` in `removal.ts` for the behavior and the errors. */
+  const remove = (input: { readonly id: string; readonly force: boolean }, actor: Actor, signal: AbortSignal) =>
+    removeMember(removal, { ...input, by: actor.name }, signal);
+  const standbys = createStandbys(context, { remove, onChange });
   return {
     demoteMember: standbys.demote,
-    tunnelFor: standbys.tunnelFor,
-    previewRemoval: (id: string): RemovalPreview => previewMemberRemoval(members(), id, given.boundWork()),
+    openStandbyTunnel: standbys.openStandbyTunnel,
+    previewRemoval: (id: string): RemovalPreview => previewMemberRemoval(members(), id, deps.boundWork()),
     removeMember: remove,
-    /** Who leads and who could; `to` null: the best successor. */
+    /** Returns the leader and the possible successors. A null `to` previews the best successor. */
     previewLeadership: (to: string | null): LeadershipPreview => previewLeadership(members(), to),
     transferLeadership: (
       { to }: { readonly to?: string | undefined },
-      by: By,
+      actor: Actor,
       signal: AbortSignal,
     ): Promise<TransferLeadershipOutput> =>
-      transferLeadership(leadership, { to: to ?? null, reason: `requested by ${by.name}` }, signal),
-    promoteMember: (input: { readonly id: string }, by: By, signal: AbortSignal): Promise<PromoteMemberOutput> => {
+      transferLeadership(leadership, { to: to ?? null, reason: `requested by ${actor.name}` }, signal),
+    promoteMember: (
+      input: { readonly id: string },
+      actor: Actor,
+      signal: AbortSignal,
+    ): Promise<PromoteMemberOutput> => {
       const standby = members().find(({ id, role }) => id === input.id && role === 'standby');
-      return standby ? standbys.promote(standby, by, signal) : promoteMember({ ...round, members }, input, signal);
+      return standby ? standbys.promote(standby, actor, signal) : promoteMember({ ...round, members }, input, signal);
     },
-    /** Replicas that ask to come back. */
-    rejoins: openRejoins(here, {
-      createToken: given.createToken,
-      removeMember: (id, signal) => remove({ id, force: true }, POLICY, signal),
+    /** Handles the rejoin requests of former replicas. */
+    rejoins: createRejoinService(context, {
+      createToken: deps.createToken,
+      removeMember: (id, signal) => remove({ id, force: true }, REJOIN_POLICY_ACTOR, signal),
     }),
-    /** One turn of the loop; a standby leaves it to the voters. */
-    turn: async (signal: AbortSignal): Promise<void> => {
+    /** Runs one iteration of the membership loop. Does nothing on a learner or a standby. */
+    reconcile: async (signal: AbortSignal): Promise<void> => {
       if (observer.etcdStatus()?.isLearner) return;
-      await settleRemovals(removal, signal);
+      await finalizeRemovals(removal, signal);
       await runMembershipRound(round, signal);
-      await standbys.turn(signal);
+      await standbys.reconcile(signal);
     },
-    /** From this member, while it leads. */
-    handOverHere: (request: HandOverRequest, signal: AbortSignal): Promise<HandOverResponse> =>
-      handOverHere(leadership, request, signal),
-    /** What other replicas may ask of this one when it leads. Throws FORBIDDEN to whom is no voter. */
+    /** Transfers leadership away from the local member, which must be the leader. */
+    transferLocalLeadership: (request: HandOverRequest, signal: AbortSignal): Promise<HandOverResponse> =>
+      transferLocalLeadership(leadership, request, signal),
+    /** Handles another replica's request to transfer leadership. Throws `FORBIDDEN` if the caller is not a voter. */
     handOver: (request: HandOverRequest, peer: PeerIdentity, signal: AbortSignal): Promise<HandOverResponse> =>
-      handOverForPeer(leadership, { peer, request }, signal),
+      transferLeadershipForPeer(leadership, { peer, request }, signal),
   };
 };
-export type MembershipRoom = ReturnType<typeof openMembershipRoom>;
+export type MembershipService = ReturnType<typeof createMembershipService>;
 
-/** Tells when a member has gone: a replica that removed itself leaves it to the others to tell it. Ends with this run. */
+/**
+ * Calls `onDeparture` whenever a member disappears, until this replica stops. A replica that removed itself depends on
+ * the other voters to finalize its removal.
+ */
 export const watchDepartures = async (
-  { observer, signal }: Pick<Here, 'observer' | 'signal'>,
-  gone: () => void,
+  { observer, signal }: Pick<ServiceContext, 'observer' | 'signal'>,
+  onDeparture: () => void,
 ): Promise<void> => {
-  let before: readonly string[] = [];
+  let previousIds: readonly string[] = [];
   for await (const { members } of observer.feed.watch(signal)) {
-    const present = members.map(({ id }) => id);
-    if (before.some((id) => !present.includes(id))) gone();
-    before = present;
+    const currentIds = members.map(({ id }) => id);
+    if (previousIds.some((id) => !currentIds.includes(id))) onDeparture();
+    previousIds = currentIds;
   }
 };
 
-/** etcd says why it ends within its last lines, a moment after its connections are gone. */
-const LAST_WORDS_MS = 3_000;
-const LAST_WORDS_LOOK_MS = 20;
+/** etcd logs the reason for its exit shortly after its connections have closed. */
+const EXIT_WAIT_MS = 3_000;
+const EXIT_POLL_INTERVAL_MS = 20;
 
-const wasRemoved = async (etcdExit: Given['etcdExit'], signal: AbortSignal): Promise<boolean> => {
-  for (let waitedMs = 0; waitedMs < LAST_WORDS_MS; waitedMs += LAST_WORDS_LOOK_MS) {
+/** Waits briefly for the local etcd to exit, and returns whether it exited because its member was removed. */
+const wasRemoved = async (etcdExit: MembershipServiceDeps['etcdExit'], signal: AbortSignal): Promise<boolean> => {
+  for (let waitedMs = 0; waitedMs < EXIT_WAIT_MS; waitedMs += EXIT_POLL_INTERVAL_MS) {
     const exit = etcdExit();
     if (exit !== 'not-exited') return exit === 'member-removed';
-    await systemClock.sleep(LAST_WORDS_LOOK_MS, signal);
+    await systemClock.sleep(EXIT_POLL_INTERVAL_MS, signal);
   }
   return false;
 };
 
-const roundDeps = (here: MembershipHere, { onChange, reportOf, undoJoin }: Given): MembershipDeps => {
-  const { clock, config, observer } = here;
-  /** When this replica first saw a learner that no join names. */
+const createRoundDeps = (
+  context: MembershipContext,
+  { onChange, getJoinReport: reportOf, undoJoin }: MembershipServiceDeps,
+): MembershipDeps => {
+  const { clock, config, observer } = context;
+  /** The time at which this replica first saw each learner that has no join record, by member ID. */
   const firstSeen = new Map<string, number>();
   return {
-    etcd: here.etcd,
-    joins: here.stores.joins,
+    etcd: context.etcd,
+    joins: context.stores.joins,
     clock,
-    logger: here.logger.child({ component: 'membership' }),
-    recordEvent: here.events.record,
-    failpoint: here.failpoint,
+    logger: context.logger.child({ component: 'membership' }),
+    recordEvent: context.events.record,
+    failpoint: context.failpoint,
     policy: { maxLagEntries: config.membership.promote_max_lag, evictAfterMs: config.membership.evict_after },
     undoJoin,
-    keep: (standby, signal) => keepStandby(here, standby, signal),
+    registerStandby: (standby, signal) => registerStandby(context, standby, signal),
     onChange,
-    contactOf: (memberId) => {
-      const heard = observer.heard(memberId);
-      return heard && { appliedIndex: BigInt(heard.status.raftAppliedIndex), isUp: heard.isFresh };
+    getContact: (memberId) => {
+      const contact = observer.getPeerReport(memberId);
+      return contact && { appliedIndex: BigInt(contact.status.raftAppliedIndex), isUp: contact.isFresh };
     },
-    reportOf,
+    getJoinReport: reportOf,
     members: () => observer.feed.get().members,
     firstSeenMs: (memberId) => {
-      const seen = firstSeen.get(memberId) ?? clock.now();
-      firstSeen.set(memberId, seen);
-      return seen;
+      const firstSeenAtMs = firstSeen.get(memberId) ?? clock.now();
+      firstSeen.set(memberId, firstSeenAtMs);
+      return firstSeenAtMs;
     },
   };
 };
 
-/** The host restarts, and may have to wait for another join. */
+/** Long enough for the host to restart and to wait for another join. */
 const TOKEN_TTL_MS = 30 * 60_000;
-/** So far back somebody's going is looked for. */
-const EVENTS = 200;
-/** In whose name tokens are made; who approved stands in the row and in the audit log. */
-const POLICY: By = { name: 'membership.rejoin' };
+/** The number of recent events that are searched for a replica's removal. */
+const EVENT_SEARCH_LIMIT = 200;
+/** The actor that creates rejoin tokens. The user who approved is stored in the rejoin record and the audit log. */
+const REJOIN_POLICY_ACTOR: Actor = { name: 'membership.rejoin' };
 
-type Rejoining = Pick<Given, 'createToken'> & {
+type RejoinServiceDeps = Pick<MembershipServiceDeps, 'createToken'> & {
   readonly removeMember: (id: string, signal: AbortSignal) => Promise<unknown>;
 };
 
-const openRejoins = (here: MembershipHere, { createToken, removeMember }: Rejoining): Rejoins =>
+const createRejoinService = (context: MembershipContext, { createToken, removeMember }: RejoinServiceDeps): Rejoins =>
   createRejoins({
-    store: here.stores.rejoins,
-    etcd: here.etcd,
-    clock: here.clock,
-    logger: here.logger.child({ component: 'membership' }),
-    policy: here.config.membership.rejoin,
+    store: context.stores.rejoins,
+    etcd: context.etcd,
+    clock: context.clock,
+    logger: context.logger.child({ component: 'membership' }),
+    policy: context.config.membership.rejoin,
     events: async (subject, signal) =>
-      (await here.events.list({ limit: EVENTS, ...(subject === null ? {} : { subject }) }, signal)).events,
-    isInContact: (memberId) => here.observer.isResponding(memberId),
+      (await context.events.list({ limit: EVENT_SEARCH_LIMIT, ...(subject === null ? {} : { subject }) }, signal))
+        .events,
+    isInContact: (memberId) => context.observer.isResponding(memberId),
     removeMember: async (id, signal) => void (await removeMember(id, signal)),
-    standbyOf: async (name, signal) =>
-      (await here.stores.duties.known(signal)).duties.standbys?.find((one) => one.name === name) ?? null,
-    makeTicket: async ({ name, standby }, signal): Promise<RejoinTicket> => {
-      const once = { seed: () => randomBytes(32), isRepeat: false };
-      const change = { actor: POLICY, once, audit: { change: () => undefined }, signal };
-      const made = await createToken(
+    findStandby: async (name, signal) =>
+      (await context.stores.duties.readLocal(signal)).duties.standbys?.find((standby) => standby.name === name) ?? null,
+    createTicket: async ({ name, standby }, signal): Promise<RejoinTicket> => {
+      const idempotency = { seed: () => randomBytes(32), isRetry: false };
+      const mutation = { actor: REJOIN_POLICY_ACTOR, idempotency, audit: { change: () => undefined }, signal };
+      const created = await createToken(
         { kind: 'cluster', name: `rejoin of ${name}`.slice(0, 63), ttl: TOKEN_TTL_MS, standby },
-        change,
+        mutation,
       );
       return {
-        token: made.plaintext,
-        tokenId: made.token.id,
-        cpUrls: [...here.replicaUrls()],
-        caFingerprint: made.caFingerprint,
+        token: created.plaintext,
+        tokenId: created.token.id,
+        cpUrls: [...context.replicaUrls()],
+        caFingerprint: created.caFingerprint,
       };
     },
   });

@@ -1,193 +1,229 @@
 /**
- * Standbys: keeping a learner, taking a vote and giving one, by a person's wish or by policy, and passing on what a standby has to ask of the leader's etcd.
- * What is decided stands in core (`cluster/standby.ts`); who stands by, in the record of duties.
+ * Manages standbys, which are permanent learners: registers them, promotes and demotes replicas on request or by the
+ * failover policy, and tunnels a standby's requests to the leader's etcd. The decisions are made in
+ * `core/cluster/standby.ts`, and the list of standbys is stored in the cluster's duties record.
  */
 import type { Duplex } from 'node:stream';
 import type { PromoteMemberOutput, QuorumReport } from '@quorate/core/api/cluster';
-import type { Demoted, DemoteMemberInput } from '@quorate/core/api/duties';
+import type { DemoteMemberInput, DemoteMemberOutput } from '@quorate/core/api/member-operations';
 import type { Duties } from '@quorate/core/cluster/duties';
 import type { Member } from '@quorate/core/cluster/member';
 import { previewPromotion } from '@quorate/core/cluster/preview-change';
 import { toQuorumMember } from '@quorate/core/cluster/quorum';
 import {
+  findPromotionBlocker,
+  findStandbyBlocker,
   planStandbys,
   previewDemotion,
   type StandbyStep,
-  whyNoStandby,
-  whyNoVote,
   withStandby,
 } from '@quorate/core/cluster/standby';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { RecordEvent } from '@quorate/core/events/event';
-import type { PeerIdentity } from '@quorate/pki/api';
-import type { Here } from '../../../platform/context';
+import type { PeerIdentity } from '@quorate/pki/types';
+import type { ServiceContext } from '../../../platform/context';
 import type { WithClusterStores } from '../stores';
 
-export type StandbysHere = Pick<Here, 'clock' | 'config' | 'etcd' | 'events' | 'logger' | 'observer' | 'signal'> &
+export type StandbysContext = Pick<
+  ServiceContext,
+  'clock' | 'config' | 'etcd' | 'events' | 'logger' | 'observer' | 'signal'
+> &
   WithClusterStores & {
-    /** A new connection to the etcd of this replica. */
+    /** Opens a new connection to the local etcd. */
     readonly connectEtcd: () => Duplex;
   };
 
-type By = { readonly name: string };
-type Given = {
+type Actor = { readonly name: string };
+type StandbysDeps = {
   readonly remove: (
     input: { readonly id: string; readonly force: boolean },
-    by: By,
+    by: Actor,
     signal: AbortSignal,
   ) => Promise<{ readonly after: QuorumReport }>;
   readonly onChange: () => void;
 };
-type Told = Parameters<RecordEvent>[0];
+type NewEvent = Parameters<RecordEvent>[0];
 
-const POLICY: By = { name: 'the standby failover policy' };
-const PROMOTE_MS = 3_000;
+const FAILOVER_POLICY_ACTOR: Actor = { name: 'the standby failover policy' };
+const PROMOTE_TIMEOUT_MS = 3_000;
 
-/** Changes the duties, with an event in the same transaction; null from `decide`: nothing is to change. */
-const note = (
-  { events, stores }: StandbysHere,
-  decide: (duties: Duties) => { duties: Duties; told: readonly Told[] } | null,
+/** Updates the duties record and stores the events in the same transaction. `decide` returns null for no change. */
+const updateDuties = (
+  { events, stores }: StandbysContext,
+  decide: (duties: Duties) => { duties: Duties; newEvents: readonly NewEvent[] } | null,
   signal: AbortSignal,
 ) =>
   stores.duties.change(async (before) => {
     const next = decide(before);
     return (
-      next && { duties: next.duties, besides: await Promise.all(next.told.map((one) => events.toPut(one, signal))) }
+      next && {
+        duties: next.duties,
+        extraOps: await Promise.all(next.newEvents.map((event) => events.toPut(event, signal))),
+      }
     );
   }, signal);
 
-const has = ({ standbys = [] }: Duties, name: string) => standbys.find((one) => one.name === name);
-const promoted = (name: string, by: By): Told => ({
+const findStandby = ({ standbys = [] }: Duties, name: string) => standbys.find((standby) => standby.name === name);
+const promotionEvent = (name: string, by: Actor): NewEvent => ({
   type: 'member.promoted',
   subject: name,
   detail: `Promoted from standby to voter by ${by.name}`,
 });
 
-/** The learner of a join is kept from now on. */
-export const keepStandby = async (
-  here: StandbysHere,
+/** Records the learner of a join as a standby. The function is idempotent. */
+export const registerStandby = async (
+  context: StandbysContext,
   { name, memberId }: { name: string; memberId: string },
   signal: AbortSignal,
 ): Promise<void> => {
-  const told = [
+  const newEvents = [
     { type: 'member.standby-ready', subject: name, detail: `Member ${memberId} is now a standby` },
   ] as const;
-  await note(
-    here,
+  await updateDuties(
+    context,
     (duties) =>
-      has(duties, name)?.memberId === memberId
+      findStandby(duties, name)?.memberId === memberId
         ? null
-        : { duties: withStandby(duties, name, { memberId, demotedAtMs: null }), told },
+        : { duties: withStandby(duties, name, { memberId, demotedAtMs: null }), newEvents },
     signal,
   );
 };
 
-export const createStandbys = (here: StandbysHere, { remove, onChange }: Given) => {
-  const { clock, config, etcd, observer } = here;
+/** Creates the operations that promote, demote and fail over standbys. */
+export const createStandbys = (context: StandbysContext, { remove, onChange }: StandbysDeps) => {
+  const { clock, config, etcd, observer } = context;
   const members = () => observer.feed.get().members;
   const sinceMs = clock.now();
 
-  const giveVote = async ({ id, name }: Member, signal: AbortSignal): Promise<void> => {
-    if (!(await etcd.memberPromote(BigInt(`0x${id}`), { signal, timeoutMs: PROMOTE_MS })))
+  const promoteInEtcd = async ({ id, name }: Member, signal: AbortSignal): Promise<void> => {
+    if (!(await etcd.memberPromote(BigInt(`0x${id}`), { signal, timeoutMs: PROMOTE_TIMEOUT_MS })))
       throw notReady(name, 'etcd reports that the learner is not in sync with the leader yet');
   };
-  const forget = (name: string, told: readonly Told[], signal: AbortSignal) =>
-    note(here, (duties) => (has(duties, name) ? { duties: withStandby(duties, name, null), told } : null), signal);
-  /** The note first: who is removed without it would wait for somebody to let it in. */
-  const takeVote = async ({ id, name }: Member, { by, heir }: { by: By; heir?: Member }, signal: AbortSignal) => {
-    const told: Told[] = [
+  const removeStandbyEntry = (name: string, newEvents: readonly NewEvent[], signal: AbortSignal) =>
+    updateDuties(
+      context,
+      (duties) => (findStandby(duties, name) ? { duties: withStandby(duties, name, null), newEvents } : null),
+      signal,
+    );
+  /**
+   * Demotes a voter by removing it, so that it rejoins as a standby. The demotion is recorded first, because the rejoin
+   * would otherwise wait for a user's approval. `successor` is the standby that replaces the voter.
+   */
+  const demoteVoter = async (
+    { id, name }: Member,
+    { by, successor }: { by: Actor; successor?: Member },
+    signal: AbortSignal,
+  ) => {
+    const newEvents: NewEvent[] = [
       {
         type: 'member.changed',
         subject: name,
-        detail: `Demoted from voter to standby by ${by.name}${heir ? `, to be replaced by ${heir.name}` : ''}`,
+        detail: `Demoted from voter to standby by ${by.name}${successor ? `, to be replaced by ${successor.name}` : ''}`,
       },
     ];
     const { publicKeySha256 } =
-      (await here.stores.replicas.list({ signal })).find(({ memberId }) => memberId === id) ?? {};
-    const demoted = (duties: Duties) =>
+      (await context.stores.replicas.list({ signal })).find(({ memberId }) => memberId === id) ?? {};
+    const withDemotion = (duties: Duties) =>
       withStandby(duties, name, { memberId: null, demotedAtMs: Math.round(clock.now()), publicKeySha256 });
-    await note(
-      here,
+    await updateDuties(
+      context,
       (duties) =>
-        heir
-          ? { duties: withStandby(demoted(duties), heir.name, null), told: [promoted(heir.name, by), ...told] }
-          : { duties: demoted(duties), told },
+        successor
+          ? {
+              duties: withStandby(withDemotion(duties), successor.name, null),
+              newEvents: [promotionEvent(successor.name, by), ...newEvents],
+            }
+          : { duties: withDemotion(duties), newEvents },
       signal,
     );
     return remove({ id, force: true }, by, signal);
   };
-  const apply = async (step: StandbyStep, signal: AbortSignal): Promise<unknown> => {
-    if (step.kind === 'forget') return forget(step.name, step.hasStoodBy ? [promoted(step.name, POLICY)] : [], signal);
-    if (step.kind === 'remove') return remove({ id: step.away.id, force: true }, POLICY, signal);
-    if (step.kind === 'replace') return takeVote(step.away, { by: POLICY, heir: step.standby }, signal);
-    here.logger.warn(
-      { standby: step.standby.name, voter: step.away.name },
+  const applyStep = async (step: StandbyStep, signal: AbortSignal): Promise<unknown> => {
+    if (step.kind === 'forget')
+      return removeStandbyEntry(
+        step.name,
+        step.wasStandby ? [promotionEvent(step.name, FAILOVER_POLICY_ACTOR)] : [],
+        signal,
+      );
+    if (step.kind === 'remove') return remove({ id: step.lostVoter.id, force: true }, FAILOVER_POLICY_ACTOR, signal);
+    if (step.kind === 'replace')
+      return demoteVoter(step.lostVoter, { by: FAILOVER_POLICY_ACTOR, successor: step.standby }, signal);
+    context.logger.warn(
+      { standby: step.standby.name, voter: step.lostVoter.name },
       'promoting a standby to replace an unreachable voter',
     );
-    return giveVote(step.standby, signal);
+    return promoteInEtcd(step.standby, signal);
   };
 
   return {
-    /** Throws MEMBER_NOT_READY. */
-    promote: async (member: Member, by: By, signal: AbortSignal): Promise<PromoteMemberOutput> => {
-      const why = whyNoVote(member, config.membership.promote_max_lag);
-      if (why !== null) throw notReady(member.name, why);
+    /** Promotes a standby to a voter. Throws `MEMBER_NOT_READY` if the standby cannot be promoted yet. */
+    promote: async (member: Member, by: Actor, signal: AbortSignal): Promise<PromoteMemberOutput> => {
+      const blocker = findPromotionBlocker(member, config.membership.promote_max_lag);
+      if (blocker !== null) throw notReady(member.name, blocker);
       const preview = previewPromotion(members().map(toQuorumMember), member.id);
-      await giveVote(member, signal);
-      await forget(member.name, [promoted(member.name, by)], signal);
+      await promoteInEtcd(member, signal);
+      await removeStandbyEntry(member.name, [promotionEvent(member.name, by)], signal);
       onChange();
       return { promotedId: member.id, name: member.name, wasVoter: false, ...preview };
     },
-    /** Resolves when its member is gone. Throws MEMBER_NOT_FOUND, CONFLICT, MEMBER_REMOVE_REFUSED, MEMBER_REMOVE_UNSAFE. */
-    demote: async ({ id, force }: DemoteMemberInput, by: By, signal: AbortSignal): Promise<Demoted> => {
-      const { member, before } = requireDemotable(here, { id, force });
-      return { name: member.name, before, after: (await takeVote(member, { by }, signal)).after };
+    /**
+     * Demotes a voter to a standby, and resolves when its member is removed.
+     *
+     * @throws AppError `MEMBER_NOT_FOUND`, `CONFLICT`, `MEMBER_REMOVE_REFUSED` or `MEMBER_REMOVE_UNSAFE`.
+     */
+    demote: async ({ id, force }: DemoteMemberInput, by: Actor, signal: AbortSignal): Promise<DemoteMemberOutput> => {
+      const { member, before } = requireDemotable(context, { id, force });
+      return { name: member.name, before, after: (await demoteVoter(member, { by }, signal)).after };
     },
-    /** What the leader does by itself. */
-    turn: async (signal: AbortSignal): Promise<void> => {
+    /** Applies the standby failover policy until no step remains. Does nothing unless this replica is the leader. */
+    reconcile: async (signal: AbortSignal): Promise<void> => {
       while (
         (observer.duties().standbys ?? []).length > 0 &&
         members().some(({ isSelf, isLeader }) => isSelf && isLeader)
       ) {
-        const listed = await etcd.memberList({ signal });
-        const { standbys = [] } = (await here.stores.duties.known(signal)).duties;
-        const now = members().flatMap((member) =>
-          listed.flatMap(({ id, isLearner }) =>
+        const etcdMembers = await etcd.memberList({ signal });
+        const { standbys = [] } = (await context.stores.duties.readLocal(signal)).duties;
+        const currentMembers = members().flatMap((member) =>
+          etcdMembers.flatMap(({ id, isLearner }) =>
             id.toString(16) === member.id ? [isLearner ? member : { ...member, role: 'voter' as const }] : [],
           ),
         );
         const step = planStandbys({
-          members: now,
+          members: currentMembers,
           standbys,
           nowMs: clock.now(),
           sinceMs,
           maxLagEntries: config.membership.promote_max_lag,
         });
         if (step === null) return;
-        await apply(step, signal);
+        await applyStep(step, signal);
         onChange();
       }
     },
-    /** A connection to the etcd of this replica, which ends when the peer stands by no more. Throws FORBIDDEN unless it does. */
-    tunnelFor: (peer: PeerIdentity, signal: AbortSignal): Promise<Duplex> => openTunnel(here, peer, signal),
+    /**
+     * Opens a connection to the local etcd for a standby. The connection closes when the standby's member is removed.
+     * Throws `FORBIDDEN` if the peer is not a standby.
+     */
+    openStandbyTunnel: (peer: PeerIdentity, signal: AbortSignal): Promise<Duplex> => openTunnel(context, peer, signal),
   };
 };
 
-const requireDemotable = ({ config, observer }: StandbysHere, { id, force }: DemoteMemberInput) => {
+const requireDemotable = ({ config, observer }: StandbysContext, { id, force }: DemoteMemberInput) => {
   const { members } = observer.feed.get();
-  const member = members.find((one) => one.id === id);
+  const member = members.find((candidate) => candidate.id === id);
   if (member === undefined)
     throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the ID ${id}`, data: { id } });
   if (member.role !== 'voter')
     throw new AppError('CONFLICT', {
       message: `${member.name || id} is a ${member.role}, and only voters can be demoted`,
     });
-  const why =
-    whyNoStandby(members) ??
+  const blocker =
+    findStandbyBlocker(members) ??
     (config.membership.rejoin === 'never'
       ? 'Demotion requires the replica to rejoin, but membership.rejoin is set to "never".'
       : null);
-  if (why !== null) throw new AppError('CONFLICT', { message: `${member.name} cannot become a standby. ${why}` });
+  if (blocker !== null)
+    throw new AppError('CONFLICT', { message: `${member.name} cannot become a standby. ${blocker}` });
   const { before, verdict, reasons } = previewDemotion(members, member);
   if (verdict === 'refused' || (verdict === 'unsafe' && !force))
     throw new AppError(verdict === 'refused' ? 'MEMBER_REMOVE_REFUSED' : 'MEMBER_REMOVE_UNSAFE', {
@@ -198,7 +234,7 @@ const requireDemotable = ({ config, observer }: StandbysHere, { id, force }: Dem
 };
 
 const openTunnel = async (
-  { connectEtcd, etcd, observer, signal: life }: StandbysHere,
+  { connectEtcd, etcd, observer, signal: shutdownSignal }: StandbysContext,
   peer: PeerIdentity,
   signal: AbortSignal,
 ): Promise<Duplex> => {
@@ -211,7 +247,7 @@ const openTunnel = async (
   const closed = new AbortController();
   connection.once('close', () => closed.abort());
   void (async () => {
-    for await (const { members } of observer.feed.watch(AbortSignal.any([life, closed.signal])))
+    for await (const { members } of observer.feed.watch(AbortSignal.any([shutdownSignal, closed.signal])))
       if (!members.some(({ id }) => id === standby.id.toString(16))) break;
     connection.destroy();
   })();

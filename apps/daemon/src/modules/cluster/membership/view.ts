@@ -1,38 +1,38 @@
 import type { ClusterStatus, MemberList, SimulateInput, SimulateOutput } from '@quorate/core/api/cluster';
-import { presentCuts } from '@quorate/core/cluster/cuts';
+import { findCutLinks } from '@quorate/core/cluster/partitions';
 import { reportQuorum, toQuorumMember } from '@quorate/core/cluster/quorum';
 import { simulateCluster } from '@quorate/core/cluster/simulate-cluster';
 import type { Observer } from '../health/observer';
 
 export type ClusterView = {
-  /** Present view of this replica; from memory, no etcd call, also without quorum. */
+  /** Returns this replica's current view from memory. Makes no etcd call, and so works without quorum. */
   readonly status: () => ClusterStatus;
-  /** The present view at once, then each changed one, until the signal aborts. */
+  /** Yields the current status and then every change, until the signal aborts. */
   readonly watch: (signal: AbortSignal) => AsyncIterable<ClusterStatus>;
   readonly members: () => MemberList;
-  /** `down` holds ids or names, `links` pairs of them. */
+  /** Simulates failures. `down` holds member IDs or names, and `links` holds pairs of them. */
   readonly simulate: (input: SimulateInput) => SimulateOutput;
 };
 
-/** The cluster as this replica sees it, from memory, and what would be left of it. */
-export const viewCluster = ({ feed, shown }: Pick<Observer, 'feed' | 'shown'>): ClusterView => {
+/** Creates the read-only view of the cluster that the API serves, based on the health observer's in-memory status. */
+export const createClusterView = ({ feed, markViewed }: Pick<Observer, 'feed' | 'markViewed'>): ClusterView => {
   const status = () => {
-    shown();
+    markViewed();
     return feed.get();
   };
   const members = () => status().members;
   return {
     status,
     watch: async function* (signal) {
-      for await (const now of feed.watch(signal)) {
-        shown();
-        yield now;
+      for await (const current of feed.watch(signal)) {
+        markViewed();
+        yield current;
       }
     },
     members: () => ({ members: members(), quorum: reportQuorum(members().map(toQuorumMember)) }),
     simulate: (input) => {
-      const present = members().map(toQuorumMember);
-      return simulateCluster({ members: present, cut: presentCuts(present, feed.get().links) }, input);
+      const quorumMembers = members().map(toQuorumMember);
+      return simulateCluster({ members: quorumMembers, cut: findCutLinks(quorumMembers, feed.get().links) }, input);
     },
   };
 };

@@ -1,8 +1,8 @@
 import { Registry } from 'prom-client';
 import { describe, expect, it } from 'vitest';
-import { type BackupFigures, registerBackupGauges } from './backup-gauges';
+import { type BackupStats, registerBackupGauges } from './backup-gauges';
 
-const nothing: BackupFigures = {
+const NO_BACKUPS: BackupStats = {
   lastSuccessAtMs: null,
   failures: 0,
   offSiteFailures: 0,
@@ -14,24 +14,24 @@ const nothing: BackupFigures = {
   targetAgeMs: null,
   isKitCurrent: null,
 };
-const samples = (text: string): readonly string[] =>
+const sampleLines = (text: string): readonly string[] =>
   text.split('\n').filter((line) => line !== '' && !line.startsWith('#'));
 
-describe('the metrics of backups', () => {
-  it('leave out what is not known, and count failures from zero', async () => {
+describe('backup metrics', () => {
+  it('omits unknown values and starts the failure counters at zero', async () => {
     const registry = new Registry();
-    registerBackupGauges(registry, () => nothing);
-    expect(samples(await registry.metrics())).toEqual([
+    registerBackupGauges(registry, () => NO_BACKUPS);
+    expect(sampleLines(await registry.metrics())).toEqual([
       'quorate_backup_failures_total 0',
       'quorate_backup_off_site_failures_total 0',
       'quorate_backup_ping_failures_total 0',
     ]);
   });
 
-  it('are in seconds and bytes, and follow what is so now', async () => {
+  it('reports current values in seconds and bytes', async () => {
     const registry = new Registry();
-    let now: BackupFigures = {
-      ...nothing,
+    let stats: BackupStats = {
+      ...NO_BACKUPS,
       lastSuccessAtMs: 1_500,
       failures: 2,
       pingFailures: 3,
@@ -39,9 +39,9 @@ describe('the metrics of backups', () => {
       lastDurationMs: 250,
       newestVerifiedAgeMs: 60_000,
     };
-    registerBackupGauges(registry, () => now);
+    registerBackupGauges(registry, () => stats);
     await registry.metrics();
-    expect(samples(await registry.metrics())).toEqual([
+    expect(sampleLines(await registry.metrics())).toEqual([
       'quorate_backup_last_success_timestamp_seconds 1.5',
       'quorate_backup_last_size_bytes 4096',
       'quorate_backup_last_duration_seconds 0.25',
@@ -50,7 +50,7 @@ describe('the metrics of backups', () => {
       'quorate_backup_off_site_failures_total 0',
       'quorate_backup_ping_failures_total 3',
     ]);
-    now = { ...now, newestVerifiedAgeMs: null, targetAgeMs: 3_600_000, isKitCurrent: false };
+    stats = { ...stats, newestVerifiedAgeMs: null, targetAgeMs: 3_600_000, isKitCurrent: false };
     const text = await registry.metrics();
     expect(text).not.toContain('newest_verified_age_seconds 60');
     expect(text).toContain('quorate_backup_target_age_seconds 3600');

@@ -1,7 +1,9 @@
+// Exposes the state of cluster backups as Prometheus metrics.
+
 import { Counter, Gauge, type Registry } from 'prom-client';
 
-/** Unknown is null. */
-export type BackupFigures = {
+/** The backup statistics of this replica. A null value is unknown. */
+export type BackupStats = {
   readonly lastSuccessAtMs: number | null;
   readonly failures: number;
   readonly offSiteFailures: number;
@@ -14,82 +16,82 @@ export type BackupFigures = {
   readonly isKitCurrent: boolean | null;
 };
 
-/** How backups go, drawn when they are asked for. */
-export const registerBackupGauges = (registry: Registry, read: () => BackupFigures): void => {
-  const figures: readonly [name: string, help: string, read: (now: BackupFigures) => number | null][] = [
+/** Registers the `quorate_backup_*` metrics. They call `read` on each scrape. */
+export const registerBackupGauges = (registry: Registry, read: () => BackupStats): void => {
+  const gauges: readonly [name: string, help: string, read: (stats: BackupStats) => number | null][] = [
     [
       'last_success_timestamp_seconds',
       'Time when this replica last created a cluster backup or confirmed that the latest one is current.',
-      (now) => seconds(now.lastSuccessAtMs),
+      (stats) => toSeconds(stats.lastSuccessAtMs),
     ],
     [
       'last_size_bytes',
       'Size of the last cluster backup created by this replica since it started.',
-      (now) => now.lastSizeBytes,
+      (stats) => stats.lastSizeBytes,
     ],
     [
       'last_duration_seconds',
       'Duration of the last cluster backup created by this replica.',
-      (now) => seconds(now.lastDurationMs),
+      (stats) => toSeconds(stats.lastDurationMs),
     ],
     [
       'newest_verified_age_seconds',
       'Age of the latest verified cluster backup.',
-      (now) => seconds(now.newestVerifiedAgeMs),
+      (stats) => toSeconds(stats.newestVerifiedAgeMs),
     ],
     [
       'newest_off_host_age_seconds',
       'Age of the latest cluster backup that is verified on at least two replicas or stored in the object store.',
-      (now) => seconds(now.newestOffHostAgeMs),
+      (stats) => toSeconds(stats.newestOffHostAgeMs),
     ],
     [
       'target_age_seconds',
       'Configured maximum age of the latest verified cluster backup (workers.backup.target_age).',
-      (now) => seconds(now.targetAgeMs),
+      (stats) => toSeconds(stats.targetAgeMs),
     ],
     [
       'recovery_kit_current',
       'Whether the latest recovery kit matches the current CA and cluster key. 0 if the kit is outdated or missing.',
-      (now) => (now.isKitCurrent === null ? null : Number(now.isKitCurrent)),
+      (stats) => (stats.isKitCurrent === null ? null : Number(stats.isKitCurrent)),
     ],
   ];
-  for (const [name, help, figure] of figures) {
+  for (const [name, help, getValue] of gauges) {
     const gauge: Gauge = new Gauge({
       name: `quorate_backup_${name}`,
       help,
       registers: [registry],
       collect: () => {
-        const value = figure(read());
-        // Unknown is absent, not zero.
+        const value = getValue(read());
+        // An unknown value is omitted instead of being reported as zero.
         if (value === null) gauge.remove();
         else gauge.set(value);
       },
     });
   }
-  const counters: readonly [name: string, help: string, read: (now: BackupFigures) => number][] = [
-    ['failures', 'Total number of failed cluster backups on this replica.', (now) => now.failures],
+  const counters: readonly [name: string, help: string, read: (stats: BackupStats) => number][] = [
+    ['failures', 'Total number of failed cluster backups on this replica.', (stats) => stats.failures],
     [
       'off_site_failures',
       'Total number of failed attempts by this replica to copy cluster backups to the object store.',
-      (now) => now.offSiteFailures,
+      (stats) => stats.offSiteFailures,
     ],
     [
       'ping_failures',
       'Total number of failed requests from this replica to workers.backup.ping_url.',
-      (now) => now.pingFailures,
+      (stats) => stats.pingFailures,
     ],
   ];
-  for (const [name, help, count] of counters) {
+  for (const [name, help, getCount] of counters) {
     const counter: Counter = new Counter({
       name: `quorate_backup_${name}_total`,
       help,
       registers: [registry],
       collect: () => {
         counter.reset();
-        counter.inc(count(read()));
+        counter.inc(getCount(read()));
       },
     });
   }
 };
 
-const seconds = (ms: number | null): number | null => (ms === null ? null : ms / 1_000);
+const toSeconds = (ms: number | null): number | null => (ms === null ? null : ms / 1_000);

@@ -1,11 +1,11 @@
 import { readFileSync } from 'node:fs';
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { reportQuorum } from '@quorate/core/cluster/quorum';
-import { buildCondition } from '@quorate/core/health/catalogue';
+import { buildHealthCheck } from '@quorate/core/health/catalog';
 import { afterEach, expect, it } from 'vitest';
-import { createExposition, type ExpositionPorts } from './exposition';
+import { createExposition, type ExpositionDeps } from './exposition';
 
-const member = (part: Partial<ClusterStatus['members'][number]> = {}): ClusterStatus['members'][number] => ({
+const member = (overrides: Partial<ClusterStatus['members'][number]> = {}): ClusterStatus['members'][number] => ({
   id: 'a1',
   name: 'n1',
   peerUrls: ['https://10.0.0.1:2380'],
@@ -25,7 +25,7 @@ const member = (part: Partial<ClusterStatus['members'][number]> = {}): ClusterSt
   lastContactAt: null,
   rttMs: 0,
   join: null,
-  ...part,
+  ...overrides,
 });
 const VOTERS = ['n1', 'n2', 'n3'].map((name) => ({
   id: name,
@@ -34,7 +34,7 @@ const VOTERS = ['n1', 'n2', 'n3'].map((name) => ({
   up: true,
   isLeader: name === 'n1',
 }));
-const clusterStatus = (part: Partial<ClusterStatus> = {}): ClusterStatus => ({
+const clusterStatus = (overrides: Partial<ClusterStatus> = {}): ClusterStatus => ({
   clusterId: 'c0ffee',
   caFingerprint: `sha256:${'ab'.repeat(32)}`,
   generation: 1,
@@ -50,7 +50,7 @@ const clusterStatus = (part: Partial<ClusterStatus> = {}): ClusterStatus => ({
   admissionRole: 'admin',
   replicaUrls: [],
   observedAt: '2026-01-02T03:04:05.000Z',
-  ...part,
+  ...overrides,
 });
 
 let current = clusterStatus();
@@ -64,7 +64,7 @@ const counts = {
   cancelled: 0,
   quarantined: 0,
 };
-const ports: ExpositionPorts = {
+const deps: ExpositionDeps = {
   clock: { monotonic: () => 0 },
   queues: async () => [{ queue: 'mail', counts }],
   fullInMs: () => null,
@@ -87,64 +87,68 @@ afterEach(() => {
   current = clusterStatus();
 });
 
-const lineOf = (text: string, name: string): string | undefined =>
+const findLine = (text: string, name: string): string | undefined =>
   text.split('\n').find((line) => line.startsWith(name));
 
-it('tells the figures of the picture of the cluster at the moment it is asked', async () => {
-  const metrics = createExposition(() => current, ports);
-  metrics.noteWrite(3);
+it('reports the cluster status at the time of the scrape', async () => {
+  const metrics = createExposition(() => current, deps);
+  metrics.recordWrite(3);
   const before = await metrics.text();
-  expect(lineOf(before, 'quorate_failure_tolerance ')).toBe('quorate_failure_tolerance 1');
-  expect(lineOf(before, 'quorate_is_leader ')).toBe('quorate_is_leader 1');
-  expect(lineOf(before, 'quorate_write_duration_seconds_bucket{le="0.004"}')).toMatch(/ 1$/);
-  expect(lineOf(before, 'quorate_health_checks_failing{severity="critical"}')).toMatch(/ 0$/);
+  expect(findLine(before, 'quorate_failure_tolerance ')).toBe('quorate_failure_tolerance 1');
+  expect(findLine(before, 'quorate_is_leader ')).toBe('quorate_is_leader 1');
+  expect(findLine(before, 'quorate_write_duration_seconds_bucket{le="0.004"}')).toMatch(/ 1$/);
+  expect(findLine(before, 'quorate_health_checks_failing{severity="critical"}')).toMatch(/ 0$/);
 
   current = clusterStatus({ leaderId: null, links: [{ fromId: '1', toId: '2', state: 'cut', rttMs: null }] });
   const after = await metrics.text();
-  expect(lineOf(after, 'quorate_is_leader ')).toBe('quorate_is_leader 0');
-  expect(lineOf(after, 'quorate_links_down ')).toBe('quorate_links_down 1');
+  expect(findLine(after, 'quorate_is_leader ')).toBe('quorate_is_leader 0');
+  expect(findLine(after, 'quorate_links_down ')).toBe('quorate_links_down 1');
 });
 
-it('leaves out what is not known instead of calling it zero', async () => {
+it('omits unknown values instead of reporting zero', async () => {
   current = clusterStatus({ members: [member({ dbSizeBytes: null, lagEntries: null })] });
-  const text = await createExposition(() => current, ports).text();
-  expect(lineOf(text, 'quorate_database_size_bytes ')).toBeUndefined();
-  expect(lineOf(text, 'quorate_lag_entries ')).toBeUndefined();
-  expect(lineOf(text, 'quorate_database_full_in_seconds ')).toBeUndefined();
+  const text = await createExposition(() => current, deps).text();
+  expect(findLine(text, 'quorate_database_size_bytes ')).toBeUndefined();
+  expect(findLine(text, 'quorate_lag_entries ')).toBeUndefined();
+  expect(findLine(text, 'quorate_database_full_in_seconds ')).toBeUndefined();
 });
 
-it('tells when the database is full, and that it is', async () => {
-  current = clusterStatus({ healthChecks: [buildCondition('ALARM_NOSPACE', { message: 'memberID:7 alarm:NOSPACE' })] });
-  const text = await createExposition(() => current, { ...ports, fullInMs: () => 7_200_400 }).text();
-  expect(lineOf(text, 'quorate_database_full_in_seconds ')).toBe('quorate_database_full_in_seconds 7200');
-  expect(lineOf(text, 'quorate_database_full ')).toBe('quorate_database_full 1');
+it('reports the database forecast and the NOSPACE alarm', async () => {
+  current = clusterStatus({
+    healthChecks: [buildHealthCheck('ALARM_NOSPACE', { message: 'memberID:7 alarm:NOSPACE' })],
+  });
+  const text = await createExposition(() => current, { ...deps, fullInMs: () => 7_200_400 }).text();
+  expect(findLine(text, 'quorate_database_full_in_seconds ')).toBe('quorate_database_full_in_seconds 7200');
+  expect(findLine(text, 'quorate_database_full ')).toBe('quorate_database_full 1');
 });
 
-it('tells the window of writes and the jobs, under the names of the specification in the help texts', async () => {
-  const metrics = createExposition(() => current, ports);
-  metrics.window.worked(3);
-  metrics.window.refused();
+it("reports write window and job metrics, with the specification's names in the help texts", async () => {
+  const metrics = createExposition(() => current, deps);
+  metrics.window.onFinished(3);
+  metrics.window.onRejected();
   metrics.jobs.running(5);
   const text = await metrics.text();
-  expect(lineOf(text, 'quorate_write_queue_size ')).toBe('quorate_write_queue_size 3');
-  expect(lineOf(text, 'quorate_write_window_size ')).toBe('quorate_write_window_size 250');
-  expect(lineOf(text, 'quorate_write_work_seconds_bucket{le="0.004"}')).toMatch(/ 1$/);
-  expect(lineOf(text, 'quorate_write_refused_total ')).toMatch(/ 1$/);
-  expect(lineOf(text, 'quorate_jobs{queue="mail",phase="succeeded"}')).toMatch(/ 40$/);
-  expect(lineOf(text, 'quorate_jobs_running ')).toMatch(/ 5$/);
+  expect(findLine(text, 'quorate_write_queue_size ')).toBe('quorate_write_queue_size 3');
+  expect(findLine(text, 'quorate_write_window_size ')).toBe('quorate_write_window_size 250');
+  expect(findLine(text, 'quorate_write_work_seconds_bucket{le="0.004"}')).toMatch(/ 1$/);
+  expect(findLine(text, 'quorate_write_refused_total ')).toMatch(/ 1$/);
+  expect(findLine(text, 'quorate_jobs{queue="mail",phase="succeeded"}')).toMatch(/ 40$/);
+  expect(findLine(text, 'quorate_jobs_running ')).toMatch(/ 5$/);
   for (const name of ['queue_size', 'work_timer', 'window_size'])
     expect(text).toMatch(new RegExp(`^# HELP quorate_write_\\w+ .*\\(${name}\\)`, 'm'));
 });
 
-it('has every figure that the alerts and the dashboard of deploy/monitoring ask for', async () => {
-  const text = await createExposition(() => clusterStatus(), ports).text();
-  const known = new Set([...text.matchAll(/^# TYPE (\w+)/gm)].map(([, name]) => name));
+it('exposes every metric that the alert rules and the dashboard in deploy/monitoring use', async () => {
+  const text = await createExposition(() => clusterStatus(), deps).text();
+  const exposed = new Set([...text.matchAll(/^# TYPE (\w+)/gm)].map(([, name]) => name));
   for (const file of ['alerts.yml', 'grafana-dashboard.json']) {
-    const asked =
+    const referenced =
       readFileSync(new URL(`../../../../../../deploy/monitoring/${file}`, import.meta.url), 'utf8').match(
         /\bquorate_\w+/g,
       ) ?? [];
-    expect(asked.length).toBeGreaterThan(5);
-    expect(asked.map((name) => name.replace(/_(bucket|count)$/, '')).filter((name) => !known.has(name))).toEqual([]);
+    expect(referenced.length).toBeGreaterThan(5);
+    expect(referenced.map((name) => name.replace(/_(bucket|count)$/, '')).filter((name) => !exposed.has(name))).toEqual(
+      [],
+    );
   }
 });

@@ -1,46 +1,56 @@
+// Collects the Prometheus metrics of this replica and renders them in the text exposition format.
+
 import type { ClusterStatus } from '@quorate/core/api/cluster';
-import { SeveritySchema } from '@quorate/core/health/condition';
+import { SeveritySchema } from '@quorate/core/health/health-check';
 import type { Clock } from '@quorate/kit/clock';
 import { lazy } from '@quorate/kit/lazy';
 import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from 'prom-client';
-import { type BackupFigures, registerBackupGauges } from './backup-gauges';
-import { createJobFigures, type JobFigures } from './job-figures';
-import { type QueueFigures, registerQueueGauges } from './queue-gauges';
+import { type BackupStats, registerBackupGauges } from './backup-gauges';
+import { createJobMetrics, type JobMetrics } from './job-metrics';
+import { type QueueJobCounts, registerQueueGauges } from './queue-gauges';
 
-/** Bounds in seconds: a commit takes about 1 ms, an election about 1.3 s, a write is refused after 3.5 s. */
+/**
+ * The bucket bounds in seconds. A commit takes about 1 ms, an election takes about 1.3 s, and a write fails after 3.5
+ * s.
+ */
 const WRITE_BUCKETS = [0.0005, 0.001, 0.002, 0.004, 0.008, 0.016, 0.032, 0.064, 0.125, 0.25, 0.5, 1, 2, 4];
 
+/** The recorders for this replica's Prometheus metrics, and their text output. */
 export type Exposition = {
   readonly contentType: string;
-  readonly noteWrite: (durationMs: number) => void;
-  readonly jobs: JobFigures;
-  readonly window: WindowFigures;
-  /** The metrics now, in the Prometheus text format. */
+  readonly recordWrite: (durationMs: number) => void;
+  readonly jobs: JobMetrics;
+  readonly window: WindowMetrics;
+  /** Returns the current metrics in the Prometheus text format. */
   readonly text: () => Promise<string>;
 };
 
-export type ExpositionPorts = {
+export type ExpositionDeps = {
   readonly clock: Pick<Clock, 'monotonic'>;
-  /** Jobs by queue and phase: sums that are kept, never a scan. */
-  readonly queues: (signal: AbortSignal) => Promise<QueueFigures>;
-  /** Until the database of this replica is full, as it grows; null: not known, or it does not grow. */
+  /** Returns the job counts by queue and phase. They come from stored totals and never from a scan. */
+  readonly queues: (signal: AbortSignal) => Promise<QueueJobCounts>;
+  /**
+   * Returns the estimated time until the local database is full, or null if it is unknown or the database is not
+   * growing.
+   */
   readonly fullInMs: () => number | null;
-  readonly backups: () => BackupFigures;
+  readonly backups: () => BackupStats;
   readonly window: () => { readonly waiting: () => number; readonly size: () => number };
 };
 
-/** What monitoring reads of this replica. Gauges are drawn from the picture of the cluster when they are asked for. */
-export const createExposition = (status: () => ClusterStatus, ports: ExpositionPorts): Exposition => {
+/** Creates the Prometheus registry of this replica. Gauges are computed from the cluster status on each scrape. */
+export const createExposition = (status: () => ClusterStatus, deps: ExpositionDeps): Exposition => {
   const registry = new Registry();
-  // To measure its event loop the process wakes a hundred times a second: not before somebody reads that.
-  const watchProcess = lazy(() => collectDefaultMetrics({ register: registry }));
+  // The process metrics start with the first scrape, because measuring event loop lag wakes the process 100 times per
+  // second.
+  const startProcessMetrics = lazy(() => collectDefaultMetrics({ register: registry }));
   const writes = new Histogram({
     name: 'quorate_write_duration_seconds',
     help: 'Latency of etcd transactions committed by this replica.',
     buckets: WRITE_BUCKETS,
     registers: [registry],
   });
-  const figures: readonly [name: string, help: string, read: (status: ClusterStatus) => number | null][] = [
+  const gauges: readonly [name: string, help: string, read: (status: ClusterStatus) => number | null][] = [
     [
       'quorate_has_quorum',
       "Whether the cluster has quorum, according to this replica's etcd member (1 or 0).",
@@ -82,7 +92,7 @@ export const createExposition = (status: () => ClusterStatus, ports: ExpositionP
     [
       'quorate_database_full_in_seconds',
       'Estimated time until the etcd database reaches its quota, based on the last 24 hours. Absent if the database is not growing.',
-      () => toSeconds(ports.fullInMs()),
+      () => toSeconds(deps.fullInMs()),
     ],
     [
       'quorate_database_full',
@@ -90,38 +100,38 @@ export const createExposition = (status: () => ClusterStatus, ports: ExpositionP
       ({ healthChecks }) => Number(healthChecks.some(({ code }) => code === 'ALARM_NOSPACE')),
     ],
   ];
-  for (const [name, help, read] of figures) {
+  for (const [name, help, read] of gauges) {
     const gauge: Gauge = new Gauge({
       name,
       help,
       registers: [registry],
       collect: () => {
         const value = read(status());
-        // Unknown is absent, not zero.
+        // An unknown value is omitted instead of being reported as zero.
         if (value === null) gauge.remove();
         else gauge.set(value);
       },
     });
   }
-  const conditions: Gauge<'severity'> = new Gauge({
+  const failingChecks: Gauge<'severity'> = new Gauge({
     name: 'quorate_health_checks_failing',
     help: 'Number of failing health checks, by severity.',
     labelNames: ['severity'],
     registers: [registry],
     collect: () => {
       for (const severity of SeveritySchema.options)
-        conditions.set({ severity }, status().healthChecks.filter((one) => one.severity === severity).length);
+        failingChecks.set({ severity }, status().healthChecks.filter((check) => check.severity === severity).length);
     },
   });
-  registerBackupGauges(registry, ports.backups);
-  registerQueueGauges(registry, { clock: ports.clock, read: ports.queues });
+  registerBackupGauges(registry, deps.backups);
+  registerQueueGauges(registry, { clock: deps.clock, read: deps.queues });
   return {
-    jobs: createJobFigures(registry),
-    window: createWindowFigures(registry, ports.window),
+    jobs: createJobMetrics(registry),
+    window: createWindowMetrics(registry, deps.window),
     contentType: registry.contentType,
-    noteWrite: (durationMs) => writes.observe(durationMs / 1_000),
+    recordWrite: (durationMs) => writes.observe(durationMs / 1_000),
     text: () => {
-      watchProcess();
+      startProcessMetrics();
       return registry.metrics();
     },
   };
@@ -131,14 +141,17 @@ const toSeconds = (ms: number | null): number | null => (ms === null ? null : Ma
 
 const WORK_BUCKETS = [0.001, 0.002, 0.004, 0.008, 0.016, 0.032, 0.064, 0.125, 0.25, 0.5, 1, 2, 4, 8, 30];
 
-type WindowFigures = {
-  readonly worked: (tookMs: number) => void;
-  readonly refused: () => void;
+type WindowMetrics = {
+  readonly onFinished: (tookMs: number) => void;
+  readonly onRejected: () => void;
 };
-type Window = { readonly waiting: () => number; readonly size: () => number };
+type WriteWindow = { readonly waiting: () => number; readonly size: () => number };
 
-/** The window of writes, under our names; the specification's stand in the help texts. */
-const createWindowFigures = (registry: Registry, window: () => Window): WindowFigures => {
+/**
+ * Registers the metrics of the write window, which limits pending write requests. The help texts contain the names that
+ * the specification uses for them.
+ */
+const createWindowMetrics = (registry: Registry, window: () => WriteWindow): WindowMetrics => {
   const registers = [registry];
   const work = new Histogram({
     name: 'quorate_write_work_seconds',
@@ -146,13 +159,13 @@ const createWindowFigures = (registry: Registry, window: () => Window): WindowFi
     buckets: WORK_BUCKETS,
     registers,
   });
-  const refused = new Counter({
+  const rejected = new Counter({
     name: 'quorate_write_refused_total',
     help: 'Total number of write requests rejected with TOO_MANY_UPDATES.',
     registers,
   });
   const gauge = (name: string, help: string, read: () => number): void => {
-    const own: Gauge = new Gauge({ name, help, registers, collect: () => own.set(read()) });
+    const metric: Gauge = new Gauge({ name, help, registers, collect: () => metric.set(read()) });
   };
   gauge(
     'quorate_write_queue_size',
@@ -162,5 +175,5 @@ const createWindowFigures = (registry: Registry, window: () => Window): WindowFi
   gauge('quorate_write_window_size', 'Current limit on pending write requests on this replica (window_size).', () =>
     window().size(),
   );
-  return { worked: (tookMs) => work.observe(tookMs / 1_000), refused: () => refused.inc() };
+  return { onFinished: (tookMs) => work.observe(tookMs / 1_000), onRejected: () => rejected.inc() };
 };

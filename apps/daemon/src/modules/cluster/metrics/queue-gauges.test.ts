@@ -1,6 +1,6 @@
 import { Registry } from 'prom-client';
 import { expect, it } from 'vitest';
-import { type QueueFigures, registerQueueGauges } from './queue-gauges';
+import { type QueueJobCounts, registerQueueGauges } from './queue-gauges';
 
 const counts = {
   scheduled: 0,
@@ -12,7 +12,7 @@ const counts = {
   cancelled: 0,
   quarantined: 0,
 };
-const setUp = (read: () => Promise<QueueFigures>) => {
+const setUp = (read: () => Promise<QueueJobCounts>) => {
   const registry = new Registry();
   let nowMs = 0;
   let reads = 0;
@@ -26,30 +26,30 @@ const setUp = (read: () => Promise<QueueFigures>) => {
   return {
     text: () => registry.metrics(),
     reads: () => reads,
-    pass: (ms: number) => {
+    advance: (ms: number) => {
       nowMs += ms;
     },
   };
 };
 
-it('tells the jobs of each queue and phase, and reads them once in five seconds at most', async () => {
-  const { text, reads, pass } = setUp(async () => [{ queue: 'mail', counts }]);
+it('reports jobs by queue and phase, and reads the counts at most every five seconds', async () => {
+  const { text, reads, advance } = setUp(async () => [{ queue: 'mail', counts }]);
   await Promise.all([text(), text()]);
   expect(await text()).toContain('quorate_jobs{queue="mail",phase="queued"} 2');
   expect(reads()).toBe(1);
-  pass(5_000);
+  advance(5_000);
   await text();
   expect(reads()).toBe(2);
 });
 
-it('leaves out what cannot be read, instead of an old figure', async () => {
-  let isAway = false;
-  const { text, pass } = setUp(async () => {
-    if (isAway) throw new Error('no quorum');
+it('omits the counts instead of reporting stale values if the read fails', async () => {
+  let isUnavailable = false;
+  const { text, advance } = setUp(async () => {
+    if (isUnavailable) throw new Error('no quorum');
     return [{ queue: 'mail', counts }];
   });
   await text();
-  isAway = true;
-  pass(6_000);
+  isUnavailable = true;
+  advance(6_000);
   expect(await text()).not.toContain('queue="mail"');
 });

@@ -1,27 +1,33 @@
+// Exposes the cluster-wide job counts as the Prometheus gauge `quorate_jobs`.
+
 import type { JobPhase } from '@quorate/core/jobs/phase';
 import type { Clock } from '@quorate/kit/clock';
 import { Gauge, type Registry } from 'prom-client';
 
-export type QueueFigures = readonly { readonly queue: string; readonly counts: Readonly<Record<JobPhase, number>> }[];
+/** The number of jobs in each phase, for each queue. */
+export type QueueJobCounts = readonly { readonly queue: string; readonly counts: Readonly<Record<JobPhase, number>> }[];
 
-/** However often monitoring asks, the counts are read so seldom; and no answer waits longer for them than this. */
-const READ_EVERY_MS = 5_000;
-const READ_MS = 5_000;
+/** The counts are cached for this long, regardless of the scrape interval. */
+const CACHE_MS = 5_000;
+const READ_TIMEOUT_MS = 5_000;
 
-/** `quorate_jobs`: what lies in the cluster, the same on every replica. Absent while it cannot be read. */
+/**
+ * Registers `quorate_jobs`. The gauge has the same values on every replica, and is absent while the counts cannot be
+ * read.
+ */
 export const registerQueueGauges = (
   registry: Registry,
-  deps: { clock: Pick<Clock, 'monotonic'>; read: (signal: AbortSignal) => Promise<QueueFigures> },
+  deps: { clock: Pick<Clock, 'monotonic'>; read: (signal: AbortSignal) => Promise<QueueJobCounts> },
 ): void => {
-  let known: Promise<QueueFigures | null> | null = null;
+  let cached: Promise<QueueJobCounts | null> | null = null;
   let readAtMs = 0;
 
-  const figures = (): Promise<QueueFigures | null> => {
+  const readCounts = (): Promise<QueueJobCounts | null> => {
     const nowMs = deps.clock.monotonic();
-    if (known !== null && nowMs - readAtMs < READ_EVERY_MS) return known;
+    if (cached !== null && nowMs - readAtMs < CACHE_MS) return cached;
     readAtMs = nowMs;
-    known = deps.read(AbortSignal.timeout(READ_MS)).catch(() => null);
-    return known;
+    cached = deps.read(AbortSignal.timeout(READ_TIMEOUT_MS)).catch(() => null);
+    return cached;
   };
 
   const gauge: Gauge<'queue' | 'phase'> = new Gauge({
@@ -30,7 +36,7 @@ export const registerQueueGauges = (
     labelNames: ['queue', 'phase'],
     registers: [registry],
     collect: async () => {
-      const queues = await figures();
+      const queues = await readCounts();
       gauge.reset();
       for (const { queue, counts } of queues ?? [])
         for (const [phase, count] of Object.entries(counts)) gauge.set({ queue, phase }, count);

@@ -1,82 +1,94 @@
 /**
- * Measures this replica every few seconds and remembers a day of it. Owns the rings of points and the state of this member's links.
- * Never: decides anything, writes anything to the cluster. What it reads of etcd costs one page of text and one confirmed read a turn.
+ * Samples this replica every few seconds and keeps a day of history in memory, for the dashboard charts and the
+ * database size forecast. It also tracks the state of this member's Raft links. It never writes to the cluster, and
+ * each sample costs at most one scrape of etcd's metrics and one linearizable read.
  */
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { METRICS_STEPS, type MetricsOutput, type MetricsPoint } from '@quorate/core/api/metrics';
 import type { PeerLink } from '@quorate/core/cluster/links';
 import { forecastFull, type SizePoint } from '@quorate/core/health/forecast';
 import type { EtcdClient, EtcdStatus } from '@quorate/etcd/api';
-import { type EtcdMetrics, linksOf } from '@quorate/etcd/parse-metrics';
+import { computePeerLinks, type EtcdMetrics } from '@quorate/etcd/parse-metrics';
 import { withTimeout } from '@quorate/kit/abort';
 import type { Clock } from '@quorate/kit/clock';
-import type { JobsPart } from './job-figures';
+import type { JobsInterval } from './job-metrics';
 import { createSeries, MAX_WRITES } from './series';
 
-/** A confirmed read that takes longer than this has failed, as any other etcd call would have. */
-const READ_MS = 5_000;
-/** That page costs etcd more than a second of being idle, and says little new while nothing is written: then one turn of so many reads it. */
-const CALM_TURNS = 6;
+/** A linearizable read that takes longer than this counts as failed, like any other etcd call. */
+const READ_TIMEOUT_MS = 5_000;
+/**
+ * While the cluster is idle, etcd's metrics are scraped only once in this many samples. They change little then, and a
+ * scrape costs etcd more than a second of idling does.
+ */
+const IDLE_SAMPLES_PER_SCRAPE = 6;
 
 export type RecorderDeps = {
   readonly clock: Clock;
   readonly readMetrics: (signal: AbortSignal) => Promise<EtcdMetrics>;
-  /** Any linearizable read. */
+  /** Performs any linearizable read. */
   readonly confirm: (signal: AbortSignal) => Promise<unknown>;
   readonly etcdStatus: () => EtcdStatus | null;
   readonly status: () => ClusterStatus;
-  /** The same while nothing is written, every replica answers and nobody looks; else null. */
-  readonly unwatched?: () => bigint | null;
-  /** What the job queue did since the last call. */
-  readonly takeJobs: () => JobsPart;
+  /**
+   * Returns a value that stays the same while nothing is written, all replicas respond and nobody views the status.
+   * Returns null otherwise.
+   */
+  readonly unwatchedIdleMarker?: () => bigint | null;
+  /** Returns the job activity since the previous call. */
+  readonly takeJobs: () => JobsInterval;
   readonly quotaBytes: number;
 };
 
+/** The in-memory metrics history of this replica. */
 export type Recorder = {
-  /** One turn; the loop around it is main's. */
+  /** Takes one sample. The caller runs the loop. */
   readonly measure: (signal: AbortSignal) => Promise<void>;
-  /** The one who is told of each fine point from now on. */
+  /** Sets the only listener for new fine-grained points. */
   readonly onPoint: (listener: (point: MetricsPoint) => void) => void;
   readonly links: () => readonly PeerLink[];
-  readonly noteWrite: (durationMs: number) => void;
-  /** Until the database is full, as it grew in the last day; null: not known, or it does not grow. Reckoned anew with each measure. */
+  readonly recordWrite: (durationMs: number) => void;
+  /**
+   * Returns the estimated time until the database is full, based on the last day, or null if it is unknown or the
+   * database is not growing. Each sample updates the estimate.
+   */
   readonly fullInMs: () => number | null;
-  readonly history: (span: '30m' | '24h', about: { replica: string; quotaBytes: number }) => MetricsOutput;
+  readonly history: (span: '30m' | '24h', metadata: { replica: string; quotaBytes: number }) => MetricsOutput;
 };
 
+/** Creates a recorder with an empty history. */
 export const createRecorder = (deps: RecorderDeps): Recorder => {
   const series = createSeries();
   let links: readonly PeerLink[] = [];
-  let before: EtcdMetrics | null = null;
+  let previousMetrics: EtcdMetrics | null = null;
   let writesMs: number[] = [];
   let writeCount = 0;
   let fullInMs: number | null = null;
-  let tell: (point: MetricsPoint) => void = () => undefined;
-  let read: { readonly mark: bigint | null; turns: number } = { mark: null, turns: 0 };
+  let pointListener: (point: MetricsPoint) => void = () => undefined;
+  let lastScrape: { readonly marker: bigint | null; samplesSince: number } = { marker: null, samplesSince: 0 };
   const readMetrics = async (signal: AbortSignal): Promise<EtcdMetrics | null> => {
-    const mark = deps.unwatched?.() ?? null;
-    read.turns += 1;
+    const marker = deps.unwatchedIdleMarker?.() ?? null;
+    lastScrape.samplesSince += 1;
     if (
-      before !== null &&
-      mark !== null &&
-      mark === read.mark &&
-      read.turns < CALM_TURNS &&
+      previousMetrics !== null &&
+      marker !== null &&
+      marker === lastScrape.marker &&
+      lastScrape.samplesSince < IDLE_SAMPLES_PER_SCRAPE &&
       links.every(({ isUp }) => isUp)
     )
-      return before;
-    read = { mark, turns: 0 };
+      return previousMetrics;
+    lastScrape = { marker, samplesSince: 0 };
     return deps.readMetrics(signal).catch(() => null);
   };
 
   return {
     fullInMs: () => fullInMs,
     onPoint: (listener) => {
-      tell = listener;
+      pointListener = listener;
     },
     links: () => links,
-    noteWrite: (durationMs) => {
+    recordWrite: (durationMs) => {
       writeCount += 1;
-      // Reservoir sampling (Vitter, algorithm R): every write of the interval has the same chance to be kept.
+      // Reservoir sampling (Vitter's algorithm R) gives every write in the interval the same chance of being kept.
       if (writesMs.length < MAX_WRITES) writesMs.push(durationMs);
       else {
         const at = Math.floor(Math.random() * writeCount);
@@ -87,19 +99,19 @@ export const createRecorder = (deps: RecorderDeps): Recorder => {
       const at = new Date(deps.clock.now()).toISOString();
       const metrics = await readMetrics(signal);
       signal.throwIfAborted();
-      const fsyncMs = metrics && before ? meanFsyncMs(metrics, before) : null;
-      // Without metrics the state of the links is unknown. It does not mean that they are cut.
-      links = metrics ? linksOf(metrics, before, links) : [];
-      before = metrics;
+      const fsyncMs = metrics && previousMetrics ? meanFsyncMs(metrics, previousMetrics) : null;
+      // Without metrics, the state of the links is unknown, which is different from down.
+      links = metrics ? computePeerLinks(metrics, previousMetrics, links) : [];
+      previousMetrics = metrics;
       const confirmedReadMs = await timeRead(deps, signal);
       signal.throwIfAborted();
       const etcd = deps.etcdStatus();
-      const taken = { writesMs, writeCount };
+      const writes = { writesMs, writeCount };
       writesMs = [];
       writeCount = 0;
       series.add({
         at,
-        ...taken,
+        ...writes,
         confirmedReadMs,
         fsyncMs,
         lag: Object.fromEntries(
@@ -110,13 +122,13 @@ export const createRecorder = (deps: RecorderDeps): Recorder => {
         leaderId: deps.status().leaderId,
         jobs: deps.takeJobs(),
       });
-      series.fine().slice(-1).forEach(tell);
-      fullInMs = forecastFull(sizesOf(series.coarse()), deps.quotaBytes);
+      series.fine().slice(-1).forEach(pointListener);
+      fullInMs = forecastFull(toSizePoints(series.coarse()), deps.quotaBytes);
     },
-    history: (span, about) => {
+    history: (span, metadata) => {
       const isFine = span === '30m';
       return {
-        ...about,
+        ...metadata,
         stepSeconds: METRICS_STEPS[isFine ? 'fine' : 'coarse'].stepSeconds,
         points: [...(isFine ? series.fine() : series.coarse())],
       };
@@ -124,7 +136,7 @@ export const createRecorder = (deps: RecorderDeps): Recorder => {
   };
 };
 
-const sizesOf = (points: readonly MetricsPoint[]): SizePoint[] =>
+const toSizePoints = (points: readonly MetricsPoint[]): SizePoint[] =>
   points.flatMap(({ at, dbInUseBytes }) =>
     dbInUseBytes === null ? [] : [{ atMs: Date.parse(at), inUseBytes: dbInUseBytes }],
   );
@@ -132,30 +144,30 @@ const sizesOf = (points: readonly MetricsPoint[]): SizePoint[] =>
 const timeRead = async (deps: RecorderDeps, signal: AbortSignal): Promise<number | null> => {
   const startedAt = deps.clock.monotonic();
   try {
-    await deps.confirm(withTimeout(signal, READ_MS));
+    await deps.confirm(withTimeout(signal, READ_TIMEOUT_MS));
     return Math.round((deps.clock.monotonic() - startedAt) * 100) / 100;
   } catch {
     return null;
   }
 };
 
-const meanFsyncMs = (now: EtcdMetrics, before: EtcdMetrics): number | null => {
-  const count = now.fsync.count - before.fsync.count;
-  const seconds = now.fsync.sumSeconds - before.fsync.sumSeconds;
+const meanFsyncMs = (current: EtcdMetrics, previousMetrics: EtcdMetrics): number | null => {
+  const count = current.fsync.count - previousMetrics.fsync.count;
+  const seconds = current.fsync.sumSeconds - previousMetrics.fsync.sumSeconds;
   return count > 0 && seconds >= 0 ? Math.round((seconds / count) * 100_000) / 100 : null;
 };
 
-/** The same client, with every acknowledged transaction timed. */
+/** Wraps an etcd client so that the duration of every acknowledged transaction is passed to `record`. */
 export const timeWrites = <E extends Pick<EtcdClient, 'txn'>>(
   etcd: E,
   clock: Clock,
-  note: (durationMs: number) => void,
+  record: (durationMs: number) => void,
 ): E => ({
   ...etcd,
   txn: async (txn, call) => {
     const startedAt = clock.monotonic();
     const result = await etcd.txn(txn, call);
-    note(clock.monotonic() - startedAt);
+    record(clock.monotonic() - startedAt);
     return result;
   },
 });

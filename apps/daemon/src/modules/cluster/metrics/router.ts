@@ -1,3 +1,5 @@
+// Defines the API procedure that returns this replica's metrics history for the dashboard charts.
+
 import { MetricsInputSchema, MetricsOutputSchema } from '@quorate/core/api/metrics';
 import { t } from '../../../platform/rpc/init';
 import { viewerProcedure } from '../../../platform/rpc/procedures';

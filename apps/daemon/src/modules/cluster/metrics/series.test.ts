@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { createSeries, type Sample, summarise } from './series';
+import { createSeries, type Sample, summarize } from './series';
 
-const sample = (part: Partial<Sample> = {}): Sample => ({
+const sample = (overrides: Partial<Sample> = {}): Sample => ({
   at: '2026-01-01T00:00:00.000Z',
   writesMs: [],
   writeCount: 0,
@@ -12,24 +12,24 @@ const sample = (part: Partial<Sample> = {}): Sample => ({
   dbInUseBytes: 50,
   leaderId: 'a',
   jobs: { enqueued: 2, succeeded: 1, failed: 0, running: 4, waitsMs: [3] },
-  ...part,
+  ...overrides,
 });
 
-describe('a point', () => {
-  it('says that nothing was written, instead of a duration of zero', () => {
-    expect(summarise([sample()])?.writes).toBeNull();
+describe('summarize', () => {
+  it('reports null instead of a zero duration if there were no writes', () => {
+    expect(summarize([sample()])?.writes).toBeNull();
   });
 
-  it('holds percentiles over the writes of all its samples, and the count of those that were not kept too', () => {
-    const point = summarise([
+  it('computes percentiles over all sampled writes and counts the unsampled writes too', () => {
+    const point = summarize([
       sample({ writesMs: [1, 2, 3], writeCount: 3 }),
       sample({ writesMs: [100], writeCount: 997 }),
     ]);
     expect(point?.writes).toEqual({ count: 1000, p50Ms: 2, p99Ms: 100 });
   });
 
-  it('shows the worst lag, the last sizes, and a failed read as no figure', () => {
-    const point = summarise([
+  it('reports the highest lag, the latest sizes, and null if a read failed', () => {
+    const point = summarize([
       sample({ lag: { a: 7, b: 1 }, confirmedReadMs: 2 }),
       sample({ lag: { a: 3 }, confirmedReadMs: null, dbSizeBytes: 200 }),
     ]);
@@ -38,7 +38,7 @@ describe('a point', () => {
 });
 
 it('sums the jobs of its samples', () => {
-  expect(summarise([sample(), sample()])?.jobs).toEqual({
+  expect(summarize([sample(), sample()])?.jobs).toEqual({
     enqueued: 4,
     succeeded: 2,
     failed: 0,
@@ -48,10 +48,10 @@ it('sums the jobs of its samples', () => {
   });
 });
 
-describe('the series', () => {
-  it('keeps half an hour of fine points and makes one coarse point of twelve', () => {
+describe('createSeries', () => {
+  it('keeps 30 minutes of fine points and combines every twelve into one coarse point', () => {
     const series = createSeries();
-    for (let at = 0; at < 400; at += 1) series.add(sample({ at: new Date(at * 5_000).toISOString() }));
+    for (let index = 0; index < 400; index += 1) series.add(sample({ at: new Date(index * 5_000).toISOString() }));
     expect(series.fine()).toHaveLength(360);
     expect(series.fine()[0]?.at).toBe(new Date(40 * 5_000).toISOString());
     expect(series.coarse()).toHaveLength(33);

@@ -1,36 +1,44 @@
+// Aggregates the recorder's samples into the two time series that the dashboard charts show.
+
 import { METRICS_STEPS, type MetricsPoint } from '@quorate/core/api/metrics';
 import { percentile } from '@quorate/host/percentile';
-import { type JobsPart, summariseJobs } from './job-figures';
+import { type JobsInterval, summarizeJobs } from './job-metrics';
 
-/** What is measured in one fine interval. `writesMs` holds at most `MAX_WRITES` durations; `writeCount` counts them all. */
+/**
+ * The measurements of one fine interval. `writesMs` holds at most `MAX_WRITES` durations, and `writeCount` counts all
+ * writes.
+ */
 export type Sample = Omit<MetricsPoint, 'writes' | 'jobs'> & {
   readonly writesMs: readonly number[];
   readonly writeCount: number;
-  readonly jobs: JobsPart;
+  readonly jobs: JobsInterval;
 };
 
-/** Durations kept per interval: enough for a 99th percentile, bounded under any load. */
+/** The number of write durations kept per interval. It is enough for a 99th percentile and bounds memory use. */
 export const MAX_WRITES = 512;
 
 const FINE_PER_COARSE = METRICS_STEPS.coarse.stepSeconds / METRICS_STEPS.fine.stepSeconds;
 
+/** The fine and the coarse metrics history. */
 export type Series = {
   readonly add: (sample: Sample) => void;
   readonly fine: () => readonly MetricsPoint[];
   readonly coarse: () => readonly MetricsPoint[];
 };
 
-/** Two rings of points, oldest first: the fine ones as they come, and one coarse point for every twelve. */
+/**
+ * Creates two ring buffers of points, oldest first: one fine point per sample, and one coarse point per twelve samples.
+ */
 export const createSeries = (): Series => {
   const fine: MetricsPoint[] = [];
   const coarse: MetricsPoint[] = [];
   let pending: Sample[] = [];
   return {
     add: (sample) => {
-      keep(fine, summarise([sample]), METRICS_STEPS.fine.points);
+      pushToRing(fine, summarize([sample]), METRICS_STEPS.fine.points);
       pending.push(sample);
       if (pending.length < FINE_PER_COARSE) return;
-      keep(coarse, summarise(pending), METRICS_STEPS.coarse.points);
+      pushToRing(coarse, summarize(pending), METRICS_STEPS.coarse.points);
       pending = [];
     },
     fine: () => fine,
@@ -38,13 +46,16 @@ export const createSeries = (): Series => {
   };
 };
 
-const keep = (ring: MetricsPoint[], point: MetricsPoint | null, most: number): void => {
+const pushToRing = (ring: MetricsPoint[], point: MetricsPoint | null, capacity: number): void => {
   if (point !== null) ring.push(point);
-  if (ring.length > most) ring.shift();
+  if (ring.length > capacity) ring.shift();
 };
 
-/** One point for some samples in a row: percentiles over all writes, the worst lag and read, the mean disk sync, the last sizes. */
-export const summarise = (samples: readonly Sample[]): MetricsPoint | null => {
+/**
+ * Combines consecutive samples into one point: percentiles over all writes, the highest lag and read latency, the mean
+ * fsync time and the latest sizes. Returns null if there are no samples.
+ */
+export const summarize = (samples: readonly Sample[]): MetricsPoint | null => {
   const [first] = samples;
   const last = samples.at(-1);
   if (first === undefined || last === undefined) return null;
@@ -58,15 +69,15 @@ export const summarise = (samples: readonly Sample[]): MetricsPoint | null => {
       count === 0
         ? null
         : { count, p50Ms: round(percentile(durations, 0.5)), p99Ms: round(percentile(durations, 0.99)) },
-    confirmedReadMs: worst(samples.map((sample) => sample.confirmedReadMs)),
+    confirmedReadMs: worstLatency(samples.map((sample) => sample.confirmedReadMs)),
     fsyncMs: mean(samples.flatMap((sample) => (sample.fsyncMs === null ? [] : [sample.fsyncMs]))),
     lag: worstLag(samples),
-    jobs: summariseJobs(samples.map((sample) => sample.jobs)),
+    jobs: summarizeJobs(samples.map((sample) => sample.jobs)),
   };
 };
 
-/** Null as soon as one is: a read that failed is worse than any that took long. */
-const worst = (values: readonly (number | null)[]): number | null => {
+/** Returns the highest latency, or null if any read failed, because a failed read is worse than a slow one. */
+const worstLatency = (values: readonly (number | null)[]): number | null => {
   const known = values.filter((value) => value !== null);
   return known.length < values.length || known.length === 0 ? null : Math.max(...known);
 };

@@ -1,5 +1,7 @@
+// Provides the metrics history and the Prometheus output to the API layer.
+
 import type { MetricsOutput } from '@quorate/core/api/metrics';
-import type { Here } from '../../../platform/context';
+import type { ServiceContext } from '../../../platform/context';
 import type { createExposition } from './exposition';
 import type { createRecorder } from './recorder';
 
@@ -10,12 +12,12 @@ export type MetricsService = {
   readonly exposition: () => Promise<{ readonly contentType: string; readonly text: string }>;
 };
 
-type MetricsContext = Pick<Here, 'config' | 'self'> & {
+type MetricsContext = Pick<ServiceContext, 'config' | 'self'> & {
   readonly exposition: ReturnType<typeof createExposition>;
   readonly recorder: ReturnType<typeof createRecorder>;
 };
 
-/** `moduleMetrics` returns the metrics of higher modules in the Prometheus text format. */
+/** Creates the metrics service. `moduleMetrics` returns the metrics of other modules in the Prometheus text format. */
 export const createMetricsService = (
   { config, exposition, recorder, self }: MetricsContext,
   moduleMetrics: () => Promise<string>,

@@ -1,3 +1,5 @@
+// The API procedure that shows this replica's configuration.
+
 import { SettingsOutputSchema } from '@quorate/core/api/settings';
 import { t } from '../../../platform/rpc/init';
 import { viewerProcedure } from '../../../platform/rpc/procedures';

@@ -1,16 +1,19 @@
 import type { SettingsOutput } from '@quorate/core/api/settings';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { describeSettings } from '../../../config/describe-settings';
-import type { Here } from '../../../platform/context';
+import type { ServiceContext } from '../../../platform/context';
 
 export type SettingsService = { readonly show: () => SettingsOutput };
 
-type SettingsContext = Pick<Here, 'clock' | 'config' | 'observer' | 'paths' | 'self'> &
+type SettingsContext = Pick<ServiceContext, 'clock' | 'config' | 'observer' | 'paths' | 'self'> &
   Pick<SettingsOutput, 'configFile'>;
 type Installation = Pick<SettingsOutput, 'timers'> & { readonly etcdVersion: string };
 
-/** What the page shows of the installation itself. */
-export const createSettings = (
+/**
+ * Creates the service that reports this replica's effective configuration, versions and start time, for the dashboard's
+ * settings page.
+ */
+export const createSettingsService = (
   { clock, config, configFile, observer, paths, self }: SettingsContext,
   { etcdVersion, timers }: Installation,
 ): SettingsService => {

@@ -1,52 +1,62 @@
 /**
- * What must not live again when data are restored: whoever was signed in then, and what was under way with members, workers and joins that the new
- * cluster does not have. Jobs stay: those that ran are taken over as from workers that died.
+ * Inspects and cleans up etcd data that was just restored from a snapshot, before the cluster serves it. The cleanup
+ * deletes sessions and all in-progress state of members, workers and joins that the new cluster does not have. Jobs are
+ * kept, and running jobs are recovered as if their workers had died.
  */
 import { basename } from 'node:path';
-import { type Fate, kindsThat } from '@quorate/core/browse/kinds';
-import { begun, lineageOf } from '@quorate/core/outward/lineage';
+import { filterKinds, type RestoreTreatment } from '@quorate/core/browse/kinds';
+import { formatLineage, withNewLineage } from '@quorate/core/suspension/lineage';
 import type { EtcdClient, Op } from '@quorate/etcd/api';
 import { randomHex } from '@quorate/kit/ids';
 import { createAuditStore } from '../../../platform/audit/store';
 import { keys } from '../../../platform/store/keys';
 import { createCodec } from '../../../platform/store/records';
-import { keyOfPath } from '../../../platform/store/walk-records';
+import { pathToKey } from '../../../platform/store/walk-records';
 import { credentialsCodec, userCodec } from '../../access/users/store';
-import { type CaRow, CaRowSchema } from '../certificates/ca-store';
-import { type ClusterKeyRow, ClusterKeyRowSchema } from '../certificates/cluster-key-store';
-import { ReplicaRowSchema } from '../membership/replicas-store';
-import { createOutwardStore } from '../suspension/store';
+import { type CaRecord, CaRecordSchema } from '../certificates/ca-store';
+import { type ClusterKeyRecord, ClusterKeyRecordSchema } from '../certificates/cluster-key-store';
+import { ReplicaRecordSchema } from '../membership/replicas-store';
+import { createSuspensionStore } from '../suspension/store';
 
-/** Behind every key that begins so. */
-const LAST = '\u{10ffff}';
-const below = (prefix: string): Op => ({ kind: 'delete', key: prefix, through: `${prefix}${LAST}` });
+/** The highest Unicode code point. Appended to a prefix, it sorts after every key with that prefix. */
+const MAX_CODE_POINT = '\u{10ffff}';
+const deletePrefix = (prefix: string): Op => ({ kind: 'delete', key: prefix, through: `${prefix}${MAX_CODE_POINT}` });
 
-/** Takes out the kinds of these fates: each is one record, or those below it. */
-export const takeOut = (...fates: readonly Fate[]): readonly Op[] =>
-  kindsThat(({ restored }) => restored !== undefined && fates.includes(restored)).flatMap((kind) => [
-    { kind: 'delete', key: keyOfPath(kind) },
-    below(keyOfPath(`${kind}/`)),
+/**
+ * Returns the etcd operations that delete all record kinds with one of the given restore behaviors. For each kind, they
+ * delete both the key itself and all keys below it.
+ */
+export const buildDeleteOps = (...behaviors: readonly RestoreTreatment[]): readonly Op[] =>
+  filterKinds(({ restored }) => restored !== undefined && behaviors.includes(restored)).flatMap((kind) => [
+    { kind: 'delete', key: pathToKey(kind) },
+    deletePrefix(pathToKey(`${kind}/`)),
   ]);
 
-/** May be repeated. For data that one etcd serves and nobody else uses yet. Throws as a write does. */
-export const tidyRestored = async (etcd: Pick<EtcdClient, 'txn'>, signal: AbortSignal): Promise<void> => {
-  await etcd.txn({ compares: [], then: takeOut('goes', 'ends', 'expires') }, { signal });
+/**
+ * Deletes the records that must not survive a restore. The function is idempotent. Call it only on a private etcd that
+ * has no other clients.
+ */
+export const cleanUpRestoredData = async (etcd: Pick<EtcdClient, 'txn'>, signal: AbortSignal): Promise<void> => {
+  await etcd.txn({ compares: [], then: buildDeleteOps('goes', 'ends', 'expires') }, { signal });
 };
 
 /**
- * Takes out what only a cluster key opens that is lost, and has the data go on under another one: second factors, and answers to changes. For data that one etcd
- * serves and nobody else uses yet. Resolves to the names of the users whose second factor is gone.
+ * Switches restored data to another cluster key because the original key is lost. Deletes the data that only the lost
+ * key can decrypt (2FA secrets and stored idempotency responses) and any key rotation record. Call it only on a private
+ * etcd that has no other clients.
+ *
+ * @returns The names of the users whose 2FA was disabled.
  */
-export const dropSealed = async (
+export const dropEncryptedData = async (
   etcd: Pick<EtcdClient, 'txn' | 'range' | 'get'>,
-  row: Omit<ClusterKeyRow, 'v'>,
+  record: Omit<ClusterKeyRecord, 'v'>,
   signal: AbortSignal,
 ): Promise<readonly string[]> => {
   const names: string[] = [];
   const put = (key: string, value: Uint8Array): Op => ({ kind: 'put', key, value });
-  const clusterKey = put(keys.clusterKey, createCodec(ClusterKeyRowSchema).encode({ v: 1, ...row }));
+  const clusterKey = put(keys.clusterKey, createCodec(ClusterKeyRecordSchema).encode({ v: 1, ...record }));
   await etcd.txn(
-    { compares: [], then: [clusterKey, below(keys.once), { kind: 'delete', key: keys.keyRotation }] },
+    { compares: [], then: [clusterKey, deletePrefix(keys.storedResponses), { kind: 'delete', key: keys.keyRotation }] },
     { signal },
   );
   for (const kv of (await etcd.range({ prefix: keys.credentials('') }, { signal })).kvs) {
@@ -65,36 +75,41 @@ export const dropSealed = async (
   return names;
 };
 
+/** The identity and position of the cluster from which restored data comes. */
 export type RestoredFacts = {
-  /** Null: no data of Quorate. */
-  readonly ca: CaRow | null;
-  /** Null: a cluster that began without one. */
+  /** The CA record, or null if the data does not come from a Quorate cluster. */
+  readonly ca: CaRecord | null;
+  /** The ID of the cluster key, or null if the cluster was created without a cluster key. */
   readonly clusterKeyId: string | null;
-  /** The highest that a replica of the old cluster had; 0: none has told. */
+  /** The highest generation that a replica of the old cluster reported, or 0 if no replica reported one. */
   readonly generation: number;
   readonly revision: bigint;
 };
 
-/** Whose data these are. Throws RECORD_UNREADABLE. */
-export const readRestored = async (
+/**
+ * Reads the records that identify the cluster to which the restored data belongs.
+ *
+ * @throws AppError `RECORD_UNREADABLE` if the CA record or the cluster key record cannot be decoded.
+ */
+export const readRestoredFacts = async (
   etcd: Pick<EtcdClient, 'get' | 'range'>,
   signal: AbortSignal,
 ): Promise<RestoredFacts> => {
   const ca = await etcd.get(keys.ca, { signal });
   const clusterKey = await etcd.get(keys.clusterKey, { signal });
   const replicas = await etcd.range({ prefix: keys.replicas, limit: 1_000 }, { signal });
-  const rows = createCodec(ReplicaRowSchema);
-  const generations = replicas.kvs.map((kv) => generationOf(() => rows.decode(kv).value.generation));
+  const replicaCodec = createCodec(ReplicaRecordSchema);
+  const generations = replicas.kvs.map((kv) => readGenerationOrZero(() => replicaCodec.decode(kv).value.generation));
   return {
-    ca: ca === null ? null : createCodec(CaRowSchema).decode(ca).value,
-    clusterKeyId: clusterKey === null ? null : createCodec(ClusterKeyRowSchema).decode(clusterKey).value.keyId,
+    ca: ca === null ? null : createCodec(CaRecordSchema).decode(ca).value,
+    clusterKeyId: clusterKey === null ? null : createCodec(ClusterKeyRecordSchema).decode(clusterKey).value.keyId,
     generation: Math.max(0, ...generations),
     revision: replicas.revision,
   };
 };
 
-/** A row that cannot be read tells nothing. */
-const generationOf = (read: () => number): number => {
+/** Returns the result of `read`, or 0 if the replica record cannot be decoded. */
+const readGenerationOrZero = (read: () => number): number => {
   try {
     return read();
   } catch {
@@ -102,27 +117,37 @@ const generationOf = (read: () => number): number => {
   }
 };
 
-type Beginning = {
-  /** The snapshot, and the replica that it was restored on. */
+type LineageOptions = {
+  /** The path of the snapshot file. */
   readonly file: string;
+  /** The name of the replica on which the snapshot was restored. */
   readonly name: string;
-  /** Who said that the new cluster takes the place of the one that the snapshot is from; null: nobody. */
-  readonly takesOverBy: string | null;
+  /** The user who confirmed that the new cluster replaces the original cluster, or null if nobody did. */
+  readonly takeoverConfirmedBy: string | null;
   readonly generation: number;
   readonly nowMs: number;
 };
 
-/** Whether the new cluster acts outwards stands in its data before anybody serves them: no replica of a copy can miss it. */
-export const beginLineage = async (
+/**
+ * Starts a new lineage for the restored cluster. If a user confirmed the takeover, the function writes an audit entry.
+ * Otherwise it suspends the cluster. This state is written before the data is served, so that no replica of a cloned
+ * cluster can act on external systems by accident.
+ */
+export const startLineage = async (
   etcd: EtcdClient,
-  { file, name, takesOverBy: by, generation, nowMs }: Beginning,
+  { file, name, takeoverConfirmedBy: by, generation, nowMs }: LineageOptions,
   signal: AbortSignal,
 ): Promise<void> => {
-  const what = `restored from ${basename(file)} on ${name}`;
-  const hold = by === null ? { why: 'restored' as const, what, sinceMs: nowMs } : null;
-  const said = by === null ? null : { by, atMs: nowMs };
-  await createOutwardStore(etcd).change(
-    (row) => begun(row, { lineage: lineageOf(generation, randomHex(3)), hold, said }),
+  const description = `restored from ${basename(file)} on ${name}`;
+  const suspension = by === null ? { why: 'restored' as const, what: description, sinceMs: nowMs } : null;
+  const confirmation = by === null ? null : { by, atMs: nowMs };
+  await createSuspensionStore(etcd).change(
+    (record) =>
+      withNewLineage(record, {
+        lineage: formatLineage(generation, randomHex(3)),
+        hold: suspension,
+        said: confirmation,
+      }),
     { signal },
   );
   if (by === null) return;
@@ -137,7 +162,14 @@ export const beginLineage = async (
     input: '{}',
   };
   await createAuditStore(etcd).append(
-    { ...entry, before: null, after: JSON.stringify({ what, generation }), result: 'done', code: null, requestId: '' },
+    {
+      ...entry,
+      before: null,
+      after: JSON.stringify({ what: description, generation }),
+      result: 'done',
+      code: null,
+      requestId: '',
+    },
     undefined,
     {
       signal,

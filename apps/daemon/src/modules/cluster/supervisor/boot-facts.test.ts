@@ -35,8 +35,8 @@ const observe = () =>
     pendingJoin: null,
   });
 
-describe('a look at the disk before a boot', () => {
-  it('finds nothing on an empty host, and leaves it empty', async () => {
+describe('observeBoot', () => {
+  it('finds nothing on an empty host and creates no files', async () => {
     expect(await observe()).toMatchObject({
       hasWal: false,
       identity: null,
@@ -47,7 +47,7 @@ describe('a look at the disk before a boot', () => {
     expect(await readdir(dataDir)).toEqual([]);
   });
 
-  it('finds identity, data, CA and cluster key', async () => {
+  it('finds the identity, the etcd data, the CA and the cluster key', async () => {
     await writeIdentity(dataDir, IDENTITY);
     await mkdir(join(dataDir, 'etcd', 'member', 'wal'), { recursive: true });
     await writeFile(join(dataDir, 'etcd', 'member', 'wal', '0000000000000000-0000000000000000.wal'), '');
@@ -63,7 +63,7 @@ describe('a look at the disk before a boot', () => {
     });
   });
 
-  it('takes a member directory without a write-ahead log for what it is: no member yet', async () => {
+  it('does not treat temporary files as a write-ahead log', async () => {
     await mkdir(join(dataDir, 'etcd', 'member', 'wal.tmp'), { recursive: true });
     await mkdir(join(dataDir, 'etcd', 'member', 'wal'), { recursive: true });
     await writeFile(join(dataDir, 'etcd', 'member', 'wal', '0.tmp'), '');
@@ -72,17 +72,17 @@ describe('a look at the disk before a boot', () => {
 });
 
 describe('identity.json', () => {
-  it('comes back as it was written', async () => {
+  it('returns the identity that was written', async () => {
     expect(await readIdentity(dataDir)).toBeNull();
     await writeIdentity(dataDir, IDENTITY);
     expect(await readIdentity(dataDir)).toEqual(IDENTITY);
   });
 
   it.each([
-    ['no JSON', '{'],
-    ['of another version', '{"v":2}'],
-    ['of a name that cannot be', JSON.stringify({ ...IDENTITY, memberName: '-' })],
-  ])('that is %s is DATA_DIR_CORRUPT, never a new member', async (_title, text) => {
+    ['is not JSON', '{'],
+    ['has an unknown version', '{"v":2}'],
+    ['has an invalid member name', JSON.stringify({ ...IDENTITY, memberName: '-' })],
+  ])('fails with DATA_DIR_CORRUPT instead of starting a new member if the file %s', async (_title, text) => {
     await writeFile(join(dataDir, 'identity.json'), text);
     await expect(observe()).rejects.toMatchObject({
       code: 'DATA_DIR_CORRUPT',

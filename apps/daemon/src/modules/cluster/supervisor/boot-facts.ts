@@ -1,27 +1,32 @@
+// Reads the state of the data directory at startup, so that `planBoot` can decide how the replica starts.
+
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { BootFacts } from './boot-plan';
 import { readIdentity } from './identity';
 
-type Places = Pick<
+type BootInputs = Pick<
   BootFacts,
   'mode' | 'configuredName' | 'dataDir' | 'etcdDir' | 'caCertFile' | 'caKeyFile' | 'clusterKeyFile' | 'pendingJoin'
 >;
 
-/** Looks at the disk for `planBoot`. Changes nothing. */
-export const observeBoot = async (places: Places): Promise<BootFacts> => {
+/** Checks which identity, etcd data and key files exist on disk. The function does not modify any files. */
+export const observeBoot = async (inputs: BootInputs): Promise<BootFacts> => {
   const [identity, hasWal, hasCaCert, hasCaKey, hasClusterKey] = await Promise.all([
-    readIdentity(places.dataDir),
-    holdsWal(places.etcdDir),
-    exists(places.caCertFile),
-    exists(places.caKeyFile),
-    exists(places.clusterKeyFile),
+    readIdentity(inputs.dataDir),
+    hasWriteAheadLog(inputs.etcdDir),
+    exists(inputs.caCertFile),
+    exists(inputs.caKeyFile),
+    exists(inputs.clusterKeyFile),
   ]);
-  return { ...places, identity, hasWal, hasCaCert, hasCaKey, hasClusterKey };
+  return { ...inputs, identity, hasWal, hasCaCert, hasCaKey, hasClusterKey };
 };
 
-/** etcd's own test for "this member exists": its member directory holds a write-ahead log. */
-export const holdsWal = async (etcdDir: string): Promise<boolean> => {
+/**
+ * Returns whether the member directory contains a write-ahead log. etcd uses the same test to decide whether a member
+ * exists.
+ */
+export const hasWriteAheadLog = async (etcdDir: string): Promise<boolean> => {
   const files = await readdir(join(etcdDir, 'member', 'wal')).catch(() => []);
   return files.some((file) => file.endsWith('.wal'));
 };

@@ -29,51 +29,51 @@ const joining = { joinId: 'a'.repeat(32), name: 'quorate-0' };
 
 describe('planBoot', () => {
   it.each([
-    ['an empty host in mode single starts a cluster of one', empty, { kind: 'new-single' }],
-    ['an empty host in mode join joins', { ...empty, mode: 'join' }, { kind: 'join' }],
+    ['creates a single-member cluster on an empty host in single mode', empty, { kind: 'new-single' }],
+    ['joins on an empty host in join mode', { ...empty, mode: 'join' }, { kind: 'join' }],
     [
-      'a host with the shared CA bootstraps',
+      'bootstraps on a host that has the shared CA',
       { ...empty, mode: 'bootstrap', hasCaCert: true, hasCaKey: true, hasClusterKey: true },
       { kind: 'new-bootstrap' },
     ],
-    ['a member with data resumes', withData, { kind: 'resume', modeIgnored: false }],
+    ['resumes a member that has data', withData, { kind: 'resume', modeIgnored: false }],
     [
-      'a member with data resumes although the mode says bootstrap',
+      'resumes a member that has data even in bootstrap mode',
       { ...withData, mode: 'bootstrap' },
       { kind: 'resume', modeIgnored: false },
     ],
     [
-      'a single member with data resumes although the mode says join, and says so',
+      'resumes a member that never joined even in join mode, and reports that the mode is ignored',
       { ...withData, mode: 'join' },
       { kind: 'resume', modeIgnored: true },
     ],
     [
-      'a member that joined resumes in mode join',
+      'resumes a joined member in join mode',
       { ...withData, mode: 'join', identity: identity('b'.repeat(32)) },
       { kind: 'resume', modeIgnored: false },
     ],
     [
-      'a join that was asked for goes before local data',
+      'gives a requested join precedence over local data',
       { ...withData, mode: 'join', pendingJoin: joining },
       { kind: 'join' },
     ],
     [
-      'a join that installed its member and has data resumes',
+      'resumes if the pending join has installed its member and data exists',
       { ...withData, mode: 'join', pendingJoin: joining, identity: identity(joining.joinId) },
       { kind: 'resume', modeIgnored: false },
     ],
     [
-      'a first start that failed before etcd wrote anything is begun again',
+      'retries a first start that failed before etcd wrote any data',
       { ...withData, hasWal: false, identity: identity(null, false) },
       { kind: 'new-single' },
     ],
     [
-      'a bootstrap that failed before etcd wrote anything is begun again',
+      'retries a bootstrap that failed before etcd wrote any data',
       { ...withData, mode: 'bootstrap', hasWal: false, identity: identity(null, false) },
       { kind: 'new-bootstrap' },
     ],
     [
-      'a join that installed its member but never started it goes on',
+      'continues a join that installed its member but never started it',
       { ...empty, mode: 'join', pendingJoin: joining, hasCaCert: true, identity: identity(joining.joinId) },
       { kind: 'join' },
     ],
@@ -83,11 +83,15 @@ describe('planBoot', () => {
 
   it.each([
     ['bootstrap without the CA', { ...empty, mode: 'bootstrap' }, 'CA_MISSING'],
-    ['files of a join that nobody can continue', { ...empty, mode: 'join', hasCaCert: true }, 'PARTIAL_JOIN'],
+    ['leftover files of a join that cannot be resumed', { ...empty, mode: 'join', hasCaCert: true }, 'PARTIAL_JOIN'],
     ['data without identity', { ...withData, identity: null }, 'DATA_DIR_CORRUPT'],
     ['identity without data', { ...withData, hasWal: false }, 'DATA_DIR_CORRUPT'],
-    ['another name', { ...withData, configuredName: 'quorate-9' }, 'IDENTITY_MISMATCH'],
-  ] as const)('refuses %s', (_title, facts, code) => {
+    [
+      'a configured name that differs from the identity',
+      { ...withData, configuredName: 'quorate-9' },
+      'IDENTITY_MISMATCH',
+    ],
+  ] as const)('rejects %s', (_title, facts, code) => {
     expect(() => planBoot(facts as BootFacts)).toThrow(expect.objectContaining({ code }));
   });
 
@@ -114,11 +118,11 @@ describe('planBoot', () => {
     ],
     ['both names', { ...withData, configuredName: 'quorate-9' }, ['quorate-0', 'quorate-9']],
     [
-      'where data are missing',
+      'the location of the missing data',
       { ...withData, hasWal: false },
       ['/var/lib/quorate/identity.json', '/var/lib/quorate/etcd'],
     ],
-  ] as const)('names %s', (_title, facts, texts) => {
+  ] as const)('mentions %s in the error message', (_title, facts, texts) => {
     for (const text of texts) expect(() => planBoot(facts as BootFacts)).toThrow(text);
   });
 });

@@ -1,8 +1,10 @@
-import { DATA_AWAY } from '@quorate/core/endings/endings';
-import { AppError } from '@quorate/core/errors/app-error';
-import { DATA_DAMAGED } from '@quorate/etcd/start-failure';
+// Decides how a replica starts (resume, create a cluster, or join), based on its configuration and the files on disk.
 
-/** What a boot finds on disk, and what the configuration asks for. */
+import { AppError } from '@quorate/core/errors/app-error';
+import { DATA_MISSING } from '@quorate/core/exit-reasons/exit-reasons';
+import { DATA_CORRUPT_REASON } from '@quorate/etcd/start-failure';
+
+/** The configuration and the state of the disk at startup, as collected by `observeBoot`. */
 export type BootFacts = {
   readonly mode: 'single' | 'bootstrap' | 'join';
   readonly configuredName: string;
@@ -11,7 +13,7 @@ export type BootFacts = {
   readonly caCertFile: string;
   readonly caKeyFile: string;
   readonly clusterKeyFile: string;
-  /** The etcd member directory holds a write-ahead log. */
+  /** Whether the etcd member directory contains a write-ahead log. */
   readonly hasWal: boolean;
   readonly identity: {
     readonly memberName: string;
@@ -21,30 +23,37 @@ export type BootFacts = {
   readonly hasCaCert: boolean;
   readonly hasCaKey: boolean;
   readonly hasClusterKey: boolean;
-  /** A join that `quorated join` or an earlier boot began and that has not ended; null when there is none. */
+  /** An unfinished join that `quorated join` or an earlier boot started, or null if there is none. */
   readonly pendingJoin: { readonly joinId: string; readonly name: string } | null;
 };
 
+/** The way in which a replica starts. */
 export type BootPlan =
-  /** Start etcd on the data that is here; `modeIgnored` when the configuration asks for something else. */
+  /**
+   * Start etcd with the existing data. `modeIgnored` is true if join mode is configured but the member never joined.
+   */
   | { readonly kind: 'resume'; readonly modeIgnored: boolean }
   | { readonly kind: 'new-single' }
   | { readonly kind: 'new-bootstrap' }
-  /** Run the join saga, new or where it stopped. */
+  /** Start the join saga, or resume it where it stopped. */
   | { readonly kind: 'join' };
 
 /**
- * Decides how a replica starts. A member with a write-ahead log always resumes, whatever the mode says; only a join that was asked for
- * explicitly (`quorated join`) and has not installed its member yet goes before local data.
+ * Decides how a replica starts. A member with a write-ahead log always resumes, regardless of the configured mode. The
+ * only exception is an explicitly requested join (`quorated join`) that has not installed its member yet, which takes
+ * precedence over local data.
  *
- * Throws DATA_DIR_CORRUPT (identity and data disagree), IDENTITY_MISMATCH (another name is configured), PARTIAL_JOIN (files of a join that
- * nobody can continue), CA_MISSING (bootstrap without the shared CA and cluster key).
+ * @throws AppError `DATA_DIR_CORRUPT` if the identity file or the etcd data exists without the other.
+ * @throws AppError `IDENTITY_MISMATCH` if the configured name differs from the name in the identity file.
+ * @throws AppError `PARTIAL_JOIN` if files are left over from a join that cannot be resumed.
+ * @throws AppError `CA_MISSING` if bootstrap mode is configured without the shared CA and cluster key.
  */
 export const planBoot = (facts: BootFacts): BootPlan => {
   if (facts.pendingJoin !== null && facts.identity?.joinId !== facts.pendingJoin.joinId) return { kind: 'join' };
   if (facts.hasWal) return planResume(facts);
-  // A first start that failed before etcd wrote anything left an identity and nothing to lose: it is begun again.
-  if (facts.identity?.hasServed && facts.pendingJoin === null) throw lostData(facts);
+  // Missing data is a loss only if etcd has served before. A first start that failed before etcd wrote anything leaves
+  // only an identity file, and is retried.
+  if (facts.identity?.hasServed && facts.pendingJoin === null) throw dataMissingError(facts);
   if (facts.pendingJoin !== null) return { kind: 'join' };
   if (facts.mode === 'join') return planFirstJoin(facts);
   if (facts.mode === 'single') return { kind: 'new-single' };
@@ -66,9 +75,9 @@ const planResume = (facts: BootFacts): BootPlan => {
     throw new AppError('DATA_DIR_CORRUPT', {
       message: `${facts.etcdDir} contains etcd data, but ${facts.dataDir}/identity.json is missing`,
       hint: 'Restore identity.json from a backup of this host, or move the data directory elsewhere and join this replica again.',
-      data: { reason: DATA_DAMAGED },
+      data: { reason: DATA_CORRUPT_REASON },
     });
-  // A finished join leaves the mode as it was written; only a name that differs is a contradiction.
+  // A finished join does not update the configured mode, so only a different name is an error.
   if (facts.identity.memberName !== facts.configuredName)
     throw new AppError('IDENTITY_MISMATCH', {
       message: `the data in ${facts.dataDir} belongs to member ${facts.identity.memberName}, but etcd.name is set to ${facts.configuredName}`,
@@ -76,11 +85,11 @@ const planResume = (facts: BootFacts): BootPlan => {
   return { kind: 'resume', modeIgnored: facts.mode === 'join' && facts.identity.joinId === null };
 };
 
-const lostData = (facts: BootFacts): AppError =>
+const dataMissingError = (facts: BootFacts): AppError =>
   new AppError('DATA_DIR_CORRUPT', {
     message: `${facts.dataDir}/identity.json identifies this host as member ${facts.identity?.memberName ?? ''}, but ${facts.etcdDir} contains no etcd data`,
     hint: `If the data is on another disk, mount that disk. The replica will then continue automatically. If the disk was replaced, move ${facts.dataDir} elsewhere, run "quorate cluster member remove" on another replica, and join again. If etcd.data_dir was changed, revert the change.`,
-    data: { reason: DATA_AWAY },
+    data: { reason: DATA_MISSING },
   });
 
 const planFirstJoin = (facts: BootFacts): BootPlan => {

@@ -1,3 +1,6 @@
+// Tests restoring a snapshot onto a host, with real etcd and etcdutl binaries. All tests share one snapshot, and each
+// test gets a new data directory.
+
 import { copyFile, mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -5,67 +8,67 @@ import { formatTime } from '@quorate/core/text/format';
 import { startPrivateEtcd } from '@quorate/etcd/private-etcd';
 import { findEtcdTool, testPath } from '@quorate/etcd/testing/etcd-binary';
 import { etcdctl } from '@quorate/etcd/testing/etcdctl';
+import { ENCODINGS, encodeToBuffer, fakeDecodeDeps } from '@quorate/etcd/testing/snapshot-fixtures';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
-import { encoded, storedDeps, WAYS } from '@quorate/etcd/testing/stored';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
-import type { ClusterCa } from '@quorate/pki/api';
 import { loadOrCreateClusterCa } from '@quorate/pki/ca-files';
 import { createClusterKey, loadOrCreateClusterKey } from '@quorate/pki/cluster-key';
+import type { ClusterCa } from '@quorate/pki/types';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createCaStore } from '../certificates/ca-store';
 import { createClusterKeyStore } from '../certificates/cluster-key-store';
 import { createReplicasStore } from '../membership/replicas-store';
-import { type FreshRestoreDeps, finishRestore, hasData, type RestorePlaces, restoreFresh } from './fresh-restore';
+import { type FreshRestoreDeps, finishRestore, hasData, type RestorePaths, restoreFresh } from './fresh-restore';
 import { readIdentity, writeIdentity } from './identity';
 import type { KitKeys } from './kit-keys';
 
 const signal = new AbortController().signal;
 let source: TestEtcd;
 let directory: string;
-let places: RestorePlaces;
+let paths: RestorePaths;
 let ca: ClusterCa;
 let file: string;
 let revision: bigint;
 let count = 0;
 
-const keep = () => join(directory, 'keys');
-const caAt = (dir: string) => ({ certFile: join(dir, 'cluster-ca.crt'), keyFile: join(dir, 'cluster-ca.key') });
-const keysTo = async (to: RestorePlaces): Promise<void> => {
+const sourceKeysDir = () => join(directory, 'keys');
+const caFilesIn = (dir: string) => ({ certFile: join(dir, 'cluster-ca.crt'), keyFile: join(dir, 'cluster-ca.key') });
+const copyKeysTo = async (to: RestorePaths): Promise<void> => {
   await mkdir(join(to.dataDir, 'ca'), { recursive: true });
   for (const name of ['cluster-ca.crt', 'cluster-ca.key', 'cluster.key'])
-    await copyFile(join(keep(), name), join(to.dataDir, 'ca', name));
+    await copyFile(join(sourceKeysDir(), name), join(to.dataDir, 'ca', name));
 };
-const deps = (part: Partial<FreshRestoreDeps> = {}): FreshRestoreDeps => ({
-  places,
+const deps = (overrides: Partial<FreshRestoreDeps> = {}): FreshRestoreDeps => ({
+  paths,
   tools: { etcd: findEtcdTool('etcd'), etcdutl: findEtcdTool('etcdutl') },
   path: testPath(),
-  stored: storedDeps,
+  stored: fakeDecodeDeps,
   clock: systemClock,
   logger: silentLogger,
   failpoint: () => undefined,
   report: () => undefined,
-  ...part,
+  ...overrides,
 });
-const wanted = (part: { replacesData?: boolean; generation?: number; keys?: KitKeys | null } = {}) => ({
+const restoreOptions = (overrides: { replacesData?: boolean; generation?: number; keys?: KitKeys | null } = {}) => ({
   file,
   name: 'n1',
   peerUrl: 'https://127.0.82.4:2380',
   clusterToken: 'token',
   generation: 0,
   replacesData: false,
-  takesOverBy: null,
+  takeoverConfirmedBy: null,
   keys: null,
-  dropsSealed: false,
+  dropsEncrypted: false,
   takenAt: null,
-  ...part,
+  ...overrides,
 });
 const put = (key: string, text = '{"v":1}') =>
   source.client.txn({ compares: [], then: [{ kind: 'put', key, value: new TextEncoder().encode(text) }] });
 
-/** Every key that the data in place hold. */
-const keysInPlace = async (): Promise<{ keys: string[]; revision: bigint }> => {
-  const { etcdDir, dataDir } = places;
+/** Starts a private etcd on the restored data and returns all keys and the revision. */
+const readRestoredKeys = async (): Promise<{ keys: string[]; revision: bigint }> => {
+  const { etcdDir, dataDir } = paths;
   const etcd = await startPrivateEtcd(
     {
       binary: findEtcdTool('etcd'),
@@ -81,16 +84,16 @@ const keysInPlace = async (): Promise<{ keys: string[]; revision: bigint }> => {
     const found = await etcd.client.range({ prefix: '', keysOnly: true });
     return { keys: found.kvs.map(({ key }) => key), revision: found.revision };
   } finally {
-    await etcd.stop({ isKept: true });
+    await etcd.stop({ graceful: true });
   }
 };
 
 beforeAll(async () => {
   directory = await mkdtemp(join(tmpdir(), 'quorate-fresh-'));
   source = await startTestEtcd({ address: '127.0.82.4' });
-  await mkdir(keep());
-  ca = await loadOrCreateClusterCa(caAt(keep()));
-  const { key } = await loadOrCreateClusterKey(join(keep(), 'cluster.key'));
+  await mkdir(sourceKeysDir());
+  ca = await loadOrCreateClusterCa(caFilesIn(sourceKeysDir()));
+  const { key } = await loadOrCreateClusterKey(join(sourceKeysDir(), 'cluster.key'));
   await createCaStore(source.client).create({
     v: 1,
     certPem: ca.certPem,
@@ -98,7 +101,7 @@ beforeAll(async () => {
     clusterId: ca.clusterId,
   });
   await createClusterKeyStore(source.client).create({ v: 1, keyId: key.keyId, createdAtMs: 1, createdBy: 'n1' });
-  const row = {
+  const record = {
     v: 1,
     replicaUrl: 'https://a:8443',
     publicUrl: null,
@@ -106,9 +109,9 @@ beforeAll(async () => {
     etcdVersion: '3.5.16',
     updatedAtMs: 1,
   } as const;
-  await createReplicasStore(source.client).save({ ...row, memberId: '1', name: 'n1', generation: 2 });
-  await createReplicasStore(source.client).save({ ...row, memberId: '2', name: 'n2', generation: 3 });
-  const goes = [
+  await createReplicasStore(source.client).save({ ...record, memberId: '1', name: 'n1', generation: 2 });
+  await createReplicasStore(source.client).save({ ...record, memberId: '2', name: 'n2', generation: 3 });
+  const deletedKeys = [
     'access/sessions/s',
     'joins/j',
     'join-admission',
@@ -117,7 +120,7 @@ beforeAll(async () => {
     'jobs/workers/w',
     'jobs/owners/00',
   ];
-  const stays = [
+  const keptKeys = [
     'access/users/u',
     'access/spent/x',
     'join-tokens/t',
@@ -127,7 +130,7 @@ beforeAll(async () => {
     'audit/1',
     'replicasx',
   ];
-  for (const key of [...goes, ...stays]) await put(`/quorate/v1/${key}`);
+  for (const key of [...deletedKeys, ...keptKeys]) await put(`/quorate/v1/${key}`);
   revision = (await source.client.status()).revision;
   file = join(directory, 'a.db');
   etcdctl(source.flags, 'snapshot', 'save', file);
@@ -139,29 +142,29 @@ afterAll(async () => {
 beforeEach(async () => {
   count += 1;
   const dataDir = join(directory, `d${count}`);
-  places = {
+  paths = {
     dataDir,
     etcdDir: join(dataDir, 'etcd'),
     pkiDir: join(dataDir, 'pki'),
-    caFiles: caAt(join(dataDir, 'ca')),
+    caFiles: caFilesIn(join(dataDir, 'ca')),
     clusterKeyFile: join(dataDir, 'ca', 'cluster.key'),
   };
-  await mkdir(places.etcdDir, { recursive: true });
+  await mkdir(paths.etcdDir, { recursive: true });
 });
 
-describe('restoring into a host without data', () => {
-  it('puts the data in place, without what belonged to the old members, as the next generation', async () => {
-    await keysTo(places);
-    const restored = await restoreFresh(deps(), wanted(), signal);
+describe('restoring onto a host without data', () => {
+  it('installs the data as the next generation, without the records of the old members', async () => {
+    await copyKeysTo(paths);
+    const restored = await restoreFresh(deps(), restoreOptions(), signal);
     expect(restored).toMatchObject({ generation: 4, setAside: null });
-    expect(await readIdentity(places.dataDir)).toMatchObject({
+    expect(await readIdentity(paths.dataDir)).toMatchObject({
       clusterId: ca.clusterId,
       memberName: 'n1',
       generation: 4,
       joinId: null,
     });
-    expect((await readdir(places.dataDir)).sort()).toEqual(['ca', 'etcd', 'identity.json']);
-    const { keys, revision: now } = await keysInPlace();
+    expect((await readdir(paths.dataDir)).sort()).toEqual(['ca', 'etcd', 'identity.json']);
+    const { keys, revision: restoredRevision } = await readRestoredKeys();
     expect(keys.map((key) => key.slice('/quorate/v1/'.length))).toEqual([
       'access/spent/x',
       'access/users/u',
@@ -175,75 +178,80 @@ describe('restoring into a host without data', () => {
       'replicasx',
       'schedules/s',
     ]);
-    expect(now).toBeGreaterThan(revision + 900_000_000n);
+    expect(restoredRevision).toBeGreaterThan(revision + 900_000_000n);
   });
 
-  it.each(WAYS.slice(1))('does the same with one that is stored $name, and leaves no plain file', async (way) => {
-    await keysTo(places);
-    const stored = join(directory, 'stored.db');
-    await writeFile(stored, await encoded(await readFile(file), way));
-    expect(await restoreFresh(deps(), { ...wanted(), file: stored }, signal)).toMatchObject({
-      generation: 4,
-      setAside: null,
-    });
-    expect((await keysInPlace()).keys).toHaveLength(11);
-    expect((await readdir(places.etcdDir)).filter((name) => name !== 'member')).toEqual([]);
-  });
+  it.each(ENCODINGS.slice(1))(
+    'restores a snapshot that is stored $name and leaves no decoded file behind',
+    async (encoding) => {
+      await copyKeysTo(paths);
+      const stored = join(directory, 'stored.db');
+      await writeFile(stored, await encodeToBuffer(await readFile(file), encoding));
+      expect(await restoreFresh(deps(), { ...restoreOptions(), file: stored }, signal)).toMatchObject({
+        generation: 4,
+        setAside: null,
+      });
+      expect((await readRestoredKeys()).keys).toHaveLength(11);
+      expect((await readdir(paths.etcdDir)).filter((name) => name !== 'member')).toEqual([]);
+    },
+  );
 
-  it('begins beyond the revisions of the data that it replaces, and hands a replay the very revision of the snapshot', async () => {
-    await keysTo(places);
-    const afters: bigint[] = [];
-    const again = {
-      ...wanted(),
+  it('starts above the revision of the replaced data, and passes the exact snapshot revision to the replay', async () => {
+    await copyKeysTo(paths);
+    const replayedAfter: bigint[] = [];
+    const options = {
+      ...restoreOptions(),
       replacesData: true,
       revision: String(revision),
-      replay: async ({ after }: { after: bigint }) => void afters.push(after),
+      replay: async ({ after }: { after: bigint }) => void replayedAfter.push(after),
     };
-    const first = await restoreFresh(deps(), again, signal);
-    const second = await restoreFresh(deps(), again, signal);
+    const first = await restoreFresh(deps(), options, signal);
+    const second = await restoreFresh(deps(), options, signal);
     expect(BigInt(second.revision)).toBeGreaterThan(BigInt(first.revision) + 900_000_000n);
-    expect(afters).toEqual([revision, revision]);
+    expect(replayedAfter).toEqual([revision, revision]);
   });
 
-  it('takes the generation from whoever has the highest', async () => {
-    await keysTo(places);
-    expect((await restoreFresh(deps(), wanted({ generation: 7 }), signal)).generation).toBe(8);
+  it('uses the generation from the manifest if it is the highest', async () => {
+    await copyKeysTo(paths);
+    expect((await restoreFresh(deps(), restoreOptions({ generation: 7 }), signal)).generation).toBe(8);
   });
 
   it.each([
     ['the CA', 'CA_MISSING', ['cluster.key'], 'cluster-ca.crt'],
     ['the key of the CA', 'CA_KEY_MISSING', ['cluster-ca.crt', 'cluster.key'], 'cluster-ca.key'],
     ['the cluster key', 'CLUSTER_KEY_INVALID', ['cluster-ca.crt', 'cluster-ca.key'], 'cluster.key'],
-  ])('refuses without %s, and names the file', async (_what, code, present, file) => {
-    await mkdir(join(places.dataDir, 'ca'));
-    for (const name of present) await copyFile(join(keep(), name), join(places.dataDir, 'ca', name));
-    await expect(restoreFresh(deps(), wanted(), signal)).rejects.toMatchObject({
+  ])('fails without %s and names the missing file', async (_label, code, present, file) => {
+    await mkdir(join(paths.dataDir, 'ca'));
+    for (const name of present) await copyFile(join(sourceKeysDir(), name), join(paths.dataDir, 'ca', name));
+    await expect(restoreFresh(deps(), restoreOptions(), signal)).rejects.toMatchObject({
       code,
-      message: expect.stringContaining(join(places.dataDir, 'ca', file)),
+      message: expect.stringContaining(join(paths.dataDir, 'ca', file)),
     });
-    expect([await hasData(places), await readdir(places.etcdDir)]).toEqual([false, []]);
+    expect([await hasData(paths), await readdir(paths.etcdDir)]).toEqual([false, []]);
   });
 
-  it('refuses another CA and another cluster key, and names file and both', async () => {
-    await loadOrCreateClusterCa(places.caFiles);
-    await expect(restoreFresh(deps(), wanted(), signal)).rejects.toMatchObject({
+  it('rejects a different CA or a different cluster key', async () => {
+    await loadOrCreateClusterCa(paths.caFiles);
+    await expect(restoreFresh(deps(), restoreOptions(), signal)).rejects.toMatchObject({
       code: 'CA_DIVERGED',
       message: expect.stringContaining(ca.fingerprint),
     });
-    await keysTo(places);
-    await rm(places.clusterKeyFile);
-    await loadOrCreateClusterKey(places.clusterKeyFile);
-    await expect(restoreFresh(deps(), wanted(), signal)).rejects.toMatchObject({ code: 'CLUSTER_KEY_DIVERGED' });
-    expect(await hasData(places)).toBe(false);
+    await copyKeysTo(paths);
+    await rm(paths.clusterKeyFile);
+    await loadOrCreateClusterKey(paths.clusterKeyFile);
+    await expect(restoreFresh(deps(), restoreOptions(), signal)).rejects.toMatchObject({
+      code: 'CLUSTER_KEY_DIVERGED',
+    });
+    expect(await hasData(paths)).toBe(false);
   });
 
-  it("refuses a snapshot that is not Quorate's", async () => {
-    await keysTo(places);
+  it('rejects a snapshot that does not come from a Quorate cluster', async () => {
+    await copyKeysTo(paths);
     const foreign = await startTestEtcd({ address: '127.0.82.5' });
     const other = join(directory, 'foreign.db');
     etcdctl(foreign.flags, 'snapshot', 'save', other);
     await foreign.stop();
-    await expect(restoreFresh(deps(), { ...wanted(), file: other }, signal)).rejects.toMatchObject({
+    await expect(restoreFresh(deps(), { ...restoreOptions(), file: other }, signal)).rejects.toMatchObject({
       code: 'CONFLICT',
       message: expect.stringContaining('not a snapshot of a Quorate cluster'),
     });
@@ -253,7 +261,7 @@ describe('restoring into a host without data', () => {
 describe('restoring with a recovery kit', { tags: ['extended'] }, () => {
   const kitKeys = async (): Promise<KitKeys> => {
     const [caCert, caKey, clusterKey] = await Promise.all(
-      ['cluster-ca.crt', 'cluster-ca.key', 'cluster.key'].map((name) => readFile(join(keep(), name), 'utf8')),
+      ['cluster-ca.crt', 'cluster-ca.key', 'cluster.key'].map((name) => readFile(join(sourceKeysDir(), name), 'utf8')),
     );
     return {
       caCert: caCert ?? '',
@@ -263,117 +271,121 @@ describe('restoring with a recovery kit', { tags: ['extended'] }, () => {
       createdAt: '2026-11-21T16:51:00.000Z',
     };
   };
-  const caHere = () => readdir(join(places.dataDir, 'ca')).catch(() => []);
+  const listCaFiles = () => readdir(join(paths.dataDir, 'ca')).catch(() => []);
   const killedAt = (point: string) => (name: string) => {
     if (name === point) throw new Error('killed');
   };
 
-  it('puts its CA and cluster key in place together with the data', async () => {
+  it('installs the CA and the cluster key from the kit together with the data', async () => {
     const keys = await kitKeys();
-    expect(await restoreFresh(deps(), wanted({ keys, generation: 9 }), signal)).toMatchObject({
+    expect(await restoreFresh(deps(), restoreOptions({ keys, generation: 9 }), signal)).toMatchObject({
       generation: 10,
       setAside: null,
     });
-    expect((await caHere()).sort()).toEqual(['cluster-ca.crt', 'cluster-ca.key', 'cluster.key']);
-    expect(await readFile(places.caFiles.keyFile, 'utf8')).toBe(keys.caKey);
-    expect((await readdir(places.dataDir)).sort()).toEqual(['ca', 'etcd', 'identity.json']);
-    expect((await keysInPlace()).keys).toHaveLength(11);
+    expect((await listCaFiles()).sort()).toEqual(['cluster-ca.crt', 'cluster-ca.key', 'cluster.key']);
+    expect(await readFile(paths.caFiles.keyFile, 'utf8')).toBe(keys.caKey);
+    expect((await readdir(paths.dataDir)).sort()).toEqual(['ca', 'etcd', 'identity.json']);
+    expect((await readRestoredKeys()).keys).toHaveLength(11);
   });
 
   it.each(['restore:staged', 'restore:decided', 'restore:set-aside', 'restore:placed'])(
-    'killed at %s, has both or neither',
+    'installs both keys and data, or neither, when killed at %s',
     async (point) => {
       const keys = await kitKeys();
-      await expect(restoreFresh(deps({ failpoint: killedAt(point) }), wanted({ keys }), signal)).rejects.toThrow(
-        'killed',
-      );
-      expect(await caHere()).toEqual([]);
+      await expect(
+        restoreFresh(deps({ failpoint: killedAt(point) }), restoreOptions({ keys }), signal),
+      ).rejects.toThrow('killed');
+      expect(await listCaFiles()).toEqual([]);
       await finishRestore(deps());
       await finishRestore(deps());
-      const isBack = point !== 'restore:staged';
-      expect([(await caHere()).length, await hasData(places), await readdir(places.etcdDir)]).toEqual([
-        isBack ? 3 : 0,
-        isBack,
-        isBack ? ['member'] : [],
+      const isRestored = point !== 'restore:staged';
+      expect([(await listCaFiles()).length, await hasData(paths), await readdir(paths.etcdDir)]).toEqual([
+        isRestored ? 3 : 0,
+        isRestored,
+        isRestored ? ['member'] : [],
       ]);
     },
   );
 
-  it('leaves nothing of the kit when it is that of another cluster, and says so', async () => {
+  it('rejects the kit of another cluster and leaves none of its files behind', async () => {
     const other = {
-      caFiles: caAt(join(directory, `other${count}`)),
+      caFiles: caFilesIn(join(directory, `other${count}`)),
       clusterKeyFile: join(directory, `other${count}`, 'cluster.key'),
     };
-    const stranger = await loadOrCreateClusterCa(other.caFiles);
-    const keys = { ...(await kitKeys()), caCert: stranger.certPem, caKey: stranger.keyPem ?? '' };
-    await expect(restoreFresh(deps(), wanted({ keys }), signal)).rejects.toMatchObject({
+    const foreignCa = await loadOrCreateClusterCa(other.caFiles);
+    const keys = { ...(await kitKeys()), caCert: foreignCa.certPem, caKey: foreignCa.keyPem ?? '' };
+    await expect(restoreFresh(deps(), restoreOptions({ keys }), signal)).rejects.toMatchObject({
       code: 'CA_DIVERGED',
-      message: `this recovery kit (created ${formatTime(keys.createdAt)}) contains the CA ${stranger.fingerprint}, but the backup requires the CA ${ca.fingerprint}`,
+      message: `this recovery kit (created ${formatTime(keys.createdAt)}) contains the CA ${foreignCa.fingerprint}, but the backup requires the CA ${ca.fingerprint}`,
     });
-    expect([await caHere(), await readdir(places.etcdDir), await hasData(places)]).toEqual([[], [], false]);
+    expect([await listCaFiles(), await readdir(paths.etcdDir), await hasData(paths)]).toEqual([[], [], false]);
   });
 
-  it('of the time before another cluster key says which one is needed, and goes on without what that sealed when it is told to', async () => {
+  it('reports the required cluster key if the kit has another one, and drops the encrypted data on request', async () => {
     const keys = { ...(await kitKeys()), clusterKey: createClusterKey().text };
-    await expect(restoreFresh(deps(), wanted({ keys }), signal)).rejects.toMatchObject({
+    await expect(restoreFresh(deps(), restoreOptions({ keys }), signal)).rejects.toMatchObject({
       code: 'CLUSTER_KEY_DIVERGED',
       message: expect.stringMatching(
         /^this recovery kit \(created .+ UTC\) contains the cluster key \w+, but the backup requires the cluster key \w+$/,
       ),
       hint: expect.stringContaining('--drop-encrypted'),
     });
-    const told: string[] = [];
-    await restoreFresh(deps({ report: (line) => told.push(line) }), { ...wanted({ keys }), dropsSealed: true }, signal);
-    expect(told.join('\n')).toContain('no user had two-factor authentication enabled');
-    expect(await readFile(places.clusterKeyFile, 'utf8')).toContain(keys.clusterKey);
+    const reported: string[] = [];
+    await restoreFresh(
+      deps({ report: (line) => reported.push(line) }),
+      { ...restoreOptions({ keys }), dropsEncrypted: true },
+      signal,
+    );
+    expect(reported.join('\n')).toContain('no user had two-factor authentication enabled');
+    expect(await readFile(paths.clusterKeyFile, 'utf8')).toContain(keys.clusterKey);
   });
 
-  it('refuses a host with the CA of another cluster; with force that is set aside', async () => {
-    const stranger = await loadOrCreateClusterCa(places.caFiles);
+  it('rejects a host that has the CA of another cluster, and sets that CA aside when forced', async () => {
+    const foreignCa = await loadOrCreateClusterCa(paths.caFiles);
     const keys = await kitKeys();
-    await expect(restoreFresh(deps(), wanted({ keys }), signal)).rejects.toMatchObject({
+    await expect(restoreFresh(deps(), restoreOptions({ keys }), signal)).rejects.toMatchObject({
       code: 'CONFLICT',
       message: expect.stringContaining('cluster-ca.crt'),
     });
-    expect(await readFile(places.caFiles.certFile, 'utf8')).toBe(stranger.certPem);
-    const { setAside } = await restoreFresh(deps(), wanted({ keys, replacesData: true }), signal);
-    expect(await readFile(join(setAside ?? '', 'cluster-ca.crt'), 'utf8')).toBe(stranger.certPem);
-    expect(await readFile(places.caFiles.certFile, 'utf8')).toBe(keys.caCert);
+    expect(await readFile(paths.caFiles.certFile, 'utf8')).toBe(foreignCa.certPem);
+    const { setAside } = await restoreFresh(deps(), restoreOptions({ keys, replacesData: true }), signal);
+    expect(await readFile(join(setAside ?? '', 'cluster-ca.crt'), 'utf8')).toBe(foreignCa.certPem);
+    expect(await readFile(paths.caFiles.certFile, 'utf8')).toBe(keys.caCert);
   });
 });
 
-describe('restoring over data', () => {
-  const live = async (): Promise<void> => {
-    await keysTo(places);
-    await restoreFresh(deps(), wanted(), signal);
-    await writeFile(join(places.etcdDir, 'member', 'mark'), 'old');
-    await mkdir(places.pkiDir);
+describe('restoring over existing data', () => {
+  const createExistingReplica = async (): Promise<void> => {
+    await copyKeysTo(paths);
+    await restoreFresh(deps(), restoreOptions(), signal);
+    await writeFile(join(paths.etcdDir, 'member', 'mark'), 'old');
+    await mkdir(paths.pkiDir);
   };
 
-  it('refuses, and changes nothing', async () => {
-    await live();
-    await expect(restoreFresh(deps(), wanted(), signal)).rejects.toMatchObject({
+  it('fails without force and changes nothing', async () => {
+    await createExistingReplica();
+    await expect(restoreFresh(deps(), restoreOptions(), signal)).rejects.toMatchObject({
       code: 'CONFLICT',
       hint: expect.stringContaining('--force'),
     });
-    expect(await readFile(join(places.etcdDir, 'member', 'mark'), 'utf8')).toBe('old');
+    expect(await readFile(join(paths.etcdDir, 'member', 'mark'), 'utf8')).toBe('old');
   });
 
-  it('sets them aside when that is asked for, keys excepted, and goes a generation further', async () => {
-    await live();
-    const restored = await restoreFresh(deps(), wanted({ replacesData: true }), signal);
+  it('sets aside the old data but not the keys when forced, and increments the generation', async () => {
+    await createExistingReplica();
+    const restored = await restoreFresh(deps(), restoreOptions({ replacesData: true }), signal);
     expect(restored.generation).toBe(5);
     expect((await readdir(restored.setAside ?? '')).sort()).toEqual(['identity.json', 'member', 'pki']);
     expect(await readFile(join(restored.setAside ?? '', 'member', 'mark'), 'utf8')).toBe('old');
-    await expect(stat(join(places.etcdDir, 'member', 'mark'))).rejects.toThrow();
-    expect((await keysInPlace()).keys).toHaveLength(11);
+    await expect(stat(join(paths.etcdDir, 'member', 'mark'))).rejects.toThrow();
+    expect((await readRestoredKeys()).keys).toHaveLength(11);
   });
 
-  it('goes a generation further than the replica that lived here, also when that is older than the snapshot knows', async () => {
-    await live();
-    const identity = await readIdentity(places.dataDir);
-    if (identity !== null) await writeIdentity(places.dataDir, { ...identity, generation: 12 });
-    expect((await restoreFresh(deps(), wanted({ replacesData: true }), signal)).generation).toBe(13);
+  it('increments the generation of the local replica if it is higher than the one in the snapshot', async () => {
+    await createExistingReplica();
+    const identity = await readIdentity(paths.dataDir);
+    if (identity !== null) await writeIdentity(paths.dataDir, { ...identity, generation: 12 });
+    expect((await restoreFresh(deps(), restoreOptions({ replacesData: true }), signal)).generation).toBe(13);
   });
 
   it.each([
@@ -381,24 +393,26 @@ describe('restoring over data', () => {
     ['restore:decided', 'new'],
     ['restore:set-aside', 'new'],
     ['restore:placed', 'new'],
-  ])('interrupted at %s, has the %s data after the next start', async (point, expected) => {
-    await live();
+  ])('when interrupted at %s, has the %s data after the next start', async (point, expected) => {
+    await createExistingReplica();
     const failpoint = (name: string) => {
       if (name === point) throw new Error('killed');
     };
-    await expect(restoreFresh(deps({ failpoint }), wanted({ replacesData: true }), signal)).rejects.toThrow('killed');
+    await expect(restoreFresh(deps({ failpoint }), restoreOptions({ replacesData: true }), signal)).rejects.toThrow(
+      'killed',
+    );
     await finishRestore(deps());
     await finishRestore(deps());
-    expect((await readIdentity(places.dataDir))?.generation).toBe(expected === 'old' ? 4 : 5);
-    const mark = join(places.etcdDir, 'member', 'mark');
+    expect((await readIdentity(paths.dataDir))?.generation).toBe(expected === 'old' ? 4 : 5);
+    const mark = join(paths.etcdDir, 'member', 'mark');
     expect(
       await stat(mark).then(
         () => 'old',
         () => 'new',
       ),
     ).toBe(expected);
-    expect(await readdir(places.etcdDir)).toEqual(['member']);
-    expect(await readdir(places.dataDir)).not.toContain('restoring.json');
-    expect((await keysInPlace()).keys).toHaveLength(11);
+    expect(await readdir(paths.etcdDir)).toEqual(['member']);
+    expect(await readdir(paths.dataDir)).not.toContain('restoring.json');
+    expect((await readRestoredKeys()).keys).toHaveLength(11);
   });
 });

@@ -1,101 +1,129 @@
 /**
- * Makes this host a cluster of one with the data of a snapshot. The new data are made and looked at beside the old ones; only when all is well is
- * `restoring.json` written, and from then on the rest is done, by this process or by the next start. Before that nothing has changed.
+ * Turns this host into a single-member cluster with the data of a snapshot. The new data is first restored and verified
+ * in a staging directory, without changing the existing data. Writing `restoring.json` is the commit point: after it,
+ * either this process or the next start completes the restore.
  */
 import { mkdir, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
-import { highest, revisionBump } from '@quorate/core/restore/revision-bump';
+import { maxRevision, revisionBump } from '@quorate/core/restore/revision-bump';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { readRevision } from '@quorate/etcd/database-file';
-import { databaseFileOf } from '@quorate/etcd/etcd-data';
+import { databaseFilePath } from '@quorate/etcd/etcd-data';
 import { startPrivateEtcd } from '@quorate/etcd/private-etcd';
-import { type PlainDeps, restoreStored } from '@quorate/etcd/stored-snapshot';
+import { restoreStoredSnapshot, type SnapshotDecodeDeps } from '@quorate/etcd/stored-snapshot';
 import { readFileIfExists, removeFile, syncDirectory, writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { Clock } from '@quorate/kit/clock';
 import type { Failpoint } from '@quorate/kit/failpoint';
 import type { Logger } from '@quorate/kit/logger';
-import { nameSetAside, setAside } from '@quorate/kit/set-aside';
-import { idsOf, readClusterKey } from '@quorate/pki/cluster-key';
+import { setAside, setAsideFolderName } from '@quorate/kit/set-aside';
+import { listKeyIds, readClusterKey } from '@quorate/pki/cluster-key';
 import { z } from 'zod';
-import { beginLineage, dropSealed, type RestoredFacts, readRestored, tidyRestored } from './after-restore';
-import { holdsWal } from './boot-facts';
+import {
+  cleanUpRestoredData,
+  dropEncryptedData,
+  type RestoredFacts,
+  readRestoredFacts,
+  startLineage,
+} from './after-restore';
+import { hasWriteAheadLog } from './boot-facts';
 import { type Identity, IdentitySchema, readIdentity, writeIdentity } from './identity';
-import { installStagedKeys, type KitKeys, listOf, requireNoOtherKeys, stageKeys, tellOfKit } from './kit-keys';
-import { type KeyFiles, requireKeysOf } from './restored-keys';
+import { installStagedKeys, type KitKeys, listKeyFiles, requireNoOtherKeys, stageKeys, toKitError } from './kit-keys';
+import { type KeyFiles, requireMatchingKeys } from './restored-keys';
 
-export type RestorePlaces = KeyFiles & { readonly dataDir: string; readonly etcdDir: string; readonly pkiDir: string };
+/** The paths that a restore reads and writes. */
+export type RestorePaths = KeyFiles & { readonly dataDir: string; readonly etcdDir: string; readonly pkiDir: string };
 
 export type FreshRestoreDeps = {
-  readonly places: RestorePlaces;
+  readonly paths: RestorePaths;
   readonly tools: { readonly etcd: string; readonly etcdutl: string };
-  /** PATH for children. */
+  /** The `PATH` for child processes. */
   readonly path: string;
-  /** For a snapshot that is compressed or encrypted. */
-  readonly stored: PlainDeps;
+  /** The dependencies for decoding a compressed or encrypted snapshot. */
+  readonly stored: SnapshotDecodeDeps;
   readonly clock: Pick<Clock, 'now'>;
   readonly logger: Pick<Logger, 'debug' | 'warn'>;
   readonly failpoint: Failpoint;
   readonly report: (line: string) => void;
 };
 
-export type FreshRestore = {
+/** The options of a restore onto this host. */
+export type FreshRestoreOptions = {
   readonly file: string;
   readonly name: string;
   readonly peerUrl: string;
   readonly clusterToken: string;
-  /** As far as the manifest tells. */
+  /** The generation of the original cluster, as far as the backup manifest records it. */
   readonly generation: number;
-  /** Old data go to set-aside/ instead of standing in the way. */
+  /** Whether to move existing data to `set-aside/` instead of failing. */
   readonly replacesData: boolean;
-  /** CA and cluster key out of a recovery kit; null: those on disk. */
+  /** The CA and the cluster key from a recovery kit, or null to use the files on disk. */
   readonly keys: KitKeys | null;
-  /** Go on without what only another cluster key opens. */
-  readonly dropsSealed: boolean;
-  /** When the snapshot was taken, as ISO 8601; null: not known. */
+  /** Whether to drop the encrypted data if the cluster key that encrypted it is not available. */
+  readonly dropsEncrypted: boolean;
+  /** The time of the snapshot in ISO 8601 format, or null if it is unknown. */
   readonly takenAt: string | null;
-  /** Who said that the new cluster takes the place of the one that the snapshot is from; null: nobody, and it is held as a copy. */
-  readonly takesOverBy: string | null;
-  /** Of the snapshot, or one below, where that is known. */
+  /**
+   * The user who confirmed that the new cluster replaces the original cluster. If null, the new cluster is treated as a
+   * clone and is suspended.
+   */
+  readonly takeoverConfirmedBy: string | null;
+  /** The revision of the snapshot or a lower bound for it, if known. */
   readonly revision?: string | null;
-  /** The highest revision that its cluster is known to have had, beside that of the data on this host. */
+  /** The highest revision that the original cluster is known to have reached, not counting the data on this host. */
   readonly reached?: bigint;
-  /** Puts what followed the snapshot onto its data, before anything else is done with them. `after`: its revision. */
+  /**
+   * Applies the changes made after the snapshot to the restored data, before any other step. `after` is the revision of
+   * the snapshot.
+   */
   readonly replay?: (onto: { readonly etcd: EtcdClient; readonly after: bigint }, signal: AbortSignal) => Promise<void>;
 };
 
-export type Restored = { readonly generation: number; readonly revision: string; readonly setAside: string | null };
+/** The result of a restore. `setAside` is the directory with the previous data, or null if there was none. */
+export type FreshRestoreResult = {
+  readonly generation: number;
+  readonly revision: string;
+  readonly setAside: string | null;
+};
 
 /**
- * The lock of the data directory must be held. Throws CONFLICT when there are data and they shall not be replaced, CA_MISSING, CA_KEY_MISSING,
- * CA_DIVERGED, CLUSTER_KEY_INVALID or CLUSTER_KEY_DIVERGED naming the file that does not belong to the snapshot, SNAPSHOT_CORRUPT, SNAPSHOT_KEY_UNKNOWN, NO_SPACE.
+ * Restores a snapshot onto this host. The caller must hold the lock on the data directory.
+ *
+ * @throws AppError `CONFLICT` if data exists and `replacesData` is false.
+ * @throws AppError `CA_MISSING`, `CA_KEY_MISSING`, `CA_DIVERGED`, `CLUSTER_KEY_INVALID` or `CLUSTER_KEY_DIVERGED` if a
+ *   key file is missing or does not match the snapshot.
+ * @throws AppError `SNAPSHOT_CORRUPT`, `SNAPSHOT_KEY_UNKNOWN` or `NO_SPACE` if the snapshot cannot be restored.
  */
 export const restoreFresh = async (
   deps: FreshRestoreDeps,
-  wanted: FreshRestore,
+  options: FreshRestoreOptions,
   signal: AbortSignal,
-): Promise<Restored> => {
-  const { places, failpoint, report } = deps;
+): Promise<FreshRestoreResult> => {
+  const { paths, failpoint, report } = deps;
   await finishRestore(deps);
-  const old = await readIdentity(places.dataDir);
-  await requireRoom(places, wanted);
-  const staged = stagedDir(places);
-  await mkdir(stagingDir(places), { recursive: true, mode: 0o700 });
+  const oldIdentity = await readIdentity(paths.dataDir);
+  await checkRestoreTarget(paths, options);
+  const staged = stagedEtcdDir(paths);
+  await mkdir(stagingDir(paths), { recursive: true, mode: 0o700 });
   try {
-    report(`restoring ${wanted.file}`);
-    const { file, name, peerUrl } = wanted;
-    const clusterToken = `${wanted.clusterToken}-${nameSetAside(deps.clock.now())}`;
+    report(`restoring ${options.file}`);
+    const { file, name, peerUrl } = options;
+    const clusterToken = `${options.clusterToken}-${setAsideFolderName(deps.clock.now())}`;
     const tools = { ...deps.stored, etcdutl: { binary: deps.tools.etcdutl, path: deps.path } };
-    // What is damaged, or not there, tells nothing.
-    const here = await readRevision(databaseFileOf(places.etcdDir)).catch(() => 0n);
+    // A missing or corrupt local database counts as revision 0.
+    const localRevision = await readRevision(databaseFilePath(paths.etcdDir)).catch(() => 0n);
     const bumpRevision = revisionBump({
-      reached: highest([here, wanted.reached ?? 0n]),
-      snapshot: wanted.revision ?? null,
+      reached: maxRevision([localRevision, options.reached ?? 0n]),
+      snapshot: options.revision ?? null,
     });
-    await restoreStored(tools, { file, dataDir: staged, name, peerUrl, clusterToken, bumpRevision }, signal);
-    const after = (await readRevision(databaseFileOf(staged))) - bumpRevision;
-    const files = wanted.keys === null ? places : await stageKeys(keysDir(places), wanted.keys);
-    const { clusterId, generation, revision } = await tidyStaged(deps, { ...wanted, files, old, after }, signal);
+    await restoreStoredSnapshot(tools, { file, dataDir: staged, name, peerUrl, clusterToken, bumpRevision }, signal);
+    const after = (await readRevision(databaseFilePath(staged))) - bumpRevision;
+    const files = options.keys === null ? paths : await stageKeys(stagedKeysDir(paths), options.keys);
+    const { clusterId, generation, revision } = await prepareStagedData(
+      deps,
+      { ...options, files, oldIdentity, after },
+      signal,
+    );
     const identity: Identity = {
       v: 1,
       clusterId,
@@ -108,64 +136,77 @@ export const restoreFresh = async (
       servedBy: null,
     };
     failpoint('restore:staged');
-    const folder = nameSetAside(deps.clock.now());
+    const folder = setAsideFolderName(deps.clock.now());
     await writeFileAtomic(
-      stateFile(places.dataDir),
-      `${JSON.stringify({ v: 1, identity, folder, bringsKeys: wanted.keys !== null } satisfies RestoreState)}\n`,
+      stateFile(paths.dataDir),
+      `${JSON.stringify({ v: 1, identity, folder, bringsKeys: options.keys !== null } satisfies RestoreState)}\n`,
     );
     failpoint('restore:decided');
     const moved = await finishRestore(deps);
     return { generation: identity.generation, revision: String(revision), setAside: moved };
   } catch (error) {
-    if ((await readState(places.dataDir)) === null) await rm(stagingDir(places), { recursive: true, force: true });
+    if ((await readState(paths.dataDir)) === null) await rm(stagingDir(paths), { recursive: true, force: true });
     throw error;
   }
 };
 
-/** Throws CONFLICT when data, or keys of another cluster, are in the way and shall not be replaced. Reads no more than that. */
-export const requireRoom = async (
-  places: RestorePlaces,
-  { replacesData, keys }: Pick<FreshRestore, 'replacesData' | 'keys'>,
+/**
+ * Checks that the restore may write to this host. The function does not read the snapshot.
+ *
+ * @throws AppError `CONFLICT` if existing data or the keys of another cluster are present and cannot be replaced.
+ */
+export const checkRestoreTarget = async (
+  paths: RestorePaths,
+  { replacesData, keys }: Pick<FreshRestoreOptions, 'replacesData' | 'keys'>,
 ): Promise<void> => {
-  if (await hasData(places)) await requireReplaceable(places, replacesData);
-  if (keys !== null && !replacesData) await requireNoOtherKeys(places, keys);
+  if (await hasData(paths)) await requireReplaceable(paths, replacesData);
+  if (keys !== null && !replacesData) await requireNoOtherKeys(paths, keys);
 };
 
-/** Whether a replica lives here, or did. */
-export const hasData = async ({ dataDir, etcdDir }: Pick<RestorePlaces, 'dataDir' | 'etcdDir'>): Promise<boolean> =>
-  (await holdsWal(etcdDir)) || ((await readIdentity(dataDir))?.hasServed ?? false);
+/** Returns whether this host has, or used to have, the data of a replica. */
+export const hasData = async ({ dataDir, etcdDir }: Pick<RestorePaths, 'dataDir' | 'etcdDir'>): Promise<boolean> =>
+  (await hasWriteAheadLog(etcdDir)) || ((await readIdentity(dataDir))?.hasServed ?? false);
 
-/** Ends a restore that was decided and interrupted, and removes one that was not. Repeatable. Resolves to the folder that old data went to, null: there were none. */
+/**
+ * Completes an interrupted restore that has passed its commit point, or cleans up one that has not. The function is
+ * idempotent.
+ *
+ * @returns The directory to which the old data was moved, or null if there was no old data.
+ */
 export const finishRestore = async ({
-  places,
+  paths,
   failpoint,
   report,
-}: Pick<FreshRestoreDeps, 'places' | 'failpoint' | 'report'>): Promise<string | null> => {
-  const state = await readState(places.dataDir);
+}: Pick<FreshRestoreDeps, 'paths' | 'failpoint' | 'report'>): Promise<string | null> => {
+  const state = await readState(paths.dataDir);
   if (state === null) {
-    // What a restore that was not decided has left.
-    await rm(stagingDir(places), { recursive: true, force: true });
+    // Remove the staging files of a restore that did not reach its commit point.
+    await rm(stagingDir(paths), { recursive: true, force: true });
     return null;
   }
-  const member = join(places.etcdDir, 'member');
-  // Once the new data are in place the old ones are not there any more: what is found then is new.
-  if (await exists(join(stagedDir(places), 'member'))) {
-    const items = [...oldItems(places), ...(state.bringsKeys ? listOf(places) : [])];
-    const moved = await setAside({ dataDir: places.dataDir, items }, state.folder);
+  const member = join(paths.etcdDir, 'member');
+  // If the staged member directory is gone, the new data is already in place and must not be set aside.
+  if (await exists(join(stagedEtcdDir(paths), 'member'))) {
+    const items = [...listOldReplicaFiles(paths), ...(state.bringsKeys ? listKeyFiles(paths) : [])];
+    const moved = await setAside({ dataDir: paths.dataDir, items }, state.folder);
     failpoint('restore:set-aside');
-    await rename(join(stagedDir(places), 'member'), member);
-    await syncDirectory(places.etcdDir);
-    if (moved.length > 0) report(`moved the previous data to ${join(places.dataDir, 'set-aside', state.folder)}`);
+    await rename(join(stagedEtcdDir(paths), 'member'), member);
+    await syncDirectory(paths.etcdDir);
+    if (moved.length > 0) report(`moved the previous data to ${join(paths.dataDir, 'set-aside', state.folder)}`);
     failpoint('restore:placed');
   }
-  if (state.bringsKeys) await installStagedKeys(keysDir(places), places);
-  await writeIdentity(places.dataDir, state.identity);
-  await rm(stagingDir(places), { recursive: true, force: true });
-  await removeFile(stateFile(places.dataDir));
-  const folder = join(places.dataDir, 'set-aside', state.folder);
+  if (state.bringsKeys) await installStagedKeys(stagedKeysDir(paths), paths);
+  await writeIdentity(paths.dataDir, state.identity);
+  await rm(stagingDir(paths), { recursive: true, force: true });
+  await removeFile(stateFile(paths.dataDir));
+  const folder = join(paths.dataDir, 'set-aside', state.folder);
   return (await exists(folder)) ? folder : null;
 };
 
+/**
+ * The contents of `restoring.json`. `folder` is the name of the set-aside directory, and `bringsKeys` is true if keys
+ * from a recovery kit are staged.
+ */
 const StateSchema = z.object({
   v: z.literal(1),
   identity: IdentitySchema,
@@ -175,18 +216,21 @@ const StateSchema = z.object({
 type RestoreState = z.infer<typeof StateSchema>;
 
 const stateFile = (dataDir: string): string => join(dataDir, 'restoring.json');
-/** On the disk of the etcd data, which may be another than that of the data directory: put in place by a rename. */
-const stagingDir = ({ etcdDir }: Pick<RestorePlaces, 'etcdDir'>): string => join(etcdDir, '.restoring');
-const keysDir = (places: Pick<RestorePlaces, 'etcdDir'>): string => join(stagingDir(places), 'keys');
-const stagedDir = (places: Pick<RestorePlaces, 'etcdDir'>): string => join(stagingDir(places), 'etcd');
+/**
+ * The staging directory is inside the etcd directory, which may be on another disk than the data directory, so that a
+ * rename can install the new data.
+ */
+const stagingDir = ({ etcdDir }: Pick<RestorePaths, 'etcdDir'>): string => join(etcdDir, '.restoring');
+const stagedKeysDir = (paths: Pick<RestorePaths, 'etcdDir'>): string => join(stagingDir(paths), 'keys');
+const stagedEtcdDir = (paths: Pick<RestorePaths, 'etcdDir'>): string => join(stagingDir(paths), 'etcd');
 
 const readState = async (dataDir: string): Promise<RestoreState | null> => {
   const text = await readFileIfExists(stateFile(dataDir));
   return text === null ? null : StateSchema.parse(JSON.parse(text));
 };
 
-/** What belongs to the life before; CA and cluster key go on, unless a recovery kit brings them. */
-const oldItems = ({ dataDir, etcdDir, pkiDir }: RestorePlaces): string[] => [
+/** Lists the files of the previous replica. The CA and the cluster key are kept unless a recovery kit replaces them. */
+const listOldReplicaFiles = ({ dataDir, etcdDir, pkiDir }: RestorePaths): string[] => [
   join(dataDir, 'identity.json'),
   join(etcdDir, 'member'),
   pkiDir,
@@ -196,71 +240,81 @@ const oldItems = ({ dataDir, etcdDir, pkiDir }: RestorePlaces): string[] => [
   join(dataDir, 'setup-secret'),
 ];
 
-const requireReplaceable = async ({ dataDir, etcdDir }: RestorePlaces, replacesData: boolean): Promise<void> => {
+const requireReplaceable = async ({ dataDir, etcdDir }: RestorePaths, replacesData: boolean): Promise<void> => {
   if (!replacesData)
     throw new AppError('CONFLICT', {
       message: `${dataDir} already contains the data of a replica`,
       hint: 'Use --force to move the existing data to set-aside/, which keeps the latest three copies. To restore a running cluster, use "quorate restore".',
       data: { dataDir },
     });
-  const home = await stat(dataDir);
-  const data = await stat(etcdDir).catch(() => null);
-  if (data === null || data.dev === home.dev) return;
+  const dataDirStat = await stat(dataDir);
+  const etcdDirStat = await stat(etcdDir).catch(() => null);
+  if (etcdDirStat === null || etcdDirStat.dev === dataDirStat.dev) return;
   throw new AppError('CONFLICT', {
     message: `the data in ${etcdDir} cannot be moved to ${dataDir}, which is on a different file system`,
     hint: `Move ${join(etcdDir, 'member')} elsewhere manually, then retry.`,
   });
 };
 
-type Staged = FreshRestore & { readonly files: KeyFiles; readonly old: Identity | null; readonly after: bigint };
+type StagedRestore = FreshRestoreOptions & {
+  readonly files: KeyFiles;
+  readonly oldIdentity: Identity | null;
+  readonly after: bigint;
+};
 
-/** Starts an etcd that nobody else reaches with the new data, to see whose they are and to take out what must not live again. */
-const tidyStaged = async (deps: FreshRestoreDeps, wanted: Staged, signal: AbortSignal) => {
-  const { places, logger, path } = deps;
-  const { name, file, files, old } = wanted;
+/**
+ * Starts a private etcd on the staged data, verifies the keys against it, and deletes the records that must not survive
+ * a restore.
+ */
+const prepareStagedData = async (deps: FreshRestoreDeps, options: StagedRestore, signal: AbortSignal) => {
+  const { paths, logger, path } = deps;
+  const { name, file, files, oldIdentity } = options;
   const etcd = await startPrivateEtcd(
-    { binary: deps.tools.etcd, path, dataDir: stagedDir(places), directory: stagingDir(places), name, logger },
+    { binary: deps.tools.etcd, path, dataDir: stagedEtcdDir(paths), directory: stagingDir(paths), name, logger },
     signal,
   );
   try {
-    await wanted.replay?.({ etcd: etcd.client, after: wanted.after }, signal);
-    const facts = await readRestored(etcd.client, signal);
-    const { keys, takenAt, dropsSealed } = wanted;
-    const clusterId = await requireKeysOf(facts, { files, snapshot: file, dropsSealed }).catch((error: unknown) => {
-      throw keys === null ? error : tellOfKit(error, { createdAt: keys.createdAt, takenAt });
-    });
-    if (dropsSealed) await dropOthersSealed(deps, { etcd: etcd.client, facts, wanted }, signal);
-    await tidyRestored(etcd.client, signal);
-    const lived = old?.clusterId === clusterId ? old.generation : 0;
-    const generation = Math.max(facts.generation, wanted.generation, lived) + 1;
-    await beginLineage(etcd.client, { ...wanted, generation, nowMs: deps.clock.now() }, signal);
+    await options.replay?.({ etcd: etcd.client, after: options.after }, signal);
+    const facts = await readRestoredFacts(etcd.client, signal);
+    const { keys, takenAt, dropsEncrypted } = options;
+    const clusterId = await requireMatchingKeys(facts, { files, snapshot: file, dropsEncrypted }).catch(
+      (error: unknown) => {
+        throw keys === null ? error : toKitError(error, { createdAt: keys.createdAt, takenAt });
+      },
+    );
+    if (dropsEncrypted) await dropUndecryptableData(deps, { etcd: etcd.client, facts, options }, signal);
+    await cleanUpRestoredData(etcd.client, signal);
+    const localGeneration = oldIdentity?.clusterId === clusterId ? oldIdentity.generation : 0;
+    const generation = Math.max(facts.generation, options.generation, localGeneration) + 1;
+    await startLineage(etcd.client, { ...options, generation, nowMs: deps.clock.now() }, signal);
     return { clusterId, generation, revision: facts.revision };
   } finally {
-    await etcd.stop({ isKept: true });
+    await etcd.stop({ graceful: true });
   }
 };
 
-type Dropping = {
+type DropOptions = {
   readonly etcd: EtcdClient;
   readonly facts: RestoredFacts;
-  readonly wanted: FreshRestore & { readonly files: KeyFiles };
+  readonly options: FreshRestoreOptions & { readonly files: KeyFiles };
 };
 
-/** Only where the key at hand is another one. */
-const dropOthersSealed = async (
+/** Drops the encrypted data, but only if the available key file does not contain the key that encrypted it. */
+const dropUndecryptableData = async (
   { clock, report }: FreshRestoreDeps,
-  { etcd, facts, wanted }: Dropping,
+  { etcd, facts, options }: DropOptions,
   signal: AbortSignal,
 ): Promise<void> => {
-  const held = await readClusterKey(wanted.files.clusterKeyFile);
-  if (held === null || facts.clusterKeyId === null || idsOf(held).includes(facts.clusterKeyId)) return;
-  const names = await dropSealed(
+  const availableKey = await readClusterKey(options.files.clusterKeyFile);
+  if (availableKey === null || facts.clusterKeyId === null || listKeyIds(availableKey).includes(facts.clusterKeyId))
+    return;
+  const names = await dropEncryptedData(
     etcd,
-    { keyId: held.key.keyId, createdAtMs: clock.now(), createdBy: wanted.name },
+    { keyId: availableKey.key.keyId, createdAtMs: clock.now(), createdBy: options.name },
     signal,
   );
   report(
-    `dropped the data encrypted with cluster key ${facts.clusterKeyId}; the cluster now uses key ${held.key.keyId}. Set the secrets in the payloads of schedules and queued jobs again`,
+    `dropped the data encrypted with cluster key ${facts.clusterKeyId}; the cluster now uses key ${availableKey.key.keyId}. Set the secrets in the payloads of schedules and queued jobs again`,
   );
   report(
     names.length === 0

@@ -1,26 +1,30 @@
+// Reads and writes `identity.json`, which records the cluster and the member to which a data directory belongs.
+
 import { join } from 'node:path';
 import { MemberNameSchema } from '@quorate/core/cluster/member';
 import { AppError } from '@quorate/core/errors/app-error';
-import { DATA_DAMAGED } from '@quorate/etcd/start-failure';
+import { DATA_CORRUPT_REASON } from '@quorate/etcd/start-failure';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { z } from 'zod';
 
-/** Who this data directory belongs to. Written before etcd first starts, never by anything but a boot or a join. */
+/** The contents of `identity.json`. A boot, a join or a restore writes the file before etcd first starts. */
 export const IdentitySchema = z.object({
   v: z.literal(1),
   clusterId: z.string().regex(/^[0-9a-f]{16}$/),
   memberName: MemberNameSchema,
-  /** Raised by every restore or recovery; the peer certificate carries it. */
+  /** A counter that every restore or quorum recovery increments. The peer certificate contains it. */
   generation: z.number().int().positive(),
-  /** When that began, milliseconds since 1970; null: not known here. */
+  /** The start of the generation, in Unix milliseconds, or null if this host does not know it. */
   generationSinceMs: z.number().int().nullable().default(null),
-  /** Peer URL at the last boot; for people who look at this file. */
+  /** The peer URL at the last boot. It is only informational, for users who read the file. */
   peerUrl: z.string(),
-  /** The join that made this replica; null for one that started a cluster. */
+  /** The ID of the join that added this replica, or null if the replica created the cluster. */
   joinId: z.string().nullable(),
-  /** Whether etcd ever served under this identity. Only then do missing data mean a loss, and not a first start that failed. */
+  /**
+   * Whether etcd has ever served under this identity. If so, missing data means data loss and not a failed first start.
+   */
   hasServed: z.boolean(),
-  /** The etcd that served last; null: not known. */
+  /** The etcd version that last served this data, or null if it is unknown. */
   servedBy: z.string().nullable().default(null),
   /** The Quorate version that last served this data. Releases before 0.4.0 do not write this field. */
   quorateVersion: z.string().optional(),
@@ -29,7 +33,11 @@ export type Identity = z.infer<typeof IdentitySchema>;
 
 const identityFile = (dataDir: string): string => join(dataDir, 'identity.json');
 
-/** The identity in the data directory, null when there is none. Throws DATA_DIR_CORRUPT when the file cannot be understood. */
+/**
+ * Reads the identity file. Returns null if the file does not exist.
+ *
+ * @throws AppError `DATA_DIR_CORRUPT` if the file cannot be parsed.
+ */
 export const readIdentity = async (dataDir: string): Promise<Identity | null> => {
   const file = identityFile(dataDir);
   const text = await readFileIfExists(file);
@@ -40,10 +48,11 @@ export const readIdentity = async (dataDir: string): Promise<Identity | null> =>
     throw new AppError('DATA_DIR_CORRUPT', {
       message: `cannot parse the replica identity file ${file}`,
       cause: error,
-      data: { file, reason: DATA_DAMAGED },
+      data: { file, reason: DATA_CORRUPT_REASON },
     });
   }
 };
 
+/** Writes the identity file atomically, readable only by its owner. */
 export const writeIdentity = (dataDir: string, identity: z.input<typeof IdentitySchema>): Promise<void> =>
   writeFileAtomic(identityFile(dataDir), `${JSON.stringify(identity, null, 2)}\n`, { mode: 0o600 });

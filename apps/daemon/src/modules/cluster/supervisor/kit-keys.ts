@@ -1,6 +1,8 @@
 /**
- * CA and cluster key that come out of a recovery kit: laid beside the new data until the restore is decided, then put where the configuration says. So a
- * restore that fails, or is killed, leaves no CA on a host without data, under which its next start would begin an empty cluster.
+ * Handles the CA and the cluster key from a recovery kit during a restore. The keys are staged next to the new data,
+ * and are installed at the configured paths only after the restore has passed its commit point. A failed or killed
+ * restore therefore never leaves a CA on a host without data, where the next start would create an empty cluster with
+ * it.
  */
 import { mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -11,38 +13,44 @@ import { readFileIfExists, syncDirectory, writeFileAtomic } from '@quorate/kit/a
 import { addFormerCas, readFormerCas } from '@quorate/pki/ca-trust';
 import type { KeyFiles } from './restored-keys';
 
+/** The keys from a decrypted recovery kit. */
 export type KitKeys = Pick<RecoveryKitContent, 'caCert' | 'caKey' | 'clusterKey' | 'formerCas'> & {
-  /** When the kit was made. */
+  /** The creation time of the kit, in ISO 8601 format. */
   readonly createdAt: string;
 };
 
-/** Where they wait. */
-export const stagedKeys = (directory: string): KeyFiles => ({
+/** Returns the paths of the key files in a staging directory. */
+export const stagedKeyFiles = (directory: string): KeyFiles => ({
   caFiles: { certFile: join(directory, 'cluster-ca.crt'), keyFile: join(directory, 'cluster-ca.key') },
   clusterKeyFile: join(directory, 'cluster.key'),
 });
 
+/** Writes the keys from a recovery kit to a staging directory and returns their paths. */
 export const stageKeys = async (directory: string, keys: KitKeys): Promise<KeyFiles> => {
-  const staged = stagedKeys(directory);
+  const staged = stagedKeyFiles(directory);
   await mkdir(directory, { recursive: true, mode: 0o700 });
-  for (const { file, text } of pairsOf(staged, keys)) await writeFileAtomic(file, text);
+  for (const { file, text } of pairFilesWithContents(staged, keys)) await writeFileAtomic(file, text);
   await addFormerCas(staged.caFiles.certFile, keys.formerCas);
   return staged;
 };
 
-/** The files here that hold something else than the kit. */
-export const differingKeys = async (places: KeyFiles, keys: KitKeys): Promise<readonly string[]> => {
+/** Returns the existing key files whose contents differ from the recovery kit. */
+export const findDifferingKeyFiles = async (keyFiles: KeyFiles, keys: KitKeys): Promise<readonly string[]> => {
   const differing: string[] = [];
-  for (const { file, text } of pairsOf(places, keys)) {
-    const found = await readFileIfExists(file);
-    if (found !== null && found.trim() !== text.trim()) differing.push(file);
+  for (const { file, text } of pairFilesWithContents(keyFiles, keys)) {
+    const existing = await readFileIfExists(file);
+    if (existing !== null && existing.trim() !== text.trim()) differing.push(file);
   }
   return differing;
 };
 
-/** Throws CONFLICT when there are other keys here. */
-export const requireNoOtherKeys = async (places: KeyFiles, keys: KitKeys): Promise<void> => {
-  const [file] = await differingKeys(places, keys);
+/**
+ * Checks that the key files on this host are either missing or identical to those in the kit.
+ *
+ * @throws AppError `CONFLICT` if a file differs.
+ */
+export const requireNoOtherKeys = async (keyFiles: KeyFiles, keys: KitKeys): Promise<void> => {
+  const [file] = await findDifferingKeyFiles(keyFiles, keys);
   if (file === undefined) return;
   throw new AppError('CONFLICT', {
     message: `${file} already exists and differs from the file in the recovery kit`,
@@ -51,21 +59,25 @@ export const requireNoOtherKeys = async (places: KeyFiles, keys: KitKeys): Promi
   });
 };
 
-/** Puts what waits in place. Repeatable; what has gone already is skipped. */
-export const installStagedKeys = async (directory: string, places: KeyFiles): Promise<void> => {
-  const staged = stagedKeys(directory);
-  for (const [from, to] of zip(listOf(staged), listOf(places))) {
+/** Copies the staged keys to their configured paths. The function is idempotent and skips missing staged files. */
+export const installStagedKeys = async (directory: string, keyFiles: KeyFiles): Promise<void> => {
+  const staged = stagedKeyFiles(directory);
+  for (const [from, to] of zip(listKeyFiles(staged), listKeyFiles(keyFiles))) {
     const text = await readFileIfExists(from);
     if (text === null) continue;
     await mkdir(dirname(to), { recursive: true, mode: 0o700 });
     await writeFileAtomic(to, text);
     await syncDirectory(dirname(to));
   }
-  await addFormerCas(places.caFiles.certFile, await readFormerCas(staged.caFiles.certFile));
+  await addFormerCas(keyFiles.caFiles.certFile, await readFormerCas(staged.caFiles.certFile));
 };
 
-/** The same error in words for somebody who brought a kit: the files that it names are gone by now. `takenAt`: of the snapshot; null: not known. */
-export const tellOfKit = (
+/**
+ * Rewrites a key mismatch error so that it refers to the recovery kit, because the staged files that it names are
+ * deleted by the time a user sees it. Other errors are returned unchanged. `takenAt` is the time of the snapshot, or
+ * null if it is unknown.
+ */
+export const toKitError = (
   error: unknown,
   { createdAt, takenAt }: { readonly createdAt: string; readonly takenAt: string | null },
 ): unknown => {
@@ -75,23 +87,30 @@ export const tellOfKit = (
   const kit = isCa
     ? { what: 'CA' as const, has: String(fileFingerprint), needs: String(rowFingerprint) }
     : { what: 'cluster key' as const, has: String(fileKeyId), needs: String(rowKeyId) };
-  return otherKit(isCa ? 'CA_DIVERGED' : 'CLUSTER_KEY_DIVERGED', { ...kit, createdAt, takenAt, canDrop: !isCa }, error);
+  return kitMismatchError(
+    isCa ? 'CA_DIVERGED' : 'CLUSTER_KEY_DIVERGED',
+    { ...kit, createdAt, takenAt, canDrop: !isCa },
+    error,
+  );
 };
 
-type OtherKit = {
+type KitMismatch = {
   readonly what: 'CA' | 'cluster key';
   readonly has: string;
   readonly needs: string;
   readonly createdAt: string;
   readonly takenAt: string | null;
-  /** The data can be read without it. */
+  /** Whether the backup can be restored without the required key, by dropping the encrypted data. */
   readonly canDrop: boolean;
 };
 
-/** Nothing is wrong with the snapshot: the kit is that of another time. A later one holds the keys from before, too. */
-export const otherKit = (
+/**
+ * Creates the error for a recovery kit that does not contain the key that a backup requires. The backup itself is
+ * intact. A newer kit also contains the older keys.
+ */
+export const kitMismatchError = (
   code: 'CA_DIVERGED' | 'CLUSTER_KEY_DIVERGED',
-  { what, has, needs, createdAt, takenAt, canDrop }: OtherKit,
+  { what, has, needs, createdAt, takenAt, canDrop }: KitMismatch,
   cause?: unknown,
 ): AppError =>
   new AppError(code, {
@@ -108,14 +127,18 @@ export const otherKit = (
     data: { has, needs, createdAt, takenAt },
   });
 
-export const listOf = ({ caFiles, clusterKeyFile }: KeyFiles): readonly string[] => [
+/** Lists the paths of the CA certificate, the CA key and the cluster key, in that order. */
+export const listKeyFiles = ({ caFiles, clusterKeyFile }: KeyFiles): readonly string[] => [
   caFiles.certFile,
   caFiles.keyFile,
   clusterKeyFile,
 ];
 
-const pairsOf = (files: KeyFiles, { caCert, caKey, clusterKey }: KitKeys): readonly { file: string; text: string }[] =>
-  zip(listOf(files), [caCert, caKey, `${clusterKey.trim()}\n`]).map(([file, text]) => ({ file, text }));
+const pairFilesWithContents = (
+  files: KeyFiles,
+  { caCert, caKey, clusterKey }: KitKeys,
+): readonly { file: string; text: string }[] =>
+  zip(listKeyFiles(files), [caCert, caKey, `${clusterKey.trim()}\n`]).map(([file, text]) => ({ file, text }));
 
 const zip = (left: readonly string[], right: readonly string[]): readonly (readonly [string, string])[] =>
-  left.map((one, at) => [one, right[at] ?? '']);
+  left.map((item, index) => [item, right[index] ?? '']);

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createClusterCa } from '@quorate/pki/ca';
 import { writeClusterCa } from '@quorate/pki/ca-files';
-import { chainIn, identifyPeer } from '@quorate/pki/chain';
+import { identifyPeer, parseChain } from '@quorate/pki/chain';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { readIdentity, writeIdentity } from './identity';
 import { type MemberSettings, type PreparedMember, prepareMember } from './prepare-member';
@@ -19,13 +19,13 @@ const URLS: ReplicaUrls = {
   virtual: [],
 };
 
-/** Made once, for keys take time: a host whose first start is prepared. */
+/** A data directory that is prepared for its first start. It is created once, because generating keys is slow. */
 let prepared: string;
 let dataDir: string;
 beforeAll(async () => {
   prepared = await mkdtemp(join(tmpdir(), 'quorate-prepared-'));
   dataDir = prepared;
-  await first();
+  await prepareFirstStart();
 }, 30_000);
 beforeEach(async () => {
   dataDir = await mkdtemp(join(tmpdir(), 'quorate-prepare-'));
@@ -33,9 +33,9 @@ beforeEach(async () => {
 afterEach(() => rm(dataDir, { recursive: true, force: true }));
 afterAll(() => rm(prepared, { recursive: true, force: true }));
 
-/** This host is the one whose first start is prepared. */
+/** Copies the prepared data directory into the data directory of the current test. */
 const copyPrepared = () => cp(prepared, dataDir, { recursive: true });
-const settings = (part: Partial<MemberSettings> = {}): MemberSettings => ({
+const settings = (overrides: Partial<MemberSettings> = {}): MemberSettings => ({
   dataDir,
   etcdDir: join(dataDir, 'etcd'),
   caFiles: { certFile: join(dataDir, 'ca', 'cluster-ca.crt'), keyFile: join(dataDir, 'ca', 'cluster-ca.key') },
@@ -48,25 +48,26 @@ const settings = (part: Partial<MemberSettings> = {}): MemberSettings => ({
   timers: { heartbeatMs: 100, electionMs: 1_000 },
   quotaBackendBytes: 1,
   urls: URLS,
-  ...part,
+  ...overrides,
 });
-const first = (part: Partial<MemberSettings> = {}) => prepareMember(settings(part), { kind: 'new-single' }, null);
-const again = (part: Partial<MemberSettings> = {}) =>
-  prepareMember(settings(part), { kind: 'resume', modeIgnored: false }, null);
-const chain = async ({ pkiDir }: { readonly pkiDir: string }) =>
-  chainIn(await readFile(join(pkiDir, 'peer.crt'), 'utf8'));
-const certificate = async (prepared: PreparedMember, name: string) =>
+const prepareFirstStart = (overrides: Partial<MemberSettings> = {}) =>
+  prepareMember(settings(overrides), { kind: 'new-single' }, null);
+const prepareResume = (overrides: Partial<MemberSettings> = {}) =>
+  prepareMember(settings(overrides), { kind: 'resume', modeIgnored: false }, null);
+const readPeerChain = async ({ pkiDir }: { readonly pkiDir: string }) =>
+  parseChain(await readFile(join(pkiDir, 'peer.crt'), 'utf8'));
+const readCertificate = async (prepared: PreparedMember, name: string) =>
   new X509Certificate(await readFile(join(prepared.pkiDir, name)));
 
-describe('a new cluster of one', () => {
-  it('gets a CA, certificates for every address, and an identity, all on disk before etcd runs', async () => {
-    const prepared = await first();
-    expect(identifyPeer(await chain(prepared), prepared.ca.certPem)).toMatchObject({
+describe('a new single-member cluster', () => {
+  it('writes a CA, certificates for every address and an identity to disk', async () => {
+    const prepared = await prepareFirstStart();
+    expect(identifyPeer(await readPeerChain(prepared), prepared.ca.certPem)).toMatchObject({
       kind: 'peer',
       memberName: 'n1',
       generation: 1,
     });
-    expect((await certificate(prepared, 'server.crt')).checkHost('replica.example')).toBeDefined();
+    expect((await readCertificate(prepared, 'server.crt')).checkHost('replica.example')).toBeDefined();
     expect(await readIdentity(dataDir)).toEqual({
       v: 1,
       clusterId: prepared.ca.clusterId,
@@ -82,9 +83,9 @@ describe('a new cluster of one', () => {
       expect((await stat(join(dataDir, file))).mode & 0o777).toBe(0o600);
   });
 
-  it('begins as a cluster of itself, which only peers of its generation may join', async () => {
+  it('lists only itself as the initial cluster and accepts only peers of its generation', async () => {
     await copyPrepared();
-    const { flags, ca } = await first();
+    const { flags, ca } = await prepareFirstStart();
     expect(flags).toMatchObject({
       initialCluster: `n1=${URLS.peer}`,
       initialClusterState: 'new',
@@ -93,79 +94,81 @@ describe('a new cluster of one', () => {
     expect(flags.peer.allowedCn).toBe(`quorate-${ca.clusterId}-g1`);
   });
 
-  it('has a client CA of its own, which no certificate of the cluster opens', async () => {
+  it('uses a separate CA for etcd client certificates', async () => {
     await copyPrepared();
-    const { client, ca } = await first();
+    const { client, ca } = await prepareFirstStart();
     expect(client.caPem).not.toBe(ca.certPem);
-    const own = new X509Certificate(client.certPem);
-    expect(own.verify(new X509Certificate(client.caPem).publicKey)).toBe(true);
-    expect(own.verify(new X509Certificate(ca.certPem).publicKey)).toBe(false);
+    const clientCert = new X509Certificate(client.certPem);
+    expect(clientCert.verify(new X509Certificate(client.caPem).publicKey)).toBe(true);
+    expect(clientCert.verify(new X509Certificate(ca.certPem).publicKey)).toBe(false);
   });
 
-  it('keeps everything when it is prepared again: a start that failed begins where it was', async () => {
+  it('keeps the CA and the certificates when a failed first start is retried', async () => {
     await copyPrepared();
-    const one = await first();
-    const two = await first();
-    expect(two.ca.fingerprint).toBe(one.ca.fingerprint);
-    expect(two.client).toEqual(one.client);
-    expect(await readFile(two.flags.peer.certFile, 'utf8')).toBe(await readFile(one.flags.peer.certFile, 'utf8'));
+    const firstResult = await prepareFirstStart();
+    const secondResult = await prepareFirstStart();
+    expect(secondResult.ca.fingerprint).toBe(firstResult.ca.fingerprint);
+    expect(secondResult.client).toEqual(firstResult.client);
+    expect(await readFile(secondResult.flags.peer.certFile, 'utf8')).toBe(
+      await readFile(firstResult.flags.peer.certFile, 'utf8'),
+    );
   });
 });
 
 describe('a member with data', () => {
   beforeEach(copyPrepared);
 
-  it('keeps generation, join and history of its identity', async () => {
-    const { identity } = await first();
+  it('keeps the generation, the join ID and hasServed in its identity', async () => {
+    const { identity } = await prepareFirstStart();
     await writeIdentity(dataDir, { ...identity, generation: 4, joinId: 'a'.repeat(32), hasServed: true });
-    const prepared = await again();
+    const prepared = await prepareResume();
     expect(prepared.identity).toMatchObject({ generation: 4, joinId: 'a'.repeat(32), hasServed: true });
     expect(prepared.flags.peer.allowedCn).toBe(`quorate-${prepared.ca.clusterId}-g4`);
-    expect(identifyPeer(await chain(prepared), prepared.ca.certPem)).toMatchObject({ generation: 4 });
+    expect(identifyPeer(await readPeerChain(prepared), prepared.ca.certPem)).toMatchObject({ generation: 4 });
   });
 
-  it('never makes another CA: without the old one it does not start', async () => {
+  it('fails instead of creating a new CA if the CA is missing', async () => {
     await rm(join(dataDir, 'ca'), { recursive: true });
-    await expect(again()).rejects.toMatchObject({
+    await expect(prepareResume()).rejects.toMatchObject({
       code: 'CA_MISSING',
       message: expect.stringContaining('cluster-ca.crt'),
     });
   });
 
-  it('does not start with the CA of another cluster, and names both sides', async () => {
-    const { ca } = await first();
-    const stranger = await createClusterCa({ now: Date.now });
-    await writeClusterCa(settings().caFiles, stranger);
-    await expect(again()).rejects.toMatchObject({
+  it('rejects the CA of another cluster and names both cluster IDs', async () => {
+    const { ca } = await prepareFirstStart();
+    const foreignCa = await createClusterCa({ now: Date.now });
+    await writeClusterCa(settings().caFiles, foreignCa);
+    await expect(prepareResume()).rejects.toMatchObject({
       code: 'CA_DIVERGED',
-      message: expect.stringMatching(new RegExp(`cluster ${ca.clusterId}.*cluster ${stranger.clusterId}`)),
+      message: expect.stringMatching(new RegExp(`cluster ${ca.clusterId}.*cluster ${foreignCa.clusterId}`)),
     });
   });
 
-  it('gets new certificates when its addresses change, with the same keys', async () => {
-    const before = await first();
+  it('gets new certificates with the same keys when its addresses change', async () => {
+    const before = await prepareFirstStart();
     const key = await readFile(before.flags.peer.keyFile, 'utf8');
-    const prepared = await again({
+    const prepared = await prepareResume({
       urls: { ...URLS, peer: 'https://127.0.24.201:2380', listenPeer: 'https://127.0.24.201:2380' },
     });
-    expect((await certificate(prepared, 'peer.crt')).checkIP('127.0.24.201')).toBeDefined();
+    expect((await readCertificate(prepared, 'peer.crt')).checkIP('127.0.24.201')).toBeDefined();
     expect(await readFile(prepared.flags.peer.keyFile, 'utf8')).toBe(key);
     expect(prepared.flags.peerUrl).toBe('https://127.0.24.201:2380');
   });
 
-  it('does not start on a certificate that it cannot replace, and says which', async () => {
+  it('fails and names the file if a certificate is missing and cannot be reissued', async () => {
     await rm(join(dataDir, 'ca', 'cluster-ca.key'));
-    await expect(again()).resolves.toBeDefined();
+    await expect(prepareResume()).resolves.toBeDefined();
     await rm(join(dataDir, 'pki', 'peer.crt'));
-    await expect(again()).rejects.toMatchObject({
+    await expect(prepareResume()).rejects.toMatchObject({
       code: 'CERT_INVALID',
       data: { file: join(dataDir, 'pki', 'peer.crt') },
     });
   });
 });
 
-describe('other first starts', () => {
-  it('mode bootstrap begins with the full list, and never makes a CA', async () => {
+describe('first start in bootstrap or join mode', () => {
+  it('uses the configured member list in bootstrap mode and never creates a CA', async () => {
     const initialCluster = `n1=${URLS.peer},n2=https://127.0.24.201:2380`;
     await expect(prepareMember(settings({ initialCluster }), { kind: 'new-bootstrap' }, null)).rejects.toMatchObject({
       code: 'CA_MISSING',
@@ -175,7 +178,7 @@ describe('other first starts', () => {
     expect(flags).toMatchObject({ initialCluster, initialClusterState: 'new' });
   });
 
-  it('a joiner begins with the list of the cluster it joins', async () => {
+  it('uses the member list of the existing cluster when joining', async () => {
     await copyPrepared();
     const joined = `n0=https://127.0.24.199:2380,n1=${URLS.peer}`;
     const { flags } = await prepareMember(settings(), { kind: 'join' }, joined);

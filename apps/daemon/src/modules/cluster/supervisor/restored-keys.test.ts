@@ -1,19 +1,19 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { ClusterCa } from '@quorate/pki/api';
 import { createClusterCa } from '@quorate/pki/ca';
 import { writeClusterCa } from '@quorate/pki/ca-files';
 import { addFormerCas } from '@quorate/pki/ca-trust';
-import { createClusterKey, saveClusterKey, withKey } from '@quorate/pki/cluster-key';
+import { createClusterKey, saveClusterKey, withAddedKey } from '@quorate/pki/cluster-key';
+import type { ClusterCa } from '@quorate/pki/types';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { type KeyFiles, requireKeysOf } from './restored-keys';
+import { type KeyFiles, requireMatchingKeys } from './restored-keys';
 
-let old: ClusterCa;
+let oldCa: ClusterCa;
 let ca: ClusterCa;
 beforeAll(async () => {
-  old = await createClusterCa({ now: Date.now });
-  ca = await createClusterCa({ now: Date.now, clusterId: old.clusterId });
+  oldCa = await createClusterCa({ now: Date.now });
+  ca = await createClusterCa({ now: Date.now, clusterId: oldCa.clusterId });
 }, 120_000);
 
 let dir = '';
@@ -28,26 +28,31 @@ beforeEach(async () => {
 });
 afterEach(() => rm(dir, { recursive: true, force: true }));
 
-const rowOf = ({ certPem, fingerprint, clusterId }: ClusterCa) => ({ v: 1 as const, certPem, fingerprint, clusterId });
-const requireOf = (of: ClusterCa, clusterKeyId: string | null) =>
-  requireKeysOf({ ca: rowOf(of), clusterKeyId }, { files, snapshot: 's.db' });
+const toCaRecord = ({ certPem, fingerprint, clusterId }: ClusterCa) => ({
+  v: 1 as const,
+  certPem,
+  fingerprint,
+  clusterId,
+});
+const checkKeys = (snapshotCa: ClusterCa, clusterKeyId: string | null) =>
+  requireMatchingKeys({ ca: toCaRecord(snapshotCa), clusterKeyId }, { files, snapshot: 's.db' });
 
-describe('the keys of restored data', () => {
-  it('are those on disk, or those that came before', async () => {
-    expect(await requireOf(ca, null)).toBe(ca.clusterId);
-    await expect(requireOf(old, null)).rejects.toMatchObject({ code: 'CA_DIVERGED' });
-    await addFormerCas(files.caFiles.certFile, [old.fingerprint]);
-    expect(await requireOf(old, null)).toBe(ca.clusterId);
+describe('requireMatchingKeys', () => {
+  it('accepts data from the current CA or from a former CA', async () => {
+    expect(await checkKeys(ca, null)).toBe(ca.clusterId);
+    await expect(checkKeys(oldCa, null)).rejects.toMatchObject({ code: 'CA_DIVERGED' });
+    await addFormerCas(files.caFiles.certFile, [oldCa.fingerprint]);
+    expect(await checkKeys(oldCa, null)).toBe(ca.clusterId);
   });
 
-  it('may be any of several cluster keys', async () => {
+  it('accepts data that was encrypted with any key in the cluster key file', async () => {
     const first = createClusterKey();
     const second = createClusterKey();
-    await expect(requireOf(ca, first.key.keyId)).rejects.toMatchObject({ code: 'CLUSTER_KEY_INVALID' });
+    await expect(checkKeys(ca, first.key.keyId)).rejects.toMatchObject({ code: 'CLUSTER_KEY_INVALID' });
     await saveClusterKey(files.clusterKeyFile, second);
-    await expect(requireOf(ca, first.key.keyId)).rejects.toMatchObject({ code: 'CLUSTER_KEY_DIVERGED' });
-    await saveClusterKey(files.clusterKeyFile, withKey(second, first));
-    expect(await requireOf(ca, first.key.keyId)).toBe(ca.clusterId);
-    expect(await requireOf(ca, second.key.keyId)).toBe(ca.clusterId);
+    await expect(checkKeys(ca, first.key.keyId)).rejects.toMatchObject({ code: 'CLUSTER_KEY_DIVERGED' });
+    await saveClusterKey(files.clusterKeyFile, withAddedKey(second, first));
+    expect(await checkKeys(ca, first.key.keyId)).toBe(ca.clusterId);
+    expect(await checkKeys(ca, second.key.keyId)).toBe(ca.clusterId);
   });
 });

@@ -1,9 +1,12 @@
+// Records the progress of one run of the replica, from boot to shutdown.
+
 import type { AppError } from '@quorate/core/errors/app-error';
 import type { Logger } from '@quorate/kit/logger';
 
+/** The stage of a replica's run. */
 export type Stage = 'starting' | 'joining' | 'serving' | 'stopping' | 'failed' | 'waiting';
 
-/** What a boot did so far, for the log and for commands on this host that watch it through the admin socket. */
+/** The progress of a run. Steps are written to the log, and local commands can follow them through the admin socket. */
 export type RunLog = {
   readonly stage: () => Stage;
   readonly setStage: (stage: Stage) => void;
@@ -13,9 +16,10 @@ export type RunLog = {
   readonly error: () => AppError | null;
 };
 
-const KEPT_LINES = 200;
+/** The number of steps is limited, because a start can wait for days. */
+const MAX_LINES = 200;
 
-/** `onStep` hears each step as it happens. */
+/** Creates an empty run log in the `starting` stage. `onStep` is called for each new step. */
 export const createRunLog = (
   logger: Logger,
   onStep: (stage: Stage, line: string) => void = () => undefined,
@@ -30,7 +34,7 @@ export const createRunLog = (
     },
     step: (line) => {
       lines.push(line);
-      if (lines.length > KEPT_LINES) lines.shift();
+      if (lines.length > MAX_LINES) lines.shift();
       logger.info({ stage, step: line }, 'step');
       onStep(stage, line);
     },

@@ -1,69 +1,76 @@
+// Computes the URLs that a replica listens on and advertises, from its configuration and the host's addresses.
+
 import type { Config } from '@quorate/core/config/schema';
-import { virtualAddresses } from '@quorate/core/config/virtual';
+import { getVirtualIpAddresses } from '@quorate/core/config/virtual-ip';
 import { AppError } from '@quorate/core/errors/app-error';
 
-/** The addresses of a replica, resolved: what it listens on and what it tells others. */
+/** The resolved URLs that a replica listens on and advertises. */
 export type ReplicaUrls = {
-  /** https://host:2380 */
+  /** The advertised etcd peer URL, such as `https://host:2380`. */
   readonly peer: string;
-  /** Where etcd listens for peers: an IP address, as etcd wants it. */
+  /** The URL on which etcd listens for peers. etcd requires an IP address here. */
   readonly listenPeer: string;
   readonly client: string;
   readonly replica: string;
   readonly public: string | null;
-  /** The public listener under the addresses of the whole cluster. */
+  /** The URLs of the public listener at the cluster's virtual IPs. */
   readonly virtual: readonly string[];
 };
 
-/** Port etcd has for peers (IANA 2380). */
+/** The IANA port for etcd peer traffic. */
 const PEER_PORT = 2380;
 
-/** What the host says of its addresses. */
+/** Information about the network addresses of this host. */
 export type HostAddresses = {
-  /** For "auto". */
+  /** The address to use for settings with the value "auto". */
   readonly routable: string;
-  /** Tells literals from names. */
+  /** Returns whether `host` is an IP address and not a host name. */
   readonly isIp: (host: string) => boolean;
-  /** Whether this host has the address now. */
-  readonly isHere: (address: string) => boolean;
-  /** What etcd listens on to take connections to every address: "::", or 0.0.0.0 where there is no IPv6. */
-  readonly everyAddress: string;
+  /** Returns whether the address is currently assigned to this host. */
+  readonly isLocal: (address: string) => boolean;
+  /** The wildcard listen address: "::", or "0.0.0.0" if the host has no IPv6. */
+  readonly wildcardAddress: string;
 };
 
-/** Resolves "auto" with the addresses of this host. */
+/** Computes the replica's URLs, and replaces "auto" settings with the addresses of this host. */
 export const resolveUrls = (config: Config, host: HostAddresses): ReplicaUrls => {
   const isAuto = config.etcd.peer_url === 'auto';
-  const peer = isAuto ? `https://${bracket(host.routable)}:${PEER_PORT}` : config.etcd.peer_url;
-  const peerHost = hostOf(peer);
+  const peer = isAuto ? `https://${bracketIpv6(host.routable)}:${PEER_PORT}` : config.etcd.peer_url;
+  const peerHost = parseHost(peer);
   const { public: publicListener, replica } = config.listeners;
   const publicScheme = publicListener.tls === 'off' ? 'http' : 'https';
-  // etcd binds to addresses only, and to those that are there. Otherwise it listens everywhere, also on what comes later, and mutual TLS decides who gets in.
-  const isBound = !isAuto && host.isIp(peerHost) && host.isHere(peerHost);
+  // etcd can bind only to an IP address that the host has. In all other cases it listens on all addresses, including
+  // those that are added later, and mutual TLS controls access.
+  const isBound = !isAuto && host.isIp(peerHost) && host.isLocal(peerHost);
   return {
     peer,
-    listenPeer: isBound ? peer : `https://${bracket(host.everyAddress)}:${new URL(peer).port || PEER_PORT}`,
+    listenPeer: isBound ? peer : `https://${bracketIpv6(host.wildcardAddress)}:${new URL(peer).port || PEER_PORT}`,
     client: config.etcd.client_url,
     replica:
       replica.advertise_url === 'auto'
-        ? `https://${bracket(advertisedHost(replica.address, peerHost))}:${portOf(replica.address)}`
+        ? `https://${bracketIpv6(advertisedHost(replica.address, peerHost))}:${parsePort(replica.address)}`
         : replica.advertise_url,
     public:
       publicListener.advertise_url === 'auto'
-        ? `${publicScheme}://${bracket(advertisedHost(publicListener.address, peerHost))}:${portOf(publicListener.address)}`
+        ? `${publicScheme}://${bracketIpv6(advertisedHost(publicListener.address, peerHost))}:${parsePort(publicListener.address)}`
         : publicListener.advertise_url,
-    virtual: virtualAddresses(config.virtual_ip).map(
-      (address) => `${publicScheme}://${bracket(address)}:${portOf(publicListener.address)}`,
+    virtual: getVirtualIpAddresses(config.virtual_ip).map(
+      (address) => `${publicScheme}://${bracketIpv6(address)}:${parsePort(publicListener.address)}`,
     ),
   };
 };
 
-/** Whether everything that is advertised under the address of "auto" listens on IPv6, too. */
+/** Returns whether all listeners whose advertise URL is "auto" can also accept IPv6 connections. */
 export const listensOnIpv6 = ({ listeners }: Config): boolean =>
   [listeners.public, listeners.replica].every(
     (listener) => listener.advertise_url !== 'auto' || parseListenAddress(listener.address).host !== '0.0.0.0',
   );
 
-/** "host:port" or "[::1]:port" as a listener wants it. Throws CONFIG_INVALID. */
+/**
+ * Parses a listen address of the form "host:port" or "[::1]:port".
+ *
+ * @throws AppError `CONFIG_INVALID` if the address is malformed.
+ */
 export const parseListenAddress = (address: string): { readonly host: string; readonly port: number } => {
   const match = /^\[?([^\]]+?)\]?:(\d{1,5})$/.exec(address);
   const port = Number(match?.[2]);
@@ -72,10 +79,10 @@ export const parseListenAddress = (address: string): { readonly host: string; re
   return { host: match[1], port };
 };
 
-const portOf = (address: string): number => parseListenAddress(address).port;
-const hostOf = (url: string): string => new URL(url).hostname.replace(/^\[|\]$/g, '');
-const bracket = (host: string): string => (host.includes(':') ? `[${host}]` : host);
-/** A listener on all addresses is reached where the peer is. */
+const parsePort = (address: string): number => parseListenAddress(address).port;
+const parseHost = (url: string): string => new URL(url).hostname.replace(/^\[|\]$/g, '');
+const bracketIpv6 = (host: string): string => (host.includes(':') ? `[${host}]` : host);
+/** Returns the host to advertise for a listener. A listener on all addresses uses the host of the peer URL. */
 const advertisedHost = (address: string, peerHost: string): string => {
   const { host } = parseListenAddress(address);
   return host === '0.0.0.0' || host === '::' ? peerHost : host;

@@ -1,81 +1,92 @@
-/** Opens the room, and what a start does before this cluster may act outside of itself. */
+/**
+ * Connects the suspension service to the daemon, and provides the startup steps that must run before the cluster may
+ * have external effects.
+ */
 
 import { networkInterfaces } from 'node:os';
 import { canonicalAddress, isLoopbackHost } from '@quorate/core/config/address';
 import type { KnownMember } from '@quorate/core/join/known-member';
 import { ReplicaStatusSchema } from '@quorate/core/join/wire';
-import { readMachine } from '@quorate/host/machine';
+import { readHostFingerprint } from '@quorate/host/host-fingerprint';
 import { systemClock } from '@quorate/kit/clock';
 import { runLoop } from '@quorate/kit/loop';
-import type { Here } from '../../../platform/context';
+import type { ServiceContext } from '../../../platform/context';
 import type { WithClusterStores } from '../stores';
-import { type Beginning, createOutwardRoom, type OutwardRoom } from './outward-room';
+import { createSuspensionService, type DataOrigin, type SuspensionService } from './suspension';
 
-const FOLLOW_AGAIN_MS = 1_000;
-const TWIN_ASK_MS = 1_500;
-const TWIN_EVERY_MS = 5_000;
+const WATCH_RETRY_MS = 1_000;
+const DUPLICATE_PROBE_TIMEOUT_MS = 1_500;
+const DUPLICATE_POLL_INTERVAL_MS = 5_000;
 
-/** Closed until `settleOutward` has found out what these data are. */
-export const openOutwardRoom = (
-  here: Pick<Here, 'clock' | 'clusterId' | 'events' | 'gate' | 'generation' | 'logger' | 'paths' | 'self'> &
+/**
+ * Creates the suspension service from the service context. The gate stays closed until `startSuspensionService` has
+ * run.
+ */
+export const createReplicaSuspension = (
+  context: Pick<
+    ServiceContext,
+    'clock' | 'clusterId' | 'events' | 'gate' | 'generation' | 'logger' | 'paths' | 'self'
+  > &
     WithClusterStores,
-): OutwardRoom =>
-  createOutwardRoom({
-    store: here.stores.outward,
-    gate: here.gate,
-    machine: () => readMachine(),
-    self: here.self,
-    clock: here.clock,
-    recordEvent: here.events.record,
-    clusterId: here.clusterId,
-    generation: here.generation,
-    dataDir: here.paths.dataDir,
-    logger: here.logger.child({ component: 'clone-detection' }),
+): SuspensionService =>
+  createSuspensionService({
+    store: context.stores.suspension,
+    gate: context.gate,
+    readFingerprint: () => readHostFingerprint(),
+    self: context.self,
+    clock: context.clock,
+    recordEvent: context.events.record,
+    clusterId: context.clusterId,
+    generation: context.generation,
+    dataDir: context.paths.dataDir,
+    logger: context.logger.child({ component: 'clone-detection' }),
   });
 
-type Looking = Pick<Here, 'client' | 'self'> & {
-  readonly outward: Pick<OutwardRoom, 'foundTwin'>;
-  readonly remembered: readonly KnownMember[];
+type DuplicateCheckContext = Pick<ServiceContext, 'client' | 'self'> & {
+  readonly suspension: Pick<SuspensionService, 'reportDuplicate'>;
+  readonly cachedMembers: readonly KnownMember[];
   readonly report: (line: string) => void;
 };
 
 /**
- * Before etcd starts. Where this replica was before, another machine may answer in its name: one of the two is a clone. Two voters of one id would break what
- * a quorum promises, so this one waits until the other is gone; a cluster of one starts, held as a copy.
+ * Checks, before etcd starts, whether another host responds with this replica's identity at its previous address. If
+ * so, one of the two hosts is a clone. Two voters with the same ID would break the guarantees of a quorum, so this
+ * function waits until the other host stops. A single-voter cluster starts anyway, but is suspended.
  */
-export const heedTwin = async (
-  { client, self, outward, remembered, report }: Looking,
+export const waitForDuplicateToStop = async (
+  { client, self, suspension, cachedMembers, report }: DuplicateCheckContext,
   signal: AbortSignal,
 ): Promise<void> => {
   const { name, replicaUrl } = self();
-  const before = remembered.find((member) => member.name === name)?.replicaUrl ?? null;
-  if (before === null || before === replicaUrl || isHere(new URL(before).hostname)) return;
-  const isThere = async (): Promise<boolean> => {
-    const asked = {
-      url: before,
+  const previousUrl = cachedMembers.find((member) => member.name === name)?.replicaUrl ?? null;
+  if (previousUrl === null || previousUrl === replicaUrl || isLocalHost(new URL(previousUrl).hostname)) return;
+  const isDuplicateRunning = async (): Promise<boolean> => {
+    const request = {
+      url: previousUrl,
       method: 'GET',
       path: '/v1/replica/status',
       schema: ReplicaStatusSchema,
       signal,
-      timeoutMs: TWIN_ASK_MS,
+      timeoutMs: DUPLICATE_PROBE_TIMEOUT_MS,
     } as const;
-    const answer = await client()
-      .call(asked)
+    const response = await client()
+      .call(request)
       .catch(() => null);
-    return answer?.name === name;
+    return response?.name === name;
   };
-  for (let tries = 0; await isThere(); tries += 1) {
-    if (remembered.filter(({ role }) => role === 'voter').length <= 1) return outward.foundTwin(before);
-    if (tries === 0)
+  for (let attempt = 0; await isDuplicateRunning(); attempt += 1) {
+    if (cachedMembers.filter(({ role }) => role === 'voter').length <= 1)
+      return suspension.reportDuplicate(previousUrl);
+    if (attempt === 0)
       report(
-        `another host at ${before} has the same identity as this replica, so one of the two hosts is a clone. etcd will start on this host after the other host stops. To add this host as a separate replica, run: quorated join --force`,
+        `another host at ${previousUrl} has the same identity as this replica, so one of the two hosts is a clone. etcd will start on this host after the other host stops. To add this host as a separate replica, run: quorated join --force`,
       );
-    await systemClock.sleep(TWIN_EVERY_MS, signal);
+    await systemClock.sleep(DUPLICATE_POLL_INTERVAL_MS, signal);
   }
 };
 
-/** An address that this host has: then it would ask itself. */
-const isHere = (hostname: string): boolean => {
+/** Returns whether the host name is an address of this host, in which case the replica would query itself. */
+const isLocalHost = (hostname: string): boolean => {
   const host = canonicalAddress(hostname) ?? hostname;
   return (
     isLoopbackHost(host) ||
@@ -83,16 +94,20 @@ const isHere = (hostname: string): boolean => {
   );
 };
 
-/** As soon as etcd serves, before anything else is written: until then nothing is done outwards. */
-export const settleOutward = async (
+/**
+ * Initializes the suspension state and starts watching it. Call this as soon as etcd serves, before any other write.
+ */
+export const startSuspensionService = async (
   {
     logger,
-    outward,
-    signal: life,
-  }: Pick<Here, 'logger' | 'signal'> & { readonly outward: Pick<OutwardRoom, 'follow' | 'settle'> },
-  beginning: Beginning,
+    suspension,
+    signal: lifetime,
+  }: Pick<ServiceContext, 'logger' | 'signal'> & {
+    readonly suspension: Pick<SuspensionService, 'follow' | 'initialize'>;
+  },
+  origin: DataOrigin,
   signal: AbortSignal,
 ): Promise<void> => {
-  await outward.settle(beginning, signal);
-  runLoop({ name: 'outward', everyMs: FOLLOW_AGAIN_MS, signal: life, logger, run: outward.follow });
+  await suspension.initialize(origin, signal);
+  runLoop({ name: 'outward', everyMs: WATCH_RETRY_MS, signal: lifetime, logger, run: suspension.follow });
 };

@@ -1,8 +1,9 @@
 /**
- * Which etcd this replica starts: the one of its configuration, unless an upgrade chose another. Owns `etcd-choice.json` in the data directory, and
- * `etcd-kept/` with a copy of what ran: a package that replaced the file must not take the way back with it.
+ * Decides which etcd binary this replica starts: the configured one, unless an upgrade has chosen another. The choice
+ * is stored in `etcd-choice.json` in the data directory. `etcd-kept/` holds a copy of the previous binary, so that a
+ * rollback is possible even after a package has replaced the file.
  *
- * A new one is on trial until it has served. When it does not come up, the next start takes what ran before.
+ * A new binary is on trial until it has served requests. If it fails to start, the next start uses the previous binary.
  */
 import { chmod, copyFile, mkdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -11,50 +12,57 @@ import type { AppError } from '@quorate/core/errors/app-error';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { z } from 'zod';
 
-/** `kept`: a copy of what ran. It wins over a path in the configuration, a named one does not. */
+/**
+ * `from` is `named` for a path that a user specified for an upgrade, and `kept` for a saved copy of a binary that ran.
+ * A saved copy overrides a path in the configuration, but a named binary does not.
+ */
 const ChosenSchema = z.object({ file: z.string(), version: z.string(), from: z.enum(['named', 'kept']) });
 export type ChosenEtcd = z.infer<typeof ChosenSchema>;
 
 const EtcdChoiceSchema = z.object({
   v: z.literal(1),
-  /** Null: the one of the configuration. */
+  /** The binary to start, or null for the configured one. */
   chosen: ChosenSchema.nullable(),
-  /** Since a new one was chosen, until it has served: which, and what ran before it. */
+  /** Set from the choice of a new binary until it has served. `before` is the choice to roll back to. */
   trial: z.object({ attempt: z.string(), version: z.string(), before: ChosenSchema.nullable() }).nullable(),
   failed: FailedProgramSchema.nullable(),
 });
 export type EtcdChoice = z.infer<typeof EtcdChoiceSchema>;
 
-const NONE: EtcdChoice = { v: 1, chosen: null, trial: null, failed: null };
+const NO_CHOICE: EtcdChoice = { v: 1, chosen: null, trial: null, failed: null };
 
-/** A file that cannot be understood chooses nothing: the configuration holds. */
+/** Reads the choice. A missing or unparsable file means that the configured binary is used. */
 export const readEtcdChoice = async (dataDir: string): Promise<EtcdChoice> => {
-  const text = await readFileIfExists(fileOf(dataDir));
-  if (text === null) return NONE;
+  const text = await readFileIfExists(choiceFilePath(dataDir));
+  if (text === null) return NO_CHOICE;
   try {
     return EtcdChoiceSchema.parse(JSON.parse(text));
   } catch {
-    return NONE;
+    return NO_CHOICE;
   }
 };
 
+/** Writes the choice atomically. */
 export const writeEtcdChoice = (dataDir: string, choice: Omit<EtcdChoice, 'v'>): Promise<void> =>
-  writeFileAtomic(fileOf(dataDir), `${JSON.stringify({ v: 1, ...choice }, null, 2)}\n`, { mode: 0o600 });
+  writeFileAtomic(choiceFilePath(dataDir), `${JSON.stringify({ v: 1, ...choice }, null, 2)}\n`, { mode: 0o600 });
 
-/** What a start takes: a name on PATH, or a path. `configured`: `etcd.binary`, where a path wins over what was named for an upgrade. */
+/**
+ * Returns the binary to start, as a path or as a name on the PATH. `configured` is the value of `etcd.binary`. If that
+ * value is a path, it overrides a binary that was named for an upgrade.
+ */
 export const etcdToStart = ({ chosen }: EtcdChoice, configured: string): string => {
   if (chosen === null || (chosen.from === 'named' && configured.includes('/'))) return configured;
   return chosen.file;
 };
 
-/** The new one has served: there is nothing to go back to by itself any more. */
-export const endTrial = async (dataDir: string): Promise<void> => {
+/** Ends the trial after the new binary has served, so that later failures cause no rollback. */
+export const confirmEtcdTrial = async (dataDir: string): Promise<void> => {
   const choice = await readEtcdChoice(dataDir);
   if (choice.trial !== null) await writeEtcdChoice(dataDir, { ...choice, trial: null, failed: null });
 };
 
-/** After a run that failed. True: a new etcd was on trial, and the next start takes what ran before. */
-export const takeBackTrial = async (dataDir: string, error: Pick<AppError, 'message'>): Promise<boolean> => {
+/** Rolls back to the previous binary after a failed start. Returns false if no binary was on trial. */
+export const rollBackEtcdTrial = async (dataDir: string, error: Pick<AppError, 'message'>): Promise<boolean> => {
   const { trial } = await readEtcdChoice(dataDir);
   if (trial === null) return false;
   const { attempt, version, before } = trial;
@@ -62,12 +70,12 @@ export const takeBackTrial = async (dataDir: string, error: Pick<AppError, 'mess
   return true;
 };
 
-/** Copies the executable of a process that runs, also when its file was replaced since. */
-export const keepExecutable = async (
+/** Saves a copy of a running etcd's executable. This works even if the file has since been replaced. */
+export const saveRunningExecutable = async (
   dataDir: string,
   { pid, version }: { readonly pid: number; readonly version: string },
 ): Promise<ChosenEtcd> => {
-  const directory = keptDir(dataDir);
+  const directory = savedBinariesDir(dataDir);
   const file = join(directory, `etcd-${version}`);
   await mkdir(directory, { recursive: true, mode: 0o700 });
   await copyFile(`/proc/${pid}/exe`, `${file}.new`);
@@ -76,12 +84,14 @@ export const keepExecutable = async (
   return { file, version, from: 'kept' };
 };
 
-/** No upgrade is under way: copies that nobody starts go. */
-export const dropKept = async (dataDir: string): Promise<void> => {
+/**
+ * Deletes the saved binaries, unless one of them is the chosen binary. Call this only while no upgrade is in progress.
+ */
+export const removeSavedBinaries = async (dataDir: string): Promise<void> => {
   if ((await readEtcdChoice(dataDir)).chosen?.from !== 'kept')
-    await rm(keptDir(dataDir), { recursive: true, force: true });
+    await rm(savedBinariesDir(dataDir), { recursive: true, force: true });
 };
 
-const fileOf = (dataDir: string): string => join(dataDir, 'etcd-choice.json');
-/** Copies of executables that ran. */
-export const keptDir = (dataDir: string): string => join(dataDir, 'etcd-kept');
+const choiceFilePath = (dataDir: string): string => join(dataDir, 'etcd-choice.json');
+/** Returns the directory of the saved etcd binaries. */
+export const savedBinariesDir = (dataDir: string): string => join(dataDir, 'etcd-kept');

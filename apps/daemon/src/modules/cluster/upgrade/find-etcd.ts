@@ -1,37 +1,51 @@
-/** The executables of etcd that an upgrade may go over to on this host. */
+/** Finds the etcd binaries on this host that an upgrade can switch to. */
 import { readdir, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import type { FoundEtcd } from '@quorate/core/cluster/programs';
 import { errorChain } from '@quorate/core/errors/app-error';
 
 export type FindDeps = {
-  /** `etcd.binary`. */
+  /** The value of `etcd.binary`. */
   readonly configured: string;
-  /** Absolute path of what the configuration names. Throws ETCD_NOT_FOUND. */
+  /**
+   * Resolves the configured name to an absolute path.
+   * @throws AppError `ETCD_NOT_FOUND`.
+   */
   readonly locate: (name: string) => Promise<string>;
-  /** Of an executable. Throws ETCD_NOT_FOUND, ETCD_VERSION_UNSUPPORTED. */
-  readonly versionOf: (file: string, signal: AbortSignal) => Promise<string>;
-  readonly keptDir: string;
+  /**
+   * Returns the version of a binary.
+   * @throws AppError `ETCD_NOT_FOUND` or `ETCD_VERSION_UNSUPPORTED`.
+   */
+  readonly readVersion: (file: string, signal: AbortSignal) => Promise<string>;
+  readonly savedBinariesDir: string;
 };
 
-export const findEtcds = async (
+/**
+ * Inspects the configured binary, the paths in `named` and the saved copies. Returns each one's version, or why it is
+ * unusable.
+ */
+export const findEtcdBinaries = async (
   deps: FindDeps,
   named: readonly string[],
   signal: AbortSignal,
 ): Promise<FoundEtcd[]> => {
-  const kept = await readdir(deps.keptDir).catch(() => []);
+  const savedFiles = await readdir(deps.savedBinariesDir).catch(() => []);
   const isPinned = deps.configured.includes('/');
-  const look = async (from: FoundEtcd['from'], file: string, check: () => Promise<string>): Promise<FoundEtcd> => {
+  const inspect = async (
+    from: FoundEtcd['from'],
+    file: string,
+    resolveFile: () => Promise<string>,
+  ): Promise<FoundEtcd> => {
     try {
-      const found = await check();
-      return { from, file: found, version: await deps.versionOf(found, signal), problem: null };
+      const path = await resolveFile();
+      return { from, file: path, version: await deps.readVersion(path, signal), problem: null };
     } catch (error) {
       signal.throwIfAborted();
       return { from, file, version: null, problem: errorChain(error)[0] ?? 'the etcd binary is not usable' };
     }
   };
   return Promise.all([
-    look('configured', deps.configured, () => deps.locate(deps.configured)),
+    inspect('configured', deps.configured, () => deps.locate(deps.configured)),
     ...named.map((file) =>
       isPinned
         ? {
@@ -40,22 +54,25 @@ export const findEtcds = async (
             version: null,
             problem: `etcd.binary is set to ${deps.configured} on this host, which takes precedence`,
           }
-        : look('named', file, () => trusted(file)),
+        : inspect('named', file, () => requireTrustedFile(file)),
     ),
-    ...kept
+    ...savedFiles
       .filter((name) => !name.endsWith('.new'))
-      .map((name) => look('kept', join(deps.keptDir, name), async () => join(deps.keptDir, name))),
+      .map((name) => inspect('kept', join(deps.savedBinariesDir, name), async () => join(deps.savedBinariesDir, name))),
   ]);
 };
 
-/** Whoever may call the API must not be able to start what others than the administrators of the host can write. Throws. */
-const trusted = async (file: string): Promise<string> => {
+/**
+ * Throws unless the file is an etcd binary that only the host's administrators can write. Otherwise an API caller could
+ * run a file that an unprivileged user controls.
+ */
+const requireTrustedFile = async (file: string): Promise<string> => {
   if (!basename(file).startsWith('etcd')) throw new Error('the file name does not start with "etcd"');
-  const found = await stat(file).catch(() => {
+  const stats = await stat(file).catch(() => {
     throw new Error('the file does not exist');
   });
-  if (!found.isFile()) throw new Error('the path is not a regular file');
-  if ((found.uid !== 0 && found.uid !== process.getuid?.()) || (found.mode & 0o022) !== 0)
+  if (!stats.isFile()) throw new Error('the path is not a regular file');
+  if ((stats.uid !== 0 && stats.uid !== process.getuid?.()) || (stats.mode & 0o022) !== 0)
     throw new Error('the file is writable by users other than root');
   return file;
 };

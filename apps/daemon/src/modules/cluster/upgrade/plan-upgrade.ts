@@ -1,13 +1,16 @@
-/** What an upgrade would do, and what stands against it: everything that can be known before anything changes. */
-import type { UpgradePlan, UpgradeWish } from '@quorate/core/api/upgrade';
+/**
+ * Builds the plan of a rolling upgrade: its rounds, and the preflight checks ("gates") that could block it. Planning
+ * changes nothing.
+ */
+import type { UpgradeOptions, UpgradePlan } from '@quorate/core/api/upgrade';
 import type { Programs } from '@quorate/core/cluster/programs';
-import { whyNoStandbyWith } from '@quorate/core/cluster/standby';
+import { findStandbyVersionBlocker } from '@quorate/core/cluster/standby';
 import {
+  describeUpgradeTarget,
+  evaluateGates,
+  findGateFailure,
   type Gate,
-  goalOf,
-  inOrder,
-  judgeGates,
-  redOf,
+  sortByRestartOrder,
   type UpgradeRound,
   type UpgradeView,
 } from '@quorate/core/cluster/upgrade';
@@ -20,85 +23,100 @@ import {
 } from '@quorate/core/versions/oldest-supported';
 import type { Clock } from '@quorate/kit/clock';
 
-const PATIENCE_MS = 5_000;
-const LOOK_AGAIN_MS = 250;
+const STABLE_TIMEOUT_MS = 5_000;
+const POLL_INTERVAL_MS = 250;
 
 export type PlanDeps = {
-  /** The cluster as it is seen now. */
+  /** Returns the current state of the cluster. */
   readonly view: () => Promise<Omit<UpgradeView, 'upgrade'>>;
-  /** What a member runs, and what is on its host; null: it does not answer, or cannot tell. */
-  readonly programsOf: (
+  /**
+   * Returns the versions that a member runs and has installed, or null if it does not respond or cannot report them.
+   */
+  readonly fetchPrograms: (
     memberId: string,
     etcdFiles: readonly string[],
     signal: AbortSignal,
   ) => Promise<Programs | null>;
-  /** Why no snapshot can be taken; null: one can. */
+  /** Returns why no cluster backup can be created, or null if one can. */
   readonly snapshotProblem: (signal: AbortSignal) => Promise<string | null>;
   readonly clock: Pick<Clock, 'now' | 'sleep'>;
 };
 
-export const planForUpgrade = async (deps: PlanDeps, wish: UpgradeWish, signal: AbortSignal): Promise<UpgradePlan> => {
-  const view = await viewInPeace(deps, signal);
-  const told = await Promise.all(
-    inOrder(view.members).map(async (member) => ({
+/**
+ * Queries every replica for its versions, and returns the upgrade plan. `confirm` is null if there is nothing to do or
+ * a check failed.
+ */
+export const buildUpgradePlan = async (
+  deps: PlanDeps,
+  options: UpgradeOptions,
+  signal: AbortSignal,
+): Promise<UpgradePlan> => {
+  const view = await waitForStableView(deps, signal);
+  const reports = await Promise.all(
+    sortByRestartOrder(view.members).map(async (member) => ({
       member,
-      programs: await deps.programsOf(member.id, wish.etcd, signal),
+      programs: await deps.fetchPrograms(member.id, options.etcd, signal),
     })),
   );
-  const known = told.flatMap(({ programs }) => programs ?? []);
+  const known = reports.flatMap(({ programs }) => programs ?? []);
   const offers = known.map(({ name, quorate, etcd }) => ({
     name,
     quorate,
     etcd: { running: etcd.running, found: etcd.found.flatMap(({ version }) => version ?? []) },
   }));
-  const { rounds, missing } = planRounds(offers, { isDowngrade: wish.downgrade });
-  const replicas = told.map(({ member: { id, name, isLeader }, programs }) => ({
+  const { rounds, missing } = planRounds(offers, { isDowngrade: options.downgrade });
+  const replicas = reports.map(({ member: { id, name, isLeader }, programs }) => ({
     memberId: id,
     name,
     isLeader,
     programs: programs && withoutName(programs),
   }));
-  const unsupported = unsupportedVersionIn({ replicas, rounds: [...rounds] });
+  const unsupported = checkSupportedVersions({ replicas, rounds: [...rounds] });
   const gates: Gate[] = [
-    ...judgeGates(view).map((gate) => (gate.gate === 'members' && standbyGate(view, rounds)) || gate),
-    unsupported === null ? tellGate(told) : { gate: 'programs', outcome: 'red', detail: unsupported.message },
-    ...(wish.snapshot ? [await snapshotGate(deps, signal)] : []),
+    ...evaluateGates(view).map((gate) => (gate.gate === 'members' && checkStandbys(view, rounds)) || gate),
+    unsupported === null
+      ? checkVersionsReported(reports)
+      : { gate: 'programs', outcome: 'red', detail: unsupported.message },
+    ...(options.snapshot ? [await checkSnapshot(deps, signal)] : []),
   ];
   return {
     replicas,
     rounds: [...rounds],
     missing: [...missing],
     gates,
-    notes: notesOn(known, rounds),
-    confirm: rounds.length === 0 || redOf(gates) !== null ? null : goalOf(rounds),
+    notes: collectNotes(known, rounds),
+    confirm: rounds.length === 0 || findGateFailure(gates) !== null ? null : describeUpgradeTarget(rounds),
   };
 };
 
-/** A busy host misses an answer now and then: what passes within seconds is no reason to refuse. */
-const viewInPeace = async ({ view, clock }: PlanDeps, signal: AbortSignal): ReturnType<PlanDeps['view']> => {
-  for (const untilMs = clock.now() + PATIENCE_MS; ; ) {
-    const seen = await view();
-    if (redOf(judgeGates(seen)) === null || clock.now() >= untilMs) return seen;
-    await clock.sleep(LOOK_AGAIN_MS, signal);
+/**
+ * Returns the cluster state, and retries for a few seconds while a check fails. A busy host occasionally misses a
+ * response, which should not block an upgrade.
+ */
+const waitForStableView = async ({ view, clock }: PlanDeps, signal: AbortSignal): ReturnType<PlanDeps['view']> => {
+  for (const untilMs = clock.now() + STABLE_TIMEOUT_MS; ; ) {
+    const current = await view();
+    if (findGateFailure(evaluateGates(current)) === null || clock.now() >= untilMs) return current;
+    await clock.sleep(POLL_INTERVAL_MS, signal);
   }
 };
 
 const withoutName = ({ quorate, etcd }: Programs) => ({ quorate, etcd });
 
-const tellGate = (
-  told: readonly { readonly member: { readonly name: string }; readonly programs: Programs | null }[],
+const checkVersionsReported = (
+  reports: readonly { readonly member: { readonly name: string }; readonly programs: Programs | null }[],
 ): Gate => {
-  const mute = told.filter(({ programs }) => programs === null).map(({ member }) => member.name);
-  if (mute.length === 0)
+  const unreported = reports.filter(({ programs }) => programs === null).map(({ member }) => member.name);
+  if (unreported.length === 0)
     return { gate: 'programs', outcome: 'ok', detail: 'all replicas reported their installed versions' };
   return {
     gate: 'programs',
     outcome: 'red',
-    detail: `${mute.join(', ')} did not report the installed versions; a replica must be online and run a Quorate version that supports rolling upgrades`,
+    detail: `${unreported.join(', ')} did not report the installed versions; a replica must be online and run a Quorate version that supports rolling upgrades`,
   };
 };
 
-const snapshotGate = async ({ snapshotProblem }: PlanDeps, signal: AbortSignal): Promise<Gate> => {
+const checkSnapshot = async ({ snapshotProblem }: PlanDeps, signal: AbortSignal): Promise<Gate> => {
   const problem = await snapshotProblem(signal);
   return {
     gate: 'snapshot',
@@ -107,32 +125,32 @@ const snapshotGate = async ({ snapshotProblem }: PlanDeps, signal: AbortSignal):
   };
 };
 
-const notesOn = (programs: readonly Programs[], rounds: readonly UpgradeRound[]): string[] => {
-  const byHand = rounds.some(({ program }) => program === 'quorate')
+const collectNotes = (programs: readonly Programs[], rounds: readonly UpgradeRound[]): string[] => {
+  const manuallyStarted = rounds.some(({ program }) => program === 'quorate')
     ? programs.filter(({ quorate }) => quorate.restarts === 'person')
     : [];
-  const refused = programs.flatMap(({ name, etcd }) =>
+  const ignoredBinaries = programs.flatMap(({ name, etcd }) =>
     etcd.found.flatMap(({ from, file, problem }) =>
       from === 'named' && problem !== null ? [`${name}: ignoring ${file}: ${problem}.`] : [],
     ),
   );
   return [
-    ...byHand.map(
+    ...manuallyStarted.map(
       ({ name }) =>
         `${name}: quorated is not run by a service manager. Restart quorated manually when the upgrade reaches this replica.`,
     ),
-    ...refused,
+    ...ignoredBinaries,
   ];
 };
 
-/** Null: no standby is in the way of these rounds. */
-const standbyGate = ({ members }: Pick<UpgradeView, 'members'>, rounds: readonly UpgradeRound[]): Gate | null => {
+/** Returns a failed check if a standby prevents these rounds, and null otherwise. */
+const checkStandbys = ({ members }: Pick<UpgradeView, 'members'>, rounds: readonly UpgradeRound[]): Gate | null => {
   const name = 'the upgraded cluster';
   const goals = rounds.map(({ program, version }) => ({ name, etcdVersion: program === 'etcd' ? version : null }));
-  const why = members.some(({ isStandby }) => isStandby) ? whyNoStandbyWith(goals) : null;
-  return why === null
+  const blocker = members.some(({ isStandby }) => isStandby) ? findStandbyVersionBlocker(goals) : null;
+  return blocker === null
     ? null
-    : { gate: 'members', outcome: 'red', detail: `${why} Promote or remove the standby replicas first` };
+    : { gate: 'members', outcome: 'red', detail: `${blocker} Promote or remove the standby replicas first` };
 };
 
 /**
@@ -140,7 +158,7 @@ const standbyGate = ({ members }: Pick<UpgradeView, 'members'>, rounds: readonly
  *
  * @returns An `UPGRADE_UNSUPPORTED` error, or null if all versions are supported.
  */
-export const unsupportedVersionIn = (plan: Pick<UpgradePlan, 'replicas' | 'rounds'>): AppError | null => {
+export const checkSupportedVersions = (plan: Pick<UpgradePlan, 'replicas' | 'rounds'>): AppError | null => {
   const downgrade = plan.rounds.find(({ program, version }) => program === 'quorate' && isUnsupportedVersion(version));
   if (downgrade !== undefined)
     return new AppError('UPGRADE_UNSUPPORTED', {

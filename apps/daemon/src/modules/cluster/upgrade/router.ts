@@ -1,20 +1,20 @@
-/** The procedures of bringing every replica to other programs. */
+/** The API procedures for rolling upgrades of Quorate and etcd. */
 import {
-  GIVE_PROGRAM_MAX_BYTES,
-  GiveProgramInputSchema,
-  GiveProgramOutputSchema,
   StartUpgradeInputSchema,
+  UPLOAD_PACKAGE_MAX_BYTES,
   UpgradeOutputSchema,
   UpgradePlanInputSchema,
   UpgradePlanSchema,
+  UploadPackageInputSchema,
+  UploadPackageOutputSchema,
 } from '@quorate/core/api/upgrade';
 import { t } from '../../../platform/rpc/init';
-import { adminProcedure, changeOf, viewerProcedure } from '../../../platform/rpc/procedures';
-import type { UpgradesForPeople } from './service';
+import { adminProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
+import type { UpgradeApi } from './service';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
-    readonly upgrade: UpgradesForPeople;
+    readonly upgrade: UpgradeApi;
   }
 }
 
@@ -50,15 +50,15 @@ const uploadPackage = adminProcedure
     rest: {
       method: 'POST',
       path: '/v1/upgrade/package',
-      bodyLimitBytes: GIVE_PROGRAM_MAX_BYTES,
+      bodyLimitBytes: UPLOAD_PACKAGE_MAX_BYTES,
       status: 201,
       summary: 'Upload a Quorate package to all replicas for the next upgrade',
       tag: 'cluster',
     },
   })
-  .input(GiveProgramInputSchema.strict())
-  .output(GiveProgramOutputSchema)
-  .mutation(({ ctx, input, signal }) => ctx.services.upgrade.giveProgram(input, changeOf(ctx, signal)));
+  .input(UploadPackageInputSchema.strict())
+  .output(UploadPackageOutputSchema)
+  .mutation(({ ctx, input, signal }) => ctx.services.upgrade.uploadPackage(input, toMutationContext(ctx, signal)));
 
 const start = adminProcedure
   .meta({
@@ -72,7 +72,7 @@ const start = adminProcedure
   })
   .input(StartUpgradeInputSchema.strict())
   .output(UpgradeOutputSchema)
-  .mutation(({ ctx, input, signal }) => ctx.services.upgrade.start(input, changeOf(ctx, signal)));
+  .mutation(({ ctx, input, signal }) => ctx.services.upgrade.start(input, toMutationContext(ctx, signal)));
 
 const pause = adminProcedure
   .meta({
@@ -85,7 +85,7 @@ const pause = adminProcedure
     },
   })
   .output(UpgradeOutputSchema)
-  .mutation(({ ctx, signal }) => ctx.services.upgrade.pause(changeOf(ctx, signal)));
+  .mutation(({ ctx, signal }) => ctx.services.upgrade.pause(toMutationContext(ctx, signal)));
 
 const resume = adminProcedure
   .meta({
@@ -98,6 +98,6 @@ const resume = adminProcedure
     },
   })
   .output(UpgradeOutputSchema)
-  .mutation(({ ctx, signal }) => ctx.services.upgrade.resume(changeOf(ctx, signal)));
+  .mutation(({ ctx, signal }) => ctx.services.upgrade.resume(toMutationContext(ctx, signal)));
 
 export const upgradeRouter = t.router({ status, plan, uploadPackage, start, pause, resume });

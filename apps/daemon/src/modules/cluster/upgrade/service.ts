@@ -1,47 +1,64 @@
-/** Opens the room: what this replica says of its programs, the loop that follows an upgrade and leads it, and what people ask. */
-import type { GiveProgramOutput, StartUpgradeInput, UpgradeOutput } from '@quorate/core/api/upgrade';
+/**
+ * The upgrade service reports this replica's versions, runs the loop that takes part in a rolling upgrade (and
+ * coordinates it on the leader), and implements the upgrade API. See DESIGN.md.
+ */
+import type { StartUpgradeInput, UpgradeOutput, UploadPackageOutput } from '@quorate/core/api/upgrade';
 import type { EtcdData } from '@quorate/core/cluster/etcd-change';
 import type { Member } from '@quorate/core/cluster/member';
-import { type Programs, type ProgramsNow, type ProgramsRequest, ProgramsSchema } from '@quorate/core/cluster/programs';
-import { goalOf, isUpgrading, type Upgrade, type UpgradingMember } from '@quorate/core/cluster/upgrade';
+import {
+  type ProgramStatus,
+  type Programs,
+  type ProgramsRequest,
+  ProgramsSchema,
+} from '@quorate/core/cluster/programs';
+import { describeUpgradeTarget, isUpgrading, type Upgrade, type UpgradingMember } from '@quorate/core/cluster/upgrade';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { HealthView } from '@quorate/core/health/evaluate';
+import type { HealthView } from '@quorate/core/health/health-view';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { readEtcdData } from '@quorate/etcd/etcd-data';
-import { etcdVersion } from '@quorate/etcd/version';
+import { readEtcdVersion } from '@quorate/etcd/version';
 import { findEtcd } from '@quorate/host/executable';
-import type { OwnProgram } from '@quorate/host/own-program';
+import type { RunningRelease } from '@quorate/host/running-release';
 import { systemClock } from '@quorate/kit/clock';
-import { onceForEach } from '@quorate/kit/file-mark';
+import { memoizeByFile } from '@quorate/kit/file-stamp';
 import { runLoop } from '@quorate/kit/loop';
-import { createOneAtATime } from '@quorate/kit/one-at-a-time';
-import type { Here } from '../../../platform/context';
-import type { AuditedChange } from '../../../platform/store/txn';
-import { dropKept, type EtcdChoice, endTrial, keptDir, readEtcdChoice, takeBackTrial } from './etcd-choice';
-import { findEtcds } from './find-etcd';
-import type { GivenPrograms } from './given-program';
-import { createInstall, newestHere, openGivenPrograms } from './here';
-import { followUpgrade, type OwnUpgradeDeps } from './own-upgrade';
+import { createMutex } from '@quorate/kit/mutex';
+import type { ServiceContext } from '../../../platform/context';
+import type { AuditedMutationContext } from '../../../platform/store/txn';
+import { createUpgradeCoordinator, type UpgradeCoordinator, type UpgradeDeps } from './coordinator';
+import {
+  confirmEtcdTrial,
+  type EtcdChoice,
+  readEtcdChoice,
+  removeSavedBinaries,
+  rollBackEtcdTrial,
+  savedBinariesDir,
+} from './etcd-choice';
+import { findEtcdBinaries } from './find-etcd';
+import { createInstaller, createLocalUploadedPackages, findAvailableRelease } from './local-release';
+import { type LocalUpgradeDeps, upgradeIfSelected } from './local-upgrade';
 import { createUpgradeStore, watchUpgrade } from './store';
-import { createUpgradeRoom, type UpgradeDeps, type UpgradeRoom } from './upgrade';
+import type { UploadedPackages } from './uploaded-package';
 
-/** Between turns while one is under way; otherwise the watch says when one begins. */
-const TURN_EVERY_MS = { busy: 500, idle: 15_000 };
-/** While others restart, turns fail: that is no reason to keep the next one waiting for half a minute. */
-const RETRY = { baseMs: 500, maxMs: 3_000 };
-/** A host may have to read several executables from a cold disk. */
-const ASK_MS = 10_000;
-/** Between the turn that decides it and the restart: what is answered meanwhile leaves. */
+/** The loop's interval during an upgrade and otherwise. A watch wakes the idle loop when an upgrade starts. */
+const LOOP_INTERVAL_MS = { busy: 500, idle: 15_000 };
+/** Iterations are expected to fail while other replicas restart, so the backoff is short. */
+const BACKOFF = { baseMs: 500, maxMs: 3_000 };
+/** A host may have to read several binaries from a cold disk. */
+const REQUEST_TIMEOUT_MS = 10_000;
+/** Gives responses that are in progress time to be sent before the replica restarts. */
 const RESTART_AFTER_MS = 100;
 
-/** More than an upgrade names, keeps and finds installed. */
-const REMEMBERED_ETCDS = 16;
+/** The size of the version cache. It exceeds the number of named, saved and installed binaries in an upgrade. */
+const VERSION_CACHE_SIZE = 16;
 
-/** A new etcd reads a large database into its index, and hears from the others, well within this time. */
-const TRIAL_MS = 180_000;
+/**
+ * The time within which a new etcd must serve. It is enough to index a large database and to contact the other members.
+ */
+const TRIAL_TIMEOUT_MS = 180_000;
 
-type UpgradeHere = Pick<
-  Here,
+type UpgradeContext = Pick<
+  ServiceContext,
   | 'client'
   | 'clock'
   | 'config'
@@ -57,114 +74,137 @@ type UpgradeHere = Pick<
   | 'self'
   | 'signal'
 > & {
-  /** The program of this process. */
-  readonly program: OwnProgram;
+  /** The release that this process runs. */
+  readonly program: RunningRelease;
   readonly setUpgrade: (upgrade: HealthView['upgrade']) => void;
 };
 
-type Given = {
-  /** The etcd that this host starts, and what an upgrade chose. */
+type UpgradeServiceDeps = {
+  /**
+   * The path of the etcd binary that this host starts. `etcdChoice` is the choice that was stored when the replica
+   * started.
+   */
   readonly binary: string;
   readonly etcdChoice: EtcdChoice;
-  /** What an upgrade tried here in vain, as the others are told. */
-  readonly failedProgram: { now: EtcdChoice['failed'] };
-  /** The process of etcd while it runs; null: it does not. */
+  /** The last failed upgrade attempt on this replica, which is reported to the other replicas. */
+  readonly failedUpgrade: { now: EtcdChoice['failed'] };
+  /** Returns the process ID of etcd, or null if etcd is not running. */
   readonly etcdPid: () => number | null;
   readonly mayStart: () => Promise<void>;
 };
 
-export const openUpgrades = (here: UpgradeHere, given: Given) => {
-  const { program } = here;
-  /** What this replica says of itself in every status. */
-  const now = (): ProgramsNow => ({
-    isServing: here.isServing(),
+/** Creates the upgrade service. The upgrade loop runs only after `start` is called. */
+export const createUpgradeService = (context: UpgradeContext, deps: UpgradeServiceDeps) => {
+  const { program } = context;
+  /** Returns the upgrade-related part of this replica's status. */
+  const programStatus = (): ProgramStatus => ({
+    isServing: context.isServing(),
     isQuorateNew: program.onDisk().isNew,
     restarts: program.restarts,
-    failed: given.failedProgram.now,
+    failed: deps.failedUpgrade.now,
   });
-  const find = findHere(here);
-  const givenPrograms = openGivenPrograms(here);
-  /** What others, and the plan of this one, ask of this host. */
+  const find = createEtcdFinder(context);
+  const uploadedPackages = createLocalUploadedPackages(context);
+  /** Returns the running and installed versions on this host, for an upgrade plan. */
   const programs = async ({ etcdFiles }: ProgramsRequest, signal: AbortSignal): Promise<Programs> => ({
-    memberId: here.self().memberId,
-    name: here.self().name,
+    memberId: context.self().memberId,
+    name: context.self().name,
     quorate: {
       running: QUORATE_VERSION,
-      ...(await newestHere(here, givenPrograms, signal)),
+      ...(await findAvailableRelease(context, uploadedPackages, signal)),
       restarts: program.restarts,
     },
     etcd: {
-      running: here.observer.etcdStatus()?.version ?? null,
-      file: given.binary,
+      running: context.observer.etcdStatus()?.version ?? null,
+      file: deps.binary,
       found: [...(await find(etcdFiles, signal))],
     },
   });
-  const store = createUpgradeStore(here.etcd);
+  const store = createUpgradeStore(context.etcd);
   return {
-    now,
+    programStatus,
     programs,
-    /** Whether an upgrade may restart a replica at any moment. One that is paused, or has stopped, does not. */
-    isMoving: async (signal: AbortSignal): Promise<boolean> => {
+    /** Returns whether an upgrade may restart a replica at any moment. A paused or stopped upgrade does not. */
+    mayRestartReplicas: async (signal: AbortSignal): Promise<boolean> => {
       const upgrade = (await store.get({ serializable: true, signal }))?.value ?? null;
       return isUpgrading(upgrade) && upgrade?.held === null;
     },
-    /** A file of the program that the cluster was given, for another replica. */
-    givenProgram: givenPrograms.open,
-    /** Starts the loop that follows an upgrade, and leads it where the leader is. Returns what people ask. */
-    start: (snapshots: Snapshots) => start(here, { ...given, find, givenPrograms, now, programs, snapshots, store }),
+    /** Returns the archive of the uploaded package for another replica. */
+    readUploadedPackage: uploadedPackages.readArchive,
+    /** Starts the upgrade loop, and returns the implementation of the upgrade API. */
+    start: (snapshots: SnapshotOperations) =>
+      startUpgrades(context, { ...deps, find, uploadedPackages, programStatus, programs, snapshots, store }),
   };
 };
-export type Upgrades = ReturnType<typeof openUpgrades>;
-export type UpgradesForPeople = ReturnType<typeof start>;
+export type UpgradeService = ReturnType<typeof createUpgradeService>;
+export type UpgradeApi = ReturnType<typeof startUpgrades>;
 
-/** The one of before an upgrade: taken and verified by whichever replica can. */
-type Snapshots = Pick<UpgradeDeps, 'lookAtSnapshot' | 'snapshotProblem' | 'takeSnapshot'>;
-type Own = Given & {
-  readonly givenPrograms: GivenPrograms;
-  readonly find: OwnUpgradeDeps['findEtcds'];
-  readonly now: () => ProgramsNow;
-  readonly programs: (asked: ProgramsRequest, signal: AbortSignal) => Promise<Programs>;
-  readonly snapshots: Snapshots;
-  readonly store: OwnUpgradeDeps['store'] & UpgradeDeps['store'];
+/** The operations on the pre-upgrade backup, which any capable replica creates and verifies. */
+type SnapshotOperations = Pick<UpgradeDeps, 'getSnapshotProgress' | 'snapshotProblem' | 'takeSnapshot'>;
+type LocalDeps = UpgradeServiceDeps & {
+  readonly uploadedPackages: UploadedPackages;
+  readonly find: LocalUpgradeDeps['findEtcdBinaries'];
+  readonly programStatus: () => ProgramStatus;
+  readonly programs: (request: ProgramsRequest, signal: AbortSignal) => Promise<Programs>;
+  readonly snapshots: SnapshotOperations;
+  readonly store: LocalUpgradeDeps['store'] & UpgradeDeps['store'];
 };
 
-/** Each executable is started to ask it, which holds this process up for some milliseconds: so one at a time, and again only when the file is another. */
-const findHere = ({ config, paths, searchPath }: UpgradeHere): OwnUpgradeDeps['findEtcds'] => {
-  const inTurn = createOneAtATime();
-  const versionOf = onceForEach((file: string, signal: AbortSignal) => etcdVersion(file, { signal }), REMEMBERED_ETCDS);
+/**
+ * Returns the function that finds etcd binaries on this host. Reading a version runs the binary, which blocks this
+ * process for a few milliseconds. Binaries are therefore run one at a time, and the result is cached until the file
+ * changes.
+ */
+const createEtcdFinder = ({ config, paths, searchPath }: UpgradeContext): LocalUpgradeDeps['findEtcdBinaries'] => {
+  const mutex = createMutex();
+  const readVersion = memoizeByFile(
+    (file: string, signal: AbortSignal) => readEtcdVersion(file, { signal }),
+    VERSION_CACHE_SIZE,
+  );
   const deps = {
     configured: config.etcd.binary,
     locate: (name: string) => findEtcd(name, searchPath),
-    versionOf: async (file: string, signal: AbortSignal) => (await inTurn(() => versionOf(file, signal), signal)).text,
-    keptDir: keptDir(paths.dataDir),
+    readVersion: async (file: string, signal: AbortSignal) =>
+      (await mutex(() => readVersion(file, signal), signal)).text,
+    savedBinariesDir: savedBinariesDir(paths.dataDir),
   };
-  return (named, signal) => findEtcds(deps, named, signal);
+  return (named, signal) => findEtcdBinaries(deps, named, signal);
 };
 
-const start = (here: UpgradeHere, own: Own) => {
-  const logger = here.logger.child({ component: 'upgrade' });
-  const room = createUpgradeRoom({ ...leadDeps(here, own), store: own.store, logger });
-  const status = async (signal: AbortSignal): Promise<UpgradeOutput> => ({ upgrade: await room.status(signal) });
-  follow(here, { ...own, logger, lead: room.lead, status });
+const startUpgrades = (context: UpgradeContext, local: LocalDeps) => {
+  const logger = context.logger.child({ component: 'upgrade' });
+  const coordinator = createUpgradeCoordinator({
+    ...createCoordinatorDeps(context, local),
+    store: local.store,
+    logger,
+  });
+  const status = async (signal: AbortSignal): Promise<UpgradeOutput> => ({ upgrade: await coordinator.status(signal) });
+  startUpgradeLoop(context, { ...local, logger, lead: coordinator.lead, status });
   return {
-    plan: room.plan,
+    plan: coordinator.plan,
     status,
-    /** The program that all hosts are to run, as one archive in Base64. Throws INVALID_INPUT for what is no Quorate. */
-    giveProgram: async (
+    /**
+     * Stores a package, encoded in Base64, for the next upgrade.
+     * @throws AppError `INVALID_INPUT` if the file is not a Quorate release.
+     */
+    uploadPackage: async (
       { archive, sha256 }: { readonly archive: string; readonly sha256?: string | undefined },
-      { actor, audit, signal }: AuditedChange,
-    ): Promise<GiveProgramOutput> => {
-      const given = await own.givenPrograms.add(
+      { actor, audit, signal }: AuditedMutationContext,
+    ): Promise<UploadPackageOutput> => {
+      const uploaded = await local.uploadedPackages.add(
         { archive: Buffer.from(archive, 'base64'), sha256, by: actor.name },
         signal,
       );
-      audit.change({ target: given.version, after: { sha256: given.sha256, sizeBytes: given.sizeBytes } });
-      return { program: given };
+      audit.change({ target: uploaded.version, after: { sha256: uploaded.sha256, sizeBytes: uploaded.sizeBytes } });
+      return { program: uploaded };
     },
-    /** Resolves once it has begun; it goes on by itself. */
-    start: async (input: StartUpgradeInput, { actor, once, audit, signal }: AuditedChange): Promise<UpgradeOutput> => {
-      const upgrade = await room.start(
-        { ...input, by: actor.name, id: once.seed('upgrade').toString('hex').slice(0, 16) },
+    /** Starts an upgrade, which continues in the background. */
+    start: async (
+      input: StartUpgradeInput,
+      { actor, idempotency, audit, signal }: AuditedMutationContext,
+    ): Promise<UpgradeOutput> => {
+      const upgrade = await coordinator.start(
+        { ...input, by: actor.name, id: idempotency.seed('upgrade').toString('hex').slice(0, 16) },
         signal,
       );
       audit.change({
@@ -173,35 +213,35 @@ const start = (here: UpgradeHere, own: Own) => {
       });
       return status(signal);
     },
-    pause: async ({ actor, audit, signal }: AuditedChange): Promise<UpgradeOutput> => {
-      const { id } = await room.pause(actor.name, signal);
+    pause: async ({ actor, audit, signal }: AuditedMutationContext): Promise<UpgradeOutput> => {
+      const { id } = await coordinator.pause(actor.name, signal);
       audit.change({ target: id, after: { isPaused: true } });
       return status(signal);
     },
-    resume: async ({ audit, signal }: AuditedChange): Promise<UpgradeOutput> => {
-      const { id } = await room.resume(signal);
+    resume: async ({ audit, signal }: AuditedMutationContext): Promise<UpgradeOutput> => {
+      const { id } = await coordinator.resume(signal);
       audit.change({ target: id, after: { isPaused: false } });
       return status(signal);
     },
   };
 };
 
-const leadDeps = (here: UpgradeHere, own: Own): Omit<UpgradeDeps, 'store' | 'logger'> => ({
-  ...own.snapshots,
-  view: () => viewNow(here, own),
-  programsOf: (memberId, etcdFiles, signal) => {
-    const member = here.observer.feed.get().members.find(({ id }) => id === memberId);
-    if (member?.isSelf) return own.programs({ etcdFiles: [...etcdFiles] }, signal);
-    return askPrograms(here, { url: member?.replicaUrl ?? '', etcdFiles }, signal);
+const createCoordinatorDeps = (context: UpgradeContext, local: LocalDeps): Omit<UpgradeDeps, 'store' | 'logger'> => ({
+  ...local.snapshots,
+  view: () => buildUpgradeView(context, local),
+  fetchPrograms: (memberId, etcdFiles, signal) => {
+    const member = context.observer.feed.get().members.find(({ id }) => id === memberId);
+    if (member?.isSelf) return local.programs({ etcdFiles: [...etcdFiles] }, signal);
+    return requestPrograms(context, { url: member?.replicaUrl ?? '', etcdFiles }, signal);
   },
-  dropGiven: own.givenPrograms.drop,
-  leadBack: (to, signal) => here.etcd.downgrade(`${to}.0`, { signal }),
+  removeUploadedPackage: local.uploadedPackages.remove,
+  enableEtcdDowngrade: (to, signal) => context.etcd.downgrade(`${to}.0`, { signal }),
   clock: systemClock,
-  recordEvent: here.events.record,
+  recordEvent: context.events.record,
 });
 
-const askPrograms = async (
-  { client }: UpgradeHere,
+const requestPrograms = async (
+  { client }: UpgradeContext,
   { url, etcdFiles }: { readonly url: string; readonly etcdFiles: readonly string[] },
   signal: AbortSignal,
 ): Promise<Programs | null> => {
@@ -212,41 +252,43 @@ const askPrograms = async (
     body: { etcdFiles },
     schema: ProgramsSchema,
     signal,
-    timeoutMs: ASK_MS,
+    timeoutMs: REQUEST_TIMEOUT_MS,
   };
-  const answer = await client()
+  const response = await client()
     .call(call)
     .catch(() => null);
   signal.throwIfAborted();
-  return answer;
+  return response;
 };
 
-/** The cluster as an upgrade sees it, from memory. */
-const viewNow = async (here: UpgradeHere, own: Own): ReturnType<UpgradeDeps['view']> => {
-  const ownData = await readEtcdData(here.paths.etcdDataDir).catch(() => null);
-  const { members, joins, healthChecks } = here.observer.feed.get();
-  const titled = (codes: readonly string[]) =>
+/** Builds the cluster state that upgrade decisions use, from the observer's cache and the local etcd data directory. */
+const buildUpgradeView = async (context: UpgradeContext, local: LocalDeps): ReturnType<UpgradeDeps['view']> => {
+  const localEtcdData = await readEtcdData(context.paths.etcdDataDir).catch(() => null);
+  const { members, joins, healthChecks } = context.observer.feed.get();
+  const checkTitles = (codes: readonly string[]) =>
     healthChecks.flatMap(({ code, title }) => (codes.includes(code) ? [title] : []));
   return {
-    members: members.map((member) => toUpgrading(here, member, { now: own.now, data: ownData })),
-    alarms: titled(['ALARM_NOSPACE', 'ALARM_CORRUPT', 'MEMBER_CORRUPT']),
+    members: members.map((member) =>
+      toUpgradingMember(context, member, { programStatus: local.programStatus, data: localEtcdData }),
+    ),
+    alarms: checkTitles(['ALARM_NOSPACE', 'ALARM_CORRUPT', 'MEMBER_CORRUPT']),
     operations: [
-      ...titled(['RESTORE_RUNNING', 'CA_ROTATION_RUNNING']),
+      ...checkTitles(['RESTORE_RUNNING', 'CA_ROTATION_RUNNING']),
       ...joins.map(({ name }) => `${name} is joining`),
     ],
   };
 };
 
-const toUpgrading = (
-  here: UpgradeHere,
+const toUpgradingMember = (
+  context: UpgradeContext,
   member: Member,
-  own: Pick<Own, 'now'> & { readonly data: EtcdData | null },
+  local: Pick<LocalDeps, 'programStatus'> & { readonly data: EtcdData | null },
 ): UpgradingMember => {
   const { id, name, role, phase, isLeader, isSelf, lagEntries, etcdVersion, quorateVersion } = member;
-  const heard = here.observer.heard(id)?.status;
-  const now = isSelf ? own.now() : (heard?.programs ?? null);
-  const etcdData = isSelf ? own.data : (heard?.etcdData ?? null);
-  const isReady = phase === 'ready' && now?.isServing !== false;
+  const reported = context.observer.getPeerReport(id)?.status;
+  const programStatus = isSelf ? local.programStatus() : (reported?.programs ?? null);
+  const etcdData = isSelf ? local.data : (reported?.etcdData ?? null);
+  const isReady = phase === 'ready' && programStatus?.isServing !== false;
   const programs =
     quorateVersion === null
       ? null
@@ -254,9 +296,9 @@ const toUpgrading = (
           etcd: etcdVersion,
           etcdData,
           quorate: quorateVersion,
-          isQuorateNew: now?.isQuorateNew ?? false,
-          restarts: now?.restarts ?? 'person',
-          failed: now?.failed ?? null,
+          isQuorateNew: programStatus?.isQuorateNew ?? false,
+          restarts: programStatus?.restarts ?? 'person',
+          failed: programStatus?.failed ?? null,
         };
   return {
     id,
@@ -270,69 +312,75 @@ const toUpgrading = (
   };
 };
 
-type Following = Own &
+type UpgradeLoopDeps = LocalDeps &
   Pick<UpgradeDeps, 'logger'> &
-  Pick<UpgradeRoom, 'lead'> & { readonly status: (signal: AbortSignal) => Promise<UpgradeOutput> };
+  Pick<UpgradeCoordinator, 'lead'> & { readonly status: (signal: AbortSignal) => Promise<UpgradeOutput> };
 
-const follow = (here: UpgradeHere, { store, logger, lead, status, ...given }: Following): void => {
-  const { observer, program, self } = here;
-  const { dataDir } = here.paths;
-  const own: OwnUpgradeDeps = {
+const startUpgradeLoop = (context: UpgradeContext, { store, logger, lead, status, ...rest }: UpgradeLoopDeps): void => {
+  const { observer, program, self } = context;
+  const { dataDir } = context.paths;
+  const localUpgradeDeps: LocalUpgradeDeps = {
     store,
     dataDir,
     memberId: () => self().memberId,
     etcd: () => {
-      const pid = given.etcdPid();
+      const pid = rest.etcdPid();
       const version = observer.etcdStatus()?.version;
       return pid !== null && version !== undefined ? { pid, version } : null;
     },
     quorate: () => ({ version: QUORATE_VERSION, isQuorateNew: program.onDisk().isNew }),
-    findEtcds: given.find,
-    mayStart: given.mayStart,
-    install: createInstall(here, given.givenPrograms),
-    restart: (how) => {
-      if (how === 'again' || program.restarts !== 'person')
-        here.restart(how === 'again' ? 'upgraded' : 'version-changed', RESTART_AFTER_MS);
+    findEtcdBinaries: rest.find,
+    mayStart: rest.mayStart,
+    install: createInstaller(context, rest.uploadedPackages),
+    restart: (mode) => {
+      if (mode === 'again' || program.restarts !== 'person')
+        context.restart(mode === 'again' ? 'upgraded' : 'version-changed', RESTART_AFTER_MS);
     },
-    failpoint: here.failpoint,
+    failpoint: context.failpoint,
     logger,
   };
-  const beganMs = systemClock.monotonic();
-  let isUnderWay = false;
+  const startedAtMs = systemClock.monotonic();
+  let isInProgress = false;
   const run = async (signal: AbortSignal): Promise<void> => {
-    if (!here.isServing()) {
-      if (systemClock.monotonic() - beganMs < TRIAL_MS || !(await takeBackTrial(dataDir, notInTime()))) return;
-      return here.restart('upgrade-rolled-back');
+    if (!context.isServing()) {
+      if (
+        systemClock.monotonic() - startedAtMs < TRIAL_TIMEOUT_MS ||
+        !(await rollBackEtcdTrial(dataDir, startTimeoutError()))
+      )
+        return;
+      return context.restart('upgrade-rolled-back');
     }
-    if (given.etcdChoice.trial !== null) await endTrial(dataDir);
-    await program.look(signal);
-    await given.givenPrograms.keep(signal);
-    const upgrade = await followUpgrade(own, signal);
-    isUnderWay = isUpgrading(upgrade);
-    if (isUnderWay) given.failedProgram.now = (await readEtcdChoice(dataDir)).failed;
-    if (!isUnderWay) await dropKept(dataDir);
-    here.setUpgrade(
-      upgrade === null || !isUnderWay ? null : toCondition(upgrade, (await status(signal)).upgrade?.now ?? null),
+    if (rest.etcdChoice.trial !== null) await confirmEtcdTrial(dataDir);
+    await program.refresh(signal);
+    await rest.uploadedPackages.sync(signal);
+    const upgrade = await upgradeIfSelected(localUpgradeDeps, signal);
+    isInProgress = isUpgrading(upgrade);
+    if (isInProgress) rest.failedUpgrade.now = (await readEtcdChoice(dataDir)).failed;
+    if (!isInProgress) await removeSavedBinaries(dataDir);
+    context.setUpgrade(
+      upgrade === null || !isInProgress ? null : toHealthView(upgrade, (await status(signal)).upgrade?.now ?? null),
     );
-    if (isUnderWay && observer.feed.get().leaderId === self().memberId) await lead(signal);
+    if (isInProgress && observer.feed.get().leaderId === self().memberId) await lead(signal);
   };
   runLoop({
     name: 'upgrade',
-    everyMs: () => (isUnderWay || !here.isServing() ? TURN_EVERY_MS.busy : TURN_EVERY_MS.idle),
-    wake: watchUpgrade(here.etcd, here.signal),
-    signal: here.signal,
+    everyMs: () => (isInProgress || !context.isServing() ? LOOP_INTERVAL_MS.busy : LOOP_INTERVAL_MS.idle),
+    wake: watchUpgrade(context.etcd, context.signal),
+    signal: context.signal,
     logger,
     run,
-    backoff: RETRY,
+    backoff: BACKOFF,
   });
 };
 
-const toCondition = ({ rounds, roundAtMs, held }: Upgrade, now: string | null) => ({
-  to: goalOf(rounds),
-  now,
-  stoppedWhy: held?.why ?? null,
+const toHealthView = ({ rounds, roundAtMs, held }: Upgrade, currentStep: string | null) => ({
+  to: describeUpgradeTarget(rounds),
+  now: currentStep,
+  pauseReason: held?.why ?? null,
   roundAtMs,
 });
 
-const notInTime = () =>
-  new AppError('ETCD_START_FAILED', { message: `etcd did not become ready within ${TRIAL_MS / 1_000} seconds` });
+const startTimeoutError = () =>
+  new AppError('ETCD_START_FAILED', {
+    message: `etcd did not become ready within ${TRIAL_TIMEOUT_MS / 1_000} seconds`,
+  });

@@ -1,6 +1,6 @@
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { createGivenProgramStore } from './store';
+import { createUploadedPackageStore } from './store';
 
 let server: TestEtcd;
 beforeAll(async () => {
@@ -8,9 +8,9 @@ beforeAll(async () => {
 });
 afterAll(() => server?.stop());
 
-it('the program that was given last is the one, and only that goes when it is done with', async () => {
-  const store = createGivenProgramStore(server.client);
-  const program = (version: string) => ({
+it('keeps the latest uploaded package, and removes it only if the version matches', async () => {
+  const store = createUploadedPackageStore(server.client);
+  const uploadedPackage = (version: string) => ({
     v: 1 as const,
     version,
     sha256: 'ab',
@@ -18,8 +18,8 @@ it('the program that was given last is the one, and only that goes when it is do
     addedAtMs: 1,
     addedBy: 'ada',
   });
-  await store.put(program('1.0.0'));
-  await store.put(program('1.1.0'));
+  await store.put(uploadedPackage('1.0.0'));
+  await store.put(uploadedPackage('1.1.0'));
   await store.remove('1.0.0');
   expect((await store.get())?.version).toBe('1.1.0');
   await store.remove('1.1.0');

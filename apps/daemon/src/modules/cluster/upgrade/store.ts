@@ -1,20 +1,23 @@
-import { type GivenProgram, GivenProgramSchema } from '@quorate/core/cluster/programs';
+import { type UploadedPackage, UploadedPackageSchema } from '@quorate/core/cluster/programs';
 import { type Upgrade, UpgradeSchema } from '@quorate/core/cluster/upgrade';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { keys } from '../../../platform/store/keys';
 import { createRecords, type ReadOptions, type RecordsEtcd, type Stored } from '../../../platform/store/records';
 import { type CommitOptions, commit } from '../../../platform/store/txn';
 
-/** An item for each change of it, or of the program that was given for it, until the signal aborts. */
+/** Yields for each change to the upgrade record or to the uploaded package's record, until the signal aborts. */
 export const watchUpgrade = (etcd: Pick<EtcdClient, 'watch'>, signal: AbortSignal): AsyncIterable<unknown> =>
   etcd.watch({ prefix: keys.upgrade, signal });
 
-/** The newest upgrade: one record that whoever leads goes on with. */
+/** Creates the store of the latest upgrade. The upgrade is a single record, so any leader can continue it. */
 export const createUpgradeStore = (etcd: RecordsEtcd) => {
-  const upgrades = createRecords(etcd, { schema: UpgradeSchema, prefix: keys.upgrade, keyOf: () => keys.upgrade });
+  const upgrades = createRecords(etcd, { schema: UpgradeSchema, prefix: keys.upgrade, getKey: () => keys.upgrade });
   return {
     get: (read: ReadOptions = {}): Promise<Stored<Upgrade> | null> => upgrades.get('', read),
-    /** In place of the one before. False: somebody else was faster, or a replica is being admitted. */
+    /**
+     * Replaces the previous upgrade with a new one. Returns false if the record changed concurrently or a replica is
+     * being admitted.
+     */
     begin: async (upgrade: Upgrade, before: Stored<Upgrade> | null, write: CommitOptions = {}): Promise<boolean> => {
       const compares = [
         { kind: 'mod-revision' as const, key: keys.upgrade, equals: before?.modRevision ?? 0n },
@@ -28,38 +31,39 @@ export const createUpgradeStore = (etcd: RecordsEtcd) => {
         )
       ).ok;
     },
-    /** False: it has changed meanwhile. */
+    /** Updates the upgrade. Returns false if the record changed concurrently. */
     change: (next: Upgrade, before: Stored<Upgrade>, write: CommitOptions = {}): Promise<boolean> =>
       upgrades.replace('', { value: next, expected: before.modRevision }, write),
   };
 };
 export type UpgradeStore = ReturnType<typeof createUpgradeStore>;
 
-/** Another Quorate for the next upgrade: the newest that was given. */
-export const createGivenProgramStore = (etcd: RecordsEtcd) => {
-  const given = createRecords(etcd, {
-    schema: GivenProgramSchema,
-    prefix: keys.givenProgram,
-    keyOf: () => keys.givenProgram,
+/** Creates the store of the record that identifies the latest uploaded package. */
+export const createUploadedPackageStore = (etcd: RecordsEtcd) => {
+  const records = createRecords(etcd, {
+    schema: UploadedPackageSchema,
+    prefix: keys.uploadedPackage,
+    getKey: () => keys.uploadedPackage,
   });
   return {
-    get: async (read: ReadOptions = {}): Promise<GivenProgram | null> => (await given.get('', read))?.value ?? null,
-    /** In place of the one before. */
-    put: async (program: GivenProgram, write: CommitOptions = {}): Promise<void> => {
+    get: async (read: ReadOptions = {}): Promise<UploadedPackage | null> =>
+      (await records.get('', read))?.value ?? null,
+    /** Stores the record, replacing any previous one. */
+    put: async (uploaded: UploadedPackage, write: CommitOptions = {}): Promise<void> => {
       for (let isDone = false; !isDone; ) {
-        const before = await given.get('', { signal: write.signal });
+        const before = await records.get('', { signal: write.signal });
         isDone = await (before === null
-          ? given.create('', program, write)
-          : given.replace('', { value: program, expected: before.modRevision }, write));
+          ? records.create('', uploaded, write)
+          : records.replace('', { value: uploaded, expected: before.modRevision }, write));
       }
     },
-    /** Unless another version was given meanwhile. */
+    /** Deletes the record, unless another version has been uploaded in the meantime. */
     remove: async (version: string, write: CommitOptions = {}): Promise<void> => {
-      const before = await given.get('', { signal: write.signal });
+      const before = await records.get('', { signal: write.signal });
       if (before?.value.version !== version) return;
-      const compares = [{ kind: 'mod-revision' as const, key: keys.givenProgram, equals: before.modRevision }];
-      await commit({ etcd }, { compares, then: [{ kind: 'delete', key: keys.givenProgram }] }, write);
+      const compares = [{ kind: 'mod-revision' as const, key: keys.uploadedPackage, equals: before.modRevision }];
+      await commit({ etcd }, { compares, then: [{ kind: 'delete', key: keys.uploadedPackage }] }, write);
     },
   };
 };
-export type GivenProgramStore = ReturnType<typeof createGivenProgramStore>;
+export type UploadedPackageStore = ReturnType<typeof createUploadedPackageStore>;

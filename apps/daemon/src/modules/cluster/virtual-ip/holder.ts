@@ -1,123 +1,159 @@
 /**
- * Takes the address of the cluster when nobody has it, keeps it, and lets it go. One thing at a time, in an order that is the whole proof: the guard before the cluster is
- * asked, the address after it has agreed; and on the way out the address before the lease.
+ * Acquires, renews and releases the virtual IP. The order of the steps guarantees that two hosts never have the address
+ * at once. The holder arms the driver's watchdog before it contacts etcd, and assigns the address only after etcd has
+ * confirmed the lease. On release, it removes the address before it revokes the lease. See DESIGN.md.
  */
 import { isAppError, toAppError } from '@quorate/core/errors/app-error';
-import { type AddressHands, GONE_WITHIN_SECONDS, LIFETIME_SECONDS } from '@quorate/host/virtual-address';
+import { GONE_WITHIN_SECONDS, LIFETIME_SECONDS, type VirtualIpDriver } from '@quorate/host/virtual-address';
 import { withTimeout } from '@quorate/kit/abort';
 import type { Clock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
-import type { Fence, Held } from '../../../platform/store/held-key';
-import type { ActiveStore } from './store';
+import type { EtcdLock, Fence } from '../../../platform/store/lock';
+import type { VirtualIpStore } from './store';
 
 export type HolderDeps = {
   readonly name: string;
-  readonly store: Pick<ActiveStore, 'end' | 'get' | 'take'>;
-  readonly hands: AddressHands;
+  readonly store: Pick<VirtualIpStore, 'revokeLease' | 'get' | 'tryAcquire'>;
+  readonly driver: VirtualIpDriver;
   readonly clock: Pick<Clock, 'monotonic'>;
-  /** Whether this replica is to have it. */
-  readonly isWilling: () => boolean;
-  /** Resolves when it is this replica's turn to take what is free. */
-  readonly untilTurn?: (signal: AbortSignal) => Promise<void>;
-  readonly onTaken: () => void;
-  /** Before the address is given up of its own accord: ends what is under way at it. */
-  readonly seeOff: () => Promise<void>;
+  /** Returns whether this replica may hold the virtual IP. */
+  readonly isEligible: () => boolean;
+  /** Resolves when this replica may try to acquire a free virtual IP. The leader uses it to let others go first. */
+  readonly waitBeforeAcquire?: (signal: AbortSignal) => Promise<void>;
+  readonly onAcquired: () => void;
+  /** Closes the client connections to the virtual IP before a voluntary release. */
+  readonly closeConnections: () => Promise<void>;
 };
 
-/** Within the life of the guard: a later answer is of no use. */
-const ASK_MS = 800;
-/** After this host could not hold it, so that another one does. */
-const STAND_BACK_MS = 10_000;
+/** Shorter than the watchdog's lifetime, because a later response could not be used. */
+const ETCD_TIMEOUT_MS = 800;
+/**
+ * The time for which a host that failed to assign the address does not try again, so that another replica takes over.
+ */
+const FAILURE_COOLDOWN_MS = 10_000;
 
-export const createHolder = ({ name, store, hands, clock, isWilling, untilTurn, onTaken, seeOff }: HolderDeps) => {
-  let own: { readonly held: Held & { readonly fence: Fence }; readonly claim: string; isTold: boolean } | null = null;
-  /** Until when the address is here without another renewal; null: it is not. Unknown at first: an earlier run may have left it. */
-  let hereUntilMs: number | null = 0;
-  let isTried = false;
+/** Creates the state machine that holds the virtual IP for this replica. Its methods must not run concurrently. */
+export const createVirtualIpHolder = ({
+  name,
+  store,
+  driver,
+  clock,
+  isEligible,
+  waitBeforeAcquire,
+  onAcquired,
+  closeConnections,
+}: HolderDeps) => {
+  let ownership: {
+    readonly lock: EtcdLock & { readonly fence: Fence };
+    readonly claim: string;
+    isAnnounced: boolean;
+  } | null = null;
+  /**
+   * The monotonic time until which the address stays assigned without a renewal, or null if it is not assigned. The
+   * initial value is 0, because a previous process may have left the address behind.
+   */
+  let assignedUntilMs: number | null = 0;
+  let hasTestedDriver = false;
   let active: string | null = null;
-  let problem: { readonly why: string; readonly atMs: number } | null = null;
+  let problem: { readonly reason: string; readonly atMs: number } | null = null;
 
-  const drop = async (): Promise<void> => {
-    if (hereUntilMs !== null) await hands.drop();
-    hereUntilMs = null;
+  const removeAddress = async (): Promise<void> => {
+    if (assignedUntilMs !== null) await driver.drop();
+    assignedUntilMs = null;
   };
-  /** Where the address cannot be taken away, the lease runs out. */
-  const letGo = async (): Promise<void> => {
-    const before = own;
-    own = null;
-    await drop();
-    await before?.held.release();
-  };
-
-  /** Once the address has gone nothing can be said to its clients any more, and they would wait in vain. */
-  const handOn = async (): Promise<void> => {
-    if (own !== null) await hands.turnAway().then(seeOff);
-    await letGo();
+  /** Removes the address and then releases the lease. If the address cannot be removed, the lease is left to expire. */
+  const release = async (): Promise<void> => {
+    const before = ownership;
+    ownership = null;
+    await removeAddress();
+    await before?.lock.release();
   };
 
-  const take = async (signal: AbortSignal): Promise<void> => {
-    const found = await store.get(withTimeout(signal, ASK_MS));
+  /**
+   * Releases the virtual IP gracefully. Connections are closed first, because clients cannot be notified once the
+   * address is gone and would wait for a timeout.
+   */
+  const releaseGracefully = async (): Promise<void> => {
+    if (ownership !== null) await driver.rejectNewConnections().then(closeConnections);
+    await release();
+  };
+
+  const tryAcquire = async (signal: AbortSignal): Promise<void> => {
+    const found = await store.get(withTimeout(signal, ETCD_TIMEOUT_MS));
     active = found?.name ?? null;
-    // Of an earlier run, or a try whose answer was lost. The address is not here.
-    if (found?.name === name) await store.end(found, withTimeout(signal, ASK_MS));
-    if (problem !== null && clock.monotonic() - problem.atMs < STAND_BACK_MS) return;
-    const isFree = (found === null || found.name === name) && isWilling();
-    if (isFree) await untilTurn?.(signal);
-    // Also while another one has it: that this host could not is to be known before it matters.
-    if (isFree || problem !== null || !isTried) await hands.arm();
+    // The key is left over from a previous process, or from an attempt whose response was lost. The address is not
+    // assigned here, so the lease can be revoked.
+    if (found?.name === name) await store.revokeLease(found, withTimeout(signal, ETCD_TIMEOUT_MS));
+    if (problem !== null && clock.monotonic() - problem.atMs < FAILURE_COOLDOWN_MS) return;
+    const isFree = (found === null || found.name === name) && isEligible();
+    if (isFree) await waitBeforeAcquire?.(signal);
+    // Also arm the driver once while another replica holds the address, to detect a problem on this host before a
+    // failover.
+    if (isFree || problem !== null || !hasTestedDriver) await driver.arm();
     problem = null;
-    isTried = true;
+    hasTestedDriver = true;
     if (!isFree) return;
     const claim = randomHex(8);
-    const askedAtMs = clock.monotonic();
-    const held = await store.take({ name, claim }, GONE_WITHIN_SECONDS, withTimeout(signal, ASK_MS));
-    own = held && { held, claim, isTold: false };
-    // The lease is younger than the guard, and the write that took the key is as good as a read.
-    if (own !== null) await hold(own, askedAtMs);
+    const requestedAtMs = clock.monotonic();
+    const lock = await store.tryAcquire({ name, claim }, GONE_WITHIN_SECONDS, withTimeout(signal, ETCD_TIMEOUT_MS));
+    ownership = lock && { lock, claim, isAnnounced: false };
+    // No confirming read is needed: the lease was granted after the watchdog was armed, and the write has confirmed the
+    // key.
+    if (ownership !== null) await assignAddress(ownership, requestedAtMs);
   };
 
-  const renew = async (mine: NonNullable<typeof own>, signal: AbortSignal): Promise<void> => {
-    const { held, claim } = mine;
-    await hands.arm();
-    const askedAtMs = clock.monotonic();
-    const asking = withTimeout(signal, ASK_MS);
-    // A leader that was frozen, and is deposed, may still renew a lease; it confirms no read.
-    if (!(await held.keep(asking)) || (await store.get(asking))?.claim !== claim) return letGo();
-    await hold(mine, askedAtMs);
+  const renew = async (current: NonNullable<typeof ownership>, signal: AbortSignal): Promise<void> => {
+    const { lock, claim } = current;
+    await driver.arm();
+    const requestedAtMs = clock.monotonic();
+    const timeoutSignal = withTimeout(signal, ETCD_TIMEOUT_MS);
+    // A frozen and deposed etcd leader may still renew a lease, but it cannot confirm a read, so both are required.
+    if (!(await lock.keep(timeoutSignal)) || (await store.get(timeoutSignal))?.claim !== claim) return release();
+    await assignAddress(current, requestedAtMs);
   };
 
-  const hold = async (mine: NonNullable<typeof own>, askedAtMs: number): Promise<void> => {
-    const isNew = hereUntilMs === null;
-    // From here on it may be there.
-    hereUntilMs ??= askedAtMs;
-    if (!(await hands.hold(isNew))) return;
-    hereUntilMs = askedAtMs + 1_000 * LIFETIME_SECONDS;
+  const assignAddress = async (current: NonNullable<typeof ownership>, requestedAtMs: number): Promise<void> => {
+    const isNew = assignedUntilMs === null;
+    // From this point on, the address may be assigned.
+    assignedUntilMs ??= requestedAtMs;
+    if (!(await driver.hold(isNew))) return;
+    assignedUntilMs = requestedAtMs + 1_000 * LIFETIME_SECONDS;
     active = name;
-    // Not again when it lapsed in an election.
-    if (!mine.isTold) onTaken();
-    mine.isTold = true;
+    // Notify only once per lease, even if the address lapsed during an election.
+    if (!current.isAnnounced) onAcquired();
+    current.isAnnounced = true;
   };
 
   return {
-    /** Throws what the cluster answers with; what this host cannot do becomes its problem. */
-    turn: async (signal: AbortSignal): Promise<void> => {
+    /**
+     * Performs one iteration: acquires, renews or releases the virtual IP. Errors from etcd are thrown. An
+     * `UNSUPPORTED` error from the driver is recorded as this host's problem.
+     */
+    tick: async (signal: AbortSignal): Promise<void> => {
       try {
-        if (own !== null && !isWilling()) await handOn();
-        // The kernel has done so by now; a script has not.
-        if (own === null || (hereUntilMs !== null && clock.monotonic() >= hereUntilMs)) await drop();
-        await (own === null ? take(signal) : renew(own, signal));
+        if (ownership !== null && !isEligible()) await releaseGracefully();
+        // The kernel has removed an expired address by now, but a script has not.
+        if (ownership === null || (assignedUntilMs !== null && clock.monotonic() >= assignedUntilMs))
+          await removeAddress();
+        await (ownership === null ? tryAcquire(signal) : renew(ownership, signal));
       } catch (error) {
         if (!isAppError(error, 'UNSUPPORTED')) throw error;
-        problem = { why: toAppError(error).message, atMs: clock.monotonic() };
-        await letGo().catch(() => undefined);
+        problem = { reason: toAppError(error).message, atMs: clock.monotonic() };
+        await release().catch(() => undefined);
       }
     },
-    handOn,
-    /** What holds as long as its lease does; null while it has none, as far as it knows. */
-    fence: (): Fence | null => own?.held.fence ?? null,
-    /** Null while it does not hold the lease, as far as it knows. */
-    claim: (): string | null => own?.claim ?? null,
-    /** The name of who was active at the last look, and why this replica could not be when it tried last. */
-    seen: () => ({ active, problem: problem?.why ?? null }),
+    releaseGracefully,
+    /**
+     * Returns the transaction condition that holds as long as the lease does, or null if this replica believes it has
+     * no lease.
+     */
+    fence: (): Fence | null => ownership?.lock.fence ?? null,
+    /** Returns the random ID of the current lease, or null if this replica believes it has no lease. */
+    claim: (): string | null => ownership?.claim ?? null,
+    /**
+     * Returns the name of the last known holder, and why this host last failed to assign the address (null if it did
+     * not).
+     */
+    status: () => ({ active, problem: problem?.reason ?? null }),
   };
 };

@@ -1,27 +1,30 @@
 /**
- * Opens the room: one address for the cluster, held by the replica that is active. See DESIGN.md.
- *
- * Owns: the key that says who that is, and the address on this host. Never: holds it without the lease, or lets the lease go before the address.
+ * The virtual IP service gives the cluster one address, which the active replica holds. The replica never has the
+ * address without the lease, and never releases the lease before the address. See DESIGN.md.
  */
 
 import type { Socket } from 'node:net';
 import { isUp } from '@quorate/core/cluster/member';
 import { canonicalAddress } from '@quorate/core/config/address';
-import { virtualAddresses } from '@quorate/core/config/virtual';
+import { getVirtualIpAddresses } from '@quorate/core/config/virtual-ip';
 import { withTimeout } from '@quorate/kit/abort';
 import { systemClock } from '@quorate/kit/clock';
 import { runLoop } from '@quorate/kit/loop';
-import type { PeerIdentity } from '@quorate/pki/api';
-import type { Here } from '../../../platform/context';
-import { notActive } from '../../../platform/idempotency/not-active';
-import type { Fence } from '../../../platform/store/held-key';
-import { handsFor } from './hands';
-import { createHolder } from './holder';
-import { createActiveStore } from './store';
+import type { PeerIdentity } from '@quorate/pki/types';
+import type { ServiceContext } from '../../../platform/context';
+import { notActiveError } from '../../../platform/idempotency/not-active';
+import type { Fence } from '../../../platform/store/lock';
+import { createVirtualIpDriver } from './driver';
+import { createVirtualIpHolder } from './holder';
+import { createVirtualIpStore } from './store';
 
-type Told = { readonly addresses: string[]; readonly active: string | null; readonly problem: string | null };
-type ActiveHere = Pick<
-  Here,
+type VirtualIpStatus = {
+  readonly addresses: string[];
+  readonly active: string | null;
+  readonly problem: string | null;
+};
+type VirtualIpContext = Pick<
+  ServiceContext,
   | 'beforeStop'
   | 'clock'
   | 'closer'
@@ -35,141 +38,173 @@ type ActiveHere = Pick<
   | 'self'
   | 'signal'
 > & {
-  readonly setVirtual: (told: Told) => void;
+  readonly setVirtual: (status: VirtualIpStatus) => void;
 };
 
-/** `holding`: the address outlasts most elections. `waiting`: the watch says when it is free. */
-const TURN_MS = { holding: 400, free: 500, waiting: 2_000, retry: 150 };
-/** Longer than another one needs to take it. */
-const OTHERS_FIRST_MS = 100;
-const CONFIRM_MS = 5_000;
-/** For answers that are under way: once the address has gone, their callers would wait for them in vain. */
-const LAST_ANSWERS_MS = { step: 10, most: 80 };
+/**
+ * The loop's intervals. `holding` is short enough for the address to outlast most elections. `waiting` can be long,
+ * because a watch wakes the loop when the virtual IP becomes free.
+ */
+const INTERVAL_MS = { holding: 400, free: 500, waiting: 2_000, retry: 150 };
+/** The leader's delay before it tries to acquire the virtual IP. It is longer than another replica needs. */
+const LEADER_DELAY_MS = 100;
+const READ_TIMEOUT_MS = 5_000;
+/** The wait for responses that are in progress, which could not be delivered after the address is removed. */
+const DRAIN_MS = { step: 10, max: 80 };
 
-export const openActiveRoom = (here: ActiveHere) => {
-  const { virtual_ip: virtual } = here.config;
-  const store = createActiveStore(here.etcd);
-  const addresses = [...virtualAddresses(virtual)];
-  const { name } = here.self();
-  const hands = virtual && handsFor(virtual, { name, searchPath: here.searchPath });
+/** Creates the virtual IP service. The service acquires the address only after `start` is called. */
+export const createVirtualIpService = (context: VirtualIpContext) => {
+  const { virtual_ip: virtual } = context.config;
+  const store = createVirtualIpStore(context.etcd);
+  const addresses = [...getVirtualIpAddresses(virtual)];
+  const { name } = context.self();
+  const driver = virtual && createVirtualIpDriver(virtual, { name, searchPath: context.searchPath });
   const detail =
     addresses.length === 0
       ? 'This replica is now the active replica'
       : `This replica now holds the virtual IP ${addresses.join(', ')}`;
-  const onTaken = () => here.events.record({ type: 'replica.activated', subject: name, detail });
-  const untilTurn = async (signal: AbortSignal): Promise<void> => {
-    if (leavesItToOthers(here)) await systemClock.sleep(OTHERS_FIRST_MS, signal);
+  const onAcquired = () => context.events.record({ type: 'replica.activated', subject: name, detail });
+  const waitBeforeAcquire = async (signal: AbortSignal): Promise<void> => {
+    if (shouldDeferToOthers(context)) await systemClock.sleep(LEADER_DELAY_MS, signal);
   };
-  /** That have carried a request to the address. */
+  /** The open connections that have carried a request to the virtual IP. */
   const connections = new Set<Socket>();
-  const seeOff = async (): Promise<void> => {
-    const untilMs = systemClock.monotonic() + LAST_ANSWERS_MS.most;
-    // Once at least: a connection that was just accepted is not known yet.
-    do await systemClock.sleep(LAST_ANSWERS_MS.step, new AbortController().signal);
-    while (connections.size > 0 && systemClock.monotonic() < untilMs);
-    for (const one of connections) one.destroy();
-  };
   const holder =
-    hands &&
-    createHolder({
+    driver &&
+    createVirtualIpHolder({
       name,
       store,
-      hands,
-      clock: here.clock,
-      isWilling: () => isWilling(here),
-      untilTurn,
-      onTaken,
-      seeOff,
+      driver,
+      clock: context.clock,
+      isEligible: () => isEligible(context),
+      waitBeforeAcquire,
+      onAcquired,
+      closeConnections: () => drainAndClose(connections),
     });
 
-  /** As the cluster confirms it after the question came. */
+  /** Returns whether this replica is the active replica, confirmed by a linearizable read. */
   const isActive = async (signal: AbortSignal): Promise<boolean> => {
     const claim = holder?.claim() ?? null;
-    return claim !== null && (await store.get(withTimeout(signal, CONFIRM_MS)).catch(() => null))?.claim === claim;
+    return claim !== null && (await store.get(withTimeout(signal, READ_TIMEOUT_MS)).catch(() => null))?.claim === claim;
   };
 
   return {
     isActive,
-    /** Hears of the connection of each request. True: it leads to the address of the cluster. */
-    notice: (socket: Socket): boolean => {
+    /**
+     * Is called with the socket of each request. Tracks the socket and returns true if it is connected to the virtual
+     * IP.
+     */
+    trackConnection: (socket: Socket): boolean => {
       if (!addresses.includes(canonicalAddress(socket.localAddress ?? '') ?? '')) return false;
       if (!connections.has(socket) && !socket.destroyed)
         connections.add(socket.once('close', () => connections.delete(socket)));
       return true;
     },
-    /** What a change that came in there has to compare. Throws NOT_ACTIVE where this replica knows that it has no lease. */
+    /**
+     * Returns the condition that a write which arrived at the virtual IP must include in its transaction.
+     * @throws AppError `NOT_ACTIVE` if this replica knows that it has no lease.
+     */
     fence: (): Fence => {
       const fence = holder?.fence() ?? null;
-      if (fence === null) throw notActive(name);
+      if (fence === null) throw notActiveError(name);
       return fence;
     },
-    /** For one that has no transaction to compare it in. Throws NOT_ACTIVE. */
+    /**
+     * Verifies the lease for a write that has no transaction in which to compare it.
+     * @throws AppError `NOT_ACTIVE`.
+     */
     requireActive: async (): Promise<void> => {
-      if (!(await isActive(here.signal))) throw notActive(name);
+      if (!(await isActive(context.signal))) throw notActiveError(name);
     },
-    /** The host of a replica whose daemon has died says that the address is gone there. */
-    releaseFor: async (
+    /**
+     * Revokes the lease of the calling replica, whose daemon has crashed and whose host has already removed the
+     * address.
+     */
+    releaseForPeer: async (
       { memberName }: Pick<PeerIdentity, 'memberName'>,
       signal: AbortSignal,
     ): Promise<{ wasActive: boolean }> => {
       const found = await store.get(signal);
-      if (found?.name === memberName) await store.end(found, signal);
+      if (found?.name === memberName) await store.revokeLease(found, signal);
       return { wasActive: found?.name === memberName };
     },
-    /** `renewLeaves`: a replica that has only just joined has certificates without the address. */
-    start: (renewLeaves: () => Promise<void>): void => {
-      if (holder === undefined || hands === undefined) return;
+    /**
+     * Starts the loop that acquires and renews the virtual IP. `renewCertificates` first reissues this replica's
+     * certificates, because those of a newly joined replica do not contain the address.
+     */
+    start: (renewCertificates: () => Promise<void>): void => {
+      if (holder === undefined || driver === undefined) return;
       const stopping = new AbortController();
-      const signal = AbortSignal.any([here.signal, stopping.signal]);
+      const signal = AbortSignal.any([context.signal, stopping.signal]);
       let isReady = false;
       const run = async (): Promise<void> => {
-        if (!isReady) await renewLeaves();
+        if (!isReady) await renewCertificates();
         isReady = true;
         try {
-          await holder.turn(signal);
+          await holder.tick(signal);
         } finally {
-          const { active, problem } = holder.seen();
-          here.setVirtual({ addresses, active, problem: problem ?? (await hands.doubt()) });
+          const { active, problem } = holder.status();
+          context.setVirtual({ addresses, active, problem: problem ?? (await driver.getWarning()) });
         }
+      };
+      const nextIntervalMs = (): number => {
+        if (holder.claim() !== null) return INTERVAL_MS.holding;
+        return holder.status().active === null ? INTERVAL_MS.free : INTERVAL_MS.waiting;
       };
       const loop = runLoop({
         name: 'virtual IP',
-        everyMs: () =>
-          holder.claim() !== null ? TURN_MS.holding : holder.seen().active === null ? TURN_MS.free : TURN_MS.waiting,
-        backoff: { baseMs: TURN_MS.retry, maxMs: TURN_MS.retry },
+        everyMs: nextIntervalMs,
+        backoff: { baseMs: INTERVAL_MS.retry, maxMs: INTERVAL_MS.retry },
         wake: store.changes(signal),
         signal,
-        logger: here.logger.child({ component: 'virtual-ip' }),
+        logger: context.logger.child({ component: 'virtual-ip' }),
         run,
       });
-      let leaving: Promise<void> | null = null;
-      const leave = (): Promise<void> => {
+      let releasing: Promise<void> | null = null;
+      const stopAndRelease = (): Promise<void> => {
         stopping.abort();
-        leaving ??= loop.done.then(holder.handOn);
-        return leaving;
+        releasing ??= loop.done.then(holder.releaseGracefully);
+        return releasing;
       };
-      // Else its clients would be refused until it has moved.
-      here.beforeStop(leave);
-      here.closer.push('virtual IP', leave);
+      // Release the address before the shutdown starts. Otherwise clients would be rejected until the address has
+      // moved.
+      context.beforeStop(stopAndRelease);
+      context.closer.push('virtual IP', stopAndRelease);
     },
   };
 };
-export type ActiveRoom = ReturnType<typeof openActiveRoom>;
+export type VirtualIpService = ReturnType<typeof createVirtualIpService>;
 
-/** A witness never is; one under maintenance only where no other could be; a copy must not take the address of its original. */
-const isWilling = ({ gate, observer }: ActiveHere): boolean => {
-  const able = observer.feed
+/** Waits briefly for responses in progress, and then closes the connections that are still open. */
+const drainAndClose = async (connections: ReadonlySet<Socket>): Promise<void> => {
+  const untilMs = systemClock.monotonic() + DRAIN_MS.max;
+  // Wait at least once, because a connection that was just accepted is not tracked yet.
+  do await systemClock.sleep(DRAIN_MS.step, new AbortController().signal);
+  while (connections.size > 0 && systemClock.monotonic() < untilMs);
+  for (const socket of connections) socket.destroy();
+};
+
+/**
+ * Returns whether this replica may hold the virtual IP. A witness never does, and a replica in maintenance mode does
+ * only if no other replica can. A suspended cluster must not take the original cluster's address.
+ */
+const isEligible = ({ gate, observer }: VirtualIpContext): boolean => {
+  const candidates = observer.feed
     .get()
     .members.filter(
       ({ role, phase, leadership, isSelf }) =>
         role === 'voter' && (isSelf || isUp({ phase })) && leadership !== 'never',
     );
-  const rested = able.filter(({ maintenance }) => maintenance === null);
-  return gate.isOpen() && (rested.length > 0 ? rested : able).some(({ isSelf }) => isSelf);
+  const preferred = candidates.filter(({ maintenance }) => maintenance === null);
+  return gate.isOpen() && (preferred.length > 0 ? preferred : candidates).some(({ isSelf }) => isSelf);
 };
 
-/** Who loses leader and address at once waits for the election, and then for a lease that the new leader has begun anew: so the leader takes it last. */
-const leavesItToOthers = ({ observer }: ActiveHere): boolean => {
+/**
+ * Returns whether this replica is the leader of three or more voters, and should let others acquire the virtual IP
+ * first. If one failure took both the leader and the address, clients would wait for the election and then for the
+ * lease, which the new leader restarts.
+ */
+const shouldDeferToOthers = ({ observer }: VirtualIpContext): boolean => {
   const voters = observer.feed.get().members.filter(({ role }) => role === 'voter');
   return voters.length > 2 && voters.some(({ isSelf, isLeader }) => isSelf && isLeader);
 };

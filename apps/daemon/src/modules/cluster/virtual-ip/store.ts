@@ -1,32 +1,32 @@
 import type { EtcdClient, KeyValue } from '@quorate/etcd/api';
 import { z } from 'zod';
-import { type HoldingEtcd, holdKey } from '../../../platform/store/held-key';
 import { keys } from '../../../platform/store/keys';
+import { type LockEtcd, tryLock } from '../../../platform/store/lock';
 import { createCodec } from '../../../platform/store/records';
 
 const codec = createCodec(z.object({ v: z.literal(1), by: z.string() }));
 
-/** `claim` tells one time that a replica was active from another. */
-export type Active = { readonly name: string; readonly claim: string; readonly lease: bigint };
+/** The active replica. `claim` is a random ID that distinguishes one acquisition of the virtual IP from another. */
+export type ActiveReplica = { readonly name: string; readonly claim: string; readonly lease: bigint };
 
-/** Which replica is active: one key on its lease. */
-export const createActiveStore = (etcd: HoldingEtcd & Pick<EtcdClient, 'watch'>) => {
-  const activeIn = (kv: KeyValue): Active => {
+/** Creates the store of the key that names the active replica. The key is attached to that replica's lease. */
+export const createVirtualIpStore = (etcd: LockEtcd & Pick<EtcdClient, 'watch'>) => {
+  const decodeActiveReplica = (kv: KeyValue): ActiveReplica => {
     const [name = '', claim = ''] = codec.decode(kv).value.by.split(' ');
     return { name, claim, lease: kv.lease };
   };
   return {
-    /** As the cluster confirms it; null: nobody is. */
-    get: async (signal: AbortSignal): Promise<Active | null> => {
+    /** Returns the active replica from a linearizable read, or null if there is none. */
+    get: async (signal: AbortSignal): Promise<ActiveReplica | null> => {
       const kv = await etcd.get(keys.active, { signal });
-      return kv === null ? null : activeIn(kv);
+      return kv === null ? null : decodeActiveReplica(kv);
     },
-    /** Null: somebody else is. */
-    take: ({ name, claim }: Omit<Active, 'lease'>, ttlSeconds: number, signal: AbortSignal) =>
-      holdKey(etcd, { key: keys.active, ttlSeconds, by: `${name} ${claim}` }, signal),
-    /** Only for who knows that the address is not there any more. */
-    end: ({ lease }: Active, signal: AbortSignal): Promise<void> => etcd.leaseRevoke(lease, { signal }),
+    /** Tries to acquire the key. Resolves to null if another replica holds it. */
+    tryAcquire: ({ name, claim }: Omit<ActiveReplica, 'lease'>, ttlSeconds: number, signal: AbortSignal) =>
+      tryLock(etcd, { key: keys.active, ttlSeconds, by: `${name} ${claim}` }, signal),
+    /** Revokes a holder's lease. The caller must know that the address is no longer assigned on that host. */
+    revokeLease: ({ lease }: ActiveReplica, signal: AbortSignal): Promise<void> => etcd.leaseRevoke(lease, { signal }),
     changes: (signal: AbortSignal): AsyncIterable<unknown> => etcd.watch({ prefix: keys.active, signal }),
   };
 };
-export type ActiveStore = ReturnType<typeof createActiveStore>;
+export type VirtualIpStore = ReturnType<typeof createVirtualIpStore>;

@@ -1,27 +1,33 @@
-/** What the parts of this room are given. Types only. */
+/** The dependency types that the files of the VM backup service share. */
 
 import type { NodeLinks } from '@quorate/agent/client/links';
-import type { Here } from '../../../platform/context';
+import type { ServiceContext } from '../../../platform/context';
 import type { SnapshotService } from '../../backup/snapshots/service';
 import type { JobRun } from '../../jobs/job-kind';
 import type { JobQueue } from '../../jobs/queue/service';
-import type { NodesRoom } from '../nodes/service';
-import type { PoolsRoom } from '../pools/service';
+import type { NodesService } from '../nodes/service';
+import type { PoolsService } from '../pools/service';
 import type { VmsStore } from '../vms/store';
 import type { VmBackupsStore } from './store';
 
-export type BackupsHere = Pick<Here, 'clock' | 'clusterKey' | 'etcd' | 'events' | 'gate' | 'observer' | 'snapshots'>;
+/** The part of the service context that the VM backup service uses. */
+export type VmBackupsContext = Pick<
+  ServiceContext,
+  'clock' | 'clusterKey' | 'etcd' | 'events' | 'gate' | 'observer' | 'snapshots'
+>;
 
-export type Run = Pick<JobRun, 'progress' | 'signal'>;
+/** The part of a job attempt that a transfer needs. */
+export type TransferRun = Pick<JobRun, 'progress' | 'signal'>;
 
-/** The services that this feature uses. */
-export type Neighbours = {
+/** The other services that the VM backup service uses. */
+export type VmBackupsServiceDeps = {
   readonly links: NodeLinks;
-  readonly nodes: NodesRoom['all'];
-  readonly pools: Pick<PoolsRoom, 'readVolume' | 'usable' | 'writeVolume'>;
-  /** The retention rules and the bucket of the cluster's snapshots. */
-  readonly policy: SnapshotService['forMachines'];
-  readonly queue: Pick<JobQueue, 'jobs' | 'maker'>;
+  readonly nodes: NodesService['all'];
+  readonly pools: Pick<PoolsService, 'readVolume' | 'usable' | 'writeVolume'>;
+  /** The retention rules and the object store of cluster backups, which also apply to VM backups. */
+  readonly policy: SnapshotService['vmBackupSettings'];
+  readonly queue: Pick<JobQueue, 'jobs' | 'jobFactory'>;
 };
 
-export type BackupsDeps = BackupsHere & Neighbours & { readonly store: VmBackupsStore; readonly vms: VmsStore };
+export type BackupsDeps = VmBackupsContext &
+  VmBackupsServiceDeps & { readonly store: VmBackupsStore; readonly vms: VmsStore };

@@ -33,7 +33,7 @@ describe('the manifest of a VM backup', () => {
     expect(readManifest(text, { ...signing, key: rotated.key })?.isAuthenticated).toBe(true);
   });
 
-  it('is not authenticated in another cluster or another kind of place', () => {
+  it('is not authenticated in another cluster or another kind of location', () => {
     expect(readManifest(text, { ...signing, key: createClusterKey().key })?.isAuthenticated).toBe(false);
     expect(readManifest(text, { ...signing, place: { kind: 'node' } })?.isAuthenticated).toBe(false);
   });
@@ -57,7 +57,7 @@ describe('the manifest of a VM backup', () => {
     expect(readManifest(JSON.stringify({ ...JSON.parse(text), ...change }), signing)?.isAuthenticated).toBe(false);
   });
 
-  it.each([null, '', '{', '{}'])('is not found in %j', (other) => {
+  it.each([null, '', '{', '{}'])('is not parsed from %j', (other) => {
     expect(readManifest(other, signing)).toBeNull();
   });
 });

@@ -1,17 +1,20 @@
-/** Signs and verifies the manifests of VM backups, with HMAC-SHA-256 under a key that is derived from the cluster key. */
+/**
+ * Signs and verifies the manifests of VM backups, using HMAC-SHA-256 with a key derived from the cluster key. A
+ * manifest is the JSON file that describes a backup and is stored next to its disks.
+ */
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { ClusterKey } from '@quorate/pki/seal';
+import type { ClusterKey } from '@quorate/pki/secret-cipher';
 import { z } from 'zod';
 import type { BackupsDeps } from './deps';
-import { type VmBackupManifest, VmBackupManifestSchema, type VmBackupRow } from './store';
+import { type VmBackupManifest, VmBackupManifestSchema, type VmBackupRecord } from './store';
 
-type Signing = { readonly key: ClusterKey; readonly place: Pick<VmBackupRow['place'], 'kind'> };
+type Signing = { readonly key: ClusterKey; readonly place: Pick<VmBackupRecord['place'], 'kind'> };
 
 const ManifestFileSchema = VmBackupManifestSchema.extend({ signature: z.string().catch('') });
 const KEY_LABEL = 'vm backup manifest v1';
 
-/** Throws CLUSTER_KEY_MISSING, which lets the job be retried. */
+/** Returns the cluster key. Throws a retryable `CLUSTER_KEY_MISSING` if this replica does not have it yet. */
 export const requireClusterKey = ({ clusterKey }: Pick<BackupsDeps, 'clusterKey'>): ClusterKey => {
   const key = clusterKey();
   if (key === null)
@@ -22,8 +25,11 @@ export const requireClusterKey = ({ clusterKey }: Pick<BackupsDeps, 'clusterKey'
   return key;
 };
 
-/** Covers every field and the kind of place, so that an unencrypted backup from a pool is not accepted in the object store. */
-const signatureOf = (
+/**
+ * The signature covers every field and the kind of location, so that an unencrypted backup from a pool is not accepted
+ * in the object store.
+ */
+const computeSignature = (
   { v, id, fence, vm, takenAtMs, takenBy, wasRunning, disks }: VmBackupManifest,
   { key, place }: Signing,
 ): Buffer => {
@@ -42,7 +48,7 @@ const signatureOf = (
 
 /** Returns the content of the signed manifest file. Fields that do not belong to a manifest are left out. */
 export const writeManifest = (backup: VmBackupManifest, signing: Signing): string =>
-  `${JSON.stringify({ ...VmBackupManifestSchema.parse(backup), signature: signatureOf(backup, signing).toString('hex') }, null, 2)}\n`;
+  `${JSON.stringify({ ...VmBackupManifestSchema.parse(backup), signature: computeSignature(backup, signing).toString('hex') }, null, 2)}\n`;
 
 /**
  * Parses a manifest file, and verifies its signature with the current cluster key and all former ones.
@@ -56,10 +62,10 @@ export const readManifest = (
   const file = ManifestFileSchema.safeParse(parseJson(text)).data;
   if (file === undefined) return null;
   const { signature, ...manifest } = file;
-  const given = Buffer.from(signature, 'hex');
-  const isAuthenticated = [key, ...(key.former ?? [])].some((one) => {
-    const expected = signatureOf(manifest, { key: one, place });
-    return given.length === expected.length && timingSafeEqual(given, expected);
+  const actual = Buffer.from(signature, 'hex');
+  const isAuthenticated = [key, ...(key.former ?? [])].some((candidate) => {
+    const expected = computeSignature(manifest, { key: candidate, place });
+    return actual.length === expected.length && timingSafeEqual(actual, expected);
   });
   return { manifest, isAuthenticated };
 };

@@ -1,57 +1,57 @@
 /**
- * Opens the room: backups of machines. See DESIGN.md.
- *
- * Owns: which there are, where they lie, and when they go. Never: changes a machine; a restore is a new one, and the machines' room makes it.
+ * The VM backup service, which tracks which backups exist, where they are stored and when they are deleted. It never
+ * changes a VM: a restore creates a new VM through the VM service. See DESIGN.md.
  */
 import {
-  backupsOnlyOn,
+  findBackupsOnlyOnNode,
   OneVmBackupSchema,
   VM_BACKUP_KIND,
   type VmBackup,
   VmBackupPayloadSchema,
 } from '@quorate/core/api/vm-backups';
 import { z } from 'zod';
-import { machinesKind } from '../vm-job';
+import { defineVmJobKind } from '../vm-job';
 import { createVmsStore } from '../vms/store';
-import { createVmBackups } from './backups';
-import type { BackupsDeps, BackupsHere, Neighbours } from './deps';
-import { deleteBackup, scanBackups } from './keep';
+import { createVmBackups } from './api';
+import { runBackupJob, runVerifyJob } from './backup-jobs';
+import type { BackupsDeps, VmBackupsContext, VmBackupsServiceDeps } from './deps';
+import { deleteBackup, scanBackups } from './maintenance';
 import { createVmBackupsStore } from './store';
-import { proveBackup, takeBackup } from './take';
 
-const LONG = { timeoutMs: 24 * 3_600_000, concurrency: 2 };
+const LONG_JOB_OPTIONS = { timeoutMs: 24 * 3_600_000, concurrency: 2 };
 
-export const openVmBackupsRoom = (here: BackupsHere, neighbours: Neighbours) => {
+/** Creates the VM backup service and its job kinds. */
+export const createVmBackupsService = (context: VmBackupsContext, services: VmBackupsServiceDeps) => {
   const deps: BackupsDeps = {
-    ...here,
-    ...neighbours,
-    store: createVmBackupsStore(here.etcd),
-    vms: createVmsStore(here.etcd),
+    ...context,
+    ...services,
+    store: createVmBackupsStore(context.etcd),
+    vms: createVmsStore(context.etcd),
   };
-  const { shapeOf, fill, ...forPeople } = createVmBackups(deps);
+  const { getVmTemplate, restoreDisks, ...api } = createVmBackups(deps);
   return {
-    forPeople,
-    forMachines: { shapeOf, fill },
+    api,
+    forVms: { getVmTemplate, restoreDisks },
     /** Returns the backups that are reachable only through this node. */
     backupsOn: async (node: string, signal: AbortSignal): Promise<readonly Pick<VmBackup, 'vm'>[]> => {
       const shared = (await deps.pools.usable(signal)).flatMap(({ place, isShared }) => (isShared ? [place.name] : []));
-      return backupsOnlyOn(node, await forPeople.list({}, signal), shared);
+      return findBackupsOnlyOnNode(node, await api.list({}, signal), shared);
     },
     kinds: [
-      machinesKind({
-        ...LONG,
+      defineVmJobKind({
+        ...LONG_JOB_OPTIONS,
         kind: VM_BACKUP_KIND,
         schema: VmBackupPayloadSchema.strict(),
-        run: ({ prove, verify = prove, ...input }, run) => takeBackup(deps, { ...input, verify }, run),
+        run: ({ prove, verify = prove, ...input }, run) => runBackupJob(deps, { ...input, verify }, run),
       }),
-      machinesKind({
-        ...LONG,
+      defineVmJobKind({
+        ...LONG_JOB_OPTIONS,
         kind: 'vm.backup-prove',
         schema: OneVmBackupSchema,
-        run: ({ id }, run) => proveBackup(deps, id, run),
+        run: ({ id }, run) => runVerifyJob(deps, id, run),
       }),
-      machinesKind({ kind: 'vm.backup-scan', schema: z.object({}), run: (_, run) => scanBackups(deps, run) }),
-      machinesKind({
+      defineVmJobKind({ kind: 'vm.backup-scan', schema: z.object({}), run: (_, run) => scanBackups(deps, run) }),
+      defineVmJobKind({
         kind: 'vm.backup-delete',
         schema: OneVmBackupSchema,
         run: ({ id }, run) => deleteBackup(deps, id, run),
@@ -59,4 +59,4 @@ export const openVmBackupsRoom = (here: BackupsHere, neighbours: Neighbours) => 
     ],
   };
 };
-export type VmBackupsRoom = ReturnType<typeof openVmBackupsRoom>;
+export type VmBackupsService = ReturnType<typeof createVmBackupsService>;

@@ -1,24 +1,33 @@
-/** Records of the backups of machines, by the id of the job that took each. A record is there before its first byte, and goes after its last. */
+/**
+ * Stores the records of VM backups, keyed by the ID of the job that created each backup. A record is written before the
+ * backup's first file and deleted after its last. This file also defines the names of those files.
+ */
 import { JobIdSchema } from '@quorate/core/api/jobs';
-import { ComputeNameSchema, PoolPlaceSchema, VmSpecSchema, VolumeSchema } from '@quorate/core/compute/vm';
+import { ComputeNameSchema, PoolLocationSchema, VmSpecSchema, VolumeSchema } from '@quorate/core/compute/vm';
 import { z } from 'zod';
 import { createCodec, type RecordsEtcd } from '../../../platform/store/records';
-import { recordsOf } from '../pools/store';
+import { createRecordStore } from '../pools/store';
 
-/** The result of a boot test, with the field names that 0.3.2 stores. The API calls it `verification`. */
-const VmBackupProofSchema = z.object({
+/**
+ * The result of a boot test, with the field names that 0.3.2 stores (`words` is the message). The API calls it
+ * `verification`.
+ */
+const VerificationSchema = z.object({
   at: z.string(),
   isGood: z.boolean(),
   words: z.string(),
   consoleText: z.string(),
 });
-export type VmBackupProof = z.infer<typeof VmBackupProofSchema>;
+export type VmBackupVerification = z.infer<typeof VerificationSchema>;
 
-/** What a backup is. It also lies beside the disks, so that it can be found without a record. */
+/** The description of a backup. It is also stored next to the disks, so that a backup can be found without a record. */
 export const VmBackupManifestSchema = z.object({
   v: z.literal(1),
   id: JobIdSchema,
-  /** Of the attempt that took it: part of the names of its files, so that no two attempts meet. */
+  /**
+   * The fencing token of the attempt that created the backup. It is part of the file names, so two attempts never write
+   * the same file.
+   */
   fence: z.string().regex(/^\d{1,20}$/),
   vm: VmSpecSchema.pick({ id: true, name: true, cpus: true, memoryBytes: true }).extend({
     networks: z.array(ComputeNameSchema),
@@ -32,7 +41,10 @@ export const VmBackupManifestSchema = z.object({
     .max(2 ** 47),
   takenBy: z.string().max(256),
   wasRunning: z.boolean(),
-  /** `sizeBytes` and `sha256`: before sealing. `key`: that it is sealed with, itself sealed with the cluster key. */
+  /**
+   * `sizeBytes` and `sha256` refer to the unencrypted disk. `key` is the disk's encryption key, wrapped with the
+   * cluster key, or null if the disk is not encrypted.
+   */
   disks: z.array(
     z.object({
       sizeBytes: z.number().int().min(0),
@@ -44,38 +56,45 @@ export const VmBackupManifestSchema = z.object({
 });
 export type VmBackupManifest = z.infer<typeof VmBackupManifestSchema>;
 
-const RowSchema = VmBackupManifestSchema.extend({
-  /** Only one that is `kept` is a backup. */
+const VmBackupRecordSchema = VmBackupManifestSchema.extend({
+  /** `taking` means that the backup is being created. Only a backup in the phase `kept` is complete and usable. */
   phase: z.enum(['taking', 'kept', 'deleting']),
   place: z.discriminatedUnion('kind', [
-    z.object({ kind: z.literal('node'), node: z.string(), pool: PoolPlaceSchema }),
+    z.object({ kind: z.literal('node'), node: z.string(), pool: PoolLocationSchema }),
     z.object({ kind: z.literal('object-store'), bucket: z.string() }),
   ]),
-  proof: VmBackupProofSchema.nullable(),
+  proof: VerificationSchema.nullable(),
   /** The record was created from a manifest without a valid signature, so any of its fields can be forged. */
   isUnauthenticated: z.boolean().optional(),
-  /** The job that works on it, and what that has put on a node for the while. When the job is over, any other may clear that away. */
+  /**
+   * The job that is using the backup, and its temporary volumes (`scratch`). Once that job has ended, any other job may
+   * delete those volumes.
+   */
   work: z
     .object({ jobId: z.string(), scratch: z.object({ node: z.string(), volumes: z.array(VolumeSchema) }).nullable() })
     .nullable(),
 });
-export type VmBackupRow = z.infer<typeof RowSchema>;
-export const vmBackupCodec = createCodec(RowSchema);
+export type VmBackupRecord = z.infer<typeof VmBackupRecordSchema>;
+export const vmBackupCodec = createCodec(VmBackupRecordSchema);
 
+/** Creates the store of VM backup records. */
 export const createVmBackupsStore = (etcd: RecordsEtcd) =>
-  recordsOf(etcd, { schema: RowSchema, kind: 'compute/vm-backups' });
+  createRecordStore(etcd, { schema: VmBackupRecordSchema, kind: 'compute/vm-backups' });
 export type VmBackupsStore = ReturnType<typeof createVmBackupsStore>;
 
 /** Returns the entries of a per-disk list that belong to the VM's disks, without the entry of the seed. */
-export const withoutSeed = <T>({ vm }: Pick<VmBackupRow, 'vm'>, entries: readonly T[]): readonly T[] =>
+export const withoutSeed = <T>({ vm }: Pick<VmBackupRecord, 'vm'>, entries: readonly T[]): readonly T[] =>
   vm.includesSeed ? entries.slice(0, -1) : entries;
 
-type Named = Pick<VmBackupRow, 'fence' | 'id'>;
-export const backupFileOf = ({ id, fence }: Named, part: string): string => `backup-${id}-${fence}-${part}`;
-export const manifestFileOf = (row: Named): string => backupFileOf(row, 'manifest.json');
-export const diskFileOf = (row: Named, index: number): string => backupFileOf(row, `disk${index}.qcow2`);
-/** The manifest first. */
-export const filesOf = (row: VmBackupRow): readonly string[] => [
-  manifestFileOf(row),
-  ...row.disks.map((_, index) => diskFileOf(row, index)),
+type BackupRef = Pick<VmBackupRecord, 'fence' | 'id'>;
+/** Returns the name of one file of a backup. */
+export const backupFileName = ({ id, fence }: BackupRef, part: string): string => `backup-${id}-${fence}-${part}`;
+/** Returns the name of a backup's manifest file. */
+export const manifestFileName = (record: BackupRef): string => backupFileName(record, 'manifest.json');
+/** Returns the file name of the backup's disk at this index. */
+export const diskFileName = (record: BackupRef, index: number): string => backupFileName(record, `disk${index}.qcow2`);
+/** Returns the names of all files of a backup, with the manifest first. */
+export const listBackupFiles = (record: VmBackupRecord): readonly string[] => [
+  manifestFileName(record),
+  ...record.disks.map((_, index) => diskFileName(record, index)),
 ];

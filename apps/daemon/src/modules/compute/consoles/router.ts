@@ -1,3 +1,6 @@
+// The API route that issues tickets for VM consoles. A client then presents the ticket when it opens the console's
+// WebSocket.
+
 import { CONSOLE_PROTOCOL } from '@quorate/client/console-socket';
 import { type VmConsoleInput, VmConsoleInputSchema, VmConsoleSchema } from '@quorate/core/api/vm-console';
 import { operatorProcedure } from '../../../platform/rpc/procedures';
@@ -9,12 +12,13 @@ declare module '../../../platform/rpc/services' {
   }
 }
 
+/** The path template of the console WebSocket. */
 export const CONSOLE_SOCKET_PATH = '/v1/vms/{name}/console/socket';
 
-/** What a ticket is good for. */
+/** Returns the purpose string that limits a ticket to one console of one VM. */
 export const consolePurpose = ({ name, kind }: VmConsoleInput): string => `console ${name} ${kind}`;
 
-/** `vms.console`. For operators: a console is a keyboard. */
+/** The route `vms.console`. It requires the operator role, because a console gives keyboard access to the guest. */
 export const openConsole = operatorProcedure
   .meta({
     rest: {
@@ -24,15 +28,15 @@ export const openConsole = operatorProcedure
       tag: 'vms',
       summary: "Create a single-use ticket for a VM's serial or VNC console",
     },
-    // Its answer holds a ticket.
+    // The response contains a ticket, so it must not be stored.
     record: 'audit-only',
   })
   .input(VmConsoleInputSchema.strict())
   .output(VmConsoleSchema)
   .mutation(async ({ ctx: { services, actor, closing }, input, signal }) => {
-    // A browser is not told why a WebSocket is refused: what can be known before is said here.
+    // Browsers do not expose why a WebSocket was rejected, so predictable errors are reported here.
     await services.consoles.find(input.name, signal ?? closing);
-    const { ticket, expiresAt } = services.authenticate.giveTicket(actor, consolePurpose(input));
+    const { ticket, expiresAt } = services.authenticate.issueTicket(actor, consolePurpose(input));
     return {
       path: `${CONSOLE_SOCKET_PATH.replace('{name}', input.name)}?kind=${input.kind}`,
       protocols: [CONSOLE_PROTOCOL, ticket],

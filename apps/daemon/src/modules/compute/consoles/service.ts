@@ -1,82 +1,95 @@
-/** The way to the consoles of machines, and how many may look through this replica. It never reads what passes, and keeps nothing. */
+/**
+ * Opens streams to the serial and VNC consoles of VMs, and limits the number of consoles that are open through this
+ * replica. The service never reads or stores the console data.
+ */
 import type { Duplex } from 'node:stream';
 import type { NodeLinks } from '@quorate/agent/client/links';
 import type { VmConsoleInput } from '@quorate/core/api/vm-console';
 import { vmStreams } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { Here } from '../../../platform/context';
+import type { ServiceContext } from '../../../platform/context';
 import { createVmsStore } from '../vms/store';
 
-export const VIEWERS_OF_ONE = 16;
-const VIEWERS_OF_ALL = 256;
+/** The maximum number of open consoles for one VM on one replica. */
+export const MAX_VIEWERS_PER_VM = 16;
+const MAX_VIEWERS = 256;
 
-type Machine = { readonly id: string; readonly name: string; readonly node: string };
+type ConsoleVm = { readonly id: string; readonly name: string; readonly node: string };
 
+/** The console service, which the API and the WebSocket endpoint use. */
 export type Consoles = {
-  /** Throws NOT_FOUND, and why it could not be opened now: CLONE_SUSPENDED, NODE_UNREACHABLE, RATE_LIMITED. */
-  readonly find: (name: string, signal: AbortSignal) => Promise<Machine>;
-  /** Ends with the signal. Throws the same, and what the node refuses with. */
-  readonly open: (machine: Machine, kind: VmConsoleInput['kind'], signal: AbortSignal) => Promise<Duplex>;
+  /**
+   * Finds a VM and checks that its console can be opened now. Throws `NOT_FOUND`, `CLONE_SUSPENDED`, `NODE_UNREACHABLE`
+   * or `RATE_LIMITED`.
+   */
+  readonly find: (name: string, signal: AbortSignal) => Promise<ConsoleVm>;
+  /**
+   * Opens a console stream, which closes when the signal aborts. Throws `RATE_LIMITED`, link errors and the node's
+   * errors.
+   */
+  readonly open: (vm: ConsoleVm, kind: VmConsoleInput['kind'], signal: AbortSignal) => Promise<Duplex>;
 };
 
-export const openConsolesRoom = (
-  { etcd, gate }: Pick<Here, 'etcd' | 'gate'>,
-  links: Pick<NodeLinks, 'linked' | 'open'>,
+/** Creates the console service, which finds VMs in etcd. */
+export const createConsolesService = (
+  { etcd, gate }: Pick<ServiceContext, 'etcd' | 'gate'>,
+  links: Pick<NodeLinks, 'connectedNodes' | 'open'>,
 ): Consoles => {
   const store = createVmsStore(etcd);
   return createConsoles({
     links,
-    machine: async (name, signal) => {
-      const row = (await store.get(name, gate.pass(signal)))?.value;
-      return row === undefined ? null : { id: row.spec.id, name, node: row.node };
+    findVm: async (name, signal) => {
+      const record = (await store.get(name, gate.pass(signal)))?.value;
+      return record === undefined ? null : { id: record.spec.id, name, node: record.node };
     },
   });
 };
 
 type ConsolesDeps = {
-  readonly links: Pick<NodeLinks, 'linked' | 'open'>;
-  readonly machine: (name: string, signal: AbortSignal) => Promise<Machine | null>;
+  readonly links: Pick<NodeLinks, 'connectedNodes' | 'open'>;
+  readonly findVm: (name: string, signal: AbortSignal) => Promise<ConsoleVm | null>;
 };
 
-export const createConsoles = ({ links, machine }: ConsolesDeps): Consoles => {
+/** Creates the console service from a VM lookup function and the node links. */
+export const createConsoles = ({ links, findVm }: ConsolesDeps): Consoles => {
   const viewers = new Set<{ readonly id: string }>();
-  const requireSeat = ({ id, name }: Machine): void => {
-    const isCrowded = [...viewers].filter((one) => one.id === id).length >= VIEWERS_OF_ONE;
-    if (!isCrowded && viewers.size < VIEWERS_OF_ALL) return;
-    const message = isCrowded
-      ? `this replica has reached the limit of ${VIEWERS_OF_ONE} open consoles for VM ${name}`
-      : `this replica has reached the limit of ${VIEWERS_OF_ALL} open VM consoles`;
+  const requireCapacity = ({ id, name }: ConsoleVm): void => {
+    const isVmAtLimit = [...viewers].filter((viewer) => viewer.id === id).length >= MAX_VIEWERS_PER_VM;
+    if (!isVmAtLimit && viewers.size < MAX_VIEWERS) return;
+    const message = isVmAtLimit
+      ? `this replica has reached the limit of ${MAX_VIEWERS_PER_VM} open consoles for VM ${name}`
+      : `this replica has reached the limit of ${MAX_VIEWERS} open VM consoles`;
     throw new AppError('RATE_LIMITED', { message, hint: 'Close a console, or connect through another replica.' });
   };
   return {
     find: async (name, signal) => {
-      const found = await machine(name, signal);
-      if (found === null)
+      const vm = await findVm(name, signal);
+      if (vm === null)
         throw new AppError('NOT_FOUND', {
           message: `VM ${name} does not exist`,
           hint: 'Run "quorate vm list" to list the VMs.',
         });
-      if (!links.linked().includes(found.node))
+      if (!links.connectedNodes().includes(vm.node))
         throw new AppError('NODE_UNREACHABLE', {
-          message: `node ${found.node}, which hosts VM ${name}, is not responding`,
+          message: `node ${vm.node}, which hosts VM ${name}, is not responding`,
         });
-      requireSeat(found);
-      return found;
+      requireCapacity(vm);
+      return vm;
     },
-    open: async (found, kind, signal) => {
-      requireSeat(found);
-      const seat = { id: found.id };
-      viewers.add(seat);
+    open: async (vm, kind, signal) => {
+      requireCapacity(vm);
+      const viewer = { id: vm.id };
+      viewers.add(viewer);
       try {
         const stream = await links.open(
-          { node: found.node, stream: kind === 'vnc' ? vmStreams.screen : vmStreams.serial },
-          seat,
+          { node: vm.node, stream: kind === 'vnc' ? vmStreams.vnc : vmStreams.serial },
+          viewer,
           signal,
         );
-        if (stream.destroyed) viewers.delete(seat);
-        return stream.on('error', () => undefined).once('close', () => viewers.delete(seat));
+        if (stream.destroyed) viewers.delete(viewer);
+        return stream.on('error', () => undefined).once('close', () => viewers.delete(viewer));
       } catch (error) {
-        viewers.delete(seat);
+        viewers.delete(viewer);
         throw error;
       }
     },

@@ -1,4 +1,7 @@
-/** Sends the protected endpoints and the networks' rules to every node that is linked with this replica. */
+/**
+ * Sends the protected endpoints and the networks' rules to every node that is connected to this replica. The nodes use
+ * them to filter the traffic of guests in NAT networks.
+ */
 
 import type { NodeLinks } from '@quorate/agent/client/links';
 import { type FilterUpdate, networkCalls } from '@quorate/core/compute/network-calls';
@@ -9,16 +12,18 @@ import { createAddressHistory, isHostName } from '@quorate/host/address-history'
 import { localIpv4Networks } from '@quorate/host/local-addresses';
 import { withTimeout } from '@quorate/kit/abort';
 import { runLoop } from '@quorate/kit/loop';
-import type { Here } from '../../../platform/context';
+import type { ServiceContext } from '../../../platform/context';
 import { type ObjectStoreAddress, planProtection } from './protection';
 import type { NetworkRulesStore } from './rules-store';
 
-export type FilterUpdatesHere = Pick<
-  Here,
+/** The part of the service context that the update loop uses. */
+export type FilterUpdatesContext = Pick<
+  ServiceContext,
   'clock' | 'clusterId' | 'config' | 'generation' | 'logger' | 'observer' | 'self' | 'signal' | 'untilServing'
 >;
+/** The other services that the update loop uses. */
 export type FilterSources = {
-  readonly links: Pick<NodeLinks, 'call' | 'linked' | 'statusTimeoutMs' | 'onLinked'>;
+  readonly links: Pick<NodeLinks, 'call' | 'connectedNodes' | 'statusTimeoutMs' | 'onConnected'>;
   readonly nodes: (signal: AbortSignal) => Promise<readonly NodeInfo[]>;
   /** Resolves once the cluster's backup policy is known. */
   readonly objectStore: (signal: AbortSignal) => Promise<ObjectStoreAddress | undefined>;
@@ -29,29 +34,35 @@ const SEND_TIMEOUT_MS = 15_000;
 /** An unchanged update is sent again after this time, in case a node has lost it. */
 const RESEND_EVERY_MS = 600_000;
 
-/** Starts the loop. The returned function makes it check for changes now. */
+/** Starts the update loop. Returns a function that makes the loop check for changes immediately. */
 export const startFilterUpdates = (
-  here: FilterUpdatesHere,
+  context: FilterUpdatesContext,
   { links, nodes, objectStore, store }: FilterSources & { readonly store: NetworkRulesStore },
 ) => {
-  const { clock, config, logger, observer, signal } = here;
-  const addressesOf = createAddressHistory(clock);
+  const { clock, config, logger, observer, signal } = context;
+  const resolveAddresses = createAddressHistory(clock);
   /** For each node, the content that it has received or is receiving. */
   const sent = new Map<string, string>();
   const sending = new Set<string>();
   let latest = '';
 
   /** Nodes resolve the names too, but a name may be known only to the replicas. */
-  const withAddresses = async (endpoints: Endpoints, at: AbortSignal): Promise<Endpoints> => {
-    const resolved = await Promise.all(endpoints.hosts.filter(isHostName).map((name) => addressesOf(name, at)));
+  const withAddresses = async (endpoints: Endpoints, runSignal: AbortSignal): Promise<Endpoints> => {
+    const resolved = await Promise.all(
+      endpoints.hosts.filter(isHostName).map((name) => resolveAddresses(name, runSignal)),
+    );
     return { ...endpoints, hosts: [...endpoints.hosts, ...resolved.flatMap((addresses) => addresses ?? [])] };
   };
 
-  const observe = async (at: AbortSignal): Promise<FilterUpdate> => {
-    const [bucket, allNodes, ownAddresses] = await Promise.all([objectStore(at), nodes(at), localIpv4Networks()]);
-    const { byNetwork, revision } = await store.all({ signal: at, serializable: true });
+  const buildUpdate = async (runSignal: AbortSignal): Promise<FilterUpdate> => {
+    const [bucket, allNodes, ownAddresses] = await Promise.all([
+      objectStore(runSignal),
+      nodes(runSignal),
+      localIpv4Networks(),
+    ]);
+    const { byNetwork, revision } = await store.all({ signal: runSignal, serializable: true });
     const members = observer.members();
-    const selfName = here.self().name;
+    const selfName = context.self().name;
     const nodeAddresses = allNodes.flatMap(({ addresses }) => addresses ?? []);
     const { ports, endpoints } = planProtection({
       config,
@@ -65,8 +76,8 @@ export const startFilterUpdates = (
     return {
       replica: selfName,
       members: members.map(({ name }) => name),
-      protection: { ports, endpoints: await Promise.all(endpoints.map((one) => withAddresses(one, at))) },
-      rules: { clusterId: here.clusterId, generation: here.generation, revision: String(revision), networks },
+      protection: { ports, endpoints: await Promise.all(endpoints.map((entry) => withAddresses(entry, runSignal))) },
+      rules: { clusterId: context.clusterId, generation: context.generation, revision: String(revision), networks },
     };
   };
 
@@ -87,10 +98,10 @@ export const startFilterUpdates = (
     }
   };
 
-  const run = async (at: AbortSignal): Promise<void> => {
-    if (links.linked().length === 0) return;
-    await here.untilServing(at);
-    const update = await observe(at);
+  const run = async (runSignal: AbortSignal): Promise<void> => {
+    if (links.connectedNodes().length === 0) return;
+    await context.untilServing(runSignal);
+    const update = await buildUpdate(runSignal);
     latest = JSON.stringify([
       update.members,
       update.protection,
@@ -98,12 +109,19 @@ export const startFilterUpdates = (
       Math.floor(clock.monotonic() / RESEND_EVERY_MS),
     ]);
     // The loop does not wait, so that a slow node does not delay the others.
-    for (const node of links.linked())
+    for (const node of links.connectedNodes())
       if (!sending.has(node) && sent.get(node) !== latest) void send(node, update, latest);
   };
 
-  const loop = runLoop({ name: 'network-filter', everyMs: CHECK_EVERY_MS, calm: observer.calm, signal, logger, run });
-  links.onLinked((node) => {
+  const loop = runLoop({
+    name: 'network-filter',
+    everyMs: CHECK_EVERY_MS,
+    idleMarker: observer.idleMarker,
+    signal,
+    logger,
+    run,
+  });
+  links.onConnected((node) => {
     sent.delete(node);
     loop.wake();
   });

@@ -1,13 +1,16 @@
-/** The endpoints that this replica protects from guests. */
+/**
+ * Computes the cluster endpoints that guests in NAT networks must not reach by default. `filter-updates.ts` sends them
+ * to the nodes.
+ */
 import type { Endpoints, Protection } from '@quorate/core/compute/network-rules';
 import { parseAddress } from '@quorate/core/config/address';
 import type { S3Config } from '@quorate/core/config/off-site-schema';
 import type { Config } from '@quorate/core/config/schema';
-import { virtualAddresses } from '@quorate/core/config/virtual';
+import { getVirtualIpAddresses } from '@quorate/core/config/virtual-ip';
 import type { KnownMember } from '@quorate/core/join/known-member';
 
 export type ObjectStoreAddress = Pick<S3Config, 'bucket' | 'endpoint' | 'path_style'>;
-type Seen = {
+type ProtectionInput = {
   readonly config: Pick<Config, 'etcd' | 'listeners' | 'virtual_ip'>;
   readonly selfName: string;
   readonly members: readonly Pick<KnownMember, 'name' | 'peerUrls' | 'publicUrl' | 'replicaUrl'>[];
@@ -17,10 +20,11 @@ type Seen = {
 };
 
 /**
- * Lists the management ports on all addresses of replicas and nodes, every URL that a member advertises, and the object store.
+ * Lists the management ports on all addresses of replicas and nodes, every URL that a member advertises, and the object
+ * store.
  *
- * The URLs cover members that cannot report for themselves because they are down, joining or older than 0.4.0. They also cover
- * load balancers. IPv6 addresses are left out, because the switch drops all IPv6 traffic.
+ * The URLs cover members that cannot report for themselves because they are down, joining or older than 0.4.0. They
+ * also cover load balancers. IPv6 addresses are left out, because the switch drops all IPv6 traffic.
  */
 export const planProtection = ({
   config,
@@ -29,25 +33,25 @@ export const planProtection = ({
   ownAddresses,
   nodeAddresses,
   objectStore,
-}: Seen): Protection => {
+}: ProtectionInput): Protection => {
   const apiPorts = [parseAddress(config.listeners.public.address)?.port ?? []].flat();
   const etcdUrls = [config.etcd.client_url, ...(members.find(({ name }) => name === selfName)?.peerUrls ?? [])];
   const replicaPort = parseAddress(config.listeners.replica.address)?.port ?? [];
-  const ports = [...apiPorts, replicaPort, ...endpointsOf('cluster', etcdUrls).map((etcd) => etcd.ports)].flat();
-  const internal = endpointsOf(
+  const ports = [...apiPorts, replicaPort, ...parseEndpoints('cluster', etcdUrls).map((etcd) => etcd.ports)].flat();
+  const internal = parseEndpoints(
     'cluster',
     members.flatMap(({ peerUrls, replicaUrl }) => [...peerUrls, replicaUrl]),
   );
-  const thisReplica = [...ownAddresses, ...virtualAddresses(config.virtual_ip)];
+  const thisReplica = [...ownAddresses, ...getVirtualIpAddresses(config.virtual_ip)];
   const endpoints: Endpoints[] = [
     { service: 'cluster', hosts: [...thisReplica, ...nodeAddresses, ...internal.flatMap(({ hosts }) => hosts)], ports },
     ...internal,
     { service: 'api', hosts: thisReplica, ports: apiPorts },
-    ...endpointsOf(
+    ...parseEndpoints(
       'api',
       members.map(({ publicUrl }) => publicUrl),
     ),
-    ...endpointsOf('object-store', objectStore === undefined ? [] : [objectStore.endpoint]).map((store) =>
+    ...parseEndpoints('object-store', objectStore === undefined ? [] : [objectStore.endpoint]).map((store) =>
       objectStore?.path_style === false
         ? { ...store, hosts: store.hosts.flatMap((host) => [host, `${objectStore.bucket}.${host}`]) }
         : store,
@@ -55,14 +59,14 @@ export const planProtection = ({
   ];
   return {
     ports,
-    endpoints: endpoints.map((one) => ({
-      ...one,
-      hosts: [...new Set(one.hosts)].filter((host) => !host.includes(':')),
+    endpoints: endpoints.map((entry) => ({
+      ...entry,
+      hosts: [...new Set(entry.hosts)].filter((host) => !host.includes(':')),
     })),
   };
 };
 
-const endpointsOf = (service: string, urls: readonly (string | null)[]): Endpoints[] =>
+const parseEndpoints = (service: string, urls: readonly (string | null)[]): Endpoints[] =>
   urls.flatMap((text) => {
     if (text === null || !URL.canParse(text)) return [];
     const { hostname, port, protocol } = new URL(text);

@@ -1,3 +1,5 @@
+// The tRPC and REST routes for networks.
+
 import {
   CreateNetworkInputSchema,
   ListNetworksOutputSchema,
@@ -6,40 +8,40 @@ import {
   SetNetworkRulesInputSchema,
 } from '@quorate/core/api/networks';
 import { t } from '../../../platform/rpc/init';
-import { adminProcedure, changeOf, viewerProcedure } from '../../../platform/rpc/procedures';
-import type { NetworksRoom } from './service';
+import { adminProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
+import type { NetworksService } from './service';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
-    readonly networks: Pick<NetworksRoom, 'create' | 'get' | 'list' | 'remove' | 'setRules'>;
+    readonly networks: Pick<NetworksService, 'create' | 'get' | 'list' | 'remove' | 'setRules'>;
   }
 }
 
-const all = { status: 200, tag: 'networks', path: '/v1/networks' } as const;
-const one = { ...all, path: '/v1/networks/{name}' } as const;
+const collectionRest = { status: 200, tag: 'networks', path: '/v1/networks' } as const;
+const itemRest = { ...collectionRest, path: '/v1/networks/{name}' } as const;
 
 export const networksRouter = t.router({
   list: viewerProcedure
-    .meta({ rest: { ...all, method: 'GET', summary: 'List networks and their attached VMs' } })
+    .meta({ rest: { ...collectionRest, method: 'GET', summary: 'List networks and their attached VMs' } })
     .output(ListNetworksOutputSchema)
     .query(({ ctx, signal }) => ctx.services.networks.list(signal ?? ctx.closing)),
 
   get: viewerProcedure
-    .meta({ rest: { ...one, method: 'GET', summary: 'Get a network and its attached VMs' } })
+    .meta({ rest: { ...itemRest, method: 'GET', summary: 'Get a network and its attached VMs' } })
     .input(NamedNetworkSchema.strict())
     .output(NetworkSchema)
     .query(({ ctx, input, signal }) => ctx.services.networks.get(input.name, signal ?? ctx.closing)),
 
   create: adminProcedure
-    .meta({ rest: { ...all, method: 'POST', status: 201, summary: 'Create a NAT or bridge network' } })
+    .meta({ rest: { ...collectionRest, method: 'POST', status: 201, summary: 'Create a NAT or bridge network' } })
     .input(CreateNetworkInputSchema.strict())
     .output(NetworkSchema)
-    .mutation(({ ctx, input, signal }) => ctx.services.networks.create(input, changeOf(ctx, signal))),
+    .mutation(({ ctx, input, signal }) => ctx.services.networks.create(input, toMutationContext(ctx, signal))),
 
   setRules: adminProcedure
     .meta({
       rest: {
-        ...one,
+        ...itemRest,
         method: 'PUT',
         path: '/v1/networks/{name}/rules',
         summary: 'Replace the allow and deny rules of a NAT network',
@@ -47,11 +49,11 @@ export const networksRouter = t.router({
     })
     .input(SetNetworkRulesInputSchema.strict())
     .output(NetworkSchema)
-    .mutation(({ ctx, input, signal }) => ctx.services.networks.setRules(input, changeOf(ctx, signal))),
+    .mutation(({ ctx, input, signal }) => ctx.services.networks.setRules(input, toMutationContext(ctx, signal))),
 
   delete: adminProcedure
-    .meta({ rest: { ...one, method: 'DELETE', summary: 'Delete a network that has no attached VMs' } })
+    .meta({ rest: { ...itemRest, method: 'DELETE', summary: 'Delete a network that has no attached VMs' } })
     .input(NamedNetworkSchema.strict())
     .output(NamedNetworkSchema)
-    .mutation(({ ctx, input, signal }) => ctx.services.networks.remove(input, changeOf(ctx, signal))),
+    .mutation(({ ctx, input, signal }) => ctx.services.networks.remove(input, toMutationContext(ctx, signal))),
 });

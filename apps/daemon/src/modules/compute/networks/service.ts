@@ -1,16 +1,15 @@
 /**
- * Opens the room: networks of machines.
- *
- * Owns: which networks there are, and the MAC, address and forwards of each card. Never: touches a network of a host; that is its agent's.
+ * The network service. It manages the networks, and assigns the MAC address, IP address and port forwards of each NIC.
+ * It never configures a host's networking, which is the job of the node's agent. See DESIGN.md.
  */
 import { randomBytes } from 'node:crypto';
 import type { CreateNetworkInput, ListNetworksOutput, Network, SetNetworkRulesInput } from '@quorate/core/api/networks';
-import type { CloudInit, NicWish } from '@quorate/core/api/vms';
+import type { CloudInit, NicRequest } from '@quorate/core/api/vms';
 import {
-  clashOfForwards,
   DEFAULT_NETWORK,
+  findForwardConflict,
+  getNatAddresses,
   type NetworkPlan,
-  natAddressesOf,
   planNics,
 } from '@quorate/core/compute/network';
 import { networkCalls, type SeedUser } from '@quorate/core/compute/network-calls';
@@ -18,174 +17,237 @@ import { type NetworkRules, NO_RULES } from '@quorate/core/compute/network-rules
 import type { NodeInfo } from '@quorate/core/compute/node';
 import type { VmNic } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
-import { requireFeature, without } from '@quorate/core/versions/features';
+import { findMembersWithoutFeature, requireFeature } from '@quorate/core/versions/features';
 import type { Op } from '@quorate/etcd/api';
 import { withTimeout } from '@quorate/kit/abort';
-import type { Here } from '../../../platform/context';
-import { type AuditedChange, commit } from '../../../platform/store/txn';
-import { createVmsStore, type VmRow, type VmsLook } from '../vms/store';
-import { type FilterSources, type FilterUpdatesHere, startFilterUpdates } from './filter-updates';
+import type { ServiceContext } from '../../../platform/context';
+import { type AuditedMutationContext, commit } from '../../../platform/store/txn';
+import { createVmsStore, type VmInventory, type VmRecord } from '../vms/store';
+import { type FilterSources, type FilterUpdatesContext, startFilterUpdates } from './filter-updates';
 import { planNetwork } from './plan-network';
 import { createNetworkRulesStore } from './rules-store';
-import { createNetworksStore, type NetworkRow } from './store';
+import { createNetworksStore, type NetworkRecord } from './store';
 
-const MOST_NETWORKS = 200;
+const MAX_NETWORKS = 200;
 
-type NetworksHere = FilterUpdatesHere & Pick<Here, 'etcd' | 'events'>;
-type Placed = { readonly node: string; readonly others: readonly VmRow[] };
+type NetworksContext = FilterUpdatesContext & Pick<ServiceContext, 'etcd' | 'events'>;
+type NodePlacement = { readonly node: string; readonly others: readonly VmRecord[] };
 
-export const openNetworksRoom = (here: NetworksHere, sources: FilterSources) => {
-  const { clock, etcd, events, observer } = here;
-  const { bridgesOf, hear } = createBridgeQueries(sources);
+/** Creates the network service, and starts sending filter updates to the nodes. */
+export const startNetworksService = (context: NetworksContext, sources: FilterSources) => {
+  const { etcd } = context;
+  const { fetchBridges, fetchAllBridges } = createBridgeQueries(sources);
   const rulesStore = createNetworkRulesStore(etcd);
-  const updateFilters = startFilterUpdates(here, { ...sources, store: rulesStore });
+  const updateFilters = startFilterUpdates(context, { ...sources, store: rulesStore });
   const store = createNetworksStore(etcd);
   const vms = createVmsStore(etcd);
-  const write = async ({ turn }: VmsLook, ops: readonly Op[], signal: AbortSignal) =>
-    (await commit({ etcd }, { compares: turn.compares, then: [...turn.then, ...ops] }, { signal })).ok;
 
-  const show = async (networks: readonly (NetworkPlan | NetworkRow)[], signal: AbortSignal): Promise<Network[]> => {
-    const [look, heard, { byNetwork }] = await Promise.all([
-      vms.look(signal),
-      hear(networks, signal),
+  const describeAll = async (
+    networks: readonly (NetworkPlan | NetworkRecord)[],
+    signal: AbortSignal,
+  ): Promise<Network[]> => {
+    const [inventory, nodeBridges, { byNetwork }] = await Promise.all([
+      vms.inventory(signal),
+      fetchAllBridges(networks, signal),
       rulesStore.all({ signal }),
     ]);
-    return networks.map((network) => shown(network, { look, heard, rules: byNetwork.get(network.name) ?? NO_RULES }));
+    return networks.map((network) =>
+      toApiNetwork(network, { inventory, nodeBridges, rules: byNetwork.get(network.name) ?? NO_RULES }),
+    );
   };
 
   return {
     list: async (signal: AbortSignal): Promise<ListNetworksOutput> => ({
-      networks: await show([DEFAULT_NETWORK, ...(await store.all(signal)).rows], signal),
+      networks: await describeAll([DEFAULT_NETWORK, ...(await store.all(signal)).records], signal),
     }),
-    /** Throws NOT_FOUND. */
+    /** Returns one network. Throws `NOT_FOUND`. */
     get: async (name: string, signal: AbortSignal): Promise<Network> =>
-      (await show([named(name, (await store.all(signal)).rows)], signal))[0] as Network,
-    /** Throws INVALID_INPUT, IN_USE, QUOTA_EXCEEDED. */
-    create: async (input: CreateNetworkInput, { actor, audit, once, signal }: AuditedChange): Promise<Network> => {
+      (await describeAll([requireNetwork(name, (await store.all(signal)).records)], signal))[0] as Network,
+    ...createNetworkMutations(context, { sources, store, rulesStore, vms, describeAll, updateFilters }),
+
+    /**
+     * Returns a function that lists a node's networks. A bridge network counts only if the node currently reports the
+     * bridge.
+     */
+    getNetworksByNode: async (signal: AbortSignal): Promise<(node: string) => readonly string[]> => {
+      const { records } = await store.all(signal);
+      const nodeBridges = await fetchAllBridges(records, signal);
+      const has = (node: string, { bridge }: NetworkPlan) =>
+        bridge === null || nodeBridges.some((entry) => entry.node === node && entry.bridges?.includes(bridge));
+      return (node) => [DEFAULT_NETWORK, ...records].filter((network) => has(node, network)).map(({ name }) => name);
+    },
+    /**
+     * Assigns addresses to NICs. Call it after reading the inventory that `others` comes from, and write the result
+     * with that inventory's allocation guard. Throws `NOT_FOUND`, `INVALID_INPUT`, `IN_USE` or `QUOTA_EXCEEDED`.
+     */
+    planNics: async (
+      {
+        requests,
+        currentNics,
+        node,
+        others,
+      }: NodePlacement & { readonly requests: readonly NicRequest[]; readonly currentNics: readonly VmNic[] },
+      signal: AbortSignal,
+    ) => {
+      const records = requests.every(({ network }) => network === DEFAULT_NETWORK.name)
+        ? []
+        : (await store.all(signal)).records;
+      const resolved = requests.map((request) => ({
+        ...request,
+        network: toNetworkPlan(requireNetwork(request.network, records)),
+      }));
+      return planNics({ requests: resolved, currentNics, node, others: others.map(toOtherVm), newMac });
+    },
+    /**
+     * Returns why a VM with these NICs cannot run on the node, or null if it can. The node is queried only for bridge
+     * networks.
+     */
+    checkNode: async (
+      { nics, node, others }: NodePlacement & { readonly nics: readonly VmNic[] },
+      signal: AbortSignal,
+    ): Promise<string | null> => {
+      const needed = nics.flatMap(({ network }) => network.bridge ?? []);
+      const bridges = needed.length === 0 ? [] : await fetchBridges(node, signal);
+      if (bridges === null) return `node ${node} did not report its network bridges`;
+      const missing = needed.find((bridge) => !bridges.includes(bridge));
+      return missing === undefined
+        ? findForwardConflict({ node, nics }, others.map(toOtherVm))
+        : `node ${node} has no bridge named ${missing}`;
+    },
+    /** Lists all networks, including the default network. */
+    places: async (signal: AbortSignal): Promise<readonly NetworkPlan[]> => [
+      DEFAULT_NETWORK,
+      ...(await store.all(signal)).records,
+    ],
+    /** Converts cloud-init settings to the user of a seed, with the password hashed. Throws `INVALID_INPUT`. */
+    toSeedUser: async ({ user, password, sshKeys }: CloudInit): Promise<SeedUser> => ({
+      user,
+      sshKeys,
+      passwordHash: password === undefined ? null : await hashPassword(password),
+    }),
+  };
+};
+export type NetworksService = ReturnType<typeof startNetworksService>;
+
+type MutationDeps = {
+  readonly sources: FilterSources;
+  readonly store: ReturnType<typeof createNetworksStore>;
+  readonly rulesStore: ReturnType<typeof createNetworkRulesStore>;
+  readonly vms: ReturnType<typeof createVmsStore>;
+  readonly describeAll: (networks: readonly NetworkPlan[], signal: AbortSignal) => Promise<Network[]>;
+  readonly updateFilters: () => void;
+};
+
+/** Commits operations with the inventory's allocation guard. Returns false after a concurrent change. */
+const commitGuarded = async (
+  context: Pick<ServiceContext, 'etcd'>,
+  { inventory, ops }: { readonly inventory: VmInventory; readonly ops: readonly Op[] },
+  signal: AbortSignal,
+): Promise<boolean> => {
+  const { compares, then } = inventory.allocationGuard;
+  return (await commit({ etcd: context.etcd }, { compares, then: [...then, ...ops] }, { signal })).ok;
+};
+
+/** Creates the API operations that change networks. Each one retries after a concurrent change. */
+const createNetworkMutations = (context: NetworksContext, deps: MutationDeps) => {
+  const { clock, events, observer } = context;
+  const { sources, store, rulesStore, vms, describeAll, updateFilters } = deps;
+  const write = (inventory: VmInventory, ops: readonly Op[], signal: AbortSignal) =>
+    commitGuarded(context, { inventory, ops }, signal);
+  return {
+    /** Creates a network. Throws `INVALID_INPUT`, `IN_USE` or `QUOTA_EXCEEDED`. */
+    create: async (
+      input: CreateNetworkInput,
+      { actor, audit, idempotency, signal }: AuditedMutationContext,
+    ): Promise<Network> => {
       const { name } = input;
-      const id = once.seed('network').toString('hex', 0, 12);
+      const id = idempotency.seed('network').toString('hex', 0, 12);
       audit.change({ target: name });
       for (;;) {
-        const look = await vms.look(signal);
-        const { rows, unreadable } = await store.all(signal);
-        const made = rows.find((row) => row.id === id);
-        if (made) return (await show([made], signal))[0] as Network;
-        if ([DEFAULT_NETWORK.name, ...rows.map((row) => row.name), ...unreadable].includes(name))
+        const inventory = await vms.inventory(signal);
+        const { records, unreadable } = await store.all(signal);
+        const existing = records.find((record) => record.id === id);
+        if (existing) return (await describeAll([existing], signal))[0] as Network;
+        if ([DEFAULT_NETWORK.name, ...records.map((record) => record.name), ...unreadable].includes(name))
           throw new AppError('IN_USE', { message: `network ${name} already exists`, hint: 'Choose a different name.' });
-        if (rows.length >= MOST_NETWORKS) throw tooManyNetworks();
-        const plan = planNetwork(input, [DEFAULT_NETWORK, ...rows]);
+        if (records.length >= MAX_NETWORKS) throw tooManyNetworksError();
+        const plan = planNetwork(input, [DEFAULT_NETWORK, ...records]);
         audit.change({ after: plan });
-        const row: NetworkRow = {
+        const record: NetworkRecord = {
           ...plan,
           v: 1,
           id,
           createdAt: new Date(clock.now()).toISOString(),
           createdBy: actor.name,
         };
-        const told = await events.toPut(
+        const event = await events.toPut(
           { type: 'network.created', subject: name, detail: describeNetwork(plan) },
           signal,
         );
-        if (await write(look, [store.put(row), told], signal)) return (await show([row], signal))[0] as Network;
+        if (await write(inventory, [store.put(record), event], signal))
+          return (await describeAll([record], signal))[0] as Network;
       }
     },
-    /** Replaces the rules of a NAT network. Throws NOT_FOUND, INVALID_INPUT for a bridge network, and CONFLICT during an upgrade. */
+    /**
+     * Replaces the rules of a NAT network. Throws `NOT_FOUND`, `INVALID_INPUT` for a bridge network, or `CONFLICT`
+     * during an upgrade.
+     */
     setRules: async (
       { name, ...rules }: SetNetworkRulesInput,
-      { actor, audit, signal }: AuditedChange,
+      { actor, audit, signal }: AuditedMutationContext,
     ): Promise<Network> => {
       audit.change({ target: name });
       requireFeature('network-rules', observer.feed.get().members);
       requireFilteringNodes(await sources.nodes(signal));
       for (;;) {
-        const look = await vms.look(signal);
-        const network = requireNat(named(name, (await store.all(signal)).rows));
+        const inventory = await vms.inventory(signal);
+        const network = requireNat(requireNetwork(name, (await store.all(signal)).records));
         audit.change({ before: (await rulesStore.all({ signal })).byNetwork.get(name) ?? NO_RULES, after: rules });
-        const told = await events.toPut(
+        const event = await events.toPut(
           { type: 'network.rules-changed', subject: name, detail: `Changed by ${actor.name}` },
           signal,
         );
-        if (!(await write(look, [rulesStore.put(name, rules), told], signal))) continue;
+        if (!(await write(inventory, [rulesStore.put(name, rules), event], signal))) continue;
         updateFilters();
-        return (await show([network], signal))[0] as Network;
+        return (await describeAll([network], signal))[0] as Network;
       }
     },
-    /** Throws NOT_FOUND, IN_USE, INVALID_INPUT. */
-    remove: async ({ name }: { readonly name: string }, { actor, audit, once, signal }: AuditedChange) => {
+    /** Deletes a network that no VM uses. Throws `NOT_FOUND`, `IN_USE` or `INVALID_INPUT`. */
+    remove: async (
+      { name }: { readonly name: string },
+      { actor, audit, idempotency, signal }: AuditedMutationContext,
+    ) => {
       audit.change({ target: name });
       if (name === DEFAULT_NETWORK.name)
         throw new AppError('INVALID_INPUT', { message: `network ${name} is built in and cannot be deleted` });
       for (;;) {
-        const look = await vms.look(signal);
-        const { rows, unreadable } = await store.all(signal);
-        if (once.isRepeat && !unreadable.includes(name) && !rows.some((row) => row.name === name)) return { name };
-        if (!unreadable.includes(name)) audit.change({ before: named(name, rows) });
+        const inventory = await vms.inventory(signal);
+        const { records, unreadable } = await store.all(signal);
+        if (idempotency.isRetry && !unreadable.includes(name) && !records.some((record) => record.name === name))
+          return { name };
+        if (!unreadable.includes(name)) audit.change({ before: requireNetwork(name, records) });
         const users = [
-          ...new Set(machinesOn(name, look).map((machine) => machine.name)),
-          ...look.unreadable.map((machine) => `possibly ${machine}`),
+          ...new Set(listAttachedVms(name, inventory).map((vm) => vm.name)),
+          ...inventory.unreadable.map((vm) => `possibly ${vm}`),
         ];
         if (users.length > 0)
           throw new AppError('IN_USE', {
             message: `network ${name} is in use by these VMs: ${users.slice(0, 10).join(', ')}`,
             data: { name },
           });
-        const told = await events.toPut(
+        const event = await events.toPut(
           { type: 'network.deleted', subject: name, detail: `Deleted by ${actor.name}` },
           signal,
         );
-        if (await write(look, [store.remove(name), rulesStore.remove(name), told], signal)) return { name };
+        if (await write(inventory, [store.remove(name), rulesStore.remove(name), event], signal)) return { name };
       }
     },
-
-    /** Which of them each node has: a bridge as far as it says so now. */
-    networksOf: async (signal: AbortSignal): Promise<(node: string) => readonly string[]> => {
-      const { rows } = await store.all(signal);
-      const heard = await hear(rows, signal);
-      const has = (node: string, { bridge }: NetworkPlan) =>
-        bridge === null || heard.some((one) => one.node === node && one.bridges?.includes(bridge));
-      return (node) => [DEFAULT_NETWORK, ...rows].filter((network) => has(node, network)).map(({ name }) => name);
-    },
-    /** To be called after the look that `others` are of, and written with its turn. Throws NOT_FOUND, INVALID_INPUT, IN_USE, QUOTA_EXCEEDED. */
-    planNics: async (
-      { wishes, had, node, others }: Placed & { readonly wishes: readonly NicWish[]; readonly had: readonly VmNic[] },
-      signal: AbortSignal,
-    ) => {
-      const rows = wishes.every(({ network }) => network === DEFAULT_NETWORK.name)
-        ? []
-        : (await store.all(signal)).rows;
-      const resolved = wishes.map((wish) => ({ ...wish, network: planOf(named(wish.network, rows)) }));
-      return planNics({ wishes: resolved, had, node, others: others.map(neighbour), newMac });
-    },
-    /** Why a machine with these cards cannot be on that node; null: it can. Only about a bridge is the node asked. */
-    lacks: async (
-      { nics, node, others }: Placed & { readonly nics: readonly VmNic[] },
-      signal: AbortSignal,
-    ): Promise<string | null> => {
-      const needed = nics.flatMap(({ network }) => network.bridge ?? []);
-      const bridges = needed.length === 0 ? [] : await bridgesOf(node, signal);
-      if (bridges === null) return `node ${node} did not report its network bridges`;
-      const missing = needed.find((bridge) => !bridges.includes(bridge));
-      return missing === undefined
-        ? clashOfForwards({ node, nics }, others.map(neighbour))
-        : `node ${node} has no bridge named ${missing}`;
-    },
-    places: async (signal: AbortSignal): Promise<readonly NetworkPlan[]> => [
-      DEFAULT_NETWORK,
-      ...(await store.all(signal)).rows,
-    ],
-    /** What a seed is given in the place of a password. Throws INVALID_INPUT. */
-    seedUserOf: async ({ user, password, sshKeys }: CloudInit): Promise<SeedUser> => ({
-      user,
-      sshKeys,
-      passwordHash: password === undefined ? null : await hashOf(password),
-    }),
   };
 };
-export type NetworksRoom = ReturnType<typeof openNetworksRoom>;
 
 const createBridgeQueries = ({ links }: Pick<FilterSources, 'links'>) => {
-  /** Null: it does not answer. */
-  const bridgesOf = (node: string, signal: AbortSignal): Promise<readonly string[] | null> =>
+  /** Returns a node's bridges, or null if the node does not respond. */
+  const fetchBridges = (node: string, signal: AbortSignal): Promise<readonly string[] | null> =>
     links
       .call({ node, call: networkCalls.bridges }, {}, { signal: withTimeout(signal, links.statusTimeoutMs(node)) })
       .then(
@@ -193,12 +255,12 @@ const createBridgeQueries = ({ links }: Pick<FilterSources, 'links'>) => {
         () => null,
       );
 
-  const hear = (networks: readonly NetworkPlan[], signal: AbortSignal) => {
-    const asked = networks.some(({ type }) => type === 'bridge') ? [...links.linked()].sort() : [];
-    return Promise.all(asked.map(async (node) => ({ node, bridges: await bridgesOf(node, signal) })));
+  const fetchAllBridges = (networks: readonly NetworkPlan[], signal: AbortSignal) => {
+    const nodes = networks.some(({ type }) => type === 'bridge') ? [...links.connectedNodes()].sort() : [];
+    return Promise.all(nodes.map(async (node) => ({ node, bridges: await fetchBridges(node, signal) })));
   };
 
-  return { bridgesOf, hear };
+  return { fetchBridges, fetchAllBridges };
 };
 
 const requireNat = (network: NetworkPlan): NetworkPlan => {
@@ -209,12 +271,12 @@ const requireNat = (network: NetworkPlan): NetworkPlan => {
   });
 };
 
-/** An older node would silently ignore the rules. */
+/** Rejects rule changes while an older node is alive, because that node would silently ignore the rules. */
 const requireFilteringNodes = (nodes: readonly NodeInfo[]): void => {
   const alive = nodes
     .filter(({ isAlive }) => isAlive)
     .map(({ name, quorateVersion }) => ({ name, version: quorateVersion }));
-  const old = without('network-rules', alive).map(({ name, version }) => `${name} runs ${version}`);
+  const old = findMembersWithoutFeature('network-rules', alive).map(({ name, version }) => `${name} runs ${version}`);
   if (old.length > 0)
     throw new AppError('CONFLICT', {
       message: `these nodes cannot enforce network rules: ${old.join(', ')}`,
@@ -222,9 +284,10 @@ const requireFilteringNodes = (nodes: readonly NodeInfo[]): void => {
     });
 };
 
-/** SHA-512 crypt, which every Linux knows. */
-const hashOf = async (password: string): Promise<string> => {
-  // The library gets these lengths wrong (findings/unixcrypt-64-bytes.sh): nobody could sign in.
+/** Hashes a password with SHA-512 crypt, which every Linux distribution supports. */
+const hashPassword = async (password: string): Promise<string> => {
+  // The library computes a wrong hash for these lengths (findings/unixcrypt-64-bytes.sh), so the user could not sign
+  // in.
   if (Buffer.byteLength(password) % 64 === 0)
     throw new AppError('INVALID_INPUT', {
       message: 'passwords whose length is a multiple of 64 bytes are not supported',
@@ -233,13 +296,13 @@ const hashOf = async (password: string): Promise<string> => {
   return (await import('unixcrypt')).encrypt(password);
 };
 
-/** Of the block that is for local use, beginning as QEMU's own do. */
+/** Generates a locally administered MAC address that starts with 52:54, like QEMU's default addresses. */
 const newMac = (): string =>
   ['52', '54', ...[...randomBytes(4)].map((byte) => byte.toString(16).padStart(2, '0'))].join(':');
 
-const neighbour = ({ spec, node }: VmRow) => ({ name: spec.name, node, nics: spec.nics });
+const toOtherVm = ({ spec, node }: VmRecord) => ({ name: spec.name, node, nics: spec.nics });
 
-const planOf = ({ name, type, bridge, cidr, gateway, dns, range }: NetworkPlan): NetworkPlan => ({
+const toNetworkPlan = ({ name, type, bridge, cidr, gateway, dns, range }: NetworkPlan): NetworkPlan => ({
   name,
   type,
   bridge,
@@ -249,8 +312,8 @@ const planOf = ({ name, type, bridge, cidr, gateway, dns, range }: NetworkPlan):
   ...(dns && { dns }),
 });
 
-const named = (name: string, rows: readonly NetworkRow[]): NetworkPlan => {
-  const found = [DEFAULT_NETWORK, ...rows].find((network) => network.name === name);
+const requireNetwork = (name: string, records: readonly NetworkRecord[]): NetworkPlan => {
+  const found = [DEFAULT_NETWORK, ...records].find((network) => network.name === name);
   if (found) return found;
   throw new AppError('NOT_FOUND', {
     message: `network ${name} does not exist`,
@@ -259,33 +322,36 @@ const named = (name: string, rows: readonly NetworkRow[]): NetworkPlan => {
   });
 };
 
-const machinesOn = (name: string, { vms }: VmsLook): Network['vms'] =>
+const listAttachedVms = (name: string, { vms }: VmInventory): Network['vms'] =>
   vms.flatMap(({ value: { spec, node } }) =>
     spec.nics
       .filter(({ network }) => network.name === name)
       .map(({ mac, address, forwards }) => ({ name: spec.name, node, mac, address, forwards })),
   );
 
-type Seen = {
+type NetworkState = {
   readonly rules: NetworkRules;
-  readonly look: VmsLook;
-  readonly heard: readonly { readonly node: string; readonly bridges: readonly string[] | null }[];
+  readonly inventory: VmInventory;
+  readonly nodeBridges: readonly { readonly node: string; readonly bridges: readonly string[] | null }[];
 };
 
-const shown = (network: NetworkPlan | NetworkRow, { look, heard, rules }: Seen): Network => {
+const toApiNetwork = (
+  network: NetworkPlan | NetworkRecord,
+  { inventory, nodeBridges, rules }: NetworkState,
+): Network => {
   const { type, bridge, cidr, dns = [] } = network;
   return {
-    ...planOf(network),
-    dns: type === 'nat' && cidr !== null ? [natAddressesOf(cidr).dns] : dns,
+    ...toNetworkPlan(network),
+    dns: type === 'nat' && cidr !== null ? [getNatAddresses(cidr).dns] : dns,
     rules,
     isBuiltIn: !('id' in network),
     nodes:
       bridge === null
         ? null
-        : heard.flatMap(({ node, bridges }) =>
+        : nodeBridges.flatMap(({ node, bridges }) =>
             bridges === null ? [] : [{ node, hasBridge: bridges.includes(bridge) }],
           ),
-    vms: machinesOn(network.name, look),
+    vms: listAttachedVms(network.name, inventory),
     createdAt: 'id' in network ? network.createdAt : null,
     createdBy: 'id' in network ? network.createdBy : null,
   };
@@ -294,8 +360,8 @@ const shown = (network: NetworkPlan | NetworkRow, { look, heard, rules }: Seen):
 const describeNetwork = ({ bridge, cidr }: NetworkPlan): string =>
   bridge === null ? `NAT network with subnet ${cidr}` : `Bridge network on ${bridge}`;
 
-const tooManyNetworks = (): AppError =>
+const tooManyNetworksError = (): AppError =>
   new AppError('QUOTA_EXCEEDED', {
-    message: `the limit of ${MOST_NETWORKS} networks has been reached`,
+    message: `the limit of ${MAX_NETWORKS} networks has been reached`,
     hint: 'Delete an unused network with "quorate network delete NAME".',
   });

@@ -1,38 +1,46 @@
-/** Records of networks, by name. They are made and deleted, never changed: each machine carries a copy of those that it is on. */
-import { NetworkPlaceSchema } from '@quorate/core/compute/vm';
+/**
+ * Stores network records, by name. A record is never changed after its creation, because each attached VM has a copy of
+ * it.
+ */
+import { NetworkConfigSchema } from '@quorate/core/compute/vm';
 import type { Op } from '@quorate/etcd/api';
 import { z } from 'zod';
-import { keysIn } from '../../../platform/store/keys';
+import { keysForKind } from '../../../platform/store/keys';
 import { createCodec, createRecords, type RecordsEtcd } from '../../../platform/store/records';
 
-const NETWORKS = keysIn('compute/networks');
+const NETWORKS = keysForKind('compute/networks');
 
-const RowSchema = NetworkPlaceSchema.extend({
+const NetworkRecordSchema = NetworkConfigSchema.extend({
   v: z.literal(1),
   range: z.object({ first: z.ipv4(), last: z.ipv4() }).nullable(),
-  /** Of the change that made it: its repeat knows it by that. */
+  /** Derived from the idempotency key of the creating request, so that a retry recognizes the record. */
   id: z.string(),
   createdAt: z.string(),
   createdBy: z.string(),
 });
-export type NetworkRow = z.infer<typeof RowSchema>;
-export const networkCodec = createCodec(RowSchema);
+export type NetworkRecord = z.infer<typeof NetworkRecordSchema>;
+export const networkCodec = createCodec(NetworkRecordSchema);
 
+/** Creates the store of network records. */
 export const createNetworksStore = (etcd: RecordsEtcd) => {
-  const records = createRecords(etcd, { schema: RowSchema, ...NETWORKS });
+  const records = createRecords(etcd, { schema: NetworkRecordSchema, ...NETWORKS });
   return {
-    /** `unreadable`: their names. */
+    /** Returns all records, and the names of those that cannot be read. */
     all: async (
       signal: AbortSignal,
-    ): Promise<{ readonly rows: readonly NetworkRow[]; readonly unreadable: readonly string[] }> => {
+    ): Promise<{ readonly records: readonly NetworkRecord[]; readonly unreadable: readonly string[] }> => {
       const found = await records.list({ signal });
       return {
-        rows: found.records.map(({ value }) => value),
+        records: found.records.map(({ value }) => value),
         unreadable: found.unreadable.map((key) => key.slice(NETWORKS.prefix.length)),
       };
     },
-    /** Parts of a transaction that takes the turn of the machines. */
-    put: (row: NetworkRow): Op => ({ kind: 'put', key: NETWORKS.keyOf(row.name), value: networkCodec.encode(row) }),
-    remove: (name: string): Op => ({ kind: 'delete', key: NETWORKS.keyOf(name) }),
+    /** `put` and `remove` return operations for a transaction that includes the allocation guard of the VM store. */
+    put: (record: NetworkRecord): Op => ({
+      kind: 'put',
+      key: NETWORKS.getKey(record.name),
+      value: networkCodec.encode(record),
+    }),
+    remove: (name: string): Op => ({ kind: 'delete', key: NETWORKS.getKey(name) }),
   };
 };

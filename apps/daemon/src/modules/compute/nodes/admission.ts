@@ -1,53 +1,63 @@
 /**
- * Who is a node. A token buys a record with the host's key in it, and a certificate. The key is what counts from then on: a node that was off while its
- * certificate ran out, or the CA was replaced, is still itself. The certificate alone counts only where it is older than the data that have no record of it.
+ * Admits and authenticates nodes. A host exchanges a join token for a certificate and a record that contains its public
+ * key. From then on the key identifies the node, even if its certificate expired or the CA was rotated while it was
+ * offline. A certificate without a record is accepted only if it predates the last restore or recovery.
  */
 
 import type { X509Certificate } from 'node:crypto';
-import { BACKDATE_MS } from '@quorate/core/cluster/certificate-life';
+import { BACKDATE_MS } from '@quorate/core/cluster/certificate-lifetime';
 import type { NodeJoinRequest } from '@quorate/core/compute/node-wire';
 import { AppError } from '@quorate/core/errors/app-error';
-import { stateUnknown } from '@quorate/kit/outward-gate';
-import type { PeerIdentity } from '@quorate/pki/api';
+import { suspensionUnknownError } from '@quorate/kit/external-gate';
 import { publicKeySha256 } from '@quorate/pki/chain';
 import { readCsr } from '@quorate/pki/csr';
-import { publicKeyOf } from '@quorate/pki/keys';
+import { toPublicKeyPem } from '@quorate/pki/keys';
 import { createIssuer } from '@quorate/pki/leaf';
-import { nodeSerial, subjectOf } from '@quorate/pki/names';
-import type { Here } from '../../../platform/context';
+import { nodeSerial, parseSubject } from '@quorate/pki/names';
+import type { PeerIdentity } from '@quorate/pki/types';
+import type { ServiceContext } from '../../../platform/context';
 import { commit, type Txn } from '../../../platform/store/txn';
-import type { JoinRoom } from '../../cluster/join/service';
-import type { JoinTokenRow } from '../../cluster/join/tokens-store';
+import type { JoinService } from '../../cluster/join/service';
+import type { JoinTokenRecord } from '../../cluster/join/tokens-store';
 import type { WithClusterStores } from '../../cluster/stores';
-import type { KnownNodes, NodeRow, NodesStore } from './store';
+import type { KnownNodes, NodeRecord, NodesStore } from './store';
 
-/** `identity` null: the certificate is not a valid one of this cluster. */
-export type Shown = { readonly certificate: X509Certificate; readonly identity: PeerIdentity | null };
-/** `publicKeyPem` null: the replica of this name. `isCertified`: its certificate was a valid one when it dialled. */
-export type Caller = {
+/** The client certificate of a connection. `identity` is null if it is not a valid certificate of this cluster. */
+export type ClientCertificate = { readonly certificate: X509Certificate; readonly identity: PeerIdentity | null };
+/**
+ * The identity that a connecting agent claims. `publicKeyPem` is null for the agent inside the replica of this name.
+ * `isCertified` means that its certificate was valid when it connected.
+ */
+export type NodeCaller = {
   readonly name: string;
   readonly publicKeyPem: string | null;
   readonly serialNumber: string;
-  readonly isCertified: boolean /** It is let in without a record: a replica, or a node of before a restore or a recovery. */;
+  readonly isCertified: boolean;
+  /** True for a replica, and for a node whose certificate predates a restore or a recovery. */
   readonly needsNoRecord: boolean;
 };
 
-export type AdmissionHere = Pick<
-  Here,
+/** The part of the service context that node admission uses. */
+export type AdmissionContext = Pick<
+  ServiceContext,
   'ca' | 'clock' | 'clusterId' | 'etcd' | 'events' | 'gate' | 'generation' | 'generationSinceMs' | 'observer' | 'self'
 > &
   WithClusterStores & {
-    readonly ended: { readonly endedAt: (certificate: { readonly serialNumber: string }) => number | null };
+    readonly revokedCertificates: {
+      readonly revokedAt: (certificate: { readonly serialNumber: string }) => number | null;
+    };
   };
-export type ProveToken = JoinRoom['proveNodeToken'];
+/** Verifies a join token for a node. */
+export type VerifyToken = JoinService['verifyNodeToken'];
 
-export const serialOfKey = (publicKeyPem: string): string => nodeSerial(publicKeySha256(publicKeyPem));
+/** Returns the serial number that all certificates for a node's key share. */
+export const serialForKey = (publicKeyPem: string): string => nodeSerial(publicKeySha256(publicKeyPem));
 
-/** Whom a certificate claims to be for; `refusalOf` judges it. */
-export const callerOf = (
-  { generation, generationSinceMs }: Pick<Here, 'generation' | 'generationSinceMs'>,
-  { certificate, identity }: Shown,
-): Caller => {
+/** Extracts the claimed identity from a client certificate. `checkCaller` decides whether to accept it. */
+export const identifyCaller = (
+  { generation, generationSinceMs }: Pick<ServiceContext, 'generation' | 'generationSinceMs'>,
+  { certificate, identity }: ClientCertificate,
+): NodeCaller => {
   if (identity?.kind === 'replica')
     return {
       name: identity.memberName,
@@ -56,76 +66,81 @@ export const callerOf = (
       isCertified: true,
       needsNoRecord: true,
     };
-  const publicKeyPem = publicKeyOf(certificate.toString());
-  const isOfBefore =
+  const publicKeyPem = toPublicKeyPem(certificate.toString());
+  const predatesGeneration =
     (identity?.generation ?? generation) < generation ||
     Date.parse(certificate.validFrom) + BACKDATE_MS < (generationSinceMs ?? 0);
   return {
-    name: subjectOf(certificate).UID ?? '',
+    name: parseSubject(certificate).UID ?? '',
     publicKeyPem,
-    serialNumber: serialOfKey(publicKeyPem),
+    serialNumber: serialForKey(publicKeyPem),
     isCertified: identity?.kind === 'node',
-    needsNoRecord: isOfBefore,
+    needsNoRecord: predatesGeneration,
   };
 };
 
-/** Why it may not be linked now; null: it may. */
-export const refusalOf = (
-  here: Pick<AdmissionHere, 'ended' | 'gate'>,
+/** Returns the error with which the caller's link must be rejected, or null if the caller may connect. */
+export const checkCaller = (
+  context: Pick<AdmissionContext, 'revokedCertificates' | 'gate'>,
   known: KnownNodes | null,
-  caller: Caller,
+  caller: NodeCaller,
 ): AppError | null => {
   if (known === null) return new AppError('STARTING', { message: 'this replica is still starting' });
-  const row = known.records.get(caller.name)?.value;
-  const isRecorded = row?.publicKeyPem === caller.publicKeyPem;
+  const record = known.records.get(caller.name)?.value;
+  const isRecorded = record?.publicKeyPem === caller.publicKeyPem;
   if (!isRecorded && !caller.isCertified)
     return new AppError('UNAUTHENTICATED', {
       message: 'the client certificate does not belong to a node of this cluster',
     });
-  if (here.ended.endedAt(caller) !== null) return removed(caller.name);
-  if (row !== undefined && !isRecorded) return taken(caller.name);
-  if (row === undefined && !caller.needsNoRecord)
+  if (context.revokedCertificates.revokedAt(caller) !== null) return nodeRemovedError(caller.name);
+  if (record !== undefined && !isRecorded) return nameTakenError(caller.name);
+  if (record === undefined && !caller.needsNoRecord)
     return new AppError('UNAUTHENTICATED', { message: `node ${caller.name} is not registered in this cluster` });
-  return here.gate.isOpen() ? null : gateClosed(here);
+  return context.gate.isOpen() ? null : gateClosedError(context);
 };
 
+/** Creates the operations that join a node and issue its certificates. */
 export const createAdmission = (
-  here: AdmissionHere,
-  { store, proveToken }: { readonly store: NodesStore; readonly proveToken: ProveToken },
+  context: AdmissionContext,
+  { store, verifyToken }: { readonly store: NodesStore; readonly verifyToken: VerifyToken },
 ) => {
-  const { clock, clusterId, etcd, generation } = here;
-  const certify = async (name: string, publicKeyPem: string): Promise<{ certPem: string }> => {
-    const issue = await createIssuer(here.ca(), { memberName: here.self().name, nowMs: Date.now() });
+  const { clock, clusterId, etcd, generation } = context;
+  const issueCertificate = async (name: string, publicKeyPem: string): Promise<{ certPem: string }> => {
+    const issue = await createIssuer(context.ca(), { memberName: context.self().name, nowMs: Date.now() });
     return { certPem: await issue({ kind: 'node', clusterId, generation, memberName: name, hosts: [] }, publicKeyPem) };
   };
 
-  const requireFree = (name: string, publicKeyPem: string, row: NodeRow | null): void => {
-    if (!here.gate.isOpen()) throw gateClosed(here);
-    if (here.ended.endedAt({ serialNumber: serialOfKey(publicKeyPem) }) !== null) throw removed(name);
-    const isMember = here.observer.feed.get().members.some((member) => member.name === name);
-    if (row === null ? isMember : row.publicKeyPem !== publicKeyPem) throw taken(name);
+  const requireJoinable = (name: string, publicKeyPem: string, record: NodeRecord | null): void => {
+    if (!context.gate.isOpen()) throw gateClosedError(context);
+    if (context.revokedCertificates.revokedAt({ serialNumber: serialForKey(publicKeyPem) }) !== null)
+      throw nodeRemovedError(name);
+    const isMember = context.observer.feed.get().members.some((member) => member.name === name);
+    if (record === null ? isMember : record.publicKeyPem !== publicKeyPem) throw nameTakenError(name);
   };
 
-  /** Throws JOIN_TOKEN_INVALID, JOIN_TOKEN_EXHAUSTED, CONFLICT for a name that is taken, CERTIFICATE_REVOKED for the key of a node that was removed. */
+  /**
+   * Registers a host as a node and returns its certificate. Throws `JOIN_TOKEN_INVALID`, `JOIN_TOKEN_EXHAUSTED`,
+   * `CONFLICT` if the name is taken, or `CERTIFICATE_REVOKED` for the key of a removed node.
+   */
   const join = async (
     { token: plaintext, name, csrPem, facts }: NodeJoinRequest,
     from: string,
     signal: AbortSignal,
   ): Promise<{ certPem: string }> => {
     const { publicKeyPem } = await readCsr(csrPem);
-    const serial = serialOfKey(publicKeyPem);
+    const serial = serialForKey(publicKeyPem);
     for (;;) {
-      const token = await proveToken({ plaintext, joinId: serial }, signal);
+      const token = await verifyToken({ plaintext, joinId: serial }, signal);
       const { uses } = token.value;
-      const isRepeat = hasUsed(token.value, { serial, name });
+      const isRetry = hasUsedToken(token.value, { serial, name });
       const found = await store.get(name, signal);
-      requireFree(name, publicKeyPem, found?.value ?? null);
-      if (found === null && isRepeat) throw removed(name);
-      // Before anything is spent: this replica may lack the key of the CA.
-      const certificate = await certify(name, publicKeyPem);
-      if (isRepeat) return certificate;
+      requireJoinable(name, publicKeyPem, found?.value ?? null);
+      if (found === null && isRetry) throw nodeRemovedError(name);
+      // Issue the certificate before using up the token, because this replica may not have the CA's key.
+      const certificate = await issueCertificate(name, publicKeyPem);
+      if (isRetry) return certificate;
       const atMs = clock.now();
-      const row: NodeRow = {
+      const record: NodeRecord = {
         v: 1,
         name,
         publicKeyPem,
@@ -135,51 +150,57 @@ export const createAdmission = (
         isDrained: false,
         joinedAtMs: atMs,
       };
-      const told = await here.events.toPut(
+      const event = await context.events.toPut(
         { type: 'node.joined', subject: name, detail: `Joined from ${from} with join token ${token.value.id}` },
         signal,
       );
       const parts: Txn[] = [
-        { compares: [store.unchanged(name, found?.modRevision ?? 0n)], then: [told, store.put(found?.value ?? row)] },
+        {
+          compares: [store.unchanged(name, found?.modRevision ?? 0n)],
+          then: [event, store.put(found?.value ?? record)],
+        },
       ];
       const used = { ...token.value, uses: [...uses, { joinId: serial, memberName: name, atMs, from }] };
-      await here.stores.tokens.replace(token, used, { together: (txn) => parts.push(txn) });
+      await context.stores.tokens.replace(token, used, { deferTxn: (txn) => parts.push(txn) });
       const txn = { compares: parts.flatMap(({ compares }) => compares), then: parts.flatMap(({ then }) => then) };
       if ((await commit({ etcd }, txn, { signal })).ok) return certificate;
     }
   };
-  return { certify, join };
+  return { issueCertificate, join };
 };
 
-/** Whether this host has spent a use already; throws when it has not, and cannot. */
-const hasUsed = (
-  { uses, maxUses }: JoinTokenRow,
+/**
+ * Returns true if this host has already used the token. Throws if the host used it under another name, or if the token
+ * has no uses left.
+ */
+const hasUsedToken = (
+  { uses, maxUses }: JoinTokenRecord,
   { serial, name }: { readonly serial: string; readonly name: string },
 ): boolean => {
-  const own = uses.find((use) => use.joinId === serial);
-  // A use that is repeated outlives the token; it buys no second name.
-  if (own !== undefined && own.memberName !== name)
-    throw new AppError('CONFLICT', { message: `this host has already joined as node ${own.memberName}` });
-  if (own === undefined && uses.length >= maxUses)
+  const ownUse = uses.find((use) => use.joinId === serial);
+  // A host can repeat its use even after the token has expired, so the repeat must not register a second name.
+  if (ownUse !== undefined && ownUse.memberName !== name)
+    throw new AppError('CONFLICT', { message: `this host has already joined as node ${ownUse.memberName}` });
+  if (ownUse === undefined && uses.length >= maxUses)
     throw new AppError('JOIN_TOKEN_EXHAUSTED', { message: 'the join token has reached its maximum number of uses' });
-  return own !== undefined;
+  return ownUse !== undefined;
 };
 
-const removed = (name: string): AppError =>
+const nodeRemovedError = (name: string): AppError =>
   new AppError('CERTIFICATE_REVOKED', {
     message: `node ${name} was removed from the cluster`,
     hint: 'To add the node again, run "quorate node token create", then run the printed command on the node.',
   });
 
-const taken = (name: string): AppError =>
+const nameTakenError = (name: string): AppError =>
   new AppError('CONFLICT', {
     message: `another host in this cluster is already named ${name}`,
     hint: `Choose a different name. If the other host is permanently gone, run "quorate node delete ${name}".`,
   });
 
-const gateClosed = ({ gate }: Pick<AdmissionHere, 'gate'>): AppError =>
+const gateClosedError = ({ gate }: Pick<AdmissionContext, 'gate'>): AppError =>
   !gate.isKnown()
-    ? stateUnknown()
+    ? suspensionUnknownError()
     : new AppError('CLONE_SUSPENDED', {
         message:
           'this cluster is suspended because it was cloned or restored from another cluster, so it does not manage nodes',

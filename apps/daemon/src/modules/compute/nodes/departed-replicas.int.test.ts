@@ -1,11 +1,13 @@
+// Tests the removal of a departed replica's node against real etcd.
+
 import { randomUUID } from 'node:crypto';
 import type { Member } from '@quorate/core/cluster/member';
 import type { JoinProgress } from '@quorate/core/join/saga';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createVmsStore } from '../vms/store';
-import { removeNodeOf } from './departed-replicas';
-import { createNodesStore, type NodeRow } from './store';
+import { removeDepartedNode } from './departed-replicas';
+import { createNodesStore, type NodeRecord } from './store';
 
 const { signal } = new AbortController();
 const JOIN_STARTED_MS = 1_000_000;
@@ -14,7 +16,7 @@ const LEARNER = {
   role: 'learner',
   join: { startedAt: new Date(JOIN_STARTED_MS).toISOString() } as JoinProgress,
 } as const;
-const FACTS: NodeRow['facts'] = {
+const FACTS: NodeRecord['facts'] = {
   cpus: 1,
   memoryBytes: 2 ** 30,
   arch: 'x64',
@@ -29,15 +31,17 @@ beforeAll(async () => {
 });
 afterAll(() => server?.stop());
 
-/** Stores a node, lets the member of its name leave, and resolves to whether the node is still there. */
+/**
+ * Stores a node, simulates the departure of the member with the same name, and returns whether the node still exists.
+ */
 const staysAfter = async (
   name: string,
   member: Pick<Member, 'role' | 'join'>,
-  part: Partial<NodeRow> = {},
+  overrides: Partial<NodeRecord> = {},
 ): Promise<boolean> => {
   const etcd = server.client;
   const store = createNodesStore(etcd);
-  const row: NodeRow = {
+  const record: NodeRecord = {
     v: 1,
     name,
     publicKeyPem: null,
@@ -46,12 +50,12 @@ const staysAfter = async (
     sinceMs: 0,
     isDrained: false,
     joinedAtMs: 0,
-    ...part,
+    ...overrides,
   };
-  await etcd.txn({ compares: [], then: [store.put(row)] });
+  await etcd.txn({ compares: [], then: [store.put(record)] });
   const events = { toPut: async () => ({ kind: 'put' as const, key: `event/${name}`, value: Buffer.from(name) }) };
   const backupsOn = async (node: string) => (node === 'with-backup' ? [{ vm: 'web' }] : []);
-  await removeNodeOf({ etcd, events, store, backupsOn }, { name, ...member }, signal);
+  await removeDepartedNode({ etcd, events, store, backupsOn }, { name, ...member }, signal);
   return (await store.get(name, signal)) !== null;
 };
 

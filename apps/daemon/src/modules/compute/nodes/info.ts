@@ -1,17 +1,18 @@
 import type { NodeInfo, NodeState } from '@quorate/core/compute/node';
-import type { NodeRow } from './store';
+import type { NodeRecord } from './store';
 
-const stateOf = ({
+const getNodeState = ({
   isDrained,
   isAlive,
   isCordoned,
-}: Pick<NodeRow, 'isDrained' | 'isAlive' | 'isCordoned'>): NodeState => {
+}: Pick<NodeRecord, 'isDrained' | 'isAlive' | 'isCordoned'>): NodeState => {
   if (isDrained) return 'maintenance';
   if (!isAlive) return 'not-ready';
   return isCordoned ? 'cordoned' : 'ready';
 };
 
-export const infoOf = ({
+/** Converts a node's stored record to the `NodeInfo` that the API and other services use. */
+export const toNodeInfo = ({
   name,
   facts,
   isAlive,
@@ -20,10 +21,10 @@ export const infoOf = ({
   sinceMs,
   publicKeyPem,
   joinedAtMs,
-}: NodeRow): NodeInfo => ({
+}: NodeRecord): NodeInfo => ({
   ...facts,
   name,
-  state: stateOf({ isDrained, isAlive, isCordoned }),
+  state: getNodeState({ isDrained, isAlive, isCordoned }),
   ...(isCordoned ? { isCordoned } : {}),
   isAlive,
   since: new Date(sinceMs).toISOString(),

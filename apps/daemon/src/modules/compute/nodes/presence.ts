@@ -1,127 +1,166 @@
-/** Whether nodes are alive: each heartbeat renews a lease, and whichever replica first sees one gone, or come, writes that down with its event. */
+/**
+ * Tracks whether nodes are alive. Each heartbeat renews an etcd lease. The first replica that sees a lease appear or
+ * expire updates the node's record and writes an event.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import type { NodeLinks } from '@quorate/agent/client/links';
 import type { NodeFacts } from '@quorate/core/compute/node';
 import { nodeCalls } from '@quorate/core/compute/node-wire';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { HealthView } from '@quorate/core/health/evaluate';
+import type { HealthView } from '@quorate/core/health/health-view';
 import { pluralize } from '@quorate/core/text/format';
 import { withTimeout } from '@quorate/kit/abort';
 import { runLoop } from '@quorate/kit/loop';
-import type { Here } from '../../../platform/context';
+import type { ServiceContext } from '../../../platform/context';
 import { commit } from '../../../platform/store/txn';
-import { type Caller, serialOfKey } from './admission';
-import type { KnownNodes, NodeRow, NodesStore } from './store';
+import { type NodeCaller, serialForKey } from './admission';
+import type { KnownNodes, NodeRecord, NodesStore } from './store';
 
-export type PresenceHere = Pick<Here, 'clock' | 'config' | 'etcd' | 'events' | 'logger' | 'signal' | 'untilServing'> & {
+/** The part of the service context that presence tracking uses. */
+export type PresenceContext = Pick<
+  ServiceContext,
+  'clock' | 'config' | 'etcd' | 'events' | 'logger' | 'signal' | 'untilServing'
+> & {
   readonly setSharedUserNodes: (names: readonly string[]) => void;
-  readonly setSilentNodes: (silent: HealthView['silentNodes']) => void;
+  readonly setUnresponsiveNodes: (silent: HealthView['unresponsiveNodes']) => void;
 };
 
-type Given = { readonly store: NodesStore; readonly links: Pick<NodeLinks, 'call'>; readonly onChange: () => void };
+type PresenceDeps = {
+  readonly store: NodesStore;
+  readonly links: Pick<NodeLinks, 'call'>;
+  readonly onChange: () => void;
+};
 
-const FOLLOW_AGAIN_MS = 1_000;
-/** What a host says of itself is written no more often. */
-const FACTS_EVERY_MS = 60_000;
-/** It is woken. */
-const NEVER_MS = 3_600_000;
+const RETRY_DELAY_MS = 1_000;
+/** The minimum interval between writes of a node's changed facts. */
+const FACTS_WRITE_INTERVAL_MS = 60_000;
+/** The interval when there is nothing to do. A change of the records wakes the loop. */
+const IDLE_DELAY_MS = 3_600_000;
 
-/** Follows the records from the moment that this replica serves; `onChange` hears of each change. */
-export const openPresence = (here: PresenceHere, { store, links, onChange }: Given) => {
-  const { clock, etcd, events, logger, signal } = here;
-  const { heartbeat: everyMs } = here.config.node;
-  // etcd looks twice a second for leases that are over.
+/**
+ * Starts watching the node records once this replica serves, and calls `onChange` after each change. Returns the
+ * heartbeat handler and access to the watch cache.
+ */
+export const startPresence = (context: PresenceContext, { store, links, onChange }: PresenceDeps) => {
+  const { clock, etcd, events, logger, signal } = context;
+  const { heartbeat: everyMs } = context.config.node;
+  // Subtract a second from two heartbeat intervals, because etcd checks for expired leases only twice a second.
   const ttlSeconds = Math.floor((2 * everyMs) / 1_000) - 1;
   let known: KnownNodes | null = null;
-  let listensSinceMs = 0;
+  let watchingSinceMs = 0;
   let hasSuspects = false;
-  const changedAtMs = new Map<string, number>();
 
-  /** A lease also expires when etcd is too slow to renew it, so the node itself is asked before it is reported as not ready. */
-  const answers = (node: string, at: AbortSignal): Promise<boolean> =>
-    links.call({ node, call: nodeCalls.free }, {}, { signal: withTimeout(at, everyMs) }).then(
+  /**
+   * A lease also expires when etcd is too slow to renew it, so the node itself is asked before it is reported as not
+   * ready.
+   */
+  const isResponding = (node: string, runSignal: AbortSignal): Promise<boolean> =>
+    links.call({ node, call: nodeCalls.free }, {}, { signal: withTimeout(runSignal, everyMs) }).then(
       () => true,
       () => false,
     );
 
-  const markSilent = async (at: AbortSignal): Promise<void> => {
+  const markNotReady = async (runSignal: AbortSignal): Promise<void> => {
     const silent = () =>
       [...(known?.records.values() ?? [])].filter(({ value }) => value.isAlive && !known?.leases.has(value.name));
-    // After a restore none has a lease: they get their time to dial.
-    const waitMs = listensSinceMs + ttlSeconds * 1_000 - clock.monotonic();
-    if (silent().length > 0 && waitMs > 0) await clock.sleep(waitMs, at);
+    // After a restore, no node has a lease, so give the nodes one TTL to connect.
+    const waitMs = watchingSinceMs + ttlSeconds * 1_000 - clock.monotonic();
+    if (silent().length > 0 && waitMs > 0) await clock.sleep(waitMs, runSignal);
     const suspects = await Promise.all(
-      silent().map(async (record) => ({ ...record, isAnswering: await answers(record.value.name, at) })),
+      silent().map(async (record) => ({ ...record, isAnswering: await isResponding(record.value.name, runSignal) })),
     );
     hasSuspects = suspects.some(({ isAnswering }) => isAnswering);
     for (const { value, modRevision } of suspects.filter(({ isAnswering }) => !isAnswering)) {
-      const told = await events.toPut(
+      const event = await events.toPut(
         { type: 'node.not-ready', subject: value.name, detail: 'The node missed two heartbeats' },
-        at,
+        runSignal,
       );
       const compares = [store.unchanged(value.name, modRevision), store.silent(value.name)];
       await commit(
         { etcd },
-        { compares, then: [told, store.put({ ...value, isAlive: false, sinceMs: clock.now() })] },
-        { signal: at },
+        { compares, then: [event, store.put({ ...value, isAlive: false, sinceMs: clock.now() })] },
+        { signal: runSignal },
       );
     }
   };
-  const marking = runLoop({
+  const notReadyLoop = runLoop({
     name: 'silent-nodes',
-    everyMs: () => (hasSuspects ? everyMs : NEVER_MS),
+    everyMs: () => (hasSuspects ? everyMs : IDLE_DELAY_MS),
     backoff: { baseMs: 1_000, maxMs: 30_000 },
     signal,
     logger,
-    run: markSilent,
+    run: markNotReady,
   });
-  const follow = async (at: AbortSignal): Promise<void> => {
-    await here.untilServing(at);
-    for await (const now of store.follow(at)) {
-      if (known === null) listensSinceMs = clock.monotonic();
-      known = now;
-      const silent = [...now.records.values()].filter(({ value }) => !value.isAlive && !value.isDrained);
-      here.setSilentNodes(
+  const follow = async (runSignal: AbortSignal): Promise<void> => {
+    await context.untilServing(runSignal);
+    for await (const snapshot of store.follow(runSignal)) {
+      if (known === null) watchingSinceMs = clock.monotonic();
+      known = snapshot;
+      const silent = [...snapshot.records.values()].filter(({ value }) => !value.isAlive && !value.isDrained);
+      context.setUnresponsiveNodes(
         silent.map(({ value }) => ({ name: value.name, since: new Date(value.sinceMs).toISOString() })),
       );
-      here.setSharedUserNodes(
-        [...now.records.values()]
+      context.setSharedUserNodes(
+        [...snapshot.records.values()]
           .filter(({ value }) => value.facts.hasUnexpectedSharedUser)
           .map(({ value }) => value.name),
       );
-      marking.wake();
+      notReadyLoop.wake();
       onChange();
     }
   };
-  runLoop({ name: 'nodes', everyMs: FOLLOW_AGAIN_MS, signal, logger, run: follow });
+  runLoop({ name: 'nodes', everyMs: RETRY_DELAY_MS, signal, logger, run: follow });
 
-  /** False: there is something to write. */
-  const renews = async (name: string, facts: NodeFacts, at: AbortSignal): Promise<boolean> => {
-    const row = known?.records.get(name)?.value;
+  const getKnown = (): KnownNodes | null => known;
+  return { heartbeat: createHeartbeatHandler(context, { store, ttlSeconds, getKnown }), getKnown };
+};
+
+type HeartbeatDeps = {
+  readonly store: NodesStore;
+  readonly ttlSeconds: number;
+  readonly getKnown: () => KnownNodes | null;
+};
+
+const createHeartbeatHandler = (context: PresenceContext, { store, ttlSeconds, getKnown }: HeartbeatDeps) => {
+  const { clock, etcd, events } = context;
+  const { heartbeat: everyMs } = context.config.node;
+  const changedAtMs = new Map<string, number>();
+
+  /** Renews the node's lease. Returns false if the record or the lease must be written instead. */
+  const tryRenewLease = async (name: string, facts: NodeFacts, runSignal: AbortSignal): Promise<boolean> => {
+    const known = getKnown();
+    const record = known?.records.get(name)?.value;
     const lease = known?.leases.get(name);
-    if (!row?.isAlive || lease === undefined) return false;
-    if (isSame(row.facts, facts) || clock.monotonic() < (changedAtMs.get(name) ?? -FACTS_EVERY_MS) + FACTS_EVERY_MS)
-      return store.keepAlive(lease, at);
+    if (!record?.isAlive || lease === undefined) return false;
+    if (
+      areFactsUnchanged(record.facts, facts) ||
+      clock.monotonic() < (changedAtMs.get(name) ?? -FACTS_WRITE_INTERVAL_MS) + FACTS_WRITE_INTERVAL_MS
+    )
+      return store.keepAlive(lease, runSignal);
     changedAtMs.set(name, clock.monotonic());
     return false;
   };
 
-  const isFullMember = async (name: string, at: AbortSignal): Promise<boolean> =>
-    (await etcd.memberList({ signal: at })).some(
+  const isFullMember = async (name: string, runSignal: AbortSignal): Promise<boolean> =>
+    (await etcd.memberList({ signal: runSignal })).some(
       (member) => member.name === name && (!member.isLearner || member.isStandby),
     );
 
-  /** Makes the record, too: of a replica that has become a node, and of a node that restored data do not know. */
+  /**
+   * Handles a heartbeat and returns the delay until the next one. It also creates a missing record, for a replica that
+   * has become a node or for a node that restored data does not contain.
+   */
   const heartbeat = async (
-    { name, publicKeyPem }: Caller,
+    { name, publicKeyPem }: NodeCaller,
     facts: NodeFacts,
-    at: AbortSignal,
+    runSignal: AbortSignal,
   ): Promise<{ everyMs: number }> => {
-    if (await renews(name, facts, at)) return { everyMs };
-    const found = await store.get(name, at);
+    if (await tryRenewLease(name, facts, runSignal)) return { everyMs };
+    const found = await store.get(name, runSignal);
     // The node of a joining replica is created once the join can no longer be undone.
-    if (found === null && publicKeyPem === null && !(await isFullMember(name, at))) return { everyMs: FOLLOW_AGAIN_MS };
-    const before: NodeRow = found?.value ?? {
+    if (found === null && publicKeyPem === null && !(await isFullMember(name, runSignal)))
+      return { everyMs: RETRY_DELAY_MS };
+    const before: NodeRecord = found?.value ?? {
       v: 1,
       name,
       publicKeyPem,
@@ -133,31 +172,31 @@ export const openPresence = (here: PresenceHere, { store, links, onChange }: Giv
     };
     if (before.publicKeyPem !== publicKeyPem)
       throw new AppError('CONFLICT', { message: `another host is already registered as node ${name}` });
-    const alive = await store.alive(name, ttlSeconds, at);
+    const alive = await store.alive(name, ttlSeconds, runSignal);
     const detail = `${pluralize(facts.cpus, 'CPU')}, ${facts.qemuVersion === null ? 'QEMU not installed' : `QEMU ${facts.qemuVersion} (${facts.accel})`}`;
-    const told = before.isAlive
+    const event = before.isAlive
       ? []
-      : [await events.toPut({ type: found === null ? 'node.joined' : 'node.ready', subject: name, detail }, at)];
+      : [await events.toPut({ type: found === null ? 'node.joined' : 'node.ready', subject: name, detail }, runSignal)];
     const after = {
       ...before,
       facts: { ...before.facts, ...facts },
       isAlive: true,
       sinceMs: before.isAlive ? before.sinceMs : clock.now(),
     };
-    const holds = [
+    const preconditions = [
       store.unchanged(name, found?.modRevision ?? 0n),
-      ...(publicKeyPem === null ? [] : [store.notEnded(serialOfKey(publicKeyPem))]),
+      ...(publicKeyPem === null ? [] : [store.notRevoked(serialForKey(publicKeyPem))]),
     ];
     const { ok } = await commit(
       { etcd },
-      { compares: [...alive.compares, ...holds], then: [...alive.then, store.put(after), ...told] },
-      { signal: at },
+      { compares: [...alive.compares, ...preconditions], then: [...alive.then, store.put(after), ...event] },
+      { signal: runSignal },
     );
-    // Somebody else was faster; the next one finds out who.
-    return { everyMs: ok ? everyMs : FOLLOW_AGAIN_MS };
+    // If a concurrent write won, the node retries soon, and that heartbeat sees the new record.
+    return { everyMs: ok ? everyMs : RETRY_DELAY_MS };
   };
-  return { heartbeat, known: (): KnownNodes | null => known };
+  return heartbeat;
 };
 
-const isSame = (recorded: NodeFacts, told: NodeFacts): boolean =>
-  Object.entries(told).every(([key, value]) => isDeepStrictEqual(recorded[key as keyof NodeFacts], value));
+const areFactsUnchanged = (recorded: NodeFacts, reported: NodeFacts): boolean =>
+  Object.entries(reported).every(([key, value]) => isDeepStrictEqual(recorded[key as keyof NodeFacts], value));

@@ -1,3 +1,5 @@
+// The tRPC and REST routes for nodes.
+
 import {
   DrainNodeOutputSchema,
   ListNodesInputSchema,
@@ -8,12 +10,17 @@ import {
   RemoveNodeOutputSchema,
 } from '@quorate/core/api/nodes';
 import { t } from '../../../platform/rpc/init';
-import { adminProcedure, changeOf, operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
-import type { NodesService } from './nodes';
+import {
+  adminProcedure,
+  operatorProcedure,
+  toMutationContext,
+  viewerProcedure,
+} from '../../../platform/rpc/procedures';
+import type { NodesApi } from './api';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
-    readonly nodes: NodesService;
+    readonly nodes: NodesApi;
   }
 }
 
@@ -43,7 +50,7 @@ export const nodesRouter = t.router({
     })
     .input(NamedNodeSchema.strict())
     .output(DrainNodeOutputSchema)
-    .mutation(({ ctx, input, signal }) => ctx.services.nodes.drain(input.name, changeOf(ctx, signal))),
+    .mutation(({ ctx, input, signal }) => ctx.services.nodes.drain(input.name, toMutationContext(ctx, signal))),
 
   cordon: operatorProcedure
     .meta({
@@ -56,7 +63,7 @@ export const nodesRouter = t.router({
     })
     .input(NamedNodeSchema.strict())
     .output(NodeSchema)
-    .mutation(({ ctx, input, signal }) => ctx.services.nodes.cordon(input.name, changeOf(ctx, signal))),
+    .mutation(({ ctx, input, signal }) => ctx.services.nodes.cordon(input.name, toMutationContext(ctx, signal))),
 
   uncordon: operatorProcedure
     .meta({
@@ -69,11 +76,11 @@ export const nodesRouter = t.router({
     })
     .input(NamedNodeSchema.strict())
     .output(NodeSchema)
-    .mutation(({ ctx, input, signal }) => ctx.services.nodes.uncordon(input.name, changeOf(ctx, signal))),
+    .mutation(({ ctx, input, signal }) => ctx.services.nodes.uncordon(input.name, toMutationContext(ctx, signal))),
 
   remove: adminProcedure
     .meta({ rest: { ...rest, method: 'DELETE', summary: 'Delete a node from the cluster and revoke its certificate' } })
     .input(RemoveNodeInputSchema.strict())
     .output(RemoveNodeOutputSchema)
-    .mutation(({ ctx, input, signal }) => ctx.services.nodes.remove(input, changeOf(ctx, signal))),
+    .mutation(({ ctx, input, signal }) => ctx.services.nodes.remove(input, toMutationContext(ctx, signal))),
 });

@@ -1,155 +1,181 @@
-/** Nodes: who may link with this replica, their records, and whether they are alive. It knows nothing of what other rooms say over the links. */
+/**
+ * The node service. It accepts the links from agents to this replica, keeps the node records, and tracks whether nodes
+ * are alive. Other services send their own messages over these links. See DESIGN.md.
+ */
 import type { Duplex } from 'node:stream';
 import { createLinks } from '@quorate/agent/client/links';
 import type { NodeInfo } from '@quorate/core/compute/node';
-import { ENDED_SERIALS_MAX, type NodeGeneration, nodeAsks, nodeCalls } from '@quorate/core/compute/node-wire';
+import { MAX_REVOKED_SERIALS, type NodeGeneration, nodeCalls, nodeRequests } from '@quorate/core/compute/node-wire';
 import { AppError } from '@quorate/core/errors/app-error';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { lazy } from '@quorate/kit/lazy';
 import type { Wire } from '@quorate/kit/wire';
-import type { Here } from '../../../platform/context';
-import type { CaRoom } from '../../cluster/certificates/open-ca-rotation';
-import { type UndoneHere, undoneGeneration } from '../recovery/undone';
+import type { ServiceContext } from '../../../platform/context';
+import type { CaRotationService } from '../../cluster/certificates/ca-rotation-service';
+import { getUndoneGeneration, type UndoneRecoveryContext } from '../recovery/undone-recovery-effects';
 import {
-  type AdmissionHere,
-  type Caller,
-  callerOf,
+  type AdmissionContext,
+  type ClientCertificate,
+  checkCaller,
   createAdmission,
-  type ProveToken,
-  refusalOf,
-  type Shown,
+  identifyCaller,
+  type NodeCaller,
+  type VerifyToken,
 } from './admission';
-import { infoOf } from './info';
-import { openPresence, type PresenceHere } from './presence';
+import { toNodeInfo } from './info';
+import { type PresenceContext, startPresence } from './presence';
 import { createNodesStore } from './store';
 
-type NodesHere = AdmissionHere &
-  PresenceHere &
-  UndoneHere &
-  Pick<Here, 'replicaUrls'> & {
+type NodesContext = AdmissionContext &
+  PresenceContext &
+  UndoneRecoveryContext &
+  Pick<ServiceContext, 'replicaUrls'> & {
     readonly isReplacingCa: () => boolean;
-    readonly ended: {
+    readonly revokedCertificates: {
       readonly serials: () => readonly string[];
       readonly revocations: (signal: AbortSignal) => AsyncIterable<unknown>;
     };
   };
 
-type Given = {
-  readonly proveToken: ProveToken;
-  readonly trusted: CaRoom['trusted'];
+type NodesServiceDeps = {
+  readonly verifyToken: VerifyToken;
+  readonly trusted: CaRotationService['trusted'];
 };
 
-const BRIEF_MS = 10_000;
+const CLUSTER_INFO_TIMEOUT_MS = 10_000;
 
-/** Opens the room: `links` and `all` for other rooms, `door` for the replica listener. */
-export const openNodesRoom = (here: NodesHere, given: Given) => {
-  const { signal } = here;
-  const store = createNodesStore(here.etcd);
-  const { links, attach } = createLinks(
-    here,
-    (node): boolean => presence.known()?.records.get(node)?.value.isAlive ?? false,
-  );
-  const linked = new Map<Wire, Caller>();
-  const refusal = (caller: Caller): AppError | null => refusalOf(here, presence.known(), caller);
-  const cutRefused = (): void => {
-    for (const [wire, caller] of linked) if (refusal(caller) !== null) wire.close();
-  };
-  const presence = openPresence(here, { store, links, onChange: cutRefused });
-  const { certify, join } = createAdmission(here, { store, proveToken: given.proveToken });
-
-  const brief = async (node: string, wire: Wire): Promise<void> => {
+/** Creates the function that sends the cluster configuration to a node. If that fails, it closes the link. */
+const createClusterInfoSender = (context: NodesContext, deps: NodesServiceDeps) => {
+  const { signal } = context;
+  return async (node: string, wire: Wire): Promise<void> => {
     try {
-      const trustPem = (await given.trusted(signal)).certificates.map(({ certPem }) => certPem).join('');
+      const trustPem = (await deps.trusted(signal)).certificates.map(({ certPem }) => certPem).join('');
       const input = {
-        replicaUrls: here.replicaUrls(),
+        replicaUrls: context.replicaUrls(),
         trustPem,
-        caPem: here.ca().certPem,
-        endedSerials: here.ended.serials().slice(-ENDED_SERIALS_MAX),
+        caPem: context.ca().certPem,
+        endedSerials: context.revokedCertificates.serials().slice(-MAX_REVOKED_SERIALS),
       };
-      await wire.request({ name: nodeCalls.brief.name, input }, { signal: withTimeout(signal, BRIEF_MS) });
+      await wire.request(
+        { name: nodeCalls.brief.name, input },
+        { signal: withTimeout(signal, CLUSTER_INFO_TIMEOUT_MS) },
+      );
     } catch (error) {
-      // It dials again, and hears it then.
-      here.logger.debug({ node, err: error }, 'failed to send the cluster configuration to a node');
+      // The agent reconnects and then gets the configuration again.
+      context.logger.debug({ node, err: error }, 'failed to send the cluster configuration to a node');
       wire.close();
     }
   };
-  const followCluster = lazy(async (): Promise<void> => {
-    const news = () =>
-      JSON.stringify([here.replicaUrls(), here.isReplacingCa(), here.ca().fingerprint, here.ended.serials().length]);
-    let told = news();
+};
+
+/** Creates the node service. Other services use `links` and `all`, and the replica listener uses `endpoints`. */
+export const startNodesService = (context: NodesContext, deps: NodesServiceDeps) => {
+  const { signal } = context;
+  const store = createNodesStore(context.etcd);
+  const { links, attach } = createLinks(
+    context,
+    (node): boolean => presence.getKnown()?.records.get(node)?.value.isAlive ?? false,
+  );
+  const linked = new Map<Wire, NodeCaller>();
+  const getRejection = (caller: NodeCaller): AppError | null => checkCaller(context, presence.getKnown(), caller);
+  const closeRejectedLinks = (): void => {
+    for (const [wire, caller] of linked) if (getRejection(caller) !== null) wire.close();
+  };
+  const presence = startPresence(context, { store, links, onChange: closeRejectedLinks });
+  const { issueCertificate, join } = createAdmission(context, { store, verifyToken: deps.verifyToken });
+
+  const sendClusterInfo = createClusterInfoSender(context, deps);
+  const watchCluster = lazy(async (): Promise<void> => {
+    const fingerprintCluster = () =>
+      JSON.stringify([
+        context.replicaUrls(),
+        context.isReplacingCa(),
+        context.ca().fingerprint,
+        context.revokedCertificates.serials().length,
+      ]);
+    let lastSent = fingerprintCluster();
     const follow = async (changes: AsyncIterable<unknown>): Promise<void> => {
       for await (const _ of changes) {
-        cutRefused();
-        if (told === news()) continue;
-        told = news();
-        for (const [wire, { name }] of linked) void brief(name, wire);
+        closeRejectedLinks();
+        if (lastSent === fingerprintCluster()) continue;
+        lastSent = fingerprintCluster();
+        for (const [wire, { name }] of linked) void sendClusterInfo(name, wire);
       }
     };
-    await Promise.all([follow(here.observer.feed.watch(signal)), follow(here.ended.revocations(signal))]);
+    await Promise.all([
+      follow(context.observer.feed.watch(signal)),
+      follow(context.revokedCertificates.revocations(signal)),
+    ]);
   });
 
-  const callerNamed = (node: string): Caller => {
+  const requireCaller = (node: string): NodeCaller => {
     const caller = [...linked.values()].find(({ name }) => name === node);
     if (caller === undefined)
       throw new AppError('NODE_UNREACHABLE', { message: `the connection to node ${node} was closed` });
     return caller;
   };
-  links.answer(nodeAsks.heartbeat, ({ facts }, by) => presence.heartbeat(callerNamed(by.node), facts, by.signal));
-  links.answer(nodeAsks.renew, async (_nothing, { node }) => {
-    const { publicKeyPem } = callerNamed(node);
+  links.handle(nodeRequests.heartbeat, ({ facts }, requester) =>
+    presence.heartbeat(requireCaller(requester.node), facts, requester.signal),
+  );
+  links.handle(nodeRequests.renew, async (_input, { node }) => {
+    const { publicKeyPem } = requireCaller(node);
     if (publicKeyPem === null)
       throw new AppError('FORBIDDEN', {
         message: 'a replica renews its own certificates and cannot request a node certificate',
       });
-    // With a certificate of this generation it would not be let in again without one.
-    if (!presence.known()?.records.has(node))
+    // With a certificate of the current generation but no record, the node could not connect again.
+    if (!presence.getKnown()?.records.has(node))
       throw new AppError('STARTING', { message: `node ${node} is not registered yet` });
-    return certify(node, publicKeyPem);
+    return issueCertificate(node, publicKeyPem);
   });
 
-  /** Throws why not. Else gives what takes the connection. */
-  const link = (shown: Shown): ((socket: Duplex) => void) => {
-    const caller = callerOf(here, shown);
-    const isDoubled = [...linked.values()].some(
+  /** Authenticates an agent, and returns the function that takes over its socket. Throws if the agent is rejected. */
+  const link = (certificate: ClientCertificate): ((socket: Duplex) => void) => {
+    const caller = identifyCaller(context, certificate);
+    const isDuplicate = [...linked.values()].some(
       ({ name, publicKeyPem }) => name === caller.name && publicKeyPem !== caller.publicKeyPem,
     );
-    const refused =
-      refusal(caller) ??
-      (isDoubled
+    const rejection =
+      getRejection(caller) ??
+      (isDuplicate
         ? new AppError('CONFLICT', { message: `another host is already connected as node ${caller.name}` })
         : null);
-    if (refused !== null) throw refused;
+    if (rejection !== null) throw rejection;
     return (socket) => {
-      const wire = attach(caller.name, socket, () => refusal(caller));
+      const wire = attach(caller.name, socket, () => getRejection(caller));
       linked.set(wire, caller);
       const end = (): void => {
         wire.close();
         linked.delete(wire);
       };
-      here.gate.during(signal, (pass) => raceAbort(wire.closed, pass)).then(end, end);
-      void followCluster();
-      void brief(caller.name, wire);
+      context.gate.during(signal, (pass) => raceAbort(wire.closed, pass)).then(end, end);
+      void watchCluster();
+      void sendClusterInfo(caller.name, wire);
     };
   };
 
-  /** Only a replica that has a quorum and may command nodes calls a node back from a later generation. */
+  /**
+   * Reports this replica's generation. Only a replica that has a quorum and is not suspended may call a node back from
+   * a later generation.
+   */
   const generation = async (): Promise<NodeGeneration> => {
-    const isInCharge = here.gate.isOpen() && here.observer.feed.get().quorum.hasQuorum;
-    return { generation: here.generation, undoneGeneration: isInCharge ? await undoneGeneration(here) : null };
+    const isInCharge = context.gate.isOpen() && context.observer.feed.get().quorum.hasQuorum;
+    return { generation: context.generation, undoneGeneration: isInCharge ? await getUndoneGeneration(context) : null };
   };
 
   return {
     links,
-    /** By name, as recorded now. */
-    all: async (at: AbortSignal): Promise<readonly NodeInfo[]> => (await store.list(at)).map(infoOf),
+    /** Reads all nodes from etcd, sorted by name. */
+    all: async (readSignal: AbortSignal): Promise<readonly NodeInfo[]> =>
+      (await store.list(readSignal)).map(toNodeInfo),
     /** Returns the nodes from the watch cache, sorted by name, or null if the cache is not filled yet. */
     last: () => {
-      const records = presence.known()?.records;
-      const all = records && [...records].sort(([one], [other]) => (one < other ? -1 : 1));
-      return all?.map(([, { value }]) => infoOf(value)) ?? null;
+      const records = presence.getKnown()?.records;
+      const all = records && [...records].sort(([a], [b]) => (a < b ? -1 : 1));
+      return all?.map(([, { value }]) => toNodeInfo(value)) ?? null;
     },
-    door: { generation, join, link },
+    endpoints: { generation, join, link },
     store,
   };
 };
-export type NodesRoom = ReturnType<typeof openNodesRoom>;
+export type NodesService = ReturnType<typeof startNodesService>;

@@ -1,25 +1,28 @@
-/** Records of nodes, by name, and beside each a key that lives as long as its heartbeats come: they renew its lease, which writes nothing. */
+/**
+ * Stores node records, by name. Each live node also has a liveness key, whose etcd lease its heartbeats renew without a
+ * write.
+ */
 import { randomUUID } from 'node:crypto';
 import { NodeFactsSchema } from '@quorate/core/compute/node';
 import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
 import { z } from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
-import { keysIn } from '../../../platform/store/keys';
-import { createCodec, createRecords, type RecordsEtcd, readable, type Stored } from '../../../platform/store/records';
+import { keysForKind } from '../../../platform/store/keys';
+import { createCodec, createRecords, type RecordsEtcd, type Stored, tryDecode } from '../../../platform/store/records';
 import { grantLease, type Txn } from '../../../platform/store/txn';
 
-const NODES = keysIn('compute/nodes');
-const ALIVE = keysIn('compute/nodes-alive');
-/** Of both kinds. */
-const BOTH = NODES.prefix.slice(0, -1);
+const NODES = keysForKind('compute/nodes');
+const ALIVE = keysForKind('compute/nodes-alive');
+/** The common prefix of the records and the liveness keys. */
+const WATCH_PREFIX = NODES.prefix.slice(0, -1);
 
-const RowSchema = z.object({
+const NodeRecordSchema = z.object({
   v: z.literal(1),
   name: z.string(),
-  /** Whoever holds its private key is this node. Null: the replica of this name is. */
+  /** The public key that identifies the node, or null if the node is the replica of this name. */
   publicKeyPem: z.string().nullable(),
   facts: NodeFactsSchema,
-  /** As it was told last; it follows the other key. */
+  /** The liveness that was last recorded with an event. It follows the liveness key. */
   isAlive: z.boolean(),
   sinceMs: z.number().int(),
   isDrained: z.boolean(),
@@ -27,58 +30,61 @@ const RowSchema = z.object({
   isCordoned: z.boolean().optional(),
   joinedAtMs: z.number().int(),
 });
-export type NodeRow = z.infer<typeof RowSchema>;
-export type NodeRecord = Pick<Stored<NodeRow>, 'value' | 'modRevision'>;
-export const nodeCodec = createCodec(RowSchema);
+export type NodeRecord = z.infer<typeof NodeRecordSchema>;
+/** A node record with the etcd revision of its last change. */
+export type StoredNode = Pick<Stored<NodeRecord>, 'value' | 'modRevision'>;
+export const nodeCodec = createCodec(NodeRecordSchema);
 
-/** `leases`: of those whose heartbeats come. */
+/** The watch cache of the nodes, by name. `leases` contains the lease IDs of the nodes that send heartbeats. */
 export type KnownNodes = {
-  readonly records: ReadonlyMap<string, NodeRecord>;
+  readonly records: ReadonlyMap<string, StoredNode>;
   readonly leases: ReadonlyMap<string, bigint>;
 };
 
+/** Creates the store of node records. `unchanged` and the methods after it return parts of a transaction. */
 export const createNodesStore = (
   etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant' | 'leaseKeepAliveOnce' | 'watch'>,
 ) => {
-  const rows = createRecords(etcd, { schema: RowSchema, ...NODES });
+  const records = createRecords(etcd, { schema: NodeRecordSchema, ...NODES });
   const absent = (key: string): Compare => ({ kind: 'create-revision', key, equals: 0n });
   return {
-    /** Throws RECORD_UNREADABLE. */
-    get: (name: string, signal: AbortSignal): Promise<NodeRecord | null> => rows.get(name, { signal }),
-    list: async (signal: AbortSignal): Promise<readonly NodeRow[]> =>
-      (await rows.list({ signal })).records.map(({ value }) => value),
-    /** All as this member has them, and again after each change. */
+    /** Reads one record. Throws `RECORD_UNREADABLE`. */
+    get: (name: string, signal: AbortSignal): Promise<StoredNode | null> => records.get(name, { signal }),
+    list: async (signal: AbortSignal): Promise<readonly NodeRecord[]> =>
+      (await records.list({ signal })).records.map(({ value }) => value),
+    /** Yields all nodes as the local etcd member has them, and yields again after each change. */
     follow: async function* (signal: AbortSignal): AsyncGenerator<KnownNodes> {
-      const known = { records: new Map<string, NodeRecord>(), leases: new Map<string, bigint>() };
-      const take = (kv: KeyValue, isThere: boolean): void => {
+      const known = { records: new Map<string, StoredNode>(), leases: new Map<string, bigint>() };
+      const apply = (kv: KeyValue, exists: boolean): void => {
         const name = kv.key.slice(kv.key.lastIndexOf('/') + 1);
         if (kv.key.startsWith(ALIVE.prefix))
-          return void (isThere ? known.leases.set(name, kv.lease) : known.leases.delete(name));
-        const value = isThere ? readable(nodeCodec, kv) : null;
+          return void (exists ? known.leases.set(name, kv.lease) : known.leases.delete(name));
+        const value = exists ? tryDecode(nodeCodec, kv) : null;
         if (value === null) known.records.delete(name);
         else known.records.set(name, { value, modRevision: kv.modRevision });
       };
-      const { kvs, revision } = await etcd.range({ prefix: BOTH, serializable: true }, { signal });
-      for (const kv of kvs) take(kv, true);
+      const { kvs, revision } = await etcd.range({ prefix: WATCH_PREFIX, serializable: true }, { signal });
+      for (const kv of kvs) apply(kv, true);
       yield known;
-      for await (const { events } of etcd.watch({ prefix: BOTH, fromRevision: revision + 1n, signal })) {
-        for (const { kind, kv } of events) take(kv, kind === 'put');
+      for await (const { events } of etcd.watch({ prefix: WATCH_PREFIX, fromRevision: revision + 1n, signal })) {
+        for (const { kind, kv } of events) apply(kv, kind === 'put');
         yield known;
       }
     },
-    /** False: it has ended. */
+    /** Renews a lease. Returns false if it has expired. */
     keepAlive: async (lease: bigint, signal: AbortSignal): Promise<boolean> =>
       (await etcd.leaseKeepAliveOnce(lease, { signal })).ttlSeconds > 0,
 
-    /** Parts of transactions. 0: there is none. */
-    unchanged: (name: string, equals: bigint): Compare => ({ kind: 'mod-revision', key: NODES.keyOf(name), equals }),
-    silent: (name: string): Compare => absent(ALIVE.keyOf(name)),
-    notEnded: (serial: string): Compare => absent(keysIn('ended-certificates').keyOf(serial)),
-    put: (row: NodeRow): Op => ({ kind: 'put', key: NODES.keyOf(row.name), value: nodeCodec.encode(row) }),
-    remove: (name: string): readonly Op[] => [NODES, ALIVE].map(({ keyOf }) => ({ kind: 'delete', key: keyOf(name) })),
-    /** Under a new lease. */
+    /** Compares a record's revision. A revision of 0 means that the record must not exist. */
+    unchanged: (name: string, equals: bigint): Compare => ({ kind: 'mod-revision', key: NODES.getKey(name), equals }),
+    silent: (name: string): Compare => absent(ALIVE.getKey(name)),
+    notRevoked: (serial: string): Compare => absent(keysForKind('ended-certificates').getKey(serial)),
+    put: (record: NodeRecord): Op => ({ kind: 'put', key: NODES.getKey(record.name), value: nodeCodec.encode(record) }),
+    remove: (name: string): readonly Op[] =>
+      [NODES, ALIVE].map(({ getKey }) => ({ kind: 'delete', key: getKey(name) })),
+    /** Grants a new lease, and returns the transaction fragment that writes the liveness key with it. */
     alive: async (name: string, ttlSeconds: number, signal: AbortSignal): Promise<Txn> => {
-      const key = ALIVE.keyOf(name);
+      const key = ALIVE.getKey(name);
       const before = await confirmedRead(etcd, () => etcd.get(key, { signal }));
       const lease = await grantLease({ etcd }, ttlSeconds, { signal });
       const value = Buffer.from(JSON.stringify({ v: 1, by: randomUUID() }));

@@ -1,37 +1,41 @@
-/** What the parts of this room are given, and what all of them ask first: which pools there are, and on which nodes. */
+/** The dependency types and the pool lookups that the files of the storage pool service share. */
 
 import type { NodeLinks } from '@quorate/agent/client/links';
 import { LOCAL_POOL } from '@quorate/core/api/pools';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { Here } from '../../../platform/context';
-import type { FilesRoom } from '../../data/files/service';
+import type { ServiceContext } from '../../../platform/context';
+import type { FilesService } from '../../data/files/service';
 import type { JobQueue } from '../../jobs/queue/service';
 import type { VmBackupsStore } from '../backups/store';
-import type { NodesRoom } from '../nodes/service';
+import type { NodesService } from '../nodes/service';
 import type { VmsStore } from '../vms/store';
-import type { PoolRow, PoolsStore } from './store';
+import type { PoolRecord, PoolsStore } from './store';
 
-export type PoolsHere = Pick<Here, 'clock' | 'config' | 'etcd' | 'events' | 'gate' | 'proxySettings' | 'signal'>;
+/** The part of the service context that the storage pool service uses. */
+export type PoolsContext = Pick<
+  ServiceContext,
+  'clock' | 'config' | 'etcd' | 'events' | 'gate' | 'proxySettings' | 'signal'
+>;
 
-/** The services that this feature uses. */
-export type Neighbours = {
+/** The other services that the storage pool service uses. */
+export type PoolsServiceDeps = {
   readonly links: NodeLinks;
-  readonly nodes: NodesRoom['all'];
-  readonly files: FilesRoom['forRooms'];
-  readonly queue: Pick<JobQueue, 'maker'>;
+  readonly nodes: NodesService['all'];
+  readonly files: FilesService['internalApi'];
+  readonly queue: Pick<JobQueue, 'jobFactory'>;
 };
 
-export type PoolsDeps = PoolsHere &
-  Neighbours & { readonly store: PoolsStore; readonly vms: VmsStore; readonly backups: VmBackupsStore };
+export type PoolsDeps = PoolsContext &
+  PoolsServiceDeps & { readonly store: PoolsStore; readonly vms: VmsStore; readonly backups: VmBackupsStore };
 
-/** With a record, or built in. */
-export type KnownPool = Pick<PoolRow, 'place' | 'nodes' | 'isShared' | 'locksHold'> & {
+/** A pool that has a record, or the built-in local pool. */
+export type KnownPool = Pick<PoolRecord, 'place' | 'nodes' | 'isShared' | 'locksHold'> & {
   readonly createdAt: string | null;
   readonly createdBy: string | null;
 };
 
-/** `local` first. A node that was removed has none of them any more. */
-export const knownPools = async ({ nodes, store }: PoolsDeps, signal: AbortSignal): Promise<readonly KnownPool[]> => {
+/** Lists all pools, with `local` first. Nodes that were removed from the cluster are left out. */
+export const listPools = async ({ nodes, store }: PoolsDeps, signal: AbortSignal): Promise<readonly KnownPool[]> => {
   const [all, records] = await Promise.all([nodes(signal), store.pools.all(signal)]);
   const names = all.map(({ name }) => name);
   return [
@@ -47,34 +51,40 @@ export const knownPools = async ({ nodes, store }: PoolsDeps, signal: AbortSigna
   ];
 };
 
-export const unknownPool = (name: string): AppError =>
+/** Builds the `NOT_FOUND` error for a storage pool. */
+export const poolNotFoundError = (name: string): AppError =>
   new AppError('NOT_FOUND', {
     message: `storage pool ${name} does not exist`,
     hint: 'Run "quorate pool list" to list the storage pools.',
     data: { name },
   });
 
-/** Throws NOT_FOUND. */
+/** Returns a pool by name. Throws `NOT_FOUND`. */
 export const findPool = async (deps: PoolsDeps, name: string, signal: AbortSignal): Promise<KnownPool> =>
-  (await knownPools(deps, signal)).find(({ place }) => place.name === name) ?? Promise.reject(unknownPool(name));
+  (await listPools(deps, signal)).find(({ place }) => place.name === name) ?? Promise.reject(poolNotFoundError(name));
 
-/** One directory of a pool. `node` null: it is shared. `via`: the nodes that have it. */
+/**
+ * One physical directory of a pool. `node` is null for a shared directory. `via` lists the nodes that can access it.
+ */
 export type Directory = { readonly node: string | null; readonly via: readonly string[] };
 
-export const directoriesOf = ({ isShared, nodes }: KnownPool): readonly Directory[] =>
+/** Returns a pool's directories: one for a shared pool, and otherwise one for each node. */
+export const getDirectories = ({ isShared, nodes }: KnownPool): readonly Directory[] =>
   isShared && nodes.length > 0 ? [{ node: null, via: nodes }] : nodes.map((node) => ({ node, via: [node] }));
 
-/** What the first of its nodes answers that can, the linked ones first. Throws what the first of them did. */
-export const askDirectory = async <T>(
+/**
+ * Runs `query` on the directory's nodes, connected nodes first, until one succeeds. Throws the first error if all fail.
+ */
+export const queryDirectory = async <T>(
   { links }: PoolsDeps,
   { via }: Directory,
-  ask: (node: string) => Promise<T>,
+  query: (node: string) => Promise<T>,
 ): Promise<T> => {
-  const linked = links.linked();
+  const linked = links.connectedNodes();
   const errors: unknown[] = [];
   for (const node of via.toSorted((a, b) => Number(linked.includes(b)) - Number(linked.includes(a)))) {
     try {
-      return await ask(node);
+      return await query(node);
     } catch (error) {
       errors.push(error);
     }
@@ -82,6 +92,6 @@ export const askDirectory = async <T>(
   throw errors[0];
 };
 
-/** Some names, for a sentence. */
-export const some = (names: readonly string[]): string =>
+/** Formats up to five names for a message, followed by the number of remaining names. */
+export const formatNames = (names: readonly string[]): string =>
   names.slice(0, 5).join(', ') + (names.length > 5 ? ` and ${names.length - 5} more` : '');

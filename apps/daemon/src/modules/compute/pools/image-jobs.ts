@@ -1,9 +1,12 @@
-/** The work of `image.import` and `image.delete`. Each does nothing unless the record of its image names it, and bears being repeated. */
+/**
+ * The jobs `image.import` and `image.delete`. Each job is idempotent, and does nothing unless the image's record names
+ * it.
+ */
 
 import type { FileContent } from '@quorate/core/api/files';
-import { type ImageFormat, ownFileOf } from '@quorate/core/api/images';
+import { type ImageFormat, imageFileName } from '@quorate/core/api/images';
 import { LOCAL_POOL } from '@quorate/core/api/pools';
-import { HEAD_BYTES, judgeImage } from '@quorate/core/compute/image-header';
+import { IMAGE_HEADER_BYTES, validateImageHeader } from '@quorate/core/compute/image-header';
 import { isInService } from '@quorate/core/compute/node';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
@@ -13,78 +16,95 @@ import { openDownload } from '@quorate/kit/outgoing-request';
 import { commit } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
 import { isRetryableVmJobError } from '../vm-job';
-import { type VolumeBytes, writeVolume } from './carry';
-import { askDirectory, directoriesOf, knownPools, type PoolsDeps, some } from './deps';
-import { baseOf, bytesOf, type ReadyImage } from './provide';
-import type { ImageRow } from './store';
+import { baseImageVolume, type ReadyImage, readImageBytes } from './base-images';
+import { formatNames, getDirectories, listPools, type PoolsDeps, queryDirectory } from './deps';
+import type { ImageRecord } from './store';
+import { type VolumeBytes, writeVolume } from './volume-transfer';
 
-type Importing = { readonly name: string; readonly url: string | null; readonly format: ImageFormat | null };
+type ImportPayload = { readonly name: string; readonly url: string | null; readonly format: ImageFormat | null };
 
-const UNDO_MS = 5_000;
-/** So many nodes are asked at most, each for a minute and a second for every 2 MB. */
-const SAMPLE = { nodes: 3, leastMs: 60_000, bytesPerMs: 2_000 };
+const CLEANUP_TIMEOUT_MS = 5_000;
+/**
+ * The limits of the image check on nodes: how many nodes are tried, and a timeout of one minute plus one second per 2
+ * MB.
+ */
+const NODE_CHECK = { nodes: 3, baseTimeoutMs: 60_000, bytesPerMs: 2_000 };
 
-const rowOf = async ({ store }: PoolsDeps, name: string, run: JobRun) => {
+/** Reads an image's record. Returns null unless the record names this job. */
+const readOwnedRecord = async ({ store }: PoolsDeps, name: string, run: JobRun) => {
   const found = await store.images.get(name, run.signal);
   return found?.value.jobId === run.id ? found : null;
 };
 
-/** Writes the record, or with null takes it out. False: it is another job's by now. */
-const settle = async (
+/**
+ * Writes the image's record, or deletes it if `record` is null. Returns false if another job has taken over the image.
+ */
+const writeOwnedRecord = async (
   deps: PoolsDeps,
-  { name, row }: { readonly name: string; readonly row: ImageRow | null },
+  { name, record }: { readonly name: string; readonly record: ImageRecord | null },
   run: JobRun,
 ): Promise<boolean> => {
   const { images } = deps.store;
-  const found = await rowOf(deps, name, run);
+  const found = await readOwnedRecord(deps, name, run);
   if (found === null) return false;
-  const then = [row === null ? images.remove(name) : images.put(name, row)];
+  const then = [record === null ? images.remove(name) : images.put(name, record)];
   return (await commit(deps, { compares: [images.unchanged(name, found.modRevision)], then }, { signal: run.signal }))
     .ok;
 };
 
-/** The file goes first: a record without one is found by the next attempt, a file without a record by nobody. */
-const forget = async (deps: PoolsDeps, { name, file, sha256 }: ImageRow, run: JobRun): Promise<boolean> => {
+/**
+ * Deletes the image's own file and then its record. The next attempt can find a record without a file, but nothing
+ * would find a file without a record.
+ */
+const deleteFileAndRecord = async (
+  deps: PoolsDeps,
+  { name, file, sha256 }: ImageRecord,
+  run: JobRun,
+): Promise<boolean> => {
   const isShared = (await deps.store.images.all(run.signal)).some(
     ({ value }) => value.file === file && value.name !== name,
   );
-  if (file === ownFileOf(name) && !isShared && (await rowOf(deps, name, run)) !== null)
+  if (file === imageFileName(name) && !isShared && (await readOwnedRecord(deps, name, run)) !== null)
     await deps.files.drop({ name: file, sha256 }, run.signal);
-  return settle(deps, { name, row: null }, run);
+  return writeOwnedRecord(deps, { name, record: null }, run);
 };
 
-/** What is refused leaves neither a record nor its own file. */
-export const importImage = async (deps: PoolsDeps, { name, url, format }: Importing, run: JobRun) => {
-  const row = (await rowOf(deps, name, run))?.value;
-  const deleted = new AppError('CONFLICT', { message: `image ${name} was deleted or rejected during the import` });
-  if (row === undefined) throw deleted;
-  if (row.phase === 'ready') return { name, ...row.content };
+/**
+ * Runs the job `image.import`, which downloads the file if necessary and validates it. If the image is rejected, its
+ * record and its own file are deleted.
+ */
+export const importImage = async (deps: PoolsDeps, { name, url, format }: ImportPayload, run: JobRun) => {
+  const record = (await readOwnedRecord(deps, name, run))?.value;
+  const deletedError = new AppError('CONFLICT', { message: `image ${name} was deleted or rejected during the import` });
+  if (record === undefined) throw deletedError;
+  if (record.phase === 'ready') return { name, ...record.content };
   try {
-    const found = await deps.files.find(row.file, run.signal);
-    const isThere = found?.isWhole === true && found.sha256 === row.sha256;
-    const file = isThere ? found : url === null ? null : await download(deps, { row, url }, run);
-    if (file === null) throw new AppError('NOT_FOUND', { message: `the image file ${row.file} no longer exists` });
+    const found = await deps.files.find(record.file, run.signal);
+    const isAvailable = found?.isWhole === true && found.sha256 === record.sha256;
+    const file = isAvailable ? found : url === null ? null : await download(deps, { record, url }, run);
+    if (file === null) throw new AppError('NOT_FOUND', { message: `the image file ${record.file} no longer exists` });
     run.progress({ percent: null, words: 'inspecting the image' });
     const head: Uint8Array[] = [];
-    for await (const piece of deps.files.read(file, Math.min(HEAD_BYTES, file.sizeBytes), run.signal))
-      head.push(Buffer.from(piece));
+    for await (const chunk of deps.files.read(file, Math.min(IMAGE_HEADER_BYTES, file.sizeBytes), run.signal))
+      head.push(Buffer.from(chunk));
     const content = {
-      ...judgeImage(Buffer.concat(head), { name, sizeBytes: file.sizeBytes, stated: format }),
+      ...validateImageHeader(Buffer.concat(head), { name, sizeBytes: file.sizeBytes, declaredFormat: format }),
       sizeBytes: file.sizeBytes,
     };
-    const image = { ...row, ...content };
+    const image = { ...record, ...content };
     if (image.format === 'qcow2')
-      await sampleImage({ ...deps, bytes: (signal) => bytesOf(deps, image, signal) }, image, run);
-    if (!(await settle(deps, { name, row: { ...row, phase: 'ready', content } }, run))) throw deleted;
+      await checkImageOnNodes({ ...deps, bytes: (signal) => readImageBytes(deps, image, signal) }, image, run);
+    if (!(await writeOwnedRecord(deps, { name, record: { ...record, phase: 'ready', content } }, run)))
+      throw deletedError;
     deps.events.record({
       type: 'image.added',
       subject: name,
-      detail: `Imported a ${formatBytes(content.sizeBytes)} ${content.format} image with SHA-256 ${row.sha256}`,
+      detail: `Imported a ${formatBytes(content.sizeBytes)} ${content.format} image with SHA-256 ${record.sha256}`,
     });
     return { name, ...content };
   } catch (thrown) {
     const error = toAppError(thrown);
-    if (!run.signal.aborted && !isRetryableVmJobError(error) && (await forget(deps, row, run)))
+    if (!run.signal.aborted && !isRetryableVmJobError(error) && (await deleteFileAndRecord(deps, record, run)))
       deps.events.record({ type: 'image.rejected', subject: name, detail: `The image was rejected: ${error.message}` });
     throw thrown;
   }
@@ -92,56 +112,63 @@ export const importImage = async (deps: PoolsDeps, { name, url, format }: Import
 
 const download = async (
   deps: PoolsDeps,
-  { row, url }: { readonly row: ImageRow; readonly url: string },
+  { record, url }: { readonly record: ImageRecord; readonly url: string },
   run: JobRun,
 ): Promise<FileContent> => {
   const { files, proxySettings } = deps;
-  const from = await openDownload({
+  const source = await openDownload({
     url,
     allowLocal: deps.config.workers.http_allow_local,
     proxySettings,
     signal: deps.gate.pass(run.signal),
   });
-  const file = { name: row.file, sha256: row.sha256, sizeBytes: from.sizeBytes };
+  const file = { name: record.file, sha256: record.sha256, sizeBytes: source.sizeBytes };
   const content = async function* (): AsyncGenerator<Uint8Array> {
     let bytes = 0;
-    for await (const piece of from.content) {
-      bytes += piece.length;
+    for await (const chunk of source.content) {
+      bytes += chunk.length;
       run.progress({
         percent: Math.floor((100 * bytes) / file.sizeBytes),
         words: `downloading the image from ${new URL(url).host}`,
       });
-      yield piece;
+      yield chunk;
     }
   };
   try {
-    await files.put(file, { by: row.createdBy, content: content() }, run.signal);
+    await files.put(file, { by: record.createdBy, content: content() }, run.signal);
     return file;
   } catch (error) {
-    // A part takes room, and nobody goes on with it.
-    const signal = AbortSignal.timeout(UNDO_MS);
+    // Delete the partial download, which uses space and is never resumed.
+    const signal = AbortSignal.timeout(CLEANUP_TIMEOUT_MS);
     await files
       .find(file.name, signal)
-      .then((now) => (now?.isWhole === false ? files.drop(file, signal) : undefined))
+      .then((current) => (current?.isWhole === false ? files.drop(file, signal) : undefined))
       .catch(() => undefined);
     throw error;
   } finally {
-    from.close();
+    source.close();
   }
 };
 
-type Sampling = Pick<PoolsDeps, 'links' | 'nodes'> & { readonly bytes: (signal: AbortSignal) => VolumeBytes };
+type NodeCheckDeps = Pick<PoolsDeps, 'links' | 'nodes'> & { readonly bytes: (signal: AbortSignal) => VolumeBytes };
 
 /**
- * Has QEMU check its tables, so that a damaged one is refused now; each node does so again when it is given the image. Replicas are asked first: they have the
- * bytes anyway. One node's word does not refuse it where a second can be heard, and one that is silent is passed over. Throws IMAGE_INVALID.
+ * Has QEMU on a node check the image's metadata, so that a corrupt image is rejected during the import. Each node
+ * repeats the check when it receives the image. Replicas are tried first, because they already have the file. A
+ * rejection is cross-checked on a second node if one is available, and nodes that do not respond are skipped.
+ *
+ * @throws AppError `IMAGE_INVALID`.
  */
-export const sampleImage = async ({ links, nodes, bytes }: Sampling, image: ReadyImage, run: JobRun): Promise<void> => {
-  const volume = baseOf(image, { name: LOCAL_POOL, type: 'dir', path: null });
+export const checkImageOnNodes = async (
+  { links, nodes, bytes }: NodeCheckDeps,
+  image: ReadyImage,
+  run: JobRun,
+): Promise<void> => {
+  const volume = baseImageVolume(image, { name: LOCAL_POOL, type: 'dir', path: null });
   const ready = (await nodes(run.signal)).filter(isInService).sort((a, b) => Number(b.isReplica) - Number(a.isReplica));
-  const refusals: { message: string; hint: string }[] = [];
-  for (const { name: node } of ready.slice(0, SAMPLE.nodes)) {
-    const signal = withTimeout(run.signal, SAMPLE.leastMs + image.sizeBytes / SAMPLE.bytesPerMs);
+  const rejections: { message: string; hint: string }[] = [];
+  for (const { name: node } of ready.slice(0, NODE_CHECK.nodes)) {
+    const signal = withTimeout(run.signal, NODE_CHECK.baseTimeoutMs + image.sizeBytes / NODE_CHECK.bytesPerMs);
     const error = await writeVolume(links, { node, volume, as: 'sample', ...bytes(signal) }, { ...run, signal }).then(
       () => null,
       toAppError,
@@ -150,42 +177,50 @@ export const sampleImage = async ({ links, nodes, bytes }: Sampling, image: Read
     if (error === null) return;
     run.log(`the image check on node ${node} failed: ${error.message}`, 'note');
     const message = error.message.replace(`${node}: ${volume.name}`, image.name);
-    if (error.code === 'IMAGE_INVALID' && refusals.push({ message, hint: error.hint }) === 2) break;
+    if (error.code === 'IMAGE_INVALID' && rejections.push({ message, hint: error.hint }) === 2) break;
   }
-  if (refusals[0] !== undefined) throw new AppError('IMAGE_INVALID', refusals[0]);
+  if (rejections[0] !== undefined) throw new AppError('IMAGE_INVALID', rejections[0]);
   run.log(
     'only the image header was checked, because no node was available for a full check; each node checks the image before first use',
     'note',
   );
 };
 
-/** Nothing is removed before every pool has said that nothing reads from it: also a machine without a record, or a clone made by hand. */
+/**
+ * Runs the job `image.delete`. Nothing is deleted until every pool has confirmed that no volume uses the image, which
+ * also covers VMs without a record and manual clones.
+ */
 export const deleteImage = async (deps: PoolsDeps, name: string, run: JobRun) => {
   const { links } = deps;
   const { signal } = run;
-  const row = (await rowOf(deps, name, run))?.value;
-  if (row === undefined) return { name };
-  const { content } = row;
-  const bases = (await knownPools(deps, signal)).flatMap((pool) =>
+  const record = (await readOwnedRecord(deps, name, run))?.value;
+  if (record === undefined) return { name };
+  const { content } = record;
+  const bases = (await listPools(deps, signal)).flatMap((pool) =>
     content === null
       ? []
-      : directoriesOf(pool).map((directory) => ({ directory, volume: baseOf({ ...row, ...content }, pool.place) })),
+      : getDirectories(pool).map((directory) => ({
+          directory,
+          volume: baseImageVolume({ ...record, ...content }, pool.place),
+        })),
   );
   for (const { directory, volume } of bases) {
-    const where = `storage pool ${volume.pool.name}${directory.node === null ? '' : ` on node ${directory.node}`}`;
-    run.progress({ percent: null, words: `scanning ${where}` });
-    const { names } = await askDirectory(deps, directory, (node) =>
+    const location = `storage pool ${volume.pool.name}${directory.node === null ? '' : ` on node ${directory.node}`}`;
+    run.progress({ percent: null, words: `scanning ${location}` });
+    const { names } = await queryDirectory(deps, directory, (node) =>
       links.call({ node, call: volumeCalls.clones }, { volume }, { signal }),
     );
     if (names.length === 0) continue;
-    await settle(deps, { name, row: { ...row, phase: 'ready' } }, run);
-    throw new AppError('IN_USE', { message: `image ${name} is the backing image of ${some(names)} in ${where}` });
+    await writeOwnedRecord(deps, { name, record: { ...record, phase: 'ready' } }, run);
+    throw new AppError('IN_USE', {
+      message: `image ${name} is the backing image of ${formatNames(names)} in ${location}`,
+    });
   }
   for (const { directory, volume } of bases)
-    await askDirectory(deps, directory, (node) =>
+    await queryDirectory(deps, directory, (node) =>
       links.call({ node, call: volumeCalls.remove }, { volume }, { signal }),
     );
-  if (await forget(deps, row, run))
+  if (await deleteFileAndRecord(deps, record, run))
     deps.events.record({
       type: 'image.deleted',
       subject: name,

@@ -1,3 +1,5 @@
+// The tRPC and REST routes for images.
+
 import { scopeAllows } from '@quorate/core/access/role';
 import {
   AddImageInputSchema,
@@ -9,12 +11,12 @@ import {
 } from '@quorate/core/api/images';
 import { AppError } from '@quorate/core/errors/app-error';
 import { t } from '../../../platform/rpc/init';
-import { changeOf, operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
-import type { PoolsRoom } from './service';
+import { operatorProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
+import type { PoolsService } from './service';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
-    readonly images: PoolsRoom['images'];
+    readonly images: PoolsService['images'];
   }
 }
 
@@ -45,8 +47,8 @@ export const imagesRouter = t.router({
     .input(AddImageInputSchema.strict())
     .output(ImageTaskSchema)
     .mutation(({ ctx, input, signal }) => {
-      const change = changeOf(ctx, signal);
-      // A guest can read any file that is made an image.
+      const change = toMutationContext(ctx, signal);
+      // A guest can read any file that is imported as an image, so the token also needs the files scope.
       if (input.file !== undefined && !scopeAllows(change.actor.scopes, 'files'))
         throw new AppError('FORBIDDEN', {
           message: `the API token ${change.actor.name} does not have the files scope`,
@@ -61,5 +63,5 @@ export const imagesRouter = t.router({
     })
     .input(DeleteImageInputSchema.strict())
     .output(ImageTaskSchema)
-    .mutation(({ ctx, input, signal }) => ctx.services.images.remove(input, changeOf(ctx, signal))),
+    .mutation(({ ctx, input, signal }) => ctx.services.images.remove(input, toMutationContext(ctx, signal))),
 });

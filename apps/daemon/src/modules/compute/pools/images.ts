@@ -1,27 +1,31 @@
-/** What people do with images. Adding and deleting are jobs, each written together with the record that names it. */
+/**
+ * The API operations on images. Adding or deleting an image enqueues a job in the same transaction as the record that
+ * names the job.
+ */
 import {
   type AddImageInput,
   type DeleteImageInput,
   type Image,
   type ImageTask,
+  imageFileName,
   type ListImagesOutput,
-  ownFileOf,
   TINY_IMAGE,
 } from '@quorate/core/api/images';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { AuditedChange } from '../../../platform/store/txn';
-import { machinesJob } from '../vm-job';
-import type { VmRecord } from '../vms/store';
-import { type PoolsDeps, some } from './deps';
-import { tinyImage, unknownImage } from './provide';
-import type { ImageRow } from './store';
+import type { AuditedMutationContext } from '../../../platform/store/txn';
+import { buildVmJob } from '../vm-job';
+import type { StoredVm } from '../vms/store';
+import { imageNotFoundError, tinyImage } from './base-images';
+import { formatNames, type PoolsDeps } from './deps';
+import type { ImageRecord } from './store';
 
-const IMAGES_MAX = 500;
+const MAX_IMAGES = 500;
 const NOT_INSPECTED = { format: null, sizeBytes: null, virtualBytes: null };
 
-export const createImages = (deps: PoolsDeps) => {
+/** Creates the image operations. */
+export const createImagesApi = (deps: PoolsDeps) => {
   const list = async (signal: AbortSignal): Promise<ListImagesOutput> => {
-    const [records, { vms }] = await Promise.all([deps.store.images.all(signal), deps.vms.look(signal)]);
+    const [records, { vms }] = await Promise.all([deps.store.images.all(signal), deps.vms.inventory(signal)]);
     const describe = async ({
       name,
       phase,
@@ -32,16 +36,25 @@ export const createImages = (deps: PoolsDeps) => {
       jobId,
       createdAt,
       createdBy,
-    }: ImageRow): Promise<Image> => ({
-      ...{ name, sha256, file, url, createdAt, createdBy, ...(content ?? NOT_INSPECTED), vms: usersOf(name, vms) },
-      phase: phase !== 'ready' && (await deps.queue.maker.isOver(jobId, signal)) ? 'failed' : phase,
+    }: ImageRecord): Promise<Image> => ({
+      ...{
+        name,
+        sha256,
+        file,
+        url,
+        createdAt,
+        createdBy,
+        ...(content ?? NOT_INSPECTED),
+        vms: listVmsUsingImage(name, vms),
+      },
+      phase: phase !== 'ready' && (await deps.queue.jobFactory.isOver(jobId, signal)) ? 'failed' : phase,
       jobId: phase === 'ready' ? null : jobId,
     });
     const tiny: Image = {
       ...tinyImage(),
       phase: 'ready',
       url: null,
-      vms: usersOf(TINY_IMAGE, vms),
+      vms: listVmsUsingImage(TINY_IMAGE, vms),
       jobId: null,
       createdAt: null,
       createdBy: null,
@@ -50,25 +63,26 @@ export const createImages = (deps: PoolsDeps) => {
   };
   return {
     list,
-    /** Throws NOT_FOUND. */
+    /** Returns one image. Throws `NOT_FOUND`. */
     get: async (name: string, signal: AbortSignal): Promise<Image> =>
-      (await list(signal)).images.find((one) => one.name === name) ?? Promise.reject(unknownImage(name)),
-    /** Throws INVALID_INPUT, NOT_FOUND, CONFLICT, FILE_CORRUPT, QUOTA_EXCEEDED. */
-    add: (input: AddImageInput, change: AuditedChange): Promise<ImageTask> => add(deps, input, change),
-    /** Throws NOT_FOUND, IN_USE, CONFIRMATION_REQUIRED. */
-    remove: (input: DeleteImageInput, change: AuditedChange): Promise<ImageTask> => remove(deps, input, change),
+      (await list(signal)).images.find((entry) => entry.name === name) ?? Promise.reject(imageNotFoundError(name)),
+    /** Starts an import. Throws `INVALID_INPUT`, `NOT_FOUND`, `CONFLICT`, `FILE_CORRUPT` or `QUOTA_EXCEEDED`. */
+    add: (input: AddImageInput, change: AuditedMutationContext): Promise<ImageTask> => add(deps, input, change),
+    /** Starts a deletion. Throws `NOT_FOUND`, `IN_USE` or `CONFIRMATION_REQUIRED`. */
+    remove: (input: DeleteImageInput, change: AuditedMutationContext): Promise<ImageTask> =>
+      remove(deps, input, change),
   };
 };
 
-const usersOf = (image: string, vms: readonly VmRecord[]): string[] =>
+const listVmsUsingImage = (image: string, vms: readonly StoredVm[]): string[] =>
   vms.flatMap(({ value: { spec } }) =>
-    [...spec.disks, spec.iso].some((one) => one?.image === image) ? [spec.name] : [],
+    [...spec.disks, spec.iso].some((entry) => entry?.image === image) ? [spec.name] : [],
   );
 
-const sourceOf = async ({ files }: PoolsDeps, { name, file, url, sha256 }: AddImageInput, signal: AbortSignal) => {
+const resolveSource = async ({ files }: PoolsDeps, { name, file, url, sha256 }: AddImageInput, signal: AbortSignal) => {
   if (file === undefined && url !== undefined && sha256 !== undefined) {
     const { origin, pathname } = new URL(url);
-    return { file: ownFileOf(name), sha256, url: origin + pathname };
+    return { file: imageFileName(name), sha256, url: origin + pathname };
   }
   if (file === undefined || url !== undefined)
     throw new AppError('INVALID_INPUT', {
@@ -95,32 +109,32 @@ const sourceOf = async ({ files }: PoolsDeps, { name, file, url, sha256 }: AddIm
 const add = async (
   deps: PoolsDeps,
   input: AddImageInput,
-  { actor, audit, once, signal }: AuditedChange,
+  { actor, audit, idempotency, signal }: AuditedMutationContext,
 ): Promise<ImageTask> => {
   const { images } = deps.store;
   const { name, url = null, format = null } = input;
-  const { maker } = deps.queue;
-  const taken = new AppError('CONFLICT', {
+  const { jobFactory } = deps.queue;
+  const existsError = new AppError('CONFLICT', {
     message: `image ${name} already exists`,
     hint: 'Choose a different name, or delete the existing image first.',
   });
-  if (name === TINY_IMAGE) throw taken;
-  const source = await sourceOf(deps, input, signal);
+  if (name === TINY_IMAGE) throw existsError;
+  const source = await resolveSource(deps, input, signal);
   for (;;) {
     const found = await images.get(name, signal);
     if (found !== null) {
       const { phase, sha256, jobId } = found.value;
-      if (sha256 !== source.sha256 || (phase === 'ready' && !once.isRepeat)) throw taken;
-      // One whose import or deletion has given up begins anew.
-      const isOpen = phase === 'ready' || !(await maker.isOver(jobId, signal));
-      if (isOpen && phase === 'deleting') throw taken;
-      if (isOpen) return { name, jobId };
-    } else if ((await images.all(signal)).length >= IMAGES_MAX)
+      if (sha256 !== source.sha256 || (phase === 'ready' && !idempotency.isRetry)) throw existsError;
+      // If an earlier import or deletion has failed, the import starts again.
+      const isReadyOrActive = phase === 'ready' || !(await jobFactory.isOver(jobId, signal));
+      if (isReadyOrActive && phase === 'deleting') throw existsError;
+      if (isReadyOrActive) return { name, jobId };
+    } else if ((await images.all(signal)).length >= MAX_IMAGES)
       throw new AppError('QUOTA_EXCEEDED', {
-        message: `the limit of ${IMAGES_MAX} images has been reached`,
+        message: `the limit of ${MAX_IMAGES} images has been reached`,
         hint: 'Delete an image with "quorate image delete NAME".',
       });
-    const row = {
+    const record = {
       v: 1,
       name,
       phase: 'importing',
@@ -129,15 +143,15 @@ const add = async (
       createdAt: new Date(deps.clock.now()).toISOString(),
       createdBy: actor.name,
     } as const;
-    audit.change({ target: name, after: row });
-    // An address may open more than this file.
-    const { enqueue } = await maker.prepare(
-      { ...machinesJob('image.import', { name, url, format }), secrets: ['url'] },
+    audit.change({ target: name, after: record });
+    // The URL is a secret, because it may contain credentials that give access to more than this file.
+    const { enqueue } = await jobFactory.prepare(
+      { ...buildVmJob('image.import', { name, url, format }), secrets: ['url'] },
       actor.name,
     );
     const jobId = await enqueue({
       compares: [images.unchanged(name, found?.modRevision ?? 0n)],
-      ops: (id) => [images.put(name, { ...row, jobId: id })],
+      ops: (id) => [images.put(name, { ...record, jobId: id })],
     });
     if (jobId !== null) return { name, jobId };
   }
@@ -146,32 +160,33 @@ const add = async (
 const remove = async (
   deps: PoolsDeps,
   { name, confirm }: DeleteImageInput,
-  { actor, audit, signal }: AuditedChange,
+  { actor, audit, signal }: AuditedMutationContext,
 ): Promise<ImageTask> => {
   const { images } = deps.store;
-  const { maker } = deps.queue;
+  const { jobFactory } = deps.queue;
   if (name === TINY_IMAGE)
     throw new AppError('INVALID_INPUT', { message: `image ${name} is built in and cannot be deleted` });
   for (;;) {
-    const [found, { vms, turn }] = await Promise.all([images.get(name, signal), deps.vms.look(signal)]);
-    if (found === null) throw unknownImage(name);
-    const { value: row, modRevision } = found;
-    const users = usersOf(name, vms);
+    const [found, { vms, allocationGuard }] = await Promise.all([images.get(name, signal), deps.vms.inventory(signal)]);
+    if (found === null) throw imageNotFoundError(name);
+    const { value: record, modRevision } = found;
+    const users = listVmsUsingImage(name, vms);
     if (users.length > 0)
       throw new AppError('IN_USE', {
-        message: `image ${name} is in use by these VMs: ${some(users)}`,
+        message: `image ${name} is in use by these VMs: ${formatNames(users)}`,
         data: { vms: users },
       });
     if (confirm !== name)
       throw new AppError('CONFIRMATION_REQUIRED', {
         message: `to delete image ${name}, enter the image name as confirmation`,
       });
-    audit.change({ target: name, before: row });
-    if (row.phase === 'deleting' && !(await maker.isOver(row.jobId, signal))) return { name, jobId: row.jobId };
-    const { enqueue } = await maker.prepare(machinesJob('image.delete', { name }), actor.name);
+    audit.change({ target: name, before: record });
+    if (record.phase === 'deleting' && !(await jobFactory.isOver(record.jobId, signal)))
+      return { name, jobId: record.jobId };
+    const { enqueue } = await jobFactory.prepare(buildVmJob('image.delete', { name }), actor.name);
     const jobId = await enqueue({
-      compares: [images.unchanged(name, modRevision), ...turn.compares],
-      ops: (id) => [images.put(name, { ...row, phase: 'deleting', jobId: id }), ...turn.then],
+      compares: [images.unchanged(name, modRevision), ...allocationGuard.compares],
+      ops: (id) => [images.put(name, { ...record, phase: 'deleting', jobId: id }), ...allocationGuard.then],
     });
     if (jobId !== null) return { name, jobId };
   }

@@ -1,4 +1,4 @@
-/** What people do with pools, and what placement is told of them. */
+/** The API operations on storage pools, and the cached free space that VM placement uses. */
 import {
   type CreatePoolInput,
   type DeletePoolInput,
@@ -10,35 +10,36 @@ import {
   type PoolTask,
 } from '@quorate/core/api/pools';
 import { poolCalls } from '@quorate/core/compute/pool-calls';
-import { ownVolumesOf, type PoolPlace } from '@quorate/core/compute/vm';
+import { getOwnedVolumes, type PoolLocation } from '@quorate/core/compute/vm';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { withTimeout } from '@quorate/kit/abort';
-import { type AuditedChange, commit } from '../../../platform/store/txn';
-import { MACHINES_RETRY, machinesJob } from '../vm-job';
-import type { VmRecord } from '../vms/store';
-import { findPool, type KnownPool, knownPools, type PoolsDeps, some, unknownPool } from './deps';
-import { lookIntoPool } from './scan';
-import { type PoolRow, type ScanRow, scanIdOf } from './store';
-import { provePool, unmark } from './trial';
+import { type AuditedMutationContext, commit } from '../../../platform/store/txn';
+import { buildVmJob, VM_JOB_RETRY } from '../vm-job';
+import type { StoredVm } from '../vms/store';
+import { findPool, formatNames, type KnownPool, listPools, type PoolsDeps, poolNotFoundError } from './deps';
+import { probePool, unmarkPool } from './probe';
+import { listPoolVolumes } from './scan';
+import { type PoolRecord, type ScanRecord, toScanId } from './store';
 
-type OnNode = Pool['nodes'][number];
+type PoolNodeStatus = Pool['nodes'][number];
 
-const POOLS_MAX = 64;
-const LIST_MS = 5_000;
-/** What was heard is asked anew after this, beside the answer. */
-const HEARD_MS = 10_000;
-/** Nobody is refused for a figure below this that may be old. */
-const LOW_BYTES = 2 ** 30;
+const MAX_POOLS = 64;
+const LIST_TIMEOUT_MS = 5_000;
+/** A cached free space value older than this is refreshed in the background. */
+const SPACE_CACHE_TTL_MS = 10_000;
+/** A cached value below this is always refreshed first, so that a stale value does not cause a rejection. */
+const LOW_SPACE_BYTES = 2 ** 30;
 
+/** Creates the pool operations. */
 export const createPools = (deps: PoolsDeps) => {
   const { clock, links, store } = deps;
-  const heard = new Map<string, { readonly freeBytes: number | null; readonly atMs: number }>();
-  const askSpace = async (pool: PoolPlace, node: string, signal: AbortSignal): Promise<OnNode> => {
-    const now = await links
+  const spaceCache = new Map<string, { readonly freeBytes: number | null; readonly atMs: number }>();
+  const fetchSpace = async (pool: PoolLocation, node: string, signal: AbortSignal): Promise<PoolNodeStatus> => {
+    const status = await links
       .call({ node, call: poolCalls.space }, { pool }, { signal: withTimeout(signal, links.statusTimeoutMs(node)) })
       .then(
-        (space): OnNode => ({ node, state: 'ready', problem: null, ...space }),
-        (thrown: unknown): OnNode => {
+        (space): PoolNodeStatus => ({ node, state: 'ready', problem: null, ...space }),
+        (thrown: unknown): PoolNodeStatus => {
           const { code, message } = toAppError(thrown);
           const [state, problem] =
             code === 'POOL_UNUSABLE'
@@ -47,76 +48,83 @@ export const createPools = (deps: PoolsDeps) => {
           return { node, state, problem, freeBytes: null, totalBytes: null, volumes: null };
         },
       );
-    heard.set(`${pool.name} ${node}`, { freeBytes: now.freeBytes, atMs: clock.monotonic() });
-    return now;
+    spaceCache.set(`${pool.name} ${node}`, { freeBytes: status.freeBytes, atMs: clock.monotonic() });
+    return status;
   };
-  const freeBytesOf = async (pool: PoolPlace, node: string, signal: AbortSignal): Promise<number | null> => {
-    const last = heard.get(`${pool.name} ${node}`);
-    if (last === undefined || (last.freeBytes ?? LOW_BYTES) < LOW_BYTES)
-      return (await askSpace(pool, node, signal)).freeBytes;
-    if (clock.monotonic() - last.atMs > HEARD_MS) void askSpace(pool, node, deps.signal);
-    return last.freeBytes;
+  const getFreeBytes = async (pool: PoolLocation, node: string, signal: AbortSignal): Promise<number | null> => {
+    const cached = spaceCache.get(`${pool.name} ${node}`);
+    if (cached === undefined || (cached.freeBytes ?? LOW_SPACE_BYTES) < LOW_SPACE_BYTES)
+      return (await fetchSpace(pool, node, signal)).freeBytes;
+    if (clock.monotonic() - cached.atMs > SPACE_CACHE_TTL_MS) void fetchSpace(pool, node, deps.signal);
+    return cached.freeBytes;
   };
   const describe = async (pools: readonly KnownPool[], signal: AbortSignal): Promise<Pool[]> => {
-    const [{ vms }, scans] = await Promise.all([deps.vms.look(signal), store.scans.all(signal)]);
+    const [{ vms }, scans] = await Promise.all([deps.vms.inventory(signal), store.scans.all(signal)]);
     return Promise.all(
       pools.map(async ({ place, nodes, isShared, locksHold, createdAt, createdBy }) => ({
         ...place,
         ...{ isShared, supportsLocks: locksHold, createdAt, createdBy },
-        nodes: await Promise.all(nodes.map((node) => askSpace(place, node, signal))),
-        vms: usersOf(place.name, vms).map(({ value }) => value.spec.name),
-        lastScan: summaryOf(scans.flatMap(({ value }) => (value.pool === place.name ? [value] : []))),
+        nodes: await Promise.all(nodes.map((node) => fetchSpace(place, node, signal))),
+        vms: listVmsUsingPool(place.name, vms).map(({ value }) => value.spec.name),
+        lastScan: summarizeScans(scans.flatMap(({ value }) => (value.pool === place.name ? [value] : []))),
       })),
     );
   };
   const show = async (name: string, signal: AbortSignal): Promise<Pool> =>
-    (await describe([await findPool(deps, name, signal)], signal))[0] ?? Promise.reject(unknownPool(name));
+    (await describe([await findPool(deps, name, signal)], signal))[0] ?? Promise.reject(poolNotFoundError(name));
   return {
-    /** For placement: free bytes as last heard. A node is asked only when it never was, or had little. */
+    /**
+     * Lists the pools with their cached free space, for placement. The call waits for a node only if its value is
+     * missing or low.
+     */
     usable: async (signal: AbortSignal) =>
       Promise.all(
-        (await knownPools(deps, signal)).map(async ({ place, isShared, locksHold, nodes }) => ({
+        (await listPools(deps, signal)).map(async ({ place, isShared, locksHold, nodes }) => ({
           ...{ place, isShared, locksHold },
           nodes: await Promise.all(
-            nodes.map(async (node) => ({ node, freeBytes: await freeBytesOf(place, node, signal) })),
+            nodes.map(async (node) => ({ node, freeBytes: await getFreeBytes(place, node, signal) })),
           ),
         })),
       ),
     list: async (signal: AbortSignal): Promise<ListPoolsOutput> => ({
-      pools: await describe(await knownPools(deps, signal), signal),
+      pools: await describe(await listPools(deps, signal), signal),
     }),
-    /** With what lies in it now. Throws NOT_FOUND. */
+    /** Returns a pool with its current volumes. Throws `NOT_FOUND`. */
     get: async (name: string, signal: AbortSignal): Promise<GetPoolOutput> => {
       const known = await findPool(deps, name, signal);
-      const [pool, looks] = await Promise.all([
+      const [pool, listings] = await Promise.all([
         show(name, signal),
-        lookIntoPool(deps, { pool: known, withinMs: LIST_MS }, signal),
+        listPoolVolumes(deps, { pool: known, timeoutMs: LIST_TIMEOUT_MS }, signal),
       ]);
       return {
         pool,
-        volumes: looks.flatMap(({ volumes }) => volumes),
-        isComplete: looks.every(({ isComplete }) => isComplete),
+        volumes: listings.flatMap(({ volumes }) => volumes),
+        isComplete: listings.every(({ isComplete }) => isComplete),
       };
     },
-    /** Throws CONFLICT, NOT_FOUND, QUOTA_EXCEEDED, and as the trial does. */
-    create: (input: CreatePoolInput, change: AuditedChange): Promise<Pool> =>
+    /** Creates a pool. Throws `CONFLICT`, `NOT_FOUND`, `QUOTA_EXCEEDED`, and the errors of `probePool`. */
+    create: (input: CreatePoolInput, change: AuditedMutationContext): Promise<Pool> =>
       create(deps, input, change).then(() => show(input.name, change.signal)),
-    /** Throws the same, and IN_USE. */
-    edit: (input: EditPoolInput, change: AuditedChange): Promise<Pool> =>
+    /**
+     * Changes the nodes of a pool. Throws `NOT_FOUND`, `INVALID_INPUT`, `IN_USE`, `STALE_EDIT`, and the errors of
+     * `probePool`.
+     */
+    edit: (input: EditPoolInput, change: AuditedMutationContext): Promise<Pool> =>
       edit(deps, input, change).then(() => show(input.name, change.signal)),
-    /** Throws NOT_FOUND, CONFIRMATION_REQUIRED, IN_USE. */
-    remove: (input: DeletePoolInput, change: AuditedChange): Promise<{ name: string }> => remove(deps, input, change),
-    /** Throws NOT_FOUND. */
-    scan: async (name: string, { actor, audit, once, signal }: AuditedChange): Promise<PoolTask> => {
+    /** Deletes a pool and keeps its directory. Throws `NOT_FOUND`, `CONFIRMATION_REQUIRED` or `IN_USE`. */
+    remove: (input: DeletePoolInput, change: AuditedMutationContext): Promise<{ name: string }> =>
+      remove(deps, input, change),
+    /** Enqueues a scan of the pool. Throws `NOT_FOUND`. */
+    scan: async (name: string, { actor, audit, idempotency, signal }: AuditedMutationContext): Promise<PoolTask> => {
       await findPool(deps, name, signal);
       audit.change({ target: name });
-      const asking = { by: actor.name, idempotencyKey: once.seed('scan').toString('hex'), signal };
+      const options = { by: actor.name, idempotencyKey: idempotency.seed('scan').toString('hex'), signal };
       return {
         name,
         jobId: (
-          await deps.queue.maker.enqueue(
-            { ...machinesJob('storage-pool.scan', { pool: name }), retry: MACHINES_RETRY },
-            asking,
+          await deps.queue.jobFactory.enqueue(
+            { ...buildVmJob('storage-pool.scan', { pool: name }), retry: VM_JOB_RETRY },
+            options,
           )
         ).job.id,
       };
@@ -124,13 +132,13 @@ export const createPools = (deps: PoolsDeps) => {
   };
 };
 
-const usersOf = (pool: string, vms: readonly VmRecord[]): readonly VmRecord[] =>
+const listVmsUsingPool = (pool: string, vms: readonly StoredVm[]): readonly StoredVm[] =>
   vms.filter(({ value: { spec } }) =>
-    [...ownVolumesOf(spec), spec.iso?.volume].some((volume) => volume?.pool.name === pool),
+    [...getOwnedVolumes(spec), spec.iso?.volume].some((volume) => volume?.pool.name === pool),
   );
 
-const summaryOf = (scans: readonly ScanRow[]): Pool['lastScan'] => {
-  const at = scans.map((one) => one.at).sort()[scans.length - 1];
+const summarizeScans = (scans: readonly ScanRecord[]): Pool['lastScan'] => {
+  const at = scans.map((scan) => scan.at).sort()[scans.length - 1];
   return at === undefined
     ? null
     : {
@@ -140,44 +148,44 @@ const summaryOf = (scans: readonly ScanRow[]): Pool['lastScan'] => {
       };
 };
 
-/** Before anything is asked of these nodes. */
+/** Throws `NOT_FOUND` if one of the nodes does not exist. This runs before any of them is called. */
 const requireNodes = async (deps: PoolsDeps, nodes: readonly string[], signal: AbortSignal): Promise<void> => {
   const all = await deps.nodes(deps.gate.pass(signal));
-  const stranger = nodes.find((node) => !all.some(({ name }) => name === node));
-  if (stranger !== undefined)
+  const unknownNode = nodes.find((node) => !all.some(({ name }) => name === node));
+  if (unknownNode !== undefined)
     throw new AppError('NOT_FOUND', {
-      message: `node ${stranger} does not exist`,
+      message: `node ${unknownNode} does not exist`,
       hint: 'Run "quorate node list" to list the nodes.',
     });
 };
 
-const inWords = ({ place, nodes, isShared, locksHold }: PoolRow): string =>
+const describePool = ({ place, nodes, isShared, locksHold }: PoolRecord): string =>
   `${isShared ? 'Shared directory' : 'Directory'} ${place.path} on ${nodes.join(', ')}${locksHold === null ? '' : `; file locks ${locksHold ? 'work' : 'do not work'} across nodes`}`;
 
 const create = async (
   deps: PoolsDeps,
   { name, path, nodes, shared: isShared }: CreatePoolInput,
-  { actor, audit, once, signal }: AuditedChange,
+  { actor, audit, idempotency, signal }: AuditedMutationContext,
 ) => {
   const { store } = deps;
-  const taken = new AppError('CONFLICT', {
+  const existsError = new AppError('CONFLICT', {
     message: `storage pool ${name} already exists`,
     hint: 'Choose a different name.',
   });
   await requireNodes(deps, nodes, signal);
-  const others = await knownPools(deps, signal);
+  const others = await listPools(deps, signal);
   const same = others.find(({ place }) => place.name === name);
   audit.change({ target: name });
-  if (same?.place.path === path && once.isRepeat) return;
-  if (same !== undefined) throw taken;
-  if (others.length > POOLS_MAX)
+  if (same?.place.path === path && idempotency.isRetry) return;
+  if (same !== undefined) throw existsError;
+  if (others.length > MAX_POOLS)
     throw new AppError('QUOTA_EXCEEDED', {
-      message: `the limit of ${POOLS_MAX} storage pools has been reached`,
+      message: `the limit of ${MAX_POOLS} storage pools has been reached`,
       hint: 'Delete a pool with "quorate pool delete NAME".',
     });
   const place = { name, type: 'dir', path } as const;
-  const record = async (locksHold: boolean | null): Promise<void> => {
-    const row: PoolRow = {
+  const save = async (locksHold: boolean | null): Promise<void> => {
+    const record: PoolRecord = {
       v: 1,
       place,
       nodes,
@@ -190,19 +198,19 @@ const create = async (
       !(
         await commit(
           deps,
-          { compares: [store.pools.unchanged(name, 0n)], then: [store.pools.put(name, row)] },
+          { compares: [store.pools.unchanged(name, 0n)], then: [store.pools.put(name, record)] },
           { signal },
         )
       ).ok
     )
-      throw taken;
-    audit.change({ after: row });
-    deps.events.record({ type: 'pool.created', subject: name, detail: inWords(row) });
+      throw existsError;
+    audit.change({ after: record });
+    deps.events.record({ type: 'pool.created', subject: name, detail: describePool(record) });
   };
-  await provePool(deps, { place, nodes, isShared, record }, signal);
+  await probePool(deps, { place, nodes, isShared, save }, signal);
 };
 
-const findOwn = async ({ store }: PoolsDeps, name: string, signal: AbortSignal) => {
+const findEditablePool = async ({ store }: PoolsDeps, name: string, signal: AbortSignal) => {
   if (name === LOCAL_POOL)
     throw new AppError('INVALID_INPUT', {
       message: `storage pool ${name} is built into every node and cannot be changed or deleted`,
@@ -210,91 +218,97 @@ const findOwn = async ({ store }: PoolsDeps, name: string, signal: AbortSignal) 
   return store.pools.get(name, signal);
 };
 
-/** Nothing that the cluster knows of may lie in it on these nodes; null: on any. Resolves to what makes that hold for a transaction. */
+/**
+ * Throws `IN_USE` if the pool holds VM disks or backups on these nodes, or on any node if `nodes` is null. Returns the
+ * allocation guard that keeps the check valid in a transaction.
+ */
 const requireUnused = async (
   deps: PoolsDeps,
   { name, nodes }: { readonly name: string; readonly nodes: readonly string[] | null },
   signal: AbortSignal,
 ) => {
-  const { vms, turn } = await deps.vms.look(signal);
-  const users = usersOf(name, vms).flatMap(({ value: { node, spec } }) =>
+  const { vms, allocationGuard } = await deps.vms.inventory(signal);
+  const users = listVmsUsingPool(name, vms).flatMap(({ value: { node, spec } }) =>
     nodes?.includes(node) === false ? [] : [spec.name],
   );
   if (users.length > 0)
     throw new AppError('IN_USE', {
-      message: `storage pool ${name} contains the disks of ${some(users)}`,
+      message: `storage pool ${name} contains the disks of ${formatNames(users)}`,
       data: { vms: users },
     });
-  const kept = (await deps.backups.all(signal)).flatMap(({ value: { place, vm } }) =>
+  const backedUpVms = (await deps.backups.all(signal)).flatMap(({ value: { place, vm } }) =>
     place.kind === 'node' && place.pool.name === name && nodes?.includes(place.node) !== false ? [vm.name] : [],
   );
-  if (kept.length > 0)
-    throw new AppError('IN_USE', { message: `storage pool ${name} contains backups of ${some([...new Set(kept)])}` });
-  return turn;
+  if (backedUpVms.length > 0)
+    throw new AppError('IN_USE', {
+      message: `storage pool ${name} contains backups of ${formatNames([...new Set(backedUpVms)])}`,
+    });
+  return allocationGuard;
 };
 
 const edit = async (
   deps: PoolsDeps,
   { name, nodes }: EditPoolInput,
-  { audit, signal }: AuditedChange,
+  { audit, signal }: AuditedMutationContext,
 ): Promise<void> => {
   const { store } = deps;
-  const found = await findOwn(deps, name, signal);
-  if (found === null) throw unknownPool(name);
+  const found = await findEditablePool(deps, name, signal);
+  if (found === null) throw poolNotFoundError(name);
   const { value: before, modRevision } = found;
-  const left = before.nodes.filter((node) => !nodes.includes(node));
+  const removedNodes = before.nodes.filter((node) => !nodes.includes(node));
   await requireNodes(deps, nodes, signal);
-  await requireUnused(deps, { name, nodes: left }, signal);
-  // Where the mount is away the directory must not be marked anew; nor may a shared pool become another directory.
-  const staying = before.nodes.filter((node) => nodes.includes(node));
-  if (before.isShared && staying.length === 0)
+  await requireUnused(deps, { name, nodes: removedNodes }, signal);
+  // Check that the remaining nodes still see the pool, so that an unmounted directory is not marked again. A shared
+  // pool needs at least one such node, so that it cannot become a different directory.
+  const remainingNodes = before.nodes.filter((node) => nodes.includes(node));
+  if (before.isShared && remainingNodes.length === 0)
     throw new AppError('INVALID_INPUT', {
-      message: `at least one of the pool's current nodes (${some(before.nodes)}) must remain, so that Quorate can verify that new nodes see the same directory`,
+      message: `at least one of the pool's current nodes (${formatNames(before.nodes)}) must remain, so that Quorate can verify that new nodes see the same directory`,
     });
-  for (const node of staying)
+  for (const node of remainingNodes)
     await deps.links.call(
       { node, call: poolCalls.space },
       { pool: before.place },
-      { signal: withTimeout(signal, LIST_MS) },
+      { signal: withTimeout(signal, LIST_TIMEOUT_MS) },
     );
-  const record = async (locksHold: boolean | null): Promise<void> => {
-    const row = { ...before, nodes, locksHold };
-    const turn = await requireUnused(deps, { name, nodes: left }, signal);
-    const scans = left.map((node) => store.scans.remove(scanIdOf({ pool: name, node })));
+  const save = async (locksHold: boolean | null): Promise<void> => {
+    const record = { ...before, nodes, locksHold };
+    const allocationGuard = await requireUnused(deps, { name, nodes: removedNodes }, signal);
+    const scans = removedNodes.map((node) => store.scans.remove(toScanId({ pool: name, node })));
     const txn = {
-      compares: [store.pools.unchanged(name, modRevision), ...turn.compares],
-      then: [...turn.then, store.pools.put(name, row), ...scans],
+      compares: [store.pools.unchanged(name, modRevision), ...allocationGuard.compares],
+      then: [...allocationGuard.then, store.pools.put(name, record), ...scans],
     };
     if (!(await commit(deps, txn, { signal })).ok)
       throw new AppError('STALE_EDIT', { message: `storage pool ${name} or a VM was modified concurrently` });
-    audit.change({ target: name, before, after: row });
-    deps.events.record({ type: 'pool.changed', subject: name, detail: inWords(row) });
+    audit.change({ target: name, before, after: record });
+    deps.events.record({ type: 'pool.changed', subject: name, detail: describePool(record) });
   };
-  await provePool(deps, { ...before, nodes, record }, signal);
-  if (!before.isShared) await unmark(deps, { pool: before.place, nodes: left });
+  await probePool(deps, { ...before, nodes, save }, signal);
+  if (!before.isShared) await unmarkPool(deps, { pool: before.place, nodes: removedNodes });
 };
 
 const remove = async (
   deps: PoolsDeps,
   { name, confirm }: DeletePoolInput,
-  { audit, once, signal }: AuditedChange,
+  { audit, idempotency, signal }: AuditedMutationContext,
 ): Promise<{ name: string }> => {
   const { store } = deps;
   for (;;) {
-    const found = await findOwn(deps, name, signal);
-    if (found === null && once.isRepeat) return { name };
-    if (found === null) throw unknownPool(name);
+    const found = await findEditablePool(deps, name, signal);
+    if (found === null && idempotency.isRetry) return { name };
+    if (found === null) throw poolNotFoundError(name);
     const { place, nodes } = found.value;
-    const turn = await requireUnused(deps, { name, nodes: null }, signal);
+    const allocationGuard = await requireUnused(deps, { name, nodes: null }, signal);
     if (confirm !== name)
       throw new AppError('CONFIRMATION_REQUIRED', {
         message: `to delete storage pool ${name}, enter the pool name as confirmation`,
       });
     audit.change({ target: name, before: found.value });
-    const scans = [null, ...nodes].map((node) => store.scans.remove(scanIdOf({ pool: name, node })));
+    const scans = [null, ...nodes].map((node) => store.scans.remove(toScanId({ pool: name, node })));
     const txn = {
-      compares: [store.pools.unchanged(name, found.modRevision), ...turn.compares],
-      then: [...turn.then, store.pools.remove(name), ...scans],
+      compares: [store.pools.unchanged(name, found.modRevision), ...allocationGuard.compares],
+      then: [...allocationGuard.then, store.pools.remove(name), ...scans],
     };
     if (!(await commit(deps, txn, { signal })).ok) continue;
     deps.events.record({
@@ -302,8 +316,8 @@ const remove = async (
       subject: name,
       detail: `The directory ${place.path} and its contents were not deleted`,
     });
-    // A copy of a cluster forgets the pool; the original still uses it.
-    if (deps.gate.isOpen()) await unmark(deps, { pool: place, nodes });
+    // A suspended clone leaves the marker files alone, because the original cluster still uses the pool.
+    if (deps.gate.isOpen()) await unmarkPool(deps, { pool: place, nodes });
     return { name };
   }
 };

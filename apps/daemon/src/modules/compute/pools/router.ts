@@ -9,18 +9,26 @@ import {
   PoolTaskSchema,
 } from '@quorate/core/api/pools';
 import { t } from '../../../platform/rpc/init';
-import { adminProcedure, changeOf, operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
-import type { PoolsRoom } from './service';
+import {
+  adminProcedure,
+  operatorProcedure,
+  toMutationContext,
+  viewerProcedure,
+} from '../../../platform/rpc/procedures';
+import type { PoolsService } from './service';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
-    readonly pools: PoolsRoom['pools'];
+    readonly pools: PoolsService['pools'];
   }
 }
 
 const rest = { status: 200, tag: 'storage pools', path: '/v1/storage-pools/{name}' } as const;
 
-/** A pool names a directory of hosts: so only admins make one. */
+/**
+ * The tRPC and REST routes for storage pools. Only administrators may change pools, because a pool exposes a directory
+ * of the hosts.
+ */
 export const poolsRouter = t.router({
   list: viewerProcedure
     .meta({
@@ -52,7 +60,7 @@ export const poolsRouter = t.router({
     })
     .input(CreatePoolInputSchema.strict())
     .output(PoolSchema)
-    .mutation(({ ctx, input, signal }) => ctx.services.pools.create(input, changeOf(ctx, signal))),
+    .mutation(({ ctx, input, signal }) => ctx.services.pools.create(input, toMutationContext(ctx, signal))),
 
   edit: adminProcedure
     .meta({
@@ -60,13 +68,13 @@ export const poolsRouter = t.router({
     })
     .input(EditPoolInputSchema.strict())
     .output(PoolSchema)
-    .mutation(({ ctx, input, signal }) => ctx.services.pools.edit(input, changeOf(ctx, signal))),
+    .mutation(({ ctx, input, signal }) => ctx.services.pools.edit(input, toMutationContext(ctx, signal))),
 
   delete: adminProcedure
     .meta({ rest: { ...rest, method: 'DELETE', summary: 'Delete an unused storage pool, keeping its directory' } })
     .input(DeletePoolInputSchema.strict())
     .output(NamedPoolSchema)
-    .mutation(({ ctx, input, signal }) => ctx.services.pools.remove(input, changeOf(ctx, signal))),
+    .mutation(({ ctx, input, signal }) => ctx.services.pools.remove(input, toMutationContext(ctx, signal))),
 
   scan: operatorProcedure
     .meta({
@@ -80,5 +88,5 @@ export const poolsRouter = t.router({
     })
     .input(NamedPoolSchema.strict())
     .output(PoolTaskSchema)
-    .mutation(({ ctx, input, signal }) => ctx.services.pools.scan(input.name, changeOf(ctx, signal))),
+    .mutation(({ ctx, input, signal }) => ctx.services.pools.scan(input.name, toMutationContext(ctx, signal))),
 });

@@ -1,158 +1,191 @@
-/** What lies in a pool, whose it is, and what is not as it was. Looking changes nothing; a scan notes what it saw, for the next one to compare with. */
+/**
+ * Lists the volumes in a pool, finds their owners, and detects new and missing volumes. Listing changes nothing. The
+ * scan job also stores what it saw, for comparison by the next scan.
+ */
 import { TINY_IMAGE } from '@quorate/core/api/images';
 import type { PoolScanResult, PoolVolume } from '@quorate/core/api/pools';
 import { type FoundVolume, poolCalls } from '@quorate/core/compute/pool-calls';
-import { ownVolumesOf } from '@quorate/core/compute/vm';
+import { getOwnedVolumes } from '@quorate/core/compute/vm';
 import { withTimeout } from '@quorate/kit/abort';
 import type { Stored } from '../../../platform/store/records';
 import { commit } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
-import { filesOf } from '../backups/store';
-import { askDirectory, type Directory, directoriesOf, findPool, type KnownPool, type PoolsDeps, some } from './deps';
-import { baseNameOf } from './provide';
-import { type ScanRow, scanIdOf } from './store';
+import { listBackupFiles } from '../backups/store';
+import { baseImageName } from './base-images';
+import {
+  type Directory,
+  findPool,
+  formatNames,
+  getDirectories,
+  type KnownPool,
+  type PoolsDeps,
+  queryDirectory,
+} from './deps';
+import { type ScanRecord, toScanId } from './store';
 
 type Owner = NonNullable<PoolVolume['owner']>;
-/** A volume that the records know. `node` null: on any. `isNeeded`: it must be there. */
-type Claim = { readonly name: string; readonly node: string | null; readonly owner: Owner; readonly isNeeded: boolean };
-/** Of one directory. `error`: why nobody told of it. */
-type Look = {
+/** A volume that the records refer to. `node` is null if it may be on any node. `isNeeded` means that it must exist. */
+type KnownVolume = {
+  readonly name: string;
+  readonly node: string | null;
+  readonly owner: Owner;
+  readonly isNeeded: boolean;
+};
+/** The listing of one directory. `error` is set if no node could list it, and `last` is its previous scan. */
+type DirectoryListing = {
   readonly node: string | null;
   readonly volumes: readonly PoolVolume[];
   readonly isComplete: boolean;
   readonly error: unknown;
-  readonly last: Stored<ScanRow> | null;
+  readonly last: Stored<ScanRecord> | null;
 };
 
-const SCAN_MS = 60_000;
-/** Names of each sort in the result of a job. */
-const TOLD_MAX = 50;
-/** Attempts that wait for a node; then the scan is of those that answer. */
-const PATIENT_ATTEMPTS = 3;
+const SCAN_TIMEOUT_MS = 60_000;
+/** The maximum number of names of each kind in the job's result. */
+const MAX_REPORTED_NAMES = 50;
+/** Before this attempt, the job fails if a node does not respond. From this attempt on, it scans the nodes that do. */
+const PARTIAL_SCAN_FROM_ATTEMPT = 3;
 
-const claimsOf = async (deps: PoolsDeps, pool: string, signal: AbortSignal): Promise<readonly Claim[]> => {
+const readKnownVolumes = async (
+  deps: PoolsDeps,
+  pool: string,
+  signal: AbortSignal,
+): Promise<readonly KnownVolume[]> => {
   const [{ vms }, images, backups] = await Promise.all([
-    deps.vms.look(signal),
+    deps.vms.inventory(signal),
     deps.store.images.all(signal),
     deps.backups.all(signal),
   ]);
   const bases = new Map(
-    images.flatMap(({ value: row }) =>
-      row.content === null ? [] : [[row.name, baseNameOf({ ...row, ...row.content })] as const],
+    images.flatMap(({ value: record }) =>
+      record.content === null ? [] : [[record.name, baseImageName({ ...record, ...record.content })] as const],
     ),
   );
-  const ofImage = (image: string, name: string, node: string | null): Claim => ({
+  const baseImageEntry = (image: string, name: string, node: string | null): KnownVolume => ({
     name,
     node,
     owner: { kind: 'image', name: image },
     isNeeded: node !== null,
   });
   return [
-    ...[...bases].map(([image, name]) => ofImage(image, name, null)),
-    ...backups.flatMap(({ value: row }) => {
-      const { place, phase, work } = row;
-      const owner = { kind: 'backup', name: row.vm.name } as const;
-      const kept =
+    ...[...bases].map(([image, name]) => baseImageEntry(image, name, null)),
+    ...backups.flatMap(({ value: record }) => {
+      const { place, phase, work } = record;
+      const owner = { kind: 'backup', name: record.vm.name } as const;
+      const files =
         place.kind === 'node' && place.pool.name === pool
-          ? filesOf(row).map((name) => ({ name, node: place.node }))
+          ? listBackupFiles(record).map((name) => ({ name, node: place.node }))
           : [];
-      const passing = (work?.scratch?.volumes ?? []).map(
-        ({ name }): Claim => ({ name, node: null, owner, isNeeded: false }),
+      const temporary = (work?.scratch?.volumes ?? []).map(
+        ({ name }): KnownVolume => ({ name, node: null, owner, isNeeded: false }),
       );
-      return [...kept.map((file): Claim => ({ ...file, owner, isNeeded: phase === 'kept' })), ...passing];
+      return [...files.map((file): KnownVolume => ({ ...file, owner, isNeeded: phase === 'kept' })), ...temporary];
     }),
     ...vms.flatMap(({ value: { spec, node, task } }) => {
-      // A job may be making them, moving them or taking them away.
+      // A job may be creating, migrating or deleting the VM's volumes.
       const isNeeded = task === null || task.isDone;
-      const own = ownVolumesOf(spec).filter((volume) => volume.pool.name === pool);
-      const read = [...spec.disks, ...(spec.iso === null ? [] : [spec.iso])].filter(
+      const own = getOwnedVolumes(spec).filter((volume) => volume.pool.name === pool);
+      const imageUsers = [...spec.disks, ...(spec.iso === null ? [] : [spec.iso])].filter(
         ({ volume }) => isNeeded && volume.pool.name === pool,
       );
       return [
         ...own.map(
-          ({ name }): Claim => ({
+          ({ name }): KnownVolume => ({
             name,
             node: isNeeded ? node : null,
             owner: { kind: 'vm', name: spec.name },
             isNeeded,
           }),
         ),
-        ...read.flatMap(({ image }) =>
-          image !== null && bases.has(image) ? [ofImage(image, bases.get(image) ?? '', node)] : [],
+        ...imageUsers.flatMap(({ image }) =>
+          image !== null && bases.has(image) ? [baseImageEntry(image, bases.get(image) ?? '', node)] : [],
         ),
       ];
     }),
   ];
 };
 
-type Seen = { readonly volumes: readonly FoundVolume[]; readonly isComplete: boolean };
-type Known = {
+type NodeListing = { readonly volumes: readonly FoundVolume[]; readonly isComplete: boolean };
+type ComparisonInput = {
   readonly node: string | null;
-  readonly before: readonly Claim[];
-  readonly after: readonly Claim[];
-  readonly last: ScanRow | undefined;
+  readonly before: readonly KnownVolume[];
+  readonly after: readonly KnownVolume[];
+  readonly last: ScanRecord | undefined;
 };
 
-/** The records are read before and after: what came or went meanwhile is neither new nor missing. */
-const compare = ({ volumes, isComplete }: Seen, { node, before, after, last }: Known): PoolVolume[] => {
-  const here = (claims: readonly Claim[]) =>
-    claims.filter((claim) => node === null || claim.node === null || claim.node === node);
-  const needed = (claims: readonly Claim[]) =>
-    new Set(here(claims).flatMap(({ name, isNeeded }) => (isNeeded ? [name] : [])));
-  const owners = new Map(here([...before, ...after]).map(({ name, owner }) => [name, owner]));
-  const ownerOf = (name: string): Owner | null =>
+/**
+ * Classifies the volumes of one directory. The records are read before and after the listing, so a volume that was
+ * created or deleted in between counts as neither new nor missing.
+ */
+const classifyVolumes = (
+  { volumes, isComplete }: NodeListing,
+  { node, before, after, last }: ComparisonInput,
+): PoolVolume[] => {
+  const inDirectory = (knownVolumes: readonly KnownVolume[]) =>
+    knownVolumes.filter((volume) => node === null || volume.node === null || volume.node === node);
+  const needed = (knownVolumes: readonly KnownVolume[]) =>
+    new Set(inDirectory(knownVolumes).flatMap(({ name, isNeeded }) => (isNeeded ? [name] : [])));
+  const owners = new Map(inDirectory([...before, ...after]).map(({ name, owner }) => [name, owner]));
+  const findOwner = (name: string): Owner | null =>
     owners.get(name) ?? (name.startsWith(`image-${TINY_IMAGE}@`) ? { kind: 'image', name: TINY_IMAGE } : null);
-  const strangers = new Set(last?.strangers);
+  const unowned = new Set(last?.strangers);
   const names = new Set(volumes.map(({ name }) => name));
   const stillNeeded = needed(after);
-  const expected = new Set([...[...needed(before)].filter((name) => stillNeeded.has(name)), ...strangers]);
-  const nothing = { node, state: 'missing', format: null, sizeBytes: null, virtualBytes: null, base: null } as const;
+  const expected = new Set([...[...needed(before)].filter((name) => stillNeeded.has(name)), ...unowned]);
+  const missingVolume = {
+    node,
+    state: 'missing',
+    format: null,
+    sizeBytes: null,
+    virtualBytes: null,
+    base: null,
+  } as const;
   return [
     ...volumes.map((found): PoolVolume => {
-      const owner = ownerOf(found.name);
-      return { ...found, node, owner, state: owner === null && !strangers.has(found.name) ? 'appeared' : 'present' };
+      const owner = findOwner(found.name);
+      return { ...found, node, owner, state: owner === null && !unowned.has(found.name) ? 'appeared' : 'present' };
     }),
     ...[...expected].flatMap((name) =>
-      names.has(name) || !isComplete ? [] : [{ ...nothing, name, owner: ownerOf(name) }],
+      names.has(name) || !isComplete ? [] : [{ ...missingVolume, name, owner: findOwner(name) }],
     ),
   ];
 };
 
-/** Each directory as it is now, compared with the records and with its last scan. */
-const lookAnew = async (
+/** Lists each directory of a pool, and compares it with the records and with its previous scan. */
+const listDirectories = async (
   deps: PoolsDeps,
-  { pool, withinMs }: { readonly pool: KnownPool; readonly withinMs: number },
+  { pool, timeoutMs }: { readonly pool: KnownPool; readonly timeoutMs: number },
   signal: AbortSignal,
-): Promise<Look[]> => {
+): Promise<DirectoryListing[]> => {
   const { place } = pool;
-  const before = await claimsOf(deps, place.name, signal);
+  const before = await readKnownVolumes(deps, place.name, signal);
   const list = async (directory: Directory) => {
-    const last = await deps.store.scans.get(scanIdOf({ pool: place.name, node: directory.node }), signal);
-    const ask = (node: string) =>
-      deps.links.call({ node, call: poolCalls.list }, { pool: place }, { signal: withTimeout(signal, withinMs) });
-    const answer = await askDirectory(deps, directory, ask).then(
+    const last = await deps.store.scans.get(toScanId({ pool: place.name, node: directory.node }), signal);
+    const query = (node: string) =>
+      deps.links.call({ node, call: poolCalls.list }, { pool: place }, { signal: withTimeout(signal, timeoutMs) });
+    const response = await queryDirectory(deps, directory, query).then(
       (seen) => ({ seen, error: null }),
       (error: unknown) => ({ seen: { volumes: [], isComplete: false }, error }),
     );
-    return { node: directory.node, last, ...answer };
+    return { node: directory.node, last, ...response };
   };
-  const answers = await Promise.all(directoriesOf(pool).map(list));
-  const after = await claimsOf(deps, place.name, signal);
-  return answers.map(({ seen, ...rest }) => ({
+  const responses = await Promise.all(getDirectories(pool).map(list));
+  const after = await readKnownVolumes(deps, place.name, signal);
+  return responses.map(({ seen, ...rest }) => ({
     ...rest,
-    volumes: compare(seen, { node: rest.node, before, after, last: rest.last?.value }),
+    volumes: classifyVolumes(seen, { node: rest.node, before, after, last: rest.last?.value }),
     isComplete: seen.isComplete,
   }));
 };
 
-/** For people: what the last scan found new or gone is still shown so. */
-export const lookIntoPool: typeof lookAnew = async (...asked) =>
-  (await lookAnew(...asked)).map(({ volumes, ...look }) => {
-    const appeared = new Set(look.last?.value.appeared);
+/** Lists a pool for display. Volumes that the last scan found to be new or missing are still shown that way. */
+export const listPoolVolumes: typeof listDirectories = async (...args) =>
+  (await listDirectories(...args)).map(({ volumes, ...listing }) => {
+    const appeared = new Set(listing.last?.value.appeared);
     const names = new Set(volumes.map(({ name }) => name));
-    const gone = (look.isComplete ? (look.last?.value.missing ?? []) : []).filter((name) => !names.has(name));
-    const nothing = {
-      node: look.node,
+    const gone = (listing.isComplete ? (listing.last?.value.missing ?? []) : []).filter((name) => !names.has(name));
+    const missingVolume = {
+      node: listing.node,
       state: 'missing',
       owner: null,
       format: null,
@@ -161,89 +194,107 @@ export const lookIntoPool: typeof lookAnew = async (...asked) =>
       base: null,
     } as const;
     const marked = volumes.map(
-      (one): PoolVolume =>
-        one.state === 'present' && one.owner === null && appeared.has(one.name) ? { ...one, state: 'appeared' } : one,
+      (volume): PoolVolume =>
+        volume.state === 'present' && volume.owner === null && appeared.has(volume.name)
+          ? { ...volume, state: 'appeared' }
+          : volume,
     );
-    return { ...look, volumes: [...marked, ...gone.map((name) => ({ ...nothing, name }))] };
+    return { ...listing, volumes: [...marked, ...gone.map((name) => ({ ...missingVolume, name }))] };
   });
 
-/** Notes what was seen of one directory, and tells what is news. An attempt that follows one of its own job finds that done. */
-const note = async (
+/**
+ * Stores the scan of one directory and records events for the changes. If an earlier attempt of the same job has done
+ * that, its result is returned.
+ */
+const saveScan = async (
   deps: PoolsDeps,
-  { pool, look: { node, volumes, last } }: { readonly pool: string; readonly look: Look },
+  { pool, listing: { node, volumes, last } }: { readonly pool: string; readonly listing: DirectoryListing },
   run: JobRun,
-): Promise<ScanRow> => {
+): Promise<ScanRecord> => {
   if (last?.value.jobId === run.id) return last.value;
-  const named = (is: (volume: PoolVolume) => boolean): string[] => volumes.filter(is).map(({ name }) => name);
-  const appeared = named(({ state }) => state === 'appeared');
-  const missing = named(({ state }) => state === 'missing');
-  const strangers = named(({ state, owner }) => state !== 'missing' && owner === null);
-  const row: ScanRow = {
+  const namesWhere = (predicate: (volume: PoolVolume) => boolean): string[] =>
+    volumes.filter(predicate).map(({ name }) => name);
+  const appeared = namesWhere(({ state }) => state === 'appeared');
+  const missing = namesWhere(({ state }) => state === 'missing');
+  const unowned = namesWhere(({ state, owner }) => state !== 'missing' && owner === null);
+  const record: ScanRecord = {
     v: 1,
     pool,
     node,
     jobId: run.id,
     at: new Date(deps.clock.now()).toISOString(),
-    strangers,
+    strangers: unowned,
     appeared,
     missing,
   };
   const { scans } = deps.store;
   const txn = {
-    compares: [scans.unchanged(scanIdOf(row), last?.modRevision ?? 0n)],
-    then: [scans.put(scanIdOf(row), row)],
+    compares: [scans.unchanged(toScanId(record), last?.modRevision ?? 0n)],
+    then: [scans.put(toScanId(record), record)],
   };
-  // Another scan was faster, and has told of it.
-  if (!(await commit(deps, txn, { signal: run.signal })).ok) return row;
+  // A concurrent scan has already stored its result and recorded the events.
+  if (!(await commit(deps, txn, { signal: run.signal })).ok) return record;
   const newlyMissing = missing.filter((name) => !last?.value.missing.includes(name));
   const where = node === null ? '' : ` on ${node}`;
   if (appeared.length > 0)
     deps.events.record({
       type: 'pool.volumes-appeared',
       subject: pool,
-      detail: `New volumes found${where}: ${some(appeared)}`,
+      detail: `New volumes found${where}: ${formatNames(appeared)}`,
     });
   if (newlyMissing.length > 0)
     deps.events.record({
       type: 'pool.volumes-missing',
       subject: pool,
-      detail: `Volumes missing${where}: ${some(newlyMissing)}`,
+      detail: `Volumes missing${where}: ${formatNames(newlyMissing)}`,
     });
-  return row;
+  return record;
 };
 
-/** The work of `storage-pool.scan` for a pool of nodes. Throws NOT_FOUND, and what its nodes do when none of them tells of it. */
+/**
+ * Runs the job `storage-pool.scan` for a named pool.
+ *
+ * @throws AppError `NOT_FOUND`, or a node's error if no directory can be listed or the job should be retried.
+ */
 export const scanPool = async (deps: PoolsDeps, name: string, run: JobRun): Promise<PoolScanResult> => {
   const { signal } = run;
   const startedAt = deps.clock.monotonic();
   const pool = await findPool(deps, name, signal);
-  const all = await lookAnew(deps, { pool, withinMs: SCAN_MS }, signal);
-  const looks = all.filter(({ error }) => error === null);
+  const all = await listDirectories(deps, { pool, timeoutMs: SCAN_TIMEOUT_MS }, signal);
+  const listings = all.filter(({ error }) => error === null);
   const failed = all.filter(({ error }) => error !== null);
-  if (failed.length > 0 && (looks.length === 0 || run.attempt < PATIENT_ATTEMPTS)) throw failed[0]?.error;
-  const rows: ScanRow[] = [];
+  if (failed.length > 0 && (listings.length === 0 || run.attempt < PARTIAL_SCAN_FROM_ATTEMPT)) throw failed[0]?.error;
+  const records: ScanRecord[] = [];
   let freeBytes = 0;
-  for (const look of looks) {
-    if (!look.isComplete)
+  for (const listing of listings) {
+    if (!listing.isComplete)
       run.log(
         'the pool has more volumes than a node can report, so the scan is incomplete and no volume is marked as missing',
         'err',
       );
-    rows.push(await note(deps, { pool: name, look }, run));
-    const ask = (node: string) =>
-      deps.links.call({ node, call: poolCalls.space }, { pool: pool.place }, { signal: withTimeout(signal, SCAN_MS) });
+    records.push(await saveScan(deps, { pool: name, listing }, run));
+    const query = (node: string) =>
+      deps.links.call(
+        { node, call: poolCalls.space },
+        { pool: pool.place },
+        { signal: withTimeout(signal, SCAN_TIMEOUT_MS) },
+      );
     freeBytes += (
-      await askDirectory(deps, { node: look.node, via: look.node === null ? pool.nodes : [look.node] }, ask)
+      await queryDirectory(
+        deps,
+        { node: listing.node, via: listing.node === null ? pool.nodes : [listing.node] },
+        query,
+      )
     ).freeBytes;
   }
-  const appeared = rows.flatMap((row) => row.appeared);
-  const missing = rows.flatMap((row) => row.missing);
+  const appeared = records.flatMap((record) => record.appeared);
+  const missing = records.flatMap((record) => record.missing);
   return {
     pool: name,
-    volumes: looks.flatMap(({ volumes }) => volumes).filter(({ state }) => state !== 'missing').length,
+    volumes: listings.flatMap(({ volumes }) => volumes).filter(({ state }) => state !== 'missing').length,
     appeared: appeared.length,
     missing: missing.length,
-    first: { appeared: appeared.slice(0, TOLD_MAX), missing: missing.slice(0, TOLD_MAX) },
+    first: { appeared: appeared.slice(0, MAX_REPORTED_NAMES), missing: missing.slice(0, MAX_REPORTED_NAMES) },
     freeBytes,
     unanswered: failed.flatMap(({ node }) => node ?? []),
     tookMs: Math.round(deps.clock.monotonic() - startedAt),

@@ -1,62 +1,62 @@
 /**
- * Opens the room: storage pools, and the images that are brought into them. See DESIGN.md.
- *
- * Owns: which pools and images there are. Never: records what lies in a pool as if it were known; its nodes are asked.
+ * The storage pool service, which manages pools and the images that are copied into them. It does not keep a list of
+ * each pool's volumes, but asks the nodes. See DESIGN.md.
  */
 import { ImageFormatSchema, ImageNameSchema } from '@quorate/core/api/images';
 import { ComputeNameSchema } from '@quorate/core/compute/vm';
 import { z } from 'zod';
 import { createVmBackupsStore } from '../backups/store';
-import { machinesKind } from '../vm-job';
+import { defineVmJobKind } from '../vm-job';
 import { createVmsStore } from '../vms/store';
-import { carryVolume, readVolume, writeVolume } from './carry';
-import { knownPools, type Neighbours, type PoolsHere } from './deps';
+import { createImageProvider } from './base-images';
+import { listPools, type PoolsContext, type PoolsServiceDeps } from './deps';
 import { deleteImage, importImage } from './image-jobs';
-import { createImages } from './images';
+import { createImagesApi } from './images';
 import { createPools } from './pools';
-import { createProviding } from './provide';
 import { scanPool } from './scan';
 import { createPoolsStore } from './store';
+import { readVolume, transferVolume, writeVolume } from './volume-transfer';
 
 const DAY_MS = 24 * 3_600_000;
 
-export const openPoolsRoom = (here: PoolsHere, neighbours: Neighbours) => {
+/** Creates the storage pool service and its job kinds. */
+export const createPoolsService = (context: PoolsContext, services: PoolsServiceDeps) => {
   const deps = {
-    ...here,
-    ...neighbours,
-    store: createPoolsStore(here.etcd),
-    vms: createVmsStore(here.etcd),
-    backups: createVmBackupsStore(here.etcd),
+    ...context,
+    ...services,
+    store: createPoolsStore(context.etcd),
+    vms: createVmsStore(context.etcd),
+    backups: createVmBackupsStore(context.etcd),
   };
   const { links } = deps;
   const { usable, ...pools } = createPools(deps);
   return {
-    ...createProviding(deps),
+    ...createImageProvider(deps),
     usable,
     pools,
-    images: createImages(deps),
-    poolsOf: async (signal: AbortSignal) => {
-      const pools = await knownPools(deps, signal);
+    images: createImagesApi(deps),
+    getPoolsByNode: async (signal: AbortSignal) => {
+      const pools = await listPools(deps, signal);
       return (node: string): string[] =>
         pools.flatMap(({ place, nodes }) => (nodes.includes(node) ? [place.name] : []));
     },
     readVolume: readVolume.bind(null, links),
     writeVolume: writeVolume.bind(null, links),
-    carryVolume: carryVolume.bind(null, links),
+    transferVolume: transferVolume.bind(null, links),
     kinds: [
-      machinesKind({
+      defineVmJobKind({
         kind: 'storage-pool.scan',
         schema: z.strictObject({ pool: ComputeNameSchema }),
         run: ({ pool }, run) => scanPool(deps, pool, run),
       }),
-      machinesKind({
+      defineVmJobKind({
         kind: 'image.import',
         schema: z.object({ name: ImageNameSchema, url: z.string().nullable(), format: ImageFormatSchema.nullable() }),
         retry: { attempts: 6, first: 1_000, factor: 2, cap: 30_000 },
         timeoutMs: DAY_MS,
         run: (payload, run) => importImage(deps, payload, run),
       }),
-      machinesKind({
+      defineVmJobKind({
         kind: 'image.delete',
         schema: z.object({ name: ImageNameSchema }),
         run: ({ name }, run) => deleteImage(deps, name, run),
@@ -64,4 +64,4 @@ export const openPoolsRoom = (here: PoolsHere, neighbours: Neighbours) => {
     ],
   };
 };
-export type PoolsRoom = ReturnType<typeof openPoolsRoom>;
+export type PoolsService = ReturnType<typeof createPoolsService>;

@@ -1,26 +1,33 @@
-/** Records of storage pools, of what their last scan saw, and of images. Those that are built in have none. */
+/**
+ * Stores the records of storage pools, their last scans, and images. The built-in pool and the built-in image have no
+ * record.
+ */
 import { Sha256Schema } from '@quorate/core/api/files';
 import { ImageFormatSchema } from '@quorate/core/api/images';
-import { PoolPlaceSchema } from '@quorate/core/compute/vm';
+import { PoolLocationSchema } from '@quorate/core/compute/vm';
 import type { Compare, Op } from '@quorate/etcd/api';
 import { z } from 'zod';
-import { keysIn } from '../../../platform/store/keys';
+import { keysForKind } from '../../../platform/store/keys';
 import { createCodec, createRecords, type RecordsEtcd } from '../../../platform/store/records';
 
-const PoolRowSchema = z.object({
+/** A storage pool. `locksHold` says whether file locks work across its nodes, and is null if that was not tested. */
+const PoolRecordSchema = z.object({
   v: z.literal(1),
-  place: PoolPlaceSchema,
+  place: PoolLocationSchema,
   nodes: z.array(z.string()),
   isShared: z.boolean(),
   locksHold: z.boolean().nullable(),
   createdAt: z.string(),
   createdBy: z.string(),
 });
-export type PoolRow = z.infer<typeof PoolRowSchema>;
-export const poolCodec = createCodec(PoolRowSchema);
+export type PoolRecord = z.infer<typeof PoolRecordSchema>;
+export const poolCodec = createCodec(PoolRecordSchema);
 
-/** Of one directory. `strangers`: the volumes that were nobody's. `jobId`: an attempt that finds its own scan here tells that one. */
-const ScanRowSchema = z.object({
+/**
+ * The last scan of one directory. `strangers` lists the volumes without an owner. `jobId` lets a later attempt of the
+ * same job reuse the result.
+ */
+const ScanRecordSchema = z.object({
   v: z.literal(1),
   pool: z.string(),
   node: z.string().nullable(),
@@ -30,10 +37,13 @@ const ScanRowSchema = z.object({
   appeared: z.array(z.string()),
   missing: z.array(z.string()),
 });
-export type ScanRow = z.infer<typeof ScanRowSchema>;
+export type ScanRecord = z.infer<typeof ScanRecordSchema>;
 
-/** `content`: null until it is inspected. `jobId`: the newest job for it; no other may change it. */
-const ImageRowSchema = z.object({
+/**
+ * An image. `content` is null until the image has been inspected. `jobId` is its latest job, and no other job may
+ * change it.
+ */
+const ImageRecordSchema = z.object({
   v: z.literal(1),
   name: z.string(),
   phase: z.enum(['importing', 'ready', 'deleting']),
@@ -47,36 +57,42 @@ const ImageRowSchema = z.object({
   createdAt: z.string(),
   createdBy: z.string(),
 });
-export type ImageRow = z.infer<typeof ImageRowSchema>;
-export const imageCodec = createCodec(ImageRowSchema);
+export type ImageRecord = z.infer<typeof ImageRecordSchema>;
+export const imageCodec = createCodec(ImageRecordSchema);
 
-/** Reads of one kind of record, and parts of transactions. */
-export const recordsOf = <S extends z.ZodType>(
+/** Creates the reads and the transaction parts for one kind of record. */
+export const createRecordStore = <S extends z.ZodType>(
   etcd: RecordsEtcd,
-  { schema, kind }: { readonly schema: S; readonly kind: Parameters<typeof keysIn>[0] },
+  { schema, kind }: { readonly schema: S; readonly kind: Parameters<typeof keysForKind>[0] },
 ) => {
-  const { prefix, keyOf } = keysIn(kind);
-  const records = createRecords(etcd, { schema, prefix, keyOf });
+  const { prefix, getKey } = keysForKind(kind);
+  const records = createRecords(etcd, { schema, prefix, getKey });
   return {
-    /** Throws RECORD_UNREADABLE. */
+    /** Reads one record. Throws `RECORD_UNREADABLE`. */
     get: (id: string, signal: AbortSignal) => records.get(id, { signal }),
-    /** Those that can be read. */
+    /** Returns all readable records. */
     all: async (signal: AbortSignal) => (await records.list({ signal })).records,
-    /** 0: there is none. */
-    unchanged: (id: string, equals: bigint): Compare => ({ kind: 'mod-revision', key: keyOf(id), equals }),
-    put: (id: string, row: z.output<S>): Op => ({ kind: 'put', key: keyOf(id), value: records.codec.encode(row) }),
-    remove: (id: string): Op => ({ kind: 'delete', key: keyOf(id) }),
+    /** Compares a record's revision. A revision of 0 means that the record must not exist. */
+    unchanged: (id: string, equals: bigint): Compare => ({ kind: 'mod-revision', key: getKey(id), equals }),
+    put: (id: string, record: z.output<S>): Op => ({
+      kind: 'put',
+      key: getKey(id),
+      value: records.codec.encode(record),
+    }),
+    remove: (id: string): Op => ({ kind: 'delete', key: getKey(id) }),
   };
 };
 
+/** Creates the stores of pool, scan and image records. */
 export const createPoolsStore = (etcd: RecordsEtcd) => ({
-  pools: recordsOf(etcd, { schema: PoolRowSchema, kind: 'compute/pools' }),
-  scans: recordsOf(etcd, { schema: ScanRowSchema, kind: 'compute/scans' }),
-  images: recordsOf(etcd, { schema: ImageRowSchema, kind: 'compute/images' }),
+  pools: createRecordStore(etcd, { schema: PoolRecordSchema, kind: 'compute/pools' }),
+  scans: createRecordStore(etcd, { schema: ScanRecordSchema, kind: 'compute/scans' }),
+  images: createRecordStore(etcd, { schema: ImageRecordSchema, kind: 'compute/images' }),
 });
 export type PoolsStore = ReturnType<typeof createPoolsStore>;
 
-export const scanIdOf = ({ pool, node }: Pick<ScanRow, 'pool' | 'node'>): string =>
+/** Returns the ID of a directory's scan record. */
+export const toScanId = ({ pool, node }: Pick<ScanRecord, 'pool' | 'node'>): string =>
   node === null ? pool : `${pool}@${node}`;
 
 /** Returns the names of the images whose content is stored in this file. */

@@ -1,69 +1,73 @@
-/** Claims of machines, by their id, each under a lease of its own. */
+/**
+ * Stores HA claims in etcd. A claim allows one QEMU process on one node to run a high-availability VM. Claims are keyed
+ * by VM ID, and each has its own etcd lease.
+ */
 import { randomUUID } from 'node:crypto';
 import type { Compare, EtcdClient } from '@quorate/etcd/api';
 import { z } from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
-import { keysIn } from '../../../platform/store/keys';
-import { createRecords, type RecordsEtcd, readable } from '../../../platform/store/records';
+import { keysForKind } from '../../../platform/store/keys';
+import { createRecords, type RecordsEtcd, tryDecode } from '../../../platform/store/records';
 import { commit, grantLease } from '../../../platform/store/txn';
 import { vmCodec } from './store';
 
-const CLAIMS = keysIn('compute/claims');
-const OPEN = keysIn('compute/claims-open');
-const CLOSED = keysIn('compute/claims-closed').keyOf('all');
-const VMS = keysIn('compute/vms');
+const CLAIMS = keysForKind('compute/claims');
+const OPEN = keysForKind('compute/claims-open');
+const CLOSED = keysForKind('compute/claims-closed').getKey('all');
+const VMS = keysForKind('compute/vms');
 const COMPUTE = VMS.prefix.replace(/vms\/$/, '');
 
-/** `by` tells one try from another. */
-const RowSchema = z.object({ v: z.literal(1), node: z.string(), run: z.string(), by: z.string() });
-type Wish = {
+/** `run` identifies the QEMU process. `by` is a random value that distinguishes one write from another. */
+const ClaimSchema = z.object({ v: z.literal(1), node: z.string(), run: z.string(), by: z.string() });
+type ClaimRequest = {
   readonly id: string;
   readonly node: string;
   readonly run: string;
   readonly ttlSeconds: number;
-  readonly given: Compare;
+  readonly precondition: Compare;
 };
 
+/** Creates the store of HA claims. */
 export const createClaimsStore = (
   etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant' | 'leaseKeepAliveOnce' | 'leaseRevoke' | 'watch'>,
 ) => {
-  const rows = createRecords(etcd, { schema: RowSchema, ...CLAIMS });
+  const records = createRecords(etcd, { schema: ClaimSchema, ...CLAIMS });
   const absent = (key: string): Compare => ({ kind: 'create-revision', key, equals: 0n });
   return {
-    /** As a majority confirms it. */
-    get: (id: string, signal: AbortSignal) => rows.get(id, { signal }),
-    /** Ids of the machines that have one. */
+    /** Reads a VM's claim with a linearizable read. */
+    get: (id: string, signal: AbortSignal) => records.get(id, { signal }),
+    /** Returns the IDs of the VMs that have a claim. */
     claimed: async (signal: AbortSignal): Promise<ReadonlySet<string>> => {
       const { kvs } = await confirmedRead(etcd, () =>
         etcd.range({ prefix: CLAIMS.prefix, keysOnly: true }, { signal }),
       );
       return new Set(kvs.map(({ key }) => key.slice(CLAIMS.prefix.length)));
     },
-    /** False: there is one, or `given` does not hold. */
-    take: async ({ id, node, run, ttlSeconds, given }: Wish, signal: AbortSignal): Promise<boolean> => {
-      const key = CLAIMS.keyOf(id);
-      const value = rows.codec.encode({ v: 1, node, run, by: randomUUID() });
+    /** Creates a claim. Returns false if the VM already has one, or if `precondition` fails. */
+    take: async ({ id, node, run, ttlSeconds, precondition }: ClaimRequest, signal: AbortSignal): Promise<boolean> => {
+      const key = CLAIMS.getKey(id);
+      const value = records.codec.encode({ v: 1, node, run, by: randomUUID() });
       const lease = await grantLease({ etcd }, ttlSeconds, { signal });
       return (
         await commit(
           { etcd },
-          { compares: [absent(key), given], then: [{ kind: 'put', key, value, lease }] },
+          { compares: [absent(key), precondition], then: [{ kind: 'put', key, value, lease }] },
           { signal },
         )
       ).ok;
     },
-    /** The seconds that it has from now; 0: it is over. */
+    /** Renews a claim's lease. Returns the remaining seconds, or 0 if the lease has expired. */
     renew: async (lease: bigint, signal: AbortSignal): Promise<number> =>
       (await etcd.leaseKeepAliveOnce(lease, { signal })).ttlSeconds,
     release: (lease: bigint, signal: AbortSignal): Promise<void> => etcd.leaseRevoke(lease, { signal }),
-    /** Part of a transaction. */
-    unclaimed: (id: string): Compare => absent(CLAIMS.keyOf(id)),
+    /** Returns a comparison that succeeds if the VM has no claim. */
+    unclaimed: (id: string): Compare => absent(CLAIMS.getKey(id)),
 
-    /** Whether the claims of all earlier generations are known to have run out. */
+    /** Returns true if `open` has recorded that the claims of all earlier generations have expired. */
     isOpen: async (generation: number, signal: AbortSignal): Promise<boolean> =>
-      (await confirmedRead(etcd, () => etcd.get(OPEN.keyOf(String(generation)), { signal }))) !== null,
+      (await confirmedRead(etcd, () => etcd.get(OPEN.getKey(String(generation)), { signal }))) !== null,
     open: async (generation: number, signal: AbortSignal): Promise<void> => {
-      const key = OPEN.keyOf(String(generation));
+      const key = OPEN.getKey(String(generation));
       await commit(
         { etcd },
         { compares: [absent(key)], then: [{ kind: 'put', key, value: Buffer.from('{"v":1}') }] },
@@ -71,7 +75,7 @@ export const createClaimsStore = (
       );
     },
 
-    /** Keeps new processes from getting a claim for this many seconds. */
+    /** Prevents new processes from acquiring a claim for this many seconds. */
     close: async (seconds: number, signal: AbortSignal): Promise<void> => {
       const lease = await grantLease({ etcd }, seconds, { signal });
       const value = Buffer.from(JSON.stringify({ v: 1, by: randomUUID() }));
@@ -84,16 +88,16 @@ export const createClaimsStore = (
     isClosed: async (signal: AbortSignal): Promise<boolean> =>
       (await confirmedRead(etcd, () => etcd.get(CLOSED, { signal }))) !== null,
 
-    /** An item at once, and whenever a claim goes or the record of a machine with `ha` changes. */
+    /** Yields once immediately, and then whenever a claim is deleted or the record of an HA VM changes. */
     changes: async function* (signal: AbortSignal): AsyncGenerator<void> {
       const { revision } = await etcd.range({ prefix: OPEN.prefix, limit: 1, serializable: true }, { signal });
       yield;
       for await (const { events } of etcd.watch({ prefix: COMPUTE, fromRevision: revision + 1n, signal })) {
-        const matters = ({ kind, kv }: (typeof events)[number]): boolean =>
+        const isRelevant = ({ kind, kv }: (typeof events)[number]): boolean =>
           kind === 'delete'
             ? kv.key.startsWith(CLAIMS.prefix)
-            : kv.key.startsWith(VMS.prefix) && readable(vmCodec, kv)?.spec.ha === true;
-        if (events.some(matters)) yield;
+            : kv.key.startsWith(VMS.prefix) && tryDecode(vmCodec, kv)?.spec.ha === true;
+        if (events.some(isRelevant)) yield;
       }
     },
   };

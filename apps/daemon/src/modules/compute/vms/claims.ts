@@ -1,93 +1,113 @@
-/** The cluster's side of claims: who is given one, and what must hold before the disks of a machine with `ha` are opened anywhere. */
+/**
+ * The cluster's side of HA claims, which ensure that a high-availability VM never runs twice. This file grants, renews
+ * and releases claims for agents, and provides the checks that jobs run before the disks of an HA VM are opened.
+ */
 
 import { hasTaskTrait } from '@quorate/core/compute/task-kinds';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { Here } from '../../../platform/context';
+import type { ServiceContext } from '../../../platform/context';
 import { createClaimsStore } from './claims-store';
-import type { VmRow, VmsStore } from './store';
+import type { VmRecord, VmsStore } from './store';
 
-type Deps = Pick<Here, 'clock' | 'config' | 'etcd' | 'gate' | 'generation' | 'signal'> & { readonly store: VmsStore };
-type OfRun = { readonly id: string; readonly run: string };
-type By = { readonly node: string; readonly signal: AbortSignal };
+type Deps = Pick<ServiceContext, 'clock' | 'config' | 'etcd' | 'gate' | 'generation' | 'signal'> & {
+  readonly store: VmsStore;
+};
+type ProcessRef = { readonly id: string; readonly run: string };
+type Requester = { readonly node: string; readonly signal: AbortSignal };
 
-export const createClaims = ({ clock, config, etcd, gate, generation, signal: life, store }: Deps) => {
+/** Creates the claim operations of one replica. */
+export const createClaims = ({ clock, config, etcd, gate, generation, signal: serviceSignal, store }: Deps) => {
   const claims = createClaimsStore(etcd);
   const ttlSeconds = config.node.lease / 1_000;
-  let commandsSinceMs = Number.POSITIVE_INFINITY;
+  let gateOpenedAtMs = Number.POSITIVE_INFINITY;
   let isOpen = generation === 1;
-  gate.opened(life).then(
+  gate.opened(serviceSignal).then(
     () => {
-      commandsSinceMs = clock.monotonic();
+      gateOpenedAtMs = clock.monotonic();
     },
     () => undefined,
   );
 
-  /** Restored and recovered data do not know who has claims, nor even all nodes. So a whole lease is waited for, once in a generation. */
-  const haveFormerRunOut = async (signal: AbortSignal): Promise<boolean> => {
-    // An undone recovery returns to a generation that has already waited.
+  /**
+   * Returns true if the claims of earlier generations have expired. Restored or recovered data does not list the claim
+   * holders, or even all nodes, so the cluster waits for one full lease period, once per generation.
+   */
+  const havePreviousClaimsExpired = async (signal: AbortSignal): Promise<boolean> => {
+    // An undone recovery returns to a generation that has already waited, so it blocks claims with a separate key.
     if (await claims.isClosed(signal)) return false;
     isOpen ||= await claims.isOpen(generation, signal);
-    if (isOpen || clock.monotonic() - commandsSinceMs < config.node.lease) return isOpen;
+    if (isOpen || clock.monotonic() - gateOpenedAtMs < config.node.lease) return isOpen;
     await claims.open(generation, signal);
     isOpen = true;
     return true;
   };
-  const requireFormerRunOut = async (name: string, signal: AbortSignal): Promise<void> => {
-    if (!(await haveFormerRunOut(signal)))
-      throw busy(
+  const requirePreviousClaimsExpired = async (name: string, signal: AbortSignal): Promise<void> => {
+    if (!(await havePreviousClaimsExpired(signal)))
+      throw vmBusyError(
         `the cluster was restored or recovered, so VM ${name} may still be running on another node for up to ${ttlSeconds} s`,
       );
   };
 
-  /** The record first, then the lease: the read proves that the leader who renews it is not a deposed one. */
+  /**
+   * Acquires or renews a claim. The claim is read before its lease is renewed, because the linearizable read proves
+   * that the etcd leader that renews the lease has not been deposed.
+   */
   const hold = async (
-    { id, run, isHeld }: OfRun & { readonly isHeld: boolean },
-    { node, signal }: By,
+    { id, run, isHeld }: ProcessRef & { readonly isHeld: boolean },
+    { node, signal }: Requester,
   ): Promise<{ ttlSeconds: number }> => {
     for (;;) {
       const found = await claims.get(id, signal);
       if (found !== null && (found.value.node !== node || found.value.run !== run))
-        throw busy(`node ${found.value.node} holds the HA lease of this VM`);
+        throw vmBusyError(`node ${found.value.node} holds the HA lease of this VM`);
       if (found !== null) {
-        const left = await claims.renew(found.lease, signal);
-        if (left > 0) return { ttlSeconds: left };
+        const remainingSeconds = await claims.renew(found.lease, signal);
+        if (remainingSeconds > 0) return { ttlSeconds: remainingSeconds };
         throw new AppError('JOB_LEASE_LOST', { message: "the VM's HA lease has expired" });
       }
-      const record = (await store.look(signal)).vms.find(({ value }) => value.spec.id === id);
-      if (record?.value.node !== node || (!isHeld && isToStayStopped(record.value)))
+      const stored = (await store.inventory(signal)).vms.find(({ value }) => value.spec.id === id);
+      if (stored?.value.node !== node || (!isHeld && mustStayStopped(stored.value)))
         throw new AppError('JOB_LEASE_LOST', {
           message: `this VM must remain stopped or is not assigned to node ${node}`,
         });
-      const { name } = record.value.spec;
-      // One that still runs within its time is the former holder, and has answered.
-      if (!isHeld) await requireFormerRunOut(name, signal);
-      if (await claims.take({ id, node, run, ttlSeconds, given: store.unchanged(name, record.modRevision) }, signal))
+      const { name } = stored.value.spec;
+      // A process that is still within its deadline is itself the previous holder, so it does not have to wait.
+      if (!isHeld) await requirePreviousClaimsExpired(name, signal);
+      if (
+        await claims.take(
+          { id, node, run, ttlSeconds, precondition: store.unchanged(name, stored.modRevision) },
+          signal,
+        )
+      )
         return { ttlSeconds };
     }
   };
-  const release = async ({ id, run }: OfRun, { node, signal }: By): Promise<Record<string, never>> => {
+  const release = async ({ id, run }: ProcessRef, { node, signal }: Requester): Promise<Record<string, never>> => {
     const found = await claims.get(id, signal);
     if (found?.value.node === node && found.value.run === run) await claims.release(found.lease, signal);
     return {};
   };
 
-  /** Throws VM_BUSY, which passes, while a process may run it on another node than `but`. QEMU reads the tables of a disk when it opens it, before it has a claim. */
+  /**
+   * Throws a retryable `VM_BUSY` while the VM may be running on a node other than `exceptNode`. This check is needed
+   * because QEMU reads a disk's metadata when it opens the disk, before it has a claim.
+   */
   const requireUnclaimed = async (
-    { spec }: VmRow,
-    { but, signal }: { readonly but: string | null; readonly signal: AbortSignal },
+    { spec }: VmRecord,
+    { exceptNode, signal }: { readonly exceptNode: string | null; readonly signal: AbortSignal },
   ): Promise<void> => {
-    await requireFormerRunOut(spec.name, signal);
+    await requirePreviousClaimsExpired(spec.name, signal);
     const holder = (await claims.get(spec.id, signal))?.value.node;
-    if (holder !== undefined && holder !== but)
-      throw busy(
+    if (holder !== undefined && holder !== exceptNode)
+      throw vmBusyError(
         `VM ${spec.name} may still be running on node ${holder}, whose HA lease expires within ${ttlSeconds} s unless it is renewed`,
       );
   };
   return {
     hold,
     release,
-    haveFormerRunOut,
-    requireFormerRunOut,
+    havePreviousClaimsExpired,
+    requirePreviousClaimsExpired,
     requireUnclaimed,
     claimed: claims.claimed,
     unclaimed: claims.unclaimed,
@@ -96,9 +116,9 @@ export const createClaims = ({ clock, config, etcd, gate, generation, signal: li
 };
 export type Claims = ReturnType<typeof createClaims>;
 
-/** A start that was overtaken may still be on its way to the node. */
-const isToStayStopped = ({ wanted, task }: VmRow): boolean =>
+/** Returns true if the VM must not start. A superseded start call may still be on its way to the node. */
+const mustStayStopped = ({ wanted, task }: VmRecord): boolean =>
   wanted === 'stopped' && (task === null || task.isDone || hasTaskTrait(task.kind, 'stopsVm'));
 
-const busy = (message: string): AppError =>
+const vmBusyError = (message: string): AppError =>
   new AppError('VM_BUSY', { message, hint: "Retry after the VM's HA lease has expired.", data: { isFinal: false } });

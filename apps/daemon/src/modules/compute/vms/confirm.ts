@@ -1,6 +1,7 @@
 /**
- * A record that was restored or recovered may be older than its machine, which may have other disks by now, and another node. Nothing is done to a machine
- * until the nodes have been asked about that.
+ * Confirms VM records after a restore or a recovery. Such a record can be outdated, because the VM may have different
+ * disks or a different node by now. No task starts on a VM until its record has been compared with what the nodes
+ * report.
  */
 
 import { hasProcess, type VmStatus } from '@quorate/core/compute/vm';
@@ -11,19 +12,21 @@ import { commit } from '../../../platform/store/txn';
 import { createFenceOffsetStore } from '../../jobs/fencing/store';
 import type { VmsDeps } from './deps';
 import { isLarger } from './quota';
-import type { VmRecord, VmRow } from './store';
+import type { StoredVm, VmRecord } from './store';
 
-const ASK_MS = 3_000;
+const QUERY_TIMEOUT_MS = 3_000;
 
-export const wantedBy = ({ state }: VmStatus): VmRow['wanted'] => (hasProcess(state) ? 'running' : 'stopped');
+/** Returns the desired state that matches a VM's actual status. */
+export const toDesiredState = ({ state }: VmStatus): VmRecord['wanted'] => (hasProcess(state) ? 'running' : 'stopped');
 
-export const isConfirmed = ({ generation }: Pick<VmsDeps, 'generation'>, row: VmRow): boolean =>
-  row.generation === generation;
+/** Returns true if the record was written or confirmed in the current generation. */
+export const isConfirmed = ({ generation }: Pick<VmsDeps, 'generation'>, record: VmRecord): boolean =>
+  record.generation === generation;
 
-/** The highest fencing token that the cluster can have issued before an unconfirmed record was written. */
-export const lastFenceBefore = async (
+/** Returns the highest fencing token that the cluster can have issued before an unconfirmed record was written. */
+export const getLastFenceBefore = async (
   { etcd }: Pick<VmsDeps, 'etcd'>,
-  { value, modRevision }: VmRecord,
+  { value, modRevision }: StoredVm,
   signal: AbortSignal,
 ): Promise<bigint> => {
   if (value.trueUpToFence !== undefined) return BigInt(value.trueUpToFence);
@@ -31,81 +34,90 @@ export const lastFenceBefore = async (
   return modRevision + (byGeneration.get(value.generation ?? 1) ?? 0n);
 };
 
-/** What another node keeps from before the record was written is left over. `lastFence` comes from `lastFenceBefore`. */
-export const mayKnowBetter = (
-  row: VmRow,
+/**
+ * Returns true if a node's copy of the VM may be newer than the record. A stopped copy on another node is a leftover if
+ * its fencing token is not above `lastFence`, which comes from `getLastFenceBefore`.
+ */
+export const mayBeNewerThanRecord = (
+  record: VmRecord,
   { node, status, fence }: { node: string; status: VmStatus; fence: string },
   lastFence: bigint,
-): boolean => node === row.node || hasProcess(status.state) || BigInt(fence) > lastFence;
+): boolean => node === record.node || hasProcess(status.state) || BigInt(fence) > lastFence;
 
 /**
- * Gives the record the node and the spec of whoever worked on the machine last: fences rise over restores. Read it again afterwards;
- * somebody else may have been faster.
+ * Updates the record with the node and the spec of the copy that has the highest fencing token. Tokens keep increasing
+ * across restores. The caller must read the record again, because another replica may have written it first.
  *
- * @throws AppError NODE_UNREACHABLE when no node has it and one does not answer; VM_BUSY while it is between two nodes.
+ * @throws AppError `NODE_UNREACHABLE` if no node has the VM and a node does not respond, or `VM_BUSY` if the VM is
+ *   being migrated or is still claimed on its recorded node.
  */
-export const confirm = async (
+export const confirmRecord = async (
   deps: VmsDeps,
-  { value: row, modRevision }: VmRecord,
+  { value: record, modRevision }: StoredVm,
   signal: AbortSignal,
 ): Promise<void> => {
   const { claims, events, generation, links, store } = deps;
-  const { id, name, createdAt, createdBy } = row.spec;
-  const ask = async (node: string) => {
-    const answer = await links
-      .call({ node, call: vmCalls.specs }, { id }, { signal: withTimeout(signal, ASK_MS) })
+  const { id, name, createdAt, createdBy } = record.spec;
+  const queryNode = async (node: string) => {
+    const response = await links
+      .call({ node, call: vmCalls.specs }, { id }, { signal: withTimeout(signal, QUERY_TIMEOUT_MS) })
       .catch(() => null);
-    return { node, isSilent: answer === null, kept: answer?.vms.find(({ spec }) => spec.id === id) };
+    return { node, isUnreachable: response === null, copy: response?.vms.find(({ spec }) => spec.id === id) };
   };
-  const answers = await Promise.all(
-    [...new Set([row.node, ...links.linked(), ...(await deps.nodes(signal)).map((node) => node.name)])].map(ask),
+  const responses = await Promise.all(
+    [...new Set([record.node, ...links.connectedNodes(), ...(await deps.nodes(signal)).map((node) => node.name)])].map(
+      queryNode,
+    ),
   );
   signal.throwIfAborted();
-  const lastFence = await lastFenceBefore(deps, { value: row, modRevision }, signal);
-  const holders = answers.flatMap(({ node, kept }) =>
-    kept !== undefined && mayKnowBetter(row, { node, ...kept }, lastFence) ? [{ node, ...kept }] : [],
+  const lastFence = await getLastFenceBefore(deps, { value: record, modRevision }, signal);
+  const holders = responses.flatMap(({ node, copy }) =>
+    copy !== undefined && mayBeNewerThanRecord(record, { node, ...copy }, lastFence) ? [{ node, ...copy }] : [],
   );
   if (holders.some(({ status }) => status.state === 'migrating'))
     throw new AppError('VM_BUSY', {
       message: `VM ${name} is being migrated`,
       hint: 'Retry when the migration has finished.',
     });
-  const [last] = holders.sort((one, other) => Number(BigInt(other.fence) - BigInt(one.fence)));
-  const silent = answers.flatMap(({ node, isSilent }) => (isSilent ? [node] : []));
-  // With ha its claim keeps it from running twice, and it must not wait for a node that is lost.
-  if (last === undefined && silent.length > 0 && !row.spec.ha)
+  const [newest] = holders.sort((a, b) => Number(BigInt(b.fence) - BigInt(a.fence)));
+  const unreachable = responses.flatMap(({ node, isUnreachable }) => (isUnreachable ? [node] : []));
+  // An HA VM must not wait for a lost node, and its claim prevents it from running twice.
+  if (newest === undefined && unreachable.length > 0 && !record.spec.ha)
     throw new AppError('NODE_UNREACHABLE', {
-      message: `cannot locate VM ${name} after the cluster was restored or recovered, because these nodes have not reported their VMs yet: ${silent.join(', ')}`,
+      message: `cannot locate VM ${name} after the cluster was restored or recovered, because these nodes have not reported their VMs yet: ${unreachable.join(', ')}`,
     });
 
-  const isToRunAgain = last?.spec.ha && !hasProcess(last.status.state);
-  const told = last && {
-    node: last.node,
-    spec: { ...last.spec, name, createdAt, createdBy },
-    wanted: isToRunAgain ? row.wanted : wantedBy(last.status),
+  const isStoppedHaVm = newest?.spec.ha && !hasProcess(newest.status.state);
+  const update = newest && {
+    node: newest.node,
+    spec: { ...newest.spec, name, createdAt, createdBy },
+    wanted: isStoppedHaVm ? record.wanted : toDesiredState(newest.status),
   };
-  const adopted = last !== undefined && isLarger(last.spec, row.spec) ? { isAdopted: true } : {};
-  const isMoved = told !== undefined && told.node !== row.node;
-  const event = isMoved
+  const adopted = newest !== undefined && isLarger(newest.spec, record.spec) ? { isAdopted: true } : {};
+  const hasChangedNode = update !== undefined && update.node !== record.node;
+  const event = hasChangedNode
     ? [
         await events.toPut(
           {
             type: 'vm.adopted',
             subject: name,
-            detail: `VM ${name} was found on node ${told.node} instead of ${row.node}, and its record was updated`,
+            detail: `VM ${name} was found on node ${update.node} instead of ${record.node}, and its record was updated`,
           },
           signal,
         ),
       ]
     : [];
-  const compares = [store.unchanged(name, modRevision), ...(isMoved ? [claims.unclaimed(id)] : [])];
+  const compares = [store.unchanged(name, modRevision), ...(hasChangedNode ? [claims.unclaimed(id)] : [])];
   const { ok } = await commit(
     deps,
-    { compares, then: [store.put({ ...row, ...told, ...adopted, generation, trueUpToFence: undefined }), ...event] },
+    {
+      compares,
+      then: [store.put({ ...record, ...update, ...adopted, generation, trueUpToFence: undefined }), ...event],
+    },
     { signal },
   );
   if (!ok && (await store.get(name, signal))?.modRevision === modRevision)
     throw new AppError('VM_BUSY', {
-      message: `VM ${name} is still running under an HA lease held by node ${row.node}`,
+      message: `VM ${name} is still running under an HA lease held by node ${record.node}`,
     });
 };

@@ -1,18 +1,19 @@
-/** What the parts of this room are given. */
+/** The dependency types that the files of the VM service share. */
 
 import type { NodeLinks } from '@quorate/agent/client/links';
-import type { Here } from '../../../platform/context';
+import type { ServiceContext } from '../../../platform/context';
 import type { Fencing } from '../../jobs/fencing/service';
 import type { JobQueue } from '../../jobs/queue/service';
-import type { VmBackupsRoom } from '../backups/service';
-import type { NetworksRoom } from '../networks/service';
-import type { NodesRoom } from '../nodes/service';
-import type { PoolsRoom } from '../pools/service';
+import type { VmBackupsService } from '../backups/service';
+import type { NetworksService } from '../networks/service';
+import type { NodesService } from '../nodes/service';
+import type { PoolsService } from '../pools/service';
 import type { Claims } from './claims';
 import type { VmsStore } from './store';
 
-export type VmsHere = Pick<
-  Here,
+/** The part of the service context that the VM service uses. */
+export type VmsContext = Pick<
+  ServiceContext,
   | 'clock'
   | 'config'
   | 'etcd'
@@ -26,18 +27,18 @@ export type VmsHere = Pick<
   | 'untilServing'
 >;
 
-export type UsablePool = Awaited<ReturnType<PoolsRoom['usable']>>[number];
-export type UsableImage = Awaited<ReturnType<PoolsRoom['image']>>;
+export type UsablePool = Awaited<ReturnType<PoolsService['usable']>>[number];
+export type UsableImage = Awaited<ReturnType<PoolsService['image']>>;
 
-/** The services that this feature uses. */
-export type Neighbours = {
+/** The other services that the VM service uses. */
+export type VmsServiceDeps = {
   readonly links: NodeLinks;
-  readonly nodes: NodesRoom['all'];
+  readonly nodes: NodesService['all'];
   readonly fencing: Pick<Fencing, 'raiseAbove'>;
-  readonly pools: Pick<PoolsRoom, 'carryVolume' | 'image' | 'provideImage' | 'usable'>;
-  readonly networks: Pick<NetworksRoom, 'lacks' | 'places' | 'planNics' | 'seedUserOf'>;
-  readonly backups: VmBackupsRoom['forMachines'];
-  readonly queue: Pick<JobQueue, 'jobs' | 'maker'>;
+  readonly pools: Pick<PoolsService, 'transferVolume' | 'image' | 'provideImage' | 'usable'>;
+  readonly networks: Pick<NetworksService, 'checkNode' | 'places' | 'planNics' | 'toSeedUser'>;
+  readonly backups: VmBackupsService['forVms'];
+  readonly queue: Pick<JobQueue, 'jobs' | 'jobFactory'>;
 };
 
-export type VmsDeps = VmsHere & Neighbours & { readonly store: VmsStore; readonly claims: Claims };
+export type VmsDeps = VmsContext & VmsServiceDeps & { readonly store: VmsStore; readonly claims: Claims };

@@ -1,18 +1,21 @@
-/** The cluster's side of VM leases and failover, against real etcd and with fake nodes. Needs neither QEMU nor root. */
+/**
+ * Tests the cluster's side of HA leases and failover, against real etcd and with fake nodes. Needs neither QEMU nor
+ * root.
+ */
 import { randomUUID } from 'node:crypto';
-import { RESTARTS } from '@quorate/core/compute/claims';
+import { RESTART_LIMIT } from '@quorate/core/compute/claims';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { createLatch } from '@quorate/kit/abort';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createEventsStore } from '../../../platform/events/store';
 import { createClaimsStore } from './claims-store';
-import { createVmsStore, type VmRow } from './store';
+import { createVmsStore, type VmRecord } from './store';
 import { type FakeNode, fakeNode, LEASE_SECONDS, SHARED_POOL, startReplica } from './testing/fake-nodes';
 
 const { signal } = new AbortController();
-const PATIENT = { timeout: 45_000 };
-const ASKING = { actor: { name: 'ada' }, signal };
+const POLL_OPTIONS = { timeout: 45_000 };
+const REQUEST_CONTEXT = { actor: { name: 'ada' }, signal };
 
 let server: TestEtcd;
 let n1: FakeNode;
@@ -31,15 +34,15 @@ beforeEach(async () => {
 
 const vms = () => createVmsStore(server.client);
 const claims = () => createClaimsStore(server.client);
-const rowOf = async ({ name }: VmSpec) => (await vms().get(name, signal))?.value;
-const holderOf = async ({ id }: VmSpec) => (await claims().get(id, signal))?.value.node;
-const eventsOf = async (type: string) =>
+const readRecord = async ({ name }: VmSpec) => (await vms().get(name, signal))?.value;
+const readClaimHolder = async ({ id }: VmSpec) => (await claims().get(id, signal))?.value.node;
+const readEvents = async (type: string) =>
   (await createEventsStore(server.client).page({ limit: 100 })).events.flatMap((event) =>
     event.type === type ? [event.detail] : [],
   );
 
 /** Records a high-availability VM that n1 runs, without a lease. */
-const recordVm = async (change: Partial<VmRow> = {}): Promise<VmSpec> => {
+const recordVm = async (overrides: Partial<VmRecord> = {}): Promise<VmSpec> => {
   const disks = [
     { volume: { pool: SHARED_POOL, name: 'web.qcow2', format: 'qcow2' } as const, sizeBytes: 2 ** 20, image: null },
   ];
@@ -55,30 +58,42 @@ const recordVm = async (change: Partial<VmRow> = {}): Promise<VmSpec> => {
     createdBy: 'ada',
   };
   n1.vms.set(spec.id, { spec, fence: '1', state: 'running' });
-  const row: VmRow = { v: 1, spec, node: 'n1', wanted: 'running', task: null, generation: 1, isMade: true, ...change };
-  await server.client.txn({ compares: [], then: [vms().put(row)] }, { signal });
+  const record: VmRecord = {
+    v: 1,
+    spec,
+    node: 'n1',
+    wanted: 'running',
+    task: null,
+    generation: 1,
+    isMade: true,
+    ...overrides,
+  };
+  await server.client.txn({ compares: [], then: [vms().put(record)] }, { signal });
   return spec;
 };
 const firstRun = ({ id }: VmSpec, isHeld = false) => ({ id, run: 'first', isHeld });
 
-/** Has the same effect in etcd as an expiry. */
+/** Revokes a VM's lease, which has the same effect in etcd as an expiry. */
 const expireLease = async ({ id }: VmSpec): Promise<void> =>
   claims().release((await claims().get(id, signal))?.lease ?? 0n, signal);
 
 /** Starts a replica, and gives n1 the lease of a VM. */
-const runVm = async (options: Omit<Parameters<typeof startReplica>[1], 'nodes'> = {}, change: Partial<VmRow> = {}) => {
-  const spec = await recordVm(change);
+const runVm = async (
+  options: Omit<Parameters<typeof startReplica>[1], 'nodes'> = {},
+  overrides: Partial<VmRecord> = {},
+) => {
+  const spec = await recordVm(overrides);
   const replica = startReplica(server.client, { nodes, ...options });
   await replica.hold('n1', firstRun(spec));
   return { spec, replica };
 };
 const untilRestartedOn = (node: string, spec: VmSpec) =>
   expect
-    .poll(async () => [await rowOf(spec), await holderOf(spec)], PATIENT)
+    .poll(async () => [await readRecord(spec), await readClaimHolder(spec)], POLL_OPTIONS)
     .toMatchObject([{ node, task: { kind: 'vm.start', isDone: true } }, node]);
 
 describe('the lease of a VM', () => {
-  it('is renewed for its holder through any replica, and refused to another node and to another process', async () => {
+  it('is renewed for its holder through any replica, and denied to other nodes and processes', async () => {
     const { spec } = await runVm();
     const other = startReplica(server.client, { nodes });
     expect(await other.hold('n1', firstRun(spec, true))).toEqual({ ttlSeconds: LEASE_SECONDS });
@@ -88,13 +103,13 @@ describe('the lease of a VM', () => {
     });
   });
 
-  it('goes to exactly one of several processes that ask two replicas at once', async () => {
+  it('is granted to exactly one of several processes that ask two replicas concurrently', async () => {
     const { id } = await recordVm();
     const replicas = [startReplica(server.client, { nodes }), startReplica(server.client, { nodes })];
-    const asks = replicas.flatMap((replica) =>
+    const requests = replicas.flatMap((replica) =>
       [1, 2, 3].map(() => replica.hold('n1', { id, run: randomUUID(), isHeld: false })),
     );
-    const outcomes = (await Promise.allSettled(asks)).map((outcome) =>
+    const outcomes = (await Promise.allSettled(requests)).map((outcome) =>
       outcome.status === 'fulfilled' ? 'granted' : outcome.reason.code,
     );
     expect(outcomes.sort()).toEqual([...Array(5).fill('VM_BUSY'), 'granted']);
@@ -104,12 +119,12 @@ describe('the lease of a VM', () => {
     const { spec, replica } = await runVm();
     await replica.release('n1', { id: spec.id, run: 'earlier' });
     await replica.release('n2', { id: spec.id, run: 'first' });
-    expect(await holderOf(spec)).toBe('n1');
+    expect(await readClaimHolder(spec)).toBe('n1');
     await replica.release('n1', { id: spec.id, run: 'first' });
-    expect(await holderOf(spec)).toBeUndefined();
+    expect(await readClaimHolder(spec)).toBeUndefined();
   });
 
-  it('is refused to a node that the record does not name, for an unknown VM, and for a VM that is to stay stopped', async () => {
+  it('is denied to a node that the record does not name, for an unknown VM, and for a VM that must stay stopped', async () => {
     const spec = await recordVm({ wanted: 'stopped' });
     const replica = startReplica(server.client, { nodes });
     await expect(replica.hold('n2', firstRun(spec, true))).rejects.toMatchObject({ code: 'JOB_LEASE_LOST' });
@@ -117,35 +132,35 @@ describe('the lease of a VM', () => {
       code: 'JOB_LEASE_LOST',
     });
     await expect(replica.hold('n1', firstRun(spec))).rejects.toMatchObject({ code: 'JOB_LEASE_LOST' });
-    expect(await holderOf(spec)).toBeUndefined();
+    expect(await readClaimHolder(spec)).toBeUndefined();
   });
 
   it('is not granted on a record that changed after the replica had read it', async () => {
     const spec = await recordVm({ wanted: 'stopped' });
-    const row = (await rowOf(spec)) as VmRow;
+    const record = (await readRecord(spec)) as VmRecord;
     let isArmed = false;
     // The replica asks etcd for a lease after it has read the record and before it writes the claim.
     const leaseGrant: typeof server.client.leaseGrant = async (ttlSeconds, options) => {
       if (isArmed && ttlSeconds === LEASE_SECONDS)
-        await server.client.txn({ compares: [], then: [vms().put({ ...row, node: 'n2' })] }, { signal });
+        await server.client.txn({ compares: [], then: [vms().put({ ...record, node: 'n2' })] }, { signal });
       return server.client.leaseGrant(ttlSeconds, options);
     };
     const replica = startReplica({ ...server.client, leaseGrant }, { nodes });
     isArmed = true;
     await expect(replica.hold('n1', firstRun(spec, true))).rejects.toMatchObject({ code: 'JOB_LEASE_LOST' });
-    expect(await holderOf(spec)).toBeUndefined();
+    expect(await readClaimHolder(spec)).toBeUndefined();
   });
 });
 
 describe('failover', () => {
-  it('restarts the VM of a lost node elsewhere when its lease expires, and refuses the old holder afterwards', async () => {
+  it('restarts the VM of a lost node elsewhere when its lease expires, and then rejects the old holder', async () => {
     const spec = await recordVm();
-    const given = vms().unchanged(spec.name, (await vms().get(spec.name, signal))?.modRevision ?? 0n);
-    await claims().take({ id: spec.id, node: 'n1', run: 'first', ttlSeconds: 2, given }, signal);
+    const precondition = vms().unchanged(spec.name, (await vms().get(spec.name, signal))?.modRevision ?? 0n);
+    await claims().take({ id: spec.id, node: 'n1', run: 'first', ttlSeconds: 2, precondition }, signal);
     n1.isAlive = false;
     const replica = startReplica(server.client, { nodes });
     await untilRestartedOn('n2', spec);
-    expect(await eventsOf('vm.restarted')).toEqual([
+    expect(await readEvents('vm.restarted')).toEqual([
       "Restarting VM web on node n2 because its node n1 is unreachable and the VM's lease has expired",
     ]);
     await expect(replica.hold('n1', firstRun(spec, true))).rejects.toMatchObject({ code: 'VM_BUSY' });
@@ -154,19 +169,19 @@ describe('failover', () => {
   it('does not let an operator start the VM elsewhere while the lost node holds its lease', async () => {
     const { spec, replica } = await runVm();
     n1.isAlive = false;
-    await expect(replica.vms.start({ name: spec.name }, ASKING)).rejects.toMatchObject({ code: 'VM_BUSY' });
-    expect([(await rowOf(spec))?.node, n2.vms.size, replica.commitAttempts()]).toEqual(['n1', 0, 0]);
+    await expect(replica.vms.start({ name: spec.name }, REQUEST_CONTEXT)).rejects.toMatchObject({ code: 'VM_BUSY' });
+    expect([(await readRecord(spec))?.node, n2.vms.size, replica.commitAttempts()]).toEqual(['n1', 0, 0]);
   });
 
   it.each([
     ['crashed', 'its QEMU process on n1 exited unexpectedly'],
     ['stopped', 'it should be running, but its node n1 reported it as stopped'],
-  ] as const)('restarts a %s VM on its own node, and says why', async (state, reason) => {
+  ] as const)('restarts a %s VM on the same node, and reports the reason', async (state, reason) => {
     const { spec, replica } = await runVm();
     n1.vms.set(spec.id, { spec, fence: '1', state });
     await replica.release('n1', firstRun(spec));
     await untilRestartedOn('n1', spec);
-    expect(await eventsOf('vm.restarted')).toEqual([`Restarting VM web on node n1 because ${reason}`]);
+    expect(await readEvents('vm.restarted')).toEqual([`Restarting VM web on node n1 because ${reason}`]);
   });
 
   it('restarts a VM once when two replicas have both planned its restart', async () => {
@@ -181,9 +196,9 @@ describe('failover', () => {
     const other = startReplica(server.client, { nodes, beforeCommit });
     n1.isAlive = false;
     await expireLease(spec);
-    await expect.poll(() => [replica.commitAttempts(), other.commitAttempts()], PATIENT).toEqual([1, 1]);
+    await expect.poll(() => [replica.commitAttempts(), other.commitAttempts()], POLL_OPTIONS).toEqual([1, 1]);
     await untilRestartedOn('n2', spec);
-    expect(await eventsOf('vm.restarted')).toHaveLength(1);
+    expect(await readEvents('vm.restarted')).toHaveLength(1);
   });
 
   it('drops a planned restart when the old holder regains the lease before the transaction', async () => {
@@ -192,8 +207,8 @@ describe('failover', () => {
     });
     n1.isAlive = false;
     await expireLease(spec);
-    await expect.poll(replica.commitAttempts, PATIENT).toBe(1);
-    expect([await rowOf(spec), await holderOf(spec), await eventsOf('vm.restarted')]).toMatchObject([
+    await expect.poll(replica.commitAttempts, POLL_OPTIONS).toBe(1);
+    expect([await readRecord(spec), await readClaimHolder(spec), await readEvents('vm.restarted')]).toMatchObject([
       { node: 'n1', task: null },
       'n1',
       [],
@@ -206,10 +221,12 @@ describe('failover', () => {
     n2.memoryBytes = 2 ** 29;
     n1.isAlive = false;
     await expireLease(spec);
-    await expect.poll(() => rowOf(spec), PATIENT).toMatchObject({ node: 'n1', wanted: 'running', isStranded: true });
+    await expect
+      .poll(() => readRecord(spec), POLL_OPTIONS)
+      .toMatchObject({ node: 'n1', wanted: 'running', isStranded: true });
     n2.memoryBytes = 2 ** 32;
     await untilRestartedOn('n2', spec);
-    expect(await eventsOf('vm.failed')).toEqual([
+    expect(await readEvents('vm.failed')).toEqual([
       expect.stringMatching(
         /until a suitable node is available: .*n1 is not ready; n2 has 384 MiB of unallocated memory/,
       ),
@@ -217,31 +234,31 @@ describe('failover', () => {
   });
 
   it('gives up on a VM that keeps crashing', async () => {
-    const { spec } = await runVm({}, { restartsMs: Array(RESTARTS.most).fill(Date.now()) });
+    const { spec } = await runVm({}, { restartsMs: Array(RESTART_LIMIT.most).fill(Date.now()) });
     n1.vms.set(spec.id, { spec, fence: '1', state: 'crashed' });
     await expireLease(spec);
-    await expect.poll(() => rowOf(spec), PATIENT).toMatchObject({ wanted: 'stopped', task: null });
-    expect(await eventsOf('vm.failed')).toEqual([expect.stringContaining('will not be restarted again')]);
+    await expect.poll(() => readRecord(spec), POLL_OPTIONS).toMatchObject({ wanted: 'stopped', task: null });
+    expect(await readEvents('vm.failed')).toEqual([expect.stringContaining('will not be restarted again')]);
   });
 });
 
 describe('after a restore of the cluster, which contains no leases', () => {
-  it('a running process gets its lease back at once, but a new process does not', async () => {
+  it('a running process gets its lease back immediately, but a new process does not', async () => {
     const spec = await recordVm();
     const replica = startReplica(server.client, { nodes, generation: 2 });
     await expect(replica.hold('n1', { id: spec.id, run: 'new', isHeld: false })).rejects.toMatchObject({
       code: 'VM_BUSY',
     });
     await replica.hold('n1', firstRun(spec, true));
-    expect(await holderOf(spec)).toBe('n1');
+    expect(await readClaimHolder(spec)).toBe('n1');
   });
 
-  it('the VM of a lost node is restarted only after a whole lease period', async () => {
+  it('the VM of a lost node is restarted only after a full lease period', async () => {
     const spec = await recordVm();
     n1.isAlive = false;
     const replica = startReplica(server.client, { nodes, generation: 2 });
-    await expect(replica.vms.start({ name: spec.name }, ASKING)).rejects.toMatchObject({ code: 'VM_BUSY' });
-    expect([replica.commitAttempts(), await holderOf(spec)]).toEqual([0, undefined]);
+    await expect(replica.vms.start({ name: spec.name }, REQUEST_CONTEXT)).rejects.toMatchObject({ code: 'VM_BUSY' });
+    expect([replica.commitAttempts(), await readClaimHolder(spec)]).toEqual([0, undefined]);
     replica.skipTime(LEASE_SECONDS * 1_000);
     await untilRestartedOn('n2', spec);
   });
@@ -251,9 +268,9 @@ describe('after a restore of the cluster, which contains no leases', () => {
     n1.vms.clear();
     n2.vms.set(spec.id, { spec, fence: '1000000', state: 'running' });
     const replica = startReplica(server.client, { nodes, generation: 2 });
-    await expect.poll(() => rowOf(spec), PATIENT).toMatchObject({ node: 'n2', generation: 2 });
+    await expect.poll(() => readRecord(spec), POLL_OPTIONS).toMatchObject({ node: 'n2', generation: 2 });
     await expect(replica.hold('n1', firstRun(spec, true))).rejects.toMatchObject({ code: 'JOB_LEASE_LOST' });
     await replica.hold('n2', firstRun(spec, true));
-    expect([await holderOf(spec), replica.commitAttempts()]).toEqual(['n2', 0]);
+    expect([await readClaimHolder(spec), replica.commitAttempts()]).toEqual(['n2', 0]);
   });
 });

@@ -1,179 +1,191 @@
 /**
- * Starts machines with `ha` that are to run and of which nobody has a claim. Every replica does, woken by a watch; of several the transaction takes one.
- * What is safe rests on claims alone: this only decides when, and where.
+ * The failover loop, which restarts high-availability VMs that should be running but have no claim. Every replica runs
+ * the loop, woken by an etcd watch, and a transaction ensures that only one replica restarts a VM. Safety depends only
+ * on the claims: this file just decides when and where to restart.
  */
-import { decideRestart, RESTARTS, type Unclaimed } from '@quorate/core/compute/claims';
+import { decideRestart, RESTART_LIMIT, type UnclaimedVm } from '@quorate/core/compute/claims';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { runLoop } from '@quorate/kit/loop';
 import { commit, type Txn } from '../../../platform/store/txn';
 import type { VmsDeps } from './deps';
-import type { VmRecord, VmRow } from './store';
-import { needsOf, type Survey, survey } from './survey';
-import { beginTask, isAlive, openJobOf } from './tasks';
-import { askNodes } from './view';
+import { getRequirements, type PlacementState, readPlacementState } from './placement-state';
+import { fetchVmStatuses } from './queries';
+import type { StoredVm, VmRecord } from './store';
+import { getPendingJob, isJobActive, startTask } from './tasks';
 
-const SOON_MS = 300;
-const LATER_MS = 3_000;
-/** It is woken. */
-const NEVER_MS = 3_600_000;
-const QUORATE = { name: 'quorate' };
-const REFUSALS = ['NODE_UNSCHEDULABLE', 'NODE_UNREACHABLE', 'QEMU_MISSING', 'POOL_FULL', 'NOT_FOUND'];
+const SHORT_DELAY_MS = 300;
+const LONG_DELAY_MS = 3_000;
+/** The interval when there is nothing to do. The watch wakes the loop earlier. */
+const IDLE_DELAY_MS = 3_600_000;
+const SYSTEM_ACTOR = { name: 'quorate' };
+const PLACEMENT_ERROR_CODES = ['NODE_UNSCHEDULABLE', 'NODE_UNREACHABLE', 'QEMU_MISSING', 'POOL_FULL', 'NOT_FOUND'];
 
-/** `holdsUp`: machines that start later wait for it. */
-type Looked = { readonly againMs: number; readonly holdsUp?: boolean };
+/** The result of checking one VM. `blocksLaterVms` means that VMs with a higher start order must wait for this VM. */
+type CheckResult = { readonly nextCheckMs: number; readonly blocksLaterVms?: boolean };
 
-export const superviseClaims = (deps: VmsDeps): void => {
+/** Starts the failover loop and the watch that wakes it. Both run until the replica stops. */
+export const startFailoverLoop = (deps: VmsDeps): void => {
   const { claims, logger, signal } = deps;
-  let againMs = NEVER_MS;
-  const run = async (at: AbortSignal): Promise<void> => {
-    await deps.untilServing(at);
-    await deps.gate.opened(at);
-    againMs = await lookAtAll(deps, at);
+  let nextCheckMs = IDLE_DELAY_MS;
+  const run = async (runSignal: AbortSignal): Promise<void> => {
+    await deps.untilServing(runSignal);
+    await deps.gate.opened(runSignal);
+    nextCheckMs = await checkAllVms(deps, runSignal);
   };
   const loop = runLoop({
     name: 'ha',
-    everyMs: () => againMs,
-    backoff: { baseMs: SOON_MS, maxMs: LATER_MS },
+    everyMs: () => nextCheckMs,
+    backoff: { baseMs: SHORT_DELAY_MS, maxMs: LONG_DELAY_MS },
     signal,
     logger,
     run,
   });
-  const follow = async (at: AbortSignal): Promise<void> => {
-    await deps.untilServing(at);
-    for await (const _ of claims.changes(at)) loop.wake();
+  const follow = async (runSignal: AbortSignal): Promise<void> => {
+    await deps.untilServing(runSignal);
+    for await (const _ of claims.changes(runSignal)) loop.wake();
   };
   runLoop({
     name: 'claims',
-    everyMs: SOON_MS,
-    backoff: { baseMs: SOON_MS, maxMs: LATER_MS },
+    everyMs: SHORT_DELAY_MS,
+    backoff: { baseMs: SHORT_DELAY_MS, maxMs: LONG_DELAY_MS },
     signal,
     logger,
     run: follow,
   });
 };
 
-/** Resolves to when it has to look again. */
-const lookAtAll = async (deps: VmsDeps, signal: AbortSignal): Promise<number> => {
-  const wanted = (await deps.store.look(signal)).vms.filter(({ value }) => value.spec.ha && value.wanted === 'running');
-  if (wanted.length === 0) return NEVER_MS;
+/** Checks all HA VMs in start order. Returns the delay until the next check, in milliseconds. */
+const checkAllVms = async (deps: VmsDeps, signal: AbortSignal): Promise<number> => {
+  const haVms = (await deps.store.inventory(signal)).vms.filter(
+    ({ value }) => value.spec.ha && value.wanted === 'running',
+  );
+  if (haVms.length === 0) return IDLE_DELAY_MS;
   const claimed = await deps.claims.claimed(signal);
-  if (wanted.every(({ value }) => claimed.has(value.spec.id))) return NEVER_MS;
-  if (!(await deps.claims.haveFormerRunOut(signal))) return SOON_MS;
-  const alive = new Set((await deps.nodes(signal)).flatMap(({ name, isAlive: is }) => (is ? [name] : [])));
-  let againMs = NEVER_MS;
-  let upTo = Number.POSITIVE_INFINITY;
-  for (const record of wanted.toSorted((one, other) => one.value.spec.startOrder - other.value.spec.startOrder)) {
-    const { spec, node } = record.value;
-    if (spec.startOrder > upTo) return SOON_MS;
+  if (haVms.every(({ value }) => claimed.has(value.spec.id))) return IDLE_DELAY_MS;
+  if (!(await deps.claims.havePreviousClaimsExpired(signal))) return SHORT_DELAY_MS;
+  const alive = new Set(
+    (await deps.nodes(signal)).flatMap(({ name, isAlive: isNodeAlive }) => (isNodeAlive ? [name] : [])),
+  );
+  let nextCheckMs = IDLE_DELAY_MS;
+  let maxStartOrder = Number.POSITIVE_INFINITY;
+  for (const stored of haVms.toSorted((a, b) => a.value.spec.startOrder - b.value.spec.startOrder)) {
+    const { spec, node } = stored.value;
+    if (spec.startOrder > maxStartOrder) return SHORT_DELAY_MS;
     const isNodeAlive = alive.has(node);
-    // The claim of a lost node is about to run out.
-    const looked = claimed.has(spec.id)
-      ? { againMs: NEVER_MS, holdsUp: !isNodeAlive }
-      : await lookAt(deps, { record, isNodeAlive }, signal);
-    if (looked.holdsUp) upTo = spec.startOrder;
-    againMs = Math.min(againMs, looked.againMs);
+    // The claim of a VM on a lost node is about to expire, so later VMs wait for that VM.
+    const result = claimed.has(spec.id)
+      ? { nextCheckMs: IDLE_DELAY_MS, blocksLaterVms: !isNodeAlive }
+      : await checkVm(deps, { stored, isNodeAlive }, signal);
+    if (result.blocksLaterVms) maxStartOrder = spec.startOrder;
+    nextCheckMs = Math.min(nextCheckMs, result.nextCheckMs);
   }
-  return againMs;
+  return nextCheckMs;
 };
 
-const lookAt = async (
+const checkVm = async (
   deps: VmsDeps,
-  { record, isNodeAlive }: { readonly record: VmRecord; readonly isNodeAlive: boolean },
+  { stored, isNodeAlive }: { readonly stored: StoredVm; readonly isNodeAlive: boolean },
   signal: AbortSignal,
-): Promise<Looked> => {
-  const { value: row } = record;
-  const job = await openJobOf(deps, row, signal);
-  const open = row.task?.isDone === false && row.task.generation === deps.generation ? row.task : null;
-  const task: Unclaimed['task'] = open && {
-    kind: open.kind,
-    job: job?.phase === 'cancelled' ? 'cancelled' : isAlive(job) ? 'alive' : 'over',
+): Promise<CheckResult> => {
+  const { value: record } = stored;
+  const job = await getPendingJob(deps, record, signal);
+  const openTask = record.task?.isDone === false && record.task.generation === deps.generation ? record.task : null;
+  const task: UnclaimedVm['task'] = openTask && {
+    kind: openTask.kind,
+    job: job?.phase === 'cancelled' ? 'cancelled' : isJobActive(job) ? 'alive' : 'over',
   };
   const nowMs = deps.clock.now();
-  // Others wait for a restart alone, and not for ever.
-  const isRestarting = task?.kind === 'vm.start' && nowMs - (row.restartsMs?.at(-1) ?? 0) < deps.config.node.lease;
-  // Its node is not asked for nothing.
-  if (isNodeAlive && task?.job === 'alive') return { againMs: SOON_MS, holdsUp: isRestarting };
-  const said = isNodeAlive ? (await askNodes(deps, [row.node], signal)).get(row.node) : null;
-  const state = said === null ? 'lost' : said === undefined ? 'silent' : (said.get(row.spec.id)?.state ?? 'absent');
-  const restartsMs = (row.restartsMs ?? []).filter((atMs) => nowMs - atMs < RESTARTS.withinMs);
-  const decision = decideRestart({ task, state, isMade: row.isMade === true, restartsMs, nowMs });
-  if (decision === 'leave') return { againMs: NEVER_MS };
-  if (decision === 'wait') return { againMs: SOON_MS };
-  if (decision === 'start') return restart(deps, { record, state, restartsMs: [...restartsMs, nowMs] }, signal);
-  const told =
+  // Later VMs wait only for a restart, and for at most one lease period.
+  const isRestarting = task?.kind === 'vm.start' && nowMs - (record.restartsMs?.at(-1) ?? 0) < deps.config.node.lease;
+  // The decision would be to wait, so the node does not have to be queried.
+  if (isNodeAlive && task?.job === 'alive') return { nextCheckMs: SHORT_DELAY_MS, blocksLaterVms: isRestarting };
+  const statuses = isNodeAlive ? (await fetchVmStatuses(deps, [record.node], signal)).get(record.node) : null;
+  const state =
+    statuses === null ? 'lost' : statuses === undefined ? 'silent' : (statuses.get(record.spec.id)?.state ?? 'absent');
+  const restartsMs = (record.restartsMs ?? []).filter((atMs) => nowMs - atMs < RESTART_LIMIT.withinMs);
+  const decision = decideRestart({ task, state, isMade: record.isMade === true, restartsMs, nowMs });
+  if (decision === 'leave') return { nextCheckMs: IDLE_DELAY_MS };
+  if (decision === 'wait') return { nextCheckMs: SHORT_DELAY_MS };
+  if (decision === 'start') return restart(deps, { stored, state, restartsMs: [...restartsMs, nowMs] }, signal);
+  const failure =
     decision === 'give-up'
-      ? `was restarted ${RESTARTS.most} times within 10 minutes and will not be restarted again automatically`
+      ? `was restarted ${RESTART_LIMIT.most} times within 10 minutes and will not be restarted again automatically`
       : null;
-  await note(deps, { record, change: { wanted: 'stopped' }, told }, signal);
-  return { againMs: SOON_MS };
+  await updateUnclaimedVm(deps, { stored, change: { wanted: 'stopped' }, failure }, signal);
+  return { nextCheckMs: SHORT_DELAY_MS };
 };
 
-type Restart = { readonly record: VmRecord; readonly state: Unclaimed['state']; readonly restartsMs: number[] };
+type Restart = { readonly stored: StoredVm; readonly state: UnclaimedVm['state']; readonly restartsMs: number[] };
 
-const restart = async (deps: VmsDeps, { record, state, restartsMs }: Restart, signal: AbortSignal): Promise<Looked> => {
-  const { value: row, modRevision } = record;
-  const { name, id } = row.spec;
-  const plan = async (found: VmRecord | null) => {
+const restart = async (
+  deps: VmsDeps,
+  { stored, state, restartsMs }: Restart,
+  signal: AbortSignal,
+): Promise<CheckResult> => {
+  const { value: record, modRevision } = stored;
+  const { name, id } = record.spec;
+  const plan = async (found: StoredVm | null) => {
     if (found?.modRevision !== modRevision || (await deps.claims.claimed(signal)).has(id))
       throw new AppError('CONFLICT', { message: `VM ${name} is already being handled by another operation` });
-    const now = await survey(deps, signal);
-    const needs = needsOf(row.spec);
-    // It is not started into a full pool.
-    const wish = { ...needs, pools: needs.pools.map((pool) => ({ ...pool, bytes: 0 })) };
-    // Where it has just failed twice is the last place to try.
-    const node = await now
-      .place(restartsMs.length === 1 ? { ...wish, node: row.node } : { ...wish, notOn: [row.node] })
-      .catch(() => now.place(wish));
-    const detail = `Restarting VM ${name} on node ${node} because ${restartReason(state, row.node)}`;
-    const told = await deps.events.toPut({ type: 'vm.restarted', subject: name, detail }, signal);
-    const turn = whileUnclaimed(deps, row, now);
+    const cluster = await readPlacementState(deps, signal);
+    const requirements = getRequirements(record.spec);
+    // `bytes: 0` enables the free space check, so that the VM is not started in a full pool.
+    const request = { ...requirements, pools: requirements.pools.map((pool) => ({ ...pool, bytes: 0 })) };
+    // The first restart prefers the current node. After repeated failures, that node is the last choice.
+    const node = await cluster
+      .place(restartsMs.length === 1 ? { ...request, node: record.node } : { ...request, excludedNodes: [record.node] })
+      .catch(() => cluster.place(request));
+    const detail = `Restarting VM ${name} on node ${node} because ${restartReason(state, record.node)}`;
+    const event = await deps.events.toPut({ type: 'vm.restarted', subject: name, detail }, signal);
+    const allocationGuard = guardUnclaimed(deps, record, cluster);
     return {
-      records: [{ value: { ...row, node, restartsMs, isStranded: false, move: undefined }, modRevision }],
-      turn: { ...turn, then: [...turn.then, told] },
+      records: [{ value: { ...record, node, restartsMs, isStranded: false, move: undefined }, modRevision }],
+      allocationGuard: { ...allocationGuard, then: [...allocationGuard.then, event] },
     } as const;
   };
   try {
-    await beginTask(deps, { name, kind: 'vm.start', plan }, { actor: QUORATE, signal });
+    await startTask(deps, { name, kind: 'vm.start', plan }, { actor: SYSTEM_ACTOR, signal });
   } catch (error) {
-    if (isAppError(error) && REFUSALS.includes(error.code)) {
-      if (!row.isStranded)
-        await note(
+    if (isAppError(error) && PLACEMENT_ERROR_CODES.includes(error.code)) {
+      if (!record.isStranded)
+        await updateUnclaimedVm(
           deps,
           {
-            record,
+            stored,
             change: { isStranded: true },
-            told: `cannot be restarted until a suitable node is available: ${error.message}`,
+            failure: `cannot be restarted until a suitable node is available: ${error.message}`,
           },
           signal,
         );
-      return { againMs: LATER_MS };
+      return { nextCheckMs: LONG_DELAY_MS };
     }
-    if (isAppError(error, 'VM_BUSY')) return { againMs: LATER_MS };
+    if (isAppError(error, 'VM_BUSY')) return { nextCheckMs: LONG_DELAY_MS };
     if (!isAppError(error, 'CONFLICT')) throw error;
   }
-  return { againMs: SOON_MS, holdsUp: true };
+  return { nextCheckMs: SHORT_DELAY_MS, blocksLaterVms: true };
 };
 
-const restartReason = (state: Unclaimed['state'], node: string): string => {
+const restartReason = (state: UnclaimedVm['state'], node: string): string => {
   if (state === 'lost') return `its node ${node} is unreachable and the VM's lease has expired`;
   if (state === 'crashed') return `its QEMU process on ${node} exited unexpectedly`;
   if (state === 'absent') return `it should be running, but its node ${node} has no record of it`;
   return `it should be running, but its node ${node} reported it as ${state}`;
 };
 
-type Note = { readonly record: VmRecord; readonly change: Partial<VmRow>; readonly told: string | null };
+type RecordUpdate = { readonly stored: StoredVm; readonly change: Partial<VmRecord>; readonly failure: string | null };
 
-const note = async (
+/** Updates the record of an unclaimed VM, and records a `vm.failed` event if `failure` is set. */
+const updateUnclaimedVm = async (
   deps: VmsDeps,
-  { record: { value, modRevision }, change, told }: Note,
+  { stored: { value, modRevision }, change, failure }: RecordUpdate,
   signal: AbortSignal,
 ): Promise<void> => {
   const { claims, events, store } = deps;
   const { name, id } = value.spec;
   const event =
-    told === null
+    failure === null
       ? []
-      : [await events.toPut({ type: 'vm.failed', subject: name, detail: `VM ${name} ${told}` }, signal)];
+      : [await events.toPut({ type: 'vm.failed', subject: name, detail: `VM ${name} ${failure}` }, signal)];
   await commit(
     deps,
     {
@@ -184,23 +196,35 @@ const note = async (
   );
 };
 
-const whileUnclaimed = ({ claims }: VmsDeps, { spec }: VmRow, { look: { turn } }: Survey): Txn => ({
-  ...turn,
-  compares: [...turn.compares, claims.unclaimed(spec.id)],
+const guardUnclaimed = (
+  { claims }: VmsDeps,
+  { spec }: VmRecord,
+  { inventory: { allocationGuard } }: PlacementState,
+): Txn => ({
+  ...allocationGuard,
+  compares: [...allocationGuard.compares, claims.unclaimed(spec.id)],
 });
 
-/** Whether it has `ha` and its node has no heartbeat: it is not bound to that node then. */
-export const hasLostItsNode = async (deps: VmsDeps, { spec, node }: VmRow, signal: AbortSignal): Promise<boolean> =>
-  spec.ha && !(await deps.nodes(signal)).some((one) => one.name === node && one.isAlive);
+/** Returns true if the VM has HA enabled and its node sends no heartbeats. Such a VM may be placed on another node. */
+export const hasLostItsNode = async (deps: VmsDeps, { spec, node }: VmRecord, signal: AbortSignal): Promise<boolean> =>
+  spec.ha && !(await deps.nodes(signal)).some((info) => info.name === node && info.isAlive);
 
-/** For what people ask of such a machine: another node, which has `memoryBytes` for it. Throws VM_BUSY until the claim is over, and as `placeVm` does. */
-export const planElsewhere = async (
+/**
+ * Chooses a node with `memoryBytes` of free memory for a user's request on an HA VM whose node is lost.
+ *
+ * @throws AppError `VM_BUSY` until the VM's claim has expired, and the errors of `placeVm`.
+ */
+export const planOnAnotherNode = async (
   deps: VmsDeps,
-  { row, memoryBytes }: { readonly row: VmRow; readonly memoryBytes: number },
+  { record, memoryBytes }: { readonly record: VmRecord; readonly memoryBytes: number },
   signal: AbortSignal,
 ) => {
-  await deps.claims.requireUnclaimed(row, { but: null, signal });
-  const now = await survey(deps, signal);
-  const node = await now.place({ ...needsOf(row.spec), memoryBytes, ...(memoryBytes === 0 ? { nics: [] } : {}) });
-  return { row: { ...row, node, move: undefined }, turn: whileUnclaimed(deps, row, now) };
+  await deps.claims.requireUnclaimed(record, { exceptNode: null, signal });
+  const cluster = await readPlacementState(deps, signal);
+  const node = await cluster.place({
+    ...getRequirements(record.spec),
+    memoryBytes,
+    ...(memoryBytes === 0 ? { nics: [] } : {}),
+  });
+  return { record: { ...record, node, move: undefined }, allocationGuard: guardUnclaimed(deps, record, cluster) };
 };

@@ -1,276 +1,314 @@
-/** What is done to a machine that is there: each a request that records a task, and the kind of job that does it. */
+/**
+ * The operations on an existing VM, such as start, stop, edit, snapshot and delete. Each operation has an API method
+ * that validates the request and records a task, and a job handler that performs the task.
+ */
 import type {
   DeleteVmInput,
   EditVmInput,
-  GrowVmInput,
   RebootVmInput,
+  ResizeVmInput,
   StopVmInput,
   VmSnapshotInput,
   VmTask,
 } from '@quorate/core/api/vms';
 import { hasTaskTrait, type TaskKindName } from '@quorate/core/compute/task-kinds';
-import { ComputeNameSchema, nicAddressesOf, type VmSpec } from '@quorate/core/compute/vm';
+import { ComputeNameSchema, getNicAddresses, type VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
 import { z } from 'zod';
-import { wantedBy } from './confirm';
+import { toDesiredState } from './confirm';
 import type { VmsDeps } from './deps';
-import { hasLostItsNode, planElsewhere } from './failover';
-import { requireImage } from './make';
+import { hasLostItsNode, planOnAnotherNode } from './failover';
+import { getRequirements, readPlacementState } from './placement-state';
+import { requireImage } from './provision';
+import { requireStopped } from './queries';
 import { requireQuota } from './quota';
 import { requireRebootable } from './reboot';
-import { remove, requireNowhereElse } from './remove';
-import type { VmRecord, VmRow } from './store';
-import { needsOf, survey } from './survey';
+import { deleteVm, requireNotRunningElsewhere } from './remove';
+import type { StoredVm, VmRecord } from './store';
 import {
-  type Asking,
-  beginTask,
+  defineTaskHandler,
+  type RequestContext,
   requireIdle,
-  type TaskKind,
+  startTask,
+  type TaskContext,
+  type TaskHandler,
   type TaskPlan,
-  taskKind,
   throwVmNotFound,
-  type Working,
 } from './tasks';
-import { requireStopped } from './view';
 
-const BUTTON_MS = 120_000;
-const SNAPSHOTS_MAX = 32;
+const SHUTDOWN_TIMEOUT_MS = 120_000;
+const MAX_SNAPSHOTS = 32;
 
 type Named = { readonly name: string };
-type Plan = Omit<TaskPlan, 'records'> & { readonly row?: VmRow };
+type Plan = Omit<TaskPlan, 'records'> & { readonly record?: VmRecord };
 
+/**
+ * Creates the API methods. Each method returns once its task is recorded, and throws `NOT_FOUND` for an unknown VM or
+ * `VM_BUSY` while another job works on the VM.
+ */
 export const createLifecycle = (deps: VmsDeps) => {
-  /** A request about a machine that no other job works on. */
-  const request =
+  /** Builds an API method that records a task if the VM is idle. A forced stop may replace an interruptible task. */
+  const defineOperation =
     <Input extends Named>(
       kind: TaskKindName,
-      plan: (row: VmRow, input: Input, signal: AbortSignal) => Promise<Plan> | Plan = () => ({}),
+      plan: (record: VmRecord, input: Input, signal: AbortSignal) => Promise<Plan> | Plan = () => ({}),
     ) =>
-    (input: Input, asking: Asking): Promise<VmTask> => {
-      const planned = async (found: VmRecord | null): Promise<TaskPlan> => {
+    (input: Input, context: RequestContext): Promise<VmTask> => {
+      const planTask = async (found: StoredVm | null): Promise<TaskPlan> => {
         const { value, modRevision } = found ?? throwVmNotFound(input.name);
         const isForced = 'force' in input && input.force === true;
         if (!(isForced && hasTaskTrait(value.task?.kind, 'interruptible')))
-          await requireIdle(deps, value, asking.signal);
-        const { row = value, ...rest } = await plan(value, input, asking.signal);
-        return { ...rest, records: [{ value: row, modRevision }] };
+          await requireIdle(deps, value, context.signal);
+        const { record = value, ...rest } = await plan(value, input, context.signal);
+        return { ...rest, records: [{ value: record, modRevision }] };
       };
-      return beginTask(deps, { name: input.name, kind, plan: planned }, asking);
+      return startTask(deps, { name: input.name, kind, plan: planTask }, context);
     };
 
   return {
-    start: request('vm.start', async (row, _input: Named, signal) => {
-      const wanted: VmRow = {
-        ...row,
+    start: defineOperation('vm.start', async (record, _input: Named, signal) => {
+      const starting: VmRecord = {
+        ...record,
         wanted: 'running',
-        ...(row.spec.ha ? { restartsMs: [], isStranded: false } : {}),
+        ...(record.spec.ha ? { restartsMs: [], isStranded: false } : {}),
       };
-      if (await hasLostItsNode(deps, row, signal))
-        return planElsewhere(deps, { row: wanted, memoryBytes: row.spec.memoryBytes }, signal);
-      const { look, place } = await survey(deps, signal);
-      await place({ ...needsOf(row.spec), node: row.node });
-      return { row: wanted, turn: look.turn };
+      if (await hasLostItsNode(deps, record, signal))
+        return planOnAnotherNode(deps, { record: starting, memoryBytes: record.spec.memoryBytes }, signal);
+      const { inventory, place } = await readPlacementState(deps, signal);
+      await place({ ...getRequirements(record.spec), node: record.node });
+      return { record: starting, allocationGuard: inventory.allocationGuard };
     }),
-    stop: request('vm.stop', (row, { wait, force }: StopVmInput) => ({
-      // Until the guest obeys it runs, and takes its memory.
-      row: force ? { ...row, wanted: 'stopped' } : row,
-      payload: { waitMs: wait ?? (force ? 0 : BUTTON_MS), isForced: force },
+    stop: defineOperation('vm.stop', (record, { wait, force }: StopVmInput) => ({
+      // During a graceful shutdown the guest keeps running, so its memory stays allocated.
+      record: force ? { ...record, wanted: 'stopped' } : record,
+      payload: { waitMs: wait ?? (force ? 0 : SHUTDOWN_TIMEOUT_MS), isForced: force },
     })),
-    reboot: request('vm.reboot', async (row, { wait = BUTTON_MS }: RebootVmInput, signal) => {
-      await requireRebootable(deps, row, signal);
-      return { row: { ...row, wanted: 'running' }, payload: { waitMs: wait } };
+    reboot: defineOperation('vm.reboot', async (record, { wait = SHUTDOWN_TIMEOUT_MS }: RebootVmInput, signal) => {
+      await requireRebootable(deps, record, signal);
+      return { record: { ...record, wanted: 'running' }, payload: { waitMs: wait } };
     }),
-    reset: request<Named>('vm.reset'),
-    pause: request<Named>('vm.pause'),
-    resume: request<Named>('vm.resume'),
-    edit: request('vm.edit', (row, input: EditVmInput, signal) => planEdit(deps, { row, input }, signal)),
-    grow: request('vm.grow', async ({ spec }, { disk, sizeBytes }: GrowVmInput, signal) => {
-      const hasBytes = spec.disks[disk]?.sizeBytes;
-      if (hasBytes === undefined)
+    reset: defineOperation<Named>('vm.reset'),
+    pause: defineOperation<Named>('vm.pause'),
+    resume: defineOperation<Named>('vm.resume'),
+    edit: defineOperation('vm.edit', (record, input: EditVmInput, signal) => planEdit(deps, { record, input }, signal)),
+    resize: defineOperation('vm.grow', async ({ spec }, { disk, sizeBytes }: ResizeVmInput, signal) => {
+      const currentBytes = spec.disks[disk]?.sizeBytes;
+      if (currentBytes === undefined)
         throw new AppError('NOT_FOUND', {
           message: `VM ${spec.name} has no disk ${disk}`,
           hint: 'Disks are numbered from 0.',
         });
-      if (sizeBytes <= hasBytes)
+      if (sizeBytes <= currentBytes)
         throw new AppError('INVALID_INPUT', {
-          message: `the new size must be larger than the current disk size of ${formatBytes(hasBytes)}`,
+          message: `the new size must be larger than the current disk size of ${formatBytes(currentBytes)}`,
           hint: 'Specify a larger size. Disks cannot be shrunk.',
         });
-      requireQuota(deps.config, await deps.store.look(signal), grown(spec, { disk, sizeBytes }));
+      requireQuota(deps.config, await deps.store.inventory(signal), withResizedDisk(spec, { disk, sizeBytes }));
       return { payload: { disk, sizeBytes } };
     }),
-    snapshot: request('vm.snapshot', ({ spec }, { snapshot }: VmSnapshotInput) => {
+    snapshot: defineOperation('vm.snapshot', ({ spec }, { snapshot }: VmSnapshotInput) => {
       if (spec.snapshots.some(({ name }) => name === snapshot))
         throw new AppError('CONFLICT', {
           message: `VM ${spec.name} already has a snapshot named ${snapshot}`,
           hint: 'Choose a different name, or delete the existing snapshot.',
         });
-      if (spec.snapshots.length >= SNAPSHOTS_MAX)
+      if (spec.snapshots.length >= MAX_SNAPSHOTS)
         throw new AppError('QUOTA_EXCEEDED', {
-          message: `a VM can have at most ${SNAPSHOTS_MAX} snapshots`,
+          message: `a VM can have at most ${MAX_SNAPSHOTS} snapshots`,
           hint: 'Delete a snapshot with "quorate vm snapshot delete".',
         });
       return { payload: { snapshot } };
     }),
-    revert: request('vm.revert', async (row, { snapshot }: VmSnapshotInput, signal) => {
-      const { hasMemory } = snapshotOf(row.spec, snapshot);
-      if (hasMemory && row.wanted === 'stopped')
-        await (await survey(deps, signal)).place({ ...needsOf(row.spec), node: row.node });
+    revert: defineOperation('vm.revert', async (record, { snapshot }: VmSnapshotInput, signal) => {
+      const { hasMemory } = requireSnapshot(record.spec, snapshot);
+      if (hasMemory && record.wanted === 'stopped')
+        await (await readPlacementState(deps, signal)).place({ ...getRequirements(record.spec), node: record.node });
       return { payload: { snapshot, hasMemory } };
     }),
-    deleteSnapshot: request('vm.delete-snapshot', ({ spec }, { snapshot }: VmSnapshotInput) => ({
-      payload: { snapshot: snapshotOf(spec, snapshot).name },
+    deleteSnapshot: defineOperation('vm.delete-snapshot', ({ spec }, { snapshot }: VmSnapshotInput) => ({
+      payload: { snapshot: requireSnapshot(spec, snapshot).name },
     })),
-    remove: request('vm.delete', async (found, { name, confirm }: DeleteVmInput, signal) => {
+    remove: defineOperation('vm.delete', async (found, { name, confirm }: DeleteVmInput, signal) => {
       if (confirm !== name)
         throw new AppError('CONFIRMATION_REQUIRED', {
           message: `deleting VM ${name} destroys its disks and snapshots, and requires confirmation`,
           hint: `Send the request again with confirm=${name}.`,
         });
-      const row: VmRow = { ...found, wanted: 'stopped' };
-      return (await hasLostItsNode(deps, row, signal)) ? planElsewhere(deps, { row, memoryBytes: 0 }, signal) : { row };
+      const record: VmRecord = { ...found, wanted: 'stopped' };
+      return (await hasLostItsNode(deps, record, signal))
+        ? planOnAnotherNode(deps, { record, memoryBytes: 0 }, signal)
+        : { record };
     }),
   };
 };
 
-const snapshotOf = ({ name, snapshots }: VmSpec, wanted: string) => {
-  const found = snapshots.find((snapshot) => snapshot.name === wanted);
+const requireSnapshot = ({ name, snapshots }: VmSpec, snapshotName: string) => {
+  const found = snapshots.find((snapshot) => snapshot.name === snapshotName);
   if (found !== undefined) return found;
   throw new AppError('NOT_FOUND', {
-    message: `VM ${name} has no snapshot named ${wanted}`,
+    message: `VM ${name} has no snapshot named ${snapshotName}`,
     hint: `Run "quorate vm snapshot list ${name}" to list the VM's snapshots.`,
   });
 };
 
-const grown = (spec: VmSpec, { disk, sizeBytes }: Omit<GrowVmInput, 'name'>): VmSpec => ({
+const withResizedDisk = (spec: VmSpec, { disk, sizeBytes }: Omit<ResizeVmInput, 'name'>): VmSpec => ({
   ...spec,
-  disks: spec.disks.map((one, at) => (at === disk ? { ...one, sizeBytes } : one)),
+  disks: spec.disks.map((entry, index) => (index === disk ? { ...entry, sizeBytes } : entry)),
 });
 
-/** Recorded at once, so that nobody else is given its addresses; the job tells the node. */
+/**
+ * Plans an edit. The new spec is recorded immediately, so that no other VM gets its addresses. The job then sends the
+ * spec to the node.
+ */
 const planEdit = async (
   deps: VmsDeps,
-  { row, input }: { readonly row: VmRow; readonly input: EditVmInput },
+  { record, input }: { readonly record: VmRecord; readonly input: EditVmInput },
   signal: AbortSignal,
 ): Promise<Plan> => {
-  const { node, spec: had } = row;
-  const { cpus = had.cpus, memoryBytes = had.memoryBytes, ha = had.ha, startOrder = had.startOrder } = input;
-  const { look, othersThan, place, pool } = await survey(deps, signal);
-  if (ha !== had.ha) await requireStopped(deps, { row, to: 'change its high availability setting' }, signal);
-  const alone = had.disks.find(({ volume }) => !pool(volume.pool.name).isShared);
-  if (ha && alone !== undefined)
+  const { node, spec: current } = record;
+  const {
+    cpus = current.cpus,
+    memoryBytes = current.memoryBytes,
+    ha = current.ha,
+    startOrder = current.startOrder,
+  } = input;
+  const { inventory, otherVms: othersThan, place, pool } = await readPlacementState(deps, signal);
+  if (ha !== current.ha) await requireStopped(deps, { record, to: 'change its high availability setting' }, signal);
+  const unsharedDisk = current.disks.find(({ volume }) => !pool(volume.pool.name).isShared);
+  if (ha && unsharedDisk !== undefined)
     throw new AppError('INVALID_INPUT', {
-      message: `high availability requires a shared storage pool, but VM ${had.name} has a disk in pool ${alone.volume.pool.name}, which is not shared`,
-      hint: `Migrate the VM to a shared pool first: "quorate vm migrate ${had.name} --pool POOL".`,
+      message: `high availability requires a shared storage pool, but VM ${current.name} has a disk in pool ${unsharedDisk.volume.pool.name}, which is not shared`,
+      hint: `Migrate the VM to a shared pool first: "quorate vm migrate ${current.name} --pool POOL".`,
     });
   if (typeof input.iso === 'string') await requireImage(deps, { name: input.iso, kind: 'iso' }, signal);
-  const others = othersThan(had.name);
+  const others = othersThan(current.name);
   const nics =
     input.nics === undefined
-      ? had.nics
-      : [...(await deps.networks.planNics({ wishes: input.nics, had: had.nics, node, others }, signal))];
+      ? current.nics
+      : [...(await deps.networks.planNics({ requests: input.nics, currentNics: current.nics, node, others }, signal))];
   // Memory snapshots of 0.3.2 do not record their NICs. A revert must know whether this edit changed them.
-  const snapshots = had.snapshots.map((one) =>
-    one.hasMemory ? { ...one, nics: one.nics ?? nicAddressesOf(had.nics) } : one,
+  const snapshots = current.snapshots.map((entry) =>
+    entry.hasMemory ? { ...entry, nics: entry.nics ?? getNicAddresses(current.nics) } : entry,
   );
-  const spec = { ...had, cpus, memoryBytes, ha, startOrder, nics, snapshots, iso: input.iso === null ? null : had.iso };
-  requireQuota(deps.config, look, spec);
-  if (row.wanted === 'running' && memoryBytes > had.memoryBytes) await place({ ...needsOf(spec), node });
-  return { row: { ...row, spec }, payload: { iso: input.iso ?? null }, turn: look.turn };
+  const spec = {
+    ...current,
+    cpus,
+    memoryBytes,
+    ha,
+    startOrder,
+    nics,
+    snapshots,
+    iso: input.iso === null ? null : current.iso,
+  };
+  requireQuota(deps.config, inventory, spec);
+  if (record.wanted === 'running' && memoryBytes > current.memoryBytes) await place({ ...getRequirements(spec), node });
+  return {
+    record: { ...record, spec },
+    payload: { iso: input.iso ?? null },
+    allocationGuard: inventory.allocationGuard,
+  };
 };
 
-export const lifecycleKinds = (deps: VmsDeps): readonly TaskKind[] => {
-  const tell = (type: 'vm.started' | 'vm.stopped', { spec, node }: VmRow, how = '') =>
+/** Creates the job handlers for the operations of `createLifecycle`, except reboot. */
+export const createLifecycleHandlers = (deps: VmsDeps): readonly TaskHandler[] => {
+  const recordEvent = (type: 'vm.started' | 'vm.stopped', { spec, node }: VmRecord, suffix = '') =>
     deps.events.record({
       type,
       subject: spec.name,
-      detail: `VM ${spec.name} ${type === 'vm.started' ? 'started' : 'stopped'} on node ${node}${how}`,
+      detail: `VM ${spec.name} ${type === 'vm.started' ? 'started' : 'stopped'} on node ${node}${suffix}`,
     });
-  const plain = (kind: TaskKindName, call: typeof vmCalls.reset) =>
-    taskKind(deps, { kind, shape: {}, work: async (_, at) => void (await at.call(call, at.fenced)) });
+  const simpleHandler = (kind: TaskKindName, call: typeof vmCalls.reset) =>
+    defineTaskHandler(deps, { kind, shape: {}, work: async (_, task) => void (await task.call(call, task.fenced)) });
   const snapshot = ComputeNameSchema;
   return [
-    taskKind(deps, {
+    defineTaskHandler(deps, {
       kind: 'vm.start',
       shape: {},
-      work: async (_, at) => {
-        await requireNowhereElse(deps, at);
-        await at.call(vmCalls.start, { ...at.fenced, spec: at.row.spec });
-        return void tell('vm.started', at.row);
+      work: async (_, task) => {
+        await requireNotRunningElsewhere(deps, task);
+        await task.call(vmCalls.start, { ...task.fenced, spec: task.record.spec });
+        return void recordEvent('vm.started', task.record);
       },
     }),
-    taskKind(deps, {
+    defineTaskHandler(deps, {
       kind: 'vm.stop',
       shape: { waitMs: z.number(), isForced: z.boolean() },
-      work: async (how, at) => {
-        if (how.waitMs > 0) at.run.progress({ percent: null, words: 'waiting for the guest to shut down' });
-        // The guard of a lost node has ended it when its claim is over.
-        if (await hasLostItsNode(deps, at.row, at.run.signal))
-          await deps.claims.requireUnclaimed(at.row, { but: null, signal: at.run.signal });
-        else await at.call(vmCalls.stop, { ...at.fenced, ...how });
-        tell('vm.stopped', at.row, how.isForced ? ' (forced power-off)' : '');
-        return (row) => ({ ...row, wanted: 'stopped' });
+      work: async (options, task) => {
+        if (options.waitMs > 0) task.run.progress({ percent: null, words: 'waiting for the guest to shut down' });
+        // Once the claim has expired, the watchdog on the lost node has killed the process.
+        if (await hasLostItsNode(deps, task.record, task.run.signal))
+          await deps.claims.requireUnclaimed(task.record, { exceptNode: null, signal: task.run.signal });
+        else await task.call(vmCalls.stop, { ...task.fenced, ...options });
+        recordEvent('vm.stopped', task.record, options.isForced ? ' (forced power-off)' : '');
+        return (record) => ({ ...record, wanted: 'stopped' });
       },
     }),
-    plain('vm.reset', vmCalls.reset),
-    plain('vm.pause', vmCalls.pause),
-    plain('vm.resume', vmCalls.resume),
-    taskKind(deps, {
+    simpleHandler('vm.reset', vmCalls.reset),
+    simpleHandler('vm.pause', vmCalls.pause),
+    simpleHandler('vm.resume', vmCalls.resume),
+    defineTaskHandler(deps, {
       kind: 'vm.edit',
       shape: { iso: z.string().nullable() },
-      work: async ({ iso: image }, at) => {
-        const { spec, node } = at.row;
+      work: async ({ iso: image }, task) => {
+        const { spec, node } = task.record;
         const pool = spec.disks[0]?.volume.pool;
-        if (image === null || pool === undefined) return defined(at, spec);
-        return defined(at, {
+        if (image === null || pool === undefined) return defineOnNode(task, spec);
+        return defineOnNode(task, {
           ...spec,
-          iso: { image, volume: await deps.pools.provideImage({ image, node, pool }, at.run) },
+          iso: { image, volume: await deps.pools.provideImage({ image, node, pool }, task.run) },
         });
       },
     }),
-    taskKind(deps, {
+    defineTaskHandler(deps, {
       kind: 'vm.grow',
       shape: { disk: z.number(), sizeBytes: z.number() },
-      work: async (wish, at) => {
-        await at.call(vmCalls.grow, { ...at.fenced, ...wish });
-        return defined(at, grown(at.row.spec, wish));
+      work: async (resize, task) => {
+        await task.call(vmCalls.resizeDisk, { ...task.fenced, ...resize });
+        return defineOnNode(task, withResizedDisk(task.record.spec, resize));
       },
     }),
-    taskKind(deps, {
+    defineTaskHandler(deps, {
       kind: 'vm.snapshot',
       shape: { snapshot },
-      work: async ({ snapshot: name }, at) => {
-        const taken = await at.call(vmCalls.snapshot, { ...at.fenced, name }, 'snapshot');
-        return defined(at, { ...at.row.spec, snapshots: [...at.row.spec.snapshots, taken] });
+      work: async ({ snapshot: name }, task) => {
+        const created = await task.call(vmCalls.snapshot, { ...task.fenced, name }, 'snapshot');
+        return defineOnNode(task, { ...task.record.spec, snapshots: [...task.record.spec.snapshots, created] });
       },
     }),
-    taskKind(deps, {
+    defineTaskHandler(deps, {
       kind: 'vm.revert',
       shape: { snapshot, hasMemory: z.boolean() },
-      work: async ({ snapshot: name, hasMemory }, at) => {
-        await requireNowhereElse(deps, at);
-        // An edit whose job was cancelled has not reached the node: with ha it would run without a claim.
-        await defined(at, at.row.spec);
-        const status = await at.call(vmCalls.revert, { ...at.fenced, name, hasMemory }, 'revert');
-        return (row) => ({ ...row, wanted: wantedBy(status) });
+      work: async ({ snapshot: name, hasMemory }, task) => {
+        await requireNotRunningElsewhere(deps, task);
+        // Send the spec first, because a canceled edit may not have reached the node. If that edit enabled HA, the VM
+        // would otherwise run without a claim.
+        await defineOnNode(task, task.record.spec);
+        const status = await task.call(vmCalls.revert, { ...task.fenced, name, hasMemory }, 'revert');
+        return (record) => ({ ...record, wanted: toDesiredState(status) });
       },
     }),
-    taskKind(deps, {
+    defineTaskHandler(deps, {
       kind: 'vm.delete-snapshot',
       shape: { snapshot },
-      work: async ({ snapshot: name }, at) => {
-        await at.call(vmCalls.deleteSnapshot, { ...at.fenced, name }, 'delete');
-        return defined(at, { ...at.row.spec, snapshots: at.row.spec.snapshots.filter((one) => one.name !== name) });
+      work: async ({ snapshot: name }, task) => {
+        await task.call(vmCalls.deleteSnapshot, { ...task.fenced, name }, 'delete');
+        return defineOnNode(task, {
+          ...task.record.spec,
+          snapshots: task.record.spec.snapshots.filter((entry) => entry.name !== name),
+        });
       },
     }),
-    taskKind(deps, { kind: 'vm.delete', shape: {}, work: (_, at) => remove(deps, at) }),
+    defineTaskHandler(deps, { kind: 'vm.delete', shape: {}, work: (_, task) => deleteVm(deps, task) }),
   ];
 };
 
-/** The node first: what it keeps is never older than the record. */
-const defined = async (at: Working, spec: VmSpec) => {
-  await at.call(vmCalls.define, { ...at.fenced, spec });
-  return (row: VmRow): VmRow => ({ ...row, spec });
+/**
+ * Sends a spec to the node and returns the matching record update. The node is updated first, so its spec is never
+ * older than the record.
+ */
+const defineOnNode = async (task: TaskContext, spec: VmSpec) => {
+  await task.call(vmCalls.define, { ...task.fenced, spec });
+  return (record: VmRecord): VmRecord => ({ ...record, spec });
 };

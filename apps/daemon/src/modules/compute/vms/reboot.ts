@@ -8,18 +8,19 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { requireFeature } from '@quorate/core/versions/features';
 import { z } from 'zod';
 import type { VmsDeps } from './deps';
-import { requireNowhereElse } from './remove';
-import type { VmRow } from './store';
-import { saveUnder, type TaskKind, taskKind } from './tasks';
+import { requireNotRunningElsewhere } from './remove';
+import type { VmRecord } from './store';
+import { defineTaskHandler, type TaskHandler, updateTaskRecord } from './tasks';
 
 /**
  * Checks that a VM can be rebooted.
  *
- * @throws AppError `CONFLICT` until every replica supports reboot jobs, `NODE_UNREACHABLE`, or `VM_STATE` if the VM is not running.
+ * @throws AppError `CONFLICT` until every replica supports reboot jobs, `NODE_UNREACHABLE`, or `VM_STATE` if the VM is
+ *   not running.
  */
 export const requireRebootable = async (
   { links, observer }: VmsDeps,
-  { spec, node }: VmRow,
+  { spec, node }: VmRecord,
   signal: AbortSignal,
 ): Promise<void> => {
   requireFeature('vm-reboot', observer.feed.get().members);
@@ -31,29 +32,32 @@ export const requireRebootable = async (
   });
 };
 
-/** The handler of reboot jobs. If the guest does not shut down in time, the job fails and the VM keeps running. */
-export const rebootKind = (deps: VmsDeps): TaskKind =>
-  taskKind(deps, {
+/**
+ * Creates the handler of reboot jobs. If the guest does not shut down in time, the job fails and the VM keeps running.
+ */
+export const createRebootHandler = (deps: VmsDeps): TaskHandler =>
+  defineTaskHandler(deps, {
     kind: 'vm.reboot',
     shape: { waitMs: z.number() },
-    work: async ({ waitMs }, working) => {
-      const { row, run, fenced, call } = working;
-      const { name } = row.spec;
-      // The shutdown is recorded before the start. Otherwise a retry after a replica crash would reboot the guest twice.
-      if (row.shutDownByJobId !== run.id) {
+    work: async ({ waitMs }, task) => {
+      const { record, run, fenced, call } = task;
+      const { name } = record.spec;
+      // The shutdown is recorded before the start. Otherwise a retry after a replica crash would reboot the guest
+      // twice.
+      if (record.shutDownByJobId !== run.id) {
         run.progress({ percent: null, words: 'waiting for the guest to shut down' });
         await call(vmCalls.stop, { ...fenced, waitMs, isForced: false });
-        await saveUnder(deps, { name, run }, (current) => ({ ...current, shutDownByJobId: run.id }));
+        await updateTaskRecord(deps, { name, run }, (current) => ({ ...current, shutDownByJobId: run.id }));
       }
       deps.failpoint('reboot.stopped');
       run.progress({ percent: null, words: 'starting the VM' });
-      await requireNowhereElse(deps, working);
-      await call(vmCalls.start, { ...fenced, spec: row.spec });
+      await requireNotRunningElsewhere(deps, task);
+      await call(vmCalls.start, { ...fenced, spec: record.spec });
       deps.failpoint('reboot.started');
       deps.events.record({
         type: 'vm.rebooted',
         subject: name,
-        detail: `VM ${name} was rebooted on node ${row.node}.`,
+        detail: `VM ${name} was rebooted on node ${record.node}.`,
       });
       return (current) => ({ ...current, wanted: 'running' });
     },

@@ -1,4 +1,4 @@
-/** What records become of what nodes tell, against a real etcd. */
+/** Tests how VM records are reconciled with what nodes report, against real etcd and with stubbed nodes. */
 
 import { randomUUID } from 'node:crypto';
 import type { VmSpec } from '@quorate/core/compute/vm';
@@ -7,13 +7,13 @@ import type { Op } from '@quorate/etcd/api';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createFenceOffsetStore } from '../../jobs/fencing/store';
-import { unconfirmVmRecords } from '../recovery/undone-recovery';
+import { unconfirmVmRecords } from '../recovery/unconfirm-vm-records';
 import { createClaimsStore } from './claims-store';
 import type { VmsDeps } from './deps';
-import { requireQuota, usedAmounts } from './quota';
+import { getUsedAmounts, requireQuota } from './quota';
 import { reconcile } from './reconcile';
-import { createVmsStore, type VmRecord, type VmRow } from './store';
-import { type Asking, beginTask } from './tasks';
+import { createVmsStore, type StoredVm, type VmRecord } from './store';
+import { type RequestContext, startTask } from './tasks';
 
 const { signal } = new AbortController();
 const GENERATION = 2;
@@ -23,7 +23,7 @@ beforeAll(async () => {
 });
 afterAll(() => server?.stop());
 
-const specOf = (name: string): VmSpec => {
+const buildSpec = (name: string): VmSpec => {
   const rest = {
     iso: null,
     seed: null,
@@ -36,27 +36,30 @@ const specOf = (name: string): VmSpec => {
   };
   return { id: randomUUID(), name, cpus: 1, memoryBytes: 2 ** 24, disks: [], ...rest };
 };
-const record = (spec: VmSpec, node: string, generation: number) => {
-  const row: VmRow = { v: 1, spec, node, wanted: 'running', task: null, generation };
-  return server.client.txn({ compares: [], then: [createVmsStore(server.client).put(row)] }, { signal });
+const storeVm = (spec: VmSpec, node: string, generation: number) => {
+  const record: VmRecord = { v: 1, spec, node, wanted: 'running', task: null, generation };
+  return server.client.txn({ compares: [], then: [createVmsStore(server.client).put(record)] }, { signal });
 };
 
-/** Compares `node` with the records, where each node has these machines and never forgets one; others are silent. Resolves to who was told to forget what. */
-const compare = async (
+/**
+ * Reconciles `node`. `vmsByNode` lists the VMs that each node reports, and unlisted nodes do not respond. Returns "NODE
+ * ID" for each `vm.undefine` call.
+ */
+const reconcileNode = async (
   node: string,
-  has: Readonly<Record<string, readonly VmSpec[]>>,
+  vmsByNode: Readonly<Record<string, readonly VmSpec[]>>,
   state = 'running',
 ): Promise<string[]> => {
-  const forgotten: string[] = [];
+  const undefineCalls: string[] = [];
   const call = async (to: { node: string; call: { name: string } }, { id }: { id?: string }) => {
-    const kept = has[to.node]?.map((spec) => ({
+    const reported = vmsByNode[to.node]?.map((spec) => ({
       spec,
       status: { id: spec.id, state },
       fence: String(1e9 + spec.cpus),
     }));
-    if (kept === undefined) throw new Error('silent');
-    if (to.call.name === 'vm.undefine') forgotten.push(`${to.node} ${id}`);
-    return { vms: to.call.name === 'vm.list' ? kept.map(({ status }) => status) : kept };
+    if (reported === undefined) throw new Error('silent');
+    if (to.call.name === 'vm.undefine') undefineCalls.push(`${to.node} ${id}`);
+    return { vms: to.call.name === 'vm.list' ? reported.map(({ status }) => status) : reported };
   };
   const events = { toPut: async () => ({ kind: 'put', key: 'told', value: Buffer.alloc(0) }) };
   const deps = {
@@ -68,91 +71,92 @@ const compare = async (
     fencing: { raiseAbove: async () => 0n },
     claims: createClaimsStore(server.client),
     nodes: async () => [],
-    links: { call, linked: () => Object.keys(has) },
+    links: { call, connectedNodes: () => Object.keys(vmsByNode) },
   };
   await reconcile(deps as unknown as VmsDeps, node);
-  return forgotten;
+  return undefineCalls;
 };
-const nodeOf = async (name: string) => (await createVmsStore(server.client).get(name, signal))?.value.node;
+const readNodeName = async (name: string) => (await createVmsStore(server.client).get(name, signal))?.value.node;
 
-describe('the machines that a node tells of', () => {
-  it('get records, each under a name of its own', async () => {
-    const first = specOf('twin');
-    const second = specOf('twin');
-    await compare('n1', { n1: [first, second] });
-    expect([await nodeOf('twin'), await nodeOf(`twin-${second.id.slice(0, 8)}`)]).toEqual(['n1', 'n1']);
+describe('VMs that a node reports', () => {
+  it('get records, with a new name if theirs is taken', async () => {
+    const first = buildSpec('twin');
+    const second = buildSpec('twin');
+    await reconcileNode('n1', { n1: [first, second] });
+    expect([await readNodeName('twin'), await readNodeName(`twin-${second.id.slice(0, 8)}`)]).toEqual(['n1', 'n1']);
   });
 
   it('cannot name a user as their creator or use up the quota, whether they are new or restored', async () => {
-    const planted = { ...specOf('planted'), cpus: 500 };
-    const restored = specOf('inflated');
-    await record(restored, 'n3', GENERATION - 1);
-    await compare('n3', { n3: [planted, { ...restored, cpus: 500, createdBy: 'grace' }] });
-    const look = await createVmsStore(server.client).look(signal);
-    const specs = look.vms.filter(({ value }) => value.node === 'n3').map(({ value }) => value.spec);
+    const planted = { ...buildSpec('planted'), cpus: 500 };
+    const restored = buildSpec('inflated');
+    await storeVm(restored, 'n3', GENERATION - 1);
+    await reconcileNode('n3', { n3: [planted, { ...restored, cpus: 500, createdBy: 'grace' }] });
+    const inventory = await createVmsStore(server.client).inventory(signal);
+    const specs = inventory.vms.filter(({ value }) => value.node === 'n3').map(({ value }) => value.spec);
     expect(specs).toMatchObject([
       { name: 'inflated', createdBy: 'ada', cpus: 500 },
       { name: 'planted', createdBy: 'node:n3', cpus: 500 },
     ]);
     const config = ConfigSchema.parse({ vms: { quota_count: 1, quota_cpus: 1 } });
-    const ofNode = { ...look, vms: look.vms.filter(({ value }) => value.node === 'n3') };
-    expect(() => requireQuota(config, ofNode, specOf('new'))).not.toThrow();
-    expect(() => requireQuota(config, ofNode, { ...planted, cpus: 499 })).not.toThrow();
-    expect(() => requireQuota(config, ofNode, { ...planted, cpus: 501 })).toThrow(
+    const nodeInventory = { ...inventory, vms: inventory.vms.filter(({ value }) => value.node === 'n3') };
+    expect(() => requireQuota(config, nodeInventory, buildSpec('new'))).not.toThrow();
+    expect(() => requireQuota(config, nodeInventory, { ...planted, cpus: 499 })).not.toThrow();
+    expect(() => requireQuota(config, nodeInventory, { ...planted, cpus: 501 })).toThrow(
       expect.objectContaining({ code: 'QUOTA_EXCEEDED' }),
     );
   });
 
   it('count toward the quota once a user starts them, but not after a failover', async () => {
     const store = createVmsStore(server.client);
-    await compare('n4', { n4: [specOf('accepted')] });
+    await reconcileNode('n4', { n4: [buildSpec('accepted')] });
     const enqueue = async ({ ops }: { ops: (id: string) => Op[] }) =>
       server.client.txn({ compares: [], then: ops('job1') }, { signal }).then(() => 'job1');
-    const queue = { maker: { prepare: async () => ({ enqueue }) } };
+    const queue = { jobFactory: { prepare: async () => ({ enqueue }) } };
     const deps = {
       store,
       generation: GENERATION,
       observer: { feed: { get: () => ({ members: [] }) } },
       queue,
     } as unknown as VmsDeps;
-    const countAfterStart = async (asking: Asking) => {
-      await beginTask(
+    const countAfterStart = async (context: RequestContext) => {
+      await startTask(
         deps,
-        { name: 'accepted', kind: 'vm.start', plan: async (found) => ({ records: [found as VmRecord] }) },
-        asking,
+        { name: 'accepted', kind: 'vm.start', plan: async (found) => ({ records: [found as StoredVm] }) },
+        context,
       );
-      return usedAmounts((await store.look(signal)).vms.map(({ value }) => value).filter(({ node }) => node === 'n4'))
-        .vms;
+      return getUsedAmounts(
+        (await store.inventory(signal)).vms.map(({ value }) => value).filter(({ node }) => node === 'n4'),
+      ).vms;
     };
     expect(await countAfterStart({ actor: { name: 'quorate' }, signal })).toBe(0);
     expect(
       await countAfterStart({
         actor: { name: 'ada' },
-        once: { seed: () => Buffer.alloc(32), isRepeat: false },
+        idempotency: { seed: () => Buffer.alloc(32), isRetry: false },
         signal,
       }),
     ).toBe(1);
   });
 
-  it('are not taken from another node on its word', async () => {
-    const spec = specOf('theirs');
-    await record(spec, 'n1', GENERATION);
-    await compare('n2', { n1: [], n2: [spec] });
-    expect(await nodeOf('theirs')).toBe('n1');
+  it('do not take over a confirmed record from another node', async () => {
+    const spec = buildSpec('theirs');
+    await storeVm(spec, 'n1', GENERATION);
+    await reconcileNode('n2', { n1: [], n2: [spec] });
+    expect(await readNodeName('theirs')).toBe('n1');
   });
 
-  it('give a restored record the node and the spec of whoever worked on them last', async () => {
-    const spec = { ...specOf('moved'), ha: true };
-    await record(spec, 'n1', GENERATION - 1);
-    expect(await compare('n1', { n1: [spec], n2: [{ ...spec, cpus: 2 }] }, 'stopped')).toEqual([`n1 ${spec.id}`]);
+  it('give a restored record the node and spec with the highest fencing token', async () => {
+    const spec = { ...buildSpec('moved'), ha: true };
+    await storeVm(spec, 'n1', GENERATION - 1);
+    expect(await reconcileNode('n1', { n1: [spec], n2: [{ ...spec, cpus: 2 }] }, 'stopped')).toEqual([`n1 ${spec.id}`]);
     const { value } = (await createVmsStore(server.client).get('moved', signal)) ?? {};
     expect(value).toMatchObject({ node: 'n2', spec: { cpus: 2 }, generation: GENERATION });
   });
 
-  it('are waited for: nothing is done on a restored record while a node that may have the machine is silent', async () => {
-    await record(specOf('hidden'), 'n1', GENERATION - 1);
+  it('block tasks on a restored record while a node that may have the VM does not respond', async () => {
+    await storeVm(buildSpec('hidden'), 'n1', GENERATION - 1);
     const links = {
-      linked: () => ['n1'],
+      connectedNodes: () => ['n1'],
       call: async ({ node }: { node: string }) => (node === 'n1' ? { vms: [] } : Promise.reject(new Error('silent'))),
     };
     const observer = { feed: { get: () => ({ members: [] }) } };
@@ -164,23 +168,23 @@ describe('the machines that a node tells of', () => {
       observer,
       nodes: async () => [{ name: 'n2' }],
     };
-    const wish = {
+    const request = {
       name: 'hidden',
       kind: 'vm.delete',
       plan: () => Promise.reject(new Error('it was planned')),
     } as const;
-    await expect(beginTask(deps as unknown as VmsDeps, wish, { actor: { name: 'ada' }, signal })).rejects.toThrow(
+    await expect(startTask(deps as unknown as VmsDeps, request, { actor: { name: 'ada' }, signal })).rejects.toThrow(
       'cannot locate VM hidden after the cluster was restored or recovered, because these nodes have not reported their VMs yet: n2',
     );
   });
 
-  it('are to be forgotten where they are left over, and the node is told so once', async () => {
-    const spec = specOf('left');
-    await record(spec, 'n1', GENERATION);
-    expect(await compare('n2', { n1: [spec], n2: [spec] }, 'stopped')).toEqual([`n2 ${spec.id}`]);
+  it('are undefined exactly once on a node that has a leftover copy', async () => {
+    const spec = buildSpec('left');
+    await storeVm(spec, 'n1', GENERATION);
+    expect(await reconcileNode('n2', { n1: [spec], n2: [spec] }, 'stopped')).toEqual([`n2 ${spec.id}`]);
   });
 
-  it('do not take a restored record with a token from before the record was written', async () => {
+  it('do not take over a restored record if their fencing token is older than the record', async () => {
     const offsets = createFenceOffsetStore(server.client);
     await offsets.replace(
       await offsets.read(signal),
@@ -192,18 +196,18 @@ describe('the machines that a node tells of', () => {
       { generation: GENERATION, offset: 1n, floor: 3_000_000_000n },
       signal,
     );
-    const spec = { ...specOf('left-before'), ha: true };
-    await record(spec, 'n1', GENERATION - 1);
-    await compare('n2', { n2: [spec] }, 'stopped');
-    expect(await nodeOf('left-before')).toBe('n1');
+    const spec = { ...buildSpec('left-before'), ha: true };
+    await storeVm(spec, 'n1', GENERATION - 1);
+    await reconcileNode('n2', { n2: [spec] }, 'stopped');
+    expect(await readNodeName('left-before')).toBe('n1');
   });
 
-  it('take their record back after an undone recovery, during which they were moved', async () => {
-    const spec = specOf('moved-meanwhile');
-    await record(spec, 'n1', GENERATION);
+  it('update their record after an undone recovery during which they were migrated', async () => {
+    const spec = buildSpec('moved-meanwhile');
+    await storeVm(spec, 'n1', GENERATION);
     await unconfirmVmRecords(server.client, { generation: GENERATION, recoveredAtMs: 1_000, claimSeconds: 60 }, signal);
-    await compare('n2', { n1: [], n2: [spec] }, 'stopped');
-    expect(await nodeOf('moved-meanwhile')).toBe('n2');
+    await reconcileNode('n2', { n1: [], n2: [spec] }, 'stopped');
+    expect(await readNodeName('moved-meanwhile')).toBe('n2');
     expect(await createClaimsStore(server.client).isClosed(signal)).toBe(true);
   });
 });

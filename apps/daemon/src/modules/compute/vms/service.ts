@@ -1,73 +1,80 @@
 /**
- * Opens the room: virtual machines, their records and the jobs that change them. See DESIGN.md.
- *
- * Owns: where a machine is, and which job may change it. Never: says what state it is in; its node does.
+ * The VM service. It owns the VM records, which say where each VM is and which job may change it. It never stores a
+ * VM's state, which always comes from the VM's node. See DESIGN.md.
  */
 
-import { claimAsks } from '@quorate/core/compute/claims';
-import { moveAsks } from '@quorate/core/compute/move-calls';
+import { claimRequests } from '@quorate/core/compute/claims';
+import { migrationRequests } from '@quorate/core/compute/migration-calls';
 import { TASK_KINDS, type TaskKindName } from '@quorate/core/compute/task-kinds';
 import { ComputeNameSchema } from '@quorate/core/compute/vm';
-import { vmAsks } from '@quorate/core/compute/vm-calls';
+import { vmRequests } from '@quorate/core/compute/vm-calls';
 import { lazy } from '@quorate/kit/lazy';
 import { createRateLimit } from '@quorate/kit/rate-limit';
 import { z } from 'zod';
 import type { JobRun } from '../../jobs/job-kind';
-import { machinesKind } from '../vm-job';
+import { defineVmJobKind } from '../vm-job';
 import { createClaims } from './claims';
-import { type Neighbours, type VmsDeps, type VmsHere } from './deps';
-import { superviseClaims } from './failover';
-import { vmMetricsText } from './gauges';
-import { createLifecycle, lifecycleKinds } from './lifecycle';
-import { createMaking, makingKinds } from './make';
-import { createMoves, moveKind } from './move';
-import { judge } from './move-verdict';
-import { rebootKind } from './reboot';
-import { createReconciling, hear } from './reconcile';
+import type { VmsContext, VmsDeps, VmsServiceDeps } from './deps';
+import { startFailoverLoop } from './failover';
+import { createLifecycle, createLifecycleHandlers } from './lifecycle';
+import { renderVmMetrics } from './metrics';
+import { createMigrationHandler, createMigrations } from './migrate';
+import { getMigrationVerdict } from './migration-verdict';
+import { createProvisioning, createProvisioningHandlers } from './provision';
+import { createVmQueries } from './queries';
+import { createRebootHandler } from './reboot';
+import { createReconciler, handleStatusReport } from './reconcile';
 import { createVmsStore } from './store';
-import { createView } from './view';
 
-/** Of one node: each costs a look, a write and an event. */
-const NEWS_A_SECOND = 20;
-/** By then a node has done what a verdict told it. */
-const SETTLED_MS = 5_000;
+/** Limits status reports per node, because each report reads all VM records and writes a record and an event. */
+const MAX_REPORTS_PER_SECOND = 20;
+/** The time after which a node is expected to have acted on a migration verdict. */
+const RECONCILE_DELAY_MS = 5_000;
 
-export const openVmsRoom = (here: VmsHere, neighbours: Neighbours) => {
-  const { links } = neighbours;
-  const store = createVmsStore(here.etcd);
-  const claims = createClaims({ ...here, store });
-  const deps: VmsDeps = { ...here, ...neighbours, logger: here.logger.child({ component: 'vms' }), store, claims };
-  const { soon, watch } = createReconciling(deps);
+/** Creates the VM service. Reconciliation and failover start when a node connects. */
+export const startVmsService = (context: VmsContext, services: VmsServiceDeps) => {
+  const { links } = services;
+  const store = createVmsStore(context.etcd);
+  const claims = createClaims({ ...context, store });
+  const deps: VmsDeps = { ...context, ...services, logger: context.logger.child({ component: 'vms' }), store, claims };
+  const { scheduleReconcile, watch } = createReconciler(deps);
   const { start, reboot, ...lifecycle } = createLifecycle(deps);
-  const { drain, move } = createMoves(deps, lifecycle.stop);
+  const { drain, migrate } = createMigrations(deps, lifecycle.stop);
 
   // A cluster without nodes has no VMs to fail over, so it does not watch their claims.
-  const supervise = lazy(() => superviseClaims(deps));
+  const startFailover = lazy(() => startFailoverLoop(deps));
   const onLinked = (node: string): void => {
-    supervise();
-    soon(node);
+    startFailover();
+    scheduleReconcile(node);
   };
-  links.onLinked(onLinked);
-  for (const node of links.linked()) onLinked(node);
-  answerNodes(deps, soon);
+  links.onConnected(onLinked);
+  for (const node of links.connectedNodes()) onLinked(node);
+  registerNodeHandlers(deps, scheduleReconcile);
 
-  const handlers = [...makingKinds(deps, watch), ...lifecycleKinds(deps), rebootKind(deps), moveKind(deps)];
+  const handlers = [
+    ...createProvisioningHandlers(deps, watch),
+    ...createLifecycleHandlers(deps),
+    createRebootHandler(deps),
+    createMigrationHandler(deps),
+  ];
   const runTask = async (kind: TaskKindName, payload: { readonly name: string }, run: JobRun) => {
-    await handlers.find((one) => one.kind === kind)?.run(payload, run);
+    await handlers.find((handler) => handler.kind === kind)?.run(payload, run);
     return { name: payload.name };
   };
   const schema = z.looseObject({ name: ComputeNameSchema });
   return {
-    kinds: TASK_KINDS.map((kind) => machinesKind({ schema, kind, run: (payload, run) => runTask(kind, payload, run) })),
+    kinds: TASK_KINDS.map((kind) =>
+      defineVmJobKind({ schema, kind, run: (payload, run) => runTask(kind, payload, run) }),
+    ),
     drain,
-    metricsText: async () => (links.linked().length === 0 ? '' : vmMetricsText(deps)),
+    metricsText: async () => (links.connectedNodes().length === 0 ? '' : renderVmMetrics(deps)),
     vms: {
-      ...createView(deps),
-      ...createMaking(deps, watch),
+      ...createVmQueries(deps),
+      ...createProvisioning(deps, watch),
       ...lifecycle,
-      move,
-      start: async (...asked: Parameters<typeof start>) => {
-        const task = await start(...asked);
+      migrate,
+      start: async (...request: Parameters<typeof start>) => {
+        const task = await start(...request);
         watch(task);
         return task;
       },
@@ -80,26 +87,26 @@ export const openVmsRoom = (here: VmsHere, neighbours: Neighbours) => {
     },
   };
 };
-export type VmsRoom = ReturnType<typeof openVmsRoom>;
+export type VmsService = ReturnType<typeof startVmsService>;
 
 /** Registers the handlers for the requests that nodes send about their VMs. */
-const answerNodes = (deps: VmsDeps, reconcile: (node: string) => void): void => {
+const registerNodeHandlers = (deps: VmsDeps, reconcile: (node: string) => void): void => {
   const { claims, clock, links } = deps;
   const limits = new Map<string, ReturnType<typeof createRateLimit>>();
-  links.answer(vmAsks.happened, async ({ status }, by) => {
-    const limit = limits.get(by.node) ?? createRateLimit(NEWS_A_SECOND, clock);
-    limits.set(by.node, limit);
-    await limit(1, by.signal);
-    return hear(deps, { status, ...by });
+  links.handle(vmRequests.statusChanged, async ({ status }, requester) => {
+    const limit = limits.get(requester.node) ?? createRateLimit(MAX_REPORTS_PER_SECOND, clock);
+    limits.set(requester.node, limit);
+    await limit(1, requester.signal);
+    return handleStatusReport(deps, { status, ...requester });
   });
-  links.answer(moveAsks.verdict, async (asked, by) => {
-    const verdict = await judge(deps, { ...asked, ...by });
-    const later = () => clock.sleep(SETTLED_MS, deps.signal).then(() => reconcile(by.node));
-    // It may have no record.
-    if (verdict.is === 'here' && (verdict.isStale || asked.mark.generation !== deps.generation))
-      void later().catch(() => undefined);
+  links.handle(migrationRequests.verdict, async (request, requester) => {
+    const verdict = await getMigrationVerdict(deps, { ...request, ...requester });
+    const reconcileLater = () => clock.sleep(RECONCILE_DELAY_MS, deps.signal).then(() => reconcile(requester.node));
+    // The VM may have no record, so reconcile the node once it has acted on the verdict.
+    if (verdict.is === 'here' && (verdict.isStale || request.mark.generation !== deps.generation))
+      void reconcileLater().catch(() => undefined);
     return verdict;
   });
-  links.answer(claimAsks.hold, claims.hold);
-  links.answer(claimAsks.release, claims.release);
+  links.handle(claimRequests.hold, claims.hold);
+  links.handle(claimRequests.release, claims.release);
 };

@@ -1,22 +1,24 @@
+// Tests the VM store against real etcd.
+
 import { randomUUID } from 'node:crypto';
 import type { Op } from '@quorate/etcd/api';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { keysIn } from '../../../platform/store/keys';
-import { createVmsStore, type VmRow, type VmsLook } from './store';
+import { keysForKind } from '../../../platform/store/keys';
+import { createVmsStore, type VmInventory, type VmRecord } from './store';
 
-const over = new AbortController();
-const { signal } = over;
+const stopping = new AbortController();
+const { signal } = stopping;
 let server: TestEtcd;
 beforeAll(async () => {
   server = await startTestEtcd({ address: '127.0.52.12' });
 });
 afterAll(() => {
-  over.abort();
+  stopping.abort();
   return server?.stop();
 });
 
-const rowOf = (name: string): VmRow => {
+const buildRecord = (name: string): VmRecord => {
   const rest = {
     iso: null,
     seed: null,
@@ -35,23 +37,31 @@ const rowOf = (name: string): VmRow => {
     task: null,
   };
 };
-const writeOn = async (look: VmsLook, ...ops: Op[]) =>
-  (await server.client.txn({ compares: look.turn.compares, then: [...look.turn.then, ...ops] }, { signal })).succeeded;
+const writeGuarded = async (inventory: VmInventory, ...ops: Op[]) =>
+  (
+    await server.client.txn(
+      { compares: inventory.allocationGuard.compares, then: [...inventory.allocationGuard.then, ...ops] },
+      { signal },
+    )
+  ).succeeded;
 
 describe('reading all VM records', () => {
   it('lists unreadable records, and rejects a write that is based on an outdated read', async () => {
     const store = createVmsStore(server.client);
-    await writeOn(await store.look(signal), store.put(rowOf('m')), store.put(rowOf('z')));
+    await writeGuarded(await store.inventory(signal), store.put(buildRecord('m')), store.put(buildRecord('z')));
 
-    const outdated = await store.look(signal);
+    const outdated = await store.inventory(signal);
     const junk = (key: string): Op => ({ kind: 'put', key, value: Buffer.from('{') });
-    const others = [junk(keysIn('compute/vms').keyOf('broken')), junk(keysIn('compute/vm-backups').keyOf('other'))];
-    expect(await writeOn(outdated, store.put(rowOf('a')), store.remove('z'), ...others)).toBe(true);
-    expect(await writeOn(outdated, store.put(rowOf('late')))).toBe(false);
+    const others = [
+      junk(keysForKind('compute/vms').getKey('broken')),
+      junk(keysForKind('compute/vm-backups').getKey('other')),
+    ];
+    expect(await writeGuarded(outdated, store.put(buildRecord('a')), store.remove('z'), ...others)).toBe(true);
+    expect(await writeGuarded(outdated, store.put(buildRecord('late')))).toBe(false);
 
-    const current = await store.look(signal);
+    const current = await store.inventory(signal);
     expect(current.vms.map(({ value }) => value.spec.name)).toEqual(['a', 'm']);
     expect(current.unreadable).toEqual(['broken']);
-    expect(await writeOn(current, store.put(rowOf('b')))).toBe(true);
+    expect(await writeGuarded(current, store.put(buildRecord('b')))).toBe(true);
   });
 });

@@ -1,52 +1,75 @@
 /**
- * Records of virtual machines, by name. What must hold over several records (an address is given once, the quota, a pool, image, network or node goes only
- * while no machine uses it) is decided on a `look`, and written with its `turn`: one key that all such changes compare and change.
+ * Stores VM records in etcd, by name.
+ *
+ * Some invariants span several records: addresses are unique, the quota holds, and a pool, image, network or node is
+ * deleted only while no VM uses it. Such a change is planned on an `inventory` of all VMs and written with its
+ * `allocationGuard`. The guard is an optimistic lock: one key that every such change compares and updates.
  */
 import { randomUUID } from 'node:crypto';
 import { VmSpecSchema } from '@quorate/core/compute/vm';
 import type { Compare, Op } from '@quorate/etcd/api';
 import { z } from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
-import { keysIn } from '../../../platform/store/keys';
-import { createCodec, createRecords, type RecordsEtcd, readable, type Stored } from '../../../platform/store/records';
+import { keysForKind } from '../../../platform/store/keys';
+import { createCodec, createRecords, type RecordsEtcd, type Stored, tryDecode } from '../../../platform/store/records';
 import type { Txn } from '../../../platform/store/txn';
 
-const VMS = keysIn('compute/vms');
-const DELETED = keysIn('compute/deleted');
-const TURN = keysIn('compute/turn').keyOf('all');
+const VMS = keysForKind('compute/vms');
+const DELETED = keysForKind('compute/deleted');
+/** The etcd key of the allocation guard, whose stored name is `compute/turn`. */
+const ALLOCATION_GUARD_KEY = keysForKind('compute/turn').getKey('all');
 
-const RowSchema = z.object({
+const VmRecordSchema = z.object({
   v: z.literal(1),
   spec: VmSpecSchema,
   node: z.string(),
-  /** What people last asked for, or the guest did. It says what is started after the loss of a node, never what runs. */
+  /**
+   * The desired state: what a user last requested, or what the guest did. It decides what is restarted after a node is
+   * lost, and is not the actual state.
+   */
   wanted: z.enum(['running', 'stopped']),
-  /** In which it was last known to be true. One of an earlier generation may be older than its machine. */
+  /**
+   * The cluster generation in which the record was last known to be correct. A record of an earlier generation may be
+   * outdated.
+   */
   generation: z.number().int().optional(),
-  /** The VM's size was reported by its node, not requested by a user. It does not count toward the quota until a user starts or changes the VM. */
+  /**
+   * True if the VM's size was reported by its node, not requested by a user. The VM does not count toward the quota
+   * until a user starts or changes it.
+   */
   isAdopted: z.boolean().optional(),
-  /** Set when a recovery is undone: nodes that hold a higher fencing token have changed the VM since this record was true. */
+  /**
+   * Set when a recovery is undone. A node that holds a higher fencing token has changed the VM since this record was
+   * correct.
+   */
   trueUpToFence: z
     .string()
     .regex(/^\d{1,20}$/)
     .optional(),
-  /** Of the last state that its node has told unasked: so it is told once. */
+  /** The `since` time of the last status that the node reported on its own. It prevents duplicate events. */
   heardSince: z.string().optional(),
-  /** Where a task is moving it: it takes its memory there, too. `attempt`: the only one that may decide that. */
+  /**
+   * The migration in progress. The VM's memory is also allocated on node `to`. Only `attempt` may commit the migration.
+   */
   move: z.object({ to: z.string(), attempt: z.string().nullable() }).optional(),
-  /** The migration job that paused the VM on a 0.3.2 node. The VM resumes when that job ends, whichever attempt ends it. */
+  /**
+   * The migration job that paused the VM on a 0.3.2 node. The VM resumes when that job ends, whichever attempt ends it.
+   */
   pausedByJobId: z.string().optional(),
   /** The last reboot job that shut down the guest. Later attempts of that job only start the VM. */
   shutDownByJobId: z.string().optional(),
-  /** The last move that was decided. */
+  /** The last migration that was committed. */
   movedBy: z.object({ jobId: z.string(), attempt: z.string() }).optional(),
-  /** With `ha`: when the cluster has lately started it again by itself, oldest first. */
+  /** For an HA VM, the times of recent automatic restarts, in Unix milliseconds, oldest first. */
   restartsMs: z.array(z.number()).optional(),
-  /** With `ha`: its disks are there, also if the job that made them does not come to its end. */
+  /** For an HA VM, true once its disks exist, even if the creating job does not finish. */
   isMade: z.boolean().optional(),
-  /** It is to run, no node can take it, and that was told. */
+  /** True if the VM should be running, no node can take it, and an event has reported this. */
   isStranded: z.boolean().optional(),
-  /** The newest job that was made for it: it alone may change the machine. `isDone`: it has done so. `asked` tells a repeat of the request from another. */
+  /**
+   * The VM's latest job, which is the only job that may change the VM. `isDone` means that the job has done its work.
+   * `asked` is derived from the idempotency key and identifies a retry of the same request.
+   */
   // `kind` is not an enum, so that a record with a task kind from a newer version stays readable.
   task: z
     .object({
@@ -58,53 +81,59 @@ const RowSchema = z.object({
     })
     .nullable(),
 });
-export type VmRow = z.infer<typeof RowSchema>;
-export type VmRecord = Pick<Stored<VmRow>, 'value' | 'modRevision'>;
-export const vmCodec = createCodec(RowSchema);
+export type VmRecord = z.infer<typeof VmRecordSchema>;
+/** A VM record with the etcd revision of its last change. */
+export type StoredVm = Pick<Stored<VmRecord>, 'value' | 'modRevision'>;
+export const vmCodec = createCodec(VmRecordSchema);
 
-export type VmsLook = {
-  /** By name. */
-  readonly vms: readonly VmRecord[];
-  /** Names whose record cannot be read: nobody knows what they use. */
+/** All VM records at one etcd revision. */
+export type VmInventory = {
+  /** The readable records, sorted by name. */
+  readonly vms: readonly StoredVm[];
+  /** The names of the unreadable records. It is unknown which resources those VMs use. */
   readonly unreadable: readonly string[];
-  /** Part of a transaction: holds while no other such change came after this look. */
-  readonly turn: Txn;
+  /** A transaction fragment that fails if another guarded change was committed after this read. */
+  readonly allocationGuard: Txn;
   readonly revision: bigint;
 };
 
-/** The turn of one who knows everything up to the change that took it at this revision. */
-const turnAfter = (revision: bigint): Txn => ({
-  compares: [{ kind: 'mod-revision', key: TURN, equals: revision }],
-  then: [{ kind: 'put', key: TURN, value: Buffer.from(JSON.stringify({ v: 1, by: randomUUID() })) }],
+/** Builds the allocation guard for a caller that has seen all guarded changes up to the one at this revision. */
+const allocationGuardAt = (revision: bigint): Txn => ({
+  compares: [{ kind: 'mod-revision', key: ALLOCATION_GUARD_KEY, equals: revision }],
+  then: [{ kind: 'put', key: ALLOCATION_GUARD_KEY, value: Buffer.from(JSON.stringify({ v: 1, by: randomUUID() })) }],
 });
 
+/** Creates the store of VM records. `unchanged`, `put`, `remove` and `putDeleted` return parts of a transaction. */
 export const createVmsStore = (etcd: RecordsEtcd) => {
-  const records = createRecords(etcd, { schema: RowSchema, ...VMS });
+  const records = createRecords(etcd, { schema: VmRecordSchema, ...VMS });
   return {
-    /** Throws RECORD_UNREADABLE. */
-    get: (name: string, signal: AbortSignal): Promise<VmRecord | null> => records.get(name, { signal }),
-    /** Reads all VM records. The turn is read first, so that a change between the two reads fails its comparison. */
-    look: async (signal: AbortSignal): Promise<VmsLook> => {
-      const turn = await confirmedRead(etcd, () => etcd.get(TURN, { signal }));
+    /** Reads one record. Throws `RECORD_UNREADABLE`. */
+    get: (name: string, signal: AbortSignal): Promise<StoredVm | null> => records.get(name, { signal }),
+    /** Reads all VM records. The guard key is read first, so that a change between the two reads fails the guard. */
+    inventory: async (signal: AbortSignal): Promise<VmInventory> => {
+      const guardKey = await confirmedRead(etcd, () => etcd.get(ALLOCATION_GUARD_KEY, { signal }));
       const { kvs, revision } = await confirmedRead(etcd, () => etcd.range({ prefix: VMS.prefix }, { signal }));
-      const vms: VmRecord[] = [];
+      const vms: StoredVm[] = [];
       const unreadable: string[] = [];
       for (const kv of kvs) {
-        const value = readable(vmCodec, kv);
+        const value = tryDecode(vmCodec, kv);
         if (value === null) unreadable.push(kv.key.slice(VMS.prefix.length));
         else vms.push({ value, modRevision: kv.modRevision });
       }
-      return { vms, unreadable, revision, turn: turnAfter(turn?.modRevision ?? 0n) };
+      return { vms, unreadable, revision, allocationGuard: allocationGuardAt(guardKey?.modRevision ?? 0n) };
     },
-    turnAfter,
-    /** Parts of transactions. 0: there is none. */
-    unchanged: (name: string, equals: bigint): Compare => ({ kind: 'mod-revision', key: VMS.keyOf(name), equals }),
-    put: (row: VmRow): Op => ({ kind: 'put', key: VMS.keyOf(row.spec.name), value: vmCodec.encode(row) }),
-    remove: (name: string): Op => ({ kind: 'delete', key: VMS.keyOf(name) }),
-    /** A node that was lost with a machine still knows it when it comes back: this keeps it from getting a record again. */
-    putDeleted: (id: string): Op => ({ kind: 'put', key: DELETED.keyOf(id), value: Buffer.from('{"v":1}') }),
+    allocationGuardAt,
+    /** Compares a record's revision. A revision of 0 means that the record must not exist. */
+    unchanged: (name: string, equals: bigint): Compare => ({ kind: 'mod-revision', key: VMS.getKey(name), equals }),
+    put: (record: VmRecord): Op => ({ kind: 'put', key: VMS.getKey(record.spec.name), value: vmCodec.encode(record) }),
+    remove: (name: string): Op => ({ kind: 'delete', key: VMS.getKey(name) }),
+    /**
+     * Writes a tombstone. A lost node still knows its VMs when it returns, and the tombstone prevents a deleted VM from
+     * being adopted again.
+     */
+    putDeleted: (id: string): Op => ({ kind: 'put', key: DELETED.getKey(id), value: Buffer.from('{"v":1}') }),
     wasDeleted: async (id: string, signal: AbortSignal): Promise<boolean> =>
-      (await confirmedRead(etcd, () => etcd.get(DELETED.keyOf(id), { signal }))) !== null,
+      (await confirmedRead(etcd, () => etcd.get(DELETED.getKey(id), { signal }))) !== null,
   };
 };
 export type VmsStore = ReturnType<typeof createVmsStore>;

@@ -1,6 +1,7 @@
 /**
- * A *task* is the one job that may change a machine. It is written in one transaction with the machine's record, which names it; its handler does nothing
- * unless the record still does, and the node refuses an attempt that another has overtaken.
+ * Starts and runs VM tasks. A task is the one job that may currently change a VM. The job is enqueued in the same
+ * transaction as the VM record that names it. Its handler does nothing unless the record still names the job, and the
+ * node uses fencing tokens to reject superseded attempts.
  */
 import type { Job } from '@quorate/core/api/jobs';
 import type { VmTask } from '@quorate/core/api/vms';
@@ -9,17 +10,18 @@ import { hasTaskTrait, type TaskKindName } from '@quorate/core/compute/task-kind
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { isJobSettled } from '@quorate/core/jobs/phase';
 import { z } from 'zod';
-import { type Change, commit, type Txn } from '../../../platform/store/txn';
+import { commit, type MutationContext, type Txn } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
-import { machinesJob } from '../vm-job';
-import { confirm, isConfirmed } from './confirm';
+import { buildVmJob } from '../vm-job';
+import { confirmRecord, isConfirmed } from './confirm';
 import type { VmsDeps } from './deps';
-import type { VmRecord, VmRow } from './store';
+import type { StoredVm, VmRecord } from './store';
 
-/** Throws NOT_FOUND. */
-export const findVm = async ({ store }: Pick<VmsDeps, 'store'>, name: string, signal: AbortSignal): Promise<VmRecord> =>
+/** Reads a VM's record. Throws `NOT_FOUND`. */
+export const findVm = async ({ store }: Pick<VmsDeps, 'store'>, name: string, signal: AbortSignal): Promise<StoredVm> =>
   (await store.get(name, signal)) ?? throwVmNotFound(name);
 
+/** Throws `NOT_FOUND` for a VM. */
 export const throwVmNotFound = (name: string): never => {
   throw new AppError('NOT_FOUND', {
     message: `VM ${name} does not exist`,
@@ -28,10 +30,10 @@ export const throwVmNotFound = (name: string): never => {
   });
 };
 
-/** The job of a task that has not done its work; null: it has, or is not kept any more. */
-export const openJobOf = (
+/** Returns the job of the VM's unfinished task, or null if the task is done or the job no longer exists. */
+export const getPendingJob = (
   { queue }: Pick<VmsDeps, 'queue'>,
-  { task }: VmRow,
+  { task }: VmRecord,
   signal: AbortSignal,
 ): Promise<Job | null> =>
   task === null || task.isDone
@@ -40,39 +42,48 @@ export const openJobOf = (
         .show(task.jobId, signal)
         .catch((error: unknown) => (isAppError(error, 'NOT_FOUND') ? null : Promise.reject(error)));
 
-/** Whether it may still run by itself. */
-export const isAlive = (job: Job | null): job is Job => job !== null && !isJobSettled(job.phase);
+/** Returns true if the job exists and has not reached a final phase. */
+export const isJobActive = (job: Job | null): job is Job => job !== null && !isJobSettled(job.phase);
 
-/** Throws VM_BUSY. */
-export const requireIdle = async (deps: Pick<VmsDeps, 'queue'>, row: VmRow, signal: AbortSignal): Promise<void> => {
-  const job = await openJobOf(deps, row, signal);
-  if (!isAlive(job)) return;
+/** Throws `VM_BUSY` if an active job is working on the VM. */
+export const requireIdle = async (
+  deps: Pick<VmsDeps, 'queue'>,
+  record: VmRecord,
+  signal: AbortSignal,
+): Promise<void> => {
+  const job = await getPendingJob(deps, record, signal);
+  if (!isJobActive(job)) return;
   throw new AppError('VM_BUSY', {
-    message: `VM ${row.spec.name} is busy with job ${job.id} (${job.kind})`,
+    message: `VM ${record.spec.name} is busy with job ${job.id} (${job.kind})`,
     hint: `Wait for the job with "quorate job wait ${job.id}", or cancel the job.`,
     data: { jobId: job.id },
   });
 };
 
-/** What a task begins with. */
+/** The records and the payload that are written when a task starts. */
 export type TaskPlan = {
-  /** The machine as it is to be recorded now, then others that the job holds still; each with the revision that was read, 0 for a new one. */
-  readonly records: readonly [VmRecord, ...VmRecord[]];
+  /**
+   * The VM's new record, followed by the records of other VMs that the job locks. Each has the revision that was read,
+   * or 0 for a new record.
+   */
+  readonly records: readonly [StoredVm, ...StoredVm[]];
   readonly payload?: Job['payload'];
-  /** Fields of it that nobody is shown. */
+  /** The payload fields that are hidden from users. */
   readonly secrets?: string[];
-  /** Of the look that it was decided on, where it takes something that others might take as well. */
-  readonly turn?: Txn;
+  /** The guard of the inventory that the plan is based on. It is required if the task allocates a shared resource. */
+  readonly allocationGuard?: Txn;
 };
-type TaskWish = {
+type TaskRequest = {
   readonly name: string;
   readonly kind: TaskKindName;
-  /** Decides on the record as it is, again whenever somebody else was faster; refuses by throwing. */
-  readonly plan: (found: VmRecord | null) => Promise<TaskPlan>;
+  /**
+   * Plans the task from the current record, and throws to reject the request. It runs again after a concurrent change.
+   */
+  readonly plan: (found: StoredVm | null) => Promise<TaskPlan>;
 };
 
-/** Who asks: a caller, or Quorate itself (no `once`). */
-export type Asking = Pick<Change, 'actor' | 'signal'> & Partial<Pick<Change, 'once'>>;
+/** The origin of a request: an API caller, or Quorate itself, which has no idempotency context. */
+export type RequestContext = Pick<MutationContext, 'actor' | 'signal'> & Partial<Pick<MutationContext, 'idempotency'>>;
 
 /**
  * Writes the VM's record and enqueues its job in one transaction. If the record already names the job of the same
@@ -80,120 +91,139 @@ export type Asking = Pick<Change, 'actor' | 'signal'> & Partial<Pick<Change, 'on
  *
  * @throws The errors of `plan`, and those of an etcd write.
  */
-export const beginTask = async (
+export const startTask = async (
   deps: VmsDeps,
-  { name, kind, plan }: TaskWish,
-  { actor, once, signal }: Asking,
+  { name, kind, plan }: TaskRequest,
+  { actor, idempotency, signal }: RequestContext,
 ): Promise<VmTask> => {
   const { generation, store } = deps;
-  const asked = once?.seed(`task of ${name}`).toString('hex', 0, 8) ?? '';
+  const requestId = idempotency?.seed(`task of ${name}`).toString('hex', 0, 8) ?? '';
   for (;;) {
     const found = await store.get(name, signal);
-    if (asked !== '' && found?.value.task?.asked === asked)
+    if (requestId !== '' && found?.value.task?.asked === requestId)
       return { name, node: found.value.node, jobId: found.value.task.jobId };
     if (found !== null && !isConfirmed(deps, found.value)) {
-      await confirm(deps, found, signal);
+      await confirmRecord(deps, found, signal);
       continue;
     }
-    const { records, payload, secrets, turn } = await plan(found);
-    const job = { ...machinesJob(kind, { ...payload, name }), secrets };
-    const { enqueue } = await deps.queue.maker.prepare(job, actor.name);
+    const { records, payload, secrets, allocationGuard } = await plan(found);
+    const job = { ...buildVmJob(kind, { ...payload, name }), secrets };
+    const { enqueue } = await deps.queue.jobFactory.prepare(job, actor.name);
     const unchanged = records.map(({ value, modRevision }) => store.unchanged(value.spec.name, modRevision));
-    // Failover and clean-up have no `once`. A node can trigger those, so they must not make an adopted VM count.
-    const accepted = once !== undefined && hasTaskTrait(kind, 'acceptsAdoptedVm') ? { isAdopted: undefined } : {};
+    // Failover and cleanup have no idempotency context. A node can trigger them, so they must not make an adopted VM
+    // count toward the quota.
+    const accepted =
+      idempotency !== undefined && hasTaskTrait(kind, 'acceptsAdoptedVm') ? { isAdopted: undefined } : {};
     const jobId = await enqueue({
-      compares: [...unchanged, ...(turn?.compares ?? [])],
+      compares: [...unchanged, ...(allocationGuard?.compares ?? [])],
       ops: (id) => {
-        const task = { jobId: id, kind, isDone: false, asked, generation };
+        const task = { jobId: id, kind, isDone: false, asked: requestId, generation };
         const puts = records.map(({ value }) => store.put({ ...value, ...accepted, generation, task }));
-        return [...puts, ...(turn?.then ?? [])];
+        return [...puts, ...(allocationGuard?.then ?? [])];
       },
     });
     if (jobId !== null) return { name, node: records[0].value.node, jobId };
   }
 };
 
-/** What the handler of a task works with. */
-export type Working = {
-  /** As it was when this attempt began. */
-  readonly row: VmRow;
+/** The context that a task's handler receives. */
+export type TaskContext = {
+  /** The VM's record at the start of this attempt. */
+  readonly record: VmRecord;
   readonly run: JobRun;
-  /** Names the machine and the attempt in a call. */
+  /** The VM's ID and the attempt's fencing token, for use in node calls. */
   readonly fenced: { readonly id: string; readonly fence: string };
-  /** Of the machine's node. `step` names long work, which outlives this replica. */
+  /** Calls the VM's node. `step` names a long operation, which continues on the node even if this replica dies. */
   readonly call: <I extends z.ZodType, O extends z.ZodType>(
     call: NodeCall<I, O>,
     input: z.input<I>,
     step?: string,
   ) => Promise<z.output<O>>;
 };
-/** What the work makes of the record, with the end of the task; nothing: it stays as it is. `removed`: the work has taken it out itself. */
-type Outcome = ((row: VmRow) => VmRow) | 'removed' | undefined;
+/**
+ * A handler's result: an update that is applied when the task is marked as done, undefined for no update, or `removed`
+ * if the handler has deleted the record.
+ */
+type Outcome = ((record: VmRecord) => VmRecord) | 'removed' | undefined;
 
-/** Changes a record as long as it names this job. Throws JOB_LEASE_LOST when it does not. */
-export const saveUnder = async (
+/**
+ * Updates a VM's record if it still names this job.
+ *
+ * @throws AppError `JOB_LEASE_LOST` if another job has taken over the VM.
+ */
+export const updateTaskRecord = async (
   deps: VmsDeps,
   { name, run }: { readonly name: string; readonly run: JobRun },
-  change: (row: VmRow) => VmRow,
+  change: (record: VmRecord) => VmRecord,
 ) => {
   const { store } = deps;
   for (;;) {
     const found = await store.get(name, run.signal);
-    if (found?.value.task?.jobId !== run.id) throw overtaken(name);
+    if (found?.value.task?.jobId !== run.id) throw supersededError(name);
     const txn = { compares: [store.unchanged(name, found.modRevision)], then: [store.put(change(found.value))] };
     if ((await commit(deps, txn, { signal: run.signal })).ok) return;
   }
 };
 
-/** The record with its task at an end. */
-export const done = (row: VmRow): VmRow => ({ ...row, task: row.task && { ...row.task, isDone: true } });
+/** Returns the record with its task marked as done. */
+export const markTaskDone = (record: VmRecord): VmRecord => ({
+  ...record,
+  task: record.task && { ...record.task, isDone: true },
+});
 
-export type TaskWork<Shape extends z.ZodRawShape, Result = Outcome> = {
+/** The definition of a task kind. */
+export type TaskDefinition<Shape extends z.ZodRawShape, Result = Outcome> = {
   readonly kind: TaskKindName;
-  /** Of its payload, besides the name of the machine. */
+  /** The zod shape of the payload, without the VM's name. */
   readonly shape: Shape;
-  /** Must bear being repeated from its beginning. */
-  readonly work: (payload: z.output<z.ZodObject<Shape>>, working: Working) => Promise<Result>;
+  /** Performs the task. It must be safe to repeat from the start. */
+  readonly work: (payload: z.output<z.ZodObject<Shape>>, task: TaskContext) => Promise<Result>;
 };
-export type TaskKind = {
+export type TaskHandler = {
   readonly kind: TaskKindName;
   readonly run: (payload: { readonly name: string }, run: JobRun) => Promise<void>;
 };
 
-/** The handler of a kind of task. */
-export const taskKind = <Shape extends z.ZodRawShape>(
+/**
+ * Builds the job handler for a task kind. The handler checks that the job still owns the VM, runs `work`, and marks the
+ * task as done.
+ */
+export const defineTaskHandler = <Shape extends z.ZodRawShape>(
   deps: VmsDeps,
-  { kind, shape, work }: TaskWork<Shape>,
-): TaskKind => ({
+  { kind, shape, work }: TaskDefinition<Shape>,
+): TaskHandler => ({
   kind,
   run: async ({ name, ...payload }, run) => {
-    const row = (await deps.store.get(name, run.signal))?.value;
-    if (kind === 'vm.delete' && row?.task?.jobId !== run.id) return;
-    if (row?.task?.jobId !== run.id) throw overtaken(name);
-    if (row.task.isDone) return;
-    // The machine may have lived on since the snapshot: going back to a snapshot of its own, or a stop, is nothing to do twice.
-    if (row.task.generation !== deps.generation)
+    const record = (await deps.store.get(name, run.signal))?.value;
+    if (kind === 'vm.delete' && record?.task?.jobId !== run.id) return;
+    if (record?.task?.jobId !== run.id) throw supersededError(name);
+    if (record.task.isDone) return;
+    // The VM may have kept running since the cluster backup was taken, so a restored task such as a revert or a stop
+    // must not run again.
+    if (record.task.generation !== deps.generation)
       throw new AppError('CONFLICT', {
         message:
           'the cluster was restored or recovered after this operation was requested; request the operation again',
       });
-    if (row.spec.ha && !hasTaskTrait(kind, 'opensNoDisk')) await deps.claims.requireFormerRunOut(name, run.signal);
-    const outcome = await work(z.object(shape).parse(payload), workingOn(deps, row, run));
-    if (outcome !== 'removed') await saveUnder(deps, { name, run }, (now) => done(outcome?.(now) ?? now));
+    if (record.spec.ha && !hasTaskTrait(kind, 'opensNoDisk'))
+      await deps.claims.requirePreviousClaimsExpired(name, run.signal);
+    const outcome = await work(z.object(shape).parse(payload), createTaskContext(deps, record, run));
+    if (outcome !== 'removed')
+      await updateTaskRecord(deps, { name, run }, (current) => markTaskDone(outcome?.(current) ?? current));
   },
 });
 
-const workingOn = ({ links }: VmsDeps, row: VmRow, run: JobRun): Working => ({
-  row,
+const createTaskContext = ({ links }: VmsDeps, record: VmRecord, run: JobRun): TaskContext => ({
+  record,
   run,
-  fenced: { id: row.spec.id, fence: run.fence },
+  fenced: { id: record.spec.id, fence: run.fence },
   call: (call, input, step) =>
-    links.call({ node: row.node, call }, input, {
+    links.call({ node: record.node, call }, input, {
       signal: run.signal,
       onProgress: (progress) => run.progress(progress),
       ...(step === undefined ? {} : { operation: `${run.id}/${step}` }),
     }),
 });
 
-const overtaken = (name: string): AppError =>
+const supersededError = (name: string): AppError =>
   new AppError('JOB_LEASE_LOST', { message: `another job has taken over VM ${name}`, data: { isFinal: true } });

@@ -1,83 +1,106 @@
-/** Who has which bytes is asked of the replicas each time: no record could be as true as their disks. */
-import { type FileContent, type Holdings, HoldingsSchema, type StoredFile } from '@quorate/core/api/files';
+/**
+ * Queries the replicas for the file content that they have, and fetches content from them. The replicas are asked on
+ * every request, because a record in etcd could differ from what is on their disks.
+ */
+import { type FileContent, type FileInventory, FileInventorySchema, type StoredFile } from '@quorate/core/api/files';
 import type { Member } from '@quorate/core/cluster/member';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { Here } from '../../../platform/context';
+import type { ServiceContext } from '../../../platform/context';
 import type { FileRecord } from './store';
 
-const ASK_MS = 3_000;
+const QUERY_TIMEOUT_MS = 3_000;
 
-/** `holdings` null: it does not answer. */
-export type Answer = Pick<Member, 'isSelf' | 'name' | 'replicaUrl' | 'role'> & { readonly holdings: Holdings | null };
+/** A replica and the content on its disk. `holdings` is null if the replica did not respond. */
+export type ReplicaHoldings = Pick<Member, 'isSelf' | 'name' | 'replicaUrl' | 'role'> & {
+  readonly holdings: FileInventory | null;
+};
 
+/** Creates the client for other replicas' content. `getLocalHoldings` provides this replica's own content list. */
 export const createPeers = (
-  { client, observer }: Pick<Here, 'client' | 'observer'>,
-  own: (signal: AbortSignal) => Promise<Holdings>,
+  { client, observer }: Pick<ServiceContext, 'client' | 'observer'>,
+  getLocalHoldings: (signal: AbortSignal) => Promise<FileInventory>,
 ) => {
-  const ask = async ({ isSelf, phase, replicaUrl: url }: Member, signal: AbortSignal): Promise<Holdings | null> => {
-    if (isSelf) return own(signal);
+  const query = async (
+    { isSelf, phase, replicaUrl: url }: Member,
+    signal: AbortSignal,
+  ): Promise<FileInventory | null> => {
+    if (isSelf) return getLocalHoldings(signal);
     if (url === null || phase === 'unreachable') return null;
     return client().call({
       url,
       method: 'GET',
       path: '/v1/replica/files',
-      schema: HoldingsSchema,
-      timeoutMs: ASK_MS,
+      schema: FileInventorySchema,
+      timeoutMs: QUERY_TIMEOUT_MS,
       signal,
     });
   };
   return {
-    /** One for each member, this one too. */
-    answers: async (signal: AbortSignal): Promise<readonly Answer[]> => {
-      const answers = await Promise.all(
+    /** Returns the holdings of every member, including this replica. */
+    queryAll: async (signal: AbortSignal): Promise<readonly ReplicaHoldings[]> => {
+      const reports = await Promise.all(
         observer.feed
           .get()
-          .members.map(async (one) => ({ ...one, holdings: await ask(one, signal).catch(() => null) })),
+          .members.map(async (member) => ({ ...member, holdings: await query(member, signal).catch(() => null) })),
       );
       signal.throwIfAborted();
-      return answers;
+      return reports;
     },
-    /** Bytes as that replica has them. */
-    fetch: ({ replicaUrl }: Answer, { sha256, from, to }: Part, signal: AbortSignal): AsyncIterable<Uint8Array> =>
+    /** Streams a byte range of the content from another replica. */
+    fetch: (
+      { replicaUrl }: ReplicaHoldings,
+      { sha256, from, to }: ContentRange,
+      signal: AbortSignal,
+    ): AsyncIterable<Uint8Array> =>
       client().stream({ url: replicaUrl ?? '', path: `/v1/replica/files/${sha256}?from=${from}&to=${to}`, signal }),
   };
 };
 export type Peers = ReturnType<typeof createPeers>;
-/** From one byte of a content up to another. */
-export type Part = { readonly sha256: string; readonly from: number; readonly to: number };
+/** A byte range of the content with this SHA-256. `from` is inclusive and `to` is exclusive. */
+export type ContentRange = { readonly sha256: string; readonly from: number; readonly to: number };
 
-export const bytesAt = ({ holdings }: Answer, { sha256 }: FileContent): number => holdings?.held[sha256]?.bytes ?? 0;
-export const hasWhole = ({ holdings }: Answer, { sha256, sizeBytes }: FileContent): boolean =>
+/** Returns how many bytes of the file the replica has. */
+export const countBytesOn = ({ holdings }: ReplicaHoldings, { sha256 }: FileContent): number =>
+  holdings?.held[sha256]?.bytes ?? 0;
+/** Returns whether the replica has a complete, verified copy of the file. */
+export const hasCompleteCopy = ({ holdings }: ReplicaHoldings, { sha256, sizeBytes }: FileContent): boolean =>
   holdings?.held[sha256]?.isWhole === true && holdings.held[sha256].bytes === sizeBytes;
 
-/** Whether that is true of more than half of the voters. */
-export const isMajority = (answers: readonly Answer[], is: (answer: Answer) => boolean): boolean => {
-  const voters = answers.filter(({ role }) => role === 'voter');
-  return voters.filter(is).length * 2 > voters.length;
+/** Returns whether `predicate` is true for more than half of the voters. */
+export const isMajority = (
+  reports: readonly ReplicaHoldings[],
+  predicate: (report: ReplicaHoldings) => boolean,
+): boolean => {
+  const voters = reports.filter(({ role }) => role === 'voter');
+  return voters.filter(predicate).length * 2 > voters.length;
 };
 
-/** A file as people see it. */
-export const describeFile = (file: FileRecord, answers: readonly Answer[]): StoredFile => {
-  const { name, sha256, sizeBytes, row } = file;
-  const replicas = answers.map((answer): StoredFile['replicas'][number] => {
-    const replica = answer.name;
-    const bytes = bytesAt(answer, file);
-    if (hasWhole(answer, file)) return { replica, has: 'all', bytes, problem: null };
-    if (answer.holdings === null) return { replica, has: 'no-answer', bytes, problem: null };
-    return { replica, has: bytes > 0 ? 'part' : 'nothing', bytes, problem: answer.holdings.problems[sha256] ?? null };
+/** Builds the API representation of a file, with its state on each replica. */
+export const describeFile = (file: FileRecord, reports: readonly ReplicaHoldings[]): StoredFile => {
+  const { name, sha256, sizeBytes, record } = file;
+  const replicas = reports.map((report): StoredFile['replicas'][number] => {
+    const replica = report.name;
+    const bytes = countBytesOn(report, file);
+    if (hasCompleteCopy(report, file)) return { replica, has: 'all', bytes, problem: null };
+    if (report.holdings === null) return { replica, has: 'no-answer', bytes, problem: null };
+    return { replica, has: bytes > 0 ? 'part' : 'nothing', bytes, problem: report.holdings.problems[sha256] ?? null };
   });
   return {
     name,
     sha256,
     sizeBytes,
-    phase: row.phase,
-    isSafe: row.phase === 'stored' && isMajority(answers, (one) => hasWhole(one, file)),
-    createdAt: new Date(row.atMs).toISOString(),
-    createdBy: row.by,
+    phase: record.phase,
+    isSafe: record.phase === 'stored' && isMajority(reports, (member) => hasCompleteCopy(member, file)),
+    createdAt: new Date(record.atMs).toISOString(),
+    createdBy: record.by,
     copies: replicas.filter(({ has }) => has === 'all').length,
     replicas,
   };
 };
 
-export const nobodyHas = ({ name }: FileContent, what = 'a complete copy'): AppError =>
-  new AppError('FILE_UNAVAILABLE', { message: `no reachable replica has ${what} of file ${name}`, data: { name } });
+/** Creates the `FILE_UNAVAILABLE` error for content that no reachable replica has. */
+export const fileUnavailableError = ({ name }: FileContent, missingPart = 'a complete copy'): AppError =>
+  new AppError('FILE_UNAVAILABLE', {
+    message: `no reachable replica has ${missingPart} of file ${name}`,
+    data: { name },
+  });

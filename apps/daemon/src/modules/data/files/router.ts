@@ -1,3 +1,5 @@
+// The API procedures for replicated files. The content itself is transferred over separate URLs that carry a ticket.
+
 import {
   DeleteFileInputSchema,
   FileUploadSchema,
@@ -7,7 +9,7 @@ import {
   UploadFileInputSchema,
 } from '@quorate/core/api/files';
 import { t } from '../../../platform/rpc/init';
-import { changeOf, operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
+import { operatorProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
 import type { Files } from './files';
 
 declare module '../../../platform/rpc/services' {
@@ -45,16 +47,16 @@ export const filesRouter = t.router({
         path: '/v1/files/{name}/upload',
         summary: 'Start or resume a file upload, and get the upload URL and byte offset',
       },
-      // Its answer holds a ticket, and is another one each time.
+      // The response contains a new ticket each time, so it is not stored for retries.
       record: 'audit-only',
     })
     .input(UploadFileInputSchema.strict())
     .output(FileUploadSchema)
-    .mutation(({ ctx, input, signal }) => ctx.services.files.upload(input, changeOf(ctx, signal))),
+    .mutation(({ ctx, input, signal }) => ctx.services.files.upload(input, toMutationContext(ctx, signal))),
 
   delete: operatorProcedure
     .meta({ rest: { ...rest, method: 'DELETE', summary: 'Delete a file from all replicas, or cancel its upload' } })
     .input(DeleteFileInputSchema.strict())
     .output(NamedFileSchema)
-    .mutation(({ ctx, input, signal }) => ctx.services.files.remove(input, changeOf(ctx, signal))),
+    .mutation(({ ctx, input, signal }) => ctx.services.files.remove(input, toMutationContext(ctx, signal))),
 });

@@ -1,22 +1,22 @@
 /**
- * Opens the room: files on every replica.
- *
- * Owns: the bytes on this disk, and when a file counts as stored. Never: removes whole bytes that nobody has deleted.
+ * The replicated files service, which keeps a copy of every file on every replica. It manages the content on this
+ * replica's disk, and decides when a file counts as stored. It never removes complete content unless the file was
+ * deleted.
  */
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
-import type { HealthView } from '@quorate/core/health/evaluate';
+import type { HealthView } from '@quorate/core/health/health-view';
 import { runLoop } from '@quorate/kit/loop';
 import { createTransferTickets } from '@quorate/kit/transfer-tickets';
-import type { Here } from '../../../platform/context';
-import { createFiles, type FilesDeps, filesForRooms, streamOf } from './files';
-import { createKeeper } from './keep';
-import { createPeers, type Part, type Peers } from './peers';
-import { createShelf } from './shelf';
+import type { ServiceContext } from '../../../platform/context';
+import { createBlobStore } from './blob-store';
+import { createFiles, createInternalFiles, type FilesDeps, toReadable } from './files';
+import { type ContentRange, createPeers, type Peers } from './peers';
+import { createFileReconciler } from './reconcile';
 import { createFilesStore } from './store';
 
-type FilesHere = Pick<
-  Here,
+type FilesContext = Pick<
+  ServiceContext,
   | 'ca'
   | 'client'
   | 'clock'
@@ -30,89 +30,94 @@ type FilesHere = Pick<
   | 'self'
   | 'signal'
   | 'untilServing'
-> & { readonly setLackingFiles: (lacking: HealthView['lackingFiles']) => void };
+> & { readonly setMissingFiles: (missing: HealthView['missingFiles']) => void };
 
-/** Without news: for what is due to be compared. `soon`: while others copy, and on a learner, which cannot watch. */
-const LOOK_MS = { idle: 6 * 3_600_000, soon: 10_000 };
-const AGAIN_MS = { baseMs: 500, maxMs: 30_000 };
+/**
+ * The intervals between reconciliations when no record changes. `idle` catches content that is due for verification.
+ * `soon` applies while other replicas are copying, and on a learner, which cannot watch.
+ */
+const RECONCILE_INTERVAL_MS = { idle: 6 * 3_600_000, soon: 10_000 };
+const BACKOFF = { baseMs: 500, maxMs: 30_000 };
 
-/** These questions go to higher modules, so `main` passes them in. */
-export type FilesHooks = Pick<FilesDeps, 'imagesOf'> & {
+/** Dependencies from higher modules, which `main` passes in. */
+export type FilesHooks = Pick<FilesDeps, 'findImagesUsing'> & {
   /** Whether a restore is about to replace the file records. */
   readonly isRestoring: () => boolean;
 };
 
-export const openFilesRoom = (here: FilesHere, { imagesOf, isRestoring }: FilesHooks) => {
-  const { clock, config, observer, signal } = here;
-  const logger = here.logger.child({ component: 'files' });
-  const store = createFilesStore(here.etcd, here.generation);
+/** Creates the service, and starts the reconciliation loop and the watch of the file records. */
+export const startFilesService = (context: FilesContext, { findImagesUsing, isRestoring }: FilesHooks) => {
+  const { clock, config, observer, signal } = context;
+  const logger = context.logger.child({ component: 'files' });
+  const store = createFilesStore(context.etcd, context.generation);
   const wake = (): void => loop.wake();
-  // A host that joins another cluster does not give it the files of this one.
-  const shelf = createShelf({
-    dir: join(here.paths.dataDir, 'files', here.ca().clusterId),
+  // The path includes the cluster ID, so that a host that joins another cluster does not bring these files along.
+  const blobs = createBlobStore({
+    dir: join(context.paths.dataDir, 'files', context.ca().clusterId),
     clock,
     logger,
     signal,
-    onDamaged: wake,
+    onCorrupt: wake,
   });
-  const peers: Peers = createPeers(here, (at) => keeper.holdings(at));
+  const peers: Peers = createPeers(context, (runSignal) => reconciler.holdings(runSignal));
   const isLearner = (): boolean => observer.feed.get().servedBy.role === 'learner';
   let isSoon = false;
-  const later = (): void => {
+  const wakeSoon = (): void => {
     isSoon = true;
   };
-  const keeper = createKeeper({
+  const reconciler = createFileReconciler({
     store,
-    shelf,
+    blobs,
     peers,
     clock,
     logger,
-    replica: here.self().name,
+    replica: context.self().name,
     isLearner,
     wake,
-    later,
-    tellLacking: here.setLackingFiles,
+    wakeSoon,
+    reportMissing: context.setMissingFiles,
   });
   const loop = runLoop({
     name: 'files',
-    everyMs: () => (isSoon ? LOOK_MS.soon : LOOK_MS.idle),
-    backoff: AGAIN_MS,
+    everyMs: () => (isSoon ? RECONCILE_INTERVAL_MS.soon : RECONCILE_INTERVAL_MS.idle),
+    backoff: BACKOFF,
     signal,
     logger,
-    run: async (at) => {
-      await here.untilServing(at);
-      while (isRestoring()) await clock.sleep(AGAIN_MS.baseMs, at);
+    run: async (runSignal) => {
+      await context.untilServing(runSignal);
+      while (isRestoring()) await clock.sleep(BACKOFF.baseMs, runSignal);
       isSoon = false;
-      await keeper.turn(at);
+      await reconciler.reconcile(runSignal);
     },
   });
   runLoop({
     name: 'file records',
-    everyMs: LOOK_MS.soon,
-    backoff: AGAIN_MS,
+    everyMs: RECONCILE_INTERVAL_MS.soon,
+    backoff: BACKOFF,
     signal,
     logger,
-    run: async (at) => {
-      await here.untilServing(at);
+    run: async (runSignal) => {
+      await context.untilServing(runSignal);
       if (isLearner()) return wake();
-      for await (const _ of store.changes(at)) wake();
+      for await (const _ of store.changes(runSignal)) wake();
     },
   });
-  const ownSecret = randomBytes(32);
+  const localSecret = randomBytes(32);
   const tickets = createTransferTickets({
     clock,
-    secret: () => here.clusterKey()?.deriveKey('file-ticket') ?? ownSecret,
-    askAt: (what) => (what === 'upload' ? 'POST /v1/files/{name}/upload' : 'GET /v1/files/{name}'),
+    secret: () => context.clusterKey()?.deriveKey('file-ticket') ?? localSecret,
+    describeTicketRequest: (transfer) =>
+      transfer === 'upload' ? 'POST /v1/files/{name}/upload' : 'GET /v1/files/{name}',
   });
-  const deps = { store, shelf, peers, tickets, clock, config, imagesOf, wake };
+  const deps = { store, blobs, peers, tickets, clock, config, findImagesUsing, wake };
   return {
     files: createFiles(deps),
-    forRooms: filesForRooms(deps),
-    /** For other replicas. */
+    internalApi: createInternalFiles(deps),
+    /** The handlers for requests from other replicas. */
     peers: {
-      fileHoldings: keeper.holdings,
-      fileBytes: ({ sha256, ...part }: Part) => streamOf(shelf.read(sha256, part)),
+      fileHoldings: reconciler.holdings,
+      fileBytes: ({ sha256, ...part }: ContentRange) => toReadable(blobs.read(sha256, part)),
     },
   };
 };
-export type FilesRoom = ReturnType<typeof openFilesRoom>;
+export type FilesService = ReturnType<typeof startFilesService>;

@@ -1,18 +1,21 @@
-/** Names of files, and which bytes were deleted on purpose: a replica removes no others, so that no restore costs a file. */
+/**
+ * Stores the records of replicated files in etcd, and a tombstone for content that was deleted. Replicas remove
+ * complete content only if it has a tombstone, so a restore never loses a file.
+ */
 import { type FileContent, FilePhaseSchema, Sha256Schema } from '@quorate/core/api/files';
 import type { Compare, EtcdClient, Op } from '@quorate/etcd/api';
 import { z } from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
-import { keys, keysIn } from '../../../platform/store/keys';
-import { createCodec, createSharedLease, type RecordsEtcd, readable } from '../../../platform/store/records';
+import { keys, keysForKind } from '../../../platform/store/keys';
+import { createCodec, createSharedLease, type RecordsEtcd, tryDecode } from '../../../platform/store/records';
 import { type CommitOptions, commit } from '../../../platform/store/txn';
 
-const NAMES = keysIn('files/names');
-const DELETED = keysIn('files/deleted');
-/** A replica that is away for longer brings the file back. */
-const DELETED_SECONDS = 90 * 86_400;
+const NAMES = keysForKind('files/names');
+const TOMBSTONES = keysForKind('files/deleted');
+/** The lifetime of a tombstone. A replica that is offline for longer brings the deleted file back. */
+const TOMBSTONE_TTL_SECONDS = 90 * 86_400;
 
-const RowSchema = z.object({
+const StoredRecordSchema = z.object({
   v: z.literal(1),
   sha256: Sha256Schema,
   sizeBytes: z.number().int().min(0),
@@ -20,103 +23,114 @@ const RowSchema = z.object({
   atMs: z.number(),
   by: z.string(),
 });
-type FileRow = z.infer<typeof RowSchema>;
-export const fileCodec = createCodec(RowSchema);
+type StoredRecord = z.infer<typeof StoredRecordSchema>;
+export const fileCodec = createCodec(StoredRecordSchema);
 
-export type FileRecord = FileContent & { readonly row: FileRow; readonly modRevision: bigint };
-/** All of it at one revision. */
-export type FilesNow = {
+/** A file with its stored record and the revision that the next write compares. */
+export type FileRecord = FileContent & { readonly record: StoredRecord; readonly modRevision: bigint };
+/** All file records and tombstones at one revision. */
+export type FilesSnapshot = {
   readonly files: readonly FileRecord[];
-  /** Names whose record cannot be read. */
+  /** The mod revisions of unreadable records, by file name. */
   readonly unreadable: ReadonlyMap<string, bigint>;
-  /** SHA-256 of what was deleted; another name may still lead to it. */
+  /** The SHA-256 hashes of deleted content. Another file may still refer to the same content. */
   readonly deleted: ReadonlySet<string>;
   readonly revision: bigint;
 };
 
-/** Writes resolve to false when somebody else was faster. `generation`: what was deleted in another counts for nothing, for what followed it may be lost. */
+/**
+ * Creates the store. Its writes resolve to false on a conflict.
+ * @param generation - Tombstones of other generations are ignored, because a later upload of the same content may have
+ *   been lost in the restore or recovery.
+ */
 export const createFilesStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant' | 'watch'>, generation: number) => {
-  const lease = createSharedLease(etcd, DELETED_SECONDS);
-  const deletedHere = DELETED.keyOf(`${generation}-`);
+  const lease = createSharedLease(etcd, TOMBSTONE_TTL_SECONDS);
+  const tombstonePrefix = TOMBSTONES.getKey(`${generation}-`);
   const unchanged = (name: string, equals: bigint): Compare => ({
     kind: 'mod-revision',
-    key: NAMES.keyOf(name),
+    key: NAMES.getKey(name),
     equals,
   });
-  const put = (name: string, row: FileRow): Op => ({
+  const put = (name: string, record: StoredRecord): Op => ({
     kind: 'put',
-    key: NAMES.keyOf(name),
-    value: fileCodec.encode(row),
+    key: NAMES.getKey(name),
+    value: fileCodec.encode(record),
   });
   return {
-    /** `serializable`: as this member alone has it. */
-    read: async (signal: AbortSignal, serializable = false): Promise<FilesNow> => {
+    /** Reads all records. With `serializable`, it reads from the local member only. */
+    read: async (signal: AbortSignal, serializable = false): Promise<FilesSnapshot> => {
       const { kvs, revision } = await confirmedRead(etcd, () =>
         etcd.range({ prefix: keys.files, serializable }, { signal }),
       );
-      const named = kvs
+      const entries = kvs
         .filter(({ key }) => key.startsWith(NAMES.prefix))
         .map((kv) => ({
           name: kv.key.slice(NAMES.prefix.length),
-          row: readable(fileCodec, kv),
+          record: tryDecode(fileCodec, kv),
           modRevision: kv.modRevision,
         }));
       return {
-        files: named.flatMap(({ row, ...rest }) =>
-          row === null ? [] : [{ ...rest, row, sha256: row.sha256, sizeBytes: row.sizeBytes }],
+        files: entries.flatMap(({ record, ...rest }) =>
+          record === null ? [] : [{ ...rest, record, sha256: record.sha256, sizeBytes: record.sizeBytes }],
         ),
-        unreadable: new Map(named.flatMap(({ name, row, modRevision }) => (row === null ? [[name, modRevision]] : []))),
+        unreadable: new Map(
+          entries.flatMap(({ name, record, modRevision }) => (record === null ? [[name, modRevision]] : [])),
+        ),
         deleted: new Set(
-          kvs.flatMap(({ key }) => (key.startsWith(deletedHere) ? [key.slice(deletedHere.length)] : [])),
+          kvs.flatMap(({ key }) => (key.startsWith(tombstonePrefix) ? [key.slice(tombstonePrefix.length)] : [])),
         ),
         revision,
       };
     },
-    /** Only while nothing was added since `seen`: so the quota is exact. */
+    /** Creates a record only if no key was added since `snapshot` was read, which keeps the quota exact. */
     create: async (
-      { name, row, seen }: { readonly name: string; readonly row: FileRow; readonly seen: FilesNow },
+      {
+        name,
+        record,
+        snapshot,
+      }: { readonly name: string; readonly record: StoredRecord; readonly snapshot: FilesSnapshot },
       write: CommitOptions,
     ): Promise<boolean> => {
       const compares: Compare[] = [
         unchanged(name, 0n),
-        { kind: 'none-created-after', prefix: keys.files, revision: seen.revision },
+        { kind: 'none-created-after', prefix: keys.files, revision: snapshot.revision },
       ];
-      return (await commit({ etcd }, { compares, then: [put(name, row)] }, write)).ok;
+      return (await commit({ etcd }, { compares, then: [put(name, record)] }, write)).ok;
     },
     setPhase: async (
-      { name, row, modRevision }: FileRecord,
-      phase: FileRow['phase'],
+      { name, record, modRevision }: FileRecord,
+      phase: StoredRecord['phase'],
       write: CommitOptions,
     ): Promise<boolean> =>
       (
         await commit(
           { etcd },
-          { compares: [unchanged(name, modRevision)], then: [put(name, { ...row, phase })] },
+          { compares: [unchanged(name, modRevision)], then: [put(name, { ...record, phase })] },
           write,
         )
       ).ok,
-    /** Without `sha256` the bytes stay. */
+    /** Deletes a record. Without `sha256`, no tombstone is written, so the content stays on disk. */
     remove: async (
       { name, modRevision, sha256 }: Pick<FileRecord, 'name' | 'modRevision'> & { readonly sha256?: string },
       write: CommitOptions,
     ): Promise<boolean> => {
-      const then: Op[] = [{ kind: 'delete', key: NAMES.keyOf(name) }];
+      const then: Op[] = [{ kind: 'delete', key: NAMES.getKey(name) }];
       if (sha256 !== undefined)
         then.push({
           kind: 'put',
-          key: deletedHere + sha256,
+          key: tombstonePrefix + sha256,
           value: Buffer.from('{"v":1}'),
           lease: await lease.now(write),
         });
       const { ok } = await commit({ etcd }, { compares: [unchanged(name, modRevision)], then }, write).catch(
         (error: unknown) => {
-          lease.forget();
+          lease.invalidate();
           throw error;
         },
       );
       return ok;
     },
-    /** An item at once, and after each change. Throws as `watch` does. */
+    /** Yields immediately, and then after each change. Throws the same errors as `watch`. */
     changes: async function* (signal: AbortSignal): AsyncGenerator<unknown> {
       const { revision } = await confirmedRead(etcd, () =>
         etcd.range({ prefix: keys.files, limit: 1, keysOnly: true }, { signal }),

@@ -1,3 +1,5 @@
+// The API procedures of the key-value store.
+
 import {
   DeleteKvInputSchema,
   DeleteKvOutputSchema,
@@ -14,19 +16,19 @@ import {
 } from '@quorate/core/api/kv';
 import { type TrackedEnvelope, tracked } from '@trpc/server';
 import { t } from '../../../platform/rpc/init';
-import { ageOf, changeOf, operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
+import { getReadAge, operatorProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
 import { streamUntil } from '../../../platform/rpc/stream';
-import type { KvRoom } from './service';
+import type { KvService } from './service';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
-    readonly kv: KvRoom;
+    readonly kv: KvService;
   }
 }
 
 const rest = { status: 200, tag: 'kv' } as const;
-const ofKey = { ...rest, path: '/v1/kv/keys/{key}', endsWithPath: true } as const;
-/** JSON writes a byte as six at most. */
+const keyEndpoint = { ...rest, path: '/v1/kv/keys/{key}', endsWithPath: true } as const;
+/** JSON escaping expands a byte to at most six bytes, and the rest of the body needs space too. */
 const BODY_MAX_BYTES = 7 * KV_VALUE_MAX_BYTES;
 
 export const kvRouter = t.router({
@@ -35,23 +37,23 @@ export const kvRouter = t.router({
     .input(ListKvInputSchema.strict())
     .output(ListKvOutputSchema)
     .query(async ({ ctx, input, signal }) => ({
-      ...ageOf(ctx, input),
+      ...getReadAge(ctx, input),
       ...(await ctx.services.kv.list(input, signal ?? ctx.closing)),
     })),
 
   get: viewerProcedure
-    .meta({ rest: { ...ofKey, method: 'GET', summary: 'Get the value and version of a key' } })
+    .meta({ rest: { ...keyEndpoint, method: 'GET', summary: 'Get the value and version of a key' } })
     .input(GetKvInputSchema.strict())
     .output(GetKvOutputSchema)
     .query(async ({ ctx, input, signal }) => ({
-      ...ageOf(ctx, input),
+      ...getReadAge(ctx, input),
       ...(await ctx.services.kv.get(input, signal ?? ctx.closing)),
     })),
 
   put: operatorProcedure
     .meta({
       rest: {
-        ...ofKey,
+        ...keyEndpoint,
         method: 'PUT',
         bodyLimitBytes: BODY_MAX_BYTES,
         summary: 'Set a key, with an optional version check',
@@ -59,13 +61,13 @@ export const kvRouter = t.router({
     })
     .input(PutKvInputSchema.strict())
     .output(PutKvOutputSchema)
-    .mutation(({ ctx, input, signal }) => ctx.services.kv.put(input, changeOf(ctx, signal))),
+    .mutation(({ ctx, input, signal }) => ctx.services.kv.put(input, toMutationContext(ctx, signal))),
 
   delete: operatorProcedure
-    .meta({ rest: { ...ofKey, method: 'DELETE', summary: 'Delete a key, with an optional version check' } })
+    .meta({ rest: { ...keyEndpoint, method: 'DELETE', summary: 'Delete a key, with an optional version check' } })
     .input(DeleteKvInputSchema.strict())
     .output(DeleteKvOutputSchema)
-    .mutation(({ ctx, input, signal }) => ctx.services.kv.remove(input, changeOf(ctx, signal))),
+    .mutation(({ ctx, input, signal }) => ctx.services.kv.remove(input, toMutationContext(ctx, signal))),
 
   watch: viewerProcedure
     .meta({
@@ -83,8 +85,8 @@ export const kvRouter = t.router({
       input = {},
       signal,
     }): AsyncGenerator<TrackedEnvelope<KvMessage>, void, unknown> {
-      for await (const { id, message } of streamUntil({ closing: ctx.closing, signal }, (until) =>
-        ctx.services.kv.watch(input, until),
+      for await (const { id, message } of streamUntil({ closing: ctx.closing, signal }, (streamSignal) =>
+        ctx.services.kv.watch(input, streamSignal),
       ))
         yield tracked(id, message);
     }),

@@ -1,102 +1,111 @@
 /**
- * Opens the room: keys and values of one's own, with compare-and-set, under a quota.
- *
- * Owns: when a write may happen, and that it happens once. Never: reads a meaning into a value.
+ * The user-facing key-value store, with compare-and-set and a quota. This service checks the preconditions of each
+ * write and makes retries idempotent. Values are opaque strings.
  */
 import type { Consistency } from '@quorate/core/api/consistency';
 import type { DeleteKvInput, KvEntry, ListKvInput, ListKvOutput, PutKvInput } from '@quorate/core/api/kv';
-import { searched } from '@quorate/core/api/search';
+import { filterBySearch } from '@quorate/core/api/search';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
-import { createOneAtATime } from '@quorate/kit/one-at-a-time';
-import type { Here } from '../../../platform/context';
+import { createMutex } from '@quorate/kit/mutex';
+import type { ServiceContext } from '../../../platform/context';
 import type { HistoryId } from '../../../platform/store/history-id';
-import { readingAs } from '../../../platform/store/local-reads';
-import type { AuditedChange } from '../../../platform/store/txn';
-import { createKvStore, type KvLook, type KvRow, type KvStore } from './store';
+import { withConsistency } from '../../../platform/store/local-reads';
+import type { AuditedMutationContext } from '../../../platform/store/txn';
+import { createKvStore, type KvRecord, type KvStore, type KvWriteState } from './store';
 import { createWatchKeys } from './watch-keys';
 
-type KvHere = Pick<Here, 'clock' | 'config' | 'etcd' | 'observer'> & {
+type KvContext = Pick<ServiceContext, 'clock' | 'config' | 'etcd' | 'observer'> & {
   readonly historyId: HistoryId;
   readonly maxAgeMs: () => number | null;
 };
 
-export const openKvRoom = ({ clock, config, etcd, historyId, maxAgeMs, observer }: KvHere) => {
+/** Creates the service that the `kv` API procedures call. */
+export const createKvService = ({ clock, config, etcd, historyId, maxAgeMs, observer }: KvContext) => {
   const { quota_bytes: quotaBytes } = config.kv;
-  const storeFor = (consistency: Consistency) => createKvStore(readingAs(etcd, consistency));
-  const store = storeFor('confirmed');
+  const createStore = (consistency: Consistency) => createKvStore(withConsistency(etcd, consistency));
+  const store = createStore('confirmed');
 
-  // All changes compare one record: those of this replica wait for each other instead of overtaking.
-  const inTurn = createOneAtATime();
+  // Every write compares the usage record, so local writes are serialized to avoid conflicts between them.
+  const mutex = createMutex();
 
-  /** Writes what `decide` makes of the key as it is, once; null deletes. Resolves to the version of that change. */
+  /**
+   * Writes the record that `decide` returns for the key's current state, or deletes the key if it returns null. A
+   * retried request is not applied again. Resolves to the version of the change.
+   */
   const change = (
     key: string,
-    decide: (look: KvLook) => KvRow | null,
-    { audit, once, signal }: AuditedChange,
+    decide: (state: KvWriteState) => KvRecord | null,
+    { audit, idempotency, signal }: AuditedMutationContext,
   ): Promise<number> =>
-    inTurn(async () => {
-      const edit = once.seed('kv').toString('hex', 0, 12);
+    mutex(async () => {
+      const changeId = idempotency.seed('kv').toString('hex', 0, 12);
       audit.change({ target: key });
       for (;;) {
-        const look = await store.look({ key, edit, nowMs: clock.now() }, signal);
-        if (look.madeAs !== null) return look.madeAs;
-        const row = decide(look);
+        const state = await store.prepareWrite({ key, changeId, nowMs: clock.now() }, signal);
+        if (state.appliedVersion !== null) return state.appliedVersion;
+        const record = decide(state);
         audit.change({
-          before: look.row && { value: look.row.value, version: look.row.version },
-          after: row && { version: row.version },
+          before: state.record && { value: state.record.value, version: state.record.version },
+          after: record && { version: record.version },
         });
-        if (await look.write(row, { signal })) return look.nextVersion;
+        if (await state.write(record, { signal })) return state.nextVersion;
       }
     }, signal);
 
   return {
-    /** Throws NOT_FOUND, RECORD_UNREADABLE. */
+    /** @throws AppError `NOT_FOUND` or `RECORD_UNREADABLE`. */
     get: async (
       { key, consistency }: { readonly key: string; readonly consistency?: Consistency },
       signal: AbortSignal,
     ): Promise<KvEntry> => {
-      const entry = await storeFor(consistency).get(key, signal);
-      if (entry === null) throw unknown(key);
+      const entry = await createStore(consistency).get(key, signal);
+      if (entry === null) throw keyNotFound(key);
       return entry;
     },
     list: async (
       { prefix = '', cursor, limit, search, consistency }: ListKvInput,
       signal: AbortSignal,
     ): Promise<ListKvOutput> => {
-      const from = storeFor(consistency);
-      const wish = { prefix, after: cursor, limit };
+      const reader = createStore(consistency);
+      const query = { prefix, after: cursor, limit };
       const [page, usedBytes] = await Promise.all([
-        search ? searchKeys(from, { ...wish, search }, signal) : from.page(wish, signal),
-        from.usedBytes(signal),
+        search ? searchKeys(reader, { ...query, search }, signal) : reader.page(query, signal),
+        reader.usedBytes(signal),
       ]);
       return { ...page, usedBytes, quotaBytes };
     },
-    /** Throws STALE_EDIT, QUOTA_EXCEEDED, CONFLICT. */
-    put: async ({ key, value, ifVersion }: PutKvInput, asked: AuditedChange) => {
-      const decide = (look: KvLook): KvRow => {
-        requireVersion(look, { key, ifVersion });
-        const row: KvRow = {
-          ...look.row,
+    /**
+     * Sets a key, and returns its new version.
+     * @throws AppError `STALE_EDIT`, `QUOTA_EXCEEDED` or `CONFLICT`.
+     */
+    put: async ({ key, value, ifVersion }: PutKvInput, mutation: AuditedMutationContext) => {
+      const decide = (state: KvWriteState): KvRecord => {
+        requireVersion(state, { key, ifVersion });
+        const record: KvRecord = {
+          ...state.record,
           v: 1,
           value,
-          version: look.nextVersion,
+          version: state.nextVersion,
           atMs: Math.round(clock.now()),
-          by: asked.actor.name,
+          by: mutation.actor.name,
         };
-        requireRoom(look, { row, quotaBytes });
-        return row;
+        requireQuota(state, { record, quotaBytes });
+        return record;
       };
-      return { key, version: await change(key, decide, asked) };
+      return { key, version: await change(key, decide, mutation) };
     },
-    /** Throws NOT_FOUND, STALE_EDIT. */
-    remove: async ({ key, ifVersion }: DeleteKvInput, asked: AuditedChange) => {
-      const decide = (look: KvLook): null => {
-        if (!look.isThere) throw unknown(key);
-        requireVersion(look, { key, ifVersion });
+    /**
+     * Deletes a key.
+     * @throws AppError `NOT_FOUND` or `STALE_EDIT`.
+     */
+    remove: async ({ key, ifVersion }: DeleteKvInput, mutation: AuditedMutationContext) => {
+      const decide = (state: KvWriteState): null => {
+        if (!state.exists) throw keyNotFound(key);
+        requireVersion(state, { key, ifVersion });
         return null;
       };
-      await change(key, decide, asked);
+      await change(key, decide, mutation);
       return { key };
     },
     watch: createWatchKeys({
@@ -108,31 +117,37 @@ export const openKvRoom = ({ clock, config, etcd, historyId, maxAgeMs, observer 
     }),
   };
 };
-export type KvRoom = ReturnType<typeof openKvRoom>;
+export type KvService = ReturnType<typeof createKvService>;
 
-const unknown = (key: string): AppError =>
+const keyNotFound = (key: string): AppError =>
   new AppError('NOT_FOUND', {
     message: `key ${key} does not exist`,
     hint: 'Run "quorate kv list" to list the keys.',
     data: { key },
   });
 
-const requireVersion = ({ row, isThere }: KvLook, { key, ifVersion }: DeleteKvInput): void => {
-  const version = isThere ? (row?.version ?? null) : 0;
+const requireVersion = ({ record, exists }: KvWriteState, { key, ifVersion }: DeleteKvInput): void => {
+  const version = exists ? (record?.version ?? null) : 0;
   if (ifVersion === undefined || ifVersion === version) return;
-  const is = isThere ? `is at version ${version ?? 'unknown'}` : 'does not exist';
+  const actual = exists ? `is at version ${version ?? 'unknown'}` : 'does not exist';
   throw new AppError('STALE_EDIT', {
-    message: `key ${key} ${is}, but ${ifVersion === 0 ? 'the request requires that the key does not exist' : `the request requires version ${ifVersion}`}`,
+    message: `key ${key} ${actual}, but ${ifVersion === 0 ? 'the request requires that the key does not exist' : `the request requires version ${ifVersion}`}`,
     data: { key, version },
   });
 };
 
-/** What is no longer than what it replaces is always taken: a full store must not keep a master from being named. */
-const requireRoom = (look: KvLook, { row, quotaBytes }: { readonly row: KvRow; readonly quotaBytes: number }): void => {
-  const neededBytes = look.bytesWith(row);
+/**
+ * Enforces the quota. A value that is no longer than the old value is always accepted, so that a full store does not
+ * block a client's leader election.
+ */
+const requireQuota = (
+  state: KvWriteState,
+  { record, quotaBytes }: { readonly record: KvRecord; readonly quotaBytes: number },
+): void => {
+  const neededBytes = state.bytesWith(record);
   if (
     neededBytes <= quotaBytes ||
-    (look.row !== null && Buffer.byteLength(row.value) <= Buffer.byteLength(look.row.value))
+    (state.record !== null && Buffer.byteLength(record.value) <= Buffer.byteLength(state.record.value))
   )
     return;
   throw new AppError('QUOTA_EXCEEDED', {
@@ -142,12 +157,12 @@ const requireRoom = (look: KvLook, { row, quotaBytes }: { readonly row: KvRow; r
   });
 };
 
-/** With the largest values still a few megabytes. */
+/** The number of entries per read. Even with the largest values, a page is only a few megabytes. */
 const SEARCH_PAGE = 100;
 
 type KeySearch = Parameters<KvStore['page']>[0] & { readonly search: string };
 
-/** Goes through all keys that begin so, names and values: the quota bounds them. */
+/** Searches the names and values of all keys with the prefix. The quota limits the cost of this scan. */
 const searchKeys = async (
   store: Pick<KvStore, 'page'>,
   { prefix, after, limit, search }: KeySearch,
@@ -157,9 +172,9 @@ const searchKeys = async (
   let count = 0;
   for (let from: string | null | undefined = after; from !== null; ) {
     const page = await store.page({ prefix, after: from, limit: SEARCH_PAGE }, signal);
-    const fitting = searched(page.entries, search, ({ key, value }) => [key, value]);
-    count += fitting.length;
-    entries.push(...fitting.slice(0, limit - entries.length));
+    const matches = filterBySearch(page.entries, search, ({ key, value }) => [key, value]);
+    count += matches.length;
+    entries.push(...matches.slice(0, limit - entries.length));
     from = page.nextCursor;
   }
   return { entries, count, nextCursor: count > limit ? (entries.at(-1)?.key ?? null) : null };

@@ -1,3 +1,5 @@
+// Tests the receipts and versions of the key-value store against a real etcd.
+
 import { AppError } from '@quorate/core/errors/app-error';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
@@ -11,35 +13,37 @@ beforeAll(async () => {
 });
 afterAll(() => etcd?.stop());
 
-const write = async (store: KvStore, edit: string, value: string | null, nowMs = 1_000) => {
-  const look = await store.look({ key: 'master', edit, nowMs }, signal);
-  return look.write(value === null ? null : { v: 1, value, version: look.nextVersion, atMs: nowMs, by: edit }, {
+const write = async (store: KvStore, changeId: string, value: string | null, nowMs = 1_000) => {
+  const state = await store.prepareWrite({ key: 'master', changeId, nowMs }, signal);
+  return state.write(value === null ? null : { v: 1, value, version: state.nextVersion, atMs: nowMs, by: changeId }, {
     signal,
   });
 };
 
-it('a change is known as made, whatever was written over it: when its answer was lost, and to its repeat', async () => {
+it('recognizes an applied change after a lost response and on retry, even if the key was overwritten', async () => {
   const other = createKvStore(etcd.client);
   let isLost = true;
-  const txn: EtcdClient['txn'] = async (...sent) => {
-    if (!isLost) return etcd.client.txn(...sent);
+  const txn: EtcdClient['txn'] = async (...args) => {
+    if (!isLost) return etcd.client.txn(...args);
     isLost = false;
-    await etcd.client.txn(sent[0]);
+    await etcd.client.txn(args[0]);
     await write(other, 'b', 'of b');
     throw new AppError('TIMEOUT', { message: 'lost', data: { outcome: 'unknown' } });
   };
-  const losing = createKvStore({ ...etcd.client, txn });
-  const look = await losing.look({ key: 'master', edit: 'a', nowMs: 1_000 }, signal);
-  expect(await look.write({ v: 1, value: 'of a', version: look.nextVersion, atMs: 0, by: 'a' }, { signal })).toBe(true);
+  const lossyStore = createKvStore({ ...etcd.client, txn });
+  const state = await lossyStore.prepareWrite({ key: 'master', changeId: 'a', nowMs: 1_000 }, signal);
+  expect(await state.write({ v: 1, value: 'of a', version: state.nextVersion, atMs: 0, by: 'a' }, { signal })).toBe(
+    true,
+  );
   await expect.poll(async () => (await other.get('master', signal))?.value).toBe('of b');
-  expect(await other.look({ key: 'master', edit: 'a', nowMs: 1_000 }, signal)).toMatchObject({
-    madeAs: 1_000,
-    row: { value: 'of b' },
+  expect(await other.prepareWrite({ key: 'master', changeId: 'a', nowMs: 1_000 }, signal)).toMatchObject({
+    appliedVersion: 1_000,
+    record: { value: 'of b' },
   });
   expect(await write(other, 'a', 'of a')).toBe(false);
 });
 
-it('versions follow the clock, and rise when it goes back and keys are deleted', async () => {
+it('derives versions from the clock, and keeps them increasing after a delete or a clock rollback', async () => {
   const store = createKvStore(etcd.client);
   await write(store, 'c', 'late', 5_000);
   await write(store, 'd', null, 10);

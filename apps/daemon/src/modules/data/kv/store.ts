@@ -1,141 +1,164 @@
 /**
- * Keys and values of one's own. One more record holds how much they take and the newest version, and every change compares and writes it: so the quota is exact, and
- * changes have one order. Each leaves a receipt, by which it is known as made whatever was written over it: when its answer was lost, and to its repeat.
+ * Stores the entries of the user-facing key-value store in etcd.
+ *
+ * A usage record holds the total size and the latest version. Every change compares and updates it, so the quota is
+ * exact and all changes are ordered. Each change also writes a receipt. The receipt shows that the change was applied,
+ * after a lost response or on a retry, even if the key has been overwritten since.
  */
 
 import type { KvEntry, KvMessage, WatchKvInput } from '@quorate/core/api/kv';
 import type { EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
 import { z } from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
-import { keys, keysIn } from '../../../platform/store/keys';
+import { keys, keysForKind } from '../../../platform/store/keys';
 import { watchRecent } from '../../../platform/store/recent-watch';
-import { createCodec, createSharedLease, type RecordsEtcd, readAll, readable } from '../../../platform/store/records';
+import { createCodec, createSharedLease, type RecordsEtcd, readAll, tryDecode } from '../../../platform/store/records';
 import { type CommitOptions, commit } from '../../../platform/store/txn';
 
-const ENTRIES = keysIn('kv/keys');
-const RECEIPTS = keysIn('kv/receipts');
-/** As long as an idempotency key is good. */
+const ENTRIES = keysForKind('kv/keys');
+const RECEIPTS = keysForKind('kv/receipts');
+/** Receipts live as long as an idempotency key. */
 const RECEIPT_SECONDS = 25 * 3_600;
-const RowSchema = z.object({
+const KvRecordSchema = z.object({
   v: z.literal(1),
   value: z.string(),
   version: z.number().int(),
   atMs: z.number(),
   by: z.string(),
 });
-export type KvRow = z.infer<typeof RowSchema>;
-export const kvCodec = createCodec(RowSchema);
+export type KvRecord = z.infer<typeof KvRecordSchema>;
+export const kvCodec = createCodec(KvRecordSchema);
 const usageCodec = createCodec(z.object({ v: z.literal(1), bytes: z.number().int(), version: z.number().int() }));
 const receiptCodec = createCodec(z.object({ v: z.literal(1), version: z.number().int() }));
 
-/** Up to 6 MiB an answer, where every byte of every value is written as an escape. */
-const PAGE = 32;
+/** The number of entries per read. A response is at most 6 MiB, even if every byte of every value is escaped. */
+const PAGE_SIZE = 32;
 
-/** A key as it was at one moment, and what a write to it would take. */
-export type KvLook = {
-  /** Null: there is none, or none that can be read. */
-  readonly row: KvRow | null;
-  readonly isThere: boolean;
-  /** The version that this very change was given, if it was made already. */
-  readonly madeAs: number | null;
-  /** Above that of every change before; and no lower than the time in milliseconds, so above those too that a restore has forgotten. */
+/** The state of a key at one moment, with a function that writes the key if nothing has changed since. */
+export type KvWriteState = {
+  /** Null if the key is missing or unreadable. */
+  readonly record: KvRecord | null;
+  readonly exists: boolean;
+  /** The version of this change if it was already applied, and null otherwise. */
+  readonly appliedVersion: number | null;
+  /**
+   * Higher than the version of every earlier change. It is also at least the current time in milliseconds, so it
+   * exceeds versions that were lost in a restore.
+   */
   readonly nextVersion: number;
-  /** What all keys would take with this row in its place. */
-  readonly bytesWith: (row: KvRow) => number;
-  /** Null deletes. False: some key was changed since the look, nothing was written. */
-  readonly write: (row: KvRow | null, write: CommitOptions) => Promise<boolean>;
+  /** Returns the total size of the store if this record replaced the current one. */
+  readonly bytesWith: (record: KvRecord) => number;
+  /**
+   * Writes the record, or deletes the key if it is null. Resolves to false, with nothing written, if any key has
+   * changed since this state was read.
+   */
+  readonly write: (record: KvRecord | null, write: CommitOptions) => Promise<boolean>;
 };
 
+/** Reads the usage record. If it is missing or corrupt, the size is recalculated from all entries. */
+const readUsage = async (etcd: RecordsEtcd, signal: AbortSignal) => {
+  const found = await confirmedRead(etcd, () => etcd.get(keys.kvUsage, { signal }));
+  const stored = found && tryDecode(usageCodec, found);
+  const bytes =
+    stored?.bytes ??
+    (await readAll(etcd, { prefix: ENTRIES.prefix, pageSize: PAGE_SIZE, signal })).reduce(
+      (sum, kv) => sum + getStoredSize(kv),
+      0,
+    );
+  return { bytes, version: stored?.version ?? 0, modRevision: found?.modRevision ?? 0n };
+};
+
+/** Creates the store. The consistency of its reads depends on the `etcd` client that is passed in. */
 export const createKvStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant' | 'watch'>) => {
   const receiptLease = createSharedLease(etcd, RECEIPT_SECONDS);
   const range = (options: Parameters<EtcdClient['range']>[0], signal: AbortSignal) =>
     confirmedRead(etcd, () => etcd.range(options, { signal }));
   const get = (key: string, signal: AbortSignal) => confirmedRead(etcd, () => etcd.get(key, { signal }));
 
-  /** Counted anew where the record is not there, or damaged. */
-  const usage = async (signal: AbortSignal) => {
-    const found = await get(keys.kvUsage, signal);
-    const noted = found && readable(usageCodec, found);
-    const bytes =
-      noted?.bytes ??
-      (await readAll(etcd, { prefix: ENTRIES.prefix, pageSize: PAGE, signal })).reduce(
-        (sum, kv) => sum + sizeOf(kv),
-        0,
-      );
-    return { bytes, version: noted?.version ?? 0, modRevision: found?.modRevision ?? 0n };
-  };
-
   return {
-    usedBytes: async (signal: AbortSignal): Promise<number> => (await usage(signal)).bytes,
-    /** Throws RECORD_UNREADABLE. */
+    usedBytes: async (signal: AbortSignal): Promise<number> => (await readUsage(etcd, signal)).bytes,
+    /**
+     * Returns an entry, or null if it does not exist.
+     * @throws AppError `RECORD_UNREADABLE` if the entry is corrupt.
+     */
     get: async (key: string, signal: AbortSignal): Promise<KvEntry | null> => {
-      const kv = await get(ENTRIES.keyOf(key), signal);
-      return kv && entryOf(kv, kvCodec.decode(kv).value);
+      const kv = await get(ENTRIES.getKey(key), signal);
+      return kv && toEntry(kv, kvCodec.decode(kv).value);
     },
-    /** In the order of the keys, behind `after`; without what cannot be read. `count`: keys from there on. */
+    /**
+     * Returns the readable entries after the key `after`, in key order. `count` is the number of keys from there to the
+     * end.
+     */
     page: async (
       { prefix, after, limit }: { readonly prefix: string; readonly after: string | undefined; readonly limit: number },
       signal: AbortSignal,
     ) => {
-      const from = after?.startsWith(prefix) ? { from: `${ENTRIES.keyOf(after)}\0` } : {};
-      const { kvs, more, count } = await range({ prefix: ENTRIES.keyOf(prefix), limit, ...from }, signal);
+      const from = after?.startsWith(prefix) ? { from: `${ENTRIES.getKey(after)}\0` } : {};
+      const { kvs, more, count } = await range({ prefix: ENTRIES.getKey(prefix), limit, ...from }, signal);
       const last = kvs.at(-1);
-      return { entries: kvs.flatMap(entriesOf), nextCursor: more && last ? nameOf(last) : null, count: Number(count) };
+      return {
+        entries: kvs.flatMap(decodeOrSkip),
+        nextCursor: more && last ? toUserKey(last) : null,
+        count: Number(count),
+      };
     },
     revision: async (signal: AbortSignal): Promise<bigint> =>
       (await range({ prefix: keys.kvUsage, limit: 1, keysOnly: true }, signal)).revision,
-    /** One key, or all that begin so, as of one revision. */
+    /** Returns one key, or all keys with the prefix, at a single revision. */
     all: async (
       { key, prefix = '' }: Pick<WatchKvInput, 'key' | 'prefix'>,
       signal: AbortSignal,
     ): Promise<{ readonly entries: KvEntry[]; readonly revision: bigint }> => {
-      const wanted =
+      const keyRange =
         key === undefined
-          ? { prefix: ENTRIES.keyOf(prefix) }
-          : { prefix: ENTRIES.keyOf(key), before: `${ENTRIES.keyOf(key)}\0` };
-      const { kvs, revision } = await range(wanted, signal);
-      return { entries: kvs.flatMap(entriesOf), revision };
+          ? { prefix: ENTRIES.getKey(prefix) }
+          : { prefix: ENTRIES.getKey(key), before: `${ENTRIES.getKey(key)}\0` };
+      const { kvs, revision } = await range(keyRange, signal);
+      return { entries: kvs.flatMap(decodeOrSkip), revision };
     },
-    /** Each change behind that revision, until the signal aborts. Throws as `watchRecent` does. */
-    changes: async function* (at: { readonly prefix: string; readonly after: bigint }, signal: AbortSignal) {
+    /**
+     * Yields each change after the revision `after` until the signal aborts. Throws the same errors as `watchRecent`.
+     */
+    changes: async function* (options: { readonly prefix: string; readonly after: bigint }, signal: AbortSignal) {
       for await (const { events } of watchRecent(etcd, {
-        prefix: ENTRIES.keyOf(at.prefix),
-        fromRevision: at.after + 1n,
+        prefix: ENTRIES.getKey(options.prefix),
+        fromRevision: options.after + 1n,
         signal,
       }))
         for (const { kind, kv } of events) {
-          const [entry] = kind === 'put' ? entriesOf(kv) : [];
-          const message: KvMessage = entry ? { kind: 'put', entry } : { kind: 'delete', key: nameOf(kv) };
-          yield { key: nameOf(kv), revision: kv.modRevision, message };
+          const [entry] = kind === 'put' ? decodeOrSkip(kv) : [];
+          const message: KvMessage = entry ? { kind: 'put', entry } : { kind: 'delete', key: toUserKey(kv) };
+          yield { key: toUserKey(kv), revision: kv.modRevision, message };
         }
     },
-    /** `edit`: the same for every try of one change. */
-    look: async (
-      asked: { readonly key: string; readonly edit: string; readonly nowMs: number },
+    /** Reads the state that is needed to change a key. `changeId` must be the same for every attempt of a change. */
+    prepareWrite: async (
+      request: { readonly key: string; readonly changeId: string; readonly nowMs: number },
       signal: AbortSignal,
-    ): Promise<KvLook> => {
-      const key = ENTRIES.keyOf(asked.key);
-      const receiptKey = RECEIPTS.keyOf(asked.edit);
-      const [used, kv] = await Promise.all([usage(signal), get(key, signal)]);
-      // Behind the others: a change that they show has its receipt.
+    ): Promise<KvWriteState> => {
+      const key = ENTRIES.getKey(request.key);
+      const receiptKey = RECEIPTS.getKey(request.changeId);
+      const [used, kv] = await Promise.all([readUsage(etcd, signal), get(key, signal)]);
+      // Read the receipt last. If the earlier reads include the change, this read then finds its receipt.
       const receipt = await get(receiptKey, signal);
-      const others = Math.max(0, used.bytes - (kv === null ? 0 : sizeOf(kv)));
-      const bytesWith = (row: KvRow | null): number =>
-        others + (row === null ? 0 : sizeOf({ key, value: kvCodec.encode(row) }));
-      const version = Math.max(used.version + 1, Math.round(asked.nowMs));
-      const unchanged = (one: string, equals: bigint) => ({ kind: 'mod-revision', key: one, equals }) as const;
+      const otherBytes = Math.max(0, used.bytes - (kv === null ? 0 : getStoredSize(kv)));
+      const bytesWith = (record: KvRecord | null): number =>
+        otherBytes + (record === null ? 0 : getStoredSize({ key, value: kvCodec.encode(record) }));
+      const version = Math.max(used.version + 1, Math.round(request.nowMs));
+      const unchanged = (comparedKey: string, equals: bigint) =>
+        ({ kind: 'mod-revision', key: comparedKey, equals }) as const;
       const compares = [
         unchanged(receiptKey, 0n),
         unchanged(keys.kvUsage, used.modRevision),
         unchanged(key, kv?.modRevision ?? 0n),
       ];
       return {
-        row: kv && readable(kvCodec, kv),
-        isThere: kv !== null,
-        madeAs: receipt && receiptCodec.decode(receipt).value.version,
+        record: kv && tryDecode(kvCodec, kv),
+        exists: kv !== null,
+        appliedVersion: receipt && receiptCodec.decode(receipt).value.version,
         nextVersion: version,
         bytesWith,
-        write: async (row, write) => {
+        write: async (record, write) => {
           const then: Op[] = [
             {
               kind: 'put',
@@ -143,11 +166,11 @@ export const createKvStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant' 
               value: receiptCodec.encode({ v: 1, version }),
               lease: await receiptLease.now(write),
             },
-            row === null ? { kind: 'delete', key } : { kind: 'put', key, value: kvCodec.encode(row) },
-            { kind: 'put', key: keys.kvUsage, value: usageCodec.encode({ v: 1, bytes: bytesWith(row), version }) },
+            record === null ? { kind: 'delete', key } : { kind: 'put', key, value: kvCodec.encode(record) },
+            { kind: 'put', key: keys.kvUsage, value: usageCodec.encode({ v: 1, bytes: bytesWith(record), version }) },
           ];
           const { ok } = await commit({ etcd }, { compares, then }, write).catch((error: unknown) => {
-            receiptLease.forget();
+            receiptLease.invalidate();
             throw error;
           });
           return ok;
@@ -158,18 +181,18 @@ export const createKvStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant' 
 };
 export type KvStore = ReturnType<typeof createKvStore>;
 
-const sizeOf = ({ key, value }: Pick<KeyValue, 'key' | 'value'>): number => key.length + value.length;
-const nameOf = ({ key }: KeyValue): string => key.slice(ENTRIES.prefix.length);
+const getStoredSize = ({ key, value }: Pick<KeyValue, 'key' | 'value'>): number => key.length + value.length;
+const toUserKey = ({ key }: KeyValue): string => key.slice(ENTRIES.prefix.length);
 
-const entryOf = (kv: KeyValue, { value, version, atMs, by }: KvRow): KvEntry => ({
-  key: nameOf(kv),
+const toEntry = (kv: KeyValue, { value, version, atMs, by }: KvRecord): KvEntry => ({
+  key: toUserKey(kv),
   value,
   version,
   updatedAt: new Date(atMs).toISOString(),
   updatedBy: by,
 });
 
-const entriesOf = (kv: KeyValue): KvEntry[] => {
-  const row = readable(kvCodec, kv);
-  return row === null ? [] : [entryOf(kv, row)];
+const decodeOrSkip = (kv: KeyValue): KvEntry[] => {
+  const record = tryDecode(kvCodec, kv);
+  return record === null ? [] : [toEntry(kv, record)];
 };

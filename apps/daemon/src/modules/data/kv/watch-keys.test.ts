@@ -3,12 +3,12 @@ import { systemClock } from '@quorate/kit/clock';
 import { describe, expect, it } from 'vitest';
 import { createWatchKeys } from './watch-keys';
 
-const watchOf = (value: string, maxAgeMs: () => number, revision = async () => 7n) =>
+const createWatch = (value: string, maxAgeMs: () => number, revision = async () => 7n) =>
   createWatchKeys({
     store: {
       all: async () => ({ entries: [{ key: 'a', value, version: 1, updatedAt: '', updatedBy: '' }], revision: 7n }),
       revision,
-      changes: async function* (_at, signal) {
+      changes: async function* (_options, signal) {
         if (!signal.aborted) await once(signal, 'abort');
         yield* [];
       },
@@ -19,10 +19,10 @@ const watchOf = (value: string, maxAgeMs: () => number, revision = async () => 7
     clock: { sleep: (_ms, signal) => systemClock.sleep(1, signal) },
   });
 
-describe('a watch of keys', () => {
-  it('begins anew for a reader of another generation, and ends when nothing is confirmed any more although the other replicas are heard', async () => {
+describe('createWatchKeys', () => {
+  it('sends a reset to a reader from another history, and fails when etcd stops confirming reads despite an apparent quorum', async () => {
     let ageMs = 0;
-    const stream = watchOf(
+    const stream = createWatch(
       '',
       () => ageMs,
       async () => (ageMs === 0 ? 7n : Promise.reject(new Error('etcd does not confirm the read'))),
@@ -32,8 +32,8 @@ describe('a watch of keys', () => {
     await expect(stream.next()).rejects.toMatchObject({ code: 'NO_QUORUM' });
   });
 
-  it('is refused while others hold too much, and taken again when one of them has gone', async () => {
-    const watch = watchOf('x'.repeat(30 * 1024 * 1024), () => 0);
+  it('rejects a watch while other watches hold too much memory, and accepts it after one closes', async () => {
+    const watch = createWatch('x'.repeat(30 * 1024 * 1024), () => 0);
     const first = new AbortController();
     const others = new AbortController();
     for (const { signal } of [first, others]) await watch({}, signal).next();

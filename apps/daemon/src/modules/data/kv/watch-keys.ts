@@ -1,53 +1,65 @@
-/** Streams of keys. Whoever watches is never left with old news in silence, and watchers together hold a bounded amount of memory. */
+/**
+ * Streams changes of the key-value store to API clients. A stream fails if this replica loses quorum, so that a client
+ * never silently has stale data. The total memory that the streams hold is limited.
+ */
 import type { KvMessage, WatchKvInput } from '@quorate/core/api/kv';
 import { AppError } from '@quorate/core/errors/app-error';
 import { isEtcdFailure } from '@quorate/etcd/errors';
 import type { Clock } from '@quorate/kit/clock';
-import { createOneAtATime } from '@quorate/kit/one-at-a-time';
+import { createMutex } from '@quorate/kit/mutex';
 import type { HistoryId } from '../../../platform/store/history-id';
 import type { KvStore } from './store';
 
 type WatchDeps = {
   readonly store: Pick<KvStore, 'all' | 'changes' | 'revision'>;
-  /** Revisions of one say nothing of another: a restore may bring the same again. */
+  /** Revisions are comparable only within one history, because a restore can reuse them. */
   readonly historyId: HistoryId;
   readonly hasQuorum: () => boolean;
-  /** Since the newest read that the cluster confirmed here. */
+  /** Returns the time since the latest linearizable read on this replica, or null if there was none. */
   readonly maxAgeMs: () => number | null;
   readonly clock: Pick<Clock, 'sleep'>;
 };
 type Update = { readonly id: string; readonly message: KvMessage };
 
-const LOOK_MS = 500;
-/** One is confirmed every five seconds at least, and an election may come between. For a replica that hears the others while its etcd does not. */
+const QUORUM_CHECK_MS = 500;
+/**
+ * How long a stream tolerates the absence of confirmed reads. A read is confirmed at least every five seconds, and an
+ * election can delay it. This detects a replica that reaches the other replicas while its etcd does not.
+ */
 const UNCONFIRMED_MS = 8_000;
-/** A first message stays in memory for as long as its reader does not read it. Characters: of all that are not small together. */
-const FIRST_MESSAGES = { small: 16 * 1024, together: 64 * 1024 * 1024 };
+/**
+ * Limits on initial messages, in characters. A message stays in memory until its client reads it. Messages up to
+ * `small` are not counted, and all others share the `total` limit.
+ */
+const INITIAL_MESSAGE_LIMITS = { small: 16 * 1024, total: 64 * 1024 * 1024 };
 
-/** What there is, or what followed `lastEventId`, then each change, until the signal aborts. Throws NO_QUORUM, also later; RATE_LIMITED, INVALID_INPUT. */
+/**
+ * Returns the watch function. It yields the current entries, or the changes after `lastEventId`, and then each new
+ * change until the signal aborts. The stream throws `NO_QUORUM` (at any time), `RATE_LIMITED` or `INVALID_INPUT`.
+ */
 export const createWatchKeys = ({ store, historyId, hasQuorum, maxAgeMs, clock }: WatchDeps) => {
-  const inTurn = createOneAtATime();
-  const held = new Map<AbortSignal, number>();
+  const mutex = createMutex();
+  const charsByStream = new Map<AbortSignal, number>();
 
-  const readAll = (wanted: Pick<WatchKvInput, 'key' | 'prefix'>, signal: AbortSignal) =>
-    inTurn(async () => {
-      const all = await store.all(wanted, signal);
+  const readAll = (selector: Pick<WatchKvInput, 'key' | 'prefix'>, signal: AbortSignal) =>
+    mutex(async () => {
+      const all = await store.all(selector, signal);
       const chars = all.entries.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
-      held.delete(signal);
-      if (chars <= FIRST_MESSAGES.small) return all;
-      if ([...held.values()].reduce((sum, one) => sum + one, chars) > FIRST_MESSAGES.together)
+      charsByStream.delete(signal);
+      if (chars <= INITIAL_MESSAGE_LIMITS.small) return all;
+      if ([...charsByStream.values()].reduce((sum, size) => sum + size, chars) > INITIAL_MESSAGE_LIMITS.total)
         throw new AppError('RATE_LIMITED', {
           message: 'this replica is already serving too many watches on large key ranges',
           hint: 'Watch a more specific prefix, or connect to another replica.',
         });
-      held.set(signal, chars);
+      charsByStream.set(signal, chars);
       return all;
     }, signal);
 
-  /** Null: it is of another history. */
-  const revisionIn = async (id: string | null | undefined, signal: AbortSignal): Promise<bigint | null> => {
-    const [of, revision] = id?.split('-') ?? [];
-    return of === String(await historyId(signal)) &&
+  /** Returns the revision to resume from, or null if the ID is missing or belongs to another history. */
+  const parseResumeRevision = async (id: string | null | undefined, signal: AbortSignal): Promise<bigint | null> => {
+    const [history, revision] = id?.split('-') ?? [];
+    return history === String(await historyId(signal)) &&
       revision !== undefined &&
       BigInt(revision) <= (await store.revision(signal))
       ? BigInt(revision)
@@ -56,21 +68,21 @@ export const createWatchKeys = ({ store, historyId, hasQuorum, maxAgeMs, clock }
 
   async function* follow({ key, prefix, lastEventId }: WatchKvInput, signal: AbortSignal): AsyncGenerator<Update> {
     const history = await historyId(signal);
-    const idOf = (revision: bigint): string => `${history}-${revision}`;
-    for (let seen = await revisionIn(lastEventId, signal); !signal.aborted; ) {
-      if (seen === null) {
+    const toMessageId = (revision: bigint): string => `${history}-${revision}`;
+    for (let lastRevision = await parseResumeRevision(lastEventId, signal); !signal.aborted; ) {
+      if (lastRevision === null) {
         const { entries, revision } = await readAll({ key, prefix }, signal);
-        seen = revision;
-        yield { id: idOf(revision), message: { kind: 'reset', entries } };
+        lastRevision = revision;
+        yield { id: toMessageId(revision), message: { kind: 'reset', entries } };
       }
       try {
-        for await (const change of store.changes({ prefix: key ?? prefix ?? '', after: seen }, signal)) {
-          seen = change.revision;
-          if (key === undefined || change.key === key) yield { id: idOf(seen), message: change.message };
+        for await (const change of store.changes({ prefix: key ?? prefix ?? '', after: lastRevision }, signal)) {
+          lastRevision = change.revision;
+          if (key === undefined || change.key === key) yield { id: toMessageId(lastRevision), message: change.message };
         }
       } catch (error) {
         if (!isEtcdFailure(error, 'compacted')) throw error;
-        seen = null;
+        lastRevision = null;
       }
     }
   }
@@ -82,23 +94,23 @@ export const createWatchKeys = ({ store, historyId, hasQuorum, maxAgeMs, clock }
       () => false,
     );
 
-  const untilCutOff = async (signal: AbortSignal): Promise<void> => {
-    do await clock.sleep(LOOK_MS, signal);
+  const waitForQuorumLoss = async (signal: AbortSignal): Promise<void> => {
+    do await clock.sleep(QUORUM_CHECK_MS, signal);
     while (hasQuorum() && ((maxAgeMs() ?? 0) <= UNCONFIRMED_MS || (await confirmsRead(signal))));
   };
 
   return async function* (input: WatchKvInput, signal: AbortSignal): AsyncGenerator<Update> {
     if (input.key !== undefined && input.prefix !== undefined)
       throw new AppError('INVALID_INPUT', { message: 'specify either a key or a prefix to watch, but not both' });
-    const over = new AbortController();
-    const end = (): void => over.abort(signal.reason);
-    signal.addEventListener('abort', end, { once: true });
-    if (signal.aborted) end();
-    // Also where the reader is never heard of again, and this function does not go on.
-    over.signal.addEventListener('abort', () => held.delete(over.signal), { once: true });
-    untilCutOff(over.signal).then(
+    const stop = new AbortController();
+    const abort = (): void => stop.abort(signal.reason);
+    signal.addEventListener('abort', abort, { once: true });
+    if (signal.aborted) abort();
+    // Release the memory budget on abort, because a stalled client may never resume this generator.
+    stop.signal.addEventListener('abort', () => charsByStream.delete(stop.signal), { once: true });
+    waitForQuorumLoss(stop.signal).then(
       () =>
-        over.abort(
+        stop.abort(
           new AppError('NO_QUORUM', {
             message: 'the watch was closed, because this replica has lost quorum and would miss changes',
           }),
@@ -106,11 +118,11 @@ export const createWatchKeys = ({ store, historyId, hasQuorum, maxAgeMs, clock }
       () => undefined,
     );
     try {
-      yield* follow(input, over.signal);
-      if (!signal.aborted) throw over.signal.reason;
+      yield* follow(input, stop.signal);
+      if (!signal.aborted) throw stop.signal.reason;
     } finally {
-      signal.removeEventListener('abort', end);
-      over.abort();
+      signal.removeEventListener('abort', abort);
+      stop.abort();
     }
   };
 };

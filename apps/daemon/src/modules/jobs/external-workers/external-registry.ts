@@ -1,6 +1,9 @@
-/** Registrations of workers from outside: each under its own lease, which whatever replica is asked keeps alive. */
+/**
+ * Stores the registrations of external workers in etcd. Each registration has its own lease, which any replica renews
+ * when it serves a request from that worker.
+ */
 
-import { searched } from '@quorate/core/api/search';
+import { filterBySearch } from '@quorate/core/api/search';
 import type { ListWorkersOutputSchema, Worker } from '@quorate/core/api/workers';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { WorkerRecord } from '@quorate/core/jobs/job-record';
@@ -13,14 +16,14 @@ import { keys } from '../../../platform/store/keys';
 import { readOrNull, workerCodec } from '../store/records';
 import { changeWorker, type JobsEtcd, type Registration, readClaims, registerWorker } from '../store/worker-store';
 
-/** Of one worker; the newest stay. */
+/** The maximum number of job kinds that are stored per worker. The most recently requested kinds are kept. */
 const KINDS_MAX = 256;
-const READ_AT_ONCE = 500;
-const TRIES = 5;
+const READ_PAGE_SIZE = 500;
+const MAX_TRIES = 5;
 
 export type ExternalWorker = {
   readonly registration: Registration;
-  /** Of its registration. */
+  /** The mod revision of the registration key. */
   readonly modRevision: bigint;
   readonly name: string;
   readonly startedAtMs: number;
@@ -33,14 +36,18 @@ export type ExternalRegistry = {
     input: { readonly name: string; readonly lease: number },
     signal: AbortSignal,
   ) => Promise<ExternalWorker>;
-  /** Throws WORKER_UNKNOWN for one that is not registered, or no longer, or is none from outside. */
+  /**
+   * Reads a registration. Throws `WORKER_UNKNOWN` if the ID is not registered, has expired or belongs to a built-in
+   * worker.
+   */
   readonly find: (id: string, signal: AbortSignal) => Promise<ExternalWorker>;
   /**
-   * A call for jobs begins, which takes the place of any before it: resolves to the revision that its claims compare. Remembers what it takes, so that people
-   * learn of kinds that nobody does. Throws WORKER_UNKNOWN.
+   * Rewrites the registration at the start of a claim request, which invalidates all earlier requests. Returns the
+   * revision that the new request's claims must compare. Also stores the requested kinds, so that users can be warned
+   * about kinds that no worker runs. Throws `WORKER_UNKNOWN`.
    */
   readonly call: (worker: ExternalWorker, kinds: readonly string[], signal: AbortSignal) => Promise<bigint>;
-  /** Renews the lease. Throws WORKER_UNKNOWN when it has ended. */
+  /** Renews the lease. Throws `WORKER_UNKNOWN` if the lease has expired. */
   readonly renew: (worker: ExternalWorker, signal: AbortSignal) => Promise<void>;
   readonly list: (
     page: { limit: number; cursor?: string | undefined; search?: string | undefined },
@@ -48,6 +55,7 @@ export type ExternalRegistry = {
   ) => Promise<z.output<typeof ListWorkersOutputSchema>>;
 };
 
+/** Creates the registry that registers, finds and lists workers. */
 export const createExternalRegistry = ({
   etcd,
   clock,
@@ -56,8 +64,8 @@ export const createExternalRegistry = ({
   readonly clock: Pick<Clock, 'now'>;
 }): ExternalRegistry => ({
   register: async ({ name, lease }, signal) => {
-    // An id is used once: what is fenced by it can never come back.
-    const id = `x-${slugOf(name)}-${randomHex(8)}`;
+    // Worker IDs are never reused, so a worker that was fenced off cannot become valid again.
+    const id = `x-${toSlug(name)}-${randomHex(8)}`;
     const record: WorkerRecord = { v: 1, replica: name, startedAtMs: clock.now(), external: { leaseSeconds: lease } };
     const registration = await registerWorker(etcd, { id, ttlSeconds: lease, record }, signal);
     return {
@@ -70,14 +78,14 @@ export const createExternalRegistry = ({
     };
   },
   find: (id, signal) => findWorker(etcd, id, signal),
-  call: async (known, asked, signal) => {
+  call: async (known, requestedKinds, signal) => {
     let worker = known;
-    for (let tries = 0; tries < TRIES; tries += 1) {
+    for (let tries = 0; tries < MAX_TRIES; tries += 1) {
       const { registration, modRevision, name, startedAtMs, leaseSeconds } = worker;
       const external = {
         leaseSeconds,
         mark: randomHex(8),
-        kinds: [...new Set([...asked, ...worker.kinds])].slice(0, KINDS_MAX),
+        kinds: [...new Set([...requestedKinds, ...worker.kinds])].slice(0, KINDS_MAX),
       };
       const revision = await changeWorker(
         etcd,
@@ -94,7 +102,7 @@ export const createExternalRegistry = ({
   },
   renew: async ({ registration: { id, lease } }, signal) => {
     const { ttlSeconds } = await etcd.leaseKeepAliveOnce(lease, { signal });
-    if (ttlSeconds === 0) throw unknownWorker(id);
+    if (ttlSeconds === 0) throw unknownWorkerError(id);
   },
   list: async ({ limit, cursor = '', search }, signal) => {
     const { claims } = await readClaims(etcd, {}, signal);
@@ -102,21 +110,21 @@ export const createExternalRegistry = ({
     for (const { worker, jobs } of claims) running.set(worker, (running.get(worker) ?? 0) + jobs.length);
     const workers: Worker[] = [];
     let total = 0;
-    // Only those that live have a record: all are gone through, and counted.
+    // Only live workers have a record, so it is cheap to read and count all of them.
     for (let from: string = keys.jobs.workers, more = true; more; ) {
       const page = await confirmedRead(etcd, () =>
-        etcd.range({ prefix: keys.jobs.workers, limit: READ_AT_ONCE, from }, { signal }),
+        etcd.range({ prefix: keys.jobs.workers, limit: READ_PAGE_SIZE, from }, { signal }),
       );
-      const all = page.kvs.flatMap((kv) => viewOf(kv, running));
-      const fitting = searched(all, search, ({ id, name, type, kinds, commands }) => [
+      const all = page.kvs.flatMap((kv) => toWorkerViews(kv, running));
+      const matching = filterBySearch(all, search, ({ id, name, type, kinds, commands }) => [
         id,
         name,
         type,
         ...kinds,
         ...(commands ?? []),
       ]);
-      total += fitting.length;
-      if (workers.length <= limit) workers.push(...fitting.filter(({ id }) => id > cursor));
+      total += matching.length;
+      if (workers.length <= limit) workers.push(...matching.filter(({ id }) => id > cursor));
       from = `${page.kvs.at(-1)?.key}\0`;
       more = page.more;
     }
@@ -130,18 +138,19 @@ export const createExternalRegistry = ({
 
 const findWorker = async (etcd: JobsEtcd, id: string, signal: AbortSignal): Promise<ExternalWorker> => {
   const kv = await etcd.get(keys.jobs.worker(id), { signal });
-  const found = kv === null ? null : externalOf(kv);
-  if (found === null) throw unknownWorker(id);
+  const found = kv === null ? null : parseExternalWorker(kv);
+  if (found === null) throw unknownWorkerError(id);
   return found;
 };
 
-export const unknownWorker = (id: string): AppError =>
+/** Creates the `WORKER_UNKNOWN` error for a worker ID. */
+export const unknownWorkerError = (id: string): AppError =>
   new AppError('WORKER_UNKNOWN', {
     message: `external worker ${id} is not registered, or its lease has expired`,
     data: { id },
   });
 
-/** As the API shows a worker that has just registered. */
+/** Converts a newly registered worker to its API representation. */
 export const newWorkerView = ({ registration, name, startedAtMs, leaseSeconds }: ExternalWorker): Worker => ({
   ...{
     id: registration.id,
@@ -155,13 +164,13 @@ export const newWorkerView = ({ registration, name, startedAtMs, leaseSeconds }:
   },
 });
 
-const idOf = (kv: KeyValue): string => kv.key.slice(keys.jobs.workers.length);
+const workerIdFromKey = (kv: KeyValue): string => kv.key.slice(keys.jobs.workers.length);
 
-/** Null for a built-in worker. */
-const externalOf = (kv: KeyValue): ExternalWorker | null => {
+/** Parses a registration. Returns null for a built-in worker or an unreadable record. */
+const parseExternalWorker = (kv: KeyValue): ExternalWorker | null => {
   const record = readOrNull(kv, workerCodec.decode);
   if (record?.external === undefined) return null;
-  const registration = { id: idOf(kv), lease: kv.lease, fence: kv.createRevision };
+  const registration = { id: workerIdFromKey(kv), lease: kv.lease, fence: kv.createRevision };
   const { leaseSeconds, kinds = [] } = record.external;
   return {
     registration,
@@ -173,15 +182,15 @@ const externalOf = (kv: KeyValue): ExternalWorker | null => {
   };
 };
 
-const viewOf = (kv: KeyValue, running: ReadonlyMap<string, number>): Worker[] => {
+const toWorkerViews = (kv: KeyValue, running: ReadonlyMap<string, number>): Worker[] => {
   const record = readOrNull(kv, workerCodec.decode);
   if (record === null) return [];
   const { replica, startedAtMs, external, commands = null } = record;
   const view = {
-    id: idOf(kv),
+    id: workerIdFromKey(kv),
     name: replica,
     startedAt: new Date(startedAtMs).toISOString(),
-    running: running.get(idOf(kv)) ?? 0,
+    running: running.get(workerIdFromKey(kv)) ?? 0,
   };
   return [
     {
@@ -194,10 +203,10 @@ const viewOf = (kv: KeyValue, running: ReadonlyMap<string, number>): Worker[] =>
   ];
 };
 
-/** Told apart from those of built-in workers, which end in fewer digits. */
+/** Returns true for the ID of an external worker. The IDs of built-in workers have a shorter random suffix. */
 export const isExternalId = (id: string): boolean => /^x-.*-[0-9a-f]{16}$/.test(id);
 
-const slugOf = (name: string): string =>
+const toSlug = (name: string): string =>
   name
     .toLowerCase()
     .replaceAll(/[^a-z0-9]+/g, '-')

@@ -1,3 +1,5 @@
+// Tests the external worker service with in-process job engines, one per simulated replica, against a real etcd.
+
 import { setMaxListeners } from 'node:events';
 import { EnqueueJobSchema } from '@quorate/core/api/jobs';
 import { type ClaimedJob, ClaimJobsInputSchema } from '@quorate/core/api/workers';
@@ -5,24 +7,24 @@ import type { EtcdClient } from '@quorate/etcd/api';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { type Clock, systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
-import { openPass } from '@quorate/kit/testing/open-pass';
-import { createQuickClock } from '@quorate/kit/testing/quick-clock';
+import { createAcceleratedClock } from '@quorate/kit/testing/accelerated-clock';
+import { createTestPass } from '@quorate/kit/testing/test-pass';
 import { createClusterKey } from '@quorate/pki/cluster-key';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
-import { anyKind } from '../job-kind';
+import { defineJobKind } from '../job-kind';
 import { createJobsEngine } from '../queue/engine';
 import { createJobsService, type JobsService } from '../queue/jobs-service';
 import { createPayloadVault } from '../queue/payload-vault';
-import { workersAre } from '../testing/workers-are';
+import { waitForWorkers } from '../testing/wait-for-workers';
 import { createExternalWorkers, type ExternalWorkers } from './external-workers';
 
 const NEVER = new AbortController().signal;
 const poll = { timeout: 20_000, interval: 20 };
 let server: TestEtcd;
 let clients: EtcdClient[] = [];
-let ends: (() => Promise<void>)[] = [];
+let cleanups: (() => Promise<void>)[] = [];
 beforeAll(async () => {
   server = await startTestEtcd({ address: '127.0.46.12' });
 });
@@ -30,37 +32,37 @@ afterAll(async () => {
   await server?.stop();
 });
 afterEach(async () => {
-  await Promise.all(ends.map((end) => end()));
+  await Promise.all(cleanups.map((end) => end()));
   for (const client of clients) client.close();
-  mayGoOut = true;
-  ends = [];
+  canClaim = true;
+  cleanups = [];
   clients = [];
   await server.clear();
 });
 
 type Replica = { readonly jobs: JobsService; readonly workers: ExternalWorkers };
-type Time = { readonly clock: Clock; readonly ttlSeconds: number };
-/** For what comes after a grace of seconds. */
-const hasty = (): Time => ({ clock: createQuickClock(5), ttlSeconds: 10 });
-let mayGoOut = true;
+type TimeOptions = { readonly clock: Clock; readonly ttlSeconds: number };
+/** A fast clock, for tests that wait for a grace period of several seconds. */
+const fastTime = (): TimeOptions => ({ clock: createAcceleratedClock(5), ttlSeconds: 10 });
+let canClaim = true;
 const start = (
   replica: string,
-  works = true,
-  { clock, ttlSeconds }: Time = { clock: systemClock, ttlSeconds: 2 },
+  hasWorker = true,
+  { clock, ttlSeconds }: TimeOptions = { clock: systemClock, ttlSeconds: 2 },
 ): Replica => {
   const client = server.connect();
   clients.push(client);
-  const over = new AbortController();
+  const shutdown = new AbortController();
   const stop = new AbortController();
-  setMaxListeners(0, over.signal);
-  const kinds = [anyKind({ kind: 'test.run', schema: z.object({}), run: () => 'built-in' })];
-  const deps = { etcd: client, clock, logger: silentLogger, random: Math.random, signal: over.signal };
+  setMaxListeners(0, shutdown.signal);
+  const kinds = [defineJobKind({ kind: 'test.run', schema: z.object({}), run: () => 'built-in' })];
+  const deps = { etcd: client, clock, logger: silentLogger, random: Math.random, signal: shutdown.signal };
   const engine = createJobsEngine({ ...deps, vault }, { replica, concurrency: 10, ttlSeconds, kinds });
-  const working = works ? engine.work(openPass(stop.signal)) : Promise.resolve();
-  ends.push(async () => {
+  const working = hasWorker ? engine.work(createTestPass(stop.signal)) : Promise.resolve();
+  cleanups.push(async () => {
     stop.abort();
     await working;
-    over.abort();
+    shutdown.abort();
   });
   const service = createJobsService({ etcd: client, clock, engine, replica });
   return {
@@ -71,44 +73,44 @@ const start = (
       random: Math.random,
       engine,
       replica,
-      signal: over.signal,
-      mayGoOut: () => mayGoOut,
+      signal: shutdown.signal,
+      canClaim: () => canClaim,
     }),
   };
 };
-/** Three replicas that work. */
+/** Starts three replicas and waits until their built-in workers are registered. */
 const startThree = async (): Promise<readonly [Replica, Replica, Replica]> => {
   const replicas = [start('n1'), start('n2'), start('n3')] as const;
-  await workersAre(server, 3);
+  await waitForWorkers(server, 3);
   return replicas;
 };
 
-/** One key for all replicas. */
+/** The cluster key that all replicas share. */
 const clusterKey = createClusterKey().key;
 const vault = createPayloadVault({ key: () => clusterKey });
 
-const wish = (n: number, part: object = {}) =>
-  EnqueueJobSchema.parse({ kind: 'video.encode', payload: { n }, ...part });
-const enqueue = async ({ jobs }: Replica, wishes: ReturnType<typeof wish>[]): Promise<string[]> =>
-  (await jobs.enqueue(wishes, { by: 'ada', identity: 'ada', idempotencyKey: null, signal: NEVER })).map(
+const jobRequest = (n: number, overrides: object = {}) =>
+  EnqueueJobSchema.parse({ kind: 'video.encode', payload: { n }, ...overrides });
+const enqueue = async ({ jobs }: Replica, requests: ReturnType<typeof jobRequest>[]): Promise<string[]> =>
+  (await jobs.enqueue(requests, { by: 'ada', identity: 'ada', idempotencyKey: null, signal: NEVER })).map(
     ({ job }) => job.id,
   );
 const register = async ({ workers }: Replica, lease = 30): Promise<string> =>
   (await workers.register({ name: 'gpu-1', lease }, NEVER)).id;
-const claim = ({ workers }: Replica, id: string, part: object = {}): Promise<readonly ClaimedJob[]> =>
-  workers.claim(ClaimJobsInputSchema.parse({ id, kinds: ['video.encode'], wait: 15, ...part }), {
+const claim = ({ workers }: Replica, id: string, overrides: object = {}): Promise<readonly ClaimedJob[]> =>
+  workers.claim(ClaimJobsInputSchema.parse({ id, kinds: ['video.encode'], wait: 15, ...overrides }), {
     signal: NEVER,
     closing: NEVER,
   });
-const attemptOf = (id: string, { job, fence }: ClaimedJob) => ({ id, jobId: job.id, fence });
+const attemptInput = (id: string, { job, fence }: ClaimedJob) => ({ id, jobId: job.id, fence });
 const succeed = (result: string) => ({ end: { kind: 'succeeded' as const, result } });
 const FAILED = { end: { kind: 'failed' as const, error: { code: 'BROKEN', message: 'no luck' }, isFinal: false } };
-const first = (jobs: readonly ClaimedJob[]): ClaimedJob => jobs[0] ?? never('a job was claimed');
-const never = (what: string): never => {
-  throw new Error(`expected that ${what}`);
+const first = (jobs: readonly ClaimedJob[]): ClaimedJob => jobs[0] ?? fail('a job was claimed');
+const fail = (expectation: string): never => {
+  throw new Error(`expected that ${expectation}`);
 };
-const rest = async (prefix: string) => (await server.client.range({ prefix })).kvs.length;
-const hasCalled = (id: string) =>
+const countKeys = async (prefix: string) => (await server.client.range({ prefix })).kvs.length;
+const waitForClaimRequest = (id: string) =>
   expect
     .poll(
       () => server.client.get(keys.jobs.worker(id)).then((kv) => kv !== null && kv.modRevision > kv.createRevision),
@@ -116,10 +118,10 @@ const hasCalled = (id: string) =>
     )
     .toBe(true);
 
-describe('a worker from outside', () => {
-  it('claims, lives on and completes at three different replicas', async () => {
+describe('an external worker', () => {
+  it('can claim, send a heartbeat and complete a job on three different replicas', async () => {
     const [n1, n2, n3] = await startThree();
-    const [jobId = ''] = await enqueue(n1, [wish(1, { timeout: '5m' })]);
+    const [jobId = ''] = await enqueue(n1, [jobRequest(1, { timeout: '5m' })]);
     const id = await register(n1);
     const claimed = first(await claim(n2, id));
     expect(claimed).toMatchObject({
@@ -131,22 +133,22 @@ describe('a worker from outside', () => {
     expect((await n1.workers.list({ limit: 10 }, NEVER)).workers).toContainEqual(
       expect.objectContaining({ id, type: 'external', running: 1, leaseSeconds: 30 }),
     );
-    const done = await n3.workers.end({ ...attemptOf(id, claimed), ...succeed('ok') }, NEVER);
+    const done = await n3.workers.end({ ...attemptInput(id, claimed), ...succeed('ok') }, NEVER);
     expect(done).toMatchObject({
       phase: 'succeeded',
       result: 'ok',
       attempts: 1,
       history: [{ replica: 'gpu-1', worker: id, outcome: 'succeeded' }],
     });
-    expect(await n1.workers.end({ ...attemptOf(id, claimed), ...succeed('ok') }, NEVER)).toEqual(done);
-    await expect(n1.workers.end({ ...attemptOf(id, claimed), ...FAILED }, NEVER)).rejects.toMatchObject({
+    expect(await n1.workers.end({ ...attemptInput(id, claimed), ...succeed('ok') }, NEVER)).toEqual(done);
+    await expect(n1.workers.end({ ...attemptInput(id, claimed), ...FAILED }, NEVER)).rejects.toMatchObject({
       code: 'JOB_LEASE_LOST',
     });
     expect((await n2.jobs.queues(NEVER))[0]?.counts).toMatchObject({ queued: 0, running: 0, succeeded: 1 });
-    expect([await rest(keys.jobs.claims), await rest(keys.jobs.opens)]).toEqual([0, 0]);
+    expect([await countKeys(keys.jobs.claims), await countKeys(keys.jobs.openPrefix)]).toEqual([0, 0]);
   });
 
-  it('is found by a search, page by page, and counted', async () => {
+  it('appears in paginated search results with a total count', async () => {
     const n1 = start('n1');
     const ids = [await register(n1), await register(n1), await register(n1)].sort();
     const page = (cursor?: string) => n1.workers.list({ limit: 2, search: 'GPU external', cursor }, NEVER);
@@ -159,13 +161,13 @@ describe('a worker from outside', () => {
     });
   });
 
-  it('alone is given the secrets of its job: nobody else sees them, and etcd holds them sealed', async () => {
+  it("is the only reader of a job's secrets, which are encrypted in etcd", async () => {
     const n1 = start('n1');
     const payload = { to: 'ada', pin: 'geheim-1', smtp: { host: 'h', password: 'geheim-2' } };
-    const [jobId = ''] = await enqueue(n1, [wish(1, { payload, secrets: ['pin'] })]);
+    const [jobId = ''] = await enqueue(n1, [jobRequest(1, { payload, secrets: ['pin'] })]);
     const shown = { to: 'ada', pin: '…', smtp: { host: 'h', password: '…' } };
     expect((await n1.jobs.show(jobId, NEVER)).payload).toEqual(shown);
-    await expect(enqueue(n1, [wish(1, { payload, secrets: ['pinn'] })])).rejects.toMatchObject({
+    await expect(enqueue(n1, [jobRequest(1, { payload, secrets: ['pinn'] })])).rejects.toMatchObject({
       code: 'INVALID_INPUT',
     });
     const id = await register(n1);
@@ -174,7 +176,7 @@ describe('a worker from outside', () => {
     expect((await n1.workers.list({ limit: 10 }, NEVER)).workers).toContainEqual(
       expect.objectContaining({ id, kinds: ['video.encode'] }),
     );
-    expect(await n1.workers.end({ ...attemptOf(id, claimed), ...FAILED }, NEVER)).toMatchObject({
+    expect(await n1.workers.end({ ...attemptInput(id, claimed), ...FAILED }, NEVER)).toMatchObject({
       phase: 'retrying',
       payload: shown,
     });
@@ -184,97 +186,103 @@ describe('a worker from outside', () => {
     expect(first(await claim(n1, id)).job.payload).toEqual(payload);
   });
 
-  it('waits for a job that comes later, through a replica that works on nothing itself', async () => {
+  it('waits for a later job through a replica that has no built-in worker', async () => {
     start('n1');
-    const asked = start('n2', false);
-    const id = await register(asked);
-    const waiting = claim(asked, id);
-    await hasCalled(id);
-    const [jobId] = await enqueue(asked, [wish(1)]);
+    const apiOnlyReplica = start('n2', false);
+    const id = await register(apiOnlyReplica);
+    const waiting = claim(apiOnlyReplica, id);
+    await waitForClaimRequest(id);
+    const [jobId] = await enqueue(apiOnlyReplica, [jobRequest(1)]);
     expect((await waiting).map(({ job }) => job.id)).toEqual([jobId]);
   });
 
-  it('is given only kinds and queues that it named, and no more than it asked for', async () => {
+  it('receives only the requested kinds and queues, up to the requested number of jobs', async () => {
     const n1 = start('n1');
     const id = await register(n1);
     const [, night] = await enqueue(n1, [
-      wish(1),
-      wish(2, { queue: 'night' }),
-      wish(3, { kind: 'audio.mix', queue: 'night' }),
-      wish(4),
-      wish(5),
+      jobRequest(1),
+      jobRequest(2, { queue: 'night' }),
+      jobRequest(3, { kind: 'audio.mix', queue: 'night' }),
+      jobRequest(4),
+      jobRequest(5),
     ]);
     expect((await claim(n1, id, { queues: ['night'], max: 10 })).map(({ job }) => job.id)).toEqual([night]);
     expect(await claim(n1, id, { max: 2 })).toHaveLength(2);
     expect((await claim(n1, id, { kinds: ['audio.mix'], max: 10 })).map(({ job }) => job.kind)).toEqual(['audio.mix']);
   });
 
-  it('is answered with nothing when nothing comes', async () => {
+  it('receives an empty response if no job is available', async () => {
     const n1 = start('n1');
     const id = await register(n1);
     expect(await claim(n1, id, { wait: 0 })).toEqual([]);
   });
 
-  it('is given nothing while the cluster is held as a copy', async () => {
+  it('receives no jobs while the cluster is suspended', async () => {
     const n1 = start('n1');
     const id = await register(n1);
-    await enqueue(n1, [wish(1), wish(2)]);
+    await enqueue(n1, [jobRequest(1), jobRequest(2)]);
     await claim(n1, id);
-    mayGoOut = false;
+    canClaim = false;
     expect(await claim(n1, id, { wait: 0 })).toEqual([]);
-    mayGoOut = true;
+    canClaim = true;
     expect(await claim(n1, id)).toHaveLength(1);
   });
 
-  it('cannot claim what Quorate runs itself, nor without a registration', async () => {
+  it('cannot claim built-in kinds or claim without a registration', async () => {
     const n1 = start('n1');
     const id = await register(n1);
     await expect(claim(n1, id, { kinds: ['test.run'] })).rejects.toMatchObject({ code: 'INVALID_INPUT' });
     await expect(claim(n1, id, { kinds: ['http.request'] })).rejects.toMatchObject({ code: 'INVALID_INPUT' });
     await expect(claim(n1, 'x-nobody-0123456789')).rejects.toMatchObject({ code: 'WORKER_UNKNOWN' });
-    await workersAre(server, 1);
+    await waitForWorkers(server, 1);
     const builtIn = (await n1.workers.list({ limit: 10 }, NEVER)).workers.find(({ type }) => type === 'replica');
     await expect(n1.workers.heartbeat(builtIn?.id ?? '', NEVER)).rejects.toMatchObject({ code: 'WORKER_UNKNOWN' });
   });
 
-  it('fails a job, which is tried again, and hands one back without counting the attempt', async () => {
+  it('can fail a job, which is retried, and release a job without using an attempt', async () => {
     const n1 = start('n1');
     const id = await register(n1);
-    await enqueue(n1, [wish(1, { retry: { attempts: 3, first: '50ms', factor: 1, cap: '1s' } })]);
-    const one = first(await claim(n1, id));
-    expect(await n1.workers.end({ ...attemptOf(id, one), ...FAILED }, NEVER)).toMatchObject({
+    await enqueue(n1, [jobRequest(1, { retry: { attempts: 3, first: '50ms', factor: 1, cap: '1s' } })]);
+    const attempt = first(await claim(n1, id));
+    expect(await n1.workers.end({ ...attemptInput(id, attempt), ...FAILED }, NEVER)).toMatchObject({
       phase: 'retrying',
       error: { code: 'BROKEN' },
     });
-    expect(await n1.workers.end({ ...attemptOf(id, one), ...FAILED }, NEVER)).toMatchObject({
+    expect(await n1.workers.end({ ...attemptInput(id, attempt), ...FAILED }, NEVER)).toMatchObject({
       history: [{ outcome: 'failed' }],
     });
-    const two = first(await claim(n1, id));
-    expect([two.attempt, BigInt(two.fence) > BigInt(one.fence)]).toEqual([2, true]);
-    expect(await n1.workers.end({ ...attemptOf(id, two), end: { kind: 'handed-back' } }, NEVER)).toMatchObject({
+    const secondAttempt = first(await claim(n1, id));
+    expect([secondAttempt.attempt, BigInt(secondAttempt.fence) > BigInt(attempt.fence)]).toEqual([2, true]);
+    expect(
+      await n1.workers.end({ ...attemptInput(id, secondAttempt), end: { kind: 'handed-back' } }, NEVER),
+    ).toMatchObject({
       phase: 'queued',
       attempts: 1,
     });
     expect(first(await claim(n1, id)).attempt).toBe(2);
   });
 
-  it('is told of a cancellation by its heartbeat, and ends the job as cancelled', async () => {
+  it('learns of a cancellation from its heartbeat, and its failure is recorded as canceled', async () => {
     const n1 = start('n1');
     const id = await register(n1);
-    const [jobId = ''] = await enqueue(n1, [wish(1)]);
+    const [jobId = ''] = await enqueue(n1, [jobRequest(1)]);
     const claimed = first(await claim(n1, id));
     expect((await n1.jobs.cancel(jobId, NEVER)).phase).toBe('running');
     expect((await n1.workers.heartbeat(id, NEVER)).cancelled).toEqual([jobId]);
-    expect(await n1.workers.end({ ...attemptOf(id, claimed), ...FAILED }, NEVER)).toMatchObject({ phase: 'cancelled' });
-    expect(await n1.workers.end({ ...attemptOf(id, claimed), ...FAILED }, NEVER)).toMatchObject({ phase: 'cancelled' });
+    expect(await n1.workers.end({ ...attemptInput(id, claimed), ...FAILED }, NEVER)).toMatchObject({
+      phase: 'cancelled',
+    });
+    expect(await n1.workers.end({ ...attemptInput(id, claimed), ...FAILED }, NEVER)).toMatchObject({
+      phase: 'cancelled',
+    });
   });
 
-  it('tells how far it is, and adds to the log of its job', async () => {
+  it('reports progress and appends to the job log', async () => {
     const n1 = start('n1');
     const id = await register(n1);
-    const [jobId = ''] = await enqueue(n1, [wish(1)]);
+    const [jobId = ''] = await enqueue(n1, [jobRequest(1)]);
     const claimed = first(await claim(n1, id));
-    const attempt = attemptOf(id, claimed);
+    const attempt = attemptInput(id, claimed);
     await n1.workers.progress(
       { ...attempt, percent: 40, message: 'encoding', lines: [{ stream: 'out', text: 'frame 1' }] },
       NEVER,
@@ -294,23 +302,23 @@ describe('a worker from outside', () => {
   });
 });
 
-describe('a worker from outside that is gone', () => {
-  it('loses its jobs to another one, and nothing it says under its old fence is recorded', async () => {
+describe('an external worker that disconnects', () => {
+  it('loses its jobs to another worker and cannot write with its old fencing token', async () => {
     const [n1, n2] = await startThree();
     const lost = await register(n1, 5);
-    const [jobId = ''] = await enqueue(n1, [wish(1)]);
+    const [jobId = ''] = await enqueue(n1, [jobRequest(1)]);
     const old = first(await claim(n1, lost));
     const next = await register(n2);
     const again = first(await claim(n2, next, { wait: 30 }));
     expect([again.job.id, again.attempt, BigInt(again.fence) > BigInt(old.fence)]).toEqual([jobId, 2, true]);
-    await expect(n1.workers.end({ ...attemptOf(lost, old), ...succeed('late') }, NEVER)).rejects.toMatchObject({
+    await expect(n1.workers.end({ ...attemptInput(lost, old), ...succeed('late') }, NEVER)).rejects.toMatchObject({
       code: 'WORKER_UNKNOWN',
     });
-    await expect(n1.workers.end({ ...attemptOf(next, old), ...succeed('late') }, NEVER)).rejects.toMatchObject({
+    await expect(n1.workers.end({ ...attemptInput(next, old), ...succeed('late') }, NEVER)).rejects.toMatchObject({
       code: 'JOB_LEASE_LOST',
     });
     await expect(n2.workers.heartbeat(lost, NEVER)).rejects.toMatchObject({ code: 'WORKER_UNKNOWN' });
-    const done = await n1.workers.end({ ...attemptOf(next, again), ...succeed('second') }, NEVER);
+    const done = await n1.workers.end({ ...attemptInput(next, again), ...succeed('second') }, NEVER);
     expect(done).toMatchObject({
       result: 'second',
       history: [
@@ -320,69 +328,71 @@ describe('a worker from outside that is gone', () => {
     });
   });
 
-  it('politely, hands back what it has', async () => {
+  it('releases its jobs when it unregisters', async () => {
     const n1 = start('n1');
     const id = await register(n1);
-    const ids = await enqueue(n1, [wish(1), wish(2)]);
-    await claim(n1, id, { max: 2 }).then(async (got) => (got.length < 2 ? claim(n1, id, { max: 2 }) : got));
+    const ids = await enqueue(n1, [jobRequest(1), jobRequest(2)]);
+    await claim(n1, id, { max: 2 }).then(async (claimedJobs) =>
+      claimedJobs.length < 2 ? claim(n1, id, { max: 2 }) : claimedJobs,
+    );
     await n1.workers.unregister(id, NEVER);
-    const shown = await Promise.all(ids.map((one) => n1.jobs.show(one, NEVER)));
+    const shown = await Promise.all(ids.map((attempt) => n1.jobs.show(attempt, NEVER)));
     expect(shown.map(({ phase, attempts }) => [phase, attempts])).toEqual(shown.map(() => ['queued', 0]));
     await expect(n1.workers.heartbeat(id, NEVER)).rejects.toMatchObject({ code: 'WORKER_UNKNOWN' });
   });
 
-  it('without a word while it waits, gets no job: what came is handed back', async () => {
+  it('does not keep a job for a claim request that was aborted', async () => {
     const n1 = start('n1');
     const id = await register(n1);
     const gone = new AbortController();
     const input = ClaimJobsInputSchema.parse({ id, kinds: ['video.encode'], wait: 30 });
     const waiting = n1.workers.claim(input, { signal: gone.signal, closing: NEVER });
-    await hasCalled(id);
+    await waitForClaimRequest(id);
     gone.abort();
     await waiting.catch(() => undefined);
-    const [jobId] = await enqueue(n1, [wish(1)]);
+    const [jobId] = await enqueue(n1, [jobRequest(1)]);
     expect(first(await claim(n1, id)).job.id).toBe(jobId);
   });
 
-  it('is given again what an answer that was lost had brought', async () => {
+  it('receives the jobs of a lost response again', async () => {
     const [n1, n2] = await startThree();
     const id = await register(n1);
-    const [jobId = ''] = await enqueue(n1, [wish(1)]);
+    const [jobId = ''] = await enqueue(n1, [jobRequest(1)]);
     const lost = first(await claim(n1, id));
     const again = await claim(n2, id, { holding: [], wait: 0 });
     expect(again.map(({ job, fence }) => [job.id, fence])).toEqual([[jobId, lost.fence]]);
     expect(await claim(n2, id, { holding: [jobId], wait: 0 })).toEqual([]);
   });
 
-  it('is not waited for in two calls: the later one ends the earlier', async () => {
+  it('ends its earlier claim request by sending a new one', async () => {
     const [n1, n2] = await startThree();
     const id = await register(n1);
     const earlier = claim(n1, id, { wait: 60 });
-    await hasCalled(id);
+    await waitForClaimRequest(id);
     const later = claim(n2, id, { wait: 60 });
     expect(await earlier).toEqual([]);
-    const [jobId] = await enqueue(n1, [wish(1)]);
+    const [jobId] = await enqueue(n1, [jobRequest(1)]);
     expect(first(await later).job.id).toBe(jobId);
   });
 });
 
-describe('an attempt that does not end by itself', { tags: ['extended'] }, () => {
-  it('is ended when its time is over, as a failure', async () => {
-    const n1 = start('n1', true, hasty());
+describe('an attempt that the external worker does not end', { tags: ['extended'] }, () => {
+  it('fails after its timeout', async () => {
+    const n1 = start('n1', true, fastTime());
     const id = await register(n1);
-    const [jobId = ''] = await enqueue(n1, [wish(1, { timeout: '1s', retry: { attempts: 1 } })]);
+    const [jobId = ''] = await enqueue(n1, [jobRequest(1, { timeout: '1s', retry: { attempts: 1 } })]);
     const claimed = first(await claim(n1, id));
     await expect.poll(async () => (await n1.jobs.show(jobId, NEVER)).phase, poll).toBe('failed');
     expect(await n1.jobs.show(jobId, NEVER)).toMatchObject({ error: { code: 'TIMEOUT' }, attempts: 1 });
-    await expect(n1.workers.end({ ...attemptOf(id, claimed), ...succeed('late') }, NEVER)).rejects.toMatchObject({
+    await expect(n1.workers.end({ ...attemptInput(id, claimed), ...succeed('late') }, NEVER)).rejects.toMatchObject({
       code: 'JOB_LEASE_LOST',
     });
   });
 
-  it('is taken away when somebody cancelled it and the worker does not heed', async () => {
-    const n1 = start('n1', true, hasty());
+  it('is canceled if the worker ignores the cancel request', async () => {
+    const n1 = start('n1', true, fastTime());
     const id = await register(n1, 5);
-    const [jobId = ''] = await enqueue(n1, [wish(1)]);
+    const [jobId = ''] = await enqueue(n1, [jobRequest(1)]);
     await claim(n1, id);
     await n1.jobs.cancel(jobId, NEVER);
     const phase = async () => {
@@ -393,37 +403,39 @@ describe('an attempt that does not end by itself', { tags: ['extended'] }, () =>
   });
 });
 
-describe('three replicas and twenty workers from outside that race for two pages', { tags: ['extended'] }, () => {
-  it('give each of two hundred jobs to one worker, once', { timeout: 120_000 }, async () => {
+describe('twenty external workers that compete for two pages on three replicas', { tags: ['extended'] }, () => {
+  it('receive each of 200 jobs exactly once', { timeout: 120_000 }, async () => {
     const replicas = await startThree();
-    const at = (n: number): Replica => replicas[n % 3] ?? never('there are three');
+    const replicaAt = (n: number): Replica => replicas[n % 3] ?? fail('there are three');
     const ran: string[] = [];
-    const ids = await Promise.all(Array.from({ length: 20 }, (_, n) => register(at(n))));
+    const ids = await Promise.all(Array.from({ length: 20 }, (_, n) => register(replicaAt(n))));
     const stop = new AbortController();
     setMaxListeners(0, stop.signal, NEVER);
     const work = ids.map(async (id, n) => {
-      for (let turn = n; !stop.signal.aborted; turn += 1) {
+      for (let round = n; !stop.signal.aborted; round += 1) {
         const input = ClaimJobsInputSchema.parse({ id, kinds: ['video.encode'], max: 3, wait: 5 });
-        const got = await at(turn).workers.claim(input, { signal: NEVER, closing: stop.signal });
-        ran.push(...got.map(({ job }) => job.id));
+        const claimedJobs = await replicaAt(round).workers.claim(input, { signal: NEVER, closing: stop.signal });
+        ran.push(...claimedJobs.map(({ job }) => job.id));
         if (ran.length >= 200) stop.abort();
         await Promise.all(
-          got.map((one, index) => at(turn + index).workers.end({ ...attemptOf(id, one), ...succeed(id) }, NEVER)),
+          claimedJobs.map((attempt, index) =>
+            replicaAt(round + index).workers.end({ ...attemptInput(id, attempt), ...succeed(id) }, NEVER),
+          ),
         );
       }
     });
-    const made = await Promise.all(
+    const enqueued = await Promise.all(
       Array.from({ length: 2 }, (_, n) =>
         enqueue(
-          at(n),
-          Array.from({ length: 100 }, (_unused, k) => wish(100 * n + k)),
+          replicaAt(n),
+          Array.from({ length: 100 }, (_unused, k) => jobRequest(100 * n + k)),
         ),
       ),
     );
     await Promise.all(work);
-    expect(await rest(keys.jobs.pages)).toBe(2);
-    expect([...ran].sort()).toEqual(made.flat().sort());
+    expect(await countKeys(keys.jobs.pages)).toBe(2);
+    expect([...ran].sort()).toEqual(enqueued.flat().sort());
     expect((await replicas[0].jobs.queues(NEVER))[0]?.counts).toMatchObject({ queued: 0, running: 0, succeeded: 200 });
-    expect([await rest(keys.jobs.claims), await rest(keys.jobs.opens)]).toEqual([0, 0]);
+    expect([await countKeys(keys.jobs.claims), await countKeys(keys.jobs.openPrefix)]).toEqual([0, 0]);
   });
 });

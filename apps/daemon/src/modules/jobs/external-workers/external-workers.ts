@@ -1,77 +1,81 @@
 /**
- * Workers from outside, as any replica serves them: each call finds registration and claims in etcd, so that it does not matter which replica the one
- * before came to. Nothing of a worker is kept in memory but the calls that are under way.
+ * The service behind the external worker API. Every request reads the registration and the claims from etcd, so any
+ * replica can serve any request. Only the requests in progress are kept in memory.
  */
 import type { Job } from '@quorate/core/api/jobs';
 import type { AttemptInput, ClaimedJob, ClaimJobsInput, ReportProgressInput, Worker } from '@quorate/core/api/workers';
 import type { AttemptEnd } from '@quorate/core/jobs/end-attempt';
 import type { Clock } from '@quorate/kit/clock';
 import type { JobsEngine } from '../queue/engine';
-import { jobNow } from '../queue/job-now';
+import { getJob } from '../queue/get-job';
 import { createBuckets } from '../store/buckets';
-import { readWishedCancels } from '../store/changes-store';
+import { readCancelRequests } from '../store/changes-store';
 import { createLane, type Lane } from '../store/lane';
-import { fenceOf, type JobsEtcd, readClaims, unregisterWorker } from '../store/worker-store';
-import { createSpreadTurns } from '../worker/turns';
+import { getFencingToken, type JobsEtcd, readClaims, unregisterWorker } from '../store/worker-store';
+import { createLanePool } from '../worker/lane-mutex';
 import { createExternalClaim } from './external-claim';
-import { refuseBuiltIn, refuseLarge } from './external-input';
+import { rejectBuiltInKinds, rejectLargeResult } from './external-input';
+import { createExternalOutcomeWriter } from './external-outcome-writer';
 import { createExternalRegistry, type ExternalRegistry, newWorkerView } from './external-registry';
 import { createExternalReport } from './external-report';
-import { createExternalSettler } from './external-settle';
 
 export type ExternalWorkersDeps = {
   readonly etcd: JobsEtcd;
   readonly clock: Clock;
   readonly random: () => number;
-  readonly engine: Pick<JobsEngine, 'board' | 'kinds' | 'dependents' | 'notes' | 'vault'>;
+  readonly engine: Pick<JobsEngine, 'queueCache' | 'kinds' | 'dependents' | 'metrics' | 'vault'>;
   readonly replica: string;
-  /** False while nothing may be given to them. Default: it may. */
-  readonly mayGoOut?: () => boolean;
-  /** Ends everything at once. */
+  /** Returns false while no jobs may be given to external workers. By default, jobs may always be given out. */
+  readonly canClaim?: () => boolean;
+  /** Stops all work immediately when it aborts. */
   readonly signal: AbortSignal;
 };
 
-type Ended = AttemptInput & { readonly end: AttemptEnd };
-type Waiting = { readonly signal: AbortSignal; readonly closing: AbortSignal };
+type OutcomeInput = AttemptInput & { readonly end: AttemptEnd };
+type RequestSignals = { readonly signal: AbortSignal; readonly closing: AbortSignal };
 
 export type ExternalWorkers = {
   readonly register: (input: { readonly name: string; readonly lease: number }, signal: AbortSignal) => Promise<Worker>;
   readonly list: ExternalRegistry['list'];
-  /** Waits as long as the input says; answers with what there is when `closing` aborts. */
-  readonly claim: (input: ClaimJobsInput, waiting: Waiting) => Promise<readonly ClaimedJob[]>;
+  /** Claims jobs, waiting for up to `input.wait` seconds. Returns early when `closing` aborts. */
+  readonly claim: (input: ClaimJobsInput, waiting: RequestSignals) => Promise<readonly ClaimedJob[]>;
   readonly heartbeat: (id: string, signal: AbortSignal) => Promise<{ leaseSeconds: number; cancelled: string[] }>;
   readonly progress: (input: ReportProgressInput, signal: AbortSignal) => Promise<void>;
-  /** The job as it is then. Throws JOB_LEASE_LOST; the same answer again for a repeated call. */
-  readonly end: (ended: Ended, signal: AbortSignal) => Promise<Job>;
-  /** Hands back what it has, and ends the registration. */
+  /**
+   * Records the outcome of an attempt and returns the updated job. Safe to retry. Throws `JOB_LEASE_LOST` if the worker
+   * does not hold the job.
+   */
+  readonly end: (ended: OutcomeInput, signal: AbortSignal) => Promise<Job>;
+  /** Releases the worker's jobs and deletes its registration. */
   readonly unregister: (id: string, signal: AbortSignal) => Promise<void>;
 };
 
 const REPORT_LANES = 4;
-const SETTLE_LANES = 2;
+const OUTCOME_LANES = 2;
 
+/** Creates the external worker service of one replica. */
 export const createExternalWorkers = (deps: ExternalWorkersDeps): ExternalWorkers => {
-  const { etcd, clock, random, engine, replica, signal: life, mayGoOut = () => true } = deps;
+  const { etcd, clock, random, engine, replica, signal: serviceSignal, canClaim = () => true } = deps;
   const lane = (name: string): Lane => createLane(etcd, `${replica}-${name}`);
   const registry = createExternalRegistry({ etcd, clock });
   const buckets = createBuckets(etcd);
-  const settleLanes = Array.from({ length: SETTLE_LANES }, (_, at) => lane(`x${at}`));
-  const settler = createExternalSettler({
+  const outcomeLanes = Array.from({ length: OUTCOME_LANES }, (_, at) => lane(`x${at}`));
+  const outcomeWriter = createExternalOutcomeWriter({
     etcd,
-    lanes: settleLanes,
+    lanes: outcomeLanes,
     buckets,
     clock,
     random,
-    signal: life,
-    notes: engine.notes,
+    signal: serviceSignal,
+    metrics: engine.metrics,
   });
-  const withLane = createSpreadTurns(Array.from({ length: REPORT_LANES }, (_, at) => lane(`y${at}`)));
+  const withLane = createLanePool(Array.from({ length: REPORT_LANES }, (_, at) => lane(`y${at}`)));
 
   const claim = createExternalClaim({
-    ...{ etcd, clock, random, signal: life, engine, registry, lane: lane('w0'), mayGoOut },
+    ...{ etcd, clock, random, signal: serviceSignal, engine, registry, lane: lane('w0'), canClaim },
     end: (worker, { id, fence }, end) =>
-      void settler.end({ worker, jobId: id, fence, end }).then(
-        () => engine.dependents.over([id]),
+      void outcomeWriter.end({ worker, jobId: id, fence, end }).then(
+        () => engine.dependents.notifyFinished([id]),
         () => undefined,
       ),
   });
@@ -81,7 +85,7 @@ export const createExternalWorkers = (deps: ExternalWorkersDeps): ExternalWorker
     register: async (input, signal) => newWorkerView(await registry.register(input, signal)),
     list: registry.list,
     claim: async (input, { signal, closing }) => {
-      refuseBuiltIn(input.kinds, engine.kinds);
+      rejectBuiltInKinds(input.kinds, engine.kinds);
       return claim({ input, signal, closing });
     },
     heartbeat: async (id, signal) => {
@@ -89,25 +93,30 @@ export const createExternalWorkers = (deps: ExternalWorkersDeps): ExternalWorker
       await registry.renew(worker, signal);
       const { claims } = await readClaims(etcd, { worker: id }, signal);
       const ids = claims.flatMap(({ jobs }) => jobs.map((job) => job.id));
-      return { leaseSeconds: worker.leaseSeconds, cancelled: [...(await readWishedCancels(etcd, ids, signal))] };
+      return { leaseSeconds: worker.leaseSeconds, cancelled: [...(await readCancelRequests(etcd, ids, signal))] };
     },
     progress: async (input, signal) => report(await registry.find(input.id, signal), input, signal),
     end: async ({ id, jobId, fence, end }, signal) => {
       const worker = await registry.find(id, signal);
-      refuseLarge(end);
-      const isCancelled = end.kind === 'failed' && (await readWishedCancels(etcd, [jobId], signal)).length > 0;
-      await settler.end({ worker, jobId, fence, end: isCancelled ? { kind: 'cancelled', error: end.error } : end });
-      engine.dependents.over([jobId]);
-      return jobNow(etcd, jobId, signal);
+      rejectLargeResult(end);
+      const isCancelled = end.kind === 'failed' && (await readCancelRequests(etcd, [jobId], signal)).length > 0;
+      await outcomeWriter.end({
+        worker,
+        jobId,
+        fence,
+        end: isCancelled ? { kind: 'cancelled', error: end.error } : end,
+      });
+      engine.dependents.notifyFinished([jobId]);
+      return getJob(etcd, jobId, signal);
     },
     unregister: async (id, signal) => {
       const worker = await registry.find(id, signal);
-      // No call that waits claims anything more.
+      // Invalidate any waiting claim request, so that it cannot claim more jobs.
       await registry.call(worker, [], signal);
       for (const claim of (await readClaims(etcd, { worker: id }, signal)).claims)
         await Promise.all(
           claim.jobs.map((job) =>
-            settler.end({ worker, jobId: job.id, fence: fenceOf(claim), end: { kind: 'handed-back' } }),
+            outcomeWriter.end({ worker, jobId: job.id, fence: getFencingToken(claim), end: { kind: 'handed-back' } }),
           ),
         );
       await unregisterWorker(etcd, worker.registration, signal);

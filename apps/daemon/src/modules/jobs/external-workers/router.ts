@@ -1,14 +1,16 @@
+// The tRPC procedures and REST routes for external workers.
+
 import { JobSchema } from '@quorate/core/api/jobs';
 import {
   ClaimJobsInputSchema,
   ClaimJobsOutputSchema,
   CompleteJobInputSchema,
   FailJobInputSchema,
-  HandBackJobInputSchema,
   HeartbeatOutputSchema,
   ListWorkersInputSchema,
   ListWorkersOutputSchema,
   RegisterWorkerInputSchema,
+  ReleaseJobInputSchema,
   ReportProgressInputSchema,
   WorkerInputSchema,
   WorkerSchema,
@@ -24,9 +26,9 @@ declare module '../../../platform/rpc/services' {
   }
 }
 
-// How a worker from outside gets jobs, and keeps them.
+// Procedures with which an external worker claims jobs and keeps its lease.
 
-/** Waits for jobs; answers with none when none came. */
+/** Long-polls for jobs. Returns an empty list if none became available. */
 const claimJobs = operatorProcedure
   .meta({
     rest: {
@@ -37,7 +39,7 @@ const claimJobs = operatorProcedure
       tag: 'jobs',
     },
     record: 'never',
-    // It may wait for a minute: it is no write that others would have to wait behind.
+    // The request can wait for a minute, so it must not count against the limit on concurrent writes.
     writes: () => 0,
   })
   .input(ClaimJobsInputSchema.strict())
@@ -46,17 +48,17 @@ const claimJobs = operatorProcedure
     const { workers } = ctx.services;
     const jobs = await workers.claim(input, { signal: signal ?? ctx.closing, closing: ctx.closing });
     // The caller's token may have been revoked while the call waited, and jobs can hold secrets.
-    const refusal = ctx.recheck();
-    if (refusal === null) return { jobs: [...jobs] };
+    const rejection = ctx.recheck();
+    if (rejection === null) return { jobs: [...jobs] };
     await Promise.allSettled(
       jobs.map(({ job, fence }) =>
         workers.end({ id: input.id, jobId: job.id, fence, end: { kind: 'handed-back' } }, ctx.closing),
       ),
     );
-    throw refusal;
+    throw rejection;
   });
 
-/** Renews the lease. */
+/** Renews the worker's lease. */
 const heartbeat = operatorProcedure
   .meta({
     rest: {
@@ -73,9 +75,10 @@ const heartbeat = operatorProcedure
   .output(HeartbeatOutputSchema)
   .mutation(({ ctx, input, signal }) => ctx.services.workers.heartbeat(input.id, signal ?? ctx.closing));
 
-// What a worker from outside tells of an attempt. Each names the fence of its claim: what comes under a stale one is refused with JOB_LEASE_LOST.
+// Procedures with which an external worker reports on an attempt. Each request includes the claim's fencing token, and
+// a stale token is rejected with `JOB_LEASE_LOST`.
 
-/** Shown with the job while it runs; lines go to its log. */
+/** Stores the progress that is shown while the job runs, and appends lines to the job log. */
 const reportProgress = operatorProcedure
   .meta({
     rest: {
@@ -91,7 +94,7 @@ const reportProgress = operatorProcedure
   .output(z.void())
   .mutation(({ ctx, input, signal }) => ctx.services.workers.progress(input, signal ?? ctx.closing));
 
-/** The same answer again for a repeated call. */
+/** Completes a job. A repeated request returns the same response. */
 const completeJob = operatorProcedure
   .meta({
     rest: {
@@ -109,7 +112,7 @@ const completeJob = operatorProcedure
     ctx.services.workers.end({ ...attempt, end: { kind: 'succeeded', result } }, signal ?? ctx.closing),
   );
 
-/** Tried again by the job's policy, unless it is final or somebody wishes to cancel the job. */
+/** Fails an attempt. The job's retry policy applies unless the failure is final or the job has a cancel request. */
 const failJob = operatorProcedure
   .meta({
     rest: {
@@ -127,8 +130,8 @@ const failJob = operatorProcedure
     ctx.services.workers.end({ ...attempt, end: { kind: 'failed', error, isFinal } }, signal ?? ctx.closing),
   );
 
-/** No attempt is counted. */
-const handBackJob = operatorProcedure
+/** Releases a job. The attempt is not counted. */
+const releaseJob = operatorProcedure
   .meta({
     rest: {
       method: 'POST',
@@ -139,15 +142,15 @@ const handBackJob = operatorProcedure
     },
     record: 'never',
   })
-  .input(HandBackJobInputSchema.strict())
+  .input(ReleaseJobInputSchema.strict())
   .output(JobSchema)
   .mutation(({ ctx, input, signal }) =>
     ctx.services.workers.end({ ...input, end: { kind: 'handed-back' } }, signal ?? ctx.closing),
   );
 
-// Workers from outside: who they are. Not in the audit log one by one: they come and go by themselves.
+// Procedures for worker registrations. They are not audited, because workers register and unregister automatically.
 
-/** The id is good until the lease ends. */
+/** Registers a worker. The returned ID is valid until the lease expires. */
 const registerWorker = operatorProcedure
   .meta({
     rest: { method: 'POST', path: '/v1/workers', status: 201, summary: 'Register an external worker', tag: 'jobs' },
@@ -157,7 +160,7 @@ const registerWorker = operatorProcedure
   .output(WorkerSchema)
   .mutation(({ ctx, input, signal }) => ctx.services.workers.register(input, signal ?? ctx.closing));
 
-/** Built-in workers and those from outside, with what each runs. */
+/** Lists built-in and external workers with the jobs that each can run. */
 const listWorkers = viewerProcedure
   .meta({
     rest: {
@@ -172,7 +175,7 @@ const listWorkers = viewerProcedure
   .output(ListWorkersOutputSchema)
   .query(({ ctx, input, signal }) => ctx.services.workers.list(input, signal ?? ctx.closing));
 
-/** Hands back what the worker has: no attempt is counted. */
+/** Unregisters a worker and releases its jobs without counting their attempts. */
 const unregisterWorker = operatorProcedure
   .meta({
     rest: {
@@ -197,5 +200,5 @@ export const workersRouter = t.router({
   progress: reportProgress,
   complete: completeJob,
   fail: failJob,
-  release: handBackJob,
+  release: releaseJob,
 });

@@ -1,4 +1,4 @@
-/** Fencing tokens as an external worker sees them, while the data in a real etcd is replaced underneath. */
+/** Tests the fencing tokens that an external worker receives when the data in a real etcd is replaced. */
 import { setMaxListeners } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -10,12 +10,12 @@ import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-e
 import { systemClock } from '@quorate/kit/clock';
 import { createFeed } from '@quorate/kit/feed';
 import { silentLogger as logger } from '@quorate/kit/logger';
-import { openPass } from '@quorate/kit/testing/open-pass';
+import { createTestPass } from '@quorate/kit/testing/test-pass';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { createExternalWorkers } from '../external-workers/external-workers';
 import { createJobsEngine } from '../queue/engine';
 import { createJobsService } from '../queue/jobs-service';
-import { openFencing } from './service';
+import { startFencing } from './service';
 
 const HOUR_MS = 3_600_000;
 let server: TestEtcd;
@@ -53,15 +53,15 @@ const startReplica = async (
   replica: string,
   { generation = 1, skewMs = 0, versions = ['0.4.0'], isStale = false, ...options }: Options = {},
 ) => {
-  const ending = new AbortController();
+  const shutdown = new AbortController();
   const stopping = new AbortController();
-  const { signal } = ending;
+  const { signal } = shutdown;
   setMaxListeners(0, signal);
   const dataDir = options.dataDir ?? (await mkdtemp(join(root, replica)));
   const feed = createFeed(statusWith(...versions));
   const clock = { now: () => Date.now() + skewMs, settled: async () => undefined };
   const etcd = server.client;
-  const fencing = openFencing({
+  const fencing = startFencing({
     etcd,
     generation,
     logger,
@@ -79,14 +79,14 @@ const startReplica = async (
     { ...deps, fenceOffset: isStale ? () => firstOffset : fencing.current },
     { replica, concurrency: 1, ttlSeconds: 10, kinds: [] },
   );
-  const working = engine.work(openPass(stopping.signal));
+  const working = engine.work(createTestPass(stopping.signal));
   stops.push(async () => {
     stopping.abort();
     await working;
-    ending.abort();
+    shutdown.abort();
   });
   const jobs = createJobsService({ ...deps, engine, replica });
-  const workers = createExternalWorkers({ ...deps, engine, replica, mayGoOut: () => true });
+  const workers = createExternalWorkers({ ...deps, engine, replica, canClaim: () => true });
   const claim = (id: string, wait = 20) =>
     workers.claim(ClaimJobsInputSchema.parse({ id, kinds: ['test.held'], wait, holding: [] }), {
       signal,
@@ -106,13 +106,13 @@ const startReplica = async (
 };
 
 describe('fencing tokens', { timeout: 60_000 }, () => {
-  it('rise when the data is replaced on a new host that remembers nothing', async () => {
+  it('increase when the data is replaced on a new host without a floor file', async () => {
     const before = await (await startReplica('n1', { generation: 2, skewMs: -HOUR_MS })).nextFence();
     await replaceData();
     expect(await (await startReplica('n2', { generation: 2 })).nextFence()).toBeGreaterThan(before + 1_000_000_000n);
   });
 
-  it('rise when the data is replaced and the clock has gone back', async () => {
+  it('increase when the data is replaced and the clock has gone back', async () => {
     const { dataDir, nextFence } = await startReplica('n1');
     const before = await nextFence();
     await replaceData();
@@ -121,7 +121,7 @@ describe('fencing tokens', { timeout: 60_000 }, () => {
     );
   });
 
-  it('rise above a token that a node holds, on every replica, unless the token is absurd', async () => {
+  it('exceed a token that a node holds, on every replica, unless that token is implausibly high', async () => {
     const n1 = await startReplica('n1');
     const n2 = await startReplica('n2');
     const held = BigInt(Date.now() + HOUR_MS) * 1_000n;
@@ -143,20 +143,25 @@ describe('fencing tokens', { timeout: 60_000 }, () => {
     const n1 = await startReplica('n1');
     const finishing = await n1.enqueueForNewWorker();
     const forgetful = await n1.enqueueForNewWorker();
-    const [kept] = await n1.claim(finishing);
-    const [lost] = await n1.claim(forgetful);
+    const [completedJob] = await n1.claim(finishing);
+    const [undeliveredJob] = await n1.claim(forgetful);
     const n2 = await startReplica('n2', { skewMs: HOUR_MS });
 
     await n2.workers.end(
-      { id: finishing, jobId: kept?.job.id ?? '', fence: kept?.fence ?? '', end: { kind: 'succeeded', result: null } },
+      {
+        id: finishing,
+        jobId: completedJob?.job.id ?? '',
+        fence: completedJob?.fence ?? '',
+        end: { kind: 'succeeded', result: null },
+      },
       n2.signal,
     );
-    const [again] = await n2.claim(forgetful);
-    expect([again?.job.id, again?.attempt]).toEqual([lost?.job.id, 1]);
-    expect(BigInt(again?.fence ?? 0)).toBeGreaterThan(n2.fencing.current()?.floor ?? 0n);
+    const [reclaimed] = await n2.claim(forgetful);
+    expect([reclaimed?.job.id, reclaimed?.attempt]).toEqual([undeliveredJob?.job.id, 1]);
+    expect(BigInt(reclaimed?.fence ?? 0)).toBeGreaterThan(n2.fencing.current()?.floor ?? 0n);
   });
 
-  it('are plain revisions until the last replica is upgraded, and then pass all that the earlier release issued', async () => {
+  it('are plain revisions until the last replica is upgraded, and then exceed all tokens of the earlier release', async () => {
     const n1 = await startReplica('n1', { versions: ['0.4.0', '0.3.2'] });
     expect(await n1.nextFence()).toBeLessThanOrEqual((await server.client.status()).revision);
     n1.feed.set(statusWith('0.4.0', '0.4.0'));

@@ -4,64 +4,70 @@
  */
 import { join } from 'node:path';
 import { MAX_FENCE_FLOOR, planFenceLevel } from '@quorate/core/jobs/fence-offset';
-import { highest } from '@quorate/core/restore/revision-bump';
-import { without } from '@quorate/core/versions/features';
+import { maxRevision } from '@quorate/core/restore/revision-bump';
+import { findMembersWithoutFeature } from '@quorate/core/versions/features';
 import { createLatch } from '@quorate/kit/abort';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { runLoop } from '@quorate/kit/loop';
-import { createOneAtATime } from '@quorate/kit/one-at-a-time';
-import type { Here } from '../../../platform/context';
+import { createMutex } from '@quorate/kit/mutex';
+import type { ServiceContext } from '../../../platform/context';
 import { createFenceOffsetStore, type FenceOffset, type StoredFenceOffset, watchFenceOffset } from './store';
 
 /** The offset that keeps fencing tokens rising across restores and recoveries. */
 export type Fencing = {
-  /** Resolves once this replica may issue tokens. Throws the signal's reason. */
+  /** Resolves once this replica may issue tokens. Throws the signal's reason if the signal aborts first. */
   readonly ready: (signal: AbortSignal) => Promise<void>;
   /** The offset as last read, or null before `ready` resolves. */
   readonly current: () => FenceOffset | null;
-  /** Makes all later tokens higher than `fence`, which a node holds. Resolves to the offset. Throws as an etcd write does. */
+  /**
+   * Makes all later tokens higher than `fence`, a token that a node holds, and returns the offset. Throws if the etcd
+   * write fails.
+   */
   readonly raiseAbove: (fence: bigint) => Promise<bigint>;
 };
 
-export type FencingHere = Pick<Here, 'etcd' | 'generation' | 'logger' | 'signal' | 'untilServing'> & {
-  readonly clock: Pick<Here['clock'], 'now' | 'settled'>;
-  readonly observer: Pick<Here['observer'], 'feed'>;
-  readonly paths: Pick<Here['paths'], 'dataDir'>;
+export type FencingContext = Pick<ServiceContext, 'etcd' | 'generation' | 'logger' | 'signal' | 'untilServing'> & {
+  readonly clock: Pick<ServiceContext['clock'], 'now' | 'settled'>;
+  readonly observer: Pick<ServiceContext['observer'], 'feed'>;
+  readonly paths: Pick<ServiceContext['paths'], 'dataDir'>;
 };
 
-/** Claims are refused while the cached offset is out of date, so a failed watch is restarted quickly. */
+/** Claims are rejected while the cached offset is out of date, so a failed watch is restarted quickly. */
 const RETRY = { baseMs: 200, maxMs: 2_000 };
 
-/** Raises the offset once this replica serves, and follows it until the replica stops. */
-export const openFencing = (here: FencingHere): Fencing => {
-  const { clock, etcd, generation, logger, observer, signal } = here;
+/**
+ * Starts the fencing service, which raises the offset once this replica is serving and then watches the offset until
+ * the replica stops.
+ */
+export const startFencing = (context: FencingContext): Fencing => {
+  const { clock, etcd, generation, logger, observer, signal } = context;
   const store = createFenceOffsetStore(etcd);
-  const floorFile = createFloorFile(here);
-  const inTurn = createOneAtATime();
+  const floorFile = createFloorFile(context);
+  const runExclusive = createMutex();
   const ready = createLatch<true>();
   let current: StoredFenceOffset | null = null;
   let isStart = true;
 
   const isSupported = (): boolean => {
     const versions = observer.feed.get().members.map(({ quorateVersion }) => ({ version: quorateVersion }));
-    return versions.length > 0 && without('fence-offset', versions).length === 0;
+    return versions.length > 0 && findMembersWithoutFeature('fence-offset', versions).length === 0;
   };
 
   /** Reads the offset and raises it until it is sufficient. `reported` is a token that a node holds. */
   const update = async (reported: bigint): Promise<StoredFenceOffset> => {
-    await here.untilServing(signal);
+    await context.untilServing(signal);
     await clock.settled(signal);
-    const noted = await floorFile.read();
+    const savedFloor = await floorFile.read();
     for (;;) {
       const stored = await store.read(signal);
       // Once an offset was in use, tokens need one, even if the restored data is older than the feature.
-      const isEnabled = stored.level !== null || noted > 0n || isSupported();
+      const isEnabled = stored.level !== null || savedFloor > 0n || isSupported();
       const facts = {
         stored: stored.level,
         generation,
         revision: stored.revision,
         nowMs: clock.now(),
-        highestKnown: highest([noted, reported]),
+        highestKnown: maxRevision([savedFloor, reported]),
         isStart,
       };
       const level = isEnabled ? planFenceLevel(facts) : null;
@@ -77,13 +83,13 @@ export const openFencing = (here: FencingHere): Fencing => {
       isStart &&= (await store.read(signal)).floor < level.floor;
     }
   };
-  const refresh = (reported = 0n): Promise<StoredFenceOffset> => inTurn(() => update(reported), signal);
+  const refresh = (reported = 0n): Promise<StoredFenceOffset> => runExclusive(() => update(reported), signal);
 
-  const follow = async (): Promise<void> => {
+  const watchOffset = async (): Promise<void> => {
     const { revision } = await refresh();
     for await (const _ of watchFenceOffset(etcd, revision, signal)) await refresh();
   };
-  runLoop({ name: 'fencing token offset', everyMs: RETRY.baseMs, backoff: RETRY, signal, logger, run: follow });
+  runLoop({ name: 'fencing token offset', everyMs: RETRY.baseMs, backoff: RETRY, signal, logger, run: watchOffset });
 
   const enableAfterUpgrade = async (): Promise<void> => {
     await ready.wait(signal);
@@ -103,8 +109,11 @@ export const openFencing = (here: FencingHere): Fencing => {
   };
 };
 
-/** The highest floor that this replica has seen. No restore, undo or recovery replaces the file. */
-const createFloorFile = ({ logger, paths }: Pick<FencingHere, 'logger' | 'paths'>) => {
+/**
+ * Accesses the file that stores the highest floor that this replica has seen. No restore, undo or recovery replaces the
+ * file.
+ */
+const createFloorFile = ({ logger, paths }: Pick<FencingContext, 'logger' | 'paths'>) => {
   const file = join(paths.dataDir, 'fence-floor');
   let floor: bigint | null = null;
 

@@ -1,13 +1,13 @@
-/** The offset that turns the revision of a claim into its fencing token. See `modules/jobs/fencing/DESIGN.md`. */
+/** Stores the offset that is added to a claim's revision to form its fencing token. See DESIGN.md in this folder. */
 import type { FenceLevel } from '@quorate/core/jobs/fence-offset';
 import type { Compare, EtcdClient } from '@quorate/etcd/api';
 import { z } from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys } from '../../../platform/store/keys';
-import { createCodec, type RecordsEtcd, readable } from '../../../platform/store/records';
+import { createCodec, type RecordsEtcd, tryDecode } from '../../../platform/store/records';
 import { commit } from '../../../platform/store/txn';
 
-/** Offsets of this many earlier generations are kept. */
+/** The number of earlier generations whose offsets are kept. */
 const EARLIER_MAX = 100;
 
 const Digits = z.string().regex(/^\d{1,19}$/);
@@ -48,20 +48,21 @@ const unchangedSince = (modRevision: bigint): Compare => ({
 /** The offset of a cluster that has never stored one. */
 export const NO_FENCE_OFFSET: FenceOffset = { offset: 0n, floor: 0n, unchanged: unchangedSince(0n) };
 
+/** Creates the store that reads and replaces the offset record in etcd. */
 export const createFenceOffsetStore = (etcd: RecordsEtcd) => ({
-  /** A linearizable read. Throws NO_QUORUM. */
+  /** Reads the offset with a linearizable read. Throws `NO_QUORUM` if the cluster has no quorum. */
   read: async (signal: AbortSignal): Promise<StoredFenceOffset> => {
     const { kvs, revision } = await confirmedRead(etcd, () =>
       etcd.range({ prefix: keys.jobs.fenceOffset }, { signal }),
     );
     const [kv] = kvs;
-    const row = kv === undefined ? null : readable(codec, kv);
-    const generations = row === null ? [] : [...row.earlier, row];
+    const record = kv === undefined ? null : tryDecode(codec, kv);
+    const generations = record === null ? [] : [...record.earlier, record];
     return {
-      offset: BigInt(row?.offset ?? 0),
-      floor: BigInt(row?.floor ?? 0),
+      offset: BigInt(record?.offset ?? 0),
+      floor: BigInt(record?.floor ?? 0),
       unchanged: unchangedSince(kv?.modRevision ?? 0n),
-      level: row && { generation: row.generation, offset: BigInt(row.offset), floor: BigInt(row.floor) },
+      level: record && { generation: record.generation, offset: BigInt(record.offset), floor: BigInt(record.floor) },
       byGeneration: new Map(generations.map(({ generation, offset }) => [generation, BigInt(offset)])),
       revision,
     };

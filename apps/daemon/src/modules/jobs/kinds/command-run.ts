@@ -1,11 +1,14 @@
-/** `command.run`: a command of this host, without a shell. Only what the configuration of the replica allows. */
+/**
+ * The `command.run` job kind, which runs a command on this host without a shell. Only commands in the replica's
+ * configuration are allowed.
+ */
 import { AppError } from '@quorate/core/errors/app-error';
 import { exec } from '@quorate/kit/exec';
-import { createOutputLines } from '@quorate/kit/output-lines';
+import { createLineSplitter } from '@quorate/kit/line-splitter';
 import { z } from 'zod';
-import { anyKind, type DeclaredJobKind } from '../job-kind';
+import { type DeclaredJobKind, defineJobKind } from '../job-kind';
 
-const KEPT_BYTES = 16 * 1024;
+const MAX_OUTPUT_BYTES = 16 * 1024;
 const TIMEOUT_MS = 10 * 60_000;
 
 const CommandRunSchema = z.strictObject({
@@ -19,7 +22,10 @@ const CommandRunSchema = z.strictObject({
     )
     .max(64)
     .default([]),
-  /** Names of their own: with those that shells, linkers and languages obey, an allowed command could be made to run any other. */
+  /**
+   * Names must start with `JOB_`. With variables that shells, linkers or interpreters read, an allowed command could be
+   * made to run any other command.
+   */
   env: z
     .record(
       z
@@ -33,34 +39,37 @@ const CommandRunSchema = z.strictObject({
     .default({}),
 });
 
-/** `allowed` are full paths; the environment of the daemon does not reach the command. */
+/**
+ * Creates the `command.run` job kind. `allowed` lists absolute paths. The command does not inherit the daemon's
+ * environment.
+ */
 export const commandRunKind = ({ allowed }: { readonly allowed: readonly string[] }): DeclaredJobKind =>
-  anyKind({
+  defineJobKind({
     kind: 'command.run',
     schema: CommandRunSchema,
-    run: async ({ command, args, env: given }, { id, fence, attempt, signal, log }) => {
-      // Another replica may allow it: so this is not final.
+    run: async ({ command, args, env: jobEnv }, { id, fence, attempt, signal, log }) => {
+      // This error is not final, because another replica may allow the command.
       if (!allowed.includes(command))
         throw new AppError('FORBIDDEN', {
           message: `this replica does not allow the command ${command}`,
           hint: 'Add the command to workers.commands in the configuration of the replicas.',
         });
       const env = {
-        ...given,
+        ...jobEnv,
         PATH: '/usr/sbin:/usr/bin:/sbin:/bin',
         QUORATE_JOB: id,
         QUORATE_FENCE: fence,
         QUORATE_ATTEMPT: String(attempt),
       };
       const lines = {
-        out: createOutputLines((text) => log(text, 'out')),
-        err: createOutputLines((text) => log(text, 'err')),
+        out: createLineSplitter((text) => log(text, 'out')),
+        err: createLineSplitter((text) => log(text, 'err')),
       };
       const options = {
         signal,
         env,
         timeoutMs: TIMEOUT_MS,
-        maxBytes: KEPT_BYTES,
+        maxBytes: MAX_OUTPUT_BYTES,
         killsGroup: true,
         onOutput: (stream: 'out' | 'err', chunk: Buffer) => lines[stream].push(chunk),
       };

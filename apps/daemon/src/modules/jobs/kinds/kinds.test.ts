@@ -1,12 +1,12 @@
 import type { OutgoingRequest } from '@quorate/kit/outgoing-request';
-import { signatureOf } from '@quorate/kit/outgoing-request';
+import { computeSignature } from '@quorate/kit/outgoing-request';
 import { DIRECT } from '@quorate/kit/proxy-settings';
-import { openPass } from '@quorate/kit/testing/open-pass';
+import { createTestPass } from '@quorate/kit/testing/test-pass';
 import { describe, expect, it } from 'vitest';
 import { commandRunKind } from './command-run';
 import { httpRequestKind } from './http-request';
 
-const at = {
+const jobRun = {
   id: 'job1',
   fence: '41',
   attempt: 2,
@@ -14,13 +14,13 @@ const at = {
   progress: () => undefined,
   log: () => undefined,
 };
-const http = (status: number, sent: OutgoingRequest[] = []) =>
+const createHttpKind = (status: number, sent: OutgoingRequest[] = []) =>
   httpRequestKind({
     allowLocal: false,
     proxySettings: DIRECT,
     secret: 's3cret',
     nowMs: () => 5_000,
-    pass: openPass,
+    pass: createTestPass,
     send: async (request) => {
       sent.push(request);
       return { status, body: 'ok' };
@@ -28,9 +28,9 @@ const http = (status: number, sent: OutgoingRequest[] = []) =>
   });
 
 describe('http.request', () => {
-  it('sends JSON with job, fence and a signature over time and body', async () => {
+  it('sends JSON with the job ID, the fencing token and a signature of the time and body', async () => {
     const sent: OutgoingRequest[] = [];
-    expect(await http(200, sent).run({ url: 'https://hook.example/a', body: { n: 1 } }, at)).toEqual({
+    expect(await createHttpKind(200, sent).run({ url: 'https://hook.example/a', body: { n: 1 } }, jobRun)).toEqual({
       status: 200,
       body: 'ok',
     });
@@ -39,7 +39,7 @@ describe('http.request', () => {
       body: '{"n":1}',
       headers: { 'quorate-job': 'job1', 'quorate-fence': '41', 'content-type': 'application/json' },
     });
-    expect(sent[0]?.headers['quorate-signature']).toBe(`t=5,v1=${signatureOf('s3cret', 5, '{"n":1}')}`);
+    expect(sent[0]?.headers['quorate-signature']).toBe(`t=5,v1=${computeSignature('s3cret', 5, '{"n":1}')}`);
   });
 
   it.each([
@@ -47,24 +47,24 @@ describe('http.request', () => {
     [503, false],
     [429, false],
     [404, true],
-  ])('with the answer %d: final is %s', async (status, isFinal) => {
-    await expect(http(status).run({ url: 'https://hook.example/a' }, at)).rejects.toMatchObject({
+  ])('fails on status %d with isFinal set to %s', async (status, isFinal) => {
+    await expect(createHttpKind(status).run({ url: 'https://hook.example/a' }, jobRun)).rejects.toMatchObject({
       code: 'HOST_REFUSED',
       data: { isFinal },
     });
   });
 
-  it('notes the answer in the log, without what the address may hold of secrets', async () => {
-    const notes: string[] = [];
-    const log = (text: string, stream = 'out') => void notes.push(`${stream} ${text}`);
-    await http(204).run({ url: 'https://hook.example/key-123?token=456' }, { ...at, log });
-    await expect(http(500).run({ url: 'https://hook.example/a' }, { ...at, log })).rejects.toThrow();
-    expect(notes[0]).toMatch(/^note POST hook\.example responded with HTTP status 204 after \d+ ms$/);
-    expect(notes[1]).toMatch(/status 500/);
+  it('logs the response without the path or query of the URL, which can hold secrets', async () => {
+    const logLines: string[] = [];
+    const log = (text: string, stream = 'out') => void logLines.push(`${stream} ${text}`);
+    await createHttpKind(204).run({ url: 'https://hook.example/key-123?token=456' }, { ...jobRun, log });
+    await expect(createHttpKind(500).run({ url: 'https://hook.example/a' }, { ...jobRun, log })).rejects.toThrow();
+    expect(logLines[0]).toMatch(/^note POST hook\.example responded with HTTP status 204 after \d+ ms$/);
+    expect(logLines[1]).toMatch(/status 500/);
   });
 
-  it('takes nothing but web addresses and plain headers', () => {
-    const kind = http(200);
+  it('accepts only HTTP URLs and headers without line breaks', () => {
+    const kind = createHttpKind(200);
     expect(kind.problem({ url: 'file:///etc/passwd' })).not.toBeNull();
     expect(kind.problem({ url: 'https://a.example', headers: { 'x-a': 'b\r\nc: d' } })).not.toBeNull();
     expect(kind.problem({ url: 'https://a.example' })).toBeNull();
@@ -74,27 +74,29 @@ describe('http.request', () => {
 describe('command.run', () => {
   const kind = commandRunKind({ allowed: ['/bin/echo', '/bin/false', '/bin/sh'] });
 
-  it('runs an allowed command without a shell, and tells its output', async () => {
-    expect(await kind.run({ command: '/bin/echo', args: ['$HOME;', 'x'] }, at)).toEqual({
+  it('runs an allowed command without a shell and returns its output', async () => {
+    expect(await kind.run({ command: '/bin/echo', args: ['$HOME;', 'x'] }, jobRun)).toEqual({
       code: 0,
       stdout: '$HOME; x\n',
       stderr: '',
     });
   });
 
-  it('streams its lines to the log, each with the stream it came on, also when it fails', async () => {
+  it('logs each output line with its stream, even if the command fails', async () => {
     const lines: string[] = [];
     const log = (text: string, stream = 'out') => void lines.push(`${stream} ${text}`);
     const args = ['-c', 'echo one; echo two >&2; printf three; exit 3'];
-    await expect(kind.run({ command: '/bin/sh', args }, { ...at, log })).rejects.toMatchObject({ code: 'INTERNAL' });
+    await expect(kind.run({ command: '/bin/sh', args }, { ...jobRun, log })).rejects.toMatchObject({
+      code: 'INTERNAL',
+    });
     expect([...lines].sort()).toEqual(['err two', 'out one', 'out three']);
   });
 
-  it('refuses every other command, and fails with a status that is not zero', async () => {
-    await expect(kind.run({ command: '/bin/cat', args: ['/etc/passwd'] }, at)).rejects.toMatchObject({
+  it('rejects other commands and fails on a non-zero exit status', async () => {
+    await expect(kind.run({ command: '/bin/cat', args: ['/etc/passwd'] }, jobRun)).rejects.toMatchObject({
       code: 'FORBIDDEN',
     });
-    await expect(kind.run({ command: '/bin/false' }, at)).rejects.toMatchObject({ code: 'INTERNAL' });
+    await expect(kind.run({ command: '/bin/false' }, jobRun)).rejects.toMatchObject({ code: 'INTERNAL' });
     expect(kind.problem({ command: 'echo' })).not.toBeNull();
   });
 });

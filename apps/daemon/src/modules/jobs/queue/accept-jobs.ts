@@ -1,26 +1,29 @@
-/** Takes jobs in: checks what is asked for, and answers a repeated unique key or idempotency key with the jobs that exist. */
+/**
+ * Handles enqueue requests. Validates the jobs, splits them into transactions, and returns the existing jobs if a
+ * unique key or idempotency key was already used.
+ */
 import { createHash } from 'node:crypto';
 import type { EnqueueJob, Job } from '@quorate/core/api/jobs';
 import { canonicalJson } from '@quorate/core/audit/canonical-json';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { JobRecord } from '@quorate/core/jobs/job-record';
-import { withShownPayload } from '@quorate/core/jobs/payload-secrets';
+import { withRedactedPayload } from '@quorate/core/jobs/payload-secrets';
 import type { Clock } from '@quorate/kit/clock';
 import { keys } from '../../../platform/store/keys';
 import type { Buckets } from '../store/buckets';
-import { encodeUnique, findOnce, findUnique, putOnce } from '../store/changes-store';
+import { encodeUnique, findIdempotencyRecord, findUnique, putIdempotencyRecord } from '../store/changes-store';
 import { findJobs } from '../store/read-store';
-import { uniqueKeyOf } from '../store/records';
+import { getUniqueKey } from '../store/records';
 import { absent, type JobsEtcd } from '../store/worker-store';
-import { waitForOthers } from './dependents-accept';
+import { resolveDependencies } from './dependents-accept';
 import type { JobsEngine } from './engine';
-import { createLoad, ENQUEUE_OPS_MAX, type Guard, type NewJob } from './enqueue';
+import { createOpsEstimator, ENQUEUE_OPS_MAX, type Guard, type NewJob } from './enqueue';
 import { toJob } from './job-view';
-import { type AskedJob, newJobOf } from './new-job';
+import { buildNewJob, type JobRequest } from './new-job';
 
-export type Accepted = { readonly job: Job; readonly isNew: boolean };
-/** Who asks, and the Idempotency-Key with it. */
-export type Asking = {
+export type EnqueueResult = { readonly job: Job; readonly isNew: boolean };
+/** The caller of an enqueue request. `by` is the name stored in the job, and `identity` scopes the idempotency key. */
+export type EnqueueCaller = {
   readonly by: string;
   readonly identity: string;
   readonly idempotencyKey: string | null;
@@ -34,39 +37,43 @@ export type AcceptDeps = {
   readonly buckets: Buckets;
 };
 
-/** Tries when jobs with the same unique key come and go. */
-const TRIES = 5;
+/** The maximum number of tries while other jobs with the same unique key are created and finished. */
+const MAX_TRIES = 5;
 
+/** Creates the function that enqueues jobs and returns one result per input, in order. */
 export const createAcceptJobs =
   (deps: AcceptDeps) =>
-  async (inputs: readonly AskedJob[], asking: Asking): Promise<readonly Accepted[]> => {
+  async (inputs: readonly JobRequest[], caller: EnqueueCaller): Promise<readonly EnqueueResult[]> => {
     const [only] = inputs;
     if (only !== undefined && inputs.length === 1)
-      return acceptPart(deps, { part: [await newJobOf(deps, only, asking.by)], at: 0, inputs }, asking);
-    const jobs = await Promise.all(inputs.map((input) => newJobOf(deps, input, asking.by)));
-    const parts = partsOf(jobs, asking.idempotencyKey !== null);
-    const accepted = await Promise.all(parts.map((part, at) => acceptPart(deps, { part, at, inputs }, asking)));
+      return enqueueBatch(deps, { batch: [await buildNewJob(deps, only, caller.by)], at: 0, inputs }, caller);
+    const jobs = await Promise.all(inputs.map((input) => buildNewJob(deps, input, caller.by)));
+    const batches = splitIntoBatches(jobs, caller.idempotencyKey !== null);
+    const accepted = await Promise.all(batches.map((batch, at) => enqueueBatch(deps, { batch, at, inputs }, caller)));
     return accepted.flat();
   };
 
-/** What goes into one transaction: jobs with a unique key or dependencies each alone, the others together. `isKeyed`: a repeat must come to the same parts, also at an older version. */
-const partsOf = (jobs: readonly NewJob[], isKeyed: boolean): readonly (readonly NewJob[])[] => {
-  const parts: NewJob[][] = [];
-  let load = createLoad();
+/**
+ * Splits jobs into batches of one transaction each. A job with a unique key or dependencies gets its own batch. With an
+ * idempotency key (`isKeyed`), a retry must produce the same batches, even on a replica with an older version.
+ */
+const splitIntoBatches = (jobs: readonly NewJob[], isKeyed: boolean): readonly (readonly NewJob[])[] => {
+  const batches: NewJob[][] = [];
+  let load = createOpsEstimator();
   let bytes = 0;
   for (const job of jobs) {
-    const last = parts.at(-1);
+    const last = batches.at(-1);
     const size = JSON.stringify(job.record.payload).length;
-    const isAlone = hasKeysOfItsOwn(job) || (last?.[0] !== undefined && hasKeysOfItsOwn(last[0]));
+    const isAlone = needsOwnTransaction(job) || (last?.[0] !== undefined && needsOwnTransaction(last[0]));
     const ops = load.add(job);
     if (
       last === undefined ||
       isAlone ||
       (isKeyed ? load.of('live') : ops) > ENQUEUE_OPS_MAX ||
-      bytes + size > PART_BYTES
+      bytes + size > MAX_BATCH_BYTES
     ) {
-      parts.push([job]);
-      load = createLoad();
+      batches.push([job]);
+      load = createOpsEstimator();
       load.add(job);
       bytes = size;
     } else {
@@ -74,42 +81,44 @@ const partsOf = (jobs: readonly NewJob[], isKeyed: boolean): readonly (readonly 
       bytes += size;
     }
   }
-  return parts;
+  return batches;
 };
-const PART_BYTES = 500_000;
-const hasKeysOfItsOwn = ({ record }: NewJob): boolean => record.uniqueKey !== undefined || record.after !== undefined;
+const MAX_BATCH_BYTES = 500_000;
+const needsOwnTransaction = ({ record }: NewJob): boolean =>
+  record.uniqueKey !== undefined || record.after !== undefined;
 
-type Part = { readonly part: readonly NewJob[]; readonly at: number; readonly inputs: readonly EnqueueJob[] };
+type Batch = { readonly batch: readonly NewJob[]; readonly at: number; readonly inputs: readonly EnqueueJob[] };
 
-const acceptPart = async (
+const enqueueBatch = async (
   deps: AcceptDeps,
-  { part, at, inputs }: Part,
-  asking: Asking,
-): Promise<readonly Accepted[]> => {
-  const { signal, idempotencyKey } = asking;
-  // Without secrets: a short one could be found by trying.
-  const digest = () => sha256(canonicalJson(inputs.map(withShownPayload)));
-  const once =
+  { batch, at, inputs }: Batch,
+  caller: EnqueueCaller,
+): Promise<readonly EnqueueResult[]> => {
+  const { signal, idempotencyKey } = caller;
+  // The digest excludes secrets, because a short secret could be recovered from it by brute force.
+  const digest = () => sha256(canonicalJson(inputs.map(withRedactedPayload)));
+  const idempotency =
     idempotencyKey === null
       ? null
-      : { key: sha256(JSON.stringify([asking.identity, idempotencyKey, at])), digest: digest() };
-  const unique = part[0]?.record.uniqueKey === undefined ? null : part[0].record;
-  for (let tries = 0; tries < TRIES; tries += 1) {
-    const guard = once === null && unique === null ? null : await guardOf(deps, { once, unique }, signal);
+      : { key: sha256(JSON.stringify([caller.identity, idempotencyKey, at])), digest: digest() };
+  const unique = batch[0]?.record.uniqueKey === undefined ? null : batch[0].record;
+  for (let tries = 0; tries < MAX_TRIES; tries += 1) {
+    const guard =
+      idempotency === null && unique === null ? null : await buildGuard(deps, { idempotency, unique }, signal);
     const { jobs, problem } =
-      part[0]?.record.after === undefined
-        ? { jobs: part, problem: null }
-        : await waitForOthers(deps.etcd, part, signal);
+      batch[0]?.record.after === undefined
+        ? { jobs: batch, problem: null }
+        : await resolveDependencies(deps.etcd, batch, signal);
     const ids = problem === null ? await deps.engine.enqueuer.enqueue(jobs, guard) : null;
     if (ids !== null) {
-      // What it waits for may have ended before anybody could know that it waits.
-      if (jobs[0]?.record.awaits !== undefined) deps.engine.dependents.look(ids);
-      return ids.map((id, index) => ({ job: newView(id, jobs[index]), isNew: true }));
+      // A dependency may have finished before this job's edges were written, so check the dependencies now.
+      if (jobs[0]?.record.awaits !== undefined) deps.engine.dependents.check(ids);
+      return ids.map((id, index) => ({ job: toNewJobView(id, jobs[index]), isNew: true }));
     }
-    const known = await findKnown(deps.etcd, { once, unique }, signal);
-    if (known.jobs !== null) return known.jobs;
+    const existing = await findExistingJobs(deps.etcd, { idempotency, unique }, signal);
+    if (existing.jobs !== null) return existing.jobs;
     if (problem !== null) throw problem;
-    if (known.isForgotten)
+    if (existing.hasIdempotencyRecord)
       throw new AppError('NOT_FOUND', {
         message: 'the jobs created with this idempotency key have already been deleted',
       });
@@ -119,49 +128,58 @@ const acceptPart = async (
   });
 };
 
-/** The jobs that a key stands for already; null for none. Throws IDEMPOTENCY_MISMATCH. */
-const findKnown = async (
+/**
+ * Returns the jobs that the idempotency key or unique key already refers to. `jobs` is null if they do not all exist.
+ * Throws `IDEMPOTENCY_MISMATCH` if the idempotency key was used for a different request.
+ */
+const findExistingJobs = async (
   etcd: JobsEtcd,
-  { once, unique }: Keys,
+  { idempotency, unique }: DedupKeys,
   signal: AbortSignal,
-): Promise<{ readonly jobs: readonly Accepted[] | null; readonly isForgotten: boolean }> => {
-  const first = once === null ? null : await findOnce(etcd, once.key, signal);
-  if (first !== null && first.digest !== once?.digest)
+): Promise<{ readonly jobs: readonly EnqueueResult[] | null; readonly hasIdempotencyRecord: boolean }> => {
+  const first = idempotency === null ? null : await findIdempotencyRecord(etcd, idempotency.key, signal);
+  if (first !== null && first.digest !== idempotency?.digest)
     throw new AppError('IDEMPOTENCY_MISMATCH', {
       message: 'this idempotency key was already used for a different request',
     });
-  const known =
+  const existing =
     first?.ids ?? [unique === null ? null : await findUnique(etcd, unique, signal)].filter((id) => id !== null);
-  const found = await findJobs(etcd, known, signal);
-  const isWhole = found.length > 0 && found.length === known.length;
+  const found = await findJobs(etcd, existing, signal);
+  const isComplete = found.length > 0 && found.length === existing.length;
   return {
-    jobs: isWhole ? found.map((job) => ({ job: toJob(job), isNew: false })) : null,
-    isForgotten: first !== null,
+    jobs: isComplete ? found.map((job) => ({ job: toJob(job), isNew: false })) : null,
+    hasIdempotencyRecord: first !== null,
   };
 };
 
-type Keys = {
-  readonly once: { readonly key: string; readonly digest: string } | null;
+type DedupKeys = {
+  readonly idempotency: { readonly key: string; readonly digest: string } | null;
   readonly unique: JobRecord | null;
 };
 
-const guardOf = async ({ buckets, clock }: AcceptDeps, { once, unique }: Keys, signal: AbortSignal): Promise<Guard> => {
-  const bucket = once === null ? null : await buckets('once', clock.now(), signal);
+const buildGuard = async (
+  { buckets, clock }: AcceptDeps,
+  { idempotency, unique }: DedupKeys,
+  signal: AbortSignal,
+): Promise<Guard> => {
+  const bucket = idempotency === null ? null : await buckets('once', clock.now(), signal);
   return {
     compares: [
-      ...(once === null ? [] : [absent(keys.jobs.once(once.key))]),
-      ...(unique === null ? [] : [absent(uniqueKeyOf(unique))]),
+      ...(idempotency === null ? [] : [absent(keys.jobs.idempotencyKey(idempotency.key))]),
+      ...(unique === null ? [] : [absent(getUniqueKey(unique))]),
     ],
     ops: (ids) => [
-      ...(once === null ? [] : [putOnce(once.key, { digest: once.digest, ids }, bucket?.lease ?? 0n)]),
+      ...(idempotency === null
+        ? []
+        : [putIdempotencyRecord(idempotency.key, { digest: idempotency.digest, ids }, bucket?.lease ?? 0n)]),
       ...(unique === null
         ? []
-        : [{ kind: 'put' as const, key: uniqueKeyOf(unique), value: encodeUnique(ids[0] ?? '') }]),
+        : [{ kind: 'put' as const, key: getUniqueKey(unique), value: encodeUnique(ids[0] ?? '') }]),
     ],
   };
 };
 
-const newView = (id: string, job: NewJob | undefined): Job => {
+const toNewJobView = (id: string, job: NewJob | undefined): Job => {
   if (job === undefined)
     throw new AppError('INTERNAL', { message: 'a job ID was allocated, but no job was created for it' });
   const { record } = job;

@@ -1,19 +1,22 @@
-/** What people change of one job: each change is one transaction that compares what was read, repeated while the job moves under our hands. */
+/**
+ * Cancels, retries and deletes single jobs for the API. Each change is one transaction that compares what was read, and
+ * is retried if the job changed in between.
+ */
 
 import type { Job } from '@quorate/core/api/jobs';
 import { AppError } from '@quorate/core/errors/app-error';
 import { builtInRule, canRetryKind } from '@quorate/core/jobs/built-in-kinds';
 import { parseJobId } from '@quorate/core/jobs/job-id';
-import { type JobPhase, jobCan } from '@quorate/core/jobs/phase';
+import { type JobPhase, PHASES_BY_JOB_ACTION } from '@quorate/core/jobs/phase';
 import type { Clock } from '@quorate/kit/clock';
 import type { Buckets } from '../store/buckets';
-import { cancelResting, removeResting, retryResting, wishCancel } from '../store/changes-store';
+import { cancelInactiveJob, deleteInactiveJob, putCancelRequest, retryInactiveJob } from '../store/changes-store';
 import { createLane, LANE_OPS_MAX, type LaneWrite } from '../store/lane';
-import { dropLog } from '../store/log-store';
-import { type FoundJob, findJob, type JobNow } from '../store/read-store';
+import { planLogDeletion } from '../store/log-store';
+import { type FoundJob, findJob, type JobAtRevision } from '../store/read-store';
 import { joinWrites, unchanged } from '../store/records';
 import type { JobsEtcd } from '../store/worker-store';
-import { createTurns } from '../worker/turns';
+import { createLaneMutex } from '../worker/lane-mutex';
 import type { JobsEngine } from './engine';
 import { toJob } from './job-view';
 
@@ -25,37 +28,51 @@ type ChangeDeps = {
   readonly buckets: Buckets;
 };
 
-/** How long an answer to a cancellation waits for it to be carried out. */
+/** How long a cancel call waits for the job to stop before it returns. */
 const CANCEL_WAIT_MS = 1_500;
-const CANCEL_LOOK_MS = 25;
-const TRIES = 20;
-/** Tries to take a queued job from those who claim beside it. */
+const CANCEL_POLL_MS = 25;
+const MAX_TRIES = 20;
+/**
+ * How often to try to cancel a queued job directly while workers claim from the same page. After that, a cancel request
+ * is stored instead.
+ */
 const CANCEL_TRIES = 3;
-/** Chunks of a log that one transaction deletes: the record of the job goes with the last ones. */
-const DROPS_AT_ONCE = LANE_OPS_MAX - 18;
+/** The maximum number of log chunks that one transaction deletes. The last transaction also deletes the job record. */
+const MAX_DELETES_PER_TXN = LANE_OPS_MAX - 18;
 
-/** False: something has changed since the job was read. */
+/** Commits a write. Returns false if something has changed since the job was read. */
 type Write = (write: LaneWrite) => Promise<boolean>;
 
+/**
+ * Creates the operations on one job. They throw AppError `NOT_FOUND` for an unknown job, `JOB_NOT_ALLOWED` if the job's
+ * phase or kind forbids the action, and `CONFLICT` after repeated conflicts.
+ */
 export const createChangeJobs = ({ etcd, clock, engine, replica, buckets }: ChangeDeps) => {
-  const withLane = createTurns(createLane(etcd, `${replica}-a0`));
+  const withLane = createLaneMutex(createLane(etcd, `${replica}-a0`));
 
-  const find = async (id: string, signal: AbortSignal): Promise<JobNow> => {
+  const find = async (id: string, signal: AbortSignal): Promise<JobAtRevision> => {
     const job = parseJobId(id) === null ? null : await findJob(etcd, id, signal);
     if (job === null) throw new AppError('NOT_FOUND', { message: `job ${id} does not exist`, data: { id } });
     return job;
   };
 
-  /** Repeats a change while the job moves under our hands; resolves to the job as it was before. Reads in its turn: jobs of one page share their keys. */
+  /**
+   * Applies a change, retrying on conflicts, and returns the job as it was before. The job is read while holding the
+   * lane, because the jobs of one page share their keys.
+   */
   const change = async (
-    { id, action, signal }: { id: string; action: keyof typeof jobCan; signal: AbortSignal },
-    once: (job: JobNow, write: Write, tries: number) => Promise<boolean>,
-  ): Promise<JobNow> => {
-    for (let tries = 0; tries < TRIES; tries += 1) {
+    { id, action, signal }: { id: string; action: keyof typeof PHASES_BY_JOB_ACTION; signal: AbortSignal },
+    apply: (job: JobAtRevision, write: Write, tries: number) => Promise<boolean>,
+  ): Promise<JobAtRevision> => {
+    for (let tries = 0; tries < MAX_TRIES; tries += 1) {
       const changed = await withLane(async (lane) => {
         const job = await find(id, signal);
-        if (!(jobCan[action] as readonly JobPhase[]).includes(job.phase)) throw notAllowed(job, action);
-        return (await once(job, async (write) => (await lane.write(write, { signal, untilSure: false })).ok, tries))
+        if (!(PHASES_BY_JOB_ACTION[action] as readonly JobPhase[]).includes(job.phase)) throw notAllowed(job, action);
+        return (await apply(
+          job,
+          async (write) => (await lane.write(write, { signal, retryUntilKnown: false })).ok,
+          tries,
+        ))
           ? job
           : null;
       });
@@ -67,29 +84,29 @@ export const createChangeJobs = ({ etcd, clock, engine, replica, buckets }: Chan
   const cancel = async (id: string, signal: AbortSignal): Promise<Job> => {
     const before = await change({ id, action: 'cancel', signal }, async (job, write, tries) => {
       const nowMs = clock.now();
-      const at = { nowMs, bucket: await buckets('cancelled', nowMs, signal) };
+      const cancelOptions = { nowMs, bucket: await buckets('cancelled', nowMs, signal) };
       return write(
         job.phase === 'running' || (job.phase === 'queued' && tries >= CANCEL_TRIES)
-          ? wishCancel(id, at)
-          : cancelResting(job, at),
+          ? putCancelRequest(id, cancelOptions)
+          : cancelInactiveJob(job, cancelOptions),
       );
     });
-    const until = clock.monotonic() + CANCEL_WAIT_MS;
-    let now = await findJob(etcd, id, signal);
-    while (jobCan.cancel.some((phase) => phase === now?.phase) && clock.monotonic() < until) {
-      await clock.sleep(CANCEL_LOOK_MS, signal);
-      now = await findJob(etcd, id, signal);
+    const deadline = clock.monotonic() + CANCEL_WAIT_MS;
+    let current = await findJob(etcd, id, signal);
+    while (PHASES_BY_JOB_ACTION.cancel.some((phase) => phase === current?.phase) && clock.monotonic() < deadline) {
+      await clock.sleep(CANCEL_POLL_MS, signal);
+      current = await findJob(etcd, id, signal);
     }
-    // Who waits for it is told in the same call, so that nobody sees it wait for what has ended.
-    await engine.dependents.settle(id, signal);
-    return toJob(now ?? before);
+    // Update the dependent jobs in the same call, so that no client sees them waiting for a finished job.
+    await engine.dependents.updateNow(id, signal);
+    return toJob(current ?? before);
   };
 
   const retry = async (id: string, signal: AbortSignal): Promise<Job> => {
-    await engine.board.knowCrew();
+    await engine.queueCache.loadRoster();
     const before = await change({ id, action: 'retry', signal }, (job, write) => {
       requireRetryable(job);
-      if (job.isReadable) return write(retryResting(job, engine.home()));
+      if (job.isReadable) return write(retryInactiveJob(job, engine.storage()));
       throw new AppError('JOB_NOT_ALLOWED', {
         message: `the record of job ${id} is unreadable`,
         hint: 'You can cancel or delete this job, but not run it. Enqueue a new job instead.',
@@ -98,16 +115,19 @@ export const createChangeJobs = ({ etcd, clock, engine, replica, buckets }: Chan
     return toJob((await findJob(etcd, id, signal)) ?? before);
   };
 
-  /** With its log. One of too many chunks for a transaction goes in steps, the oldest lines first: cut short, the job is still there and can be deleted again. */
+  /**
+   * Deletes a job and its log. A long log is deleted in several transactions, oldest lines first. If that is
+   * interrupted, the job still exists and can be deleted again.
+   */
   const remove = async (id: string, signal: AbortSignal): Promise<Job> => {
     const before = await change({ id, action: 'delete', signal }, async (job, write) => {
-      let drops = await dropLog(etcd, id, signal);
-      for (; drops.length > DROPS_AT_ONCE; drops = drops.slice(DROPS_AT_ONCE))
-        if (!(await write({ compares: [unchanged(job.kv)], ops: drops.slice(0, DROPS_AT_ONCE), counts: [] })))
+      let deletes = await planLogDeletion(etcd, id, signal);
+      for (; deletes.length > MAX_DELETES_PER_TXN; deletes = deletes.slice(MAX_DELETES_PER_TXN))
+        if (!(await write({ compares: [unchanged(job.kv)], ops: deletes.slice(0, MAX_DELETES_PER_TXN), counts: [] })))
           return false;
-      return write(joinWrites([await removeResting(etcd, job, signal), { ops: drops }]));
+      return write(joinWrites([await deleteInactiveJob(etcd, job, signal), { ops: deletes }]));
     });
-    await engine.dependents.settle(id, signal);
+    await engine.dependents.updateNow(id, signal);
     return toJob(before);
   };
 
@@ -123,8 +143,8 @@ const requireRetryable = ({ id, record: { kind } }: FoundJob): void => {
   });
 };
 
-const notAllowed = (job: FoundJob, action: keyof typeof jobCan): AppError =>
+const notAllowed = (job: FoundJob, action: keyof typeof PHASES_BY_JOB_ACTION): AppError =>
   new AppError('JOB_NOT_ALLOWED', {
-    message: `cannot ${action} job ${job.id} in the state ${job.phase}; allowed states: ${jobCan[action].join(', ')}`,
+    message: `cannot ${action} job ${job.id} in the state ${job.phase}; allowed states: ${PHASES_BY_JOB_ACTION[action].join(', ')}`,
     data: { phase: job.phase },
   });

@@ -1,25 +1,29 @@
-/** What a new job has to wait for, of all that it comes after. */
+/** Checks the dependencies (`after`) of new jobs before the jobs are written. */
 import { AppError } from '@quorate/core/errors/app-error';
 import { readStates } from '../store/dependents-store';
 import type { JobsEtcd } from '../store/worker-store';
-import { failedWords } from './dependents';
+import { formatDependencyError } from './dependents';
 import type { NewJob } from './enqueue';
 
-export type Dependent = {
-  readonly jobs: readonly NewJob[] /** Why they cannot be taken in. */;
+export type DependencyCheck = {
+  readonly jobs: readonly NewJob[];
+  /** The reason why the jobs cannot be enqueued, or null. */
   readonly problem: AppError | null;
 };
 
-/** The jobs with what they wait for; what has succeeded by now counts. A job that no other comes before is left as it is. */
-export const waitForOthers = async (
+/**
+ * Sets `awaits` on each job to its dependencies that have not succeeded yet. Returns a `problem` if a dependency is
+ * missing, failed or was canceled.
+ */
+export const resolveDependencies = async (
   etcd: Pick<JobsEtcd, 'txn' | 'range'>,
   jobs: readonly NewJob[],
   signal: AbortSignal,
-): Promise<Dependent> => {
-  const all = [...new Set(jobs.flatMap(({ record }) => record.after ?? []))];
-  if (all.length === 0) return { jobs, problem: null };
-  const states = await readStates(etcd, all, signal);
-  for (const id of all) {
+): Promise<DependencyCheck> => {
+  const dependencyIds = [...new Set(jobs.flatMap(({ record }) => record.after ?? []))];
+  if (dependencyIds.length === 0) return { jobs, problem: null };
+  const states = await readStates(etcd, dependencyIds, signal);
+  for (const id of dependencyIds) {
     const state = states.get(id);
     if (state === 'gone')
       return {
@@ -31,7 +35,10 @@ export const waitForOthers = async (
         }),
       };
     if (state === 'failed' || state === 'cancelled')
-      return { jobs, problem: new AppError('DEPENDENCY_FAILED', { message: failedWords(id, state), data: { id } }) };
+      return {
+        jobs,
+        problem: new AppError('DEPENDENCY_FAILED', { message: formatDependencyError(id, state), data: { id } }),
+      };
   }
   return {
     problem: null,

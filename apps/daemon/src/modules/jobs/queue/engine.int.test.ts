@@ -1,3 +1,5 @@
+// Tests the job engine against a real etcd, with one in-process engine per simulated replica.
+
 import { setMaxListeners } from 'node:events';
 import { JobRecordSchema } from '@quorate/core/jobs/job-record';
 import { RETRY_DEFAULTS } from '@quorate/core/jobs/retry';
@@ -5,13 +7,13 @@ import type { EtcdClient } from '@quorate/etcd/api';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
-import { openPass } from '@quorate/kit/testing/open-pass';
+import { createTestPass } from '@quorate/kit/testing/test-pass';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
-import { anyKind, type JobRun } from '../job-kind';
+import { defineJobKind, type JobRun } from '../job-kind';
 import { findJob, readQueues } from '../store/read-store';
-import { workersAre } from '../testing/workers-are';
+import { waitForWorkers } from '../testing/wait-for-workers';
 import { createJobsEngine, type JobsEngine } from './engine';
 
 const NEVER = new AbortController().signal;
@@ -34,34 +36,34 @@ afterEach(async () => {
 
 type Handler = (payload: { n: number }, run: JobRun) => Promise<unknown>;
 
-/** A replica's engine; `kill` drops its connection so that its lease ends. */
+/** Starts a replica's engine. `kill` closes its etcd connection, so that its lease expires. */
 const start = (replica: string, handler: Handler, options: { concurrency?: number; works?: boolean } = {}) => {
   const client = server.connect();
   clients.push(client);
-  const over = new AbortController();
+  const shutdown = new AbortController();
   const stop = new AbortController();
-  setMaxListeners(0, over.signal);
-  const kind = anyKind({
+  setMaxListeners(0, shutdown.signal);
+  const kind = defineJobKind({
     kind: 'test.run',
     schema: z.object({ n: z.number() }),
     run: async (payload, run) => (await handler(payload, run)) as string,
   });
   const engine = createJobsEngine(
-    { etcd: client, clock: systemClock, logger: silentLogger, random: Math.random, signal: over.signal },
+    { etcd: client, clock: systemClock, logger: silentLogger, random: Math.random, signal: shutdown.signal },
     { replica, concurrency: options.concurrency ?? 200, ttlSeconds: 2, kinds: [kind] },
   );
-  const working = options.works === false ? Promise.resolve() : engine.work(openPass(stop.signal));
+  const working = options.works === false ? Promise.resolve() : engine.work(createTestPass(stop.signal));
   const end = async (): Promise<void> => {
     stop.abort();
     await working;
-    over.abort();
+    shutdown.abort();
   };
   stops.push(end);
   return { engine, end, kill: () => client.close() };
 };
 
 const { attempts, firstMs: first, factor, capMs: cap } = RETRY_DEFAULTS;
-const newJob = async (engine: JobsEngine, n: number, part: object = {}) => ({
+const newJob = async (engine: JobsEngine, n: number, overrides: object = {}) => ({
   queueId: await engine.queueId('default'),
   priority: 5,
   record: JobRecordSchema.parse({
@@ -73,48 +75,48 @@ const newJob = async (engine: JobsEngine, n: number, part: object = {}) => ({
     createdBy: 'ada',
     attempts: 0,
     retry: { attempts, first, factor, cap },
-    ...part,
+    ...overrides,
   }),
 });
-const enqueue = async (engine: JobsEngine, n: number, part: object = {}): Promise<string> =>
-  (await engine.enqueuer.enqueue([await newJob(engine, n, part)]))?.[0] ?? '';
-const phaseOf = async (id: string) => (await findJob(server.client, id, NEVER))?.phase ?? null;
-const countsOf = async () => (await readQueues(server.client, NEVER))[0]?.counts;
+const enqueue = async (engine: JobsEngine, n: number, overrides: object = {}): Promise<string> =>
+  (await engine.enqueuer.enqueue([await newJob(engine, n, overrides)]))?.[0] ?? '';
+const readPhase = async (id: string) => (await findJob(server.client, id, NEVER))?.phase ?? null;
+const readCounts = async () => (await readQueues(server.client, NEVER))[0]?.counts;
 const poll = { timeout: 15_000, interval: 20 };
 
-describe('the engine of the job queue', () => {
-  it('runs a thousand jobs once each, and counts them', async () => {
+describe('createJobsEngine', () => {
+  it('runs 1,000 jobs once each and counts them', async () => {
     const seen: number[] = [];
     const { engine } = start('n1', async ({ n }) => void seen.push(n));
     await Promise.all(Array.from({ length: 1_000 }, (_, n) => enqueue(engine, n)));
-    await expect.poll(async () => (await countsOf())?.succeeded, poll).toBe(1_000);
+    await expect.poll(async () => (await readCounts())?.succeeded, poll).toBe(1_000);
     expect([...seen].sort((a, b) => a - b)).toEqual(Array.from({ length: 1_000 }, (_, n) => n));
-    expect(await countsOf()).toMatchObject({ queued: 0, running: 0, succeeded: 1_000 });
+    expect(await readCounts()).toMatchObject({ queued: 0, running: 0, succeeded: 1_000 });
     expect((await server.client.range({ prefix: keys.jobs.claims })).kvs).toEqual([]);
   });
 
-  it('shares the work of several replicas without running a job twice', async () => {
+  it('distributes jobs over several replicas without running a job twice', async () => {
     const seen: string[] = [];
     const handler =
       (name: string): Handler =>
       async ({ n }) =>
         void seen.push(`${n} ${name}`);
     const replicas = ['n1', 'n2', 'n3'].map((name) => start(name, handler(name), { concurrency: 20 }));
-    await workersAre(server, 3);
+    await waitForWorkers(server, 3);
     await Promise.all(Array.from({ length: 900 }, async (_, n) => enqueue(replicas[n % 3]?.engine as JobsEngine, n)));
-    await expect.poll(async () => (await countsOf())?.succeeded, poll).toBe(900);
+    await expect.poll(async () => (await readCounts())?.succeeded, poll).toBe(900);
     expect(seen).toHaveLength(900);
     expect(new Set(seen.map((entry) => entry.split(' ')[1])).size).toBeGreaterThan(1);
   });
 
-  it('tries again after a failure, with a pause, and gives up after the last attempt', async () => {
+  it('retries a failed job with backoff and stops after the last attempt', async () => {
     const tries: number[] = [];
     const { engine } = start('n1', async (_, { attempt }) => {
       tries.push(attempt);
       throw new Error('no luck');
     });
     const id = await enqueue(engine, 1, { retry: { attempts: 3, first: 50, factor: 2, cap: 1_000 } });
-    await expect.poll(() => phaseOf(id), poll).toBe('failed');
+    await expect.poll(() => readPhase(id), poll).toBe('failed');
     expect(tries).toEqual([1, 2, 3]);
     const job = await findJob(server.client, id, NEVER);
     expect(job?.over).toMatchObject({
@@ -122,55 +124,55 @@ describe('the engine of the job queue', () => {
       error: { message: 'an unexpected internal error occurred: no luck' },
     });
     expect(job?.over?.history?.map(({ outcome }) => outcome)).toEqual(['failed', 'failed', 'failed']);
-    expect(await countsOf()).toMatchObject({ queued: 0, running: 0, retrying: 0, failed: 1 });
+    expect(await readCounts()).toMatchObject({ queued: 0, running: 0, retrying: 0, failed: 1 });
   });
 
-  it('waits for the time of a job', async () => {
+  it('delays a job until its run time', async () => {
     const { engine } = start('n1', async () => 'done');
     const id = await enqueue(engine, 1, { runAtMs: Date.now() + 600 });
-    expect(await phaseOf(id)).toBe('scheduled');
-    await expect.poll(() => phaseOf(id), poll).toBe('succeeded');
+    expect(await readPhase(id)).toBe('scheduled');
+    await expect.poll(() => readPhase(id), poll).toBe('succeeded');
     expect((await findJob(server.client, id, NEVER))?.over?.endedAtMs).toBeGreaterThan(Date.now() - 15_000);
   });
 
-  it('gives the jobs of a lost worker to another one soon after its lease has ended, and records nothing the lost one did', async () => {
-    let blocked: (value: string) => void = () => undefined;
-    const lost = start('n1', () => new Promise<string>((resolve) => (blocked = resolve)));
+  it("reassigns the job of a lost worker after its lease expires and ignores that worker's result", async () => {
+    let unblock: (value: string) => void = () => undefined;
+    const lost = start('n1', () => new Promise<string>((resolve) => (unblock = resolve)));
     const id = await enqueue(lost.engine, 1);
-    await expect.poll(() => phaseOf(id), poll).toBe('running');
-    const living = start('n2', async () => 'by n2');
+    await expect.poll(() => readPhase(id), poll).toBe('running');
+    const survivor = start('n2', async () => 'by n2');
     lost.kill();
-    await expect.poll(() => phaseOf(id), poll).toBe('succeeded');
-    blocked('by n1');
+    await expect.poll(() => readPhase(id), poll).toBe('succeeded');
+    unblock('by n1');
     const job = await findJob(server.client, id, NEVER);
     expect(job?.over).toMatchObject({ result: 'by n2', attempts: 2 });
     expect(job?.over?.history?.map(({ outcome, replica }) => [outcome, replica])).toEqual([
       ['worker-lost', 'n1'],
       ['succeeded', 'n2'],
     ]);
-    expect(await countsOf()).toMatchObject({ queued: 0, running: 0, succeeded: 1 });
-    await living.end();
+    expect(await readCounts()).toMatchObject({ queued: 0, running: 0, succeeded: 1 });
+    await survivor.end();
   });
 
-  it('hands back what it runs when it stops politely, without counting the attempt', async () => {
+  it('releases running jobs on graceful shutdown without counting the attempt', async () => {
     const stopping = start(
       'n1',
       (_, { signal }) =>
         new Promise((_resolve, reject) => signal.addEventListener('abort', () => reject(signal.reason))),
     );
     const id = await enqueue(stopping.engine, 1);
-    await expect.poll(() => phaseOf(id), poll).toBe('running');
+    await expect.poll(() => readPhase(id), poll).toBe('running');
     await stopping.end();
     expect(await findJob(server.client, id, NEVER)).toMatchObject({
       phase: 'queued',
       record: { attempts: 0, history: [{ outcome: 'handed-back' }] },
     });
     start('n2', async (_, { attempt }) => attempt);
-    await expect.poll(() => phaseOf(id), poll).toBe('succeeded');
+    await expect.poll(() => readPhase(id), poll).toBe('succeeded');
     expect((await findJob(server.client, id, NEVER))?.over).toMatchObject({ result: 1, attempts: 1 });
   });
 
-  it('sets a record aside that cannot be read, and goes on', async () => {
+  it('quarantines an unreadable record and continues', async () => {
     const { engine } = start('n1', async () => 'done', { works: false });
     const id = await enqueue(engine, 1, { uniqueKey: 'a record of its own' });
     const other = await enqueue(engine, 2);
@@ -179,8 +181,8 @@ describe('the engine of the job queue', () => {
       then: [{ kind: 'put', key: keys.jobs.own(id), value: new TextEncoder().encode('{broken') }],
     });
     start('n2', async () => 'done');
-    await expect.poll(() => phaseOf(other), poll).toBe('succeeded');
-    await expect.poll(() => phaseOf(id), poll).toBe('quarantined');
-    expect(await countsOf()).toMatchObject({ queued: 0, running: 0, quarantined: 1, succeeded: 1 });
+    await expect.poll(() => readPhase(other), poll).toBe('succeeded');
+    await expect.poll(() => readPhase(id), poll).toBe('quarantined');
+    expect(await readCounts()).toMatchObject({ queued: 0, running: 0, quarantined: 1, succeeded: 1 });
   });
 });

@@ -1,4 +1,7 @@
-/** The engine of the job queue on this replica: one writer, and one worker after the other for as long as it is to work. */
+/**
+ * The job queue engine of one replica. It combines the writer for new jobs, the queue cache, the dependency tracker and
+ * the built-in worker, which it restarts whenever a worker session ends.
+ */
 
 import { createBackoff } from '@quorate/kit/backoff';
 import type { Clock } from '@quorate/kit/clock';
@@ -9,24 +12,24 @@ import type { AnyJobKind } from '../job-kind';
 import { createBuckets } from '../store/buckets';
 import { createLane } from '../store/lane';
 import { ensureQueue } from '../store/queues-store';
-import type { OwnHome } from '../store/records';
+import type { RecordStorage } from '../store/records';
 import type { JobsEtcd } from '../store/worker-store';
-import { type Board, createBoard } from '../worker/board';
-import { type JobNotes, NO_NOTES } from '../worker/job-notes';
-import { createTurns } from '../worker/turns';
-import { liveAsWorker, type WorkPass } from '../worker/worker';
+import { type JobMetricsSink, NOOP_METRICS } from '../worker/job-metrics';
+import { createLaneMutex } from '../worker/lane-mutex';
+import { createQueueCache, type QueueCache } from '../worker/queue-cache';
+import { runWorkerSession, type WorkPass } from '../worker/worker';
 import type { WorkerDeps } from '../worker/worker-deps';
 import { createDependents, type Dependents } from './dependents';
 import { createWriter, type Enqueuer } from './enqueue';
-import { openVault, type PayloadVault } from './payload-vault';
+import { type PayloadVault, plaintextVault } from './payload-vault';
 
 export type EngineOptions = {
   readonly replica: string;
   readonly concurrency: number;
-  /** Life of the worker's lease, whole seconds. */
+  /** The TTL of the worker's lease, in whole seconds. */
   readonly ttlSeconds: number;
   readonly kinds: readonly AnyJobKind[];
-  /** What `command.run` may run here, for people to see. */
+  /** The commands that `command.run` may run on this replica. They are published in the worker's registration. */
   readonly commands?: readonly string[];
 };
 export type EngineDeps = {
@@ -34,71 +37,79 @@ export type EngineDeps = {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly random: () => number;
-  /** Hears what happens; nobody when absent. */
-  readonly notes?: JobNotes;
-  /** For secrets in payloads; they stay as they are when absent. */
+  /** Receives job metrics. By default, metrics are discarded. */
+  readonly metrics?: JobMetricsSink;
+  /** Encrypts secrets in payloads. By default, payloads are stored unchanged. */
   readonly vault?: PayloadVault;
   /** The fencing offset as last read. Null or absent means that none is stored. */
   readonly fenceOffset?: () => FenceOffset | null;
-  readonly calm?: WorkerDeps['calm'];
-  /** Ends everything at once. */
+  readonly idleMarker?: WorkerDeps['idleMarker'];
+  /** Stops the engine immediately when it aborts. */
   readonly signal: AbortSignal;
 };
 
 export type JobsEngine = {
   readonly enqueuer: Enqueuer;
   readonly kinds: ReadonlyMap<string, AnyJobKind>;
-  /** Adds job kinds. Call it before `work` and `workInward`. */
+  /** Adds job kinds. Call it before `work` and `workInternalOnly`. */
   readonly registerKinds: (kinds: readonly AnyJobKind[]) => void;
   readonly vault: PayloadVault;
-  /** The id of a queue, or of a class of its jobs; makes it when it is new. */
+  /**
+   * Returns the ID of a job class, and creates its record if needed. A class is a queue, optionally restricted to one
+   * external kind or one replica.
+   */
   readonly queueId: (
     queue: string,
     only?: { readonly kind?: string | null; readonly replica?: string | null },
   ) => Promise<string>;
-  /** Works until `stop` aborts, then hands back what it has and resolves. Never rejects. */
+  /** Runs the worker until `stop` aborts, then releases its jobs and resolves. Never rejects. */
   readonly work: (stop: WorkPass) => Promise<void>;
-  /** The same, for jobs that stay within the cluster; all others wait. */
-  readonly workInward: (stop: AbortSignal) => Promise<void>;
-  /** What may be claimed, and who works. */
-  readonly board: Board;
-  /** Where jobs go that become ready: to `live/` for as long as an older version may have to read them. */
-  readonly home: () => OwnHome;
-  /** Jobs that come after others. */
+  /** Like `work`, but runs only job kinds that access nothing outside the cluster. */
+  readonly workInternalOnly: (stop: AbortSignal) => Promise<void>;
+  /** The cached state of workers, queues and claimable jobs. */
+  readonly queueCache: QueueCache;
+  /**
+   * Returns where to store a job that becomes ready. This is `live` while a version before 0.3.0 may have to read the
+   * job.
+   */
+  readonly storage: () => RecordStorage;
+  /** The tracker for job dependencies. */
   readonly dependents: Dependents;
-  /** Hears what happens to jobs on this replica, those of workers from outside among them. */
-  readonly notes: JobNotes;
+  /** Receives the metrics of jobs on this replica, including the jobs of external workers. */
+  readonly metrics: JobMetricsSink;
 };
 
+/** Creates the engine. No jobs run until `work` or `workInternalOnly` is called. */
 export const createJobsEngine = (deps: EngineDeps, options: EngineOptions): JobsEngine => {
-  const { etcd, clock, logger, random, signal, notes = NO_NOTES, vault = openVault } = deps;
+  const { etcd, clock, logger, random, signal, metrics = NOOP_METRICS, vault = plaintextVault } = deps;
   const { replica } = options;
   const kinds = new Map(options.kinds.map((kind) => [kind.kind, kind]));
   const buckets = createBuckets(etcd);
   const lane = (at: number) => createLane(etcd, `${replica}-e${at}`);
-  // More transactions that callers share would only make each smaller.
+  // Two shared lanes are enough. More lanes would only make each batch smaller.
   const lanes = { shared: [0, 1].map(lane), guarded: [2, 3, 4, 5].map(lane) };
-  let id = '';
+  let workerId = '';
   const fenceOffset = () => deps.fenceOffset?.() ?? NO_FENCE_OFFSET;
-  const board = createBoard({ etcd, clock, logger, signal, fenceOffset }, () => id);
-  const home = (): OwnHome => (board.crew().revision > 0n && board.crew().older.length === 0 ? 'own' : 'live');
+  const queueCache = createQueueCache({ etcd, clock, logger, signal, fenceOffset }, () => workerId);
+  const storage = (): RecordStorage =>
+    queueCache.roster().revision > 0n && queueCache.roster().legacy.length === 0 ? 'own' : 'live';
   const dependents = createDependents(
-    { etcd, buckets, clock, logger, home, withLane: createTurns(createLane(etcd, `${replica}-d0`)) },
+    { etcd, buckets, clock, logger, storage, withLane: createLaneMutex(createLane(etcd, `${replica}-d0`)) },
     signal,
   );
   const queueIds = new Map<string, Promise<string>>();
-  const writer = createWriter({ lanes, clock, signal, random, home, notes });
+  const writer = createWriter({ lanes, clock, signal, random, storage, metrics });
 
-  const live = async (stop: AbortSignal, runs: JobsEngine['kinds']): Promise<void> => {
+  const runWorkerLoop = async (stop: AbortSignal, runnableKinds: JobsEngine['kinds']): Promise<void> => {
     const backoff = createBackoff({ baseMs: 200, maxMs: 5_000, random });
-    const either = AbortSignal.any([stop, signal]);
-    while (!either.aborted) {
+    const stopSignal = AbortSignal.any([stop, signal]);
+    while (!stopSignal.aborted) {
       const startedAt = clock.monotonic();
       try {
-        // An id is used once: what is fenced by it can never come back.
-        id = `${replica}-${randomHex(6)}`;
+        // Worker IDs are never reused, so a worker that was fenced off cannot become valid again.
+        workerId = `${replica}-${randomHex(6)}`;
         const { concurrency, ttlSeconds, commands } = options;
-        await liveAsWorker(
+        await runWorkerSession(
           {
             etcd,
             clock,
@@ -107,21 +118,21 @@ export const createJobsEngine = (deps: EngineDeps, options: EngineOptions): Jobs
             buckets,
             dependents,
             vault,
-            board,
+            queueCache,
             writer,
-            home,
-            kinds: runs,
-            notes,
-            calm: deps.calm,
+            storage,
+            kinds: runnableKinds,
+            metrics,
+            idleMarker: deps.idleMarker,
           },
-          { id, replica, concurrency, ttlSeconds, commands, over: signal },
+          { id: workerId, replica, concurrency, ttlSeconds, commands, shutdownSignal: signal },
           stop,
         );
       } catch (error) {
-        if (!either.aborted) logger.warn({ err: error }, 'failed to register the job worker');
+        if (!stopSignal.aborted) logger.warn({ err: error }, 'failed to register the job worker');
       }
       if (clock.monotonic() - startedAt > 10_000) backoff.reset();
-      if (!either.aborted) await clock.sleep(backoff.next(), either).catch(() => undefined);
+      if (!stopSignal.aborted) await clock.sleep(backoff.next(), stopSignal).catch(() => undefined);
     }
   };
 
@@ -131,24 +142,27 @@ export const createJobsEngine = (deps: EngineDeps, options: EngineOptions): Jobs
       for (const kind of added) kinds.set(kind.kind, kind);
     },
     vault,
-    board,
-    home,
+    queueCache,
+    storage,
     dependents,
-    notes,
+    metrics,
     enqueuer: writer,
     queueId: (queue, { kind = null, replica: target = null } = {}) => {
       const key = `${queue}/${kind ?? ''}/${target ?? ''}`;
-      const known = queueIds.get(key);
-      if (known !== undefined) return known;
-      const made = ensureQueue(etcd, { queue, kind, replica: target }, signal).then((queueId) =>
-        board.knowCrew().then(() => queueId),
+      const cached = queueIds.get(key);
+      if (cached !== undefined) return cached;
+      const creating = ensureQueue(etcd, { queue, kind, replica: target }, signal).then((queueId) =>
+        queueCache.loadRoster().then(() => queueId),
       );
-      queueIds.set(key, made);
-      made.catch(() => queueIds.delete(key));
-      return made;
+      queueIds.set(key, creating);
+      creating.catch(() => queueIds.delete(key));
+      return creating;
     },
-    work: (stop) => live(stop, kinds),
-    workInward: (stop) =>
-      live(stop, new Map([...kinds].map(([name, kind]) => [name, kind.isInward ? kind : { ...kind, concurrency: 0 }]))),
+    work: (stop) => runWorkerLoop(stop, kinds),
+    workInternalOnly: (stop) =>
+      runWorkerLoop(
+        stop,
+        new Map([...kinds].map(([name, kind]) => [name, kind.isInternal ? kind : { ...kind, concurrency: 0 }])),
+      ),
   };
 };

@@ -1,301 +1,349 @@
 /**
- * The writer: new jobs of one moment go as pages in one transaction, and each caller is answered for itself once that is written to a majority. The same
- * transaction claims them when the worker here may begin them at once, and takes along what that worker has ended.
+ * Writes new jobs to etcd. Concurrent calls are batched into one transaction, and jobs with the same settings share one
+ * etcd value, called a page. The same transaction claims the jobs if the local worker can start them immediately, and
+ * also stores that worker's pending outcomes. See ../DESIGN.md.
  */
 import { isAppError } from '@quorate/core/errors/app-error';
-import { createPageNames, idInPage } from '@quorate/core/jobs/job-id';
+import { createPageNameGenerator, idInPage } from '@quorate/core/jobs/job-id';
 import type { JobRecord } from '@quorate/core/jobs/job-record';
-import { PAGE_JOBS } from '@quorate/core/jobs/slots';
+import { MAX_JOBS_PER_PAGE } from '@quorate/core/jobs/slots';
 import type { Compare, Op } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
-import { type Room, roomOf } from '../store/end-store';
 import { LANE_OPS_MAX, type Lane, type LaneWrite } from '../store/lane';
-import { encodePage, fitsPage, homeKeyOf, isSameHead, PAGE_CHARS, textInPage } from '../store/pages';
-import { encodeJson, joinWrites, type OwnHome, putOpen, putReady, putWaiting } from '../store/records';
-import type { Held } from '../store/worker-store';
-import type { JobNotes } from '../worker/job-notes';
-import { createPump } from '../worker/pump';
-import type { Ends } from '../worker/settle';
+import { createBudget, type TxnBudget } from '../store/outcome-store';
+import { encodePage, fitsPage, getStorageKey, isSameHead, PAGE_CHARS, textInPage } from '../store/pages';
+import { encodeJson, joinWrites, putOpen, putReady, putWaiting, type RecordStorage } from '../store/records';
+import type { JobRef } from '../store/worker-store';
+import { createBatcher } from '../worker/batcher';
+import type { JobMetricsSink } from '../worker/job-metrics';
+import type { OutcomeBatch } from '../worker/outcome-writer';
 
-/** A job to be, with everything decided but its id. */
+/** A validated job that has no ID yet. */
 export type NewJob = { readonly queueId: string; readonly priority: number; readonly record: JobRecord };
-/** What must hold for these jobs to be new, and what keeps it so. */
+/** The conditions under which jobs are created, and extra operations for the same transaction. */
 export type Guard = {
   readonly compares: readonly Compare[];
   readonly ops: (ids: readonly string[]) => readonly Op[];
 };
 
-/** A claim that goes with what writes its jobs; one of its three ends follows. */
-export type AtOnce = {
+/**
+ * A claim that is written in the same transaction as its jobs. Exactly one of the three callbacks is called afterward.
+ */
+export type ImmediateClaim = {
   readonly write: Partial<LaneWrite>;
-  readonly stands: (revision: bigint, values: ReadonlyMap<string, Uint8Array>) => void;
-  /** It is not written, nor will be. */
-  readonly refused: () => void;
-  readonly unsure: (error: unknown) => void;
+  /** Called when the claim was committed. */
+  readonly onCommitted: (revision: bigint, values: ReadonlyMap<string, Uint8Array>) => void;
+  /** Called when the claim was not written and never will be. */
+  readonly onRejected: () => void;
+  /** Called when it is unknown whether the claim was committed. */
+  readonly onUnknown: (error: unknown) => void;
 };
-/** The worker of this replica, as the writer sees it. */
-export type Hand = {
-  /** Null: they wait for whoever has room. */
+/** The local worker's interface to the writer. */
+export type LocalWorker = {
+  /** Offers new jobs to the worker. Returns null if the worker cannot start them now, so they must be queued. */
   readonly propose: (
     wanted: readonly (NewJob & { readonly count: number })[],
-    jobs: () => readonly Held[],
-  ) => AtOnce | null;
-  /** As many ends as there is room for; null: none. */
-  readonly ends: (room: Room) => Ends | null;
+    jobs: () => readonly JobRef[],
+  ) => ImmediateClaim | null;
+  /** Takes as many pending outcomes as fit in the budget. Returns null if there are none. */
+  readonly outcomes: (budget: TxnBudget) => OutcomeBatch | null;
 };
 
 export type Enqueuer = {
   /**
-   * Writes jobs of a load of at most `ENQUEUE_OPS_MAX` together; resolves to their ids, in order, or to null when the guard does not hold. Throws what
-   * etcd refuses with.
+   * Writes jobs in one transaction and returns their IDs in order, or null if the guard's conditions fail. The jobs
+   * must need at most `ENQUEUE_OPS_MAX` operations. Throws on etcd errors.
    */
   readonly enqueue: (jobs: readonly NewJob[], guard?: Guard | null) => Promise<readonly string[] | null>;
 };
-/** `present` hears of the worker that lives now; `poke`, that it has ends. */
-export type Writer = Enqueuer & { readonly present: (worker: Hand | null) => void; readonly poke: () => void };
+/**
+ * The job writer. `setWorker` sets the current local worker, and `wake` signals that the worker has pending outcomes.
+ */
+export type Writer = Enqueuer & { readonly setWorker: (worker: LocalWorker | null) => void; readonly wake: () => void };
 
-/** A guard's own operations, and the claim of jobs that begin at once. */
+/** The operations reserved for a guard and for an immediate claim. */
 const SPARE_OPS = 9;
-/** What a transaction of new jobs holds at most, as a `Load` counts it. */
+/** The maximum number of operations for new jobs in one transaction, as counted by `createOpsEstimator`. */
 export const ENQUEUE_OPS_MAX = LANE_OPS_MAX - SPARE_OPS;
-/** For the pages that the jobs of one call fill beyond the first. */
+/** The operations reserved for additional pages when the jobs of one call overflow the first page. */
 const MORE_PAGES_OPS = 10;
 
 const isReady = ({ runAtMs, awaits }: JobRecord): boolean => runAtMs === undefined && awaits === undefined;
-const isSameSheet = (one: NewJob, other: NewJob): boolean =>
-  one.queueId === other.queueId && one.priority === other.priority && isSameHead(one.record, other.record);
-/** Of a job outside of pages, but for its count: its record, and when it is due, what it waits for or its entry. */
-const opsAlone = (record: JobRecord, home: OwnHome): number =>
-  isReady(record) && home === 'live' ? 1 : 1 + Math.max(1, record.awaits?.length ?? 0);
+const canSharePage = (candidate: NewJob, other: NewJob): boolean =>
+  candidate.queueId === other.queueId &&
+  candidate.priority === other.priority &&
+  isSameHead(candidate.record, other.record);
+/**
+ * Returns the operations for a job outside a page: its record, plus its due key, dependency edges or open entry.
+ * Counter updates are not included.
+ */
+const opsForOwnRecord = (record: JobRecord, storage: RecordStorage): number =>
+  isReady(record) && storage === 'live' ? 1 : 1 + Math.max(1, record.awaits?.length ?? 0);
 
-/** Operations that jobs take together at most, in pages or without; the same for the same jobs, on every replica. */
-export const createLoad = (): { readonly add: (job: NewJob) => number; readonly of: (home: OwnHome) => number } => {
+/**
+ * Creates an estimator for the maximum number of etcd operations that a set of jobs needs, with or without pages. Every
+ * replica computes the same estimate for the same jobs.
+ */
+export const createOpsEstimator = (): {
+  readonly add: (job: NewJob) => number;
+  readonly of: (storage: RecordStorage) => number;
+} => {
   const queues = new Set<string>();
   const heads: NewJob[] = [];
   const ops = { live: 0, own: 0 };
-  const of = (home: OwnHome): number => ops[home] + queues.size;
+  const of = (storage: RecordStorage): number => ops[storage] + queues.size;
   return {
     of,
     add: (job) => {
       queues.add(job.queueId);
-      ops.live += opsAlone(job.record, 'live');
-      if (!fitsPage(job.record)) ops.own += opsAlone(job.record, 'own');
-      else if (!heads.some((head) => isSameSheet(head, job))) ops.own += heads.push(job) === 1 ? 2 + MORE_PAGES_OPS : 2;
+      ops.live += opsForOwnRecord(job.record, 'live');
+      if (!fitsPage(job.record)) ops.own += opsForOwnRecord(job.record, 'own');
+      else if (!heads.some((head) => canSharePage(head, job)))
+        ops.own += heads.push(job) === 1 ? 2 + MORE_PAGES_OPS : 2;
       return Math.max(of('live'), of('own'));
     },
   };
 };
 
-type Call = {
+type EnqueueCall = {
   readonly jobs: readonly NewJob[];
-  /** Of each job: what is written of it. */
+  /** The serialized form of each job within a page. */
   readonly texts: readonly string[];
   readonly bytes: number;
   readonly guard: Guard | null;
-  /** Given when it is gathered. */
+  /** The job IDs, which are assigned when the call is added to a batch. */
   ids: readonly string[];
   readonly resolve: (ids: readonly string[] | null) => void;
   readonly reject: (error: unknown) => void;
 };
-/** A page to be, or one job outside of any: then `texts` is null. */
-type Sheet = NewJob & { readonly page: string; readonly texts: string[] | null; count: number; chars: number };
+/** A page that is being assembled. If `texts` is null, the draft is a single job with its own record. */
+type PageDraft = NewJob & { readonly page: string; readonly texts: string[] | null; count: number; chars: number };
 type Batch = {
-  readonly calls: readonly Call[];
-  readonly sheets: readonly Sheet[];
-  readonly home: OwnHome;
-  readonly atOnce: AtOnce | null;
-  readonly ends: Ends | null;
+  readonly calls: readonly EnqueueCall[];
+  readonly drafts: readonly PageDraft[];
+  readonly storage: RecordStorage;
+  readonly immediateClaim: ImmediateClaim | null;
+  readonly outcomes: OutcomeBatch | null;
 };
 
 type WriterDeps = {
-  /** What has a condition of its own goes alone, on lanes of its own: its failure must not be that of others. */
+  /** A call with a guard is written alone on separate lanes, so that a failed condition cannot fail other calls. */
   readonly lanes: { readonly shared: readonly Lane[]; readonly guarded: readonly Lane[] };
   readonly clock: Pick<Clock, 'now'>;
   readonly signal: AbortSignal;
   readonly random: () => number;
-  /** `live`: nothing may be written in pages yet. */
-  readonly home: () => OwnHome;
-  readonly notes: Pick<JobNotes, 'enqueued'>;
+  /** Returns `live` while jobs must be written in the legacy format, without pages. */
+  readonly storage: () => RecordStorage;
+  readonly metrics: Pick<JobMetricsSink, 'enqueued'>;
 };
 
-/** About what a job takes outside of its text: keys, and the head of its page. */
-const JOB_BYTES = 16;
-const SHEET_BYTES = 1_000;
+/** The approximate overhead in bytes per job, and per page for its keys and header. */
+const JOB_OVERHEAD_BYTES = 16;
+const PAGE_OVERHEAD_BYTES = 1_000;
 /**
- * While a transaction of several callers is under way, further ones wait for it, so long at most, or until they have so many jobs: a transaction costs as much as
- * five calls.
+ * While a transaction with several callers is in flight, new calls wait for it for up to `ms`, or until they have
+ * `jobs` jobs. One transaction costs about as much as five calls.
  */
-const GATHER = { ms: 10, jobs: 64 };
+const BATCHING = { ms: 10, jobs: 64 };
 
-export const createWriter = ({ lanes, clock, signal, random, home: homeNow, notes }: WriterDeps): Writer => {
-  const nameOf = createPageNames(random);
-  let worker: Hand | null = null;
-  let isCallersTurn = false;
-  const shared: Call[] = [];
-  const guarded: Call[] = [];
-  /** Under way, of several callers; each with what ends the wait for it. */
-  const crowded = new Map<Batch, NodeJS.Timeout>();
-  const isGathering = (): boolean =>
-    crowded.size > 0 && shared.length > 0 && shared.reduce((sum, { jobs }) => sum + jobs.length, 0) < GATHER.jobs;
-
-  /** Takes as many of these callers as there is room for, the first in any case, and gives their jobs ids. */
-  const gather = (waiting: Call[], home: OwnHome, room: Room): Pick<Batch, 'calls' | 'sheets'> => {
-    const sheets: Sheet[] = [];
+/**
+ * Creates a function that removes as many waiting calls as fit in the budget, but at least one. The function groups
+ * their jobs into page drafts and assigns the job IDs.
+ */
+const createCallTaker = ({ clock, random }: Pick<WriterDeps, 'clock' | 'random'>) => {
+  const nextPageName = createPageNameGenerator(random);
+  return (waiting: EnqueueCall[], storage: RecordStorage, budget: TxnBudget): Pick<Batch, 'calls' | 'drafts'> => {
+    const drafts: PageDraft[] = [];
     const queues = new Set<string>();
     const nowMs = clock.now();
-    const place = (job: NewJob, text: string): string => {
+    const addToDraft = (job: NewJob, text: string): string => {
       const { queueId, priority, record } = job;
-      const isPaged = home === 'own' && fitsPage(record);
-      let sheet = isPaged ? sheets.findLast((one) => one.texts !== null && isSameSheet(one, job)) : undefined;
-      if (sheet === undefined || sheet.count >= PAGE_JOBS || sheet.chars >= PAGE_CHARS) {
-        sheet = {
+      const isPaged = storage === 'own' && fitsPage(record);
+      let draft = isPaged
+        ? drafts.findLast((candidate) => candidate.texts !== null && canSharePage(candidate, job))
+        : undefined;
+      if (draft === undefined || draft.count >= MAX_JOBS_PER_PAGE || draft.chars >= PAGE_CHARS) {
+        draft = {
           queueId,
           priority,
           record,
-          page: nameOf({ queueId, priority, nowMs }),
+          page: nextPageName({ queueId, priority, nowMs }),
           texts: isPaged ? [] : null,
           count: 0,
           chars: 0,
         };
-        sheets.push(sheet);
-        room.ops -= (isPaged ? 2 : opsAlone(record, home)) + (queues.has(queueId) ? 0 : 1);
-        room.bytes -= SHEET_BYTES;
+        drafts.push(draft);
+        budget.ops -= (isPaged ? 2 : opsForOwnRecord(record, storage)) + (queues.has(queueId) ? 0 : 1);
+        budget.bytes -= PAGE_OVERHEAD_BYTES;
         queues.add(queueId);
       }
-      sheet.texts?.push(text);
-      sheet.chars += text.length;
-      sheet.count += 1;
-      return idInPage(sheet.page, sheet.count - 1);
+      draft.texts?.push(text);
+      draft.chars += text.length;
+      draft.count += 1;
+      return idInPage(draft.page, draft.count - 1);
     };
     let taken = 0;
     for (const call of waiting) {
-      if (taken > 0 && (call.guard !== null || call.bytes > room.bytes || opsOf(call.jobs, home) > room.ops)) break;
-      call.ids = call.jobs.map((job, at) => place(job, call.texts[at] ?? ''));
-      room.bytes -= call.bytes;
+      if (
+        taken > 0 &&
+        (call.guard !== null || call.bytes > budget.bytes || estimateOps(call.jobs, storage) > budget.ops)
+      )
+        break;
+      call.ids = call.jobs.map((job, at) => addToDraft(job, call.texts[at] ?? ''));
+      budget.bytes -= call.bytes;
       taken += 1;
     }
-    return { calls: waiting.splice(0, taken), sheets };
+    return { calls: waiting.splice(0, taken), drafts };
   };
+};
 
-  const next = (waiting: Call[]): Batch | null => {
+/** Creates the job writer of one replica. */
+export const createWriter = ({ lanes, clock, signal, random, storage: getStorage, metrics }: WriterDeps): Writer => {
+  const takeCalls = createCallTaker({ clock, random });
+  let worker: LocalWorker | null = null;
+  let preferCalls = false;
+  const shared: EnqueueCall[] = [];
+  const guarded: EnqueueCall[] = [];
+  /** The in-flight batches that have several callers, each with the timer that ends the wait for it. */
+  const multiCallBatches = new Map<Batch, NodeJS.Timeout>();
+  const shouldWaitForBatch = (): boolean =>
+    multiCallBatches.size > 0 &&
+    shared.length > 0 &&
+    shared.reduce((sum, { jobs }) => sum + jobs.length, 0) < BATCHING.jobs;
+
+  const next = (waiting: EnqueueCall[]): Batch | null => {
     const [first] = waiting;
-    // A part that was cut as older versions cut it may be too much for pages.
-    const home = first !== undefined && opsOf(first.jobs, 'own') > ENQUEUE_OPS_MAX ? 'live' : homeNow();
-    const room = roomOf(ENQUEUE_OPS_MAX);
-    // Ends first. When they leave no room for the first caller, the next transaction is for callers alone: neither keeps the other waiting.
-    const ends = waiting === shared && !(isCallersTurn && first !== undefined) ? (worker?.ends(room) ?? null) : null;
+    // A batch that was split by the rules of older versions can need too many operations for pages.
+    const storage = first !== undefined && estimateOps(first.jobs, 'own') > ENQUEUE_OPS_MAX ? 'live' : getStorage();
+    const budget = createBudget(ENQUEUE_OPS_MAX);
+    // Outcomes go first. If they leave no space for the first call, the next transaction is reserved for calls, so that
+    // neither side starves.
+    const outcomes =
+      waiting === shared && !(preferCalls && first !== undefined) ? (worker?.outcomes(budget) ?? null) : null;
     const fits =
-      ends === null || first === undefined || (opsOf(first.jobs, home) <= room.ops && first.bytes <= room.bytes);
-    if (waiting === shared) isCallersTurn = !fits;
-    const { calls, sheets } = gather(fits ? waiting : [], home, ends === null ? roomOf(ENQUEUE_OPS_MAX) : room);
-    if (calls.length === 0 && ends === null) return null;
-    const mayBegin = home === 'own' && sheets.length > 0 && sheets.every(({ record }) => isReady(record));
+      outcomes === null ||
+      first === undefined ||
+      (estimateOps(first.jobs, storage) <= budget.ops && first.bytes <= budget.bytes);
+    if (waiting === shared) preferCalls = !fits;
+    const { calls, drafts } = takeCalls(
+      fits ? waiting : [],
+      storage,
+      outcomes === null ? createBudget(ENQUEUE_OPS_MAX) : budget,
+    );
+    if (calls.length === 0 && outcomes === null) return null;
+    const canStart = storage === 'own' && drafts.length > 0 && drafts.every(({ record }) => isReady(record));
     return {
       calls,
-      sheets,
-      home,
-      ends,
-      atOnce: mayBegin ? (worker?.propose(sheets, () => sheets.flatMap(heldIn)) ?? null) : null,
+      drafts,
+      storage,
+      outcomes,
+      immediateClaim: canStart ? (worker?.propose(drafts, () => drafts.flatMap(toJobRefs)) ?? null) : null,
     };
   };
 
   const send = async (lane: Lane, batch: Batch): Promise<void> => {
-    const waitNoMore = (): void => {
-      clearTimeout(crowded.get(batch));
-      if (crowded.delete(batch)) pump.poke();
+    const endBatchWait = (): void => {
+      clearTimeout(multiCallBatches.get(batch));
+      if (multiCallBatches.delete(batch)) batcher.wake();
     };
-    if (batch.calls.length > 1) crowded.set(batch, setTimeout(waitNoMore, GATHER.ms));
+    if (batch.calls.length > 1) multiCallBatches.set(batch, setTimeout(endBatchWait, BATCHING.ms));
     try {
-      const isWritten = await writeBatch(batch, (write) => lane.write(write, { signal, untilSure: false }));
-      for (const { count } of isWritten ? batch.sheets : []) notes.enqueued(count);
+      const isWritten = await writeBatch(batch, (write) => lane.write(write, { signal, retryUntilKnown: false }));
+      for (const { count } of isWritten ? batch.drafts : []) metrics.enqueued(count);
       for (const { resolve, ids } of batch.calls) resolve(isWritten ? ids : null);
     } catch (error) {
       for (const { reject } of batch.calls) reject(error);
     }
-    waitNoMore();
+    endBatchWait();
   };
 
-  const pump = createPump(lanes.shared, { next: () => (isGathering() ? null : next(shared)), send });
-  const guardedPump = createPump(lanes.guarded, { next: () => next(guarded), send });
+  const batcher = createBatcher(lanes.shared, { next: () => (shouldWaitForBatch() ? null : next(shared)), send });
+  const guardedBatcher = createBatcher(lanes.guarded, { next: () => next(guarded), send });
   return {
     enqueue: (jobs, guard = null) =>
       new Promise((resolve, reject) => {
         const texts = jobs.map(({ record }) => textInPage(record));
-        const bytes = texts.reduce((sum, text) => sum + JOB_BYTES + Buffer.byteLength(text), 0);
+        const bytes = texts.reduce((sum, text) => sum + JOB_OVERHEAD_BYTES + Buffer.byteLength(text), 0);
         (guard === null ? shared : guarded).push({ jobs, texts, bytes, guard, ids: [], resolve, reject });
-        (guard === null ? pump : guardedPump).poke();
+        (guard === null ? batcher : guardedBatcher).wake();
       }),
-    poke: pump.poke,
-    present: (now) => {
-      worker = now;
+    wake: batcher.wake,
+    setWorker: (current) => {
+      worker = current;
     },
   };
 };
 
-const opsOf = (jobs: readonly NewJob[], home: OwnHome): number => {
+const estimateOps = (jobs: readonly NewJob[], storage: RecordStorage): number => {
   if (jobs.length === 1 && jobs[0]?.record.awaits === undefined) return 3;
-  const load = createLoad();
+  const load = createOpsEstimator();
   for (const job of jobs) load.add(job);
-  return load.of(home);
+  return load.of(storage);
 };
 
-const heldIn = ({ page, texts }: Sheet): Held[] =>
-  texts?.map((_, slot) => ({ id: idInPage(page, slot), home: 'page', attempt: 1 })) ?? [
-    { id: idInPage(page, 0), home: 'own', attempt: 1 },
+const toJobRefs = ({ page, texts }: PageDraft): JobRef[] =>
+  texts?.map((_, slot) => ({ id: idInPage(page, slot), storage: 'page', attempt: 1 })) ?? [
+    { id: idInPage(page, 0), storage: 'own', attempt: 1 },
   ];
 
-/** What holds the jobs of a sheet that are ready. */
-const homeOf = ({ page, record, texts }: Sheet): Extract<Op, { kind: 'put' }> => ({
+/** Builds the put operation that stores the ready jobs of a draft. */
+const putDraft = ({ page, record, texts }: PageDraft): Extract<Op, { kind: 'put' }> => ({
   kind: 'put',
-  key: homeKeyOf({ id: idInPage(page, 0), home: texts === null ? 'own' : 'page' }),
+  key: getStorageKey({ id: idInPage(page, 0), storage: texts === null ? 'own' : 'page' }),
   value: texts === null ? encodeJson(record) : encodePage(record, texts),
 });
 
-/** Its jobs as nobody has claimed them. */
-const unclaimed = (sheet: Sheet, home: OwnHome): Partial<LaneWrite> => {
-  const { page, queueId, record, count } = sheet;
-  if (sheet.texts === null)
+/** Builds the write that stores the jobs of a draft without claiming them. */
+const putUnclaimed = (draft: PageDraft, storage: RecordStorage): Partial<LaneWrite> => {
+  const { page, queueId, record, count } = draft;
+  if (draft.texts === null)
     return isReady(record)
-      ? putReady(idInPage(page, 0), record, home)
+      ? putReady(idInPage(page, 0), record, storage)
       : putWaiting(idInPage(page, 0), record, 'scheduled');
   const open = putOpen(page, { v: 1, kind: record.kind, timeoutMs: record.timeoutMs, slots: [[0, count]] });
-  return { ops: [homeOf(sheet), open], counts: [{ queueId, phase: 'queued', by: count }] };
+  return { ops: [putDraft(draft), open], counts: [{ queueId, phase: 'queued', by: count }] };
 };
 
-/** False: a guard does not hold. When anything else does not, the jobs go by themselves, under the same ids: nobody fails for another's reason. */
+/**
+ * Commits a batch. Returns false if a guard's condition failed. If the immediate claim or the outcomes are rejected,
+ * the jobs are written again without them and with the same IDs.
+ */
 const writeBatch = async (
-  { calls, sheets, home, atOnce, ends }: Batch,
+  { calls, drafts, storage, immediateClaim, outcomes }: Batch,
   write: (write: LaneWrite) => ReturnType<Lane['write']>,
 ): Promise<boolean> => {
   const guards = () =>
     calls.flatMap(({ guard, ids }) => (guard === null ? [] : [{ compares: guard.compares, ops: guard.ops(ids) }]));
-  const plain = () => joinWrites([...sheets.map((sheet) => unclaimed(sheet, home)), ...guards()]);
-  if (atOnce === null && ends === null) return (await write(plain())).ok;
+  const buildUnclaimedWrite = () => joinWrites([...drafts.map((draft) => putUnclaimed(draft, storage)), ...guards()]);
+  if (immediateClaim === null && outcomes === null) return (await write(buildUnclaimedWrite())).ok;
   let isSent = false;
   try {
-    const homes = atOnce === null ? [] : sheets.map(homeOf);
-    const counts = sheets.map(({ queueId, count }) => ({ queueId, phase: 'running' as const, by: count }));
-    const taking = atOnce === null ? plain() : joinWrites([{ ops: homes, counts }, atOnce.write, ...guards()]);
-    const both = ends === null ? taking : joinWrites([taking, await ends.prepare()]);
+    const puts = immediateClaim === null ? [] : drafts.map(putDraft);
+    const counts = drafts.map(({ queueId, count }) => ({ queueId, phase: 'running' as const, by: count }));
+    const jobsWrite =
+      immediateClaim === null
+        ? buildUnclaimedWrite()
+        : joinWrites([{ ops: puts, counts }, immediateClaim.write, ...guards()]);
+    const combinedWrite = outcomes === null ? jobsWrite : joinWrites([jobsWrite, await outcomes.prepare()]);
     isSent = true;
-    const result = await write(both);
+    const result = await write(combinedWrite);
     if (result.ok) {
-      ends?.written(result.revision);
-      atOnce?.stands(result.revision, new Map(homes.map(({ key, value }) => [key, value])));
+      outcomes?.onWritten(result.revision);
+      immediateClaim?.onCommitted(result.revision, new Map(puts.map(({ key, value }) => [key, value])));
       return true;
     }
   } catch (error) {
-    ends?.alone();
-    if (!isSent || isNotApplied(error)) atOnce?.refused();
-    else atOnce?.unsure(error);
+    outcomes?.writeSeparately();
+    if (!isSent || isNotApplied(error)) immediateClaim?.onRejected();
+    else immediateClaim?.onUnknown(error);
     throw error;
   }
-  ends?.alone();
-  atOnce?.refused();
-  return calls.length > 0 && (await write(plain())).ok;
+  outcomes?.writeSeparately();
+  immediateClaim?.onRejected();
+  return calls.length > 0 && (await write(buildUnclaimedWrite())).ok;
 };
 
-/** Only of these is it known for all copies that were sent. */
+/** Returns true if the error guarantees that no copy of the transaction was applied. */
 const isNotApplied = (error: unknown): boolean =>
   isAppError(error, 'NO_SPACE') ||
   ((isAppError(error, 'TIMEOUT') || isAppError(error, 'ETCD_UNAVAILABLE') || isAppError(error, 'NO_QUORUM')) &&

@@ -1,128 +1,144 @@
-/** How jobs come to a built-in worker: it claims what waits, or has new ones claimed by the transaction that writes them. */
+/**
+ * Feeds jobs to a built-in worker. The intake claims queued jobs, and lets the writer claim new jobs in the transaction
+ * that creates them.
+ */
 import { isAppError } from '@quorate/core/errors/app-error';
-import { isOwnClass } from '@quorate/core/jobs/job-class';
+import { isLocalClass } from '@quorate/core/jobs/job-class';
 import { createLane, type Lane } from '../store/lane';
-import { classOf } from '../store/queues-store';
+import { toJobClass } from '../store/queues-store';
 import { registered } from '../store/worker-store';
-import { type Claimed, createClaim, newClaim } from '../worker/claim';
-import { HEAD_START_MS, type Picked, type PickWish, pickJobs } from '../worker/pick-jobs';
-import type { Places } from '../worker/places';
-import { createPump } from '../worker/pump';
-import type { Life, WorkerDeps } from '../worker/worker-deps';
-import type { Hand } from './enqueue';
+import { createBatcher } from '../worker/batcher';
+import type { WorkerCapacity } from '../worker/capacity';
+import { createClaim, type LoadedClaim, newClaim } from '../worker/claim';
+import { HEAD_START_MS, type Picked, type PickOptions, pickJobs } from '../worker/pick-jobs';
+import type { WorkerDeps, WorkerSession } from '../worker/worker-deps';
+import type { LocalWorker } from './enqueue';
 
-/** Between tries while the database is full. */
-const FULL_PAUSE_MS = 1_000;
+/** The delay between tries while the etcd database is full. */
+const NO_SPACE_DELAY_MS = 1_000;
 
-type Inside = {
-  readonly places: Places;
+type IntakeHooks = {
+  readonly capacity: WorkerCapacity;
   readonly isOpen: () => boolean;
-  /** The places that were taken for a claim are given back by then; null: nothing came of it. */
-  readonly begin: (claimed: Claimed | null) => void;
+  /**
+   * Starts the claimed jobs, or receives null if nothing was claimed. The capacity that was reserved for the claim has
+   * been released by then.
+   */
+  readonly startJobs: (claimed: LoadedClaim | null) => void;
 };
 
+/**
+ * Creates the intake for one worker session. `wake` triggers a claim of queued jobs, and `propose` is called by the
+ * writer.
+ */
 export const createIntake = (
   deps: WorkerDeps,
-  { options, worker, lost, signal }: Life,
-  { places, isOpen, begin }: Inside,
+  { options, worker, lost, signal }: WorkerSession,
+  { capacity, isOpen, startJobs }: IntakeHooks,
 ) => {
-  const { etcd, board, clock, random } = deps;
+  const { etcd, queueCache, clock, random } = deps;
   const { replica, concurrency } = options;
-  const { limits } = board;
+  const { limits } = queueCache;
   const claimant = { worker: worker.id, replica, compares: [registered(worker)] };
-  const claim = createClaim({ etcd, board, clock, random, signal });
-  let isLookSet = false;
+  const claim = createClaim({ etcd, queueCache, clock, random, signal });
+  let isRetryScheduled = false;
 
-  /** With what room there is of each that this worker may run. */
-  const classesNow = (): PickWish['classes'] =>
-    [...board.classes()].flatMap(([queueId, record]) => {
-      if (!isOwnClass(classOf(record), replica)) return [];
-      const here = (limits.rulesOf(queueId)?.replicaLimit ?? Number.POSITIVE_INFINITY) - places.usedBy(record.name);
+  /** Returns the job classes that this worker may run, each with its free capacity. */
+  const getRunnableClasses = (): PickOptions['classes'] =>
+    [...queueCache.classes()].flatMap(([queueId, record]) => {
+      if (!isLocalClass(toJobClass(record), replica)) return [];
+      const replicaCapacity =
+        (limits.getRules(queueId)?.replicaLimit ?? Number.POSITIVE_INFINITY) - capacity.usedBy(record.name);
       return [
         {
           queueId,
           queue: record.name,
-          room: Math.min(here, limits.open(queueId)),
+          capacity: Math.min(replicaCapacity, limits.claimableCount(queueId)),
           isShared: record.replica === undefined,
         },
       ];
     });
 
-  const pick = (classes: PickWish['classes'], max: number) => {
-    const { workers } = board.crew();
-    const turn = { at: Math.max(0, workers.indexOf(worker.id)), of: Math.max(1, workers.length) };
-    return pickJobs([board.open, board.live], {
+  const pick = (classes: PickOptions['classes'], max: number) => {
+    const { workers } = queueCache.roster();
+    const assignment = { at: Math.max(0, workers.indexOf(worker.id)), of: Math.max(1, workers.length) };
+    return pickJobs([queueCache.open, queueCache.live], {
       classes,
       max,
-      roomOfKind: places.roomOfKind,
-      turn,
+      capacityOfKind: capacity.capacityOfKind,
+      assignment,
       nowMs: clock.monotonic(),
     });
   };
 
-  const lookLater = (): void => {
-    isLookSet = false;
-    poke();
+  const retryAfterHeadStart = (): void => {
+    isRetryScheduled = false;
+    wake();
   };
   const next = (isLimited: boolean): readonly Picked[] | null => {
-    if (!isOpen() || places.free() <= 0) return null;
-    const classes = classesNow().filter(({ queueId }) => limits.isLimited(queueId) === isLimited);
-    const { picked, isLater } = pick(classes, places.free());
-    // Aborts with the worker, which needs no further look then.
-    if (isLater && !isLookSet) void clock.sleep(HEAD_START_MS, signal).then(lookLater, () => undefined);
-    isLookSet ||= isLater;
+    if (!isOpen() || capacity.free() <= 0) return null;
+    const classes = getRunnableClasses().filter(({ queueId }) => limits.isLimited(queueId) === isLimited);
+    const { picked, hasDeferred } = pick(classes, capacity.free());
+    // The timer is canceled when the worker stops.
+    if (hasDeferred && !isRetryScheduled)
+      void clock.sleep(HEAD_START_MS, signal).then(retryAfterHeadStart, () => undefined);
+    isRetryScheduled ||= hasDeferred;
     return picked.length === 0 ? null : picked;
   };
 
   const send = async (lane: Lane, picked: readonly Picked[]): Promise<void> => {
-    const take = (sign: number): void => {
-      for (const { queue, entry, count } of picked) places.take({ queue, kind: entry.kind }, sign * count);
+    const reserve = (sign: number): void => {
+      for (const { queue, entry, count } of picked) capacity.reserve({ queue, kind: entry.kind }, sign * count);
     };
-    take(1);
+    reserve(1);
     const claimed = await claim(lane, picked, claimant).catch(async (error: unknown) => {
-      if (isAppError(error, 'NO_SPACE')) await clock.sleep(FULL_PAUSE_MS, signal).catch(() => undefined);
+      if (isAppError(error, 'NO_SPACE')) await clock.sleep(NO_SPACE_DELAY_MS, signal).catch(() => undefined);
       else lost(error);
       return null;
     });
-    take(-1);
-    begin(claimed);
+    reserve(-1);
+    startJobs(claimed);
   };
 
-  const lanesOf = (...names: string[]) => names.map((name) => createLane(etcd, `${replica}-${name}`));
-  // What queues with a cluster-wide limit wait for holds up no other.
-  const pumps = [
-    createPump(lanesOf('c0', 'c2'), { next: () => next(false), send }),
-    createPump(lanesOf('c1'), { next: () => next(true), send }),
+  const createLanes = (...names: string[]) => names.map((name) => createLane(etcd, `${replica}-${name}`));
+  // Queues with a cluster-wide limit use a separate lane, so that their claims do not delay other queues.
+  const batchers = [
+    createBatcher(createLanes('c0', 'c2'), { next: () => next(false), send }),
+    createBatcher(createLanes('c1'), { next: () => next(true), send }),
   ];
-  const poke = (): void => {
-    for (const pump of pumps) pump.poke();
+  const wake = (): void => {
+    for (const batcher of batchers) batcher.wake();
   };
 
-  /** Only within the share of this worker, so that the jobs of one busy replica spread over all; and only when nothing waits that it would overtake. */
-  const propose: Hand['propose'] = (wanted, jobs) => {
-    const count = wanted.reduce((sum, one) => sum + one.count, 0);
-    const share = Math.ceil(concurrency / Math.max(1, board.crew().workers.length)) - places.active();
-    const guard = limits.plainGuard(wanted.map(({ queueId }) => queueId));
-    if (!isOpen() || guard === null || count > Math.min(share, places.free())) return null;
-    const classes = classesNow();
-    const hasRoom = ({ queueId, record }: (typeof wanted)[number]): boolean =>
-      count <= Math.min(places.roomOfKind(record.kind), classes.find((one) => one.queueId === queueId)?.room ?? 0);
-    const waits = wanted.every(hasRoom) ? pick(classes, 1) : null;
-    if (waits === null || waits.picked.length > 0 || !waits.isWhole) return null;
-    const made = newClaim(deps, { ...claimant, compares: [...claimant.compares, ...guard.compares] }, jobs());
-    const end = (claimed: Claimed | null): void => {
-      for (const one of wanted) places.take(one.record, -one.count);
-      begin(claimed);
+  /**
+   * Claims new jobs immediately only within this worker's fair share, so that the jobs of one busy replica spread over
+   * all workers, and only if they would not overtake a queued job.
+   */
+  const propose: LocalWorker['propose'] = (wanted, jobs) => {
+    const count = wanted.reduce((sum, group) => sum + group.count, 0);
+    const share = Math.ceil(concurrency / Math.max(1, queueCache.roster().workers.length)) - capacity.active();
+    const guard = limits.guardIfUnlimited(wanted.map(({ queueId }) => queueId));
+    if (!isOpen() || guard === null || count > Math.min(share, capacity.free())) return null;
+    const classes = getRunnableClasses();
+    const hasCapacity = ({ queueId, record }: (typeof wanted)[number]): boolean =>
+      count <=
+      Math.min(capacity.capacityOfKind(record.kind), classes.find((group) => group.queueId === queueId)?.capacity ?? 0);
+    const queued = wanted.every(hasCapacity) ? pick(classes, 1) : null;
+    if (queued === null || queued.picked.length > 0 || !queued.isComplete) return null;
+    const pendingClaim = newClaim(deps, { ...claimant, compares: [...claimant.compares, ...guard.compares] }, jobs());
+    const finishClaim = (claimed: LoadedClaim | null): void => {
+      for (const group of wanted) capacity.reserve(group.record, -group.count);
+      startJobs(claimed);
     };
-    for (const one of wanted) places.take(one.record, one.count);
-    // When the claim may stand and nobody knows it, it must become that of a worker that is gone.
+    for (const group of wanted) capacity.reserve(group.record, group.count);
+    // If the result of the claim is unknown, the worker session must end, so that other workers recover the claim.
     return {
-      write: made.write,
-      stands: (revision, values) => end(made.stands(revision, values)),
-      refused: () => end(null),
-      unsure: lost,
+      write: pendingClaim.write,
+      onCommitted: (revision, values) => finishClaim(pendingClaim.onCommitted(revision, values)),
+      onRejected: () => finishClaim(null),
+      onUnknown: lost,
     };
   };
 
-  return { poke, propose };
+  return { wake, propose };
 };

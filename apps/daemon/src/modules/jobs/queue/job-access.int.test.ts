@@ -13,13 +13,13 @@ import { actor } from '../../../api/testing/fake-access';
 import { fakeServices } from '../../../api/testing/fake-services';
 import type { Actor } from '../../../platform/rpc/actor';
 import type { ApiServices } from '../../../platform/rpc/services';
-import { appErrorOf } from '../../../platform/rpc/trpc-error';
+import { fromTrpcError } from '../../../platform/rpc/trpc-error';
 import { createExternalWorkers } from '../external-workers/external-workers';
-import { anyKind } from '../job-kind';
+import { defineJobKind } from '../job-kind';
 import { createSchedules } from '../schedules/schedules';
 import { createSchedulesStore } from '../schedules/store';
 import { createJobsEngine } from './engine';
-import { createJobMaker } from './job-maker';
+import { createJobFactory } from './job-factory';
 import { createJobsService } from './jobs-service';
 import { createQueueSettings } from './queue-settings';
 
@@ -28,7 +28,7 @@ const TIMING = { every: '1h' };
 
 const stop = new AbortController();
 const { signal } = stop;
-const auditedRefusals: string[] = [];
+const auditedRejections: string[] = [];
 let server: TestEtcd;
 let services: ApiServices;
 
@@ -36,25 +36,28 @@ beforeAll(async () => {
   setMaxListeners(0, signal);
   server = await startTestEtcd({ address: '127.0.42.71' });
   const etcd = server.client;
-  const kinds = KINDS.map(({ kind }) => anyKind({ kind, schema: z.object({}), run: () => null }));
+  const kinds = KINDS.map(({ kind }) => defineJobKind({ kind, schema: z.object({}), run: () => null }));
   // No worker runs, so jobs stay queued.
   const engine = createJobsEngine(
     { etcd, clock, logger: silentLogger, random: Math.random, signal },
     { replica: 'n1', concurrency: 1, ttlSeconds: 2, kinds },
   );
   const jobs = createJobsService({ etcd, clock, engine, replica: 'n1' });
-  const maker = createJobMaker({ engine, service: jobs, etcd, clock });
+  const jobFactory = createJobFactory({ engine, service: jobs, etcd, clock });
   services = fakeServices({
     jobs,
     queues: createQueueSettings({ etcd, clock }),
     schedules: createSchedules({
       store: createSchedulesStore(etcd),
-      jobs: maker,
+      jobs: jobFactory,
       requireReplica: async () => undefined,
       clock,
     }),
     workers: createExternalWorkers({ etcd, clock, random: Math.random, engine, replica: 'n1', signal }),
-    mutations: { ...fakeServices().mutations, refused: async ({ action }) => void auditedRefusals.push(action) },
+    mutations: {
+      ...fakeServices().mutations,
+      recordRejection: async ({ action }) => void auditedRejections.push(action),
+    },
   });
 });
 afterAll(async () => {
@@ -66,7 +69,7 @@ const apiAs = (caller: Partial<Actor>) =>
   appRouter.createCaller({
     services,
     actor: actor(caller),
-    refusal: null,
+    authError: null,
     recheck: () => null,
     cookie: { actor: () => null, set: () => undefined, clear: () => undefined },
     isLocal: false,
@@ -99,7 +102,7 @@ const expectErrors = async (code: string, calls: Record<string, () => Promise<un
   for (const [name, call] of Object.entries(calls)) {
     const outcome = await call().then(
       () => 'accepted',
-      (error: unknown) => appErrorOf(error).code,
+      (error: unknown) => fromTrpcError(error).code,
     );
     expect([name, outcome]).toEqual([name, code]);
   }
@@ -218,8 +221,8 @@ describe('a token with only the scope jobs', () => {
   });
 
   it('leaves an audit entry when it is denied a job kind', async () => {
-    auditedRefusals.length = 0;
+    auditedRejections.length = 0;
     await expectErrors('FORBIDDEN', { enqueue: () => api().jobs.enqueue({ kind: 'vm.backup' }) });
-    expect(auditedRefusals).toEqual(['jobs.enqueue']);
+    expect(auditedRejections).toEqual(['jobs.enqueue']);
   });
 });

@@ -1,22 +1,26 @@
-/** A stored job as the API shows it. */
+/** Converts stored jobs to their API representation. */
 
 import type { Job } from '@quorate/core/api/jobs';
-import { jobErrorOf } from '@quorate/core/jobs/job-error';
+import { getJobError } from '@quorate/core/jobs/job-error';
 import { parseJobId } from '@quorate/core/jobs/job-id';
-import { shownPayload } from '@quorate/core/jobs/payload-secrets';
+import { redactPayload } from '@quorate/core/jobs/payload-secrets';
 import type { Progress } from '../store/progress-store';
 import type { FoundJob } from '../store/read-store';
 
 const timeOrNull = (ms: number | null | undefined): string | null => (ms == null ? null : new Date(ms).toISOString());
 
+/**
+ * Converts a stored job to an API job, without progress or wait reason. A running attempt is included in the attempt
+ * count and the history.
+ */
 export const toJob = ({ id, phase, record, over, claim }: Omit<FoundJob, 'kv' | 'isReadable'>): Job => ({
   id,
   kind: record.kind,
   queue: record.queue,
   phase,
   priority: Number(parseJobId(id)?.rank[0] ?? 0),
-  // Also of a record that an older version has written.
-  payload: shownPayload(record),
+  // Redact on every read, because older versions stored secrets in plaintext.
+  payload: redactPayload(record),
   attempts: record.attempts + (phase === 'running' ? 1 : 0),
   maxAttempts: record.retry.attempts,
   createdAt: new Date(record.createdAtMs).toISOString(),
@@ -30,12 +34,12 @@ export const toJob = ({ id, phase, record, over, claim }: Omit<FoundJob, 'kv' | 
   waitsFor: null,
   progress: null,
   result: over?.result ?? null,
-  error: jobErrorOf({ id, phase, record }),
+  error: getJobError({ id, phase, record }),
   history: [
-    ...(record.history ?? []).map((one) => ({
-      ...one,
-      startedAt: new Date(one.startedAtMs).toISOString(),
-      endedAt: timeOrNull(one.endedAtMs),
+    ...(record.history ?? []).map((attempt) => ({
+      ...attempt,
+      startedAt: new Date(attempt.startedAtMs).toISOString(),
+      endedAt: timeOrNull(attempt.endedAtMs),
     })),
     ...runningAttempt(id, claim),
   ].map(({ number, replica, worker, startedAt, endedAt, outcome, error }) => ({
@@ -49,9 +53,9 @@ export const toJob = ({ id, phase, record, over, claim }: Omit<FoundJob, 'kv' | 
   })),
 });
 
-/** The job with how far it is, where that is known. */
-export const withProgress = (job: Job, known: ReadonlyMap<string, Progress>): Job => {
-  const stored = known.get(job.id);
+/** Adds the job's progress, if `progressById` has an entry for the job. */
+export const withProgress = (job: Job, progressById: ReadonlyMap<string, Progress>): Job => {
+  const stored = progressById.get(job.id);
   return { ...job, progress: stored === undefined ? null : { percent: stored.percent, message: stored.words } };
 };
 

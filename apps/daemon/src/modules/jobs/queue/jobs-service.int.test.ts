@@ -1,22 +1,25 @@
+// Tests the jobs service with in-process job engines against a real etcd. A replica that is started without a handler
+// has no worker, so its jobs stay queued.
+
 import { setMaxListeners } from 'node:events';
 import { EnqueueJobSchema, JobSchema } from '@quorate/core/api/jobs';
-import { pageOf } from '@quorate/core/jobs/job-id';
+import { getPageName } from '@quorate/core/jobs/job-id';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
-import { openPass } from '@quorate/kit/testing/open-pass';
+import { createTestPass } from '@quorate/kit/testing/test-pass';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
-import { anyKind, type JobRun } from '../job-kind';
-import { workersAre } from '../testing/workers-are';
+import { defineJobKind, type JobRun } from '../job-kind';
+import { waitForWorkers } from '../testing/wait-for-workers';
 import { createJobsEngine } from './engine';
 import { createJobsService } from './jobs-service';
 
 const NEVER = new AbortController().signal;
 const poll = { timeout: 10_000, interval: 20 };
 let server: TestEtcd;
-let ends: (() => Promise<void>)[] = [];
+let cleanups: (() => Promise<void>)[] = [];
 beforeAll(async () => {
   server = await startTestEtcd({ address: '127.0.42.12' });
 });
@@ -24,135 +27,147 @@ afterAll(async () => {
   await server?.stop();
 });
 afterEach(async () => {
-  await Promise.all(ends.map((end) => end()));
-  ends = [];
+  await Promise.all(cleanups.map((end) => end()));
+  cleanups = [];
   await server.clear();
 });
 
 const start = (replica: string, run: ((payload: unknown, run: JobRun) => Promise<string | number>) | null) => {
-  const over = new AbortController();
+  const shutdown = new AbortController();
   const stop = new AbortController();
-  setMaxListeners(0, over.signal);
-  const kinds = [anyKind({ kind: 'test.run', schema: z.object({ n: z.number() }), run: run ?? (async () => 'never') })];
+  setMaxListeners(0, shutdown.signal);
+  const kinds = [
+    defineJobKind({ kind: 'test.run', schema: z.object({ n: z.number() }), run: run ?? (async () => 'never') }),
+  ];
   const deps = {
     etcd: server.client,
     clock: systemClock,
     logger: silentLogger,
     random: Math.random,
-    signal: over.signal,
+    signal: shutdown.signal,
   };
   const engine = createJobsEngine(deps, { replica, concurrency: 10, ttlSeconds: 2, kinds });
-  const working = run === null ? Promise.resolve() : engine.work(openPass(stop.signal));
-  ends.push(async () => {
+  const working = run === null ? Promise.resolve() : engine.work(createTestPass(stop.signal));
+  cleanups.push(async () => {
     stop.abort();
     await working;
-    over.abort();
+    shutdown.abort();
   });
   return createJobsService({ etcd: server.client, clock: systemClock, engine, replica });
 };
-const wish = (n: number, part: object = {}) => EnqueueJobSchema.parse({ kind: 'test.run', payload: { n }, ...part });
-const by = (idempotencyKey: string | null = null) => ({ by: 'ada', identity: 'ada', idempotencyKey, signal: NEVER });
+const jobRequest = (n: number, overrides: object = {}) =>
+  EnqueueJobSchema.parse({ kind: 'test.run', payload: { n }, ...overrides });
+const caller = (idempotencyKey: string | null = null) => ({
+  by: 'ada',
+  identity: 'ada',
+  idempotencyKey,
+  signal: NEVER,
+});
 const untilAborted = (signal: AbortSignal) =>
   new Promise<never>((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
 
-describe('a job that is asked for', () => {
-  it('is refused when its kind, its payload or its size does not fit', async () => {
+describe('enqueueing', () => {
+  it('rejects an unknown built-in kind, an invalid payload and an oversized payload', async () => {
     const jobs = start('n1', null);
-    await expect(jobs.enqueue([EnqueueJobSchema.parse({ kind: 'http.no-such' })], by())).rejects.toMatchObject({
+    await expect(jobs.enqueue([EnqueueJobSchema.parse({ kind: 'http.no-such' })], caller())).rejects.toMatchObject({
       code: 'INVALID_INPUT',
     });
-    await expect(jobs.enqueue([wish(1, { payload: { n: 'x' } })], by())).rejects.toMatchObject({
+    await expect(jobs.enqueue([jobRequest(1, { payload: { n: 'x' } })], caller())).rejects.toMatchObject({
       code: 'INVALID_INPUT',
     });
-    await expect(jobs.enqueue([wish(1, { payload: { n: 1, x: 'y'.repeat(300_000) } })], by())).rejects.toMatchObject({
+    await expect(
+      jobs.enqueue([jobRequest(1, { payload: { n: 1, x: 'y'.repeat(300_000) } })], caller()),
+    ).rejects.toMatchObject({
       code: 'PAYLOAD_TOO_LARGE',
     });
   });
 
-  it('is taken with many others, each for a later time and in a queue of its own', async () => {
+  it('accepts many delayed jobs that each have their own queue', async () => {
     const jobs = start('n1', null);
-    const later = (n: number) => wish(n, { queue: `rack-${n}`, delay: '1h' });
+    const later = (n: number) => jobRequest(n, { queue: `rack-${n}`, delay: '1h' });
     const inOneCall = await jobs.enqueue(
       Array.from({ length: 60 }, (_, n) => later(n)),
-      by('many queues'),
+      caller('many queues'),
     );
-    // Callers of one moment share a transaction.
+    // Concurrent callers share a transaction.
     const inManyCalls = await Promise.all(
-      Array.from({ length: 60 }, async (_, n) => (await jobs.enqueue([later(n)], by()))[0]),
+      Array.from({ length: 60 }, async (_, n) => (await jobs.enqueue([later(n)], caller()))[0]),
     );
-    expect(new Set([...inOneCall, ...inManyCalls].map((one) => one?.job.id)).size).toBe(120);
+    expect(new Set([...inOneCall, ...inManyCalls].map((result) => result?.job.id)).size).toBe(120);
     expect((await jobs.queues(NEVER)).length).toBe(60);
   });
 
-  it('once with an idempotency key is there once, whoever repeats it where, in bulk too', async () => {
+  it('creates jobs once per idempotency key, across replicas and in bulk', async () => {
     const n1 = start('n1', null);
     const n2 = start('n2', null);
-    const many = Array.from({ length: 200 }, (_, n) => wish(n));
-    const answers = await Promise.all([
-      n1.enqueue(many, by('k')),
-      n2.enqueue(many, by('k')),
-      n1.enqueue(many, by('k')),
+    const many = Array.from({ length: 200 }, (_, n) => jobRequest(n));
+    const responses = await Promise.all([
+      n1.enqueue(many, caller('k')),
+      n2.enqueue(many, caller('k')),
+      n1.enqueue(many, caller('k')),
     ]);
-    const ids = answers.map((answer) => answer.map(({ job }) => job.id));
+    const ids = responses.map((response) => response.map(({ job }) => job.id));
     expect(ids[1]).toEqual(ids[0]);
     expect(ids[2]).toEqual(ids[0]);
     expect(new Set(ids[0]).size).toBe(200);
     expect((await n1.queues(NEVER))[0]?.counts.queued).toBe(200);
-    await expect(n2.enqueue([wish(1)], by('k'))).rejects.toMatchObject({ code: 'IDEMPOTENCY_MISMATCH' });
+    await expect(n2.enqueue([jobRequest(1)], caller('k'))).rejects.toMatchObject({ code: 'IDEMPOTENCY_MISMATCH' });
   });
 
-  it('with a unique key is the one that is alive, and a new one when that is over', async () => {
+  it('returns the unfinished job with the same unique key, and creates a new job after it finishes', async () => {
     const idle = start('n1', null);
-    const first = await Promise.all([1, 2, 3].map((n) => idle.enqueue([wish(n, { uniqueKey: 'nightly' })], by())));
-    expect(new Set(first.map(([one]) => one?.job.id)).size).toBe(1);
-    expect(first.filter(([one]) => one?.isNew)).toHaveLength(1);
+    const first = await Promise.all(
+      [1, 2, 3].map((n) => idle.enqueue([jobRequest(n, { uniqueKey: 'nightly' })], caller())),
+    );
+    expect(new Set(first.map(([result]) => result?.job.id)).size).toBe(1);
+    expect(first.filter(([result]) => result?.isNew)).toHaveLength(1);
     const id = first[0]?.[0]?.job.id ?? '';
     const working = start('n2', async () => 'done');
     await expect.poll(async () => (await working.show(id, NEVER)).phase, poll).toBe('succeeded');
-    const [next] = await working.enqueue([wish(4, { uniqueKey: 'nightly' })], by());
+    const [next] = await working.enqueue([jobRequest(4, { uniqueKey: 'nightly' })], caller());
     expect(next?.isNew).toBe(true);
   });
 });
 
-describe('a cancellation', () => {
-  it('of a queued job that nobody works on takes place at once', async () => {
+describe('canceling', () => {
+  it('cancels a queued job immediately', async () => {
     const jobs = start('n1', null);
-    const [one] = await jobs.enqueue([wish(1)], by());
-    expect(await jobs.cancel(one?.job.id ?? '', NEVER)).toMatchObject({
+    const [result] = await jobs.enqueue([jobRequest(1)], caller());
+    expect(await jobs.cancel(result?.job.id ?? '', NEVER)).toMatchObject({
       phase: 'cancelled',
       endedAt: expect.any(String),
     });
-    await expect(jobs.cancel(one?.job.id ?? '', NEVER)).rejects.toMatchObject({
+    await expect(jobs.cancel(result?.job.id ?? '', NEVER)).rejects.toMatchObject({
       code: 'JOB_NOT_ALLOWED',
       data: { phase: 'cancelled' },
     });
   });
 
-  it('of a job that runs reaches its handler, on another replica too', async () => {
-    const elsewhere = start('n1', (_, { signal }) => untilAborted(signal));
-    const here = start('n2', null);
-    const [one] = await here.enqueue([wish(1)], by());
-    const id = one?.job.id ?? '';
-    await expect.poll(async () => (await here.show(id, NEVER)).phase, poll).toBe('running');
-    expect(await here.cancel(id, NEVER)).toMatchObject({
+  it('aborts the handler of a running job on another replica', async () => {
+    const workerReplica = start('n1', (_, { signal }) => untilAborted(signal));
+    const apiReplica = start('n2', null);
+    const [result] = await apiReplica.enqueue([jobRequest(1)], caller());
+    const id = result?.job.id ?? '';
+    await expect.poll(async () => (await apiReplica.show(id, NEVER)).phase, poll).toBe('running');
+    expect(await apiReplica.cancel(id, NEVER)).toMatchObject({
       phase: 'cancelled',
       history: [{ outcome: 'cancelled', replica: 'n1' }],
     });
     await expect.poll(async () => (await server.client.range({ prefix: keys.jobs.cancels })).kvs.length, poll).toBe(0);
-    await elsewhere.retry(id, NEVER);
-    await expect.poll(async () => (await here.show(id, NEVER)).phase, poll).toBe('running');
+    await workerReplica.retry(id, NEVER);
+    await expect.poll(async () => (await apiReplica.show(id, NEVER)).phase, poll).toBe('running');
   });
 
-  it('racing with claims ends each job exactly once, cancelled or run, never both', async () => {
+  it('either cancels or runs each job, never both, when it races with claims', async () => {
     const ran: number[] = [];
     const working = start('n1', async (payload) => ran.push((payload as { n: number }).n));
-    const asking = start('n2', null);
-    await workersAre(server, 1);
+    const apiReplica = start('n2', null);
+    await waitForWorkers(server, 1);
     const cancelled: number[] = [];
     await Promise.all(
       Array.from({ length: 150 }, async (_, n) => {
-        const [one] = await asking.enqueue([wish(n)], by());
-        const job = await asking.cancel(one?.job.id ?? '', NEVER).catch(() => null);
+        const [result] = await apiReplica.enqueue([jobRequest(n)], caller());
+        const job = await apiReplica.cancel(result?.job.id ?? '', NEVER).catch(() => null);
         if (job?.phase === 'cancelled' && job.startedAt === null) cancelled.push(n);
       }),
     );
@@ -165,22 +180,22 @@ describe('a cancellation', () => {
     expect(new Set(ran).size).toBe(ran.length);
   });
 
-  it('of a job that waits for its time leaves nothing behind', async () => {
+  it('removes the due key of a delayed job', async () => {
     const jobs = start('n1', null);
-    const [one] = await jobs.enqueue([wish(1, { delay: '1h' })], by());
-    expect(one?.job.phase).toBe('scheduled');
-    expect(await jobs.cancel(one?.job.id ?? '', NEVER)).toMatchObject({ phase: 'cancelled' });
-    expect((await server.client.range({ prefix: keys.jobs.dues })).kvs).toEqual([]);
+    const [result] = await jobs.enqueue([jobRequest(1, { delay: '1h' })], caller());
+    expect(result?.job.phase).toBe('scheduled');
+    expect(await jobs.cancel(result?.job.id ?? '', NEVER)).toMatchObject({ phase: 'cancelled' });
+    expect((await server.client.range({ prefix: keys.jobs.duePrefix })).kvs).toEqual([]);
     expect((await jobs.queues(NEVER))[0]?.counts).toMatchObject({ scheduled: 0, queued: 0, cancelled: 1 });
   });
 });
 
-describe('the record of a job', () => {
-  it('is listed page by page, each job once', async () => {
+describe('a stored job', () => {
+  it('is listed exactly once across pages', async () => {
     const jobs = start('n1', null);
     await jobs.enqueue(
-      Array.from({ length: 120 }, (_, n) => wish(n, { priority: n % 3 })),
-      by(),
+      Array.from({ length: 120 }, (_, n) => jobRequest(n, { priority: n % 3 })),
+      caller(),
     );
     const seen: string[] = [];
     let cursor: string | undefined;
@@ -201,9 +216,9 @@ describe('the record of a job', () => {
     async (filter) => {
       const jobs = start('n1', null);
       const otherReplica = start('n2', null);
-      const enqueue = async (count: number, part: object) => {
-        const wishes = Array.from({ length: count }, (_, n) => wish(n, part));
-        return (await jobs.enqueue(wishes, by())).map(({ job }) => job.id);
+      const enqueue = async (count: number, overrides: object) => {
+        const requests = Array.from({ length: count }, (_, n) => jobRequest(n, overrides));
+        return (await jobs.enqueue(requests, caller())).map(({ job }) => job.id);
       };
       const cancelled = await enqueue(3, { queue: 'few' });
       const queued = await enqueue(6, { queue: 'few' });
@@ -229,9 +244,9 @@ describe('the record of a job', () => {
 
   it('is listed with a cursor from 0.3.2, but not with an expired or malformed cursor', async () => {
     const jobs = start('n1', null);
-    await jobs.enqueue([wish(1), wish(2)], by());
+    await jobs.enqueue([jobRequest(1), jobRequest(2)], caller());
     const cursor = (await jobs.list({ limit: 1 }, NEVER)).nextCursor ?? '';
-    await jobs.enqueue([wish(3)], by());
+    await jobs.enqueue([jobRequest(3)], caller());
     await server.client.compact((await server.client.status()).revision);
     await expect(jobs.list({ limit: 5, cursor }, NEVER)).rejects.toMatchObject({ code: 'CURSOR_EXPIRED' });
     await expect(jobs.list({ limit: 5, cursor: `${cursor}999999` }, NEVER)).rejects.toMatchObject({
@@ -241,39 +256,41 @@ describe('the record of a job', () => {
     expect((await jobs.list({ limit: 5, cursor: cursor.replace(/!.*/, '') }, NEVER)).jobs).toHaveLength(2);
   });
 
-  it('is found among very many others at once: those that run before all that wait, one of another queue behind them', async () => {
+  it('is listed in phase order among many others, and can be found by queue', async () => {
     const working = start('n1', (_, { signal }) => untilAborted(signal));
     const first = await working.enqueue(
-      Array.from({ length: 12 }, (_, n) => wish(n, { priority: 0 })),
-      by(),
+      Array.from({ length: 12 }, (_, n) => jobRequest(n, { priority: 0 })),
+      caller(),
     );
     await expect.poll(async () => (await working.queues(NEVER))[0]?.counts.running, poll).toBe(10);
     await working.enqueue(
-      Array.from({ length: 300 }, (_, n) => wish(n)),
-      by(),
+      Array.from({ length: 300 }, (_, n) => jobRequest(n)),
+      caller(),
     );
-    const one = await working.list({ limit: 4 }, NEVER);
+    const result = await working.list({ limit: 4 }, NEVER);
     const other = await working.list(
-      { limit: 6, ...(one.nextCursor === null ? {} : { cursor: one.nextCursor }) },
+      { limit: 6, ...(result.nextCursor === null ? {} : { cursor: result.nextCursor }) },
       NEVER,
     );
-    expect([...one.jobs, ...other.jobs].map(({ phase }) => phase)).toEqual(Array.from({ length: 10 }, () => 'running'));
-    expect(new Set([...one.jobs, ...other.jobs].map(({ id }) => id)).size).toBe(10);
+    expect([...result.jobs, ...other.jobs].map(({ phase }) => phase)).toEqual(
+      Array.from({ length: 10 }, () => 'running'),
+    );
+    expect(new Set([...result.jobs, ...other.jobs].map(({ id }) => id)).size).toBe(10);
     const waiting = await working.list(
       { limit: 50, ...(other.nextCursor === null ? {} : { cursor: other.nextCursor }) },
       NEVER,
     );
     expect(waiting.jobs.slice(0, 2).every(({ id }) => first.some(({ job }) => job.id === id))).toBe(true);
-    await working.enqueue([wish(1, { queue: 'other', delay: '1h' })], by());
+    await working.enqueue([jobRequest(1, { queue: 'other', delay: '1h' })], caller());
     expect((await working.list({ limit: 5, queue: 'other' }, NEVER)).jobs).toMatchObject([
       { queue: 'other', phase: 'scheduled' },
     ]);
   });
 
-  it('goes when it is deleted, and is counted no more', async () => {
+  it('is no longer found or counted after it is deleted', async () => {
     const jobs = start('n1', async () => 7);
-    const [one] = await jobs.enqueue([wish(1)], by());
-    const id = one?.job.id ?? '';
+    const [result] = await jobs.enqueue([jobRequest(1)], caller());
+    const id = result?.job.id ?? '';
     await expect.poll(async () => (await jobs.show(id, NEVER)).result, poll).toBe(7);
     await jobs.remove(id, NEVER);
     await expect(jobs.show(id, NEVER)).rejects.toMatchObject({ code: 'NOT_FOUND' });
@@ -282,53 +299,50 @@ describe('the record of a job', () => {
 });
 
 describe('a job whose record cannot be read', () => {
-  /** As versions without a bound of depth took them in. */
-  const deep = (value: Uint8Array): string =>
+  /** Nests the payload too deeply, which versions without a depth limit accepted. */
+  const nestTooDeeply = (value: Uint8Array): string =>
     Buffer.from(value)
       .toString()
       .replace('{"n":1}', `{"n":${'['.repeat(2_120)}${']'.repeat(2_120)}}`);
-  const torn = (value: Uint8Array): string => Buffer.from(value).toString().replace('{"n":1}', 'torn');
-  const spoil = async (id: string, spoiled: (value: Uint8Array) => string): Promise<void> => {
+  const breakJson = (value: Uint8Array): string => Buffer.from(value).toString().replace('{"n":1}', 'torn');
+  const corruptJob = async (id: string, corrupt: (value: Uint8Array) => string): Promise<void> => {
     const { kvs } = await server.client.range({ prefix: keys.jobs.root });
-    const kv = kvs.find(({ key }) => [keys.jobs.waiting(id), keys.jobs.page(pageOf(id))].includes(key));
+    const kv = kvs.find(({ key }) => [keys.jobs.waiting(id), keys.jobs.page(getPageName(id))].includes(key));
     if (kv === undefined) throw new Error(`there is no ${id}`);
     await server.client.txn({
       compares: [],
-      then: [{ kind: 'put', key: kv.key, value: Buffer.from(spoiled(kv.value)), lease: kv.lease }],
+      then: [{ kind: 'put', key: kv.key, value: Buffer.from(corrupt(kv.value)), lease: kv.lease }],
     });
   };
 
   it.each([
-    ['ready, and too deep', {}, deep],
-    ['for later, and too deep', { delay: '1h' }, deep],
-    ['ready, and no JSON', {}, torn],
-    ['for later, and of another version', { delay: '1h' }, () => '{"v":7,"kind":"test.run"}'],
-  ] as const)(
-    'is listed among the others, and can be cancelled and deleted: one that is %s',
-    async (_title, part, spoiled) => {
-      const jobs = start('n1', null);
-      const [one, other] = await jobs.enqueue([wish(1, part), wish(2, part)], by());
-      const id = one?.job.id ?? '';
-      await spoil(id, spoiled);
-      const { jobs: listed } = await jobs.list({ limit: 50 }, NEVER);
-      expect(listed.map((job) => [JobSchema.parse(job).id, job.error?.code])).toEqual(
-        expect.arrayContaining([
-          [id, 'RECORD_UNREADABLE'],
-          [other?.job.id, undefined],
-        ]),
-      );
-      expect(await jobs.show(id, NEVER)).toMatchObject({ payload: {}, error: { code: 'RECORD_UNREADABLE' } });
-      expect(await jobs.cancel(id, NEVER)).toMatchObject({ phase: 'cancelled' });
-      await jobs.remove(id, NEVER);
-      expect((await jobs.list({ limit: 50 }, NEVER)).jobs).toHaveLength(1);
-    },
-  );
+    ['queued and nested too deeply', {}, nestTooDeeply],
+    ['delayed and nested too deeply', { delay: '1h' }, nestTooDeeply],
+    ['queued and not valid JSON', {}, breakJson],
+    ['delayed and of an unknown version', { delay: '1h' }, () => '{"v":7,"kind":"test.run"}'],
+  ] as const)('can be listed, canceled and deleted if it is %s', async (_title, overrides, corrupt) => {
+    const jobs = start('n1', null);
+    const [result, other] = await jobs.enqueue([jobRequest(1, overrides), jobRequest(2, overrides)], caller());
+    const id = result?.job.id ?? '';
+    await corruptJob(id, corrupt);
+    const { jobs: listed } = await jobs.list({ limit: 50 }, NEVER);
+    expect(listed.map((job) => [JobSchema.parse(job).id, job.error?.code])).toEqual(
+      expect.arrayContaining([
+        [id, 'RECORD_UNREADABLE'],
+        [other?.job.id, undefined],
+      ]),
+    );
+    expect(await jobs.show(id, NEVER)).toMatchObject({ payload: {}, error: { code: 'RECORD_UNREADABLE' } });
+    expect(await jobs.cancel(id, NEVER)).toMatchObject({ phase: 'cancelled' });
+    await jobs.remove(id, NEVER);
+    expect((await jobs.list({ limit: 50 }, NEVER)).jobs).toHaveLength(1);
+  });
 
-  it('is set aside by whoever would run it, and cannot be run again', async () => {
+  it('is quarantined by the worker that claims it, and cannot be retried', async () => {
     const idle = start('n1', null);
-    const [one] = await idle.enqueue([wish(1)], by());
-    const id = one?.job.id ?? '';
-    await spoil(id, deep);
+    const [result] = await idle.enqueue([jobRequest(1)], caller());
+    const id = result?.job.id ?? '';
+    await corruptJob(id, nestTooDeeply);
     const working = start('n2', async () => 'never');
     await expect.poll(async () => (await working.show(id, NEVER)).phase, poll).toBe('quarantined');
     await expect(working.retry(id, NEVER)).rejects.toMatchObject({ code: 'JOB_NOT_ALLOWED' });

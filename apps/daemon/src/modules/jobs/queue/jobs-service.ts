@@ -1,75 +1,79 @@
-/** What people ask of the job queue: enqueue, look, cancel, retry, remove. The work itself is the engine's. */
+/**
+ * The operations that users perform on the job queue: enqueue, read, list, cancel, retry and delete. The engine runs
+ * the jobs.
+ */
 
 import type { JobLog, JobLogMessage, ReadJobLogInputSchema } from '@quorate/core/api/job-log';
 import type { EnqueueJob, Job, ListJobsOutputSchema, Queue } from '@quorate/core/api/jobs';
 import { parseJobId } from '@quorate/core/jobs/job-id';
 import type { Clock } from '@quorate/kit/clock';
 import type { z } from 'zod';
-import { readingAs } from '../../../platform/store/local-reads';
-import { readingNear } from '../../../platform/store/near-reads';
+import { withBoundedRanges } from '../../../platform/store/bounded-ranges';
+import { withConsistency } from '../../../platform/store/local-reads';
 import { createBuckets } from '../store/buckets';
 import { createQueuesReader, findJobs, sumClasses } from '../store/read-store';
 import type { JobsIndex } from '../store/search-index';
 import type { JobsEtcd } from '../store/worker-store';
 import { readJobLog, watchJobLog } from '../worker/job-log';
-import { type Accepted, type Asking, createAcceptJobs } from './accept-jobs';
+import { createAcceptJobs, type EnqueueCaller, type EnqueueResult } from './accept-jobs';
 import { createChangeJobs } from './change-jobs';
 import type { JobsEngine } from './engine';
 import { type ListInput, listJobs } from './list-jobs';
-import type { AskedJob } from './new-job';
+import type { JobRequest } from './new-job';
 import { toQueue } from './queue-settings';
-import { viewOf, watchJob } from './watch-job';
+import { loadJobView, watchJob } from './watch-job';
 
 type ServiceDeps = {
   readonly etcd: JobsEtcd;
   readonly clock: Clock;
   readonly engine: JobsEngine;
   readonly replica: string;
-  /** For searches. */
+  /** The index that speeds up searches. */
   readonly index?: JobsIndex;
-  /** Throws NO_SPACE when these are not to be taken any more. Default: all are. */
-  readonly requireRoom?: (jobs: readonly EnqueueJob[]) => void;
+  /** Throws `NO_SPACE` if the database is too full for these jobs. By default, all jobs are accepted. */
+  readonly requireSpace?: (jobs: readonly EnqueueJob[]) => void;
 };
 
 export type JobsService = {
-  /** Throws INVALID_INPUT, PAYLOAD_TOO_LARGE, IDEMPOTENCY_MISMATCH, and what etcd refuses with. */
-  readonly enqueue: (jobs: readonly AskedJob[], asking: Asking) => Promise<readonly Accepted[]>;
+  /** Enqueues jobs. Throws `INVALID_INPUT`, `PAYLOAD_TOO_LARGE`, `IDEMPOTENCY_MISMATCH` or an etcd error. */
+  readonly enqueue: (jobs: readonly JobRequest[], caller: EnqueueCaller) => Promise<readonly EnqueueResult[]>;
   readonly show: (id: string, signal: AbortSignal) => Promise<Job>;
   /** Returns the distinct kinds of these jobs. IDs that do not exist are ignored. */
-  readonly kindsOf: (ids: readonly string[], signal: AbortSignal) => Promise<readonly string[]>;
-  /** Lines behind a number, oldest first. Throws NOT_FOUND. */
+  readonly getKinds: (ids: readonly string[], signal: AbortSignal) => Promise<readonly string[]>;
+  /** Returns the log lines after a line number, oldest first. Throws `NOT_FOUND`. */
   readonly log: (input: z.output<typeof ReadJobLogInputSchema>, signal: AbortSignal) => Promise<JobLog>;
-  /** Lines as they come, until the job is over; `seq` is the number of the last one told. */
+  /** Streams log lines until the job finishes. `seq` is the number of the last line sent. */
   readonly watchLog: (
     input: { readonly id: string; readonly after: number },
     signal: AbortSignal,
   ) => AsyncIterable<{ readonly seq: number; readonly message: JobLogMessage }>;
-  /** The job as it changes, until it is over, set aside or deleted. */
+  /** Streams the job's state until the job is finished, quarantined or deleted. */
   readonly watch: (id: string, signal: AbortSignal) => AsyncIterable<Job>;
   readonly list: (input: ListInput, signal: AbortSignal) => Promise<z.output<typeof ListJobsOutputSchema>>;
-  /** A job that runs is told to end: it may still be running in the answer. */
+  /** Cancels a job. A running job is asked to stop, and may still be running in the response. */
   readonly cancel: (id: string, signal: AbortSignal) => Promise<Job>;
   readonly retry: (id: string, signal: AbortSignal) => Promise<Job>;
   readonly remove: (id: string, signal: AbortSignal) => Promise<Job>;
   readonly queues: (signal: AbortSignal) => Promise<readonly Queue[]>;
 };
 
-export const createJobsService = ({ etcd, clock, engine, replica, index, requireRoom }: ServiceDeps): JobsService => {
+/** Creates the jobs service of one replica. */
+export const createJobsService = ({ etcd, clock, engine, replica, index, requireSpace }: ServiceDeps): JobsService => {
   const buckets = createBuckets(etcd);
   const { find, cancel, retry, remove } = createChangeJobs({ etcd, clock, engine, replica, buckets });
 
   const accept = createAcceptJobs({ engine, etcd, clock, buckets });
-  const near = readingNear(etcd);
-  const queuesNow = createQueuesReader(etcd);
-  const queuesHere = createQueuesReader(readingAs(etcd, 'local'));
+  const nearEtcd = withBoundedRanges(etcd);
+  const readQueueCounts = createQueuesReader(etcd);
+  const readLocalQueueCounts = createQueuesReader(withConsistency(etcd, 'local'));
 
   return {
-    enqueue: async (jobs, asking) => {
-      requireRoom?.(jobs);
-      return accept(jobs, asking);
+    enqueue: async (jobs, caller) => {
+      requireSpace?.(jobs);
+      return accept(jobs, caller);
     },
-    show: async (id, signal) => viewOf(etcd, await find(id, signal), signal),
-    kindsOf: async (ids, signal) => {
+    show: async (id, signal) => loadJobView(etcd, await find(id, signal), signal),
+    getKinds: async (ids, signal) => {
       const validIds = ids.filter((id) => parseJobId(id) !== null);
       return [...new Set((await findJobs(etcd, validIds, signal)).map(({ record }) => record.kind))];
     },
@@ -79,8 +83,8 @@ export const createJobsService = ({ etcd, clock, engine, replica, index, require
     list: (input, signal) =>
       listJobs(
         {
-          etcd: readingAs(near, input.consistency),
-          ...(input.consistency === 'local' ? { counts: queuesHere } : { counts: queuesNow, index }),
+          etcd: withConsistency(nearEtcd, input.consistency),
+          ...(input.consistency === 'local' ? { counts: readLocalQueueCounts } : { counts: readQueueCounts, index }),
         },
         input,
         signal,
@@ -88,6 +92,6 @@ export const createJobsService = ({ etcd, clock, engine, replica, index, require
     cancel,
     retry,
     remove,
-    queues: async (signal) => sumClasses(await queuesNow(signal)).map(toQueue),
+    queues: async (signal) => sumClasses(await readQueueCounts(signal)).map(toQueue),
   };
 };

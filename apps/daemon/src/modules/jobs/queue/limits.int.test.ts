@@ -1,17 +1,19 @@
+// Tests concurrency limits and pausing of queues, with in-process job engines against a real etcd.
+
 import { setMaxListeners } from 'node:events';
 import { EnqueueJobSchema } from '@quorate/core/api/jobs';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
-import { openPass } from '@quorate/kit/testing/open-pass';
+import { createTestPass } from '@quorate/kit/testing/test-pass';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
-import { anyKind, type JobRun } from '../job-kind';
+import { defineJobKind, type JobRun } from '../job-kind';
 import { changeQueue, ensureQueue, findQueue, type QueueRules } from '../store/queues-store';
 import { readQueues } from '../store/read-store';
-import { workersAre } from '../testing/workers-are';
+import { waitForWorkers } from '../testing/wait-for-workers';
 import { createJobsEngine } from './engine';
 import { createJobsService } from './jobs-service';
 import { createQueueSettings } from './queue-settings';
@@ -20,7 +22,7 @@ const NEVER = new AbortController().signal;
 const poll = { timeout: 30_000, interval: 20 };
 let server: TestEtcd;
 let clients: EtcdClient[] = [];
-let ends: (() => Promise<void>)[] = [];
+let cleanups: (() => Promise<void>)[] = [];
 beforeAll(async () => {
   server = await startTestEtcd({ address: '127.0.49.11' });
 });
@@ -28,23 +30,23 @@ afterAll(async () => {
   await server?.stop();
 });
 afterEach(async () => {
-  await Promise.all(ends.map((end) => end()));
+  await Promise.all(cleanups.map((end) => end()));
   for (const client of clients) client.close();
-  ends = [];
+  cleanups = [];
   clients = [];
   await server.clear();
 });
 
-/** What runs at once, over all replicas of a test, and the most there ever was. */
+/** Tracks the current and the peak number of running jobs across all replicas of a test. */
 const createGauge = () => {
   let now = 0;
-  let most = 0;
+  let peak = 0;
   return {
-    most: () => most,
+    peak: () => peak,
     now: () => now,
     during: async <T>(work: () => Promise<T>): Promise<T> => {
       now += 1;
-      most = Math.max(most, now);
+      peak = Math.max(peak, now);
       try {
         return await work();
       } finally {
@@ -61,19 +63,19 @@ type Work = {
 const start = (replica: string, kinds: Record<string, Work>, isWorking = true) => {
   const client = server.connect();
   clients.push(client);
-  const over = new AbortController();
+  const shutdown = new AbortController();
   const stop = new AbortController();
-  setMaxListeners(0, over.signal);
+  setMaxListeners(0, shutdown.signal);
   const all = Object.entries(kinds).map(([kind, work]) =>
-    anyKind({ kind, schema: z.object({ n: z.number() }), ...work }),
+    defineJobKind({ kind, schema: z.object({ n: z.number() }), ...work }),
   );
-  const deps = { etcd: client, clock: systemClock, logger: silentLogger, random: Math.random, signal: over.signal };
+  const deps = { etcd: client, clock: systemClock, logger: silentLogger, random: Math.random, signal: shutdown.signal };
   const engine = createJobsEngine(deps, { replica, concurrency: 50, ttlSeconds: 3, kinds: all });
-  const working = isWorking ? engine.work(openPass(stop.signal)) : Promise.resolve();
-  ends.push(async () => {
+  const working = isWorking ? engine.work(createTestPass(stop.signal)) : Promise.resolve();
+  cleanups.push(async () => {
     stop.abort();
     await working;
-    over.abort();
+    shutdown.abort();
   });
   return createJobsService({ etcd: client, clock: systemClock, engine, replica });
 };
@@ -84,7 +86,7 @@ const setRules = async (name: string, rules: Partial<QueueRules>): Promise<void>
   if (queue === null || (await changeQueue(server.client, { queue, rules }, NEVER)) === null)
     throw new Error('the queue changed meanwhile');
 };
-const fill = (jobs: ReturnType<typeof start>, queue: string, count: number, kind = 'test.run') =>
+const enqueueJobs = (jobs: ReturnType<typeof start>, queue: string, count: number, kind = 'test.run') =>
   Promise.all(
     Array.from({ length: Math.ceil(count / 50) }, (_, part) =>
       jobs.enqueue(
@@ -95,116 +97,116 @@ const fill = (jobs: ReturnType<typeof start>, queue: string, count: number, kind
       ),
     ),
   );
-const countsOf = async (name: string) =>
+const readCounts = async (name: string) =>
   (await readQueues(server.client, NEVER)).find(({ record }) => record.name === name)?.counts;
-const takesMs = (ms: number) => () => systemClock.sleep(ms, NEVER);
+const sleepFor = (ms: number) => () => systemClock.sleep(ms, NEVER);
 
 describe('a cluster-wide limit', () => {
-  it('is reached and never exceeded, however many replicas claim at once', async () => {
+  it('is reached but never exceeded when several replicas claim at once', async () => {
     const gauge = createGauge();
-    const work = { 'test.run': { run: () => gauge.during(takesMs(5)).then(() => 'done') } };
+    const work = { 'test.run': { run: () => gauge.during(sleepFor(5)).then(() => 'done') } };
     await setRules('mail', { clusterLimit: 4 });
     const replicas = ['n1', 'n2', 'n3'].map((name) => start(name, work));
-    await workersAre(server, 3);
+    await waitForWorkers(server, 3);
     const startedAt = performance.now();
-    await fill(replicas[0] as (typeof replicas)[number], 'mail', 300);
-    await expect.poll(async () => (await countsOf('mail'))?.succeeded, poll).toBe(300);
+    await enqueueJobs(replicas[0] as (typeof replicas)[number], 'mail', 300);
+    await expect.poll(async () => (await readCounts('mail'))?.succeeded, poll).toBe(300);
     process.stdout.write(
       `300 jobs of 5 ms, 4 at once, 3 replicas: ${Math.round(300_000 / (performance.now() - startedAt))} jobs/s\n`,
     );
-    expect(gauge.most()).toBe(4);
+    expect(gauge.peak()).toBe(4);
   });
 });
 
-describe('a limit', () => {
-  it('that is changed while jobs run holds from then on, and what waited goes on at once', async () => {
+describe('a concurrency limit', () => {
+  it('takes effect immediately when it is changed while jobs run', async () => {
     const gauge = createGauge();
     const blocked: (() => void)[] = [];
     const run = () => gauge.during(() => new Promise<string>((resolve) => blocked.push(() => resolve('done'))));
     await setRules('mail', { clusterLimit: 2 });
     const [first] = ['n1', 'n2'].map((name) => start(name, { 'test.run': { run } }));
-    await workersAre(server, 2);
-    await fill(first as NonNullable<typeof first>, 'mail', 40);
+    await waitForWorkers(server, 2);
+    await enqueueJobs(first as NonNullable<typeof first>, 'mail', 40);
     await expect.poll(gauge.now, poll).toBe(2);
     await setRules('mail', { clusterLimit: 6 });
     await expect.poll(gauge.now, poll).toBe(6);
     await setRules('mail', { clusterLimit: 3 });
-    // Each of these frees a place that is no place any more.
+    // These jobs finish above the lowered limit, so no new jobs may start.
     for (const end of blocked.splice(0, 3)) end();
-    await expect.poll(async () => (await countsOf('mail'))?.succeeded, poll).toBe(3);
-    const most = gauge.now();
+    await expect.poll(async () => (await readCounts('mail'))?.succeeded, poll).toBe(3);
+    const peak = gauge.now();
     await setRules('mail', { clusterLimit: null });
     await expect.poll(gauge.now, poll).toBe(37);
-    expect(most).toBe(3);
+    expect(peak).toBe(3);
     for (const end of blocked.splice(0)) end();
-    await expect.poll(async () => (await countsOf('mail'))?.succeeded, poll).toBe(40);
+    await expect.poll(async () => (await readCounts('mail'))?.succeeded, poll).toBe(40);
   });
 
-  it('of one queue holds up no other', async () => {
+  it('on one queue does not block another queue', async () => {
     const gauge = createGauge();
-    const never: Work['run'] = (_, { signal }) =>
+    const blockUntilAborted: Work['run'] = (_, { signal }) =>
       gauge.during(
         () => new Promise((_resolve, reject) => signal.addEventListener('abort', () => reject(signal.reason))),
       );
     await setRules('slow', { clusterLimit: 1 });
-    const jobs = start('n1', { 'test.block': { run: never }, 'test.run': { run: async () => 'done' } });
-    await fill(jobs, 'slow', 30, 'test.block');
+    const jobs = start('n1', { 'test.block': { run: blockUntilAborted }, 'test.run': { run: async () => 'done' } });
+    await enqueueJobs(jobs, 'slow', 30, 'test.block');
     await expect.poll(gauge.now, poll).toBe(1);
-    await fill(jobs, 'fast', 100);
-    await expect.poll(async () => (await countsOf('fast'))?.succeeded, poll).toBe(100);
-    expect([gauge.most(), (await countsOf('slow'))?.running]).toEqual([1, 1]);
+    await enqueueJobs(jobs, 'fast', 100);
+    await expect.poll(async () => (await readCounts('fast'))?.succeeded, poll).toBe(100);
+    expect([gauge.peak(), (await readCounts('slow'))?.running]).toEqual([1, 1]);
   });
 
-  it('of a kind holds up no other kind of the same queue, also behind jobs of it', async () => {
+  it('on one kind does not block later jobs of another kind in the same queue', async () => {
     const gauge = createGauge();
     const blocked: (() => void)[] = [];
     const run = () => gauge.during(() => new Promise<string>((resolve) => blocked.push(() => resolve('done'))));
     const jobs = start('n1', { 'test.block': { run, concurrency: 2 }, 'test.run': { run: async () => 'done' } });
-    await fill(jobs, 'mixed', 100, 'test.block');
-    await fill(jobs, 'mixed', 100);
-    await expect.poll(async () => (await countsOf('mixed'))?.succeeded, poll).toBe(100);
-    expect([gauge.now(), gauge.most()]).toEqual([2, 2]);
-    const ends = async (): Promise<boolean> => {
+    await enqueueJobs(jobs, 'mixed', 100, 'test.block');
+    await enqueueJobs(jobs, 'mixed', 100);
+    await expect.poll(async () => (await readCounts('mixed'))?.succeeded, poll).toBe(100);
+    expect([gauge.now(), gauge.peak()]).toEqual([2, 2]);
+    const cleanups = async (): Promise<boolean> => {
       for (const end of blocked.splice(0)) end();
-      return (await countsOf('mixed'))?.succeeded === 200;
+      return (await readCounts('mixed'))?.succeeded === 200;
     };
-    await expect.poll(ends, poll).toBe(true);
-    expect(gauge.most()).toBe(2);
+    await expect.poll(cleanups, poll).toBe(true);
+    expect(gauge.peak()).toBe(2);
   });
 });
 
-describe('a queue that is paused', () => {
-  it('begins nothing anywhere from before the answer on, and goes on when it is resumed', async () => {
+describe('a paused queue', () => {
+  it('starts no jobs after the pause returns, and continues when it is resumed', async () => {
     const gauge = createGauge();
-    const run = () => gauge.during(takesMs(2)).then(() => 'done');
+    const run = () => gauge.during(sleepFor(2)).then(() => 'done');
     const [first] = ['n1', 'n2', 'n3'].map((name) => start(name, { 'test.run': { run } }));
     const jobs = first as NonNullable<typeof first>;
     const settings = createQueueSettings({ etcd: server.client, clock: systemClock });
-    await workersAre(server, 3);
-    await fill(jobs, 'mail', 600);
+    await waitForWorkers(server, 3);
+    await enqueueJobs(jobs, 'mail', 600);
     const { drained } = await settings.drain({ name: 'mail', wait: 20_000 }, NEVER);
     expect(drained).toMatchObject({ isDrained: true, running: 0, queue: { isPaused: true } });
     expect(gauge.now()).toBe(0);
-    const atPause = await countsOf('mail');
-    await fill(jobs, 'mail', 50);
-    await fill(jobs, 'other', 20);
-    await expect.poll(async () => (await countsOf('other'))?.succeeded, poll).toBe(20);
-    expect(await countsOf('mail')).toMatchObject({
+    const atPause = await readCounts('mail');
+    await enqueueJobs(jobs, 'mail', 50);
+    await enqueueJobs(jobs, 'other', 20);
+    await expect.poll(async () => (await readCounts('other'))?.succeeded, poll).toBe(20);
+    expect(await readCounts('mail')).toMatchObject({
       running: 0,
       succeeded: atPause?.succeeded,
       queued: (atPause?.queued ?? 0) + 50,
     });
     expect((await settings.resume('mail', NEVER)).after).toMatchObject({ isPaused: false });
-    await expect.poll(async () => (await countsOf('mail'))?.succeeded, poll).toBe(650);
+    await expect.poll(async () => (await readCounts('mail'))?.succeeded, poll).toBe(650);
   });
 
-  it('is drained only when what runs has ended', async () => {
+  it('is drained only after its running jobs have finished', async () => {
     const blocked: (() => void)[] = [];
     const jobs = start('n1', {
       'test.run': { run: () => new Promise((resolve) => blocked.push(() => resolve('done'))) },
     });
     const settings = createQueueSettings({ etcd: server.client, clock: systemClock });
-    await fill(jobs, 'mail', 1);
+    await enqueueJobs(jobs, 'mail', 1);
     await expect.poll(() => blocked.length, poll).toBe(1);
     expect((await settings.drain({ name: 'mail', wait: 0 }, NEVER)).drained).toMatchObject({
       isDrained: false,
@@ -216,8 +218,8 @@ describe('a queue that is paused', () => {
   });
 });
 
-describe('what people say of a queue', () => {
-  it('makes a new one with a limit, keeps what is not named, and is refused where there is no queue', async () => {
+describe('queue settings', () => {
+  it('create a queue, keep omitted limits, and reject pausing an unknown queue', async () => {
     const settings = createQueueSettings({ etcd: server.client, clock: systemClock });
     expect(await settings.change({ name: 'mail', cluster: 7 }, NEVER)).toMatchObject({
       before: null,
@@ -232,14 +234,14 @@ describe('what people say of a queue', () => {
       cluster: null,
       replica: 3,
     });
-    for (const act of [settings.pause, settings.resume])
-      await expect(act('nowhere', NEVER)).rejects.toMatchObject({ code: 'NOT_FOUND' });
+    for (const action of [settings.pause, settings.resume])
+      await expect(action('nowhere', NEVER)).rejects.toMatchObject({ code: 'NOT_FOUND' });
     await expect(settings.drain({ name: 'mail', wait: 61_000 }, NEVER)).rejects.toMatchObject({
       code: 'INVALID_INPUT',
     });
   });
 
-  it('survives several people who change it at once', async () => {
+  it('stay consistent under concurrent changes', async () => {
     const settings = createQueueSettings({ etcd: server.client, clock: systemClock });
     await settings.change({ name: 'mail' }, NEVER);
     await Promise.all(
@@ -254,19 +256,19 @@ describe('what people say of a queue', () => {
   });
 });
 
-describe('the list of queues', () => {
-  it('reads records and sums, never a job', async () => {
+describe('readQueues', () => {
+  it('reads only queue records and counters, never jobs', async () => {
     const jobs = start('n1', { 'test.run': { run: async () => 'done' } }, false);
-    await fill(jobs, 'mail', 200);
-    const asked: string[] = [];
-    const watching = {
+    await enqueueJobs(jobs, 'mail', 200);
+    const readPrefixes: string[] = [];
+    const spyClient = {
       ...server.client,
       range: (options: { prefix: string }) => {
-        asked.push(options.prefix);
+        readPrefixes.push(options.prefix);
         return server.client.range(options);
       },
     };
-    expect((await readQueues(watching, NEVER))[0]?.counts.queued).toBe(200);
-    expect(new Set(asked)).toEqual(new Set([keys.jobs.queues, keys.jobs.counts]));
+    expect((await readQueues(spyClient, NEVER))[0]?.counts.queued).toBe(200);
+    expect(new Set(readPrefixes)).toEqual(new Set([keys.jobs.queues, keys.jobs.counts]));
   });
 });

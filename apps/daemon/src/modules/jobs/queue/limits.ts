@@ -1,8 +1,9 @@
 /**
- * What holds for queues, as this replica knows it, and the one check that every claim passes, whatever worker it is for: `admit`. A claim compares
- * the rules of its queues, so that none follows rules that have changed: after a pause is written, nothing of the queue begins anywhere.
- * Queues without a cluster-wide limit cost that comparison and nothing else. For the others what runs is counted anew with each claim; while there is no
- * place the queue is held, until a place becomes free.
+ * Enforces queue pauses and cluster-wide concurrency limits. Every claim passes this check and compares the records of
+ * its queues, so no claim can follow outdated rules.
+ *
+ * For a queue with a cluster-wide limit, each claim also counts the running jobs. A queue that has reached its limit is
+ * put on hold until capacity is freed.
  */
 import { chooseByWeight } from '@quorate/core/jobs/rendezvous';
 import type { Clock } from '@quorate/kit/clock';
@@ -11,32 +12,44 @@ import type { KnownQueue } from '../store/queues-store';
 import type { Step } from '../store/records';
 import type { JobsEtcd } from '../store/worker-store';
 
-/** A held queue is looked at again after this long at the latest: whoever ended a job may not have known of the limit. */
-const HELD_MS = 1_000;
-/** Head start of the worker that comes first for a place that became free: a count and a claim. The others would only be in its way. */
+/**
+ * The maximum time that a queue stays on hold, because the worker that finished a job may not have known about the
+ * limit.
+ */
+const MAX_HOLD_MS = 1_000;
+/** The time that the chosen worker gets to count and claim freed capacity before other workers compete for it. */
 const HEAD_START_MS = 15;
 
-/** So many jobs of a class. */
-type Wanted = { readonly queueId: string; readonly count: number };
+/** A number of jobs from one class. */
+type JobGroup = { readonly queueId: string; readonly count: number };
 
 export type Admission<T> = { readonly admitted: readonly T[]; readonly guard: ClaimGuard };
 
 export type Limits = {
-  /** What is known of the queues, by id of their classes. */
-  readonly heard: (queues: ReadonlyMap<string, KnownQueue>) => void;
-  /** Places have become free in these queues, by this revision. */
-  readonly heardFreed: (news: { readonly queues: readonly string[]; readonly revision: bigint }) => void;
-  /** What people said about the queue that a class belongs to; null when the class is not known yet. */
-  readonly rulesOf: (queueId: string) => KnownQueue | null;
-  /** True: only so many of its jobs may run in the whole cluster. */
+  /** Replaces the cached queue records, which are keyed by class ID. */
+  readonly setQueues: (queues: ReadonlyMap<string, KnownQueue>) => void;
+  /** Reports that capacity was freed in these queues at this revision. */
+  readonly onFreed: (signal: { readonly queues: readonly string[]; readonly revision: bigint }) => void;
+  /** Returns the rules of the queue that a class belongs to, or null if the class is not known yet. */
+  readonly getRules: (queueId: string) => KnownQueue | null;
+  /** Returns true if the class's queue has a cluster-wide limit. */
   readonly isLimited: (queueId: string) => boolean;
-  /** How many jobs of a queue it makes sense to claim now: 0 while it is paused, held or not known. */
-  readonly open: (queueId: string) => number;
-  /** What a claim of these queues compares when nobody has paused any of them, or limited it cluster-wide; null: it must be admitted first. */
-  readonly plainGuard: (queueIds: Iterable<string>) => ClaimGuard | null;
-  /** Of these jobs, in their order, those that may be claimed now, and what that claim must compare and write. Throws what etcd refuses with. */
-  readonly admit: <T extends Wanted>(jobs: readonly T[]) => Promise<Admission<T>>;
-  /** Rides in the transaction that ends jobs of these queues (names). */
+  /**
+   * Returns the maximum number of jobs that are worth claiming now. This is 0 while the queue is paused, on hold or
+   * unknown.
+   */
+  readonly claimableCount: (queueId: string) => number;
+  /**
+   * Returns the guard for a claim from queues that need no counting. Returns null if a queue is paused, limited
+   * cluster-wide or unknown.
+   */
+  readonly guardIfUnlimited: (queueIds: Iterable<string>) => ClaimGuard | null;
+  /**
+   * Returns the jobs that may be claimed now, in order, and the guard that the claim must include. Throws on etcd
+   * errors.
+   */
+  readonly admit: <T extends JobGroup>(jobs: readonly T[]) => Promise<Admission<T>>;
+  /** Builds the freed-capacity signals for a transaction that ends attempts in the named queues. */
   readonly freed: (queues: Iterable<string>) => Step;
 };
 
@@ -44,106 +57,112 @@ type LimitsDeps = {
   readonly etcd: Pick<JobsEtcd, 'txn' | 'range'>;
   readonly clock: Pick<Clock, 'sleep'>;
   readonly signal: AbortSignal;
-  /** The worker of this replica, and all built-in ones. */
+  /** Returns the ID of the local worker. */
   readonly self: () => string;
-  readonly crew: () => readonly string[];
-  /** A held queue may have places again. */
-  readonly poke: () => void;
+  /** Returns the IDs of all built-in workers. */
+  readonly workerIds: () => readonly string[];
+  /** Called when a queue on hold may have capacity again. */
+  readonly wake: () => void;
 };
 
-export const createLimits = ({ etcd, clock, signal, self, crew, poke }: LimitsDeps): Limits => {
+/** Creates the limit check. The queue cache keeps it up to date. */
+export const createLimits = ({ etcd, clock, signal, self, workerIds, wake }: LimitsDeps): Limits => {
   let classes: ReadonlyMap<string, KnownQueue> = new Map();
   let rules: ReadonlyMap<string, KnownQueue> = new Map();
-  const held = new Map<string, symbol>();
+  const onHold = new Map<string, symbol>();
   const freedAt = new Map<string, bigint>();
 
-  const rulesOf = (queueId: string): KnownQueue | null => rules.get(classes.get(queueId)?.name ?? '') ?? null;
+  const getRules = (queueId: string): KnownQueue | null => rules.get(classes.get(queueId)?.name ?? '') ?? null;
   const isLimitedName = (name: string): boolean => rules.get(name)?.clusterLimit != null;
 
-  /** `revision`: of what was counted. A place that became free later is not lost. */
+  /** Puts a queue on hold, unless capacity was freed after `revision`, at which the jobs were counted. */
   const hold = (name: string, revision: bigint): void => {
     if ((freedAt.get(name) ?? 0n) > revision) return;
-    holdFor(name, HELD_MS);
+    holdFor(name, MAX_HOLD_MS);
   };
 
   const holdFor = (name: string, ms: number): void => {
     const mark = Symbol(name);
-    held.set(name, mark);
-    const again = (): void => {
-      if (held.get(name) !== mark) return;
-      held.delete(name);
-      poke();
+    onHold.set(name, mark);
+    const releaseHold = (): void => {
+      if (onHold.get(name) !== mark) return;
+      onHold.delete(name);
+      wake();
     };
-    // Aborts with the engine, which needs no further look then.
-    void clock.sleep(ms, signal).then(again, () => undefined);
+    // The timer is canceled when the engine stops.
+    void clock.sleep(ms, signal).then(releaseHold, () => undefined);
   };
 
-  /** Another worker each time, the same for all who hear of it: so that they take turns and do not meet. */
-  const isFirst = (name: string, revision: bigint): boolean => chooseByWeight(`${name}/${revision}`, crew()) === self();
+  /**
+   * Returns true if this worker is chosen for a freed-capacity signal. All replicas choose the same worker, and the
+   * choice varies with the revision.
+   */
+  const isChosenWorker = (name: string, revision: bigint): boolean =>
+    chooseByWeight(`${name}/${revision}`, workerIds()) === self();
 
-  /** Places in each limited queue of these, as of one moment at the latest. */
-  const countRoom = async (limited: readonly KnownQueue[]) => {
-    const queueOf = (queueId: string): string | null => classes.get(queueId)?.name ?? null;
+  /** Returns a lower bound for the free capacity of each limited queue. */
+  const countCapacity = async (limited: readonly KnownQueue[]) => {
+    const getQueueName = (queueId: string): string | null => classes.get(queueId)?.name ?? null;
     const { counts, guards, revision } = await readRunning(
       etcd,
-      { queues: limited.map(({ name }) => name), queueOf },
+      { queues: limited.map(({ name }) => name), getQueueName },
       signal,
     );
-    const room = new Map(
+    const capacity = new Map(
       limited.map(({ name, clusterLimit }) => [name, (clusterLimit ?? 0) - (counts.get(name) ?? 0)]),
     );
-    return { room, guards, revision };
+    return { capacity, guards, revision };
   };
 
   return {
-    rulesOf,
-    heard: (queues) => {
+    getRules,
+    setQueues: (queues) => {
       classes = queues;
       rules = new Map(
         [...queues.values()].flatMap((queue) =>
           queue.kind === undefined && queue.replica === undefined ? [[queue.name, queue]] : [],
         ),
       );
-      held.clear();
+      onHold.clear();
     },
-    heardFreed: ({ queues, revision }) => {
+    onFreed: ({ queues, revision }) => {
       for (const name of queues) {
         freedAt.set(name, revision);
-        if (!held.has(name)) continue;
-        if (isFirst(name, revision)) held.delete(name);
+        if (!onHold.has(name)) continue;
+        if (isChosenWorker(name, revision)) onHold.delete(name);
         else holdFor(name, HEAD_START_MS);
       }
-      poke();
+      wake();
     },
-    isLimited: (queueId) => rulesOf(queueId)?.clusterLimit != null,
-    open: (queueId) => {
-      const queue = rulesOf(queueId);
-      if (queue === null || queue.isPaused || held.has(queue.name)) return 0;
+    isLimited: (queueId) => getRules(queueId)?.clusterLimit != null,
+    claimableCount: (queueId) => {
+      const queue = getRules(queueId);
+      if (queue === null || queue.isPaused || onHold.has(queue.name)) return 0;
       return queue.clusterLimit ?? Number.POSITIVE_INFINITY;
     },
-    plainGuard: (queueIds) => {
+    guardIfUnlimited: (queueIds) => {
       const used = new Map<string, KnownQueue>();
       for (const queueId of queueIds) {
-        const queue = rulesOf(queueId);
+        const queue = getRules(queueId);
         if (queue === null || queue.isPaused || queue.clusterLimit !== null) return null;
         used.set(queue.name, queue);
       }
       return claimGuard([...used.values()], new Map());
     },
     admit: async (jobs) => {
-      const nameOf = ({ queueId }: Wanted): string => classes.get(queueId)?.name ?? '';
-      const used = [...new Set(jobs.map(nameOf))]
+      const getQueueName = ({ queueId }: JobGroup): string => classes.get(queueId)?.name ?? '';
+      const used = [...new Set(jobs.map(getQueueName))]
         .flatMap((name) => rules.get(name) ?? [])
         .filter(({ isPaused }) => !isPaused);
       const limited = used.filter(({ clusterLimit }) => clusterLimit !== null);
-      const counted = limited.length === 0 ? NOTHING_COUNTED : await countRoom(limited);
+      const counted = limited.length === 0 ? NOTHING_COUNTED : await countCapacity(limited);
       const { admitted, short } = admitWithin(
         jobs,
-        nameOf,
-        new Map(used.map(({ name }) => [name, counted.room.get(name) ?? Number.POSITIVE_INFINITY])),
+        getQueueName,
+        new Map(used.map(({ name }) => [name, counted.capacity.get(name) ?? Number.POSITIVE_INFINITY])),
       );
       for (const { name } of limited) if (short.has(name)) hold(name, counted.revision);
-      const touched = used.filter(({ name }) => admitted.some((job) => nameOf(job) === name));
+      const touched = used.filter(({ name }) => admitted.some((job) => getQueueName(job) === name));
       return {
         admitted,
         guard: claimGuard(
@@ -156,21 +175,23 @@ export const createLimits = ({ etcd, clock, signal, self, crew, poke }: LimitsDe
   };
 };
 
-const NOTHING_COUNTED = { room: new Map<string, number>(), guards: new Map<string, bigint>(), revision: 0n };
+const NOTHING_COUNTED = { capacity: new Map<string, number>(), guards: new Map<string, bigint>(), revision: 0n };
 
-/** The first ones of each queue, as many as it has places; `short`: the queues that had too few. */
+/**
+ * Admits the first jobs of each queue up to its capacity. `short` lists the queues that did not have enough capacity.
+ */
 export const admitWithin = <T extends { readonly count: number }>(
   jobs: readonly T[],
-  nameOf: (job: T) => string,
-  places: ReadonlyMap<string, number>,
+  getQueueName: (job: T) => string,
+  capacityByQueue: ReadonlyMap<string, number>,
 ) => {
-  const left = new Map(places);
+  const remaining = new Map(capacityByQueue);
   const short = new Set<string>();
   const admitted = jobs.flatMap((job): T[] => {
-    const now = left.get(nameOf(job)) ?? 0;
-    left.set(nameOf(job), now - job.count);
-    if (now < job.count) short.add(nameOf(job));
-    return now > 0 ? [{ ...job, count: Math.min(now, job.count) }] : [];
+    const available = remaining.get(getQueueName(job)) ?? 0;
+    remaining.set(getQueueName(job), available - job.count);
+    if (available < job.count) short.add(getQueueName(job));
+    return available > 0 ? [{ ...job, count: Math.min(available, job.count) }] : [];
   });
   return { admitted, short };
 };

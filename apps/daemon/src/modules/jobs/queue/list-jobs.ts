@@ -1,7 +1,10 @@
-/** Lists of jobs, page by page. Each phase has its keys in order; only a search goes through them, or where its index leads. */
+/**
+ * Lists jobs with cursor-based pagination. The keys of each phase are already in list order, so only filters and
+ * searches have to scan. A search index, if present, skips ranges without matches.
+ */
 
 import type { Job, ListJobsInputSchema, ListJobsOutputSchema } from '@quorate/core/api/jobs';
-import { searched } from '@quorate/core/api/search';
+import { filterBySearch } from '@quorate/core/api/search';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { QueueRecord } from '@quorate/core/jobs/job-record';
 import type { JobPhase } from '@quorate/core/jobs/phase';
@@ -17,7 +20,7 @@ import type { JobsEtcd } from '../store/worker-store';
 import { toJob, withProgress } from './job-view';
 
 export type ListInput = z.output<typeof ListJobsInputSchema> & {
-  /** Only jobs of the classes of which this holds. */
+  /** Restricts the list to the job classes for which this returns true. */
   readonly isOfClass?: (record: QueueRecord) => boolean;
   /** Hides the jobs whose kind the caller may not read. */
   readonly isKindVisible?: (kind: string) => boolean;
@@ -26,11 +29,11 @@ export type ListInput = z.output<typeof ListJobsInputSchema> & {
 type ListDeps = {
   readonly etcd: JobsEtcd;
   readonly counts: (signal: AbortSignal) => Promise<readonly QueueCounts[]>;
-  /** Without one a search reads the jobs themselves. */
+  /** Without an index, a search reads every job. */
   readonly index?: JobsIndex | undefined;
 };
 
-/** Phases that a list without a wish goes through, in this order. */
+/** The order of phases in a list without a phase filter. */
 const LIST_ORDER: readonly JobPhase[] = [
   'running',
   'queued',
@@ -42,13 +45,16 @@ const LIST_ORDER: readonly JobPhase[] = [
   'succeeded',
 ];
 
-/** Records that one call looks at, about, while none of them fits: where few of very many are asked for, whoever asks goes on from there. */
-const SEARCH_MAX = 2_000;
-/** A read of fewer costs as much as one of so many. */
-const READ_COSTS = 100;
+/** The approximate number of records that one call scans without a match. The client then continues with the cursor. */
+const MAX_SCANNED_RECORDS = 2_000;
+/** The minimum cost of a read, in records. Smaller reads are no cheaper. */
+const MIN_READ_COST = 100;
 
 type Page = z.output<typeof ListJobsOutputSchema>;
-/** `after` is a position within the phase, as `readPage` takes it. `revision` is the etcd revision that the list shows. */
+/**
+ * A list position. `after` is a position within the phase, as `readPage` takes it. `revision` is the etcd revision that
+ * the list shows.
+ */
 type Cursor = { readonly phase: string; readonly after: string; readonly revision: bigint };
 
 /**
@@ -86,49 +92,62 @@ const listAt = async (
   const { phase: cursorPhase, after: cursorAfter, revision } = cursor;
   const etcd: JobsEtcd = { ...latest, range: (options, call) => latest.range({ ...options, revision }, call) };
   const order = input.phase === undefined ? LIST_ORDER : [input.phase];
-  const [known, likely] = await Promise.all([readClasses(etcd, signal), index?.find([input.search], signal)]);
-  // An index that was built after the first page lacks jobs that have left their phase since. Succeeded jobs never leave theirs.
+  const [allClasses, indexSkip] = await Promise.all([readClasses(etcd, signal), index?.find([input.search], signal)]);
+  // An index that was built after the first page lacks jobs that have left their phase since then. Succeeded jobs never
+  // leave their phase.
   const isIndexComplete = index?.coversRevision(revision) === true;
   const skip: SkipJobs = (phase, after) =>
-    likely && (isIndexComplete || phase === 'succeeded') ? likely(phase, after) : after;
-  const classes = known.filter(({ record }) => isAsked(input, record) && input.isOfClass?.(record) !== false);
+    indexSkip && (isIndexComplete || phase === 'succeeded') ? indexSkip(phase, after) : after;
+  const classes = allClasses.filter(
+    ({ record }) => classMatchesFilters(input, record) && input.isOfClass?.(record) !== false,
+  );
   const queueIds = classes.map(({ queueId }) => queueId);
-  /** Jobs of all classes lie together, and those that wait whatever for: among very many others nobody looks for those that are counted as none. */
-  const isInVain = async (phase: JobPhase): Promise<boolean> => {
+  /**
+   * Returns true if the counters show that the requested classes have no jobs in a large phase, so the phase can be
+   * skipped. All classes share one key range, and so do retrying and scheduled jobs.
+   */
+  const canSkipPhase = async (phase: JobPhase): Promise<boolean> => {
     const all = await counts(signal);
-    const beside = phase === 'retrying' || phase === 'scheduled' ? (['retrying', 'scheduled'] as const) : [phase];
-    const others = all.reduce((sum, one) => sum + beside.reduce((within, each) => within + one.counts[each], 0), 0);
+    const sharedPhases = phase === 'retrying' || phase === 'scheduled' ? (['retrying', 'scheduled'] as const) : [phase];
+    const jobsInRange = all.reduce(
+      (sum, queue) => sum + sharedPhases.reduce((subtotal, sharedPhase) => subtotal + queue.counts[sharedPhase], 0),
+      0,
+    );
     // The counts are current, so they describe the list's revision only if they have not changed since.
     return (
-      others > READ_COSTS &&
+      jobsInRange > MIN_READ_COST &&
       all.every(
-        (one) => (one.counts[phase] === 0 && one.changedAtRevision <= revision) || !queueIds.includes(one.queueId),
+        (queue) =>
+          (queue.counts[phase] === 0 && queue.changedAtRevision <= revision) || !queueIds.includes(queue.queueId),
       )
     );
   };
   const jobs: Job[] = [];
-  let lookedAt = 0;
+  let scanned = 0;
   const from = Math.max(0, order.indexOf(cursorPhase as JobPhase));
   for (const [at, phase] of order.slice(from).entries()) {
     for (let after = skip(phase, phase === cursorPhase ? cursorAfter : ''); after !== null; ) {
       const limit = input.limit - jobs.length;
       const page = await readPage(etcd, { phase, queueIds, limit, after: after || null }, signal);
-      lookedAt += costOf(input, limit);
-      const fitting = (await toJobs(etcd, { phase, found: page.jobs }, signal)).filter((job) => fits(input, job));
-      jobs.push(...searched(fitting, input.search, textsOf));
-      after = page.next === null || (fitting.length === 0 && (await isInVain(phase))) ? null : skip(phase, page.next);
-      if (lookedAt >= SEARCH_MAX) index?.want([input.search]);
-      if (after !== null && (jobs.length > 0 || lookedAt >= SEARCH_MAX))
+      scanned += readCost(input, limit);
+      const matching = (await toJobs(etcd, { phase, found: page.jobs }, signal)).filter((job) =>
+        matchesFilters(input, job),
+      );
+      jobs.push(...filterBySearch(matching, input.search, getSearchTexts));
+      after =
+        page.next === null || (matching.length === 0 && (await canSkipPhase(phase))) ? null : skip(phase, page.next);
+      if (scanned >= MAX_SCANNED_RECORDS) index?.requestBuild([input.search]);
+      if (after !== null && (jobs.length > 0 || scanned >= MAX_SCANNED_RECORDS))
         return { jobs, nextCursor: formatCursor({ phase, after, revision }) };
     }
-    const following = order[from + at + 1];
-    if (jobs.length >= input.limit && following !== undefined)
-      return { jobs, nextCursor: formatCursor({ phase: following, after: '', revision }) };
+    const nextPhase = order[from + at + 1];
+    if (jobs.length >= input.limit && nextPhase !== undefined)
+      return { jobs, nextCursor: formatCursor({ phase: nextPhase, after: '', revision }) };
   }
   return { jobs, nextCursor: null };
 };
 
-const costOf = ({ search }: ListInput, limit: number): number => (search ? Math.max(limit, READ_COSTS) : limit);
+const readCost = ({ search }: ListInput, limit: number): number => (search ? Math.max(limit, MIN_READ_COST) : limit);
 
 const toJobs = async (
   etcd: JobsEtcd,
@@ -141,8 +160,8 @@ const toJobs = async (
   return found.map((job) => withProgress(toJob(job), progress));
 };
 
-/** The payload as it is shown: a secret cannot be guessed by searching for it. */
-const textsOf = (job: Job) => [
+/** Returns the searchable texts of a job. The payload is redacted, so a secret cannot be guessed by searching. */
+const getSearchTexts = (job: Job) => [
   job.id,
   job.kind,
   job.queue,
@@ -152,18 +171,18 @@ const textsOf = (job: Job) => [
   JSON.stringify(job.payload),
 ];
 
-const fits = ({ queue, kind, isKindVisible }: ListInput, job: Job): boolean =>
+const matchesFilters = ({ queue, kind, isKindVisible }: ListInput, job: Job): boolean =>
   (queue === undefined || job.queue === queue) &&
   (kind === undefined || job.kind === kind) &&
   isKindVisible?.(job.kind) !== false;
 
-/** Whether jobs of this class can be among those that are asked for. */
-const isAsked = ({ queue, kind }: ListInput, { name, kind: only }: QueueRecord): boolean =>
-  (queue === undefined || name === queue) && (kind === undefined || only === undefined || only === kind);
+/** Returns true if jobs of this class can match the filters. */
+const classMatchesFilters = ({ queue, kind }: ListInput, { name, kind: classKind }: QueueRecord): boolean =>
+  (queue === undefined || name === queue) && (kind === undefined || classKind === undefined || classKind === kind);
 
 /**
- * A cursor is `<phase>:<after>!<revision>`. A 0.3.2 replica reads the revision as part of the position, which is harmless
- * because "!" sorts before every character of a position.
+ * Formats a cursor as `<phase>:<after>!<revision>`. A 0.3.2 replica reads the revision as part of the position, which
+ * is harmless because "!" sorts before every character of a position.
  */
 const formatCursor = ({ phase, after, revision }: Cursor): string => `${phase}:${after}!${revision}`;
 

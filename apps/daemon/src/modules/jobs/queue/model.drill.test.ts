@@ -1,4 +1,4 @@
-/** See testing/queue-model.ts: a seed that nobody has tried. */
+/** Runs the randomized queue test in ../testing/queue-model.ts with a new seed each time. */
 
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -12,6 +12,8 @@ beforeAll(async () => {
 });
 afterAll(() => server?.stop());
 
-it(`the queue keeps its promises under random operations and faults, seed ${SEED}`, { timeout: 240_000 }, async () => {
-  await expect(runQueueModel(server, { seed: SEED, outsiders: 20 })).resolves.toBeUndefined();
+it(`the queue keeps its invariants under random operations and faults, seed ${SEED}`, {
+  timeout: 240_000,
+}, async () => {
+  await expect(runQueueModel(server, { seed: SEED, externalWorkers: 20 })).resolves.toBeUndefined();
 });

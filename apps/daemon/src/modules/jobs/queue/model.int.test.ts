@@ -1,4 +1,6 @@
-/** See testing/queue-model.ts; more seeds are tried by model.drill.test.ts. */
+/**
+ * Runs the randomized queue test in ../testing/queue-model.ts with a fixed seed. model.drill.test.ts uses random seeds.
+ */
 
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -10,6 +12,6 @@ beforeAll(async () => {
 });
 afterAll(() => server?.stop());
 
-it('the queue keeps its promises under random operations and faults', { timeout: 120_000 }, async () => {
-  await expect(runQueueModel(server, { seed: 1, outsiders: 4 })).resolves.toBeUndefined();
+it('the queue keeps its invariants under random operations and faults', { timeout: 120_000 }, async () => {
+  await expect(runQueueModel(server, { seed: 1, externalWorkers: 4 })).resolves.toBeUndefined();
 });

@@ -1,4 +1,4 @@
-/** A job as it is asked for becomes a job to be: everything checked and decided but its id. */
+/** Validates an enqueue request and builds the job record. The writer assigns the job ID later. */
 
 import { type EnqueueJob, JOB_PAYLOAD_MAX_BYTES } from '@quorate/core/api/jobs';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -9,21 +9,25 @@ import { formatBytes } from '@quorate/core/text/format';
 import type { Clock } from '@quorate/kit/clock';
 import type { JobsEngine } from './engine';
 import type { NewJob } from './enqueue';
-import type { KeptPayload } from './payload-vault';
+import type { StoredPayload } from './payload-vault';
 
-/** As it is asked for; what a schedule has kept sealed stays so. */
-export type AskedJob = EnqueueJob & Pick<KeptPayload, 'sealed'>;
+/** An enqueue request. A job from a schedule can include secrets that are already encrypted (`sealed`). */
+export type JobRequest = EnqueueJob & Pick<StoredPayload, 'sealed'>;
 
-/** A job as it will be written. Throws INVALID_INPUT, PAYLOAD_TOO_LARGE, UNSUPPORTED, CA_KEY_MISSING. */
-export const newJobOf = async (
+/**
+ * Builds a job from a request: applies defaults, encrypts secrets and resolves the job class.
+ *
+ * @throws AppError `INVALID_INPUT`, `PAYLOAD_TOO_LARGE` or `CA_KEY_MISSING`.
+ */
+export const buildNewJob = async (
   {
     engine,
     clock,
   }: { readonly engine: Pick<JobsEngine, 'kinds' | 'queueId' | 'vault'>; readonly clock: Pick<Clock, 'now'> },
-  input: AskedJob,
+  input: JobRequest,
   by: string,
 ): Promise<NewJob> => {
-  // Null: workers from outside run it.
+  // The kind is null for jobs that external workers run.
   const kind = engine.kinds.get(input.kind) ?? null;
   if (kind === null && isBuiltInKind(input.kind))
     throw new AppError('INVALID_INPUT', {
@@ -44,7 +48,7 @@ export const newJobOf = async (
       hint: 'Store the data elsewhere, and pass a reference to it in the payload.',
     });
   const { sealed } = input;
-  // What is sealed was looked at when it was.
+  // A payload with encrypted secrets was validated before it was encrypted.
   const problem = sealed === undefined ? (kind?.problem(input.payload) ?? null) : null;
   if (problem !== null)
     throw new AppError('INVALID_INPUT', { message: `invalid payload for ${input.kind}: ${problem}` });
@@ -60,7 +64,7 @@ export const newJobOf = async (
       kind: input.kind,
       queue,
       ...(sealed === undefined
-        ? engine.vault.keep(input.kind, input.payload, input.secrets)
+        ? engine.vault.encrypt(input.kind, input.payload, input.secrets)
         : { payload: input.payload, sealed }),
       createdAtMs: nowMs,
       createdBy: by,

@@ -1,63 +1,67 @@
 /**
- * Secrets in payloads, at the edges of the queue: sealed when a job or a schedule is written, opened for whoever runs it. In between a record holds the
- * payload as it is shown, so that no list, log, event or snapshot can tell more.
+ * Encrypts the secrets in a payload when a job or schedule is stored, and decrypts them for the worker that runs the
+ * job. The stored payload is redacted, so lists, logs, events and snapshots cannot reveal secrets.
  */
 
 import { AppError } from '@quorate/core/errors/app-error';
 import { type Payload, splitPayload } from '@quorate/core/jobs/payload-secrets';
-import type { ClusterKey } from '@quorate/pki/seal';
+import type { ClusterKey } from '@quorate/pki/secret-cipher';
 
-/** A payload as it is stored. */
-export type KeptPayload = { readonly payload: Payload; readonly sealed?: string | undefined };
+/** A stored payload. `payload` is redacted, and `sealed` holds the encrypted secrets, if there are any. */
+export type StoredPayload = { readonly payload: Payload; readonly sealed?: string | undefined };
 export type PayloadVault = {
-  /** `marked`: fields that are secret as a whole. Throws INVALID_INPUT, CA_KEY_MISSING. */
-  readonly keep: (kind: string, payload: Payload, marked?: readonly string[]) => KeptPayload;
-  /** Whole again. Throws CA_KEY_MISSING, DECRYPTION_FAILED. */
-  readonly open: (kind: string, kept: KeptPayload) => Payload;
+  /**
+   * Redacts and encrypts the secrets of a payload. `marked` names additional secret fields. Throws `INVALID_INPUT` or
+   * `CA_KEY_MISSING`.
+   */
+  readonly encrypt: (kind: string, payload: Payload, marked?: readonly string[]) => StoredPayload;
+  /** Returns the complete payload with its secrets. Throws `CA_KEY_MISSING` or `DECRYPTION_FAILED`. */
+  readonly decrypt: (kind: string, stored: StoredPayload) => Payload;
 };
 
 type VaultDeps = {
-  /** Null on a replica that has not received it. */
+  /** Returns the cluster key, or null if this replica has not received it. */
   readonly key: () => ClusterKey | null;
 };
 
+/** Creates a vault that encrypts with the cluster key. */
 export const createPayloadVault = ({ key }: VaultDeps): PayloadVault => {
   const sealer = () => {
-    const found = key();
-    if (found === null)
+    const clusterKey = key();
+    if (clusterKey === null)
       throw new AppError('CA_KEY_MISSING', {
         message: 'this replica does not have the cluster key yet, which is required to encrypt secrets in job payloads',
       });
-    return found.sealer;
+    return clusterKey.cipher;
   };
   return {
-    keep: (kind, payload, marked = []) => {
+    encrypt: (kind, payload, marked = []) => {
       const missing = marked.find((name) => !Object.hasOwn(payload, name));
       if (missing !== undefined)
         throw new AppError('INVALID_INPUT', {
           message: `the field ${JSON.stringify(missing)} is marked as secret but is missing from the payload`,
         });
-      const { shown, secret, isBlank } = splitPayload({ kind, payload, marked });
+      const { shown, secret, hasPlaceholder: isBlank } = splitPayload({ kind, payload, marked });
       if (isBlank)
         throw new AppError('INVALID_INPUT', {
           message: 'the payload contains the redaction placeholder "…" instead of a secret value',
           hint: 'Provide the actual secret values. A schedule keeps its stored secrets only if the rest of its payload is unchanged.',
         });
       if (secret === null) return { payload };
-      return { payload: shown, sealed: sealer().seal(JSON.stringify(secret), payloadContext(kind)) };
+      return { payload: shown, sealed: sealer().encrypt(JSON.stringify(secret), payloadContext(kind)) };
     },
-    open: (kind, { payload, sealed }) =>
+    decrypt: (kind, { payload, sealed }) =>
       sealed === undefined
         ? payload
-        : { ...payload, ...(JSON.parse(sealer().open(sealed, payloadContext(kind)).toString('utf8')) as Payload) },
+        : { ...payload, ...(JSON.parse(sealer().decrypt(sealed, payloadContext(kind)).toString('utf8')) as Payload) },
   };
 };
 
-/** Under this the secrets of a payload are sealed. */
+/** Returns the encryption context for the payload secrets of a job kind. */
 export const payloadContext = (kind: string): string => `payload/${kind}`;
 
-/** Of a queue without a cluster key: everything stays as it is. */
-export const openVault: PayloadVault = {
-  keep: (_kind, payload) => ({ payload }),
-  open: (_kind, { payload }) => payload,
+/** A vault that encrypts nothing, for a queue without a cluster key. */
+export const plaintextVault: PayloadVault = {
+  encrypt: (_kind, payload) => ({ payload }),
+  decrypt: (_kind, { payload }) => payload,
 };

@@ -1,6 +1,6 @@
 /**
- * What people say about a queue: limits, pause. It stands in one record for all classes of the queue, and every claim compares that record. So
- * when a pause is written nothing of the queue begins any more, on any replica; what runs is all there is to wait for.
+ * Changes the limits and the paused state of a queue. One record holds them for all classes of the queue, and every
+ * claim compares that record. After a pause is written, no replica can start another job from the queue.
  */
 import type { Queue } from '@quorate/core/api/jobs';
 import {
@@ -18,20 +18,24 @@ import { type QueueCounts, readQueues, sumClasses } from '../store/read-store';
 import type { JobsEtcd } from '../store/worker-store';
 
 type SettingsDeps = { readonly etcd: JobsEtcd; readonly clock: Clock };
-/** A queue before and after; `before` null: it is new. */
+/** A queue before and after a change. `before` is null if the queue was created. */
 export type ChangedQueue = { readonly before: Queue | null; readonly after: Queue };
 
-/** Tries while others change the same queue. */
-const TRIES = 5;
-const DRAIN_LOOK_MS = 50;
+/** The maximum number of tries during concurrent changes to the same queue. */
+const MAX_TRIES = 5;
+const DRAIN_POLL_MS = 50;
 
 export type QueueSettings = ReturnType<typeof createQueueSettings>;
 
+/**
+ * Creates the queue operations. `change` creates a missing queue, while `pause`, `resume` and `drain` throw AppError
+ * `NOT_FOUND` for one.
+ */
 export const createQueueSettings = ({ etcd, clock }: SettingsDeps) => {
-  const countsOf = async (name: string, signal: AbortSignal) =>
+  const readCounts = async (name: string, signal: AbortSignal) =>
     sumClasses(await readQueues(etcd, signal)).find(({ record }) => record.name === name)?.counts ?? NO_COUNTS;
 
-  const found = async (name: string, signal: AbortSignal): Promise<KnownQueue> => {
+  const requireQueue = async (name: string, signal: AbortSignal): Promise<KnownQueue> => {
     const queue = await findQueue(etcd, name, signal);
     if (queue !== null) return queue;
     throw new AppError('NOT_FOUND', {
@@ -41,21 +45,21 @@ export const createQueueSettings = ({ etcd, clock }: SettingsDeps) => {
     });
   };
 
-  const set = async (name: string, rules: Partial<QueueRules>, signal: AbortSignal): Promise<ChangedQueue> => {
-    for (let tries = 0; tries < TRIES; tries += 1) {
-      const queue = await found(name, signal);
+  const setRules = async (name: string, rules: Partial<QueueRules>, signal: AbortSignal): Promise<ChangedQueue> => {
+    for (let tries = 0; tries < MAX_TRIES; tries += 1) {
+      const queue = await requireQueue(name, signal);
       const isSame = Object.entries(rules).every(([key, value]) => queue[key as keyof QueueRules] === value);
       const after = isSame ? queue : await changeQueue(etcd, { queue, rules }, signal);
       if (after === null) continue;
-      const counts = await countsOf(name, signal);
+      const counts = await readCounts(name, signal);
       return { before: toQueue({ record: queue, counts }), after: toQueue({ record: after, counts }) };
     }
     throw new AppError('CONFLICT', { message: `queue ${name} is being modified by another request` });
   };
 
-  /** From the claims themselves, not from the counts: exact. */
-  const running = async (name: string, signal: AbortSignal): Promise<number> =>
-    (await readRunning(etcd, { queues: [name], queueOf: () => null }, signal)).counts.get(name) ?? 0;
+  /** Counts the running jobs exactly, from the claims instead of the counters. */
+  const countRunning = async (name: string, signal: AbortSignal): Promise<number> =>
+    (await readRunning(etcd, { queues: [name], getQueueName: () => null }, signal)).counts.get(name) ?? 0;
 
   return {
     change: async ({ name, cluster, replica }: ChangeQueueInput, signal: AbortSignal): Promise<ChangedQueue> => {
@@ -65,11 +69,11 @@ export const createQueueSettings = ({ etcd, clock }: SettingsDeps) => {
         ...(cluster === undefined ? {} : { clusterLimit: cluster }),
         ...(replica === undefined ? {} : { replicaLimit: replica }),
       };
-      const changed = await set(name, rules, signal);
+      const changed = await setRules(name, rules, signal);
       return isNew ? { ...changed, before: null } : changed;
     },
-    pause: (name: string, signal: AbortSignal): Promise<ChangedQueue> => set(name, { isPaused: true }, signal),
-    resume: (name: string, signal: AbortSignal): Promise<ChangedQueue> => set(name, { isPaused: false }, signal),
+    pause: (name: string, signal: AbortSignal): Promise<ChangedQueue> => setRules(name, { isPaused: true }, signal),
+    resume: (name: string, signal: AbortSignal): Promise<ChangedQueue> => setRules(name, { isPaused: false }, signal),
     drain: async (
       { name, wait }: DrainQueueInput,
       signal: AbortSignal,
@@ -79,15 +83,15 @@ export const createQueueSettings = ({ etcd, clock }: SettingsDeps) => {
           message: `the wait time of ${formatElapsed(wait)} exceeds the maximum of ${formatElapsed(DRAIN_WAIT_MAX_MS)} per request`,
           hint: 'Use a shorter wait time, and send the request again until isDrained is true.',
         });
-      const until = clock.monotonic() + wait;
-      const { before } = await set(name, { isPaused: true }, signal);
-      let left = await running(name, signal);
-      while (left > 0 && clock.monotonic() < until) {
-        await clock.sleep(DRAIN_LOOK_MS, signal);
-        left = await running(name, signal);
+      const deadline = clock.monotonic() + wait;
+      const { before } = await setRules(name, { isPaused: true }, signal);
+      let remaining = await countRunning(name, signal);
+      while (remaining > 0 && clock.monotonic() < deadline) {
+        await clock.sleep(DRAIN_POLL_MS, signal);
+        remaining = await countRunning(name, signal);
       }
-      const after = toQueue({ record: await found(name, signal), counts: await countsOf(name, signal) });
-      return { before, after, drained: { queue: after, isDrained: left === 0, running: left } };
+      const after = toQueue({ record: await requireQueue(name, signal), counts: await readCounts(name, signal) });
+      return { before, after, drained: { queue: after, isDrained: remaining === 0, running: remaining } };
     },
   };
 };
@@ -103,7 +107,7 @@ const NO_COUNTS: QueueCounts['counts'] = {
   quarantined: 0,
 };
 
-/** A queue as the API shows it: the rules of its record, the counts of all its classes. */
+/** Converts a queue record and the counts of all its classes to the API representation. */
 export const toQueue = ({ record, counts }: Pick<QueueCounts, 'record' | 'counts'>): Queue => ({
   name: record.name,
   isPaused: record.isPaused,

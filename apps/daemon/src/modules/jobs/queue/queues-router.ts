@@ -1,4 +1,4 @@
-/** Changing queues. Who lists them asks `jobs.queues`. */
+/** The tRPC procedures that change queues. The `jobs.queues` procedure lists them. */
 
 import { type Queue, QueueSchema } from '@quorate/core/api/jobs';
 import {
@@ -19,7 +19,7 @@ declare module '../../../platform/rpc/services' {
   }
 }
 
-/** Limits that are absent stay. A limit holds for all jobs of the queue, whoever runs them. */
+/** Sets limits and keeps those that are omitted. A limit applies to built-in and external workers alike. */
 const changeQueue = operatorProcedure
   .meta({
     rest: {
@@ -34,10 +34,10 @@ const changeQueue = operatorProcedure
   .output(QueueSchema)
   .mutation(async ({ ctx, input, signal }) => {
     requireControlQueue(ctx.actor, input.name);
-    return noted(ctx, await ctx.services.queues.change(input, signal ?? ctx.closing));
+    return auditChange(ctx, await ctx.services.queues.change(input, signal ?? ctx.closing));
   });
 
-/** What runs goes on; nothing begins any more. */
+/** Pauses a queue. Running jobs continue. */
 const pauseQueue = operatorProcedure
   .meta({
     rest: {
@@ -52,7 +52,7 @@ const pauseQueue = operatorProcedure
   .output(QueueSchema)
   .mutation(async ({ ctx, input, signal }) => {
     requireControlQueue(ctx.actor, input.name);
-    return noted(ctx, await ctx.services.queues.pause(input.name, signal ?? ctx.closing));
+    return auditChange(ctx, await ctx.services.queues.pause(input.name, signal ?? ctx.closing));
   });
 
 const resumeQueue = operatorProcedure
@@ -69,10 +69,10 @@ const resumeQueue = operatorProcedure
   .output(QueueSchema)
   .mutation(async ({ ctx, input, signal }) => {
     requireControlQueue(ctx.actor, input.name);
-    return noted(ctx, await ctx.services.queues.resume(input.name, signal ?? ctx.closing));
+    return auditChange(ctx, await ctx.services.queues.resume(input.name, signal ?? ctx.closing));
   });
 
-/** Waits for what runs: so it does not count in the window of writes. */
+/** Drains a queue. The request waits for running jobs, so it does not count against the limit on concurrent writes. */
 const drainQueue = operatorProcedure
   .meta({
     rest: {
@@ -89,17 +89,21 @@ const drainQueue = operatorProcedure
   .mutation(async ({ ctx, input, signal }) => {
     requireControlQueue(ctx.actor, input.name);
     const changed = await ctx.services.queues.drain(input, signal ?? ctx.closing);
-    noted(ctx, changed);
+    auditChange(ctx, changed);
     return changed.drained;
   });
 
-const noted = ({ audit }: { readonly audit: AuditNotes }, { before, after }: ChangedQueue): Queue => {
-  audit.change({ target: after.name, ...(before === null ? {} : { before: rulesOf(before) }), after: rulesOf(after) });
+const auditChange = ({ audit }: { readonly audit: AuditNotes }, { before, after }: ChangedQueue): Queue => {
+  audit.change({
+    target: after.name,
+    ...(before === null ? {} : { before: toAuditFields(before) }),
+    after: toAuditFields(after),
+  });
   return after;
 };
 
-/** Counts change by themselves: they are no part of what somebody did. */
-const rulesOf = ({ isPaused, concurrency }: Queue) => ({ isPaused, concurrency });
+/** Selects the fields for the audit log. Counts are excluded, because users do not change them. */
+const toAuditFields = ({ isPaused, concurrency }: Queue) => ({ isPaused, concurrency });
 
 export const queuesRouter = t.router({
   change: changeQueue,

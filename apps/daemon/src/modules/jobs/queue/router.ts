@@ -1,3 +1,5 @@
+// The tRPC procedures and REST routes for jobs.
+
 import {
   type JobLogMessage,
   JobLogMessageSchema,
@@ -21,22 +23,17 @@ import {
   ListQueuesOutputSchema,
   WatchJobInputSchema,
 } from '@quorate/core/api/jobs';
-import { SearchInputSchema, searched } from '@quorate/core/api/search';
+import { filterBySearch, SearchInputSchema } from '@quorate/core/api/search';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { canReadKind, requireChangeKind, requireCreateJob, requireReadKind } from '@quorate/core/jobs/job-access';
 import { type TrackedEnvelope, tracked } from '@trpc/server';
 import type { Actor } from '../../../platform/rpc/actor';
 import { type ApiContext, t } from '../../../platform/rpc/init';
-import {
-  ageOf,
-  operatorProcedure,
-  recordRefusal,
-  viewerProcedure,
-  writesOfJobs,
-} from '../../../platform/rpc/procedures';
+import { auditAccessDenied } from '../../../platform/rpc/mutation-middleware';
+import { countJobWrites, getReadAge, operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
 import type { ApiServices } from '../../../platform/rpc/services';
 import { streamUntil } from '../../../platform/rpc/stream';
-import type { Asking } from './accept-jobs';
+import type { EnqueueCaller } from './accept-jobs';
 import type { JobsService } from './jobs-service';
 
 declare module '../../../platform/rpc/services' {
@@ -61,7 +58,7 @@ const requireReadJobs = async (
 ): Promise<void> => {
   // Only scopes restrict reading.
   if (actor.scopes === null || ids.length === 0) return;
-  for (const kind of await services.jobs.kindsOf([...new Set(ids)], signal ?? closing)) requireReadKind(actor, kind);
+  for (const kind of await services.jobs.getKinds([...new Set(ids)], signal ?? closing)) requireReadKind(actor, kind);
 };
 
 type EnqueueCall = { readonly ctx: JobContext; readonly path: string; readonly signal: AbortSignal | undefined };
@@ -75,13 +72,13 @@ const enqueueChecked = async ({ ctx, path, signal }: EnqueueCall, jobs: readonly
     await requireReadJobs(ctx, dependencies, signal);
   } catch (error) {
     const rawInput = async () => ({ kinds: [...new Set(jobs.map(({ kind }) => kind))] });
-    if (isAppError(error, 'FORBIDDEN')) await recordRefusal(ctx, { path, rawInput, error });
+    if (isAppError(error, 'FORBIDDEN')) await auditAccessDenied(ctx, { path, rawInput, error });
     throw error;
   }
-  return ctx.services.jobs.enqueue(jobs, askingOf(ctx, signal));
+  return ctx.services.jobs.enqueue(jobs, toEnqueueCaller(ctx, signal));
 };
 
-/** A queued job is cancelled at once; one that runs is told to end, and may still run in the answer. */
+/** Cancels a queued job immediately. A running job is asked to stop, and may still be running in the response. */
 const cancelJob = operatorProcedure
   .meta({
     rest: {
@@ -128,10 +125,10 @@ const removeJob = operatorProcedure
     return ctx.services.jobs.remove(input.id, signal ?? ctx.closing);
   });
 
-// Taking jobs in. Not in the audit log one by one (the job itself tells who made it, when, and what became of it), and not through the room that
-// keeps first answers: the queue knows idempotency keys itself, in the very transaction that writes the jobs.
+// Enqueue procedures are not audited, because each job records its own creator and outcome. They also bypass the API's
+// idempotency cache, because the queue stores idempotency keys in the transaction that writes the jobs.
 
-/** Takes one job; answered when it is written to a majority. */
+/** Enqueues one job, and responds after etcd has committed it. */
 const enqueueJob = operatorProcedure
   .meta({
     rest: {
@@ -151,10 +148,10 @@ const enqueueJob = operatorProcedure
     const [accepted] = await enqueueChecked(call, [call.input]);
     if (accepted === undefined)
       throw new AppError('INTERNAL', { message: 'the job queue returned no result for the enqueued job' });
-    return linked(accepted);
+    return withLinks(accepted);
   });
 
-/** Takes up to a thousand jobs, in one answer. */
+/** Enqueues up to 1,000 jobs in one request. */
 const enqueueJobs = operatorProcedure
   .meta({
     rest: {
@@ -166,28 +163,31 @@ const enqueueJobs = operatorProcedure
       tag: 'jobs',
     },
     record: 'never',
-    writes: writesOfJobs,
+    writes: countJobWrites,
   })
   .input(EnqueueJobsInputSchema.strict())
   .output(EnqueuedJobsSchema)
-  .mutation(async (call) => ({ jobs: (await enqueueChecked(call, call.input.jobs)).map(linked) }));
+  .mutation(async (call) => ({ jobs: (await enqueueChecked(call, call.input.jobs)).map(withLinks) }));
 
-type Asker = { readonly actor: Actor; readonly idempotencyKey: string | null; readonly closing: AbortSignal };
+type CallerContext = { readonly actor: Actor; readonly idempotencyKey: string | null; readonly closing: AbortSignal };
 
-const askingOf = ({ actor, idempotencyKey, closing }: Asker, signal: AbortSignal | undefined): Asking => ({
+const toEnqueueCaller = (
+  { actor, idempotencyKey, closing }: CallerContext,
+  signal: AbortSignal | undefined,
+): EnqueueCaller => ({
   by: actor.name,
   identity: JSON.stringify([actor.kind, actor.id ?? actor.name]),
   idempotencyKey,
   signal: signal ?? closing,
 });
 
-const linked = ({ job, isNew }: { readonly job: Job; readonly isNew: boolean }) => ({
+const withLinks = ({ job, isNew }: { readonly job: Job; readonly isNew: boolean }) => ({
   job,
   isNew,
   links: { self: `/v1/jobs/${job.id}` },
 });
 
-/** What a job has said, page by page. */
+/** Returns one page of a job's log. */
 const readJobLog = viewerProcedure
   .meta({
     rest: {
@@ -206,7 +206,7 @@ const readJobLog = viewerProcedure
     return ctx.services.jobs.log(input, signal ?? ctx.closing);
   });
 
-/** What a job says, as it says it. The id of each event is the number of its last line: a client that comes back goes on behind it, on any replica. */
+/** Streams a job's log. Each event ID is the number of the event's last line, so a client can resume on any replica. */
 const watchJobLog = viewerProcedure
   .meta({
     rest: {
@@ -225,8 +225,10 @@ const watchJobLog = viewerProcedure
     signal,
   }): AsyncGenerator<TrackedEnvelope<JobLogMessage>, void, unknown> {
     await requireReadJobs(ctx, [input.id], signal);
-    const wish = { id: input.id, after: Number(input.lastEventId ?? 0) };
-    const messages = streamUntil({ closing: ctx.closing, signal }, (until) => ctx.services.jobs.watchLog(wish, until));
+    const request = { id: input.id, after: Number(input.lastEventId ?? 0) };
+    const messages = streamUntil({ closing: ctx.closing, signal }, (until) =>
+      ctx.services.jobs.watchLog(request, until),
+    );
     for await (const { seq, message } of messages) yield tracked(String(seq), JobLogMessageSchema.parse(message));
   });
 
@@ -249,7 +251,7 @@ const showJob = viewerProcedure
     return job;
   });
 
-/** Page by page; a filtered page may hold fewer jobs than asked for although more follow. */
+/** Lists jobs. A filtered page can hold fewer jobs than requested although more follow. */
 const listJobs = viewerProcedure
   .meta({
     rest: {
@@ -266,7 +268,7 @@ const listJobs = viewerProcedure
   .query(async ({ ctx, input, signal }) => {
     const isKindVisible = (kind: string) => canReadKind(ctx.actor, kind);
     return {
-      ...ageOf(ctx, input),
+      ...getReadAge(ctx, input),
       ...(await ctx.services.jobs.list({ ...input, isKindVisible }, signal ?? ctx.closing)),
     };
   });
@@ -287,7 +289,7 @@ const listQueues = viewerProcedure
     const all = await ctx.services.jobs.queues(signal ?? ctx.closing);
     return {
       queues: [
-        ...searched(all, input?.search, ({ name, isPaused, idleKinds }) => [
+        ...filterBySearch(all, input?.search, ({ name, isPaused, idleKinds }) => [
           name,
           isPaused ? 'paused' : null,
           ...idleKinds,
@@ -296,7 +298,7 @@ const listQueues = viewerProcedure
     };
   });
 
-/** One job as it changes. A client that comes back is told the present state first: the ids of events only count. */
+/** Streams a job's state. A reconnecting client first receives the current state, so event IDs are only a counter. */
 const watchJob = viewerProcedure
   .meta({
     rest: {

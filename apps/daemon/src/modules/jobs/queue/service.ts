@@ -1,29 +1,32 @@
-/** Opens the job queue: its engine works while this replica serves, and hands back what it has before etcd stops. */
+/**
+ * Starts the job queue of a replica and connects its parts. The built-in worker runs while the replica is serving, and
+ * releases its jobs before etcd stops.
+ */
 import type { EnqueueJob, Job } from '@quorate/core/api/jobs';
-import { itemsIn } from '@quorate/core/config/address';
+import { splitList } from '@quorate/core/config/address';
 import { AppError } from '@quorate/core/errors/app-error';
-import { hasRoomForJobs } from '@quorate/core/health/database-room';
+import { hasRoomForJobs } from '@quorate/core/health/database-space';
 import type { EtcdStatus } from '@quorate/etcd/api';
 import { createLatch } from '@quorate/kit/abort';
-import type { Here } from '../../../platform/context';
+import type { ServiceContext } from '../../../platform/context';
 import { createExternalWorkers } from '../external-workers/external-workers';
 import type { Fencing } from '../fencing/service';
 import type { DeclaredJobKind } from '../job-kind';
 import { createJobsIndex } from '../store/search-index';
-import type { JobNotes } from '../worker/job-notes';
+import type { JobMetricsSink } from '../worker/job-metrics';
 import { createJobsEngine } from './engine';
-import { createRequireCommand, createRequireReplica, jobsForPeople, type Waiting } from './for-people';
-import { createJobMaker } from './job-maker';
+import { createJobFactory } from './job-factory';
+import { createJobsApi, createRequireCommand, createRequireReplica, type WaitReasonSources } from './jobs-api';
 import { createJobsService, type JobsService } from './jobs-service';
 import { createPayloadVault } from './payload-vault';
 import { createQueueSettings } from './queue-settings';
 
 const LEASE_MIN_SECONDS = 2;
-/** Handlers get five seconds to end; then what they had is handed back. */
-const HAND_BACK_MS = 9_000;
+/** The shutdown deadline. Handlers get five seconds to stop, and then their jobs are released. */
+const SHUTDOWN_DEADLINE_MS = 9_000;
 
-type JobsHere = Pick<
-  Here,
+type JobQueueContext = Pick<
+  ServiceContext,
   | 'clock'
   | 'closer'
   | 'clusterKey'
@@ -38,18 +41,18 @@ type JobsHere = Pick<
   | 'signal'
   | 'untilServing'
 > &
-  Waiting & {
-    /** Hears what happens to jobs here. */
-    readonly jobNotes: JobNotes;
+  WaitReasonSources & {
+    /** Receives the job metrics of this replica. */
+    readonly jobMetrics: JobMetricsSink;
     readonly fencing: Pick<Fencing, 'current' | 'ready'>;
-    /** `lineage`: resolves when it is known whether this cluster acts outwards. */
-    readonly outward: { readonly lineage: (signal: AbortSignal) => Promise<unknown> };
+    /** `lineage` resolves once it is known whether the cluster is suspended. */
+    readonly suspension: { readonly lineage: (signal: AbortSignal) => Promise<unknown> };
   };
 
-/** Has one job done. `identity`: whose idempotency keys it shares. */
+/** Enqueues one job. Callers with the same `identity` share idempotency keys. */
 export type EnqueueOne = (
   job: EnqueueJob,
-  asking: {
+  caller: {
     readonly by: string;
     readonly identity: string;
     readonly idempotencyKey: string | null;
@@ -57,94 +60,97 @@ export type EnqueueOne = (
   },
 ) => Promise<{ readonly job: Job; readonly isNew: boolean }>;
 
-/** Creates the queue. Its worker waits for `start`, so that higher modules can use the queue to build their job kinds. */
-export const openJobsRoom = (here: JobsHere) => {
-  const { clock, config, etcd, observer, signal } = here;
+/**
+ * Creates the job queue. Its worker waits for `start`, so that other modules can first use the queue to build their job
+ * kinds.
+ */
+export const startJobQueue = (context: JobQueueContext) => {
+  const { clock, config, etcd, observer, signal } = context;
   const { workers } = config;
-  const replica = here.self().name;
-  const vault = createPayloadVault({ key: here.clusterKey });
+  const replica = context.self().name;
+  const vault = createPayloadVault({ key: context.clusterKey });
   const engine = createJobsEngine(
     {
       etcd,
       clock,
-      logger: here.logger.child({ component: 'jobs' }),
+      logger: context.logger.child({ component: 'jobs' }),
       random: Math.random,
       signal,
-      notes: here.jobNotes,
+      metrics: context.jobMetrics,
       vault,
-      fenceOffset: here.fencing.current,
-      calm: observer.calm,
+      fenceOffset: context.fencing.current,
+      idleMarker: observer.idleMarker,
     },
     {
       replica,
       concurrency: workers.concurrency,
       ttlSeconds: Math.max(LEASE_MIN_SECONDS, Math.ceil(workers.lease / 1_000)),
       kinds: [],
-      commands: itemsIn(workers.commands),
+      commands: splitList(workers.commands),
     },
   );
   const started = createLatch<true>();
   if (workers.enabled) {
     const stopping = new AbortController();
-    // Jobs that wait for their time must not begin by a clock that is wrong.
+    // Wait for a reliable clock, so that delayed jobs do not start at the wrong time.
     const work = async (): Promise<void> => {
-      const over = AbortSignal.any([stopping.signal, signal]);
-      await started.wait(over);
-      await clock.settled(over);
-      await here.outward.lineage(over);
-      // By then it knows whether it is under maintenance.
-      await here.untilServing(over);
-      await here.fencing.ready(over);
-      // Without a worker nobody claims, for workers from outside neither.
+      const stopSignal = AbortSignal.any([stopping.signal, signal]);
+      await started.wait(stopSignal);
+      await clock.settled(stopSignal);
+      await context.suspension.lineage(stopSignal);
+      // Once the replica is serving, it knows whether it is in maintenance mode.
+      await context.untilServing(stopSignal);
+      await context.fencing.ready(stopSignal);
+      // A suspended cluster runs only internal job kinds. During maintenance, no worker runs on this replica.
       const workUntil = (drained: AbortSignal) => {
         const until = (other: AbortSignal) => AbortSignal.any([other, drained]);
-        return here.gate.isOpen()
-          ? here.gate.during(until(stopping.signal), engine.work)
-          : here.gate.whileClosed(until(over), engine.workInward);
+        return context.gate.isOpen()
+          ? context.gate.during(until(stopping.signal), engine.work)
+          : context.gate.whileClosed(until(stopSignal), engine.workInternalOnly);
       };
-      while (!over.aborted) await outsideMaintenance(observer, workUntil, over);
+      while (!stopSignal.aborted) await runOutsideMaintenance(observer, workUntil, stopSignal);
     };
-    const worked = work().catch(() => undefined);
-    here.closer.push(
+    const workerDone = work().catch(() => undefined);
+    context.closer.push(
       'jobs',
       () => {
         stopping.abort();
-        return worked;
+        return workerDone;
       },
-      { deadlineMs: HAND_BACK_MS },
+      { deadlineMs: SHUTDOWN_DEADLINE_MS },
     );
   }
-  const requireRoom = createRoomForJobs(observer.etcdStatus, config.etcd.quota_backend_bytes);
+  const requireSpace = createSpaceCheck(observer.etcdStatus, config.etcd.quota_backend_bytes);
   const jobs = createJobsService({
     etcd,
     clock,
     engine,
     replica,
-    index: createJobsIndex({ etcd, logger: here.logger, signal }),
-    requireRoom,
+    index: createJobsIndex({ etcd, logger: context.logger, signal }),
+    requireSpace,
   });
-  const mayGoOut = () => here.gate.isOpen() && here.fencing.current() !== null;
-  const external = createExternalWorkers({ etcd, clock, random: Math.random, engine, replica, signal, mayGoOut });
+  const canClaim = () => context.gate.isOpen() && context.fencing.current() !== null;
+  const external = createExternalWorkers({ etcd, clock, random: Math.random, engine, replica, signal, canClaim });
   // Wake the external workers that called before the fencing offset was known.
-  here.fencing.ready(signal).then(engine.board.changed, () => undefined);
-  const requireReplica = createRequireReplica(here);
-  const forPeople = jobsForPeople(jobs, here, { requireReplica, requireCommand: createRequireCommand(external, here) });
-  // A background loop may enqueue in its first turn, before `start` has registered the job's kind.
-  const enqueueOwn: EnqueueOne = async (job, asking) => {
-    await started.wait(asking.signal);
-    return enqueueOneIn(jobs)(job, asking);
+  context.fencing.ready(signal).then(engine.queueCache.changed, () => undefined);
+  const requireReplica = createRequireReplica(context);
+  const api = createJobsApi(jobs, context, { requireReplica, requireCommand: createRequireCommand(external, context) });
+  // A background loop may enqueue in its first iteration, before `start` has registered the job's kind.
+  const enqueueInternal: EnqueueOne = async (job, caller) => {
+    await started.wait(caller.signal);
+    return createEnqueueOne(jobs)(job, caller);
   };
   return {
-    /** As people ask the queue. */
-    jobs: forPeople,
+    /** The jobs service for API users. */
+    jobs: api,
     workers: external,
     queues: createQueueSettings({ etcd, clock }),
-    /** Has one job done for somebody, checked as all that people ask for. */
-    enqueueFor: enqueueOneIn(forPeople),
-    /** The same for Quorate itself, which knows its replicas. */
-    enqueueOwn,
-    /** For schedules, which make jobs in transactions of their own. */
-    maker: createJobMaker({ engine, service: jobs, etcd, clock }),
+    /** Enqueues one job on behalf of a user, with the API's replica and command checks. */
+    enqueueFor: createEnqueueOne(api),
+    /** Enqueues one job for Quorate itself, without those checks. */
+    enqueueInternal,
+    /** Creates jobs for schedules and VM tasks, which add their own operations to the transaction. */
+    jobFactory: createJobFactory({ engine, service: jobs, etcd, clock }),
     requireReplica,
     /** Registers the job kinds of all modules and lets the worker begin. Call it once, before the API is served. */
     start: (kinds: readonly DeclaredJobKind[]): void => {
@@ -153,23 +159,25 @@ export const openJobsRoom = (here: JobsHere) => {
     },
   };
 };
-export type JobQueue = ReturnType<typeof openJobsRoom>;
+export type JobQueue = ReturnType<typeof startJobQueue>;
 
-/** Waits while this replica is under maintenance, then works; `drained` aborts when that begins. */
-const outsideMaintenance = async (
-  { feed }: JobsHere['observer'],
+/**
+ * Waits until this replica is not in maintenance mode, then runs `work`. `drained` aborts when maintenance mode starts.
+ */
+const runOutsideMaintenance = async (
+  { feed }: JobQueueContext['observer'],
   work: (drained: AbortSignal) => Promise<unknown>,
   signal: AbortSignal,
 ): Promise<void> => {
-  const until = async (isWanted: boolean, at: AbortSignal): Promise<boolean> => {
-    for await (const { members } of feed.watch(at))
-      if (members.some(({ isSelf, maintenance }) => isSelf && maintenance !== null) === isWanted) return true;
+  const waitForMaintenance = async (isInMaintenance: boolean, abortSignal: AbortSignal): Promise<boolean> => {
+    for await (const { members } of feed.watch(abortSignal))
+      if (members.some(({ isSelf, maintenance }) => isSelf && maintenance !== null) === isInMaintenance) return true;
     return false;
   };
-  if (!(await until(false, signal))) return;
+  if (!(await waitForMaintenance(false, signal))) return;
   const drained = new AbortController();
   const done = new AbortController();
-  void until(true, done.signal).then(
+  void waitForMaintenance(true, done.signal).then(
     (isMarked) =>
       isMarked && drained.abort(new AppError('STOPPING', { message: 'this replica is in maintenance mode' })),
   );
@@ -182,47 +190,50 @@ const outsideMaintenance = async (
   }
 };
 
-const enqueueOneIn =
+const createEnqueueOne =
   ({ enqueue }: Pick<JobsService, 'enqueue'>): EnqueueOne =>
-  async (job, asking) => {
-    const [accepted] = await enqueue([job], asking);
+  async (job, caller) => {
+    const [accepted] = await enqueue([job], caller);
     if (accepted === undefined)
       throw new AppError('INTERNAL', { message: 'the job queue returned no result for an enqueued job' });
     return accepted;
   };
 
-// Refuses new jobs before the database is full, so that cancelling, deleting, signing in and the audit log go on.
+// New jobs are rejected before the database is full, so that canceling, deleting, signing in and auditing keep working.
 
-/** Below this part nobody need measure what comes in. */
-const NEAR_PART = 0.5;
-/** Of a job besides its payload. */
+/** The fraction of the quota below which new jobs are not measured. */
+const SPACE_CHECK_THRESHOLD = 0.5;
+/** The approximate size of a job record without its payload. */
 const RECORD_BYTES = 512;
 
-/** Throws NO_SPACE. What is taken here between two looks at etcd counts; what other replicas take shows with the next one. */
-const createRoomForJobs = (
+/**
+ * Creates a check that throws `NO_SPACE` if the database is too full for new jobs. It includes the jobs that this
+ * replica accepted since the last etcd status. Jobs from other replicas appear in the next status.
+ */
+const createSpaceCheck = (
   status: () => EtcdStatus | null,
   quotaBytes: number,
 ): ((jobs: readonly EnqueueJob[]) => void) => {
   let last: EtcdStatus | null = null;
-  let takenBytes = 0;
+  let acceptedBytes = 0;
   return (jobs) => {
-    const now = status();
-    if (now !== last) {
-      last = now;
-      takenBytes = 0;
+    const current = status();
+    if (current !== last) {
+      last = current;
+      acceptedBytes = 0;
     }
-    // Jobs that make room are small, and always taken.
+    // Maintenance jobs are small and free up space, so they are always accepted.
     if (
-      now === null ||
-      Number(now.dbSizeBytes) < NEAR_PART * quotaBytes ||
+      current === null ||
+      Number(current.dbSizeBytes) < SPACE_CHECK_THRESHOLD * quotaBytes ||
       jobs.every(({ kind }) => kind.startsWith('maintenance.'))
     )
       return;
     const wantedBytes =
-      takenBytes + jobs.reduce((sum, { payload }) => sum + RECORD_BYTES + JSON.stringify(payload).length, 0);
+      acceptedBytes + jobs.reduce((sum, { payload }) => sum + RECORD_BYTES + JSON.stringify(payload).length, 0);
     if (
       !hasRoomForJobs(
-        { sizeBytes: Number(now.dbSizeBytes), inUseBytes: Number(now.dbInUseBytes), quotaBytes },
+        { sizeBytes: Number(current.dbSizeBytes), inUseBytes: Number(current.dbInUseBytes), quotaBytes },
         wantedBytes,
       )
     )
@@ -232,6 +243,6 @@ const createRoomForJobs = (
         hint: 'Run "quorate cluster defrag", which lists the data that uses the most space, and delete any data that you no longer need. Alternatively, increase etcd.quota_backend_bytes on every replica and restart the replicas one at a time.',
         data: { outcome: 'not-applied' },
       });
-    takenBytes = wantedBytes;
+    acceptedBytes = wantedBytes;
   };
 };

@@ -1,3 +1,5 @@
+// Tests the streams of job state and job logs, with in-process job engines against a real etcd.
+
 // @module-tag extended
 import { setMaxListeners } from 'node:events';
 import { JobLogMessageSchema, JobLogSchema } from '@quorate/core/api/job-log';
@@ -5,18 +7,18 @@ import { EnqueueJobSchema, type Job, JobSchema } from '@quorate/core/api/jobs';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
-import { openPass } from '@quorate/kit/testing/open-pass';
+import { createTestPass } from '@quorate/kit/testing/test-pass';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
-import { anyKind, type JobRun } from '../job-kind';
+import { defineJobKind, type JobRun } from '../job-kind';
 import { createJobsEngine } from './engine';
 import { createJobsService, type JobsService } from './jobs-service';
 
 const NEVER = new AbortController().signal;
 const poll = { timeout: 15_000, interval: 20 };
 let server: TestEtcd;
-let ends: (() => Promise<void>)[] = [];
+let cleanups: (() => Promise<void>)[] = [];
 beforeAll(async () => {
   server = await startTestEtcd({ address: '127.0.47.12' });
 });
@@ -24,44 +26,48 @@ afterAll(async () => {
   await server?.stop();
 });
 afterEach(async () => {
-  await Promise.all(ends.map((end) => end()));
-  ends = [];
+  await Promise.all(cleanups.map((end) => end()));
+  cleanups = [];
   await server.clear();
 });
 
 type Handler = (run: JobRun, payload: { n: number }) => Promise<unknown>;
 const start = (replica: string, run: Handler | null) => {
-  const over = new AbortController();
+  const shutdown = new AbortController();
   const stop = new AbortController();
-  setMaxListeners(0, over.signal);
+  setMaxListeners(0, shutdown.signal);
   const client = server.connect();
   const schema = z.object({ n: z.number() });
   const kinds = [
-    anyKind({ kind: 'test.run', schema, run: async (payload, at) => ((await run?.(at, payload)) ?? null) as null }),
+    defineJobKind({
+      kind: 'test.run',
+      schema,
+      run: async (payload, jobRun) => ((await run?.(jobRun, payload)) ?? null) as null,
+    }),
   ];
-  const deps = { etcd: client, clock: systemClock, logger: silentLogger, random: Math.random, signal: over.signal };
+  const deps = { etcd: client, clock: systemClock, logger: silentLogger, random: Math.random, signal: shutdown.signal };
   const engine = createJobsEngine(deps, { replica, concurrency: 10, ttlSeconds: 2, kinds });
-  const working = run === null ? Promise.resolve() : engine.work(openPass(stop.signal));
+  const working = run === null ? Promise.resolve() : engine.work(createTestPass(stop.signal));
   const end = async () => {
     stop.abort();
     await working;
-    over.abort();
+    shutdown.abort();
     client.close();
   };
-  ends.push(end);
+  cleanups.push(end);
   return {
     jobs: createJobsService({ etcd: client, clock: systemClock, engine, replica }),
     end,
     kill: () => client.close(),
   };
 };
-const enqueue = async (jobs: JobsService, part: object = {}): Promise<string> => {
-  const wish = EnqueueJobSchema.parse({ kind: 'test.run', payload: { n: 1 }, ...part });
-  const [one] = await jobs.enqueue([wish], { by: 'ada', identity: 'ada', idempotencyKey: null, signal: NEVER });
-  return one?.job.id ?? '';
+const enqueue = async (jobs: JobsService, overrides: object = {}): Promise<string> => {
+  const request = EnqueueJobSchema.parse({ kind: 'test.run', payload: { n: 1 }, ...overrides });
+  const [result] = await jobs.enqueue([request], { by: 'ada', identity: 'ada', idempotencyKey: null, signal: NEVER });
+  return result?.job.id ?? '';
 };
 
-/** What a watch has brought so far. */
+/** Collects the items of a stream in the background. */
 const collect = <T>(source: AsyncIterable<T>) => {
   const seen: T[] = [];
   const done = (async () => {
@@ -69,7 +75,7 @@ const collect = <T>(source: AsyncIterable<T>) => {
   })();
   return { seen, done };
 };
-/** A handler that goes on when it is told to. */
+/** Lets a test advance a handler step by step. The handler awaits `next`, and the test calls `go`. */
 const steps = () => {
   const waiting: (() => void)[] = [];
   return {
@@ -79,8 +85,8 @@ const steps = () => {
   };
 };
 
-describe('a job that is watched', () => {
-  it('is told as it is and whenever it changes, on any replica, and the watch ends with it', async () => {
+describe('watching a job', () => {
+  it('sends the current state and every change on any replica, and ends when the job finishes', async () => {
     const step = steps();
     const { jobs } = start('n1', async ({ progress }) => {
       await step.next();
@@ -110,7 +116,7 @@ describe('a job that is watched', () => {
     expect(watched.seen.at(-1)?.progress).toBeNull();
   });
 
-  it('that is over already is told once', async () => {
+  it('sends a finished job once', async () => {
     const { jobs } = start('n1', async () => 1);
     const id = await enqueue(jobs);
     await expect.poll(async () => (await jobs.show(id, NEVER)).phase, poll).toBe('succeeded');
@@ -119,7 +125,7 @@ describe('a job that is watched', () => {
     expect(watched.seen.map(({ phase }: Job) => phase)).toEqual(['succeeded']);
   });
 
-  it('that is not there is said to be so, and one that is deleted ends the watch', async () => {
+  it('fails for an unknown job, and ends when the job is deleted', async () => {
     const { jobs } = start('n1', null);
     await expect(collect(jobs.watch('nosuchjob', NEVER)).done).rejects.toMatchObject({ code: 'NOT_FOUND' });
     await expect(collect(jobs.watchLog({ id: 'nosuchjob', after: 0 }, NEVER)).done).rejects.toMatchObject({
@@ -134,19 +140,19 @@ describe('a job that is watched', () => {
     expect(watched.seen).toHaveLength(1);
   });
 
-  it('no more when nobody listens: the watch ends with its signal', async () => {
+  it('ends when the signal aborts', async () => {
     const { jobs } = start('n1', null);
     const id = await enqueue(jobs);
-    const leave = new AbortController();
-    const watched = collect(jobs.watch(id, leave.signal));
+    const disconnect = new AbortController();
+    const watched = collect(jobs.watch(id, disconnect.signal));
     await expect.poll(() => watched.seen.length, poll).toBe(1);
-    leave.abort();
+    disconnect.abort();
     await watched.done;
   });
 });
 
-describe('the log of a job', () => {
-  it('is followed as it grows, from any line on, over attempts and until the job is over', async () => {
+describe('the job log', () => {
+  it('is streamed from any line, across attempts, until the job finishes', async () => {
     const step = steps();
     const { jobs } = start('n1', async ({ log, attempt }) => {
       log(`attempt ${attempt} begins`);
@@ -187,7 +193,7 @@ describe('the log of a job', () => {
     });
   });
 
-  it('of a job that says nothing is empty, and its watch still tells the end', async () => {
+  it('is empty for a job without output, and its stream still reports the end', async () => {
     const { jobs } = start('n1', async () => 1);
     const id = await enqueue(jobs);
     const watched = collect(jobs.watchLog({ id, after: 0 }, NEVER));
@@ -195,17 +201,17 @@ describe('the log of a job', () => {
     expect(watched.seen.at(-1)).toEqual({ seq: 0, message: { lines: [], dropped: 0, isOver: true } });
   });
 
-  it('goes when the job is deleted, however many chunks it has', async () => {
+  it('is deleted with the job, even if it has hundreds of chunks', async () => {
     const { jobs } = start('n1', async ({ log }) => log('hello'));
     const id = await enqueue(jobs);
     await expect.poll(async () => (await jobs.show(id, NEVER)).phase, poll).toBe('succeeded');
     const [chunk] = (await server.client.range({ prefix: keys.jobs.logs(id) })).kvs;
-    for (let at = 0; at < 3; at += 1)
+    for (let jobRun = 0; jobRun < 3; jobRun += 1)
       await server.client.txn({
         compares: [],
         then: Array.from({ length: 100 }, (_, n) => ({
           kind: 'put' as const,
-          key: keys.jobs.logChunk(id, 2 + at * 100 + n),
+          key: keys.jobs.logChunk(id, 2 + jobRun * 100 + n),
           value: chunk?.value ?? new Uint8Array(),
         })),
       });
@@ -214,16 +220,18 @@ describe('the log of a job', () => {
     await expect(jobs.show(id, NEVER)).rejects.toMatchObject({ code: 'NOT_FOUND' });
   });
 
-  it('of a job that takes its workers with it three times is there to be read when it is set aside', async () => {
+  it('stays readable after a job is quarantined for crashing three workers', async () => {
     const { jobs } = start('reader', null);
     const id = await enqueue(jobs);
-    for (let life = 1; life <= 3; life += 1) {
-      const worker = start(`n${life}`, ({ log, attempt }) => {
+    for (let round = 1; round <= 3; round += 1) {
+      const worker = start(`n${round}`, ({ log, attempt }) => {
         log(`attempt ${attempt} of doom`);
         return new Promise(() => undefined);
       });
-      // Only what is written by then is there when the worker is gone.
-      await expect.poll(async () => (await jobs.log({ id, after: 0, limit: 50 }, NEVER)).lines.length, poll).toBe(life);
+      // Wait for the line, because only stored lines survive the loss of the worker.
+      await expect
+        .poll(async () => (await jobs.log({ id, after: 0, limit: 50 }, NEVER)).lines.length, poll)
+        .toBe(round);
       worker.kill();
     }
     start('n4', async () => 1);

@@ -1,22 +1,22 @@
 /** How schedules describe their jobs to the job queue. */
 import type { EnqueueJob } from '@quorate/core/api/jobs';
-import type { JobMaker } from '../queue/job-maker';
-import type { ScheduleRow } from './store';
+import type { JobFactory } from '../queue/job-factory';
+import type { ScheduleRecord } from './store';
 
-/** A job that was checked and is not written yet. */
-export type PreparedJob = Awaited<ReturnType<JobMaker['prepare']>>;
+/** A job that is validated but not yet written. */
+export type PreparedJob = Awaited<ReturnType<JobFactory['prepare']>>;
 
-/** What must hold for a job to be made, and what is written in the same transaction. */
+/** The conditions for creating a tick's job, and the operations to write in the same transaction. */
 export type TickGuard = Parameters<PreparedJob['enqueue']>[0];
 
-/** As the queue takes it, or with what the schedule keeps sealed. */
-export type ScheduledJob = EnqueueJob & Pick<ScheduleRow['job'], 'sealed'>;
+/** An enqueue request that can include the schedule's encrypted secrets. */
+export type ScheduledJob = EnqueueJob & Pick<ScheduleRecord['job'], 'sealed'>;
 
-/** Throws INVALID_INPUT when no member has this name. */
+/** Throws `INVALID_INPUT` if no member has this name. */
 export type RequireReplica = (name: string, signal: AbortSignal) => Promise<void>;
 
-/** The job of a tick, as the queue takes it. */
-export const jobOf = ({ job }: Pick<ScheduleRow, 'job'>): ScheduledJob => ({ ...job, after: [] });
+/** Returns the enqueue request for one tick of a schedule. */
+export const toScheduledJob = ({ job }: Pick<ScheduleRecord, 'job'>): ScheduledJob => ({ ...job, after: [] });
 
-/** Who makes the jobs of a schedule. */
-export const makerOf = (name: string): string => `schedule:${name}`;
+/** Returns the `createdBy` value for the jobs of a schedule. */
+export const formatScheduleCreator = (name: string): string => `schedule:${name}`;

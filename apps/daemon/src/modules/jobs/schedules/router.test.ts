@@ -1,3 +1,5 @@
+// Tests the REST routes for schedules, using a real HTTP server with a fake schedules service.
+
 import type { Schedule } from '@quorate/core/api/schedules';
 import { AppError } from '@quorate/core/errors/app-error';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
@@ -5,7 +7,7 @@ import { fakeServices } from '../../../api/testing/fake-services';
 import { asAdmin, type ServedPublic, servePublic } from '../../../api/testing/serve-public';
 import type { Schedules } from './schedules';
 
-const schedule = (part: Partial<Schedule> = {}): Schedule => ({
+const schedule = (overrides: Partial<Schedule> = {}): Schedule => ({
   name: 'nightly',
   timing: { cron: '0 3 * * *', zone: 'UTC' },
   job: {
@@ -27,32 +29,32 @@ const schedule = (part: Partial<Schedule> = {}): Schedule => ({
   missedTicks: 0,
   problem: null,
   etag: '7',
-  ...part,
+  ...overrides,
 });
 
-const asked: unknown[] = [];
-const match = (ifMatch: string | undefined): void => {
+const receivedInputs: unknown[] = [];
+const checkEtag = (ifMatch: string | undefined): void => {
   if (ifMatch !== undefined && ifMatch !== '7')
     throw new AppError('STALE_EDIT', { message: 'the schedule was changed meanwhile' });
 };
-const port: Schedules = {
+const fakeSchedules: Schedules = {
   put: async (input) => {
-    asked.push(input);
-    match(input.ifMatch);
+    receivedInputs.push(input);
+    checkEtag(input.ifMatch);
     return { before: null, after: schedule({ name: input.name, etag: '8' }) };
   },
   get: async (name) => schedule({ name }),
   list: async (input) => {
-    asked.push(input);
+    receivedInputs.push(input);
     return { schedules: [schedule()], unreadable: ['broken'], nextCursor: null };
   },
   pause: async ({ ifMatch }) => {
-    match(ifMatch);
+    checkEtag(ifMatch);
     return { before: schedule(), after: schedule({ isPaused: true }) };
   },
   resume: async () => ({ before: schedule(), after: schedule() }),
   remove: async ({ ifMatch }) => {
-    match(ifMatch);
+    checkEtag(ifMatch);
     return null;
   },
   run: async () => {
@@ -60,28 +62,28 @@ const port: Schedules = {
   },
 };
 
-let served: ServedPublic;
+let server: ServedPublic;
 beforeAll(async () => {
-  served = await servePublic({ fake: fakeServices({ schedules: port }) });
+  server = await servePublic({ fake: fakeServices({ schedules: fakeSchedules }) });
 });
-afterAll(() => served?.close());
+afterAll(() => server?.close());
 beforeEach(() => {
-  asked.length = 0;
+  receivedInputs.length = 0;
 });
 
 const call = (method: string, path: string, body?: object, headers: Record<string, string> = {}) =>
-  fetch(`${served.url}/v1/schedules${path}`, {
+  fetch(`${server.url}/v1/schedules${path}`, {
     method,
     headers: { ...asAdmin, ...(body === undefined ? {} : { 'content-type': 'application/json' }), ...headers },
     ...(body === undefined ? {} : { body: JSON.stringify(body) }),
   });
-const wish = { timing: { cron: '0 3 * * *' }, job: { kind: 'http.request' } };
+const request = { timing: { cron: '0 3 * * *' }, job: { kind: 'http.request' } };
 
-describe('schedules over REST', () => {
-  it('are put by name, with defaults filled in, and answered with their ETag', async () => {
-    const answer = await call('PUT', '/nightly', { ...wish, timing: { every: '90s' } });
-    expect([answer.status, answer.headers.get('etag')]).toEqual([200, '"8"']);
-    expect(asked).toMatchObject([
+describe('the schedules REST API', () => {
+  it('creates a schedule by name with defaults and returns its ETag', async () => {
+    const response = await call('PUT', '/nightly', { ...request, timing: { every: '90s' } });
+    expect([response.status, response.headers.get('etag')]).toEqual([200, '"8"']);
+    expect(receivedInputs).toMatchObject([
       {
         name: 'nightly',
         timing: { every: 90_000 },
@@ -91,12 +93,12 @@ describe('schedules over REST', () => {
         job: { queue: 'default' },
       },
     ]);
-    expect(await answer.json()).toMatchObject({ schedule: { name: 'nightly' } });
+    expect(await response.json()).toMatchObject({ schedule: { name: 'nightly' } });
   });
 
-  it('refuse a change of what somebody else changed meanwhile', async () => {
+  it('rejects a change with an outdated ETag', async () => {
     for (const [method, path, body] of [
-      ['PUT', '/nightly', wish],
+      ['PUT', '/nightly', request],
       ['DELETE', '/nightly', undefined],
       ['POST', '/nightly/pause', undefined],
     ] as const) {
@@ -106,24 +108,24 @@ describe('schedules over REST', () => {
   });
 
   it.each([
-    ['both cron and every', { ...wish, timing: { cron: '* * * * *', every: '1h' } }],
-    ['an interval below a second', { ...wish, timing: { every: '500ms' } }],
-    ['a delay of their own', { ...wish, job: { kind: 'http.request', delay: '1s' } }],
-    ['a policy nobody knows', { ...wish, missed: 'some' }],
-  ])('with %s are refused', async (_, body) => {
+    ['both cron and every', { ...request, timing: { cron: '* * * * *', every: '1h' } }],
+    ['an interval below a second', { ...request, timing: { every: '500ms' } }],
+    ['a job delay', { ...request, job: { kind: 'http.request', delay: '1s' } }],
+    ['an unknown policy for missed ticks', { ...request, missed: 'some' }],
+  ])('rejects a schedule with %s', async (_, body) => {
     expect((await call('PUT', '/nightly', body)).status).toBe(400);
-    expect(asked).toEqual([]);
+    expect(receivedInputs).toEqual([]);
   });
 
-  it('are shown, listed with those that cannot be read, and deleted', async () => {
+  it('gets, lists and deletes schedules, and lists unreadable ones separately', async () => {
     expect((await call('GET', '/weekly')).headers.get('etag')).toBe('"7"');
     expect(await (await call('GET', '?limit=3&cursor=a')).json()).toMatchObject({
       schedules: [{ name: 'nightly' }],
       unreadable: ['broken'],
     });
-    expect(asked).toEqual([{ limit: 3, cursor: 'a' }]);
+    expect(receivedInputs).toEqual([{ limit: 3, cursor: 'a' }]);
     expect(await (await call('DELETE', '/nightly')).json()).toEqual({ name: 'nightly' });
     expect((await call('POST', '/nightly/run')).status).toBe(404);
-    expect((await call('PUT', '/Not%20A%20Name', wish)).status).toBe(400);
+    expect((await call('PUT', '/Not%20A%20Name', request)).status).toBe(400);
   });
 });

@@ -1,3 +1,5 @@
+// The tRPC procedures and REST routes for schedules.
+
 import { EnqueuedSchema, JOB_BODY_MAX_BYTES } from '@quorate/core/api/jobs';
 import {
   ChangeScheduleInputSchema,
@@ -9,7 +11,7 @@ import {
 } from '@quorate/core/api/schedules';
 import { canReadKind, requireReadKind } from '@quorate/core/jobs/job-access';
 import { t } from '../../../platform/rpc/init';
-import { changeOf, operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
+import { operatorProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
 import type { ScheduleChanged, Schedules } from './schedules';
 
 declare module '../../../platform/rpc/services' {
@@ -18,7 +20,7 @@ declare module '../../../platform/rpc/services' {
   }
 }
 
-/** Makes it, or replaces it as a whole; its ticks go on where they stand as long as the timing stays. */
+/** Creates or replaces a schedule. If the timing is unchanged, the schedule keeps its position in the ticks. */
 const putSchedule = operatorProcedure
   .meta({
     rest: {
@@ -34,7 +36,7 @@ const putSchedule = operatorProcedure
   .input(PutScheduleInputSchema.strict())
   .output(ScheduleOutputSchema)
   .mutation(async ({ ctx, input, signal }) =>
-    noted(ctx, await ctx.services.schedules.put(input, changeOf(ctx, signal))),
+    auditChange(ctx, await ctx.services.schedules.put(input, toMutationContext(ctx, signal))),
   );
 
 const pauseSchedule = operatorProcedure
@@ -45,7 +47,7 @@ const pauseSchedule = operatorProcedure
   .input(ChangeScheduleInputSchema.strict())
   .output(ScheduleOutputSchema)
   .mutation(async ({ ctx, input, signal }) =>
-    noted(ctx, await ctx.services.schedules.pause(input, changeOf(ctx, signal))),
+    auditChange(ctx, await ctx.services.schedules.pause(input, toMutationContext(ctx, signal))),
   );
 
 const resumeSchedule = operatorProcedure
@@ -62,10 +64,10 @@ const resumeSchedule = operatorProcedure
   .input(ChangeScheduleInputSchema.strict())
   .output(ScheduleOutputSchema)
   .mutation(async ({ ctx, input, signal }) =>
-    noted(ctx, await ctx.services.schedules.resume(input, changeOf(ctx, signal))),
+    auditChange(ctx, await ctx.services.schedules.resume(input, toMutationContext(ctx, signal))),
   );
 
-/** Jobs that it has made stay. */
+/** Deletes a schedule and keeps the jobs that it created. */
 const removeSchedule = operatorProcedure
   .meta({
     rest: {
@@ -79,7 +81,7 @@ const removeSchedule = operatorProcedure
   .input(ChangeScheduleInputSchema.strict())
   .output(ScheduleInputSchema)
   .mutation(async ({ ctx, input, signal }) => {
-    const before = await ctx.services.schedules.remove(input, changeOf(ctx, signal));
+    const before = await ctx.services.schedules.remove(input, toMutationContext(ctx, signal));
     ctx.audit.change({ target: input.name, ...(before === null ? {} : { before }) });
     return { name: input.name };
   });
@@ -97,18 +99,18 @@ const runSchedule = operatorProcedure
   .input(ScheduleInputSchema.strict())
   .output(EnqueuedSchema)
   .mutation(async ({ ctx, input, signal }) => {
-    const { job, isNew } = await ctx.services.schedules.run(input.name, changeOf(ctx, signal));
+    const { job, isNew } = await ctx.services.schedules.run(input.name, toMutationContext(ctx, signal));
     ctx.audit.change({ target: input.name, after: { job: job.id } });
     return { job, isNew, links: { self: `/v1/jobs/${job.id}` } };
   });
 
-type Noting = {
+type AuditContext = {
   readonly audit: {
     readonly change: (part: { readonly target?: string; readonly before?: unknown; readonly after?: unknown }) => void;
   };
 };
 
-const noted = ({ audit }: Noting, { before, after }: ScheduleChanged) => {
+const auditChange = ({ audit }: AuditContext, { before, after }: ScheduleChanged) => {
   audit.change({ target: after.name, ...(before === null ? {} : { before }), after });
   return { schedule: after };
 };
@@ -131,7 +133,7 @@ const showSchedule = viewerProcedure
     return { schedule };
   });
 
-/** By name. */
+/** Lists schedules in name order. */
 const listSchedules = viewerProcedure
   .meta({ rest: { method: 'GET', path: '/v1/schedules', status: 200, summary: 'List schedules', tag: 'jobs' } })
   .input(ListSchedulesInputSchema.strict())

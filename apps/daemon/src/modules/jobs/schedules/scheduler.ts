@@ -1,65 +1,68 @@
 /**
- * Follows all schedules and fires each in the moment it is due: a timer to the earliest tick, set anew with every change. In memory is only when
- * each is due. Every replica with workers may fire; the one that is first in line does it at once, the others when it has not.
+ * Watches all schedules and fires each one when it is due, using a timer for the earliest tick. Only the due times are
+ * kept in memory. The primary replica fires immediately, and the other replicas with workers fire later if the tick is
+ * still due.
  */
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import { type Loop, runLoop } from '@quorate/kit/loop';
-import { dueOf, type FireDeps, fireDue } from './fire';
+import { type FireDeps, fireDue, getNextDueMs } from './fire';
 import type { ScheduleChange, SchedulesStore } from './store';
 
 export type SchedulerDeps = FireDeps & {
-  readonly store: Pick<SchedulesStore, 'follow' | 'find' | 'put' | 'guardOf'>;
+  readonly store: Pick<SchedulesStore, 'follow' | 'find' | 'put' | 'buildGuard'>;
   readonly clock: Clock;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
-  /** Resolves when it is certain what time it is, and that this cluster acts for itself. */
+  /** Resolves when the clock is reliable and the cluster is not suspended. */
   readonly mayFire: (signal: AbortSignal) => Promise<void>;
-  /** True on the replica that the others leave it to. */
-  readonly isFirst: () => boolean;
+  /** Returns true on the replica that fires first. */
+  readonly isPrimary: () => boolean;
 };
 
-/** How long the others wait for the first. */
-const HELP_AFTER_MS = 2_000;
-/** Wall clocks are moved: looked at again after this long, whatever the timer says. */
-const LOOK_AGAIN_MS = 30_000;
-const FOLLOW_AGAIN_MS = 1_000;
-/** Schedules that are fired side by side. */
-const TOGETHER = 8;
+/** How long the other replicas wait for the primary replica. */
+const FALLBACK_DELAY_MS = 2_000;
+/** The maximum time between checks, because the wall clock can jump. */
+const RECHECK_INTERVAL_MS = 30_000;
+const WATCH_RETRY_MS = 1_000;
+/** The number of schedules that are fired concurrently. */
+const FIRE_CONCURRENCY = 8;
 
 type Due = { readonly modRevision: bigint; readonly dueMs: number };
 
-/** Starts the loops; they end with the signal. */
+/** Starts the firing loop and the watch loop. Both stop when the signal aborts. */
 export const startScheduler = (deps: SchedulerDeps, signal: AbortSignal): readonly Loop[] => {
-  const { store, clock, logger, isFirst, mayFire } = deps;
-  /** Those that will tick, as they were last heard of; one that was fired comes back with its change. */
-  const plan = new Map<string, Due>();
+  const { store, clock, logger, isPrimary, mayFire } = deps;
+  /** The next due time of each active schedule. A fired schedule is added again when the watch reports its change. */
+  const dueByName = new Map<string, Due>();
 
-  const heard = ({ name, found }: ScheduleChange): void => {
+  const onChange = ({ name, found }: ScheduleChange): void => {
     const dueMs = found === null ? null : readDue(found.stored?.value ?? null, { name, nowMs: clock.now() }, logger);
-    if (found === null || dueMs === null) plan.delete(name);
-    else plan.set(name, { modRevision: found.modRevision, dueMs });
+    if (found === null || dueMs === null) dueByName.delete(name);
+    else dueByName.set(name, { modRevision: found.modRevision, dueMs });
     firing.wake();
   };
 
-  const whenOf = ({ dueMs }: Due): number => (isFirst() ? dueMs : dueMs + HELP_AFTER_MS);
+  const getFireTimeMs = ({ dueMs }: Due): number => (isPrimary() ? dueMs : dueMs + FALLBACK_DELAY_MS);
 
   const fireOne = async (name: string, due: Due): Promise<void> => {
-    const made = await fireDue(deps, name, signal);
-    if (made > 0) logger.info({ schedule: name, jobs: made }, 'a schedule enqueued jobs');
-    // Ours or another's: its change has been heard, or is on its way.
-    if (plan.get(name) === due) plan.delete(name);
+    const created = await fireDue(deps, name, signal);
+    if (created > 0) logger.info({ schedule: name, jobs: created }, 'a schedule enqueued jobs');
+    // Whichever replica fired the tick, the watch has delivered the change or will deliver it soon.
+    if (dueByName.get(name) === due) dueByName.delete(name);
   };
 
-  const turn = async (): Promise<void> => {
+  const fireDueSchedules = async (): Promise<void> => {
     await mayFire(signal);
     const nowMs = clock.now();
-    const ready = [...plan].filter(([, due]) => whenOf(due) <= nowMs);
-    for (let at = 0; at < ready.length; at += TOGETHER) {
-      const results = await Promise.allSettled(ready.slice(at, at + TOGETHER).map(([name, due]) => fireOne(name, due)));
+    const ready = [...dueByName].filter(([, due]) => getFireTimeMs(due) <= nowMs);
+    for (let at = 0; at < ready.length; at += FIRE_CONCURRENCY) {
+      const results = await Promise.allSettled(
+        ready.slice(at, at + FIRE_CONCURRENCY).map(([name, due]) => fireOne(name, due)),
+      );
       const failed = results.find((result) => result.status === 'rejected');
       if (failed !== undefined) throw failed.reason;
     }
-    const nextMs = Math.min(...[...plan.values()].map(whenOf), nowMs + LOOK_AGAIN_MS);
+    const nextMs = Math.min(...[...dueByName.values()].map(getFireTimeMs), nowMs + RECHECK_INTERVAL_MS);
     setTimer(nextMs - clock.now());
   };
 
@@ -75,24 +78,33 @@ export const startScheduler = (deps: SchedulerDeps, signal: AbortSignal): readon
 
   signal.addEventListener('abort', () => timer.abort(), { once: true });
 
-  const follow = async (): Promise<void> => {
-    plan.clear();
-    for await (const change of store.follow(signal)) heard(change);
+  const watchSchedules = async (): Promise<void> => {
+    dueByName.clear();
+    for await (const change of store.follow(signal)) onChange(change);
   };
 
   const common = { signal, logger, clock };
   const backoff = { baseMs: 500, maxMs: 5_000 };
-  const firing: Loop = runLoop({ ...common, name: 'schedules', everyMs: LOOK_AGAIN_MS, run: turn, backoff });
-  return [firing, runLoop({ ...common, name: 'schedule watch', everyMs: FOLLOW_AGAIN_MS, run: follow, backoff })];
+  const firing: Loop = runLoop({
+    ...common,
+    name: 'schedules',
+    everyMs: RECHECK_INTERVAL_MS,
+    run: fireDueSchedules,
+    backoff,
+  });
+  return [
+    firing,
+    runLoop({ ...common, name: 'schedule watch', everyMs: WATCH_RETRY_MS, run: watchSchedules, backoff }),
+  ];
 };
 
 const readDue = (
-  row: Parameters<typeof dueOf>[0] | null,
+  record: Parameters<typeof getNextDueMs>[0] | null,
   { name, nowMs }: { name: string; nowMs: number },
   logger: Pick<Logger, 'warn'>,
 ): number | null => {
   try {
-    if (row !== null) return dueOf(row, nowMs);
+    if (record !== null) return getNextDueMs(record, nowMs);
     logger.warn({ schedule: name }, 'skipping a schedule whose record is unreadable');
   } catch (error) {
     logger.warn({ schedule: name, err: error }, 'skipping a schedule whose timing cannot be parsed on this replica');

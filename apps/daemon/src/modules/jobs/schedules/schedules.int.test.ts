@@ -1,3 +1,6 @@
+// Tests schedules with in-process job engines against a real etcd. Most tests advance a manual clock and fire the
+// schedule directly.
+
 import { setMaxListeners } from 'node:events';
 import { PutScheduleInputSchema } from '@quorate/core/api/schedules';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
@@ -7,16 +10,16 @@ import { bytes } from '@quorate/etcd/testing/bytes';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { type Clock, systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
-import { openPass } from '@quorate/kit/testing/open-pass';
-import { createQuickClock } from '@quorate/kit/testing/quick-clock';
+import { createAcceleratedClock } from '@quorate/kit/testing/accelerated-clock';
+import { createTestPass } from '@quorate/kit/testing/test-pass';
 import { createClusterKey } from '@quorate/pki/cluster-key';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
-import type { Change } from '../../../platform/store/txn';
-import { anyKind } from '../job-kind';
+import type { MutationContext } from '../../../platform/store/txn';
+import { defineJobKind } from '../job-kind';
 import { createJobsEngine } from '../queue/engine';
-import { createJobMaker } from '../queue/job-maker';
+import { createJobFactory } from '../queue/job-factory';
 import { createJobsService, type JobsService } from '../queue/jobs-service';
 import { createPayloadVault } from '../queue/payload-vault';
 import { fireDue } from './fire';
@@ -29,7 +32,7 @@ setMaxListeners(0, NEVER);
 const poll = { timeout: 30_000, interval: 20 };
 const HOUR = 3_600_000;
 let server: TestEtcd;
-let ends: (() => Promise<void> | void)[] = [];
+let cleanups: (() => Promise<void> | void)[] = [];
 beforeAll(async () => {
   server = await startTestEtcd({ address: '127.0.48.2' });
 });
@@ -37,18 +40,18 @@ afterAll(async () => {
   await server?.stop();
 });
 afterEach(async () => {
-  await Promise.all(ends.map((end) => end()));
-  ends = [];
+  await Promise.all(cleanups.map((end) => end()));
+  cleanups = [];
   await server.clear();
 });
 
-/** The hands of the clock are turned by the test; sleeping goes on in real time. */
-const handClock = (startMs: number): Clock & { readonly turn: (ms: number) => void } => {
+/** A clock whose wall time the test advances. Sleeping still uses real time. */
+const createManualClock = (startMs: number): Clock & { readonly advance: (ms: number) => void } => {
   let nowMs = startMs;
   return {
     ...systemClock,
     now: () => nowMs,
-    turn: (ms) => {
+    advance: (ms) => {
       nowMs += ms;
     },
   };
@@ -57,21 +60,21 @@ const handClock = (startMs: number): Clock & { readonly turn: (ms: number) => vo
 const clusterKey = createClusterKey().key;
 const vault = createPayloadVault({ key: () => clusterKey });
 
-/** Names that schedules may be bound to. */
+/** The replica names that a schedule may be assigned to. */
 const members = new Set(['n1', 'n2', 'n3']);
 
-type ReplicaParts = { readonly clock?: Clock; readonly works?: boolean; readonly mayFire?: () => Promise<void> };
+type ReplicaOptions = { readonly clock?: Clock; readonly works?: boolean; readonly mayFire?: () => Promise<void> };
 
-/** The part of a replica that schedules need; `kill` drops its connection in the middle of whatever it does. */
-const replica = (
+/** Starts the parts of a replica that schedules need. `kill` closes its etcd connection abruptly. */
+const startReplica = (
   name: string,
-  { clock = systemClock, works = false, mayFire = async () => undefined }: ReplicaParts = {},
+  { clock = systemClock, works = false, mayFire = async () => undefined }: ReplicaOptions = {},
 ) => {
   const client: EtcdClient = server.connect();
-  const over = new AbortController();
-  setMaxListeners(0, over.signal);
+  const shutdown = new AbortController();
+  setMaxListeners(0, shutdown.signal);
   const kinds = [
-    anyKind({
+    defineJobKind({
       kind: 'http.request',
       schema: z.object({ n: z.number(), token: z.string().optional() }),
       run: ({ n, token }) => token ?? n,
@@ -82,67 +85,67 @@ const replica = (
     clock: systemClock,
     logger: silentLogger,
     random: Math.random,
-    signal: over.signal,
+    signal: shutdown.signal,
     vault,
   };
   const engine = createJobsEngine(deps, { replica: name, concurrency: 50, ttlSeconds: 2, kinds });
-  const worked = works ? engine.work(openPass(over.signal)) : null;
+  const worked = works ? engine.work(createTestPass(shutdown.signal)) : null;
   const service = createJobsService({ etcd: client, clock: systemClock, engine, replica: name });
-  const jobs = createJobMaker({ engine, service, etcd: client, clock: systemClock });
+  const jobs = createJobFactory({ engine, service, etcd: client, clock: systemClock });
   const store = createSchedulesStore(client);
   const requireReplica = async (wanted: string): Promise<void> => {
     if (!members.has(wanted))
       throw new AppError('INVALID_INPUT', { message: `no member of this cluster is named ${wanted}` });
   };
   const end = async (): Promise<void> => {
-    over.abort();
+    shutdown.abort();
     await worked;
     client.close();
   };
-  ends.push(end);
+  cleanups.push(end);
   return {
     service,
     schedules: createSchedules({ store, jobs, requireReplica, clock }),
     fire: (schedule: string) => fireDue({ store, jobs, requireReplica, clock }, schedule, NEVER),
-    follow: (isFirst: boolean) =>
+    startScheduling: (isFirst: boolean) =>
       startScheduler(
-        { store, jobs, requireReplica, clock, logger: silentLogger, isFirst: () => isFirst, mayFire },
-        over.signal,
+        { store, jobs, requireReplica, clock, logger: silentLogger, isPrimary: () => isFirst, mayFire },
+        shutdown.signal,
       ),
     kill: () => {
       client.close();
-      over.abort();
+      shutdown.abort();
     },
   };
 };
 
 let seeds = 0;
-const change = (part: Partial<Change['once']> = {}): Change<JobCaller> => {
+const change = (overrides: Partial<MutationContext['idempotency']> = {}): MutationContext<JobCaller> => {
   seeds += 1;
-  const own = Buffer.alloc(32, seeds);
+  const seedBytes = Buffer.alloc(32, seeds);
   return {
     actor: { name: 'ada', role: 'admin', scopes: null },
-    once: {
-      seed: (label) => Buffer.from([...own].map((byte, at) => byte ^ (label.charCodeAt(at) || 0))),
-      isRepeat: false,
-      ...part,
+    idempotency: {
+      seed: (label) => Buffer.from([...seedBytes].map((byte, at) => byte ^ (label.charCodeAt(at) || 0))),
+      isRetry: false,
+      ...overrides,
     },
     signal: NEVER,
   };
 };
-const wish = (name: string, part: object = {}) =>
+const scheduleRequest = (name: string, overrides: object = {}) =>
   PutScheduleInputSchema.parse({
     name,
     timing: { every: '1h' },
     job: { kind: 'http.request', payload: { n: 1 } },
-    ...part,
+    ...overrides,
   });
-const codeOf = async (work: () => Promise<unknown>): Promise<string> =>
+const getErrorCode = async (work: () => Promise<unknown>): Promise<string> =>
   work().then(
     () => 'none',
     (error: unknown) => (isAppError(error) ? error.code : String(error)),
   );
-/** Every job there is; all of them are queued where nobody works. */
+/** Lists all jobs. Without a worker, all of them are queued. */
 const allJobs = async (service: JobsService) => {
   const found = [];
   for (let cursor: string | undefined, more = true; more; more = cursor !== undefined) {
@@ -157,39 +160,42 @@ describe('a schedule with a secret', () => {
   const job = { kind: 'http.request', payload: { n: 1, token: 'geheim' } };
   const shown = { n: 1, token: '…' };
 
-  it('keeps it sealed, gives it to whoever runs its jobs, and keeps it while its payload stays as it is shown', async () => {
-    const { schedules, service } = replica('n1', { works: true });
-    expect((await schedules.put(wish('nightly', { job }), change())).after.job.payload).toEqual(shown);
-    await schedules.put(wish('nightly', { job: { ...job, payload: shown }, timing: { every: '2h' } }), change());
-    const { job: made } = await schedules.run('nightly', change());
-    expect(made.payload).toEqual(shown);
-    await expect.poll(async () => (await service.show(made.id, NEVER)).result, { timeout: 10_000 }).toBe('geheim');
+  it('stores the secret encrypted, passes it to the handler, and keeps it when the redacted payload is sent back', async () => {
+    const { schedules, service } = startReplica('n1', { works: true });
+    expect((await schedules.put(scheduleRequest('nightly', { job }), change())).after.job.payload).toEqual(shown);
+    await schedules.put(
+      scheduleRequest('nightly', { job: { ...job, payload: shown }, timing: { every: '2h' } }),
+      change(),
+    );
+    const { job: created } = await schedules.run('nightly', change());
+    expect(created.payload).toEqual(shown);
+    await expect.poll(async () => (await service.show(created.id, NEVER)).result, { timeout: 10_000 }).toBe('geheim');
     const stored = await server.client.get(keys.schedule('nightly'));
     expect(Buffer.from(stored?.value ?? []).toString()).not.toContain('geheim');
   });
 
-  it('is left alone when it is put in place once more as it is, and changed when its secret is another', async () => {
-    const { schedules } = replica('n1');
-    const { after } = await schedules.put(wish('nightly', { job }), change());
-    expect((await schedules.put(wish('nightly', { job }), change())).after).toEqual(after);
+  it('is unchanged by an identical put, and changed by a different secret', async () => {
+    const { schedules } = startReplica('n1');
+    const { after } = await schedules.put(scheduleRequest('nightly', { job }), change());
+    expect((await schedules.put(scheduleRequest('nightly', { job }), change())).after).toEqual(after);
     const other = { job: { ...job, payload: { ...job.payload, token: 'anders' } } };
-    expect((await schedules.put(wish('nightly', other), change())).after.etag).not.toBe(after.etag);
+    expect((await schedules.put(scheduleRequest('nightly', other), change())).after.etag).not.toBe(after.etag);
   });
 
-  it('does not send it elsewhere: with another payload it has to be given anew', async () => {
-    const { schedules } = replica('n1');
-    await schedules.put(wish('nightly', { job }), change());
+  it('requires the secret again if the rest of the payload changes', async () => {
+    const { schedules } = startReplica('n1');
+    await schedules.put(scheduleRequest('nightly', { job }), change());
     const other = { job: { ...job, payload: { ...shown, n: 2 } } };
-    expect(await codeOf(() => schedules.put(wish('nightly', other), change()))).toBe('INVALID_INPUT');
+    expect(await getErrorCode(() => schedules.put(scheduleRequest('nightly', other), change()))).toBe('INVALID_INPUT');
   });
 });
 
 describe('a schedule', () => {
-  it('is made, shown with its next ticks, replaced, paused, resumed and removed', async () => {
-    const clock = handClock(HOUR);
-    const { schedules } = replica('n1', { clock });
+  it('can be created, shown with its next ticks, paused, resumed and deleted', async () => {
+    const clock = createManualClock(HOUR);
+    const { schedules } = startReplica('n1', { clock });
     const { before, after } = await schedules.put(
-      wish('nightly', { timing: { cron: '0 3 * * *', zone: 'Europe/Berlin' } }),
+      scheduleRequest('nightly', { timing: { cron: '0 3 * * *', zone: 'Europe/Berlin' } }),
       change(),
     );
     expect(before).toBeNull();
@@ -208,31 +214,33 @@ describe('a schedule', () => {
       5,
     );
     expect(await schedules.remove({ name: 'nightly' }, change())).toMatchObject({ name: 'nightly' });
-    expect(await codeOf(() => schedules.get('nightly', NEVER))).toBe('NOT_FOUND');
+    expect(await getErrorCode(() => schedules.get('nightly', NEVER))).toBe('NOT_FOUND');
   });
 
   it.each([
-    ['an expression nobody understands', { timing: { cron: '61 * * * *' } }],
+    ['an invalid cron expression', { timing: { cron: '61 * * * *' } }],
     ['a zone that does not exist', { timing: { cron: '0 3 * * *', zone: 'Mars/Olympus' } }],
-    ['a day that never comes', { timing: { cron: '0 0 30 2 *' } }],
+    ['a date that never occurs', { timing: { cron: '0 0 30 2 *' } }],
     ['a payload that does not fit its kind', { job: { kind: 'http.request', payload: { n: 'x' } } }],
-  ])('with %s is refused', async (_, part) => {
-    expect(await codeOf(() => replica('n1').schedules.put(wish('a', part), change()))).toBe('INVALID_INPUT');
+  ])('with %s is rejected', async (_, overrides) => {
+    expect(await getErrorCode(() => startReplica('n1').schedules.put(scheduleRequest('a', overrides), change()))).toBe(
+      'INVALID_INPUT',
+    );
   });
 
-  it('that somebody else changed meanwhile is not overwritten; its own ticks are no change', async () => {
-    const clock = handClock(0);
-    const { schedules, fire } = replica('n1', { clock });
-    const first = (await schedules.put(wish('a'), change())).after;
-    clock.turn(HOUR);
+  it('rejects an outdated ETag, and keeps its ETag across ticks', async () => {
+    const clock = createManualClock(0);
+    const { schedules, fire } = startReplica('n1', { clock });
+    const first = (await schedules.put(scheduleRequest('a'), change())).after;
+    clock.advance(HOUR);
     expect(await fire('a')).toBe(1);
-    const second = (await schedules.put(wish('a', { missed: 'all', ifMatch: first.etag }), change())).after;
+    const second = (await schedules.put(scheduleRequest('a', { missed: 'all', ifMatch: first.etag }), change())).after;
     for (const stale of [
-      () => schedules.put(wish('a', { ifMatch: first.etag }), change()),
+      () => schedules.put(scheduleRequest('a', { ifMatch: first.etag }), change()),
       () => schedules.pause({ name: 'a', ifMatch: first.etag }, change()),
       () => schedules.remove({ name: 'a', ifMatch: first.etag }, change()),
     ])
-      expect(await codeOf(stale)).toBe('STALE_EDIT');
+      expect(await getErrorCode(stale)).toBe('STALE_EDIT');
     expect(await schedules.get('a', NEVER)).toMatchObject({
       etag: second.etag,
       missed: 'all',
@@ -240,20 +248,20 @@ describe('a schedule', () => {
     });
   });
 
-  it('asked for again with the same key is the one that was made, and gone once', async () => {
-    const { schedules } = replica('n1');
-    const asking = change();
-    const { after } = await schedules.put(wish('a'), asking);
-    const again = { ...asking, once: { ...asking.once, isRepeat: true } };
-    expect((await schedules.put(wish('a', { ifMatch: '1' }), again)).after.etag).toBe(after.etag);
+  it('is created and deleted once when a request is retried with the same idempotency key', async () => {
+    const { schedules } = startReplica('n1');
+    const request = change();
+    const { after } = await schedules.put(scheduleRequest('a'), request);
+    const retried = { ...request, idempotency: { ...request.idempotency, isRetry: true } };
+    expect((await schedules.put(scheduleRequest('a', { ifMatch: '1' }), retried)).after.etag).toBe(after.etag);
     await schedules.remove({ name: 'a' }, change());
-    expect(await schedules.remove({ name: 'a' }, change({ isRepeat: true }))).toBeNull();
-    expect(await codeOf(() => schedules.remove({ name: 'a' }, change()))).toBe('NOT_FOUND');
+    expect(await schedules.remove({ name: 'a' }, change({ isRetry: true }))).toBeNull();
+    expect(await getErrorCode(() => schedules.remove({ name: 'a' }, change()))).toBe('NOT_FOUND');
   });
 
-  it('is listed by name, page by page; one that cannot be read stops nothing and can be replaced', async () => {
-    const { schedules, fire } = replica('n1');
-    for (const name of ['c', 'a', 'd']) await schedules.put(wish(name), change());
+  it('is listed by name in pages, and an unreadable one is reported and can be replaced', async () => {
+    const { schedules, fire } = startReplica('n1');
+    for (const name of ['c', 'a', 'd']) await schedules.put(scheduleRequest(name), change());
     await server.client.txn({
       compares: [],
       then: [{ kind: 'put', key: keys.schedule('b'), value: bytes('{"v":7}') }],
@@ -266,32 +274,32 @@ describe('a schedule', () => {
     ]);
     const rest = await schedules.list({ limit: 3, cursor: 'c' }, NEVER);
     expect([rest.schedules.map(({ name }) => name), rest.nextCursor]).toEqual([['d'], null]);
-    expect(await codeOf(() => schedules.get('b', NEVER))).toBe('RECORD_UNREADABLE');
+    expect(await getErrorCode(() => schedules.get('b', NEVER))).toBe('RECORD_UNREADABLE');
     expect(await fire('b')).toBe(0);
-    await schedules.put(wish('b'), change());
+    await schedules.put(scheduleRequest('b'), change());
     expect((await schedules.list({ limit: 200 }, NEVER)).unreadable).toEqual([]);
   });
 
-  it('runs now when somebody asks, once for each key, besides its ticks', async () => {
-    const { schedules, service } = replica('n1');
-    await schedules.put(wish('a', { isPaused: true }), change());
-    const asking = change();
-    const first = await schedules.run('a', asking);
-    expect((await schedules.run('a', asking)).job.id).toBe(first.job.id);
+  it('can be run manually, once per idempotency key, even while paused', async () => {
+    const { schedules, service } = startReplica('n1');
+    await schedules.put(scheduleRequest('a', { isPaused: true }), change());
+    const request = change();
+    const first = await schedules.run('a', request);
+    expect((await schedules.run('a', request)).job.id).toBe(first.job.id);
     expect((await schedules.run('a', change())).job.id).not.toBe(first.job.id);
     expect((await allJobs(service)).map(({ createdBy }) => createdBy)).toEqual(['schedule:a', 'schedule:a']);
   });
 });
 
-describe('ticks that nobody was there for', () => {
-  const after = async (part: object, hours: number) => {
-    const clock = handClock(0);
-    const { schedules, fire, service } = replica('n1', { clock });
-    await schedules.put(wish('a', part), change());
-    clock.turn(hours * HOUR);
-    const made = await fire('a');
+describe('missed ticks', () => {
+  const after = async (overrides: object, hours: number) => {
+    const clock = createManualClock(0);
+    const { schedules, fire, service } = startReplica('n1', { clock });
+    await schedules.put(scheduleRequest('a', overrides), change());
+    clock.advance(hours * HOUR);
+    const created = await fire('a');
     return {
-      made,
+      created,
       again: await fire('a'),
       schedule: await schedules.get('a', NEVER),
       jobs: await allJobs(service),
@@ -302,112 +310,112 @@ describe('ticks that nobody was there for', () => {
     };
   };
 
-  it('are lost with skip', async () => {
+  it('are dropped with the policy "skip"', async () => {
     expect(await after({ missed: 'skip' }, 3.5)).toMatchObject({
-      made: 0,
+      created: 0,
       again: 0,
       schedule: { missedTicks: 3, last: null },
     });
   });
 
-  it('are made up for by one run with once', async () => {
+  it('are combined into one run with the policy "once"', async () => {
     expect(await after({ missed: 'once' }, 3.5)).toMatchObject({
-      made: 1,
+      created: 1,
       again: 0,
       schedule: { missedTicks: 2, last: { at: '1970-01-01T03:00:00.000Z' } },
     });
   });
 
-  it('each run with all, up to a hundred', async () => {
-    expect(await after({ missed: 'all' }, 3.5)).toMatchObject({ made: 3, again: 0, schedule: { missedTicks: 0 } });
-    const { made, jobs, schedule } = await after({ missed: 'all' }, 130);
-    expect([made, schedule.missedTicks, jobs.filter(({ createdBy }) => createdBy === 'schedule:a').length]).toEqual([
+  it('each run with the policy "all", up to 100', async () => {
+    expect(await after({ missed: 'all' }, 3.5)).toMatchObject({ created: 3, again: 0, schedule: { missedTicks: 0 } });
+    const { created, jobs, schedule } = await after({ missed: 'all' }, 130);
+    expect([created, schedule.missedTicks, jobs.filter(({ createdBy }) => createdBy === 'schedule:a').length]).toEqual([
       100, 27, 103,
     ]);
   });
 
-  it('are none while it is paused', async () => {
+  it('do not accumulate while the schedule is paused', async () => {
     const { clock, fire, schedules } = await after({ missed: 'all', isPaused: true }, 5);
     await schedules.resume({ name: 'a' }, change());
     expect(await fire('a')).toBe(0);
-    clock.turn(HOUR);
+    clock.advance(HOUR);
     expect([await fire('a'), (await schedules.get('a', NEVER)).missedTicks]).toEqual([1, 0]);
   });
 
-  it('go on where they stand when the rest of it is changed, and begin anew with another timing', async () => {
-    const clock = handClock(0);
-    const { schedules, fire } = replica('n1', { clock });
-    await schedules.put(wish('a', { missed: 'all' }), change());
-    clock.turn(2.5 * HOUR);
+  it('are kept when other settings change, and dropped when the timing changes', async () => {
+    const clock = createManualClock(0);
+    const { schedules, fire } = startReplica('n1', { clock });
+    await schedules.put(scheduleRequest('a', { missed: 'all' }), change());
+    clock.advance(2.5 * HOUR);
     await schedules.put(
-      wish('a', { missed: 'all', overlap: 'allow', job: { kind: 'http.request', payload: { n: 2 } } }),
+      scheduleRequest('a', { missed: 'all', overlap: 'allow', job: { kind: 'http.request', payload: { n: 2 } } }),
       change(),
     );
     expect(await fire('a')).toBe(2);
-    clock.turn(2 * HOUR);
-    await schedules.put(wish('a', { missed: 'all', timing: { every: '2h' } }), change());
+    clock.advance(2 * HOUR);
+    await schedules.put(scheduleRequest('a', { missed: 'all', timing: { every: '2h' } }), change());
     expect(await fire('a')).toBe(0);
   });
 });
 
 describe('a tick', () => {
-  it('is skipped while the job before is not over, when asked to', async () => {
-    const clock = handClock(0);
-    const { schedules, fire, service } = replica('n1', { clock });
-    await schedules.put(wish('a', { overlap: 'skip' }), change());
-    clock.turn(HOUR);
+  it('is skipped while the previous job is unfinished if overlap is "skip"', async () => {
+    const clock = createManualClock(0);
+    const { schedules, fire, service } = startReplica('n1', { clock });
+    await schedules.put(scheduleRequest('a', { overlap: 'skip' }), change());
+    clock.advance(HOUR);
     expect(await fire('a')).toBe(1);
-    clock.turn(HOUR);
+    clock.advance(HOUR);
     expect(await fire('a')).toBe(0);
     const { last, missedTicks } = await schedules.get('a', NEVER);
     expect([last?.at, missedTicks]).toEqual(['1970-01-01T01:00:00.000Z', 1]);
     await service.cancel(last?.jobId ?? '', NEVER);
-    clock.turn(HOUR);
+    clock.advance(HOUR);
     expect(await fire('a')).toBe(1);
   });
 
-  it('whose job cannot be made any more is over with the reason, and the next one tries again', async () => {
-    const clock = handClock(0);
-    const { schedules, fire } = replica('n1', { clock });
-    await schedules.put(wish('a'), change());
+  it('records the error if its job is invalid, and the next tick tries again', async () => {
+    const clock = createManualClock(0);
+    const { schedules, fire } = startReplica('n1', { clock });
+    await schedules.put(scheduleRequest('a'), change());
     const store = createSchedulesStore(server.client);
-    const spoil = async (n: unknown): Promise<void> => {
+    const setPayload = async (n: unknown): Promise<void> => {
       const found = await store.find('a', NEVER);
-      const row = found?.stored?.value;
-      if (row !== undefined)
-        await store.put({ ...row, job: { ...row.job, payload: { n: n as number } } }, found?.modRevision ?? 0n, {
+      const record = found?.stored?.value;
+      if (record !== undefined)
+        await store.put({ ...record, job: { ...record.job, payload: { n: n as number } } }, found?.modRevision ?? 0n, {
           signal: NEVER,
         });
     };
-    await spoil('x');
-    clock.turn(HOUR);
+    await setPayload('x');
+    clock.advance(HOUR);
     expect([await fire('a'), await fire('a')]).toEqual([0, 0]);
     expect(await schedules.get('a', NEVER)).toMatchObject({
       missedTicks: 1,
       problem: { code: 'INVALID_INPUT', message: expect.stringContaining('payload') },
     });
-    await spoil(5);
-    clock.turn(HOUR);
+    await setPayload(5);
+    clock.advance(HOUR);
     expect(await fire('a')).toBe(1);
     expect((await schedules.get('a', NEVER)).problem).toBeNull();
   });
 
-  it('of a replica that is gone makes no job that nobody would run, and says why; its successor gets the next one', async () => {
-    const clock = handClock(0);
-    const { schedules, fire, service } = replica('n1', { clock });
-    const bound = wish('a', { job: { kind: 'http.request', payload: { n: 1 }, replica: 'n3' } });
+  it('records an error instead of a job while its replica is missing, and recovers when the replica returns', async () => {
+    const clock = createManualClock(0);
+    const { schedules, fire, service } = startReplica('n1', { clock });
+    const bound = scheduleRequest('a', { job: { kind: 'http.request', payload: { n: 1 }, replica: 'n3' } });
     await schedules.put(bound, change());
-    await expect(schedules.put(wish('b', { job: { ...bound.job, replica: 'n9' } }), change())).rejects.toThrow(
-      'named n9',
-    );
+    await expect(
+      schedules.put(scheduleRequest('b', { job: { ...bound.job, replica: 'n9' } }), change()),
+    ).rejects.toThrow('named n9');
     members.delete('n3');
-    clock.turn(HOUR);
+    clock.advance(HOUR);
     expect([await fire('a'), (await schedules.get('a', NEVER)).problem]).toEqual([
       0,
       expect.objectContaining({ message: expect.stringContaining('n3') }),
     ]);
     members.add('n3');
-    clock.turn(HOUR);
+    clock.advance(HOUR);
     expect([await fire('a'), (await schedules.get('a', NEVER)).problem, (await allJobs(service)).length]).toEqual([
       1,
       null,
@@ -415,16 +423,16 @@ describe('a tick', () => {
     ]);
   });
 
-  it('makes one job, whoever fires at the same moment, over fifty ticks', async () => {
-    const clock = handClock(0);
-    const replicas = ['n1', 'n2', 'n3'].map((name) => replica(name, { clock }));
-    await replicas[0]?.schedules.put(wish('a', { timing: { every: '1s' }, missed: 'all' }), change());
-    let made = 0;
+  it('creates exactly one job when three replicas fire concurrently, over 50 ticks', async () => {
+    const clock = createManualClock(0);
+    const replicas = ['n1', 'n2', 'n3'].map((name) => startReplica(name, { clock }));
+    await replicas[0]?.schedules.put(scheduleRequest('a', { timing: { every: '1s' }, missed: 'all' }), change());
+    let created = 0;
     for (let tick = 0; tick < 50; tick += 1) {
-      clock.turn(1_000);
-      for (const count of await Promise.all(replicas.map(({ fire }) => fire('a')))) made += count;
+      clock.advance(1_000);
+      for (const count of await Promise.all(replicas.map(({ fire }) => fire('a')))) created += count;
     }
-    expect(made).toBe(50);
+    expect(created).toBe(50);
     expect(await allJobs(replicas[0]?.service as JobsService)).toHaveLength(50);
     expect(await replicas[1]?.schedules.get('a', NEVER)).toMatchObject({
       missedTicks: 0,
@@ -433,64 +441,69 @@ describe('a tick', () => {
   });
 });
 
-describe('replicas that follow the schedules', { tags: ['extended'] }, () => {
-  const ticksOf = async (service: JobsService): Promise<number> =>
+describe('the scheduler', { tags: ['extended'] }, () => {
+  const countTicks = async (service: JobsService): Promise<number> =>
     (await allJobs(service)).filter(({ createdBy }) => createdBy === 'schedule:a').length;
 
-  it('fire each tick once between them, and go on when the one that fires is killed', async () => {
-    const clock = createQuickClock(4);
-    const n1 = replica('n1', { clock });
-    const n2 = replica('n2', { clock });
-    const n3 = replica('n3', { clock });
-    for (const one of [n1, n2, n3]) one.follow(true);
-    const { after } = await n3.schedules.put(wish('a', { timing: { every: '1s' }, missed: 'all' }), change());
-    await expect.poll(() => ticksOf(n3.service), poll).toBeGreaterThanOrEqual(3);
+  it('fires each tick once across replicas, and continues when replicas are killed', async () => {
+    const clock = createAcceleratedClock(4);
+    const n1 = startReplica('n1', { clock });
+    const n2 = startReplica('n2', { clock });
+    const n3 = startReplica('n3', { clock });
+    for (const instance of [n1, n2, n3]) instance.startScheduling(true);
+    const { after } = await n3.schedules.put(
+      scheduleRequest('a', { timing: { every: '1s' }, missed: 'all' }),
+      change(),
+    );
+    await expect.poll(() => countTicks(n3.service), poll).toBeGreaterThanOrEqual(3);
     n1.kill();
-    await expect.poll(() => ticksOf(n3.service), poll).toBeGreaterThanOrEqual(6);
+    await expect.poll(() => countTicks(n3.service), poll).toBeGreaterThanOrEqual(6);
     n2.kill();
-    await expect.poll(() => ticksOf(n3.service), poll).toBeGreaterThanOrEqual(9);
+    await expect.poll(() => countTicks(n3.service), poll).toBeGreaterThanOrEqual(9);
     const { last, missedTicks } = (await n3.schedules.pause({ name: 'a' }, change())).after;
     const ticks = (Date.parse(last?.at ?? '') - Date.parse(after.createdAt)) / 1_000;
-    expect([await ticksOf(n3.service), missedTicks]).toEqual([ticks, 0]);
+    expect([await countTicks(n3.service), missedTicks]).toEqual([ticks, 0]);
   });
 
-  it('bring ticks back that one with a clock a year ahead was done with', async () => {
-    const ahead = replica('n1', { clock: { ...systemClock, now: () => Date.now() + 365 * 24 * HOUR } });
-    const { after } = await ahead.schedules.put(wish('a', { timing: { every: '1s' } }), change());
+  it('resets times that a replica with a clock one year ahead has written', async () => {
+    const ahead = startReplica('n1', { clock: { ...systemClock, now: () => Date.now() + 365 * 24 * HOUR } });
+    const { after } = await ahead.schedules.put(scheduleRequest('a', { timing: { every: '1s' } }), change());
     expect(Date.parse(after.createdAt)).toBeGreaterThan(Date.now() + HOUR);
-    const right = replica('n2');
-    right.follow(true);
-    await expect.poll(async () => (await right.schedules.get('a', NEVER)).last, poll).not.toBeNull();
-    const { last, createdAt } = await right.schedules.get('a', NEVER);
+    const correctReplica = startReplica('n2');
+    correctReplica.startScheduling(true);
+    await expect.poll(async () => (await correctReplica.schedules.get('a', NEVER)).last, poll).not.toBeNull();
+    const { last, createdAt } = await correctReplica.schedules.get('a', NEVER);
     expect(Date.parse(last?.at ?? '')).toBeLessThanOrEqual(Date.now());
     expect(Date.parse(createdAt)).toBeLessThanOrEqual(Date.now());
   });
 
-  it('wait until it is certain what time it is', async () => {
+  it('waits until the clock is reliable', async () => {
     let settle = (): void => undefined;
     const settled = new Promise<void>((resolve) => {
       settle = resolve;
     });
-    const { schedules, follow } = replica('n1', { mayFire: () => settled });
-    follow(true);
-    const { after } = await schedules.put(wish('a', { timing: { every: '1s' } }), change());
+    const { schedules, startScheduling } = startReplica('n1', { mayFire: () => settled });
+    startScheduling(true);
+    const { after } = await schedules.put(scheduleRequest('a', { timing: { every: '1s' } }), change());
     await expect.poll(() => Date.now() - Date.parse(after.createdAt), poll).toBeGreaterThan(2_000);
     expect((await schedules.get('a', NEVER)).last).toBeNull();
     settle();
     await expect.poll(async () => (await schedules.get('a', NEVER)).last, poll).not.toBeNull();
   });
 
-  it('help out when the first does not, and hear of changes at once', async () => {
-    const helper = replica('n2', { works: true, clock: createQuickClock(4) });
-    helper.follow(false);
-    await helper.schedules.put(wish('a', { timing: { every: '1s' } }), change());
-    await expect.poll(() => ticksOf(helper.service), poll).toBeGreaterThanOrEqual(1);
-    const { last } = await helper.schedules.get('a', NEVER);
-    await expect.poll(async () => (await helper.service.show(last?.jobId ?? '', NEVER)).phase, poll).toBe('succeeded');
-    await helper.schedules.remove({ name: 'a' }, change());
-    const left = await ticksOf(helper.service);
-    await helper.schedules.put(wish('b', { timing: { every: '1s' } }), change());
-    await expect.poll(async () => (await helper.schedules.get('b', NEVER)).last, poll).not.toBeNull();
-    expect(await ticksOf(helper.service)).toBe(left);
+  it('fires on another replica if the primary does not, and picks up changes immediately', async () => {
+    const secondary = startReplica('n2', { works: true, clock: createAcceleratedClock(4) });
+    secondary.startScheduling(false);
+    await secondary.schedules.put(scheduleRequest('a', { timing: { every: '1s' } }), change());
+    await expect.poll(() => countTicks(secondary.service), poll).toBeGreaterThanOrEqual(1);
+    const { last } = await secondary.schedules.get('a', NEVER);
+    await expect
+      .poll(async () => (await secondary.service.show(last?.jobId ?? '', NEVER)).phase, poll)
+      .toBe('succeeded');
+    await secondary.schedules.remove({ name: 'a' }, change());
+    const left = await countTicks(secondary.service);
+    await secondary.schedules.put(scheduleRequest('b', { timing: { every: '1s' } }), change());
+    await expect.poll(async () => (await secondary.schedules.get('b', NEVER)).last, poll).not.toBeNull();
+    expect(await countTicks(secondary.service)).toBe(left);
   });
 });

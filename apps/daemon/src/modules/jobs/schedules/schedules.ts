@@ -1,4 +1,4 @@
-/** What people ask of schedules: make, look, change, remove, run now. */
+/** The operations that users perform on schedules: create, read, list, pause, resume, delete and run now. */
 
 import type { Job } from '@quorate/core/api/jobs';
 import type {
@@ -8,25 +8,25 @@ import type {
   PutSchedule,
   Schedule,
 } from '@quorate/core/api/schedules';
-import { firstWhere, searchFor, searchTextOf } from '@quorate/core/api/search';
+import { createSearchMatcher, partitionPoint, toSearchText } from '@quorate/core/api/search';
 import { canonicalJson } from '@quorate/core/audit/canonical-json';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { effectiveQueue } from '@quorate/core/jobs/built-in-kinds';
 import { type JobCaller, requireChangeKind, requireCreateJob } from '@quorate/core/jobs/job-access';
-import { shownPayload } from '@quorate/core/jobs/payload-secrets';
-import { nextTicks, ticksOf } from '@quorate/core/schedules/ticks';
+import { redactPayload } from '@quorate/core/jobs/payload-secrets';
+import { createTicks, nextTicks } from '@quorate/core/schedules/ticks';
 import type { Clock } from '@quorate/kit/clock';
-import { rememberEach } from '@quorate/kit/remember';
+import { memoizeByObject } from '@quorate/kit/memoize';
 import type { z } from 'zod';
 import type { Stored } from '../../../platform/store/records';
-import type { Change } from '../../../platform/store/txn';
-import type { JobMaker } from '../queue/job-maker';
-import { jobOf, makerOf, type RequireReplica } from './ports';
-import type { FoundSchedule, ScheduleRow, SchedulesStore } from './store';
+import type { MutationContext } from '../../../platform/store/txn';
+import type { JobFactory } from '../queue/job-factory';
+import { formatScheduleCreator, type RequireReplica, toScheduledJob } from './ports';
+import type { FoundSchedule, ScheduleRecord, SchedulesStore } from './store';
 
 type SchedulesDeps = {
   readonly store: Pick<SchedulesStore, 'all' | 'find' | 'put' | 'remove' | 'count'>;
-  readonly jobs: Pick<JobMaker, 'prepare' | 'enqueue' | 'isSamePayload'>;
+  readonly jobs: Pick<JobFactory, 'prepare' | 'enqueue' | 'isSamePayload'>;
   readonly requireReplica: RequireReplica;
   readonly clock: Pick<Clock, 'now'>;
 };
@@ -34,38 +34,50 @@ type ListInput = z.output<typeof ListSchedulesInputSchema> & {
   /** Hides the schedules whose job kind the caller may not read. */
   readonly isKindVisible?: (kind: string) => boolean;
 };
-/** `before` null: there was none, or none that could be read. */
+/** A schedule before and after a change. `before` is null if the schedule did not exist or was unreadable. */
 export type ScheduleChanged = { readonly before: Schedule | null; readonly after: Schedule };
 
-/** Each is in the memory of every replica, as a name and a time. */
+/** The maximum number of schedules. Every replica keeps the name and due time of each one in memory. */
 export const SCHEDULES_MAX = 1_000;
 
 export type Schedules = ReturnType<typeof createSchedules>;
 
-/** Every change throws FORBIDDEN unless the caller has the permissions of the schedule's job kind. */
+/**
+ * Creates the schedule operations. Every change throws `FORBIDDEN` unless the caller has the permissions of the
+ * schedule's job kind.
+ */
 export const createSchedules = (deps: SchedulesDeps) => ({
-  /** What is there already stays as it is, with its etag. Throws INVALID_INPUT, PAYLOAD_TOO_LARGE, STALE_EDIT. */
-  put: (input: PutSchedule, changing: Change<JobCaller>) => putSchedule(deps, input, changing),
+  /**
+   * Creates or replaces a schedule. An identical schedule keeps its ETag. Throws `INVALID_INPUT`, `PAYLOAD_TOO_LARGE`
+   * or `STALE_EDIT`.
+   */
+  put: (input: PutSchedule, change: MutationContext<JobCaller>) => putSchedule(deps, input, change),
   get: async (name: string, signal: AbortSignal): Promise<Schedule> =>
-    toSchedule((await need(deps, name, signal)).value, deps.clock.now()),
+    toSchedule((await requireSchedule(deps, name, signal)).value, deps.clock.now()),
   list: createList(deps),
-  pause: (input: ChangeSchedule, changing: Change<JobCaller>) =>
-    edit(deps, input, { changing, to: (row) => ({ ...row, isPaused: true }) }),
-  /** Ticks that came while it was paused are not missed ones. */
-  resume: (input: ChangeSchedule, changing: Change<JobCaller>) =>
-    edit(deps, input, {
-      changing,
-      to: (row) => ({ ...row, isPaused: false, doneMs: deps.clock.now(), problem: null }),
+  pause: (input: ChangeSchedule, change: MutationContext<JobCaller>) =>
+    editSchedule(deps, input, { change, update: (record) => ({ ...record, isPaused: true }) }),
+  /** Resumes a schedule. Ticks during the pause do not count as missed. */
+  resume: (input: ChangeSchedule, change: MutationContext<JobCaller>) =>
+    editSchedule(deps, input, {
+      change,
+      update: (record) => ({ ...record, isPaused: false, doneMs: deps.clock.now(), problem: null }),
     }),
-  /** The schedule as it was; null when it could not be read, or an earlier try of the same request removed it. */
-  remove: (input: ChangeSchedule, changing: Change<JobCaller>) => removeSchedule(deps, input, changing),
-  /** The job of a tick, now, besides the schedule; also while that is paused. */
-  run: async (name: string, { actor, once, signal }: Change<JobCaller>): Promise<{ job: Job; isNew: boolean }> => {
-    const { value } = await need(deps, name, signal);
+  /**
+   * Deletes a schedule and returns it. Returns null if it was unreadable, or if an earlier try of the same request
+   * deleted it.
+   */
+  remove: (input: ChangeSchedule, change: MutationContext<JobCaller>) => removeSchedule(deps, input, change),
+  /** Enqueues the schedule's job now, even if the schedule is paused. The ticks are not affected. */
+  run: async (
+    name: string,
+    { actor, idempotency, signal }: MutationContext<JobCaller>,
+  ): Promise<{ job: Job; isNew: boolean }> => {
+    const { value } = await requireSchedule(deps, name, signal);
     requireCreateJob(actor, value.job);
-    return deps.jobs.enqueue(jobOf(value), {
-      by: makerOf(name),
-      idempotencyKey: once.seed('run schedule').toString('hex'),
+    return deps.jobs.enqueue(toScheduledJob(value), {
+      by: formatScheduleCreator(name),
+      idempotencyKey: idempotency.seed('run schedule').toString('hex'),
       signal,
     });
   },
@@ -74,71 +86,82 @@ export const createSchedules = (deps: SchedulesDeps) => ({
 const putSchedule = async (
   deps: SchedulesDeps,
   input: PutSchedule,
-  { actor, once, signal }: Change<JobCaller>,
+  { actor, idempotency, signal }: MutationContext<JobCaller>,
 ): Promise<ScheduleChanged> => {
   requireCreateJob(actor, input.job);
-  const tag = editOf(once.seed('put schedule'));
+  const etag = deriveEtag(idempotency.seed('put schedule'));
   for (;;) {
     const found = await deps.store.find(input.name, signal);
     const old = found?.stored?.value ?? null;
     if (old !== null) requireChangeKind(actor, old.job.kind);
     const nowMs = deps.clock.now();
-    if (old?.edit === tag && once.isRepeat) return { before: null, after: toSchedule(old, nowMs) };
+    if (old?.edit === etag && idempotency.isRetry) return { before: null, after: toSchedule(old, nowMs) };
     requireMatch(input, old);
     if (found === null && (await deps.store.count(signal)) >= SCHEDULES_MAX)
       throw new AppError('INVALID_INPUT', {
         message: `the limit of ${SCHEDULES_MAX} schedules has been reached`,
         hint: 'Delete an unused schedule with "quorate schedule delete NAME".',
       });
-    const job = await check(deps, { ...input, job: withKnownSecrets(input.job, old) }, signal);
-    const row = rowOf({ ...input, job }, { old, nowMs, by: actor.name, edit: tag });
-    if (old !== null && isSame(deps, old, row))
+    const job = await validateSchedule(deps, { ...input, job: withKnownSecrets(input.job, old) }, signal);
+    const record = buildRecord({ ...input, job }, { old, nowMs, by: actor.name, edit: etag });
+    if (old !== null && isSame(deps, old, record))
       return { before: toSchedule(old, nowMs), after: toSchedule(old, nowMs) };
-    const outcome = await deps.store.put(row, found?.modRevision ?? 0n, { signal, together: once.together });
+    const outcome = await deps.store.put(record, found?.modRevision ?? 0n, { signal, deferTxn: idempotency.deferTxn });
     if (outcome !== 'conflict')
-      return { before: old === null ? null : toSchedule(old, nowMs), after: toSchedule(row, nowMs) };
+      return { before: old === null ? null : toSchedule(old, nowMs), after: toSchedule(record, nowMs) };
   }
 };
 
-/** As a person asks for it, with what was kept sealed. */
-type WantedJob = PutSchedule['job'] & Pick<ScheduleRow['job'], 'sealed'>;
+/** The job from a request, with any encrypted secrets that are kept from the stored schedule. */
+type RequestedJob = PutSchedule['job'] & Pick<ScheduleRecord['job'], 'sealed'>;
 
 /**
- * Who changes something else sends the payload as it was shown: then its secrets stay. With another payload they do not, because they would go wherever
- * that one says.
+ * Keeps the stored secrets if the request repeats the redacted payload. A changed payload must provide its secrets
+ * again, because it could send them to a different destination.
  */
-const withKnownSecrets = (job: PutSchedule['job'], old: ScheduleRow | null): WantedJob =>
-  old !== null && old.job.kind === job.kind && canonicalJson(shownPayload(old.job)) === canonicalJson(job.payload)
+const withKnownSecrets = (job: PutSchedule['job'], old: ScheduleRecord | null): RequestedJob =>
+  old !== null && old.job.kind === job.kind && canonicalJson(redactPayload(old.job)) === canonicalJson(job.payload)
     ? { ...job, payload: old.job.payload, sealed: old.job.sealed }
     : job;
 
-/** Refuses what would never tick, and jobs that the queue would not take; resolves to the job as it may be kept. */
-const check = async (
+/** Rejects a timing that never ticks and a job that the queue would not accept. Returns the job in its stored form. */
+const validateSchedule = async (
   { jobs, clock, requireReplica }: SchedulesDeps,
-  input: Omit<PutSchedule, 'job'> & { readonly job: WantedJob },
+  input: Omit<PutSchedule, 'job'> & { readonly job: RequestedJob },
   signal: AbortSignal,
-): Promise<ScheduleRow['job']> => {
+): Promise<ScheduleRecord['job']> => {
   const nowMs = clock.now();
-  if (ticksOf(timingOf(input), nowMs).next(nowMs) === null)
+  if (createTicks(toStoredTiming(input), nowMs).next(nowMs) === null)
     throw new AppError('INVALID_INPUT', {
       message: 'this schedule would never run, because no date matches its cron expression',
       hint: 'Check the day and month fields of the cron expression.',
     });
   if (input.job.replica !== undefined) await requireReplica(input.job.replica, signal);
-  return { ...input.job, ...(await jobs.prepare(jobOf(input), makerOf(input.name))).kept };
+  return {
+    ...input.job,
+    ...(await jobs.prepare(toScheduledJob(input), formatScheduleCreator(input.name))).storedPayload,
+  };
 };
 
-type Making = { readonly old: ScheduleRow | null; readonly nowMs: number; readonly by: string; readonly edit: string };
+type BuildOptions = {
+  readonly old: ScheduleRecord | null;
+  readonly nowMs: number;
+  readonly by: string;
+  readonly edit: string;
+};
 
-/** What stays of the old one: who made it when, its last job, and where its ticks stand as long as they are the same ticks. */
-const rowOf = (
-  input: Omit<PutSchedule, 'job'> & Pick<ScheduleRow, 'job'>,
-  { old, nowMs, by, edit: tag }: Making,
-): ScheduleRow => {
-  const timing = timingOf(input);
-  const goesOn = old !== null && !old.isPaused && JSON.stringify(old.timing) === JSON.stringify(timing);
+/**
+ * Builds the record to store. It keeps the old record's creator, creation time and last job, and its tick position if
+ * the timing is unchanged.
+ */
+const buildRecord = (
+  input: Omit<PutSchedule, 'job'> & Pick<ScheduleRecord, 'job'>,
+  { old, nowMs, by, edit: etag }: BuildOptions,
+): ScheduleRecord => {
+  const timing = toStoredTiming(input);
+  const keepsPosition = old !== null && !old.isPaused && JSON.stringify(old.timing) === JSON.stringify(timing);
   return {
-    // Also what a newer version has put there.
+    // This also keeps fields that a newer version has added.
     ...old,
     v: 1,
     name: input.name,
@@ -149,53 +172,62 @@ const rowOf = (
     isPaused: input.isPaused,
     createdAtMs: old?.createdAtMs ?? nowMs,
     createdBy: old?.createdBy ?? by,
-    edit: tag,
-    doneMs: goesOn ? old.doneMs : nowMs,
+    edit: etag,
+    doneMs: keepsPosition ? old.doneMs : nowMs,
     last: old?.last ?? null,
     missedTicks: old?.missedTicks ?? 0,
     problem: null,
   };
 };
 
-/** Whether the same is wished for again, as tools do that put a state in place over and over. */
-const isSame = ({ jobs }: SchedulesDeps, old: ScheduleRow, row: ScheduleRow): boolean => {
-  const wished = ({ edit, doneMs, job: { payload, sealed, ...job }, ...rest }: ScheduleRow): string =>
+/** Returns true if the request changes nothing, which is common with declarative tools. */
+const isSame = ({ jobs }: SchedulesDeps, old: ScheduleRecord, record: ScheduleRecord): boolean => {
+  const serializeSettings = ({ edit, doneMs, job: { payload, sealed, ...job }, ...rest }: ScheduleRecord): string =>
     canonicalJson({ ...rest, job });
-  return wished(old) === wished(row) && jobs.isSamePayload(row.job.kind, old.job, row.job);
+  return (
+    serializeSettings(old) === serializeSettings(record) && jobs.isSamePayload(record.job.kind, old.job, record.job)
+  );
 };
 
-const timingOf = ({ timing }: Pick<PutSchedule, 'timing'>): ScheduleRow['timing'] =>
+const toStoredTiming = ({ timing }: Pick<PutSchedule, 'timing'>): ScheduleRecord['timing'] =>
   'cron' in timing ? { cron: timing.cron.trim(), zone: timing.zone } : { everyMs: timing.every };
 
-type Edit = { readonly changing: Change<JobCaller>; readonly to: (row: ScheduleRow) => ScheduleRow };
+type Edit = {
+  readonly change: MutationContext<JobCaller>;
+  readonly update: (record: ScheduleRecord) => ScheduleRecord;
+};
 
-const edit = async (deps: SchedulesDeps, input: ChangeSchedule, { changing, to }: Edit): Promise<ScheduleChanged> => {
-  const { actor, once, signal } = changing;
-  const tag = editOf(once.seed('change schedule'));
+const editSchedule = async (
+  deps: SchedulesDeps,
+  input: ChangeSchedule,
+  { change, update }: Edit,
+): Promise<ScheduleChanged> => {
+  const { actor, idempotency, signal } = change;
+  const etag = deriveEtag(idempotency.seed('change schedule'));
   for (;;) {
-    const stored = await need(deps, input.name, signal);
+    const stored = await requireSchedule(deps, input.name, signal);
     requireChangeKind(actor, stored.value.job.kind);
     const nowMs = deps.clock.now();
     const before = toSchedule(stored.value, nowMs);
-    if (stored.value.edit === tag && once.isRepeat) return { before, after: before };
+    if (stored.value.edit === etag && idempotency.isRetry) return { before, after: before };
     requireMatch(input, stored.value);
-    const row = { ...to(stored.value), edit: tag };
-    if (!row.isPaused) requireCreateJob(actor, row.job);
-    if (row.isPaused === stored.value.isPaused) return { before, after: before };
-    const outcome = await deps.store.put(row, stored.modRevision, { signal, together: once.together });
-    if (outcome !== 'conflict') return { before, after: toSchedule(row, nowMs) };
+    const record = { ...update(stored.value), edit: etag };
+    if (!record.isPaused) requireCreateJob(actor, record.job);
+    if (record.isPaused === stored.value.isPaused) return { before, after: before };
+    const outcome = await deps.store.put(record, stored.modRevision, { signal, deferTxn: idempotency.deferTxn });
+    if (outcome !== 'conflict') return { before, after: toSchedule(record, nowMs) };
   }
 };
 
 const removeSchedule = async (
   deps: SchedulesDeps,
   input: ChangeSchedule,
-  { actor, once, signal }: Change<JobCaller>,
+  { actor, idempotency, signal }: MutationContext<JobCaller>,
 ): Promise<Schedule | null> => {
   for (;;) {
     const found = await deps.store.find(input.name, signal);
-    if (found === null && once.isRepeat) return null;
-    if (found === null) throw unknown(input.name);
+    if (found === null && idempotency.isRetry) return null;
+    if (found === null) throw notFoundError(input.name);
     const old = found.stored?.value ?? null;
     if (old !== null) requireChangeKind(actor, old.job.kind);
     requireMatch(input, old);
@@ -204,59 +236,68 @@ const removeSchedule = async (
   }
 };
 
-/** Goes through all, which are in memory but for large ones; a payload is searched as it is shown. */
+/**
+ * Creates the list operation. It scans the cached schedules, reads large ones from etcd, and searches only redacted
+ * payloads.
+ */
 const createList = ({ store, clock }: SchedulesDeps) => {
-  const textOf = rememberEach((found: FoundSchedule) => searchTextOf(textsOf(found)));
-  const shownOf = rememberEach(createShown);
-  const whole = async (kept: FoundSchedule | string, signal: AbortSignal) =>
-    typeof kept === 'string' ? store.find(kept, signal) : kept;
-  /** Large ones are read one after the other, and not kept. */
-  const fitting = async ({ search = '', isKindVisible }: ListInput, signal: AbortSignal) => {
-    const fits = searchFor(search);
+  const getSearchText = memoizeByObject((found: FoundSchedule) => toSearchText(getSearchTexts(found)));
+  const getView = memoizeByObject(createViewCache);
+  const load = async (cached: FoundSchedule | string, signal: AbortSignal) =>
+    typeof cached === 'string' ? store.find(cached, signal) : cached;
+  /** Returns the matching schedules. Large schedules are read one at a time and not kept in memory. */
+  const findMatching = async ({ search = '', isKindVisible }: ListInput, signal: AbortSignal) => {
+    const matches = createSearchMatcher(search);
     const found: (FoundSchedule | string)[] = [];
-    for (const kept of await store.all(signal)) {
-      const one = typeof kept === 'string' ? await store.find(kept, signal) : kept;
-      const isHidden = one?.stored && isKindVisible?.(one.stored.value.job.kind) === false;
-      if (one !== null && !isHidden && fits(textOf(one))) found.push(kept);
+    for (const cached of await store.all(signal)) {
+      const schedule = typeof cached === 'string' ? await store.find(cached, signal) : cached;
+      const isHidden = schedule?.stored && isKindVisible?.(schedule.stored.value.job.kind) === false;
+      if (schedule !== null && !isHidden && matches(getSearchText(schedule))) found.push(cached);
     }
     return found;
   };
   return async (input: ListInput, signal: AbortSignal): Promise<z.output<typeof ListSchedulesOutputSchema>> => {
     const { cursor = '', limit, search, isKindVisible } = input;
-    const all = await (search || isKindVisible ? fitting(input, signal) : store.all(signal));
-    const begin = firstWhere(all, (kept) => nameOf(kept) > cursor);
-    const asked = all.slice(begin, begin + limit);
-    const page = (await Promise.all(asked.map((kept) => whole(kept, signal)))).filter((found) => found !== null);
+    const all = await (search || isKindVisible ? findMatching(input, signal) : store.all(signal));
+    const startIndex = partitionPoint(all, (cached) => getName(cached) > cursor);
+    const pageEntries = all.slice(startIndex, startIndex + limit);
+    const page = (await Promise.all(pageEntries.map((cached) => load(cached, signal)))).filter(
+      (found) => found !== null,
+    );
     return {
-      schedules: page.flatMap(({ stored }) => (stored === null ? [] : [shownOf(stored.value)(clock.now())])),
+      schedules: page.flatMap(({ stored }) => (stored === null ? [] : [getView(stored.value)(clock.now())])),
       unreadable: page.filter(({ stored }) => stored === null).map(({ name }) => name),
-      nextCursor: begin + limit < all.length ? nameOf(asked.at(-1) ?? '') : null,
+      nextCursor: startIndex + limit < all.length ? getName(pageEntries.at(-1) ?? '') : null,
       total: all.length,
     };
   };
 };
 
-const nameOf = (kept: FoundSchedule | string): string => (typeof kept === 'string' ? kept : kept.name);
+const getName = (cached: FoundSchedule | string): string => (typeof cached === 'string' ? cached : cached.name);
 
-/** Its next ticks are worked out anew when the first of them has come. */
-const createShown = (row: ScheduleRow): ((nowMs: number) => Schedule) => {
+/** Caches the API representation of a schedule until its next tick is due. */
+const createViewCache = (record: ScheduleRecord): ((nowMs: number) => Schedule) => {
   let last: { readonly schedule: Schedule; readonly sinceMs: number } | null = null;
   return (nowMs) => {
-    const isGood = last !== null && nowMs >= last.sinceMs && nowMs < Date.parse(last.schedule.next[0] ?? '');
-    if (last === null || !isGood) last = { schedule: toSchedule(row, nowMs), sinceMs: nowMs };
+    const isFresh = last !== null && nowMs >= last.sinceMs && nowMs < Date.parse(last.schedule.next[0] ?? '');
+    if (last === null || !isFresh) last = { schedule: toSchedule(record, nowMs), sinceMs: nowMs };
     return last.schedule;
   };
 };
 
-const textsOf = ({ name, stored }: FoundSchedule) => {
+const getSearchTexts = ({ name, stored }: FoundSchedule) => {
   const job = stored?.value.job;
-  return job ? [name, job.kind, effectiveQueue(job), job.replica, JSON.stringify(shownPayload(job))] : [name];
+  return job ? [name, job.kind, effectiveQueue(job), job.replica, JSON.stringify(redactPayload(job))] : [name];
 };
 
-/** Throws NOT_FOUND, RECORD_UNREADABLE. */
-const need = async ({ store }: SchedulesDeps, name: string, signal: AbortSignal): Promise<Stored<ScheduleRow>> => {
+/** Reads a schedule. Throws `NOT_FOUND` or `RECORD_UNREADABLE`. */
+const requireSchedule = async (
+  { store }: SchedulesDeps,
+  name: string,
+  signal: AbortSignal,
+): Promise<Stored<ScheduleRecord>> => {
   const found: FoundSchedule | null = await store.find(name, signal);
-  if (found === null) throw unknown(name);
+  if (found === null) throw notFoundError(name);
   if (found.stored !== null) return found.stored;
   throw new AppError('RECORD_UNREADABLE', {
     message: `the record of schedule ${name} is unreadable`,
@@ -266,61 +307,71 @@ const need = async ({ store }: SchedulesDeps, name: string, signal: AbortSignal)
 
 const requireMatch = (
   { name, ifMatch }: { readonly name: string; readonly ifMatch?: string | undefined },
-  row: ScheduleRow | null,
+  record: ScheduleRecord | null,
 ): void => {
-  if (ifMatch === undefined || ifMatch === row?.edit) return;
+  if (ifMatch === undefined || ifMatch === record?.edit) return;
   throw new AppError('STALE_EDIT', {
     message: `schedule ${name} was modified or deleted by another request`,
-    data: { etag: row?.edit ?? null },
+    data: { etag: record?.edit ?? null },
   });
 };
 
-const unknown = (name: string): AppError =>
+const notFoundError = (name: string): AppError =>
   new AppError('NOT_FOUND', { message: `schedule ${name} does not exist`, data: { name } });
 
-/** Never one that was there before: by chance among 2^64, the same for a repeated request. */
-const editOf = (seed: Buffer): string => seed.readBigUInt64BE(0).toString();
+/**
+ * Derives an ETag from the request's seed. The 64-bit value is practically unique, but identical for a retried request.
+ */
+const deriveEtag = (seed: Buffer): string => seed.readBigUInt64BE(0).toString();
 
-const NEXT_SHOWN = 5;
+const NEXT_TICKS_COUNT = 5;
 
-/** A schedule as people see it. One whose timing this replica cannot read is shown without next ticks, and with the reason. */
-const toSchedule = (row: ScheduleRow, nowMs: number): Schedule => {
-  const { next, problem } = nextOf(row, nowMs);
-  const { job } = row;
+/**
+ * Converts a record to its API representation. If this replica cannot parse the timing, the result has no next ticks
+ * and includes the error.
+ */
+const toSchedule = (record: ScheduleRecord, nowMs: number): Schedule => {
+  const { next, problem } = computeNextTicks(record, nowMs);
+  const { job } = record;
   return {
-    name: row.name,
-    timing: row.timing,
+    name: record.name,
+    timing: record.timing,
     job: {
       kind: job.kind,
       queue: effectiveQueue(job),
       priority: job.priority,
       replica: job.replica ?? null,
-      payload: shownPayload(job),
+      payload: redactPayload(job),
       timeoutMs: job.timeout ?? null,
       retry: job.retry ?? null,
     },
-    missed: row.missed,
-    overlap: row.overlap,
-    isPaused: row.isPaused,
-    createdAt: iso(row.createdAtMs),
-    createdBy: row.createdBy,
+    missed: record.missed,
+    overlap: record.overlap,
+    isPaused: record.isPaused,
+    createdAt: iso(record.createdAtMs),
+    createdBy: record.createdBy,
     next: next.map(iso),
-    last: row.last === null ? null : { at: iso(row.last.tickMs), jobId: row.last.jobId },
-    missedTicks: row.missedTicks,
+    last: record.last === null ? null : { at: iso(record.last.tickMs), jobId: record.last.jobId },
+    missedTicks: record.missedTicks,
     problem,
-    etag: row.edit,
+    etag: record.edit,
   };
 };
 
-const nextOf = (
-  row: ScheduleRow,
+const computeNextTicks = (
+  record: ScheduleRecord,
   nowMs: number,
 ): { readonly next: readonly number[]; readonly problem: Schedule['problem'] } => {
   const problem =
-    row.problem === null ? null : { code: row.problem.code, message: row.problem.message, at: iso(row.problem.atMs) };
-  if (row.isPaused) return { next: [], problem };
+    record.problem === null
+      ? null
+      : { code: record.problem.code, message: record.problem.message, at: iso(record.problem.atMs) };
+  if (record.isPaused) return { next: [], problem };
   try {
-    return { next: nextTicks(ticksOf(row.timing, row.createdAtMs), Math.max(row.doneMs, nowMs), NEXT_SHOWN), problem };
+    return {
+      next: nextTicks(createTicks(record.timing, record.createdAtMs), Math.max(record.doneMs, nowMs), NEXT_TICKS_COUNT),
+      problem,
+    };
   } catch (error) {
     const { code, message } = toAppError(error);
     return { next: [], problem: { code, message, at: iso(nowMs) } };

@@ -1,56 +1,66 @@
 import { setMaxListeners } from 'node:events';
 import { runLoop } from '@quorate/kit/loop';
-import type { Here } from '../../../platform/context';
+import type { ServiceContext } from '../../../platform/context';
 import type { JobQueue } from '../queue/service';
-import { followCrew } from '../store/worker-store';
+import { watchRoster } from '../store/worker-store';
 import type { WithJobsStores } from '../stores';
 import { startScheduler } from './scheduler';
 import { createSchedules, type Schedules } from './schedules';
 
-const FOLLOW_AGAIN_MS = 1_000;
+const WATCH_RETRY_MS = 1_000;
 
-type SchedulesHere = Pick<Here, 'clock' | 'closer' | 'config' | 'etcd' | 'gate' | 'logger' | 'self' | 'signal'> &
+type SchedulesContext = Pick<
+  ServiceContext,
+  'clock' | 'closer' | 'config' | 'etcd' | 'gate' | 'logger' | 'self' | 'signal'
+> &
   WithJobsStores;
 
-/** Opens the room: what people ask of schedules on every replica, and firing wherever jobs are run. */
-export const openSchedulesRoom = (
-  here: SchedulesHere,
-  { maker: jobs, requireReplica }: Pick<JobQueue, 'maker' | 'requireReplica'>,
+/**
+ * Starts the schedules feature and returns the operations for the API. If workers are enabled on this replica, it also
+ * starts the scheduler. The replica with the longest-registered worker fires first.
+ */
+export const startSchedulesService = (
+  context: SchedulesContext,
+  { jobFactory: jobs, requireReplica }: Pick<JobQueue, 'jobFactory' | 'requireReplica'>,
 ): Schedules => {
-  const { clock, etcd } = here;
-  const store = here.stores.schedules;
-  const logger = here.logger.child({ component: 'schedules' });
-  if (here.config.workers.enabled) {
+  const { clock, etcd } = context;
+  const store = context.stores.schedules;
+  const logger = context.logger.child({ component: 'schedules' });
+  if (context.config.workers.enabled) {
     const stopping = new AbortController();
-    const signal = AbortSignal.any([stopping.signal, here.signal]);
-    // Every watch and loop listens to it.
+    const signal = AbortSignal.any([stopping.signal, context.signal]);
+    // Every watch and loop adds a listener to this signal.
     setMaxListeners(0, signal);
-    const own = `${here.self().name}-`;
-    let isFirst = false;
+    const localWorkerPrefix = `${context.self().name}-`;
+    let isPrimary = false;
     const common = { clock, logger, signal };
-    // What fires too early cannot be taken back; what is due while this cluster is held is as after an outage.
-    const mayFire = async (at: AbortSignal): Promise<void> => {
-      await clock.settled(at);
-      await here.gate.opened(at);
+    // Wait for a reliable clock, because a tick that fires too early cannot be undone. Ticks during a suspension are
+    // treated as missed, as after an outage.
+    const mayFire = async (abortSignal: AbortSignal): Promise<void> => {
+      await clock.settled(abortSignal);
+      await context.gate.opened(abortSignal);
     };
-    const following = runLoop({
+    const electionLoop = runLoop({
       ...common,
       name: 'scheduler election',
-      everyMs: FOLLOW_AGAIN_MS,
+      everyMs: WATCH_RETRY_MS,
       run: async () => {
-        // The id of a worker is the name of its replica and a tail without "-".
-        for await (const { workers } of followCrew(etcd, signal)) {
+        // A worker ID is the replica's name, a hyphen and a suffix without hyphens.
+        for await (const { workers } of watchRoster(etcd, signal)) {
           const worker = workers[0] ?? '';
-          const wasFirst = isFirst;
-          isFirst = worker.slice(0, worker.lastIndexOf('-') + 1) === own;
-          if (isFirst !== wasFirst) for (const loop of loops) loop.wake();
+          const wasPrimary = isPrimary;
+          isPrimary = worker.slice(0, worker.lastIndexOf('-') + 1) === localWorkerPrefix;
+          if (isPrimary !== wasPrimary) for (const loop of loops) loop.wake();
         }
       },
     });
-    const loops = startScheduler({ ...common, store, jobs, requireReplica, isFirst: () => isFirst, mayFire }, signal);
-    here.closer.push('schedules', async () => {
+    const loops = startScheduler(
+      { ...common, store, jobs, requireReplica, isPrimary: () => isPrimary, mayFire },
+      signal,
+    );
+    context.closer.push('schedules', async () => {
       stopping.abort();
-      await Promise.all([following, ...loops].map(({ done }) => done));
+      await Promise.all([electionLoop, ...loops].map(({ done }) => done));
     });
   }
   return createSchedules({ store, jobs, requireReplica, clock });

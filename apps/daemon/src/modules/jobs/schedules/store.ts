@@ -1,4 +1,7 @@
-/** Schedules: one record each, with what a person asked for and how far its ticks are done. Whoever changes it compares its revision. */
+/**
+ * Stores schedules in etcd. Each schedule is one record with the user's settings and the position in its ticks. Every
+ * write compares the record's revision.
+ */
 
 import { JsonSchema } from '@quorate/core/api/json';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -12,20 +15,20 @@ import {
   type CommitOptions,
   type CommitResult,
   commit,
-  commitOrJoin,
-  type JoinableCommitOptions,
+  commitOrDefer,
+  type DeferrableCommitOptions,
   type WriteOutcome,
 } from '../../../platform/store/txn';
 
-export const ScheduleRowSchema = z.object({
+export const ScheduleRecordSchema = z.object({
   v: z.literal(1),
   name: z.string(),
   timing: z.union([z.object({ cron: z.string(), zone: z.string() }), z.object({ everyMs: z.number().int() })]),
-  /** As `EnqueueJob` has it: durations in milliseconds. */
+  /** The job to enqueue, with the fields of `EnqueueJob`. Durations are in milliseconds. */
   job: z.object({
     kind: z.string(),
     payload: z.record(z.string(), JsonSchema),
-    /** As of the jobs that it makes. */
+    /** The encrypted secrets of the payload, in the same format as in a job record. */
     sealed: z.string().optional(),
     queue: z.string(),
     priority: z.number().int(),
@@ -36,64 +39,66 @@ export const ScheduleRowSchema = z.object({
   missed: z.enum(['skip', 'once', 'all']),
   overlap: z.enum(['allow', 'skip']),
   isPaused: z.boolean(),
-  /** Intervals are counted from here. */
+  /** The creation time, from which intervals are counted. */
   createdAtMs: z.number().int(),
   createdBy: z.string(),
-  /** Another one with every change of a person, and never one that was there before. */
+  /** The ETag. It gets a new unique value with each change by a user. */
   edit: z.string(),
-  /** Ticks up to here are done with. */
+  /** The time up to which all ticks have been processed, in Unix milliseconds. */
   doneMs: z.number(),
   last: z.object({ tickMs: z.number(), jobId: z.string() }).nullable(),
   missedTicks: z.number().int().nonnegative(),
   problem: z.object({ code: z.string(), message: z.string(), atMs: z.number() }).nullable(),
 });
-export type ScheduleRow = z.infer<typeof ScheduleRowSchema>;
+export type ScheduleRecord = z.infer<typeof ScheduleRecordSchema>;
 
 type SchedulesEtcd = Pick<EtcdClient, 'txn' | 'status' | 'range' | 'get' | 'watch'>;
-/** A key with its record; null: it cannot be read. */
+/** A schedule's key and record. `stored` is null if the record is unreadable. */
 export type FoundSchedule = {
   readonly name: string;
   readonly modRevision: bigint;
-  readonly stored: Stored<ScheduleRow> | null;
+  readonly stored: Stored<ScheduleRecord> | null;
 };
 export type SchedulePage = {
   readonly found: readonly FoundSchedule[];
   readonly more: boolean;
   readonly revision: bigint;
 };
-/** `found` null: the schedule is gone. */
+/** A change from the watch. `found` is null if the schedule was deleted. */
 export type ScheduleChange = { readonly name: string; readonly found: FoundSchedule | null };
 
-export const scheduleCodec = createCodec(ScheduleRowSchema);
+export const scheduleCodec = createCodec(ScheduleRecordSchema);
 
-/** Records on one page of the follower: with the largest payloads still a few megabytes. */
-const FOLLOW_PAGE = 20;
-/** Larger records are not kept in memory for searches. */
-const KEPT_BYTES = 4_096;
+/** The page size for reading all schedules. With maximum-size payloads, a page is a few megabytes. */
+const READ_PAGE_SIZE = 20;
+/** Records above this size are not cached in memory. */
+const MAX_CACHED_BYTES = 4_096;
 
+/** Creates the store for schedules. */
 export const createSchedulesStore = (etcd: SchedulesEtcd) => {
-  const page = async (
+  const readPage = async (
     options: { after: string | null; limit: number; revision?: bigint },
     signal: AbortSignal,
   ): Promise<SchedulePage> => {
     const { after, limit, revision } = options;
-    // The zero byte makes it the first key behind the one before.
+    // Appending a zero byte starts the range directly after the previous key.
     const from = after === null ? {} : { from: `${keys.schedule(after)}\0` };
     const range = { prefix: keys.schedules, limit, ...from, ...(revision === undefined ? {} : { revision }) };
     const result = await confirmedRead(etcd, () => etcd.range(range, { signal }));
-    return { found: result.kvs.map(foundOf), more: result.more, revision: result.revision };
+    return { found: result.kvs.map(toFoundSchedule), more: result.more, revision: result.revision };
   };
 
-  const keep = (kv: KeyValue): FoundSchedule | string => (kv.value.length > KEPT_BYTES ? nameOf(kv) : foundOf(kv));
-  const mirror = createMirror(etcd, { prefix: keys.schedules, pageSize: FOLLOW_PAGE, keep });
+  const keep = (kv: KeyValue): FoundSchedule | string =>
+    kv.value.length > MAX_CACHED_BYTES ? nameFromKey(kv) : toFoundSchedule(kv);
+  const mirror = createMirror(etcd, { prefix: keys.schedules, pageSize: READ_PAGE_SIZE, keep });
 
   return {
-    /** All, in the order of their names; of a large one only the name. */
+    /** Returns all schedules in name order. A large schedule is returned as its name only. */
     all: mirror.read,
-    /** Null: there is none. */
+    /** Returns the schedule, or null if it does not exist. */
     find: async (name: string, signal: AbortSignal): Promise<FoundSchedule | null> => {
       const kv = await confirmedRead(etcd, () => etcd.get(keys.schedule(name), { signal }));
-      return kv === null ? null : foundOf(kv);
+      return kv === null ? null : toFoundSchedule(kv);
     },
     count: async (signal: AbortSignal): Promise<number> => {
       const { count } = await confirmedRead(etcd, () =>
@@ -102,26 +107,29 @@ export const createSchedulesStore = (etcd: SchedulesEtcd) => {
       return Number(count);
     },
     /** Writes the schedule if its revision is still `expected`. Pass 0 if the schedule must not exist yet. */
-    put: (row: ScheduleRow, expected: bigint, write: JoinableCommitOptions): Promise<WriteOutcome> =>
-      commitOrJoin({ etcd }, { compares: [unchanged(row.name, expected)], then: [putOp(row)] }, write),
+    put: (record: ScheduleRecord, expected: bigint, write: DeferrableCommitOptions): Promise<WriteOutcome> =>
+      commitOrDefer({ etcd }, { compares: [unchanged(record.name, expected)], then: [putOp(record)] }, write),
     remove: (name: string, expected: bigint, write: CommitOptions): Promise<CommitResult> =>
       commit(
         { etcd },
         { compares: [unchanged(name, expected)], then: [{ kind: 'delete', key: keys.schedule(name) }] },
         write,
       ),
-    /** For a transaction that also makes the job of a tick. */
-    guardOf: (expected: bigint, row: ScheduleRow): { readonly compare: Compare; readonly op: Op } => ({
-      compare: unchanged(row.name, expected),
-      op: putOp(row),
+    /** Returns the compare and the put for a transaction that also creates a tick's job. */
+    buildGuard: (expected: bigint, record: ScheduleRecord): { readonly compare: Compare; readonly op: Op } => ({
+      compare: unchanged(record.name, expected),
+      op: putOp(record),
     }),
-    /** Every schedule there is, then every change, without a gap. Throws TIMEOUT when the history it needs is compacted: follow anew. */
+    /**
+     * Yields every existing schedule and then every change, without gaps. Throws `TIMEOUT` if the required history was
+     * compacted, and the caller must then start again.
+     */
     follow: async function* (signal: AbortSignal): AsyncGenerator<ScheduleChange> {
       let after: string | null = null;
       let revision: bigint | undefined;
       for (let more = true; more; ) {
-        const read: SchedulePage = await page(
-          { after, limit: FOLLOW_PAGE, ...(revision === undefined ? {} : { revision }) },
+        const read: SchedulePage = await readPage(
+          { after, limit: READ_PAGE_SIZE, ...(revision === undefined ? {} : { revision }) },
           signal,
         );
         revision ??= read.revision;
@@ -134,25 +142,26 @@ export const createSchedulesStore = (etcd: SchedulesEtcd) => {
         fromRevision: (revision ?? 0n) + 1n,
         signal,
       }))
-        for (const { kind, kv } of events) yield { name: nameOf(kv), found: kind === 'put' ? foundOf(kv) : null };
+        for (const { kind, kv } of events)
+          yield { name: nameFromKey(kv), found: kind === 'put' ? toFoundSchedule(kv) : null };
     },
   };
 };
 export type SchedulesStore = ReturnType<typeof createSchedulesStore>;
 
-const nameOf = ({ key }: KeyValue): string => key.slice(keys.schedules.length);
+const nameFromKey = ({ key }: KeyValue): string => key.slice(keys.schedules.length);
 
-const foundOf = (kv: KeyValue): FoundSchedule => ({
-  name: nameOf(kv),
+const toFoundSchedule = (kv: KeyValue): FoundSchedule => ({
+  name: nameFromKey(kv),
   modRevision: kv.modRevision,
-  stored: storedOf(kv),
+  stored: decodeSchedule(kv),
 });
 
-const storedOf = (kv: KeyValue): Stored<ScheduleRow> | null => {
+const decodeSchedule = (kv: KeyValue): Stored<ScheduleRecord> | null => {
   try {
     const stored = scheduleCodec.decode(kv);
-    // Under another name it would tick as somebody else.
-    return stored.value.name === nameOf(kv) ? stored : null;
+    // A record whose name differs from its key would fire as a different schedule, so it is treated as unreadable.
+    return stored.value.name === nameFromKey(kv) ? stored : null;
   } catch (error) {
     if (error instanceof AppError) return null;
     throw error;
@@ -164,8 +173,8 @@ const unchanged = (name: string, expected: bigint): Compare => ({
   key: keys.schedule(name),
   equals: expected,
 });
-const putOp = (row: ScheduleRow): Op => ({
+const putOp = (record: ScheduleRecord): Op => ({
   kind: 'put',
-  key: keys.schedule(row.name),
-  value: scheduleCodec.encode(row),
+  key: keys.schedule(record.name),
+  value: scheduleCodec.encode(record),
 });

@@ -1,5 +1,8 @@
-/** Leases that take away jobs that are over: one for each hour and kind of end, shared by all replicas. Never one for each job. */
-import type { OverRecord } from '@quorate/core/jobs/job-record';
+/**
+ * Expires finished jobs, logs and idempotency keys with shared etcd leases. A bucket is the lease for one hour and one
+ * kind of record. All replicas share the buckets, so no job needs its own lease.
+ */
+import type { FinishedJobRecord } from '@quorate/core/jobs/job-record';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
@@ -9,7 +12,10 @@ import type { Bucket } from './lane';
 
 const HOUR_SECONDS = 3_600;
 const DAY_SECONDS = 24 * HOUR_SECONDS;
-/** Succeeded 7 days, the others 30, lines of logs too; what an idempotency key answered, a day. An hour more, because the lease begins with the first job of its hour. */
+/**
+ * The retention by kind of record. `once` means idempotency keys. Each lease lasts one hour longer, because it starts
+ * with the first record of its hour.
+ */
 const RETENTION_SECONDS = {
   succeeded: 7 * DAY_SECONDS,
   failed: 30 * DAY_SECONDS,
@@ -21,31 +27,34 @@ const RETENTION_SECONDS = {
 const codec = createCodec(z.object({ v: z.literal(1), lease: z.string() }));
 type BucketsEtcd = Pick<EtcdClient, 'txn' | 'status' | 'get' | 'leaseGrant' | 'leaseRevoke'>;
 
-type BucketKind = OverRecord['phase'] | 'log' | 'once';
+type BucketKind = FinishedJobRecord['phase'] | 'log' | 'once';
 
-/** The hour that a job which ended then is counted in. */
+/** Returns the name of the bucket for a kind of record and a time. */
 export const bucketName = (kind: BucketKind, atMs: number): string =>
   `${kind}-${Math.floor(atMs / 1_000 / HOUR_SECONDS).toString(36)}`;
 
 export type Buckets = (kind: BucketKind, nowMs: number, signal: AbortSignal) => Promise<Bucket>;
 
-/** The bucket of a job that ends now. The wall clock only names the hour: the lease lasts its full time from its first job on. */
+/**
+ * Creates a cached lookup that returns the current bucket, creating it if needed. The wall clock only selects the
+ * bucket's name and does not affect how long the lease lasts.
+ */
 export const createBuckets = (etcd: BucketsEtcd): Buckets => {
-  const known = new Map<string, Promise<Bucket>>();
+  const cache = new Map<string, Promise<Bucket>>();
   return (kind, nowMs, signal) => {
     const name = bucketName(kind, nowMs);
-    const found = known.get(name);
+    const found = cache.get(name);
     if (found !== undefined) return found;
-    // Five kinds, and the hour before: older ones are not asked for again.
-    if (known.size > 10) known.clear();
-    const opened = openBucket(etcd, { name, ttlSeconds: RETENTION_SECONDS[kind] + HOUR_SECONDS }, signal);
-    known.set(name, opened);
-    opened.catch(() => known.delete(name));
-    return opened;
+    // There are five kinds, and only the current and the previous hour are requested.
+    if (cache.size > 10) cache.clear();
+    const bucket = getOrCreateBucket(etcd, { name, ttlSeconds: RETENTION_SECONDS[kind] + HOUR_SECONDS }, signal);
+    cache.set(name, bucket);
+    bucket.catch(() => cache.delete(name));
+    return bucket;
   };
 };
 
-const openBucket = async (
+const getOrCreateBucket = async (
   etcd: BucketsEtcd,
   { name, ttlSeconds }: { name: string; ttlSeconds: number },
   signal: AbortSignal,
@@ -55,7 +64,7 @@ const openBucket = async (
   if (found !== null) return { name, lease: BigInt(codec.decode(found).value.lease) };
   const lease = await grantLease({ etcd }, ttlSeconds, { signal });
   const value = codec.encode({ v: 1, lease: String(lease) });
-  const made = await commit(
+  const result = await commit(
     { etcd },
     {
       compares: [{ kind: 'create-revision', key, equals: 0n }],
@@ -64,9 +73,9 @@ const openBucket = async (
     },
     { signal },
   );
-  if (made.ok) return { name, lease };
+  if (result.ok) return { name, lease };
   await etcd.leaseRevoke(lease, { signal }).catch(() => undefined);
-  const other = made.reads[0] ?? null;
-  if (other === null) return openBucket(etcd, { name, ttlSeconds }, signal);
-  return { name, lease: BigInt(codec.decode(other).value.lease) };
+  const existing = result.reads[0] ?? null;
+  if (existing === null) return getOrCreateBucket(etcd, { name, ttlSeconds }, signal);
+  return { name, lease: BigInt(codec.decode(existing).value.lease) };
 };

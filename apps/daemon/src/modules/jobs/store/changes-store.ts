@@ -1,102 +1,112 @@
-/** What people change of a job that does not run: each one transaction that compares the record that was read. */
-import { pageOf, queueIdIn, slotOf } from '@quorate/core/jobs/job-id';
-import type { JobRecord, OverRecord } from '@quorate/core/jobs/job-record';
-import { listSlots, runsOf } from '@quorate/core/jobs/slots';
+/**
+ * Builds the etcd writes that cancel, retry or delete a job that is not running. Each write compares the record that
+ * was read. This file also stores unique keys, idempotency keys and cancel requests.
+ */
+import { getJobQueueId, getJobSlot, getPageName } from '@quorate/core/jobs/job-id';
+import type { FinishedJobRecord, JobRecord } from '@quorate/core/jobs/job-record';
+import { listSlots, toSlotRanges } from '@quorate/core/jobs/slots';
 import type { Op } from '@quorate/etcd/api';
 import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { createCodec } from '../../../platform/store/records';
 import { bucketName } from './buckets';
 import type { Bucket, LaneWrite } from './lane';
-import { entryOf, liveEntryOf, takeFrom } from './open-store';
-import { homeKeyOf, pageWithout } from './pages';
-import type { JobNow } from './read-store';
+import { parseOpenEntry, takeFromEntries, toLegacyEntry } from './open-store';
+import { getStorageKey, pageWithout } from './pages';
+import type { JobAtRevision } from './read-store';
 import {
   cancelledRecord,
-  drop,
+  deleteOp,
   dropWaiting,
   encodeJson,
   endsCodec,
+  getUniqueKey,
   joinWrites,
-  type OwnHome,
-  putOver,
+  putFinished,
   putReady,
+  type RecordStorage,
   unchanged,
-  uniqueKeyOf,
 } from './records';
 import { absent, type JobsEtcd } from './worker-store';
 
-/** Takes a job from where it rests: queued, waiting, set aside, or over. Holds while it is there as it was read. */
-const takeAway = ({ id, phase, record, over, kv, home, revision }: JobNow): LaneWrite => {
+/**
+ * Builds the write that removes a queued, waiting, quarantined or finished job from its current location, provided that
+ * the location is unchanged.
+ */
+const removeFromLocation = ({ id, phase, record, over, kv, storage, revision }: JobAtRevision): LaneWrite => {
   const compares = [unchanged(kv)];
   if (phase === 'scheduled' || phase === 'retrying') return { compares, ...dropWaiting(id, record) };
   const bucket = over === null ? {} : { bucket: { name: bucketName(over.phase, over.endedAtMs), lease: kv.lease } };
-  const counts = [{ queueId: queueIdIn(id), phase, by: -1, ...bucket }];
-  if (home === undefined) return { compares, counts, ops: [drop(kv.key)] };
+  const counts = [{ queueId: getJobQueueId(id), phase, by: -1, ...bucket }];
+  if (storage === undefined) return { compares, counts, ops: [deleteOp(kv.key)] };
   if (over !== null) {
     const ends = endsCodec.decode(kv).value;
-    const jobs = ends.jobs.filter(([slot]) => slot !== slotOf(id));
+    const jobs = ends.jobs.filter(([slot]) => slot !== getJobSlot(id));
     return {
       compares,
       counts,
       ops: [
         jobs.length === 0
-          ? drop(kv.key)
+          ? deleteOp(kv.key)
           : { kind: 'put', key: kv.key, value: encodeJson({ ...ends, jobs }), lease: kv.lease },
       ],
     };
   }
-  const entry = home === 'live' ? liveEntryOf(kv, revision) : entryOf(kv);
-  const rest = home === 'page' ? runsOf(listSlots(entry?.slots ?? []).filter((slot) => slot !== slotOf(id))) : [];
+  const entry = storage === 'live' ? toLegacyEntry(kv, revision) : parseOpenEntry(kv);
+  const rest =
+    storage === 'page' ? toSlotRanges(listSlots(entry?.slots ?? []).filter((slot) => slot !== getJobSlot(id))) : [];
   return joinWrites([
-    takeFrom(entry === null ? [] : [{ entry, rest }]),
-    { counts, ops: home === 'page' ? [] : [drop(homeKeyOf({ id, home }))] },
+    takeFromEntries(entry === null ? [] : [{ entry, rest }]),
+    { counts, ops: storage === 'page' ? [] : [deleteOp(getStorageKey({ id, storage }))] },
   ]);
 };
 
-/** Cancels a job that does not run; a wish for that is done with. */
-export const cancelResting = (job: JobNow, at: { nowMs: number; bucket: Bucket }): LaneWrite =>
+/** Builds the write that cancels a job that is not running and deletes its cancel request. */
+export const cancelInactiveJob = (job: JobAtRevision, options: { nowMs: number; bucket: Bucket }): LaneWrite =>
   joinWrites([
-    takeAway(job),
-    putOver(job.id, cancelledRecord(job.record, at.nowMs), at.bucket),
-    { ops: [drop(keys.jobs.cancel(job.id))] },
+    removeFromLocation(job),
+    putFinished(job.id, cancelledRecord(job.record, options.nowMs), options.bucket),
+    { ops: [deleteOp(keys.jobs.cancel(job.id))] },
   ]);
 
-/** Queues a job again as if it had never been tried; its history stays. Does not hold while another job with its unique key is alive. */
-export const retryResting = (job: JobNow, home: OwnHome): LaneWrite => {
+/**
+ * Builds the write that queues a job again with zero attempts and its history intact. For a finished job, the write
+ * fails if another unfinished job has the same unique key.
+ */
+export const retryInactiveJob = (job: JobAtRevision, storage: RecordStorage): LaneWrite => {
   const { id, record, over } = job;
-  const key = uniqueKeyOf(record);
+  const key = getUniqueKey(record);
   const unique =
     over !== null && record.uniqueKey !== undefined
       ? [{ compares: [absent(key)], ops: [{ kind: 'put' as const, key, value: encodeUnique(id) }] }]
       : [];
   return joinWrites([
-    takeAway(job),
-    putReady(id, asNew(record), home),
-    { ops: [drop(keys.jobs.cancel(id))] },
+    removeFromLocation(job),
+    putReady(id, resetForRetry(record), storage),
+    { ops: [deleteOp(keys.jobs.cancel(id))] },
     ...unique,
   ]);
 };
 
-/** Removes the record of a job that is over or set aside, and its payload from the page that it came in. */
-export const removeResting = async (
+/** Builds the write that deletes a finished or quarantined job and erases its payload from its page. */
+export const deleteInactiveJob = async (
   etcd: Pick<JobsEtcd, 'get'>,
-  job: JobNow,
+  job: JobAtRevision,
   signal: AbortSignal,
 ): Promise<LaneWrite> => {
   const unique = {
-    ops: job.over === null && job.record.uniqueKey !== undefined ? [drop(uniqueKeyOf(job.record))] : [],
+    ops: job.over === null && job.record.uniqueKey !== undefined ? [deleteOp(getUniqueKey(job.record))] : [],
   };
-  const page = await etcd.get(keys.jobs.page(pageOf(job.id)), { signal });
-  if (page === null) return joinWrites([takeAway(job), unique]);
-  const value = pageWithout(page.value, slotOf(job.id));
+  const page = await etcd.get(keys.jobs.page(getPageName(job.id)), { signal });
+  if (page === null) return joinWrites([removeFromLocation(job), unique]);
+  const value = pageWithout(page.value, getJobSlot(job.id));
   return joinWrites([
-    takeAway(job),
-    { compares: [unchanged(page)], ops: [value === null ? drop(page.key) : { kind: 'put', key: page.key, value }] },
+    removeFromLocation(job),
+    { compares: [unchanged(page)], ops: [value === null ? deleteOp(page.key) : { kind: 'put', key: page.key, value }] },
   ]);
 };
 
-const asNew = (record: JobRecord | OverRecord): JobRecord => {
+const resetForRetry = (record: JobRecord | FinishedJobRecord): JobRecord => {
   const {
     v,
     kind,
@@ -112,7 +122,7 @@ const asNew = (record: JobRecord | OverRecord): JobRecord => {
     after,
     history,
   } = record;
-  const kept = {
+  const optionalFields = {
     ...(sealed === undefined ? {} : { sealed }),
     ...(replica === undefined ? {} : { replica }),
     ...(after === undefined ? {} : { after }),
@@ -120,74 +130,92 @@ const asNew = (record: JobRecord | OverRecord): JobRecord => {
     ...(uniqueKey === undefined ? {} : { uniqueKey }),
     ...(history === undefined ? {} : { history }),
   };
-  return { v, kind, queue, payload, createdAtMs, createdBy, retry, attempts: 0, ...kept };
+  return { v, kind, queue, payload, createdAtMs, createdBy, retry, attempts: 0, ...optionalFields };
 };
 
 const UniqueSchema = z.object({ v: z.literal(1), id: z.string() });
 const uniqueCodec = createCodec(UniqueSchema);
+/** Encodes the value of a unique key, which is the ID of the job that holds the key. */
 export const encodeUnique = (id: string): Uint8Array => uniqueCodec.encode({ v: 1, id });
-/** The job that is alive with this unique key; null for none. */
+/** Returns the ID of the unfinished job with this unique key, or null if there is none. */
 export const findUnique = async (
   etcd: Pick<JobsEtcd, 'get'>,
   record: Pick<JobRecord, 'kind' | 'uniqueKey'>,
   signal: AbortSignal,
 ): Promise<string | null> => {
-  const kv = await etcd.get(uniqueKeyOf(record), { signal });
+  const kv = await etcd.get(getUniqueKey(record), { signal });
   return kv === null ? null : uniqueCodec.decode(kv).value.id;
 };
 
-/** What an idempotency key answered with: the jobs it made. `digest` is that of the request. */
-const onceCodec = createCodec(z.object({ v: z.literal(1), digest: z.string(), ids: z.array(z.string()) }));
-export const putOnce = (key: string, answer: { digest: string; ids: readonly string[] }, lease: bigint): Op => ({
+/** The record of an idempotency key: the IDs of the jobs that the request created, and the request's digest. */
+const idempotencyCodec = createCodec(z.object({ v: z.literal(1), digest: z.string(), ids: z.array(z.string()) }));
+/** Builds the operation that stores an idempotency record on the given lease. */
+export const putIdempotencyRecord = (
+  key: string,
+  record: { digest: string; ids: readonly string[] },
+  lease: bigint,
+): Op => ({
   kind: 'put',
-  key: keys.jobs.once(key),
-  value: onceCodec.encode({ v: 1, digest: answer.digest, ids: [...answer.ids] }),
+  key: keys.jobs.idempotencyKey(key),
+  value: idempotencyCodec.encode({ v: 1, digest: record.digest, ids: [...record.ids] }),
   lease,
 });
-export const findOnce = async (
+/** Returns the record of an idempotency key, or null if there is none. */
+export const findIdempotencyRecord = async (
   etcd: Pick<JobsEtcd, 'get'>,
   key: string,
   signal: AbortSignal,
 ): Promise<{ digest: string; ids: readonly string[] } | null> => {
-  const kv = await etcd.get(keys.jobs.once(key), { signal });
-  return kv === null ? null : onceCodec.decode(kv).value;
+  const kv = await etcd.get(keys.jobs.idempotencyKey(key), { signal });
+  return kv === null ? null : idempotencyCodec.decode(kv).value;
 };
 
-/** A wish to cancel a job that a worker has, or may get: whoever runs it hears it. */
-export const wishCancel = (id: string, at: { nowMs: number; bucket: Bucket }): LaneWrite =>
+/**
+ * Builds the write that stores a cancel request for a job that is running or may be claimed soon. The job's worker
+ * watches these requests.
+ */
+export const putCancelRequest = (id: string, options: { nowMs: number; bucket: Bucket }): LaneWrite =>
   joinWrites([
     {
       ops: [
-        { kind: 'put', key: keys.jobs.cancel(id), value: encodeJson({ v: 1, atMs: at.nowMs }), lease: at.bucket.lease },
+        {
+          kind: 'put',
+          key: keys.jobs.cancel(id),
+          value: encodeJson({ v: 1, atMs: options.nowMs }),
+          lease: options.bucket.lease,
+        },
       ],
     },
   ]);
 
-/** Which of these jobs somebody wishes to cancel. */
-export const readWishedCancels = async (
+/** Returns those of the job IDs that have a cancel request. */
+export const readCancelRequests = async (
   etcd: Pick<JobsEtcd, 'range'>,
   ids: readonly string[],
   signal: AbortSignal,
 ): Promise<readonly string[]> => {
   const { kvs } = await etcd.range({ prefix: keys.jobs.cancels, keysOnly: true }, { signal });
-  const wished = new Set(kvs.map(({ key }) => key));
-  return ids.filter((id) => wished.has(keys.jobs.cancel(id)));
+  const requested = new Set(kvs.map(({ key }) => key));
+  return ids.filter((id) => requested.has(keys.jobs.cancel(id)));
 };
 
-/** The wishes that stand, by the id of their job with the revision of each: at once and after each change, until the signal aborts. */
-export const followCancels = async function* (
+/**
+ * Yields all cancel requests as a map from job ID to revision, immediately and after each change, until the signal
+ * aborts.
+ */
+export const watchCancelRequests = async function* (
   etcd: Pick<JobsEtcd, 'range' | 'watch'>,
   signal: AbortSignal,
 ): AsyncGenerator<ReadonlyMap<string, bigint>> {
   const prefix = keys.jobs.cancels;
-  const first = await etcd.range({ prefix, keysOnly: true }, { signal });
-  const wishes = new Map(first.kvs.map(({ key, modRevision }) => [key.slice(prefix.length), modRevision]));
-  yield wishes;
-  for await (const { events } of etcd.watch({ prefix, fromRevision: first.revision + 1n, signal })) {
+  const initial = await etcd.range({ prefix, keysOnly: true }, { signal });
+  const requests = new Map(initial.kvs.map(({ key, modRevision }) => [key.slice(prefix.length), modRevision]));
+  yield requests;
+  for await (const { events } of etcd.watch({ prefix, fromRevision: initial.revision + 1n, signal })) {
     for (const { kind, kv } of events) {
-      if (kind === 'put') wishes.set(kv.key.slice(prefix.length), kv.modRevision);
-      else wishes.delete(kv.key.slice(prefix.length));
+      if (kind === 'put') requests.set(kv.key.slice(prefix.length), kv.modRevision);
+      else requests.delete(kv.key.slice(prefix.length));
     }
-    yield wishes;
+    yield requests;
   }
 };

@@ -1,20 +1,22 @@
+// Tests against a real etcd that the store's compare-and-swap conditions prevent double claims and stale writes.
+
 import { makeJobId } from '@quorate/core/jobs/job-id';
 import type { JobRecord } from '@quorate/core/jobs/job-record';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
 import { createBuckets } from './buckets';
-import { cancelResting } from './changes-store';
-import { endJobs } from './end-store';
+import { cancelInactiveJob } from './changes-store';
 import { createLane, type LaneWrite } from './lane';
-import { entryOf, heldOf, readLive, takeFrom } from './open-store';
+import { readLostClaims, recoverClaim } from './maintenance-store';
+import { getEntryJobs, parseOpenEntry, readLegacyEntries, takeFromEntries } from './open-store';
+import { planOutcomes } from './outcome-store';
 import { findJob } from './read-store';
-import { joinWrites, type OwnHome, putReady } from './records';
-import { readLostClaims, recoverClaim } from './tend-store';
+import { joinWrites, putReady, type RecordStorage } from './records';
 import { putClaim, readClaims, registered, registerWorker, unregisterWorker } from './worker-store';
 
 const NEVER = new AbortController().signal;
-const SURE = { signal: NEVER, untilSure: false };
+const WRITE_OPTIONS = { signal: NEVER, retryUntilKnown: false };
 let server: TestEtcd;
 beforeAll(async () => {
   server = await startTestEtcd({ address: '127.0.42.14' });
@@ -31,48 +33,50 @@ const record: JobRecord = {
 const ID = makeJobId({ queueId: 'abc1234', shard: '04', priority: 5, nowMs: 1, tail: '00000000' });
 const lane = (name: string) => createLane(server.client, name);
 const write = async (...parts: Partial<LaneWrite>[]): Promise<boolean> =>
-  (await lane('any').write(joinWrites(parts), SURE)).ok;
+  (await lane('any').write(joinWrites(parts), WRITE_OPTIONS)).ok;
 const endDeps = () => ({ buckets: createBuckets(server.client), random: () => 0.5, signal: NEVER });
-const never = (): never => {
-  throw new Error('it is not there');
+const failMissing = (): never => {
+  throw new Error('the expected record does not exist');
 };
 
-/** A job as whoever would claim it has seen it, and its claim by a worker. */
-const seeOne = async (home: OwnHome) => {
-  await write(putReady(ID, record, home));
+/** Queues a job and reads its entry. Returns a function that registers a worker and claims the job with that entry. */
+const queueJob = async (storage: RecordStorage) => {
+  await write(putReady(ID, record, storage));
   const open = await server.client.get(keys.jobs.open(ID));
-  const entry = (open === null ? (await readLive(server.client, NEVER)).get('abc1234')?.[0] : entryOf(open)) ?? never();
+  const entry =
+    (open === null ? (await readLegacyEntries(server.client, NEVER)).get('abc1234')?.[0] : parseOpenEntry(open)) ??
+    failMissing();
   return async (id: string) => {
     const worker = await registerWorker(
       server.client,
       { id, ttlSeconds: 60, record: { v: 2, replica: 'n1', startedAtMs: 0 } },
       NEVER,
     );
-    const key = keys.jobs.claim(id, 1, home === 'live');
+    const key = keys.jobs.claim(id, 1, storage === 'live');
     const claim = {
       compares: [registered(worker)],
-      ops: [putClaim({ key, replica: 'n1', claimedAtMs: 5, fenceOffset: 0n }, heldOf(entry, [0]))],
+      ops: [putClaim({ key, replica: 'n1', claimedAtMs: 5, fenceOffset: 0n }, getEntryJobs(entry, [0]))],
     };
-    return { worker, isClaimed: await write(claim, takeFrom([{ entry, rest: [] }])) };
+    return { worker, isClaimed: await write(claim, takeFromEntries([{ entry, rest: [] }])) };
   };
 };
 
-describe.each(['own', 'live'] as const)('a job in %s/', (home) => {
-  it('is claimed by one of two who have seen it', async () => {
-    const claimAs = await seeOne(home);
+describe.each(['own', 'live'] as const)('a job in %s/', (storage) => {
+  it('is claimed by only one of two workers that read the same entry', async () => {
+    const claimAs = await queueJob(storage);
     expect([(await claimAs('w1')).isClaimed, (await claimAs('w2')).isClaimed]).toEqual([true, false]);
   });
 
-  it('is not cancelled by who has looked right before its claim', async () => {
-    const claimAs = await seeOne(home);
-    const job = (await findJob(server.client, ID, NEVER)) ?? never();
+  it('cannot be canceled based on a read from before its claim', async () => {
+    const claimAs = await queueJob(storage);
+    const job = (await findJob(server.client, ID, NEVER)) ?? failMissing();
     await claimAs('w1');
-    expect(await write(cancelResting(job, { nowMs: 9, bucket: { name: 'cancelled-0', lease: 0n } }))).toBe(false);
+    expect(await write(cancelInactiveJob(job, { nowMs: 9, bucket: { name: 'cancelled-0', lease: 0n } }))).toBe(false);
   });
 
-  it('is recovered once when its worker is gone, and not before; that worker records nothing after it', async () => {
-    const { worker } = await (await seeOne(home))('w1');
-    const claim = (await readClaims(server.client, {}, NEVER)).claims[0] ?? never();
+  it('is recovered exactly once after its worker is gone, and that worker can no longer write an outcome', async () => {
+    const { worker } = await (await queueJob(storage))('w1');
+    const claim = (await readClaims(server.client, {}, NEVER)).claims[0] ?? failMissing();
     const recover = (name: string) =>
       recoverClaim({ etcd: server.client, lane: lane(name), ...endDeps() }, claim, {
         nowMs: 10,
@@ -82,23 +86,23 @@ describe.each(['own', 'live'] as const)('a job in %s/', (home) => {
     await unregisterWorker(server.client, worker, NEVER);
     expect((await readLostClaims(server.client, NEVER)).lost).toEqual([claim]);
     expect((await Promise.all([recover('w2'), recover('w3')])).sort()).toEqual([0, 1]);
-    const job = { id: ID, home, attempt: 1, record, sizeBytes: 0, rest: null };
+    const job = { id: ID, storage, attempt: 1, record, sizeBytes: 0, rest: null };
     expect(
       await write(
-        (await endJobs(endDeps(), claim, [{ job, end: { kind: 'succeeded', result: null }, endedAtMs: 9 }])).write,
+        (await planOutcomes(endDeps(), claim, [{ job, end: { kind: 'succeeded', result: null }, endedAtMs: 9 }])).write,
       ),
     ).toBe(false);
     expect(await findJob(server.client, ID, NEVER)).toMatchObject({
       phase: 'queued',
-      home,
+      storage,
       record: { attempts: 1, lost: 1 },
     });
   });
 });
 
-describe('a worker of an older version', () => {
-  it('loses the shard that a job is claimed from, so that its own claim of it is refused', async () => {
-    const claimAs = await seeOne('live');
+describe('a worker of a version before 0.3.0', () => {
+  it('loses ownership of a shard when a newer worker claims from it', async () => {
+    const claimAs = await queueJob('live');
     await write({
       ops: ['04', '05'].map((shard) => ({
         kind: 'put',
@@ -115,16 +119,16 @@ describe('a worker of an older version', () => {
 });
 
 describe('a lane', () => {
-  it('knows that another process of its name has written, and goes on behind it', async () => {
-    const one = lane('twin');
-    const other = lane('twin');
+  it('detects a write from another process with the same lane name and keeps the counts correct', async () => {
+    const first = lane('twin');
+    const second = lane('twin');
     const put = (at: ReturnType<typeof lane>, id: string) =>
-      at.write({ compares: [], ...putReady(id, record, 'own') }, SURE);
+      at.write({ compares: [], ...putReady(id, record, 'own') }, WRITE_OPTIONS);
     const ids = ['1', '2', '3', '4'].map((digit) =>
       makeJobId({ queueId: 'qqqqqqq', shard: '09', priority: 5, nowMs: 1, tail: `0000000${digit}` }),
     );
-    for (const [at, id] of ids.entries()) expect((await put(at % 2 === 0 ? one : other, id)).ok).toBe(true);
-    const { kvs } = await server.client.range({ prefix: keys.jobs.countsOf('twin') });
+    for (const [at, id] of ids.entries()) expect((await put(at % 2 === 0 ? first : second, id)).ok).toBe(true);
+    const { kvs } = await server.client.range({ prefix: keys.jobs.laneCountsPrefix('twin') });
     expect(kvs.map(({ value }) => JSON.parse(new TextDecoder().decode(value)))).toEqual([{ queued: 4 }]);
   });
 });

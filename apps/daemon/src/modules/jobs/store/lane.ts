@@ -1,9 +1,9 @@
 /**
- * A lane: the way every write of the job queue takes. One lane has one transaction under way at a time, and every transaction compares and
- * changes the lane's own key. So of all copies of it that reach etcd exactly one applies, however late, although the keys of jobs come and go:
- * a copy that arrives after the job was done cannot bring it back. The counts per queue and phase ride in the same transactions.
+ * Every write of the job queue goes through a lane. A lane has one transaction in flight at a time, and each
+ * transaction compares and updates the lane's own key. A transaction therefore applies at most once, even if a retried
+ * copy reaches etcd after the job has finished. The same transaction updates the job counters per class and phase.
  *
- * Lanes are named after the replica, so that they are as many as replicas are, whatever restarts.
+ * Lanes are named after their replica, so restarts do not create new lanes.
  */
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { JobPhase } from '@quorate/core/jobs/phase';
@@ -15,14 +15,18 @@ import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { type CommitResult, commit } from '../../../platform/store/txn';
 
-/** Operations in one transaction: etcd takes 128, the lane's own keys among them. */
+/** The maximum number of operations per write. etcd allows 128, including the lane's own keys. */
 export const LANE_OPS_MAX = 118;
-/** Bytes of values in one transaction; etcd takes 1.5 MiB. */
+/** The maximum size of the values in one transaction. etcd allows 1.5 MiB. */
 export const LANE_BYTES_MAX = 1_000_000;
-const REPEAT_AFTER_MS = 50;
+const RETRY_DELAY_MS = 50;
 
+/** A shared lease on which records expire. See buckets.ts. */
 export type Bucket = { readonly name: string; readonly lease: bigint };
-/** `by` jobs more (or fewer) in this phase. Jobs that are over are counted in the bucket whose lease takes them away. */
+/**
+ * A change to the number of jobs in a phase. Finished jobs are counted per retention bucket, so that the count expires
+ * with the jobs.
+ */
 export type CountChange = {
   readonly queueId: string;
   readonly phase: JobPhase;
@@ -38,86 +42,88 @@ export type LaneResult = Extract<CommitResult, { ok: true }> | { readonly ok: fa
 
 export type Lane = {
   /**
-   * Commits when all compares hold; `{ ok: false }`: one does not, nothing was written. With `untilSure` it goes on for as long as the outcome is
-   * unknown, until the signal aborts; else throws what `commit` throws. Never called while a write is under way.
+   * Commits the write, or returns `{ ok: false }` if a compare failed and nothing was written. With `retryUntilKnown`,
+   * transient errors are retried until the result is known or the signal aborts. Otherwise, errors from `commit` are
+   * thrown. Calls must not overlap.
    */
   readonly write: (
     write: LaneWrite,
-    options: { readonly signal: AbortSignal; readonly untilSure: boolean },
+    options: { readonly signal: AbortSignal; readonly retryUntilKnown: boolean },
   ) => Promise<LaneResult>;
 };
 
 const CountSchema = z.record(z.string(), z.number().int());
-type Counted = { values: Record<string, number>; lease: bigint };
-type State = { modRevision: bigint; counts: Map<string, Counted> };
+type Counter = { values: Record<string, number>; lease: bigint };
+type LaneState = { modRevision: bigint; counts: Map<string, Counter> };
 type LaneEtcd = Pick<EtcdClient, 'txn' | 'status' | 'get' | 'range'>;
 
+/** Creates a lane. The name must start with the replica's name and be used by only one lane at a time. */
 export const createLane = (etcd: LaneEtcd, name: string): Lane => {
   const laneKey = keys.jobs.lane(name);
-  /** Null: not read yet, or a write ended without a word. */
-  let state: State | null = null;
+  /** The cached lane state, or null before the first read and after a write with an unknown result. */
+  let state: LaneState | null = null;
   let isBusy = false;
-  const own = randomHex(8);
+  const instanceId = randomHex(8);
   let writes = 0;
 
   const attempt = async (
     { compares, ops, counts }: LaneWrite,
-    mark: Uint8Array,
+    marker: Uint8Array,
     signal: AbortSignal,
   ): Promise<LaneResult | 'again'> => {
-    const at = state ?? (await readState(etcd, name, signal));
-    state = at;
-    const changed = changedCounts(at, name, counts);
-    const unmoved: Compare = { kind: 'mod-revision', key: laneKey, equals: at.modRevision };
+    const current = state ?? (await readState(etcd, name, signal));
+    state = current;
+    const changed = changedCounts(current, name, counts);
+    const laneUnchanged: Compare = { kind: 'mod-revision', key: laneKey, equals: current.modRevision };
     const countOps = [...changed].map(
       ([key, { values, lease }]): Op => ({ kind: 'put', key, value: Buffer.from(JSON.stringify(values)), lease }),
     );
     const txn = {
-      compares: [unmoved, ...compares],
-      then: [{ kind: 'put' as const, key: laneKey, value: mark }, ...ops, ...countOps],
+      compares: [laneUnchanged, ...compares],
+      then: [{ kind: 'put' as const, key: laneKey, value: marker }, ...ops, ...countOps],
       reads: [laneKey],
     };
-    const applied = (revision: bigint): LaneResult => {
-      for (const [key, count] of changed) at.counts.set(key, count);
-      at.modRevision = revision;
+    const markApplied = (revision: bigint): LaneResult => {
+      for (const [key, count] of changed) current.counts.set(key, count);
+      current.modRevision = revision;
       return { ok: true, revision };
     };
     const result = await commit({ etcd }, txn, { signal }).catch(async (error: unknown) => {
-      // A database that is full refuses this copy; one that was sent before it may have been taken.
+      // A full database rejects this copy of the transaction, but an earlier copy may have been applied.
       const found = isAppError(error, 'NO_SPACE') ? await etcd.get(laneKey, { signal }) : null;
-      if (!isSame(found, mark)) throw error;
+      if (!hasValue(found, marker)) throw error;
       return { ok: true as const, revision: found?.modRevision ?? 0n };
     });
-    if (result.ok) return { ...result, ...applied(result.revision) };
+    if (result.ok) return { ...result, ...markApplied(result.revision) };
     const found = result.reads[0] ?? null;
-    if (isSame(found, mark)) return applied(found?.modRevision ?? 0n);
-    if ((found?.modRevision ?? 0n) === at.modRevision) return { ok: false };
-    // An earlier process of this replica had a write under way: its copy arrived late.
+    if (hasValue(found, marker)) return markApplied(found?.modRevision ?? 0n);
+    if ((found?.modRevision ?? 0n) === current.modRevision) return { ok: false };
+    // A delayed write from a previous process of this replica has changed the lane's key.
     state = null;
     return 'again';
   };
 
   return {
-    write: async (write, { signal, untilSure }) => {
+    write: async (write, { signal, retryUntilKnown }) => {
       if (isBusy)
         throw new AppError('INTERNAL', {
           message: 'a job writer received a second write before the first one finished',
         });
       isBusy = true;
       writes += 1;
-      // The same for all copies: whichever of them applied, it is known again.
-      const mark = Buffer.from(JSON.stringify({ v: 1, mark: `${own}-${writes}` }));
+      // All copies of this write have the same marker, which shows later whether one of them was applied.
+      const marker = Buffer.from(JSON.stringify({ v: 1, mark: `${instanceId}-${writes}` }));
       try {
         for (;;) {
-          const result = await attempt(write, mark, signal).catch((error: unknown) => {
-            if (untilSure && !signal.aborted && isTransient(error)) return 'again' as const;
+          const result = await attempt(write, marker, signal).catch((error: unknown) => {
+            if (retryUntilKnown && !signal.aborted && isTransient(error)) return 'again' as const;
             throw error;
           });
           if (result !== 'again') return result;
-          await systemClock.sleep(REPEAT_AFTER_MS, signal);
+          await systemClock.sleep(RETRY_DELAY_MS, signal);
         }
       } catch (error) {
-        // What became of it is not known: the next write looks first.
+        // The result is unknown, so the next write must read the state again.
         state = null;
         throw error;
       } finally {
@@ -127,12 +133,12 @@ export const createLane = (etcd: LaneEtcd, name: string): Lane => {
   };
 };
 
-/** The lane's key and counts, as of one revision. */
-const readState = async (etcd: LaneEtcd, name: string, signal: AbortSignal): Promise<State> => {
+/** Reads the lane's key and counters at one revision. */
+const readState = async (etcd: LaneEtcd, name: string, signal: AbortSignal): Promise<LaneState> => {
   const key = keys.jobs.lane(name);
   const { kvs, revision } = await etcd.range({ prefix: key }, { signal });
-  const counted = await etcd.range({ prefix: keys.jobs.countsOf(name), revision }, { signal });
-  const counts = counted.kvs.flatMap((kv): [string, Counted][] => {
+  const counters = await etcd.range({ prefix: keys.jobs.laneCountsPrefix(name), revision }, { signal });
+  const counts = counters.kvs.flatMap((kv): [string, Counter][] => {
     const parsed = CountSchema.safeParse(safeJson(kv));
     return parsed.success ? [[kv.key, { values: parsed.data, lease: kv.lease }]] : [];
   });
@@ -147,28 +153,29 @@ const safeJson = (kv: KeyValue): unknown => {
   }
 };
 
-const changedCounts = (state: State, lane: string, changes: readonly CountChange[]): Map<string, Counted> => {
-  const changed = new Map<string, Counted>();
-  // By bucket, then by queue: hundreds of changes of a few counts, whose keys are long.
-  const found = new Map<string, Map<string, Counted>>();
+const changedCounts = (state: LaneState, lane: string, changes: readonly CountChange[]): Map<string, Counter> => {
+  const changed = new Map<string, Counter>();
+  // Group by bucket and then by class, to avoid building the long counter key for each of hundreds of changes.
+  const byBucket = new Map<string, Map<string, Counter>>();
   for (const { queueId, phase, by, bucket } of changes) {
     const name = bucket?.name ?? 'live';
-    const ofBucket = found.get(name) ?? new Map<string, Counted>();
-    if (ofBucket.size === 0) found.set(name, ofBucket);
-    let count = ofBucket.get(queueId);
+    const byClass = byBucket.get(name) ?? new Map<string, Counter>();
+    if (byClass.size === 0) byBucket.set(name, byClass);
+    let count = byClass.get(queueId);
     if (count === undefined) {
       const key = keys.jobs.count(lane, queueId, name);
       count = { values: { ...state.counts.get(key)?.values }, lease: bucket?.lease ?? 0n };
-      ofBucket.set(queueId, count);
+      byClass.set(queueId, count);
       changed.set(key, count);
     }
     count.values[phase] = (count.values[phase] ?? 0) + by;
   }
-  // As many have begun as have ended: the usual thing under load.
+  // Skip counters without a net change, which is common under steady load.
   for (const [key, { values }] of changed)
     if (Object.keys(values).every((phase) => values[phase] === state.counts.get(key)?.values[phase]))
       changed.delete(key);
   return changed;
 };
 
-const isSame = (kv: KeyValue | null, bytes: Uint8Array): boolean => kv !== null && Buffer.from(kv.value).equals(bytes);
+const hasValue = (kv: KeyValue | null, bytes: Uint8Array): boolean =>
+  kv !== null && Buffer.from(kv.value).equals(bytes);

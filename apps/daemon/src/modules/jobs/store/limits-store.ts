@@ -1,38 +1,39 @@
 /**
- * The cluster-wide limit of a queue. Jobs of it begin only by claims, and each claim of a limited queue compares and changes one key, the guard. So
- * what was counted after the guard was read is an upper bound for as long as the guard stays as it was: the limit is never exceeded, however many
- * workers claim at the same moment. Ends only subtract and need not compare anything.
+ * Implements the cluster-wide limit of a queue in etcd. Jobs start only through claims, and each claim from a limited
+ * queue compares and updates the queue's guard key. A count taken after reading the guard is therefore an upper bound
+ * while the guard is unchanged, so the limit is never exceeded. Finishing a job only lowers the count and needs no
+ * compare.
  */
-import { queueIdIn } from '@quorate/core/jobs/job-id';
+import { getJobQueueId } from '@quorate/core/jobs/job-id';
 import type { Compare, KeyValue, Op } from '@quorate/etcd/api';
 import { keys } from '../../../platform/store/keys';
 import { type KnownQueue, queueIdOfName } from './queues-store';
 import { encodeJson, queueCodec, type Step } from './records';
 import { type JobsEtcd, readClaims } from './worker-store';
 
-/** What must hold for a claim besides its own comparisons, and what it writes so that it goes on holding. */
+/** The extra compares and operations that a claim needs to respect queue rules. */
 export type ClaimGuard = { readonly compares: readonly Compare[]; readonly ops: readonly Op[] };
 
-/** What runs of some queues, all their classes and all workers together, and the guards that were read before it was counted. */
-export type Running = {
+/** The number of running jobs per queue name, and the revisions of the guard keys from before the count. */
+export type RunningCounts = {
   readonly counts: ReadonlyMap<string, number>;
   readonly guards: ReadonlyMap<string, bigint>;
   readonly revision: bigint;
 };
 
-type Wish = {
+type RunningQuery = {
   readonly queues: readonly string[];
-  /** Name of the queue that a class belongs to; null when it is not known here yet. */
-  readonly queueOf: (queueId: string) => string | null;
+  /** Returns the name of a class's queue, or null if the class is not cached yet. */
+  readonly getQueueName: (queueId: string) => string | null;
 };
 
-/** Counts from the claims: they are few, one for each hundred jobs that run. */
+/** Counts the running jobs of the named queues from the claims. Claims are few, because each one holds many jobs. */
 export const readRunning = async (
   etcd: Pick<JobsEtcd, 'txn' | 'range'>,
-  { queues, queueOf }: Wish,
+  { queues, getQueueName }: RunningQuery,
   signal: AbortSignal,
-): Promise<Running> => {
-  // First the guards: whatever is claimed after this moment changes one.
+): Promise<RunningCounts> => {
+  // Read the guards first, because any later claim changes one of them.
   const { gets, revision } = await etcd.txn(
     { compares: [], then: queues.map((queue) => ({ kind: 'get', key: keys.jobs.limit(queue) })) },
     { signal },
@@ -41,12 +42,12 @@ export const readRunning = async (
   const { claims } = await readClaims(etcd, {}, signal);
   const byClass = new Map<string, number>();
   for (const { jobs } of claims)
-    for (const { id } of jobs) byClass.set(queueIdIn(id), (byClass.get(queueIdIn(id)) ?? 0) + 1);
-  const isKnown = [...byClass.keys()].every((queueId) => queueOf(queueId) !== null);
-  const fresh = isKnown ? new Map<string, string>() : await readNames(etcd, signal);
+    for (const { id } of jobs) byClass.set(getJobQueueId(id), (byClass.get(getJobQueueId(id)) ?? 0) + 1);
+  const isKnown = [...byClass.keys()].every((queueId) => getQueueName(queueId) !== null);
+  const namesById = isKnown ? new Map<string, string>() : await readNames(etcd, signal);
   const counts = new Map(queues.map((queue) => [queue, 0]));
   for (const [queueId, count] of byClass) {
-    const queue = queueOf(queueId) ?? fresh.get(queueId) ?? '';
+    const queue = getQueueName(queueId) ?? namesById.get(queueId) ?? '';
     const sum = counts.get(queue);
     if (sum !== undefined) counts.set(queue, sum + count);
   }
@@ -66,7 +67,9 @@ const readNames = async (etcd: Pick<JobsEtcd, 'range'>, signal: AbortSignal): Pr
   );
 };
 
-/** What a claim compares and writes: the rules of each queue as they are known here, and the guards of the limited ones. */
+/**
+ * Builds a claim's guard. It compares each queue record, and compares and updates the guard key of each limited queue.
+ */
 export const claimGuard = (rules: readonly KnownQueue[], guards: ReadonlyMap<string, bigint>): ClaimGuard => ({
   compares: [
     ...rules.map(
@@ -83,13 +86,18 @@ export const claimGuard = (rules: readonly KnownQueue[], guards: ReadonlyMap<str
   ),
 });
 
-/** Rides in the transaction that ends jobs of limited queues: whoever waits for their places hears of it. */
+/**
+ * Builds the freed-capacity signals for a transaction that ends attempts in limited queues. The signals wake workers
+ * that wait for capacity.
+ */
 export const freedStep = (queues: readonly string[]): Step => ({
   ops: queues.map((queue) => ({ kind: 'put', key: keys.jobs.freed(queue), value: encodeJson({ v: 1 }) })),
   counts: [],
 });
 
-/** The same for whoever does not follow the rules of queues: of these (names), those that are limited now. */
+/**
+ * Like `freedStep`, but reads from etcd which of the named queues are limited, for callers without cached queue rules.
+ */
 export const readFreedStep = async (
   etcd: Pick<JobsEtcd, 'txn'>,
   queues: Iterable<string>,
@@ -110,11 +118,11 @@ const isLimited = (kv: KeyValue | null): boolean => {
   }
 };
 
-/** Queues that have got places, from now on until the signal aborts. */
-export const followFreed = async function* (
+/** Yields the queues in which capacity was freed, from now until the signal aborts. */
+export const watchFreed = async function* (
   etcd: Pick<JobsEtcd, 'watch'>,
   signal: AbortSignal,
 ): AsyncGenerator<{ readonly queues: readonly string[]; readonly revision: bigint }> {
-  for await (const { events, revision } of etcd.watch({ prefix: keys.jobs.freeds, signal }))
-    yield { queues: [...new Set(events.map(({ kv }) => kv.key.slice(keys.jobs.freeds.length)))], revision };
+  for await (const { events, revision } of etcd.watch({ prefix: keys.jobs.freedPrefix, signal }))
+    yield { queues: [...new Set(events.map(({ kv }) => kv.key.slice(keys.jobs.freedPrefix.length)))], revision };
 };

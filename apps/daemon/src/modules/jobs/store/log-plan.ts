@@ -1,6 +1,7 @@
 /**
- * How lines become chunks of a job's log. Pure. A small chunk at the end is written anew with more lines, so that a slow log does not become
- * thousands of keys; beyond its bound a log loses its oldest chunks.
+ * Pure functions that plan how new lines are stored in the chunks of a job's log. A small last chunk is rewritten with
+ * the new lines, so that a slow log does not create thousands of keys. A log that exceeds its size limit loses its
+ * oldest chunks.
  */
 import { JOB_LOG_MAX_BYTES, type JobLogLine } from '@quorate/core/api/job-log';
 import type { Compare, Op } from '@quorate/etcd/api';
@@ -8,13 +9,13 @@ import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { createCodec } from '../../../platform/store/records';
 
-/** A chunk is closed when it has this much; about what one flush brings. */
+/** The maximum size of a chunk, which is about the size of one flush. */
 export const LOG_CHUNK_BYTES = 16 * 1024;
-/** A chunk below this is written anew with the lines that follow. */
-const GROWS_BELOW_BYTES = 4 * 1024;
-/** What a line costs beside its text. */
+/** A last chunk below this size is extended with new lines. */
+const EXTEND_BELOW_BYTES = 4 * 1024;
+/** The overhead per line, in addition to its text. */
 const LINE_BYTES = 24;
-/** Chunks that one write takes away at most: more than it brings. */
+/** The maximum number of chunks that one write deletes. This is more than a write adds. */
 export const LOG_TRIM_MAX = 8;
 
 export type LogLine = { readonly atMs: number; readonly stream: JobLogLine['stream']; readonly text: string };
@@ -22,24 +23,27 @@ export type LogLine = { readonly atMs: number; readonly stream: JobLogLine['stre
 const ChunkSchema = z.object({
   v: z.literal(1),
   attempt: z.number().int().positive(),
-  /** Bytes of all lines before this chunk, also of those that are gone. */
+  /** The total bytes of all lines before this chunk, including deleted lines. */
   before: z.number().int().nonnegative(),
-  /** Lines that were never written because they were too many, from the job's beginning up to this chunk. */
+  /** The total number of lines that were dropped without being stored, from the start of the job up to this chunk. */
   lost: z.number().int().nonnegative(),
   lines: z.array(z.tuple([z.number(), z.enum(['out', 'err', 'note']), z.string()])),
 });
 export type LogChunk = z.infer<typeof ChunkSchema>;
 export const logChunkCodec = createCodec(ChunkSchema);
 
-type Place = { readonly seq: number; readonly before: number };
-/** The end of a log, where the next lines go, and its oldest chunks, the first to go. */
+type ChunkPosition = { readonly seq: number; readonly before: number };
+/** The last chunk of a log, to which lines are appended, and the oldest chunks, which are deleted first. */
 export type LogTail = {
   readonly last: { readonly seq: number; readonly modRevision: bigint; readonly chunk: LogChunk } | null;
-  readonly oldest: readonly Place[];
-  /** `oldest` names all chunks. Otherwise it must be read again before a log beyond its bound is written. */
-  readonly isWhole: boolean;
+  readonly oldest: readonly ChunkPosition[];
+  /**
+   * True if `oldest` lists all chunks. Otherwise, the tail must be read again before appending to a log that is near
+   * its limit.
+   */
+  readonly isComplete: boolean;
 };
-export const EMPTY_LOG: LogTail = { last: null, oldest: [], isWhole: true };
+export const EMPTY_LOG: LogTail = { last: null, oldest: [], isComplete: true };
 
 export type LogAppend = {
   readonly id: string;
@@ -51,36 +55,37 @@ export type LogAppend = {
 export type LogPlan = {
   readonly compares: readonly Compare[];
   readonly ops: readonly Op[];
-  /** The end of the log once this was written at the revision. */
+  /** Returns the new tail after the plan was committed at this revision. */
   readonly after: (revision: bigint) => LogTail;
 };
 
-/** False: the tail must be read again before more is written, because it does not name what would have to go. */
-export const isTailGood = (tail: LogTail): boolean => tail.isWhole || isFarFromBound(tail);
+/** Returns false if the tail must be read again before the next write, because it may not list the chunks to delete. */
+export const isTailUsable = (tail: LogTail): boolean => tail.isComplete || isFarFromLimit(tail);
 
-/** True while the next flush makes nothing go. */
-export const isFarFromBound = (tail: LogTail): boolean => bytesOfTail(tail) + 6 * LOG_CHUNK_BYTES < JOB_LOG_MAX_BYTES;
+/** Returns true if the next flush cannot require deleting chunks. */
+export const isFarFromLimit = (tail: LogTail): boolean => totalLogBytes(tail) + 6 * LOG_CHUNK_BYTES < JOB_LOG_MAX_BYTES;
 
+/** Returns the bytes that a line counts toward the log's size limit. */
 export const sizeOfLine = (text: string): number => Buffer.byteLength(text) + LINE_BYTES;
 
-/** Bytes of everything the log ever held. */
-export const bytesOfTail = ({ last }: LogTail): number =>
+/** Returns the total bytes that were ever written to the log. */
+export const totalLogBytes = ({ last }: LogTail): number =>
   last === null ? 0 : last.chunk.before + sizeOfLines(last.chunk.lines);
 
-/** The writes that add these lines behind the tail. They hold only while the log ends as the tail says. */
+/** Plans the operations that append lines to a log. The compares fail if the log has changed since `tail` was read. */
 export const planAppend = (tail: LogTail, append: LogAppend): LogPlan => {
   const { id, lease } = append;
-  const chunks = chunksOf(tail, append);
+  const chunks = buildChunks(tail, append);
   const first = chunks[0];
   const last = chunks.at(-1);
   if (first === undefined || last === undefined) return { compares: [], ops: [], after: () => tail };
-  const isGrown = first.seq === tail.last?.seq;
-  const places = [
+  const isExtended = first.seq === tail.last?.seq;
+  const positions = [
     ...tail.oldest,
-    ...chunks.slice(isGrown ? 1 : 0).map(({ seq, chunk }) => ({ seq, before: chunk.before })),
+    ...chunks.slice(isExtended ? 1 : 0).map(({ seq, chunk }) => ({ seq, before: chunk.before })),
   ];
   const total = last.chunk.before + sizeOfLines(last.chunk.lines);
-  const gone = places
+  const trimmed = positions
     .filter(({ seq, before }) => seq < first.seq && total - before > JOB_LOG_MAX_BYTES)
     .slice(0, LOG_TRIM_MAX);
   const puts = chunks.map(
@@ -95,46 +100,49 @@ export const planAppend = (tail: LogTail, append: LogAppend): LogPlan => {
     ...(tail.last === null
       ? []
       : [{ kind: 'mod-revision' as const, key: keys.jobs.logChunk(id, tail.last.seq), equals: tail.last.modRevision }]),
-    ...(isGrown ? [] : [{ kind: 'mod-revision' as const, key: keys.jobs.logChunk(id, first.seq), equals: 0n }]),
+    ...(isExtended ? [] : [{ kind: 'mod-revision' as const, key: keys.jobs.logChunk(id, first.seq), equals: 0n }]),
   ];
   return {
     compares,
-    ops: [...puts, ...gone.map(({ seq }): Op => ({ kind: 'delete', key: keys.jobs.logChunk(id, seq) }))],
+    ops: [...puts, ...trimmed.map(({ seq }): Op => ({ kind: 'delete', key: keys.jobs.logChunk(id, seq) }))],
     after: (modRevision) => ({
       last: { ...last, modRevision },
-      oldest: tail.isWhole ? places.filter((place) => !gone.includes(place)) : [],
-      isWhole: tail.isWhole,
+      oldest: tail.isComplete ? positions.filter((position) => !trimmed.includes(position)) : [],
+      isComplete: tail.isComplete,
     }),
   };
 };
 
-type Numbered = { readonly seq: number; readonly chunk: LogChunk };
+type NumberedChunk = { readonly seq: number; readonly chunk: LogChunk };
 
-/** The chunks to write, the grown one first. A line is never split; a chunk takes at least one. */
-const chunksOf = (tail: LogTail, { attempt, lines, lost }: LogAppend): readonly Numbered[] => {
+/**
+ * Returns the chunks to write, starting with the extended chunk if there is one. Lines are never split, and each chunk
+ * has at least one line.
+ */
+const buildChunks = (tail: LogTail, { attempt, lines, lost }: LogAppend): readonly NumberedChunk[] => {
   if (lines.length === 0) return [];
   const { last } = tail;
   const lostBefore = last?.chunk.lost ?? 0;
   const nextSeq = last === null ? 1 : last.seq + last.chunk.lines.length;
-  const isGrowing =
-    last !== null && last.chunk.attempt === attempt && sizeOfLines(last.chunk.lines) < GROWS_BELOW_BYTES;
-  const open = (seq: number, before: number) => ({ seq, before, size: 0, lines: [] as LogChunk['lines'] });
-  let now = isGrowing
+  const canExtend =
+    last !== null && last.chunk.attempt === attempt && sizeOfLines(last.chunk.lines) < EXTEND_BELOW_BYTES;
+  const newChunk = (seq: number, before: number) => ({ seq, before, size: 0, lines: [] as LogChunk['lines'] });
+  let current = canExtend
     ? { seq: last.seq, before: last.chunk.before, size: sizeOfLines(last.chunk.lines), lines: [...last.chunk.lines] }
-    : open(nextSeq, bytesOfTail(tail));
-  const all = [now];
+    : newChunk(nextSeq, totalLogBytes(tail));
+  const all = [current];
   for (const { atMs, stream, text } of lines) {
     const size = sizeOfLine(text);
-    if (now.lines.length > 0 && now.size + size > LOG_CHUNK_BYTES) {
-      now = open(now.seq + now.lines.length, now.before + now.size);
-      all.push(now);
+    if (current.lines.length > 0 && current.size + size > LOG_CHUNK_BYTES) {
+      current = newChunk(current.seq + current.lines.length, current.before + current.size);
+      all.push(current);
     }
-    now.lines.push([atMs, stream, text]);
-    now.size += size;
+    current.lines.push([atMs, stream, text]);
+    current.size += size;
   }
-  return all.map(({ seq, before, lines: held }) => ({
+  return all.map(({ seq, before, lines: chunkLines }) => ({
     seq,
-    chunk: { v: 1, attempt, before, lost: lostBefore + lost, lines: held },
+    chunk: { v: 1, attempt, before, lost: lostBefore + lost, lines: chunkLines },
   }));
 };
 

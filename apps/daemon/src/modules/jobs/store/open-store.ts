@@ -1,90 +1,102 @@
 /**
- * What may be claimed, and how it is taken: by compare-and-set of its entry in `open/`, so that anybody may try. Jobs in `live/` have no entry; they are
- * taken the way that versions before 0.3.0 understand. See modules/jobs/DESIGN.md.
+ * Reads and updates the entries in `open/`, which list the jobs that can be claimed. A worker takes jobs with a
+ * compare-and-swap on their entry. Legacy jobs in `live/` have no entry and are claimed with the protocol of versions
+ * before 0.3.0. See ../DESIGN.md.
  */
-import { allShards, idInPage, pageOf, parseJobId, queueIdIn, TIME_CHARS } from '@quorate/core/jobs/job-id';
-import { listSlots, runsOf, type Slots } from '@quorate/core/jobs/slots';
+import { allShards, getJobQueueId, getPageName, idInPage, parseJobId, TIME_CHARS } from '@quorate/core/jobs/job-id';
+import { listSlots, type Slots, toSlotRanges } from '@quorate/core/jobs/slots';
 import type { KeyValue, WatchEvent } from '@quorate/etcd/api';
 import { keys } from '../../../platform/store/keys';
 import type { LaneWrite } from './lane';
-import { decodeJob, drop, type Home, joinWrites, openCodec, putOpen, readOrNull, unchanged } from './records';
-import { type Held, type JobsEtcd, readClaims } from './worker-store';
+import { decodeJob, deleteOp, type JobStorage, joinWrites, openCodec, putOpen, readOrNull, unchanged } from './records';
+import { type JobRef, type JobsEtcd, readClaims } from './worker-store';
 
-/** Slots of a page, or one job, as they were seen. */
-export type Entry = Pick<KeyValue, 'key' | 'modRevision'> & {
-  /** Of the page, or of the job. */
+/** The claimable slots of a page, or one claimable job, at the revision that was read. */
+export type OpenEntry = Pick<KeyValue, 'key' | 'modRevision'> & {
+  /** The page name or the job ID. */
   readonly id: string;
-  readonly home: Home;
+  readonly storage: JobStorage;
   readonly kind: string;
   readonly attempt: number;
   readonly timeoutMs: number | undefined;
   readonly slots: Slots;
-  /** Of a job in `live/`: no claim named it at this revision. */
+  /** For a job in `live/`, a revision at which no claim included the job. */
   readonly freeAt?: bigint;
 };
-const ALONE: Slots = [[0, 1]];
+const SINGLE_SLOT: Slots = [[0, 1]];
 const UNKNOWN = 'unknown';
 
-/** Null for a page of which nobody can tell which slots are left. */
-export const entryOf = (kv: KeyValue): Entry | null => {
+/** Parses an entry. Returns null for a page entry that is unreadable, because its slots are unknown. */
+export const parseOpenEntry = (kv: KeyValue): OpenEntry | null => {
   const { key, modRevision } = kv;
   const id = key.slice(key.lastIndexOf('/') + 1);
   const { kind = UNKNOWN, attempt = 1, timeoutMs, slots } = readOrNull(kv, openCodec.decode) ?? {};
-  if (pageOf(id) !== id) return { key, modRevision, id, home: 'own', kind, attempt, timeoutMs, slots: ALONE };
-  return slots === undefined ? null : { key, modRevision, id, home: 'page', kind, attempt, timeoutMs, slots };
+  if (getPageName(id) !== id)
+    return { key, modRevision, id, storage: 'own', kind, attempt, timeoutMs, slots: SINGLE_SLOT };
+  return slots === undefined ? null : { key, modRevision, id, storage: 'page', kind, attempt, timeoutMs, slots };
 };
 
-/** A job in `live/` that no claim named at that revision. */
-export const liveEntryOf = (kv: KeyValue, freeAt: bigint): Entry => {
+/** Builds an entry for a job in `live/` that was unclaimed at the revision `freeAt`. */
+export const toLegacyEntry = (kv: KeyValue, freeAt: bigint): OpenEntry => {
   const { key, modRevision } = kv;
   const { kind = UNKNOWN, attempts = 0, timeoutMs } = readOrNull(kv, decodeJob) ?? {};
   return {
     key,
     modRevision,
-    id: keys.jobs.idOfLive(key),
-    home: 'live',
+    id: keys.jobs.parseLiveKey(key),
+    storage: 'live',
     kind,
     attempt: attempts + 1,
     timeoutMs,
-    slots: ALONE,
+    slots: SINGLE_SLOT,
     freeAt,
   };
 };
 
-/** The jobs in these slots of it. */
-export const heldOf = ({ id, home, attempt, timeoutMs }: Entry, slots: readonly number[]): Held[] =>
-  slots.map((slot) => ({ id: home === 'page' ? idInPage(id, slot) : id, home, attempt, timeoutMs }));
+/** Returns references to the jobs in these slots of an entry. */
+export const getEntryJobs = ({ id, storage, attempt, timeoutMs }: OpenEntry, slots: readonly number[]): JobRef[] =>
+  slots.map((slot) => ({ id: storage === 'page' ? idInPage(id, slot) : id, storage, attempt, timeoutMs }));
 
-export type Taking = { readonly entry: Entry /** Slots that stay. */; readonly rest: Slots };
+/** An entry to take jobs from. `rest` lists the slots that stay in the entry. */
+export type EntryUpdate = { readonly entry: OpenEntry; readonly rest: Slots };
 
-/** Takes from entries that are as they were seen; all are in `live/`, or none is. `rivals`: what the ids of all workers begin with that may run them. */
-export const takeFrom = (takings: readonly Taking[], rivals = ''): LaneWrite => {
-  const compares = takings.map(({ entry }) => unchanged(entry));
-  const freeAt = takings[0]?.entry.freeAt;
+/**
+ * Builds the write that takes jobs from entries, provided that the entries are unchanged. Either all or none of the
+ * entries must be in `live/`. `workerIdPrefix` is the common ID prefix of all workers that may run these jobs.
+ */
+export const takeFromEntries = (updates: readonly EntryUpdate[], workerIdPrefix = ''): LaneWrite => {
+  const compares = updates.map(({ entry }) => unchanged(entry));
+  const freeAt = updates[0]?.entry.freeAt;
   if (freeAt === undefined) {
-    const ops = takings.map(({ entry: { id, key, kind, timeoutMs }, rest }) =>
-      rest.length === 0 ? drop(key) : putOpen(id, { v: 1, kind, timeoutMs, slots: runsOf(listSlots(rest)) }),
+    const ops = updates.map(({ entry: { id, key, kind, timeoutMs }, rest }) =>
+      rest.length === 0 ? deleteOp(key) : putOpen(id, { v: 1, kind, timeoutMs, slots: toSlotRanges(listSlots(rest)) }),
     );
     return { compares, ops, counts: [] };
   }
-  // An older worker claims from the shards that it owns, and compares nothing else. So it loses these: it takes them again, and then reads all claims.
-  const shards = new Set(takings.map(({ entry }) => parseJobId(entry.id)?.shard ?? ''));
-  const ops = [...shards].map((shard) => drop(keys.jobs.owner(shard)));
+  // A legacy worker compares only its ownership of a shard when it claims. Deleting the owner key forces that worker to
+  // acquire the shard again and reread all claims.
+  const shards = new Set(updates.map(({ entry }) => parseJobId(entry.id)?.shard ?? ''));
+  const ops = [...shards].map((shard) => deleteOp(keys.jobs.owner(shard)));
   return joinWrites([
     { compares },
-    { compares: [{ kind: 'none-created-after', prefix: `${keys.jobs.olderClaims}${rivals}`, revision: freeAt }], ops },
+    {
+      compares: [
+        { kind: 'none-created-after', prefix: `${keys.jobs.legacyClaims}${workerIdPrefix}`, revision: freeAt },
+      ],
+      ops,
+    },
   ]);
 };
 
-/** The first entries of a class behind a key, as of one revision. */
+/** Reads the first entries of a class after a key, at one revision. */
 export const readOpen = async (
   etcd: Pick<JobsEtcd, 'range'>,
   { queueId, after, limit }: { queueId: string; after: string; limit: number },
   signal: AbortSignal,
 ): Promise<{ readonly kvs: readonly KeyValue[]; readonly more: boolean; readonly revision: bigint }> => {
-  const prefix = keys.jobs.opensOf(queueId);
-  // etcd counts all keys of a range, however few it is asked for. So it is asked for those of the next second first, then of the next half an hour: what
-  // they have in common is all of the time in their key but its last two digits, or four.
+  const prefix = keys.jobs.queueOpenPrefix(queueId);
+  // etcd counts all keys in a range regardless of the limit, so try narrow ranges first: about the next second, and
+  // then about the next half hour. These keys share all but the last two or four digits of their time.
   const bounds =
     after === prefix ? [] : [2, 4].map((digits) => `${after.slice(0, prefix.length + 1 + TIME_CHARS - digits)}~`);
   const kvs: KeyValue[] = [];
@@ -100,51 +112,57 @@ export const readOpen = async (
   return { kvs, more: kvs.length >= limit, revision: revision ?? 0n };
 };
 
-/** Jobs that are read at a time, beside those that run: of all, and where there are more, of one class in one shard. */
-const LIVE_AT_ONCE = { all: 256, each: 32 };
+/** How many unclaimed legacy jobs are read: in total, or per class and shard if there are more. */
+const LEGACY_READ_LIMITS = { all: 256, each: 32 };
 
-/** The first jobs in `live/` that nobody has claimed, by class. In few steps: the older what it says, the likelier that a claim is refused. */
-export const readLive = async (
+/**
+ * Reads the first unclaimed jobs in `live/`, grouped by class. It uses few reads, because a claim based on older data
+ * is more likely to fail.
+ */
+export const readLegacyEntries = async (
   etcd: Pick<JobsEtcd, 'range'>,
   signal: AbortSignal,
-): Promise<ReadonlyMap<string, readonly Entry[]>> => {
+): Promise<ReadonlyMap<string, readonly OpenEntry[]>> => {
   const { claims, revision } = await readClaims(etcd, {}, signal);
   const claimed = new Set(
-    claims.flatMap(({ jobs }) => jobs.flatMap(({ id, home }) => (home === 'live' ? [keys.jobs.live(id)] : []))),
+    claims.flatMap(({ jobs }) => jobs.flatMap(({ id, storage }) => (storage === 'live' ? [keys.jobs.live(id)] : []))),
   );
-  const free = (kvs: readonly KeyValue[]): Entry[] =>
-    kvs.filter(({ key }) => !claimed.has(key)).map((kv) => liveEntryOf(kv, revision));
-  const readShard = async (prefix: string, from = prefix): Promise<Entry[]> => {
-    const limit = LIVE_AT_ONCE.each + [...claimed].filter((key) => key.startsWith(prefix)).length;
+  const toUnclaimedEntries = (kvs: readonly KeyValue[]): OpenEntry[] =>
+    kvs.filter(({ key }) => !claimed.has(key)).map((kv) => toLegacyEntry(kv, revision));
+  const readShard = async (prefix: string, from = prefix): Promise<OpenEntry[]> => {
+    const limit = LEGACY_READ_LIMITS.each + [...claimed].filter((key) => key.startsWith(prefix)).length;
     const { kvs, more } = await etcd.range({ prefix, from, limit, revision }, { signal });
-    // Of a class that had the range to itself there is enough.
+    // If one class filled the whole range, skip to the next class.
     const [first, last] = [kvs[0], kvs.at(-1)].map((kv) => kv?.key.slice(0, kv.key.lastIndexOf('/') + 1));
     return [
-      ...free(kvs),
+      ...toUnclaimedEntries(kvs),
       ...(more ? await readShard(prefix, first === last ? `${last}~` : `${kvs.at(-1)?.key}\0`) : []),
     ];
   };
   const all = await etcd.range(
-    { prefix: keys.jobs.lives, limit: LIVE_AT_ONCE.all + claimed.size, revision },
+    { prefix: keys.jobs.legacyLivePrefix, limit: LEGACY_READ_LIMITS.all + claimed.size, revision },
     { signal },
   );
   const entries = all.more
     ? (await Promise.all(allShards().map((shard) => readShard(keys.jobs.shard(shard))))).flat()
-    : free(all.kvs);
-  const byClass = new Map<string, Entry[]>();
+    : toUnclaimedEntries(all.kvs);
+  const byClass = new Map<string, OpenEntry[]>();
   for (const entry of entries)
-    if (byClass.get(queueIdIn(entry.id))?.push(entry) === undefined) byClass.set(queueIdIn(entry.id), [entry]);
+    if (byClass.get(getJobQueueId(entry.id))?.push(entry) === undefined) byClass.set(getJobQueueId(entry.id), [entry]);
   return byClass;
 };
 
-/** Null first: what is read from then on is followed without gaps. Then each change below `open/` or `live/`. Throws when that history is compacted. */
-export const followReady = async function* (
+/**
+ * Watches `open/` or `live/`. Yields null first, and every change after that point follows without gaps. Throws if the
+ * history was compacted.
+ */
+export const watchClaimable = async function* (
   etcd: Pick<JobsEtcd, 'range' | 'watch'>,
-  among: 'opens' | 'lives',
+  area: 'openPrefix' | 'legacyLivePrefix',
   signal: AbortSignal,
 ): AsyncGenerator<readonly WatchEvent[] | null> {
   const { revision } = await etcd.range({ prefix: keys.jobs.workers, keysOnly: true, limit: 1 }, { signal });
   yield null;
-  for await (const { events } of etcd.watch({ prefix: keys.jobs[among], fromRevision: revision + 1n, signal }))
+  for await (const { events } of etcd.watch({ prefix: keys.jobs[area], fromRevision: revision + 1n, signal }))
     yield events;
 };

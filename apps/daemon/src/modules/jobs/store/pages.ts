@@ -1,71 +1,77 @@
 /**
- * A page: the jobs of one commit that have all but their payloads in common, as one value. It is JSON with a line for each job, so that whoever needs one of
- * them parses that one alone, and damage to a line costs no other. Each line names its slot: no damage gives a job the payload of its neighbour.
+ * Encodes and decodes pages. A page is one etcd value that holds jobs from one commit that differ only in payload and
+ * creation time. It is JSON with one line per job, so one job can be parsed alone and a corrupt line affects no other
+ * job. Each line starts with its slot number, so corruption cannot give a job another job's payload.
  */
 import { isTooDeep } from '@quorate/core/api/depth';
 import { AppError } from '@quorate/core/errors/app-error';
-import { pageOf, slotOf } from '@quorate/core/jobs/job-id';
+import { getJobSlot, getPageName } from '@quorate/core/jobs/job-id';
 import { type JobRecord, type PageHead, PageHeadSchema } from '@quorate/core/jobs/job-record';
 import type { KeyValue } from '@quorate/etcd/api';
 import { keys } from '../../../platform/store/keys';
-import { asStored, decodeJob, encodeJson, type Home, isRecord, jsonOf, readOrNull } from './records';
+import { asStored, decodeJob, encodeJson, isRecord, type JobStorage, readOrNull, tryParseJson } from './records';
 
-/** A page takes no further job when its lines have so many characters. */
+/** A page accepts no more jobs once its lines have this many characters. */
 export const PAGE_CHARS = 128_000;
-const OPENS = ',"jobs":[';
-const CLOSES = ']}';
+const JOBS_START = ',"jobs":[';
+const JOBS_END = ']}';
 
-/** Nothing but a queue, a kind and a payload: no time, no key, nothing to come after, no past. */
+/**
+ * Returns true if a job can be stored in a page, which requires that it has no run time, dependencies, unique key or
+ * earlier attempts.
+ */
 export const fitsPage = ({ runAtMs, awaits, after, uniqueKey, attempts }: JobRecord): boolean =>
   runAtMs === undefined && awaits === undefined && after === undefined && uniqueKey === undefined && attempts === 0;
 
-/** For two jobs of one class. */
-export const isSameHead = (one: PageHead, other: PageHead): boolean =>
-  one.kind === other.kind &&
-  one.createdBy === other.createdBy &&
-  one.timeoutMs === other.timeoutMs &&
-  one.retry.attempts === other.retry.attempts &&
-  one.retry.first === other.retry.first &&
-  one.retry.factor === other.retry.factor &&
-  one.retry.cap === other.retry.cap;
+/** Returns true if two jobs of the same class can share a page header. */
+export const isSameHead = (left: PageHead, right: PageHead): boolean =>
+  left.kind === right.kind &&
+  left.createdBy === right.createdBy &&
+  left.timeoutMs === right.timeoutMs &&
+  left.retry.attempts === right.retry.attempts &&
+  left.retry.first === right.retry.first &&
+  left.retry.factor === right.retry.factor &&
+  left.retry.cap === right.retry.cap;
 
-/** What a page says of one job, but for its slot. */
+/** Serializes a job's line in a page, without the slot number. */
 export const textInPage = ({ createdAtMs, payload, sealed }: JobRecord): string =>
   `${createdAtMs},${JSON.stringify(payload)}${sealed === undefined ? '' : `,${JSON.stringify(sealed)}`}`;
 
-/** `texts`: of `textInPage`, in the order of slots. */
+/** Encodes a page. `texts` are the results of `textInPage`, in slot order. */
 export const encodePage = (
   { v, kind, queue, createdBy, retry, timeoutMs, replica }: PageHead,
   texts: readonly string[],
 ): Uint8Array => {
   const head = JSON.stringify({ v, kind, queue, createdBy, retry, timeoutMs, replica }).slice(0, -1);
-  return Buffer.from(`${head}${OPENS}\n${texts.map((text, slot) => `[${slot},${text}]`).join(',\n')}\n${CLOSES}`);
+  return Buffer.from(
+    `${head}${JOBS_START}\n${texts.map((text, slot) => `[${slot},${text}]`).join(',\n')}\n${JOBS_END}`,
+  );
 };
 
-/** `lines`: the head is the first. */
+/** A parsed page. The first element of `lines` is the header line. */
 type Page = { readonly head: PageHead | null; readonly lines: readonly string[] };
 
-const readPage = (value: Uint8Array | undefined): Page => {
+const parsePage = (value: Uint8Array | undefined): Page => {
   const lines =
     value === undefined ? [] : Buffer.from(value.buffer, value.byteOffset, value.length).toString().split('\n');
-  return { head: PageHeadSchema.safeParse(jsonOf(`${lines[0]}${CLOSES}`)).data ?? null, lines };
+  return { head: PageHeadSchema.safeParse(tryParseJson(`${lines[0]}${JOBS_END}`)).data ?? null, lines };
 };
 
-/** The fields behind the slot; null when the line is not that of this slot. */
-const fieldsOf = (line: string, slot: number): readonly unknown[] | null => {
-  const fields = jsonOf(line.endsWith(',') ? line.slice(0, -1) : line);
+/** Parses a line into its fields. Returns null if the line is invalid or belongs to another slot. */
+const parseLine = (line: string, slot: number): readonly unknown[] | null => {
+  const fields = tryParseJson(line.endsWith(',') ? line.slice(0, -1) : line);
   return Array.isArray(fields) && fields[0] === slot && !isTooDeep(fields) ? fields : null;
 };
 
-/** In its place, unless damage has moved it; empty when there is none. */
-const lineOf = (lines: readonly string[], slot: number): string => {
+/** Finds the line of a slot, even if corruption has moved it. Returns an empty string if there is none. */
+const findLine = (lines: readonly string[], slot: number): string => {
   const line = lines[slot + 1];
-  const begins = `[${slot},`;
-  return line?.startsWith(begins) ? line : (lines.find((one) => one.startsWith(begins)) ?? '');
+  const prefix = `[${slot},`;
+  return line?.startsWith(prefix) ? line : (lines.find((candidate) => candidate.startsWith(prefix)) ?? '');
 };
 
-const jobIn = (head: PageHead | null, line: string, slot: number): JobRecord | null => {
-  const { 1: createdAtMs, 2: payload, 3: sealed } = fieldsOf(line, slot) ?? [];
+const decodeJobLine = (head: PageHead | null, line: string, slot: number): JobRecord | null => {
+  const { 1: createdAtMs, 2: payload, 3: sealed } = parseLine(line, slot) ?? [];
   if (
     head === null ||
     typeof createdAtMs !== 'number' ||
@@ -74,7 +80,7 @@ const jobIn = (head: PageHead | null, line: string, slot: number): JobRecord | n
   )
     return null;
   const { v, kind, queue, createdBy, retry, timeoutMs, replica } = head;
-  // A payload is JSON because its line is.
+  // The payload was parsed from JSON, so the cast is safe.
   return {
     v,
     kind,
@@ -90,48 +96,59 @@ const jobIn = (head: PageHead | null, line: string, slot: number): JobRecord | n
   };
 };
 
-/** Throws RECORD_UNREADABLE unless each job that is left in it can be read. */
+/**
+ * Validates a page.
+ *
+ * @throws AppError `RECORD_UNREADABLE` unless every remaining job in the page is readable.
+ */
 export const checkPage = ({ key, value }: KeyValue): void => {
-  const page = readPage(value);
-  const isWhole = page.lines
+  const page = parsePage(value);
+  const isComplete = page.lines
     .slice(1, -1)
     .every(
-      (line, slot) => fieldsOf(line, slot)?.length === 1 || jobIn(page.head, lineOf(page.lines, slot), slot) !== null,
+      (line, slot) =>
+        parseLine(line, slot)?.length === 1 || decodeJobLine(page.head, findLine(page.lines, slot), slot) !== null,
     );
-  if (page.head === null || page.lines.at(-1) !== CLOSES || !isWhole)
+  if (page.head === null || page.lines.at(-1) !== JOBS_END || !isComplete)
     throw new AppError('RECORD_UNREADABLE', { message: `the stored job batch ${key} is corrupt`, data: { key } });
 };
 
-/** The page with nothing of this job but its slot; null: nothing is left of any. */
+/** Returns the page with the job in `slot` erased, or null if no jobs remain. */
 export const pageWithout = (value: Uint8Array, slot: number): Uint8Array | null => {
-  const { lines } = readPage(value);
-  const left = lines.map((line, at) =>
+  const { lines } = parsePage(value);
+  const updatedLines = lines.map((line, at) =>
     line.startsWith(`[${slot},`) && at > 0 ? `[${slot}]${line.endsWith(',') ? ',' : ''}` : line,
   );
-  const isEmpty = left.length > 2 && left.slice(1, -1).every((line) => /^\[\d+\],?$/.test(line));
-  return isEmpty ? null : Buffer.from(left.join('\n'));
+  const isEmpty = updatedLines.length > 2 && updatedLines.slice(1, -1).every((line) => /^\[\d+\],?$/.test(line));
+  return isEmpty ? null : Buffer.from(updatedLines.join('\n'));
 };
 
-type Housed = { readonly id: string; readonly home: Home };
+type StoredJobRef = { readonly id: string; readonly storage: JobStorage };
 
-/** The key of what holds the record of a job. */
-export const homeKeyOf = ({ id, home }: Housed): string =>
-  home === 'page' ? keys.jobs.page(pageOf(id)) : keys.jobs[home](id);
+/** Returns the etcd key that holds a job's record. */
+export const getStorageKey = ({ id, storage }: StoredJobRef): string =>
+  storage === 'page' ? keys.jobs.page(getPageName(id)) : keys.jobs[storage](id);
 
-/** A job as it was read. `record` null: it cannot be; `rest` is what there is of it then, null when a record of its own is gone. */
-export type Loaded = {
+/**
+ * A loaded job. If the job is unreadable, `record` is null and `rest` holds the remaining bytes. `rest` is also null if
+ * the job's own key no longer exists.
+ */
+export type LoadedJob = {
   readonly record: JobRecord | null;
   readonly sizeBytes: number;
   readonly rest: Uint8Array | null;
 };
 
-/** Reads jobs out of values that were fetched by `homeKeyOf`; a page is taken apart once for those that follow each other. */
-export const createLoader = (values: ReadonlyMap<string, Uint8Array>): ((job: Housed) => Loaded) => {
+/**
+ * Creates a function that loads jobs from values keyed by `getStorageKey`. Consecutive jobs from one page parse the
+ * page only once.
+ */
+export const createLoader = (values: ReadonlyMap<string, Uint8Array>): ((job: StoredJobRef) => LoadedJob) => {
   let name = '';
   let page: Page = { head: null, lines: [] };
   return (job) => {
-    if (job.home !== 'page') {
-      const value = values.get(homeKeyOf(job)) ?? null;
+    if (job.storage !== 'page') {
+      const value = values.get(getStorageKey(job)) ?? null;
       return {
         record: readOrNull(value && asStored(job.id, value), decodeJob),
         sizeBytes: value?.length ?? 0,
@@ -139,13 +156,13 @@ export const createLoader = (values: ReadonlyMap<string, Uint8Array>): ((job: Ho
       };
     }
     if (name === '' || !job.id.startsWith(name)) {
-      name = pageOf(job.id);
-      page = readPage(values.get(homeKeyOf(job)));
+      name = getPageName(job.id);
+      page = parsePage(values.get(getStorageKey(job)));
     }
-    const slot = slotOf(job.id);
-    const line = lineOf(page.lines, slot);
-    const record = jobIn(page.head, line, slot);
-    // A character takes three bytes at most.
+    const slot = getJobSlot(job.id);
+    const line = findLine(page.lines, slot);
+    const record = decodeJobLine(page.head, line, slot);
+    // A UTF-16 code unit needs at most three bytes in UTF-8.
     return {
       record,
       sizeBytes: 3 * line.length,

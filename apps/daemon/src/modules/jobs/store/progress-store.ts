@@ -1,4 +1,4 @@
-/** How far running jobs are: the newest word of each, on the lease of the worker that runs it. */
+/** Stores the latest progress of each running job, attached to the lease of the job's worker. */
 
 import type { Op } from '@quorate/etcd/api';
 import { z } from 'zod';
@@ -8,48 +8,53 @@ import type { JobsEtcd, Registration } from './worker-store';
 
 const ProgressSchema = z.object({ v: z.literal(1), percent: z.number().min(0).max(100).nullable(), words: z.string() });
 const codec = createCodec(ProgressSchema);
+/**
+ * The progress of a job. `percent` is null if unknown. `words` is the status message, and is stored under that name.
+ */
 export type Progress = { readonly percent: number | null; readonly words: string };
 
-const WORDS_MAX = 256;
-/** Operations of one read; etcd takes 128. */
-const TOGETHER = 100;
+const MAX_MESSAGE_LENGTH = 256;
+/** The number of gets per transaction. etcd allows 128 operations. */
+const READ_BATCH_SIZE = 100;
 
-export const putProgress = (worker: Registration, id: string, { percent, words }: Progress): Op => ({
+/** Builds the operation that stores progress. It clamps the percentage and truncates the message. */
+export const putProgress = (worker: Registration, id: string, { percent, words: message }: Progress): Op => ({
   kind: 'put',
   key: keys.jobs.progress(id),
   value: codec.encode({
     v: 1,
     percent: percent === null || Number.isNaN(percent) ? null : Math.min(100, Math.max(0, percent)),
-    words: words.slice(0, WORDS_MAX),
+    words: message.slice(0, MAX_MESSAGE_LENGTH),
   }),
   lease: worker.lease,
 });
 
+/** Builds the operation that deletes a job's progress. */
 export const dropProgress = (id: string): Op => ({ kind: 'delete', key: keys.jobs.progress(id) });
 
-/** What is known of each; jobs that say nothing are left out. */
+/** Reads the progress of these jobs. Jobs without progress are omitted. */
 export const readProgress = async (
   etcd: Pick<JobsEtcd, 'txn'>,
   ids: readonly string[],
   signal: AbortSignal,
 ): Promise<ReadonlyMap<string, Progress>> => {
-  const known = new Map<string, Progress>();
-  for (let at = 0; at < ids.length; at += TOGETHER) {
-    const part = ids.slice(at, at + TOGETHER);
+  const progressById = new Map<string, Progress>();
+  for (let at = 0; at < ids.length; at += READ_BATCH_SIZE) {
+    const batch = ids.slice(at, at + READ_BATCH_SIZE);
     const { gets } = await etcd.txn(
-      { compares: [], then: part.map((id) => ({ kind: 'get', key: keys.jobs.progress(id) })) },
+      { compares: [], then: batch.map((id) => ({ kind: 'get', key: keys.jobs.progress(id) })) },
       { signal },
     );
-    for (const [index, id] of part.entries()) {
+    for (const [index, id] of batch.entries()) {
       const kv = gets[index];
-      const progress = kv ? read(() => codec.decode(kv).value) : null;
-      if (progress !== null) known.set(id, { percent: progress.percent, words: progress.words });
+      const progress = kv ? tryDecode(() => codec.decode(kv).value) : null;
+      if (progress !== null) progressById.set(id, { percent: progress.percent, words: progress.words });
     }
   }
-  return known;
+  return progressById;
 };
 
-const read = <T>(decode: () => T): T | null => {
+const tryDecode = <T>(decode: () => T): T | null => {
   try {
     return decode();
   } catch {

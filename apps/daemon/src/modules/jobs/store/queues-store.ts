@@ -1,8 +1,11 @@
-/** The queues there are, and the classes of jobs in them: one record each, made by the first job. */
+/**
+ * Stores one record per queue and per job class. A class is a queue, optionally restricted to one external job kind or
+ * one replica. The first job of a class creates its record.
+ */
 import { createHash } from 'node:crypto';
 import { AppError } from '@quorate/core/errors/app-error';
 import { isSameClass, type JobClass } from '@quorate/core/jobs/job-class';
-import { queueIdOf } from '@quorate/core/jobs/job-id';
+import { digestToQueueId } from '@quorate/core/jobs/job-id';
 import type { QueueRecord } from '@quorate/core/jobs/job-record';
 import type { Compare, KeyValue } from '@quorate/etcd/api';
 import { randomHex } from '@quorate/kit/ids';
@@ -11,48 +14,53 @@ import { commit } from '../../../platform/store/txn';
 import { queueCodec } from './records';
 import { absent, type JobsEtcd } from './worker-store';
 
-/** The id of a queue follows from its name: this is the class of the jobs that any built-in worker may run. */
-export const queueIdOfName = (name: string): string => queueIdOf(sha256(name));
+/** Returns the ID of a queue's default class, whose jobs any built-in worker may run. */
+export const queueIdOfName = (name: string): string => digestToQueueId(sha256(name));
 
-/** The id of a class of jobs: stands in their ids and keys, so that windows, counts and lists exist for each class. */
+/**
+ * Returns the ID of a job class. The ID is part of job IDs and keys, so caches, counters and lists are kept per class.
+ */
 export const queueIdOfClass = ({ queue, kind, replica }: JobClass): string =>
-  kind === null && replica === null ? queueIdOfName(queue) : queueIdOf(sha256(JSON.stringify([queue, kind, replica])));
+  kind === null && replica === null
+    ? queueIdOfName(queue)
+    : digestToQueueId(sha256(JSON.stringify([queue, kind, replica])));
 
-/** The class that a record tells of. */
-export const classOf = ({ name, kind, replica }: QueueRecord): JobClass => ({
+/** Returns the class that a record describes. */
+export const toJobClass = ({ name, kind, replica }: QueueRecord): JobClass => ({
   queue: name,
   kind: kind ?? null,
   replica: replica ?? null,
 });
 
-/** What holds for a queue that nobody has said anything about. */
-const NO_RULES = { isPaused: false, replicaLimit: null, clusterLimit: null } as const;
+/** The rules of a new queue. */
+const DEFAULT_RULES = { isPaused: false, replicaLimit: null, clusterLimit: null } as const;
 
-/** A record, and the revision that it was last written at: a claim compares it, so that no claim follows rules that have changed. */
+/** A queue record with its mod revision. Claims compare the revision, so that no claim follows outdated rules. */
 export type KnownQueue = QueueRecord & { readonly modRevision: bigint };
 
 /**
- * Makes the record of a class if it has none, and that of its queue, which holds what people said about the queue. Throws CONFLICT when another
- * one has the same id (one in 78,000,000,000).
+ * Creates the records of a class and of its queue if they do not exist, and returns the class ID.
+ *
+ * @throws AppError `CONFLICT` if another class has the same ID (a chance of 1 in 78 billion).
  */
 export const ensureQueue = async (
   etcd: Pick<JobsEtcd, 'txn' | 'status' | 'get'>,
-  wished: JobClass,
+  jobClass: JobClass,
   signal: AbortSignal,
 ): Promise<string> => {
-  const { queue, kind, replica } = wished;
-  const queueId = queueIdOfClass(wished);
+  const { queue, kind, replica } = jobClass;
+  const queueId = queueIdOfClass(jobClass);
   if (kind !== null || replica !== null) await ensureQueue(etcd, { queue, kind: null, replica: null }, signal);
   const key = keys.jobs.queue(queueId);
-  const only = { ...(kind === null ? {} : { kind }), ...(replica === null ? {} : { replica }) };
-  const record: QueueRecord = { v: 1, name: queue, ...only, ...NO_RULES };
-  const made = await commit(
+  const restriction = { ...(kind === null ? {} : { kind }), ...(replica === null ? {} : { replica }) };
+  const record: QueueRecord = { v: 1, name: queue, ...restriction, ...DEFAULT_RULES };
+  const result = await commit(
     { etcd },
     { compares: [absent(key)], then: [{ kind: 'put', key, value: queueCodec.encode(record) }], reads: [key] },
     { signal },
   );
-  const found = made.ok ? null : (made.reads[0] ?? null);
-  if (found !== null && !isSameClass(classOf(queueCodec.decode(found).value), wished))
+  const found = result.ok ? null : (result.reads[0] ?? null);
+  if (found !== null && !isSameClass(toJobClass(queueCodec.decode(found).value), jobClass))
     throw new AppError('CONFLICT', {
       message: `the queue name ${queue} has the same hash as an existing queue`,
       hint: 'Choose another name for the queue.',
@@ -60,47 +68,58 @@ export const ensureQueue = async (
   return queueId;
 };
 
-/** All queues at once, then again after each change, until the signal aborts. An unreadable record counts as one without wishes: it holds nothing up. */
-export const followQueues = async function* (
+/**
+ * Yields all class records by ID, immediately and after each change, until the signal aborts. An unreadable record is
+ * treated as having no rules, so it blocks nothing.
+ */
+export const watchQueues = async function* (
   etcd: Pick<JobsEtcd, 'range' | 'watch'>,
   signal: AbortSignal,
 ): AsyncGenerator<ReadonlyMap<string, KnownQueue>> {
-  const first = await etcd.range({ prefix: keys.jobs.queues }, { signal });
+  const initial = await etcd.range({ prefix: keys.jobs.queues }, { signal });
   const queues = new Map<string, KnownQueue>();
-  const read = (kv: Parameters<typeof queueCodec.decode>[0]): void => {
+  const updateQueue = (kv: Parameters<typeof queueCodec.decode>[0]): void => {
     const queueId = kv.key.slice(keys.jobs.queues.length);
     try {
-      queues.set(queueId, knownOf(kv));
+      queues.set(queueId, decodeQueue(kv));
     } catch {
-      queues.set(queueId, { v: 1, name: queueId, ...NO_RULES, modRevision: kv.modRevision });
+      queues.set(queueId, { v: 1, name: queueId, ...DEFAULT_RULES, modRevision: kv.modRevision });
     }
   };
-  for (const kv of first.kvs) read(kv);
+  for (const kv of initial.kvs) updateQueue(kv);
   yield new Map(queues);
-  for await (const { events } of etcd.watch({ prefix: keys.jobs.queues, fromRevision: first.revision + 1n, signal })) {
+  for await (const { events } of etcd.watch({
+    prefix: keys.jobs.queues,
+    fromRevision: initial.revision + 1n,
+    signal,
+  })) {
     for (const { kind, kv } of events) {
-      if (kind === 'put') read(kv);
+      if (kind === 'put') updateQueue(kv);
       else queues.delete(kv.key.slice(keys.jobs.queues.length));
     }
     yield new Map(queues);
   }
 };
 
-const knownOf = (kv: KeyValue): KnownQueue => ({ ...queueCodec.decode(kv).value, modRevision: kv.modRevision });
+const decodeQueue = (kv: KeyValue): KnownQueue => ({ ...queueCodec.decode(kv).value, modRevision: kv.modRevision });
 
-/** What people said about a queue; null when there is no such queue. Throws RECORD_UNREADABLE. */
+/**
+ * Reads a queue's record, or returns null if the queue does not exist.
+ *
+ * @throws AppError `RECORD_UNREADABLE` if the record is corrupt.
+ */
 export const findQueue = async (
   etcd: Pick<JobsEtcd, 'get'>,
   name: string,
   signal: AbortSignal,
 ): Promise<KnownQueue | null> => {
   const kv = await etcd.get(keys.jobs.queue(queueIdOfName(name)), { signal });
-  return kv === null ? null : knownOf(kv);
+  return kv === null ? null : decodeQueue(kv);
 };
 
 export type QueueRules = Pick<QueueRecord, 'isPaused' | 'replicaLimit' | 'clusterLimit'>;
 
-/** Changes what holds for a queue. Null: somebody else changed it since it was read, nothing was written. */
+/** Updates a queue's rules. Returns null and writes nothing if the record has changed since it was read. */
 export const changeQueue = async (
   etcd: Pick<JobsEtcd, 'txn' | 'status' | 'get'>,
   { queue: { modRevision, ...record }, rules }: { queue: KnownQueue; rules: Partial<QueueRules> },

@@ -1,200 +1,216 @@
-/** Reads of the job queue: one job by its id, and counts. Bounded, never a scan. */
+/** Looks up jobs by ID and reads the job counts per queue. All reads are bounded and never scan the jobs. */
 
 import { endAttempt } from '@quorate/core/jobs/end-attempt';
-import { idInPage, pageOf, slotOf } from '@quorate/core/jobs/job-id';
+import { getJobSlot, getPageName, idInPage } from '@quorate/core/jobs/job-id';
 import {
-  type EndsRecord,
+  type FinishedJobRecord,
   type JobRecord,
-  type OverRecord,
-  overRecordOf,
+  type PageResultsRecord,
   type QueueRecord,
+  toFinishedJobRecord,
 } from '@quorate/core/jobs/job-record';
 import { JOB_PHASES, type JobPhase } from '@quorate/core/jobs/phase';
 import { listSlots } from '@quorate/core/jobs/slots';
 import type { KeyValue } from '@quorate/etcd/api';
 import { isEtcdFailure } from '@quorate/etcd/errors';
-import { rememberLast } from '@quorate/kit/remember';
+import { memoizeLast } from '@quorate/kit/memoize';
 import { z } from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys } from '../../../platform/store/keys';
 import { createMirror } from '../../../platform/store/mirror';
-import { entryOf } from './open-store';
-import { createLoader, type Loaded } from './pages';
+import { parseOpenEntry } from './open-store';
+import { createLoader, type LoadedJob } from './pages';
 import {
   asStored,
+  decodeFinishedJobLeniently,
+  decodeJobLeniently,
   endsCodec,
-  type Home,
-  jsonOf,
+  type JobStorage,
   queueCodec,
   readOrNull,
-  seeJob,
-  seeOver,
+  tryParseJson,
   waitingPhase,
 } from './records';
-import { type FoundClaim, type Held, type JobsEtcd, readClaims, readHomes } from './worker-store';
+import { type FoundClaim, type JobRef, type JobsEtcd, readClaims, readJobValues } from './worker-store';
 
-/** Where a job is. */
-export type Spot = {
+/** The location of a job in etcd. */
+export type JobLocation = {
   readonly id: string;
   readonly place: Exclude<JobPhase, 'scheduled' | 'retrying'> | 'waiting';
-  /** What says so, for the next write to compare: its record, its entry in `open/`, its claim, or the ends of its page. */
+  /**
+   * The key that proves the location, which the next write must compare: the job's record, its entry in `open/`, its
+   * claim or its record in `ends/`.
+   */
   readonly kv: KeyValue;
-  /** Where its record lies; absent: in `kv`. */
-  readonly home?: Home;
+  /** Where the job's record is stored. If absent, `kv` is the record. */
+  readonly storage?: JobStorage;
   readonly claim?: FoundClaim;
-  readonly ends?: EndsRecord;
+  readonly ends?: PageResultsRecord;
 };
 
-export type FoundJob = Pick<Spot, 'id' | 'kv' | 'home'> & {
+export type FoundJob = Pick<JobLocation, 'id' | 'kv' | 'storage'> & {
   readonly phase: JobPhase;
   readonly record: JobRecord;
-  /** False: of the record there is only what can be told of it. */
+  /** False if the stored record is invalid, in which case `record` holds only the fields that could be recovered. */
   readonly isReadable: boolean;
-  readonly over: OverRecord | null;
-  /** Of a running job: who runs it. */
+  /** The record of a finished job, or null if the job is not finished. */
+  readonly over: FinishedJobRecord | null;
+  /** The claim of a running job, or null. */
   readonly claim: FoundClaim | null;
 };
 
-/** `revision`: when it was read. Of the claims made until then none but `claim` names it. */
-export type JobNow = FoundJob & { readonly revision: bigint };
+/** A job with the revision at which it was read. At that revision, no claim other than `claim` includes the job. */
+export type JobAtRevision = FoundJob & { readonly revision: bigint };
 
 type ReadEtcd = Pick<JobsEtcd, 'txn' | 'status' | 'range'>;
 
-const RESTING = ['waiting', 'quarantined', 'succeeded', 'failed', 'cancelled'] as const;
-const placesOf = (id: string): readonly string[] => [
+const INACTIVE_PLACES = ['waiting', 'quarantined', 'succeeded', 'failed', 'cancelled'] as const;
+const getPossibleKeys = (id: string): readonly string[] => [
   keys.jobs.live(id),
   keys.jobs.open(id),
-  keys.jobs.open(pageOf(id)),
-  ...RESTING.map((place) =>
-    place === 'waiting' || place === 'quarantined' ? keys.jobs[place](id) : keys.jobs.over(place, id),
+  keys.jobs.open(getPageName(id)),
+  ...INACTIVE_PLACES.map((place) =>
+    place === 'waiting' || place === 'quarantined' ? keys.jobs[place](id) : keys.jobs.finished(place, id),
   ),
 ];
 
-export const runningSpot = (claim: FoundClaim, { id, home }: Held): Spot => ({
+/** Returns the location of a job in a claim. */
+export const toRunningLocation = (claim: FoundClaim, { id, storage }: JobRef): JobLocation => ({
   id,
   place: 'running',
-  home,
+  storage,
   claim,
   kv: asStored(claim.key, new Uint8Array()),
 });
 
-/** The jobs that a record in `ends/` tells of. */
-export const endedSpots = (kv: KeyValue): readonly Spot[] => {
+/** Returns the locations of the jobs in an `ends/` record. */
+export const toSucceededLocations = (kv: KeyValue): readonly JobLocation[] => {
   const page = kv.key.split('/').at(-2) ?? '';
   const ends = readOrNull(kv, endsCodec.decode);
   return ends === null
     ? []
-    : ends.jobs.map(([slot]) => ({ id: idInPage(page, slot), place: 'succeeded', home: 'page', ends, kv }));
+    : ends.jobs.map(([slot]) => ({ id: idInPage(page, slot), place: 'succeeded', storage: 'page', ends, kv }));
 };
 
-/** Where these few jobs are, all as of one revision: one that is on its way from one place to the next is seen in one of them. Null: nowhere. */
+/**
+ * Locates a few jobs at one revision, so that a job that is moving between keys is always found. A location is null if
+ * the job does not exist.
+ */
 export const locateJobs = async (
   etcd: Pick<JobsEtcd, 'txn' | 'range'>,
   ids: readonly string[],
   signal: AbortSignal,
-): Promise<{ readonly spots: readonly (Spot | null)[]; readonly revision: bigint }> => {
+): Promise<{ readonly locations: readonly (JobLocation | null)[]; readonly revision: bigint }> => {
   const { gets, revision } = await etcd.txn(
-    { compares: [], then: ids.flatMap(placesOf).map((key) => ({ kind: 'get', key })) },
+    { compares: [], then: ids.flatMap(getPossibleKeys).map((key) => ({ kind: 'get', key })) },
     { signal },
   );
   let claims: ReturnType<typeof readClaims> | null = null;
-  const running = async (id: string): Promise<Spot | null> => {
+  const findInClaims = async (id: string): Promise<JobLocation | null> => {
     claims ??= readClaims(etcd, { revision }, signal);
     for (const claim of (await claims).claims)
-      for (const job of claim.jobs) if (job.id === id) return runningSpot(claim, job);
+      for (const job of claim.jobs) if (job.id === id) return toRunningLocation(claim, job);
     return null;
   };
-  const ended = new Map<string, Promise<readonly Spot[]>>();
-  const each = gets.length / ids.length;
-  const locate = async (id: string, at: number): Promise<Spot | null> => {
-    const [live, own, page, ...resting] = gets.slice(at * each, (at + 1) * each);
-    if (live) return (await running(id)) ?? { id, place: 'queued', home: 'live', kv: live };
-    if (own) return { id, place: 'queued', home: 'own', kv: own };
-    for (const [index, place] of RESTING.entries()) if (resting[index]) return { id, place, kv: resting[index] };
-    if (page && listSlots(entryOf(page)?.slots ?? []).includes(slotOf(id)))
-      return { id, place: 'queued', home: 'page', kv: page };
-    const prefix = keys.jobs.ends(pageOf(id));
-    if (!ended.has(prefix))
-      ended.set(
+  const succeededByPage = new Map<string, Promise<readonly JobLocation[]>>();
+  const keysPerJob = gets.length / ids.length;
+  const locate = async (id: string, at: number): Promise<JobLocation | null> => {
+    const [live, own, page, ...inactive] = gets.slice(at * keysPerJob, (at + 1) * keysPerJob);
+    if (live) return (await findInClaims(id)) ?? { id, place: 'queued', storage: 'live', kv: live };
+    if (own) return { id, place: 'queued', storage: 'own', kv: own };
+    for (const [index, place] of INACTIVE_PLACES.entries())
+      if (inactive[index]) return { id, place, kv: inactive[index] };
+    if (page && listSlots(parseOpenEntry(page)?.slots ?? []).includes(getJobSlot(id)))
+      return { id, place: 'queued', storage: 'page', kv: page };
+    const prefix = keys.jobs.pageCompletions(getPageName(id));
+    if (!succeededByPage.has(prefix))
+      succeededByPage.set(
         prefix,
-        etcd.range({ prefix, revision }, { signal }).then(({ kvs }) => kvs.flatMap(endedSpots)),
+        etcd.range({ prefix, revision }, { signal }).then(({ kvs }) => kvs.flatMap(toSucceededLocations)),
       );
-    return (await ended.get(prefix))?.find((spot) => spot.id === id) ?? running(id);
+    return (await succeededByPage.get(prefix))?.find((location) => location.id === id) ?? findInClaims(id);
   };
-  return { spots: await Promise.all(ids.map(locate)), revision };
+  return { locations: await Promise.all(ids.map(locate)), revision };
 };
 
-/** The jobs with their records. Without a revision those are left out whose record has moved on meanwhile. */
-export const readSpots = async (
+/** Loads the jobs at these locations. Without a revision, jobs whose record has moved in the meantime are omitted. */
+export const loadJobsAt = async (
   etcd: Pick<JobsEtcd, 'range'>,
-  { spots, revision }: { spots: readonly Spot[]; revision?: bigint },
+  { locations, revision }: { locations: readonly JobLocation[]; revision?: bigint },
   signal: AbortSignal,
 ): Promise<FoundJob[]> => {
-  const jobs = spots.flatMap(({ id, home }) => (home === undefined ? [] : [{ id, home }]));
-  const load = createLoader(await readHomes(etcd, { jobs, revision }, signal));
-  return spots.flatMap((spot) => {
-    const loaded = spot.home === undefined ? null : load({ id: spot.id, home: spot.home });
-    return revision === undefined && loaded?.record === null && loaded.rest === null ? [] : [foundAt(spot, loaded)];
+  const jobs = locations.flatMap(({ id, storage }) => (storage === undefined ? [] : [{ id, storage }]));
+  const load = createLoader(await readJobValues(etcd, { jobs, revision }, signal));
+  return locations.flatMap((location) => {
+    const loaded = location.storage === undefined ? null : load({ id: location.id, storage: location.storage });
+    return revision === undefined && loaded?.record === null && loaded.rest === null
+      ? []
+      : [toFoundJob(location, loaded)];
   });
 };
 
-const foundAt = ({ id, place, kv, home, claim, ends }: Spot, loaded: Loaded | null): FoundJob => {
-  const at = { id, kv, claim: claim ?? null, over: null, ...(home === undefined ? {} : { home }) };
+const toFoundJob = ({ id, place, kv, storage, claim, ends }: JobLocation, loaded: LoadedJob | null): FoundJob => {
+  const base = { id, kv, claim: claim ?? null, over: null, ...(storage === undefined ? {} : { storage }) };
   if (loaded === null && (place === 'succeeded' || place === 'failed' || place === 'cancelled')) {
-    const seen = seeOver(id, place, kv);
-    return { ...at, ...seen, phase: place, over: seen.record };
+    const decoded = decodeFinishedJobLeniently(id, place, kv);
+    return { ...base, ...decoded, phase: place, over: decoded.record };
   }
-  const seen = loaded?.record
+  const decoded = loaded?.record
     ? { record: loaded.record, isReadable: true }
-    : seeJob(id, loaded === null ? kv : asStored(id, loaded.rest ?? new Uint8Array()));
-  if (ends === undefined) return { ...at, ...seen, phase: place === 'waiting' ? waitingPhase(seen.record) : place };
+    : decodeJobLeniently(id, loaded === null ? kv : asStored(id, loaded.rest ?? new Uint8Array()));
+  if (ends === undefined)
+    return { ...base, ...decoded, phase: place === 'waiting' ? waitingPhase(decoded.record) : place };
   const { replica, worker, fence, startedAtMs } = ends;
-  const [, tookMs = 0, result = null] = ends.jobs.find(([slot]) => slot === slotOf(id)) ?? [];
-  const ending = {
+  const [, tookMs = 0, result = null] = ends.jobs.find(([slot]) => slot === getJobSlot(id)) ?? [];
+  const outcome = {
     attempt: { number: 1, replica, worker, startedAtMs, fence },
     end: { kind: 'succeeded' as const, result },
     nowMs: startedAtMs + tookMs,
   };
-  const over = overRecordOf(endAttempt(seen.record, ending, 0).record, {
+  const finished = toFinishedJobRecord(endAttempt(decoded.record, outcome, 0).record, {
     phase: 'succeeded',
     startedAtMs,
-    endedAtMs: ending.nowMs,
+    endedAtMs: outcome.nowMs,
     result,
     fence,
   });
-  return { ...at, ...seen, phase: 'succeeded', record: over, over };
+  return { ...base, ...decoded, phase: 'succeeded', record: finished, over: finished };
 };
 
-/** Reads of one revision, begun anew when the history is compacted between them. */
+/** Runs a read that uses one revision, and retries it once if that revision is compacted during the read. */
 export const atOneRevision = <T>(read: () => Promise<T>): Promise<T> =>
   read().catch((error: unknown) => {
     if (isEtcdFailure(error, 'compacted')) return read();
     throw error;
   });
 
-/** Jobs looked for in one read: each has eight places. */
-const FIND_TOGETHER = 15;
+/** The number of jobs that are looked up in one transaction. Each job has eight possible keys. */
+const FIND_BATCH_SIZE = 15;
 
-/** In order; those that are not there, or not any more, are left out. */
+/** Finds jobs by ID, in order. Jobs that do not exist are omitted. */
 export const findJobs = async (
   etcd: ReadEtcd,
   ids: readonly string[],
   signal: AbortSignal,
-): Promise<readonly JobNow[]> => {
-  const found: JobNow[] = [];
-  for (let at = 0; at < ids.length; at += FIND_TOGETHER)
+): Promise<readonly JobAtRevision[]> => {
+  const found: JobAtRevision[] = [];
+  for (let at = 0; at < ids.length; at += FIND_BATCH_SIZE)
     await atOneRevision(async () => {
-      const { spots, revision } = await confirmedRead(etcd, () =>
-        locateJobs(etcd, ids.slice(at, at + FIND_TOGETHER), signal),
+      const { locations, revision } = await confirmedRead(etcd, () =>
+        locateJobs(etcd, ids.slice(at, at + FIND_BATCH_SIZE), signal),
       );
-      for (const job of await readSpots(etcd, { spots: spots.filter((spot) => spot !== null), revision }, signal))
+      for (const job of await loadJobsAt(
+        etcd,
+        { locations: locations.filter((location) => location !== null), revision },
+        signal,
+      ))
         found.push({ ...job, revision });
     });
   return found;
 };
 
-/** Null: no such job, or its record has been taken away. */
-export const findJob = async (etcd: ReadEtcd, id: string, signal: AbortSignal): Promise<JobNow | null> =>
+/** Finds a job by ID. Returns null if the job does not exist or has expired. */
+export const findJob = async (etcd: ReadEtcd, id: string, signal: AbortSignal): Promise<JobAtRevision | null> =>
   (await findJobs(etcd, [id], signal))[0] ?? null;
 
 export type QueueCounts = {
@@ -205,7 +221,7 @@ export type QueueCounts = {
   readonly changedAtRevision: bigint;
 };
 
-/** The classes of jobs that there are. */
+/** Reads all job classes. */
 export const readClasses = async (
   etcd: ReadEtcd,
   signal: AbortSignal,
@@ -214,20 +230,23 @@ export const readClasses = async (
   return kvs.map((kv) => ({ queueId: kv.key.slice(keys.jobs.queues.length), record: queueCodec.decode(kv).value }));
 };
 
-/** Counts are small. */
-const COUNTS_AT_ONCE = 5_000;
+/** The page size for counters, which are small. */
+const COUNTS_PAGE_SIZE = 5_000;
 
-/** What `readQueues` reads, for whoever asks again and again: there is a count for each lane, class and hour of a month, and few of them change. */
+/**
+ * Creates a cached version of `readQueues` for repeated calls. There is one counter per lane, class and hour of the
+ * last month, and few of them change.
+ */
 export const createQueuesReader = (etcd: ReadEtcd): ((signal: AbortSignal) => Promise<readonly QueueCounts[]>) => {
-  const keep = (kv: KeyValue): Counted => ({
+  const keep = (kv: KeyValue): Counter => ({
     queueId: kv.key.split('/').at(-2) ?? '',
-    by: CountsSchema.safeParse(jsonOf(textOf(kv))).data ?? {},
+    by: CountsSchema.safeParse(tryParseJson(decodeText(kv))).data ?? {},
     modRevision: kv.modRevision,
   });
-  const counted = createMirror(etcd, { prefix: keys.jobs.counts, pageSize: COUNTS_AT_ONCE, keep });
-  const sumsOf = rememberLast(sumCounts);
+  const counters = createMirror(etcd, { prefix: keys.jobs.counts, pageSize: COUNTS_PAGE_SIZE, keep });
+  const getSums = memoizeLast(sumCounts);
   return async (signal) => {
-    const [classes, sums] = await Promise.all([readClasses(etcd, signal), counted.read(signal).then(sumsOf)]);
+    const [classes, sums] = await Promise.all([readClasses(etcd, signal), counters.read(signal).then(getSums)]);
     return classes.map(({ queueId, record }) => {
       const counts = Object.fromEntries(
         JOB_PHASES.map((phase) => [phase, Math.max(0, sums.get(queueId)?.by[phase] ?? 0)]),
@@ -237,19 +256,19 @@ export const createQueuesReader = (etcd: ReadEtcd): ((signal: AbortSignal) => Pr
   };
 };
 
-/** Queues and how many jobs each has in each phase: sums of what the lanes counted. */
+/** Reads all job classes with their job counts per phase, summed over all lanes. */
 export const readQueues = (etcd: ReadEtcd, signal: AbortSignal): Promise<readonly QueueCounts[]> =>
   createQueuesReader(etcd)(signal);
 
-type Counted = {
+type Counter = {
   readonly queueId: string;
   readonly by: Readonly<Record<string, number>>;
   readonly modRevision: bigint;
 };
 
-const sumCounts = (counted: readonly Counted[]): ReadonlyMap<string, Omit<Counted, 'queueId'>> => {
+const sumCounts = (counters: readonly Counter[]): ReadonlyMap<string, Omit<Counter, 'queueId'>> => {
   const sums = new Map<string, { by: Record<string, number>; modRevision: bigint }>();
-  for (const { queueId, by, modRevision } of counted) {
+  for (const { queueId, by, modRevision } of counters) {
     const sum = sums.get(queueId) ?? { by: {}, modRevision };
     for (const phase in by) sum.by[phase] = (sum.by[phase] ?? 0) + (by[phase] ?? 0);
     if (modRevision > sum.modRevision) sum.modRevision = modRevision;
@@ -258,25 +277,25 @@ const sumCounts = (counted: readonly Counted[]): ReadonlyMap<string, Omit<Counte
   return sums;
 };
 
-/** One entry for each name: what people said of the queue, and the counts of all its classes together. */
+/** Merges the classes of each queue into one entry, with the queue's rules and the summed counts. */
 export const sumClasses = (queues: readonly QueueCounts[]): readonly QueueCounts[] => {
   const sums = new Map<string, QueueCounts>();
-  for (const one of queues) {
-    const { name, kind, replica } = one.record;
+  for (const queue of queues) {
+    const { name, kind, replica } = queue.record;
     const sum = sums.get(name);
     if (sum === undefined) {
-      sums.set(name, one);
+      sums.set(name, queue);
       continue;
     }
     const counts = Object.fromEntries(
-      JOB_PHASES.map((phase) => [phase, sum.counts[phase] + one.counts[phase]]),
+      JOB_PHASES.map((phase) => [phase, sum.counts[phase] + queue.counts[phase]]),
     ) as Record<JobPhase, number>;
-    const isPlain = kind === undefined && replica === undefined;
-    sums.set(name, { ...(isPlain ? one : sum), counts });
+    const isDefaultClass = kind === undefined && replica === undefined;
+    sums.set(name, { ...(isDefaultClass ? queue : sum), counts });
   }
   return [...sums.values()];
 };
 
 const CountsSchema = z.record(z.string(), z.number());
 
-const textOf = (kv: KeyValue): string => new TextDecoder().decode(kv.value);
+const decodeText = (kv: KeyValue): string => new TextDecoder().decode(kv.value);

@@ -1,4 +1,4 @@
-import { changeJob, overRecordOf } from '@quorate/core/jobs/job-record';
+import { changeJob, toFinishedJobRecord } from '@quorate/core/jobs/job-record';
 import { text } from '@quorate/etcd/testing/bytes';
 import { describe, expect, it } from 'vitest';
 import { decodeJob, encodeJson } from './records';
@@ -13,17 +13,17 @@ const fresh = {
   attempts: 0,
   retry: { attempts: 25, first: 1_000, factor: 2, cap: 300_000 },
 };
-const kvOf = (value: Uint8Array) => ({ key: '/k', value, createRevision: 3n, modRevision: 4n, lease: 5n });
-const read = (record: object) => decodeJob(kvOf(encodeJson(record))).value;
+const toKeyValue = (value: Uint8Array) => ({ key: '/k', value, createRevision: 3n, modRevision: 4n, lease: 5n });
+const read = (record: object) => decodeJob(toKeyValue(encodeJson(record))).value;
 
-describe('the record of a job', () => {
-  it('is read as it was written, tried before or not', () => {
+describe('decodeJob', () => {
+  it('reads a record as it was written, with or without attempts', () => {
     expect(read(fresh)).toEqual(fresh);
     expect(read({ ...fresh, attempts: 2, timeoutMs: 5 })).toEqual({ ...fresh, attempts: 2, timeoutMs: 5 });
-    expect(decodeJob(kvOf(encodeJson(fresh)))).toMatchObject({ createRevision: 3n, modRevision: 4n, lease: 5n });
+    expect(decodeJob(toKeyValue(encodeJson(fresh)))).toMatchObject({ createRevision: 3n, modRevision: 4n, lease: 5n });
   });
 
-  it('keeps what a newer version put into it until the job is over, and shows it to nobody', () => {
+  it('hides fields from a newer version but preserves them until the job is finished', () => {
     const job = read({ ...fresh, strange: 1, retry: { ...fresh.retry, pause: 'long' } });
     expect(JSON.parse(JSON.stringify(job))).toEqual(fresh);
 
@@ -34,8 +34,14 @@ describe('the record of a job', () => {
       lost: undefined,
       runAtMs: undefined,
     });
-    const over = overRecordOf(tried, { phase: 'succeeded', startedAtMs: 6, endedAtMs: 7, result: null, fence: '8' });
-    expect(JSON.parse(text(encodeJson(over)))).toMatchObject({
+    const finished = toFinishedJobRecord(tried, {
+      phase: 'succeeded',
+      startedAtMs: 6,
+      endedAtMs: 7,
+      result: null,
+      fence: '8',
+    });
+    expect(JSON.parse(text(encodeJson(finished)))).toMatchObject({
       phase: 'succeeded',
       attempts: 1,
       strange: 1,
@@ -43,7 +49,7 @@ describe('the record of a job', () => {
     });
   });
 
-  const broken: readonly object[] = [
+  const invalidRecords: readonly object[] = [
     { ...fresh, v: 2 },
     { ...fresh, kind: 7 },
     { ...fresh, payload: [] },
@@ -54,11 +60,11 @@ describe('the record of a job', () => {
     { ...fresh, attempts: -1 },
     [],
   ];
-  it.each(broken)('is refused when it does not fit: %j', (record) => {
+  it.each(invalidRecords)('rejects an invalid record: %j', (record) => {
     expect(() => read(record)).toThrow('has an invalid format');
   });
 
-  it('is refused when it is no JSON', () => {
-    expect(() => decodeJob(kvOf(new TextEncoder().encode('{broken')))).toThrow('/k');
+  it('rejects invalid JSON', () => {
+    expect(() => decodeJob(toKeyValue(new TextEncoder().encode('{broken')))).toThrow('/k');
   });
 });

@@ -1,81 +1,112 @@
-/** How jobs are written: the operations of each step of a job's life. Nothing here decides; `core/jobs` does. */
+/**
+ * Encodes and decodes job records, and builds the etcd operations for each step of a job's lifecycle. The decisions are
+ * made in `@quorate/core/jobs`.
+ */
 import { createHash } from 'node:crypto';
 import { isTooDeep } from '@quorate/core/api/depth';
 import { isAppError } from '@quorate/core/errors/app-error';
-import { enqueuedAtOf, queueIdIn } from '@quorate/core/jobs/job-id';
+import { getEnqueueTimeMs, getJobQueueId } from '@quorate/core/jobs/job-id';
 import {
+  type ClaimableRecord,
+  ClaimableRecordSchema,
   ClaimRecordSchema,
-  EndsRecordSchema,
+  type FinishedJobRecord,
+  FinishedJobRecordSchema,
   type JobRecord,
   JobRecordSchema,
-  type OpenRecord,
-  OpenRecordSchema,
-  type OverRecord,
-  OverRecordSchema,
+  PageResultsRecordSchema,
   QueueRecordSchema,
   WorkerRecordSchema,
 } from '@quorate/core/jobs/job-record';
-import { withUnknown } from '@quorate/core/versions/unknown-fields';
+import { withUnknownFields } from '@quorate/core/versions/unknown-fields';
 import type { Compare, KeyValue, Op } from '@quorate/etcd/api';
 import { keys } from '../../../platform/store/keys';
 import { createCodec, type Stored } from '../../../platform/store/records';
 import type { Bucket, CountChange, LaneWrite } from './lane';
 
-/** Our own typed records need no check on their way out: at tens of thousands a second it would cost more than the write. */
-export const encodeJson = (record: object): Uint8Array => Buffer.from(JSON.stringify(withUnknown(record)));
+/**
+ * Encodes a record without validating it. At tens of thousands of records per second, validation would cost more than
+ * the write.
+ */
+export const encodeJson = (record: object): Uint8Array => Buffer.from(JSON.stringify(withUnknownFields(record)));
 
 const jobCodec = createCodec(JobRecordSchema);
-const overCodec = createCodec(OverRecordSchema);
-/** Each throws RECORD_UNREADABLE. */
+const finishedCodec = createCodec(FinishedJobRecordSchema);
+/**
+ * Decodes the record of an unfinished job.
+ *
+ * @throws AppError `RECORD_UNREADABLE` if the record is invalid.
+ */
 export const decodeJob = (kv: KeyValue): Stored<JobRecord> => jobCodec.decode(kv);
-export const decodeOver = (kv: KeyValue): Stored<OverRecord> => overCodec.decode(kv);
+/**
+ * Decodes the record of a finished job.
+ *
+ * @throws AppError `RECORD_UNREADABLE` if the record is invalid.
+ */
+export const decodeFinishedJob = (kv: KeyValue): Stored<FinishedJobRecord> => finishedCodec.decode(kv);
 
-/** `isReadable` false: it does not have the form that this version reads, and only what of it does is there. */
-export type SeenJob<R extends JobRecord = JobRecord> = { readonly record: R; readonly isReadable: boolean };
-/** For people: whatever was stored, they see that it is there, and can cancel and delete it. */
-export const seeJob = (id: string, kv: KeyValue): SeenJob =>
-  see(kv, decodeJob, () => JobRecordSchema.parse({ ...least(id), ...fitting(JobRecordSchema, kv) }));
-export const seeOver = (id: string, phase: OverRecord['phase'], kv: KeyValue): SeenJob<OverRecord> =>
-  see(kv, decodeOver, () => {
-    const { createdAtMs, ...rest } = least(id);
-    const over = { phase, startedAtMs: null, endedAtMs: createdAtMs, result: null, fence: null };
-    return OverRecordSchema.parse({ ...rest, createdAtMs, ...over, ...fitting(OverRecordSchema, kv) });
+/** A leniently decoded job. If `isReadable` is false, `record` holds only the valid fields, plus placeholders. */
+export type LenientJob<R extends JobRecord = JobRecord> = { readonly record: R; readonly isReadable: boolean };
+/** Decodes a job for display, even if its record is invalid, so that users can still see, cancel and delete it. */
+export const decodeJobLeniently = (id: string, kv: KeyValue): LenientJob =>
+  decodeOrRecover(kv, decodeJob, () =>
+    JobRecordSchema.parse({ ...placeholderRecord(id), ...validFields(JobRecordSchema, kv) }),
+  );
+/** Like `decodeJobLeniently`, for a finished job. */
+export const decodeFinishedJobLeniently = (
+  id: string,
+  phase: FinishedJobRecord['phase'],
+  kv: KeyValue,
+): LenientJob<FinishedJobRecord> =>
+  decodeOrRecover(kv, decodeFinishedJob, () => {
+    const { createdAtMs, ...rest } = placeholderRecord(id);
+    const finished = { phase, startedAtMs: null, endedAtMs: createdAtMs, result: null, fence: null };
+    return FinishedJobRecordSchema.parse({
+      ...rest,
+      createdAtMs,
+      ...finished,
+      ...validFields(FinishedJobRecordSchema, kv),
+    });
   });
 
-const see = <R extends JobRecord>(kv: KeyValue, decode: (kv: KeyValue) => Stored<R>, rescue: () => R): SeenJob<R> => {
+const decodeOrRecover = <R extends JobRecord>(
+  kv: KeyValue,
+  decode: (kv: KeyValue) => Stored<R>,
+  recover: () => R,
+): LenientJob<R> => {
   try {
     return { record: decode(kv).value, isReadable: true };
   } catch (error) {
     if (!isAppError(error, 'RECORD_UNREADABLE')) throw error;
-    const why = isAppError(error.cause) ? error.cause.message : 'invalid format';
+    const reason = isAppError(error.cause) ? error.cause.message : 'invalid format';
     return {
       record: {
-        ...rescue(),
-        error: { code: error.code, message: `the job cannot run because its record is unreadable: ${why}` },
+        ...recover(),
+        error: { code: error.code, message: `the job cannot run because its record is unreadable: ${reason}` },
       },
       isReadable: false,
     };
   }
 };
 
-/** What the id of a job tells, and nothing else. */
-const least = (id: string) => ({
+/** Builds a placeholder record from the job ID alone. */
+const placeholderRecord = (id: string) => ({
   v: 1,
   kind: 'unknown',
   queue: 'unknown',
   payload: {},
-  createdAtMs: enqueuedAtOf(id),
+  createdAtMs: getEnqueueTimeMs(id),
   createdBy: 'unknown',
   attempts: 0,
   retry: { attempts: 1, first: 0, factor: 1, cap: 0 },
 });
 
-/** Those fields that have the form they should, each by itself. */
-const fitting = (
-  schema: typeof JobRecordSchema | typeof OverRecordSchema,
+/** Returns the fields of a record that are individually valid. */
+const validFields = (
+  schema: typeof JobRecordSchema | typeof FinishedJobRecordSchema,
   { value }: KeyValue,
 ): Readonly<Record<string, unknown>> => {
-  const raw = jsonOf(new TextDecoder().decode(value));
+  const raw = tryParseJson(new TextDecoder().decode(value));
   if (!isRecord(raw)) return {};
   return Object.fromEntries(
     Object.entries(schema.shape).flatMap(([name, field]) => {
@@ -85,18 +116,19 @@ const fitting = (
   );
 };
 
-/** Undefined: it is none. */
-export const jsonOf = (text: string): unknown => {
+/** Parses JSON, or returns undefined if the text is invalid. */
+export const tryParseJson = (text: string): unknown => {
   try {
     return JSON.parse(text);
   } catch {
     return undefined;
   }
 };
+/** Returns true for an object that is not null or an array. */
 export const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
-/** Null where there is none, or it cannot be read. */
+/** Decodes a value, or returns null if it is missing or unreadable. */
 export const readOrNull = <T>(kv: KeyValue | null | undefined, decode: (kv: KeyValue) => Stored<T>): T | null => {
   try {
     return kv == null ? null : decode(kv).value;
@@ -105,7 +137,7 @@ export const readOrNull = <T>(kv: KeyValue | null | undefined, decode: (kv: KeyV
   }
 };
 
-/** Bytes as if they were read. */
+/** Wraps bytes in a `KeyValue` without revisions, so that they can be passed to a decoder. */
 export const asStored = (key: string, value: Uint8Array): KeyValue => ({
   key,
   value,
@@ -116,43 +148,47 @@ export const asStored = (key: string, value: Uint8Array): KeyValue => ({
 
 export const claimCodec = createCodec(ClaimRecordSchema);
 export const queueCodec = createCodec(QueueRecordSchema);
-export const openCodec = createCodec(OpenRecordSchema);
-export const endsCodec = createCodec(EndsRecordSchema);
+export const openCodec = createCodec(ClaimableRecordSchema);
+export const endsCodec = createCodec(PageResultsRecordSchema);
 export const workerCodec = createCodec(WorkerRecordSchema);
 
-/** The key that says which job with this unique key is alive. */
-export const uniqueKeyOf = ({ kind, uniqueKey = '' }: Pick<JobRecord, 'kind' | 'uniqueKey'>): string =>
+/** Returns the etcd key that records which unfinished job holds a unique key. */
+export const getUniqueKey = ({ kind, uniqueKey = '' }: Pick<JobRecord, 'kind' | 'uniqueKey'>): string =>
   keys.jobs.unique(
     createHash('sha256')
       .update(JSON.stringify([kind, uniqueKey]))
       .digest('hex'),
   );
 
+/** The operations and counter changes for one state change of a job. */
 export type Step = { readonly ops: readonly Op[]; readonly counts: readonly CountChange[] };
 
-/** Where a job lies that is queued or runs: in its page, in a record of its own, or where versions before 0.3.0 keep it. */
-export type Home = 'page' | OwnHome;
-export type OwnHome = 'own' | 'live';
+/**
+ * Where a queued or running job is stored: in a shared page, in its own record, or in `live/` as in versions before
+ * 0.3.0.
+ */
+export type JobStorage = 'page' | RecordStorage;
+export type RecordStorage = 'own' | 'live';
 
-/** Lets a page or a job be claimed. */
-export const putOpen = (id: string, open: OpenRecord): Op => ({
+/** Builds the operation that makes a page or a job claimable. */
+export const putOpen = (id: string, open: ClaimableRecord): Op => ({
   kind: 'put',
   key: keys.jobs.open(id),
   value: encodeJson(open),
 });
 
-/** A job with a record of its own that may be claimed from now on. */
-export const putReady = (id: string, record: JobRecord, home: OwnHome): Step => ({
+/** Builds the step that queues a job with its own record. */
+export const putReady = (id: string, record: JobRecord, storage: RecordStorage): Step => ({
   ops: [
-    { kind: 'put', key: keys.jobs[home](id), value: encodeJson(record) },
-    ...(home === 'own'
+    { kind: 'put', key: keys.jobs[storage](id), value: encodeJson(record) },
+    ...(storage === 'own'
       ? [putOpen(id, { v: 1, kind: record.kind, timeoutMs: record.timeoutMs, attempt: record.attempts + 1 })]
       : []),
   ],
-  counts: [{ queueId: queueIdIn(id), phase: 'queued', by: 1 }],
+  counts: [{ queueId: getJobQueueId(id), phase: 'queued', by: 1 }],
 });
 
-/** A job that waits: for its time, or for others first. */
+/** Builds the step that stores a job that waits for its run time or its dependencies. */
 export const putWaiting = (id: string, record: JobRecord, phase: 'scheduled' | 'retrying'): Step => ({
   ops: [
     { kind: 'put', key: keys.jobs.waiting(id), value: encodeJson(record) },
@@ -163,51 +199,54 @@ export const putWaiting = (id: string, record: JobRecord, phase: 'scheduled' | '
       ? [{ kind: 'put' as const, key: keys.jobs.due(record.runAtMs ?? 0, id), value: encodeJson({ v: 1 }) }]
       : []),
   ],
-  counts: [{ queueId: queueIdIn(id), phase, by: 1 }],
+  counts: [{ queueId: getJobQueueId(id), phase, by: 1 }],
 });
 
+/** Returns the phase of a job in `waiting/`. */
 export const waitingPhase = (record: JobRecord): 'scheduled' | 'retrying' =>
   record.attempts > 0 ? 'retrying' : 'scheduled';
 
-/** Takes a waiting job away; its due time is part of the key. */
+/** Builds the step that deletes a waiting job, its due key and its dependency edges. */
 export const dropWaiting = (id: string, record: JobRecord): Step => ({
   ops: [
     { kind: 'delete', key: keys.jobs.waiting(id) },
     { kind: 'delete', key: keys.jobs.due(record.runAtMs ?? 0, id) },
     ...(record.awaits ?? []).map((dependency): Op => ({ kind: 'delete', key: keys.jobs.dependent(dependency, id) })),
   ],
-  counts: [{ queueId: queueIdIn(id), phase: waitingPhase(record), by: -1 }],
+  counts: [{ queueId: getJobQueueId(id), phase: waitingPhase(record), by: -1 }],
 });
 
-/** The record of a job that is over; it lives as long as the lease of its bucket. */
-export const putOver = (id: string, over: OverRecord, bucket: Bucket): Step => ({
+/** Builds the step that stores a finished job on its bucket's lease and releases its unique key. */
+export const putFinished = (id: string, finished: FinishedJobRecord, bucket: Bucket): Step => ({
   ops: [
-    { kind: 'put', key: keys.jobs.over(over.phase, id), value: encodeJson(over), lease: bucket.lease },
-    ...(over.uniqueKey === undefined ? [] : [{ kind: 'delete' as const, key: uniqueKeyOf(over) }]),
+    { kind: 'put', key: keys.jobs.finished(finished.phase, id), value: encodeJson(finished), lease: bucket.lease },
+    ...(finished.uniqueKey === undefined ? [] : [{ kind: 'delete' as const, key: getUniqueKey(finished) }]),
   ],
-  counts: [{ queueId: queueIdIn(id), phase: over.phase, by: 1, bucket }],
+  counts: [{ queueId: getJobQueueId(id), phase: finished.phase, by: 1, bucket }],
 });
 
-/** The record of a job that was cancelled while it did not run. */
-export const cancelledRecord = (record: JobRecord, nowMs: number): OverRecord => {
+/** Builds the final record of a job that was canceled while it was not running. */
+export const cancelledRecord = (record: JobRecord, nowMs: number): FinishedJobRecord => {
   const { runAtMs: _runAtMs, awaits: _awaits, ...rest } = record;
   return { ...rest, phase: 'cancelled', startedAtMs: null, endedAtMs: nowMs, result: null, fence: null };
 };
 
-/** A job that a person has to decide about. */
-export const putAside = (id: string, value: Uint8Array): Step => ({
+/** Builds the step that quarantines a job until a user retries or deletes it. */
+export const putQuarantined = (id: string, value: Uint8Array): Step => ({
   ops: [{ kind: 'put', key: keys.jobs.quarantined(id), value }],
-  counts: [{ queueId: queueIdIn(id), phase: 'quarantined', by: 1 }],
+  counts: [{ queueId: getJobQueueId(id), phase: 'quarantined', by: 1 }],
 });
 
-export const drop = (key: string): Op => ({ kind: 'delete', key });
+/** Builds a delete operation. */
+export const deleteOp = (key: string): Op => ({ kind: 'delete', key });
+/** Builds a compare that holds while the key has this mod revision. */
 export const unchanged = ({ key, modRevision }: Pick<KeyValue, 'key' | 'modRevision'>): Compare => ({
   kind: 'mod-revision',
   key,
   equals: modRevision,
 });
 
-/** Several as one transaction. */
+/** Combines several writes into one transaction. */
 export const joinWrites = (writes: readonly Partial<LaneWrite>[]): LaneWrite => ({
   compares: writes.flatMap(({ compares = [] }) => compares),
   ops: writes.flatMap(({ ops = [] }) => ops),

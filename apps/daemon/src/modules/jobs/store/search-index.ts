@@ -1,63 +1,78 @@
-/** The search index of jobs. */
+/**
+ * The search index for jobs. It tells a job listing which key ranges can contain matches, so that the listing can skip
+ * the others.
+ */
 
-import { laterOf } from '@quorate/core/browse/key-order';
+import { maxKey } from '@quorate/core/browse/key-order';
 import { idInPage, newestFirst } from '@quorate/core/jobs/job-id';
-import { shownPayload } from '@quorate/core/jobs/payload-secrets';
+import { redactPayload } from '@quorate/core/jobs/payload-secrets';
 import { FINISHED_JOB_PHASES, type JobPhase } from '@quorate/core/jobs/phase';
-import { PAGE_JOBS } from '@quorate/core/jobs/slots';
+import { MAX_JOBS_PER_PAGE } from '@quorate/core/jobs/slots';
 import type { KeyValue } from '@quorate/etcd/api';
 import { keys } from '../../../platform/store/keys';
-import { telling } from '../../../platform/store/log-indexes';
-import { textIn } from '../../../platform/store/records';
+import { mapIndex } from '../../../platform/store/log-indexes';
+import { toSearchText } from '../../../platform/store/records';
 import { createSearchIndex, type IndexDeps, type SearchIndex } from '../../../platform/store/search-index';
-import { seeJob, seeOver } from './records';
+import { decodeFinishedJobLeniently, decodeJobLeniently } from './records';
 
-/** Where the list of a phase may go on instead of behind `after`, as `readPage` takes it: '' is its beginning. Null: nothing further fits. */
+/**
+ * Returns the next position at or after `after` that can hold a match in a phase, or null if there is none. Positions
+ * are those of `readPage`, and '' is the start.
+ */
 export type SkipJobs = (phase: JobPhase, after: string) => string | null;
 export type JobsIndex = SearchIndex<SkipJobs>;
 
 const { jobs } = keys;
-const READY = [jobs.pages, jobs.own(''), jobs.lives];
+const QUEUED_PREFIXES = [jobs.pages, jobs.own(''), jobs.legacyLivePrefix];
 
+/** Creates the search index for jobs. */
 export const createJobsIndex = (deps: IndexDeps): JobsIndex => {
-  // Every write of the queue changes the key of a lane.
+  // Every write of the queue changes a lane key, so the newest lane key shows the latest write.
   const log = {
     watched: jobs.root,
-    prefixes: [...READY, jobs.waitings, ...FINISHED_JOB_PHASES.map(jobs.overs)],
+    prefixes: [...QUEUED_PREFIXES, jobs.waitingPrefix, ...FINISHED_JOB_PHASES.map(jobs.finishedPrefix)],
     pageSize: 100,
     newest: { prefix: jobs.lane('') },
   };
-  return telling(createSearchIndex(deps, { ...log, textOf: textOfJobs }), (below) => (phase, after) => {
+  return mapIndex(createSearchIndex(deps, { ...log, getText: getSearchText }), (matchingRanges) => (phase, after) => {
     if (phase === 'running' || phase === 'quarantined') return after;
-    if (phase === 'queued') return READY.some((prefix) => below(prefix).length > 0) ? after : null;
-    const prefix = phase === 'scheduled' || phase === 'retrying' ? jobs.waitings : jobs.overs(phase);
-    const own = below(prefix).map(({ first, last }) => ({
+    if (phase === 'queued') return QUEUED_PREFIXES.some((prefix) => matchingRanges(prefix).length > 0) ? after : null;
+    const prefix = phase === 'scheduled' || phase === 'retrying' ? jobs.waitingPrefix : jobs.finishedPrefix(phase);
+    const recordRanges = matchingRanges(prefix).map(({ first, last }) => ({
       from: first.slice(prefix.length, -1),
       to: last.slice(prefix.length),
     }));
-    // Pages lie oldest first, and are listed the other way round.
-    const turned = (key: string): string => newestFirst(key.slice(jobs.pages.length).split('/')[0] ?? '');
-    const inPages =
+    // Pages are stored oldest first, but succeeded jobs are listed newest first.
+    const toListPosition = (key: string): string => newestFirst(key.slice(jobs.pages.length).split('/')[0] ?? '');
+    const pageRanges =
       phase === 'succeeded'
-        ? below(jobs.pages).map(({ first, last }) => ({ from: turned(last), to: `${turned(first)}~` }))
+        ? matchingRanges(jobs.pages).map(({ first, last }) => ({
+            from: toListPosition(last),
+            to: `${toListPosition(first)}~`,
+          }))
         : [];
-    const [next] = [...own, ...inPages].flatMap(({ from, to }) => (to > after ? [from] : [])).sort();
-    return next === undefined ? null : laterOf(next, after);
+    const [next] = [...recordRanges, ...pageRanges].flatMap(({ from, to }) => (to > after ? [from] : [])).sort();
+    return next === undefined ? null : maxKey(next, after);
   });
 };
 
-/** As its list sees a job: a record that an early version wrote holds its secrets in the clear, and one that cannot be read is told as such. Pages hold none. */
-const textOfJobs = (kv: KeyValue): string => {
-  const name = kv.key.startsWith(jobs.lives) ? jobs.idOfLive(kv.key) : kv.key.slice(kv.key.lastIndexOf('/') + 1);
+/**
+ * Returns the searchable text of a key. Records are decoded and redacted as in a listing, because early versions stored
+ * secrets in plaintext. Pages never hold plaintext secrets.
+ */
+const getSearchText = (kv: KeyValue): string => {
+  const name = kv.key.startsWith(jobs.legacyLivePrefix)
+    ? jobs.parseLiveKey(kv.key)
+    : kv.key.slice(kv.key.lastIndexOf('/') + 1);
   if (kv.key.startsWith(jobs.pages)) {
-    const text = textIn(kv);
-    const ids = Array.from({ length: Math.min(PAGE_JOBS, text.split('\n').length) }, (_, slot) =>
+    const text = toSearchText(kv);
+    const ids = Array.from({ length: Math.min(MAX_JOBS_PER_PAGE, text.split('\n').length) }, (_, slot) =>
       idInPage(name.slice(-3), slot),
     );
     return [text, name, ...ids].join(' ');
   }
-  const phase = FINISHED_JOB_PHASES.find((one) => kv.key.startsWith(jobs.overs(one)));
-  const { record } = phase === undefined ? seeJob(name, kv) : seeOver(name, phase, kv);
+  const phase = FINISHED_JOB_PHASES.find((candidate) => kv.key.startsWith(jobs.finishedPrefix(candidate)));
+  const { record } = phase === undefined ? decodeJobLeniently(name, kv) : decodeFinishedJobLeniently(name, phase, kv);
   const { kind, queue, uniqueKey, createdBy, error } = record;
-  return JSON.stringify([name, kind, queue, uniqueKey, createdBy, error?.message, shownPayload(record)]).toLowerCase();
+  return JSON.stringify([name, kind, queue, uniqueKey, createdBy, error?.message, redactPayload(record)]).toLowerCase();
 };

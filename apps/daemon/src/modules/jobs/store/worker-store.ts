@@ -1,22 +1,28 @@
-/** Who works, and what each holds. A registration hangs on the lease of its worker; its claims do not, so that another finds them when it is gone. */
-import { idInPage, pageOf, slotOf } from '@quorate/core/jobs/job-id';
+/**
+ * Stores worker registrations and claims in etcd. A claim lists the jobs that a worker is running. A registration
+ * expires with the worker's lease, but its claims remain, so that another worker can recover the jobs.
+ */
+import { getJobSlot, getPageName, idInPage } from '@quorate/core/jobs/job-id';
 import type { WorkerRecord } from '@quorate/core/jobs/job-record';
-import { listSlots, runsOf } from '@quorate/core/jobs/slots';
+import { listSlots, toSlotRanges } from '@quorate/core/jobs/slots';
 import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
 import { keys } from '../../../platform/store/keys';
 import { commit, grantLease } from '../../../platform/store/txn';
-import { homeKeyOf } from './pages';
-import { claimCodec, drop, encodeJson, type Home, readOrNull, unchanged, workerCodec } from './records';
+import { getStorageKey } from './pages';
+import { claimCodec, deleteOp, encodeJson, type JobStorage, readOrNull, unchanged, workerCodec } from './records';
 
 export type JobsEtcd = Pick<
   EtcdClient,
   'txn' | 'status' | 'get' | 'range' | 'watch' | 'leaseGrant' | 'leaseRevoke' | 'leaseKeepAliveOnce'
 >;
 
-/** A worker that is registered. `fence` is the create revision of its registration: every later write compares it. */
+/**
+ * A registered worker. `fence` is the create revision of the registration, which every later write of the worker
+ * compares.
+ */
 export type Registration = { readonly id: string; readonly lease: bigint; readonly fence: bigint };
 
-/** Registers a worker under a new lease. The id was never used before. Throws what etcd refuses with. */
+/** Registers a worker with a new lease. The ID must never have been used before. Throws on etcd errors. */
 export const registerWorker = async (
   etcd: JobsEtcd,
   worker: { id: string; ttlSeconds: number; record: WorkerRecord },
@@ -24,7 +30,7 @@ export const registerWorker = async (
 ): Promise<Registration> => {
   const lease = await grantLease({ etcd }, worker.ttlSeconds, { signal });
   const key = keys.jobs.worker(worker.id);
-  const made = await commit(
+  const result = await commit(
     { etcd },
     {
       compares: [absent(key)],
@@ -33,10 +39,10 @@ export const registerWorker = async (
     },
     { signal },
   );
-  return { id: worker.id, lease, fence: made.ok ? made.revision : (made.reads[0]?.createRevision ?? 0n) };
+  return { id: worker.id, lease, fence: result.ok ? result.revision : (result.reads[0]?.createRevision ?? 0n) };
 };
 
-/** Writes a registration anew while it is as it was read; resolves to the revision, null when it is not. */
+/** Rewrites a registration if it still has `modRevision`. Returns the new revision, or null on a conflict. */
 export const changeWorker = async (
   etcd: JobsEtcd,
   {
@@ -60,109 +66,120 @@ export const changeWorker = async (
   return result.ok ? result.revision : null;
 };
 
+/** Unregisters a worker by revoking its lease. */
 export const unregisterWorker = (etcd: JobsEtcd, { lease }: Registration, signal: AbortSignal): Promise<void> =>
   etcd.leaseRevoke(lease, { signal });
 
-/** Who is registered, as of a revision. */
-export type Crew = {
-  /** Built-in workers, by seniority: what the cluster does once, the first of them does. */
+/** The registered workers at one revision. */
+export type WorkerRoster = {
+  /**
+   * The built-in workers, oldest registration first. The first is the primary worker, which runs the cluster-wide
+   * tasks.
+   */
   readonly workers: readonly string[];
-  /** Built-in workers of versions before 0.3.0. */
-  readonly older: readonly string[];
-  /** All others, with the revision that their registration was last written at. */
+  /** The built-in workers of versions before 0.3.0. */
+  readonly legacy: readonly string[];
+  /** The external workers and unreadable registrations, each with its mod revision. */
   readonly external: ReadonlyMap<string, bigint>;
-  /** What those have asked for. */
+  /** The job kinds that external workers have requested. */
   readonly kinds: ReadonlySet<string>;
   readonly revision: bigint;
 };
 
-type Member = { readonly id: string; readonly kv: KeyValue; readonly record: WorkerRecord | null };
-const memberOf = (kv: KeyValue): Member => ({
+type WorkerEntry = { readonly id: string; readonly kv: KeyValue; readonly record: WorkerRecord | null };
+const parseWorkerEntry = (kv: KeyValue): WorkerEntry => ({
   id: kv.key.slice(keys.jobs.workers.length),
   kv,
   record: readOrNull(kv, workerCodec.decode),
 });
 
-const crewOf = (members: readonly Member[], revision: bigint): Crew => {
-  const all = members.toSorted((one, other) => Number(one.kv.createRevision - other.kv.createRevision));
+const buildRoster = (entries: readonly WorkerEntry[], revision: bigint): WorkerRoster => {
+  const all = entries.toSorted((left, right) => Number(left.kv.createRevision - right.kv.createRevision));
   const builtIn = (v: number) =>
     all.flatMap(({ id, record }) => (record?.v === v && record.external === undefined ? [id] : []));
   const others = all.filter(({ record }) => record === null || record.external !== undefined);
   const kinds = new Set(others.flatMap(({ record }) => record?.external?.kinds ?? []));
   return {
     workers: builtIn(2),
-    older: builtIn(1),
+    legacy: builtIn(1),
     external: new Map(others.map(({ id, kv }) => [id, kv.modRevision])),
     kinds,
     revision,
   };
 };
 
-export const readCrew = async (etcd: Pick<JobsEtcd, 'range'>, signal: AbortSignal): Promise<Crew> => {
+/** Reads the registered workers. */
+export const readRoster = async (etcd: Pick<JobsEtcd, 'range'>, signal: AbortSignal): Promise<WorkerRoster> => {
   const { kvs, revision } = await etcd.range({ prefix: keys.jobs.workers }, { signal });
-  return crewOf(kvs.map(memberOf), revision);
+  return buildRoster(kvs.map(parseWorkerEntry), revision);
 };
 
-/** At once and with every change, until the signal aborts. */
-export const followCrew = async function* (
+/** Yields the registered workers immediately and after each change, until the signal aborts. */
+export const watchRoster = async function* (
   etcd: Pick<JobsEtcd, 'range' | 'watch'>,
   signal: AbortSignal,
-): AsyncGenerator<Crew> {
+): AsyncGenerator<WorkerRoster> {
   const { kvs, revision } = await etcd.range({ prefix: keys.jobs.workers }, { signal });
-  const members = new Map(kvs.map((kv) => [kv.key, memberOf(kv)]));
-  yield crewOf([...members.values()], revision);
+  const entries = new Map(kvs.map((kv) => [kv.key, parseWorkerEntry(kv)]));
+  yield buildRoster([...entries.values()], revision);
   for await (const { events } of etcd.watch({ prefix: keys.jobs.workers, fromRevision: revision + 1n, signal })) {
     for (const { kind, kv } of events) {
-      if (kind === 'put') members.set(kv.key, memberOf(kv));
-      else members.delete(kv.key);
+      if (kind === 'put') entries.set(kv.key, parseWorkerEntry(kv));
+      else entries.delete(kv.key);
     }
-    yield crewOf([...members.values()], events.at(-1)?.kv.modRevision ?? revision);
+    yield buildRoster([...entries.values()], events.at(-1)?.kv.modRevision ?? revision);
   }
 };
 
-/** A job that a claim names. */
-export type Held = {
+/** A reference to a job in a claim. */
+export type JobRef = {
   readonly id: string;
-  readonly home: Home;
+  readonly storage: JobStorage;
   readonly attempt: number;
   readonly timeoutMs?: number | undefined;
 };
 
-/** All jobs of one lie in `live/`, or none does. Those of one page follow each other, in the order of their slots. */
+/**
+ * A stored claim. Either all or none of its jobs are in `live/`. The jobs of one page are consecutive and in slot
+ * order.
+ */
 export type FoundClaim = {
   readonly key: string;
   readonly worker: string;
   readonly modRevision: bigint;
   readonly replica: string;
   readonly claimedAtMs: number;
-  /** Of the claim transaction. */
+  /** The revision of the transaction that created the claim. */
   readonly createRevision: bigint;
   /** The fencing offset that was in force at that revision. */
   readonly fenceOffset: bigint;
-  readonly jobs: readonly Held[];
+  readonly jobs: readonly JobRef[];
 };
 
 /** The fencing token of the jobs in a claim, as a decimal number. */
-export const fenceOf = ({ createRevision, fenceOffset }: Pick<FoundClaim, 'createRevision' | 'fenceOffset'>): string =>
-  String(createRevision + fenceOffset);
+export const getFencingToken = ({
+  createRevision,
+  fenceOffset,
+}: Pick<FoundClaim, 'createRevision' | 'fenceOffset'>): string => String(createRevision + fenceOffset);
 
-/** Makes the claim name exactly these. */
+/** Builds the operation that sets the jobs of a claim, or deletes the claim if there are none. */
 export const putClaim = (
   { key, replica, claimedAtMs, fenceOffset }: Pick<FoundClaim, 'key' | 'replica' | 'claimedAtMs' | 'fenceOffset'>,
-  held: readonly Held[],
+  jobRefs: readonly JobRef[],
 ): Op => {
-  if (held.length === 0) return drop(key);
-  const jobs = held
-    .filter(({ home }) => home !== 'page')
+  if (jobRefs.length === 0) return deleteOp(key);
+  const jobs = jobRefs
+    .filter(({ storage }) => storage !== 'page')
     .map(({ id, attempt, timeoutMs }) => ({ id, attempt, timeoutMs }));
-  const parts: { page: string; slots: number[]; timeoutMs: number | undefined }[] = [];
-  for (const { id, home, timeoutMs } of held) {
-    if (home !== 'page') continue;
-    const last = parts.at(-1);
-    if (last !== undefined && id.startsWith(last.page)) last.slots.push(slotOf(id));
-    else parts.push({ page: pageOf(id), slots: [slotOf(id)], timeoutMs });
+  const groups: { page: string; slots: number[]; timeoutMs: number | undefined }[] = [];
+  for (const { id, storage, timeoutMs } of jobRefs) {
+    if (storage !== 'page') continue;
+    const last = groups.at(-1);
+    if (last !== undefined && id.startsWith(last.page)) last.slots.push(getJobSlot(id));
+    else groups.push({ page: getPageName(id), slots: [getJobSlot(id)], timeoutMs });
   }
-  const pages = parts.length === 0 ? undefined : parts.map((part) => ({ ...part, slots: runsOf(part.slots) }));
+  const pages =
+    groups.length === 0 ? undefined : groups.map((group) => ({ ...group, slots: toSlotRanges(group.slots) }));
   return {
     kind: 'put',
     key,
@@ -177,16 +194,16 @@ export const putClaim = (
   };
 };
 
-const claimIn = (kv: KeyValue): FoundClaim | null => {
+const parseClaim = (kv: KeyValue): FoundClaim | null => {
   const record = readOrNull(kv, claimCodec.decode);
   if (record === null) return null;
   const { key, modRevision, createRevision } = kv;
   const { replica, claimedAtMs, pages = [] } = record;
-  const home = key.startsWith(keys.jobs.olderClaims) ? 'live' : 'own';
+  const storage = key.startsWith(keys.jobs.legacyClaims) ? 'live' : 'own';
   const jobs = [
-    ...record.jobs.map(({ id, attempt, timeoutMs }): Held => ({ id, home, attempt, timeoutMs })),
+    ...record.jobs.map(({ id, attempt, timeoutMs }): JobRef => ({ id, storage, attempt, timeoutMs })),
     ...pages.flatMap(({ page, slots, timeoutMs }) =>
-      listSlots(slots).map((slot): Held => ({ id: idInPage(page, slot), home: 'page', attempt: 1, timeoutMs })),
+      listSlots(slots).map((slot): JobRef => ({ id: idInPage(page, slot), storage: 'page', attempt: 1, timeoutMs })),
     ),
   ];
   return {
@@ -201,44 +218,47 @@ const claimIn = (kv: KeyValue): FoundClaim | null => {
   };
 };
 
-/** All claims as of one revision, or those of one worker; `isWhole` false: there are others, that cannot be read. */
+/**
+ * Reads all claims at one revision, or the claims of one worker. `isComplete` is false if some claims are unreadable.
+ */
 export const readClaims = async (
   etcd: Pick<JobsEtcd, 'range'>,
   { worker, revision }: { worker?: string; revision?: bigint },
   signal: AbortSignal,
-): Promise<{ readonly claims: readonly FoundClaim[]; readonly isWhole: boolean; readonly revision: bigint }> => {
+): Promise<{ readonly claims: readonly FoundClaim[]; readonly isComplete: boolean; readonly revision: bigint }> => {
   const prefixes =
     worker === undefined
       ? [keys.jobs.claims]
-      : [keys.jobs.claimed, keys.jobs.olderClaims].map((among) => `${among}${worker}/`);
+      : [keys.jobs.claimed, keys.jobs.legacyClaims].map((prefix) => `${prefix}${worker}/`);
   const ranges = await Promise.all(prefixes.map((prefix) => etcd.range({ prefix, revision }, { signal })));
-  const found = ranges.flatMap(({ kvs }) => kvs.map(claimIn));
+  const found = ranges.flatMap(({ kvs }) => kvs.map(parseClaim));
   const claims = found.filter((claim) => claim !== null);
-  return { claims, isWhole: claims.length === found.length, revision: revision ?? ranges[0]?.revision ?? 0n };
+  return { claims, isComplete: claims.length === found.length, revision: revision ?? ranges[0]?.revision ?? 0n };
 };
 
-/** Keys that are read side by side. */
-const TOGETHER = 50;
+/** The number of keys that are read concurrently. */
+const READ_CONCURRENCY = 50;
 
-/** What holds the records of these jobs, by key, for `createLoader`. */
-export const readHomes = async (
+/** Reads the pages and records that hold these jobs, by key, as input for `createLoader`. */
+export const readJobValues = async (
   etcd: Pick<JobsEtcd, 'range'>,
-  { jobs, revision }: { jobs: readonly Pick<Held, 'id' | 'home'>[]; revision?: bigint | undefined },
+  { jobs, revision }: { jobs: readonly Pick<JobRef, 'id' | 'storage'>[]; revision?: bigint | undefined },
   signal: AbortSignal,
 ): Promise<ReadonlyMap<string, Uint8Array>> => {
-  const wanted = [...new Set(jobs.map(homeKeyOf))];
+  const storageKeys = [...new Set(jobs.map(getStorageKey))];
   const values = new Map<string, Uint8Array>();
-  for (let at = 0; at < wanted.length; at += TOGETHER) {
+  for (let at = 0; at < storageKeys.length; at += READ_CONCURRENCY) {
     const ranges = await Promise.all(
-      wanted.slice(at, at + TOGETHER).map((prefix) => etcd.range({ prefix, revision }, { signal })),
+      storageKeys.slice(at, at + READ_CONCURRENCY).map((prefix) => etcd.range({ prefix, revision }, { signal })),
     );
     for (const { key, value } of ranges.flatMap(({ kvs }) => kvs)) values.set(key, value);
   }
   return values;
 };
 
+/** Builds a compare that holds if the key does not exist. */
 export const absent = (key: string): Compare => ({ kind: 'create-revision', key, equals: 0n });
-/** Holds while the worker is registered: after the end of its lease nothing of it is accepted. */
+/** Builds a compare that holds while the worker is registered, so that its writes fail after its lease expires. */
 export const registered = ({ id, fence }: Registration): Compare => ({
   kind: 'create-revision',
   key: keys.jobs.worker(id),

@@ -1,6 +1,8 @@
 /**
- * What `npm run bench:jobs` needs of the daemon: etcd as the daemon runs it, the engine on top of it, and etcd alone through the same client.
- * The benchmark loads the bundle of this file in processes of its own; nothing of the product imports it.
+ * The daemon code that `npm run bench:jobs` uses: an etcd cluster, the job engine, and a raw etcd client as a baseline.
+ * The benchmark loads a bundle of this file in separate processes. Production code does not import it.
+ *
+ * The benchmark also loads this file from older checkouts, so the exported names and their members must not change.
  */
 import { setMaxListeners } from 'node:events';
 import { mkdirSync, rmSync } from 'node:fs';
@@ -11,10 +13,10 @@ import { createEtcdClient } from '@quorate/etcd/client';
 import { createTestMember, testCerts } from '@quorate/etcd/testing/test-member';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
-import { openPass } from '@quorate/kit/testing/open-pass';
+import { createTestPass } from '@quorate/kit/testing/test-pass';
 import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
-import { anyKind } from '../job-kind';
+import { defineJobKind } from '../job-kind';
 import { createJobsEngine } from '../queue/engine';
 import { ENQUEUE_OPS_MAX, type NewJob } from '../queue/enqueue';
 
@@ -27,7 +29,7 @@ export type BenchEtcd = {
 
 const QUOTA_BYTES = 8 * 1024 ** 3;
 
-/** One member for each address, as one cluster, with mutual TLS and every commit on disk. */
+/** Starts an etcd cluster with one member per address, with mutual TLS and durable commits. */
 export const startBenchEtcd = async ({
   dir,
   addresses,
@@ -38,15 +40,16 @@ export const startBenchEtcd = async ({
   rmSync(dir, { recursive: true, force: true });
   mkdirSync(dir, { recursive: true });
   const certs = testCerts(dir, addresses);
+  /** Members that are never started. They only provide the URLs for `initialCluster`. */
   const drafts = await Promise.all(
-    addresses.map((address, at) => createTestMember({ directory: dir, name: `m${at}`, address, certs })),
+    addresses.map((address, index) => createTestMember({ directory: dir, name: `m${index}`, address, certs })),
   );
   for (const { client } of drafts) client.close();
   const initialCluster = drafts.map(({ flags }) => `${flags.name}=${flags.peerUrl}`).join(',');
   const members = await Promise.all(
-    drafts.map(({ flags: { name } }, at) => {
-      const flags = { ...drafts[at]?.flags, initialCluster, quotaBackendBytes: QUOTA_BYTES };
-      return createTestMember({ directory: dir, name, address: addresses[at] ?? '', certs, flags: () => flags });
+    drafts.map(({ flags: { name } }, index) => {
+      const flags = { ...drafts[index]?.flags, initialCluster, quotaBackendBytes: QUOTA_BYTES };
+      return createTestMember({ directory: dir, name, address: addresses[index] ?? '', certs, flags: () => flags });
     }),
   );
   const stop = async (): Promise<void> => {
@@ -62,25 +65,25 @@ export const startBenchEtcd = async ({
   return { urls: members.map(({ flags }) => flags.clientUrl), certs: { caPem, certPem, keyPem }, stop };
 };
 
-type Connect = { readonly url: string; readonly certs: BenchCerts };
-const connect = ({ url, certs }: Connect): EtcdClient => createEtcdClient({ url, ...certs });
+type ConnectOptions = { readonly url: string; readonly certs: BenchCerts };
+const connect = ({ url, certs }: ConnectOptions): EtcdClient => createEtcdClient({ url, ...certs });
 
-/** Keys below which etcd alone is measured. */
-const RAW = `${keys.jobs.root}raw/`;
+/** The key prefix for the raw etcd baseline. */
+const RAW_PREFIX = `${keys.jobs.root}raw/`;
 
-/** etcd alone. */
-export const connectRaw = (to: Connect) => {
-  const client = connect(to);
+/** Connects a client that writes directly to etcd, without the job engine. */
+export const connectRaw = (target: ConnectOptions) => {
+  const client = connect(target);
   let count = 0;
   return {
     put: async (value: Uint8Array): Promise<void> => {
       count += 1;
       await client.txn(
-        { compares: [], then: [{ kind: 'put', key: `${RAW}${process.pid}-${count}`, value }] },
+        { compares: [], then: [{ kind: 'put', key: `${RAW_PREFIX}${process.pid}-${count}`, value }] },
         { timeoutMs: 30_000 },
       );
     },
-    /** Bytes of the database as it is, and those in use once its history is gone. */
+    /** Returns the database size in bytes, before and after compaction and defragmentation. */
     size: async (): Promise<{ asIs: number; compacted: number }> => {
       const { dbSizeBytes, revision } = await client.status();
       await client.compact(revision, { timeoutMs: 600_000 });
@@ -91,51 +94,56 @@ export const connectRaw = (to: Connect) => {
   };
 };
 
-export type OursOptions = Connect & { readonly replica: string; readonly concurrency: number; readonly work: boolean };
-/** Runs a job; what it returns is waited for. */
+export type EngineBenchOptions = ConnectOptions & {
+  readonly replica: string;
+  readonly concurrency: number;
+  readonly work: boolean;
+};
+/** Runs a job. A returned promise is awaited. */
 type Handler = (payload: { readonly at: number }) => Promise<void> | void;
 
-/** The engine of one replica. */
-export const connectOurs = async (options: OursOptions, handler: Handler) => {
+/** Starts the job engine of one replica. The engine runs jobs only if `options.work` is true. */
+export const connectOurs = async (options: EngineBenchOptions, handler: Handler) => {
   const client = connect(options);
-  const over = new AbortController();
+  const shutdown = new AbortController();
   const stop = new AbortController();
-  setMaxListeners(0, over.signal);
+  setMaxListeners(0, shutdown.signal);
   const schema = z.object({ at: z.number(), text: z.string() });
   const run = async (payload: z.output<typeof schema>): Promise<null> => {
     await handler(payload);
     return null;
   };
-  const kind = anyKind({ kind: 'bench.run', schema, run });
+  const kind = defineJobKind({ kind: 'bench.run', schema, run });
   const { replica, concurrency } = options;
-  const deps = { etcd: client, clock: systemClock, logger: silentLogger, random: Math.random, signal: over.signal };
+  const deps = { etcd: client, clock: systemClock, logger: silentLogger, random: Math.random, signal: shutdown.signal };
   const engine = createJobsEngine(deps, { replica, concurrency, ttlSeconds: 5, kinds: [kind] });
   const queueId = await engine.queueId('default');
-  const working = options.work ? engine.work(openPass(stop.signal)) : Promise.resolve();
-  const jobOf = (payload: JobRecord['payload']): NewJob => ({ queueId, priority: 5, record: recordOf(payload) });
+  const working = options.work ? engine.work(createTestPass(stop.signal)) : Promise.resolve();
+  const toNewJob = (payload: JobRecord['payload']): NewJob => ({ queueId, priority: 5, record: buildRecord(payload) });
   return {
-    one: async (payload: JobRecord['payload']): Promise<void> => void (await engine.enqueuer.enqueue([jobOf(payload)])),
+    one: async (payload: JobRecord['payload']): Promise<void> =>
+      void (await engine.enqueuer.enqueue([toNewJob(payload)])),
     many: async (payloads: readonly JobRecord['payload'][]): Promise<void> => {
-      // One operation a job, and one for their queue.
-      const together = ENQUEUE_OPS_MAX - 1;
-      const parts = Array.from({ length: Math.ceil(payloads.length / together) }, (_, at) =>
-        payloads.slice(at * together, (at + 1) * together).map(jobOf),
+      // Each job needs one operation, and the queue's counter needs one more.
+      const batchSize = ENQUEUE_OPS_MAX - 1;
+      const batches = Array.from({ length: Math.ceil(payloads.length / batchSize) }, (_, index) =>
+        payloads.slice(index * batchSize, (index + 1) * batchSize).map(toNewJob),
       );
-      await Promise.all(parts.map((part) => engine.enqueuer.enqueue(part)));
+      await Promise.all(batches.map((batch) => engine.enqueuer.enqueue(batch)));
     },
-    isReady: async (): Promise<boolean> => engine.board.open.of(queueId).isWhole,
+    isReady: async (): Promise<boolean> => engine.queueCache.open.of(queueId).isComplete,
     close: async (): Promise<void> => {
       stop.abort();
       await working;
-      over.abort();
+      shutdown.abort();
       client.close();
     },
   };
 };
 
 const { attempts, firstMs: first, factor, capMs: cap } = RETRY_DEFAULTS;
-/** As the service makes it for a request that says nothing but kind and payload. */
-const recordOf = (payload: JobRecord['payload']): JobRecord => ({
+/** Builds the record that the service creates for a request with only a kind and a payload. */
+const buildRecord = (payload: JobRecord['payload']): JobRecord => ({
   v: 1,
   kind: 'bench.run',
   queue: 'default',

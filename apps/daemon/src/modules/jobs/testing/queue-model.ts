@@ -1,24 +1,25 @@
 /**
- * The queue against a model: random operations of people while workers crash, lose their leases, stop politely, begin anew and live through jumps of
- * the wall clock, workers from outside race for few pages, and one page is damaged. At the end every acknowledged job is over exactly once, the counts agree with the records, and no attempt that was given away
- * has its result recorded. Each run is told by its seed.
+ * A seeded, randomized test of the job queue. It runs random user operations while workers crash, lose their leases,
+ * stop and restart, the wall clock jumps, external workers compete for jobs, and one page is corrupt. It then checks
+ * that every acknowledged job finished exactly once, that the counts match the records, and that no stale attempt's
+ * result was stored.
  */
 import { setMaxListeners } from 'node:events';
 import type { EnqueueJob } from '@quorate/core/api/jobs';
 import { EnqueueJobSchema } from '@quorate/core/api/jobs';
 import { ClaimJobsInputSchema } from '@quorate/core/api/workers';
 import { isAppError } from '@quorate/core/errors/app-error';
-import { pageOf } from '@quorate/core/jobs/job-id';
+import { getPageName } from '@quorate/core/jobs/job-id';
 import { JOB_PHASES } from '@quorate/core/jobs/phase';
 import type { TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { type Clock, systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
-import { openPass } from '@quorate/kit/testing/open-pass';
+import { createTestPass } from '@quorate/kit/testing/test-pass';
 import { expect } from 'vitest';
 import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { createExternalWorkers, type ExternalWorkers } from '../external-workers/external-workers';
-import { anyKind, type JobRun } from '../job-kind';
+import { defineJobKind, type JobRun } from '../job-kind';
 import { createJobsEngine } from '../queue/engine';
 import { createJobsService, type JobsService } from '../queue/jobs-service';
 import { createQueueSettings } from '../queue/queue-settings';
@@ -27,11 +28,11 @@ import { readQueues } from '../store/read-store';
 const NEVER = new AbortController().signal;
 setMaxListeners(0, NEVER);
 const OPERATIONS = 150;
-const ASKING = { by: 'ada', identity: 'ada', idempotencyKey: null, signal: NEVER };
-const QUIET = { timeout: 90_000, interval: 250 };
+const CALLER = { by: 'ada', identity: 'ada', idempotencyKey: null, signal: NEVER };
+const DRAIN_POLL = { timeout: 90_000, interval: 250 };
 
-/** Mulberry32 (Tommy Ettinger): small, and the same everywhere. */
-const randomOf = (seed: number) => {
+/** Creates a seeded random number generator (Mulberry32, by Tommy Ettinger). */
+const createRandom = (seed: number) => {
   let state = seed;
   return (): number => {
     state = (state + 0x6d2b79f5) | 0;
@@ -41,49 +42,49 @@ const randomOf = (seed: number) => {
   };
 };
 
-/** What the jobs do outside: a resource that keeps the highest fence it has seen of each job, and refuses older ones. */
-const createOutside = () => {
+/** Creates a fake external resource that stores the highest fencing token per job and rejects lower tokens. */
+const createFencedResource = () => {
   const highest = new Map<string, bigint>();
-  let refused = 0;
+  let rejected = 0;
   return {
     effect: ({ id, fence }: Pick<JobRun, 'id' | 'fence'>): void => {
       const seen = highest.get(id) ?? 0n;
-      if (BigInt(fence) < seen) refused += 1;
+      if (BigInt(fence) < seen) rejected += 1;
       else highest.set(id, BigInt(fence));
     },
     highest: (id: string) => highest.get(id) ?? null,
-    refused: () => refused,
+    rejected: () => rejected,
   };
 };
-type Outside = ReturnType<typeof createOutside>;
+type FencedResource = ReturnType<typeof createFencedResource>;
 
 const PayloadSchema = z.object({ failures: z.number(), ms: z.number() });
 
-/** Fails as often as the payload says, takes its time, and does not always heed its signal: the worst kind of handler. */
-const workKind = (outside: Outside) =>
-  anyKind({
+/** A badly behaved job kind. It fails as often as the payload says, and ignores its signal during longer sleeps. */
+const workKind = (resource: FencedResource) =>
+  defineJobKind({
     kind: 'model.work',
     schema: PayloadSchema,
     run: async ({ failures, ms }, run) => {
-      outside.effect(run);
+      resource.effect(run);
       await systemClock.sleep(ms, ms > 60 ? NEVER : run.signal);
-      if (run.attempt <= failures) throw new Error('as the payload wishes');
+      if (run.attempt <= failures) throw new Error('failure requested by the payload');
       return { fence: run.fence };
     },
   });
 
-/** One replica's life: its engine with a wall clock of its own, and the ways to end it. */
-const startReplica = (name: string, { server, outside, jump }: World): Replica => {
+/** Starts one replica process with a skewed wall clock. */
+const startReplica = (name: string, { server, resource, jump }: World): Replica => {
   const client = server.connect();
-  const over = new AbortController();
+  const shutdown = new AbortController();
   const stop = new AbortController();
-  setMaxListeners(0, over.signal);
+  setMaxListeners(0, shutdown.signal);
   const clock: Clock = { ...systemClock, now: () => Date.now() + jump.ms };
   const engine = createJobsEngine(
-    { etcd: client, clock, logger: silentLogger, random: Math.random, signal: over.signal },
-    { replica: name, concurrency: 20, ttlSeconds: 2, kinds: [workKind(outside)] },
+    { etcd: client, clock, logger: silentLogger, random: Math.random, signal: shutdown.signal },
+    { replica: name, concurrency: 20, ttlSeconds: 2, kinds: [workKind(resource)] },
   );
-  const working = engine.work(openPass(stop.signal));
+  const working = engine.work(createTestPass(stop.signal));
   return {
     name,
     service: createJobsService({ etcd: client, clock, engine, replica: name }),
@@ -93,19 +94,19 @@ const startReplica = (name: string, { server, outside, jump }: World): Replica =
       random: Math.random,
       engine,
       replica: name,
-      signal: over.signal,
+      signal: shutdown.signal,
     }),
-    over: over.signal,
+    over: shutdown.signal,
     stop: async () => {
       stop.abort();
       await working;
-      over.abort();
+      shutdown.abort();
       client.close();
     },
-    /** Its connection is gone at once: nothing is handed back, its lease runs out. */
+    /** Closes the connection immediately, so that no jobs are released and the lease expires. */
     crash: async () => {
       client.close();
-      over.abort();
+      shutdown.abort();
       await working;
     },
   };
@@ -122,9 +123,9 @@ type Replica = {
 type World = {
   readonly server: TestEtcd;
   readonly random: () => number;
-  readonly outside: Outside;
+  readonly resource: FencedResource;
   readonly replicas: (Replica | null)[];
-  /** Ids that were answered, and so promised. */
+  /** The IDs of the jobs whose enqueue request succeeded. */
   readonly acknowledged: Set<string>;
   readonly removed: Set<string>;
   readonly jump: { ms: number };
@@ -132,8 +133,8 @@ type World = {
 
 const pick = <T>(random: () => number, from: readonly T[]): T | undefined => from[Math.floor(random() * from.length)];
 
-/** Refusals that are right: the job is in another phase by now, is gone, or its replica was just ended. */
-const allowed = (error: unknown): void => {
+/** Rethrows the error unless it is expected: the job changed its phase or was deleted, or the replica was stopped. */
+const ignoreExpectedError = (error: unknown): void => {
   const codes = [
     'JOB_NOT_ALLOWED',
     'NOT_FOUND',
@@ -147,7 +148,7 @@ const allowed = (error: unknown): void => {
     throw error;
 };
 
-const wishOf = (random: () => number): EnqueueJob =>
+const randomJobRequest = (random: () => number): EnqueueJob =>
   EnqueueJobSchema.parse({
     kind: 'model.work',
     payload: { failures: random() < 0.3 ? Math.ceil(random() * 3) : 0, ms: Math.floor(random() * 120) },
@@ -160,22 +161,30 @@ const wishOf = (random: () => number): EnqueueJob =>
 
 const enqueue = async (world: World, service: JobsService): Promise<void> => {
   const { random } = world;
-  const what = random();
-  // Some share a page, and of those some are for workers from outside.
-  const like =
-    what < 0.4
-      ? { ...wishOf(random), uniqueKey: undefined, delay: undefined, kind: what < 0.1 ? 'model.outside' : 'model.work' }
+  const roll = random();
+  // Some batches have identical settings and share a page, and some of those are for external workers.
+  const template =
+    roll < 0.4
+      ? {
+          ...randomJobRequest(random),
+          uniqueKey: undefined,
+          delay: undefined,
+          kind: roll < 0.1 ? 'model.outside' : 'model.work',
+        }
       : null;
-  const count = what < 0.1 ? 25 : 1 + Math.floor(random() * 8);
-  const wishes = Array.from({ length: count }, () => wishOf(random)).map((wish) =>
-    like === null ? wish : { ...like, payload: wish.payload },
+  const count = roll < 0.1 ? 25 : 1 + Math.floor(random() * 8);
+  const requests = Array.from({ length: count }, () => randomJobRequest(random)).map((request) =>
+    template === null ? request : { ...template, payload: request.payload },
   );
-  const accepted = await service.enqueue(wishes, ASKING);
+  const accepted = await service.enqueue(requests, CALLER);
   for (const { job } of accepted) world.acknowledged.add(job.id);
 };
 
-/** One worker from outside, through whichever replica lives; whatever goes wrong, it asks again, and begins anew when its lease has ended. */
-const workOutside = async ({ replicas, outside }: World, done: AbortSignal): Promise<void> => {
+/**
+ * Runs one external worker against random replicas. It retries after any error, and registers again if its lease has
+ * expired.
+ */
+const runExternalWorker = async ({ replicas, resource }: World, done: AbortSignal): Promise<void> => {
   let id: string | null = null;
   while (!done.aborted) {
     try {
@@ -184,10 +193,10 @@ const workOutside = async ({ replicas, outside }: World, done: AbortSignal): Pro
       id ??= (await workers.register({ name: 'outside', lease: 10 }, signal)).id;
       const input = ClaimJobsInputSchema.parse({ id, kinds: ['model.outside'], max: 2, wait: 5, holding: [] });
       for (const { job, fence, attempt } of await workers.claim(input, { signal, closing: done })) {
-        outside.effect({ id: job.id, fence });
+        resource.effect({ id: job.id, fence });
         const failure = {
           kind: 'failed' as const,
-          error: { code: 'WISHED', message: 'as the payload wishes' },
+          error: { code: 'WISHED', message: 'failure requested by the payload' },
           isFinal: false,
         };
         const end =
@@ -203,70 +212,70 @@ const workOutside = async ({ replicas, outside }: World, done: AbortSignal): Pro
   }
 };
 
-/** A page of a paused queue is torn; gives its jobs. */
-const damagePage = async ({ server: { client } }: World, service: JobsService): Promise<readonly string[]> => {
+/** Enqueues jobs in a paused queue, corrupts their page and returns their IDs. */
+const corruptPage = async ({ server: { client } }: World, service: JobsService): Promise<readonly string[]> => {
   const settings = createQueueSettings({ etcd: client, clock: systemClock });
   await settings.change({ name: 'torn' }, NEVER);
   await settings.pause('torn', NEVER);
-  const wishes = Array.from({ length: 6 }, () =>
+  const requests = Array.from({ length: 6 }, () =>
     EnqueueJobSchema.parse({ kind: 'model.work', queue: 'torn', payload: { failures: 0, ms: 0 } }),
   );
-  const ids = (await service.enqueue(wishes, ASKING)).map(({ job }) => job.id);
+  const ids = (await service.enqueue(requests, CALLER)).map(({ job }) => job.id);
   await client.txn({
     compares: [],
-    then: [{ kind: 'put', key: keys.jobs.page(pageOf(ids[0] ?? '')), value: Buffer.from('torn') }],
+    then: [{ kind: 'put', key: keys.jobs.page(getPageName(ids[0] ?? '')), value: Buffer.from('torn') }],
   });
   return ids;
 };
 
-const begin = (world: World, at: number): void => {
+const restartReplica = (world: World, at: number): void => {
   world.replicas[at] = startReplica(`n${at}`, world);
 };
 
-/** Another process of the same replica comes up after the one before. */
-const disturb = async (world: World): Promise<void> => {
+/** Injects a random fault, or restarts a replica that is down. */
+const injectFault = async (world: World): Promise<void> => {
   const { server, random, replicas } = world;
   const at = Math.floor(random() * replicas.length);
   const replica = replicas[at] ?? null;
-  const what = random();
-  if (replica === null) return begin(world, at);
-  if (what < 0.35) {
+  const roll = random();
+  if (replica === null) return restartReplica(world, at);
+  if (roll < 0.35) {
     replicas[at] = null;
     return replica.crash();
   }
-  if (what < 0.6) {
+  if (roll < 0.6) {
     replicas[at] = null;
     return replica.stop();
   }
-  if (what < 0.8) {
+  if (roll < 0.8) {
     world.jump.ms = Math.floor((random() - 0.5) * 4_000);
     return;
   }
-  // Somebody ends the lease of a worker that lives: it must notice, and begin anew.
+  // Revoke the lease of a live worker, which must notice and register again.
   const workers = (await server.client.range({ prefix: keys.jobs.workers })).kvs;
   const lease = pick(random, workers)?.lease;
   if (lease !== undefined) await server.client.leaseRevoke(lease).catch(() => undefined);
 };
 
-const operate = async (world: World): Promise<void> => {
+const runRandomOperation = async (world: World): Promise<void> => {
   const { random } = world;
   const { service } =
     pick(
       random,
-      world.replicas.filter((one) => one !== null),
+      world.replicas.filter((candidate) => candidate !== null),
     ) ?? {};
-  const what = random();
-  if (service === undefined || what < 0.08) return disturb(world);
-  if (what < 0.65) return enqueue(world, service);
+  const roll = random();
+  if (service === undefined || roll < 0.08) return injectFault(world);
+  if (roll < 0.65) return enqueue(world, service);
   const id = pick(
     random,
-    [...world.acknowledged].filter((one) => !world.removed.has(one)),
+    [...world.acknowledged].filter((candidate) => !world.removed.has(candidate)),
   );
   if (id === undefined) return;
-  if (what < 0.8) await service.cancel(id, NEVER);
-  else if (what < 0.93) await service.retry(id, NEVER);
+  if (roll < 0.8) await service.cancel(id, NEVER);
+  else if (roll < 0.93) await service.retry(id, NEVER);
   else {
-    // Asked for is as good as done: its answer may be lost with the replica.
+    // Mark the job as deleted first, because the response can be lost if the replica stops.
     world.removed.add(id);
     await service.remove(id, NEVER).catch((error: unknown) => {
       if (isAppError(error, 'JOB_NOT_ALLOWED')) world.removed.delete(id);
@@ -275,7 +284,7 @@ const operate = async (world: World): Promise<void> => {
   }
 };
 
-const everyJob = async (service: JobsService) => {
+const listAllJobs = async (service: JobsService) => {
   const jobs = [];
   for (let cursor: string | undefined; ; ) {
     const page = await service.list({ limit: 200, ...(cursor === undefined ? {} : { cursor }) }, NEVER);
@@ -285,8 +294,8 @@ const everyJob = async (service: JobsService) => {
   }
 };
 
-/** By phase, over all queues, as of one revision. */
-const countedNow = async (server: TestEtcd): Promise<Readonly<Partial<Record<string, number>>>> => {
+/** Returns the job counts by phase, summed over all queues. */
+const readTotalCounts = async (server: TestEtcd): Promise<Readonly<Partial<Record<string, number>>>> => {
   const total: Record<string, number> = {};
   for (const { counts } of await readQueues(server.client, NEVER))
     for (const [phase, count] of Object.entries(counts)) total[phase] = (total[phase] ?? 0) + count;
@@ -300,65 +309,65 @@ const unfinished = ({
   scheduled = 0,
 }: Readonly<Partial<Record<string, number>>>): number => queued + running + retrying + scheduled;
 
-/** One run on an empty etcd. Throws what `expect` throws when a promise is broken. */
+/** Runs the test once on an empty etcd. Throws an assertion error if an invariant is violated. */
 export const runQueueModel = async (
   server: TestEtcd,
-  { seed, outsiders: count }: { seed: number; outsiders: number },
+  { seed, externalWorkers: count }: { seed: number; externalWorkers: number },
 ): Promise<void> => {
-  const random = randomOf(seed);
+  const random = createRandom(seed);
   const world: World = {
     server,
     random,
-    outside: createOutside(),
+    resource: createFencedResource(),
     replicas: [null, null, null],
     acknowledged: new Set(),
     removed: new Set(),
     jump: { ms: 0 },
   };
-  for (const at of world.replicas.keys()) begin(world, at);
-  const torn = world.replicas[0] ? await damagePage(world, world.replicas[0].service) : [];
-  const quiet = new AbortController();
-  setMaxListeners(0, quiet.signal);
-  const outsiders = Array.from({ length: count }, () => workOutside(world, quiet.signal));
+  for (const at of world.replicas.keys()) restartReplica(world, at);
+  const corruptIds = world.replicas[0] ? await corruptPage(world, world.replicas[0].service) : [];
+  const stopExternalWorkers = new AbortController();
+  setMaxListeners(0, stopExternalWorkers.signal);
+  const externalWorkers = Array.from({ length: count }, () => runExternalWorker(world, stopExternalWorkers.signal));
   try {
-    await disturbAndCheck(world, torn);
+    await runAndVerify(world, corruptIds);
   } finally {
-    quiet.abort();
-    await Promise.all(outsiders);
+    stopExternalWorkers.abort();
+    await Promise.all(externalWorkers);
     for (const replica of world.replicas) await replica?.stop();
   }
 };
 
-const disturbAndCheck = async (world: World, torn: readonly string[]): Promise<void> => {
+const runAndVerify = async (world: World, corruptIds: readonly string[]): Promise<void> => {
   const { server } = world;
-  // A few at a time, as people and programs come.
+  // Run five operations concurrently.
   for (let done = 0; done < OPERATIONS; done += 5) {
-    await Promise.all(Array.from({ length: 5 }, () => operate(world).catch(allowed)));
+    await Promise.all(Array.from({ length: 5 }, () => runRandomOperation(world).catch(ignoreExpectedError)));
     if (done === OPERATIONS / 3)
       await createQueueSettings({ etcd: server.client, clock: systemClock }).resume('torn', NEVER);
   }
   world.jump.ms = 0;
-  for (const [at, replica] of world.replicas.entries()) if (replica === null) begin(world, at);
+  for (const [at, replica] of world.replicas.entries()) if (replica === null) restartReplica(world, at);
   const [first] = world.replicas;
-  if (!first) throw new Error('no replica lives');
+  if (!first) throw new Error('no replica is running');
 
-  await expect.poll(async () => unfinished(await countedNow(server)), QUIET).toBe(0);
-  const jobs = await everyJob(first.service);
+  await expect.poll(async () => unfinished(await readTotalCounts(server)), DRAIN_POLL).toBe(0);
+  const jobs = await listAllJobs(first.service);
   const ids = jobs.map(({ id }) => id);
-  const twice = jobs.filter(({ id }, at) => ids.indexOf(id) !== at || ids.lastIndexOf(id) !== at);
-  expect(twice).toEqual([]);
+  const duplicates = jobs.filter(({ id }, at) => ids.indexOf(id) !== at || ids.lastIndexOf(id) !== at);
+  expect(duplicates).toEqual([]);
   expect([...world.acknowledged].filter((id) => !world.removed.has(id) && !ids.includes(id))).toEqual([]);
   const unreadable = jobs.filter(({ error }) => error?.code === 'RECORD_UNREADABLE');
-  expect(unreadable.map(({ id, phase }) => [id, phase])).toEqual(torn.map((id) => [id, 'quarantined']));
+  expect(unreadable.map(({ id, phase }) => [id, phase])).toEqual(corruptIds.map((id) => [id, 'quarantined']));
   for (const job of jobs) {
     expect(job.history.filter(({ outcome }) => outcome === 'succeeded').length).toBe(job.phase === 'succeeded' ? 1 : 0);
-    // Whoever began last is whose result is recorded: a stale attempt would have a lower fence.
+    // The stored result must come from the latest attempt. A stale attempt would have a lower fencing token.
     if (job.phase === 'succeeded')
-      expect([job.id, job.result]).toEqual([job.id, { fence: String(world.outside.highest(job.id)) }]);
+      expect([job.id, job.result]).toEqual([job.id, { fence: String(world.resource.highest(job.id)) }]);
   }
-  const counts = await countedNow(server);
+  const counts = await readTotalCounts(server);
   for (const phase of JOB_PHASES)
     expect([phase, counts[phase] ?? 0]).toEqual([phase, jobs.filter((job) => job.phase === phase).length]);
-  for (const prefix of [keys.jobs.claims, keys.jobs.opens, keys.jobs.own('')])
+  for (const prefix of [keys.jobs.claims, keys.jobs.openPrefix, keys.jobs.own('')])
     expect((await server.client.range({ prefix })).kvs).toEqual([]);
 };

@@ -1,6 +1,9 @@
-/** One claim, for any worker: takes what was picked out of its entries, names it in a record of the worker, and reads it, all in one transaction. */
+/**
+ * Claims jobs for a built-in or external worker. One transaction removes the picked jobs from their entries in `open/`,
+ * writes the claim record and reads the job records.
+ */
 import type { QueueRecord } from '@quorate/core/jobs/job-record';
-import { listSlots, runsOf } from '@quorate/core/jobs/slots';
+import { listSlots, toSlotRanges } from '@quorate/core/jobs/slots';
 import type { Compare, Op } from '@quorate/etcd/api';
 import { isRetryableEtcdWrite } from '@quorate/etcd/errors';
 import { createBackoff } from '@quorate/kit/backoff';
@@ -8,115 +11,132 @@ import type { Clock } from '@quorate/kit/clock';
 import { keys } from '../../../platform/store/keys';
 import type { Admission } from '../queue/limits';
 import type { Lane } from '../store/lane';
-import { heldOf, takeFrom } from '../store/open-store';
-import { createLoader, homeKeyOf, type Loaded } from '../store/pages';
+import { getEntryJobs, takeFromEntries } from '../store/open-store';
+import { createLoader, getStorageKey, type LoadedJob } from '../store/pages';
 import { joinWrites } from '../store/records';
-import { absent, type FoundClaim, type Held, type JobsEtcd, putClaim, readHomes } from '../store/worker-store';
-import type { Board } from './board';
+import { absent, type FoundClaim, type JobRef, type JobsEtcd, putClaim, readJobValues } from '../store/worker-store';
 import type { Picked } from './pick-jobs';
+import type { QueueCache } from './queue-cache';
 
-/** Pauses after a claim that others were faster with, milliseconds: the news of it arrives, and they do not meet again. */
-const CONFLICT = { baseMs: 2, maxMs: 32, jitter: 0.9 } as const;
-const READ_AGAIN_MS = 200;
+/**
+ * The backoff after a conflicting claim. It gives the watch time to deliver the other claim, and the jitter avoids
+ * another conflict.
+ */
+const CONFLICT_BACKOFF = { baseMs: 2, maxMs: 32, jitter: 0.9 } as const;
+const READ_RETRY_MS = 200;
 
-/** `compares`: it is registered. */
+/** The worker that a claim is for. `compares` check that the worker is still registered. */
 export type Claimant = { readonly worker: string; readonly replica: string; readonly compares: readonly Compare[] };
-export type Claimed = { readonly claim: FoundClaim; readonly jobs: readonly (Held & Loaded)[] };
+export type LoadedClaim = { readonly claim: FoundClaim; readonly jobs: readonly (JobRef & LoadedJob)[] };
 type ClaimDeps = {
   readonly etcd: JobsEtcd;
-  readonly board: Board;
+  readonly queueCache: QueueCache;
   readonly clock: Clock;
   readonly random: () => number;
   readonly signal: AbortSignal;
 };
 
-/** A claim as it will be written. Its number is drawn, because any replica may claim for a worker from outside. */
+/** Builds a new claim. Its number is random, because any replica may claim for an external worker. */
 export const newClaim = (
-  { board, clock, random }: Pick<ClaimDeps, 'board' | 'clock' | 'random'>,
+  { queueCache, clock, random }: Pick<ClaimDeps, 'queueCache' | 'clock' | 'random'>,
   { worker, replica, compares }: Claimant,
-  jobs: readonly Held[],
+  jobs: readonly JobRef[],
 ) => {
-  const key = keys.jobs.claim(worker, Math.floor(random() * 36 ** 9), jobs[0]?.home === 'live');
-  const { offset, unchanged } = board.fenceOffset();
-  const named = { key, worker, replica, claimedAtMs: clock.now(), fenceOffset: offset, jobs };
+  const key = keys.jobs.claim(worker, Math.floor(random() * 36 ** 9), jobs[0]?.storage === 'live');
+  const { offset, unchanged } = queueCache.fenceOffset();
+  const claim = { key, worker, replica, claimedAtMs: clock.now(), fenceOffset: offset, jobs };
   return {
-    write: { compares: [...compares, absent(key), unchanged], ops: [putClaim(named, jobs)] },
-    /** It was written at this revision. `values`: what holds its jobs, by key. */
-    stands: (revision: bigint, values: ReadonlyMap<string, Uint8Array>): Claimed =>
-      claimedOf({ ...named, modRevision: revision, createRevision: revision }, values),
+    write: { compares: [...compares, absent(key), unchanged], ops: [putClaim(claim, jobs)] },
+    /**
+     * Returns the claim after it was committed at `revision`. `values` holds the pages and records of its jobs, by key.
+     */
+    onCommitted: (revision: bigint, values: ReadonlyMap<string, Uint8Array>): LoadedClaim =>
+      loadClaim({ ...claim, modRevision: revision, createRevision: revision }, values),
   };
 };
 
-/** What the ids of all workers begin with that may run jobs of these classes: claims of others do not stand in the way. */
-const rivalsFor = (classes: readonly (Pick<QueueRecord, 'kind' | 'replica'> | undefined)[]): string => {
-  const [one = '', other] = new Set(
+/**
+ * Returns the common ID prefix of all workers that may run jobs of these classes. Claims by other workers cannot
+ * conflict.
+ */
+const getWorkerIdPrefix = (classes: readonly (Pick<QueueRecord, 'kind' | 'replica'> | undefined)[]): string => {
+  const [firstPrefix = '', secondPrefix] = new Set(
     classes.map((record) =>
       record?.kind !== undefined ? 'x-' : record?.replica === undefined ? '' : `${record.replica}-`,
     ),
   );
-  return other === undefined ? one : '';
+  return secondPrefix === undefined ? firstPrefix : '';
 };
 
-/** A claim with the records of its jobs. */
-export const claimedOf = (claim: FoundClaim, values: ReadonlyMap<string, Uint8Array>): Claimed => {
+/** Combines a claim with the loaded records of its jobs. */
+export const loadClaim = (claim: FoundClaim, values: ReadonlyMap<string, Uint8Array>): LoadedClaim => {
   const load = createLoader(values);
   const jobs = claim.jobs.map((job) => {
     const { record, sizeBytes, rest } = load(job);
-    return { id: job.id, home: job.home, attempt: job.attempt, record, sizeBytes, rest };
+    return { id: job.id, storage: job.storage, attempt: job.attempt, record, sizeBytes, rest };
   });
   return { claim, jobs };
 };
 
 /**
- * The claim resolves to null when nothing came of it: others were faster, rules have changed, or there is no place. It goes on until it is known whether it
- * was written; when it throws anything but NO_SPACE, it may have been.
+ * Creates the claim function. It returns null if nothing was claimed because of a conflict, changed rules or a full
+ * queue. It retries until the result is known. If it throws any error other than `NO_SPACE`, the claim may have been
+ * written.
  */
 export const createClaim = (deps: ClaimDeps) => {
-  const { etcd, board, clock, signal } = deps;
-  const backoff = createBackoff({ ...CONFLICT, random: deps.random });
+  const { etcd, queueCache, clock, signal } = deps;
+  const backoff = createBackoff({ ...CONFLICT_BACKOFF, random: deps.random });
 
-  /** What was claimed must be begun: nobody else will, while the lease of its worker holds. */
-  const readAgain = async (jobs: readonly Held[]): Promise<ReadonlyMap<string, Uint8Array>> => {
+  /** Keeps retrying the read, because no other worker will run the claimed jobs while this worker's lease is valid. */
+  const readWithRetry = async (jobs: readonly JobRef[]): Promise<ReadonlyMap<string, Uint8Array>> => {
     try {
-      return await readHomes(etcd, { jobs }, signal);
+      return await readJobValues(etcd, { jobs }, signal);
     } catch (error) {
       if (!isRetryableEtcdWrite(error)) throw error;
-      return clock.sleep(READ_AGAIN_MS, signal).then(() => readAgain(jobs));
+      return clock.sleep(READ_RETRY_MS, signal).then(() => readWithRetry(jobs));
     }
   };
 
-  const write = async (lane: Lane, admission: Admission<Picked>, claimant: Claimant): Promise<Claimed | null> => {
-    const takings = admission.admitted.map(({ entry, count, queueId }) => {
+  const write = async (lane: Lane, admission: Admission<Picked>, claimant: Claimant): Promise<LoadedClaim | null> => {
+    const updates = admission.admitted.map(({ entry, count, queueId }) => {
       const slots = listSlots(entry.slots);
-      return { entry, queueId, jobs: heldOf(entry, slots.slice(0, count)), rest: runsOf(slots.slice(count)) };
+      return {
+        entry,
+        queueId,
+        jobs: getEntryJobs(entry, slots.slice(0, count)),
+        rest: toSlotRanges(slots.slice(count)),
+      };
     });
-    const jobs = takings.flatMap((taking) => taking.jobs);
+    const jobs = updates.flatMap((update) => update.jobs);
     const claim = newClaim(deps, claimant, jobs);
-    const rivals = rivalsFor(takings.map(({ queueId }) => board.classes().get(queueId)));
-    const reads = takings.map(({ entry }): Op => ({ kind: 'get', key: homeKeyOf(entry) }));
-    const counts = takings.flatMap(({ queueId, jobs: { length } }) => [
+    const workerIdPrefix = getWorkerIdPrefix(updates.map(({ queueId }) => queueCache.classes().get(queueId)));
+    const reads = updates.map(({ entry }): Op => ({ kind: 'get', key: getStorageKey(entry) }));
+    const counts = updates.flatMap(({ queueId, jobs: { length } }) => [
       { queueId, phase: 'queued' as const, by: -length },
       { queueId, phase: 'running' as const, by: length },
     ]);
     const result = await lane.write(
-      joinWrites([claim.write, admission.guard, takeFrom(takings, rivals), { ops: reads, counts }]),
-      { signal, untilSure: true },
+      joinWrites([claim.write, admission.guard, takeFromEntries(updates, workerIdPrefix), { ops: reads, counts }]),
+      { signal, retryUntilKnown: true },
     );
-    (jobs[0]?.home === 'live' ? board.live : board.open).took(takings, result.ok ? result.revision : null);
+    (jobs[0]?.storage === 'live' ? queueCache.live : queueCache.open).applyClaim(
+      updates,
+      result.ok ? result.revision : null,
+    );
     if (!result.ok) return null;
-    // It may be known that it was written without its answer.
+    // If the commit was detected without its response, the records must be read separately.
     const values =
       result.gets === undefined
-        ? await readAgain(jobs)
+        ? await readWithRetry(jobs)
         : new Map(result.gets.flatMap((kv) => (kv === null ? [] : [[kv.key, kv.value]])));
-    return claim.stands(result.revision, values);
+    return claim.onCommitted(result.revision, values);
   };
 
-  return async (lane: Lane, picked: readonly Picked[], claimant: Claimant): Promise<Claimed | null> => {
+  return async (lane: Lane, picked: readonly Picked[], claimant: Claimant): Promise<LoadedClaim | null> => {
     for (const { offer } of picked) offer.isBusy = true;
     try {
-      const admission = await board.limits.admit(picked).catch(() => null);
-      // Its queue is held until a place is free.
+      const admission = await queueCache.limits.admit(picked).catch(() => null);
+      // The queue is on hold until it has free capacity.
       if (admission?.admitted.length === 0) return null;
       const claimed = admission && (await write(lane, admission, claimant));
       if (claimed === null) await clock.sleep(backoff.next(), signal).catch(() => undefined);
@@ -124,7 +144,7 @@ export const createClaim = (deps: ClaimDeps) => {
       return claimed;
     } finally {
       for (const { offer } of picked) offer.isBusy = false;
-      board.changed();
+      queueCache.changed();
     }
   };
 };

@@ -1,28 +1,32 @@
-/** The log of a job as people read it: page by page, or line by line as it grows. */
+/** Reads a job's log for the API, either in pages or as a stream. */
 import type { JobLog, JobLogLine, JobLogMessage } from '@quorate/core/api/job-log';
 import { AppError } from '@quorate/core/errors/app-error';
 import { parseJobId } from '@quorate/core/jobs/job-id';
 import { isJobSettled } from '@quorate/core/jobs/phase';
 import type { Clock } from '@quorate/kit/clock';
-import { followLog, readLog } from '../store/log-store';
-import { watchPlaces } from '../store/places-store';
+import { watchJobKeys } from '../store/job-watch-store';
+import { readLog, watchLogWrites } from '../store/log-store';
 import { findJob } from '../store/read-store';
 import type { JobsEtcd } from '../store/worker-store';
-import { lookAgain } from './look-again';
+import { readOnChange } from './read-on-change';
 
 type LogDeps = { readonly etcd: JobsEtcd; readonly clock: Clock };
-type LogWish = { readonly id: string; readonly after: number; readonly limit: number };
+type LogQuery = { readonly id: string; readonly after: number; readonly limit: number };
 
-/** Lines in one event of a stream. */
-const LINES_AT_ONCE = 500;
+/** The maximum number of lines in one stream event. */
+const MAX_LINES_PER_EVENT = 500;
 
-/** Throws NOT_FOUND. */
+/**
+ * Reads one page of a job's log.
+ *
+ * @throws AppError `NOT_FOUND` if the job does not exist.
+ */
 export const readJobLog = async (
   etcd: JobsEtcd,
-  { id, after, limit }: LogWish,
+  { id, after, limit }: LogQuery,
   signal: AbortSignal,
 ): Promise<JobLog> => {
-  // First whether it is over, then its lines: all that it said is written before it is over.
+  // Read the state before the lines. All lines are stored before a job finishes, so a finished job's log is complete.
   const state = await readJobState(etcd, id, signal);
   if (state === 'missing') throw new AppError('NOT_FOUND', { message: `job ${id} does not exist`, data: { id } });
   const { lines, dropped, more } = await readLog(etcd, { id, after, limit }, signal);
@@ -45,40 +49,42 @@ const readJobState = async (
 };
 
 /**
- * Lines behind number `after`, as they come, until the job is over (or set aside, or deleted): then one message says so, with or without lines. `seq`
- * is the number of the last line told so far. Throws NOT_FOUND when there is no such job to begin with.
+ * Streams the lines after line number `after`. When the job is finished, quarantined or deleted, a last message has
+ * `isOver` set. `seq` is the number of the last line sent so far.
+ *
+ * @throws AppError `NOT_FOUND` if the job does not exist at the start.
  */
 export async function* watchJobLog(
   { etcd, clock }: LogDeps,
-  { id, after }: Omit<LogWish, 'limit'>,
+  { id, after }: Omit<LogQuery, 'limit'>,
   signal: AbortSignal,
 ): AsyncGenerator<{ readonly seq: number; readonly message: JobLogMessage }, void, unknown> {
   let seq = after;
   let isFirst = true;
-  const hear = async (until: AbortSignal) => {
-    const { revision, sources } = await watchPlaces(etcd, id, until);
-    return [...sources, followLog(etcd, { id, fromRevision: revision + 1n }, until)];
+  const subscribe = async (until: AbortSignal) => {
+    const { revision, sources } = await watchJobKeys(etcd, id, until);
+    return [...sources, watchLogWrites(etcd, { id, fromRevision: revision + 1n }, until)];
   };
-  const look = async (until: AbortSignal) => {
+  const read = async (until: AbortSignal) => {
     const state = await readJobState(etcd, id, until);
     if (state === 'missing' && isFirst)
       throw new AppError('NOT_FOUND', { message: `job ${id} does not exist`, data: { id } });
     const lines: JobLogLine[] = [];
-    let page = await readLog(etcd, { id, after: seq, limit: LINES_AT_ONCE }, until);
+    let page = await readLog(etcd, { id, after: seq, limit: MAX_LINES_PER_EVENT }, until);
     lines.push(...page.lines);
-    // A log is bounded, and so is this.
+    // This loop is bounded, because logs have a size limit.
     while (page.more) {
-      page = await readLog(etcd, { id, after: lines.at(-1)?.seq ?? seq, limit: LINES_AT_ONCE }, until);
+      page = await readLog(etcd, { id, after: lines.at(-1)?.seq ?? seq, limit: MAX_LINES_PER_EVENT }, until);
       lines.push(...page.lines);
     }
     return { value: { lines, dropped: page.dropped, isOver: state !== 'active' }, isLast: state !== 'active' };
   };
-  for await (const { lines, dropped, isOver } of lookAgain({ clock, hear, look }, signal)) {
-    for (let at = 0; at < lines.length || (at === 0 && (isOver || isFirst)); at += LINES_AT_ONCE) {
-      const part = lines.slice(at, at + LINES_AT_ONCE);
-      seq = part.at(-1)?.seq ?? seq;
+  for await (const { lines, dropped, isOver } of readOnChange({ clock, subscribe, read }, signal)) {
+    for (let at = 0; at < lines.length || (at === 0 && (isOver || isFirst)); at += MAX_LINES_PER_EVENT) {
+      const batch = lines.slice(at, at + MAX_LINES_PER_EVENT);
+      seq = batch.at(-1)?.seq ?? seq;
       isFirst = false;
-      yield { seq, message: { lines: part, dropped, isOver: isOver && at + LINES_AT_ONCE >= lines.length } };
+      yield { seq, message: { lines: batch, dropped, isOver: isOver && at + MAX_LINES_PER_EVENT >= lines.length } };
     }
   }
 }

@@ -1,27 +1,30 @@
 /**
- * What may be claimed, as far as this replica knows: the first entries of each class, in the order of claiming. It is advice. An entry that is stale costs a
- * refused claim and nothing else, so the one thing that matters here is that none is missed.
+ * Caches the first claimable entries of each job class, in claim order. A cached entry is called an offer. A stale
+ * offer only causes a rejected claim, so the cache may lag but must never miss an entry.
  */
 
-import { firstWhere } from '@quorate/core/api/search';
-import { queueIdIn, rankOf } from '@quorate/core/jobs/job-id';
+import { partitionPoint } from '@quorate/core/api/search';
+import { getJobQueueId, getJobRank } from '@quorate/core/jobs/job-id';
 import type { KeyValue, WatchEvent } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import { keys } from '../../../platform/store/keys';
-import { type Entry, entryOf, readLive, readOpen, type Taking } from '../store/open-store';
+import { type EntryUpdate, type OpenEntry, parseOpenEntry, readLegacyEntries, readOpen } from '../store/open-store';
 import type { JobsEtcd } from '../store/worker-store';
 
-/** `isBusy`: a claim of this replica for it is under way. */
-export type Offer = { entry: Entry; readonly sinceMs: number; isBusy: boolean };
+/**
+ * A cached entry. `sinceMs` is the monotonic time at which it was first seen. `isBusy` is true while this replica has a
+ * claim for it in flight.
+ */
+export type Offer = { entry: OpenEntry; readonly sinceMs: number; isBusy: boolean };
 export type Offers = {
-  /** `isWhole` false: there may be more than these. */
-  readonly of: (queueId: string) => { readonly offers: readonly Offer[]; readonly isWhole: boolean };
-  /** Those of a class were not enough. */
-  readonly more: (queueId: string) => void;
-  /** Of a watch; null: it begins anew, and nothing that is known holds. */
-  readonly heard: (events: readonly WatchEvent[] | null) => void;
-  /** A claim of this replica was written at that revision; null: it was refused. */
-  readonly took: (takings: readonly Taking[], revision: bigint | null) => void;
+  /** Returns the offers of a class. If `isComplete` is false, etcd may have more. */
+  readonly of: (queueId: string) => { readonly offers: readonly Offer[]; readonly isComplete: boolean };
+  /** Starts reading more entries of a class. */
+  readonly loadMore: (queueId: string) => void;
+  /** Applies watch events. Null means that the watch has restarted, which invalidates the cache. */
+  readonly applyEvents: (events: readonly WatchEvent[] | null) => void;
+  /** Applies a claim by this replica. `revision` is null if the claim was rejected. */
+  readonly applyClaim: (updates: readonly EntryUpdate[], revision: bigint | null) => void;
 };
 
 type OffersDeps = {
@@ -32,65 +35,73 @@ type OffersDeps = {
   readonly failed: (error: unknown) => void;
 };
 
-/** Entries of one class in memory, at most: so many may wait for a place of their kind before they hold up another. */
+/**
+ * The maximum number of cached entries per class. If more entries wait for capacity of their kind, they block other
+ * kinds.
+ */
 export const OFFERS_MAX = 4_096;
-const READ_AT_ONCE = 512;
-const AGAIN_AFTER_MS = 200;
-/** Between two looks at `live/` at least; twice as long as the last one took, where that is more. */
-const LIVE_EVERY_MS = 100;
+const READ_PAGE_SIZE = 512;
+const RETRY_DELAY_MS = 200;
+/** The minimum interval between reads of `live/`. The interval is at least twice the duration of the last read. */
+const LEGACY_READ_INTERVAL_MS = 100;
 
-/** `horizon`: behind this key lies what is in etcd alone; null: nothing does. `meanwhile`: what is heard while more is read. */
-type Window = { readonly offers: Offer[]; horizon: string | null; meanwhile: WatchEvent[] | null };
+/**
+ * The cached entries of one class. Keys after `horizon` are not cached, and null means that all keys are.
+ * `bufferedEvents` collects the watch events during a read.
+ */
+type Window = { readonly offers: Offer[]; horizon: string | null; bufferedEvents: WatchEvent[] | null };
 
-/** Where this key is, or would be. */
-const placeOf = (offers: readonly Offer[], key: string): number =>
-  firstWhere(offers, (offer) => offer.entry.key >= key);
+/** Returns the index at which the key is, or would be inserted. */
+const findIndex = (offers: readonly Offer[], key: string): number =>
+  partitionPoint(offers, (offer) => offer.entry.key >= key);
 
-/** What is known of a key at a revision, unless something newer is. Null: it is gone. */
-const learn = (
+/**
+ * Applies the state of a key at a revision, unless the cache has a newer state. Null means that the key was deleted.
+ */
+const applyEntry = (
   window: Window,
   { key, modRevision }: Pick<KeyValue, 'key' | 'modRevision'>,
-  now: Pick<Offer, 'entry' | 'sinceMs'> | null,
+  latest: Pick<Offer, 'entry' | 'sinceMs'> | null,
 ): void => {
   const { offers, horizon } = window;
   if (horizon !== null && key > horizon) return;
-  const at = placeOf(offers, key);
-  const known = offers[at]?.entry.key === key ? offers[at] : undefined;
-  if (known !== undefined && known.entry.modRevision >= modRevision) return;
-  if (now === null) offers.splice(at, known === undefined ? 0 : 1);
-  else if (known !== undefined) known.entry = now.entry;
-  else offers.splice(at, 0, { entry: now.entry, sinceMs: now.sinceMs, isBusy: false });
+  const at = findIndex(offers, key);
+  const cached = offers[at]?.entry.key === key ? offers[at] : undefined;
+  if (cached !== undefined && cached.entry.modRevision >= modRevision) return;
+  if (latest === null) offers.splice(at, cached === undefined ? 0 : 1);
+  else if (cached !== undefined) cached.entry = latest.entry;
+  else offers.splice(at, 0, { entry: latest.entry, sinceMs: latest.sinceMs, isBusy: false });
   if (offers.length <= OFFERS_MAX) return;
   offers.pop();
   window.horizon = offers.at(-1)?.entry.key ?? null;
 };
 
-/** Of `open/`. A class is read when it is first asked for. */
+/** Creates the cache for `open/`. Each class is read on first use. */
 export const createOpenOffers = ({ etcd, clock, signal, changed, failed }: OffersDeps): Offers => {
-  /** Null: changes are not heard yet. */
+  /** Null until the watch has started. */
   let windows: Map<string, Window> | null = null;
 
-  const hear = (window: Window, { kind, kv }: WatchEvent): void => {
+  const applyEvent = (window: Window, { kind, kv }: WatchEvent): void => {
     if (window.horizon !== null && kv.key > window.horizon) return;
-    const entry = kind === 'put' ? entryOf(kv) : null;
-    learn(window, kv, entry && { entry, sinceMs: clock.monotonic() });
+    const entry = kind === 'put' ? parseOpenEntry(kv) : null;
+    applyEntry(window, kv, entry && { entry, sinceMs: clock.monotonic() });
   };
 
-  const readOn = async (queueId: string, window: Window, after: string): Promise<void> => {
-    const meanwhile: WatchEvent[] = [];
-    window.meanwhile = meanwhile;
+  const readMore = async (queueId: string, window: Window, after: string): Promise<void> => {
+    const bufferedEvents: WatchEvent[] = [];
+    window.bufferedEvents = bufferedEvents;
     try {
-      const { kvs, more, revision } = await readOpen(etcd, { queueId, after, limit: READ_AT_ONCE }, signal);
-      // Some were let go meanwhile: between them and what was read lies what nobody has read.
+      const { kvs, more, revision } = await readOpen(etcd, { queueId, after, limit: READ_PAGE_SIZE }, signal);
+      // Entries were evicted during the read, so using the result would leave a gap.
       if (window.horizon !== after) return;
       window.horizon = more ? (kvs.at(-1)?.key ?? null) : null;
-      for (const kv of kvs) hear(window, { kind: 'put', kv });
-      for (const event of meanwhile) if (event.kv.modRevision > revision) hear(window, event);
+      for (const kv of kvs) applyEvent(window, { kind: 'put', kv });
+      for (const event of bufferedEvents) if (event.kv.modRevision > revision) applyEvent(window, event);
     } catch (error) {
       failed(error);
-      await clock.sleep(AGAIN_AFTER_MS, signal).catch(() => undefined);
+      await clock.sleep(RETRY_DELAY_MS, signal).catch(() => undefined);
     } finally {
-      window.meanwhile = null;
+      window.bufferedEvents = null;
       if (!signal.aborted) changed();
     }
   };
@@ -98,48 +109,54 @@ export const createOpenOffers = ({ etcd, clock, signal, changed, failed }: Offer
   return {
     of: (queueId) => {
       const window = windows?.get(queueId);
-      return { offers: window?.offers ?? [], isWhole: window?.horizon === null };
+      return { offers: window?.offers ?? [], isComplete: window?.horizon === null };
     },
-    more: (queueId) => {
-      const window = windows?.get(queueId) ?? { offers: [], horizon: keys.jobs.opensOf(queueId), meanwhile: null };
+    loadMore: (queueId) => {
+      const window = windows?.get(queueId) ?? {
+        offers: [],
+        horizon: keys.jobs.queueOpenPrefix(queueId),
+        bufferedEvents: null,
+      };
       if (
         windows === null ||
         window.horizon === null ||
-        window.meanwhile !== null ||
+        window.bufferedEvents !== null ||
         window.offers.length >= OFFERS_MAX
       )
         return;
       windows.set(queueId, window);
-      // It never rejects.
-      void readOn(queueId, window, window.horizon);
+      // `readMore` never rejects.
+      void readMore(queueId, window, window.horizon);
     },
-    heard: (events) => {
+    applyEvents: (events) => {
       if (events === null) windows = new Map();
       for (const event of events ?? []) {
-        const window = windows?.get(queueIdIn(event.kv.key.slice(keys.jobs.opens.length)));
-        window?.meanwhile?.push(event);
-        if (window !== undefined) hear(window, event);
+        const window = windows?.get(getJobQueueId(event.kv.key.slice(keys.jobs.openPrefix.length)));
+        window?.bufferedEvents?.push(event);
+        if (window !== undefined) applyEvent(window, event);
       }
       changed();
     },
-    took: (takings, modRevision) => {
-      for (const { entry, rest } of takings) {
-        const window = windows?.get(queueIdIn(entry.id));
-        const known = window?.offers[placeOf(window.offers, entry.key)];
-        // Otherwise the watch was faster, and knows better.
-        if (window !== undefined && modRevision !== null && known?.entry === entry)
-          learn(
+    applyClaim: (updates, modRevision) => {
+      for (const { entry, rest } of updates) {
+        const window = windows?.get(getJobQueueId(entry.id));
+        const cached = window?.offers[findIndex(window.offers, entry.key)];
+        // If the entry differs, the watch has already delivered a newer state.
+        if (window !== undefined && modRevision !== null && cached?.entry === entry)
+          applyEntry(
             window,
             { key: entry.key, modRevision },
-            rest.length === 0 ? null : { ...known, entry: { ...entry, slots: rest, modRevision } },
+            rest.length === 0 ? null : { ...cached, entry: { ...entry, slots: rest, modRevision } },
           );
       }
     },
   };
 };
 
-/** Of `live/`, which is empty but during an upgrade and while its jobs are taken over: it is read anew whenever anything may have changed. */
-export const createLiveOffers = ({ etcd, clock, signal, changed, failed }: OffersDeps): Offers => {
+/**
+ * Creates the cache for legacy jobs in `live/`, which is normally empty. It is read again after every possible change.
+ */
+export const createLegacyOffers = ({ etcd, clock, signal, changed, failed }: OffersDeps): Offers => {
   let classes: Map<string, Offer[]> | null = null;
   let isStale = false;
   let isReading = false;
@@ -150,53 +167,56 @@ export const createLiveOffers = ({ etcd, clock, signal, changed, failed }: Offer
       isStale = false;
       const startedAtMs = clock.monotonic();
       try {
-        // As old as can be: whoever has room may take them.
-        const offersOf = (entries: readonly Entry[]): Offer[] =>
+        // Legacy entries have no head start, so any worker with capacity may take them.
+        const toOffers = (entries: readonly OpenEntry[]): Offer[] =>
           entries
-            .toSorted((one, other) => (rankOf(one.id) < rankOf(other.id) ? -1 : 1))
+            .toSorted((first, second) => (getJobRank(first.id) < getJobRank(second.id) ? -1 : 1))
             .map((entry) => ({ entry, sinceMs: Number.NEGATIVE_INFINITY, isBusy: false }));
         classes = new Map(
-          [...(await readLive(etcd, signal))].map(([queueId, entries]) => [queueId, offersOf(entries)]),
+          [...(await readLegacyEntries(etcd, signal))].map(([queueId, entries]) => [queueId, toOffers(entries)]),
         );
         changed();
       } catch (error) {
         isStale = true;
         failed(error);
       }
-      await clock.sleep(Math.max(LIVE_EVERY_MS, 2 * (clock.monotonic() - startedAtMs)), signal).catch(() => undefined);
+      await clock
+        .sleep(Math.max(LEGACY_READ_INTERVAL_MS, 2 * (clock.monotonic() - startedAtMs)), signal)
+        .catch(() => undefined);
     }
     isReading = false;
   };
-  const readAgain = (): void => {
+  const scheduleRead = (): void => {
     isStale = true;
-    // It never rejects.
+    // `read` never rejects.
     if (!isReading) void read();
   };
 
   return {
     of: (queueId) => {
       const offers = classes?.get(queueId) ?? [];
-      // Two such claims refuse each other.
+      // Two concurrent claims from `live/` would conflict, so offer nothing while one is in flight.
       return offers.some(({ isBusy }) => isBusy)
-        ? { offers: [], isWhole: false }
-        : { offers, isWhole: classes !== null };
+        ? { offers: [], isComplete: false }
+        : { offers, isComplete: classes !== null };
     },
-    more: () => undefined,
-    heard: readAgain,
-    took: (takings, revision) => {
-      const taken = new Set(takings.map(({ entry }) => entry.id));
-      const freeAt = takings[0]?.entry.freeAt ?? 0n;
-      // That claim has shown that no other was made of its classes since: what was free then still is.
+    loadMore: () => undefined,
+    applyEvents: scheduleRead,
+    applyClaim: (updates, revision) => {
+      const taken = new Set(updates.map(({ entry }) => entry.id));
+      const freeAt = updates[0]?.entry.freeAt ?? 0n;
+      // A successful claim proves that no other claim was made for its classes, so the other entries are still
+      // unclaimed.
       const isFree = ({ entry }: Offer): boolean =>
         revision !== null && !taken.has(entry.id) && (entry.freeAt ?? 0n) >= freeAt;
-      for (const queueId of new Set([...taken].map(queueIdIn))) {
-        const left = classes?.get(queueId)?.filter(isFree) ?? [];
-        for (const offer of left)
+      for (const queueId of new Set([...taken].map(getJobQueueId))) {
+        const remaining = classes?.get(queueId)?.filter(isFree) ?? [];
+        for (const offer of remaining)
           if (revision !== null && (offer.entry.freeAt ?? 0n) < revision)
             offer.entry = { ...offer.entry, freeAt: revision };
-        classes?.set(queueId, left);
+        classes?.set(queueId, remaining);
       }
-      readAgain();
+      scheduleRead();
     },
   };
 };

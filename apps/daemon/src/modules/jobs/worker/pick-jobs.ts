@@ -1,118 +1,143 @@
-/** Which jobs are claimed next: by priority, then by age. So that workers do not meet, each goes first for its part of the entries, and for others a moment later. */
-import { lotOf, rankOf } from '@quorate/core/jobs/job-id';
+/**
+ * Chooses the jobs for the next claim, by priority and then by age. To avoid conflicts, each entry is assigned to one
+ * worker by its ID, and other workers take it only after a short delay.
+ */
+import { getJobRank, getPageCounter } from '@quorate/core/jobs/job-id';
 import { countSlots } from '@quorate/core/jobs/slots';
-import type { Entry } from '../store/open-store';
+import type { OpenEntry } from '../store/open-store';
 import type { Offer, Offers } from './offers';
 
-/** So long an entry is left to the worker whose lot it is. */
+/** How long an entry is reserved for its assigned worker. */
 export const HEAD_START_MS = 25;
-/** In one transaction: an entry takes two operations, a class a count and a guard. */
+/** The limits per transaction. An entry needs two operations, and a class needs a counter and a guard. */
 const ENTRIES_MAX = 45;
 const CLASSES_MAX = 8;
-/** Jobs in one claim: each end writes it anew. */
+/** The maximum number of jobs per claim, because each outcome rewrites the claim. */
 const JOBS_MAX = 500;
 
-export type PickWish = {
-  /** `room`: jobs that may still begin of its queue. `isShared`: other workers run its jobs too. */
+export type PickOptions = {
+  /**
+   * The classes to pick from. `capacity` is the number of jobs that may still start in the queue. `isShared` is true if
+   * other workers also run the class.
+   */
   readonly classes: readonly {
     readonly queueId: string;
     readonly queue: string;
-    readonly room: number;
+    readonly capacity: number;
     readonly isShared: boolean;
   }[];
   readonly max: number;
-  readonly roomOfKind: (kind: string) => number;
-  /** This worker is number `at` of so many. */
-  readonly turn: { readonly at: number; readonly of: number };
+  readonly capacityOfKind: (kind: string) => number;
+  /** This worker's index (`at`) and the number of workers (`of`). */
+  readonly assignment: { readonly at: number; readonly of: number };
   readonly nowMs: number;
 };
-/** The first `count` jobs of an entry, as it was when it was picked. */
+/** The first `count` jobs of an entry, with the entry as it was when it was picked. */
 export type Picked = {
   readonly offer: Offer;
-  readonly entry: Entry;
+  readonly entry: OpenEntry;
   readonly queueId: string;
   readonly queue: string;
   readonly count: number;
 };
-/** `isLater`: more may be picked when a head start is over. `isWhole`: all that waits in these classes is known. */
-export type Picking = { readonly picked: readonly Picked[]; readonly isLater: boolean; readonly isWhole: boolean };
-
-type Candidate = Omit<Picked, 'count'> & { readonly order: string; readonly sort: string };
-
-/** What may be claimed in one transaction; asks for more where what is known runs out. Kinds that have no room are looked past. */
-export const pickJobs = (sources: readonly Pick<Offers, 'of' | 'more'>[], wish: PickWish): Picking => {
-  const candidates: Candidate[] = [];
-  let isLater = false;
-  let isWhole = true;
-  for (const one of wish.classes) {
-    if (one.room <= 0 || wish.max <= 0) continue;
-    for (const source of sources) {
-      const known = source.of(one.queueId);
-      const found = candidatesIn(known.offers, one, wish);
-      if (!found.isEnough) source.more(one.queueId);
-      candidates.push(...found.candidates);
-      isLater ||= found.isLater;
-      isWhole &&= known.isWhole;
-    }
-  }
-  candidates.sort((one, other) => (one.order < other.order ? -1 : 1));
-  return { picked: within(candidates, wish), isLater, isWhole };
+/**
+ * The result of a pick. `hasDeferred` is true if more jobs become available after a head start. `isComplete` is true if
+ * all queued jobs of these classes are cached.
+ */
+export type PickResult = {
+  readonly picked: readonly Picked[];
+  readonly hasDeferred: boolean;
+  readonly isComplete: boolean;
 };
 
-const candidatesIn = (
+type Candidate = Omit<Picked, 'count'> & { readonly order: string; readonly group: string };
+
+/**
+ * Picks the jobs for one claim transaction, skipping kinds without capacity. Requests more entries from a source whose
+ * cache runs out.
+ */
+export const pickJobs = (sources: readonly Pick<Offers, 'of' | 'loadMore'>[], options: PickOptions): PickResult => {
+  const candidates: Candidate[] = [];
+  let hasDeferred = false;
+  let isComplete = true;
+  for (const jobClass of options.classes) {
+    if (jobClass.capacity <= 0 || options.max <= 0) continue;
+    for (const source of sources) {
+      const cached = source.of(jobClass.queueId);
+      const found = findCandidates(cached.offers, jobClass, options);
+      if (!found.isEnough) source.loadMore(jobClass.queueId);
+      candidates.push(...found.candidates);
+      hasDeferred ||= found.hasDeferred;
+      isComplete &&= cached.isComplete;
+    }
+  }
+  candidates.sort((first, second) => (first.order < second.order ? -1 : 1));
+  return { picked: takeWithinLimits(candidates, options), hasDeferred, isComplete };
+};
+
+const findCandidates = (
   offers: readonly Offer[],
-  { queueId, queue, room, isShared }: PickWish['classes'][number],
-  { max, roomOfKind, turn, nowMs }: PickWish,
+  { queueId, queue, capacity, isShared }: PickOptions['classes'][number],
+  { max, capacityOfKind, assignment, nowMs }: PickOptions,
 ) => {
   const candidates: Candidate[] = [];
   let jobs = 0;
-  let ours = 0;
-  let others = 0;
-  let isLater = false;
+  let assignedEntries = 0;
+  let otherEntries = 0;
+  let hasDeferred = false;
   for (const offer of offers) {
     const { entry } = offer;
-    if (offer.isBusy || roomOfKind(entry.kind) <= 0) continue;
-    const isOurs = !isShared || entry.home === 'live' || lotOf(entry.id) % turn.of === turn.at;
-    const isEarly = !isOurs && nowMs - offer.sinceMs < HEAD_START_MS;
-    isLater ||= isEarly;
-    if (isEarly || (!isOurs && others >= ENTRIES_MAX)) continue;
-    // In `live/` what only some may run goes before all else, and by itself: a claim of what anybody may run is refused for as long as others are faster.
-    const rank = rankOf(entry.id);
-    const isApart = entry.home === 'live' && !isShared;
+    if (offer.isBusy || capacityOfKind(entry.kind) <= 0) continue;
+    const isAssigned =
+      !isShared || entry.storage === 'live' || getPageCounter(entry.id) % assignment.of === assignment.at;
+    const isEarly = !isAssigned && nowMs - offer.sinceMs < HEAD_START_MS;
+    hasDeferred ||= isEarly;
+    if (isEarly || (!isAssigned && otherEntries >= ENTRIES_MAX)) continue;
+    // Legacy jobs that only some workers may run go first and in their own claim, because a claim of shared legacy jobs
+    // keeps failing while other workers are faster.
+    const rank = getJobRank(entry.id);
+    const needsOwnClaim = entry.storage === 'live' && !isShared;
     candidates.push({
       offer,
       entry,
       queueId,
       queue,
-      order: `${isApart ? '-' : ''}${rank[0]}${isOurs ? 0 : 1}${rank}`,
-      sort: `${isOurs}${entry.home === 'live'}${isApart}`,
+      order: `${needsOwnClaim ? '-' : ''}${rank[0]}${isAssigned ? 0 : 1}${rank}`,
+      group: `${isAssigned}${entry.storage === 'live'}${needsOwnClaim}`,
     });
-    if (isOurs) {
+    if (isAssigned) {
       jobs += countSlots(entry.slots);
-      ours += 1;
-    } else others += 1;
-    if (jobs >= Math.min(max, room) || ours >= ENTRIES_MAX) return { candidates, isLater, isEnough: true };
+      assignedEntries += 1;
+    } else otherEntries += 1;
+    if (jobs >= Math.min(max, capacity) || assignedEntries >= ENTRIES_MAX)
+      return { candidates, hasDeferred, isEnough: true };
   }
-  return { candidates, isLater, isEnough: false };
+  return { candidates, hasDeferred, isEnough: false };
 };
 
-/** As many as there is room for, and only of the sort of the first: what others may be after must not cost a claim that would have held. */
-const within = (candidates: readonly Candidate[], { classes, max, roomOfKind }: PickWish): readonly Picked[] => {
+/**
+ * Takes candidates up to the limits, and only from the first candidate's group, so that a contested entry cannot fail
+ * an otherwise safe claim.
+ */
+const takeWithinLimits = (
+  candidates: readonly Candidate[],
+  { classes, max, capacityOfKind }: PickOptions,
+): readonly Picked[] => {
   const picked: Picked[] = [];
-  const byQueue = new Map(classes.map(({ queue, room }) => [queue, room]));
+  const byQueue = new Map(classes.map(({ queue, capacity }) => [queue, capacity]));
   const byKind = new Map<string, number>();
   const used = new Set<string>();
-  let left = Math.min(max, JOBS_MAX);
-  for (const { offer, entry, queueId, queue, sort } of candidates) {
-    const ofQueue = byQueue.get(queue) ?? 0;
-    const ofKind = byKind.get(entry.kind) ?? roomOfKind(entry.kind);
-    const count = Math.min(left, ofQueue, ofKind, countSlots(entry.slots));
+  let remaining = Math.min(max, JOBS_MAX);
+  for (const { offer, entry, queueId, queue, group } of candidates) {
+    const queueCapacity = byQueue.get(queue) ?? 0;
+    const kindCapacity = byKind.get(entry.kind) ?? capacityOfKind(entry.kind);
+    const count = Math.min(remaining, queueCapacity, kindCapacity, countSlots(entry.slots));
     if (count <= 0) continue;
-    if (sort !== candidates[0]?.sort || picked.length >= ENTRIES_MAX || used.add(queueId).size > CLASSES_MAX) break;
+    if (group !== candidates[0]?.group || picked.length >= ENTRIES_MAX || used.add(queueId).size > CLASSES_MAX) break;
     picked.push({ offer, entry, queueId, queue, count });
-    byQueue.set(queue, ofQueue - count);
-    byKind.set(entry.kind, ofKind - count);
-    left -= count;
+    byQueue.set(queue, queueCapacity - count);
+    byKind.set(entry.kind, kindCapacity - count);
+    remaining -= count;
   }
   return picked;
 };

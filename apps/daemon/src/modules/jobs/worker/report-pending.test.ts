@@ -1,12 +1,12 @@
 import { JOB_LOG_LINE_MAX_BYTES } from '@quorate/core/api/job-log';
 import { describe, expect, it } from 'vitest';
-import { createAllowance, createPendingLines, cutBytes, PENDING_MAX_BYTES } from './report-pending';
+import { createPendingLines, createTokenBucket, PENDING_MAX_BYTES, truncateUtf8 } from './report-pending';
 
 const out = (text: string) => ({ atMs: 1, stream: 'out' as const, text });
 const ALL = 10_000_000;
 
-describe('pending lines', () => {
-  it('come out in order, up to so many bytes, one at least', () => {
+describe('createPendingLines', () => {
+  it('returns lines in order up to the byte limit, and at least one line', () => {
     const pending = createPendingLines();
     for (const text of ['aaaa', 'bbbb', 'cccc']) pending.push(out(text));
     expect(pending.take(1, 2).lines.map(({ text }) => text)).toEqual(['aaaa']);
@@ -15,13 +15,13 @@ describe('pending lines', () => {
     expect(pending.bytes()).toBe(0);
   });
 
-  it('are one for each line of a text, cut to their bound', () => {
+  it('splits text into lines and truncates long lines', () => {
     const pending = createPendingLines();
     pending.push(out(`one\r\ntwo\n${'x'.repeat(JOB_LOG_LINE_MAX_BYTES + 1)}`));
     expect(pending.take(ALL, 2).lines.map(({ text }) => text.length)).toEqual([3, 3, JOB_LOG_LINE_MAX_BYTES]);
   });
 
-  it('are bounded in memory in a flood: the newest stay, and a note says how many went', () => {
+  it('keeps the newest lines during a flood and adds a note with the number dropped', () => {
     const pending = createPendingLines();
     for (let n = 0; n < 100_000; n += 1) pending.push(out(`line ${n}`));
     expect(pending.bytes()).toBeLessThanOrEqual(PENDING_MAX_BYTES);
@@ -36,35 +36,35 @@ describe('pending lines', () => {
     expect(pending.take(ALL, 9).lost).toBe(0);
   });
 
-  it('that could not be written are said with the next ones', () => {
+  it('reports lines that could not be written in the next batch', () => {
     const pending = createPendingLines();
     pending.lose(4);
     expect(pending.take(ALL, 1).lines).toMatchObject([{ text: expect.stringContaining('dropped 4 log lines') }]);
   });
 });
 
-describe('a text that is cut', () => {
-  it('never ends within a character', () => {
-    expect(cutBytes('aäb', 2)).toBe('a');
-    expect(cutBytes('aäb', 3)).toBe('aä');
-    expect(cutBytes('€€', 5)).toBe('€');
-    expect(cutBytes('😀', 3)).toBe('');
-    expect(cutBytes('abc', 3)).toBe('abc');
+describe('truncateUtf8', () => {
+  it('never splits a character', () => {
+    expect(truncateUtf8('aäb', 2)).toBe('a');
+    expect(truncateUtf8('aäb', 3)).toBe('aä');
+    expect(truncateUtf8('€€', 5)).toBe('€');
+    expect(truncateUtf8('😀', 3)).toBe('');
+    expect(truncateUtf8('abc', 3)).toBe('abc');
   });
 });
 
-describe('an allowance', () => {
-  it('is used up by a burst and comes back with time', () => {
+describe('createTokenBucket', () => {
+  it('is emptied by a burst and refills over time', () => {
     let now = 0;
-    const allowance = createAllowance({ bytesPerSecond: 1_000, burstBytes: 500 }, () => now);
-    expect(allowance.has()).toBe(true);
-    allowance.spend(700);
-    expect(allowance.has()).toBe(false);
+    const bucket = createTokenBucket({ bytesPerSecond: 1_000, burstBytes: 500 }, () => now);
+    expect(bucket.has()).toBe(true);
+    bucket.spend(700);
+    expect(bucket.has()).toBe(false);
     now = 250;
-    expect(allowance.has()).toBe(true);
+    expect(bucket.has()).toBe(true);
     now = 10_000;
-    allowance.has();
-    allowance.spend(500);
-    expect(allowance.has()).toBe(false);
+    bucket.has();
+    bucket.spend(500);
+    expect(bucket.has()).toBe(false);
   });
 });

@@ -1,45 +1,55 @@
-/** Lines that a handler has said and nobody has written yet: bounded, the newest win, and what was lost in between is said. Pure. */
+/**
+ * Buffers a job's log lines until they are written to etcd. The buffer is bounded: it drops the oldest lines and
+ * records how many were dropped.
+ */
 import { JOB_LOG_LINE_MAX_BYTES } from '@quorate/core/api/job-log';
 import { pluralize } from '@quorate/core/text/format';
 import { type LogLine, sizeOfLine } from '../store/log-plan';
 
-/** In memory of one job, at most. */
+/** The maximum number of buffered bytes per job. */
 export const PENDING_MAX_BYTES = 64 * 1024;
 const PENDING_MAX_LINES = 1_000;
 
-export type Taken = {
+export type LineBatch = {
   readonly lines: readonly LogLine[];
-  /** Lines that were let go since the last time. */
+  /** The number of lines that were dropped since the last `take`. */
   readonly lost: number;
   readonly bytes: number;
 };
 
 export type PendingLines = {
-  /** One line for each line of the text; each is cut to its bound. */
+  /** Splits the text into lines, truncates each to the maximum length, and buffers them. */
   readonly push: (line: LogLine) => void;
-  /** The oldest ones, up to about this many bytes and one at least; a note first when some before them were lost. */
-  readonly take: (maxBytes: number, nowMs: number) => Taken;
-  /** Lines that were taken could not be written. */
+  /**
+   * Removes and returns the oldest lines, up to about `maxBytes` but at least one. A note comes first if lines were
+   * dropped.
+   */
+  readonly take: (maxBytes: number, nowMs: number) => LineBatch;
+  /** Records that lines from an earlier `take` could not be written. */
   readonly lose: (count: number) => void;
   readonly bytes: () => number;
 };
 
+/** Creates the log buffer for one attempt. */
 export const createPendingLines = (): PendingLines => {
   let lines: LogLine[] = [];
-  let from = 0;
+  let startIndex = 0;
   let bytes = 0;
   let lost = 0;
 
-  /** Room for the newest by letting go of the oldest. */
+  /** Drops the oldest lines until the buffer is within its limits. */
   const shrink = (): void => {
-    while (lines.length - from > 1 && (bytes > PENDING_MAX_BYTES || lines.length - from > PENDING_MAX_LINES)) {
-      bytes -= sizeOfLine(lines[from]?.text ?? '');
-      from += 1;
+    while (
+      lines.length - startIndex > 1 &&
+      (bytes > PENDING_MAX_BYTES || lines.length - startIndex > PENDING_MAX_LINES)
+    ) {
+      bytes -= sizeOfLine(lines[startIndex]?.text ?? '');
+      startIndex += 1;
       lost += 1;
     }
-    if (from < PENDING_MAX_LINES) return;
-    lines = lines.slice(from);
-    from = 0;
+    if (startIndex < PENDING_MAX_LINES) return;
+    lines = lines.slice(startIndex);
+    startIndex = 0;
   };
 
   return {
@@ -49,46 +59,46 @@ export const createPendingLines = (): PendingLines => {
     },
     push: ({ atMs, stream, text }) => {
       for (const part of text.split(/\r?\n/)) {
-        const cut = cutBytes(part, JOB_LOG_LINE_MAX_BYTES);
-        lines.push({ atMs, stream, text: cut });
-        bytes += sizeOfLine(cut);
+        const truncated = truncateUtf8(part, JOB_LOG_LINE_MAX_BYTES);
+        lines.push({ atMs, stream, text: truncated });
+        bytes += sizeOfLine(truncated);
         shrink();
       }
     },
     take: (maxBytes, nowMs) => {
-      const gone = lost;
+      const dropped = lost;
       const taken: LogLine[] =
-        gone === 0
+        dropped === 0
           ? []
           : [
               {
                 atMs: nowMs,
                 stream: 'note',
-                text: `dropped ${pluralize(gone, 'log line')} because the job produced output faster than it could be stored`,
+                text: `dropped ${pluralize(dropped, 'log line')} because the job produced output faster than it could be stored`,
               },
             ];
       let size = 0;
       for (
-        let line = lines[from];
+        let line = lines[startIndex];
         line !== undefined && (size === 0 || size + sizeOfLine(line.text) <= maxBytes);
-        line = lines[from]
+        line = lines[startIndex]
       ) {
         taken.push(line);
         size += sizeOfLine(line.text);
-        from += 1;
+        startIndex += 1;
       }
       lost = 0;
       bytes -= size;
-      lines = lines.slice(from);
-      from = 0;
-      return { lines: taken, lost: gone, bytes: size };
+      lines = lines.slice(startIndex);
+      startIndex = 0;
+      return { lines: taken, lost: dropped, bytes: size };
     },
   };
 };
 
-/** At most this many bytes of UTF-8, never half a character. */
-export const cutBytes = (text: string, maxBytes: number): string => {
-  // A character has three bytes at most for each unit of its length: most lines are known to fit without being looked at.
+/** Truncates text to at most `maxBytes` bytes of UTF-8 without splitting a character. */
+export const truncateUtf8 = (text: string, maxBytes: number): string => {
+  // A UTF-16 code unit needs at most three bytes, so most lines are known to fit without encoding them.
   if (text.length * 3 <= maxBytes) return text;
   const bytes = Buffer.from(text);
   if (bytes.length <= maxBytes) return text;
@@ -97,22 +107,22 @@ export const cutBytes = (text: string, maxBytes: number): string => {
   return bytes.subarray(0, end).toString('utf8');
 };
 
-/** How many bytes may be written: so many a second, and a burst. */
-export const createAllowance = (
+/** Creates a token bucket that limits the bytes written per second. */
+export const createTokenBucket = (
   { bytesPerSecond, burstBytes }: { bytesPerSecond: number; burstBytes: number },
   nowMs: () => number,
 ) => {
-  let left = burstBytes;
-  let at = nowMs();
+  let available = burstBytes;
+  let refilledAt = nowMs();
   return {
     has: (): boolean => {
       const now = nowMs();
-      left = Math.min(burstBytes, left + ((now - at) / 1_000) * bytesPerSecond);
-      at = now;
-      return left > 0;
+      available = Math.min(burstBytes, available + ((now - refilledAt) / 1_000) * bytesPerSecond);
+      refilledAt = now;
+      return available > 0;
     },
     spend: (bytes: number): void => {
-      left -= bytes;
+      available -= bytes;
     },
   };
 };

@@ -1,3 +1,5 @@
+// Tests how the reporter stores job logs and progress in a real etcd.
+
 // @module-tag extended
 import { setMaxListeners } from 'node:events';
 import { JOB_LOG_MAX_BYTES } from '@quorate/core/api/job-log';
@@ -17,7 +19,7 @@ import { createReporter } from './report';
 const NEVER = new AbortController().signal;
 const poll = { timeout: 15_000, interval: 20 };
 let server: TestEtcd;
-let ends: (() => void)[] = [];
+let cleanups: (() => void)[] = [];
 beforeAll(async () => {
   server = await startTestEtcd({ address: '127.0.47.11' });
 });
@@ -25,8 +27,8 @@ afterAll(async () => {
   await server?.stop();
 });
 afterEach(() => {
-  for (const end of ends) end();
-  ends = [];
+  for (const end of cleanups) end();
+  cleanups = [];
 });
 
 const newId = () => `abc123405${Date.now().toString(36).padStart(9, '0')}${randomHex(4)}`.slice(0, 27);
@@ -36,39 +38,39 @@ const register = (name: string) =>
     { id: `${name}-${randomHex(6)}`, ttlSeconds: 60, record: { v: 1, replica: name, startedAtMs: 0 } },
     NEVER,
   );
-const depsOf = (name: string) => ({
+const makeDeps = (name: string) => ({
   etcd: server.client,
   buckets: createBuckets(server.client),
   clock: systemClock,
   logger: silentLogger,
-  lane: laneOf(name),
+  lane: makeLane(name),
 });
-const laneOf = (name: string) => createLane(server.client, `${name}-${randomHex(4)}-l0`);
+const makeLane = (name: string) => createLane(server.client, `${name}-${randomHex(4)}-l0`);
 const start = async (name: string) => {
   const worker = await register(name);
-  const life = new AbortController();
-  setMaxListeners(0, life.signal);
-  ends.push(() => life.abort());
-  return { worker, reporter: createReporter({ ...depsOf(name), worker }, life.signal) };
+  const session = new AbortController();
+  setMaxListeners(0, session.signal);
+  cleanups.push(() => session.abort());
+  return { worker, reporter: createReporter({ ...makeDeps(name), worker }, session.signal) };
 };
-const linesOf = async (id: string, after = 0, limit = 1_000) => readLog(server.client, { id, after, limit }, NEVER);
-const textsOf = async (id: string) => (await linesOf(id)).lines.map(({ text }) => text);
+const readLines = async (id: string, after = 0, limit = 1_000) => readLog(server.client, { id, after, limit }, NEVER);
+const readTexts = async (id: string) => (await readLines(id)).lines.map(({ text }) => text);
 
-describe('what a handler says', () => {
-  it('is there in its order, the first line without an end being near, and goes on over attempts', async () => {
+describe('log lines from a handler', () => {
+  it('are stored in order, with the first line written immediately, and continue across attempts', async () => {
     const { reporter } = await start('n1');
     const id = newId();
     const first = reporter.open({ id, number: 1, isFirst: true });
     first.log('one');
-    await expect.poll(() => textsOf(id), poll).toEqual(['one']);
+    await expect.poll(() => readTexts(id), poll).toEqual(['one']);
     first.log('two\nthree', 'err');
     await first.end();
-    // Somebody else knows nothing of the log and goes on behind it.
+    // Another worker has no cached state and must append to the existing log.
     const { reporter: other } = await start('n2');
     const second = other.open({ id, number: 2, isFirst: false });
     second.log('four', 'note');
     await second.end();
-    const { lines, dropped } = await linesOf(id);
+    const { lines, dropped } = await readLines(id);
     expect(lines.map(({ seq, attempt, stream, text }) => [seq, attempt, stream, text])).toEqual([
       [1, 1, 'out', 'one'],
       [2, 1, 'err', 'two'],
@@ -78,7 +80,7 @@ describe('what a handler says', () => {
     expect(dropped).toBe(0);
   });
 
-  it('is read page by page from any line on', async () => {
+  it('can be read in pages from any line', async () => {
     const { reporter } = await start('n1');
     const id = newId();
     const report = reporter.open({ id, number: 1, isFirst: true });
@@ -86,28 +88,28 @@ describe('what a handler says', () => {
     await report.end();
     const seen: number[] = [];
     for (let after = 0, more = true; more; after = seen.at(-1) ?? 0) {
-      const page = await linesOf(id, after, 70);
+      const page = await readLines(id, after, 70);
       seen.push(...page.lines.map(({ seq }) => seq));
       more = page.more;
     }
     expect(seen).toEqual(Array.from({ length: 700 }, (_, n) => n + 1));
-    expect((await linesOf(id, 700)).lines).toEqual([]);
-    expect((await linesOf(id, 5_000)).lines).toEqual([]);
+    expect((await readLines(id, 700)).lines).toEqual([]);
+    expect((await readLines(id, 5_000)).lines).toEqual([]);
   });
 
-  it('is kept within its bound however long it goes on, the newest for longest, and says how much is gone', async () => {
+  it('stay within the size limit by dropping the oldest lines, which are counted', async () => {
     const { reporter } = await start('n1');
     const id = newId();
     const report = reporter.open({ id, number: 1, isFirst: true });
     const total = 700;
     for (let n = 1; n <= total; n += 1) {
       report.log(`${n} `.padEnd(1_000, 'x'));
-      // As fast as it is written, so that none is lost on the way.
+      // Wait for the writes, so that the buffer drops no lines.
       if (n % 40 === 0)
-        await expect.poll(async () => (await newestOf(id)) >= n, { timeout: 15_000, interval: 5 }).toBe(true);
+        await expect.poll(async () => (await readLastLineNumber(id)) >= n, { timeout: 15_000, interval: 5 }).toBe(true);
     }
     await report.end();
-    const { lines, dropped } = await linesOf(id);
+    const { lines, dropped } = await readLines(id);
     expect(lines.at(-1)?.text.trimEnd().startsWith(`${total} `)).toBe(true);
     expect(lines.length + dropped).toBe(total);
     expect(lines.map(({ seq }) => seq)).toEqual(Array.from({ length: lines.length }, (_, at) => dropped + 1 + at));
@@ -115,9 +117,9 @@ describe('what a handler says', () => {
     expect(bytes).toBeLessThanOrEqual(JOB_LOG_MAX_BYTES);
     expect(bytes).toBeGreaterThan(JOB_LOG_MAX_BYTES * 0.8);
   }, 60_000);
-  const newestOf = async (id: string) => (await linesOf(id, 0, 100_000)).lines.at(-1)?.seq ?? 0;
+  const readLastLineNumber = async (id: string) => (await readLines(id, 0, 100_000)).lines.at(-1)?.seq ?? 0;
 
-  it('in a flood costs few writes, keeps the end, and counts every line that is not there', async () => {
+  it('need few writes during a flood, which keeps the last lines and counts the dropped ones', async () => {
     const { reporter } = await start('n1');
     const id = newId();
     const before = (await server.client.range({ prefix: keys.jobs.logs(id) })).revision;
@@ -125,7 +127,7 @@ describe('what a handler says', () => {
     const total = 50_000;
     for (let n = 1; n <= total; n += 1) report.log(`line ${n}`);
     await report.end();
-    const { lines, dropped, revision } = await linesOf(id, 0, 100_000);
+    const { lines, dropped, revision } = await readLines(id, 0, 100_000);
     const notes = lines.filter(({ stream }) => stream === 'note');
     expect(lines.length - notes.length + dropped).toBe(total);
     expect(notes[0]?.text).toMatch(/^dropped \d+ log line/);
@@ -133,7 +135,7 @@ describe('what a handler says', () => {
     expect(revision - before).toBeLessThan(20n);
   });
 
-  it('after its end is not heard', async () => {
+  it('are ignored after the attempt has ended', async () => {
     const { reporter } = await start('n1');
     const id = newId();
     const report = reporter.open({ id, number: 1, isFirst: true });
@@ -141,10 +143,10 @@ describe('what a handler says', () => {
     await report.end();
     report.log('late');
     expect(report.end()).toBeNull();
-    expect(await textsOf(id)).toEqual(['in time']);
+    expect(await readTexts(id)).toEqual(['in time']);
   });
 
-  it('of many jobs goes together', async () => {
+  it('are batched across many jobs', async () => {
     const { reporter } = await start('n1');
     const ids = Array.from({ length: 60 }, newId);
     const before = (await server.client.range({ prefix: keys.jobs.logs('none') })).revision;
@@ -155,21 +157,21 @@ describe('what a handler says', () => {
         return report.end();
       }),
     );
-    for (const id of ids) expect(await textsOf(id)).toEqual([`hello ${id}`]);
+    for (const id of ids) expect(await readTexts(id)).toEqual([`hello ${id}`]);
     const after = (await server.client.range({ prefix: keys.jobs.logs('none') })).revision;
     expect(after - before).toBeLessThan(15n);
   });
 });
 
-describe('the log of a job', () => {
-  it('hangs on the lease of its hour, not on that of its worker', async () => {
+describe('the job log', () => {
+  it("is attached to the hourly retention lease, not to the worker's lease", async () => {
     const { worker, reporter } = await start('n1');
     const id = newId();
     const report = reporter.open({ id, number: 1, isFirst: true });
     report.log('last words');
     await report.end();
     await unregisterWorker(server.client, worker, NEVER);
-    expect(await textsOf(id)).toEqual(['last words']);
+    expect(await readTexts(id)).toEqual(['last words']);
     const [chunk] = (await server.client.range({ prefix: keys.jobs.logs(id) })).kvs;
     const { lease } = await createBuckets(server.client)('log', Date.now(), NEVER);
     expect(chunk?.lease).toBe(lease);
@@ -177,21 +179,21 @@ describe('the log of a job', () => {
     expect(ttlSeconds).toBeGreaterThan(29 * 24 * 3_600);
   });
 
-  it('takes no line of a worker that has lost its lease', async () => {
+  it('accepts no lines from a worker that has lost its lease', async () => {
     const { worker, reporter } = await start('n1');
     const id = newId();
     const report = reporter.open({ id, number: 1, isFirst: true });
     report.log('alive');
-    await expect.poll(() => textsOf(id), poll).toEqual(['alive']);
+    await expect.poll(() => readTexts(id), poll).toEqual(['alive']);
     await unregisterWorker(server.client, worker, NEVER);
     report.log('from the dead');
     report.progress({ percent: 50, words: 'still here' });
     await report.end();
-    expect(await textsOf(id)).toEqual(['alive']);
+    expect(await readTexts(id)).toEqual(['alive']);
     expect((await readProgress(server.client, [id], NEVER)).size).toBe(0);
   });
 
-  it('is left alone when it cannot be read', async () => {
+  it('is not modified if it is unreadable', async () => {
     const { reporter } = await start('n1');
     const id = newId();
     await server.client.txn({
@@ -201,35 +203,35 @@ describe('the log of a job', () => {
     const report = reporter.open({ id, number: 2, isFirst: false });
     report.log('nowhere to go');
     await report.end();
-    expect(await linesOf(id)).toMatchObject({ lines: [] });
+    expect(await readLines(id)).toMatchObject({ lines: [] });
   });
 });
 
-describe('how far a job is', () => {
-  const progressOf = async (id: string) => (await readProgress(server.client, [id], NEVER)).get(id) ?? null;
+describe('job progress', () => {
+  const readJobProgress = async (id: string) => (await readProgress(server.client, [id], NEVER)).get(id) ?? null;
 
-  it('is the newest word, written seldom, within bounds, and gone when the job ends', async () => {
+  it('stores only the latest value, rate-limited and clamped, and is deleted when the attempt ends', async () => {
     const { reporter } = await start('n1');
     const id = newId();
     const report = reporter.open({ id, number: 1, isFirst: true });
     report.progress({ percent: 1, words: 'begun' });
-    await expect.poll(() => progressOf(id), poll).toEqual({ percent: 1, words: 'begun' });
+    await expect.poll(() => readJobProgress(id), poll).toEqual({ percent: 1, words: 'begun' });
     const { createRevision } = (await server.client.get(keys.jobs.progress(id))) ?? {};
     for (let n = 0; n < 10_000; n += 1) report.progress({ percent: n / 100, words: 'on the way' });
     report.progress({ percent: 250, words: 'x'.repeat(5_000) });
-    await expect.poll(() => progressOf(id), poll).toEqual({ percent: 100, words: 'x'.repeat(256) });
+    await expect.poll(() => readJobProgress(id), poll).toEqual({ percent: 100, words: 'x'.repeat(256) });
     const kv = await server.client.get(keys.jobs.progress(id));
     expect((kv?.modRevision ?? 0n) - (createRevision ?? 0n)).toBe(1n);
     await report.end();
-    expect(await progressOf(id)).toBeNull();
+    expect(await readJobProgress(id)).toBeNull();
   });
 
-  it('goes with the lease of its worker', async () => {
+  it("expires with the worker's lease", async () => {
     const { worker, reporter } = await start('n1');
     const id = newId();
     reporter.open({ id, number: 1, isFirst: true }).progress({ percent: null, words: 'looking' });
-    await expect.poll(() => progressOf(id), poll).toEqual({ percent: null, words: 'looking' });
+    await expect.poll(() => readJobProgress(id), poll).toEqual({ percent: null, words: 'looking' });
     await unregisterWorker(server.client, worker, NEVER);
-    expect(await progressOf(id)).toBeNull();
+    expect(await readJobProgress(id)).toBeNull();
   });
 });

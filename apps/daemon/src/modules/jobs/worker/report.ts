@@ -1,9 +1,10 @@
 /**
- * What handlers say while they run, on its way into etcd: lines of logs and how far they are. Handlers never wait for it and never learn of a failure.
+ * Writes the log lines and progress of running handlers to etcd. Handlers never wait for these writes and never see
+ * their errors.
  *
- * The first line of an attempt is written at once, so that it is there even if the job kills its process; the others gather. One transaction at a
- * time carries what all jobs of this worker have said by then, and compares its registration: a worker that has lost its lease adds nothing. Both
- * memory and writes are bounded; what comes too fast is dropped, and a note says how much.
+ * The first line of an attempt is written immediately, so that it survives if the job crashes the process. Later lines
+ * of all jobs are batched into one transaction at a time, which compares the worker's registration. Memory and write
+ * rate are limited, and a note in the log reports dropped lines.
  */
 import type { JobLogLine } from '@quorate/core/api/job-log';
 import type { Clock } from '@quorate/kit/clock';
@@ -12,8 +13,8 @@ import type { Buckets } from '../store/buckets';
 import { LANE_BYTES_MAX, LANE_OPS_MAX, type Lane, type LaneResult } from '../store/lane';
 import {
   EMPTY_LOG,
-  isFarFromBound,
-  isTailGood,
+  isFarFromLimit,
+  isTailUsable,
   LOG_CHUNK_BYTES,
   LOG_TRIM_MAX,
   type LogLine,
@@ -24,31 +25,34 @@ import {
 import { readLogTail } from '../store/log-store';
 import { dropProgress, type Progress, putProgress } from '../store/progress-store';
 import { type JobsEtcd, type Registration, registered } from '../store/worker-store';
-import { createPump } from './pump';
-import { createAllowance, createPendingLines, PENDING_MAX_BYTES, type PendingLines } from './report-pending';
+import { createBatcher } from './batcher';
+import { createPendingLines, createTokenBucket, PENDING_MAX_BYTES, type PendingLines } from './report-pending';
 
-/** Lines gather this long, or up to a chunk. */
-const GATHER_MS = 250;
-/** Flushes of one job follow each other no faster. */
+/** How long lines are buffered, unless they fill a chunk first. */
+const BUFFER_MS = 250;
+/** The minimum interval between two flushes of one job. */
 const FLUSH_EVERY_MS = 100;
 const PROGRESS_EVERY_MS = 1_000;
-const LOOK_EVERY_MS = 50;
-/** Of all jobs of a worker together. */
-const WRITES = { bytesPerSecond: 4_000_000, burstBytes: 4_000_000 };
-/** Tries to write behind a log that somebody else changes. */
-const TRIES = 3;
+const CHECK_INTERVAL_MS = 50;
+/** The write rate limit for all jobs of a worker together. */
+const WRITE_RATE = { bytesPerSecond: 4_000_000, burstBytes: 4_000_000 };
+/** The maximum number of tries if a log is changed concurrently. */
+const MAX_TRIES = 3;
 
-/** What a handler is given. */
+/** The reporting functions that a handler receives. */
 export type AttemptReport = {
-  readonly progress: (at: Progress) => void;
+  readonly progress: (state: Progress) => void;
   readonly log: (text: string, stream?: JobLogLine['stream']) => void;
 };
 export type OpenReport = AttemptReport & {
-  /** Hears nothing more. Null: nothing is left to write; else resolves when it is written, or cannot be. Never rejects. */
+  /**
+   * Stops accepting reports. Returns null if nothing is left to write, or a promise that resolves when the rest is
+   * written or dropped. Never rejects.
+   */
   readonly end: () => Promise<void> | null;
 };
 export type Reporter = {
-  /** `isFirst`: the job has never run, so it has no log. */
+  /** Opens the report for an attempt. `isFirst` means that the job has never run and has no log yet. */
   readonly open: (attempt: { readonly id: string; readonly number: number; readonly isFirst: boolean }) => OpenReport;
 };
 
@@ -61,82 +65,83 @@ type ReportDeps = {
   readonly logger: Pick<Logger, 'warn'>;
 };
 
-/** One attempt that has said something. */
-type Entry = {
+/** The state of an attempt that has reported something. */
+type AttemptState = {
   readonly id: string;
   readonly attempt: number;
   readonly pending: PendingLines;
-  /** Null: read before the next write. */
+  /** The cached tail of the log, or null if it must be read before the next write. */
   tail: LogTail | null;
   progress: Progress | null;
   hasProgress: boolean;
-  /** On the clock that never jumps; when each was written last. */
+  /** The monotonic time of the last write of lines, or null before the first one. */
   wroteLinesAt: number | null;
   wroteProgressAt: number;
   oldestAt: number;
   isBusy: boolean;
   end: (() => void) | null;
 };
-type Part = {
-  readonly entry: Entry;
+type PendingWrite = {
+  readonly entry: AttemptState;
   readonly lines: readonly LogLine[];
   readonly lost: number;
   readonly progress: Progress | null;
 };
 
+/** Creates the reporter for one worker session. */
 export const createReporter = (deps: ReportDeps, signal: AbortSignal): Reporter => {
   const { clock, lane } = deps;
-  const dirty = new Set<Entry>();
-  const allowance = createAllowance(WRITES, clock.monotonic);
-  let isLookSet = false;
+  const dirty = new Set<AttemptState>();
+  const rateLimit = createTokenBucket(WRITE_RATE, clock.monotonic);
+  let isCheckScheduled = false;
 
-  const lookLater = (): void => {
-    if (isLookSet) return;
-    isLookSet = true;
+  const scheduleCheck = (): void => {
+    if (isCheckScheduled) return;
+    isCheckScheduled = true;
     setTimeout(() => {
-      isLookSet = false;
-      pump.poke();
-    }, LOOK_EVERY_MS);
+      isCheckScheduled = false;
+      batcher.wake();
+    }, CHECK_INTERVAL_MS);
   };
-  const touched = (entry: Entry): void => {
+  const markDirty = (entry: AttemptState): void => {
     if (signal.aborted) return;
     dirty.add(entry);
-    if (isDue(entry, clock.monotonic())) pump.poke();
-    lookLater();
+    if (isDue(entry, clock.monotonic())) batcher.wake();
+    scheduleCheck();
   };
 
-  const next = (): readonly Part[] | null => {
+  const next = (): readonly PendingWrite[] | null => {
     if (signal.aborted) return null;
     const now = clock.monotonic();
-    const parts: Part[] = [];
+    const parts: PendingWrite[] = [];
     let ops = 0;
     let size = 0;
     for (const entry of dirty) {
-      if (!allowance.has()) break;
+      if (!rateLimit.has()) break;
       if (entry.isBusy || !isDue(entry, now)) continue;
-      // The chunks, one that grows, how far the job is, and what may have to go.
+      // Count the new chunks, an extended chunk, the progress key and any chunks that may have to be deleted.
       ops +=
         Math.ceil(entry.pending.bytes() / LOG_CHUNK_BYTES) +
         3 +
-        (entry.tail !== null && isFarFromBound(entry.tail) ? 0 : LOG_TRIM_MAX);
+        (entry.tail !== null && isFarFromLimit(entry.tail) ? 0 : LOG_TRIM_MAX);
       size += entry.pending.bytes();
       if (parts.length > 0 && (ops > LANE_OPS_MAX || size > LANE_BYTES_MAX / 2)) break;
       const { lines, lost, bytes } = entry.pending.take(PENDING_MAX_BYTES, clock.now());
-      allowance.spend(bytes);
+      rateLimit.spend(bytes);
       parts.push({ entry, lines, lost, progress: entry.progress });
       entry.progress = null;
       entry.isBusy = true;
     }
-    if (dirty.size > 0) lookLater();
+    if (dirty.size > 0) scheduleCheck();
     return parts.length === 0 ? null : parts;
   };
 
-  const finish = (entry: Entry): void => {
+  const finish = (entry: AttemptState): void => {
     dirty.delete(entry);
     entry.end?.();
   };
 
-  const send = async (_lane: Lane, parts: readonly Part[]): Promise<void> => {
+  const send = async (_lane: Lane, parts: readonly PendingWrite[]): Promise<void> => {
     let isWritten = true;
     try {
       await write({ ...deps, lane }, parts, signal);
@@ -151,34 +156,38 @@ export const createReporter = (deps: ReportDeps, signal: AbortSignal): Reporter 
       entry.isBusy = false;
       if (lines.length > 0) entry.wroteLinesAt = now;
       if (progress !== null) entry.wroteProgressAt = now;
-      // What is left goes behind what others have to say.
+      // Move the entry to the end of the set, so that other jobs go first.
       dirty.delete(entry);
-      const isLeft =
+      const hasMore =
         entry.pending.bytes() > 0 || entry.progress !== null || (entry.end !== null && entry.hasProgress && isWritten);
-      if (isLeft && !signal.aborted) dirty.add(entry);
+      if (hasMore && !signal.aborted) dirty.add(entry);
       else finish(entry);
     }
   };
 
-  const pump = createPump([lane], { next, send });
-  // Nobody waits for what can no longer be written.
-  const lose = (): void => {
+  const batcher = createBatcher([lane], { next, send });
+  // When the session ends, nothing more can be written, so release all waiting attempts.
+  const finishAll = (): void => {
     for (const entry of dirty) finish(entry);
   };
-  signal.addEventListener('abort', lose, { once: true });
-  return { open: (attempt) => openReport(attempt, { clock, signal, touched }) };
+  signal.addEventListener('abort', finishAll, { once: true });
+  return { open: (attempt) => openReport(attempt, { clock, signal, markDirty }) };
 };
 
-type Opened = { readonly clock: Clock; readonly signal: AbortSignal; readonly touched: (entry: Entry) => void };
+type OpenReportDeps = {
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+  readonly markDirty: (entry: AttemptState) => void;
+};
 
 const openReport = (
   { id, number, isFirst }: Parameters<Reporter['open']>[0],
-  { clock, signal, touched }: Opened,
+  { clock, signal, markDirty }: OpenReportDeps,
 ): OpenReport => {
-  // Most jobs say nothing: then this costs nothing.
-  let entry: Entry | null = null;
+  // Most jobs report nothing, so the entry is created lazily.
+  let entry: AttemptState | null = null;
   let isEnded = false;
-  const own = (): Entry => {
+  const getEntry = (): AttemptState => {
     entry ??= {
       ...{
         id,
@@ -195,43 +204,46 @@ const openReport = (
   return {
     log: (text, stream = 'out') => {
       if (isEnded || signal.aborted) return;
-      const at = own();
-      if (at.pending.bytes() === 0) at.oldestAt = clock.monotonic();
-      at.pending.push({ atMs: clock.now(), stream, text });
-      touched(at);
+      const state = getEntry();
+      if (state.pending.bytes() === 0) state.oldestAt = clock.monotonic();
+      state.pending.push({ atMs: clock.now(), stream, text });
+      markDirty(state);
     },
-    progress: ({ percent, words }) => {
+    progress: ({ percent, words: message }) => {
       if (isEnded || signal.aborted) return;
-      own().progress = { percent, words };
-      touched(own());
+      getEntry().progress = { percent, words: message };
+      markDirty(getEntry());
     },
     end: () => {
       isEnded = true;
-      const at = entry;
-      if (at === null || signal.aborted) return null;
-      // What it said last of how far it was is of no use any more.
-      at.progress = null;
-      if (!at.isBusy && !at.hasProgress && at.pending.bytes() === 0) return null;
+      const state = entry;
+      if (state === null || signal.aborted) return null;
+      // Unwritten progress is obsolete once the attempt has ended.
+      state.progress = null;
+      if (!state.isBusy && !state.hasProgress && state.pending.bytes() === 0) return null;
       return new Promise((resolve) => {
-        at.end = resolve;
-        touched(at);
+        state.end = resolve;
+        markDirty(state);
       });
     },
   };
 };
 
-const isDue = (entry: Entry, now: number): boolean => {
+const isDue = (entry: AttemptState, now: number): boolean => {
   const bytes = entry.pending.bytes();
   if (entry.end !== null) return true;
   if (entry.progress !== null && now - entry.wroteProgressAt >= PROGRESS_EVERY_MS) return true;
   if (bytes === 0) return false;
   if (entry.wroteLinesAt === null) return true;
-  return bytes >= LOG_CHUNK_BYTES ? now - entry.wroteLinesAt >= FLUSH_EVERY_MS : now - entry.oldestAt >= GATHER_MS;
+  return bytes >= LOG_CHUNK_BYTES ? now - entry.wroteLinesAt >= FLUSH_EVERY_MS : now - entry.oldestAt >= BUFFER_MS;
 };
 
-/** Writes all parts, in one transaction unless a log has changed under our hands. Throws what etcd refuses with, and when the worker is gone. */
-const write = async (deps: ReportDeps, parts: readonly Part[], signal: AbortSignal): Promise<void> => {
-  for (let tries = 0; tries < TRIES; tries += 1) {
+/**
+ * Writes all parts in one transaction, and retries if a log has changed. Throws on etcd errors and if the worker is no
+ * longer registered.
+ */
+const write = async (deps: ReportDeps, parts: readonly PendingWrite[], signal: AbortSignal): Promise<void> => {
+  for (let tries = 0; tries < MAX_TRIES; tries += 1) {
     const result = await writeOnce(deps, parts, signal);
     if (result.ok) return;
     for (const { entry } of parts) entry.tail = null;
@@ -241,30 +253,39 @@ const write = async (deps: ReportDeps, parts: readonly Part[], signal: AbortSign
 
 const writeOnce = async (
   { etcd, lane, worker, buckets, clock }: ReportDeps,
-  parts: readonly Part[],
+  parts: readonly PendingWrite[],
   signal: AbortSignal,
 ): Promise<LaneResult> => {
   const { lease } = await buckets('log', clock.now(), signal);
   const plans = await Promise.all(
     parts.map(async ({ entry, lines, lost, progress }) => {
       const { id, attempt } = entry;
-      const isKnown = entry.tail !== null && isTailGood(entry.tail);
-      const tail = lines.length === 0 ? null : isKnown ? entry.tail : await readLogTail(etcd, id, signal);
+      const hasUsableTail = entry.tail !== null && isTailUsable(entry.tail);
+      const tail = lines.length === 0 ? null : hasUsableTail ? entry.tail : await readLogTail(etcd, id, signal);
       const isLast = entry.end !== null && entry.pending.bytes() === 0;
-      const isShown = progress !== null && !isLast;
-      const ops = isShown ? [putProgress(worker, id, progress)] : isLast && entry.hasProgress ? [dropProgress(id)] : [];
-      return { entry, isShown, ops, log: tail === null ? null : planAppend(tail, { id, attempt, lines, lost, lease }) };
+      const storesProgress = progress !== null && !isLast;
+      const ops = storesProgress
+        ? [putProgress(worker, id, progress)]
+        : isLast && entry.hasProgress
+          ? [dropProgress(id)]
+          : [];
+      return {
+        entry,
+        storesProgress,
+        ops,
+        log: tail === null ? null : planAppend(tail, { id, attempt, lines, lost, lease }),
+      };
     }),
   );
   const logs = plans.map(({ log }) => log).filter((log): log is LogPlan => log !== null);
   const ops = [...logs.flatMap((log) => log.ops), ...plans.flatMap((plan) => plan.ops)];
   if (ops.length === 0) return { ok: true, revision: 0n };
   const compares = [registered(worker), ...logs.flatMap((log) => log.compares)];
-  const result = await lane.write({ compares, ops, counts: [] }, { signal, untilSure: true });
+  const result = await lane.write({ compares, ops, counts: [] }, { signal, retryUntilKnown: true });
   if (!result.ok) return result;
-  for (const { entry, log, isShown, ops: shown } of plans) {
+  for (const { entry, log, storesProgress, ops: progressOps } of plans) {
     if (log !== null) entry.tail = log.after(result.revision);
-    if (shown.length > 0) entry.hasProgress = isShown;
+    if (progressOps.length > 0) entry.hasProgress = storesProgress;
   }
   return result;
 };

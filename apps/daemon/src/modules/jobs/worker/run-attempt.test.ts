@@ -2,7 +2,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { JobRecord } from '@quorate/core/jobs/job-record';
 import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
-import { anyKind, type JobRun } from '../job-kind';
+import { defineJobKind, type JobRun } from '../job-kind';
 import type { OpenReport } from './report';
 import { GRACE_MS, type RunningJob, runAttempt, STOP } from './run-attempt';
 import { createStopper } from './stopper';
@@ -17,15 +17,15 @@ const record: JobRecord = {
   attempts: 0,
   retry: { attempts: 25, first: 1_000, factor: 2, cap: 300_000 },
 };
-const jobOf = (part: Partial<JobRecord> = {}): RunningJob => ({
+const makeJob = (overrides: Partial<JobRecord> = {}): RunningJob => ({
   id: 'job1',
-  record: { ...record, ...part },
+  record: { ...record, ...overrides },
   number: 1,
   fence: '7',
   stopper: createStopper(),
 });
-/** A reporter that keeps what it hears; `hold` keeps its end from being written. */
-const hearing = (hold: Promise<void> | null = null) => {
+/** Creates a fake reporter that records log lines. Its `end` returns `hold`, so a test can delay the final write. */
+const fakeReporter = (hold: Promise<void> | null = null) => {
   const lines: string[] = [];
   const opened: { isFirst: boolean }[] = [];
   const report: OpenReport = {
@@ -44,80 +44,84 @@ const hearing = (hold: Promise<void> | null = null) => {
     },
   };
 };
-const kindOf = (run: (at: JobRun) => Promise<unknown>) =>
-  anyKind({ kind: 'test.run', schema: z.object({}), run: async (_, at) => (await run(at)) as null });
-/** One that says something: only then is there anything to write. */
-const talking = kindOf(async ({ log }) => {
+const makeKind = (run: (jobRun: JobRun) => Promise<unknown>) =>
+  defineJobKind({ kind: 'test.run', schema: z.object({}), run: async (_, jobRun) => (await run(jobRun)) as null });
+/** A job kind that logs a line, so that the attempt has something to write. */
+const loggingKind = makeKind(async ({ log }) => {
   log('5');
   return 5;
 });
-const forever = () => new Promise<never>(() => undefined);
-const heedful = ({ signal }: JobRun) =>
+const neverResolve = () => new Promise<never>(() => undefined);
+const waitForAbort = ({ signal }: JobRun) =>
   new Promise<never>((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
 
-describe('an attempt', () => {
-  it('succeeds with what its handler gives, and says whether the job has run before', async () => {
-    const first = hearing();
-    expect(await runAttempt(talking, jobOf(), first)).toEqual({ kind: 'succeeded', result: 5 });
-    const later = hearing();
-    await runAttempt(talking, jobOf({ history: [] }), later);
+describe('runAttempt', () => {
+  it("succeeds with the handler's result and tells the reporter whether this is the first run", async () => {
+    const first = fakeReporter();
+    expect(await runAttempt(loggingKind, makeJob(), first)).toEqual({ kind: 'succeeded', result: 5 });
+    const later = fakeReporter();
+    await runAttempt(loggingKind, makeJob({ history: [] }), later);
     expect([first.opened[0]?.isFirst, later.opened[0]?.isFirst]).toEqual([true, false]);
   });
 
-  it('is not over before all that it has said is written', async () => {
-    let written: () => void = () => undefined;
-    let isOver = false;
-    const over = runAttempt(talking, jobOf(), hearing(new Promise((resolve) => (written = resolve)))).then((end) => {
-      isOver = true;
+  it('does not finish before its log is written', async () => {
+    let finishWrite: () => void = () => undefined;
+    let isFinished = false;
+    const outcome = runAttempt(
+      loggingKind,
+      makeJob(),
+      fakeReporter(new Promise((resolve) => (finishWrite = resolve))),
+    ).then((end) => {
+      isFinished = true;
       return end;
     });
     await new Promise((resolve) => setImmediate(resolve));
-    expect(isOver).toBe(false);
-    written();
-    expect(await over).toEqual({ kind: 'succeeded', result: 5 });
+    expect(isFinished).toBe(false);
+    finishWrite();
+    expect(await outcome).toEqual({ kind: 'succeeded', result: 5 });
   });
 
-  it('is not heard any more once it is over, whether it has said something before or not', async () => {
-    const heard = hearing();
-    const said: JobRun[] = [];
-    const silent = kindOf(async (at) => {
-      said.push(at);
+  it('ignores log lines after the attempt has finished', async () => {
+    const recorder = fakeReporter();
+    const runs: JobRun[] = [];
+    const silent = makeKind(async (jobRun) => {
+      runs.push(jobRun);
       return 5;
     });
-    await runAttempt(silent, jobOf(), heard);
-    said[0]?.log('too late');
-    expect([heard.opened, heard.lines]).toEqual([[], []]);
+    await runAttempt(silent, makeJob(), recorder);
+    runs[0]?.log('too late');
+    expect([recorder.opened, recorder.lines]).toEqual([[], []]);
   });
 
-  it('fails for good when its error says so, and without a handler it may do better elsewhere', async () => {
-    const fail = kindOf(async () => {
+  it('fails permanently on a final error, and retryably if the replica has no handler', async () => {
+    const fail = makeKind(async () => {
       throw new AppError('HOST_REFUSED', { message: 'no', data: { isFinal: true } });
     });
-    expect(await runAttempt(fail, jobOf(), hearing())).toMatchObject({
+    expect(await runAttempt(fail, makeJob(), fakeReporter())).toMatchObject({
       kind: 'failed',
       isFinal: true,
       error: { code: 'HOST_REFUSED' },
     });
-    expect(await runAttempt(undefined, jobOf(), hearing())).toMatchObject({
+    expect(await runAttempt(undefined, makeJob(), fakeReporter())).toMatchObject({
       kind: 'failed',
       isFinal: false,
       error: { code: 'UNSUPPORTED' },
     });
   });
 
-  it('whose result is too large has failed', async () => {
+  it('fails if the result is too large', async () => {
     expect(
       await runAttempt(
-        kindOf(async () => 'x'.repeat(70_000)),
-        jobOf(),
-        hearing(),
+        makeKind(async () => 'x'.repeat(70_000)),
+        makeJob(),
+        fakeReporter(),
       ),
     ).toMatchObject({ kind: 'failed', error: { code: 'PAYLOAD_TOO_LARGE' } });
   });
 
-  it('that takes too long is ended, and its log says why', async () => {
-    const { lines, reporter } = hearing();
-    expect(await runAttempt(kindOf(heedful), jobOf({ timeoutMs: 5 }), { reporter })).toMatchObject({
+  it('aborts the handler after the timeout and logs the reason', async () => {
+    const { lines, reporter } = fakeReporter();
+    expect(await runAttempt(makeKind(waitForAbort), makeJob({ timeoutMs: 5 }), { reporter })).toMatchObject({
       kind: 'failed',
       isFinal: false,
       error: { code: 'TIMEOUT' },
@@ -126,22 +130,22 @@ describe('an attempt', () => {
   });
 });
 
-describe('a cancellation', () => {
-  it('ends a handler that heeds its signal', async () => {
-    const job = jobOf();
-    const { lines, reporter } = hearing();
-    const over = runAttempt(kindOf(heedful), job, { reporter });
+describe('canceling an attempt', () => {
+  it('stops a handler that respects its signal', async () => {
+    const job = makeJob();
+    const { lines, reporter } = fakeReporter();
+    const outcome = runAttempt(makeKind(waitForAbort), job, { reporter });
     job.stopper.abort(STOP.cancelled);
-    expect(await over).toEqual({ kind: 'cancelled', error: { code: 'CANCELLED', message: 'the job was canceled' } });
+    expect(await outcome).toEqual({ kind: 'cancelled', error: { code: 'CANCELLED', message: 'the job was canceled' } });
     expect(lines).toEqual(['note stopping the attempt: the job was canceled']);
   });
 
-  it('of one that does not heed it is recorded after its time of grace, with the deadline it missed', async () => {
-    const job = jobOf();
-    const { lines, reporter } = hearing();
-    const over = runAttempt(kindOf(forever), job, { reporter, graceMs: 10 });
+  it('abandons a handler that ignores its signal after the grace period', async () => {
+    const job = makeJob();
+    const { lines, reporter } = fakeReporter();
+    const outcome = runAttempt(makeKind(neverResolve), job, { reporter, graceMs: 10 });
     job.stopper.abort(STOP.cancelled);
-    expect(await over).toEqual({
+    expect(await outcome).toEqual({
       kind: 'cancelled',
       error: { code: 'CANCELLED', message: 'the job was canceled; the job handler did not stop within 10 ms' },
     });
@@ -152,24 +156,24 @@ describe('a cancellation', () => {
     expect(GRACE_MS).toBe(5_000);
   });
 
-  it('that comes too late changes nothing: what was done counts', async () => {
-    const job = jobOf();
-    const over = runAttempt(
-      kindOf(async ({ signal }) => (signal.aborted ? null : 'done')),
+  it('has no effect if the handler has already succeeded', async () => {
+    const job = makeJob();
+    const outcome = runAttempt(
+      makeKind(async ({ signal }) => (signal.aborted ? null : 'done')),
       job,
-      hearing(),
+      fakeReporter(),
     );
     job.stopper.abort(STOP.cancelled);
-    expect(await over).toEqual({ kind: 'succeeded', result: 'done' });
+    expect(await outcome).toEqual({ kind: 'succeeded', result: 'done' });
   });
 });
 
-describe('a worker that ends', () => {
-  it('hands back what it runs when it stops, and records nothing when it is lost', async () => {
-    const stopped = jobOf();
-    const lost = jobOf();
-    const { lines, reporter } = hearing();
-    const ends = [stopped, lost].map((job) => runAttempt(kindOf(heedful), job, { reporter }));
+describe('stopping the worker', () => {
+  it('releases the job on a graceful stop, and records nothing if the worker is lost', async () => {
+    const stopped = makeJob();
+    const lost = makeJob();
+    const { lines, reporter } = fakeReporter();
+    const ends = [stopped, lost].map((job) => runAttempt(makeKind(waitForAbort), job, { reporter }));
     stopped.stopper.abort(STOP.stopping);
     lost.stopper.abort(STOP.lost);
     expect(await Promise.all(ends)).toEqual([{ kind: 'handed-back' }, null]);
@@ -177,16 +181,16 @@ describe('a worker that ends', () => {
   });
 });
 
-describe('an attempt that is told to end before it begins', () => {
-  it('does not reach its handler', async () => {
+describe('an attempt that is aborted before it starts', () => {
+  it('does not call the handler', async () => {
     let runs = 0;
-    const kind = kindOf(async () => {
+    const kind = makeKind(async () => {
       runs += 1;
     });
     const endWith = (reason: Error) => {
-      const job = jobOf();
+      const job = makeJob();
       job.stopper.abort(reason);
-      return runAttempt(kind, job, hearing());
+      return runAttempt(kind, job, fakeReporter());
     };
     expect(await endWith(STOP.stopping)).toEqual({ kind: 'handed-back' });
     expect(await endWith(STOP.cancelled)).toMatchObject({ kind: 'cancelled' });

@@ -1,17 +1,20 @@
-/** One attempt of one job: runs the handler and says how it ended. Writes nothing. */
+/** Runs one attempt of a job on a built-in worker and returns its outcome. The caller stores the outcome. */
 
 import { JOB_RESULT_MAX_BYTES } from '@quorate/core/api/jobs';
 import { AppError, errorChain, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { AttemptEnd } from '@quorate/core/jobs/end-attempt';
 import type { JobRecord } from '@quorate/core/jobs/job-record';
 import { formatBytes, formatElapsed } from '@quorate/core/text/format';
-import { retryAfterMsOf } from '@quorate/kit/retry-after';
+import { getRetryAfterMs } from '@quorate/kit/retry-after';
 import type { AnyJobKind, JobResult, JobRun } from '../job-kind';
-import { openVault, type PayloadVault } from '../queue/payload-vault';
+import { type PayloadVault, plaintextVault } from '../queue/payload-vault';
 import type { AttemptReport, OpenReport, Reporter } from './report';
 import type { Stopper } from './stopper';
 
-/** How long a handler may go on after it was told to stop: then its end is recorded although it still runs. */
+/**
+ * How long a handler may keep running after it is aborted. After that, the outcome is recorded even though the handler
+ * still runs.
+ */
 export const GRACE_MS = 5_000;
 
 /** A job that this worker has claimed. */
@@ -19,60 +22,69 @@ export type RunningJob = {
   readonly id: string;
   readonly record: JobRecord;
   readonly number: number;
-  /** Revision of the claim. */
+  /** The fencing token of the claim. */
   readonly fence: string;
-  /** Ends the attempt; the reason is one of `STOP`. */
+  /** Aborts the attempt, with one of the `STOP` reasons or a timeout. */
   readonly stopper: Stopper;
 };
 
-/** Why an attempt is ended from outside. */
+/** The reasons for which a worker aborts an attempt. */
 export const STOP = {
   cancelled: new AppError('CANCELLED', { message: 'the job was canceled' }),
   stopping: new AppError('STOPPING', { message: 'the worker is stopping' }),
-  /** The cluster does not answer, and others may take the job over: it is handed back when it was nobody's meanwhile. */
-  unsure: new AppError('STOPPING', { message: 'the worker cannot reach the cluster' }),
+  /**
+   * The cluster is unreachable and the lease may have expired. The job is released later if the lease is still valid.
+   */
+  disconnected: new AppError('STOPPING', { message: 'the worker cannot reach the cluster' }),
   lost: new AppError('CANCELLED', { message: 'the worker has lost its lease' }),
 } as const;
 
-type RunDeps = { readonly reporter: Reporter; readonly vault?: Pick<PayloadVault, 'open'>; readonly graceMs?: number };
+type RunDeps = {
+  readonly reporter: Reporter;
+  readonly vault?: Pick<PayloadVault, 'decrypt'>;
+  readonly graceMs?: number;
+};
 
 /**
- * Resolves when the handler has ended and all it has said is written: to null when the worker has lost the job, nothing is to be recorded then.
- * What a handler says after that is not heard. Never rejects.
+ * Runs the handler and resolves after it has ended and its log is written. Later reports from the handler are ignored.
+ * Returns null if the worker has lost the job, in which case nothing may be recorded. Never rejects.
  */
 export const runAttempt = async (
   kind: AnyJobKind | undefined,
   job: RunningJob,
-  { reporter, vault = openVault, graceMs = GRACE_MS }: RunDeps,
+  { reporter, vault = plaintextVault, graceMs = GRACE_MS }: RunDeps,
 ): Promise<AttemptEnd | null> => {
-  // Most jobs say nothing: for them nothing is opened.
+  // Most jobs report nothing, so the report is opened lazily.
   let opened: OpenReport | null = null;
-  let isOver = false;
+  let isFinished = false;
   const report = (): AttemptReport => {
-    if (isOver) return opened ?? UNHEARD;
+    if (isFinished) return opened ?? NOOP_REPORT;
     opened ??= reporter.open({ id: job.id, number: job.number, isFirst: job.record.history === undefined });
     return opened;
   };
   const end = await runHandler(kind, job, { report, vault, graceMs });
-  isOver = true;
+  isFinished = true;
   const written = (opened as OpenReport | null)?.end() ?? null;
   if (written !== null) await written;
   return end;
 };
 
-const UNHEARD: AttemptReport = { progress: () => undefined, log: () => undefined };
+const NOOP_REPORT: AttemptReport = { progress: () => undefined, log: () => undefined };
 
-type Handling = {
+type HandlerDeps = {
   readonly report: () => AttemptReport;
-  readonly vault: Pick<PayloadVault, 'open'>;
+  readonly vault: Pick<PayloadVault, 'decrypt'>;
   readonly graceMs: number;
 };
 
-/** Resolves when the handler has ended, or goes on for too long after it was told to. Made for tens of thousands a second. */
+/**
+ * Resolves when the handler ends or exceeds the grace period after an abort. This code runs tens of thousands of times
+ * per second.
+ */
 const runHandler = (
   kind: AnyJobKind | undefined,
   job: RunningJob,
-  { report, vault, graceMs }: Handling,
+  { report, vault, graceMs }: HandlerDeps,
 ): Promise<AttemptEnd | null> =>
   new Promise((resolve) => {
     const { stopper, record } = job;
@@ -80,11 +92,11 @@ const runHandler = (
       return resolve(
         failed(new AppError('UNSUPPORTED', { message: `this replica has no handler for ${record.kind} jobs` }), false),
       );
-    // Told to end before it began: its handler hears nothing of it.
-    const told = stopper.reason();
-    if (told !== null) return resolve(endOf(told, told));
+    // If the attempt was aborted before it started, do not call the handler.
+    const abortReason = stopper.reason();
+    if (abortReason !== null) return resolve(errorToOutcome(abortReason, abortReason));
     const timeoutMs = record.timeoutMs ?? kind.timeoutMs;
-    /** Of its time, and once it is told to end, of the grace. */
+    /** The timer for the timeout, and after an abort for the grace period. */
     let timer =
       timeoutMs === null
         ? null
@@ -95,13 +107,14 @@ const runHandler = (
               ),
             timeoutMs,
           );
-    const over = (end: AttemptEnd | null): void => {
-      // Also for the collector: a stopper lies on in what a Map has left behind, and would keep all of its job alive.
+    const finish = (end: AttemptEnd | null): void => {
+      // Removing the listener also helps garbage collection. A Map can retain a deleted stopper for a while, and the
+      // listener would keep the whole job alive.
       stopper.onAbort(null);
       if (timer !== null) clearTimeout(timer);
       resolve(end);
     };
-    const fail = (error: unknown): void => over(endOf(stopper.reason(), error));
+    const fail = (error: unknown): void => finish(errorToOutcome(stopper.reason(), error));
     stopper.onAbort(() => {
       const reason = stopper.reason();
       if (reason !== STOP.lost) report().log(`stopping the attempt: ${errorChain(reason).join(': ')}`, 'note');
@@ -118,14 +131,14 @@ const runHandler = (
     });
     try {
       kind
-        .run(vault.open(record.kind, record), runOf(job, report))
-        .then((result) => over(stopper.reason() === STOP.lost ? null : endWith(result ?? null)), fail);
+        .run(vault.decrypt(record.kind, record), createJobRun(job, report))
+        .then((result) => finish(stopper.reason() === STOP.lost ? null : resultToOutcome(result ?? null)), fail);
     } catch (error) {
       fail(error);
     }
   });
 
-const endWith = (result: JobResult): AttemptEnd => {
+const resultToOutcome = (result: JobResult): AttemptEnd => {
   try {
     if (result === null || JSON.stringify(result).length <= JOB_RESULT_MAX_BYTES) return { kind: 'succeeded', result };
     return failed(
@@ -140,7 +153,10 @@ const endWith = (result: JobResult): AttemptEnd => {
 };
 
 const STOPPER = Symbol('stopper');
-/** One getter for all: a literal with a getter of its own costs as much as the rest of a small job. */
+/**
+ * A property descriptor that all runs share. An object literal with its own getter costs as much as the rest of a small
+ * job.
+ */
 const LAZY_SIGNAL = {
   enumerable: true,
   get(this: { readonly [STOPPER]: Stopper }): AbortSignal {
@@ -148,29 +164,29 @@ const LAZY_SIGNAL = {
   },
 };
 
-const runOf = ({ id, fence, number, stopper }: RunningJob, report: Handling['report']): JobRun => {
+const createJobRun = ({ id, fence, number, stopper }: RunningJob, report: HandlerDeps['report']): JobRun => {
   const run: Omit<JobRun, 'signal'> & { [STOPPER]: Stopper } = {
     id,
     fence,
     attempt: number,
-    progress: (at) => report().progress(at),
+    progress: (progress) => report().progress(progress),
     log: (text, stream) => report().log(text, stream),
     [STOPPER]: stopper,
   };
   return Object.defineProperty(run, 'signal', LAZY_SIGNAL) as typeof run & JobRun;
 };
 
-const endOf = (told: Error | null, error: unknown): AttemptEnd | null => {
-  if (told === STOP.lost) return null;
-  if (told === STOP.stopping || told === STOP.unsure) return { kind: 'handed-back' };
-  if (told === STOP.cancelled) {
-    const isLeft = isAppError(error, 'TIMEOUT') && error.data.isLeft === true;
+const errorToOutcome = (abortReason: Error | null, error: unknown): AttemptEnd | null => {
+  if (abortReason === STOP.lost) return null;
+  if (abortReason === STOP.stopping || abortReason === STOP.disconnected) return { kind: 'handed-back' };
+  if (abortReason === STOP.cancelled) {
+    const isAbandoned = isAppError(error, 'TIMEOUT') && error.data.isLeft === true;
     return {
       kind: 'cancelled',
-      error: { code: 'CANCELLED', message: isLeft ? error.message : STOP.cancelled.message },
+      error: { code: 'CANCELLED', message: isAbandoned ? error.message : STOP.cancelled.message },
     };
   }
-  const reason = toAppError(told ?? error);
+  const reason = toAppError(abortReason ?? error);
   return failed(reason, reason.data.isFinal === true);
 };
 
@@ -178,5 +194,5 @@ const failed = (error: AppError, isFinal: boolean): AttemptEnd => ({
   kind: 'failed',
   error: { code: error.code, message: errorChain(error).join(': '), hint: error.hint },
   isFinal,
-  retryAfterMs: retryAfterMsOf(error),
+  retryAfterMs: getRetryAfterMs(error),
 });

@@ -1,21 +1,21 @@
 import { describe, expect, it } from 'vitest';
 import { createStopper } from './stopper';
 
-describe('a stopper', () => {
-  it('tells whoever listens once, also who comes late', () => {
+describe('createStopper', () => {
+  it('calls each listener once, including a listener that is set after the abort', () => {
     const stopper = createStopper();
-    const told: string[] = [];
-    stopper.onAbort(() => void told.push('early'));
+    const calls: string[] = [];
+    stopper.onAbort(() => void calls.push('early'));
     const first = new Error('first');
     const second = new Error('second');
     stopper.abort(first);
     stopper.abort(second);
-    stopper.onAbort(() => void told.push('late'));
-    expect(told).toEqual(['early', 'late']);
+    stopper.onAbort(() => void calls.push('late'));
+    expect(calls).toEqual(['early', 'late']);
     expect(stopper.reason()).toBe(first);
   });
 
-  it('has a signal that says the same, whenever it is asked for', () => {
+  it('has a signal with the same reason, whether it is created before or after the abort', () => {
     const before = createStopper();
     const after = createStopper();
     const reason = new Error('enough');

@@ -1,17 +1,24 @@
-/** Ends an attempt from outside. An AbortController whose signal is made for those handlers alone that ask for it: it costs as much as the rest of a small job. */
+/**
+ * Aborts a job attempt. It works like an AbortController, but creates the signal only if the handler asks for it,
+ * because a signal costs as much as the rest of a small job.
+ */
 export type Stopper = {
-  /** The reason of the first call stays. */
+  /** Aborts the attempt. Only the first call has an effect. */
   readonly abort: (reason: Error) => void;
-  /** Null: it may go on. */
+  /** Returns the abort reason, or null if the attempt has not been aborted. */
   readonly reason: () => Error | null;
-  /** The one who is told, once, when it is to end; at once where that was said already. Null: nobody any more. */
+  /**
+   * Sets the only abort listener, which is called immediately if the attempt is already aborted. Null removes the
+   * listener.
+   */
   readonly onAbort: (listener: (() => void) | null) => void;
   readonly signal: () => AbortSignal;
 };
 
+/** Creates the stopper for one attempt. */
 export const createStopper = (): Stopper => new LazyStopper();
 
-/** A class: tens of thousands are made in a second, and functions of their own for each would be most of it. */
+/** A class, because tens of thousands of stoppers are created per second and closures would dominate their cost. */
 class LazyStopper implements Stopper {
   #reason: Error | null = null;
   #listener: (() => void) | null = null;

@@ -1,4 +1,4 @@
-/** What a worker is made of. */
+/** The types that the parts of a built-in worker share. */
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import type { AnyJobKind } from '../job-kind';
@@ -6,10 +6,10 @@ import type { Dependents } from '../queue/dependents';
 import type { Writer } from '../queue/enqueue';
 import type { PayloadVault } from '../queue/payload-vault';
 import type { Buckets } from '../store/buckets';
-import type { OwnHome } from '../store/records';
+import type { RecordStorage } from '../store/records';
 import type { JobsEtcd, Registration } from '../store/worker-store';
-import type { Board } from './board';
-import type { JobNotes } from './job-notes';
+import type { JobMetricsSink } from './job-metrics';
+import type { QueueCache } from './queue-cache';
 
 export type WorkerDeps = {
   readonly etcd: JobsEtcd;
@@ -19,38 +19,40 @@ export type WorkerDeps = {
   readonly buckets: Buckets;
   readonly dependents: Dependents;
   readonly kinds: ReadonlyMap<string, AnyJobKind>;
-  readonly vault: Pick<PayloadVault, 'open'>;
-  readonly board: Board;
-  readonly notes: JobNotes;
-  readonly writer: Pick<Writer, 'present' | 'poke'>;
-  /** For the option of a loop: the same while nothing is written. */
-  readonly calm?: (() => bigint | null) | undefined;
-  /** Where jobs go that become ready. */
-  readonly home: () => OwnHome;
+  readonly vault: Pick<PayloadVault, 'decrypt'>;
+  readonly queueCache: QueueCache;
+  readonly metrics: JobMetricsSink;
+  readonly writer: Pick<Writer, 'setWorker' | 'wake'>;
+  /** Returns a value that stays the same while nothing is written to etcd, so that loops can skip idle iterations. */
+  readonly idleMarker?: (() => bigint | null) | undefined;
+  /** Returns where to store a job that becomes ready. */
+  readonly storage: () => RecordStorage;
 };
 
 /**
- * Whether whoever wrote this, at that revision, may have been unable to reach anybody within the last so many milliseconds: the cluster was away, or this
- * worker has only just begun and cannot tell.
+ * Returns true if the writer of the revision `writtenAt` may have been unable to reach the cluster within the last
+ * `withinMs`. That is the case after an outage, and for earlier writes when this worker has just started.
  */
-type MayHaveMissed = (writtenAt: bigint, withinMs: number) => boolean;
+type OutageCheck = (writtenAt: bigint, withinMs: number) => boolean;
 
 export type WorkerOptions = {
   readonly id: string;
   readonly replica: string;
   readonly concurrency: number;
   readonly ttlSeconds: number;
-  /** What `command.run` may run here, for people to see. */
+  /** The commands that `command.run` may run on this replica. They are published in the worker's registration. */
   readonly commands?: readonly string[] | undefined;
-  /** Nobody can be told of anything any more: it ends at once, and hands nothing back. */
-  readonly over: AbortSignal;
+  /** Stops the worker immediately, without releasing its jobs. */
+  readonly shutdownSignal: AbortSignal;
 };
 
-/** One life of a worker. It ends with the signal, which `lost` aborts. */
-export type Life = {
+/**
+ * One worker session, which lasts for one registration and lease. Calling `lost` aborts `signal` and ends the session.
+ */
+export type WorkerSession = {
   readonly options: WorkerOptions;
   readonly worker: Registration;
   readonly signal: AbortSignal;
   readonly lost: (error: unknown) => void;
-  readonly mayHaveMissed: MayHaveMissed;
+  readonly mayHaveMissed: OutageCheck;
 };

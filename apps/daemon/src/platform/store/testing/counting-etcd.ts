@@ -1,9 +1,11 @@
+// Test helpers that measure the cost of range reads and fill etcd with keys.
+
 import type { EtcdClient, Op } from '@quorate/etcd/api';
 
-/** `walked`: keys that etcd went through in its index. `sent`: those that it answered with. */
+/** `walked` is the number of keys that etcd scanned in its index. `sent` is the number of keys that it returned. */
 export type ReadCost = { reads: number; walked: number; sent: number };
 
-/** The same client; `costOf` tells what the range reads of a piece of work came to. */
+/** Wraps a client to count range reads. `measureCost` runs a function and returns the cost of its reads. */
 export const countingEtcd = (client: EtcdClient) => {
   let cost: ReadCost = { reads: 0, walked: 0, sent: 0 };
   const range: EtcdClient['range'] = async (options, call) => {
@@ -11,20 +13,20 @@ export const countingEtcd = (client: EtcdClient) => {
     cost = { reads: cost.reads + 1, walked: cost.walked + Number(read.count), sent: cost.sent + read.kvs.length };
     return read;
   };
-  const costOf = async (work: () => Promise<unknown>): Promise<ReadCost> => {
+  const measureCost = async (work: () => Promise<unknown>): Promise<ReadCost> => {
     cost = { reads: 0, walked: 0, sent: 0 };
     await work();
     return cost;
   };
-  return { etcd: { ...client, range }, costOf };
+  return { etcd: { ...client, range }, measureCost };
 };
 
 /** Writes many keys in few transactions. */
 export const putAll = async (
   client: Pick<EtcdClient, 'txn'>,
-  rows: readonly (readonly [key: string, value: unknown])[],
+  entries: readonly (readonly [key: string, value: unknown])[],
 ): Promise<void> => {
-  const ops = rows.map(([key, value]): Op => ({ kind: 'put', key, value: Buffer.from(JSON.stringify(value)) }));
-  for (let at = 0; at < ops.length; at += 500)
-    await client.txn({ compares: [], then: ops.slice(at, at + 500) }, { timeoutMs: 30_000 });
+  const ops = entries.map(([key, value]): Op => ({ kind: 'put', key, value: Buffer.from(JSON.stringify(value)) }));
+  for (let offset = 0; offset < ops.length; offset += 500)
+    await client.txn({ compares: [], then: ops.slice(offset, offset + 500) }, { timeoutMs: 30_000 });
 };

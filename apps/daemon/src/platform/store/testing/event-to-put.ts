@@ -4,7 +4,10 @@ import { createEventId } from '@quorate/kit/ids';
 import { NOON_MS } from '../../../modules/cluster/join/testing/join-fixtures';
 import { createEventsStore } from '../../events/store';
 
-/** The write of an event, for what tells of itself in its own transaction. */
+/**
+ * Creates a test version of `events.toPut`, for code that writes an event in its own transaction. The events have a
+ * fixed time and the source "n1".
+ */
 export const createEventToPut = (etcd: EtcdClient) => {
   const store = createEventsStore(etcd);
   return (event: Pick<QuorateEvent, 'type' | 'subject' | 'detail'>): Promise<Op> =>

@@ -3,23 +3,30 @@ import type { EtcdClient } from '@quorate/etcd/api';
 
 type Txn = Parameters<EtcdClient['txn']>;
 
-/** What happens to one call: `apply-and-lose` reaches etcd and its answer is lost, `lose` never reaches it, an error refuses it. */
-export type Fate = 'pass' | 'apply-and-lose' | 'lose' | AppError;
+/**
+ * What happens to one transaction. `apply-and-lose` reaches etcd but loses the response, `lose` never reaches etcd, and
+ * an AppError is thrown without sending anything.
+ */
+export type TxnFault = 'pass' | 'apply-and-lose' | 'lose' | AppError;
 
-/** A real etcd behind a wire that loses what the test says: one fate per transaction, in order; `pass` when none is left. */
+/**
+ * Wraps a real etcd client to inject faults into transactions, for tests.
+ * @param faults - One fault per transaction, in order. Later transactions pass through.
+ * @param beforeTimeout - Runs before a lost transaction fails with `TIMEOUT`, with the number of calls so far.
+ */
 export const createLossyEtcd = (
   etcd: EtcdClient,
-  fates: readonly Fate[],
-  between: (call: number) => Promise<void> = async () => undefined,
+  faults: readonly TxnFault[],
+  beforeTimeout: (call: number) => Promise<void> = async () => undefined,
 ) => {
   let calls = 0;
   const txn = async (...[transaction, options]: Txn) => {
-    const fate = fates[calls] ?? 'pass';
+    const fault = faults[calls] ?? 'pass';
     calls += 1;
-    if (fate instanceof AppError) throw fate;
-    if (fate === 'pass') return etcd.txn(transaction, options);
-    if (fate === 'apply-and-lose') await etcd.txn(transaction, options);
-    await between(calls);
+    if (fault instanceof AppError) throw fault;
+    if (fault === 'pass') return etcd.txn(transaction, options);
+    if (fault === 'apply-and-lose') await etcd.txn(transaction, options);
+    await beforeTimeout(calls);
     throw new AppError('TIMEOUT', { message: 'the answer was lost' });
   };
   return { etcd: { ...etcd, txn }, calls: () => calls };

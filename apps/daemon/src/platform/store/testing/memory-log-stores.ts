@@ -1,19 +1,19 @@
-/** Stores of what only grows, in memory: events and the audit log; and join tokens. For tests that need their rooms and no etcd. */
+/** In-memory stores for events, the audit log and join tokens, for tests that run those services without etcd. */
 import { type AuditEntry, AuditEntrySchema } from '@quorate/core/api/audit';
-import { GENESIS, GENESIS_HASH, sealEntry } from '@quorate/core/audit/chain';
+import { GENESIS, GENESIS_HASH, withEntryHash } from '@quorate/core/audit/chain';
 import type { QuorateEvent } from '@quorate/core/events/event';
 import type { Op } from '@quorate/etcd/api';
 import { createFeed } from '@quorate/kit/feed';
-import type { JoinTokenRow, JoinTokensStore } from '../../../modules/cluster/join/tokens-store';
+import type { JoinTokenRecord, JoinTokensStore } from '../../../modules/cluster/join/tokens-store';
 import { type AuditDraft, type AuditStore, sha256Hex } from '../../audit/store';
 import type { EventsStore } from '../../events/store';
 import type { Stored } from '../records';
 import type { WriteOutcome } from '../txn';
 
-/** What is left to be written when a record is in memory already. */
-const NOTHING_MORE: Op = { kind: 'get', key: '' };
+/** A placeholder operation for a record that has already been added in memory. */
+const NO_OP: Op = { kind: 'get', key: '' };
 
-/** Its revision is the number of events. */
+/** Creates an in-memory events store. Its revision is the number of events. */
 export const createMemoryEventsStore = (): EventsStore => {
   const events: QuorateEvent[] = [];
   const count = createFeed(0);
@@ -25,9 +25,9 @@ export const createMemoryEventsStore = (): EventsStore => {
     append,
     toPut: async (event) => {
       await append(event);
-      return NOTHING_MORE;
+      return NO_OP;
     },
-    toPutAgain: async () => NOTHING_MORE,
+    toRestorePut: async () => NO_OP,
     page: async ({ limit, before }) => {
       const older = events
         .filter(({ id }) => before === undefined || id < before)
@@ -40,22 +40,23 @@ export const createMemoryEventsStore = (): EventsStore => {
       };
     },
     follow: async function* (fromRevision, signal) {
-      let told = Number(fromRevision) - 1;
+      let deliveredCount = Number(fromRevision) - 1;
       for await (const length of count.watch(signal)) {
-        if (length > told) yield { events: events.slice(told, length), revision: BigInt(length) };
-        told = Math.max(told, length);
+        if (length > deliveredCount) yield { events: events.slice(deliveredCount, length), revision: BigInt(length) };
+        deliveredCount = Math.max(deliveredCount, length);
       }
     },
   };
 };
 
-export const createMemoryAuditStore = (): Omit<AuditStore, 'trim' | 'noteOwed'> => {
+/** Creates an in-memory audit store, which adds pending entries to the hash chain immediately. */
+export const createMemoryAuditStore = (): Omit<AuditStore, 'trim' | 'markPending'> => {
   const entries: AuditEntry[] = [];
   const add = (draft: AuditDraft): void => {
-    // In the form and the order of the schema, as a stored one is read.
+    // Parsing gives the entry the same fields and key order as an entry that is read from etcd.
     entries.push(
       AuditEntrySchema.parse(
-        sealEntry(
+        withEntryHash(
           { v: 1, ...draft, seq: entries.length + 1, prevHash: entries.at(-1)?.hash ?? GENESIS_HASH },
           sha256Hex,
         ),
@@ -67,29 +68,30 @@ export const createMemoryAuditStore = (): Omit<AuditStore, 'trim' | 'noteOwed'> 
       add(draft);
       return { ok: true };
     },
-    owe: (draft) => {
+    toPendingPut: (draft) => {
       add(draft);
-      return NOTHING_MORE;
+      return NO_OP;
     },
-    settleOwed: async () => 0,
+    chainPending: async () => 0,
     head: async () => entries.at(-1) ?? null,
     anchor: async () => ({ start: GENESIS, modRevision: 0n }),
-    sift: async (fromSeq, limit) => entries.slice(fromSeq - 1, fromSeq - 1 + limit),
+    search: async (fromSeq, limit) => entries.slice(fromSeq - 1, fromSeq - 1 + limit),
     range: async (fromSeq, limit) => ({ entries: entries.slice(fromSeq - 1, fromSeq - 1 + limit), unreadable: null }),
   };
 };
 
+/** Creates an in-memory join token store with compare-and-swap writes. */
 export const createMemoryJoinTokensStore = (): Pick<JoinTokensStore, 'get' | 'list' | 'create' | 'replace'> => {
-  const rows = new Map<string, Stored<JoinTokenRow>>();
-  const put = (value: JoinTokenRow, modRevision: bigint): WriteOutcome => {
-    if ((rows.get(value.id)?.modRevision ?? 0n) !== modRevision) return 'conflict';
-    rows.set(value.id, { value, modRevision: modRevision + 1n, createRevision: 1n, lease: 0n });
+  const records = new Map<string, Stored<JoinTokenRecord>>();
+  const put = (value: JoinTokenRecord, modRevision: bigint): WriteOutcome => {
+    if ((records.get(value.id)?.modRevision ?? 0n) !== modRevision) return 'conflict';
+    records.set(value.id, { value, modRevision: modRevision + 1n, createRevision: 1n, lease: 0n });
     return 'committed';
   };
   return {
-    get: async (id) => rows.get(id) ?? null,
-    list: async () => [...rows.values()].map(({ value }) => value),
-    create: async (row) => put(row, 0n),
-    replace: async (read, row) => put(row, read.modRevision),
+    get: async (id) => records.get(id) ?? null,
+    list: async () => [...records.values()].map(({ value }) => value),
+    create: async (record) => put(record, 0n),
+    replace: async (read, record) => put(record, read.modRevision),
   };
 };

@@ -1,12 +1,13 @@
-/** Hand-made snapshots and statuses for the tests of pure functions. */
+/** Test fixtures for backups and backup statuses. */
 import type { BackupStatus, Snapshot } from '@quorate/core/api/backups';
 
 export type Copy = Snapshot['copies'][number];
 export type ReplicaStatus = BackupStatus['replicas'][number];
 
-export const copyOf = (
+/** Creates a reachable copy of a backup with the given verification state. */
+export const createCopy = (
   replica: string,
-  part: Partial<Copy> = {},
+  overrides: Partial<Copy> = {},
   state: Copy['verification']['state'] = 'verified',
 ): Copy => ({
   replica,
@@ -21,11 +22,11 @@ export const copyOf = (
         : [],
     restoreMs: state === 'verified' ? 1_200 : null,
   },
-  ...part,
+  ...overrides,
 });
 
-/** Verified, on r1, taken at this time; override what the case is about. */
-export const snapshotAt = (takenAt: string, part: Partial<Snapshot> = {}): Snapshot => ({
+/** Creates a verified backup that was taken at `takenAt` and is stored on r1. */
+export const createSnapshot = (takenAt: string, overrides: Partial<Snapshot> = {}): Snapshot => ({
   name: `quorate-${takenAt.slice(0, 19).replaceAll(/[-:]/g, '')}Z.db`,
   origin: 'scheduled',
   takenAt,
@@ -37,13 +38,13 @@ export const snapshotAt = (takenAt: string, part: Partial<Snapshot> = {}): Snaps
   isOfThisCluster: true,
   generation: 0,
   durationMs: 80,
-  copies: [copyOf('r1', {}, part.state)],
+  copies: [createCopy('r1', {}, overrides.state)],
   state: 'verified',
-  ...part,
+  ...overrides,
 });
 
-/** Takes backups every six hours, and the last one succeeded. */
-export const replicaStatus = (replica: string, part: Partial<ReplicaStatus> = {}): ReplicaStatus => ({
+/** Creates the status of a replica that backs up every six hours and whose last backup succeeded. */
+export const createReplicaStatus = (replica: string, overrides: Partial<ReplicaStatus> = {}): ReplicaStatus => ({
   replica,
   enabled: true,
   intervalMs: 21_600_000,
@@ -53,14 +54,15 @@ export const replicaStatus = (replica: string, part: Partial<ReplicaStatus> = {}
   lastSuccessAt: '2026-11-21T03:15:00.000Z',
   lastFailure: null,
   nextAt: '2026-11-21T09:15:00.000Z',
-  ...part,
+  ...overrides,
 });
 
-export const statusOf = (part: Partial<BackupStatus> = {}): BackupStatus => ({
-  replicas: [replicaStatus('r1')],
+/** Creates a healthy status with one replica and a verified backup that is 10 minutes old. */
+export const createBackupStatus = (overrides: Partial<BackupStatus> = {}): BackupStatus => ({
+  replicas: [createReplicaStatus('r1')],
   newestVerifiedAgeMs: 600_000,
   newestOffHostAgeMs: 600_000,
   targetAgeMs: 43_200_000,
   restoreMs: 1_200,
-  ...part,
+  ...overrides,
 });

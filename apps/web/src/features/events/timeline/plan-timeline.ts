@@ -1,30 +1,38 @@
 /**
- * From events to bands: what each replica was, and who led, from when to when. Pure.
+ * Computes the membership timeline from the event log. Each replica gets a lane, with bands for the periods in which it
+ * was a learner, a voter or the leader.
  *
- * Events tell of changes, not of states; what held before the first one that is known is worked out from it (who was promoted was a learner before) or
- * from the present (who is a voter now and was never promoted was one all along).
+ * Events record changes and not states. The state before the first known event is inferred from that event (a promoted
+ * replica was a learner before) or from the current membership (a voter without a promotion event has been a voter all
+ * along).
  */
-import { inNaturalOrder } from '@quorate/core/cluster/natural-order';
+import { compareNatural } from '@quorate/core/cluster/natural-order';
 import type { EventType, QuorateEvent } from '@quorate/core/events/event';
 
-export type Standing = 'learner' | 'voter' | 'leader';
+export type BandRole = 'learner' | 'voter' | 'leader';
+/** A period in which a replica had one role. Times are in Unix milliseconds. */
 export type Band = {
-  readonly standing: Standing;
-  readonly fromMs: number /** The end of the range for what still holds. */;
+  readonly role: BandRole;
+  readonly fromMs: number;
+  /** The end of the period, or the end of the range if the period is ongoing. */
   readonly toMs: number;
 };
+/** An event that is shown as an icon on a lane. */
 export type Mark = { readonly atMs: number; readonly type: EventType; readonly detail: string };
+/** The timeline row of one replica. */
 export type Lane = { readonly name: string; readonly bands: readonly Band[]; readonly marks: readonly Mark[] };
-export type Present = {
+/** The cluster's current members and the name of its leader. */
+export type CurrentMembership = {
   readonly members: readonly { readonly name: string; readonly role: 'learner' | 'voter' }[];
   readonly leader: string | null;
 };
 export type Range = { readonly fromMs: number; readonly toMs: number };
 
 type Role = 'absent' | 'learner' | 'voter';
+/** A value that applies from `atMs` until the next step. */
 type Step<Value> = { readonly atMs: number; readonly value: Value };
 
-/** What a type of event makes of its subject, and what the subject must have been before. */
+/** For each event type, the subject's role after the event and the role that it must have had before. */
 const roleChanges: Partial<Record<EventType, { readonly to: Role; readonly before: Role }>> = {
   'join.admitted': { to: 'learner', before: 'absent' },
   'join.rolled-back': { to: 'absent', before: 'learner' },
@@ -34,8 +42,8 @@ const roleChanges: Partial<Record<EventType, { readonly to: Role; readonly befor
   'member.removed': { to: 'absent', before: 'voter' },
 };
 
-/** Events whose subject is a replica; of others it is a file, a token, a restore … */
-const ABOUT_REPLICAS: ReadonlySet<EventType> = new Set([
+/** The event types whose subject is a replica. Other events are about files, tokens, restores and so on. */
+const REPLICA_EVENT_TYPES: ReadonlySet<EventType> = new Set([
   ...(Object.keys(roleChanges) as EventType[]),
   'leader.changed',
   'leader.transferred',
@@ -43,71 +51,85 @@ const ABOUT_REPLICAS: ReadonlySet<EventType> = new Set([
   'member.corrupt',
 ]);
 
-/** Those that tell of a replica. A join that was undone before anybody was let in changed nothing: its host may even bear the name of a member. */
-const aboutReplicas = (events: readonly QuorateEvent[]): readonly QuorateEvent[] => {
+/**
+ * Keeps the events about replicas and the creation of the cluster. A join that was rolled back before admission is
+ * dropped: it changed nothing, and its host may have used the name of an existing member.
+ */
+const filterReplicaEvents = (events: readonly QuorateEvent[]): readonly QuorateEvent[] => {
   const joining = new Set<string>();
   return events.filter(({ type, subject }) => {
     if (type === 'join.admitted') joining.add(subject);
     if (type === 'member.promoted' || type === 'member.standby-ready') joining.delete(subject);
     return (
-      type === 'cluster.created' || (type === 'join.rolled-back' ? joining.delete(subject) : ABOUT_REPLICAS.has(type))
+      type === 'cluster.created' ||
+      (type === 'join.rolled-back' ? joining.delete(subject) : REPLICA_EVENT_TYPES.has(type))
     );
   });
 };
 
-/** One lane per replica that was there at some time in the range, in the order of their names. Events oldest first. */
-export const planTimeline = (all: readonly QuorateEvent[], present: Present, range: Range): readonly Lane[] => {
-  const events = aboutReplicas(all);
-  const names = new Set(present.members.map(({ name }) => name));
+/**
+ * Returns one lane for each replica that appears in the range, sorted by name. The events must be ordered oldest first.
+ */
+export const planTimeline = (
+  allEvents: readonly QuorateEvent[],
+  current: CurrentMembership,
+  range: Range,
+): readonly Lane[] => {
+  const events = filterReplicaEvents(allEvents);
+  const names = new Set(current.members.map(({ name }) => name));
   for (const { type, subject } of events) if (type !== 'cluster.created') names.add(subject);
-  const leaders = leadersOf(events, present);
+  const leaders = listLeaderSteps(events, current);
   return [...names]
     .filter((name) => name !== '')
-    .sort(inNaturalOrder)
-    .map((name) => laneOf(name, { events, present, range, leaders }))
+    .sort(compareNatural)
+    .map((name) => buildLane(name, { events, present: current, range, leaders }))
     .filter(({ bands, marks }) => bands.length > 0 || marks.length > 0);
 };
 
 type LaneInput = {
   readonly events: readonly QuorateEvent[];
-  readonly present: Present;
+  readonly present: CurrentMembership;
   readonly range: Range;
   readonly leaders: readonly Step<string | null>[];
 };
 
-const laneOf = (name: string, { events, present, range, leaders }: LaneInput): Lane => {
-  const own = events.filter(({ subject }) => subject === name);
-  const roles = bandsOf(rolesOf(name, events, present), range).filter(
+const buildLane = (name: string, { events, present: current, range, leaders }: LaneInput): Lane => {
+  const replicaEvents = events.filter(({ subject }) => subject === name);
+  const roles = toPeriods(listRoleSteps(name, events, current), range).filter(
     (band): band is Band & { value: 'learner' | 'voter' } => band.value !== 'absent',
   );
-  const led = bandsOf(leaders, range).filter(({ value }) => value === name);
+  const leaderPeriods = toPeriods(leaders, range).filter(({ value }) => value === name);
   const bands = roles.flatMap(({ value, fromMs, toMs }) =>
-    value === 'learner' ? [{ standing: value, fromMs, toMs } as Band] : splitByLead({ fromMs, toMs }, led),
+    value === 'learner' ? [{ role: value, fromMs, toMs } as Band] : splitByLeadership({ fromMs, toMs }, leaderPeriods),
   );
-  const marks = own
+  const marks = replicaEvents
     .map(({ at, type, detail }) => ({ atMs: Date.parse(at), type, detail }))
     .filter(({ atMs }) => atMs >= range.fromMs && atMs <= range.toMs);
   return { name, bands, marks };
 };
 
-/** A voter's time, cut into when it led and when it did not. */
-const splitByLead = ({ fromMs, toMs }: Range, led: readonly Range[]): readonly Band[] => {
+/** Splits a voter's period into bands in which it was and was not the leader. */
+const splitByLeadership = ({ fromMs, toMs }: Range, leaderPeriods: readonly Range[]): readonly Band[] => {
   const bands: Band[] = [];
   let atMs = fromMs;
-  for (const lead of led) {
-    const begin = Math.max(lead.fromMs, fromMs);
-    const end = Math.min(lead.toMs, toMs);
-    if (end <= begin) continue;
-    if (begin > atMs) bands.push({ standing: 'voter', fromMs: atMs, toMs: begin });
-    bands.push({ standing: 'leader', fromMs: begin, toMs: end });
+  for (const period of leaderPeriods) {
+    const start = Math.max(period.fromMs, fromMs);
+    const end = Math.min(period.toMs, toMs);
+    if (end <= start) continue;
+    if (start > atMs) bands.push({ role: 'voter', fromMs: atMs, toMs: start });
+    bands.push({ role: 'leader', fromMs: start, toMs: end });
     atMs = end;
   }
-  if (toMs > atMs) bands.push({ standing: 'voter', fromMs: atMs, toMs });
+  if (toMs > atMs) bands.push({ role: 'voter', fromMs: atMs, toMs });
   return bands;
 };
 
-/** The first step holds since ever. */
-const rolesOf = (name: string, events: readonly QuorateEvent[], present: Present): readonly Step<Role>[] => {
+/** Returns a replica's role changes in order. The first step starts at negative infinity. */
+const listRoleSteps = (
+  name: string,
+  events: readonly QuorateEvent[],
+  current: CurrentMembership,
+): readonly Step<Role>[] => {
   const steps: Step<Role>[] = [];
   const created = events.find(({ type }) => type === 'cluster.created');
   for (const event of events) {
@@ -120,8 +142,9 @@ const rolesOf = (name: string, events: readonly QuorateEvent[], present: Present
     steps.push({ atMs, value: change?.to ?? 'voter' });
   }
   if (steps.length > 0) return steps;
-  const role = present.members.find((member) => member.name === name)?.role;
-  // Whoever started or led without being here any more was removed before what is known begins, or after: nobody can say when.
+  const role = current.members.find((member) => member.name === name)?.role;
+  // The replica appears in events but is not a member, and there is no event for its removal. Its period of membership
+  // is unknown, so it gets no band.
   if (role === undefined) return [{ atMs: Number.NEGATIVE_INFINITY, value: 'absent' }];
   if (created === undefined) return [{ atMs: Number.NEGATIVE_INFINITY, value: role }];
   return [
@@ -135,16 +158,19 @@ const rolesOf = (name: string, events: readonly QuorateEvent[], present: Present
   ];
 };
 
-const leadersOf = (events: readonly QuorateEvent[], present: Present): readonly Step<string | null>[] => {
+const listLeaderSteps = (
+  events: readonly QuorateEvent[],
+  current: CurrentMembership,
+): readonly Step<string | null>[] => {
   const changes = events
     .filter(({ type }) => type === 'leader.changed')
     .map(({ at, subject }) => ({ atMs: Date.parse(at), value: subject }));
-  // Without a single change the present leader has led all along, as far as anybody knows.
-  return [{ atMs: Number.NEGATIVE_INFINITY, value: changes.length === 0 ? present.leader : null }, ...changes];
+  // If there is no leader change, assume that the current leader has been the leader all along.
+  return [{ atMs: Number.NEGATIVE_INFINITY, value: changes.length === 0 ? current.leader : null }, ...changes];
 };
 
-/** Steps as spans inside the range; neighbours that are the same become one. */
-const bandsOf = <Value>(
+/** Converts steps to periods that are clipped to the range, and merges adjacent periods with the same value. */
+const toPeriods = <Value>(
   steps: readonly Step<Value>[],
   range: Range,
 ): readonly (Range & { readonly value: Value })[] => {
@@ -160,13 +186,13 @@ const bandsOf = <Value>(
   return spans;
 };
 
-/** Who led from when to when, newest first; for the table. */
+/** Returns the leadership periods within the range, newest first. */
 export const leaderSpans = (
   events: readonly QuorateEvent[],
-  present: Present,
+  current: CurrentMembership,
   range: Range,
 ): readonly (Range & { readonly name: string })[] =>
-  bandsOf(leadersOf(events, present), range)
+  toPeriods(listLeaderSteps(events, current), range)
     .flatMap(({ value, fromMs, toMs }) => (value === null ? [] : [{ name: value, fromMs, toMs }]))
     .reverse();
 
@@ -174,20 +200,23 @@ const HOUR_MS = 3_600_000;
 export const SPANS = { hour: HOUR_MS, day: 24 * HOUR_MS, week: 7 * 24 * HOUR_MS, month: 30 * 24 * HOUR_MS } as const;
 export type Span = keyof typeof SPANS;
 
-/** The shortest span that holds all that is known. */
-export const fittingSpan = (oldestMs: number | undefined, nowMs: number): Span => {
+/** Returns the shortest span that includes the oldest event, at most a month. Returns a day if there are no events. */
+export const chooseSpan = (oldestMs: number | undefined, nowMs: number): Span => {
   const fits = (Object.keys(SPANS) as Span[]).find((span) => oldestMs !== undefined && nowMs - oldestMs <= SPANS[span]);
   return oldestMs === undefined ? 'day' : (fits ?? 'month');
 };
 
-/** Steps that a person counts in. */
+/** The allowed intervals between ticks on the time axis. */
 const TICK_STEPS_MS = [1, 2, 5, 10, 15, 30]
   .map((minutes) => minutes * 60_000)
   .concat([1, 2, 3, 6, 12, 24, 48, 96, 168].map((hours) => hours * HOUR_MS));
 
-/** At most `most` round times inside the range; `offsetMs` is what the zone is ahead of UTC, so that midnight is one of them. */
-export const ticksOf = ({ fromMs, toMs }: Range, most: number, offsetMs: number): readonly number[] => {
-  const stepMs = TICK_STEPS_MS.find((step) => (toMs - fromMs) / step <= most) ?? (toMs - fromMs) / most;
+/**
+ * Returns round times within the range, dividing it into at most `maxIntervals` intervals. `offsetMs` is the time
+ * zone's offset from UTC, which aligns the ticks with local midnight.
+ */
+export const computeTicks = ({ fromMs, toMs }: Range, maxIntervals: number, offsetMs: number): readonly number[] => {
+  const stepMs = TICK_STEPS_MS.find((step) => (toMs - fromMs) / step <= maxIntervals) ?? (toMs - fromMs) / maxIntervals;
   const ticks: number[] = [];
   for (let at = Math.ceil((fromMs + offsetMs) / stepMs) * stepMs - offsetMs; at <= toMs; at += stepMs) ticks.push(at);
   return ticks;

@@ -1,30 +1,33 @@
 'use client';
 
-import { eventLooks } from '../../../components/event-looks';
+import { EVENT_STYLES } from '../../../components/event-styles';
 import { formatClock, formatDate, formatRawAmounts, formatTimestamp } from '../../../lib/format';
 import type { TimeZone } from '../../../lib/time-zone';
 import { useElementSize } from '../../../lib/use-element-size';
-import { type Lane, type Range, ticksOf } from './plan-timeline';
-import { standingLooks } from './timeline-looks';
+import { BAND_STYLES } from './band-styles';
+import { computeTicks, type Lane, type Range } from './plan-timeline';
 
 const LANE_HEIGHT = 44;
 const AXIS_HEIGHT = 24;
 const TICK_SPACE = 110;
-/** Nothing is thinner: a lead of two seconds is seen, too. */
-const LEAST_WIDTH = 2;
+/** The minimum width of a band in pixels, so that a leadership period of a few seconds stays visible. */
+const MIN_BAND_WIDTH = 2;
 const DAY_MS = 86_400_000;
 const MARK_SIZE = 12;
 
 type TimelineDrawingProps = { readonly lanes: readonly Lane[]; readonly range: Range; readonly zone: TimeZone };
 
-/** A band per replica over time. The table beneath says the same in words, so screen readers pass this by. */
+/**
+ * Draws the timeline as SVG, with one lane per replica. It is hidden from screen readers, because the tables below it
+ * have the same content.
+ */
 export const TimelineDrawing = ({ lanes, range, zone }: TimelineDrawingProps) => {
   const [ref, size] = useElementSize();
   const width = size?.width ?? 0;
   const x = (ms: number): number => ((ms - range.fromMs) / (range.toMs - range.fromMs)) * width;
   const height = lanes.length * LANE_HEIGHT + AXIS_HEIGHT;
   const offsetMs = zone === 'utc' ? 0 : -new Date(range.toMs).getTimezoneOffset() * 60_000;
-  const ticks = width === 0 ? [] : ticksOf(range, Math.max(1, Math.floor(width / TICK_SPACE)), offsetMs);
+  const ticks = width === 0 ? [] : computeTicks(range, Math.max(1, Math.floor(width / TICK_SPACE)), offsetMs);
   const isLong = range.toMs - range.fromMs > 2 * DAY_MS;
   return (
     <div ref={ref} aria-hidden="true" className="min-w-0 overflow-hidden">
@@ -51,29 +54,29 @@ export const TimelineDrawing = ({ lanes, range, zone }: TimelineDrawingProps) =>
                 {lane.name}
               </text>
               {lane.bands.map((band) => {
-                const look = standingLooks[band.standing];
+                const style = BAND_STYLES[band.role];
                 const left = x(band.fromMs);
                 return (
                   <rect
-                    key={`${band.standing} ${band.fromMs}`}
+                    key={`${band.role} ${band.fromMs}`}
                     x={left}
-                    y={LANE_HEIGHT - 5 - look.height}
-                    width={Math.max(LEAST_WIDTH, x(band.toMs) - left)}
-                    height={look.height}
+                    y={LANE_HEIGHT - 5 - style.height}
+                    width={Math.max(MIN_BAND_WIDTH, x(band.toMs) - left)}
+                    height={style.height}
                     rx={2}
-                    strokeDasharray={look.dash}
-                    className={look.className}
+                    strokeDasharray={style.dash}
+                    className={style.className}
                   >
-                    <title>{`${lane.name}: ${look.label.toLowerCase()}, ${formatTimestamp(band.fromMs, zone)} to ${formatTimestamp(band.toMs, zone)}`}</title>
+                    <title>{`${lane.name}: ${style.label.toLowerCase()}, ${formatTimestamp(band.fromMs, zone)} to ${formatTimestamp(band.toMs, zone)}`}</title>
                   </rect>
                 );
               })}
-              {lane.marks.map((mark, place) => {
-                const { icon: Icon, before = '', after } = eventLooks[mark.type];
+              {lane.marks.map((mark, markIndex) => {
+                const { icon: Icon, before = '', after } = EVENT_STYLES[mark.type];
                 return (
-                  // biome-ignore lint/suspicious/noArrayIndexKey: two marks may share their time and type
                   <g
-                    key={place}
+                    // biome-ignore lint/suspicious/noArrayIndexKey: two markers can have the same time and type
+                    key={markIndex}
                     transform={`translate(${Math.min(Math.max(x(mark.atMs) - MARK_SIZE / 2, 0), width - MARK_SIZE)} ${LANE_HEIGHT - 21})`}
                   >
                     <title>{`${formatTimestamp(mark.atMs, zone)}: ${before} ${lane.name} ${after}. ${formatRawAmounts(mark.detail)}`}</title>

@@ -4,27 +4,31 @@ import type { ApiClient, Trpc } from '../../../lib/api-context';
 import { derivedQueryKey } from '../../../lib/query-options';
 
 const TYPES = 'cluster,join,member,learner,leader,replica';
-const PAGE = 200;
-/** Together with the page: how much one look back may cost. */
-const PAGES = 10;
+const PAGE_SIZE = 200;
+/** The maximum number of pages to load, which limits the cost of opening the timeline. */
+const MAX_PAGES = 10;
 
-/** Events of membership and leadership, oldest first, and from when on they are all known. */
+/** The membership and leadership events, oldest first. */
 export type History = {
-  readonly events: readonly QuorateEvent[] /** Null: from the beginning of what is kept. */;
+  readonly events: readonly QuorateEvent[];
+  /** The time from which the list is complete, or null if it contains all retained events. */
   readonly knownFromMs: number | null;
 };
 
-/** What the timeline is drawn from. New events are added by the stream. */
+/**
+ * Returns the query options for the timeline's events. The query never becomes stale, because new events arrive through
+ * the stream.
+ */
 export const timelineQuery = (trpc: Trpc, api: ApiClient) =>
   queryOptions({
     queryKey: derivedQueryKey(trpc.events.list.pathKey(), { view: 'timeline' }),
     queryFn: async ({ signal }): Promise<History> => {
       const events: QuorateEvent[] = [];
       let cursor: string | undefined;
-      for (let page = 0; page < PAGES; page += 1) {
-        const answer = await api.events.list.query({ limit: PAGE, type: TYPES, cursor }, { signal });
-        events.push(...answer.events);
-        cursor = answer.nextCursor ?? undefined;
+      for (let page = 0; page < MAX_PAGES; page += 1) {
+        const response = await api.events.list.query({ limit: PAGE_SIZE, type: TYPES, cursor }, { signal });
+        events.push(...response.events);
+        cursor = response.nextCursor ?? undefined;
         if (cursor === undefined) break;
       }
       const oldest = events.at(-1);

@@ -2,25 +2,25 @@
 
 import type { QuorateEvent } from '@quorate/core/events/event';
 import { useState } from 'react';
-import { eventLooks } from '../../../components/event-looks';
+import { EVENT_STYLES } from '../../../components/event-styles';
 import { TextWithTimes } from '../../../components/text-with-times';
 import { TimeText } from '../../../components/time-text';
 import { formatSpan } from '../../../lib/format';
 import { Cell, Head, RowHead, Table } from '../../../ui/table';
 import type { Range } from './plan-timeline';
 
-/** Newest rows; the log has them all. */
-const ROWS = 100;
+/** The maximum number of rows per table. The event log has the older entries. */
+const MAX_ROWS = 100;
 
 type TimelineTableProps = {
-  readonly leads: readonly (Range & { readonly name: string })[];
-  /** Newest first. */
+  readonly leaderPeriods: readonly (Range & { readonly name: string })[];
+  /** The events in the range, newest first. */
   readonly changes: readonly QuorateEvent[];
   readonly range: Range;
 };
 
-/** The drawing in words. Built only while it is open. */
-export const TimelineTable = ({ leads, changes, range }: TimelineTableProps) => {
+/** The timeline as two tables, which are rendered only while the section is expanded. */
+export const TimelineTable = ({ leaderPeriods, changes, range }: TimelineTableProps) => {
   const [isOpen, setIsOpen] = useState(false);
   return (
     <details onToggle={(event) => setIsOpen(event.currentTarget.open)}>
@@ -41,18 +41,20 @@ export const TimelineTable = ({ leads, changes, range }: TimelineTableProps) => 
                 </>
               }
             >
-              {leads.slice(0, ROWS).map((lead) => (
-                <tr key={lead.fromMs}>
-                  <RowHead>{lead.name}</RowHead>
+              {leaderPeriods.slice(0, MAX_ROWS).map((period) => (
+                <tr key={period.fromMs}>
+                  <RowHead>{period.name}</RowHead>
                   <Cell>
-                    {lead.fromMs === range.fromMs ? (
+                    {period.fromMs === range.fromMs ? (
                       'before this time range'
                     ) : (
-                      <TimeText at={new Date(lead.fromMs).toISOString()} />
+                      <TimeText at={new Date(period.fromMs).toISOString()} />
                     )}
                   </Cell>
-                  <Cell>{lead.toMs === range.toMs ? 'now' : <TimeText at={new Date(lead.toMs).toISOString()} />}</Cell>
-                  <Cell align="right">{formatSpan(lead.toMs - lead.fromMs)}</Cell>
+                  <Cell>
+                    {period.toMs === range.toMs ? 'now' : <TimeText at={new Date(period.toMs).toISOString()} />}
+                  </Cell>
+                  <Cell align="right">{formatSpan(period.toMs - period.fromMs)}</Cell>
                 </tr>
               ))}
             </Table>
@@ -68,13 +70,13 @@ export const TimelineTable = ({ leads, changes, range }: TimelineTableProps) => 
                 </>
               }
             >
-              {changes.slice(0, ROWS).map((event) => (
+              {changes.slice(0, MAX_ROWS).map((event) => (
                 <tr key={event.id}>
                   <RowHead>
                     <TimeText at={event.at} />
                   </RowHead>
                   <Cell>
-                    {eventLooks[event.type].before} {event.subject} {eventLooks[event.type].after}
+                    {EVENT_STYLES[event.type].before} {event.subject} {EVENT_STYLES[event.type].after}
                   </Cell>
                   <Cell>
                     <TextWithTimes text={event.detail} />
@@ -82,9 +84,9 @@ export const TimelineTable = ({ leads, changes, range }: TimelineTableProps) => 
                 </tr>
               ))}
             </Table>
-            {changes.length > ROWS && (
+            {changes.length > MAX_ROWS && (
               <p className="px-4 py-2 text-xs text-faint">
-                Showing the latest {ROWS} changes. See the event log for older changes.
+                Showing the latest {MAX_ROWS} changes. See the event log for older changes.
               </p>
             )}
           </div>

@@ -1,14 +1,17 @@
-/** Hand-made restores for the tests of pure functions. */
+/** Test fixtures for the status and the plan of a cluster restore. */
 import type { RestorePlan, RestoreStatus } from '@quorate/core/api/restore';
 import type { RestorePhase } from '@quorate/core/restore/operation';
 
 export const SNAPSHOT = 'quorate-20261121T031500Z.db';
 
-/** As r1 tells it; each other replica by its phase, or "silent". */
-export const restoreOf = (
+/**
+ * Creates a restore status as reported by r1. `others` holds the phase of each other replica, or "silent" for an
+ * unreachable replica.
+ */
+export const createRestoreStatus = (
   phase: RestorePhase,
   others: readonly (RestorePhase | 'silent' | null)[],
-  part: Partial<RestoreStatus> = {},
+  overrides: Partial<RestoreStatus> = {},
 ): RestoreStatus => ({
   id: '00112233445566aa',
   kind: 'restore',
@@ -29,16 +32,17 @@ export const restoreOf = (
   ],
   replicas: [
     { name: 'r1', isReachable: true, phase },
-    ...others.map((one, at) => ({
-      name: `r${at + 2}`,
-      isReachable: one !== 'silent',
-      phase: one === 'silent' ? null : one,
+    ...others.map((replicaPhase, index) => ({
+      name: `r${index + 2}`,
+      isReachable: replicaPhase !== 'silent',
+      phase: replicaPhase === 'silent' ? null : replicaPhase,
     })),
   ],
-  ...part,
+  ...overrides,
 });
 
-export const planOf = (part: Partial<RestorePlan> = {}): RestorePlan => ({
+/** Creates a restore plan for three replicas that allows the restore. */
+export const createRestorePlan = (overrides: Partial<RestorePlan> = {}): RestorePlan => ({
   name: SNAPSHOT,
   takenAt: '2026-11-21T03:15:00.000Z',
   sizeBytes: 20_480,
@@ -48,5 +52,5 @@ export const planOf = (part: Partial<RestorePlan> = {}): RestorePlan => ({
   changes: [],
   consequences: [],
   isAllowed: true,
-  ...part,
+  ...overrides,
 });

@@ -1,4 +1,4 @@
-/** The part of oidc-provider that tests use; the package brings no types. */
+/** Types for the part of the oidc-provider package that the tests use. The package has no types of its own. */
 declare module 'oidc-provider' {
   import type { RequestListener } from 'node:http';
 

@@ -1,17 +1,20 @@
+// A real OIDC identity provider for tests, based on the oidc-provider package, and a minimal browser simulation that
+// signs in to it.
+
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { Provider } from 'oidc-provider';
 
-export type TokenAnswer = { id_token: string; access_token: string };
+export type TokenResponse = { id_token: string; access_token: string };
 export type TestProvider = {
   readonly issuer: string;
-  /** Every ID token that was given out. */
+  /** All ID tokens that the provider has issued. */
   readonly idTokens: string[];
-  /** What the provider tells of a login; of others nothing but the subject. */
-  readonly people: Map<string, Record<string, unknown>>;
-  /** Changes what the token endpoint answers, to be a provider that errs. */
-  tamper: ((answer: TokenAnswer) => Partial<TokenAnswer>) | null;
-  /** Goes the whole way of a person in a browser, up to the address that the provider sends it back to. */
+  /** The claims of each login name. A login without an entry has only a subject. */
+  readonly claimsByLogin: Map<string, Record<string, unknown>>;
+  /** Overrides fields of the token endpoint's response, to simulate a faulty provider. */
+  tamper: ((response: TokenResponse) => Partial<TokenResponse>) | null;
+  /** Signs in as `login` at an authorization URL, like a browser, and returns the callback URL. */
   readonly visit: (url: string, login: string) => Promise<string>;
   readonly stop: () => Promise<void>;
 };
@@ -19,40 +22,40 @@ export type TestProvider = {
 export const CLIENT = { client_id: 'quorate', client_secret: 'kept-between-cluster-and-provider' };
 export const OTHER_CLIENT = { client_id: 'another', client_secret: 'kept-between-another-and-provider' };
 
-/** A certified provider with two clients, on a free port unless one is named. */
+/** Starts a provider with the clients `CLIENT` and `OTHER_CLIENT`. Uses a free port unless `port` is given. */
 export const startTestProvider = async ({
   host,
   port = 0,
   redirectUris,
-  endsSessions = true,
+  supportsSignOut = true,
 }: {
   readonly host: string;
   readonly port?: number;
   readonly redirectUris: readonly string[];
-  /** False: it has no address to sign out at. */
-  readonly endsSessions?: boolean;
+  /** Whether the provider has a sign-out endpoint. Defaults to true. */
+  readonly supportsSignOut?: boolean;
 }): Promise<TestProvider> => {
   const server = createServer();
   await new Promise<void>((resolve) => server.listen(port, host, resolve));
   const issuer = `http://${host}:${(server.address() as AddressInfo).port}`;
-  const people: TestProvider['people'] = new Map();
+  const claimsByLogin: TestProvider['claimsByLogin'] = new Map();
   const provider = new Provider(issuer, {
     clients: [CLIENT, OTHER_CLIENT].map((client) => ({ ...client, redirect_uris: redirectUris })),
     claims: { openid: ['sub'], email: ['email'], profile: ['name', 'preferred_username', 'groups'] },
     findAccount: async (_ctx: unknown, sub: string) => ({
       accountId: sub,
-      claims: async () => ({ ...people.get(sub), sub }),
+      claims: async () => ({ ...claimsByLogin.get(sub), sub }),
     }),
-    features: { rpInitiatedLogout: { enabled: endsSessions } },
+    features: { rpInitiatedLogout: { enabled: supportsSignOut } },
     pkce: { required: () => true },
     cookies: { keys: ['for these tests alone'] },
   });
-  const self: TestProvider = {
+  const testProvider: TestProvider = {
     issuer,
     idTokens: [],
-    people,
+    claimsByLogin,
     tamper: null,
-    visit: (url, login) => walk(url, login, redirectUris),
+    visit: (url, login) => simulateBrowser(url, login, redirectUris),
     stop: () =>
       new Promise((resolve) => {
         server.close(() => resolve());
@@ -61,44 +64,46 @@ export const startTestProvider = async ({
   };
   provider.use(async (ctx, next) => {
     await next();
-    const body = ctx.body as Partial<TokenAnswer> | undefined;
+    const body = ctx.body as Partial<TokenResponse> | undefined;
     if (ctx.oidc?.route !== 'token' || typeof body?.id_token !== 'string') return;
-    self.idTokens.push(body.id_token);
-    if (self.tamper) ctx.body = { ...body, ...self.tamper(body as TokenAnswer) };
+    testProvider.idTokens.push(body.id_token);
+    if (testProvider.tamper) ctx.body = { ...body, ...testProvider.tamper(body as TokenResponse) };
   });
   server.on('request', provider.callback());
-  return self;
+  return testProvider;
 };
 
-/** Follows redirects with cookies, and sends the two forms of the provider's own pages: sign in, then consent. */
-const walk = async (start: string, login: string, ends: readonly string[]): Promise<string> => {
+/**
+ * Follows redirects with cookies, and submits the provider's login and consent forms, until it reaches a redirect URI.
+ */
+const simulateBrowser = async (startUrl: string, login: string, redirectUris: readonly string[]): Promise<string> => {
   const cookies = new Map<string, string>();
-  let url = start;
+  let url = startUrl;
   let form: URLSearchParams | null = null;
   for (let step = 0; step < 20; step += 1) {
     const cookie = [...cookies].map(([name, value]) => `${name}=${value}`).join('; ');
-    const answer: Response = await fetch(url, {
+    const response: Response = await fetch(url, {
       method: form ? 'POST' : 'GET',
       body: form,
       headers: { cookie },
       redirect: 'manual',
     });
-    for (const line of answer.headers.getSetCookie()) {
+    for (const line of response.headers.getSetCookie()) {
       const [, name = '', value = ''] = /^([^=]+)=([^;]*)/.exec(line) ?? [];
       cookies.set(name, value);
     }
-    const location = answer.headers.get('location');
+    const location = response.headers.get('location');
     form = null;
     if (location !== null) {
       url = new URL(location, url).href;
-      if (ends.some((end) => url.startsWith(end))) return url;
+      if (redirectUris.some((redirectUri) => url.startsWith(redirectUri))) return url;
       continue;
     }
-    const page = await answer.text();
+    const page = await response.text();
     const action = /<form[^>]* action="([^"]+)"/.exec(page)?.[1];
     const prompt = /name="prompt" value="(\w+)"/.exec(page)?.[1];
     if (action === undefined || prompt === undefined)
-      throw new Error(`the provider answered ${answer.status}: ${page.slice(0, 500)}`);
+      throw new Error(`the provider answered ${response.status}: ${page.slice(0, 500)}`);
     url = new URL(action, url).href;
     form = new URLSearchParams(prompt === 'login' ? { prompt, login, password: 'anything' } : { prompt });
   }

@@ -1,9 +1,10 @@
-/** Rows of the kinds that may be put back. */
+/** Test fixtures for the kinds of records that can be restored from a backup. */
 import type { QueueRecord } from '@quorate/core/jobs/job-record';
-import type { CredentialsRow, UserRow } from '../../../access/users/store';
-import type { ScheduleRow } from '../../../jobs/schedules/store';
+import type { CredentialsRecord, UserRecord } from '../../../access/users/store';
+import type { ScheduleRecord } from '../../../jobs/schedules/store';
 
-export const scheduleRow = (name: string, part: Partial<ScheduleRow> = {}): ScheduleRow => ({
+/** Returns an hourly schedule for an HTTP job. */
+export const makeSchedule = (name: string, overrides: Partial<ScheduleRecord> = {}): ScheduleRecord => ({
   v: 1,
   name,
   timing: { everyMs: 3_600_000 },
@@ -18,10 +19,11 @@ export const scheduleRow = (name: string, part: Partial<ScheduleRow> = {}): Sche
   last: null,
   missedTicks: 0,
   problem: null,
-  ...part,
+  ...overrides,
 });
 
-export const userRow = (id: string, part: Partial<UserRow> = {}): UserRow => ({
+/** Returns an enabled viewer with the username `name-<id>`. */
+export const makeUser = (id: string, overrides: Partial<UserRecord> = {}): UserRecord => ({
   v: 1,
   id,
   userName: `name-${id}`,
@@ -31,10 +33,11 @@ export const userRow = (id: string, part: Partial<UserRow> = {}): UserRow => ({
   oidcSubject: null,
   createdAtMs: 1,
   createdBy: 'ada',
-  ...part,
+  ...overrides,
 });
 
-export const credentialsRow = (id: string, part: Partial<CredentialsRow> = {}): CredentialsRow => ({
+/** Returns credentials with a password, 2FA and a recovery code. */
+export const makeCredentials = (id: string, overrides: Partial<CredentialsRecord> = {}): CredentialsRecord => ({
   v: 1,
   id,
   password: '$scrypt$ln=17,r=8,p=1$c2FsdA$aGFzaA',
@@ -44,14 +47,15 @@ export const credentialsRow = (id: string, part: Partial<CredentialsRow> = {}): 
   secondFactor: { sealed: 'qs1.x', confirmedAtMs: 2, lastStep: 9, recovery: ['a'.repeat(64)] },
   pending: null,
   resetTag: 'r',
-  ...part,
+  ...overrides,
 });
 
-export const queueRow = (name: string, part: Partial<QueueRecord> = {}): QueueRecord => ({
+/** Returns a running queue without limits. */
+export const makeQueue = (name: string, overrides: Partial<QueueRecord> = {}): QueueRecord => ({
   v: 1,
   name,
   isPaused: false,
   replicaLimit: null,
   clusterLimit: null,
-  ...part,
+  ...overrides,
 });

@@ -2,8 +2,8 @@ import type { RestoreOperation, RestoreRecord } from '@quorate/core/restore/oper
 
 export const RESTORE_ID = '00112233445566aa';
 
-/** A restore of three replicas that n0 was asked for. */
-export const restoreOperation = (part: Partial<RestoreOperation> = {}): RestoreOperation => ({
+/** Returns a test restore of three replicas, which n0 coordinates. */
+export const restoreOperation = (operationOverrides: Partial<RestoreOperation> = {}): RestoreOperation => ({
   id: RESTORE_ID,
   kind: 'restore',
   undoes: null,
@@ -20,15 +20,16 @@ export const restoreOperation = (part: Partial<RestoreOperation> = {}): RestoreO
   clusterToken: 'token',
   fromGeneration: 1,
   toGeneration: 2,
-  ...part,
+  ...operationOverrides,
 });
 
+/** Returns a journal record for the test restore, in the phase `prepared` by default. */
 export const restoreRecord = (
-  part: Partial<RestoreOperation> = {},
-  more: Partial<RestoreRecord> = {},
+  operationOverrides: Partial<RestoreOperation> = {},
+  recordOverrides: Partial<RestoreRecord> = {},
 ): RestoreRecord => ({
   v: 1,
-  operation: restoreOperation(part),
+  operation: restoreOperation(operationOverrides),
   phase: 'prepared',
   reason: null,
   steps: [],
@@ -37,5 +38,5 @@ export const restoreRecord = (
   counts: null,
   failures: 0,
   earlier: [],
-  ...more,
+  ...recordOverrides,
 });

@@ -18,14 +18,14 @@ const run = async (isNew: boolean) => {
     signal: new AbortController().signal,
     fence: '1',
     attempt: 1,
-    progress: (at: unknown) => steps.push(at),
+    progress: (progress: unknown) => steps.push(progress),
     log: (text: string, stream?: string) => lines.push(`${stream} ${text}`),
   };
   return { result: await kind.run({ name: NAME }, job), lines, steps };
 };
 
 describe('backup.fetch', () => {
-  it('tells how far it is, and what has come', async () => {
+  it('reports the progress and logs the downloaded file', async () => {
     expect(await run(true)).toEqual({
       result: { name: NAME, bytes: 4_194_304, isNew: true },
       lines: [`note downloaded ${NAME} (4 MiB) with a matching checksum; the backup will be verified next`],
@@ -36,11 +36,11 @@ describe('backup.fetch', () => {
     });
   });
 
-  it('has nothing to do where the file is', async () => {
+  it('logs that the file is already on this replica', async () => {
     expect((await run(false)).lines).toEqual([`note ${NAME} is already on this replica`]);
   });
 
-  it('takes only names of snapshots', () => {
+  it('rejects a name that is not a snapshot name', () => {
     const { problem } = backupFetchKind({ fetch: async (name) => ({ name, bytes: 1, isNew: true }) });
     expect(problem({ name: NAME })).toBeNull();
     expect(problem({ name: '../../etc/passwd' })).toContain('name');

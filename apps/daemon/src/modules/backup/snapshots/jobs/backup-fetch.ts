@@ -1,14 +1,14 @@
-/** `backup.fetch`: brings a snapshot back from an object store into the directory of the replica it runs on. */
+/** The `backup.fetch` job downloads a snapshot from the object store to the replica that runs the job. */
 import { SnapshotNameSchema } from '@quorate/core/api/backups';
 import { formatBytes } from '@quorate/core/text/format';
 import { z } from 'zod';
-import { anyKind, type DeclaredJobKind } from '../../../jobs/job-kind';
+import { type DeclaredJobKind, defineJobKind } from '../../../jobs/job-kind';
 
 type FetchKindDeps = {
   readonly fetch: (
     name: string,
     options: {
-      readonly onProgress: (at: { readonly bytes: number; readonly ofBytes: number }) => void;
+      readonly onProgress: (progress: { readonly bytes: number; readonly ofBytes: number }) => void;
       readonly signal: AbortSignal;
     },
   ) => Promise<{ readonly name: string; readonly bytes: number; readonly isNew: boolean }>;
@@ -16,10 +16,11 @@ type FetchKindDeps = {
 
 const TIMEOUT_MS = 6 * 3_600_000;
 
+/** Declares the `backup.fetch` job kind. */
 export const backupFetchKind = ({ fetch }: FetchKindDeps): DeclaredJobKind =>
-  anyKind({
+  defineJobKind({
     kind: 'backup.fetch',
-    isInward: true,
+    isInternal: true,
     schema: z.strictObject({
       name: SnapshotNameSchema.describe('The name of the cluster backup to download from the object store.'),
     }),

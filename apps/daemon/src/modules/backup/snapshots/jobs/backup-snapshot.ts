@@ -1,35 +1,38 @@
-/** `backup.snapshot`: takes a snapshot of the member of the replica it runs on, into the directory of that replica. */
+/** The `backup.snapshot` job saves a snapshot of the local etcd member in the replica's backup directory. */
 import type { Manifest } from '@quorate/core/backup/manifest';
-import { enqueuedAtOf } from '@quorate/core/jobs/job-id';
+import { getEnqueueTimeMs } from '@quorate/core/jobs/job-id';
 import { formatBytes, formatElapsed } from '@quorate/core/text/format';
 import { z } from 'zod';
-import { anyKind, type DeclaredJobKind } from '../../../jobs/job-kind';
+import { type DeclaredJobKind, defineJobKind } from '../../../jobs/job-kind';
 
 export const BackupSnapshotSchema = z.strictObject({
   origin: z.enum(['on-demand', 'scheduled', 'safety']).default('on-demand'),
 });
 
 type SnapshotKindDeps = {
-  /** Throws CONFLICT for one that was asked for before a restore, and what the taking throws. */
-  readonly take: (wish: {
+  /**
+   * Creates the snapshot. Throws `CONFLICT` if the job was enqueued before a restore, or the errors of `takeSnapshot`.
+   */
+  readonly take: (request: {
     readonly origin: Manifest['origin'];
-    readonly askedAtMs: number;
-    readonly onProgress: (at: { readonly bytes: number; readonly ofBytes: number }) => void;
+    readonly requestedAtMs: number;
+    readonly onProgress: (progress: { readonly bytes: number; readonly ofBytes: number }) => void;
     readonly signal: AbortSignal;
   }) => Promise<Manifest>;
 };
 
-/** Gigabytes over a narrow limit. */
+/** Allows for a database of several gigabytes with a low rate limit. */
 const TIMEOUT_MS = 6 * 3_600_000;
 
+/** Declares the `backup.snapshot` job kind. */
 export const backupSnapshotKind = ({ take }: SnapshotKindDeps): DeclaredJobKind =>
-  anyKind({
+  defineJobKind({
     kind: 'backup.snapshot',
-    isInward: true,
+    isInternal: true,
     schema: BackupSnapshotSchema,
     concurrency: 1,
     timeoutMs: TIMEOUT_MS,
-    // The next one is soon due anyway; a person sees that it failed.
+    // A few attempts are enough, because the next backup is due soon and the user sees the failure.
     retry: { attempts: 3, first: 5_000, factor: 4, cap: 60_000 },
     run: async ({ origin }, { id, signal, progress, log }) => {
       progress({ percent: null, words: 'waiting for other backups to finish' });
@@ -43,7 +46,7 @@ export const backupSnapshotKind = ({ take }: SnapshotKindDeps): DeclaredJobKind 
         sizeBytes: bytes,
         durationMs: ms,
         sha256,
-      } = await take({ origin, askedAtMs: enqueuedAtOf(id), onProgress, signal });
+      } = await take({ origin, requestedAtMs: getEnqueueTimeMs(id), onProgress, signal });
       log(`created ${name} (${formatBytes(bytes)}) in ${formatElapsed(ms)}`, 'note');
       return { name, bytes, ms, sha256 };
     },

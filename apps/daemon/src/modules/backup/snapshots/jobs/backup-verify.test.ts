@@ -11,7 +11,7 @@ const passed: Verification = {
   found: { revision: '7', keys: {}, caFingerprint: null, dbSizeBytes: 1 },
   restoreMs: 80,
 };
-const broken: Verification = {
+const corrupt: Verification = {
   ...passed,
   checks: [{ check: 'footer', outcome: 'failed', detail: 'cut' }],
   found: null,
@@ -31,14 +31,14 @@ const run = async (verification: Verification) => {
     signal: new AbortController().signal,
     fence: '1',
     attempt: 1,
-    progress: (at: unknown) => steps.push(at),
+    progress: (progress: unknown) => steps.push(progress),
     log: (text: string, stream?: string) => lines.push(`${stream} ${text}`),
   };
   return { result: await backupVerifyKind({ verify }).run({ name: NAME }, job), lines, steps };
 };
 
 describe('backup.verify', () => {
-  it('tells every check as it is made, and the measured time', async () => {
+  it('logs each check and returns the measured restore time', async () => {
     expect(await run(passed)).toEqual({
       result: { name: NAME, verified: true, failed: null, detail: null, restoreMs: 80 },
       lines: ['note footer check passed in 12 ms: whole'],
@@ -46,13 +46,13 @@ describe('backup.verify', () => {
     });
   });
 
-  it('ends well for a snapshot that is broken: the job did what it was asked', async () => {
-    const { result, lines } = await run(broken);
+  it('succeeds for a corrupt snapshot and returns the failed check', async () => {
+    const { result, lines } = await run(corrupt);
     expect(result).toEqual({ name: NAME, verified: false, failed: 'footer', detail: 'cut', restoreMs: null });
     expect(lines).toEqual(['err footer check failed in 12 ms: cut']);
   });
 
-  it('takes only names of snapshots', () => {
+  it('rejects a name that is not a snapshot name', () => {
     const { problem } = backupVerifyKind({ verify: async () => passed });
     expect(problem({ name: NAME })).toBeNull();
     expect(problem({ name: '../../etc/passwd' })).toContain('name');

@@ -1,24 +1,27 @@
-/** `backup.verify`: restores a snapshot that this replica has in a throwaway etcd, and compares it with its manifest. */
+/** The `backup.verify` job restores a local snapshot into a temporary etcd and compares it with its manifest. */
 import { SnapshotNameSchema } from '@quorate/core/api/backups';
 import { isVerified, type Verification } from '@quorate/core/backup/verification';
 import { formatElapsed } from '@quorate/core/text/format';
 import { z } from 'zod';
-import { anyKind, type DeclaredJobKind } from '../../../jobs/job-kind';
+import { type DeclaredJobKind, defineJobKind } from '../../../jobs/job-kind';
 
 const TIMEOUT_MS = 60 * 60_000;
 
 export type VerifyOptions = {
   readonly onCheck: (result: Verification['checks'][number] & { readonly tookMs: number }) => void;
-  readonly onProgress: (at: { readonly percent: number; readonly words: string }) => void;
+  readonly onProgress: (progress: { readonly percent: number; readonly words: string }) => void;
   readonly signal: AbortSignal;
 };
 export type BackupVerifyDeps = { readonly verify: (name: string, options: VerifyOptions) => Promise<Verification> };
 
-/** A snapshot that is bad is a result, not a failure: another attempt would find the same. */
+/**
+ * Declares the `backup.verify` job kind. The job succeeds even if the snapshot is corrupt, because a retry would give
+ * the same result.
+ */
 export const backupVerifyKind = ({ verify }: BackupVerifyDeps): DeclaredJobKind =>
-  anyKind({
+  defineJobKind({
     kind: 'backup.verify',
-    isInward: true,
+    isInternal: true,
     schema: z.strictObject({
       name: SnapshotNameSchema.describe(
         'The name of the cluster backup to verify. The replica that runs the job must have a copy.',

@@ -1,11 +1,11 @@
-import type { CatalogueRecord } from '@quorate/core/backup/catalogue';
+import type { CatalogRecord } from '@quorate/core/backup/catalog';
 import type { Manifest } from '@quorate/core/backup/manifest';
-import { snapshotTimeOf } from '@quorate/core/backup/snapshot-name';
+import { parseSnapshotTime } from '@quorate/core/backup/snapshot-name';
 
-/** The manifest of a snapshot that replica `n1` has taken. */
-export const makeManifest = (part: Partial<Manifest> & Pick<Manifest, 'name'>): Manifest => ({
+/** Builds the manifest of a snapshot that replica `n1` created. */
+export const makeManifest = (overrides: Partial<Manifest> & Pick<Manifest, 'name'>): Manifest => ({
   v: 1,
-  takenAtMs: snapshotTimeOf(part.name) ?? 0,
+  takenAtMs: parseSnapshotTime(overrides.name) ?? 0,
   origin: 'scheduled',
   sizeBytes: 32,
   sha256: 'ab'.repeat(32),
@@ -15,14 +15,21 @@ export const makeManifest = (part: Partial<Manifest> & Pick<Manifest, 'name'>): 
   versions: { quorate: '0.1.0', etcd: '3.5.16' },
   durationMs: 12,
   signature: null,
-  ...part,
+  ...overrides,
 });
 
-/** The record of such a snapshot, neither verified nor copied. */
-export const makeCatalogueRecord = (
+/** Builds the catalog record of such a snapshot. By default, it is unverified and not a copy. */
+export const makeCatalogRecord = (
   manifest: Parameters<typeof makeManifest>[0],
-  part: Partial<CatalogueRecord> = {},
-): CatalogueRecord => {
-  const made = makeManifest(manifest);
-  return { v: 1, manifest: made, verification: null, copiedFrom: null, currentAtMs: made.takenAtMs, ...part };
+  overrides: Partial<CatalogRecord> = {},
+): CatalogRecord => {
+  const fullManifest = makeManifest(manifest);
+  return {
+    v: 1,
+    manifest: fullManifest,
+    verification: null,
+    copiedFrom: null,
+    currentAtMs: fullManifest.takenAtMs,
+    ...overrides,
+  };
 };

@@ -1,6 +1,9 @@
-/** A process of its own that takes snapshots until it is killed: its options are one line of JSON on stdin, each snapshot one line of its output. */
+/**
+ * A child process for crash tests that creates snapshots until it is killed. It reads its options as one line of JSON
+ * from stdin, and prints the name of each snapshot.
+ */
 import { once } from 'node:events';
-import type { EncodingWish } from '@quorate/core/backup/encoding';
+import type { EncodingOptions } from '@quorate/core/backup/encoding';
 import { createEtcdClient } from '@quorate/etcd/client';
 import { createSnapshotStream, type SnapshotSource } from '@quorate/etcd/snapshot-stream';
 import { systemClock } from '@quorate/kit/clock';
@@ -10,15 +13,15 @@ import { takeSnapshot } from '../take-snapshot';
 
 type Options = {
   readonly dir: string;
-  readonly encoding: EncodingWish;
-  /** The line of a cluster key. */
+  readonly encoding: EncodingOptions;
+  /** A cluster key in its text format. */
   readonly key: string;
   readonly source: SnapshotSource;
 };
 
 const [line] = (await once(process.stdin, 'data')) as [Buffer];
 const { dir, encoding, key, source } = JSON.parse(line.toString('utf8')) as Options;
-const taking = {
+const deps = {
   etcd: createEtcdClient(source.member),
   requireMounted: async () => undefined,
   stream: createSnapshotStream(source),
@@ -32,6 +35,6 @@ const signal = new AbortController().signal;
 await removeLeftovers(dir, { replica: 'n1', nowMs: Date.now() });
 process.stdout.write('begins\n');
 for (;;) {
-  const { name } = await takeSnapshot(taking, { dir, origin: 'scheduled', bytesPerSecond: 0, signal });
+  const { name } = await takeSnapshot(deps, { dir, origin: 'scheduled', bytesPerSecond: 0, signal });
   process.stdout.write(`${name}\n`);
 }

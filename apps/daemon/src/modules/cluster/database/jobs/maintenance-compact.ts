@@ -1,30 +1,38 @@
 /**
- * `maintenance.compact`: drops old revisions of the records, on all members. etcd does that by itself for what is older than an hour; after a
- * great many writes this does it sooner. Free space is used again; `maintenance.defragment` gives it back to the file system.
+ * The `maintenance.compact` job discards old etcd revisions on all members. etcd automatically compacts revisions that
+ * are older than an hour, and this job does so earlier after many writes. etcd reuses the freed space, and
+ * `maintenance.defragment` returns it to the file system.
  */
 import { formatBytes } from '@quorate/core/text/format';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { z } from 'zod';
-import { anyKind, type DeclaredJobKind } from '../../../jobs/job-kind';
+import { type DeclaredJobKind, defineJobKind } from '../../../jobs/job-kind';
 
-/** Whoever follows records and is not further behind than this goes on without reading everything anew. */
-const KEEP = { min: 1_000, default: 10_000, max: 100_000_000 } as const;
+/**
+ * The number of revisions to keep. A watcher that lags by no more than this continues without reading everything again.
+ */
+const KEEP_REVISIONS = { min: 1_000, default: 10_000, max: 100_000_000 } as const;
 const TIMEOUT_MS = 10 * 60_000;
 
 const CompactSchema = z.strictObject({
   keep: z
     .number()
     .int()
-    .min(KEEP.min)
-    .max(KEEP.max)
-    .default(KEEP.default)
+    .min(KEEP_REVISIONS.min)
+    .max(KEEP_REVISIONS.max)
+    .default(KEEP_REVISIONS.default)
     .describe('The number of recent etcd revisions to keep.'),
 });
 
-export const compactKind = ({ etcd }: { readonly etcd: Pick<EtcdClient, 'status' | 'compact'> }): DeclaredJobKind =>
-  anyKind({
+/** Defines the `maintenance.compact` job kind. */
+export const defineCompactJob = ({
+  etcd,
+}: {
+  readonly etcd: Pick<EtcdClient, 'status' | 'compact'>;
+}): DeclaredJobKind =>
+  defineJobKind({
     kind: 'maintenance.compact',
-    isInward: true,
+    isInternal: true,
     schema: CompactSchema,
     concurrency: 1,
     timeoutMs: TIMEOUT_MS,
@@ -39,8 +47,8 @@ export const compactKind = ({ etcd }: { readonly etcd: Pick<EtcdClient, 'status'
         return {
           revision: Number(before.revision),
           compactedTo: null,
-          bytes: sizesOf(before),
-          bytesBefore: sizesOf(before),
+          bytes: toByteSizes(before),
+          bytesBefore: toByteSizes(before),
         };
       }
       await etcd.compact(upTo, { signal, timeoutMs: TIMEOUT_MS });
@@ -52,13 +60,16 @@ export const compactKind = ({ etcd }: { readonly etcd: Pick<EtcdClient, 'status'
       return {
         revision: Number(before.revision),
         compactedTo: Number(upTo),
-        bytes: sizesOf(after),
-        bytesBefore: sizesOf(before),
+        bytes: toByteSizes(after),
+        bytesBefore: toByteSizes(before),
       };
     },
   });
 
 type Sizes = Pick<Awaited<ReturnType<EtcdClient['status']>>, 'dbSizeBytes' | 'dbInUseBytes'>;
 
-/** Of this member's database. */
-const sizesOf = ({ dbSizeBytes, dbInUseBytes }: Sizes) => ({ file: Number(dbSizeBytes), inUse: Number(dbInUseBytes) });
+/** Returns the file size and the used size of the local member's database, in bytes. */
+const toByteSizes = ({ dbSizeBytes, dbInUseBytes }: Sizes) => ({
+  file: Number(dbSizeBytes),
+  inUse: Number(dbInUseBytes),
+});

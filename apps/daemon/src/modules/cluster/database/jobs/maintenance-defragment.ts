@@ -1,18 +1,19 @@
 /**
- * `maintenance.defragment`: gives the free space in the database of one member, that of the replica it runs on, back to the file system. The
- * member serves nothing meanwhile. So it is one member at a time in the whole cluster, the leader after all others that wait for it, and only
- * where the cluster does without this one: with one voter to spare, or where there is only one anyway.
+ * The `maintenance.defragment` job returns the free space in the local member's database to the file system. A member
+ * serves no requests while it defragments. Therefore only one member in the cluster defragments at a time, and the
+ * leader goes after all other waiting members. The job runs only if the cluster can spare a voter or has just one
+ * voter.
  */
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes, formatElapsed } from '@quorate/core/text/format';
 import type { EtcdClient } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import { z } from 'zod';
-import type { Held } from '../../../../platform/store/held-key';
-import { anyKind, type DeclaredJobKind, type JobRun } from '../../../jobs/job-kind';
+import type { EtcdLock } from '../../../../platform/store/lock';
+import { type DeclaredJobKind, defineJobKind, type JobRun } from '../../../jobs/job-kind';
 import type { MaintenanceStore } from '../store';
 
-/** Votes of the cluster as this replica sees them. */
+/** The number of voters, and how many more of them can fail, as this replica sees it. */
 export type Votes = { readonly voters: number; readonly toleranceNow: number };
 type DefragmentDeps = {
   readonly etcd: Pick<EtcdClient, 'status' | 'defragment'>;
@@ -21,26 +22,30 @@ type DefragmentDeps = {
   readonly votes: () => Votes;
 };
 
-/** A gigabyte takes some ten seconds; the lock outlives the call. */
-const CALL_MS = 9 * 60_000;
-const LOCK_SECONDS = 600;
-const WISH_SECONDS = 30;
-const LOOK_MS = 250;
-/** The leader waits at least this long for others to say that they wait too: jobs for all members are enqueued together. */
-const LEADER_PATIENCE_MS = 3_000;
+/** Defragmenting takes about ten seconds per gigabyte. The lock's TTL is longer than this timeout. */
+const DEFRAGMENT_TIMEOUT_MS = 9 * 60_000;
+const LOCK_TTL_SECONDS = 600;
+const REQUEST_TTL_SECONDS = 30;
+const POLL_INTERVAL_MS = 250;
+/**
+ * The leader waits at least this long for other members to register, because the jobs for all members are enqueued
+ * together.
+ */
+const LEADER_DELAY_MS = 3_000;
 const TIMEOUT_MS = 30 * 60_000;
 
-export const defragmentKind = (deps: DefragmentDeps): DeclaredJobKind =>
-  anyKind({
+/** Defines the `maintenance.defragment` job kind. */
+export const defineDefragmentJob = (deps: DefragmentDeps): DeclaredJobKind =>
+  defineJobKind({
     kind: 'maintenance.defragment',
-    isInward: true,
+    isInternal: true,
     schema: z.strictObject({}),
     concurrency: 1,
     timeoutMs: TIMEOUT_MS,
     run: async (_, run) => {
-      const lock = await takeTurn(deps, run);
+      const lock = await acquireLock(deps, run);
       try {
-        requireSpare(deps.votes());
+        requireSpareVoter(deps.votes());
         return await defragment(deps, run);
       } finally {
         await lock.release();
@@ -53,8 +58,9 @@ const defragment = async ({ etcd, clock }: DefragmentDeps, { signal, progress, l
   signal.throwIfAborted();
   progress({ percent: null, words: 'defragments' });
   const startedAt = clock.monotonic();
-  // Not ended with the job: etcd would go on all the same, and the lock must last as long.
-  await etcd.defragment({ timeoutMs: CALL_MS });
+  // The call ignores the job's signal, because etcd would continue anyway, and the lock must be held until etcd
+  // finishes.
+  await etcd.defragment({ timeoutMs: DEFRAGMENT_TIMEOUT_MS });
   const tookMs = Math.round(clock.monotonic() - startedAt);
   const after = await etcd.status();
   log(
@@ -69,23 +75,24 @@ const defragment = async ({ etcd, clock }: DefragmentDeps, { signal, progress, l
   };
 };
 
-/** Waits until it is this member's turn; the lock is then ours. */
-const takeTurn = async ({ etcd, store, clock, votes }: DefragmentDeps, run: JobRun): Promise<Held> => {
+/** Registers this member as waiting, and acquires the cluster-wide defragmentation lock when the member may start. */
+const acquireLock = async ({ etcd, store, clock, votes }: DefragmentDeps, run: JobRun): Promise<EtcdLock> => {
   const { signal, progress } = run;
   const by = `${run.id} ${run.attempt} ${run.fence}`;
-  requireSpare(votes());
-  const own = (await etcd.status({ signal })).memberId.toString(16);
-  const wish = await store.wish(own, { ttlSeconds: WISH_SECONDS, by }, signal);
-  if (wish === null)
+  requireSpareVoter(votes());
+  const localMemberId = (await etcd.status({ signal })).memberId.toString(16);
+  const request = await store.registerWaiter(localMemberId, { ttlSeconds: REQUEST_TTL_SECONDS, by }, signal);
+  if (request === null)
     throw new AppError('CONFLICT', { message: 'another job is already waiting to defragment this member' });
   const startedAt = clock.monotonic();
   try {
     for (;;) {
-      const { busy, wishes } = await store.state(signal);
-      const isLeader = await leads(etcd, signal);
-      const isLast = wishes.every((id) => id === own) && clock.monotonic() - startedAt >= LEADER_PATIENCE_MS;
-      const mayBegin = !busy && (!isLeader || votes().voters <= 1 || isLast);
-      const lock = mayBegin ? await store.begin({ ttlSeconds: LOCK_SECONDS, by }, signal) : null;
+      const { busy, waitingMemberIds } = await store.state(signal);
+      const isLeader = await isLocalLeader(etcd, signal);
+      const isLast =
+        waitingMemberIds.every((id) => id === localMemberId) && clock.monotonic() - startedAt >= LEADER_DELAY_MS;
+      const mayStart = !busy && (!isLeader || votes().voters <= 1 || isLast);
+      const lock = mayStart ? await store.acquireLock({ ttlSeconds: LOCK_TTL_SECONDS, by }, signal) : null;
       if (lock !== null) return lock;
       progress({
         percent: null,
@@ -93,21 +100,21 @@ const takeTurn = async ({ etcd, store, clock, votes }: DefragmentDeps, run: JobR
           ? 'waiting for the other members to finish defragmenting, because the leader is defragmented last'
           : 'waiting for another member to finish defragmenting',
       });
-      await clock.sleep(LOOK_MS, signal);
-      if (!(await wish.keep(signal)))
+      await clock.sleep(POLL_INTERVAL_MS, signal);
+      if (!(await request.keep(signal)))
         throw new AppError('CONFLICT', { message: 'the job lost its position in the defragmentation queue' });
     }
   } finally {
-    await wish.release();
+    await request.release();
   }
 };
 
-const leads = async (etcd: Pick<EtcdClient, 'status'>, signal: AbortSignal): Promise<boolean> => {
+const isLocalLeader = async (etcd: Pick<EtcdClient, 'status'>, signal: AbortSignal): Promise<boolean> => {
   const { leaderId, memberId } = await etcd.status({ signal });
   return leaderId === memberId;
 };
 
-const requireSpare = ({ voters, toleranceNow }: Votes): void => {
+const requireSpareVoter = ({ voters, toleranceNow }: Votes): void => {
   if (voters <= 1 || toleranceNow >= 1) return;
   throw new AppError('MEMBERSHIP_NOT_STABLE', {
     message: 'the cluster would lose quorum while this member is being defragmented',

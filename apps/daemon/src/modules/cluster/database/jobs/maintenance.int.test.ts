@@ -7,8 +7,8 @@ import { systemClock } from '@quorate/kit/clock';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { JobRun } from '../../../jobs/job-kind';
 import { createMaintenanceStore } from '../store';
-import { compactKind } from './maintenance-compact';
-import { defragmentKind, type Votes } from './maintenance-defragment';
+import { defineCompactJob } from './maintenance-compact';
+import { defineDefragmentJob, type Votes } from './maintenance-defragment';
 
 let cluster: TestCluster;
 let client: EtcdClient;
@@ -20,12 +20,12 @@ afterAll(async () => {
   await cluster?.stop();
 });
 
-const memberAt = (at: number): EtcdClient => {
-  const found = cluster.members[at];
-  if (found === undefined) throw new Error(`no member ${at}`);
+const memberAt = (index: number): EtcdClient => {
+  const found = cluster.members[index];
+  if (found === undefined) throw new Error(`no member ${index}`);
   return found.client;
 };
-const run = (id: string, part: Partial<JobRun> = {}): JobRun => ({
+const fakeJobRun = (id: string, overrides: Partial<JobRun> = {}): JobRun => ({
   ...{
     id,
     fence: '41',
@@ -34,32 +34,37 @@ const run = (id: string, part: Partial<JobRun> = {}): JobRun => ({
     progress: () => undefined,
     log: () => undefined,
   },
-  ...part,
+  ...overrides,
 });
 const fill = async (rounds: number): Promise<void> => {
   for (let round = 0; round < rounds; round += 1)
     await client.txn({
       compares: [],
-      then: Array.from({ length: 100 }, (_, at) => ({
+      then: Array.from({ length: 100 }, (_, index) => ({
         kind: 'put' as const,
-        key: `fill/${at}`,
+        key: `fill/${index}`,
         value: bytes('x'.repeat(2_000) + round),
       })),
     });
 };
 const SPARE: Votes = { voters: 3, toleranceNow: 1 };
-const defragment = (at: number, votes: () => Votes = () => SPARE) =>
-  defragmentKind({ etcd: memberAt(at), store: createMaintenanceStore(memberAt(at)), clock: systemClock, votes });
-const isThere = (revision: number): Promise<boolean> =>
+const defragment = (memberIndex: number, votes: () => Votes = () => SPARE) =>
+  defineDefragmentJob({
+    etcd: memberAt(memberIndex),
+    store: createMaintenanceStore(memberAt(memberIndex)),
+    clock: systemClock,
+    votes,
+  });
+const isRevisionReadable = (revision: number): Promise<boolean> =>
   client.range({ prefix: 'fill/', limit: 1, revision: BigInt(revision) }).then(
     () => true,
     () => false,
   );
 
 describe('maintenance.compact', () => {
-  it('keeps the newest revisions and drops those before; with fewer there is nothing to do', async () => {
-    const kind = compactKind({ etcd: client });
-    expect(await kind.run({}, run('c0'))).toMatchObject({ compactedTo: null });
+  it('keeps the newest revisions, and does nothing if there are too few', async () => {
+    const kind = defineCompactJob({ etcd: client });
+    expect(await kind.run({}, fakeJobRun('c0'))).toMatchObject({ compactedTo: null });
     for (let at = 0; at < 30; at += 1)
       await Promise.all(
         Array.from({ length: 50 }, (_, n) =>
@@ -67,77 +72,82 @@ describe('maintenance.compact', () => {
         ),
       );
     const revision = Number((await client.status()).revision);
-    const result = await kind.run({ keep: 1_000 }, run('c1'));
+    const result = await kind.run({ keep: 1_000 }, fakeJobRun('c1'));
     expect(result).toMatchObject({ revision, compactedTo: revision - 1_000 });
-    expect([await isThere(revision - 1_000), await isThere(revision - 1_001)]).toEqual([true, false]);
-    expect(await kind.run({ keep: 1_200 }, run('c2'))).toMatchObject({ compactedTo: revision - 1_200 });
+    expect([await isRevisionReadable(revision - 1_000), await isRevisionReadable(revision - 1_001)]).toEqual([
+      true,
+      false,
+    ]);
+    expect(await kind.run({ keep: 1_200 }, fakeJobRun('c2'))).toMatchObject({ compactedTo: revision - 1_200 });
     expect(kind.problem({ keep: 10 })).not.toBeNull();
   });
 });
 
 describe('maintenance.defragment', () => {
-  it('makes the database of each member smaller, one at a time, the leader last', async () => {
+  it("shrinks each member's database, one at a time, with the leader last", async () => {
     await fill(60);
     await client.compact((await client.status()).revision);
     const before = await client.status();
-    const ended: string[] = [];
-    let together = 0;
-    let most = 0;
+    const finishOrder: string[] = [];
+    let concurrent = 0;
+    let maxConcurrent = 0;
     const results = await Promise.all(
       [0, 1, 2].map(async (at) => {
         const progress: JobRun['progress'] = ({ words }) => {
           if (words !== 'defragments') return;
-          together += 1;
-          most = Math.max(most, together);
+          concurrent += 1;
+          maxConcurrent = Math.max(maxConcurrent, concurrent);
         };
-        const result = (await defragment(at).run({}, run(`d${at}`, { progress }))) as {
+        const result = (await defragment(at).run({}, fakeJobRun(`d${at}`, { progress }))) as {
           member: string;
           bytesBefore: number;
           bytesAfter: number;
         };
-        together -= 1;
-        ended.push(result.member);
+        concurrent -= 1;
+        finishOrder.push(result.member);
         return result;
       }),
     );
     for (const { bytesBefore, bytesAfter } of results) expect(bytesAfter).toBeLessThan(bytesBefore / 2);
-    expect([most, ended.at(-1)]).toEqual([1, before.leaderId.toString(16)]);
+    expect([maxConcurrent, finishOrder.at(-1)]).toEqual([1, before.leaderId.toString(16)]);
     expect((await client.status()).dbSizeBytes).toBeLessThan(before.dbSizeBytes);
     expect(await createMaintenanceStore(client).state(new AbortController().signal)).toEqual({
       busy: false,
-      wishes: [],
+      waitingMemberIds: [],
     });
   });
 
-  it('waits while no vote can be spared, and is not refused where there is one voter only', async () => {
-    await expect(defragment(1, () => ({ voters: 3, toleranceNow: 0 })).run({}, run('e1'))).rejects.toMatchObject({
-      code: 'MEMBERSHIP_NOT_STABLE',
-    });
-    expect(await defragment(1, () => ({ voters: 1, toleranceNow: 0 })).run({}, run('e2'))).toMatchObject({
+  it('fails if no voter can be spared, unless the cluster has only one voter', async () => {
+    await expect(defragment(1, () => ({ voters: 3, toleranceNow: 0 })).run({}, fakeJobRun('e1'))).rejects.toMatchObject(
+      {
+        code: 'MEMBERSHIP_NOT_STABLE',
+      },
+    );
+    expect(await defragment(1, () => ({ voters: 1, toleranceNow: 0 })).run({}, fakeJobRun('e2'))).toMatchObject({
       bytesAfter: expect.any(Number),
     });
   });
 
-  it('waits for a member that is at it, and gives its place back when it is cancelled', async () => {
+  it('waits while the lock is held, and withdraws its request when it is canceled', async () => {
     const signal = new AbortController().signal;
     const store = createMaintenanceStore(client);
-    const lock = await store.begin({ ttlSeconds: 60, by: 'test' }, signal);
-    const over = new AbortController();
+    const lock = await store.acquireLock({ ttlSeconds: 60, by: 'test' }, signal);
+    const controller = new AbortController();
     const words: string[] = [];
     const waiting = defragment(2).run(
       {},
-      run('w1', {
-        signal: over.signal,
+      fakeJobRun('w1', {
+        signal: controller.signal,
         progress: (at) => {
           words.push(at.words);
-          if (words.length === 3) over.abort(new Error('cancelled'));
+          if (words.length === 3) controller.abort(new Error('cancelled'));
         },
       }),
     );
     await expect(waiting).rejects.toThrow('cancelled');
     expect(words).not.toContain('defragments');
-    expect(await store.state(signal)).toEqual({ busy: true, wishes: [] });
+    expect(await store.state(signal)).toEqual({ busy: true, waitingMemberIds: [] });
     await lock?.release();
-    expect(await defragment(2).run({}, run('w2'))).toMatchObject({ tookMs: expect.any(Number) });
+    expect(await defragment(2).run({}, fakeJobRun('w2'))).toMatchObject({ tookMs: expect.any(Number) });
   });
 });

@@ -1,3 +1,6 @@
+// A test fixture that runs the cluster's side of a join on a real single-member etcd, with a fake clock and stubbed
+// preflight checks.
+
 import { randomBytes } from 'node:crypto';
 import type { EventType } from '@quorate/core/events/event';
 import { failCheck, passCheck } from '@quorate/core/join/check-result';
@@ -11,33 +14,35 @@ import { createEventsStore } from '../../../../platform/events/store';
 import { keys } from '../../../../platform/store/keys';
 import type { Stored } from '../../../../platform/store/records';
 import { createEventToPut } from '../../../../platform/store/testing/event-to-put';
-import type { AuditedChange } from '../../../../platform/store/txn';
-import { createClusterSide, undoJoin } from '../cluster-side';
+import type { AuditedMutationContext } from '../../../../platform/store/txn';
+import { createClusterSide } from '../cluster-side';
 import { createJoinsStore, type JoinsStore } from '../store';
 import { createJoinTokens } from '../tokens';
-import { createJoinTokensStore, type JoinTokenRow, type JoinTokensStore } from '../tokens-store';
+import { createJoinTokensStore, type JoinTokenRecord, type JoinTokensStore } from '../tokens-store';
+import { undoJoin } from '../undo-join';
 import { NOON_MS } from './join-fixtures';
 
-export const NEVER = new AbortController().signal;
-/** A change by the administrator that is asked for once. */
-export const tokenChange = (part: Partial<AuditedChange> = {}): AuditedChange => ({
+export const NEVER_ABORTED = new AbortController().signal;
+/** Returns the mutation context of an administrator's request that is not a retry. */
+export const makeMutationContext = (overrides: Partial<AuditedMutationContext> = {}): AuditedMutationContext => ({
   actor: { name: 'administrator' },
-  once: { seed: () => randomBytes(32), isRepeat: false },
+  idempotency: { seed: () => randomBytes(32), isRetry: false },
   audit: { change: () => undefined },
-  signal: NEVER,
-  ...part,
+  signal: NEVER_ABORTED,
+  ...overrides,
 });
-export const FROM = '127.0.24.200';
-/** 64 hex digits stand for the fingerprint of a CA. */
+/** The source address of the test's join requests. */
+export const SOURCE_ADDRESS = '127.0.24.200';
+/** A fake CA fingerprint. */
 export const FINGERPRINT = `sha256:${'ab'.repeat(32)}`;
 
-/** Thrown by a failpoint: the replica "dies" there, and what it wrote stays. */
+/** Thrown by a failpoint to simulate a crash of the replica. Earlier writes remain in etcd. */
 export class Crash extends Error {
   override readonly name = 'Crash';
 }
 
-type Told = { readonly type: EventType; readonly subject: string; readonly detail: string };
-type SideDeps = Parameters<typeof createClusterSide>[0];
+type RecordedEvent = { readonly type: EventType; readonly subject: string; readonly detail: string };
+type ClusterSideOptions = Parameters<typeof createClusterSide>[0];
 
 export type AdmittingReplica = {
   readonly server: TestEtcd;
@@ -46,45 +51,48 @@ export type AdmittingReplica = {
   readonly joins: JoinsStore;
   readonly clock: FakeClock;
   readonly side: ReturnType<typeof createClusterSide>;
-  /** The same room on another client, a lossy store … */
-  readonly sideWith: (part: Partial<SideDeps>) => ReturnType<typeof createClusterSide>;
-  readonly undo: (joinId: string, reason: string, part?: Partial<SideDeps>) => Promise<string>;
+  /**
+   * Creates another instance of `side` with some dependencies replaced, such as an etcd client that loses responses.
+   */
+  readonly createSideWith: (overrides: Partial<ClusterSideOptions>) => ReturnType<typeof createClusterSide>;
+  readonly undo: (joinId: string, reason: string, overrides?: Partial<ClusterSideOptions>) => Promise<string>;
   readonly tokenService: ReturnType<typeof createJoinTokens>;
-  readonly events: Told[];
-  /** What was written with a token, newest first. */
-  readonly tokenEvents: () => Promise<Told[]>;
-  /** Failpoints in the order in which they were passed. */
-  readonly passed: string[];
-  readonly wakes: () => number;
-  /** The next time this point is reached the replica dies there. */
+  readonly events: RecordedEvent[];
+  /** Returns the events that were stored together with token changes, newest first. */
+  readonly tokenEvents: () => Promise<RecordedEvent[]>;
+  /** The failpoints that were reached, in order. */
+  readonly reachedFailpoints: string[];
+  /** Returns how often the membership loop was woken. */
+  readonly wakeCount: () => number;
+  /** Makes the replica crash the next time that it reaches this failpoint. */
   readonly crashAt: (point: string) => void;
-  /** While set, the checks of both sides fail. */
+  /** Makes the preflight checks fail or pass. */
   readonly failChecks: (on: boolean) => void;
-  /** A token and its stored row. */
-  readonly mint: (maxUses?: number) => Promise<{ readonly id: string; readonly plaintext: string }>;
+  /** Creates a join token and returns its ID and secret. */
+  readonly createToken: (maxUses?: number) => Promise<{ readonly id: string; readonly plaintext: string }>;
   readonly prepare: (joiner: Joiner, token: string) => Promise<void>;
   readonly admit: (joiner: Joiner, token: string) => ReturnType<ReturnType<typeof createClusterSide>['admit']>;
   readonly record: (joiner: Joiner) => Promise<Stored<JoinRecord>>;
-  readonly token: (id: string) => Promise<JoinTokenRow>;
-  /** Peer URLs of the learners that etcd lists. */
+  readonly token: (id: string) => Promise<JoinTokenRecord>;
+  /** Returns the peer URLs of the learners in etcd. */
   readonly learners: () => Promise<string[]>;
-  /** Removes every learner, join and admission. */
+  /** Removes all learners, join records, tokens and events, and the admission key. */
   readonly reset: () => Promise<void>;
 };
 
-/** The cluster's side of a join on a real etcd of one member. Stop `server` in afterAll. */
+/** Starts the fixture on the given loopback address. The caller must stop `server` in `afterAll`. */
 export const startAdmittingReplica = async (address: string): Promise<AdmittingReplica> => {
   const server = await startTestEtcd({ address });
   const etcd = server.client;
   const clock = createFakeClock(NOON_MS);
   const tokens = createJoinTokensStore(etcd);
   const joins = createJoinsStore(etcd, tokens);
-  const events: Told[] = [];
-  const passed: string[] = [];
-  let wakes = 0;
+  const events: RecordedEvent[] = [];
+  const reachedFailpoints: string[] = [];
+  let wakeCount = 0;
   let crashPoint: string | null = null;
   let checksFail = false;
-  const deps: SideDeps = {
+  const deps: ClusterSideOptions = {
     etcd,
     joins,
     tokens,
@@ -92,10 +100,10 @@ export const startAdmittingReplica = async (address: string): Promise<AdmittingR
     logger: silentLogger,
     recordEvent: (event) => void events.push(event),
     wakeMembership: () => {
-      wakes += 1;
+      wakeCount += 1;
     },
     failpoint: (point) => {
-      passed.push(point);
+      reachedFailpoints.push(point);
       if (point !== crashPoint) return;
       crashPoint = null;
       throw new Crash(`died at ${point}`);
@@ -106,13 +114,13 @@ export const startAdmittingReplica = async (address: string): Promise<AdmittingR
   };
   const side = createClusterSide(deps);
   const tokenService = createJoinTokens({
-    handsOn: () => null,
+    installerCaSha256: () => null,
     store: tokens,
     clock,
     eventToPut: createEventToPut(etcd),
     caFingerprint: FINGERPRINT,
     clusterToken: 'quorate-cluster',
-    replicaUrls: () => URLS,
+    replicaUrls: () => REPLICA_URLS,
   });
   return {
     server,
@@ -121,8 +129,8 @@ export const startAdmittingReplica = async (address: string): Promise<AdmittingR
     joins,
     clock,
     side,
-    sideWith: (part) => createClusterSide({ ...deps, ...part }),
-    undo: (joinId, reason, part = {}) => undoJoin({ ...deps, ...part }, { joinId, reason }, NEVER),
+    createSideWith: (overrides) => createClusterSide({ ...deps, ...overrides }),
+    undo: (joinId, reason, overrides = {}) => undoJoin({ ...deps, ...overrides }, { joinId, reason }, NEVER_ABORTED),
     tokenService,
     events,
     tokenEvents: async () =>
@@ -131,22 +139,23 @@ export const startAdmittingReplica = async (address: string): Promise<AdmittingR
         subject,
         detail,
       })),
-    passed,
-    wakes: () => wakes,
+    reachedFailpoints,
+    wakeCount: () => wakeCount,
     crashAt: (point) => {
       crashPoint = point;
     },
     failChecks: (on) => {
       checksFail = on;
     },
-    mint: async (maxUses = 1) => {
-      const minted = await tokenService.create({ kind: 'cluster', maxUses }, tokenChange());
-      return { id: minted.token.id, plaintext: minted.plaintext };
+    createToken: async (maxUses = 1) => {
+      const created = await tokenService.create({ kind: 'cluster', maxUses }, makeMutationContext());
+      return { id: created.token.id, plaintext: created.plaintext };
     },
-    prepare: async (joiner, token) => void (await side.prepare(prepareRequest(joiner, token), FROM, NEVER)),
-    admit: (joiner, token) => side.admit(commitRequest(joiner, token), FROM, NEVER),
-    record: async (joiner) => found(await joins.get(joiner.joinId)),
-    token: async (id) => found(await tokens.get(id)).value,
+    prepare: async (joiner, token) =>
+      void (await side.prepare(prepareRequest(joiner, token), SOURCE_ADDRESS, NEVER_ABORTED)),
+    admit: (joiner, token) => side.admit(commitRequest(joiner, token), SOURCE_ADDRESS, NEVER_ABORTED),
+    record: async (joiner) => required(await joins.get(joiner.joinId)),
+    token: async (id) => required(await tokens.get(id)).value,
     learners: async () =>
       (await etcd.memberList()).filter((member) => member.isLearner).flatMap((member) => [...member.peerUrls]),
     reset: async () => {
@@ -157,16 +166,18 @@ export const startAdmittingReplica = async (address: string): Promise<AdmittingR
       ])
         for (const { key } of kvs) await etcd.txn({ compares: [], then: [{ kind: 'delete', key }] });
       events.length = 0;
-      passed.length = 0;
+      reachedFailpoints.length = 0;
       crashPoint = null;
       checksFail = false;
     },
   };
 };
 
-export const URLS = ['https://127.0.24.1:8443', 'https://127.0.24.2:8443'];
+/** The replica URLs of the fake cluster. */
+export const REPLICA_URLS = ['https://127.0.24.1:8443', 'https://127.0.24.2:8443'];
 const CHECK = { id: 'dial-back-peer', side: 'cluster', detail: 'the port answers' } as const;
 
+/** Builds a prepare request without dial-back nonces. */
 export const prepareRequest = (joiner: Joiner, token: string): PrepareRequest => ({
   v: 1,
   token,
@@ -175,6 +186,7 @@ export const prepareRequest = (joiner: Joiner, token: string): PrepareRequest =>
   sentAt: new Date(NOON_MS).toISOString(),
 });
 
+/** Builds a commit request with a placeholder CSR. */
 export const commitRequest = (joiner: Joiner, token: string): CommitRequest => ({
   v: 1,
   token,
@@ -182,7 +194,7 @@ export const commitRequest = (joiner: Joiner, token: string): CommitRequest => (
   csrPem: 'not looked at here',
 });
 
-const found = <T>(value: T | null): T => {
+const required = <T>(value: T | null): T => {
   if (value === null) throw new Error('there is no such record');
   return value;
 };

@@ -1,3 +1,5 @@
+// Test helpers for the data directory of a joining host, and a realistic commit response to install in it.
+
 import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
@@ -8,8 +10,8 @@ import { generateKey } from '@quorate/pki/keys';
 import { issueLeaf } from '@quorate/pki/leaf';
 import type { InstallPaths } from '../install';
 
-/** Paths of a host whose whole life lies in one temporary directory. */
-export const pathsIn = (dataDir: string): InstallPaths => ({
+/** Returns the paths of a host that keeps all of its files in `dataDir`. */
+export const makeInstallPaths = (dataDir: string): InstallPaths => ({
   dataDir,
   etcdDir: join(dataDir, 'etcd'),
   caCertFile: join(dataDir, 'ca', 'cluster-ca.crt'),
@@ -18,10 +20,12 @@ export const pathsIn = (dataDir: string): InstallPaths => ({
   pkiDir: join(dataDir, 'pki'),
 });
 
+/** Creates a temporary data directory. */
 export const makeDataDir = (): Promise<string> => mkdtemp(join(tmpdir(), 'quorate-install-'));
+/** Removes a data directory and its content. */
 export const removeDataDir = (dataDir: string): Promise<void> => rm(dataDir, { recursive: true, force: true });
 
-/** Files of a replica that was a cluster of its own. */
+/** The files of a replica that previously formed a single-member cluster. */
 const OLD_FILES: Readonly<Record<string, string>> = {
   'identity.json':
     '{"v":1,"clusterId":"0123456789abcdef","memberName":"old","generation":1,"peerUrl":"https://127.0.24.200:2380","joinId":null}',
@@ -37,6 +41,7 @@ const OLD_FILES: Readonly<Record<string, string>> = {
   'setup-secret': 'old secret',
 };
 
+/** Fills the data directory with the files of a previous cluster. */
 export const writeOldData = async (dataDir: string): Promise<void> => {
   for (const [name, text] of Object.entries(OLD_FILES)) {
     await mkdir(dirname(join(dataDir, name)), { recursive: true });
@@ -44,8 +49,8 @@ export const writeOldData = async (dataDir: string): Promise<void> => {
   }
 };
 
-/** Every file of a host by its path, without the sidecar of the join and what was set aside. */
-export const filesOf = async (dataDir: string): Promise<Record<string, string>> => {
+/** Returns the content of every file in the data directory by relative path, except for `join/` and `set-aside/`. */
+export const readHostFiles = async (dataDir: string): Promise<Record<string, string>> => {
   const files: Record<string, string> = {};
   for (const entry of await readdir(dataDir, { recursive: true, withFileTypes: true })) {
     const path = relative(dataDir, join(entry.parentPath, entry.name));
@@ -54,16 +59,16 @@ export const filesOf = async (dataDir: string): Promise<Record<string, string>> 
   return files;
 };
 
-/** What a cluster answers a joiner called n1 whose key this is. */
-export const makeAnswer = async (): Promise<{
-  readonly answer: CommitResponse;
+/** Creates a CA, a key for a joining host named n1, and the commit response for that host. */
+export const makeCommitResponse = async (): Promise<{
+  readonly commitResponse: CommitResponse;
   readonly keyPem: string;
   readonly publicKeySha256: string;
 }> => {
   const [ca, key] = await Promise.all([createClusterCa({ now: Date.now }), generateKey('ec')]);
   const subject = { clusterId: ca.clusterId, generation: 3, memberName: 'n1', hosts: ['127.0.24.200'] };
   const leaf = (kind: 'peer' | 'replica' | 'server') => issueLeaf(ca, { ...subject, kind }, key.publicKeyPem);
-  const answer: CommitResponse = {
+  const commitResponse: CommitResponse = {
     clusterId: ca.clusterId,
     generation: 3,
     generationSinceMs: null,
@@ -83,5 +88,5 @@ export const makeAnswer = async (): Promise<{
       },
     ],
   };
-  return { answer, keyPem: key.keyPem, publicKeySha256: publicKeySha256(key.keyPem) };
+  return { commitResponse, keyPem: key.keyPem, publicKeySha256: publicKeySha256(key.keyPem) };
 };

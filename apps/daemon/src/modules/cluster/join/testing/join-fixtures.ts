@@ -1,17 +1,19 @@
+// Builds joining hosts, join records and join tokens for tests.
+
 import { createHash } from 'node:crypto';
 import type { JoinRecord } from '@quorate/core/join/join-record';
 import type { Joiner } from '@quorate/core/join/wire';
-import type { JoinTokenRow } from '../tokens-store';
+import type { JoinTokenRecord } from '../tokens-store';
 
-/** Noon of a day; only differences count. */
+/** An arbitrary fixed time, in Unix milliseconds. */
 export const NOON_MS = Date.UTC(2026, 0, 15, 12);
 
-/** A join id made of one number. */
-export const joinIdOf = (number: number): string => number.toString(16).padStart(32, '0');
+/** Returns a deterministic join ID for a number. */
+export const makeJoinId = (number: number): string => number.toString(16).padStart(32, '0');
 
-/** A joiner of its own for each number: name, addresses and key differ. */
-export const makeJoiner = (number: number, part: Partial<Joiner> = {}): Joiner => ({
-  joinId: joinIdOf(number),
+/** Builds a joining host whose name, addresses and key are derived from the number. */
+export const makeJoiner = (number: number, overrides: Partial<Joiner> = {}): Joiner => ({
+  joinId: makeJoinId(number),
   name: `n${number}`,
   peerUrl: `https://127.0.24.200:${20_000 + number}`,
   replicaUrl: `https://127.0.24.200:${30_000 + number}`,
@@ -20,13 +22,13 @@ export const makeJoiner = (number: number, part: Partial<Joiner> = {}): Joiner =
   clusterToken: 'quorate-cluster',
   versions: { quorate: '0.1.0', etcd: '3.5.16' },
   timers: { heartbeatMs: 100, electionMs: 1_000 },
-  ...part,
+  ...overrides,
 });
 
-/** A join whose checks passed; not admitted yet. */
-export const makeJoin = (number: number, part: Partial<JoinRecord> = {}): JoinRecord => ({
+/** Builds the record of a join that has passed its checks but is not admitted yet. */
+export const makeJoin = (number: number, overrides: Partial<JoinRecord> = {}): JoinRecord => ({
   v: 1,
-  id: joinIdOf(number),
+  id: makeJoinId(number),
   phase: 'checked',
   joiner: makeJoiner(number),
   tokenId: 'token1',
@@ -39,11 +41,11 @@ export const makeJoin = (number: number, part: Partial<JoinRecord> = {}): JoinRe
   leaderIndexAtStart: null,
   progressedAtMs: NOON_MS,
   undoneReason: null,
-  ...part,
+  ...overrides,
 });
 
-/** An unused token for one replica, an hour long. */
-export const makeToken = (id: string, part: Partial<JoinTokenRow> = {}): JoinTokenRow => ({
+/** Builds an unused single-use replica token that is valid for an hour. */
+export const makeToken = (id: string, overrides: Partial<JoinTokenRecord> = {}): JoinTokenRecord => ({
   v: 1,
   id,
   kind: 'cluster',
@@ -55,5 +57,5 @@ export const makeToken = (id: string, part: Partial<JoinTokenRow> = {}): JoinTok
   maxUses: 1,
   revokedAtMs: null,
   uses: [],
-  ...part,
+  ...overrides,
 });

@@ -4,41 +4,49 @@ import type { TLSSocket } from 'node:tls';
 import { AppError } from '@quorate/core/errors/app-error';
 import { toProblem } from '@quorate/core/errors/problem';
 import { createReplicaClient, type ReplicaClient } from '@quorate/host/replica-client';
-import type { ClusterCa, KeyAndCert } from '@quorate/pki/api';
 import { createClusterCa } from '@quorate/pki/ca';
 import { createLeaf } from '@quorate/pki/leaf';
 import { pinnedTlsOptions } from '@quorate/pki/pinned-tls';
+import type { ClusterCa, KeyAndCert } from '@quorate/pki/types';
 
-export type Asked = {
-  /** "POST /v1/cluster/join" */
-  readonly what: string;
+/** A request that a scripted replica received. */
+export type ReceivedRequest = {
+  /** The method and path, such as `POST /v1/cluster/join`. */
+  readonly route: string;
   readonly body: unknown;
-  /** Common name of the client's certificate; null without one. */
-  readonly by: string | null;
+  /** The common name of the client certificate, or null if the client sent none. */
+  readonly clientName: string | null;
 };
 
-/** What to answer: a JSON body, a refusal, or `cut`, which breaks the connection instead. */
-export type Answer = AppError | 'cut' | { readonly [key: string]: unknown };
+/** A scripted response: a JSON body, an error, or `cut`, which closes the connection without a response. */
+export type ScriptedResponse = AppError | 'cut' | { readonly [key: string]: unknown };
 
 export type ScriptedReplica = {
   readonly url: string;
-  readonly asked: readonly Asked[];
-  /** Forgets what was asked and scripted. */
+  readonly requests: readonly ReceivedRequest[];
+  /** Clears the recorded requests and the script. */
   readonly reset: () => void;
-  /** What is answered from now on. */
-  readonly script: (answer: (asked: Asked, count: number) => Answer | Promise<Answer>) => void;
+  /**
+   * Sets the function that produces responses. `count` is the number of requests to this route so far, starting at 1.
+   */
+  readonly script: (
+    scripted: (request: ReceivedRequest, count: number) => ScriptedResponse | Promise<ScriptedResponse>,
+  ) => void;
   readonly close: () => Promise<void>;
 };
 
 export type ScriptedCluster = {
   readonly ca: ClusterCa;
-  /** A replica listener with a certificate of this CA, whose answers the test writes. */
+  /** Starts a replica listener that has a certificate from this CA and sends scripted responses. */
   readonly replica: (address: string) => Promise<ScriptedReplica>;
-  /** A client with the certificate of the replica of that name. The caller closes it. */
+  /** Creates a client with the certificate of the named replica. The caller must close the client. */
   readonly client: (memberName: string) => Promise<ReplicaClient>;
 };
 
-/** Real TLS, real certificates, real HTTP; only what a replica would answer is made up. */
+/**
+ * Creates a fake cluster for tests of the joining host. TLS, certificates and HTTP are real, and the test scripts the
+ * responses of the replicas.
+ */
 export const createScriptedCluster = async (): Promise<ScriptedCluster> => {
   const ca = await createClusterCa({ now: Date.now });
   const leaf = (kind: 'server' | 'replica', memberName: string, hosts: readonly string[]): Promise<KeyAndCert> =>
@@ -54,9 +62,9 @@ export const createScriptedCluster = async (): Promise<ScriptedCluster> => {
 };
 
 const listen = async (ca: ClusterCa, pair: KeyAndCert, address: string): Promise<ScriptedReplica> => {
-  const asked: Asked[] = [];
+  const requests: ReceivedRequest[] = [];
   const unscripted = () => new AppError('INTERNAL', { message: 'nothing is scripted' });
-  let answerOf: (asked: Asked, count: number) => Answer | Promise<Answer> = unscripted;
+  let respond: (requests: ReceivedRequest, count: number) => ScriptedResponse | Promise<ScriptedResponse> = unscripted;
   const tls = {
     key: pair.keyPem,
     cert: `${pair.certPem}\n${ca.certPem}`,
@@ -70,35 +78,35 @@ const listen = async (ca: ClusterCa, pair: KeyAndCert, address: string): Promise
     request.on('data', (chunk: Buffer) => chunks.push(chunk));
     request.on('end', async () => {
       const text = Buffer.concat(chunks).toString('utf8');
-      const by = (request.socket as TLSSocket).getPeerCertificate().subject?.CN ?? null;
-      const question: Asked = {
-        what: `${request.method} ${request.url}`,
+      const clientName = (request.socket as TLSSocket).getPeerCertificate().subject?.CN ?? null;
+      const received: ReceivedRequest = {
+        route: `${request.method} ${request.url}`,
         body: text === '' ? null : JSON.parse(text),
-        by: by as string | null,
+        clientName: clientName as string | null,
       };
-      asked.push(question);
-      const answer = await answerOf(question, asked.filter(({ what }) => what === question.what).length);
-      if (answer === 'cut') return request.socket.destroy();
-      const problem = answer instanceof AppError ? toProblem(answer, 'request-1') : null;
+      requests.push(received);
+      const scripted = await respond(received, requests.filter(({ route }) => route === received.route).length);
+      if (scripted === 'cut') return request.socket.destroy();
+      const problem = scripted instanceof AppError ? toProblem(scripted, 'request-1') : null;
       response.writeHead(problem?.status ?? 200, {
         'content-type': problem ? 'application/problem+json' : 'application/json',
       });
-      response.end(JSON.stringify(problem ?? answer));
+      response.end(JSON.stringify(problem ?? scripted));
     });
   });
   server.listen(0, address);
   await once(server, 'listening');
   const bound = server.address();
-  if (bound === null || typeof bound === 'string') throw new Error('a TCP server has a port');
+  if (bound === null || typeof bound === 'string') throw new Error('expected the server to listen on a TCP port');
   return {
     url: `https://${address}:${bound.port}`,
-    asked,
+    requests,
     reset: () => {
-      asked.length = 0;
-      answerOf = unscripted;
+      requests.length = 0;
+      respond = unscripted;
     },
     script: (next) => {
-      answerOf = next;
+      respond = next;
     },
     close: async () => {
       server.closeAllConnections();

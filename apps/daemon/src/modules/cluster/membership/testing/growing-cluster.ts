@@ -1,3 +1,6 @@
+// A test fixture for the membership loop: real etcd voters, the join stores, a fake clock, and helpers that add
+// learners.
+
 import { setMaxListeners } from 'node:events';
 import type { EventType } from '@quorate/core/events/event';
 import type { JoinRecord } from '@quorate/core/join/join-record';
@@ -7,54 +10,57 @@ import type { TestMember } from '@quorate/etcd/testing/test-member';
 import { silentLogger } from '@quorate/kit/logger';
 import { createFakeClock, type FakeClock } from '@quorate/kit/testing/fake-clock';
 import type { Stored } from '../../../../platform/store/records';
-import { undoJoin } from '../../join/cluster-side';
 import { createJoinsStore, type JoinsStore } from '../../join/store';
-import { joinIdOf, makeJoin, makeJoiner, makeToken, NOON_MS } from '../../join/testing/join-fixtures';
+import { makeJoin, makeJoiner, makeJoinId, makeToken, NOON_MS } from '../../join/testing/join-fixtures';
 import { createJoinTokensStore, type JoinTokensStore } from '../../join/tokens-store';
+import { undoJoin } from '../../join/undo-join';
 import type { MembershipDeps } from '../membership';
 
-export const NEVER = new AbortController().signal;
-setMaxListeners(0, NEVER);
+export const NEVER_ABORTED = new AbortController().signal;
+setMaxListeners(0, NEVER_ABORTED);
 export const EVICT_AFTER_MS = 300_000;
 
 export type GrowingCluster = {
   readonly etcd: EtcdClient;
   readonly members: TestCluster['members'];
-  readonly newcomer: TestCluster['newcomer'];
+  readonly createJoiner: TestCluster['createJoiner'];
   readonly tokens: JoinTokensStore;
   readonly joins: JoinsStore;
   readonly clock: FakeClock;
   readonly events: { readonly type: EventType; readonly subject: string; readonly detail: string }[];
+  /** Returns how often `onChange` was called. */
   readonly changes: () => number;
-  /** The voter's view: each member of `up` is in contact and has applied what its etcd says. */
-  readonly deps: (part?: Partial<MembershipDeps>) => MembershipDeps;
-  /** Puts a started learner in contact with the voter. */
-  readonly hear: (member: TestMember) => Promise<void>;
-  /** An admitted join without a learner yet. */
-  readonly admit: (number: number, peerUrl: string, part?: Partial<JoinRecord>) => Promise<Stored<JoinRecord>>;
-  /** An admitted join with its learner, which does not run. */
-  readonly admitLearner: (number: number, peerUrl: string, part?: Partial<JoinRecord>) => Promise<EtcdMember>;
-  readonly record: (number: number) => Promise<JoinRecord>;
-  readonly uses: (number: number) => Promise<number>;
+  /** Builds the dependencies of a membership round. Only members passed to `markReachable` count as reachable. */
+  readonly deps: (overrides?: Partial<MembershipDeps>) => MembershipDeps;
+  /** Makes a started learner count as reachable, with its current applied index. */
+  readonly markReachable: (member: TestMember) => Promise<void>;
+  /** Creates an admitted join that has no learner yet. */
+  readonly admit: (joinNumber: number, peerUrl: string, overrides?: Partial<JoinRecord>) => Promise<Stored<JoinRecord>>;
+  /** Creates an admitted join and adds its learner to etcd, without starting the learner. */
+  readonly admitLearner: (joinNumber: number, peerUrl: string, overrides?: Partial<JoinRecord>) => Promise<EtcdMember>;
+  readonly record: (joinNumber: number) => Promise<JoinRecord>;
+  /** Returns the number of consumed uses of the join's token. */
+  readonly uses: (joinNumber: number) => Promise<number>;
+  /** Returns the peer URLs of the learners in etcd. */
   readonly learners: () => Promise<string[]>;
   readonly stop: () => Promise<void>;
 };
 
-/** Voters on real etcd, and the stores that the membership room works with. `spare` are addresses of newcomers. */
+/** Starts one voter per address. `spare` lists the addresses of members that may join later. */
 export const startGrowingCluster = async (
   addresses: readonly string[],
   spare: readonly string[] = [],
 ): Promise<GrowingCluster> => {
   const cluster = await startTestCluster(addresses, spare);
   const etcd = cluster.members[0]?.client;
-  if (!etcd) throw new Error('a cluster has a member');
+  if (!etcd) throw new Error('expected the cluster to have a member');
   const clock = createFakeClock(NOON_MS);
   const tokens = createJoinTokensStore(etcd);
   const joins = createJoinsStore(etcd, tokens);
   const events: { type: EventType; subject: string; detail: string }[] = [];
-  const heard = new Map<string, bigint>();
+  const appliedIndexes = new Map<string, bigint>();
   let changes = 0;
-  const join = {
+  const joinDeps = {
     etcd,
     joins,
     tokens,
@@ -65,72 +71,72 @@ export const startGrowingCluster = async (
   };
 
   const admit = async (
-    number: number,
+    joinNumber: number,
     peerUrl: string,
-    part: Partial<JoinRecord> = {},
+    overrides: Partial<JoinRecord> = {},
   ): Promise<Stored<JoinRecord>> => {
-    const tokenId = `token-${number}`;
+    const tokenId = `token-${joinNumber}`;
     await tokens.create(makeToken(tokenId));
-    const record = makeJoin(number, { tokenId, joiner: makeJoiner(number, { peerUrl }) });
+    const record = makeJoin(joinNumber, { tokenId, joiner: makeJoiner(joinNumber, { peerUrl }) });
     await joins.reserve(record, null);
     const stored = await joins.get(record.id);
     const token = await tokens.get(tokenId);
-    if (!stored || !token) throw new Error('both were just written');
+    if (!stored || !token) throw new Error('expected the join and the token to exist');
     const use = { joinId: record.id, memberName: record.joiner.name, atMs: clock.now(), from: record.from };
-    const admitted = { ...record, admittedAtMs: clock.now(), progressedAtMs: clock.now(), ...part };
-    if (!(await joins.admit({ join: stored, record: admitted, token, tokenRow: { ...token.value, uses: [use] } })))
+    const admitted = { ...record, admittedAtMs: clock.now(), progressedAtMs: clock.now(), ...overrides };
+    if (!(await joins.admit({ join: stored, record: admitted, token, updatedToken: { ...token.value, uses: [use] } })))
       throw new Error('another join is admitted');
-    const fresh = await joins.get(record.id);
-    if (!fresh) throw new Error('it was just written');
-    return fresh;
+    const reloaded = await joins.get(record.id);
+    if (!reloaded) throw new Error('expected the join to exist');
+    return reloaded;
   };
 
   return {
     etcd,
     members: cluster.members,
-    newcomer: cluster.newcomer,
+    createJoiner: cluster.createJoiner,
     tokens,
     joins,
     clock,
     events,
     changes: () => changes,
-    deps: (part = {}) => ({
-      ...join,
+    deps: (overrides = {}) => ({
+      ...joinDeps,
       policy: { maxLagEntries: 1_000, evictAfterMs: EVICT_AFTER_MS },
-      undoJoin: (wish, signal) => undoJoin(join as Parameters<typeof undoJoin>[0], wish, signal),
+      undoJoin: (request, signal) => undoJoin(joinDeps as Parameters<typeof undoJoin>[0], request, signal),
       onChange: () => {
         changes += 1;
       },
-      contactOf: (memberId) => {
-        const appliedIndex = heard.get(memberId);
+      getContact: (memberId) => {
+        const appliedIndex = appliedIndexes.get(memberId);
         return appliedIndex === undefined ? null : { appliedIndex, isUp: true };
       },
-      reportOf: () => null,
+      getJoinReport: () => null,
       firstSeenMs: () => NOON_MS,
-      ...part,
+      ...overrides,
     }),
-    hear: async (member) => {
+    markReachable: async (member) => {
       const status = await member.client.status();
-      heard.set(status.memberId.toString(16), status.raftAppliedIndex);
+      appliedIndexes.set(status.memberId.toString(16), status.raftAppliedIndex);
     },
     admit,
-    admitLearner: async (number, peerUrl, part = {}) => {
-      const stored = await admit(number, peerUrl);
+    admitLearner: async (joinNumber, peerUrl, overrides = {}) => {
+      const stored = await admit(joinNumber, peerUrl);
       const member = await etcd.memberAddLearner(peerUrl);
       await joins.replace(stored, {
         ...stored.value,
         phase: 'learner-added',
         memberId: member.id.toString(16),
-        ...part,
+        ...overrides,
       });
       return member;
     },
-    record: async (number) => {
-      const found = await joins.get(joinIdOf(number));
-      if (!found) throw new Error(`there is no join ${number}`);
-      return found.value;
+    record: async (joinNumber) => {
+      const stored = await joins.get(makeJoinId(joinNumber));
+      if (!stored) throw new Error(`there is no join ${joinNumber}`);
+      return stored.value;
     },
-    uses: async (number) => (await tokens.get(`token-${number}`))?.value.uses.length ?? -1,
+    uses: async (joinNumber) => (await tokens.get(`token-${joinNumber}`))?.value.uses.length ?? -1,
     learners: async () =>
       (await etcd.memberList()).filter((member) => member.isLearner).flatMap((member) => [...member.peerUrls]),
     stop: cluster.stop,

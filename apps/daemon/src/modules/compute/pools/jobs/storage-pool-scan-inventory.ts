@@ -1,4 +1,7 @@
-/** The inventory of a pool as a file: a head, then a line for each file in the order of the walk. Read and written line by line. */
+/**
+ * Reads and writes the inventory of a directory scan, line by line. The inventory is a JSON Lines file with a header,
+ * followed by one line for each file in the order of the walk.
+ */
 import { createReadStream } from 'node:fs';
 import { mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
@@ -6,23 +9,24 @@ import { createInterface } from 'node:readline';
 import { syncDirectory } from '@quorate/kit/atomic-file';
 import { z } from 'zod';
 
-/** Path, size in bytes, time of the last change in nanoseconds, SHA-256 in hex. */
+/** One file: its path (`p`), size in bytes (`s`), modification time in nanoseconds (`m`) and SHA-256 in hex (`h`). */
 const LineSchema = z.object({ p: z.string(), s: z.number(), m: z.string(), h: z.string() });
 export type InventoryLine = z.infer<typeof LineSchema>;
-const HeadSchema = z.object({ v: z.literal(1), pool: z.string() });
+const HeaderSchema = z.object({ v: z.literal(1), pool: z.string() });
 
+/** A cursor over the lines of an inventory. */
 export type InventoryReader = {
-  /** The line it stands at; null: there are no more. */
+  /** Returns the current line, or null at the end. */
   readonly line: () => InventoryLine | null;
   readonly next: () => Promise<void>;
-  /** 0 to 1; null without a file. */
-  readonly share: () => number | null;
-  /** False: it ended at a line that cannot be read; what would follow is not known. */
-  readonly isSound: () => boolean;
+  /** Returns the fraction of the file that has been read, from 0 to 1, or null if there is no file. */
+  readonly fractionRead: () => number | null;
+  /** Returns false if reading stopped at a corrupt line, so that the rest of the inventory is unknown. */
+  readonly isIntact: () => boolean;
   readonly close: () => void;
 };
 
-/** Stands at the first line. Without a file, or with one of another pool, it is empty. */
+/** Opens an inventory at its first line. The inventory is empty if the file is missing or belongs to another pool. */
 export const readInventory = async (path: string, pool: string): Promise<InventoryReader> => {
   const size = await stat(path).then(
     (found) => found.size,
@@ -32,58 +36,62 @@ export const readInventory = async (path: string, pool: string): Promise<Invento
     return {
       line: () => null,
       next: async () => undefined,
-      share: () => null,
-      isSound: () => true,
+      fractionRead: () => null,
+      isIntact: () => true,
       close: () => undefined,
     };
   const stream = createReadStream(path, { encoding: 'utf8' });
   const lines = createInterface({ input: stream, crlfDelay: Number.POSITIVE_INFINITY })[Symbol.asyncIterator]();
   let line: InventoryLine | null = null;
-  let isSound = true;
+  let isIntact = true;
   const read = async <S extends z.ZodType>(schema: S): Promise<z.output<S> | null> => {
-    if (!isSound) return null;
+    if (!isIntact) return null;
     const { value, done } = await lines.next().catch(() => ({ value: '', done: false }));
     if (done === true) return null;
-    const parsed = schema.safeParse(jsonOf(String(value)));
-    isSound = parsed.success;
+    const parsed = schema.safeParse(parseJson(String(value)));
+    isIntact = parsed.success;
     return parsed.success ? parsed.data : null;
   };
   const next = async (): Promise<void> => {
     line = await read(LineSchema);
   };
-  const head = await read(HeadSchema);
-  if (head?.pool !== pool) isSound = false;
+  const header = await read(HeaderSchema);
+  if (header?.pool !== pool) isIntact = false;
   await next();
   return {
     line: () => line,
     next,
-    share: () => (size === 0 ? 1 : stream.bytesRead / size),
-    isSound: () => isSound,
+    fractionRead: () => (size === 0 ? 1 : stream.bytesRead / size),
+    isIntact: () => isIntact,
     close: () => stream.destroy(),
   };
 };
 
+/** Writes a new inventory to a temporary file. */
 export type InventoryWriter = {
   readonly add: (line: InventoryLine) => Promise<void>;
-  /** Puts it in the place of the one before, as a whole. */
+  /** Atomically replaces the previous inventory. */
   readonly finish: () => Promise<void>;
-  /** Removes what was written; nothing after `finish`. */
+  /** Closes the file, and deletes it unless `finish` was called. */
   readonly close: () => Promise<void>;
 };
 
 const CHUNK_CHARS = 64 * 1024;
 
-/** `by` tells this try from others; what they left behind is removed. */
+/**
+ * Starts a new inventory, and deletes the temporary files of earlier attempts. `attemptId` makes the temporary file's
+ * name unique.
+ */
 export const writeInventory = async (
   path: string,
-  { pool, by }: { readonly pool: string; readonly by: string },
+  { pool, attemptId }: { readonly pool: string; readonly attemptId: string },
 ): Promise<InventoryWriter> => {
   const directory = dirname(path);
   await mkdir(directory, { recursive: true, mode: 0o700 });
   const prefix = `.${basename(path)}.`;
   for (const name of await readdir(directory))
     if (name.startsWith(prefix)) await rm(join(directory, name), { force: true });
-  const temporary = join(directory, `${prefix}${by}.tmp`);
+  const temporary = join(directory, `${prefix}${attemptId}.tmp`);
   const file = await open(temporary, 'wx', 0o600);
   let pending = `${JSON.stringify({ v: 1, pool })}\n`;
   let isFinished = false;
@@ -111,7 +119,7 @@ export const writeInventory = async (
   };
 };
 
-const jsonOf = (text: string): unknown => {
+const parseJson = (text: string): unknown => {
   try {
     return JSON.parse(text);
   } catch {

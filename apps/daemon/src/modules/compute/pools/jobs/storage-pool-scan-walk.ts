@@ -1,36 +1,45 @@
-/** Goes through a directory tree in a fixed order, one directory in memory at a time (and those above it). Follows no symbolic link. */
+/**
+ * Walks a directory tree in a fixed order for the directory scan job, without following symbolic links. Only the
+ * current directory and its ancestors are held in memory.
+ */
 import type { BigIntStats } from 'node:fs';
 import { lstat, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 
-/** `path` is relative to the pool, with "/" between names. */
-export type Seen =
+/** One entry of the walk. `path` is relative to the root, with "/" as the separator. */
+export type WalkEntry =
   | { readonly kind: 'file'; readonly path: string; readonly stats: BigIntStats }
   | { readonly kind: 'directory'; readonly path: string }
-  /** `isTree`: what lies below it is not known either. */
+  /** `isTree` means that everything below the path is also unknown. */
   | { readonly kind: 'unreadable'; readonly path: string; readonly isTree: boolean; readonly reason: string }
-  /** It was there a moment ago. */
+  /** The entry was deleted after its directory was listed. */
   | { readonly kind: 'vanished'; readonly path: string }
-  /** A symbolic link, a socket, a device. */
+  /** A symbolic link, socket or device. */
   | { readonly kind: 'other'; readonly path: string };
 
-/** Sorts paths as they are walked: what lies in a directory stands right behind it, before names that go on with other characters. */
-export const orderOf = (path: string): string => path.replaceAll('/', '\0');
+/**
+ * Returns a key that sorts paths in walk order: a directory's content comes directly after the directory, before longer
+ * names with the same prefix.
+ */
+export const toSortKey = (path: string): string => path.replaceAll('/', '\0');
 
-/** What a file system said: ENOENT, EACCES … */
-export const reasonOf = (error: unknown): string =>
+/** Returns the code of a file system error, such as ENOENT or EACCES. */
+export const getErrorCode = (error: unknown): string =>
   error instanceof Error && 'code' in error ? String(error.code) : 'unknown';
 
-/** Everything below `root`, in the order of `orderOf`. Throws when the root itself cannot be read. */
-export async function* walkTree(root: string, signal: AbortSignal): AsyncGenerator<Seen> {
-  yield* walkNames(root, '', { names: await namesIn(root), signal });
+/** Yields all entries below `root`, in the order of `toSortKey`. Throws if the root itself cannot be read. */
+export async function* walkTree(root: string, signal: AbortSignal): AsyncGenerator<WalkEntry> {
+  yield* walkNames(root, '', { names: await listNames(root), signal });
 }
 
 type Names = { readonly names: readonly Name[]; readonly signal: AbortSignal };
-/** A name that is no UTF-8 cannot be told in JSON: `isText` is false, `text` shows it. */
+/**
+ * A file name. If it is not valid UTF-8, it cannot be stored in JSON: `isText` is then false, and `text` is only for
+ * display.
+ */
 type Name = { readonly text: string; readonly isText: boolean };
 
-async function* walkNames(root: string, directory: string, { names, signal }: Names): AsyncGenerator<Seen> {
+async function* walkNames(root: string, directory: string, { names, signal }: Names): AsyncGenerator<WalkEntry> {
   for (const { text, isText } of names) {
     signal.throwIfAborted();
     const path = directory === '' ? text : `${directory}/${text}`;
@@ -38,32 +47,34 @@ async function* walkNames(root: string, directory: string, { names, signal }: Na
       yield { kind: 'unreadable', path, isTree: true, reason: 'the file name is not valid UTF-8' };
       continue;
     }
-    const seen = await look(root, path);
-    yield seen;
-    if (seen.kind !== 'directory') continue;
-    const below = await namesIn(join(root, path)).catch((error: unknown): Seen => lostOf(path, reasonOf(error), true));
-    if ('kind' in below) yield below;
-    else yield* walkNames(root, path, { names: below, signal });
+    const entry = await statEntry(root, path);
+    yield entry;
+    if (entry.kind !== 'directory') continue;
+    const children = await listNames(join(root, path)).catch(
+      (error: unknown): WalkEntry => toErrorEntry(path, getErrorCode(error), true),
+    );
+    if ('kind' in children) yield children;
+    else yield* walkNames(root, path, { names: children, signal });
   }
 }
 
-const look = async (root: string, path: string): Promise<Seen> => {
+const statEntry = async (root: string, path: string): Promise<WalkEntry> => {
   try {
     const stats = await lstat(join(root, path), { bigint: true });
     if (stats.isFile()) return { kind: 'file', path, stats };
     return { kind: stats.isDirectory() ? 'directory' : 'other', path };
   } catch (error) {
-    return lostOf(path, reasonOf(error), true);
+    return toErrorEntry(path, getErrorCode(error), true);
   }
 };
 
-/** A directory that became something else in between is gone, too. */
-export const lostOf = (path: string, reason: string, isTree: boolean): Seen =>
+/** Converts a file system error to an entry. A path whose parent is no longer a directory also counts as vanished. */
+export const toErrorEntry = (path: string, reason: string, isTree: boolean): WalkEntry =>
   reason === 'ENOENT' || reason === 'ENOTDIR'
     ? { kind: 'vanished', path }
     : { kind: 'unreadable', path, isTree, reason };
 
-const namesIn = async (directory: string): Promise<readonly Name[]> => {
+const listNames = async (directory: string): Promise<readonly Name[]> => {
   const found = await readdir(directory, { encoding: 'buffer' });
   const names = found.map((bytes): Name => {
     const text = bytes.toString('utf8');

@@ -1,3 +1,5 @@
+// Tests the directory scan job on a temporary directory.
+
 import { execFileSync } from 'node:child_process';
 import { chmod, mkdir, mkdtemp, readdir, readFile, rename, rm, symlink, utimes, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -6,7 +8,7 @@ import { systemClock } from '@quorate/kit/clock';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { JobRun } from '../../../jobs/job-kind';
 import { inventoryPath, storagePoolScanKind } from './storage-pool-scan';
-import { orderOf } from './storage-pool-scan-walk';
+import { toSortKey } from './storage-pool-scan-walk';
 
 type Result = Record<
   | 'files'
@@ -40,7 +42,7 @@ const put = async (path: string, text: string): Promise<void> => {
   await mkdir(dirname(join(pool, path)), { recursive: true });
   await writeFile(join(pool, path), text);
 };
-const run = (part: Partial<JobRun> = {}): JobRun => ({
+const run = (overrides: Partial<JobRun> = {}): JobRun => ({
   ...{
     id: 'job1',
     fence: '41',
@@ -49,12 +51,12 @@ const run = (part: Partial<JobRun> = {}): JobRun => ({
     progress: () => undefined,
     log: () => undefined,
   },
-  ...part,
+  ...overrides,
 });
-const scan = async (part: Partial<JobRun> = {}): Promise<Result> =>
+const scan = async (overrides: Partial<JobRun> = {}): Promise<Result> =>
   (await storagePoolScanKind({ pools: [pool], directory: scans, clock: systemClock }).run(
     { pool },
-    run(part),
+    run(overrides),
   )) as unknown as Result;
 const inventory = async () =>
   (await readFile(inventoryPath(scans, pool), 'utf8'))
@@ -63,8 +65,8 @@ const inventory = async () =>
     .slice(1)
     .map((line) => JSON.parse(line) as { p: string; s: number; h: string });
 
-describe('a scan', () => {
-  it('takes stock: files with size and SHA-256, in the order of the walk', async () => {
+describe('the directory scan job', () => {
+  it('records the size and SHA-256 of each file, in walk order', async () => {
     await put('b/2', 'two');
     await put('b-1', 'x');
     await put('a', '');
@@ -81,11 +83,11 @@ describe('a scan', () => {
     const lines = await inventory();
     expect(lines.map(({ p }) => p)).toEqual(['a', 'b/2', 'b-1']);
     expect(lines[1]).toMatchObject({ s: 3, h: '3fc4ccfe745870e2c0d99f71f30ff0656c8dedd41cc1d7d3d376b0dbe685e2f3' });
-    expect(lines.map(({ p }) => orderOf(p)).sort()).toEqual(lines.map(({ p }) => orderOf(p)));
+    expect(lines.map(({ p }) => toSortKey(p)).sort()).toEqual(lines.map(({ p }) => toSortKey(p)));
   });
 
-  it('again reads nothing; then what was added, changed and removed, and no more', async () => {
-    for (let at = 0; at < 30; at += 1) await put(`d${at % 3}/f${at}`, `text ${at}`);
+  it('hashes only new and modified files, and reports added, changed and removed ones', async () => {
+    for (let index = 0; index < 30; index += 1) await put(`d${index % 3}/f${index}`, `text ${index}`);
     await scan();
     expect(await scan()).toMatchObject({ isFirst: false, files: 30, hashedFiles: 0, added: 0, changed: 0, removed: 0 });
     await put('d1/new', 'new');
@@ -105,7 +107,7 @@ describe('a scan', () => {
     expect(await scan()).toMatchObject({ files: 21, hashedFiles: 0, removed: 0 });
   });
 
-  it('takes names of every alphabet, and tells of one that is no text', async () => {
+  it('accepts any Unicode file name, and reports an invalid UTF-8 name as unreadable', async () => {
     const names = [
       'Ünïcødé',
       'файл',
@@ -124,7 +126,7 @@ describe('a scan', () => {
     expect(await scan()).toMatchObject({ files: names.length, hashedFiles: 0, added: 0, removed: 0 });
   });
 
-  it('follows no link and waits for no pipe', async () => {
+  it('does not follow symbolic links or block on pipes', async () => {
     await put('a', '1');
     await symlink('/etc', join(pool, 'etc'));
     await symlink(join(pool, 'a'), join(pool, 'link'));
@@ -133,7 +135,7 @@ describe('a scan', () => {
     expect(await scan()).toMatchObject({ files: 1, directories: 0, others: 4, unreadable: 0 });
   });
 
-  it('sees a file become a directory, a directory a file, and a file a link', async () => {
+  it('detects paths that change between file, directory and symbolic link', async () => {
     await put('x', '1');
     await put('y/z', '2');
     await put('w', '3');
@@ -146,7 +148,7 @@ describe('a scan', () => {
     expect(first).toMatchObject({ added: ['x/z', 'y'], removed: ['w', 'x', 'y/z'] });
   });
 
-  it('keeps what it knows of what it may not read', async () => {
+  it('keeps the previous entries of unreadable files and directories', async () => {
     await put('open', '1');
     await put('shut', '2');
     await put('dark/a', '3');
@@ -161,7 +163,7 @@ describe('a scan', () => {
     await chmod(inventoryPath(scans, pool), 0o666);
     const logged: string[] = [];
     const before = process.geteuid?.() ?? 0;
-    // Root may read everything; nobody may not.
+    // Root can read every file, so the scan runs as the user "nobody".
     if (before === 0) process.seteuid?.(65_534);
     try {
       expect(await scan({ log: (text) => logged.push(text) })).toMatchObject({
@@ -181,34 +183,34 @@ describe('a scan', () => {
     expect(await scan()).toMatchObject({ files: 4, changed: 1, removed: 0, added: 0 });
   });
 
-  it('goes on when files and directories vanish under it', async () => {
-    for (let at = 0; at < 400; at += 1) await put(`d${String(at % 20).padStart(2, '0')}/f${at}`, 'x');
-    let told = 0;
-    // In the middle of the walk, by what it tells: half of what is still to come goes.
-    const removing = (): void => {
-      told += 1;
-      if (told === 2) execFileSync('rm', ['-r', join(pool, 'd15'), join(pool, 'd19'), join(pool, 'd16')]);
+  it('continues when files and directories are deleted during the scan', async () => {
+    for (let index = 0; index < 400; index += 1) await put(`d${String(index % 20).padStart(2, '0')}/f${index}`, 'x');
+    let progressCount = 0;
+    // Deletes directories that the walk has not reached yet, on the second progress report.
+    const deleteDirectories = (): void => {
+      progressCount += 1;
+      if (progressCount === 2) execFileSync('rm', ['-r', join(pool, 'd15'), join(pool, 'd19'), join(pool, 'd16')]);
     };
-    const result = await scan({ progress: removing });
-    expect([told >= 2, result.files]).toEqual([true, 340]);
+    const result = await scan({ progress: deleteDirectories });
+    expect([progressCount >= 2, result.files]).toEqual([true, 340]);
     expect(result.files).toBe((await inventory()).length);
   });
 
-  it('that is ended leaves the inventory before it, and no other file', async () => {
-    for (let at = 0; at < 50; at += 1) await put(`f${at}`, 'x');
+  it('keeps the previous inventory and leaves no temporary file when it is canceled', async () => {
+    for (let index = 0; index < 50; index += 1) await put(`f${index}`, 'x');
     await scan();
     const before = await readFile(inventoryPath(scans, pool), 'utf8');
     await put('g', 'y');
-    const ended = new AbortController();
-    const ending = scan({ signal: ended.signal, progress: () => ended.abort(new Error('cancelled')) });
-    await expect(ending).rejects.toThrow('cancelled');
+    const controller = new AbortController();
+    const canceledScan = scan({ signal: controller.signal, progress: () => controller.abort(new Error('cancelled')) });
+    await expect(canceledScan).rejects.toThrow('cancelled');
     expect(await readFile(inventoryPath(scans, pool), 'utf8')).toBe(before);
     expect(await readdir(scans)).toHaveLength(1);
     expect(await scan()).toMatchObject({ added: 1 });
   });
 
-  it('clears away what a killed one left, and begins anew behind a damage', async () => {
-    for (let at = 0; at < 10; at += 1) await put(`f${at}`, 'x');
+  it('deletes the temporary file of a killed scan, and rehashes the files after a corrupt line', async () => {
+    for (let index = 0; index < 10; index += 1) await put(`f${index}`, 'x');
     await scan();
     const path = inventoryPath(scans, pool);
     const lines = (await readFile(path, 'utf8')).split('\n');
@@ -226,15 +228,15 @@ describe('a scan', () => {
     expect(await scan()).toMatchObject({ hashedFiles: 0 });
   });
 
-  it('shows the first paths only, however long they are', async () => {
+  it('limits the paths in the result so that it stays below 64 KiB', async () => {
     const long = 'n'.repeat(200);
-    for (let at = 0; at < 150; at += 1) await put(`${long}/${at}`, '');
+    for (let index = 0; index < 150; index += 1) await put(`${long}/${index}`, '');
     const result = await scan();
     expect([result.added, result.first.added.length < 100]).toEqual([150, true]);
     expect(JSON.stringify(result).length).toBeLessThan(64 * 1024);
   });
 
-  it('is refused where the replica does not allow it, and fails where nothing is', async () => {
+  it('rejects a directory that the replica does not allow, and fails for a missing one', async () => {
     const kind = storagePoolScanKind({ pools: [pool], directory: scans, clock: systemClock });
     await expect(kind.run({ pool: '/etc' }, run())).rejects.toMatchObject({ code: 'FORBIDDEN' });
     await expect(kind.run({ pool: `${pool}/..` }, run())).rejects.toMatchObject({ code: 'FORBIDDEN' });

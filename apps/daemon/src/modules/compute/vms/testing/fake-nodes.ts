@@ -1,12 +1,12 @@
 /**
- * Replicas with the real VM service and job queue on a real etcd, and fake nodes that are linked to them over the real
- * wire protocol. A fake node runs no QEMU: a VM counts as running once the cluster has granted its lease.
+ * Test helpers that start replicas with the real VM service and job queue on real etcd, and connect fake nodes over the
+ * real wire protocol. A fake node runs no QEMU: a VM counts as running once the cluster has granted its lease.
  */
 import { randomUUID } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import { createLinks } from '@quorate/agent/client/links';
 import { linkInMemory } from '@quorate/agent/testing/link-in-memory';
-import { claimAsks } from '@quorate/core/compute/claims';
+import { claimRequests } from '@quorate/core/compute/claims';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import type { ProcessState, VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
@@ -14,29 +14,30 @@ import { ConfigSchema } from '@quorate/core/config/schema';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { systemClock } from '@quorate/kit/clock';
+import { createExternalGate } from '@quorate/kit/external-gate';
 import { createEventId } from '@quorate/kit/ids';
 import { silentLogger } from '@quorate/kit/logger';
-import { createOutwardGate } from '@quorate/kit/outward-gate';
 import { onTestFinished } from 'vitest';
 import { createEventsStore } from '../../../../platform/events/store';
 import { createJobsEngine } from '../../../jobs/queue/engine';
-import { createJobMaker } from '../../../jobs/queue/job-maker';
+import { createJobFactory } from '../../../jobs/queue/job-factory';
 import { createJobsService } from '../../../jobs/queue/jobs-service';
-import type { Neighbours, VmsHere } from '../deps';
-import { openVmsRoom } from '../service';
+import type { VmsContext, VmsServiceDeps } from '../deps';
+import { startVmsService } from '../service';
 
 export const SHARED_POOL = { name: 'nas', type: 'dir', path: '/srv/nas' } as const;
-/** Longer than any test, so that a lease ends only when the test ends it. */
+/** The lease TTL. It is longer than any test, so a lease ends only when the test revokes it. */
 export const LEASE_SECONDS = 120;
 
-type KeptVm = { readonly spec: VmSpec; readonly fence: string; state: ProcessState };
+type FakeVm = { readonly spec: VmSpec; readonly fence: string; state: ProcessState };
 export type FakeNode = {
   readonly name: string;
   isAlive: boolean;
   memoryBytes: number;
-  readonly vms: Map<string, KeptVm>;
+  readonly vms: Map<string, FakeVm>;
 };
 
+/** Creates a live fake node with 4 GiB of memory and no VMs. */
 export const fakeNode = (name: string): FakeNode => ({ name, isAlive: true, memoryBytes: 2 ** 32, vms: new Map() });
 
 type ReplicaOptions = {
@@ -58,11 +59,11 @@ export const startReplica = (etcd: EtcdClient, { nodes, generation = 1, beforeCo
     now: () => systemClock.now() + skippedMs,
     monotonic: () => systemClock.monotonic() + skippedMs,
   };
-  const gate = createOutwardGate();
+  const gate = createExternalGate();
   gate.set(true);
   const events = createEventsStore(etcd);
   const name = `replica-${randomUUID().slice(0, 8)}`;
-  const toPut: VmsHere['events']['toPut'] = (event) =>
+  const toPut: VmsContext['events']['toPut'] = (event) =>
     events.toPut({
       v: 1,
       id: createEventId(clock.now()),
@@ -70,7 +71,7 @@ export const startReplica = (etcd: EtcdClient, { nodes, generation = 1, beforeCo
       at: new Date(clock.now()).toISOString(),
       ...event,
     });
-  const here = {
+  const context = {
     ...{ etcd, clock, gate, generation, signal },
     config: ConfigSchema.parse({ node: { lease: `${LEASE_SECONDS}s` } }),
     events: { toPut, record: () => undefined },
@@ -82,8 +83,8 @@ export const startReplica = (etcd: EtcdClient, { nodes, generation = 1, beforeCo
 
   const replica = createLinks({ signal });
   let commitAttempts = 0;
-  const prepare: typeof maker.prepare = async (job, by) => {
-    const prepared = await maker.prepare(job, by);
+  const prepare: typeof jobFactory.prepare = async (job, by) => {
+    const prepared = await jobFactory.prepare(job, by);
     await beforeCommit?.();
     return { ...prepared, enqueue: (guard) => prepared.enqueue(guard).finally(() => (commitAttempts += 1)) };
   };
@@ -92,14 +93,14 @@ export const startReplica = (etcd: EtcdClient, { nodes, generation = 1, beforeCo
     { replica: name, concurrency: 4, ttlSeconds: 60, kinds: [] },
   );
   const jobs = createJobsService({ etcd, clock: systemClock, engine, replica: name });
-  const maker = createJobMaker({ engine, service: jobs, etcd, clock: systemClock });
-  const neighbours = {
+  const jobFactory = createJobFactory({ engine, service: jobs, etcd, clock: systemClock });
+  const services = {
     fencing: { raiseAbove: async () => 0n },
-    ...inventoryOf(nodes),
+    ...createFakeServices(nodes),
     links: replica.links,
-    queue: { maker: { prepare }, jobs },
+    queue: { jobFactory: { prepare }, jobs },
   };
-  const service = openVmsRoom(here as unknown as VmsHere, neighbours as unknown as Neighbours);
+  const service = startVmsService(context as unknown as VmsContext, services as unknown as VmsServiceDeps);
   engine.registerKinds(service.kinds);
   const stopWork = new AbortController();
   const working = engine.work(gate.pass(stopWork.signal));
@@ -111,10 +112,10 @@ export const startReplica = (etcd: EtcdClient, { nodes, generation = 1, beforeCo
     stopping.abort(new AppError('STOPPING', { message: 'the test is over' }));
     await Promise.all([...agents.values()].map((agent) => agent.close()));
   });
-  const agentOf = (node: string) => {
+  const getAgent = (node: string) => {
     const agent = agents.get(node);
     if (agent === undefined) throw new Error(`${node} is not connected to this replica`);
-    return agent.here;
+    return agent.context;
   };
   return {
     vms: service.vms,
@@ -126,14 +127,14 @@ export const startReplica = (etcd: EtcdClient, { nodes, generation = 1, beforeCo
     },
     /** Takes or renews a lease on behalf of a node. */
     hold: (node: string, input: { readonly id: string; readonly run: string; readonly isHeld: boolean }) =>
-      agentOf(node).ask(claimAsks.hold, input, signal),
+      getAgent(node).callReplica(claimRequests.hold, input, signal),
     release: (node: string, input: { readonly id: string; readonly run: string }) =>
-      agentOf(node).ask(claimAsks.release, input, signal),
+      getAgent(node).callReplica(claimRequests.release, input, signal),
   };
 };
 
-/** What the node, pool and network services would report. Every node has the shared pool. */
-const inventoryOf = (nodes: readonly FakeNode[]) => ({
+/** Fakes the node, pool and network services. Every node has the shared pool. */
+const createFakeServices = (nodes: readonly FakeNode[]) => ({
   nodes: async () =>
     nodes.map(({ name, isAlive, memoryBytes }) => ({
       name,
@@ -147,16 +148,16 @@ const inventoryOf = (nodes: readonly FakeNode[]) => ({
       { place: SHARED_POOL, isShared: true, nodes: nodes.map(({ name }) => ({ node: name, freeBytes: null })) },
     ],
   },
-  networks: { planNics: async () => [], lacks: async () => null, places: async () => [] },
+  networks: { planNics: async () => [], checkNode: async () => null, places: async () => [] },
 });
 
 const linkNode = (node: FakeNode, replica: ReturnType<typeof createLinks>) => {
   const agent = linkInMemory({ node: node.name, replica });
-  const { handle, ask } = agent.here;
+  const { handle, callReplica } = agent.context;
   const requireAlive = (): void => {
     if (!node.isAlive) throw new AppError('NODE_UNREACHABLE', { message: `${node.name} is down` });
   };
-  const statusOf = ({ spec, state }: KeptVm) => ({
+  const toStatus = ({ spec, state }: FakeVm) => ({
     id: spec.id,
     state,
     since: '',
@@ -166,11 +167,11 @@ const linkNode = (node: FakeNode, replica: ReturnType<typeof createLinks>) => {
   });
   handle(vmCalls.list, async () => {
     requireAlive();
-    return { vms: [...node.vms.values()].map(statusOf) };
+    return { vms: [...node.vms.values()].map(toStatus) };
   });
   handle(vmCalls.specs, async () => {
     requireAlive();
-    return { vms: [...node.vms.values()].map((vm) => ({ spec: vm.spec, status: statusOf(vm), fence: vm.fence })) };
+    return { vms: [...node.vms.values()].map((vm) => ({ spec: vm.spec, status: toStatus(vm), fence: vm.fence })) };
   });
   handle(volumeCalls.create, async () => ({}));
   handle(vmCalls.undefine, async ({ id }) => {
@@ -179,10 +180,10 @@ const linkNode = (node: FakeNode, replica: ReturnType<typeof createLinks>) => {
   });
   handle(vmCalls.start, async ({ id, spec, fence }, { signal }) => {
     requireAlive();
-    await ask(claimAsks.hold, { id, run: `run-${fence}`, isHeld: false }, signal);
-    const vm: KeptVm = { spec, fence, state: 'running' };
+    await callReplica(claimRequests.hold, { id, run: `run-${fence}`, isHeld: false }, signal);
+    const vm: FakeVm = { spec, fence, state: 'running' };
     node.vms.set(id, vm);
-    return statusOf(vm);
+    return toStatus(vm);
   });
   return agent;
 };

@@ -1,0 +1,302 @@
+/**
+ * Keeps a link (a mutual TLS connection) open to every replica that the agent knows, and sends the agent's requests
+ * over these links. The agent rejects a replica whose cluster generation is older than the newest one it has accepted.
+ */
+import type { PeerCertificate } from 'node:tls';
+import {
+  type ClusterInfo,
+  NODE_GENERATION_PATH,
+  NODE_LINK_PATH,
+  NODE_LINK_PROTOCOL,
+  NodeGenerationSchema,
+  nodeCalls,
+} from '@quorate/core/compute/node-wire';
+import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
+import type { ErrorCode } from '@quorate/core/errors/codes';
+import { createReplicaClient, openUpgradedConnection } from '@quorate/host/replica-client';
+import { raceAbort } from '@quorate/kit/abort';
+import { createAlarm } from '@quorate/kit/alarm';
+import { createBackoff } from '@quorate/kit/backoff';
+import { createFailureLog } from '@quorate/kit/failure-log';
+import { createFeed } from '@quorate/kit/feed';
+import { type HandlerContext, openWire, parseMessage, type Wire, type WireRequest } from '@quorate/kit/wire';
+import { parseOrganizationalUnit } from '@quorate/pki/names';
+import { pinnedTlsOptions } from '@quorate/pki/pinned-tls';
+import { getSerial } from '@quorate/pki/revocation-list';
+import type { AgentContext } from './context';
+
+type Credentials = {
+  readonly certPem: string;
+  readonly keyPem: string;
+  readonly trustPem: string;
+  readonly generation: number;
+  /** The serial numbers of the revoked certificates of removed members. */
+  readonly endedSerials?: readonly string[];
+};
+
+/** Provides the node's credentials, and stores what the agent learns about the cluster. */
+export type Membership = {
+  /** Called for each connection attempt. `generation` is the newest cluster generation that the node has accepted. */
+  readonly credentials: () => Promise<Credentials>;
+  /** Records a replica's generation. Called before the agent handles any call from that replica. */
+  readonly acceptGeneration: (generation: number) => Promise<void>;
+  /** Returns to this older generation, because the recovery that started the newer one was undone. */
+  readonly revertGeneration: (generation: number) => Promise<void>;
+  /**
+   * Called when a replica sends its cluster information. `replicaUrls` lists all replicas that the agent now connects
+   * to.
+   */
+  readonly onClusterInfo: (clusterInfo: ClusterInfo, callReplica: AgentContext['callReplica']) => Promise<void>;
+};
+
+type DialerOptions = {
+  readonly membership: Membership;
+  readonly dispatch: (request: WireRequest, handlerContext: HandlerContext) => Promise<unknown>;
+};
+/**
+ * A connection to one replica. `knownUrls` lists the replicas that this replica knows, and is null until it has sent
+ * them.
+ */
+type Link = {
+  readonly url: string;
+  readonly wire: Wire;
+  readonly generation: number;
+  readonly serial: string;
+  knownUrls: readonly string[] | null;
+};
+
+const RECONNECT_BACKOFF = { baseMs: 100, maxMs: 1_000 };
+/** After this many failed attempts, the replica is not merely restarting, so the agent retries less often. */
+const FAST_RECONNECT_ATTEMPTS = 60;
+const SLOW_RECONNECT_DELAY_MS = 4_000;
+/** If a replica takes this long to respond, the request is also sent to the next replica. */
+const HEDGE_MS = 700;
+const RETRY_DELAY_MS = 200;
+/** The errors after which a request may succeed on another replica or at a later time. */
+const RETRYABLE_CODES: readonly ErrorCode[] = [
+  'CANCELLED',
+  'CA_KEY_MISSING',
+  'DAEMON_UNREACHABLE',
+  'ETCD_UNAVAILABLE',
+  'LEARNER_READ_ONLY',
+  'NO_LEADER',
+  'NO_QUORUM',
+  'CLONE_SUSPENDED',
+  'RATE_LIMITED',
+  'STARTING',
+  'STOPPING',
+  'TIMEOUT',
+];
+
+/**
+ * Creates the dialer, which connects to replicas and reconnects until the agent stops.
+ *
+ * @returns `callReplica`, which sends a request to any replica; `dial`, which adds replica URLs; and `changes`, which
+ *   yields whenever a link opens or closes. A URL is dropped when it is unreachable and no connected replica lists it.
+ */
+export const createDialer = (
+  context: Pick<AgentContext, 'clock' | 'logger' | 'signal'>,
+  { membership, dispatch }: DialerOptions,
+) => {
+  const { clock, logger, signal } = context;
+  const links = createFeed<readonly Link[]>([]);
+  const dialedUrls = new Set<string>();
+  const callReplica = createReplicaCaller(context, links);
+  const revokedSerials = new Set<string>();
+  let newestGeneration = 0;
+  const isWanted = (url: string): boolean => {
+    const informedLinks = links.get().filter(({ knownUrls }) => knownUrls !== null);
+    return (
+      informedLinks.length === 0 || informedLinks.some((link) => link.url === url || link.knownUrls?.includes(url))
+    );
+  };
+
+  /**
+   * Returns to an older replica's generation if that replica reports that the newer one was undone. The agent never
+   * leaves a newer generation to which it still has a link.
+   */
+  const returnIfUndone = async (url: string, credentials: Credentials): Promise<void> => {
+    const { generation, undoneGeneration } = await fetchGeneration(url, credentials, signal);
+    if (
+      undoneGeneration === null ||
+      undoneGeneration < Math.max(newestGeneration, credentials.generation) ||
+      links.get().length > 0
+    )
+      return;
+    logger.warn(
+      { url, generation, undoneGeneration },
+      'a cluster recovery was undone; this node is returning to the previous generation',
+    );
+    newestGeneration = generation;
+    await membership.revertGeneration(generation);
+  };
+
+  /** Connects to one replica and serves its calls until the connection closes. */
+  const runLink = async (url: string): Promise<void> => {
+    const stored = await membership.credentials();
+    const credentials = { ...stored, endedSerials: [...revokedSerials, ...(stored.endedSerials ?? [])] };
+    const { socket, generation, serial } = await connect(url, credentials).catch(async (error: unknown) => {
+      // Replicas before 0.4.0 do not support the generation request, so its failure is ignored.
+      if (isAppError(toAppError(error).cause, 'GENERATION_FENCED'))
+        await returnIfUndone(url, credentials).catch(() => undefined);
+      throw error;
+    });
+    try {
+      if (revokedSerials.has(serial)) throw removedReplicaError(url);
+      await membership.acceptGeneration(generation);
+      if (generation < newestGeneration) throw outdatedReplicaError(url, generation, newestGeneration);
+      newestGeneration = generation;
+      for (const old of links.get()) if (old.generation < newestGeneration) old.wire.close();
+      const serve: DialerOptions['dispatch'] = async (request, handlerContext) => {
+        if (request.name !== nodeCalls.brief.name) return dispatch(request, handlerContext);
+        const clusterInfo = parseMessage(nodeCalls.brief.input, request.input, request.name);
+        for (const revoked of clusterInfo.endedSerials) revokedSerials.add(revoked);
+        for (const other of links.get()) if (revokedSerials.has(other.serial)) other.wire.close();
+        link.knownUrls = clusterInfo.replicaUrls;
+        dial(link.knownUrls);
+        await membership.onClusterInfo({ ...clusterInfo, replicaUrls: [...dialedUrls].filter(isWanted) }, callReplica);
+        return {};
+      };
+      const toConnectionError = (cause: unknown) =>
+        new AppError('DAEMON_UNREACHABLE', { message: `the connection to ${url} was closed`, cause });
+      const link: Link = {
+        url,
+        generation,
+        serial,
+        knownUrls: null,
+        wire: openWire(socket, { isInitiator: true, serve, toConnectionError }),
+      };
+      links.set([...links.get(), link]);
+      logger.info({ url }, 'connected to a replica');
+      logger.info({ url, err: (await raceAbort(link.wire.closed, signal)).cause }, 'disconnected from a replica');
+    } finally {
+      socket.destroy();
+      links.set(links.get().filter((link) => link.url !== url));
+    }
+  };
+
+  const keepConnected = async (url: string): Promise<void> => {
+    const backoff = createBackoff(RECONNECT_BACKOFF);
+    const failures = createFailureLog(logger, `connection to ${url}`, clock);
+    for (let failedAttempts = 0; !signal.aborted && (failedAttempts === 0 || isWanted(url)); ) {
+      const startedAtMs = clock.monotonic();
+      try {
+        await runLink(url);
+        failedAttempts = 0;
+        if (clock.monotonic() - startedAtMs > RECONNECT_BACKOFF.maxMs) backoff.reset();
+      } catch (error) {
+        failedAttempts += 1;
+        // The first few failures are normal at startup. A replica that is starting or joining reports that itself.
+        if (failedAttempts > 10 && !signal.aborted && toAppError(error).code !== 'STARTING')
+          failures.failed(error, failedAttempts - 10);
+      }
+      await clock
+        .sleep(failedAttempts < FAST_RECONNECT_ATTEMPTS ? backoff.next() : SLOW_RECONNECT_DELAY_MS, signal)
+        .catch(() => undefined);
+    }
+    dialedUrls.delete(url);
+  };
+  const dial = (urls: readonly string[]): void => {
+    for (const url of urls) {
+      if (dialedUrls.has(url)) continue;
+      dialedUrls.add(url);
+      void keepConnected(url);
+    }
+  };
+  return { callReplica, dial, changes: (): AsyncIterable<unknown> => links.watch(signal) };
+};
+
+/** Returns TLS options that accept the replicas of this cluster, but no removed member. */
+const buildTlsOptions = (url: string, { certPem, keyPem, trustPem, endedSerials = [] }: Credentials) => {
+  const pinned = pinnedTlsOptions(trustPem);
+  const checkServerIdentity = (host: string, certificate: PeerCertificate): Error | undefined =>
+    pinned.checkServerIdentity(host, certificate) ??
+    (endedSerials.includes(getSerial(certificate)) ? removedReplicaError(url) : undefined);
+  return { ...pinned, checkServerIdentity, cert: certPem, key: keyPem };
+};
+
+const fetchGeneration = async (url: string, credentials: Credentials, signal: AbortSignal) => {
+  const client = createReplicaClient(buildTlsOptions(url, credentials));
+  try {
+    return await client.call({ url, method: 'GET', path: NODE_GENERATION_PATH, schema: NodeGenerationSchema, signal });
+  } finally {
+    client.close();
+  }
+};
+
+const connect = async (url: string, credentials: Credentials) => {
+  const acceptedGeneration = credentials.generation;
+  const tls = buildTlsOptions(url, credentials);
+  let generation = 0;
+  let serial = '';
+  const checkServerIdentity = (host: string, certificate: PeerCertificate): Error | undefined => {
+    generation = parseOrganizationalUnit(String(certificate.subject.OU))?.generation ?? 0;
+    serial = getSerial(certificate);
+    return (
+      tls.checkServerIdentity(host, certificate) ??
+      (generation < acceptedGeneration ? outdatedReplicaError(url, generation, acceptedGeneration) : undefined)
+    );
+  };
+  const socket = await openUpgradedConnection(url, {
+    path: NODE_LINK_PATH,
+    protocol: NODE_LINK_PROTOCOL,
+    tls: { ...tls, checkServerIdentity },
+  });
+  socket.on('error', () => undefined);
+  return { socket, generation, serial };
+};
+
+const removedReplicaError = (url: string): AppError =>
+  new AppError('CERTIFICATE_REVOKED', { message: `the replica at ${url} was removed from the cluster` });
+
+const outdatedReplicaError = (url: string, replicaGeneration: number, acceptedGeneration: number): AppError =>
+  new AppError('GENERATION_FENCED', {
+    message: `the replica at ${url} is at generation ${replicaGeneration}, but this node has already connected to generation ${acceptedGeneration}`,
+    hint: 'If the newer generation is permanently gone, rejoin this node to the cluster. Run "quorate node token create" to get the command.',
+  });
+
+/**
+ * Creates the function that sends a request to the replica that responded last. The request goes to the next replica if
+ * that one fails, and to both if that one is slow.
+ */
+const createReplicaCaller = (
+  { clock, signal: agentSignal }: Pick<AgentContext, 'clock' | 'signal'>,
+  links: { readonly get: () => readonly Link[] },
+): AgentContext['callReplica'] => {
+  let preferred: Link | null = null;
+  return async ({ name, output }, input, signal) => {
+    const finished = new AbortController();
+    const alarm = createAlarm(signal, clock);
+    const inFlight = new Set<Link>();
+    const failed = new Set<Link>();
+    // Final results, with successful responses ahead of errors.
+    const outcomes: (() => unknown)[] = [];
+    const send = async (link: Link): Promise<void> => {
+      inFlight.add(link);
+      try {
+        const response = await link.wire.request({ name, input }, { signal: finished.signal });
+        preferred = link;
+        outcomes.unshift(() => response);
+      } catch (error) {
+        failed.add(link);
+        if (!RETRYABLE_CODES.includes(toAppError(error).code)) outcomes.push(() => Promise.reject(error));
+      }
+      inFlight.delete(link);
+      alarm.ring();
+    };
+    try {
+      for (;;) {
+        if (outcomes[0] !== undefined) return parseMessage(output, await outcomes[0](), `the response to ${name}`);
+        signal.throwIfAborted();
+        agentSignal.throwIfAborted();
+        const candidates = links.get().filter((link) => !inFlight.has(link) && !failed.has(link));
+        const next = candidates.find((link) => link === preferred) ?? candidates[0];
+        if (next === undefined) failed.clear();
+        else void send(next);
+        await alarm.sleep(next === undefined ? RETRY_DELAY_MS : HEDGE_MS);
+      }
+    } finally {
+      finished.abort();
+    }
+  };
+};

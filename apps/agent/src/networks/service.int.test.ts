@@ -1,0 +1,395 @@
+/** Tests NAT and bridge networks with two real Linux guests. The tests share the guests and must run in order. */
+// @module-tag extended
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
+import { createSocket } from 'node:dgram';
+import { once } from 'node:events';
+import {
+  chmodSync,
+  copyFileSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { networkInterfaces, tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
+import { networkCalls, seedCalls } from '@quorate/core/compute/network-calls';
+import type { NetworkRules } from '@quorate/core/compute/network-rules';
+import type { Forward, VmNic, VmSpec, Volume } from '@quorate/core/compute/vm';
+import { vmCalls, vmStreams } from '@quorate/core/compute/vm-calls';
+import { testPath } from '@quorate/etcd/testing/etcd-binary';
+import { FILES } from '@quorate/qemu/arguments';
+import type { Launcher } from '@quorate/qemu/launcher';
+import { connectSocket } from '@quorate/qemu/sockets';
+import { createTestLauncher, installedQemu } from '@quorate/qemu/testing/installed';
+import { encrypt } from 'unixcrypt';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { startSeedService } from '../seeds';
+import { linkInMemory } from '../testing/link-in-memory';
+import { attachConsole, findQemusUnder, killQemusUnder, signal } from '../testing/test-node';
+import { startVmService } from '../vms/service';
+import { startNetworkService } from './service';
+
+const IMAGE = join(import.meta.dirname, '../../../../.quorate/tools/tiny-linux.qcow2');
+const PATH = `${testPath()}:/usr/sbin:/sbin`;
+const UNSHARE = process.getuid?.() === 0 ? ['--net'] : ['--net', '--map-root-user'];
+/** A network namespace simulates a host that has a bridge. */
+const hasNamespaces =
+  spawnSync('unshare', [...UNSHARE, 'ip', 'tuntap', 'add', 'dev', 'trial', 'mode', 'tap'], { env: { PATH } }).status ===
+  0;
+const FORWARD_ADDRESS = '127.0.172.1';
+/** Addresses in the network namespace. */
+const REPLICA = '192.0.2.10';
+const OTHER_HOST = '192.0.2.11';
+/** Runs in the network namespace. It answers HTTP requests and prints the port of each datagram. */
+const LISTENER = `for (const port of [8080, 8443, 9000, 9001]) {
+  require('http').createServer((_, response) => response.end()).listen(port);
+  require('dgram').createSocket('udp4').on('message', () => console.log('datagram', port)).bind(port);
+}
+process.stdin.resume().on('end', process.exit);
+setImmediate(() => console.log('listening'));`;
+const PASSWORD = 'pässword';
+
+const { range: _, ...NAT } = DEFAULT_NETWORK;
+const OFFICE = { name: 'office', type: 'bridge', bridge: 'br0', cidr: '192.168.7.0/24', gateway: null } as const;
+const localVolume = (name: string, format: Volume['format']): Volume => ({
+  pool: { name: 'local', type: 'dir', path: null },
+  name,
+  format,
+});
+const createSpec = (name: string, nics: VmNic[]): VmSpec => ({
+  ...{
+    id: randomUUID(),
+    name,
+    cpus: 1,
+    memoryBytes: 2 ** 28,
+    iso: null,
+    seed: localVolume(`${name}.seed`, 'raw'),
+    nics,
+  },
+  ...{ ha: false, startOrder: 1, snapshots: [], createdAt: '', createdBy: '' },
+  disks: [{ volume: localVolume(`${name}.qcow2`, 'qcow2'), sizeBytes: 2 ** 26, image: 'tiny-linux' }],
+});
+const forwards: Forward[] = [{ protocol: 'tcp', hostPort: 18_081, guestPort: 80 }];
+const WEB = createSpec('web', [{ network: NAT, mac: '52:54:00:00:00:11', address: '10.92.3.7', forwards }]);
+const ON_BRIDGE: VmNic = { network: OFFICE, mac: '52:54:00:00:00:13', address: '192.168.7.50', forwards: [] };
+const DB = createSpec('db', [
+  { network: NAT, mac: '52:54:00:00:00:12', address: '10.92.0.3', forwards: [] },
+  ...(hasNamespaces ? [ON_BRIDGE] : []),
+]);
+
+if (!existsSync(IMAGE))
+  process.stderr.write('The test with Linux guests is skipped: set-up could not build tiny-linux.\n');
+
+describe.skipIf(installedQemu === null || !existsSync(IMAGE))('guest networking', { timeout: 180_000 }, () => {
+  let dir: string;
+  let namespaceHolder: ReturnType<typeof spawn> | undefined;
+  let enterNamespace: string[] = [];
+  let agent: Awaited<ReturnType<typeof openAgent>>;
+  let web: ReturnType<typeof attachConsole> | undefined;
+  let db: ReturnType<typeof attachConsole> | undefined;
+  const switchPids: number[] = [];
+  const received: string[] = [];
+  const hostServer = createServer((request, response) => response.end(`host ${received.push(request.url ?? '')}`));
+  const udpServer = createSocket('udp4').on('message', (message) => received.push(String(message)));
+
+  const getPath = ({ name }: Volume) => join(dir, name);
+  const ip = (line: string) => execFileSync(join(dir, 'ip'), line.split(' '), { encoding: 'utf8' });
+  const openAgent = async () => {
+    const link = linkInMemory({ dir, searchPath: `${dir}:${PATH}` });
+    const detached = await createTestLauncher(PATH);
+    const launcher: Launcher = {
+      ...detached,
+      launch: (launch) =>
+        detached.launch(
+          launch.spec.id === DB.id ? { ...launch, command: [...enterNamespace, ...launch.command] } : launch,
+        ),
+      helper: async (helper) => {
+        const pid = await detached.helper(helper);
+        switchPids.push(pid);
+        return pid;
+      },
+    };
+    const createVolume = (volume: Volume, fill: (path: string) => Promise<void>) => fill(getPath(volume));
+    const seeds = await startSeedService(link.context, {
+      img: installedQemu?.img ?? null,
+      pools: { create: createVolume, replace: createVolume, getPath },
+    });
+    const networks = await startNetworkService(link.context, {
+      forwarding: { forward_address: FORWARD_ADDRESS, forward_ports: '80,18000-18099' },
+      launcher,
+    });
+    await startVmService(link.context, {
+      qemu: installedQemu,
+      getPath,
+      createVolume: async () => undefined,
+      removeVolume: async () => undefined,
+      updateSeed: seeds.update,
+      networks,
+      launcher,
+    });
+    const openConsole = async ({ id }: VmSpec) =>
+      attachConsole(await link.links.open({ node: link.node, stream: vmStreams.serial }, { id }, signal));
+    return { ...link, networks, openConsole, to: <Call>(call: Call) => ({ node: link.node, call }) };
+  };
+  const boot = async (spec: VmSpec) => {
+    const { id, name, nics } = spec;
+    const base = 'image-tiny-linux@0123456789abcdef.qcow2';
+    if (!existsSync(join(dir, base))) copyFileSync(IMAGE, join(dir, base));
+    execFileSync(installedQemu?.img ?? '', [
+      'create',
+      '-q',
+      '-f',
+      'qcow2',
+      '-F',
+      'qcow2',
+      '-b',
+      base,
+      join(dir, `${name}.qcow2`),
+    ]);
+    const cloudInit = { user: 'ada', passwordHash: encrypt(PASSWORD), sshKeys: [] };
+    await agent.links.call(
+      agent.to(seedCalls.write),
+      { volume: localVolume(`${name}.seed`, 'raw'), instanceId: id, hostname: name, cloudInit, nics },
+      { signal },
+    );
+    await agent.links.call(agent.to(vmCalls.start), { id, fence: '1', spec }, { signal });
+    const terminal = await agent.openConsole(spec);
+    await expect.poll(terminal.text, { timeout: 150_000 }).toContain(`${name} login:`);
+    return terminal;
+  };
+  const signIn = async (terminal: typeof web, user: string, prompt: string) => {
+    await terminal?.type(`${user}\n`, 'Password:');
+    await terminal?.type(`${PASSWORD}\n`, prompt);
+  };
+  const fetchForwardedPage = () =>
+    fetch(`http://${FORWARD_ADDRESS}:18081/`, { headers: { connection: 'close' } }).then((response) => response.text());
+
+  beforeAll(async () => {
+    dir = mkdtempSync(join(tmpdir(), 'quorate-networks-'));
+    if (hasNamespaces) {
+      // This process keeps the namespace alive. It exits with the test process, whose pipe it reads.
+      const cat = spawn('unshare', [...UNSHARE, 'sh', '-c', 'echo; exec cat']);
+      namespaceHolder = cat;
+      await once(cat.stdout, 'data');
+      enterNamespace = [
+        'nsenter',
+        `--target=${cat.pid}`,
+        '--net',
+        ...(UNSHARE.length > 1 ? ['--user', '--preserve-credentials'] : []),
+      ];
+      // Inside the namespace, the test's user is root.
+      const asRoot = `[ "$1" != -batch ] || { sed 's/ user [0-9]*$/ user 0/' | ${enterNamespace.join(' ')} ip "$@"; exit; }`;
+      writeFileSync(
+        join(dir, 'ip'),
+        `#!/bin/sh\nPATH='${PATH}'\n${asRoot}\nexec ${enterNamespace.join(' ')} ip "$@"\n`,
+        {
+          mode: 0o755,
+        },
+      );
+      for (const line of ['link add br0 up type bridge', 'address add 192.168.7.1/24 dev br0']) ip(line);
+    }
+    await once(hostServer.listen(0, '0.0.0.0'), 'listening');
+    await once(udpServer.bind(0, '127.0.0.1'), 'listening');
+    agent = await openAgent();
+  });
+
+  afterAll(async () => {
+    await agent?.close();
+    killQemusUnder(dir);
+    for (const pid of switchPids.slice(-1)) if (existsSync(`/proc/${pid}`)) process.kill(pid, 'SIGKILL');
+    namespaceHolder?.kill();
+    hostServer.close();
+    udpServer.close();
+    rmSync(dir, { recursive: true, force: true, maxRetries: 5 });
+  });
+
+  it('gives each guest the host name, address and user from its spec', async () => {
+    [web, db] = await Promise.all([boot(WEB), boot(DB)]);
+    await web?.waitFor('at 10.92.3.7/16');
+    await signIn(db, 'ada', '$ ');
+    await db?.type('echo $(whoami)@$(hostname)\n', 'ada@db');
+    await signIn(web, 'root', '# ');
+  });
+
+  it('lets guests reach each other, and forwards a host port to a guest', async () => {
+    await web?.type('echo served-by-$(hostname) >/tmp/index.html; httpd -h /tmp; echo up-$?\n', 'up-0');
+    await db?.type('wget -qO- 10.92.3.7\n', 'served-by-web');
+    expect(await fetchForwardedPage()).toBe('served-by-web\n');
+    await expect.poll(async () => (await agent.networks.counters(WEB)).sentBytes).toBeGreaterThan(1_000);
+  });
+
+  const externalInterface = Object.values(networkInterfaces()).flatMap(
+    (all) => all?.filter(({ family, internal }) => family === 'IPv4' && !internal) ?? [],
+  )[0];
+  it.skipIf(externalInterface === undefined)('lets a guest reach an external address', async () => {
+    await web?.type(
+      `wget -qO- ${externalInterface?.address}:${(hostServer.address() as AddressInfo).port}/outside\n`,
+      'host 1',
+    );
+    expect(received.splice(0)).toEqual(['/outside']);
+  });
+
+  it("blocks access to the host's loopback interface, even for root in the guest", async () => {
+    const tcp = (hostServer.address() as AddressInfo).port;
+    const udp = udpServer.address().port;
+    await web?.type(
+      'ip address flush dev lo; ip link set lo down; sysctl -w net.ipv4.conf.all.route_localnet=1\n',
+      'route_localnet = 1',
+    );
+    await web?.type('ip route add 10.92.9.9 via 10.92.0.1; ip route get 127.0.0.1\n', '127.0.0.1 via 10.92.0.1');
+    const attempts = `timeout 2 wget -qO- $to:${tcp}/$to & timeout 2 tftp -g -r $to -l /dev/null $to ${udp} &`;
+    await web?.type(
+      `(for to in 127.0.0.1 10.92.0.1 10.92.0.2 10.92.9.9; do ${attempts} done; wait); echo tried-$?\n`,
+      'tried-0',
+    );
+    expect(received).toEqual([]);
+  });
+
+  it('keeps guests connected without an agent, and restarts a switch that was killed', async () => {
+    await agent.close();
+    expect(await fetchForwardedPage()).toBe('served-by-web\n');
+    agent = await openAgent();
+    await agent.networks.counters(WEB);
+    expect(switchPids).toHaveLength(1);
+    process.kill(switchPids[0] ?? Number.NaN, 'SIGKILL');
+    await expect.poll(() => agent.networks.counters(WEB).then(() => switchPids.length)).toBe(2);
+    expect(await fetchForwardedPage()).toBe('served-by-web\n');
+  });
+
+  it.skipIf(process.getuid?.() !== 0)('runs the switch and QEMU as unprivileged users', () => {
+    const readUid = (pid: number) =>
+      /^Uid:\s+(\d+)\s+\1\s+\1\s+\1$/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1];
+    const uids = [...switchPids.slice(-1), ...findQemusUnder(dir)].map(readUid);
+    expect(uids).toEqual(Array(3).fill(expect.stringMatching(/^[1-9]/)));
+  });
+
+  it.skipIf(!hasNamespaces)(
+    'lets a guest reach a protected port only when a rule allows it, also after an upgrade and without an agent',
+    async () => {
+      for (const line of ['link set lo up', `address add ${REPLICA} dev lo`, `address add ${OTHER_HOST} dev lo`])
+        ip(line);
+      const listener = spawn(enterNamespace[0] ?? '', [...enterNamespace.slice(1), process.execPath, '-e', LISTENER]);
+      onTestFinished(() => void listener.kill());
+      let printed = '';
+      listener.stdout.on('data', (chunk) => (printed += chunk));
+      await expect.poll(() => printed).toContain('listening');
+      const targets = [`${REPLICA}:8080`, `${REPLICA}:8443`, `${REPLICA}:9000`, `${OTHER_HOST}:8080`];
+      /**
+       * Makes the guest try all targets. The `allowed` targets get a much longer timeout, so that a slow host is not
+       * mistaken for the filter.
+       */
+      const expectReachable = async (allowed: readonly string[]) => {
+        const serial = await connectSocket(join(dir, 'machines', DB.id, FILES.serial));
+        const terminal = attachConsole(serial);
+        for (const target of targets) {
+          const isAllowed = allowed.includes(target);
+          await terminal.type(
+            `timeout ${isAllowed ? 40 : 2} wget -qO- ${target} && echo $?-open || echo 0-$((1))-closed\n`,
+            isAllowed ? '0-open' : '0-1-closed',
+          );
+        }
+        serial.destroy();
+      };
+      const send = async (rules: NetworkRules) => {
+        const endpoints = [
+          { service: 'cluster', hosts: [REPLICA], ports: [8_080, 8_443] },
+          { service: 'api', hosts: [REPLICA], ports: [8_080] },
+          { service: 'object-store', hosts: [REPLICA], ports: [9_000] },
+        ];
+        const ruleSet = { clusterId: 'c1', generation: 1, revision: '1', networks: [{ network: NAT.name, ...rules }] };
+        const update = {
+          replica: 'a',
+          members: ['a'],
+          protection: { ports: [8_080, 8_443], endpoints },
+          rules: ruleSet,
+        };
+        await agent.links.call(agent.to(networkCalls.filter), update, { signal });
+      };
+
+      // Simulate the state that version 0.3.2 leaves: another switch program, private files, no socket links and no
+      // filter.
+      await agent.close();
+      const networks = join(dir, 'networks');
+      for (const name of ['ports', 'filter.json']) rmSync(join(networks, name), { recursive: true });
+      writeFileSync(join(networks, 'switch.mjs'), 'an older program');
+      for (const path of ['', 'cards', `cards/${DB.id}.json`]) chmodSync(join(networks, path), 0o700);
+      agent = await openAgent();
+      await agent.networks.counters(DB);
+      await expectReachable([`${REPLICA}:9000`]);
+
+      await send({ allow: [], deny: [] });
+      await agent.close();
+      await expectReachable([`${OTHER_HOST}:8080`]);
+      agent = await openAgent();
+      await send({ allow: ['api', 'object-store'], deny: [OTHER_HOST] });
+      await expectReachable([`${REPLICA}:8080`, `${REPLICA}:9000`]);
+
+      await (await agent.openConsole(DB)).type(
+        `for port in 8443 9001; do timeout 2 tftp -g -r x -l /dev/null ${REPLICA} $port; done; echo sent-$((1))\n`,
+        'sent-1',
+      );
+      await expect.poll(() => printed).toContain('datagram 9001');
+      expect(printed).not.toContain('datagram 8443');
+    },
+  );
+
+  it('reports which port cannot be forwarded', async () => {
+    await expect(agent.networks.connect({ ...WEB, id: randomUUID() }, { dir }, signal)).rejects.toThrow(
+      'cannot forward port 18081/tcp on this node',
+    );
+    const nics = WEB.nics.map((nic) => ({
+      ...nic,
+      forwards: [{ protocol: 'tcp', hostPort: 2_380, guestPort: 80 } as const],
+    }));
+    await expect(agent.networks.connect({ ...WEB, id: randomUUID(), nics }, { dir }, signal)).rejects.toThrow(
+      'does not allow forwarding port 2380',
+    );
+  });
+
+  it.skipIf(!hasNamespaces)(
+    "attaches a TAP device to a bridge without changing the bridge's MAC address, and reattaches a detached TAP",
+    async () => {
+      expect(await agent.links.call(agent.to(networkCalls.bridges), {}, { signal })).toEqual({ bridges: ['br0'] });
+      const [{ ifname = '', address = '' } = {}] = JSON.parse(ip('-json link show master br0')) as Record<
+        string,
+        string
+      >[];
+      expect(ip('link show br0')).not.toContain(address);
+      ip(`link set ${ifname} nomaster`);
+      const stray = `${ifname.slice(0, 6)}000000000`;
+      for (const name of [stray, 'foreign']) ip(`tuntap add dev ${name} mode tap`);
+      await expect.poll(() => agent.networks.counters(DB).then(() => ip('link show master br0'))).toContain(ifname);
+      expect(ip('link show')).not.toContain(stray);
+      expect(ip('link show')).toContain('foreign');
+      await (await agent.openConsole(DB)).type('ping -c 1 -w 30 192.168.7.1\n', '1 packets received');
+      const onMissingBridge = {
+        ...DB,
+        id: randomUUID(),
+        nics: [{ ...ON_BRIDGE, network: { ...OFFICE, bridge: 'br1' } }],
+      };
+      await expect(agent.networks.connect(onMissingBridge, { dir }, signal)).rejects.toThrow(
+        'bridge br1 does not exist',
+      );
+    },
+  );
+
+  it('leaves no TAP device, NIC file or switch behind after the guests shut down', async () => {
+    await Promise.all(
+      [WEB, DB].map(({ id }) =>
+        agent.links.call(agent.to(vmCalls.stop), { id, fence: '1', waitMs: 60_000, isForced: false }, { signal }),
+      ),
+    );
+    await expect.poll(() => readdirSync(join(dir, 'networks/cards'))).toEqual([]);
+    if (hasNamespaces) expect(ip('link show')).not.toContain(': qt');
+    await agent.close();
+    await expect.poll(() => existsSync(`/proc/${switchPids.at(-1)}/cwd`)).toBe(false);
+    expect(readFileSync(join(dir, 'networks/switch.log'), 'utf8')).toBe('');
+  });
+});

@@ -1,0 +1,220 @@
+/**
+ * Manages the cluster membership of a node that is not a replica: joining, and renewing the certificate. The node's
+ * key, certificate, trusted CAs and replica URLs are stored in one file, `node.json`, which is replaced atomically.
+ */
+import { join } from 'node:path';
+import { renewsAtMs } from '@quorate/core/cluster/certificate-lifetime';
+import {
+  MAX_REVOKED_SERIALS,
+  NODE_JOIN_PATH,
+  NodeCertificateSchema,
+  nodeRequests,
+} from '@quorate/core/compute/node-wire';
+import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
+import { getErrorDefinition } from '@quorate/core/errors/codes';
+import type { Invitation } from '@quorate/core/join/invitation';
+import { createReplicaClient } from '@quorate/host/replica-client';
+import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
+import { type Loop, runLoop } from '@quorate/kit/loop';
+import { createMutex } from '@quorate/kit/mutex';
+import { parseClusterCa } from '@quorate/pki/ca';
+import { identifyPeer, parseChain } from '@quorate/pki/chain';
+import { createCsr } from '@quorate/pki/csr';
+import { generateKey } from '@quorate/pki/keys';
+import { leafKeyType } from '@quorate/pki/leaf';
+import { fetchPinnedCa, pinnedTlsOptions } from '@quorate/pki/pinned-tls';
+import { z } from 'zod';
+import type { AgentContext } from './context';
+import type { Membership } from './dialer';
+import { getHostFacts } from './run-agent';
+
+const NodeIdentitySchema = z.object({
+  v: z.literal(1),
+  name: z.string(),
+  clusterId: z.string(),
+  /** The newest cluster generation that the node has accepted. */
+  generation: z.number().int(),
+  keyPem: z.string(),
+  certPem: z.string(),
+  trustPem: z.string(),
+  replicaUrls: z.array(z.string()),
+  /** The serial numbers of the revoked certificates of removed members. */
+  endedSerials: z.array(z.string()).optional(),
+});
+/** The contents of `node.json`. */
+export type NodeIdentity = z.infer<typeof NodeIdentitySchema>;
+
+const RENEWAL_CHECK_INTERVAL_MS = 3_600_000;
+const identityPath = (dir: string): string => join(dir, 'node.json');
+const save = (dir: string, identity: NodeIdentity): Promise<void> =>
+  writeFileAtomic(identityPath(dir), `${JSON.stringify(identity)}\n`);
+
+/**
+ * Reads `node.json`. Returns null if this host has not joined a cluster as a node.
+ *
+ * @throws AppError `RECORD_UNREADABLE` if the file is invalid.
+ */
+export const readNodeIdentity = async (dir: string): Promise<NodeIdentity | null> => {
+  const text = await readFileIfExists(identityPath(dir));
+  try {
+    return text === null ? null : NodeIdentitySchema.parse(JSON.parse(text));
+  } catch {
+    // biome-ignore lint/style/useErrorCause: The parser's error message could quote the private key.
+    throw new AppError('RECORD_UNREADABLE', {
+      message: `cannot read ${identityPath(dir)}`,
+      hint: 'Delete the file, delete the node from the cluster, and join the node again.',
+    });
+  }
+};
+
+type JoinOptions = { readonly dir: string; readonly name: string; readonly invitation: Invitation };
+
+/**
+ * Joins the cluster as a node, trying each replica in the invitation. A host that is already a node of this cluster
+ * keeps its identity, and adopts the current addresses, CA and generation.
+ *
+ * @throws AppError `CONFLICT` if the host is a node of another cluster, a replica's rejection, or the last connection
+ *   error.
+ */
+export const joinAsNode = async (options: JoinOptions, signal: AbortSignal): Promise<NodeIdentity> => {
+  let lastError: unknown = null;
+  for (const url of options.invitation.urls) {
+    try {
+      return await joinAt(url, options, signal);
+    } catch (error) {
+      signal.throwIfAborted();
+      const { code } = toAppError(error);
+      if (getErrorDefinition(code).http < 500 && code !== 'JOIN_UNREACHABLE' && code !== 'CA_KEY_MISSING') throw error;
+      lastError = error;
+    }
+  }
+  throw lastError;
+};
+
+const joinAt = async (
+  url: string,
+  { dir, name, invitation }: JoinOptions,
+  signal: AbortSignal,
+): Promise<NodeIdentity> => {
+  const { hostname, port } = new URL(url);
+  const { caCertPem } = await fetchPinnedCa({
+    host: hostname.replace(/^\[|\]$/g, ''),
+    port: Number(port || 443),
+    fingerprint: invitation.caFingerprint,
+    signal,
+  });
+  const { clusterId } = parseClusterCa({ certPem: caCertPem, keyPem: null });
+  const existing = await readNodeIdentity(dir);
+  if (existing !== null && existing.clusterId !== clusterId)
+    throw new AppError('CONFLICT', {
+      message: 'this host is already a node of another cluster',
+      hint: `Delete the node from the other cluster, delete ${identityPath(dir)}, and retry.`,
+    });
+  // The key is saved before it is used, so that a join whose response was lost is retried with the same key.
+  const pendingFile = join(dir, 'joining.key');
+  const loadOrCreatePendingKey = async (): Promise<string> => {
+    const keyPem = (await readFileIfExists(pendingFile)) ?? (await generateKey(leafKeyType(caCertPem))).keyPem;
+    await writeFileAtomic(pendingFile, keyPem);
+    return keyPem;
+  };
+  const client = createReplicaClient(pinnedTlsOptions(caCertPem));
+  const requestCertificate = async (keyPem: string) => {
+    const body = { token: invitation.token, name, csrPem: await createCsr(keyPem, name), facts: getHostFacts() };
+    return {
+      keyPem,
+      ...(await client.call({
+        url,
+        method: 'POST',
+        path: NODE_JOIN_PATH,
+        body,
+        schema: NodeCertificateSchema,
+        signal,
+      })),
+    };
+  };
+  try {
+    // The key of a removed node is revoked, so that node retries with a new key.
+    const { keyPem, certPem } = await requestCertificate(
+      existing?.name === name ? existing.keyPem : await loadOrCreatePendingKey(),
+    ).catch(async (error: unknown) => {
+      if (!isAppError(error, 'CERTIFICATE_REVOKED')) throw error;
+      if (existing?.name !== name) await removeFile(pendingFile);
+      return requestCertificate(await loadOrCreatePendingKey());
+    });
+    const generation = identifyPeer(parseChain(certPem), caCertPem)?.generation ?? 1;
+    const identity: NodeIdentity = {
+      v: 1,
+      name,
+      clusterId,
+      generation,
+      keyPem,
+      certPem,
+      trustPem: caCertPem,
+      replicaUrls: invitation.urls,
+    };
+    await save(dir, identity);
+    await removeFile(pendingFile);
+    return identity;
+  } finally {
+    client.close();
+  }
+};
+
+/**
+ * Creates the membership of a standalone agent, which saves the cluster information that replicas send. The certificate
+ * is renewed when it is due, or when it does not match the latest known CA and generation.
+ */
+export const createNodeMembership = (
+  context: Pick<AgentContext, 'clock' | 'dir' | 'logger' | 'signal'>,
+  initial: NodeIdentity,
+): Membership => {
+  let identity = initial;
+  let caPem = '';
+  let renewalLoop: Loop | null = null;
+  const withLock = createMutex();
+  const update = (getChanges: () => Partial<NodeIdentity>): Promise<void> =>
+    withLock(async () => {
+      const next = { ...identity, ...getChanges() };
+      if (JSON.stringify(next) !== JSON.stringify(identity)) await save(context.dir, next);
+      identity = next;
+    }, context.signal);
+  const renew = async (callReplica: AgentContext['callReplica'], signal: AbortSignal): Promise<void> => {
+    const chain = parseChain(identity.certPem);
+    const isCurrent = () => identifyPeer(parseChain(identity.certPem), caPem)?.generation === identity.generation;
+    if (
+      chain[0] !== undefined &&
+      isCurrent() &&
+      context.clock.now() < renewsAtMs({ from: chain[0].validFrom, to: chain[0].validTo })
+    )
+      return;
+    const { certPem } = await callReplica(nodeRequests.renew, {}, signal);
+    await update(() => ({ certPem }));
+    if (!isCurrent())
+      throw new AppError('CERT_INVALID', {
+        message: 'the replica that renewed the certificate does not use the current CA yet',
+      });
+    context.logger.info('renewed the node certificate');
+  };
+  return {
+    credentials: async () => identity,
+    acceptGeneration: (generation) => update(() => ({ generation: Math.max(generation, identity.generation) })),
+    revertGeneration: (generation) => update(() => ({ generation })),
+    onClusterInfo: async (clusterInfo, callReplica) => {
+      const mergeRevokedSerials = () =>
+        [...new Set([...(identity.endedSerials ?? []), ...clusterInfo.endedSerials])].slice(-MAX_REVOKED_SERIALS);
+      await update(() => ({
+        trustPem: clusterInfo.trustPem,
+        replicaUrls: clusterInfo.replicaUrls.toSorted(),
+        endedSerials: mergeRevokedSerials(),
+      }));
+      ({ caPem } = clusterInfo);
+      renewalLoop?.wake();
+      renewalLoop ??= runLoop({
+        ...context,
+        name: 'certificate',
+        everyMs: RENEWAL_CHECK_INTERVAL_MS,
+        run: (signal) => renew(callReplica, signal),
+      });
+    },
+  };
+};

@@ -1,0 +1,207 @@
+/**
+ * Handles the calls for this node's storage pools and their volumes. The service stores no pool configuration, because
+ * each call describes its pool.
+ *
+ * The service never overwrites a volume other than a cloud-init seed, never removes or reads a volume that a process
+ * has locked, and never lets QEMU guess a format.
+ */
+import { open } from 'node:fs/promises';
+import {
+  type FoundVolume,
+  MAX_LISTED_VOLUMES,
+  poolCalls,
+  poolStreams,
+  volumeCalls,
+} from '@quorate/core/compute/pool-calls';
+import type { PoolLocation, Volume } from '@quorate/core/compute/vm';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { untilAborted } from '@quorate/kit/abort';
+import { validateDiskHeader } from '@quorate/qemu/disk-header';
+import { createDiskTool, type DiskTool } from '@quorate/qemu/disk-tool';
+import type { AgentContext, CallContext } from '../context';
+import { createDirectoryDriver, type PoolDriver } from './directory';
+import { createDuplex, registerVolumeStreams } from './streams';
+
+type PoolContext = Pick<AgentContext, 'clock' | 'dir' | 'handle' | 'searchPath' | 'serve'>;
+type Fill = (path: string) => Promise<void>;
+type PoolDeps = { readonly getDriver: (pool: PoolLocation) => PoolDriver; readonly tool: DiskTool };
+
+/** The driver for each pool type. */
+const DRIVERS = { dir: createDirectoryDriver } satisfies Record<PoolLocation['type'], unknown>;
+/** The number of volume headers that are read concurrently. */
+const DESCRIBE_CONCURRENCY = 16;
+
+/** Registers the pool and volume calls, and returns the pool functions that the agent's other services use. */
+export const createPoolService = (context: PoolContext) => {
+  // The start time is moved back because file timestamps lag slightly behind the clock.
+  const driverContext = {
+    dir: context.dir,
+    nowMs: context.clock.now,
+    agentStartMs: context.clock.now() - 100,
+    pendingBytes: new Map<string, number>(),
+  };
+  const getDriver = (pool: PoolLocation): PoolDriver => DRIVERS[pool.type](pool, driverContext);
+  const tool = createDiskTool(context.searchPath);
+  const deps = { getDriver, tool };
+  const getPath = ({ pool, name }: Volume): string => getDriver(pool).getPath(name);
+  /**
+   * Throws `IN_USE` if a process has locked the volume. Deleting or copying a file would ignore that lock. If QEMU is
+   * not installed, no VM can be running here.
+   */
+  const requireIdle = async (volume: Volume, signal: AbortSignal): Promise<void> => {
+    const isLocked = await tool
+      .isLocked({ path: getPath(volume), format: volume.format }, signal)
+      .catch((error: unknown) => (isAppError(error, 'QEMU_MISSING') ? false : Promise.reject(error)));
+    if (isLocked) throw new AppError('IN_USE', { message: `volume ${volume.name} is in use by another process` });
+  };
+  registerPoolCalls(context, deps);
+  registerVolumeStreams(context, { ...deps, requireIdle });
+  context.handle(volumeCalls.create, async ({ volume, sizeBytes, base }, { signal }) => {
+    const create = (path: string) => tool.create({ path, format: volume.format, sizeBytes, base }, signal);
+    await getDriver(volume.pool).create(volume.name, create);
+    return {};
+  });
+  context.handle(volumeCalls.inspect, async ({ volume }) => {
+    const driver = getDriver(volume.pool);
+    const [sizeBytes, { freeBytes }] = await Promise.all([driver.fileSize(volume.name), driver.space()]);
+    return { sizeBytes, freeBytes };
+  });
+  context.handle(volumeCalls.remove, async ({ volume }, { signal }) => {
+    const driver = getDriver(volume.pool);
+    if ((await driver.fileSize(volume.name)) === null) return {};
+    await requireIdle(volume, signal);
+    await driver.remove(volume.name);
+    return {};
+  });
+  context.handle(volumeCalls.clones, async ({ volume }, { signal }) => {
+    const driver = getDriver(volume.pool);
+    // Include incomplete volumes. Match by substring, because a manually created clone may name its backing file by any
+    // path.
+    const volumes = await describeAll(driver, await driver.names(), signal);
+    return { names: volumes.flatMap(({ name, base }) => (base?.includes(volume.name) ? [name] : [])) };
+  });
+  context.handle(volumeCalls.copy, (input, call) => copyVolume(deps, input, call));
+  return {
+    getPath,
+    freeBytes: async (pool: PoolLocation): Promise<number> => (await getDriver(pool).space()).freeBytes,
+    /**
+     * Creates a volume, unless it exists, from what `fill` writes to the given path. Throws `POOL_FULL` or
+     * `POOL_UNUSABLE`.
+     */
+    create: (volume: Volume, fill: Fill): Promise<void> => getDriver(volume.pool).create(volume.name, withFsync(fill)),
+    /** Like `create`, but atomically replaces an existing volume. */
+    replace: (volume: Volume, fill: Fill): Promise<void> =>
+      getDriver(volume.pool).replace(volume.name, withFsync(fill)),
+    /** Direct access to the drivers and to qemu-img, for the backup service. */
+    ...deps,
+  };
+};
+export type Pools = ReturnType<typeof createPoolService>;
+
+/** Wraps `fill` so that the file is flushed to disk afterward. */
+const withFsync =
+  (fill: Fill): Fill =>
+  async (path) => {
+    await fill(path);
+    const file = await open(path, 'r');
+    await file.sync().finally(() => file.close());
+  };
+
+const isFinished = (name: string): boolean => !name.startsWith('.');
+
+const registerPoolCalls = ({ handle, serve }: PoolContext, { getDriver, tool }: PoolDeps): void => {
+  handle(poolCalls.mark, async ({ pool }) => ({ wasMarked: await getDriver(pool).mark() }));
+  handle(poolCalls.unmark, async ({ pool }) => {
+    await getDriver(pool).unmark();
+    return {};
+  });
+  handle(poolCalls.space, async ({ pool }) => ({
+    ...(await getDriver(pool).space()),
+    volumes: (await getDriver(pool).names()).filter(isFinished).length,
+  }));
+  handle(poolCalls.list, async ({ pool }, { signal }) => {
+    const driver = getDriver(pool);
+    await driver.sweep();
+    const names = (await driver.names()).filter(isFinished);
+    return {
+      volumes: await describeAll(driver, names.slice(0, MAX_LISTED_VOLUMES), signal),
+      isComplete: names.length <= MAX_LISTED_VOLUMES,
+    };
+  });
+  // A "trial" is a probe that tests whether nodes share a pool. Each node creates and locks a probe file for as long as
+  // its stream is open. The `witness` call then reports which probe files this node sees, and whether they are locked.
+  const probeFilePrefix = (trial: string): string => `.quorate-trial-${trial}-`;
+  serve(poolStreams.trial, async ({ pool, trial, part }, signal) => {
+    const driver = getDriver(pool);
+    const name = probeFilePrefix(trial) + part;
+    const closed = new AbortController();
+    const probeSignal = AbortSignal.any([signal, closed.signal]);
+    await driver.create(name, (path) =>
+      tool.create({ path, format: 'qcow2', sizeBytes: 2 ** 20, base: null }, probeSignal),
+    );
+    const locked = tool.hold(driver.getPath(name), probeSignal);
+    // A file that cannot be removed now is removed by a later sweep.
+    const removed = locked
+      .then(({ released }) => released)
+      .finally(() => driver.remove(name))
+      .catch(() => undefined);
+    await locked;
+    const { stream, input, output } = createDuplex();
+    input.resume().once('end', () => closed.abort());
+    stream.once('close', () => closed.abort());
+    void Promise.all([untilAborted(probeSignal), removed]).then(() => output.end());
+    return stream;
+  });
+  handle(poolCalls.witness, async ({ pool, trial }, { signal }) => {
+    const driver = getDriver(pool);
+    const seen = [];
+    for (const name of (await driver.names()).filter((entry) => entry.startsWith(probeFilePrefix(trial)))) {
+      if ((await driver.describe(name))?.format !== 'qcow2')
+        throw new AppError('POOL_UNUSABLE', {
+          message: `this node cannot read files that another node wrote to storage pool ${pool.name}`,
+          hint: 'Run Quorate with the same user ID (UID) on all nodes that share the pool.',
+        });
+      seen.push({
+        part: Number(name.slice(probeFilePrefix(trial).length)),
+        isLocked: await tool.isLocked({ path: driver.getPath(name), format: 'qcow2' }, signal),
+      });
+    }
+    return { seen };
+  });
+};
+
+const describeAll = async (
+  driver: PoolDriver,
+  names: readonly string[],
+  signal: AbortSignal,
+): Promise<FoundVolume[]> => {
+  const found: FoundVolume[] = [];
+  for (let start = 0; start < names.length; start += DESCRIBE_CONCURRENCY) {
+    signal.throwIfAborted();
+    for (const entry of await Promise.all(names.slice(start, start + DESCRIBE_CONCURRENCY).map(driver.describe)))
+      if (entry !== null) found.push(entry);
+  }
+  return found;
+};
+
+const copyVolume = async (
+  { getDriver, tool }: PoolDeps,
+  { from, to }: { readonly from: Volume; readonly to: Volume },
+  { signal, progress }: CallContext,
+) => {
+  const source = getDriver(from.pool);
+  const fill = async (path: string): Promise<void> => {
+    if ((await source.fileSize(from.name)) === null)
+      throw new AppError('NOT_FOUND', {
+        message: `volume ${from.name} does not exist in storage pool ${from.pool.name}`,
+      });
+    const base = await validateDiskHeader({ ...from, path: source.getPath(from.name) });
+    const onPercent = (percent: number) => progress({ percent, words: `copying ${from.name}` });
+    await tool.convert(
+      { from: { path: source.getPath(from.name), format: from.format }, to: { path, format: to.format }, base },
+      { signal, onPercent },
+    );
+  };
+  await getDriver(to.pool).create(to.name, fill, (await source.describe(from.name))?.sizeBytes);
+  return {};
+};

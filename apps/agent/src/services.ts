@@ -1,0 +1,54 @@
+/**
+ * Wires up the services of the agent, which runs VMs on a node, either inside a replica or as a separate process. The
+ * agent executes calls from the replicas, stores on disk what it needs without them, and never accesses etcd. Only
+ * nodes load this code.
+ */
+
+import type { NodeFacts } from '@quorate/core/compute/node';
+import type { Config } from '@quorate/core/config/schema';
+import { probeQemu } from '@quorate/qemu/probe';
+import { chooseLauncher } from '@quorate/qemu/unit-launcher';
+import { startBackupService } from './backups';
+import { createClaimService } from './claims';
+import type { AgentContext } from './context';
+import { startNetworkService } from './networks/service';
+import { createPoolService } from './pools/service';
+import { startSeedService } from './seeds';
+import { startVmService } from './vms/service';
+
+/**
+ * Starts the services in dependency order, and returns the facts about QEMU that the node reports. The agent connects
+ * to no replica until this has finished.
+ */
+export const startServices = async (
+  context: AgentContext,
+  config: Config['node'],
+): Promise<Pick<NodeFacts, 'accel' | 'qemuVersion' | 'hasUnexpectedSharedUser'>> => {
+  const qemu = await probeQemu(
+    { searchPath: context.searchPath, accel: config.accel, dir: context.dir },
+    context.signal,
+  );
+  const launcher = await chooseLauncher({
+    searchPath: context.searchPath,
+    agentDir: context.dir,
+    version: qemu?.version ?? '',
+    signal: context.signal,
+  });
+  const pools = createPoolService(context);
+  const networks = await startNetworkService(context, { qemuVersion: qemu?.version, forwarding: config, launcher });
+  const seeds = await startSeedService(context, { img: qemu?.img ?? null, pools });
+  const claims = createClaimService(context, launcher);
+  const vms = await startVmService(context, {
+    qemu,
+    launcher,
+    claims,
+    getPath: pools.getPath,
+    createVolume: pools.create,
+    removeVolume: ({ pool, name }) => pools.getDriver(pool).remove(name),
+    updateSeed: seeds.update,
+    networks,
+  });
+  await startBackupService(context, { qemu, launcher, pools, vms });
+  const hasUnexpectedSharedUser = qemu !== null && launcher.users === null && !config.allow_shared_user;
+  return { accel: qemu?.accel ?? null, qemuVersion: qemu?.version ?? null, hasUnexpectedSharedUser };
+};

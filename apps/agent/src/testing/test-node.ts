@@ -1,0 +1,174 @@
+/** Test helpers for a node that runs real QEMU processes with the tiny test guest, without a cluster. */
+import { execFileSync } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { NodeCall } from '@quorate/core/compute/link';
+import type { VmSpec, VmStatus, Volume } from '@quorate/core/compute/vm';
+import { vmCalls, vmRequests, vmStreams } from '@quorate/core/compute/vm-calls';
+import { detachedLauncher } from '@quorate/qemu/launcher';
+import { installedQemu } from '@quorate/qemu/testing/installed';
+import { TINY_GREETING, tinyGuestImage } from '@quorate/qemu/tiny-guest';
+import { expect, onTestFinished } from 'vitest';
+import type { z } from 'zod';
+import type { AgentContext } from '../context';
+import type { VmDeps } from '../vms/deps';
+import { startVmService, type VmService } from '../vms/service';
+import { linkInMemory } from './link-in-memory';
+
+const BASE = 'image-tiny@0123456789abcdef.raw';
+export const { signal } = new AbortController();
+
+/** Returns the PIDs of the QEMU processes whose PID file is under `dir`. */
+export const findQemusUnder = (dir: string): number[] =>
+  readdirSync('/proc')
+    .filter((pid) => {
+      try {
+        const line = /^\d+$/.test(pid) ? readFileSync(`/proc/${pid}/cmdline`, 'utf8') : '';
+        return line.includes(`\0-pidfile\0${dir}/`);
+      } catch {
+        return false;
+      }
+    })
+    .map(Number);
+
+/** Kills the QEMU processes whose PID file is under `dir`. */
+export const killQemusUnder = (dir: string): void => {
+  for (const pid of findQemusUnder(dir)) {
+    try {
+      process.kill(pid, 'SIGKILL');
+    } catch {
+      // The process has already exited.
+    }
+  }
+};
+
+/**
+ * Starts a test node, which is removed when the test finishes. To expose path bugs, the node's directory contains a
+ * comma and is longer than a Unix socket address allows. `reported` collects the statuses that the node reports to the
+ * replica.
+ */
+export const openTestNode = async (
+  overrides: Partial<VmDeps> = {},
+  startMoreServices?: (context: AgentContext, vms: VmService) => Promise<void>,
+) => {
+  const root = mkdtempSync(join(tmpdir(), 'quorate-machines-'));
+  const dir = join(root, `a,b $c %d ${'deep'.repeat(25)}`);
+  const getPath = ({ pool, name }: Volume): string => join(dir, pool.name, name);
+  const reported: VmStatus[] = [];
+  const connected = new Set<string>();
+  const networks: VmDeps['networks'] = {
+    connect: async ({ name }) => {
+      connected.add(name);
+      return { args: [] };
+    },
+    release: ({ name }) => void connected.delete(name),
+    counters: () => ({ receivedBytes: 1, sentBytes: 2 }),
+  };
+  const open = async () => {
+    const link = linkInMemory({ dir });
+    link.links.handle(vmRequests.statusChanged, async ({ status }) => {
+      reported.push(status);
+      return {};
+    });
+    const vms = await startVmService(link.context, {
+      qemu: installedQemu,
+      getPath,
+      createVolume: (volume, fill) => fill(getPath(volume)),
+      removeVolume: async (volume) => rmSync(getPath(volume)),
+      updateSeed: async () => undefined,
+      networks,
+      launcher: detachedLauncher(link.context.searchPath),
+      ...overrides,
+    });
+    await startMoreServices?.(link.context, vms);
+    return link;
+  };
+  let link = await open();
+  onTestFinished(async () => {
+    await link.close();
+    killQemusUnder(root);
+    rmSync(root, { recursive: true, force: true, maxRetries: 5 });
+  });
+
+  const call = <I extends z.ZodType, O extends z.ZodType>(
+    definition: NodeCall<I, O>,
+    input: z.input<I>,
+    callSignal = signal,
+  ) =>
+    link.links.call({ node: link.node, call: definition }, input, {
+      /** A signal that never aborts. */
+      signal: callSignal,
+    });
+  const status = async ({ id }: { readonly id: string }) =>
+    (await call(vmCalls.list, {})).vms.find((vm) => vm.id === id);
+
+  /** Creates a VM's disk and spec, without defining the VM on the node. */
+  const createVm = (specOverrides: Partial<VmSpec> = {}, pool = 'local') => {
+    const spec = createSpec(specOverrides, pool);
+    const disk = join(dir, pool, `${spec.id}.qcow2`);
+    mkdirSync(join(dir, pool), { recursive: true });
+    if (!existsSync(join(dir, pool, BASE))) writeFileSync(join(dir, pool, BASE), tinyGuestImage());
+    execFileSync(installedQemu?.img ?? '', ['create', '-q', '-f', 'qcow2', '-F', 'raw', '-b', BASE, disk]);
+    return { id: spec.id, fence: '1', spec, disk, dir: join(dir, 'machines', spec.id) };
+  };
+  const serial = async ({ id }: { readonly id: string }) =>
+    attachConsole(await link.links.open({ node: link.node, stream: vmStreams.serial }, { id }, signal));
+
+  return {
+    ...{ dir, reported, connected, call, status, createVm, serial },
+    vnc: ({ id }: { readonly id: string }) =>
+      link.links.open({ node: link.node, stream: vmStreams.vnc }, { id }, signal),
+    /** Creates and starts a VM, and waits for the guest's greeting on the serial console. */
+    boot: async (specOverrides: Partial<VmSpec> = {}, pool = 'local') => {
+      const vm = createVm(specOverrides, pool);
+      const { pid } = await call(vmCalls.start, vm);
+      const terminal = await serial(vm);
+      await terminal.waitFor(TINY_GREETING);
+      return { ...vm, pid: pid ?? Number.NaN, terminal };
+    },
+    waitForState: (vm: { readonly id: string }, state: string) =>
+      expect.poll(async () => (await status(vm))?.state).toBe(state),
+    /** Stops the agent, runs `meanwhile`, and starts a new agent. */
+    restart: async (meanwhile: () => unknown = () => undefined): Promise<void> => {
+      await link.close();
+      await meanwhile();
+      link = await open();
+    },
+  };
+};
+
+const createSpec = (specOverrides: Partial<VmSpec>, pool: string): VmSpec => {
+  const id = randomUUID();
+  const volume = { pool: { name: pool, type: 'dir', path: null }, name: `${id}.qcow2`, format: 'qcow2' } as const;
+  const disks = [{ volume, sizeBytes: 2 ** 20, image: 'tiny' }];
+  const rest = {
+    iso: null,
+    seed: null,
+    nics: [],
+    ha: false,
+    startOrder: 100,
+    snapshots: [],
+    createdAt: '2026-01-01T00:00:00.000Z',
+    createdBy: 'a test',
+  };
+  return { id, name: 'tiny', cpus: 1, memoryBytes: 16 * 2 ** 20, disks, ...rest, ...specOverrides };
+};
+
+/** Wraps a serial console stream. `type` sends keys and waits for the expected output. */
+export const attachConsole = (stream: NodeJS.ReadWriteStream) => {
+  let text = '';
+  let from = 0;
+  stream.on('error', () => undefined).on('data', (chunk: Buffer) => (text += chunk.toString()));
+  /** Waits until `expected` appears after the output that was last matched. */
+  const waitFor = async (expected: string): Promise<void> => {
+    await expect.poll(() => text.slice(from), { timeout: 45_000, interval: 10 }).toContain(expected);
+    from = text.indexOf(expected, from) + expected.length;
+  };
+  const type = async (keys: string, expected = ''): Promise<void> => {
+    stream.write(keys);
+    await waitFor(expected);
+  };
+  return { waitFor, type, text: () => text };
+};

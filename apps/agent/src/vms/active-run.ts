@@ -1,0 +1,84 @@
+/**
+ * Describes the running QEMU process of a VM (its "run") for `ManagedVm`: what the agent tracks about the process, how
+ * QEMU's states map to VM states, and what is cleaned up when the process exits.
+ */
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import type { ProcessState, VmSpec } from '@quorate/core/compute/vm';
+import { FILES } from '@quorate/qemu/arguments';
+import { findFailedDisk } from '@quorate/qemu/disks';
+import type { QemuProcess } from '@quorate/qemu/process';
+import type { Qmp } from '@quorate/qemu/qmp';
+import type { VmContext } from './deps';
+import type { LocalVmRecord } from './record';
+import type { SampleBuffer } from './samples';
+
+/** Maps QEMU's run states to VM states. Apart from `io-error` and `shutdown`, a state not listed here is transient. */
+export const QEMU_STATES: Readonly<Record<string, ProcessState>> = {
+  running: 'running',
+  suspended: 'running',
+  paused: 'paused',
+  'guest-panicked': 'panicked',
+  'internal-error': 'panicked',
+  inmigrate: 'migrating',
+  'finish-migrate': 'migrating',
+  postmigrate: 'migrating',
+};
+
+/** A state to record. `isNews` marks a change that nobody requested, which must be reported to a replica. */
+export type ObservedState = {
+  readonly state: ProcessState;
+  readonly detail?: string | null;
+  readonly isNews?: boolean;
+};
+
+/** A QEMU process that the agent is tracking. */
+export type ActiveRun = {
+  readonly process: QemuProcess;
+  readonly run: NonNullable<LocalVmRecord['run']>;
+  readonly samples: SampleBuffer;
+  /** Aborted when the process has exited or the agent stops. */
+  readonly tracking: AbortController;
+  /** The monitor connection, or null until it is connected. */
+  qmp: Qmp | null;
+  /** The size of QEMU's log when QEMU last responded. Null until then. */
+  aliveAtBytes: number | null;
+  /** The state to record when the process exits, or null if no stop was requested. */
+  requestedExit: ObservedState | null;
+  /** Resolves when the exit has been recorded. Null until the exit is detected. */
+  exitHandled: Promise<void> | null;
+};
+
+/** Returns the state of a VM that QEMU has paused after a disk error, with the affected volume or pool. */
+export const describeDiskError = async (qmp: Qmp, spec: VmSpec | undefined): Promise<ObservedState> => {
+  const { index, isFull } = await findFailedDisk(qmp);
+  const volume = spec?.disks[index]?.volume;
+  if (volume === undefined) return { state: 'io-error', detail: "one of the VM's files cannot be read", isNews: true };
+  if (isFull) return { state: 'out-of-space', detail: `storage pool ${volume.pool.name} is full`, isNews: true };
+  return {
+    state: 'io-error',
+    detail: `I/O error on volume ${volume.name} in storage pool ${volume.pool.name}`,
+    isNews: true,
+  };
+};
+
+/** Releases the NICs, the claim (HA lease) and the sockets of a finished run. Failures are logged, not thrown. */
+export const releaseRunResources = async (
+  { context, dir }: { readonly context: VmContext; readonly dir: string },
+  spec: VmSpec,
+): Promise<void> => {
+  const { networks, claims, logger } = context;
+  const steps = [
+    () => networks.release(spec),
+    () => spec.ha && claims?.release(spec),
+    // A killed QEMU leaves these files behind.
+    () => {
+      for (const file of [FILES.monitor, FILES.spareMonitor, FILES.serial, FILES.vnc, FILES.incoming, FILES.pid])
+        rmSync(join(dir, file), { force: true });
+    },
+  ];
+  for (const step of steps)
+    await (async () => step())().catch((err: unknown) =>
+      logger.warn({ vm: spec.name, err }, 'failed to clean up after the VM stopped'),
+    );
+};

@@ -1,0 +1,64 @@
+/** Declares what the VM service needs from the agent's other services. */
+import type { VmSpec, Volume } from '@quorate/core/compute/vm';
+import type { Launcher } from '@quorate/qemu/launcher';
+import type { Qemu } from '@quorate/qemu/probe';
+import type { QemuProcess } from '@quorate/qemu/process';
+import type { AgentContext } from '../context';
+import type { RecordStore } from './record';
+
+/** A QEMU process that needs a claim. `name` is the name of this run, which is also its unit name under systemd. */
+export type ClaimedProcess = QemuProcess & { readonly name: string; readonly dir: string };
+
+/** Manages claims. A claim is the HA lease that allows this node to run an HA VM. */
+export type Claims = {
+  /**
+   * Acquires the claim for a process that has opened the disks but has not run the guest. The guest may run once this
+   * resolves. If this throws, for example `VM_BUSY` or `NO_QUORUM`, the caller terminates the process.
+   */
+  readonly hold: (spec: VmSpec, process: ClaimedProcess, signal: AbortSignal) => Promise<void>;
+  /** Resumes renewing the claim of a process that a restarted agent found running. */
+  readonly resume: (spec: VmSpec, process: ClaimedProcess) => void;
+  /** Called after the process has exited, whether or not it ever held a claim. Must not wait for a replica. */
+  readonly release: (spec: VmSpec) => Promise<void> | void;
+};
+
+export type VmDeps = {
+  /** Null if QEMU is not installed on this host. */
+  readonly qemu: Qemu | null;
+  readonly getPath: (volume: Volume) => string;
+  /** Creates a volume from what `fill` writes to `path`, and flushes it to disk. Throws POOL_FULL. */
+  readonly createVolume: (volume: Volume, fill: (path: string) => Promise<void>) => Promise<void>;
+  readonly removeVolume: (volume: Volume) => Promise<void>;
+  /** Updates the VM's cloud-init seed to match its NICs. */
+  readonly updateSeed: (spec: VmSpec, signal: AbortSignal) => Promise<void>;
+  readonly networks: {
+    /**
+     * Called before each QEMU process starts in `dir`. QEMU opens everything that the returned arguments name as the
+     * agent's user.
+     */
+    readonly connect: (
+      spec: VmSpec,
+      options: { readonly dir: string; readonly uid: null },
+      signal: AbortSignal,
+    ) => Promise<{ readonly args: readonly string[] }>;
+    /** Called after each process has exited or has failed to start. */
+    readonly release: (spec: VmSpec) => Promise<void> | void;
+    readonly counters: (spec: VmSpec) => Promise<Traffic> | Traffic;
+  };
+  /** If this is missing, HA VMs cannot be started. */
+  readonly claims?: Claims;
+  readonly launcher: Launcher;
+};
+type Traffic = { readonly receivedBytes: number; readonly sentBytes: number };
+
+/**
+ * The dependencies that all VMs of a node share. `boot` identifies the host's current boot, so it changes when all
+ * processes of the host have exited.
+ */
+export type VmContext = VmDeps &
+  Pick<AgentContext, 'logger' | 'clock' | 'signal' | 'callReplica'> & {
+    readonly records: RecordStore;
+    readonly boot: string;
+    /** Returns the current runs (QEMU processes) of all VMs. */
+    readonly runs: () => readonly { readonly name: string; readonly startOrder: number }[];
+  };

@@ -1,0 +1,61 @@
+/** Runs a VM's periodic work: collecting metrics, trimming the console log and detecting a frozen QEMU. */
+import { readDiskCounters } from '@quorate/qemu/disks';
+import { readProcessUsage } from '@quorate/qemu/process';
+import type { ActiveRun } from './active-run';
+import { reserveSpace } from './full-pool';
+import type { ManagedVm } from './managed-vm';
+import { SAMPLE_EVERY_MS } from './samples';
+
+/** QEMU responds within milliseconds, unless it is frozen or is waiting for unresponsive storage. */
+const UNRESPONSIVE_AFTER_MS = 5_000;
+
+/** Samples the VM's current process in the background, until the process exits or the agent stops. */
+export const startSampling = (vm: ManagedVm): void => {
+  const { activeRun } = vm;
+  if (activeRun === null) return;
+  const { clock, logger } = vm.context;
+  const logFailure = (err: unknown): void =>
+    logger.debug({ vm: vm.record.spec.name, err }, 'failed to collect VM metrics');
+  let sampling: Promise<void> | null = null;
+  const loop = async (): Promise<void> => {
+    for (;;) {
+      // Trimming does not wait for the sample, which can block indefinitely.
+      await (async () => vm.serial.trim())().catch(logFailure);
+      if (sampling === null)
+        sampling = takeSample(vm, activeRun)
+          .catch(logFailure)
+          .finally(() => {
+            sampling = null;
+          });
+      // Align all VMs to the same instant, so that the agent wakes up once and reads the network counters once.
+      await clock.sleep(
+        SAMPLE_EVERY_MS * 1.5 - ((clock.monotonic() + SAMPLE_EVERY_MS / 2) % SAMPLE_EVERY_MS),
+        activeRun.tracking.signal,
+      );
+    }
+  };
+  void loop().catch(() => undefined);
+};
+
+const takeSample = async (vm: ManagedVm, activeRun: ActiveRun): Promise<void> => {
+  const { clock, networks } = vm.context;
+  if (activeRun.qmp === null) return;
+  void vm.markAlive();
+  if (vm.record.state === 'running' && vm.record.move === null) reserveSpace(vm.dir);
+  const unresponsiveTimer = setTimeout(() => {
+    // A busy VM is exempt, because QEMU also does not respond while it saves the guest's memory.
+    if (vm.activeRun === activeRun && vm.isIdle) vm.transientState ??= 'unresponsive';
+  }, UNRESPONSIVE_AFTER_MS).unref();
+  const disks = await readDiskCounters(activeRun.qmp).finally(() => clearTimeout(unresponsiveTimer));
+  if (vm.transientState === 'unresponsive') vm.refreshStateInBackground();
+  const { receivedBytes, sentBytes } = await networks.counters(activeRun.run.spec);
+  const usage = readProcessUsage(activeRun.process);
+  if (usage !== null)
+    activeRun.samples.add({
+      atMs: clock.now(),
+      ...usage,
+      ...disks,
+      networkReceivedBytes: receivedBytes,
+      networkSentBytes: sentBytes,
+    });
+};

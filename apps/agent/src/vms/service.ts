@@ -1,0 +1,185 @@
+/**
+ * The agent's VM service. It manages the processes, consoles and metrics of this node's VMs, and handles the replicas'
+ * VM calls. It leaves every decision that the cluster can make to the cluster. See DESIGN.md.
+ */
+import { join } from 'node:path';
+import type { VmSpec } from '@quorate/core/compute/vm';
+import { vmCalls, vmStreams } from '@quorate/core/compute/vm-calls';
+import { readFileIfExists } from '@quorate/kit/atomic-file';
+import { processStartTime } from '@quorate/kit/process-info';
+import { diskNode, FILES } from '@quorate/qemu/arguments';
+import { readGuestMemoryBytes } from '@quorate/qemu/process';
+import type { Qmp } from '@quorate/qemu/qmp';
+import { connectSocket } from '@quorate/qemu/sockets';
+import type { AgentContext, CallContext } from '../context';
+import type { VmContext, VmDeps } from './deps';
+import { ManagedVm } from './managed-vm';
+import { pollMigrationVerdict, registerMigrationCalls, settleMigration } from './migration';
+import { pause, reattach, reset, restartAfterReboot, resume, start, stop } from './power';
+import { openRecordStore } from './record';
+import { createSnapshot, deleteSnapshot, resizeDisk, revertToSnapshot } from './snapshots';
+import { createVmTable, type Fenced, type MaybeFenced, type VmTable } from './table';
+
+type ServiceContext = Pick<
+  AgentContext,
+  'dir' | 'logger' | 'clock' | 'signal' | 'closer' | 'handle' | 'serve' | 'callReplica'
+>;
+
+/**
+ * A VM whose lock is held. `qmp` and `runName` are null if the VM has no process. QEMU runs in `dir`, possibly as
+ * another user who can open nothing outside it.
+ */
+export type LockedVm = {
+  readonly spec: VmSpec;
+  readonly runName: string | null;
+  readonly qmp: Qmp | null;
+  readonly diskNodes: readonly string[];
+  readonly dir: string;
+};
+
+export type VmService = {
+  /**
+   * Runs `work` under a VM's lock. A forced stop aborts the signal that `work` receives. Throws `NOT_FOUND`,
+   * `JOB_LEASE_LOST` or `VM_BUSY`.
+   */
+  readonly use: <T>(
+    target: MaybeFenced,
+    signal: AbortSignal,
+    work: (vm: LockedVm, signal: AbortSignal) => Promise<T>,
+  ) => Promise<T>;
+  /** Returns the specs of all VMs on this node. */
+  readonly specs: () => readonly VmSpec[];
+};
+
+/**
+ * Starts the VM service. Resolves after reattaching to the processes of a previous agent. VMs that were running when
+ * the host went down are then started in the background.
+ */
+export const startVmService = async (agent: ServiceContext, deps: VmDeps): Promise<VmService> => {
+  const { logger, clock, signal, callReplica } = agent;
+  const records = await openRecordStore(join(agent.dir, 'machines'), logger);
+  const vms = new Map<string, ManagedVm>();
+  const context: VmContext = {
+    ...deps,
+    ...{ logger, clock, signal, callReplica, records },
+    // The start time of PID 1 is part of the boot ID, because a container restarts without a kernel boot. A simulated
+    // host, as in the lab, signals a reboot with the file `boot`.
+    boot: `${(await processStartTime(1)) ?? ''}${(await readFileIfExists(join(agent.dir, 'boot'))) ?? ''}`,
+    runs: () =>
+      [...vms.values()].flatMap(({ activeRun }) =>
+        activeRun === null ? [] : [{ name: activeRun.run.name, startOrder: activeRun.run.spec.startOrder }],
+      ),
+  };
+  for (const record of records.found) vms.set(record.spec.id, new ManagedVm(context, record, true));
+  agent.closer.push('machines', () => Promise.all([...vms.values()].map((vm) => vm.detach())));
+
+  const byStartOrder = [...vms.values()].sort((a, b) => a.record.spec.startOrder - b.record.spec.startOrder);
+  const needsRestart = await Promise.all(byStartOrder.map(reattach));
+  if (byStartOrder.length > 0)
+    logger.info(
+      { running: byStartOrder.filter(({ activeRun }) => activeRun !== null).length, total: byStartOrder.length },
+      'reattached to existing VMs',
+    );
+  for (const vm of byStartOrder) vm.reportState();
+  for (const vm of byStartOrder) pollMigrationVerdict(vm, 0);
+  const toRestart = byStartOrder.filter((_, index) => needsRestart[index]);
+  void restartAfterReboot(context, toRestart).catch(() => undefined);
+
+  const table = createVmTable(context, vms, settleMigration);
+  registerChangeCalls(agent, table);
+  registerReadCalls(agent, table);
+  registerMigrationCalls(agent, context, table);
+  return {
+    use: (target, callerSignal, work) =>
+      table.change(target, callerSignal, ({ record: { spec }, activeRun, dir }, lockSignal) =>
+        work(
+          {
+            spec,
+            runName: activeRun?.run.name ?? null,
+            qmp: activeRun?.qmp ?? null,
+            diskNodes: spec.disks.map((_, index) => diskNode(index)),
+            dir,
+          },
+          lockSignal,
+        ),
+      ),
+    specs: () => table.list().map(({ record }) => record.spec),
+  };
+};
+
+const registerChangeCalls = ({ handle }: ServiceContext, { find, get, change }: VmTable): void => {
+  /** Runs a change under the VM's lock, and returns the VM's status afterward. */
+  const changeAndGetStatus = (
+    input: Fenced,
+    call: CallContext,
+    work: (vm: ManagedVm, signal: AbortSignal) => Promise<void>,
+  ) =>
+    change(input, call.signal, async (vm, signal) => {
+      await work(vm, signal);
+      return vm.status();
+    });
+
+  handle(vmCalls.define, (input, call) => changeAndGetStatus(input, call, (vm) => vm.save({ spec: input.spec })));
+  handle(vmCalls.start, (input, call) =>
+    changeAndGetStatus(input, call, (vm, signal) => start(vm, input.spec, signal)),
+  );
+  handle(vmCalls.stop, async (input, call) => {
+    if (input.isForced) {
+      const vm = get(input.id);
+      vm.checkFence(input.fence);
+      vm.interrupt('was powered off');
+      const { move } = vm.record;
+      if (move !== null) vm.record = { ...vm.record, move: { ...move, isRunning: false } };
+      // Do not wait for the lock, because its holder may be waiting for a QEMU that never responds.
+      if (input.waitMs === 0) await vm.terminate({ state: 'stopped' });
+    }
+    return changeAndGetStatus(input, call, (vm, signal) => stop(vm, input, signal));
+  });
+  handle(vmCalls.reset, (input, call) => changeAndGetStatus(input, call, reset));
+  handle(vmCalls.pause, (input, call) => changeAndGetStatus(input, call, pause));
+  handle(vmCalls.resume, (input, call) => changeAndGetStatus(input, call, resume));
+  handle(vmCalls.resizeDisk, (input, call) => changeAndGetStatus(input, call, (vm) => resizeDisk(vm, input)));
+  handle(vmCalls.revert, (input, call) =>
+    changeAndGetStatus(input, call, (vm, signal) => revertToSnapshot(vm, input, signal)),
+  );
+  handle(vmCalls.snapshot, (input, call) =>
+    change(input, call.signal, (vm, signal) => createSnapshot(vm, input.name, signal)),
+  );
+  handle(vmCalls.deleteSnapshot, async (input, call) => {
+    await change(input, call.signal, (vm) => deleteSnapshot(vm, input.name));
+    return {};
+  });
+  handle(vmCalls.undefine, async (input, call) => {
+    if (find(input.id) !== undefined)
+      await change(input, call.signal, (vm) =>
+        vm.activeRun === null ? vm.undefine() : vm.throwInvalidState('stop the VM first'),
+      );
+    return {};
+  });
+};
+
+const registerReadCalls = ({ handle, serve }: ServiceContext, { get, list }: VmTable): void => {
+  handle(vmCalls.list, async () => ({ vms: list().map((vm) => vm.status()) }));
+  handle(vmCalls.specs, async ({ id }) => ({
+    vms: list()
+      .filter(({ record }) => record.spec.id === (id ?? record.spec.id))
+      .map((vm) => ({
+        spec: vm.record.spec,
+        status: vm.status(),
+        fence: vm.record.fence,
+        processMemoryBytes: vm.activeRun === null ? undefined : readGuestMemoryBytes(vm.activeRun.process),
+      })),
+  }));
+  handle(vmCalls.samples, async ({ id }) => ({ samples: get(id).activeRun?.samples.last() ?? [] }));
+  handle(vmCalls.counters, async () => ({
+    vms: list().flatMap(
+      ({ activeRun, record }) => activeRun?.samples.last(1).map((sample) => ({ ...sample, id: record.spec.id })) ?? [],
+    ),
+  }));
+  handle(vmCalls.consoleLog, async ({ id, maxBytes }) => ({ text: get(id).serial.tail(maxBytes).toString() }));
+  serve(vmStreams.serial, async ({ id }) => get(id).serial.view());
+  serve(vmStreams.vnc, async ({ id }) => {
+    const vm = get(id);
+    return connectSocket(join(vm.dir, FILES.vnc)).catch(() => vm.throwInvalidState('the VNC console is not available'));
+  });
+};

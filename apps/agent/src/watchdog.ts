@@ -1,0 +1,62 @@
+/**
+ * The self-fencing watchdog: a shell script that kills one QEMU process at a deadline, which `claims.ts` keeps
+ * extending. The watchdog needs neither the agent nor a network, and uses a few hundred kilobytes of memory.
+ *
+ * The deadline is the first word of a file, in hundredths of a second since boot. That clock cannot be set, and it
+ * keeps running while the host is suspended.
+ */
+import { readFileSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { processStartTime } from '@quorate/kit/process-info';
+import { WATCHDOG_KILL_MESSAGE } from '@quorate/qemu/exit-report';
+import type { Launcher } from '@quorate/qemu/launcher';
+import type { QemuProcess } from '@quorate/qemu/process';
+
+/**
+ * The `EXIT` trap kills the process whenever the shell exits. The script identifies the process by PID and start time,
+ * because PIDs are reused. It reads the deadline until two reads agree, because the file can change during a read.
+ */
+const SCRIPT = `pid=$1 began=$2 file=$3 due=0
+runs() { read -r stat < "/proc/$pid/stat" && set -- \${stat##*) } && [ "\${20}" = "$began" ] && [ "$1" != Z ]; } 2> /dev/null
+trap 'runs && kill -KILL "$pid" && echo "${WATCHDOG_KILL_MESSAGE}"' EXIT
+trap exit HUP INT TERM
+while runs; do
+  while read -r first _ < "$file" && read -r again _ < "$file"; do [ "$first" != "$again" ] || { due=$first; break; }; done 2> /dev/null
+  read -r up _ < /proc/uptime || exit
+  left=$((due - \${up%.*} * 100 - 1\${up#*.} + 100))
+  [ "$left" -gt 0 ] || exit 0
+  [ "$left" -lt 200 ] || left=200
+  sleep "$((left / 100)).$((left / 10 % 10))$((left % 10))" || exit
+done
+`;
+
+/** Returns the milliseconds since boot, from the clock that the watchdog uses. */
+export const sinceBootMs = (): number => Math.round(Number.parseFloat(readFileSync('/proc/uptime', 'utf8')) * 1_000);
+
+/** Formats a deadline in milliseconds since boot as the first word of the watchdog's file. */
+export const formatDeadline = (deadlineMs: number): string => String(Math.floor(deadlineMs / 10));
+/** Parses the first word of the watchdog's file into milliseconds since boot. Returns 0 if the word is not a number. */
+export const parseDeadline = (word: string): number => Number(word) * 10 || 0;
+
+type WatchdogOptions = { readonly process: QemuProcess; readonly file: string; readonly logPath: string };
+
+/**
+ * Starts a watchdog that kills `process` at the deadline in `file`. Returns the watchdog's process, or null if it
+ * exited immediately.
+ */
+export const startWatchdog = async (
+  launcher: Launcher,
+  { process: { pid, startTime }, file, logPath }: WatchdogOptions,
+): Promise<QemuProcess | null> => {
+  const args = ['-c', SCRIPT, 'quorate-guard', String(pid), startTime.slice(startTime.indexOf(':') + 1), file];
+  const watchdogPid = await launcher.helper({
+    name: 'guard',
+    file: '/bin/sh',
+    args,
+    cwd: dirname(file),
+    logPath,
+    mayKill: true,
+  });
+  const watchdogStartTime = await processStartTime(watchdogPid);
+  return watchdogStartTime === null ? null : { pid: watchdogPid, startTime: watchdogStartTime };
+};

@@ -1,0 +1,63 @@
+/**
+ * Verifies the hash chain of an exported audit log for the `quorate audit` commands. The export is verified as a
+ * stream, so it is never held in memory.
+ */
+import { createHash } from 'node:crypto';
+import { AuditEntrySchema, type VerifyAuditOutput } from '@quorate/core/api/audit';
+import { createChainVerifier } from '@quorate/core/audit/chain';
+import { AppError } from '@quorate/core/errors/app-error';
+
+/** No valid audit log entry is longer than this. */
+const MAX_LINE_CHARS = 256 * 1024;
+
+/**
+ * Creates a verifier for an export that has one JSON entry per line, oldest first. Pass each chunk to `add`, which
+ * throws `INVALID_INPUT` if a line is too long.
+ */
+export const createAuditExportVerifier = () => {
+  const verifier = createChainVerifier((text) => createHash('sha256').update(text).digest('hex'), null);
+  const decoder = new TextDecoder();
+  let partialLine = '';
+  let lineNumber = 0;
+  const verifyLine = (text: string): void => {
+    lineNumber += 1;
+    if (text.trim() === '') return;
+    const entry = AuditEntrySchema.strict().safeParse(parseJsonOrNull(text));
+    if (entry.success) verifier.add(entry.data);
+    else verifier.fail((verifier.report().lastSeq ?? 0) + 1, `line ${lineNumber} is not a valid audit log entry`);
+  };
+  const addText = (text: string): void => {
+    const lines = (partialLine + text).split('\n');
+    partialLine = lines.pop() ?? '';
+    if (partialLine.length > MAX_LINE_CHARS)
+      throw new AppError('INVALID_INPUT', {
+        message: 'the file is not an audit log export: a line exceeds the maximum entry size',
+      });
+    lines.forEach(verifyLine);
+  };
+  return {
+    add: (chunk: Uint8Array): void => addText(decoder.decode(chunk, { stream: true })),
+    /** Returns the result. Call it after the last chunk. */
+    report: (): VerifyAuditOutput => {
+      addText(`${decoder.decode()}\n`);
+      return verifier.report();
+    },
+  };
+};
+
+const parseJsonOrNull = (text: string): unknown => {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return null;
+  }
+};
+
+/** Throws `AUDIT_CHAIN_INVALID` if the report contains a problem. `subject` names the verified log in the message. */
+export const assertChainValid = (report: VerifyAuditOutput, subject: string): void => {
+  if (report.problem === null) return;
+  throw new AppError('AUDIT_CHAIN_INVALID', {
+    message: `${subject} failed verification at entry ${report.problem.seq}: ${report.problem.message}`,
+    data: { ...report },
+  });
+};

@@ -1,0 +1,55 @@
+// Reads a username, password and 2FA code for the commands that sign in with a password.
+
+import { AppError } from '@quorate/core/errors/app-error';
+import { type Command, Option } from 'commander';
+import { promptForSecret, readSecretLines } from '../commands/command';
+import type { Session } from '../session';
+import type { UserCredentials } from './sign-in';
+
+/** The options that `withCredentialOptions` adds. */
+export type CredentialOptions = { readonly user?: string; readonly passwordStdin?: boolean; readonly code?: string };
+
+/** Adds `--user`, `--password-stdin` and `--code` to a command. */
+export const withCredentialOptions = (command: Command): Command =>
+  command
+    .option('--user <name>', 'username to sign in with (default: prompt for the name)')
+    .option('--password-stdin', 'read the password from the first line of standard input')
+    .addOption(
+      new Option(
+        '--code <code>',
+        'six-digit code from your authenticator app, or a recovery code, for two-factor authentication',
+      ),
+    );
+
+/**
+ * Returns the user's credentials, and prompts for those that the options do not provide.
+ *
+ * @param extraLineNames - With `--password-stdin`, the names of further secrets on the lines after the password. Their
+ *   values are returned in `lines`, in the same order.
+ */
+export const readCredentials = async (
+  session: Session,
+  { user, passwordStdin, code }: CredentialOptions,
+  extraLineNames: readonly string[] = [],
+): Promise<{ readonly credentials: UserCredentials; readonly lines: readonly string[] }> => {
+  const userName = user ?? (await promptForUsername(session));
+  if (passwordStdin !== true) {
+    const password = await promptForSecret(
+      session,
+      `Password for ${userName}: `,
+      'Use --user NAME and --password-stdin.',
+    );
+    return { credentials: { userName, password, code }, lines: [] };
+  }
+  const [password = '', ...lines] = await readSecretLines(session, ['password', ...extraLineNames]);
+  return { credentials: { userName, password, code }, lines };
+};
+
+const promptForUsername = async ({ terminal, signal }: Session): Promise<string> => {
+  const name = terminal.isInteractive ? (await terminal.prompt('User: ', signal)).trim() : '';
+  if (name !== '') return name;
+  throw new AppError('INVALID_INPUT', {
+    message: 'a username is required',
+    hint: 'Specify the user with --user NAME.',
+  });
+};

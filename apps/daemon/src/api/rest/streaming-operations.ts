@@ -1,0 +1,137 @@
+/**
+ * The OpenAPI operations for file transfers and the console socket. These routes are not procedures, so their
+ * descriptions cannot be generated.
+ */
+import { ImportedSnapshotSchema } from '@quorate/core/api/backups';
+import { StoredFileSchema } from '@quorate/core/api/files';
+import { ManifestSchema } from '@quorate/core/backup/manifest';
+import { z } from 'zod';
+import { CONSOLE_SOCKET_PATH } from '../../modules/compute/consoles/router';
+import { FILE_CONTENT_PATH } from './file-contents';
+import { describeAccess } from './operations';
+import { SNAPSHOT_FILE_PATH, SNAPSHOT_MANIFEST_PATH } from './snapshot-files';
+
+const problem = { $ref: '#/components/responses/Problem' };
+const binary = { 'application/octet-stream': { schema: { type: 'string', format: 'binary' } } };
+const json = (schema: z.ZodType) => ({
+  'application/json': { schema: z.toJSONSchema(schema, { io: 'output', unrepresentable: 'any' }) },
+});
+const parameters = [
+  { name: 'name', in: 'path', required: true, schema: { type: 'string' } },
+  {
+    name: 'ticket',
+    in: 'query',
+    required: false,
+    description:
+      'Temporary ticket that authorizes the download or upload. Without a ticket, the request must be authenticated.',
+    schema: { type: 'string' },
+  },
+];
+const backupDefaults = { tags: ['backups'], description: describeAccess({ access: 'admin', scope: 'backups' }) };
+const sha256 = {
+  name: 'sha256',
+  in: 'query',
+  required: false,
+  description: 'SHA-256 checksum of the complete file. Required for uploads.',
+  schema: { type: 'string' },
+};
+const offset = {
+  name: 'offset',
+  in: 'query',
+  required: false,
+  description: 'Byte offset in the file at which the request body starts.',
+  schema: { type: 'integer' },
+};
+
+/** Builds the operations, each with its `path` and `method`. This is a function so that they are built on demand. */
+export const streamingOperations = () =>
+  [
+    {
+      ...backupDefaults,
+      path: SNAPSHOT_FILE_PATH,
+      method: 'get',
+      operationId: 'backups.file',
+      summary: 'Download a cluster backup from this replica (supports Range requests)',
+      parameters,
+      responses: {
+        200: { description: 'The complete file.', content: binary },
+        206: { description: 'The requested byte range.', content: binary },
+        default: problem,
+      },
+    },
+    {
+      ...backupDefaults,
+      path: SNAPSHOT_FILE_PATH,
+      method: 'put',
+      operationId: 'backups.import',
+      summary: 'Upload a cluster backup to this replica',
+      parameters,
+      requestBody: { required: true, content: binary },
+      responses: {
+        201: {
+          description: 'The backup was stored, and a job was started to verify it.',
+          content: json(ImportedSnapshotSchema),
+        },
+        default: problem,
+      },
+    },
+    {
+      ...backupDefaults,
+      path: SNAPSHOT_MANIFEST_PATH,
+      method: 'get',
+      operationId: 'backups.manifest',
+      summary: 'Download the manifest of a cluster backup',
+      parameters,
+      responses: { 200: { description: 'The manifest.', content: json(ManifestSchema) }, default: problem },
+    },
+    {
+      tags: ['files'],
+      description: describeAccess({ access: 'viewer', scope: 'files' }),
+      path: FILE_CONTENT_PATH,
+      method: 'get',
+      operationId: 'files.content',
+      summary: 'Download a replicated file (supports Range requests)',
+      parameters: [...parameters, sha256],
+      responses: {
+        200: { description: 'The complete file.', content: binary },
+        206: { description: 'The requested byte range.', content: binary },
+        default: problem,
+      },
+    },
+    {
+      tags: ['files'],
+      description: describeAccess({ access: 'operator', scope: 'files' }),
+      path: FILE_CONTENT_PATH,
+      method: 'put',
+      operationId: 'files.send',
+      summary: 'Upload a file, or resume an upload on any replica',
+      parameters: [...parameters, sha256, offset],
+      requestBody: { required: true, content: binary },
+      responses: {
+        201: { description: 'The file is stored on a majority of the voters.', content: json(StoredFileSchema) },
+        202: {
+          description: 'The upload is incomplete, or the file is still being replicated.',
+          content: json(StoredFileSchema),
+        },
+        default: problem,
+      },
+    },
+    {
+      tags: ['vms'],
+      description: `Opens a WebSocket (RFC 6455). Authenticate with a bearer token, or send the \`protocols\` returned by POST /v1/vms/{name}/console as subprotocols. ${describeAccess({ access: 'operator', scope: 'vms' })}`,
+      path: CONSOLE_SOCKET_PATH,
+      method: 'get',
+      operationId: 'vms.socket',
+      summary: "Connect to a VM's serial or VNC console through any replica",
+      parameters: [
+        parameters[0],
+        {
+          name: 'kind',
+          in: 'query',
+          required: false,
+          schema: { type: 'string', enum: ['serial', 'vnc'], default: 'serial' },
+        },
+      ],
+      responses: { 101: { description: 'Console data is exchanged as binary WebSocket messages.' }, default: problem },
+    },
+  ] as const;

@@ -1,0 +1,84 @@
+/**
+ * Creates a replica's etcd client together with the components that depend on its measurements: the dashboard's time
+ * series, the Prometheus metrics and the write window (backpressure). Also creates the cluster clock.
+ */
+import type { ClusterStatus } from '@quorate/core/api/cluster';
+import { createClientWithTransport } from '@quorate/etcd/client';
+import { createGrpcTransport } from '@quorate/etcd/grpc-transport';
+import { createMetricsReader } from '@quorate/etcd/metrics';
+import { createStandbyTransport } from '@quorate/etcd/standby-transport';
+import { systemClock } from '@quorate/kit/clock';
+import type { Closer } from '@quorate/kit/closer';
+import { createClusterClock } from '@quorate/kit/cluster-clock';
+import { createCaStore } from '../modules/cluster/certificates/ca-store';
+import { createExposition } from '../modules/cluster/metrics/exposition';
+import { createRecorder, timeWrites } from '../modules/cluster/metrics/recorder';
+import type { PreparedMember } from '../modules/cluster/supervisor/prepare-member';
+import { createQueuesReader, sumClasses } from '../modules/jobs/store/read-store';
+import { createWriteWindow } from '../platform/backpressure/write-window';
+import { trackConfirmedReads } from '../platform/store/local-reads';
+
+/** Getters for state that is created after the etcd client. */
+type StatusSources = {
+  readonly status: () => ClusterStatus;
+  readonly etcdStatus: Parameters<typeof createRecorder>[0]['etcdStatus'];
+  readonly unwatchedIdleMarker: () => bigint | null;
+  readonly backups: Parameters<typeof createExposition>[1]['backups'];
+};
+
+/**
+ * Creates the client for the local etcd member, which times every write, and the consumers of those timings. The
+ * functions in `sources` are called only later, after the observer has been created.
+ */
+export const createInstrumentedEtcd = (
+  { client, flags }: Pick<PreparedMember, 'client' | 'flags'>,
+  options: { closer: Closer; windowMax: number; quotaBytes: number },
+  sources: StatusSources,
+) => {
+  const { transport, ...standbyRoute } = createStandbyTransport(createGrpcTransport(client));
+  const { etcd: trackedClient, maxAgeMs } = trackConfirmedReads(createClientWithTransport(transport), systemClock);
+  const etcd = timeWrites(trackedClient, systemClock, (durationMs) => {
+    recorder.recordWrite(durationMs);
+    exposition.recordWrite(durationMs);
+  });
+  const metrics = createMetricsReader(client, flags.httpSocket ?? null);
+  options.closer.push('etcd client', () => {
+    metrics.close();
+    return etcd.close();
+  });
+  const caStore = createCaStore(etcd);
+  const readQueues = createQueuesReader(etcd);
+  const exposition: ReturnType<typeof createExposition> = createExposition(sources.status, {
+    clock: systemClock,
+    queues: async (signal) =>
+      sumClasses(await readQueues(signal)).map(({ record, counts }) => ({ queue: record.name, counts })),
+    backups: sources.backups,
+    window: () => writeWindow,
+    fullInMs: () => recorder.fullInMs(),
+  });
+  const writeWindow = createWriteWindow(
+    { clock: systemClock, random: Math.random, notes: exposition.window },
+    { max: options.windowMax },
+  );
+  const recorder = createRecorder({
+    clock: systemClock,
+    readMetrics: metrics.read,
+    confirm: (signal) => caStore.get({ signal }),
+    etcdStatus: sources.etcdStatus,
+    status: sources.status,
+    unwatchedIdleMarker: sources.unwatchedIdleMarker,
+    takeJobs: exposition.jobs.take,
+    quotaBytes: options.quotaBytes,
+  });
+  return {
+    /** The clock from which services read the current time. */ clock: createClusterClock(systemClock),
+    etcd,
+    exposition,
+    /** Lets a standby replica route its etcd requests through the leader. */
+    standbyRoute,
+    maxAgeMs,
+    readMetrics: metrics.read,
+    writeWindow,
+    recorder,
+  };
+};

@@ -1,0 +1,470 @@
+// Tests VM migration with real QEMU between two nodes: the in-process replica r0 and the separate agent h1. The tests
+// run in order and share one VM named "web". Its guest accepts serial commands: C increments a counter in memory,
+// W writes the counter to disk, and D prints the value on disk.
+
+import { execFileSync, spawnSync } from 'node:child_process';
+import { setMaxListeners } from 'node:events';
+import {
+  appendFileSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import { createNodeMembership, joinAsNode, type NodeIdentity } from '@quorate/agent/node-membership';
+import { getAgentDir, startAgent } from '@quorate/agent/run-agent';
+import { findQemusUnder, killQemusUnder } from '@quorate/agent/testing/test-node';
+import { ListEventsOutputSchema } from '@quorate/core/api/events';
+import { JobSchema } from '@quorate/core/api/jobs';
+import { CreateJoinTokenOutputSchema } from '@quorate/core/api/join-tokens';
+import { DrainNodeOutputSchema, ListNodesOutputSchema } from '@quorate/core/api/nodes';
+import { VmSchema, VmTaskSchema } from '@quorate/core/api/vms';
+import { mustPauseToMigrate } from '@quorate/core/compute/guest-memory';
+import { ConfigSchema } from '@quorate/core/config/schema';
+import { AppError } from '@quorate/core/errors/app-error';
+import { isJobFinished } from '@quorate/core/jobs/phase';
+import { parseInvitation } from '@quorate/core/join/invitation';
+import { testPath } from '@quorate/etcd/testing/etcd-binary';
+import { systemClock } from '@quorate/kit/clock';
+import { createCloser } from '@quorate/kit/closer';
+import { silentLogger } from '@quorate/kit/logger';
+import { readGuestMemoryBytes } from '@quorate/qemu/process';
+import { openQmp } from '@quorate/qemu/qmp';
+import { connectSocket } from '@quorate/qemu/sockets';
+import {
+  captureAnnouncements,
+  countDifferentPages,
+  installMemoryWriter,
+  MEMORY_WRITER_READY,
+} from '@quorate/qemu/testing/inspect-vm';
+import { installedQemu } from '@quorate/qemu/testing/installed';
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { z } from 'zod';
+import { createLocalReplica, type LocalReplica } from './testing/local-replica';
+
+const MIB = 2 ** 20;
+const WRITER_BYTES = 256 * MIB;
+const CAN_MOUNT = spawnSync('unshare', ['--mount', 'true']).status === 0;
+const MigrationSchema = z.object({
+  status: z.string().optional(),
+  ram: z.object({ 'dirty-sync-count': z.number() }).optional(),
+});
+const NODE = { enabled: true, accel: 'tcg' };
+const POLL_OPTIONS = { timeout: 45_000, interval: 30 };
+let replica: LocalReplica;
+let joined: NodeIdentity;
+let stopH1 = async (): Promise<void> => undefined;
+/** One-time actions that run when the migration job reaches a failpoint, by failpoint name. */
+const failpointActions = new Map<string, () => void>();
+
+const getDir = (node: string): string => (node === 'r0' ? getAgentDir(replica.dataDir) : join(replica.dataDir, node));
+const getVm = async () => VmSchema.parse(await replica.call('query', 'vms.get', { name: 'web' }));
+/** Waits for a job to finish, and returns "succeeded" or the job's phase and error message. */
+const waitForJob = (id: string) =>
+  vi.waitFor(async () => {
+    const job = JobSchema.parse(await replica.call('query', 'jobs.show', { id }));
+    expect(isJobFinished(job.phase)).toBe(true);
+    return job.phase === 'succeeded' ? 'succeeded' : `${job.phase}: ${job.error?.message}`;
+  }, POLL_OPTIONS);
+const runVmTask = async (procedure: string, input: object = {}) =>
+  waitForJob(VmTaskSchema.parse(await replica.call('mutation', `vms.${procedure}`, { name: 'web', ...input })).jobId);
+const expectTaskSucceeds = async (procedure: string, input: object = {}) =>
+  expect(await runVmTask(procedure, input)).toBe('succeeded');
+const getLastMigrationDetail = async () =>
+  ListEventsOutputSchema.parse(await replica.call('query', 'events.list', { subject: 'web' })).events.find(
+    ({ type: typeAndExpect }) => typeAndExpect === 'vm.migrated',
+  )?.detail;
+
+/** Asserts that exactly one QEMU process exists, types on its serial console, and waits for the expected output. */
+const typeAndExpect = async (keys: string, expectedOutput: string): Promise<void> => {
+  const { pid } = await getVm();
+  expect(findQemusUnder(replica.dataDir)).toEqual([pid]);
+  const dir = readlinkSync(`/proc/${pid}/cwd`);
+  const log = () => readFileSync(join(dir, 'console.log'), 'utf8');
+  const socket = await connectSocket(join(dir, 'serial.sock'));
+  const before = log().length;
+  socket.resume().write(keys);
+  await vi
+    .waitFor(() => expect(log().slice(before)).toContain(expectedOutput), POLL_OPTIONS)
+    .finally(() => socket.destroy());
+};
+/** Waits until the guest has booted `boots` times in total. A guest discards input while it boots. */
+const waitForBoot = async (boots: number): Promise<void> => {
+  const log = async () => JSON.stringify(await replica.call('query', 'vms.consoleLog', { name: 'web' }));
+  await vi.waitFor(async () => expect((await log()).match(/Hello/g)).toHaveLength(boots), POLL_OPTIONS);
+};
+/** Lists where the VM has files: its runtime directories ("kept by") and its volumes. */
+const listVmFiles = (): string[] => {
+  const labelMatches = (dir: string, pattern: RegExp, name: string) =>
+    (existsSync(dir) ? readdirSync(dir) : []).flatMap((entry) => (pattern.test(entry) ? [name] : []));
+  return [
+    ...['r0', 'h1'].flatMap((node) => [
+      ...labelMatches(join(getDir(node), 'machines'), /^[0-9a-f-]{36}$/, `kept by ${node}`),
+      ...labelMatches(join(getDir(node), 'pools/local'), /^web-|part/, `volume on ${node}`),
+    ]),
+    ...labelMatches(getDir('shared'), /^web-|part/, 'shared volume'),
+  ];
+};
+
+const startH1 = async (searchPath = testPath()): Promise<void> => {
+  const controller = new AbortController();
+  const closer = createCloser();
+  stopH1 = async () => {
+    controller.abort();
+    await closer.close();
+  };
+  setMaxListeners(0, controller.signal);
+  const agentContext = {
+    dir: getDir('h1'),
+    searchPath,
+    logger: silentLogger,
+    clock: systemClock,
+    closer,
+    signal: controller.signal,
+  };
+  (
+    await startAgent(agentContext, {
+      config: ConfigSchema.parse({ node: NODE }).node,
+      membership: createNodeMembership(agentContext, joined),
+    })
+  )(joined.replicaUrls);
+};
+const restartH1 = async (searchPath?: string): Promise<void> => {
+  await stopH1();
+  await startH1(searchPath);
+};
+/** Restarts the agent of h1 when the job reaches a failpoint, and fails that attempt of the job. */
+const restartH1At = (point: string): void =>
+  void failpointActions.set(point, () => {
+    void restartH1();
+    throw new AppError('NODE_UNREACHABLE', { message: 'a trap' });
+  });
+const failAt = (point: string): void =>
+  void failpointActions.set(point, () => {
+    throw new AppError('QEMU_FAILED', { message: 'a trap' });
+  });
+
+/** Replaces the VM with a new one. */
+const recreate = async (spec: object): Promise<void> => {
+  await expectTaskSucceeds('delete', { confirm: 'web' });
+  await expectTaskSucceeds('create', { image: 'tiny', memoryBytes: 16 * MIB, ...spec });
+};
+const getVmDir = (node: string): string => {
+  const vmsDir = join(getDir(node), 'machines');
+  return join(vmsDir, readdirSync(vmsDir).find((name) => /^[0-9a-f-]{36}$/.test(name)) ?? '');
+};
+const waitForState = (state: string) => vi.waitFor(async () => expect((await getVm()).state).toBe(state), POLL_OPTIONS);
+const processMemoryBytes = async () => readGuestMemoryBytes({ pid: (await getVm()).pid ?? 0, startTime: '' });
+
+beforeAll(async () => {
+  if (installedQemu === null) return;
+  replica = await createLocalReplica('127.0.97.1', 'r0');
+  const failpoint = (name: string): void => {
+    const trap = failpointActions.get(name);
+    failpointActions.delete(name);
+    trap?.();
+  };
+  await replica.serve({ node: NODE }, { failpoint });
+  for (const name of ['h1', 'shared']) mkdirSync(getDir(name));
+  if (CAN_MOUNT) execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=100m', 'tmpfs', getDir('h1')]);
+  const { invitation } = CreateJoinTokenOutputSchema.parse(
+    await replica.call('mutation', 'joinTokens.create', { kind: 'node' }),
+  );
+  joined = await joinAsNode(
+    { dir: getDir('h1'), name: 'h1', invitation: parseInvitation(invitation) },
+    new AbortController().signal,
+  );
+  await startH1();
+  const states = async () =>
+    ListNodesOutputSchema.parse(await replica.call('query', 'nodes.list')).nodes.map(({ state }) => state);
+  await vi.waitFor(async () => expect(await states()).toEqual(['ready', 'ready']), POLL_OPTIONS);
+  await replica.call('mutation', 'pools.create', {
+    name: 'shared',
+    path: getDir('shared'),
+    nodes: ['r0', 'h1'],
+    shared: true,
+  });
+  await expectTaskSucceeds('create', { image: 'tiny', memoryBytes: 16 * MIB, node: 'r0', cloudInit: { user: 'ada' } });
+  await waitForBoot(1);
+}, 100_000);
+afterEach(() => failpointActions.clear());
+afterAll(async () => {
+  if (installedQemu === null) return;
+  await stopH1();
+  killQemusUnder(replica.dataDir);
+  if (CAN_MOUNT) spawnSync('umount', ['--lazy', getDir('h1')]);
+  await replica.remove();
+});
+
+describe.skipIf(installedQemu === null)('VM migration', { timeout: 90_000 }, () => {
+  it('keeps the VM running with its memory and disk, and leaves nothing on the source node', async () => {
+    await typeAndExpect('CWC', 'count 2');
+    await expect(runVmTask('migrate', { node: 'r0' })).rejects.toThrow('is already on node r0');
+    await expectTaskSucceeds('migrate');
+    expect(await getVm()).toMatchObject({ node: 'h1', state: 'running' });
+    await typeAndExpect('DC', 'disk 1\r\ncount 3');
+    expect([listVmFiles(), await getLastMigrationDetail()]).toEqual([
+      ['kept by h1', 'volume on h1', 'volume on h1'],
+      'VM web was migrated from r0 to h1 (live migration)',
+    ]);
+  });
+
+  it('keeps the VM on the source node if the migration fails after the copy, and succeeds on a retry', async () => {
+    const { pid } = await getVm();
+    const trap = (code: 'QEMU_FAILED' | 'NODE_UNREACHABLE') => () => {
+      throw new AppError(code, { message: 'a trap' });
+    };
+    failpointActions.set('move.brought', trap('QEMU_FAILED'));
+    expect(await runVmTask('migrate', { pool: 'shared' })).toBe('failed: a trap');
+    expect([await getVm(), listVmFiles()]).toMatchObject([
+      { node: 'h1', state: 'running', pid },
+      ['kept by h1', 'volume on h1', 'volume on h1'],
+    ]);
+    await typeAndExpect('CW', 'disk 4');
+    failpointActions.set('move.mirrored', trap('NODE_UNREACHABLE'));
+    await expectTaskSucceeds('migrate', { pool: 'shared' });
+    await typeAndExpect('DC', 'disk 4\r\ncount 5');
+    expect([failpointActions.size, listVmFiles()]).toEqual([0, ['kept by r0', 'shared volume', 'shared volume']]);
+  });
+
+  it('preserves snapshots and the paused state with a shared pool', { tags: ['extended'] }, async () => {
+    await expectTaskSucceeds('snapshot', { snapshot: 'five' });
+    await typeAndExpect('CW', 'disk 6');
+    await expectTaskSucceeds('pause');
+    await expectTaskSucceeds('migrate');
+    expect(await getVm()).toMatchObject({ node: 'h1', state: 'paused' });
+    await expectTaskSucceeds('resume');
+    await typeAndExpect('DC', 'disk 6\r\ncount 7');
+    expect(listVmFiles()).toEqual(['kept by h1', 'shared volume', 'shared volume']);
+  });
+
+  it('restarts the VM if a live copy would lose its snapshots, and reports the reason', {
+    tags: ['extended'],
+  }, async () => {
+    await expectTaskSucceeds('migrate', { pool: 'local', node: 'r0' });
+    expect(await getLastMigrationDetail()).toMatch(
+      /from h1 to r0 and now uses storage pool local \(offline migration with a restart: .*snapshots/,
+    );
+    await waitForBoot(2);
+    await typeAndExpect('DC', 'disk 6\r\ncount 1');
+    await expectTaskSucceeds('revert', { snapshot: 'five' });
+    await typeAndExpect('DC', 'disk 4\r\ncount 6');
+    expect(listVmFiles()).toEqual(['kept by r0', 'volume on r0', 'volume on r0']);
+  });
+
+  it('moves a stopped VM between pools, migrates it off a drained node, and stops it when no node is left', {
+    tags: ['extended'],
+  }, async () => {
+    const drain = async (name: string) => {
+      const { tasks } = DrainNodeOutputSchema.parse(await replica.call('mutation', 'nodes.drain', { name }));
+      expect(await Promise.all(tasks.map(({ jobId }) => waitForJob(jobId)))).toEqual(['succeeded']);
+    };
+    await expectTaskSucceeds('stop', { force: true });
+    await expectTaskSucceeds('migrate', { pool: 'shared' });
+    expect([await getVm(), listVmFiles()]).toMatchObject([
+      { node: 'r0', state: 'stopped' },
+      ['kept by r0', 'shared volume', 'shared volume'],
+    ]);
+    await drain('r0');
+    expect(await getVm()).toMatchObject({ node: 'h1', state: 'stopped' });
+    await expectTaskSucceeds('start');
+    await waitForBoot(3);
+    await typeAndExpect('D', 'disk 4');
+    await drain('h1');
+    expect(await getVm()).toMatchObject({ node: 'h1', state: 'stopped' });
+  });
+});
+
+describe.skipIf(installedQemu === null)('a migrated VM', { tags: ['extended'], timeout: 120_000 }, () => {
+  beforeAll(async () => {
+    for (const name of ['r0', 'h1']) await replica.call('mutation', 'nodes.uncordon', { name });
+  });
+  const isAffected = mustPauseToMigrate({ accel: 'tcg', version: installedQemu?.version ?? '' }, WRITER_BYTES);
+  /**
+   * Makes h1 start QEMU with exactly the configured memory size, as 0.3.2 did, by faking a QEMU version that needs no
+   * padding.
+   */
+  const withoutPaddingOnH1 = async (boot: () => Promise<void>): Promise<void> => {
+    const script = `#!/bin/sh\n[ "$1" = --version ] && exec echo version 9.0.0\nexec ${installedQemu?.system} "$@"\n`;
+    mkdirSync(getDir('bin'));
+    writeFileSync(join(getDir('bin'), 'qemu-system-x86_64'), script, { mode: 0o755 });
+    await restartH1(`${getDir('bin')}:${testPath()}`);
+    await waitForState('running');
+    await boot();
+    await restartH1();
+    await waitForState('running');
+  };
+
+  /** Migrates the VM in several rounds of copying. Resolves to the number of memory pages that differ on the target. */
+  const migrateInRounds = async (): Promise<number> => {
+    const qmp = openQmp(await connectSocket(join(getVmDir((await getVm()).node), 'qmp-spare.sock')));
+    // With this limit, QEMU keeps copying for as long as it detects new writes.
+    await qmp.run('migrate-set-parameters', { 'downtime-limit': 1 });
+    let differentPages = Number.NaN;
+    failpointActions.set('move.brought', () => {
+      differentPages = countDifferentPages(['r0', 'h1'].map(getVmDir), 16 * MIB);
+    });
+    const waitForRound = (round: number) =>
+      vi.waitUntil(
+        async () => {
+          const { status, ram } = MigrationSchema.parse(await qmp.run('query-migrate'));
+          return ram !== undefined && (ram['dirty-sync-count'] >= round || status !== 'active');
+        },
+        { ...POLL_OPTIONS, interval: 1 },
+      );
+    const allowSwitchover = async (): Promise<void> => {
+      await waitForRound(1);
+      // QEMU starts no second round if the first one takes less than 100 ms.
+      await qmp.run('migrate-set-parameters', { 'max-bandwidth': 4 * MIB });
+      await waitForRound(5);
+      await qmp.run('migrate-set-parameters', { 'downtime-limit': 60_000 });
+    };
+    await Promise.all([expectTaskSucceeds('migrate'), allowSwitchover().finally(qmp.close)]);
+    return differentPages;
+  };
+  const bootMemoryWriter = async (node: string): Promise<void> => {
+    await recreate({ node, pool: 'shared', memoryBytes: WRITER_BYTES, start: false });
+    installMemoryWriter(
+      join(getDir('shared'), readdirSync(getDir('shared')).find((name) => name.startsWith('web-')) ?? ''),
+      replica.dataDir,
+    );
+    await expectTaskSucceeds('start');
+    await vi.waitFor(
+      () => expect(readFileSync(join(getVmDir(node), 'console.log'), 'utf8')).toBe(MEMORY_WRITER_READY),
+      POLL_OPTIONS,
+    );
+  };
+
+  it("has all of the guest's memory writes, and keeps its memory size across migrations and an agent restart", async () => {
+    await bootMemoryWriter('r0');
+    const size = await processMemoryBytes();
+    expect(await migrateInRounds()).toBe(0);
+    await restartH1();
+    await waitForState('running');
+    expect(await migrateInRounds()).toBe(0);
+    expect([await processMemoryBytes(), await getLastMigrationDetail()]).toEqual([
+      size,
+      'VM web was migrated from h1 to r0 (live migration)',
+    ]);
+    expect(await getVm()).toMatchObject({ memoryBytes: WRITER_BYTES, isRestartNeeded: false });
+  });
+
+  it.runIf(isAffected)(
+    'is paused during the memory copy if 0.3.2 started it, even after a revert to a snapshot from that time',
+    async () => {
+      await recreate({ node: 'h1' });
+      await withoutPaddingOnH1(() => bootMemoryWriter('h1'));
+      failAt('move.brought');
+      expect([await runVmTask('migrate'), (await getVm()).state]).toEqual(['failed: a trap', 'running']);
+      await expectTaskSucceeds('snapshot', { snapshot: 'old' });
+      await expectTaskSucceeds('revert', { snapshot: 'old' });
+      for (const node of ['r0', 'h1']) {
+        expect(await migrateInRounds()).toBe(0);
+        expect([await getVm(), await processMemoryBytes()]).toMatchObject([{ node, state: 'running' }, WRITER_BYTES]);
+        expect(await getLastMigrationDetail()).toContain('paused while its memory was copied');
+      }
+      await expectTaskSucceeds('stop', { force: true });
+      await expectTaskSucceeds('start');
+      expect(await processMemoryBytes()).toBe(WRITER_BYTES + 8_192);
+    },
+  );
+
+  // QEMU's own announcements start before the capture does, so fewer than five of them can be captured.
+  it.each(['at once', 'after a restart of the agent', 'after a pause'])(
+    'is announced on the network five times when it resumes %s',
+    async (when) => {
+      await recreate({ node: 'r0', pool: 'shared' });
+      let announcements = (): number => 0;
+      failpointActions.set('move.brought', () => {
+        announcements = captureAnnouncements(getVmDir('h1'));
+      });
+      if (when === 'after a restart of the agent') restartH1At('move.decided');
+      if (when === 'after a pause') await expectTaskSucceeds('pause');
+      await expectTaskSucceeds('migrate');
+      if (when === 'after a pause') await expectTaskSucceeds('resume');
+      await expect.poll(() => announcements(), POLL_OPTIONS).toBeGreaterThanOrEqual(5);
+    },
+  );
+});
+
+describe.skipIf(installedQemu === null || !CAN_MOUNT)(
+  'a VM that is paused because its storage pool is full',
+  { tags: ['extended'], timeout: 120_000 },
+  () => {
+    const ballast = (): string => join(getDir('h1'), 'ballast');
+    afterEach(() => rmSync(ballast(), { force: true }));
+    /** Fills the file system that holds both the pool `local` and the records of h1. */
+    const fillH1 = (): void => expect(() => appendFileSync(ballast(), Buffer.alloc(100 * MIB))).toThrow(/ENOSPC/);
+    const pauseByFullPool = async (): Promise<void> => {
+      await typeAndExpect('C', 'count');
+      await vi.waitUntil(() => existsSync(join(getVmDir('h1'), 'reserve')), POLL_OPTIONS);
+      fillH1();
+      await typeAndExpect('W', '');
+      await waitForState('out-of-space');
+      fillH1();
+    };
+    const expectNothingLost = async (node: string): Promise<void> => {
+      expect(await getVm()).toMatchObject({ node, state: 'running' });
+      await typeAndExpect('DC', 'disk 1\r\ncount 2');
+      expect(await getLastMigrationDetail()).toContain('including its memory and pending disk writes');
+    };
+
+    it('reports POOL_FULL with the remedy, and migrates to another node with its snapshots', async () => {
+      await recreate({ node: 'h1' });
+      await waitForBoot(1);
+      await expectTaskSucceeds('snapshot', { snapshot: 'before' });
+      fillH1();
+      expect(await runVmTask('snapshot', { snapshot: 'full' })).toMatch(/^failed: storage pool local is full/);
+      await pauseByFullPool();
+      expect(await runVmTask('snapshot', { snapshot: 'full' })).toMatch(/storage pool local is full/);
+      const { jobId } = z
+        .object({ jobId: z.string() })
+        .parse(await replica.call('mutation', 'vmBackups.create', { vm: 'web' }));
+      await waitForJob(jobId);
+      expect(JobSchema.parse(await replica.call('query', 'jobs.show', { id: jobId })).error).toMatchObject({
+        code: 'POOL_FULL',
+      });
+      await expectTaskSucceeds('migrate');
+      await expectNothingLost('r0');
+      expect(listVmFiles()).toEqual(['kept by r0', 'volume on r0']);
+      await expectTaskSucceeds('revert', { snapshot: 'before' });
+      await typeAndExpect('C', 'count 1');
+    });
+
+    it('stays paused when the migration fails, and migrates to another pool of its node while the agent restarts', async () => {
+      await recreate({ node: 'h1' });
+      await waitForBoot(1);
+      await pauseByFullPool();
+      failAt('move.brought');
+      expect(await runVmTask('migrate', { node: 'h1', pool: 'shared' })).toBe('failed: a trap');
+      await vi.waitFor(
+        async () =>
+          expect([(await getVm()).state, listVmFiles()]).toEqual(['out-of-space', ['kept by h1', 'volume on h1']]),
+        POLL_OPTIONS,
+      );
+      restartH1At('move.decided');
+      await expectTaskSucceeds('migrate', { node: 'h1', pool: 'shared' });
+      await expectNothingLost('h1');
+      expect(listVmFiles()).toEqual(['kept by h1', 'shared volume']);
+    });
+
+    it("migrates out of a pool with a separate file system if the VM's first disk write failed", async () => {
+      const path = getDir('small');
+      mkdirSync(path);
+      execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=40m', 'tmpfs', path]);
+      onTestFinished(() => void execFileSync('umount', ['--lazy', path]));
+      await replica.call('mutation', 'pools.create', { name: 'small', path, nodes: ['r0'] });
+      await recreate({ node: 'r0', pool: 'small' });
+      await waitForBoot(1);
+      expect(() => writeFileSync(join(path, 'ballast'), Buffer.alloc(40 * MIB))).toThrow(/ENOSPC/);
+      await typeAndExpect('CW', 'count 1');
+      await waitForState('out-of-space');
+      await expectTaskSucceeds('migrate', { node: 'r0', pool: 'local' });
+      await expectNothingLost('r0');
+    });
+  },
+);

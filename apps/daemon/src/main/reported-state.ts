@@ -1,0 +1,86 @@
+import { createAddressBook } from '../modules/cluster/addresses/address-book';
+import type { ClusterFacts } from '../modules/cluster/health/facts';
+
+type ReportedState = {
+  memberId: string;
+  modeIgnored: boolean;
+  caRotation: ClusterFacts['caRotation'];
+  address: ClusterFacts['address'];
+  upgrade: ClusterFacts['upgrade'];
+  failingChannels: ClusterFacts['failingChannels'];
+  missingFiles: ClusterFacts['missingFiles'];
+  sharedUserNodes: ClusterFacts['sharedUserNodes'];
+  unresponsiveNodes: ClusterFacts['unresponsiveNodes'];
+  virtual: ClusterFacts['virtual'];
+  versions: Pick<ClusterFacts, 'incompatibleEtcd' | 'etcdData'>;
+};
+
+/** Creates the mutable state that services report while the replica runs, and that appears in the cluster status. */
+export const createReportedState = (memberId: string) => {
+  const state: ReportedState = {
+    memberId,
+    modeIgnored: false,
+    caRotation: null,
+    upgrade: null,
+    address: null,
+    failingChannels: [],
+    missingFiles: [],
+    sharedUserNodes: [],
+    unresponsiveNodes: [],
+    virtual: null,
+    versions: { incompatibleEtcd: null, etcdData: null },
+  };
+  return {
+    state,
+    getFacts: () => ({
+      modeIgnored: state.modeIgnored,
+      caRotation: state.caRotation,
+      address: state.address,
+      upgrade: state.upgrade,
+      failingChannels: state.failingChannels,
+      missingFiles: state.missingFiles,
+      sharedUserNodes: state.sharedUserNodes,
+      unresponsiveNodes: state.unresponsiveNodes,
+      virtual: state.virtual,
+      ...state.versions,
+    }),
+    accessors: {
+      addressBook: createAddressBook(),
+      setMemberId: (id: string) => {
+        state.memberId = id;
+      },
+      setModeIgnored: () => {
+        state.modeIgnored = true;
+      },
+      /** Null means that the cluster knows this replica's current address. */
+      setAddress: (address: ClusterFacts['address']) => {
+        state.address = address;
+      },
+      setCaRotation: (rotation: ClusterFacts['caRotation']) => {
+        state.caRotation = rotation;
+      },
+      setUpgrade: (upgrade: ClusterFacts['upgrade']) => {
+        state.upgrade = upgrade;
+      },
+      setFailingChannels: (channels: ReportedState['failingChannels']) => {
+        state.failingChannels = channels;
+      },
+      setMissingFiles: (files: ReportedState['missingFiles']) => {
+        state.missingFiles = files;
+      },
+      setSharedUserNodes: (names: ReportedState['sharedUserNodes']) => {
+        state.sharedUserNodes = names;
+      },
+      setUnresponsiveNodes: (nodes: ReportedState['unresponsiveNodes']) => {
+        state.unresponsiveNodes = nodes;
+      },
+      setVirtual: (virtual: ReportedState['virtual']) => {
+        state.virtual = virtual;
+      },
+      setEtcdVersions: (versions: ReportedState['versions']) => {
+        state.versions = versions;
+      },
+      isReplacingCa: () => state.caRotation !== null,
+    },
+  };
+};

@@ -1,0 +1,51 @@
+// Helpers for integration tests that call the API of a replica with nodes and wait for its jobs.
+
+import { type Job, JobSchema } from '@quorate/core/api/jobs';
+import { ListNodesOutputSchema } from '@quorate/core/api/nodes';
+import { EventSchema } from '@quorate/core/events/event';
+import { isJobFinished } from '@quorate/core/jobs/phase';
+import { expect, vi } from 'vitest';
+import { z } from 'zod';
+import type { LocalReplica } from './local-replica';
+
+/** Polling options with a timeout that is long enough for a busy host. */
+export const POLL_OPTIONS = { timeout: 60_000, interval: 50 };
+
+/** Creates the helpers. `replica` is a getter, so that a test file can call this before its replica exists. */
+export const createApiHelpers = (replica: () => LocalReplica) => {
+  const mutate = (procedure: string, input: object) => replica().call('mutation', procedure, input);
+  const query = async <S extends z.ZodType>(schema: S, procedure: string, input?: object) =>
+    schema.parse(await replica().call('query', procedure, input));
+  /** Calls a mutation that starts a job, and returns the job once it has finished. */
+  const runJob = async (procedure: string, input: object): Promise<Job> => {
+    const { jobId: id } = z.object({ jobId: z.string() }).parse(await mutate(procedure, input));
+    return vi.waitUntil(async () => {
+      const current = await query(JobSchema, 'jobs.show', { id });
+      return isJobFinished(current.phase) && current;
+    }, POLL_OPTIONS);
+  };
+  return {
+    query,
+    mutate,
+    runJob,
+    /** Like `runJob`, but asserts that the job succeeded and returns its result. */
+    expectJobSucceeds: async (procedure: string, input: object): Promise<Job['result']> => {
+      const { phase, error, result } = await runJob(procedure, input);
+      expect({ phase, error }).toMatchObject({ phase: 'succeeded' });
+      return result;
+    },
+    waitForReadyNodes: (count: number) =>
+      vi.waitFor(
+        async () =>
+          expect(
+            (await query(ListNodesOutputSchema, 'nodes.list')).nodes.filter(({ state }) => state === 'ready'),
+          ).toHaveLength(count),
+        POLL_OPTIONS,
+      ),
+    /** Returns the types of the events about `subject`, oldest first. */
+    listEventTypes: async (subject: string) =>
+      (await query(z.object({ events: z.array(EventSchema) }), 'events.list', { subject })).events
+        .map(({ type }) => type)
+        .toReversed(),
+  };
+};

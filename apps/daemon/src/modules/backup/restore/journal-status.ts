@@ -1,0 +1,28 @@
+// Pure functions that derive status information from the record in the restore journal.
+
+import type { HealthCheckFacts } from '@quorate/core/health/facts';
+import { isRestoreInProgress, type RestoreRecord } from '@quorate/core/restore/operation';
+
+type RunningRestore = Omit<HealthCheckFacts['RESTORE_RUNNING'], 'agoMs'> & { readonly beganAtMs: number };
+
+/**
+ * Returns when a restore or an undo switched this replica to its current data, in Unix milliseconds by the local clock.
+ * Returns 0 if the journal shows no switch.
+ */
+export const getDataSwitchTime = (record: RestoreRecord | null): number => {
+  if (record?.phase !== 'switched' && record?.phase !== 'done') return 0;
+  return record.steps.at(-1)?.atMs ?? 0;
+};
+
+/**
+ * Returns whether the replica is restarting to switch data. In that case, no other replica can take over leadership.
+ */
+export const isSwitchingData = (record: RestoreRecord | null): boolean =>
+  record?.phase === 'committed' || record?.phase === 'returning';
+
+/** Returns the facts for the `RESTORE_RUNNING` health check, or null if no restore is in progress on this replica. */
+export const describeRunningRestore = (record: RestoreRecord | null): RunningRestore | null => {
+  if (record === null || !isRestoreInProgress(record)) return null;
+  const { id, source, coordinator, beganAtMs } = record.operation;
+  return { id, name: source?.name ?? null, phase: record.phase, coordinator, beganAtMs };
+};

@@ -1,0 +1,161 @@
+/**
+ * Tracks pending work for the health checks: jobs and schedules that are bound to one replica, job kinds without a
+ * worker, and rejoin requests that await approval. All getters return the result of the last poll.
+ */
+import type { BoundWork } from '@quorate/core/jobs/waits-for';
+import type { RejoinRecord } from '@quorate/core/join/rejoin';
+import { runLoop } from '@quorate/kit/loop';
+import type { ServiceContext } from '../../../platform/context';
+import type { SchedulesStore } from '../../jobs/schedules/store';
+import { createQueuesReader, type QueueCounts } from '../../jobs/store/read-store';
+import { readRoster } from '../../jobs/store/worker-store';
+import type { WithJobsStores } from '../../jobs/stores';
+import type { WithClusterStores } from '../stores';
+
+export type PendingWorkDeps = {
+  readonly schedules: Pick<SchedulesStore, 'follow'>;
+  readonly queues: (signal: AbortSignal) => Promise<readonly QueueCounts[]>;
+  readonly rejoins: (signal: AbortSignal) => Promise<readonly RejoinRecord[]>;
+  /** Returns the job kinds that at least one external worker runs. */
+  readonly workerKinds: (signal: AbortSignal) => Promise<ReadonlySet<string>>;
+};
+
+/** The cached state of the cluster's pending work. */
+export type PendingWorkMonitor = {
+  /** Returns the kinds of ready jobs that no worker runs, optionally only for one queue. */
+  readonly idleKinds: (queue?: string) => readonly string[];
+  /**
+   * Returns the work that is bound to each replica, whether or not that replica is a member, and the job kinds that
+   * have had no worker for a while.
+   */
+  readonly boundWork: () => readonly BoundWork[];
+  /** Returns the total number of active schedules and waiting jobs. */
+  readonly all: () => { readonly schedules: number; readonly jobs: number };
+  /** Returns the rejoin requests that have been neither approved nor rejected. */
+  readonly rejoins: () => readonly Pick<RejoinRecord, 'name' | 'reason' | 'askedAtMs'>[];
+  /**
+   * Watches the schedules until the signal is aborted. Rejects if the watch fails, and the caller must then call it
+   * again.
+   */
+  readonly follow: (signal: AbortSignal) => Promise<void>;
+  /** Reads the queues and the rejoin requests once. */
+  readonly poll: (signal: AbortSignal) => Promise<void>;
+};
+
+const WAITING_PHASES = ['queued', 'scheduled', 'retrying'] as const;
+/**
+ * A job kind without a worker is reported only after this many consecutive polls, because its worker may just be
+ * restarting.
+ */
+const POLLS_BEFORE_REPORT = 4;
+/** The poll interval for jobs and rejoin requests. Schedules are tracked with a watch instead. */
+const POLL_INTERVAL_MS = 10_000;
+const REWATCH_DELAY_MS = 1_000;
+
+/** Creates a pending work monitor from the given data sources. */
+export const createPendingWorkMonitor = (deps: PendingWorkDeps): PendingWorkMonitor => {
+  /** Maps the name of each active schedule to the replica that it is bound to, or to null. */
+  const scheduled = new Map<string, string | null>();
+  let waiting = 0;
+  let jobs: ReadonlyMap<string, number> = new Map();
+  let rejoins: readonly RejoinRecord[] = [];
+  let kindsWithoutWorker: ReadonlyMap<
+    string,
+    { readonly jobs: number; readonly queues: readonly string[]; readonly polls: number }
+  > = new Map();
+  const updateKindsWithoutWorker = async (queues: readonly QueueCounts[], signal: AbortSignal): Promise<void> => {
+    const ready = queues.filter(({ record, counts }) => record.kind !== undefined && counts.queued > 0);
+    const workerKinds = ready.length === 0 ? new Set<string>() : await deps.workerKinds(signal);
+    const kinds = new Set(
+      ready.flatMap(({ record: { kind } }) => (kind === undefined || workerKinds.has(kind) ? [] : [kind])),
+    );
+    kindsWithoutWorker = new Map(
+      [...kinds].sort().map((kind) => {
+        const queuesOfKind = ready.filter(({ record }) => record.kind === kind);
+        const jobs = queuesOfKind.reduce((sum, { counts }) => sum + counts.queued, 0);
+        return [
+          kind,
+          {
+            jobs,
+            queues: queuesOfKind.map(({ record }) => record.name),
+            polls: (kindsWithoutWorker.get(kind)?.polls ?? 0) + 1,
+          },
+        ];
+      }),
+    );
+  };
+  return {
+    idleKinds: (queue) =>
+      [...kindsWithoutWorker].flatMap(([kind, { queues }]) =>
+        queue === undefined || queues.includes(queue) ? [kind] : [],
+      ),
+    boundWork: () => [
+      ...[...new Set([...scheduled.values(), ...jobs.keys()])]
+        .filter((replica) => replica !== null)
+        .toSorted()
+        .map((replica) => ({
+          replica,
+          schedules: [...scheduled].flatMap(([name, boundReplica]) => (boundReplica === replica ? [name] : [])).sort(),
+          waitingJobs: jobs.get(replica) ?? 0,
+        })),
+      ...[...kindsWithoutWorker].flatMap(([kind, { jobs: waitingJobs, polls }]) =>
+        polls < POLLS_BEFORE_REPORT ? [] : [{ replica: '', kind, schedules: [], waitingJobs }],
+      ),
+    ],
+    all: () => ({ schedules: scheduled.size, jobs: waiting }),
+    rejoins: () => rejoins,
+    follow: async (signal) => {
+      scheduled.clear();
+      for await (const { name, found } of deps.schedules.follow(signal)) {
+        const schedule = found?.stored?.value;
+        if (schedule === undefined || schedule.isPaused) scheduled.delete(name);
+        else scheduled.set(name, schedule.job.replica ?? null);
+      }
+    },
+    poll: async (signal) => {
+      const [queues, rejoinRecords] = await Promise.all([deps.queues(signal), deps.rejoins(signal)]);
+      waiting = queues.reduce((sum, { counts }) => sum + countWaiting(counts), 0);
+      jobs = countWaitingByReplica(queues);
+      rejoins = rejoinRecords.filter(({ state }) => state === 'waiting');
+      await updateKindsWithoutWorker(queues, signal);
+    },
+  };
+};
+
+const countWaiting = (counts: QueueCounts['counts']): number =>
+  WAITING_PHASES.reduce((sum, phase) => sum + counts[phase], 0);
+
+const countWaitingByReplica = (queues: readonly QueueCounts[]): ReadonlyMap<string, number> => {
+  const sums = new Map<string, number>();
+  for (const { record, counts } of queues) {
+    const waiting = countWaiting(counts);
+    if (record.replica !== undefined && waiting > 0)
+      sums.set(record.replica, (sums.get(record.replica) ?? 0) + waiting);
+  }
+  return sums;
+};
+
+/** Creates the pending work monitor on the replica's stores. It is empty until `startPendingWorkLoops` is called. */
+export const createPendingWorkService = ({
+  etcd,
+  stores,
+}: Pick<ServiceContext, 'etcd'> & WithClusterStores & WithJobsStores): PendingWorkMonitor =>
+  createPendingWorkMonitor({
+    schedules: stores.schedules,
+    queues: createQueuesReader(etcd),
+    rejoins: (signal) => stores.rejoins.list({ signal }),
+    workerKinds: async (signal) => (await readRoster(etcd, signal)).kinds,
+  });
+
+/** Starts the poll loop and the schedule watch, which run until the context's signal is aborted. */
+export const startPendingWorkLoops = ({
+  logger,
+  observer,
+  signal,
+  pendingWork,
+}: Pick<ServiceContext, 'logger' | 'observer' | 'signal'> & { readonly pendingWork: PendingWorkMonitor }): void => {
+  // Polls must not be skipped while a job kind has no worker, because consecutive polls are counted.
+  const idleMarker = () => (pendingWork.idleKinds().length > 0 ? null : observer.idleMarker());
+  runLoop({ name: 'pending work check', everyMs: POLL_INTERVAL_MS, idleMarker, signal, logger, run: pendingWork.poll });
+  runLoop({ name: 'replica-bound schedules', everyMs: REWATCH_DELAY_MS, signal, logger, run: pendingWork.follow });
+};

@@ -1,0 +1,47 @@
+import { join } from 'node:path';
+import { SuspensionRecordSchema } from '@quorate/core/suspension/lineage';
+import { HostFingerprintSchema } from '@quorate/host/host-fingerprint';
+import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
+import { z } from 'zod';
+
+const LocalStateSchema = z.object({
+  v: z.literal(1),
+  clusterId: z.string(),
+  /** The last known suspension record. */
+  row: SuspensionRecordSchema.nullable(),
+  /** The fingerprint of the host on which this replica last ran. */
+  machine: HostFingerprintSchema.nullable(),
+});
+type LocalState = z.output<typeof LocalStateSchema>;
+
+/**
+ * Creates the accessors of `outward.json` in the data directory, where the suspension service keeps its local state.
+ * The file is outside of etcd, so it survives an in-place restore, which brings back an outdated suspension record.
+ */
+export const createLocalStateFile = (dataDir: string, clusterId: string) => {
+  const file = join(dataDir, 'outward.json');
+  const readText = () => readFileIfExists(file).catch(() => null);
+
+  /** Returns null if the file is missing, is invalid or belongs to another cluster. */
+  const read = async (): Promise<LocalState | null> => {
+    const state = LocalStateSchema.safeParse(parseJson(await readText())).data;
+    return state?.clusterId === clusterId ? state : null;
+  };
+
+  /** Updates the specified fields. A failed write is ignored, because the next update tries again. */
+  const update = async (changes: Partial<Pick<LocalState, 'row' | 'machine'>>): Promise<void> => {
+    const { row = null, machine = null } = { ...(await read()), ...changes };
+    const text = `${JSON.stringify({ v: 1, clusterId, row, machine } satisfies LocalState)}\n`;
+    if (text !== (await readText())) await writeFileAtomic(file, text).catch(() => undefined);
+  };
+
+  return { read, update };
+};
+
+const parseJson = (text: string | null): unknown => {
+  try {
+    return text === null ? null : JSON.parse(text);
+  } catch {
+    return null;
+  }
+};

@@ -1,0 +1,251 @@
+/** The API operations on nodes: list, get, drain, cordon, uncordon and delete. */
+
+import type { NodeLinks } from '@quorate/agent/client/links';
+import type {
+  DrainNodeOutput,
+  ListNodesInput,
+  ListNodesOutput,
+  Node,
+  RemoveNodeInput,
+  RemoveNodeOutput,
+} from '@quorate/core/api/nodes';
+import { filterBySearch } from '@quorate/core/api/search';
+import { nodeCalls } from '@quorate/core/compute/node-wire';
+import { AppError } from '@quorate/core/errors/app-error';
+import type { EventType } from '@quorate/core/events/event';
+import { pluralize } from '@quorate/core/text/format';
+import { requireFeature } from '@quorate/core/versions/features';
+import { withTimeout } from '@quorate/kit/abort';
+import type { ServiceContext } from '../../../platform/context';
+import { type AuditedMutationContext, commit } from '../../../platform/store/txn';
+import { buildRevokeOps } from '../../cluster/certificates/revocations-store';
+import type { VmBackupsService } from '../backups/service';
+import type { NetworksService } from '../networks/service';
+import type { PoolsService } from '../pools/service';
+import type { VmsService } from '../vms/service';
+import { createVmsStore } from '../vms/store';
+import { serialForKey } from './admission';
+import { toNodeInfo } from './info';
+import type { NodeRecord, NodesStore, StoredNode } from './store';
+
+type OtherServices = Pick<VmsService, 'drain'> &
+  Pick<PoolsService, 'getPoolsByNode'> &
+  Pick<NetworksService, 'getNetworksByNode'> &
+  Pick<VmBackupsService, 'backupsOn'>;
+type Deps = Pick<ServiceContext, 'clock' | 'etcd' | 'events' | 'observer'> &
+  OtherServices & { readonly store: NodesStore; readonly links: NodeLinks };
+
+/** The number of VM records deleted per transaction. etcd allows at most 128 operations in a transaction. */
+const DELETE_BATCH_SIZE = 100;
+
+/** Returns the changed record and the event that reports the change, or null if there is nothing to change. */
+type SchedulingChange = (record: NodeRecord) => { readonly record: NodeRecord; readonly type: EventType } | null;
+
+const markDrained: SchedulingChange = (record) =>
+  record.isDrained ? null : { record: { ...record, isDrained: true }, type: 'node.drained' };
+
+const markCordoned: SchedulingChange = (record) =>
+  record.isDrained || record.isCordoned ? null : { record: { ...record, isCordoned: true }, type: 'node.cordoned' };
+
+const markSchedulable: SchedulingChange = (record) => {
+  if (!record.isDrained && !record.isCordoned) return null;
+  return { record: { ...record, isDrained: false, isCordoned: false }, type: 'node.uncordoned' };
+};
+
+/** Creates the node operations. Those that take a node's name throw `NOT_FOUND` for an unknown node. */
+export const createNodesApi = (deps: Deps) => {
+  const { etcd, events, store } = deps;
+  const describeOne = async (record: NodeRecord, signal: AbortSignal): Promise<Node> =>
+    (await createNodeDescriber(deps, signal))(record);
+  const setScheduling = async (
+    name: string,
+    apply: SchedulingChange,
+    { actor, audit, signal }: AuditedMutationContext,
+  ): Promise<NodeRecord> => {
+    for (;;) {
+      const { value, modRevision } = await requireNode(store, name, signal);
+      const changed = apply(value);
+      if (changed === null) return value;
+      const { record, type } = changed;
+      const event = await events.toPut({ type, subject: name, detail: `Requested by ${actor.name}` }, signal);
+      if (
+        !(
+          await commit(
+            { etcd },
+            { compares: [store.unchanged(name, modRevision)], then: [event, store.put(record)] },
+            { signal },
+          )
+        ).ok
+      )
+        continue;
+      audit.change({ before: { state: toNodeInfo(value).state }, after: { state: toNodeInfo(record).state } });
+      return record;
+    }
+  };
+  return {
+    list: async ({ search }: ListNodesInput, signal: AbortSignal): Promise<ListNodesOutput> => {
+      const [records, describe] = await Promise.all([store.list(signal), createNodeDescriber(deps, signal)]);
+      const nodes = await Promise.all(records.map(describe));
+      return {
+        nodes: [
+          ...filterBySearch(nodes, search, ({ name, state, accel, pools, networks }) => [
+            name,
+            state,
+            accel,
+            ...pools,
+            ...networks,
+          ]),
+        ],
+      };
+    },
+    get: async (name: string, signal: AbortSignal): Promise<Node> =>
+      describeOne((await requireNode(store, name, signal)).value, signal),
+    drain: async (name: string, change: AuditedMutationContext): Promise<DrainNodeOutput> => {
+      const record = await setScheduling(name, markDrained, change);
+      const tasks = [...(await deps.drain(name, change))];
+      return { node: await describeOne(record, change.signal), tasks };
+    },
+    /**
+     * Stops placing new VMs on a node, without migrating its VMs. Throws `CONFLICT` until every replica supports
+     * cordoning.
+     */
+    cordon: async (name: string, change: AuditedMutationContext): Promise<Node> => {
+      requireFeature('node-cordon', deps.observer.feed.get().members);
+      return describeOne(await setScheduling(name, markCordoned, change), change.signal);
+    },
+    /** Makes a cordoned or drained node schedulable again. */
+    uncordon: async (name: string, change: AuditedMutationContext): Promise<Node> =>
+      describeOne(await setScheduling(name, markSchedulable, change), change.signal),
+    /**
+     * Deletes a node and revokes its certificate. Throws `IN_USE`, `CONFIRMATION_REQUIRED`, or `CONFLICT` for a live
+     * replica, which would register again immediately.
+     */
+    remove: (input: RemoveNodeInput, change: AuditedMutationContext): Promise<RemoveNodeOutput> =>
+      remove(deps, input, change),
+  };
+};
+export type NodesApi = ReturnType<typeof createNodesApi>;
+
+const requireNode = async (store: NodesStore, name: string, signal: AbortSignal): Promise<StoredNode> => {
+  const found = await store.get(name, signal);
+  if (found === null)
+    throw new AppError('NOT_FOUND', {
+      message: `node ${name} does not exist`,
+      hint: 'Run "quorate node list" to list the nodes.',
+    });
+  return found;
+};
+
+const createNodeDescriber = async (
+  { etcd, links, getNetworksByNode, getPoolsByNode }: Deps,
+  signal: AbortSignal,
+): Promise<(record: NodeRecord) => Promise<Node>> => {
+  const [{ vms }, pools, networks] = await Promise.all([
+    createVmsStore(etcd).inventory(signal),
+    getPoolsByNode(signal),
+    getNetworksByNode(signal),
+  ]);
+  return async (record) => {
+    const { name } = record;
+    const free = record.isAlive
+      ? await links
+          .call({ node: name, call: nodeCalls.free }, {}, { signal: withTimeout(signal, links.statusTimeoutMs(name)) })
+          .catch(() => null)
+      : null;
+    const specs = vms.filter(({ value }) => value.node === name).map(({ value }) => value.spec);
+    const sum = (key: 'cpus' | 'memoryBytes'): number => specs.reduce((total, spec) => total + spec[key], 0);
+    return {
+      ...toNodeInfo(record),
+      freeDiskBytes: free?.diskBytes ?? null,
+      freeMemoryBytes: free?.memoryBytes ?? null,
+      used: { vms: specs.length, cpus: sum('cpus'), memoryBytes: sum('memoryBytes') },
+      pools: [...pools(name)],
+      networks: [...networks(name)],
+    };
+  };
+};
+
+const formatNames = (names: readonly string[]): string =>
+  `${names.slice(0, 10).join(', ')}${names.length > 10 ? ', …' : ''}`;
+
+/**
+ * Throws `IN_USE` if the node has VMs or backups. One error lists both, so that a user who forces the deletion knows
+ * everything that will be lost.
+ */
+const requireEmpty = async (
+  { backupsOn }: Deps,
+  { name, vms }: { readonly name: string; readonly vms: readonly string[] },
+  signal: AbortSignal,
+) => {
+  const backedUp = [...new Set((await backupsOn(name, signal)).map(({ vm }) => vm))];
+  const found = [
+    {
+      names: vms,
+      problem: `node ${name} still hosts these VMs`,
+      remedy: `Migrate the VMs with "quorate node drain ${name}", or delete them.`,
+    },
+    {
+      names: backedUp,
+      problem: `node ${name} stores the only copy of backups of these VMs`,
+      remedy:
+        'Create new VM backups in another location, then delete the backups on this node (see "quorate vm backup list").',
+    },
+  ].filter(({ names }) => names.length > 0);
+  if (found.length > 0)
+    throw new AppError('IN_USE', {
+      message: found.map(({ problem, names }) => `${problem}: ${formatNames(names)}`).join('; '),
+      hint: `${found.map(({ remedy }) => remedy).join(' ')} If the host is permanently gone, use --force to abandon its VMs and backups.`,
+    });
+};
+
+const remove = async (
+  deps: Deps,
+  { name, force, confirm }: RemoveNodeInput,
+  { actor, audit, idempotency, signal }: AuditedMutationContext,
+): Promise<RemoveNodeOutput> => {
+  const { clock, etcd, events, store } = deps;
+  if (force && confirm !== name)
+    throw new AppError('CONFIRMATION_REQUIRED', {
+      message: `force-deleting node ${name} removes its VMs from the cluster, and requires confirmation`,
+      hint: 'Send the request again with "confirm" set to the name of the node.',
+    });
+  const vmsStore = createVmsStore(etcd);
+  const forgotten: string[] = [];
+  if (idempotency.isRetry && (await store.get(name, signal)) === null) return { name, forgotten };
+  for (;;) {
+    const [{ value, modRevision }, { vms, allocationGuard }] = await Promise.all([
+      requireNode(store, name, signal),
+      vmsStore.inventory(signal),
+    ]);
+    const { publicKeyPem } = value;
+    if (publicKeyPem === null && value.isAlive)
+      throw new AppError('CONFLICT', {
+        message: `cannot delete node ${name}, because it is also a replica and would immediately register again`,
+        hint: 'Set node.enabled: false in the configuration of that replica, and restart the replica.',
+      });
+    const vmNames = vms.filter((vm) => vm.value.node === name).map((vm) => vm.value.spec.name);
+    if (!force) await requireEmpty(deps, { name, vms: vmNames }, signal);
+    const batch = vmNames.slice(0, DELETE_BATCH_SIZE);
+    const then = [...allocationGuard.then, ...batch.map(vmsStore.remove)];
+    const isLast = batch.length === vmNames.length;
+    if (isLast) {
+      const serials = publicKeyPem === null ? [] : [serialForKey(publicKeyPem)];
+      const detail = `Deleted by ${actor.name}, along with the records of ${pluralize(forgotten.length + batch.length, 'VM')}`;
+      then.push(...store.remove(name), ...(await buildRevokeOps(etcd, { serials, atMs: clock.now() }, { signal })));
+      then.push(await events.toPut({ type: 'node.removed', subject: name, detail }, signal));
+    }
+    if (
+      !(
+        await commit(
+          { etcd },
+          { compares: [...allocationGuard.compares, store.unchanged(name, modRevision)], then },
+          { signal },
+        )
+      ).ok
+    )
+      continue;
+    forgotten.push(...batch);
+    audit.change({ before: toNodeInfo(value), after: { forgotten } });
+    if (isLast) return { name, forgotten };
+  }
+};

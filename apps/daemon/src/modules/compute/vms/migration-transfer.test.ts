@@ -1,0 +1,111 @@
+// Tests how a migration treats nodes that run 0.3.2 (protocol version 1), with stubbed node calls.
+
+import type { NodeLinks } from '@quorate/agent/client/links';
+import { describe, expect, it } from 'vitest';
+import { markNodes } from './migration-transfer';
+import type { TaskContext } from './tasks';
+
+const SIZE = 16 * 2 ** 20;
+const PADDED = SIZE + 8_192;
+const OLD = 1;
+const NEW = 2;
+
+type Scenario = {
+  /** The protocol versions of the source and the target. */
+  readonly protocols: readonly [number, number];
+  /** The actual memory size of the source's process. */
+  readonly size: number;
+  readonly state?: string;
+  readonly pausedByJobId?: string;
+};
+
+/**
+ * Marks a VM on two fake nodes that respond according to their protocol version. Returns the result and the inputs of
+ * all calls.
+ */
+const mark = async ({ protocols, size, state: initialState = 'running', pausedByJobId }: Scenario) => {
+  const spec = { id: 'id', name: 'web', memoryBytes: SIZE, snapshots: [] };
+  const inputs: Record<string, unknown> = {};
+  let state = initialState;
+  const respond = (node: string, name: string): unknown => {
+    const status = { state, isRestartNeeded: false };
+    if (name === 'vm.pause') state = 'paused';
+    if (name === 'vm.specs')
+      return {
+        vms: [
+          protocols[0] === OLD
+            ? { spec: { ...spec, memoryBytes: size }, status }
+            : { spec, status, processMemoryBytes: size },
+        ],
+      };
+    if (name === 'move.host')
+      return { accel: 'tcg', version: '7.2.22', processor: '', protocol: protocols[node === 'a' ? 0 : 1] };
+    return { isRunning: true, isPaused: state === 'paused', board: 'pc', pausesGuest: false };
+  };
+  const call = async ({ node, call: { name } }: { node: string; call: { name: string } }, input: unknown) => {
+    inputs[name] = input;
+    return respond(node, name);
+  };
+  const record = { spec, pausedByJobId };
+  const recordPause = async () => void Object.assign(record, { pausedByJobId: 'job' });
+  const deps = { links: { call } as unknown as NodeLinks, generation: 1, recordPause };
+  const run = { id: 'job', log: () => undefined, progress: () => undefined, signal: new AbortController().signal };
+  const task = {
+    record,
+    run,
+    fenced: {},
+    call: (nodeCall: { name: string }, input: unknown) => call({ node: 'a', call: nodeCall }, input),
+  };
+  const plan = { spec, copies: [{ disk: 0, from: {}, to: { pool: {} } }] };
+  const result = await markNodes(
+    deps,
+    { from: 'a', to: 'b', pool: null, attempt: '', plan: plan as never },
+    task as unknown as TaskContext,
+  );
+  return { ...result, inputs, record };
+};
+
+describe('a migration with a 0.3.2 node', () => {
+  it('pauses a VM on a 0.3.2 source, records that, and has the target resume it', async () => {
+    const { inputs, luggage, eventSuffix, record, memoryBytes } = await mark({ protocols: [OLD, NEW], size: SIZE });
+    expect(Object.keys(inputs).slice(-2)).toEqual(['vm.pause', 'move.leave']);
+    expect([luggage.isPaused, record.pausedByJobId, memoryBytes, eventSuffix]).toEqual([
+      false,
+      'job',
+      SIZE,
+      expect.stringContaining('paused while'),
+    ]);
+  });
+
+  it.each([
+    ['an earlier attempt', 'job', false],
+    ['another job', 'other', true],
+    ['a user', undefined, true],
+  ])('resumes a paused VM only if this job paused it: %s', async (_, pausedByJobId, staysPaused) => {
+    const { luggage } = await mark({
+      protocols: [OLD, NEW],
+      size: SIZE,
+      state: 'paused',
+      ...(pausedByJobId && { pausedByJobId }),
+    });
+    expect(luggage.isPaused).toBe(staysPaused);
+  });
+
+  it('gives a 0.3.2 target the actual memory size in the spec, and takes it from there on the way back', async () => {
+    expect((await mark({ protocols: [NEW, OLD], size: PADDED })).inputs['move.expect']).toMatchObject({
+      spec: { memoryBytes: PADDED },
+    });
+    const back = await mark({ protocols: [OLD, NEW], size: PADDED });
+    expect(back).toMatchObject({
+      memoryBytes: PADDED,
+      eventSuffix: ' (live migration)',
+      inputs: { 'move.expect': { spec: { memoryBytes: SIZE } } },
+    });
+  });
+
+  it('is rejected for a VM that is paused because its pool is full', async () => {
+    await expect(mark({ protocols: [NEW, OLD], size: PADDED, state: 'out-of-space' })).rejects.toThrow(
+      'both nodes must run Quorate 0.4.0 or later',
+    );
+  });
+});

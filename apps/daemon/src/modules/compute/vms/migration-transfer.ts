@@ -1,0 +1,347 @@
+/**
+ * The first phase of the migration job: marks the VM on both nodes and transfers its disks and memory to the target.
+ * `migrate.ts` then commits the migration. See DESIGN.md.
+ */
+import type { Duplex } from 'node:stream';
+import { finished } from 'node:stream/promises';
+import type { NodeLinks } from '@quorate/agent/client/links';
+import { mustPauseToMigrate } from '@quorate/core/compute/guest-memory';
+import {
+  MIGRATION_PROTOCOL,
+  type MigrationHost,
+  type MigrationMark,
+  migrationCalls,
+  migrationStreams,
+} from '@quorate/core/compute/migration-calls';
+import {
+  findLiveMigrationBlocker,
+  findMemoryMigrationBlocker,
+  type MigrationPlan,
+  planMigration,
+} from '@quorate/core/compute/migration-plan';
+import { volumeCalls } from '@quorate/core/compute/pool-calls';
+import { hasProcess, isPausedByDisk, type VmSpec, type VmStatus, type Volume } from '@quorate/core/compute/vm';
+import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { joinStreams } from '@quorate/kit/wire-stream';
+import type { VmsDeps } from './deps';
+import { readPlacementState } from './placement-state';
+import { type TaskContext, updateTaskRecord } from './tasks';
+
+/**
+ * One attempt to migrate a VM. `from` and `to` are node names. `pool` is the target pool, or null if the disks stay in
+ * their pools.
+ */
+export type MigrationAttempt = {
+  readonly from: string;
+  readonly to: string;
+  readonly pool: string | null;
+  readonly attempt: string;
+};
+/**
+ * The result of a transfer. `spec` is the VM's spec on the target. `eventSuffix` ends the sentence of the event
+ * `vm.migrated`.
+ */
+export type TransferResult = { readonly spec: VmSpec; readonly eventSuffix: string };
+
+/**
+ * The VM's process on the source node. `memoryBytes` is its actual memory size. `hosts` are the source and the target.
+ */
+type SourceProcess = {
+  readonly status: VmStatus;
+  readonly memoryBytes: number;
+  readonly hosts: readonly [MigrationHost, MigrationHost];
+};
+/** `recordPause` stores in the VM's record that this job pauses the VM. */
+type MarkingDeps = Pick<VmsDeps, 'generation' | 'links'> & { readonly recordPause: () => Promise<void> };
+
+const SHUTDOWN_TIMEOUT_MS = 120_000;
+const PAUSE_REASON =
+  'QEMU versions before 9.0 can lose memory writes during a live migration; stop and start the VM to avoid this pause next time';
+
+/**
+ * Performs all steps of a migration before the commit. Afterwards the target has the complete VM, and the guest is not
+ * running on either node.
+ */
+export const transferVm = async (
+  deps: VmsDeps,
+  migration: MigrationAttempt,
+  task: TaskContext,
+): Promise<TransferResult> => {
+  const { links, pools } = deps;
+  const { from, to, pool: poolName, attempt } = migration;
+  const { record, run, fenced } = task;
+  const { signal } = run;
+  const source = createNodeCaller(links, from, run);
+  const target = createNodeCaller(links, to, run);
+  const isSameNode = from === to;
+  const { pool } = await readPlacementState(deps, signal);
+  const plan = planMigration(record.spec, {
+    attempt,
+    isSameNode,
+    pool: poolName === null ? null : pool(poolName).place,
+    isShared: (name) => pool(name).isShared,
+  });
+  const { spec, bases } = await provideImages(deps, { spec: plan.spec, node: to }, run);
+  const recordPause = () =>
+    updateTaskRecord(deps, { name: spec.name, run }, (current) => ({ ...current, pausedByJobId: run.id }));
+  const {
+    luggage: handover,
+    memoryBytes,
+    savedMemory,
+    eventSuffix,
+  } = await markNodes(
+    { links, generation: deps.generation, recordPause },
+    { ...migration, plan: { ...plan, spec } },
+    task,
+  );
+  deps.failpoint('move.marked');
+
+  const endpoints = { from, to, id: spec.id, attempt, signal };
+  const isLive = handover.board !== null && savedMemory === undefined;
+  const disks = isLive ? plan.copies.flatMap(({ disk }) => disk ?? []) : [];
+  const step = { ...fenced, attempt, disks };
+  // QEMU flushes and unlocks the disks when it has sent the memory, so they can then be copied like those of a stopped
+  // VM.
+  if (handover.board !== null && savedMemory !== undefined)
+    await saveMemory(links, endpoints, () => source(migrationCalls.send, step));
+  for (const copy of plan.copies) {
+    const { disk, to: volume } = copy;
+    if (!isLive || disk === null)
+      await pools.transferVolume({ from: { node: from, volume: copy.from }, to: { node: to, volume } }, run);
+    else
+      await target(volumeCalls.create, {
+        volume,
+        sizeBytes: spec.disks[disk]?.sizeBytes ?? 0,
+        base: bases[disk] ?? null,
+      });
+  }
+  if (!isSameNode) await target(migrationCalls.prepare, { ...step, luggage: handover, memoryBytes });
+  deps.failpoint('move.prepared');
+  if (!isLive) return { spec, eventSuffix };
+
+  await withChannels(links, endpoints, async (open) => {
+    const connect = async (disk: number | null) => joinStreams(...(await open(disk)));
+    for (const disk of disks) await connect(disk);
+    if (disks.length > 0) await source(migrationCalls.mirror, step);
+    deps.failpoint('move.mirrored');
+    await connect(null);
+    await source(migrationCalls.send, step);
+    await target(migrationCalls.receive, step);
+  });
+  return { spec, eventSuffix };
+};
+
+const createNodeCaller =
+  (links: NodeLinks, node: string, { signal, progress }: TaskContext['run']): TaskContext['call'] =>
+  (call, input) =>
+    links.call({ node, call }, input, { signal, onProgress: progress });
+
+/**
+ * Chooses how the VM is migrated, marks it on both nodes, and shuts the guest down if its memory cannot be migrated.
+ * The returned `luggage` is the state that the source hands over to the target.
+ */
+export const markNodes = async (
+  deps: MarkingDeps,
+  { from, to, attempt, plan }: MigrationAttempt & { readonly plan: MigrationPlan },
+  task: TaskContext,
+) => {
+  const { run, fenced } = task;
+  const { spec, copies } = plan;
+  const source = createNodeCaller(deps.links, from, run);
+  const target = createNodeCaller(deps.links, to, run);
+  const isSameNode = from === to;
+  const process = await observeProcess(spec.id, source, target);
+  const savedMemory =
+    process !== null && isPausedByDisk(process.status.state) ? planSavedMemory(plan, process, attempt) : undefined;
+  const blocker =
+    process === null || savedMemory !== undefined
+      ? null
+      : findLiveMigrationBlocker({ ...plan, ...process.status, hosts: process.hosts, isSameNode });
+  const live = blocker === null ? process : null;
+  const memoryBytes = live?.memoryBytes;
+
+  const oldVolumes = copies.map((copy) => copy.from);
+  const newVolumes = [...copies.map((copy) => copy.to), ...(savedMemory === undefined ? [] : [savedMemory])];
+  const mark = { attempt, generation: deps.generation };
+  // A 0.3.2 target starts its process with the memory size in the spec that it is given here.
+  const targetSpec =
+    live !== null && live.hosts[1].protocol < MIGRATION_PROTOCOL ? { ...spec, memoryBytes: live.memoryBytes } : spec;
+  if (!isSameNode)
+    await target(migrationCalls.expect, {
+      ...fenced,
+      spec: targetSpec,
+      mark: { ...mark, role: 'target', peer: from, volumes: newVolumes, savedMemory },
+    });
+  if (blocker !== null) {
+    run.log(`VM ${spec.name} will be shut down and restarted after the migration: ${blocker}`, 'note');
+    run.progress({ percent: null, words: `shutting down the VM because ${blocker}` });
+  }
+  const isPausedByJob = live !== null && (await pauseOnOldNode(deps, live, task));
+  const sourceMark: MigrationMark = isSameNode
+    ? { ...mark, role: 'both', peer: to, volumes: [...oldVolumes, ...newVolumes], savedMemory }
+    : { ...mark, role: 'source', peer: to, volumes: oldVolumes };
+  const sourceState = await source(migrationCalls.leave, {
+    ...fenced,
+    mark: sourceMark,
+    isLive: live !== null,
+    waitMs: SHUTDOWN_TIMEOUT_MS,
+    memoryBytes,
+  });
+
+  const marked = {
+    luggage: { ...sourceState, isPaused: sourceState.isPaused && !isPausedByJob },
+    memoryBytes,
+    savedMemory,
+  };
+  if (!sourceState.isRunning) return { ...marked, eventSuffix: '' };
+  if (sourceState.board === null)
+    return {
+      ...marked,
+      eventSuffix: ` (offline migration with a restart: ${blocker ?? 'the VM had only just started'})`,
+    };
+  if (savedMemory !== undefined) return { ...marked, eventSuffix: ' (including its memory and pending disk writes)' };
+  if (!isPausedByJob && !sourceState.pausesGuest) return { ...marked, eventSuffix: ' (live migration)' };
+  run.log(`VM ${spec.name} is paused while its memory is copied: ${PAUSE_REASON}`, 'note');
+  run.progress({ percent: null, words: `pausing the VM while its memory is copied: ${PAUSE_REASON}` });
+  return { ...marked, eventSuffix: ` (paused while its memory was copied: ${PAUSE_REASON})` };
+};
+
+/** Resolves to null if the VM has no process. */
+const observeProcess = async (
+  id: string,
+  source: TaskContext['call'],
+  target: TaskContext['call'],
+): Promise<SourceProcess | null> => {
+  const found = (await source(vmCalls.specs, { id })).vms.find(({ spec }) => spec.id === id);
+  if (found === undefined || !hasProcess(found.status.state)) return null;
+  const hosts = await Promise.all([source(migrationCalls.host, {}), target(migrationCalls.host, {})]);
+  // On a 0.3.2 node the process has the size in that node's spec, unless `isRestartNeeded` rules out a live migration
+  // anyway.
+  return { status: found.status, memoryBytes: found.processMemoryBytes ?? found.spec.memoryBytes, hosts };
+};
+
+/**
+ * Chooses the temporary volume for the memory of a VM that a failed disk write has paused. Such a guest cannot shut
+ * down, so its memory must be migrated.
+ *
+ * @throws AppError `VM_STATE` if that is impossible, or if the disks would stay where they are.
+ */
+const planSavedMemory = (
+  { spec, copies }: MigrationPlan,
+  { status, hosts }: SourceProcess,
+  attempt: string,
+): Volume => {
+  const reject = (reason: string, hint: string): never => {
+    throw new AppError('VM_STATE', {
+      message: `VM ${spec.name} is paused (${status.detail}) and cannot be migrated: ${reason}`,
+      hint,
+    });
+  };
+  const resume = `free up space or repair the pool, and run "quorate vm resume ${spec.name}"`;
+  const pool = copies.find(({ disk }) => disk !== null)?.to.pool;
+  if (pool === undefined)
+    return reject('its disks would stay in the same shared pool', `Choose another pool with --pool, or ${resume}.`);
+  if (hosts.some(({ protocol }) => protocol < MIGRATION_PROTOCOL))
+    return reject('both nodes must run Quorate 0.4.0 or later', `Upgrade the nodes, or ${resume}.`);
+  const blocker = findMemoryMigrationBlocker({ hosts, isRestartNeeded: status.isRestartNeeded });
+  const remedy = status.isRestartNeeded
+    ? 'Revert the pending changes with "quorate vm set"'
+    : "Specify the VM's current node with --node and another pool with --pool";
+  if (blocker !== null) return reject(blocker, `${remedy}, or ${resume}.`);
+  return { pool, name: `${spec.name}-${spec.id.slice(0, 8)}-memory-${attempt}.raw`, format: 'raw' };
+};
+
+/**
+ * Pauses the guest if a live migration could lose memory writes and the source runs 0.3.2, which does not pause by
+ * itself. Returns true if this job has paused the guest, in this attempt or an earlier one.
+ */
+const pauseOnOldNode = async (
+  deps: MarkingDeps,
+  { status, memoryBytes, hosts: [host] }: SourceProcess,
+  { record, run, fenced, call }: TaskContext,
+): Promise<boolean> => {
+  if (status.state !== 'running') return record.pausedByJobId === run.id;
+  if (host.protocol >= MIGRATION_PROTOCOL || !mustPauseToMigrate(host, memoryBytes)) return false;
+  await deps.recordPause();
+  await call(vmCalls.pause, fenced);
+  return true;
+};
+
+/** After a failed attempt, resumes a guest that this job paused on its 0.3.2 source node. */
+export const resumeIfPausedByJob = async (
+  deps: VmsDeps,
+  { record, run, fenced }: TaskContext,
+  signal: AbortSignal,
+): Promise<void> => {
+  const { name } = record.spec;
+  const current = (await deps.store.get(name, signal))?.value;
+  if (current?.pausedByJobId !== run.id) return;
+  await deps.links.call({ node: current.node, call: vmCalls.resume }, fenced, { signal });
+  await updateTaskRecord(deps, { name, run: { ...run, signal } }, (latest) => ({
+    ...latest,
+    pausedByJobId: undefined,
+  }));
+};
+
+/** Copies the disks' base images and the ISO to the target. `bases` is indexed like the spec's disks. */
+const provideImages = async (
+  { pools }: VmsDeps,
+  { spec, node }: { readonly spec: VmSpec; readonly node: string },
+  run: TaskContext['run'],
+) => {
+  const bases = [];
+  for (const { image, volume } of spec.disks)
+    bases.push(image === null ? null : await pools.provideImage({ image, node, pool: volume.pool }, run));
+  const iso = spec.iso;
+  const pool = spec.disks[0]?.volume.pool;
+  if (iso === null || pool === undefined) return { spec, bases };
+  return {
+    spec: { ...spec, iso: { ...iso, volume: await pools.provideImage({ image: iso.image, node, pool }, run) } },
+    bases,
+  };
+};
+
+type ChannelEndpoints = {
+  readonly from: string;
+  readonly to: string;
+  readonly id: string;
+  readonly attempt: string;
+  readonly signal: AbortSignal;
+};
+/** Opens the source's and the target's end of the channel for a disk, or for the memory if `disk` is null. */
+type OpenChannel = (disk: number | null) => Promise<readonly [fromSource: Duplex, toTarget: Duplex]>;
+
+/** Resolves when the memory that `send` makes the source send is on disk in the target's `savedMemory` volume. */
+const saveMemory = (links: NodeLinks, endpoints: ChannelEndpoints, send: () => Promise<unknown>): Promise<void> =>
+  withChannels(links, endpoints, async (open) => {
+    const [fromSource, toTarget] = await open(null);
+    // The streams are not joined, because the target's end must stay open until it has flushed the volume.
+    fromSource.pipe(toTarget).resume();
+    await Promise.all([finished(toTarget), finished(fromSource, { writable: false }), send()]);
+  });
+
+/** Keeps channels between the two nodes open through this replica, for as long as `use` runs. */
+const withChannels = async (
+  links: NodeLinks,
+  { from, to, signal, ...channel }: ChannelEndpoints,
+  use: (open: OpenChannel) => Promise<void>,
+): Promise<void> => {
+  const streams: Duplex[] = [];
+  const open = async (node: string, stream: typeof migrationStreams.in, disk: number | null): Promise<Duplex> => {
+    const opened = await links.open({ node, stream }, { ...channel, disk }, signal);
+    streams.push(opened.on('error', () => undefined));
+    return opened;
+  };
+  try {
+    await use(async (disk) => [
+      await open(from, migrationStreams.out, disk),
+      await open(to, migrationStreams.in, disk),
+    ]);
+  } catch (error) {
+    // Prefer the link's error, because QEMU reports only that its socket broke.
+    throw streams.find(({ errored }) => isAppError(errored, 'NODE_UNREACHABLE'))?.errored ?? error;
+  } finally {
+    for (const stream of streams) stream.destroy();
+  }
+};

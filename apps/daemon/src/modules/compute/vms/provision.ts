@@ -1,0 +1,393 @@
+/**
+ * Creates VMs: from an image, with an empty disk, as a clone, or from a backup. The API methods validate the request
+ * and choose a node before anything is written, and the job handlers then create the volumes and start the VM.
+ */
+import { randomBytes } from 'node:crypto';
+import { TINY_IMAGE } from '@quorate/core/api/images';
+import type { RestoreVmBackupInput } from '@quorate/core/api/vm-backups';
+import type { CloneVmInput, CreateVmInput, VmTask } from '@quorate/core/api/vms';
+import { type Seed, SeedUserSchema, seedCalls } from '@quorate/core/compute/network-calls';
+import { volumeCalls } from '@quorate/core/compute/pool-calls';
+import type { TaskKindName } from '@quorate/core/compute/task-kinds';
+import {
+  ComputeNameSchema,
+  getOwnedVolumes,
+  type PoolLocation,
+  type VmSpec,
+  type Volume,
+} from '@quorate/core/compute/vm';
+import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { AppError } from '@quorate/core/errors/app-error';
+import { z } from 'zod';
+import { confirmRecord, isConfirmed } from './confirm';
+import type { UsableImage, VmsDeps } from './deps';
+import { waitForFirstNode } from './first-node';
+import { type PlacementState, readPlacementState } from './placement-state';
+import { requireStopped } from './queries';
+import { requireQuota } from './quota';
+import { createOrRollBack } from './remove';
+import type { StoredVm } from './store';
+import {
+  defineTaskHandler,
+  findVm,
+  markTaskDone,
+  type RequestContext,
+  requireIdle,
+  startTask,
+  type TaskContext,
+  type TaskDefinition,
+  type TaskHandler,
+  type TaskPlan,
+  updateTaskRecord,
+} from './tasks';
+
+const MIB = 2 ** 20;
+const EMPTY_DISK_BYTES = 1024 * MIB;
+const DEFAULT_NICS = [{ network: 'default', forwards: [] }];
+
+/**
+ * Returns a ready image of the given kind.
+ *
+ * @throws AppError `NOT_FOUND`, `CONFLICT` during its import, or `IMAGE_INVALID` if it is of the other kind.
+ */
+export const requireImage = async (
+  { pools }: VmsDeps,
+  { name, kind }: Pick<UsableImage, 'name' | 'kind'>,
+  signal: AbortSignal,
+): Promise<UsableImage> => {
+  const image = await pools.image(name, signal);
+  if (image.kind === kind) return image;
+  const [actualKind, option] =
+    image.kind === 'iso' ? ['an ISO image, not a disk image', 'iso'] : ['a disk image, not an ISO image', 'image'];
+  throw new AppError('IMAGE_INVALID', {
+    message: `image ${name} is ${actualKind}`,
+    hint: `Pass the image with the "${option}" option instead.`,
+  });
+};
+
+/**
+ * Formats the first 16 bytes as a version 4 UUID (RFC 9562, section 5.4). The version digit is always 4 and the variant
+ * digit is always 8. The mapping must not change, because a retried request must get the same ID on every replica.
+ */
+const uuidFromBytes = (bytes: Buffer): string => {
+  const hex = bytes.toString('hex', 0, 16);
+  return [hex.slice(0, 8), hex.slice(8, 12), `4${hex.slice(13, 16)}`, `8${hex.slice(17, 20)}`, hex.slice(20)].join('-');
+};
+
+/**
+ * Returns the identity fields of a new VM and a function that names its volumes. Every retry of a request gets the same
+ * ID.
+ */
+const newVmIdentity = ({ clock }: VmsDeps, name: string, { actor, idempotency }: RequestContext) => {
+  const id = uuidFromBytes(idempotency?.seed('machine') ?? randomBytes(16));
+  const volume = (pool: PoolLocation, part: string, format: Volume['format']): Volume => ({
+    pool,
+    name: `${name}-${id.slice(0, 8)}-${part}.${format}`,
+    format,
+  });
+  return {
+    volume,
+    fields: { id, name, snapshots: [], createdAt: new Date(clock.now()).toISOString(), createdBy: actor.name },
+  };
+};
+
+const requireNameFree = (found: StoredVm | null): void => {
+  if (found !== null)
+    throw new AppError('CONFLICT', {
+      message: `VM ${found.value.spec.name} already exists`,
+      hint: 'Choose a different name.',
+    });
+};
+
+const newStoredVm = (spec: VmSpec, node: string, isStarted: boolean): StoredVm => ({
+  value: { v: 1, spec, node, wanted: isStarted ? 'running' : 'stopped', task: null },
+  modRevision: 0n,
+});
+
+/**
+ * Chooses the pool of a new VM. An HA VM defaults to the shared pool with the most free space. Throws `INVALID_INPUT`
+ * if an HA VM would not get a shared pool.
+ */
+const choosePool = ({ pool: name, ha }: CreateVmInput, { pool, pools }: PlacementState): PoolLocation => {
+  const maxFreeBytes = ({ nodes }: (typeof pools)[number]) =>
+    Math.max(0, ...nodes.map(({ freeBytes }) => freeBytes ?? 0));
+  const chosen =
+    name !== undefined || !ha
+      ? pool(name ?? 'local')
+      : pools.filter(({ isShared }) => isShared).sort((a, b) => maxFreeBytes(b) - maxFreeBytes(a))[0];
+  if (chosen !== undefined && (chosen.isShared || !ha)) return chosen.place;
+  throw new AppError('INVALID_INPUT', {
+    message: `high availability requires a shared storage pool, but ${chosen === undefined ? 'the cluster has none' : `pool ${chosen.place.name} is not shared`}`,
+    hint: 'Use a shared pool, or create one with "quorate pool create --shared".',
+  });
+};
+
+const chooseDiskBytes = ({ diskBytes }: CreateVmInput, image: UsableImage | null): number => {
+  const minBytes = Math.ceil((image?.virtualBytes ?? 0) / MIB) * MIB;
+  if (diskBytes === undefined) return minBytes || EMPTY_DISK_BYTES;
+  if (diskBytes >= minBytes) return diskBytes;
+  throw new AppError('INVALID_INPUT', {
+    message: `image ${image?.name} requires a disk of at least ${minBytes / MIB} MiB`,
+    hint: 'Specify a larger disk size, or omit the size to use the default.',
+  });
+};
+
+/**
+ * Without a seed, a cloud image configures no network and does not grow its partition. The `tiny` image has no
+ * operating system.
+ */
+const needsSeed = (image: UsableImage | null): boolean => image !== null && image.name !== TINY_IMAGE;
+
+const planCreate = async (deps: VmsDeps, input: CreateVmInput, context: RequestContext): Promise<TaskPlan> => {
+  const { signal } = context;
+  const {
+    name,
+    cpus,
+    memoryBytes,
+    ha,
+    startOrder,
+    start,
+    spread,
+    cloudInit = null,
+    nics: requests = DEFAULT_NICS,
+  } = input;
+  const cluster = await readPlacementState(deps, signal);
+  const [image, iso, nics, user] = await Promise.all([
+    input.image === undefined ? null : requireImage(deps, { name: input.image, kind: 'disk' }, signal),
+    input.iso === undefined ? null : requireImage(deps, { name: input.iso, kind: 'iso' }, signal),
+    // The node is not known yet. Placement checks the port forwards against each candidate node.
+    deps.networks.planNics({ requests, currentNics: [], node: '', others: cluster.otherVms(name) }, signal),
+    cloudInit && deps.networks.toSeedUser(cloudInit),
+  ]);
+  const pool = choosePool(input, cluster);
+  const pools = [{ name: pool.name, bytes: 0 }];
+  const node = await cluster.place({
+    name,
+    memoryBytes: start ? memoryBytes : 0,
+    pools,
+    nics,
+    node: input.node,
+    spread,
+  });
+  const { fields, volume } = newVmIdentity(deps, name, context);
+  const disks = [
+    { volume: volume(pool, 'disk0', 'qcow2'), sizeBytes: chooseDiskBytes(input, image), image: image?.name ?? null },
+  ];
+  const seed = cloudInit !== null || needsSeed(image) ? volume(pool, 'seed', 'raw') : null;
+  const spec = { ...fields, cpus, memoryBytes, disks, iso: null, seed, nics: [...nics], ha, startOrder };
+  requireQuota(deps.config, cluster.inventory, spec);
+  return {
+    records: [newStoredVm(spec, node, start)],
+    payload: { iso: iso?.name ?? null, user },
+    secrets: ['user'],
+    allocationGuard: cluster.inventory.allocationGuard,
+  };
+};
+
+/**
+ * Plans a clone on the node and in the pools of the original, which the same task locks. The clone gets its own
+ * addresses and no port forwards, because the original uses those ports.
+ */
+const planClone = async (
+  deps: VmsDeps,
+  { name, as, start }: CloneVmInput,
+  context: RequestContext,
+): Promise<TaskPlan> => {
+  const { signal } = context;
+  const cluster = await readPlacementState(deps, signal);
+  let original = await findVm(deps, name, signal);
+  for (; !isConfirmed(deps, original.value); original = await findVm(deps, name, signal))
+    await confirmRecord(deps, original, signal);
+  const { spec: originalSpec, node } = original.value;
+  await requireIdle(deps, original.value, signal);
+  await requireStopped(deps, { record: original.value, to: 'clone it' }, signal);
+  const pools = originalSpec.disks.map(({ volume }) => ({ name: volume.pool.name, bytes: 0 }));
+  const requests = originalSpec.nics.map(({ network }) => ({ network: network.name, forwards: [] }));
+  const nics = [
+    ...(await deps.networks.planNics({ requests, currentNics: [], node, others: cluster.otherVms(as) }, signal)),
+  ];
+  await cluster.place({ name: as, memoryBytes: start ? originalSpec.memoryBytes : 0, pools, nics, node });
+  const { fields, volume } = newVmIdentity(deps, as, context);
+  const disks = originalSpec.disks.map((disk, index) => ({
+    ...disk,
+    volume: volume(disk.volume.pool, `disk${index}`, disk.volume.format),
+  }));
+  const spec = {
+    ...originalSpec,
+    ...fields,
+    disks,
+    nics,
+    seed: originalSpec.seed && volume(originalSpec.seed.pool, 'seed', originalSpec.seed.format),
+  };
+  requireQuota(deps.config, cluster.inventory, spec);
+  return {
+    records: [newStoredVm(spec, node, start), original],
+    payload: { from: name },
+    allocationGuard: cluster.inventory.allocationGuard,
+  };
+};
+
+/**
+ * Plans a restore from the backup alone, because the original VM, its node and its image may be gone. The new VM gets
+ * its own addresses, because the original may also still exist.
+ */
+const planRestore = async (deps: VmsDeps, input: RestoreVmBackupInput, context: RequestContext): Promise<TaskPlan> => {
+  const { signal } = context;
+  const { id, as: name, start } = input;
+  const cluster = await readPlacementState(deps, signal);
+  const {
+    cpus,
+    memoryBytes,
+    networks,
+    hasSeed,
+    includesSeed,
+    disks: backupDisks,
+  } = await deps.backups.getVmTemplate(input, signal);
+  const requests = input.nics ?? networks.map((network) => ({ network, forwards: [] }));
+  const nics = [
+    ...(await deps.networks.planNics({ requests, currentNics: [], node: '', others: cluster.otherVms(name) }, signal)),
+  ];
+  const pool = cluster.pool(input.pool ?? 'local').place;
+  const pools = [{ name: pool.name, bytes: backupDisks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) }];
+  const node = await cluster.place({ name, memoryBytes: start ? memoryBytes : 0, pools, nics, node: input.node });
+  const { fields, volume } = newVmIdentity(deps, name, context);
+  const disks = backupDisks.map(({ virtualBytes }, index) => ({
+    volume: volume(pool, `disk${index}`, 'qcow2'),
+    sizeBytes: virtualBytes,
+    image: null,
+  }));
+  const seed = hasSeed ? volume(pool, 'seed', includesSeed ? 'qcow2' : 'raw') : null;
+  const spec = { ...fields, cpus, memoryBytes, disks, iso: null, seed, nics, ha: false, startOrder: 100 };
+  requireQuota(deps.config, cluster.inventory, spec);
+  return {
+    records: [newStoredVm(spec, node, start)],
+    payload: { backup: id, ...(input.allowUnauthenticated ? { allowUnauthenticated: true } : {}) },
+    allocationGuard: cluster.inventory.allocationGuard,
+  };
+};
+
+/**
+ * Creates the API methods that create VMs.
+ *
+ * @param watch - Called with each new task, so that the VM is deleted again if its job fails to create it.
+ */
+export const createProvisioning = (deps: VmsDeps, watch: (task: VmTask) => void) => {
+  const submit = async (
+    target: { readonly name: string; readonly kind: TaskKindName },
+    plan: () => Promise<TaskPlan>,
+    context: RequestContext,
+  ): Promise<VmTask> => {
+    const planTask = (found: StoredVm | null) => {
+      requireNameFree(found);
+      return plan();
+    };
+    await waitForFirstNode(deps, context.signal);
+    const task = await startTask(deps, { ...target, plan: planTask }, context);
+    watch(task);
+    return task;
+  };
+  return {
+    /** Creates a VM. Throws `CONFLICT`, `NOT_FOUND`, `IMAGE_INVALID`, `QUOTA_EXCEEDED`, and the errors of `placeVm`. */
+    create: (input: CreateVmInput, context: RequestContext) =>
+      submit({ name: input.name, kind: 'vm.create' }, () => planCreate(deps, input, context), context),
+    /** Restores a backup as a new VM. Throws the same errors as `create`. */
+    restore: (input: RestoreVmBackupInput, context: RequestContext) =>
+      submit({ name: input.as, kind: 'vm.restore' }, () => planRestore(deps, input, context), context),
+    /** Clones a stopped VM. Throws the same errors as `create`, and also `VM_BUSY` and `VM_STATE`. */
+    clone: (input: CloneVmInput, context: RequestContext) =>
+      submit({ name: input.as, kind: 'vm.clone' }, () => planClone(deps, input, context), context),
+  };
+};
+
+const writeSeed = async (
+  { record: { spec }, call }: TaskContext,
+  { instanceId, cloudInit }: Pick<Seed, 'cloudInit' | 'instanceId'>,
+): Promise<void> => {
+  if (spec.seed !== null)
+    await call(seedCalls.write, { volume: spec.seed, instanceId, hostname: spec.name, cloudInit, nics: spec.nics });
+};
+
+/**
+ * Gives a copied seed the new VM's identity. A 0.3.2 node rejects this call, instead of booting with the original's
+ * identity.
+ */
+const updateCopiedSeed = async ({ record: { spec }, call }: TaskContext): Promise<void> => {
+  if (spec.seed !== null) await call(seedCalls.update, spec);
+};
+
+/** Defines the VM on its node, and starts it if requested. From then on, the VM is kept even if the job fails. */
+const defineAndStart = async (deps: VmsDeps, { record, run, fenced, call }: TaskContext, spec: VmSpec) => {
+  if (spec.ha) await updateTaskRecord(deps, { name: spec.name, run }, (current) => ({ ...current, isMade: true }));
+  await call(record.wanted === 'running' ? vmCalls.start : vmCalls.define, { ...fenced, spec });
+  deps.events.record({
+    type: 'vm.created',
+    subject: spec.name,
+    detail: `VM ${spec.name} was created${record.wanted === 'running' ? ' and started' : ''} on node ${record.node}`,
+  });
+};
+
+const defineProvisioningHandler = <Shape extends z.ZodRawShape>(
+  deps: VmsDeps,
+  { work, ...kind }: TaskDefinition<Shape, void>,
+): TaskHandler =>
+  defineTaskHandler(deps, {
+    ...kind,
+    work: (payload, task) => createOrRollBack(deps, task, () => work(payload, task)),
+  });
+
+/** Creates the job handlers that create VMs. `watch` is the same callback as for `createProvisioning`. */
+export const createProvisioningHandlers = (deps: VmsDeps, watch: (task: VmTask) => void): readonly TaskHandler[] => [
+  defineProvisioningHandler(deps, {
+    kind: 'vm.create',
+    shape: { iso: z.string().nullable(), user: SeedUserSchema.nullable() },
+    work: async ({ iso, user }, task) => {
+      const { record, run, call } = task;
+      // The replica that accepted the request may have died, so this replica also watches for a failure of the job.
+      watch({ name: record.spec.name, node: record.node, jobId: run.id });
+      const provideImage = (image: string, { pool }: Volume) =>
+        deps.pools.provideImage({ image, node: record.node, pool }, run);
+      let { spec } = record;
+      for (const { volume, sizeBytes, image } of spec.disks) {
+        const base = image === null ? null : await provideImage(image, volume);
+        await call(volumeCalls.create, { volume, sizeBytes, base });
+        if (iso === null || spec.iso !== null) continue;
+        spec = { ...spec, iso: { image: iso, volume: await provideImage(iso, volume) } };
+        await updateTaskRecord(deps, { name: spec.name, run }, (current) => ({ ...current, spec }));
+      }
+      await writeSeed(task, { instanceId: spec.id, cloudInit: user });
+      await defineAndStart(deps, task, spec);
+    },
+  }),
+  defineProvisioningHandler(deps, {
+    kind: 'vm.restore',
+    shape: { backup: z.string(), allowUnauthenticated: z.boolean().optional() },
+    work: async ({ backup: id, allowUnauthenticated }, task) => {
+      const { node, spec } = task.record;
+      const original = await deps.backups.getVmTemplate({ id, allowUnauthenticated }, task.run.signal);
+      // For a backup without the seed, the original's seed is reconstructed, but its user is unknown.
+      if (!original.includesSeed) await writeSeed(task, { instanceId: original.id, cloudInit: null });
+      await deps.backups.restoreDisks({ id, allowUnauthenticated, node, volumes: getOwnedVolumes(spec) }, task.run);
+      await updateCopiedSeed(task);
+      await defineAndStart(deps, task, spec);
+    },
+  }),
+  defineProvisioningHandler(deps, {
+    kind: 'vm.clone',
+    shape: { from: ComputeNameSchema },
+    work: async ({ from }, task) => {
+      const { record, run, call } = task;
+      const { value: original } = await findVm(deps, from, run.signal);
+      if (original.task?.jobId !== run.id)
+        throw new AppError('CONFLICT', { message: `VM ${from} was modified after the clone was requested` });
+      if (original.spec.seed !== null && record.spec.seed !== null)
+        await call(volumeCalls.copy, { from: original.spec.seed, to: record.spec.seed });
+      await updateCopiedSeed(task);
+      for (const [index, { volume: to }] of record.spec.disks.entries()) {
+        const volume = original.spec.disks[index]?.volume;
+        if (volume !== undefined) await call(volumeCalls.copy, { from: volume, to }, `disk${index}`);
+      }
+      await defineAndStart(deps, task, record.spec);
+      await updateTaskRecord(deps, { name: from, run }, markTaskDone);
+    },
+  }),
+];

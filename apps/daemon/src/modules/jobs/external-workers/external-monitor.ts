@@ -1,0 +1,138 @@
+/**
+ * Ends the attempts of external workers that exceed their timeout or ignore a cancel request. Only the primary
+ * (longest-registered) built-in worker does this. It measures durations on its own monotonic clock, from the time at
+ * which it first saw each claim.
+ */
+
+import { isAppError } from '@quorate/core/errors/app-error';
+import type { AttemptEnd } from '@quorate/core/jobs/end-attempt';
+import { formatElapsed } from '@quorate/core/text/format';
+import type { Clock } from '@quorate/kit/clock';
+import type { Logger } from '@quorate/kit/logger';
+import { type Loop, runLoop } from '@quorate/kit/loop';
+import { keys } from '../../../platform/store/keys';
+import { createLane } from '../store/lane';
+import { type FoundClaim, getFencingToken, type JobsEtcd, readClaims } from '../store/worker-store';
+import type { WorkerDeps, WorkerSession } from '../worker/worker-deps';
+import { createExternalOutcomeWriter, type ExternalOutcomeWriter } from './external-outcome-writer';
+import { createExternalRegistry, type ExternalRegistry, type ExternalWorker, isExternalId } from './external-registry';
+
+/** How long an external worker has to end an overdue attempt itself before the cluster ends it. */
+const GRACE_MS = 5_000;
+
+export type ExternalMonitorDeps = {
+  readonly etcd: JobsEtcd;
+  readonly clock: Clock;
+  readonly logger: Pick<Logger, 'info'>;
+  readonly registry: Pick<ExternalRegistry, 'find'>;
+  readonly outcomeWriter: ExternalOutcomeWriter;
+  readonly mayHaveMissed: WorkerSession['mayHaveMissed'];
+  /** Returns true on the primary worker only. */
+  readonly isPrimary: () => boolean;
+  readonly external: () => readonly string[];
+  readonly isCancelled: (id: string) => boolean;
+  /** Reports that a job may have finished, so that its dependent jobs are checked. */
+  readonly onJobFinished: (id: string) => void;
+};
+
+type RunningAttempt = { readonly claim: FoundClaim; readonly id: string; readonly timeoutMs: number | null };
+
+/** Returns a function that runs one idempotent check of all external workers' claims. */
+export const createExternalMonitor = (deps: ExternalMonitorDeps): ((signal: AbortSignal) => Promise<void>) => {
+  const firstSeenAt = new Map<string, number>();
+
+  /** Returns the milliseconds since this condition was first observed. */
+  const trackAgeMs = (condition: string, seen: Set<string>): number => {
+    seen.add(condition);
+    const now = deps.clock.monotonic();
+    const from = firstSeenAt.get(condition) ?? now;
+    firstSeenAt.set(condition, from);
+    return now - from;
+  };
+
+  const getForcedOutcome = (
+    { claim, id, timeoutMs }: RunningAttempt,
+    { leaseSeconds }: ExternalWorker,
+    seen: Set<string>,
+  ): AttemptEnd | null => {
+    const key = `${claim.key} ${id}`;
+    const ageMs = trackAgeMs(key, seen);
+    if (deps.isCancelled(id) && trackAgeMs(`${key} cancel`, seen) > leaseSeconds * 1_000 + GRACE_MS)
+      return {
+        kind: 'cancelled',
+        error: { code: 'CANCELLED', message: 'the job was canceled, and its worker did not stop it in time' },
+      };
+    if (timeoutMs === null || ageMs <= timeoutMs + GRACE_MS) return null;
+    const message = `the attempt exceeded its timeout of ${formatElapsed(timeoutMs)}, and its worker did not stop it`;
+    return { kind: 'failed', error: { code: 'TIMEOUT', message }, isFinal: false };
+  };
+
+  return async (signal) => {
+    if (deps.mayHaveMissed(0n, RECONNECT_GRACE_MS)) await renewExternalLeases(deps, signal);
+    const external = new Set(deps.isPrimary() ? deps.external() : []);
+    const seen = new Set<string>();
+    const { claims } = external.size === 0 ? { claims: [] } : await readClaims(deps.etcd, {}, signal);
+    for (const claim of claims.filter(({ worker }) => external.has(worker))) {
+      const worker = await deps.registry.find(claim.worker, signal).catch(ignoreIfGone);
+      if (worker === null) continue;
+      for (const { id, timeoutMs } of claim.jobs) {
+        const end = getForcedOutcome({ claim, id, timeoutMs: timeoutMs ?? null }, worker, seen);
+        if (end === null) continue;
+        await deps.outcomeWriter.end({ worker, jobId: id, fence: getFencingToken(claim), end }).catch(ignoreIfGone);
+        deps.onJobFinished(id);
+        deps.logger.info(
+          { worker: claim.worker, job: id, end: end.kind },
+          'terminated a job attempt that an external worker did not stop',
+        );
+      }
+    }
+    for (const key of firstSeenAt.keys()) if (!seen.has(key)) firstSeenAt.delete(key);
+  };
+};
+
+/** Ignores the errors that mean the worker or the attempt is already gone. */
+const ignoreIfGone = (error: unknown): null => {
+  if (isAppError(error, 'WORKER_UNKNOWN') || isAppError(error, 'JOB_LEASE_LOST')) return null;
+  throw error;
+};
+
+/**
+ * The time that external workers get to reconnect after a cluster outage. Until then, the built-in workers renew their
+ * leases.
+ */
+const RECONNECT_GRACE_MS = 30_000;
+
+const renewExternalLeases = async (
+  { etcd, mayHaveMissed }: Pick<ExternalMonitorDeps, 'etcd' | 'mayHaveMissed'>,
+  signal: AbortSignal,
+): Promise<void> => {
+  const { kvs } = await etcd.range({ prefix: keys.jobs.workers, keysOnly: true }, { signal });
+  const registrations = kvs.filter(
+    ({ key, createRevision }) =>
+      isExternalId(key.slice(keys.jobs.workers.length)) && mayHaveMissed(createRevision, RECONNECT_GRACE_MS),
+  );
+  await Promise.all(registrations.map(({ lease }) => etcd.leaseKeepAliveOnce(lease, { signal })));
+};
+
+const CHECK_INTERVAL_MS = 1_000;
+
+/**
+ * Starts the check loop of one built-in worker. The loop ends attempts only while that worker is the primary worker.
+ */
+export const startExternalMonitor = (
+  deps: WorkerDeps,
+  { options, worker, mayHaveMissed, signal }: WorkerSession,
+): Loop => {
+  const { etcd, clock, logger, buckets, random, metrics, queueCache } = deps;
+  const lane = createLane(etcd, `${options.replica}-x9`);
+  const run = createExternalMonitor({
+    ...{ etcd, clock, logger, mayHaveMissed },
+    registry: createExternalRegistry({ etcd, clock }),
+    outcomeWriter: createExternalOutcomeWriter({ etcd, lanes: [lane], buckets, clock, random, signal, metrics }),
+    isPrimary: () => queueCache.roster().workers[0] === worker.id,
+    external: () => [...queueCache.roster().external.keys()],
+    isCancelled: (id) => queueCache.cancelRequests().has(id),
+    onJobFinished: (id) => deps.dependents.notifyFinished([id]),
+  });
+  return runLoop({ name: 'external workers', everyMs: CHECK_INTERVAL_MS, run, signal, logger, clock });
+};

@@ -1,0 +1,68 @@
+/**
+ * Lets other features, such as schedules and VMs, create jobs. It validates a job and writes it in one transaction with
+ * the caller's own conditions and operations.
+ */
+import { canonicalJson } from '@quorate/core/audit/canonical-json';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { isJobSettled } from '@quorate/core/jobs/phase';
+import type { Compare, Op } from '@quorate/etcd/api';
+import type { Clock } from '@quorate/kit/clock';
+import { findJob } from '../store/read-store';
+import type { JobsEtcd } from '../store/worker-store';
+import type { JobsEngine } from './engine';
+import type { JobsService } from './jobs-service';
+import { buildNewJob, type JobRequest } from './new-job';
+import type { StoredPayload } from './payload-vault';
+
+type JobFactoryDeps = {
+  readonly engine: Pick<JobsEngine, 'enqueuer' | 'kinds' | 'queueId' | 'vault'>;
+  readonly service: Pick<JobsService, 'enqueue'>;
+  readonly etcd: JobsEtcd;
+  readonly clock: Pick<Clock, 'now'>;
+};
+type Guard = { readonly compares: readonly Compare[]; readonly ops: (jobId: string) => readonly Op[] };
+
+/** Creates the job factory of one replica. */
+export const createJobFactory = ({ engine, service, etcd, clock }: JobFactoryDeps) => ({
+  /**
+   * Validates a job, and throws the same errors as enqueueing. The returned `enqueue` writes the job and returns its
+   * ID, or null if the guard failed and nothing was written.
+   */
+  prepare: async (input: JobRequest, by: string) => {
+    const job = await buildNewJob({ engine, clock }, input, by);
+    const { payload, sealed } = job.record;
+    return {
+      storedPayload: { payload, ...(sealed === undefined ? {} : { sealed }) },
+      enqueue: async ({ compares, ops }: Guard): Promise<string | null> =>
+        (await engine.enqueuer.enqueue([job], { compares, ops: ([id = '']) => ops(id) }))?.[0] ?? null,
+    };
+  },
+  /**
+   * Compares two payloads including their secrets. They are decrypted first, because the ciphertext differs each time.
+   */
+  isSamePayload: (kind: string, left: StoredPayload, right: StoredPayload): boolean => {
+    try {
+      return canonicalJson(engine.vault.decrypt(kind, left)) === canonicalJson(engine.vault.decrypt(kind, right));
+    } catch (error) {
+      // The key for the old payload is gone, so treat the payloads as different.
+      if (isAppError(error, 'DECRYPTION_FAILED')) return false;
+      throw error;
+    }
+  },
+  /** Enqueues a job immediately. The same idempotency key creates only one job. */
+  enqueue: async (
+    input: JobRequest,
+    { by, idempotencyKey, signal }: { by: string; idempotencyKey: string; signal: AbortSignal },
+  ) => {
+    const [accepted] = await service.enqueue([input], { by, identity: by, idempotencyKey, signal });
+    if (accepted === undefined)
+      throw new AppError('INTERNAL', { message: 'the job queue returned no result for an enqueued job' });
+    return accepted;
+  },
+  /** Returns true if the job is finished, quarantined or deleted. */
+  isOver: async (id: string, signal: AbortSignal): Promise<boolean> => {
+    const job = await findJob(etcd, id, signal);
+    return job === null || isJobSettled(job.phase);
+  },
+});
+export type JobFactory = ReturnType<typeof createJobFactory>;

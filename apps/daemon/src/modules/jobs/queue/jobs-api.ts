@@ -1,0 +1,114 @@
+/**
+ * Wraps the jobs service for API users. The wrapper rejects jobs that name an unknown replica or a forbidden command,
+ * and explains in each queued job what the job is waiting for.
+ */
+import type { EnqueueJob, Job } from '@quorate/core/api/jobs';
+import { AppError } from '@quorate/core/errors/app-error';
+import { describeJobWait, isStranded } from '@quorate/core/jobs/waits-for';
+import type { ServiceContext } from '../../../platform/context';
+import type { ExternalWorkers } from '../external-workers/external-workers';
+import type { JobsService } from './jobs-service';
+
+/** The sources of the reasons why a job cannot start. */
+export type WaitReasonSources = {
+  /** `idleKinds` returns the job kinds that no worker runs, optionally for one queue. */
+  readonly pendingWork: { readonly idleKinds: (queue?: string) => readonly string[] };
+  /** The suspension state. `hold` is null unless the cluster is suspended. */
+  readonly suspension: { readonly status: () => { readonly hold: unknown } };
+};
+
+/** Throws `INVALID_INPUT` if no member has this name. */
+type RequireReplica = (name: string, signal: AbortSignal) => Promise<void>;
+
+/** Creates a check that throws AppError `INVALID_INPUT` if no cluster member has the given name. */
+export const createRequireReplica =
+  ({ observer, etcd }: Pick<ServiceContext, 'observer' | 'etcd'>): RequireReplica =>
+  async (name, signal) => {
+    const names = observer.feed.get().members.flatMap((member) => (member.name === '' ? [] : [member.name]));
+    // A replica may have joined since the last cluster status, so ask etcd as well.
+    if (names.includes(name) || (await etcd.memberList({ signal })).some((member) => member.name === name)) return;
+    throw new AppError('INVALID_INPUT', {
+      message: `no member of this cluster is named ${name}`,
+      hint: `Members: ${names.join(', ')}.`,
+      data: { replica: name },
+    });
+  };
+
+type RequireCommand = (
+  jobs: readonly Pick<EnqueueJob, 'kind' | 'payload' | 'replica'>[],
+  signal: AbortSignal,
+) => Promise<void>;
+type Checks = {
+  readonly requireReplica: RequireReplica;
+  readonly requireCommand: RequireCommand;
+};
+const WORKERS_MAX = 200;
+const COMMAND = 'command.run';
+
+/**
+ * Creates a check that throws AppError `INVALID_INPUT` for a command that no eligible replica allows, because every
+ * attempt would fail. If any member has no registered worker, its allowed commands are unknown, so the job is accepted.
+ */
+export const createRequireCommand =
+  (workers: Pick<ExternalWorkers, 'list'>, { observer }: Pick<ServiceContext, 'observer'>): RequireCommand =>
+  async (jobs, signal) => {
+    const requested = jobs.filter(({ kind }) => kind === COMMAND);
+    if (requested.length === 0) return;
+    const replicas = (await workers.list({ limit: WORKERS_MAX }, signal)).workers.filter(
+      ({ type }) => type === 'replica',
+    );
+    if (observer.feed.get().members.some((member) => !replicas.some(({ name }) => name === member.name))) return;
+    for (const { payload, replica } of requested) {
+      const eligible = replicas.filter(({ name }) => replica === undefined || name === replica);
+      if (eligible.some(({ commands }) => commands === null || commands.includes(String(payload['command'])))) continue;
+      const allowed = [...new Set(eligible.flatMap(({ commands }) => commands ?? []))];
+      throw new AppError('INVALID_INPUT', {
+        message: `${replica === undefined ? 'no replica allows' : `replica ${replica} does not allow`} the command ${String(payload['command']).slice(0, 200)}`,
+        hint: `Add the command to workers.commands in a replica's configuration, and restart that replica. ${allowed.length === 0 ? 'No commands are currently allowed' : `Currently allowed: ${allowed.join(', ')}`}.`,
+      });
+    }
+  };
+
+/** Returns the jobs service for API users. Jobs that Quorate enqueues internally bypass this wrapper. */
+export const createJobsApi = (
+  jobs: JobsService,
+  { observer, pendingWork, suspension }: Pick<ServiceContext, 'observer'> & WaitReasonSources,
+  { requireReplica, requireCommand }: Checks,
+): JobsService => {
+  const getWaitReason = (job: Job): string | null =>
+    job.phase === 'queued' && suspension.status().hold !== null
+      ? 'an administrator to run "quorate cluster take-over", because this cloned or restored cluster is suspended'
+      : describeJobWait(job, observer.feed.get().members, (kind) => !pendingWork.idleKinds().includes(kind));
+  const hasNoWorker = (work: Parameters<typeof isStranded>[0]): boolean =>
+    isStranded(work, { members: observer.feed.get().members, idleKinds: pendingWork.idleKinds() });
+  const withWaitReason = (job: Job): Job => ({
+    ...job,
+    waitsFor: getWaitReason(job),
+    ...(job.phase === 'queued' && hasNoWorker(job) ? { isStranded: true } : {}),
+  });
+  return {
+    ...jobs,
+    enqueue: async (requested, caller) => {
+      if (requested.some(({ kind, replica }) => replica !== undefined || kind === COMMAND)) {
+        for (const replica of new Set(requested.flatMap((job) => job.replica ?? [])))
+          await requireReplica(replica, caller.signal);
+        await requireCommand(requested, caller.signal);
+      }
+      return jobs.enqueue(requested, caller);
+    },
+    queues: async (signal) =>
+      (await jobs.queues(signal)).map((queue) => ({ ...queue, idleKinds: [...pendingWork.idleKinds(queue.name)] })),
+    show: async (id, signal) => withWaitReason(await jobs.show(id, signal)),
+    list: async (input, signal) => {
+      if (input.stranded && (input.phase ?? 'queued') !== 'queued') return { jobs: [], nextCursor: null };
+      const page = await jobs.list(
+        input.stranded ? { ...input, phase: 'queued', isOfClass: hasNoWorker } : input,
+        signal,
+      );
+      return { ...page, jobs: page.jobs.map(withWaitReason) };
+    },
+    watch: async function* (id, signal) {
+      for await (const job of jobs.watch(id, signal)) yield withWaitReason(job);
+    },
+  };
+};

@@ -1,0 +1,209 @@
+/**
+ * Builds the etcd writes that end attempts and remove their jobs from a claim. Jobs that succeed within their page
+ * share one record in `ends/`. Every other job gets its own record.
+ */
+import { isTooDeep } from '@quorate/core/api/depth';
+import { type AttemptEnd, endAttempt } from '@quorate/core/jobs/end-attempt';
+import { getJobQueueId, getJobSlot, getPageName } from '@quorate/core/jobs/job-id';
+import {
+  type FinishedJobRecord,
+  type JobRecord,
+  type PageResultsRecord,
+  toFinishedJobRecord,
+} from '@quorate/core/jobs/job-record';
+import { keys } from '../../../platform/store/keys';
+import type { Buckets } from './buckets';
+import { LANE_BYTES_MAX, type LaneWrite } from './lane';
+import { getStorageKey, type LoadedJob } from './pages';
+import {
+  deleteOp,
+  encodeJson,
+  joinWrites,
+  putFinished,
+  putQuarantined,
+  putReady,
+  putWaiting,
+  unchanged,
+} from './records';
+import { type FoundClaim, getFencingToken, type JobRef, putClaim } from './worker-store';
+
+/** The outcome of one attempt. A job with an unreadable record is quarantined regardless of `end`. */
+export type AttemptOutcome = { readonly job: JobRef & LoadedJob; readonly end: AttemptEnd; readonly endedAtMs: number };
+
+/** A job with a larger result gets its own record, so that the results of a page fit in one value. */
+const RESULT_CHARS = 1_024;
+/** The maximum number of bytes that an attempt adds to a record, which stores the error twice. */
+const ATTEMPT_BYTES = 12_000;
+
+const staysInPage = ({ job, end }: AttemptOutcome): boolean =>
+  job.storage === 'page' &&
+  job.record !== null &&
+  end.kind === 'succeeded' &&
+  (end.result === null || (JSON.stringify(end.result).length <= RESULT_CHARS && !isTooDeep([[[end.result]]])));
+
+/**
+ * The operations and bytes that are still available in a transaction, and the job classes that are already accounted
+ * for.
+ */
+export type TxnBudget = { ops: number; bytes: number; readonly classes: Set<string> };
+/** Creates the budget for one transaction. */
+export const createBudget = (ops: number, bytes = LANE_BYTES_MAX): TxnBudget => ({ ops, bytes, classes: new Set() });
+
+/**
+ * Returns the leading outcomes of one claim that fit in the budget, and subtracts their cost from the budget. Any
+ * single outcome fits in an empty transaction.
+ */
+export const fitOutcomes = <T extends AttemptOutcome>(outcomes: readonly T[], budget: TxnBudget): readonly T[] => {
+  let page = '-';
+  // One operation updates the claim itself.
+  budget.ops -= 1;
+  const firstOverBudget = outcomes.findIndex((outcome) => {
+    const { job, end } = outcome;
+    const isInPage = staysInPage(outcome);
+    if (end.kind === 'succeeded' && end.result !== null) budget.bytes -= 3 * JSON.stringify(end.result).length;
+    if (!isInPage || !job.id.startsWith(page)) {
+      chargeBudget(budget, outcome, isInPage);
+      if (isInPage) page = getPageName(job.id);
+    }
+    return budget.ops < 0 || budget.bytes < 0;
+  });
+  return firstOverBudget < 0 ? outcomes : outcomes.slice(0, firstOverBudget);
+};
+
+/** Subtracts the cost of one shared `ends/` record or of one job's own record. */
+const chargeBudget = (budget: TxnBudget, { job, end }: AttemptOutcome, isInPage: boolean): void => {
+  // Each class needs one counter for unfinished jobs, one per final phase, and the freed-capacity signal.
+  if (!budget.classes.has(getJobQueueId(job.id))) budget.ops -= 5;
+  budget.classes.add(getJobQueueId(job.id));
+  budget.ops -= isInPage ? 1 : end.kind === 'succeeded' && job.record?.uniqueKey === undefined ? 2 : 4;
+  if (!isInPage)
+    budget.bytes -= Math.min(job.sizeBytes, LANE_BYTES_MAX / 2) + (end.kind === 'succeeded' ? 0 : ATTEMPT_BYTES);
+};
+
+export type OutcomeDeps = { readonly buckets: Buckets; readonly random: () => number; readonly signal: AbortSignal };
+export type OutcomePlan = {
+  /** The write, which fails if the claim has changed. */
+  readonly write: LaneWrite;
+  /** The jobs that remain in the claim. */
+  readonly rest: readonly JobRef[];
+  /** The final phase for each outcome, or null if the job is not finished. */
+  readonly phases: readonly (FinishedJobRecord['phase'] | null)[];
+};
+
+/**
+ * Builds the write that records the outcomes and removes their jobs from the claim. Throws on etcd errors, because it
+ * may have to create a retention lease.
+ */
+export const planOutcomes = async (
+  deps: OutcomeDeps,
+  claim: FoundClaim,
+  outcomes: readonly AttemptOutcome[],
+): Promise<OutcomePlan> => {
+  const { replica, worker, claimedAtMs: startedAtMs } = claim;
+  const steps: Partial<LaneWrite>[] = [];
+  const phases: OutcomePlan['phases'][number][] = [];
+  const resultsByPage = new Map<string, PageResultsRecord['jobs']>();
+  for (const outcome of outcomes) {
+    const { job, end, endedAtMs } = outcome;
+    if (end.kind === 'succeeded' && staysInPage(outcome)) {
+      const page = getPageName(job.id);
+      const result: PageResultsRecord['jobs'][number] = [getJobSlot(job.id), endedAtMs - startedAtMs, end.result];
+      if (resultsByPage.get(page)?.push(result) === undefined) resultsByPage.set(page, [result]);
+      phases.push('succeeded');
+      continue;
+    }
+    const { step, phase } =
+      job.record === null
+        ? quarantineUnreadable(job)
+        : await planTransition(deps, claim, { ...outcome, record: job.record });
+    steps.push(step);
+    phases.push(phase);
+  }
+  for (const [page, jobs] of resultsByPage) {
+    const bucket = await deps.buckets('succeeded', startedAtMs + (jobs.at(-1)?.[1] ?? 0), deps.signal);
+    const value = encodeJson({
+      v: 1,
+      replica,
+      worker,
+      fence: getFencingToken(claim),
+      startedAtMs,
+      jobs,
+    } satisfies PageResultsRecord);
+    const queueId = getJobQueueId(page);
+    const by = jobs.length;
+    steps.push({
+      ops: [{ kind: 'put', key: `${keys.jobs.pageCompletions(page)}${jobs[0]?.[0]}`, value, lease: bucket.lease }],
+      counts: [
+        { queueId, phase: 'running', by: -by },
+        { queueId, phase: 'succeeded', by, bucket },
+      ],
+    });
+  }
+  const endedIds = outcomes.length === claim.jobs.length ? null : new Set(outcomes.map(({ job }) => job.id));
+  const rest = endedIds === null ? [] : claim.jobs.filter(({ id }) => !endedIds.has(id));
+  return {
+    write: joinWrites([{ compares: [unchanged(claim)], ops: [putClaim(claim, rest)] }, ...steps]),
+    rest,
+    phases,
+  };
+};
+
+type JobTransition = { readonly step: Partial<LaneWrite>; readonly phase: FinishedJobRecord['phase'] | null };
+
+/** Deletes the job's own record, if it has one, and decrements the running count. */
+const removeRunningJob = (job: JobRef): Partial<LaneWrite> => ({
+  ops: job.storage === 'page' ? [] : [deleteOp(getStorageKey(job))],
+  counts: [{ queueId: getJobQueueId(job.id), phase: 'running', by: -1 }],
+});
+
+/** Moves whatever is left of an unreadable job to quarantine. */
+const quarantineUnreadable = (job: AttemptOutcome['job']): JobTransition => ({
+  // An older version may have finished the job while the claim still existed.
+  step:
+    job.storage === 'live' && job.rest === null
+      ? {}
+      : joinWrites([removeRunningJob(job), putQuarantined(job.id, job.rest ?? encodeJson({ v: 1 }))]),
+  phase: null,
+});
+
+const planTransition = async (
+  { buckets, random, signal }: OutcomeDeps,
+  claim: FoundClaim,
+  { job, record, end, endedAtMs }: AttemptOutcome & { record: JobRecord },
+): Promise<JobTransition> => {
+  const { replica, worker, claimedAtMs: startedAtMs } = claim;
+  const { id } = job;
+  const fence = getFencingToken(claim);
+  const removal = removeRunningJob(job);
+  const ended = endAttempt(
+    record,
+    { attempt: { number: job.attempt, replica, worker, startedAtMs, fence }, end, nowMs: endedAtMs },
+    random(),
+  );
+  if ('result' in ended) {
+    const { phase, result } = ended;
+    const putRecord = putFinished(
+      id,
+      toFinishedJobRecord(ended.record, { phase, startedAtMs, endedAtMs, result, fence }),
+      await buckets(phase, endedAtMs, signal),
+    );
+    return {
+      step: joinWrites([removal, putRecord, { ops: phase === 'cancelled' ? [deleteOp(keys.jobs.cancel(id))] : [] }]),
+      phase,
+    };
+  }
+  if (ended.phase === 'queued')
+    return {
+      step: joinWrites([{ ...removal, ops: [] }, putReady(id, ended.record, job.storage === 'live' ? 'live' : 'own')]),
+      phase: null,
+    };
+  return {
+    step: joinWrites([
+      removal,
+      ended.phase === 'retrying'
+        ? putWaiting(id, ended.record, 'retrying')
+        : putQuarantined(id, encodeJson(ended.record)),
+    ]),
+    phase: null,
+  };
+};

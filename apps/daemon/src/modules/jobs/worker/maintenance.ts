@@ -1,0 +1,209 @@
+/**
+ * The maintenance loops of a built-in worker. Every worker recovers the jobs of lost workers. The primary
+ * (longest-registered) worker also releases due jobs, applies cancel requests, checks dependencies and deletes unused
+ * pages.
+ */
+import { PHASES_BY_JOB_ACTION } from '@quorate/core/jobs/phase';
+import { chooseByWeight } from '@quorate/core/jobs/rendezvous';
+import { type Loop, runLoop } from '@quorate/kit/loop';
+import { withBoundedRanges } from '../../../platform/store/bounded-ranges';
+import { keys } from '../../../platform/store/keys';
+import { isExternalId } from '../external-workers/external-registry';
+import { cancelInactiveJob } from '../store/changes-store';
+import { createLane, type Lane, type LaneWrite } from '../store/lane';
+import { readLostClaims, recoverClaim, releaseDue, sweepPages, watchDueTimes } from '../store/maintenance-store';
+import { findJob } from '../store/read-store';
+import { deleteOp, joinWrites, unchanged } from '../store/records';
+import { readClaims } from '../store/worker-store';
+import { createLaneMutex } from './lane-mutex';
+import type { WorkerDeps, WorkerSession } from './worker-deps';
+
+/** `withLane` runs a function with exclusive use of the maintenance lane. */
+type MaintenanceDeps = WorkerDeps &
+  WorkerSession & {
+    readonly withLane: <T>(work: (lane: Lane) => Promise<T>) => Promise<T>;
+    readonly isPrimary: () => boolean;
+  };
+
+/** The fallback polling interval. Normally, watches wake the loops. */
+const POLL_INTERVAL_MS = 5_000;
+/** The polling interval while a lost worker's claims exist. */
+const RECOVERY_EVERY_MS = 1_000;
+/** The polling interval while cancel requests exist. */
+const CANCEL_INTERVAL_MS = 200;
+const DUE_RETRY = { baseMs: 200, maxMs: 30_000 };
+const SWEEP_EVERY_MS = 3_600_000;
+/** The retention of a page's results. A younger page is not worth checking. */
+const PAGE_AGE_MS = 7 * 24 * 3_600_000;
+
+/** Starts the maintenance loops, which stop when the worker session ends. */
+export const startMaintenance = (workerDeps: WorkerDeps, session: WorkerSession): readonly Loop[] => {
+  const { etcd, clock, logger, queueCache, idleMarker: calm = () => null } = workerDeps;
+  const { signal, worker, options } = session;
+  const isPrimary = (): boolean => queueCache.roster().workers[0] === worker.id;
+  const deps = {
+    ...workerDeps,
+    ...session,
+    isPrimary,
+    withLane: createLaneMutex(createLane(etcd, `${options.replica}-t0`)),
+  };
+  const write = (change: LaneWrite) => deps.withLane((lane) => lane.write(change, { signal, retryUntilKnown: false }));
+  const common = { signal, logger, clock };
+  const recovery = createRecovery(deps);
+  const due = createDueReleaser(deps);
+  const runOnPrimary = (name: string, everyMs: number | (() => number), run: () => Promise<void>): Loop =>
+    runLoop({ ...common, name, everyMs, run: () => (isPrimary() ? run() : undefined) });
+  const recoveryLoop = runLoop({
+    ...common,
+    name: 'job recovery',
+    everyMs: () => (recovery.isInProgress() ? RECOVERY_EVERY_MS : POLL_INTERVAL_MS),
+    idleMarker: () => (recovery.isInProgress() ? null : calm()),
+    run: recovery.runOnce,
+  });
+  const dueLoop = runLoop({
+    ...common,
+    name: 'due jobs',
+    everyMs: due.nextDelayMs,
+    idleMarker: () => (due.isAnyWaiting() ? null : calm()),
+    jitter: 0,
+    run: due.runOnce,
+    wake: due.watchEarlierJobs(signal),
+    backoff: DUE_RETRY,
+  });
+  const cancelLoop = runOnPrimary(
+    'job cancellations',
+    () => (queueCache.cancelRequests().size > 0 ? CANCEL_INTERVAL_MS : SWEEP_EVERY_MS),
+    () => applyCancelRequests(deps, write),
+  );
+  const sweepLoop = runOnPrimary('job storage cleanup', SWEEP_EVERY_MS, () =>
+    sweepPages(etcd, { beforeMs: clock.now() - PAGE_AGE_MS, write }, signal),
+  );
+  let roster = queueCache.roster();
+  let wasPrimary = isPrimary();
+  let cancelRequestCount = 0;
+  const unsubscribe = queueCache.listen(() => {
+    const latest = queueCache.roster();
+    const isGone = (id: string): boolean =>
+      !latest.external.has(id) && !latest.workers.includes(id) && !latest.legacy.includes(id);
+    if (latest !== roster && [...roster.workers, ...roster.legacy, ...roster.external.keys()].some(isGone))
+      recoveryLoop.wake();
+    if (isPrimary() && !wasPrimary) for (const loop of [dueLoop, cancelLoop, sweepLoop]) loop.wake();
+    if (queueCache.cancelRequests().size > cancelRequestCount) cancelLoop.wake();
+    roster = latest;
+    wasPrimary = isPrimary();
+    cancelRequestCount = queueCache.cancelRequests().size;
+  });
+  signal.addEventListener('abort', unsubscribe, { once: true });
+  const dependencyLoop = runLoop({
+    ...common,
+    name: 'job dependencies',
+    everyMs: POLL_INTERVAL_MS,
+    idleMarker: () => (workerDeps.dependents.isAnyWaiting() ? null : calm()),
+    run: () => isPrimary() && workerDeps.dependents.sweep(signal),
+  });
+  return [recoveryLoop, dueLoop, cancelLoop, sweepLoop, dependencyLoop];
+};
+
+/**
+ * Cancels the jobs that have a cancel request and are not running, and deletes the requests for finished jobs. A
+ * running job is aborted by its own worker.
+ */
+const applyCancelRequests = async (
+  { etcd, queueCache, buckets, clock, dependents, signal }: MaintenanceDeps,
+  write: (change: LaneWrite) => Promise<unknown>,
+): Promise<void> => {
+  if (queueCache.cancelRequests().size === 0) return;
+  const running = new Set((await readClaims(etcd, {}, signal)).claims.flatMap(({ jobs }) => jobs.map(({ id }) => id)));
+  for (const [id, modRevision] of [...queueCache.cancelRequests()].filter(([jobId]) => !running.has(jobId))) {
+    const job = await findJob(etcd, id, signal);
+    const nowMs = clock.now();
+    const key = keys.jobs.cancel(id);
+    if (job?.phase === 'running') continue;
+    const isCancelable = job !== null && PHASES_BY_JOB_ACTION.cancel.some((phase) => phase === job.phase);
+    const step = isCancelable
+      ? cancelInactiveJob(job, { nowMs, bucket: await buckets('cancelled', nowMs, signal) })
+      : { ops: [deleteOp(key)] };
+    await write(joinWrites([{ compares: [unchanged({ key, modRevision })] }, step]));
+    dependents.notifyFinished([id]);
+  }
+};
+
+/** For this long after a cluster outage, a lost attempt does not count against the job. */
+const OUTAGE_GRACE_MS = 60_000;
+/**
+ * The number of iterations for which a lost worker's claims are left to the worker that is assigned to recover them.
+ */
+const TAKEOVER_AFTER_ITERATIONS = 3;
+
+type Recovery = {
+  /** Runs one idempotent recovery pass. The assigned worker goes first, and the others take over if it does not act. */
+  readonly runOnce: (signal: AbortSignal) => Promise<void>;
+  readonly isInProgress: () => boolean;
+};
+
+const createRecovery = ({
+  etcd,
+  worker,
+  mayHaveMissed,
+  clock,
+  logger,
+  withLane,
+  buckets,
+  random,
+}: MaintenanceDeps): Recovery => {
+  let timesSeen = new Map<string, number>();
+  const runOnce = async (signal: AbortSignal): Promise<void> => {
+    const { lost, workers } = await readLostClaims(etcd, signal);
+    timesSeen = new Map(lost.map(({ key }) => [key, (timesSeen.get(key) ?? 0) + 1]));
+    for (const claim of lost) {
+      if (
+        chooseByWeight(claim.worker, workers) !== worker.id &&
+        (timesSeen.get(claim.key) ?? 0) <= TAKEOVER_AFTER_ITERATIONS
+      )
+        continue;
+      // After an outage, an external worker was probably healthy and only unable to reach the cluster.
+      const wasClusterAway = isExternalId(claim.worker) && mayHaveMissed(claim.createRevision, OUTAGE_GRACE_MS);
+      const recovered = await withLane((lane) =>
+        recoverClaim({ etcd, lane, buckets, random, signal }, claim, { nowMs: clock.now(), wasClusterAway }),
+      );
+      if (recovered > 0)
+        logger.info({ worker: claim.worker, jobs: recovered }, 'released the jobs of a worker whose lease expired');
+    }
+  };
+  return { runOnce, isInProgress: () => timesSeen.size > 0 };
+};
+
+/**
+ * Creates the state of the loop that queues due jobs on the primary worker. The loop runs when the first job is due,
+ * and when an earlier due time is written.
+ */
+const createDueReleaser = ({ etcd, clock, withLane, storage, isPrimary }: MaintenanceDeps) => {
+  const near = withBoundedRanges(etcd);
+  let nextAtMs: number | null = null;
+  return {
+    isAnyWaiting: (): boolean => nextAtMs !== null,
+    nextDelayMs: (): number =>
+      Math.min(POLL_INTERVAL_MS, Math.max(0, (nextAtMs ?? Number.POSITIVE_INFINITY) - clock.now())),
+    runOnce: async (signal: AbortSignal): Promise<void> => {
+      nextAtMs = null;
+      if (!isPrimary()) return;
+      do
+        nextAtMs = await withLane((lane) =>
+          releaseDue({ etcd: near, lane }, { nowMs: clock.now(), storage: storage(), signal }),
+        );
+      while (nextAtMs !== null && nextAtMs <= clock.now() && !signal.aborted);
+    },
+    watchEarlierJobs: async function* (signal: AbortSignal): AsyncGenerator<void> {
+      while (!signal.aborted) {
+        try {
+          for await (const atMs of watchDueTimes(etcd, signal))
+            if (isPrimary() && atMs < (nextAtMs ?? Number.POSITIVE_INFINITY)) yield;
+        } catch {
+          // Wake the loop, because the failed watch may have missed writes.
+          yield;
+        }
+        await clock.sleep(DUE_RETRY.baseMs, signal).catch(() => undefined);
+      }
+    },
+  };
+};

@@ -1,0 +1,116 @@
+/**
+ * A replica's watch cache of the job queue: workers, queue rules, cancel requests and claimable jobs. The built-in
+ * worker and the requests of external workers share it.
+ */
+
+import type { Clock } from '@quorate/kit/clock';
+import { isLearnerRejection } from '@quorate/kit/failure-log';
+import type { Logger } from '@quorate/kit/logger';
+import type { FenceOffset } from '../fencing/store';
+import { createLimits } from '../queue/limits';
+import { watchCancelRequests } from '../store/changes-store';
+import { watchFreed } from '../store/limits-store';
+import { watchClaimable } from '../store/open-store';
+import { type KnownQueue, watchQueues } from '../store/queues-store';
+import { type JobsEtcd, readRoster, type WorkerRoster, watchRoster } from '../store/worker-store';
+import { createLegacyOffers, createOpenOffers } from './offers';
+
+const RETRY_DELAY_MS = 200;
+const EMPTY_ROSTER: WorkerRoster = { workers: [], legacy: [], external: new Map(), kinds: new Set(), revision: 0n };
+
+type QueueCacheDeps = {
+  readonly etcd: JobsEtcd;
+  readonly clock: Clock;
+  readonly logger: Pick<Logger, 'warn'>;
+  readonly signal: AbortSignal;
+  readonly fenceOffset: () => FenceOffset;
+};
+export type QueueCache = ReturnType<typeof createQueueCache>;
+
+/**
+ * Creates the cache. Its watches start on first use and run until the signal aborts. `self` returns the ID of the local
+ * worker.
+ */
+export const createQueueCache = ({ etcd, clock, logger, signal, fenceOffset }: QueueCacheDeps, self: () => string) => {
+  const listeners = new Set<() => void>();
+  let roster = EMPTY_ROSTER;
+  let classes: ReadonlyMap<string, KnownQueue> = new Map();
+  let cancelRequests: ReadonlyMap<string, bigint> = new Map();
+  let isWatchingRoster = false;
+  let isWatchingAll = false;
+
+  const changed = (): void => {
+    for (const listener of listeners) listener();
+  };
+  const failed = (error: unknown): void => {
+    if (!signal.aborted && !isLearnerRejection(error))
+      logger.warn({ err: error }, 'the watch on the job queue failed; restarting the watch');
+  };
+  /** Runs a watch, and restarts it with a full read whenever it ends. */
+  const keepWatching = <T>(source: () => AsyncIterable<T>, onItem: (item: T) => void): void =>
+    void (async () => {
+      while (!signal.aborted) {
+        try {
+          for await (const item of source()) onItem(item);
+        } catch (error) {
+          failed(error);
+        }
+        await clock.sleep(RETRY_DELAY_MS, signal).catch(() => undefined);
+      }
+    })();
+
+  const limits = createLimits({ etcd, clock, signal, self, workerIds: () => roster.workers, wake: changed });
+  const open = createOpenOffers({ etcd, clock, signal, changed, failed });
+  const live = createLegacyOffers({ etcd, clock, signal, changed, failed });
+  const onRoster = (latest: WorkerRoster): void => {
+    if (latest.revision >= roster.revision) roster = latest;
+    changed();
+  };
+  const onQueues = (latest: typeof classes): void => {
+    classes = latest;
+    limits.setQueues(latest);
+    changed();
+  };
+  const onCancelRequests = (latest: typeof cancelRequests): void => {
+    cancelRequests = latest;
+    changed();
+  };
+  const startRosterWatch = (): void => {
+    if (!isWatchingRoster) keepWatching(() => watchRoster(etcd, signal), onRoster);
+    isWatchingRoster = true;
+  };
+
+  return {
+    limits,
+    open,
+    live,
+    /** The fencing offset for the next claim. */
+    fenceOffset,
+    roster: () => roster,
+    /** Returns the job classes by ID. */
+    classes: () => classes,
+    /** Returns the cancel requests, as a map from job ID to revision. */
+    cancelRequests: () => cancelRequests,
+    /** Resolves once the registered workers are known. Throws on etcd errors. */
+    loadRoster: async (): Promise<void> => {
+      startRosterWatch();
+      if (roster === EMPTY_ROSTER) onRoster(await readRoster(etcd, signal));
+    },
+    /** Notifies the listeners that they should check the cache again. */
+    changed,
+    /** Adds a listener for all changes, and returns a function that removes it. */
+    listen: (listener: () => void): (() => void) => {
+      listeners.add(listener);
+      if (!isWatchingAll) {
+        startRosterWatch();
+        keepWatching(() => watchQueues(etcd, signal), onQueues);
+        keepWatching(() => watchFreed(etcd, signal), limits.onFreed);
+        keepWatching(() => watchCancelRequests(etcd, signal), onCancelRequests);
+        keepWatching(() => watchClaimable(etcd, 'openPrefix', signal), open.applyEvents);
+        keepWatching(() => watchClaimable(etcd, 'legacyLivePrefix', signal), live.applyEvents);
+      }
+      isWatchingAll = true;
+      return () => void listeners.delete(listener);
+    },
+  };
+};

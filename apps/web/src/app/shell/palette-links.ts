@@ -1,0 +1,112 @@
+/**
+ * The command palette's links to tabs, actions and guides, with their search keywords. An action's link only opens its
+ * dialog, and never makes a change by itself.
+ */
+import type { Role } from '@quorate/core/access/role';
+
+/** A palette entry. `role` is the lowest role for which the entry is listed. */
+type PaletteLink = readonly [label: string, address: string, keywords: string, role?: Role];
+
+/** Additional search terms for the pages of the navigation, by path. */
+export const PAGE_KEYWORDS: Readonly<Record<string, string>> = {
+  '/': 'home dashboard status health checks quorum topology',
+  '/vms':
+    'virtual machines guests instances start stop shut down shutdown power off reboot restart reset migrate resize clone snapshot console',
+  '/images': 'iso qcow2 templates cloud image',
+  '/nodes': 'hosts hypervisors cordon uncordon drain evacuate capacity cpu memory',
+  '/storage': 'pools disks volumes scan nfs cephfs datastore',
+  '/networks': 'nat bridge subnet port forwarding firewall rules',
+  '/vm-backups': 'restore verify vzdump',
+  '/replicas': 'etcd members voters learners leader evict promote demote standby witness maintenance control plane',
+  '/join': 'invite member token guided',
+  '/backups': 'etcd snapshots restore verify browse retention s3',
+  '/recovery': 'lost quorum recover dr',
+  '/certificates': 'tls ssl ca pki expiry renew',
+  '/simulator': 'what if partition failure fault tolerance',
+  '/jobs': 'tasks queue background',
+  '/keys': 'kv',
+  '/files': 'upload download',
+  '/alerts': 'notifications channels firing silence mute',
+  '/events': 'history activity',
+  '/diagnostics': 'logs debug',
+  '/access': 'users roles permissions rbac',
+  '/settings': 'configuration config preferences theme prometheus openapi',
+  '/account': 'profile password passkeys sessions',
+};
+
+export const TABS: readonly PaletteLink[] = [
+  ['Queues', '/jobs?tab=queues', 'jobs pause resume drain limits'],
+  ['Schedules', '/jobs?tab=schedules', 'jobs cron'],
+  ['Workers', '/jobs?tab=workers', 'jobs kinds'],
+  ['Failed jobs', '/jobs?phase=failed', 'retry delete'],
+  ['Jobs without a worker', '/jobs?stranded=1', 'stranded stuck cancel'],
+  ['Leader and membership timeline', '/events?tab=timeline', 'history elections'],
+  ['Audit log', '/events?tab=audit', 'verify export who changed', 'operator'],
+  ['Users', '/access', 'people roles reset password disable delete', 'admin'],
+  ['API tokens', '/access?tab=tokens', 'revoke'],
+  ['Sessions', '/access?tab=sessions', 'sign out logout'],
+  ['Join tokens', '/?show=tokens', 'revoke invitations'],
+  ['Metrics history of all replicas', '/diagnostics?tab=trends', 'charts graphs hosts'],
+  ['Cluster metrics', '/?show=metrics', 'charts graphs'],
+];
+
+export const ACTIONS: readonly PaletteLink[] = [
+  ['Create VM', '/vms?new=1', 'new virtual machine guest', 'operator'],
+  ['Add image', '/images?new=1', 'create upload import iso qcow2 url', 'operator'],
+  ['Add node', '/nodes?new=1', 'host agent hypervisor', 'operator'],
+  ['Create storage pool', '/storage?new=1', 'add directory shared', 'admin'],
+  ['Create network', '/networks?new=1', 'add nat bridge', 'admin'],
+  ['Create cluster backup', '/backups?take=1', 'take etcd snapshot now', 'operator'],
+  ['Import cluster backup', '/backups?import=1', 'etcd snapshot upload', 'admin'],
+  ['Restore from a cluster backup', '/backups', 'etcd snapshot download', 'operator'],
+  ['Edit the backup policy', '/backups?policy=edit', 'snapshots retention s3 object store', 'admin'],
+  ['Create join token', '/join', 'add member replica invite', 'operator'],
+  ['Add a running host as a replica', '/join?way=pull', 'adopt member guided join', 'operator'],
+  ['Plan upgrade', '/replicas', 'version etcd update', 'admin'],
+  ['Create job', '/jobs?new=1', 'new enqueue task work', 'operator'],
+  ['Create schedule', '/jobs?tab=schedules&new=1', 'new cron', 'operator'],
+  ['Create key', '/keys?new=1', 'new kv put value', 'operator'],
+  ['Upload file', '/files?new=1', 'new put', 'operator'],
+  [
+    'Create alert channel',
+    '/alerts?new=1',
+    'new notification webhook email e-mail smtp slack mattermost ntfy chat',
+    'admin',
+  ],
+  ['Mute an alert or test a channel', '/alerts', 'silence', 'operator'],
+  ['Create user', '/access?new=1', 'new add', 'admin'],
+  ['Restore deleted user', '/access?removed=1', 'removed undelete', 'admin'],
+  ['Create API token', '/access?tab=tokens&new=1', 'new add'],
+  ['Create recovery kit', '/certificates?kit=new', 'new', 'admin'],
+  ['Rotate the CA or the cluster key', '/certificates', 'replace', 'admin'],
+  ['Download debug bundle', '/diagnostics', 'logs report support', 'admin'],
+  ['Change your password', '/account', ''],
+  ['Set up two-factor authentication (2FA)', '/account', 'mfa totp otp authenticator passkey webauthn'],
+];
+
+/** Documentation for the terms that users search for. The address is relative to `/docs/`. */
+export const GUIDES: readonly PaletteLink[] = [
+  ['Live migration', 'guides/virtual-machines', 'migrate move vm vmotion'],
+  ['Resize a VM or its disk', 'guides/virtual-machines', 'grow extend enlarge vcpu cpu memory ram'],
+  ['Configure a VM with cloud-init', 'guides/virtual-machines', 'cloudinit ssh keys user password'],
+  ['VM high availability (HA) and failover', 'guides/vm-high-availability', 'fencing watchdog split brain'],
+  ['VNC and serial consoles', 'guides/vm-console', 'novnc terminal screen'],
+  ['Virtual IP (VIP) and failover', 'guides/virtual-ip', 'floating keepalived vrrp'],
+  ['Single sign-on (SSO, OIDC)', 'guides/authentication', 'openid oauth keycloak identity provider login'],
+  ['Two-factor authentication (2FA)', 'guides/authentication', 'mfa totp passkey'],
+  ['Alert notifications', 'guides/alerts', 'slack email e-mail smtp webhook ntfy'],
+  ['Disaster recovery guide', 'guides/disaster-recovery', 'total loss rebuild'],
+  ['Roll back the cluster to a backup', 'guides/restore-a-cluster', 'rollback restore undo'],
+  ['Roll back a VM to a snapshot', 'guides/virtual-machines', 'rollback revert'],
+  ['Roll back an upgrade', 'guides/upgrade', 'rollback downgrade'],
+  ['Continuous backup', 'guides/continuous-backup', 'rpo'],
+  [
+    'Defragment the etcd database',
+    'troubleshooting/full-or-corrupt-database',
+    'defrag compact nospace quota full corrupt',
+  ],
+  ['Monitor with Prometheus', 'guides/monitoring', 'grafana metrics'],
+  ['Reverse proxies and load balancers', 'guides/reverse-proxy', 'nginx haproxy proxy'],
+  ['Troubleshooting', 'troubleshooting/', 'symptoms error problem cause debug help'],
+  ['Documentation', '', 'docs manual guide help'],
+];

@@ -1,0 +1,212 @@
+'use client';
+
+// Searches the cluster's resources (VMs, users, backups, jobs and others) for the command palette.
+
+import type { AccessRule, Role } from '@quorate/core/access/role';
+import { roleAllows } from '@quorate/core/access/role-allows';
+import { parseJobId } from '@quorate/core/jobs/job-id';
+import { type QueryKey, useQueries } from '@tanstack/react-query';
+import {
+  Archive,
+  Braces,
+  CalendarClock,
+  File,
+  KeyRound,
+  ListTodo,
+  type LucideIcon,
+  Monitor,
+  PlugZap,
+  UserRound,
+} from 'lucide-react';
+import { useEffect, useState } from 'react';
+import { describePayload } from '../../components/jobs/describe-payload';
+import { type ApiClient, type Trpc, useApi, useTRPC } from '../../lib/api-context';
+import { formatList } from '../../lib/format';
+import { navigate } from '../../lib/navigate';
+import { derivedQueryKey } from '../../lib/query-options';
+import type { PaletteCommand } from './command-palette';
+
+/** The delay between the last keystroke and the search requests. */
+const DEBOUNCE_MS = 200;
+const MIN_SEARCH_LENGTH = 2;
+/** The maximum number of results per resource type. If there are more, a link leads to the full list. */
+const MAX_RESULTS_PER_TYPE = 4;
+
+type SearchResult = {
+  readonly resources: readonly (readonly [label: string, address: string])[];
+  readonly nextCursor: string | null;
+};
+type ResourceType = {
+  readonly group: string;
+  readonly icon: LucideIcon;
+  readonly rule?: AccessRule;
+  /** The URL of the resource's list page, to which `search=…` is appended. */
+  readonly list: string;
+  /** The procedure that `find` calls. Search results are cached under its key. */
+  readonly procedure: (trpc: Trpc) => { readonly pathKey: () => QueryKey };
+  readonly find: (
+    api: ApiClient,
+    input: { readonly search: string; readonly limit: number },
+    options: { readonly signal: AbortSignal },
+  ) => Promise<SearchResult>;
+};
+
+const encode = encodeURIComponent;
+
+const RESOURCE_TYPES: readonly ResourceType[] = [
+  {
+    group: 'VMs',
+    icon: Monitor,
+    list: '/vms?',
+    procedure: (trpc) => trpc.vms.list,
+    find: (api, ...args) =>
+      api.vms.list
+        .query(...args)
+        .then((page) => ({ ...page, resources: page.vms.map(({ name }) => [name, `/vms?name=${name}`]) })),
+  },
+  {
+    group: 'Users',
+    icon: UserRound,
+    rule: 'admin',
+    list: '/access?',
+    procedure: (trpc) => trpc.access.users.list,
+    find: (api, ...args) =>
+      api.access.users.list.query(...args).then((page) => ({
+        ...page,
+        resources: page.users.map(({ userName, id }) => [userName, `/access?user=${encode(id)}`]),
+      })),
+  },
+  {
+    group: 'Cluster backups',
+    icon: Archive,
+    list: '/backups?',
+    procedure: (trpc) => trpc.backups.list,
+    find: (api, ...args) =>
+      api.backups.list.query(...args).then((page) => ({
+        ...page,
+        resources: page.snapshots.map(({ name }) => [name, `/backups?name=${encode(name)}`]),
+      })),
+  },
+  {
+    group: 'Keys',
+    icon: Braces,
+    list: '/keys?',
+    procedure: (trpc) => trpc.kv.list,
+    find: (api, ...args) =>
+      api.kv.list
+        .query(...args)
+        .then((page) => ({ ...page, resources: page.entries.map(({ key }) => [key, `/keys?prefix=${encode(key)}`]) })),
+  },
+  {
+    group: 'Files',
+    icon: File,
+    list: '/files?',
+    procedure: (trpc) => trpc.files.list,
+    find: async (api, { search }, options) => {
+      const files = (await api.files.list.query(undefined, options)).files.filter(({ name }) =>
+        name.toLowerCase().includes(search.toLowerCase()),
+      );
+      return { nextCursor: null, resources: files.map(({ name }) => [name, `/files?search=${encode(name)}`]) };
+    },
+  },
+  {
+    group: 'Schedules',
+    icon: CalendarClock,
+    list: '/jobs?tab=schedules&',
+    procedure: (trpc) => trpc.schedules.list,
+    find: (api, ...args) =>
+      api.schedules.list.query(...args).then((page) => ({
+        ...page,
+        resources: page.schedules.map(({ name }) => [name, `/jobs?tab=schedules&search=${encode(name)}`]),
+      })),
+  },
+  {
+    group: 'API tokens',
+    icon: KeyRound,
+    list: '/access?tab=tokens&',
+    procedure: (trpc) => trpc.access.tokens.list,
+    find: (api, ...args) =>
+      api.access.tokens.list.query(...args).then((page) => ({
+        ...page,
+        resources: page.tokens.map(({ name, id }) => [name, `/access?tab=tokens&search=${id}`]),
+      })),
+  },
+  {
+    group: 'Join tokens',
+    icon: PlugZap,
+    list: '/?show=tokens&',
+    procedure: (trpc) => trpc.joinTokens.list,
+    find: (api, ...args) =>
+      api.joinTokens.list.query(...args).then((page) => ({
+        ...page,
+        resources: page.tokens.map(({ name, id }) => [name ?? id, `/?show=tokens&search=${id}`]),
+      })),
+  },
+  {
+    group: 'Jobs',
+    icon: ListTodo,
+    list: '/jobs?',
+    procedure: (trpc) => trpc.jobs.list,
+    find: async (api, { search }, options) => {
+      // Look up a job ID directly, so that the job is found regardless of its age.
+      const exactMatch =
+        parseJobId(search) === null ? null : await api.jobs.show.query({ id: search }, options).catch(() => null);
+      const { jobs, nextCursor } = exactMatch
+        ? { jobs: [exactMatch], nextCursor: null }
+        : await api.jobs.list.query({ search, limit: 100 }, options);
+      return {
+        nextCursor,
+        resources: jobs.map(({ kind, payload, id }) => [`${kind} ${describePayload(kind, payload)}`, `/jobs?id=${id}`]),
+      };
+    },
+  },
+];
+
+/**
+ * Returns the resources that match the text, and a status message if the search is still running or has partly failed.
+ */
+export const useResourceSearch = (
+  text: string,
+  role: Role,
+): { readonly resources: readonly PaletteCommand[]; readonly note: string | null } => {
+  const api = useApi();
+  const trpc = useTRPC();
+  const typed = text.trim();
+  const [search, setSearch] = useState('');
+  useEffect(() => {
+    const timer = setTimeout(() => setSearch(typed), DEBOUNCE_MS);
+    return () => clearTimeout(timer);
+  }, [typed]);
+  const types = RESOURCE_TYPES.filter(({ rule = 'viewer' }) => roleAllows(role, rule));
+  const results = useQueries({
+    queries: types.map(({ procedure, find }) => ({
+      queryKey: derivedQueryKey(procedure(trpc).pathKey(), { view: 'palette', search }),
+      queryFn: ({ signal }: { readonly signal: AbortSignal }) =>
+        find(api, { search, limit: MAX_RESULTS_PER_TYPE }, { signal }),
+      enabled: search.length >= MIN_SEARCH_LENGTH,
+      retry: false,
+      gcTime: 0,
+    })),
+  });
+  if (typed.length < MIN_SEARCH_LENGTH) return { resources: [], note: null };
+  if (search !== typed) return { resources: [], note: 'Searching…' };
+  // Show results only up to the first pending type, so that their order is stable.
+  const pending = results.findIndex(({ isPending }) => isPending);
+  const resources = types.slice(0, pending === -1 ? undefined : pending).flatMap(({ group, icon, list }, typeIndex) => {
+    const { resources: all = [], nextCursor = null } = results[typeIndex]?.data ?? {};
+    const more =
+      nextCursor !== null || all.length > MAX_RESULTS_PER_TYPE
+        ? [[`Show all results for “${search}”`, `${list}search=${encode(search)}`] as const]
+        : [];
+    return [...all.slice(0, MAX_RESULTS_PER_TYPE), ...more].map(([label, address], index) => ({
+      id: `${group} ${index}`,
+      group,
+      icon,
+      label,
+      run: () => navigate(address),
+    }));
+  });
+  const failed = types.filter((_, typeIndex) => results[typeIndex]?.isError).map(({ group }) => group);
+  if (pending !== -1) return { resources, note: 'Searching…' };
+  return { resources, note: failed.length > 0 ? `Search is currently unavailable for: ${formatList(failed)}.` : null };
+};

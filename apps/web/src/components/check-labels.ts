@@ -1,0 +1,45 @@
+// Labels, ordering and summaries for the preflight checks of a join.
+
+import type { CheckId, JoinCheck } from '@quorate/core/join/saga';
+
+/** The display name of each preflight check. */
+export const CHECK_LABELS = {
+  token: 'Join token',
+  'cluster-token': 'Cluster token',
+  name: 'Name',
+  'peer-url': 'Peer URL',
+  voters: 'Voters',
+  versions: 'Versions',
+  timers: 'etcd timeouts',
+  clock: 'Clock skew',
+  'round-trip': 'Round-trip time',
+  fsync: 'Disk speed',
+  'free-space': 'Free disk space',
+  'local-data': 'Existing data on the host',
+  'listen-peer': 'Peer port',
+  'listen-replica': 'Replica port',
+  'dial-peer': 'Connection from host to cluster',
+  'dial-back-peer': 'Connection from cluster to peer port',
+  'dial-back-replica': 'Connection from cluster to replica port',
+  queue: 'Join queue',
+} as const satisfies Record<CheckId, string>;
+
+const rank = { fail: 0, warn: 1, pass: 2 } as const satisfies Record<JoinCheck['verdict'], number>;
+
+/** Sorts failures first, then warnings, and otherwise keeps the original order. */
+export const sortChecks = (checks: readonly JoinCheck[]): JoinCheck[] =>
+  [...checks].sort((a, b) => rank[a.verdict] - rank[b.verdict]);
+
+/** Summarizes the results, such as "2 checks failed, 1 warning, 15 passed". */
+export const summarizeChecks = (checks: readonly JoinCheck[]): string => {
+  const count = (verdict: JoinCheck['verdict']): number => checks.filter((check) => check.verdict === verdict).length;
+  const failed = count('fail');
+  const warned = count('warn');
+  const passed = count('pass');
+  const parts = [
+    failed > 0 ? `${failed} ${failed === 1 ? 'check' : 'checks'} failed` : '',
+    warned > 0 ? `${warned} ${warned === 1 ? 'warning' : 'warnings'}` : '',
+    passed > 0 ? `${passed} passed` : '',
+  ];
+  return parts.filter((part) => part !== '').join(', ') || 'no checks were run';
+};

@@ -1,0 +1,52 @@
+import type { Node } from '@quorate/core/api/nodes';
+import { formatList } from '../lib/format';
+import { CopyBlock } from '../ui/copy-block';
+import { Notice } from '../ui/notice';
+import { Code, ENABLE_NODE_COMMAND, LINK_CLASSES } from './compute-components';
+import { PageLink } from './page-link';
+
+/** Explains why no node can run VMs and how to fix that. Renders nothing if a ready node has QEMU. */
+export const NoUsableNodeNotice = ({ nodes }: { readonly nodes: readonly Node[] }) => {
+  if (nodes.some(({ state, qemuVersion }) => state === 'ready' && qemuVersion !== null)) return null;
+  const nodesWithoutQemu = nodes.filter(({ qemuVersion }) => qemuVersion === null).map(({ name }) => name);
+  if (nodes.length === 0)
+    return (
+      <Notice tone="info" title="This cluster has no nodes to run VMs on">
+        <CopyBlock
+          label="Run VMs on a replica"
+          hint="run on the replica's host to install QEMU"
+          text={ENABLE_NODE_COMMAND}
+        />
+        <p>
+          Alternatively,{' '}
+          <PageLink href="/nodes?new=1" className={LINK_CLASSES}>
+            add another host as a node
+          </PageLink>
+          .
+        </p>
+        <p>
+          If this is a local test cluster started with <Code>npm start</Code>, install QEMU with{' '}
+          <Code>apt install --no-install-recommends qemu-system-x86 qemu-utils</Code> and start the cluster again. The
+          Docker Compose test cluster cannot run VMs.
+        </p>
+      </Notice>
+    );
+  if (nodesWithoutQemu.length > 0)
+    return (
+      <Notice tone="warning" title={`QEMU is not installed on ${formatList(nodesWithoutQemu)}`}>
+        <p>Nodes need QEMU to run VMs. This command installs QEMU and restarts Quorate.</p>
+        <CopyBlock label="Command" hint="run on each of these nodes" text={ENABLE_NODE_COMMAND} />
+      </Notice>
+    );
+  return (
+    <Notice tone="warning" title="No node is ready to run VMs">
+      <p>
+        All nodes are unreachable, cordoned or drained. See{' '}
+        <PageLink href="/nodes" className={LINK_CLASSES}>
+          Nodes
+        </PageLink>
+        .
+      </p>
+    </Notice>
+  );
+};

@@ -1,0 +1,15 @@
+import type { Snapshot } from '@quorate/core/api/backups';
+import { isOffSite } from '@quorate/core/backup/off-site-location';
+
+/**
+ * Returns the reason why a backup cannot be downloaded now, or null if it can. One reachable copy is enough, because
+ * any replica can proxy the file from another replica.
+ */
+export const getDownloadDisabledReason = ({ copies }: Pick<Snapshot, 'copies'>): string | null => {
+  const onReplicas = copies.filter(({ replica }) => !isOffSite(replica));
+  if (onReplicas.length === 0)
+    return 'This backup is stored only in the object store. Run "quorate backup fetch" to copy it to a replica first.';
+  return onReplicas.some(({ isReachable }) => isReachable)
+    ? null
+    : 'All replicas that have a copy of this backup are offline.';
+};

@@ -1,0 +1,90 @@
+/** Evaluates the overall health of cluster backups for the banner on the Backups page. */
+import type { BackupStatus } from '@quorate/core/api/backups';
+import { formatList, formatSpan } from '../../lib/format';
+import type { Tone } from '../../ui/tone';
+
+/**
+ * The health of the backups. The kind `stale` means that the latest verified backup exceeds the target age, and
+ * `unproven` means that no backup is verified yet.
+ */
+export type BackupVerdict = {
+  readonly kind: 'off' | 'failing' | 'stale' | 'unproven' | 'fine';
+  readonly tone: Tone;
+  readonly title: string;
+  /** The explanation and the recommended action. */
+  readonly sentences: readonly string[];
+};
+
+type Replica = BackupStatus['replicas'][number];
+
+/** Returns the first verdict that applies: disabled, failing, never verified, older than the target age, or healthy. */
+export const evaluateBackups = (status: BackupStatus): BackupVerdict => {
+  const enabled = status.replicas.filter((replica) => replica.enabled);
+  if (enabled.length === 0) return disabledVerdict(status);
+  const isStale =
+    status.targetAgeMs !== null &&
+    status.newestVerifiedAgeMs !== null &&
+    status.newestVerifiedAgeMs > status.targetAgeMs;
+  const failing = enabled.filter(({ lastFailure }) => lastFailure !== null);
+  if (failing.length > 0)
+    return failingVerdict(failing, { isStale, isUnverified: status.newestVerifiedAgeMs === null });
+  if (status.newestVerifiedAgeMs === null) return unverifiedVerdict(enabled);
+  if (isStale) return staleVerdict(status);
+  return { kind: 'fine', tone: 'ok', title: 'Backups are verified', sentences: [] };
+};
+
+const disabledVerdict = ({ newestVerifiedAgeMs, replicas }: BackupStatus): BackupVerdict => ({
+  kind: 'off',
+  tone: 'warning',
+  title: 'Scheduled backups are disabled',
+  sentences: [
+    replicas.length < 2
+      ? 'The replica does not create backups automatically.'
+      : 'No replica creates backups automatically.',
+    newestVerifiedAgeMs === null
+      ? 'There is no verified backup to restore if the cluster data is lost.'
+      : `The latest verified backup is ${formatSpan(newestVerifiedAgeMs)} old.`,
+  ],
+});
+
+const failingVerdict = (
+  failing: readonly Replica[],
+  { isStale, isUnverified }: { readonly isStale: boolean; readonly isUnverified: boolean },
+): BackupVerdict => ({
+  kind: 'failing',
+  tone: isStale || isUnverified ? 'critical' : 'warning',
+  title: `Backups are failing on ${formatList(failing.map(({ replica }) => replica))}`,
+  sentences: [
+    ...failing.map(
+      ({ replica, lastFailure }) =>
+        `${replica}: ${lastFailure?.message ?? ''}${lastFailure?.hint ? `. ${lastFailure.hint}` : ''}`,
+    ),
+    ...(isUnverified
+      ? ['There is no verified backup.']
+      : isStale
+        ? ['The latest verified backup is older than the target age in the backup policy.']
+        : []),
+    'Failed backups are retried automatically. After you fix the cause, create a backup to test the fix.',
+  ],
+});
+
+const unverifiedVerdict = (enabled: readonly Replica[]): BackupVerdict => ({
+  kind: 'unproven',
+  tone: enabled.some(({ lastSuccessAt }) => lastSuccessAt !== null) ? 'warning' : 'info',
+  title: 'No verified backup yet',
+  sentences: enabled.some(({ lastSuccessAt }) => lastSuccessAt !== null)
+    ? [
+        'Backups exist, but none has passed a test restore. Open a backup below and click Verify to see the result of each check.',
+      ]
+    : ['The first scheduled backup has not run yet. Create a backup now to confirm that backups work.'],
+});
+
+const staleVerdict = ({ newestVerifiedAgeMs, targetAgeMs }: BackupStatus): BackupVerdict => ({
+  kind: 'stale',
+  tone: 'critical',
+  title: `The latest verified backup is ${formatSpan(newestVerifiedAgeMs ?? 0)} old`,
+  sentences: [
+    `The target age in the backup policy is ${formatSpan(targetAgeMs ?? 0)}.`,
+    'Create a backup now. If backups are created but not verified, review the failed checks below.',
+  ],
+});

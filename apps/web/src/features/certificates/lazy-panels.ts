@@ -1,0 +1,12 @@
+// These panels of the Certificates page are loaded on demand, because they are not needed for the first paint.
+
+import { createLazyComponent } from '../../lib/lazy-component';
+
+/** The Recovery kit panel. */
+export const lazyRecoveryKitPanel = createLazyComponent(() =>
+  import('./recovery-kit-panel').then((file) => file.RecoveryKitPanel),
+);
+/** The panel for CA and cluster key rotation. */
+export const lazyRotationPanel = createLazyComponent(() =>
+  import('./rotation-panel').then((file) => file.RotationPanel),
+);

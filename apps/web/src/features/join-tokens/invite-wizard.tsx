@@ -1,0 +1,97 @@
+'use client';
+
+import { KeyRound } from 'lucide-react';
+import { useId } from 'react';
+import { FailureNotice } from '../../components/failure-notice';
+import type { PageContext } from '../../components/page-context';
+import { WizardStep } from '../../components/wizard-step';
+import { formatPlural } from '../../lib/format';
+import { Button } from '../../ui/button';
+import { Notice } from '../../ui/notice';
+import { InvitationFormats } from './invitation-formats';
+import { InvitationProgress } from './invitation-progress';
+import { TokenForm } from './token-form';
+import { useCreateJoinToken } from './token-queries';
+
+type InviteWizardProps = {
+  readonly status: PageContext['status'];
+  /** The reason why no invitation can be created now, or null. */
+  readonly disabledReason: string | null;
+  /** The public ID of the invitation's join token, which is not secret, or null before an invitation is created. */
+  readonly tokenId: string | null;
+  readonly onToken: (tokenId: string | null) => void;
+};
+
+/** The wizard that creates an invitation, shows how to use it on the new host, and monitors the join. */
+export const InviteWizard = ({ status, disabledReason, tokenId, onToken }: InviteWizardProps) => {
+  const formId = useId();
+  const creation = useCreateJoinToken();
+  const issued = creation.data?.token.id === tokenId ? creation.data : undefined;
+  const isSingleReplica = status.members.length === 1;
+  const restart = (): void => {
+    creation.reset();
+    onToken(null);
+  };
+  return (
+    <ol aria-label="Invite a host" className="flex flex-col gap-6">
+      <WizardStep number={1} title="Create an invitation" state={tokenId === null ? 'active' : 'done'}>
+        {tokenId === null ? (
+          <>
+            <p className="max-w-prose text-soft">
+              An invitation is a single string that contains a join token, the replica addresses and the cluster CA
+              fingerprint. You choose when it expires and how many hosts can use it.
+            </p>
+            <TokenForm
+              id={formId}
+              defaultUses={isSingleReplica ? 2 : 1}
+              onSubmit={(input) => {
+                if (disabledReason === null && !creation.isPending)
+                  creation.mutate(input, { onSuccess: ({ token }) => onToken(token.id) });
+              }}
+            />
+            {creation.failure && (
+              <FailureNotice failure={creation.failure} errorTitle="Failed to create the invitation" />
+            )}
+            <div>
+              <Button
+                type="submit"
+                form={formId}
+                variant="primary"
+                icon={KeyRound}
+                disabledReason={disabledReason}
+                busy={creation.isPending}
+              >
+                Create invitation
+              </Button>
+            </div>
+          </>
+        ) : (
+          <p className="text-soft">
+            Invitation <span className="font-mono">{tokenId}</span>
+            {issued && ` for ${formatPlural(issued.token.maxUses, 'host')}`}
+            {issued?.token.name && (
+              <>
+                , <span className="font-medium wrap-anywhere">{issued.token.name}</span>
+              </>
+            )}
+            .
+          </p>
+        )}
+      </WizardStep>
+      <WizardStep number={2} title="Use the invitation on the new host" state={tokenId === null ? 'waiting' : 'active'}>
+        {issued && <InvitationFormats issued={issued} />}
+        {tokenId !== null && !issued && (
+          <Notice tone="info" title="The invitation cannot be displayed again">
+            <p>
+              An invitation is shown only when it is created. If you lost it, revoke its join token below and create a
+              new invitation. You can still monitor the join here.
+            </p>
+          </Notice>
+        )}
+      </WizardStep>
+      <WizardStep number={3} title="Monitor the join" state={tokenId === null ? 'waiting' : 'active'}>
+        {tokenId !== null && <InvitationProgress key={tokenId} tokenId={tokenId} status={status} onRestart={restart} />}
+      </WizardStep>
+    </ol>
+  );
+};

@@ -1,0 +1,79 @@
+'use client';
+
+// The queries and mutations for join tokens.
+
+import type { CreateJoinTokenOutput, JoinToken } from '@quorate/core/api/join-tokens';
+import { useQueryClient } from '@tanstack/react-query';
+import { searchInput } from '../../components/list-search';
+import { type Trpc, useApi, useTRPC } from '../../lib/api-context';
+import { PAGINATED } from '../../lib/query-options';
+import { type Change, useChange } from '../../lib/use-change';
+
+const PAGE_SIZE = 50;
+/** The last join is polled because no live stream reports the result of a failed join. */
+const LAST_JOIN_POLL_MS = 2_000;
+
+/**
+ * Queries the most recent join tokens. The live stream invalidates the query when a join progresses, and the query is
+ * fetched again when the user opens or returns to the page.
+ */
+export const newestTokensQuery = (trpc: Trpc) => trpc.joinTokens.list.queryOptions({ limit: PAGE_SIZE });
+
+/** Queries all join tokens that match `search`, one page at a time. */
+export const joinTokenPagesQuery = (trpc: Trpc, search: string) =>
+  trpc.joinTokens.list.infiniteQueryOptions({ limit: PAGE_SIZE, ...searchInput(search) }, PAGINATED);
+
+/**
+ * Polls the most recent join with a token, even after it has finished. This is the only source of the reason for a
+ * rollback.
+ */
+export const lastJoinQuery = (trpc: Trpc, tokenId: string) =>
+  trpc.cluster.addReplicaStatus.queryOptions(
+    { tokenId },
+    {
+      refetchInterval: LAST_JOIN_POLL_MS,
+      refetchIntervalInBackground: false,
+    },
+  );
+
+/** The options for a new join token. `ttl` is a duration such as "1h". */
+export type NewJoinToken = {
+  readonly name?: string;
+  readonly ttl: string;
+  readonly maxUses: number;
+  readonly standby?: boolean;
+};
+
+/**
+ * Returns the mutation that creates a join token. The response contains the secret, so it is dropped from the cache
+ * when the component unmounts.
+ */
+export const useCreateJoinToken = (): Change<NewJoinToken, CreateJoinTokenOutput> => {
+  const api = useApi();
+  const onSettled = useInvalidateTokens();
+  return useChange({
+    run: (input: NewJoinToken, idempotency) => api.joinTokens.create.mutate({ kind: 'cluster', ...input }, idempotency),
+    onSettled,
+    gcTime: 0,
+  });
+};
+
+/** Returns the mutation that revokes the join token with the given ID. */
+export const useRevokeJoinToken = (): Change<string, { token: JoinToken }> => {
+  const api = useApi();
+  const onSettled = useInvalidateTokens();
+  return useChange({ run: (id: string, idempotency) => api.joinTokens.revoke.mutate({ id }, idempotency), onSettled });
+};
+
+/** Returns a function that invalidates the queries that a change to a join token affects. */
+export const useInvalidateTokens = (): (() => Promise<void>) => {
+  const queryClient = useQueryClient();
+  const trpc = useTRPC();
+  return async () => {
+    await Promise.all([
+      queryClient.invalidateQueries(trpc.joinTokens.pathFilter()),
+      queryClient.invalidateQueries(trpc.cluster.addReplicaStatus.pathFilter()),
+      queryClient.invalidateQueries(trpc.events.list.queryFilter()),
+    ]);
+  };
+};

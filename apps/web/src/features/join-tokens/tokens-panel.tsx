@@ -1,0 +1,115 @@
+'use client';
+
+import type { JoinToken } from '@quorate/core/api/join-tokens';
+import { useInfiniteQuery } from '@tanstack/react-query';
+import { Ban, KeyRound } from 'lucide-react';
+import { useState } from 'react';
+import { BulkBar } from '../../components/bulk/bulk-bar';
+import { useSelection } from '../../components/bulk/selection';
+import { useNow } from '../../components/clock';
+import { formatListCount, ListSearch, NothingFound, useSearch } from '../../components/list-search';
+import { ListState } from '../../components/list-state';
+import { useApi, useTRPC } from '../../lib/api-context';
+import { usePreload } from '../../lib/lazy-component';
+import { NARROW_SCREEN, useMediaQuery } from '../../lib/use-media-query';
+import { Button } from '../../ui/button';
+import { Empty } from '../../ui/empty';
+import { Panel } from '../../ui/panel';
+import { TokenCards } from './token-cards';
+import { revokeTokenDialog } from './token-dialogs';
+import { joinTokenPagesQuery, useInvalidateTokens } from './token-queries';
+import { getTokenState, sortTokens } from './token-state';
+import { TokenTable } from './token-table';
+
+type TokensPanelProps = {
+  /** The reason why no token can be revoked now, or null. */
+  readonly disabledReason: string | null;
+};
+
+/** Lists the join tokens and their uses. Inactive tokens are hidden until the user expands the list or searches. */
+export const TokensPanel = ({ disabledReason }: TokensPanelProps) => {
+  const now = useNow();
+  const List = useMediaQuery(NARROW_SCREEN) ? TokenCards : TokenTable;
+  const api = useApi();
+  const trpc = useTRPC();
+  const search = useSearch();
+  const query = useInfiniteQuery(joinTokenPagesQuery(trpc, search));
+  const [showInactive, setShowInactive] = useState(false);
+  const [tokenToRevoke, setTokenToRevoke] = useState<JoinToken | null>(null);
+  usePreload(revokeTokenDialog);
+  const tokens = sortTokens(query.data?.pages.flatMap((page) => page.tokens) ?? [], now);
+  const selection = useSelection(
+    tokens.filter((token) => getTokenState(token, now) === 'active'),
+    ({ id }) => id,
+  );
+  // A token that becomes inactive while the page is open stays visible.
+  const [seenActive] = useState(() => new Set<string>());
+  for (const token of tokens) if (getTokenState(token, now) === 'active') seenActive.add(token.id);
+  const visibleTokens = showInactive || search !== '' ? tokens : tokens.filter(({ id }) => seenActive.has(id));
+  return (
+    <Panel title="Join tokens" note={formatListCount(query.data, { read: tokens.length, search })} flush>
+      <ListSearch itemsName="join tokens" placeholder="Token, status or replica name" />
+      <BulkBar
+        selection={selection}
+        noun="token"
+        getName={({ name, id }) => (name === null ? id : `${name} (${id})`)}
+        actions={[
+          {
+            verb: 'Revoke',
+            done: 'revoked',
+            icon: Ban,
+            word: null,
+            consequence: 'The tokens can no longer be used. Replicas that have already joined are not affected.',
+            run: ({ id }, idempotency) => api.joinTokens.revoke.mutate({ id }, idempotency),
+          },
+        ]}
+        isFiltered={search !== ''}
+        disabledReason={disabledReason}
+        onSettled={useInvalidateTokens()}
+      />
+      <ListState
+        query={query}
+        subject="The join tokens"
+        isEmpty={tokens.length === 0}
+        empty={
+          search !== '' ? (
+            <NothingFound search={search} />
+          ) : (
+            <Empty icon={KeyRound} title="No join tokens">
+              <p>
+                A host needs a join token to join the cluster. Each token has a limited number of uses and expires
+                automatically. Tokens and their usage history stay in this list for one week.
+              </p>
+            </Empty>
+          )
+        }
+        loadMoreLabel="Show older tokens"
+      >
+        {visibleTokens.length > 0 && (
+          <List
+            tokens={visibleTokens}
+            selection={selection}
+            disabledReason={disabledReason}
+            onRevoke={setTokenToRevoke}
+          />
+        )}
+        {visibleTokens.length < tokens.length && (
+          <div className="border-t border-line px-2 py-2">
+            <Button size="small" variant="quiet" onClick={() => setShowInactive(true)}>
+              Show {tokens.length - visibleTokens.length} inactive{' '}
+              {tokens.length - visibleTokens.length === 1 ? 'token' : 'tokens'}
+            </Button>
+          </div>
+        )}
+      </ListState>
+      {tokenToRevoke && (
+        <revokeTokenDialog.Component
+          key={tokenToRevoke.id}
+          token={tokenToRevoke}
+          disabledReason={disabledReason}
+          onClose={() => setTokenToRevoke(null)}
+        />
+      )}
+    </Panel>
+  );
+};

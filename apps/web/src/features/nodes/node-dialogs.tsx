@@ -1,0 +1,177 @@
+'use client';
+
+// The dialogs of the Nodes page, which add, drain and delete a node.
+
+import type { CreateJoinTokenOutput } from '@quorate/core/api/join-tokens';
+import type { Node } from '@quorate/core/api/nodes';
+import { findBackupsOnlyOnNode } from '@quorate/core/api/vm-backups';
+import { KeyRound, Trash2, Wrench } from 'lucide-react';
+import { useState } from 'react';
+import { useForm } from 'react-hook-form';
+import { Code, ENABLE_NODE_COMMAND } from '../../components/compute-components';
+import { ConfirmDialog } from '../../components/confirm-dialog';
+import { FormDialog } from '../../components/form/form-dialog';
+import { usePageContext } from '../../components/page-context';
+import { RelativeTime } from '../../components/time-text';
+import { useApi } from '../../lib/api-context';
+import { useComputeChange, useNodes, usePools, useVmBackups } from '../../lib/compute-queries';
+import { formatList, formatPlural } from '../../lib/format';
+import { Button } from '../../ui/button';
+import { CopyBlock } from '../../ui/copy-block';
+import { Dialog } from '../../ui/dialog';
+import { Notice } from '../../ui/notice';
+
+/** Creates a join token for a node, shows the join command, and reports when a new node has joined. */
+export const AddNodeDialog = ({ onClose }: { readonly onClose: () => void }) => {
+  const api = useApi();
+  const create = useComputeChange({
+    run: (_input: undefined, idempotency) => api.joinTokens.create.mutate({ kind: 'node' }, idempotency),
+    gcTime: 0,
+  });
+  // The dialog has no fields, so there is nothing to validate.
+  const form = useForm();
+  if (create.data) return <JoinCommandDialog issued={create.data} onClose={onClose} />;
+  return (
+    <FormDialog
+      form={form}
+      title="Add node"
+      verb="Create join command"
+      icon={KeyRound}
+      rule="admission"
+      change={create}
+      errorTitle="Failed to create the join token"
+      onSubmit={() => create.mutate(undefined)}
+      onClose={onClose}
+    >
+      <p>
+        Run one command on a Linux host to add it as a node. A node runs VMs, but does not store cluster data or vote.
+        The node must be able to reach port 8443 on the replicas.
+      </p>
+      <p className="text-soft">
+        To run VMs on a replica, run <Code>{ENABLE_NODE_COMMAND}</Code> on its host instead.
+      </p>
+    </FormDialog>
+  );
+};
+
+const JoinCommandDialog = ({
+  issued,
+  onClose,
+}: {
+  readonly issued: CreateJoinTokenOutput;
+  readonly onClose: () => void;
+}) => {
+  const names = useNodes().data?.nodes.map(({ name }) => name) ?? [];
+  const [initialNames] = useState(names);
+  const joinedNames = names.filter((name) => !initialNames.includes(name));
+  return (
+    <Dialog open sticky title="Add node" onClose={onClose} footer={<Button onClick={onClose}>Done</Button>}>
+      <CopyBlock label="Join command" hint="if Quorate is already installed" text={issued.joinCommand} />
+      {issued.installCommand !== null && (
+        <CopyBlock
+          label="Or install Quorate and join"
+          hint="downloads Quorate from this replica"
+          text={issued.installCommand}
+        />
+      )}
+      <CopyBlock label="Then install QEMU" hint="on the new host, if QEMU is missing" text={ENABLE_NODE_COMMAND} />
+      <p className="text-xs text-soft">
+        The join token is shown only once and is valid for one node. It expires{' '}
+        <RelativeTime at={issued.token.expiresAt} />.
+      </p>
+      <Notice
+        tone={joinedNames.length > 0 ? 'ok' : 'neutral'}
+        role="status"
+        title={
+          joinedNames.length > 0 ? `${formatList(joinedNames)} joined the cluster` : 'Waiting for the node to join'
+        }
+      />
+    </Dialog>
+  );
+};
+
+type Props = { readonly node: Node; readonly onClose: () => void };
+
+/** Confirms draining a node, which cordons the node and migrates its VMs. */
+export const DrainNodeDialog = ({ node: { name, used }, onClose }: Props) => {
+  const api = useApi();
+  const drain = useComputeChange({
+    run: (_input: undefined, idempotency) => api.nodes.drain.mutate({ name }, idempotency),
+    onSuccess: onClose,
+  });
+  return (
+    <ConfirmDialog
+      title={`Drain ${name}?`}
+      name={null}
+      verb="Drain node"
+      icon={Wrench}
+      variant="primary"
+      disabledReason={usePageContext().disabledReasonFor('operator')}
+      busy={drain.isPending}
+      failure={drain.failure}
+      errorTitle="Failed to drain the node"
+      onConfirm={() => drain.mutate(undefined)}
+      onClose={onClose}
+    >
+      <p>
+        No new VMs are placed on the node until you uncordon it.
+        {used.vms > 0 &&
+          ` The node has ${formatPlural(used.vms, 'VM')}. Each VM will be migrated to another node, or shut down if it cannot be migrated.`}
+      </p>
+    </ConfirmDialog>
+  );
+};
+
+/**
+ * Confirms deleting a node. If the node still has VMs or the only copy of a VM backup, the dialog shows a warning and
+ * forces the deletion.
+ */
+export const DeleteNodeDialog = ({ node: { name, used, isReplica }, onClose }: Props) => {
+  const api = useApi();
+  const pools = usePools();
+  const backupsQuery = useVmBackups();
+  const sharedPools = (pools.data?.pools ?? []).flatMap((pool) => (pool.isShared ? [pool.name] : []));
+  const backups = backupsQuery.data ? findBackupsOnlyOnNode(name, backupsQuery.data, sharedPools) : [];
+  const force = used.vms > 0 || backups.length > 0;
+  const remove = useComputeChange({
+    run: (_input: undefined, idempotency) => api.nodes.remove.mutate({ name, force, confirm: name }, idempotency),
+    onSuccess: onClose,
+  });
+  return (
+    <ConfirmDialog
+      title={`Delete node ${name}?`}
+      name={name}
+      verb={used.vms > 0 ? `Delete node and unregister ${formatPlural(used.vms, 'VM')}` : 'Delete node'}
+      icon={Trash2}
+      disabledReason={usePageContext().disabledReasonFor('admin')}
+      busy={remove.isPending}
+      failure={remove.failure}
+      errorTitle="Failed to delete the node"
+      onConfirm={() => remove.mutate(undefined)}
+      onClose={onClose}
+    >
+      <p>
+        {isReplica
+          ? "Before you delete this node, set node.enabled to false in the replica's configuration and restart the replica. The replica remains part of the cluster."
+          : "The node's certificate will be revoked. To rejoin, the node needs a new join token."}{' '}
+        No data is deleted from the node's disks.
+      </p>
+      {used.vms > 0 && (
+        <Notice tone="warning" title={`The node still has ${formatPlural(used.vms, 'VM')}`}>
+          <p>
+            The VMs on this node will be unregistered from the cluster, but will not be stopped. To keep them in the
+            cluster, drain the node first.
+          </p>
+        </Notice>
+      )}
+      {backups.length > 0 && (
+        <Notice tone="warning" title={`The node stores the only copy of ${formatPlural(backups.length, 'VM backup')}`}>
+          <p>
+            Affected VMs: {formatList([...new Set(backups.map(({ vm }) => vm))])}. Backups on this node cannot be
+            restored unless the node rejoins the cluster.
+          </p>
+        </Notice>
+      )}
+    </ConfirmDialog>
+  );
+};

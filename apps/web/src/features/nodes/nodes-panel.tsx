@@ -1,0 +1,199 @@
+'use client';
+
+import type { Node } from '@quorate/core/api/nodes';
+import { Plus, Server } from 'lucide-react';
+import {
+  Code,
+  ColumnHeads,
+  ComputeFailure,
+  ENABLE_NODE_COMMAND,
+  LINK_CLASSES,
+  Meter,
+} from '../../components/compute-components';
+import { ListState } from '../../components/list-state';
+import { NoUsableNodeNotice } from '../../components/no-usable-node-notice';
+import { usePageContext } from '../../components/page-context';
+import { PageLink } from '../../components/page-link';
+import { RelativeTime } from '../../components/time-text';
+import { useApi } from '../../lib/api-context';
+import { useComputeChange, useNodes } from '../../lib/compute-queries';
+import { formatBytes, formatPlural } from '../../lib/format';
+import { useOpenDialog } from '../../lib/use-query-params';
+import { ActionMenu } from '../../ui/action-menu';
+import { Button } from '../../ui/button';
+import { Empty } from '../../ui/empty';
+import { Panel } from '../../ui/panel';
+import { StatusLabel } from '../../ui/status-label';
+import { ActionsCell, Cell, RowHead, Table } from '../../ui/table';
+import type { Tone } from '../../ui/tone';
+import { AddNodeDialog, DeleteNodeDialog, DrainNodeDialog } from './node-dialogs';
+
+const STATES = {
+  ready: ['ready', 'ok'],
+  'not-ready': ['not ready', 'critical'],
+  cordoned: ['cordoned', 'info'],
+  maintenance: ['maintenance', 'info'],
+} as const satisfies Record<Node['state'], readonly [string, Tone]>;
+type NodeAction = 'cordon' | 'uncordon' | 'drain' | 'remove';
+type OpenDialog = { readonly action: 'add' } | { readonly action: NodeAction; readonly node: Node };
+
+/**
+ * The content of the Nodes page. Lists every node with its state, its capacity and the share that is allocated to VMs.
+ */
+export const NodesPanel = () => {
+  const api = useApi();
+  const disabledReason = usePageContext().disabledReasonFor('admission');
+  const query = useNodes();
+  const [openDialog, setOpenDialog] = useOpenDialog<OpenDialog>({ action: 'add' });
+  const cordon = useComputeChange({
+    run: (name: string, idempotency) => api.nodes.cordon.mutate({ name }, idempotency),
+  });
+  const uncordon = useComputeChange({
+    run: (name: string, idempotency) => api.nodes.uncordon.mutate({ name }, idempotency),
+  });
+  const handleAction = (node: Node, action: NodeAction): void => {
+    if (action === 'cordon') cordon.mutate(node.name);
+    else if (action === 'uncordon') uncordon.mutate(node.name);
+    else setOpenDialog({ action, node });
+  };
+  const nodes = query.data?.nodes ?? [];
+  const onClose = (): void => setOpenDialog(null);
+  const addButton = (
+    <Button
+      size="small"
+      variant="primary"
+      icon={Plus}
+      disabledReason={disabledReason}
+      onClick={() => setOpenDialog({ action: 'add' })}
+    >
+      Add node
+    </Button>
+  );
+  return (
+    <>
+      {query.data && !nodes.some(({ qemuVersion }) => qemuVersion !== null) && <NoUsableNodeNotice nodes={nodes} />}
+      <ComputeFailure failure={cordon.failure} errorTitle={`Failed to cordon node ${cordon.variables}`} />
+      <ComputeFailure failure={uncordon.failure} errorTitle={`Failed to uncordon node ${uncordon.variables}`} />
+      <Panel
+        title="All nodes"
+        note={nodes.length > 0 && `${nodes.filter(({ state }) => state === 'ready').length} of ${nodes.length} ready`}
+        actions={addButton}
+        flush
+      >
+        <ListState
+          query={query}
+          subject="The nodes"
+          isEmpty={nodes.length === 0}
+          empty={<Empty icon={Server} title="No nodes" />}
+        >
+          <Table
+            label="Nodes"
+            head={
+              <ColumnHeads
+                names={['Name', 'State', 'vCPUs allocated', 'Memory allocated', 'Disk', 'Virtualization']}
+                actions
+              />
+            }
+          >
+            {nodes.map((node) => (
+              <NodeRow key={node.name} node={node} onAction={(action) => handleAction(node, action)} />
+            ))}
+          </Table>
+        </ListState>
+      </Panel>
+      {openDialog?.action === 'add' && <AddNodeDialog onClose={onClose} />}
+      {openDialog?.action === 'drain' && <DrainNodeDialog node={openDialog.node} onClose={onClose} />}
+      {openDialog?.action === 'remove' && <DeleteNodeDialog node={openDialog.node} onClose={onClose} />}
+    </>
+  );
+};
+
+const NodeRow = ({ node, onAction }: { readonly node: Node; readonly onAction: (action: NodeAction) => void }) => {
+  const { disabledReasonFor } = usePageContext();
+  const { name, used, cpus, memoryBytes, freeMemoryBytes, freeDiskBytes } = node;
+  const [stateLabel, tone] = STATES[node.state];
+  const isCordoned = node.isCordoned || node.state === 'cordoned' || node.state === 'maintenance';
+  return (
+    <tr>
+      <RowHead>
+        <span className="font-semibold whitespace-nowrap">{name}</span>
+        <span className="block text-xs whitespace-nowrap text-soft">
+          {node.isReplica ? 'replica and node' : 'node only'}, {node.quorateVersion}
+        </span>
+      </RowHead>
+      <Cell>
+        <StatusLabel tone={tone}>{stateLabel}</StatusLabel>
+        {isCordoned && <span className="block text-xs whitespace-nowrap text-soft">accepts no new VMs</span>}
+        {!node.isAlive && (
+          <span className="block text-xs whitespace-nowrap text-soft">
+            last seen <RelativeTime at={node.since} />
+          </span>
+        )}
+        <PageLink
+          href={`/vms?node=${encodeURIComponent(name)}`}
+          className={`block w-fit py-1 text-xs whitespace-nowrap ${LINK_CLASSES}`}
+        >
+          {formatPlural(used.vms, 'VM')}
+        </PageLink>
+      </Cell>
+      <Cell>
+        <Meter label={`vCPUs allocated on ${name}`} used={used.cpus} total={cpus}>
+          {used.cpus} of {cpus} <span className="text-xs text-soft">{node.arch}</span>
+        </Meter>
+      </Cell>
+      <Cell>
+        <Meter label={`Memory allocated on ${name}`} used={used.memoryBytes} total={memoryBytes}>
+          {formatBytes(used.memoryBytes)} of {formatBytes(memoryBytes)}
+        </Meter>
+        {freeMemoryBytes !== null && (
+          <span className="block pt-1 text-xs text-soft">{formatBytes(freeMemoryBytes)} currently free</span>
+        )}
+      </Cell>
+      <Cell>
+        <span className="whitespace-nowrap">
+          {freeDiskBytes === null ? <span className="text-faint">unknown</span> : `${formatBytes(freeDiskBytes)} free`}
+        </span>
+      </Cell>
+      <Cell>
+        <Virtualization {...node} />
+      </Cell>
+      <ActionsCell>
+        <ActionMenu
+          name={name}
+          actions={[
+            isCordoned
+              ? {
+                  label: 'Uncordon',
+                  disabledReason: disabledReasonFor('operator'),
+                  onSelect: () => onAction('uncordon'),
+                }
+              : { label: 'Cordon', disabledReason: disabledReasonFor('operator'), onSelect: () => onAction('cordon') },
+            { label: 'Drain…', disabledReason: disabledReasonFor('operator'), onSelect: () => onAction('drain') },
+            {
+              label: 'Delete…',
+              disabledReason: disabledReasonFor('admin'),
+              isDanger: true,
+              onSelect: () => onAction('remove'),
+            },
+          ]}
+        />
+      </ActionsCell>
+    </tr>
+  );
+};
+
+/** Shows whether the node runs VMs with KVM or with emulation (TCG), or has no QEMU. */
+const Virtualization = ({ accel, qemuVersion }: Pick<Node, 'accel' | 'qemuVersion'>) => (
+  <>
+    <StatusLabel tone={accel === 'kvm' ? 'ok' : accel === 'tcg' ? 'info' : 'warning'}>
+      {accel === 'kvm' ? 'KVM' : accel === 'tcg' ? 'emulation' : 'QEMU not installed'}
+    </StatusLabel>
+    <span className="block min-w-32 text-xs text-soft">
+      {qemuVersion === null ? (
+        <Code>{ENABLE_NODE_COMMAND}</Code>
+      ) : (
+        `QEMU ${qemuVersion}${accel === 'tcg' ? ', slow without KVM' : ''}`
+      )}
+    </span>
+  </>
+);

@@ -1,0 +1,248 @@
+'use client';
+
+/** The dialogs that change a replica's role, start or end its maintenance mode, and restart it. */
+import { StartMaintenanceInputSchema } from '@quorate/core/api/member-operations';
+import { describeMaintenance, findWitnessBlocker } from '@quorate/core/cluster/duties';
+import { LEADERSHIPS, type Leadership } from '@quorate/core/cluster/member';
+import { useQuery } from '@tanstack/react-query';
+import { RotateCw, Wrench } from 'lucide-react';
+import { useState } from 'react';
+import { ConfirmDialog } from '../../components/confirm-dialog';
+import { FailureNotice } from '../../components/failure-notice';
+import { FormSelect, FormText } from '../../components/form/fields';
+import { toOptional } from '../../components/form/form-rules';
+import { useApiForm } from '../../components/form/use-api-form';
+import { usePageContext } from '../../components/page-context';
+import { TimeText } from '../../components/time-text';
+import { useApi, useTRPC } from '../../lib/api-context';
+import { toApiFailure } from '../../lib/api-failure';
+import { useChange } from '../../lib/use-change';
+import { Button } from '../../ui/button';
+import { Checkbox } from '../../ui/checkbox';
+import { Dialog } from '../../ui/dialog';
+import { Notice } from '../../ui/notice';
+import { SelectField } from '../../ui/select-field';
+import { Skeleton } from '../../ui/skeleton';
+import type { MemberDialogProps } from './member-dialog-props';
+import { restartSafetyQuery } from './member-queries';
+import { Consequences, QuorumChange } from './quorum-change';
+import { ReplacementPolicyDialog } from './standby-dialogs';
+
+/** The label of each leadership setting, and a phrase that completes the sentence "The replica …". */
+const LEADERSHIP_ROLES = {
+  any: { label: 'Voter', description: 'can be elected leader' },
+  preferred: {
+    label: 'Preferred leader',
+    description: 'takes over leadership whenever it has been healthy for 10 seconds',
+  },
+  never: { label: 'Witness', description: 'votes, but transfers leadership within a second if it is elected' },
+} as const satisfies Record<Leadership, { readonly label: string; readonly description: string }>;
+
+/** Changes a voter's leadership setting or a standby's replacement policy. */
+export const RoleDialog = (props: MemberDialogProps) =>
+  props.member.role === 'standby' ? <ReplacementPolicyDialog {...props} /> : <LeadershipDialog {...props} />;
+
+const LeadershipDialog = ({
+  member: { id, name, leadership: currentLeadership },
+  disabledReason,
+  onClose,
+  onDone,
+}: MemberDialogProps) => {
+  const api = useApi();
+  const { members } = usePageContext().status;
+  const [leadership, setLeadership] = useState(currentLeadership);
+  const change = useChange({
+    run: (input: { readonly id: string; readonly leadership: Leadership }, idempotency) =>
+      api.cluster.setMember.mutate(input, idempotency),
+    onSuccess: ({ member }) => onDone(`${name} ${LEADERSHIP_ROLES[member.leadership].description}.`),
+  });
+  const currentPreferred =
+    leadership === 'preferred'
+      ? members.find((candidate) => candidate.leadership === 'preferred' && candidate.id !== id)
+      : undefined;
+  const witnessBlocker = leadership === 'never' ? findWitnessBlocker(members, name) : null;
+  return (
+    <Dialog
+      open
+      onClose={onClose}
+      title={`Change the role of ${name}`}
+      description="The number of voters and the failure tolerance do not change."
+      footer={
+        <>
+          <Button onClick={onClose}>Cancel</Button>
+          <Button
+            variant="primary"
+            disabledReason={
+              disabledReason ??
+              witnessBlocker ??
+              (leadership === currentLeadership ? 'The replica already has this role.' : null)
+            }
+            busy={change.isPending}
+            onClick={() => change.mutate({ id, leadership })}
+          >
+            Change role
+          </Button>
+        </>
+      }
+    >
+      <SelectField
+        label="Role"
+        size="normal"
+        options={LEADERSHIPS.map((value) => ({ value, label: LEADERSHIP_ROLES[value].label }))}
+        value={leadership}
+        onValue={setLeadership}
+      />
+      <Consequences
+        lines={
+          witnessBlocker === null
+            ? [
+                `The replica ${LEADERSHIP_ROLES[leadership].description}.`,
+                ...(currentPreferred ? [`${currentPreferred.name} will no longer be the preferred leader.`] : []),
+              ]
+            : [witnessBlocker]
+        }
+      />
+      {change.failure && <FailureNotice failure={change.failure} errorTitle="Failed to change the role" />}
+    </Dialog>
+  );
+};
+
+const DURATION_OPTIONS = [
+  { value: '15m', label: '15 minutes' },
+  { value: '1h', label: '1 hour' },
+  { value: '4h', label: '4 hours' },
+  { value: '1d', label: '1 day' },
+  { value: '7d', label: '1 week' },
+] as const;
+
+/** Starts, updates or ends a replica's maintenance mode. */
+export const DrainDialog = ({ member, disabledReason, onClose, onDone }: MemberDialogProps) => {
+  const api = useApi();
+  const { members } = usePageContext().status;
+  const { id, name, maintenance } = member;
+  const { form, control } = useApiForm({
+    schema: StartMaintenanceInputSchema,
+    defaultValues: { span: '1h', reason: maintenance?.reason ?? '' },
+    toInput: ({ span, reason }) => ({ id, for: span, reason: toOptional(reason) }),
+  });
+  const startMaintenance = useChange({
+    run: (input: { readonly id: string; readonly for: string; readonly reason?: string }, idempotency) =>
+      api.cluster.beginMaintenance.mutate(input, idempotency),
+    onSuccess: () => onDone(`${name} is in maintenance mode.`),
+  });
+  const endMaintenance = useChange({
+    run: (input: { readonly id: string }, idempotency) => api.cluster.endMaintenance.mutate(input, idempotency),
+    onSuccess: () => onDone(`${name} is no longer in maintenance mode.`),
+  });
+  const failure = startMaintenance.failure ?? endMaintenance.failure;
+  return (
+    <Dialog
+      open
+      onClose={onClose}
+      title={maintenance ? `${name} is in maintenance mode` : `Drain ${name}?`}
+      description="Use maintenance mode while you work on the replica's host. Maintenance mode ends automatically after the selected duration."
+      footer={
+        <>
+          <Button onClick={onClose}>Cancel</Button>
+          {maintenance && (
+            <Button
+              disabledReason={disabledReason}
+              busy={endMaintenance.isPending}
+              onClick={() => endMaintenance.mutate({ id })}
+            >
+              Uncordon
+            </Button>
+          )}
+          <Button
+            variant="primary"
+            icon={Wrench}
+            disabledReason={disabledReason}
+            busy={startMaintenance.isPending}
+            onClick={form.handleSubmit((input) => startMaintenance.mutate(input))}
+          >
+            {maintenance ? 'Update maintenance' : `Drain ${name}`}
+          </Button>
+        </>
+      }
+    >
+      {maintenance && (
+        <p>
+          {maintenance.by} put this replica in maintenance mode until <TimeText at={maintenance.until} />.
+        </p>
+      )}
+      <FormSelect control={control} name="span" label="Duration (from now)" options={DURATION_OPTIONS} />
+      <FormText
+        control={control}
+        name="reason"
+        label="Reason"
+        hint="The reason is shown to other operators."
+        maxLength={80}
+      />
+      <Consequences lines={describeMaintenance(members, member)} />
+      {failure && <FailureNotice failure={failure} errorTitle="Failed to change maintenance mode" />}
+    </Dialog>
+  );
+};
+
+/**
+ * Confirms restarting a replica. If the daemon considers the restart unsafe, the user must force it and type the
+ * replica's name.
+ */
+export const RestartDialog = ({
+  member: { id, name, isLeader },
+  disabledReason,
+  onClose,
+  onDone,
+}: MemberDialogProps) => {
+  const api = useApi();
+  const trpc = useTRPC();
+  const { data: safety, error } = useQuery(restartSafetyQuery(trpc, id));
+  const [isForced, setIsForced] = useState(false);
+  const restart = useChange({
+    run: (input: { readonly id: string; readonly force: boolean }, idempotency) =>
+      api.cluster.restartMember.mutate(input, idempotency),
+    onSuccess: () => onDone(`${name} is restarting.`),
+  });
+  const unsafeReason = safety?.isSafe || isForced ? null : 'Restarting this replica is currently unsafe.';
+  const blockedReason = safety === undefined ? 'The safety check has not finished yet.' : unsafeReason;
+  return (
+    <ConfirmDialog
+      title={`Restart ${name}?`}
+      name={safety?.isSafe === false ? name : null}
+      verb={`Restart ${name}`}
+      icon={RotateCw}
+      variant={safety?.isSafe === false ? 'danger' : 'primary'}
+      disabledReason={disabledReason ?? blockedReason}
+      busy={restart.isPending}
+      failure={restart.failure}
+      errorTitle={`Failed to restart ${name}`}
+      onConfirm={() => restart.mutate({ id, force: safety?.isSafe === false && isForced })}
+      onClose={onClose}
+    >
+      {error && (
+        <FailureNotice failure={toApiFailure(error)} errorTitle="Failed to check whether the restart is safe" />
+      )}
+      {safety ? (
+        <QuorumChange before={safety.before} after={safety.after} />
+      ) : (
+        !error && <Skeleton className="h-32 w-full" />
+      )}
+      <Consequences
+        lines={[
+          ...(isLeader ? ['The replica transfers leadership before it restarts.'] : []),
+          'The replica returns its running jobs to the queue and is unavailable for a few seconds.',
+        ]}
+      />
+      {safety?.isSafe === false && (
+        <>
+          <Notice tone="warning" title="Restarting this replica is currently unsafe">
+            <p>{safety.reasons.join(' ')}</p>
+          </Notice>
+          <Checkbox checked={isForced} onChange={setIsForced}>
+            <span className="font-medium">Restart anyway</span>
+          </Checkbox>
+        </>
+      )}
+    </ConfirmDialog>
+  );
+};

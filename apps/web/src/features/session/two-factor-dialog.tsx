@@ -1,0 +1,157 @@
+'use client';
+
+import { ConfirmTwoFactorInputSchema, StartTwoFactorInputSchema } from '@quorate/core/api/access';
+import { useId } from 'react';
+import { FailureNotice } from '../../components/failure-notice';
+import { FormText } from '../../components/form/fields';
+import { Form } from '../../components/form/form';
+import { useApiForm } from '../../components/form/use-api-form';
+import { QrCode } from '../../components/qr-code';
+import { useSession } from '../../lib/session/session-context';
+import { useChange } from '../../lib/use-change';
+import { Button } from '../../ui/button';
+import { CopyBlock } from '../../ui/copy-block';
+import { Dialog } from '../../ui/dialog';
+import { toSignInCode } from './sign-in-code';
+
+/**
+ * The action of the dialog: enable 2FA (`begin`), regenerate the recovery codes (`codes`) or disable 2FA (`remove`).
+ */
+export type TwoFactorAction = 'begin' | 'codes' | 'remove';
+
+const labels = {
+  begin: {
+    title: 'Enable two-factor authentication',
+    what: 'Failed to enable two-factor authentication',
+    button: 'Continue',
+  },
+  codes: { title: 'Regenerate recovery codes', what: 'Failed to regenerate the recovery codes', button: 'Regenerate' },
+  remove: {
+    title: 'Disable two-factor authentication?',
+    what: 'Failed to disable two-factor authentication',
+    button: 'Disable',
+  },
+} as const satisfies Record<TwoFactorAction, object>;
+
+type TwoFactorDialogProps = {
+  readonly action: TwoFactorAction;
+  readonly userName: string;
+  readonly onClose: () => void;
+};
+
+/**
+ * Enables or disables two-factor authentication, or regenerates the recovery codes. Every action asks for the password.
+ * Enabling then shows a QR code and asks for a TOTP code. New recovery codes are shown once.
+ */
+export const TwoFactorDialog = ({ action, userName, onClose }: TwoFactorDialogProps) => {
+  const { account, session: sessionApi } = useSession().api;
+  const session = useSession();
+  const formId = useId();
+  /** Refreshes the session, whose copy of the user is otherwise updated only at the next renewal. */
+  const refresh = async (): Promise<void> => session.accept(await sessionApi.refresh.mutate());
+  const enable = useChange({
+    run: (input: { password: string }, idempotency) => account.enableTwoFactor.mutate(input, idempotency),
+  });
+  const confirm = useChange({
+    run: (input: { code: string }, idempotency) => account.confirmTwoFactor.mutate(input, idempotency),
+  });
+  const regenerateCodes = useChange({
+    run: (input: { password: string }, idempotency) => account.newRecoveryCodes.mutate(input, idempotency),
+  });
+  const remove = useChange({
+    run: (input: { password: string }, idempotency) => account.disableTwoFactor.mutate(input, idempotency),
+  });
+  const changes = { begin: enable, codes: regenerateCodes } as const;
+  const codes = confirm.data?.recoveryCodes ?? regenerateCodes.data?.recoveryCodes ?? null;
+  const close = (): void => {
+    onClose();
+    // A failure is ignored. Only the Enabled/Disabled badge depends on this refresh, and the next renewal also updates
+    // it.
+    if (confirm.isSuccess || remove.isSuccess) void refresh().catch(() => undefined);
+  };
+
+  const { form, control } = useApiForm({
+    schema: enable.data ? ConfirmTwoFactorInputSchema : StartTwoFactorInputSchema,
+    defaultValues: { password: '', code: '' },
+    toInput: ({ password, code }) => ({ password, code: toSignInCode(code) }),
+  });
+  const submit = ({ password, code }: { password: string; code: string }): void => {
+    if (enable.data) confirm.mutate({ code });
+    else if (action === 'remove')
+      remove.mutate({ password }, { onSuccess: () => void refresh().then(onClose, onClose) });
+    else changes[action].mutate({ password });
+  };
+  const isBusy = enable.isPending || confirm.isPending || regenerateCodes.isPending || remove.isPending;
+  const failure = confirm.failure ?? enable.failure ?? regenerateCodes.failure ?? remove.failure;
+
+  if (codes !== null) {
+    return (
+      <Dialog
+        open
+        sticky
+        onClose={close}
+        title="Recovery codes"
+        description="If you lose your authenticator app, you can use each of these codes once to sign in. The codes are shown only now. Store them in a safe place, separate from your phone."
+        footer={
+          <Button variant="primary" onClick={close}>
+            Done
+          </Button>
+        }
+      >
+        <CopyBlock label="Recovery codes" text={codes.join('\n')} />
+      </Dialog>
+    );
+  }
+  return (
+    <Dialog
+      open
+      alert={action === 'remove'}
+      onClose={onClose}
+      title={labels[action].title}
+      description={action === 'remove' ? 'You will be able to sign in with your password alone.' : undefined}
+      footer={
+        <>
+          <Button onClick={onClose}>Cancel</Button>
+          <Button type="submit" form={formId} variant={action === 'remove' ? 'danger' : 'primary'} busy={isBusy}>
+            {enable.data ? 'Confirm' : labels[action].button}
+          </Button>
+        </>
+      }
+    >
+      {failure && <FailureNotice failure={failure} errorTitle={labels[action].what} />}
+      <Form form={form} id={formId} className="flex flex-col gap-4" isBlocked={isBusy} onSubmit={submit}>
+        {enable.data ? (
+          <>
+            <p>Scan the QR code with an authenticator app, then enter the six-digit code that the app shows.</p>
+            <QrCode text={enable.data.uri} label={`TOTP secret for ${userName}`} />
+            <CopyBlock
+              label="Secret"
+              text={enable.data.secret}
+              hint="enter it manually if you cannot scan the QR code"
+            />
+            <FormText
+              control={control}
+              name="code"
+              label="Code"
+              inputName="code"
+              inputMode="numeric"
+              autoComplete="one-time-code"
+              required
+              mono
+            />
+          </>
+        ) : (
+          <FormText
+            control={control}
+            name="password"
+            label="Password"
+            type="password"
+            inputName="password"
+            autoComplete="current-password"
+            required
+          />
+        )}
+      </Form>
+    </Dialog>
+  );
+};

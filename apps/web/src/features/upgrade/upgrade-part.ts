@@ -1,4 +1,0 @@
-import { createLazyPart } from '../../lib/lazy-part';
-
-/** Below the members, and not needed for the first paint. */
-export const upgradePanel = createLazyPart(() => import('./upgrade-panel').then((file) => file.UpgradePanel));

@@ -1,0 +1,34 @@
+import { describe, expect, it } from 'vitest';
+import { listBackupDestinations } from './backup-destinations';
+
+const createPool = (name: string, ...nodes: string[]) => ({
+  name,
+  isShared: name !== 'local',
+  nodes: nodes.map((node) => ({ node, state: 'ready' as const })),
+});
+
+describe('listBackupDestinations', () => {
+  it('prefers the object store', () => {
+    const [first] = listBackupDestinations('n1', { hasObjectStore: true, pools: [createPool('local', 'n1', 'n2')] });
+    expect(first?.input).toEqual({ to: 'object-store' });
+  });
+
+  it("lets the daemon choose another node, and lists the VM's own node last", () => {
+    const destinations = listBackupDestinations('n1', {
+      hasObjectStore: false,
+      pools: [createPool('local', 'n1', 'n2')],
+    });
+    expect(destinations.map(({ value }) => value)).toEqual(['automatic', 'n2/local', 'n1/local']);
+  });
+
+  it('names a pool explicitly when the cluster has one node and no object store', () => {
+    const destinations = listBackupDestinations('n1', {
+      hasObjectStore: false,
+      pools: [createPool('local', 'n1'), createPool('nfs', 'n1')],
+    });
+    expect(destinations).toMatchObject([
+      { input: { to: 'node', node: 'n1', pool: 'nfs' }, isOnSameNode: false },
+      { input: { to: 'node', node: 'n1', pool: 'local' }, isOnSameNode: true },
+    ]);
+  });
+});

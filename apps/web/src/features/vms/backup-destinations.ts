@@ -1,0 +1,61 @@
+/** Lists the places where a VM backup can be stored. */
+import type { Pool } from '@quorate/core/api/pools';
+
+export type BackupDestination = {
+  /** Identifies the destination in a select field. */
+  readonly value: string;
+  readonly label: string;
+  /** The fields to add to the request that creates the backup. */
+  readonly input: { readonly to?: 'object-store' | 'node'; readonly node?: string; readonly pool?: string };
+  /** Whether a disk failure on the VM's node would destroy the backup too. */
+  readonly isOnSameNode: boolean;
+};
+
+type Storage = {
+  readonly hasObjectStore: boolean;
+  readonly pools: readonly (Pick<Pool, 'name' | 'isShared'> & {
+    readonly nodes: readonly Pick<Pool['nodes'][number], 'node' | 'state'>[];
+  })[];
+};
+
+/**
+ * Lists the destinations for a backup of a VM that runs on `vmNode`, safest first. The first destination is the
+ * default.
+ *
+ * "Automatic" leaves the choice to the daemon. It is offered only without an object store, and only if another node has
+ * its local pool ready.
+ */
+export const listBackupDestinations = (
+  vmNode: string,
+  { hasObjectStore, pools }: Storage,
+): readonly BackupDestination[] => {
+  const poolDestinations = pools.flatMap(({ name: pool, isShared, nodes }) =>
+    nodes
+      .filter(({ state }) => state === 'ready')
+      .map(
+        ({ node }): BackupDestination => ({
+          value: `${node}/${pool}`,
+          label: `Pool ${pool} on ${node}${isShared ? ' (shared)' : ''}`,
+          input: { to: 'node', node, pool },
+          isOnSameNode: node === vmNode && !isShared,
+        }),
+      ),
+  );
+  const hasOtherNode = pools.some(
+    ({ name, nodes }) => name === 'local' && nodes.some(({ node, state }) => node !== vmNode && state === 'ready'),
+  );
+  const objectStore: BackupDestination = {
+    value: 'object-store',
+    label: 'Object store (S3)',
+    input: { to: 'object-store' },
+    isOnSameNode: false,
+  };
+  const automatic: BackupDestination = {
+    value: 'automatic',
+    label: 'Automatic (another node with the most free space)',
+    input: {},
+    isOnSameNode: false,
+  };
+  const preferred = hasObjectStore ? [objectStore] : hasOtherNode ? [automatic] : [];
+  return [...preferred, ...poolDestinations.toSorted((a, b) => Number(a.isOnSameNode) - Number(b.isOnSameNode))];
+};

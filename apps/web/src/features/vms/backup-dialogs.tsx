@@ -1,0 +1,200 @@
+'use client';
+
+// The dialogs that create, schedule, restore and delete VM backups. The backups panel opens them.
+
+import { PutScheduleInputSchema } from '@quorate/core/api/schedules';
+import type { VM_BACKUP_KIND, VmBackup, VmBackupTask } from '@quorate/core/api/vm-backups';
+import { RestoreVmBackupInputSchema, TakeVmBackupInputSchema } from '@quorate/core/api/vm-backups';
+import type { Vm } from '@quorate/core/api/vms';
+import { Archive, ArchiveRestore, CalendarClock, Trash2 } from 'lucide-react';
+import type { z } from 'zod';
+import { vmPagePath } from '../../components/compute-components';
+import { ConfirmDialog } from '../../components/confirm-dialog';
+import { FormCheckbox, FormSelect, FormText } from '../../components/form/fields';
+import { FormDialog, NameField } from '../../components/form/form-dialog';
+import { toOptional } from '../../components/form/form-rules';
+import { useApiForm } from '../../components/form/use-api-form';
+import { usePageContext } from '../../components/page-context';
+import { TimeText } from '../../components/time-text';
+import { useApi } from '../../lib/api-context';
+import { useComputeChange } from '../../lib/compute-queries';
+import { navigate } from '../../lib/navigate';
+import { DestinationField, useBackupDestination } from './use-backup-destination';
+import { PlacementFields } from './vm-fields';
+
+/**
+ * The job kind of a VM backup. The value is repeated here so that the page does not have to load the schemas in the
+ * module that defines `VM_BACKUP_KIND`.
+ */
+export const BACKUP_KIND: typeof VM_BACKUP_KIND = 'vm.backup';
+const DAYS = [
+  { value: '*', label: 'Every day' },
+  { value: '1-5', label: 'Monday to Friday' },
+  { value: '0', label: 'Every Sunday' },
+];
+
+type VmProps = { readonly vm: Vm; readonly onClose: () => void };
+
+/** A dialog that backs up a VM now, to a destination that the user chooses. */
+export const CreateBackupDialog = ({
+  vm,
+  onStarted,
+  onClose,
+}: VmProps & { readonly onStarted: (task: VmBackupTask) => void }) => {
+  const api = useApi();
+  const destination = useBackupDestination(vm);
+  const { form } = useApiForm({
+    schema: TakeVmBackupInputSchema,
+    defaultValues: { destination: '' },
+    toInput: (values) => ({ vm: vm.name, ...destination.toInput(values.destination) }),
+  });
+  const create = useComputeChange({
+    run: (input: z.input<typeof TakeVmBackupInputSchema>, idempotency) =>
+      api.vmBackups.create.mutate(input, idempotency),
+    onSuccess: onStarted,
+  });
+  return (
+    <FormDialog
+      form={form}
+      title={`Back up ${vm.name}`}
+      description="A running VM keeps running during the backup. Afterward, Quorate verifies the backup by booting a temporary copy without network access."
+      verb="Create backup"
+      icon={Archive}
+      incompleteReason={destination.blockedReason}
+      change={create}
+      errorTitle="Failed to start the backup"
+      onSubmit={(input) => create.mutate(input, { onSuccess: onClose })}
+      onClose={onClose}
+    >
+      <DestinationField {...destination} />
+    </FormDialog>
+  );
+};
+
+/** A dialog that creates or replaces the schedule `backup-<VM name>`, in the browser's time zone. */
+export const ScheduleBackupsDialog = ({ vm, onClose }: VmProps) => {
+  const api = useApi();
+  const { name } = vm;
+  const destination = useBackupDestination(vm);
+  const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
+  const schedule = `backup-${name}`;
+  const { form, control } = useApiForm({
+    schema: PutScheduleInputSchema,
+    defaultValues: { days: '*', time: '03:00', destination: '' },
+    toInput: (values) => {
+      const [hour, minute] = values.time.split(':').map(Number);
+      const job = { kind: BACKUP_KIND, payload: { vm: name, ...destination.toInput(values.destination) } };
+      return {
+        name: schedule,
+        timing: { cron: `${minute} ${hour} * * ${values.days}`, zone },
+        job,
+        overlap: 'skip' as const,
+      };
+    },
+    check: ({ time }) => ({ time: time === '' ? 'Enter a time.' : null }),
+  });
+  const put = useComputeChange({
+    run: (input: z.input<typeof PutScheduleInputSchema>, idempotency) => api.schedules.put.mutate(input, idempotency),
+    onSuccess: onClose,
+  });
+  return (
+    <FormDialog
+      form={form}
+      title={`Schedule backups of ${name}`}
+      description={`This creates or replaces the schedule ${schedule}. You can edit, pause or delete the schedule on the Schedules tab of the Jobs page.`}
+      verb="Save schedule"
+      icon={CalendarClock}
+      incompleteReason={destination.blockedReason}
+      change={put}
+      errorTitle="Failed to save the schedule"
+      onSubmit={(input) => put.mutate(input)}
+      onClose={onClose}
+    >
+      <div className="grid grid-cols-2 gap-3">
+        <FormSelect control={control} name="days" label="Days" options={DAYS} />
+        <FormText control={control} name="time" label="Time" type="time" required hint={zone} />
+      </div>
+      <DestinationField {...destination} />
+    </FormDialog>
+  );
+};
+
+type Props = { readonly backup: VmBackup; readonly onClose: () => void };
+
+/** A dialog that restores a backup as a new VM, and then opens the page of that VM. */
+export const RestoreBackupDialog = ({ backup: { id, vm, isAuthenticated }, onClose }: Props) => {
+  const api = useApi();
+  const { form, control } = useApiForm({
+    schema: RestoreVmBackupInputSchema,
+    defaultValues: { as: `${vm.slice(0, 31)}-restored`, node: '', pool: '', start: false, allowUnauthenticated: false },
+    toInput: ({ as, node, pool, start, allowUnauthenticated }) => ({
+      id,
+      as,
+      start,
+      node: toOptional(node),
+      pool: toOptional(pool),
+      allowUnauthenticated: allowUnauthenticated || undefined,
+    }),
+  });
+  const restore = useComputeChange({
+    run: (input: z.input<typeof RestoreVmBackupInputSchema>, idempotency) =>
+      api.vmBackups.restore.mutate(input, idempotency),
+    onSuccess: ({ name }) => navigate(vmPagePath(name)),
+  });
+  return (
+    <FormDialog
+      form={form}
+      title={`Restore a backup of ${vm}`}
+      description="The backup is restored as a new VM with new MAC and IP addresses. Existing VMs are not changed."
+      verb="Restore"
+      icon={ArchiveRestore}
+      change={restore}
+      errorTitle="Failed to restore the backup"
+      onSubmit={(input) => restore.mutate(input)}
+      onClose={onClose}
+    >
+      <NameField control={control} name="as" label="Name of the new VM" />
+      <PlacementFields defaultPoolLabel="Default (the node's local pool)" />
+      <FormCheckbox control={control} name="start">
+        Start the new VM
+      </FormCheckbox>
+      {!isAuthenticated && (
+        <FormCheckbox control={control} name="allowUnauthenticated">
+          Restore this backup even though it has no valid signature. Anyone with write access to the backup storage
+          could have created it.
+        </FormCheckbox>
+      )}
+    </FormDialog>
+  );
+};
+
+/** A dialog that asks for confirmation and then starts the job that deletes a backup. */
+export const DeleteBackupDialog = ({
+  backup: { id, vm, takenAt },
+  onStarted,
+  onClose,
+}: Props & { readonly onStarted: (task: VmBackupTask) => void }) => {
+  const api = useApi();
+  const remove = useComputeChange({
+    run: (_input: undefined, idempotency) => api.vmBackups.delete.mutate({ id, confirm: vm }, idempotency),
+    onSuccess: onStarted,
+  });
+  return (
+    <ConfirmDialog
+      title={`Delete a backup of ${vm}?`}
+      name={vm}
+      verb="Delete backup"
+      icon={Trash2}
+      disabledReason={usePageContext().disabledReasonFor('operator')}
+      busy={remove.isPending}
+      failure={remove.failure}
+      errorTitle="Failed to delete the backup"
+      onConfirm={() => remove.mutate(undefined, { onSuccess: onClose })}
+      onClose={onClose}
+    >
+      <p>
+        The backup from <TimeText at={takenAt} /> will be permanently deleted.
+      </p>
+    </ConfirmDialog>
+  );
+};

@@ -1,0 +1,193 @@
+'use client';
+
+// The Serial console and VNC console tabs of a VM. The terminal and the VNC viewer are loaded on demand.
+
+import { roleAllows } from '@quorate/core/access/role-allows';
+import type { VmConsoleInput } from '@quorate/core/api/vm-console';
+import type { Vm } from '@quorate/core/api/vms';
+import { KeyRound, Maximize } from 'lucide-react';
+import { type ComponentProps, type KeyboardEvent, Suspense, useRef, useState } from 'react';
+import { Code } from '../../components/compute-components';
+import { usePreloadDialogs } from '../../components/lazy-dialog';
+import { usePageContext } from '../../components/page-context';
+import { createLazyComponent } from '../../lib/lazy-component';
+import { Button } from '../../ui/button';
+import { Checkbox } from '../../ui/checkbox';
+import { CopyButton } from '../../ui/copy-button';
+import { Empty } from '../../ui/empty';
+import { IconButton } from '../../ui/icon-button';
+import { Panel } from '../../ui/panel';
+import { StatusLabel } from '../../ui/status-label';
+import type { CreatedVm } from './create-vm-dialog';
+import { describeRunningJob, isOff } from './describe-vm';
+import type { SerialConsole } from './serial-console';
+import type { ConsoleConnection } from './use-console';
+import type { VncConsole, VncConsoleHandle } from './vnc-console';
+
+const lazySerialConsole = createLazyComponent<ComponentProps<typeof SerialConsole>>(() =>
+  import('./serial-console').then((file) => file.SerialConsole),
+);
+const lazyVncConsole = createLazyComponent<ComponentProps<typeof VncConsole>>(() =>
+  import('./vnc-console').then((file) => file.VncConsole),
+);
+/** The number of consecutive connection failures that are retried without showing an error. */
+const MAX_SILENT_FAILURES = 2;
+
+type ConsoleKind = VmConsoleInput['kind'];
+
+/** Returns the reason why the console cannot be opened now, or null if it can be opened. */
+const getUnavailableReason = (vm: Vm, kind: ConsoleKind): string | null => {
+  const isUnavailable = vm.state === 'unknown' || (kind === 'vnc' && (isOff(vm) || vm.state === 'starting'));
+  if (!isUnavailable) return null;
+  if (vm.task) return `${describeRunningJob(vm.task.kind)}…`;
+  return vm.state === 'unknown'
+    ? `Waiting for node ${vm.node}. The console reconnects automatically when the node responds.`
+    : `${vm.name} is not running. Start the VM to use the VNC console.`;
+};
+
+const describeConnectionFailure = ({ failures, failure }: ConsoleConnection): string | null => {
+  if (failures <= MAX_SILENT_FAILURES) return null;
+  return failure
+    ? `${failure.message} Retrying…`
+    : 'Failed to connect to the console. Retrying… If you use a reverse proxy, it must support WebSockets.';
+};
+
+const describeEmptyConsole = (vm: Vm): string => {
+  if (vm.task) return `${describeRunningJob(vm.task.kind)}…`;
+  if (isOff(vm)) return `${vm.name} is not running. Start the VM to see its console output.`;
+  return 'The guest has not written anything to the serial console yet. Press Enter, or try the VNC console. Some guests do not use the serial port.';
+};
+
+/**
+ * Shows the serial or VNC console of a VM, with its connection state and, if the console is unavailable, the reason.
+ * `signIn` holds the credentials of a VM that was just created.
+ */
+export const ConsolePanel = ({
+  vm,
+  kind,
+  signIn,
+}: {
+  readonly vm: Vm;
+  readonly kind: ConsoleKind;
+  readonly signIn: CreatedVm['signIn'];
+}) => {
+  const { disabledReason, disabledReasonFor, currentUser } = usePageContext();
+  usePreloadDialogs(lazySerialConsole, lazyVncConsole);
+  const [connection, setConnection] = useState<ConsoleConnection>({ isOpen: false, failures: 0, failure: null });
+  const [hasOutput, setHasOutput] = useState(false);
+  const [isScreenReaderMode, setIsScreenReaderMode] = useState(false);
+  const viewer = useRef<VncConsoleHandle>(null);
+  const container = useRef<HTMLDivElement>(null);
+  const keyboardHint = useRef<HTMLParagraphElement>(null);
+  const title = kind === 'serial' ? 'Serial console' : 'VNC console';
+  if (!roleAllows(currentUser.role, 'operator'))
+    return (
+      <Panel title={title}>
+        <Empty icon={KeyRound} title="Console access requires the operator role">
+          <p>{disabledReasonFor('operator')}</p>
+        </Empty>
+      </Panel>
+    );
+  const unavailableReason = getUnavailableReason(vm, kind) ?? disabledReason;
+  const consoleProps = { vm, canConnect: unavailableReason === null, onConnectionChange: setConnection };
+  const connectedMessage = kind === 'serial' && !hasOutput ? describeEmptyConsole(vm) : null;
+  const statusMessage = connection.isOpen
+    ? connectedMessage
+    : (unavailableReason ?? describeConnectionFailure(connection) ?? 'Connecting…');
+  /** Handles Ctrl+], which moves the keyboard focus out of the console. */
+  const releaseKeyboard = (event: KeyboardEvent): void => {
+    if (!event.ctrlKey || event.altKey || (event.key !== ']' && event.code !== 'BracketRight')) return;
+    event.preventDefault();
+    event.stopPropagation();
+    keyboardHint.current?.focus();
+  };
+  const onOutput = (): void => {
+    // Focus the terminal on the first output, unless the user has already focused another control.
+    if (!hasOutput && document.activeElement?.matches('body, main'))
+      container.current?.querySelector('textarea')?.focus({ preventScroll: true });
+    setHasOutput(true);
+  };
+  const actions = (
+    <>
+      {kind === 'serial' ? (
+        <span className="text-xs text-soft">
+          <Checkbox checked={isScreenReaderMode} onChange={setIsScreenReaderMode}>
+            Screen reader mode
+          </Checkbox>
+        </span>
+      ) : (
+        <Button
+          size="small"
+          disabledReason={connection.isOpen ? null : 'The console is not connected.'}
+          onClick={() => viewer.current?.sendCtrlAltDel()}
+        >
+          Send Ctrl-Alt-Del
+        </Button>
+      )}
+      <IconButton
+        icon={Maximize}
+        label="Full screen"
+        onClick={() => void container.current?.requestFullscreen?.().catch(() => undefined)}
+      />
+    </>
+  );
+  return (
+    <Panel title={title} note={<ConnectionMark isOpen={connection.isOpen} />} actions={actions} flush>
+      {signIn && <GuestCredentials {...signIn} />}
+      <div
+        ref={container}
+        onKeyDownCapture={releaseKeyboard}
+        className="relative h-[max(22rem,100dvh-23rem)] overflow-hidden bg-[#000] p-2 -outline-offset-2 outline-accent focus-within:outline-2"
+      >
+        <Suspense>
+          {kind === 'serial' ? (
+            <lazySerialConsole.Component
+              {...consoleProps}
+              isScreenReaderMode={isScreenReaderMode}
+              onOutput={onOutput}
+            />
+          ) : (
+            <lazyVncConsole.Component {...consoleProps} ref={viewer} />
+          )}
+        </Suspense>
+        <div
+          role="status"
+          className="pointer-events-none absolute inset-0 z-10 grid items-start justify-items-center px-6 pt-16"
+        >
+          {statusMessage && (
+            <p className="max-w-md rounded-lg border border-line bg-surface px-4 py-3 text-center shadow-float">
+              {statusMessage}
+            </p>
+          )}
+        </div>
+      </div>
+      <p
+        ref={keyboardHint}
+        tabIndex={-1}
+        className="rounded-b-xl px-4 py-2 text-xs text-faint focus-visible:-outline-offset-2"
+      >
+        Click the console to type. All keys are then sent to the guest. Press <Code>Ctrl ]</Code> to release the
+        keyboard.
+      </p>
+    </Panel>
+  );
+};
+
+const ConnectionMark = ({ isOpen }: { readonly isOpen: boolean }) => (
+  <span role="status" aria-label="Connection" className="flex">
+    <StatusLabel tone={isOpen ? 'ok' : 'neutral'}>{isOpen ? 'connected' : 'not connected'}</StatusLabel>
+  </span>
+);
+
+/** Shows the generated password of a VM that was just created. */
+export const GuestCredentials = ({ user, password }: NonNullable<CreatedVm['signIn']>) =>
+  password !== undefined && (
+    <p className="flex flex-wrap items-center gap-x-1.5 border-b border-line px-4 py-2">
+      <KeyRound aria-hidden className="size-4 text-faint" /> Sign in as <Code>{user}</Code> with the password{' '}
+      <Code>{password}</Code>
+      <CopyButton text={password} description="the password" />
+      <span className="text-xs text-soft">
+        Save this password now. It cannot be shown again after you leave the VMs page.
+      </span>
+    </p>
+  );

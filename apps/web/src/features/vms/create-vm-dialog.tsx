@@ -1,0 +1,191 @@
+'use client';
+
+import type { Image } from '@quorate/core/api/images';
+import type { CloudInit } from '@quorate/core/api/vms';
+import { CreateVmInputSchema } from '@quorate/core/api/vms';
+import { Plus } from 'lucide-react';
+import { useFormContext } from 'react-hook-form';
+import { LINK_CLASSES } from '../../components/compute-components';
+import { FormCheckbox, FormSelect, FormText, FormTextArea } from '../../components/form/fields';
+import { FormDialog, NameField } from '../../components/form/form-dialog';
+import { useApiForm } from '../../components/form/use-api-form';
+import { PageLink } from '../../components/page-link';
+import { useApi } from '../../lib/api-context';
+import { useComputeChange, useNodes, usePools } from '../../lib/compute-queries';
+import {
+  createInitialDraft,
+  DISK_MESSAGE,
+  getImageDefaults,
+  getOvercommitWarnings,
+  MEMORY_MESSAGE,
+  supportsCloudInit,
+  toCreateInput,
+  type VmDraft,
+  validateNics,
+} from './vm-draft';
+import { HaField, NicFields, PlacementFields, SizeFields } from './vm-fields';
+
+/** A VM that was just created. `signIn` holds the guest's credentials, which the API cannot return later. */
+export type CreatedVm = {
+  readonly name: string;
+  readonly jobId: string;
+  readonly hasIso: boolean;
+  readonly signIn: CloudInit | undefined;
+};
+
+type CreateProps = {
+  readonly images: readonly Image[];
+  /** The names of existing VMs, which the suggested name avoids. */
+  readonly existingNames: readonly string[];
+  readonly onCreated: (createdVm: CreatedVm) => void;
+  readonly onClose: () => void;
+};
+
+const formatImageLabel = ({ name, format }: Image): string => {
+  if (name === 'tiny') return 'tiny (minimal boot sector for testing)';
+  if (name === 'tiny-linux') return 'tiny-linux (small Linux for testing)';
+  return format === 'iso' ? `${name} (installer ISO)` : name;
+};
+
+/** The Create VM dialog. Every field has a default, so the form can be submitted unchanged. */
+export const CreateVmDialog = ({ images, existingNames, onCreated, onClose }: CreateProps) => {
+  const api = useApi();
+  const readyImages = images.filter(({ phase }) => phase === 'ready');
+  const findImage = (name: string) => readyImages.find((candidate) => candidate.name === name);
+  const {
+    form,
+    control,
+    values: draft,
+  } = useApiForm({
+    schema: CreateVmInputSchema,
+    defaultValues: createInitialDraft(readyImages, existingNames),
+    toInput: (values) => toCreateInput(values, findImage(values.image)),
+    fields: {
+      memoryBytes: 'memoryMib',
+      diskBytes: 'diskGib',
+      'cloudInit.user': 'user',
+      'cloudInit.password': 'password',
+      'cloudInit.sshKeys': 'sshKeys',
+    },
+    messages: { memoryMib: MEMORY_MESSAGE, diskGib: DISK_MESSAGE },
+  });
+  const image = findImage(draft.image);
+  const applyImageSizes = (name: string): void => {
+    const { memoryMib, diskGib } = getImageDefaults(findImage(name));
+    form.setValue('memoryMib', memoryMib);
+    form.setValue('diskGib', diskGib);
+  };
+  const nodes = useNodes().data?.nodes ?? [];
+  const pools = usePools().data?.pools ?? [];
+  const pool = pools.find(({ name, isShared }) => (draft.pool === '' ? isShared : name === draft.pool));
+  const create = useComputeChange({
+    run: (input: ReturnType<typeof toCreateInput>, idempotency) => api.vms.create.mutate(input, idempotency),
+    onSuccess: ({ name, jobId }, { cloudInit, iso }) =>
+      onCreated({ name, jobId, hasIso: iso !== undefined, signIn: cloudInit }),
+    gcTime: 0,
+  });
+  return (
+    <FormDialog
+      form={form}
+      title="Create VM"
+      verb={draft.start ? 'Create and start' : 'Create'}
+      icon={Plus}
+      incompleteReason={validateNics(draft.nics)}
+      change={create}
+      errorTitle="Failed to create the VM"
+      onSubmit={(input) => create.mutate(input)}
+      onClose={onClose}
+    >
+      <NameField control={control} name="name" />
+      <div className="flex flex-col gap-1">
+        <FormSelect
+          control={control}
+          name="image"
+          label="Image"
+          options={[
+            ...readyImages.map((readyImage) => ({ value: readyImage.name, label: formatImageLabel(readyImage) })),
+            { value: '', label: 'None (empty disk)' },
+          ]}
+          onValue={applyImageSizes}
+        />
+        <p className="text-xs text-faint">
+          To use Debian, Ubuntu or another operating system,{' '}
+          <PageLink href="/images?new=1" className={LINK_CLASSES}>
+            add its image
+          </PageLink>{' '}
+          first.
+        </p>
+      </div>
+      <div className="grid grid-cols-2 items-start gap-3 sm:grid-cols-3">
+        <SizeFields />
+        <FormText
+          control={control}
+          name="diskGib"
+          label="Disk (GiB)"
+          type="number"
+          min={0.001}
+          step="any"
+          placeholder="Image size"
+        />
+      </div>
+      <p role="status" className="text-xs text-warning empty:hidden">
+        {getOvercommitWarnings(draft, { nodes, pools }).join(' ')}
+      </p>
+      {supportsCloudInit(image) && <UserFields />}
+      <details>
+        <summary className="w-fit rounded-sm font-medium text-accent select-none">
+          Node, storage, network, SSH keys and HA
+        </summary>
+        <div className="mt-3 flex flex-col gap-3">
+          <PlacementFields
+            defaultPoolLabel={
+              draft.ha ? 'Automatic (shared pool with the most free space)' : "Default (the node's local pool)"
+            }
+          />
+          <NicFields />
+          {supportsCloudInit(image) && (
+            <FormTextArea
+              control={control}
+              name="sshKeys"
+              label="SSH keys"
+              rows={2}
+              hint="Enter one public key per line."
+            />
+          )}
+          <HaField pool={pool} />
+          <FormCheckbox control={control} name="start">
+            Start the VM after creating it
+          </FormCheckbox>
+        </div>
+      </details>
+    </FormDialog>
+  );
+};
+
+const UserFields = () => {
+  const { control } = useFormContext<VmDraft>();
+  return (
+    <div className="grid grid-cols-2 gap-3">
+      <FormText
+        control={control}
+        name="user"
+        label="User"
+        mono
+        autoComplete="off"
+        autoCapitalize="none"
+        hint="Created by cloud-init. Use up to 32 lowercase letters, digits, _ and -."
+      />
+      <FormText
+        control={control}
+        name="password"
+        label="Password"
+        mono
+        maxLength={128}
+        autoComplete="off"
+        autoCapitalize="none"
+        spellCheck={false}
+        hint="The password will be shown once more after the VM is created."
+      />
+    </div>
+  );
+};

@@ -1,0 +1,157 @@
+/**
+ * Pure functions and tables that provide the dashboard's text about a VM: its state, why an action is unavailable, and
+ * how it is protected if its node fails.
+ */
+import type { Pool } from '@quorate/core/api/pools';
+import type { Vm } from '@quorate/core/api/vms';
+import type { TaskKindName } from '@quorate/core/compute/task-kinds';
+import type { VmState } from '@quorate/core/compute/vm';
+import type { Tone } from '../../ui/tone';
+
+type StateDisplay = {
+  readonly label: string;
+  readonly tone: Tone;
+  /** For a state that needs the user's attention: what the state means and what to do. */
+  readonly meaning?: string;
+};
+
+/** The label, color and explanation of each VM state. */
+export const VM_STATE_DISPLAY: Readonly<Record<VmState, StateDisplay>> = {
+  running: { label: 'running', tone: 'ok' },
+  starting: { label: 'starting', tone: 'info' },
+  migrating: { label: 'migrating', tone: 'info' },
+  paused: { label: 'paused', tone: 'info' },
+  stopped: { label: 'stopped', tone: 'neutral' },
+  'powered-off': { label: 'powered off', tone: 'neutral' },
+  crashed: {
+    label: 'crashed',
+    tone: 'critical',
+    meaning:
+      "The VM's QEMU process exited unexpectedly. Start the VM again. Its disks are in the same state as after a power failure.",
+  },
+  panicked: {
+    label: 'panicked',
+    tone: 'critical',
+    meaning: 'The guest kernel panicked. Check the console for the cause, then reset the VM.',
+  },
+  'out-of-space': {
+    label: 'out of space',
+    tone: 'critical',
+    meaning:
+      'The VM is paused because its storage pool is full. No data is lost. Free up space and resume the VM, or migrate the VM to another pool.',
+  },
+  'io-error': {
+    label: 'disk error',
+    tone: 'critical',
+    meaning: 'The VM is paused because of a disk I/O error. Fix the storage, then resume the VM.',
+  },
+  unresponsive: {
+    label: 'unresponsive',
+    tone: 'warning',
+    meaning: "The VM's QEMU process is running but not responding. If this continues, power off the VM.",
+  },
+  unknown: {
+    label: 'unknown',
+    tone: 'warning',
+    meaning:
+      'The VM may still be running. VMs keep running when the Quorate daemon on their node is stopped or unreachable.',
+  },
+};
+
+/** For each kind of job: what to show while it runs, and the phrase that completes "Failed to …". */
+const JOB_LABELS: Readonly<Record<string, readonly [inProgress: string, infinitive: string]>> = {
+  'vm.create': ['Creating', 'create the VM'],
+  'vm.edit': ['Updating', 'update the VM'],
+  'vm.start': ['Starting', 'start the VM'],
+  'vm.stop': ['Stopping', 'stop the VM'],
+  'vm.reboot': ['Rebooting', 'reboot the VM'],
+  'vm.reset': ['Resetting', 'reset the VM'],
+  'vm.pause': ['Pausing', 'pause the VM'],
+  'vm.resume': ['Resuming', 'resume the VM'],
+  'vm.grow': ['Resizing a disk', 'resize a disk'],
+  'vm.snapshot': ['Creating a snapshot', 'create a snapshot'],
+  'vm.revert': ['Reverting to a snapshot', 'revert to a snapshot'],
+  'vm.delete-snapshot': ['Deleting a snapshot', 'delete a snapshot'],
+  'vm.clone': ['Cloning', 'clone the VM'],
+  'vm.restore': ['Restoring', 'restore the VM'],
+  'vm.move': ['Migrating', 'migrate the VM'],
+  'vm.delete': ['Deleting', 'delete the VM'],
+} satisfies Record<TaskKindName, readonly [string, string]>;
+
+const getJobLabels = (kind: string) => JOB_LABELS[kind] ?? [kind, `run the job ${kind}`];
+
+/** Returns the text to show while a job runs, such as "Starting" for `vm.start`. */
+export const describeRunningJob = (kind: string): string => getJobLabels(kind)[0];
+
+/** Returns the title for a failed job, such as "Failed to start the VM" for `vm.start`. */
+export const describeFailedJob = (kind: string): string => `Failed to ${getJobLabels(kind)[1]}`;
+
+/** Returns whether the VM is stopped, powered off or crashed. */
+export const isOff = ({ state }: Pick<Vm, 'state'>): boolean =>
+  state === 'stopped' || state === 'powered-off' || state === 'crashed';
+
+/** An operation that a user can request on a VM. `shutdown` is graceful, whereas `stop` powers the VM off. */
+export type VmOperation =
+  | 'start'
+  | 'shutdown'
+  | 'reboot'
+  | 'stop'
+  | 'reset'
+  | 'pause'
+  | 'resume'
+  | 'edit'
+  | 'resize'
+  | 'snapshot'
+  | 'clone'
+  | 'migrate'
+  | 'delete';
+
+/** Creates a check that returns `reason` unless the VM is in one of `states`. */
+const requireState =
+  (states: readonly VmState[], reason: string) =>
+  ({ state }: Pick<Vm, 'state'>): string | null =>
+    states.includes(state) ? null : reason;
+
+const STATE_CHECKS: Partial<Record<VmOperation, (vm: Pick<Vm, 'state'>) => string | null>> = {
+  start: (vm) => (isOff(vm) ? null : 'The VM has already been started.'),
+  stop: (vm) => (isOff(vm) ? 'The VM is not running.' : null),
+  shutdown: requireState(['running'], 'The VM is not running.'),
+  reboot: requireState(['running'], 'The VM is not running.'),
+  reset: requireState(['running', 'paused', 'panicked'], 'The VM is not running.'),
+  pause: requireState(['running'], 'The VM is not running.'),
+  resume: requireState(['paused', 'out-of-space', 'io-error'], 'The VM is not paused.'),
+  clone: (vm) => (isOff(vm) ? null : 'Shut down the VM before cloning it.'),
+};
+
+/** Returns the reason why the operation is not possible on the VM now, or null if it is possible. */
+export const getBlockedReason = (
+  vm: Pick<Vm, 'ha' | 'node' | 'state' | 'task'>,
+  operation: VmOperation,
+): string | null => {
+  // A VM can be powered off even while another job is running.
+  if (vm.task !== null && operation !== 'stop')
+    return `The VM is busy (${describeRunningJob(vm.task.kind).toLowerCase()}). Wait for the job to finish, or cancel it.`;
+  if (vm.state === 'unknown')
+    return operation === 'delete' || (operation === 'stop' && vm.ha)
+      ? null
+      : `Node ${vm.node} is not reporting the state of this VM.`;
+  return STATE_CHECKS[operation]?.(vm) ?? null;
+};
+
+const describeFileLocking = ({ name, supportsLocks }: Pick<Pool, 'name' | 'supportsLocks'>): string => {
+  if (supportsLocks === true)
+    return `File locking works between nodes on pool ${name}, which adds a second layer of protection.`;
+  if (supportsLocks === false)
+    return `File locking does not work between nodes on pool ${name}, so self-fencing is the only protection.`;
+  return `File locking between nodes has not been tested on pool ${name}.`;
+};
+
+/**
+ * Explains what prevents an HA VM in this pool from running on two nodes at once, and the limits of that protection.
+ */
+export const describeFencing = (pool: Pick<Pool, 'name' | 'isShared' | 'supportsLocks'> | undefined): string => {
+  if (!pool?.isShared)
+    return "High availability requires a shared storage pool, so that another node can access the VM's disks.";
+  const locks = describeFileLocking(pool);
+  return `A node that loses contact with the cluster powers off its HA VMs before another node starts them (self-fencing). HA VMs therefore also stop if the cluster has no quorum for about 20 seconds. ${locks} There is no power or storage fencing, so a node that freezes and then resumes may briefly write to the VM's disks.`;
+};

@@ -1,0 +1,289 @@
+'use client';
+
+// The content of the Images page: the list of disk images and ISOs, and the dialogs that add and delete them.
+
+import type { Image, ImageTask } from '@quorate/core/api/images';
+import { AddImageInputSchema } from '@quorate/core/api/images';
+import { Disc, Plus, Trash2 } from 'lucide-react';
+import { useEffect, useRef, useState } from 'react';
+import { ColumnHeads, JobNotice, RowButton, VmLinks } from '../../components/compute-components';
+import { ConfirmDialog } from '../../components/confirm-dialog';
+import { FormSegmented, FormText } from '../../components/form/fields';
+import { FormDialog } from '../../components/form/form-dialog';
+import { useApiForm } from '../../components/form/use-api-form';
+import { ListState } from '../../components/list-state';
+import { usePageContext } from '../../components/page-context';
+import { RelativeTime } from '../../components/time-text';
+import { UploadProgress, useUpload } from '../../components/upload';
+import { useApi } from '../../lib/api-context';
+import { useComputeChange, useImages } from '../../lib/compute-queries';
+import { formatBytes, formatPlural } from '../../lib/format';
+import { useOpenDialog } from '../../lib/use-query-params';
+import { Button } from '../../ui/button';
+import { FileField } from '../../ui/file-field';
+import { Panel } from '../../ui/panel';
+import { StatusLabel } from '../../ui/status-label';
+import { ActionsCell, Cell, RowHead, Table } from '../../ui/table';
+import type { Tone } from '../../ui/tone';
+
+const PHASES = {
+  ready: ['ready', 'ok'],
+  importing: ['importing', 'info'],
+  deleting: ['deleting', 'info'],
+  failed: ['failed', 'critical'],
+} as const satisfies Record<Image['phase'], readonly [string, Tone]>;
+const SOURCES = [
+  { value: 'file', label: 'Upload a file' },
+  { value: 'url', label: 'Download from a URL' },
+] as const;
+
+/** Lists the images from which VMs are created, with the progress of running imports and deletions. */
+export const ImagesPanel = () => {
+  const disabledReason = usePageContext().disabledReasonFor('operator');
+  const query = useImages();
+  const [openDialog, setOpenDialog] = useOpenDialog<Image | 'add'>('add');
+  // A rejected image disappears from the list, so keep its import job, which is the only source of the error.
+  const [importTask, setImportTask] = useState<ImageTask | null>(null);
+  const images = query.data?.images ?? [];
+  const runningJobs = images.flatMap(({ name, jobId, phase }) =>
+    jobId !== null && phase !== 'ready' && jobId !== importTask?.jobId ? [{ name, jobId, phase }] : [],
+  );
+  const onClose = (): void => setOpenDialog(null);
+  const addButton = (
+    <Button
+      size="small"
+      variant="primary"
+      icon={Plus}
+      disabledReason={disabledReason}
+      onClick={() => setOpenDialog('add')}
+    >
+      Add image
+    </Button>
+  );
+  return (
+    <>
+      {importTask && (
+        <JobNotice key={importTask.jobId} jobId={importTask.jobId} title={`Importing ${importTask.name}`} />
+      )}
+      {runningJobs.map(({ name, jobId, phase }) => (
+        <JobNotice key={jobId} jobId={jobId} title={`${phase === 'deleting' ? 'Deleting' : 'Importing'} ${name}`} />
+      ))}
+      <Panel title="All images" actions={addButton} flush>
+        <ListState query={query} subject="The images" isEmpty={images.length === 0}>
+          <Table
+            label="Images"
+            head={<ColumnHeads names={['Name', 'State', 'Format', 'Size', 'Used by', 'Added']} actions />}
+          >
+            {images.map((image) => (
+              <ImageRow
+                key={image.name}
+                image={image}
+                disabledReason={disabledReason}
+                onDelete={() => setOpenDialog(image)}
+              />
+            ))}
+          </Table>
+        </ListState>
+      </Panel>
+      {openDialog === 'add' ? (
+        <AddImageDialog onStarted={setImportTask} onClose={onClose} />
+      ) : (
+        openDialog && <DeleteImageDialog name={openDialog.name} onClose={onClose} />
+      )}
+    </>
+  );
+};
+
+const ImageRow = ({
+  image,
+  disabledReason,
+  onDelete,
+}: {
+  readonly image: Image;
+  readonly disabledReason: string | null;
+  readonly onDelete: () => void;
+}) => {
+  const { name, format, sizeBytes, virtualBytes, vms, createdAt } = image;
+  const [phaseLabel, tone] = PHASES[image.phase];
+  const isBuiltIn = image.file === null && createdAt === null;
+  const blockedReason = isBuiltIn
+    ? 'Built-in images cannot be deleted.'
+    : vms.length > 0
+      ? `The image is used by ${formatPlural(vms.length, 'VM')}.`
+      : null;
+  return (
+    <tr>
+      <RowHead>
+        <span className="font-medium whitespace-nowrap">{name}</span>
+        {image.url && <span className="block max-w-80 truncate text-xs text-soft">{image.url}</span>}
+      </RowHead>
+      <Cell>
+        <StatusLabel tone={tone}>{phaseLabel}</StatusLabel>
+      </Cell>
+      <Cell>
+        <span className="whitespace-nowrap">{format === 'iso' ? 'ISO' : format && `Disk (${format})`}</span>
+      </Cell>
+      <Cell>
+        <span className="whitespace-nowrap">{sizeBytes !== null && formatBytes(sizeBytes)}</span>
+        {virtualBytes !== null && (
+          <span className="block text-xs whitespace-nowrap text-soft">{formatBytes(virtualBytes)} virtual size</span>
+        )}
+      </Cell>
+      <Cell>
+        <VmLinks names={vms} />
+      </Cell>
+      <Cell>
+        <span className="whitespace-nowrap">{createdAt === null ? 'built-in' : <RelativeTime at={createdAt} />}</span>
+      </Cell>
+      <ActionsCell>
+        <RowButton
+          verb="Delete…"
+          name={name}
+          disabledReason={disabledReason ?? blockedReason}
+          isDanger
+          onClick={onDelete}
+        />
+      </ActionsCell>
+    </tr>
+  );
+};
+
+/** Suggests an image name from a file name or URL, by removing the path, the extension and any invalid characters. */
+const suggestImageName = (text: string): string =>
+  (text.split(/[?#]/)[0]?.split('/').at(-1) ?? '')
+    .toLowerCase()
+    .replace(/\.(qcow2|img|raw|iso)$/, '')
+    .replaceAll(/[^a-z0-9._-]+/g, '-')
+    .replace(/^[^a-z0-9]+/, '')
+    .slice(0, 64);
+
+const AddImageDialog = ({
+  onStarted,
+  onClose,
+}: {
+  readonly onStarted: (task: ImageTask) => void;
+  readonly onClose: () => void;
+}) => {
+  const api = useApi();
+  const existingImages = useImages().data?.images.filter(({ phase }) => phase !== 'failed') ?? [];
+  const [file, setFile] = useState<File | null>(null);
+  const { form, control, values } = useApiForm({
+    schema: AddImageInputSchema,
+    defaultValues: { source: 'file' as 'file' | 'url', url: '', sha256: '', name: '' },
+    // An uploaded file that is named after the image is deleted together with the image.
+    toInput: ({ source, name, url, sha256 }) =>
+      source === 'file'
+        ? { name, file: `${name}.image` }
+        : { name, url: url.trim(), sha256: sha256.trim().toLowerCase() },
+    fields: { file: 'name' },
+    messages: { url: 'Enter a URL that starts with https:// or http://.' },
+  });
+  const { source, name } = values;
+  // The name follows the file or the URL until the user edits the name.
+  const isNameEdited = useRef(false);
+  const suggestedName = suggestImageName(source === 'url' ? values.url : (file?.name ?? ''));
+  const { setValue } = form;
+  useEffect(() => {
+    if (!isNameEdited.current) setValue('name', suggestedName);
+  }, [setValue, suggestedName]);
+  const upload = useUpload(file, () => undefined);
+  const add = useComputeChange({
+    run: async (input: { name: string; file?: string; url?: string; sha256?: string }, idempotency) => {
+      if (input.file !== undefined) await upload.change.mutateAsync(input.file);
+      return api.images.add.mutate(input, idempotency);
+    },
+    onSuccess: onStarted,
+  });
+  const submitBlockedReason =
+    source === 'file' && file === null
+      ? 'Choose a file first.'
+      : existingImages.some((image) => image.name === name)
+        ? `An image named ${name} already exists.`
+        : null;
+  return (
+    <FormDialog
+      form={form}
+      title="Add image"
+      description="Use a cloud image (qcow2 or raw) to create VMs that are ready to run. Use an ISO to install an operating system through the VNC console."
+      verb="Add"
+      icon={Disc}
+      incompleteReason={submitBlockedReason}
+      change={add}
+      errorTitle="Failed to add the image"
+      onSubmit={(input) => add.mutate(input, { onSuccess: onClose })}
+      onClose={onClose}
+    >
+      <fieldset disabled={add.isPending} className="flex min-w-0 flex-col gap-3">
+        <div>
+          <FormSegmented control={control} name="source" label="Source" segments={SOURCES} />
+        </div>
+        <div hidden={source !== 'file'}>
+          <FileField
+            label="File"
+            accept=""
+            hint={file ? formatBytes(file.size) : 'To resume an interrupted upload, choose the same file again.'}
+            onFile={setFile}
+          />
+        </div>
+        {source === 'url' && (
+          <>
+            <FormText
+              control={control}
+              name="url"
+              label="URL"
+              type="url"
+              mono
+              required
+              hint="The cluster downloads the image directly from this URL."
+            />
+            <FormText
+              control={control}
+              name="sha256"
+              label="SHA-256"
+              mono
+              required
+              hint="The checksum published with the image (64 hexadecimal digits)."
+            />
+          </>
+        )}
+        <FormText
+          control={control}
+          name="name"
+          label="Name"
+          mono
+          required
+          autoComplete="off"
+          hint="Use lowercase letters, digits, dots, underscores and hyphens."
+          onValue={() => {
+            isNameEdited.current = true;
+          }}
+        />
+      </fieldset>
+      {upload.change.isPending && <UploadProgress {...upload.progress} />}
+    </FormDialog>
+  );
+};
+
+const DeleteImageDialog = ({ name, onClose }: { readonly name: string; readonly onClose: () => void }) => {
+  const api = useApi();
+  const remove = useComputeChange({
+    run: (_input: undefined, idempotency) => api.images.delete.mutate({ name, confirm: name }, idempotency),
+    onSuccess: onClose,
+  });
+  return (
+    <ConfirmDialog
+      title={`Delete image ${name}?`}
+      name={name}
+      verb="Delete image"
+      icon={Trash2}
+      disabledReason={usePageContext().disabledReasonFor('operator')}
+      busy={remove.isPending}
+      failure={remove.failure}
+      errorTitle="Failed to delete the image"
+      onConfirm={() => remove.mutate(undefined)}
+      onClose={onClose}
+    >
+      <p>The image and its copies in all storage pools will be permanently deleted.</p>
+    </ConfirmDialog>
+  );
+};

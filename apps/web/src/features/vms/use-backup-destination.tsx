@@ -1,0 +1,62 @@
+'use client';
+
+import type { Vm } from '@quorate/core/api/vms';
+import { useQuery } from '@tanstack/react-query';
+import { useController } from 'react-hook-form';
+import { useTRPC } from '../../lib/api-context';
+import { usePools } from '../../lib/compute-queries';
+import { Notice } from '../../ui/notice';
+import { SelectField } from '../../ui/select-field';
+import { Skeleton } from '../../ui/skeleton';
+import { type BackupDestination, listBackupDestinations } from './backup-destinations';
+
+/**
+ * Loads the destinations for the dialogs that create and schedule VM backups. Pass the result to `DestinationField`.
+ * @returns `toInput` gives the request fields for a value of the form's `destination` field. `blockedReason` says why
+ *   the form cannot be submitted yet, or is null.
+ */
+export const useBackupDestination = (vm: Pick<Vm, 'node'>) => {
+  const trpc = useTRPC();
+  const pools = usePools();
+  const backups = useQuery(trpc.backups.status.queryOptions());
+  const hasObjectStore = backups.data?.status.replicas.some(({ offSite }) => offSite !== undefined) ?? false;
+  const isLoading = pools.isPending || backups.isPending;
+  const destinations = listBackupDestinations(vm.node, { hasObjectStore, pools: pools.data?.pools ?? [] });
+  // The field is empty until the user chooses, which selects the first destination.
+  const find = (value: string) => destinations.find((destination) => destination.value === value) ?? destinations[0];
+  const toInput = (value: string): BackupDestination['input'] => find(value)?.input ?? {};
+  const unavailable = destinations.length === 0 ? 'No storage pool or object store is available.' : null;
+  return {
+    destinations,
+    isLoading,
+    find,
+    toInput,
+    blockedReason: isLoading ? 'The destinations are still loading.' : unavailable,
+  };
+};
+
+/** The `destination` field of the enclosing form. */
+export const DestinationField = ({ destinations, isLoading, find }: ReturnType<typeof useBackupDestination>) => {
+  const { field } = useController<{ destination: string }>({ name: 'destination' });
+  const chosen = find(field.value);
+  if (isLoading) return <Skeleton className="h-15" />;
+  return (
+    <>
+      <SelectField
+        label="Destination"
+        size="normal"
+        options={destinations}
+        value={chosen?.value ?? ''}
+        onValue={field.onChange}
+      />
+      {chosen?.isOnSameNode && (
+        <Notice tone="warning" title="This destination is on the same node as the VM">
+          <p>
+            If the node's disk fails, you will lose both the VM and the backup. If possible, choose another node, shared
+            storage or an object store (S3).
+          </p>
+        </Notice>
+      )}
+    </>
+  );
+};

@@ -1,0 +1,124 @@
+'use client';
+
+/** The actions on a VM, shared by the list of VMs and the page of one VM. */
+import type { Vm } from '@quorate/core/api/vms';
+import {
+  ArrowRightLeft,
+  Copy,
+  HardDrive,
+  type LucideIcon,
+  Pause,
+  Pencil,
+  Play,
+  Power,
+  PowerOff,
+  RotateCcw,
+  RotateCw,
+  Trash2,
+} from 'lucide-react';
+import { useState } from 'react';
+import { ComputeFailure } from '../../components/compute-components';
+import { usePageContext } from '../../components/page-context';
+import { useApi } from '../../lib/api-context';
+import { useComputeChange } from '../../lib/compute-queries';
+import type { MenuAction } from '../../ui/action-menu';
+import { getBlockedReason, isOff } from './describe-vm';
+import {
+  CloneDialog,
+  DeleteDialog,
+  EditDialog,
+  MigrateDialog,
+  PowerOffDialog,
+  RebootDialog,
+  ResetDialog,
+  ResizeDiskDialog,
+  ShutdownDialog,
+} from './vm-dialogs';
+
+const DIALOGS = {
+  shutdown: ShutdownDialog,
+  reboot: RebootDialog,
+  stop: PowerOffDialog,
+  reset: ResetDialog,
+  edit: EditDialog,
+  resize: ResizeDiskDialog,
+  clone: CloneDialog,
+  migrate: MigrateDialog,
+  delete: DeleteDialog,
+} as const;
+
+type ConfirmedAction = keyof typeof DIALOGS;
+type ImmediateAction = 'start' | 'pause' | 'resume';
+type VmAction = ConfirmedAction | ImmediateAction;
+
+const ACTION_DISPLAY: Readonly<Record<VmAction, { readonly label: string; readonly icon: LucideIcon }>> = {
+  start: { label: 'Start', icon: Play },
+  shutdown: { label: 'Shut down…', icon: Power },
+  reboot: { label: 'Reboot…', icon: RotateCw },
+  migrate: { label: 'Migrate…', icon: ArrowRightLeft },
+  edit: { label: 'Edit…', icon: Pencil },
+  resize: { label: 'Resize disk…', icon: HardDrive },
+  clone: { label: 'Clone…', icon: Copy },
+  pause: { label: 'Pause', icon: Pause },
+  resume: { label: 'Resume', icon: Play },
+  reset: { label: 'Reset…', icon: RotateCcw },
+  stop: { label: 'Power off…', icon: PowerOff },
+  delete: { label: 'Delete…', icon: Trash2 },
+};
+
+const needsDialog = (action: VmAction): action is ConfirmedAction => action in DIALOGS;
+
+/** The actions to offer, most common first. The first action is the one that changes the VM's current power state. */
+const listOfferedActions = (vm: Vm): readonly VmAction[] => {
+  const isPaused = getBlockedReason({ ...vm, task: null }, 'resume') === null;
+  const power = isOff(vm) ? 'start' : isPaused ? 'resume' : 'shutdown';
+  return [
+    power,
+    'reboot',
+    'migrate',
+    'edit',
+    'resize',
+    'clone',
+    ...(isPaused ? [] : (['pause'] as const)),
+    'reset',
+    'stop',
+    'delete',
+  ];
+};
+
+/**
+ * Provides the actions on VMs, together with their dialogs and error messages.
+ * @param vms - The VMs on the page. An open dialog follows the current state of its VM in this list.
+ * @returns `getAction` and `getActions` describe buttons or menu items. The caller must render `dialog` and `failure`.
+ */
+export const useVmActions = (vms: readonly Vm[]) => {
+  const api = useApi();
+  const disabledReason = usePageContext().disabledReasonFor('operator');
+  const [open, setOpen] = useState<{ readonly action: ConfirmedAction; readonly vm: Vm } | null>(null);
+  const change = useComputeChange({
+    run: ({ action, name }: { action: ImmediateAction; name: string }, idempotency) =>
+      api.vms[action].mutate({ name }, idempotency),
+  });
+  const getAction = (vm: Vm, action: VmAction): MenuAction & { readonly isBusy: boolean } => ({
+    ...ACTION_DISPLAY[action],
+    disabledReason: disabledReason ?? getBlockedReason(vm, action),
+    isDanger: action === 'delete',
+    isBusy: change.isPending && change.variables?.action === action && change.variables.name === vm.name,
+    onSelect: () => (needsDialog(action) ? setOpen({ action, vm }) : change.mutate({ action, name: vm.name })),
+  });
+  const Dialog = open && DIALOGS[open.action];
+  return {
+    getAction,
+    getActions: (vm: Vm) => listOfferedActions(vm).map((action) => getAction(vm, action)),
+    dialog: Dialog && <Dialog vm={vms.find(({ id }) => id === open.vm.id) ?? open.vm} onClose={() => setOpen(null)} />,
+    failure: (
+      <ComputeFailure
+        failure={change.failure}
+        errorTitle={`Failed to ${change.variables?.action} VM ${change.variables?.name}`}
+      />
+    ),
+  };
+};
+
+/** The result of `useVmActions`. */
+export type VmActions = ReturnType<typeof useVmActions>;

@@ -1,0 +1,449 @@
+'use client';
+
+// The dialogs that confirm an action on one VM or ask for its options. Each dialog submits the request itself.
+
+import type { Vm } from '@quorate/core/api/vms';
+import {
+  CloneVmInputSchema,
+  EditVmInputSchema,
+  MigrateVmInputSchema,
+  RebootVmInputSchema,
+  ResizeVmInputSchema,
+  StopVmInputSchema,
+} from '@quorate/core/api/vms';
+import { ComputeNameSchema } from '@quorate/core/compute/vm';
+import {
+  ArrowRightLeft,
+  Camera,
+  Copy,
+  HardDrive,
+  Power,
+  PowerOff,
+  RotateCcw,
+  RotateCw,
+  Save,
+  Trash2,
+} from 'lucide-react';
+import { z } from 'zod';
+import { vmPagePath } from '../../components/compute-components';
+import { ConfirmDialog } from '../../components/confirm-dialog';
+import { FormCheckbox, FormSelect, FormText } from '../../components/form/fields';
+import { FormDialog, NameField } from '../../components/form/form-dialog';
+import { pickDirty, toNumber, toOptional } from '../../components/form/form-rules';
+import { useApiForm } from '../../components/form/use-api-form';
+import { usePageContext } from '../../components/page-context';
+import { useApi } from '../../lib/api-context';
+import { useComputeChange, useImages, useNodes, usePools } from '../../lib/compute-queries';
+import { formatBytes, formatPlural } from '../../lib/format';
+import { navigate } from '../../lib/navigate';
+import { isOff } from './describe-vm';
+import {
+  DISK_MESSAGE,
+  findUnusedName,
+  GIB,
+  gibToBytes,
+  MEMORY_MESSAGE,
+  MIB,
+  toNicDrafts,
+  toNicRequests,
+  validateNics,
+} from './vm-draft';
+import { canRunVms, HaField, NicFields, PlacementFields, SizeFields } from './vm-fields';
+
+type Props = { readonly vm: Vm; readonly onClose: () => void };
+
+const TIMEOUT_OPTIONS = [
+  { value: '30s', label: '30 seconds' },
+  { value: '2m', label: '2 minutes' },
+  { value: '10m', label: '10 minutes' },
+] as const;
+
+type Timeout = (typeof TIMEOUT_OPTIONS)[number]['value'];
+
+/** Asks the guest to shut down (ACPI), and optionally powers off the VM if the guest does not. */
+export const ShutdownDialog = ({ vm: { name }, onClose }: Props) => {
+  const api = useApi();
+  const { form, control, values } = useApiForm({
+    schema: StopVmInputSchema,
+    defaultValues: { wait: '2m' as Timeout, force: false },
+    toInput: (options) => ({ name, ...options }),
+  });
+  const stop = useComputeChange({
+    run: (input: { wait: Timeout; force: boolean }, idempotency) =>
+      api.vms.stop.mutate({ name, ...input }, idempotency),
+    onSuccess: onClose,
+  });
+  return (
+    <FormDialog
+      form={form}
+      title={`Shut down ${name}?`}
+      description="The guest receives an ACPI shutdown request. By default, the VM keeps running if the guest does not shut down before the timeout."
+      verb="Shut down"
+      icon={Power}
+      isDanger={values.force}
+      change={stop}
+      errorTitle="Failed to shut down the VM"
+      onSubmit={(input) => stop.mutate(input)}
+      onClose={onClose}
+    >
+      <FormSelect control={control} name="wait" label="Timeout" options={TIMEOUT_OPTIONS} />
+      <FormCheckbox control={control} name="force">
+        Power off the VM when the timeout expires
+        <span className="block text-xs text-soft">Data that the guest has not written to disk is lost.</span>
+      </FormCheckbox>
+    </FormDialog>
+  );
+};
+
+/** Shuts the guest down gracefully and starts the VM again, which applies pending changes. */
+export const RebootDialog = ({ vm: { name }, onClose }: Props) => {
+  const api = useApi();
+  const { form, control } = useApiForm({
+    schema: RebootVmInputSchema,
+    defaultValues: { wait: '2m' as Timeout },
+    toInput: ({ wait }) => ({ name, wait }),
+  });
+  const reboot = useComputeChange({
+    run: (timeout: Timeout, idempotency) => api.vms.reboot.mutate({ name, wait: timeout }, idempotency),
+    onSuccess: onClose,
+  });
+  return (
+    <FormDialog
+      form={form}
+      title={`Reboot ${name}?`}
+      description="The VM shuts down gracefully and starts again with any pending changes applied. If the guest does not shut down before the timeout, the VM keeps running."
+      verb="Reboot"
+      icon={RotateCw}
+      change={reboot}
+      errorTitle="Failed to reboot the VM"
+      onSubmit={({ wait }) => reboot.mutate(wait)}
+      onClose={onClose}
+    >
+      <FormSelect control={control} name="wait" label="Timeout" options={TIMEOUT_OPTIONS} />
+    </FormDialog>
+  );
+};
+
+/** Stops the VM immediately, without involving the guest. */
+export const PowerOffDialog = ({ vm: { name }, onClose }: Props) => {
+  const api = useApi();
+  const stop = useComputeChange({
+    run: (_input: undefined, idempotency) => api.vms.stop.mutate({ name, force: true }, idempotency),
+    onSuccess: onClose,
+  });
+  return (
+    <ConfirmDialog
+      title={`Power off ${name}?`}
+      name={null}
+      verb="Power off"
+      icon={PowerOff}
+      disabledReason={usePageContext().disabledReasonFor('operator')}
+      busy={stop.isPending}
+      failure={stop.failure}
+      errorTitle="Failed to power off the VM"
+      onConfirm={() => stop.mutate(undefined)}
+      onClose={onClose}
+    >
+      <p>
+        The VM stops immediately, without shutting down the guest. Data that the guest has not written to disk is lost.
+      </p>
+    </ConfirmDialog>
+  );
+};
+
+/** Confirms a hard reset, which restarts the VM without shutting down the guest. */
+export const ResetDialog = ({ vm: { name }, onClose }: Props) => {
+  const api = useApi();
+  const reset = useComputeChange({
+    run: (_input: undefined, idempotency) => api.vms.reset.mutate({ name }, idempotency),
+    onSuccess: onClose,
+  });
+  return (
+    <ConfirmDialog
+      title={`Reset ${name}?`}
+      name={null}
+      verb="Reset VM"
+      icon={RotateCcw}
+      disabledReason={usePageContext().disabledReasonFor('operator')}
+      busy={reset.isPending}
+      failure={reset.failure}
+      errorTitle="Failed to reset the VM"
+      onConfirm={() => reset.mutate(undefined)}
+      onClose={onClose}
+    >
+      <p>
+        A hard reset restarts the VM immediately, without shutting down the guest. Data that the guest has not written
+        to disk is lost.
+      </p>
+    </ConfirmDialog>
+  );
+};
+
+const toEditValues = (vm: Vm) => ({
+  cpus: String(vm.cpus),
+  memoryMib: String(vm.memoryBytes / MIB),
+  iso: vm.iso ?? '',
+  nics: toNicDrafts(vm),
+  ha: vm.ha,
+  startOrder: String(vm.startOrder),
+});
+
+const toSettings = ({ cpus, memoryMib, iso, nics, ha, startOrder }: ReturnType<typeof toEditValues>) => ({
+  cpus: toNumber(cpus),
+  memoryBytes: toNumber(memoryMib) * MIB,
+  iso: iso || null,
+  nics: toNicRequests(nics),
+  ha,
+  startOrder: toNumber(startOrder),
+});
+
+const EDIT_FIELDS = { memoryBytes: 'memoryMib' } as const;
+
+/** Edits a VM's vCPUs, memory, CD-ROM, start order, NICs and HA setting. */
+export const EditDialog = ({ vm, onClose }: Props) => {
+  const api = useApi();
+  const { form, control, values } = useApiForm({
+    schema: EditVmInputSchema.omit({ name: true }),
+    defaultValues: toEditValues(vm),
+    toInput: toSettings,
+    fields: EDIT_FIELDS,
+    messages: { memoryMib: MEMORY_MESSAGE },
+  });
+  const isos = (useImages().data?.images ?? []).filter(({ format, phase }) => format === 'iso' && phase === 'ready');
+  const pool = usePools().data?.pools.find(({ name }) => name === vm.disks[0]?.pool);
+  // Only the changed settings are sent, because another user may have changed the others in the meantime.
+  const changes = pickDirty(toSettings(values), form.formState.dirtyFields, EDIT_FIELDS);
+  const edit = useComputeChange({
+    run: (input: typeof changes, idempotency) => api.vms.edit.mutate({ name: vm.name, ...input }, idempotency),
+    onSuccess: onClose,
+  });
+  const submitBlockedReason =
+    'ha' in changes && !isOff(vm)
+      ? 'Shut down the VM before changing its high availability setting.'
+      : validateNics(values.nics);
+  return (
+    <FormDialog
+      form={form}
+      title={`Edit ${vm.name}`}
+      description="If the VM is running, changes take effect at the next reboot."
+      verb="Save"
+      icon={Save}
+      incompleteReason={Object.keys(changes).length === 0 ? 'There are no changes to save.' : submitBlockedReason}
+      change={edit}
+      errorTitle="Failed to update the VM"
+      onSubmit={() => edit.mutate(changes)}
+      onClose={onClose}
+    >
+      <div className="grid grid-cols-2 gap-3">
+        <SizeFields />
+        <FormSelect
+          control={control}
+          name="iso"
+          label="CD-ROM"
+          options={[{ value: '', label: 'Empty' }, ...isos.map(({ name }) => ({ value: name, label: name }))]}
+        />
+        <FormText
+          control={control}
+          name="startOrder"
+          label="Start order"
+          type="number"
+          required
+          min={0}
+          max={1_000}
+          hint="VMs with lower numbers start first and stop last."
+        />
+      </div>
+      <NicFields />
+      <HaField pool={pool} />
+    </FormDialog>
+  );
+};
+
+/** Clones a VM and then opens the page of the clone. */
+export const CloneDialog = ({ vm: { name }, onClose }: Props) => {
+  const api = useApi();
+  const { form, control } = useApiForm({
+    schema: CloneVmInputSchema,
+    defaultValues: { as: `${name.slice(0, 35)}-copy`, start: false },
+    toInput: (options) => ({ name, ...options }),
+  });
+  const clone = useComputeChange({
+    run: (input: { as: string; start: boolean }, idempotency) => api.vms.clone.mutate({ name, ...input }, idempotency),
+    onSuccess: (_task, { as }) => navigate(vmPagePath(as)),
+  });
+  return (
+    <FormDialog
+      form={form}
+      title={`Clone ${name}`}
+      description="Creates a new VM with copies of this VM's disks and with new MAC and IP addresses."
+      verb="Clone"
+      icon={Copy}
+      change={clone}
+      errorTitle="Failed to clone the VM"
+      onSubmit={(input) => clone.mutate(input)}
+      onClose={onClose}
+    >
+      <NameField control={control} name="as" label="Name of the new VM" />
+      <FormCheckbox control={control} name="start">
+        Start the new VM
+      </FormCheckbox>
+    </FormDialog>
+  );
+};
+
+/** Migrates a VM to another node, and explains whether the disks are copied and whether the VM keeps running. */
+export const MigrateDialog = ({ vm, onClose }: Props) => {
+  const api = useApi();
+  const { form, values } = useApiForm({
+    schema: MigrateVmInputSchema,
+    defaultValues: { node: '', pool: '' },
+    toInput: ({ node, pool }) => ({ name: vm.name, node: toOptional(node), pool: toOptional(pool) }),
+  });
+  const currentPool = vm.disks[0]?.pool ?? '';
+  const staysOnSharedPool =
+    usePools().data?.pools.some(({ name, isShared }) => name === currentPool && isShared) === true &&
+    [currentPool, ''].includes(values.pool);
+  const hasNoTargetNode = useNodes().data?.nodes.every((node) => node.name === vm.node || !canRunVms(node)) === true;
+  const migrate = useComputeChange({
+    run: (input: z.input<typeof MigrateVmInputSchema>, idempotency) => api.vms.migrate.mutate(input, idempotency),
+    onSuccess: onClose,
+  });
+  return (
+    <FormDialog
+      form={form}
+      title={`Migrate ${vm.name} from ${vm.node}`}
+      verb="Migrate"
+      icon={ArrowRightLeft}
+      incompleteReason={hasNoTargetNode ? 'No other node is ready.' : null}
+      change={migrate}
+      errorTitle="Failed to migrate the VM"
+      onSubmit={(input) => migrate.mutate(input)}
+      onClose={onClose}
+    >
+      <PlacementFields from={vm.node} defaultPoolLabel={`Current pool (${currentPool})`} />
+      <p className="text-soft">
+        {hasNoTargetNode && 'No other node is ready to run VMs. '}
+        {staysOnSharedPool
+          ? "The VM's disks are on shared storage and do not need to be copied."
+          : "The VM's disks will be copied to the target node."}
+      </p>
+      {!isOff(vm) && (
+        <p className="text-soft">
+          {vm.isRestartNeeded || (!staysOnSharedPool && vm.snapshots.length > 0)
+            ? `The VM will be shut down and restarted on the target node. Live migration is not possible because ${vm.isRestartNeeded ? 'the VM has pending changes' : 'its disks have snapshots'}.`
+            : 'The VM keeps running during live migration, with a brief pause at the end. If the nodes differ in CPU, KVM support or QEMU version, the VM is shut down and started on the target node instead.'}
+        </p>
+      )}
+    </FormDialog>
+  );
+};
+
+/** Confirms the deletion of a VM. If the VM's own page is open, the dialog then returns to the list of VMs. */
+export const DeleteDialog = ({ vm, onClose }: Props) => {
+  const api = useApi();
+  const { name, disks, snapshots } = vm;
+  const remove = useComputeChange({
+    run: (_input: undefined, idempotency) => api.vms.delete.mutate({ name, confirm: name }, idempotency),
+    onSuccess: () => {
+      onClose();
+      if (new URLSearchParams(location.search).has('name')) navigate('/vms');
+    },
+  });
+  return (
+    <ConfirmDialog
+      title={`Delete VM ${name}?`}
+      name={name}
+      verb="Delete VM"
+      icon={Trash2}
+      disabledReason={usePageContext().disabledReasonFor('operator')}
+      busy={remove.isPending}
+      failure={remove.failure}
+      errorTitle="Failed to delete the VM"
+      onConfirm={() => remove.mutate(undefined)}
+      onClose={onClose}
+    >
+      <p>
+        {!isOff(vm) && 'If the VM is running, it will be powered off before it is deleted. '}
+        This permanently deletes the VM, including {formatPlural(disks.length, 'disk')}
+        {snapshots.length > 0 && ` and ${formatPlural(snapshots.length, 'snapshot')}`}. Backups of the VM are kept.
+      </p>
+    </ConfirmDialog>
+  );
+};
+
+/** Enlarges one of a VM's disks. `disk` is the index of the disk. */
+export const ResizeDiskDialog = ({ vm, disk = 0, onClose }: Props & { readonly disk?: number }) => {
+  const api = useApi();
+  const currentBytes = vm.disks[disk]?.sizeBytes ?? 0;
+  const { form, control, values } = useApiForm({
+    schema: ResizeVmInputSchema,
+    defaultValues: { gib: String(Math.floor(currentBytes / GIB) + 1) },
+    toInput: ({ gib }) => ({ name: vm.name, disk, sizeBytes: gibToBytes(gib) }),
+    fields: { sizeBytes: 'gib' },
+    messages: { gib: DISK_MESSAGE },
+  });
+  const resize = useComputeChange({
+    run: (sizeBytes: number, idempotency) => api.vms.resize.mutate({ name: vm.name, disk, sizeBytes }, idempotency),
+    onSuccess: onClose,
+  });
+  return (
+    <FormDialog
+      form={form}
+      title={`Resize disk ${disk} of ${vm.name}`}
+      description="Disks can be enlarged but not shrunk. The guest must extend its partition and file system. Cloud images do this automatically at boot."
+      verb="Resize"
+      icon={HardDrive}
+      incompleteReason={
+        gibToBytes(values.gib) > currentBytes ? null : `The new size must be larger than ${formatBytes(currentBytes)}.`
+      }
+      change={resize}
+      errorTitle="Failed to resize the disk"
+      onSubmit={({ sizeBytes }) => resize.mutate(sizeBytes)}
+      onClose={onClose}
+    >
+      <FormText
+        control={control}
+        name="gib"
+        label="New size (GiB)"
+        type="number"
+        required
+        step="any"
+        hint={`The current size is ${formatBytes(currentBytes)}.`}
+      />
+    </FormDialog>
+  );
+};
+
+/** Creates a snapshot of a VM. The dialog suggests an unused name. */
+export const SnapshotDialog = ({ vm, onClose }: Props) => {
+  const api = useApi();
+  const existingNames = vm.snapshots.map(({ name }) => name);
+  const { form, control } = useApiForm({
+    schema: z.object({ snapshot: ComputeNameSchema }),
+    defaultValues: { snapshot: findUnusedName('snapshot', existingNames) },
+    toInput: (values) => values,
+  });
+  const create = useComputeChange({
+    run: (snapshot: string, idempotency) => api.vms.snapshot.mutate({ name: vm.name, snapshot }, idempotency),
+    onSuccess: onClose,
+  });
+  return (
+    <FormDialog
+      form={form}
+      title={`Create a snapshot of ${vm.name}`}
+      description={
+        isOff(vm)
+          ? "The snapshot contains the VM's disks."
+          : "The snapshot contains the VM's disks and memory. The VM is paused while the snapshot is written."
+      }
+      verb="Create"
+      icon={Camera}
+      change={create}
+      errorTitle="Failed to create the snapshot"
+      onSubmit={({ snapshot }) => create.mutate(snapshot)}
+      onClose={onClose}
+    >
+      <NameField control={control} name="snapshot" />
+    </FormDialog>
+  );
+};

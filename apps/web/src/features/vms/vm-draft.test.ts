@@ -1,0 +1,68 @@
+import { CreateVmInputSchema } from '@quorate/core/api/vms';
+import { describe, expect, it } from 'vitest';
+import {
+  createInitialDraft,
+  GIB,
+  getImageDefaults,
+  getOvercommitWarnings,
+  parseForwards,
+  toCreateInput,
+} from './vm-draft';
+
+const tiny = { name: 'tiny', format: 'raw' } as const;
+const linux = { name: 'tiny-linux', format: 'qcow2' } as const;
+const debian = { name: 'debian', format: 'qcow2' } as const;
+const iso = { name: 'installer', format: 'iso' } as const;
+
+describe('the Create VM form', () => {
+  it('has valid defaults: an unused name, the tiny-linux image and a cloud-init user', () => {
+    const input = CreateVmInputSchema.strict().parse(
+      toCreateInput(createInitialDraft([debian, tiny, linux], ['vm-1']), linux),
+    );
+    expect(input).toMatchObject({
+      name: 'vm-2',
+      image: 'tiny-linux',
+      start: true,
+      cloudInit: { user: 'admin', password: expect.stringMatching(/^[a-z]{15}$/) },
+    });
+  });
+
+  it('falls back to the built-in tiny image, which does not use cloud-init', () => {
+    const draft = createInitialDraft([iso, tiny], []);
+    expect(draft.image).toBe('tiny');
+    expect(toCreateInput(draft, tiny)).not.toHaveProperty('cloudInit');
+  });
+
+  it('attaches an ISO as the CD-ROM and creates an empty disk', () => {
+    const input = toCreateInput({ ...createInitialDraft([tiny], []), ...getImageDefaults(iso) }, iso);
+    expect(input).toMatchObject({ iso: 'installer', diskBytes: 16 * GIB });
+    expect(input).not.toHaveProperty('image');
+  });
+
+  it('parses port forwarding rules and rejects invalid ones', () => {
+    expect(parseForwards(' 2222:22, 5353:53/udp ')).toEqual([
+      { protocol: 'tcp', hostPort: 2222, guestPort: 22 },
+      { protocol: 'udp', hostPort: 5353, guestPort: 53 },
+    ]);
+    for (const text of ['22', '0:22', '70000:22', '1:2/sctp']) expect(parseForwards(text)).toBeNull();
+  });
+});
+
+describe('getOvercommitWarnings', () => {
+  const capacity = {
+    nodes: [{ cpus: 2 }, { cpus: 4 }],
+    pools: [{ nodes: [{ freeBytes: 2 ** 30 }, { freeBytes: null }] }],
+  };
+
+  it('warns when the vCPU count or the disk size exceeds the available capacity', () => {
+    expect(getOvercommitWarnings({ cpus: '5', diskGib: '2' }, capacity)).toEqual([
+      expect.stringContaining('4 CPUs'),
+      expect.stringContaining('GiB free'),
+    ]);
+  });
+
+  it('does not warn when the VM fits or the capacity is unknown', () => {
+    expect(getOvercommitWarnings({ cpus: '4', diskGib: '' }, capacity)).toEqual([]);
+    expect(getOvercommitWarnings({ cpus: '64', diskGib: '5000' }, { nodes: [], pools: [] })).toEqual([]);
+  });
+});

@@ -1,0 +1,166 @@
+/**
+ * The values of the forms that create and edit a VM, and their conversion to API requests. All functions are pure,
+ * except that the initial draft contains a random password.
+ */
+
+import type { Image } from '@quorate/core/api/images';
+import type { CreateVmInput, NicRequest, Vm } from '@quorate/core/api/vms';
+import type { Forward } from '@quorate/core/compute/vm';
+import { formatForward } from '../../components/compute-components';
+import { toNumber } from '../../components/form/form-rules';
+import { formatBytes, formatPlural } from '../../lib/format';
+
+export const MIB = 2 ** 20;
+export const GIB = 2 ** 30;
+/** The names of the two test images. The `tiny` image is only a boot sector, so it has no user accounts. */
+const TINY_LINUX = 'tiny-linux';
+const TINY = 'tiny';
+
+/** The form values of one NIC. `forwards` holds the port forwarding rules as typed. */
+export type NicDraft = { readonly network: string; readonly forwards: string };
+/** The values of the Create VM form. Numbers are held as the text that the user typed. */
+export type VmDraft = {
+  readonly name: string;
+  /** The image name, or an empty string for an empty disk. */
+  readonly image: string;
+  readonly cpus: string;
+  readonly memoryMib: string;
+  /** The disk size, or an empty string to use the size of the image. */
+  readonly diskGib: string;
+  readonly user: string;
+  readonly password: string;
+  readonly sshKeys: string;
+  /** The node name, or an empty string to let the cluster choose. */
+  readonly node: string;
+  readonly pool: string;
+  readonly nics: NicDraft[];
+  readonly ha: boolean;
+  readonly start: boolean;
+};
+type ImageInfo = Pick<Image, 'name' | 'format'>;
+
+/** Returns the default memory and disk sizes for an image. An undefined image means an empty disk. */
+export const getImageDefaults = (image: ImageInfo | undefined): Pick<VmDraft, 'image' | 'memoryMib' | 'diskGib'> => ({
+  image: image?.name ?? '',
+  memoryMib: image?.name === TINY ? '32' : image?.name === TINY_LINUX ? '256' : '1024',
+  diskGib: image === undefined || image.format === 'iso' ? '16' : '',
+});
+
+/** Returns whether the image may contain cloud-init, which is needed to create a user. */
+export const supportsCloudInit = (image: ImageInfo | undefined): boolean =>
+  image !== undefined && image.format !== 'iso' && image.name !== TINY;
+
+/** Returns the initial form values. They are complete, so submitting them unchanged creates a running VM. */
+export const createInitialDraft = (images: readonly ImageInfo[], existingNames: readonly string[]): VmDraft => ({
+  ...getImageDefaults(
+    images.find(({ name }) => name === TINY_LINUX) ??
+      images.find(supportsCloudInit) ??
+      images.find(({ name }) => name === TINY),
+  ),
+  name: findUnusedName('vm', existingNames),
+  cpus: '1',
+  user: 'admin',
+  password: generatePassword(),
+  sshKeys: '',
+  node: '',
+  pool: '',
+  nics: [{ network: 'default', forwards: '' }],
+  ha: false,
+  start: true,
+});
+
+/** Returns the first unused name in the sequence `<prefix>-1`, `<prefix>-2` and so on. */
+export const findUnusedName = (prefix: string, existingNames: readonly string[]): string => {
+  for (let number = 1; ; number += 1) if (!existingNames.includes(`${prefix}-${number}`)) return `${prefix}-${number}`;
+};
+
+/**
+ * Generates a password with 60 bits of entropy. The 16 letters are easy to tell apart and are in the same position on
+ * most keyboard layouts.
+ */
+const generatePassword = (): string =>
+  [...crypto.getRandomValues(new Uint8Array(15))].map((byte) => 'bcdefghjknprstux'[byte % 16]).join('');
+
+/** Parses port forwarding rules such as "2222:22, 5353:53/udp". Returns null if any rule is invalid. */
+export const parseForwards = (text: string): Forward[] | null => {
+  const forwards = text
+    .split(/[\s,]+/)
+    .filter((rule) => rule !== '')
+    .map((rule): Forward => {
+      const [, host, guest, protocol] = /^(\d{1,5}):(\d{1,5})(?:\/(tcp|udp))?$/.exec(rule) ?? [];
+      return { protocol: protocol === 'udp' ? 'udp' : 'tcp', hostPort: Number(host), guestPort: Number(guest) };
+    });
+  return forwards.every(({ hostPort, guestPort }) => [hostPort, guestPort].every((port) => port >= 1 && port <= 65_535))
+    ? forwards
+    : null;
+};
+
+/** Returns an error message if any NIC has invalid port forwarding rules, otherwise null. */
+export const validateNics = (nics: readonly NicDraft[]): string | null =>
+  nics.some(({ forwards }) => parseForwards(forwards) === null) ? 'Correct the port forwarding rules.' : null;
+
+/** The API's messages about sizes are in bytes, but the form's fields are in MiB and GiB. */
+export const MEMORY_MESSAGE = 'Enter a whole number from 16 to 4194304.';
+export const DISK_MESSAGE = 'Enter a size from 0.001 to 65536 GiB.';
+
+/** Converts a VM's NICs to form values. */
+export const toNicDrafts = ({ nics }: Pick<Vm, 'nics'>): NicDraft[] =>
+  nics.map(({ network, forwards }) => ({ network, forwards: forwards.map(formatForward).join(', ') }));
+
+/** Converts the form values of NICs to the NICs of an API request. */
+export const toNicRequests = (nics: readonly NicDraft[]): NicRequest[] =>
+  nics.map(({ network, forwards }) => ({ network, forwards: parseForwards(forwards) ?? [] }));
+
+/** Converts a size in GiB, as typed, to bytes, rounded up to a whole MiB. */
+export const gibToBytes = (text: string): number => Math.ceil((Number(text) * GIB) / MIB) * MIB;
+
+/**
+ * Converts the form values to the input of `vms.create`. `image` is the selected image, or undefined for an empty disk.
+ */
+export const toCreateInput = (
+  draft: VmDraft,
+  image: ImageInfo | undefined,
+): Omit<CreateVmInput, 'spread' | 'startOrder'> => {
+  const { name, user, password, node, pool, ha, start } = draft;
+  const sshKeys = draft.sshKeys.split('\n').flatMap((line) => line.trim() || []);
+  return {
+    name,
+    cpus: toNumber(draft.cpus),
+    memoryBytes: toNumber(draft.memoryMib) * MIB,
+    nics: toNicRequests(draft.nics),
+    ha,
+    start,
+    ...(image === undefined ? {} : image.format === 'iso' ? { iso: image.name } : { image: image.name }),
+    ...(draft.diskGib === '' ? {} : { diskBytes: gibToBytes(draft.diskGib) }),
+    ...(supportsCloudInit(image) && user !== ''
+      ? { cloudInit: { user, sshKeys, ...(password === '' ? {} : { password }) } }
+      : {}),
+    ...(node === '' ? {} : { node }),
+    ...(pool === '' ? {} : { pool }),
+  };
+};
+
+type Capacity = {
+  readonly nodes: readonly { readonly cpus: number }[];
+  readonly pools: readonly { readonly nodes: readonly { readonly freeBytes: number | null }[] }[];
+};
+
+/**
+ * Returns a warning for each resource that exceeds what any node or pool has. These are not errors, because vCPUs and
+ * thin-provisioned disks can be overcommitted.
+ */
+export const getOvercommitWarnings = (
+  { cpus, diskGib }: Pick<VmDraft, 'cpus' | 'diskGib'>,
+  { nodes, pools }: Capacity,
+): string[] => {
+  const maxCpus = Math.max(0, ...nodes.map((node) => node.cpus));
+  const maxFreeBytes = Math.max(0, ...pools.flatMap((pool) => pool.nodes.map(({ freeBytes }) => freeBytes ?? 0)));
+  return [
+    maxCpus > 0 &&
+      Number(cpus) > maxCpus &&
+      `No node has more than ${formatPlural(maxCpus, 'CPU')}. A VM runs more slowly if its vCPU count exceeds the CPU count of its node.`,
+    maxFreeBytes > 0 &&
+      Number(diskGib) * 2 ** 30 > maxFreeBytes &&
+      `No storage pool has more than ${formatBytes(maxFreeBytes)} free. Disks are thin-provisioned, and the VM is paused if its pool becomes full.`,
+  ].filter((warning) => warning !== false);
+};

@@ -1,0 +1,148 @@
+'use client';
+
+// Form fields that are shared by the dialogs that create, edit, migrate and restore a VM. Each component reads and
+// writes the enclosing form through React context.
+
+import type { Node } from '@quorate/core/api/nodes';
+import type { Pool } from '@quorate/core/api/pools';
+import { Plus, X } from 'lucide-react';
+import { useFieldArray, useFormContext } from 'react-hook-form';
+import { DocumentLink } from '../../components/document-link';
+import { FormCheckbox, FormSelect, FormText } from '../../components/form/fields';
+import { useNetworks, useNodes, usePools } from '../../lib/compute-queries';
+import { formatBytes } from '../../lib/format';
+import { Button } from '../../ui/button';
+import { IconButton } from '../../ui/icon-button';
+import { describeFencing } from './describe-vm';
+import { parseForwards, type VmDraft } from './vm-draft';
+
+const MAX_NICS = 8;
+
+/** Gives access to the enclosing form, which must have these fields of a `VmDraft`. */
+const useVmForm = <Keys extends keyof VmDraft>() => useFormContext<Pick<VmDraft, Keys>>();
+
+/** Returns whether a node is ready and has QEMU installed. */
+export const canRunVms = ({ state, qemuVersion }: Pick<Node, 'state' | 'qemuVersion'>): boolean =>
+  state === 'ready' && qemuVersion !== null;
+
+/** The vCPU and memory fields. */
+export const SizeFields = () => {
+  const { control } = useVmForm<'cpus' | 'memoryMib'>();
+  return (
+    <>
+      <FormText control={control} name="cpus" label="vCPUs" type="number" required min={1} max={255} />
+      <FormText control={control} name="memoryMib" label="Memory (MiB)" type="number" required min={16} />
+    </>
+  );
+};
+
+type PlacementProps = {
+  /** The node that the VM is migrating from, which is left out of the options. */
+  readonly from?: string;
+  /** The label of the option that does not select a specific pool. */
+  readonly defaultPoolLabel: string;
+};
+
+/** The fields that select a node and a storage pool. */
+export const PlacementFields = ({ from, defaultPoolLabel }: PlacementProps) => {
+  const { control } = useVmForm<'node' | 'pool'>();
+  const nodes = (useNodes().data?.nodes ?? []).filter((node) => canRunVms(node) && node.name !== from);
+  const pools = usePools().data?.pools ?? [];
+  const nodeOptions = nodes.map(({ name, freeMemoryBytes: free }) => ({
+    value: name,
+    label: free === null ? name : `${name} (${formatBytes(free)} of memory free)`,
+  }));
+  return (
+    <div className="grid gap-3 sm:grid-cols-2">
+      <FormSelect
+        control={control}
+        name="node"
+        label="Node"
+        options={[{ value: '', label: 'Automatic (most free capacity)' }, ...nodeOptions]}
+      />
+      <FormSelect
+        control={control}
+        name="pool"
+        label="Storage pool"
+        options={[
+          { value: '', label: defaultPoolLabel },
+          ...pools.map(({ name, isShared }) => ({ value: name, label: isShared ? `${name} (shared)` : name })),
+        ]}
+      />
+    </div>
+  );
+};
+
+/** The high availability checkbox. `pool` is the storage pool that holds, or will hold, the VM's disks. */
+export const HaField = ({ pool }: { readonly pool: Pool | undefined }) => {
+  const { control, watch } = useVmForm<'ha'>();
+  return (
+    <FormCheckbox control={control} name="ha">
+      High availability (HA): restart the VM on another node if its node fails
+      {(watch('ha') || !pool?.isShared) && (
+        <span className="block text-xs text-soft">
+          {describeFencing(pool)} <DocumentLink to="guides/vm-high-availability">Learn more</DocumentLink>
+        </span>
+      )}
+    </FormCheckbox>
+  );
+};
+
+/** An editable list of NICs, each with a network and port forwarding rules. */
+export const NicFields = () => {
+  const { control, setValue, watch } = useVmForm<'nics'>();
+  const { fields, append, remove } = useFieldArray({ control, name: 'nics' });
+  const current = watch('nics');
+  const nics = fields.map((field, index) => ({ ...field, ...current[index] }));
+  const networks = useNetworks().data?.networks ?? [];
+  const isNat = (network: string): boolean => networks.find(({ name }) => name === network)?.type !== 'bridge';
+  return (
+    <>
+      {nics.map((nic, index) => (
+        <div key={nic.id} className="grid grid-cols-[minmax(0,1fr)_minmax(0,1.4fr)_auto] items-start gap-3">
+          <FormSelect
+            control={control}
+            name={`nics.${index}.network`}
+            label={index === 0 ? 'Network' : `Network ${index + 1}`}
+            options={[...new Set([...networks.map(({ name }) => name), nic.network])].map((name) => ({
+              value: name,
+              label: name,
+            }))}
+            onValue={(network) => !isNat(network) && setValue(`nics.${index}.forwards`, '', { shouldDirty: true })}
+          />
+          <FormText
+            control={control}
+            name={`nics.${index}.forwards`}
+            label={index === 0 ? 'Port forwarding' : `Port forwarding ${index + 1}`}
+            mono
+            disabled={!isNat(nic.network)}
+            autoComplete="off"
+            hint={
+              isNat(nic.network)
+                ? '2222:22 forwards port 2222 on the node to port 22 on the VM.'
+                : 'A VM on a bridge is reachable directly at its own IP address.'
+            }
+            externalError={
+              parseForwards(nic.forwards) === null
+                ? 'Enter NODE_PORT:VM_PORT pairs separated by commas, such as 2222:22, 5353:53/udp.'
+                : null
+            }
+          />
+          <span className="pt-6.5">
+            <IconButton icon={X} label={`Remove NIC ${index + 1}`} onClick={() => remove(index)} />
+          </span>
+        </div>
+      ))}
+      <div>
+        <Button
+          size="small"
+          icon={Plus}
+          disabledReason={nics.length < MAX_NICS ? null : `A VM can have at most ${MAX_NICS} NICs.`}
+          onClick={() => append({ network: 'default', forwards: '' }, { shouldFocus: false })}
+        >
+          Add NIC
+        </Button>
+      </div>
+    </>
+  );
+};

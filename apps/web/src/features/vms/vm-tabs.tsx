@@ -1,0 +1,257 @@
+'use client';
+
+/** The Hardware, Snapshots and Events tabs on the page of a VM. */
+import type { Vm } from '@quorate/core/api/vms';
+import type { VmSnapshot } from '@quorate/core/compute/vm';
+import { useInfiniteQuery } from '@tanstack/react-query';
+import { Camera, History, Network, Trash2, Undo2 } from 'lucide-react';
+import { useState } from 'react';
+import { ColumnHeads, LINK_CLASSES, RowButton } from '../../components/compute-components';
+import { ConfirmDialog } from '../../components/confirm-dialog';
+import { EVENT_STYLES } from '../../components/event-styles';
+import { ListState } from '../../components/list-state';
+import { usePageContext } from '../../components/page-context';
+import { PageLink } from '../../components/page-link';
+import { TextWithTimes } from '../../components/text-with-times';
+import { RelativeTime, TimeText } from '../../components/time-text';
+import { useApi, useTRPC } from '../../lib/api-context';
+import { POLL_MS, useComputeChange } from '../../lib/compute-queries';
+import { formatBytes } from '../../lib/format';
+import { PAGINATED } from '../../lib/query-options';
+import { ActionMenu } from '../../ui/action-menu';
+import { Button } from '../../ui/button';
+import { Empty } from '../../ui/empty';
+import { Panel } from '../../ui/panel';
+import { ActionsCell, Cell, RowHead, Table } from '../../ui/table';
+import { getBlockedReason } from './describe-vm';
+import { ResizeDiskDialog, SnapshotDialog } from './vm-dialogs';
+
+/** The Hardware tab, which lists the VM's disks and NICs. */
+export const HardwarePanels = ({ vm }: { readonly vm: Vm }) => {
+  const disabledReason = usePageContext().disabledReasonFor('operator') ?? getBlockedReason(vm, 'resize');
+  const [resizeDiskIndex, setResizeDiskIndex] = useState<number | null>(null);
+  return (
+    <>
+      <Panel title="Disks" note={vm.iso && `CD-ROM: ${vm.iso}`} flush>
+        <Table label="Disks" head={<ColumnHeads names={['Disk', 'Size', 'Pool', 'Image', 'Volume']} actions />}>
+          {vm.disks.map(({ volume, sizeBytes, pool, image }, index) => (
+            <tr key={volume}>
+              <RowHead>{index}</RowHead>
+              <Cell>
+                <span className="whitespace-nowrap">{formatBytes(sizeBytes)}</span>
+              </Cell>
+              <Cell>
+                <PageLink href={`/storage?pool=${pool}`} className={LINK_CLASSES}>
+                  {pool}
+                </PageLink>
+              </Cell>
+              <Cell>{image ?? <span className="text-faint">none</span>}</Cell>
+              <Cell>
+                <span className="font-mono text-xs whitespace-nowrap">{volume}</span>
+              </Cell>
+              <ActionsCell>
+                <RowButton
+                  verb="Resize…"
+                  name={`disk ${index}`}
+                  disabledReason={disabledReason}
+                  onClick={() => setResizeDiskIndex(index)}
+                />
+              </ActionsCell>
+            </tr>
+          ))}
+        </Table>
+      </Panel>
+      <NicsPanel vm={vm} />
+      {resizeDiskIndex !== null && (
+        <ResizeDiskDialog vm={vm} disk={resizeDiskIndex} onClose={() => setResizeDiskIndex(null)} />
+      )}
+    </>
+  );
+};
+
+const NicsPanel = ({ vm: { nics, node } }: { readonly vm: Vm }) => (
+  <Panel title="Network interfaces" note="Edit the VM to change its NICs or port forwarding." flush={nics.length > 0}>
+    {nics.length === 0 ? (
+      <Empty icon={Network} title="The VM has no NICs" />
+    ) : (
+      <Table label="NICs" head={<ColumnHeads names={['Network', 'IP address', 'MAC', 'Port forwarding']} />}>
+        {nics.map(({ network, address, mac, forwards }) => (
+          <tr key={mac}>
+            <RowHead>
+              <PageLink href="/networks" className={LINK_CLASSES}>
+                {network}
+              </PageLink>
+            </RowHead>
+            <Cell>
+              {address ? (
+                <span className="font-mono text-xs">{address}</span>
+              ) : (
+                <span className="text-soft">assigned by external DHCP</span>
+              )}
+            </Cell>
+            <Cell>
+              <span className="font-mono text-xs">{mac}</span>
+            </Cell>
+            <Cell>
+              {forwards.length === 0 && <span className="text-faint">none</span>}
+              {forwards.map(({ protocol, hostPort, guestPort }) => (
+                <span key={protocol + hostPort} className="block whitespace-nowrap">
+                  {node}:{hostPort} → port {guestPort} ({protocol.toUpperCase()})
+                </span>
+              ))}
+            </Cell>
+          </tr>
+        ))}
+      </Table>
+    )}
+  </Panel>
+);
+
+type SnapshotAction = { readonly action: 'revert' | 'deleteSnapshot'; readonly snapshot: VmSnapshot };
+
+/** The Snapshots tab, which lists the VM's snapshots, newest first, and can create, revert to and delete them. */
+export const SnapshotsPanel = ({ vm }: { readonly vm: Vm }) => {
+  const disabledReason = usePageContext().disabledReasonFor('operator') ?? getBlockedReason(vm, 'snapshot');
+  const [openDialog, setOpenDialog] = useState<SnapshotAction | 'take' | null>(null);
+  const onClose = (): void => setOpenDialog(null);
+  const createButton = (
+    <Button
+      size="small"
+      variant="primary"
+      icon={Camera}
+      disabledReason={disabledReason}
+      onClick={() => setOpenDialog('take')}
+    >
+      Create snapshot
+    </Button>
+  );
+  return (
+    <Panel
+      title="Snapshots"
+      note="Snapshots are stored in the VM's disks. To protect against disk loss, use backups."
+      actions={createButton}
+      flush={vm.snapshots.length > 0}
+    >
+      {vm.snapshots.length === 0 ? (
+        <Empty icon={Camera} title="No snapshots">
+          <p>Create a snapshot before making a change that you may want to roll back.</p>
+        </Empty>
+      ) : (
+        <Table label="Snapshots" head={<ColumnHeads names={['Name', 'Created', 'Contents']} actions />}>
+          {vm.snapshots.toReversed().map((snapshot) => (
+            <tr key={snapshot.name}>
+              <RowHead>
+                <span className="font-medium">{snapshot.name}</span>
+              </RowHead>
+              <Cell>
+                <RelativeTime at={snapshot.createdAt} />
+              </Cell>
+              <Cell>{snapshot.hasMemory ? 'disks and memory' : 'disks'}</Cell>
+              <ActionsCell>
+                <ActionMenu
+                  name={snapshot.name}
+                  actions={[
+                    {
+                      label: 'Revert…',
+                      disabledReason,
+                      onSelect: () => setOpenDialog({ action: 'revert', snapshot }),
+                    },
+                    {
+                      label: 'Delete…',
+                      disabledReason,
+                      isDanger: true,
+                      onSelect: () => setOpenDialog({ action: 'deleteSnapshot', snapshot }),
+                    },
+                  ]}
+                />
+              </ActionsCell>
+            </tr>
+          ))}
+        </Table>
+      )}
+      {openDialog === 'take' ? (
+        <SnapshotDialog vm={vm} onClose={onClose} />
+      ) : (
+        openDialog && <SnapshotActionDialog name={vm.name} {...openDialog} onClose={onClose} />
+      )}
+    </Panel>
+  );
+};
+
+const SnapshotActionDialog = ({
+  name,
+  action,
+  snapshot,
+  onClose,
+}: SnapshotAction & { readonly name: string; readonly onClose: () => void }) => {
+  const api = useApi();
+  const change = useComputeChange({
+    run: (_input: undefined, idempotency) => api.vms[action].mutate({ name, snapshot: snapshot.name }, idempotency),
+    onSuccess: onClose,
+  });
+  const isRevert = action === 'revert';
+  return (
+    <ConfirmDialog
+      title={isRevert ? `Revert ${name} to snapshot ${snapshot.name}?` : `Delete snapshot ${snapshot.name}?`}
+      name={isRevert ? name : snapshot.name}
+      verb={isRevert ? 'Revert' : 'Delete snapshot'}
+      icon={isRevert ? Undo2 : Trash2}
+      disabledReason={usePageContext().disabledReasonFor('operator')}
+      busy={change.isPending}
+      failure={change.failure}
+      errorTitle={isRevert ? 'Failed to revert the VM' : 'Failed to delete the snapshot'}
+      onConfirm={() => change.mutate(undefined)}
+      onClose={onClose}
+    >
+      <p>
+        {isRevert
+          ? `All changes made since this snapshot are lost, unless another snapshot contains them. After the revert, the VM ${snapshot.hasMemory ? 'resumes from the saved memory state' : 'is stopped'}.`
+          : "The VM's current state does not change, but you can no longer revert to this snapshot."}
+      </p>
+    </ConfirmDialog>
+  );
+};
+
+/** The Events tab, which lists the VM's events, newest first. */
+export const VmEventsPanel = ({ name }: { readonly name: string }) => {
+  const trpc = useTRPC();
+  const query = useInfiniteQuery(
+    trpc.events.list.infiniteQueryOptions(
+      { subject: name, type: 'vm' },
+      { ...PAGINATED, refetchInterval: 2 * POLL_MS },
+    ),
+  );
+  const events = query.data?.pages.flatMap((page) => page.events) ?? [];
+  const jobsLink = (
+    <PageLink href={`/jobs?queue=machines&search=${name}`} className={`text-xs ${LINK_CLASSES}`}>
+      View jobs for this VM
+    </PageLink>
+  );
+  return (
+    <Panel title="Events" note="newest first" actions={jobsLink} flush>
+      <ListState
+        query={query}
+        subject="The events"
+        isEmpty={events.length === 0}
+        loadMoreLabel="Show older events"
+        empty={<Empty icon={History} title="No recent events for this VM" />}
+      >
+        <ul className="divide-y divide-line">
+          {events.map(({ id, at, type, subject, detail }) => (
+            <li key={id} className="flex flex-wrap items-baseline gap-x-3 px-4 py-2">
+              <span className="text-faint">
+                <TimeText at={at} />
+              </span>
+              <span>
+                {EVENT_STYLES[type].before} {subject} {EVENT_STYLES[type].after}
+              </span>
+              <span className="text-xs wrap-anywhere text-soft">
+                <TextWithTimes text={detail} />
+              </span>
+            </li>
+          ))}
+        </ul>
+      </ListState>
+    </Panel>
+  );
+};

@@ -1,0 +1,199 @@
+'use client';
+
+import type { Vm } from '@quorate/core/api/vms';
+import { useQuery } from '@tanstack/react-query';
+import { ArrowLeft, Monitor, Play } from 'lucide-react';
+import { type ReactNode, useState } from 'react';
+import { JobFailure, JobNotice, vmPagePath } from '../../components/compute-components';
+import { ReadFailure } from '../../components/failure-notice';
+import { PageLink } from '../../components/page-link';
+import { PageTabs } from '../../components/page-tabs';
+import { useApi, useTRPC } from '../../lib/api-context';
+import { toApiFailure } from '../../lib/api-failure';
+import { POLL_BUSY_MS, POLL_MS, vmKey } from '../../lib/compute-queries';
+import { capitalizeSentence } from '../../lib/format';
+import { useQueryParams } from '../../lib/use-query-params';
+import { ActionMenu } from '../../ui/action-menu';
+import { Button } from '../../ui/button';
+import { Empty } from '../../ui/empty';
+import { Notice } from '../../ui/notice';
+import { Skeleton } from '../../ui/skeleton';
+import { BackupsPanel } from './backups-panel';
+import { ConsolePanel } from './console-panel';
+import type { CreatedVm } from './create-vm-dialog';
+import { describeFailedJob, describeRunningJob, VM_STATE_DISPLAY } from './describe-vm';
+import { useVmActions, type VmActions } from './vm-actions';
+import { VmStateMark } from './vm-state-mark';
+import { VmSummary } from './vm-summary';
+import { HardwarePanels, SnapshotsPanel, VmEventsPanel } from './vm-tabs';
+
+const TABS = [
+  ['summary', 'Summary'],
+  ['console', 'Serial console'],
+  ['screen', 'VNC console'],
+  ['metrics', 'Metrics'],
+  ['hardware', 'Hardware'],
+  ['snapshots', 'Snapshots'],
+  ['backups', 'Backups'],
+  ['events', 'Events'],
+] as const;
+/** How many actions are buttons. The remaining actions are in the menu. */
+const VISIBLE_ACTIONS = 4;
+
+type VmViewProps = {
+  readonly name: string;
+  /** The details of the creation if the user has just created this VM, otherwise null. */
+  readonly createdVm: CreatedVm | null;
+  /** Renders the content of the Metrics tab. */
+  readonly charts: (vm: Vm) => ReactNode;
+};
+
+/** The page of one VM: its state, its action buttons and its tabs. */
+export const VmView = ({ name, createdVm, charts }: VmViewProps) => {
+  const api = useApi();
+  const trpc = useTRPC();
+  const query = useQuery({
+    queryKey: vmKey(trpc, name),
+    queryFn: ({ signal }) => api.vms.get.query({ name }, { signal }).catch(nullIfNotFound),
+    refetchInterval: ({ state }) => (state.data?.task && state.status !== 'error' ? POLL_BUSY_MS : POLL_MS),
+  });
+  const [searchParams] = useQueryParams();
+  const isMissing = query.data === null;
+  const vm = query.data ?? undefined;
+  const actions = useVmActions(vm ? [vm] : []);
+  const tab = TABS.find(([tabId]) => tabId === searchParams.get('tab'))?.[0] ?? 'summary';
+  // A VM whose creation failed leaves no record, so remember the last job, which is the only source of the error.
+  const [lastTask, setLastTask] = useState(createdVm && { jobId: createdVm.jobId, kind: 'vm.create' });
+  if (vm?.task && vm.task.jobId !== lastTask?.jobId) setLastTask(vm.task);
+  return (
+    <>
+      <div className="flex flex-wrap items-end gap-x-4 gap-y-2">
+        <Heading name={name} vm={vm} />
+        {vm && <ActionBar vm={vm} actions={actions} />}
+      </div>
+      {isMissing ? (
+        <Empty icon={Monitor} title={`VM ${name} does not exist`} />
+      ) : (
+        <ReadFailure error={query.error} subject="The VM" hasStaleData={vm !== undefined} />
+      )}
+      {isMissing && lastTask && (
+        <JobNotice jobId={lastTask.jobId} title={`${describeRunningJob(lastTask.kind)} VM ${name}`} />
+      )}
+      {query.isPending && <Skeleton className="h-96" />}
+      {actions.failure}
+      {vm && (
+        <>
+          <Notices vm={vm} actions={actions} />
+          <PageTabs
+            label="VM sections"
+            tabs={TABS.map(([tabId, label]) => ({ href: vmPagePath(name, tabId), label, isCurrent: tabId === tab }))}
+          />
+          {tab === 'summary' && <VmSummary vm={vm} signIn={createdVm?.signIn} />}
+          {(tab === 'console' || tab === 'screen') && (
+            <ConsolePanel
+              key={`${vm.id} ${tab}`}
+              vm={vm}
+              kind={tab === 'screen' ? 'vnc' : 'serial'}
+              signIn={createdVm?.signIn}
+            />
+          )}
+          {tab === 'metrics' && charts(vm)}
+          {tab === 'hardware' && <HardwarePanels vm={vm} />}
+          {tab === 'snapshots' && <SnapshotsPanel vm={vm} />}
+          {tab === 'backups' && <BackupsPanel vm={vm} />}
+          {tab === 'events' && <VmEventsPanel name={name} />}
+          {actions.dialog}
+        </>
+      )}
+    </>
+  );
+};
+
+/** Turns a "not found" error into null. React Query keeps data during a refetch, but it would clear an error. */
+const nullIfNotFound = (error: unknown): null => {
+  if (['NOT_FOUND', 'INVALID_INPUT'].includes(toApiFailure(error).code)) return null;
+  throw error;
+};
+
+const Heading = ({ name, vm }: { readonly name: string; readonly vm: Vm | undefined }) => (
+  <div className="flex min-w-0 grow flex-col items-start gap-0.5">
+    <PageLink
+      href="/vms"
+      className="inline-flex min-h-6 items-center gap-1 rounded-sm text-xs text-soft hover:text-ink"
+    >
+      <ArrowLeft aria-hidden className="size-3.5" /> All VMs
+    </PageLink>
+    <div className="flex flex-wrap items-center gap-x-3">
+      <h1 className="text-2xl leading-tight font-semibold tracking-tight wrap-anywhere">{name}</h1>
+      <span role="status" aria-label="State" className="flex">
+        {vm && <VmStateMark vm={vm} pill />}
+      </span>
+      {vm && <span className="text-soft">on {vm.node}</span>}
+    </div>
+  </div>
+);
+
+type ActionProps = { readonly vm: Vm; readonly actions: VmActions };
+
+const ActionBar = ({ vm, actions }: ActionProps) => {
+  const vmActions = actions.getActions(vm);
+  return (
+    <div role="group" aria-label="VM actions" className="flex flex-wrap items-center gap-2">
+      {vmActions.slice(0, VISIBLE_ACTIONS).map((action, position) => (
+        // biome-ignore lint/suspicious/noArrayIndexKey: the button keeps the focus when Start becomes Shut down
+        <ActionButton key={position} action={action} />
+      ))}
+      <ActionMenu name={vm.name} size="normal" actions={vmActions.slice(VISIBLE_ACTIONS)} />
+    </div>
+  );
+};
+
+const ActionButton = ({
+  action,
+  size = 'normal',
+}: {
+  readonly action: ReturnType<VmActions['getAction']>;
+  readonly size?: 'small' | 'normal';
+}) => (
+  <Button
+    size={size}
+    variant={action.icon === Play ? 'primary' : 'secondary'}
+    icon={action.icon}
+    disabledReason={action.disabledReason}
+    busy={action.isBusy}
+    onClick={action.onSelect}
+  >
+    {action.label}
+  </Button>
+);
+
+const Notices = ({ vm, actions }: ActionProps) => {
+  const { name, task, failure, detail } = vm;
+  const { label, tone, meaning } = VM_STATE_DISPLAY[vm.state];
+  if (task) return <JobNotice key={task.jobId} jobId={task.jobId} title={describeRunningJob(task.kind)} hideFailure />;
+  return (
+    <>
+      {meaning && (
+        <Notice tone={tone} role="status" title={`State of ${name}: ${label}`}>
+          <p className="wrap-anywhere">
+            {detail && `${capitalizeSentence(detail).replace(/\.$/, '')}. `}
+            {meaning}
+          </p>
+        </Notice>
+      )}
+      {failure && (
+        <JobFailure title={describeFailedJob(failure.kind)} jobId={failure.jobId} error={failure}>
+          {failure.code === 'VM_SHUTDOWN_TIMEOUT' && (
+            <ActionButton size="small" action={actions.getAction(vm, 'stop')} />
+          )}
+        </JobFailure>
+      )}
+      {vm.isRestartNeeded && (
+        <Notice
+          tone="info"
+          title="This VM has pending changes. Reboot the VM to apply them. A reset does not apply them."
+        />
+      )}
+    </>
+  );
+};

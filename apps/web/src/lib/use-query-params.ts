@@ -1,0 +1,46 @@
+'use client';
+
+// Hooks that keep UI state in the URL's query string, so that a view can be bookmarked and shared.
+
+import { useSearchParams } from 'next/navigation';
+import { useCallback, useState } from 'react';
+import { replaceQuery } from './navigate';
+
+/** Changes to query parameters. A value of null or "" removes the parameter. */
+export type QueryChanges = Readonly<Record<string, string | null>>;
+
+/** Returns the page's query parameters and a function that updates some of them. */
+export const useQueryParams = (): readonly [URLSearchParams, (changes: QueryChanges) => void] => {
+  const query = useSearchParams();
+  const updateQuery = useCallback((changes: QueryChanges) => {
+    const next = new URLSearchParams(location.search);
+    for (const [name, value] of Object.entries(changes)) {
+      if (value === null || value === '') next.delete(name);
+      else next.set(name, value);
+    }
+    replaceQuery(next.toString());
+  }, []);
+  return [query, updateQuery];
+};
+
+/**
+ * Returns whether a query parameter is present, and a setter. Use it for a dialog that a link or the command palette
+ * can open.
+ */
+export const useQueryFlag = (name: string): readonly [boolean, (isOn: boolean) => void] => {
+  const [query, updateQuery] = useQueryParams();
+  return [query.has(name), (isOn) => updateQuery({ [name]: isOn ? '1' : null })];
+};
+
+/** Returns which dialog of a panel is open, and a setter. `?new=1` in the URL opens `createDialog`. */
+export const useOpenDialog = <DialogState>(
+  createDialog: DialogState,
+): readonly [DialogState | null, (dialog: DialogState | null) => void] => {
+  const [dialog, setDialog] = useState<DialogState | null>(null);
+  const [isNew, setIsNew] = useQueryFlag('new');
+  const set = (next: DialogState | null): void => {
+    if (isNew) setIsNew(false);
+    setDialog(next);
+  };
+  return [isNew ? createDialog : dialog, set];
+};

@@ -1,0 +1,63 @@
+/** Lists all benchmarks in the order in which `npm run bench` runs them. */
+
+import { backupBenchmark } from './backups';
+import type { Benchmark } from './benchmark';
+import { callsBenchmark } from './calls';
+import { compareBenchmark } from './compare-snapshots';
+import { dashboardFailoverBenchmark } from './dashboard-failover';
+import { dashboardsBenchmark } from './dashboards';
+import { etcdUpgradeBenchmark } from './etcd-upgrade';
+import { eventLatencyBenchmark } from './event-latency';
+import { failoverBenchmark } from './failover';
+import { gracefulShutdownBenchmark } from './graceful-shutdown';
+import { partitionBenchmark } from './heal-after-partition';
+import { leaderCheckBenchmark } from './health-checks';
+import { inputLatencyBenchmark } from './input-latency';
+import { joinBenchmark } from './join-time';
+import { labBenchmark } from './lab-startup';
+import { lighthouseBenchmark } from './lighthouse';
+import { pageLoadBenchmark, scriptSizeBenchmark } from './page-load';
+import { peersBenchmark } from './peers';
+import { readyBenchmark } from './ready-after-start';
+import { memoryBenchmark } from './resident-memory';
+import { npmStartBenchmark, setupBenchmark } from './setup-time';
+import { openBackupBenchmark, restoreBenchmark, snapshotsBenchmark } from './snapshot-benchmarks';
+import { startupCpuBenchmark } from './startup-cpu';
+import { threeReplicasBenchmark } from './three-replicas';
+import { virtualIpBenchmark } from './virtual-ip';
+import { vmOperationsBenchmark, vmStartBenchmark } from './vms';
+import { largeDatabaseBenchmark } from './years';
+
+export const BENCHMARKS: readonly Benchmark[] = [
+  joinBenchmark,
+  startupCpuBenchmark,
+  labBenchmark,
+  failoverBenchmark,
+  gracefulShutdownBenchmark,
+  callsBenchmark,
+  memoryBenchmark,
+  readyBenchmark,
+  partitionBenchmark,
+  virtualIpBenchmark,
+  leaderCheckBenchmark,
+  backupBenchmark,
+  compareBenchmark,
+  snapshotsBenchmark,
+  openBackupBenchmark,
+  restoreBenchmark,
+  pageLoadBenchmark,
+  scriptSizeBenchmark,
+  eventLatencyBenchmark,
+  dashboardFailoverBenchmark,
+  inputLatencyBenchmark,
+  lighthouseBenchmark,
+  threeReplicasBenchmark,
+  peersBenchmark,
+  dashboardsBenchmark,
+  etcdUpgradeBenchmark,
+  vmStartBenchmark,
+  vmOperationsBenchmark,
+  largeDatabaseBenchmark,
+  setupBenchmark,
+  npmStartBenchmark,
+];

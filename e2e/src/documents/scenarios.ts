@@ -1,0 +1,358 @@
+/**
+ * The scenarios of `npm run prove:documents`. They run the documented commands that the lab cannot run, because the
+ * commands need root, systemd or several hosts, prompt for input, or destroy data.
+ *
+ * A step refers to a documented command by a unique prefix. `terminal.ts` defines the shell helpers that the steps use,
+ * such as `keep` (save a variable), `soon` (retry until success) and `voters` (wait for N ready voters).
+ */
+import type { Scenario, Step } from './commands';
+
+/** Creates a step that runs documented commands, given by their prefixes, on a host. */
+const run = (
+  host: Step['host'],
+  commands: string | readonly string[],
+  options: Omit<Step, 'host' | 'commands'> = {},
+): Step => ({
+  host,
+  commands: [commands].flat(),
+  ...options,
+});
+/** Creates a step that runs only setup code, which is not from the documentation. */
+const setUp = (host: number, before: string): Step => ({ host, commands: [], before });
+/** Creates a step for a command that never exits. The command is interrupted when the expected output appears. */
+const runUntilOutput = (host: number, command: string, expectedOutput: RegExp): Step =>
+  run(host, command, { expectedOutput, outcome: 'interrupted' });
+
+const INSTALL = 'dpkg -i /packages/quorate*.deb';
+const RUNTIME = '/usr/lib/quorate-runtime/bin';
+const STOP = 'systemctl stop quorated';
+const START = 'systemctl start quorated';
+const STATUS = 'quorate cluster status';
+const JOINED_AS_VOTER = /joined the cluster as a voter/;
+
+/** The variables and the `q` function that docs/guides/api-and-automation.md defines, saved for later steps. */
+const CURL_SETUP = `cp /root/quorate-token api-token; cp /var/lib/quorate/ca/cluster-ca.crt .
+keep QUORATE_TOKEN "$(cat api-token)"; keep url https://10.0.0.10:8080
+q() { curl --cacert cluster-ca.crt -H "authorization: Bearer $QUORATE_TOKEN" -H 'content-type: application/json' --fail-with-body -sS "$@"; }; declare -f q >> kept`;
+
+const oneReplica = run(0, 'printf %s "$PASSWORD"', { before: `${INSTALL}; ${START}`, after: `${CURL_SETUP}; invite` });
+const joinReplica = (host: number): Step =>
+  setUp(
+    host,
+    `${INSTALL}; wipe; quorated join --no-restart --invite $INVITATION --name quorate-${host}; ${START}; voters ${host + 1}`,
+  );
+const threeReplicas = [oneReplica, joinReplica(1), joinReplica(2), setUp(0, 'voters 3')];
+const waitForRejoinRequest = (name: string) => `soon 'quorate cluster rejoin list | grep ${name}'`;
+
+const install: readonly Step[] = [
+  run(0, ['apt-get install ./.quorate', START, STATUS], {
+    before: 'mkdir .quorate; ln -s /packages .quorate/; cp /packages/*.{deb,tar.gz} .',
+    expectedOutput: /1 of 1 voter/,
+  }),
+  run(
+    0,
+    ['quorated init --user ada', 'quorate cluster join-token create --max-uses 2', 'quorate cluster join-token list'],
+    { after: 'invite' },
+  ),
+  // These hosts have neither QEMU nor a package mirror. "npm run prove:install -- machines" covers a host with QEMU.
+  run(0, 'quorated node enable', { outcome: 'refused', expectedOutput: /QEMU_MISSING/ }),
+  run(0, 'ss -ltnp', { expectedOutput: /LISTEN/ }),
+  run(1, ['apt-get install ./quorate-runtime', START, 'nc -vz']),
+  run(1, 'quorated join --invite qri_… --check-only', { expectedOutput: /pass +dial-peer/ }),
+  run(1, 'quorated join --invite qri_… --name quorate-1', { expectedOutput: JOINED_AS_VOTER }),
+  setUp(2, `dpkg -i quorate-runtime*.deb; ln -s ${RUNTIME}/* /usr/local/bin/`),
+  run(2, [
+    'tar -C /opt',
+    'ln -sf /opt/quorate/quorated.mjs',
+    'ln -sf /opt/quorate/quorate.mjs',
+    'install -d',
+    'touch /etc',
+    'cp /opt',
+    'systemctl daemon-reload',
+  ]),
+  run(2, ['systemctl enable', 'quorated init --user admin'], { after: `keep PIN "$(quorated ca fingerprint)"` }),
+  run(0, 'quorate cluster member add', { after: 'voters 3' }),
+  run(1, ['sudoedit', 'quorated config check', 'systemctl restart', 'quorated config show'], {
+    before: `printf '#!/bin/sh\\nfor file; do :; done; echo "log: {level: debug}" >> "$file"' > /root/editor; chmod +x /root/editor; export EDITOR=/root/editor`,
+    expectedOutput: /debug/,
+  }),
+  run(1, ['until curl', 'quorate cluster status | head'], { before: 'voters 3', expectedOutput: /3 of 3/ }),
+  setUp(3, 'dpkg -i quorate-runtime*.deb; tar -C /opt -xzf quorate-*.tar.gz; sh /opt/quorate/install.sh'),
+  ...['quorated serve --config', 'QUORATE_ETCD__NAME=', 'quorated serve --set'].flatMap((serve) => [
+    runUntilOutput(3, serve, /no users yet/),
+    setUp(3, 'wipe'),
+  ]),
+  run(3, 'quorated ca init', { expectedOutput: /Copy all three/ }),
+  run(3, 'quorated uninstall', { after: '[ ! -e /usr/bin/quorated ]; [ -e /var/lib/quorate/ca ]' }),
+  run(3, 'quorated uninstall --purge', { before: 'sh /opt/quorate/install.sh', after: '[ ! -e /var/lib/quorate ]' }),
+];
+
+/** Adds quorate-3 as a learner that never starts, by crashing its daemon during the join. */
+const stalledLearner = setUp(
+  3,
+  `${INSTALL}; wipe; quorated join --no-restart --invite $INVITATION --name quorate-3; QUORATE_FAILPOINT=joiner:learner-added quorated serve || true`,
+);
+const stopThirdReplica = [setUp(2, STOP), setUp(0, `soon '${STATUS} | grep "2 of 3"'; member quorate-2`)];
+const MEMBER_URL = '$url/v1/cluster/members/a3034bea89aa8181';
+const JOIN_AGAIN = 'quorated join --invite qri_… --name quorate-2 --force';
+const rejoinThirdReplica = [
+  run(2, JOIN_AGAIN, { after: `${START}; voters 3` }),
+  setUp(0, 'voters 3; member quorate-2'),
+];
+
+const members: readonly Step[] = [
+  oneReplica,
+  run(1, ['umask 077;', 'quorated join --cp-url'], { before: `${INSTALL}; ${START}`, expectedOutput: JOINED_AS_VOTER }),
+  run(2, 'quorated init --user admin', {
+    before: `${INSTALL}; ${START}`,
+    after: 'keep host_pin "$(quorated ca fingerprint)"',
+  }),
+  run(0, ['jq -n --rawfile', "jq '. +", 'token=', 'until q', 'q $url/v1/cluster/replicas/$token'], {
+    expectedOutput: /promoted/,
+    after: 'voters 3',
+  }),
+  run(0, 'quorate cluster leader transfer quorate-1', {
+    after: `soon 'q $url/v1/cluster/leader | jq -e ".leader.name == \\"quorate-1\\""'`,
+  }),
+  run(0, 'q $url/v1/cluster/leader -d', { before: 'member quorate-0' }),
+  run(0, ['q -X POST $url/v1/cluster/leader', 'quorate cluster leader transfer']),
+  stalledLearner,
+  // This test needs a stalled learner, because a learner that has caught up is promoted automatically before the
+  // command could run.
+  run(0, 'quorate cluster member promote quorate-3', {
+    before: 'soon "member quorate-3; [ -n \\$ID ]"',
+    outcome: 'refused',
+    expectedOutput: /MEMBER_NOT_READY/,
+  }),
+  run(0, `q -X POST ${MEMBER_URL}`, { outcome: 'refused', expectedOutput: /MEMBER_NOT_READY/ }),
+  run(0, 'quorate cluster member remove e23', { after: 'voters 3; member quorate-2' }),
+  run(0, 'quorate cluster member remove quorate-2', { outcome: 'refused', expectedOutput: /MEMBER_REMOVE_UNSAFE/ }),
+  run(0, [`q ${MEMBER_URL}/removal`, `q -X DELETE "${MEMBER_URL}?force`], {
+    after: `voters 2; ${waitForRejoinRequest('quorate-2')}`,
+  }),
+  run(0, ['quorate cluster rejoin list', 'quorate cluster rejoin deny']),
+  setUp(2, 'soon "systemctl is-failed quorated"'),
+  ...[
+    `q -X DELETE ${MEMBER_URL}`,
+    ...['a30', '42f', 'quorate-2 --yes'].map((member) => `quorate cluster member remove ${member}`),
+  ].flatMap((remove) => [...rejoinThirdReplica, ...stopThirdReplica, run(0, remove, { after: 'voters 2' })]),
+  setUp(
+    0,
+    `ssh-keygen -qN '' -f /root/.ssh/id_ed25519; cp /root/.ssh/*.pub key; echo 10.0.0.13 n3.test >> /etc/hosts; ssh-keyscan n3.test > /root/.ssh/known_hosts`,
+  ),
+  setUp(3, 'wipe; install -D -m 0600 key /root/.ssh/authorized_keys'),
+  ...[/n3: joined/, /n3: is a voter/].map((expectedOutput) =>
+    run(0, '#!/usr/bin/env bash', { before: 'CA_FILE=cluster-ca.crt; set -- $url n3.test', expectedOutput }),
+  ),
+];
+
+const ENQUEUE_WEBHOOK = `quorate job enqueue http.request --payload '{"url": "https://example.net/hook"`;
+const saveNewestJobId = (kind: string) => `keep ID "$(quorate job list --kind ${kind} --json | jq -r '.jobs[0].id')"`;
+
+const automation: readonly Step[] = [
+  ...threeReplicas,
+  setUp(3, `${INSTALL}; systemd-run ${RUNTIME}/node -e 'http.createServer((_, answer) => answer.end()).listen(8000)'`),
+  run(0, [`${ENQUEUE_WEBHOOK}}' --wait`, `${ENQUEUE_WEBHOOK}, "body"`, 'quorate job list'], {
+    expectedOutput: /succeeded/,
+    after: saveNewestJobId('http.request'),
+  }),
+  run(0, ['quorate job show', 'quorate job logs', 'quorate job wait', 'quorate job delete']),
+  run(0, 'quorate job enqueue report.make', { after: saveNewestJobId('report.make') }),
+  run(0, ['quorate job cancel', 'quorate job retry']),
+  run(0, [`printf '%s\\n' '{"kind"`, 'quorate job enqueue --file']),
+  run(0, 'curl -sS --cacert cluster-ca.crt -H "authorization: Bearer $QUORATE_TOKEN" -H', {
+    expectedOutput: /"phase"/,
+  }),
+  run(0, 'curl -sS --cacert cluster-ca.crt -H "authorization: Bearer $QUORATE_TOKEN" "', {
+    expectedOutput: /"jobs":\[/,
+  }),
+  run(0, 'curl -fsS --cacert cluster-ca.crt -o openapi.json'),
+  run('checkout', 'npx openapi-typescript', {
+    before: 'export npm_config_yes=true',
+    after: 'grep -q /v1/jobs quorate.ts',
+  }),
+  runUntilOutput(0, 'q -N -H', /^data: |^: /m),
+  runUntilOutput(0, 'q -N $url', /survives 1 more failure/),
+  runUntilOutput(0, 'quorate cluster events --follow', /member\.promoted/),
+  run(0, 'q "$url/v1/events?limit=50&cursor', {
+    before: 'cursor=$(q "$url/v1/events?limit=1" | jq -r .nextCursor)',
+    expectedOutput: /cluster\.created/,
+  }),
+  run(3, 'quorate login', {
+    before: 'quorate login --endpoint $url --ca-fingerprint $PIN --token-file api-token --context lab',
+  }),
+  runUntilOutput(3, 'quorate cluster status --watch', /3 of 3/),
+  run(3, 'quorate recovery-kit create --to kit.json', { after: '[ -s kit.json ]' }),
+  run(3, ['quorate config list', 'quorate logout'], { expectedOutput: /production/ }),
+];
+
+const SET_POLICY = 'quorate backup policy set';
+const CREATE_NIGHTLY = `quorate schedule set nightly --cron '0 3 * * *' --kind report.make`;
+const HAS_NIGHTLY = 'quorate schedule list | grep nightly';
+const HAS_NO_SCHEDULES = 'quorate schedule list --json | jq -e ".schedules == []"';
+const SAVE_RESTORE_ID = `voters 3; keep ID "$(quorate restore status | grep -oE '\\b[0-9a-f]{16}\\b' | sed -n 1p)"`;
+const START_OBJECT_STORE = `systemd-run ${RUNTIME}/node /checkout/node_modules/s3rver/bin/s3rver.js -a 127.0.0.1 -p 9000 -d /shared/s3 --configure-bucket acme-quorate; soon 'nc -z 127.0.0.1 9000'`;
+const CREATE_AND_DOWNLOAD_BACKUP = 'snapshot; quorate backup download $SNAPSHOT --to $SNAPSHOT';
+const checkRestoreAndStop = [0, 1, 2].map((host) => run(host, ['quorated restore status', STOP]));
+
+const backups: readonly Step[] = [
+  ...threeReplicas,
+  run(0, [`${SET_POLICY} --compression`], { before: CREATE_NIGHTLY, after: CREATE_AND_DOWNLOAD_BACKUP }),
+  run(0, ['gunzip', 'PATH=', 'etcdutl snapshot status'], { expectedOutput: /TOTAL KEYS/, after: 'rm plain.db' }),
+  run(0, `${SET_POLICY} --encryption`, {
+    after: `${CREATE_AND_DOWNLOAD_BACKUP}; cp /var/lib/quorate/ca/cluster.key .`,
+  }),
+  run(0, 'quorated backup decode quorate-20260606T031500Z.db --to', { after: 'mv plain.db first.db' }),
+  run(3, 'quorated backup decode quorate-20260606T031500Z.db --key', {
+    before: INSTALL,
+    after: 'cmp plain.db first.db',
+  }),
+  run(0, 'quorate backup restore-records quorate-20260606T031500Z.db --path schedules/nightly', {
+    before: 'quorate schedule delete nightly --yes',
+    after: `${HAS_NIGHTLY}; keep ID "$(quorate backup undo-records | grep -oE '[0-9a-f]{32}' | sed -n 1p)"`,
+  }),
+  run(0, 'quorate backup undo-records ID', { after: HAS_NO_SCHEDULES }),
+  run(0, ['quorate restore apply', 'quorate restore status'], { after: `${HAS_NIGHTLY}; ${SAVE_RESTORE_ID}` }),
+  run(0, 'quorate restore undo', { after: `${HAS_NO_SCHEDULES}; voters 3` }),
+  run(0, 'quorate restore apply', { after: SAVE_RESTORE_ID }),
+  ...checkRestoreAndStop,
+  ...[0, 1, 2].map((host) => run(host, ['quorated restore undo', START])),
+  setUp(0, `voters 3; soon '${HAS_NO_SCHEDULES}'`),
+  run(0, 'curl -fsS --cacert cluster-ca.crt -H "authorization: Bearer $QUORATE_TOKEN" -o', {
+    before: 'cp $SNAPSHOT whole; truncate -s 99 $SNAPSHOT',
+    after: 'cmp whole $SNAPSHOT',
+  }),
+  run(0, ['quorate backup delete', 'quorate backup create --replica quorate-1']),
+  run(0, ['PATH=', 'P=', 'etcdctl --endpoints'], { after: 'mv /root/quorate-*.db etcd.snapshot' }),
+  run(0, 'quorate backup import'),
+  run(0, 'curl -fsS --cacert cluster-ca.crt -H "authorization: Bearer $QUORATE_TOKEN" -H', {
+    before: 'SNAPSHOT=quorate-20260101T000000Z.db',
+  }),
+  // Quorate allows plain HTTP only on loopback, so each host runs its own object store on the same shared directory.
+  ...[0, 1, 2].map((host) => setUp(host, START_OBJECT_STORE)),
+  run(0, `${SET_POLICY} --s3-endpoint`, { after: 'snapshot; soon "find s3 | grep $SNAPSHOT"' }),
+  run(0, [`${SET_POLICY} --no-s3`, `${SET_POLICY} --dir`], { after: 'soon "ls /var/backups/quorate/$SNAPSHOT"' }),
+  run(0, ['df -h', `${SET_POLICY} --retention 3`, `${SET_POLICY} --enabled no`, 'quorate backup policy reset']),
+];
+
+const disasterRecovery: readonly Step[] = [
+  oneReplica,
+  run(0, ['quorate recovery-kit create --to /media', 'quorate recovery-kit show'], {
+    before: `mkdir /media/usb; ${CREATE_NIGHTLY}; ${CREATE_AND_DOWNLOAD_BACKUP}`,
+    after: 'cp /media/usb/kit.json .',
+  }),
+  run(0, 'quorated backup verify /var', { before: 'cp $SNAPSHOT /var/backups/quorate/' }),
+  run(0, ['PATH=', 'mv /var/lib', 'etcdutl snapshot restore', START], {
+    before: `quorate schedule delete nightly --yes; ${STOP}`,
+    after: `soon '${HAS_NIGHTLY}'; wipe`,
+  }),
+  run(1, ['quorated recovery-kit open', 'quorated backup verify quorate', 'quorated restore --from', START], {
+    before: INSTALL,
+    after: HAS_NIGHTLY,
+  }),
+];
+
+const DATABASE = '/var/lib/quorate/etcd/member/snap/db';
+const changeAddress = (host: number) => `ip addr flush dev eth0; ip addr add 10.78.0.${11 + host}/24 dev eth0`;
+
+/** Covers defragmentation, a corrupt etcd database, a corrupt identity file and changed IP addresses. */
+const corruption: readonly Step[] = [
+  ...[0, 1, 2].map((host) => setUp(host, 'systemctl set-environment QUORATE_MAINTENANCE__HASH_INTERVAL=2s')),
+  ...threeReplicas,
+  run(0, 'quorate cluster defrag', { after: 'voters 3; quorate cluster join-token create --name the-mark' }),
+  setUp(
+    2,
+    `${STOP}; LC_ALL=C sed s/the-mark/The-mark/g ${DATABASE} > changed; cat changed > ${DATABASE}; ${START}; soon "ls /var/lib/quorate/fenced.json"`,
+  ),
+  run(0, 'quorate cluster member rebuild', { before: `soon '${STATUS} | grep MEMBER_CORRUPT'`, after: 'voters 3' }),
+  setUp(
+    2,
+    `soon 'curl -fsk https://localhost:8080/readyz'; ${STOP}; echo '{' > /var/lib/quorate/identity.json; ${START}`,
+  ),
+  run(0, 'quorate cluster rejoin approve', { before: waitForRejoinRequest('quorate-2'), after: 'voters 3' }),
+  setUp(2, `soon 'curl -fsk https://localhost:8080/readyz'; voters 3`),
+  ...[0, 1, 2].map((host) => setUp(host, `${STOP}; ${changeAddress(host)}`)),
+  ...[0, 1, 2].map((host) => setUp(host, START)),
+  run(0, 'quorated address set', { after: 'voters 3' }),
+];
+
+/** Covers quorum recovery in a cluster of four voters. Only two of the hosts take part in the recovery. */
+const lostQuorum: readonly Step[] = [
+  ...threeReplicas,
+  joinReplica(3),
+  ...[1, 2, 3].map((host) => setUp(host, STOP)),
+  run(0, ['quorate recover status', 'quorate recover plan', 'quorate recover apply'], {
+    before: `keep WORD quorate-0-g2; soon 'quorate recover status --json | jq -e ".refusal == null"'`,
+    after: 'voters 1',
+  }),
+  run(0, 'quorate recover undo', { after: `soon '${STATUS} | grep "of 4"'` }),
+  run(1, 'quorated recover report', { after: 'mv $(hostname).json n2.json' }),
+  run(0, ['quorated recover plan', STOP, 'quorated recover apply', START, STATUS], {
+    before: 'keep WORD quorate-0-g3',
+    expectedOutput: /1 of 1 voter/,
+  }),
+  run(0, [STOP, 'quorated recover undo']),
+  run(0, ['quorated recover apply', START, 'quorate cluster join-token create'], {
+    before: 'keep WORD quorate-0-g4',
+    after: 'invite',
+  }),
+  run(1, 'quorated join --invite qri_… --name n2', { before: 'wipe', after: `${START}; voters 2` }),
+];
+
+const ROTATE = 'quorate ca rotate';
+const waitForRotationPhase = (phase: string) =>
+  `soon '${ROTATE} status --json | jq -e ".rotation.phase == \\"${phase}\\""'; voters 3`;
+
+const keyRotation: readonly Step[] = [
+  ...threeReplicas,
+  run(0, ['quorate cluster-key rotate', 'quorate cluster-key status']),
+  run(0, [`${ROTATE} start --yes`, `${ROTATE} abort`], { after: waitForRotationPhase('aborted') }),
+  run(0, [`${ROTATE} start --pause`, 'quorate ca bundle', `${ROTATE} status`], {
+    after: '[ $(grep -c BEGIN cluster-cas.crt) = 2 ]',
+  }),
+  run(0, `${ROTATE} resume`, { after: waitForRotationPhase('done') }),
+  run(0, `${ROTATE} start`, { after: `${waitForRotationPhase('done')}; [ $(quorated ca fingerprint) != $PIN ]` }),
+];
+
+const WAIT_FOR_UPGRADE = `soon 'quorate upgrade status --json | jq -e ".upgrade.state == \\"done\\""'; voters 3`;
+
+const upgrades: readonly Step[] = [
+  ...threeReplicas,
+  run(0, 'quorated install', {
+    before:
+      '[ -e quorate_0.4.0_linux_amd64.tar.gz ] || cp /packages/quorate_*_linux_*.tar.gz quorate_0.4.0_linux_amd64.tar.gz',
+    expectedOutput: /installed Quorate/,
+    after: 'voters 3',
+  }),
+  run(0, ['quorate upgrade upload', 'quorate upgrade start'], {
+    before: 'cp next/quorate-90.0.0.tar.gz quorate_0.5.0_linux_amd64.tar.gz',
+    after: 'quorated --version | grep 90.0.0',
+  }),
+  run(0, ['quorate upgrade start --yes', 'quorate upgrade pause', 'quorate upgrade status', 'quorate upgrade resume'], {
+    before: 'quorate upgrade upload next/quorate-90.0.1.tar.gz',
+    after: WAIT_FOR_UPGRADE,
+  }),
+  ...[0, 1, 2].map((host) => setUp(host, 'cp -r next/etcd-3.* /opt/')),
+  run(0, 'quorate upgrade start --etcd', {
+    after: `${WAIT_FOR_UPGRADE}; quorate cluster member list --json | jq -e 'all(.members[]; .etcdVersion | startswith("3.7"))'`,
+  }),
+  run(0, ['quorate cluster join-token create --standby', 'quorate cluster member demote'], {
+    expectedOutput: /is now a standby/,
+  }),
+  run(0, ['quorate cluster member set quorate-2 --replaces-after', 'quorate cluster member promote quorate-2 --yes'], {
+    after: 'voters 3',
+  }),
+];
+
+/** All scenarios. A scenario's name selects it on the command line of `npm run prove:documents`. */
+export const SCENARIOS: readonly Scenario[] = Object.entries({
+  install,
+  members,
+  automation,
+  backups,
+  'from-nothing': disasterRecovery,
+  damage: corruption,
+  'lost-quorum': lostQuorum,
+  keys: keyRotation,
+  upgrades,
+}).map(([name, steps]) => ({ name, steps }));

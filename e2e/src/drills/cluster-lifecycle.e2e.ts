@@ -1,0 +1,301 @@
+/**
+ * Takes one real cluster through an upgrade, a restore, an undo, a CA rotation, a quorum recovery, the undo of that
+ * recovery and another restore. Throughout, a VM runs, an external worker holds a job, a client watches keys and a file
+ * is stored. The cluster starts on the earlier release, whose undo leaves a node with a higher fencing token than the
+ * cluster issues.
+ */
+import { createHash, randomBytes } from 'node:crypto';
+import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { createQuorateClient } from '@quorate/client/quorate-client';
+import { ListKvOutputSchema, PutKvOutputSchema } from '@quorate/core/api/kv';
+import { UpgradeOutputSchema } from '@quorate/core/api/upgrade';
+import { ClaimJobsOutputSchema, WorkerSchema } from '@quorate/core/api/workers';
+import { QUORATE_VERSION } from '@quorate/core/version';
+import { withCurrentResponseNames } from '@quorate/core/versions/legacy-names';
+import type { AppRouter } from '@quorate/daemon/router';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { buildEarlierRelease, EARLIER_RELEASE } from '../harness/earlier-release';
+import { createNodeHosts, createVmHelpers } from '../harness/node-host';
+import { childEnv, executable, testDir } from '../harness/paths';
+import { isAlive } from '../harness/processes';
+import { expectSuccess } from '../harness/run-command';
+import { useCluster } from '../harness/test-cluster';
+import { hasQemu } from '../harness/vm-processes';
+import { waitFor } from '../harness/wait-for';
+import { restoreStatus, waitForRestoreOutcome } from './restore-helpers';
+
+const WAIT = { timeoutMs: 120_000, everyMs: 200 };
+const POLL = { timeout: 60_000, interval: 200 };
+const NODE = 'node-1';
+const JOB_KIND = 'drill.held';
+const TINY_VM = { node: NODE, image: 'tiny', memoryBytes: 2 ** 24, nics: [] };
+const FILE = randomBytes(1_000_000);
+/** The exit status with which a daemon asks systemd to restart it with the newly installed binary. */
+const EXIT_RESTART = 75;
+
+const installed = testDir('lifecycle-installed');
+const binaries = {
+  executable: (name: 'quorated' | 'quorate') =>
+    name === 'quorated' ? path.join(installed, 'quorated.mjs') : executable(name),
+  childEnv,
+  translateResponse: withCurrentResponseNames,
+};
+const install = (dist: string): void => {
+  rmSync(path.join(installed, 'dist'), { recursive: true, force: true });
+  cpSync(dist, path.join(installed, 'dist'), { recursive: true });
+};
+const sha256 = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
+
+if (!hasQemu()) process.stderr.write('skipped: the cluster lifecycle drill needs QEMU\n');
+
+describe.runIf(hasQemu())('a VM, a job, a key watch and a file', { timeout: 240_000 }, () => {
+  const config = { node: { heartbeat: '2s' }, workers: { backup: { enabled: false, copies: false } } };
+  const getCluster = useCluster('lifecycle', { count: 3, founders: 3, block: 191, story: true, binaries, config });
+  const hosts = createNodeHosts();
+  const first = () => getCluster().replica(0);
+  const vms = () => createVmHelpers(first());
+  const quorate = async (args: string) =>
+    expectSuccess(args, await first().quorate(args.split(' '), { timeoutMs: 200_000 })).stdout;
+  const recover = async (args: string) =>
+    expectSuccess(
+      args,
+      await first().quorated(['recover', ...args.split(' '), '--config', first().configFile], { timeoutMs: 120_000 }),
+    );
+
+  /** The PID of each VM, and the highest fencing token and key version that any client has seen. */
+  const pids = new Map<string, number>();
+  const highest = { fence: 0n, keyVersion: 0 };
+  /** The keys as the watching client sees them. */
+  const watched = new Map<string, string>();
+  let stopWatching = (): void => undefined;
+  let snapshot = '';
+  let workerId = '';
+
+  beforeAll(async () => {
+    install(await buildEarlierRelease(path.join(installed, 'earlier')));
+    // The daemon exits for an upgrade only if systemd started it.
+    const program = JSON.stringify(path.join(installed, 'dist/quorated.mjs'));
+    writeFileSync(
+      path.join(installed, 'quorated.mjs'),
+      `process.env.SYSTEMD_EXEC_PID = String(process.pid);\nawait import(${program});\n`,
+    );
+  }, 240_000);
+  afterAll(async () => {
+    stopWatching();
+    await hosts.close();
+    rmSync(installed, { recursive: true, force: true });
+  });
+
+  const createVm = async (name: string): Promise<void> => {
+    await vms().task('create', { name, ...TINY_VM });
+    pids.set(name, (await vms().vm(name)).pid ?? 0);
+  };
+  const fenceOnNode = async (name: string): Promise<bigint> => {
+    const record = path.join(getCluster().dir, NODE, 'node/machines', (await vms().vm(name)).id, 'machine.json');
+    return BigInt(JSON.parse(readFileSync(record, 'utf8')).fence);
+  };
+
+  /**
+   * Claims the job with an empty `holding` list, like a worker that has lost its state. The job is never completed
+   * here.
+   */
+  const claimJob = () =>
+    waitFor(
+      async () => {
+        const isKnown = await first()
+          .mutate('workers.heartbeat', { id: workerId })
+          .then(Boolean, () => false);
+        if (!isKnown)
+          workerId = WorkerSchema.parse(await first().mutate('workers.register', { name: 'holder', lease: 300 })).id;
+        return ClaimJobsOutputSchema.parse(
+          await first().mutate('workers.claim', { id: workerId, kinds: [JOB_KIND], wait: 5, holding: [] }),
+        ).jobs[0];
+      },
+      { ...WAIT, what: 'the worker to get its job' },
+    );
+
+  const watchKeys = (): void => {
+    const endpoints = getCluster().replicas.map(({ publicUrl }) => publicUrl);
+    const { api } = createQuorateClient<AppRouter>({ endpoints, credentials: getCluster().adminToken() });
+    const watch = api.kv.watch.subscribe(
+      { prefix: 'step/' },
+      {
+        onData: ({ data }) => {
+          if (data.kind === 'reset') watched.clear();
+          if (data.kind === 'delete') watched.delete(data.key);
+          else
+            for (const { key, value } of data.kind === 'reset' ? data.entries : [data.entry]) watched.set(key, value);
+        },
+      },
+    );
+    stopWatching = () => watch.unsubscribe();
+  };
+
+  /** Each step writes a key, so a watch that skipped a change or missed a restore differs from the stored keys. */
+  const checkKeysAndFile = async (step: string): Promise<void> => {
+    const { version } = PutKvOutputSchema.parse(await first().mutate('kv.put', { key: `step/${step}`, value: step }));
+    expect(version).toBeGreaterThan(highest.keyVersion);
+    highest.keyVersion = version;
+    const { entries } = ListKvOutputSchema.parse(await first().query('kv.list', { prefix: 'step/' }));
+    await expect
+      .poll(() => Object.fromEntries(watched), POLL)
+      .toEqual(Object.fromEntries(entries.map(({ key, value }) => [key, value])));
+
+    const response = await fetch(`${first().publicUrl}/v1/files/kept/content`, {
+      headers: { authorization: `Bearer ${getCluster().adminToken()}` },
+    });
+    expect(sha256(new Uint8Array(await response.arrayBuffer()))).toBe(sha256(FILE));
+  };
+
+  const waitForRunningVms = async (): Promise<void> => {
+    for (const [name, pid] of pids)
+      await expect.poll(() => vms().vm(name), POLL).toMatchObject({ state: 'running', pid });
+    // A VM task's job can run on any replica, and the node connects to each replica separately.
+    for (const replica of getCluster().replicas.filter((candidate) => candidate.isRunning())) {
+      await expect.poll(() => createVmHelpers(replica).vm('web'), POLL).toMatchObject({ state: 'running' });
+    }
+  };
+
+  const checkEverything = async (step: string): Promise<void> => {
+    const jobFence = BigInt((await claimJob()).fence);
+    expect(jobFence).toBeGreaterThan(highest.fence);
+    highest.fence = jobFence;
+
+    await waitForRunningVms();
+    for (const [name, pid] of pids) {
+      await vms().task('reset', { name });
+      const vmFence = await fenceOnNode(name);
+      expect(vmFence).toBeGreaterThan(highest.fence);
+      highest.fence = vmFence;
+      expect(await vms().vm(name)).toMatchObject({ state: 'running', pid });
+    }
+    await checkKeysAndFile(step);
+  };
+
+  const waitForRestoreDone = async (): Promise<void> => {
+    const id = (await restoreStatus(first()))?.id ?? '';
+    expect(await waitForRestoreOutcome(getCluster().replicas, id)).toEqual(['done', 'done', 'done']);
+    await getCluster().waitVoters(first(), ['quorate-0', 'quorate-1', 'quorate-2'], WAIT.timeoutMs);
+  };
+  const restore = () => quorate(`restore apply ${snapshot} --yes`).then(waitForRestoreDone);
+  const undoRestore = async () =>
+    quorate(`restore undo ${(await restoreStatus(first()))?.id} --yes`).then(waitForRestoreDone);
+  const takeSnapshot = async (): Promise<void> => {
+    await quorate('backup create --replica quorate-0 --wait');
+    snapshot = JSON.parse(await quorate('backup list --json')).snapshots[0].name;
+  };
+
+  it(`are set up on ${EARLIER_RELEASE.version}`, async () => {
+    await getCluster().bootstrap();
+    await hosts.add(getCluster(), NODE);
+    await vms().waitForNodeState(NODE, 'ready');
+    await createVm('web');
+    writeFileSync(path.join(getCluster().dir, 'kept'), FILE);
+    await quorate(`file put ${path.join(getCluster().dir, 'kept')}`);
+    await quorate(`job enqueue ${JOB_KIND}`);
+    watchKeys();
+    await checkEverything('start');
+    await takeSnapshot();
+  });
+
+  it(`are left with a decreased fencing token after undoing a restore on ${EARLIER_RELEASE.version}`, async () => {
+    await restore();
+    await waitForRunningVms();
+    await vms().task('reset', { name: 'web' });
+    highest.fence = await fenceOnNode('web');
+    await checkKeysAndFile('old-restore');
+    await undoRestore();
+    await waitForRunningVms();
+    await checkKeysAndFile('old-undo');
+    const { job, fence } = await claimJob();
+    // The cluster still runs the earlier release, in which `workers.release` had this name.
+    await first().mutate('workers.handBack', { id: workerId, jobId: job.id, fence });
+    expect(BigInt((await claimJob()).fence)).toBeLessThan(highest.fence);
+  });
+
+  it('survive the upgrade, which makes the VM controllable again', async () => {
+    install(path.dirname(executable('quorated')));
+    await quorate('upgrade start --yes --no-wait');
+    const status = async () => {
+      for (const replica of getCluster().replicas)
+        if (!replica.isRunning() && replica.exit()?.code === EXIT_RESTART) replica.start();
+      const { upgrade } = UpgradeOutputSchema.parse(await first().query('upgrade.status'));
+      return upgrade?.state === 'done' || upgrade?.state === 'stopped' ? upgrade : null;
+    };
+    const upgrade = await waitFor(status, { ...WAIT, what: 'the upgrade to end' });
+    expect(upgrade).toMatchObject({ state: 'done', replicas: Array(3).fill({ quorate: QUORATE_VERSION }) });
+    // The replicas raise the fencing offset when they learn that the last replica is upgraded.
+    await expect.poll(() => existsSync(path.join(first().dataDir, 'fence-floor')), POLL).toBe(true);
+    await checkEverything('upgrade');
+  });
+
+  it('survive the restore of a snapshot from before the upgrade', async () => {
+    await restore();
+    await createVm('created-after-restore');
+    await checkEverything('restore');
+  });
+
+  it('survive the undo of the restore, as does a VM that was created in between', async () => {
+    await undoRestore();
+    await checkEverything('undo');
+    await takeSnapshot();
+  });
+
+  it('survive a CA rotation', async () => {
+    await quorate('ca rotate start --yes');
+    await checkEverything('rotation');
+  });
+
+  it('survive a quorum recovery', async () => {
+    await Promise.all([1, 2].map((index) => getCluster().replica(index).killAll()));
+    await first().stop();
+    await recover('apply --confirm quorate-0-g6');
+    first().start();
+    await first().waitReady();
+    await vms().waitForNodeState(NODE, 'ready');
+    await waitForRunningVms();
+    await createVm('created-after-recovery');
+    await vms().task('snapshot', { name: 'web', snapshot: 'after-recovery' });
+    await checkEverything('recovery');
+  });
+
+  it('survive the undo of the recovery, although the lost replicas return first', async () => {
+    await first().stop();
+    await recover('undo --confirm quorate-0-g6');
+    const lost = [1, 2].map((index) => getCluster().replica(index));
+    for (const replica of lost) replica.start();
+    await Promise.all(lost.map((replica) => replica.waitReady({ timeoutMs: WAIT.timeoutMs })));
+    // These two replicas know nothing of the recovery.
+    const claim = { id: workerId, kinds: [JOB_KIND], wait: 5, holding: [] };
+    const claimed = async () =>
+      ClaimJobsOutputSchema.parse(await getCluster().replica(1).mutate('workers.claim', claim)).jobs[0];
+    const { job, fence } = await waitFor(claimed, { ...WAIT, what: 'a lost replica to hand out the job' });
+    expect(BigInt(fence)).toBeGreaterThan(highest.fence);
+    highest.fence = BigInt(fence);
+    await getCluster().replica(1).mutate('workers.release', { id: workerId, jobId: job.id, fence });
+
+    first().start();
+    await first().waitReady();
+    await checkEverything('recovery-undo');
+    expect((await vms().vm('web')).snapshots).toMatchObject([{ name: 'after-recovery' }]);
+  });
+
+  it('survive a restore after that, which does not reuse the generation of the recovery', async () => {
+    await restore();
+    expect((await getCluster().status(first())).generation).toBe(7);
+    await checkEverything('last-restore');
+  });
+
+  it('end with the job completed and the VMs stopped and deleted', async () => {
+    const { job, fence } = await claimJob();
+    await first().mutate('workers.complete', { id: workerId, jobId: job.id, fence });
+    expect(await first().query('jobs.show', { id: job.id })).toMatchObject({ phase: 'succeeded' });
+    for (const [name, pid] of pids) {
+      await quorate(`vm stop ${name} --force`);
+      await quorate(`vm delete ${name} --yes`);
+      await expect.poll(() => isAlive(pid), POLL).toBe(false);
+    }
+    expect(await first().query('vms.list', {})).toMatchObject({ vms: [] });
+  });
+});

@@ -1,0 +1,93 @@
+/**
+ * Corrupts one replica's files in a real cluster. If etcd or the daemon cannot start with the data, the replica moves
+ * the data aside and rejoins. It does the same if etcd serves a changed value and the hash comparison between members
+ * detects it.
+ */
+import { readdirSync, readFileSync, statSync, truncateSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { expectStatus } from '../harness/operator';
+import type { Replica } from '../harness/replica';
+import { useCluster } from '../harness/test-cluster';
+import { waitFor } from '../harness/wait-for';
+
+/** The timeout allows for a busy host. An idle host takes 4 to 20 s. */
+const REJOIN_TIMEOUT_MS = 90_000;
+/** A string that is stored verbatim in a record, so that the test can find and change it in the database file. */
+const MARKER = 'the-mark-of-the-drill';
+
+const etcdFile = (replica: Replica, ...parts: readonly string[]): string =>
+  path.join(replica.dir, 'data', 'etcd', 'member', ...parts);
+
+/**
+ * The ways to corrupt existing data. Missing data is a different case, in which the replica waits: see the
+ * `data-mounted-late` scenario in e2e/src/badday.
+ */
+const CORRUPTIONS: Readonly<Record<string, (replica: Replica) => void>> = {
+  'write-ahead log': (replica) => {
+    for (const file of readdirSync(etcdFile(replica, 'wal')))
+      if (file.endsWith('.wal')) writeFileSync(etcdFile(replica, 'wal', file), 'x'.repeat(4_096), { flag: 'r+' });
+  },
+  database: (replica) => {
+    const { size } = statSync(etcdFile(replica, 'snap', 'db'));
+    truncateSync(etcdFile(replica, 'snap', 'db'), 0);
+    writeFileSync(etcdFile(replica, 'snap', 'db'), Buffer.alloc(size, 0x5a));
+  },
+  identity: (replica) => writeFileSync(path.join(replica.dir, 'data', 'identity.json'), '{"v":1'),
+  value: (replica) => {
+    const bytes = readFileSync(etcdFile(replica, 'snap', 'db'));
+    for (let offset = bytes.indexOf(MARKER); offset >= 0; offset = bytes.indexOf(MARKER, offset + 1))
+      bytes.write('T', offset);
+    writeFileSync(etcdFile(replica, 'snap', 'db'), bytes);
+  },
+};
+
+describe('a replica with corrupt data', () => {
+  const getCluster = useCluster('corrupt-data', {
+    count: 3,
+    founders: 3,
+    block: 46,
+    story: true,
+    config: { rejoin: 'automatic', rebuildCorrupt: 'automatic', hashInterval: '2s' },
+  });
+
+  it.each(Object.keys(CORRUPTIONS))(
+    'rejoins as a voter and keeps the corrupt files (%s)',
+    { timeout: 180_000 },
+    async (corruption) => {
+      const cluster = getCluster();
+      const first = cluster.replica(0);
+      const victim = cluster.replica(2);
+      const names = cluster.replicas.map(({ name }) => name);
+      if (!first.isRunning()) await cluster.bootstrap();
+      const oldMemberId = (await cluster.waitVoters(first, names)).members.find(({ name }) => name === victim.name)?.id;
+      await cluster.createJoinToken(first, { name: MARKER });
+      await victim.stop();
+      CORRUPTIONS[corruption]?.(victim);
+      victim.start();
+      await waitFor(
+        async () =>
+          (await cluster.members(first)).members.some(
+            ({ name, id, role, phase }) =>
+              name === victim.name && id !== oldMemberId && role === 'voter' && phase === 'ready',
+          ),
+        {
+          timeoutMs: REJOIN_TIMEOUT_MS,
+          everyMs: 200,
+          what: 'the replica to be a voter again',
+        },
+      );
+      expect(readdirSync(path.join(victim.dir, 'data', 'set-aside')).length).toBeGreaterThan(0);
+      await victim.waitReady();
+      expect((await cluster.events(first)).some(({ type }) => type === 'member.corrupt')).toBe(corruption === 'value');
+      // The automatic rejoin policy leaves no request that needs approval.
+      expect(
+        expectStatus(
+          'listing the rejoin requests',
+          await first.call({ path: '/v1/cluster/rejoins', token: cluster.adminToken() }),
+          200,
+        ),
+      ).toEqual({ rejoins: [] });
+    },
+  );
+});

@@ -1,0 +1,156 @@
+/**
+ * Live-migrates a real QEMU VM back and forth while the replica that runs the migration job crashes at each step. The
+ * guest must never run twice, reboot, or lose data that it wrote.
+ */
+import { once } from 'node:events';
+import { closeSync, existsSync, openSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { connect } from 'node:net';
+import path from 'node:path';
+import { VmSchema, VmTaskSchema } from '@quorate/core/api/vms';
+import { afterAll, describe, expect, it } from 'vitest';
+import { expectSuccess } from '../harness/run-command';
+import { useCluster } from '../harness/test-cluster';
+import { findNodeProcesses, hasQemu, sendQmpCommand } from '../harness/vm-processes';
+
+const POLL = { timeout: 90_000, interval: 100 };
+const config = { node: { enabled: true, accel: 'tcg' }, workers: { enabled: false } };
+/** The index of the only replica that runs jobs, and therefore migrations. */
+const JOB_RUNNER = 2;
+
+describe.skipIf(!hasQemu())('VM migration', () => {
+  const getCluster = useCluster('migration', { count: 3, founders: 3, block: 183, story: true, config });
+  const replicaAt = (index: number) => getCluster().replica(index);
+  const runCli = async (args: string) =>
+    expectSuccess(args, await replicaAt(0).quorate(args.split(' '), { timeoutMs: 120_000 })).stdout;
+  const getVm = async () => VmSchema.parse(await replicaAt(0).query('vms.get', { name: 'web' }));
+  const vmDirs = () => findNodeProcesses(getCluster().dir).flatMap(({ dir, isVm }) => (isVm ? [dir] : []));
+  const nodesWithVmFiles = () =>
+    [0, 1, 2].flatMap((index) =>
+      ['machines', 'pools/local']
+        .map((part) => path.join(replicaAt(index).dataDir, 'node', part))
+        .flatMap((dir) => (existsSync(dir) ? readdirSync(dir) : []))
+        .flatMap((name) => (/^web-|part|^[0-9a-f-]{36}$/.test(name) ? [replicaAt(index).name] : [])),
+    );
+  const restartJobRunner = async (failpoint?: string): Promise<void> => {
+    await replicaAt(JOB_RUNNER).stop();
+    replicaAt(JOB_RUNNER).start(failpoint === undefined ? {} : { env: { QUORATE_FAILPOINT: failpoint } });
+    await replicaAt(JOB_RUNNER).waitReady({ timeoutMs: POLL.timeout });
+  };
+
+  let count = 0;
+  /**
+   * Asserts that the VM exists only on `node` and that the guest's counter is intact in memory and on disk. The keys D,
+   * C and W make the test guest read the counter from disk, increment it and write it back.
+   */
+  const expectVmIntact = async (node: string): Promise<void> => {
+    await expect
+      .poll(async () => [await getVm(), vmDirs().length, nodesWithVmFiles()], POLL)
+      .toMatchObject([{ node, state: 'running', task: null }, 1, [node, node]]);
+    const [dir = ''] = vmDirs();
+    await typeOnConsole(dir, 'DCW', `disk ${count}\r\ncount ${count + 1}\r\ndisk ${count + 1}\r\n`);
+    count += 1;
+  };
+
+  let isFinished = false;
+  let overlaps = 0;
+  let watched = Promise.resolve();
+  /**
+   * Counts the times when two QEMUs run the guest at once. The first is checked before and after the second, so a
+   * switchover between two checks does not count.
+   */
+  const watchForOverlaps = async (): Promise<void> => {
+    const isRunning = async (dir: string | undefined) =>
+      dir !== undefined && (await sendQmpCommand(dir).catch(() => null)) === 'running';
+    while (!isFinished) {
+      const [firstDir, other] = vmDirs();
+      if (other !== undefined && (await isRunning(firstDir)) && (await isRunning(other)) && (await isRunning(firstDir)))
+        overlaps += 1;
+      await new Promise((next) => setTimeout(next, 50));
+    }
+  };
+  afterAll(() => {
+    isFinished = true;
+    return watched;
+  });
+
+  it('migrates a running VM to another node', async () => {
+    await getCluster().bootstrap();
+    writeFileSync(
+      replicaAt(JOB_RUNNER).configFile,
+      readFileSync(replicaAt(JOB_RUNNER).configFile, 'utf8').replace(
+        'workers:\n  enabled: false',
+        'workers:\n  enabled: true',
+      ),
+    );
+    await restartJobRunner();
+    await expect.poll(async () => (await runCli('node list')).match(/ ready/g)?.length, POLL).toBe(3);
+    await runCli('vm create web --image tiny --memory 16M --node quorate-1');
+    await expect.poll(() => runCli('vm logs web'), POLL).toContain('button');
+    watched = watchForOverlaps();
+    await expectVmIntact('quorate-1');
+    expect(await runCli('vm migrate web --node quorate-0')).toBe('Migrated VM web to node quorate-0.\n');
+    await expectVmIntact('quorate-0');
+  });
+
+  const crashMigrationAt = async (point: string, to: string) => {
+    await restartJobRunner(`move.${point}`);
+    await expect.poll(async () => (await runCli('node list')).match(/ ready/g)?.length, POLL).toBe(3);
+    const { jobId } = VmTaskSchema.parse(await replicaAt(0).mutate('vms.migrate', { name: 'web', node: to }));
+    expect(await replicaAt(JOB_RUNNER).exited()).toMatchObject({ signal: 'SIGKILL' });
+    return jobId;
+  };
+  const other = (node: string): string => (node === 'quorate-0' ? 'quorate-1' : 'quorate-0');
+
+  it.each(['marked', 'prepared', 'mirrored', 'brought', 'decided', 'let-go'])(
+    'is finished by the next attempt after a crash at "%s"',
+    async (point) => {
+      const to = other((await getVm()).node);
+      const jobId = await crashMigrationAt(point, to);
+      await restartJobRunner();
+      await runCli(`job wait ${jobId}`);
+      await expectVmIntact(to);
+    },
+  );
+
+  it.each([
+    ['mirrored', false],
+    ['brought', false],
+    ['decided', true],
+  ])('is resolved by the nodes alone when its job is canceled after a crash at "%s"', async (point, isMigrated) => {
+    const { node } = await getVm();
+    const jobId = await crashMigrationAt(point, other(node));
+    await runCli(`job cancel ${jobId}`);
+    // The restarted replica finishes the canceled job without running it.
+    await restartJobRunner();
+    await expectVmIntact(isMigrated ? other(node) : node);
+  });
+
+  it.each([
+    ['the target', 'quorate-2'],
+    ['the source', 'quorate-0'],
+  ])('is finished when the daemon that crashes after the transfer is also %s', async (_, to) => {
+    const jobId = await crashMigrationAt('brought', to);
+    await restartJobRunner();
+    await runCli(`job wait ${jobId}`);
+    await expectVmIntact(to);
+  });
+
+  it('never ran the guest twice', () => {
+    expect(overlaps).toBe(0);
+  });
+});
+
+const typeOnConsole = async (dir: string, keys: string, expectedOutput: string): Promise<void> => {
+  const log = () => readFileSync(path.join(dir, 'console.log'), 'utf8');
+  const before = log().length;
+  const fd = openSync(dir, 'r');
+  const socket = connect(`/proc/self/fd/${fd}/serial.sock`);
+  try {
+    await once(socket, 'connect');
+    socket.resume().write(keys);
+    await expect.poll(() => log().slice(before), POLL).toBe(expectedOutput);
+  } finally {
+    socket.destroy();
+    closeSync(fd);
+  }
+};

@@ -1,0 +1,132 @@
+/**
+ * Sets up the lab's replicas to run VMs, with a shared storage pool and a small Linux image that users can log in to.
+ */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { appendFileSync, mkdirSync, readFileSync } from 'node:fs';
+import path from 'node:path';
+import { text } from 'node:stream/consumers';
+import { ImageTaskSchema, imageFileName, ListImagesOutputSchema } from '@quorate/core/api/images';
+import { ListNodesOutputSchema } from '@quorate/core/api/nodes';
+import { ListPoolsOutputSchema } from '@quorate/core/api/pools';
+import type { Cluster } from '../harness/cluster';
+import { repoRoot } from '../harness/paths';
+import { sendSignal } from '../harness/processes';
+import type { Replica } from '../harness/replica';
+import { expectSuccess } from '../harness/run-command';
+import { cutPower, findNodeProcesses, sendQmpCommand } from '../harness/vm-processes';
+import { waitFor } from '../harness/wait-for';
+import type { Progress } from './progress';
+
+/** The name of the shared pool, and of its directory in the lab's directory. */
+export const SHARED_POOL = 'shared';
+const LINUX_IMAGE = 'tiny-linux';
+const READY_TIMEOUT_MS = 60_000;
+const POWER_OFF_TIMEOUT_MS = 15_000;
+
+/**
+ * Enables the node role in each replica's configuration, also in a lab that was created before QEMU was installed. Call
+ * this before the replicas start. Forwarded ports bind to each replica's local address.
+ */
+export const enableNodes = (cluster: Cluster, accel: 'auto' | 'tcg' = 'auto'): void => {
+  for (const replica of cluster.replicas) {
+    replica.ensureConfig();
+    if (/^node:/m.test(readFileSync(replica.configFile, 'utf8'))) continue;
+    appendFileSync(
+      replica.configFile,
+      `node:\n  enabled: true\n  allow_shared_user: true\n  accel: ${accel}\n  forward_address: "${replica.address.host}"\n`,
+    );
+  }
+};
+
+/**
+ * Builds the Linux guest image. Resolves to null on success, or to the error output. `signal` terminates the build and
+ * its child processes.
+ */
+export const buildLinux = async (signal: AbortSignal): Promise<string | null> => {
+  const script = path.join(repoRoot(), 'scripts/tiny-linux.mjs');
+  const build = spawn(process.execPath, [script, '--own-session'], {
+    stdio: ['ignore', 'ignore', 'pipe'],
+    detached: true,
+  });
+  const terminate = () => build.pid !== undefined && sendSignal(-build.pid, 'SIGTERM');
+  signal.addEventListener('abort', terminate, { once: true });
+  const [stderr, [status]] = await Promise.all([text(build.stderr), once(build, 'exit')]);
+  signal.removeEventListener('abort', terminate);
+  return status === 0 ? null : stderr.trim();
+};
+
+/**
+ * Creates the shared pool and the image if they are missing, and returns a summary for the user. `linux` is the result
+ * of `buildLinux`.
+ */
+export const provisionVmResources = async (
+  cluster: Cluster,
+  linux: Promise<string | null>,
+  signal: AbortSignal,
+): Promise<string> => {
+  // Lab users often kill a replica right away, so the image is added through any replica that is still running.
+  const addImageViaAnyReplica = async (): Promise<string> =>
+    addImage(cluster.replicas.find((replica) => replica.pid() !== null) ?? cluster.replica(0), linux);
+  const imageAdded = addImageViaAnyReplica().catch(() =>
+    waitFor(addImageViaAnyReplica, {
+      timeoutMs: READY_TIMEOUT_MS,
+      everyMs: 1_000,
+      signal,
+      what: `the image ${LINUX_IMAGE} to be added`,
+    }),
+  );
+  const [image] = await Promise.all([imageAdded, addPool(cluster)]);
+  return `every replica is a node, with the storage pool "${SHARED_POOL}" and the image ${image}`;
+};
+
+const addPool = async (cluster: Cluster): Promise<void> => {
+  const replica = cluster.replica(0);
+  const nodes = cluster.replicas.map(({ name }) => name);
+  const isReady = async () => {
+    const listed = ListNodesOutputSchema.parse(await replica.query('nodes.list', {})).nodes;
+    return nodes.every((name) => listed.some((node) => node.name === name && node.freeDiskBytes !== null));
+  };
+  await waitFor(isReady, { timeoutMs: READY_TIMEOUT_MS, everyMs: 250, what: 'the replicas to register as nodes' });
+  const existing = ListPoolsOutputSchema.parse(await replica.query('pools.list')).pools.find(
+    ({ name }) => name === SHARED_POOL,
+  );
+  const all = [...new Set([...(existing?.nodes.map(({ node }) => node) ?? []), ...nodes])];
+  const dir = path.join(cluster.dir, SHARED_POOL);
+  mkdirSync(dir, { recursive: true, mode: 0o700 });
+  if (existing === undefined)
+    await replica.mutate('pools.create', { name: SHARED_POOL, path: dir, nodes, shared: true });
+  else if (all.length > existing.nodes.length) await replica.mutate('pools.edit', { name: SHARED_POOL, nodes: all });
+};
+
+const addImage = async (replica: Replica, linux: Promise<string | null>): Promise<string> => {
+  const existing = ListImagesOutputSchema.parse(await replica.query('images.list')).images.find(
+    ({ name }) => name === LINUX_IMAGE,
+  );
+  if (existing !== undefined && existing.phase !== 'failed') return LINUX_IMAGE;
+  const problem = await linux;
+  if (problem !== null) return `tiny (failed to build ${LINUX_IMAGE}: ${problem})`;
+  const image = path.join(repoRoot(), '.quorate/tools', `${LINUX_IMAGE}.qcow2`);
+  const file = imageFileName(LINUX_IMAGE);
+  expectSuccess(`the upload of ${LINUX_IMAGE}`, await replica.quorate(['file', 'put', image, '--name', file]));
+  const { jobId } = ImageTaskSchema.parse(await replica.mutate('images.add', { name: LINUX_IMAGE, file }));
+  expectSuccess(`adding ${LINUX_IMAGE}`, await replica.quorate(['job', 'wait', jobId]));
+  return LINUX_IMAGE;
+};
+
+/**
+ * Shuts down all VMs as a host shutdown would. The replicas must already be stopped, so that they do not record the VMs
+ * as stopped and will restart them on the next run.
+ */
+export const powerOffVms = async (cluster: Cluster, progress: Progress): Promise<void> => {
+  const vms = findNodeProcesses(cluster.dir).filter(({ isVm }) => isVm);
+  if (vms.length > 0) progress.step('VMs', `shutting down ${vms.length} ${vms.length === 1 ? 'VM' : 'VMs'}`);
+  const isOff = async (dir: string) =>
+    (await sendQmpCommand(dir, 'system_powerdown').catch(() => 'gone')) !== 'running';
+  await Promise.allSettled(
+    vms.map(({ dir }) =>
+      waitFor(() => isOff(dir), { timeoutMs: POWER_OFF_TIMEOUT_MS, everyMs: 300, what: 'a VM to shut down' }),
+    ),
+  );
+  await cutPower(cluster.dir);
+};

@@ -1,0 +1,92 @@
+/**
+ * The page object for dashboard failover tests. When its replica fails, the dashboard switches to another replica
+ * without a reload. These helpers inject the failure, check the switch and measure how long it took.
+ */
+import { performance } from 'node:perf_hooks';
+import type { Locator, Page, Response } from '@playwright/test';
+import type { Cluster } from '../harness/cluster';
+import { expectPage } from '../harness/expect-page';
+import type { Replica } from '../harness/replica';
+import { waitFor } from '../harness/wait-for';
+import { createDashboardPage } from './dashboard-page';
+
+/**
+ * The time that tests allow for a failover. The target is two seconds, which `npm run bench -- --only moves` measures
+ * on an idle host. Drills allow more, because they share two CPU cores with entire clusters.
+ */
+export const FAILOVER_TIMEOUT_MS = 4_000;
+
+/** A fault to inject into the replica that serves the dashboard. */
+export type Fault = {
+  /** A label for the test output, such as "killed". */
+  readonly label: string;
+  readonly inject: () => unknown;
+  /** The time allowed for the failover. The default is `FAILOVER_TIMEOUT_MS`. */
+  readonly timeoutMs?: number;
+};
+export type FailoverPage = {
+  /** The banner that announces a switch to another replica. */
+  readonly banner: Locator;
+  readonly noQuorum: Locator;
+  /** Returns the replica that the dashboard names under "Served by". */
+  readonly getServingReplica: () => Promise<Replica>;
+  /** Asserts that the dashboard has announced the failover, is connected to another replica and is still signed in. */
+  readonly expectFailoverFrom: (failedReplica: Replica, timeoutMs?: number) => Promise<void>;
+  /**
+   * Injects a fault into the serving replica and asserts that the dashboard fails over in time. Prints how long it took
+   * until another replica answered API calls and the event stream.
+   */
+  readonly failOver: (failedReplica: Replica, fault: Fault) => Promise<void>;
+};
+
+/** Creates the locators and assertions for dashboard failover. */
+export const createFailoverPage = (page: Page, getCluster: () => Cluster): FailoverPage => {
+  const banner = page.getByRole('status').filter({ hasText: /Now served by|Served by .* again/ });
+  const servedBy = page.getByText('Served by', { exact: true }).locator('..');
+  const expectFailoverFrom: FailoverPage['expectFailoverFrom'] = async (
+    failedReplica,
+    timeoutMs = FAILOVER_TIMEOUT_MS,
+  ) => {
+    await expectPage(banner).toContainText(failedReplica.name, { timeout: timeoutMs });
+    await expectPage(createDashboardPage(page).streamStatus).toContainText('Live', { timeout: timeoutMs });
+    await expectPage(servedBy).not.toContainText(failedReplica.name, { timeout: timeoutMs });
+  };
+  return {
+    banner,
+    noQuorum: page.getByRole('alert').filter({ hasText: 'Quorum lost: the cluster is read-only' }),
+    getServingReplica: async () => {
+      const text = (await servedBy.textContent()) ?? '';
+      const replica = getCluster().replicas.find((replica) => text.includes(replica.name));
+      if (!replica) throw new Error(`the dashboard does not name a serving replica: ${text}`);
+      return replica;
+    },
+    expectFailoverFrom,
+    failOver: async (failedReplica, { label, inject, timeoutMs = FAILOVER_TIMEOUT_MS }) => {
+      const firstResponseMs: { calls?: number; stream?: number } = {};
+      const startMs = performance.now();
+      const onResponse = (response: Response): void => {
+        const url = new URL(response.url());
+        if (url.origin === failedReplica.publicUrl || !url.pathname.startsWith('/trpc/') || response.status() !== 200)
+          return;
+        firstResponseMs[url.pathname === '/trpc/cluster.watch' ? 'stream' : 'calls'] ??= performance.now() - startMs;
+      };
+      page.on('response', onResponse);
+      try {
+        const injection = Promise.resolve(inject());
+        await waitFor(() => firstResponseMs.calls !== undefined && firstResponseMs.stream !== undefined, {
+          timeoutMs,
+          everyMs: 10,
+          what: `the dashboard's API calls and event stream to fail over from ${failedReplica.name}`,
+        });
+        await injection;
+        await expectFailoverFrom(failedReplica);
+      } finally {
+        page.off('response', onResponse);
+        const formatMs = (value: number | undefined) => (value === undefined ? '(never)' : `${Math.round(value)} ms`);
+        process.stdout.write(
+          `${label}: calls answered after ${formatMs(firstResponseMs.calls)}, stream live after ${formatMs(firstResponseMs.stream)}\n`,
+        );
+      }
+    },
+  };
+};

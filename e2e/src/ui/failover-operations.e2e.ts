@@ -1,0 +1,206 @@
+/**
+ * Tests dashboard operations that are interrupted by replica failures, in Chromium against a real cluster: evicting a
+ * learner, creating a token while the quorum is lost, and watching a join. The first test starts the cluster.
+ */
+
+import type { Page } from '@playwright/test';
+import { ListAuditOutputSchema } from '@quorate/core/api/audit';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { dieAt, expectKilled } from '../drills/failpoints';
+import { ADMINISTRATOR, readPassword } from '../harness/administrator';
+import { type Browser, chromiumPath, launchBrowser, saveScreenshot } from '../harness/browser';
+import { expectPage } from '../harness/expect-page';
+import { expectStatus } from '../harness/operator';
+import type { Replica } from '../harness/replica';
+import { expectSuccess } from '../harness/run-command';
+import { useCluster } from '../harness/test-cluster';
+import { openAction } from '../pages/action-menu';
+import { createDashboardPage } from '../pages/dashboard-page';
+import { createFailoverPage } from '../pages/failover-page';
+import { createSignInPage } from '../pages/sign-in-page';
+
+const UPDATE_TIMEOUT_MS = 20_000;
+const JOIN_TIMEOUT_MS = 45_000;
+/** Matches the labels of buttons that start a write. All pages use the same verbs. */
+const WRITE_BUTTON_LABEL =
+  /^(Add|Adopt|Change|Create|Delete|Demote|Disable|Enable|Evict|Invite|Issue|Make|Mint|New|Promote|Pull|Remove|Renew|Replace|Reset|Revoke|Rotate|Save|Set|Unlock)\b/;
+const PAGES = ['Overview', 'Replicas', 'Add replica', 'Access control', 'Certificates', 'Settings'];
+const executablePath = chromiumPath();
+
+describe.runIf(executablePath !== null)('dashboard operations during replica failures', () => {
+  const getCluster = useCluster('survival-changes', { count: 4, founders: 3, block: 43, story: true });
+  let browser: Browser;
+
+  beforeAll(async () => {
+    browser = await launchBrowser(executablePath ?? '');
+  }, 30_000);
+  afterAll(() => browser?.close(), 30_000);
+
+  const openDashboard = async (url: string) => {
+    const { page } = await browser.openPage({ width: 1500 });
+    await page.goto(url);
+    await page.evaluate(() => Object.assign(window, { notReloaded: true }));
+    return { page, dashboard: createDashboardPage(page), surviving: createFailoverPage(page, getCluster) };
+  };
+  const adminTokenFragment = () => `#token=${getCluster().adminToken()}`;
+  const restart = async (replica: Replica) => {
+    replica.start();
+    await replica.waitReady();
+  };
+  const listAuditEntries = async (via: Replica, action: string) => {
+    const response = await via.call({ path: '/v1/audit?limit=200', token: getCluster().adminToken() });
+    return ListAuditOutputSchema.parse(expectStatus('reading the audit log', response, 200)).entries.filter(
+      (entry) => entry.action === action,
+    );
+  };
+
+  it('evicts a learner exactly once when the replica crashes between the write and the response', {
+    timeout: 180_000,
+  }, async () => {
+    const cluster = getCluster();
+    const first = await cluster.bootstrap();
+    const failingReplica = cluster.replica(1);
+    const learner = cluster.replica(3);
+    expectSuccess('quorated join of quorate-3', await cluster.join(learner));
+    learner.start(dieAt('joiner:installed'));
+    await expectKilled(learner);
+    // This failpoint crashes the replica after its first write, which is the eviction that the page requests.
+    await failingReplica.stop();
+    failingReplica.start(dieAt('once:ran'));
+    await failingReplica.waitReady();
+    const {
+      page,
+      dashboard,
+      surviving: failover,
+    } = await openDashboard(`${failingReplica.publicUrl}/replicas${adminTokenFragment()}`);
+    await page.getByRole('button', { name: 'Evict quorate-3…' }).click({ timeout: UPDATE_TIMEOUT_MS });
+    await dashboard.dialog.getByRole('textbox').fill('quorate-3');
+    await dashboard.dialog.getByRole('button', { name: 'Evict quorate-3' }).click();
+    await expectPage(page.getByRole('status').filter({ hasText: 'quorate-3 was evicted.' })).toBeVisible({
+      timeout: UPDATE_TIMEOUT_MS,
+    });
+    await expectPage(dashboard.dialog).toHaveCount(0);
+    await expectPage(dashboard.replicaRow('quorate-3')).toHaveCount(0, { timeout: UPDATE_TIMEOUT_MS });
+    expect(failingReplica.isRunning()).toBe(false);
+    await failover.expectFailoverFrom(failingReplica);
+    await saveScreenshot(page, 'evicted-over-a-death-light');
+    const removalEvents = (await cluster.events(first)).filter(
+      ({ type }) => type === 'learner.evicted' || type === 'member.removed',
+    );
+    expect(removalEvents).toHaveLength(1);
+    expect((await listAuditEntries(first, 'cluster.removeMember')).map(({ result }) => result)).toEqual(['done']);
+    learner.wipe();
+    await restart(failingReplica);
+    await cluster.waitVoters(first, ['quorate-0', 'quorate-1', 'quorate-2'], UPDATE_TIMEOUT_MS);
+    await page.close();
+  });
+
+  it('is read-only without a quorum, explains why, and recovers without a reload', {
+    timeout: 180_000,
+  }, async () => {
+    const cluster = getCluster();
+    const first = cluster.replica(0);
+    const lostReplicas = [cluster.replica(1), cluster.replica(2)];
+    const { page, dashboard, surviving: failover } = await openDashboard('about:blank');
+    await createSignInPage(page).signIn(first.publicUrl, { name: ADMINISTRATOR, password: readPassword(first) });
+    await expectPage(dashboard.tolerance).toContainText('Survives 1 more failure');
+    await page.evaluate(() => Object.assign(window, { notReloaded: true }));
+    await page.getByRole('button', { name: 'Add replica' }).first().click();
+    await dashboard.dialog.getByLabel('Description').fill('in flight');
+    const create = dashboard.dialog.getByRole('button', { name: 'Create token' });
+    const killed = Promise.all(lostReplicas.map((replica) => replica.killAll()));
+    // Match by text, because the open dialog hides the banner from the accessibility tree.
+    const bannerVisible = expectPage(
+      page.getByText('Quorum lost: the cluster is read-only', { exact: true }),
+    ).toBeVisible({
+      timeout: UPDATE_TIMEOUT_MS,
+    });
+    await create.click();
+    await expectPage(dashboard.dialog.getByRole('alert')).toContainText('NO_QUORUM', { timeout: UPDATE_TIMEOUT_MS });
+    await saveScreenshot(page, 'click-without-quorum-light');
+    await Promise.all([killed, bannerVisible]);
+    await expectPage(create).toBeDisabled();
+    await expectPage(create).toHaveAccessibleDescription(/lost quorum/);
+    await dashboard.dialog.getByRole('button', { name: 'Cancel' }).click();
+    for (const name of PAGES) {
+      await goTo(page, name);
+      await expectPage(failover.noQuorum).toBeVisible();
+      expect(await listEnabledWriteButtons(page), `enabled on ${name}`).toEqual([]);
+    }
+    await saveScreenshot(page, 'read-only-light');
+    await goTo(page, 'Replicas');
+    await expectPage(await openAction(page, 'quorate-1', 'Drain…')).toBeDisabled();
+    await expectPage(page.getByRole('menuitem', { disabled: false })).toHaveCount(0);
+    await page.keyboard.press('Escape');
+    await goTo(page, 'Settings');
+    for (const replica of lostReplicas) replica.start();
+    for (const replica of lostReplicas) await replica.waitReady();
+    await goTo(page, 'Overview');
+    await expectPage(failover.noQuorum).toHaveCount(0, { timeout: UPDATE_TIMEOUT_MS });
+    await expectPage(dashboard.tolerance).toContainText('Survives 1 more failure', { timeout: UPDATE_TIMEOUT_MS });
+    await dashboard.createToken({ note: 'afterwards', uses: 1 });
+    await dashboard.dialog.getByRole('button', { name: 'Done' }).click();
+    expect(await page.evaluate(() => 'notReloaded' in window)).toBe(true);
+    await page.close();
+  });
+
+  it('tracks a join without interruption when the serving replica fails', {
+    timeout: 180_000,
+  }, async () => {
+    const cluster = getCluster();
+    const first = cluster.replica(0);
+    const failingReplica = cluster.replica(1);
+    const joiner = cluster.replica(3);
+    const { page, surviving: failover } = await openDashboard(
+      `${failingReplica.publicUrl}/join${adminTokenFragment()}`,
+    );
+    await page.getByLabel('Description').fill('watched');
+    await page.getByRole('button', { name: 'Create invitation' }).click();
+    const command = page.getByRole('group', { name: 'Join command', exact: true }).locator('code');
+    const invitation = /qri_\S+/.exec((await command.textContent()) ?? '')?.[0] ?? '';
+    expectSuccess('quorated join --invite', await cluster.join(joiner, { invitation, via: failingReplica }));
+    joiner.start(dieAt('joiner:installed'));
+    await expectKilled(joiner);
+    const joiningHost = page
+      .getByRole('list', { name: 'Hosts that used this invitation' })
+      .getByRole('listitem', { name: joiner.name, exact: true });
+    await expectPage(joiningHost).toContainText('Joining', { timeout: UPDATE_TIMEOUT_MS });
+    await watchForGaps(page, joiner.name);
+    await failover.failOver(failingReplica, {
+      label: 'killed during a join',
+      inject: failingReplica.killAll,
+    });
+    await expectPage(joiningHost).toContainText('Joining');
+    await saveScreenshot(page, 'join-over-a-death-light');
+    joiner.start();
+    await expectPage(joiningHost).toContainText('Joined', { timeout: JOIN_TIMEOUT_MS });
+    expect(await page.evaluate(() => 'hadGap' in window), 'the joining host briefly disappeared from the list').toBe(
+      false,
+    );
+    expect(await page.evaluate(() => 'notReloaded' in window)).toBe(true);
+    await joiner.waitReady();
+    await restart(failingReplica);
+    await cluster.waitVoters(first, ['quorate-0', 'quorate-1', 'quorate-2', 'quorate-3'], JOIN_TIMEOUT_MS);
+  });
+});
+
+const goTo = async (page: Page, name: string): Promise<void> => {
+  await page.getByRole('navigation').getByRole('link', { name, exact: true }).first().click();
+  await page.getByRole('main').getByRole('heading', { level: 1 }).waitFor();
+};
+
+/** Returns the labels of the enabled buttons that start a write. */
+const listEnabledWriteButtons = async (page: Page): Promise<readonly string[]> => {
+  const buttons = await page.getByRole('main').getByRole('button', { name: WRITE_BUTTON_LABEL, disabled: false }).all();
+  return Promise.all(
+    buttons.map(async (button) => (await button.getAttribute('aria-label')) ?? (await button.textContent()) ?? ''),
+  );
+};
+
+/** Sets `window.hadGap` if the host is ever missing from the list from now on. */
+const watchForGaps = (page: Page, name: string): Promise<void> =>
+  page.evaluate((label) => {
+    new MutationObserver(() => {
+      if (document.querySelector(`li[aria-label="${label}"]`) === null) Object.assign(window, { hadGap: true });
+    }).observe(document.body, { childList: true, subtree: true });
+  }, name);

@@ -1,0 +1,420 @@
+/**
+ * Tests the VM, node, image and storage pages in Chromium against a fake replica. The tests override the replica's
+ * responses to simulate busy and failed VMs, and check the requests that the dashboard sends.
+ */
+import type { Page } from '@playwright/test';
+import type { Node } from '@quorate/core/api/nodes';
+import type { Vm } from '@quorate/core/api/vms';
+import { beforeAll, describe, expect, it } from 'vitest';
+import { saveScreenshot } from '../harness/browser';
+import { expectPage } from '../harness/expect-page';
+import { openAction, selectAction } from '../pages/action-menu';
+import { resetAndGoTo } from '../pages/all-pages';
+import { expectAccessibleAndResponsive } from '../pages/page-assertions';
+import { createVmsPage, type VmsPage } from '../pages/vms-page';
+import { hasBrowser, useFakeReplica } from './testing/use-fake-replica';
+
+/** The IDs of sample jobs on the fake replica. The running job reports 62% progress. */
+const RUNNING_JOB = '01jobofphase2runn';
+const FAILED_JOB = '01jobofphase5fail';
+
+describe.runIf(hasBrowser)('the VM and node pages', () => {
+  /** Overrides for the fake replica's responses. `showPage` resets them. */
+  const overrides = {
+    vm: {} as Partial<Vm>,
+    nodes: (allNodes: Node[]) => allNodes,
+    isEmpty: false,
+    failsToCreate: false,
+  };
+  /** The inputs of the recorded service calls, oldest first. */
+  const recordedInputs: unknown[] = [];
+  const consoleStreams: { destroy: () => void }[] = [];
+  const withRecording =
+    <Input, Rest extends unknown[], Output>(call: (input: Input, ...rest: Rest) => Output) =>
+    (input: Input, ...rest: Rest): Output => {
+      recordedInputs.push(input);
+      return call(input, ...rest);
+    };
+  const fake = useFakeReplica({
+    services: ({ vms, nodes, consoles, jobs, images, pools, schedules, vmBackups }) => ({
+      vms: {
+        ...vms,
+        create: withRecording((input, change) =>
+          overrides.failsToCreate
+            ? Promise.resolve({ name: input.name, node: 'n1', jobId: FAILED_JOB })
+            : vms.create(input, change),
+        ),
+        stop: withRecording(vms.stop),
+        reboot: withRecording(vms.reboot),
+        edit: withRecording(vms.edit),
+        restore: withRecording(vms.restore),
+        get: async (...args) => ({ ...(await vms.get(...args)), ...overrides.vm }),
+        list: async (...args) => ({
+          ...(await vms.list(...args)),
+          ...(overrides.isEmpty ? { vms: [], total: 0, used: { vms: 0, cpus: 0, memoryBytes: 0, diskBytes: 0 } } : {}),
+        }),
+      },
+      nodes: { ...nodes, list: async (...args) => ({ nodes: overrides.nodes((await nodes.list(...args)).nodes) }) },
+      jobs: { ...jobs, cancel: withRecording(jobs.cancel) },
+      schedules: { ...schedules, put: withRecording(schedules.put) },
+      vmBackups: { ...vmBackups, create: withRecording(vmBackups.create) },
+      images: { ...images, add: withRecording(images.add) },
+      pools: { ...pools, create: withRecording(pools.create) },
+      consoles: {
+        ...consoles,
+        open: async (...args) => {
+          const consoleStream = await consoles.open(...args);
+          consoleStreams.push(consoleStream);
+          return consoleStream;
+        },
+      },
+    }),
+  });
+  let page: Page;
+  let problems: readonly string[];
+  let vmsPage: VmsPage;
+  beforeAll(async () => {
+    ({ page, problems } = await fake.signIn());
+    vmsPage = createVmsPage(page);
+  });
+  const showPage = async (url: string, newOverrides: Partial<typeof overrides> = {}): Promise<void> => {
+    Object.assign(
+      overrides,
+      { vm: {}, nodes: (allNodes: Node[]) => allNodes, isEmpty: false, failsToCreate: false },
+      newOverrides,
+    );
+    await resetAndGoTo(page, url);
+  };
+  const expectText = (text: string | RegExp) => expectPage(page.getByText(text).first()).toBeVisible();
+
+  it('explains how to add a node, and reports when QEMU is not installed', async () => {
+    await showPage('/vms', { isEmpty: true, nodes: () => [] });
+    await expectText('This cluster has no nodes to run VMs on');
+    await expectPage(page.getByRole('button', { name: 'Create your first VM' })).toHaveAccessibleDescription(
+      /No node is ready/,
+    );
+    await expectAccessibleAndResponsive(page, 'machines-no-host');
+    await showPage('/vms', {
+      isEmpty: true,
+      nodes: (allNodes) => allNodes.slice(0, 2).map((node) => ({ ...node, qemuVersion: null, accel: null })),
+    });
+    await expectText('QEMU is not installed on quorate-0 and quorate-1');
+    await expectText('sudo quorated node enable');
+  });
+
+  it('creates the first VM in two clicks, and shows its console and password', async () => {
+    await showPage('/vms', { isEmpty: true });
+    await vmsPage.press('Create your first VM');
+    const password = await page.getByLabel('Password').inputValue();
+    await page.getByText('Node, storage, network, SSH keys and HA').click();
+    await expectAccessibleAndResponsive(page, 'machine-new');
+    await vmsPage.press('Create and start');
+    await expectPage(vmsPage.terminal).toContainText('vm-1 login:');
+    expect(recordedInputs.at(-1)).toMatchObject({
+      name: 'vm-1',
+      image: 'debian-13',
+      cloudInit: { user: 'admin', password },
+    });
+    await expectText(password);
+    // The console has the focus without a click, and the dashboard's shortcut keys go to the guest.
+    await page.keyboard.type('ge?');
+    await expectPage(vmsPage.terminal).toContainText('login: ge?');
+    await page.keyboard.press('Control+]');
+    await expectPage(page.getByText('to release the keyboard')).toBeFocused();
+    // The Content Security Policy must not block the terminal's styles.
+    await expectPage(vmsPage.terminal.getByText('OK')).toHaveCSS('color', 'rgb(78, 154, 6)');
+    await expectAccessibleAndResponsive(page, 'machine-console');
+    expect(problems).toEqual([]);
+  });
+
+  it('reconnects a closed console, and does not duplicate its output', async () => {
+    await showPage('/vms?name=web1&tab=console');
+    await expectPage(vmsPage.terminal).toContainText('web1 login:');
+    await vmsPage.type('before');
+    await expectPage(vmsPage.terminal).toContainText('before');
+    consoleStreams.at(-1)?.destroy();
+    await expectPage(vmsPage.terminal).not.toContainText('before');
+    await expectPage(vmsPage.terminal).toContainText('web1 login:');
+    await vmsPage.type('after');
+    await expectPage(vmsPage.terminal).toContainText('login: after');
+  });
+
+  it('shows the VNC console, and releases the keyboard on Ctrl+]', async () => {
+    await vmsPage.openTab('VNC console');
+    await expect.poll(vmsPage.countNonBlackPixels).toBe(640 * 400);
+    await vmsPage.vncConsole.click();
+    await page.keyboard.press('Control+]');
+    await expectPage(page.getByText('to release the keyboard')).toBeFocused();
+    await expectAccessibleAndResponsive(page, 'machine-screen');
+    await vmsPage.openTab('Events');
+    expect(problems).toEqual([]);
+  });
+
+  it('shows the progress of a VM job, allows only a power-off during the job, and cancels the job', async () => {
+    await showPage('/vms?name=web1&tab=snapshots', { vm: { task: { jobId: RUNNING_JOB, kind: 'vm.move' } } });
+    await expectPage(page.getByRole('progressbar', { name: 'Migrating' })).toHaveAttribute('aria-valuenow', '62');
+    await expectPage(await openAction(page, 'web1', 'Delete…')).toHaveAccessibleDescription(
+      /The VM is busy \(migrating\)/,
+    );
+    await expectPage(page.getByRole('menuitem', { name: 'Power off…' })).toBeEnabled();
+    await page.keyboard.press('Escape');
+    await expectAccessibleAndResponsive(page, 'machine-busy');
+    await vmsPage.press('Cancel: Migrating');
+    await expect.poll(() => recordedInputs.at(-1)).toBe(RUNNING_JOB);
+  });
+
+  it('shuts down a VM, and offers a power-off if the guest ignores the request', async () => {
+    await showPage('/vms?name=db1&tab=events');
+    await vmsPage.press('Shut down…');
+    await vmsPage.press('Shut down');
+    await expectPage(vmsPage.state).toHaveText('stopped');
+    expect(recordedInputs.at(-1)).toEqual({ name: 'db1', force: false, wait: 120_000 });
+    const failure = {
+      jobId: RUNNING_JOB,
+      kind: 'vm.stop',
+      code: 'VM_SHUTDOWN_TIMEOUT',
+      message: 'db1 still runs 2m after its power button was pressed',
+    };
+    await showPage('/vms?name=db1&tab=events', { vm: { state: 'running', failure } });
+    await vmsPage.press('Power off…');
+    await saveScreenshot(page, 'page-machine-stop');
+    await vmsPage.press('Power off');
+    await expect.poll(() => recordedInputs.at(-1)).toEqual({ name: 'db1', force: true });
+  });
+
+  it('explains why a VM is paused, and why a VM on an unreachable node has an unknown state', async () => {
+    await showPage('/vms?name=logs');
+    await expectText(/Storage pool local is full. The VM is paused/);
+    await vmsPage.press('Resume');
+    await expectPage(vmsPage.state).toHaveText('running');
+    await showPage('/vms?name=old&tab=console', { vm: { state: 'unknown' } });
+    await expectText('Waiting for node quorate-2');
+    await expectText('Port 2222 is taken.');
+    await expectAccessibleAndResponsive(page, 'machine-broken');
+  });
+
+  it('shows invalid values under their fields, also in a collapsed section', async () => {
+    await showPage('/vms?new=1');
+    const section = page.getByText('Node, storage, network, SSH keys and HA');
+    await section.click();
+    await page.getByLabel('SSH keys').fill('not a key');
+    await section.click();
+    await page.getByLabel('vCPUs').fill('0');
+    await vmsPage.press('Create and start');
+    await expectPage(page.getByLabel('vCPUs')).toHaveAccessibleDescription('The value must be at least 1.');
+    await expectPage(page.getByLabel('SSH keys')).toBeVisible();
+    await expectPage(page.getByLabel('SSH keys')).toHaveAccessibleDescription(/must be a single SSH public key/);
+    await page.getByLabel('vCPUs').fill('2');
+    await expectPage(page.getByLabel('vCPUs')).not.toHaveAttribute('aria-invalid');
+  });
+
+  it('shows the error when creating a VM fails and the VM does not exist', async () => {
+    await showPage('/vms?new=1', { failsToCreate: true });
+    await page.getByLabel('Name', { exact: true }).fill('unlucky');
+    await vmsPage.press('Create and start');
+    await expectText('VM unlucky does not exist');
+    await expectText('Creating VM unlucky failed');
+  });
+
+  it('warns about missing fencing, and sends only the changed fields of an edit', async () => {
+    const disks = [{ pool: 'shared', volume: 'web1.qcow2', sizeBytes: 2 ** 30, image: null }];
+    await showPage('/vms?name=web1', { vm: { ha: true, disks } });
+    await expectText(/File locking does not work between nodes on pool shared.*no power or storage fencing/);
+    await vmsPage.press('Edit…');
+    await page.getByLabel('Port forwarding').fill('22');
+    await expectPage(page.getByRole('button', { name: 'Save' })).toBeDisabled();
+    await page.getByLabel('Port forwarding').fill('2222:22');
+    await vmsPage.press('Save');
+    await expect
+      .poll(() => recordedInputs.at(-1))
+      .toEqual({
+        name: 'web1',
+        nics: [{ network: 'default', forwards: [{ protocol: 'tcp', hostPort: 2222, guestPort: 22 }] }],
+      });
+  });
+
+  it('starts VMs in bulk, searches for a VM and deletes it', async () => {
+    await showPage('/vms');
+    await page.getByRole('checkbox', { name: /^Select all/ }).check();
+    await vmsPage.press('Start 2 VMs…');
+    await vmsPage.press('Start 2 VMs');
+    await expectText('2 of 2 VMs starting');
+    await vmsPage.press('Done');
+    await page.getByRole('searchbox').fill('old');
+    await expectText(/^1 found/);
+    await page.getByRole('link', { name: 'old', exact: true }).click();
+    await selectAction(page, 'old', 'Delete…');
+    await vmsPage.confirm('old', 'Delete VM');
+    await expectText(/^4 total/);
+  });
+
+  it('schedules backups, and restores the backup of a deleted VM', async () => {
+    await showPage('/vms?name=web1&tab=backups');
+    await vmsPage.press('Schedule…');
+    await page.getByLabel('Time').fill('04:05');
+    await page.getByLabel('Destination').selectOption('Pool local on quorate-1');
+    await vmsPage.press('Save schedule');
+    await expect
+      .poll(() => recordedInputs.at(-1))
+      .toMatchObject({
+        name: 'backup-web1',
+        timing: { cron: '5 4 * * *' },
+        job: { kind: 'vm.backup', payload: { vm: 'web1', node: 'quorate-1', pool: 'local' } },
+      });
+    await showPage('/vm-backups');
+    await page.getByRole('button', { name: /^Restore backup of gone/ }).click();
+    await vmsPage.press('Restore');
+    await expectPage(page.getByRole('heading', { level: 1, name: 'gone-restored' })).toBeVisible();
+    expect(recordedInputs.at(-1)).toEqual({ id: 'backup000000', as: 'gone-restored', start: false });
+  });
+
+  it("backs up a VM to the chosen destination, and warns if that is on the VM's own node", async () => {
+    await showPage('/vms?name=web1&tab=backups', { vm: { node: 'quorate-0' } });
+    await vmsPage.press('Back up now…');
+    await page.getByLabel('Destination').selectOption('Pool local on quorate-0');
+    await expectText('This destination is on the same node as the VM');
+    await vmsPage.press('Create backup');
+    await expect
+      .poll(() => recordedInputs.at(-1))
+      .toMatchObject({ vm: 'web1', to: 'node', node: 'quorate-0', pool: 'local' });
+  });
+
+  it('opens a VM on its summary, and reboots the VM to apply pending changes', async () => {
+    await showPage('/vms?name=web1', { vm: { isRestartNeeded: true } });
+    const terms = page.getByRole('main').getByRole('term');
+    await expectPage(terms).toContainText([
+      'State',
+      'Node',
+      'IP addresses',
+      'Uptime',
+      'Pending changes',
+      'Last backup',
+      'vCPUs',
+      'Memory',
+      'Disks',
+      'Image',
+    ]);
+    await expectText('High availability (HA)');
+    await expectText('Reboot required');
+    await vmsPage.press('Reboot…');
+    await vmsPage.press('Reboot');
+    await expect.poll(() => recordedInputs.at(-1)).toEqual({ name: 'web1', wait: 120_000 });
+  });
+
+  it('cordons and uncordons a node', async () => {
+    await showPage('/nodes');
+    const row = page.getByRole('row', { name: /quorate-0/ });
+    await selectAction(page, 'quorate-0', 'Cordon');
+    await expectPage(row).toContainText('cordoned');
+    await selectAction(page, 'quorate-0', 'Uncordon');
+    await expectPage(row).not.toContainText('cordoned');
+  });
+
+  it('lists an unauthenticated backup separately, and asks for confirmation to restore it', async () => {
+    await showPage('/vm-backups');
+    const table = page.getByRole('table', { name: 'Unauthenticated backups' });
+    await table.getByRole('button', { name: /^Restore backup of unsigned/ }).click();
+    await page.getByRole('checkbox', { name: /no valid signature/ }).check();
+    await vmsPage.press('Restore');
+    await expect
+      .poll(() => recordedInputs.at(-1))
+      .toMatchObject({ as: 'unsigned-restored', allowUnauthenticated: true });
+  });
+
+  it('uploads an image as a replicated file', async () => {
+    await showPage('/images?new=1');
+    await page
+      .getByLabel('File', { exact: true })
+      .setInputFiles({ name: 'My Router.qcow2', mimeType: 'application/octet-stream', buffer: Buffer.from('QFI') });
+    await vmsPage.press('Add');
+    await expectPage(page.getByRole('rowheader', { name: 'my-router' })).toBeVisible();
+    expect(recordedInputs.at(-1)).toEqual({ name: 'my-router', file: 'my-router.image' });
+  });
+
+  it('drains a node, shows the join command for a new node, and shows why a pool was rejected', async () => {
+    await showPage('/nodes');
+    await selectAction(page, 'quorate-1', 'Drain…');
+    await vmsPage.press('Drain node');
+    await expectPage(page.getByRole('row', { name: /quorate-1/ })).toContainText('maintenance');
+    await vmsPage.press('Add node');
+    await vmsPage.press('Create join command');
+    await expectText('Waiting for the node to join');
+    overrides.nodes = (allNodes) => [...allNodes, ...allNodes.slice(0, 1).map((node) => ({ ...node, name: 'rack-5' }))];
+    await expectText('rack-5 joined the cluster');
+    await saveScreenshot(page, 'page-host-add');
+    await showPage('/storage?new=1');
+    await page.getByLabel('Name').fill('fast');
+    await page.getByLabel('Directory').fill('/mnt/away/');
+    await page.getByRole('checkbox', { name: 'quorate-1' }).uncheck();
+    await vmsPage.press('Check and create');
+    await expectPage(page.getByRole('dialog').getByRole('alert')).toContainText('directory /mnt/away does not exist');
+    expect(recordedInputs.at(-1)).toEqual({
+      name: 'fast',
+      path: '/mnt/away',
+      shared: false,
+      nodes: ['quorate-0', 'quorate-2'],
+    });
+  });
+
+  /**
+   * Answers every request to create a VM with an "outcome unknown" error, like a replica that cannot confirm the write,
+   * until `release` is called. `keys` collects the idempotency keys of the requests.
+   */
+  const loseResponses = async () => {
+    const keys = new Set<string | undefined>();
+    const problem = {
+      type: '',
+      title: '',
+      status: 503,
+      code: 'NO_QUORUM',
+      detail: 'too few voters are reachable',
+      hint: '',
+      requestId: 'r',
+      data: { outcome: 'unknown' },
+    };
+    await page.route('**/trpc/vms.create', async (route) => {
+      keys.add(route.request().headers()['idempotency-key']);
+      await route.fulfill({ status: 503, json: { error: { message: '', code: -32000, data: { problem } } } });
+    });
+    return { keys, release: () => page.unroute('**/trpc/vms.create') };
+  };
+
+  it('says that the result is unknown when a response is lost, and then shows the new VM with its password', async () => {
+    await showPage('/vms', { isEmpty: true });
+    const { keys, release } = await loseResponses();
+    await vmsPage.press('Create your first VM');
+    await page.getByLabel('Name', { exact: true }).fill('unconfirmed-1');
+    const password = await page.getByLabel('Password').inputValue();
+    await vmsPage.press('Create and start');
+    await expectText('Result unknown, checking…');
+    await expectPage(page.getByText('Failed to create')).toHaveCount(0);
+    await expectAccessibleAndResponsive(page, 'result-unknown');
+    const resent = page.waitForRequest('**/trpc/vms.create');
+    await release();
+    keys.add((await resent).headers()['idempotency-key']);
+    await expectText(password);
+    expect(keys.size).toBe(1);
+  });
+
+  it('reports the result in a banner when the dialog is closed while the result is unknown', async () => {
+    await showPage('/vms', { isEmpty: true });
+    const { release } = await loseResponses();
+    await vmsPage.press('Create your first VM');
+    await page.getByLabel('Name', { exact: true }).fill('unconfirmed-2');
+    const password = await page.getByLabel('Password').inputValue();
+    await vmsPage.press('Create and start');
+    await expectText('Result unknown, checking…');
+    await vmsPage.press('Cancel');
+    await expectText('Your earlier change (audit log action vms.create) is not confirmed yet');
+    await saveScreenshot(page, 'result-unknown-banner');
+    await release();
+    await expectText('Your earlier change (audit log action vms.create) was applied.');
+    await expectText(password);
+    await page
+      .getByRole('status')
+      .filter({ hasText: 'Change applied' })
+      .getByRole('button', { name: 'Dismiss' })
+      .click();
+    await expectPage(page.getByText('Your earlier change')).toHaveCount(0);
+  });
+});

@@ -1,0 +1,102 @@
+/**
+ * Schemas of the backup records in etcd: the snapshot catalog, each replica's backup state, and the backup policy. The
+ * catalog has one record for each snapshot file on each replica, written by the replica that stores the file.
+ */
+
+import { z } from 'zod';
+import { BackupDestinationSchema, BackupRulesSchema } from '../config/backup-schema';
+import { withCurrentRuleNames } from '../versions/legacy-names';
+import { OffSiteStateSchema, PingStateSchema, StoredFailureSchema } from './follow-up';
+import { ManifestSchema } from './manifest';
+import { BackupRulesTextSchema } from './rules-text';
+import { VerificationSchema } from './verification';
+
+export const CatalogRecordSchema = z.object({
+  v: z.literal(1),
+  manifest: ManifestSchema,
+  /** The verification result of this copy, or null if the copy has not been verified yet. */
+  verification: VerificationSchema.nullable(),
+  /** The replica that the file was copied from, or null if the file was created or imported on this replica. */
+  copiedFrom: z.string().nullable(),
+  /** The latest time at which the cluster state was found unchanged since the snapshot, in Unix milliseconds. */
+  currentAtMs: z.number(),
+  /** Set when a user fetches the snapshot from the object store. Retention does not delete it before this time. */
+  keptUntilMs: z.number().optional(),
+  /** True if the snapshot was created while this cluster was suspended as a clone, so it belongs to the clone. */
+  isOfCopy: z.boolean().optional(),
+});
+export type CatalogRecord = z.output<typeof CatalogRecordSchema>;
+
+const StoredRulesSchema = z.preprocess(withCurrentRuleNames, BackupRulesTextSchema);
+
+const RetentionSchema = z.object({
+  newest: z.number(),
+  hourly: z.number(),
+  daily: z.number(),
+  weekly: z.number(),
+  monthly: z.number(),
+});
+
+/** A replica's backup settings and latest results, used by health checks, metrics and the dashboard. */
+export const BackupStateSchema = z.object({
+  v: z.literal(1),
+  replica: z.string(),
+  /**
+   * The replica's effective policy. A replica with `enabled: false` can still store copies. `each` means that every
+   * replica creates its own snapshots, and `copies` that the replica copies the snapshots of other replicas.
+   */
+  policy: z.object({
+    enabled: z.boolean(),
+    intervalMs: z.number(),
+    dir: z.string(),
+    retention: RetentionSchema,
+    each: z.boolean(),
+    copies: z.boolean(),
+    targetAgeMs: z.number(),
+  }),
+  /** The rules in the replica's configuration, which apply while no cluster policy is set. Older versions omit it. */
+  fileRules: StoredRulesSchema.optional(),
+  /**
+   * The keys that the replica's configuration sets explicitly, mapped to where they are set. These keys override the
+   * cluster policy. Older versions omit this field.
+   */
+  said: z.preprocess(withCurrentRuleNames, z.record(z.string(), z.string())).optional(),
+  /** The lower retention that a restored policy requests and that no user has confirmed yet, or null if none. */
+  wantedRetention: RetentionSchema.nullable().optional(),
+  /** Whether the backup directory is on the same disk as the etcd data. Absent if unknown. */
+  isOnDataDisk: z.boolean().optional(),
+  /** The `edit` ID of the cluster policy that the replica has applied, or null if there is no cluster policy. */
+  followedEdit: z.string().nullable().optional(),
+  /** The free space in the backup directory, or null if it cannot be determined. */
+  freeBytes: z.number().nullable(),
+  lastSuccessAtMs: z.number().nullable(),
+  /** The error of the latest attempt, or null if that attempt succeeded. */
+  lastFailure: StoredFailureSchema.nullable(),
+  failuresInRow: z.number().int().nonnegative(),
+  /** The time of the next backup, or null if backups are disabled or another replica creates the next backup. */
+  nextAtMs: z.number().nullable(),
+  /** The state of uploads to the object store. Absent if no object store is configured. */
+  offSite: OffSiteStateSchema.optional(),
+  ping: PingStateSchema.optional(),
+});
+export type BackupState = z.output<typeof BackupStateSchema>;
+
+/** The stored cluster-wide backup policy. */
+export const BackupPolicyRecordSchema = z.object({
+  v: z.literal(1),
+  /**
+   * True if a replica's configuration overrides the policy. Absent if an older version wrote the record; such a policy
+   * overrides the configuration files until the policy is set again.
+   */
+  isBelowFiles: z.boolean().optional(),
+  place: BackupDestinationSchema.optional(),
+  rules: StoredRulesSchema.refine(
+    (rules) => BackupRulesSchema.safeParse(rules).success,
+    'contains backup rules that this version of Quorate does not support',
+  ),
+  setBy: z.string(),
+  setAtMs: z.number(),
+  /** A unique ID that changes with every update of the policy. */
+  edit: z.string(),
+});
+export type BackupPolicyRecord = z.output<typeof BackupPolicyRecordSchema>;

@@ -1,0 +1,135 @@
+/**
+ * The protocol between replicas and agents for VM migration, which is called `move` on the wire. Both nodes first store
+ * a migration mark on the VM, and a marked VM does not start anywhere until its node has asked a replica for the
+ * outcome. A single write to the VM's record decides the outcome.
+ */
+import { z } from 'zod';
+import { agentRequest, nodeCall, nodeStream } from './link';
+import { MachineTypeSchema, VmIdSchema, VmSpecSchema, VolumeSchema } from './vm';
+import { FencedSchema } from './vm-calls';
+
+const AttemptSchema = z.string().regex(/^[0-9a-f]{8}$/);
+
+/**
+ * The mark that a node stores on a VM during a migration attempt. The role `both` means that only the pool changes. At
+ * the end, the node deletes those of `volumes` that the VM does not use. `generation` is the cluster's generation.
+ */
+export const MigrationMarkSchema = z.object({
+  attempt: AttemptSchema,
+  role: z.enum(['source', 'target', 'both']),
+  peer: z.string().max(64),
+  generation: z.number().int(),
+  volumes: z.array(VolumeSchema).max(256),
+  /** The temporary volume, one of `volumes`, that receives the memory of a VM that a failed disk write has paused. */
+  savedMemory: VolumeSchema.optional(),
+});
+export type MigrationMark = z.infer<typeof MigrationMarkSchema>;
+
+/**
+ * The VM state that the source hands over to the target, in the field `luggage`. `board` is the QEMU machine type of
+ * the process whose memory is migrated, or null if there is no such process.
+ */
+const HandoverSchema = z.object({
+  isRunning: z.boolean(),
+  isPaused: z.boolean(),
+  board: MachineTypeSchema.nullable(),
+  consoleLog: z.base64().max(65_536),
+});
+
+/**
+ * The version of the migration protocol. Version 2 (Quorate 0.4.0) added `memoryBytes` and `savedMemory`, and a source
+ * that pauses the guest when necessary.
+ */
+export const MIGRATION_PROTOCOL = 2;
+
+const HostSchema = z.object({
+  accel: z.enum(['kvm', 'tcg']),
+  version: z.string(),
+  processor: z.string(),
+  protocol: z.number().int().default(1),
+});
+/** The properties of a node that determine whether live migration is possible. */
+export type MigrationHost = z.infer<typeof HostSchema>;
+
+/**
+ * The actual memory size of the source's process, which the target's process must match. If absent, the size in the
+ * spec applies.
+ */
+const MemoryBytesSchema = z.number().int().positive().optional();
+
+const EmptySchema = z.object({});
+const AttemptInputSchema = FencedSchema.extend({ attempt: AttemptSchema });
+/** `disks` lists the indexes in the spec of the disks that are copied while the VM runs. */
+const TransferInputSchema = AttemptInputSchema.extend({ disks: z.array(z.number().int().min(0)) });
+
+/** The calls of a migration, in the order in which the job makes them. */
+export const migrationCalls = {
+  host: nodeCall('move.host', EmptySchema, HostSchema),
+  /** Makes the target store the VM's spec and the mark. */
+  expect: nodeCall('move.expect', FencedSchema.extend({ spec: VmSpecSchema, mark: MigrationMarkSchema }), EmptySchema),
+  /** Makes the source store the mark. If the migration is not live, the guest has `waitMs` to shut down. */
+  leave: nodeCall(
+    'move.leave',
+    FencedSchema.extend({
+      mark: MigrationMarkSchema,
+      isLive: z.boolean(),
+      waitMs: z.number().int().positive(),
+      memoryBytes: MemoryBytesSchema,
+    }),
+    HandoverSchema.extend({
+      /** The source will pause the guest while it sends the memory (see guest-memory.ts). */
+      pausesGuest: z.boolean().default(false),
+    }),
+  ),
+  /** Makes the target start the process that receives the memory, if memory is migrated. */
+  prepare: nodeCall(
+    'move.prepare',
+    TransferInputSchema.extend({ luggage: HandoverSchema, memoryBytes: MemoryBytesSchema }),
+    EmptySchema,
+  ),
+  /** Makes the source mirror the disks. Returns when the copies are in sync, and keeps them in sync. */
+  mirror: nodeCall('move.mirror', TransferInputSchema, EmptySchema),
+  /** Makes the source send the memory. Returns when the guest is paused and all of its state is sent. */
+  send: nodeCall('move.send', TransferInputSchema, EmptySchema),
+  /** Returns when the target has received all state. The guest is still paused. */
+  receive: nodeCall('move.receive', TransferInputSchema, EmptySchema),
+  /** Makes either node request the outcome of the migration now and act on it. Nodes also do this periodically. */
+  settle: nodeCall('move.settle', z.object({ id: VmIdSchema }), z.object({ isSettled: z.boolean() })),
+};
+
+/** Identifies a transfer channel. `disk` is an index in the spec, or null for the memory. */
+const ChannelSchema = z.object({ id: VmIdSchema, attempt: AttemptSchema, disk: z.number().int().min(0).nullable() });
+/**
+ * The two ends of a channel, which a replica connects. A channel carries QEMU's migration stream or NBD. If the mark
+ * names `savedMemory`, `in` writes to that volume.
+ */
+export const migrationStreams = {
+  out: nodeStream('move.out', ChannelSchema),
+  in: nodeStream('move.in', ChannelSchema),
+};
+
+const VerdictSchema = z.discriminatedUnion('is', [
+  /** The migration is in progress, or its outcome is not known yet. */
+  z.object({ is: z.literal('open') }),
+  /**
+   * The VM belongs to the requesting node. `spec` is its new spec, or null to keep the node's spec. `isStale` means
+   * that the VM may have run elsewhere in the meantime, so a paused process on this node must not resume.
+   */
+  z.object({ is: z.literal('here'), spec: VmSpecSchema.nullable(), isStale: z.boolean().optional() }),
+  /**
+   * The VM belongs to the other node, which has not taken over yet. The node stops the process and keeps everything
+   * else.
+   */
+  z.object({ is: z.literal('promised') }),
+  z.object({ is: z.literal('elsewhere'), unused: z.array(VolumeSchema) }),
+]);
+/**
+ * The outcome of a migration for one node. `elsewhere` means that the VM is on another node or was deleted, so the node
+ * deletes the `unused` volumes.
+ */
+export type MigrationVerdict = z.infer<typeof VerdictSchema>;
+
+/** The request with which an agent asks for the outcome of a migration. */
+export const migrationRequests = {
+  verdict: agentRequest('move.verdict', z.object({ id: VmIdSchema, mark: MigrationMarkSchema }), VerdictSchema),
+};

@@ -1,0 +1,79 @@
+/**
+ * Pure functions that the migration job uses to decide which volumes to copy and whether the guest can keep running.
+ */
+import { compareNatural } from '../cluster/natural-order';
+import type { MigrationHost } from './migration-calls';
+import type { PoolLocation, VmSpec, Volume } from './vm';
+
+/** A volume to copy. `disk` is the disk's index in the spec, or null for the cloud-init seed. */
+type Copy = { readonly disk: number | null; readonly from: Volume; readonly to: Volume };
+/** The VM's spec after a migration, and the volumes to copy. */
+export type MigrationPlan = { readonly spec: VmSpec; readonly copies: readonly Copy[] };
+
+type MigrationOptions = {
+  /**
+   * The attempt's ID. It is part of each copy's name, so a partial copy from an earlier attempt is never mistaken for a
+   * complete one.
+   */
+  readonly attempt: string;
+  readonly isSameNode: boolean;
+  /** The target pool, or null if each volume stays in its current pool. */
+  readonly pool: PoolLocation | null;
+  readonly isShared: (pool: string) => boolean;
+};
+
+/** Plans a migration. The returned spec still has the old ISO volume, which the caller must provide on the target. */
+export const planMigration = (
+  spec: VmSpec,
+  { attempt, isSameNode, pool, isShared }: MigrationOptions,
+): MigrationPlan => {
+  const copies: Copy[] = [];
+  const planVolume = (from: Volume, disk: number | null): Volume => {
+    const targetPool = pool ?? from.pool;
+    if (targetPool.name === from.pool.name && (isSameNode || isShared(targetPool.name))) return from;
+    const to = {
+      ...from,
+      pool: targetPool,
+      name: `${spec.name}-${spec.id.slice(0, 8)}-${disk === null ? 'seed' : `disk${disk}`}-${attempt}.${from.format}`,
+    };
+    copies.push({ disk, from, to });
+    return to;
+  };
+  const disks = spec.disks.map((disk, index) => ({ ...disk, volume: planVolume(disk.volume, index) }));
+  return { spec: { ...spec, disks, seed: spec.seed && planVolume(spec.seed, null) }, copies };
+};
+
+type Host = Omit<MigrationHost, 'protocol'>;
+type LiveMigrationInput = MigrationPlan & {
+  readonly hosts: readonly [Host, Host];
+  readonly isSameNode: boolean;
+  readonly isRestartNeeded: boolean;
+};
+
+/** Returns why the VM cannot be migrated while it runs, as a message for users, or null if it can. */
+export const findLiveMigrationBlocker = ({
+  spec,
+  copies,
+  hosts,
+  isSameNode,
+  isRestartNeeded,
+}: LiveMigrationInput): string | null => {
+  if (isSameNode) return 'live migration between storage pools on the same node is not supported';
+  if (spec.snapshots.length > 0 && copies.length > 0) return 'live migration cannot copy disks that have snapshots';
+  return findMemoryMigrationBlocker({ hosts, isRestartNeeded });
+};
+
+/** Returns why a new process on the target cannot load the memory of the source's process, or null if it can. */
+export const findMemoryMigrationBlocker = ({
+  hosts: [from, to],
+  isRestartNeeded,
+}: Pick<LiveMigrationInput, 'hosts' | 'isRestartNeeded'>): string | null => {
+  if (isRestartNeeded) return 'the VM has configuration changes that require a restart';
+  if (from.accel !== to.accel) return 'only one of the two nodes has KVM';
+  if (from.accel === 'kvm' && from.processor !== to.processor) return 'the two nodes have different CPU models';
+  // The features of an emulated CPU differ between QEMU versions, so TCG requires the same minor version.
+  const order = compareNatural(...([from, to].map(({ version }) => version.replace(/\.\d+$/, '')) as [string, string]));
+  return order > 0 || (order < 0 && from.accel === 'tcg')
+    ? `live migration from QEMU ${from.version} to QEMU ${to.version} is not supported`
+    : null;
+};

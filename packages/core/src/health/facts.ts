@@ -1,0 +1,106 @@
+// The values that `evaluate.ts` passes to `catalog.ts` to fill in the messages of a failing health check.
+import type { Maintenance } from '../cluster/member';
+import type { RestorePhase } from '../restore/operation';
+import type { AddressFacts } from './address-messages';
+import type { BackupFacts } from './backup-messages';
+import type { DiskFacts } from './disk-messages';
+import type { PendingFacts } from './pending-messages';
+import type { NoQuorumFacts } from './quorum-messages';
+import type { SuspensionFacts } from './suspension-messages';
+import type { TimeFacts } from './time-messages';
+import type { VersionFacts } from './version-messages';
+
+/** The facts that each health check's message needs, by code. Sizes are in bytes, and times in milliseconds. */
+export type HealthCheckFacts = AddressFacts &
+  VersionFacts &
+  TimeFacts &
+  PendingFacts &
+  BackupFacts &
+  SuspensionFacts &
+  DiskFacts & {
+    NO_QUORUM: NoQuorumFacts;
+    NO_LEADER: { readonly reachable: number; readonly voters: number };
+    TOLERANCE_ZERO: { readonly voters: number; readonly reachable: number; readonly down: readonly string[] };
+    EVEN_VOTERS: { readonly voters: number; readonly toleranceNominal: number };
+    RECOVERED_SINGLE_REPLICA: { readonly name: string; readonly at: string; readonly fromGeneration: number };
+    /** `other` is the name or URL of a replica that runs another generation of the same cluster. */
+    GENERATIONS_DIVERGED: { readonly generation: number; readonly other: string; readonly otherGeneration: number };
+    /**
+     * * `reportedError` is the member's own explanation of why its etcd is unavailable, or null if its daemon does not
+     * respond.
+     */
+    MEMBER_UNREACHABLE: {
+      readonly isStandby?: boolean;
+      readonly isSelf?: boolean;
+      readonly name: string;
+      readonly lastContactAt: string | null;
+      readonly reportedError: { readonly reason: string; readonly remedy: string } | null;
+    };
+    REPLICAS_SLOW: { readonly names: readonly string[] };
+    MEMBER_IN_MAINTENANCE: Maintenance & { readonly name: string; readonly isUp: boolean };
+    LEARNER_STALLED: { readonly name: string; readonly reason: string };
+    LEARNER_DANGLING: { readonly id: string; readonly name: string; readonly peerUrl: string };
+    JOIN_ROLLED_BACK: { readonly name: string; readonly reason: string; readonly agoMs: number };
+    /**
+     * `fullInMs` is the time until the database is full at the current growth rate, or null if it is unknown or the
+     * database is not growing.
+     */
+    DATABASE_NEARLY_FULL: {
+      readonly name: string;
+      readonly sizeBytes: number;
+      readonly quotaBytes: number;
+      readonly fullInMs: number | null;
+    };
+    ALARM_NOSPACE: { readonly message: string };
+    ALARM_CORRUPT: { readonly message: string };
+    MEMBER_CORRUPT: {
+      readonly name: string;
+      readonly revision: string;
+      readonly hash: string;
+      readonly majorityHash: string;
+      readonly majority: readonly string[];
+    };
+    /** `remedy` is null unless the cause is known. */
+    ETCD_RESTARTING: {
+      readonly name: string;
+      readonly restarts: number;
+      readonly reason: string;
+      readonly remedy: string | null;
+    };
+    TLS_FILES_INVALID: { readonly name: string; readonly reason: string };
+    CA_KEY_MISSING: { readonly name: string };
+    NODE_NOT_READY: { readonly name: string; readonly since: string };
+    NODE_SHARED_USER: { readonly name: string };
+    FILES_UNDER_REPLICATED: {
+      readonly name: string;
+      readonly files: readonly { readonly file: string; readonly reason: string }[];
+    };
+    CLUSTER_KEY_MISSING: { readonly name: string };
+    /**
+     * `pauseReason` is the reason why the upgrade waits for a user to resume it, or null if it is proceeding. `now`
+     * describes its current activity.
+     */
+    UPGRADE_RUNNING: {
+      readonly to: string;
+      readonly now: string | null;
+      readonly pauseReason: string | null;
+      readonly sinceMs: number;
+    };
+    MODE_IGNORED: { readonly name: string };
+    BACKUP_CORRUPT: {
+      readonly replica: string;
+      readonly name: string;
+      readonly check: string;
+      readonly detail: string;
+      readonly hasOther: boolean;
+    };
+    RECORD_UNREADABLE: { readonly keys: readonly string[] };
+    /** `name` is the name of the backup, or null if an earlier restore is being undone. */
+    RESTORE_RUNNING: {
+      readonly id: string;
+      readonly name: string | null;
+      readonly phase: RestorePhase;
+      readonly coordinator: string;
+      readonly agoMs: number;
+    };
+  };

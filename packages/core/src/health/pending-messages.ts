@@ -1,0 +1,82 @@
+/**
+ * The messages of the health checks about work that is waiting for an operator: rejoin requests, jobs without a worker,
+ * undeliverable alerts and CA rotations. Part of `catalog.ts`.
+ */
+import { type BoundWork, describeBoundWork } from '../jobs/waits-for';
+import type { RejoinReason } from '../join/rejoin';
+import { formatCoarseDuration, formatTimeAgo } from './format-time';
+import type { HealthCheck } from './health-check';
+
+export type PendingFacts = {
+  REJOIN_WAITING: { readonly name: string; readonly reason: RejoinReason; readonly agoMs: number };
+  JOBS_WITHOUT_WORKER: BoundWork;
+  ALERTS_FAILING: { readonly channel: string; readonly failure: string };
+  /**
+   * `now` describes what the rotation is doing, or is null if that is unknown. `isHeld` is true if the rotation is
+   * paused until a user resumes it.
+   */
+  CA_ROTATION_RUNNING: {
+    readonly phase: string;
+    readonly now: string | null;
+    readonly isHeld: boolean;
+    readonly sinceMs: number;
+  };
+};
+
+/** A phase normally takes seconds, so a phase that takes this long needs an operator's attention. */
+const ROTATION_SLOW_MS = 10 * 60_000;
+/** A rotation can be paused for as long as clients need, but after a week it has probably been forgotten. */
+const ROTATION_PAUSED_MS = 7 * 86_400_000;
+
+export const pendingMessages = {
+  REJOIN_WAITING: ({ name, reason, agoMs }) => ({
+    severity: 'warning',
+    title: `${name} is requesting to rejoin the cluster.`,
+    why: {
+      removed: 'The replica was removed from the cluster, either while it was offline or by mistake.',
+      fenced: 'The cluster was recovered or restored without this replica.',
+      damaged:
+        'The data of this replica is corrupt. The replica must rejoin as a new member and copy the data from the leader.',
+    }[reason],
+    evidence: `last requested ${formatTimeAgo(agoMs)}; waiting for approval`,
+    remedy: `To approve the request, run "quorate cluster rejoin approve ${name}". The replica moves its old data to the set-aside directory and joins as a learner. To deny the request, run "quorate cluster rejoin deny ${name}".`,
+    subject: name,
+  }),
+  JOBS_WITHOUT_WORKER: ({ replica, kind, schedules, waitingJobs }) => ({
+    severity: 'warning',
+    evidence: describeBoundWork({ schedules, waitingJobs }),
+    ...(kind === undefined
+      ? {
+          title: `Jobs or schedules are pinned to ${replica}, which is not in the cluster.`,
+          why: 'A job or schedule that is pinned to a replica cannot run on any other replica.',
+          remedy: `Assign the schedules to another replica with "quorate schedule set NAME --replica …", and cancel the jobs (see "quorate job list --phase queued"). Alternatively, add a replica named ${replica}.`,
+          subject: replica,
+        }
+      : {
+          title: `No worker is available for ${kind} jobs.`,
+          why: 'Jobs of this kind are run by external workers. They stay queued until a worker claims them.',
+          remedy: `Start a worker for ${kind} jobs, or cancel the jobs (see "quorate job list --phase queued --kind ${kind}").`,
+          subject: kind,
+        }),
+  }),
+  ALERTS_FAILING: ({ channel, failure }) => ({
+    severity: 'warning',
+    title: `Alerts cannot be delivered to channel ${channel}.`,
+    why: 'The recipients of this channel are not being notified. Delivery of firing alerts is retried until it succeeds.',
+    evidence: failure,
+    remedy: `Fix the receiver, or change the channel with "quorate alert channel set ${channel}". Then test the channel: "quorate alert channel test ${channel}".`,
+    subject: channel,
+  }),
+  CA_ROTATION_RUNNING: ({ phase, now, isHeld, sinceMs }) => ({
+    severity: sinceMs > (isHeld ? ROTATION_PAUSED_MS : ROTATION_SLOW_MS) ? 'warning' : 'info',
+    title: isHeld ? 'The CA rotation is paused while the replicas trust both CAs.' : 'A CA rotation is in progress.',
+    why: isHeld
+      ? 'The pause gives you time to install the new CA on clients. The rotation must be resumed manually, and no replica can join until it finishes.'
+      : 'The replicas restart one at a time, and no replica can join until the rotation finishes. The rotation continues automatically after an outage.',
+    evidence: `in phase ${phase} for ${formatCoarseDuration(sinceMs)}${now === null ? '' : `: ${now}`}`,
+    remedy: isHeld
+      ? 'Install both CAs on your clients (see "quorate ca bundle"), then run "quorate ca rotate resume".'
+      : 'Run "quorate ca rotate status". If the rotation is waiting for a replica, start that replica. If the replica is permanently gone, remove it with "quorate cluster member remove".',
+    subject: null,
+  }),
+} satisfies { [Code in keyof PendingFacts]: (facts: PendingFacts[Code]) => Omit<HealthCheck, 'code'> };
